@@ -52,12 +52,30 @@ func runFamily(t *testing.T, f family) {
 	for _, c := range f.checks {
 		t.Run(c.at+"/"+c.name, func(t *testing.T) {
 			t.Parallel()
-			name := f.checkName(c)
-			tr := newTrial(name, t.TempDir())
+			tr := runCheck(t, f.checkName(c), c)
 			defer tr.finish()
-			tr.attempt(c.run)
 			record(f, c, report(t, f, c, tr))
 		})
+	}
+}
+
+// referenceAttempts is the number of runs that a check of HashiCorp Serf gets. That program has
+// races, so a single unexpected result does not show that the check is wrong. All other binaries
+// get one run.
+const referenceAttempts = 3
+
+// runCheck runs a check and returns its last run, which the caller must finish.
+func runCheck(t *testing.T, name string, c check) *trial {
+	difference, listed := knownLists[*knownList][name]
+	for attempt := 1; ; attempt++ {
+		tr := newTrial(name, t.TempDir())
+		tr.attempt(c.run)
+		expected := difference.timing || listed == (tr.failure != "")
+		if expected || *knownList == "" || attempt == referenceAttempts {
+			return tr
+		}
+		fmt.Printf("repeating %s after an unexpected result\n%s\n", name, tr.failure)
+		tr.finish()
 	}
 }
 

@@ -100,12 +100,12 @@ var infoCommandChecks = []check{
 		}
 	}},
 	{"4", "reachability", "Total members, Starting reachability test..., Successfully contacted all live nodes", func(t *trial) {
-		r := t.sharedAgent().cli("reachability")
+		r := t.agent().cli("reachability")
 		t.equal("result", r, result{stdout: "Total members: 1, live members: 1\nStarting reachability test...\nSuccessfully contacted all live nodes\n"})
 	}},
 	{"4", "reachability-verbose", "acks and times", func(t *trial) {
-		r := t.sharedAgent().cli("reachability", "-verbose")
-		t.contains("stdout", r.stdout, "\tAck from 'shared'\n")
+		r := t.agent().cli("reachability", "-verbose")
+		t.contains("stdout", r.stdout, "\tAck from 'n1'\n")
 		t.matches("stdout", r.stdout, `.*\nQuery time: \d+\.\d\d sec, time to last response: \d+\.\d\d sec\n.*`)
 	}},
 	{"4", "reachability-missing-acks", "Received less acks than live nodes! Missing acks from:, status 1, five hints", func(t *trial) {
@@ -169,9 +169,9 @@ func (t *trial) background(args ...string) *agentProc {
 func keysCommandChecks() []check {
 	checks := []check{
 		{"4", "keys-without-encryption", "failed:  NODE  MESSAGE, an empty line, then Failed to gather member keys: ERR", func(t *trial) {
-			r := t.sharedAgent().cli("keys", "-list")
+			r := t.agent().cli("keys", "-list")
 			t.equal("status", r.status, 1)
-			t.contains("stdout", r.stdout, "==> Asking all members for installed keys...\nfailed:  shared  Keyring is empty (encryption not enabled)\n\nFailed to gather member keys: 1/1 nodes reported failure\n")
+			t.contains("stdout", r.stdout, "==> Asking all members for installed keys...\nfailed:  n1  Keyring is empty (encryption not enabled)\n\nFailed to gather member keys: 1/1 nodes reported failure\n")
 		}},
 		{"4", "keys-list", "==> Keys gathered, listing cluster keys..., empty line, KEY  [n/total]", func(t *trial) {
 			r := t.agent("-encrypt="+keyText(key1)).cli("keys", "-list")

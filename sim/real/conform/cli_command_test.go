@@ -152,28 +152,28 @@ var eventCommandChecks = []check{
 
 var queryCommandChecks = []check{
 	{"4", "query-text", "dispatched, acks, totals", func(t *trial) {
-		r := t.sharedAgent().cli("query", "-timeout=500ms", "up")
-		t.equal("result", r, result{stdout: "Query 'up' dispatched\nAck from 'shared'\nTotal Acks: 1\nTotal Responses: 0\n"})
+		r := t.agent().cli("query", "-timeout=500ms", "up")
+		t.equal("result", r, result{stdout: "Query 'up' dispatched\nAck from 'n1'\nTotal Acks: 1\nTotal Responses: 0\n"})
 	}},
 	{"4", "query-without-acks", "Total Acks is omitted with -no-ack", func(t *trial) {
-		r := t.sharedAgent().cli("query", "-timeout=500ms", "-no-ack", "up")
+		r := t.agent().cli("query", "-timeout=500ms", "-no-ack", "up")
 		t.equal("stdout", r.stdout, "Query 'up' dispatched\nTotal Responses: 0\n")
 	}},
 	{"4", "query-json", "printed once at the end", func(t *trial) {
-		r := t.sharedAgent().cli("query", "-timeout=500ms", "-format=json", "up")
-		t.equal("stdout", r.stdout, "{\n  \"Acks\": [\n    \"shared\"\n  ],\n  \"Responses\": {}\n}\n")
+		r := t.agent().cli("query", "-timeout=500ms", "-format=json", "up")
+		t.equal("stdout", r.stdout, "{\n  \"Acks\": [\n    \"n1\"\n  ],\n  \"Responses\": {}\n}\n")
 	}},
 	{"4", "query-without-recipients", "status 0 whatever the number of answers", func(t *trial) {
-		r := t.sharedAgent().cli("query", "-timeout=500ms", "-node=nobody", "up")
+		r := t.agent().cli("query", "-timeout=500ms", "-node=nobody", "up")
 		t.equal("status", r.status, 0)
 		t.equal("stdout", r.stdout, "Query 'up' dispatched\nTotal Acks: 0\nTotal Responses: 0\n")
 	}},
 	{"4", "query-by-tag", "-tag key=RE, not anchored", func(t *trial) {
-		r := t.sharedAgent().cli("query", "-timeout=500ms", "-tag", "role=e", "up")
+		r := t.agent("-tag=role=web").cli("query", "-timeout=500ms", "-tag", "role=e", "up")
 		t.contains("stdout", r.stdout, "Total Acks: 1\n")
 	}},
 	{"4", "query-by-node", "-node NAME, repeatable", func(t *trial) {
-		r := t.sharedAgent().cli("query", "-timeout=500ms", "-node", "x", "-node", "shared", "up")
+		r := t.agent().cli("query", "-timeout=500ms", "-node", "x", "-node", "n1", "up")
 		t.contains("stdout", r.stdout, "Total Acks: 1\n")
 	}},
 	{"4", "query-bad-format", "Invalid format: xml (after connecting)", func(t *trial) {

@@ -45,7 +45,9 @@ func (a *agentProc) cli(command string, args ...string) result {
 	return a.t.run(append([]string{command, "-rpc-addr=" + a.RPC}, args...)...)
 }
 
-// shared is an agent for all checks that do not change its state.
+// shared is an agent for all checks that do not change its state. Checks that send a query need
+// their own agent: HashiCorp Serf can give concurrent queries the same Lamport time, and then loses
+// the replies to one of them.
 var shared struct {
 	sync.Mutex
 	trial *trial

@@ -29,11 +29,12 @@
 //
 // The flag -known selects a list of checks that a binary fails, with reasons
 // (known_debian_test.go). A listed check that passes is an error too. In this way HashiCorp Serf
-// validates the checks.
+// validates the checks. It has races, so with -known an unexpected result is printed, and the check
+// runs up to three times.
 //
 // # Writing a check
 //
 // Add a line to the table of its subject, and update checks.txt with -run List -update. Checks run
-// in parallel, each with its own addresses. Checks that do not change the agent can use
-// sharedAgent.
+// in parallel, each with its own addresses. Checks that neither change the agent nor send a query
+// can use sharedAgent.
 package conform

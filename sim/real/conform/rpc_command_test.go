@@ -200,7 +200,7 @@ var rpcQueryChecks = []check{
 		t.equal("Type", c.record(seq, "any record", func(fields) bool { return true })["Type"], any("done"))
 	}},
 	{"4", "query-tag-filters-search", "tag expressions are not anchored here", func(t *trial) {
-		c := t.sharedAgent().client()
+		c := t.agent("-tag=role=web").client()
 		seq := c.request("query", fields{"Name": "up", "RequestAck": true, "FilterTags": map[string]string{"role": "e"}, "Timeout": int64(time.Second)})
 		t.equal("error", c.header(seq), "")
 		c.record(seq, "an ack", func(f fields) bool { return f["Type"] == "ack" })

@@ -168,7 +168,7 @@ var sessionChecks = []check{
 		}
 	}},
 	{"2", "connections-are-independent", "other connections are independent of a slow command", func(t *trial) {
-		a := t.sharedAgent()
+		a := t.agent()
 		slow, fast := a.client(), a.client()
 		slow.request("query", fields{"Name": "_serf_ping", "RequestAck": true, "Timeout": int64(1e9)})
 		fast.open()
@@ -277,11 +277,11 @@ func rpcErrorChecks() []check {
 			r.open()
 		}})
 		checks = append(checks, check{"4", "no-keyring-" + command, "No keyring to modify (encryption not enabled)", func(t *trial) {
-			r := t.sharedAgent().client()
+			r := t.agent().client()
 			t.equal("error", r.call(command, fields{"Key": keyText(key1)}), "1/1 nodes reported failure")
 			var reply struct{ Messages map[string]string }
 			r.read(&reply)
-			t.equal("messages", reply.Messages, map[string]string{"shared": "No keyring to modify (encryption not enabled)"})
+			t.equal("messages", reply.Messages, map[string]string{"n1": "No keyring to modify (encryption not enabled)"})
 		}})
 	}
 	return checks
