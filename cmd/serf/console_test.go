@@ -65,7 +65,7 @@ func TestReasonIsTheLastLineOfAFailedStart(t *testing.T) {
 		}
 		before, after, _ := strings.Cut(tt.want, ".*")
 		for _, out := range []string{stdout.String(), both.String()} {
-			lines := strings.Split(strings.TrimRight(out, "\n"), "\n")
+			lines := strings.Split(strings.TrimSuffix(out, "\n"), "\n")
 			if last := lines[len(lines)-1]; !strings.Contains(last, before) || !strings.Contains(last, after) {
 				t.Errorf("%s: the last line is %q, want %q", name, last, tt.want)
 			}

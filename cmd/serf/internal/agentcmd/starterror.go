@@ -22,7 +22,7 @@ func (a *agentProcess) fail(err error) int {
 		for _, h := range f.hints {
 			fmt.Fprintf(a.command.Stderr, "hint: %s\n", h)
 		}
-		a.out.problems(errors.New(f.reason))
+		a.out.problems(errors.New(strings.TrimRight(f.reason, "\n")))
 	}
 	a.log.Flush(flushTimeout) // the reason also goes to syslog
 	a.out.close()
