@@ -114,7 +114,7 @@ type Answer = agent.Reply
 // Query sends a query to the members that match p.
 func (c *Client) Query(ctx context.Context, p QueryParams) (*Query, error) {
 	r := newRecords(answersMax, lastAnswer)
-	err := c.begin(ctx, request{command: "query", body: appendQuery(nil, &p), records: r})
+	err := c.begin(ctx, request{command: "query", body: appendQuery(nil, queryRequest{QueryParams: p, NoDelay: true}), records: r})
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/sim/testutil"
 )
 
 const joinFailure = "1 error occurred:\n\t* failed to join 127.0.0.79:1: dial tcp 127.0.0.79:1: connect: connection refused\n\n"
@@ -364,12 +365,13 @@ func playAgent(t *testing.T, nc net.Conn, s session) error {
 				return err
 			}
 		default:
-			got := make([]byte, len(m.bytes(t)))
+			want := testutil.WithNoDelay(m.bytes(t))
+			got := make([]byte, len(want))
 			if _, err := io.ReadFull(nc, got); err != nil {
 				return err
 			}
-			if !slices.Equal(got, m.bytes(t)) {
-				return errors.New("client sends " + string(got) + ", recorded " + string(m.bytes(t)))
+			if !slices.Equal(got, want) {
+				return errors.New("client sends " + string(got) + ", recorded " + string(want))
 			}
 		}
 	}

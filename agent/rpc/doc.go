@@ -1,5 +1,5 @@
 // Package rpc implements the client and server of Serf's RPC protocol over TCP, TLS and Unix
-// sockets. Its messages are those of HashiCorp Serf, byte for byte.
+// sockets. Its messages are those of HashiCorp Serf, with a few additional fields.
 //
 // Programs that embed a member can use this package together with package agent.
 //
@@ -17,7 +17,9 @@
 //
 // After the reply to stream, monitor and query, records follow: reply headers with the same Seq,
 // each with a body. The first comes at least 5 ms after the reply, because some clients register
-// the handler for records only then. The last record of a query has the type "done". After the
+// the handler for records only then. The last record of a query has the type "done". It comes at
+// least 100 ms after the last response, because some clients then drop the responses that they have
+// not handled. [Client] needs no such delay, and adds the field NoDelay to its queries. After the
 // reply to stop, no record of that stream or monitor follows.
 //
 // # Order

@@ -43,7 +43,7 @@ func (c *conn) runTags(seq uint64, body []byte) error {
 
 // runQuery starts a query and sends its responses as they arrive.
 func (c *conn) runQuery(seq uint64, body []byte) error {
-	p, err := decodeQuery(body)
+	q, err := decodeQuery(body)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (c *conn) runQuery(seq uint64, body []byte) error {
 	}
 	var answers Answers
 	rejected, err := c.sendAndReply(seq, func() (err error) {
-		answers, err = c.server.backend.Query(c.ctx, p)
+		answers, err = c.server.backend.Query(c.ctx, q.QueryParams)
 		return err
 	})
 	if rejected != nil {
@@ -67,29 +67,40 @@ func (c *conn) runQuery(seq uint64, body []byte) error {
 	}
 	c.start(seq, &c.stats.queries, func(ctx context.Context) error {
 		defer answers.Close()
-		return c.sendAnswers(ctx, seq, answers)
+		return c.sendAnswers(ctx, seq, answers, q.NoDelay)
 	})
 	return nil
 }
 
+// doneDelay is the minimum time between the last ack or response and the record "done". Clients of
+// HashiCorp Serf drop those that they have not handled when it arrives. They rarely lose any with
+// its agents, which send "done" only at the timeout.
+const doneDelay = 100 * time.Millisecond
+
 // sendAnswers sends the responses and the final record. It returns nil if the query, the client or
 // the agent has ended.
-func (c *conn) sendAnswers(ctx context.Context, seq uint64, answers Answers) error {
+func (c *conn) sendAnswers(ctx context.Context, seq uint64, answers Answers, noDelay bool) error {
+	send := func(record answerRecord) error {
+		return c.record(seq, noLoss, func(p *chunkWriter) { p.buf = appendAnswer(p.buf, record) })
+	}
+	var lastSent time.Time
 	for ctx.Err() == nil {
 		a, err := answers.Next(ctx)
-		record := answerRecord{Type: a.Kind.String(), From: a.From, Payload: a.Payload}
 		switch {
 		case err == io.EOF:
-			record = answerRecord{Type: answerDone}
+			if !noDelay && await(ctx, nil, time.Until(lastSent.Add(doneDelay))) != nil {
+				return nil
+			}
+			return send(answerRecord{Type: answerDone})
 		case err != nil:
 			return nil
 		case a.Kind == agent.ReplyAck:
-			record.Payload = nil
+			a.Payload = nil
 		}
-		sent := c.record(seq, noLoss, func(p *chunkWriter) { p.buf = appendAnswer(p.buf, record) })
-		if sent != nil || err == io.EOF {
-			return sent
+		if err := send(answerRecord{Type: a.Kind.String(), From: a.From, Payload: a.Payload}); err != nil {
+			return err
 		}
+		lastSent = time.Now()
 	}
 	return nil
 }

@@ -124,7 +124,7 @@ func FuzzDecode(f *testing.F) {
 		checkRoundTrip(t, b, decodeStream, appendStream)
 		checkRoundTrip(t, b, decodeStop, appendStop)
 		checkRoundTrip(t, b, decodeMonitor, appendMonitor)
-		checkRoundTrip(t, b, decodeQuery, func(dst []byte, p QueryParams) []byte { return appendQuery(dst, &p) })
+		checkRoundTrip(t, b, decodeQuery, appendQuery)
 		checkRoundTrip(t, b, decode[answerRecord], appendAnswer)
 		checkRoundTrip(t, b, decodeRespond, appendRespond)
 		checkRoundTrip(t, b, func(b []byte) (keyRequest, error) { return decodeKey("install-key", b) }, appendKey)

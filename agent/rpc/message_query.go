@@ -11,11 +11,20 @@ import (
 // QueryParams describes a query. MembersOnly has no effect here.
 type QueryParams = eventbus.QueryParams
 
-// appendQuery appends the body of query. HashiCorp Serf does not know WaitFull, which is omitted if
-// false.
-func appendQuery(dst []byte, p *QueryParams) []byte {
+type queryRequest struct {
+	QueryParams
+	// NoDelay is set by clients that handle records in order, and therefore need no doneDelay.
+	NoDelay bool
+}
+
+// appendQuery appends the body of query. HashiCorp Serf ignores WaitFull and NoDelay, which are
+// omitted if false.
+func appendQuery(dst []byte, p queryRequest) []byte {
 	n := 7
 	if p.WaitFull {
+		n++
+	}
+	if p.NoDelay {
 		n++
 	}
 	dst = appendTexts(msgpack.AppendStr8String(msgpack.AppendMap(dst, n), "FilterNodes"), p.Nodes)
@@ -28,10 +37,13 @@ func appendQuery(dst []byte, p *QueryParams) []byte {
 	if p.WaitFull {
 		dst = msgpack.AppendBool(msgpack.AppendStr8String(dst, "WaitFull"), true)
 	}
+	if p.NoDelay {
+		dst = msgpack.AppendBool(msgpack.AppendStr8String(dst, "NoDelay"), true)
+	}
 	return dst
 }
 
-func decodeQuery(b []byte) (p QueryParams, err error) {
+func decodeQuery(b []byte) (p queryRequest, err error) {
 	err = decodeMap("query", b, func(key string, r *msgpack.Reader) error {
 		switch key {
 		case "FilterNodes":
@@ -52,6 +64,8 @@ func decodeQuery(b []byte) (p QueryParams, err error) {
 			return err
 		case "WaitFull":
 			return decodeBool(r, &p.WaitFull)
+		case "NoDelay":
+			return decodeBool(r, &p.NoDelay)
 		}
 		return r.Skip()
 	})

@@ -127,7 +127,7 @@ func TestQueryOfBrokenConnectionIsNotSent(t *testing.T) {
 		backend.publish(userEvent(1)) // the client does not read it
 		<-time.After(firstRecordDelay)
 		synctest.Wait()
-		send(t, nc, requestOf("query", 3, appendQuery(nil, &QueryParams{Name: "q"})))
+		send(t, nc, requestOf("query", 3, appendQuery(nil, queryRequest{})))
 		<-time.After(time.Minute) // virtual time
 		if queries > 0 {
 			t.Error("the query was sent")
@@ -475,7 +475,7 @@ func TestRecordsFollowReplyWithDelay(t *testing.T) {
 	log := journal.New(journal.Options{})
 	log.Printf(journal.Err, "x", "remembered")
 	bubble(t, ServerConfig{Log: log}, backend, func(t *testing.T, ln *pipeListener) {
-		for i, request := range [][]byte{streamOf(2, "*"), monitorOf(2, "err"), requestOf("query", 2, appendQuery(nil, &QueryParams{Name: "q"}))} {
+		for i, request := range [][]byte{streamOf(2, "*"), monitorOf(2, "err"), requestOf("query", 2, appendQuery(nil, queryRequest{}))} {
 			nc, r := bubbleClient(t, ln, fmt.Sprintf("10.0.0.1:%d", i+1))
 			send(t, nc, request)
 			r.header(t)
@@ -488,6 +488,39 @@ func TestRecordsFollowReplyWithDelay(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Clients of HashiCorp Serf drop the acks and responses that they have not handled when "done"
+// arrives.
+func TestDoneFollowsTheLastResponseWithDelay(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		request queryRequest
+		replies []agent.Reply
+		want    time.Duration
+	}{
+		{"ack", queryRequest{}, []agent.Reply{{Kind: agent.ReplyAck, From: "a"}}, doneDelay},
+		{"response", queryRequest{}, []agent.Reply{{Kind: agent.ReplyResponse, From: "a"}}, doneDelay},
+		{"NoDelay", queryRequest{NoDelay: true}, []agent.Reply{{Kind: agent.ReplyResponse, From: "a"}}, 0},
+		{"no replies", queryRequest{}, nil, firstRecordDelay},
+	} {
+		backend := &fakeBackend{query: func(eventbus.QueryParams) (Answers, error) { return answered(tt.replies...), nil }}
+		bubble(t, ServerConfig{}, backend, func(t *testing.T, ln *pipeListener) {
+			nc, r := bubbleClient(t, ln, "10.0.0.1:1")
+			send(t, nc, requestOf("query", 2, appendQuery(nil, tt.request)))
+			r.header(t)
+			for range tt.replies {
+				r.header(t)
+				r.body(t)
+			}
+			last := time.Now()
+			r.header(t)
+			r.body(t)
+			if got := time.Since(last); got != tt.want {
+				t.Errorf("%s: done after %v, want %v", tt.name, got, tt.want)
+			}
+		})
+	}
 }
 
 func TestFirstRecordDelayDoesNotDelayRequests(t *testing.T) {

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // TestVectors replays the agent's side of recorded sessions with HashiCorp Serf. Commands must send
@@ -134,6 +136,7 @@ func playAgent(listener net.Listener, messages []vectorMessage, before func(i in
 		case m.Dir == "s2c":
 			_, err = c.Write(b)
 		default:
+			b = testutil.WithNoDelay(b)
 			got := make([]byte, len(b))
 			_, err = io.ReadFull(c, got)
 			if err == nil && !bytes.Equal(got, b) {

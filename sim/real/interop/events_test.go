@@ -131,6 +131,30 @@ func TestBothSidesRespondToQueries(t *testing.T) {
 	}
 }
 
+// TestClientOfTheReferenceGetsAllResponses sends queries that end early. Without a delay before the
+// end, that client drops responses to many of them. It can still do so if a busy machine stalls
+// it for the whole delay.
+func TestClientOfTheReferenceGetsAllResponses(t *testing.T) {
+	t.Parallel()
+	const queries, incompleteMax = 100, 3
+	var all []*agent
+	for i := range 5 {
+		all = append(all, start(t, ours, fmt.Sprint("n", i), "-profile=lan", "-event-handler", "query:up=printf up"))
+		checkJoined(t, all[i].must(t, ours, "join", all[0].Bind))
+	}
+	awaitMembers(t, all, statuses(all, nil, ""))
+	var incomplete []string
+	for range queries {
+		out := all[0].must(t, theirs, "query", "-timeout=30s", "up")
+		if !strings.HasSuffix(out, "Total Acks: 5\nTotal Responses: 5\n") {
+			incomplete = append(incomplete, out)
+		}
+	}
+	if len(incomplete) > incompleteMax {
+		t.Errorf("%d of %d results are incomplete, for example:\n%s", len(incomplete), queries, incomplete[0])
+	}
+}
+
 // TestKeysRotateFromEitherSide installs, uses and removes keys. Events that are sent in the
 // meantime must reach all members.
 func TestKeysRotateFromEitherSide(t *testing.T) {
