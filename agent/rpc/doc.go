@@ -17,10 +17,12 @@
 //
 // After the reply to stream, monitor and query, records follow: reply headers with the same Seq,
 // each with a body. The first comes at least 5 ms after the reply, because some clients register
-// the handler for records only then. The last record of a query has the type "done". It comes at
-// least 100 ms after the last response, because some clients then drop the responses that they have
-// not handled. [Client] needs no such delay, and adds the field NoDelay to its queries. After the
+// the handler for records only then. The last record of a query has the type "done". After the
 // reply to stop, no record of that stream or monitor follows.
+//
+// Clients of HashiCorp Serf drop acks and responses that arrive in a burst, or directly before
+// "done". The server therefore sends at most 32 in 10 ms, and waits 100 ms after the last one.
+// [Client] drops none, and avoids these delays with the field NoDelay in its queries.
 //
 // # Order
 //

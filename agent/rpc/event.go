@@ -72,10 +72,18 @@ func (c *conn) runQuery(seq uint64, body []byte) error {
 	return nil
 }
 
-// doneDelay is the minimum time between the last ack or response and the record "done". Clients of
-// HashiCorp Serf drop those that they have not handled when it arrives. They rarely lose any with
-// its agents, which send "done" only at the timeout.
-const doneDelay = 100 * time.Millisecond
+// Clients of HashiCorp Serf depend on the timing of its agents, whose responses arrive over seconds
+// and whose queries end only at the timeout. The records of a query are therefore delayed, unless
+// the client has set NoDelay.
+const (
+	// doneDelay is the minimum time between the last ack or response and the record "done". These
+	// clients drop what they have not handled when it arrives.
+	doneDelay = 100 * time.Millisecond
+	// batchDelay follows each batch of batchRecords acks and responses. These clients buffer 128,
+	// and drop the rest.
+	batchDelay   = 10 * time.Millisecond
+	batchRecords = 32
+)
 
 // sendAnswers sends the responses and the final record. It returns nil if the query, the client or
 // the agent has ended.
@@ -84,7 +92,7 @@ func (c *conn) sendAnswers(ctx context.Context, seq uint64, answers Answers, noD
 		return c.record(seq, noLoss, func(p *chunkWriter) { p.buf = appendAnswer(p.buf, record) })
 	}
 	var lastSent time.Time
-	for ctx.Err() == nil {
+	for n := 1; ctx.Err() == nil; n++ {
 		a, err := answers.Next(ctx)
 		switch {
 		case err == io.EOF:
@@ -101,6 +109,9 @@ func (c *conn) sendAnswers(ctx context.Context, seq uint64, answers Answers, noD
 			return err
 		}
 		lastSent = time.Now()
+		if !noDelay && n%batchRecords == 0 {
+			_ = await(ctx, nil, batchDelay) // the loop checks ctx
+		}
 	}
 	return nil
 }

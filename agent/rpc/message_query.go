@@ -13,7 +13,7 @@ type QueryParams = eventbus.QueryParams
 
 type queryRequest struct {
 	QueryParams
-	// NoDelay is set by clients that handle records in order, and therefore need no doneDelay.
+	// NoDelay is set by clients that drop no records, and need neither doneDelay nor batchDelay.
 	NoDelay bool
 }
 

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -518,6 +520,30 @@ func TestDoneFollowsTheLastResponseWithDelay(t *testing.T) {
 			r.body(t)
 			if got := time.Since(last); got != tt.want {
 				t.Errorf("%s: done after %v, want %v", tt.name, got, tt.want)
+			}
+		})
+	}
+}
+
+// Clients of HashiCorp Serf buffer 128 acks, and drop the rest.
+func TestBurstOfAcksIsSentInBatches(t *testing.T) {
+	acks := slices.Repeat([]agent.Reply{{Kind: agent.ReplyAck, From: "a"}}, 1000)
+	backend := &fakeBackend{query: func(eventbus.QueryParams) (Answers, error) { return answered(acks...), nil }}
+	for noDelay, want := range map[bool]int{false: batchRecords, true: len(acks)} {
+		bubble(t, ServerConfig{}, backend, func(t *testing.T, ln *pipeListener) {
+			nc, r := bubbleClient(t, ln, "10.0.0.1:1")
+			send(t, nc, requestOf("query", 2, appendQuery(nil, queryRequest{NoDelay: noDelay})))
+			r.header(t)
+			byTime := make(map[time.Time]int)
+			for range acks {
+				r.header(t)
+				r.body(t)
+				byTime[time.Now()]++
+			}
+			r.header(t)
+			r.body(t)
+			if got := slices.Max(slices.Collect(maps.Values(byTime))); got != want {
+				t.Errorf("NoDelay %v: up to %d acks arrive together, want %d", noDelay, got, want)
 			}
 		})
 	}
