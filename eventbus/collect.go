@@ -120,6 +120,21 @@ func (q *Queries) MemberDeparted(name string) {
 	}
 }
 
+// Outstanding returns the members whose replies a running query still expects.
+func (q *Queries) Outstanding(id QueryID) []*Member {
+	c := q.running.byID[id]
+	if c == nil {
+		return nil
+	}
+	members := make([]*Member, 0, c.outstanding)
+	for i, mark := range c.marks {
+		if mark&markOutstanding != 0 {
+			members = append(members, c.members[i])
+		}
+	}
+	return members
+}
+
 // Cancel ends a query. It does nothing if the query has already ended.
 func (q *Queries) Cancel(id QueryID) {
 	if c := q.running.byID[id]; c != nil {

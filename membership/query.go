@@ -22,6 +22,7 @@ type queryState struct {
 	*eventbus.Queries
 	running map[eventbus.QueryID]*runningQuery
 	relays  []*Member // buffer of sendReply
+	lastAt  time.Time // start of the latest query of this member
 }
 
 // purpose is what a running query is for.
@@ -117,8 +118,39 @@ func (c *Cluster) startQuery(now time.Time, p *QueryParams, q runningQuery) (eve
 	if err := c.onQueryMessage(now, now, m); err != nil {
 		c.notice(Notice{Kind: NoticeDropped, Err: err})
 	}
-	c.sendToNamed(now, p.Nodes, m)
+	if len(p.Nodes) > 0 {
+		c.sendToNamed(now, p.Nodes, m)
+	} else if now.Before(c.queries.lastAt.Add(c.cfg.Swim.GossipInterval)) {
+		c.sendRepeated(now, id, m)
+	}
+	c.queries.lastAt = now
 	return id, nil
+}
+
+const (
+	// directMembersMax is the number of selected members up to which a repeated query is sent to
+	// each of them.
+	directMembersMax = 64
+	// directQueuedMax is the number of queries in the gossip queue up to which this is done. Beyond
+	// it, an endless series of queries slows down to a rate that gossip can spread.
+	directQueuedMax = 80
+)
+
+// sendRepeated sends the query m, which closely follows another one, directly to the members that
+// it selects. It would otherwise wait for the rate limit of expedited gossip.
+func (c *Cluster) sendRepeated(now time.Time, id eventbus.QueryID, m []byte) {
+	if c.broadcasts.queues[queueQuery].Len() > directQueuedMax {
+		return
+	}
+	members := c.queries.Outstanding(id)
+	if len(members) > directMembersMax {
+		return
+	}
+	for _, member := range members {
+		if member.Name != c.table.local {
+			c.send(now, member.Addr, m, false)
+		}
+	}
 }
 
 // sendToNamed sends the query m directly to the members with the given names, so that they do not

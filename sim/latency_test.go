@@ -117,17 +117,18 @@ func TestFrequentEventsSharePackets(t *testing.T) {
 }
 
 func TestConsecutiveQueriesTakeMilliseconds(t *testing.T) {
+	const queries = 60
 	for _, named := range []bool{true, false} {
 		w := withoutPushPulls(t, 60)
 		w.Respond = func(int, string) []byte { return []byte("response") }
 		p := membership.QueryParams{Name: "status", Ack: true}
 		handled := map[int]int{}
 		for i := range 60 {
-			handled[i] = 10
+			handled[i] = queries
 		}
 		if named {
 			p.Nodes = []string{w.Name(7)}
-			handled = map[int]int{7: 10}
+			handled = map[int]int{7: queries}
 		}
 		got, ended := map[int]int{}, 0
 		query := func() { must(t, w.Query(3, p)) }
@@ -136,20 +137,45 @@ func TestConsecutiveQueriesTakeMilliseconds(t *testing.T) {
 			case e.Kind == membership.EffectEvent && e.Event.Type == eventbus.Query:
 				got[host]++
 			case e.Kind == membership.EffectDone && host == 3:
-				if ended++; ended < 10 {
+				if ended++; ended < queries {
 					w.At(0, query)
 				}
 			}
 		}
 		query()
-		w.Run(100 * time.Millisecond)
-		if ended != 10 {
-			t.Errorf("named %v: %d of 10 queries have ended after 100 ms", named, ended)
+		w.Run(queries * 2 * time.Millisecond)
+		if ended != queries {
+			t.Errorf("named %v: %d of %d queries have ended after 2 ms for each", named, ended, queries)
 		}
 		w.Run(2 * time.Second)
 		if fmt.Sprint(got) != fmt.Sprint(handled) {
 			t.Errorf("named %v: queries handled by host: %v, want %v", named, got, handled)
 		}
+	}
+}
+
+func TestEndlessSeriesOfQueriesLeavesRoomForOthers(t *testing.T) {
+	w := withoutPushPulls(t, 20)
+	w.Respond = func(int, string) []byte { return []byte("response") }
+	series := func() { must(t, w.Query(3, membership.QueryParams{Name: "series"})) }
+	ended, received := 0, 0
+	w.Observe = func(host int, e *membership.Effect) {
+		switch {
+		case e.Kind == membership.EffectEvent && e.Event.Type == eventbus.Query && e.Event.Name == "other":
+			received++
+		case e.Kind == membership.EffectDone && host == 3:
+			ended++
+			w.At(0, series)
+		}
+	}
+	series()
+	for i := range 10 {
+		w.Run(time.Second)
+		must(t, w.Query(10+i, membership.QueryParams{Name: "other"}))
+	}
+	w.Run(time.Second)
+	if received != 10*20 || ended < 200 || ended > 2000 {
+		t.Errorf("%d of 200 other queries were received during a series of %d, want all during 200 to 2000", received, ended)
 	}
 }
 
