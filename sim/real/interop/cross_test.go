@@ -170,8 +170,10 @@ func compareFailures(t *testing.T, used *uses) {
 		unlocked := append(locked, "SERF_RPC_AUTH=sekrit")
 		both(unlocked, []crossCase{{"members", ""}, {"info", "measured"}})
 		for _, c := range withFlag("-rpc-auth=bad", "hint") {
-			both(locked, []crossCase{c})
-			ours.command(t, unlocked, "info") // ends the delay after wrong tokens
+			// Each command gets a new agent, because wrong tokens cause growing delays.
+			a := start(t, s, "locked-"+s.name, "-config-file="+path)
+			both([]string{"SERF_RPC_ADDR=" + a.RPC}, []crossCase{c})
+			a.Kill()
 		}
 	}
 	compareHung(t, used)

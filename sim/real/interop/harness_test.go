@@ -39,7 +39,7 @@ type side struct {
 
 var (
 	ours, theirs side
-	subnet       = fmt.Sprintf("127.%d.%d", 64+rand.IntN(128), rand.IntN(256))
+	subnet       = fmt.Sprintf("127.%d", 64+rand.IntN(128))
 	hosts        struct {
 		sync.Mutex
 		next int
@@ -87,7 +87,7 @@ func host() string {
 	hosts.Lock()
 	defer hosts.Unlock()
 	hosts.next++
-	return fmt.Sprintf("%s.%d", subnet, hosts.next)
+	return fmt.Sprintf("%s.%d.%d", subnet, hosts.next/250, 1+hosts.next%250)
 }
 
 // agent is an agent of one of the implementations.
