@@ -32,6 +32,8 @@ type Config struct {
 	// Label separates clusters that share a network. It has at most LabelBytesMax bytes. It is
 	// authenticated, but not secret, and protects only with encryption.
 	Label string
+	// LabelMode permits data without Label while a cluster introduces or removes it.
+	LabelMode LabelMode
 	// SkipInboundLabelCheck means that a proxy has already removed the label header of received
 	// data. Data with a label header is then rejected. Label is still part of the authenticated
 	// data.
@@ -73,6 +75,12 @@ func (c Config) Validate() error {
 	var errs []error
 	if len(c.Label) > LabelBytesMax {
 		errs = append(errs, fmt.Errorf("envelope: label too long (%d > %d bytes)", len(c.Label), LabelBytesMax))
+	}
+	if c.LabelMode > LabelAccept {
+		errs = append(errs, fmt.Errorf("envelope: unknown label mode %d", c.LabelMode))
+	}
+	if c.LabelMode != LabelRequire && c.SkipInboundLabelCheck {
+		errs = append(errs, errors.New("envelope: SkipInboundLabelCheck needs the label mode LabelRequire"))
 	}
 	if int(c.Cipher) >= len(ciphers) {
 		errs = append(errs, fmt.Errorf("envelope: unknown %v", c.Cipher))

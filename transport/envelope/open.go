@@ -50,29 +50,32 @@ func (o *Opener) open(ring *Keyring, b []byte) (m Messages, layer string, err er
 	if len(b) == 0 {
 		return m, "packet", ErrEmpty
 	}
-	label, b, err := cutLabel(b)
-	if err == nil {
-		err = o.cfg.checkLabel(label)
+	received, b, err := cutLabel(b)
+	if err != nil {
+		return m, "label", err
 	}
+	label, err := o.cfg.checkLabel(received)
 	if err != nil {
 		return m, "label", err
 	}
 	if ring.Len() > 0 {
-		if b, err = o.decrypt(ring, b); err != nil {
+		if b, err = o.decrypt(ring, b, o.data[:1+len(label)]); err != nil {
 			return m, "encrypt", err
 		}
 	}
 	if b, err = cutChecksum(b); err != nil {
 		return m, "checksum", err
 	}
-	return o.unwrap(b)
+	m, layer, err = o.unwrap(b)
+	m.label = label
+	return m, layer, err
 }
 
 // decrypt returns the text of payload. With AcceptPlaintext, it returns payload if that cannot be
-// decrypted.
-func (o *Opener) decrypt(ring *Keyring, payload []byte) ([]byte, error) {
+// decrypted. data is the authenticated data.
+func (o *Opener) decrypt(ring *Keyring, payload, data []byte) ([]byte, error) {
 	o.text = slices.Grow(o.text[:0], len(payload))
-	text, used, err := ring.open(o.first, o.text, payload, o.data, o.cfg.AcceptVersion0)
+	text, used, err := ring.open(o.first, o.text, payload, data, o.cfg.AcceptVersion0)
 	o.used = used
 	if err == nil && o.replays != nil && o.replays.Seen(payload[len(payload)-tagBytes:]) {
 		return nil, ErrReplay
@@ -120,6 +123,7 @@ func (o *Opener) decompress(b []byte) ([]byte, error) {
 // compound message.
 type Messages struct {
 	opener *Opener
+	label  string
 	single []byte // the message of a packet without a compound message
 
 	sizes, rest []byte // the remaining parts of a compound message

@@ -21,7 +21,7 @@ type Sealer struct {
 // NewSealer returns a Sealer. It panics if cfg is not valid.
 func NewSealer(cfg Config, nonces NonceSource) *Sealer {
 	cfg = cfg.mustBeValid()
-	return &Sealer{cfg: cfg, nonces: nonces, data: packetData(cfg.Label)}
+	return &Sealer{cfg: cfg, nonces: nonces, data: packetData(cfg.SentLabel())}
 }
 
 // SealPacket appends a packet to dst. body has its messages, concatenated, and sizes their lengths.
@@ -37,7 +37,7 @@ func (s *Sealer) SealPacket(dst []byte, ring *Keyring, body []byte, sizes []uint
 	}
 	start := len(dst)
 	dst = slices.Grow(dst, len(body)+2+2*len(sizes)+s.cfg.Overhead(ring))
-	dst = appendLabel(dst, s.cfg.Label)
+	dst = appendLabel(dst, s.cfg.SentLabel())
 	payloadAt := len(dst)
 	encrypted := ring.Len() > 0 && !s.cfg.SendPlaintext
 	if encrypted {
@@ -77,7 +77,7 @@ func (s *Sealer) SealStream(dst []byte, ring *Keyring, message []byte, initiator
 	start := len(dst)
 	dst = slices.Grow(dst, len(message)+frameHeaderBytes+s.cfg.Overhead(ring))
 	if initiator {
-		dst = appendLabel(dst, s.cfg.Label)
+		dst = appendLabel(dst, s.cfg.SentLabel())
 	}
 	if ring.Len() == 0 || s.cfg.SendPlaintext {
 		bodyAt := len(dst)
@@ -93,7 +93,7 @@ func (s *Sealer) SealStream(dst []byte, ring *Keyring, message []byte, initiator
 	}
 	dst[frameAt] = typeEncrypt
 	binary.BigEndian.PutUint32(dst[frameAt+1:], uint32(n))
-	s.frameData = appendFrameData(s.frameData[:0], dst[frameAt:payloadAt], s.cfg.Label)
+	s.frameData = appendFrameData(s.frameData[:0], dst[frameAt:payloadAt], s.cfg.SentLabel())
 	return s.encrypt(dst, payloadAt, ring, s.frameData), nil
 }
 

@@ -35,6 +35,7 @@ type Scanner struct {
 	cfg      Config
 	ring     *Keyring
 	acceptor bool
+	label    string // of the request
 
 	buf   []byte
 	stage stage
@@ -58,7 +59,7 @@ type Scanner struct {
 func NewScanner(cfg Config, ring *Keyring, acceptor bool) *Scanner {
 	s := &Scanner{cfg: cfg.mustBeValid(), ring: ring, acceptor: acceptor}
 	if !acceptor {
-		s.stage = stageType
+		s.stage, s.label = stageType, cfg.SentLabel()
 	}
 	return s
 }
@@ -183,9 +184,10 @@ func (s *Scanner) stepLabel() bool {
 	}
 	label, rest, err := cutLabel(b)
 	if err == nil {
-		err = s.cfg.checkLabel(label)
+		s.label, err = s.cfg.checkLabel(label)
 	}
 	if err != nil {
+		s.label = string(label)
 		s.fail(err, false)
 		return false
 	}
@@ -273,7 +275,7 @@ func (s *Scanner) decrypt(frame []byte) ([]byte, error) {
 		dst = make([]byte, 0, len(payload)) // a failed attempt clears dst
 	}
 	tag := slices.Clone(payload[len(payload)-tagBytes:]) // the text may overwrite it
-	data := appendFrameData(nil, frame[:frameHeaderBytes], s.cfg.Label)
+	data := appendFrameData(nil, frame[:frameHeaderBytes], s.label)
 	text, _, err := s.ring.open(0, dst, payload, data, s.cfg.AcceptVersion0)
 	if err == nil && len(text) == 0 {
 		err = ErrEmpty

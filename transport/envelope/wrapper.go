@@ -5,53 +5,6 @@ import (
 	"hash/crc32"
 )
 
-// typeLabel is the first byte of a label header. It differs from all message types and encryption
-// versions.
-const typeLabel = 244
-
-func labelOverhead(label string) int {
-	if label == "" {
-		return 0
-	}
-	return 2 + len(label)
-}
-
-// appendLabel appends the label header, or nothing if label is empty.
-func appendLabel(dst []byte, label string) []byte {
-	if label == "" {
-		return dst
-	}
-	return append(append(dst, typeLabel, byte(len(label))), label...)
-}
-
-// cutLabel splits a packet into its label and the rest. The label is nil if there is no header. It
-// returns ErrLabel for a malformed header.
-func cutLabel(b []byte) (label, rest []byte, err error) {
-	if len(b) == 0 || b[0] != typeLabel {
-		return nil, b, nil
-	}
-	if len(b) < 2 || b[1] == 0 || len(b)-2 < int(b[1]) {
-		return nil, nil, ErrLabel
-	}
-	end := 2 + int(b[1])
-	return b[2:end], b[end:], nil
-}
-
-// checkLabel returns ErrLabel if c does not accept the received label, which is nil if there was no
-// header.
-func (c *Config) checkLabel(label []byte) error {
-	if c.SkipInboundLabelCheck {
-		if label != nil {
-			return ErrLabel
-		}
-		return nil
-	}
-	if string(label) != c.Label {
-		return ErrLabel
-	}
-	return nil
-}
-
 const (
 	typeChecksum        = 12
 	checksumHeaderBytes = 5
