@@ -52,7 +52,7 @@ func (a *Agent) serve(conn net.Conn, peer *nonMember) {
 	from := transport.RemoteAddr(conn)
 	_ = conn.SetDeadline(time.Now().Add(a.streams.timeout))
 	a.log.Printf(journal.Debug, "memberlist", "Stream connection from=%v", from)
-	scanner := envelope.NewScanner(a.envelope, a.Keyring(), true)
+	scanner := envelope.NewScanner(*a.labels.current.Load(), a.Keyring(), true)
 	in, err := a.receive(conn, scanner, peer)
 	defer in.release(a)
 	if err != nil {
@@ -74,11 +74,12 @@ func (a *Agent) serve(conn net.Conn, peer *nonMember) {
 			return
 		}
 	}
-	a.respond(conn, &in)
+	a.respond(conn, scanner.Label(), &in)
 }
 
-// respond passes the request to the event loop and sends the response, if any.
-func (a *Agent) respond(conn net.Conn, in *inboundStream) {
+// respond passes the request to the event loop and sends the response, if any. label is that of
+// the request.
+func (a *Agent) respond(conn net.Conn, label string, in *inboundStream) {
 	from := transport.RemoteAddr(conn)
 	reply := make(chan response, 1)
 	x := swim.Accepted(a.streams.accepted.Add(1))
@@ -102,7 +103,7 @@ func (a *Agent) respond(conn net.Conn, in *inboundStream) {
 		r.state = a.application.respond(a.name, r.state)
 	}
 	_ = conn.SetDeadline(time.Now().Add(a.streams.timeout))
-	if err := a.send(conn, encode(r.state, r.body), false); err != nil && a.ctx.Err() == nil {
+	if err := a.send(conn, label, encode(r.state, r.body), false); err != nil && a.ctx.Err() == nil {
 		a.stats.errors.streamsFailed.Add(1)
 		a.log.PrintfLimitedFor(from.Addr().String(), "reply", journal.Err, "memberlist",
 			"failed to send reply: %v to=%v", err, from)
@@ -132,7 +133,12 @@ func (a *Agent) onBadRequest(conn net.Conn, s *envelope.Scanner, err error) {
 		return
 	}
 	a.onBadStream("stream", from, err)
-	if text, ok := s.ReplyError(); ok {
-		_ = a.send(conn, swim.AppendErrorMessage(nil, text), false)
+	text, ok := s.ReplyError()
+	if errors.Is(err, envelope.ErrLabel) {
+		// Without a label the stream is closed silently, as by HashiCorp Serf.
+		text, ok = labelRejected, a.labels.current.Load().Label != ""
+	}
+	if ok {
+		_ = a.send(conn, s.Label(), swim.AppendErrorMessage(nil, text), false)
 	}
 }

@@ -27,14 +27,15 @@ type Agent struct {
 	name      string
 	transport transport.Transport
 	log       *journal.Journal
-	ownLog    bool // Config.Log was nil: the application has no access to log
-	envelope  envelope.Config
+	ownLog    bool            // Config.Log was nil: the application has no access to log
+	envelope  envelope.Config // of the start; labels has the current label
 
 	views     views
 	stats     stats
 	events    events
 	streams   streams
 	keys      keys
+	labels    labels
 	tags      tags
 	joins     joins
 	snapshot  *snapfile.File // nil without a snapshot
@@ -158,6 +159,7 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 	}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keys.open(&cfg)
+	a.labels.open(&cfg)
 	cluster, err := membership.New(cfg.Cluster, time.Now(), cfg.Rand)
 	if err != nil {
 		a.cancel()

@@ -151,14 +151,15 @@ func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
 	defer conn.Close()
 	defer closeWith(ctx, conn)()
 	_ = conn.SetDeadline(d.deadline)
-	if err := a.send(conn, encode(state, d.body), true); err != nil {
+	wire := a.labels.current.Load() // the reply is authenticated with the label of the request
+	if err := a.send(conn, wire.SentLabel(), encode(state, d.body), true); err != nil {
 		result.err = &swim.StreamError{Failure: swim.FailureNoReply, Err: err}
 		return result
 	}
 	if !d.wantReply {
 		return result
 	}
-	in, err := a.receive(conn, envelope.NewScanner(a.envelope, a.Keyring(), false), nil)
+	in, err := a.receive(conn, envelope.NewScanner(*wire, a.Keyring(), false), nil)
 	defer in.release(a)
 	result.state, result.body = in.state, in.message
 	if err != nil {

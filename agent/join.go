@@ -15,6 +15,7 @@ import (
 
 	"serf/agent/journal"
 	"serf/membership"
+	"serf/swim"
 	"serf/transport/envelope"
 )
 
@@ -118,9 +119,9 @@ func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, f
 		}
 		for _, f := range done.Failures {
 			if l := tried[f.Target.Addr]; l != nil {
-				l.lastFail = joinFailure(f)
+				l.lastFail = joinFailure(f, a.labels.current.Load().SentLabel())
 			} else {
-				failures = append(failures, joinFailure(f))
+				failures = append(failures, joinFailure(f, a.labels.current.Load().SentLabel()))
 			}
 		}
 		n, targets = done.Joined, nil
@@ -376,29 +377,37 @@ func (e *JoinError) Error() string {
 // Unwrap returns e.Failures, so that errors.Is and errors.As examine each of them.
 func (e *JoinError) Unwrap() []error { return e.Failures }
 
-// joinFailure returns the error for an address that did not respond.
-func joinFailure(f membership.JoinFailure) error {
-	return fmt.Errorf("failed to join %s: %w%s", f.Target.Addr, reason(f.Err), joinHint(f))
+// joinFailure returns the error for an address that did not respond to a request with label.
+func joinFailure(f membership.JoinFailure, label string) error {
+	return fmt.Errorf("failed to join %s: %w%s", f.Target.Addr, reason(f.Err), joinHint(f, label))
 }
 
 // joinHint returns a probable cause in parentheses, or "".
-func joinHint(f membership.JoinFailure) string {
+func joinHint(f membership.JoinFailure, label string) string {
 	switch {
 	case errors.Is(f.Err, envelope.ErrNoKey):
 		return " (key mismatch?)"
 	case errors.Is(f.Err, os.ErrDeadlineExceeded): // only after the connection was established
 		return " (connected, but no response: the agent may be hung, or large packets are dropped; check the MTU)"
-	case f.Target.Addr.Port() != DefaultPort && isOtherProtocol(f.Err):
-		return " (not a gossip port? The default is 7946; 7373 is for RPC)"
+	case errors.Is(f.Err, swim.ErrIncompatible):
+		return " (the peer gossips, but does not speak versions 2 to 5 of the Serf protocol; it possibly uses memberlist without Serf)"
+	case errors.Is(f.Err, swim.ErrRemote) && strings.Contains(f.Err.Error(), labelRejected):
+		return fmt.Sprintf(" (this agent sends %s; compare cluster_label and cluster_label_mode)", describeLabel(label))
+	case !isOtherProtocol(f.Err):
+		return ""
+	case label != "":
+		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or this is not a gossip port)", describeLabel(label))
+	case f.Target.Addr.Port() != DefaultPort:
+		return " (not a gossip port? The default is 7946; 7373 is for RPC. Or the peer requires a cluster label)"
 	}
-	return ""
+	return " (another program listens there, or the peer requires a cluster label)"
 }
 
 // isOtherProtocol reports whether err is typical of a peer with another protocol, which closes the
 // connection or sends unknown data.
 func isOtherProtocol(err error) bool {
 	for _, typical := range []error{
-		io.EOF, syscall.ECONNRESET, envelope.ErrType, membership.ErrMessageType,
+		io.EOF, syscall.ECONNRESET, syscall.EPIPE, envelope.ErrType, membership.ErrMessageType,
 	} {
 		if errors.Is(err, typical) {
 			return true

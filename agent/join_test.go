@@ -125,7 +125,7 @@ func TestHostNameLookupsAreBounded(t *testing.T) {
 func TestJoinErrorText(t *testing.T) {
 	refused := errors.New("dial tcp 127.0.0.79:1: connect: connection refused")
 	target := membership.JoinTarget{Addr: netip.MustParseAddrPort("127.0.0.79:1")}
-	one := joinFailure(membership.JoinFailure{Target: target, Err: refused})
+	one := joinFailure(membership.JoinFailure{Target: target, Err: refused}, "")
 	err := error(&JoinError{Failures: []error{one}})
 	want := "1 error occurred:\n\t* failed to join 127.0.0.79:1: dial tcp 127.0.0.79:1: connect: connection refused\n\n"
 	if got := err.Error(); got != want {
@@ -163,7 +163,7 @@ func TestJoinErrorHintsAtOtherProtocol(t *testing.T) {
 		{7373, io.ErrUnexpectedEOF, false},
 	} {
 		addr := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.79"), tt.port)
-		err := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: addr}, Err: tt.err})
+		err := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: addr}, Err: tt.err}, "")
 		if got := strings.Contains(err.Error(), asks); got != tt.want || !errors.Is(err, reason(tt.err)) {
 			t.Errorf("%d, %v: got %q, want the question: %v", tt.port, tt.err, err, tt.want)
 		}
@@ -189,7 +189,7 @@ func TestJoinTimeoutHints(t *testing.T) {
 	defer cancel()
 	_, unconnected := new(net.Dialer).DialContext(late, "tcp", l.Addr().String())
 	for err, want := range map[error]bool{unanswered: true, unconnected: false} {
-		text := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: addr(1)}, Err: err}).Error()
+		text := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: addr(1)}, Err: err}, "").Error()
 		if got := strings.Contains(text, "MTU"); got != want {
 			t.Errorf("%q mentions the MTU: %v, want %v", text, got, want)
 		}

@@ -260,6 +260,13 @@ func (l *loop) onWire(e *swim.Effect) {
 
 // onPacket encrypts a packet and adds it to the next write.
 func (l *loop) onPacket(e *swim.Effect) {
+	label := l.agent.labels.current.Load().SentLabel()
+	if first, rest, ok := l.agent.labels.split(e, label); ok {
+		l.onPacket(first)
+		l.onPacket(rest)
+		return
+	}
+	l.sealer.SetLabel(label)
 	start := len(l.sealed)
 	sealed, err := l.sealer.SealPacket(l.sealed, l.agent.Keyring(), e.Batch.Body, e.Batch.Sizes, e.Checksum)
 	if err != nil {

@@ -39,10 +39,15 @@ func (a *Agent) readPackets() {
 
 // openPacket puts the messages of p into the inbox.
 func (a *Agent) openPacket(opener *envelope.Opener, p *transport.Packet) {
+	wire := a.labels.current.Load()
+	opener.SetLabel(wire.Label, wire.LabelMode)
 	messages, err := opener.OpenPacketFrom(a.Keyring(), p.From, p.Data)
 	if err != nil {
 		a.onBadPacket(p.From, err)
 		return
+	}
+	if messages.Label() != wire.Label && wire.LabelMode == envelope.LabelSend {
+		a.log.PrintfLimited("unlabeled", journal.Info, "memberlist", "accepted packet without cluster label from=%v", p.From)
 	}
 	for {
 		m, ok := messages.Next()
@@ -80,6 +85,11 @@ func (a *Agent) onBadPacket(from netip.AddrPort, err error) {
 		return
 	}
 	a.stats.errors.packetsMalformed.Add(1)
+	if errors.Is(err, envelope.ErrLabel) {
+		a.log.PrintfLimitedFor(from.Addr().String(), "packet label", journal.Warn, "memberlist",
+			"dropped packet: %v from=%v%s", reason(err), from, labelHint)
+		return
+	}
 	a.log.PrintfLimitedFor(from.Addr().String(), "packet", journal.Warn, "memberlist",
 		"dropped packet: %v from=%v", err, from)
 }

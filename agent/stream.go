@@ -84,13 +84,14 @@ func newStreams(cfg *Config) streams {
 	}
 }
 
-// send encrypts and writes message.
-func (a *Agent) send(conn net.Conn, message []byte, initiator bool) error {
+// send encrypts and writes message. label is that of the request.
+func (a *Agent) send(conn net.Conn, label string, message []byte, initiator bool) error {
 	sealer, _ := a.streams.sealers.Get().(*envelope.Sealer)
 	if sealer == nil {
 		sealer = newSealer(a.envelope)
 	}
 	defer a.streams.sealers.Put(sealer)
+	sealer.SetLabel(label)
 	sealed, err := sealer.SealStream(nil, a.Keyring(), message, initiator)
 	if err != nil {
 		return err
@@ -240,6 +241,10 @@ func (a *Agent) onBadStream(key string, from netip.AddrPort, err error) {
 	if errors.Is(err, envelope.ErrNoKey) {
 		hint = " (key mismatch?)"
 		key += " key" // logged separately, since several hosts can share an address
+	}
+	if errors.Is(err, envelope.ErrLabel) {
+		hint = labelHint
+		key += " label"
 	}
 	if isWrongKey(err) {
 		a.incidents.noteWrongKey(from)
