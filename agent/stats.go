@@ -92,6 +92,7 @@ func (a *Agent) Stats() map[string]map[string]string {
 			"messages_sealed": strconv.FormatUint(a.keys.usage.count.Load(), 10),
 		}
 	}
+	a.labels.addStats(groups["agent"])
 	trouble := make(map[string]string)
 	add := func(name string, n uint64) {
 		if n > 0 {
