@@ -50,6 +50,7 @@ func (c Config) Agent(r Resolved, keys [][]byte, log *journal.Journal) (agent.Co
 	cluster.DisableCoordinates = c.DisableCoordinates
 	env := envelope.Default()
 	env.Compression, env.Cipher = c.EnableCompression, r.Cipher
+	env.Label, env.LabelMode = c.ClusterLabel, r.LabelMode
 	out := agent.Config{Cluster: cluster, Bind: r.Bind, Envelope: env, Log: log, TagsFile: c.TagsFile, KeyringFile: c.KeyringFile,
 		SnapshotPath: c.SnapshotPath, RejoinAfterLeave: c.RejoinAfterLeave, Seeds: slices.Concat(c.StartJoin, c.RetryJoin), Keyring: ring}
 	out.Cluster.IgnoreMissed = len(out.Seeds) > 0 && !c.ReplayOnJoin

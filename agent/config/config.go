@@ -28,6 +28,9 @@ type Config struct {
 	// file exists.
 	EncryptKeySeeds bool
 
+	ClusterLabel     string // label of all gossip; empty: none
+	ClusterLabelMode string // require, send or accept
+
 	RPCAddr         string   // listen address for RPC clients: host:port, host or unix:///path
 	RPCAuth         string   // token that RPC clients must send; empty: none
 	RPCAuthFile     string   // file that contains only RPCAuth; Secrets reads it
@@ -129,6 +132,7 @@ func Default() Config {
 		Protocol:               protocolMax,
 		Profile:                "lan",
 		EncryptCipher:          envelope.AESGCM.String(),
+		ClusterLabelMode:       "require",
 		RPCAddr:                DefaultRPCAddr,
 		RetryInterval:          30 * time.Second,
 		LeaveTimeout:           3 * time.Second,

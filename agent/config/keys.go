@@ -41,6 +41,14 @@ var keys = []key{
 	{name: "keyring_file", flag: "keyring-file", value: "path",
 		field: func(c *Config) any { return &c.KeyringFile },
 		help:  "File that stores the encryption keys, a JSON array of base64 strings with the primary key first."},
+	{name: "cluster_label", flag: "cluster-label", value: "name", reloadable: true,
+		field: func(c *Config) any { return &c.ClusterLabel },
+		help: "Name of the cluster, sent with all gossip. Agents reject gossip with another label or without one, " +
+			"such as that of HashiCorp Serf."},
+	{name: "cluster_label_mode", flag: "cluster-label-mode", value: "require", reloadable: true,
+		field: func(c *Config) any { return &c.ClusterLabelMode },
+		help: "Step in introducing -cluster-label to a running cluster: first accept, then send, then require. " +
+			"The first two also accept gossip without a label."},
 	{name: "rpc_addr", flag: "rpc-addr", value: DefaultRPCAddr,
 		field: func(c *Config) any { return &c.RPCAddr },
 		help:  "Address to listen on for RPC clients (host[:port] or unix:///path)."},

@@ -31,6 +31,8 @@ type Resolved struct {
 	Key []byte
 	// Cipher encrypts gossip.
 	Cipher envelope.Cipher
+	// LabelMode is the mode of Config.ClusterLabel.
+	LabelMode envelope.LabelMode
 	// SocketMode and SocketUIDs restrict access to the Unix socket of RPC.
 	SocketMode fs.FileMode
 	SocketUIDs []int
@@ -90,6 +92,8 @@ func (c Config) Resolve() (Resolved, error) {
 	if r.Cipher, err = envelope.ParseCipher(c.EncryptCipher); err != nil {
 		fail("Invalid encryption cipher: %w", err)
 	}
+	r.LabelMode, err = c.labelMode()
+	errs = append(errs, err)
 	r.SocketMode, r.SocketUIDs, err = c.socketAccess()
 	errs = append(errs, err, c.checkProfile())
 	r.HTTPSocketMode, err = parseMode("http_socket_mode", c.HTTPSocketMode)
@@ -111,6 +115,23 @@ func (c Config) Resolve() (Resolved, error) {
 		fail("Invalid restart grace: %v must not be negative; use 0 to disable it", c.RestartGrace)
 	}
 	return r, errors.Join(errs...)
+}
+
+// labelMode checks the cluster label and returns its mode.
+func (c Config) labelMode() (envelope.LabelMode, error) {
+	mode, known := map[string]envelope.LabelMode{
+		"require": envelope.LabelRequire, "send": envelope.LabelSend, "accept": envelope.LabelAccept,
+	}[c.ClusterLabelMode]
+	n := len(c.ClusterLabel)
+	switch least := packetBytesMin + 2 + n; {
+	case !known:
+		return mode, fmt.Errorf("invalid cluster_label_mode %q: want accept, send or require", c.ClusterLabelMode)
+	case n > envelope.LabelBytesMax:
+		return mode, fmt.Errorf("invalid cluster_label of %d bytes: want at most %d", n, envelope.LabelBytesMax)
+	case n > 0 && c.PacketSizeLimit < least:
+		return mode, fmt.Errorf("invalid packet_size_limit %d: with this cluster_label, want at least %d", c.PacketSizeLimit, least)
+	}
+	return mode, nil
 }
 
 // rpcAnonymous returns the role of RPC clients without a token.

@@ -22,6 +22,9 @@ func (a *agentProcess) printBanner() {
 	line("Snapshot", fmt.Sprint(a.config.SnapshotPath != ""))
 	line("Profile", a.config.Profile)
 	line("Message Compression Enabled", fmt.Sprint(a.config.EnableCompression))
+	if a.config.ClusterLabel != "" {
+		line("Cluster label", fmt.Sprintf("%q (%s)", a.config.ClusterLabel, a.config.ClusterLabelMode))
+	}
 	if a.config.Discover != "" {
 		line("mDNS cluster", a.config.Discover)
 	}

@@ -61,8 +61,9 @@ func (s *configSource) reload(level string) (r reloaded) {
 	return r
 }
 
-// endReload applies the settings that can change at run time: the log level, event handlers, tags
-// and the effect of signals. If the configuration cannot be used, nothing changes.
+// endReload applies the settings that can change at run time: the log level, the cluster label,
+// event handlers, tags and the effect of signals. If the configuration cannot be used, nothing
+// changes.
 func (a *agentProcess) endReload(ctx context.Context, r reloaded) {
 	for _, n := range r.notes {
 		a.out.output(n)
@@ -76,7 +77,8 @@ func (a *agentProcess) endReload(ctx context.Context, r reloaded) {
 		a.reload.err = r.err
 	} else {
 		a.log.SetLevel(r.resolved.LogLevel)
-		a.reload.err = errors.Join(r.levelErr, a.applyReload(ctx, r.config))
+		a.reload.err = errors.Join(r.levelErr, a.agent.SetLabel(r.config.ClusterLabel, r.resolved.LabelMode),
+			a.applyReload(ctx, r.config))
 	}
 	a.notifier.ready(a.status())
 	a.reload.result = nil
