@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
 	"os"
 	"strings"
 	"sync"
@@ -42,12 +41,14 @@ func newJoins(cfg *Config, port uint16) joins {
 // Join contacts the members at addrs and merges their state. It returns the number of addresses
 // that were joined, and a [*JoinError] if there were none. If replay is false, user events sent
 // before the join are not delivered. When Join returns, [Config.State] has merged the states of
-// these members. It contacts several addresses concurrently, and waits up to 10 s for each.
+// these members. It contacts several addresses concurrently, and waits up to 10 s for each. Lookups
+// may take as long as the resolver needs, unless another address responds.
 //
 // Each address has the form "[name/]host[:port]", "dns+NAME[:PORT]", "srv+NAME", "file:PATH" or
 // "exec:COMMAND". The last four are lists: Join contacts three random addresses of a list at a time
-// until one responds. The last two are allowed only if [Config.Seeds] contains them. If a list in
-// Seeds contains only this agent, which is then the first member, Join returns 0 without an error.
+// until one responds, and does not wait for dead ones. The last two forms are allowed only if
+// [Config.Seeds] contains them. If a list in Seeds contains only this agent, which is then the
+// first member, Join returns 0 without an error.
 func (a *Agent) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
 	n, _, err := a.JoinEach(ctx, addrs, replay)
 	return n, err
@@ -93,129 +94,6 @@ func (a *Agent) awaitMerge(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, a.streams.timeout)
 	defer cancel()
 	a.application.flush(ctx)
-}
-
-// join returns the number of addresses that were joined. failures contains an error for each of
-// addrs that was not. There is none for a seed that leads only to this agent.
-func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
-	lists, hosts, failures := a.joins.joinLists(addrs)
-	attempts := a.attemptLists(ctx, lists)
-	targets, unresolved := resolveAll(ctx, a.joins.resolver, hosts, a.joins.port)
-	failures = append(failures, unresolved...)
-	tried := make(map[netip.AddrPort]*listAttempt) // nil: an address of a host
-	for _, t := range targets {
-		tried[t.Addr] = nil
-	}
-	for {
-		for _, l := range attempts {
-			targets = append(targets, l.next(a, tried)...)
-		}
-		if len(targets) == 0 {
-			break
-		}
-		done, err := a.joinTargets(ctx, targets, replay)
-		if err != nil {
-			return 0, nil, err
-		}
-		for _, f := range done.Failures {
-			if l := tried[f.Target.Addr]; l != nil {
-				l.lastFail = joinFailure(f, a.labels.current.Load().SentLabel())
-			} else {
-				failures = append(failures, joinFailure(f, a.labels.current.Load().SentLabel()))
-			}
-		}
-		n, targets = done.Joined, nil
-		if n > 0 {
-			break
-		}
-	}
-	for _, l := range attempts {
-		if err := l.err(a.joins.port); err != nil && (n == 0 || l.tried == 0) {
-			failures = append(failures, err)
-		}
-	}
-	if len(tried) == 0 {
-		err = ctx.Err()
-	}
-	return n, failures, err
-}
-
-// joinTargets contacts targets concurrently. It returns an error if none was contacted.
-func (a *Agent) joinTargets(ctx context.Context, targets []membership.JoinTarget, replay bool) (
-	membership.Done, error,
-) {
-	done, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
-		return l.cluster.Join(now, tok, targets, !replay)
-	}})
-	if done.Joined > 0 || len(done.Failures) > 0 {
-		err = nil
-	}
-	return done, err
-}
-
-// listAttempt joins one member of a list.
-type listAttempt struct {
-	list     *joinList
-	total    int                     // number of addresses in the list
-	waiting  []membership.JoinTarget // not contacted yet
-	tried    int
-	lastFail error
-}
-
-// attemptLists looks up lists concurrently.
-func (a *Agent) attemptLists(ctx context.Context, lists []*joinList) []*listAttempt {
-	attempts := make([]*listAttempt, len(lists))
-	inParallel(len(lists), func(i int) {
-		targets, total, err := lists[i].lookUp(ctx, a)
-		attempts[i] = &listAttempt{list: lists[i], total: total, waiting: targets, lastFail: err}
-	})
-	return attempts
-}
-
-// next returns and logs the addresses to contact next. It skips those in tried, and adds the
-// others.
-func (l *listAttempt) next(a *Agent, tried map[netip.AddrPort]*listAttempt) (targets []membership.JoinTarget) {
-	var texts []string
-	for len(l.waiting) > 0 && len(targets) < listDialsMax {
-		t := l.waiting[0]
-		l.waiting = l.waiting[1:]
-		if _, known := tried[t.Addr]; !known {
-			tried[t.Addr] = l
-			targets, texts = append(targets, t), append(texts, t.Addr.String())
-		}
-	}
-	if name, list := journal.QuoteUnprintable(l.list.text), strings.Join(texts, ", "); l.tried == 0 && len(texts) > 0 {
-		a.log.Printf(journal.Info, "agent", "resolved %s to %s, trying %s", name, addressCount(l.total), list)
-	} else if len(texts) > 0 {
-		a.log.Printf(journal.Info, "agent", "no address of %s has responded, trying %s", name, list)
-	}
-	l.tried += len(targets)
-	return targets
-}
-
-func addressCount(n int) string {
-	if n == 1 {
-		return "1 address"
-	}
-	return fmt.Sprintf("%d addresses", n)
-}
-
-// err returns why no member of the list was joined. It returns nil if the list contains only this
-// agent, which uses port, and is a seed: it is then looked up again.
-func (l *listAttempt) err(port uint16) error {
-	text, hint := l.list.text, ""
-	if l.list.dns != nil && l.list.dns.port == DefaultPort && port != DefaultPort {
-		hint = fmt.Sprintf(" (this agent uses port %d; to join the same port, use dns+%s:%d)", port, l.list.dns.host, port)
-	}
-	switch {
-	case errors.Is(l.lastFail, errOnlySelf) && l.list.isSeed:
-		return nil
-	case l.tried == 0:
-		return l.lastFail
-	case l.tried == 1:
-		return fmt.Errorf("%s: %w%s", text, l.lastFail, hint)
-	}
-	return fmt.Errorf("%s: none of %d addresses responded; the last error was: %w%s", text, l.tried, l.lastFail, hint)
 }
 
 const (
@@ -385,6 +263,8 @@ func joinFailure(f membership.JoinFailure, label string) error {
 // joinHint returns a probable cause in parentheses, or "".
 func joinHint(f membership.JoinFailure, label string) string {
 	switch {
+	case errors.Is(f.Err, envelope.ErrNoKey) && label != "": // the reply of a peer that knows no labels
+		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or another key)", describeLabel(label))
 	case errors.Is(f.Err, envelope.ErrNoKey):
 		return " (key mismatch?)"
 	case errors.Is(f.Err, os.ErrDeadlineExceeded): // only after the connection was established

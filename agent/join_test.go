@@ -85,7 +85,7 @@ func (n fixedNames) LookupNetIP(ctx context.Context, _, host string) ([]netip.Ad
 
 func TestAllAddressesOfHostNameAreTried(t *testing.T) {
 	r := fixedNames{"two": {netip.MustParseAddr("::ffff:10.0.0.1"), netip.MustParseAddr("fd00::1")}}
-	targets, failures := resolveAll(t.Context(), r, []string{"n/two:5", "10.0.0.1:5", "nope:7"}, 7946)
+	targets, failures := resolveAll(t.Context(), r, listEntries([]string{"n/two:5", "10.0.0.1:5", "nope:7"}), 7946)
 	want := []membership.JoinTarget{
 		{Name: "n", Addr: netip.MustParseAddrPort("10.0.0.1:5")},
 		{Name: "n", Addr: netip.MustParseAddrPort("[fd00::1]:5")},
@@ -109,7 +109,7 @@ func TestHostNameLookupsAreBounded(t *testing.T) {
 			addrs = append(addrs, "hangs")
 		}
 		start := time.Now()
-		targets, failures := resolveAll(t.Context(), fixedNames{"many": many}, addrs, 7946)
+		targets, failures := resolveAll(t.Context(), fixedNames{"many": many}, listEntries(addrs), 7946)
 		if got, want := len(targets), hostAddrsMax+1; got != want {
 			t.Errorf("%d targets, want %d", got, want)
 		}

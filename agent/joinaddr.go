@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"serf/agent/internal/addrlist"
@@ -17,12 +16,13 @@ import (
 )
 
 const (
-	// lookUpTimeout is the maximum time for the lookup of one host name.
-	lookUpTimeout = 10 * time.Second
+	// lookUpTimeout ends the lookup of a hung resolver. A working one has its own timeouts, which
+	// add up: 5 s, twice, for each of three name servers and six search domains.
+	lookUpTimeout = 5 * time.Minute
 	// hostAddrsMax is the maximum number of addresses of one host name that are contacted.
 	hostAddrsMax = 32
-	// lookUpsMax is the maximum number of concurrent lookups.
-	lookUpsMax = 8
+	// lookUpsMax is the maximum number of concurrent lookups for a list or a join.
+	lookUpsMax = 16
 )
 
 // joinAddr is a parsed join address: "[name/]host[:port]".
@@ -105,16 +105,9 @@ func splitPort(s string) (host, port string, err error) {
 
 // resolved is the result of resolving one join address.
 type resolved struct {
+	index   int // of the address
 	targets []membership.JoinTarget
 	err     error
-}
-
-// resolveAll returns the IP addresses of addrs in the same order, without duplicates. failures
-// contains an error for each address that is invalid or cannot be looked up.
-func resolveAll(ctx context.Context, r Resolver, addrs []string, defaultPort uint16) (
-	targets []membership.JoinTarget, failures []error,
-) {
-	return resolveEntries(ctx, r, listEntries(addrs), defaultPort)
 }
 
 // listEntries returns addrs as a list that does not come from a file.
@@ -126,22 +119,58 @@ func listEntries(addrs []string) []addrlist.Entry {
 	return entries
 }
 
-// resolveEntries is like resolveAll, but errors about lines of a file do not quote them.
-func resolveEntries(ctx context.Context, r Resolver, entries []addrlist.Entry, defaultPort uint16) (
+// resolve sends the results for entries as they arrive, and then closes the channel. The first
+// batch has all that need no lookup. The caller may stop receiving after it has canceled ctx.
+// Errors about lines of a file do not quote them.
+func resolve(ctx context.Context, r Resolver, entries []addrlist.Entry, defaultPort uint16) <-chan []resolved {
+	finish := func(i int, result resolved) resolved {
+		if result.index = i; entries[i].Line > 0 && result.err != nil {
+			result.err = lineError(entries[i], result.err)
+		}
+		return result
+	}
+	var ready []resolved
+	batches := make(chan []resolved, 1+len(entries))
+	lookUps := make(chan func(), len(entries))
+	for i, e := range entries {
+		a, err := parseJoinAddr(e.Addr, defaultPort)
+		switch {
+		case err != nil:
+			ready = append(ready, finish(i, resolved{err: err}))
+		case a.literal() != nil:
+			ready = append(ready, finish(i, resolved{targets: a.literal()}))
+		default:
+			lookUps <- func() { batches <- []resolved{finish(i, a.lookUp(ctx, r))} }
+		}
+	}
+	close(lookUps)
+	batches <- ready
+	var wg sync.WaitGroup
+	for range min(len(lookUps), lookUpsMax) {
+		wg.Go(func() {
+			for lookUp := range lookUps {
+				lookUp()
+			}
+		})
+	}
+	go func() {
+		wg.Wait()
+		close(batches)
+	}()
+	return batches
+}
+
+// resolveAll waits for all results of resolve. It returns the IP addresses in the order of entries,
+// without duplicates, and an error for each entry that is invalid or cannot be looked up.
+func resolveAll(ctx context.Context, r Resolver, entries []addrlist.Entry, defaultPort uint16) (
 	targets []membership.JoinTarget, failures []error,
 ) {
 	results := make([]resolved, len(entries))
-	inParallel(len(entries), func(i int) {
-		a, err := parseJoinAddr(entries[i].Addr, defaultPort)
-		if err != nil {
-			results[i].err = err
-		} else if results[i].targets = a.literal(); results[i].targets == nil {
-			results[i] = a.lookUp(ctx, r)
+	for batch := range resolve(ctx, r, entries, defaultPort) {
+		for _, result := range batch {
+			results[result.index] = result
 		}
-		if line := entries[i].Line; line > 0 && results[i].err != nil {
-			results[i].err = lineError(line, results[i].err)
-		}
-	})
+	}
 	seen := make(map[netip.AddrPort]bool)
 	for _, result := range results {
 		if result.err != nil {
@@ -159,29 +188,18 @@ func resolveEntries(ctx context.Context, r Resolver, entries []addrlist.Entry, d
 
 // lineError returns err without the text of the line of a file that it is about. The file may be
 // one with secrets that is configured by mistake, and errors are logged.
-func lineError(line int, err error) error {
+func lineError(e addrlist.Entry, err error) error {
+	if mistake := addrlist.LineMistake(e.Addr); mistake != "" {
+		return fmt.Errorf("line %d cannot work: %s", e.Line, mistake)
+	}
 	reason := errors.Unwrap(err) // does not quote the line, unless it is a *net.DNSError
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
 		reason = errors.New(dns.Err)
 	}
 	if reason == nil {
-		return fmt.Errorf("line %d is not an address; want HOST or HOST:PORT", line)
+		return fmt.Errorf("line %d is not an address; want HOST or HOST:PORT", e.Line)
 	}
-	return fmt.Errorf("line %d: %w", line, reason)
-}
-
-// inParallel calls f for each number below n, up to lookUpsMax concurrently.
-func inParallel(n int, f func(i int)) {
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range min(n, lookUpsMax) {
-		wg.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				f(i)
-			}
-		})
-	}
-	wg.Wait()
+	return fmt.Errorf("line %d: %w", e.Line, reason)
 }
 
 func (a joinAddr) lookUp(ctx context.Context, r Resolver) resolved {
@@ -192,7 +210,7 @@ func (a joinAddr) lookUp(ctx context.Context, r Resolver) resolved {
 		err = errNoAddresses
 	}
 	if err != nil {
-		return resolved{err: fmt.Errorf("failed to resolve %s: %w", a.text, err)}
+		return resolved{err: fmt.Errorf("failed to resolve %s: %w%s", a.text, err, mistakeHint(a.text))}
 	}
 	var result resolved
 	for _, ip := range ips[:min(len(ips), hostAddrsMax)] {
@@ -212,4 +230,12 @@ func (a joinAddr) literal() []membership.JoinTarget {
 
 func (a joinAddr) target(ip netip.Addr) membership.JoinTarget {
 	return membership.JoinTarget{Name: a.name, Addr: netip.AddrPortFrom(ip.Unmap(), a.port)}
+}
+
+// mistakeHint returns why a join address can never work, in parentheses, or "".
+func mistakeHint(text string) string {
+	if mistake := addrlist.Mistake(text); mistake != "" {
+		return " (" + mistake + ")"
+	}
+	return ""
 }

@@ -17,11 +17,13 @@ import (
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/swim"
+	"serf/transport"
 )
 
-// listDialsMax is the number of addresses of a list that are contacted concurrently. One that
-// responds is enough. A list may contain all members of a large cluster.
-const listDialsMax = 3
+// programInterval is the minimum time between two runs of a program, which often asks an interface
+// with a quota. It is a little shorter than the intervals of seeds and of JoinRetry, so that each
+// of their rounds gets a new answer.
+const programInterval = seedsIntervalShort - time.Second
 
 // joinList is a join address that stands for any number of members:
 //
@@ -29,8 +31,6 @@ const listDialsMax = 3
 //	srv+NAME         the hosts and ports in SRV records; also written dnssrv+NAME
 //	file:PATH        the addresses in a file, one per line
 //	exec:COMMAND     the IP addresses that a program prints
-//
-// Lists of Config.Seeds remember the last result.
 type joinList struct {
 	text   string
 	dns    *joinAddr       // for dns+; otherwise nil
@@ -38,15 +38,17 @@ type joinList struct {
 	source addrlist.Source // for file: and exec:
 	isSeed bool            // Config.Seeds contains it
 
-	mu      sync.Mutex
-	total   int                     // number of addresses in the last result
-	targets []membership.JoinTarget // some of them
-	err     error                   // of the last lookup
-	ranAt   time.Time               // last start of the program
+	mu      sync.Mutex // held while the program runs
+	ranAt   time.Time
+	lastRun listAnswer
 }
 
-// errOnlySelf reports a list that contains only this agent.
-var errOnlySelf = errors.New("it contains only the address of this agent")
+// listAnswer is the result of reading a list. It must not be modified.
+type listAnswer struct {
+	entries []addrlist.Entry
+	at      time.Time // of its arrival
+	err     error
+}
 
 // parseJoinList returns nil if text is an address of a single host.
 func parseJoinList(text string) (*joinList, error) {
@@ -118,70 +120,41 @@ func seedLists(seeds []string) map[string]*joinList {
 // isLocal reports whether l reads a file or runs a program.
 func (l *joinList) isLocal() bool { return l.dns == nil && l.srv == "" }
 
-// lookUp returns up to hostAddrsMax random targets of l, without this agent, and the total number
-// of addresses. If the lookup fails, it returns those of the previous one. The error is errOnlySelf
-// if there is no other agent.
-func (l *joinList) lookUp(ctx context.Context, a *Agent) (_ []membership.JoinTarget, total int, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.isDue() {
-		targets, err := l.find(ctx, a)
-		l.err = err
-		if err == nil || errors.Is(err, errOnlySelf) {
-			l.targets = targets
+func (l *joinList) isProgram() bool { return l.isLocal() && l.source.IsProgram() }
+
+// lookUp returns the current addresses of l. Those of a program can be programInterval old.
+func (l *joinList) lookUp(ctx context.Context, r Resolver) (answer listAnswer) {
+	if l.isProgram() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if time.Since(l.ranAt) < programInterval {
+			return l.lastRun
 		}
+		defer func(start time.Time) {
+			if ctx.Err() == nil { // otherwise the program was killed for this caller only
+				l.ranAt, l.lastRun = start, answer
+			}
+		}(time.Now())
 	}
-	if len(l.targets) == 0 {
-		return nil, l.total, l.err
-	}
-	if l.err != nil {
-		a.log.PrintfLimitedFor(l.text, "list", journal.Warn, "agent", "%v; using the addresses of the last lookup", l.err)
-	}
-	targets := slices.Clone(l.targets)
-	rand.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
-	return targets, l.total, nil
-}
-
-// isDue reports whether the next lookup may take place. Programs often ask an interface with a
-// quota, so that they run less often than join attempts.
-func (l *joinList) isDue() bool {
-	if !l.isLocal() || !l.source.IsProgram() {
-		return true
-	}
-	interval := seedsInterval
-	if l.err != nil {
-		interval = seedsIntervalAlone
-	}
-	if !l.ranAt.IsZero() && time.Since(l.ranAt) < interval {
-		return false
-	}
-	l.ranAt = time.Now()
-	return true
-}
-
-// find looks up the targets of l.
-func (l *joinList) find(ctx context.Context, a *Agent) ([]membership.JoinTarget, error) {
-	entries, err := l.read(ctx, a.joins.resolver)
+	entries, err := l.read(ctx, r)
 	if err != nil {
-		return nil, fmt.Errorf("failed to resolve %s: %w%s", l.text, err, l.hint(err))
+		return listAnswer{at: time.Now(), err: fmt.Errorf("failed to resolve %s: %w%s", l.text, err, l.hint(err))}
 	}
-	l.total = len(entries)
-	rand.Shuffle(l.total, func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
-	// One more than needed, because this agent may be among them.
-	targets, failures := resolveEntries(ctx, a.joins.resolver, entries[:min(l.total, hostAddrsMax+1)], DefaultPort)
-	isSelf := a.selfAddrs()
-	targets = slices.DeleteFunc(targets, func(t membership.JoinTarget) bool { return isSelf(t.Addr) })
-	switch {
-	case len(targets) > 0:
-	case len(failures) > 0:
-		return nil, fmt.Errorf("failed to resolve %s: %w", l.text, failures[0])
-	default:
-		return nil, fmt.Errorf("failed to join %s: %w", l.text, errOnlySelf)
+	return listAnswer{entries: entries, at: time.Now()}
+}
+
+// sample returns random entries: one more than hostAddrsMax, because this agent may be among them.
+func sample(entries []addrlist.Entry) []addrlist.Entry {
+	entries = slices.Clone(entries)
+	rand.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
+	return entries[:min(len(entries), hostAddrsMax+1)]
+}
+
+// logEntryError logs why an entry of l cannot be used, unless err is nil.
+func (l *joinList) logEntryError(log *journal.Journal, err error) {
+	if err != nil {
+		log.PrintfLimitedFor(err.Error(), "list entry", journal.Warn, "agent", "%s: %v", l.text, err)
 	}
-	for _, f := range failures {
-		a.log.PrintfLimitedFor(f.Error(), "list entry", journal.Warn, "agent", "%s: %v", l.text, f)
-	}
-	return targets[:min(len(targets), hostAddrsMax)], nil
 }
 
 // read returns the addresses in l, each in the form "[name/]host[:port]".
@@ -245,6 +218,8 @@ func (l *joinList) hint(err error) string {
 	switch {
 	case l.isLocal() || !isDNS && !errors.Is(err, errNoAddresses):
 		return ""
+	case mistakeHint(l.text) != "":
+		return mistakeHint(l.text)
 	case isDNS && strings.Contains(dns.Err, "dial tcp"):
 		return " (the response is too large for UDP, so the name server must also accept TCP)"
 	case isDNS && !dns.IsNotFound:
@@ -260,15 +235,32 @@ func (a *Agent) selfAddrs() func(netip.AddrPort) bool {
 	bound := a.LocalAddr()
 	own := []netip.AddrPort{bound, a.View().Local.Addr}
 	if bound.Addr().IsUnspecified() {
-		// After an error, the agent contacts itself, which is harmless.
-		list, _ := net.InterfaceAddrs()
-		for _, addr := range list {
-			if p, err := netip.ParsePrefix(addr.String()); err == nil {
-				own = append(own, netip.AddrPortFrom(p.Addr(), bound.Port()))
-			}
-		}
+		own = append(own, hostAddrs(bound.Port())...)
 	}
 	return func(addr netip.AddrPort) bool {
 		return slices.ContainsFunc(own, func(o netip.AddrPort) bool { return swim.SameAddr(o, addr) })
 	}
+}
+
+// hostAddrs returns the addresses of all interfaces with port. After an error there are none, and
+// the agent contacts itself, which is harmless.
+func hostAddrs(port uint16) (addrs []netip.AddrPort) {
+	list, _ := net.InterfaceAddrs()
+	for _, addr := range list {
+		if p, err := netip.ParsePrefix(addr.String()); err == nil {
+			addrs = append(addrs, netip.AddrPortFrom(p.Addr().Unmap(), port))
+		}
+	}
+	return addrs
+}
+
+// isUnboundOwnAddr reports whether f is the refusal of another address of this host, such as the
+// IPv4 address of an agent that is bound to IPv6. A list with that address means this agent. Other
+// loopback addresses of the bound family are not of this kind: they are for other agents.
+func (a *Agent) isUnboundOwnAddr(f membership.JoinFailure) bool {
+	bound, addr := unmap(a.LocalAddr()), f.Target.Addr
+	if addr.Addr().IsLoopback() && addr.Addr().Is4() == bound.Addr().Is4() {
+		return false
+	}
+	return transport.Refused(f.Err) && slices.Contains(hostAddrs(bound.Port()), addr)
 }

@@ -200,8 +200,9 @@ func TestInvalidLinesDoNotPreventJoin(t *testing.T) {
 	})
 }
 
+// A program runs again as often if its addresses are dead as if it has none.
 func TestProgramsRunAtIntervals(t *testing.T) {
-	for output, want := range map[string]int{"10.0.0.9": 4, "": 40} {
+	for output, want := range map[string]int{"10.0.0.9": 42, "": 42} {
 		withWorld(t, func(t *testing.T, w *world) {
 			dir := t.TempDir()
 			script := fmt.Sprintf("#!/bin/sh\necho x >>%s/runs\necho %s\n", dir, output)

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"serf/sim/testutil"
 	"serf/transport"
 	"serf/transport/envelope"
 )
@@ -44,9 +43,9 @@ func TestLabelIsIntroducedAndRemovedWithoutLoss(t *testing.T) {
 					{Label: label, LabelMode: envelope.LabelSend}, {Label: label, LabelMode: envelope.LabelAccept}, {},
 				} {
 					for _, a := range all {
-						testutil.Require(t, a.SetLabel(step.Label, step.LabelMode))
+						mustSucceed(t, a.SetLabel(step.Label, step.LabelMode))
 						for range 9 {
-							testutil.Require(t, all[events%3].UserEvent(t.Context(), "e", fmt.Appendf(nil, "%400d", events), false))
+							mustSucceed(t, all[events%3].UserEvent(t.Context(), "e", fmt.Appendf(nil, "%400d", events), false))
 							events++
 						}
 						w.pass(35 * time.Second)
@@ -99,11 +98,18 @@ func TestSetLabelReportsMistakes(t *testing.T) {
 		if a.SetLabel(strings.Repeat("x", 256), envelope.LabelAccept) == nil || a.SetLabel("x", 9) == nil {
 			t.Error("an invalid label or mode was accepted")
 		}
-		testutil.Require(t, a.SetLabel("prod", envelope.LabelSend))
+		mustSucceed(t, a.SetLabel("prod", envelope.LabelSend))
 		w.wantLine(a, `cluster label changed from none to "prod" (send)`)
 		w.wantLine(a, "[WARN] agent: cluster label change skips a step")
 		if got := a.Stats()["agent"]; got["cluster_label"] != "prod" || got["cluster_label_mode"] != "send" {
 			t.Errorf("stats: got %v", got)
 		}
 	})
+}
+
+func mustSucceed(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

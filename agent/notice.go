@@ -35,10 +35,10 @@ func logNotice(log *journal.Journal, self local, n membership.Notice) {
 		logSwim(log, self, n.Swim)
 	case membership.NoticeReconnect:
 		if n.Member.Name == "" { // a seed, which may no longer exist
-			log.Printf(journal.Debug, "serf", "attempting reconnect to seed %v", n.Member.Addr)
+			log.Printf(journal.Debug, "serf", "attempting reconnect to seed %v", unmap(n.Member.Addr))
 			return
 		}
-		log.PrintfLimitedFor(n.Member.Name, "reconnect", journal.Info, "serf", "attempting reconnect to %s %v", journal.QuoteUnprintable(n.Member.Name), n.Member.Addr)
+		log.PrintfLimitedFor(n.Member.Name, "reconnect", journal.Info, "serf", "attempting reconnect to %s %v", journal.QuoteUnprintable(n.Member.Name), unmap(n.Member.Addr))
 	case membership.NoticeDropped:
 		log.PrintfLimited("dropped message", journal.Warn, "serf", "ignored message: %v", n.Err)
 	case membership.NoticeQueueDepth:
@@ -178,9 +178,9 @@ func logConflict(log *journal.Journal, self local, e swim.Event) {
 // formatTarget formats a former member or a seed.
 func formatTarget(t membership.JoinTarget) string {
 	if t.Name == "" {
-		return t.Addr.String()
+		return unmap(t.Addr).String()
 	}
-	return journal.QuoteUnprintable(t.Name) + ": " + t.Addr.String()
+	return journal.QuoteUnprintable(t.Name) + ": " + unmap(t.Addr).String()
 }
 
 // logVoteResult logs the result of a vote on the local name. Without a majority this member keeps
@@ -216,9 +216,9 @@ func messageName(t swim.MessageType) string {
 func formatPeer(e swim.Event) string {
 	switch {
 	case e.Info == nil:
-		return e.From.String()
+		return unmap(e.From).String()
 	case e.From.IsValid():
-		return infoName(e.Info) + " " + e.From.String()
+		return infoName(e.Info) + " " + unmap(e.From).String()
 	}
 	return infoName(e.Info) + " " + infoAddr(e.Info).String()
 }
@@ -234,7 +234,7 @@ func infoAddr(i *swim.Info) netip.AddrPort {
 	if i == nil {
 		return netip.AddrPort{}
 	}
-	return netip.AddrPortFrom(i.Addr.Addr().Unmap(), i.Addr.Port())
+	return unmap(i.Addr)
 }
 
 // quoteAll returns names with unprintable ones quoted.

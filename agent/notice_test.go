@@ -51,6 +51,8 @@ func TestNoticeLines(t *testing.T) {
 		{swimNotice(swim.Event{Kind: swim.EventPushPull, From: addr}), "[DEBUG] memberlist: Initiating push/pull sync with: 127.0.0.72:7946"},
 		{swimNotice(swim.Event{Kind: swim.EventPushPullFailed, Info: info, Err: errors.New("EOF")}),
 			"[ERR] memberlist: Push/Pull with n2 127.0.0.72:7946 failed: EOF"},
+		{swimNotice(swim.Event{Kind: swim.EventPushPullFailed, From: netip.MustParseAddrPort("[::ffff:10.9.0.13]:7946"), Err: errors.New("EOF")}),
+			"[ERR] memberlist: Push/Pull with 10.9.0.13:7946 failed: EOF"},
 		{swimNotice(swim.Event{Kind: swim.EventReclaimed, Info: info, Other: other}),
 			"[INFO] memberlist: Updating address for left or failed node n2 from 127.0.0.72:7946 to 127.0.0.75:7946"},
 		{swimNotice(swim.Event{Kind: swim.EventConflict, Info: info, Other: other}),

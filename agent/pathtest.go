@@ -49,7 +49,7 @@ func ResolveJoinAddr(ctx context.Context, text string, defaultPort uint16) ([]ne
 	if err != nil {
 		return nil, fmt.Errorf("failed to resolve %s: %w", text, err)
 	}
-	targets, failures := resolveEntries(ctx, SystemResolver, entries, defaultPort)
+	targets, failures := resolveAll(ctx, SystemResolver, entries, defaultPort)
 	addrs := make([]netip.AddrPort, len(targets))
 	for i, t := range targets {
 		addrs[i] = t.Addr

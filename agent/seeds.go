@@ -4,159 +4,242 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
+	"serf/agent/internal/addrlist"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
 )
 
 const (
-	// seedsInterval is the time between lookups of the host names of seeds.
+	// seedsInterval is the time between lookups of a seed whose answer has probably not changed.
 	seedsInterval = 5 * time.Minute
-	// seedsIntervalAlone is the interval while no other member is alive. The seeds are then the
-	// only way to find other members.
-	seedsIntervalAlone = 30 * time.Second
-	// seedsBackoffMin is the first interval of a member that is alone. It doubles up to
-	// seedsIntervalAlone: when many members start together, the first lookup may find none of them.
+	// seedsIntervalShort is the interval while it may change: see seeds.isDue.
+	seedsIntervalShort = 30 * time.Second
+	// seedsBackoffMin is the first interval after the join, and of a member that is alone. It
+	// doubles up to seedsIntervalShort: when many members start together, the first lookup may find
+	// only some of them.
 	seedsBackoffMin = time.Second
+	// seedsUnsettled is how long answers are expected to change after the join or a departure.
+	seedsUnsettled = 5 * time.Minute
+	// answerAgeMax is the time after its arrival at which an answer is withdrawn from the state
+	// machine. The next one usually replaces it earlier.
+	answerAgeMax = 2 * seedsIntervalShort
 )
 
-// seeds keeps the state machine informed of the IP addresses of Config.Seeds.
+// seeds passes the addresses of Config.Seeds to the state machine, which merges with any peer
+// there. Hosts get addresses of former members within minutes. An address from a lookup is
+// therefore passed only if no member was alive at it then, and only until the next lookup ends,
+// with whatever result, or for answerAgeMax.
 type seeds struct {
-	agent *Agent
-	addrs []string
-	known [][]membership.JoinTarget // last known IP addresses of each of addrs
-	sent  []membership.JoinTarget   // last addresses passed to the state machine
+	agent   *Agent
+	fixed   []membership.JoinTarget // configured as IP addresses
+	named   []*seed
+	sent    []membership.JoinTarget // last addresses passed to the state machine
+	answers chan seedAnswer
 
-	backoff time.Duration // last interval of a member that is alone; 0: it is not
+	alive      []*membership.Member // at the last round
+	joinedAt   time.Time
+	departedAt time.Time
+	backoff    time.Duration // last interval between rounds
+}
+
+// seed is a host name or a list.
+type seed struct {
+	list *joinList // nil for a host name
+	host joinAddr
+
+	startedAt time.Time // of the last lookup
+	running   bool
+	failed    bool
+	missing   []membership.JoinTarget // addresses in the answer without an alive member
+	expires   time.Time               // of missing
+}
+
+// seedAnswer is what a lookup has found so far.
+type seedAnswer struct {
+	seed    *seed
+	missing []membership.JoinTarget
+	at      time.Time
+	done    bool
+	failed  bool
 }
 
 func newSeeds(a *Agent, addrs []string) *seeds {
-	s := &seeds{agent: a}
+	s := &seeds{agent: a, answers: make(chan seedAnswer)}
 	for _, text := range addrs {
 		if err := ValidateJoinAddr(text); err != nil {
 			a.log.Printf(journal.Warn, "agent", "ignored seed: %v", err)
-			continue
+		} else if list := a.joins.lists[text]; list != nil {
+			s.named = append(s.named, &seed{list: list})
+		} else if host, _ := parseJoinAddr(text, a.joins.port); host.literal() == nil {
+			s.named = append(s.named, &seed{host: host})
+		} else {
+			s.fixed = append(s.fixed, host.literal()...)
 		}
-		s.addrs = append(s.addrs, text)
 	}
-	s.known = make([][]membership.JoinTarget, len(s.addrs))
 	return s
 }
 
 // run starts after the first successful Join, which decides whether old events are delivered. It
-// returns when ctx ends, or after the first lookup if no seed has a host name.
+// returns when ctx ends, or early if all seeds are IP addresses. Each lookup has its own goroutine,
+// so that a slow one delays neither the others nor the withdrawal of old answers.
 func (s *seeds) run(ctx context.Context) {
-	select {
-	case <-s.agent.joins.joined:
-	case <-ctx.Done():
+	if !receive(ctx, s.agent.joins.joined) {
 		return
 	}
+	s.joinedAt = time.Now()
+	var lookUps sync.WaitGroup
+	defer lookUps.Wait()
+	round := time.NewTimer(0)
+	defer round.Stop()
 	for {
-		named := s.lookUp(ctx)
-		s.send(ctx)
-		if !named && s.sent != nil || !s.wait(ctx) {
+		expiry := s.send(ctx)
+		if len(s.named) == 0 {
+			return
+		}
+		select {
+		case <-round.C:
+			round.Reset(s.startRound(ctx, &lookUps))
+		case a := <-s.answers:
+			a.seed.missing, a.seed.expires = a.missing, a.at.Add(answerAgeMax)
+			a.seed.running, a.seed.failed = !a.done, a.failed
+		case <-expiry:
+		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// lookUp updates s.known. If a lookup fails, the previous addresses are kept. It reports whether
-// any seed has a host name.
-func (s *seeds) lookUp(ctx context.Context) (named bool) {
-	for i, text := range s.addrs {
-		if list := s.agent.joins.lists[text]; list != nil {
-			named = true
-			s.known[i] = s.missing(ctx, list)
-			continue
-		}
-		addr, err := parseJoinAddr(text, s.agent.joins.port)
-		if err != nil {
-			continue // newSeeds has checked it
-		}
-		result := resolved{targets: addr.literal()}
-		if result.targets == nil {
-			named = true
-			result = addr.lookUp(ctx, s.agent.joins.resolver)
-		}
-		if result.err != nil {
-			s.agent.log.PrintfLimited("seeds", journal.Debug, "agent", "%v", result.err)
-			continue
-		}
-		if !sameTargets(result.targets, s.known[i]) {
-			s.known[i] = result.targets
+// startRound starts the lookups that are due, and returns the time until the next round.
+func (s *seeds) startRound(ctx context.Context, lookUps *sync.WaitGroup) time.Duration {
+	now, alive := time.Now(), s.agent.aliveMembers()
+	present, alone := addrsOf(alive), len(alive) <= 1
+	if slices.ContainsFunc(s.alive, func(m *membership.Member) bool { return !present[unmap(m.Addr)] }) {
+		s.departedAt = now
+	}
+	if alone && len(s.alive) > 1 {
+		s.backoff = 0
+	}
+	s.alive = alive
+	for _, seed := range s.named {
+		if !seed.running && (alone || s.isDue(seed, now)) {
+			seed.running, seed.startedAt = true, now
+			lookUps.Go(func() { s.lookUp(ctx, seed) })
 		}
 	}
-	return named
+	s.backoff = min(max(2*s.backoff, seedsBackoffMin), seedsIntervalShort)
+	return s.backoff
 }
 
-// sameTargets reports whether a and b contain the same targets, in any order. Name servers change
-// the order of addresses.
-func sameTargets(a, b []membership.JoinTarget) bool {
-	return len(a) == len(b) && !slices.ContainsFunc(a, func(t membership.JoinTarget) bool {
-		return !slices.Contains(b, t)
+// isDue reports whether a member that is not alone looks up seed in this round. Programs often ask
+// an interface with a quota. Departures and dead addresses, which large clusters always have,
+// therefore do not make them run more often.
+func (s *seeds) isDue(seed *seed, now time.Time) bool {
+	switch {
+	case now.Sub(s.joinedAt) < seedsUnsettled, now.Sub(seed.startedAt) >= seedsInterval:
+		return true
+	case seed.list != nil && seed.list.isProgram():
+		return false
+	}
+	return seed.failed || len(seed.missing) > 0 || now.Sub(s.departedAt) < seedsUnsettled
+}
+
+// lookUp reports the answer for seed to run, and again whenever host names in it were resolved.
+func (s *seeds) lookUp(ctx context.Context, seed *seed) {
+	report := func(a seedAnswer) {
+		select {
+		case s.answers <- a:
+		case <-ctx.Done():
+		}
+	}
+	answer := s.read(ctx, seed)
+	if answer.err != nil {
+		s.agent.log.PrintfLimitedFor(answer.err.Error(), "seeds", journal.Debug, "agent", "%v", answer.err)
+	}
+	present, isSelf := addrsOf(s.agent.aliveMembers()), s.agent.selfAddrs()
+	isKnown := func(t membership.JoinTarget) bool { return present[t.Addr] || isSelf(t.Addr) }
+	// Members are removed before the sample is drawn, since a long list consists mostly of them.
+	entries := slices.DeleteFunc(slices.Clone(answer.entries), func(e addrlist.Entry) bool {
+		host, err := parseJoinAddr(e.Addr, DefaultPort)
+		return err == nil && slices.ContainsFunc(host.literal(), isKnown)
 	})
+	result, limit := seedAnswer{seed: seed, at: answer.at, failed: answer.err != nil}, hostAddrsMax
+	if seed.list != nil {
+		limit = listDialsMax
+	}
+	names, cancel := context.WithDeadline(ctx, answer.at.Add(answerAgeMax))
+	defer cancel()
+	for batch := range resolve(names, s.agent.joins.resolver, sample(entries), DefaultPort) {
+		for _, r := range batch {
+			if seed.list != nil {
+				seed.list.logEntryError(s.agent.log, r.err)
+			}
+			result.missing = slices.Concat(result.missing, slices.DeleteFunc(r.targets, isKnown))
+		}
+		result.missing = result.missing[:min(len(result.missing), limit)]
+		report(result)
+	}
+	result.done = true
+	report(result)
 }
 
-// missing returns a few random addresses of list at which no member is alive.
-func (s *seeds) missing(ctx context.Context, list *joinList) []membership.JoinTarget {
-	targets, _, err := list.lookUp(ctx, s.agent)
-	if err != nil {
-		s.agent.log.PrintfLimitedFor(list.text, "seeds", journal.Debug, "agent", "%v", err)
+// read returns the current addresses of seed.
+func (s *seeds) read(ctx context.Context, seed *seed) listAnswer {
+	if seed.list != nil {
+		return seed.list.lookUp(ctx, s.agent.joins.resolver)
 	}
-	alive := make(map[netip.AddrPort]bool)
-	for _, m := range s.agent.Members() {
-		if m.Status == eventbus.StatusAlive {
-			alive[netip.AddrPortFrom(m.Addr.Addr().Unmap(), m.Addr.Port())] = true
+	r := seed.host.lookUp(ctx, s.agent.joins.resolver)
+	answer := listAnswer{at: time.Now(), err: r.err}
+	for _, t := range r.targets {
+		text := t.Addr.String()
+		if t.Name != "" {
+			text = t.Name + "/" + text
+		}
+		answer.entries = append(answer.entries, addrlist.Entry{Addr: text})
+	}
+	return answer
+}
+
+// send passes the current addresses to the state machine if they have changed. The result receives
+// when the first of them expires.
+func (s *seeds) send(ctx context.Context) (expiry <-chan time.Time) {
+	targets, first := slices.Clone(s.fixed), 2*answerAgeMax
+	for _, seed := range s.named {
+		if left := time.Until(seed.expires); left > 0 && len(seed.missing) > 0 {
+			targets = append(targets, seed.missing...)
+			first = min(first, left)
+			expiry = time.After(first)
 		}
 	}
-	targets = slices.DeleteFunc(targets, func(t membership.JoinTarget) bool { return alive[t.Addr] })
-	return targets[:min(len(targets), listDialsMax)]
-}
-
-// send passes the addresses to the state machine if they have changed.
-func (s *seeds) send(ctx context.Context) {
-	targets := slices.Concat(s.known...)
 	if slices.Equal(targets, s.sent) {
-		return
+		return expiry
 	}
-	_, err := s.agent.do(ctx, command{run: func(l *loop, now time.Time) error {
+	// This fails only if the agent stops.
+	_, _ = s.agent.do(ctx, command{run: func(l *loop, now time.Time) error {
 		l.cluster.SetSeeds(now, targets)
 		return nil
 	}})
-	if err == nil {
-		s.sent = targets
-	}
+	s.sent = targets
+	return expiry
 }
 
-// wait waits until the next lookup. It returns false if ctx ends first.
-func (s *seeds) wait(ctx context.Context) bool {
-	for waited := time.Duration(0); waited < seedsInterval; {
-		delay := seedsIntervalAlone
-		alone := !s.agent.hasPeers()
-		if alone {
-			s.backoff = min(max(2*s.backoff, seedsBackoffMin), seedsIntervalAlone)
-			delay = s.backoff
-		} else {
-			s.backoff = 0
-		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
-			return false
-		}
-		if alone || !s.agent.hasPeers() {
-			return true
-		}
-		waited += delay
-	}
-	return true
+// aliveMembers returns the members that are alive, including the local one.
+func (a *Agent) aliveMembers() []*membership.Member {
+	return slices.DeleteFunc(slices.Clone(a.Members()), func(m *membership.Member) bool { return m.Status != eventbus.StatusAlive })
 }
 
-// hasPeers reports whether another member is alive.
-func (a *Agent) hasPeers() bool {
-	return slices.ContainsFunc(a.Members(), func(m *membership.Member) bool {
-		return m.Name != a.name && m.Status == eventbus.StatusAlive
-	})
+func addrsOf(members []*membership.Member) map[netip.AddrPort]bool {
+	addrs := make(map[netip.AddrPort]bool, len(members))
+	for _, m := range members {
+		addrs[unmap(m.Addr)] = true
+	}
+	return addrs
+}
+
+// unmap returns addr with an IPv4 address in its short form.
+func unmap(addr netip.AddrPort) netip.AddrPort {
+	return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 }

@@ -62,6 +62,12 @@ func (s Source) Check() error {
 // IsProgram reports whether s is a program.
 func (s Source) IsProgram() bool { return s.file == "" }
 
+// IsRegularFile reports whether s is a file that exists and can be read more than once.
+func (s Source) IsRegularFile() bool {
+	info, err := os.Stat(s.file)
+	return err == nil && info.Mode().IsRegular()
+}
+
 // Entry is an address in a list.
 type Entry struct {
 	Addr string

@@ -161,3 +161,27 @@ func TestAgentContactsFewAddressesOfLargeName(t *testing.T) {
 		t.Errorf("%d connections, %v, want 32", n, err)
 	}
 }
+
+// The first name server drops all packets, and the name is in the third search domain.
+func TestNameIsJoinedWithFirstNameServerDown(t *testing.T) {
+	t.Parallel()
+	l := newLAN(t)
+	dns := newNameServer(t, l)
+	ns, addr := l.host(t)
+	dns.start(t, addr)
+	dns.agentFor(ns, addr).start(t)
+	ip(t, "-n", dns.ns, "addr", "add", "10.91.255.253/16", "dev", "br0")
+	ip(t, "netns", "exec", dns.ns, "nft", "add table ip t; add chain ip t in { type filter hook input priority 0; }; "+
+		"add rule ip t in ip daddr 10.91.255.253 drop")
+	resolv := "nameserver 10.91.255.253\nnameserver " + dns.addr + "\nsearch a.test b.test test\n"
+	mustSucceed(t, os.WriteFile(dns.resolv, []byte(resolv), 0o644))
+	var all []*agent
+	for _, seed := range []string{"serf", "dns+serf"} {
+		ns, addr := l.host(t)
+		all = append(all, dns.agentFor(ns, addr, "SERF_AGENT_RETRY_JOIN="+seed))
+		all[len(all)-1].start(t)
+	}
+	for _, a := range all {
+		logs(t, a, "Join completed")
+	}
+}

@@ -1,0 +1,301 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"serf/agent/journal"
+	"serf/membership"
+)
+
+const (
+	// listDialsMax is the number of addresses of a list that are contacted together. One that
+	// responds is enough. A list may contain all members of a large cluster.
+	listDialsMax = 3
+	// listDelay is the time after which the next addresses of a list are contacted, although the
+	// previous ones have not failed yet. Hosts that are gone take the whole stream timeout.
+	listDelay = 500 * time.Millisecond
+	// listGrace is how long a successful join waits for other addresses of lists. Their responses
+	// would otherwise arrive after Join has returned, and make newer events count as old ones.
+	listGrace = 250 * time.Millisecond
+	// lookUpGrace is the time from its start after which a successful join abandons lookups.
+	lookUpGrace = 10 * time.Second
+)
+
+// joinAttempt is one call of Join. It contacts each address as soon as it is known, so that a slow
+// lookup or a dead host does not delay the others.
+type joinAttempt struct {
+	agent     *Agent
+	replay    bool
+	succeeded chan struct{} // closed when the first address was joined
+
+	mu     sync.Mutex
+	tried  map[netip.AddrPort]bool
+	joined int
+	err    error // why addresses could not be contacted at all
+}
+
+// join returns the number of addresses that were joined. failures contains an error for each of
+// addrs that was not. There is none for a seed that leads only to this agent.
+func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
+	j := &joinAttempt{agent: a, replay: replay, succeeded: make(chan struct{}), tried: make(map[netip.AddrPort]bool)}
+	lists, hosts, failures := a.joins.joinLists(addrs)
+	lookUps, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(a.ctx, cancel)()
+	graceEnd := time.After(lookUpGrace)
+	go func() {
+		if receive(lookUps, j.succeeded) && receive(lookUps, graceEnd) {
+			cancel()
+		}
+	}()
+
+	var wg sync.WaitGroup
+	wg.Go(func() { failures = append(failures, j.joinHosts(ctx, lookUps, hosts)...) })
+	attempts := make([]listAttempt, len(lists))
+	for i, l := range lists {
+		attempts[i] = listAttempt{joinAttempt: j, list: l}
+		wg.Go(func() { attempts[i].run(lookUps) })
+	}
+	wg.Wait()
+	for _, l := range attempts {
+		if err := l.failure(); err != nil && (j.joined == 0 || l.contacted == 0) {
+			failures = append(failures, err)
+		}
+	}
+	switch {
+	case j.joined > 0:
+	case a.ctx.Err() != nil:
+		return 0, nil, ErrClosed
+	case j.err != nil:
+		return 0, nil, j.err
+	case len(j.tried) == 0:
+		err = ctx.Err()
+	}
+	return j.joined, failures, err
+}
+
+// receive waits for c. It returns false if ctx ends first.
+func receive[T any](ctx context.Context, c <-chan T) bool {
+	select {
+	case <-c:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// joinHosts contacts all addresses of hosts. It returns the errors of lookups, and then those of
+// contacts, each in the order of hosts.
+func (j *joinAttempt) joinHosts(ctx, lookUps context.Context, hosts []string) []error {
+	unresolved, failed := make([]error, len(hosts)), make([][]error, len(hosts))
+	var wg sync.WaitGroup
+	slots := make(chan struct{}, lookUpsMax)
+	for batch := range resolve(lookUps, j.agent.joins.resolver, listEntries(hosts), j.agent.joins.port) {
+		var targets []membership.JoinTarget
+		owner := make(map[netip.AddrPort]int)
+		for _, r := range batch {
+			unresolved[r.index] = r.err
+			for _, t := range r.targets {
+				if j.claim(t.Addr) {
+					targets, owner[t.Addr] = append(targets, t), r.index
+				}
+			}
+		}
+		if len(targets) == 0 {
+			continue
+		}
+		slots <- struct{}{}
+		wg.Go(func() {
+			for _, f := range j.contact(ctx, targets) {
+				i := owner[f.Target.Addr]
+				failed[i] = append(failed[i], j.explain(f))
+			}
+			<-slots
+		})
+	}
+	wg.Wait()
+	return slices.DeleteFunc(append(unresolved, slices.Concat(failed...)...), func(err error) bool { return err == nil })
+}
+
+// claim reports whether addr is new to this attempt.
+func (j *joinAttempt) claim(addr netip.AddrPort) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	isNew := !j.tried[addr]
+	j.tried[addr] = true
+	return isNew
+}
+
+// contact joins targets concurrently, and returns those that have failed.
+func (j *joinAttempt) contact(ctx context.Context, targets []membership.JoinTarget) []membership.JoinFailure {
+	done, err := j.agent.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
+		return l.cluster.Join(now, tok, targets, !j.replay)
+	}})
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if done.Joined == 0 && len(done.Failures) == 0 {
+		j.err = err
+		for _, t := range targets {
+			done.Failures = append(done.Failures, membership.JoinFailure{Target: t, Err: err})
+		}
+	}
+	if j.joined == 0 && done.Joined > 0 {
+		close(j.succeeded)
+	}
+	j.joined += done.Joined
+	return done.Failures
+}
+
+func (j *joinAttempt) explain(f membership.JoinFailure) error {
+	return joinFailure(f, j.agent.labels.current.Load().SentLabel())
+}
+
+// listAttempt joins one member of a list.
+type listAttempt struct {
+	*joinAttempt
+	list *joinList
+
+	total      int                     // number of addresses in the list
+	waiting    []membership.JoinTarget // not contacted yet
+	started    int                     // contacts
+	contacted  int                     // started, without those that have led to this host
+	pending    int                     // contacts in progress
+	hasSelf    bool                    // the list contains this agent
+	unresolved error                   // of the list, or of its first entry that has failed
+	lastFail   error                   // of a contact
+}
+
+// run contacts listDialsMax addresses at a time until the join has succeeded, or all have failed.
+func (l *listAttempt) run(ctx context.Context) {
+	answer := l.list.lookUp(ctx, l.agent.joins.resolver)
+	l.total, l.unresolved = len(answer.entries), answer.err
+
+	ctx, cancel := context.WithCancel(ctx)
+	var contacts sync.WaitGroup
+	defer contacts.Wait()
+	defer cancel()
+	arrivals := resolve(ctx, l.agent.joins.resolver, sample(answer.entries), DefaultPort)
+	results := make(chan []membership.JoinFailure, hostAddrsMax)
+	delay := time.NewTicker(listDelay)
+	defer delay.Stop()
+	succeeded := l.succeeded
+	var graceEnd <-chan time.Time
+	for due := false; ; {
+		if ctx.Err() != nil {
+			l.waiting = nil
+		}
+		// The first addresses are contacted in any case: each list may stand for another group.
+		if (due || l.pending == 0 && arrivals == nil) && (graceEnd == nil || l.started == 0) {
+			for _, t := range l.next() {
+				contacts.Go(func() { results <- l.contact(ctx, []membership.JoinTarget{t}) })
+				due = false
+				delay.Reset(listDelay)
+			}
+		}
+		if l.pending == 0 && arrivals == nil {
+			return
+		}
+		select {
+		case batch, ok := <-arrivals:
+			if l.add(batch); !ok {
+				arrivals = nil
+			}
+		case failures := <-results:
+			l.finish(failures)
+			if len(failures) == 0 && graceEnd == nil {
+				succeeded, graceEnd = nil, time.After(listGrace)
+			}
+		case <-delay.C:
+			due = true
+		case <-succeeded:
+			succeeded, graceEnd = nil, time.After(listGrace)
+		case <-graceEnd:
+			return
+		}
+	}
+}
+
+// add queues the addresses in batch, except those of this agent.
+func (l *listAttempt) add(batch []resolved) {
+	isSelf := l.agent.selfAddrs()
+	for _, r := range batch {
+		if r.err != nil && l.unresolved == nil {
+			l.unresolved = fmt.Errorf("failed to resolve %s: %w", l.list.text, r.err)
+		}
+		l.list.logEntryError(l.agent.log, r.err)
+		for _, t := range r.targets {
+			if isSelf(t.Addr) {
+				l.hasSelf = true
+			} else if l.started+len(l.waiting) < hostAddrsMax {
+				l.waiting = append(l.waiting, t)
+			}
+		}
+	}
+}
+
+// next returns and logs the addresses to contact next.
+func (l *listAttempt) next() (targets []membership.JoinTarget) {
+	var texts []string
+	for len(l.waiting) > 0 && len(targets) < listDialsMax {
+		t := l.waiting[0]
+		if l.waiting = l.waiting[1:]; l.claim(t.Addr) {
+			targets, texts = append(targets, t), append(texts, t.Addr.String())
+		}
+	}
+	if name, list := journal.QuoteUnprintable(l.list.text), strings.Join(texts, ", "); l.started == 0 && len(texts) > 0 {
+		l.agent.log.Printf(journal.Info, "agent", "resolved %s to %s, trying %s", name, addressCount(l.total), list)
+	} else if len(texts) > 0 {
+		l.agent.log.Printf(journal.Info, "agent", "no address of %s has responded, trying %s", name, list)
+	}
+	n := len(targets)
+	l.started, l.contacted, l.pending = l.started+n, l.contacted+n, l.pending+n
+	return targets
+}
+
+func addressCount(n int) string {
+	if n == 1 {
+		return "1 address"
+	}
+	return fmt.Sprintf("%d addresses", n)
+}
+
+// finish records the result of one contact.
+func (l *listAttempt) finish(failures []membership.JoinFailure) {
+	l.pending--
+	for _, f := range failures {
+		if l.agent.isUnboundOwnAddr(f) {
+			l.hasSelf = true
+			l.contacted--
+		} else {
+			l.lastFail = l.explain(f)
+		}
+	}
+}
+
+// errOnlySelf reports a list that contains only this agent.
+var errOnlySelf = errors.New("it contains only the address of this agent")
+
+// failure returns why no member of the list was joined. It returns nil if the list contains only
+// this agent and is a seed: it is then looked up again.
+func (l *listAttempt) failure() error {
+	text, port, hint := l.list.text, l.agent.joins.port, ""
+	if l.list.dns != nil && l.list.dns.port == DefaultPort && port != DefaultPort {
+		hint = fmt.Sprintf(" (this agent uses port %d; to join the same port, use dns+%s:%d)", port, l.list.dns.host, port)
+	}
+	switch {
+	case l.contacted == 0 && l.unresolved == nil && l.hasSelf && !l.list.isSeed:
+		return fmt.Errorf("failed to join %s: %w", text, errOnlySelf)
+	case l.contacted == 0:
+		return l.unresolved
+	case l.contacted == 1:
+		return fmt.Errorf("%s: %w%s", text, l.lastFail, hint)
+	}
+	return fmt.Errorf("%s: none of %d addresses responded; the last error was: %w%s", text, l.contacted, l.lastFail, hint)
+}
