@@ -16,7 +16,6 @@ import (
 
 	"serf/agent"
 	"serf/eventbus"
-	"serf/membership"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -25,8 +24,11 @@ const (
 	// lookUpTimeout limits the lookup of a join address, and dialTimeout a connection to it.
 	lookUpTimeout = 4 * time.Second
 	dialTimeout   = 2 * time.Second
-	// seedAddrsMax is the number of addresses of one name that are contacted.
-	seedAddrsMax = 3
+	// seedAddrsMax is the number of addresses of one name that are contacted, concurrently. Those
+	// without a member come first.
+	seedAddrsMax = 32
+	// seedMembersMax is the number of addresses of members among them.
+	seedMembersMax = 3
 )
 
 // seed is a tested join address.
@@ -35,6 +37,8 @@ type seed struct {
 	self  bool       // all its addresses are those of this agent
 	addr  netip.Addr // one of them
 	check Check      // what is wrong with it; without a Result if it is usable
+	// outside are the addresses in a list at which an agent responds, but no member is known.
+	outside []netip.AddrPort
 }
 
 // checkSeeds tests the join addresses. A join address that does not work is more serious if no
@@ -64,6 +68,9 @@ func (r *run) checkSeeds() {
 		}
 	}
 	for _, s := range seeds {
+		if len(s.outside) > 0 {
+			r.report(s.hasNonMembers())
+		}
 		if s.self && alone && usable == 0 {
 			s.check = s.isThisHost()
 		}
@@ -119,6 +126,17 @@ func (s *seed) isThisHost() Check {
 	return Check{ID: "seeds", Result: Fail, Text: text, Remedy: remedy, Address: s.text}
 }
 
+// hasNonMembers returns the finding for a list that leads to agents outside of this cluster.
+func (s *seed) hasNonMembers() Check {
+	more := ""
+	if n := len(s.outside) - 1; n > 0 {
+		more = fmt.Sprintf(" and %d more", n)
+	}
+	return Check{ID: "seeds", Result: Warn, Address: s.text,
+		Text:   fmt.Sprintf("%s: an agent responds at %v%s, where no member is known; the cluster is possibly split", s.text, s.outside[0], more),
+		Remedy: fmt.Sprintf("serf join '%v', if that agent belongs to this cluster; otherwise remove its address from the list", s.outside[0])}
+}
+
 // testSeed looks up a join address and connects to it.
 func (r *run) testSeed(text string) seed {
 	s := seed{text: text}
@@ -129,30 +147,64 @@ func (r *run) testSeed(text string) seed {
 	ctx, cancel := context.WithTimeout(r.ctx, lookUpTimeout)
 	defer cancel()
 	addrs, err := agent.ResolveJoinAddr(ctx, text, r.Bind.Port())
-	if len(addrs) == 0 {
+	switch {
+	case len(addrs) == 0 && ctx.Err() != nil:
+		s.check = Check{ID: "seeds", Result: Warn, Address: text, Remedy: "check that each name server in /etc/resolv.conf responds",
+			Text: fmt.Sprintf("%s was not tested: its lookup takes more than %v, which delays joins", text, lookUpTimeout)}
+		return s
+	case len(addrs) == 0:
 		s.fail("seeds", "correct the address, or the name in DNS or /etc/hosts", "%v", err)
 		return s
 	}
-	s.addr, s.self = addrs[0].Addr(), true
+	s.addr = addrs[0].Addr()
+	addrs = slices.DeleteFunc(addrs, r.isSelf)
+	s.self = len(addrs) == 0
+	addrs, nonMembers := r.chooseAddrs(addrs)
+	errs := make([]error, len(addrs))
+	var wg sync.WaitGroup
 	for i, addr := range addrs {
-		if r.isSelf(addr) {
-			continue
+		wg.Go(func() { errs[i] = r.contact(addr) })
+	}
+	wg.Wait()
+	for i, addr := range addrs {
+		switch {
+		case !slices.Contains(errs, nil): // one address that responds is enough
+			s.explain(r, addr, errs[i])
+		// A host name may be that of a load balancer, and a member may listen on both families.
+		case errs[i] == nil && i < nonMembers && r.Agent != nil && isList(text) && addr.Addr().Is4() == r.advertised().Addr().Unmap().Is4():
+			s.outside = append(s.outside, addr)
 		}
-		s.self = false
-		if r.isFailedMember(addr) {
-			continue // the tests between members report it
-		}
-		if i >= seedAddrsMax {
-			break
-		}
-		err := r.contact(addr)
-		if err == nil {
-			s.check = Check{} // one address that responds is enough
-			return s
-		}
-		s.explain(r, addr, err)
 	}
 	return s
+}
+
+// isList reports whether a join address stands for any number of members.
+func isList(text string) bool {
+	return strings.Contains(text, "+") || strings.HasPrefix(text, "file:")
+}
+
+// chooseAddrs returns the addresses to contact. No member has the first nonMembers of them.
+func (r *run) chooseAddrs(addrs []netip.AddrPort) (chosen []netip.AddrPort, nonMembers int) {
+	status := make(map[netip.AddrPort]eventbus.Status)
+	if r.Agent != nil {
+		for _, m := range r.Agent.Members() {
+			if addr := netip.AddrPortFrom(m.Addr.Addr().Unmap(), m.Addr.Port()); status[addr] != eventbus.StatusAlive {
+				status[addr] = m.Status
+			}
+		}
+	}
+	var members []netip.AddrPort
+	for _, addr := range addrs {
+		switch s := status[addr]; {
+		case s == eventbus.StatusFailed && !r.options.Quick: // the tests between members report it
+		case s == eventbus.StatusNone || s == eventbus.StatusLeft:
+			chosen = append(chosen, addr)
+		case len(members) < seedMembersMax:
+			members = append(members, addr)
+		}
+	}
+	chosen = chosen[:min(len(chosen), seedAddrsMax-len(members))]
+	return append(chosen, members...), len(chosen)
 }
 
 // isSelf reports whether addr is the address of this agent.
@@ -162,13 +214,6 @@ func (r *run) isSelf(addr netip.AddrPort) bool {
 	}
 	listens := r.Bind.Addr().IsUnspecified() || r.Bind.Addr() == addr.Addr()
 	return listens && addr.Port() == r.Bind.Port() && (addr.Addr().IsLoopback() || interfaceOf(addr.Addr()) != nil)
-}
-
-// isFailedMember reports whether this agent considers the member at an address failed.
-func (r *run) isFailedMember(addr netip.AddrPort) bool {
-	return r.Agent != nil && !r.options.Quick && slices.ContainsFunc(r.Agent.Members(), func(m *membership.Member) bool {
-		return m.Addr == addr && m.Status == eventbus.StatusFailed
-	})
 }
 
 // contact tests whether a member responds at addr. Only TCP is tested: a packet from this agent
@@ -202,6 +247,11 @@ func (s *seed) explain(r *run, addr netip.AddrPort, err error) {
 			remedy += fmt.Sprintf(": the gossip port is usually %d", agent.DefaultPort)
 		}
 		s.fail("seeds", remedy, "%s refuses connections: no agent listens there", name)
+	case errors.Is(err, swim.ErrRemote) && strings.Contains(err.Error(), "cluster label"):
+		s.fail("seeds", "compare cluster_label and cluster_label_mode in serf info on both hosts", "%s rejects the cluster label of this agent", name)
+	case r.sendsLabel() && (isKeyError(err) || isOtherProtocol(err)):
+		s.fail("seeds", "compare cluster_label in serf info on both hosts, then the port and serf keys -list",
+			"%s does not understand this agent: it possibly has no cluster label", name)
 	case isKeyError(err):
 		s.fail("key", keyRemedy(err), "%s: %s", name, keyProblem(err))
 	case isOtherProtocol(err):
@@ -212,6 +262,15 @@ func (s *seed) explain(r *run, addr netip.AddrPort, err error) {
 		s.fail("seeds", fmt.Sprintf("open %d/TCP and %d/UDP between %s and %s, or check that the host is up",
 			addr.Port(), addr.Port(), r.advertised().Addr(), addr.Addr()), "%s does not respond", name)
 	}
+}
+
+// sendsLabel reports whether the agent sends a cluster label, which peers without one reject.
+func (r *run) sendsLabel() bool {
+	if r.Agent == nil {
+		return false
+	}
+	mode := r.Agent.Stats()["agent"]["cluster_label_mode"]
+	return mode == "send" || mode == "require"
 }
 
 // cause returns the innermost error, without the addresses that a net.OpError adds.
