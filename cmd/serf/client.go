@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -80,7 +82,7 @@ func (p *program) connect(c *cli.Context) (*rpc.Client, error) {
 
 // rpcOptions returns the connection settings from the flags or the environment.
 func (p *program) rpcOptions(c *cli.Context) (o rpc.Options, err error) {
-	o.Addr = p.setting(c, "rpc-addr", "SERF_RPC_ADDR", config.DefaultRPCAddr)
+	o.Addr = p.setting(c, "rpc-addr", "SERF_RPC_ADDR", p.agentAddr())
 	network, address, err := rpc.ParseAddress(o.Addr)
 	if err != nil {
 		return o, err
@@ -89,7 +91,7 @@ func (p *program) rpcOptions(c *cli.Context) (o rpc.Options, err error) {
 		o.Addr = address
 	}
 	p.addr = o.Addr
-	if o.AuthKey, err = p.rpcAuth(c); err != nil {
+	if o.AuthKey, err = p.rpcAuth(c, o.Addr); err != nil {
 		return o, err
 	}
 	if o.Timeout, err = p.timeoutOfRPC(c); err != nil {
@@ -121,13 +123,29 @@ func (p *program) rpcTLS(c *cli.Context) (*tls.Config, error) {
 	return nil, nil
 }
 
-// rpcAuth returns the token. Flags take precedence over the environment.
-func (p *program) rpcAuth(c *cli.Context) (string, error) {
+// agentAddr returns the RPC address of an agent with the environment of this command, such as that
+// of the same container.
+func (p *program) agentAddr() string {
+	return cmp.Or(strings.TrimSpace(p.getenv("SERF_AGENT_RPC_ADDR")), config.DefaultRPCAddr)
+}
+
+// isAgentAddr reports whether addr, a result of rpcOptions, is agentAddr.
+func (p *program) isAgentAddr(addr string) bool {
+	_, own, _ := rpc.ParseAddress(p.agentAddr())
+	return addr == own || addr == p.agentAddr()
+}
+
+// rpcAuth returns the token for the agent at addr. Flags take precedence over the environment. The
+// token in the variables of an agent is never sent to another one.
+func (p *program) rpcAuth(c *cli.Context, addr string) (string, error) {
 	token, path := c.String("rpc-auth"), c.String("rpc-auth-file")
 	name := "-rpc-auth and -rpc-auth-file"
 	if !c.IsSet("rpc-auth") && !c.IsSet("rpc-auth-file") {
 		token, path = p.getenv("SERF_RPC_AUTH"), p.getenv("SERF_RPC_AUTH_FILE")
 		name = "SERF_RPC_AUTH and SERF_RPC_AUTH_FILE"
+		if token == "" && path == "" && p.isAgentAddr(addr) {
+			return p.agentToken(), nil
+		}
 	}
 	switch {
 	case token != "" && path != "":
@@ -136,6 +154,19 @@ func (p *program) rpcAuth(c *cli.Context) (string, error) {
 		return token, nil
 	}
 	return config.ReadSecret(path)
+}
+
+// agentToken returns the token in the variables of an agent, or "". A user who cannot read its file
+// has the rights of clients without a token.
+func (p *program) agentToken() string {
+	if path := strings.TrimSpace(p.getenv("SERF_AGENT_RPC_AUTH_FILE")); path != "" {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+			return "" // the agent has already read a pipe
+		}
+		token, _ := config.ReadSecret(path)
+		return token
+	}
+	return p.getenv("SERF_AGENT_RPC_AUTH")
 }
 
 // timeoutOfRPC returns the timeout for short requests. 0 means the default.

@@ -115,6 +115,8 @@ func manClientEnvironment(commands []*cli.Command) string {
 			}
 		}
 	}
+	b.WriteString(".TP\n.B SERF_AGENT_RPC_ADDR, SERF_AGENT_RPC_AUTH, SERF_AGENT_RPC_AUTH_FILE\n" +
+		"Settings of an agent, used if no option or other variable replaces them. Its token is sent only to its address.\n")
 	return b.String() + ".TP\n.B NO_COLOR\nIf set, serf monitor prints the log without colors.\n"
 }
 
