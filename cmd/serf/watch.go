@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"sync"
 	"syscall"
 	"time"
 
@@ -49,9 +50,12 @@ func (p *program) watch(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	var mu sync.Mutex // rpcOptions changes p
 	o := watch.Options{
 		Connect: func(ctx context.Context) (*rpc.Client, error) {
+			mu.Lock()
 			options, err := p.rpcOptions(c)
+			mu.Unlock()
 			if err != nil {
 				return nil, err
 			}

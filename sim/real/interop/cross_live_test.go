@@ -5,6 +5,8 @@ package interop
 import (
 	"fmt"
 	"net"
+	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -60,6 +62,29 @@ func TestMonitorsPrintTheSame(t *testing.T) {
 		if us, them := queryID.ReplaceAllString(event, ""), queryID.ReplaceAllString(events[1][i], ""); us != them {
 			t.Errorf("agents send different events\nours:   %q\ntheirs: %q", us, them)
 		}
+	}
+}
+
+// Debian's serf closes the connection that asks for its recent events.
+func TestWatchShowsHistoryOfDebiansAgent(t *testing.T) {
+	t.Parallel()
+	a := start(t, theirs, "watched")
+	start(t, theirs, "earlier", "-join="+a.Bind)
+	logs(t, a, "EventMemberJoin: earlier")
+	var screen process.Output
+	cmd := exec.Command("script", "-qfc", "stty rows 24 cols 120; exec "+ours.path+" watch -rpc-addr="+a.RPC, "/dev/null")
+	cmd.Env, cmd.Stdout = append(os.Environ(), "TERM=xterm"), &screen
+	keys, err := cmd.StdinPipe()
+	mustSucceed(t, err)
+	p, err := process.Start(cmd)
+	mustSucceed(t, err)
+	defer p.Kill()
+	eventually(t, "the history is shown", func() error { return contains(screen.String(), "member-join") })
+	fmt.Fprint(keys, "q")
+	_, err = p.Wait(convergeTimeout)
+	mustSucceed(t, err)
+	if strings.Contains(screen.String(), "disconnected") {
+		t.Errorf("the screen reports a lost connection:\n%q", screen.String())
 	}
 }
 

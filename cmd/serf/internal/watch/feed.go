@@ -130,7 +130,7 @@ func (f *feed) follow(ctx context.Context, s *session) error {
 // followLog sends the changes before the start, which the log of the agent contains.
 func (f *feed) followLog(ctx context.Context, client *rpc.Client) {
 	defer f.guard()
-	readHistory(ctx, client, func(list []record) {
+	readHistory(ctx, client, f.Options, func(list []record) {
 		f.send(ctx, func(s *state) { s.remember(list) })
 	})
 }

@@ -28,12 +28,11 @@ const (
 // readHistory reads the recent events and log lines of an agent and passes the changes in them to
 // show. It calls show again with all of them when there are more. An agent that does not allow this
 // client to read its log has only the events.
-func readHistory(ctx context.Context, client *rpc.Client, show func([]record)) {
+func readHistory(ctx context.Context, client *rpc.Client, o Options, show func([]record)) {
 	started := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, historyTime)
 	defer cancel()
-	events, _ := client.RecentEvents(ctx) // HashiCorp Serf has none
-	recent := eventRecords(events, started, time.Now())
+	recent := eventRecords(recentEvents(ctx, o), started, time.Now())
 	if len(recent) > 0 {
 		show(recent)
 	}
@@ -56,6 +55,18 @@ func readHistory(ctx context.Context, client *rpc.Client, show func([]record)) {
 		}
 	}
 	_ = monitor.Stop(context.WithoutCancel(ctx))
+}
+
+// recentEvents returns the events that the agent remembers. It uses a connection of its own, because
+// agents without this command, such as those of HashiCorp Serf, close it.
+func recentEvents(ctx context.Context, o Options) []rpc.RecentEvent {
+	client, err := o.Connect(ctx)
+	if err != nil {
+		return nil
+	}
+	defer client.Close()
+	events, _ := client.RecentEvents(ctx)
+	return events
 }
 
 // eventRecords returns the records of the events before started.

@@ -19,7 +19,7 @@ import (
 
 // Options selects what is shown.
 type Options struct {
-	// Connect connects to the agent again after the connection was lost.
+	// Connect opens another connection to the agent. It must be safe for concurrent use.
 	Connect func(context.Context) (*rpc.Client, error)
 	// Addr is the address of the agent.
 	Addr string
