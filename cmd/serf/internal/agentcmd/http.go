@@ -39,13 +39,12 @@ func (a *agentProcess) prepareHTTP() error {
 
 // withPort adds port to a host without one.
 func withPort(addr string, port int) string {
-	var missing *net.AddrError
-	if _, _, err := net.SplitHostPort(addr); errors.As(err, &missing) && missing.Err == "missing port in address" {
-		if network, _, err := rpc.ParseAddress(addr); err == nil && network == "tcp" {
-			return net.JoinHostPort(addr, strconv.Itoa(port))
-		}
+	network, address, err := rpc.ParseAddress(addr)
+	if err != nil || network != "tcp" || address == addr {
+		return addr
 	}
-	return addr
+	host, _, _ := net.SplitHostPort(address) // ParseAddress has added the port of RPC
+	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
 // web is the HTTP server of the process with its settings.
