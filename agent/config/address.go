@@ -15,8 +15,9 @@ import (
 	"serf/transport"
 )
 
-// lookUpTimeout limits the lookup of a host name in the configuration.
-const lookUpTimeout = 10 * time.Second
+// lookUpTimeout ends the lookup of a hung resolver. A working one has its own timeouts, which add
+// up for each name server and search domain.
+const lookUpTimeout = 5 * time.Minute
 
 // resolveAddr returns the address for text of the form host, host:port, [v6] or [v6]:port. If a
 // host name has several addresses, the first IPv4 address is used.
@@ -137,6 +138,28 @@ func literalIP(addr string) (ip netip.Addr, ok bool) {
 	}
 	ip, err := netip.ParseAddr(strings.Trim(addr, "[]"))
 	return ip, err == nil
+}
+
+// checkListenHosts returns an error for each listener whose host name cannot be resolved.
+func (c Config) checkListenHosts() error {
+	var errs []error
+	for _, name := range []string{"rpc_addr", "http_addr", "dns_addr"} {
+		k := keyNamed(name)
+		addr := *k.field(&c).(*string)
+		host, _, err := net.SplitHostPort(addr)
+		if err != nil {
+			host = addr
+		}
+		if _, isIP := literalIP(addr); isIP || host == "" || strings.ContainsAny(addr, "/[]") || strings.Contains(host, ":") {
+			continue // the listener checks the form
+		}
+		if _, err := strconv.ParseUint(addr, 10, 16); err == nil {
+			errs = append(errs, fmt.Errorf("invalid %s %q: want HOST:PORT, such as 127.0.0.1:%s", k.displayName(), addr, addr))
+		} else if _, err := net.LookupHost(host); err != nil { // listeners do not use SystemResolver
+			errs = append(errs, fmt.Errorf("invalid %s: %w", k.displayName(), err))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // AdvertiseWarnings returns a warning if no member can reach the advertised address. HashiCorp Serf

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"strings"
 
 	"serf/agent"
 	"serf/agent/file"
@@ -19,7 +20,7 @@ func (c Config) Check() error {
 		setup = keyringError(file.CheckCreate(c.KeyringFile))
 	}
 	joinErrs, _ := c.checkJoins()
-	errs := append(joinErrs, err, setup)
+	errs := append(joinErrs, err, setup, c.checkListenHosts())
 	if err != nil || setup != nil {
 		return errors.Join(append(errs, c.stateFiles().CheckFiles())...)
 	}
@@ -112,6 +113,9 @@ func (c Config) checkJoins() (errs []error, warnings []string) {
 func missingSource(addr string) error {
 	if source, ok := addrlist.ParseSource(addr); ok {
 		if err := source.Check(); err != nil {
+			if source.IsProgram() {
+				addr, _, _ = strings.Cut(addr, " ") // arguments can contain secrets
+			}
 			return fmt.Errorf("%s: %w", addr, err)
 		}
 	}

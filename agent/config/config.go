@@ -107,6 +107,8 @@ type Config struct {
 	// SwitchedOff names the booleans that one file enables and a later one disables. HashiCorp Serf
 	// ignores the later value.
 	SwitchedOff []string
+	// Ignored has warnings about the text that Load has skipped. InputWarnings includes them.
+	Ignored []string
 }
 
 // MDNS is the object "mdns" of the configuration file.

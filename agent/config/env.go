@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"serf/agent/internal/addrlist"
 )
 
 // EnvPrefix is the start of the names of all environment variables that configure an agent. Those
@@ -181,6 +183,74 @@ func UnknownVariables(environ []string) []string {
 	}
 	slices.Sort(warnings)
 	return warnings
+}
+
+// EnvWarnings returns warnings about the variables in environ, a list of "NAME=VALUE", that have no
+// effect on c or probably not the intended one. It includes those of UnknownVariables.
+func (c Config) EnvWarnings(environ []string) []string {
+	var warnings []string
+	defaults := Default()
+	for _, v := range environ {
+		name, value, _ := strings.Cut(v, "=")
+		for _, k := range keys {
+			switch {
+			case name == k.variable():
+				if mistake := k.envMistake(value); mistake != "" {
+					warnings = append(warnings, "environment variable "+name+" "+mistake)
+				}
+			// Start scripts have variables of their own with such names, and pass them as flags.
+			case value != "" && k.resembles(name) && equal(k.field(&c), k.field(&defaults)):
+				warnings = append(warnings, fmt.Sprintf("ignoring environment variable %s; did you mean %s?", name, k.variable()))
+			}
+		}
+	}
+	slices.Sort(warnings)
+	return append(warnings, UnknownVariables(environ)...)
+}
+
+// resembles reports whether name is the variable of k in another case or without "AGENT_". Commands
+// read the variables that begin with SERF_RPC_.
+func (k key) resembles(name string) bool {
+	short := strings.Replace(k.variable(), "_AGENT", "", 1)
+	return strings.EqualFold(name, k.variable()) && !strings.HasPrefix(name, EnvPrefix) ||
+		name == short && name != k.oldEnv && !strings.HasPrefix(name, "SERF_RPC_")
+}
+
+// envMistake returns what is probably wrong with the text of the variable of k, as
+// "problem; remedy", or "".
+func (k key) envMistake(text string) string {
+	switch {
+	case isQuoted(strings.TrimSpace(text)) && k.name != "event_handlers": // a shell removes those
+		return "is in quotation marks, which are part of the value; remove them, for example from the environment file"
+	case text == "" && (k.secret || k.secretOf != ""):
+		return "is empty and has no effect; set it, or remove it"
+	case strings.Contains(text, " #") && !k.secret && k.name != "event_handlers":
+		return "seems to end with a comment, which is part of the value; put the comment on a line of its own"
+	case k.kind() == kindTags && !strings.HasPrefix(strings.TrimSpace(text), "{"):
+		list, _ := parseList(text, false)
+		return tagsMistake(list)
+	case strings.HasSuffix(k.name, "_join") && splitsCommand(text):
+		return `has a comma after "exec:", which ends the command; write a JSON array, such as ["exec:/bin/list a,b"]`
+	}
+	return ""
+}
+
+// splitsCommand reports whether parseList ends a command at a comma that is possibly one of its
+// arguments, because no IP address and no list follows.
+func splitsCommand(text string) bool {
+	list, _ := parseList(text, false)
+	if strings.Contains(text, "\n") || json.Valid([]byte(text)) {
+		return false
+	}
+	for i := 1; i < len(list); i++ {
+		_, isIP := literalIP(list[i])
+		_, isSource := addrlist.ParseSource(list[i])
+		isList := isSource || strings.HasPrefix(list[i], "dns+") || strings.HasPrefix(list[i], "srv+")
+		if strings.HasPrefix(list[i-1], "exec:") && strings.Contains(list[i-1], " ") && !isIP && !isList {
+			return true
+		}
+	}
+	return false
 }
 
 // suggestVariable returns the variable that was probably meant by name, which is in lower case and

@@ -103,3 +103,30 @@ func ParseTags(texts []string) (map[string]string, error) {
 	}
 	return tags, nil
 }
+
+// FlagWarnings returns warnings about flags that probably do not have the intended effect. lookup
+// is that of FromFlags.
+func FlagWarnings(lookup func(name string) (any, bool)) []string {
+	v, _ := lookup("tag")
+	list, _ := v.([]string)
+	if mistake := tagsMistake(list); mistake != "" {
+		return []string{"-tag " + mistake}
+	}
+	return nil
+}
+
+// tagsMistake returns what is probably wrong with texts of the form "key=value", as
+// "problem; remedy", or "".
+func tagsMistake(texts []string) string {
+	tags, _ := ParseTags(texts)
+	for _, text := range texts {
+		name, value, _ := strings.Cut(text, "=")
+		if last, ok := tags[name]; ok && last != value {
+			return fmt.Sprintf("sets %q more than once, so only the last value is used; set it once", name)
+		}
+		if i := strings.IndexAny(value, ",; "); i >= 0 && strings.Contains(value[i:], "=") {
+			return fmt.Sprintf("has several tags in the value of %q; give each its own flag or list element, or set this one in a file", name)
+		}
+	}
+	return ""
+}

@@ -40,6 +40,9 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
+		if n := len(ignoredText("f", b)); n > warningsMax+2 {
+			t.Errorf("%d warnings", n)
+		}
 		c := Default().Merge(l) // panics on a value of the wrong type
 		content, _ := c.MarshalJSONFile()
 		again, err := decode(content)

@@ -23,12 +23,13 @@ const FileBytesMax = 8 << 20
 func Load(paths []string, overrides ...Layer) (Config, error) {
 	var layers []Layer
 	var errs []error
+	var ignored []string
 	for _, path := range paths {
 		files, err := filesOf(path)
 		errs = append(errs, err)
 		for _, file := range files {
-			l, err := readConfig(file)
-			layers, errs = append(layers, l), append(errs, err)
+			l, warnings, err := readConfig(file)
+			layers, ignored, errs = append(layers, l), append(ignored, warnings...), append(errs, err)
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -36,6 +37,10 @@ func Load(paths []string, overrides ...Layer) (Config, error) {
 	}
 	c := Default().Merge(slices.Concat(layers, overrides)...)
 	c.SwitchedOff = switchedOff(layers, overrides)
+	for _, path := range paths {
+		ignored = append(ignored, c.ignoredFiles(path, paths)...)
+	}
+	c.Ignored = append(ignored, c.ignoredValues(layers, overrides)...)
 	return c, nil
 }
 
@@ -69,17 +74,18 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-func readConfig(path string) (Layer, error) {
+// readConfig returns the values of a file, and warnings about its text that has no effect.
+func readConfig(path string) (Layer, []string, error) {
 	content, err := file.Read(path, FileBytesMax)
 	if err != nil {
-		return nil, readError(path, err)
+		return nil, nil, readError(path, err)
 	}
 	l, err := decode(content)
 	if err != nil {
 		//lint:ignore ST1005 scripts match on this text
-		return nil, fmt.Errorf("Error decoding '%s': %w", path, err)
+		return nil, nil, fmt.Errorf("Error decoding '%s': %w", path, err)
 	}
-	return l, nil
+	return l, ignoredText(path, content), nil
 }
 
 // readError returns the error for a path that cannot be read. It always looks like an error of

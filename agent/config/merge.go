@@ -26,21 +26,18 @@ func (c Config) Merge(layers ...Layer) Config {
 
 // merge applies the value v of a layer to the field.
 func (k key) merge(field, v any) {
+	if k.isUnset(v) {
+		return
+	}
 	switch field := field.(type) {
 	case *string:
-		if v := v.(string); v != "" {
-			*field = v
-		}
+		*field = v.(string)
 	case *int:
-		if v := v.(int); v > 0 || v < 0 && k.name != "protocol" {
-			*field = v
-		}
+		*field = v.(int)
 	case *bool:
 		*field = v.(bool)
 	case *time.Duration:
-		if v := v.(time.Duration); v != 0 || k.zero {
-			*field = v
-		}
+		*field = v.(time.Duration)
 	case *[]string:
 		// The full slice expression keeps configurations from sharing an array.
 		*field = append((*field)[:len(*field):len(*field)], v.([]string)...)
@@ -50,6 +47,21 @@ func (k key) merge(field, v any) {
 		}
 		maps.Copy(*field, v.(map[string]string))
 	}
+}
+
+// isUnset reports whether v, the value of k in a layer, leaves the earlier value as it is.
+func (k key) isUnset(v any) bool {
+	switch v := v.(type) {
+	case string:
+		return v == ""
+	case int:
+		return v == 0 || v < 0 && k.name == "protocol"
+	case time.Duration:
+		return v == 0 && !k.zero
+	case []string:
+		return len(v) == 0
+	}
+	return false
 }
 
 // switchedOff returns the names of the booleans that one file enables and a later file disables,

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -37,6 +38,9 @@ func (c *Config) Normalize() []string {
 	}
 	if c.Role != "" {
 		notices = append(notices, "Deprecation warning: 'Role' has been replaced with 'Tags'")
+		if tag, ok := c.Tags["role"]; ok && tag != c.Role {
+			c.Ignored = append(slices.Clip(c.Ignored), fmt.Sprintf("ignoring the tag role=%q, because 'role' (-role) is %q; remove one of them", tag, c.Role))
+		}
 		c.Tags = maps.Clone(c.Tags)
 		if c.Tags == nil {
 			c.Tags = make(map[string]string)

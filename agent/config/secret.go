@@ -205,7 +205,7 @@ func (c Config) SecretWarnings(paths []string, flags Layer) []string {
 			if len(w) == 0 {
 				continue // perhaps a pipe, which cannot be read twice
 			}
-			if l, err := readConfig(file); err == nil && l.hasSecret() {
+			if l, _, err := readConfig(file); err == nil && l.hasSecret() {
 				warnings = append(warnings, w...)
 			}
 		}

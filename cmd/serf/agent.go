@@ -58,9 +58,11 @@ func agentFlag(f config.Flag) cli.Flag {
 
 // runAgent runs an agent, or checks or prints its configuration. paths are the configuration files.
 func (p *program) runAgent(c *cli.Context, paths []string) error {
+	line := examineAgentLine(p.args)
 	a := agentcmd.Command{
 		ConfigPaths: paths,
 		Flag:        func(name string) (any, bool) { return c.Value(name), c.IsSet(name) },
+		Ignored:     line.warnings,
 		Stdout:      p.stdout,
 		Stderr:      p.stderr,
 		Hint:        p.hint,
@@ -72,9 +74,9 @@ func (p *program) runAgent(c *cli.Context, paths []string) error {
 	}
 	status := 0
 	switch {
-	case c.Bool("validate"):
+	case c.Bool("validate") || line.validate:
 		status = a.Validate()
-	case c.Bool("print-config"):
+	case c.Bool("print-config") || line.printConfig:
 		status = a.PrintConfig()
 	default:
 		a.Stdout = unchecked(p.stdout)

@@ -109,11 +109,11 @@ func TestEveryLineIsAnObjectWithJSON(t *testing.T) {
 
 func TestAgentWarningsReachLog(t *testing.T) {
 	t.Parallel()
-	path := writeFile(t, "c.json", `{"retry_interval": "1ms"}`)
+	path := writeFile(t, "c.json", `{"reconnect_interval": "1ms"}`)
 	a := startAgent(program{}, "n1", "-config-file="+path)
 	defer a.stop()
 	m := a.awaitOutput(t, banner)
-	if err := os.WriteFile(path, []byte(`{"retry_interval": "1ms", "profile": "wan"}`), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(`{"reconnect_interval": "1ms", "profile": "wan"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	a.signals <- syscall.SIGHUP
@@ -127,7 +127,7 @@ func TestAgentWarningsReachLog(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tooLow := "[WARN] agent: 'RetryInterval' is too low. Setting to 1s"
+	tooLow := "[WARN] agent: 'ReconnectInterval' is too low. Setting to 1s"
 	for _, want := range []string{tooLow, tooLow, "[WARN] agent: these changes need a restart: profile"} {
 		line, _, err := monitor.Next(t.Context())
 		if err != nil || !strings.HasSuffix(line, want) {

@@ -165,6 +165,7 @@ func (p *program) execute(ctx context.Context, command *cli.Command, args []stri
 	if err != nil {
 		return p.report(command, err)
 	}
+	p.args = args
 	p.hint(misplacedFlag(c, args))
 	err = command.Action(c)
 	var e exit

@@ -39,6 +39,7 @@ type program struct {
 	stdout, stderr io.Writer
 	getenv         func(name string) string
 	environ        []string // all variables as "NAME=VALUE"
+	args           []string // of the subcommand
 	addr           string   // RPC address of the agent
 	hints          []string // printed at the end
 	crashed        bool     // an unexpected error was printed

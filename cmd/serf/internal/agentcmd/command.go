@@ -14,6 +14,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 
 	"serf/agent/config"
 )
@@ -27,6 +28,8 @@ type Command struct {
 	ConfigPaths []string
 	// Flag returns the value of a flag of config.Flags, and whether it was set.
 	Flag func(name string) (value any, set bool)
+	// Ignored has warnings about the parts of the command line that have no effect.
+	Ignored []string
 
 	Stdout, Stderr io.Writer
 	// Hint prints a hint for the user at the end of the command.
@@ -75,5 +78,6 @@ func (c Command) process() (*agentProcess, error) {
 	flags, err := config.FromFlags(c.Flag)
 	a := &agentProcess{command: c, out: c.newConsole()}
 	a.source.paths, a.source.flags = c.ConfigPaths, flags
+	a.source.ignored = slices.Concat(c.Ignored, config.FlagWarnings(c.Flag))
 	return a, errors.Join(err, a.source.readEnv(c.Getenv, c.Environ))
 }

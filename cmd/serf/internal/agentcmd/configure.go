@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/agent/config"
+	"serf/agent/journal"
 )
 
 // configSource is where the configuration of an agent comes from. It is read again on each reload.
@@ -18,7 +19,8 @@ type configSource struct {
 	env     config.Environment // overrides files
 	flags   config.Layer       // of the command line, which override both
 	secrets config.Secrets
-	unknown []string // warnings about environment variables
+	environ []string // of the start, as "NAME=VALUE"
+	ignored []string // warnings about the command line
 }
 
 // readEnv reads the environment variables once. Afterwards load can remove them.
@@ -28,7 +30,7 @@ func (s *configSource) readEnv(getenv func(string) string, environ []string) (er
 		secrets[name] = getenv(name)
 	}
 	s.secrets.Env = func(name string) string { return secrets[name] }
-	s.unknown = config.UnknownVariables(environ)
+	s.environ = environ
 	s.env, err = config.FromEnv(getenv)
 	s.paths = slices.Concat(s.env.Paths, s.paths)
 	return err
@@ -60,8 +62,17 @@ func (s *configSource) load() (c config.Config, warnings []string, err error) {
 
 // warnings returns what is questionable about c, but does not prevent a start.
 func (s *configSource) warnings(c config.Config) []string {
-	return slices.Concat(s.unknown, c.SecretWarnings(s.paths, s.flags), c.HandlerWarnings(),
-		c.ReadOnlyFiles(), c.JoinWarnings(), c.AdvertiseWarnings())
+	return slices.Concat(s.inputWarnings(c), s.hostWarnings(c))
+}
+
+// inputWarnings returns the warnings about input that has no effect or can never work.
+func (s *configSource) inputWarnings(c config.Config) []string {
+	return slices.Concat(s.ignored, c.EnvWarnings(s.environ), c.InputWarnings())
+}
+
+// hostWarnings returns the other warnings, which mostly depend on the files of this host.
+func (s *configSource) hostWarnings(c config.Config) []string {
+	return slices.Concat(c.SecretWarnings(s.paths, s.flags), c.HandlerWarnings(), c.ReadOnlyFiles(), c.JoinWarnings(), c.AdvertiseWarnings())
 }
 
 // configure reads the configuration and connects to the service manager and to syslog.
@@ -77,12 +88,25 @@ func (a *agentProcess) configure() error {
 	for _, n := range c.Normalize() {
 		a.out.output(n)
 	}
-	a.config, a.warnings = c, slices.Concat(warnings, a.source.warnings(c))
+	a.ignored = a.source.inputWarnings(c)
+	a.config, a.warnings = c, slices.Concat(warnings, a.source.hostWarnings(c))
 	a.awaitAddress(c, c.AddressTimeout())
 	if a.resolved, err = c.Resolve(); err != nil {
 		return err
 	}
+	if a.resolved.LogLevel > journal.Warn {
+		a.printIgnored()
+	}
 	return a.dialSyslog()
+}
+
+// printIgnored prints the warnings about input that the log will not show, because of its level or
+// because the start fails. Otherwise they are log lines, which keeps the banner as scripts know it.
+func (a *agentProcess) printIgnored() {
+	for _, w := range a.ignored {
+		a.out.output("Warning: " + w)
+	}
+	a.ignored = nil
 }
 
 // addressInterval is the time between two checks of the addresses of this host.

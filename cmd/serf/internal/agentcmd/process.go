@@ -39,6 +39,7 @@ type agentProcess struct {
 	log      *journal.Journal
 	syslog   *journal.Syslog // nil: disabled
 	warnings []string        // from before there was a log
+	ignored  []string        // warnings about input that are not printed yet
 
 	agent     *agent.Agent
 	joined    atomic.Bool // start_join or retry_join has succeeded
@@ -155,9 +156,10 @@ func (a *agentProcess) start() error {
 	if err := a.startMember(keys, isNew); err != nil {
 		return err
 	}
-	for _, w := range a.warnings {
+	for _, w := range slices.Concat(a.ignored, a.warnings) {
 		a.log.Printf(journal.Warn, "agent", "%s", w)
 	}
+	a.ignored = nil
 	if err := a.startDiscovery(); err != nil {
 		a.abortStart()
 		return fmt.Errorf("Error starting mDNS listener: %w", err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"serf/agent/config"
@@ -55,7 +56,7 @@ func (s *configSource) reload(level string) (r reloaded) {
 		r.config.LogLevel = level
 	}
 	r.resolved, r.err = r.config.Resolve()
-	for _, w := range r.config.HandlerWarnings() {
+	for _, w := range slices.Concat(r.config.InputWarnings(), r.config.HandlerWarnings(), r.config.JoinWarnings()) {
 		r.notes = append(r.notes, "Warning: "+w)
 	}
 	return r

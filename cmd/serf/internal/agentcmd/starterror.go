@@ -16,6 +16,7 @@ import (
 // line on standard output, where scripts look for it: the log comes before it, and hints go to
 // standard error.
 func (a *agentProcess) fail(err error) int {
+	a.printIgnored()
 	a.log.Release()
 	a.log.Flush(flushTimeout)
 	for _, f := range startProblems(err) {

@@ -83,7 +83,7 @@ func (a *agentProcess) printConfig() int {
 	}
 	content, hidden := c.MarshalJSONFile()
 	fmt.Fprint(a.command.Stdout, string(content))
-	for _, w := range a.source.unknown {
+	for _, w := range a.source.inputWarnings(c) {
 		a.command.Hint(w)
 	}
 	if len(hidden) > 0 {

@@ -1,0 +1,197 @@
+package config
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"unicode"
+
+	"serf/agent"
+	"serf/agent/file"
+	"serf/agent/internal/addrlist"
+	"serf/agent/journal"
+)
+
+// InputWarnings returns warnings about text that has no effect or can never work, each in the form
+// "problem; remedy". None quotes a secret. Call it after Secrets.Fill.
+func (c Config) InputWarnings() []string {
+	return unique(slices.Concat(c.Ignored, c.unusedKeys(), c.textMistakes(), c.tagMistakes(),
+		joinMistakes("start_join", c.StartJoin), joinMistakes("retry_join", c.RetryJoin), c.hostMistakes()))
+}
+
+// unusedKeys returns warnings about settings of features that are not enabled.
+func (c Config) unusedKeys() (warnings []string) {
+	isSocket := func(addr string) bool { return strings.HasPrefix(addr, "unix:") }
+	defaults := Default()
+	for _, f := range []struct {
+		prefixes []string // of the keys of the feature
+		enabled  bool
+		needs    string
+	}{
+		{[]string{"encrypt_cipher"}, c.EncryptKey != "" || c.EncryptKeyFile != "" || c.KeyringFile != "", "an encryption key"},
+		{[]string{"cluster_label_"}, c.ClusterLabel != "", "'cluster_label'"},
+		{[]string{"rpc_socket_"}, isSocket(c.RPCAddr), "a unix:// address in 'rpc_addr'"},
+		{[]string{"http_socket_"}, isSocket(c.HTTPAddr), "a unix:// address in 'http_addr'"},
+		{[]string{"http_tls_", "http_hosts", "http_anonymous"}, c.HTTPAddr != "", "'http_addr'"},
+		{[]string{"dns_"}, c.DNSAddr != "", "'dns_addr'"},
+		{[]string{"retry_"}, len(c.RetryJoin) > 0, "'retry_join'"},
+		{[]string{"replay_on_join"}, len(c.StartJoin)+len(c.RetryJoin) > 0 || c.Discover != "", "'start_join', 'retry_join' or 'discover'"},
+		{[]string{"syslog_"}, c.EnableSyslog, "'enable_syslog'"},
+		{[]string{"handler_"}, len(c.EventHandlers) > 0, "'event_handlers'"},
+		{[]string{"mdns.disable_"}, c.Discover != "", "'discover'"},
+	} {
+		for _, k := range keys {
+			belongs := slices.ContainsFunc(f.prefixes, func(p string) bool { return strings.HasPrefix(k.name, p) })
+			if belongs && !f.enabled && !equal(k.field(&c), k.field(&defaults)) {
+				warnings = append(warnings, fmt.Sprintf("%s has no effect without %s; set that too, or remove it", k.displayName(), f.needs))
+			}
+		}
+	}
+	if c.MsgpackUseNewTimeFormat {
+		warnings = append(warnings, "'msgpackusenewtimeformat' has no effect, because no message contains a time; remove it")
+	}
+	return warnings
+}
+
+// textMistake returns what is probably left over from a shell, a template or an editor in text, as
+// "problem; remedy", or "".
+func textMistake(text string) string {
+	switch {
+	case isQuoted(text):
+		return "is in quotation marks, which are part of the value; remove them"
+	case addrlist.IsTemplate(text):
+		return "contains a variable that was not replaced; write its value"
+	case strings.TrimSpace(text) != text:
+		return "begins or ends with a space, which is part of the value; remove it"
+	case strings.ContainsFunc(text, isInvisible):
+		return "contains an invisible character; remove it"
+	}
+	return ""
+}
+
+// isInvisible reports control and format characters, except the joiners of emoji and of scripts
+// such as Persian.
+func isInvisible(r rune) bool {
+	return unicode.In(r, unicode.Cc, unicode.Cf) && !unicode.Is(unicode.Join_Control, r)
+}
+
+// isQuoted reports whether text is one pair of quotation marks with something between them.
+func isQuoted(text string) bool {
+	runes := []rune(text)
+	isQuote := func(r rune) bool { return strings.ContainsRune(addrlist.Quotes, r) }
+	n := len(runes)
+	return n >= 2 && isQuote(runes[0]) && isQuote(runes[n-1]) && !slices.Contains(runes[1:n-1], runes[0])
+}
+
+// textMistakes returns warnings about the keys whose value is a text.
+func (c Config) textMistakes() (warnings []string) {
+	for _, k := range keys {
+		text, ok := k.field(&c).(*string)
+		if !ok || k.name == "encrypt_key" { // Resolve rejects all that is not base64
+			continue
+		}
+		mistake := textMistake(*text)
+		switch {
+		case k.secret && strings.Contains(strings.TrimSpace(*text), "\n"):
+			mistake = "has several lines, which are all part of the token; remove comments and other lines"
+		case k.secret && !isQuoted(*text) && addrlist.IsTemplate(*text) && !strings.ContainsAny(*text, "})"):
+			mistake = "" // any character can be part of a token
+		case k.value == "path" && strings.HasPrefix(*text, "~"):
+			mistake = "begins with ~, which only a shell replaces; write the full path"
+		}
+		if mistake != "" {
+			warnings = append(warnings, k.displayName()+" "+mistake)
+		}
+	}
+	return warnings
+}
+
+// tagMistakes returns warnings about the tags, and about the text of the tags file.
+func (c Config) tagMistakes() (warnings []string) {
+	tags := c.Tags
+	// A pipe could not be read again. Check reports the errors of the file.
+	if info, err := os.Stat(c.TagsFile); err == nil && info.Mode().IsRegular() {
+		content, _ := file.Read(c.TagsFile, FileBytesMax)
+		warnings, tags = ignoredText(c.TagsFile, content), make(map[string]string)
+		_ = file.EachValue(content, func(name, value string, _ bool) error {
+			tags[name] = value
+			return nil
+		})
+	}
+	for _, name := range slices.Sorted(maps.Keys(tags)) {
+		if mistake := textMistake(name); mistake != "" {
+			warnings = append(warnings, fmt.Sprintf("the name of the tag %q %s", name, mistake))
+		} else if strings.ContainsAny(name, addrlist.Quotes) {
+			warnings = append(warnings, fmt.Sprintf("the name of the tag %q contains a quotation mark; remove it", name))
+		} else if mistake := textMistake(tags[name]); mistake != "" {
+			warnings = append(warnings, fmt.Sprintf("the tag %q %s", name, mistake))
+		}
+	}
+	return firstWarnings(warnings)
+}
+
+// joinMistakes returns warnings about the valid addresses of the key called name that can never
+// work, and about such lines in their files. JoinWarnings has the invalid addresses.
+func joinMistakes(name string, addrs []string) (warnings []string) {
+	for _, addr := range addrs {
+		if agent.ValidateJoinAddr(addr) != nil {
+			continue
+		}
+		source, isLocal := addrlist.ParseSource(addr)
+		if mistake := addrlist.Mistake(addr); mistake != "" {
+			warnings = append(warnings, fmt.Sprintf("'%s': %s cannot work: %s", name, addrlist.Describe(addr), mistake))
+		} else if isLocal && source.IsRegularFile() {
+			warnings = append(warnings, lineMistakes(name, addr, source)...)
+		}
+	}
+	return firstWarnings(warnings)
+}
+
+// lineMistakes does not quote lines, because the file may be one with secrets.
+func lineMistakes(name, addr string, source addrlist.Source) (warnings []string) {
+	prefix := fmt.Sprintf("'%s': %s", name, journal.QuoteUnprintable(addr))
+	entries, err := source.Read(context.Background())
+	if err != nil {
+		return []string{fmt.Sprintf("%s cannot be used: %v", prefix, err)}
+	}
+	for _, e := range entries {
+		mistake := addrlist.LineMistake(e.Addr)
+		if mistake == "" && agent.ValidateJoinAddr(e.Addr) != nil {
+			mistake = "it is not an address; write HOST or HOST:PORT"
+		}
+		if mistake != "" {
+			warnings = append(warnings, fmt.Sprintf("%s: line %d cannot work: %s", prefix, e.Line, mistake))
+		}
+	}
+	return warnings
+}
+
+// hostMistakes returns warnings about entries of http_hosts that no request can match.
+func (c Config) hostMistakes() (warnings []string) {
+	for _, entry := range c.HTTPHosts {
+		host := entry
+		if _, rest, isURL := strings.Cut(entry, "://"); isURL {
+			host = rest
+		}
+		host, _, _ = strings.Cut(host, "/")
+		if name, _, err := net.SplitHostPort(host); err == nil {
+			host = name
+		}
+		host = strings.TrimSuffix(host, ".")
+		mistake := addrlist.Mistake(strings.TrimPrefix(strings.TrimPrefix(host, "*"), "."))
+		switch {
+		case strings.ContainsAny(entry, ", "):
+			mistake = "it seems to contain several names; give each its own flag or list element"
+		case mistake == "" && host != entry:
+			mistake = fmt.Sprintf("only the host name is compared; write %q", host)
+		}
+		if mistake != "" {
+			warnings = append(warnings, fmt.Sprintf("'http_hosts' (-http-host): %q never matches: %s", entry, mistake))
+		}
+	}
+	return firstWarnings(warnings)
+}

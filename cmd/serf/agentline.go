@@ -1,0 +1,137 @@
+package main
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+)
+
+// agentLine is what the flag parser has ignored in the arguments of "serf agent". HashiCorp Serf
+// starts all the same. Any argument may be a secret, so warnings quote only the names of flags and
+// of files.
+type agentLine struct {
+	warnings []string // each in the form "problem; remedy"
+	// These flags apply wherever they stand, because a check must never start an agent.
+	validate, printConfig bool
+
+	flags []cli.Flag
+}
+
+// examineAgentLine reads args, which the flag parser has accepted, in the same way.
+func examineAgentLine(args []string) agentLine {
+	l := agentLine{flags: agentFlags(new(textList))}
+	values := make(map[string]string)
+	lastBool := "" // the previous argument, if it is a boolean flag without a value
+	for len(args) > 0 {
+		f, name, value, hasValue := l.cutFlag(args[0])
+		if f == nil {
+			l.ignoreRest(args, lastBool)
+			break
+		}
+		_, isBool := f.(*cli.BoolFlag)
+		args, lastBool = args[1:], ""
+		switch {
+		case hasValue:
+		case isBool:
+			value, lastBool = "true", name
+		case len(args) > 0:
+			value, args = args[0], args[1:]
+			if next := l.noteSkipped(value); next != "" {
+				l.warn("ignoring the flag %s, because it is the value of -%s; give -%[2]s a value, or check for a variable that is empty", next, name)
+			}
+		}
+		if last, ok := values[name]; ok && last != value && !repeatable(f) {
+			l.warn("-%s is repeated, so its earlier value is ignored; pass it once", name)
+		}
+		values[name] = value
+	}
+	if values["validate"] == "true" && values["print-config"] == "true" {
+		l.warn("ignoring -print-config because of -validate; pass one of them")
+	}
+	return l
+}
+
+func (l *agentLine) warn(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(l.warnings, text) {
+		l.warnings = append(l.warnings, text)
+	}
+}
+
+// cutFlag splits an argument of the form -name or -name=value. f is nil if it is not a flag of the
+// agent.
+func (l *agentLine) cutFlag(arg string) (f cli.Flag, name, value string, hasValue bool) {
+	rest, dashed := strings.CutPrefix(arg, "-")
+	name, value, hasValue = strings.Cut(strings.TrimPrefix(rest, "-"), "=")
+	if i := slices.IndexFunc(l.flags, func(f cli.Flag) bool { return f.Names()[0] == name }); i >= 0 && dashed {
+		f = l.flags[i]
+	}
+	return f, name, value, hasValue
+}
+
+// noteSkipped is called for an argument that the parser has not read as a flag. If it is one,
+// noteSkipped returns its name with a dash, and otherwise "".
+func (l *agentLine) noteSkipped(arg string) string {
+	f, name, value, _ := l.cutFlag(typedDashes.Replace(arg))
+	if f == nil {
+		return ""
+	}
+	on, err := strconv.ParseBool(value)
+	l.validate = l.validate || name == "validate" && (on || err != nil)
+	l.printConfig = l.printConfig || name == "print-config" && (on || err != nil)
+	return "-" + name
+}
+
+// typedDashes replaces the dashes that word processors and web pages make of hyphens.
+var typedDashes = strings.NewReplacer("–", "-", "—", "-", "−", "-")
+
+// ignoreRest warns about the arguments after the last flag.
+func (l *agentLine) ignoreRest(rest []string, lastBool string) {
+	first := rest[0]
+	if first == "--" && len(rest) == 1 {
+		return
+	}
+	var skipped []string
+	for _, arg := range rest {
+		if name := l.noteSkipped(arg); name != "" && !slices.Contains(skipped, name) {
+			skipped = append(skipped, name)
+		}
+	}
+	what, remedy := "an argument that is not a flag", "remove it, or put a value that contains spaces in quotes"
+	_, boolErr := strconv.ParseBool(first)
+	info, statErr := os.Stat(first)
+	switch {
+	case boolErr == nil && lastBool != "":
+		what, remedy = fmt.Sprintf("the argument %q", first), fmt.Sprintf("write -%s=%s", lastBool, first)
+	case statErr == nil && info.IsDir():
+		what, remedy = fmt.Sprintf("the argument %q", first), "pass a directory with -config-dir"
+	case statErr == nil || strings.HasSuffix(first, ".json"):
+		what, remedy = fmt.Sprintf("the argument %q", first), "pass a configuration with -config-file"
+	case strings.TrimSpace(first) == "":
+		what, remedy = "an empty argument", "check for a variable that is empty, or a space after a backslash"
+	case first == "--":
+		what, remedy = `the argument "--"`, "remove it"
+	case l.noteSkipped(first) != "":
+		what, remedy = "an argument that begins with a typographic dash", "type it again with a hyphen"
+	case isAddress(first):
+		what, remedy = fmt.Sprintf("the argument %q", first), "give each address a flag of its own, such as -join"
+	}
+	if len(rest) > 1 {
+		what += " and everything after it"
+	}
+	if len(skipped) > 0 {
+		what += " (" + strings.Join(skipped, ", ") + ")"
+	}
+	l.warn("ignoring %s; %s", what, remedy)
+}
+
+// isAddress reports whether text is an IP address with or without a port.
+func isAddress(text string) bool {
+	_, hostErr := netip.ParseAddr(text)
+	_, portErr := netip.ParseAddrPort(text)
+	return hostErr == nil || portErr == nil
+}
