@@ -1,5 +1,6 @@
 # Runs a fixed number of agents in the network of the pods. Members are named serf-0, serf-1 and so on.
-# Other pods reach the web page, metrics and health checks at http://serf-0.serf:7380.
+# Other pods reach metrics and health checks at http://serf-0.serf:7380/metrics, /readyz and /livez.
+# Members and events need a token (auth_tokens_file), even for a proxy in the pod.
 #
 #     serf keygen >gossip.key && kubectl create secret generic serf --from-file=gossip.key
 #     kubectl apply -f kubernetes-statefulset.yaml
@@ -48,14 +49,15 @@ spec:
         - {name: SERF_AGENT_LEAVE_ON_TERMINATE, value: "true"}
         - {name: SERF_AGENT_ENCRYPT_KEY_FILE, value: /etc/serf-key/gossip.key}
         - {name: SERF_AGENT_HTTP_ADDR, value: "0.0.0.0:7380"}
+        - {name: SERF_AGENT_HTTP_HOSTS, value: "*.serf"}
+        - {name: SERF_AGENT_HTTP_ANONYMOUS, value: metrics}
         readinessProbe: {httpGet: {port: 7380, path: /readyz}, periodSeconds: 5}
         livenessProbe:
           httpGet: {port: 7380, path: /livez}
           periodSeconds: 10
           timeoutSeconds: 2
           failureThreshold: 6
-        # With 5,000 members, the agent uses up to 30 MB. The rest is for bursts and event handlers. A CPU
-        # limit would make the agent miss probes.
+        # A CPU limit would make the agent miss probes.
         resources:
           requests: {cpu: 10m, memory: 32Mi}
           limits: {memory: 256Mi}

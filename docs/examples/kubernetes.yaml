@@ -1,5 +1,6 @@
 # Runs one agent on each node, in the network of the node. Members are named after the nodes and have
 # their addresses. Port 7946 must be free there; Docker Swarm and MetalLB use the same one.
+# Other processes of the node get only metrics and health checks, at 127.0.0.1:7380.
 #
 #     serf keygen >gossip.key && kubectl create secret generic serf --from-file=gossip.key
 #     kubectl apply -f kubernetes.yaml
@@ -50,18 +51,20 @@ spec:
         - {name: SERF_AGENT_LEAVE_ON_TERMINATE, value: "true"}
         - {name: SERF_AGENT_ENCRYPT_KEY_FILE, value: /etc/serf-key/gossip.key}
         - {name: SERF_AGENT_HTTP_ADDR, value: "127.0.0.1:7380"}
+        - {name: SERF_AGENT_HTTP_ANONYMOUS, value: metrics}
+        - {name: SERF_AGENT_RPC_ADDR, value: "unix:///run/serf/serf.sock"}
         readinessProbe: {httpGet: {host: 127.0.0.1, port: 7380, path: /readyz}, periodSeconds: 5}
         livenessProbe:
           httpGet: {host: 127.0.0.1, port: 7380, path: /livez}
           periodSeconds: 10
           timeoutSeconds: 2
           failureThreshold: 6
-        # With 5,000 members, the agent uses up to 30 MB. The rest is for bursts and event handlers. A CPU
-        # limit would make the agent miss probes.
+        # A CPU limit would make the agent miss probes.
         resources:
           requests: {cpu: 10m, memory: 32Mi}
           limits: {memory: 256Mi}
         securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
-        volumeMounts: [{name: key, mountPath: /etc/serf-key, readOnly: true}]
+        volumeMounts: [{name: key, mountPath: /etc/serf-key, readOnly: true}, {name: run, mountPath: /run/serf}]
       volumes:
       - {name: key, secret: {secretName: serf, defaultMode: 0440}}
+      - {name: run, emptyDir: {}}

@@ -4,7 +4,6 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -109,19 +108,29 @@ func unpack(t *testing.T) container {
 	return c
 }
 
-// start starts the agent as a container runtime does, with an environment only. Its network is the
-// namespace called network.
+// agent prepares the agent as a container runtime does, with an environment only. Its network is
+// the namespace called network.
+func (c container) agent(network string, environment []string) *process.Agent {
+	command := slices.Concat(c.config.Config.Entrypoint, c.config.Config.Cmd)
+	return &process.Agent{
+		Node: network, Path: command[0], Args: command[1:],
+		Wrapper: []string{"ip", "netns", "exec", network, "chroot", "--userspec=" + c.config.Config.User, c.root},
+		Prepare: func(cmd *exec.Cmd) { cmd.Env = append(slices.Clip(environment), "PATH="+os.Getenv("PATH")) },
+	}
+}
+
+// start starts an agent with the name and the address ip.
 func (c container) start(t *testing.T, network, ip string, environment ...string) *process.Agent {
 	t.Helper()
-	command := slices.Concat(c.config.Config.Entrypoint, c.config.Config.Cmd)
-	a := &process.Agent{
-		Node: ip, Path: command[0], Args: command[1:], RPC: ip + ":7373",
-		Wrapper: []string{"ip", "netns", "exec", network, "chroot", "--userspec=" + c.config.Config.User, c.root},
-		Prepare: func(cmd *exec.Cmd) {
-			cmd.Env = append(environment, "PATH="+os.Getenv("PATH"),
-				"SERF_AGENT_NODE_NAME="+ip, "SERF_AGENT_BIND="+ip, "SERF_AGENT_RPC_ADDR="+ip)
-		},
-	}
+	a := c.agent(network, append(environment, "SERF_AGENT_NODE_NAME="+ip, "SERF_AGENT_BIND="+ip, "SERF_AGENT_RPC_ADDR="+ip))
+	a.Node, a.RPC = ip, ip+":7373"
+	launch(t, a)
+	return a
+}
+
+// launch starts a and waits until it is ready.
+func launch(t *testing.T, a *process.Agent) {
+	t.Helper()
 	if err := a.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -129,16 +138,11 @@ func (c container) start(t *testing.T, network, ip string, environment ...string
 	if err := a.AwaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return a
 }
 
 // TestContainersFindEachOtherByName starts five agents whose common name has all their addresses.
 func TestContainersFindEachOtherByName(t *testing.T) {
-	network := fmt.Sprint("serf-release-", os.Getpid())
-	run(t, exec.Command("ip", "netns", "add", network))
-	t.Cleanup(func() { run(t, exec.Command("ip", "netns", "delete", network)) })
-	run(t, exec.Command("ip", "-n", network, "link", "set", "lo", "up"))
-
+	network := newNamespace(t)
 	c := unpack(t)
 	addresses := []string{"127.0.0.11", "127.0.0.12", "127.0.0.13", "127.0.0.14", "127.0.0.15"}
 	hosts := filepath.Join(t.TempDir(), "hosts")
