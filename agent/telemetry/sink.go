@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -25,6 +26,9 @@ const (
 	writeTimeout     = 5 * time.Second
 	backoffMin       = time.Second
 	backoffMax       = time.Minute
+	// nameDialTimeout replaces dialTimeout for host names. A resolver needs 5 s for each search
+	// domain if its first name server is down.
+	nameDialTimeout = 2 * time.Minute
 )
 
 // checkAddr fails if addr is not host:port. An empty host is this one.
@@ -134,7 +138,11 @@ func (s *sink) run(ctx context.Context) {
 
 // serve connects and sends until an error. It returns nil if ctx has ended or finish was called.
 func (s *sink) serve(ctx context.Context) error {
-	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	timeout := dialTimeout
+	if _, err := netip.ParseAddrPort(s.addr); err != nil {
+		timeout = nameDialTimeout
+	}
+	dialing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	conn, err := agent.Dial(dialing, s.network, s.addr)
 	if err != nil {
