@@ -247,6 +247,9 @@ func (r *run) expectsOthers() bool {
 		}
 	}
 	return slices.ContainsFunc(r.Seeds, func(seed string) bool {
+		if strings.HasPrefix(seed, "file:") {
+			return r.listsOtherHosts(seed)
+		}
 		host := seed[strings.LastIndexByte(seed, '/')+1:]
 		return !strings.HasPrefix(host, "127.") && !strings.HasPrefix(host, "[::1]") && !strings.HasPrefix(host, "localhost")
 	})

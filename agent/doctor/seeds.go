@@ -178,6 +178,14 @@ func (r *run) testSeed(text string) seed {
 	return s
 }
 
+// listsOtherHosts reports whether a list has an address that is not a loopback address.
+func (r *run) listsOtherHosts(list string) bool {
+	ctx, cancel := context.WithTimeout(r.ctx, dialTimeout)
+	defer cancel()
+	addrs, _ := agent.ResolveJoinAddr(ctx, list, r.Bind.Port()) // checkSeeds reports errors
+	return slices.ContainsFunc(addrs, func(addr netip.AddrPort) bool { return !addr.Addr().IsLoopback() })
+}
+
 // isList reports whether a join address stands for any number of members.
 func isList(text string) bool {
 	return strings.Contains(text, "+") || strings.HasPrefix(text, "file:")

@@ -73,3 +73,14 @@ func TestAgentsOfOtherClustersInListAreReported(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAddressesInFileMeanOtherHosts(t *testing.T) {
+	for content, want := range map[string]bool{"127.0.0.2\n[::1]:7\n": false, "127.0.0.2\n10.0.0.2\n": true} {
+		path := filepath.Join(t.TempDir(), "members")
+		testutil.WriteFile(t, path, content)
+		r := &run{Config: Config{Seeds: []string{"file:" + path}}, ctx: t.Context()}
+		if got := r.expectsOthers(); got != want {
+			t.Errorf("%q: got %v, want %v", content, got, want)
+		}
+	}
+}
