@@ -16,6 +16,7 @@ import (
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim/testutil"
+	"serf/swim"
 	"serf/transport/envelope"
 )
 
@@ -166,6 +167,17 @@ func TestJoinErrorHintsAtOtherProtocol(t *testing.T) {
 		err := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: addr}, Err: tt.err}, "")
 		if got := strings.Contains(err.Error(), asks); got != tt.want || !errors.Is(err, reason(tt.err)) {
 			t.Errorf("%d, %v: got %q, want the question: %v", tt.port, tt.err, err, tt.want)
+		}
+	}
+}
+
+func TestJoinErrorsNameProbableCauses(t *testing.T) {
+	for err, want := range map[error]string{
+		fmt.Errorf("push/pull: %w", swim.ErrIncompatible): "versions 2 to 5 of the Serf protocol",
+		io.EOF: "the peer requires a cluster label",
+	} {
+		if got := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: addr(1)}, Err: err}, ""); !strings.Contains(got.Error(), want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
