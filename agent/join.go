@@ -263,7 +263,7 @@ func joinFailure(f membership.JoinFailure, label string) error {
 // joinHint returns a probable cause in parentheses, or "".
 func joinHint(f membership.JoinFailure, label string) string {
 	switch {
-	case errors.Is(f.Err, envelope.ErrNoKey) && label != "": // the reply of a peer that knows no labels
+	case errors.Is(f.Err, envelope.ErrNoKey) && label != "": // Debian's serf replies like this
 		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or another key)", describeLabel(label))
 	case errors.Is(f.Err, envelope.ErrNoKey):
 		return " (key mismatch?)"
@@ -278,7 +278,7 @@ func joinHint(f membership.JoinFailure, label string) string {
 	case label != "":
 		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or this is not a gossip port)", describeLabel(label))
 	case f.Target.Addr.Port() != DefaultPort:
-		return " (not a gossip port? The default is 7946; 7373 is for RPC. Or the peer requires a cluster label)"
+		return " (not a gossip port? The default is 7946; 7373 is for RPC) (or the peer requires a cluster label)"
 	}
 	return " (another program listens there, or the peer requires a cluster label)"
 }

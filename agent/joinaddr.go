@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -189,17 +190,18 @@ func resolveAll(ctx context.Context, r Resolver, entries []addrlist.Entry, defau
 // lineError returns err without the text of the line of a file that it is about. The file may be
 // one with secrets that is configured by mistake, and errors are logged.
 func lineError(e addrlist.Entry, err error) error {
+	hint := ""
 	if mistake := addrlist.LineMistake(e.Addr); mistake != "" {
-		return fmt.Errorf("line %d cannot work: %s", e.Line, mistake)
+		hint = " (" + mistake + ")"
 	}
 	reason := errors.Unwrap(err) // does not quote the line, unless it is a *net.DNSError
 	if dns, ok := errors.AsType[*net.DNSError](err); ok {
 		reason = errors.New(dns.Err)
 	}
 	if reason == nil {
-		return fmt.Errorf("line %d is not an address; want HOST or HOST:PORT", e.Line)
+		return fmt.Errorf("line %d is not an address; want HOST or HOST:PORT%s", e.Line, hint)
 	}
-	return fmt.Errorf("line %d: %w", e.Line, reason)
+	return fmt.Errorf("line %d: %w%s", e.Line, reason, hint)
 }
 
 func (a joinAddr) lookUp(ctx context.Context, r Resolver) resolved {
@@ -210,7 +212,7 @@ func (a joinAddr) lookUp(ctx context.Context, r Resolver) resolved {
 		err = errNoAddresses
 	}
 	if err != nil {
-		return resolved{err: fmt.Errorf("failed to resolve %s: %w%s", a.text, err, mistakeHint(a.text))}
+		return resolved{err: fmt.Errorf("failed to resolve %s: %w%s", a.text, cmp.Or(context.Cause(ctx), err), mistakeHint(a.text))}
 	}
 	var result resolved
 	for _, ip := range ips[:min(len(ips), hostAddrsMax)] {

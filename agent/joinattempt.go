@@ -28,6 +28,8 @@ const (
 	lookUpGrace = 10 * time.Second
 )
 
+var errAbandoned = errors.New("no answer yet, and another address has responded")
+
 // joinAttempt is one call of Join. It contacts each address as soon as it is known, so that a slow
 // lookup or a dead host does not delay the others.
 type joinAttempt struct {
@@ -46,13 +48,13 @@ type joinAttempt struct {
 func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
 	j := &joinAttempt{agent: a, replay: replay, succeeded: make(chan struct{}), tried: make(map[netip.AddrPort]bool)}
 	lists, hosts, failures := a.joins.joinLists(addrs)
-	lookUps, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(a.ctx, cancel)()
+	lookUps, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(a.ctx, func() { cancel(ErrClosed) })()
 	graceEnd := time.After(lookUpGrace)
 	go func() {
 		if receive(lookUps, j.succeeded) && receive(lookUps, graceEnd) {
-			cancel()
+			cancel(errAbandoned)
 		}
 	}()
 

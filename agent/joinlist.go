@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -138,6 +139,7 @@ func (l *joinList) lookUp(ctx context.Context, r Resolver) (answer listAnswer) {
 	}
 	entries, err := l.read(ctx, r)
 	if err != nil {
+		err = cmp.Or(context.Cause(ctx), err)
 		return listAnswer{at: time.Now(), err: fmt.Errorf("failed to resolve %s: %w%s", l.text, err, l.hint(err))}
 	}
 	return listAnswer{entries: entries, at: time.Now()}

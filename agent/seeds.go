@@ -174,7 +174,7 @@ func (s *seeds) lookUp(ctx context.Context, seed *seed) {
 	defer cancel()
 	for batch := range resolve(names, s.agent.joins.resolver, sample(entries), DefaultPort) {
 		for _, r := range batch {
-			if seed.list != nil {
+			if seed.list != nil && ctx.Err() == nil {
 				seed.list.logEntryError(s.agent.log, r.err)
 			}
 			result.missing = slices.Concat(result.missing, slices.DeleteFunc(r.targets, isKnown))

@@ -244,7 +244,6 @@ func (a *Agent) onBadStream(key string, from netip.AddrPort, err error) {
 	}
 	if errors.Is(err, envelope.ErrLabel) {
 		hint = labelHint
-		key += " label"
 	}
 	if isWrongKey(err) {
 		a.incidents.noteWrongKey(from)

@@ -153,9 +153,10 @@ func (c Config) checkListenHosts() error {
 		if _, isIP := literalIP(addr); isIP || host == "" || strings.ContainsAny(addr, "/[]") || strings.Contains(host, ":") {
 			continue // the listener checks the form
 		}
+		// Listeners use the resolver of package net, not SystemResolver.
 		if _, err := strconv.ParseUint(addr, 10, 16); err == nil {
 			errs = append(errs, fmt.Errorf("invalid %s %q: want HOST:PORT, such as 127.0.0.1:%s", k.displayName(), addr, addr))
-		} else if _, err := net.LookupHost(host); err != nil { // listeners do not use SystemResolver
+		} else if _, err := net.LookupHost(host); err != nil {
 			errs = append(errs, fmt.Errorf("invalid %s: %w", k.displayName(), err))
 		}
 	}

@@ -137,8 +137,8 @@ func (c Config) ignoredFiles(dir string, paths []string) (warnings []string) {
 	for _, e := range entries {
 		name, path := e.Name(), filepath.Join(dir, e.Name())
 		isPath := func(p string) bool { return sameFile(p, path) }
-		if strings.HasPrefix(name, ".") || slices.Contains(read, path) || slices.ContainsFunc(paths, isPath) ||
-			bytes.Contains(settings, []byte("/"+name)) || bytes.Contains(settings, []byte(`"`+name)) {
+		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, ".example") || slices.Contains(read, path) ||
+			slices.ContainsFunc(paths, isPath) || bytes.Contains(settings, []byte("/"+name)) || bytes.Contains(settings, []byte(`"`+name)) {
 			continue
 		}
 		looksLikeConfig := slices.ContainsFunc(configSuffixes, func(s string) bool { return strings.HasSuffix(strings.ToLower(name), s) })

@@ -62,6 +62,7 @@ func TestIgnoredTextOfFilesCausesWarnings(t *testing.T) {
 		inFile(`{"tags": {"bind": "x", "empty": "", "size": "5\""}, "bind": "127.0.0.1", "retry_join": [], "role": ""}`+"\n\n", ""),
 		input{files: map[string]string{"d/serf.conf": "", "d/a.json": "{}"}, want: "serf.conf, because only *.json"},
 		input{files: map[string]string{"d/B.JSON": "", "d/a.json": "{}"}, want: "B.JSON"},
+		input{files: map[string]string{"d/serf.json.example": ""}},
 		input{files: map[string]string{"d/config": ""}, want: "config, because"},
 		input{files: map[string]string{"d/sub/a.json": "{}"}, want: "subdirectories are not read"},
 		input{files: map[string]string{"d/gossip.key": "", "d/a.json.example": "", "d/tokens.conf": "", "d/.a.yaml": "",

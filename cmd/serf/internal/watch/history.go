@@ -57,8 +57,8 @@ func readHistory(ctx context.Context, client *rpc.Client, o Options, show func([
 	_ = monitor.Stop(context.WithoutCancel(ctx))
 }
 
-// recentEvents returns the events that the agent remembers. It uses a connection of its own, because
-// agents without this command, such as those of HashiCorp Serf, close it.
+// recentEvents returns the events that the agent remembers. It uses a connection of its own,
+// because agents without this command, such as those of HashiCorp Serf, close it.
 func recentEvents(ctx context.Context, o Options) []rpc.RecentEvent {
 	client, err := o.Connect(ctx)
 	if err != nil {
