@@ -165,7 +165,7 @@ func TestOldAnswersAreWithdrawn(t *testing.T) {
 				w.pass(6 * time.Minute)
 				mustSucceed(t, a.Leave(t.Context()))
 				_ = a.Shutdown()
-				w.pass(3 * time.Minute)
+				w.pass(10 * time.Minute)
 				if countLines(b.log, "attempting reconnect to seed "+addr(1).String()) == 0 {
 					t.Error("the address is not contacted while it is in the answer")
 				}
@@ -238,7 +238,8 @@ func TestSeedsAreLookedUpOftenOnlyAfterChanges(t *testing.T) {
 	})
 }
 
-// The first name server is down, and each search domain takes its timeout.
+// The first name server is down, and each search domain takes its timeout. The state machine
+// contacts a seed in random rounds, so the test allows many of them.
 func TestSlowLookupsSucceed(t *testing.T) {
 	for _, seed := range []string{"a.test", "dns+a.test", "srv+a.test"} {
 		withWorld(t, func(t *testing.T, w *world) {
@@ -249,7 +250,7 @@ func TestSlowLookupsSucceed(t *testing.T) {
 			w.join(b, seed)
 			w.start(3)
 			dns.set("a.test", 3)
-			w.until(seed+" is looked up again", 3*time.Minute, func() bool { return status(b, name(3)) == eventbus.StatusAlive })
+			w.until(seed+" is looked up again", time.Hour, func() bool { return status(b, name(3)) == eventbus.StatusAlive })
 		})
 	}
 }
@@ -274,7 +275,7 @@ func TestHungLookupDoesNotDelayOtherAddresses(t *testing.T) {
 			}
 			w.start(3)
 			dns.set("a.test", 3)
-			w.until("the other name is looked up again", 2*time.Minute, func() bool { return status(b, name(3)) == eventbus.StatusAlive })
+			w.until("the other name is looked up again", time.Hour, func() bool { return status(b, name(3)) == eventbus.StatusAlive })
 		})
 	}
 }

@@ -55,7 +55,7 @@ func TestErrorsNameTheWrapper(t *testing.T) {
 	cfg := Config{Label: "blue"}
 	for want, packet := range map[string]string{
 		"envelope: packet: message is empty":                        "",
-		`envelope: label: label mismatch: got none, want "blue"`:                           "\x08hi",
+		`envelope: label: label mismatch: got none, want "blue"`:    "\x08hi",
 		"envelope: checksum: checksum mismatch":                     "\xf4\x04blue\x0c1234hi",
 		"envelope: compress: cannot decompress unknown algorithm 7": "\xf4\x04blue\x09\x81\xa4Algo\x07",
 		"envelope: compress: malformed body: wrong type":            "\xf4\x04blue\x09\x01",
