@@ -110,7 +110,7 @@ func TestSharedStateNeedsFewAdditionalPushPulls(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				n += m.Cluster.Swim.PushPulls
+				n += m.Cluster.Swim.PushPulls + m.Cluster.Swim.PushPullsSkipped
 			}
 		})
 		return n

@@ -63,8 +63,11 @@ func logNotice(log *journal.Journal, self local, n membership.Notice) {
 		log.PrintfLimitedFor(n.Query, "bad pattern", journal.Warn, "serf", "failed to compile filter regex (%s): %v", journal.QuoteUnprintable(n.Query), n.Err)
 	case membership.NoticeClock:
 		log.PrintfLimited("clock", journal.Warn, "serf", "%v", n.Err)
-	case membership.NoticeEventsUnsent:
+	case membership.NoticeEventsUnsent, membership.NoticeEventsMissed:
 		log.Printf(journal.Warn, "serf", "%v", n.Err)
+	case membership.NoticeOtherCluster:
+		log.PrintfLimitedFor(n.Target.Addr.String(), "other cluster", journal.Warn, "serf",
+			"not merging with the agent at the former address of %s: %v", formatTarget(n.Target), n.Err)
 	case membership.NoticeVoteResult:
 		logVoteResult(log, n)
 	case membership.NoticeLeaveTimeout:

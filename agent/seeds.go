@@ -29,8 +29,8 @@ const (
 	answerAgeMax = 2 * seedsIntervalShort
 )
 
-// seeds passes the addresses of Config.Seeds to the state machine, which merges with any peer
-// there. Hosts get addresses of former members within minutes. An address from a lookup is
+// seeds passes the addresses of Config.Seeds to the state machine, which merges with any peer at
+// an address from a lookup. Hosts get addresses of former members within minutes. Such an address is
 // therefore passed only if no member was alive at it then, and only until the next lookup ends,
 // with whatever result, or for answerAgeMax.
 type seeds struct {
@@ -219,7 +219,7 @@ func (s *seeds) send(ctx context.Context) (expiry <-chan time.Time) {
 	}
 	// This fails only if the agent stops.
 	_, _ = s.agent.do(ctx, command{run: func(l *loop, now time.Time) error {
-		l.cluster.SetSeeds(now, targets)
+		l.cluster.ReplaceSeeds(now, s.fixed, targets[len(s.fixed):])
 		return nil
 	}})
 	s.sent = targets

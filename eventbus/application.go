@@ -69,7 +69,7 @@ func (q *Queries) Broadcast(payload []byte, rng *rand.Rand) ([]byte, error) {
 		return nil, tooLarge(n, BroadcastBytesMax, "broadcast of %d bytes exceeds limit of %d bytes", n, BroadcastBytesMax)
 	}
 	m := q.applicationMessage(payload, q.clock.Time())
-	m.ID = rng.Uint32() >> 1
+	m.ID = q.newID(m.LTime, rng)
 	q.queryBuffer = AppendQuery(q.queryBuffer[:0], &m)
 	if err := checkGossip(TypeQuery, len(q.queryBuffer), q.cfg.GossipBytesMax); err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package eventbus
 
 import (
+	"maps"
 	"math"
 	"time"
 
@@ -13,7 +14,8 @@ const windowEventsMax = 4096
 
 // UserCoalescer reduces bursts of user events: it collects the events of a time window, and
 // delivers for each name only those with the highest Lamport time. Events without Event.Coalesce
-// are delivered immediately.
+// are delivered immediately. An event that arrives after the window of a later one with its name is
+// dropped, too.
 //
 // It is a state machine that is used like a Coalescer, and not safe for concurrent use.
 //
@@ -25,6 +27,10 @@ type UserCoalescer struct {
 	order  []string
 	len    int // number of events in newest
 	out    broadcast.FIFO[Event]
+
+	latest   map[uint64]uint64 // Lamport time of the last delivered event, by the hash of NameKey
+	forgetAt int               // length of latest at which Forget searches it
+	late     uint64
 }
 
 // NewUserCoalescer returns a UserCoalescer. A window ends after period, or after quiescent without
@@ -42,8 +48,15 @@ func (c *UserCoalescer) Push(now time.Time, e Event) { c.Add(now, e) }
 // Add adds e. It returns the events that will not be delivered because there is a later one with
 // their name. They may include e, and are valid until the next call.
 func (c *UserCoalescer) Add(now time.Time, e Event) (superseded []Event) {
-	if e.Type != User || !e.Coalesce || !c.window.enabled() {
+	switch {
+	case e.Type != User || !e.Coalesce:
 		c.out.Push(e)
+		return nil
+	case e.LTime < c.latest[NameKey(&e).Hash]:
+		c.late++
+		return []Event{e}
+	case !c.window.enabled():
+		c.deliver(e)
 		return nil
 	}
 	c.window.extend(now)
@@ -67,6 +80,50 @@ func (c *UserCoalescer) Add(now time.Time, e Event) (superseded []Event) {
 	}
 	return superseded
 }
+
+func (c *UserCoalescer) deliver(e Event) {
+	c.Resume(NameKey(&e))
+	c.out.Push(e)
+}
+
+// nameMark is set in the hash of each NameKey, and in few others.
+const nameMark = 0xff << 56
+
+// NameKey returns a key that stands for the name of a user event at its Lamport time. A snapshot
+// stores it like the key of an event.
+func NameKey(e *Event) EventKey {
+	return EventKey{e.LTime, broadcast.Mix(broadcast.Hash(e.Name)) | nameMark}
+}
+
+// Resume notes that the events with these keys have been delivered. Only results of NameKey count.
+func (c *UserCoalescer) Resume(keys ...EventKey) {
+	for _, k := range keys {
+		if k.Hash&nameMark != nameMark {
+			continue
+		}
+		if c.latest == nil {
+			c.latest = make(map[uint64]uint64)
+		}
+		c.latest[k.Hash] = max(c.latest[k.Hash], k.LTime)
+	}
+}
+
+// Forget frees the memory for names whose last event was before ltime. Earlier events must no longer
+// be added.
+func (c *UserCoalescer) Forget(ltime uint64) {
+	if len(c.latest) > c.forgetAt {
+		maps.DeleteFunc(c.latest, func(_, latest uint64) bool { return latest < ltime })
+		c.forgetAt = 2 * len(c.latest)
+	}
+}
+
+// SetBack forgets the delivered events from ltime on, because the clock was set back to it.
+func (c *UserCoalescer) SetBack(ltime uint64) {
+	maps.DeleteFunc(c.latest, func(_, latest uint64) bool { return latest >= ltime })
+}
+
+// Late returns the number of events that arrived after a later one with their name was delivered.
+func (c *UserCoalescer) Late() uint64 { return c.late }
 
 // Earliest returns the lowest Lamport time of the collected events, or math.MaxUint64 if there are
 // none.
@@ -92,7 +149,7 @@ func (c *UserCoalescer) HandleDeadline(now time.Time) {
 func (c *UserCoalescer) Flush() {
 	for _, name := range c.order {
 		for _, e := range c.newest[name] {
-			c.out.Push(e)
+			c.deliver(e)
 		}
 	}
 	clear(c.newest)

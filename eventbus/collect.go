@@ -63,7 +63,7 @@ func (q *Queries) HandleResponse(now time.Time, b []byte) error {
 	switch {
 	case c == nil || !now.Before(c.deadline):
 		q.stats.AnswerLate++
-	case m.Ack() && !c.acks:
+	case m.Ack() && !c.acks && !c.direct:
 		q.stats.AckUnwanted++
 	default:
 		q.onReply(c, &m)
@@ -91,6 +91,7 @@ func (q *Queries) onReply(c *collector, m *ResponseMessage) {
 		q.updates.Push(QueryUpdate{
 			Kind: UpdateTooLarge, Query: c.id, From: from, Payload: bytes.Clone(m.Payload),
 		})
+	case m.Ack() && !c.acks: // only shows that the direct query has arrived
 	case m.Ack():
 		q.stats.Acks++
 		c.end.Acks++
@@ -142,13 +143,23 @@ func (q *Queries) Cancel(id QueryID) {
 	}
 }
 
-// NextDeadline returns when to call HandleDeadline, or the zero time if the local member has no
-// running query.
-func (q *Queries) NextDeadline() time.Time {
-	if q.running.len() == 0 {
-		return time.Time{}
+// NextDeadline returns when to call HandleDeadline, or the zero time if there is nothing to wait for.
+func (q *Queries) NextDeadline() (at time.Time) {
+	note := func(t time.Time) {
+		if at.IsZero() || t.Before(at) {
+			at = t
+		}
 	}
-	return q.running.byDeadline[0].deadline
+	if q.running.len() > 0 {
+		note(q.running.byDeadline[0].deadline)
+	}
+	if len(q.direct) > 0 {
+		note(q.direct[0].at)
+	}
+	for i := range q.held {
+		note(q.held[i].deadline)
+	}
+	return at
 }
 
 // HandleDeadline ends the queries whose timeout has expired.
@@ -156,6 +167,7 @@ func (q *Queries) HandleDeadline(now time.Time) {
 	for q.running.len() > 0 && !now.Before(q.running.byDeadline[0].deadline) {
 		q.end(q.running.byDeadline[0], EndTimeout)
 	}
+	q.expireHeld(now)
 }
 
 // Next removes and returns the next update on the queries of the local member. It returns false if
@@ -171,6 +183,9 @@ func (q *Queries) end(c *collector, why EndReason) {
 	}
 	c.end.Why = why
 	q.running.remove(c)
+	if last := len(q.direct) - 1; last >= 0 && q.direct[last].collector == c {
+		q.direct[last], q.direct = nil, q.direct[:last] // as in a series; NextRetry skips the others
+	}
 	q.updates.Push(QueryUpdate{Kind: UpdateEnd, Query: c.id, End: c.end})
 }
 
@@ -216,7 +231,8 @@ const (
 type collector struct {
 	id          QueryID
 	deadline    time.Time
-	acks        bool  // the query requests acks
+	acks        bool  // the application requests acks
+	direct      bool  // see direct.go
 	need        uint8 // the marks of a complete reply
 	waitFull    bool
 	membersOnly bool

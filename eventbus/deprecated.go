@@ -62,4 +62,4 @@ func (q *Queries) Lost(name string) { q.MemberDeparted(name) }
 //
 // Deprecated: use FollowPeer, which also works for a member that starts with a clock far behind
 // those of its peers.
-func (h *history[T]) WitnessPeer(clock uint64) bool { return clock == 0 || h.clock.Witness(clock-1) }
+func (t *timeline) WitnessPeer(clock uint64) bool { return clock == 0 || t.clock.Witness(clock-1) }

@@ -42,6 +42,8 @@ func (t MessageType) String() string {
 		return "key response"
 	case TypeRelay:
 		return "relay"
+	case TypeFetch:
+		return "fetch"
 	}
 	return "type " + strconv.Itoa(int(t))
 }

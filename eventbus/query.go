@@ -66,6 +66,9 @@ type QueryConfig struct {
 	// StrangersMax is the maximum number of non-members from which a query accepts replies. They
 	// may have joined after the query was sent. Default: 64.
 	StrangersMax int
+	// HeldMax is the maximum number of replies that wait until the sender of their query is a
+	// member; see Release. Default: 0.
+	HeldMax int
 }
 
 // DefaultQuery returns the default configuration. Name and Source must be set.
@@ -104,6 +107,7 @@ func (c *QueryConfig) Validate() error {
 type QueryStats struct {
 	// Queries
 	Sent         uint64 // by the local member
+	Repeated     uint64 // direct queries sent again because an ack was missing
 	Received     uint64 // new queries, also those that filters exclude
 	Duplicate    uint64 // received before
 	BelowMin     uint64 // ignored: earlier than MinTime
@@ -112,7 +116,7 @@ type QueryStats struct {
 	MomentFull   uint64 // rejected with ErrLTimeFull
 	Malformed    uint64 // rejected with a *DecodeError
 	Filtered     uint64 // new, but a filter excludes the local member
-	AckRefused   uint64 // acks not sent because the sender of the query is not a member
+	AckRefused   uint64 // replies not sent because the sender of the query is not a member
 	Forgotten    uint64 // removed because OpenMax was reached
 
 	// Responses of the local member
@@ -158,7 +162,7 @@ func (queryNumber) size() int { return 16 }
 // It is a state machine. After each call, call Next until it returns false, and call HandleDeadline
 // at the time that NextDeadline returns. It is not safe for concurrent use.
 type Queries struct {
-	history[queryNumber]
+	history
 	cfg     QueryConfig
 	matcher matcher
 	stats   QueryStats
@@ -166,6 +170,12 @@ type Queries struct {
 	running runningQueries
 	updates broadcast.FIFO[QueryUpdate]
 	open    openQueries
+	held    []heldReply
+	direct  []*directQuery // sorted by their next retry
+
+	startedAt time.Time // of the last query of the local member
+	latest    uint64    // Lamport time of the last query that has advanced the clock
+	latestAt  time.Time
 
 	queryBuffer []byte // the last query of the local member
 	replyBuffer []byte // the last ack or response
@@ -179,7 +189,7 @@ func NewQueries(cfg QueryConfig) (*Queries, error) {
 		return nil, err
 	}
 	return &Queries{
-		cfg: cfg, history: newHistory[queryNumber](cfg.Window, rememberedQueryBytesMax),
+		cfg: cfg, history: history{timeline: newTimeline(cfg.Window), bytesMax: rememberedQueryBytesMax},
 		running: runningQueries{byID: make(map[QueryID]*collector)},
 		open:    openQueries{byID: make(map[QueryID]*openQuery)},
 	}, nil
@@ -227,43 +237,85 @@ type QueryParams struct {
 // Errors are ErrName, ErrPattern, ErrTooLarge and ErrQueriesFull. After an error, only Stats has
 // changed.
 func (q *Queries) Start(now time.Time, p *QueryParams, members []*Member, rng *rand.Rand) (QueryID, []byte, error) {
+	s, err := q.start(now, p, members, rng, false)
+	return s.ID, s.Message, err
+}
+
+// Send is like Start, but the query may be direct. The result of Receive says whether it must be
+// gossiped. Call NextRetry after each HandleDeadline.
+func (q *Queries) Send(now time.Time, p *QueryParams, members []*Member, rng *rand.Rand) (SentQuery, error) {
+	return q.start(now, p, members, rng, true)
+}
+
+func (q *Queries) start(now time.Time, p *QueryParams, members []*Member, rng *rand.Rand, route bool) (s SentQuery, err error) {
 	if err := checkName(p.Name); err != nil {
-		return QueryID{}, nil, err
+		return s, err
 	}
-	tags := slices.Sorted(maps.Keys(p.Tags))
 	if n := q.running.len(); n >= q.cfg.RunningMax {
 		q.stats.RunningRefused++
-		return QueryID{}, nil, fmt.Errorf("eventbus: %w (%d)", ErrQueriesFull, n)
+		return s, fmt.Errorf("eventbus: %w (%d)", ErrQueriesFull, n)
 	}
-	timeout := p.Timeout
-	if timeout <= 0 {
-		timeout = defaultQueryTimeout(q.cfg.GossipInterval, q.cfg.TimeoutMult, countAlive(members))
-	}
-	m := QueryMessage{
-		LTime: q.clock.Time(), ID: rng.Uint32() >> 1, // HashiCorp Serf uses 31 bits
-		Addr: q.cfg.Source.Addr().AsSlice(), Port: q.cfg.Source.Port(), SourceNode: []byte(q.cfg.Name),
-		Filters: encodeFilters(p, tags), RelayFactor: p.RelayFactor, Timeout: timeout,
-		Name: []byte(p.Name), Payload: p.Payload, Flags: FlagTooLarge,
-	}
-	if p.Ack {
-		m.Flags |= FlagAck
-	}
+	tags := slices.Sorted(maps.Keys(p.Tags))
+	m := q.newMessage(p, tags, members, rng)
 	if err := q.encode(&m); err != nil {
-		return QueryID{}, nil, err
+		return s, err
 	}
 	// The patterns are compiled after the size check, because clients may send much longer ones.
 	selected, err := q.matcher.selectTags(p.Tags, tags)
 	if err != nil {
-		return QueryID{}, nil, err
+		return s, err
 	}
-	q.clock.Increment()
-	q.stats.Sent++
-	c := newCollector(QueryID{m.LTime, m.ID}, now.Add(timeout), p, members)
+	c := newCollector(QueryID{}, now.Add(m.Timeout), p, members)
 	c.expect(&selected, p)
+	var awaited []int
+	if route {
+		s.To, awaited, c.direct = q.route(now, c, p, &selected)
+	}
+	if shared, ok := q.sharedTime(now); c.direct && ok {
+		m.LTime, m.ID = shared, q.newID(shared, rng)
+	} else {
+		q.clock.Increment()
+		q.latest, q.latestAt, s.NewTime = m.LTime, now, c.direct
+	}
+	if c.id = (QueryID{m.LTime, m.ID}); c.direct {
+		m.Flags |= FlagAck | FlagNoBroadcast
+		q.queryBuffer = AppendQuery(q.queryBuffer[:0], &m)
+		q.awaitAcks(now, c, awaited)
+	}
+	q.startedAt = now
+	q.stats.Sent++
 	q.running.add(c)
 	q.stats.RunningMaxReached = max(q.stats.RunningMaxReached, q.running.len())
 	q.stats.ExpectedMembersMax = max(q.stats.ExpectedMembersMax, c.end.Expected)
-	return c.id, q.queryBuffer, nil
+	s.ID, s.Message = c.id, q.queryBuffer
+	return s, nil
+}
+
+// newMessage returns the message of a query with the next Lamport time. tags are the sorted keys of
+// p.Tags.
+func (q *Queries) newMessage(p *QueryParams, tags []string, members []*Member, rng *rand.Rand) QueryMessage {
+	m := QueryMessage{
+		LTime: q.clock.Time(), ID: q.newID(q.clock.Time(), rng),
+		Addr: q.cfg.Source.Addr().AsSlice(), Port: q.cfg.Source.Port(), SourceNode: []byte(q.cfg.Name),
+		Filters: encodeFilters(p, tags), RelayFactor: p.RelayFactor, Timeout: p.Timeout,
+		Name: []byte(p.Name), Payload: p.Payload, Flags: FlagTooLarge,
+	}
+	if m.Timeout <= 0 {
+		m.Timeout = defaultQueryTimeout(q.cfg.GossipInterval, q.cfg.TimeoutMult, countAlive(members))
+	}
+	if p.Ack {
+		m.Flags |= FlagAck
+	}
+	return m
+}
+
+// newID returns an ID that no known query with this Lamport time has.
+func (q *Queries) newID(ltime uint64, rng *rand.Rand) uint32 {
+	for {
+		if id := rng.Uint32() >> 1; !q.has(ltime, id) { // HashiCorp Serf uses 31 bits
+			return id
+		}
+	}
 }
 
 // encode writes m to queryBuffer. It returns ErrTooLarge if m exceeds a limit.

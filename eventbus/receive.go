@@ -52,9 +52,13 @@ func (q *Queries) Receive(now time.Time, message []byte, tags map[string]string)
 		q.stats.Malformed++
 		return ReceivedQuery{}, err
 	}
+	next := q.clock.Time()
 	isNew, err := q.accept(&m)
 	if !isNew || err != nil {
 		return ReceivedQuery{}, err
+	}
+	if m.LTime >= next {
+		q.latest, q.latestAt = m.LTime, now
 	}
 	r := ReceivedQuery{Rebroadcast: m.Flags&FlagNoBroadcast == 0}
 	if m.isApplication() {
@@ -80,13 +84,13 @@ func (q *Queries) Receive(now time.Time, message []byte, tags map[string]string)
 		q.stats.Forgotten++
 	}
 	if m.Flags&FlagAck != 0 {
-		if !q.isMember(o.node, o.to) {
-			q.stats.AckRefused++
-			return r, nil
-		}
 		ack := ResponseMessage{LTime: m.LTime, ID: m.ID, From: []byte(q.cfg.Name), Flags: FlagAck}
 		q.replyBuffer = AppendResponse(q.replyBuffer[:0], &ack)
-		r.Ack = q.reply(o, false)
+		if q.isMember(o.node, o.to) {
+			r.Ack = q.reply(o, false)
+		} else if !q.hold(o, false) {
+			q.stats.AckRefused++
+		}
 	}
 	return r, nil
 }
@@ -101,16 +105,15 @@ func (q *Queries) accept(m *QueryMessage) (bool, error) {
 	case m.LTime < q.min:
 		q.stats.BelowMin++
 		return false, nil
-	case !q.covers(m.LTime):
+	case m.LTime < q.floor():
 		q.stats.Old++
 		return false, nil
 	}
-	s, id := q.slot(m.LTime), queryNumber(m.ID)
-	if _, indexed := s.index[id]; indexed || s.index == nil && slices.Contains(s.seen, id) {
+	if q.has(m.LTime, m.ID) {
 		q.stats.Duplicate++
 		return false, nil
 	}
-	if !q.add(s, id) {
+	if !q.add(q.slot(m.LTime), queryNumber(m.ID)) {
 		q.stats.MomentFull++
 		return false, fmt.Errorf("eventbus: query %q: %w", m.Name, ErrLTimeFull)
 	}
@@ -119,7 +122,8 @@ func (q *Queries) accept(m *QueryMessage) (bool, error) {
 }
 
 // Respond returns the response to a received query. Each query accepts one response. If it is sent
-// both directly and over relays, the receiver ignores the copies.
+// both directly and over relays, the receiver ignores the copies. The Reply has no message if
+// it waits for Release.
 //
 // Errors are ErrQueryUnknown, ErrTooLarge, ErrResponded, ErrDeadline and ErrNotMember. After an
 // error, nothing has changed. With ErrTooLarge, the Reply may have a report for the sender of the
@@ -139,12 +143,16 @@ func (q *Queries) Respond(now time.Time, id QueryID, payload []byte) (Reply, err
 		return Reply{}, ErrResponded
 	case !now.Before(o.deadline):
 		return Reply{}, ErrDeadline
-	case !q.isMember(o.node, o.to):
+	}
+	var r Reply
+	if stream := len(q.replyBuffer) > q.cfg.ResponseBytesMax; q.isMember(o.node, o.to) {
+		r = q.reply(o, stream)
+	} else if !q.hold(o, stream) {
 		return Reply{}, fmt.Errorf("eventbus: %w: %s %q", ErrNotMember, o.to, o.node)
 	}
 	o.responded = true
 	q.stats.Responded++
-	return q.reply(o, len(q.replyBuffer) > q.cfg.ResponseBytesMax), nil
+	return r, nil
 }
 
 // reportTooLarge returns the message that informs the sender of o about err. It has no message if

@@ -7,24 +7,21 @@ import (
 	"serf/broadcast"
 )
 
-const (
-	// ReorderMax is the maximum number of events in a ReorderBuffer.
-	ReorderMax = 1024
-	// reorderGapMax is the maximum number of missing Lamport times for which an event waits. A
-	// larger gap means that this member has missed a part of the history, which gossip will not
-	// deliver any more. Members have at most InFlightMax events in flight.
-	reorderGapMax = 512
-)
+// ReorderMax is the maximum number of events in a ReorderBuffer.
+const ReorderMax = 1024
 
 // ReorderBuffer delivers user events in the order of their Lamport times, although gossip delivers
 // them in any order: an event waits for a limited time until all earlier ones have arrived. An
 // event that arrives after later ones were delivered is delivered immediately.
 //
+// Several senders may use the same Lamport time, so that one event does not prove that its time is
+// complete. An event therefore also waits for its Predecessor.
+//
 // It is a state machine. After Push, Advance, SetBack and HandleDeadline, call Next until it
 // returns false. It is not safe for concurrent use.
 //
-// Invariants: waiting is sorted by Lamport time and arrival, has no time before next, and at most
-// ReorderMax events.
+// Invariants: waiting is sorted by Lamport time and arrival, and has at most ReorderMax
+// events. The first one waits for an earlier time or its predecessor.
 type ReorderBuffer struct {
 	timeout time.Duration
 	next    uint64 // all earlier times were delivered or given up
@@ -35,6 +32,7 @@ type ReorderBuffer struct {
 
 type waitingEvent struct {
 	Event
+	after    Predecessor // zero if it has arrived
 	deadline time.Time
 }
 
@@ -43,12 +41,19 @@ type waitingEvent struct {
 func NewReorderBuffer(timeout time.Duration) *ReorderBuffer { return &ReorderBuffer{timeout: timeout} }
 
 // Push adds an event.
-func (r *ReorderBuffer) Push(now time.Time, e Event) {
-	if r.timeout == 0 || e.LTime <= r.next || e.LTime-r.next > reorderGapMax {
-		r.Advance(e.LTime) // delivers earlier events first
+func (r *ReorderBuffer) Push(now time.Time, e Event) { r.PushAfter(now, e, Predecessor{}) }
+
+// PushAfter adds an event whose predecessor has not arrived yet.
+func (r *ReorderBuffer) PushAfter(now time.Time, e Event, after Predecessor) {
+	if r.timeout == 0 || len(r.waiting) == 0 && e.LTime <= r.next && after == (Predecessor{}) {
 		r.deliver(e)
-		r.deliverReady()
 		return
+	}
+	key := e.Key()
+	for _, w := range r.waiting {
+		if w.after.is(key) {
+			w.after = Predecessor{}
+		}
 	}
 	at, _ := slices.BinarySearchFunc(r.waiting, e.LTime+1, func(w *waitingEvent, ltime uint64) int {
 		if w.LTime < ltime {
@@ -56,7 +61,8 @@ func (r *ReorderBuffer) Push(now time.Time, e Event) {
 		}
 		return 1
 	})
-	r.waiting = slices.Insert(r.waiting, at, &waitingEvent{e, now.Add(r.timeout)})
+	r.waiting = slices.Insert(r.waiting, at, &waitingEvent{e, after, now.Add(r.timeout)})
+	r.deliverReady()
 	if len(r.waiting) > ReorderMax {
 		r.full++
 		r.deliverFirst(1)
@@ -125,7 +131,7 @@ func (r *ReorderBuffer) deliverFirst(n int) {
 // deliverReady delivers the waiting events without a gap before them.
 func (r *ReorderBuffer) deliverReady() {
 	n := 0
-	for ; n < len(r.waiting) && r.waiting[n].LTime <= r.next; n++ {
+	for ; n < len(r.waiting) && r.waiting[n].LTime <= r.next && r.waiting[n].after == (Predecessor{}); n++ {
 		r.deliver(r.waiting[n].Event)
 	}
 	r.waiting = slices.Delete(r.waiting, 0, n)

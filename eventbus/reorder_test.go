@@ -43,7 +43,7 @@ func TestEventWaitsForEarlierOnesUntilTimeout(t *testing.T) {
 	}
 	push(1600*time.Millisecond, 5, 5) // late
 	push(1600*time.Millisecond, 7, 7, 8)
-	push(1600*time.Millisecond, 9+reorderGapMax+1, 9+reorderGapMax+1)
+	push(1600*time.Millisecond, 5000) // the missing events can be fetched
 }
 
 func TestEventsOfAPushPullAreSortedWithoutDelay(t *testing.T) {
@@ -56,8 +56,7 @@ func TestEventsOfAPushPullAreSortedWithoutDelay(t *testing.T) {
 	}
 }
 
-// A new member receives all stored events in one push/pull. They span more Lamport times than
-// reorderGapMax.
+// A new member receives all stored events in one push/pull.
 func TestReplayIsDeliveredInOrder(t *testing.T) {
 	o := NewReorderBuffer(time.Second)
 	o.Advance(1)
@@ -108,7 +107,7 @@ func TestReorderBufferDeliversEachEventOnce(t *testing.T) {
 		if len(got) != len(sent) {
 			t.Fatalf("%d of %d were delivered", len(got), len(sent))
 		}
-		if near <= reorderGapMax && !sorted {
+		if !sorted {
 			t.Fatal("out of order although no wait had ended")
 		}
 	})

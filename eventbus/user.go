@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
+	"slices"
 
 	"serf/membership/lamport"
 )
@@ -21,18 +21,18 @@ type UserConfig struct {
 	// GossipBytesMax is the length of the longest message that fits into a gossip packet, type byte
 	// included. Longer events are rejected, because they would never leave the queue.
 	GossipBytesMax int
-	// Window is the number of Lamport times whose events are stored to detect duplicates. Earlier
-	// events are ignored. Default: 2048, four times that of HashiCorp Serf, so that a burst is not
-	// dropped if its last events arrive first.
+	// Window is the number of Lamport times whose events are stored, to detect duplicates and for
+	// members that have missed them. Earlier events are ignored. Default: 10,240, so that members
+	// always compare the last 10,000.
 	Window int
-	// RememberedBytesMax limits the memory of stored events by shortening the window. Default: 8
-	// MiB, enough if each of 10,000 members sends one event of 600 bytes at the same time.
+	// RememberedBytesMax limits the memory of stored events by shortening the window. Default: 10
+	// MiB, enough for 10,000 events with 8 MiB of names and payloads.
 	RememberedBytesMax int
 }
 
 // DefaultUser returns the default configuration, with gossip packets of 1400 bytes.
 func DefaultUser() UserConfig {
-	return UserConfig{BytesMax: 512, GossipBytesMax: 1395, Window: 2048, RememberedBytesMax: 8 << 20}
+	return UserConfig{BytesMax: 512, GossipBytesMax: 1395, Window: 10240, RememberedBytesMax: 10 << 20}
 }
 
 // Validate returns all problems of c, joined into one error.
@@ -59,7 +59,7 @@ func (c *UserConfig) Validate() error {
 // UserStats holds the counters of UserEvents.
 type UserStats struct {
 	Sent         uint64 // by the local member
-	Received     uint64 // new events, by gossip or push/pull
+	Received     uint64 // new events, by gossip, push/pull or fetch
 	Duplicate    uint64 // received before
 	BelowMin     uint64 // ignored: earlier than MinTime
 	Old          uint64 // ignored: earlier than the window
@@ -68,28 +68,21 @@ type UserStats struct {
 	TooLarge     uint64 // rejected: longer than UserBytesMax
 	Malformed    uint64 // rejected with a *DecodeError
 	Evicted      uint64 // removed from the window early to limit memory
+	Missed       uint64 // Lamport times for which no event has arrived; see CountMissed
 }
-
-// userEvent is a stored event. Events are equal if their Lamport time, name and payload are.
-type userEvent struct {
-	name, payload string
-	coalesce      bool
-}
-
-// eventBytes is the memory of a userEvent and its index entry, without name and payload.
-const eventBytes = 128
-
-func (e userEvent) size() int { return eventBytes + len(e.name) + len(e.payload) }
 
 // UserEvents sends and receives user events: it has their Lamport clock, encodes those of the local
 // member, and detects duplicates of received ones. It is a state machine, and not safe for
 // concurrent use.
 type UserEvents struct {
-	history[userEvent]
+	timeline
+	log      eventLog
 	cfg      UserConfig
 	stats    UserStats
-	buffer   []byte            // the last encoded event
-	finished map[EventKey]bool // events that the previous run has delivered
+	buffer   []byte     // the last encoded event
+	finished []EventKey // events that the previous run has delivered, sorted
+	lastSent EventKey   // by the local member
+	counted  uint64     // CountMissed has covered the times before
 }
 
 // NewUserEvents returns UserEvents without events, with the clock at 1. It returns an error if cfg
@@ -98,36 +91,62 @@ func NewUserEvents(cfg UserConfig) (*UserEvents, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &UserEvents{cfg: cfg, history: newHistory[userEvent](cfg.Window, cfg.RememberedBytesMax)}, nil
+	return &UserEvents{cfg: cfg, timeline: newTimeline(cfg.Window)}, nil
+}
+
+// Restore restores the clock of the previous run. Events up to ltime are not delivered again.
+// Restore returns false and changes nothing if ltime is too high to be valid.
+func (u *UserEvents) Restore(ltime uint64) bool {
+	if !u.timeline.Restore(ltime) {
+		return false
+	}
+	u.StartAt(u.min)
+	return true
 }
 
 // Resume continues after a previous run. Call it after Restore. It ignores the events in finished,
 // and all events with a lower Lamport time than before. All others are delivered, even if they are
 // older than the restored clock.
 func (u *UserEvents) Resume(before uint64, finished []EventKey) {
-	u.min = before
-	u.finished = make(map[EventKey]bool, len(finished))
-	for _, e := range finished {
-		u.finished[e] = true
+	if before > 0 && !u.clock.Restore(before-1) {
+		return
+	}
+	u.min, u.low, u.counted = before, before, u.clock.Time()
+	u.finished = slices.SortedFunc(slices.Values(finished), compareKeys)
+}
+
+// StartAt is like IgnoreBefore, for a member that is new in its cluster. Unless it has events of its
+// own, it does not fetch and store the earlier ones either.
+func (u *UserEvents) StartAt(ltime uint64) {
+	if u.IgnoreBefore(ltime); len(u.log.entries) == 0 {
+		u.low = max(u.low, u.min)
 	}
 }
 
-// FollowPeer updates the clock with that of a peer, from a push/pull. If the result is
-// lamport.SetBack, the events whose times the cluster of the peer will soon use have been removed.
+// FollowPeer updates the clock with that of a peer. If the result is lamport.SetBack, the events
+// whose times the cluster of the peer will soon use have been removed. All others are still
+// duplicates if they are received again.
 func (u *UserEvents) FollowPeer(clock uint64) lamport.Outcome {
-	outcome := u.history.FollowPeer(clock)
-	if outcome == lamport.SetBack {
-		u.finished = nil
+	outcome := u.clock.Follow(clock)
+	next := u.clock.Time()
+	switch outcome {
+	case lamport.SetBack:
+		if u.low > next {
+			u.low = next - min(next, ReplaySlots)
+		}
+		if u.min > next {
+			u.min = 0
+		}
+		u.finished, u.counted = nil, next
+		u.log.remove(u.log.start(next), u.log.start(next+u.size))
+	case lamport.Jumped:
+		u.counted = next
 	}
 	return outcome
 }
 
 // Stats returns the counters.
-func (u *UserEvents) Stats() UserStats {
-	s := u.stats
-	s.Evicted = u.evicted
-	return s
-}
+func (u *UserEvents) Stats() UserStats { return u.stats }
 
 // Check reports whether e can be sent. It returns ErrName, or ErrTooLarge if e exceeds BytesMax or,
 // at the highest Lamport time, does not fit into a gossip packet.
@@ -151,35 +170,77 @@ func (u *UserEvents) Check(e PendingEvent) error {
 // gossip, which is valid until the next call, and the event to deliver locally. It returns
 // ErrLTimeFull and changes nothing if the clock has reached its maximum.
 func (u *UserEvents) Send(p PendingEvent) (message []byte, e Event, err error) {
+	return u.SendAfter(p, false)
+}
+
+// SendAfter is like Send. With follows, the message names the previous event of the local member,
+// which may still be on its way, so that receivers keep the order of the two.
+func (u *UserEvents) SendAfter(p PendingEvent, follows bool) (message []byte, e Event, err error) {
 	m := p.message(u.clock.Time())
-	u.buffer = AppendUser(u.buffer[:0], m)
-	e, isNew, err := u.accept(m)
+	if follows {
+		m.After = u.lastSent.reference(m.LTime)
+	}
+	if u.buffer = AppendUser(u.buffer[:0], m); len(u.buffer) > min(u.cfg.GossipBytesMax, UserBytesMax) {
+		m.After = 0
+		u.buffer = AppendUser(u.buffer[:0], m)
+	}
+	a, err := u.accept(m, true)
 	if err != nil {
 		return nil, Event{}, err
 	}
-	if !isNew {
+	if !a.Deliver {
 		return nil, Event{}, fmt.Errorf("eventbus: %w", ErrLTimeFull)
 	}
 	u.stats.Received--
 	u.stats.Sent++
-	return u.buffer, e, nil
+	u.lastSent = a.Event.Key()
+	return u.buffer, a.Event, nil
 }
 
-// Receive handles a user event message, which begins with the type byte. If the event is new,
-// Receive returns it with true, and the message must be gossiped unchanged. Otherwise at most the
-// clock has changed, and Stats has the reason.
+// Arrival is what a received user event requires.
+type Arrival struct {
+	// Event is new if Deliver is set.
+	Event   Event
+	Deliver bool
+	// After is an earlier event of the same sender that has not arrived yet, or zero.
+	After Predecessor
+	// Gossip means that the message must be gossiped unchanged. The event may have been fetched
+	// before: members that cannot fetch events depend on gossip.
+	Gossip bool
+}
+
+// Arrive handles a user event message, which begins with the type byte. If the result is zero, at
+// most the clock has changed, and Stats has the reason.
 //
 // Errors are of type *DecodeError, ErrTooLarge, ErrLTime or ErrLTimeFull.
+func (u *UserEvents) Arrive(message []byte) (Arrival, error) {
+	m, err := u.decode(message)
+	if err != nil {
+		return Arrival{}, err
+	}
+	a, err := u.accept(&m, true)
+	if p := predecessorOf(&m); a.Deliver && p.ltime >= max(u.min, u.floor(), 1) &&
+		!slices.ContainsFunc(u.log.between(p.ltime, p.ltime+1), func(e entry) bool { return p.is(e.key) }) {
+		a.After = p
+	}
+	return a, err
+}
+
+// Receive is like Arrive, but returns only the event and whether it is new.
 func (u *UserEvents) Receive(message []byte) (e Event, isNew bool, err error) {
+	a, err := u.Arrive(message)
+	return a.Event, a.Deliver, err
+}
+
+func (u *UserEvents) decode(message []byte) (UserMessage, error) {
 	if err := u.checkReceived(len(message)); err != nil {
-		return Event{}, false, err
+		return UserMessage{}, err
 	}
 	m, err := DecodeUser(message)
 	if err != nil {
 		u.stats.Malformed++
-		return Event{}, false, err
 	}
-	return u.accept(&m)
+	return m, err
 }
 
 // Merge handles an event from a push/pull. It works like Receive, but the event must not be
@@ -190,7 +251,8 @@ func (u *UserEvents) Merge(
 	if err := u.checkReceived(len(name) + len(payload)); err != nil {
 		return Event{}, false, err
 	}
-	return u.accept(&UserMessage{LTime: ltime, Name: []byte(name), Payload: payload, Coalesce: coalesce})
+	a, err := u.accept(&UserMessage{LTime: ltime, Name: []byte(name), Payload: payload, Coalesce: coalesce}, false)
+	return a.Event, a.Deliver, err
 }
 
 // checkReceived returns ErrTooLarge for a received event that is longer than any member may send.
@@ -203,59 +265,90 @@ func (u *UserEvents) checkReceived(size int) error {
 		"eventbus: received user event too large (%d > %d bytes)", size, UserBytesMax)
 }
 
-// accept updates the clock, and stores and returns the event if it is new.
-func (u *UserEvents) accept(m *UserMessage) (Event, bool, error) {
+// accept updates the clock, and stores the event if it is new. gossip reports that it has arrived
+// by gossip. Events that are not delivered are stored, too, so that all members have the same ones.
+func (u *UserEvents) accept(m *UserMessage, gossip bool) (Arrival, error) {
 	if !u.clock.Witness(m.LTime) {
 		u.stats.LTimeRefused++
-		return Event{}, false, fmt.Errorf("eventbus: user event %q: %w: %d at %d",
+		return Arrival{}, fmt.Errorf("eventbus: user event %q: %w: %d at %d",
 			m.Name, ErrLTime, m.LTime, u.clock.Time())
 	}
-	switch {
-	case m.LTime < u.min:
+	ignored := m.LTime < u.min
+	if ignored {
 		u.stats.BelowMin++
-		return Event{}, false, nil
-	case !u.covers(m.LTime):
-		u.stats.Old++
-		return Event{}, false, nil
 	}
-	s := u.slot(m.LTime)
-	if contains(s, m) || len(u.finished) > 0 && u.finished[keyOf(m.LTime, m.Name, m.Payload)] {
-		u.stats.Duplicate++
-		return Event{}, false, nil
+	if m.LTime < u.floor() {
+		if !ignored {
+			u.stats.Old++
+		}
+		return Arrival{}, nil
 	}
-	stored := newUserEvent(m)
-	if !u.add(s, stored) {
+	key := keyOf(m.LTime, m.Name, m.Payload)
+	at, found := u.log.find(key)
+	if found {
+		return u.duplicate(&u.log.entries[at], gossip, ignored), nil
+	}
+	e := newEntry(key, m)
+	if e.gossiped = gossip; !u.hasRoom(&e) {
 		u.stats.MomentFull++
-		return Event{}, false, fmt.Errorf("eventbus: user event %q: %w", m.Name, ErrLTimeFull)
+		return Arrival{}, fmt.Errorf("eventbus: user event %q: %w", m.Name, ErrLTimeFull)
+	}
+	u.log.insert(at, e)
+	u.trim()
+	if _, finished := slices.BinarySearchFunc(u.finished, key, compareKeys); finished || ignored {
+		e.gossiped = true
+		return u.duplicate(&e, gossip, ignored), nil
 	}
 	u.stats.Received++
-	return Event{
-		Type: User, Name: stored.name, LTime: m.LTime, Payload: bytes.Clone(m.Payload), Coalesce: m.Coalesce,
-	}, true, nil
+	return Arrival{Deliver: true, Gossip: gossip, Event: Event{
+		Type: User, Name: e.name(), LTime: m.LTime, Payload: bytes.Clone(m.Payload), Coalesce: m.Coalesce,
+	}}, nil
 }
 
-// newUserEvent copies m with a single allocation.
-func newUserEvent(m *UserMessage) userEvent {
-	var text strings.Builder
-	text.Grow(len(m.Name) + len(m.Payload))
-	text.Write(m.Name)
-	text.Write(m.Payload)
-	name, payload := text.String()[:len(m.Name)], text.String()[len(m.Name):]
-	return userEvent{name: name, payload: payload, coalesce: m.Coalesce}
-}
-
-// contains reports whether s has m. It does not allocate, because most received events are
-// duplicates.
-func contains(s *slot[userEvent], m *UserMessage) bool {
-	if s.index != nil {
-		_, same := s.index[userEvent{string(m.Name), string(m.Payload), m.Coalesce}]
-		_, other := s.index[userEvent{string(m.Name), string(m.Payload), !m.Coalesce}]
-		return same || other
+// duplicate handles an event that is not delivered.
+func (u *UserEvents) duplicate(e *entry, gossip, ignored bool) Arrival {
+	if ignored {
+		return Arrival{}
 	}
-	for i := range s.seen {
-		if e := &s.seen[i]; e.name == string(m.Name) && e.payload == string(m.Payload) {
-			return true
+	u.stats.Duplicate++
+	first := gossip && !e.gossiped
+	e.gossiped = e.gossiped || gossip
+	return Arrival{Gossip: first}
+}
+
+// hasRoom reports whether e and the other events of its Lamport time fit into the memory.
+func (u *UserEvents) hasRoom(e *entry) bool {
+	if u.log.bytes+e.size() <= u.cfg.RememberedBytesMax {
+		return true
+	}
+	size := 0
+	for _, other := range u.log.between(e.key.LTime, max(e.key.LTime, e.key.LTime+1)) {
+		size += other.size()
+	}
+	return size == 0 && e.key.LTime < math.MaxUint64 || size > 0 && size+e.size() <= u.cfg.RememberedBytesMax
+}
+
+// trim removes the oldest events if there are too many. Events from before a jump of the clock stay
+// while there is room: they are still duplicates if the clock is set back.
+func (u *UserEvents) trim() {
+	for len(u.log.entries) > 1 {
+		first, full := u.log.entries[0].key.LTime, u.log.bytes > u.cfg.RememberedBytesMax
+		switch {
+		case !full && (first >= u.floor() || len(u.log.entries) <= u.cfg.Window):
+			return
+		case first+1 >= u.clock.Time(): // the others are from before the clock was set back
+			u.log.remove(u.log.start(max(first, u.clock.Time())), len(u.log.entries))
+			return
+		}
+		n := u.log.start(first + 1)
+		if first >= u.floor() {
+			u.stats.Evicted += uint64(n)
+		}
+		u.countMissed(first + 1)
+		u.low = max(u.low, first+1)
+		u.log.remove(0, n)
+		if len(u.finished) > 0 && u.finished[len(u.finished)-1].LTime < u.low {
+			u.finished = nil
 		}
 	}
-	return false
 }

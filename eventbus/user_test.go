@@ -211,8 +211,8 @@ func TestMemoryOfOneLamportTimeIsBounded(t *testing.T) {
 	for i := range 2 * limit / len(payload) {
 		copy(payload, fmt.Sprint(i))
 		_, isNew, err := u.Merge(5, "flood", payload, false)
-		if isNew != (err == nil) || err != nil && !errors.Is(err, ErrLTimeFull) || u.bytes > limit {
-			t.Fatalf("event %d: got %v, %v, %d bytes", i, isNew, err, u.bytes)
+		if isNew != (err == nil) || err != nil && !errors.Is(err, ErrLTimeFull) || u.log.bytes > limit {
+			t.Fatalf("event %d: got %v, %v, %d bytes", i, isNew, err, u.log.bytes)
 		}
 	}
 	if s := u.Stats(); s.MomentFull < limit/2000 || s.Received < limit/2000 {
@@ -253,8 +253,8 @@ func TestRemovedEventsAreNotDeliveredAgain(t *testing.T) {
 		if _, isNew, err := u.Receive(message(ltime)); !isNew || err != nil {
 			t.Fatalf("event %d: got %v, %v, want isNew", ltime, isNew, err)
 		}
-		if u.bytes > 100_000 {
-			t.Fatalf("%d bytes remembered", u.bytes)
+		if u.log.bytes > 100_000 {
+			t.Fatalf("%d bytes remembered", u.log.bytes)
 		}
 	}
 	for ltime := uint64(1); ltime <= 50; ltime++ {
@@ -336,20 +336,19 @@ func TestUserEventsAgreeWithModel(t *testing.T) {
 
 // checkUser checks the invariants of u.
 func checkUser(t interface{ Fatalf(string, ...any) }, u *UserEvents) {
-	bytes := 0
-	for _, m := range u.slots {
-		if m == nil {
-			continue
-		}
-		for i := range m.seen {
-			bytes += m.seen[i].size()
-		}
-		if len(m.seen) > 0 && (m.ltime >= u.Time() || m.ltime < u.low) || m.index != nil && len(m.index) != len(m.seen) {
-			t.Fatalf("%d events of %d remembered at %d", len(m.seen), m.ltime, u.Time())
+	bytes, sum := 0, u.log.base
+	for i, e := range u.log.entries {
+		bytes, sum = bytes+e.size(), sum+e.key.weight()
+		if e.key.LTime >= u.Time() || e.key.LTime < u.low || e.sum != sum ||
+			i > 0 && compareKeys(u.log.entries[i-1].key, e.key) >= 0 {
+			t.Fatalf("entry %d is %+v at %d", i, e, u.Time())
 		}
 	}
-	if bytes != u.bytes {
-		t.Fatalf("%d bytes remembered, %d counted", bytes, u.bytes)
+	if u.MinTime() > u.Time() {
+		t.Fatalf("events before %d are ignored at %d", u.MinTime(), u.Time())
+	}
+	if bytes != u.log.bytes {
+		t.Fatalf("%d bytes remembered, %d counted", bytes, u.log.bytes)
 	}
 }
 

@@ -2,6 +2,7 @@ package eventbus
 
 import (
 	"bytes"
+	"math"
 
 	"serf/swim/msgpack"
 )
@@ -14,15 +15,46 @@ type UserMessage struct {
 	// Coalesce allows receivers to drop the event if there is a newer one with its name. Old
 	// versions of HashiCorp Serf do not send it.
 	Coalesce bool
+	// After names the previous event of the sender, or is 0: the difference of the Lamport times,
+	// followed by the last 16 bits of EventKey.Hash. It is an extension. HashiCorp Serf ignores and
+	// forwards it.
+	After uint64
 }
 
-var userFields = []string{"LTime", "Name", "Payload", "CC"}
+// Predecessor identifies the event that its sender has sent before another one.
+type Predecessor struct {
+	ltime uint64
+	hash  uint16
+}
+
+// reference returns UserMessage.After for an event with the given time that follows k.
+func (k EventKey) reference(ltime uint64) uint64 {
+	if k.LTime == 0 || ltime <= k.LTime || ltime-k.LTime > math.MaxUint16 {
+		return 0
+	}
+	return (ltime-k.LTime)<<16 | k.Hash&math.MaxUint16
+}
+
+func predecessorOf(m *UserMessage) Predecessor {
+	if back := m.After >> 16; back > 0 && back < m.LTime {
+		return Predecessor{m.LTime - back, uint16(m.After)}
+	}
+	return Predecessor{}
+}
+
+func (p Predecessor) is(k EventKey) bool { return p == Predecessor{k.LTime, uint16(k.Hash)} }
+
+var userFields = []string{"LTime", "Name", "Payload", "CC", "A"}
 
 // AppendUser appends m with its type byte:
 //
-//	03  map of 4  "CC" bool  "LTime" u64  "Name" str  "Payload" bytes
+//	03  map  ["A" u64]  "CC" bool  "LTime" u64  "Name" str  "Payload" bytes
 func AppendUser(dst []byte, m *UserMessage) []byte {
 	dst = append(dst, byte(TypeUser), 0x84)
+	if m.After != 0 {
+		dst[len(dst)-1]++
+		dst = msgpack.AppendUint(append(dst, "\xa1A"...), m.After)
+	}
 	dst = append(dst, "\xa2CC"...)
 	dst = msgpack.AppendBool(dst, m.Coalesce)
 	dst = append(dst, "\xa5LTime"...)
@@ -47,6 +79,8 @@ func DecodeUser(b []byte) (UserMessage, error) {
 			m.Payload = d.Bytes()
 		case 3:
 			m.Coalesce = d.Bool()
+		case 4:
+			m.After = d.Uint64()
 		}
 	}
 	return m, d.Err()
@@ -70,7 +104,7 @@ var noEvents = bytes.Repeat([]byte{0xc0}, ReplaySlots)
 func (u *UserEvents) AppendReplay(dst []byte) []byte {
 	slots := min(ReplaySlots, u.size)
 	dst = msgpack.AppendArray(dst, int(slots))
-	if u.bytes == 0 {
+	if len(u.log.entries) == 0 {
 		return append(dst, noEvents[:slots]...)
 	}
 	last := u.clock.Time() - 1
@@ -80,33 +114,33 @@ func (u *UserEvents) AppendReplay(dst []byte) []byte {
 			dst = msgpack.AppendNil(dst)
 			continue
 		}
-		dst = appendReplaySlot(dst, u.at(last-back))
+		dst = appendReplaySlot(dst, u.log.between(last-back, last-back+1))
 	}
 	return dst
 }
 
-func appendReplaySlot(dst []byte, s *slot[userEvent]) []byte {
-	if s == nil || len(s.seen) == 0 {
+func appendReplaySlot(dst []byte, events []entry) []byte {
+	if len(events) == 0 {
 		return msgpack.AppendNil(dst)
 	}
 	dst = append(dst, "\x82\xa6Events"...)
-	dst = msgpack.AppendArray(dst, len(s.seen))
-	for i := range s.seen {
-		e := &s.seen[i]
+	dst = msgpack.AppendArray(dst, len(events))
+	for i := range events {
+		e := &events[i]
 		if e.coalesce {
 			dst = append(dst, "\x83\xa2CC\xc3"...)
 		} else {
 			dst = append(dst, 0x82)
 		}
 		dst = append(dst, "\xa4Name"...)
-		dst = msgpack.AppendRawString(dst, e.name)
+		dst = msgpack.AppendRawString(dst, e.name())
 		dst = append(dst, "\xa7Payload"...)
-		if e.payload == "" {
+		if e.payload() == "" {
 			dst = msgpack.AppendNil(dst)
 		} else {
-			dst = msgpack.AppendRawString(dst, e.payload)
+			dst = msgpack.AppendRawString(dst, e.payload())
 		}
 	}
 	dst = append(dst, "\xa5LTime"...)
-	return msgpack.AppendUint(dst, s.ltime)
+	return msgpack.AppendUint(dst, events[0].key.LTime)
 }

@@ -25,6 +25,8 @@ const (
 	// broadcastQueueMax is the length of that queue at which broadcasts are rejected. The member
 	// then gossips at its maximum rate, and more messages would only delay those of others.
 	broadcastQueueMax = 400
+	// broadcastDirectMax is the number of members up to which a broadcast can be sent to each of them.
+	broadcastDirectMax = 64
 )
 
 // ErrUnknownMember is returned by Send if no member has the name, or if it has left or failed.
@@ -100,18 +102,34 @@ func (c *Cluster) finishSend(e *swim.Event) bool {
 // Broadcast gossips payload to the applications of all other members. Each receives it once. There
 // is no order, and in large clusters a member may miss it.
 //
+// Beyond the relayBudget, only members of this implementation relay the message. If there are
+// others, it is also sent to each member directly, or rejected if they are too many for that.
+//
 // It returns ErrStopped, or ErrTooLarge or ErrQueueFull of package eventbus. In these cases nothing
 // has changed.
 func (c *Cluster) Broadcast(now time.Time, payload []byte) error {
+	relayed := c.relays.allows(c.at(now))
+	direct := !relayed && c.hasPlainMembers(now)
 	switch {
 	case c.stopped():
 		return ErrStopped
-	case c.broadcasting >= broadcastsMax, c.broadcasts.queues[queueQuery].Len() >= broadcastQueueMax:
+	case c.broadcasting >= broadcastsMax, c.broadcasts.queues[queueQuery].Len() >= broadcastQueueMax,
+		direct && c.presentCount() > broadcastDirectMax:
 		return fmt.Errorf("membership: %w", eventbus.ErrQueueFull)
 	}
 	m, err := c.queries.Broadcast(payload, c.rng)
 	if err != nil {
 		return err
+	}
+	if relayed {
+		c.relays.charge(c.at(now), len(m), c.presentCount(), &c.cfg)
+	} else {
+		m = eventbus.WithBroadcast(m, false)
+	}
+	if direct {
+		c.sendToAll(now, slices.DeleteFunc(slices.Clone(c.table.list()), func(m *Member) bool {
+			return m.Name == c.table.local || !c.isAliveInSwim(m.Name)
+		}), m)
 	}
 	if c.table.othersAlive(true) {
 		if _, err := c.broadcast(now, queueQuery, m, true); err != nil {

@@ -154,10 +154,10 @@ func TestNewMemberJoinsClusterWithClocksAtTheEnd(t *testing.T) {
 		h.join(w.hosts[0])
 	}
 	w.run(15 * time.Second)
-	forged := pushPull{LTime: lamport.RestoreMax, EventLTime: lamport.RestoreMax, QueryLTime: lamport.RestoreMax}
+	forged := clocks{lamport.RestoreMax, lamport.RestoreMax, lamport.RestoreMax}
 	for _, h := range w.hosts[:5] {
 		for range 10 {
-			h.mergeClocks(w.now, &forged, false)
+			h.followClocks(w.now, forged, false)
 		}
 		h.endInput(w.now)
 		h.drain()

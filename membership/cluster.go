@@ -29,6 +29,8 @@ type Cluster struct {
 	rng               *rand.Rand
 	coordinateClient  coordinate.Client // what coordinates points to
 	node              swim.Node
+	repair            repairState
+	fetches           fetchState
 
 	unicasts []unicast
 	epoch    swim.ClockBase
@@ -46,6 +48,7 @@ type Cluster struct {
 	queries    queryState
 
 	broadcasting int // application broadcasts in their queue
+	relays       relayBudget
 
 	conflict  nameConflict
 	keys      keyring
@@ -88,11 +91,15 @@ func (c *Cluster) Init(cfg Config, now time.Time, rng *rand.Rand) error {
 	for _, q := range c.broadcasts.queues {
 		c.node.Attach(q)
 	}
+	if !cfg.Swim.Variant.PushPullsOnTime {
+		c.node.SetDigester((*digester)(c))
+	}
 	c.openStartupBuffer()
 	c.announceCoordinate()
 	c.drainSwim(now)
 	if cfg.Populated {
 		c.table.populate(cfg.Shared.population)
+		c.rejoin.synced = true
 	}
 	c.endInput(now)
 	return nil
@@ -106,6 +113,7 @@ func (c *Cluster) init(cfg Config, now time.Time, rng *rand.Rand) (err error) {
 		meta:       AppendTags(nil, cfg.ProtocolVersion, cfg.Tags),
 		broadcasts: newBroadcasts(&cfg),
 		joins:      joinState{dialAt: never},
+		repair:     repairState{at: never},
 		leave:      leaveState{deadline: never},
 		conflict:   nameConflict{nextVoteAt: -never, pingUntil: never},
 		keys:       keyring{list: cloneKeys(cfg.Keys)},
@@ -162,9 +170,10 @@ func (c *Cluster) HandleState(now time.Time, x swim.Exchange, s *swim.State) err
 		return nil
 	}
 	o := mergeOptions{joining: s.Join && x.IsAccepted(), ignoreOld: s.Join && c.ignoresOld(x)}
+	merged := len(s.Members)+len(s.User) > 0 && !c.node.Inspects(x)
 	err := c.node.HandleState(now, x, s)
 	c.drainSwim(now)
-	if err == nil {
+	if err == nil && merged {
 		application, user := cutApplicationState(s.User)
 		if state := c.mergeUserState(now, user, o); state != nil {
 			if application != nil {
@@ -239,6 +248,7 @@ func (c *Cluster) endInput(now time.Time) {
 	c.arm(now)
 	c.userState.encoded = nil
 	c.changed = false
+	c.repair.observe(c.memberSum())
 	c.due = c.nextOwnDeadline()
 	c.awaitingBroadcast = c.events.inFlight > 0 || c.broadcasting > 0 || c.events.pacer.Len() > 0 || len(c.waits) > 0 || c.leave.step != leaveNot
 }
@@ -247,7 +257,9 @@ func (c *Cluster) endInput(now time.Time) {
 func (c *Cluster) endInputIfChanged(now time.Time) {
 	if c.changed || c.awaitingBroadcast {
 		c.endInput(now)
+		return
 	}
+	c.repair.observe(c.memberSum()) // new incarnations cause no event
 }
 
 // at returns now in nanoseconds since the start of the Cluster.

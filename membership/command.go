@@ -43,7 +43,7 @@ func (c *Cluster) ForceLeave(now time.Time, token Token, node string, prune bool
 	c.abandonLost(node)
 	// This only fails if too many intents are stored.
 	c.table.leaveIntent(c.at(now), m.LTime, m.Node, m.Prune)
-	c.table.noteForced(node)
+	c.noteIntent(m.LTime)
 	c.deliverChanges(now)
 	if !others {
 		c.done(Done{Token: token})

@@ -27,6 +27,10 @@ const (
 	// bytes.
 	messageOverhead = 4
 
+	// heldRepliesMax is the number of acks and responses that wait until the sender of their query is
+	// a member. Each has at most 64 KiB.
+	heldRepliesMax = 128
+
 	// reclaimTime lets a failed member return at a new address immediately. Otherwise there would
 	// be a name conflict until the failure detector removes the failed member, half a minute later.
 	reclaimTime = time.Nanosecond
@@ -133,7 +137,7 @@ type Config struct {
 	// ignored even if a member of the previous run or a seed responds before it.
 	IgnoreMissed bool
 	// Seeds are addresses that are contacted periodically while this member is alone, or while no
-	// member has the address.
+	// member has the address. See ReplaceSeeds for the members with which this one merges there.
 	Seeds []JoinTarget
 }
 
@@ -292,6 +296,7 @@ func (c *Config) queries() eventbus.QueryConfig {
 	q := eventbus.DefaultQuery()
 	q.Name, q.Source = c.Swim.Name, c.source()
 	q.BytesMax, q.GossipBytesMax, q.ResponseBytesMax = c.QuerySizeLimit, c.messageMax()-1, c.QueryResponseSizeLimit
+	q.HeldMax = heldRepliesMax
 	q.GossipInterval, q.TimeoutMult = c.Swim.GossipInterval, c.QueryTimeoutMult
 	return q
 }

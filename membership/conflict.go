@@ -148,7 +148,7 @@ func (c *Cluster) onVoteResult(now time.Time, v *votes) {
 	at := c.at(now)
 	if v.lost() && !(n.isSilent(at) && at-n.silentSince >= int64(silentVotesTime)) {
 		n.pingUntil = at + int64(c.cfg.Swim.ProbeTimeout)
-		c.ping(now, n.claimant)
+		c.ping(now, c.table.local, n.claimant)
 		return
 	}
 	c.endNameConflict(now, v.lost(), netip.AddrPort{})

@@ -3,6 +3,7 @@ package membership
 import (
 	"time"
 
+	"serf/eventbus"
 	"serf/membership/coordinate"
 	"serf/swim"
 )
@@ -51,6 +52,10 @@ func (c *Cluster) onPinged(now time.Time, e *swim.Event) {
 	}
 	if id == c.table.localID {
 		c.onClaimantAck(now, e.Info.Addr)
+		return
+	}
+	if c.table.failed > 0 && c.table.at(id).member.Status == eventbus.StatusFailed {
+		c.onFailedAck(now, c.table.at(id).member)
 		return
 	}
 	if c.coordinates == nil {

@@ -30,6 +30,7 @@ func (c *Cluster) fireOwnTimers(now time.Time, at int64) {
 	c.events.memberCoalescer.HandleDeadline(now)
 	c.events.userCoalescer.HandleDeadline(now)
 	c.queries.HandleDeadline(now)
+	c.repeatQueries(now)
 	if c.reapAt <= at {
 		c.reapAt = never
 		c.table.reap(at)
@@ -40,12 +41,15 @@ func (c *Cluster) fireOwnTimers(now time.Time, at int64) {
 	if c.startup.nextDeadline() <= at {
 		c.releaseStartupBuffer(now)
 	}
-	if c.events.reorder.HandleDeadline(now) {
-		c.node.ExpeditePushPulls(missingEventPushPulls)
+	if c.reorderDeadline() <= at {
+		c.fireReorder(now)
 	}
 	c.deliverOrdered(now)
-	if c.events.peer.completeAt <= at {
-		c.finishEvents(now, c.events.peer.before)
+	if c.fetches.nextDeadline() <= at {
+		c.fireFetches(now)
+	}
+	if c.repair.at <= at {
+		c.fireRepair(now)
 	}
 	if c.nextWaitDeadline() <= at {
 		c.fireWaits(at)
@@ -67,6 +71,9 @@ func (c *Cluster) fireOwnTimers(now time.Time, at int64) {
 	}
 	if c.rejoin.reconnectAt <= at {
 		c.fireReconnect(now)
+	}
+	if c.rejoin.seekAt <= at {
+		c.fireSeek(now)
 	}
 	if c.conflict.pingUntil <= at {
 		c.fireClaimantTimeout(now)
@@ -100,13 +107,14 @@ func (c *Cluster) nextSwimDeadline() int64 { return min(c.wakeAt, int64(c.node.N
 func (c *Cluster) nextOwnDeadline() int64 {
 	earliest := min(
 		c.reapAt, c.lingeringAt, c.joins.dialAt, c.recorded.at, c.rejoin.reconnectAt, c.rejoin.retryAt,
-		c.leave.deadline, c.conflict.pingUntil, c.events.peer.completeAt,
+		c.leave.deadline, c.conflict.pingUntil, c.rejoin.seekAt,
+		c.repair.at, c.fetches.nextDeadline(), c.reorderDeadline(),
 		c.table.prunes.nextDeadline(), c.startup.nextDeadline(), c.nextWaitDeadline(),
 		c.stateSync.nextDeadline(),
 	)
 	for _, deadline := range [...]time.Time{
 		c.events.memberCoalescer.NextDeadline(), c.events.userCoalescer.NextDeadline(),
-		c.queries.NextDeadline(), c.events.reorder.NextDeadline(),
+		c.queries.NextDeadline(),
 	} {
 		if !deadline.IsZero() {
 			earliest = min(earliest, c.at(deadline))
@@ -131,6 +139,7 @@ func (c *Cluster) arm(now time.Time) {
 		c.lingeringAt = at + c.leaveTimeMax()
 	}
 	c.armReconnect(at)
+	c.armSeek(at)
 	c.armRecord(at)
 	c.armRejoin(at)
 }

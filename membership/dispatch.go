@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"bytes"
 	"errors"
 	"time"
 
@@ -14,19 +15,26 @@ import (
 // effects are for the driver. The failure detector must receive no input meanwhile, since that
 // would overwrite the bytes of its effects.
 func (c *Cluster) drainSwim(now time.Time) {
+	var replied swim.Exchange
 	for {
 		e := c.node.NextEffect()
 		if e == nil {
 			return
 		}
-		switch e.Kind {
-		case swim.EffectEvent:
-			c.onSwimEvent(now, e.Event)
+		switch {
+		case e.Kind == swim.EffectPacket:
+		case e.Kind == swim.EffectEvent:
+			if !isFetchRequest(e.Event) {
+				c.onSwimEvent(now, e.Event)
+			} else if c.onFetchRequest(now, e.Event.Exchange, e.Event.Payload) {
+				replied = e.Event.Exchange
+			}
 			continue
-		case swim.EffectPacket:
+		case e.Kind == swim.EffectClose && e.Exchange == replied:
+			continue
 		default: // copied, because there may be more inputs before the driver takes it
 			kept := *e
-			e = &kept
+			e, kept.Body = &kept, bytes.Clone(e.Body)
 			e.State = c.withUserState(now, e.State)
 			if e.Kind == swim.EffectDial {
 				e.State = c.withStateRequest(e.State)
@@ -37,15 +45,22 @@ func (c *Cluster) drainSwim(now time.Time) {
 	}
 }
 
+func isFetchRequest(e *swim.Event) bool {
+	return e.Kind == swim.EventUser && e.Exchange != 0 && eventbus.MessageType(e.Payload[0]) == eventbus.TypeFetch
+}
+
 func (c *Cluster) onSwimEvent(now time.Time, e *swim.Event) {
-	if e.Kind == swim.EventPingAcked {
+	switch e.Kind {
+	case swim.EventPingAcked:
 		c.onPinged(now, e)
+		return
+	case swim.EventDigest:
+		c.onDigest(now, e)
 		return
 	}
 	c.changed = true
 	switch e.Kind {
 	case swim.EventJoin:
-		c.sendForcedLeave(now, e.Info)
 		if err := c.table.onJoin(c.at(now), e.Info); err != nil {
 			c.notice(Notice{Kind: NoticeDropped, Err: err})
 		}
@@ -63,14 +78,19 @@ func (c *Cluster) onSwimEvent(now time.Time, e *swim.Event) {
 			c.onMessage(now, e.Payload)
 		}
 	case swim.EventExchange:
-		if c.endPathTest(e) {
+		if c.endPathTest(e) || c.finishFetch(now, e) {
 			return
 		}
 		c.joins.finished = append(c.joins.finished, *e)
+	case swim.EventAbsent:
+		c.broadcasts.queues[queueQuery].Clear() // members that have started since must not run them
 	case swim.EventLeft:
 		c.onSwimLeft(now)
 	case swim.EventMetaBroadcast:
 		c.finishWaits(0, nil) // the last metadata includes earlier changes
+	case swim.EventPushPullFailed:
+		c.repair.onFailure()
+		c.notice(Notice{Kind: NoticeSwim, Swim: *e})
 	case swim.EventConflict:
 		c.onConflict(now, e)
 	default:
@@ -113,6 +133,7 @@ func (c *Cluster) onLeaveMessage(now time.Time, b []byte) error {
 	}
 	c.abandonLost(m.Node)
 	relay, err := c.table.leaveIntent(c.at(now), m.LTime, m.Node, m.Prune)
+	c.noteIntent(m.LTime)
 	c.deliverChanges(now)
 	if relay {
 		c.gossip(now, queueIntent, b)
@@ -128,6 +149,7 @@ func (c *Cluster) onJoinMessage(now time.Time, b []byte) error {
 		return err
 	}
 	relay, err := c.table.joinIntent(c.at(now), m.LTime, m.Node)
+	c.noteIntent(m.LTime)
 	c.deliverChanges(now)
 	switch {
 	case relay && c.node.InLargeInitialSync():

@@ -168,6 +168,11 @@ const (
 	// NoticeEventsUnsent: Depth local user events were accepted, but not sent before this member
 	// left or stopped. Err describes it.
 	NoticeEventsUnsent
+	// NoticeEventsMissed: user events of other members cannot be delivered, as described by Err.
+	NoticeEventsMissed
+	// NoticeOtherCluster: the address of Target, a former member or a seed, now belongs to an agent
+	// of another cluster. Err describes it.
+	NoticeOtherCluster
 )
 
 // Notice is a fact for the log.
@@ -176,7 +181,7 @@ type Notice struct {
 	Swim            swim.Event
 	Type            eventbus.EventType
 	Member          *Member
-	Target          JoinTarget // Rejoin, Rejoined
+	Target          JoinTarget // Rejoin, Rejoined, OtherCluster
 	Forced          bool
 	Votes, VotesFor int
 	Lost            bool

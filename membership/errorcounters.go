@@ -16,7 +16,9 @@ func (s *Stats) ErrorCounters(yield func(name string, n uint64)) {
 		{"messages_unknown", s.MessageUnknown + w.UnknownType},
 		{"lamport_times_refused", s.LTimeRefused + e.LTimeRefused + q.LTimeRefused},
 		{"lamport_clocks_moved", s.ClocksMoved},
-		{"events_too_old", e.Old},
+		{"events_missed", e.Missed},
+		{"events_replaced", s.EventsReplaced},
+		{"other_clusters", w.OtherClusters},
 		{"queries_too_old", q.Old},
 		{"strangers_refused", q.AckRefused + q.RelayRefused + q.AnswerStrange},
 		{"strangers_passed_over", w.ProbesPassedOver}, // also after a failure in a new cluster
@@ -36,6 +38,7 @@ func (s *Stats) Limits(yield func(name string, n uint64)) {
 		{"query_queue_dropped", s.QueuedQuery.Dropped + s.QueuedQuery.Pruned},
 		{"event_queue_dropped", s.QueuedEvent.Dropped + s.QueuedEvent.Pruned},
 		{"events_held_dropped", s.HeldDropped},
+		{"events_too_old", e.Old},
 		{"events_forgotten", e.Evicted},
 		{"events_refused", s.EventRefused},
 		{"events_unsent", s.EventLost},

@@ -69,7 +69,7 @@ func TestErrorCountersNameReasons(t *testing.T) {
 		h.receive(w.hosts[1], gossiped(100+i, "many"))
 	}
 	h.receive(w.hosts[1], gossiped(math.MaxUint64, "far"))
-	h.receive(w.hosts[1], gossiped(5000, "jump"))
+	h.receive(w.hosts[1], gossiped(50_000, "jump"))
 	h.receive(w.hosts[1], gossiped(7, "old"))
 	h.receive(w.hosts[1], []byte{8, 255})
 	want := map[string]uint64{"event_queue_dropped": 7, "lamport_times_refused": 1, "events_too_old": 1, "messages_unknown": 1}

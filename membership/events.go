@@ -9,39 +9,26 @@ import (
 
 // This file delivers member events and user events to applications, and sends local user events.
 
-const (
-	// The pacer counts only one in eventsPerInFlight queued local user events as in flight. The
-	// others have been sent at least once, and are repeated when there are no newer messages.
-	eventsPerInFlight = 3
-	// missingEventPushPulls is the number of early push/pulls after a user event has not arrived in
-	// time. Peers include their latest user events.
-	missingEventPushPulls = 1
-)
+// The pacer counts only one in eventsPerInFlight queued local user events as in flight. The others
+// have been sent at least once, and are repeated when there are no newer messages.
+const eventsPerInFlight = 3
 
 // eventState holds the user events and everything that delays or orders events.
 type eventState struct {
-	user     *eventbus.UserEvents
-	pacer    eventbus.Pacer // local user events that were accepted and not sent yet
-	inFlight int            // local user events in their broadcast queue
-	reorder  *eventbus.ReorderBuffer
-	peer     peerEvents
+	user         *eventbus.UserEvents
+	pacer        eventbus.Pacer // local user events that were accepted and not sent yet
+	inFlight     int            // local user events in their broadcast queue
+	reorder      *eventbus.ReorderBuffer
+	followsUntil int64 // a local event that is sent before then names the previous one
 
 	memberCoalescer *eventbus.Coalescer
 	userCoalescer   *eventbus.UserCoalescer
-}
-
-// peerEvents are the events of the last push/pull. The peer may itself wait for some that are still
-// being gossiped, so they are complete only when Config.EventOrderWait has passed.
-type peerEvents struct {
-	before     uint64 // the Lamport time of the peer
-	completeAt int64  // never if there is nothing to wait for
 }
 
 func newEventState(cfg *Config) (eventState, error) {
 	user, err := eventbus.NewUserEvents(cfg.userEvents())
 	return eventState{
 		user:            user,
-		peer:            peerEvents{completeAt: never},
 		reorder:         eventbus.NewReorderBuffer(cfg.EventOrderWait),
 		memberCoalescer: eventbus.NewCoalescer(cfg.CoalescePeriod, cfg.QuiescentPeriod),
 		userCoalescer:   eventbus.NewUserCoalescer(cfg.UserCoalescePeriod, cfg.UserQuiescentPeriod),
@@ -91,7 +78,8 @@ func (c *Cluster) sendPending(now time.Time) {
 // sendUserEvent assigns a Lamport time to a local event, gossips it unless the member is alone, and
 // delivers it.
 func (c *Cluster) sendUserEvent(now time.Time, d eventbus.PendingEvent, alone bool) {
-	m, e, err := c.events.user.Send(d)
+	m, e, err := c.events.user.SendAfter(d, c.at(now) < c.events.followsUntil)
+	c.events.followsUntil = c.at(now) + int64(c.cfg.EventOrderWait)
 	switch {
 	case err != nil: // the clock is at the end of its range
 		c.counters.EventLost++
@@ -105,7 +93,7 @@ func (c *Cluster) sendUserEvent(now time.Time, d eventbus.PendingEvent, alone bo
 		}
 		c.events.inFlight++
 	}
-	c.deliverInOrder(now, e)
+	c.deliverInOrder(now, e, eventbus.Predecessor{})
 }
 
 // reportUnsent counts and reports n accepted local events that can no longer be sent.
@@ -119,27 +107,37 @@ func (c *Cluster) reportUnsent(n int) {
 
 // onUserMessage processes a received user event.
 func (c *Cluster) onUserMessage(now time.Time, b []byte) error {
-	e, isNew, err := c.events.user.Receive(b)
-	if err != nil || !isNew {
-		return err
+	a, err := c.events.user.Arrive(b)
+	if a.Gossip {
+		c.gossip(now, queueEvent, b)
 	}
-	c.gossip(now, queueEvent, b)
-	c.deliverInOrder(now, e)
-	return nil
+	if a.Deliver {
+		c.deliverInOrder(now, a.Event, a.After)
+	}
+	return err
 }
 
-// deliverInOrder delivers a user event after those with earlier Lamport times.
-func (c *Cluster) deliverInOrder(now time.Time, e eventbus.Event) {
-	c.events.reorder.Push(now, e)
+// deliverInOrder delivers a user event after those with earlier Lamport times, and after its
+// predecessor. It does not wait for events that would be ignored.
+func (c *Cluster) deliverInOrder(now time.Time, e eventbus.Event, after eventbus.Predecessor) {
+	floor := c.events.user.Floor()
+	c.events.reorder.Advance(floor)
+	c.events.reorder.PushAfter(now, e, after)
 	c.deliverOrdered(now)
+	c.events.userCoalescer.Forget(floor)
 }
 
 // deliverOrdered passes the events that the reorder buffer has released to the coalescer.
 func (c *Cluster) deliverOrdered(now time.Time) {
 	for e, ok := c.events.reorder.Next(); ok; e, ok = c.events.reorder.Next() {
 		c.deliverChanges(now) // earlier member events come first
+		late := c.events.userCoalescer.Late()
 		for _, old := range c.events.userCoalescer.Add(now, e) {
-			c.recordEvent(&old)
+			c.recordEvent(&old, false)
+		}
+		if c.events.userCoalescer.Late() > late {
+			c.notice(Notice{Kind: NoticeDropped, Err: fmt.Errorf(
+				"user event %q may be coalesced, and has arrived after a later one with its name", e.Name)})
 		}
 		c.deliverCoalesced()
 	}
@@ -150,7 +148,7 @@ func (c *Cluster) deliverOrdered(now time.Time) {
 func (c *Cluster) deliverChanges(now time.Time) {
 	for _, change := range c.table.changes {
 		c.notice(Notice{Kind: NoticeMember, Type: change.Type, Member: change.Member, Forced: change.forced})
-		c.onMemberChange(change)
+		c.onMemberChange(now, change)
 		c.events.memberCoalescer.Push(now, change.Change)
 	}
 	clear(c.table.changes)
@@ -159,16 +157,21 @@ func (c *Cluster) deliverChanges(now time.Time) {
 		b := &c.broadcasts
 		b.intent = appendJoin(b.intent[:0], joinIntent{LTime: ltime, Node: c.table.local})
 		c.gossip(now, queueIntent, b.intent)
+		c.noteIntent(ltime)
 	}
 	c.table.announced = c.table.announced[:0]
 	c.deliverCoalesced()
 }
 
 // onMemberChange updates the components that depend on the members.
-func (c *Cluster) onMemberChange(change memberChange) {
+func (c *Cluster) onMemberChange(now time.Time, change memberChange) {
 	switch change.Type {
 	case eventbus.MemberLeave, eventbus.MemberFailed, eventbus.MemberReap:
 		c.queries.MemberDeparted(change.Member.Name)
+	default:
+		for _, r := range c.queries.Release(change.Member.Name) {
+			c.sendReply(now, &r)
+		}
 	}
 	if q := c.broadcasts.queues[queueQuery]; change.Type == eventbus.MemberLeave && q.Len() > 0 && !c.table.othersAlive(true) {
 		q.Clear() // a member that joins later must not receive them
@@ -177,7 +180,7 @@ func (c *Cluster) onMemberChange(change memberChange) {
 		c.coordinates.Forget(change.id)
 	}
 	c.recordMember(change)
-	c.updateLost(change)
+	c.updateRejoin(now, change)
 }
 
 // flushWindows delivers the events that wait in the coalescers.
@@ -195,7 +198,7 @@ func (c *Cluster) deliverCoalesced() {
 		c.deliverEvent(e)
 	}
 	for e, ok := user.Next(); ok; e, ok = user.Next() {
-		c.recordEvent(&e)
+		c.recordEvent(&e, e.Coalesce)
 		c.deliverEvent(e)
 	}
 }

@@ -60,6 +60,7 @@ func (c *Cluster) Leave(now time.Time, token Token) error {
 	c.table.clock.Increment()
 	at, timeout := c.at(now), int64(c.cfg.BroadcastTimeout)
 	c.table.leaveIntent(at, m.LTime, m.Node, false)
+	c.noteIntent(m.LTime)
 	c.leave = leaveState{step: leaveIntentQueued, token: token, deadline: at, eventsUntil: at + timeout}
 	switch {
 	case !c.table.othersAlive(false) && len(c.joins.dials) > 0:

@@ -55,13 +55,14 @@ func (c *Cluster) restoreEvents(clock uint64) bool {
 	}
 	if r := c.cfg.Recovered; r.EventsBefore > 0 {
 		c.events.user.Resume(r.EventsBefore, r.Events)
+		c.events.userCoalescer.Resume(r.Events...)
 	}
 	c.recorded.eventsBefore = c.events.user.MinTime()
 	return true
 }
 
 // recording reports whether the snapshot still accepts records. After the local member has left, it
-// accepts only clocks, and only if the member will rejoin.
+// accepts only clocks and events.
 func (c *Cluster) recording() bool { return c.cfg.SnapshotEnabled && !c.stopped() }
 
 // record writes r to the snapshot.
@@ -103,25 +104,32 @@ func (c *Cluster) recordClock() {
 }
 
 // recordEvent writes that a user event is finished: it is about to be delivered, or a later event
-// has replaced it. It ignores events from before the clock was set back.
-func (c *Cluster) recordEvent(e *eventbus.Event) {
-	if c.recording() && e.LTime >= c.recorded.eventsBefore && e.LTime < c.events.user.Time() {
-		c.record(snapshot.Record{Kind: snapshot.RecordEvent, LTime: e.LTime, Hash: e.Key().Hash})
-		c.recordLTime(snapshot.RecordEventClock, e.LTime, &c.recorded.event)
-	}
-}
-
-// recordEventsBefore writes that all user events before ltime are finished, except those that are
-// still in the coalescer. It is called after a push/pull, which transfers all of them.
-func (c *Cluster) recordEventsBefore(ltime uint64) {
-	if !c.recording() || ltime <= c.recorded.eventsBefore {
+// has replaced it. With replaces, earlier events with its name must not follow it in the next run
+// either. It ignores events from before the clock was set back.
+func (c *Cluster) recordEvent(e *eventbus.Event, replaces bool) {
+	if !c.recording() || e.LTime < c.recorded.eventsBefore || e.LTime >= c.events.user.Time() {
 		return
 	}
-	ltime = max(c.events.user.MinTime(), min(ltime, c.events.userCoalescer.Earliest()))
-	if ltime > c.recorded.eventsBefore {
+	c.record(snapshot.Record{Kind: snapshot.RecordEvent, LTime: e.LTime, Hash: e.Key().Hash})
+	if replaces {
+		c.record(snapshot.Record{Kind: snapshot.RecordEvent, LTime: e.LTime, Hash: eventbus.NameKey(e).Hash})
+	}
+	c.recordLTime(snapshot.RecordEventClock, e.LTime, &c.recorded.event)
+}
+
+// recordMinTime writes that the events which this member ignores are finished. Others are only
+// finished one by one: the other side of a partition may have events with any Lamport time.
+func (c *Cluster) recordMinTime() {
+	if ltime := c.events.user.MinTime(); c.recording() && ltime > c.recorded.eventsBefore {
 		c.recorded.eventsBefore = ltime
 		c.record(snapshot.Record{Kind: snapshot.RecordEventsBefore, LTime: ltime})
 	}
+}
+
+// hasPreviousRun reports whether the snapshot shows that this member was part of a cluster before.
+func (c *Cluster) hasPreviousRun() bool {
+	r := c.cfg.Recovered
+	return r != nil && (len(r.Alive) > 1 || len(r.Failed) > 0 || r.Left || r.EventClock > 0 || r.EventsBefore > 0)
 }
 
 // recordLTime writes the time of a user event or query if it is later than last, before it is

@@ -22,7 +22,7 @@ type queryState struct {
 	*eventbus.Queries
 	running map[eventbus.QueryID]*runningQuery
 	relays  []*Member // buffer of sendReply
-	lastAt  time.Time // start of the latest query of this member
+	clockAt int64     // the query clock is not gossiped again before this time
 }
 
 // purpose is what a running query is for.
@@ -110,60 +110,59 @@ func (c *Cluster) startQuery(now time.Time, p *QueryParams, q runningQuery) (eve
 	case c.cfg.ProtocolVersion < queryVersionMin:
 		return eventbus.QueryID{}, ErrQueryVersion
 	}
-	id, m, err := c.queries.Start(now, p, c.table.list(), c.rng)
+	s, err := c.queries.Send(now, p, c.table.list(), c.rng)
 	if err != nil {
-		return id, err
+		return s.ID, err
 	}
-	c.queries.running[id] = &q
-	if err := c.onQueryMessage(now, now, m); err != nil {
+	c.queries.running[s.ID] = &q
+	c.sendToAll(now, s.To, s.Message)
+	if err := c.onQueryMessage(now, now, s.Message); err != nil {
 		c.notice(Notice{Kind: NoticeDropped, Err: err})
 	}
-	if len(p.Nodes) > 0 {
-		c.sendToNamed(now, p.Nodes, m)
-	} else if now.Before(c.queries.lastAt.Add(c.cfg.Swim.GossipInterval)) {
-		c.sendRepeated(now, id, m)
+	if s.NewTime {
+		c.gossipQueryClock(now, s.ID.LTime)
 	}
-	c.queries.lastAt = now
-	return id, nil
+	return s.ID, nil
 }
 
 const (
-	// directMembersMax is the number of selected members up to which a repeated query is sent to
-	// each of them.
-	directMembersMax = 64
-	// directQueuedMax is the number of queries in the gossip queue up to which this is done. Beyond
-	// it, an endless series of queries slows down to a rate that gossip can spread.
-	directQueuedMax = 80
+	// clockGossipEvery is the number of Lamport times after which the query clock is gossiped in any
+	// cluster. HashiCorp Serf ignores queries that are 512 times old.
+	clockGossipEvery = 64
+	// clockGossipInterval is the minimum time between such messages otherwise.
+	clockGossipInterval = int64(time.Second)
 )
 
-// sendRepeated sends the query m, which closely follows another one, directly to the members that
-// it selects. It would otherwise wait for the rate limit of expedited gossip.
-func (c *Cluster) sendRepeated(now time.Time, id eventbus.QueryID, m []byte) {
-	if c.broadcasts.queues[queueQuery].Len() > directQueuedMax {
-		return
+// gossipQueryClock is called when a direct query has advanced the clock to ltime. Members without
+// digests learn that only by gossip.
+func (c *Cluster) gossipQueryClock(now time.Time, ltime uint64) {
+	due := ltime%clockGossipEvery == 0 || c.hasPlainMembers(now) && c.at(now) >= c.queries.clockAt
+	if due && c.table.othersAlive(true) {
+		c.queries.clockAt = c.at(now) + clockGossipInterval
+		c.gossipQuery(now, c.queries.AppendClock(nil, c.rng))
 	}
-	members := c.queries.Outstanding(id)
-	if len(members) > directMembersMax {
-		return
-	}
-	for _, member := range members {
-		if member.Name != c.table.local {
-			c.send(now, member.Addr, m, false)
+}
+
+// repeatQueries sends direct queries again whose acks are overdue. They are also gossiped once,
+// because the direct path may be down.
+func (c *Cluster) repeatQueries(now time.Time) {
+	for s, first, ok := c.queries.NextRetry(now); ok; s, first, ok = c.queries.NextRetry(now) {
+		c.sendToAll(now, s.To, s.Message)
+		if first && c.relays.allows(c.at(now)) {
+			c.gossipQuery(now, eventbus.WithBroadcast(s.Message, true))
 		}
 	}
 }
 
-// sendToNamed sends the query m directly to the members with the given names, so that they do not
-// wait for gossip.
-func (c *Cluster) sendToNamed(now time.Time, names []string, m []byte) {
-	for i, name := range names {
-		r := c.table.find(name)
-		if r == nil || name == c.table.local || slices.Contains(names[:i], name) {
-			continue
-		}
-		if s := r.member.Status; s == eventbus.StatusAlive || s == eventbus.StatusLeaving {
-			c.send(now, r.member.Addr, m, false)
-		}
+// gossipQuery gossips a query that all members relay.
+func (c *Cluster) gossipQuery(now time.Time, m []byte) {
+	c.relays.charge(c.at(now), len(m), c.presentCount(), &c.cfg)
+	c.gossip(now, queueQuery, m)
+}
+
+func (c *Cluster) sendToAll(now time.Time, members []*Member, m []byte) {
+	for _, member := range members {
+		c.send(now, member.Addr, m, false)
 	}
 }
 
@@ -180,8 +179,12 @@ func (c *Cluster) onQueryMessage(now, receivedAt time.Time, b []byte) error {
 	if r.BadPattern != nil {
 		c.notice(Notice{Kind: NoticeBadPattern, Query: r.BadPattern.Pattern, Err: r.BadPattern.Err})
 	}
-	if r.Rebroadcast && c.table.othersAlive(true) { // members that join later must not receive it
-		c.gossip(now, queueQuery, b)
+	if (r.Rebroadcast || r.Application) && c.table.othersAlive(true) { // members that join later must not receive it
+		if r.Rebroadcast {
+			c.gossipQuery(now, b)
+		} else {
+			c.gossip(now, queueQuery, b) // see Broadcast
+		}
 		if !r.Named {
 			c.node.ExpediteGossip()
 		}

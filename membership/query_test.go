@@ -207,7 +207,7 @@ func TestRespondReturnsReason(t *testing.T) {
 		t.Errorf("a second response: %v, want %v", err, eventbus.ErrResponded)
 	}
 	w.run(10 * time.Second)
-	if got := w.hosts[0].answers[1]; !slices.Equal(got, []string{"n1 too large", "n1 response " + big}) {
+	if got := w.hosts[0].answers[1]; !slices.Equal(slices.Sorted(slices.Values(got)), []string{"n1 response " + big, "n1 too large"}) {
 		t.Errorf("%d answers, want a report and the large one", len(got))
 	}
 	h = w.hosts[0]

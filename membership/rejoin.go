@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 	"time"
@@ -13,11 +14,10 @@ import (
 // This file reconnects the sides of a partition, however long it lasted, and a restarted member
 // with its cluster. All members periodically contact some of the failed members, lost members and
 // seeds. A member that is alone contacts them more often and several at a time.
+//
+// The address of a former member may belong to another cluster now: see swim.Node.Rejoin.
 
 const (
-	// SeedsMax is the maximum number of seeds. Each is compared with all members whenever one of
-	// them is to be contacted.
-	SeedsMax = 256
 	// lostMax is the maximum number of lost members. If all members on one side of a partition are
 	// lost, any one of them that responds brings back the others.
 	lostMax = 1024
@@ -29,13 +29,20 @@ const (
 	// ReconnectInterval, or to rejoinBackoffMax if that is 0.
 	rejoinBackoffMin = time.Second
 	rejoinBackoffMax = 30 * time.Second
+	// seekTime is how long after the last failure the failed members are pinged.
+	seekTime = 10 * time.Minute
 )
 
 // rejoinState holds the former members and seeds to contact, and when to do so.
 type rejoinState struct {
 	lost        lostMembers
-	seeds       []JoinTarget
+	seeds       []seed
 	reconnectAt int64 // next round of all members
+
+	seekAt    int64 // next ping of a failed member
+	seekUntil int64
+	found     *Member // a failed member that has acked such a ping, or nil
+	foundAt   int64   // when the last one was contacted
 
 	// The following fields are for a member that is alone.
 	retryAt     int64
@@ -90,8 +97,8 @@ func (l *lostMembers) remove(key string) {
 // initRejoin adds the members that a previous run knew, in random order, and the configured seeds.
 func (c *Cluster) initRejoin(r *snapshot.Recovered) {
 	j := &c.rejoin
-	j.retryAt, j.reconnectAt, j.lost.index = never, never, make(map[string]int)
-	c.setSeeds(c.cfg.Seeds)
+	j.retryAt, j.reconnectAt, j.seekAt, j.foundAt, j.lost.index = never, never, never, -never/2, make(map[string]int)
+	c.setSeeds(c.cfg.Seeds, nil)
 	if r == nil {
 		return
 	}
@@ -100,22 +107,6 @@ func (c *Cluster) initRejoin(r *snapshot.Recovered) {
 	for _, t := range slices.Concat(alive, r.Failed) {
 		if len(j.lost.members) < lostMax {
 			c.addLost(t)
-		}
-	}
-}
-
-// SetSeeds replaces the addresses of Config.Seeds, for example after a change in DNS. Addresses
-// beyond SeedsMax are ignored. The slice is copied.
-func (c *Cluster) SetSeeds(now time.Time, seeds []JoinTarget) {
-	c.setSeeds(seeds)
-	c.endInput(now)
-}
-
-func (c *Cluster) setSeeds(seeds []JoinTarget) {
-	c.rejoin.seeds = nil
-	for _, t := range seeds {
-		if t.Addr.IsValid() && !swim.SameAddr(t.Addr, c.cfg.source()) && len(c.rejoin.seeds) < SeedsMax {
-			c.rejoin.seeds = append(c.rejoin.seeds, t)
 		}
 	}
 }
@@ -165,10 +156,15 @@ func (c *Cluster) abandonLeft(left []string) {
 	}
 }
 
-// updateLost updates the lost members after a member event.
-func (c *Cluster) updateLost(change memberChange) {
+// updateRejoin updates the lost members and seeds after a member event.
+func (c *Cluster) updateRejoin(now time.Time, change memberChange) {
 	m, l := change.Member, &c.rejoin.lost
+	if change.Type == eventbus.MemberJoin || change.Type == eventbus.MemberUpdate {
+		c.noteSeedMember(m)
+	}
 	switch {
+	case change.Type == eventbus.MemberFailed:
+		c.rejoin.seekUntil = c.at(now) + int64(seekTime)
 	case change.Type == eventbus.MemberReap && !change.forced && m.Status == eventbus.StatusFailed:
 		c.addLost(JoinTarget{Name: m.Name, Addr: m.Addr})
 	case change.Type == eventbus.MemberJoin && len(l.members) > 0:
@@ -189,26 +185,6 @@ func (c *Cluster) isMemberAddr(a netip.AddrPort) bool {
 		}
 	}
 	return false
-}
-
-// missingSeeds returns the seeds that are not the address of an alive or leaving member.
-func (c *Cluster) missingSeeds() []JoinTarget {
-	if len(c.rejoin.seeds) == 0 {
-		return nil
-	}
-	present := make(map[netip.AddrPort]bool)
-	for r := range c.table.each {
-		if s := r.member.Status; s == eventbus.StatusAlive || s == eventbus.StatusLeaving {
-			present[unmap(r.member.Addr)] = true
-		}
-	}
-	var missing []JoinTarget
-	for _, t := range c.rejoin.seeds {
-		if !present[unmap(t.Addr)] {
-			missing = append(missing, t)
-		}
-	}
-	return missing
 }
 
 // armReconnect starts or stops the timer of fireReconnect. The first round is at a random time,
@@ -260,16 +236,82 @@ func (c *Cluster) fireReconnect(now time.Time) {
 // reconnect contacts m at its last address, and at the one that a conflicting claim of its name
 // gave: it may have moved there.
 func (c *Cluster) reconnect(now time.Time, m *Member) {
-	c.counters.Reconnects++
-	c.notice(Notice{Kind: NoticeReconnect, Member: m})
-	addrs := []netip.AddrPort{m.Addr}
+	var addrs []netip.AddrPort
+	if !c.isReassigned(m) {
+		addrs = append(addrs, m.Addr)
+	}
 	if claimed, ok := c.node.Claimed(m.Name); ok && !swim.SameAddr(claimed, m.Addr) {
 		addrs = append(addrs, claimed)
 	}
+	if len(addrs) > 0 {
+		c.counters.Reconnects++
+		c.notice(Notice{Kind: NoticeReconnect, Member: m})
+	}
 	for _, addr := range addrs {
-		if _, err := c.node.Join(now, addr, m.Name); err != nil {
+		if _, err := c.contact(now, JoinTarget{Name: m.Name, Addr: addr}); err != nil {
 			c.notice(Notice{Kind: NoticeDropped, Err: err})
 		}
+	}
+}
+
+// isReassigned reports whether an agent of another cluster was found at the address of m, and it is
+// not that of a seed.
+func (c *Cluster) isReassigned(m *Member) bool {
+	r := c.table.find(m.Name)
+	return r != nil && c.table.departures[r.id].reassigned && swim.SameAddr(r.member.Addr, m.Addr) && c.seedAt(m.Addr) == nil
+}
+
+// onOtherCluster stops contacting the address of a former member.
+func (c *Cluster) onOtherCluster(e *swim.Event) {
+	t := JoinTarget{Name: e.FromName, Addr: unmap(e.From)}
+	c.notice(Notice{Kind: NoticeOtherCluster, Target: t, Err: e.Err})
+	l := &c.rejoin.lost
+	if i, known := l.index[targetKey(&t)]; known && swim.SameAddr(l.members[i].Addr, t.Addr) {
+		c.abandonLost(targetKey(&t))
+	}
+	if r := c.table.find(t.Name); r != nil && r.member.Status == eventbus.StatusFailed && swim.SameAddr(r.member.Addr, t.Addr) {
+		d := c.table.departures[r.id]
+		d.reassigned = true
+		c.table.setDeparture(r, d)
+	}
+}
+
+// armSeek starts or stops the timer of fireSeek. All members together ping each failed one about once
+// per probe interval, so that the end of an outage is noticed long before the next reconnect. They
+// do so for seekTime, or as long as they are alone.
+func (c *Cluster) armSeek(at int64) {
+	j, interval := &c.rejoin, int64(c.cfg.Swim.ProbeInterval)
+	switch {
+	case c.table.failed == 0 || interval == 0 || c.cfg.ReconnectInterval == 0 || c.state != StateAlive,
+		at >= j.seekUntil && c.table.othersAlive(true):
+		j.seekAt = never
+	case j.seekAt == never:
+		interval *= int64(max(1, c.presentCount()/c.table.failed))
+		j.seekAt = at + interval/2 + c.rng.Int64N(interval)
+	}
+}
+
+// fireSeek pings a random failed member, or contacts one that has acked.
+func (c *Cluster) fireSeek(now time.Time) {
+	j := &c.rejoin
+	found := j.found
+	j.seekAt, j.found = never, nil
+	switch {
+	case found != nil:
+		c.reconnect(now, found)
+	case c.table.failed > 0:
+		if m := c.table.failedAt(c.rng.IntN(c.table.failed)); !c.isReassigned(m) && !c.isMemberAddr(m.Addr) {
+			c.ping(now, m.Name, m.Addr)
+		}
+	}
+	c.drainSwim(now)
+}
+
+// onFailedAck schedules a reconnect to a failed member that has acked a ping. One is enough to bring
+// back the other side of a partition, and takes some seconds to do so.
+func (c *Cluster) onFailedAck(now time.Time, m *Member) {
+	if j, at := &c.rejoin, c.at(now); at-j.foundAt >= int64(c.cfg.ReconnectInterval) {
+		j.found, j.foundAt, j.seekAt, c.changed = m, at, at, true
 	}
 }
 
@@ -306,7 +348,7 @@ func (c *Cluster) fireRejoin(now time.Time) {
 		t := candidates[j.next%n]
 		j.next = (j.next + 1) % n
 		c.notice(Notice{Kind: NoticeRejoin, Target: t})
-		x, err := c.node.Join(now, t.Addr, t.Name)
+		x, err := c.contact(now, t)
 		if err != nil {
 			c.notice(Notice{Kind: NoticeDropped, Err: err})
 			break
@@ -323,9 +365,12 @@ func (c *Cluster) fireRejoin(now time.Time) {
 	j.retryAt = c.at(now) + int64(j.backoff)
 }
 
-// onRejoinDone reports the result of an exchange if fireRejoin started it.
+// onRejoinDone handles the result of a contact, and reports it if fireRejoin started it.
 func (c *Cluster) onRejoinDone(now time.Time, e *swim.Event) {
 	j := &c.rejoin
+	if errors.Is(e.Err, swim.ErrOtherCluster) {
+		defer c.onOtherCluster(e)
+	}
 	i := slices.IndexFunc(j.dials, func(d rejoinDial) bool { return d.exchange == e.Exchange })
 	if i < 0 {
 		return

@@ -44,8 +44,8 @@ func TestEventsWaitForFirstPushPull(t *testing.T) {
 	if want := []string{"news=", "recent="}; !slices.Equal(h.delivered, want) {
 		t.Errorf("received %v, want %v", h.delivered, want)
 	}
-	if s := h.Stats(); s.Held != 2 || s.Events.Old != 1 {
-		t.Errorf("buffered %d, too old %d, want 2 and 1", s.Held, s.Events.Old)
+	if s := h.Stats(); s.Held != 2 || s.Events.BelowMin != 1 {
+		t.Errorf("buffered %d, ignored %d, want 2 and 1", s.Held, s.Events.BelowMin)
 	}
 	h.receive(w.hosts[0], gossiped(5001, "later"))
 	if !slices.Contains(h.delivered, "later=") {

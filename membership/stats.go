@@ -64,6 +64,11 @@ type Counters struct {
 	EventUnordered   uint64 // user events delivered early because the reorder buffer was full
 	EventRefused     uint64 // local user events rejected because too many were waiting
 	EventLost        uint64 // accepted local user events dropped when this member stopped
+	EventsReplaced   uint64 // user events dropped because a later one with their name was delivered
+	EventsFetched    uint64 // new user events in replies to fetches
+	Fetches          uint64 // requests for missed user events
+	FetchFailures    uint64 // fetches without a reply
+	Repairs          uint64 // push/pulls started because digests differed
 	SendsDropped     uint64 // unicasts dropped because too many were waiting
 	SendsFailed      uint64 // unicasts that were too large, or had no free stream
 	QueryUnknown     uint64 // internal queries with an unknown name
@@ -126,7 +131,7 @@ func (c *Cluster) Stats() Stats {
 		Lost:          len(c.rejoin.lost.members),
 	}
 	s.MemberTime, s.EventTime, s.QueryTime = c.LamportTimes()
-	s.EventUnordered = c.events.reorder.Full()
+	s.EventUnordered, s.EventsReplaced = c.events.reorder.Full(), c.events.userCoalescer.Late()
 	if c.coordinates != nil {
 		s.Coordinates, s.Coordinate = true, c.coordinates.Stats()
 	}

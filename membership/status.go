@@ -183,27 +183,6 @@ func (t *table) setLeaveLTime(r *record, ltime uint64) {
 	}
 }
 
-// noteForced records that the member has left because of a force-leave of this agent.
-func (t *table) noteForced(name string) {
-	if r := t.find(name); r != nil && r.member.Status == eventbus.StatusLeft {
-		d := t.departures[r.id]
-		d.forced = true
-		t.setDeparture(r, d)
-	}
-}
-
-// forcedLeaveLTime returns the Lamport time of the force-leave that noteForced recorded, or 0. The
-// member must not have returned yet.
-func (t *table) forcedLeaveLTime(name string) uint64 {
-	if len(t.departures) == 0 {
-		return 0
-	}
-	if r := t.find(name); r != nil && t.departures[r.id].forced {
-		return t.ltime(r)
-	}
-	return 0
-}
-
 // evict removes the member that departed first, and reports whether there was one.
 func (t *table) evict() bool {
 	var oldest *record

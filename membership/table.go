@@ -33,6 +33,7 @@ type table struct {
 	failed  int
 	left    int
 	leaving int
+	sums    tableSums
 
 	prunes      prunes
 	listed      []*Member   // last result of list, shared with views
@@ -52,7 +53,7 @@ type departure struct {
 	// member has not returned. Otherwise it is 0.
 	leaveLTime uint64
 	inferred   bool // the last intent is a leave whose Lamport time was inferred
-	forced     bool // the last intent is a force-leave of this agent
+	reassigned bool // an agent of another cluster has its address now
 }
 
 // memberChange is a member event, with the member as it was immediately after it.
@@ -111,11 +112,13 @@ func (t *table) ltime(r *record) uint64 {
 
 // setLTime sets the Lamport time of the last intent about r.
 func (t *table) setLTime(r *record, ltime uint64, inferred bool) {
-	if ltime != t.ltime(r) {
+	if old := t.ltime(r); ltime != old {
+		t.sums.add(r.member, old, -1)
+		t.sums.add(r.member, ltime, 1)
 		*t.ltimes.Edit(r.id) = ltime
 	}
-	if d := t.departures[r.id]; d.inferred != inferred || d.forced {
-		d.inferred, d.forced = inferred, false
+	if d := t.departures[r.id]; d.inferred != inferred {
+		d.inferred = inferred
 		t.setDeparture(r, d)
 	}
 	t.statuses = nil
@@ -174,6 +177,7 @@ func (t *table) insert(m *Member) *record {
 	*r = record{member: m, id: id, last: uint32(eventbus.NoEvent)}
 	t.count++
 	t.countStatus(m.Status, 1)
+	t.sums.add(m, 0, 1)
 	t.statuses, t.listed, t.listedStale = nil, nil, nil
 	t.generation++
 	return r
@@ -185,6 +189,8 @@ func (t *table) replace(r *record, m *Member) {
 	t.countStatus(m.Status, 1)
 	if r.member.Status != m.Status {
 		t.statuses = nil
+		t.sums.add(r.member, t.ltime(r), -1)
+		t.sums.add(m, t.ltime(r), 1)
 	}
 	r.member = m
 	t.generation++
@@ -221,6 +227,7 @@ func (t *table) remove(r *record, forced bool) {
 	t.emit(eventbus.MemberReap, r, forced)
 	t.setDeparture(r, departure{})
 	t.prunes.cancel(r.id)
+	t.sums.add(r.member, t.ltime(r), -1)
 	if t.ltime(r) != 0 {
 		*t.ltimes.Edit(r.id) = 0
 	}
@@ -269,13 +276,14 @@ func (t *table) len() int { return t.count }
 // othersAlive reports whether there is an alive member besides the local one. With leaving, members
 // that are leaving count too.
 func (t *table) othersAlive(leaving bool) bool {
-	for r := range t.each {
-		s := r.member.Status
-		if r.member.Name != t.local && (s == eventbus.StatusAlive || leaving && s == eventbus.StatusLeaving) {
-			return true
-		}
+	n, local := t.count-t.failed-t.left, t.find(t.local)
+	if !leaving {
+		n -= t.leaving
 	}
-	return false
+	if local != nil && (local.member.Status == eventbus.StatusAlive || leaving && local.member.Status == eventbus.StatusLeaving) {
+		n--
+	}
+	return n > 0
 }
 
 // failedAt returns the failed member number i in the order of names.

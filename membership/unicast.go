@@ -17,18 +17,20 @@ const unicastsMax = 16384
 // failure detector would overwrite the bytes of effects that the driver has not taken yet.
 type unicast struct {
 	to      netip.AddrPort
-	message []byte // nil: a ping
+	message []byte // nil: a ping for name
+	name    string
 	stream  bool
 }
 
 // send queues a copy of the Serf message m for one address, in a separate packet or over a stream.
 func (c *Cluster) send(now time.Time, to netip.AddrPort, m []byte, stream bool) {
-	c.queueUnicast(now, unicast{to, bytes.Clone(m), stream})
+	c.queueUnicast(now, unicast{to: to, message: bytes.Clone(m), stream: stream})
 }
 
-// ping queues a ping for the local name at another address. EventPingAcked follows if an agent
-// there uses the name.
-func (c *Cluster) ping(now time.Time, to netip.AddrPort) { c.queueUnicast(now, unicast{to: to}) }
+// ping queues a ping. EventPingAcked follows if an agent at the address uses the name.
+func (c *Cluster) ping(now time.Time, name string, to netip.AddrPort) {
+	c.queueUnicast(now, unicast{to: to, name: name})
+}
 
 func (c *Cluster) queueUnicast(now time.Time, u unicast) {
 	if len(c.unicasts) >= unicastsMax {
@@ -44,7 +46,7 @@ func (c *Cluster) flushUnicasts(now time.Time) {
 		var err error
 		switch {
 		case u.message == nil:
-			err = c.node.Ping(now, c.table.local, u.to)
+			err = c.node.Ping(now, u.name, u.to)
 		case u.stream:
 			_, err = c.node.SendUserStream(now, u.to, u.message)
 		default:

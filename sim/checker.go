@@ -174,7 +174,7 @@ func Invariants(w *World) []Checker {
 	return []Checker{
 		incarnationMonotone{}, newNoResurrection(), legalTransition{}, newSelfOnlyRaises(), newBounded(w),
 		newLamportMonotone(), newExactlyOnceEvents(), newNoFalseLeave(), newInformed(), clocksMeet{}, keptNames{}, new(healthRecovers),
-		newVerdictsHaveOrigins(),
+		newVerdictsHaveOrigins(), newNoFalseFailure(w.Config().Swim),
 	}
 }
 

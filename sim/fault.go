@@ -71,6 +71,10 @@ const (
 	// FaultCoalesced: hosts send a user event that may be coalesced, and then one that may not and
 	// is therefore delivered first.
 	FaultCoalesced
+	// FaultLink: the hosts cannot reach each other directly.
+	FaultLink
+	// FaultNoStreams: a firewall refuses all streams to the hosts, as their host would after a crash.
+	FaultNoStreams
 
 	// FaultKinds is the number of kinds.
 	FaultKinds
@@ -79,6 +83,7 @@ const (
 var faultNames = [FaultKinds]string{
 	"crash", "wipe", "kill", "leave", "freeze", "slow", "partition", "one-way", "deaf", "lossy", "late", "tags", "events", "query", "block",
 	"force-leave", "prune", "suspend", "depart", "move", "forge", "clocks-ahead", "return", "rush", "burst", "coalesced",
+	"link", "no-streams",
 }
 
 // String returns the name of the kind.
@@ -88,6 +93,9 @@ func (k FaultKind) String() string {
 	}
 	return "unknown"
 }
+
+// Forever is the duration of a fault that does not end.
+const Forever = 1000 * time.Hour
 
 // Fault is one fault. Its Kind determines which other fields are used.
 type Fault struct {
@@ -218,6 +226,10 @@ func (f *Fault) bend(w *World) {
 		rules = append(rules, &Rule{To: f.Hosts, Cut: f.Share == 0, Loss: f.Share})
 	case FaultLossy:
 		rules = append(rules, &Rule{From: f.Hosts, Loss: f.Share}, &Rule{To: f.Hosts, Loss: f.Share})
+	case FaultLink:
+		rules = append(rules, &Rule{From: f.Hosts, To: f.Hosts, Cut: true})
+	case FaultNoStreams:
+		rules = append(rules, &Rule{To: f.Hosts, Reject: true})
 	case FaultLate:
 		rules = append(rules, &Rule{To: f.Hosts, Delay: f.Delay})
 	}

@@ -59,6 +59,7 @@ type machine struct {
 
 	cluster membership.Cluster
 
+	other   *membership.Cluster // the agent of a second cluster at this address; see Reassign
 	inbox   inbox
 	keys    [][]byte // primary key first
 	sealer  *envelope.Sealer

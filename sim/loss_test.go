@@ -5,30 +5,49 @@ import (
 	"time"
 
 	"serf/membership"
+	"serf/swim"
 )
 
-// The test also shows why this works: refutations are gossiped more often than other updates.
-func TestLossDoesNotFailHealthyMembers(t *testing.T) {
-	falseFailures := func(seed uint64, refutationsEqual bool) uint64 {
-		c := membership.DefaultLAN()
-		c.Swim.Variant.RefutationsEqual = refutationsEqual
-		lossy := lan
-		lossy.Loss, lossy.Resend = 0.3, true
-		w, err := NewWorld(Options{Seed: seed, Hosts: 30, Cluster: &c, Network: lossy, Direct: true, Shared: true})
-		must(t, err)
-		must(t, w.Populate())
-		w.Run(5 * time.Minute)
-		if w.Suspicions() == 0 {
-			t.Error("no member was suspected")
-		}
-		return w.Counts().Accused
+// falseFailures returns how often healthy members are marked as failed within five minutes in which
+// 30 % of all packets are lost. Members with an odd number use the second variant.
+func falseFailures(t *testing.T, seed uint64, even, odd swim.Variant) uint64 {
+	lossy := lan
+	lossy.Loss, lossy.Resend = 0.3, true
+	w, err := NewWorld(Options{
+		Seed: seed, Hosts: 30, Network: lossy, Direct: true, Shared: true,
+		ClusterOf: func(host int) *membership.Config {
+			c := membership.DefaultLAN()
+			c.Swim.Variant = [...]swim.Variant{even, odd}[host%2]
+			return &c
+		},
+	})
+	must(t, err)
+	must(t, w.Populate())
+	w.Run(5 * time.Minute)
+	if w.Suspicions() == 0 {
+		t.Error("no member was suspected")
 	}
+	return w.Counts().Accused
+}
+
+func TestLossDoesNotFailHealthyMembers(t *testing.T) {
 	for seed := range uint64(4) {
-		if n := falseFailures(seed, false); n != 0 {
+		if n := falseFailures(t, seed, swim.Variant{}, swim.Variant{}); n != 0 {
 			t.Errorf("seed %d: healthy members were marked as failed %d times", seed, n)
 		}
 	}
-	if falseFailures(0, true) == 0 {
-		t.Error("no healthy member was marked as failed although refutations are gossiped like other updates: this test has no effect")
+}
+
+// HashiCorp Serf does not ask a suspect before it declares it dead. It depends on the gossip of the
+// refutation.
+func TestFrequentRefutationsProtectMembersWithoutChecks(t *testing.T) {
+	reference := swim.Variant{SuspectsNotAsked: true, RefutationsEqual: true, PushPullsOnTime: true}
+	var with, without uint64
+	for seed := range uint64(2) {
+		with += falseFailures(t, seed, swim.Variant{}, reference)
+		without += falseFailures(t, seed, swim.Variant{RefutationsEqual: true}, reference)
+	}
+	if without <= 2*with {
+		t.Errorf("%d false failures, and %d if refutations are gossiped like other updates: want more than twice as many", with, without)
 	}
 }

@@ -129,6 +129,6 @@ func (n *Network) connects(a, b int) bool { return n.reaches(a, b) && n.reaches(
 // rejects reports whether a firewall refuses streams between two hosts.
 func (n *Network) rejects(a, b int) bool {
 	return slices.ContainsFunc(n.rules, func(r *Rule) bool {
-		return r.Cut && r.Reject && (r.concerns(a, b) || r.concerns(b, a))
+		return r.Reject && (r.concerns(a, b) || r.Cut && r.concerns(b, a))
 	})
 }

@@ -68,7 +68,8 @@ func TestPopulationSpreadsItsPushPulls(t *testing.T) {
 	must(t, w.Populate())
 	started := func() (n uint64) {
 		for i := range w.hosts {
-			n += w.hosts[i].cluster.Stats().Swim.PushPulls
+			s := w.hosts[i].cluster.Stats().Swim
+			n += s.PushPulls + s.PushPullsSkipped
 		}
 		return n
 	}

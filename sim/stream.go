@@ -81,11 +81,12 @@ func (h *host) dial(e *swim.Effect) {
 		return
 	}
 	to, f := &w.hosts[i], w.Network.draw(&w.dice, h.index, i)
+	if w.Network.rejects(h.index, i) {
+		w.counts.Refused++
+		w.At(2*f.delay, func() { from.fail(errRefused) })
+		return
+	}
 	if !w.Network.connects(h.index, i) {
-		if w.Network.rejects(h.index, i) {
-			w.counts.Refused++
-			w.At(2*f.delay, func() { from.fail(errRefused) })
-		}
 		return
 	}
 	l := h.pack(e, true)
@@ -93,6 +94,9 @@ func (h *host) dial(e *swim.Effect) {
 	connecting, sending := w.Network.connecting(&w.dice, h.index, i), w.Network.sending(&w.dice, h.index, i)
 	w.At(2*f.delay+connecting, func() {
 		switch {
+		case to.other != nil:
+			to.serveOther(from, l, f.delay)
+			return
 		case f.refused:
 			w.counts.Refused++
 			fallthrough

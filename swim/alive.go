@@ -221,25 +221,11 @@ func (n *Node) aliveOtherAddr(member uint32, r record, c *aliveClaim) {
 		other := c.info()
 		n.checks.noteRejected(other, c.incarnation)
 		n.out.event(Event{Kind: EventConflict, Status: r.status(), Info: existing, Other: other})
+		n.doubtMember(member, doubtMoved)
 		return
 	}
 	n.out.event(Event{Kind: EventReclaimed, Info: existing, Other: c.info()})
 	n.aliveKnown(member, r, c)
-	if r.status() == Dead && c.incarnation > r.incarnation() {
-		n.repeatDeath(member, r.incarnation())
-	}
-}
-
-// repeatedDeath is the prefix of the names under which repeatDeath queues messages.
-const repeatedDeath = "\x00"
-
-// repeatDeath broadcasts the death of a member whose name another address has taken. Without the
-// dead message, other members reject the new address as a name conflict. The alive message may have
-// replaced it in the queue before it was sent, so it is queued again under a separate name.
-func (n *Node) repeatDeath(member uint32, incarnation uint32) {
-	m := DeadMessage{Incarnation: incarnation, Node: []byte(n.names.name(member)), From: []byte(n.local.name)}
-	n.scratch.message = AppendDead(n.scratch.message[:0], &m)
-	n.push(repeatedDeath+n.names.name(member), n.scratch.message, false)
 }
 
 // reclaimable reports whether the name of a member may be taken by another address.
@@ -285,6 +271,9 @@ func (n *Node) applyAlive(c *aliveClaim, r record) {
 		n.contacts.forget(member)
 		n.acks.reset(member)
 	}
+	if was == nil || !SameAddr(was.Addr, is.Addr) {
+		n.streams.reset(member)
+	}
 	if c.quiet {
 		n.stats.AliveHeld++
 	} else {
@@ -309,10 +298,15 @@ func (n *Node) applyAlive(c *aliveClaim, r record) {
 // broadcastAlive queues an alive message under the member's name, where it replaces older messages
 // about the member.
 func (n *Node) broadcastAlive(info *Info, incarnation uint32, notify bool) broadcast.ID {
+	return n.push(info.Name, n.encodeAlive(info, incarnation), notify)
+}
+
+// encodeAlive returns an alive message, which is valid until the next message is encoded.
+func (n *Node) encodeAlive(info *Info, incarnation uint32) []byte {
 	m := AliveMessage{
 		Incarnation: incarnation, Node: []byte(info.Name), Addr: info.Addr, Meta: info.Meta,
 		Versions: info.Versions[:],
 	}
 	n.scratch.message = AppendAlive(n.scratch.message[:0], &m)
-	return n.push(info.Name, n.scratch.message, notify)
+	return n.scratch.message
 }

@@ -28,7 +28,7 @@ func TestBlockedNodeStopsAtFirstWrite(t *testing.T) {
 	s := a.Stats()
 	want(t, "probes", s.Probes-before.Probes, 1)
 	want(t, "rounds of gossip", s.GossipRounds-before.GossipRounds, 1)
-	want(t, "push/pulls", s.PushPulls-before.PushPulls, 1)
+	want(t, "push/pulls, which start with a ping", s.PushPullFailures-before.PushPullFailures, 1)
 	want(t, "results", s.ProbeFailures-before.ProbeFailures, 0)
 	a.SetBlocked(w.now, false)
 	w.drain(a)

@@ -7,21 +7,48 @@ import (
 	"serf/swim/msgpack"
 )
 
-var pingFields = []string{"SeqNo", "Node", "SourceAddr", "SourcePort", "SourceNode"}
+var pingFields = []string{"SeqNo", "Node", "SourceAddr", "SourcePort", "SourceNode", "Digest"}
 
 // AppendPing appends m, starting with its type byte:
 //
-//	00  map  "Node" str  "SeqNo" u32  ["SourceAddr" bytes]  ["SourceNode" str]  ["SourcePort" u16]
+//	00  map  ["Digest" bytes]  "Node" str  "SeqNo" u32
+//	    ["SourceAddr" bytes]  ["SourceNode" str]  ["SourcePort" u16]
 //
 // Fields in brackets are omitted if they are empty or zero.
 func AppendPing(dst []byte, m *Ping) []byte {
 	dst = append(dst, byte(TypePing))
-	dst = msgpack.AppendMap(dst, 2+sourceFields(m.Source, m.SourceNode))
+	dst = appendHead(dst, 2+sourceFields(m.Source, m.SourceNode), m.Digest)
 	dst = append(dst, "\xa4Node"...)
 	dst = msgpack.AppendRawBytes(dst, m.Node)
 	dst = append(dst, "\xa5SeqNo"...)
 	dst = msgpack.AppendUint(dst, uint64(m.Sequence))
 	return appendSource(dst, m.Source, m.SourceNode)
+}
+
+// appendHead appends the header of a map with the given number of fields. Unless digest is empty,
+// it is added as the first field.
+func appendHead(dst []byte, fields int, digest []byte) []byte {
+	if len(digest) == 0 {
+		return msgpack.AppendMap(dst, fields)
+	}
+	return msgpack.AppendRawBytes(append(msgpack.AppendMap(dst, fields+1), digestKey...), digest)
+}
+
+const digestKey = "\xa6Digest"
+
+// cutHead is the reverse of appendHead, for a message of the given type. rest is nil for any other
+// form.
+func cutHead(b []byte, t MessageType, fields byte) (digest, rest []byte) {
+	const start = 2 + len(digestKey)
+	switch {
+	case len(b) <= start || b[0] != byte(t):
+		return nil, nil
+	case b[1] == 0x80|fields:
+		return nil, b[2:]
+	case b[1] == 0x80|(fields+1) && string(b[2:start]) == digestKey:
+		return cutRaw(b[start:])
+	}
+	return nil, nil
 }
 
 // DecodePing decodes b, starting with its type byte. Errors are of type *DecodeError.
@@ -47,6 +74,8 @@ func decodeAnyPing(b []byte) (Ping, error) {
 			m.Source = withPort(m.Source, d.Uint16())
 		case 4:
 			m.SourceNode = d.Bytes()
+		case 5:
+			m.Digest = d.Bytes()
 		}
 	}
 	return m, d.Err()
@@ -139,15 +168,15 @@ func appendSource(dst []byte, addr netip.AddrPort, node []byte) []byte {
 }
 
 var (
-	ackFields  = []string{"SeqNo", "Payload"}
+	ackFields  = []string{"SeqNo", "Payload", "Digest"}
 	nackFields = []string{"SeqNo"}
 )
 
 // AppendAck appends m, starting with its type byte:
 //
-//	02  map of 2  "Payload" bytes  "SeqNo" u32
+//	02  map  ["Digest" bytes]  "Payload" bytes  "SeqNo" u32
 func AppendAck(dst []byte, m *Ack) []byte {
-	dst = append(dst, byte(TypeAck), 0x82)
+	dst = appendHead(append(dst, byte(TypeAck)), 2, m.Digest)
 	dst = append(dst, "\xa7Payload"...)
 	dst = msgpack.AppendBytes(dst, m.Payload)
 	dst = append(dst, "\xa5SeqNo"...)
@@ -171,6 +200,8 @@ func decodeAnyAck(b []byte) (Ack, error) {
 			m.Sequence = d.Uint32()
 		case 1:
 			m.Payload = d.Bytes()
+		case 2:
+			m.Digest = d.Bytes()
 		}
 	}
 	return m, d.Err()
@@ -201,10 +232,10 @@ func DecodeNack(b []byte) (Nack, error) {
 // AppendPing, AppendAck and memberlist, with an IPv4 address and a sequence number above 65535.
 // They are decoded in a single step.
 func readFastPing(b []byte, m *Ping) bool {
-	if len(b) < 8 || string(b[:7]) != "\x00\x85\xa4Node" {
+	if m.Digest, b = cutHead(b, TypePing, 5); len(b) < 6 || string(b[:5]) != "\xa4Node" {
 		return false
 	}
-	m.Node, b = cutRaw(b[7:])
+	m.Node, b = cutRaw(b[5:])
 	if len(b) < 39 || string(b[:7]) != "\xa5SeqNo\xce" ||
 		string(b[11:23]) != "\xaaSourceAddr\xa4" || string(b[27:38]) != "\xaaSourceNode" {
 		return false
@@ -221,10 +252,10 @@ func readFastPing(b []byte, m *Ping) bool {
 
 // readFastAck decodes the usual form of an ack, and returns false for any other form.
 func readFastAck(b []byte) (m Ack, ok bool) {
-	if len(b) < 11 || string(b[:10]) != "\x02\x82\xa7Payload" {
+	if m.Digest, b = cutHead(b, TypeAck, 2); len(b) < 9 || string(b[:8]) != "\xa7Payload" {
 		return Ack{}, false
 	}
-	m.Payload, b = cutRaw(b[10:])
+	m.Payload, b = cutRaw(b[8:])
 	if len(b) < 11 || string(b[:7]) != "\xa5SeqNo\xce" {
 		return Ack{}, false
 	}

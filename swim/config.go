@@ -308,17 +308,17 @@ type Variant struct {
 	NoBuddy bool
 	// PingsNotRepeated sends the direct ping of a probe only once.
 	PingsNotRepeated bool
-	// SuspectsNotAsked does not check suspects between probes.
+	// SuspectsNotAsked does not check suspects between probes, or before it declares them dead.
 	SuspectsNotAsked bool
 	// StrangersEqual treats members that have never acked like all others; see ackHistory.
 	StrangersEqual bool
 	// FewEqual uses the transmit limit of memberlist in clusters of 4 to 9 members, not that of 10.
 	FewEqual bool
 	// RefutationsEqual sends refutations as often as other broadcasts, not twice as often. It does
-	// not repeat them for members that have missed them.
+	// not send them to members that have missed them.
 	RefutationsEqual bool
-	// PushPullsOnTime starts no early push/pulls when many members join or an unknown member sends
-	// a packet.
+	// PushPullsOnTime exchanges no digests, and starts no early push/pulls when many members join or
+	// an unknown member sends a packet.
 	PushPullsOnTime bool
 	// TrustLate ignores process stalls, so that overdue suspicions and probes fail immediately.
 	TrustLate bool

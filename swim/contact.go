@@ -13,7 +13,6 @@ type contacts struct {
 	startedAt int64                    // first use of small; counts as a probe of all members
 	small     []contactTimes           // by member index, only in small clusters
 	aliases   map[uint32]netip.Addr    // second addresses of members
-	refusing  memberSet                // members that refuse streams although they are alive
 }
 
 // contactsMax is the number of recent contacts that are stored. A member receives two messages per
@@ -84,7 +83,7 @@ func (n *Node) probesStalest() bool {
 
 // noteContact stores that a member itself has sent a packet.
 func (n *Node) noteContact(member uint32) {
-	n.stalled.confirm(member)
+	n.absence.confirm(member)
 	n.contacts.note(member, n.now)
 	if n.probesStalest() {
 		n.contacts.times(member).received = n.now
@@ -165,16 +164,4 @@ func (n *Node) noteAlias(member uint32, info *Info, a netip.Addr) {
 }
 
 // forget deletes what is known about the address of a member.
-func (c *contacts) forget(member uint32) {
-	delete(c.aliases, member)
-	c.refusing.remove(member)
-}
-
-// noteRefusing stores that a member refused a stream and acked a ping that was sent at the same
-// time. A firewall may block its port for streams, or a router forwards only packets. Refused
-// connections then do not prove that it has crashed.
-func (n *Node) noteRefusing(member uint32, info *Info) {
-	if n.isAt(member, info) {
-		n.contacts.refusing.add(member)
-	}
-}
+func (c *contacts) forget(member uint32) { delete(c.aliases, member) }

@@ -33,6 +33,7 @@ func (n *Node) onDead(from netip.AddrPort, b []byte) error {
 	}
 	r := n.table.Get(member)
 	verified := r.known() && bytes.Equal(m.From, m.Node) && SameAddr(n.names.info(r.info()).Addr, from)
+	n.correct(from, member, m.Incarnation)
 	n.dead(member, failureReport{incarnation: m.Incarnation, from: m.From, verified: verified})
 	return nil
 }
@@ -45,9 +46,6 @@ func (n *Node) dead(member uint32, a failureReport) {
 		n.stats.DeadUnknown++
 	case a.incarnation < r.incarnation():
 		n.stats.DeadOldIncarnation++
-		if member == n.self {
-			n.repeatRefutation()
-		}
 	case !n.isPlausible(member, r, &a):
 	case r.status() == Dead || r.status() == Left:
 		n.stats.DeadRepeated++
@@ -85,17 +83,12 @@ func (n *Node) markDeparted(member uint32, r record, a failureReport) {
 	}
 }
 
-// broadcastDead forwards a dead message with its original sender. An early death is sent twice as
-// often: a member that misses it would wait for its own suspicion timeout.
+// broadcastDead forwards a dead message with its original sender.
 func (n *Node) broadcastDead(member uint32, a failureReport) broadcast.ID {
 	name := n.names.name(member)
 	m := DeadMessage{Incarnation: a.incarnation, Node: []byte(name), From: a.from}
 	n.scratch.message = AppendDead(n.scratch.message[:0], &m)
-	id := n.push(name, n.scratch.message, member == n.self)
-	if n.isEarlyDeath(member) {
-		n.gossip.queue.Boost(name)
-	}
-	return id
+	return n.push(name, n.scratch.message, member == n.self)
 }
 
 // reapPause is the minimum time between two searches of a full table.

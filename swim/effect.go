@@ -74,8 +74,8 @@ const (
 	EventUser
 	// EventPingAcked reports that Info acked a direct ping after RTT with Payload.
 	EventPingAcked
-	// EventExchange reports the end of Exchange, which was started by Join, SendUserStream,
-	// SendUserRequest or TestPath. Err is nil on success.
+	// EventExchange reports the end of Exchange, which was started by Join, Rejoin,
+	// SendUserStream, SendUserRequest or TestPath. Err is nil on success.
 	EventExchange
 	// EventLeft reports that the leave of the local member has been broadcast, or that there are no
 	// other members.
@@ -118,6 +118,12 @@ const (
 	// EventRefused reports that Info is dead because it refused connections for RTT. The suspicion
 	// had the given number of Confirmations. It is only logged.
 	EventRefused
+	// EventDigest reports that Info has acked a probe with the digest Payload, which is empty if the
+	// member does not support digests. See SetDigester.
+	EventDigest
+	// EventAbsent reports that the node has been out of contact for so long that its queued
+	// broadcasts may be outdated.
+	EventAbsent
 )
 
 // Event reports a change in the cluster. Info and Other are immutable. Payload is valid until the
@@ -132,8 +138,8 @@ type Event struct {
 	Member        uint32         // PingAcked: identifies Info.Name while the member is known
 	Other         *Info          // Conflict, Reclaimed: the claimant
 	From          netip.AddrPort // User; PushPull and PushPullFailed: the peer
-	FromName      string         // Refuted
-	Payload       []byte         // User, PingAcked
+	FromName      string         // Refuted; Exchange: the expected member
+	Payload       []byte         // User, PingAcked, Digest; Exchange: the reply to a request
 	RTT           time.Duration  // PingAcked; Exchange of TestPath; Refused: how long
 	Exchange      Exchange       // Exchange, User
 	Err           error          // Exchange, PushPullFailed, Rejected

@@ -17,7 +17,9 @@ type exchanges struct {
 // exchange is an open stream that this node started.
 type exchange struct {
 	kind     exchangeKind
+	step     exchangeStep
 	to       netip.AddrPort
+	name     string // of the expected member; may be empty
 	sequence uint32 // of a ping
 	start    int64  // of a path test
 }
@@ -32,6 +34,15 @@ const (
 	exchangeUser
 	exchangeUserRequest
 	exchangePathTest
+)
+
+// exchangeStep is the present stream of a push/pull; see identify.go. Other exchanges have one.
+type exchangeStep uint8
+
+const (
+	stepFinal exchangeStep = iota
+	stepIdentify
+	stepInspect
 )
 
 // Errors that end an exchange.
@@ -107,7 +118,9 @@ func (n *Node) Join(now time.Time, to netip.AddrPort, name string) (Exchange, er
 		return 0, fmt.Errorf("swim: join: %w", err)
 	}
 	n.beginInput(now)
-	x := n.pushPull(exchangeJoin, n.withPort(to), name)
+	e := exchange{kind: exchangeJoin, to: n.withPort(to), name: name}
+	x, _ := n.open(e)
+	n.sendState(x, e)
 	n.endInput()
 	return x, nil
 }
@@ -120,7 +133,7 @@ func (n *Node) PushPull(now time.Time, name string) bool {
 		return false
 	}
 	n.beginInput(now)
-	n.pushPull(exchangePushPull, m.Info.Addr, name)
+	n.pushPullWith(m.Info)
 	n.endInput()
 	return true
 }
@@ -203,6 +216,7 @@ func (n *Node) dial(x Exchange, to netip.AddrPort) *Effect {
 // the error says why.
 func (n *Node) HandleStream(now time.Time, x Exchange, from netip.AddrPort, b []byte) error {
 	n.beginInput(now)
+	n.noteTraffic()
 	err := n.onStream(x, from, b)
 	n.endInput()
 	return err
@@ -241,7 +255,7 @@ func (n *Node) onStreamPing(x Exchange, b []byte) error {
 	n.stats.StreamsServed++
 	e := n.out.add(EffectReply)
 	e.Exchange = x
-	e.Body = AppendAck(e.Body, &Ack{Sequence: m.Sequence})
+	e.Body = AppendAck(e.Body, &Ack{Sequence: m.Sequence, Digest: n.digestFor(m.Digest)})
 	return nil
 }
 
@@ -267,8 +281,11 @@ func (n *Node) HandleReply(now time.Time, x Exchange, b []byte) error {
 	if !ok {
 		return nil
 	}
-	err := n.replyError(e, b)
-	n.complete(x, e, err)
+	ack, err := n.decodeReply(e, b)
+	if len(b) > 0 {
+		n.noteTraffic()
+	}
+	n.complete(x, e, &ack, err)
 	return err
 }
 
@@ -285,28 +302,28 @@ func quoteUnprintable(text string) string {
 	return text
 }
 
-// replyError returns what is wrong with the reply b, or nil.
-func (n *Node) replyError(e exchange, b []byte) error {
+// decodeReply returns the ack in the reply b, if one is expected, or what is wrong with b.
+func (n *Node) decodeReply(e exchange, b []byte) (m Ack, err error) {
+	wantsState := (e.kind == exchangeJoin || e.kind == exchangePushPull) && e.step != stepIdentify
 	switch {
 	case e.kind == exchangeUser:
-		return nil
+		return m, nil
 	case len(b) > 0 && MessageType(b[0]) == TypeError:
 		text, err := DecodeErrorMessage(b)
 		if err != nil {
-			return n.malformed(err)
+			return m, n.malformed(err)
 		}
-		return fmt.Errorf("%w: %s", ErrRemote, quoteUnprintable(text))
-	case e.kind != exchangePing && e.kind != exchangeUserRequest && e.kind != exchangePathTest || len(b) == 0:
-		return fmt.Errorf("swim: %w (%d bytes)", ErrReply, len(b))
+		return m, fmt.Errorf("%w: %s", ErrRemote, quoteUnprintable(text))
+	case wantsState || len(b) == 0:
+		return m, fmt.Errorf("swim: %w (%d bytes)", ErrReply, len(b))
 	}
-	m, err := DecodeAck(b)
-	switch {
+	switch m, err = DecodeAck(b); {
 	case err != nil:
-		return n.malformed(err)
+		return Ack{}, n.malformed(err)
 	case m.Sequence != e.sequence:
-		return fmt.Errorf("swim: %w (ack %d, want %d)", ErrReply, m.Sequence, e.sequence)
+		return Ack{}, fmt.Errorf("swim: %w (ack %d, want %d)", ErrReply, m.Sequence, e.sequence)
 	}
-	return nil
+	return m, nil
 }
 
 // HandleFailure ends a dialled or accepted exchange that failed. For a dialled one, cause should be
@@ -314,53 +331,41 @@ func (n *Node) replyError(e exchange, b []byte) error {
 func (n *Node) HandleFailure(now time.Time, x Exchange, cause error) {
 	n.beginInput(now)
 	n.stats.StreamFailures++
+	if isRefused(cause) {
+		n.noteTraffic()
+	}
 	if !x.IsAccepted() {
 		if e, ok := n.take(x); ok {
-			n.complete(x, e, cause)
+			n.complete(x, e, new(Ack), cause)
 		}
 	}
 	n.endInput()
 }
 
-// complete reports the result of an exchange.
-func (n *Node) complete(x Exchange, e exchange, err error) {
+// complete reports the result of an exchange, unless it has another step.
+func (n *Node) complete(x Exchange, e exchange, ack *Ack, err error) {
+	if n.proceed(x, e, err) {
+		return
+	}
+	if err == nil && e.step != stepFinal {
+		err = ErrLeaving
+	}
 	switch e.kind {
 	case exchangeJoin, exchangeUser, exchangeUserRequest:
 		if err != nil && e.kind == exchangeJoin {
 			n.stats.PushPullFailures++
 		}
-		n.out.event(Event{Kind: EventExchange, Exchange: x, From: e.to, Err: err})
+		done := n.out.payload(EventExchange, ack.Payload)
+		done.Exchange, done.From, done.FromName, done.Err = x, e.to, e.name, err
 	case exchangePushPull:
 		if err != nil {
 			n.stats.PushPullFailures++
-			n.out.event(Event{Kind: EventPushPullFailed, From: e.to, Err: err})
+			known, _ := n.Lookup(e.name)
+			n.out.event(Event{Kind: EventPushPullFailed, Info: known.Info, From: unmap(e.to), Err: err})
 		}
 	case exchangePing:
-		n.streamPinged(e, err)
+		n.streamPinged(e.sequence, ack, err)
 	case exchangePathTest:
 		n.out.event(Event{Kind: EventExchange, Exchange: x, From: e.to, RTT: time.Duration(n.now - e.start), Err: err})
-	}
-}
-
-// streamPinged handles the result of a ping over a stream. A probe continues until the end of its
-// window, because an ack by packet would show that the network works normally.
-func (n *Node) streamPinged(e exchange, err error) {
-	if p := n.pings.own[e.sequence]; p != nil {
-		if p.handler != nil && p.handler.streamed(n, p, err) {
-			n.endPing(e.sequence, p)
-		}
-		return
-	}
-	p := &n.probes.current
-	isProbe := p.open && p.sequence == e.sequence
-	switch {
-	case err == nil && isProbe:
-		p.streamed = true
-		n.contacts.refusing.remove(p.member)
-	case err != nil:
-		n.stats.ProbeStreamErrors++
-		if isProbe && isRefused(err) && n.cfg.RestartGrace > 0 {
-			p.refusedAt = n.now
-		}
 	}
 }

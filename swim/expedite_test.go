@@ -29,7 +29,7 @@ func applicationQueue(t *testing.T, n *Node) func(text string) {
 func gossipOnly(t *testing.T, members int) *Node {
 	n := bigNode(t, members)
 	n.cfg.ProbeInterval, n.cfg.PushPullInterval = 0, 0
-	n.timers = newTimers()
+	n.timers, n.probes.started = newTimers(), false
 	return n
 }
 

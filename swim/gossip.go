@@ -219,7 +219,7 @@ func (n *Node) addNewBroadcasts(e *Effect, transmits int) {
 	if !n.hasBroadcasts() {
 		return
 	}
-	budget := n.cfg.PacketBytesMax - compoundOverhead - len(e.Batch.Body) - partOverhead*e.Batch.Len()
+	budget := n.room(e)
 	members := n.transmitSize()
 	take := func(q *broadcast.Queue) {
 		if q.Len() > 0 {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
@@ -40,26 +39,6 @@ func TestFirstGossipIsImmediate(t *testing.T) {
 	}
 }
 
-// A replaced host takes the name immediately after the old one was declared dead. Members that miss
-// the dead message would reject the new address.
-func TestDeathIsSentWithTheNewAddressOfTheName(t *testing.T) {
-	n := bigNode(t, 10)
-	n.cfg.DeadNodeReclaimTime, n.cfg.VerifyDepartures, n.cfg.ProbeInterval, n.cfg.PushPullInterval = 1, false, 0, 0
-	n.timers = newTimers()
-	now := epoch.Add(time.Minute)
-	handleMessage(t, n, now, AppendDead(nil, &DeadMessage{Incarnation: 1, Node: []byte("m5"), From: []byte("m6")}))
-	now = now.Add(time.Microsecond)
-	handleMessage(t, n, now, aliveOf(20, "m5", 2))
-	n.HandleDeadline(now)
-	var sent []MessageType
-	for _, e := range takePackets(n)[:1] {
-		e.Batch.All(func(m []byte) bool { sent = append(sent, MessageType(m[0])); return true })
-	}
-	slices.Sort(sent)
-	if !slices.Equal(sent, []MessageType{TypeAlive, TypeDead}) {
-		t.Errorf("sent %v, want an alive and a dead message", sent)
-	}
-}
 
 func TestQueuedEventsShortenGossipInterval(t *testing.T) {
 	n := bigNode(t, 10)

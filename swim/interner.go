@@ -34,11 +34,13 @@ type Interner struct {
 	pages   paged.Pool[record] // of their tables
 	lists   sharedLists
 	effects *effects // free memory for the effects of a node, or nil
+	digest  []byte   // memory for the digest that a node sends
 }
 
 // identity is an Info in the linked list of identities with the same name.
 type identity struct {
 	info   *Info
+	hash   uint64 // of info
 	next   uint32 // identity index; 0: end of the list
 	member uint32
 	users  uint32 // number of records
@@ -101,7 +103,9 @@ func (d *Interner) intern(name string, addr netip.AddrPort, meta []byte, version
 	}
 	index = d.newIdentity()
 	i := &Info{Name: name, Addr: addr, Meta: slices.Clip(bytes.Clone(meta)), Versions: versions}
-	d.identities[index] = identity{info: i, next: d.chains[member], member: member, users: 1}
+	d.identities[index] = identity{
+		info: i, hash: hashInfo(name, addr, meta, versions), next: d.chains[member], member: member, users: 1,
+	}
 	d.chains[member] = index
 	return member, index
 }

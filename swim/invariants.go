@@ -5,7 +5,7 @@ import "fmt"
 // checkInvariants panics if an invariant of n is broken. It runs after each input if the build tag
 // invariants is set. The member table is only checked after changes.
 func (n *Node) checkInvariants() {
-	suspicions, own, proxied := len(n.suspicions.byMember), len(n.pings.own), len(n.pings.proxied)
+	suspicions, own, proxied := len(n.suspicions.byMember), len(n.pings.own)+len(n.pings.checks), len(n.pings.proxied)
 	count := &n.table.count
 	assert(n.table.Get(n.self).known(), "the local member is not in the table")
 	assert(!n.probes.current.open || n.blocked.probe || n.timers.armed(TimerProbeEnd),
@@ -27,6 +27,7 @@ func (n *Node) checkInvariants() {
 
 func (n *Node) checkMembers() {
 	var count [4]int
+	var sum uint64
 	known, acked, otherVersions, unconfirmed := 0, 0, 0, 0
 	for member := range n.table.Cap() {
 		r := n.table.Get(member)
@@ -34,12 +35,13 @@ func (n *Node) checkMembers() {
 			continue
 		}
 		known++
+		sum += n.names.hash(r)
 		otherVersions += n.speaksOther(r)
 		count[r.status()]++
 		if r.status() <= Suspect && n.acks.has(member) {
 			acked++
 		}
-		if member != n.self && n.stalled.unconfirmed.has(member) {
+		if member != n.self && n.absence.unconfirmed.has(member) {
 			unconfirmed++
 		}
 		n.checkMember(member, r)
@@ -47,8 +49,9 @@ func (n *Node) checkMembers() {
 	assertCount(known, n.table.Len(), "members")
 	assertCount(otherVersions, n.otherVersions, "members with other versions")
 	assertCount(acked, n.acks.live, "live members that have acked")
-	assertCount(unconfirmed, n.stalled.unconfirmedCount, "unconfirmed members")
+	assertCount(unconfirmed, n.absence.unconfirmedCount, "unconfirmed members")
 	assert(count == n.table.count, "members by status: %v, counted as %v", count, n.table.count)
+	assert(sum == n.table.sum, "sum %x, counted as %x", sum, n.table.sum)
 	assert(known <= n.cfg.MembersMax, "%d members exceed the limit", known)
 }
 

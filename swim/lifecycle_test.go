@@ -3,7 +3,6 @@ package swim
 import (
 	"errors"
 	"net/netip"
-	"slices"
 	"testing"
 	"time"
 )
@@ -315,18 +314,3 @@ func TestProbeFollowsLongWindowImmediately(t *testing.T) {
 	}
 }
 
-// A host that gets a new address informs all members immediately. Their hosts may get new addresses
-// in the next second, when it could no longer reach them.
-func TestNewAddressIsSentDirectly(t *testing.T) {
-	w := newWorld(t)
-	actors := w.cluster(10, nil)
-	a, mark := actors[3], len(actors[3].packets)
-	if err := a.SetAddr(w.now, netip.MustParseAddrPort("10.0.9.9:7946")); err != nil {
-		t.Fatal(err)
-	}
-	w.drain(a)
-	for _, o := range actors {
-		informed := slices.ContainsFunc(a.sentTypes(o.addr, mark), func(types []MessageType) bool { return slices.Contains(types, TypeAlive) })
-		want(t, "informed "+o.name, informed, o != a)
-	}
-}

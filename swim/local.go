@@ -86,27 +86,8 @@ func (n *Node) SetAddr(now time.Time, addr netip.AddrPort) error {
 	copy(n.local.formerAddrs[1:], n.local.formerAddrs[:])
 	n.local.formerAddrs[0], n.local.addr = n.local.addr, addr
 	n.repeatLocal()
-	n.sendLocal()
 	n.endInput()
 	return nil
-}
-
-// sendLocal sends the announcement of the local member directly to others. They may get new
-// addresses within seconds, too, and gossip might not reach enough of them before.
-func (n *Node) sendLocal() {
-	is := n.state(n.table.Get(n.self))
-	m := AliveMessage{
-		Incarnation: is.Incarnation, Node: n.local.name, Addr: is.Info.Addr, Meta: is.Info.Meta,
-		Versions: is.Info.Versions[:],
-	}
-	n.scratch.members = n.choose(n.scratch.members[:0], selectMax, func(member uint32, r record) bool {
-		return r.status() <= Suspect && member != n.self
-	})
-	for _, member := range n.scratch.members {
-		e := n.packetTo(n.infoOf(member))
-		e.Batch.Body = AppendAlive(e.Batch.Body, &m)
-		endMessage(&e.Batch)
-	}
 }
 
 // keepForm announces the local IPv4 address with as many bytes as in known, the address under which
@@ -184,22 +165,17 @@ func (n *Node) refute(incarnation uint32, message MessageType, accuser string) {
 	n.set(n.self, r.with(Alive, nextIncarnation(max(r.incarnation(), incarnation))))
 	n.probes.health.adjust(1)
 	n.stats.Refutations++
-	n.broadcastRefutation()
+	n.broadcastAlive(n.infoOf(n.self), n.table.Get(n.self).incarnation(), false)
+	n.boost(n.cfg.Name)
 	n.out.event(Event{Kind: EventRefuted, Info: n.infoOf(n.self), Message: message, FromName: accuser})
 }
 
-func (n *Node) broadcastRefutation() {
-	is := n.state(n.table.Get(n.self))
-	n.broadcastAlive(is.Info, is.Incarnation, false)
-	n.boost(is.Info.Name)
-}
-
-// repeatRefutation broadcasts the local member again. It is called when another member still
-// reports an earlier incarnation, so it has missed the refutation, for example because this host
-// could not send for a few seconds.
-func (n *Node) repeatRefutation() {
-	if !n.local.leaving && !n.cfg.Variant.RefutationsEqual && !n.gossip.queue.Contains(n.cfg.Name) {
-		n.broadcastRefutation()
+// correct replies to a suspect or dead message about an earlier incarnation of the local member with
+// its alive message. The sender has missed the refutation, and may be checking this member.
+func (n *Node) correct(sender netip.AddrPort, member, incarnation uint32) {
+	current := n.table.Get(n.self).incarnation()
+	if member == n.self && incarnation < current && !n.local.leaving && !n.cfg.Variant.RefutationsEqual {
+		n.addMessage(n.out.packet(sender), n.encodeAlive(n.infoOf(n.self), current))
 	}
 }
 

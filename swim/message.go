@@ -138,6 +138,8 @@ type Ping struct {
 	// the packet.
 	Source     netip.AddrPort
 	SourceNode []byte
+	// Digest requests a digest in the ack; see Digester. It is an extension.
+	Digest []byte
 }
 
 // IndirectPing requests that the receiver pings Node at Target and forwards the ack.
@@ -155,6 +157,8 @@ type Ack struct {
 	Sequence uint32
 	// Payload is application data. Nil and empty differ on the wire.
 	Payload []byte
+	// Digest describes the state of the sender; see Digester. It is an extension.
+	Digest []byte
 }
 
 // Nack reports that the target of an indirect ping has not acked in time.

@@ -60,7 +60,9 @@ type Node struct {
 	pings    pings
 	probes   prober
 	contacts contacts
-	stalled  processStall
+	absence  absence
+	streams  streamHistory
+	digester Digester // nil: no digests
 
 	checks        checks
 	suspicions    suspicions
@@ -135,7 +137,7 @@ func (n *Node) beginInput(now time.Time) int64 {
 	n.out.begin()
 	t := max(n.now, n.clock.Since(now))
 	n.now = t
-	n.detectStall(now, t)
+	n.detectAbsence(now, t)
 	return t
 }
 
@@ -158,6 +160,7 @@ func (n *Node) endInput() {
 // error says why the message was rejected; then only a counter has changed.
 func (n *Node) HandlePacket(now time.Time, from netip.AddrPort, b []byte) error {
 	n.beginInput(now)
+	n.noteTraffic()
 	err := n.onPacket(from, b)
 	n.endInput()
 	return err
@@ -180,7 +183,7 @@ func (n *Node) onPacket(from netip.AddrPort, b []byte) error {
 	case TypeAlive:
 		return n.onAlive(from, b)
 	case TypeSuspect:
-		return n.onSuspect(b)
+		return n.onSuspect(from, b)
 	case TypeDead:
 		return n.onDead(from, b)
 	case TypeUser:

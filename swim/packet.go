@@ -36,26 +36,26 @@ func (n *Node) packetTo(info *Info) *Effect {
 }
 
 // sendPing adds a packet that contains a ping. More messages can be appended.
-func (n *Node) sendPing(info *Info, sequence uint32) *Effect {
+func (n *Node) sendPing(info *Info, sequence uint32, digest []byte) *Effect {
 	e := n.packetTo(info)
-	e.Batch.Body = n.encodePing(e.Batch.Body, sequence, info.Name)
+	e.Batch.Body = n.encodePing(e.Batch.Body, sequence, info.Name, digest)
 	endMessage(&e.Batch)
 	return e
 }
 
 // encodePing appends a ping for the named member.
-func (n *Node) encodePing(dst []byte, sequence uint32, name string) []byte {
+func (n *Node) encodePing(dst []byte, sequence uint32, name string, digest []byte) []byte {
 	return AppendPing(dst, &Ping{
-		Sequence: sequence, Node: []byte(name), Source: n.local.addr, SourceNode: n.local.name,
+		Sequence: sequence, Node: []byte(name), Source: n.local.addr, SourceNode: n.local.name, Digest: digest,
 	})
 }
 
-// sendAck sends an ack with broadcasts. When the local member has left, it adds the leave, so that
-// departure checks end immediately.
-func (n *Node) sendAck(to netip.AddrPort, checksum bool, sequence uint32, payload []byte) {
+// sendAck adds a packet that contains an ack. When the local member has left, it adds the leave, so
+// that departure checks end immediately.
+func (n *Node) sendAck(to netip.AddrPort, checksum bool, m *Ack) *Effect {
 	e := n.out.packet(to)
 	e.Checksum = checksum
-	e.Batch.Body = AppendAck(e.Batch.Body, &Ack{Sequence: sequence, Payload: payload})
+	e.Batch.Body = AppendAck(e.Batch.Body, m)
 	endMessage(&e.Batch)
 	if n.local.leaving {
 		e.Batch.Body = AppendDead(e.Batch.Body, &DeadMessage{
@@ -63,7 +63,20 @@ func (n *Node) sendAck(to netip.AddrPort, checksum bool, sequence uint32, payloa
 		})
 		endMessage(&e.Batch)
 	}
-	n.addBroadcasts(e)
+	return e
+}
+
+// addMessage adds a message to a packet, unless it is empty or does not fit.
+func (n *Node) addMessage(e *Effect, message []byte) {
+	if len(message) > 0 && len(message)+partOverhead <= n.room(e) {
+		e.Batch.Body = append(e.Batch.Body, message...)
+		endMessage(&e.Batch)
+	}
+}
+
+// room returns the number of bytes that can be added to a packet.
+func (n *Node) room(e *Effect) int {
+	return n.cfg.PacketBytesMax - compoundOverhead - len(e.Batch.Body) - partOverhead*e.Batch.Len()
 }
 
 // sendNack reports to a requester that its target has not acked.
@@ -80,7 +93,8 @@ func (n *Node) newSequence() uint32 {
 	p := &n.probes.current
 	for {
 		s := n.rng.Uint32()
-		if s != 0 && !(p.open && p.sequence == s) && n.pings.proxied[s] == nil && n.pings.own[s] == nil {
+		if s != 0 && !(p.open && p.sequence == s) && n.pings.proxied[s] == nil && n.pings.own[s] == nil &&
+			n.pings.checks[s] == nil {
 			return s
 		}
 	}

@@ -34,9 +34,6 @@ var (
 	ErrUnsent = errors.New("packet could not be sent")
 )
 
-// pathTest handles the result of a PathTest over packets.
-type pathTest struct{ exchange Exchange }
-
 // TestPath starts t. An EventExchange reports the result: Err is nil if an ack arrived, From is its
 // sender, and RTT the time that it took. TestPath fails with ErrBusy if too many pings or streams
 // are open, and with ErrAddress.
@@ -44,7 +41,7 @@ func (n *Node) TestPath(now time.Time, t PathTest) (Exchange, error) {
 	switch {
 	case !t.To.Addr().IsValid():
 		return 0, fmt.Errorf("swim: test path: %w", ErrAddress)
-	case len(n.pings.own) >= pingsMax || t.Stream && len(n.exchanges.open) >= n.cfg.ExchangesMax:
+	case !n.hasRoomForPing() || t.Stream && len(n.exchanges.open) >= n.cfg.ExchangesMax:
 		n.stats.PingsRefused++
 		return 0, fmt.Errorf("swim: test path: %w", ErrBusy)
 	}
@@ -61,7 +58,7 @@ func (n *Node) TestPath(now time.Time, t PathTest) (Exchange, error) {
 	}
 	n.exchanges.last += 2
 	x := n.exchanges.last
-	sequence := n.startPing(info, &pathTest{x}, int64(t.Timeout))
+	sequence := n.startPing(info, x, int64(t.Timeout))
 	e := n.packetTo(info)
 	e.Probe = sequence
 	e.Batch.Body = n.appendTestPing(e.Batch.Body, sequence, &t)
@@ -92,21 +89,11 @@ func (n *Node) appendTestPing(dst []byte, sequence uint32, t *PathTest) []byte {
 	return msgpack.AppendRawBytes(dst, random)
 }
 
-// acked is not called: finish handles acks, because it needs their source.
-func (*pathTest) acked(*Node) bool { return true }
-
-// streamed is not called: a path test over a stream has its own kind of exchange.
-func (*pathTest) streamed(*Node, *ownPing, error) bool { return true }
-
-func (t *pathTest) timedOut(n *Node, p *ownPing) {
-	n.out.event(Event{Kind: EventExchange, Exchange: t.exchange, From: p.info.Addr, Err: ErrNoAck})
-}
-
-// finish reports the result of a ping that was acked from an address, or could not be sent.
-func (t *pathTest) finish(n *Node, sequence uint32, from netip.AddrPort, err error) {
+// finishPathTest reports the result of a ping that was acked from an address, or could not be sent.
+func (n *Node) finishPathTest(sequence uint32, from netip.AddrPort, err error) {
 	ping := n.pings.own[sequence]
 	n.endPing(sequence, ping)
 	n.out.event(Event{
-		Kind: EventExchange, Exchange: t.exchange, From: unmap(from), RTT: time.Duration(n.now - ping.start), Err: err,
+		Kind: EventExchange, Exchange: ping.pathTest, From: unmap(from), RTT: time.Duration(n.now - ping.start), Err: err,
 	})
 }

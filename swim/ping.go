@@ -10,15 +10,16 @@ import (
 // pings are the open pings besides the probe, by sequence number.
 type pings struct {
 	own     map[uint32]*ownPing
+	checks  map[uint32]*openCheck
 	proxied map[uint32]*proxiedPing
 }
 
-// ownPing is an open ping of the Ping command, or one that verifies a report.
+// ownPing is an open ping of the Ping command, or of a PathTest.
 type ownPing struct {
-	info    *Info
-	start   int64
-	timer   timerHandle
-	handler pingHandler // nil for the Ping command
+	info     *Info
+	start    int64
+	timer    timerHandle
+	pathTest Exchange // 0 for the Ping command
 }
 
 // proxiedPing is a ping that this node runs for another member.
@@ -32,7 +33,7 @@ type proxiedPing struct {
 	timer     timerHandle
 }
 
-// pingsMax limits the open pings besides probes.
+// pingsMax limits the open pings and checks besides the probe.
 const pingsMax = 1024
 
 func (n *Node) onAck(from netip.AddrPort, b []byte) error {
@@ -42,7 +43,9 @@ func (n *Node) onAck(from netip.AddrPort, b []byte) error {
 	}
 	switch {
 	case n.probes.current.open && n.probes.current.sequence == m.Sequence:
-		n.onProbeAck(from, m.Payload)
+		n.onProbeAck(from, &m)
+	case n.pings.checks[m.Sequence] != nil:
+		n.onCheckAck(n.pings.checks[m.Sequence], from)
 	case n.pings.proxied[m.Sequence] != nil:
 		n.onProxiedAck(from, m.Sequence)
 	case n.pings.own[m.Sequence] != nil:
@@ -65,7 +68,9 @@ func (n *Node) onPing(from netip.AddrPort, b []byte) error {
 	}
 	n.stats.PingsAnswered++
 	to, checksum := n.replyAddr(from, m.Source, m.SourceNode)
-	n.sendAck(to, checksum, m.Sequence, n.local.ackPayload)
+	n.addBroadcasts(n.sendAck(to, checksum, &Ack{
+		Sequence: m.Sequence, Payload: n.local.ackPayload, Digest: n.digestFor(m.Digest),
+	}))
 	return nil
 }
 
@@ -140,7 +145,7 @@ func (n *Node) proxyPing(member uint32, info *Info, requester netip.AddrPort, m 
 		end: end, timer: n.timers.start(TimerProxied, sequence, first),
 	})
 	n.stats.Served++
-	n.addBroadcasts(n.sendPing(info, sequence))
+	n.addBroadcasts(n.sendPing(info, sequence, nil))
 }
 
 // nackDelay returns how long the node waits for an ack before it sends a nack. The nack must arrive
@@ -155,7 +160,8 @@ func (n *Node) nackDelay() int64 {
 	return wait * 4 / 5
 }
 
-// onProxiedAck forwards the ack of a target to the requester.
+// onProxiedAck forwards the ack of a target to the requester. The alive message of the target
+// follows, because the requester cannot get a refutation from the target itself.
 func (n *Node) onProxiedAck(from netip.AddrPort, sequence uint32) {
 	s := n.pings.proxied[sequence]
 	if !n.isSentBy(s.member, s.info, from) {
@@ -165,7 +171,11 @@ func (n *Node) onProxiedAck(from netip.AddrPort, sequence uint32) {
 	n.timers.stop(s.timer)
 	delete(n.pings.proxied, sequence)
 	n.stats.ServedAcks++
-	n.sendAck(s.requester, false, s.original, nil)
+	e := n.sendAck(s.requester, false, &Ack{Sequence: s.original})
+	if r := n.table.Get(s.member); n.isAt(s.member, s.info) && r.status() == Alive && r.incarnation() > 1 && n.checksSuspects() {
+		n.addMessage(e, n.encodeAlive(n.infoOf(s.member), r.incarnation()))
+	}
+	n.addBroadcasts(e)
 }
 
 // fireProxied sends a nack to the requester, or ends the proxied ping.
@@ -185,7 +195,7 @@ func (n *Node) fireProxied(sequence uint32) {
 // arrives within the probe timeout; otherwise no event does. The result changes neither the
 // member's status nor the local health. Ping fails with ErrBusy if too many pings are open.
 func (n *Node) Ping(now time.Time, name string, to netip.AddrPort) error {
-	if len(n.pings.own) >= pingsMax {
+	if !n.hasRoomForPing() {
 		n.stats.PingsRefused++
 		return fmt.Errorf("swim: ping: %w (%d)", ErrBusy, pingsMax)
 	}
@@ -194,29 +204,28 @@ func (n *Node) Ping(now time.Time, name string, to netip.AddrPort) error {
 	if known, ok := n.Lookup(name); ok && SameAddr(known.Info.Addr, info.Addr) {
 		info = known.Info
 	}
-	sequence := n.newSequence()
-	put(&n.pings.own, sequence, &ownPing{info: info, start: n.now,
-		timer: n.timers.start(TimerPing, sequence, n.now+int64(n.cfg.ProbeTimeout))})
-	n.sendPing(info, sequence)
+	n.sendPing(info, n.startPing(info, 0, int64(n.cfg.ProbeTimeout)), nil)
 	n.endInput()
 	return nil
 }
 
+// startPing registers a ping that ends with an ack or after the timeout.
+func (n *Node) startPing(info *Info, pathTest Exchange, timeout int64) (sequence uint32) {
+	sequence = n.newSequence()
+	put(&n.pings.own, sequence, &ownPing{info: info, start: n.now, pathTest: pathTest,
+		timer: n.timers.start(TimerPing, sequence, n.now+timeout)})
+	return sequence
+}
+
 func (n *Node) onPingAck(from netip.AddrPort, sequence uint32, payload []byte) {
 	p := n.pings.own[sequence]
-	if t, ok := p.handler.(*pathTest); ok {
-		t.finish(n, sequence, from, nil)
+	if p.pathTest != 0 {
+		n.finishPathTest(sequence, from, nil)
 		return
 	}
 	member, ok := n.names.find(p.info.Name)
 	if !sameHost(p.info.Addr.Addr(), from) && !(ok && n.isSentBy(member, p.info, from)) {
 		n.stats.AckSource++
-		return
-	}
-	if p.handler != nil {
-		if p.handler.acked(n) {
-			n.endPing(sequence, p)
-		}
 		return
 	}
 	n.endPing(sequence, p)
@@ -228,12 +237,16 @@ func (n *Node) endPing(sequence uint32, p *ownPing) {
 	delete(n.pings.own, sequence)
 }
 
-// firePing ends a ping without an ack.
+// firePing continues a check, or ends a ping without an ack.
 func (n *Node) firePing(sequence uint32) {
+	if q := n.pings.checks[sequence]; q != nil {
+		n.fireCheck(q)
+		return
+	}
 	p := n.pings.own[sequence]
 	delete(n.pings.own, sequence)
-	if p.handler != nil {
-		p.handler.timedOut(n, p)
+	if p.pathTest != 0 {
+		n.out.event(Event{Kind: EventExchange, Exchange: p.pathTest, From: p.info.Addr, Err: ErrNoAck})
 	}
 }
 

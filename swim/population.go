@@ -25,6 +25,7 @@ func (d *Interner) NewPopulation(members []Info) *Population {
 		m := &members[i]
 		member, info := d.intern(m.Name, m.Addr, m.Meta, m.Versions)
 		p.table.Set(member, newRecord(info, 1, Alive))
+		p.table.sum += d.hash(newRecord(info, 1, Alive))
 		p.members = append(p.members, MemberState{Info: d.info(info), Incarnation: 1, Status: Alive})
 		p.versions[m.Versions]++
 		all.add(member)

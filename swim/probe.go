@@ -2,7 +2,6 @@ package swim
 
 import (
 	"net/netip"
-	"slices"
 	"time"
 )
 
@@ -14,32 +13,14 @@ type prober struct {
 	started bool // the timer was armed since there are other members
 }
 
-// probe is the probe that is in progress. It starts with a direct ping. After the probe timeout,
-// other members are asked to ping the target, and the node tries a stream. The result is decided at
-// the end of the probe window, ProbeInterval × (health score + 1) after the start. The next probe
-// starts only then, so a node in bad health probes less often.
+// probe is the periodic check that is in progress. It tries the other paths after the probe timeout.
+// The result is decided at the end of the probe window, ProbeInterval × (health score + 1) after the
+// start. The next probe starts only then, so a node in bad health probes less often.
 type probe struct {
 	open        bool
-	late        bool // the probe timeout has passed and helpers were asked
-	unsent      bool // the driver could not send the direct ping
-	streamed    bool // the target responded over a stream
-	sequence    uint32
-	member      uint32
+	unsent      bool   // the driver could not send the direct ping
 	incarnation uint32 // of the target at the start
-	info        *Info
-	start, end  int64
-	refusedAt   int64    // when the target refused the stream; 0: it did not
-	helpers     []helper // at most selectMax
-	stream      Exchange
-	otherAddr   netip.Addr // an ack came from this address, which is not known to be the target's
-}
-
-// helper is a member that was asked to ping the target.
-type helper struct {
-	addr     netip.AddrPort
-	member   uint32
-	wantNack bool
-	nacked   bool
+	check
 }
 
 // awareness is the local health score of Lifeguard. It grows when failures may be caused by this
@@ -66,6 +47,7 @@ func (n *Node) armProbe() {
 	at := n.nextProbeAt()
 	if !n.probes.started {
 		at = n.now + n.rng.Int64N(int64(n.cfg.ProbeInterval))
+		n.absence.contactAt = n.now
 	}
 	n.probes.started = true
 	n.timers.arm(TimerProbe, max(at, n.now))
@@ -84,19 +66,19 @@ func (n *Node) fireProbe() {
 	n.acks.lastUnacked = n.unackedCount() > 0 && n.isUnacked(member)
 	r := n.table.Get(member)
 	p := &n.probes.current
-	*p = probe{
-		open: true, sequence: n.newSequence(),
-		member: member, incarnation: r.incarnation(), info: n.names.info(r.info()),
+	*p = probe{open: true, incarnation: r.incarnation(), check: check{
+		sequence: n.newSequence(), member: member, info: n.names.info(r.info()),
 		start: n.now, end: n.now + n.probes.health.scale(int64(n.cfg.ProbeInterval)),
 		helpers: p.helpers[:0],
-	}
+	}}
 	n.stats.Probes++
 	if n.probes.health.score > 0 {
 		n.stats.ProbesDegraded++
 	}
 	n.timers.arm(TimerProbeLate, p.start+n.probeTimeout())
 	n.timers.arm(TimerProbeEnd, p.end)
-	e := n.sendPing(p.info, p.sequence)
+	defer n.testStream()
+	e := n.sendPing(p.info, p.sequence, n.digestRequest())
 	e.Probe = p.sequence
 	if r.status() == Suspect && !n.cfg.Variant.NoBuddy { // it can refute immediately
 		e.Batch.Body = AppendSuspect(e.Batch.Body,
@@ -138,143 +120,72 @@ func (n *Node) HandleUnsent(now time.Time, sequence uint32) {
 		n.stats.ProbesUnsent++
 		n.timers.disarm(TimerProbeLate)
 		n.fireProbeLate()
-	} else if ping := n.pings.own[sequence]; ping != nil {
-		if t, ok := ping.handler.(*pathTest); ok {
-			t.finish(n, sequence, ping.info.Addr, ErrUnsent)
-		}
+	} else if ping := n.pings.own[sequence]; ping != nil && ping.pathTest != 0 {
+		n.finishPathTest(sequence, ping.info.Addr, ErrUnsent)
 	}
 	n.endInput()
 }
 
-// fireProbeLate asks other members to ping the target and tries a stream, because the direct ping
-// was not acked in time.
+// fireProbeLate tries the other paths, because the direct ping was not acked in time. It also
+// repeats that ping, now and later in the window. Otherwise, a few lost packets would make a healthy
+// member suspect, and a node would notice late that its network works again.
 func (n *Node) fireProbeLate() {
 	p := &n.probes.current
-	if p.late {
-		n.repeatPing()
+	next := n.now + int64(n.cfg.ProbeInterval)
+	if !p.late {
+		next = min(next, n.now+(p.end-n.now)/2)
+		n.out.event(Event{Kind: EventProbeLate, Info: p.info})
+		// Nacks only affect the health score, which is constant if its maximum is 0.
+		n.askHelpers(&p.check, n.probes.health.max > 1, nil)
+		if n.pingOverStream(&p.check, n.digestRequest()) {
+			n.stats.ProbeStreams++
+		}
+	}
+	if n.cfg.Variant.PingsNotRepeated {
 		return
 	}
-	p.late = true
-	n.out.event(Event{Kind: EventProbeLate, Info: p.info})
-	canHelp := func(member uint32, r record) bool {
-		return r.status() == Alive && member != n.self && member != p.member
-	}
-	n.scratch.members = n.chooseAcked(n.scratch.members[:0], n.cfg.IndirectChecks, canHelp)
-	for _, member := range n.scratch.members {
-		n.askHelper(member)
-	}
-	n.startStreamPing()
-	n.repeatPing()
-	n.timers.arm(TimerProbeLate, n.now+(p.end-n.now)/2)
-}
-
-// repeatPing sends the direct ping of the probe again: when it is late, and in the middle of the
-// remaining window. Otherwise, a few lost packets would make a healthy member suspect. That costs
-// much more, since all members forward the suspicion and its refutation.
-func (n *Node) repeatPing() {
-	if p := &n.probes.current; !n.cfg.Variant.PingsNotRepeated {
-		n.addBroadcasts(n.sendPing(p.info, p.sequence))
+	n.addBroadcasts(n.sendPing(p.info, p.sequence, n.digestRequest()))
+	if n.now < next && next < p.end {
+		n.timers.arm(TimerProbeLate, next)
 	}
 }
 
-func (n *Node) askHelper(member uint32) {
-	p, info := &n.probes.current, n.infoOf(member)
-	// Nacks only affect the health score, which is constant if its maximum is 0.
-	wantNack := info.Versions.ProtocolMax() >= nackProtocol && n.probes.health.max > 1
-	p.helpers = append(p.helpers, helper{addr: info.Addr, member: member, wantNack: wantNack})
-	e := n.packetTo(info)
-	e.Batch.Body = AppendIndirectPing(e.Batch.Body, &IndirectPing{
-		Sequence: p.sequence, Target: p.info.Addr, Node: []byte(p.info.Name), WantNack: wantNack,
-		Source: n.local.addr, SourceNode: n.local.name,
-	})
-	endMessage(&e.Batch)
-	n.addBroadcasts(e)
-}
-
-// startStreamPing also pings the target over a stream: a network that drops UDP packets may still
-// carry TCP.
-func (n *Node) startStreamPing() {
+// onProbeAck ends the probe successfully if the ack comes from the target or a helper.
+func (n *Node) onProbeAck(from netip.AddrPort, m *Ack) {
 	p := &n.probes.current
-	if p.stream = n.streamPing(p.info, p.sequence, p.end); p.stream != 0 {
-		n.stats.ProbeStreams++
-	}
-}
-
-// streamPing pings a member over a stream. It returns 0 if such pings are disabled or too many
-// streams are open.
-func (n *Node) streamPing(info *Info, sequence uint32, deadline int64) Exchange {
-	if n.cfg.DisableStreamPings || info.Versions.ProtocolMax() < streamPingProtocol ||
-		n.cfg.StreamPingDisabled != nil && n.cfg.StreamPingDisabled(info.Name) {
-		return 0
-	}
-	x, ok := n.open(exchange{kind: exchangePing, sequence: sequence, to: info.Addr})
-	if !ok {
-		return 0
-	}
-	e := n.dial(x, info.Addr)
-	e.Deadline = n.timeAt(deadline)
-	e.Body = n.encodePing(e.Body, sequence, info.Name)
-	return x
-}
-
-// onProbeAck ends the probe successfully if the ack comes from the target or a helper. Another
-// sender that knows the sequence number may be the target with a second address. That address is
-// stored if the target turns out to be alive.
-func (n *Node) onProbeAck(from netip.AddrPort, payload []byte) {
-	p := &n.probes.current
-	itself := n.isSentBy(p.member, p.info, from)
-	if !itself && !p.isHelper(from) {
-		n.stats.AckSource++
-		p.otherAddr = from.Addr().Unmap().WithZone("")
+	if !n.acceptAck(&p.check, from) {
 		return
-	}
-	if itself {
-		n.noteContact(p.member)
 	}
 	if p.late {
 		n.stats.ProbeLateAcks++
 	} else {
 		n.stats.ProbeAcks++
-		n.reportPingAcked(p.member, p.info, p.start, payload)
+		n.reportPingAcked(p.member, p.info, p.start, m.Payload)
+	}
+	if p.direct {
+		n.noteContact(p.member)
+	}
+	if p.direct && (!p.isHelper(from) || len(m.Digest) > 0) { // members may share an IP address
+		n.reportDigest(&p.check, m.Digest)
 	}
 	n.probeSucceeded()
 }
 
-// isHelper reports whether a member that was asked to ping the target has this address.
-func (p *probe) isHelper(from netip.AddrPort) bool {
-	return slices.ContainsFunc(p.helpers, func(h helper) bool { return sameHost(h.addr.Addr(), from) })
-}
-
 // probeSucceeded ends the probe of a live member.
 func (n *Node) probeSucceeded() {
-	p := &n.probes.current
 	n.noteTargetAcked()
-	if p.refusedAt != 0 {
-		n.noteRefusing(p.member, p.info)
-	}
-	if !p.unsent {
+	if !n.probes.current.unsent {
 		n.probes.health.adjust(-1)
-	}
-	if p.otherAddr.IsValid() {
-		n.noteAlias(p.member, p.info, p.otherAddr)
 	}
 	n.closeProbe()
 }
 
 // closeProbe ends the probe without a result.
 func (n *Node) closeProbe() {
-	p := &n.probes.current
-	p.open = false
+	n.probes.current.open = false
 	n.timers.disarm(TimerProbeLate)
 	n.timers.disarm(TimerProbeEnd)
-	if p.stream == 0 {
-		return
-	}
-	if x, ok := n.exchanges.open[p.stream]; ok && x.kind == exchangePing {
-		delete(n.exchanges.open, p.stream)
-		e := n.out.add(EffectClose)
-		e.Exchange = p.stream
-	}
+	n.closeCheck(&n.probes.current.check)
 }
 
 func (n *Node) onNack(from netip.AddrPort, b []byte) error {
@@ -302,7 +213,7 @@ func (n *Node) onNack(from netip.AddrPort, b []byte) error {
 // meanwhile, acks may have been lost, so the target is not suspected.
 func (n *Node) fireProbeEnd() {
 	p := &n.probes.current
-	if n.stalled.endedAt > p.start {
+	if n.absence.stalledUntil > p.start {
 		n.stats.ProbesVoid++
 		n.probes.health.adjust(1)
 		n.closeProbe()
@@ -325,9 +236,6 @@ func (n *Node) fireProbeEnd() {
 	n.probes.health.adjust(n.healthPenalty())
 	n.closeProbe()
 	a := failureReport{incarnation: p.incarnation, from: n.local.name, local: true}
-	if !n.contacts.refusing.has(p.member) {
-		a.refusedAt = p.refusedAt
-	}
 	if n.cfg.Variant.NoSuspicion {
 		n.dead(p.member, a)
 		return
@@ -337,8 +245,12 @@ func (n *Node) fireProbeEnd() {
 
 // healthPenalty returns how much a failed probe raises the local health score: by one for each
 // missing nack, since these helpers could not be reached either. If other helpers sent nacks, a
-// helper that was overdue before may have failed itself and does not count.
+// helper that was overdue before may have failed itself and does not count. A refused
+// connection shows that the network of this node works.
 func (n *Node) healthPenalty() int {
+	if n.probes.current.refusedAt != 0 && n.cfg.RestartGrace > 0 {
+		return 0
+	}
 	nacks, missed, down := 0, 0, 0
 	for _, h := range n.probes.current.helpers {
 		switch {

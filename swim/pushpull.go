@@ -3,42 +3,55 @@ package swim
 import (
 	"errors"
 	"fmt"
-	"net/netip"
 	"time"
 )
 
 // ErrIncompatible means that a peer uses unsupported protocol versions.
 var ErrIncompatible = errors.New("incompatible protocol versions")
 
-// firePushPull starts a push/pull with a random alive member.
+// firePushPull starts a push/pull with a random alive member: usually the target of the last probe.
+// If its digest was equal, the push/pull is nearly always skipped.
 func (n *Node) firePushPull() {
 	if n.others() == 0 {
 		return
 	}
+	p := &n.pushPulls
 	n.timers.arm(TimerPushPull, n.now+n.pushPullPeriod())
-	n.pushPulls.joined, n.pushPulls.early = 0, max(0, n.pushPulls.early-1)
+	if p.early == 0 {
+		n.streams.renew(n.witnessed())
+	}
+	p.joined, p.early = 0, max(0, p.early-1)
 	n.expediteNext()
+	if len(n.exchanges.open) >= n.cfg.ExchangesMax {
+		return
+	}
+	if n.hasFreshAck() && !p.last.used && !p.inInitialSync(n.now) {
+		if p.last.used = true; p.last.equal && n.rng.IntN(equalPushPullShare) != 0 {
+			n.stats.PushPullsSkipped++
+			return
+		}
+		n.pushPullWith(n.infoOf(p.last.member))
+		return
+	}
 	n.scratch.members = n.chooseAcked(n.scratch.members[:0], 1, func(member uint32, r record) bool {
 		return r.status() == Alive && member != n.self
 	})
-	if len(n.scratch.members) == 0 || len(n.exchanges.open) >= n.cfg.ExchangesMax {
-		return
+	if len(n.scratch.members) > 0 {
+		n.pushPullWith(n.infoOf(n.scratch.members[0]))
 	}
-	info := n.infoOf(n.scratch.members[0])
-	n.pushPull(exchangePushPull, info.Addr, info.Name)
 }
 
-// pushPull sends the local state to an address. The caller has checked Config.ExchangesMax.
-func (n *Node) pushPull(kind exchangeKind, to netip.AddrPort, name string) Exchange {
-	x, _ := n.open(exchange{kind: kind, to: to})
+// sendState sends the local state, as the last step of the push/pull e.
+func (n *Node) sendState(x Exchange, e exchange) {
+	e.step = stepFinal
+	n.exchanges.open[x] = e
 	n.stats.PushPulls++
-	known, _ := n.Lookup(name)
-	n.out.event(Event{Kind: EventPushPull, Info: known.Info, From: to, Exchange: x})
-	n.dial(x, to).State = n.localState(kind == exchangeJoin)
-	return x
+	known, _ := n.Lookup(e.name)
+	n.out.event(Event{Kind: EventPushPull, Info: known.Info, From: e.to, Exchange: x})
+	n.dial(x, e.to).State = n.localState(e.kind == exchangeJoin)
 }
 
-// localState returns the member table. After a process stall, it omits members that may have
+// localState returns the member table. After an absence, it omits members that may have
 // departed.
 func (n *Node) localState(join bool) *State {
 	return &State{Join: join, Members: n.withoutUnconfirmed(n.View().Members)}
@@ -51,6 +64,7 @@ func (n *Node) localState(join bool) *State {
 func (n *Node) HandleState(now time.Time, x Exchange, s *State) error {
 	n.beginInput(now)
 	defer n.endInput()
+	n.noteTraffic()
 	if x.IsAccepted() {
 		n.stats.PushPullsServed++
 		e := n.out.add(EffectReply)
@@ -62,10 +76,14 @@ func (n *Node) HandleState(now time.Time, x Exchange, s *State) error {
 		return nil
 	}
 	err := fmt.Errorf("swim: %w (push/pull)", ErrReply)
-	if e.kind == exchangeJoin || e.kind == exchangePushPull {
+	switch {
+	case e.step == stepInspect:
+		n.complete(x, e, new(Ack), n.checkCluster(e, s))
+		return nil
+	case e.step == stepFinal && (e.kind == exchangeJoin || e.kind == exchangePushPull):
 		err = n.merge(s, e.kind == exchangeJoin)
 	}
-	n.complete(x, e, err)
+	n.complete(x, e, new(Ack), err)
 	return err
 }
 
@@ -81,7 +99,11 @@ func (n *Node) merge(s *State, join bool) error {
 			return errors.Join(fmt.Errorf("swim: push/pull: %w", ErrNotAdmitted), err)
 		}
 	}
+	if len(s.Members) == 0 { // the peer only inspects this node
+		return nil
+	}
 	n.confirmMembers(s)
+	defer n.checkUnconfirmed()
 	n.beginInitialSync()
 	if n.names.lists.enabled {
 		n.View() // for mergeIdentical and walk
@@ -115,8 +137,8 @@ func (n *Node) merge(s *State, join bool) error {
 	return nil
 }
 
-// mergeMember applies the state of one member. A dead member is only suspected, so that it can
-// refute. A leave is applied, since the member itself announced it.
+// mergeMember applies the state of one member. A dead member is suspected, so that it can refute,
+// and checked. A leave is applied, since the member itself announced it.
 func (n *Node) mergeMember(m *MemberState, quiet bool) {
 	member, ok := n.names.find(m.Info.Name)
 	if ok && member == n.self && m.Status != Left { // the name of a member that left is free
@@ -139,6 +161,9 @@ func (n *Node) mergeMember(m *MemberState, quiet bool) {
 	case Dead, Suspect:
 		if ok {
 			n.suspect(member, failureReport{incarnation: m.Incarnation, from: n.local.name})
+		}
+		if ok && m.Status == Dead && m.Incarnation == n.table.Get(member).incarnation() {
+			n.doubtMember(member, doubtMissing)
 		}
 	}
 }

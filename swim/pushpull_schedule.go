@@ -11,6 +11,28 @@ type pushPullSchedule struct {
 	joined             int   // members that joined since the last push/pull
 	initialSyncUntil   int64 // 0 before the first push/pull
 	unknownSenderUntil int64 // until then, packets from unknown members have no effect
+	last               lastAck
+}
+
+// lastAck is the last ack that the target of a probe has sent itself.
+type lastAck struct {
+	member    uint32
+	info      *Info // nil before the first ack
+	at        int64
+	hasDigest bool
+	equal     bool // see NoteEqual
+	used      bool // it has selected the peer of a push/pull
+}
+
+// equalPushPullShare is the share (1/equalPushPullShare) of periodic push/pulls that take place
+// although the digests are equal. They repair what digests do not cover, such as left members.
+const equalPushPullShare = 32
+
+// hasFreshAck reports whether the member of the last ack was at its address a moment ago.
+func (n *Node) hasFreshAck() bool {
+	last := &n.pushPulls.last
+	return last.info != nil && n.now-last.at <= n.contactGapMax() && n.isAt(last.member, last.info) &&
+		n.table.Get(last.member).status() == Alive
 }
 
 // A push/pull that adds new members is followed by others soon, because gossip has missed these
@@ -111,12 +133,11 @@ func (n *Node) afterMerge(learned int, s *State) {
 	case learned == 0, n.pushPulls.inInitialSync(n.now) && n.pushPulls.early > 0:
 		return
 	default:
-		n.pushPulls.initialSyncUntil = n.now
+		n.pushPulls.initialSyncUntil, n.pushPulls.early = n.now, min(n.pushPulls.early, earlyPushPullsMax)
+		n.ExpeditePushPulls(earlyPushPullsMax)
+		return
 	}
-	n.pushPulls.early = earlyPushPullsMax
-	if n.pushPulls.inInitialSync(n.now) {
-		n.pushPulls.early++
-	}
+	n.pushPulls.early = earlyPushPullsMax + 1
 	n.expediteNext()
 }
 
@@ -137,7 +158,7 @@ func (n *Node) noteJoined() {
 func (n *Node) noteUnknownSender() {
 	if n.now >= n.pushPulls.unknownSenderUntil && !n.cfg.Variant.PushPullsOnTime {
 		n.pushPulls.unknownSenderUntil = n.now + n.pushPullPeriod()
-		n.expedite(1)
+		n.ExpeditePushPulls(1)
 	}
 }
 
@@ -152,11 +173,13 @@ func (n *Node) missingIn(s *State) int {
 	return max(0, missing)
 }
 
-// ExpeditePushPulls schedules the given number of push/pulls within a few seconds each. It is for
-// changes that other members do not accept yet.
+// ExpeditePushPulls reports a sign that this node and its peers differ. If peers send digests, these
+// show the difference, and the call has no effect. Otherwise it schedules the given number of
+// push/pulls within a few seconds each.
 func (n *Node) ExpeditePushPulls(pushPulls int) {
-	n.pushPulls.initialSyncUntil = n.now // initial sync would use up the push/pulls too fast
-	n.expedite(pushPulls)
+	if !n.pushPulls.last.hasDigest {
+		n.expedite(pushPulls)
+	}
 }
 
 // expedite schedules at least the given number of early push/pulls.

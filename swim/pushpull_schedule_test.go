@@ -62,8 +62,17 @@ func pushPulls(w *world, a *actor, d time.Duration, known func() int) (at []time
 			if e.Kind == EffectDial && e.State != nil {
 				at = append(at, w.now.Sub(epoch))
 				a.HandleState(w.now, e.Exchange, clusterState(known()))
+			} else {
+				ackStreamPing(w, a, e)
 			}
 		}
+	}
+}
+
+// ackStreamPing replies to e if it is a ping over a stream.
+func ackStreamPing(w *world, a *actor, e *Effect) {
+	if m, err := DecodePing(e.Body); e.Kind == EffectDial && err == nil {
+		a.HandleReply(w.now, e.Exchange, AppendAck(nil, &Ack{Sequence: m.Sequence}))
 	}
 }
 
@@ -156,6 +165,8 @@ func TestNewNodeJoinsTwoClusters(t *testing.T) {
 		for e := a.NextEffect(); e != nil; e = a.NextEffect() {
 			if e.Kind == EffectDial && e.State != nil {
 				sent = len(e.State.Members)
+			} else {
+				ackStreamPing(w, a, e)
 			}
 		}
 	}

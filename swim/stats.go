@@ -76,7 +76,7 @@ type Stats struct {
 	AccusationFar         uint64 // incarnation implausibly high
 	AccusationName        uint64 // name of the sender too long
 	Refutations           uint64 // of the local member
-	SuspicionsPutOff      uint64 // suspicions extended after a process stall
+	SuspicionsPutOff      uint64 // suspicions extended because this node lacked evidence
 	SuspicionsExpired     uint64
 	SuspicionsDegraded    uint64 // suspicions that expired without all confirmations
 	Reaped                uint64 // departed members removed
@@ -91,6 +91,9 @@ type Stats struct {
 	// Exchanges.
 	PushPulls          uint64 // started, including joins
 	PushPullsServed    uint64 // accepted
+	PushPullsSkipped   uint64 // because the digests were equal
+	OtherClusters      uint64 // peers of another cluster at the address of a former member
+	StreamTests        uint64 // tests whether a member accepts streams
 	PushPullFailures   uint64
 	MergeSkipped       uint64 // members skipped: incompatible versions or unknown state
 	MergeIncompatible  uint64 // push/pulls rejected: the peer is incompatible
@@ -99,7 +102,8 @@ type Stats struct {
 	StreamFailures     uint64
 	UnexpectedExchange uint64 // input for an exchange that is not open
 
-	Stalls uint64 // process stalls
+	Stalls   uint64 // process stalls
+	Absences uint64 // long times without contact, after which the table was confirmed
 
 	// Invalid input.
 	Malformed   uint64

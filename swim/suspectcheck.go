@@ -3,137 +3,141 @@ package swim
 import "time"
 
 const (
-	// suspectCheckers is the average number of members that check a suspect. In a large cluster,
-	// checks by all members would flood it.
-	suspectCheckers = 8
 	// suspectChecksMax limits the suspects that this node checks concurrently. After a partition,
 	// most members may be suspect.
 	suspectChecksMax = 64
+	// silentIntervals is the number of probe intervals for which the checks of this node must have
+	// been unanswered before it declares a suspect dead.
+	silentIntervals = 3
 	// refusedInterval is the time between two checks of a suspect that refuses connections.
 	refusedInterval = int64(500 * time.Millisecond)
 	// refusedConfirm is how long a suspect must refuse connections until this node confirms the
 	// suspicion.
 	refusedConfirm = int64(time.Second)
+	// refusedAckSlack is how much longer than a refused connection an ack may take.
+	refusedAckSlack = int64(10 * time.Millisecond)
 )
 
-// suspectCheck pings a suspect until the suspicion ends.
+// suspectCheck checks a suspect again and again until the suspicion ends.
 //
 // Each ping contains the suspicion, so that the suspect can refute it. A host that received nothing
 // for a few seconds has missed the gossip, and the next probe may come too late.
 //
-// The suspect is also pinged over a stream. If its host refuses the connection, the host is up, and
-// no agent listens. If this lasts for Config.RestartGrace, the suspect is dead. Silence has many
-// causes. It proves nothing, and the suspicion takes its usual time.
+// If the host of the suspect refuses connections, the host is up, and no agent listens. If this
+// lasts for Config.RestartGrace, the suspect is dead. Silence has many causes. It proves nothing,
+// and the suspicion takes its usual time.
 type suspectCheck struct {
-	member       uint32
-	suspicion    *suspicion
-	refusedSince int64 // first refusal since the suspect last answered or was silent; 0: none
-	refused      bool  // by the current ping
-	answered     bool  // the current ping
-	confirmed    bool  // this node has confirmed the suspicion
+	member      uint32
+	suspicion   *suspicion
+	silentSince int64 // no check has been answered since then
+	// refusedSince is the start of the present series of refusals, or 0. A series that includes the
+	// first check began with the probe that failed.
+	refusedSince int64
+	asked        bool // the first check has been started
+	confirmed    bool // this node has confirmed the suspicion
 }
 
-// isSuspectChecker decides whether this node checks a new suspect. A random selection of about
-// suspectCheckers members does.
-func (n *Node) isSuspectChecker() bool {
-	others := n.others()
-	return others <= suspectCheckers || n.rng.IntN(others) < suspectCheckers
+// checksSuspects reports whether the node asks suspects itself. Only variants for studies do not.
+func (n *Node) checksSuspects() bool {
+	return !n.cfg.Variant.NoBuddy && !n.cfg.Variant.SuspectsNotAsked
 }
 
-// startSuspectCheck starts to check a suspect. refusedAt is when it refused the stream of a probe,
-// or 0.
-func (n *Node) startSuspectCheck(member uint32, s *suspicion, refusedAt int64) {
-	if v := &n.cfg.Variant; v.NoBuddy || v.SuspectsNotAsked {
+// startSuspectCheck starts to check a suspect after a delay.
+func (n *Node) startSuspectCheck(member uint32, s *suspicion, delay int64) {
+	if !n.checksSuspects() {
 		return
 	}
-	if n.suspicions.checks >= suspectChecksMax || len(n.pings.own) >= pingsMax {
+	if n.suspicions.checks >= suspectChecksMax || !n.hasRoomForPing() {
 		n.stats.SuspectsUnasked++
 		return
 	}
 	n.suspicions.checks++
-	s.check = &suspectCheck{member: member, suspicion: s, refusedSince: refusedAt, refused: refusedAt != 0}
-	wait := int64(0)
-	if refusedAt == 0 {
-		wait = n.rng.Int64N(n.suspectCheckInterval())
+	s.check = &suspectCheck{
+		member: member, suspicion: s, silentSince: n.now + delay,
+		refusedSince: n.now + delay - int64(n.cfg.ProbeInterval-n.cfg.ProbeTimeout),
 	}
-	n.startPing(n.infoOf(member), s.check, wait)
+	if s.check.silentSince > s.end() {
+		s.check.refusedSince = 0
+	}
+	n.addCheck(member, n.infoOf(member), s.check, delay+n.rng.Int64N(n.suspectCheckInterval()))
 }
 
-// suspectCheckInterval returns the time between two checks of a silent suspect. All checkers
-// together send about suspectCheckers pings in a probe interval.
+// suspectCheckInterval returns the time between two checks of a silent suspect. Each witness sends
+// about one ping in a probe interval, or more if there are few.
 func (n *Node) suspectCheckInterval() int64 {
-	checkers := min(n.others(), suspectCheckers)
-	return max(int64(n.cfg.ProbeTimeout), int64(n.cfg.ProbeInterval)*int64(checkers)/suspectCheckers)
+	checkers := min(n.others(), witnesses)
+	return max(int64(n.cfg.ProbeTimeout), int64(n.cfg.ProbeInterval)*int64(checkers)/witnesses)
 }
 
-// timedOut sends the next ping.
-func (q *suspectCheck) timedOut(n *Node, p *ownPing) {
-	if n.suspicions.byMember[q.member] != q.suspicion {
+func (q *suspectCheck) isCurrent(n *Node) bool { return n.suspicions.byMember[q.member] == q.suspicion }
+
+func (q *suspectCheck) appendReport(n *Node, dst []byte) []byte {
+	if !q.isCurrent(n) {
+		return dst
+	}
+	return AppendSuspect(dst, &SuspectMessage{
+		Incarnation: n.table.Get(q.member).incarnation(),
+		Node:        []byte(n.names.name(q.member)), From: []byte(q.suspicion.accusers[0]),
+	})
+}
+
+// deadline shortens a check that was refused: the next one follows after refusedInterval, or when
+// the grace period ends.
+func (q *suspectCheck) deadline(n *Node, c *check) int64 {
+	if c.answered() {
+		q.silentSince = n.now
+	}
+	if !q.isRefused(n, c) {
+		return c.end
+	}
+	if q.refusedSince == 0 || q.refusedSince < n.absence.stalledUntil {
+		q.refusedSince = n.now
+	}
+	end := min(c.end, c.start+refusedInterval)
+	if grace := q.refusedSince + int64(n.cfg.RestartGrace); grace > c.start {
+		end = min(end, grace)
+	}
+	if n.now-q.refusedSince >= int64(n.cfg.RestartGrace) {
+		end = min(end, 2*n.now-c.start+refusedAckSlack)
+	}
+	return end
+}
+
+// isRefused reports whether c shows that no agent listens at the address of the suspect.
+func (q *suspectCheck) isRefused(n *Node, c *check) bool {
+	return c.refusedAt != 0 && !c.answered() && n.cfg.RestartGrace > 0 && !n.hasManySuspects() &&
+		!n.streams.refusing.has(q.member)
+}
+
+// conclude evaluates a check and starts the next one.
+func (q *suspectCheck) conclude(n *Node, c *check) {
+	switch {
+	case !q.asked || !q.isCurrent(n):
+	case q.isRefused(n, c) && q.refusedSince != 0:
+		n.judgeRefusals(q, c.refusedAt-q.refusedSince)
+	default:
+		q.refusedSince = 0
+	}
+	if !q.isCurrent(n) {
 		n.suspicions.checks--
 		return
 	}
-	if !q.refused || q.answered {
-		q.refusedSince = 0
+	if c.answered() {
+		n.ExpeditePushPulls(1) // HashiCorp Serf does not repeat a refutation
 	}
-	q.refused, q.answered = false, false
-	wait := n.suspectCheckInterval()
+	q.asked = true
 	if n.blocked.on {
-		n.startPing(p.info, q, wait)
+		n.addCheck(q.member, c.info, q, n.suspectCheckInterval())
 		return
 	}
 	n.stats.SuspectsAsked++
-	m := SuspectMessage{
-		Incarnation: n.table.Get(q.member).incarnation(),
-		Node:        []byte(p.info.Name), From: []byte(q.suspicion.accusers[0]),
-	}
-	sequence := n.pingWith(p.info, q, wait, func(dst []byte) []byte { return AppendSuspect(dst, &m) })
-	if n.cfg.RestartGrace > 0 && !n.hasManySuspects() {
-		n.streamPing(p.info, sequence, n.now+wait)
-	}
+	n.startCheck(q.member, c.info, q, n.suspectCheckInterval(), n.cfg.RestartGrace > 0 && !n.hasManySuspects())
 }
 
-// acked continues, since the refutation may arrive later than the ack.
-func (q *suspectCheck) acked(n *Node) bool {
-	q.answered = true
-	if q.refused {
-		n.contacts.refusing.add(q.member)
-	}
-	return false
-}
-
-// streamed evaluates the result of the stream. The next check of a suspect that refuses connections
-// follows after refusedInterval, or when the grace period ends.
-func (q *suspectCheck) streamed(n *Node, p *ownPing, err error) (over bool) {
-	switch {
-	case err == nil:
-		n.contacts.refusing.remove(q.member)
-		q.answered = true
-		return false
-	case !isRefused(err) || n.suspicions.byMember[q.member] != q.suspicion:
-		return false
-	case q.answered:
-		n.contacts.refusing.add(q.member)
-	}
-	if n.contacts.refusing.has(q.member) {
-		return false
-	}
-	if q.refusedSince == 0 || q.refusedSince < n.stalled.endedAt {
-		q.refusedSince = n.now
-	}
-	q.refused = true
-	next := p.start + refusedInterval
-	if end := q.refusedSince + int64(n.cfg.RestartGrace); end > n.now {
-		next = min(next, end)
-	}
-	n.timers.move(p.timer, max(n.now, next))
-	n.judgeRefusals(q)
-	return false
-}
-
-// judgeRefusals confirms the suspicion of a member that refuses connections, and declares it dead
-// after the grace period.
-func (n *Node) judgeRefusals(q *suspectCheck) {
-	r, refused := n.table.Get(q.member), n.now-q.refusedSince
+// judgeRefusals confirms the suspicion of a member that has refused connections for the given time,
+// and declares it dead after the grace period.
+func (n *Node) judgeRefusals(q *suspectCheck, refused int64) {
+	r := n.table.Get(q.member)
 	a := failureReport{incarnation: r.incarnation(), from: n.local.name, local: true}
 	if refused >= refusedConfirm && !q.confirmed {
 		q.confirmed = true
@@ -149,18 +153,44 @@ func (n *Node) judgeRefusals(q *suspectCheck) {
 }
 
 // trustsRefusals reports whether refused connections prove that the suspect is dead, and not that
-// the network of this node fails.
+// the network fails.
 //
-// The suspect must not have sent anything since then, and there must not be many suspects, as when
-// a firewall separates parts of the cluster. Enough other members must have confirmed the
-// suspicion. This is not necessary if another address has claimed the name: the suspect has
-// probably moved, and members that have its new address do not confirm the suspicion.
+// The suspect must not have sent anything since then. It must have accepted streams before, and
+// enough other members must have confirmed the suspicion. These two conditions do not apply if
+// another address has claimed the name: the suspect has probably moved, and members that have its
+// new address do not confirm the suspicion.
 func (n *Node) trustsRefusals(q *suspectCheck) bool {
 	_, moved := n.Claimed(n.names.name(q.member))
-	return (moved || q.suspicion.confirmed >= q.suspicion.wanted) && n.probes.health.score == 0 &&
-		!n.hasManySuspects() && n.contacts.lastContact(q.member) < q.refusedSince
+	proven := !n.streams.unproven.has(q.member) && q.suspicion.confirmed >= q.suspicion.wanted
+	return (moved || proven) && n.probes.health.score == 0 && n.contacts.lastContact(q.member) < q.refusedSince
 }
 
 // hasManySuspects reports whether more than a tenth of the other members are suspect, and more than
-// one.
+// one. A firewall may then separate parts of the cluster.
 func (n *Node) hasManySuspects() bool { return n.table.count[Suspect] > max(1, n.others()/10) }
+
+// verdictAt returns the earliest time at which this node may declare a suspect dead whose suspicion
+// has expired. A refutation that has not arrived is not evidence. Only checks of this node are, and
+// only while it is running and in contact with other members.
+//
+// A node that is not a witness starts its checks now. It waits one probe interval first, in which
+// the dead message of a witness usually arrives.
+func (n *Node) verdictAt(member uint32, s *suspicion) int64 {
+	interval, a := int64(n.cfg.ProbeInterval), &n.absence
+	if !n.checksSuspects() || s.reported || interval == 0 {
+		return a.afterStall(n.stallThreshold())
+	}
+	if s.check == nil {
+		if n.startSuspectCheck(member, s, interval); s.check == nil {
+			return n.now + interval
+		}
+	}
+	since := max(s.check.silentSince, a.stalledUntil)
+	if n.now < s.start+int64(s.max) && n.table.count[Alive] > 1 { // otherwise all others may be dead
+		if n.now-a.contactAt > n.contactGapMax() {
+			return n.now + interval/2
+		}
+		since = max(since, a.isolatedUntil)
+	}
+	return since + min(silentIntervals*interval, int64(s.min))
+}

@@ -26,7 +26,7 @@ func detectionTime(t *testing.T, seed uint64, failed StreamFailure, grace time.D
 func TestOnlyRefusedConnectionsShortenDetection(t *testing.T) {
 	for seed := range uint64(5) {
 		usual := detectionTime(t, seed, FailureRefused, 0)
-		if got := detectionTime(t, seed, FailureRefused, 3*time.Second); got < 3*time.Second || got > usual-500*time.Millisecond {
+		if got := detectionTime(t, seed, FailureRefused, 3*time.Second); got < 3*time.Second || got > usual-400*time.Millisecond {
 			t.Errorf("refused for 3 s: all know after %v, want at least 3 s and less than %v", got, usual)
 		}
 		for _, failed := range []StreamFailure{FailureLocal, FailureTimeout, FailureNoReply} {

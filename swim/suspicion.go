@@ -3,6 +3,7 @@ package swim
 import (
 	"maps"
 	"math"
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -26,6 +27,7 @@ type suspicion struct {
 	accusers  []string
 	timer     timerHandle
 	limit     int64         // latest end because of a reported death; 0: none
+	reported  bool          // the node relies on the checks of others, see awaitsRefutation
 	check     *suspectCheck // nil if this node does not check the suspect
 }
 
@@ -33,9 +35,8 @@ type suspicion struct {
 type failureReport struct {
 	incarnation uint32
 	from        []byte
-	local       bool  // observed by this node
-	verified    bool  // the member was pinged, see departureCheck
-	refusedAt   int64 // when it refused the stream of the failed probe; 0: it did not
+	local       bool // observed by this node
+	verified    bool // the member was pinged, see departureCheck
 }
 
 // incarnationJumpMax is how far the incarnation of a message may exceed the known one. A member
@@ -51,7 +52,7 @@ func isIncarnationJump(known, incarnation uint32) bool {
 		uint64(incarnation) > uint64(max(known, 1<<31))+incarnationJumpMax
 }
 
-func (n *Node) onSuspect(b []byte) error {
+func (n *Node) onSuspect(from netip.AddrPort, b []byte) error {
 	m, err := DecodeSuspect(b)
 	if err != nil {
 		return n.malformed(err)
@@ -61,6 +62,7 @@ func (n *Node) onSuspect(b []byte) error {
 		n.stats.SuspectUnknown++
 		return nil
 	}
+	n.correct(from, member, m.Incarnation)
 	n.suspect(member, failureReport{incarnation: m.Incarnation, from: m.From})
 	return nil
 }
@@ -73,14 +75,11 @@ func (n *Node) suspect(member uint32, a failureReport) {
 		n.stats.SuspectUnknown++
 	case a.incarnation < r.incarnation():
 		n.stats.SuspectOldIncarnation++
-		if member == n.self {
-			n.repeatRefutation()
-		}
 	case !n.isPlausible(member, r, &a):
 	case r.status() == Suspect:
 		n.confirm(member, a)
-		if s := n.suspicions.byMember[member]; a.refusedAt != 0 && s.check == nil {
-			n.startSuspectCheck(member, s, a.refusedAt)
+		if s := n.suspicions.byMember[member]; a.local && s.check == nil {
+			n.startSuspectCheck(member, s, 0)
 		}
 	case r.status() != Alive:
 		n.stats.SuspectNotAlive++
@@ -122,7 +121,7 @@ func (n *Node) confirm(member uint32, a failureReport) {
 		return
 	}
 	n.stats.SuspectConfirmed++
-	n.timers.move(s.timer, max(n.now, n.suspicionEnd(s)))
+	n.timers.move(s.timer, max(n.now, s.end()))
 	n.broadcastSuspect(member, a)
 }
 
@@ -140,8 +139,8 @@ func (n *Node) startSuspicion(member uint32, a failureReport) {
 	n.limitConfirmations(s)
 	s.timer = n.timers.start(TimerSuspicion, member, s.end())
 	put(&n.suspicions.byMember, member, s)
-	if a.local || n.isSuspectChecker() {
-		n.startSuspectCheck(member, s, a.refusedAt)
+	if a.local || n.checksSuspects() && n.isWitnessOf(member) {
+		n.startSuspectCheck(member, s, 0)
 	}
 }
 
@@ -166,7 +165,7 @@ func (n *Node) shortenSuspicions() {
 	for _, member := range slices.Sorted(maps.Keys(n.suspicions.byMember)) {
 		s := n.suspicions.byMember[member]
 		if n.limitConfirmations(s); s.wanted == 0 {
-			n.timers.move(s.timer, max(n.now, n.suspicionEnd(s)))
+			n.timers.move(s.timer, max(n.now, s.end()))
 		}
 	}
 }
@@ -214,19 +213,11 @@ func (n *Node) cancelSuspicion(member uint32) {
 	delete(n.suspicions.byMember, member)
 }
 
-// suspicionEnd returns the deadline of s. After a process stall, it leaves time to read a
-// refutation that waits in the socket.
-func (n *Node) suspicionEnd(s *suspicion) int64 {
-	if n.stalled.endedAt == 0 {
-		return s.end()
-	}
-	return max(s.end(), n.stalled.endedAt+n.stallThreshold())
-}
-
-// fireSuspicion declares a member dead that did not refute in time. Its timer is already stopped.
+// fireSuspicion declares a member dead that did not refute or answer in time. Its timer is already
+// stopped.
 func (n *Node) fireSuspicion(member uint32) {
 	s := n.suspicions.byMember[member]
-	if end := n.suspicionEnd(s); end > n.now {
+	if end := n.verdictAt(member, s); end > n.now {
 		n.stats.SuspicionsPutOff++
 		s.timer = n.timers.start(TimerSuspicion, member, end)
 		return

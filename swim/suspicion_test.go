@@ -77,10 +77,19 @@ func TestStalledNodeWaitsForRefutations(t *testing.T) {
 		handleMessage(t, a.Node, resumed.Add(time.Millisecond), suspectOf("b", 1, "d"))
 		handleMessage(t, a.Node, resumed.Add(time.Millisecond), suspectOf("b", 1, "e"))
 		a.HandleDeadline(resumed.Add(2 * time.Millisecond))
-		a.HandleDeadline(resumed.Add(900 * time.Millisecond))
-		want(t, "status of b within a second", a.status("b"), "suspect")
-		a.HandleDeadline(resumed.Add(1100 * time.Millisecond))
+		runUntil(a.Node, resumed.Add(2900*time.Millisecond))
+		want(t, "status of b before it has been checked", a.status("b"), "suspect")
+		runUntil(a.Node, resumed.Add(3100*time.Millisecond))
 		want(t, "status of b later", a.status("b"), "dead")
+	}
+}
+
+// runUntil fires all timers of n up to the given time. Nothing that it sends arrives.
+func runUntil(n *Node, end time.Time) {
+	for at, _ := n.NextDeadline(); !at.IsZero() && !at.After(end); at, _ = n.NextDeadline() {
+		n.HandleDeadline(at)
+		for n.NextEffect() != nil {
+		}
 	}
 }
 
@@ -220,7 +229,7 @@ func TestLateConfirmationEndsSuspicionImmediately(t *testing.T) {
 	n := bigNode(t, 10)
 	n.cfg.ProbeInterval, n.cfg.PushPullInterval = 0, 0
 	n.cfg.ProbeInterval = time.Second
-	n.cfg.Variant.TrustLate = true // overdue timers fire without a grace period
+	n.cfg.Variant.TrustLate, n.cfg.Variant.SuspectsNotAsked = true, true // only the timer decides
 	n.timers.disarm(TimerPushPull)
 	handleMessage(t, n, epoch, suspectOf("m1", 1, "m2"))
 	later := epoch.Add(15 * time.Second)

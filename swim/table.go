@@ -38,6 +38,7 @@ type table struct {
 	len     int
 	cap     uint32
 	count   [4]int   // members by status
+	sum     uint64   // see Node.Sum
 	retired []uint32 // identities that the next View may still need
 }
 
@@ -80,7 +81,7 @@ func (t *table) Cap() uint32 { return t.cap }
 
 // share returns a copy-on-write copy of t.
 func (t *table) share() table {
-	return table{records: t.records.Share(), len: t.len, cap: t.cap, count: t.count}
+	return table{records: t.records.Share(), len: t.len, cap: t.cap, count: t.count, sum: t.sum}
 }
 
 // Lookup returns the state of the named member.
@@ -139,6 +140,8 @@ func (n *Node) others() int {
 func (n *Node) set(member uint32, r record) {
 	old := n.table.Get(member)
 	n.otherVersions += n.speaksOther(r) - n.speaksOther(old)
+	n.table.sum += n.names.hash(r) - n.names.hash(old)
+	n.streams.pending = n.streams.pending || r.status() >= Dead // the node witnesses another member
 	if old.known() && old.info() != r.info() {
 		n.retire(old.info())
 	}
@@ -147,7 +150,7 @@ func (n *Node) set(member uint32, r record) {
 	}
 	n.acks.noteStatus(member, old, r)
 	if r.status() != Suspect {
-		n.stalled.confirm(member)
+		n.absence.confirm(member)
 	}
 	n.table.Set(member, r)
 	n.views.generation++

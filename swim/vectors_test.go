@@ -113,13 +113,6 @@ var intendedDifferences = map[string]struct {
 			broadcastText: []string{"alive b@6 127.0.0.2:7946 meta 6d versions 010502020504"},
 		},
 	},
-	"suspect-self-old": {
-		"the member that sent it has missed the refutation",
-		transitionResult{
-			Known: true, State: "alive", Incarnation: 1, Addr: "127.0.0.1", Port: 1, Meta: "6d", Vsn: "010502020504",
-			broadcastText: []string{"alive local@1 127.0.0.1:1 meta 6d versions 010502020504"},
-		},
-	},
 	"suspect-self-max": {
 		"no incarnation is higher than the largest one, and memberlist wraps to 0",
 		transitionResult{Known: true, State: "alive", Incarnation: 1, Addr: "127.0.0.1", Port: 1, Meta: "6d", Vsn: "010502020504"},

@@ -47,7 +47,7 @@ func TestHungHandlerDoesNotDelayAgent(t *testing.T) {
 		}
 		h.Set(handlers, Options{})
 		h.subscribe(busy)
-		const events = 10000
+		const events = queueMax + 2000
 		stream := busy.Subscribe(eventbus.FilterTypes(eventbus.User), events, eventbus.DropNewest)
 
 		sendAll(t, busy, 0, 1)
@@ -62,7 +62,7 @@ func TestHungHandlerDoesNotDelayAgent(t *testing.T) {
 		if got := h.Stats()["handler_events_dropped"]; got != dropped {
 			t.Errorf("%d events dropped, want %d", got, dropped)
 		}
-		for line := ""; !strings.Contains(line, "Script 'hang' too slow, queue of 4096 events full, dropping the oldest"); {
+		for line := ""; !strings.Contains(line, "Script 'hang' too slow, queue of 16384 events full, dropping the oldest"); {
 			l, _, err := warnings.Next(t.Context())
 			if err != nil {
 				t.Fatal(err)

@@ -230,7 +230,7 @@ func TestSlowHandlerDropsOldestEventsAndLogsOnce(t *testing.T) {
 	}
 	const dropped = 9999 - queueMax
 	w.wantStats(map[string]uint64{"handler_events_dropped": dropped})
-	if got := strings.Count(w.logText(), "Script 'sleep 1000' too slow, queue of 4096 events full, dropping the oldest"); got != 1 {
+	if got := strings.Count(w.logText(), "Script 'sleep 1000' too slow, queue of 16384 events full, dropping the oldest"); got != 1 {
 		t.Errorf("logged %d times:\n%s", got, w.logText())
 	}
 	w.closeNow()

@@ -7,9 +7,9 @@ import (
 	"serf/eventbus"
 )
 
-// queueMax is the maximum number of events that wait for one handler. It is more than a large
-// cluster sends in one burst, and takes a few MB at most.
-const queueMax = 4096
+// queueMax is the maximum number of events that wait for one handler. It is more than a member
+// fetches after an outage, and takes about 10 MB at most.
+const queueMax = 16384
 
 // job is one run of a handler for one event. Handlers.mu guards it until it begins.
 type job struct {

@@ -10,8 +10,8 @@ import (
 
 const (
 	// queueLinesMax limits the lines that wait for a slow sink. It is enough for two lines about
-	// each of the 4096 events that can arrive together. Further lines are dropped.
-	queueLinesMax = 8192
+	// each of the 10,000 events that a member may fetch after an outage. Further lines are dropped.
+	queueLinesMax = 20 << 10
 	// queueBytesMax limits their memory, as clients can cause long lines.
 	queueBytesMax = 8 << 20
 )

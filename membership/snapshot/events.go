@@ -2,22 +2,24 @@ package snapshot
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strconv"
 
 	"serf/eventbus"
 )
 
-// eventsMax is the maximum number of finished events in finishedEvents.list. They are mostly those
-// since the last push/pull. When it is exceeded, the earliest quarter is removed, and all events
-// before the others count as finished.
-const eventsMax = 1024
+// eventsMax is the maximum number of keys in finishedEvents.list. When it is exceeded, the earliest
+// quarter is removed, and all events before the others count as finished. The rest covers the 10,000
+// events that a member can fetch, with a key for each event and one for its name.
+const eventsMax = 28 << 10
 
 // finishedEvents records which user events must not be delivered after a restart. The latest
 // Lamport time alone is not enough: events are not delivered in the order of their times, and
 // several members may use the same time.
 //
-// Invariants: latest is the latest time of a finished event. No event in list is before before.
+// Invariants: latest is the latest time of a finished event. list is sorted, and has no event
+// before before.
 type finishedEvents struct {
 	latest uint64
 	before uint64 // all events before this time are finished
@@ -29,19 +31,21 @@ var noEvents = finishedEvents{before: 1}
 
 // add adds a finished event. It returns false if the event was finished already.
 func (f *finishedEvents) add(e eventbus.EventKey) bool {
-	if e.LTime < f.before || slices.Contains(f.list, e) {
+	at, found := f.find(e)
+	if e.LTime < f.before || found {
 		return false
 	}
-	f.list = append(f.list, e)
-	if len(f.list) > eventsMax {
-		times := make([]uint64, len(f.list))
-		for i := range f.list {
-			times[i] = f.list[i].LTime
-		}
-		slices.Sort(times)
-		f.finishBefore(times[eventsMax/4] + 1)
+	if f.list = slices.Insert(f.list, at, e); len(f.list) > eventsMax {
+		f.finishBefore(f.list[eventsMax/4].LTime + 1)
 	}
 	return true
+}
+
+// find returns the position of e in the list, or where it would be inserted.
+func (f *finishedEvents) find(e eventbus.EventKey) (at int, found bool) {
+	return slices.BinarySearchFunc(f.list, e, func(a, b eventbus.EventKey) int {
+		return cmp.Or(cmp.Compare(a.LTime, b.LTime), cmp.Compare(a.Hash, b.Hash))
+	})
 }
 
 // finishBefore marks all events before ltime as finished. It returns false if they were already.
@@ -50,7 +54,8 @@ func (f *finishedEvents) finishBefore(ltime uint64) bool {
 		return false
 	}
 	f.before = ltime
-	f.list = slices.DeleteFunc(f.list, func(e eventbus.EventKey) bool { return e.LTime < ltime })
+	at, _ := f.find(eventbus.EventKey{LTime: ltime})
+	f.list = slices.Delete(f.list, 0, at)
 	return true
 }
 
@@ -61,7 +66,7 @@ func (f *finishedEvents) setLatest(ltime uint64) {
 		*f = noEvents
 	}
 	f.latest = ltime
-	if !slices.ContainsFunc(f.list, func(e eventbus.EventKey) bool { return e.LTime == ltime }) {
+	if at, _ := f.find(eventbus.EventKey{LTime: ltime}); at == len(f.list) || f.list[at].LTime != ltime {
 		f.finishBefore(ltime + 1)
 	}
 }
@@ -103,14 +108,14 @@ func parseEvent(text []byte) (e eventbus.EventKey, ok bool) {
 }
 
 func (s *State) recordEvent(dst []byte, e eventbus.EventKey) []byte {
-	if s.cleared() || !s.events.add(e) {
+	if !s.events.add(e) {
 		return dst
 	}
 	return appendEvent(dst, e)
 }
 
 func (s *State) recordEventsBefore(dst []byte, ltime uint64) []byte {
-	if s.cleared() || !s.events.finishBefore(ltime) {
+	if !s.events.finishBefore(ltime) {
 		return dst
 	}
 	return appendClock(dst, eventsBeforePrefix, ltime)

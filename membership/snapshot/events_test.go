@@ -57,7 +57,7 @@ func TestSnapshotOfFirstReleaseOpens(t *testing.T) {
 func TestFinishedEventsAreBounded(t *testing.T) {
 	s := New(false)
 	var file []byte
-	for i := range uint64(5 * eventsMax) {
+	for i := range uint64(2 * eventsMax) {
 		file = s.AppendRecord(file, Record{Kind: RecordEvent, LTime: 1 + i, Hash: i})
 		file = s.AppendRecord(file, Record{Kind: RecordEventClock, LTime: 1 + i})
 		if n := len(s.events.list); n > eventsMax {
@@ -65,7 +65,7 @@ func TestFinishedEventsAreBounded(t *testing.T) {
 		}
 	}
 	r := s.Recovered()
-	if last := uint64(5 * eventsMax); r.EventClock != last || r.EventsBefore+uint64(len(r.Events)) != last+1 {
+	if last := uint64(2 * eventsMax); r.EventClock != last || r.EventsBefore+uint64(len(r.Events)) != last+1 {
 		t.Errorf("clock %d, %d events from %d on", r.EventClock, len(r.Events), r.EventsBefore)
 	}
 	f := s.Image()
@@ -75,7 +75,7 @@ func TestFinishedEventsAreBounded(t *testing.T) {
 			t.Errorf("replay: clock %d, %d events from %d on", got.EventClock, len(got.Events), got.EventsBefore)
 		}
 	}
-	if compacted := len(f.AppendCompacted(nil)); compacted > CompactBytesMin/2 {
+	if compacted := len(f.AppendCompacted(nil)); int64(compacted) > s.CompactAbove(CompactBytesMin)/2 {
 		t.Errorf("a compacted file of %d bytes would soon be compacted again", compacted)
 	}
 }

@@ -100,7 +100,8 @@ func (s *State) setNotAlive(name []byte) {
 	}
 }
 
-// setLeave applies a leave. Without rejoin it clears the state.
+// setLeave applies a leave. Without rejoin it clears the members and their clock. Unlike HashiCorp
+// Serf, it keeps events and queries: recorded packets must not run their handlers again.
 func (s *State) setLeave() {
 	s.left = true
 	s.epoch++
@@ -111,7 +112,7 @@ func (s *State) setLeave() {
 	clear(s.index)
 	s.members = nil
 	s.alive, s.failed, s.removed = 0, 0, 0
-	s.clock, s.query, s.events = 0, 0, noEvents
+	s.clock = 0
 }
 
 // put updates the address of the member called name and returns it. It adds the member if

@@ -24,6 +24,8 @@ const (
 	removedMin = 1024
 	// lineCostBytes is the size of a member that HashiCorp Serf assumes to decide on a compaction.
 	lineCostBytes = 2 * 128
+	// eventCostBytes is the same for a finished event: twice its line in a compacted file.
+	eventCostBytes = 2 * 40
 )
 
 // State is the content of a snapshot file. Replaying the lines that AppendRecord has returned
@@ -96,7 +98,7 @@ func (s *State) AppendRecord(dst []byte, r Record) []byte {
 
 // CompactAbove returns the file size above which a compaction is due. It is at least minimum.
 func (s *State) CompactAbove(minimum int64) int64 {
-	return max(minimum, lineCostBytes*int64(s.alive+s.failed))
+	return max(minimum, lineCostBytes*int64(s.alive+s.failed)+eventCostBytes*int64(len(s.events.list)))
 }
 
 // Len returns the number of alive and failed members.
@@ -152,10 +154,10 @@ func (s *State) recordGone(dst []byte, name string) []byte {
 	return dst
 }
 
-// recordClock records a later time, or an earlier one if r.SetBack is set. Nothing may follow a
-// leave that clears the snapshot.
+// recordClock records a later time, or an earlier one if r.SetBack is set. The membership clock
+// must not follow a leave that clears it.
 func (s *State) recordClock(dst []byte, clock *uint64, prefix string, r Record) []byte {
-	if r.LTime == *clock || r.LTime < *clock && !r.SetBack || s.cleared() {
+	if r.LTime == *clock || r.LTime < *clock && !r.SetBack || s.cleared() && clock == &s.clock {
 		return dst
 	}
 	*clock = r.LTime
@@ -171,7 +173,7 @@ func (s *State) recordLeave(dst []byte) []byte {
 	return append(dst, leaveLine+"\n"...)
 }
 
-// cleared reports whether the local member has left and its snapshot must stay empty.
+// cleared reports whether the local member has left and its snapshot must stay without members.
 func (s *State) cleared() bool { return s.leaving && !s.rejoin }
 
 // Recovered returns the state as a restarted member needs it.

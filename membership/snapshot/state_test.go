@@ -73,8 +73,12 @@ func (v snapshotVector) checkReplay(t *testing.T) {
 		t.Errorf("alive: got %q, want %q", alive, want)
 	}
 	clocks := [3]uint64{got.Clock, got.EventClock, got.QueryClock}
-	if want := [3]uint64{v.Decoded.Clock, v.Decoded.Event_clock, v.Decoded.Query_clock}; clocks != want {
-		t.Errorf("clocks: got %v, want %v", clocks, want)
+	wantClocks := [3]uint64{v.Decoded.Clock, v.Decoded.Event_clock, v.Decoded.Query_clock}
+	if v.Name == "leave_at_end" { // HashiCorp Serf forgets which events and queries it has delivered
+		wantClocks = [3]uint64{0, 5, 6}
+	}
+	if clocks != wantClocks {
+		t.Errorf("clocks: got %v, want %v", clocks, wantClocks)
 	}
 }
 
@@ -460,7 +464,7 @@ func newSnapModel(rejoin bool) *snapModel {
 
 func (m *snapModel) record(r Record) {
 	clock := r.Kind >= RecordClock && r.Kind <= RecordQueryClock || r.Kind >= RecordEvent
-	if m.ended && !(clock && m.rejoin) {
+	if m.ended && (!clock || r.Kind == RecordClock && !m.rejoin) {
 		return
 	}
 	was := slices.IndexFunc(m.failed, func(t JoinTarget) bool { return t.Name == r.Name })
@@ -478,8 +482,7 @@ func (m *snapModel) record(r Record) {
 	case r.Kind == RecordLeave:
 		m.ended = true
 		if !m.rejoin {
-			m.alive, m.failed, m.clocks = make(map[string]netip.AddrPort), nil, [3]uint64{}
-			m.eventsBefore, m.events = 1, make(map[uint64]bool)
+			m.alive, m.failed, m.clocks[0] = make(map[string]netip.AddrPort), nil, 0
 		}
 	default:
 		if r.Kind == RecordFailed && was >= 0 && m.failed[was].Addr == r.Addr {

@@ -7,7 +7,7 @@ import (
 	"serf/membership"
 )
 
-// reconnectRounds is the number of reconnect attempts per member that agreementTimeout allows for.
+// reconnectRounds is the number of reconnect attempts per member that agreementTimeoutWith allows.
 // In the worst case each other member contacts a lost member once per round on average. The
 // probability that no member has contacted it after 14 rounds is e^-14, less than one in a million.
 const reconnectRounds = 14
@@ -17,21 +17,32 @@ const reconnectRounds = 14
 // ones may need as long again.
 const pushPullRounds = 8
 
-// agreementTimeout returns the maximum time for n members to agree after the last fault. This
-// includes probing a failed member, the longest suspicion in bad local health, reconnecting after a
-// partition, and push/pulls for updates that gossip missed.
-func agreementTimeout(profile string, n int) time.Duration {
+// promisedAgreement returns the time within which n members agree after any faults, according to
+// docs/guarantees.md: a probe in bad local health, the longest suspicion, two reconnects and a repair.
+func promisedAgreement(profile string, n int) time.Duration {
 	c, _ := membership.DefaultConfig(profile)
-	return agreementTimeoutWith(&c, n)
+	return longestDetection(&c, n) + 2*c.ReconnectInterval + promisedRepair(profile)
 }
 
-// agreementTimeoutWith returns it for members with the configuration c.
-func agreementTimeoutWith(c *membership.Config, n int) time.Duration {
+// promisedRepair returns the time within which all members agree after the outage of one of them.
+func promisedRepair(profile string) time.Duration {
+	c, _ := membership.DefaultConfig(profile)
+	return 15 * c.Swim.ProbeInterval
+}
+
+// longestDetection returns the time of a probe in bad local health and of the longest suspicion.
+func longestDetection(c *membership.Config, n int) time.Duration {
 	s := &c.Swim
-	probe := time.Duration(s.AwarenessMaxMultiplier) * s.ProbeInterval
 	suspicion := float64(s.SuspicionMult*s.SuspicionMaxTimeoutMult) * max(1, math.Log10(float64(n))) * float64(s.ProbeInterval)
-	pushPull := float64(s.PushPullInterval) * pushPullFactor(float64(n))
-	return 2*probe + time.Duration(suspicion) + reconnectRounds*c.ReconnectInterval + pushPullRounds*time.Duration(pushPull)
+	return 2*time.Duration(s.AwarenessMaxMultiplier)*s.ProbeInterval + time.Duration(suspicion)
+}
+
+// agreementTimeoutWith returns the maximum time for n members with any configuration c to agree after
+// the last fault. This includes the detection of a failure, reconnecting after a partition, and
+// periodic push/pulls for members without digests.
+func agreementTimeoutWith(c *membership.Config, n int) time.Duration {
+	pushPull := float64(c.Swim.PushPullInterval) * pushPullFactor(float64(n))
+	return longestDetection(c, n) + reconnectRounds*c.ReconnectInterval + pushPullRounds*time.Duration(pushPull)
 }
 
 // pushPullFactor returns the factor by which n members increase the push/pull interval. Above 32

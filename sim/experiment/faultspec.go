@@ -60,6 +60,8 @@ func Faults() (list []FaultHelp) {
 		sim.FaultRush:      "hosts send 400 user events, leave immediately, and restart when the fault ends",
 		sim.FaultBurst:     "each host sends a user event and a query, all at the same time",
 		sim.FaultCoalesced: "each host sends a user event that may be coalesced, and then one that may not",
+		sim.FaultLink:      "hosts=2 cannot reach each other directly",
+		sim.FaultNoStreams: "a firewall refuses all streams to hosts",
 	} {
 		list = append(list, FaultHelp{sim.FaultKind(kind).String(), synopsis})
 	}

@@ -46,7 +46,7 @@ var hardenings = []hardening{
 	},
 	{
 		name: "who may have missed news asks soon",
-		key:  "early_push_pulls", text: "Push/pulls start early after many joins or a packet from an unknown member",
+		key:  "early_push_pulls", text: "Differences in digests, and many joins, start early push/pulls",
 		off: func(o *sim.Options) { o.Cluster.Swim.Variant.PushPullsOnTime = true },
 	},
 	{

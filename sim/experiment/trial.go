@@ -217,12 +217,13 @@ func (t *Trial) Run() (Outcome, error) {
 		return Outcome{}, err
 	}
 	r.chaos()
-	out := Outcome{Trial: *t, Bound: agreementTimeout(t.Profile, t.Hosts)}
+	out := Outcome{Trial: *t, Bound: promisedAgreement(t.Profile, t.Hosts)}
 	out.Calm = r.calm(out.Bound)
 	w.Calm()
 	begin := w.Now()
 	r.aftermath(out.Bound)
 	out.measured = r.measure(out.Calm, w.Now()-begin)
+	r.lasting()
 	out.Hash, out.Counts, out.Virtual, out.Violation = w.Hash(), w.Counts(), w.Now(), w.Violation()
 	return out, r.Err
 }
@@ -255,7 +256,7 @@ func (t *trial) form() error {
 			w.At(time.Duration(i)*10*time.Millisecond, func() { _ = w.Join(i, i/2) })
 		}
 	}
-	if !w.RunUntil(agreementTimeout(t.Profile, t.Hosts), 250*time.Millisecond, func() bool { return w.Converged() == nil }) {
+	if !w.RunUntil(promisedAgreement(t.Profile, t.Hosts), 250*time.Millisecond, func() bool { return w.Converged() == nil }) {
 		w.Break("converged", fmt.Errorf("the cluster did not form: %w", w.Converged()))
 	}
 	n.Loss, n.PacketBytesMax, n.Refuse = t.Network.Loss, t.Network.PacketBytesMax, t.Network.Refuse

@@ -23,7 +23,8 @@ func TestEveryKindOfFaultIsDrawn(t *testing.T) {
 		}
 	}
 	for kind, n := range drawn {
-		if n == 0 && sim.FaultKind(kind) != sim.FaultBurst { // every trial has a burst at its end
+		// These belong to the fixed parts at the end of each trial.
+		if k := sim.FaultKind(kind); n == 0 && k != sim.FaultBurst && k != sim.FaultLink && k != sim.FaultNoStreams {
 			t.Errorf("no %v in 50 trials", sim.FaultKind(kind))
 		}
 	}

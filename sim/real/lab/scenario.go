@@ -2,6 +2,8 @@
 
 package main
 
+import "slices"
+
 // scenario injects a fault and checks its effects.
 type scenario struct {
 	name  string
@@ -11,7 +13,7 @@ type scenario struct {
 }
 
 // scenarios lists all scenarios in the order in which they run.
-var scenarios = append([]scenario{
+var scenarios = slices.Concat([]scenario{
 	{"kill", "one of five members is killed", false, func(l *lab) { killRounds(l, 5, 1, crashDetection+busyAllowance) }},
 	{"kill-5", "one of five members is killed, ten times", true, func(l *lab) { killRounds(l, 5, 10, crashDetection) }},
 	{"kill-30", "one of thirty members is killed, ten times", true, func(l *lab) { killRounds(l, 30, 10, crashDetection30) }},
@@ -45,4 +47,4 @@ var scenarios = append([]scenario{
 	{"renumbered", "the addresses of all five hosts change, 2 s apart", true, renumbered},
 	{"upgrade", "five agents of Debian's serf are replaced by ours one by one, and back, while events are sent", true, upgrade},
 	{"upgrade-crash", "three agents of Debian's serf with chosen addresses crash and are replaced by ours, and back", true, upgradeCrash},
-}, doctorScenarios...)
+}, comparedScenarios, doctorScenarios)

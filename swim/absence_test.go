@@ -34,7 +34,7 @@ func TestStateAfterAStallHasConfirmedMembersOnly(t *testing.T) {
 		for _, o := range []*actor{a, b} {
 			want(t, "alive members at "+o.name, o.Stats().Alive, 4)
 		}
-		want(t, "unconfirmed members later", a.stalled.unconfirmedCount, 0)
+		want(t, "unconfirmed members later", a.absence.unconfirmedCount, 0)
 		want(t, "stalls", a.Stats().Stalls, 1)
 	}
 }

@@ -61,12 +61,12 @@ func TestSuddenDeathIsVerified(t *testing.T) {
 		m, _ := a.Lookup("b")
 		w.inject(a, deadOf("b", m.Incarnation, "c"))
 		want(t, "status immediately", statusOfMember(a.Node, "b"), Alive)
-		w.run(a.cfg.ProbeTimeout + time.Millisecond)
-		want(t, fmt.Sprintf("alive after a probe timeout, when that is %v", alive), statusOfMember(a.Node, "b") == Alive, alive)
+		w.run(2*a.cfg.ProbeTimeout + time.Millisecond)
+		want(t, fmt.Sprintf("alive after two checks, when that is %v", alive), statusOfMember(a.Node, "b") == Alive, alive)
 	}
 }
 
-// The death of a member that was just in contact is applied after a probe timeout.
+// The death of a member that was just in contact is applied after two checks.
 func TestDeathAfterRecentContactIsVerified(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.cluster(3, nil)[0], w.actors[1]
@@ -77,8 +77,8 @@ func TestDeathAfterRecentContactIsVerified(t *testing.T) {
 	m, _ := a.Lookup("b")
 	w.inject(a, deadOf("b", m.Incarnation, "c"))
 	want(t, "status immediately", statusOfMember(a.Node, "b"), Alive)
-	w.run(a.cfg.ProbeTimeout + time.Millisecond)
-	want(t, "status after a probe timeout", statusOfMember(a.Node, "b"), Dead)
+	w.run(2*a.cfg.ProbeTimeout + time.Millisecond)
+	want(t, "status after two checks", statusOfMember(a.Node, "b"), Dead)
 	want(t, "doubted", a.Stats().DeparturesDoubted, 1)
 }
 

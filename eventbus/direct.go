@@ -1,0 +1,145 @@
+package eventbus
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// A direct query is sent to its members in one packet each, and not gossiped. Queries that name
+// members are direct. So are those that closely follow another one, if they select few members:
+// every member would have to relay each of them, which HashiCorp Serf can do only a few times per
+// second.
+//
+// A direct query always requests acks, and is repeated for members whose ack is missing.
+
+const (
+	// directMembersMax is the number of members up to which a query without names is direct.
+	directMembersMax = 64
+	// directRetries is how often a direct query is repeated, at intervals of
+	// QueryConfig.GossipInterval.
+	directRetries = 3
+)
+
+// SentQuery is a query that the local member has started or repeats.
+type SentQuery struct {
+	ID QueryID
+	// Message must be sent to the members in To. It is valid until the next call.
+	Message []byte
+	To      []*Member
+	// NewTime means that the query is direct and has advanced the clock. Other members do not notice
+	// that unless they compare their clocks; see AppendClock.
+	NewTime bool
+}
+
+// directQuery is a direct query that may have to be repeated.
+type directQuery struct {
+	collector *collector
+	message   []byte
+	awaited   []int // members that must ack, as indexes of collector.members
+	retries   int
+	at        time.Time // of the next retry
+}
+
+// route returns the members to which the query of c is sent directly, and those among them whose ack
+// is awaited. direct is false if it must also be gossiped.
+func (q *Queries) route(now time.Time, c *collector, p *QueryParams, selected *tagSelection) (
+	to []*Member, awaited []int, direct bool,
+) {
+	add := func(i int) {
+		if m := c.members[i]; m.Name != q.cfg.Name && !slices.Contains(to, m) {
+			if to = append(to, m); selected.includes(m.Tags) {
+				awaited = append(awaited, i)
+			}
+		}
+	}
+	if len(p.Nodes) > 0 {
+		direct = true
+		for _, name := range p.Nodes {
+			if i, found := c.find([]byte(name)); found && c.members[i].canRespond() {
+				add(i)
+			} else {
+				direct = false // other members may know it
+			}
+		}
+		return to, awaited, direct
+	}
+	if !now.Before(q.startedAt.Add(q.cfg.GossipInterval)) || c.outstanding == 0 || c.outstanding > directMembersMax {
+		return nil, nil, false
+	}
+	all := countAlive(c.members) <= directMembersMax // their tags may have just changed
+	for i, m := range c.members {
+		if all && m.canRespond() || c.marks[i] != 0 {
+			add(i)
+		}
+	}
+	return to, awaited, true
+}
+
+// sharedTime returns the Lamport time of the latest query, if that is recent enough to be used again.
+//
+// Direct queries do not advance the clocks of other members. If each had a new time, a fast series
+// would move a few clocks so far ahead that these members ignore the queries of all others. An old
+// time cannot be used: members that have restarted since then ignore it.
+func (q *Queries) sharedTime(now time.Time) (ltime uint64, ok bool) {
+	ltime = q.clock.Time() - 1
+	return ltime, ltime == q.latest && ltime >= q.min && now.Before(q.latestAt.Add(q.cfg.GossipInterval))
+}
+
+// AppendClock appends a query for no member with the latest Lamport time. Gossiping it advances the
+// clocks of all members.
+func (q *Queries) AppendClock(dst []byte, rng *rand.Rand) []byte {
+	m := q.applicationMessage(nil, q.clock.Time()-1)
+	m.Name, m.ID = []byte(QueryPing), q.newID(m.LTime, rng)
+	_, _ = q.accept(&m) // when other members gossip it, it is a duplicate
+	return AppendQuery(dst, &m)
+}
+
+// NextRetry returns a direct query whose acks are overdue, with the members that have not replied.
+// It returns false if there is none. Call it after HandleDeadline.
+func (q *Queries) NextRetry(now time.Time) (s SentQuery, first, ok bool) {
+	for len(q.direct) > 0 && !now.Before(q.direct[0].at) {
+		d := q.direct[0]
+		q.direct[0], q.direct = nil, q.direct[1:]
+		c := d.collector
+		if q.running.byID[c.id] != c {
+			continue
+		}
+		for _, i := range d.awaited {
+			if c.marks[i]&^markOutstanding == 0 {
+				s.To = append(s.To, c.members[i])
+			}
+		}
+		if len(s.To) == 0 {
+			continue
+		}
+		if d.retries++; d.retries < directRetries {
+			d.at = now.Add(q.cfg.GossipInterval)
+			q.direct = append(q.direct, d)
+		}
+		q.stats.Repeated++
+		s.ID, s.Message = c.id, d.message
+		return s, d.retries == 1, true
+	}
+	return s, false, false
+}
+
+// awaitAcks schedules the retries of a direct query.
+func (q *Queries) awaitAcks(now time.Time, c *collector, awaited []int) {
+	if len(awaited) > 0 && q.cfg.GossipInterval > 0 {
+		q.direct = append(q.direct, &directQuery{
+			collector: c, message: bytes.Clone(q.queryBuffer), awaited: awaited, at: now.Add(q.cfg.GossipInterval),
+		})
+	}
+}
+
+// WithBroadcast returns a copy of a query message in which FlagNoBroadcast is cleared if on is true,
+// and set otherwise. The message must have been created by this package.
+func WithBroadcast(message []byte, on bool) []byte {
+	m, _ := DecodeQuery(message)
+	if m.Flags |= FlagNoBroadcast; on {
+		m.Flags &^= FlagNoBroadcast
+	}
+	return AppendQuery(nil, &m)
+}

@@ -1,0 +1,198 @@
+package eventbus
+
+import (
+	"encoding/binary"
+
+	"serf/swim/msgpack"
+)
+
+// This file lets members find and transfer the user events in which they differ. They compare a sum
+// of their events with each probe. If it differs, one sends the sums of many short ranges of Lamport
+// times, and the other replies with its events in the ranges that differ.
+
+// TypeFetch is the request for missed events and its reply. It is an extension, and is only sent
+// over streams to members that support it.
+const TypeFetch MessageType = 64
+
+const (
+	// fetchRanges is the maximum number of sums in a request: 2 KiB.
+	fetchRanges = 256
+	// fetchEventsMax and fetchBytesMax limit a reply, so that a large repair delays neither other
+	// streams nor the event loop. The requester asks again for the rest.
+	fetchEventsMax = 1024
+	fetchBytesMax  = 256 << 10
+)
+
+// Compared returns the range of Lamport times whose sum the local member compares with peers, given
+// its end. If old events are being removed, the range starts a little later, so that both sides
+// still have all of it when they calculate the sum.
+func (u *UserEvents) Compared(to uint64) (from uint64) {
+	from = u.floor()
+	if full := u.stats.Evicted > 0 || u.clock.Time()-from >= u.size; full && to > from {
+		from += (to - from) / 64
+	}
+	return from
+}
+
+// Floor returns the earliest Lamport time whose events are stored.
+func (u *UserEvents) Floor() uint64 { return u.floor() }
+
+// Sum returns a hash of the stored events from one Lamport time up to another, which is excluded.
+func (u *UserEvents) Sum(from, to uint64) uint64 { return u.log.sum(from, to) }
+
+// FetchRequest asks for the events that the sender lacks.
+type FetchRequest struct {
+	// Node is the name of the sender if the receiver should fetch the events that it lacks, too.
+	Node string
+	// After is the last event of the previous reply, or zero.
+	After EventKey
+}
+
+// fetchMessage is a FetchRequest with its sums, or the reply.
+type fetchMessage struct {
+	FetchRequest
+	from, width uint64 // sums[i] covers width Lamport times from from + i × width
+	sums        []byte // 8 bytes each
+	events      [][]byte
+}
+
+var fetchFields = []string{"Node", "AfterLTime", "AfterHash", "From", "Width", "Sums", "Events"}
+
+// appendFetch appends m with its type byte:
+//
+//	40  map of 7  "AfterHash" u64  "AfterLTime" u64  "Events" list of bytes  "From" u64
+//	    "Node" str  "Sums" bytes  "Width" u64
+func appendFetch(dst []byte, m *fetchMessage) []byte {
+	dst = append(dst, byte(TypeFetch), 0x87)
+	dst = msgpack.AppendUint(append(dst, "\xa9AfterHash"...), m.After.Hash)
+	dst = msgpack.AppendUint(append(dst, "\xaaAfterLTime"...), m.After.LTime)
+	dst = msgpack.AppendArray(append(dst, "\xa6Events"...), len(m.events))
+	for _, e := range m.events {
+		dst = msgpack.AppendRawBytes(dst, e)
+	}
+	dst = msgpack.AppendUint(append(dst, "\xa4From"...), m.from)
+	dst = msgpack.AppendRawString(append(dst, "\xa4Node"...), m.Node)
+	dst = msgpack.AppendRawBytes(append(dst, "\xa4Sums"...), m.sums)
+	return msgpack.AppendUint(append(dst, "\xa5Width"...), m.width)
+}
+
+func decodeFetch(b []byte) (m fetchMessage, err error) {
+	d := open(b, TypeFetch, fetchFields)
+	for d.More() {
+		switch d.Field {
+		case 0:
+			m.Node = d.Text()
+		case 1:
+			m.After.LTime = d.Uint64()
+		case 2:
+			m.After.Hash = d.Uint64()
+		case 3:
+			m.from = d.Uint64()
+		case 4:
+			m.width = d.Uint(1 << 32)
+		case 5:
+			if m.sums = d.Bytes(); len(m.sums) > 8*fetchRanges {
+				d.Fail(ErrElements)
+			}
+		case 6:
+			m.events = msgpack.ListOf(&d.Fields, d.list(), d.Bytes)
+		}
+	}
+	return m, d.Err()
+}
+
+// AppendFetch appends r with the sums of all stored Lamport times.
+func (u *UserEvents) AppendFetch(dst []byte, r FetchRequest) []byte {
+	m := fetchMessage{FetchRequest: r, from: max(u.floor(), r.After.LTime)}
+	span := u.clock.Time() - min(m.from, u.clock.Time())
+	m.width = span/fetchRanges + 1
+	for offset := uint64(0); offset < span; offset += m.width {
+		m.sums = binary.BigEndian.AppendUint64(m.sums, u.log.sum(m.from+offset, m.from+offset+m.width))
+	}
+	return appendFetch(dst, &m)
+}
+
+// AppendFetchReply appends the reply to a request, which begins with the type byte. back is the
+// member from which the local one should fetch events in turn, or "". Errors are of type
+// *DecodeError.
+func (u *UserEvents) AppendFetchReply(dst, request []byte) (reply []byte, back string, err error) {
+	r, err := decodeFetch(request)
+	if err != nil {
+		return dst, "", err
+	}
+	m, bytes := fetchMessage{from: max(r.from, u.floor())}, 0
+	for i := 0; 8*i+8 <= len(r.sums); i++ {
+		from, to := r.from+uint64(i)*r.width, r.from+uint64(i+1)*r.width
+		sum := binary.BigEndian.Uint64(r.sums[8*i:])
+		if to <= m.from || sum == u.log.sum(from, to) {
+			continue
+		}
+		if sum != 0 {
+			back = r.Node
+		}
+		for _, e := range u.log.between(max(from, m.from), to) {
+			if compareKeys(e.key, r.After) <= 0 {
+				continue
+			}
+			m.events = append(m.events, AppendUser(nil, &UserMessage{
+				LTime: e.key.LTime, Name: []byte(e.name()), Payload: []byte(e.payload()), Coalesce: e.coalesce,
+			}))
+			if bytes += len(e.text); len(m.events) == fetchEventsMax || bytes >= fetchBytesMax {
+				m.After = e.key
+				return appendFetch(dst, &m), r.Node, nil
+			}
+		}
+	}
+	return appendFetch(dst, &m), back, nil
+}
+
+// Fetched is the result of a reply.
+type Fetched struct {
+	// Events are those that were new, in the order of their Lamport times.
+	Events []Event
+	// From is the Lamport time before which the peer has nothing more.
+	From uint64
+	// After is the FetchRequest.After for the remaining events, or zero if there are none.
+	After EventKey
+}
+
+// MergeFetched handles a reply, which begins with the type byte. Its events must not be gossiped.
+// The error is that of the reply or of its last invalid event, as for Receive.
+func (u *UserEvents) MergeFetched(reply []byte) (f Fetched, err error) {
+	m, err := decodeFetch(reply)
+	if err != nil {
+		return f, err
+	}
+	f.From, f.After = min(m.from, u.clock.Time()), m.After
+	for _, b := range m.events {
+		message, problem := u.decode(b)
+		if problem == nil && message.LTime >= u.floor() { // it may have been stored at the time of the request
+			var a Arrival
+			if a, problem = u.accept(&message, false); a.Deliver {
+				f.Events = append(f.Events, a.Event)
+			}
+		}
+		if problem != nil {
+			err = problem
+		}
+	}
+	return f, err
+}
+
+// CountMissed counts the Lamport times before ltime for which no event has arrived, and returns
+// their total number. Each of them stands for at least one event that the local member has missed.
+// Times whose events could no longer be stored are always included.
+func (u *UserEvents) CountMissed(ltime uint64) uint64 {
+	u.countMissed(max(min(ltime, u.clock.Time()), u.floor()))
+	return u.stats.Missed
+}
+
+// SkipMissed excludes all Lamport times so far from CountMissed, for a member that is new.
+func (u *UserEvents) SkipMissed() { u.counted = u.clock.Time() }
+
+func (u *UserEvents) countMissed(to uint64) {
+	if from := max(u.counted, u.min, 1); from < to {
+		u.stats.Missed += to - from - u.log.times(from, to)
+		u.counted = to
+	}
+}

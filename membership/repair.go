@@ -1,0 +1,146 @@
+package membership
+
+import (
+	"slices"
+	"time"
+
+	"serf/swim"
+)
+
+// This file compares the digests of peers with the local state. Clocks follow those of the peer.
+// Members and intents that differ for longer than gossip needs are repaired by a push/pull, and
+// user events by a fetch (fetch.go).
+
+const (
+	// sumsMax is the number of local sums that are remembered between two acks. With more changes,
+	// gossip is still busy, and differences mean nothing.
+	sumsMax = 16
+	// matchesMin is the number of consecutive equal digests that end the backoff. Members may differ
+	// for good, for example during a name conflict, and would then repair all the time.
+	matchesMin = 4
+	// retriesMax is the number of consecutive failed push/pulls after which another peer is tried
+	// without a delay. A single peer may refuse streams, or the local host may be unable to open any.
+	retriesMax = 3
+)
+
+// repairState decides when members and intents are repaired.
+type repairState struct {
+	sums    [sumsMax]uint64 // local ones since the last ack, in a ring
+	changes int             // number of these after the first
+	peer    uint64          // sum in the last ack
+	differs bool            // no local sum before or after that ack was equal to it
+
+	// intent is the Lamport time of the latest intent that was gossiped. The sums do not cover
+	// intents about departed members, and the member clock also advances without gossip.
+	intent     uint64
+	peerIntent uint64 // in the last ack
+
+	matches   int
+	failures  int
+	backoff   int64
+	notBefore int64
+
+	at   int64  // when to start the push/pull, or never
+	with string // its peer
+
+	plainUntil int64 // until then, the cluster counts as having members without digests
+}
+
+// observe notes the local sum after an input.
+func (r *repairState) observe(sum uint64) {
+	if sum == r.sums[r.changes%sumsMax] {
+		return
+	}
+	r.changes++
+	r.sums[r.changes%sumsMax] = sum
+	if r.differs && sum == r.peer {
+		r.differs = false
+	}
+}
+
+// compare handles the digest of an ack, and reports whether the difference has lasted since the
+// previous one. A peer that is behind has a sum that the local member had a moment ago, and a peer
+// that is ahead has one that the local member soon reaches.
+func (r *repairState) compare(d *digest) (lasting bool) {
+	before := r.differs || r.peerIntent > r.intent
+	busy := r.changes >= sumsMax
+	r.peer, r.peerIntent = d.members, d.intent
+	r.differs = !slices.Contains(r.sums[:min(r.changes+1, sumsMax)], d.members)
+	r.sums[0], r.changes = r.sums[r.changes%sumsMax], 0
+	if r.differs || r.peerIntent > r.intent {
+		r.matches = 0
+		return before && !busy
+	}
+	if r.matches++; r.matches >= matchesMin {
+		r.backoff, r.notBefore, r.failures = 0, 0, 0
+	}
+	return false
+}
+
+// schedule starts a repair with a peer, unless the last one was too recent. The time between repairs
+// doubles from least to most.
+func (r *repairState) schedule(at int64, peer string, least, most int64) {
+	if at < r.notBefore {
+		return
+	}
+	r.backoff = min(max(2*r.backoff, least), most)
+	r.at, r.with, r.notBefore = at, peer, at+r.backoff
+	r.intent = max(r.intent, r.peerIntent)
+}
+
+// onFailure lets the next repair start without a delay, because a push/pull has failed.
+func (r *repairState) onFailure() {
+	if r.failures++; r.failures <= retriesMax {
+		r.backoff, r.notBefore = r.backoff/2, 0
+	}
+}
+
+// onDigest handles the digest in the ack of a probe.
+func (c *Cluster) onDigest(now time.Time, e *swim.Event) {
+	at, interval := c.at(now), int64(c.cfg.Swim.ProbeInterval)
+	d, ok := decodeDigest(e.Payload)
+	if !ok {
+		c.repair.plainUntil = at + 2*int64(c.presentCount())*interval // each member is probed once in a round
+		c.fetches.peer = ""
+		c.settleEvents(now)
+		return
+	}
+	if c.rejoin.synced && d.member != 0 {
+		c.followClocks(now, d.clocks, false)
+	}
+	if d.intent > c.table.clock.Time() { // forged, or from before the clock was set back
+		d.intent = 0
+	}
+	if period := int64(c.node.PushPullPeriod()); c.repair.compare(&d) && period > 0 {
+		// The first delay grows with the size of the state, as the period does.
+		c.repair.schedule(at, e.Info.Name, interval*(period/int64(c.cfg.Swim.PushPullInterval)), period)
+		c.changed = true
+	}
+	sameEvents := c.compareEvents(now, e.Info.Name, &d)
+	c.settleEvents(now)
+	// The state of an application is not part of the digest.
+	if sameEvents && d.members == c.memberSum() && d.intent == c.repair.intent &&
+		d.failed == uint32(c.table.sums.failed) && !c.cfg.ApplicationState {
+		c.node.NoteEqual()
+	}
+}
+
+// fireRepair starts the push/pull that onDigest has scheduled.
+func (c *Cluster) fireRepair(now time.Time) {
+	c.repair.at = never
+	if c.node.PushPull(now, c.repair.with) {
+		c.counters.Repairs++
+		c.drainSwim(now)
+	}
+}
+
+// hasPlainMembers reports whether members without digests have been seen recently: HashiCorp Serf,
+// or earlier releases.
+func (c *Cluster) hasPlainMembers(now time.Time) bool { return c.at(now) < c.repair.plainUntil }
+
+// noteIntent notes the Lamport time of an intent that is being gossiped, unless it was rejected.
+func (c *Cluster) noteIntent(ltime uint64) {
+	if ltime < c.table.clock.Time() {
+		c.repair.intent = max(c.repair.intent, ltime)
+	}
+}
