@@ -31,6 +31,7 @@ type Agent struct {
 	envelope  envelope.Config
 
 	views     views
+	rater     rater
 	stats     stats
 	events    events
 	streams   streams
@@ -158,6 +159,7 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 	}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keys.open(&cfg)
+	a.rater.open(&cfg)
 	cluster, err := membership.New(cfg.Cluster, time.Now(), cfg.Rand)
 	if err != nil {
 		a.cancel()
@@ -255,8 +257,10 @@ func (a *Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 	}})
 	if err != nil {
 		a.log.Printf(journal.Warn, "agent", "failed to remove node%s: %v", how, err)
+		return err
 	}
-	return err
+	a.rater.noteGone(node)
+	return nil
 }
 
 // Shutdown stops the agent and waits for its goroutines. Without a prior Leave, other members

@@ -75,6 +75,10 @@ type Config struct {
 	// member is known at them, so that a split cluster can merge again. This starts after the first
 	// successful Join. Only addresses in Seeds may read files or run programs.
 	Seeds []string
+	// ExpectPeers makes the view doubtful until another member is alive: see [Agent.RatedView].
+	// Seeds and the members of a snapshot have the same effect. Set it if the application finds
+	// members in another way.
+	ExpectPeers bool
 	// Resolver looks up the host names of Join and Seeds. Default: [SystemResolver].
 	Resolver Resolver
 }

@@ -136,6 +136,9 @@ func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, f
 	if len(tried) == 0 {
 		err = ctx.Err()
 	}
+	if err == nil {
+		a.rater.noteJoin(addrs, failures)
+	}
 	return n, failures, err
 }
 

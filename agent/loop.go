@@ -110,7 +110,11 @@ func (l *loop) run() {
 		case <-l.agent.inbox.ready:
 			l.onMessages()
 		case r := <-l.agent.exchanges:
-			l.onExchangeResult(l.monotonic(time.Now()), r)
+			now := l.monotonic(time.Now())
+			if r.state != nil || len(r.body) > 0 {
+				l.agent.rater.noteContact(now)
+			}
+			l.onExchangeResult(now, r)
 		case w := <-l.agent.keys.writes:
 			l.cluster.KeysStored(l.monotonic(time.Now()), w.generation, w.err)
 		case c := <-l.agent.commands:
@@ -168,6 +172,7 @@ func (l *loop) onMessages() {
 	for _, m := range l.batch.messages {
 		body := l.batch.body[start:m.end]
 		start = m.end
+		l.agent.rater.noteContact(l.monotonic(m.at))
 		if err := l.cluster.HandlePacket(l.monotonic(m.at), m.from, body); err != nil {
 			l.agent.onBadMessage(m.from, err)
 		}
@@ -301,7 +306,9 @@ func (l *loop) flush() {
 // publish publishes the current view, and then delivers the events and results of this iteration.
 // Their receivers see the view that includes the change.
 func (l *loop) publish() {
-	l.agent.views.publish(l.cluster.View())
+	view := l.cluster.View()
+	l.agent.rater.rate(l.last, view)
+	l.agent.views.publish(view)
 	for _, e := range l.events {
 		l.agent.events.publish(e)
 	}
