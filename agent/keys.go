@@ -54,19 +54,21 @@ func (a *Agent) Keyring() *envelope.Keyring { return a.keys.ring.Load() }
 // a key, continue with [Agent.UseKey] and [Agent.RemoveKey]. If some members fail or do not
 // respond, it returns both a result and an error.
 func (a *Agent) InstallKey(ctx context.Context, key string) (*KeyResult, error) {
-	return a.changeKeys(ctx, "key installation", key, (*membership.Cluster).InstallKey)
+	return a.changeKeys(ctx, "key installation", key, nil, (*membership.Cluster).InstallKey)
 }
 
 // UseKey makes an installed key the primary key of all members, which encrypts messages. It returns
-// the same errors as [Agent.InstallKey].
+// the same errors as [Agent.InstallKey]. It changes nothing if an alive member lacks the key or does
+// not respond; the result then names these members.
 func (a *Agent) UseKey(ctx context.Context, key string) (*KeyResult, error) {
-	return a.changeKeys(ctx, "primary key change", key, (*membership.Cluster).UseKey)
+	return a.changeKeys(ctx, "primary key change", key, checkUse, (*membership.Cluster).UseKey)
 }
 
 // RemoveKey removes a key that is not the primary key from the keyring of all members. It returns
-// the same errors as [Agent.InstallKey].
+// the same errors as [Agent.InstallKey]. It changes nothing if an alive member encrypts with the key
+// or does not respond; the result then names these members.
 func (a *Agent) RemoveKey(ctx context.Context, key string) (*KeyResult, error) {
-	return a.changeKeys(ctx, "key removal", key, (*membership.Cluster).RemoveKey)
+	return a.changeKeys(ctx, "key removal", key, checkRemove, (*membership.Cluster).RemoveKey)
 }
 
 // ListKeys lists the keys of all members. It returns the same errors as [Agent.InstallKey].
@@ -81,10 +83,12 @@ func (a *Agent) ListKeys(ctx context.Context) (*KeyResult, error) {
 // keyOperation is a method of membership.Cluster that starts a key operation.
 type keyOperation func(c *membership.Cluster, now time.Time, tok membership.Token, key []byte, relay uint8) error
 
-// changeKeys runs a key operation on all members. what names the operation in log lines. Operations
-// run one at a time, even if the caller gives up: members might otherwise apply them in the wrong
-// order.
-func (a *Agent) changeKeys(ctx context.Context, what, key string, operation keyOperation) (*KeyResult, error) {
+// changeKeys runs a key operation on all members if they pass check, which can be nil. what names
+// the operation in log lines. Operations run one at a time, even if the caller gives up: members
+// might otherwise apply them in the wrong order.
+func (a *Agent) changeKeys(ctx context.Context, what, key string, check keyCheck, operation keyOperation) (
+	*KeyResult, error,
+) {
 	raw, err := base64.StdEncoding.DecodeString(key)
 	if err != nil {
 		return nil, err
@@ -95,6 +99,11 @@ func (a *Agent) changeKeys(ctx context.Context, what, key string, operation keyO
 		return nil, ctx.Err()
 	case <-a.stopped:
 		return nil, ErrClosed
+	}
+	if result, err := a.checkKeyChange(ctx, raw, check); err != nil {
+		<-a.keys.changing
+		a.log.Printf(journal.Warn, "agent", "%s not started: %v", what, err)
+		return result, err
 	}
 	reply, err := a.submit(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
 		a.log.Printf(journal.Info, "agent", "Initiating %s", what)

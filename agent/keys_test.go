@@ -105,7 +105,9 @@ func TestKeysAreRotatedUnderTraffic(t *testing.T) {
 				t.Errorf("%s saw %d failures", a.Name(), n)
 			}
 			w.wantLine(a, "[INFO] serf: Received install-key query")
-			w.wantLine(a, "[INFO] serf: Received list-keys query")
+			if n := countLines(a.log, "[INFO] serf: Received list-keys query"); n != 3 {
+				t.Errorf("%s got %d requests for its keys, want two checks and the listing", a.Name(), n)
+			}
 		}
 		w.wantLine(agents[0], "[INFO] agent: Initiating key installation")
 		w.wantLine(agents[1], "[INFO] agent: Initiating primary key change")

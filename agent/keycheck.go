@@ -1,0 +1,132 @@
+package agent
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"serf/agent/journal"
+	"serf/eventbus"
+)
+
+// keyCheckAttempts is how often members are asked for their keys before their silence prevents a
+// change. In a large cluster, some response is often lost.
+const keyCheckAttempts = 2
+
+// A keyCheck returns why a member with this keyring would reject the change of key, with the text
+// that the member would send, or "". If only the other members made the change, they could no
+// longer communicate with it.
+type keyCheck func(ring eventbus.KeyResponse, key string) (objection string)
+
+// checkUse is the keyCheck for a new primary key. A list with a message is truncated, and does not
+// prove that a key is missing.
+func checkUse(ring eventbus.KeyResponse, key string) string {
+	if ring.Message == "" && !slices.Contains(ring.Keys, key) {
+		return "requested key is not in the keyring"
+	}
+	return ""
+}
+
+// checkRemove is the keyCheck for the removal of a key.
+func checkRemove(ring eventbus.KeyResponse, key string) string {
+	if ring.PrimaryKey == key || ring.PrimaryKey == "" && slices.Index(ring.Keys, key) == 0 {
+		return "removing the primary key is not allowed"
+	}
+	return ""
+}
+
+// checkKeyChange returns a result and an error if only some members would make a change. The result
+// names the others. If all would reject it, the change is harmless, and they report their own
+// errors.
+func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) (*KeyResult, error) {
+	if check == nil || a.Keyring().Len() == 0 {
+		return nil, nil
+	}
+	rings, err := a.keyringsOfMembers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	result := &KeyResult{Messages: make(map[string]string)}
+	var failed []string
+	for _, m := range a.Members() {
+		if m.Status == eventbus.StatusFailed {
+			failed = append(failed, journal.QuoteUnprintable(m.Name))
+		}
+		if !isPresent(m) {
+			continue
+		}
+		result.NumNodes++
+		ring, responded := rings[m.Name]
+		if !responded {
+			result.Messages[m.Name] = "no response, so its keys are not known"
+			continue
+		}
+		result.NumResp++
+		if objection := check(ring, base64.StdEncoding.EncodeToString(key)); objection != "" {
+			result.NumErr++
+			result.Messages[m.Name] = objection
+		}
+	}
+	const unchanged = "; no key was changed, because members would be cut off"
+	switch {
+	case result.NumErr == result.NumNodes:
+		return nil, nil
+	case result.NumErr > 0:
+		return result, fmt.Errorf("%d/%d nodes reported failure"+unchanged, result.NumErr, result.NumNodes)
+	case result.NumResp < result.NumNodes:
+		return result, fmt.Errorf("%d/%d nodes reported success"+unchanged, result.NumResp, result.NumNodes)
+	}
+	// Failed members do not prevent the change, as in HashiCorp Serf.
+	if len(failed) > 0 {
+		a.log.Printf(journal.Warn, "agent", "%d failed members miss this key change and may be locked out: %s",
+			len(failed), strings.Join(failed[:min(len(failed), failedNamesMax)], ", "))
+	}
+	return nil, nil
+}
+
+// failedNamesMax limits the names in a log line.
+const failedNamesMax = 20
+
+// keyringsOfMembers returns the keys of each member that responds, by its name.
+func (a *Agent) keyringsOfMembers(ctx context.Context) (map[string]eventbus.KeyResponse, error) {
+	rings := make(map[string]eventbus.KeyResponse)
+	isSilent := func(m *Member) bool {
+		_, responded := rings[m.Name]
+		return isPresent(m) && !responded
+	}
+	for i := 0; i < keyCheckAttempts && slices.ContainsFunc(a.Members(), isSilent); i++ {
+		if err := a.askForKeyrings(ctx, rings); err != nil {
+			return nil, err
+		}
+	}
+	return rings, nil
+}
+
+// askForKeyrings sends the query of ListKeys, and adds the responses to rings.
+func (a *Agent) askForKeyrings(ctx context.Context, rings map[string]eventbus.KeyResponse) error {
+	q := &Query{agent: a, ready: make(chan struct{}, 1)}
+	defer q.Close()
+	_, err := ask(ctx, a, func(l *loop, now time.Time) (eventbus.QueryID, error) {
+		return l.startQuery(now, q, QueryParams{
+			Name: eventbus.QueryListKeys, MembersOnly: true,
+			Payload: eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: []byte{}}),
+		})
+	})
+	for err == nil {
+		var reply Reply
+		if reply, err = q.Next(ctx); err == nil {
+			if ring, invalid := eventbus.DecodeKeyResponse(reply.Payload); invalid == nil {
+				rings[reply.From] = ring
+			}
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
