@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
@@ -41,7 +42,8 @@ type Tokens struct {
 
 	mu      sync.Mutex
 	entries []entry
-	info    os.FileInfo // of the version that was read last, valid or not
+	info    os.FileInfo // of the version that was read last; nil if it had an error
+	problem string      // the error that was reported last
 	checked time.Time
 }
 
@@ -50,8 +52,9 @@ type entry struct {
 	Client
 }
 
-// Load reads the tokens file at path. If a later version of the file is invalid, the old tokens
-// remain, and failed is called with the error.
+// Load reads the tokens file at path. If a later version of the file is invalid or cannot be read,
+// failed, unless it is nil, is called with the error. Only the tokens of its valid lines then
+// remain: a typing error must not keep a removed token valid.
 func Load(path string, failed func(error)) (*Tokens, error) {
 	t := &Tokens{path: path, failed: failed, checked: time.Now()}
 	t.info, _ = os.Stat(path) // before reading, so that a later change is noticed
@@ -88,20 +91,22 @@ func (t *Tokens) reload(now time.Time) {
 	if err == nil && t.info != nil && os.SameFile(info, t.info) && info.Size() == t.info.Size() && info.ModTime().Equal(t.info.ModTime()) {
 		return
 	}
-	var entries []entry
+	t.info, t.entries = info, nil
 	if err == nil {
-		entries, err = readEntries(t.path)
+		t.entries, err = readEntries(t.path)
 	}
-	if err != nil {
-		if t.info != nil { // once for each version
-			t.failed(err)
-		}
-		t.info = nil
+	if err == nil {
+		t.problem = ""
 		return
 	}
-	t.info, t.entries = info, entries
+	t.info = nil // a change of permissions does not show in it
+	if err.Error() != t.problem && t.failed != nil {
+		t.failed(err)
+	}
+	t.problem = err.Error()
 }
 
+// readEntries returns the valid entries of a file, also together with an error.
 func readEntries(path string) ([]entry, error) {
 	text, err := file.ReadText(path, fileBytesMax)
 	if err != nil {
@@ -109,15 +114,16 @@ func readEntries(path string) ([]entry, error) {
 	}
 	entries, err := parseEntries(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		err = fmt.Errorf("%s: %w", path, err)
 	}
-	return entries, nil
+	return entries, err
 }
 
 var clientName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
-// parseEntries reads lines of role, name and token. Errors never contain the token.
-func parseEntries(text string) (entries []entry, err error) {
+// parseEntries reads lines of role, name and token. It returns the valid ones and the first error.
+// Errors contain no field, because the token may be in any of them.
+func parseEntries(text string) (entries []entry, first error) {
 	number := 0
 	for line := range strings.Lines(text) {
 		number++
@@ -126,14 +132,16 @@ func parseEntries(text string) (entries []entry, err error) {
 			continue
 		}
 		e, err := parseEntry(fields)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", number, err)
-		}
-		if entries = append(entries, e); len(entries) > entriesMax {
-			return nil, fmt.Errorf("more than %d tokens", entriesMax)
+		switch {
+		case err != nil:
+			first = cmp.Or(first, fmt.Errorf("line %d: %w", number, err))
+		case len(entries) == entriesMax:
+			return entries, fmt.Errorf("more than %d tokens", entriesMax)
+		default:
+			entries = append(entries, e)
 		}
 	}
-	return entries, nil
+	return entries, first
 }
 
 func parseEntry(fields []string) (e entry, err error) {
@@ -141,17 +149,19 @@ func parseEntry(fields []string) (e entry, err error) {
 		return e, fmt.Errorf("%d fields: want role, name and token", len(fields))
 	}
 	if e.Role, err = ParseRole(fields[0]); err != nil {
-		return e, err
+		return e, errors.New("invalid role in the first field: want none, metrics, read, event or operator")
 	}
 	if e.Name = fields[1]; !clientName.MatchString(e.Name) {
-		return e, fmt.Errorf("invalid name %q: want 1 to 64 letters, digits, dots, dashes and underscores", e.Name)
+		return e, errors.New("invalid name in the second field: want 1 to 64 letters, digits, dots, dashes and underscores")
 	}
 	if text, isHash := strings.CutPrefix(fields[2], hashPrefix); isHash {
 		hash, err := hex.DecodeString(text)
 		if err != nil || len(hash) != sha256.Size {
 			return e, errors.New("invalid hash: want sha256: and 64 hexadecimal digits")
 		}
-		copy(e.hash[:], hash)
+		if copy(e.hash[:], hash); e.hash == sha256.Sum256(nil) || e.hash == sha256.Sum256([]byte("\n")) {
+			return e, errors.New("invalid hash: it is that of an empty token")
+		}
 		return e, nil
 	}
 	if err := CheckToken(fields[2]); err != nil {

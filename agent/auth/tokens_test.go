@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -41,9 +43,12 @@ func TestTokensHaveRoles(t *testing.T) {
 func TestInvalidTokensFilesAreRejected(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tokens")
 	for text, want := range map[string]string{
-		"event ci":                                 "line 1: 2 fields",
-		"\nadmin ci " + token:                      `line 2: invalid role "admin"`,
-		"event ci/1 " + token:                      `line 1: invalid name "ci/1"`,
+		"event ci":                "line 1: 2 fields",
+		"\nadmin ci " + token:     "line 2: invalid role",
+		"event ci/1 " + token:     "line 1: invalid name",
+		token + " ci event":       "line 1: invalid role",
+		"event " + token + "= ci": "line 1: invalid name",
+		fmt.Sprintf("event ci sha256:%x", sha256.Sum256(nil)): "empty token",
 		"event ci short":                           "line 1: a token has 5 characters",
 		"event ci sha256:abc":                      "line 1: invalid hash",
 		"event ci K\u00f6ln" + token:               "line 1: a token contains characters",
@@ -76,11 +81,17 @@ func TestChangedFileIsReadAgain(t *testing.T) {
 		t.Errorf("after a change: got role %v, want operator", got)
 	}
 	write(t, path, "broken")
-	if got := role(); got != Operator || len(failures) != 1 {
-		t.Errorf("with an invalid file: got role %v and errors %v, want operator and one error", got, failures)
+	if got := role(); got != None || len(failures) != 1 {
+		t.Errorf("with an invalid file: got role %v and errors %v, want none and one error", got, failures)
 	}
 	if role(); len(failures) != 1 {
 		t.Errorf("the same version was reported %d times", len(failures))
+	}
+	_ = os.Remove(path)
+	role()
+	write(t, path, "broken again\nread alice "+token+"\n")
+	if got := role(); got != Read || len(failures) != 3 {
+		t.Errorf("with a deleted and then an invalid file: got role %v and errors %v, want read and three", got, failures)
 	}
 	write(t, path, "event alice "+token+"\n")
 	if got := role(); got != Event {
