@@ -2,36 +2,78 @@ package rpc
 
 import (
 	"cmp"
+	"errors"
 	"net"
 	"net/netip"
 	"strconv"
 
 	"serf/agent/auth"
+	"serf/agent/internal/control"
+	"serf/agent/journal"
 )
 
-// clientOf returns the client that a token belongs to.
-func (s *Server) clientOf(token string) (auth.Client, bool) {
+func (c *conn) runAuth(seq uint64, body []byte) error {
+	q, err := decodeAuth(body)
+	if err != nil {
+		return err
+	}
+	var grant control.Grant
+	if cfg := &c.server.cfg; q.AuthKey == "" && cfg.AuthKey == "" && !cfg.AuthRequired {
+		grant = c.anonymous()
+	} else {
+		grant, err = c.server.gate.Admit(c.ctx, c.origin, q.AuthKey, c.noteWrongToken)
+	}
 	switch {
-	case token == "" && s.cfg.AuthKey == "":
-		return auth.Client{Role: s.anonymousRole()}, !s.cfg.AuthRequired
-	case auth.Equal(token, s.cfg.AuthKey):
-		return auth.Client{Name: "rpc_auth", Role: auth.Operator}, true
+	case errors.Is(err, auth.ErrTooManyGuesses):
+		return c.reply(seq, err.Error())
+	case errors.Is(err, control.ErrWrongToken):
+		return c.reply(seq, textAuthInvalid)
+	case err != nil:
+		return err
 	}
-	if s.cfg.Tokens == nil {
-		return auth.Client{}, false
-	}
-	return s.cfg.Tokens.Find(token)
+	c.authed, c.grant = true, grant
+	c.checkLogin()
+	return c.reply(seq, "")
 }
 
-// role returns the role of the client, which has been admitted.
-func (c *conn) role() auth.Role {
-	if c.authed {
-		return c.client.Role
+func (c *conn) noteWrongToken() {
+	c.server.counters.wrongTokens.Add(1)
+	why := ""
+	if c.server.cfg.AuthKey == "" && c.server.cfg.Tokens == nil {
+		why = "; this agent does not require one"
 	}
-	return c.server.anonymousRole()
+	c.limited("auth", journal.Warn, "Client %s sent an invalid authentication token%s", c.peer, why)
 }
 
-func (s *Server) anonymousRole() auth.Role { return cmp.Or(s.cfg.Anonymous, auth.Operator) }
+// anonymous returns the rights of the client if it is admitted without a token.
+func (c *conn) anonymous() control.Grant {
+	cfg := &c.server.cfg
+	role := cmp.Or(cfg.Anonymous, auth.Operator)
+	if cfg.OtherUsers != auth.None && cfg.OtherUsers < role && !isOwner(c.net) {
+		role = cfg.OtherUsers
+	}
+	return control.Anonymous(role)
+}
+
+// isOwner reports whether the client is a process of root or of the agent's user.
+func isOwner(nc net.Conn) bool {
+	p, isSocket := nc.RemoteAddr().(process)
+	if !isSocket {
+		p = processOfTCP(nc)
+	}
+	return p.known && control.IsOwner(p.uid)
+}
+
+// forbid rejects a request whose role is too low. Clients of HashiCorp Serf read the body of a
+// reply after this error, too.
+func (c *conn) forbid(h requestHeader, cmd command) error {
+	role := cmd.op.Role()
+	c.limited("role", journal.Warn, "Client %s (%s) needs the role %v for %s", c.peer, c.grant.Name, role, h.Command)
+	if cmd.fail == nil {
+		return c.reply(h.Seq, textForbidden+role.String())
+	}
+	return cmd.fail(c, h.Seq, textForbiddenWithBody+role.String())
+}
 
 // Origin identifies a client for limits: by its IPv4 address, its IPv6 network, or the user of a
 // Unix socket. It returns "" if nothing is known.

@@ -17,6 +17,7 @@ func TestTokensAreComparedInConstantTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	files = append(files, "../internal/control/gate.go")
 	compared, positions := 0, token.NewFileSet()
 	for _, path := range files {
 		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "client") {
@@ -26,7 +27,7 @@ func TestTokensAreComparedInConstantTime(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		names := []string{"AuthKey", "token"}
+		names := []string{"AuthKey", "OperatorToken", "token"}
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.BinaryExpr:

@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"serf/agent/internal/control"
 )
 
 const (
@@ -54,7 +56,7 @@ func (c *conn) execute(cmd command, seq uint64, body []byte) error {
 	case <-c.ctx.Done():
 		return c.ctx.Err()
 	}
-	body = bytes.Clone(body)
+	body, grant := bytes.Clone(body), c.grant
 	earlier, answered := c.background.latest[cmd.kind], make(chan struct{})
 	c.background.latest[cmd.kind] = answered
 	c.background.running.Go(func() {
@@ -63,7 +65,9 @@ func (c *conn) execute(cmd command, seq uint64, body []byte) error {
 		if earlier != nil {
 			<-earlier
 		}
-		if err := cmd.run(c, seq, body); err != nil {
+		if !grant.Allows(cmd.op) { // the earlier requests can take minutes
+			c.closeWith(control.ErrRevoked)
+		} else if err := cmd.run(c, seq, body); err != nil {
 			c.closeWith(err)
 		}
 	})

@@ -141,6 +141,14 @@ func (c *Client) MembersFiltered(ctx context.Context, tags map[string]string, st
 	return c.members(ctx, request{command: "members-filtered", body: body})
 }
 
+// MembersStrict is like MembersFiltered, but returns a *RemoteError instead of a doubtful list: see
+// [agent.RatedView.Doubt]. Older agents reject it as an unsupported command and close the
+// connection.
+func (c *Client) MembersStrict(ctx context.Context, tags map[string]string, status, name string) ([]Member, error) {
+	body := appendFilter(nil, filterRequest{Name: name, Status: status, Tags: tags})
+	return c.members(ctx, request{command: "members-strict", body: body})
+}
+
 func (c *Client) members(ctx context.Context, q request) ([]Member, error) {
 	q.reply, q.timeout = true, c.timeout
 	body, err := c.call(ctx, q)

@@ -2,13 +2,9 @@ package rpc
 
 import (
 	"context"
-	"errors"
-	"time"
 
-	"serf/agent/auth"
+	"serf/agent/internal/control"
 	"serf/agent/journal"
-	"serf/eventbus"
-	"serf/swim/msgpack"
 )
 
 // command describes how a request is executed.
@@ -17,39 +13,42 @@ type command struct {
 	body bool
 	// beforeAuth reports whether the command is allowed before authentication.
 	beforeAuth bool
-	// role is what the client needs. The zero value means that every role is sufficient.
-	role auth.Role
+	// op determines the role that the client needs.
+	op control.Operation
 	// kind is set for commands that wait for other members; they run in the background. Changing
 	// tags is not one of them, because the next request must already show the new tags.
 	kind kind
 	// run executes the request and sends the reply. An error ends the connection.
 	run func(c *conn, seq uint64, body []byte) error
+	// fail sends an error with an empty body. It is nil if the reply has no body.
+	fail func(c *conn, seq uint64, text string) error
 }
 
 // commands are all commands of the protocol.
 var commands = map[string]command{
 	"handshake":        {body: true, beforeAuth: true, run: (*conn).runHandshake},
 	"auth":             {body: true, beforeAuth: true, run: (*conn).runAuth},
-	"members":          {role: auth.Read, run: (*conn).runMembers},
-	"members-filtered": {role: auth.Read, body: true, run: (*conn).runMembersFiltered},
-	"join":             {role: auth.Operator, body: true, kind: kindJoin, run: (*conn).runJoin},
-	"leave":            {role: auth.Operator, run: (*conn).runLeave},
-	"force-leave":      {role: auth.Operator, body: true, kind: kindLeave, run: (*conn).runForceLeave},
-	"stats":            {role: auth.Read, run: (*conn).runStats},
+	"members":          {op: control.ReadMembers, run: (*conn).runMembers, fail: (*conn).failMembers},
+	"members-filtered": {op: control.ReadMembers, body: true, run: (*conn).runMembersFiltered, fail: (*conn).failMembers},
+	"members-strict":   {op: control.ReadMembers, body: true, run: (*conn).runMembersStrict, fail: (*conn).failMembers},
+	"join":             {op: control.Join, body: true, kind: kindJoin, run: (*conn).runJoin, fail: (*conn).failJoin},
+	"leave":            {op: control.Leave, run: (*conn).runLeave},
+	"force-leave":      {op: control.ForceLeave, body: true, kind: kindLeave, run: (*conn).runForceLeave},
+	"stats":            {op: control.ReadStats, run: (*conn).runStats, fail: (*conn).failStats},
 	"stop":             {body: true, run: (*conn).runStop},
-	"event":            {role: auth.Event, body: true, run: (*conn).runEvent},
-	"tags":             {role: auth.Operator, body: true, run: (*conn).runTags},
-	"stream":           {role: auth.Read, body: true, run: (*conn).runStream},
-	"monitor":          {role: auth.Operator, body: true, run: (*conn).runMonitor},
-	"query":            {role: auth.Event, body: true, run: (*conn).runQuery},
-	"respond":          {role: auth.Event, body: true, run: (*conn).runRespond},
-	"install-key":      {role: auth.Operator, body: true, kind: kindKeys, run: (*conn).runInstallKey},
-	"use-key":          {role: auth.Operator, body: true, kind: kindKeys, run: (*conn).runUseKey},
-	"remove-key":       {role: auth.Operator, body: true, kind: kindKeys, run: (*conn).runRemoveKey},
-	"list-keys":        {role: auth.Operator, kind: kindKeys, run: (*conn).runListKeys},
-	"doctor":           {role: auth.Operator, body: true, run: (*conn).runDoctor},
-	"recent-events":    {role: auth.Read, run: (*conn).runRecentEvents},
-	"get-coordinate":   {role: auth.Read, body: true, run: (*conn).runCoordinate},
+	"event":            {op: control.SendEvent, body: true, run: (*conn).runEvent},
+	"tags":             {op: control.ChangeTags, body: true, run: (*conn).runTags},
+	"stream":           {op: control.ReadEvents, body: true, run: (*conn).runStream},
+	"monitor":          {op: control.ReadLog, body: true, run: (*conn).runMonitor},
+	"query":            {op: control.SendQuery, body: true, run: (*conn).runQuery},
+	"respond":          {op: control.SendQuery, body: true, run: (*conn).runRespond},
+	"install-key":      {op: control.ManageKeys, body: true, kind: kindKeys, run: (*conn).runInstallKey, fail: (*conn).failKeys},
+	"use-key":          {op: control.ManageKeys, body: true, kind: kindKeys, run: (*conn).runUseKey, fail: (*conn).failKeys},
+	"remove-key":       {op: control.ManageKeys, body: true, kind: kindKeys, run: (*conn).runRemoveKey, fail: (*conn).failKeys},
+	"list-keys":        {op: control.ManageKeys, kind: kindKeys, run: (*conn).runListKeys, fail: (*conn).failKeys},
+	"doctor":           {op: control.RunDoctor, body: true, run: (*conn).runDoctor},
+	"recent-events":    {op: control.ReadEvents, run: (*conn).runRecentEvents},
+	"get-coordinate":   {op: control.ReadMembers, body: true, run: (*conn).runCoordinate, fail: (*conn).failCoordinate},
 }
 
 func (c *conn) runHandshake(seq uint64, body []byte) error {
@@ -67,75 +66,6 @@ func (c *conn) runHandshake(seq uint64, body []byte) error {
 	return c.reply(seq, "")
 }
 
-func (c *conn) runAuth(seq uint64, body []byte) error {
-	q, err := decodeAuth(body)
-	if err != nil {
-		return err
-	}
-	var client auth.Client
-	isWrong := false
-	ok, err := c.server.cfg.Limiter.Check(c.ctx, c.origin, q.AuthKey, func() (ok bool) {
-		client, ok = c.server.clientOf(q.AuthKey)
-		isWrong = !ok
-		return ok
-	})
-	if isWrong {
-		c.noteWrongToken()
-	}
-	switch {
-	case errors.Is(err, auth.ErrTooManyGuesses):
-		return c.reply(seq, err.Error())
-	case err != nil:
-		return err
-	case !ok:
-		return c.reply(seq, textAuthInvalid)
-	}
-	c.authed, c.client = true, client
-	c.checkLogin()
-	return c.reply(seq, "")
-}
-
-func (c *conn) noteWrongToken() {
-	c.server.counters.wrongTokens.Add(1)
-	why := ""
-	if c.server.cfg.AuthKey == "" && c.server.cfg.Tokens == nil {
-		why = "; this agent does not require one"
-	}
-	c.limited("auth", journal.Warn, "Client %s sent an invalid authentication token%s", c.peer, why)
-}
-
-func (c *conn) runMembers(seq uint64, _ []byte) error {
-	return c.replyMembers(seq, "", c.server.backend.Members())
-}
-
-func (c *conn) runMembersFiltered(seq uint64, body []byte) error {
-	q, err := decodeFilter(body)
-	if err != nil {
-		return err
-	}
-	f, err := newFilter(q)
-	if err != nil {
-		return c.replyMembers(seq, textRegexFailed+err.Error(), nil)
-	}
-	members, err := f.pass(c.ctx, c.server.backend.Members(), time.Now)
-	if err != nil {
-		return c.replyMembers(seq, textFilterCostly+err.Error(), nil)
-	}
-	return c.replyMembers(seq, "", members)
-}
-
-// replyMembers sends members or an error.
-func (c *conn) replyMembers(seq uint64, failure string, members []*eventbus.Member) error {
-	return c.replyWith(seq, failure, func(p *chunkWriter) {
-		p.buf = msgpack.AppendStr8String(msgpack.AppendMap(p.buf, 1), "Members")
-		p.buf = msgpack.AppendArray(p.buf, len(members))
-		for _, m := range members {
-			p.buf = appendMember(p.buf, m)
-			p.flushFull()
-		}
-	})
-}
-
 func (c *conn) runJoin(seq uint64, body []byte) error {
 	q, err := decodeJoin(body)
 	if err != nil {
@@ -145,6 +75,10 @@ func (c *conn) runJoin(seq uint64, body []byte) error {
 	return c.replyWith(seq, errorText(err), func(p *chunkWriter) {
 		p.buf = appendJoinReply(p.buf, joinReply{Num: int64(n)})
 	})
+}
+
+func (c *conn) failJoin(seq uint64, text string) error {
+	return c.replyWith(seq, text, func(p *chunkWriter) { p.buf = appendJoinReply(p.buf, joinReply{}) })
 }
 
 func (c *conn) runForceLeave(seq uint64, body []byte) error {
@@ -174,11 +108,12 @@ func (c *conn) runLeave(seq uint64, _ []byte) error {
 }
 
 func (c *conn) runStats(seq uint64, _ []byte) error {
-	stats := c.server.Stats()
-	if c.role() < auth.Operator {
-		delete(stats, "event_handlers") // scripts can contain secrets
-	}
+	stats := c.grant.VisibleStats(c.server.Stats())
 	return c.replyWith(seq, "", func(p *chunkWriter) { p.buf = appendStats(p.buf, stats) })
+}
+
+func (c *conn) failStats(seq uint64, text string) error {
+	return c.replyWith(seq, text, func(p *chunkWriter) { p.buf = appendStats(p.buf, nil) })
 }
 
 func errorText(err error) string {

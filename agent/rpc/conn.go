@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"serf/agent/auth"
+	"serf/agent/internal/control"
 	"serf/agent/journal"
 )
 
@@ -37,7 +37,7 @@ type conn struct {
 	unauthenticated atomic.Bool        // shared; not logged in yet
 	handshakeDone   bool
 	authed          bool
-	client          auth.Client   // after authentication
+	grant           control.Grant // that of clients without a token until auth
 	buf             []byte        // of the request being read
 	left            func()        // set when a leave was carried out
 	closed          chan struct{} // shared; closed when left has returned, too
@@ -54,6 +54,7 @@ func newConn(s *Server, nc net.Conn, number uint64) *conn {
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.unauthenticated.Store(true)
 	c.peer, c.origin = nc.RemoteAddr().String(), Origin(nc.RemoteAddr())
+	c.grant = c.anonymous()
 	return c
 }
 
@@ -112,24 +113,20 @@ func (c *conn) serveOne() error {
 	}
 	c.server.commands.Add(1)
 	cmd, known := commands[h.Command]
-	if h.Command == "doctor" && c.server.cfg.Doctor == nil || h.Command == "recent-events" && c.server.cfg.RecentEvents == nil {
-		known = false
-	}
 	switch {
 	case !c.handshakeDone && h.Command != "handshake":
 		return c.refuse(h.Seq, textHandshakeRequired)
 	case c.needsAuth() && !cmd.beforeAuth:
 		return c.demandAuth(h.Seq, cmd)
-	case !known:
+	case !known || !c.server.supports(h.Command):
 		return c.refuse(h.Seq, textUnsupportedCommand)
 	}
 	body, err := c.readBody(cmd)
 	if err != nil {
 		return err
 	}
-	if c.role() < cmd.role {
-		c.limited("role", journal.Warn, "Client %s (%s) needs the role %v for %s", c.peer, c.client.Name, cmd.role, h.Command)
-		return c.reply(h.Seq, textForbidden+cmd.role.String())
+	if !c.grant.Allows(cmd.op) {
+		return c.forbid(h, cmd)
 	}
 	return c.run(cmd, h.Seq, body)
 }

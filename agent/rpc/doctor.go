@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"serf/agent/doctor"
+	"serf/agent/internal/control"
 	"serf/swim/msgpack"
 )
 
@@ -32,9 +33,12 @@ func (c *conn) runDoctor(seq uint64, body []byte) error {
 		cancel()
 		return err
 	}
-	c.start(seq, new(atomic.Int64), func(context.Context) error {
+	c.start(seq, control.RunDoctor, new(atomic.Int64), func(ctx context.Context) error {
 		defer cancel()
 		for check := range checks {
+			if ctx.Err() != nil {
+				return nil
+			}
 			if err := c.sendCheck(seq, check); err != nil {
 				return err
 			}

@@ -26,6 +26,10 @@ const (
 	textTooManyStreams     = "Too many streams on this connection (limit %d)"
 	textTLSRequired        = "This agent speaks TLS only"
 	textTooManyQueries     = "Too many queries on this connection (limit %d)"
+
+	// textForbiddenWithBody is followed by a body, unlike textForbidden. The texts differ, so that
+	// clients and agents of all versions agree on where the reply ends.
+	textForbiddenWithBody = "Permission denied: the command requires the role "
 )
 
 // endsRequest reports whether a reply with the error text has no body, whatever the command.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/control"
 	"serf/eventbus"
 )
 
@@ -65,7 +66,7 @@ func (c *conn) runQuery(seq uint64, body []byte) error {
 		}
 		return err
 	}
-	c.start(seq, &c.stats.queries, func(ctx context.Context) error {
+	c.start(seq, control.SendQuery, &c.stats.queries, func(ctx context.Context) error {
 		defer answers.Close()
 		return c.sendAnswers(ctx, seq, answers, q.NoDelay)
 	})

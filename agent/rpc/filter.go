@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"serf/agent/internal/control"
 	"serf/eventbus"
 	"serf/swim/msgpack"
 )
@@ -133,7 +134,7 @@ func (f *filter) pass(ctx context.Context, members []*eventbus.Member, now func(
 			return nil, ctx.Err()
 		}
 		if now().Sub(began) > filterTimeMax && i < len(members)-1 {
-			return nil, fmt.Errorf("matching took more than %v after %d of %d members", filterTimeMax, i+1, len(members))
+			return nil, fmt.Errorf("%w than %v after %d of %d members", control.ErrSlowFilter, filterTimeMax, i+1, len(members))
 		}
 	}
 	return passed, nil

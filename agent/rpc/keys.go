@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"maps"
 
 	"serf/agent"
@@ -38,6 +39,10 @@ func (c *conn) runListKeys(seq uint64, _ []byte) error {
 	return c.replyKeys(seq, result, err, true)
 }
 
+func (c *conn) failKeys(seq uint64, text string) error {
+	return c.replyKeys(seq, nil, errors.New(text), false)
+}
+
 // replyKeys sends result, which may be nil. list adds the keys.
 func (c *conn) replyKeys(seq uint64, result *agent.KeyResult, err error, list bool) error {
 	if result == nil {
@@ -68,4 +73,8 @@ func (c *conn) runCoordinate(seq uint64, body []byte) error {
 	}
 	at, ok := c.server.backend.Coordinate(q.Node)
 	return c.replyWith(seq, "", func(p *chunkWriter) { p.buf = appendCoordinateReply(p.buf, coordinateReply{at, ok}) })
+}
+
+func (c *conn) failCoordinate(seq uint64, text string) error {
+	return c.replyWith(seq, text, func(p *chunkWriter) { p.buf = appendCoordinateReply(p.buf, coordinateReply{}) })
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"serf/agent/internal/control"
 	"serf/agent/journal"
 	"serf/swim/msgpack"
 )
@@ -29,7 +30,7 @@ func (c *conn) runMonitor(seq uint64, body []byte) error {
 		m.lines.Close()
 		return err
 	}
-	c.subscriptions.monitor = c.start(seq, &c.stats.monitors, m.run)
+	c.subscriptions.monitor = c.start(seq, control.ReadLog, &c.stats.monitors, m.run)
 	return nil
 }
 

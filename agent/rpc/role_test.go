@@ -3,6 +3,7 @@ package rpc
 import (
 	"errors"
 	"maps"
+	"net"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -13,6 +14,7 @@ import (
 	"serf/agent"
 	"serf/agent/auth"
 	"serf/agent/doctor"
+	"serf/agent/journal"
 	"serf/sim/testutil"
 )
 
@@ -75,7 +77,7 @@ func TestTokensHaveRoles(t *testing.T) {
 func TestEveryCommandRequiresItsRole(t *testing.T) {
 	want := map[auth.Role][]string{
 		auth.None:  {"auth", "handshake", "stop"},
-		auth.Read:  {"get-coordinate", "members", "members-filtered", "recent-events", "stats", "stream"},
+		auth.Read:  {"get-coordinate", "members", "members-filtered", "members-strict", "recent-events", "stats", "stream"},
 		auth.Event: {"event", "query", "respond"},
 		auth.Operator: {
 			"doctor", "force-leave", "install-key", "join", "leave", "list-keys", "monitor", "remove-key", "tags", "use-key",
@@ -83,25 +85,26 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 	}
 	got := make(map[auth.Role][]string)
 	for _, name := range slices.Sorted(maps.Keys(commands)) {
-		got[commands[name].role] = append(got[commands[name].role], name)
+		role := commands[name].op.Role()
+		got[role] = append(got[role], name)
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	for role := auth.Read; role <= auth.Operator; role++ {
 		_, addr := startServer(t, &fakeBackend{}, ServerConfig{Tokens: tokenWithRole(t, role-1), Doctor: new(doctor.Doctor),
-			RecentEvents: func() []agent.RecentEvent { return nil }})
+			RecentEvents: func() []agent.RecentEvent { return nil }, RatedView: func() agent.RatedView { return agent.RatedView{} }})
 		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
 		for _, name := range want[role] {
-			q := request{command: name, timeout: c.timeout}
+			q := request{command: name, reply: commands[name].fail != nil, timeout: c.timeout}
 			if commands[name].body {
 				q.body = []byte(emptyMap)
 			}
-			if _, err := c.call(t.Context(), q); err == nil || !strings.HasSuffix(err.Error(), textForbidden+role.String()) {
+			if _, err := c.call(t.Context(), q); err == nil || !strings.HasSuffix(err.Error(), "requires the role "+role.String()) {
 				t.Errorf("%s with the role %v: got error %v, want that it requires %v", name, role-1, err, role)
 			}
 		}
@@ -124,28 +127,42 @@ func tokenWithRole(t *testing.T, role auth.Role) *auth.Tokens {
 	return tokens
 }
 
-func TestConnectedClientsKeepTheirRoleWhenTheFileChanges(t *testing.T) {
+func TestConnectedClientsLoseTheirRights(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tokens")
-	write := func(text string) {
-		t.Helper()
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	write("event alice " + roleToken + "\n")
+	testutil.WriteFile(t, path, "operator alice "+roleToken+"\n")
 	tokens, err := auth.Load(path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	backend := &fakeBackend{members: manyMembers(1), event: func(string, []byte, bool) error { return nil }}
-	_, addr := startServer(t, backend, ServerConfig{Tokens: tokens})
-	c := dialClient(t, addr, roleToken)
-	write("read alice " + roleToken + "\n")
-	testutil.Eventually(t, "new clients have the new role", func() bool {
-		err := dialClient(t, addr, roleToken).UserEvent(t.Context(), "deploy", nil, false)
-		return err != nil && strings.Contains(err.Error(), textForbidden)
-	})
-	if err := c.UserEvent(t.Context(), "deploy", nil, false); err != nil {
-		t.Errorf("the connected client: %v", err)
+	_, addr := startServer(t, backend, ServerConfig{Tokens: tokens, Log: journal.New(journal.Options{})})
+	idle, monitor := dialClient(t, addr, roleToken), dialClient(t, addr, roleToken)
+	if _, err := monitor.Monitor(t.Context(), "ERR"); err != nil {
+		t.Fatal(err)
+	}
+	testutil.WriteFile(t, path, "read alice "+roleToken+"\n")
+	<-monitor.done
+	if err := idle.UserEvent(t.Context(), "deploy", nil, false); err == nil || !strings.Contains(err.Error(), textForbidden) {
+		t.Errorf("event after the role was lowered: got %v", err)
+	}
+	if _, err := idle.Members(t.Context()); err != nil {
+		t.Errorf("members after the role was lowered: %v", err)
+	}
+}
+
+func TestOtherHostsAreOtherUsers(t *testing.T) {
+	client, server := net.Pipe()
+	defer client.Close()
+	s := NewServer(&fakeBackend{}, ServerConfig{OtherUsers: auth.Event})
+	for remote, want := range map[net.Addr]auth.Role{
+		&net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}: auth.Event,
+		process{}: auth.Event,
+		process{known: true, uid: os.Geteuid() + 1}: auth.Event,
+		process{known: true, uid: os.Geteuid()}:     auth.Operator,
+		process{known: true}:                        auth.Operator,
+	} {
+		if got := newConn(s, testutil.ConnFrom{Conn: server, Remote: remote}, 1).grant.Role(); got != want {
+			t.Errorf("%v: got the role %v, want %v", remote, got, want)
+		}
 	}
 }

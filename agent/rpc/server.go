@@ -12,6 +12,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/auth"
+	"serf/agent/internal/control"
 	"serf/agent/journal"
 )
 
@@ -25,7 +26,11 @@ type ServerConfig struct {
 	AuthRequired bool
 	// Anonymous is the role of clients that are admitted without a token; None means Operator.
 	Anonymous auth.Role
-	// Tokens are further tokens, each with a role. AuthKey has the role operator.
+	// OtherUsers is the highest role of clients without a token, except processes of root and of
+	// the agent's user on this host. Only Linux reveals the user. None means no limit.
+	OtherUsers auth.Role
+	// Tokens are further tokens, each with a role. AuthKey has the role operator. Connected clients
+	// follow changes of the file. If a subscription is no longer allowed, its connection ends.
 	Tokens *auth.Tokens
 	// Limiter delays clients with wrong tokens; nil means one of its own.
 	Limiter *auth.Limiter
@@ -45,11 +50,15 @@ type ServerConfig struct {
 	// RecentEvents returns the user events and queries for the command recent-events, usually those
 	// of [agent.Agent.RecentEvents]; nil means that it is not supported.
 	RecentEvents func() []agent.RecentEvent
+	// RatedView returns the view for the command members-strict and the group "view" of the stats,
+	// usually [agent.Agent.RatedView]; nil means that they are not supported.
+	RatedView func() agent.RatedView
 	// ConnsMax limits the connections; 0 means 512.
 	ConnsMax int
 	// StreamsMax limits the streams of one connection; 0 means 64.
 	StreamsMax int
-	// QueriesMax limits the running queries of one connection; 0 means 64.
+	// QueriesMax limits the running queries of one connection; 0 means 1024, which is also the
+	// limit of the agent.
 	QueriesMax int
 	// EventsMax limits the events that are buffered for each stream. Above it, the oldest are
 	// dropped and counted. 0 means 4096, because events that waited for an earlier one arrive
@@ -76,6 +85,8 @@ const (
 type Server struct {
 	backend  Backend
 	cfg      ServerConfig
+	gate     control.Gate
+	load     *control.Load
 	ctx      context.Context
 	cancel   context.CancelFunc
 	running  sync.WaitGroup // Serve and conns; Add under mu while open
@@ -115,7 +126,7 @@ func NewServer(backend Backend, cfg ServerConfig) *Server {
 	}
 	setDefault(&cfg.ConnsMax, 512)
 	setDefault(&cfg.StreamsMax, 64)
-	setDefault(&cfg.QueriesMax, 64)
+	setDefault(&cfg.QueriesMax, 1024)
 	setDefault(&cfg.EventsMax, 4096)
 	setDefault(&cfg.LinesMax, 512)
 	setDefault(&cfg.LoginTimeout, 10*time.Second)
@@ -124,11 +135,35 @@ func NewServer(backend Backend, cfg ServerConfig) *Server {
 	s := &Server{
 		backend:   backend,
 		cfg:       cfg,
+		gate:      control.Gate{OperatorToken: cfg.AuthKey, Tokens: cfg.Tokens, Limiter: cfg.Limiter},
+		load:      control.NewLoad(),
 		listeners: make(map[net.Listener]struct{}),
 		conns:     make(map[*conn]struct{}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
+}
+
+// supports reports false for a command that needs a missing part of the configuration.
+func (s *Server) supports(command string) bool {
+	switch command {
+	case "doctor":
+		return s.cfg.Doctor != nil
+	case "recent-events":
+		return s.cfg.RecentEvents != nil
+	case "members-strict":
+		return s.cfg.RatedView != nil
+	}
+	return true
+}
+
+// overloaded counts and logs an error of s.load, and returns its text.
+func (s *Server) overloaded(err error) string {
+	if errors.Is(err, control.ErrOverloaded) {
+		s.counters.overloaded.Add(1)
+		s.cfg.Log.PrintfLimited("rpc load", journal.Warn, component, "Rejecting a request for members: too many are waiting")
+	}
+	return err.Error()
 }
 
 func setDefault[T int | time.Duration](v *T, value T) {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 
+	"serf/agent/internal/control"
 	"serf/agent/journal"
 )
 
@@ -67,6 +68,8 @@ func (c *conn) logClose(err error) {
 	case errors.As(err, new(stalledError)):
 		c.server.counters.stalled.Add(1)
 		c.limited("stalled", journal.Warn, "Closing client %s: %v", c.peer, err)
+	case errors.Is(err, control.ErrRevoked):
+		c.limited("revoked", journal.Warn, "Closing client %s: %v", c.peer, err)
 	case errors.Is(err, ErrTooLarge):
 		c.server.counters.tooLarge.Add(1)
 		c.limited("large", journal.Warn, "Closing client %s: request refused: %v", c.peer, err)

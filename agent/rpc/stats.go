@@ -19,6 +19,7 @@ type counters struct {
 	tooLarge              atomic.Uint64 // requests above the size limit
 	bad                   atomic.Uint64 // invalid or incomplete requests
 	subscriptionsRejected atomic.Uint64 // streams, monitors and queries above their limits
+	overloaded            atomic.Uint64 // requests that have waited too long for others
 	stalled               atomic.Uint64 // clients closed because they did not read
 	droppedEvents         atomic.Uint64 // events that slow clients missed
 	droppedLines          atomic.Uint64 // log lines that slow clients missed
@@ -35,6 +36,7 @@ func (t *counters) each(yield func(name string, n uint64)) {
 	yield("requests_too_large", t.tooLarge.Load())
 	yield("requests_bad", t.bad.Load())
 	yield("feeds_refused", t.subscriptionsRejected.Load())
+	yield("requests_overloaded", t.overloaded.Load())
 	yield("stalled_clients", t.stalled.Load())
 	yield("dropped_events", t.droppedEvents.Load())
 	yield("dropped_lines", t.droppedLines.Load())
@@ -61,9 +63,9 @@ func (l *connStats) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// Stats returns what "serf info" shows: the statistics of the backend and two more groups. rpc has
+// Stats returns what "serf info" shows: the statistics of the backend and further groups. rpc has
 // the counters of the server that are not zero, and rpc_clients a row for each client that has
-// subscriptions or missed records.
+// subscriptions or missed records. The group view has the quality of the view.
 func (s *Server) Stats() map[string]map[string]string {
 	own := map[string]string{"protocol": strconv.Itoa(protocolVersion)}
 	if s.cfg.Build != "" {
@@ -92,6 +94,10 @@ func (s *Server) Stats() map[string]map[string]string {
 		all = make(map[string]map[string]string)
 	}
 	all["rpc"] = own
+	if s.cfg.RatedView != nil {
+		view := s.cfg.RatedView()
+		all["view"] = map[string]string{"state": view.Quality.String(), "missing_members": strconv.Itoa(len(view.Missing))}
+	}
 	if len(clients) > 0 {
 		all["rpc_clients"] = clients
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"serf/agent/internal/control"
 	"serf/eventbus"
 )
 
@@ -32,7 +33,7 @@ func (c *conn) runStream(seq uint64, body []byte) error {
 	if c.subscriptions.streams == nil {
 		c.subscriptions.streams = make(map[uint64]*subscription)
 	}
-	c.subscriptions.streams[seq] = c.start(seq, &c.stats.streams, s.run)
+	c.subscriptions.streams[seq] = c.start(seq, control.ReadEvents, &c.stats.streams, s.run)
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"serf/agent/internal/control"
 	"serf/agent/journal"
 )
 
@@ -38,9 +39,10 @@ func (f *subscriptions) wait() { f.running.Wait() }
 const firstRecordDelay = 5 * time.Millisecond
 
 // start runs f in the background, firstRecordDelay after the reply. An error of f ends the
-// connection. gauge counts the running ones.
-func (c *conn) start(seq uint64, gauge *atomic.Int64, f func(ctx context.Context) error) *subscription {
-	ctx, cancel := context.WithCancel(c.ctx)
+// connection, and so does the loss of the right to do op: the protocol has no record for errors.
+// gauge counts the running ones.
+func (c *conn) start(seq uint64, op control.Operation, gauge *atomic.Int64, f func(ctx context.Context) error) *subscription {
+	ctx, cancel := c.grant.While(c.ctx, op)
 	d := &subscription{seq: seq, cancel: cancel, ended: make(chan struct{})}
 	gauge.Add(1)
 	c.subscriptions.running.Go(func() {
@@ -48,7 +50,11 @@ func (c *conn) start(seq uint64, gauge *atomic.Int64, f func(ctx context.Context
 		defer gauge.Add(-1)
 		defer cancel()
 		_ = await(ctx, nil, firstRecordDelay) // f checks ctx
-		if err := f(ctx); err != nil {
+		err := f(ctx)
+		if cause := context.Cause(ctx); errors.Is(cause, control.ErrRevoked) {
+			err = cause
+		}
+		if err != nil {
 			c.closeWith(err)
 		}
 	})

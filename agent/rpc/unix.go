@@ -103,6 +103,9 @@ type process struct {
 
 var _ net.Addr = process{}
 
+// UID returns the user of the process, and whether it is known.
+func (p process) UID() (uid int, known bool) { return p.uid, p.known }
+
 func (process) Network() string { return "unix" }
 
 func (p process) String() string {

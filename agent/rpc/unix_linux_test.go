@@ -67,3 +67,27 @@ func TestOnlyListedUsersMayConnect(t *testing.T) {
 	_, addr := startServer(t, &fakeBackend{}, ServerConfig{UIDs: []int{os.Getuid() + 1}})
 	dialClient(t, addr, "")
 }
+
+func TestUserOfATCPClientIsKnownUntilItCloses(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	client, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	server, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	if p := processOfTCP(server); !p.known || p.uid != os.Geteuid() {
+		t.Errorf("got %+v, want the user %d", p, os.Geteuid())
+	}
+	_ = client.Close()
+	if p := processOfTCP(server); p.known {
+		t.Errorf("after the client has closed its socket: got %+v, want no user", p)
+	}
+}

@@ -15,3 +15,5 @@ func restrict(fs.FileMode) func(network, address string, raw syscall.RawConn) er
 func lockDirectory(string) (unlock func()) { return func() {} }
 
 func processOf(*net.UnixConn) process { return process{} }
+
+func processOfTCP(net.Conn) process { return process{} }

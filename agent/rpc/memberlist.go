@@ -1,0 +1,80 @@
+package rpc
+
+import (
+	"context"
+	"time"
+
+	"serf/agent"
+	"serf/eventbus"
+	"serf/swim/msgpack"
+)
+
+func (c *conn) runMembers(seq uint64, _ []byte) error {
+	return c.replyMembers(seq, c.server.backend.Members())
+}
+
+func (c *conn) runMembersFiltered(seq uint64, body []byte) error {
+	return c.filterMembers(seq, body, func() agent.RatedView {
+		return agent.RatedView{View: &agent.View{Members: c.server.backend.Members()}}
+	})
+}
+
+// runMembersStrict is like runMembersFiltered, but fails instead of sending a doubtful list. It is
+// a command of its own, because agents ignore fields that they do not know.
+func (c *conn) runMembersStrict(seq uint64, body []byte) error {
+	return c.filterMembers(seq, body, c.server.cfg.RatedView)
+}
+
+func (c *conn) filterMembers(seq uint64, body []byte, current func() agent.RatedView) error {
+	q, err := decodeFilter(body)
+	if err != nil {
+		return err
+	}
+	members, failure := c.server.selectMembers(c.ctx, q, current)
+	if failure != "" {
+		return c.failMembers(seq, failure)
+	}
+	return c.replyMembers(seq, members)
+}
+
+// selectMembers returns the members that match q, or an error text.
+func (s *Server) selectMembers(ctx context.Context, q filterRequest, current func() agent.RatedView) (
+	members []*eventbus.Member, failure string,
+) {
+	done, err := s.load.Filter(ctx, q.Name, q.Status, q.Tags)
+	if err != nil {
+		return nil, s.overloaded(err)
+	}
+	defer done()
+	f, err := newFilter(q)
+	if err != nil {
+		return nil, textRegexFailed + err.Error()
+	}
+	view := current()
+	if members, err = f.pass(ctx, view.Members, time.Now); err != nil {
+		return nil, textFilterCostly + err.Error()
+	}
+	return members, errorText(view.Doubt(len(members)))
+}
+
+func (c *conn) replyMembers(seq uint64, members []*eventbus.Member) error {
+	done, err := c.server.load.Send(c.ctx)
+	if err != nil {
+		return c.failMembers(seq, c.server.overloaded(err))
+	}
+	defer done()
+	return c.replyWith(seq, "", func(p *chunkWriter) { appendMemberList(p, members) })
+}
+
+func (c *conn) failMembers(seq uint64, text string) error {
+	return c.replyWith(seq, text, func(p *chunkWriter) { appendMemberList(p, nil) })
+}
+
+func appendMemberList(p *chunkWriter, members []*eventbus.Member) {
+	p.buf = msgpack.AppendStr8String(msgpack.AppendMap(p.buf, 1), "Members")
+	p.buf = msgpack.AppendArray(p.buf, len(members))
+	for _, m := range members {
+		p.buf = appendMember(p.buf, m)
+		p.flushFull()
+	}
+}
