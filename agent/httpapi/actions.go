@@ -1,11 +1,9 @@
 package httpapi
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"io"
@@ -18,43 +16,27 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/agent/auth"
+	"serf/agent/internal/control"
 	"serf/agent/journal"
-	"serf/agent/rpc"
-	"serf/eventbus"
-	"serf/membership"
 )
-
-// clientKey is the key of the client in the context of a request.
-type clientKey struct{}
-
-func clientOf(r *http.Request) auth.Client {
-	client, _ := r.Context().Value(clientKey{}).(auth.Client)
-	return client
-}
 
 // log logs an action with the name and address of the client.
 func (s *Server) log(r *http.Request, format string, args ...any) {
-	name := cmp.Or(clientOf(r).Name, "client")
+	name := cmp.Or(admittedOf(r).grant.Name, "client")
 	s.cfg.Log.Printf(journal.Info, component, format+" by %s (%s)", append(args, name, r.RemoteAddr)...)
 }
 
 // agentError converts an error of the agent to a problem with the matching status.
 func agentError(err error) error {
-	var size *eventbus.SizeError
-	switch {
-	case err == nil:
-		return nil
-	case errors.As(err, &size), errors.Is(err, eventbus.ErrTooLarge), errors.Is(err, membership.ErrTagsTooLong):
+	switch control.Classify(err) {
+	case control.TooLarge:
 		return fail(http.StatusRequestEntityTooLarge, "too_large", "%v", err)
-	case errors.Is(err, eventbus.ErrName), errors.Is(err, eventbus.ErrPattern),
-		errors.Is(err, agent.ErrReservedQueryName):
+	case control.Invalid:
 		return badRequest("%v", err)
-	case errors.Is(err, membership.ErrLeaving), errors.Is(err, membership.ErrJoinState),
-		errors.Is(err, membership.ErrShutdown), errors.Is(err, membership.ErrStopped), errors.Is(err, agent.ErrClosed):
+	case control.Leaving:
 		return fail(http.StatusConflict, "leaving", "%v", err)
 	}
-	return err // status 503
+	return err // nil, or status 503
 }
 
 // withLimit adds the configuration key of the exceeded limit to an error of the agent.
@@ -66,31 +48,13 @@ func withLimit(err error, key string) error {
 	return err
 }
 
-// body reads the body of a request.
-func (s *Server) body(r *http.Request) ([]byte, error) {
-	b, err := io.ReadAll(r.Body)
-	var large *http.MaxBytesError
-	if errors.As(err, &large) {
-		return nil, fail(http.StatusRequestEntityTooLarge, "too_large", "the body exceeds %d bytes", bodyBytesMax)
-	}
-	if err != nil {
-		return nil, badRequest("incomplete body: %v", err)
-	}
-	endReadTimeout(r)
-	return b, nil
-}
-
 // decode reads a JSON body into v and rejects unknown fields.
-func (s *Server) decode(r *http.Request, v any) error {
+func decode(r *http.Request, v any) error {
 	kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if kind != "application/json" && kind != "application/merge-patch+json" {
 		return fail(http.StatusUnsupportedMediaType, "wrong_type", "want Content-Type: application/json")
 	}
-	text, err := s.body(r)
-	if err != nil {
-		return err
-	}
-	d := json.NewDecoder(strings.NewReader(string(text)))
+	d := json.NewDecoder(bytes.NewReader(admittedOf(r).body))
 	d.DisallowUnknownFields()
 	var mismatch *json.UnmarshalTypeError
 	switch err := d.Decode(v); {
@@ -124,12 +88,8 @@ func (s *Server) sendEvent(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	payload, err := s.body(r)
-	if err != nil {
-		return err
-	}
 	name := r.PathValue("name")
-	if err := s.cfg.Backend.UserEvent(r.Context(), name, payload, coalesce); err != nil {
+	if err := s.cfg.Backend.UserEvent(r.Context(), name, admittedOf(r).body, coalesce); err != nil {
 		return withLimit(err, "user_event_size_limit")
 	}
 	s.log(r, "event %q sent", name)
@@ -142,15 +102,14 @@ func (s *Server) forceLeave(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	m, err := s.find(r.PathValue("name"))
+	m, err := s.history.compare().find(r.PathValue("name"))
 	if err != nil {
 		return err
 	}
-	endReadTimeout(r)
-	if err := s.cfg.Backend.ForceLeave(r.Context(), m.Name, prune); err != nil {
+	if err := s.cfg.Backend.ForceLeave(r.Context(), m.member.Name, prune); err != nil {
 		return agentError(err)
 	}
-	s.log(r, "force-leave of %q", m.Name)
+	s.log(r, "force-leave of %q", m.member.Name)
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -160,9 +119,9 @@ func (s *Server) tags(w http.ResponseWriter, _ *http.Request) error {
 }
 
 // decodeTags reads a JSON object with strings and null.
-func (s *Server) decodeTags(r *http.Request) (map[string]*string, error) {
+func decodeTags(r *http.Request) (map[string]*string, error) {
 	var tags map[string]*string
-	if err := s.decode(r, &tags); err != nil {
+	if err := decode(r, &tags); err != nil {
 		return nil, err
 	}
 	if tags == nil {
@@ -173,7 +132,7 @@ func (s *Server) decodeTags(r *http.Request) (map[string]*string, error) {
 
 // patchTags sets tags, and deletes those whose value is null.
 func (s *Server) patchTags(w http.ResponseWriter, r *http.Request) error {
-	patch, err := s.decodeTags(r)
+	patch, err := decodeTags(r)
 	if err != nil {
 		return err
 	}
@@ -194,7 +153,7 @@ func (s *Server) patchTags(w http.ResponseWriter, r *http.Request) error {
 
 // putTags replaces all tags.
 func (s *Server) putTags(w http.ResponseWriter, r *http.Request) error {
-	values, err := s.decodeTags(r)
+	values, err := decodeTags(r)
 	if err != nil {
 		return err
 	}
@@ -218,7 +177,7 @@ func (s *Server) join(w http.ResponseWriter, r *http.Request) error {
 		Addresses []string `json:"addresses"`
 		Replay    bool     `json:"replay"`
 	}
-	if err := s.decode(r, &request); err != nil {
+	if err := decode(r, &request); err != nil {
 		return err
 	}
 	if len(request.Addresses) == 0 {
@@ -255,7 +214,6 @@ func errorTexts(errs []error) []string {
 
 // leave responds after the agent has left the cluster. The process then exits.
 func (s *Server) leave(w http.ResponseWriter, r *http.Request) error {
-	endReadTimeout(r)
 	s.log(r, "leave requested")
 	if err := s.cfg.Backend.Leave(context.WithoutCancel(r.Context())); err != nil {
 		return agentError(err)
@@ -266,11 +224,7 @@ func (s *Server) leave(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) info(w http.ResponseWriter, r *http.Request) error {
-	groups := maps.Clone(s.cfg.Backend.Stats())
-	if clientOf(r).Role < auth.Operator {
-		delete(groups, "event_handlers") // scripts can contain secrets
-	}
-	return writeJSON(w, groups)
+	return writeJSON(w, admittedOf(r).grant.VisibleStats(s.cfg.Backend.Stats()))
 }
 
 // rtt estimates the round-trip time between two members.
@@ -287,7 +241,7 @@ func (s *Server) rtt(w http.ResponseWriter, r *http.Request) error {
 		to = s.cfg.Agent.Name()
 	}
 	for _, name := range []string{from, to} {
-		if _, err := s.find(name); err != nil {
+		if _, err := s.history.compare().find(name); err != nil {
 			return err
 		}
 	}
@@ -305,66 +259,4 @@ func (s *Server) rtt(w http.ResponseWriter, r *http.Request) error {
 // milliseconds rounds d to microseconds.
 func milliseconds(d time.Duration) float64 {
 	return float64(d.Round(time.Microsecond).Microseconds()) / 1000
-}
-
-// fingerprint identifies a key without revealing it.
-func fingerprint(key string) string {
-	b, err := base64.StdEncoding.DecodeString(key)
-	if err != nil || len(b) == 0 {
-		return ""
-	}
-	hash := sha256.Sum256(b)
-	return hex.EncodeToString(hash[:8])
-}
-
-func (s *Server) keys(w http.ResponseWriter, r *http.Request) error {
-	if err := s.responds(r.Context()); err != nil {
-		return agentError(err)
-	}
-	result, err := s.cfg.Backend.ListKeys(r.Context())
-	if result == nil {
-		return agentError(err)
-	}
-	type key struct {
-		Fingerprint string `json:"fingerprint"`
-		Members     int    `json:"members"`
-		Primary     int    `json:"primary"`
-	}
-	list := []key{}
-	for k, n := range result.Keys {
-		list = append(list, key{fingerprint(k), n, result.PrimaryKeys[k]})
-	}
-	return writeJSON(w, map[string]any{"members": result.NumNodes, "keys": list, "errors": result.Messages})
-}
-
-// changeKey returns a handler for a key operation.
-func changeKey(change func(rpc.Backend, context.Context, string) (*agent.KeyResult, error)) func(*Server, http.ResponseWriter, *http.Request) error {
-	return func(s *Server, w http.ResponseWriter, r *http.Request) error {
-		var request struct {
-			Key         string `json:"key"`
-			Fingerprint string `json:"fingerprint"`
-		}
-		if err := s.decode(r, &request); err != nil {
-			return err
-		}
-		if request.Key != "" && r.TLS == nil && remote(r).IsValid() && !remote(r).IsLoopback() {
-			return fail(http.StatusForbidden, "forbidden_transport", "a key must not cross the network unencrypted: use HTTPS or the Unix socket")
-		}
-		if request.Key == "" {
-			for _, k := range s.cfg.Agent.Keyring().Keys() {
-				if text := base64.StdEncoding.EncodeToString(k); fingerprint(text) == request.Fingerprint {
-					request.Key = text
-				}
-			}
-		}
-		if fingerprint(request.Key) == "" {
-			return badRequest("want a key in base64, or the fingerprint of a key that this agent has")
-		}
-		s.log(r, "change of key %s requested", fingerprint(request.Key))
-		result, err := change(s.cfg.Backend, r.Context(), request.Key)
-		if result == nil {
-			return agentError(err)
-		}
-		return writeJSON(w, map[string]any{"members": result.NumNodes, "errors": result.Messages})
-	}
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"serf/agent/auth"
+	"serf/agent/internal/control"
 )
 
 // checkBrowser protects the agent from web pages of other origins, which can send requests to
@@ -17,9 +17,9 @@ import (
 // With DNS rebinding, the host name of such a page resolves to this agent later. The browser then
 // treats both as one origin, so only known host names are accepted. Requests with a token are safe,
 // because the page does not have the token.
-func (s *Server) checkBrowser(r *http.Request, client auth.Client) error {
+func (s *Server) checkBrowser(r *http.Request, grant control.Grant) error {
 	host := hostOf(r.Host)
-	if remote(r).IsValid() && client.Name == "" && !s.isKnownHost(host) {
+	if (!isOnSocket(r) || !isLocal(r)) && grant.Name == "" && !s.isKnownHost(host) {
 		return fail(http.StatusForbidden, "forbidden_host",
 			"This agent rejects the host name %q. If it is yours, add it to http_hosts.", host)
 	}
@@ -48,14 +48,22 @@ func (s *Server) isKnownHost(host string) bool {
 	if slices.ContainsFunc(privateDomains, func(d string) bool { return strings.HasSuffix(host, d) }) {
 		return true
 	}
-	if own, err := os.Hostname(); err == nil && strings.EqualFold(own, host) {
+	if isOwnHostname(host) {
 		return true
 	}
 	return slices.ContainsFunc(s.cfg.Hosts, func(known string) bool {
-		known = strings.ToLower(known)
+		if _, rest, isURL := strings.Cut(known, "://"); isURL {
+			known, _, _ = strings.Cut(rest, "/")
+		}
+		known = hostOf(known) // a port is no part of the comparison
 		if domain, isPattern := strings.CutPrefix(known, "*"); isPattern {
 			return strings.HasSuffix(host, domain)
 		}
 		return host == known
 	})
+}
+
+func isOwnHostname(host string) bool {
+	own, err := os.Hostname()
+	return err == nil && strings.EqualFold(own, host)
 }

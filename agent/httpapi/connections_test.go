@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -47,11 +46,12 @@ func TestSilentConnectionsEndInTime(t *testing.T) {
 		{"half a header", "GET /v1/members HTTP/1.1\r\nHost: 127.0.0.1\r\n", headerTimeout},
 		{"a header without its body",
 			"POST /v1/events/x HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 9\r\n\r\n", bodyTimeout},
+		{"a GET without its body", "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: 9\r\n\r\n", bodyTimeout},
 		{"one request", "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n", idleTimeout},
 		{"a request and a half", "GET /livez HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\nGET /", headerTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			client, end := connect(t, Config{Anonymous: Anonymous{Local: auth.Operator}})
+			client, end := connect(t, Config{Anonymous: Anonymous{Remote: auth.Operator}})
 			defer end()
 			start := time.Now()
 			go func() { _, _ = io.WriteString(client, c.sent) }()
@@ -100,7 +100,7 @@ func TestOnlyStalledClientsAreDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := net.Pipe()
 		var c counters
-		conn := &limitedConn{Conn: server, counters: &c, closed: func() {}}
+		conn := &limitedConn{Conn: server, counters: &c}
 		go func() {
 			for range 10 {
 				time.Sleep(writeTimeout - time.Second)
@@ -114,46 +114,4 @@ func TestOnlyStalledClientsAreDisconnected(t *testing.T) {
 			t.Errorf("a stalled client: got error %v and %d counted, want a timeout", err, c.clientsStalled.Load())
 		}
 	})
-}
-
-func TestConnectionsAreLimited(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var c counters
-	limited := limit(ln, &c)
-	defer limited.Close()
-	var open []net.Conn
-	go func() {
-		for {
-			conn, err := limited.Accept()
-			if err != nil {
-				return
-			}
-			defer conn.Close()
-		}
-	}()
-	for range connsMax + 1 {
-		conn, err := net.Dial("tcp", ln.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		open = append(open, conn)
-	}
-	_ = open[connsMax].SetReadDeadline(time.Now().Add(time.Minute))
-	if _, err := open[connsMax].Read(make([]byte, 1)); !errors.Is(err, io.EOF) || c.connectionsRefused.Load() != 1 {
-		t.Errorf("one connection too many: got %v and %d refused, want EOF and 1", err, c.connectionsRefused.Load())
-	}
-	if limited.add("10.0.0.1") {
-		t.Error("a connection above the limit is accepted")
-	}
-	limited.open = 0
-	for range sourceConnsMax {
-		limited.add("10.0.0.1")
-	}
-	if limited.add("10.0.0.1") || !limited.add("10.0.0.2") {
-		t.Error("the limit for one source has no effect, or applies to others")
-	}
 }

@@ -5,11 +5,12 @@
 //
 // # Access
 //
-// A request has the role of its token, or that of clients without a token (Config.Anonymous). Web
-// pages of other origins can neither read nor write: see Server.checkBrowser.
+// A request has the role of its token, or that of clients without a token (Config.Anonymous). A
+// client is local only if nothing suggests a proxy: see proxySign. Web pages of other origins can neither read nor write: see Server.checkBrowser.
 //
 // # Concurrency
 //
 // Requests run in goroutines of their own. A slow client delays only itself: reads and writes have
-// deadlines, and each limit is a constant in limits.go.
+// deadlines, and each limit is a constant in limits.go. Clients share encoded members: see
+// listing.go.
 package httpapi

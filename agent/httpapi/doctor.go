@@ -24,13 +24,10 @@ func (s *Server) doctor(w http.ResponseWriter, r *http.Request) error {
 	if err := o.Validate(); err != nil {
 		return badRequest("%v", err)
 	}
-	endReadTimeout(r)
 	started := time.Now()
 	checks, err := s.cfg.Doctor.Start(r.Context(), o)
 	if errors.Is(err, doctor.ErrRunning) {
-		p := fail(http.StatusTooManyRequests, "too_many", "%v", err)
-		p.retryAfter = 10 * time.Second
-		return p
+		return fail(http.StatusTooManyRequests, "too_many", "%v", err).retryIn(10 * time.Second)
 	}
 	if err != nil {
 		return err
@@ -39,6 +36,9 @@ func (s *Server) doctor(w http.ResponseWriter, r *http.Request) error {
 	report := doctor.Report{Checks: []doctor.Check{}}
 	for c := range checks {
 		report.Add(c)
+	}
+	if err := r.Context().Err(); err != nil { // the report is incomplete
+		return err
 	}
 	report.Seconds = time.Since(started).Seconds()
 	return writeJSON(w, report)

@@ -32,13 +32,18 @@ func (s *Server) responds(ctx context.Context) error {
 	return err
 }
 
-// readyz reports whether the agent is part of its cluster.
+// readyz reports whether the agent is part of its cluster. If it is ready although its view is
+// doubtful, like the first member of a cluster, a second line says so.
 func (s *Server) readyz(w http.ResponseWriter, r *http.Request) error {
 	err := s.responds(r.Context())
 	if err == nil {
 		err = s.cfg.Ready()
 	}
-	return health(w, err)
+	_ = health(w, err)
+	if doubt := s.history.rated().Doubt(0); err == nil && doubt != nil {
+		_, _ = fmt.Fprintln(w, doubt)
+	}
+	return nil
 }
 
 // health sends "ok", or status 503 and the reason.

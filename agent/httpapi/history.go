@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"serf/agent"
 	"serf/agent/rpc"
 	"serf/eventbus"
 	"serf/membership"
@@ -25,11 +26,9 @@ const (
 	// subscriptionMax is the number of user events and queries that are buffered until they are
 	// added to the history.
 	subscriptionMax = 4096
-	// changeInterval is how often members are compared while clients wait for changes.
-	changeInterval = 200 * time.Millisecond
-	// idleChangeInterval is how often members are compared otherwise. They are also compared after
-	// each member event. An idle agent should need little processor time.
-	idleChangeInterval = 10 * time.Second
+	// changeInterval is how often a waiting client looks for changes at most. It is also how often
+	// an Agent without the method Changed is asked for its view.
+	changeInterval = 100 * time.Millisecond
 )
 
 // record is one event in the history.
@@ -52,57 +51,59 @@ type history struct {
 	bytes   int
 	next    uint64        // number of the next record
 	changed chan struct{} // closed with the next record
-	clients int           // number of clients that wait for changes
-	wake    chan struct{}
 	view    *membership.View
-	since   map[string]time.Time // when members of view changed to their status, if known
+	entries []*entry // of the members of view
+}
+
+// follower is the optional part of Agent.
+type follower interface {
+	Changed(ctx context.Context, since *membership.View) (*membership.View, error)
+	RatedView() agent.RatedView
 }
 
 func newHistory(a Agent, backend rpc.Backend) *history {
 	var id [4]byte
 	binary.BigEndian.PutUint32(id[:], rand.Uint32())
-	return &history{
-		agent: a, backend: backend, instance: hex.EncodeToString(id[:]), next: 1, changed: make(chan struct{}), wake: make(chan struct{}, 1),
-		view: a.View(), since: make(map[string]time.Time),
+	h := &history{
+		agent: a, backend: backend, instance: hex.EncodeToString(id[:]), next: 1, changed: make(chan struct{}), view: a.View(),
 	}
+	for _, m := range h.view.Members {
+		h.entries = append(h.entries, &entry{member: m, self: m.Name == a.Name()})
+	}
+	return h
 }
 
-// run adds events until ctx ends.
+// rated returns the current view of the agent.
+func (h *history) rated() agent.RatedView {
+	if f, ok := h.agent.(follower); ok {
+		return f.RatedView()
+	}
+	return agent.RatedView{View: h.agent.View()}
+}
+
+// run adds events until ctx ends. It follows the views, because member events are delayed and do
+// not contain all changes.
 func (h *history) run(ctx context.Context) {
-	events := h.backend.Subscribe(eventbus.Filter{}, subscriptionMax, eventbus.DropOldest)
+	events := h.backend.Subscribe(eventbus.FilterTypes(eventbus.User, eventbus.Query), subscriptionMax, eventbus.DropOldest)
 	defer events.Close()
 	go h.readEvents(ctx, events)
-	for {
-		h.mu.Lock()
-		wait := idleChangeInterval
-		if h.clients > 0 {
-			wait = changeInterval
+	f, follows := h.agent.(follower)
+	for ctx.Err() == nil {
+		view := h.compare().View
+		if follows {
+			if _, err := f.Changed(ctx, view); err != nil {
+				<-ctx.Done()
+			}
+			continue
 		}
-		h.mu.Unlock()
 		select {
 		case <-ctx.Done():
-			return
-		case <-h.wake:
-			select {
-			case <-ctx.Done():
-			case <-time.After(changeInterval): // further changes often follow
-			}
-		case <-time.After(wait):
+		case <-time.After(changeInterval):
 		}
-		h.compare()
 	}
 }
 
-// compareSoon makes run compare the members after changeInterval.
-func (h *history) compareSoon() {
-	select {
-	case h.wake <- struct{}{}:
-	default: // already requested
-	}
-}
-
-// readEvents adds user events and queries until ctx ends. Member events only start a comparison,
-// because they are delayed and do not contain all changes.
+// readEvents adds user events and queries until ctx ends.
 func (h *history) readEvents(ctx context.Context, events rpc.Events) {
 	var dropped uint64
 	for {
@@ -114,64 +115,66 @@ func (h *history) readEvents(ctx context.Context, events rpc.Events) {
 			dropped = n
 			h.skip()
 		}
-		if e.Type != eventbus.User && e.Type != eventbus.Query {
-			h.compareSoon()
-			continue
-		}
 		h.compare() // so that members come before the events that they send
 		h.add(e.Type.String(), e.Name, eventJSON(e))
 	}
 }
 
-// join registers a client that waits for changes, until the returned function is called.
-func (h *history) join() (leave func()) {
-	h.mu.Lock()
-	h.clients++
-	h.mu.Unlock()
-	h.compareSoon()
-	return func() {
-		h.mu.Lock()
-		h.clients--
-		h.mu.Unlock()
-	}
-}
-
-// compare adds records for members that have changed since the last comparison. It returns the
-// current members, and the number of the last record. All later records contain later changes.
-func (h *history) compare() (view *membership.View, last uint64) {
+// compare adds records for each view since the last comparison, and returns the current one. All
+// later records contain later changes.
+func (h *history) compare() snapshot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if view := h.agent.View(); view.Generation != h.view.Generation {
-		h.update(view)
+	current := h.rated()
+	for current.Generation > h.view.Generation {
+		h.update(h.nextView(current.View))
 	}
-	return h.view, h.next - 1
+	current.View = h.view
+	return snapshot{current, h.entries, h.next - 1}
+}
+
+// nextView returns the view after h.view, which is current at the latest.
+func (h *history) nextView(current *membership.View) *membership.View {
+	if f, ok := h.agent.(follower); ok {
+		ended, cancel := context.WithCancel(context.Background())
+		cancel() // Changed must not wait
+		if view, err := f.Changed(ended, h.view); err == nil && view.Generation < current.Generation {
+			return view
+		}
+	}
+	return current
 }
 
 // update adds records for the differences between h.view and view.
 func (h *history) update(view *membership.View) {
-	old := h.view.Members
+	old := h.entries
+	entries := make([]*entry, len(view.Members))
 	changes := make(map[string][]*eventbus.Member)
 	now := time.Now()
-	for _, m := range view.Members { // both lists are sorted by name
-		for len(old) > 0 && old[0].Name < m.Name {
-			changes["member-reap"], old = append(changes["member-reap"], old[0]), old[1:]
+	for i, m := range view.Members { // both lists are sorted by name
+		for len(old) > 0 && old[0].member != m && old[0].member.Name < m.Name {
+			changes["member-reap"], old = append(changes["member-reap"], old[0].member), old[1:]
+		}
+		if len(old) > 0 && old[0].member == m {
+			entries[i], old = old[0], old[1:]
+			continue
 		}
 		var before *eventbus.Member
-		if len(old) > 0 && old[0].Name == m.Name {
-			before, old = old[0], old[1:]
+		entries[i] = &entry{member: m, self: m.Name == view.Local.Name, since: now}
+		if len(old) > 0 && old[0].member.Name == m.Name {
+			if before = old[0].member; before.Status == m.Status {
+				entries[i].since = old[0].since
+			}
+			old = old[1:]
 		}
 		if kind := changeOf(before, m); kind != "" {
 			changes[kind] = append(changes[kind], m)
-			if kind != "member-update" {
-				h.since[m.Name] = now
-			}
 		}
 	}
-	changes["member-reap"] = append(changes["member-reap"], old...)
-	for _, m := range changes["member-reap"] {
-		delete(h.since, m.Name)
+	for _, e := range old {
+		changes["member-reap"] = append(changes["member-reap"], e.member)
 	}
-	h.view = view
+	h.view, h.entries = view, entries
 	for _, kind := range []string{"member-join", "member-update", "member-leaving", "member-leave", "member-failed", "member-reap"} {
 		for members := range slices.Chunk(changes[kind], recordMembers) {
 			h.append(kind, "", membersJSON(kind, members, now))
@@ -181,9 +184,6 @@ func (h *history) update(view *membership.View) {
 
 // changeOf returns the event that turned before, nil if it was unknown, into after.
 func changeOf(before, after *eventbus.Member) string {
-	if before == after {
-		return ""
-	}
 	if before != nil && before.Status == after.Status && before.Addr == after.Addr &&
 		before.Versions == after.Versions && maps.Equal(before.Tags, after.Tags) {
 		return "" // for example, it has failed and returned since the last comparison
@@ -269,13 +269,6 @@ func (h *history) last() uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.next - 1
-}
-
-func (h *history) statusSince(name string) (time.Time, bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	t, known := h.since[name]
-	return t, known
 }
 
 // index returns the identifier of a record for clients.

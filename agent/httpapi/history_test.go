@@ -216,8 +216,8 @@ func TestTimesOfLargeClustersAreCurrent(t *testing.T) {
 		f.set(members...)
 		h.compare()
 		for name, want := range map[string]time.Duration{"0000": 0, "4999": time.Hour} {
-			if since, known := h.statusSince(name); !known || time.Since(since) != want {
-				t.Errorf("%s: got %v, %v, want %v ago", name, since, known, want)
+			if e, err := h.compare().find(name); err != nil || time.Since(e.since) != want {
+				t.Errorf("%s: got %+v, %v, want %v ago", name, e, err, want)
 			}
 		}
 	})

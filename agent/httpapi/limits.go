@@ -5,18 +5,22 @@ import (
 	"errors"
 	"net"
 	"net/http"
-	"net/netip"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"serf/agent/auth"
+	"serf/agent/internal/control"
+	"serf/agent/journal"
 )
 
 const (
-	connsMax       = 256              // open connections; each needs a file descriptor and memory
+	connsMax       = 512              // open connections; more than all long requests together
 	sourceConnsMax = 64               // open connections of one source, except this host
+	streamsMax     = 64               // event streams
+	logsMax        = 16               // log streams
+	waitsMax       = 256              // requests that wait for a change
+	queriesMax     = 128              // queries in progress
 	headerBytesMax = 16 << 10         // size of a request header
 	headerTimeout  = 5 * time.Second  // maximum time to receive a request header
 	bodyBytesMax   = 64 << 10         // size of a request body
@@ -31,24 +35,46 @@ type counters struct {
 	connectionsRefused atomic.Uint64
 	streamsRefused     atomic.Uint64
 	waitsRefused       atomic.Uint64
+	overloaded         atomic.Uint64 // requests that have waited too long for others
 	clientsStalled     atomic.Uint64 // closed because of writeTimeout
 	wrongTokens        atomic.Uint64
 	requestsBad        atomic.Uint64 // malformed, incomplete, or with a header that is too large
 	requestsTooLarge   atomic.Uint64
 }
 
-// limitedListener closes connections above the limits.
+// places limits the number of concurrent long requests of one kind.
+type places struct {
+	taken   chan struct{} // has a value for each open request
+	what    string        // for the error
+	refused *atomic.Uint64
+}
+
+// acquire takes a place for a request. The returned function releases it.
+func (p places) acquire() (release func(), err error) {
+	select {
+	case p.taken <- struct{}{}:
+		return func() { <-p.taken }, nil
+	default:
+		p.refused.Add(1)
+		return nil, fail(http.StatusTooManyRequests, "too_many", "too many %s (%d)", p.what, cap(p.taken)).retryIn(5 * time.Second)
+	}
+}
+
+// limitedListener applies the limits of control.Conns.
 type limitedListener struct {
 	net.Listener
 	counters *counters
-
-	mu      sync.Mutex
-	open    int
-	sources map[string]int
+	log      *journal.Journal
+	conns    control.Conns
+	closed   chan struct{}
+	once     sync.Once
 }
 
-func limit(ln net.Listener, c *counters) *limitedListener {
-	return &limitedListener{Listener: ln, counters: c, sources: make(map[string]int)}
+func limit(ln net.Listener, c *counters, log *journal.Journal) *limitedListener {
+	return &limitedListener{
+		Listener: ln, counters: c, log: log, conns: control.Conns{Max: connsMax, SourceMax: sourceConnsMax},
+		closed: make(chan struct{}),
+	}
 }
 
 func (l *limitedListener) Accept() (net.Conn, error) {
@@ -57,42 +83,22 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		source := ""
-		if ap, err := netip.ParseAddrPort(conn.RemoteAddr().String()); err == nil && !ap.Addr().Unmap().IsLoopback() {
-			source = auth.Source(ap.Addr())
+		slot := l.conns.Admit(conn, l.closed)
+		if slot == nil || slot.Excess {
+			l.counters.connectionsRefused.Add(1)
+			l.log.PrintfLimited("http connections", journal.Warn, component,
+				"Rejecting client %s: connection limit reached (%d for each host)", conn.RemoteAddr(), sourceConnsMax)
 		}
-		if l.add(source) {
-			closed := sync.OnceFunc(func() { l.remove(source) })
-			return &limitedConn{Conn: conn, counters: l.counters, closed: closed}, nil
+		if slot != nil {
+			return &limitedConn{Conn: conn, counters: l.counters, slot: slot}, nil
 		}
-		l.counters.connectionsRefused.Add(1)
 		_ = conn.Close()
 	}
 }
 
-func (l *limitedListener) add(source string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.open >= connsMax || source != "" && l.sources[source] >= sourceConnsMax {
-		return false
-	}
-	l.open++
-	if source != "" {
-		l.sources[source]++
-	}
-	return true
-}
-
-func (l *limitedListener) remove(source string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.open--
-	if source == "" {
-		return
-	}
-	if l.sources[source]--; l.sources[source] == 0 {
-		delete(l.sources, source)
-	}
+func (l *limitedListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return l.Listener.Close()
 }
 
 // limitedConn sets a deadline for each part that it writes, and is counted by its listener until it
@@ -100,7 +106,7 @@ func (l *limitedListener) remove(source string) {
 type limitedConn struct {
 	net.Conn
 	counters *counters
-	closed   func()
+	slot     *control.Slot
 	// receiving is set from the first byte of a request until its header is complete.
 	receiving atomic.Bool
 }
@@ -128,6 +134,8 @@ func noteState(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateActive:
 		c.receiving.Store(true)
+	case http.StateIdle:
+		c.slot.SetIdle(true)
 	case http.StateClosed:
 		if c.receiving.Load() {
 			c.counters.requestsBad.Add(1)
@@ -136,7 +144,7 @@ func noteState(conn net.Conn, state http.ConnState) {
 }
 
 func (c *limitedConn) Close() error {
-	c.closed()
+	c.slot.Release()
 	return c.Conn.Close()
 }
 

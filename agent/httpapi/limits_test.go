@@ -41,7 +41,7 @@ func TestLongRequestsAreLimited(t *testing.T) {
 		url := serve(t, newFake(web1))
 		rejected := make(chan error, most+excess)
 		for range most + excess {
-			conn := send(t, url, "GET "+path+" HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
+			conn := send(t, url, "GET "+path+" HTTP/1.1\r\nHost: 127.0.0.1\r\n"+asOperator+"\r\n\r\n")
 			go func() {
 				response, err := http.ReadResponse(bufio.NewReader(conn), nil)
 				if err != nil || response.StatusCode == http.StatusTooManyRequests {
@@ -54,6 +54,11 @@ func TestLongRequestsAreLimited(t *testing.T) {
 				t.Fatalf("%s: got no response to a request above the limit: %v", path, err)
 			}
 		}
+		for method, other := range map[string]string{"GET": "/v1/log", "POST": "/v1/queries/x"} {
+			if status := open(t, method, url+other, "", asOperator).StatusCode; status != http.StatusOK {
+				t.Errorf("%s at the limit of %s: got status %d", other, path, status)
+			}
+		}
 	}
 }
 
@@ -62,7 +67,7 @@ func TestStreamThatIsNotReadEnds(t *testing.T) {
 	ln := listen(t, "127.0.0.1:0")
 	s := serveListener(t, f, ln)
 	url := "http://" + ln.Addr().String()
-	send(t, url, "GET /v1/stream HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
+	send(t, url, "GET /v1/stream HTTP/1.1\r\nHost: 127.0.0.1\r\n"+asOperator+"\r\n\r\n")
 	next := readEvents(t, url+"/v1/stream")
 	payload := bytes.Repeat([]byte("x"), 32<<10)
 	n := 0

@@ -23,7 +23,7 @@ func (s *Server) followLog(w http.ResponseWriter, r *http.Request) error {
 		newEventWriter(w)
 		return nil
 	}
-	release, err := s.streams.acquire()
+	release, err := s.logs.acquire()
 	if err != nil {
 		return err
 	}

@@ -2,16 +2,21 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
-	"serf/agent/rpc"
 	"serf/eventbus"
 )
 
@@ -25,7 +30,6 @@ type memberJSON struct {
 	Self     bool              `json:"self,omitempty"`
 	Since    *time.Time        `json:"since,omitempty"` // start of this status, if known
 	Protocol protocolJSON      `json:"protocol"`
-	RTT      *float64          `json:"rtt_ms,omitempty"` // only with the parameter near
 }
 
 type protocolJSON struct {
@@ -34,17 +38,13 @@ type protocolJSON struct {
 	Version uint8 `json:"version"`
 }
 
-func (s *Server) memberJSON(m *eventbus.Member) memberJSON {
-	v := memberJSON{
+// newMemberJSON returns the fields that are equal on all agents.
+func newMemberJSON(m *eventbus.Member) memberJSON {
+	return memberJSON{
 		Name: validUTF8(m.Name), Address: m.Addr.Addr().String(), Port: m.Addr.Port(),
-		Status: m.Status.String(), Tags: validTags(m.Tags), Self: m.Name == s.cfg.Agent.Name(),
+		Status: m.Status.String(), Tags: validTags(m.Tags),
 		Protocol: protocolJSON{m.Versions[3], m.Versions[4], m.Versions[5]},
 	}
-	if since, known := s.history.statusSince(m.Name); known {
-		since = since.UTC().Truncate(time.Second)
-		v.Since = &since
-	}
-	return v
 }
 
 // validTags returns tags with invalid UTF-8 replaced, and an empty map instead of nil.
@@ -69,85 +69,138 @@ const (
 	settleTimeMax = 2 * time.Second
 )
 
-// memberList is the response to a list request.
-type memberList struct {
-	text []byte
-	etag string // version of text
-	last uint64 // number of the last event that it includes
+// listRequest holds the parameters of /v1/members.
+type listRequest struct {
+	filter memberFilter
+	limit  int // 0: none
+	near   string
+	strict bool
+	wait   time.Duration
+	known  versions
+}
+
+func parseListRequest(r *http.Request) (q listRequest, err error) {
+	query := r.URL.Query()
+	q.near, q.known = query.Get("near"), clientVersions(r)
+	if q.wait, err = parseWait(query.Get("wait")); err != nil {
+		return q, err
+	}
+	if q.strict, err = isTrue(r, "strict"); err != nil {
+		return q, err
+	}
+	if q.limit, err = positive(query.Get("limit"), "limit", 0); err != nil {
+		return q, err
+	}
+	limit := q.limit
+	if q.near != "" {
+		if query.Has("wait") {
+			return q, badRequest("near and wait cannot be combined: round-trip times change all the time")
+		}
+		limit = 0 // it applies after sorting
+	}
+	q.filter, err = parseMemberFilter(query, limit)
+	return q, err
 }
 
 // members lists the members that match the filters, sorted by name. With the parameter wait, it
-// waits until the list differs from the version in If-None-Match.
+// waits until the list differs from the versions in If-None-Match.
 func (s *Server) members(w http.ResponseWriter, r *http.Request) error {
-	wait, err := parseWait(r.URL.Query().Get("wait"))
+	q, err := parseListRequest(r)
 	if err != nil {
 		return err
 	}
-	old := clientVersion(r)
-	if wait == 0 || old == "" {
-		list, err := s.memberList(r)
+	list := s.listMembers
+	if q.wait > 0 && len(q.known) > 0 {
+		list = s.awaitMembers
+	}
+	now, found, err := list(r.Context(), q)
+	if err != nil {
+		return err
+	}
+	n, item := len(found.entries), func(out io.Writer, i int) { _, _ = out.Write(found.entries[i].json()) }
+	version := found.etag
+	if q.near != "" {
+		sorted, err := s.byDistance(r.Context(), now, found.entries, q)
 		if err != nil {
 			return err
 		}
-		s.sendMembers(w, list, old)
+		n, item, version = len(sorted), sorted.write, sorted.etag
+	}
+	h := w.Header()
+	h.Set("ETag", version())
+	h.Set("Serf-Index", s.history.index(now.last))
+	h.Set(viewHeader, now.Quality.String())
+	if q.known.include(h.Get("ETag")) {
+		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
+	return s.sendList(w, r, `{"members":`, "}", n, item)
+}
+
+// listMembers returns the current members for a request.
+func (s *Server) listMembers(ctx context.Context, q listRequest) (snapshot, selection, error) {
+	now, found, err := s.selectMembers(ctx, q.filter)
+	if err == nil && q.strict {
+		if doubt := now.Doubt(len(found.entries)); doubt != nil {
+			err = notReady(doubt)
+		}
+	}
+	return now, found, err
+}
+
+// versions are the entity tags in If-None-Match.
+type versions []string
+
+// clientVersions returns the versions that the client has. Proxies that compress responses mark
+// them as weak.
+func clientVersions(r *http.Request) (list versions) {
+	for _, header := range r.Header.Values("If-None-Match") {
+		for tag := range strings.SplitSeq(header, ",") {
+			if tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/"); tag != "" && tag != `""` {
+				list = append(list, tag)
+			}
+		}
+	}
+	return list
+}
+
+func (v versions) include(tag string) bool { return slices.Contains(v, tag) || slices.Contains(v, "*") }
+
+// awaitMembers returns the list when it has changed and is stable, or after q.wait.
+func (s *Server) awaitMembers(ctx context.Context, q listRequest) (snapshot, selection, error) {
 	release, err := s.waits.acquire()
 	if err != nil {
-		return err
+		return snapshot{}, selection{}, err
 	}
 	defer release()
-	defer s.history.join()()
 	// Clients that were notified together would otherwise ask again together.
-	deadline := time.Now().Add(wait - rand.N(wait/16))
-	list, err := s.awaitMembers(r, old, deadline)
-	if err != nil {
-		return err
-	}
-	s.sendMembers(w, list, old)
-	return nil
-}
-
-// clientVersion returns the version in If-None-Match, or "". Proxies that compress responses mark
-// it as weak.
-func clientVersion(r *http.Request) string {
-	tag := strings.TrimPrefix(strings.TrimSpace(r.Header.Get("If-None-Match")), "W/")
-	if tag == `""` {
-		return ""
-	}
-	return tag
-}
-
-// awaitMembers returns the list when it has changed and is stable, or at the deadline.
-func (s *Server) awaitMembers(r *http.Request, old string, deadline time.Time) (memberList, error) {
+	deadline := time.Now().Add(q.wait - rand.N(q.wait/16))
 	until := deadline // of the wait for another change
 	changed := time.Time{}
 	last := ""
 	for {
 		more := s.history.nextChange()
-		list, err := s.memberList(r)
+		view, found, err := s.listMembers(ctx, q)
 		if err != nil {
-			return list, err
+			return view, found, err
 		}
 		now := time.Now()
-		if list.etag != old {
-			if changed.IsZero() {
-				changed = now
-			}
-			if list.etag != last {
-				until = earliest(now.Add(settleTime), changed.Add(settleTimeMax), deadline)
-			}
-		} else {
+		switch version := found.etag(); {
+		case q.known.include(version):
 			until, changed = deadline, time.Time{}
+		case version != last:
+			changed = cmp.Or(changed, now)
+			until = earliest(now.Add(settleTime), changed.Add(settleTimeMax), deadline)
 		}
-		last = list.etag
+		last = found.etag()
 		if !now.Before(until) {
-			return list, nil
+			return view, found, nil
 		}
 		select {
-		case <-r.Context().Done():
-			return list, r.Context().Err()
+		case <-ctx.Done():
+			return view, found, ctx.Err()
 		case <-more:
+			time.Sleep(min(changeInterval, time.Until(until))) // further changes often follow
 		case <-time.After(time.Until(until)):
 		}
 	}
@@ -161,149 +214,74 @@ func etag(text []byte) string {
 	return `"` + hex.EncodeToString(hash[:8]) + `"`
 }
 
-// sendMembers sends a list, or status 304 if the client has it.
-func (s *Server) sendMembers(w http.ResponseWriter, list memberList, old string) {
-	h := w.Header()
-	h.Set("ETag", list.etag)
-	h.Set("Serf-Index", s.history.index(list.last))
-	if list.etag == old {
-		w.WriteHeader(http.StatusNotModified)
+// neighbours are members with their round-trip times.
+type neighbours []neighbour
+
+type neighbour struct {
+	*entry
+	rttMs float64 // infinite if not known
+}
+
+func (list neighbours) write(out io.Writer, i int) {
+	text := list[i].json()
+	if math.IsInf(list[i].rttMs, 0) {
+		_, _ = out.Write(text)
 		return
 	}
-	h.Set("Content-Type", "application/json")
-	_, _ = w.Write(list.text)
+	_, _ = fmt.Fprintf(out, `%s,"rtt_ms":%s}`, text[:len(text)-1], strconv.FormatFloat(list[i].rttMs, 'f', -1, 64))
 }
 
-// memberList returns the response for the filters of a request.
-func (s *Server) memberList(r *http.Request) (memberList, error) {
-	view, last := s.history.compare()
-	matching, err := matching(r, view.Members)
-	if err != nil {
-		return memberList{}, err
-	}
-	list := make([]memberJSON, len(matching))
-	for i, m := range matching {
-		list[i] = s.memberJSON(m)
-	}
-	if near := r.URL.Query().Get("near"); near != "" {
-		if r.URL.Query().Has("wait") {
-			return memberList{}, badRequest("near and wait cannot be combined: round-trip times change all the time")
-		}
-		if err := s.responds(r.Context()); err != nil {
-			return memberList{}, agentError(err)
-		}
-		if err := s.sortByDistance(list, near); err != nil {
-			return memberList{}, err
-		}
-	}
-	limit, err := positive(r.URL.Query().Get("limit"), "limit", len(list))
-	if err != nil {
-		return memberList{}, err
-	}
-	text := append(encode(map[string]any{"members": list[:min(limit, len(list))]}), '\n')
-	return memberList{text, etag(text), last}, nil
-}
-
-// sortByDistance adds the estimated round-trip times from a member. Unknown ones come last.
-func (s *Server) sortByDistance(list []memberJSON, from string) error {
-	if _, err := s.find(from); err != nil {
-		return err
-	}
-	origin, known := s.cfg.Backend.Coordinate(from)
-	if !known {
-		return fail(http.StatusNotFound, "unknown_coordinate", "the coordinate of %q is not known yet", from)
-	}
+func (list neighbours) etag() string {
+	hash := sha256.New()
 	for i := range list {
-		if c, known := s.cfg.Backend.Coordinate(list[i].Name); known {
-			ms := milliseconds(origin.DistanceTo(&c))
-			list[i].RTT = &ms
-		}
+		list.write(hash, i)
 	}
-	slices.SortStableFunc(list, func(a, b memberJSON) int {
-		if a.RTT == nil || b.RTT == nil {
-			return cmp.Compare(btoi(a.RTT == nil), btoi(b.RTT == nil))
-		}
-		return cmp.Compare(*a.RTT, *b.RTT)
-	})
-	return nil
+	return etag(hash.Sum(nil))
 }
 
-func btoi(b bool) int {
-	if b {
-		return 1
+// byDistance sorts entries by their estimated round-trip times from q.near. Unknown ones come last.
+func (s *Server) byDistance(ctx context.Context, now snapshot, entries []*entry, q listRequest) (neighbours, error) {
+	if _, err := now.find(q.near); err != nil {
+		return nil, err
 	}
-	return 0
-}
-
-func (s *Server) member(w http.ResponseWriter, r *http.Request) error {
-	s.history.compare() // updates the time of the last change
-	m, err := s.find(r.PathValue("name"))
-	if err != nil {
-		return err
+	if err := s.responds(ctx); err != nil {
+		return nil, agentError(err)
 	}
-	return writeJSON(w, s.memberJSON(m))
-}
-
-func (s *Server) find(name string) (*eventbus.Member, error) {
-	members := s.cfg.Agent.View().Members
-	i, found := slices.BinarySearchFunc(members, name, func(m *eventbus.Member, name string) int { return strings.Compare(m.Name, name) })
-	if !found {
-		return nil, fail(http.StatusNotFound, "unknown_member", "unknown member %q", name)
-	}
-	return members[i], nil
-}
-
-func parseTags(texts []string) (map[string]string, error) {
-	tags := make(map[string]string)
-	for _, text := range texts {
-		key, expression, ok := strings.Cut(text, "=")
-		if !ok || key == "" {
-			return nil, badRequest("invalid tag filter %q: want KEY=EXPRESSION, for example tag=role=web", text)
-		}
-		if _, repeated := tags[key]; repeated {
-			return nil, badRequest("two filters for the tag %q: use one expression, for example tag=role=(web|db)", key)
-		}
-		tags[key] = expression
-	}
-	return tags, nil
-}
-
-// matching returns the members that match the parameters name, status and tag=KEY=EXPRESSION, which
-// mean the same as in "serf members".
-func matching(r *http.Request, members []*eventbus.Member) ([]*eventbus.Member, error) {
-	query := r.URL.Query()
-	tags, err := parseTags(query["tag"])
+	done, err := s.load.Costly(ctx) // each coordinate is a request to the event loop
 	if err != nil {
 		return nil, err
 	}
-	if len(tags) == 0 && !query.Has("name") && !query.Has("status") {
-		return members, nil
+	defer done()
+	origin, known := s.cfg.Backend.Coordinate(q.near)
+	if !known {
+		return nil, fail(http.StatusNotFound, "unknown_coordinate", "the coordinate of %q is not known yet", q.near)
 	}
-	if err := checkStatus(r); err != nil {
-		return nil, err
+	list := make(neighbours, len(entries))
+	for i, e := range entries {
+		list[i] = neighbour{e, math.Inf(1)}
+		if c, known := s.cfg.Backend.Coordinate(e.member.Name); known {
+			list[i].rttMs = milliseconds(origin.DistanceTo(&c))
+		}
 	}
-	list, err := rpc.MatchMembers(r.Context(), members, query.Get("name"), query.Get("status"), tags)
-	if err != nil {
-		return nil, badRequest("%v", err)
+	slices.SortStableFunc(list, func(a, b neighbour) int { return cmp.Compare(a.rttMs, b.rttMs) })
+	if q.limit > 0 {
+		list = list[:min(q.limit, len(list))]
 	}
 	return list, nil
 }
 
-// checkStatus rejects an expression that matches no status. Otherwise, the response to a typing
-// error such as status=faild would look like that of a healthy cluster.
-func checkStatus(r *http.Request) error {
-	expression := r.URL.Query().Get("status")
-	var all []*eventbus.Member
-	for _, status := range statuses {
-		all = append(all, &eventbus.Member{Status: status})
+func (s *Server) member(w http.ResponseWriter, r *http.Request) error {
+	strict, err := isTrue(r, "strict")
+	if err != nil {
+		return err
 	}
-	matching, err := rpc.MatchMembers(r.Context(), all, "", expression, nil)
-	if err == nil && len(matching) == 0 {
-		return badRequest("unknown status %q: want alive, leaving, left or failed", expression)
+	now := s.history.compare()
+	e, err := now.find(r.PathValue("name"))
+	if doubt := now.Doubt(int(oneIf(err == nil))); strict && doubt != nil {
+		return notReady(doubt)
 	}
-	return nil // matching reports invalid expressions
-}
-
-var statuses = []eventbus.Status{
-	eventbus.StatusAlive, eventbus.StatusLeaving, eventbus.StatusLeft, eventbus.StatusFailed,
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, json.RawMessage(e.json()))
 }

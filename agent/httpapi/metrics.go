@@ -23,11 +23,17 @@ func (s *Server) metrics(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	values, err := s.cfg.Agent.Figures(ctx)
 
+	done, overloaded := s.load.Send(r.Context())
+	if overloaded != nil {
+		return overloaded
+	}
+	defer done()
 	e := new(Exposition)
 	e.Gauge("serf_build_info", "Version of this agent. Always 1.").Sample(1, "version", s.cfg.Version, "goversion", runtime.Version())
 	e.Gauge("serf_node_info", "Name of this agent. Always 1.").Sample(1, "node", s.cfg.Agent.Name())
 	e.Gauge("serf_responding", "Whether the event loop of the agent responds.").Sample(oneIf(err == nil))
 	e.Gauge("serf_ready", "Whether the agent has joined its cluster, as /readyz reports it.").Sample(oneIf(s.cfg.Ready() == nil))
+	viewMetrics(e, s.history.rated())
 	if err == nil {
 		s.memberMetrics(e, values)
 		detectorMetrics(e, values)
@@ -45,6 +51,13 @@ func (s *Server) metrics(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	_, _ = w.Write(e.text)
 	return nil
+}
+
+func viewMetrics(e *Exposition, view agent.RatedView) {
+	e.Gauge("serf_view", "1 for the state of this agent's view of the cluster. All except joined are doubtful.")
+	for q := agent.ViewJoined; q <= agent.ViewIsolated; q++ {
+		e.Sample(oneIf(q == view.Quality), "state", q.String())
+	}
 }
 
 func oneIf(on bool) float64 {
@@ -158,5 +171,5 @@ func (s *Server) httpMetrics(e *Exposition) {
 	for i := range s.requests {
 		e.Count(s.requests[i].Load(), "code", strconv.Itoa(i+2)+"xx")
 	}
-	e.Gauge("serf_http_streams", "Open HTTP event streams.").Sample(float64(len(s.streams.taken)))
+	e.Gauge("serf_http_streams", "Open HTTP event streams.").Sample(float64(len(s.streams.taken) + len(s.logs.taken)))
 }

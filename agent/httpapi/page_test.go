@@ -27,6 +27,7 @@ import (
 	cdpruntime "github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
+	"serf/agent"
 	"serf/agent/auth"
 	"serf/eventbus"
 	"serf/sim/testutil"
@@ -290,6 +291,31 @@ func TestPageShowsThatTheAgentHangs(t *testing.T) {
 	ctx := openPage(t, serve(t, f), 1440, 900)
 	waitForHeading(ctx, t, "This agent does not respond to other members.")
 	shoot(ctx, t, "hung")
+}
+
+func TestPageShowsADoubtfulView(t *testing.T) {
+	f := newRatedFake(agent.ViewJoining, cluster(1)...)
+	ctx := openPage(t, serve(t, f.fakeAgent, f.use), 1440, 900)
+	waitForHeading(ctx, t, "This agent has not joined its cluster yet.")
+	shoot(ctx, t, "joining")
+	members := cluster(3)
+	members[1].Status, members[2].Status = eventbus.StatusFailed, eventbus.StatusFailed
+	f.rate(agent.ViewIsolated, members...)
+	waitForHeading(ctx, t, "This agent has lost contact with its cluster.")
+	shoot(ctx, t, "isolated")
+}
+
+func TestPageWorksBelowAPath(t *testing.T) {
+	to, err := url.Parse(serve(t, newFake(cluster(5)...)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(to) }}
+	front := httptest.NewServer(http.StripPrefix("/serf", proxy))
+	t.Cleanup(front.Close)
+	ctx := openPage(t, front.URL+"/serf/", 1440, 900)
+	waitForHeading(ctx, t, "All 5 members are alive.")
+	waitFor(ctx, t, "links below the path", "[...document.links].every((a) => a.pathname.startsWith('/serf/'))")
 }
 
 // startProxy starts a proxy. handle can respond to a request itself, and then returns true.

@@ -18,11 +18,18 @@ type problem struct {
 	Hint   string `json:"hint,omitempty"`
 	// Failures are the reasons for each address of a join.
 	Failures []string `json:"failures,omitempty"`
+	*keyReport
 
 	retryAfter time.Duration
 }
 
 func (p *problem) Error() string { return p.Detail }
+
+// retryIn tells the client when to try again, and returns p.
+func (p *problem) retryIn(d time.Duration) *problem {
+	p.retryAfter = d
+	return p
+}
 
 func fail(status int, code, format string, args ...any) *problem {
 	return &problem{Title: http.StatusText(status), Status: status, Code: code, Detail: fmt.Sprintf(format, args...)}
@@ -32,12 +39,16 @@ func badRequest(format string, args ...any) *problem {
 	return fail(http.StatusBadRequest, "bad_request", format, args...)
 }
 
+// notReady is the response instead of a doubtful result.
+func notReady(reason error) *problem {
+	return fail(http.StatusServiceUnavailable, "not_ready", "%v", reason).retryIn(time.Second)
+}
+
 // writeError sends err as a response. An error that is not a problem comes from the agent.
 func writeError(w http.ResponseWriter, err error) {
 	var p *problem
 	if !errors.As(err, &p) {
-		p = fail(http.StatusServiceUnavailable, "busy", "%v", err)
-		p.retryAfter = time.Second
+		p = fail(http.StatusServiceUnavailable, "busy", "%v", err).retryIn(time.Second)
 	}
 	h := w.Header()
 	h.Del("ETag")

@@ -16,15 +16,9 @@ import (
 const (
 	responsesMax      = 4096    // responses to one query that are returned together
 	responsesBytesMax = 4 << 20 // total length of their payloads
+	// collectedBytesMax limits the encoded replies that all queries together hold for their clients.
+	collectedBytesMax = 12 << 20
 )
-
-// queryResult is the result of a query.
-type queryResult struct {
-	Acks      []string        `json:"acks"`
-	Responses []queryResponse `json:"responses"`
-	Seconds   float64         `json:"seconds"`
-	Truncated bool            `json:"truncated,omitempty"`
-}
 
 type queryResponse struct {
 	Event string `json:"event,omitempty"` // only in a stream
@@ -39,7 +33,7 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	release, err := s.waits.acquire()
+	release, err := s.queries.acquire()
 	if err != nil {
 		return err
 	}
@@ -55,8 +49,15 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request) error {
 		streamQuery(newEventWriter(w), r, q, start)
 		return nil
 	}
-	result := queryResult{Acks: []string{}, Responses: []queryResponse{}}
-	bytes := 0
+	return s.collectQuery(w, r, q, start)
+}
+
+// collectQuery sends all replies of a query together.
+func (s *Server) collectQuery(w http.ResponseWriter, r *http.Request, q rpc.Answers, start time.Time) error {
+	var acks []byte // each followed by a comma
+	var responses [][]byte
+	payloadBytes, held, truncated := 0, 0, false
+	defer func() { s.responseBytes.Add(-int64(held)) }()
 	for {
 		reply, err := q.Next(r.Context())
 		if errors.Is(err, io.EOF) {
@@ -65,18 +66,35 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return agentError(err)
 		}
-		if reply.Kind == agent.ReplyAck {
-			result.Acks = append(result.Acks, validUTF8(reply.From))
-			continue
+		isAck := reply.Kind == agent.ReplyAck
+		text := encode(validUTF8(reply.From))
+		if !isAck {
+			text = encode(queryResponse{From: validUTF8(reply.From), payloadJSON: payloadOf(reply.Payload)})
+			payloadBytes += len(reply.Payload)
 		}
-		if bytes += len(reply.Payload); len(result.Responses) == responsesMax || bytes > responsesBytesMax {
-			result.Truncated = true
+		held += len(text)
+		if truncated = s.responseBytes.Add(int64(len(text))) > collectedBytesMax ||
+			!isAck && (len(responses) == responsesMax || payloadBytes > responsesBytesMax); truncated {
 			break
 		}
-		result.Responses = append(result.Responses, queryResponse{From: validUTF8(reply.From), payloadJSON: payloadOf(reply.Payload)})
+		if isAck {
+			acks = append(append(acks, text...), ',')
+		} else {
+			responses = append(responses, text)
+		}
 	}
-	result.Seconds = time.Since(start).Seconds()
-	return writeJSON(w, result)
+	tail := `,"seconds":` + string(encode(time.Since(start).Seconds()))
+	if truncated || hasDropped(q) {
+		tail += `,"truncated":true`
+	}
+	head := `{"acks":[` + strings.TrimSuffix(string(acks), ",") + `],"responses":`
+	return s.sendTexts(w, r, head, tail+"}", responses)
+}
+
+// hasDropped reports whether the agent has dropped replies, because they were not read in time.
+func hasDropped(q rpc.Answers) bool {
+	counted, ok := q.(interface{ Dropped() uint64 })
+	return ok && counted.Dropped() > 0
 }
 
 func streamQuery(out *eventWriter, r *http.Request, q rpc.Answers, start time.Time) {
@@ -93,6 +111,9 @@ func streamQuery(out *eventWriter, r *http.Request, q rpc.Answers, start time.Ti
 			out.raw(": \n\n")
 		case errors.Is(err, io.EOF):
 			done := map[string]any{"event": "done", "acks": acks, "responses": responses, "seconds": time.Since(start).Seconds()}
+			if hasDropped(q) {
+				done["truncated"] = true
+			}
 			out.message("", encode(done))
 			return
 		case err != nil:
@@ -130,6 +151,6 @@ func (s *Server) queryParams(r *http.Request) (p agent.QueryParams, err error) {
 		}
 		p.RelayFactor = uint8(n)
 	}
-	p.Payload, err = s.body(r)
-	return p, err
+	p.Payload = admittedOf(r).body
+	return p, nil
 }

@@ -2,14 +2,17 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
-	"serf/agent/auth"
+	"serf/agent/internal/control"
+	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/agent/typo"
 )
@@ -20,7 +23,7 @@ var discardLog = log.New(io.Discard, "", 0)
 // route is one method of a path.
 type route struct {
 	method, path string
-	role         auth.Role // that a client needs
+	op           control.Operation // determines the role that a client needs
 	// open routes return only status and metrics. Monitoring systems request them under many host
 	// names, so they skip the checks for browsers.
 	open   bool
@@ -29,36 +32,39 @@ type route struct {
 }
 
 var routes = []route{
-	{"GET", "/{$}", auth.None, false, nil, serveFile("page/index.html")},
-	{"GET", "/page.css", auth.None, false, nil, serveFile("page/page.css")},
-	{"GET", "/page.js", auth.None, false, nil, serveFile("page/page.js")},
-	{"GET", "/cluster.js", auth.None, false, nil, serveFile("page/cluster.js")},
-	{"GET", "/openapi.json", auth.Metrics, false, nil, serveFile("openapi.json")},
-	{"GET", "/livez", auth.None, true, nil, (*Server).livez},
-	{"GET", "/readyz", auth.None, true, nil, (*Server).readyz},
-	{"GET", "/metrics", auth.Metrics, true, nil, (*Server).metrics},
-	{"GET", "/v1/members", auth.Read, false, []string{"name", "status", "tag", "limit", "near", "wait"}, (*Server).members},
-	{"GET", "/v1/members/{name}", auth.Read, false, nil, (*Server).member},
-	{"POST", "/v1/members/{name}/force-leave", auth.Operator, false, []string{"prune"}, (*Server).forceLeave},
-	{"GET", "/v1/events", auth.Read, false, []string{"after", "filter", "limit", "wait"}, (*Server).events},
-	{"POST", "/v1/events/{name}", auth.Event, false, []string{"coalesce"}, (*Server).sendEvent},
-	{"GET", "/v1/stream", auth.Read, false, []string{"after", "filter"}, (*Server).stream},
-	{"POST", "/v1/queries/{name}", auth.Event, false, []string{"node", "tag", "timeout", "ack", "relay"}, (*Server).query},
-	{"GET", "/v1/tags", auth.Read, false, nil, (*Server).tags},
-	{"PATCH", "/v1/tags", auth.Operator, false, nil, (*Server).patchTags},
-	{"PUT", "/v1/tags", auth.Operator, false, nil, (*Server).putTags},
-	{"POST", "/v1/join", auth.Operator, false, nil, (*Server).join},
-	{"POST", "/v1/leave", auth.Operator, false, nil, (*Server).leave},
-	{"GET", "/v1/keys", auth.Operator, false, nil, (*Server).keys},
-	{"POST", "/v1/keys/install", auth.Operator, false, nil, changeKey(rpc.Backend.InstallKey)},
-	{"POST", "/v1/keys/use", auth.Operator, false, nil, changeKey(rpc.Backend.UseKey)},
-	{"POST", "/v1/keys/remove", auth.Operator, false, nil, changeKey(rpc.Backend.RemoveKey)},
-	{"GET", "/v1/rtt", auth.Read, false, []string{"from", "to"}, (*Server).rtt},
-	{"GET", "/v1/info", auth.Read, false, nil, (*Server).info},
-	{"GET", "/v1/log", auth.Operator, false, []string{"level"}, (*Server).followLog},
-	{"POST", "/v1/doctor", auth.Operator, false, []string{"peers", "quick"}, (*Server).doctor},
-	{"GET", "/v1/targets", auth.Read, false, []string{"port", "service", "name", "status", "tag"}, (*Server).targets},
+	{"GET", "/{$}", control.Open, false, nil, serveFile("page/index.html")},
+	{"GET", "/page.css", control.Open, false, nil, serveFile("page/page.css")},
+	{"GET", "/page.js", control.Open, false, nil, serveFile("page/page.js")},
+	{"GET", "/cluster.js", control.Open, false, nil, serveFile("page/cluster.js")},
+	{"GET", "/openapi.json", control.ReadMetrics, false, nil, serveFile("openapi.json")},
+	{"GET", "/livez", control.Open, true, nil, (*Server).livez},
+	{"GET", "/readyz", control.Open, true, nil, (*Server).readyz},
+	{"GET", "/metrics", control.ReadMetrics, true, nil, (*Server).metrics},
+	{"GET", "/v1/members", control.ReadMembers, false, []string{"name", "status", "tag", "limit", "near", "wait", "strict"}, (*Server).members},
+	{"GET", "/v1/members/{name}", control.ReadMembers, false, []string{"strict"}, (*Server).member},
+	{"POST", "/v1/members/{name}/force-leave", control.ForceLeave, false, []string{"prune"}, (*Server).forceLeave},
+	{"GET", "/v1/events", control.ReadEvents, false, []string{"after", "filter", "limit", "wait"}, (*Server).events},
+	{"POST", "/v1/events/{name}", control.SendEvent, false, []string{"coalesce"}, (*Server).sendEvent},
+	{"GET", "/v1/stream", control.ReadEvents, false, []string{"after", "filter"}, (*Server).stream},
+	{"POST", "/v1/queries/{name}", control.SendQuery, false, []string{"node", "tag", "timeout", "ack", "relay"}, (*Server).query},
+	{"GET", "/v1/tags", control.ReadMembers, false, nil, (*Server).tags},
+	{"PATCH", "/v1/tags", control.ChangeTags, false, nil, (*Server).patchTags},
+	{"PUT", "/v1/tags", control.ChangeTags, false, nil, (*Server).putTags},
+	{"POST", "/v1/join", control.Join, false, nil, (*Server).join},
+	{"POST", "/v1/leave", control.Leave, false, nil, (*Server).leave},
+	{"GET", "/v1/keys", control.ManageKeys, false, nil, (*Server).keys},
+	{"POST", "/v1/keys/install", control.ManageKeys, false, nil, changeKey(rpc.Backend.InstallKey)},
+	{"POST", "/v1/keys/use", control.ManageKeys, false, nil, changeKey(rpc.Backend.UseKey)},
+	{"POST", "/v1/keys/remove", control.ManageKeys, false, nil, changeKey(rpc.Backend.RemoveKey)},
+	{"GET", "/v1/rtt", control.ReadMembers, false, []string{"from", "to"}, (*Server).rtt},
+	{"GET", "/v1/info", control.ReadStats, false, nil, (*Server).info},
+	{"GET", "/v1/log", control.ReadLog, false, []string{"level"}, (*Server).followLog},
+	{"POST", "/v1/doctor", control.RunDoctor, false, []string{"peers", "quick"}, (*Server).doctor},
+	{"GET", "/v1/targets", control.ReadMembers, false, []string{"port", "service", "name", "status", "tag"}, (*Server).targets},
 }
+
+// viewHeader is in each response, and has the quality of the agent's view.
+const viewHeader = "Serf-View"
 
 // repeatable are the parameters that a request may have several times.
 var repeatable = []string{"tag", "node"}
@@ -82,6 +88,7 @@ func (s *Server) handler() http.Handler {
 		h.Set("Cache-Control", "no-store")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Referrer-Policy", "no-referrer")
+		h.Set(viewHeader, s.history.rated().Quality.String())
 		limitedConnOf(connOf(r)).receiving.Store(false)
 		counted := &statusWriter{ResponseWriter: w, status: http.StatusOK}
 		mux.ServeHTTP(counted, r)
@@ -111,9 +118,18 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, methods []route) 
 		s.rejectMethod(w, r, methods)
 		return
 	}
-	if err := s.run(w, r, methods[i]); err != nil {
-		writeError(w, err)
+	err := s.run(w, r, methods[i])
+	if err == nil {
+		return
 	}
+	overloaded := errors.Is(err, control.ErrOverloaded)
+	if overloaded {
+		s.counters.overloaded.Add(1)
+	}
+	if p, ok := errors.AsType[*problem](err); overloaded || ok && p.Status == http.StatusTooManyRequests {
+		s.cfg.Log.PrintfLimited("http limit", journal.Warn, component, "Rejecting client %s: %v", r.RemoteAddr, err)
+	}
+	writeError(w, err)
 }
 
 func (s *Server) rejectMethod(w http.ResponseWriter, r *http.Request, methods []route) {
@@ -134,43 +150,72 @@ func (s *Server) rejectMethod(w http.ResponseWriter, r *http.Request, methods []
 
 // run checks a request and handles it.
 func (s *Server) run(w http.ResponseWriter, r *http.Request, to route) error {
-	client, err := s.authenticate(r)
+	conn := limitedConnOf(connOf(r))
+	if conn.slot.Excess {
+		w.Header().Set("Connection", "close")
+		return fail(http.StatusTooManyRequests, "too_many", "too many connections from one host (%d)", sourceConnsMax).retryIn(time.Second)
+	}
+	grant, err := s.authenticate(r)
 	if err != nil {
 		return err
 	}
 	if !to.open {
-		if err := s.checkBrowser(r, client); err != nil {
+		if err := s.checkBrowser(r, grant); err != nil {
 			return err
 		}
 	}
-	if client.Role < to.role {
-		return forbiddenRole(client, to.role)
+	if !grant.Allows(to.op) {
+		return forbiddenRole(r, grant, to.op)
 	}
 	if err := checkParams(r, to.params); err != nil {
 		return err
 	}
+	body, err := readBody(w, r, to.method != http.MethodGet)
+	if err != nil {
+		return err
+	}
+	// Only a complete request may take longer than bodyTimeout, and keep others out.
+	_ = conn.SetReadDeadline(time.Time{})
+	conn.slot.SetIdle(false)
 	if to.method != http.MethodGet { // fail early instead of waiting for a hung agent
 		if err := s.responds(r.Context()); err != nil {
 			return agentError(err)
 		}
 	}
-	r = r.WithContext(context.WithValue(r.Context(), clientKey{}, client))
-	r.Body = http.MaxBytesReader(w, r.Body, bodyBytesMax)
-	if to.method == http.MethodGet {
-		endReadTimeout(r)
+	ctx, stop := grant.While(r.Context(), to.op)
+	defer stop()
+	err = to.handle(s, w, r.WithContext(context.WithValue(ctx, admittedKey{}, admitted{grant, body})))
+	if err != nil && errors.Is(context.Cause(ctx), control.ErrRevoked) {
+		return fail(http.StatusUnauthorized, "unauthorized", "the request was ended: %v", control.ErrRevoked)
 	}
-	return to.handle(s, w, r)
+	return err
 }
 
-func forbiddenRole(client auth.Client, need auth.Role) *problem {
-	if client.Name == "" {
-		p := fail(http.StatusUnauthorized, "unauthorized", "this request requires a token with the role %v", need)
-		p.Hint = "see auth_tokens_file and http_anonymous"
-		return p
+// admitted is what run passes to a handler in the context of the request.
+type admitted struct {
+	grant control.Grant
+	body  []byte
+}
+
+type admittedKey struct{}
+
+func admittedOf(r *http.Request) admitted { return r.Context().Value(admittedKey{}).(admitted) }
+
+// readBody reads the body of a request, and returns it if keep is set.
+func readBody(w http.ResponseWriter, r *http.Request, keep bool) (body []byte, err error) {
+	in := http.MaxBytesReader(w, r.Body, bodyBytesMax)
+	if keep {
+		body, err = io.ReadAll(in)
+	} else {
+		_, err = io.Copy(io.Discard, in)
 	}
-	p := fail(http.StatusForbidden, "forbidden_role", "this request requires the role %v; the token %q has the role %v", need, client.Name, client.Role)
-	p.Hint = "see auth_tokens_file"
-	return p
+	if errors.As(err, new(*http.MaxBytesError)) {
+		return nil, fail(http.StatusRequestEntityTooLarge, "too_large", "the body exceeds %d bytes", bodyBytesMax)
+	}
+	if err != nil {
+		return nil, badRequest("incomplete body: %v", err)
+	}
+	return body, nil
 }
 
 // checkParams rejects unknown parameters. Otherwise, a typing error such as ?stauts=failed would

@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/netip"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"serf/agent"
 	"serf/agent/auth"
+	"serf/agent/internal/control"
 	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/membership"
@@ -25,6 +24,9 @@ import (
 const component = "agent.http"
 
 // Agent is a running member. *agent.Agent implements it.
+//
+// If it also has the methods Changed and RatedView of *agent.Agent, the server records short
+// changes of members, and tells clients when the view is doubtful.
 type Agent interface {
 	Name() string
 	View() *membership.View
@@ -77,34 +79,44 @@ type Config struct {
 
 // Anonymous are the roles of clients without a token.
 type Anonymous struct {
-	Socket auth.Role // clients of a Unix socket
-	Local  auth.Role // clients on this host
-	Remote auth.Role // all others, and those that a proxy on this host serves
+	// Socket is for root and the agent's user on a Unix socket. Other users get the lower one of
+	// Socket and Local.
+	Socket auth.Role
+	Local  auth.Role // clients that connect from and to a loopback address
+	Remote auth.Role // all others, and all requests that seem to come through a proxy
 }
 
 // Server serves an agent over HTTP.
 type Server struct {
-	cfg      Config
-	http     http.Server
-	counters counters
-	requests [4]atomic.Uint64 // by the first digit of the status: 2xx to 5xx
-	origins  *http.CrossOriginProtection
-	started  time.Time
-	history  *history
-	streams  places // for event streams
-	waits    places // for waiting requests
+	cfg        Config
+	http       http.Server
+	counters   counters
+	requests   [4]atomic.Uint64 // by the first digit of the status: 2xx to 5xx
+	origins    *http.CrossOriginProtection
+	started    time.Time
+	history    *history
+	gate       control.Gate
+	load       *control.Load
+	selections selections
+	// Each kind of long request has its own places, so that readers cannot keep operators out.
+	streams, waits, queries, logs places
+	responseBytes                 atomic.Int64 // that all queries have collected
 }
 
 // New returns a server. It does nothing until Serve.
 func New(cfg Config) *Server {
 	s := &Server{
 		cfg: cfg, origins: http.NewCrossOriginProtection(), started: time.Now(), history: newHistory(cfg.Agent, cfg.Backend),
+		load: control.NewLoad(),
 	}
 	s.streams = places{make(chan struct{}, streamsMax), "event streams", &s.counters.streamsRefused}
+	s.logs = places{make(chan struct{}, logsMax), "log streams", &s.counters.streamsRefused}
 	s.waits = places{make(chan struct{}, waitsMax), "waiting requests", &s.counters.waitsRefused}
+	s.queries = places{make(chan struct{}, queriesMax), "queries", &s.counters.waitsRefused}
 	if s.cfg.Limiter == nil {
 		s.cfg.Limiter = new(auth.Limiter)
 	}
+	s.gate = control.Gate{OperatorToken: cfg.OperatorToken, Tokens: cfg.Tokens, Limiter: s.cfg.Limiter}
 	s.http = http.Server{
 		Handler:           s.handler(),
 		ReadHeaderTimeout: headerTimeout,
@@ -123,7 +135,7 @@ func (s *Server) Serve(ln net.Listener, settings *tls.Config) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	go s.history.run(ctx)
-	ln = limit(ln, &s.counters)
+	ln = limit(ln, &s.counters, s.cfg.Log)
 	if settings != nil {
 		ln = tls.NewListener(ln, settings)
 	}
@@ -141,6 +153,7 @@ func (s *Server) EachErrorCounter(yield func(name string, n uint64)) {
 	yield("connections_refused", s.counters.connectionsRefused.Load())
 	yield("streams_refused", s.counters.streamsRefused.Load())
 	yield("waits_refused", s.counters.waitsRefused.Load())
+	yield("requests_overloaded", s.counters.overloaded.Load())
 	yield("clients_stalled", s.counters.clientsStalled.Load())
 	yield("wrong_keys", s.counters.wrongTokens.Load())
 	yield("requests_bad", s.counters.requestsBad.Load())
@@ -172,72 +185,3 @@ func withConn(ctx context.Context, conn net.Conn) context.Context {
 
 // connOf returns the connection of a request: a *limitedConn, or a *tls.Conn that contains one.
 func connOf(r *http.Request) net.Conn { return r.Context().Value(connKey{}).(net.Conn) }
-
-// endReadTimeout lets a request take longer than bodyTimeout after it was read.
-func endReadTimeout(r *http.Request) { _ = connOf(r).SetReadDeadline(time.Time{}) }
-
-// remote returns the address of the client. It is invalid for Unix sockets.
-func remote(r *http.Request) netip.Addr {
-	ap, err := netip.ParseAddrPort(r.RemoteAddr)
-	if err != nil {
-		return netip.Addr{}
-	}
-	return ap.Addr().Unmap().WithZone("")
-}
-
-// authenticate returns the client of a request. The responses to wrong tokens are delayed.
-func (s *Server) authenticate(r *http.Request) (auth.Client, error) {
-	header := r.Header.Get("Authorization")
-	if header == "" {
-		return auth.Client{Role: s.anonymous(r)}, nil
-	}
-	scheme, token, _ := strings.Cut(header, " ")
-	if !strings.EqualFold(scheme, "Bearer") {
-		return auth.Client{}, fail(http.StatusUnauthorized, "unauthorized", "unsupported Authorization header: want Bearer TOKEN")
-	}
-	var client auth.Client
-	isWrong, from := false, rpc.Origin(connOf(r).RemoteAddr())
-	ok, err := s.cfg.Limiter.Check(r.Context(), from, token, func() (ok bool) {
-		client, ok = s.clientOf(token)
-		isWrong = !ok
-		return ok
-	})
-	if isWrong {
-		s.counters.wrongTokens.Add(1)
-		s.cfg.Log.PrintfLimitedFor(from, "http token", journal.Warn, component, "Client %s presented a wrong token", r.RemoteAddr)
-	}
-	switch {
-	case errors.Is(err, auth.ErrTooManyGuesses):
-		p := fail(http.StatusTooManyRequests, "too_many", "%v", err)
-		p.retryAfter = 5 * time.Second
-		return client, p
-	case err != nil:
-		return client, err
-	case !ok:
-		return client, fail(http.StatusUnauthorized, "unauthorized", "wrong token")
-	}
-	return client, nil
-}
-
-func (s *Server) clientOf(token string) (auth.Client, bool) {
-	if s.cfg.OperatorToken != "" && auth.Equal(token, s.cfg.OperatorToken) {
-		return auth.Client{Name: "rpc_auth", Role: auth.Operator}, true
-	}
-	if s.cfg.Tokens == nil {
-		return auth.Client{}, false
-	}
-	return s.cfg.Tokens.Find(token)
-}
-
-// anonymous returns the role of a request without a token. Requests with a header of a proxy are
-// not local, even if the proxy runs on this host.
-func (s *Server) anonymous(r *http.Request) auth.Role {
-	addr := remote(r)
-	switch {
-	case !addr.IsValid():
-		return s.cfg.Anonymous.Socket
-	case addr.IsLoopback() && r.Header.Get("Forwarded") == "" && r.Header.Get("X-Forwarded-For") == "":
-		return s.cfg.Anonymous.Local
-	}
-	return s.cfg.Anonymous.Remote
-}

@@ -44,12 +44,12 @@ func TestEveryRouteRequiresItsRole(t *testing.T) {
 		}
 		url := serve(t, newFake(web1, web2), func(c *Config) { c.Tokens = tokens })
 		for _, r := range routes {
-			if (r.path == "/v1/stream" || r.path == "/v1/log") && role >= r.role {
+			if (r.path == "/v1/stream" || r.path == "/v1/log") && role >= r.op.Role() {
 				continue // these do not end
 			}
 			response, text := request(t, r.method, url+fillPath(r.path), "", "Authorization: Bearer "+token)
-			if rejected := response.StatusCode == http.StatusForbidden; rejected != (role < r.role) {
-				t.Errorf("%s %s with role %v: status %d, want it to need %v: %s", r.method, r.path, role, response.StatusCode, r.role, text)
+			if rejected := response.StatusCode == http.StatusForbidden; rejected != (role < r.op.Role()) {
+				t.Errorf("%s %s with role %v: status %d, want it to need %v: %s", r.method, r.path, role, response.StatusCode, r.op.Role(), text)
 			}
 		}
 	}
@@ -78,8 +78,8 @@ func TestOpenAPIDescribesEveryRoute(t *testing.T) {
 		if !described {
 			t.Errorf("%s %s is not described", r.method, path)
 		}
-		role := "Role: " + r.role.String() + "."
-		if r.role == auth.None {
+		role := "Role: " + r.op.Role().String() + "."
+		if r.op.Role() == auth.None {
 			role = "No token needed."
 		}
 		if !strings.HasPrefix(operation.Description, role) {
@@ -292,11 +292,12 @@ func TestMembersWithoutACoordinateComeLast(t *testing.T) {
 
 func TestPagesOfOtherOriginsAreRejected(t *testing.T) {
 	url := serve(t, newFake(web1, web2), func(c *Config) {
-		c.Hosts, c.Anonymous.Local = []string{"serf.example.com", "*.ops.example.com"}, auth.Operator
+		c.Hosts = []string{"serf.example.com", "*.ops.example.com", "port.example:7380", "https://url.example/serf/"}
+		c.Anonymous = Anonymous{Local: auth.Operator, Remote: auth.Operator}
 	})
 	for host, want := range map[string]int{
 		"evil.example": 403, "serf.example.com:7380": 200, "a.ops.example.com": 200, "ops.example.com.evil.example": 403,
-		"localhost": 200, "[::1]:7380": 200, "10.0.0.1": 200, "web1": 200, "web1.internal": 200, "notinternal.example": 403,
+		"port.example:7380": 200, "url.example": 200, "localhost": 200, "[::1]:7380": 200, "10.0.0.1": 200, "web1": 200, "web1.internal": 200, "notinternal.example": 403,
 	} {
 		if response, text := request(t, "GET", url+"/v1/members", "", "Host: "+host); response.StatusCode != want {
 			t.Errorf("host %s: got status %d, want %d: %s", host, response.StatusCode, want, text)

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"serf/agent"
@@ -16,34 +15,12 @@ import (
 )
 
 const (
-	streamsMax = 64  // event streams; each one has a goroutine
-	waitsMax   = 128 // waiting requests, which also have one
 	// keepAlive is the interval of comments in an idle stream. It prevents timeouts of proxies and
 	// reveals broken connections.
 	keepAlive      = 15 * time.Second
 	statusInterval = 10 * time.Second
 	eventsDefault  = 100 // events of one request, without a limit
 )
-
-// places limits the number of concurrent long requests of one kind.
-type places struct {
-	taken   chan struct{} // has a value for each open request
-	what    string        // for the error
-	refused *atomic.Uint64
-}
-
-// acquire takes a place for a request. The returned function releases it.
-func (p places) acquire() (release func(), err error) {
-	select {
-	case p.taken <- struct{}{}:
-		return func() { <-p.taken }, nil
-	default:
-		p.refused.Add(1)
-		problem := fail(http.StatusTooManyRequests, "too_many", "too many %s (%d)", p.what, cap(p.taken))
-		problem.retryAfter = 5 * time.Second
-		return nil, problem
-	}
-}
 
 // events lists the events after an index, or the latest ones. With the parameter wait, it waits
 // until there is at least one.
@@ -61,10 +38,9 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	defer s.history.join()()
 	s.history.compare()
 	var position uint64 // of the last event that the client knows
-	list := []rawJSON{}
+	list := [][]byte{}
 	if after := query.Get("after"); after != "" {
 		n, known := s.history.parseIndex(after)
 		if !known {
@@ -93,44 +69,38 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
 		}
 		select {
 		case <-r.Context().Done():
-			return nil
+			return r.Context().Err()
 		case <-timeout:
 			wait = 0
 		case <-more:
 		}
 	}
-	return writeJSON(w, map[string]any{"index": s.history.index(position), "events": list})
+	return s.sendTexts(w, r, `{"events":`, `,"index":"`+s.history.index(position)+`"}`, list)
 }
 
 // selectEvents returns the first matching records, and the position after them.
-func selectEvents(records []record, match filter, limit int, position uint64) ([]rawJSON, uint64) {
-	list := []rawJSON{}
+func selectEvents(records []record, match filter, limit int, position uint64) ([][]byte, uint64) {
+	list := [][]byte{}
 	for _, record := range records {
 		if len(list) == limit {
 			break
 		}
 		position = record.number
 		if match.match(record) {
-			list = append(list, rawJSON(record.text))
+			list = append(list, record.text)
 		}
 	}
 	return list, position
 }
 
 // latestEvents returns the last matching records, oldest first, and the position after them.
-func (s *Server) latestEvents(match filter, limit int) ([]rawJSON, uint64) {
+func (s *Server) latestEvents(match filter, limit int) ([][]byte, uint64) {
 	records, last := s.history.all()
 	records = slices.DeleteFunc(records, func(r record) bool { return !match.match(r) })
 	records = records[max(0, len(records)-limit):]
 	list, _ := selectEvents(records, nil, limit, last)
 	return list, last
 }
-
-// rawJSON is text that is JSON already.
-type rawJSON []byte
-
-// MarshalJSON returns the text.
-func (r rawJSON) MarshalJSON() ([]byte, error) { return r, nil }
 
 // stream sends events as they happen, as server-sent events.
 func (s *Server) stream(w http.ResponseWriter, r *http.Request) error {
@@ -147,8 +117,7 @@ func (s *Server) stream(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer release()
-	defer s.history.join()()
-	_, position := s.history.compare()
+	position := s.history.compare().last
 
 	out := newEventWriter(w)
 	out.raw("retry: 3000\n\n")
@@ -168,7 +137,7 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 	status, idle := time.NewTicker(statusInterval), time.NewTicker(keepAlive)
 	defer status.Stop()
 	defer idle.Stop()
-	state := s.cfg.Agent.View().State
+	shown := s.history.rated()
 	sendStatus := func() {
 		out.position(s.history.index(position))
 		out.message("", s.status(r))
@@ -188,8 +157,8 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 				out.message(s.history.index(record.number), record.text)
 			}
 		}
-		if now := s.cfg.Agent.View().State; now != state {
-			state = now
+		if now := s.history.rated(); now.State != shown.State || now.Quality != shown.Quality {
+			shown = now
 			sendStatus()
 		}
 		out.flush()
@@ -211,14 +180,14 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 
 // status returns the event "status".
 func (s *Server) status(r *http.Request) []byte {
-	view := s.cfg.Agent.View()
+	view := s.history.rated()
 	counts := map[string]int{"alive": 0, "leaving": 0, "left": 0, "failed": 0}
 	for _, m := range view.Members {
 		counts[m.Status.String()]++
 	}
 	v := map[string]any{
 		"event": "status", "time": time.Now().UTC(), "version": s.cfg.Version, "started": s.started.UTC(),
-		"state": stateName(view.State), "counts": counts,
+		"state": stateName(view.State), "view": view.Quality.String(), "counts": counts,
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()
@@ -285,7 +254,10 @@ func (e *eventWriter) message(id string, text []byte) {
 		e.id = id
 		e.raw("id: " + id + "\n")
 	}
-	e.raw("data: " + string(text) + "\n\n")
+	if e.raw("data: "); e.err == nil {
+		_, e.err = e.w.Write(text) // all clients share it
+	}
+	e.raw("\n\n")
 }
 
 // position sends an id without a message, so that a client can resume there even if no event has

@@ -1,53 +1,59 @@
 package httpapi
 
 import (
-	"net"
+	"io"
 	"net/http"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"serf/agent"
 	"serf/eventbus"
 )
 
-// targetsWait is how long after its start an agent that has not joined responds with an error.
-// Prometheus then keeps its previous list, whereas it would apply an empty one.
+// targetsWait is how long after its start an agent responds with an error if no join address
+// responds, and it has no earlier members. It is then probably the first member of a cluster.
 const targetsWait = 5 * time.Minute
 
-// targetJSON is a group of targets for the http_sd and file_sd of Prometheus.
-type targetJSON struct {
-	Targets []string          `json:"targets"`
-	Labels  map[string]string `json:"labels"`
-}
-
-// targets lists the members as targets for Prometheus, with one group for each. Failed members are
-// included, because their alerts would otherwise disappear.
+// targets lists the members as targets for the http_sd and file_sd of Prometheus, with one group
+// for each. Failed members are included, because their alerts would otherwise disappear. Instead of
+// a doubtful list it sends an error, so that Prometheus keeps its previous one.
 func (s *Server) targets(w http.ResponseWriter, r *http.Request) error {
-	if err := s.cfg.Ready(); err != nil && time.Since(s.started) < targetsWait {
-		p := fail(http.StatusServiceUnavailable, "not_ready", "%v", err)
-		p.retryAfter = time.Second
-		return p
+	early := time.Since(s.started) < targetsWait
+	if err := s.cfg.Ready(); err != nil && early {
+		return notReady(err)
 	}
 	port, err := targetPort(r)
 	if err != nil {
 		return err
 	}
-	list, err := matching(r, s.cfg.Agent.View().Members)
+	query := r.URL.Query()
+	filter, err := parseMemberFilter(query, 0)
 	if err != nil {
 		return err
 	}
-	targets := []targetJSON{}
-	for _, m := range list {
-		if m.Status == eventbus.StatusLeft && !r.URL.Query().Has("status") {
-			continue
-		}
-		if p := port(m); p != 0 {
-			targets = append(targets, s.targetJSON(m, p))
-		}
+	now, found, err := s.selectMembers(r.Context(), filter)
+	if err != nil {
+		return err
 	}
-	return writeJSON(w, targets)
+	withLeft := query.Has("status")
+	targets := slices.DeleteFunc(slices.Clone(found.entries), func(e *entry) bool {
+		return e.member.Status == eventbus.StatusLeft && !withLeft || port(e.member) == 0
+	})
+	isFirst := now.Quality == agent.ViewJoining && len(now.Missing) == 0 && !early
+	if doubt := now.Doubt(len(targets)); doubt != nil && !isFirst {
+		return notReady(doubt)
+	}
+	var text []byte
+	return s.sendList(w, r, "", "", len(targets), func(out io.Writer, i int) {
+		m := targets[i].member
+		text = netip.AddrPortFrom(m.Addr.Addr().WithZone(""), port(m)).AppendTo(append(text[:0], `{"targets":["`...))
+		text = append(append(append(text, `"],"labels":`...), targets[i].targetLabels()...), '}')
+		_, _ = out.Write(text)
+	})
 }
 
 // targetPort returns a function that returns the port of a member's target, or 0 if it has none.
@@ -64,19 +70,23 @@ func targetPort(r *http.Request) (func(*eventbus.Member) uint16, error) {
 		}
 		return func(*eventbus.Member) uint16 { return uint16(n) }, nil
 	}
+	key := "port_" + service
 	return func(m *eventbus.Member) uint16 {
-		n, _ := strconv.ParseUint(m.Tags["port_"+service], 10, 16)
+		n, err := strconv.ParseUint(m.Tags[key], 10, 16)
+		if err != nil {
+			return 0
+		}
 		return uint16(n)
 	}, nil
 }
 
 var notLabel = regexp.MustCompile(`[^a-zA-Z0-9_]`)
 
-func (s *Server) targetJSON(m *eventbus.Member, port uint16) targetJSON {
+func labelsOf(m *eventbus.Member, self bool) map[string]string {
 	host := m.Addr.Addr().String()
 	labels := map[string]string{
 		"__meta_serf_name": m.Name, "__meta_serf_status": m.Status.String(), "__meta_serf_address": host,
-		"__meta_serf_port": strconv.Itoa(int(m.Addr.Port())), "__meta_serf_self": strconv.FormatBool(m.Name == s.cfg.Agent.Name()),
+		"__meta_serf_port": strconv.Itoa(int(m.Addr.Port())), "__meta_serf_self": strconv.FormatBool(self),
 	}
 	keys := make([]string, 0, len(m.Tags))
 	for key := range m.Tags {
@@ -92,5 +102,5 @@ func (s *Server) targetJSON(m *eventbus.Member, port uint16) targetJSON {
 	for label, value := range labels { // one invalid value makes Prometheus reject the whole list
 		labels[label] = strings.ToValidUTF8(value, "\ufffd")
 	}
-	return targetJSON{Targets: []string{net.JoinHostPort(host, strconv.Itoa(int(port)))}, Labels: labels}
+	return labels
 }

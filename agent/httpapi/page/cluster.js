@@ -35,7 +35,7 @@ export function start(onChange, onDenied) {
 export async function logIn(newToken) {
   token = newToken;
   try {
-    await get('/v1/members?limit=1');
+    await get('v1/members?limit=1');
   } catch (error) {
     logOut();
     return error.reason ?? 'the agent does not respond';
@@ -100,8 +100,8 @@ function load() {
       let index = null;
       try {
         const [members, events] = await Promise.all([
-          get('/v1/members'),
-          get(`/v1/events?limit=${eventsMax}`),
+          get('v1/members'),
+          get(`v1/events?limit=${eventsMax}`),
         ]);
         const lists = [await members.json(), await events.json()];
         index = members.headers.get('Serf-Index');
@@ -139,7 +139,7 @@ async function follow() {
   const timeout = setTimeout(() => lastData || stream.abort(), 5000); // some proxies do not forward streams
   try {
     const headers = lastId ? { 'Last-Event-ID': lastId } : {};
-    const response = await get('/v1/stream', { headers, signal: stream.signal });
+    const response = await get('v1/stream', { headers, signal: stream.signal });
     const reading = readMessages(response.body);
     reading.catch(() => {}); // awaited below
     if (!cluster.loaded) await load();
@@ -153,7 +153,7 @@ async function follow() {
 }
 
 async function loadEncryption() {
-  const info = await (await get('/v1/info')).json();
+  const info = await (await get('v1/info')).json();
   cluster.encryption = info.encryption?.cipher ?? 'off';
   changed();
 }

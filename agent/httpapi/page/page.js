@@ -186,6 +186,13 @@ function setVerdict(look, text, failed = []) {
   $('icon').href = `data:image/svg+xml,${encodeURIComponent(svg)}`;
 }
 
+// Verdicts for the states of a doubtful view.
+const doubts = {
+  joining: ['warn', 'This agent has not joined its cluster yet.'],
+  rejected: ['bad', 'The cluster has rejected this agent.'],
+  isolated: ['bad', 'This agent has lost contact with its cluster.'],
+};
+
 function drawVerdict({ alive, leaving, failed, self }) {
   const total = alive.length + leaving.length + failed.length;
   const all = total === 2 ? 'Both members are alive' : `All ${format(total)} members are alive`;
@@ -203,6 +210,12 @@ function drawVerdict({ alive, leaving, failed, self }) {
   else if (cluster.status && cluster.status.health === undefined) {
     setVerdict('bad', 'This agent does not respond to other members.');
     update($('seen'), [h('span', null, 'The list of members may be out of date.')]);
+    return;
+  } else if (doubts[cluster.status?.view]) {
+    setVerdict(...doubts[cluster.status.view]);
+    update($('seen'), [
+      h('span', null, 'Other members may be alive. Run ', h('code', null, 'serf doctor'), ' on this host.'),
+    ]);
     return;
   } else if (total <= 1) {
     setVerdict('warn', 'This agent is the only member of the cluster.');
@@ -519,6 +532,7 @@ function drawAgent({ self }) {
     ['Version', status?.version],
     ['Running for', status && duration(Date.parse(status.started))],
     ['Encryption', cluster.encryption],
+    ['View', status?.view],
     ['Health', status && healthText(status.health)],
     ['Events', perMinute('events')],
     ['Queries', perMinute('queries')],

@@ -1,0 +1,105 @@
+package httpapi
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"maps"
+	"net/http"
+	"slices"
+
+	"serf/agent"
+	"serf/agent/rpc"
+	"serf/eventbus"
+)
+
+// keyReport is the result of a key operation. It is part of the problem if the operation fails.
+type keyReport struct {
+	Members   int               `json:"members"`
+	Responses int               `json:"responses"`
+	Errors    map[string]string `json:"errors"`
+	Keys      []keyJSON         `json:"keys,omitzero"`
+	// Failed are the members that were not asked, because they have failed.
+	Failed []string `json:"failed,omitempty"`
+}
+
+type keyJSON struct {
+	Fingerprint string `json:"fingerprint"`
+	Members     int    `json:"members"`
+	Primary     int    `json:"primary"`
+}
+
+// fingerprint identifies a key without revealing it.
+func fingerprint(key string) string {
+	b, err := base64.StdEncoding.DecodeString(key)
+	if err != nil || len(b) == 0 {
+		return ""
+	}
+	hash := sha256.Sum256(b)
+	return hex.EncodeToString(hash[:8])
+}
+
+func (s *Server) keys(w http.ResponseWriter, r *http.Request) error {
+	if err := s.responds(r.Context()); err != nil {
+		return agentError(err)
+	}
+	result, err := s.cfg.Backend.ListKeys(r.Context())
+	if result == nil {
+		return agentError(err)
+	}
+	keys := []keyJSON{}
+	for _, k := range slices.Sorted(maps.Keys(result.Keys)) {
+		keys = append(keys, keyJSON{fingerprint(k), result.Keys[k], result.PrimaryKeys[k]})
+	}
+	return s.reportKeys(w, result, keys, err)
+}
+
+// reportKeys sends the result of a key operation that has returned err.
+func (s *Server) reportKeys(w http.ResponseWriter, result *agent.KeyResult, keys []keyJSON, err error) error {
+	report := &keyReport{Members: result.NumNodes, Responses: result.NumResp, Errors: validTags(result.Messages), Keys: keys}
+	for _, m := range s.cfg.Agent.View().Members {
+		if m.Status == eventbus.StatusFailed {
+			report.Failed = append(report.Failed, validUTF8(m.Name))
+		}
+	}
+	if err != nil {
+		p := fail(http.StatusBadGateway, "keys_failed", "%v", err)
+		p.keyReport = report
+		return p
+	}
+	return writeJSON(w, report)
+}
+
+// changeKey returns a handler for a key operation.
+func changeKey(change func(rpc.Backend, context.Context, string) (*agent.KeyResult, error)) func(*Server, http.ResponseWriter, *http.Request) error {
+	return func(s *Server, w http.ResponseWriter, r *http.Request) error {
+		var request struct {
+			Key         string `json:"key"`
+			Fingerprint string `json:"fingerprint"`
+		}
+		if err := decode(r, &request); err != nil {
+			return err
+		}
+		if request.Key != "" && !isPrivate(r) {
+			return fail(http.StatusForbidden, "forbidden_transport", "a key must not cross the network unencrypted: "+
+				"use HTTPS, the Unix socket, or a proxy on this host that sends X-Forwarded-Proto: https")
+		}
+		if request.Key == "" {
+			for _, k := range s.cfg.Agent.Keyring().Keys() {
+				if text := base64.StdEncoding.EncodeToString(k); fingerprint(text) == request.Fingerprint {
+					request.Key = text
+				}
+			}
+		}
+		if fingerprint(request.Key) == "" {
+			return badRequest("want a key in base64, or the fingerprint of a key that this agent has")
+		}
+		s.log(r, "change of key %s requested", fingerprint(request.Key))
+		result, err := change(s.cfg.Backend, r.Context(), request.Key)
+		if result == nil {
+			return agentError(err)
+		}
+		return s.reportKeys(w, result, nil, err)
+	}
+}
