@@ -1,9 +1,15 @@
 package dns
 
 import (
+	"cmp"
+	"hash/maphash"
+	"slices"
 	"strings"
 	"time"
 
+	"golang.org/x/net/dns/dnsmessage"
+
+	"serf/agent"
 	"serf/eventbus"
 )
 
@@ -13,19 +19,20 @@ import (
 type index struct {
 	alive []*eventbus.Member
 	names map[string][]*eventbus.Member // members that have not left
-	tags  map[tag][]*eventbus.Member    // alive members
+	tags  map[string][]*eventbus.Member // alive members by VALUE.KEY; both can contain dots
 	ports map[string][]*eventbus.Member // alive members by service
 	// Names that exist in DNS because they are the end of longer ones, such as example.com for the
 	// member web.example.com.
-	nameEnds map[string]bool
-	tagEnds  map[tag]bool // includes each key, with an empty value
+	nameEnds, tagEnds map[string]bool
+	families          map[dnsmessage.Type]bool // of the addresses of all members
+	// missing has the members that a doubtful view may lack, as if they were alive. It is nil if the
+	// view is not doubtful.
+	missing *index
 
 	generation uint64 // of the view
 	builtAt    time.Time
 	took       time.Duration // to build it
 }
-
-type tag struct{ key, value string }
 
 // rebuildFactor limits the processor time for new indexes to a twentieth while members change all
 // the time: an index is used for at least 20 times as long as it took to build.
@@ -36,13 +43,39 @@ func (x *index) isDue(now time.Time, generation uint64) bool {
 	return x == nil || generation > x.generation && now.Sub(x.builtAt) >= rebuildFactor*x.took
 }
 
+// indexOf returns the index of a view. seed determines the order of its lists. An answer that is too
+// long always has the same members, because load balancers remove those that are absent. Each agent
+// has another seed, so that all members get requests.
+func indexOf(view agent.RatedView, seed maphash.Seed) *index {
+	members := slices.Clone(view.Members)
+	slices.SortFunc(members, func(a, b *eventbus.Member) int {
+		return cmp.Compare(maphash.String(seed, a.Name), maphash.String(seed, b.Name))
+	})
+	x := newIndex(members)
+	x.generation = view.Generation
+	if view.Quality == agent.ViewJoined {
+		return x
+	}
+	var missing []*eventbus.Member
+	for _, m := range view.Members {
+		if _, found := slices.BinarySearch(view.Missing, m.Name); found {
+			alive := *m
+			alive.Status = eventbus.StatusAlive
+			missing = append(missing, &alive)
+		}
+	}
+	x.missing = newIndex(missing)
+	return x
+}
+
 func newIndex(members []*eventbus.Member) *index {
 	x := &index{
-		names: make(map[string][]*eventbus.Member), tags: make(map[tag][]*eventbus.Member),
+		names: make(map[string][]*eventbus.Member), tags: make(map[string][]*eventbus.Member),
 		ports:    make(map[string][]*eventbus.Member),
-		nameEnds: make(map[string]bool), tagEnds: make(map[tag]bool),
+		nameEnds: make(map[string]bool), tagEnds: make(map[string]bool), families: make(map[dnsmessage.Type]bool),
 	}
 	for _, m := range members {
+		x.families[typeOf(m.Addr.Addr())] = true
 		if m.Status != eventbus.StatusLeft {
 			name := lower(m.Name)
 			x.names[name] = append(x.names[name], m)
@@ -63,9 +96,11 @@ func (x *index) addTags(m *eventbus.Member) {
 		if name, _ := tagOf(m, key); name != k {
 			continue // another tag differs only in case
 		}
-		x.tags[tag{key, value}] = append(x.tags[tag{key, value}], m)
-		x.tagEnds[tag{key, ""}] = true
-		eachEnd(value, func(end string) { x.tagEnds[tag{key, end}] = true })
+		name := strings.TrimPrefix(value+"."+key, ".")
+		if list := x.tags[name]; len(list) == 0 || list[len(list)-1] != m {
+			x.tags[name] = append(list, m)
+		}
+		eachEnd(name, func(end string) { x.tagEnds[end] = true })
 		if service, ok := strings.CutPrefix(key, "port_"); ok && service != "serf" && portOf(m, service) != 0 {
 			x.ports[service] = append(x.ports[service], m)
 		}

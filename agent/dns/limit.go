@@ -1,22 +1,15 @@
 package dns
 
 import (
-	"net/netip"
 	"time"
-
-	"serf/agent/auth"
 )
 
 const (
-	// responsesMax limits the complete UDP responses of a socket in one second.
+	// responsesMax limits the complete UDP responses of a socket to other hosts in one second, and
+	// also the short ones. Requests of this host are not limited.
 	responsesMax = 5000
-	// sourceResponsesMax limits the complete UDP responses to one source in one second. The source
-	// address of a request can be forged, and the host with that address would receive the
-	// responses. Requests of this host are not limited.
-	sourceResponsesMax = 200
-	// Up to shortFactor times these limits, requests get a short response that makes clients ask
-	// again over TCP.
-	shortFactor = 2
+	// rateLimitDefault is the default of Config.RateLimit.
+	rateLimitDefault = 200
 )
 
 // responseKind is the kind of response to a UDP request.
@@ -24,36 +17,36 @@ type responseKind uint8
 
 const (
 	complete responseKind = iota
-	short
+	short                 // makes the client ask again over TCP, and is not longer than the request
 	none
 )
 
-// limiter counts the UDP requests of one second. responsesMax also limits its memory.
+// limiter counts the UDP responses of one second. The source address of a request can be forged,
+// and the host with that address would receive the responses. responsesMax also limits its memory.
 type limiter struct {
+	sourceMax int // complete responses to one source
+
 	start   time.Time
-	total   int
+	totals  [none]int // by kind
 	sources map[string]int
 }
 
-// take counts a request and returns the kind of its response.
-func (l *limiter) take(now time.Time, from netip.Addr) responseKind {
+// take counts a request of a source of control.Source, and returns the kind of its response.
+// Requests above the limit of their source do not use up the complete responses of others.
+func (l *limiter) take(now time.Time, source string) responseKind {
+	if source == "" {
+		return complete
+	}
 	if now.Sub(l.start) >= time.Second {
-		*l = limiter{start: now, sources: make(map[string]int)}
+		*l = limiter{sourceMax: l.sourceMax, start: now, sources: make(map[string]int)}
 	}
-	if l.total++; l.total > shortFactor*responsesMax {
-		return none
-	}
-	n := 0
-	if !from.Unmap().IsLoopback() {
-		source := auth.Source(from)
+	kind := short
+	if l.sources[source] < l.sourceMax && l.totals[complete] < max(responsesMax, l.sourceMax) {
 		l.sources[source]++
-		n = l.sources[source]
-	}
-	switch {
-	case n > shortFactor*sourceResponsesMax:
+		kind = complete
+	} else if l.totals[short] == responsesMax {
 		return none
-	case n > sourceResponsesMax, l.total > responsesMax:
-		return short
 	}
-	return complete
+	l.totals[kind]++
+	return kind
 }

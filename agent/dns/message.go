@@ -10,9 +10,14 @@ const (
 	// plainBytesMax is the maximum size of a UDP response to clients without EDNS. RFC 1035
 	// §4.2.1.
 	plainBytesMax = 512
-	// packetBytesMax is the maximum size of any UDP response. It avoids fragments, which are often
-	// lost.
+	// packetBytesMax is the maximum size of a UDP response to another host. It avoids fragments,
+	// which are often lost.
 	packetBytesMax = 1232
+	// localPacketBytesMax is the maximum size of a UDP response to this host. HAProxy does not ask
+	// again over TCP.
+	localPacketBytesMax = 8192
+	// headBytes is the size of the header of a message, and of a question without its name.
+	headBytes = 12 + 4
 	// streamBytesMax is the maximum size of a TCP response.
 	streamBytesMax = 1<<16 - 1
 	// optionBytes is the size of the OPT record that ends a response to clients with EDNS.
@@ -26,11 +31,12 @@ const (
 
 // request is a parsed request.
 type request struct {
-	header   dnsmessage.Header
-	question dnsmessage.Question
-	edns     bool
-	size     int              // maximum size of a UDP response
-	failure  dnsmessage.RCode // the reason why the request is rejected, or 0
+	header    dnsmessage.Header
+	question  dnsmessage.Question
+	edns      bool
+	size      int              // maximum size of a UDP response
+	localSize int              // maximum size of a UDP response to this host
+	failure   dnsmessage.RCode // the reason why the request is rejected, or 0
 }
 
 // parse parses a request. It reports false for messages that get no response.
@@ -40,7 +46,7 @@ func parse(b []byte) (r request, ok bool) {
 	if r.header, err = p.Start(b); err != nil || r.header.Response {
 		return r, false
 	}
-	r.size = plainBytesMax
+	r.size, r.localSize = plainBytesMax, plainBytesMax
 	if r.header.OpCode != 0 {
 		r.failure = dnsmessage.RCodeNotImplemented
 		return r, true
@@ -67,7 +73,8 @@ func parse(b []byte) (r request, ok bool) {
 		}
 		if h.Type == dnsmessage.TypeOPT {
 			r.edns = true
-			r.size = min(max(int(h.Class), plainBytesMax), packetBytesMax)
+			r.localSize = min(max(int(h.Class), plainBytesMax), localPacketBytesMax)
+			r.size = min(r.localSize, packetBytesMax)
 			if version := byte(h.TTL >> 16); version != 0 {
 				r.failure = badVersion
 				return r, true
@@ -81,7 +88,7 @@ func parse(b []byte) (r request, ok bool) {
 	return r, true
 }
 
-// respond returns the response to a request. size is its maximum size.
+// respond returns the response to a request. size is its maximum size: streamBytesMax for TCP.
 func (z *zone) respond(r request, size int) []byte {
 	rest, inside := z.contains(r.question.Name)
 	if r.failure == 0 && !inside {
@@ -91,11 +98,16 @@ func (z *zone) respond(r request, size int) []byte {
 		return r.reject(r.failure)
 	}
 	limited := *z
-	// One record more than fits, so that the response is marked as truncated.
-	limited.most = min(recordsMax, size/recordBytesMin+1)
+	limited.room = size - headBytes - int(r.question.Name.Length) - 1
+	if r.edns {
+		limited.room -= optionBytes
+	}
 	a := limited.answer(r.question, rest)
+	if limited.isDoubtful(r.question, rest, a) {
+		return r.reject(dnsmessage.RCodeServerFailure)
+	}
 	var authorities []dnsmessage.Resource
-	if len(a.records) == 0 {
+	if len(a.records) == 0 && !a.partial {
 		soa := z.soa()
 		soa.Header.TTL = min(soa.Header.TTL, negativeSeconds)
 		authorities = append(authorities, soa)
@@ -108,6 +120,12 @@ func (z *zone) respond(r request, size int) []byte {
 	_ = w.builder.StartAnswers() // the sections are in order
 	complete := w.addAll(a.records)
 	w.truncated = a.partial || !complete
+	if w.truncated && size == streamBytesMax { // resolvers reject a truncated response over TCP
+		w.truncated = false
+		if z.onPartial != nil {
+			z.onPartial()
+		}
+	}
 	if complete {
 		_ = w.builder.StartAuthorities()
 		w.addAll(authorities)

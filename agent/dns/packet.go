@@ -7,6 +7,8 @@ import (
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
+
+	"serf/agent/internal/control"
 )
 
 // packetConn is a UDP socket that responds from the address that a request was sent to. Otherwise
@@ -58,26 +60,28 @@ func closeAll(conns []*packetConn) {
 	}
 }
 
-// read reads a request. respond sends the response to it.
-func (c *packetConn) read(buffer []byte) (n int, from netip.Addr, respond func(response []byte), err error) {
+// read reads a request and returns its source for limits. respond sends the response to it.
+func (c *packetConn) read(buffer []byte) (n int, source string, respond func(response []byte), err error) {
 	var peer net.Addr
+	var to net.IP
 	if c.v4 != nil {
-		var control *ipv4.ControlMessage
-		n, control, peer, err = c.v4.ReadFrom(buffer)
-		if control != nil {
-			control = &ipv4.ControlMessage{Src: control.Dst}
+		var info *ipv4.ControlMessage
+		n, info, peer, err = c.v4.ReadFrom(buffer)
+		if info != nil {
+			to, info = info.Dst, &ipv4.ControlMessage{Src: info.Dst}
 		}
-		respond = func(response []byte) { _, _ = c.v4.WriteTo(response, control, peer) }
+		respond = func(response []byte) { _, _ = c.v4.WriteTo(response, info, peer) }
 	} else {
-		var control *ipv6.ControlMessage
-		n, control, peer, err = c.v6.ReadFrom(buffer)
-		if control != nil {
-			control = &ipv6.ControlMessage{Src: control.Dst}
+		var info *ipv6.ControlMessage
+		n, info, peer, err = c.v6.ReadFrom(buffer)
+		if info != nil {
+			to, info = info.Dst, &ipv6.ControlMessage{Src: info.Dst}
 		}
-		respond = func(response []byte) { _, _ = c.v6.WriteTo(response, control, peer) }
+		respond = func(response []byte) { _, _ = c.v6.WriteTo(response, info, peer) }
 	}
 	if err != nil {
-		return 0, from, nil, err
+		return 0, "", nil, err
 	}
-	return n, peer.(*net.UDPAddr).AddrPort().Addr(), respond, nil
+	destination, _ := netip.AddrFromSlice(to)
+	return n, control.Source(peer.(*net.UDPAddr).AddrPort().Addr(), destination), respond, nil
 }

@@ -1,9 +1,12 @@
 package dns
 
 import (
+	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"net"
 	"net/netip"
@@ -13,14 +16,20 @@ import (
 	"sync/atomic"
 	"time"
 
-	"serf/agent/auth"
+	"golang.org/x/net/dns/dnsmessage"
+
+	"serf/agent"
+	"serf/agent/internal/control"
+	"serf/agent/journal"
 	"serf/membership"
 )
 
+// component names this package in the log.
+const component = "agent.dns"
+
 const (
-	connsMax       = 32               // open TCP connections
-	sourceConnsMax = 8                // open TCP connections of one source
-	connQueriesMax = 100              // requests over one connection
+	connsMax       = 256              // open TCP connections; further clients wait
+	sourceConnsMax = 64               // open TCP connections of one source, except this host
 	connTimeout    = 10 * time.Second // maximum time to receive a request, and to send a response
 	requestMax     = 4096             // length of a request over TCP; usually less than 100 bytes
 
@@ -40,15 +49,27 @@ type Config struct {
 	TTL time.Duration
 	// View returns the current members. It is called concurrently.
 	View func() *membership.View
+	// RatedView replaces View if it is set, usually to [agent.Agent.RatedView]. Answers that may be
+	// wrong because of a doubtful view are then replaced by SERVFAIL.
+	RatedView func() agent.RatedView
+	// RateLimit is the number of complete UDP responses to each other host in one second. Above it,
+	// clients are told to use TCP. 0 means 200.
+	RateLimit int
+	// Log receives warnings about limits; nil discards them.
+	Log *journal.Journal
 }
 
 // Check returns all errors in the configuration.
 func (c Config) Check() error {
 	var errs []error
-	if _, port, err := net.SplitHostPort(c.Addr); err != nil {
+	if host, port, err := net.SplitHostPort(c.Addr); err != nil {
 		errs = append(errs, fmt.Errorf("invalid address: %w", err))
 	} else if _, err := strconv.ParseUint(port, 10, 16); err != nil {
 		errs = append(errs, fmt.Errorf("invalid address %q: want a port from 0 to 65535", c.Addr))
+	} else if _, err := strconv.Atoi(host); err == nil && host != "0" {
+		errs = append(errs, fmt.Errorf("invalid host %q: want HOST:PORT, for example 127.0.0.1:%s", host, host))
+	} else if _, err := net.ResolveTCPAddr("tcp", c.Addr); err != nil {
+		errs = append(errs, fmt.Errorf("invalid address %q: %w", c.Addr, err))
 	}
 	if domain := strings.TrimSuffix(c.Domain, "."); !isHostName(domain) || len(domain) > domainBytesMax {
 		errs = append(errs, fmt.Errorf("invalid domain %q: want a name such as serf.internal, with at most %d characters",
@@ -56,6 +77,9 @@ func (c Config) Check() error {
 	}
 	if c.TTL < 0 || c.TTL > ttlMax {
 		errs = append(errs, fmt.Errorf("invalid TTL %v: want 0s to %v", c.TTL, ttlMax))
+	}
+	if c.RateLimit < 0 {
+		errs = append(errs, fmt.Errorf("invalid rate limit %d: want a positive number", c.RateLimit))
 	}
 	return errors.Join(errs...)
 }
@@ -68,14 +92,18 @@ type Server struct {
 	listener net.Listener
 	wg       sync.WaitGroup
 
-	mu     sync.Mutex
-	closed bool
-	conns  map[net.Conn]string // open TCP connections, with their sources
-	serial uint32              // of the zone: the time of its last change
-	index  *index              // nil before the first request
+	conns  control.Conns
+	load   *control.Load
+	closed context.Context
+	close  context.CancelFunc
+	seed   maphash.Seed // of indexOf
 
-	queries, malformed, rateLimited, connectionsRefused atomic.Uint64
-	responses                                           [16]atomic.Uint64 // by response code
+	mu     sync.Mutex
+	serial uint32 // of the zone: the time of its last change
+	index  *index // nil before the first request
+
+	queries, malformed, rateLimited, connectionsRefused, partial atomic.Uint64
+	responses                                                    [16]atomic.Uint64 // by response code
 }
 
 // Listen starts a server.
@@ -98,7 +126,12 @@ func Listen(cfg Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg: cfg, domain: lower(strings.TrimSuffix(cfg.Domain, ".")) + ".",
-		packets: packets, listener: listener, conns: make(map[net.Conn]string),
+		packets: packets, listener: listener, conns: control.Conns{Max: connsMax, SourceMax: sourceConnsMax},
+		load: control.NewLoad(), seed: maphash.MakeSeed(),
+	}
+	s.closed, s.close = context.WithCancel(context.Background())
+	if cfg.RatedView == nil {
+		s.cfg.RatedView = func() agent.RatedView { return agent.RatedView{View: cfg.View()} }
 	}
 	for _, conn := range packets {
 		s.wg.Go(func() { s.servePackets(conn) })
@@ -115,12 +148,7 @@ func (s *Server) Close() {
 	if s == nil {
 		return
 	}
-	s.mu.Lock()
-	s.closed = true
-	for conn := range s.conns {
-		_ = conn.Close()
-	}
-	s.mu.Unlock()
+	s.close()
 	_ = s.listener.Close()
 	closeAll(s.packets)
 	s.wg.Wait()
@@ -131,7 +159,7 @@ func (s *Server) Stats() map[string]string {
 	stats := make(map[string]string)
 	for name, n := range map[string]*atomic.Uint64{
 		"queries": &s.queries, "malformed": &s.malformed, "rate_limited": &s.rateLimited,
-		"connections_refused": &s.connectionsRefused,
+		"connections_refused": &s.connectionsRefused, "partial_answers": &s.partial,
 	} {
 		stats[name] = strconv.FormatUint(n.Load(), 10)
 	}
@@ -146,7 +174,7 @@ func (s *Server) counted(response []byte) []byte {
 
 // EachResponseCode calls yield for each response code with the number of its responses.
 func (s *Server) EachResponseCode(yield func(code string, n uint64)) {
-	names := map[int]string{0: "noerror", 1: "formerr", 3: "nxdomain", 5: "refused"}
+	names := map[int]string{0: "noerror", 1: "formerr", 2: "servfail", 3: "nxdomain", 5: "refused"}
 	other := uint64(0)
 	for code := range s.responses {
 		if n := s.responses[code].Load(); names[code] != "" {
@@ -160,25 +188,32 @@ func (s *Server) EachResponseCode(yield func(code string, n uint64)) {
 
 // zone returns the current state of the domain.
 func (s *Server) zone() *zone {
-	view, now := s.cfg.View(), time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.index.isDue(now, view.Generation) {
-		s.index = newIndex(view.Members)
-		s.index.generation, s.index.builtAt, s.index.took = view.Generation, now, time.Since(now)
+	view, now := s.cfg.RatedView(), time.Now()
+	if s.index.isDue(now, view.Generation) || (s.index.missing == nil) != (view.Quality == agent.ViewJoined) {
+		s.index = indexOf(view, s.seed)
+		s.index.builtAt, s.index.took = now, time.Since(now)
 		s.serial = max(s.serial+1, uint32(now.Unix()))
 	}
 	return &zone{
 		domain: s.domain, ttl: uint32(s.cfg.TTL / time.Second), serial: s.serial, local: view.Local, index: s.index,
+		onPartial: s.notePartial,
 	}
+}
+
+func (s *Server) notePartial() {
+	s.partial.Add(1)
+	s.cfg.Log.PrintfLimited("dns partial", journal.Warn, component,
+		"An answer lacks members: it is limited to %d records and 64 KiB", recordsMax)
 }
 
 // servePackets answers UDP requests until the server is closed.
 func (s *Server) servePackets(conn *packetConn) {
-	var limits limiter
+	limits := limiter{sourceMax: cmp.Or(s.cfg.RateLimit, rateLimitDefault)}
 	buffer := make([]byte, requestMax)
 	for {
-		n, from, respond, err := conn.read(buffer)
+		n, source, respond, err := conn.read(buffer)
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}
@@ -186,9 +221,11 @@ func (s *Server) servePackets(conn *packetConn) {
 			continue
 		}
 		s.queries.Add(1)
-		v := limits.take(time.Now(), from)
+		v := limits.take(time.Now(), source)
 		if v != complete {
 			s.rateLimited.Add(1)
+			s.cfg.Log.PrintfLimited("dns rate", journal.Warn, component, "Limiting UDP responses to %s: more than "+
+				"%d in a second (dns_rate_limit), or %d to all hosts", source, limits.sourceMax, responsesMax)
 		}
 		r, ok := parse(buffer[:n])
 		if !ok {
@@ -198,6 +235,8 @@ func (s *Server) servePackets(conn *packetConn) {
 		case !ok || v == none:
 		case v == short:
 			respond(s.counted(r.truncate()))
+		case source == "":
+			respond(s.counted(s.zone().respond(r, r.localSize)))
 		default:
 			respond(s.counted(s.zone().respond(r, r.size)))
 		}
@@ -215,53 +254,32 @@ func (s *Server) serveConns() {
 			time.Sleep(acceptRetryDelay)
 			continue
 		}
-		if !s.addConn(conn) {
-			s.connectionsRefused.Add(1)
-			_ = conn.Close()
+		slot := s.conns.Admit(conn, s.closed.Done())
+		if slot != nil && !slot.Excess {
+			s.wg.Go(func() { s.serveConn(conn, slot) })
 			continue
 		}
-		s.wg.Go(func() {
-			defer s.removeConn(conn)
-			s.serveConn(conn)
-		})
+		_ = conn.Close()
+		if slot != nil {
+			slot.Release()
+		}
+		s.connectionsRefused.Add(1)
+		s.cfg.Log.PrintfLimited("dns connections", journal.Warn, component,
+			"Rejecting client %s: connection limit reached (%d for each host)", conn.RemoteAddr(), sourceConnsMax)
 	}
 }
 
 // acceptRetryDelay lets other connections end when the process has no free file descriptors.
 const acceptRetryDelay = 100 * time.Millisecond
 
-// addConn reports whether the limits allow another connection.
-func (s *Server) addConn(conn net.Conn) bool {
-	source := ""
-	if ap, err := netip.ParseAddrPort(conn.RemoteAddr().String()); err == nil {
-		source = auth.Source(ap.Addr())
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := 0
-	for _, other := range s.conns {
-		if other == source {
-			n++
-		}
-	}
-	if s.closed || len(s.conns) >= connsMax || n >= sourceConnsMax {
-		return false
-	}
-	s.conns[conn] = source
-	return true
-}
-
-func (s *Server) removeConn(conn net.Conn) {
-	_ = conn.Close()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.conns, conn)
-}
-
 // serveConn answers the requests of one connection. Each message follows its length in two bytes.
-func (s *Server) serveConn(conn net.Conn) {
+func (s *Server) serveConn(conn net.Conn, slot *control.Slot) {
+	defer slot.Release()
+	defer conn.Close()
+	defer context.AfterFunc(s.closed, func() { _ = conn.Close() })()
 	buffer := make([]byte, requestMax)
-	for range connQueriesMax {
+	for {
+		slot.SetIdle(true)
 		if conn.SetDeadline(time.Now().Add(connTimeout)) != nil {
 			return
 		}
@@ -282,9 +300,21 @@ func (s *Server) serveConn(conn net.Conn) {
 			s.malformed.Add(1)
 			return
 		}
-		response := s.counted(s.zone().respond(r, streamBytesMax))
+		slot.SetIdle(false)
+		response := s.counted(s.respondOverTCP(r))
 		if _, err := conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(response))), response...)); err != nil {
 			return
 		}
 	}
+}
+
+// respondOverTCP returns the response to a request. A long one needs a megabyte while it is built,
+// so only one is built at a time.
+func (s *Server) respondOverTCP(r request) []byte {
+	done, err := s.load.Costly(s.closed)
+	if err != nil {
+		return r.reject(dnsmessage.RCodeServerFailure)
+	}
+	defer done()
+	return s.zone().respond(r, streamBytesMax)
 }

@@ -1,8 +1,11 @@
 package dns
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"strings"
@@ -10,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/net/dns/dnsmessage"
+
+	"serf/agent/internal/control"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim/testutil"
@@ -78,32 +84,55 @@ func TestServerFollowsMembers(t *testing.T) {
 	}
 }
 
-func TestConnectionsAreLimited(t *testing.T) {
+func TestManyClientsPipelineRequestsOverTCP(t *testing.T) {
+	const clients, requests = 20, 150
 	s := start(t, "127.0.0.1", viewOf(0, testMembers...))
-	for range sourceConnsMax + 1 {
+	question := message(t, "web1.node.serf.internal.", dnsmessage.TypeA, nil)
+	question = append(binary.BigEndian.AppendUint16(nil, uint16(len(question))), question...)
+	var conns []net.Conn
+	for range clients {
 		conn, err := net.Dial("tcp", s.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
+		if _, err := conn.Write(bytes.Repeat(question, requests)); err != nil {
+			t.Fatal(err)
+		}
+		conns = append(conns, conn)
 	}
-	testutil.Eventually(t, "one connection is refused", func() bool { return s.Stats()["connections_refused"] == "1" })
+	for i, conn := range conns {
+		for n := range requests {
+			var size uint16
+			err := binary.Read(conn, binary.BigEndian, &size)
+			if _, rest := io.CopyN(io.Discard, conn, int64(size)); err != nil || rest != nil {
+				t.Fatalf("client %d, response %d: %v, %v", i, n, err, rest)
+			}
+		}
+	}
 }
 
 func TestRequestsAreLimited(t *testing.T) {
-	var l limiter
+	l := limiter{sourceMax: rateLimitDefault}
 	now := time.Unix(1, 0)
 	count := func(from string, n int) (verdicts [3]int) {
 		for range n {
-			verdicts[l.take(now, netip.MustParseAddr(from))]++
+			verdicts[l.take(now, control.Source(netip.MustParseAddr(from), netip.MustParseAddr("192.0.2.9")))]++
 		}
 		return verdicts
 	}
-	if got, want := count("192.0.2.1", 1000), [3]int{200, 200, 600}; got != want {
-		t.Errorf("requests of one address: got %v, want %v", got, want)
-	}
-	if got, want := count("127.0.0.1", 10000), [3]int{4000, 5000, 1000}; got != want {
-		t.Errorf("requests of this host after 1,000 others: got %v, want %v", got, want)
+	for _, c := range []struct {
+		from string
+		want [3]int
+	}{
+		{"192.0.2.1", [3]int{200, 5000, 14800}},
+		{"192.0.2.2", [3]int{200, 0, 19800}},
+		{"127.0.0.1", [3]int{20000, 0, 0}},
+		{"192.0.2.9", [3]int{20000, 0, 0}}, // the address of this host
+	} {
+		if got := count(c.from, 20000); got != c.want {
+			t.Errorf("requests of %s: got %v, want %v", c.from, got, c.want)
+		}
 	}
 	now = now.Add(time.Second)
 	if got, want := count("192.0.2.1", 100), [3]int{100, 0, 0}; got != want {
@@ -115,6 +144,7 @@ func TestInvalidSettingsAreReported(t *testing.T) {
 	for _, c := range []Config{
 		{Addr: ":0", Domain: ""}, {Addr: ":0", Domain: "a b"}, {Addr: ":0", Domain: strings.Repeat("a.", 101) + "b"},
 		{Addr: ":0", Domain: "serf.internal", TTL: -1}, {Addr: ":0", Domain: "serf.internal", TTL: 2 * time.Hour},
+		{Addr: "7353:7353", Domain: "serf.internal"}, {Addr: ":0", Domain: "serf.internal", RateLimit: -1},
 		{Addr: "127.0.0.1", Domain: "serf.internal"}, {Addr: "127.0.0.1:dns", Domain: "serf.internal"},
 	} {
 		if c.Check() == nil {

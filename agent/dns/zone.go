@@ -16,8 +16,10 @@ import (
 const (
 	// recordsMax limits the records of an answer. Clients try only a few of them.
 	recordsMax = 1000
-	// recordBytesMin is the length of the shortest record in an answer, which has an IPv4 address.
-	recordBytesMin = 16
+	// recordHeadBytes is the length of a record in an answer without its data.
+	recordHeadBytes = 12
+	// srvHeadBytes is the length of the data of an SRV record without its target.
+	srvHeadBytes = 6
 	// negativeSeconds is how long resolvers may remember that a name or record does not exist.
 	negativeSeconds = 5
 	// textBytesMax is the maximum length of a string in a TXT record.
@@ -31,7 +33,9 @@ type zone struct {
 	ttl    uint32 // in seconds
 	serial uint32
 	local  *eventbus.Member
-	most   int // maximum number of records in an answer
+	room   int // bytes for the records of an answer
+	// onPartial, if set, is called for an answer that lacks members and is not marked as truncated.
+	onPartial func()
 	*index
 }
 
@@ -40,7 +44,9 @@ type answer struct {
 	exists  bool // the name exists, perhaps only with other types or as the end of other names
 	records []dnsmessage.Resource
 	related []dnsmessage.Resource // addresses of the targets in records
-	partial bool                  // there were more than recordsMax records
+	partial bool                  // not all records fit
+	// group are the alive members that the name of a tag or service stands for.
+	group []*eventbus.Member
 }
 
 // contains reports whether a name is in the domain. It returns the part before the domain in lower
@@ -70,7 +76,7 @@ func (z *zone) answer(q dnsmessage.Question, rest string) answer {
 	case kind == "node":
 		return z.node(q, before)
 	case kind == "service" && before != "":
-		return z.addresses(q, z.ports[before])
+		return z.group(q, z.ports[before])
 	case kind == "tag" && before != "":
 		return z.tagged(q, before)
 	case kind == "tag", kind == "service":
@@ -133,10 +139,36 @@ func tagTexts(tags map[string]string) []string {
 
 // tagged answers questions for the members with a tag, which is written as VALUE.KEY.
 func (z *zone) tagged(q dnsmessage.Question, text string) answer {
-	value, key := cutLast(text)
-	a := z.addresses(q, z.tags[tag{key, value}])
-	a.exists = a.exists || z.tagEnds[tag{key, value}]
+	a := z.group(q, z.tags[text])
+	a.exists = a.exists || z.tagEnds[text]
 	return a
+}
+
+// group answers questions for the addresses of the members with a tag or service.
+func (z *zone) group(q dnsmessage.Question, members []*eventbus.Member) answer {
+	a := z.addresses(q, members)
+	a.group = members
+	return a
+}
+
+// isDoubtful reports whether the answer a may be wrong because members are missing from the view.
+// Resolvers keep their data or ask another agent after an error, but not after an empty answer.
+func (z *zone) isDoubtful(q dnsmessage.Question, rest string, a answer) bool {
+	switch {
+	case z.missing == nil:
+		return false
+	case !a.exists:
+		return true
+	case len(a.group) == 0: // the name of a known member, or one that never has records
+		return false
+	case len(a.records) == 0: // some resolvers fail if only the question for an unused family does
+		return z.families[q.Type]
+	case slices.ContainsFunc(a.group, func(m *eventbus.Member) bool { return m.Name == z.local.Name }):
+		return false // an agent always serves its own services
+	}
+	others := *z
+	others.index = z.missing
+	return len(others.answer(q, rest).records) > 0
 }
 
 // srv answers questions for _SERVICE._tcp or _SERVICE._udp, followed by base, which is empty or a
@@ -148,11 +180,10 @@ func (z *zone) srv(q dnsmessage.Question, service, base string) answer {
 	}
 	if base != "" {
 		text, isTag := strings.CutSuffix(base, ".tag")
-		value, key := cutLast(text)
-		if !isTag || value == "" {
+		if !isTag || !strings.Contains(text, ".") {
 			return answer{}
 		}
-		members = z.tags[tag{key, value}]
+		members = z.tags[text]
 		if service != "" {
 			members = filter(members, func(m *eventbus.Member) bool { return portOf(m, service) != 0 })
 		}
@@ -161,7 +192,10 @@ func (z *zone) srv(q dnsmessage.Question, service, base string) answer {
 	if q.Type != dnsmessage.TypeSRV || service == "" {
 		return a
 	}
-	members, a.partial = z.choose(members, func(*eventbus.Member) bool { return true })
+	a.group = members
+	members, a.partial = z.choose(members, func(m *eventbus.Member) int {
+		return srvHeadBytes + int(z.host(m).Length) + 1 // targets are not compressed
+	})
 	for _, m := range members {
 		target := z.host(m)
 		a.records = append(a.records, z.record(q.Name, &dnsmessage.SRVResource{Weight: 1, Port: portOf(m, service), Target: target}))
@@ -191,8 +225,14 @@ func (z *zone) encodedAddress(q dnsmessage.Question, text string) answer {
 // addresses answers questions for a name that stands for members.
 func (z *zone) addresses(q dnsmessage.Question, members []*eventbus.Member) answer {
 	a := answer{exists: len(members) > 0}
-	members, a.partial = z.choose(members, func(m *eventbus.Member) bool {
-		return matches(q.Type, typeOf(m.Addr.Addr()))
+	seen := make(map[netip.Addr]bool) // members can share a host
+	members, a.partial = z.choose(members, func(m *eventbus.Member) int {
+		addr := m.Addr.Addr().Unmap()
+		if !matches(q.Type, typeOf(addr)) || seen[addr] {
+			return 0
+		}
+		seen[addr] = true
+		return addr.BitLen() / 8
 	})
 	for _, m := range members {
 		a.records = append(a.records, z.address(q.Name, m.Addr.Addr()))
@@ -211,24 +251,23 @@ func typeOf(addr netip.Addr) dnsmessage.Type {
 // matches reports whether a question asks for records of type t.
 func matches(asked, t dnsmessage.Type) bool { return asked == t || asked == dnsmessage.TypeALL }
 
-// choose returns the members that meet a condition in random order, so that clients share the load.
-// If there are too many, it returns some of them.
-func (z *zone) choose(
-	members []*eventbus.Member, condition func(*eventbus.Member) bool,
-) (some []*eventbus.Member, partial bool) {
-	rest := slices.Clone(members)
-	for i := range rest {
-		j := i + rand.IntN(len(rest)-i)
-		rest[i], rest[j] = rest[j], rest[i]
-		if !condition(rest[i]) {
+// choose returns the first members whose records fit, in random order, so that clients share the
+// load. dataBytes returns the length of the data in the record of a member, or 0 if it has none.
+func (z *zone) choose(members []*eventbus.Member, dataBytes func(*eventbus.Member) int) (some []*eventbus.Member, partial bool) {
+	room := z.room
+	for _, m := range members {
+		n := dataBytes(m)
+		if n == 0 {
 			continue
 		}
-		if len(some) == z.most {
-			return some, true
+		if room -= recordHeadBytes + n; room < 0 || len(some) == recordsMax {
+			partial = true
+			break
 		}
-		some = append(some, rest[i])
+		some = append(some, m)
 	}
-	return some, false
+	rand.Shuffle(len(some), func(i, j int) { some[i], some[j] = some[j], some[i] })
+	return some, partial
 }
 
 // filter returns the members that meet a condition.

@@ -2,6 +2,7 @@ package dns
 
 import (
 	"fmt"
+	"hash/maphash"
 	"net/netip"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"serf/agent"
 	"serf/eventbus"
 )
 
@@ -235,7 +237,7 @@ func TestIncompleteAnswersAreMarked(t *testing.T) {
 		{r, 20, plainBytesMax, 20, false},
 		{r, 200, plainBytesMax, 29, true}, // (512 − 12 header − 33 question) / 16
 		{r, 200, streamBytesMax, 200, false},
-		{r, 2000, streamBytesMax, recordsMax, true},
+		{r, 2000, streamBytesMax, recordsMax, false},
 		{srv, 8, plainBytesMax, 8, false}, // without all addresses
 	} {
 		var m dnsmessage.Message
@@ -245,6 +247,64 @@ func TestIncompleteAnswersAreMarked(t *testing.T) {
 		if len(m.Answers) != tt.want || m.Truncated != tt.truncated {
 			t.Errorf("%d members in %d bytes: got %d records, truncated %v, want %d, %v",
 				tt.members, tt.size, len(m.Answers), m.Truncated, tt.want, tt.truncated)
+		}
+	}
+}
+
+func TestLongAnswersHaveTheSameMembersEachTime(t *testing.T) {
+	var members []*eventbus.Member
+	for i := range 200 {
+		members = append(members, member(strings.Repeat("w", 1+i%40)+fmt.Sprint(i), fmt.Sprintf("10.0.0.%d:7946", i+1), eventbus.StatusAlive))
+	}
+	z := newZone(members...)
+	for name, kind := range map[string]dnsmessage.Type{"_serf._tcp": dnsmessage.TypeSRV, "serf.service": dnsmessage.TypeA} {
+		sets, firsts := map[string]bool{}, map[string]bool{}
+		for range 50 {
+			m := ask(t, z, message(t, name+".serf.internal.", kind, nil))
+			sets[texts(m.Answers)], firsts[texts(m.Answers[:1])] = true, true
+		}
+		if len(sets) != 1 || len(firsts) == 1 {
+			t.Errorf("%s: got %d sets with %d first records, want one set in changing order", name, len(sets), len(firsts))
+		}
+	}
+}
+
+func TestKeysWithDotsAndSharedAddresses(t *testing.T) {
+	z := newZone(member("a", "10.0.0.1:7946", eventbus.StatusAlive, "app.example.com=web"),
+		member("b", "10.0.0.1:7947", eventbus.StatusAlive, "app.example.com=web", "com=web.app.example"))
+	if got := texts(ask(t, z, message(t, "web.app.example.com.tag.serf.internal.", dnsmessage.TypeA, nil)).Answers); got != "10.0.0.1" {
+		t.Errorf("got %s, want one address", got)
+	}
+	if got := ask(t, z, message(t, "_serf._tcp.web.app.example.com.tag.serf.internal.", dnsmessage.TypeSRV, nil)).Answers; len(got) != 2 {
+		t.Errorf("got %s, want both members", texts(got))
+	}
+}
+
+func TestDoubtfulAnswersAreErrors(t *testing.T) {
+	members := []*eventbus.Member{
+		member("lb", "10.0.0.1:7946", eventbus.StatusAlive, "port_lb=80"),
+		member("db", "10.0.0.2:7946", eventbus.StatusAlive, "port_db=5432"),
+		member("web1", "10.0.0.3:7946", eventbus.StatusAlive, "port_http=80"),
+		member("web2", "10.0.0.4:7946", eventbus.StatusFailed, "port_http=80", "port_lb=80", "role=mail"),
+	}
+	z := newZone(members...)
+	z.index = indexOf(agent.RatedView{
+		View: &agent.View{Members: members}, Quality: agent.ViewIsolated, Missing: []string{"web2"},
+	}, maphash.MakeSeed())
+	const a, aaaa, srv = dnsmessage.TypeA, dnsmessage.TypeAAAA, dnsmessage.TypeSRV
+	for _, c := range []struct {
+		name  string
+		kind  dnsmessage.Type
+		fails bool
+	}{
+		{"web3.node", a, true}, {"mail.role.tag", a, true}, {"_smtp._tcp", srv, true},
+		{"_http._tcp", srv, true}, {"http.service", a, true}, // would lack web2
+		{"_lb._tcp", srv, false}, {"lb.service", a, false}, {"lb.service", aaaa, false}, // of this agent
+		{"_db._tcp", srv, false}, {"web2.node", a, false}, {"_tcp", a, false}, {"_lb._tcp", a, false},
+	} {
+		m := ask(t, z, message(t, c.name+".serf.internal.", c.kind, nil))
+		if failed := m.RCode == dnsmessage.RCodeServerFailure; failed != c.fails || !failed && m.RCode != 0 {
+			t.Errorf("%s %v: got %v, want an error: %v", c.name, c.kind, m.RCode, c.fails)
 		}
 	}
 }
