@@ -33,6 +33,7 @@ type Config struct {
 	RPCAuthFile     string   // file that contains only RPCAuth; Secrets reads it
 	RPCAuthOptional bool     // RPC clients may omit the token
 	RPCAnonymous    string   // role of RPC clients without a token; empty: depends on RPCAuth
+	RPCOtherUsers   string   // highest such role, except for root and the agent's user; empty: no limit
 	RPCSocketMode   string   // mode of the Unix socket, in octal
 	RPCSocketUIDs   []string // users that may connect to it; none: all that the mode permits
 	RPCTLSCert      string   // PEM file with the certificate for RPC over TLS; empty: no TLS
@@ -48,9 +49,10 @@ type Config struct {
 	HTTPAnonymous   string   // role of clients without a token; empty: depends on their address
 	AuthTokensFile  string   // file with tokens and their roles
 
-	DNSAddr   string        // listen address of the DNS server; empty: disabled
-	DNSDomain string        // domain that contains all names
-	DNSTTL    time.Duration // how long answers may be cached
+	DNSAddr      string        // listen address of the DNS server; empty: disabled
+	DNSDomain    string        // domain that contains all names
+	DNSTTL       time.Duration // how long answers may be cached
+	DNSRateLimit int           // UDP responses to each other host in a second
 
 	StartJoin        []string      // addresses to join at the start, which fails if none responds
 	RetryJoin        []string      // addresses to join in the background until one responds
@@ -142,6 +144,7 @@ func Default() Config {
 		LogFormat:              "text",
 		SyslogFacility:         "LOCAL0",
 		DNSDomain:              "serf.internal",
+		DNSRateLimit:           200,
 		DNSTTL:                 5 * time.Second,
 		HandlerWait:            handler.WaitDefault,
 		HandlerConcurrency:     1,

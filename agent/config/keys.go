@@ -57,6 +57,10 @@ var keys = []key{
 		field: func(c *Config) any { return &c.RPCAnonymous },
 		help: "Role of RPC clients without a token (none, read, event or operator). Default: operator, or none " +
 			"with -rpc-auth."},
+	{name: "rpc_other_users", flag: "rpc-other-users", value: "role",
+		field: func(c *Config) any { return &c.RPCOtherUsers },
+		help: "Highest role of RPC clients without a token, except root and the agent's user on this host " +
+			"(read, event or operator). Default: operator."},
 	{name: "rpc_socket_mode", flag: "rpc-socket-mode", value: "0600",
 		field: func(c *Config) any { return &c.RPCSocketMode },
 		help:  "File mode of the RPC Unix socket, in octal. Clients need write permission to connect."},
@@ -106,6 +110,9 @@ var keys = []key{
 	{name: "dns_ttl", flag: "dns-ttl", value: "5s", zero: true,
 		field: func(c *Config) any { return &c.DNSTTL },
 		help:  "Time for which DNS answers may be cached, from 0s to 1h."},
+	{name: "dns_rate_limit", flag: "dns-rate-limit", value: "200",
+		field: func(c *Config) any { return &c.DNSRateLimit },
+		help:  "Complete DNS responses per second to each other host over UDP. Further clients must use TCP."},
 	{name: "auth_tokens_file", flag: "auth-tokens-file", value: "path",
 		field: func(c *Config) any { return &c.AuthTokensFile },
 		help:  "File with tokens of HTTP and RPC clients and their roles. Reloaded when it changes."},

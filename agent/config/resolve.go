@@ -40,6 +40,8 @@ type Resolved struct {
 	HTTPAnonymous auth.Role
 	// RPCAnonymous is the role of RPC clients without a token.
 	RPCAnonymous auth.Role
+	// RPCOtherUsers is the role of Config.RPCOtherUsers; None means no limit.
+	RPCOtherUsers auth.Role
 }
 
 // Resolve checks and decodes settings, and looks up host names and interfaces. It starts nothing.
@@ -101,6 +103,11 @@ func (c Config) Resolve() (Resolved, error) {
 	}
 	r.RPCAnonymous, err = c.rpcAnonymous()
 	errs = append(errs, err)
+	if c.RPCOtherUsers != "" {
+		if r.RPCOtherUsers, err = auth.ParseRole(c.RPCOtherUsers); err != nil || r.RPCOtherUsers < auth.Read {
+			fail("rpc_other_users: invalid role %q: want read, event or operator", c.RPCOtherUsers)
+		}
+	}
 	if c.PacketSizeLimit < packetBytesMin || c.PacketSizeLimit > packetBytesMax {
 		fail("invalid packet_size_limit %d: must be between %d and %d", c.PacketSizeLimit, packetBytesMin, packetBytesMax)
 	}
