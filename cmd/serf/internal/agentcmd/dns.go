@@ -12,9 +12,10 @@ const dnsPort = 7353
 
 func (a *agentProcess) dnsConfig() dns.Config {
 	return dns.Config{
-		Addr:   withPort(a.config.DNSAddr, dnsPort),
-		Domain: a.config.DNSDomain,
-		TTL:    a.config.DNSTTL,
+		Addr:      withPort(a.config.DNSAddr, dnsPort),
+		Domain:    a.config.DNSDomain,
+		TTL:       a.config.DNSTTL,
+		RateLimit: a.config.DNSRateLimit,
 	}
 }
 
@@ -32,7 +33,7 @@ func (a *agentProcess) serveDNS() error {
 		return nil
 	}
 	cfg := a.dnsConfig()
-	cfg.View = a.agent.View
+	cfg.RatedView, cfg.Log = a.agent.RatedView, a.log
 	server, err := dns.Listen(cfg)
 	if err != nil {
 		return err

@@ -9,13 +9,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"serf/agent"
 	"serf/agent/auth"
 	"serf/agent/httpapi"
 	"serf/agent/journal"
 	"serf/agent/rpc"
-	"serf/eventbus"
 	"serf/membership"
 )
 
@@ -37,13 +38,11 @@ func (a *agentProcess) prepareHTTP() error {
 	return errors.Join(append(errs, a.web.listen.Check())...)
 }
 
-// withPort adds port to a host without one.
+// withPort adds port to a host without one. IPv6 addresses need no brackets.
 func withPort(addr string, port int) string {
-	var missing *net.AddrError
-	if _, _, err := net.SplitHostPort(addr); errors.As(err, &missing) && missing.Err == "missing port in address" {
-		if network, _, err := rpc.ParseAddress(addr); err == nil && network == "tcp" {
-			return net.JoinHostPort(addr, strconv.Itoa(port))
-		}
+	if network, full, err := rpc.ParseAddress(addr); err == nil && network == "tcp" && full != addr {
+		host, _, _ := net.SplitHostPort(full)
+		return net.JoinHostPort(host, strconv.Itoa(port))
 	}
 	return addr
 }
@@ -51,7 +50,8 @@ func withPort(addr string, port int) string {
 // web is the HTTP server of the process with its settings.
 type web struct {
 	listen rpc.ListenOptions
-	server *httpapi.Server // nil: disabled
+	// server is nil if HTTP is disabled. RPC clients read it while the agent starts.
+	server atomic.Pointer[httpapi.Server]
 	addr   net.Addr
 }
 
@@ -68,26 +68,27 @@ func (a *agentProcess) serveHTTP() error {
 	}
 	a.web.addr = listener.Addr()
 	anonymous := a.anonymousRoles()
-	a.web.server = httpapi.New(httpapi.Config{
+	server := httpapi.New(httpapi.Config{
 		Agent: a.agent, Backend: httpBackend{rpcBackend{rpc.ForAgent(a.agent), a}}, Join: a.agent.JoinEach,
 		Version: a.command.Version, Ready: a.readiness(), Doctor: a.doctor, Log: a.log,
 		EachErrorCounter: a.eachErrorCounter, Collect: a.collectMetrics,
 		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.config.RPCAuth, Anonymous: anonymous,
 		Hosts: a.config.HTTPHosts,
 	})
+	a.web.server.Store(server)
 	scheme, roles := "http", fmt.Sprintf("local=%v, remote=%v", anonymous.Local, anonymous.Remote)
 	if settings != nil {
 		scheme = "https"
 	}
 	if a.web.addr.Network() == "unix" {
-		scheme, roles = "unix", anonymous.Socket.String()
+		scheme, roles = "unix", fmt.Sprintf("owner=%v, %s", anonymous.Socket, roles)
 	}
 	a.log.Printf(journal.Info, "agent.http", "Listening on %s://%v (without a token: %s)", scheme, a.web.addr, roles)
-	if anonymous.Remote > auth.Read && a.web.addr.Network() != "unix" {
+	if anonymous.Remote > auth.Read {
 		a.log.Printf(journal.Warn, "agent.http", "HTTP clients without a token have the role %v; "+
 			"set http_anonymous to read and give tokens to those who need more (auth_tokens_file)", anonymous.Remote)
 	}
-	a.wg.Go(func() { _ = a.web.server.Serve(listener, settings) })
+	a.wg.Go(func() { _ = server.Serve(listener, settings) })
 	return nil
 }
 
@@ -119,8 +120,8 @@ func (a *agentProcess) anonymousRoles() httpapi.Anonymous {
 	return httpapi.Anonymous{Socket: a.resolved.RPCAnonymous, Local: auth.Read, Remote: auth.Metrics}
 }
 
-// readyAfter is how long an agent waits for its first join before it is ready alone: the first
-// member of a new cluster would otherwise wait forever.
+// readyAfter is how long an agent waits for its first join before it is ready alone, unless it was
+// rejected: the first member of a new cluster would otherwise wait forever.
 const readyAfter = 30 * time.Second
 
 // readiness returns a function that returns nil if the agent is part of its cluster. The function
@@ -134,24 +135,17 @@ func (a *agentProcess) readiness() func() error {
 			seeds[i], _, _ = strings.Cut(seed, " ")
 		}
 	}
-	alone := len(seeds) == 0 && a.config.Discover == "" && a.agent.Recovered() == 0
 	return func() error {
-		view := a.agent.View()
-		if view.State != membership.LifeAlive {
+		view := a.agent.RatedView()
+		switch joining := view.Quality == agent.ViewJoining; {
+		case view.State != membership.StateAlive:
 			return errors.New("leaving the cluster")
-		}
-		if alone || a.joined.Load() || time.Since(started) >= readyAfter {
+		case joining && time.Since(started) >= readyAfter:
 			return nil
-		}
-		for _, m := range view.Members {
-			if m.Name != view.Local.Name && m.Status == eventbus.StatusAlive {
-				return nil
-			}
-		}
-		if len(seeds) > 0 {
+		case joining && len(seeds) > 0:
 			return fmt.Errorf("joining: no response from %s yet", journal.QuoteUnprintable(strings.Join(seeds, ", ")))
 		}
-		return errors.New("joining: no other member has responded yet")
+		return view.Doubt(1)
 	}
 }
 

@@ -70,7 +70,6 @@ func (a *agentProcess) isLeaving(err error) bool {
 // onJoined is called after the first join, which has reached n of addrs. It logs if that was only
 // this agent.
 func (a *agentProcess) onJoined(n int, addrs []string) {
-	a.joined.Store(true)
 	if n == 0 || len(a.agent.Members()) > 1 {
 		return
 	}

@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"serf/agent"
@@ -41,7 +40,6 @@ type agentProcess struct {
 	warnings []string        // from before there was a log
 
 	agent     *agent.Agent
-	joined    atomic.Bool // start_join or retry_join has succeeded
 	handlers  *handler.Handlers
 	discovery *discover.Discovery // nil: disabled
 	dns       *dns.Server         // nil: disabled
@@ -202,6 +200,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 		}
 	}
 	a.logKeyring(keys, isNew)
+	cfg.ExpectPeers = a.config.Discover != ""
 	a.agent, err = agent.Start(cfg)
 	if err != nil {
 		return wrapStartError(err, a.resolved.Bind)
@@ -282,8 +281,8 @@ func (a *agentProcess) stop() {
 	a.dns.Close()
 	a.metrics.Collect()
 	_ = a.server.Close()
-	if a.web.server != nil {
-		_ = a.web.server.Close()
+	if server := a.web.server.Load(); server != nil {
+		_ = server.Close()
 	}
 	_ = a.agent.Shutdown()
 	a.stopHandlers()

@@ -22,7 +22,7 @@ func (a *agentProcess) prepareRPC() error {
 	}
 	if a.config.AuthTokensFile != "" {
 		tokens, err := auth.Load(a.config.AuthTokensFile, func(err error) {
-			a.log.Printf(journal.Err, "agent", "Failed to reload the tokens, using the old ones: %v", err)
+			a.log.Printf(journal.Err, "agent", "Failed to reload the tokens, using only valid lines: %v", err)
 		})
 		a.tokens, errs = tokens, append(errs, err)
 	}
@@ -50,6 +50,7 @@ func (a *agentProcess) serveRPC() error {
 		AuthOptional: a.resolved.RPCAnonymous != auth.None,
 		AuthRequired: a.resolved.RPCAnonymous == auth.None,
 		Anonymous:    a.resolved.RPCAnonymous,
+		OtherUsers:   a.otherUsersRole(),
 		Tokens:       a.tokens,
 		Limiter:      &a.limiter,
 		UIDs:         a.resolved.SocketUIDs,
@@ -57,10 +58,20 @@ func (a *agentProcess) serveRPC() error {
 		Log:          a.log,
 		Left:         a.onLeft,
 		Doctor:       a.doctor,
+		RatedView:    a.agent.RatedView,
 		RecentEvents: a.agent.RecentEvents,
 	})
 	a.wg.Go(func() { _ = a.server.Serve(listener) })
 	return nil
+}
+
+// otherUsersRole returns the limit for other users without a token. A client certificate counts as
+// a token.
+func (a *agentProcess) otherUsersRole() auth.Role {
+	if a.config.RPCTLSClientCA != "" {
+		return auth.None
+	}
+	return a.resolved.RPCOtherUsers
 }
 
 // onLeft stops the agent after a leave that a client has requested. A request that was rejected
@@ -80,7 +91,7 @@ func (a *agentProcess) logOldCertificate(err error) {
 // warnUnauthenticated warns if other hosts can control the agent without a token or certificate.
 func (a *agentProcess) warnUnauthenticated() {
 	tcp, ok := a.rpcAddr.(*net.TCPAddr)
-	authenticated := a.resolved.RPCAnonymous <= auth.Read || a.config.RPCTLSClientCA != ""
+	authenticated := a.resolved.RPCAnonymous <= auth.Read || a.resolved.RPCOtherUsers == auth.Read || a.config.RPCTLSClientCA != ""
 	if !ok || authenticated || tcp.IP.IsLoopback() {
 		return
 	}
@@ -105,8 +116,8 @@ func (b rpcBackend) Leave(ctx context.Context) error {
 func (b rpcBackend) Stats() map[string]map[string]string {
 	groups := b.Backend.Stats()
 	groups["event_handlers"] = b.process.handlers.List()
-	if b.process.web.server != nil {
-		groups["http"] = b.process.web.server.Stats()
+	if server := b.process.web.server.Load(); server != nil {
+		groups["http"] = server.Stats()
 	}
 	if b.process.dns != nil {
 		groups["dns"] = b.process.dns.Stats()
