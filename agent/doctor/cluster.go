@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"serf/agent"
 	"serf/agent/journal"
@@ -85,7 +84,7 @@ func (r *run) reportPeers(peers []*peer) {
 	}
 	for d := healthy + 1; d <= translated; d++ {
 		same := byDiagnosis[d]
-		if r.badAddress && d != otherKey {
+		if r.badAddress && d != otherKey && d != lacksKey {
 			continue // caused by the wrong address, which was reported
 		}
 		if len(same) >= summaryMin || len(same) > 1 && len(same) == len(peers) {
@@ -217,6 +216,10 @@ func (r *run) reportKeys(t *clusterTests) {
 	}
 	primary := base64.StdEncoding.EncodeToString(ring.Primary())
 	have, installed := t.keys.PrimaryKeys[primary], t.keys.Keys[primary]
+	fewest := installed
+	for _, n := range t.keys.Keys {
+		fewest = min(fewest, n)
+	}
 	switch n := t.keys.NumResp - t.keys.NumErr; {
 	case n == 0:
 	case installed < n:
@@ -225,6 +228,9 @@ func (r *run) reportKeys(t *clusterTests) {
 	case len(t.keys.PrimaryKeys) > 0 && have < n-t.keys.PrimaryKeys[""]:
 		r.warn("key", "serf keys -use=KEY, with the key that most members use: serf keys -list",
 			"the members encrypt with %d different keys", len(t.keys.PrimaryKeys))
+	case len(t.keys.Messages) == 0 && fewest < n: // a message can mean that a list is truncated
+		r.warn("key", "find it with serf keys -list; then serf keys -install=KEY, or serf keys -remove=KEY",
+			"a key is installed on only %d of %d members", fewest, n)
 	default:
 		r.ok("key", "%d members have the primary key", n)
 	}
@@ -240,9 +246,12 @@ func (r *run) reportWrongKey() bool {
 	if w.At.IsZero() || r.started.Sub(w.At) > recentlyMax {
 		return false
 	}
-	r.warn("key", fmt.Sprintf("copy the key file of the cluster to %s, delete the keyring file there if there is one, "+
-		"and restart the agent, or stop it", w.From.Addr()),
-		"%s sends messages with another encryption key than that of this agent, or without one", w.From.Addr())
+	remedy := fmt.Sprintf("if %s belongs to the cluster, copy the key file of the cluster there, delete the keyring file "+
+		"there if there is one, and restart the agent; otherwise stop it", w.From.Addr())
+	if r.Agent.RatedView().Quality != agent.ViewJoined {
+		remedy = "this agent is cut off, so its key is probably the old one; on this host, " + replaceKey
+	}
+	r.warn("key", remedy, "%s sends messages with another encryption key than that of this agent, or without one", w.From.Addr())
 	return true
 }
 
@@ -282,15 +291,4 @@ func (r *run) reportLimits() {
 	}
 	r.warn("trouble", "send fewer events and queries, or find their sender: serf monitor",
 		"limits were reached in the last minute: %s", strings.Join(limits.Names, ", "))
-}
-
-// shellWord quotes s for a shell if necessary.
-func shellWord(s string) string {
-	plain := func(c rune) bool {
-		return unicode.IsLetter(c) || unicode.IsDigit(c) || strings.ContainsRune("-_./:@", c)
-	}
-	if s != "" && !strings.ContainsFunc(s, func(c rune) bool { return !plain(c) }) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

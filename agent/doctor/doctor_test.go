@@ -24,6 +24,7 @@ import (
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
+	"serf/swim"
 	"serf/transport/envelope"
 	"serf/transport/memnet"
 )
@@ -49,6 +50,7 @@ func TestPathTestsAreInterpreted(t *testing.T) {
 		{"only UDP", peer{small: yes, large: yes, stream: failing(syscall.ECONNREFUSED)}, noTCP},
 		{"another key", peer{small: no, source: no, stream: failing(envelope.ErrNoKey)}, otherKey},
 		{"no key", peer{small: no, source: no, stream: failing(envelope.ErrEncrypted)}, otherKey},
+		{"a missing key", peer{failed: true, small: no, source: no, stream: failing(fmt.Errorf("%w: %v", swim.ErrRemote, envelope.ErrNoKey))}, lacksKey},
 		{"another name", peer{small: no, source: no, stream: failing(io.EOF), anyone: yes}, otherName},
 		{"no route", peer{small: no, source: no, anyone: no, stream: failing(syscall.ENETUNREACH)}, noRoute},
 		{"nothing", peer{small: no, source: no, anyone: no, stream: no}, silent},

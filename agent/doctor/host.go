@@ -64,7 +64,7 @@ func (r *run) checkFiles() {
 		checked++
 		if free < freeBytesMin {
 			allOK = false
-			r.fail("files", fmt.Sprintf("free some space in %s: df %s", dir, dir),
+			r.fail("files", withArgument("free some space: df", dir, "DIRECTORY"),
 				"the disk of %s (%s) has only %s free", f.Path, f.Key, formatBytes(free))
 		}
 	}

@@ -139,6 +139,7 @@ const (
 	noLargeBack           // only its small packets arrive
 	noTCP                 // responds over UDP only
 	otherKey              // the encryption differs
+	lacksKey              // lacks the primary key of this agent, which has its key
 	otherName             // another member responds at its address
 	noRoute               // this host has no route to it
 	silent                // does not respond
@@ -155,6 +156,8 @@ func (p *peer) diagnose() diagnosis {
 		return p.diagnoseReachable()
 	case isKeyError(p.stream.err):
 		return otherKey
+	case cannotDecrypt(p.stream.err):
+		return lacksKey
 	case p.source.ok():
 		return noReply
 	case p.stream.ok() && errors.Is(p.small.err, agent.ErrUnsent):
@@ -222,9 +225,11 @@ func (r *run) finding(p *peer, d diagnosis) Check {
 		c.Remedy = fmt.Sprintf("open %d/TCP in both directions %s", port, between)
 	case otherKey:
 		c.ID, c.Text, c.Remedy = "key", keyProblem(p.stream.err), keyRemedy(p.stream.err)
+	case lacksKey:
+		c.ID, c.Text, c.Remedy = "key", lacksKeyProblem, lacksKeyRemedy
 	case otherName:
 		c.ID, c.Result, c.Text = "peer", Warn, r.successor(p)
-		c.Remedy = fmt.Sprintf("if the member is gone: serf force-leave %s", shellWord(p.name))
+		c.Remedy = "if the member is gone: " + forceLeave(p.name)
 	case noRoute:
 		c.ID, c.Text = "peer", fmt.Sprintf("this host cannot reach its address: %v", cause(p.stream.err))
 		c.Remedy = fmt.Sprintf("on that host, set -advertise to an address that all members reach; or add a route here: ip route get %s", p.addr.Addr())
@@ -233,7 +238,7 @@ func (r *run) finding(p *peer, d diagnosis) Check {
 		c.Remedy = fmt.Sprintf("check that the host is up, and open %d/UDP and %d/TCP %s", port, port, between)
 	case failed:
 		c.ID, c.Result, c.Text = "peer", Warn, "failed, and there is no response"
-		c.Remedy = fmt.Sprintf("check the host; if it is gone: serf force-leave %s", shellWord(p.name))
+		c.Remedy = "check the host; if it is gone: " + forceLeave(p.name)
 	case returning:
 		c.ID, c.Result, c.Text = "views", Warn, "there is a response, although this agent considers it failed"
 		c.Remedy = fmt.Sprintf("serf join %v", p.addr)

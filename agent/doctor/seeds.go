@@ -204,6 +204,8 @@ func (s *seed) explain(r *run, addr netip.AddrPort, err error) {
 		s.fail("seeds", remedy, "%s refuses connections: no agent listens there", name)
 	case isKeyError(err):
 		s.fail("key", keyRemedy(err), "%s: %s", name, keyProblem(err))
+	case cannotDecrypt(err):
+		s.fail("key", lacksKeyRemedy, "%s: %s", name, lacksKeyProblem)
 	case isOtherProtocol(err):
 		s.fail("seeds", fmt.Sprintf("use the gossip port of that agent, usually %d", agent.DefaultPort), "%s is not the gossip port of an agent", name)
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
@@ -241,6 +243,18 @@ func isOtherProtocol(err error) bool {
 func isKeyError(err error) bool {
 	return errors.Is(err, envelope.ErrNoKey) || errors.Is(err, envelope.ErrEncrypted) || errors.Is(err, envelope.ErrNotEncrypted)
 }
+
+// cannotDecrypt reports whether a peer has replied that it cannot read the request. This agent
+// could read the reply, so it still has the key of that peer.
+func cannotDecrypt(err error) bool {
+	return errors.Is(err, swim.ErrRemote) && strings.Contains(strings.ToLower(err.Error()), envelope.ErrNoKey.Error())
+}
+
+const (
+	lacksKeyProblem = "the primary key of this agent is not installed there"
+	lacksKeyRemedy  = "serf keys -use=OLD with the previous key from serf keys -list; when the member is alive again, " +
+		"serf keys -install=NEW and serf keys -use=NEW"
+)
 
 func keyProblem(err error) string {
 	switch {

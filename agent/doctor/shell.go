@@ -1,0 +1,41 @@
+package doctor
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// withArgument returns a command that ends with a text that a user or another member has chosen.
+// Text with unprintable characters is replaced by placeholder: terminals and the escaping of the
+// output would change it, and with it the meaning of the command.
+func withArgument(command, text, placeholder string) string {
+	if strings.ContainsFunc(text, func(c rune) bool { return c == utf8.RuneError || !unicode.IsPrint(c) }) {
+		return command + " " + placeholder
+	}
+	if strings.HasPrefix(text, "-") {
+		command += " --"
+	}
+	return command + " " + shellWord(text)
+}
+
+// shellWord quotes s for a shell if necessary. Backslashes stand outside the quotes, because fish
+// interprets them inside.
+func shellWord(s string) string {
+	isSpecial := func(c rune) bool {
+		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune("-_./:@", c)
+	}
+	if s != "" && !strings.ContainsFunc(s, isSpecial) {
+		return s
+	}
+	return "'" + strings.NewReplacer("'", `'\''`, `\`, `'\\'`).Replace(s) + "'"
+}
+
+// forceLeave returns the remedy that removes a member.
+func forceLeave(name string) string {
+	const instead = "with its name, which has special characters (see serf members -format=json)"
+	if name == "-v" || name == "--version" { // the program takes them for flags, even after --
+		return "POST /v1/members/" + name + "/force-leave"
+	}
+	return withArgument("serf force-leave", name, instead)
+}
