@@ -16,6 +16,20 @@ groups:
     annotations:
       summary: "The event loop of {{ $labels.instance }} does not respond"
       description: "Check CPU and disk of that host, then restart the agent."
+  - alert: SerfNoTargets
+    expr: absent(up{job="serf"})
+    for: 10m
+    labels: {severity: critical}
+    annotations:
+      summary: "Prometheus knows no serf agent"
+      description: "The agent in http_sd_configs is down, or has not joined its cluster. Request its /readyz."
+  - alert: SerfViewDoubtful
+    expr: serf_view{job="serf",state!="joined"} == 1
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }} is {{ $labels.state }}: it has no contact with its cluster"
+      description: "Run serf doctor on that host. If the other members are gone for good, remove them with serf force-leave NAME."
   - alert: SerfMemberFailed
     expr: max by (job) (serf_members{job="serf",status="failed"}) > 0
     for: 10m
