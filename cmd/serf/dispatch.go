@@ -165,7 +165,12 @@ func (p *program) execute(ctx context.Context, command *cli.Command, args []stri
 	if err != nil {
 		return p.report(command, err)
 	}
-	p.hint(misplacedFlag(c, args))
+	misplaced := misplacedFlag(c, args)
+	p.hint(misplaced)
+	if misplaced != "" && p.interactive() && slices.Contains(broadcasting, command.Name) {
+		p.hint("to send it as the payload, put -- before the name")
+		return p.report(command, failure("Nothing was sent: the payload is a flag of this command"))
+	}
 	err = command.Action(c)
 	var e exit
 	if errors.As(err, &e) {
@@ -174,6 +179,10 @@ func (p *program) execute(ctx context.Context, command *cli.Command, args []stri
 	}
 	return p.report(command, err)
 }
+
+// broadcasting are the commands that would reach all members with a flag as their payload. Scripts
+// can still do that, as with HashiCorp Serf.
+var broadcasting = []string{"event", "query"}
 
 // textErrors are the commands that have -format=json in HashiCorp Serf, too. Their errors are
 // always plain text: scripts rely on a parser that fails, and would take {"error": ...} for a

@@ -90,6 +90,9 @@ func rejectionRemedy(text string) string {
 		return "valid filters for -event are member-join, member-leave, member-failed, member-update, " +
 			"member-reap, user, user:NAME, query and query:NAME, separated by commas without spaces"
 	}
+	if strings.HasPrefix(text, "Permission denied: ") {
+		return "pass a token with this role (-rpc-auth-file), or run the command as root if rpc_other_users is set"
+	}
 	if strings.HasPrefix(text, "Unknown log level: ") {
 		return "valid levels for -log-level are trace, debug, info, warn and err"
 	}

@@ -59,20 +59,25 @@ func (k *keyRun) rotate(key string) error {
 // checkNoFailedMember returns an error if a member is failed, because it would rejoin without the
 // new key.
 func (k *keyRun) checkNoFailedMember() error {
-	members, err := k.client.MembersFiltered(k.ctx, nil, "failed", "")
+	names, err := k.failedMembers()
 	if err != nil {
 		return rotationFailure("%v", err)
 	}
-	if len(members) == 0 {
+	if len(names) == 0 {
 		return nil
 	}
-	var names []string
+	k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
+	return rotationFailure("failed members would be locked out: %s", strings.Join(names, ", "))
+}
+
+// failedMembers returns the sorted and printable names of the failed members.
+func (k *keyRun) failedMembers() (names []string, err error) {
+	members, err := k.client.MembersFiltered(k.ctx, nil, "failed", "")
 	for _, m := range members {
 		names = append(names, printable(m.Name))
 	}
 	slices.Sort(names)
-	k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
-	return rotationFailure("failed members would be locked out: %s", strings.Join(names, ", "))
+	return names, err
 }
 
 // otherKeys returns all keys except key, sorted. It returns an error unless every member has key.

@@ -26,8 +26,10 @@ func (p *program) keysCommand() *cli.Command {
 			"Example: serf keygen >new.key && serf keys -rotate=- -key-file=new.key",
 		Flags: clientFlags(
 			textFlag("install", "<key>", "Install an additional key on all members."),
-			textFlag("use", "<key>", "Make an installed key the primary key, which members encrypt with."),
-			textFlag("remove", "<key>", "Remove a key from all members. The primary key cannot be removed."),
+			textFlag("use", "<key>", "Make an installed key the primary key, which members encrypt with. "+
+				"Changes nothing if a member lacks the key or does not respond."),
+			textFlag("remove", "<key>", "Remove a key from all members. Changes nothing if it is the primary key of a member, "+
+				"or if one does not respond."),
 			textFlag("rotate", "<key>", "Replace all keys with this one. Installs it, makes it "+
 				"the primary key and removes the others, verifying each step. Not possible while "+
 				"a member is failed, because it would be locked out."),
@@ -76,6 +78,9 @@ func (p *program) keys(c *cli.Context) error {
 	k := &keyRun{program: p, client: client, ctx: c.Context, json: c.String("format") == "json"}
 	if action == nil {
 		return k.rotate(key)
+	}
+	if action.flag == "use" || action.flag == "remove" {
+		k.warnOfFailedMembers()
 	}
 	result, err := k.do(*action, key)
 	if err != nil {
@@ -154,6 +159,16 @@ type keyRun struct {
 	ctx     context.Context
 	json    bool
 	repeats int // how often an operation is repeated if members do not respond
+}
+
+// warnOfFailedMembers names the members whose keys the agent cannot check, if there is a terminal.
+func (k *keyRun) warnOfFailedMembers() {
+	if !k.program.interactive() {
+		return
+	}
+	if names, err := k.failedMembers(); err == nil && len(names) > 0 {
+		k.program.progress("warning: failed members miss this change and may be locked out: " + strings.Join(names, ", "))
+	}
 }
 
 // announce prints a line of progress.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent"
 	"serf/agent/config"
 	"serf/agent/rpc"
 	"serf/cmd/serf/internal/display"
@@ -30,6 +31,8 @@ func (p *program) membersCommand() *cli.Command {
 			textFlag("role", "<regexp>", "Deprecated. Use -tag role=<regexp>."),
 			textFlag("status", "<regexp>", "Show only members whose status matches. "+
 				"Statuses are alive, leaving, left and failed."),
+			boolFlag("strict", "Fail instead of showing a doubtful list. The list is doubtful while the "+
+				"agent has not joined its cluster, or is cut off from it."),
 			listFlag("tag", "<key>=<regexp>", "Show only members whose tag matches. Can be "+
 				"repeated with different keys."),
 		),
@@ -61,9 +64,16 @@ func (p *program) members(c *cli.Context) error {
 		return err
 	}
 	defer client.Close()
-	list, err := client.MembersFiltered(c.Context, tags, c.String("status"), c.String("name"))
+	filtered := client.MembersFiltered
+	if c.Bool("strict") {
+		filtered = client.MembersStrict
+	}
+	list, err := filtered(c.Context, tags, c.String("status"), c.String("name"))
 	if err != nil {
 		return failure("Error retrieving members: %v", err)
+	}
+	if p.interactive() && !c.Bool("strict") {
+		p.hint(doubtHint(c, client))
 	}
 	if len(list) == 0 {
 		p.hint(noMembersHint(c.String("status"), c.String("name") != "" || len(tags) > 0))
@@ -74,6 +84,15 @@ func (p *program) members(c *cli.Context) error {
 		return show(p.stdout, c.String("format"), memberTable{found, cells})
 	}
 	return show(p.stdout, c.String("format"), found)
+}
+
+// doubtHint returns a hint if the view of the agent is doubtful, or "".
+func doubtHint(c *cli.Context, client *rpc.Client) string {
+	stats, _ := client.Stats(c.Context) // the list was complete without it
+	if state := stats["view"]["state"]; state != "" && state != agent.ViewJoined.String() {
+		return fmt.Sprintf("run serf doctor: this agent is %s, so other members may be alive", printable(state))
+	}
+	return ""
 }
 
 // memberList is the result of members.

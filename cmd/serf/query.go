@@ -49,6 +49,11 @@ func (p *program) query(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	if p.interactive() && len(params.Tags) > 0 {
+		if warning := partialMatchWarning(c, client, params); warning != "" {
+			p.progress(warning)
+		}
+	}
 	ctx, stop := p.interruptible(c.Context)
 	defer stop()
 	answers, err := client.Query(ctx, params)

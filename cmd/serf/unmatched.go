@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -53,26 +54,47 @@ func silentHints(c *cli.Context, client *rpc.Client, q rpc.QueryParams, responde
 	return hints
 }
 
-// anyTagged reports whether a live member matches the tag filters of a query, which need not match
-// whole values. It returns true if the agent cannot tell.
+// anyTagged reports whether a live member matches the tag filters of a query. It returns true if the
+// agent cannot tell.
 func anyTagged(c *cli.Context, client *rpc.Client, tags map[string]string) bool {
-	filters := make(map[string]*regexp.Regexp, len(tags))
-	for key, expr := range tags {
-		filter, err := regexp.Compile(expr)
-		if err != nil {
-			return true
-		}
-		filters[key] = filter
-	}
 	list, err := client.MembersFiltered(c.Context, nil, "alive", "")
-	return err != nil || slices.ContainsFunc(list, func(m rpc.Member) bool {
-		for key, filter := range filters {
-			if !filter.MatchString(m.Tags[key]) {
-				return false
-			}
+	selected, invalid := withTags(list, tags, regexp.Compile)
+	return err != nil || invalid != nil || len(selected) > 0
+}
+
+// partialMatchWarning names the members that a query selects although serf members does not list
+// them for the same filters. It returns "" if there are none.
+func partialMatchWarning(c *cli.Context, client *rpc.Client, q rpc.QueryParams) string {
+	const namesMax = 5
+	list, _ := client.MembersFiltered(c.Context, nil, "alive", "") // the query reports errors
+	selected, _ := withTags(list, q.Tags, regexp.Compile)
+	var names []string
+	whole, _ := withTags(selected, q.Tags, rpc.CompileFilter)
+	for _, m := range selected {
+		if len(whole) > 0 && whole[0].Name == m.Name {
+			whole = whole[1:]
+		} else if len(q.Nodes) == 0 || slices.Contains(q.Nodes, m.Name) {
+			names = append(names, printable(m.Name))
 		}
-		return true
-	})
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("warning: -tag matches only a part of the value on %d %s, such as %s; write ^VALUE$ to exclude them",
+		len(names), plural(len(names), "member"), strings.Join(names[:min(len(names), namesMax)], ", "))
+}
+
+// withTags returns the members whose tags match the expressions, as compile interprets them.
+func withTags(list []rpc.Member, tags map[string]string, compile func(string) (*regexp.Regexp, error)) ([]rpc.Member, error) {
+	list = slices.Clone(list)
+	for key, expr := range tags {
+		filter, err := compile(expr)
+		if err != nil {
+			return nil, err
+		}
+		list = slices.DeleteFunc(list, func(m rpc.Member) bool { return !filter.MatchString(m.Tags[key]) })
+	}
+	return list, nil
 }
 
 // unknownMember is the hint about a name that the agent does not know.

@@ -15,6 +15,7 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 	addr := fakeAgent(t, rpc.ServerConfig{})
 	const wholeValue, unknown = "hint: no member matches; filters must match the whole value", `hint: unknown member "wbe1"`
 	const tagless = "hint: no live member has matching tags"
+	const partial = "warning: -tag matches only a part of the value on "
 	const itself = " is the address of this agent; to join another agent on the same host, add its port"
 	for _, tt := range []struct {
 		args string // separated by spaces
@@ -37,8 +38,9 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		{"query -node=wbe1 -node=web1 up", unknown},
 		{"query -node=db up", `hint: "db" cannot respond because it is failed`},
 		{"query -tag role=^we$ none", tagless},
-		{"query -tag role=e|x none", ""},
-		{`query -tag role=\Qwe none`, ""},
+		{"query -tag role=web none", ""},
+		{"query -tag role=e|x none", partial},
+		{`query -tag role=\Qwe none`, partial},
 		{`query -tag role=\Qwe. none`, tagless},
 
 		{"join 10.0.0.5", "hint: 10.0.0.5" + itself},
@@ -50,7 +52,8 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		{"force-leave old", `hint: "old" has already left`},
 		{"force-leave -prune old", ""},
 		{"event -coalesce false x", `hint: this sent an event named "false"`},
-		{"event deploy -coalesce", "hint: put flags before arguments"},
+		{"event -- deploy -coalesce", ""},
+		{"keys -use=MDEyMzQ1Njc4OWFiY2RlZg==", "warning: failed members miss this change and may be locked out: db"},
 		{"keys -list", "hint: primary key on 1 of 2 members"},
 	} {
 		args := strings.Fields(tt.args)
@@ -60,6 +63,18 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		}
 		if _, hints, _ = runOn(addr, false, args...); hints != "" {
 			t.Errorf("serf %s printed %q without a terminal", tt.args, hints)
+		}
+	}
+}
+
+func TestFlagAsPayloadIsRejectedOnTerminal(t *testing.T) {
+	addr := fakeAgent(t, rpc.ServerConfig{})
+	for _, args := range [][]string{{"event", "deploy", "-coalesce"}, {"query", "deploy", "-node=web1"}} {
+		if out, hints, status := runOn(addr, true, args...); status != 1 || !strings.HasPrefix(out, "Nothing was sent") {
+			t.Errorf("serf %v on a terminal: exit status %d, got %q and %q", args, status, out, hints)
+		}
+		if _, _, status := runOn(addr, false, args...); status != 0 {
+			t.Errorf("serf %v in a script: exit status %d", args, status)
 		}
 	}
 }
