@@ -4,6 +4,7 @@ package dns
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"golang.org/x/net/dns/dnsmessage"
+
+	"serf/agent"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim/real/process"
@@ -64,7 +68,7 @@ func TestDigRetriesLongAnswersOverTCP(t *testing.T) {
 	}
 	s := start(t, "127.0.0.1", viewOf(0, members...))
 	for option, want := range map[string]string{"+ignore": " tc ", "+noignore": "ANSWER: 200,"} {
-		if output := dig(t, s.Addr().String(), option, "web.role.tag.serf.internal"); !strings.Contains(output, want) {
+		if output := dig(t, s.Addr().String(), "+bufsize=1232", option, "web.role.tag.serf.internal"); !strings.Contains(output, want) {
 			t.Errorf("dig %s: got %s, want %q", option, output, want)
 		}
 	}
@@ -89,21 +93,11 @@ func startResolver(t *testing.T, addr string, command ...string) {
 	})
 }
 
-func TestResolversFollowMembers(t *testing.T) {
-	var view atomic.Pointer[membership.View]
-	view.Store(viewOf(0, member("web1", "10.0.0.1:7946", eventbus.StatusAlive, "role=web"))())
-	s := start(t, "127.0.0.1", view.Load)
-	addrs, err := process.FreeAddresses("127.0.78.1", 2)
-	if err != nil {
-		t.Fatal(err)
-	}
+// startUnbound starts unbound at an address of 127.0.78.1, as a resolver for the names of s.
+func startUnbound(t *testing.T, addr string, s *Server) {
+	t.Helper()
 	_, server, _ := net.SplitHostPort(s.Addr().String())
-	_, dnsmasqPort, _ := net.SplitHostPort(addrs[0])
-	_, unboundPort, _ := net.SplitHostPort(addrs[1])
-
-	startResolver(t, addrs[0], "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--user=root", "--pid-file",
-		"--listen-address=127.0.78.1", "--bind-interfaces", "--port="+dnsmasqPort, "--server=/serf.internal/127.0.0.1#"+server)
-
+	_, unboundPort, _ := net.SplitHostPort(addr)
 	// It cannot reach other hosts, because it only sends from 127.0.0.1.
 	config := filepath.Join(t.TempDir(), "unbound.conf")
 	testutil.WriteFile(t, config, `
@@ -127,7 +121,24 @@ forward-zone:
 	name: "."
 	forward-addr: 127.0.0.1@`+server+`
 `)
-	startResolver(t, addrs[1], "unbound", "-d", "-c", config)
+	startResolver(t, addr, "unbound", "-d", "-c", config)
+}
+
+func TestResolversFollowMembers(t *testing.T) {
+	var view atomic.Pointer[membership.View]
+	view.Store(viewOf(0, member("web1", "10.0.0.1:7946", eventbus.StatusAlive, "role=web"))())
+	s := start(t, "127.0.0.1", view.Load)
+	addrs, err := process.FreeAddresses("127.0.78.1", 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, server, _ := net.SplitHostPort(s.Addr().String())
+	_, dnsmasqPort, _ := net.SplitHostPort(addrs[0])
+
+	startResolver(t, addrs[0], "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--user=root", "--pid-file",
+		"--listen-address=127.0.78.1", "--bind-interfaces", "--port="+dnsmasqPort, "--server=/serf.internal/127.0.0.1#"+server)
+
+	startUnbound(t, addrs[1], s)
 
 	for i, status := range []eventbus.Status{eventbus.StatusAlive, eventbus.StatusFailed} {
 		view.Store(viewOf(uint64(i+1),
@@ -139,5 +150,92 @@ forward-zone:
 				return strings.Contains(output, "10.0.0.1\n") && strings.Contains(output, "10.0.0.2\n") == (status == eventbus.StatusAlive)
 			})
 		}
+	}
+}
+
+// serveWebServers starts a server for a load balancer and n web servers with long names. cutOff
+// isolates the load balancer.
+func serveWebServers(t *testing.T, n int) (s *Server, cutOff func()) {
+	t.Helper()
+	viewWith := func(status eventbus.Status, quality agent.ViewQuality) *agent.RatedView {
+		v := agent.RatedView{Quality: quality, View: &agent.View{Generation: uint64(status)}}
+		for i := range n {
+			v.Missing = append(v.Missing, fmt.Sprintf("web-%036d", i))
+			v.Members = append(v.Members, member(v.Missing[i], fmt.Sprintf("127.79.%d.%d:7946", i/250, i%250+1), status, "port_http=1"))
+		}
+		v.Local = member("zlb", "127.0.0.1:7946", eventbus.StatusAlive)
+		v.Members = append(v.Members, v.Local)
+		return &v
+	}
+	var view atomic.Pointer[agent.RatedView]
+	view.Store(viewWith(eventbus.StatusAlive, agent.ViewJoined))
+	s = startWith(t, "127.0.0.1", Config{RatedView: func() agent.RatedView { return *view.Load() }})
+	return s, func() { view.Store(viewWith(eventbus.StatusFailed, agent.ViewIsolated)) }
+}
+
+func TestUnboundResolvesLargeServices(t *testing.T) {
+	for n, want := range map[int]struct{ addresses, services int }{40: {40, 40}, 1500: {recordsMax, 800}} {
+		s, cutOff := serveWebServers(t, n)
+		addrs, err := process.FreeAddresses("127.0.78.1", 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		startUnbound(t, addrs[0], s)
+		count := func(name, kind string) int {
+			return strings.Count(dig(t, addrs[0], "+short", name+".serf.internal", kind), "\n")
+		}
+		if a, srv := count("http.service", "A"), count("_http._tcp", "SRV"); a != want.addresses || srv < want.services {
+			t.Errorf("%d members: got %d addresses and %d SRV records, want %+v", n, a, srv, want)
+		}
+		cutOff()
+		if output := dig(t, addrs[0], "_http._udp.serf.internal", "SRV"); !strings.Contains(output, "status: SERVFAIL") {
+			t.Errorf("%d members, cut off: got %s, want SERVFAIL", n, output)
+		}
+	}
+}
+
+// HAProxy has the settings of the manual. It asks more often, and does not check its servers.
+func TestHAProxyKeepsItsServers(t *testing.T) {
+	for _, c := range []struct {
+		members, servers int
+		scheme           string
+	}{{40, 40, ""}, {40, 40, "tcp@"}, {1500, 50, ""}} {
+		s, cutOff := serveWebServers(t, c.members)
+		dir := t.TempDir()
+		socket := filepath.Join(dir, "socket")
+		testutil.WriteFile(t, filepath.Join(dir, "config"), "global\n  stats socket "+socket+"\n"+strings.NewReplacer(
+			"127.0.0.1:7353", c.scheme+s.Addr().String()+"\n  timeout resolve 100ms\n  timeout retry 100ms\n  hold valid 100ms",
+			" check\n", "\nfrontend f\n  bind "+filepath.Join(dir, "front")+"\n  default_backend web\n",
+		).Replace(testutil.ManualExample(t, "../../docs/operations.md", "resolvers serf")))
+		var log process.Output
+		cmd := exec.Command("haproxy", "-db", "-f", filepath.Join(dir, "config"))
+		cmd.Stdout, cmd.Stderr = &log, &log
+		p, err := process.Start(cmd)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(p.Kill)
+		servers := func() int {
+			conn, err := net.Dial("unix", socket)
+			if err != nil {
+				return 0
+			}
+			defer conn.Close()
+			_, _ = io.WriteString(conn, "show servers state\n")
+			text, _ := io.ReadAll(conn)
+			return len(regexp.MustCompile(` 127\.79\.\S+ 2 0 `).FindAll(text, -1)) // running, and not in maintenance
+		}
+		testutil.Eventually(t, fmt.Sprintf("%+v: HAProxy uses all servers", c), func() bool { return servers() == c.servers })
+		for _, code := range []dnsmessage.RCode{dnsmessage.RCodeSuccess, dnsmessage.RCodeServerFailure} {
+			before := s.responses[code].Load()
+			testutil.Eventually(t, fmt.Sprintf("%+v: HAProxy has asked again and got %v", c, code), func() bool {
+				return s.responses[code].Load() > before+15
+			})
+			if n := servers(); n != c.servers || strings.Contains(log.String(), "DOWN") {
+				t.Errorf("%+v after %v: %d servers remain: %s", c, code, n, &log)
+			}
+			cutOff()
+		}
+		p.Kill()
 	}
 }

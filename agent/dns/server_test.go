@@ -22,11 +22,17 @@ import (
 )
 
 // start starts a server on a free port of host.
-func start(t *testing.T, host string, view func() *membership.View) (s *Server) {
+func start(t *testing.T, host string, view func() *membership.View) *Server {
 	t.Helper()
+	return startWith(t, host, Config{View: view})
+}
+
+func startWith(t *testing.T, host string, cfg Config) (s *Server) {
+	t.Helper()
+	cfg.Addr, cfg.Domain, cfg.TTL = net.JoinHostPort(host, "0"), "Serf.internal", time.Second
 	testutil.Eventually(t, "a port is free for both UDP and TCP", func() bool {
 		var err error
-		s, err = Listen(Config{Addr: net.JoinHostPort(host, "0"), Domain: "Serf.internal", TTL: time.Second, View: view})
+		s, err = Listen(cfg)
 		return err == nil
 	})
 	t.Cleanup(s.Close)

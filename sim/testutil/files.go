@@ -60,3 +60,15 @@ func CheckFile(t testing.TB, path, content string) {
 		t.Errorf("%s has mode %o, want 600", filepath.Base(path), mode)
 	}
 }
+
+// ManualExample returns the block of code in a page of the manual that begins with start.
+func ManualExample(t testing.TB, path, start string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	_, rest, found := strings.Cut(string(text), "```\n"+start)
+	if err != nil || !found {
+		t.Fatalf("no example in %s begins with %q: %v", path, start, err)
+	}
+	rest, _, _ = strings.Cut(rest, "```")
+	return start + rest
+}

@@ -133,6 +133,11 @@ func givesNoSecrets(h *host) {
 	h.run(as + "alice serf members")
 	h.run("! " + as + "bob serf members")
 	h.run(as + "alice sh -c '! ls /etc/serf && ! cat /etc/serf/gossip.key && ! ls /var/lib/serf && ! cat /var/lib/serf/keyring.json'")
+
+	h.configure(`{"encrypt_key_file": "/etc/serf/gossip.key"}`)
+	const overTCP = "setpriv --init-groups --regid=1 --reuid="
+	h.run("serf keys -list; " + overTCP + "_serf serf keys -list; " + overTCP + "bob serf members")
+	h.wants(h.run("! "+overTCP+"bob serf keys -list"), "Permission denied")
 }
 
 func keepsLocalChanges(h *host) {

@@ -22,7 +22,10 @@ import (
 	"serf/sim/testutil"
 )
 
-const dist = "../../../cmd/serf/dist"
+const (
+	dist   = "../../../cmd/serf/dist"
+	manual = "../../../docs/operations.md"
+)
 
 // serf is the binary under test.
 var serf string
@@ -48,7 +51,7 @@ func TestMain(m *testing.M) {
 
 // newNetwork returns the first three numbers of IPv4 addresses that only this test uses, so that it
 // can use fixed ports. The tests can run several times on a host.
-func newNetwork(t *testing.T) string {
+func newNetwork(t testing.TB) string {
 	t.Helper()
 	for range 100 {
 		network := fmt.Sprintf("127.%d.%d", 100+rand.N(100), rand.N(256))
@@ -62,7 +65,7 @@ func newNetwork(t *testing.T) string {
 }
 
 // startAgent starts an agent with an HTTP listener at ip:7380.
-func startAgent(t *testing.T, name, ip string, args ...string) *process.Agent {
+func startAgent(t testing.TB, name, ip string, args ...string) *process.Agent {
 	t.Helper()
 	a, err := process.NewAgent(serf, name, ip, append([]string{"-http-addr=" + ip + ":7380"}, args...)...)
 	if err != nil {
@@ -128,11 +131,11 @@ type prometheus struct{ url string }
 // addresses. They start three agents and Prometheus, whose process ids it returns in this order.
 func monitor(t *testing.T, network string) (p prometheus, pids []int) {
 	t.Helper()
-	manual, err := os.ReadFile("../../../docs/operations.md")
+	text, err := os.ReadFile(manual)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(manual), "\n## Monitoring\n")
+	_, section, _ := strings.Cut(string(text), "\n## Monitoring\n")
 	_, commands, _ := strings.Cut(section, "```\n")
 	commands, _, _ = strings.Cut(commands, "```\n")
 	rules, err := filepath.Abs(dist)
@@ -213,7 +216,9 @@ func (p prometheus) query(ctx context.Context, expression string) (r queryResult
 }
 
 func TestManualLeadsToAnAlert(t *testing.T) {
-	p, pids := monitor(t, newNetwork(t))
+	t.Parallel()
+	network := newNetwork(t)
+	p, pids := monitor(t, network)
 	count := func(expression string) int {
 		r, err := p.query(t.Context(), expression)
 		if err != nil {
@@ -234,6 +239,24 @@ func TestManualLeadsToAnAlert(t *testing.T) {
 	}
 	if count(`up{job="serf"} == 1`) != 2 || count(`up{job="serf"} == 0`) != 1 {
 		t.Error("the failed member is no longer a target, or another one is down")
+	}
+
+	// The agent that Prometheus asks returns with a wrong key.
+	if err := syscall.Kill(pids[0], syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	testutil.Eventually(t, "the first agent is down", func() bool { return count(`up{job="serf"} == 0`) == 2 })
+	startAgent(t, "web1", network+".1", "-encrypt="+firstKey, "-retry-join="+network+".2:7950")
+	testutil.Eventually(t, "SerfViewDoubtful fires", func() bool {
+		return count(`ALERTS{alertname="SerfViewDoubtful",alertstate="firing",state="rejected"}`) == 1
+	})
+	for _, path := range []string{"/readyz", "/v1/targets?port=7380"} {
+		if got := statusOf(t, "http://"+network+".1:7380"+path); got != "503" {
+			t.Errorf("%s of the rejected agent: got status %s, want 503", path, got)
+		}
+	}
+	if n := count(`up{job="serf"}`); n != 3 {
+		t.Errorf("%d targets remain, want 3", n)
 	}
 }
 

@@ -17,15 +17,22 @@ import (
 	"serf/sim/testutil"
 )
 
-// proxies are configurations with {LISTEN}, {AGENT} and {DIR}, and the commands that use them.
+// proxies are configurations with {LISTEN}, {BACKEND} and {DIR}, and the commands that use them.
 var proxies = map[string]struct {
 	config string
 	args   []string
+	plain  func(agent string) string // returns a backend with the default settings
+	manual string                    // start of the backend in the manual
 }{
-	"nginx": {`daemon off; pid {DIR}/pid; error_log stderr; events {}
+	"nginx": {`daemon off; user root; pid {DIR}/pid; error_log stderr; events {}
 http { access_log off; client_body_temp_path {DIR}; proxy_temp_path {DIR}; fastcgi_temp_path {DIR}; uwsgi_temp_path {DIR}; scgi_temp_path {DIR};
-server { listen {LISTEN}; location / { proxy_pass http://{AGENT}; } } }
-`, []string{"-c", "{DIR}/config"}},
+server { listen {LISTEN}; {BACKEND} } }
+`, []string{"-c", "{DIR}/config"}, func(agent string) string {
+		if strings.HasPrefix(agent, "/") {
+			agent = "unix:" + agent
+		}
+		return "location / { proxy_pass http://" + agent + "; }"
+	}, "location /serf/"},
 	"haproxy": {`defaults
   mode http
   timeout connect 5s
@@ -33,42 +40,102 @@ server { listen {LISTEN}; location / { proxy_pass http://{AGENT}; } } }
   timeout server 60s
 frontend f
   bind {LISTEN}
-  default_backend b
-backend b
-  server agent {AGENT}
-`, []string{"-db", "-f", "{DIR}/config"}},
+  default_backend serf
+{BACKEND}
+`, []string{"-db", "-f", "{DIR}/config"}, func(agent string) string { return "backend serf\n  server agent " + agent }, "backend serf"},
+}
+
+// startProxy starts a proxy as the user of the test, and returns its URL.
+func startProxy(t *testing.T, name, network, backend string) string {
+	t.Helper()
+	addrs, err := process.FreeAddresses(network+".9", 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	fill := strings.NewReplacer("{LISTEN}", addrs[0], "{BACKEND}", backend, "{DIR}", dir)
+	testutil.WriteFile(t, filepath.Join(dir, "config"), fill.Replace(proxies[name].config))
+	var args []string
+	for _, arg := range proxies[name].args {
+		args = append(args, fill.Replace(arg))
+	}
+	p, err := process.Start(exec.Command(name, args...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	// On SIGTERM, nginx also stops its workers.
+	t.Cleanup(func() { _, _ = p.Stop(syscall.SIGTERM, 20*time.Second) })
+	testutil.Eventually(t, name+" responds", func() bool { return exec.Command("curl", "-s", addrs[0]).Run() == nil })
+	return "http://" + addrs[0]
+}
+
+// statusOf returns the status of a request with curl.
+func statusOf(t *testing.T, args ...string) string {
+	t.Helper()
+	return run(t, "curl", append([]string{"-sSg", "-o", "/dev/null", "-w", "%{http_code}"}, args...)...)
+}
+
+// The proxies run as the agent's user, which is an operator on the socket.
+func TestClientsOfProxiesAreNotLocal(t *testing.T) {
+	t.Parallel()
+	network := newNetwork(t)
+	socket := filepath.Join(t.TempDir(), "http.sock")
+	startAgent(t, "one", network+".1")
+	startAgent(t, "two", network+".2", "-http-addr=unix://"+socket)
+	if got := statusOf(t, "--unix-socket", socket, "-d", "v1", "http://localhost/v1/events/x"); got != "204" {
+		t.Errorf("the agent's user on the socket: got status %s, want 204", got)
+	}
+	for name, proxy := range proxies {
+		for _, listener := range []string{network + ".1:7380", socket} {
+			front := startProxy(t, name, network, proxy.plain(listener))
+			for request, want := range map[string]string{
+				"/livez": "200", "/metrics": "200", "/v1/members": "401", "/v1/events": "401", "/v1/leave -XPOST": "401",
+				"/ -ualice:password": "200", "/livez -ualice:password": "200",
+			} {
+				if got := statusOf(t, strings.Fields(front+request)...); got != want {
+					t.Errorf("%s to %s: %s: got status %s, want %s", name, listener, request, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestProxiesOfTheManualServeThePageBelowAPath(t *testing.T) {
+	t.Parallel()
+	network := newNetwork(t)
+	tokens := filepath.Join(t.TempDir(), "tokens")
+	testutil.WriteFile(t, tokens, "operator ci "+operatorToken+"\n")
+	startAgent(t, "one", network+".1", "-http-anonymous=metrics", "-auth-tokens-file="+tokens, "-encrypt="+firstKey)
+	for name, proxy := range proxies {
+		backend := strings.ReplaceAll(testutil.ManualExample(t, manual, proxy.manual), "127.0.0.1", network+".1")
+		front := startProxy(t, name, network, backend) + "/serf"
+		const token = " --oauth2-bearer " + operatorToken
+		for request, want := range map[string]string{
+			"/": "200", "/page.js": "200", "/v1/members": "401", "/v1/members" + token: "200",
+			"/v1/members -HHost:" + network + ".1:7380":                                             "401",
+			`/v1/keys/install -HX-Forwarded-Proto:https --json {"key":"` + secondKey + `"}` + token: "403", // without TLS
+		} {
+			if got := statusOf(t, strings.Fields(front+request)...); got != want {
+				t.Errorf("%s: %s: got status %s, want %s", name, request, got, want)
+			}
+		}
+	}
 }
 
 // TestEventsPassProxiesImmediately also shows that comments keep an idle stream open. The timeout
 // of both proxies is 60 s.
 func TestEventsPassProxiesImmediately(t *testing.T) {
+	t.Parallel()
 	network := newNetwork(t)
-	a := startAgent(t, "one", network+".1")
-	for name, proxy := range proxies {
+	a := startAgent(t, "one", network+".1", "-http-anonymous=read")
+	for name := range proxies {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			addrs, err := process.FreeAddresses(network+".9", 1)
+			front := startProxy(t, name, network, proxies[name].plain(network+".1:7380"))
+			response, err := http.Get(front + "/v1/stream?filter=user")
 			if err != nil {
 				t.Fatal(err)
 			}
-			dir := t.TempDir()
-			fill := strings.NewReplacer("{LISTEN}", addrs[0], "{AGENT}", network+".1:7380", "{DIR}", dir)
-			testutil.WriteFile(t, filepath.Join(dir, "config"), fill.Replace(proxy.config))
-			args := make([]string, len(proxy.args))
-			for i, arg := range proxy.args {
-				args[i] = fill.Replace(arg)
-			}
-			p, err := process.Start(exec.Command(name, args...))
-			if err != nil {
-				t.Fatal(err)
-			}
-			// On SIGTERM, nginx also stops its workers.
-			t.Cleanup(func() { _, _ = p.Stop(syscall.SIGTERM, 20*time.Second) })
-			var response *http.Response
-			testutil.Eventually(t, "the proxy responds", func() bool {
-				response, err = http.Get("http://" + addrs[0] + "/v1/stream?filter=user")
-				return err == nil
-			})
 			defer response.Body.Close()
 			lines := make(chan string)
 			go func() {

@@ -203,3 +203,31 @@ tests:
   - expr: count(ALERTS{alertname="SerfKeyWorn",alertstate="firing"}) or vector(0)
     eval_time: 30m
     exp_samples: [{labels: '{}', value: 0}]
+- interval: 1m
+  input_series:
+  - {series: 'serf_view{job="serf",instance="a",state="isolated"}', values: '1x60'}
+  promql_expr_test:
+  - expr: count(ALERTS{alertname="SerfViewDoubtful",alertstate="firing"}) or vector(0)
+    eval_time: 30m
+    exp_samples: [{labels: '{}', value: 1}]
+- interval: 1m
+  input_series:
+  - {series: 'serf_view{job="serf",instance="a",state="joined"}', values: '1x60'}
+  promql_expr_test:
+  - expr: count(ALERTS{alertname="SerfViewDoubtful",alertstate="firing"}) or vector(0)
+    eval_time: 30m
+    exp_samples: [{labels: '{}', value: 0}]
+- interval: 1m
+  input_series:
+  - {series: 'up{job="other",instance="a"}', values: '1x60'}
+  promql_expr_test:
+  - expr: count(ALERTS{alertname="SerfNoTargets",alertstate="firing"}) or vector(0)
+    eval_time: 30m
+    exp_samples: [{labels: '{}', value: 1}]
+- interval: 1m
+  input_series:
+  - {series: 'up{job="serf",instance="a"}', values: '0x60'}
+  promql_expr_test:
+  - expr: count(ALERTS{alertname="SerfNoTargets",alertstate="firing"}) or vector(0)
+    eval_time: 30m
+    exp_samples: [{labels: '{}', value: 0}]

@@ -1,0 +1,244 @@
+//go:build http
+
+package http
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"serf/agent/rpc"
+	"serf/membership"
+	"serf/sim/real/process"
+	"serf/swim"
+	"serf/transport/envelope"
+)
+
+const (
+	clients = 200
+	// memoryMax is the limit of the agent, in bytes.
+	memoryMax = 100_000_000
+)
+
+// crowd is an agent whose other members are one socket of the test.
+type crowd struct {
+	*process.Agent
+	url    string
+	socket *net.UDPConn
+	acks   chan uint32 // of the agent
+}
+
+// startCrowd starts an agent with limited memory, and announces n members with four tags to it.
+func startCrowd(t testing.TB, n int) *crowd {
+	t.Helper()
+	network := newNetwork(t)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	a, err := process.NewAgent(serf, "real", network+".1", "-http-addr="+network+".1:7380", "-tag=t="+strings.Repeat("a", 400))
+	must(err)
+	// The limit also counts the address space that the runtime reserves without using it.
+	a.Wrapper = []string{"prlimit", fmt.Sprint("--data=", 256<<20)}
+	must(a.Start())
+	t.Cleanup(a.Kill)
+	must(a.AwaitReady(t.Context()))
+	socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(network+".2:0")))
+	must(err)
+	t.Cleanup(func() { _ = socket.Close() })
+	c := &crowd{Agent: a, url: "http://" + network + ".1:7380", socket: socket, acks: make(chan uint32, 1)}
+	go c.respond()
+
+	var state swim.State
+	for i := range n {
+		tags := map[string]string{"role": "web", "dc": "east", "version": "1.4.2", "rack": fmt.Sprint(i % 50)}
+		state.Members = append(state.Members, swim.MemberState{Incarnation: 1, Status: swim.Alive, Info: &swim.Info{
+			Name: fmt.Sprintf("web%04d", i), Addr: socket.LocalAddr().(*net.UDPAddr).AddrPort(),
+			Meta: membership.AppendTags(nil, 5, tags), Versions: swim.ParseVersions([]byte{1, 5, 2, 2, 5, 5}),
+		}})
+	}
+	conn, err := net.Dial("tcp", a.Bind)
+	must(err)
+	defer conn.Close()
+	_, err = conn.Write(swim.AppendState(nil, &state))
+	must(err)
+	_, _ = io.Copy(io.Discard, conn)
+	must(a.AwaitMembers(t.Context(), n+1, time.Minute))
+	return c
+}
+
+// respond acks the pings of the agent until the socket is closed.
+func (c *crowd) respond() {
+	opener, buffer := envelope.NewOpener(envelope.Config{}), make([]byte, 1<<16)
+	for {
+		n, from, err := c.socket.ReadFromUDPAddrPort(buffer)
+		if err != nil {
+			return
+		}
+		messages, _ := opener.OpenPacket(nil, buffer[:n])
+		for m, ok := messages.Next(); ok; m, ok = messages.Next() {
+			switch swim.MessageType(m[0]) {
+			case swim.TypePing:
+				ping, _ := swim.DecodePing(m)
+				_, _ = c.socket.WriteToUDPAddrPort(swim.AppendAck(nil, &swim.Ack{Sequence: ping.Sequence}), from)
+			case swim.TypeAck:
+				ack, _ := swim.DecodeAck(m)
+				select {
+				case c.acks <- ack.Sequence:
+				default:
+				}
+			}
+		}
+	}
+}
+
+// ackTimes pings the agent until ctx ends, and returns the sorted times until its acks.
+func (c *crowd) ackTimes(ctx context.Context) (times []time.Duration) {
+	for sequence := uint32(1); ctx.Err() == nil; sequence++ {
+		start := time.Now()
+		ping := swim.AppendPing(nil, &swim.Ping{Sequence: sequence, Node: []byte(c.Node)})
+		_, _ = c.socket.WriteToUDPAddrPort(ping, netip.MustParseAddrPort(c.Bind))
+		select {
+		case <-c.acks:
+		case <-time.After(5 * time.Second):
+		}
+		times = append(times, time.Since(start))
+		<-time.After(20 * time.Millisecond)
+	}
+	slices.Sort(times)
+	return times
+}
+
+// loads are the requests that clients repeat. {N} is the number of the client, so that they cannot
+// share the result of a filter.
+var loads = []struct{ name, path string }{
+	{"members", "/v1/members"},
+	{"targets", "/v1/targets?port=9100"},
+	{"filters", "/v1/members?tag=role=(web|{N})"},
+	{"near", "/v1/members?near=real"},
+	{"waiting", "/v1/members?wait=5m"},
+	{"costly", "/v1/members?name=real&tag=t=(a?){1000}(a?){1000}(a?){1000}{N}"},
+	{"rpc", ""},
+}
+
+// repeat sends the requests of one client until ctx ends. It counts the complete responses.
+func (c *crowd) repeat(ctx context.Context, t testing.TB, path string, served *atomic.Int64) {
+	send := func() error { return c.get(ctx, path, served) }
+	if path == "" {
+		client, err := rpc.Dial(ctx, rpc.Options{Addr: c.RPC, Timeout: time.Minute})
+		if err != nil {
+			send = func() error { return err }
+		} else {
+			defer client.Close()
+			send = func() error {
+				_, err := client.Members(ctx)
+				if err == nil {
+					served.Add(1)
+				}
+				return err
+			}
+		}
+	}
+	for ctx.Err() == nil {
+		if err := send(); err != nil && ctx.Err() == nil && !strings.Contains(err.Error(), "the agent is busy") {
+			t.Errorf("%s: %v", path, err)
+			return
+		}
+	}
+}
+
+var loadClient = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients}}
+
+func (c *crowd) get(ctx context.Context, path string, served *atomic.Int64) error {
+	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, c.url+path, nil)
+	if strings.Contains(path, "wait") {
+		r.Header.Set("If-None-Match", "*")
+	}
+	response, err := loadClient.Do(r)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	switch _, err := io.Copy(io.Discard, response.Body); {
+	case err != nil:
+		return err
+	case response.StatusCode == http.StatusOK:
+		served.Add(1)
+	case response.StatusCode != http.StatusServiceUnavailable:
+		return fmt.Errorf("status %s", response.Status)
+	}
+	return nil
+}
+
+// run lets all clients repeat a request for some time, while ten user events per second are sent.
+// It returns the number of responses, the sorted times of acks, and the peak memory in bytes.
+func (c *crowd) run(t testing.TB, path string, d time.Duration) (served int64, acks []time.Duration, memory int) {
+	t.Helper()
+	events, err := rpc.Dial(t.Context(), rpc.Options{Addr: c.RPC})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	time.AfterFunc(d, cancel) // unlike a deadline, it does not reach the sockets before ctx.Err
+	var count atomic.Int64
+	var wg sync.WaitGroup
+	for i := range clients {
+		wg.Go(func() { c.repeat(ctx, t, strings.ReplaceAll(path, "{N}", fmt.Sprint(i)), &count) })
+	}
+	wg.Go(func() {
+		for ; ctx.Err() == nil; <-time.After(100 * time.Millisecond) {
+			_ = events.UserEvent(ctx, "deploy", nil, false)
+		}
+	})
+	acks = c.ackTimes(ctx)
+	wg.Wait()
+	kib, err := c.MemoryKiB("VmHWM")
+	if err != nil {
+		t.Fatalf("%v: %s", err, c.Tail())
+	}
+	return count.Load(), acks, kib << 10
+}
+
+func TestManyClientsNeedLittleMemory(t *testing.T) {
+	c := startCrowd(t, 5000)
+	for _, load := range loads {
+		if _, _, memory := c.run(t, load.path, time.Second); memory > memoryMax {
+			t.Errorf("%s: the agent has used %d MB", load.name, memory/1e6)
+		}
+	}
+}
+
+// BenchmarkManyClients measures an agent with 200 clients. Each iteration takes 5 s.
+func BenchmarkManyClients(b *testing.B) {
+	const d = 5 * time.Second
+	for _, members := range []int{500, 5000} {
+		for _, load := range loads {
+			b.Run(fmt.Sprintf("%d/%s", members, load.name), func(b *testing.B) {
+				c := startCrowd(b, members)
+				for b.Loop() {
+					before, _ := c.CPUTime()
+					served, acks, memory := c.run(b, load.path, d)
+					after, _ := c.CPUTime()
+					b.ReportMetric(float64(served)/d.Seconds(), "lists/s")
+					b.ReportMetric(100*(after-before).Seconds()/d.Seconds(), "cpu-%")
+					b.ReportMetric(float64(memory)/1e6, "peak-MB")
+					b.ReportMetric(acks[len(acks)/2].Seconds()*1e3, "ack-median-ms")
+					b.ReportMetric(acks[len(acks)-1].Seconds()*1e3, "ack-max-ms")
+				}
+				b.ReportMetric(0, "ns/op")
+			})
+		}
+	}
+}

@@ -1,0 +1,95 @@
+//go:build http
+
+package http
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+// The script of the manual keeps its list while its agent restarts and cannot reach the others.
+func TestReloadScriptNeverGetsAnEmptyList(t *testing.T) {
+	t.Parallel()
+	network, dir := newNetwork(t), t.TempDir()
+	web := startAgent(t, "web", network+".2", "-tag=role=web")
+	lb := startAgent(t, "lb", network+".1", "-retry-join="+web.Bind, "-dns-addr="+network+".1")
+	script := strings.ReplaceAll(testutil.ManualExample(t, manual, "while :; do\n    status="), "127.0.0.1", network+".1")
+	cmd := exec.Command("bash", "-c", "reload-my-proxy() { cat \"$1\" >>reloads; }; sleep() { echo >>errors; command sleep 0.1; }\n"+script)
+	cmd.Dir = dir
+	shell, err := process.Start(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = syscall.Kill(-shell.PID(), syscall.SIGKILL) // with curl
+		shell.Kill()
+	})
+	read := func(name string) string {
+		text, _ := os.ReadFile(filepath.Join(dir, name))
+		return string(text)
+	}
+	testutil.Eventually(t, "the first reload", func() bool { return read("reloads") != "" })
+
+	lb.Kill()
+	_ = web.Signal(syscall.SIGSTOP)
+	if err := lb.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(lb.Kill)
+	if err := lb.AwaitReady(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	errors := len(read("errors"))
+	testutil.Eventually(t, "the script has asked again", func() bool { return len(read("errors")) > errors+2 })
+	dig := func() string { return run(t, "dig", "-p7353", "@"+network+".1", "web.role.tag.serf.internal") }
+	strict, _ := process.Run(lb.Command(t.Context(), "members", "-strict"))
+	info := run(t, serf, "info", "-rpc-addr="+lb.RPC)
+	if answer := dig(); !strings.Contains(answer, "SERVFAIL") || strict.Status != 1 || !strings.Contains(info, "state = joining") {
+		t.Errorf("before the join: got %s, %+v and %s", answer, strict, info)
+	}
+	_ = web.Signal(syscall.SIGCONT)
+	testutil.Eventually(t, "DNS knows the web server", func() bool { return strings.Contains(dig(), network+".2\n") })
+	run(t, serf, "members", "-strict", "-rpc-addr="+lb.RPC)
+	if strings.Contains(read("reloads"), `"members":[]`) {
+		t.Errorf("the script has reloaded with an empty list: %s", read("reloads"))
+	}
+}
+
+// Each remedy either removes exactly its member, or has no name in it.
+func TestRemediesOfDoctorCanBePasted(t *testing.T) {
+	t.Parallel()
+	network, dir := newNetwork(t), t.TempDir()
+	first := startAgent(t, "first", network+".1", "-profile=local")
+	startAgent(t, "healthy", network+".2", "-profile=local", "-join="+first.Bind)
+	names := []string{`a\'; touch ran; '$(touch ran)`, "-prune", "a\tb'; touch ran; '"}
+	for i, name := range names {
+		startAgent(t, name, fmt.Sprint(network, ".", 3+i), "-profile=local", "-join="+first.Bind).Kill()
+	}
+	if err := first.AwaitMembers(t.Context(), 2, time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	result, err := process.Run(first.Command(t.Context(), "doctor"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(result.Stdout) {
+		if _, arguments, found := strings.Cut(line, ": serf force-leave "); found {
+			cmd := exec.Command("sh", "-c", serf+" force-leave "+arguments)
+			cmd.Dir, cmd.Env = dir, append(os.Environ(), "SERF_RPC_ADDR="+first.RPC)
+			_ = cmd.Run() // the line without a name fails
+		}
+	}
+	failed := run(t, serf, "members", "-status=failed", "-rpc-addr="+first.RPC)
+	if files, _ := os.ReadDir(dir); len(files) > 0 || strings.Count(failed, "\n") != 1 || !strings.HasPrefix(failed, `a\tb`) {
+		t.Errorf("got the files %v and the failed members\n%safter the remedies in\n%s", files, failed, result.Stdout)
+	}
+}
