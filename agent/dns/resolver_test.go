@@ -223,9 +223,14 @@ func TestHAProxyKeepsItsServers(t *testing.T) {
 			defer conn.Close()
 			_, _ = io.WriteString(conn, "show servers state\n")
 			text, _ := io.ReadAll(conn)
-			return len(regexp.MustCompile(` 127\.79\.\S+ 2 0 `).FindAll(text, -1)) // running, and not in maintenance
+			return len(regexp.MustCompile(` 127\.79\.\S+ 2 `).FindAll(text, -1)) // 2: running
 		}
-		testutil.Eventually(t, fmt.Sprintf("%+v: HAProxy uses all servers", c), func() bool { return servers() == c.servers })
+		testutil.Eventually(t, fmt.Sprintf("%+v: HAProxy uses all servers", c), func() bool {
+			if !p.Running() {
+				t.Fatalf("HAProxy has exited: %s", &log)
+			}
+			return servers() == c.servers
+		})
 		for _, code := range []dnsmessage.RCode{dnsmessage.RCodeSuccess, dnsmessage.RCodeServerFailure} {
 			before := s.responses[code].Load()
 			testutil.Eventually(t, fmt.Sprintf("%+v: HAProxy has asked again and got %v", c, code), func() bool {

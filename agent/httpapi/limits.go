@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -118,6 +119,7 @@ func (c *limitedConn) Write(b []byte) (n int, err error) {
 		}
 		written, err := c.Conn.Write(b[n:min(n+writeBytesMax, len(b))])
 		n += written
+		runtime.Gosched() // the event loop must not wait until a long response is complete
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			c.counters.clientsStalled.Add(1)
 		}

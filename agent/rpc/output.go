@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"net"
+	"runtime"
 	"sync"
 	"time"
 )
@@ -55,6 +56,7 @@ func (p *chunkWriter) flushFull() {
 	}
 	p.out.write(p.buf)
 	p.buf = p.buf[:0]
+	runtime.Gosched() // the event loop must not wait until a long reply is complete
 }
 
 // write sends b in chunks, each with its own deadline, so that a slow reader is not disconnected.

@@ -42,7 +42,7 @@ func TestBashCompletes(t *testing.T) {
 		{"serf|members|-format|=|", "text|json"},
 		{"serf|members|-format|=|j", "json"},
 		{"serf|members|-format|j", "json"},
-		{"serf|members|-detailed|-st", "-status"},
+		{"serf|members|-detailed|-sta", "-status"},
 		{"serf|members|-name|x|-rpc-ad", "-rpc-addr"},
 		{"serf|agent|-profile|=|l", "lan|local"},
 		{"serf|agent|--log-level|=|w", "warn"},

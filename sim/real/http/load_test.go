@@ -9,6 +9,8 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -34,7 +36,6 @@ type crowd struct {
 	*process.Agent
 	url    string
 	socket *net.UDPConn
-	acks   chan uint32 // of the agent
 }
 
 // startCrowd starts an agent with limited memory, and announces n members with four tags to it.
@@ -51,13 +52,15 @@ func startCrowd(t testing.TB, n int) *crowd {
 	must(err)
 	// The limit also counts the address space that the runtime reserves without using it.
 	a.Wrapper = []string{"prlimit", fmt.Sprint("--data=", 256<<20)}
+	// An agent that was idle has one processor for the first seconds of a load.
+	a.Prepare = func(cmd *exec.Cmd) { cmd.Env = append(os.Environ(), "GOMAXPROCS=1") }
 	must(a.Start())
 	t.Cleanup(a.Kill)
 	must(a.AwaitReady(t.Context()))
 	socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(network+".2:0")))
 	must(err)
 	t.Cleanup(func() { _ = socket.Close() })
-	c := &crowd{Agent: a, url: "http://" + network + ".1:7380", socket: socket, acks: make(chan uint32, 1)}
+	c := &crowd{Agent: a, url: "http://" + network + ".1:7380", socket: socket}
 	go c.respond()
 
 	var state swim.State
@@ -88,33 +91,38 @@ func (c *crowd) respond() {
 		}
 		messages, _ := opener.OpenPacket(nil, buffer[:n])
 		for m, ok := messages.Next(); ok; m, ok = messages.Next() {
-			switch swim.MessageType(m[0]) {
-			case swim.TypePing:
+			if swim.MessageType(m[0]) == swim.TypePing {
 				ping, _ := swim.DecodePing(m)
 				_, _ = c.socket.WriteToUDPAddrPort(swim.AppendAck(nil, &swim.Ack{Sequence: ping.Sequence}), from)
-			case swim.TypeAck:
-				ack, _ := swim.DecodeAck(m)
-				select {
-				case c.acks <- ack.Sequence:
-				default:
-				}
 			}
 		}
 	}
 }
 
+// pingVariable makes the test program run pingForever with its value. The pings need their own
+// process, because they would wait for the goroutines of the clients in this one.
+const pingVariable = "LOAD_TEST_PING"
+
+// pingForever pings an agent, and prints the time until each ack.
+func pingForever(addr string) {
+	conn, err := net.Dial("udp", addr)
+	for buffer := make([]byte, 1<<16); err == nil; <-time.After(20 * time.Millisecond) {
+		start := time.Now()
+		_ = conn.SetDeadline(start.Add(5 * time.Second))
+		_, err = conn.Write(swim.AppendPing(nil, &swim.Ping{Sequence: 1, Node: []byte("real")}))
+		_, _ = conn.Read(buffer)
+		fmt.Println(time.Since(start))
+	}
+}
+
 // ackTimes pings the agent until ctx ends, and returns the sorted times until its acks.
 func (c *crowd) ackTimes(ctx context.Context) (times []time.Duration) {
-	for sequence := uint32(1); ctx.Err() == nil; sequence++ {
-		start := time.Now()
-		ping := swim.AppendPing(nil, &swim.Ping{Sequence: sequence, Node: []byte(c.Node)})
-		_, _ = c.socket.WriteToUDPAddrPort(ping, netip.MustParseAddrPort(c.Bind))
-		select {
-		case <-c.acks:
-		case <-time.After(5 * time.Second):
-		}
-		times = append(times, time.Since(start))
-		<-time.After(20 * time.Millisecond)
+	cmd := exec.CommandContext(ctx, os.Args[0])
+	cmd.Env = append(os.Environ(), pingVariable+"="+c.Bind)
+	out, _ := cmd.Output() // it is killed
+	for line := range strings.FieldsSeq(string(out)) {
+		d, _ := time.ParseDuration(line)
+		times = append(times, d)
 	}
 	slices.Sort(times)
 	return times

@@ -31,6 +31,10 @@ const (
 var serf string
 
 func TestMain(m *testing.M) {
+	if addr := os.Getenv(pingVariable); addr != "" {
+		pingForever(addr)
+		return
+	}
 	testutil.ClearSerfEnvironment()
 	dir, err := os.MkdirTemp("", "serf-http")
 	if err == nil {
