@@ -157,9 +157,9 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 	if err := a.openSnapshot(&cfg); err != nil {
 		return nil, nil, err
 	}
+	a.rater.open(&cfg)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keys.open(&cfg)
-	a.rater.open(&cfg)
 	cluster, err := membership.New(cfg.Cluster, time.Now(), cfg.Rand)
 	if err != nil {
 		a.cancel()

@@ -56,7 +56,7 @@ func (a *Agent) Join(ctx context.Context, addrs []string, replay bool) (int, err
 // even if others were.
 func (a *Agent) JoinEach(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
 	a.log.Printf(a.resultLevel(journal.Info), "agent", "joining: %v replay: %v", quoteAll(addrs), replay)
-	n, failures, err = a.join(ctx, addrs, replay)
+	n, failures, err = a.ratedJoin(ctx, addrs, replay)
 	switch {
 	case err != nil || len(addrs) == 0:
 	case n > 0 || len(failures) == 0:
@@ -135,9 +135,6 @@ func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, f
 	}
 	if len(tried) == 0 {
 		err = ctx.Err()
-	}
-	if err == nil {
-		a.rater.noteJoin(addrs, failures)
 	}
 	return n, failures, err
 }
@@ -314,7 +311,7 @@ func (a *Agent) joinEarly(ctx context.Context, addrs []string, end time.Time, re
 		if a.View().State != membership.StateAlive {
 			return 0, false
 		}
-		n, failures, err := a.join(ctx, addrs, replay)
+		n, failures, err := a.ratedJoin(ctx, addrs, replay)
 		if err == nil && (n > 0 || len(failures) == 0) {
 			a.endJoin(ctx, addrs, n, failures)
 			return n, true

@@ -58,15 +58,15 @@ func (a *Agent) InstallKey(ctx context.Context, key string) (*KeyResult, error) 
 }
 
 // UseKey makes an installed key the primary key of all members, which encrypts messages. It returns
-// the same errors as [Agent.InstallKey]. It changes nothing if an alive member lacks the key or does
-// not respond; the result then names these members.
+// the same errors as [Agent.InstallKey]. It changes nothing if an alive member lacks the key or
+// does not respond; the result then names these members.
 func (a *Agent) UseKey(ctx context.Context, key string) (*KeyResult, error) {
 	return a.changeKeys(ctx, "primary key change", key, checkUse, (*membership.Cluster).UseKey)
 }
 
 // RemoveKey removes a key that is not the primary key from the keyring of all members. It returns
-// the same errors as [Agent.InstallKey]. It changes nothing if an alive member encrypts with the key
-// or does not respond; the result then names these members.
+// the same errors as [Agent.InstallKey]. It changes nothing if an alive member encrypts with the
+// key or does not respond; the result then names these members.
 func (a *Agent) RemoveKey(ctx context.Context, key string) (*KeyResult, error) {
 	return a.changeKeys(ctx, "key removal", key, checkRemove, (*membership.Cluster).RemoveKey)
 }

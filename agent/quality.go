@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -170,6 +171,18 @@ func (r *rater) afterChange(now time.Time, old RatedView, view *View) (ViewQuali
 		slices.Sort(missing)
 	}
 	return ViewIsolated, missing // store corrects it if no member is missing
+}
+
+// ratedJoin is like join, and passes the result to the rater.
+func (a *Agent) ratedJoin(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
+	n, failures, err = a.join(ctx, addrs, replay)
+	if n > 0 { // join omits the failures of lists then
+		addrs = slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool { return a.joins.lists[addr] != nil })
+	}
+	if err == nil {
+		a.rater.noteJoin(addrs, failures)
+	}
+	return n, failures, err
 }
 
 // noteJoin is called with the failures of each join. Seeds that were joined without a failure, and

@@ -60,6 +60,8 @@ func TestViewIsDoubtfulUntilAPeerIsJoined(t *testing.T) {
 		{"only itself", []string{"n1"}, 1, agent.ViewJoined},
 		{"a host that is down", []string{"n7"}, 1, agent.ViewJoining},
 		{"itself and a host that is down", []string{"n1", "n7"}, 1, agent.ViewJoining},
+		{"itself and a list of such hosts", []string{"n1", "dns+n7"}, 1, agent.ViewJoining},
+		{"a list with only itself", []string{"dns+n1"}, 1, agent.ViewJoined},
 		{"another key", []string{"n0"}, 2, agent.ViewRejected},
 		{"no key", []string{"n0"}, 0, agent.ViewRejected},
 		{"itself and another key", []string{"n1", "n0"}, 2, agent.ViewRejected},

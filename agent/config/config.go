@@ -33,7 +33,7 @@ type Config struct {
 	RPCAuthFile     string   // file that contains only RPCAuth; Secrets reads it
 	RPCAuthOptional bool     // RPC clients may omit the token
 	RPCAnonymous    string   // role of RPC clients without a token; empty: depends on RPCAuth
-	RPCOtherUsers   string   // highest such role, except for root and the agent's user; empty: no limit
+	RPCOtherUsers   string   // limit of that role for other users; empty: none
 	RPCSocketMode   string   // mode of the Unix socket, in octal
 	RPCSocketUIDs   []string // users that may connect to it; none: all that the mode permits
 	RPCTLSCert      string   // PEM file with the certificate for RPC over TLS; empty: no TLS

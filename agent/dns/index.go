@@ -25,8 +25,8 @@ type index struct {
 	// member web.example.com.
 	nameEnds, tagEnds map[string]bool
 	families          map[dnsmessage.Type]bool // of the addresses of all members
-	// missing has the members that a doubtful view may lack, as if they were alive. It is nil if the
-	// view is not doubtful.
+	// missing has the members that a doubtful view may lack, as if they were alive. It is nil if
+	// the view is not doubtful.
 	missing *index
 
 	generation uint64 // of the view
@@ -43,9 +43,9 @@ func (x *index) isDue(now time.Time, generation uint64) bool {
 	return x == nil || generation > x.generation && now.Sub(x.builtAt) >= rebuildFactor*x.took
 }
 
-// indexOf returns the index of a view. seed determines the order of its lists. An answer that is too
-// long always has the same members, because load balancers remove those that are absent. Each agent
-// has another seed, so that all members get requests.
+// indexOf returns the index of a view. seed determines the order of its lists. An answer that is
+// too long always has the same members, because load balancers remove those that are absent. Each
+// agent has another seed, so that all members get requests.
 func indexOf(view agent.RatedView, seed maphash.Seed) *index {
 	members := slices.Clone(view.Members)
 	slices.SortFunc(members, func(a, b *eventbus.Member) int {

@@ -102,8 +102,9 @@ type Server struct {
 	serial uint32 // of the zone: the time of its last change
 	index  *index // nil before the first request
 
-	queries, malformed, rateLimited, connectionsRefused, partial atomic.Uint64
-	responses                                                    [16]atomic.Uint64 // by response code
+	queries, malformed, rateLimited, partial atomic.Uint64
+	connectionsRefused, connectionsDelayed   atomic.Uint64
+	responses                                [16]atomic.Uint64 // by response code
 }
 
 // Listen starts a server.
@@ -128,6 +129,10 @@ func Listen(cfg Config) (*Server, error) {
 		cfg: cfg, domain: lower(strings.TrimSuffix(cfg.Domain, ".")) + ".",
 		packets: packets, listener: listener, conns: control.Conns{Max: connsMax, SourceMax: sourceConnsMax},
 		load: control.NewLoad(), seed: maphash.MakeSeed(),
+	}
+	s.conns.OnFull = func() {
+		s.connectionsDelayed.Add(1)
+		cfg.Log.PrintfLimited("dns full", journal.Warn, component, "Connection limit reached (%d): closing idle ones", connsMax)
 	}
 	s.closed, s.close = context.WithCancel(context.Background())
 	if cfg.RatedView == nil {
@@ -159,7 +164,8 @@ func (s *Server) Stats() map[string]string {
 	stats := make(map[string]string)
 	for name, n := range map[string]*atomic.Uint64{
 		"queries": &s.queries, "malformed": &s.malformed, "rate_limited": &s.rateLimited,
-		"connections_refused": &s.connectionsRefused, "partial_answers": &s.partial,
+		"connections_refused": &s.connectionsRefused, "connections_delayed": &s.connectionsDelayed,
+		"partial_answers": &s.partial,
 	} {
 		stats[name] = strconv.FormatUint(n.Load(), 10)
 	}

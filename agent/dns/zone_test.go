@@ -299,7 +299,7 @@ func TestDoubtfulAnswersAreErrors(t *testing.T) {
 	}{
 		{"web3.node", a, true}, {"mail.role.tag", a, true}, {"_smtp._tcp", srv, true},
 		{"_http._tcp", srv, true}, {"http.service", a, true}, // would lack web2
-		{"_lb._tcp", srv, false}, {"lb.service", a, false}, {"lb.service", aaaa, false}, // of this agent
+		{"_lb._tcp", srv, false}, {"lb.service", a, false}, {"lb.service", aaaa, false},
 		{"_db._tcp", srv, false}, {"web2.node", a, false}, {"_tcp", a, false}, {"_lb._tcp", a, false},
 	} {
 		m := ask(t, z, message(t, c.name+".serf.internal.", c.kind, nil))

@@ -115,7 +115,7 @@ func proxySign(r *http.Request) string {
 		return "an Authorization header other than Bearer"
 	case !r.ProtoAtLeast(1, 1): // the default of nginx
 		return "HTTP/1.0"
-	case !isOnSocket(r) && !ipOf(connOf(r).LocalAddr()).IsLoopback(): // the sidecars of service meshes
+	case !isOnSocket(r) && !ipOf(connOf(r).LocalAddr()).IsLoopback(): // mesh sidecars
 		return "a connection to an address other than loopback"
 	case !namesListener(r): // HAProxy passes on the Host of its client
 		return "a Host other than the address of this agent"

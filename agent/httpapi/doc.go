@@ -6,7 +6,8 @@
 // # Access
 //
 // A request has the role of its token, or that of clients without a token (Config.Anonymous). A
-// client is local only if nothing suggests a proxy: see proxySign. Web pages of other origins can neither read nor write: see Server.checkBrowser.
+// client is local only if nothing suggests a proxy: see proxySign. Web pages of other origins can
+// neither read nor write: see Server.checkBrowser.
 //
 // # Concurrency
 //

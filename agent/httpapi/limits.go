@@ -36,7 +36,7 @@ type counters struct {
 	connectionsRefused atomic.Uint64
 	streamsRefused     atomic.Uint64
 	waitsRefused       atomic.Uint64
-	overloaded         atomic.Uint64 // requests that have waited too long for others
+	overloaded         atomic.Uint64 // requests that found no connection free, or waited too long
 	clientsStalled     atomic.Uint64 // closed because of writeTimeout
 	wrongTokens        atomic.Uint64
 	requestsBad        atomic.Uint64 // malformed, incomplete, or with a header that is too large
@@ -72,9 +72,13 @@ type limitedListener struct {
 }
 
 func limit(ln net.Listener, c *counters, log *journal.Journal) *limitedListener {
+	onFull := func() {
+		c.overloaded.Add(1)
+		log.PrintfLimited("http full", journal.Warn, component, "Connection limit reached (%d): closing idle ones", connsMax)
+	}
 	return &limitedListener{
-		Listener: ln, counters: c, log: log, conns: control.Conns{Max: connsMax, SourceMax: sourceConnsMax},
-		closed: make(chan struct{}),
+		Listener: ln, counters: c, log: log, closed: make(chan struct{}),
+		conns: control.Conns{Max: connsMax, SourceMax: sourceConnsMax, OnFull: onFull},
 	}
 }
 

@@ -80,3 +80,16 @@ func TestStreamThatIsNotReadEnds(t *testing.T) {
 		return s.counters.clientsStalled.Load() == 1
 	})
 }
+
+func TestIdleConnectionsDoNotBlockHealthChecks(t *testing.T) {
+	url := serve(t, newFake(web1))
+	for range connsMax {
+		conn := send(t, url, "GET /livez HTTP/1.1\r\nHost: a\r\n\r\n")
+		if _, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := counter(t, url, "http_requests_overloaded"); n != 1 {
+		t.Errorf("the connection above the limit was counted %d times", n)
+	}
+}

@@ -160,8 +160,8 @@ var statuses = []eventbus.Status{
 // selection is the result of a filter.
 type selection struct {
 	entries []*entry
-	// etag returns its version. It is the same on all agents with the same members, so that a client
-	// can wait for a change behind a load balancer.
+	// etag returns its version. It is the same on all agents with the same members, so that a
+	// client can wait for a change behind a load balancer.
 	etag func() string
 }
 
@@ -211,7 +211,8 @@ func (s *Server) selectMembers(ctx context.Context, f memberFilter) (snapshot, s
 	}
 	defer done()
 	now = s.history.compare()
-	result, ok := s.selections.get(now.Generation, f.key) // of a request that was earlier in the queue
+	// An earlier request in the queue may have had the same filter.
+	result, ok := s.selections.get(now.Generation, f.key)
 	if !ok {
 		entries, err := f.apply(ctx, now)
 		if err != nil {

@@ -119,7 +119,7 @@ func TestFailuresAreTheSameOverRPCAndHTTP(t *testing.T) {
 		return func(c *rpc.Client) error { return c.UpdateTags(ctx, map[string]string{"t": value}, nil) }
 	}
 	long, gone := strings.Repeat("x", 2000), crashed.LocalAddr().String()
-	covered := map[control.Operation]bool{control.Open: true, control.ReadMetrics: true} // only over HTTP
+	covered := map[control.Operation]bool{control.Open: true, control.ReadMetrics: true}
 	for _, c := range []struct {
 		situations, route, rest, body string // rest replaces {name}, or follows the path
 		call                          call

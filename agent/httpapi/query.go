@@ -16,7 +16,8 @@ import (
 const (
 	responsesMax      = 4096    // responses to one query that are returned together
 	responsesBytesMax = 4 << 20 // total length of their payloads
-	// collectedBytesMax limits the encoded replies that all queries together hold for their clients.
+	// collectedBytesMax limits the encoded replies that all queries together hold for their
+	// clients.
 	collectedBytesMax = 12 << 20
 )
 

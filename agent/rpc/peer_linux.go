@@ -31,7 +31,8 @@ func processOfTCP(nc net.Conn) process {
 		return process{}
 	}
 	reply := make([]byte, 1024)
-	n, _, err := syscall.Recvfrom(fd, reply, syscall.MSG_DONTWAIT) // the kernel replies during Sendto
+	// The kernel has replied during Sendto.
+	n, _, err := syscall.Recvfrom(fd, reply, syscall.MSG_DONTWAIT)
 	if err != nil || n < syscall.NLMSG_HDRLEN+diagReplyBytes || binary.NativeEndian.Uint16(reply[4:]) != diagByFamily {
 		return process{}
 	}

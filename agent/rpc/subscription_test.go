@@ -290,6 +290,18 @@ func TestSubscriptionsOfConnectionAreBounded(t *testing.T) {
 	}
 }
 
+// HashiCorp Serf has no limit, and a query runs until its timeout if one member is silent.
+func TestOneConnectionRunsAsManyQueriesAsTheAgent(t *testing.T) {
+	backend := &fakeBackend{query: func(eventbus.QueryParams) (Answers, error) { return newFakeAnswers(0), nil }}
+	_, addr := startServer(t, backend, ServerConfig{})
+	c := dialClient(t, addr, "")
+	for i := range 1024 {
+		if _, err := c.Query(t.Context(), QueryParams{Name: "q"}); err != nil {
+			t.Fatalf("query %d: %v", i, err)
+		}
+	}
+}
+
 func TestClosedConnectionEndsSubscriptions(t *testing.T) {
 	asked := newFakeAnswers(0)
 	backend := &fakeBackend{query: func(eventbus.QueryParams) (Answers, error) { return asked, nil }}

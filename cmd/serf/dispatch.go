@@ -162,15 +162,13 @@ func (p *program) commands() []*cli.Command {
 // execute parses the flags of command and runs its action.
 func (p *program) execute(ctx context.Context, command *cli.Command, args []string) int {
 	c, err := parse(ctx, command, args)
+	if err == nil {
+		err = p.checkPayload(c, args)
+	}
 	if err != nil {
 		return p.report(command, err)
 	}
-	misplaced := misplacedFlag(c, args)
-	p.hint(misplaced)
-	if misplaced != "" && p.interactive() && slices.Contains(broadcasting, command.Name) {
-		p.hint("to send it as the payload, put -- before the name")
-		return p.report(command, failure("Nothing was sent: the payload is a flag of this command"))
-	}
+	p.hint(misplacedFlag(c, args))
 	err = command.Action(c)
 	var e exit
 	if errors.As(err, &e) {
@@ -179,10 +177,6 @@ func (p *program) execute(ctx context.Context, command *cli.Command, args []stri
 	}
 	return p.report(command, err)
 }
-
-// broadcasting are the commands that would reach all members with a flag as their payload. Scripts
-// can still do that, as with HashiCorp Serf.
-var broadcasting = []string{"event", "query"}
 
 // textErrors are the commands that have -format=json in HashiCorp Serf, too. Their errors are
 // always plain text: scripts rely on a parser that fails, and would take {"error": ...} for a

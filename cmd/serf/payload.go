@@ -15,6 +15,18 @@ func payloadFileFlag() cli.Flag {
 		"Read the payload from this file, or from standard input if the name is -.")
 }
 
+// checkPayload keeps event and query from reaching all members with one of their flags as the
+// payload. Scripts can still do that, as with HashiCorp Serf.
+func (p *program) checkPayload(c *cli.Context, args []string) error {
+	misplaced := misplacedFlag(c, args)
+	if misplaced == "" || !p.interactive() || c.Command.Name != "event" && c.Command.Name != "query" {
+		return nil
+	}
+	p.hint(misplaced)
+	p.hint("to send it as the payload, put -- before the name")
+	return failure("Nothing was sent: the payload is a flag of this command")
+}
+
 // nameAndPayload returns the arguments of event and query. The payload is nil if there is none.
 // missing is the error text if there is no name.
 func (p *program) nameAndPayload(c *cli.Context, missing string) (name string, payload []byte, err error) {

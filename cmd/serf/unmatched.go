@@ -54,8 +54,8 @@ func silentHints(c *cli.Context, client *rpc.Client, q rpc.QueryParams, responde
 	return hints
 }
 
-// anyTagged reports whether a live member matches the tag filters of a query. It returns true if the
-// agent cannot tell.
+// anyTagged reports whether a live member matches the tag filters of a query. It returns true if
+// the agent cannot tell.
 func anyTagged(c *cli.Context, client *rpc.Client, tags map[string]string) bool {
 	list, err := client.MembersFiltered(c.Context, nil, "alive", "")
 	selected, invalid := withTags(list, tags, regexp.Compile)

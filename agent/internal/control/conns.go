@@ -22,6 +22,8 @@ const (
 type Conns struct {
 	// Max limits all connections. SourceMax limits those of each other host.
 	Max, SourceMax int
+	// OnFull, if set, is called for each connection that finds all slots taken. It must not block.
+	OnFull func()
 
 	mu    sync.Mutex
 	slots map[*Slot]struct{}
@@ -43,6 +45,12 @@ type Slot struct {
 // that further clients wait in the backlog of the socket. It returns nil if the source has twice as
 // many connections as it may have, or if closed is closed first.
 func (c *Conns) Admit(conn net.Conn, closed <-chan struct{}) *Slot {
+	c.mu.Lock()
+	full := len(c.slots) >= c.Max
+	c.mu.Unlock()
+	if full && c.OnFull != nil {
+		c.OnFull()
+	}
 	for {
 		if slot, full := c.add(conn); !full {
 			return slot

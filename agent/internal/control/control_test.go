@@ -96,7 +96,8 @@ func TestSlowClientsDelayOthersForOneLease(t *testing.T) {
 
 func TestIdleConnectionsMakeRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		conns := Conns{Max: 4, SourceMax: 1}
+		full := 0
+		conns := Conns{Max: 4, SourceMax: 1, OnFull: func() { full++ }}
 		admit := func(from string) (*Slot, net.Conn) {
 			client, server := net.Pipe()
 			remote := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(from + ":1"))
@@ -115,7 +116,7 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 		local, client := admit("127.0.0.1")
 		start := time.Now()
 		time.AfterFunc(time.Minute, func() { local.SetIdle(true) })
-		if slot, _ := admit("127.0.0.1"); slot.Excess || time.Since(start) != time.Minute+idleMin {
+		if slot, _ := admit("127.0.0.1"); slot.Excess || full != 1 || time.Since(start) != time.Minute+idleMin {
 			t.Errorf("with all slots busy: got %+v after %v", slot, time.Since(start))
 		}
 		if _, err := client.Read(make([]byte, 1)); err != io.EOF {

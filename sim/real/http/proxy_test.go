@@ -113,7 +113,7 @@ func TestProxiesOfTheManualServeThePageBelowAPath(t *testing.T) {
 		for request, want := range map[string]string{
 			"/": "200", "/page.js": "200", "/v1/members": "401", "/v1/members" + token: "200",
 			"/v1/members -HHost:" + network + ".1:7380":                                             "401",
-			`/v1/keys/install -HX-Forwarded-Proto:https --json {"key":"` + secondKey + `"}` + token: "403", // without TLS
+			`/v1/keys/install -HX-Forwarded-Proto:https --json {"key":"` + secondKey + `"}` + token: "403",
 		} {
 			if got := statusOf(t, strings.Fields(front+request)...); got != want {
 				t.Errorf("%s: %s: got status %s, want %s", name, request, got, want)

@@ -38,13 +38,14 @@ func (a *agentProcess) prepareHTTP() error {
 	return errors.Join(append(errs, a.web.listen.Check())...)
 }
 
-// withPort adds port to a host without one. IPv6 addresses need no brackets.
+// withPort adds port to a host without one.
 func withPort(addr string, port int) string {
-	if network, full, err := rpc.ParseAddress(addr); err == nil && network == "tcp" && full != addr {
-		host, _, _ := net.SplitHostPort(full)
-		return net.JoinHostPort(host, strconv.Itoa(port))
+	network, address, err := rpc.ParseAddress(addr)
+	if err != nil || network != "tcp" || address == addr {
+		return addr
 	}
-	return addr
+	host, _, _ := net.SplitHostPort(address) // ParseAddress has added the port of RPC
+	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
 // web is the HTTP server of the process with its settings.
