@@ -249,7 +249,7 @@ func (a *agentProcess) discoverConfig() discover.Config {
 
 // status returns the text that the service manager shows.
 func (a *agentProcess) status() string {
-	view := a.agent.RatedView()
+	view := a.agent.View()
 	if view.State != membership.LifeAlive {
 		return "leaving the cluster"
 	}
@@ -261,9 +261,6 @@ func (a *agentProcess) status() string {
 		count[eventbus.StatusAlive]+count[eventbus.StatusLeaving])
 	if n := count[eventbus.StatusFailed]; n > 0 {
 		text += fmt.Sprintf(", %d failed", n)
-	}
-	if view.Quality != agent.ViewJoined {
-		text += ", " + view.Quality.String()
 	}
 	if a.reload.err != nil {
 		text += "; configuration not reloaded: " + a.reload.err.Error()
