@@ -138,6 +138,13 @@ func givesNoSecrets(h *host) {
 	const overTCP = "setpriv --init-groups --regid=1 --reuid="
 	h.run("serf keys -list; " + overTCP + "_serf serf keys -list; " + overTCP + "bob serf members")
 	h.wants(h.run("! "+overTCP+"bob serf keys -list"), "Permission denied")
+
+	// An upgrade from a version without this restriction does not add it.
+	h.run(`echo '{"snapshot_path": "/var/lib/serf/snapshot"}' >/usr/lib/serf/defaults.json; systemctl restart serf`)
+	h.wants(h.run(install), "00-rpc.conf")
+	h.run(overTCP + "bob serf keys -list")
+	h.run("rm /etc/systemd/system/serf.service.d/00-rpc.conf; systemctl daemon-reload; systemctl restart serf")
+	h.run("! " + overTCP + "bob serf keys -list")
 }
 
 func keepsLocalChanges(h *host) {
