@@ -246,8 +246,8 @@ func (r *run) reportWrongKey() bool {
 	if w.At.IsZero() || r.started.Sub(w.At) > recentlyMax {
 		return false
 	}
-	remedy := fmt.Sprintf("if %s belongs to the cluster, copy the key file of the cluster there, delete the keyring file "+
-		"there if there is one, and restart the agent; otherwise stop it", w.From.Addr())
+	remedy := fmt.Sprintf("if that host belongs to the cluster, copy the key file of the cluster to %s, delete the "+
+		"keyring file there if there is one, and restart the agent; otherwise stop it", w.From.Addr())
 	if r.Agent.RatedView().Quality != agent.ViewJoined {
 		remedy = "this agent is cut off, so its key is probably the old one; on this host, " + replaceKey
 	}

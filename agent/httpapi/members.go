@@ -6,13 +6,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
 	"io"
-	"math"
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -124,7 +121,7 @@ func (s *Server) members(w http.ResponseWriter, r *http.Request) error {
 		if err != nil {
 			return err
 		}
-		n, item, version = len(sorted), sorted.write, sorted.etag
+		n, item, version = len(sorted.list), sorted.write, sorted.etag
 	}
 	h := w.Header()
 	h.Set("ETag", version())
@@ -212,62 +209,6 @@ func earliest(times ...time.Time) time.Time { return slices.MinFunc(times, time.
 func etag(text []byte) string {
 	hash := sha256.Sum256(text)
 	return `"` + hex.EncodeToString(hash[:8]) + `"`
-}
-
-// neighbours are members with their round-trip times.
-type neighbours []neighbour
-
-type neighbour struct {
-	*entry
-	rttMs float64 // infinite if not known
-}
-
-func (list neighbours) write(out io.Writer, i int) {
-	text := list[i].json()
-	if math.IsInf(list[i].rttMs, 0) {
-		_, _ = out.Write(text)
-		return
-	}
-	_, _ = fmt.Fprintf(out, `%s,"rtt_ms":%s}`, text[:len(text)-1], strconv.FormatFloat(list[i].rttMs, 'f', -1, 64))
-}
-
-func (list neighbours) etag() string {
-	hash := sha256.New()
-	for i := range list {
-		list.write(hash, i)
-	}
-	return etag(hash.Sum(nil))
-}
-
-// byDistance sorts entries by their estimated round-trip times from q.near. Unknown ones come last.
-func (s *Server) byDistance(ctx context.Context, now snapshot, entries []*entry, q listRequest) (neighbours, error) {
-	if _, err := now.find(q.near); err != nil {
-		return nil, err
-	}
-	if err := s.responds(ctx); err != nil {
-		return nil, agentError(err)
-	}
-	done, err := s.load.Costly(ctx) // each coordinate is a request to the event loop
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	origin, known := s.cfg.Backend.Coordinate(q.near)
-	if !known {
-		return nil, fail(http.StatusNotFound, "unknown_coordinate", "the coordinate of %q is not known yet", q.near)
-	}
-	list := make(neighbours, len(entries))
-	for i, e := range entries {
-		list[i] = neighbour{e, math.Inf(1)}
-		if c, known := s.cfg.Backend.Coordinate(e.member.Name); known {
-			list[i].rttMs = milliseconds(origin.DistanceTo(&c))
-		}
-	}
-	slices.SortStableFunc(list, func(a, b neighbour) int { return cmp.Compare(a.rttMs, b.rttMs) })
-	if q.limit > 0 {
-		list = list[:min(q.limit, len(list))]
-	}
-	return list, nil
 }
 
 func (s *Server) member(w http.ResponseWriter, r *http.Request) error {

@@ -88,16 +88,17 @@ type Anonymous struct {
 
 // Server serves an agent over HTTP.
 type Server struct {
-	cfg        Config
-	http       http.Server
-	counters   counters
-	requests   [4]atomic.Uint64 // by the first digit of the status: 2xx to 5xx
-	origins    *http.CrossOriginProtection
-	started    time.Time
-	history    *history
-	gate       control.Gate
-	load       *control.Load
-	selections selections
+	cfg         Config
+	http        http.Server
+	counters    counters
+	requests    [4]atomic.Uint64 // by the first digit of the status: 2xx to 5xx
+	origins     *http.CrossOriginProtection
+	started     time.Time
+	history     *history
+	gate        control.Gate
+	load        *control.Load
+	selections  selections
+	coordinates coordinates
 	// Each kind of long request has its own places, so that readers cannot keep operators out.
 	streams, waits, queries, logs places
 	responseBytes                 atomic.Int64 // that all queries have collected

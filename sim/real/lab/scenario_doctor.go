@@ -134,7 +134,7 @@ var doctorScenarios = []scenario{
 		poor := l.member("localhost", l.options.ours, "-snapshot="+filepath.Join(disk, "snapshot"))
 		poor.wrapper = []string{"prlimit", "--nofile=512"}
 		poor.start("-join=" + m[0].gossipAddr())
-		l.diagnose(poor, finding{"files", "free some space in " + disk}, finding{"name", "set -node="}, finding{"descriptors", "LimitNOFILE"})
+		l.diagnose(poor, finding{"files", "free some space: df " + disk}, finding{"name", "set -node="}, finding{"descriptors", "LimitNOFILE"})
 		l.must(command("ip", "-n", m[0].host.name(), "link", "set", "eth0", "mtu", "1300"))
 		defer func() { _ = command("ip", "-n", m[0].host.name(), "link", "set", "eth0", "mtu", "1500") }()
 		l.diagnoseHost(m[0], []string{"-bind=" + m[0].host.addr + ":7950", "-rpc-addr=" + m[0].host.addr + ":7999"}, finding{"interface-mtu", "mtu 1428"})
