@@ -31,6 +31,7 @@ type Agent struct {
 	envelope  envelope.Config // of the start; labels has the current label
 
 	views     views
+	rater     rater
 	stats     stats
 	events    events
 	streams   streams
@@ -157,6 +158,7 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 	if err := a.openSnapshot(&cfg); err != nil {
 		return nil, nil, err
 	}
+	a.rater.open(&cfg)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keys.open(&cfg)
 	a.labels.open(&cfg)
@@ -257,8 +259,10 @@ func (a *Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 	}})
 	if err != nil {
 		a.log.Printf(journal.Warn, "agent", "failed to remove node%s: %v", how, err)
+		return err
 	}
-	return err
+	a.rater.noteGone(node)
+	return nil
 }
 
 // Shutdown stops the agent and waits for its goroutines. Without a prior Leave, other members

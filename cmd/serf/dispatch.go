@@ -162,6 +162,9 @@ func (p *program) commands() []*cli.Command {
 // execute parses the flags of command and runs its action.
 func (p *program) execute(ctx context.Context, command *cli.Command, args []string) int {
 	c, err := parse(ctx, command, args)
+	if err == nil {
+		err = p.checkPayload(c, args)
+	}
 	if err != nil {
 		return p.report(command, err)
 	}

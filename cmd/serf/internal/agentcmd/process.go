@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"serf/agent"
@@ -42,7 +41,6 @@ type agentProcess struct {
 	ignored  []string        // warnings about input that are not printed yet
 
 	agent     *agent.Agent
-	joined    atomic.Bool // start_join or retry_join has succeeded
 	handlers  *handler.Handlers
 	discovery *discover.Discovery // nil: disabled
 	dns       *dns.Server         // nil: disabled
@@ -204,6 +202,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 		}
 	}
 	a.logKeyring(keys, isNew)
+	cfg.ExpectPeers = a.config.Discover != ""
 	a.agent, err = agent.Start(cfg)
 	if err != nil {
 		return wrapStartError(err, a.resolved.Bind)
@@ -284,8 +283,8 @@ func (a *agentProcess) stop() {
 	a.dns.Close()
 	a.metrics.Collect()
 	_ = a.server.Close()
-	if a.web.server != nil {
-		_ = a.web.server.Close()
+	if server := a.web.server.Load(); server != nil {
+		_ = server.Close()
 	}
 	_ = a.agent.Shutdown()
 	a.stopHandlers()
