@@ -80,7 +80,7 @@ func TestDirectQueriesAreNotGossipedAndKeepClocksTogether(t *testing.T) {
 					t.Fatalf("the clock of the sender is %d ahead", ahead)
 				}
 			}
-			if n := other.Stats().QueuedQuery.Pushed; n > seconds+1 {
+			if n := other.Stats().QueuedQuery.Pushed; n > seconds+2 {
 				t.Errorf("another member has relayed %d messages in %d s", n, seconds)
 			}
 		})

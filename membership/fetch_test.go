@@ -228,6 +228,7 @@ func TestEventsSurviveARollingRestart(t *testing.T) {
 	down := w.hosts[2]
 	down.crash()
 	want := w.hosts[0].sendSeries("e", 700, 3, 10*time.Millisecond)
+	w.run(time.Second)
 	for _, h := range w.hosts[:2] {
 		h.restart(false, withLAN)
 		w.run(10 * time.Second)

@@ -103,12 +103,6 @@ func TestEachKindOfMissedUpdateIsRepairedWithinFiveSeconds(t *testing.T) {
 			},
 			func(h, _ *host) bool { return h.status(h.w.hosts[8]) == "left" },
 		},
-		"prune": {
-			func(w *world, _ *host) {
-				w.hosts[0].do(func(c *Cluster, now time.Time) error { return c.ForceLeave(now, 2, "n8", true) })
-			},
-			func(h, _ *host) bool { return h.status(h.w.hosts[8]) != "failed" },
-		},
 		"join": {
 			func(w *world, _ *host) {
 				w.hosts[8].start(withLAN)

@@ -136,8 +136,9 @@ func (d *departureCheck) start(n *Node, info *Info) {
 
 // trustsRefusal reports whether a refused connection confirms the report.
 func (d *departureCheck) trustsRefusal(n *Node) bool {
-	return (d.doubt == doubtDeath || d.doubt == doubtEarly) && n.cfg.RestartGrace > 0 &&
-		!n.streams.refusing.has(d.member)
+	reported := d.doubt == doubtDeath || d.doubt == doubtEarly
+	return n.cfg.RestartGrace > 0 && !n.streams.refusing.has(d.member) &&
+		(reported || d.doubt == doubtMissing && n.hasProvenPort(d.member))
 }
 
 // appendReport appends the dead message, if there was one.

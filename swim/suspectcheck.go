@@ -161,7 +161,7 @@ func (n *Node) judgeRefusals(q *suspectCheck, refused int64) {
 // new address do not confirm the suspicion.
 func (n *Node) trustsRefusals(q *suspectCheck) bool {
 	_, moved := n.Claimed(n.names.name(q.member))
-	proven := !n.streams.unproven.has(q.member) && q.suspicion.confirmed >= q.suspicion.wanted
+	proven := n.hasProvenPort(q.member) && q.suspicion.confirmed >= q.suspicion.wanted
 	return (moved || proven) && n.probes.health.score == 0 && n.contacts.lastContact(q.member) < q.refusedSince
 }
 
@@ -185,12 +185,14 @@ func (n *Node) verdictAt(member uint32, s *suspicion) int64 {
 			return n.now + interval
 		}
 	}
-	since := max(s.check.silentSince, a.stalledUntil)
+	at := max(s.check.silentSince, a.stalledUntil) + min(silentIntervals*interval, int64(s.min))
 	if n.now < s.start+int64(s.max) && n.table.count[Alive] > 1 { // otherwise all others may be dead
 		if n.now-a.contactAt > n.contactGapMax() {
 			return n.now + interval/2
 		}
-		since = max(since, a.isolatedUntil)
+		if a.isolatedUntil > s.start { // the suspicion may have had no reason until then
+			return max(at, a.isolatedUntil+int64(s.min))
+		}
 	}
-	return since + min(silentIntervals*interval, int64(s.min))
+	return at
 }

@@ -15,6 +15,12 @@ func (n *Node) witnessed() []uint32 {
 
 func (n *Node) isWitnessOf(member uint32) bool { return slices.Contains(n.witnessed(), member) }
 
+// hasProvenPort reports whether a member is known to accept streams. Only its witnesses keep this
+// knowledge current.
+func (n *Node) hasProvenPort(member uint32) bool {
+	return !n.streams.unproven.has(member) && n.isWitnessOf(member)
+}
+
 // streamHistory stores which members accept streams from this node.
 //
 // A refused connection proves a crash only if the member has accepted one before. Otherwise a
@@ -93,4 +99,13 @@ func (streamTest) deadline(n *Node, c *check) int64 {
 	return c.end
 }
 
-func (streamTest) conclude(*Node, *check) {}
+// conclude repeats a test without a clear result.
+func (streamTest) conclude(n *Node, c *check) {
+	switch {
+	case c.streamed || !n.isAt(c.member, c.info):
+	case c.refusedAt == 0:
+		n.streams.unproven.add(c.member)
+	case !c.acked:
+		n.streams.retest(c.member)
+	}
+}
