@@ -144,6 +144,9 @@ ifdef SEED
 else
 	$(GO) run ./cmd/serfsim swarm -seeds 1..200
 	$(TEST) -tags long -count=1 -timeout 8m -run 'CutForAnHour|RealKeyrings|FalseFailures' ./sim ./sim/experiment
+	$(TEST) -count=1 -run AllShortSequences ./membership -search.link
+	$(TEST) -count=1 -run AllShortSequences ./membership -search.depth=9 -search.random=1000
+	$(TEST) -count=1 -run AllShortSequences ./membership -search.depth=9 -search.random=500 -search.link
 endif
 
 sim-long: ## run the simulations that take 10 minutes: long partitions, key changes and trials

@@ -225,16 +225,16 @@ func TestScriptRunsForNamesWithControlCharacters(t *testing.T) {
 func TestSlowHandlerDropsOldestEventsAndLogsOnce(t *testing.T) {
 	w := start(t, Options{}, "user:first=sleep 1000", "user=sleep 1000", "member-join=true")
 	w.sendUserEvents("event")
-	for range 9999 {
+	const dropped = 5000
+	for range queueMax + dropped {
 		w.sendUserEvents("event")
 	}
-	const dropped = 9999 - queueMax
 	w.wantStats(map[string]uint64{"handler_events_dropped": dropped})
 	if got := strings.Count(w.logText(), "Script 'sleep 1000' too slow, queue of 16384 events full, dropping the oldest"); got != 1 {
 		t.Errorf("logged %d times:\n%s", got, w.logText())
 	}
 	w.closeNow()
-	w.wantStats(map[string]uint64{"handler_events_dropped": 9999, "handler_runs_failed": 1, "handler_runs_cut_off": 1})
+	w.wantStats(map[string]uint64{"handler_events_dropped": queueMax + dropped, "handler_runs_failed": 1, "handler_runs_cut_off": 1})
 }
 
 func TestHandlerRunsConcurrentlyIfConfigured(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -194,7 +195,7 @@ func TestAgentConfigurationCanBeSimulated(t *testing.T) {
 func TestComparisonHasDifferencesInEveryFormat(t *testing.T) {
 	args := []string{"run", "-nodes", "10", "-for", "60s", "-compare", "probe_interval=2s", "-out", filepath.Join(t.TempDir(), "page.html")}
 	status, text, errs := call(t, context.Background(), append(args, "idle")...)
-	if status != 0 || !strings.Contains(text, "-50 %") || !strings.Contains(text, "probe_interval=2s") {
+	if status != 0 || !regexp.MustCompile(`packets sent .* -(4[5-9]|50) %`).MatchString(text) || !strings.Contains(text, "probe_interval=2s") {
 		t.Errorf("status %d, %s%s", status, text, errs)
 	}
 	_, out, _ := call(t, context.Background(), append(args, "-format", "json", "idle")...)

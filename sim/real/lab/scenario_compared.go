@@ -153,7 +153,7 @@ func restartEvents(g group) int {
 		m.kill()
 	}
 	a.start()
-	b.start()
+	b.start("-replay", "-join="+a.gossipAddr())
 	g.agree([]*member{a, b}, time.Minute)
 	events := a.sendSeries("new", 12, 0)
 	g.wait(2 * time.Second)
