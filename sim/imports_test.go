@@ -51,7 +51,7 @@ var mayImport = map[string][]string{
 	"agent/auth":              {"agent/file"},
 	"agent/httpapi": {
 		"agent", "agent/auth", "agent/doctor", "agent/internal/control", "agent/journal", "agent/rpc",
-		"agent/typo", "eventbus", "membership", "transport/envelope",
+		"agent/typo", "eventbus", "membership", "membership/coordinate", "transport/envelope",
 	},
 	"agent/rpc": {
 		"agent", "agent/auth", "agent/doctor", "agent/file", "agent/internal/control", "agent/journal",
