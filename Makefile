@@ -70,7 +70,7 @@ install: bin/serf ## install bin/serf with its unit, manual and completions (PRE
 	install -m 0644 $(wildcard $(MANUAL:%=docs/%.md)) $(SHARE)/doc/serf
 
 # The pages of docs/ that an operator needs.
-MANUAL     := operations troubleshooting differences security
+MANUAL     := operations guarantees troubleshooting differences security
 
 uninstall: ## remove what "make install" installed, with the same PREFIX; your configuration stays
 	rm -f $(BIN)/serf $(LIB)/systemd/system/serf.service $(ETC)/serf.json.example \
