@@ -110,6 +110,9 @@ func (a *Agent) Send(ctx context.Context, member string, payload []byte) error {
 // members or much packet loss, some members may miss a message. Use [Agent.Send] for messages that
 // are longer or must arrive.
 //
+// The limit is lower in a cluster of more than 64 members that includes HashiCorp Serf or earlier
+// releases. Broadcast then returns [ErrQueueFull] before their gossip is overloaded.
+//
 // Unlike [Agent.UserEvent], a message is not visible to subscribers, event handlers and HashiCorp
 // Serf. In logs and metrics, it counts as a query.
 func (a *Agent) Broadcast(ctx context.Context, payload []byte) error {

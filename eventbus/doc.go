@@ -8,13 +8,13 @@
 // # Model
 //
 // UserEvents and Queries send and receive messages. Each detects duplicates with its own Lamport
-// clock and a window of recent messages. A message that is new is delivered locally and gossiped
-// again.
+// clock and a window of recent messages. A new message is delivered locally and gossiped again,
+// except direct queries (direct.go) and missed events that were fetched from a peer (fetch.go).
 //
 // A user event passes these types, each of which is a state machine without goroutines:
 //
 //   - Pacer limits how many events of the local member are gossiped concurrently.
-//   - UserEvents assigns Lamport times, and detects duplicates of received events.
+//   - UserEvents assigns Lamport times, detects duplicates, and stores events for fetches.
 //   - ReorderBuffer sorts received events by Lamport time.
 //   - UserCoalescer and Coalescer reduce bursts of user events and member events.
 //   - Ring buffers events for one subscriber, which may be slow.

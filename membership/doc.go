@@ -20,8 +20,8 @@
 // responds to internal queries, whose names start with "_serf_": pings, votes on a name, and key
 // operations.
 //
-// Members that failed or were lost in a partition are contacted until they return or are known to
-// have left.
+// Each ack contains a digest of the state. A lasting difference starts a push/pull (repair.go) or
+// a fetch of user events (fetch.go). Failed and lost members are contacted until they return.
 //
 // A Cluster has the same structure as a swim.Node. The driver calls methods for inputs and
 // commands, and then takes the effects. Commands that take time end with an EffectDone, which

@@ -23,9 +23,11 @@
 //     leaves.
 //   - Suspect and dead members of a push/pull are treated as suspect.
 //
-// In each probe interval the node pings one member. If the ack is late, it asks other members to
-// ping the target and also tries a stream. If no ack arrives within the probe window, the target
-// becomes suspect. A suspect that does not refute in time is dead.
+// One check asks whether a member is alive: a ping, then helpers and a stream (check.go). It serves
+// probes, suspicions, reported departures and claims. The target of an unanswered probe becomes
+// suspect, and is dead unless it refutes in time. Silence during an absence of the node is not
+// evidence (absence.go). Probes carry the digests of a Digester, and a push/pull that the node
+// starts on its own first identifies the peer (identify.go).
 //
 // # Determinism
 //
