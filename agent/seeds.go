@@ -30,8 +30,8 @@ const (
 )
 
 // seeds passes the addresses of Config.Seeds to the state machine, which merges with any peer at
-// an address from a lookup. Hosts get addresses of former members within minutes. Such an address is
-// therefore passed only if no member was alive at it then, and only until the next lookup ends,
+// an address from a lookup. Hosts get addresses of former members within minutes. Such an address
+// is therefore passed only if no member was alive at it then, and only until the next lookup ends,
 // with whatever result, or for answerAgeMax.
 type seeds struct {
 	agent   *Agent

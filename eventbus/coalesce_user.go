@@ -108,8 +108,8 @@ func (c *UserCoalescer) Resume(keys ...EventKey) {
 	}
 }
 
-// Forget frees the memory for names whose last event was before ltime. Earlier events must no longer
-// be added.
+// Forget frees the memory for names whose last event was before ltime. Earlier events must no
+// longer be added.
 func (c *UserCoalescer) Forget(ltime uint64) {
 	if len(c.latest) > c.forgetAt {
 		maps.DeleteFunc(c.latest, func(_, latest uint64) bool { return latest < ltime })

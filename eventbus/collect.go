@@ -143,7 +143,8 @@ func (q *Queries) Cancel(id QueryID) {
 	}
 }
 
-// NextDeadline returns when to call HandleDeadline, or the zero time if there is nothing to wait for.
+// NextDeadline returns when to call HandleDeadline, or the zero time if there is nothing to wait
+// for.
 func (q *Queries) NextDeadline() (at time.Time) {
 	note := func(t time.Time) {
 		if at.IsZero() || t.Before(at) {

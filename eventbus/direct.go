@@ -28,8 +28,8 @@ type SentQuery struct {
 	// Message must be sent to the members in To. It is valid until the next call.
 	Message []byte
 	To      []*Member
-	// NewTime means that the query is direct and has advanced the clock. Other members do not notice
-	// that unless they compare their clocks; see AppendClock.
+	// NewTime means that the query is direct and has advanced the clock. Other members do not
+	// notice that unless they compare their clocks; see AppendClock.
 	NewTime bool
 }
 
@@ -42,8 +42,8 @@ type directQuery struct {
 	at        time.Time // of the next retry
 }
 
-// route returns the members to which the query of c is sent directly, and those among them whose ack
-// is awaited. direct is false if it must also be gossiped.
+// route returns the members to which the query of c is sent directly, and those among them whose
+// ack is awaited. direct is false if it must also be gossiped.
 func (q *Queries) route(now time.Time, c *collector, p *QueryParams, selected *tagSelection) (
 	to []*Member, awaited []int, direct bool,
 ) {
@@ -77,7 +77,8 @@ func (q *Queries) route(now time.Time, c *collector, p *QueryParams, selected *t
 	return to, awaited, true
 }
 
-// sharedTime returns the Lamport time of the latest query, if that is recent enough to be used again.
+// sharedTime returns the Lamport time of the latest query, if that is recent enough to be used
+// again.
 //
 // Direct queries do not advance the clocks of other members. If each had a new time, a fast series
 // would move a few clocks so far ahead that these members ignore the queries of all others. An old
@@ -134,8 +135,8 @@ func (q *Queries) awaitAcks(now time.Time, c *collector, awaited []int) {
 	}
 }
 
-// WithBroadcast returns a copy of a query message in which FlagNoBroadcast is cleared if on is true,
-// and set otherwise. The message must have been created by this package.
+// WithBroadcast returns a copy of a query message in which FlagNoBroadcast is cleared if on is
+// true, and set otherwise. The message must have been created by this package.
 func WithBroadcast(message []byte, on bool) []byte {
 	m, _ := DecodeQuery(message)
 	if m.Flags |= FlagNoBroadcast; on {

@@ -7,8 +7,8 @@ import (
 )
 
 // This file lets members find and transfer the user events in which they differ. They compare a sum
-// of their events with each probe. If it differs, one sends the sums of many short ranges of Lamport
-// times, and the other replies with its events in the ranges that differ.
+// of their events with each probe. If it differs, one sends the sums of many short ranges of
+// Lamport times, and the other replies with its events in the ranges that differ.
 
 // TypeFetch is the request for missed events and its reply. It is an extension, and is only sent
 // over streams to members that support it.

@@ -13,8 +13,8 @@ type heldReply struct {
 	deadline time.Time // of the query
 }
 
-// hold keeps the reply in replyBuffer until the sender of o is a member. It returns false if that is
-// not possible.
+// hold keeps the reply in replyBuffer until the sender of o is a member. It returns false if that
+// is not possible.
 func (q *Queries) hold(o *openQuery, stream bool) bool {
 	if o.node == "" || !o.to.IsValid() || len(q.held) >= q.cfg.HeldMax {
 		return false

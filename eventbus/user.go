@@ -115,8 +115,8 @@ func (u *UserEvents) Resume(before uint64, finished []EventKey) {
 	u.finished = slices.SortedFunc(slices.Values(finished), compareKeys)
 }
 
-// StartAt is like IgnoreBefore, for a member that is new in its cluster. Unless it has events of its
-// own, it does not fetch and store the earlier ones either.
+// StartAt is like IgnoreBefore, for a member that is new in its cluster. Unless it has events of
+// its own, it does not fetch and store the earlier ones either.
 func (u *UserEvents) StartAt(ltime uint64) {
 	if u.IgnoreBefore(ltime); len(u.log.entries) == 0 {
 		u.low = max(u.low, u.min)

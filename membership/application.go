@@ -25,7 +25,8 @@ const (
 	// broadcastQueueMax is the length of that queue at which broadcasts are rejected. The member
 	// then gossips at its maximum rate, and more messages would only delay those of others.
 	broadcastQueueMax = 400
-	// broadcastDirectMax is the number of members up to which a broadcast can be sent to each of them.
+	// broadcastDirectMax is the number of members up to which a broadcast can be sent to each of
+	// them.
 	broadcastDirectMax = 64
 )
 

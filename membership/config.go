@@ -27,8 +27,8 @@ const (
 	// bytes.
 	messageOverhead = 4
 
-	// heldRepliesMax is the number of acks and responses that wait until the sender of their query is
-	// a member. Each has at most 64 KiB.
+	// heldRepliesMax is the number of acks and responses that wait until the sender of their query
+	// is a member. Each has at most 64 KiB.
 	heldRepliesMax = 128
 
 	// reclaimTime lets a failed member return at a new address immediately. Otherwise there would

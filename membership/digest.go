@@ -7,8 +7,8 @@ import (
 	"serf/eventbus"
 )
 
-// digest describes the state of a member in a few bytes. The ack of each probe contains one, so that
-// members notice within seconds when they differ, whatever the cause. See repair.go.
+// digest describes the state of a member in a few bytes. The ack of each probe contains one, so
+// that members notice within seconds when they differ, whatever the cause. See repair.go.
 type digest struct {
 	members uint64 // see Cluster.memberSum
 	// failed is a hash of the failed members. It may differ for good: a member does not learn of

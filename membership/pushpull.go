@@ -39,7 +39,8 @@ func (c *Cluster) withUserState(now time.Time, s *swim.State) *swim.State {
 // It omits members that have just begun to leave: the peer would take the time of their leave for
 // that of a join, and ignore the leave when it arrives. They are included later, because a member
 // that only seems to leave must receive the intent to refute it. But if they may have departed
-// while this member was out of contact, the peer may have removed them, and would show them as failed.
+// while this member was out of contact, the peer may have removed them, and would show them as
+// failed.
 func (c *Cluster) encodeUserState(now time.Time) []byte {
 	fresh := c.at(now) - 2*c.leaveTimeMax()
 	statuses := c.table.encodeStatuses(func(r *record) bool {

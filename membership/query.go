@@ -126,8 +126,8 @@ func (c *Cluster) startQuery(now time.Time, p *QueryParams, q runningQuery) (eve
 }
 
 const (
-	// clockGossipEvery is the number of Lamport times after which the query clock is gossiped in any
-	// cluster. HashiCorp Serf ignores queries that are 512 times old.
+	// clockGossipEvery is the number of Lamport times after which the query clock is gossiped in
+	// any cluster. HashiCorp Serf ignores queries that are 512 times old.
 	clockGossipEvery = 64
 	// clockGossipInterval is the minimum time between such messages otherwise.
 	clockGossipInterval = int64(time.Second)

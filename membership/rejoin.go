@@ -276,9 +276,9 @@ func (c *Cluster) onOtherCluster(e *swim.Event) {
 	}
 }
 
-// armSeek starts or stops the timer of fireSeek. All members together ping each failed one about once
-// per probe interval, so that the end of an outage is noticed long before the next reconnect. They
-// do so for seekTime, or as long as they are alone.
+// armSeek starts or stops the timer of fireSeek. All members together ping each failed one about
+// once per probe interval, so that the end of an outage is noticed long before the next reconnect.
+// They do so for seekTime, or as long as they are alone.
 func (c *Cluster) armSeek(at int64) {
 	j, interval := &c.rejoin, int64(c.cfg.Swim.ProbeInterval)
 	switch {
@@ -307,8 +307,8 @@ func (c *Cluster) fireSeek(now time.Time) {
 	c.drainSwim(now)
 }
 
-// onFailedAck schedules a reconnect to a failed member that has acked a ping. One is enough to bring
-// back the other side of a partition, and takes some seconds to do so.
+// onFailedAck schedules a reconnect to a failed member that has acked a ping. One is enough to
+// bring back the other side of a partition, and takes some seconds to do so.
 func (c *Cluster) onFailedAck(now time.Time, m *Member) {
 	if j, at := &c.rejoin, c.at(now); at-j.foundAt >= int64(c.cfg.ReconnectInterval) {
 		j.found, j.foundAt, j.seekAt, c.changed = m, at, at, true

@@ -7,16 +7,16 @@ import (
 )
 
 const (
-	// relayShare is the part (1/relayShare) of the gossip of HashiCorp Serf that optional messages of
-	// this implementation may use.
+	// relayShare is the part (1/relayShare) of the gossip of HashiCorp Serf that optional messages
+	// of this implementation may use.
 	relayShare = 3
 	// relayBurst is the time for which they may use that part in advance.
 	relayBurst = 4 * time.Second
 )
 
 // relayBudget limits what members of HashiCorp Serf are asked to relay in their queue of queries.
-// They send only GossipNodes packets in each GossipInterval, and queries before user events. A queue
-// that grows there blocks all events.
+// They send only GossipNodes packets in each GossipInterval, and queries before user events. A
+// queue that grows there blocks all events.
 type relayBudget struct {
 	spentUntil int64 // when the messages so far will have been relayed
 }

@@ -15,11 +15,12 @@ const (
 	// sumsMax is the number of local sums that are remembered between two acks. With more changes,
 	// gossip is still busy, and differences mean nothing.
 	sumsMax = 16
-	// matchesMin is the number of consecutive equal digests that end the backoff. Members may differ
-	// for good, for example during a name conflict, and would then repair all the time.
+	// matchesMin is the number of consecutive equal digests that end the backoff. Members may
+	// differ for good, for example during a name conflict, and would then repair all the time.
 	matchesMin = 4
 	// retriesMax is the number of consecutive failed push/pulls after which another peer is tried
-	// without a delay. A single peer may refuse streams, or the local host may be unable to open any.
+	// without a delay. A single peer may refuse streams, or the local host may be unable to open
+	// any.
 	retriesMax = 3
 )
 
@@ -77,8 +78,8 @@ func (r *repairState) compare(d *digest) (lasting bool) {
 	return false
 }
 
-// schedule starts a repair with a peer, unless the last one was too recent. The time between repairs
-// doubles from least to most.
+// schedule starts a repair with a peer, unless the last one was too recent. The time between
+// repairs doubles from least to most.
 func (r *repairState) schedule(at int64, peer string, least, most int64) {
 	if at < r.notBefore {
 		return

@@ -9,8 +9,8 @@ import (
 	"serf/swim"
 )
 
-// SeedsMax is the maximum number of seeds. Each is compared with all members whenever one of them is
-// to be contacted.
+// SeedsMax is the maximum number of seeds. Each is compared with all members whenever one of them
+// is to be contacted.
 const SeedsMax = 256
 
 // seed is a join address that is contacted again.

@@ -6,10 +6,10 @@ import (
 	"serf/eventbus"
 )
 
-// ExactlyOnceEvents checks that no application receives a user event twice, in one run of its member
-// or in runs that continue from a snapshot, or an event that was not sent. Settled checks for
-// missing events. Events are identified by their names, and the runs of a host by the number of its
-// starts.
+// ExactlyOnceEvents checks that no application receives a user event twice, in one run of its
+// member or in runs that continue from a snapshot, or an event that was not sent. Settled checks
+// for missing events. Events are identified by their names, and the runs of a host by the number of
+// its starts.
 type ExactlyOnceEvents struct {
 	sent     map[string]*sentEvent
 	order    []string           // names in the order of sending
@@ -106,7 +106,8 @@ func (c *ExactlyOnceEvents) receive(d delivery, at int64) error {
 	return nil
 }
 
-// unwrittenMax is how long before a crash a delivery may be missing in the snapshot, in nanoseconds.
+// unwrittenMax is how long before a crash a delivery may be missing in the snapshot, in
+// nanoseconds.
 const unwrittenMax = int64(1e9)
 
 func (c *ExactlyOnceEvents) has(d delivery) bool {
@@ -153,8 +154,8 @@ func (c *ExactlyOnceEvents) accounted() error {
 //
 // A member must receive events that are sent during its run, unless their Lamport time is before
 // that of its snapshot. A restarted sender without a snapshot uses such times until it has joined.
-// A member with a snapshot must also receive the events that were sent since its first run, in any of
-// its runs.
+// A member with a snapshot must also receive the events that were sent since its first run, in any
+// of its runs.
 func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool {
 	from, up := c.since[host]
 	if !up {

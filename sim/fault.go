@@ -73,7 +73,8 @@ const (
 	FaultCoalesced
 	// FaultLink: the hosts cannot reach each other directly.
 	FaultLink
-	// FaultNoStreams: a firewall refuses all streams to the hosts, as their host would after a crash.
+	// FaultNoStreams: a firewall refuses all streams to the hosts, as their host would after a
+	// crash.
 	FaultNoStreams
 
 	// FaultKinds is the number of kinds.

@@ -12,8 +12,8 @@ type Rule struct {
 	From, To []int
 	// Cut blocks all traffic. Streams need both directions.
 	Cut bool
-	// Reject makes a firewall refuse streams that Cut blocks, which otherwise time out. Without Cut, it
-	// refuses the streams that are opened in this direction.
+	// Reject makes a firewall refuse streams that Cut blocks, which otherwise time out. Without
+	// Cut, it refuses the streams that are opened in this direction.
 	Reject bool
 	// Loss is the share of lost packets, 0 to 1.
 	Loss float64

@@ -317,8 +317,8 @@ type Variant struct {
 	// RefutationsEqual sends refutations as often as other broadcasts, not twice as often. It does
 	// not send them to members that have missed them.
 	RefutationsEqual bool
-	// PushPullsOnTime exchanges no digests, and starts no early push/pulls when many members join or
-	// an unknown member sends a packet.
+	// PushPullsOnTime exchanges no digests, and starts no early push/pulls when many members join
+	// or an unknown member sends a packet.
 	PushPullsOnTime bool
 	// TrustLate ignores process stalls, so that overdue suspicions and probes fail immediately.
 	TrustLate bool

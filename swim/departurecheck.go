@@ -6,9 +6,9 @@ const (
 	// departureChecksMax limits the concurrent departure checks, so that a flood of reports causes
 	// no additional traffic. Further dead messages are applied without a check.
 	departureChecksMax = 64
-	// earlyCheckers is the average number of members that check an early death. In a larger cluster,
-	// that many connections within a second could look like an attack on the host of the dead
-	// member.
+	// earlyCheckers is the average number of members that check an early death. In a larger
+	// cluster, that many connections within a second could look like an attack on the host of the
+	// dead member.
 	earlyCheckers = 1000
 )
 

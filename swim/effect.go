@@ -118,8 +118,8 @@ const (
 	// EventRefused reports that Info is dead because it refused connections for RTT. The suspicion
 	// had the given number of Confirmations. It is only logged.
 	EventRefused
-	// EventDigest reports that Info has acked a probe with the digest Payload, which is empty if the
-	// member does not support digests. See SetDigester.
+	// EventDigest reports that Info has acked a probe with the digest Payload, which is empty if
+	// the member does not support digests. See SetDigester.
 	EventDigest
 	// EventAbsent reports that the node has been out of contact for so long that its queued
 	// broadcasts may be outdated.

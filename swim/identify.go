@@ -9,12 +9,12 @@ import (
 )
 
 // An address is not an identity: another host may have it now, and belong to another cluster. A
-// push/pull would merge the two clusters on both sides as soon as the request is sent. Before a node
-// starts one on its own, the peer must therefore have acked a ping for the expected name. These
-// steps use the same Exchange, one stream after the other.
+// push/pull would merge the two clusters on both sides as soon as the request is sent. Before a
+// node starts one on its own, the peer must therefore have acked a ping for the expected name.
+// These steps use the same Exchange, one stream after the other.
 
-// ErrOtherCluster means that the agent at an address is not the expected member, and knows no member
-// of this cluster.
+// ErrOtherCluster means that the agent at an address is not the expected member, and knows no
+// member of this cluster.
 var ErrOtherCluster = errors.New("agent of another cluster")
 
 // Rejoin is like Join, for an address that was known earlier. It merges only with the named member,

@@ -170,8 +170,8 @@ func (n *Node) refute(incarnation uint32, message MessageType, accuser string) {
 	n.out.event(Event{Kind: EventRefuted, Info: n.infoOf(n.self), Message: message, FromName: accuser})
 }
 
-// correct replies to a suspect or dead message about an earlier incarnation of the local member with
-// its alive message. The sender has missed the refutation, and may be checking this member.
+// correct replies to a suspect or dead message about an earlier incarnation of the local member
+// with its alive message. The sender has missed the refutation, and may be checking this member.
 func (n *Node) correct(sender netip.AddrPort, member, incarnation uint32) {
 	current := n.table.Get(n.self).incarnation()
 	if member == n.self && incarnation < current && !n.local.leaving && !n.cfg.Variant.RefutationsEqual {

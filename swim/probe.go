@@ -13,9 +13,9 @@ type prober struct {
 	started bool // the timer was armed since there are other members
 }
 
-// probe is the periodic check that is in progress. It tries the other paths after the probe timeout.
-// The result is decided at the end of the probe window, ProbeInterval × (health score + 1) after the
-// start. The next probe starts only then, so a node in bad health probes less often.
+// probe is the periodic check that is in progress. It tries the other paths after the probe
+// timeout. The result is decided at the end of the probe window, ProbeInterval × (health score + 1)
+// after the start. The next probe starts only then, so a node in bad health probes less often.
 type probe struct {
 	open        bool
 	unsent      bool   // the driver could not send the direct ping
@@ -127,8 +127,8 @@ func (n *Node) HandleUnsent(now time.Time, sequence uint32) {
 }
 
 // fireProbeLate tries the other paths, because the direct ping was not acked in time. It also
-// repeats that ping, now and later in the window. Otherwise, a few lost packets would make a healthy
-// member suspect, and a node would notice late that its network works again.
+// repeats that ping, now and later in the window. Otherwise, a few lost packets would make a
+// healthy member suspect, and a node would notice late that its network works again.
 func (n *Node) fireProbeLate() {
 	p := &n.probes.current
 	next := n.now + int64(n.cfg.ProbeInterval)

@@ -173,8 +173,8 @@ func (n *Node) missingIn(s *State) int {
 	return max(0, missing)
 }
 
-// ExpeditePushPulls reports a sign that this node and its peers differ. If peers send digests, these
-// show the difference, and the call has no effect. Otherwise it schedules the given number of
+// ExpeditePushPulls reports a sign that this node and its peers differ. If peers send digests,
+// these show the difference, and the call has no effect. Otherwise it schedules the given number of
 // push/pulls within a few seconds each.
 func (n *Node) ExpeditePushPulls(pushPulls int) {
 	if !n.pushPulls.last.hasDigest {

@@ -76,6 +76,7 @@ func TestManualUsesExistingCommandsAndFlags(t *testing.T) {
 	found := 0
 	for _, page := range []string{
 		"README.md", "docs/operations.md", "docs/troubleshooting.md", "docs/security.md", "docs/differences.md",
+		"docs/guarantees.md",
 	} {
 		text := readFile(t, "../../"+page)
 		for _, m := range line.FindAllStringSubmatch(text, -1) {

@@ -18,7 +18,8 @@ const reconnectRounds = 14
 const pushPullRounds = 8
 
 // promisedAgreement returns the time within which n members agree after any faults, according to
-// docs/guarantees.md: a probe in bad local health, the longest suspicion, two reconnects and a repair.
+// docs/guarantees.md: a probe in bad local health, the longest suspicion, two reconnects and a
+// repair.
 func promisedAgreement(profile string, n int) time.Duration {
 	c, _ := membership.DefaultConfig(profile)
 	return longestDetection(&c, n) + 2*c.ReconnectInterval + promisedRepair(profile)
@@ -37,9 +38,9 @@ func longestDetection(c *membership.Config, n int) time.Duration {
 	return 2*time.Duration(s.AwarenessMaxMultiplier)*s.ProbeInterval + time.Duration(suspicion)
 }
 
-// agreementTimeoutWith returns the maximum time for n members with any configuration c to agree after
-// the last fault. This includes the detection of a failure, reconnecting after a partition, and
-// periodic push/pulls for members without digests.
+// agreementTimeoutWith returns the maximum time for n members with any configuration c to agree
+// after the last fault. This includes the detection of a failure, reconnecting after a partition,
+// and periodic push/pulls for members without digests.
 func agreementTimeoutWith(c *membership.Config, n int) time.Duration {
 	pushPull := float64(c.Swim.PushPullInterval) * pushPullFactor(float64(n))
 	return longestDetection(c, n) + reconnectRounds*c.ReconnectInterval + pushPullRounds*time.Duration(pushPull)

@@ -11,8 +11,9 @@ import (
 	"serf/agent/rpc"
 )
 
-// The scenarios of this file run twice: with agents of this project, and with those of Debian's serf.
-// Each counts things that go wrong. Our agents must have none, and so never more than Debian's.
+// The scenarios of this file run twice: with agents of this project, and with those of Debian's
+// serf. Each counts things that go wrong. Our agents must have none, and so never more than
+// Debian's.
 
 var comparedScenarios = []scenario{
 	{"outage", "one of nine hosts has no network for 5 s, while 200 events per second are sent", false,
@@ -203,7 +204,8 @@ func reusedAddress(g group) int {
 	return len(statuses) - len(members)
 }
 
-// pauseLength is just below the time after which a silent member of a small cluster can be reported.
+// pauseLength is just below the time after which a silent member of a small cluster can be
+// reported.
 const pauseLength = 4 * time.Second
 
 func refusedPort(g group) int {
