@@ -185,7 +185,8 @@ func (q *Queries) end(c *collector, why EndReason) {
 	c.end.Why = why
 	q.running.remove(c)
 	if last := len(q.direct) - 1; last >= 0 && q.direct[last].collector == c {
-		q.direct[last], q.direct = nil, q.direct[:last] // as in a series; NextRetry skips the others
+		// As in a series; NextRetry skips the others.
+		q.direct[last], q.direct = nil, q.direct[:last]
 	}
 	q.updates.Push(QueryUpdate{Kind: UpdateEnd, Query: c.id, End: c.end})
 }

@@ -166,7 +166,8 @@ func (u *UserEvents) MergeFetched(reply []byte) (f Fetched, err error) {
 	f.From, f.After = min(m.from, u.clock.Time()), m.After
 	for _, b := range m.events {
 		message, problem := u.decode(b)
-		if problem == nil && message.LTime >= u.floor() { // it may have been stored at the time of the request
+		// It may have been stored at the time of the request.
+		if problem == nil && message.LTime >= u.floor() {
 			var a Arrival
 			if a, problem = u.accept(&message, false); a.Deliver {
 				f.Events = append(f.Events, a.Event)

@@ -179,7 +179,8 @@ func (c *Cluster) onQueryMessage(now, receivedAt time.Time, b []byte) error {
 	if r.BadPattern != nil {
 		c.notice(Notice{Kind: NoticeBadPattern, Query: r.BadPattern.Pattern, Err: r.BadPattern.Err})
 	}
-	if (r.Rebroadcast || r.Application) && c.table.othersAlive(true) { // members that join later must not receive it
+	// Members that join later must not receive it.
+	if (r.Rebroadcast || r.Application) && c.table.othersAlive(true) {
 		if r.Rebroadcast {
 			c.gossipQuery(now, b)
 		} else {

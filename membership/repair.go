@@ -101,7 +101,8 @@ func (c *Cluster) onDigest(now time.Time, e *swim.Event) {
 	at, interval := c.at(now), int64(c.cfg.Swim.ProbeInterval)
 	d, ok := decodeDigest(e.Payload)
 	if !ok {
-		c.repair.plainUntil = at + 2*int64(c.presentCount())*interval // each member is probed once in a round
+		// Each member is probed once in a round.
+		c.repair.plainUntil = at + 2*int64(c.presentCount())*interval
 		c.fetches.peer = ""
 		c.settleEvents(now)
 		return

@@ -31,7 +31,8 @@ func (h *host) serveOther(from caller, l letter, delay time.Duration) {
 	if l.state != nil {
 		_ = h.other.HandleState(h.now(), x, l.state)
 	} else {
-		_ = h.other.HandleStream(h.now(), x, from.host.addr(), l.body) // a ping for another name is an error
+		// A ping for another name is an error.
+		_ = h.other.HandleStream(h.now(), x, from.host.addr(), l.body)
 	}
 	for e := h.other.NextEffect(); e != nil; e = h.other.NextEffect() {
 		if e.Kind != membership.EffectSwim || e.Wire.Exchange != x {

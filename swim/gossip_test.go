@@ -39,7 +39,6 @@ func TestFirstGossipIsImmediate(t *testing.T) {
 	}
 }
 
-
 func TestQueuedEventsShortenGossipInterval(t *testing.T) {
 	n := bigNode(t, 10)
 	q := broadcast.New(broadcast.Config{RetransmitMult: 4})

@@ -313,4 +313,3 @@ func TestProbeFollowsLongWindowImmediately(t *testing.T) {
 		t.Errorf("got %d probes in 30 s with windows of 4 to 8 s, want them back to back", s.Probes-before)
 	}
 }
-

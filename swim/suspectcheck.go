@@ -186,7 +186,8 @@ func (n *Node) verdictAt(member uint32, s *suspicion) int64 {
 		}
 	}
 	at := max(s.check.silentSince, a.stalledUntil) + min(silentIntervals*interval, int64(s.min))
-	if n.now < s.start+int64(s.max) && n.table.count[Alive] > 1 { // otherwise all others may be dead
+	// Otherwise all others may be dead.
+	if n.now < s.start+int64(s.max) && n.table.count[Alive] > 1 {
 		if n.now-a.contactAt > n.contactGapMax() {
 			return n.now + interval/2
 		}

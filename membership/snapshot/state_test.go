@@ -74,7 +74,8 @@ func (v snapshotVector) checkReplay(t *testing.T) {
 	}
 	clocks := [3]uint64{got.Clock, got.EventClock, got.QueryClock}
 	wantClocks := [3]uint64{v.Decoded.Clock, v.Decoded.Event_clock, v.Decoded.Query_clock}
-	if v.Name == "leave_at_end" { // HashiCorp Serf forgets which events and queries it has delivered
+	// HashiCorp Serf forgets which events and queries it has delivered.
+	if v.Name == "leave_at_end" {
 		wantClocks = [3]uint64{0, 5, 6}
 	}
 	if clocks != wantClocks {
