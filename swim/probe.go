@@ -14,8 +14,8 @@ type prober struct {
 }
 
 // probe is the periodic check that is in progress. It tries the other paths after the probe
-// timeout. The result is decided at the end of the probe window, ProbeInterval ×
-// (health score + 1) after the start. The next probe starts only then, so a node in bad health probes less often.
+// timeout. The result is decided at the end of the probe window, which lasts ProbeInterval ×
+// (health score + 1). The next probe starts only then, so a node in bad health probes less often.
 type probe struct {
 	open        bool
 	unsent      bool   // the driver could not send the direct ping

@@ -70,20 +70,19 @@ func (p *Params) idleLoad(ctx context.Context) (*idleLoad, error) {
 	return l, small.addSuspicions(ctx, l, p.Nodes)
 }
 
-// streamLoad scales the traffic in streams. Push/pulls grow with the size, pings do not: they are
-// what packet loss adds.
+// equalPushPullShare is the share of periodic push/pulls that members with equal digests start.
+const equalPushPullShare = 1.0 / 32
+
+// streamLoad scales the traffic in streams. Push/pulls grow with the size, pings do not. A small
+// cluster has too few push/pulls for an estimate, so their size is measured without digests.
 func (p *Params) streamLoad(ctx context.Context, found *idleResult, s scale) (float64, error) {
-	pushPulls := found.streams
-	if p.Loss > 0 {
-		calm := *p
-		calm.Loss, calm.Faults, calm.For = 0, nil, p.pushPullRound()
-		w, err := calm.world(ctx)
-		if err != nil {
-			return 0, err
-		}
-		lossless := calm.measureIdle(ctx, w)
-		pushPulls = lossless.streams
+	calm := *p
+	calm.Loss, calm.Faults, calm.For, calm.noDigests = 0, nil, p.pushPullRound(), true
+	w, err := calm.world(ctx)
+	if err != nil {
+		return 0, err
 	}
+	pushPulls := calm.measureIdle(ctx, w).streams * equalPushPullShare
 	return pushPulls*s.ratio()*s.pushPull() + found.streams - pushPulls, nil
 }
 

@@ -23,7 +23,7 @@ func TestPlanMatchesASimulationOfFullSize(t *testing.T) {
 		{plan.figure("half of the members"), event.figure("half of the members"), 0.1},
 		{plan.figure("99 %"), event.figure("99 %"), 0.15},
 		{plan.figure("in packets"), idle.figure("in packets"), 0.02},
-		{plan.figure("in streams"), idle.figure("in streams"), 0.1},
+		{plan.figure("in streams"), idle.figure("in streams"), 0.5}, // about 12 push/pulls
 		{plan.figure("first member"), crash.figure("first member"), 0.15},
 		{plan.figure("last member"), crash.figure("last member"), 0.15},
 		// The sides reconnect within a second, and gossip takes the rest.

@@ -54,6 +54,7 @@ type Params struct {
 
 	phase     phase
 	encrypted bool           // the members encrypt their packets
+	noDigests bool           // all periodic push/pulls take place
 	schedule  *faultSchedule // of Faults
 	lasts     time.Duration  // the measured part, if it is not For
 }
@@ -140,6 +141,9 @@ func (p *Params) build() (*sim.World, error) {
 		return nil, fmt.Errorf("experiment: %w", err)
 	}
 	c := p.config()
+	if p.noDigests {
+		c.Swim.Variant.PushPullsOnTime = true
+	}
 	o := sim.Options{
 		Seed: p.Seed, Hosts: p.Nodes, Cluster: &c, Direct: true, Shared: p.Formed, Skew: p.Skew, Snapshots: p.snapshots(),
 		Network:    sim.Network{LatencyMin: p.Latency / 2, LatencyMax: p.Latency * 3 / 2, LatencyTail: p.LatencyTail},

@@ -13,8 +13,9 @@ func TestLoadExcludesFormingTheCluster(t *testing.T) {
 	formed := runScenario(t, runIdle, p)
 	p.Formed = true
 	established := runScenario(t, runIdle, p)
-	for _, name := range []string{"in packets", "in streams"} {
-		if a, b := formed.figure(name).Value, established.figure(name).Value; !(math.Abs(a/b-1) < 0.01) {
+	// Only about three push/pulls take place.
+	for name, within := range map[string]float64{"in packets": 0.01, "in streams": 0.5} {
+		if a, b := formed.figure(name).Value, established.figure(name).Value; !(math.Abs(a/b-1) < within) {
 			t.Errorf("%s: %v B/s in a newly formed cluster, %v in an established one", name, a, b)
 		}
 	}
