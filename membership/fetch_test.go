@@ -342,3 +342,18 @@ func TestMissingEventIsRequestedFromMembersWithoutDigests(t *testing.T) {
 		t.Errorf("%d fetches from members that do not support them", n)
 	}
 }
+
+// A push/pull of HashiCorp Serf contains only the last 512 events.
+func TestEventsThatOlderMembersCannotProvideAreCounted(t *testing.T) {
+	w := newCluster(t, 1, 3, withLANAndSnapshot, withoutDigests)
+	h := w.hosts[2]
+	w.hosts[0].sendSeries("before", 2, 1, time.Second)
+	h.crash()
+	w.hosts[0].sendSeries("e", 600, 3, 50*time.Millisecond)
+	logged := h.missedNotices()
+	h.restart(false, withLAN)
+	w.run(20 * time.Second)
+	if missed := h.errorCounters()["events_missed"]; missed == 0 || int(missed) != 600-len(h.delivered) || len(*logged) == 0 {
+		t.Errorf("%d events were delivered, %d counted as missed; the log: %q", len(h.delivered), missed, *logged)
+	}
+}
