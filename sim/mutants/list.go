@@ -30,8 +30,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "repeated events are delivered again", file: "eventbus/user.go",
-		old: "e.name == string(m.Name) && e.payload == string(m.Payload)",
-		new: "e.name == string(m.Name) && e.payload == string(m.Payload) && m.Coalesce",
+		old: "if found {", new: "if found && m.Coalesce {",
 	},
 	{
 		what: "the events in a push/pull are ignored", file: "membership/pushpull.go",
@@ -69,8 +68,8 @@ var mutants = []mutant{
 		new: "snapshot.Record{Kind: snapshot.RecordEventsBefore, LTime: e.LTime + 1}",
 	},
 	{
-		what: "a push/pull does not move the event clock", file: "membership/pushpull.go",
-		old: "{\"event\", event, s.EventLTime,", new: "{\"event\", event, 0,",
+		what: "the event clock does not follow that of a peer", file: "membership/clocks.go",
+		old: "{\"event\", event, peer.event,", new: "{\"event\", event, 0,",
 	},
 	{
 		what: "new tags of a quick return are not delivered", file: "eventbus/coalesce.go",
@@ -81,9 +80,10 @@ var mutants = []mutant{
 		old: "	s.seen = append(s.seen, m)", new: "	if len(s.seen) == 64 {\n\t\treturn false\n\t}\n\ts.seen = append(s.seen, m)",
 	},
 	{
-		what: "a resumed host makes departed members join again", file: "swim/stall.go",
+		what: "a resumed host makes departed members join again", file: "swim/absence.go",
 		old: "if stalled > int64(n.cfg.GossipToTheDeadTime)/2 &&", new: "if stalled < 0 &&",
 		also: []edit{{"swim/alive.go", "departed && n.needsClaimCheck(c, d)", "departed && d.incarnation > c.incarnation"}},
+		test: "TestResumedHostDoesNotReviveDepartedMembers", in: "membership",
 	},
 	{
 		what: "members that get new addresses together do not find each other", file: "swim/alive.go",
@@ -113,7 +113,7 @@ var mutants = []mutant{
 		old: "s.confirmed++\n", new: "s.confirmed += 0\n",
 	},
 	{
-		what: "an indirect ping uses one helper instead of three", file: "swim/probe.go",
+		what: "an indirect ping uses one helper instead of three", file: "swim/check.go",
 		old: "n.chooseAcked(n.scratch.members[:0], n.cfg.IndirectChecks, canHelp)",
 		new: "n.chooseAcked(n.scratch.members[:0], 1, canHelp)",
 	},
@@ -144,8 +144,8 @@ var mutants = []mutant{
 	},
 	{
 		what: "queries end after half of their time", file: "eventbus/query.go",
-		old: "timeout = defaultQueryTimeout(q.cfg.GossipInterval, q.cfg.TimeoutMult, countAlive(members))",
-		new: "timeout = defaultQueryTimeout(q.cfg.GossipInterval, q.cfg.TimeoutMult, countAlive(members)) / 2",
+		old: "m.Timeout = defaultQueryTimeout(q.cfg.GossipInterval, q.cfg.TimeoutMult, countAlive(members))",
+		new: "m.Timeout = defaultQueryTimeout(q.cfg.GossipInterval, q.cfg.TimeoutMult, countAlive(members)) / 2",
 	},
 	{
 		what: "a member responds twice to a query", file: "eventbus/receive.go",
@@ -178,5 +178,96 @@ var mutants = []mutant{
 		what: "a snapshot does not restore failed members", file: "membership/snapshot/state.go",
 		old: "case m.failure != 0:", new: "case m.failure < 0:",
 		test: "TestFailedMembersAreRecovered",
+	},
+	{
+		what: "members that differ in their digests are not repaired", file: "membership/repair.go",
+		old: "return before && !busy", new: "return before && !busy && false",
+		test: "TestEachKindOfMissedUpdateIsRepairedWithinFiveSeconds",
+	},
+	{
+		what: "repairs have no backoff", file: "membership/repair.go",
+		old: "min(max(2*r.backoff, least), most)", new: "min(least, most)",
+		test: "TestDifferenceThatCannotBeRepairedBacksOff",
+	},
+	{
+		what: "the first different digest starts a repair", file: "membership/repair.go",
+		old: "return before && !busy", new: "return before || !busy",
+		test: "TestUpdatesThatGossipDeliversCauseFewRepairs",
+	},
+	{
+		what: "equal digests do not delay push/pulls", file: "membership/repair.go",
+		old: "\t\tc.node.NoteEqual()\n", new: "",
+		test: "TestEqualDigestsMakePushPullsRare",
+	},
+	{
+		what: "events that differ in a digest are not fetched", file: "membership/fetch.go",
+		old: "\t\tc.requestFetch(now, peer, true)\n", new: "",
+		test: "TestBothSidesOfAPartitionGetAllEvents",
+	},
+	{
+		what: "a fetch ends after its first reply", file: "eventbus/fetch.go",
+		old: "\t\t\t\tm.After = e.key\n", new: "",
+		test: "TestRestartedMemberGetsTheLast10000Events", in: "membership",
+	},
+	{
+		what: "a fetched event is not gossiped when it arrives again", file: "eventbus/user.go",
+		old: "Arrival{Gossip: first}", new: "Arrival{Gossip: first && false}",
+		test: "TestFetchedEventIsStillGossiped", in: "membership",
+	},
+	{
+		what: "missed events are not counted", file: "eventbus/fetch.go",
+		old: "u.stats.Missed += to - from - u.log.times(from, to)", new: "",
+		test: "TestEventsThatNoMemberHasAreCountedAndLogged", in: "membership",
+	},
+	{
+		what: "a coalesced event is delivered after its replacement", file: "eventbus/coalesce_user.go",
+		old: "case e.LTime < c.latest[NameKey(&e).Hash]:", new: "case false:",
+		test: "TestReplacedEventIsNotDeliveredLast", in: "membership",
+	},
+	{
+		what: "a verdict does not wait for checks of the local member", file: "swim/suspectcheck.go",
+		old: "if !n.checksSuspects() || s.reported || interval == 0 {", new: "if interval >= 0 {",
+		test: "TestOverlappingPausesCauseNoFailure", in: "membership",
+	},
+	{
+		what: "a port that never accepted a stream proves a crash", file: "swim/witness.go",
+		old:  "!n.streams.unproven.has(member) && n.isWitnessOf(member)",
+		new:  "n.isWitnessOf(member)",
+		test: "TestRefusedPortAndStallCauseNoFailure", in: "membership",
+	},
+	{
+		what: "push/pulls after an absence contain unconfirmed members", file: "swim/absence.go",
+		old: "if !n.IsUnconfirmed(m.Info.Name) {", new: "if true {",
+		test: "TestStateAfterAStallHasConfirmedMembersOnly",
+	},
+	{
+		what: "a reconnect merges without identifying the peer", file: "swim/identify.go",
+		old: "if name == \"\" {\n\t\tn.inspect(x, e)", new: "if true {\n\t\tn.sendState(x, e)",
+		test: "TestClusterAtAddressOfRemovedMemberIsNotJoined", in: "membership",
+	},
+	{
+		what: "a push/pull merges without identifying the peer", file: "swim/identify.go",
+		old: "if n.hasFreshAck() &&", new: "if true || n.hasFreshAck() &&",
+		test: "TestNoContactMergesWithAnotherCluster", in: "membership",
+	},
+	{
+		what: "queries for named members are gossiped", file: "eventbus/direct.go",
+		old: "\t\tdirect = true\n", new: "",
+		test: "TestDirectQueriesAreNotGossipedAndKeepClocksTogether", in: "membership",
+	},
+	{
+		what: "direct queries are not repeated", file: "eventbus/direct.go",
+		old: "if len(awaited) > 0 &&", new: "if len(awaited) < 0 &&",
+		test: "TestDirectQueryArrivesDespiteLossOrABrokenLink", in: "membership",
+	},
+	{
+		what: "replies to a member that is not known yet are dropped", file: "eventbus/held.go",
+		old: "len(q.held) >= q.cfg.HeldMax", new: "len(q.held) >= 0",
+		test: "TestResponseWaitsUntilItsSenderIsAMember", in: "membership",
+	},
+	{
+		what: "the relay budget has no limit", file: "membership/relaybudget.go",
+		old: "b.spentUntil-at < int64(relayBurst)", new: "true",
+		test: "TestFastBroadcastsAreNotRelayedByOtherImplementations",
 	},
 }

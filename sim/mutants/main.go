@@ -7,6 +7,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -25,9 +26,13 @@ type mutant struct {
 	file     string
 	old, new string // old occurs once in file, within one function
 	also     []edit // further changes, for a bug that several parts of the code prevent
-	// test is a unit test in the folder of file, for a bug that the trials do not reach.
+	// test is a unit test that finds the bug. The trials run only for a bug without one.
 	test string
+	in   string // folder of test; default: that of file
 }
+
+// testFolder returns the folder of the unit test, relative to the root of the project.
+func (m *mutant) testFolder() string { return cmp.Or(m.in, path.Dir(m.file)) }
 
 // edit replaces a text in a source file, like the fields of mutant.
 type edit struct{ file, old, new string }
@@ -133,7 +138,7 @@ func (b *bugs) trials(ctx context.Context, number int) (found string, err error)
 
 // unitTest runs the unit test of m with the planted bug. It returns its name if it fails.
 func (b *bugs) unitTest(ctx context.Context, number int, m *mutant) (found string, err error) {
-	test := exec.CommandContext(ctx, "go", "test", "-vet=off", "-overlay", b.overlay, "-run", "^"+m.test+"$", "./"+path.Dir(m.file))
+	test := exec.CommandContext(ctx, "go", "test", "-vet=off", "-overlay", b.overlay, "-run", "^"+m.test+"$", "./"+m.testFolder())
 	test.Env = append(os.Environ(), fmt.Sprint(bugVariable, "=", number))
 	out, err := test.CombinedOutput()
 	switch {
