@@ -70,6 +70,7 @@ var mutants = []mutant{
 	{
 		what: "the event clock does not follow that of a peer", file: "membership/clocks.go",
 		old: "{\"event\", event, peer.event,", new: "{\"event\", event, 0,",
+		test: "TestClusterFollowsClocksOfHashiCorpSerf",
 	},
 	{
 		what: "new tags of a quick return are not delivered", file: "eventbus/coalesce.go",
@@ -144,8 +145,9 @@ var mutants = []mutant{
 	},
 	{
 		what: "queries end after half of their time", file: "eventbus/query.go",
-		old: "m.Timeout = defaultQueryTimeout(q.cfg.GossipInterval, q.cfg.TimeoutMult, countAlive(members))",
-		new: "m.Timeout = defaultQueryTimeout(q.cfg.GossipInterval, q.cfg.TimeoutMult, countAlive(members)) / 2",
+		old:  "m.Timeout = defaultQueryTimeout(q.cfg.GossipInterval, q.cfg.TimeoutMult, countAlive(members))",
+		new:  "m.Timeout = defaultQueryTimeout(q.cfg.GossipInterval, q.cfg.TimeoutMult, countAlive(members)) / 2",
+		test: "TestQueryMessageHasAllParameters",
 	},
 	{
 		what: "a member responds twice to a query", file: "eventbus/receive.go",
@@ -222,7 +224,7 @@ var mutants = []mutant{
 	{
 		what: "a coalesced event is delivered after its replacement", file: "eventbus/coalesce_user.go",
 		old: "case e.LTime < c.latest[NameKey(&e).Hash]:", new: "case false:",
-		test: "TestReplacedEventIsNotDeliveredLast", in: "membership",
+		test: "TestReplacedEventIsNotDeliveredAfterARestart", in: "membership",
 	},
 	{
 		what: "a verdict does not wait for checks of the local member", file: "swim/suspectcheck.go",
@@ -233,7 +235,7 @@ var mutants = []mutant{
 		what: "a port that never accepted a stream proves a crash", file: "swim/witness.go",
 		old:  "!n.streams.unproven.has(member) && n.isWitnessOf(member)",
 		new:  "n.isWitnessOf(member)",
-		test: "TestRefusedPortAndStallCauseNoFailure", in: "membership",
+		test: "TestRefusalsOfAnUnprovenPortCauseNoFailure", in: "membership",
 	},
 	{
 		what: "push/pulls after an absence contain unconfirmed members", file: "swim/absence.go",
@@ -263,7 +265,7 @@ var mutants = []mutant{
 	{
 		what: "replies to a member that is not known yet are dropped", file: "eventbus/held.go",
 		old: "len(q.held) >= q.cfg.HeldMax", new: "len(q.held) >= 0",
-		test: "TestResponseWaitsUntilItsSenderIsAMember", in: "membership",
+		test: "TestQueryDirectlyAfterJoinReachesAll", in: "membership",
 	},
 	{
 		what: "the relay budget has no limit", file: "membership/relaybudget.go",
