@@ -202,7 +202,7 @@ doctor: ## test serf doctor with real faults of hosts and networks (root)
 	@$(MAKE) --no-print-directory lab AT_ONCE=8 LAB='^doctor-'
 
 # Short scenarios for CI, which need little processor time.
-QUICK := kill|stop-12|partition-2-3|disk-full|descriptors|wrong-key|new-address|new-address-at-once|new-lease|suspended|renumbered
+QUICK := kill|stop-12|partition-2-3|disk-full|descriptors|wrong-key|new-address|new-address-at-once|new-lease|suspended|renumbered|outage|restart-events|reused-address|refused-port|overlapping-pauses
 lab-quick: ## run the shortest scenarios of make lab
 	@$(MAKE) --no-print-directory lab AT_ONCE=4 LAB='^($(QUICK))$$$$'
 

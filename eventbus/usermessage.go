@@ -44,7 +44,7 @@ func predecessorOf(m *UserMessage) Predecessor {
 
 func (p Predecessor) is(k EventKey) bool { return p == Predecessor{k.LTime, uint16(k.Hash)} }
 
-var userFields = []string{"LTime", "Name", "Payload", "CC", "A"}
+var userFields = []string{"LTime", "Name", "Payload", "CC", "", "A"}
 
 // AppendUser appends m with its type byte:
 //
@@ -79,7 +79,7 @@ func DecodeUser(b []byte) (UserMessage, error) {
 			m.Payload = d.Bytes()
 		case 3:
 			m.Coalesce = d.Bool()
-		case 4:
+		case 5:
 			m.After = d.Uint64()
 		}
 	}

@@ -30,8 +30,8 @@ var timesOfDay = []string{
 	"agent/httpapi/history.go: e.Deadline.UTC",                    // printed
 	"agent/httpapi/history.go: now.UTC",                           // printed
 	"agent/httpapi/history.go: time.Now().UTC",                    // printed
-	"agent/httpapi/listing.go: e.since.UTC",                         // printed
-	"agent/httpapi/listing.go: e.since.UTC().Truncate",              // printed
+	"agent/httpapi/listing.go: e.since.UTC",                       // printed
+	"agent/httpapi/listing.go: e.since.UTC().Truncate",            // printed
 	"agent/httpapi/stream.go: s.started.UTC",                      // printed
 	"agent/httpapi/stream.go: time.Now().UTC",                     // printed
 	"agent/rpc/tls.go: a.ModTime",                                 // compared for equality

@@ -161,7 +161,7 @@ func (n *Node) hasRoomForPing() bool { return len(n.pings.own)+len(n.pings.check
 
 // startCheck starts a check that lasts for the given time at most. With stream, the member is
 // pinged over a stream immediately, to see whether its host refuses connections.
-func (n *Node) startCheck(member uint32, info *Info, p purpose, lasts int64, stream bool) {
+func (n *Node) startCheck(member uint32, info *Info, p purpose, lasts int64, stream bool) *openCheck {
 	q := n.addCheck(member, info, p, lasts)
 	n.timers.move(q.timer, n.now+lasts/2)
 	q.late = false
@@ -169,6 +169,7 @@ func (n *Node) startCheck(member uint32, info *Info, p purpose, lasts int64, str
 	if stream {
 		n.pingOverStream(&q.check, nil)
 	}
+	return q
 }
 
 // addCheck adds a check that sends nothing, and only delays the next call of p.conclude.

@@ -7,7 +7,7 @@ import (
 	"serf/swim/msgpack"
 )
 
-var pingFields = []string{"SeqNo", "Node", "SourceAddr", "SourcePort", "SourceNode", "Digest"}
+var pingFields = []string{"SeqNo", "Node", "SourceAddr", "SourcePort", "SourceNode", "", "Digest"}
 
 // AppendPing appends m, starting with its type byte:
 //
@@ -74,7 +74,7 @@ func decodeAnyPing(b []byte) (Ping, error) {
 			m.Source = withPort(m.Source, d.Uint16())
 		case 4:
 			m.SourceNode = d.Bytes()
-		case 5:
+		case 6:
 			m.Digest = d.Bytes()
 		}
 	}
@@ -168,7 +168,7 @@ func appendSource(dst []byte, addr netip.AddrPort, node []byte) []byte {
 }
 
 var (
-	ackFields  = []string{"SeqNo", "Payload", "Digest"}
+	ackFields  = []string{"SeqNo", "Payload", "", "Digest"}
 	nackFields = []string{"SeqNo"}
 )
 
@@ -200,7 +200,7 @@ func decodeAnyAck(b []byte) (Ack, error) {
 			m.Sequence = d.Uint32()
 		case 1:
 			m.Payload = d.Bytes()
-		case 2:
+		case 3:
 			m.Digest = d.Bytes()
 		}
 	}

@@ -391,3 +391,13 @@ func unhex(s string) []byte {
 	}
 	return b
 }
+
+// HashiCorp Serf skips additional elements of the array form, whatever they are.
+func TestAdditionalArrayElementsAreNotExtensions(t *testing.T) {
+	if m, err := DecodePing([]byte("\x00\x97\x07\xa1n\xc0\x00\xa0\x01\x02")); err != nil || m.Sequence != 7 || m.Digest != nil {
+		t.Errorf("%+v, %v", m, err)
+	}
+	if m, err := DecodeAck([]byte("\x02\x94\x07\xc0\xa1x\xa1y")); err != nil || m.Sequence != 7 || m.Digest != nil {
+		t.Errorf("%+v, %v", m, err)
+	}
+}

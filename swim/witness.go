@@ -84,7 +84,8 @@ func (n *Node) testStream() {
 	member := witnessed[i]
 	n.streams.untested.remove(member)
 	n.stats.StreamTests++
-	n.startCheck(member, n.infoOf(member), streamTest{}, int64(n.cfg.ProbeInterval), true)
+	q := n.startCheck(member, n.infoOf(member), streamTest{}, int64(n.cfg.ProbeInterval), true)
+	q.late = true // helpers cannot test the port
 }
 
 // streamTest is a check that only updates the streamHistory.

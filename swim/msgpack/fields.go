@@ -31,7 +31,7 @@ type Fields struct {
 func NewFields(b []byte) Fields { return Fields{R: NewReader(b), Field: -1} }
 
 // Begin reads the header of the next structure. names are its fields in the order of the array
-// form.
+// form. Names after an empty one are extensions, which only the map form can have.
 func (f *Fields) Begin(names []string) {
 	if f.fault != nil {
 		return
@@ -58,7 +58,9 @@ func (f *Fields) More() bool {
 	for f.fault == nil && f.left > 0 {
 		f.left--
 		if !f.isMap {
-			f.Field++
+			if f.Field++; f.Field < len(f.names) && f.names[f.Field] == "" {
+				f.Field = len(f.names)
+			}
 		} else if !f.key() {
 			return false
 		}
@@ -80,7 +82,7 @@ func (f *Fields) key() bool {
 		return false
 	}
 	for i, name := range f.names {
-		if name == string(key) {
+		if name == string(key) && name != "" {
 			f.Field = i
 			break
 		}

@@ -44,6 +44,7 @@ type (
 		SourceAddr []byte `codec:",omitempty"`
 		SourcePort uint16 `codec:",omitempty"`
 		SourceNode string `codec:",omitempty"`
+		Digest     []byte `codec:",omitempty"` // an extension of this project
 	}
 	indirectPing struct {
 		SeqNo      uint32

@@ -52,6 +52,7 @@ type (
 		Name    string
 		Payload []byte
 		CC      bool
+		A       uint64 `codec:",omitempty"` // an extension of this project
 	}
 	query struct {
 		LTime       uint64

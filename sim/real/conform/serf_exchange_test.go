@@ -209,10 +209,10 @@ var eventChecks = []check{
 	}},
 	{"9.2", "too-old-events-are-dropped", "cur > n and LTime < cur - n: too old", func(t *trial) {
 		a, p := t.cluster()
-		p.send(a, user(serfUserEvent, userEvent{LTime: 10000, Name: "new"}))
-		a.awaitLTime("event_time", 10001)
+		p.send(a, user(serfUserEvent, userEvent{LTime: 20000, Name: "new"}))
+		a.awaitLTime("event_time", 20001)
 		p.send(a, user(serfUserEvent, userEvent{LTime: 3, Name: "ancient"}))
-		p.send(a, user(serfUserEvent, userEvent{LTime: 10001, Name: "after"}))
+		p.send(a, user(serfUserEvent, userEvent{LTime: 20001, Name: "after"}))
 		a.awaitOutput("Received event: user-event: after")
 		t.equal("deliveries", a.deliveries("user-event: ancient"), 0)
 	}},

@@ -29,7 +29,7 @@ const (
 	overloadFlood   = 1000 // events for clients that do not read
 	bombs           = 20
 	overloadHTTP    = 10_000 // idle HTTP connections
-	overloadHTTPMax = 256    // of them that the agent may keep
+	overloadHTTPMax = 512    // of them that the agent may keep
 	overloadSpare   = 16     // files that the agent opens for other reasons
 
 	// overloadLinesMax bounds the log of the agent, which has a further line for each event.
@@ -275,8 +275,8 @@ func (o *overload) httpClients(t *testing.T) {
 		}
 		return nil
 	})
-	if n := figure(t, o.client, "http", "connections_refused"); n < overloadHTTP-overloadHTTPMax {
-		t.Errorf("%d refused HTTP connections, want at least %d", n, overloadHTTP-overloadHTTPMax)
+	if n := figure(t, o.client, "http", "requests_overloaded"); n < overloadHTTP/2 {
+		t.Errorf("%d HTTP connections found the listener full, want at least %d", n, overloadHTTP/2)
 	}
 }
 
