@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
 	"sync"
@@ -262,12 +263,15 @@ func joinFailure(f membership.JoinFailure, label string) error {
 
 // joinHint returns a probable cause in parentheses, or "".
 func joinHint(f membership.JoinFailure, label string) string {
+	var op *net.OpError
 	switch {
+	case errors.As(f.Err, &op) && op.Op == "dial":
+		return ""
 	case errors.Is(f.Err, envelope.ErrNoKey) && label != "": // Debian's serf replies like this
 		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or another key)", describeLabel(label))
 	case errors.Is(f.Err, envelope.ErrNoKey):
 		return " (key mismatch?)"
-	case errors.Is(f.Err, os.ErrDeadlineExceeded): // only after the connection was established
+	case errors.Is(f.Err, os.ErrDeadlineExceeded):
 		return " (connected, but no response: the agent may be hung, or large packets are dropped; check the MTU)"
 	case errors.Is(f.Err, swim.ErrIncompatible):
 		return " (the peer gossips, but does not speak versions 2 to 5 of the Serf protocol; it possibly uses memberlist without Serf)"

@@ -271,7 +271,8 @@ func (q *Queries) start(now time.Time, p *QueryParams, members []*Member, rng *r
 	if route {
 		s.To, awaited, c.direct = q.route(now, c, p, &selected)
 	}
-	if shared, ok := q.sharedTime(now); c.direct && ok {
+	// Members apply changes of the primary key in the order of their times.
+	if shared, ok := q.sharedTime(now); c.direct && ok && p.Name != QueryUseKey {
 		m.LTime, m.ID = shared, q.newID(shared, rng)
 	} else {
 		q.clock.Increment()

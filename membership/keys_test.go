@@ -119,6 +119,17 @@ func TestConcurrentUseKeyLeavesOnePrimaryKey(t *testing.T) {
 	}
 }
 
+func TestUseKeyInQuickSuccession(t *testing.T) {
+	w := newWorld(t, 1, 3, withKeys(3))
+	w.joinAll()
+	for i := range 20 {
+		use := func(c *Cluster, now time.Time) error { return c.UseKey(now, 1, key(i%3), 0) }
+		if d := w.hosts[0].runKeyOperation(use); d.Err != nil {
+			t.Fatalf("change %d: %v", i, d.Err)
+		}
+	}
+}
+
 func TestKeyOperationsWithoutEncryptionFail(t *testing.T) {
 	w := newWorld(t, 53, 2)
 	w.joinAll()

@@ -51,6 +51,11 @@ func (c Config) unusedKeys() (warnings []string) {
 			}
 		}
 	}
+	for _, h := range c.EventHandlers {
+		if text := strings.TrimSpace(h); text == "" || strings.Index(text, "=") == len(text)-1 {
+			warnings = append(warnings, fmt.Sprintf("'event_handlers' has %q, which names no script; add one, or remove the entry", h))
+		}
+	}
 	if c.MsgpackUseNewTimeFormat {
 		warnings = append(warnings, "'msgpackusenewtimeformat' has no effect, because no message contains a time; remove it")
 	}

@@ -78,6 +78,7 @@ const equalPushPullShare = 1.0 / 32
 func (p *Params) streamLoad(ctx context.Context, found *idleResult, s scale) (float64, error) {
 	calm := *p
 	calm.Loss, calm.Faults, calm.For, calm.noDigests = 0, nil, p.pushPullRound(), true
+	calm.part(p.phase.to, p.phase.to)
 	w, err := calm.world(ctx)
 	if err != nil {
 		return 0, err
