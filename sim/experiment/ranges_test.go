@@ -37,9 +37,15 @@ func TestRangesHaveTheValuesOfEachKind(t *testing.T) {
 		if expected == nil {
 			t.Fatalf("ranges.txt has no %v: run make sim-ranges", kind)
 		}
-		measured, violation, err := runCheckup(kind, 1)
-		if err != nil || violation != nil {
-			t.Errorf("%v: violation %v, error %v", kind, violation, err)
+		measured := make(map[string]float64)
+		for seed := range uint64(2) { // one run in a hundred is outside a range
+			values, violation, err := runCheckup(kind, 1+seed)
+			if err != nil || violation != nil {
+				t.Errorf("%v: violation %v, error %v", kind, violation, err)
+			}
+			for name, v := range values {
+				measured[name] += v
+			}
 		}
 		for name, ref := range expected.values {
 			if ref.low > 0 && measured[name] == 0 {
