@@ -61,7 +61,12 @@ func (m *member) start(extra ...string) {
 func (m *member) spawn(extra ...string) {
 	m.process = &process.Agent{Path: m.path, Node: m.name, Bind: m.gossipAddr(), RPC: m.rpcAddr(), OnLine: m.readLine}
 	m.process.Wrapper = append([]string{"ip", "netns", "exec", m.host.agentNamespace()}, m.wrapper...)
-	m.process.Args = append([]string{"agent", "-node=" + m.name, "-bind=" + m.gossipAddr(), "-rpc-addr=" + m.rpcAddr(), "-log-level=debug"}, m.args...)
+	// A repeated flag would cause a warning.
+	defaults := slices.DeleteFunc([]string{"agent", "-node=" + m.name, "-bind=" + m.gossipAddr(), "-rpc-addr=" + m.rpcAddr(), "-log-level=debug"}, func(arg string) bool {
+		name, _, _ := strings.Cut(arg, "=")
+		return slices.ContainsFunc(m.args, func(own string) bool { return strings.HasPrefix(own, name+"=") })
+	})
+	m.process.Args = append(defaults, m.args...)
 	m.process.Prepare = func(cmd *exec.Cmd) { cmd.Dir = m.lab.dir }
 	m.lab.must(m.process.Start(extra...))
 	m.setDown(false)
