@@ -106,6 +106,14 @@ func TestInvalidPatternIsReported(t *testing.T) {
 	}
 }
 
+func TestAckIsSentOnlyOnRequest(t *testing.T) {
+	m := received()
+	m.Flags = 0
+	if r := receive(t, newQueries(t), m); !r.Deliver || r.Ack.Message != nil {
+		t.Errorf("got %+v", r)
+	}
+}
+
 func TestAckIsSentDirectlyAndOverRelays(t *testing.T) {
 	q := newQueries(t)
 	m := received()

@@ -137,7 +137,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "all queries are acked", file: "eventbus/receive.go",
-		old: "if m.Flags&FlagAck != 0 {", new: "if m.Flags|FlagAck != 0 {",
+		old: "if m.Flags&FlagAck != 0 {", new: "if m.Flags|FlagAck != 0 {", test: "TestAckIsSentOnlyOnRequest",
 	},
 	{
 		what: "a query does not end when all have replied", file: "eventbus/collect.go",

@@ -58,11 +58,19 @@ var probeChecks = []check{
 	{"13.3", "no-ack-brings-a-stream-ping", "after the timeout a ping over a stream with the same sequence number", func(t *trial) {
 		_, p := t.cluster()
 		p.setSilent(true, false)
-		r := p.awaitStream("a ping", isStream(typePing))
-		q := decodeAs[ping](r.body)
-		t.equal("Node", q.Node, p.name)
-		p.await("the packet ping of the same probe", func(m received) bool {
-			return m.kind == typePing && decodeAs[ping](m.body).SeqNo == q.SeqNo
+		// An agent may also ping over a stream for other reasons, such as a test of the port.
+		probes := map[uint32]bool{}
+		p.awaitStream("two pings with the numbers of packet pings", func(r streamRequest) bool {
+			if !isStream(typePing)(r) {
+				return false
+			}
+			q := decodeAs[ping](r.body)
+			for _, m := range p.since(0) {
+				if m.kind == typePing && decodeAs[ping](m.body).SeqNo == q.SeqNo && q.Node == p.name {
+					probes[q.SeqNo] = true
+				}
+			}
+			return len(probes) >= 2
 		})
 	}},
 	{"13.3", "a-stream-ack-saves-the-member", "the stream ping succeeded: the node stays as it is", func(t *trial) {
