@@ -69,6 +69,18 @@ func TestJoinReportsUnreachableTargets(t *testing.T) {
 	}
 }
 
+func TestSilentTargetsDelayJoinOnlyBriefly(t *testing.T) {
+	w := newWorld(t, 2, 3)
+	joiner, seed, silent := w.hosts[0], w.hosts[1], w.hosts[2]
+	w.silent = silent
+	targets := append(slices.Repeat([]JoinTarget{{Addr: silent.addr}}, 40), JoinTarget{Addr: seed.addr})
+	joiner.do(func(c *Cluster, now time.Time) error { return c.Join(now, 1, targets, false) })
+	w.waitFor(3*time.Second, "the seed is a member", func() bool { return joiner.status(seed) == "alive" })
+	if d := joiner.wait(1); d.Joined != 1 || len(d.Failures) != 40 {
+		t.Errorf("joined %d with %d failures, want 1 and 40", d.Joined, len(d.Failures))
+	}
+}
+
 func TestLeaveIsSeenAsLeft(t *testing.T) {
 	w := newWorld(t, 3, 4)
 	w.joinAll()

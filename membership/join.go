@@ -7,6 +7,13 @@ import (
 	"serf/swim"
 )
 
+// Targets that do not respond must not delay those after them. So a Join contacts JoinDialsMax more
+// targets concurrently after each joinStep, up to joinStepsMax times as many.
+const (
+	joinStep     = time.Second
+	joinStepsMax = 8
+)
+
 // joinState holds the Join commands in progress.
 type joinState struct {
 	running  []*joinCommand
@@ -23,6 +30,7 @@ type joinCommand struct {
 	token     Token
 	targets   []JoinTarget
 	errs      []error // by target
+	start     int64
 	next      int
 	pending   int
 	joined    int
@@ -36,7 +44,7 @@ type joinDial struct {
 	target   int
 }
 
-// Join exchanges member lists with the members at the targets, up to JoinDialsMax concurrently.
+// Join exchanges member lists with the members at the targets, at first JoinDialsMax concurrently.
 // Done contains the number of targets that responded; its Err is ErrJoinFailed if there were none.
 // With ignoreOld, user events from before the join are not delivered.
 //
@@ -52,6 +60,7 @@ func (c *Cluster) Join(now time.Time, token Token, targets []JoinTarget, ignoreO
 		token:     token,
 		targets:   slices.Clone(targets),
 		errs:      make([]error, len(targets)),
+		start:     c.at(now),
 		ignoreOld: ignoreOld,
 	})
 	c.dialJoins(now)
@@ -63,7 +72,8 @@ func (c *Cluster) Join(now time.Time, token Token, targets []JoinTarget, ignoreO
 func (c *Cluster) dialJoins(now time.Time) {
 	c.joins.dialAt = never
 	for _, j := range c.joins.running {
-		for j.next < len(j.targets) && j.pending < c.cfg.JoinDialsMax {
+		steps := min(1+(c.at(now)-j.start)/int64(joinStep), joinStepsMax)
+		for j.next < len(j.targets) && j.pending < int(steps)*c.cfg.JoinDialsMax {
 			i := j.next
 			j.next++
 			x, err := c.node.Join(now, j.targets[i].Addr, j.targets[i].Name)
@@ -73,6 +83,9 @@ func (c *Cluster) dialJoins(now time.Time) {
 			}
 			j.pending++
 			c.joins.dials = append(c.joins.dials, joinDial{x, j, i})
+		}
+		if j.next < len(j.targets) && steps < joinStepsMax {
+			c.joins.dialAt = min(c.joins.dialAt, j.start+steps*int64(joinStep))
 		}
 	}
 	c.drainSwim(now)
