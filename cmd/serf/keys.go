@@ -87,7 +87,7 @@ func (p *program) keys(c *cli.Context) error {
 		return err
 	}
 	if k.json {
-		return writeJSON(p.stdout, keyFields(action.flag, result))
+		return writeJSON(p.stdout, k.fields(action.flag, result))
 	}
 	if action.flag == "list" {
 		fmt.Fprintf(p.stdout, "\n%s\n", columns(keyRows(result)))
@@ -158,16 +158,19 @@ type keyRun struct {
 	client  *rpc.Client
 	ctx     context.Context
 	json    bool
-	repeats int // how often an operation is repeated if members do not respond
+	repeats int      // how often an operation is repeated if members do not respond
+	missed  []string // failed members, which are not asked
 }
 
-// warnOfFailedMembers names the members whose keys the agent cannot check, if there is a terminal.
+// warnOfFailedMembers names the members that a change does not reach, on a terminal or in the JSON
+// result. Otherwise the command sends only the requests that the one of HashiCorp Serf sends.
 func (k *keyRun) warnOfFailedMembers() {
-	if !k.program.interactive() {
+	if !k.program.interactive() && !k.json {
 		return
 	}
-	if names, err := k.failedMembers(); err == nil && len(names) > 0 {
-		k.program.progress("warning: failed members miss this change and may be locked out: " + strings.Join(names, ", "))
+	k.missed, _ = k.failedMembers() // the change reports an error of the connection
+	if len(k.missed) > 0 {
+		k.program.progress("warning: failed members miss this change and may be locked out: " + strings.Join(k.missed, ", "))
 	}
 }
 
@@ -216,12 +219,12 @@ func (k *keyRun) failed(a keyAction, result rpc.KeyResult, err error) error {
 			silent, result.NumNodes))
 	}
 	e := failure("\n%s: %v", a.failed, err).(exit)
-	e.fields = keyFields(a.flag, result)
+	e.fields = k.fields(a.flag, result)
 	return e
 }
 
-// keyFields returns the JSON fields of a result.
-func keyFields(action string, r rpc.KeyResult) map[string]any {
+// fields returns the JSON fields of a result.
+func (k *keyRun) fields(action string, r rpc.KeyResult) map[string]any {
 	fields := map[string]any{
 		"action": action, "nodes": r.NumNodes, "responses": r.NumResp, "failures": r.NumErr, "messages": r.Messages,
 	}
@@ -230,6 +233,9 @@ func keyFields(action string, r rpc.KeyResult) map[string]any {
 	}
 	if action == "list" && r.Keys != nil {
 		fields["keys"] = r.Keys
+	}
+	if len(k.missed) > 0 {
+		fields["failed"] = k.missed
 	}
 	if len(r.PrimaryKeys) > 0 {
 		fields["primary_keys"] = r.PrimaryKeys
