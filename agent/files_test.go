@@ -116,7 +116,7 @@ func TestTagsFileEncodings(t *testing.T) {
 func TestInvalidTagsFilePreventsStart(t *testing.T) {
 	tests := []struct{ content, want string }{
 		{"{", "Failed to decode tags file: unexpected end of JSON input"},
-		{"{\"city\": \"K\xf6ln\"}", "Failed to decode tags file: line 1, column 12: the byte 0xf6, which is not valid in UTF-8"},
+		{"city=K\xf6ln", "Failed to decode tags file: line 1, column 7: the byte 0xf6, which is not valid in UTF-8"},
 		{strings.Repeat(" ", tagsFileBytesMax+1), "Failed to read tags file: "},
 	}
 	for _, test := range tests {

@@ -99,8 +99,8 @@ type Config struct {
 	MembersMax int
 	// IntentsMax is the maximum number of stored intents about unknown members.
 	IntentsMax int
-	// JoinDialsMax is the number of targets that one Join contacts concurrently in its first second.
-	// While they do not respond, it contacts as many more each second, up to eight times as many.
+	// JoinDialsMax is the number of targets that one Join contacts concurrently at first. While
+	// they do not respond, it contacts as many more each second, up to eight times as many.
 	JoinDialsMax int
 	// CommandsMax is the maximum number of commands in progress.
 	CommandsMax int

@@ -17,7 +17,7 @@ import (
 // value; null sets nothing. One error contains all problems. They have the texts of HashiCorp Serf,
 // because scripts and people search for them.
 func decode(content []byte) (Layer, error) {
-	content, err := file.DecodeText(content)
+	content, err := file.DecodeJSON(content)
 	if err != nil {
 		return nil, err
 	}
@@ -180,6 +180,8 @@ func (d *decoder) number(k key, v any) {
 	switch {
 	case !ok:
 		d.mismatch(k.name, "int", v)
+	case f > math.MaxInt32 && f < math.MaxInt64 && (strings.HasPrefix(k.name, "query_") || k.name == "retry_max_attempts"):
+		d.layer[k.name] = math.MaxInt32 // a way to write "no limit"
 	case math.Abs(f) > math.MaxInt32:
 		d.problem("'%s' is out of range: %v", k.name, f)
 	default:

@@ -20,7 +20,7 @@ import (
 // "problem; remedy". None quotes a secret. Call it after Secrets.Fill.
 func (c Config) InputWarnings() []string {
 	return unique(slices.Concat(c.Ignored, c.unusedKeys(), c.textMistakes(), c.tagMistakes(),
-		joinMistakes("start_join", c.StartJoin), joinMistakes("retry_join", c.RetryJoin), c.hostMistakes()))
+		joinMistakes("start_join", c.StartJoin), joinMistakes("retry_join", c.RetryJoin), c.hostMistakes(), c.tokenMistakes()))
 }
 
 // unusedKeys returns warnings about settings of features that are not enabled.
@@ -199,4 +199,22 @@ func (c Config) hostMistakes() (warnings []string) {
 		}
 	}
 	return firstWarnings(warnings)
+}
+
+// tokenMistakes returns a warning if the tokens file has only comments and empty lines.
+func (c Config) tokenMistakes() []string {
+	// A pipe could not be read again. The start reports the errors of the file.
+	if info, err := os.Stat(c.AuthTokensFile); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	text, err := file.ReadText(c.AuthTokensFile, FileBytesMax)
+	if err != nil {
+		return nil
+	}
+	for line := range strings.Lines(string(text)) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			return nil
+		}
+	}
+	return []string{keyNamed("auth_tokens_file").displayName() + " has no token yet; add a line of the form ROLE NAME TOKEN"}
 }

@@ -65,7 +65,7 @@ func TestIgnoredTextOfFilesCausesWarnings(t *testing.T) {
 		input{files: map[string]string{"d/serf.json.example": ""}},
 		input{files: map[string]string{"d/config": ""}, want: "config, because"},
 		input{files: map[string]string{"d/sub/a.json": "{}"}, want: "subdirectories are not read"},
-		input{files: map[string]string{"d/gossip.key": "", "d/a.json.example": "", "d/tokens.conf": "", "d/.a.yaml": "",
+		input{files: map[string]string{"d/gossip.key": "", "d/a.json.example": "", "d/tokens.conf": "read ci hunter2", "d/.a.yaml": "",
 			"d/a.json": `{"auth_tokens_file": "d/tokens.conf"}`}},
 		input{files: map[string]string{"tags": `{"a": "1", "a": "2 "}`}, flags: Layer{"tags_file": "tags"}, want: `"a" is repeated`},
 		input{files: map[string]string{"token": "# ci\nhunter2\n"}, flags: Layer{"rpc_auth_file": "token"}, want: "has several lines"},
@@ -102,6 +102,19 @@ func TestValuesWithoutEffectCauseWarnings(t *testing.T) {
 		inFile(`{"http_addr": ":1", "http_hosts": ["serf.example.com:7380"]}`, `only the host name is compared; write "serf.example.com"`),
 		inFile(`{"http_addr": ":1", "http_hosts": ["https://a.example/"]}`, `write "a.example"`),
 		inFile(`{"http_addr": ":1", "http_hosts": ["*.example.com", "A.example", "*"]}`, ""),
+	)
+}
+
+func TestImpossibleValuesGetTheirDefaults(t *testing.T) {
+	checkInputs(t,
+		inFile(`{"reconnect_timeout": "-1s"}`, `ignoring the value "-1s" of 'reconnect_timeout' (-reconnect-timeout), because it is negative`),
+		inFile(`{"retry_join": ["a"], "retry_max_attempts": -1}`, "write 0 for no limit"),
+		inFile(`{"statsd_addr": "127.0.0.1"}`, "write HOST:8125"),
+		inFile(`{"query_size_limit": 1e12}`, ""),
+		inFile("{\"role\": \"K\xf6ln\"}", "as Windows-1252, because of line 1, column 12: the byte 0xf6"),
+		input{files: map[string]string{"tags": "{\"a\": \"\x80\"}"}, flags: Layer{"tags_file": "tags"}, want: "as Windows-1252"},
+		input{files: map[string]string{"tokens": "# none\n\n"}, flags: Layer{"auth_tokens_file": "tokens"}, want: "has no token yet"},
+		input{files: map[string]string{"tokens": "read ci hunter2\n"}, flags: Layer{"auth_tokens_file": "tokens"}},
 	)
 }
 

@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"reflect"
 	"slices"
 	"time"
+
+	"serf/agent/telemetry"
 )
 
 // intervalMin is the minimum interval between attempts, and the minimum broadcast timeout. With
@@ -28,9 +31,10 @@ func (c *Config) setDefaultNodeName(hostname func() (string, error)) error {
 	return nil
 }
 
-// Normalize replaces values that cannot be used: the role becomes a tag, and short intervals are
-// raised. It returns notices for the operator: first about files that HashiCorp Serf reads
-// differently, then those that HashiCorp Serf also prints, in its order.
+// Normalize replaces values that cannot be used: the role becomes a tag, short intervals are
+// raised, and impossible values with which HashiCorp Serf starts get their defaults. It returns
+// notices for the operator: first about files that HashiCorp Serf reads differently, then those
+// that HashiCorp Serf also prints, in its order.
 func (c *Config) Normalize() []string {
 	var notices []string
 	for _, name := range c.SwitchedOff {
@@ -56,10 +60,43 @@ func (c *Config) Normalize() []string {
 			*d.value = intervalMin
 		}
 	}
+	c.resetImpossible()
 	if c.RejoinAfterLeave && c.SnapshotPath == "" {
 		notices = append(notices, "Warning: 'RejoinAfterLeave' enabled without snapshot file")
 	}
 	return notices
+}
+
+// resetImpossible gives keys their defaults, with a warning in Ignored, if their values can never
+// work but do not keep HashiCorp Serf from starting.
+func (c *Config) resetImpossible() {
+	const negative = "it is negative; write a large value for no limit"
+	const noPort = "it has no port from 1 to 65535; write HOST:8125"
+	defaults := Default()
+	for _, v := range []struct {
+		key          string
+		isImpossible bool
+		reason       string
+	}{
+		{"reconnect_timeout", c.ReconnectTimeout < 0, negative},
+		{"tombstone_timeout", c.TombstoneTimeout < 0, negative},
+		{"query_size_limit", c.QuerySizeLimit < 0, negative},
+		{"query_response_size_limit", c.QueryResponseSizeLimit < 0, negative},
+		{"user_event_size_limit", c.UserEventSizeLimit < 0, "it is negative; write at most 9216"},
+		{"retry_max_attempts", c.RetryMaxAttempts < 0, "it is negative; write 0 for no limit"},
+		{"statsd_addr", telemetry.CheckStatsd(c.StatsdAddr) != nil, noPort},
+		{"statsite_addr", telemetry.CheckStatsite(c.StatsiteAddr) != nil, noPort},
+		{"snapshot_path", c.SnapshotPath == os.DevNull, "it stores nothing; remove it"},
+	} {
+		if !v.isImpossible {
+			continue
+		}
+		k := keyNamed(v.key)
+		value := reflect.ValueOf(k.field(c)).Elem()
+		c.Ignored = append(slices.Clip(c.Ignored),
+			fmt.Sprintf("ignoring the value %q of %s, because %s", fmt.Sprint(value), k.displayName(), v.reason))
+		value.Set(reflect.ValueOf(k.field(&defaults)).Elem())
+	}
 }
 
 // displayName returns the name of k in the configuration file and on the command line.

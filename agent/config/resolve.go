@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -50,78 +51,106 @@ type Resolved struct {
 // The error has a line for each problem.
 func (c Config) Resolve() (Resolved, error) {
 	var r Resolved
-	var errs []error
-	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	iface, err := c.findInterface()
+	errs := slices.Concat(c.checkHandlers(), []error{err, c.checkMDNS()}, r.resolveOutputs(c), r.resolveAddrs(c, iface),
+		r.resolveEncryption(c), r.resolveAccess(c), c.checkRanges())
+	return r, errors.Join(errs...)
+}
 
-	iface, ifaceErr := c.findInterface()
-	errs = append(c.checkHandlers(), ifaceErr, c.checkMDNS())
-	level, err := journal.ParseLevel(c.LogLevel)
-	if err != nil {
-		errs = append(errs, err)
-	}
-	r.LogLevel = level
+// problems collects errors, which may be nil.
+type problems []error
+
+func (p *problems) fail(format string, args ...any) { *p = append(*p, fmt.Errorf(format, args...)) }
+
+// resolveOutputs handles the settings of logs and metrics.
+func (r *Resolved) resolveOutputs(c Config) (errs problems) {
+	var err error
+	r.LogLevel, err = journal.ParseLevel(c.LogLevel)
+	errs = append(errs, err)
 	if c.LogFormat != "text" && c.LogFormat != "json" {
-		fail("Invalid log format: %s. Valid log formats are: [text json]", c.LogFormat)
+		errs.fail("Invalid log format: %s. Valid log formats are: [text json]", c.LogFormat)
 	}
 	if c.EnableSyslog {
 		if r.Facility, err = journal.ParseFacility(c.SyslogFacility); err != nil {
-			fail("Syslog setup failed: %w", err)
+			errs.fail("Syslog setup failed: %w", err)
 		}
 	}
-	errs = append(errs, telemetry.CheckStatsite(c.StatsiteAddr), telemetry.CheckStatsd(c.StatsdAddr))
+	return append(errs, telemetry.CheckStatsite(c.StatsiteAddr), telemetry.CheckStatsd(c.StatsdAddr))
+}
+
+// resolveAddrs handles the addresses for gossip. iface may be nil.
+func (r *Resolved) resolveAddrs(c Config, iface *net.Interface) (errs problems) {
+	var err error
 	r.Bind, err = resolveAddr(c.Bind)
 	switch {
 	case err != nil:
-		fail("Invalid bind address: %w", err)
+		errs.fail("Invalid bind address: %w", err)
 	case iface != nil:
 		r.Bind, r.ByInterface, err = bindInterface(iface, r.Bind)
 		errs = append(errs, err)
 	}
 	if c.Advertise != "" {
 		if r.Advertise, err = resolveAddr(c.Advertise); err != nil {
-			fail("Invalid advertise address: %w", err)
+			errs.fail("Invalid advertise address: %w", err)
 		}
 	}
+	return errs
+}
+
+// resolveEncryption handles the key, the cipher and the cluster label.
+func (r *Resolved) resolveEncryption(c Config) (errs problems) {
+	var err error
 	if c.EncryptKey != "" {
 		if r.Key, err = base64.StdEncoding.DecodeString(c.EncryptKey); err != nil {
 			hint := ""
 			if strings.HasPrefix(c.EncryptKey, "[") {
 				hint = "\nhint: this is a keyring, not a key: name its file with 'keyring_file' (-keyring-file)"
 			}
-			fail("Invalid encryption key: %w%s", err, hint)
+			errs.fail("Invalid encryption key: %w%s", err, hint)
 		}
 	}
 	if r.Cipher, err = envelope.ParseCipher(c.EncryptCipher); err != nil {
-		fail("Invalid encryption cipher: %w", err)
+		errs.fail("Invalid encryption cipher: %w", err)
 	}
 	r.LabelMode, err = c.labelMode()
-	errs = append(errs, err)
+	return append(errs, err)
+}
+
+// resolveAccess handles the rights of clients of RPC and HTTP.
+func (r *Resolved) resolveAccess(c Config) (errs problems) {
+	var err error
 	r.SocketMode, r.SocketUIDs, err = c.socketAccess()
-	errs = append(errs, err, c.checkProfile())
+	errs = append(errs, err)
 	r.HTTPSocketMode, err = parseMode("http_socket_mode", c.HTTPSocketMode)
 	errs = append(errs, err)
 	if c.HTTPAnonymous != "" {
 		if r.HTTPAnonymous, err = auth.ParseRole(c.HTTPAnonymous); err != nil {
-			fail("http_anonymous: %w", err)
+			errs.fail("http_anonymous: %w", err)
 		}
 	}
 	r.RPCAnonymous, err = c.rpcAnonymous()
 	errs = append(errs, err)
 	if c.RPCOtherUsers != "" {
 		if r.RPCOtherUsers, err = auth.ParseRole(c.RPCOtherUsers); err != nil || r.RPCOtherUsers < auth.Read {
-			fail("rpc_other_users: invalid role %q: want read, event or operator", c.RPCOtherUsers)
+			errs.fail("rpc_other_users: invalid role %q: want read, event or operator", c.RPCOtherUsers)
 		}
 	}
+	return errs
+}
+
+// checkRanges checks the settings of the protocol that need no decoding.
+func (c Config) checkRanges() problems {
+	errs := problems{c.checkProfile()}
 	if c.PacketSizeLimit < packetBytesMin || c.PacketSizeLimit > packetBytesMax {
-		fail("invalid packet_size_limit %d: must be between %d and %d", c.PacketSizeLimit, packetBytesMin, packetBytesMax)
+		errs.fail("invalid packet_size_limit %d: must be between %d and %d", c.PacketSizeLimit, packetBytesMin, packetBytesMax)
 	}
 	if c.LeaveTimeout < 0 {
-		fail("Invalid leave timeout: %v must not be negative", c.LeaveTimeout)
+		errs.fail("Invalid leave timeout: %v must not be negative", c.LeaveTimeout)
 	}
 	if c.RestartGrace < 0 {
-		fail("Invalid restart grace: %v must not be negative; use 0 to disable it", c.RestartGrace)
+		errs.fail("Invalid restart grace: %v must not be negative; use 0 to disable it", c.RestartGrace)
 	}
-	return r, errors.Join(errs...)
+	return errs
 }
 
 // labelMode checks the cluster label and returns its mode.

@@ -11,13 +11,13 @@ import (
 	"unicode/utf8"
 )
 
-// EachValue calls f for each value of a JSON object in a text file, see DecodeText. The values must
+// EachValue calls f for each value of a JSON object in a text file, see DecodeJSON. The values must
 // not be objects or arrays. quoted reports whether value was a string; null is an empty string. An
 // error of f ends the loop. If the file contains null, there are no values.
 //
 // Programs that embed a member are 150 KB smaller with it than with json.Unmarshal.
 func EachValue(content []byte, f func(name, value string, quoted bool) error) error {
-	text, err := DecodeText(content)
+	text, err := DecodeJSON(content)
 	if err != nil {
 		return err
 	}

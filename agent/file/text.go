@@ -3,7 +3,9 @@ package file
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -57,6 +59,38 @@ func DecodeText(content []byte) ([]byte, error) {
 		content = bytes.ReplaceAll(content, []byte("\r"), []byte("\n"))
 	}
 	return content, nil
+}
+
+// DecodeJSON is DecodeText for the JSON files of HashiCorp Serf, which starts whatever their
+// encoding is. It reads bytes that are not valid in UTF-8 as Windows-1252, which includes Latin-1,
+// if the file then begins with a JSON value. DecodeText tells whether that was necessary.
+func DecodeJSON(content []byte) ([]byte, error) {
+	text, err := DecodeText(content)
+	if err == nil {
+		return text, nil
+	}
+	text = fromWindows1252(trimMarks(content))
+	if syntax := json.Indent(new(bytes.Buffer), text, "", ""); syntax != nil && !strings.HasSuffix(syntax.Error(), "after top-level value") {
+		return nil, err
+	}
+	return text, nil
+}
+
+// windows1252 has the characters of the bytes 0x80 to 0x9f. The others are as in Unicode.
+const windows1252 = "€\u0081‚ƒ„…†‡ˆ‰Š‹Œ\u008dŽ\u008f\u0090‘’“”•–—˜™š›œ\u009džŸ"
+
+func fromWindows1252(content []byte) (text []byte) {
+	special := []rune(windows1252)
+	for len(content) > 0 {
+		r, size := utf8.DecodeRune(content)
+		if r == utf8.RuneError && size == 1 {
+			if r = rune(content[0]); r < 0xa0 {
+				r = special[r-0x80]
+			}
+		}
+		text, content = utf8.AppendRune(text, r), content[size:]
+	}
+	return text
 }
 
 // trimMarks removes byte order marks. There can be several where files were joined.

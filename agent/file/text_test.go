@@ -53,3 +53,16 @@ func FuzzDecodeText(f *testing.F) {
 		}
 	})
 }
+
+func TestJSONInWindows1252IsRead(t *testing.T) {
+	for content, want := range map[string]string{
+		"{\"a\": \"K\xf6ln \x80\x9f ü\"}": `{"a": "Köln €Ÿ ü"}`,
+		"{} \xfc\x00":                     "{} ü\x00",
+		"{\x00}\x00":                      "", // UTF-16 without a byte order mark
+		"K\xf6ln":                         "",
+	} {
+		if got, err := DecodeJSON([]byte(content)); string(got) != want || (err != nil) != (want == "") {
+			t.Errorf("%q: got %q, %v; want %q", content, got, err, want)
+		}
+	}
+}

@@ -2,7 +2,9 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -49,7 +51,8 @@ func TestTextFilesOfTheAgentCanHaveAnyForm(t *testing.T) {
 		}
 		testutil.WriteFile(t, path, latin1)
 		out, status := validateOutput(t, args...)
-		if status != 1 || !strings.Contains(out, "the byte 0xf6, which is not valid in UTF-8") {
+		isJSON := strings.HasPrefix(latin1, "{") // HashiCorp Serf starts with these
+		if (status == 0) != isJSON || !strings.Contains(out, "the byte 0xf6, which is not valid in UTF-8") {
 			t.Errorf("%s in Latin-1: exit status %d\n%s", tt.flag, status, out)
 		}
 		testutil.CheckFile(t, path, latin1)
@@ -63,7 +66,6 @@ func TestValidateFindsWhatPreventsStart(t *testing.T) {
 		"badTags": `{"a": 1}`, "longTags": `{"a": "` + strings.Repeat("x", 600) + `"}`,
 		"badTokens": "boss ci Zr0mF3n9cX5pQk7vB2sLhT8y", "typo.json": `{"bnd": "127.0.0.1"}`,
 		"array.json": `{"retry_join": "127.0.0.1"}`, "uid.json": `{"rpc_socket_uids": ["bob"]}`,
-		"statsd.json":  `{"statsd_addr": "127.0.0.1"}`,
 		"handler.json": `{"event_handlers": ["member-jion=true"]}`,
 	} {
 		testutil.WriteFile(t, name, content)
@@ -78,10 +80,10 @@ func TestValidateFindsWhatPreventsStart(t *testing.T) {
 		"-rpc-auth-optional", "-rpc-socket-mode=999", "-rpc-tls-cert=empty -rpc-tls-key=empty",
 		"-http-addr=unix:///none/http.sock", "-dns-addr=127.0.0.1:99999",
 		"-discover=a -mdns-disable-ipv4 -mdns-disable-ipv6", "-advertise=127.0.0.1:none",
-		"-packet-size-limit=10", "-user-event-size-limit=99999", "-reconnect-timeout=-1h",
+		"-packet-size-limit=10", "-user-event-size-limit=99999",
 		"-restart-grace=-1s", "-handler-concurrency=99", "-node=" + strings.Repeat("x", 300),
 		"-config-dir=none", "-config-file=typo.json", "-config-file=array.json",
-		"-config-file=uid.json", "-config-file=statsd.json", "-config-file=handler.json",
+		"-config-file=uid.json", "-config-file=handler.json",
 	} {
 		args := strings.Fields(line)
 		out, status := validateOutput(t, args...)
@@ -92,6 +94,17 @@ func TestValidateFindsWhatPreventsStart(t *testing.T) {
 		if status != 1 || reason == "" || !strings.Contains(a.out.String(), reason) {
 			t.Errorf("%.60s: exit status %d, printed\n%s\nbut the start failed with\n%s", line, status, out, a.out)
 		}
+	}
+}
+
+func TestAgentStartsWithImpossibleValuesLikeHashiCorpSerf(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "serf.json")
+	testutil.WriteFile(t, path, `{"reconnect_timeout": "-1s", "tombstone_timeout": "-1s", "query_size_limit": -1,
+		"query_response_size_limit": -1, "user_event_size_limit": -1, "statsd_addr": "127.0.0.1",
+		"statsite_addr": "127.0.0.1:0", "snapshot_path": `+strconv.Quote(os.DevNull)+`}`)
+	out, status := validateOutput(t, "-config-file="+path)
+	if status != 0 || strings.Count(out, "Warning: ignoring the value") != 8 {
+		t.Errorf("exit status %d, want 0 and 8 warnings:\n%s", status, out)
 	}
 }
 
