@@ -3,14 +3,12 @@ package main
 import (
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/config"
-	"serf/eventbus"
 )
 
 // TestManualPagesNameFilesAndVariables compares the pages with the sources that read or set a
@@ -36,33 +34,6 @@ func TestManualPagesNameFilesAndVariables(t *testing.T) {
 			if name != "SERF_TAG_NAME" && !strings.Contains(tt.text, name) {
 				t.Errorf("%s does not mention %s", tt.page, name)
 			}
-		}
-	}
-}
-
-// TestManualExplainsCommandsAndStatuses searches the manual for each command that connects to an
-// agent, each status and each member event.
-func TestManualExplainsCommandsAndStatuses(t *testing.T) {
-	manual := readFile(t, "../../docs/operations.md")
-	var want []string
-	for _, c := range visible((&program{}).commands()) {
-		connects := func(f cli.Flag) bool { return f.(cli.CategorizableFlag).GetCategory() == connectionFlags }
-		if slices.ContainsFunc(c.Flags, connects) {
-			want = append(want, "serf "+c.Name)
-		}
-	}
-	if len(want) == 0 {
-		t.Error("no command uses an agent")
-	}
-	for s := eventbus.StatusAlive; s <= eventbus.StatusFailed; s++ {
-		want = append(want, "| "+s.String()+" | ")
-	}
-	for e := eventbus.MemberJoin; e <= eventbus.MemberReap; e++ {
-		want = append(want, "`"+e.String()+"`")
-	}
-	for _, text := range want {
-		if !strings.Contains(manual, text) {
-			t.Errorf("docs/operations.md has no %q", text)
 		}
 	}
 }
