@@ -67,10 +67,7 @@ install: bin/serf ## install bin/serf with its unit, manual and completions (PRE
 	install -D -m 0644 LICENSE $(SHARE)/doc/serf/copyright
 	install -D -m 0644 $(DIST)/hardening.conf $(SHARE)/doc/serf/examples/hardening.conf
 	install -m 0644 $(DIST)/serf.rules.yml $(DIST)/serf.dashboard.json $(wildcard docs/examples/*) $(SHARE)/doc/serf/examples
-	install -m 0644 $(wildcard $(MANUAL:%=docs/%.md)) $(SHARE)/doc/serf
-
-# The pages of docs/ that an operator needs.
-MANUAL     := operations guarantees troubleshooting differences security
+	install -m 0644 docs/*.md $(SHARE)/doc/serf
 
 uninstall: ## remove what "make install" installed, with the same PREFIX; your configuration stays
 	rm -f $(BIN)/serf $(LIB)/systemd/system/serf.service $(ETC)/serf.json.example \

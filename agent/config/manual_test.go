@@ -12,7 +12,7 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write the table of keys into the manual")
 
 const (
-	manualPath  = "../../docs/operations.md"
+	manualPath  = "../../docs/configuration.md"
 	manualBegin = "| key | flag | default | meaning |\n|---|---|---|---|\n"
 )
 

@@ -147,8 +147,9 @@ State of the agent, such as
 Directory for an RPC socket, such as
 .IR serf.sock .
 .TP
-.I /usr/share/doc/serf/operations.md
-The operator's manual.
+.I /usr/share/doc/serf
+The manual. Start with
+.IR install.md .
 `
 )
 

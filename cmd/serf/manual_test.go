@@ -5,10 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/urfave/cli/v2"
+
+	"serf/sim/testutil"
 )
 
 // libraryTexts are parts of messages that come from the system or the Go library, or are put
@@ -59,6 +62,35 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	}
 }
 
+// developerPages name the flags of other programs, such as go test and serfsim.
+var developerPages = []string{"CONTRIBUTING.md", "architecture.md", "design.md", "protocol.md", "simulation.md"}
+
+// manualPages returns the paths of the README and of all pages in docs.
+func manualPages(t *testing.T) []string {
+	t.Helper()
+	pages, err := filepath.Glob("../../docs/*.md")
+	if err != nil || len(pages) == 0 {
+		t.Fatalf("no pages in docs: %v", err)
+	}
+	return append(pages, "../../README.md")
+}
+
+func TestManualLinksResolve(t *testing.T) {
+	for _, page := range manualPages(t) {
+		testutil.CheckLinks(t, page)
+	}
+}
+
+func TestManualPagesAreShort(t *testing.T) {
+	const wordsMax = 3000
+	tableRow := regexp.MustCompile(`(?m)^\|.*`)
+	for _, page := range manualPages(t) {
+		if n := len(strings.Fields(tableRow.ReplaceAllString(readFile(t, page), ""))); n > wordsMax {
+			t.Errorf("%s has %d words besides its tables, want at most %d: shorten or split it", page, n, wordsMax)
+		}
+	}
+}
+
 // TestManualUsesExistingCommandsAndFlags checks the command lines of the manual, and the flags that
 // it names alone.
 func TestManualUsesExistingCommandsAndFlags(t *testing.T) {
@@ -74,11 +106,11 @@ func TestManualUsesExistingCommandsAndFlags(t *testing.T) {
 	line := regexp.MustCompile("(?m)(?:^|`|\\$ )serf ([a-z][^`\n|><&#\\\\]*)")
 	flag := regexp.MustCompile("`(-[a-z][a-z0-9-]+)[^`]*`")
 	found := 0
-	for _, page := range []string{
-		"README.md", "docs/operations.md", "docs/troubleshooting.md", "docs/security.md", "docs/differences.md",
-		"docs/guarantees.md",
-	} {
-		text := readFile(t, "../../"+page)
+	for _, page := range manualPages(t) {
+		if slices.Contains(developerPages, filepath.Base(page)) {
+			continue
+		}
+		text := readFile(t, page)
 		for _, m := range line.FindAllStringSubmatch(text, -1) {
 			found++
 			if problem := checkCommandLine(flags, strings.Fields(m[1])); problem != "" {

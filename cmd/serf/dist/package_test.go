@@ -88,7 +88,7 @@ func leavesProcessesRunning(h *host) {
 }
 
 func runsHandlersOfTheManual(h *host) {
-	manual, err := os.ReadFile("../../../docs/operations.md")
+	manual, err := os.ReadFile("../../../docs/events.md")
 	if err != nil {
 		h.t.Fatal(err)
 	}

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	dist   = "../../../cmd/serf/dist"
-	manual = "../../../docs/operations.md"
+	dist = "../../../cmd/serf/dist"
+	docs = "../../../docs"
 )
 
 // serf is the binary under test.
@@ -131,17 +131,11 @@ func TestAlertRulesPassPromtool(t *testing.T) {
 // prometheus is the API of a server.
 type prometheus struct{ url string }
 
-// monitor runs the commands of the section "Monitoring" of the manual, with shorter times and other
+// monitor runs the commands of the page "Monitoring" of the manual, with shorter times and other
 // addresses. They start three agents and Prometheus, whose process ids it returns in this order.
 func monitor(t *testing.T, network string) (p prometheus, pids []int) {
 	t.Helper()
-	text, err := os.ReadFile(manual)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(text), "\n## Monitoring\n")
-	_, commands, _ := strings.Cut(section, "```\n")
-	commands, _, _ = strings.Cut(commands, "```\n")
+	commands := testutil.ManualExample(t, docs+"/monitoring.md", "for i in 1 2 3; do")
 	rules, err := filepath.Abs(dist)
 	if err != nil {
 		t.Fatal(err)

@@ -107,7 +107,7 @@ func TestProxiesOfTheManualServeThePageBelowAPath(t *testing.T) {
 	testutil.WriteFile(t, tokens, "operator ci "+operatorToken+"\n")
 	startAgent(t, "one", network+".1", "-http-anonymous=metrics", "-auth-tokens-file="+tokens, "-encrypt="+firstKey)
 	for name, proxy := range proxies {
-		backend := strings.ReplaceAll(testutil.ManualExample(t, manual, proxy.manual), "127.0.0.1", network+".1")
+		backend := strings.ReplaceAll(testutil.ManualExample(t, docs+"/http.md", proxy.manual), "127.0.0.1", network+".1")
 		front := startProxy(t, name, network, backend) + "/serf"
 		const token = " --oauth2-bearer " + operatorToken
 		for request, want := range map[string]string{

@@ -22,7 +22,7 @@ func TestReloadScriptNeverGetsAnEmptyList(t *testing.T) {
 	network, dir := newNetwork(t), t.TempDir()
 	web := startAgent(t, "web", network+".2", "-tag=role=web")
 	lb := startAgent(t, "lb", network+".1", "-retry-join="+web.Bind, "-dns-addr="+network+".1")
-	script := strings.ReplaceAll(testutil.ManualExample(t, manual, "while :; do\n    status="), "127.0.0.1", network+".1")
+	script := strings.ReplaceAll(testutil.ManualExample(t, docs+"/http.md", "while :; do\n    status="), "127.0.0.1", network+".1")
 	cmd := exec.Command("bash", "-c", "reload-my-proxy() { cat \"$1\" >>reloads; }; sleep() { echo >>errors; command sleep 0.1; }\n"+script)
 	cmd.Dir = dir
 	shell, err := process.Start(cmd)

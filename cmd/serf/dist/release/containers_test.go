@@ -231,7 +231,7 @@ func TestDockerfileOfManualRunsHandlers(t *testing.T) {
 	run(t, exec.Command("sh", "-ec", `rm -r "$0"/*; mkdir -p "$0/usr/bin"
 		cp --parents -L /bin/sh /usr/bin/install $(ldd /bin/sh /usr/bin/install | grep -o '/[^ ]*\.so[^ ]*' | sort -u) "$0"`, c.root))
 	c.config = imageConfig{}
-	_, rest, _ := strings.Cut(readExample(t, root+"/docs/operations.md"), "\nFROM debian:stable-slim\n")
+	_, rest, _ := strings.Cut(readExample(t, root+"/docs/containers.md"), "\nFROM debian:stable-slim\n")
 	dockerfile, _, _ := strings.Cut(rest, "```")
 	for line := range strings.Lines(dockerfile) {
 		var err error
@@ -271,7 +271,10 @@ func TestDockerfileOfManualRunsHandlers(t *testing.T) {
 func TestAgentsOfManualStartWithoutWarnings(t *testing.T) {
 	t.Parallel()
 	bin, dir := unpack(t).root+"/usr/bin", t.TempDir()
-	manual := strings.ReplaceAll(readExample(t, root+"/docs/operations.md"), "\\\n", "")
+	var manual string
+	for _, page := range []string{"install", "operations", "configuration", "events", "http", "security"} {
+		manual += strings.ReplaceAll(readExample(t, root+"/docs/"+page+".md"), "\\\n", "")
+	}
 	lines := regexp.MustCompile(`(?m)^(\(umask |openssl |(\w+=\S+ )*serf agent ).*`).FindAllString(manual, -1)
 	for i, m := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllStringSubmatch(manual, -1) {
 		if !strings.Contains(m[1], `"event"`) { // the input of a handler
