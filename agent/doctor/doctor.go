@@ -37,10 +37,10 @@ type Check struct {
 	Result Result `json:"result"`
 	Text   string `json:"text"`
 	// Remedy is a command, or an instruction.
-	Remedy string `json:"remedy,omitempty"`
+	Remedy string `json:"remedy,omitempty" codec:"remedy"`
 	// Member and Address are set if the finding is about one member or address.
-	Member  string `json:"member,omitempty"`
-	Address string `json:"address,omitempty"`
+	Member  string `json:"member,omitempty" codec:"member"`
+	Address string `json:"address,omitempty" codec:"address"`
 }
 
 // Report is the JSON output of a run.

@@ -12,12 +12,9 @@ import (
 	"serf/agent/journal"
 )
 
-func (c *conn) runAuth(seq uint64, body []byte) error {
-	q, err := decodeAuth(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runAuth(seq uint64, q authRequest) error {
 	var grant control.Grant
+	var err error
 	if cfg := &c.server.cfg; q.AuthKey == "" && cfg.AuthKey == "" && !cfg.AuthRequired {
 		grant = c.anonymous()
 	} else {
@@ -69,10 +66,10 @@ func isOwner(nc net.Conn) bool {
 func (c *conn) forbid(h requestHeader, cmd command) error {
 	role := cmd.op.Role()
 	c.limited("role", journal.Warn, "Client %s (%s) needs the role %v for %s", c.peer, c.grant.Name, role, h.Command)
-	if cmd.fail == nil {
+	if cmd.empty == nil {
 		return c.reply(h.Seq, textForbidden+role.String())
 	}
-	return cmd.fail(c, h.Seq, textForbiddenWithBody+role.String())
+	return c.replyBody(h.Seq, textForbiddenWithBody+role.String(), cmd.empty)
 }
 
 // Origin identifies a client for limits: by its IPv4 address, its IPv6 network, or the user of a

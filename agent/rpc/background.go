@@ -47,9 +47,9 @@ func (a *backgroundRequests) wait() { a.running.Wait() }
 
 // execute runs a request, in the background if it waits for other members. A large request never
 // runs there, which limits the memory of those that wait.
-func (c *conn) execute(cmd command, seq uint64, body []byte) error {
+func (c *conn) execute(cmd command, h requestHeader, body []byte) error {
 	if cmd.kind == "" || len(body) > unauthenticatedBytesMax {
-		return cmd.run(c, seq, body)
+		return cmd.run(c, h, body)
 	}
 	select {
 	case c.background.room <- struct{}{}:
@@ -67,7 +67,7 @@ func (c *conn) execute(cmd command, seq uint64, body []byte) error {
 		}
 		if !grant.Allows(cmd.op) { // the earlier requests can take minutes
 			c.closeWith(control.ErrRevoked)
-		} else if err := cmd.run(c, seq, body); err != nil {
+		} else if err := cmd.run(c, h, body); err != nil {
 			c.closeWith(err)
 		}
 	})

@@ -121,11 +121,11 @@ func newClient(nc net.Conn, addr string, timeout time.Duration) *Client {
 }
 
 func (c *Client) login(ctx context.Context, key string) error {
-	body := appendHandshake(nil, handshakeRequest{Version: protocolVersion})
+	body := encode(handshakeRequest{Version: protocolVersion})
 	if _, err := c.call(ctx, request{command: "handshake", body: body, timeout: c.timeout}); err != nil || key == "" {
 		return err
 	}
-	_, err := c.call(ctx, request{command: "auth", body: appendAuth(nil, authRequest{AuthKey: key}), timeout: c.timeout})
+	_, err := c.call(ctx, request{command: "auth", body: encode(authRequest{AuthKey: key}), timeout: c.timeout})
 	return err
 }
 
@@ -137,7 +137,7 @@ func (c *Client) Members(ctx context.Context) ([]Member, error) {
 // MembersFiltered returns the members that match all regular expressions, which are anchored as
 // [CompileFilter] describes. An empty status or name matches everything.
 func (c *Client) MembersFiltered(ctx context.Context, tags map[string]string, status, name string) ([]Member, error) {
-	body := appendFilter(nil, filterRequest{Name: name, Status: status, Tags: tags})
+	body := encode(filterRequest{Name: name, Status: status, Tags: emptyIfNil(tags)})
 	return c.members(ctx, request{command: "members-filtered", body: body})
 }
 
@@ -145,7 +145,7 @@ func (c *Client) MembersFiltered(ctx context.Context, tags map[string]string, st
 // [agent.RatedView.Doubt]. Older agents reject it as an unsupported command and close the
 // connection.
 func (c *Client) MembersStrict(ctx context.Context, tags map[string]string, status, name string) ([]Member, error) {
-	body := appendFilter(nil, filterRequest{Name: name, Status: status, Tags: tags})
+	body := encode(filterRequest{Name: name, Status: status, Tags: emptyIfNil(tags)})
 	return c.members(ctx, request{command: "members-strict", body: body})
 }
 
@@ -163,7 +163,7 @@ func (c *Client) members(ctx context.Context, q request) ([]Member, error) {
 // Join makes the agent contact addrs and returns how many responded. It returns an error if none
 // did.
 func (c *Client) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
-	body := appendJoin(nil, joinRequest{Existing: addrs, Replay: replay})
+	body := encode(joinRequest{Existing: append([]string{}, addrs...), Replay: replay})
 	body, err := c.call(ctx, request{command: "join", body: body, reply: true, timeout: longTimeoutFactor * c.timeout})
 	if err != nil {
 		return 0, err
@@ -181,7 +181,7 @@ func (c *Client) Leave(ctx context.Context) error {
 // ForceLeave marks a failed member as left, or removes it if prune is set. An unknown member is not
 // an error.
 func (c *Client) ForceLeave(ctx context.Context, node string, prune bool) error {
-	body := appendForceLeave(nil, forceLeaveRequest{Node: node, Prune: prune})
+	body := encode(forceLeaveRequest{Node: node, Prune: prune})
 	_, err := c.call(ctx, request{command: "force-leave", body: body, timeout: longTimeoutFactor * c.timeout})
 	return err
 }
@@ -192,7 +192,7 @@ func (c *Client) Stats(ctx context.Context) (map[string]map[string]string, error
 	if err != nil {
 		return nil, err
 	}
-	stats, err := decode[map[string]map[string]string](body)
+	stats, err := decode[statsReply](body)
 	return stats, c.checkDecoded(err)
 }
 
@@ -279,7 +279,7 @@ func (c *Client) send(ctx context.Context, q request, pending *call) error {
 		<-c.done
 		return c.closed()
 	}
-	b := appendRequestHeader(make([]byte, 0, 64+len(q.body)), requestHeader{Command: q.command, Seq: seq})
+	b := appendMessage(make([]byte, 0, 64+len(q.body)), requestHeader{Command: q.command, Seq: seq})
 	go c.write(append(b, q.body...))
 	return nil
 }

@@ -9,21 +9,21 @@ import (
 // UserEvent sends an event to all members. With coalesce, members may deliver only the latest of
 // several events with this name.
 func (c *Client) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) error {
-	body := appendEvent(nil, eventRequest{Coalesce: coalesce, Name: name, Payload: payload})
+	body := encode(eventRequest{Coalesce: coalesce, Name: name, Payload: payload})
 	_, err := c.call(ctx, request{command: "event", body: body, timeout: c.timeout})
 	return err
 }
 
 // UpdateTags deletes the tags in remove from the agent's tags, then adds set.
 func (c *Client) UpdateTags(ctx context.Context, set map[string]string, remove []string) error {
-	body := appendTags(nil, tagsRequest{DeleteTags: remove, Tags: set})
+	body := encode(tagsRequest{DeleteTags: remove, Tags: emptyIfNil(set)})
 	_, err := c.call(ctx, request{command: "tags", body: body, timeout: longTimeoutFactor * c.timeout})
 	return err
 }
 
 // Respond responds to the query with the given Event.ID, which a stream of this client delivered.
 func (c *Client) Respond(ctx context.Context, id uint64, payload []byte) error {
-	body := appendRespond(nil, respondRequest{ID: id, Payload: payload})
+	body := encode(respondRequest{ID: id, Payload: payload})
 	_, err := c.call(ctx, request{command: "respond", body: body, timeout: c.timeout})
 	return err
 }
@@ -31,17 +31,17 @@ func (c *Client) Respond(ctx context.Context, id uint64, payload []byte) error {
 // InstallKey installs an additional key, in base64, on all members. All key operations return a
 // result together with a *RemoteError if some members failed or did not respond.
 func (c *Client) InstallKey(ctx context.Context, key string) (KeyResult, error) {
-	return c.keys(ctx, "install-key", appendKey(nil, keyRequest{key}))
+	return c.keys(ctx, "install-key", encode(keyRequest{key}))
 }
 
 // UseKey makes an installed key the primary key, which members encrypt with.
 func (c *Client) UseKey(ctx context.Context, key string) (KeyResult, error) {
-	return c.keys(ctx, "use-key", appendKey(nil, keyRequest{key}))
+	return c.keys(ctx, "use-key", encode(keyRequest{key}))
 }
 
 // RemoveKey removes a key from all members. The primary key cannot be removed.
 func (c *Client) RemoveKey(ctx context.Context, key string) (KeyResult, error) {
-	return c.keys(ctx, "remove-key", appendKey(nil, keyRequest{key}))
+	return c.keys(ctx, "remove-key", encode(keyRequest{key}))
 }
 
 // ListKeys returns the keys of all members.
@@ -64,11 +64,11 @@ func (c *Client) keys(ctx context.Context, command string, body []byte) (KeyResu
 
 // Coordinate returns the network coordinate of a member, or false if the agent does not know it.
 func (c *Client) Coordinate(ctx context.Context, node string) (coordinate.Coordinate, bool, error) {
-	body := appendCoordinateRequest(nil, coordinateRequest{node})
+	body := encode(coordinateRequest{node})
 	body, err := c.call(ctx, request{command: "get-coordinate", body: body, reply: true, timeout: c.timeout})
 	if err != nil {
 		return coordinate.Coordinate{}, false, err
 	}
 	p, err := decode[coordinateReply](body)
-	return p.Coord, p.Ok, c.checkDecoded(err)
+	return p.coordinate(), p.Ok, c.checkDecoded(err)
 }

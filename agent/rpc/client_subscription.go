@@ -18,7 +18,7 @@ type Stream struct {
 // scripts, for example "member-join,user:deploy". Empty means all events.
 func (c *Client) Stream(ctx context.Context, filter string) (*Stream, error) {
 	r := newRecords(recordsMax, nil)
-	err := c.begin(ctx, request{command: "stream", body: appendStream(nil, streamRequest{filter}), records: r})
+	err := c.begin(ctx, request{command: "stream", body: encode(streamRequest{filter}), records: r})
 	if err != nil {
 		c.abandon(err, r)
 		return nil, err
@@ -55,7 +55,7 @@ func (s *Stream) Stop(ctx context.Context) error { return s.client.stop(ctx, s.r
 // stop ends a stream or monitor.
 func (c *Client) stop(ctx context.Context, r *records) error {
 	r.ignore()
-	_, err := c.call(ctx, request{command: "stop", body: appendStop(nil, stopRequest{r.seq}), timeout: c.timeout, ends: r.seq})
+	_, err := c.call(ctx, request{command: "stop", body: encode(stopRequest{r.seq}), timeout: c.timeout, ends: r.seq})
 	return err
 }
 
@@ -77,7 +77,7 @@ type Monitor struct {
 // have one monitor at a time.
 func (c *Client) Monitor(ctx context.Context, level string) (*Monitor, error) {
 	r := newRecords(recordsMax, nil)
-	err := c.begin(ctx, request{command: "monitor", body: appendMonitor(nil, monitorRequest{level}), records: r})
+	err := c.begin(ctx, request{command: "monitor", body: encode(monitorRequest{level}), records: r})
 	if err != nil {
 		c.abandon(err, r)
 		return nil, err
@@ -114,7 +114,7 @@ type Answer = agent.Reply
 // Query sends a query to the members that match p.
 func (c *Client) Query(ctx context.Context, p QueryParams) (*Query, error) {
 	r := newRecords(answersMax, lastAnswer)
-	err := c.begin(ctx, request{command: "query", body: appendQuery(nil, queryRequest{QueryParams: p, NoDelay: true}), records: r})
+	err := c.begin(ctx, request{command: "query", body: encodeQuery(p), records: r})
 	if err != nil {
 		return nil, err
 	}

@@ -351,7 +351,7 @@ func TestCanceledStreamIsStopped(t *testing.T) {
 		}
 		r := newReplyReader(theirs)
 		for want, command := range []string{"stream", "stop"} {
-			h, err := decodeRequestHeader(r.body(t))
+			h, err := decode[requestHeader](r.body(t))
 			if err != nil || h.Command != command || h.Seq != uint64(want+1) {
 				t.Fatalf("got %+v, %v, want %s", h, err, command)
 			}

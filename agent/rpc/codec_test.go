@@ -15,6 +15,7 @@ import (
 	"github.com/ugorji/go/codec"
 	"pgregory.net/rapid"
 
+	"serf/agent/doctor"
 	"serf/eventbus"
 	"serf/membership/coordinate"
 	"serf/swim/msgpack"
@@ -72,57 +73,70 @@ func TestMemberEncodingMatchesLibrary(t *testing.T) {
 	})
 }
 
-// messages returns a message of each kind with its decoder.
-func messages() map[string]struct {
-	value  any // for the library
+// sample is a message with its bytes and its decoder.
+type sample struct {
+	value  any
 	bytes  []byte
 	decode func(b []byte) (any, error)
-} {
-	header, reply := requestHeader{"members-filtered", 1 << 40}, replyHeader{strings.Repeat("e", 300), 200}
-	join, force := joinRequest{[]string{"a", strings.Repeat("b", 70000)}, true}, forceLeaveRequest{"n", true}
-	filter := filterRequest{"n", "s", map[string]string{"b": "2", "a": "1"}}
-	stats := map[string]map[string]string{"serf": {"b": "2", "a": "1"}, "agent": {"name": "n"}}
-	event, tags := eventRequest{true, "n", make([]byte, 300)}, tagsRequest{[]string{"x"}, map[string]string{"b": "2", "a": "1"}}
-	answer, respond := answerRecord{"a", []byte("p"), "response"}, respondRequest{200, []byte("p")}
-	keys := KeyResult{map[string]int{"k2": 200, "k1": -40}, map[string]string{"a": "no"}, 1, 70000, 3, map[string]int{"k2": 200}}
-	at := coordinateReply{coordinate.Coordinate{Vec: [8]float64{1, -2.5, 0, 0, 0, 0, 0, 8}, Error: 1.5, Adjustment: -1e-9, Height: 1e-5}, true}
-	type row = struct {
-		value  any
-		bytes  []byte
-		decode func(b []byte) (any, error)
-	}
-	return map[string]row{
-		"request header": {header, appendRequestHeader(nil, header), func(b []byte) (any, error) { return decodeRequestHeader(b) }},
-		"reply header":   {reply, appendReplyHeader(nil, reply), func(b []byte) (any, error) { return decode[replyHeader](b) }},
-		"handshake":      {handshakeRequest{-200}, appendHandshake(nil, handshakeRequest{-200}), func(b []byte) (any, error) { return decodeHandshake(b) }},
-		"auth":           {authRequest{"k"}, appendAuth(nil, authRequest{"k"}), func(b []byte) (any, error) { return decodeAuth(b) }},
-		"join":           {join, appendJoin(nil, join), func(b []byte) (any, error) { return decodeJoin(b) }},
-		"join reply":     {joinReply{200}, appendJoinReply(nil, joinReply{200}), func(b []byte) (any, error) { return decode[joinReply](b) }},
-		"force-leave":    {force, appendForceLeave(nil, force), func(b []byte) (any, error) { return decodeForceLeave(b) }},
-		"filter":         {filter, appendFilter(nil, filter), func(b []byte) (any, error) { return decodeFilter(b) }},
-		"event":          {event, appendEvent(nil, event), func(b []byte) (any, error) { return decodeEvent(b) }},
-		"tags":           {tags, appendTags(nil, tags), func(b []byte) (any, error) { return decodeTags(b) }},
-		"stream":         {streamRequest{"*"}, appendStream(nil, streamRequest{"*"}), func(b []byte) (any, error) { return decodeStream(b) }},
-		"stop":           {stopRequest{1 << 63}, appendStop(nil, stopRequest{1 << 63}), func(b []byte) (any, error) { return decodeStop(b) }},
-		"monitor":        {monitorRequest{"ERR"}, appendMonitor(nil, monitorRequest{"ERR"}), func(b []byte) (any, error) { return decodeMonitor(b) }},
-		"answer":         {answer, appendAnswer(nil, answer), func(b []byte) (any, error) { return decode[answerRecord](b) }},
-		"respond":        {respond, appendRespond(nil, respond), func(b []byte) (any, error) { return decodeRespond(b) }},
-		"key":            {keyRequest{"k"}, appendKey(nil, keyRequest{"k"}), func(b []byte) (any, error) { return decodeKey("use-key", b) }},
-		"keys":           {keys, appendKeyResult(nil, &keys), func(b []byte) (any, error) { return decode[KeyResult](b) }},
-		"coordinate":     {coordinateRequest{"n"}, appendCoordinateRequest(nil, coordinateRequest{"n"}), func(b []byte) (any, error) { return decodeCoordinateRequest(b) }},
-		"coordinates":    {at, appendCoordinateReply(nil, at), func(b []byte) (any, error) { return decode[coordinateReply](b) }},
-		"stats":          {stats, appendStats(nil, stats), func(b []byte) (any, error) { return decode[map[string]map[string]string](b) }},
+}
+
+func requestSample[T any](value T, encoded string) sample {
+	return sample{value, []byte(encoded), func(b []byte) (any, error) { return decodeAsRequest[T](b) }}
+}
+
+func replySample[T any](value T, encoded string) sample {
+	return sample{value, []byte(encoded), func(b []byte) (any, error) { return decode[T](b) }}
+}
+
+func decodeAsRequest[T any](b []byte) (T, error) { return decodeRequest[T]("test", b) }
+
+// messages returns a message of each kind.
+func messages() map[string]sample {
+	const (
+		tagBytes = "\x82\xa1a\xa11\xa1b\xa12"
+		zero     = "\xcb\x00\x00\x00\x00\x00\x00\x00\x00"
+		two      = "\xcb\x40\x00\x00\x00\x00\x00\x00\x00"
+	)
+	tags, long, p := map[string]string{"b": "2", "a": "1"}, strings.Repeat("x", 40), []byte("p")
+	at := coordinate.Coordinate{Vec: [8]float64{2}, Height: 2}
+	return map[string]sample{
+		"request header": requestSample(requestHeader{"stats", 256}, "\x82\xa7Command\xa5stats\xa3Seq\xcd\x01\x00"),
+		"handshake":      requestSample(handshakeRequest{-200}, "\x81\xa7Version\xd1\xff\x38"),
+		"auth":           requestSample(authRequest{long}, "\x81\xa7AuthKey\xd9\x28"+long),
+		"join":           requestSample(joinRequest{[]string{"a", "b"}, true}, "\x82\xa8Existing\x92\xa1a\xa1b\xa6Replay\xc3"),
+		"force-leave":    requestSample(forceLeaveRequest{"n", true}, "\x82\xa4Node\xa1n\xa5Prune\xc3"),
+		"filter":         requestSample(filterRequest{tags, "s", "n"}, "\x83\xa4Name\xa1n\xa6Status\xa1s\xa4Tags"+tagBytes),
+		"event":          requestSample(eventRequest{"n", p, true}, "\x83\xa8Coalesce\xc3\xa4Name\xa1n\xa7Payload\xc4\x01p"),
+		"tags":           requestSample(tagsRequest{tags, []string{"x"}}, "\x82\xaaDeleteTags\x91\xa1x\xa4Tags"+tagBytes),
+		"stream":         requestSample(streamRequest{"*"}, "\x81\xa4Type\xa1*"),
+		"stop":           requestSample(stopRequest{200}, "\x81\xa4Stop\xcc\xc8"),
+		"monitor":        requestSample(monitorRequest{"ERR"}, "\x81\xa8LogLevel\xa3ERR"),
+		"respond":        requestSample(respondRequest{200, p}, "\x82\xa2ID\xcc\xc8\xa7Payload\xc4\x01p"),
+		"key":            requestSample(keyRequest{"k"}, "\x81\xa3Key\xa1k"),
+		"coordinate":     requestSample(coordinateRequest{"n"}, "\x81\xa4Node\xa1n"),
+		"doctor":         requestSample(doctor.Options{Peers: 3, Quick: true}, "\x82\xa5Peers\x03\xa5Quick\xc3"),
+		"query": requestSample(queryRequest{[]string{"a"}, tags, true, 2, 100, "n", p, false, false},
+			"\x87\xabFilterNodes\x91\xa1a\xaaFilterTags"+tagBytes+
+				"\xa4Name\xa1n\xa7Payload\xc4\x01p\xabRelayFactor\x02\xaaRequestAck\xc3\xa7Timeout\x64"),
+
+		"reply header": replySample(replyHeader{"e", 200}, "\x82\xa5Error\xa1e\xa3Seq\xcc\xc8"),
+		"join reply":   replySample(joinReply{200}, "\x81\xa3Num\xd1\x00\xc8"),
+		"stats":        replySample(statsReply{"serf": tags, "agent": {}}, "\x82\xa5agent\x80\xa4serf"+tagBytes),
+		"log":          replySample(logRecord{"l"}, "\x81\xa3Log\xa1l"),
+		"answer":       replySample(answerRecord{"a", p, "response"}, "\x83\xa4From\xa1a\xa7Payload\xc4\x01p\xa4Type\xa8response"),
+		"keys": replySample(KeyResult{map[string]int{"k": 1}, tags, 1, 2, 3, map[string]int{"k": 2}},
+			"\x86\xa4Keys\x81\xa1k\x01\xa8Messages"+tagBytes+"\xa6NumErr\x01\xa8NumNodes\x02\xa7NumResp\x03\xabPrimaryKeys\x81\xa1k\x02"),
+		"coordinates": replySample(newCoordinateReply(at, true),
+			"\x82\xa5Coord\x84\xaaAdjustment"+zero+"\xa5Error"+zero+"\xa6Height"+two+"\xa3Vec\x98"+two+strings.Repeat(zero, 7)+"\xa2Ok\xc3"),
+		"check": replySample(doctor.Check{ID: "i", Text: "t"},
+			"\x86\xa7address\xa0\xa2id\xa1i\xa6member\xa0\xa6remedy\xa0\xa6result\xa0\xa4text\xa1t"),
 	}
 }
 
-func TestMessageEncodingMatchesLibrary(t *testing.T) {
+func TestMessagesHaveTheirBytes(t *testing.T) {
 	for name, m := range messages() {
-		var want []byte
-		if err := codec.NewEncoderBytes(&want, newLibraryHandle()).Encode(m.value); err != nil {
-			t.Fatal(err)
-		}
-		if !bytes.Equal(m.bytes, want) {
-			t.Errorf("%s:\ngot  %.80x\nwant %.80x", name, m.bytes, want)
+		if got := appendMessage([]byte("before"), m.value); string(got) != "before"+string(m.bytes) {
+			t.Errorf("%s:\ngot  %q\nwant %q", name, got, m.bytes)
 		}
 		got, err := m.decode(m.bytes)
 		if err != nil || !reflect.DeepEqual(got, m.value) {
@@ -131,14 +145,56 @@ func TestMessageEncodingMatchesLibrary(t *testing.T) {
 	}
 }
 
+func TestRecordEncodingMatchesLibrary(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		checkEncoder(t, appendReplyHeader)
+		checkEncoder(t, appendAnswer)
+		checkEncoder(t, appendLog)
+	})
+}
+
+func checkEncoder[T any](t *rapid.T, appendValue func([]byte, T) []byte) {
+	v := rapid.Make[T]().Draw(t, "value")
+	if got, want := appendValue(nil, v), encode(v); !bytes.Equal(got, want) {
+		t.Fatalf("%T:\ngot  %q\nwant %q", v, got, want)
+	}
+}
+
+func TestRequestsCanUseOtherEncodings(t *testing.T) {
+	for encoded, want := range map[string]queryRequest{
+		"\x82\xa4Name\xc4\x01n\xa7Payload\xa1p":                        {Name: "n", Payload: []byte("p")},
+		"\x82\xc4\x04Name\x91\x6e\xa7Payload\x91\x70":                  {Name: "n", Payload: []byte("p")},
+		"\x82\xabRelayFactor\xd2\x00\x00\x00\x02\xa7Timeout\xcc\x03":   {RelayFactor: 2, Timeout: 3},
+		"\x82\xaaRequestAck\x01\xabFilterNodes\x91\xc0":                {RequestAck: true, FilterNodes: []string{""}},
+		"\x83\xabFilterNodes\x90\xaaFilterTags\x80\xa7Payload\xc4\x00": {},
+	} {
+		if got, err := decodeAsRequest[queryRequest]([]byte(encoded)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %#v, %v, want %#v", encoded, got, err, want)
+		}
+	}
+}
+
+func TestInvalidFieldIsNamed(t *testing.T) {
+	for encoded, want := range map[string]DecodeError{
+		"\x81\xabRelayFactor\xcd\x01\x00": {"test", "RelayFactor", 16, msgpack.ErrRange},
+		"\x81\xaaFilterTags\x07":          {"test", "FilterTags", 13, msgpack.ErrType},
+		"\x93\xc0\xc0\x02":                {"test", "RequestAck", 4, msgpack.ErrType},
+	} {
+		if _, err := decodeAsRequest[queryRequest]([]byte(encoded)); !reflect.DeepEqual(err, &want) {
+			t.Errorf("%q: got %v, want %v", encoded, err, &want)
+		}
+	}
+}
+
 // The order of the values was found with Debian's serf.
 func TestRequestsCanBeArrays(t *testing.T) {
 	for name, values := range map[string][]any{
-		"request header": {"members-filtered", 1 << 40},
-		"join":           {[]string{"a", strings.Repeat("b", 70000)}, true},
+		"request header": {"stats", 256},
+		"join":           {[]string{"a", "b"}, true},
 		"force-leave":    {"n", true},
 		"filter":         {map[string]string{"b": "2", "a": "1"}, "s", "n"},
-		"event":          {"n", make([]byte, 300), true, "unknown"},
+		"event":          {"n", "p", true, "unknown"},
+		"query":          {[]string{"a"}, map[string]string{"b": "2", "a": "1"}, true, 2, 100, "n", "p", "unknown"},
 		"tags":           {map[string]string{"b": "2", "a": "1"}, []string{"x"}},
 		"respond":        {200, "p"},
 		"key":            {"k"},

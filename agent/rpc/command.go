@@ -9,8 +9,6 @@ import (
 
 // command describes how a request is executed.
 type command struct {
-	// body reports whether a body follows the request header.
-	body bool
 	// beforeAuth reports whether the command is allowed before authentication.
 	beforeAuth bool
 	// op determines the role that the client needs.
@@ -18,44 +16,70 @@ type command struct {
 	// kind is set for commands that wait for other members; they run in the background. Changing
 	// tags is not one of them, because the next request must already show the new tags.
 	kind kind
-	// run executes the request and sends the reply. An error ends the connection.
-	run func(c *conn, seq uint64, body []byte) error
-	// fail sends an error with an empty body. It is nil if the reply has no body.
-	fail func(c *conn, seq uint64, text string) error
+	// handler is the result of withBody or withoutBody.
+	handler
+	// empty is the body of the reply to a client whose role is too low. nil means none.
+	empty any
 }
+
+// handler executes the requests of a command.
+type handler struct {
+	// body reports whether a body follows the request header.
+	body bool
+	// run executes the request and sends the reply. An error ends the connection.
+	run func(c *conn, h requestHeader, body []byte) error
+}
+
+// withBody returns the handler of a command whose request has the struct Q as its body.
+func withBody[Q any](run func(c *conn, seq uint64, q Q) error) handler {
+	return handler{body: true, run: func(c *conn, h requestHeader, body []byte) error {
+		q, err := decodeRequest[Q](h.Command, body)
+		if err != nil {
+			return err
+		}
+		return run(c, h.Seq, q)
+	}}
+}
+
+// withoutBody returns the handler of a command whose request is only a header.
+func withoutBody(run func(c *conn, seq uint64) error) handler {
+	return handler{run: func(c *conn, h requestHeader, _ []byte) error { return run(c, h.Seq) }}
+}
+
+var (
+	noMembers = membersReply{Members: []Member{}}
+	noKeys    = KeyResult{Messages: map[string]string{}}
+)
 
 // commands are all commands of the protocol.
 var commands = map[string]command{
-	"handshake":        {body: true, beforeAuth: true, run: (*conn).runHandshake},
-	"auth":             {body: true, beforeAuth: true, run: (*conn).runAuth},
-	"members":          {op: control.ReadMembers, run: (*conn).runMembers, fail: (*conn).failMembers},
-	"members-filtered": {op: control.ReadMembers, body: true, run: (*conn).runMembersFiltered, fail: (*conn).failMembers},
-	"members-strict":   {op: control.ReadMembers, body: true, run: (*conn).runMembersStrict, fail: (*conn).failMembers},
-	"join":             {op: control.Join, body: true, kind: kindJoin, run: (*conn).runJoin, fail: (*conn).failJoin},
-	"leave":            {op: control.Leave, run: (*conn).runLeave},
-	"force-leave":      {op: control.ForceLeave, body: true, kind: kindLeave, run: (*conn).runForceLeave},
-	"stats":            {op: control.ReadStats, run: (*conn).runStats, fail: (*conn).failStats},
-	"stop":             {body: true, run: (*conn).runStop},
-	"event":            {op: control.SendEvent, body: true, run: (*conn).runEvent},
-	"tags":             {op: control.ChangeTags, body: true, run: (*conn).runTags},
-	"stream":           {op: control.ReadEvents, body: true, run: (*conn).runStream},
-	"monitor":          {op: control.ReadLog, body: true, run: (*conn).runMonitor},
-	"query":            {op: control.SendQuery, body: true, run: (*conn).runQuery},
-	"respond":          {op: control.SendQuery, body: true, run: (*conn).runRespond},
-	"install-key":      {op: control.ManageKeys, body: true, kind: kindKeys, run: (*conn).runInstallKey, fail: (*conn).failKeys},
-	"use-key":          {op: control.ManageKeys, body: true, kind: kindKeys, run: (*conn).runUseKey, fail: (*conn).failKeys},
-	"remove-key":       {op: control.ManageKeys, body: true, kind: kindKeys, run: (*conn).runRemoveKey, fail: (*conn).failKeys},
-	"list-keys":        {op: control.ManageKeys, kind: kindKeys, run: (*conn).runListKeys, fail: (*conn).failKeys},
-	"doctor":           {op: control.RunDoctor, body: true, run: (*conn).runDoctor},
-	"recent-events":    {op: control.ReadEvents, run: (*conn).runRecentEvents},
-	"get-coordinate":   {op: control.ReadMembers, body: true, run: (*conn).runCoordinate, fail: (*conn).failCoordinate},
+	"handshake":        {beforeAuth: true, handler: withBody((*conn).runHandshake)},
+	"auth":             {beforeAuth: true, handler: withBody((*conn).runAuth)},
+	"members":          {op: control.ReadMembers, handler: withoutBody((*conn).runMembers), empty: noMembers},
+	"members-filtered": {op: control.ReadMembers, handler: withBody((*conn).runMembersFiltered), empty: noMembers},
+	"members-strict":   {op: control.ReadMembers, handler: withBody((*conn).runMembersStrict), empty: noMembers},
+	"join":             {op: control.Join, kind: kindJoin, handler: withBody((*conn).runJoin), empty: joinReply{}},
+	"leave":            {op: control.Leave, handler: withoutBody((*conn).runLeave)},
+	"force-leave":      {op: control.ForceLeave, kind: kindLeave, handler: withBody((*conn).runForceLeave)},
+	"stats":            {op: control.ReadStats, handler: withoutBody((*conn).runStats), empty: statsReply{}},
+	"stop":             {handler: withBody((*conn).runStop)},
+	"event":            {op: control.SendEvent, handler: withBody((*conn).runEvent)},
+	"tags":             {op: control.ChangeTags, handler: withBody((*conn).runTags)},
+	"stream":           {op: control.ReadEvents, handler: withBody((*conn).runStream)},
+	"monitor":          {op: control.ReadLog, handler: withBody((*conn).runMonitor)},
+	"query":            {op: control.SendQuery, handler: withBody((*conn).runQuery)},
+	"respond":          {op: control.SendQuery, handler: withBody((*conn).runRespond)},
+	"install-key":      {op: control.ManageKeys, kind: kindKeys, handler: withBody((*conn).runInstallKey), empty: noKeys},
+	"use-key":          {op: control.ManageKeys, kind: kindKeys, handler: withBody((*conn).runUseKey), empty: noKeys},
+	"remove-key":       {op: control.ManageKeys, kind: kindKeys, handler: withBody((*conn).runRemoveKey), empty: noKeys},
+	"list-keys":        {op: control.ManageKeys, kind: kindKeys, handler: withoutBody((*conn).runListKeys), empty: noKeys},
+	"doctor":           {op: control.RunDoctor, handler: withBody((*conn).runDoctor)},
+	"recent-events":    {op: control.ReadEvents, handler: withoutBody((*conn).runRecentEvents)},
+	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinate), empty: coordinateReply{}},
 }
 
-func (c *conn) runHandshake(seq uint64, body []byte) error {
-	q, err := decodeHandshake(body)
+func (c *conn) runHandshake(seq uint64, q handshakeRequest) error {
 	switch {
-	case err != nil:
-		return err
 	case q.Version != protocolVersion:
 		return c.reply(seq, textUnsupportedVersion)
 	case c.handshakeDone:
@@ -66,32 +90,18 @@ func (c *conn) runHandshake(seq uint64, body []byte) error {
 	return c.reply(seq, "")
 }
 
-func (c *conn) runJoin(seq uint64, body []byte) error {
-	q, err := decodeJoin(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runJoin(seq uint64, q joinRequest) error {
 	n, err := c.server.backend.Join(c.ctx, q.Existing, q.Replay)
-	return c.replyWith(seq, errorText(err), func(p *chunkWriter) {
-		p.buf = appendJoinReply(p.buf, joinReply{Num: int64(n)})
-	})
+	return c.replyBody(seq, errorText(err), joinReply{Num: int64(n)})
 }
 
-func (c *conn) failJoin(seq uint64, text string) error {
-	return c.replyWith(seq, text, func(p *chunkWriter) { p.buf = appendJoinReply(p.buf, joinReply{}) })
-}
-
-func (c *conn) runForceLeave(seq uint64, body []byte) error {
-	q, err := decodeForceLeave(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runForceLeave(seq uint64, q forceLeaveRequest) error {
 	return c.reply(seq, errorText(c.server.backend.ForceLeave(c.ctx, q.Node, q.Prune)))
 }
 
 // runLeave completes a leave even if the client disconnects, then ends the connection. Earlier
 // requests get their replies first.
-func (c *conn) runLeave(seq uint64, _ []byte) error {
+func (c *conn) runLeave(seq uint64) error {
 	c.background.wait()
 	c.printf(journal.Info, "Graceful leave triggered")
 	ctx, cancel := context.WithCancel(c.server.ctx)
@@ -107,13 +117,12 @@ func (c *conn) runLeave(seq uint64, _ []byte) error {
 	return errHangUp
 }
 
-func (c *conn) runStats(seq uint64, _ []byte) error {
-	stats := c.grant.VisibleStats(c.server.Stats())
-	return c.replyWith(seq, "", func(p *chunkWriter) { p.buf = appendStats(p.buf, stats) })
-}
-
-func (c *conn) failStats(seq uint64, text string) error {
-	return c.replyWith(seq, text, func(p *chunkWriter) { p.buf = appendStats(p.buf, nil) })
+func (c *conn) runStats(seq uint64) error {
+	stats := statsReply{}
+	for name, group := range c.grant.VisibleStats(c.server.Stats()) {
+		stats[name] = emptyIfNil(group)
+	}
+	return c.replyBody(seq, "", stats)
 }
 
 func errorText(err error) string {

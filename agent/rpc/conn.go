@@ -128,13 +128,13 @@ func (c *conn) serveOne() error {
 	if !c.grant.Allows(cmd.op) {
 		return c.forbid(h, cmd)
 	}
-	return c.run(cmd, h.Seq, body)
+	return c.run(cmd, h, body)
 }
 
 // run executes a request or starts it in the background. Meanwhile another goroutine waits for the
 // next byte, to notice when the connection breaks. The end of the input is not an error: a client
 // may close its sending half and wait for the replies.
-func (c *conn) run(cmd command, seq uint64, body []byte) error {
+func (c *conn) run(cmd command, h requestHeader, body []byte) error {
 	if !c.unauthenticated.Load() {
 		_ = c.net.SetReadDeadline(time.Time{})
 	}
@@ -145,7 +145,7 @@ func (c *conn) run(cmd command, seq uint64, body []byte) error {
 			c.cancel()
 		}
 	}()
-	err := c.execute(cmd, seq, body)
+	err := c.execute(cmd, h, body)
 	if cap(c.buf) > unauthenticatedBytesMax {
 		c.buf = nil // so that an idle client uses no memory for its largest request
 	}
@@ -170,7 +170,7 @@ func (c *conn) readHeader() (requestHeader, error) {
 		return requestHeader{}, c.headerError(c.readError(err))
 	}
 	c.buf = b
-	h, err := decodeRequestHeader(b)
+	h, err := decodeRequest[requestHeader]("request header", b)
 	return h, c.headerError(err)
 }
 
@@ -242,6 +242,11 @@ func linger(nc net.Conn, in io.Reader) {
 
 func (c *conn) reply(seq uint64, text string) error {
 	return c.replyWith(seq, text, func(*chunkWriter) {})
+}
+
+// replyBody sends a reply with a message as its body.
+func (c *conn) replyBody(seq uint64, text string, body any) error {
+	return c.replyWith(seq, text, func(p *chunkWriter) { p.buf = appendMessage(p.buf, body) })
 }
 
 // replyWith sends the header of a reply and the body that fill appends.

@@ -106,7 +106,7 @@ func newPlayer(t *testing.T, s session) *sessionPlayer {
 		if err != nil {
 			t.Error(err)
 		}
-		return r.Coord, r.Ok
+		return r.coordinate(), r.Ok
 	}
 	_, addr := startServer(t, b, ServerConfig{Log: p.log})
 	p.nc = dialRaw(t, addr)

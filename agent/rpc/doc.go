@@ -13,7 +13,8 @@
 //	reply     {Error: text, Seq: uint}     and, for some commands, a body map
 //
 // A connection begins with the command handshake, and auth if the agent has a token. A reply has
-// the Seq of its request. The table in command.go lists the commands.
+// the Seq of its request. The table in command.go lists the commands, and message.go has their
+// bodies.
 //
 // After the reply to stream, monitor and query, records follow: reply headers with the same Seq,
 // each with a body. The first comes at least 5 ms after the reply, because some clients register
@@ -70,7 +71,6 @@
 //   - A query is done when all members have responded, unless it has the field WaitFull.
 //   - A query with an invalid tag expression fails.
 //
-// The server encodes and decodes with package msgpack, because every idle agent pays for what it
-// uses. The client decodes with github.com/ugorji/go/codec. Build programs that use it with the tag
-// codec.notfastpath, which makes them 6 MB smaller.
+// Client and server encode and decode with github.com/ugorji/go/codec. Build programs that use them
+// with the tag codec.notfastpath, which makes them 6 MB smaller.
 package rpc

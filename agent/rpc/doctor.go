@@ -6,7 +6,6 @@ import (
 
 	"serf/agent/doctor"
 	"serf/agent/internal/control"
-	"serf/swim/msgpack"
 )
 
 // Doctor executes the command doctor. *doctor.Doctor implements it.
@@ -18,11 +17,7 @@ type Doctor interface {
 var _ Doctor = (*doctor.Doctor)(nil)
 
 // runDoctor starts a run and sends its findings as they arrive.
-func (c *conn) runDoctor(seq uint64, body []byte) error {
-	o, err := decodeDoctor(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runDoctor(seq uint64, o doctor.Options) error {
 	ctx, cancel := context.WithCancel(c.ctx)
 	checks, err := c.server.cfg.Doctor.Start(ctx, o)
 	if err != nil {
@@ -49,7 +44,7 @@ func (c *conn) runDoctor(seq uint64, body []byte) error {
 }
 
 func (c *conn) sendCheck(seq uint64, check doctor.Check) error {
-	return c.record(seq, noLoss, func(p *chunkWriter) { p.buf = appendCheck(p.buf, check) })
+	return c.record(seq, noLoss, func(p *chunkWriter) { p.buf = appendMessage(p.buf, check) })
 }
 
 // Doctor makes the agent look for the causes of trouble. It calls found with each finding as it
@@ -62,7 +57,7 @@ func (c *Client) Doctor(ctx context.Context, o doctor.Options, found func(doctor
 	}
 	r := newRecords(recordsMax, isLastCheck)
 	defer r.ignore()
-	if err := c.begin(ctx, request{command: "doctor", body: appendDoctor(nil, o), records: r}); err != nil {
+	if err := c.begin(ctx, request{command: "doctor", body: encode(o), records: r}); err != nil {
 		return err
 	}
 	for {
@@ -84,35 +79,4 @@ func (c *Client) Doctor(ctx context.Context, o doctor.Options, found func(doctor
 func isLastCheck(body []byte) bool {
 	check, err := decode[doctor.Check](body)
 	return err == nil && check == (doctor.Check{})
-}
-
-func appendDoctor(dst []byte, o doctor.Options) []byte {
-	dst = msgpack.AppendInt(msgpack.AppendStr8String(msgpack.AppendMap(dst, 2), "Peers"), int64(o.Peers))
-	return msgpack.AppendBool(msgpack.AppendStr8String(dst, "Quick"), o.Quick)
-}
-
-func decodeDoctor(b []byte) (o doctor.Options, err error) {
-	err = decodeMap("doctor", b, func(key string, r *msgpack.Reader) error {
-		switch key {
-		case "Peers":
-			n, err := r.Int()
-			o.Peers = int(n)
-			return err
-		case "Quick":
-			return decodeBool(r, &o.Quick)
-		}
-		return r.Skip()
-	})
-	return o, err
-}
-
-// appendCheck uses the names of the JSON output, because the library reads its tags.
-func appendCheck(dst []byte, c doctor.Check) []byte {
-	dst = msgpack.AppendMap(dst, 6)
-	for _, field := range [][2]string{
-		{"address", c.Address}, {"id", c.ID}, {"member", c.Member}, {"remedy", c.Remedy}, {"result", string(c.Result)}, {"text", c.Text},
-	} {
-		dst = msgpack.AppendStr8String(msgpack.AppendStr8String(dst, field[0]), field[1])
-	}
-	return dst
 }

@@ -14,12 +14,8 @@ import (
 )
 
 // runEvent sends a user event.
-func (c *conn) runEvent(seq uint64, body []byte) error {
-	q, err := decodeEvent(body)
-	if err != nil {
-		return err
-	}
-	_, err = c.sendAndReply(seq, func() error { return c.server.backend.UserEvent(c.ctx, q.Name, q.Payload, q.Coalesce) })
+func (c *conn) runEvent(seq uint64, q eventRequest) error {
+	_, err := c.sendAndReply(seq, func() error { return c.server.backend.UserEvent(c.ctx, q.Name, q.Payload, q.Coalesce) })
 	return err
 }
 
@@ -34,27 +30,19 @@ func (c *conn) sendAndReply(seq uint64, send func() error) (rejected, err error)
 }
 
 // runTags changes the tags of the local member.
-func (c *conn) runTags(seq uint64, body []byte) error {
-	q, err := decodeTags(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runTags(seq uint64, q tagsRequest) error {
 	return c.reply(seq, errorText(c.server.backend.UpdateTags(c.ctx, q.Tags, q.DeleteTags)))
 }
 
 // runQuery starts a query and sends its responses as they arrive.
-func (c *conn) runQuery(seq uint64, body []byte) error {
-	q, err := decodeQuery(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runQuery(seq uint64, q queryRequest) error {
 	if n := c.server.cfg.QueriesMax; c.stats.queries.Load() >= int64(n) {
 		c.server.counters.subscriptionsRejected.Add(1)
 		return c.reply(seq, fmt.Sprintf(textTooManyQueries, n))
 	}
 	var answers Answers
 	rejected, err := c.sendAndReply(seq, func() (err error) {
-		answers, err = c.server.backend.Query(c.ctx, q.QueryParams)
+		answers, err = c.server.backend.Query(c.ctx, q.params())
 		return err
 	})
 	if rejected != nil {
@@ -118,11 +106,7 @@ func (c *conn) sendAnswers(ctx context.Context, seq uint64, answers Answers, noD
 }
 
 // runRespond responds to a query that a stream delivered to this client.
-func (c *conn) runRespond(seq uint64, body []byte) error {
-	q, err := decodeRespond(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runRespond(seq uint64, q respondRequest) error {
 	id, ok := c.openQueries.find(time.Now(), q.ID)
 	if !ok {
 		return c.reply(seq, textUnknownQuery)

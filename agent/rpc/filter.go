@@ -11,37 +11,7 @@ import (
 
 	"serf/agent/internal/control"
 	"serf/eventbus"
-	"serf/swim/msgpack"
 )
-
-// filterRequest is the body of members-filtered: regular expressions, see [CompileFilter]. An empty
-// name or status matches everything, an empty tag only members without it.
-type filterRequest struct {
-	Name   string
-	Status string
-	Tags   map[string]string
-}
-
-func appendFilter(dst []byte, q filterRequest) []byte {
-	dst = msgpack.AppendStr8String(msgpack.AppendStr8String(msgpack.AppendMap(dst, 3), "Name"), q.Name)
-	dst = msgpack.AppendStr8String(msgpack.AppendStr8String(dst, "Status"), q.Status)
-	return appendTextMap(msgpack.AppendStr8String(dst, "Tags"), q.Tags)
-}
-
-func decodeFilter(b []byte) (q filterRequest, err error) {
-	err = decodeMap("members-filtered", b, func(key string, r *msgpack.Reader) error {
-		switch key {
-		case "Name":
-			return decodeText(r, &q.Name)
-		case "Status":
-			return decodeText(r, &q.Status)
-		case "Tags":
-			return decodeTextMap(r, &q.Tags)
-		}
-		return r.Skip()
-	})
-	return q, err
-}
 
 // filter is a compiled filterRequest. A nil expression matches everything.
 type filter struct {

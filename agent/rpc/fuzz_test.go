@@ -57,6 +57,8 @@ func seedLists(f *testing.F) {
 	for _, s := range []string{"\x81\xa7Members\xdc\x10\x00\x80", "\x81\xa8Existing\xdc\x10\x00\xa0", "\x81\xabFilterNodes\xdc\x10\x00\xa0"} {
 		f.Add(append([]byte(s), bytes.Repeat([]byte(s[len(s)-1:]), 4095)...))
 	}
+	// The same key, many times.
+	f.Add(append([]byte("\x81\xa4Tags\xde\x08\x00"), bytes.Repeat([]byte{0xa0}, 4096)...))
 	for head, value := range map[string]byte{"\x81\xa4Tags\xde\x08\x00": 0xa0, "\xde\x08\x00": 0x80, "\x81\xa4Keys\xde\x08\x00": 1} {
 		b := []byte(head)
 		for i := range 2048 {
@@ -109,35 +111,18 @@ func FuzzReadValue(f *testing.F) {
 func FuzzDecode(f *testing.F) {
 	seedValues(f)
 	seedLists(f)
+	samples := messages()
 	f.Fuzz(func(t *testing.T, b []byte) {
-		checkRoundTrip(t, b, decodeRequestHeader, appendRequestHeader)
-		checkRoundTrip(t, b, decode[replyHeader], appendReplyHeader)
-		checkRoundTrip(t, b, decodeHandshake, appendHandshake)
-		checkRoundTrip(t, b, decodeAuth, appendAuth)
-		checkRoundTrip(t, b, decodeJoin, appendJoin)
-		checkRoundTrip(t, b, decode[joinReply], appendJoinReply)
-		checkRoundTrip(t, b, decodeForceLeave, appendForceLeave)
-		checkRoundTrip(t, b, decodeFilter, appendFilter)
-		checkRoundTrip(t, b, decode[map[string]map[string]string], appendStats)
-		checkRoundTrip(t, b, decodeEvent, appendEvent)
-		checkRoundTrip(t, b, decodeTags, appendTags)
-		checkRoundTrip(t, b, decodeStream, appendStream)
-		checkRoundTrip(t, b, decodeStop, appendStop)
-		checkRoundTrip(t, b, decodeMonitor, appendMonitor)
-		checkRoundTrip(t, b, decodeQuery, appendQuery)
-		checkRoundTrip(t, b, decode[answerRecord], appendAnswer)
-		checkRoundTrip(t, b, decodeRespond, appendRespond)
-		checkRoundTrip(t, b, func(b []byte) (keyRequest, error) { return decodeKey("install-key", b) }, appendKey)
-		checkRoundTrip(t, b, decode[KeyResult], func(dst []byte, k KeyResult) []byte { return appendKeyResult(dst, &k) })
-		checkRoundTrip(t, b, decodeCoordinateRequest, appendCoordinateRequest)
-		checkRoundTrip(t, b, decode[coordinateReply], func(dst []byte, p coordinateReply) []byte { return appendCoordinateReply(dst, p) })
+		for _, m := range samples {
+			checkRoundTrip(t, b, m.decode)
+		}
+		_, _ = decodeBounded(t, b, decode[recentReply])
 		if reply, err := decodeBounded(t, b, decode[membersReply]); err == nil && len(reply.Members) > len(b) {
 			t.Fatalf("%d members from %d bytes", len(reply.Members), len(b))
 		}
 		if e, err := decodeBounded(t, b, decode[Event]); err == nil && len(e.Members) > len(b) {
 			t.Fatalf("%d members from %d bytes", len(e.Members), len(b))
 		}
-		_, _ = decodeBounded(t, b, decode[logRecord])
 	})
 }
 
@@ -150,13 +135,13 @@ func decodeBounded[T any](t *testing.T, b []byte, decode func([]byte) (T, error)
 
 // checkRoundTrip decodes b. An accepted message must be the same after encoding and decoding it
 // again.
-func checkRoundTrip[T any](t *testing.T, b []byte, decode func([]byte) (T, error), encode func([]byte, T) []byte) {
+func checkRoundTrip(t *testing.T, b []byte, decode func([]byte) (any, error)) {
 	t.Helper()
 	want, err := decodeBounded(t, b, decode)
 	if err != nil {
 		return
 	}
-	if got, err := decode(encode(nil, want)); err != nil || !bytes.Equal(encode(nil, got), encode(nil, want)) {
+	if got, err := decode(encode(want)); err != nil || !bytes.Equal(encode(got), encode(want)) {
 		t.Fatalf("%T again: got %+v, %v, want %+v", want, got, err, want)
 	}
 }

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"net"
+	"sort"
 
 	"serf/eventbus"
 	"serf/swim/msgpack"
@@ -24,8 +25,11 @@ type Member struct {
 	DelegateMin, DelegateMax, DelegateCur uint8
 }
 
-// membersReply is the body of a reply to members or members-filtered.
-type membersReply struct{ Members []Member }
+func dropEmptyTags(members []Member) {
+	for i := range members {
+		members[i].Tags = nilIfEmpty(members[i].Tags)
+	}
+}
 
 // appendMember appends m as a map.
 func appendMember(dst []byte, m *eventbus.Member) []byte {
@@ -56,4 +60,19 @@ func appendAddr(dst []byte, m *eventbus.Member) []byte {
 		return msgpack.AppendBin(dst, p[:])
 	}
 	return msgpack.AppendBin(dst, nil)
+}
+
+// appendTextMap appends m with sorted keys. nil is an empty map.
+func appendTextMap(dst []byte, m map[string]string) []byte {
+	var scratch [16]string
+	keys := scratch[:0]
+	for key := range m {
+		keys = append(keys, key)
+	}
+	sort.Strings(keys)
+	dst = msgpack.AppendMap(dst, len(m))
+	for _, key := range keys {
+		dst = msgpack.AppendStr8String(msgpack.AppendStr8String(dst, key), m[key])
+	}
+	return dst
 }

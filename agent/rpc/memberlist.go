@@ -9,27 +9,23 @@ import (
 	"serf/swim/msgpack"
 )
 
-func (c *conn) runMembers(seq uint64, _ []byte) error {
+func (c *conn) runMembers(seq uint64) error {
 	return c.replyMembers(seq, c.server.backend.Members())
 }
 
-func (c *conn) runMembersFiltered(seq uint64, body []byte) error {
-	return c.filterMembers(seq, body, func() agent.RatedView {
+func (c *conn) runMembersFiltered(seq uint64, q filterRequest) error {
+	return c.filterMembers(seq, q, func() agent.RatedView {
 		return agent.RatedView{View: &agent.View{Members: c.server.backend.Members()}}
 	})
 }
 
 // runMembersStrict is like runMembersFiltered, but fails instead of sending a doubtful list. It is
 // a command of its own, because agents ignore fields that they do not know.
-func (c *conn) runMembersStrict(seq uint64, body []byte) error {
-	return c.filterMembers(seq, body, c.server.cfg.RatedView)
+func (c *conn) runMembersStrict(seq uint64, q filterRequest) error {
+	return c.filterMembers(seq, q, c.server.cfg.RatedView)
 }
 
-func (c *conn) filterMembers(seq uint64, body []byte, current func() agent.RatedView) error {
-	q, err := decodeFilter(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) filterMembers(seq uint64, q filterRequest, current func() agent.RatedView) error {
 	members, failure := c.server.selectMembers(c.ctx, q, current)
 	if failure != "" {
 		return c.failMembers(seq, failure)
@@ -67,7 +63,7 @@ func (c *conn) replyMembers(seq uint64, members []*eventbus.Member) error {
 }
 
 func (c *conn) failMembers(seq uint64, text string) error {
-	return c.replyWith(seq, text, func(p *chunkWriter) { appendMemberList(p, nil) })
+	return c.replyBody(seq, text, noMembers)
 }
 
 func appendMemberList(p *chunkWriter, members []*eventbus.Member) {

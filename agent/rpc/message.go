@@ -1,149 +1,23 @@
 package rpc
 
 import (
-	"math"
-	"sort"
+	"time"
 
+	"serf/eventbus"
+	"serf/membership/coordinate"
 	"serf/swim/msgpack"
 )
+
+// Each message is a struct. It is encoded as a map, with the fields in the order of their names. A
+// request can also be an array, so its fields are declared in the order of HashiCorp Serf. Fields
+// that HashiCorp Serf does not know come last, and have the option omitempty.
 
 // protocolVersion is the only version of this protocol.
 const protocolVersion = 1
 
-type handshakeRequest struct{ Version int64 }
-
-func appendHandshake(dst []byte, q handshakeRequest) []byte {
-	return msgpack.AppendInt(msgpack.AppendStr8String(msgpack.AppendMap(dst, 1), "Version"), q.Version)
-}
-
-func decodeHandshake(b []byte) (q handshakeRequest, err error) {
-	err = decodeField("handshake", "Version", b, func(r *msgpack.Reader) (err error) {
-		q.Version, err = r.Int()
-		return err
-	})
-	return q, err
-}
-
-type authRequest struct{ AuthKey string }
-
-func appendAuth(dst []byte, q authRequest) []byte {
-	return msgpack.AppendStr8String(msgpack.AppendStr8String(msgpack.AppendMap(dst, 1), "AuthKey"), q.AuthKey)
-}
-
-func decodeAuth(b []byte) (q authRequest, err error) {
-	err = decodeField("auth", "AuthKey", b, func(r *msgpack.Reader) error { return decodeText(r, &q.AuthKey) })
-	return q, err
-}
-
-type joinRequest struct {
-	Existing []string
-	Replay   bool
-}
-
-func appendJoin(dst []byte, q joinRequest) []byte {
-	dst = msgpack.AppendStr8String(msgpack.AppendMap(dst, 2), "Existing")
-	dst = msgpack.AppendArray(dst, len(q.Existing))
-	for _, addr := range q.Existing {
-		dst = msgpack.AppendStr8String(dst, addr)
-	}
-	return msgpack.AppendBool(msgpack.AppendStr8String(dst, "Replay"), q.Replay)
-}
-
-func decodeJoin(b []byte) (q joinRequest, err error) {
-	err = decodeMap("join", b, func(key string, r *msgpack.Reader) error {
-		switch key {
-		case "Existing":
-			return decodeTexts(r, &q.Existing)
-		case "Replay":
-			return decodeBool(r, &q.Replay)
-		}
-		return r.Skip()
-	})
-	return q, err
-}
-
-type joinReply struct{ Num int64 }
-
-func appendJoinReply(dst []byte, p joinReply) []byte {
-	return msgpack.AppendInt(msgpack.AppendStr8String(msgpack.AppendMap(dst, 1), "Num"), p.Num)
-}
-
-type forceLeaveRequest struct {
-	Node  string
-	Prune bool
-}
-
-func appendForceLeave(dst []byte, q forceLeaveRequest) []byte {
-	dst = msgpack.AppendStr8String(msgpack.AppendStr8String(msgpack.AppendMap(dst, 2), "Node"), q.Node)
-	return msgpack.AppendBool(msgpack.AppendStr8String(dst, "Prune"), q.Prune)
-}
-
-func decodeForceLeave(b []byte) (q forceLeaveRequest, err error) {
-	err = decodeMap("force-leave", b, func(key string, r *msgpack.Reader) error {
-		switch key {
-		case "Node":
-			return decodeText(r, &q.Node)
-		case "Prune":
-			return decodeBool(r, &q.Prune)
-		}
-		return r.Skip()
-	})
-	return q, err
-}
-
-// appendTextMap appends m with sorted keys. nil is an empty map.
-func appendTextMap(dst []byte, m map[string]string) []byte {
-	var scratch [16]string
-	keys := scratch[:0]
-	for key := range m {
-		keys = append(keys, key)
-	}
-	sort.Strings(keys)
-	dst = msgpack.AppendMap(dst, len(m))
-	for _, key := range keys {
-		dst = msgpack.AppendStr8String(msgpack.AppendStr8String(dst, key), m[key])
-	}
-	return dst
-}
-
-// appendStats appends stats with sorted keys.
-func appendStats(dst []byte, stats map[string]map[string]string) []byte {
-	groups := make([]string, 0, len(stats))
-	for group := range stats {
-		groups = append(groups, group)
-	}
-	sort.Strings(groups)
-	dst = msgpack.AppendMap(dst, len(stats))
-	for _, group := range groups {
-		dst = appendTextMap(msgpack.AppendStr8String(dst, group), stats[group])
-	}
-	return dst
-}
-
-// requestHeader is the header of a request.
 type requestHeader struct {
 	Command string
 	Seq     uint64
-}
-
-func appendRequestHeader(dst []byte, h requestHeader) []byte {
-	dst = msgpack.AppendMap(dst, 2)
-	dst = msgpack.AppendStr8String(msgpack.AppendStr8String(dst, "Command"), h.Command)
-	return msgpack.AppendUint(msgpack.AppendStr8String(dst, "Seq"), h.Seq)
-}
-
-func decodeRequestHeader(b []byte) (h requestHeader, err error) {
-	err = decodeMap("request header", b, func(key string, r *msgpack.Reader) (err error) {
-		switch key {
-		case "Command":
-			return decodeText(r, &h.Command)
-		case "Seq":
-			h.Seq, err = r.Uint(math.MaxUint64)
-			return err
-		}
-		return r.Skip()
-	})
-	return h, err
 }
 
 // replyHeader is the header of a reply or record. Error is empty on success.
@@ -152,8 +26,164 @@ type replyHeader struct {
 	Seq   uint64
 }
 
-func appendReplyHeader(dst []byte, h replyHeader) []byte {
-	dst = msgpack.AppendMap(dst, 2)
-	dst = msgpack.AppendStr8String(msgpack.AppendStr8String(dst, "Error"), h.Error)
-	return msgpack.AppendUint(msgpack.AppendStr8String(dst, "Seq"), h.Seq)
+type handshakeRequest struct{ Version int64 }
+
+type authRequest struct{ AuthKey string }
+
+// filterRequest is the body of members-filtered: regular expressions, see [CompileFilter]. An empty
+// name or status matches everything, an empty tag only members without it.
+type filterRequest struct {
+	Tags   map[string]string
+	Status string
+	Name   string
+}
+
+type membersReply struct{ Members []Member }
+
+type joinRequest struct {
+	Existing []string
+	Replay   bool
+}
+
+type joinReply struct{ Num int64 }
+
+type forceLeaveRequest struct {
+	Node  string
+	Prune bool
+}
+
+// statsReply has the statistics by group and name.
+type statsReply = map[string]map[string]string
+
+type eventRequest struct {
+	Name     string
+	Payload  []byte
+	Coalesce bool
+}
+
+// tagsRequest is the body of tags. DeleteTags are deleted first.
+type tagsRequest struct {
+	Tags       map[string]string
+	DeleteTags []string
+}
+
+// streamRequest is the body of stream. Type is a filter in the syntax of event handlers.
+type streamRequest struct{ Type string }
+
+// Event is an event of a stream.
+type Event struct {
+	// Type is "member-join", "member-leave", "member-failed", "member-update", "member-reap",
+	// "user" or "query".
+	Type string `codec:"Event"`
+	// Members are the members of a member event.
+	Members []Member
+	// Name, LTime and Payload belong to a user event or query.
+	Name    string
+	LTime   uint64
+	Payload []byte
+	// Coalesce is that of a user event.
+	Coalesce bool
+	// ID identifies a query for Client.Respond.
+	ID uint64
+	// Dropped is how many events before this one were dropped because they were read too slowly.
+	// HashiCorp Serf does not report those that it dropped.
+	Dropped uint64
+}
+
+type stopRequest struct{ Stop uint64 }
+
+type monitorRequest struct{ LogLevel string }
+
+// logRecord is a record of a monitor.
+type logRecord struct{ Log string }
+
+// QueryParams describes a query. MembersOnly has no effect here.
+type QueryParams = eventbus.QueryParams
+
+type queryRequest struct {
+	FilterNodes []string
+	FilterTags  map[string]string
+	RequestAck  bool
+	RelayFactor uint8
+	Timeout     time.Duration
+	Name        string
+	Payload     []byte
+	WaitFull    bool `codec:",omitempty"`
+	// NoDelay is set by clients that drop no records, and need neither doneDelay nor batchDelay.
+	NoDelay bool `codec:",omitempty"`
+}
+
+// encodeQuery returns the request for p, with NoDelay as its last field.
+func encodeQuery(p QueryParams) []byte {
+	b := encode(queryRequest{
+		FilterNodes: p.Nodes, FilterTags: p.Tags, RequestAck: p.Ack, RelayFactor: p.RelayFactor,
+		Timeout: p.Timeout, Name: p.Name, Payload: p.Payload, WaitFull: p.WaitFull,
+	})
+	b[0]++ // the number of fields
+	return msgpack.AppendBool(msgpack.AppendStr8String(b, "NoDelay"), true)
+}
+
+func (q queryRequest) params() QueryParams {
+	return QueryParams{
+		Nodes: q.FilterNodes, Tags: q.FilterTags, Ack: q.RequestAck, RelayFactor: q.RelayFactor,
+		Timeout: q.Timeout, Name: q.Name, Payload: q.Payload, WaitFull: q.WaitFull,
+	}
+}
+
+// answerDone is the type of the last record. The other types are those of agent.ReplyKind.
+const answerDone = "done"
+
+// answerRecord is a record of a query.
+type answerRecord struct {
+	From    string
+	Payload []byte
+	Type    string
+}
+
+type respondRequest struct {
+	ID      uint64
+	Payload []byte
+}
+
+type keyRequest struct{ Key string }
+
+// KeyResult is the result of a key operation.
+type KeyResult struct {
+	// Keys counts the members that have each key, by base64. It is nil unless keys were listed.
+	Keys map[string]int
+	// Messages are the messages of members, mostly errors, by member name.
+	Messages map[string]string
+	// NumNodes is the number of members, NumResp of those that responded, and NumErr of those that
+	// failed.
+	NumErr, NumNodes, NumResp int
+	// PrimaryKeys counts the members whose primary key is each key. It is nil if no member reports
+	// it, as with older agents.
+	PrimaryKeys map[string]int `codec:",omitempty"`
+}
+
+type coordinateRequest struct{ Node string }
+
+type coordinateReply struct {
+	Coord struct {
+		Vec                       *[coordinate.Dimensions]float64 // nil unless Ok
+		Error, Adjustment, Height float64
+	}
+	Ok bool
+}
+
+func newCoordinateReply(c coordinate.Coordinate, ok bool) coordinateReply {
+	p := coordinateReply{Ok: ok}
+	p.Coord.Error, p.Coord.Adjustment, p.Coord.Height = c.Error, c.Adjustment, c.Height
+	if ok {
+		p.Coord.Vec = &c.Vec
+	}
+	return p
+}
+
+func (p coordinateReply) coordinate() coordinate.Coordinate {
+	c := coordinate.Coordinate{Error: p.Coord.Error, Adjustment: p.Coord.Adjustment, Height: p.Coord.Height}
+	if p.Coord.Vec != nil {
+		c.Vec = *p.Coord.Vec
+	}
+	return c
 }

@@ -8,15 +8,10 @@ import (
 
 	"serf/agent/internal/control"
 	"serf/agent/journal"
-	"serf/swim/msgpack"
 )
 
 // runMonitor starts to send the log: first the buffered lines, then new ones.
-func (c *conn) runMonitor(seq uint64, body []byte) error {
-	q, err := decodeMonitor(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runMonitor(seq uint64, q monitorRequest) error {
 	level, err := journal.ParseLevel(q.LogLevel)
 	switch {
 	case err != nil:
@@ -85,7 +80,5 @@ func (m *monitor) lostLinesMarker(lost uint64) string {
 }
 
 func (m *monitor) send(line string) error {
-	return m.conn.record(m.seq, m.lines.Lost, func(p *chunkWriter) {
-		p.buf = msgpack.AppendStr8String(msgpack.AppendStr8String(msgpack.AppendMap(p.buf, 1), "Log"), line)
-	})
+	return m.conn.record(m.seq, m.lines.Lost, func(p *chunkWriter) { p.buf = appendLog(p.buf, logRecord{line}) })
 }

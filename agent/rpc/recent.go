@@ -19,7 +19,7 @@ type recentReply struct{ Events []RecentEvent }
 
 // runRecentEvents sends the latest user events and queries, oldest first. HashiCorp Serf does not
 // know this command.
-func (c *conn) runRecentEvents(seq uint64, _ []byte) error {
+func (c *conn) runRecentEvents(seq uint64) error {
 	events := c.server.cfg.RecentEvents()
 	return c.replyWith(seq, "", func(p *chunkWriter) {
 		p.buf = msgpack.AppendStr8String(msgpack.AppendMap(p.buf, 1), "Events")

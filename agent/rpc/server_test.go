@@ -20,19 +20,19 @@ import (
 
 // requestOf returns the bytes of a request; body may be nil.
 func requestOf(command string, seq uint64, body []byte) []byte {
-	return append(appendRequestHeader(nil, requestHeader{command, seq}), body...)
+	return append(encode(requestHeader{command, seq}), body...)
 }
 
 func handshake(seq uint64) []byte {
-	return requestOf("handshake", seq, appendHandshake(nil, handshakeRequest{Version: 1}))
+	return requestOf("handshake", seq, encode(handshakeRequest{Version: 1}))
 }
 
 func authOf(seq uint64, key string) []byte {
-	return requestOf("auth", seq, appendAuth(nil, authRequest{AuthKey: key}))
+	return requestOf("auth", seq, encode(authRequest{AuthKey: key}))
 }
 
 func joinRequestOf(seq uint64, addrs ...string) []byte {
-	return requestOf("join", seq, appendJoin(nil, joinRequest{Existing: addrs}))
+	return requestOf("join", seq, encode(joinRequest{Existing: addrs}))
 }
 
 // replyReader reads the values that a server sends.

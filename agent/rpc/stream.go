@@ -10,11 +10,7 @@ import (
 
 // runStream starts to send events. It subscribes before the reply, so that the client misses no
 // event after it.
-func (c *conn) runStream(seq uint64, body []byte) error {
-	q, err := decodeStream(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runStream(seq uint64, q streamRequest) error {
 	f, err := eventbus.ParseFilter(q.Type)
 	switch _, exists := c.subscriptions.streams[seq]; {
 	case err != nil:
@@ -93,11 +89,7 @@ func (s *stream) send(e *eventbus.Event) error {
 }
 
 // runStop ends the stream or monitor with the given Seq. An unknown Seq is not an error.
-func (c *conn) runStop(seq uint64, body []byte) error {
-	q, err := decodeStop(body)
-	if err != nil {
-		return err
-	}
+func (c *conn) runStop(seq uint64, q stopRequest) error {
 	if f := c.subscriptions.streams[q.Stop]; f != nil {
 		f.stop()
 		delete(c.subscriptions.streams, q.Stop)

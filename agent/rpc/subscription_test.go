@@ -25,15 +25,15 @@ func userEvent(i int) eventbus.Event {
 }
 
 func streamOf(seq uint64, filter string) []byte {
-	return requestOf("stream", seq, appendStream(nil, streamRequest{filter}))
+	return requestOf("stream", seq, encode(streamRequest{filter}))
 }
 
 func monitorOf(seq uint64, level string) []byte {
-	return requestOf("monitor", seq, appendMonitor(nil, monitorRequest{level}))
+	return requestOf("monitor", seq, encode(monitorRequest{level}))
 }
 
 func stopOf(seq, stop uint64) []byte {
-	return requestOf("stop", seq, appendStop(nil, stopRequest{stop}))
+	return requestOf("stop", seq, encode(stopRequest{stop}))
 }
 
 // bubbleClient connects over ln and completes the handshake.
@@ -107,7 +107,7 @@ func TestStreamShowsOwnEventAfterReply(t *testing.T) {
 		nc, r := bubbleClient(t, ln, "10.0.0.1:1")
 		send(t, nc, streamOf(2, "user"))
 		r.header(t)
-		send(t, nc, requestOf("event", 3, appendEvent(nil, eventRequest{Name: "deploy"})))
+		send(t, nc, requestOf("event", 3, encode(eventRequest{Name: "deploy"})))
 		if h := r.header(t); h != (replyHeader{Seq: 3}) {
 			t.Errorf("got %+v, want the reply to 3 first", h)
 		}
@@ -129,7 +129,7 @@ func TestQueryOfBrokenConnectionIsNotSent(t *testing.T) {
 		backend.publish(userEvent(1)) // the client does not read it
 		<-time.After(firstRecordDelay)
 		synctest.Wait()
-		send(t, nc, requestOf("query", 3, appendQuery(nil, queryRequest{})))
+		send(t, nc, requestOf("query", 3, encode(queryRequest{})))
 		<-time.After(time.Minute) // virtual time
 		if queries > 0 {
 			t.Error("the query was sent")
@@ -370,7 +370,7 @@ func TestQueriesAreRespondedToUntilTheirDeadline(t *testing.T) {
 			}
 		}
 		respond := func(id uint64) string {
-			send(t, nc, requestOf("respond", 3, appendRespond(nil, respondRequest{id, []byte("x")})))
+			send(t, nc, requestOf("respond", 3, encode(respondRequest{id, []byte("x")})))
 			return r.header(t).Error
 		}
 		for _, test := range []struct {
@@ -424,9 +424,9 @@ func TestDeliveredQueriesAreBounded(t *testing.T) {
 func TestUnreadRecordsOfClientAreBounded(t *testing.T) {
 	r := newRecords(3, lastAnswer)
 	for range 5 {
-		r.put(appendAnswer(nil, answerRecord{From: "a", Type: "ack"}))
+		r.put(encode(answerRecord{From: "a", Type: "ack"}))
 	}
-	if !r.put(appendAnswer(nil, answerRecord{Type: answerDone})) {
+	if !r.put(encode(answerRecord{Type: answerDone})) {
 		t.Error("the last record is not seen")
 	}
 	var lost uint64
@@ -464,7 +464,7 @@ func TestClientContinuesAfterStop(t *testing.T) {
 		late = appendUserEvent(late, &e, 0)
 		_, _ = nc.Write(late)
 		_, _ = io.ReadFull(nc, make([]byte, len(requestOf("stats", 4, nil))))
-		_, _ = nc.Write(appendStats(appendReplyHeader(nil, replyHeader{Seq: 4}), map[string]map[string]string{"agent": {"name": "a"}}))
+		_, _ = nc.Write(appendMessage(appendReplyHeader(nil, replyHeader{Seq: 4}), map[string]map[string]string{"agent": {"name": "a"}}))
 		_, _ = io.Copy(io.Discard, nc)
 	})
 	c := dialClient(t, addr, "")
@@ -489,7 +489,7 @@ func TestRecordsFollowReplyWithDelay(t *testing.T) {
 	log := journal.New(journal.Options{})
 	log.Printf(journal.Err, "x", "remembered")
 	bubble(t, ServerConfig{Log: log}, backend, func(t *testing.T, ln *pipeListener) {
-		for i, request := range [][]byte{streamOf(2, "*"), monitorOf(2, "err"), requestOf("query", 2, appendQuery(nil, queryRequest{}))} {
+		for i, request := range [][]byte{streamOf(2, "*"), monitorOf(2, "err"), requestOf("query", 2, encode(queryRequest{}))} {
 			nc, r := bubbleClient(t, ln, fmt.Sprintf("10.0.0.1:%d", i+1))
 			send(t, nc, request)
 			r.header(t)
@@ -521,7 +521,7 @@ func TestDoneFollowsTheLastResponseWithDelay(t *testing.T) {
 		backend := &fakeBackend{query: func(eventbus.QueryParams) (Answers, error) { return answered(tt.replies...), nil }}
 		bubble(t, ServerConfig{}, backend, func(t *testing.T, ln *pipeListener) {
 			nc, r := bubbleClient(t, ln, "10.0.0.1:1")
-			send(t, nc, requestOf("query", 2, appendQuery(nil, tt.request)))
+			send(t, nc, requestOf("query", 2, encode(tt.request)))
 			r.header(t)
 			for range tt.replies {
 				r.header(t)
@@ -544,7 +544,7 @@ func TestBurstOfAcksIsSentInBatches(t *testing.T) {
 	for noDelay, want := range map[bool]int{false: batchRecords, true: len(acks)} {
 		bubble(t, ServerConfig{}, backend, func(t *testing.T, ln *pipeListener) {
 			nc, r := bubbleClient(t, ln, "10.0.0.1:1")
-			send(t, nc, requestOf("query", 2, appendQuery(nil, queryRequest{NoDelay: noDelay})))
+			send(t, nc, requestOf("query", 2, encode(queryRequest{NoDelay: noDelay})))
 			r.header(t)
 			byTime := make(map[time.Time]int)
 			for range acks {

@@ -202,7 +202,7 @@ func withoutOwnGroups(b []byte) []byte {
 	}
 	delete(stats, "rpc")
 	delete(stats, "rpc_clients")
-	return appendStats(nil, stats)
+	return encode(stats)
 }
 
 // play sends the requests of s to addr, and returns the values that the server sends. If the

@@ -1,0 +1,93 @@
+package rpc
+
+import (
+	"reflect"
+	"sync"
+
+	"github.com/ugorji/go/codec"
+
+	"serf/swim/msgpack"
+)
+
+// wireFormat makes the library write the bytes of HashiCorp Serf.
+var wireFormat = func() *codec.MsgpackHandle {
+	h := new(codec.MsgpackHandle)
+	h.WriteExt = true            // str and bin differ
+	h.Canonical = true           // fields and keys are sorted
+	h.RecursiveEmptyCheck = true // omitempty also omits an empty map that is not nil
+	return h
+}()
+
+var (
+	encoders = sync.Pool{New: func() any { return codec.NewEncoderBytes(new([]byte), wireFormat) }}
+	decoders = sync.Pool{New: func() any { return codec.NewDecoderBytes(nil, wireFormat) }}
+)
+
+// encode returns the bytes of a message.
+func encode(message any) []byte { return appendMessage(nil, message) }
+
+// appendMessage appends a message. It panics for a type that MessagePack cannot represent.
+func appendMessage(dst []byte, message any) []byte {
+	e := encoders.Get().(*codec.Encoder)
+	tail := dst[len(dst):] // the library overwrites its buffer from the start
+	e.ResetBytes(&tail)
+	e.MustEncode(message)
+	encoders.Put(e)
+	return append(dst, tail...)
+}
+
+// decode returns the value in b: a reply header, the body of a reply, or a record.
+func decode[T any](b []byte) (v T, err error) {
+	r := msgpack.NewReader(b)
+	if err := shapeOf(reflect.TypeFor[T]()).check(&r); err != nil {
+		return v, err
+	}
+	err = decodeChecked(b, &v)
+	return v, err
+}
+
+// decodeRequest returns the header or body of a request, which is a struct. Empty lists, maps and
+// payloads are nil. The error is a *DecodeError about message.
+func decodeRequest[T any](message string, b []byte) (v T, err error) {
+	r := msgpack.NewReader(b)
+	checked, field, err := shapeOf(reflect.TypeFor[T]()).checkRequest(&r)
+	if err == nil {
+		err = decodeChecked(checked, &v)
+	}
+	if err != nil {
+		return v, &DecodeError{message, field, r.Offset(), err}
+	}
+	fields := reflect.ValueOf(&v).Elem()
+	for i := range fields.NumField() {
+		if f := fields.Field(i); (f.Kind() == reflect.Slice || f.Kind() == reflect.Map) && f.Len() == 0 && f.CanSet() {
+			f.SetZero()
+		}
+	}
+	return v, nil
+}
+
+// decodeChecked passes b to the library. b must have the shape of the value that to points to.
+func decodeChecked(b []byte, to any) error {
+	d := decoders.Get().(*codec.Decoder)
+	d.ResetBytes(b)
+	err := d.Decode(to)
+	d.ResetBytes(nil) // the pool must not keep b
+	decoders.Put(d)
+	return err
+}
+
+// nilIfEmpty returns m, or nil if it is empty: the library allocates empty maps.
+func nilIfEmpty[V any](m map[string]V) map[string]V {
+	if len(m) == 0 {
+		return nil
+	}
+	return m
+}
+
+// emptyIfNil returns m, or an empty map if it is nil: the library encodes a nil map as nil.
+func emptyIfNil[V any](m map[string]V) map[string]V {
+	if m == nil {
+		return map[string]V{}
+	}
+	return m
+}
