@@ -21,14 +21,15 @@ import (
 	"serf/sim/testutil"
 )
 
-var updateAPI = flag.Bool("update", false, "add new exported names to testdata/api.txt")
+var updateAPI = flag.Bool("update", false, "add new names of packages for programs to testdata/api.txt")
 
 const apiFile = "testdata/api.txt"
 
 // TestImportingProgramsStillCompile compares the exported names of all packages outside sim, cmd
 // and internal with a recorded list. Each line is one name with its type, or one field or method. A
 // line must not disappear. A renamed type may keep its old name as an alias. In packages for
-// programs, new names must be added to the list, since they have to stay from then on.
+// programs, new names must be added to the list, since they have to stay from then on. New names
+// of internal parts are not recorded, so that they can change.
 func TestImportingProgramsStillCompile(t *testing.T) {
 	text, err := os.ReadFile(apiFile)
 	if err != nil && !*updateAPI {
@@ -51,9 +52,7 @@ func TestImportingProgramsStillCompile(t *testing.T) {
 		}
 	}
 	if *updateAPI {
-		lines := append(current.lines, missing...)
-		slices.Sort(lines)
-		testutil.WriteFile(t, apiFile, strings.Join(lines, ""))
+		testutil.WriteFile(t, apiFile, strings.Join(updatedAPI(recorded, current, internal), ""))
 		return
 	}
 	added = slices.DeleteFunc(added, func(line string) bool { return internal[packageOf(line)] })
@@ -61,6 +60,23 @@ func TestImportingProgramsStillCompile(t *testing.T) {
 		t.Errorf("%d names are new. Add them to the list with: go test ./sim -run ImportingPrograms -update\n%s",
 			len(added), strings.Join(added, ""))
 	}
+}
+
+// updatedAPI returns the list to record. The lines of internal parts stay as they are.
+func updatedAPI(recorded []string, current api, internal map[string]bool) []string {
+	lines, _ := compareAPI(recorded, current) // an update must not hide what is missing
+	for _, line := range recorded {
+		if internal[packageOf(line)] {
+			lines = append(lines, line)
+		}
+	}
+	for _, line := range current.lines {
+		if !internal[packageOf(line)] {
+			lines = append(lines, line)
+		}
+	}
+	slices.Sort(lines)
+	return slices.Compact(lines)
 }
 
 // packageOf returns the folder of the package that a line belongs to.
@@ -361,6 +377,15 @@ func Open(r Reader, o Old) (*Old, error) { return nil, nil }
 				t.Errorf("added: got %q, want %q", got, tt.added)
 			}
 		})
+	}
+}
+
+func TestUpdateRecordsNoNewInternalNames(t *testing.T) {
+	recorded := []string{"var p.Old int\n", "var p.Removed int\n", "var part.Old int\n"}
+	current := api{lines: []string{"var p.New int\n", "var p.Old int\n", "var part.New int\n", "var part.Old int\n"}}
+	want := append([]string{"var p.New int\n"}, recorded...)
+	if got := updatedAPI(recorded, current, map[string]bool{"part": true}); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
