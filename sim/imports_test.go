@@ -73,7 +73,6 @@ var mayImport = map[string][]string{
 	"sim/experiment":      {"sim", "sim/chart", "membership", "eventbus", "swim"},
 	"sim/transcript":      {"swim"},
 	"sim/real/calibrate":  {"sim", "sim/experiment", "sim/real/process"},
-	"sim/real/lab":        {"sim", "sim/experiment", "sim/chart", "sim/real/process", "agent/doctor", "agent/rpc"},
 	"sim/testutil":        {"sim/real/process"},
 	"sim/real/sidebyside": {"agent/rpc", "sim/real/process"},
 	"sim/real/soak":       {"agent", "agent/rpc", "sim/real/process"},

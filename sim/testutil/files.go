@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"serf/sim/real/process"
 )
 
 // ReadVectors decodes the JSON file testdata/vectors/file into the value that to points to.
@@ -26,13 +28,7 @@ func ReadVectors(t testing.TB, file string, to any) {
 
 // ClearSerfEnvironment removes all SERF_ variables from the environment of this process, so that
 // they do not affect the agents and commands under test.
-func ClearSerfEnvironment() {
-	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "SERF_") {
-			_ = os.Unsetenv(name) // fails only for invalid names
-		}
-	}
-}
+func ClearSerfEnvironment() { process.ClearEnvironment() }
 
 // WriteFile creates a file with mode 0600.
 func WriteFile(t testing.TB, path, content string) {

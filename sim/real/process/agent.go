@@ -13,8 +13,6 @@ import (
 )
 
 const (
-	// readyTimeout leaves room for a busy machine. An agent that exits is noticed earlier.
-	readyTimeout = 60 * time.Second
 	// readyText is what every serf agent prints when its gossip and RPC addresses accept
 	// connections.
 	readyText = "Log data will now stream"
@@ -36,11 +34,12 @@ type Agent struct {
 	Args []string
 	// Wrapper is a command that runs the agent and its clients, such as ip netns exec NAME.
 	Wrapper []string
+	Host    *Host // nil on a loopback address
 
-	// Output receives what the agent prints. Default: discarded.
+	// Output receives what the agent prints. Default: only the log.
 	Output io.Writer
-	// OnLine is called for each line that the agent prints, one at a time. It must not call Tail.
-	// Default: none.
+	// OnLine is called for each line that the agent prints, one at a time. It must not read the
+	// log. Default: none.
 	OnLine func(line string)
 	// Prepare can change the command before it is started, for example its environment.
 	Prepare func(*exec.Cmd)
@@ -49,15 +48,27 @@ type Agent struct {
 }
 
 // NewAgent returns an agent with free ports of the IP address ip. The address should not be used by
-// other programs, which could take the ports before the agent starts.
+// other programs, which could take the ports before the agent starts. A flag -node=, -bind= or
+// -rpc-addr= in args replaces the default one; set the fields Bind and RPC if they differ then.
 func NewAgent(path, node, ip string, args ...string) (*Agent, error) {
 	addrs, err := FreeAddresses(ip, 2)
 	if err != nil {
 		return nil, err
 	}
-	a := &Agent{Path: path, Node: node, Bind: addrs[0], RPC: addrs[1]}
-	a.Args = append([]string{"agent", "-node=" + node, "-bind=" + a.Bind, "-rpc-addr=" + a.RPC}, args...)
-	return a, nil
+	return newAgent(path, node, addrs[0], addrs[1], args), nil
+}
+
+func newAgent(path, node, bind, rpc string, args []string) *Agent {
+	defaults := []string{"agent", "-node=" + node, "-bind=" + bind, "-rpc-addr=" + rpc}
+	for _, arg := range args {
+		flag, value, hasValue := strings.Cut(arg, "=")
+		if hasValue && flag == "-node" {
+			node = value
+		}
+		// A repeated flag would cause a warning.
+		defaults = slices.DeleteFunc(defaults, func(d string) bool { return strings.HasPrefix(d, flag+"=") })
+	}
+	return &Agent{Path: path, Node: node, Bind: bind, RPC: rpc, Args: append(defaults, args...)}
 }
 
 // Start starts the agent with additional arguments for this run, and does not wait until it is
@@ -84,7 +95,7 @@ func (a *Agent) Start(args ...string) error {
 // AwaitReady waits until the agent accepts gossip and RPC connections. The error quotes the output
 // of an agent that exits or hangs.
 func (a *Agent) AwaitReady(ctx context.Context) error {
-	timer := time.NewTimer(readyTimeout)
+	timer := time.NewTimer(Timeout)
 	defer timer.Stop()
 	select {
 	case <-a.log.ready:
@@ -92,14 +103,11 @@ func (a *Agent) AwaitReady(ctx context.Context) error {
 	case <-a.exited:
 		return fmt.Errorf("agent %s exited (%s):\n%s", a.Node, a.State(), a.Tail())
 	case <-timer.C:
-		return fmt.Errorf("agent %s is not ready after %v:\n%s", a.Node, readyTimeout, a.Tail())
+		return fmt.Errorf("agent %s is not ready after %v:\n%s", a.Node, Timeout, a.Tail())
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
-
-// Tail returns the last lines that the agent has printed.
-func (a *Agent) Tail() string { return a.log.tail() }
 
 // Command returns a client command of the agent's binary, such as "members", that connects to the
 // agent.
@@ -140,38 +148,6 @@ func (a *Agent) AwaitMembers(ctx context.Context, n int, timeout time.Duration) 
 			return fmt.Errorf("agent %s lists %d of %d members as alive: %w", a.Node, alive, n, context.Cause(ctx))
 		}
 	}
-}
-
-// agentLog is an io.Writer that reads the output of an agent.
-type agentLog struct {
-	lineWriter
-	ready chan struct{} // closed after readyText
-	last  []string      // lines, guarded by lineWriter.mu
-}
-
-func newAgentLog(onLine func(string)) *agentLog {
-	l := &agentLog{ready: make(chan struct{})}
-	isReady := false
-	l.onLine = func(line string) {
-		if !isReady && strings.Contains(line, readyText) {
-			isReady = true
-			close(l.ready)
-		}
-		if len(l.last) == tailLinesMax {
-			l.last = append(l.last[:0], l.last[1:]...)
-		}
-		l.last = append(l.last, line)
-		if onLine != nil {
-			onLine(line)
-		}
-	}
-	return l
-}
-
-func (l *agentLog) tail() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return strings.TrimSpace(strings.Join(l.last, "\n"))
 }
 
 // FreeAddresses returns n different TCP addresses of host that are not in use.

@@ -83,3 +83,19 @@ func TestFreeAddressesAreDifferent(t *testing.T) {
 		t.Errorf("%d different addresses, want 50", n)
 	}
 }
+
+func TestGivenFlagsReplaceDefaults(t *testing.T) {
+	a := newAgent("serf", "n1", "10.0.0.1:1", "10.0.0.1:2", []string{"-node=web", "-bind=0.0.0.0", "-tag", "a=b"})
+	want := strings.Fields("agent -rpc-addr=10.0.0.1:2 -node=web -bind=0.0.0.0 -tag a=b")
+	if !slices.Equal(a.Args, want) || a.Node != "web" {
+		t.Errorf("got %s with %q, want web with %q", a.Node, a.Args, want)
+	}
+}
+
+func TestLogKeepsTheNewestLines(t *testing.T) {
+	a := &Agent{log: newAgentLog(nil)}
+	_, _ = a.log.Write([]byte("first\n" + strings.Repeat("x\n", linesMax) + "last\n"))
+	if log := a.Log(); len(a.Lines()) > linesMax || strings.HasPrefix(log, "first") || !strings.HasSuffix(log, "x\nlast\n") {
+		t.Errorf("%d lines, ending with %q", len(a.Lines()), a.Tail())
+	}
+}

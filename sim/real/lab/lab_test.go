@@ -1,6 +1,6 @@
-//go:build linux
+//go:build real
 
-package main
+package lab
 
 import (
 	"context"
@@ -11,30 +11,34 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"serf/agent/rpc"
+	"serf/sim/real/process"
 )
 
 // pollInterval is the interval at which conditions are checked.
 const pollInterval = 50 * time.Millisecond
 
-// failure is the panic value that aborts a scenario.
-type failure struct{ err error }
-
 // lab runs one scenario.
 type lab struct {
-	name    string // of the scenario
+	scenario
+	t       *testing.T
 	ctx     context.Context
-	options options
-	network *network
+	network *process.Network
 	dir     string // parent of the members' directories
 	began   time.Time
 	members []*member
-	byName  map[string]*member // guarded by mu
-	checks  []check
+	moves   int // number of calls of readdress
+
+	// For the report.
+	checks    []check
+	chart     string
+	completed bool
 
 	mu           sync.Mutex
+	byName       map[string]*member
 	observations []observation
 	events       map[string]map[string]int // event to member to number of deliveries
 }
@@ -45,35 +49,20 @@ type check struct {
 	held                  bool
 }
 
-func newLab(ctx context.Context, o options, n *network, name string) (*lab, error) {
-	dir, err := os.MkdirTemp("", "serf-lab-")
-	if err != nil {
-		return nil, err
-	}
-	return &lab{name: name, ctx: ctx, options: o, network: n, dir: dir, began: time.Now(), byName: make(map[string]*member),
-		events: make(map[string]map[string]int)}, nil
-}
-
-// close kills the members and removes the faults.
-func (l *lab) close() {
-	for _, m := range l.members {
-		if m.process != nil {
-			m.process.Kill()
-		}
-	}
-	for _, h := range l.network.hosts {
-		if err := h.heal(); err != nil {
-			fmt.Fprintln(os.Stderr, "lab:", err)
-		}
-	}
-	_ = os.RemoveAll(l.dir)
+// play runs the scenario.
+func (l *lab) play(t *testing.T) {
+	t.Log(l.about)
+	l.t, l.ctx, l.dir, l.network = t, t.Context(), t.TempDir(), process.NewNetwork(t)
+	l.byName, l.events = make(map[string]*member), make(map[string]map[string]int)
+	l.began = time.Now()
+	defer func() { l.chart = l.statusChart("Status of each member as others reported it") }()
+	l.run(l)
+	l.completed = true
 }
 
 // member adds a member without starting it.
 func (l *lab) member(name, path string, args ...string) *member {
-	h, err := l.network.host(len(l.members))
-	l.must(err)
-	m := &member{lab: l, name: name, host: h, path: path, args: args}
+	m := &member{lab: l, name: name, host: l.network.NewHost(), path: path, args: args}
 	l.must(os.MkdirAll(filepath.Join(l.dir, name), 0o755))
 	l.members = append(l.members, m)
 	l.mu.Lock()
@@ -86,21 +75,24 @@ func (l *lab) member(name, path string, args ...string) *member {
 func (l *lab) cluster(size int, args ...string) []*member {
 	var members []*member
 	for i := range size {
-		members = append(members, l.member(fmt.Sprintf("m%d", i+1), l.options.ours, args...))
+		members = append(members, l.member(fmt.Sprintf("m%d", i+1), process.Ours, args...))
 	}
-	for i, m := range members {
-		if i == 0 {
-			m.start()
-			continue
-		}
+	l.form(members)
+	return members
+}
+
+// form starts members that join the first one, and waits until they agree.
+func (l *lab) form(members []*member) {
+	members[0].start()
+	for _, m := range members[1:] {
 		m.start("-retry-join="+members[0].gossipAddr(), "-retry-interval=1s")
 	}
-	l.agree(members, 60*time.Second)
-	return members
+	l.agree(members, time.Minute)
 }
 
 // agree waits until all members list each other as alive, and returns how long that took.
 func (l *lab) agree(members []*member, limit time.Duration) time.Duration {
+	l.t.Helper()
 	want := make(map[string]string)
 	for _, m := range members {
 		want[m.name] = "alive"
@@ -133,8 +125,8 @@ func (l *lab) allList(members []*member, subject *member) error {
 			}
 			return err
 		})
-		if err == nil && at != subject.host.addr {
-			err = fmt.Errorf("%s lists %s at %q, want %s", m.name, subject.name, at, subject.host.addr)
+		if err == nil && at != subject.host.Addr {
+			err = fmt.Errorf("%s lists %s at %q, want %s", m.name, subject.name, at, subject.host.Addr)
 		}
 		if err != nil {
 			return err
@@ -146,37 +138,27 @@ func (l *lab) allList(members []*member, subject *member) error {
 // now returns the time since the scenario began.
 func (l *lab) now() time.Duration { return time.Since(l.began) }
 
-// wait waits for d.
-func (l *lab) wait(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-l.ctx.Done():
-		l.fail(l.ctx.Err())
-	}
-}
+// wait lets a fault, or its effects, last for d.
+func (l *lab) wait(d time.Duration) { time.Sleep(d) }
 
 // eventually waits until ok returns nil, and aborts the scenario after the limit.
 func (l *lab) eventually(what string, limit time.Duration, ok func() error) {
-	deadline := time.Now().Add(limit)
-	for {
-		err := ok()
-		switch {
-		case err == nil:
-			return
-		case time.Now().After(deadline):
-			l.fail(fmt.Errorf("not within %v: %s: %w", limit, what, err))
-		}
-		l.wait(pollInterval)
+	l.t.Helper()
+	var err error
+	if !process.Poll(limit, pollInterval, func() bool { err = ok(); return err == nil }) {
+		l.t.Fatalf("not within %v: %s: %v", limit, what, err)
 	}
 }
 
 // within checks a duration against its bound.
 func (l *lab) within(what string, bound, measured time.Duration) {
+	l.t.Helper()
 	l.check(what, "≤ "+short(bound), short(measured), measured <= bound)
 }
 
 // none checks that a list is empty.
 func (l *lab) none(what string, observations []observation) {
+	l.t.Helper()
 	measured := "none"
 	if len(observations) > 0 {
 		o := observations[0]
@@ -185,31 +167,22 @@ func (l *lab) none(what string, observations []observation) {
 	l.check(what, "none", measured, len(observations) == 0)
 }
 
+// check records a result. The scenario continues even if the bound is broken.
 func (l *lab) check(what, bound, measured string, held bool) {
+	l.t.Helper()
 	l.checks = append(l.checks, check{what, bound, measured, held})
+	l.t.Logf("%s: %s: %s (%s)", verdictText(held), what, measured, bound)
+	if !held {
+		l.t.Fail()
+	}
 }
 
 // must aborts the scenario if err is not nil.
 func (l *lab) must(err error) {
+	l.t.Helper()
 	if err != nil {
-		l.fail(err)
+		l.t.Fatal(err)
 	}
-}
-
-// progress prints an intermediate result of a long scenario.
-func (l *lab) progress(format string, args ...any) {
-	fmt.Fprintf(os.Stderr, "   "+l.name+": "+format+"\n", args...)
-}
-
-func (l *lab) fail(err error) { panic(failure{err}) }
-
-// logs returns the last log lines of each member.
-func (l *lab) logs() map[string][]string {
-	logs := make(map[string][]string)
-	for _, m := range l.members {
-		logs[m.name] = m.lines()
-	}
-	return logs
 }
 
 func names(members []*member) []string {
@@ -231,8 +204,8 @@ func without(members []*member, one *member) []*member {
 	return rest
 }
 
-func hostsOf(members []*member) []*host {
-	hosts := make([]*host, len(members))
+func hostsOf(members []*member) []*process.Host {
+	hosts := make([]*process.Host, len(members))
 	for i, m := range members {
 		hosts[i] = m.host
 	}

@@ -1,6 +1,6 @@
-//go:build linux
+//go:build real
 
-package main
+package lab
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/agent/rpc"
+	"serf/sim/real/process"
 )
 
 // The scenarios of this file run twice: with agents of this project, and with those of Debian's
@@ -39,12 +40,12 @@ type group struct {
 
 func compared(what string, run func(g group) int) func(l *lab) {
 	return func(l *lab) {
-		ours := run(group{l, l.options.ours, "m"})
+		ours := run(group{l, process.Ours, "m"})
 		for _, m := range l.members {
 			m.kill()
-			l.must(m.host.heal())
+			m.host.Heal()
 		}
-		theirs := run(group{l, l.options.theirs, "debian"})
+		theirs := run(group{l, process.Theirs, "debian"})
 		l.check(what, fmt.Sprintf("0; Debian's serf has %d", theirs), fmt.Sprint(ours), ours == 0)
 	}
 }
@@ -75,7 +76,7 @@ func (g group) form(members []*member) {
 
 // sendSeries sends n events over one connection, spread over d, and returns their names.
 func (m *member) sendSeries(series string, n int, d time.Duration) (events []string) {
-	c, err := rpc.Dial(m.lab.ctx, rpc.Options{Addr: m.rpcAddr()})
+	c, err := m.dial(m.lab.ctx)
 	m.lab.must(err)
 	defer c.Close()
 	start := time.Now()
@@ -107,7 +108,7 @@ func (g group) remaining(limit time.Duration, count func() int) int {
 		g.wait(pollInterval)
 	}
 	n := count()
-	g.progress("%s: %d after %s", g.path, n, short(time.Since(start)))
+	g.t.Logf("%s: %d after %s", g.path, n, short(time.Since(start)))
 	return n
 }
 
@@ -125,10 +126,10 @@ func outage(g group, length time.Duration, perSecond int) int {
 	members := g.cluster(9)
 	sender, victim, tags := members[0], members[8], map[string]string{"version": "2"}
 	g.wait(2 * time.Second)
-	cut(g.lab, members[:8], members[8:])
+	cut(members[:8], members[8:])
 	g.must(members[1].ask(func(c *rpc.Client, ctx context.Context) error { return c.UpdateTags(ctx, tags, nil) }))
 	events := sender.sendSeries("outage", perSecond*int(length/time.Second), length)
-	heal(g.lab, members)
+	heal(members)
 	return g.remaining(5*time.Second, func() int {
 		return g.wrongDeliveries([]*member{victim}, events) + victim.lacks(members[1], tags)
 	})
@@ -136,9 +137,9 @@ func outage(g group, length time.Duration, perSecond int) int {
 
 func partitionEvents(g group) int {
 	members := g.cluster(6)
-	cut(g.lab, members[:4], members[4:])
+	cut(members[:4], members[4:])
 	events := append(members[0].sendSeries("many", 3000, 20*time.Second), members[4].sendSeries("few", 5, time.Second)...)
-	heal(g.lab, members)
+	heal(members)
 	return g.remaining(45*time.Second, func() int { return g.wrongDeliveries(members, events) })
 }
 
@@ -166,10 +167,10 @@ func restartEvents(g group) int {
 
 func linkDown(g group) int {
 	members := g.cluster(5)
-	cut(g.lab, members[:4], members[4:])
+	cut(members[:4], members[4:])
 	g.wait(80 * time.Second) // the failure detector has removed the members of the other side
-	heal(g.lab, members)
-	cut(g.lab, members[3:4], members[4:])
+	heal(members)
+	cut(members[3:4], members[4:])
 	return g.remaining(15*time.Second, func() (wrong int) {
 		for _, m := range members {
 			for _, subject := range members {
@@ -211,7 +212,7 @@ const pauseLength = 4 * time.Second
 func refusedPort(g group) int {
 	members := []*member{g.add(), g.add(), g.add(), g.add()}
 	victim := members[3]
-	g.must(victim.host.nft(fmt.Sprintf("add rule inet lab in tcp dport %d reject with tcp reset", gossipPort)))
+	victim.host.Filter(fmt.Sprintf("in tcp dport %d reject with tcp reset", process.GossipPort))
 	g.form(members)
 	mark := g.mark()
 	for range 2 {
@@ -230,11 +231,11 @@ func overlappingPauses(g group) int {
 	pause := func(group []*member) (resume func()) {
 		for _, m := range group {
 			m.signal(syscall.SIGSTOP)
-			g.must(m.host.silence())
+			m.silence()
 		}
 		return func() {
 			for _, m := range group {
-				g.must(m.host.heal())
+				m.host.Heal()
 				m.signal(syscall.SIGCONT)
 			}
 		}

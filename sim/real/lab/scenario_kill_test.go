@@ -1,10 +1,12 @@
-//go:build linux
+//go:build real
 
-package main
+package lab
 
 import (
 	"fmt"
 	"time"
+
+	"serf/sim/real/process"
 )
 
 const (
@@ -29,7 +31,7 @@ func killRounds(l *lab, size, rounds int, bound time.Duration) {
 		victim.kill()
 		took := l.awaitAll(without(members, victim), victim, "failed", here, start, 3*bound)
 		slowest = max(slowest, took)
-		l.progress("round %d: %s", round+1, short(took))
+		l.t.Logf("round %d: %s", round+1, short(took))
 		victim.start("-join=" + members[0].gossipAddr())
 		l.agree(members, time.Minute)
 	}
@@ -52,7 +54,7 @@ func massRestart(l *lab) {
 	launched := time.Since(start)
 	l.agree(members, 2*time.Minute)
 	l.within("time until all members agree after the restart", 30*time.Second, time.Since(start))
-	l.progress("started within %s", short(launched))
+	l.t.Logf("started within %s", short(launched))
 }
 
 // newAddress kills a member, waits until all others report it as failed, and starts it with the
@@ -90,10 +92,10 @@ func quickNewAddress(l *lab) {
 // newLease changes the address of a host, like a new DHCP lease. The agent must announce the new
 // address without a restart.
 func newLease(l *lab) {
-	members := l.cluster(5, "-bind=0.0.0.0", fmt.Sprintf("-rpc-addr=0.0.0.0:%d", rpcPort))
+	members := l.cluster(5, "-bind=0.0.0.0", fmt.Sprintf("-rpc-addr=0.0.0.0:%d", process.RPCPort))
 	victim := members[2]
 	mark, start := l.mark(), l.now()
-	l.must(victim.host.readdress())
+	victim.readdress()
 	l.eventually("all members list the new address", time.Minute, func() error { return l.allList(members, victim) })
 	l.within("time until all members list the new address", 15*time.Second, l.now()-start)
 	l.within("agreement after that", 5*time.Second, l.agree(members, time.Minute))
@@ -103,9 +105,9 @@ func newLease(l *lab) {
 // renumbered changes the addresses of all hosts, one after another. Each agent must announce its
 // new address before the next host changes, because no old address works in the end.
 func renumbered(l *lab) {
-	members := l.cluster(5, "-bind=0.0.0.0", fmt.Sprintf("-rpc-addr=0.0.0.0:%d", rpcPort))
+	members := l.cluster(5, "-bind=0.0.0.0", fmt.Sprintf("-rpc-addr=0.0.0.0:%d", process.RPCPort))
 	for _, m := range members {
-		l.must(m.host.readdress())
+		m.readdress()
 		l.wait(2 * time.Second)
 	}
 	start := l.now()
@@ -129,8 +131,6 @@ const renumberedWithin = time.Minute
 
 // moveAway starts a stopped member on another host and joins it to seed.
 func (l *lab) moveAway(m, seed *member) {
-	h, err := l.network.host(len(l.members))
-	l.must(err)
-	m.host = h
+	m.host = l.network.NewHost()
 	m.start("-join=" + seed.gossipAddr())
 }

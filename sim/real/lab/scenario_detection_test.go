@@ -1,11 +1,13 @@
-//go:build linux
+//go:build real
 
-package main
+package lab
 
 import (
 	"fmt"
 	"syscall"
 	"time"
+
+	"serf/sim/real/process"
 )
 
 const (
@@ -44,9 +46,9 @@ func failures(observations []observation) (list []observation) {
 func silentHost(l *lab) {
 	checkUnnoticed(l, l.cluster(5, shortGrace), func(victim *member) {
 		victim.signal(syscall.SIGSTOP)
-		l.must(victim.host.silence())
+		victim.silence()
 		l.wait(unnoticedFault)
-		l.must(victim.host.heal())
+		victim.host.Heal()
 		victim.signal(syscall.SIGCONT)
 	})
 }
@@ -63,9 +65,9 @@ func stalledProcess(l *lab) {
 // rejected separates a member from the others by a firewall that refuses connections.
 func rejected(l *lab) {
 	checkUnnoticed(l, l.cluster(5, shortGrace), func(victim *member) {
-		l.must(victim.host.reject())
+		victim.reject()
 		l.wait(unnoticedFault)
-		l.must(victim.host.heal())
+		victim.host.Heal()
 	})
 }
 
@@ -82,13 +84,13 @@ func quickRestart(l *lab) {
 // translated runs a member in a container, which other hosts reach only by address translation. Its
 // crash must be detected as fast as those of others, and a quick restart must not be reported.
 func translated(l *lab) {
-	all := []string{"-bind=0.0.0.0", fmt.Sprintf("-rpc-addr=0.0.0.0:%d", rpcPort)}
+	all := []string{"-bind=0.0.0.0", fmt.Sprintf("-rpc-addr=0.0.0.0:%d", process.RPCPort)}
 	var members []*member
 	for i := range 5 {
-		m := l.member(fmt.Sprintf("m%d", i+1), l.options.ours, all...)
+		m := l.member(fmt.Sprintf("m%d", i+1), process.Ours, all...)
 		m.args = append(m.args, "-advertise="+m.gossipAddr())
 		if i == 4 {
-			l.must(m.host.translate())
+			m.translate()
 		}
 		members = append(members, m)
 		m.start("-retry-join="+members[0].gossipAddr(), "-retry-interval=1s")

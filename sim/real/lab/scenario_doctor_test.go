@@ -1,11 +1,10 @@
-//go:build linux
+//go:build real
 
-package main
+package lab
 
 import (
 	"encoding/json"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -36,59 +35,56 @@ var doctorScenarios = []scenario{
 	{"doctor-healthy-mixed", "our agent with two of Debian's serf", false, healthyMixed},
 	{"doctor-udp-in", "a host drops incoming UDP packets", false, func(l *lab) {
 		m := l.cluster(3)
-		l.must(m[0].host.nft("add rule inet lab in udp dport 7946 drop"))
-		l.diagnose(m[0], finding{"udp", "open 7946/UDP on this host (" + m[0].host.addr + ")"})
-		l.diagnose(m[1], finding{"udp", fmt.Sprintf("open 7946/UDP in both directions between %s and %s", m[1].host.addr, m[0].host.addr)})
+		m[0].host.Filter("in udp dport 7946 drop")
+		l.diagnose(m[0], finding{"udp", "open 7946/UDP on this host (" + m[0].host.Addr + ")"})
+		l.diagnose(m[1], finding{"udp", fmt.Sprintf("open 7946/UDP in both directions between %s and %s", m[1].host.Addr, m[0].host.Addr)})
 	}},
 	{"doctor-udp-out", "a host drops outgoing UDP packets", false, func(l *lab) {
 		m := l.cluster(3)
-		l.must(m[0].host.nft("add rule inet lab out udp dport 7946 drop"))
+		m[0].host.Filter("out udp dport 7946 drop")
 		l.diagnose(m[0], finding{"udp", "allow outgoing packets to 7946/UDP in the firewall of this host"})
 	}},
 	{"doctor-tcp", "a host drops TCP packets", false, func(l *lab) {
 		m := l.cluster(3)
-		l.must(m[0].host.nft("add rule inet lab in tcp dport 7946 drop", "add rule inet lab in tcp sport 7946 drop"))
+		m[0].host.Filter("in tcp dport 7946 drop", "in tcp sport 7946 drop")
 		l.diagnose(m[0], finding{"tcp", "open 7946/TCP on this host"})
 	}},
 	{"doctor-large", "a host drops large packets", false, func(l *lab) {
 		m := l.cluster(3)
-		l.must(m[0].host.nft("add rule inet lab in meta l4proto udp meta length > 1300 drop"))
-		l.diagnose(m[1], finding{"mtu", "ping -M do -s 1400 " + m[0].host.addr})
+		m[0].host.Filter("in meta l4proto udp meta length > 1300 drop")
+		l.diagnose(m[1], finding{"mtu", "ping -M do -s 1400 " + m[0].host.Addr})
 		l.diagnose(m[0], finding{"mtu", "allow UDP packets of up to 1428 bytes in the firewall of this host"})
 	}},
 	{"doctor-nat", "a NAT device changes the port of a member", false, behindNAT},
 	{"doctor-key", "a member has another key", false, func(l *lab) {
 		m := l.cluster(2, l.keyFile("key", labKey))
 		for _, other := range []*member{
-			l.member("other", l.options.ours, l.keyFile("other-key", "YW5vdGhlciBrZXkgaGVyZQ==")),
-			l.member("open", l.options.ours),
+			l.member("other", process.Ours, l.keyFile("other-key", "YW5vdGhlciBrZXkgaGVyZQ==")),
+			l.member("open", process.Ours),
 		} {
 			other.start("-retry-join="+m[0].gossipAddr(), "-retry-interval=1s")
 			l.diagnose(other, finding{"key", "copy the key file"})
-			l.diagnose(m[0], finding{"key", "copy the key file of the cluster to " + other.host.addr})
+			l.diagnose(m[0], finding{"key", "copy the key file of the cluster to " + other.host.Addr})
 			other.kill()
 		}
 	}},
 	{"doctor-name", "two members have the same name", false, func(l *lab) {
 		m := l.cluster(3, "-disable-name-resolution")
-		same := l.member("m2", l.options.ours, "-disable-name-resolution")
+		same := l.member("m2", process.Ours, "-disable-name-resolution")
 		same.start("-join=" + m[0].gossipAddr())
 		l.diagnose(same, finding{"conflict", "set a unique -node"})
 		l.diagnose(m[0], finding{"conflict", "set a unique -node"})
 	}},
 	{"doctor-port", "another program uses the port", false, func(l *lab) {
 		m := l.cluster(1)[0]
-		l.diagnoseHost(m, []string{"-bind=" + m.gossipAddr(), "-rpc-addr=" + m.host.addr + ":7999"}, finding{"ports", "stop serf (pid "})
-		l.diagnoseHost(m, []string{"-bind=" + m.host.addr + ":7950", "-rpc-addr=" + m.host.addr + ":7946"}, finding{"ports", "-rpc-addr=" + m.host.addr + ":7947"})
+		l.diagnoseHost(m, []string{"-bind=" + m.gossipAddr(), "-rpc-addr=" + m.host.Addr + ":7999"}, finding{"ports", "stop serf (pid "})
+		l.diagnoseHost(m, []string{"-bind=" + m.host.Addr + ":7950", "-rpc-addr=" + m.host.Addr + ":7946"}, finding{"ports", "-rpc-addr=" + m.host.Addr + ":7947"})
 	}},
 	{"doctor-hosts", "the name of a host is 127.0.1.1 in /etc/hosts", false, loopbackName},
 	{"doctor-bridge", "a member announces the address of a container bridge", false, func(l *lab) {
 		m := l.cluster(2)
-		other := l.member("bridged", l.options.ours, "-bind=0.0.0.0", "-advertise=172.17.0.1")
-		for _, args := range []string{"link add docker0 type bridge", "addr add 172.17.0.1/16 dev docker0", "link set docker0 up"} {
-			l.must(command("ip", append([]string{"-n", other.host.name()}, strings.Fields(args)...)...))
-		}
-		defer func() { _ = command("ip", "-n", other.host.name(), "link", "del", "docker0") }()
+		other := l.member("bridged", process.Ours, "-bind=0.0.0.0", "-advertise=172.17.0.1")
+		other.host.IP("link add docker0 type bridge", "addr add 172.17.0.1/16 dev docker0", "link set docker0 up")
 		other.start("-join=" + m[0].gossipAddr())
 		l.diagnose(other, finding{"bridge", "set -bind to the address of another interface"})
 	}},
@@ -104,21 +100,19 @@ var doctorScenarios = []scenario{
 		l.diagnose(m[0], finding{"peer", "serf force-leave m3"})
 	}},
 	{"doctor-link", "a host has lost its link", false, func(l *lab) {
-		m := l.cluster(3, "-bind=0.0.0.0", fmt.Sprintf("-rpc-addr=0.0.0.0:%d", rpcPort))
-		port := fmt.Sprintf("p%d-%d", l.network.number, m[0].host.index)
-		l.must(command("ip", "link", "set", port, "down"))
-		defer func() { _ = command("ip", "link", "set", port, "up") }()
+		m := l.cluster(3, "-bind=0.0.0.0", fmt.Sprintf("-rpc-addr=0.0.0.0:%d", process.RPCPort))
+		m[0].host.SetCarrier(false)
 		l.diagnose(m[0], finding{"address", "check its cable"})
 	}},
 	{"doctor-seeds", "join addresses do not work", false, func(l *lab) {
 		m := l.cluster(1)[0]
 		for seed, remedy := range map[string]string{
-			m.host.addr + ":7999":  "start an agent there",
+			m.host.Addr + ":7999":  "start an agent there",
 			m.rpcAddr():            "use the gossip port of that agent, usually 7946",
 			"no-such-host.invalid": "correct the address",
-			l.network.unusedAddr(): "check that the host is up",
+			unusedAddr:             "check that the host is up",
 		} {
-			alone := l.member("alone", l.options.ours, "-retry-join="+seed)
+			alone := l.member("alone", process.Ours, "-retry-join="+seed)
 			alone.start()
 			l.diagnose(alone, finding{"seeds", remedy})
 			alone.kill()
@@ -131,13 +125,12 @@ var doctorScenarios = []scenario{
 		l.must(unix.Mount("tmpfs", disk, "tmpfs", 0, "size=1m"))
 		defer func() { _ = unix.Unmount(disk, unix.MNT_DETACH) }()
 		m := l.cluster(2)
-		poor := l.member("localhost", l.options.ours, "-snapshot="+filepath.Join(disk, "snapshot"))
+		poor := l.member("localhost", process.Ours, "-snapshot="+filepath.Join(disk, "snapshot"))
 		poor.wrapper = []string{"prlimit", "--nofile=512"}
 		poor.start("-join=" + m[0].gossipAddr())
 		l.diagnose(poor, finding{"files", "free some space: df " + disk}, finding{"name", "set -node="}, finding{"descriptors", "LimitNOFILE"})
-		l.must(command("ip", "-n", m[0].host.name(), "link", "set", "eth0", "mtu", "1300"))
-		defer func() { _ = command("ip", "-n", m[0].host.name(), "link", "set", "eth0", "mtu", "1500") }()
-		l.diagnoseHost(m[0], []string{"-bind=" + m[0].host.addr + ":7950", "-rpc-addr=" + m[0].host.addr + ":7999"}, finding{"interface-mtu", "mtu 1428"})
+		m[0].host.IP("link set eth0 mtu 1300")
+		l.diagnoseHost(m[0], []string{"-bind=" + m[0].host.Addr + ":7950", "-rpc-addr=" + m[0].host.Addr + ":7999"}, finding{"interface-mtu", "mtu 1428"})
 	}},
 }
 
@@ -162,12 +155,12 @@ func (l *lab) diagnoseHost(m *member, args []string, want ...finding) {
 }
 
 func (l *lab) compareReport(m *member, args []string, want []finding) {
-	cmd := m.process.ClientCommand(l.ctx, l.options.ours, "doctor", append([]string{"-format=json"}, args...)...)
+	cmd := m.agent.ClientCommand(l.ctx, process.Ours, "doctor", append([]string{"-format=json"}, args...)...)
 	r, err := process.Run(cmd)
 	l.must(err)
 	var report doctor.Report
 	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil {
-		l.fail(fmt.Errorf("serf doctor on %s: %w in %s%s", m.name, err, r.Stdout, r.Stderr))
+		l.t.Fatalf("serf doctor on %s: %v in %s%s", m.name, err, r.Stdout, r.Stderr)
 	}
 	measured, held := fmt.Sprintf("no problem in %d checks", len(report.Checks)), report.OK > 0
 	missing := slices.Clone(want)
@@ -196,8 +189,8 @@ func (l *lab) compareReport(m *member, args []string, want []finding) {
 
 // healthyMixed checks clusters with HashiCorp Serf, with and without a key.
 func healthyMixed(l *lab) {
-	ours := l.member("ours", l.options.ours)
-	theirs := []*member{l.member("debian1", l.options.theirs), l.member("debian2", l.options.theirs)}
+	ours := l.member("ours", process.Ours)
+	theirs := []*member{l.member("debian1", process.Theirs), l.member("debian2", process.Theirs)}
 	for _, encrypted := range []bool{false, true} {
 		var key, keyFile []string
 		if encrypted {
@@ -220,35 +213,14 @@ func healthyMixed(l *lab) {
 // not forward the port of the member.
 func behindNAT(l *lab) {
 	m := l.cluster(3)
-	router, err := l.network.host(len(l.members))
-	l.must(err)
-	inside := router.name() + "i"
-	for _, args := range []string{
-		"netns add " + inside,
-		"-n " + inside + " link set lo up",
-		"link add nat0 netns " + router.name() + " type veth peer name eth0 netns " + inside,
-		"-n " + router.name() + " addr add 192.168.77.1/24 dev nat0",
-		"-n " + router.name() + " link set nat0 up",
-		"-n " + inside + " addr add 192.168.77.2/24 dev eth0",
-		"-n " + inside + " link set eth0 up",
-		"-n " + inside + " route add default via 192.168.77.1",
-		"netns exec " + router.name() + " sysctl -qw net.ipv4.ip_forward=1",
-	} {
-		l.must(command("ip", strings.Fields(args)...))
-	}
-	l.must(router.nft("add table ip nat", "add chain ip nat post { type nat hook postrouting priority 100; }",
-		"add rule ip nat post ip saddr 192.168.77.0/24 masquerade random"))
-	defer func() {
-		_ = router.nft("delete table ip nat")
-		_ = command("ip", "netns", "del", inside)
-	}()
-	hidden := &process.Agent{Path: l.options.ours, Node: "hidden", Bind: "192.168.77.2:7946", RPC: "127.0.0.1:7373",
-		Wrapper: []string{"ip", "netns", "exec", inside}}
-	hidden.Args = []string{"agent", "-node=hidden", "-bind=" + hidden.Bind, "-advertise=" + router.addr, "-join=" + m[0].gossipAddr()}
-	l.must(hidden.Start())
-	defer func() { hidden.Kill() }()
-	l.must(hidden.AwaitReady(l.ctx))
-	l.diagnose(&member{lab: l, name: "hidden", host: router, process: hidden}, finding{"nat", "forward 7946/UDP and 7946/TCP of the NAT device to this host"})
+	router := l.network.NewHost()
+	inner := router.NewInner()
+	router.Nft("add table ip nat", "add chain ip nat post { type nat hook postrouting priority 100; }",
+		"add rule ip nat post ip saddr "+inner.Addr+" masquerade random")
+	hidden := inner.NewAgent(process.Ours, "hidden", "-advertise="+router.Addr, "-join="+m[0].gossipAddr(), "-rpc-addr=127.0.0.1:7373")
+	hidden.RPC = "127.0.0.1:7373"
+	hidden.MustStart(l.t)
+	l.diagnose(&member{lab: l, name: "hidden", host: router, agent: hidden}, finding{"nat", "forward 7946/UDP and 7946/TCP of the NAT device to this host"})
 }
 
 // loopbackName gives a host a name that /etc/hosts maps to 127.0.1.1, as installers of Debian do.
@@ -257,28 +229,28 @@ func loopbackName(l *lab) {
 	hosts := filepath.Join(l.dir, "hosts")
 	l.must(os.WriteFile(hosts, []byte("127.0.0.1 localhost\n127.0.1.1 web1\n"), 0o644))
 	wrapper := []string{"unshare", "-m", "sh", "-c", "mount --bind " + hosts + ` /etc/hosts && exec "$@"`, "sh"}
-	self := l.member("self", l.options.ours, "-retry-join=web1")
+	self := l.member("self", process.Ours, "-retry-join=web1")
 	self.wrapper = wrapper
 	self.start()
 	l.diagnose(self, finding{"seeds", "replace 127.0.1.1 in /etc/hosts"})
 	self.kill()
-	bound := l.member("bound", l.options.ours, "-bind=web1", "-retry-join="+m.gossipAddr())
+	bound := l.member("bound", process.Ours, "-bind=web1", "-retry-join="+m.gossipAddr())
 	bound.wrapper = wrapper
 	bound.start()
-	l.diagnose(bound, finding{"address", "set -bind=" + bound.host.addr})
+	l.diagnose(bound, finding{"address", "set -bind=" + bound.host.Addr})
 }
 
 // flooded stops an agent while packets arrive, until its receive buffer is full.
 func flooded(l *lab) {
 	m := l.cluster(3)
-	l.must(m[0].process.Signal(syscall.SIGSTOP))
-	conn, err := net.Dial("udp", m[0].gossipAddr())
+	l.must(m[0].agent.Signal(syscall.SIGSTOP))
+	conn, err := m[0].dialGossip("udp")
 	l.must(err)
 	defer conn.Close()
 	for range 20000 {
 		_, _ = conn.Write(make([]byte, 100))
 	}
-	l.must(m[0].process.Signal(syscall.SIGCONT))
+	l.must(m[0].agent.Signal(syscall.SIGCONT))
 	l.eventually("the packets were read", 20*time.Second, func() error {
 		_, err := m[0].statuses()
 		return err

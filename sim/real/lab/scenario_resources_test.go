@@ -1,6 +1,6 @@
-//go:build linux
+//go:build real
 
-package main
+package lab
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"serf/agent/rpc"
+	"serf/sim/real/process"
 )
 
 // diskFull fills the disk of the snapshot for a while. The agent must keep running, log the
@@ -24,7 +25,7 @@ func diskFull(l *lab) {
 	l.must(unix.Mount("tmpfs", disk, "tmpfs", 0, "size=256k"))
 	defer func() { _ = unix.Unmount(disk, unix.MNT_DETACH) }()
 	members := l.cluster(3)
-	victim := l.member("victim", l.options.ours, "-snapshot="+filepath.Join(disk, "snapshot"), "-retry-join="+members[0].gossipAddr())
+	victim := l.member("victim", process.Ours, "-snapshot="+filepath.Join(disk, "snapshot"), "-retry-join="+members[0].gossipAddr())
 	victim.start()
 	all := append(members, victim)
 	l.agree(all, time.Minute)
@@ -45,7 +46,7 @@ func diskFull(l *lab) {
 		l.wait(eventInterval)
 	}
 	l.check("the agent is running", "yes", fmt.Sprint(victim.running()), victim.running())
-	lines := count(victim.lines(), "no space left")
+	lines := victim.logged("no space left")
 	l.check("log lines about the problem in 10 s", "1 or 2", fmt.Sprint(lines), lines >= 1 && lines <= 2)
 	l.none("healthy members reported as failed", l.falseFailures(mark))
 
@@ -114,7 +115,7 @@ func eventClock(l *lab, m *member) (clock string) {
 // the member must recover when the streams are closed.
 func descriptors(l *lab) {
 	members := l.cluster(3)
-	victim := l.member("victim", l.options.ours, "-retry-join="+members[0].gossipAddr())
+	victim := l.member("victim", process.Ours, "-retry-join="+members[0].gossipAddr())
 	victim.wrapper = []string{"prlimit", "--nofile=64"}
 	victim.start()
 	all := append(members, victim)
@@ -129,7 +130,7 @@ func descriptors(l *lab) {
 		}
 	}()
 	for range 100 {
-		if c, err := net.DialTimeout("tcp", victim.gossipAddr(), time.Second); err == nil {
+		if c, err := victim.dialGossip("tcp"); err == nil {
 			open = append(open, c)
 		}
 	}
@@ -138,7 +139,7 @@ func descriptors(l *lab) {
 	share := (victim.cpu() - before).Seconds() / time.Since(start).Seconds()
 	l.check("CPU usage without free descriptors", "≤ 20 %", fmt.Sprintf("%.1f %%", 100*share), share <= 0.2)
 	l.none("healthy members reported as failed", l.falseFailures(mark))
-	lines := count(victim.lines(), "too many open files")
+	lines := victim.logged("too many open files")
 	limit := len(members) + 1 // one for each push/pull partner, and one for accepted streams
 	l.check("log lines about the problem in 10 s", fmt.Sprintf("at most %d", limit), fmt.Sprint(lines), lines <= limit)
 	for _, c := range open {
@@ -150,7 +151,7 @@ func descriptors(l *lab) {
 
 // cpu returns the processor time that the agent has used.
 func (m *member) cpu() time.Duration {
-	used, err := m.process.CPUTime()
+	used, err := m.agent.CPUTime()
 	m.lab.must(err)
 	return used
 }

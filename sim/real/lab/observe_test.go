@@ -1,6 +1,6 @@
-//go:build linux
+//go:build real
 
-package main
+package lab
 
 import (
 	"regexp"
@@ -34,7 +34,7 @@ func (l *lab) observe(m *member, line string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	subject := l.byName[change[2]]
-	noFault := subject != nil && !subject.isDown() && !m.isDown()
+	noFault := subject != nil && !subject.down.Load() && !m.down.Load()
 	l.observations = append(l.observations, observation{at, m.name, change[2], statusOf[change[1]], noFault})
 }
 

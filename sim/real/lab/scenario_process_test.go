@@ -1,6 +1,6 @@
-//go:build linux
+//go:build real
 
-package main
+package lab
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"serf/agent/rpc"
+	"serf/sim/real/process"
 )
 
 // stopped stops the process of a member for some seconds. No other member may be reported as
@@ -43,9 +44,9 @@ func suspended(l *lab) {
 	members := l.cluster(7)
 	victim, leaving, killed, pruned := members[3], members[4], members[5], members[6]
 	rest := members[:3]
-	cut(l, []*member{victim}, without(members, victim))
+	cut([]*member{victim}, without(members, victim))
 	victim.signal(syscall.SIGSTOP)
-	victim.setDown(true)
+	victim.down.Store(true)
 	if status := leaving.leave(); status != 0 {
 		l.check("exit status after the leave", "0", fmt.Sprint(status), false)
 	}
@@ -55,9 +56,9 @@ func suspended(l *lab) {
 	l.must(rest[0].ask(func(c *rpc.Client, ctx context.Context) error { return c.ForceLeave(ctx, pruned.name, true) }))
 	l.eventually("all members remove the pruned one", 10*time.Second, func() error { return noneLists(rest, pruned) })
 	mark, start := l.mark(), l.now()
-	heal(l, members)
+	heal(members)
 	victim.signal(syscall.SIGCONT)
-	victim.setDown(false)
+	victim.down.Store(false)
 	l.awaitAll(rest, victim, "alive", mark, start, 30*time.Second)
 	l.within("time until all members list the resumed member as alive", 10*time.Second, l.now()-start)
 	l.wait(15 * time.Second) // until its gossip about other members has spread
@@ -115,19 +116,12 @@ func starved(l *lab) {
 func upgrade(l *lab) {
 	var members []*member
 	for i := range 5 {
-		members = append(members, l.member(fmt.Sprintf("m%d", i+1), l.options.theirs))
+		members = append(members, l.member(fmt.Sprintf("m%d", i+1), process.Theirs))
 	}
-	for i, m := range members {
-		if i == 0 {
-			m.start()
-			continue
-		}
-		m.start("-retry-join=" + members[0].gossipAddr())
-	}
-	l.agree(members, time.Minute)
+	l.form(members)
 	mark := l.mark()
 	sent := 0
-	for _, path := range []string{l.options.ours, l.options.theirs} {
+	for _, path := range []string{process.Ours, process.Theirs} {
 		for i, m := range members {
 			if status := m.leave(); status != 0 {
 				l.check("exit status of "+m.name+" after its leave", "0", fmt.Sprint(status), false)
@@ -142,7 +136,7 @@ func upgrade(l *lab) {
 				sender.send(event)
 				events = append(events, event)
 			}
-			l.exactlyOnce(fmt.Sprintf("%s replaced by %s: delivery of events", m.name, nameOf(l, path)), members, events, 30*time.Second)
+			l.exactlyOnce(fmt.Sprintf("%s replaced by %s: delivery of events", m.name, nameOf(path)), members, events, 30*time.Second)
 		}
 	}
 	l.none("healthy members reported as failed", l.falseFailures(mark))
@@ -153,7 +147,7 @@ func upgrade(l *lab) {
 func upgradeCrash(l *lab) {
 	var members []*member
 	for i := range 3 {
-		members = append(members, l.member(fmt.Sprintf("m%d", i+1), l.options.theirs, "-bind=0.0.0.0"))
+		members = append(members, l.member(fmt.Sprintf("m%d", i+1), process.Theirs, "-bind=0.0.0.0"))
 	}
 	members[0].start()
 	for _, m := range members[1:] {
@@ -161,7 +155,7 @@ func upgradeCrash(l *lab) {
 	}
 	l.agree(members, time.Minute)
 	mark := l.mark()
-	for _, path := range []string{l.options.ours, l.options.theirs} {
+	for _, path := range []string{process.Ours, process.Theirs} {
 		for i, m := range members {
 			m.kill()
 			l.wait(1500 * time.Millisecond)
@@ -174,8 +168,8 @@ func upgradeCrash(l *lab) {
 	l.none("healthy members reported as failed", l.falseFailures(mark))
 }
 
-func nameOf(l *lab, path string) string {
-	if path == l.options.ours {
+func nameOf(path string) string {
+	if path == process.Ours {
 		return "ours"
 	}
 	return "Debian's"

@@ -1,6 +1,6 @@
-//go:build linux
+//go:build real
 
-package main
+package lab
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"serf/agent/rpc"
 	"serf/sim/experiment"
+	"serf/sim/real/process"
 )
 
 const (
@@ -22,34 +23,17 @@ const (
 	healWithin = 30 * time.Second
 )
 
-// cut drops all packets between two groups of members.
-func cut(l *lab, a, b []*member) {
-	for _, m := range a {
-		l.must(m.host.deaf(hostsOf(b)...))
-	}
-	for _, m := range b {
-		l.must(m.host.deaf(hostsOf(a)...))
-	}
-}
-
-// heal removes all network faults.
-func heal(l *lab, members []*member) {
-	for _, m := range members {
-		l.must(m.host.heal())
-	}
-}
-
 // partition splits a cluster into two sides, and heals it.
 func partition(l *lab, left, right int, length time.Duration) {
 	members := l.cluster(left + right)
 	a, b := members[:left], members[left:]
 	mark := l.mark()
-	cut(l, a, b)
+	cut(a, b)
 	l.wait(length)
 	for _, side := range [][]*member{a, b} {
 		l.none(fmt.Sprintf("failures reported within the side of %d", len(side)), failuresAmong(l.since(mark), side))
 	}
-	heal(l, members)
+	heal(members)
 	took := l.agree(members, 3*time.Minute)
 	l.within("time until all members agree after the partition", healWithin, took)
 	event := "after-the-partition"
@@ -75,10 +59,10 @@ func failuresAmong(observations []observation, members []*member) (list []observ
 func oneWay(l *lab) {
 	members := l.cluster(5)
 	mark := l.mark()
-	l.must(members[1].host.deaf(members[3].host))
+	members[1].host.DropFrom(members[3].host)
 	l.wait(faultDuration)
 	l.none("healthy members reported as failed", l.falseFailures(mark))
-	heal(l, members)
+	heal(members)
 	l.within("agreement after the fault", 5*time.Second, l.agree(members, time.Minute))
 }
 
@@ -111,7 +95,7 @@ func loss(l *lab, size int, length time.Duration) {
 	members := l.cluster(size)
 	mark := l.mark()
 	for _, m := range members {
-		l.must(m.host.lossy(lossPercent))
+		m.lose(lossPercent)
 	}
 	var events []string
 	for i := range int(length / (2 * time.Second)) {
@@ -123,7 +107,7 @@ func loss(l *lab, size int, length time.Duration) {
 	failures := l.falseFailures(mark)
 	l.check("healthy members reported as failed, compared with 200 simulations", fmt.Sprintf("≤ %d, %.2f on average", most, mean),
 		strconv.Itoa(len(failures)), len(failures) <= most)
-	heal(l, members)
+	heal(members)
 	l.within("agreement after the loss", 10*time.Second, l.agree(members, time.Minute))
 	l.exactlyOnce("delivery of events sent during the loss", members, events, 40*time.Second)
 }
@@ -135,15 +119,15 @@ func swizzle(l *lab) {
 	victims := rng.Perm(9)[:5]
 	for _, v := range victims {
 		m := members[1+v]
-		cut(l, []*member{m}, without(members, m))
+		cut([]*member{m}, without(members, m))
 		l.wait(2 * time.Second)
 	}
 	for _, i := range rng.Perm(len(victims)) {
 		m := members[1+victims[i]]
-		l.must(m.host.heal())
+		m.host.Heal()
 		l.wait(2 * time.Second)
 	}
-	heal(l, members)
+	heal(members)
 	l.within("agreement after all members are reconnected", healWithin, l.agree(members, 3*time.Minute))
 	members[4].send("after")
 	l.exactlyOnce("delivery of an event", members, []string{"after"}, 20*time.Second)
@@ -155,7 +139,7 @@ func rotateInPartition(l *lab) {
 	const first, second = "AAECAwQFBgcICQoLDA0ODw==", "EBESExQVFhcYGRobHB0eHw=="
 	var members []*member
 	for i := range 5 {
-		members = append(members, l.member(fmt.Sprintf("m%d", i+1), l.options.ours))
+		members = append(members, l.member(fmt.Sprintf("m%d", i+1), process.Ours))
 	}
 	for i, m := range members {
 		l.must(m.write("keyring", "[\""+first+"\"]"))
@@ -167,7 +151,7 @@ func rotateInPartition(l *lab) {
 	}
 	l.agree(members, time.Minute)
 	a, b := members[:2], members[2:]
-	cut(l, a, b)
+	cut(a, b)
 	l.wait(15 * time.Second) // until each side has detected the failure of the other
 	keys := func(m *member, f func(c *rpc.Client, ctx context.Context) (rpc.KeyResult, error)) (result rpc.KeyResult, err error) {
 		err = m.ask(func(c *rpc.Client, ctx context.Context) (err error) {
@@ -179,7 +163,7 @@ func rotateInPartition(l *lab) {
 	install := func(c *rpc.Client, ctx context.Context) (rpc.KeyResult, error) { return c.InstallKey(ctx, second) }
 	got, err := keys(b[0], install)
 	l.check("install the new key on the side of three", "3 of 3", fmt.Sprintf("%d of %d, %v", got.NumResp, got.NumNodes, err), err == nil)
-	heal(l, members)
+	heal(members)
 	l.within("agreement after the partition, with the first key as primary", healWithin, l.agree(members, 3*time.Minute))
 	got, err = keys(a[0], install)
 	l.check("install the new key on all members", "5 of 5", fmt.Sprintf("%d of %d, %v", got.NumResp, got.NumNodes, err), err == nil && got.NumResp == 5)
@@ -196,14 +180,14 @@ func wrongKey(l *lab) {
 	const first, second = "AAECAwQFBgcICQoLDA0ODw==", "EBESExQVFhcYGRobHB0eHw=="
 	members := l.cluster(3, "-encrypt="+first)
 	mark := l.mark()
-	other := l.member("other", l.options.ours, "-encrypt="+second, "-retry-join="+members[0].gossipAddr(), "-retry-interval=1s")
+	other := l.member("other", process.Ours, "-encrypt="+second, "-retry-join="+members[0].gossipAddr(), "-retry-interval=1s")
 	other.start()
 	l.wait(20 * time.Second)
 	l.none("healthy members reported as failed", l.falseFailures(mark))
 	const hint = "key mismatch?"
-	lines := count(members[0].lines(), hint)
+	lines := members[0].logged(hint)
 	l.check("hints in the log of a member, in 20 s", "1 to 4", fmt.Sprint(lines), lines >= 1 && lines <= 4)
-	lines = count(other.lines(), "no installed keys could decrypt the message")
+	lines = other.logged("no installed keys could decrypt the message")
 	l.check("lines with the cause in the log of the other agent", "at least 1", fmt.Sprint(lines), lines >= 1)
 	statuses, err := members[1].statuses()
 	l.must(err)
