@@ -2,6 +2,9 @@
 GO      ?= go
 # vet looks at all tests once, and not again for each way to build them.
 TEST     = $(GO) test -vet=off
+# Tests with real programs have the build tag real.
+REAL     = $(TEST) -tags $(TAGS),real -count=1
+OURS     = -ours=$(CURDIR)/bin/serf
 TIME    ?= 10s
 DIST    := cmd/serf/dist
 # From the last git tag.
@@ -17,15 +20,23 @@ export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: $(shell awk -F: '/^[a-z-]+:.*\#\# /{print $$1}' $(MAKEFILE_LIST))
+TARGETS := $(shell awk -F: '/^[a-z-]+:.*\#\# /{print $$1}' $(MAKEFILE_LIST))
+.PHONY: $(TARGETS)
 
-help: ## list the targets for users
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST) | \
-	  grep -E '^  (build|install|uninstall|deb|oci|dist|module) '
-	@echo 'Run "make help-dev" for the targets for development.'
+FOR_USERS      := build demo install uninstall deb oci dist module
+FOR_DEVELOPERS := test lint test-real sim update
+OTHER_TARGETS   = $(filter-out $(FOR_USERS) $(FOR_DEVELOPERS),$(TARGETS))
+# describe prints the targets in $(1) with their comments.
+describe = for t in $(1); do awk -F ':.*\#\# ' -v t=$$t '$$1 == t {printf "  %-14s %s\n", t, $$2}' $(MAKEFILE_LIST); done
+
+help: ## list the main targets
+	@echo 'For users:'; $(call describe,$(FOR_USERS))
+	@echo 'For developers (see docs/CONTRIBUTING.md):'; $(call describe,$(FOR_DEVELOPERS))
+	@echo '"make help-dev" also lists parts of these, measurements and longer runs.'
 
 help-dev: ## list all targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@$(MAKE) --no-print-directory help | sed '$$d'
+	@echo 'Parts of these, measurements and longer runs:'; $(call describe,$(OTHER_TARGETS))
 
 # The other tags leave out unused parts of the command line library and of net/http.
 build: ## build bin/serf
@@ -115,14 +126,28 @@ bin/LICENSE: build
 
 check-deb: deb ## test the package with lintian, dpkg and systemd (root)
 	lintian --fail-on error,warning --info bin/serf_*.deb
-	$(TEST) -tags $(TAGS),package -count=1 -parallel 4 ./$(DIST)
+	$(REAL) -parallel 4 ./$(DIST)
 
 check-release: oci ## test images, archives, the module and the examples (root)
 	@$(MAKE) --no-print-directory dist PLATFORMS='linux_amd64 linux_arm64'
-	$(TEST) -tags $(TAGS),package -count=1 ./$(DIST)/release
+	$(REAL) ./$(DIST)/release
 
 test: vet ## run all tests, with invariant checks compiled in
 	$(TEST) -tags $(TAGS),invariants -timeout 10m ./...
+
+# The packages with the build tag real, except those that check-deb and check-release test.
+REAL_PACKAGES = $(shell grep -rlE --include='*_test.go' '^//go:build (.* )?real( |$$)' . | xargs -n 1 dirname | sort -u | grep -v $(DIST))
+test-real: export REQUIRE_TEST_TOOLS = 1
+test-real: ## run the tests with real programs: Debian's serf, systemd, nginx and others (root)
+	@test "$$(id -u)" = 0 || { echo 'make test-real needs root, for network namespaces and mounts' >&2; exit 1; }
+	@missing=$$(sim/real/missing); test -z "$$missing" || { echo "programs are missing; run: apt-get install $$missing" >&2; exit 1; }
+	@$(MAKE) --no-print-directory check-deb
+	@$(MAKE) --no-print-directory check-release
+	$(REAL) -short -p 1 -timeout 15m $(REAL_PACKAGES)
+	$(CONFORM_DEBIAN)
+
+update: ## rewrite the generated files: tables and output in docs, transcripts, the list of exported names
+	@GO='$(GO)' TAGS='$(TAGS),long,real' sim/proof/update
 
 # The folders whose code starts goroutines; sim only has one in the text of a test. Of the packages that mostly simulate, the tests
 # that run simulations in parallel are enough.
@@ -167,47 +192,44 @@ calibrate: build ## compare 30 real agents with 30 simulated members, about 5 mi
 	$(GO) run ./sim/real/calibrate -serf bin/serf
 
 interop: ## run mixed clusters with Debian's serf, which must be installed (root)
-	$(TEST) -tags $(TAGS),interop -count=1 -parallel 16 -timeout 15m ./sim/real/interop
+	$(REAL) -parallel 16 -timeout 15m ./sim/real/interop
 
 CUTS    ?= 20000
 crashes: ## test snapshots with full disks, killed writers and CUTS power cuts (root)
-	$(TEST) -tags $(TAGS),interop -count=1 -run Tmpfs ./agent/internal/snapfile
+	$(REAL) -run Tmpfs ./agent/internal/snapfile
 	$(TEST) -count=1 -timeout 10m -run "KilledSnapshotWriter|PowerCut" ./agent/internal/snapfile -snapshot.kills=200 -snapshot.cuts=$(CUTS)
 
 overload: ## overload one of three agents and check its limits
-	$(TEST) -tags $(TAGS),interop -count=1 -timeout 10m -run HoldsItsBoundsUnderOverload -v ./sim/real/interop -overload.growth=64
+	$(REAL) -timeout 10m -run HoldsItsBoundsUnderOverload -v ./sim/real/interop -overload.growth=64
 
 FOR     ?= 30m
 soak: build ## run five agents under load for FOR, and check for leaks and lost events (make soak FOR=2h)
 	@$(GO) build -tags $(TAGS) -o bin/soak ./sim/real/soak && exec ./bin/soak -serf bin/serf -for $(FOR)
 
 http: ## test the HTTP and DNS listeners with Prometheus, nginx, HAProxy, Chromium, dig and resolvers
-	$(TEST) -tags $(TAGS),http -count=1 -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http
+	$(REAL) -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http
 
+CONFORM_DEBIAN = cd sim/real/conform && $(REAL) -timeout 5m -agent=/usr/bin/serf -known=debian
 conform: ## check our and Debian's serf against the specification
-	cd sim/real/conform && $(TEST) -tags $(TAGS),conform -count=1 -timeout 5m
-	cd sim/real/conform && $(TEST) -tags $(TAGS),conform -count=1 -timeout 5m -agent=/usr/bin/serf -known=debian
-
-lab: build ## inject faults into real agents (root, about 45 min; LAB=expression selects)
-	$(GO) build -tags $(TAGS) -o bin/lab ./sim/real/lab
-	bin/lab -run '$(LAB)' -at-once $(AT_ONCE)
+	cd sim/real/conform && $(REAL) -timeout 5m
+	$(CONFORM_DEBIAN)
 
 # Number of scenarios that run at the same time. Those with thirty members need all processors.
 AT_ONCE ?= 1
+lab: build ## inject faults into real agents and write bin/lab.html (root, about 45 min; LAB=expression selects)
+	$(REAL) -v -timeout 0 -parallel $(AT_ONCE) -run 'Scenarios/($(LAB))' $(LAB_FLAGS) ./sim/real/lab $(OURS) -out=$(CURDIR)/bin/lab.html
 
 doctor: ## test serf doctor with real faults of hosts and networks (root)
 	@$(MAKE) --no-print-directory lab AT_ONCE=8 LAB='^doctor-'
 
-# Short scenarios for CI, which need little processor time.
-QUICK := kill|stop-12|partition-2-3|disk-full|descriptors|wrong-key|new-address|new-address-at-once|new-lease|suspended|renumbered|outage|restart-events|reused-address|refused-port|overlapping-pauses
-lab-quick: ## run the shortest scenarios of make lab
-	@$(MAKE) --no-print-directory lab AT_ONCE=4 LAB='^($(QUICK))$$$$'
+lab-quick: ## run the shortest scenarios of make lab, without those of make doctor
+	@$(MAKE) --no-print-directory lab AT_ONCE=4 LAB_FLAGS='-short -skip Scenarios/^doctor-'
 
 cover: ## print test coverage per package
 	$(GO) test -tags $(TAGS),invariants -cover ./...
 
 # Less frequent garbage collection makes the compiler 10 % faster.
-ALL_TAGS    := $(TAGS),invariants,long,interop,conform,package,http
+ALL_TAGS    := $(TAGS),invariants,long,real
 vet: ## run go vet on all code
 	GOGC=400 $(GO) vet -tags $(ALL_TAGS) ./...
 

@@ -57,7 +57,7 @@ func TestImportingProgramsStillCompile(t *testing.T) {
 	}
 	added = slices.DeleteFunc(added, func(line string) bool { return internal[packageOf(line)] })
 	if len(added) > 0 {
-		t.Errorf("%d names are new. Add them to the list with: go test ./sim -run ImportingPrograms -update\n%s",
+		t.Errorf("%d names are new. If they are to stay for good, run make update\n%s",
 			len(added), strings.Join(added, ""))
 	}
 }

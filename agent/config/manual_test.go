@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of keys into the manual")
+var update = flag.Bool("update", false, "write the table of keys into the manual")
 
 const (
 	manualPath  = "../../docs/configuration.md"
@@ -30,8 +30,8 @@ func TestManualListsEveryKey(t *testing.T) {
 	if got == want {
 		return
 	}
-	if !*rewrite {
-		t.Fatalf("the table of keys in %s is not that of the program; -rewrite writes it. Want\n%s", manualPath, want)
+	if !*update {
+		t.Fatalf("the table of keys in %s is not that of the program; run make update. Want\n%s", manualPath, want)
 	}
 	if err := os.WriteFile(manualPath, []byte(before+manualBegin+want+rest[end+1:]), 0o644); err != nil {
 		t.Fatal(err)

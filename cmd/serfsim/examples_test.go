@@ -17,7 +17,7 @@ import (
 
 const simulationPath = "../../docs/simulation.md"
 
-var rewrite = flag.Bool("rewrite", false, "record the output of the examples and the list of figures instead of comparing them")
+var update = flag.Bool("update", false, "record the output of the examples and the list of figures instead of comparing them")
 
 // A block after one with commands shows their output. Examples are skipped if the text between the
 // two blocks says that they take minutes.
@@ -44,17 +44,17 @@ func TestExamplesOfTheManualPrintTheirOutput(t *testing.T) {
 		t.Run(fmt.Sprintf("line %d", commands.from+1), func(t *testing.T) {
 			want := lines[shown.from:shown.to]
 			got := cutLike(want, play(t, lines[commands.from:commands.to]))
-			if *rewrite {
+			if *update {
 				lines = slices.Replace(lines, shown.from, shown.to, got...)
 			} else if at := firstDifference(got, want); at >= 0 {
-				t.Errorf("line %d of the page differs from the current output:\n%s\nIf this is intended, run the test with -rewrite", shown.from+at+1, strings.Join(got, "\n"))
+				t.Errorf("line %d of the page differs from the current output:\n%s\nIf this is intended, run make update", shown.from+at+1, strings.Join(got, "\n"))
 			}
 		})
 	}
 	if compared < 4 {
 		t.Errorf("found %d examples, want at least 4: this test does not recognize the format of the page", compared)
 	}
-	if *rewrite && !t.Failed() {
+	if *update && !t.Failed() {
 		if err := os.WriteFile(simulationPath, []byte(strings.Join(lines, "\n")), 0o644); err != nil {
 			t.Fatal(err)
 		}

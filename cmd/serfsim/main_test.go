@@ -90,16 +90,16 @@ func TestScenariosPrintEveryFormat(t *testing.T) {
 	compareList(t, filepath.Join("testdata", "figures.csv"), list.String())
 }
 
-// compareList compares a recorded list with the present one, or records it with -rewrite.
+// compareList compares a recorded list with the present one, or records it with -update.
 func compareList(t *testing.T, path, list string) {
 	t.Helper()
-	if *rewrite {
+	if *update {
 		if err := os.WriteFile(path, []byte(list), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if want, err := os.ReadFile(path); err != nil || string(want) != list {
-		t.Errorf("%s: %v, the current list is\n%s", path, err, list)
+		t.Errorf("%s is outdated (%v): run make update. The current list is\n%s", path, err, list)
 	}
 }
 

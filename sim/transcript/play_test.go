@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the transcripts anew instead of comparing")
+var update = flag.Bool("update", false, "write the transcripts anew instead of comparing")
 
 func TestScriptsHaveExpectedEffects(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
@@ -27,14 +27,14 @@ func TestScriptsHaveExpectedEffects(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v", file, err)
 			}
-			if *rewrite {
+			if *update {
 				if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 					t.Fatal(err)
 				}
 				return
 			}
 			if got != want {
-				t.Errorf("%s: %s\nread the difference, then run with -rewrite", file, firstDifference(got, want))
+				t.Errorf("%s: %s\nread the difference, then run make update", file, firstDifference(got, want))
 			}
 		})
 	}

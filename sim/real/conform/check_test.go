@@ -1,4 +1,4 @@
-//go:build conform
+//go:build real
 
 package conform
 
@@ -164,7 +164,7 @@ func TestListOfChecksIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Errorf("%s differs from the checks: run go test -tags conform ./sim/real/conform -run List -update", file)
+		t.Errorf("%s differs from the checks: run make update", file)
 	}
 }
 

@@ -2,13 +2,13 @@
 // the binary on loopback addresses and acts as its peers, RPC clients, command line and event
 // handlers.
 //
-// The tests need the build tag conform:
+// The tests need the build tag real:
 //
 //	cd sim/real/conform
-//	go test -tags conform                          # builds and tests this project's agent
-//	go test -tags conform -agent=/path/to/serf     # tests another binary
-//	go test -tags conform -agent=/usr/bin/serf -known=debian
-//	go test -tags conform -run TestGossip/13       # one chapter
+//	go test -tags real                          # builds and tests this project's agent
+//	go test -tags real -agent=/path/to/serf     # tests another binary
+//	go test -tags real -agent=/usr/bin/serf -known=debian
+//	go test -tags real -run TestGossip/13       # one chapter
 //
 // Run make conform to test this project's agent and Debian's serf.
 //
@@ -34,7 +34,7 @@
 //
 // # Writing a check
 //
-// Add a line to the table of its subject, and update checks.txt with -run List -update. Checks run
-// in parallel, each with its own addresses. Checks that neither change the agent nor send a query
-// can use sharedAgent.
+// Add a line to the table of its subject, and run make update for checks.txt. Checks run in
+// parallel, each with its own addresses. Checks that neither change the agent nor send a query can
+// use sharedAgent.
 package conform

@@ -1,4 +1,4 @@
-//go:build conform
+//go:build real
 
 package conform
 

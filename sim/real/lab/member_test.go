@@ -130,5 +130,12 @@ func (m *member) statuses() (map[string]string, error) {
 	return statuses, err
 }
 
-// logged returns how often the member has logged text since its last start.
-func (m *member) logged(text string) int { return strings.Count(m.agent.Log(), text) }
+// logged returns the number of lines with text that the member has logged since its last start.
+func (m *member) logged(text string) (n int) {
+	for _, line := range m.agent.Lines() {
+		if strings.Contains(line.Text, text) {
+			n++
+		}
+	}
+	return n
+}

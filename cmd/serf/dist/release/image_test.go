@@ -1,4 +1,4 @@
-//go:build package
+//go:build real
 
 package main
 
