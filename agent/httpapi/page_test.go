@@ -197,6 +197,20 @@ func shoot(ctx context.Context, t *testing.T, state string) {
 	}
 }
 
+func TestPageShowsServicesThatAreDown(t *testing.T) {
+	members := cluster(5)
+	members[1].Tags["down_for"] = "repair"
+	members[3].Tags["down_http"] = "80"
+	f := newFake(members...)
+	ctx := openPage(t, serve(t, f), 1440, 900)
+	waitForHeading(ctx, t, "All 5 members are alive, but a service is down on host0004.")
+	waitFor(ctx, t, "the problem", "document.querySelector('#problems').textContent === '!host0004httpservice down'")
+	waitFor(ctx, t, "its row first", "document.querySelector('tbody tr').textContent.includes('http is down')")
+	shoot(ctx, t, "service")
+	f.set(cluster(5)...)
+	waitForHeading(ctx, t, "All 5 members are alive.")
+}
+
 func TestPageFollowsTheCluster(t *testing.T) {
 	f := newFake(cluster(5)...)
 	url := serve(t, f)

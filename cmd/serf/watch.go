@@ -23,8 +23,9 @@ func (p *program) watchCommand() *cli.Command {
 		Name:      "watch",
 		Usage:     "Show a live view of the cluster",
 		UsageText: "serf watch [options]",
-		Description: "Show the members that are not alive, and the latest changes and events, until " +
-			"q or Ctrl-C. The first line also has the health score of the agent; 0 is healthy.\n\n" +
+		Description: "Show the members that are not alive or have a service that is down, and the latest " +
+			"changes and events, until q or Ctrl-C. The first line also has the health score of the " +
+			"agent; 0 is healthy.\n\n" +
 			"If the output is not a terminal, print a line for each change. Tabs separate the time, " +
 			"the event, the name, and the address and tags of a member or the payload of an event.\n\n" +
 			"Example: serf watch -tag role=web",

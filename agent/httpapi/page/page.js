@@ -168,6 +168,14 @@ function adapt(old, child) {
 
 // --- Page ---
 
+// downServices returns the services whose check fails on a member. Its agent then announces the tag
+// port_NAME as down_NAME.
+const downServices = ({ tags }) =>
+  Object.keys(tags)
+    .filter((key) => key.startsWith('down_') && /^\d+$/.test(tags[key]))
+    .map((key) => key.slice('down_'.length))
+    .filter((service) => !(`port_${service}` in tags));
+
 let verdict = ''; // look and text of the last one
 
 // setVerdict shows a sentence, which can end with the names of failed members.
@@ -193,7 +201,7 @@ const doubts = {
   isolated: ['bad', 'This agent has lost contact with its cluster.'],
 };
 
-function drawVerdict({ alive, leaving, failed, self }) {
+function drawVerdict({ alive, leaving, failed, down, self }) {
   const total = alive.length + leaving.length + failed.length;
   const all = total === 2 ? 'Both members are alive' : `All ${format(total)} members are alive`;
   const growing = [...cluster.growing].filter(([, time]) => Date.now() - time < minute).map(([n]) => n);
@@ -230,6 +238,9 @@ function drawVerdict({ alive, leaving, failed, self }) {
       `${format(n)} of ${count(total, 'member')} ${n === 1 ? 'has' : 'have'} failed: `,
       failed.map((m) => m.name),
     );
+  } else if (down.length) {
+    const where = down.length === 1 ? visible(shorten(down[0].name, 60)) : count(down.length, 'member');
+    setVerdict('warn', `${all}, but a service is down on ${where}.`);
   } else if (cluster.slowSince && Date.now() - cluster.slowSince >= 10000)
     setVerdict('warn', `${all}, but this agent is slow.`);
   else if (growing.length) {
@@ -276,7 +287,7 @@ const problem = (look, subject, detail, when) => ({
     ),
 });
 
-function drawProblems({ failed }) {
+function drawProblems({ failed, down }) {
   const since = (m) => m.since ?? ''; // unknown if it is long ago
   const returned = [];
   for (const [n, time] of cluster.flaps) {
@@ -284,7 +295,7 @@ function drawProblems({ failed }) {
     else if (cluster.members.get(n)?.status === 'alive') returned.push([n, time]);
   }
   const growing = [...cluster.growing].filter(([, time]) => Date.now() - time < minute);
-  const total = failed.length + returned.length + growing.length;
+  const total = failed.length + down.length + returned.length + growing.length;
   const most = state.allProblems ? problemsMax.all : problemsMax.first;
   $('attention').hidden = !total;
   updateList(
@@ -296,6 +307,7 @@ function drawProblems({ failed }) {
         .map((m) =>
           problem('bad', m.name, m.address, m.since ? `failed ${ago(Date.parse(m.since))}` : 'failed'),
         ),
+      ...down.slice(0, most).map((m) => problem('warn', m.name, visible(downServices(m).join(', ')), 'service down')),
       ...returned.slice(0, most).map(([n, time]) => problem('warn', n, 'failed and came back', ago(time))),
       ...growing.map(([n]) =>
         problem('warn', format(cluster.trouble.get(n)), troubles[n] ?? n.replaceAll('_', ' '), 'growing'),
@@ -397,9 +409,9 @@ function searchText(m) {
 }
 
 // selected returns the members that match the filters, in the order of the table.
-function selected({ failed, leaving, alive, left }) {
+function selected({ failed, leaving, alive, down, left }) {
   const words = state.search.toLowerCase().split(/\s+/);
-  return [...failed, ...leaving, ...alive, ...left].filter(
+  return [...new Set([...failed, ...leaving, ...down, ...alive, ...left])].filter(
     (m) =>
       (!state.filter || m.status === state.filter) &&
       (state.group === null || m.tags[state.groupKey] === state.group) &&
@@ -462,6 +474,7 @@ function buildMember(m, isOpen, since, when) {
         null,
         h('button', { class: 'link', 'data-member': m.name, 'aria-expanded': String(isOpen) }, name(m.name)),
         m.self && h('span', { class: 'note' }, 'this agent'),
+        m.status === 'alive' && downServices(m).map((s) => h('span', { class: 'warn' }, name(s), ' is down')),
       ),
     ),
     h('td', null, isOpen ? `${m.address}, port ${m.port}` : m.address),
@@ -545,7 +558,8 @@ function drawAgent({ self }) {
   );
 }
 
-// membersByStatus returns a list for each status, sorted by name, and this agent.
+// membersByStatus returns a list for each status, sorted by name, the alive members with a
+// service that is down, and this agent.
 function membersByStatus() {
   const by = { alive: [], failed: [], leaving: [], left: [], self: null };
   for (const m of cluster.members.values()) {
@@ -554,6 +568,7 @@ function membersByStatus() {
   }
   // The agent lists members by name, so only new ones are out of order.
   for (const status in looks) by[status].sort((a, b) => (a.name < b.name ? -1 : 1));
+  by.down = by.alive.filter((m) => downServices(m).length);
   return by;
 }
 

@@ -47,9 +47,9 @@ func (s *state) draw(window size, now time.Time) []line {
 	return lines
 }
 
-// body returns the members that are not alive, a rule and the latest changes.
+// body returns the members that need attention, a rule and the latest changes.
 func (s *state) body(space size, now time.Time) []line {
-	members, changes := s.notAlive(), s.all()
+	members, changes := s.needAttention(), s.all()
 	slices.Reverse(changes)
 	if len(members)+len(changes) == 0 && space.height > 0 {
 		return []line{{{"No changes since " + clock(s.started), faint}}}
@@ -72,10 +72,10 @@ func memberRows(free, members, changes int) int {
 	return min(members, max(free-changes, (free+1)/2))
 }
 
-// statuses are the statuses of members that are not alive, the most urgent first.
-var statuses = []string{"failed", "leaving", "left", "none"}
+// statuses are the conditions other than alive, the most urgent first.
+var statuses = []string{"failed", "down", "leaving", "left", "none"}
 
-var statusStyles = map[string]style{"failed": red, "leaving": yellow}
+var statusStyles = map[string]style{"failed": red, "down": yellow, "leaving": yellow}
 
 // header returns the number of members for each status, followed by the agent, its health and the
 // time, as far as they fit.
@@ -84,12 +84,19 @@ func (s *state) header(width int) line {
 	for _, m := range s.members {
 		if s.filter.match(m.Member) {
 			count[m.Status]++
+			if condition(m.Member) == "down" {
+				count["down"]++
+			}
 		}
 	}
 	left := line{{fmt.Sprintf("%d alive", count["alive"]), bold}}
 	for _, status := range statuses {
 		if n := count[status]; n > 0 {
-			left = append(left, span{gap, plain}, span{fmt.Sprintf("%d %s", n, status), statusStyles[status]})
+			text := fmt.Sprintf("%d %s", n, status)
+			if status == "down" { // these members are also counted as alive
+				text = fmt.Sprintf("%d with a service down", n)
+			}
+			left = append(left, span{gap, plain}, span{text, statusStyles[status]})
 		}
 	}
 	agent, health, at := display.Printable(s.agent), "", clock(s.at)
@@ -106,17 +113,17 @@ func (s *state) header(width int) line {
 	return left
 }
 
-// notAlive returns the selected members that are not alive, the most urgent status and the latest
-// change first.
-func (s *state) notAlive() []*member {
+// needAttention returns the selected members that are not alive or have a service that is down, the
+// most urgent condition and the latest change first.
+func (s *state) needAttention() []*member {
 	var list []*member
 	for _, m := range s.members {
-		if m.Status != "alive" && s.filter.match(m.Member) {
+		if condition(m.Member) != "alive" && s.filter.match(m.Member) {
 			list = append(list, &m)
 		}
 	}
 	slices.SortFunc(list, func(a, b *member) int {
-		return cmp.Or(cmp.Compare(slices.Index(statuses, a.Status), slices.Index(statuses, b.Status)),
+		return cmp.Or(cmp.Compare(slices.Index(statuses, condition(a.Member)), slices.Index(statuses, condition(b.Member))),
 			b.since.Compare(a.since), cmp.Compare(a.Name, b.Name))
 	})
 	return list
@@ -135,7 +142,8 @@ func memberLines(members []*member, space size, now time.Time) []line {
 	}
 	rows := make([][]span, len(members))
 	for i, m := range members {
-		rows[i] = []span{{display.Printable(m.Status), statusStyles[m.Status]}, {display.Printable(m.Name), bold},
+		status := condition(m.Member)
+		rows[i] = []span{{display.Printable(status), statusStyles[status]}, {display.Printable(m.Name), bold},
 			{display.Address(m.Member), plain}, {age(m.since, now), plain}}
 	}
 	widths := columnWidths(rows, space.width)

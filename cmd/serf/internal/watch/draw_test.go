@@ -93,6 +93,11 @@ q quit`},
 2 alive  2 …
 failed  web7
 12:03:31  m…`},
+		{"service down", newState(newMember("web1", "alive", "down_for=repair"), newMember("web2", "alive", "down_http=80"),
+			newMember("web3", "failed", "down_http=80")), size{50, 3}, `
+2 alive  1 failed  1 with a service down  12:04:31
+failed  web3  10.0.0.6:7946  -  down_http=80
+down    web2  10.0.0.6:7946  -  down_http=80`},
 		{"one line", incident(), size{30, 1}, "\n2 alive  2 failed  1 left"},
 		{"one character", incident(), size{1, 1}, "\n…"},
 		{"no connection", lost, size{60, 4}, `

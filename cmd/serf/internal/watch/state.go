@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -28,11 +29,26 @@ type state struct {
 	lost    string            // why there is no connection; empty if there is one
 }
 
-// member is a member with the time since which it has its status, or the zero time if that is
+// member is a member with the time since which it has its condition, or the zero time if that is
 // unknown.
 type member struct {
 	rpc.Member
 	since time.Time
+}
+
+// condition returns the status of m, or "down" if it is alive and the check of a service fails. Its
+// agent then announces the tag port_NAME as down_NAME.
+func condition(m rpc.Member) string {
+	for key, value := range m.Tags {
+		service, isDown := strings.CutPrefix(key, "down_")
+		if !isDown || m.Status != "alive" || m.Tags["port_"+service] != "" {
+			continue
+		}
+		if _, err := strconv.ParseUint(value, 10, 16); err == nil {
+			return "down"
+		}
+	}
+	return m.Status
 }
 
 // snapshot is what the agent knows at one time.
@@ -122,7 +138,7 @@ func (s *state) update(n snapshot) {
 	for _, m := range n.members {
 		before := previous[m.Name]
 		compare(before.Member, m)
-		if before.Status != m.Status {
+		if condition(before.Member) != condition(m) {
 			before.since = n.at
 		}
 		s.members[m.Name] = member{m, before.since}
@@ -184,7 +200,7 @@ func (s *state) remember(history []record) {
 			continue
 		}
 		s.history = append(s.history, r)
-		if known && m.since.Before(r.at) && r.kind == statusKinds[m.Status] {
+		if known && m.since.Before(r.at) && r.kind == statusKinds[m.Status] && condition(m.Member) != "down" {
 			m.since = r.at
 			s.members[r.name] = m
 		}
