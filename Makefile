@@ -132,8 +132,9 @@ check-release: oci ## test images, archives, the module and the examples (root)
 	@$(MAKE) --no-print-directory dist PLATFORMS='linux_amd64 linux_arm64'
 	$(REAL) ./$(DIST)/release
 
-test: vet ## run all tests, with invariant checks compiled in
-	$(TEST) -tags $(TAGS),invariants -timeout 10m ./...
+# Some packages mostly wait, so four run at a time.
+test: vet ## run the fast tests, with invariant checks compiled in
+	$(TEST) -tags $(TAGS),invariants -short -p 4 -timeout 10m ./...
 
 # The packages with the build tag real, except those that check-deb and check-release test.
 REAL_PACKAGES = $(shell grep -rlE --include='*_test.go' '^//go:build (.* )?real( |$$)' . | xargs -n 1 dirname | sort -u | grep -v $(DIST))
@@ -154,17 +155,21 @@ update: ## rewrite the generated files: tables and output in docs, transcripts, 
 RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
 race: export CGO_ENABLED = 1
 race: ## run the tests of concurrent packages with the race detector
-	$(TEST) -tags $(TAGS) -race -timeout 8m $(RACE)
+	$(TEST) -tags $(TAGS) -race -short -timeout 8m $(RACE)
 	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment ./cmd/serfsim
 
 fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression selects)
 	@GO='$(GO)' TAGS='$(TAGS)' sim/proof/fuzz $(TIME) '$(FUZZ)' $(JOBS)
 
+# The tests that begin with testutil.Long, and their packages.
+LONG_FILES = $(shell grep -rl --include='*_test.go' 'testutil\.Long' .)
+LONG_TESTS = $(shell grep -h -B1 'testutil\.Long' $(LONG_FILES) | grep -o 'Test[A-Za-z0-9]*' | paste -s -d '|' -)
 sim: ## run the random trials of 200 seeds (make sim SEED=7 for one) and the simulations that take minutes
 ifdef SEED
 	$(GO) run ./cmd/serfsim swarm -seeds $(SEED) -verbose
 else
 	$(GO) run ./cmd/serfsim swarm -seeds 1..200
+	$(TEST) -tags $(TAGS),invariants -timeout 20m -run '^($(LONG_TESTS))$$' $(sort $(dir $(LONG_FILES)))
 	$(TEST) -tags long -count=1 -timeout 8m -run 'CutForAnHour|RealKeyrings|FalseFailures' ./sim ./sim/experiment
 	$(TEST) -count=1 -run AllShortSequences ./membership -search.link
 	$(TEST) -count=1 -run AllShortSequences ./membership -search.depth=9 -search.random=1000

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -35,6 +36,7 @@ func TestDefaultIsValid(t *testing.T) {
 	}
 	for name, want := range map[string]string{"": host, "web1": "web1"} {
 		cfg := Default(name)
+		cfg.Cluster.Swim.Advertise = netip.MustParseAddrPort("127.0.0.1:7946") // any host has it
 		if err := cfg.ValidateFiles(); err != nil {
 			t.Errorf("%q: %v", name, err)
 		}

@@ -69,6 +69,7 @@ func TestInvalidSeedsAreLogged(t *testing.T) {
 // One side restarts during the split, and the other has reaped it. Only the seed connects them
 // again.
 func TestSeedsMergeSplitAfterReaping(t *testing.T) {
+	testutil.Long(t)
 	withSeed(t, func(t *testing.T, w *world, seed string) {
 		dns := &nameServer{answers: map[string][]netip.Addr{}}
 		dns.set("a.test", 1)
@@ -112,6 +113,7 @@ func TestSeedsAreLookedUpSoonWithoutPeers(t *testing.T) {
 
 // Both sides of the partition keep running.
 func TestClusterMergesAfterTwoDaySplit(t *testing.T) {
+	testutil.Long(t)
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.start(1)
 		b := w.start(2, func(c *Config) { c.Seeds = []string{addr(1).String()} })

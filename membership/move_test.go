@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 // The address of a running member changes twice: before and after other members notice its absence.
@@ -127,6 +128,7 @@ func (h *host) replaceAfter(down time.Duration, what string) {
 // A replaced container has the same name and another address. The result must not depend on how
 // long it was down.
 func TestMemberIsSeenAtItsNewAddressWithinSeconds(t *testing.T) {
+	testutil.Long(t)
 	for _, tt := range []struct {
 		members int
 		step    time.Duration

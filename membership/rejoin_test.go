@@ -11,6 +11,7 @@ import (
 
 	"serf/membership/coordinate"
 	"serf/membership/snapshot"
+	"serf/sim/testutil"
 )
 
 // waitForAllAlive waits until all members are alive in all tables.
@@ -20,6 +21,7 @@ func (w *world) waitForAllAlive(limit time.Duration) {
 }
 
 func TestPartitionsOfAnyLengthHeal(t *testing.T) {
+	testutil.Long(t)
 	for _, length := range []time.Duration{time.Hour, 48 * time.Hour} {
 		t.Run(length.String(), func(t *testing.T) {
 			w := newWorld(t, 71, 8, func(c *Config) {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // withLAN sets the timing of agents in one data centre.
@@ -88,6 +90,7 @@ func TestResumedHostDoesNotRevivePrunedMembers(t *testing.T) {
 
 // HashiCorp Serf does not detect that its host was suspended, and sends its old member list.
 func TestResumedReferencePeerRevivesNoDepartedMembers(t *testing.T) {
+	testutil.Long(t)
 	const departed = 110
 	w := newWorld(t, 1, 20+departed, withLAN, func(c *Config) { c.Swim.Variant.TrustLate = c.Swim.Name == "n2" })
 	for _, h := range w.hosts[1:] {

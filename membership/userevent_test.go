@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 // event sends a user event from the host.
@@ -235,6 +236,7 @@ func TestUserEventAfterShutdownFails(t *testing.T) {
 
 // If a job runs on all hosts at the same time, all events have the same Lamport time.
 func TestAllMembersSendEventsConcurrently(t *testing.T) {
+	testutil.Long(t)
 	w := newWorld(t, 31, 100, func(c *Config) { c.UserCoalescePeriod = 0 })
 	w.joinAll()
 	w.run(time.Minute)

@@ -7,6 +7,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // joined returns a cluster whose hosts have joined.
@@ -40,6 +41,7 @@ func receivedByAll(t *testing.T, w *World, event string) {
 }
 
 func TestEventsReachAllMembersOnceDespiteLoss(t *testing.T) {
+	testutil.Long(t)
 	for _, loss := range []float64{0, 0.1, 0.3} {
 		t.Run(fmt.Sprintf("loss %v", loss), func(t *testing.T) {
 			o := Options{Seed: 11, Hosts: 100, Network: lan, Direct: true}
@@ -61,6 +63,7 @@ func TestEventsReachAllMembersOnceDespiteLoss(t *testing.T) {
 
 // In some of the runs, members exchange their state during the burst.
 func TestBurstOfEventsIsDeliveredInOrder(t *testing.T) {
+	testutil.Long(t)
 	const hosts, events = 20, 300
 	for seed := range uint64(30) {
 		w := newWorld(t, Options{Seed: seed, Hosts: hosts, Network: lan, Direct: true, Shared: true})

@@ -10,6 +10,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
@@ -82,6 +83,7 @@ func compareDetection(t *testing.T, fakes, runs int) {
 }
 
 func TestFakeMembersDoNotHideACrash(t *testing.T) {
+	testutil.Long(t)
 	const fakes = 500
 	compareDetection(t, fakes, 3)
 	equal := swim.Variant{StrangersEqual: true}

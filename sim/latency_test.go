@@ -8,6 +8,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // quickLAN has latencies as in one data centre.
@@ -68,6 +69,7 @@ func (s *spread) delay(n int, share float64) time.Duration {
 }
 
 func TestEventsReachAllMembersWithinMilliseconds(t *testing.T) {
+	testutil.Long(t)
 	for _, c := range []struct {
 		hosts    int
 		interval time.Duration
@@ -155,6 +157,7 @@ func TestConsecutiveQueriesTakeMilliseconds(t *testing.T) {
 }
 
 func TestEndlessSeriesOfQueriesLeavesRoomForOthers(t *testing.T) {
+	testutil.Long(t)
 	w := withoutPushPulls(t, 20)
 	w.Respond = func(int, string) []byte { return []byte("response") }
 	series := func() { must(t, w.Query(3, membership.QueryParams{Name: "series"})) }

@@ -6,6 +6,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // cut partitions a cluster of 100 into two sides for the given time. It checks that each side has
@@ -43,6 +44,7 @@ func cut(t *testing.T, o Options, duration time.Duration, removed bool) {
 // By default, failed members are removed after a day. Here it is 10 minutes. A test in long_test.go
 // uses the default.
 func TestSidesThatRemovedEachOtherRejoin(t *testing.T) {
+	testutil.Long(t)
 	c := membership.DefaultLAN()
 	c.ReconnectTimeout, c.TombstoneTimeout = 10*time.Minute, 10*time.Minute
 	cut(t, Options{Seed: 33, Cluster: &c}, 12*time.Minute, true)
@@ -51,6 +53,7 @@ func TestSidesThatRemovedEachOtherRejoin(t *testing.T) {
 // After healing, each update is new to one half of the cluster only, and only that half gossips it.
 // It must still reach all members soon.
 func TestPartitionHealsWithinSeconds(t *testing.T) {
+	testutil.Long(t)
 	for _, hosts := range []int{30, 100} {
 		for seed := range uint64(6) {
 			w := joined(t, Options{Seed: 40 + seed, Hosts: hosts, Network: lan, Direct: true})

@@ -7,6 +7,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 // wrongStates is a checker that finds running members that others show as failed, left or leaving.
@@ -101,6 +102,7 @@ func (r rollingRestart) run(t *testing.T, seed uint64) (failed int, longest time
 // A member that has just restarted may receive the old leave of another one that is already running
 // again. It pings that member after the maximum duration of a leave.
 func TestRollingRestartsShowNoRunningMemberAsFailed(t *testing.T) {
+	testutil.Long(t)
 	c := membership.DefaultLAN()
 	limit := 2*(c.BroadcastTimeout+c.LeavePropagateDelay) + 3*time.Second
 	for _, r := range []rollingRestart{

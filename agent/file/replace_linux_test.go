@@ -19,6 +19,7 @@ func TestFullDiskKeepsFileContent(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys")
 	old := strings.Repeat("old", 1000)
 	testutil.WriteFile(t, path, old)
+	defer os.Chmod(filepath.Dir(path), 0o700) // so that it can be removed
 	if err := os.Chmod(filepath.Dir(path), 0o500); err != nil {
 		t.Fatal(err)
 	}
@@ -66,6 +67,7 @@ func TestChecksAgreeWithAttempts(t *testing.T) {
 	}
 	testutil.WriteFile(t, filepath.Join(closed, "writable"), "old")
 	testutil.WriteFile(t, filepath.Join(closed, "readable"), "old")
+	defer os.Chmod(closed, 0o700) // so that it can be removed
 	if err := errors.Join(os.Chmod(filepath.Join(closed, "readable"), 0o400), os.Chmod(closed, 0o500)); err != nil {
 		t.Fatal(err)
 	}

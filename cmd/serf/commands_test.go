@@ -25,7 +25,7 @@ const (
 // successes are command lines that succeed in this order on an agent n1 with firstKey. Together
 // they have every flag except those that start an agent.
 var successes = []string{
-	"agent -validate", "agent -print-config -encrypt=" + firstKey,
+	"agent -validate -bind=127.0.0.1", "agent -print-config -encrypt=" + firstKey,
 	"completion bash", "completion zsh", "completion fish",
 	"doctor", "doctor -quick -peers=1 -format=json -config-file=DIR -config-dir=DIR",
 	"event deploy", "event -coalesce=false -payload-file=- deploy", "event -coalesce false", "event -format=json deploy -coalesce",

@@ -19,6 +19,7 @@ func TestValidateNamesFilesWithoutPermission(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	defer os.Chmod(dir, 0o700) // so that it can be removed
 	if err := os.Chmod(dir, 0o500); err != nil {
 		t.Fatal(err)
 	}

@@ -16,7 +16,7 @@ import (
 func validateOutput(t *testing.T, args ...string) (string, int) {
 	out := newTranscript()
 	p := program{stdin: strings.NewReader(""), stdout: out, stderr: out, getenv: func(string) string { return "" }}
-	status := p.run(t.Context(), append([]string{"agent", "-validate", "-node=n1"}, args...))
+	status := p.run(t.Context(), append([]string{"agent", "-validate", "-node=n1", "-bind=127.0.0.1:0"}, args...))
 	return out.String(), status
 }
 
@@ -168,5 +168,5 @@ func TestReloadReadsFilesInAnyForm(t *testing.T) {
 	}
 	testutil.WriteFile(t, path, "{\"tags\": {\"city\": \"K\xf6ln\"}}")
 	a.signals <- syscall.SIGHUP
-	a.awaitOutput(t, `line 1, column 21: the byte 0xf6(?:.*\n)*?==> Failed to reload configs`)
+	a.awaitOutput(t, `as Windows-1252, because of line 1, column 21: the byte 0xf6`)
 }

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // This file compares the output in docs/simulation.md with that of the program.
@@ -22,6 +24,7 @@ var update = flag.Bool("update", false, "record the output of the examples and t
 // A block after one with commands shows their output. Examples are skipped if the text between the
 // two blocks says that they take minutes.
 func TestExamplesOfTheManualPrintTheirOutput(t *testing.T) {
+	testutil.Long(t)
 	text, err := os.ReadFile(simulationPath)
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"serf/sim/experiment"
+	"serf/sim/testutil"
 )
 
 // call runs one command line.
@@ -171,6 +172,7 @@ func TestInterruptKeepsCompletedTrials(t *testing.T) {
 }
 
 func TestPlanIsShort(t *testing.T) {
+	testutil.Long(t)
 	status, out, errs := call(t, context.Background(), "plan", "-nodes", "5000", "-loss", "1%", "-for", "5s")
 	if status != 0 || strings.Count(out, "\n") > 40 || !strings.Contains(out, "5000 members") {
 		t.Errorf("status %d\n%s%s", status, out, errs)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"serf/sim"
+	"serf/sim/testutil"
 )
 
 // chaos runs a trial with the given loss and checks the invariants.
@@ -24,6 +25,7 @@ func chaos(t *testing.T, seed uint64, hosts int, loss float64) Outcome {
 }
 
 func TestTrialsWithFortyHostsKeepInvariants(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	var all sim.Counts
 	for i, loss := range []float64{0.3, 0.1} {

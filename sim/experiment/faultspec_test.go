@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/sim"
+	"serf/sim/testutil"
 )
 
 func TestParseFaults(t *testing.T) {
@@ -58,6 +59,7 @@ func runWithFaults(t *testing.T, faults string, p Params) *Report {
 // Each kind of fault leads to a different run, which is the same for the same seed. All members
 // agree at its end.
 func TestFaultsAreReproducible(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	// The first run has no fault, because its fault would start too late.
 	runs := map[string]string{runWithFaults(t, "kill at=1h", Params{Seed: 1}).Hash: "none"}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"serf/sim/chart"
+	"serf/sim/testutil"
 )
 
 func page(t *testing.T, reports ...*Report) string {
@@ -84,6 +85,7 @@ func TestChartsShowACrashAndDoNotChangeTheRun(t *testing.T) {
 }
 
 func TestTimelineIsBounded(t *testing.T) {
+	testutil.Long(t)
 	p := Params{Nodes: 130, Seed: 5, For: 10 * time.Minute, Profile: "lan", Latency: time.Millisecond, Charts: true}
 	r, err := runIdle(context.Background(), p)
 	if err != nil {

@@ -6,10 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // The plan for 400 members, scaled from 100 simulated ones, matches a simulation of 400.
 func TestPlanMatchesASimulationOfFullSize(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	p := Params{Nodes: 400, Seed: 3, For: 3 * time.Minute, Profile: "lan", Loss: 0.01, Latency: time.Millisecond, Formed: true}
 	plan := runScenario(t, Plan, p)
@@ -43,6 +46,7 @@ func TestPlanMatchesASimulationOfFullSize(t *testing.T) {
 // Gossip about false suspicions grows with the cluster. The plan simulates it at the rate of the
 // full size, and its intervals contain what a simulation of that size finds.
 func TestPlanIncludesTheLoadOfFalseSuspicions(t *testing.T) {
+	testutil.Long(t)
 	p := Params{Nodes: 300, Seed: 1, For: 2 * time.Minute, Profile: "lan", Loss: 0.1, Latency: time.Millisecond, Formed: true}
 	plan, idle := runScenario(t, Plan, p), runScenario(t, runIdle, p)
 	load, found := plan.figureByKey("packet_bytes"), idle.figureByKey("packet_bytes").Value
@@ -55,6 +59,7 @@ func TestPlanIncludesTheLoadOfFalseSuspicions(t *testing.T) {
 }
 
 func TestPlanHasEnoughCrashesWithSlowProfile(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	p := Params{Nodes: 5000, Seed: 1, Profile: "wan", Latency: time.Millisecond, Formed: true}
 	p.For = PlanFor(p)

@@ -3,6 +3,8 @@ package experiment
 import (
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // The time to agreement starts when the last fault ends, however long the measurement takes.
@@ -22,6 +24,7 @@ func TestAgreementIsMeasuredFromTheEndOfTheLastFault(t *testing.T) {
 
 // The report counts hosts, not only how often members report them.
 func TestFaultsCountTheHostsThatWereReported(t *testing.T) {
+	testutil.Long(t)
 	for _, c := range []struct {
 		nodes int
 		hosts string

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"serf/sim"
+	"serf/sim/testutil"
 )
 
 // A small version of the study. A few pairs are enough to detect a clear slowdown of 5 %.
 func TestHardeningRulesCauseNoDelay(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	r := study(t, hardeningStudy, Setup{Seed: 1, Nodes: []int{5}, Runs: 2, Workers: 2})
 	if want := len(hardenings) + 1; len(r.Tables) != want {

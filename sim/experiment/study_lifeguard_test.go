@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // lifeguardOf returns a Lifeguard study with the given grid.
@@ -13,6 +15,7 @@ func lifeguardOf(f flavour, g lifeguardGrid) *Study {
 }
 
 func TestLifeguardVariantsRankAsInThePaper(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	g := lifeguardGrid{nodes: 24, runs: 2, blocked: []int{6}, blocks: milliseconds(10800), gaps: milliseconds(4)}
 	r, err := lifeguardOf(flavourPaper, g).Run(context.Background(), Setup{Seed: 1, Workers: 2})

@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // study runs a small version of a study.
@@ -40,6 +42,7 @@ func checkExpected(t *testing.T, r *Report, part string, share float64) {
 }
 
 func TestSWIMStudyMatchesThePaper(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	r := study(t, swimStudy, Setup{Seed: 1, Nodes: []int{8, 32}, Runs: 400})
 	checkExpected(t, r, "first detection", 0.08)
@@ -160,6 +163,7 @@ func TestUnstableNetworkFailsOnlyFaultyMembers(t *testing.T) {
 
 // Programs that read results identify figures by their keys or names.
 func TestFiguresOfStudiesHaveUniqueNamesAndKeys(t *testing.T) {
+	testutil.Long(t)
 	for _, s := range []Study{swimStudy, serfStudy, stormStudy, flipflopStudy, lifeguardStudy, hardeningStudy} {
 		names, keys := make(map[string]bool), make(map[string]bool)
 		for _, f := range study(t, s, Setup{Seed: 1, Nodes: []int{8, 16}, Runs: 1}).Figures {

@@ -4,12 +4,15 @@ import (
 	"math"
 	"runtime"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // quickSeeds is the number of trials in this test. The command make sim runs many more.
 const quickSeeds = 8
 
 func TestSwarmKeepsAllInvariants(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	for seed := uint64(1); seed <= quickSeeds; seed++ {
 		trial := DrawTrial(seed, 0)

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // smallStudies maps sweep files to equivalent options of the study.
@@ -21,6 +23,7 @@ var smallStudies = map[string]Setup{
 
 // The merged shards of a study produce exactly the same report as the study itself.
 func TestMergedStudyHasTheSameReport(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	for text, setup := range smallStudies {
 		s := parseSweep(t, text)

@@ -17,3 +17,12 @@ func Require(t testing.TB, err error) {
 		t.Skip(err)
 	}
 }
+
+// Long marks a simulation that takes several seconds. "make test" leaves it to "make sim",
+// which finds it if the call is the first line of the test.
+func Long(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip(`takes several seconds; "make sim" runs it`)
+	}
+}
