@@ -210,7 +210,7 @@ func (a *Agent) Name() string { return a.name }
 func (a *Agent) LocalAddr() netip.AddrPort { return a.transport.LocalAddr() }
 
 // Members returns all known members in any status, sorted by name. The result must not be modified.
-func (a *Agent) Members() []*membership.Member { return a.View().Members }
+func (a *Agent) Members() []*Member { return a.View().Members }
 
 // Tags returns a copy of the tags of this member.
 func (a *Agent) Tags() map[string]string { return maps.Clone(a.View().Local.Tags) }

@@ -26,27 +26,27 @@ type Config struct {
 	//
 	// Start sets Encrypted, Keys and ApplicationState. Swim.PacketBytesMax includes the overhead of
 	// encryption and other wrappers. Swim.StreamTimeout also applies to streams opened by peers.
-	Cluster membership.Config
+	Cluster ClusterConfig
 	// Bind is the address for packets and streams. With port 0 the system selects a port. Bind is
 	// ignored if Transport is set.
 	Bind netip.AddrPort
 	// Envelope configures labels, compression and encryption. Default of ReplayWindow: about
 	// 100,000 packets.
-	Envelope envelope.Config
+	Envelope EnvelopeConfig
 	// Keyring contains the encryption keys: see [NewKeyring]. Without keys, messages are not
 	// encrypted.
-	Keyring *envelope.Keyring
+	Keyring *Keyring
 	// StreamsMax is the maximum number of open streams from non-members. Members can open 128 more.
 	// Default: transport.StreamsMax.
 	StreamsMax int
 	// Transport replaces the sockets on Bind, for example for TLS or tests. The agent closes it.
-	Transport transport.Transport
+	Transport Transport
 	// Logger receives the log if Log is nil. Each record has the attribute "component". Events, and
 	// results that methods return, are logged at level Debug. When Shutdown returns, all records
 	// have been written.
 	Logger *slog.Logger
 	// Log receives the log. If Log and Logger are nil, nothing is logged.
-	Log *journal.Journal
+	Log *Journal
 	// Rand is the source of the member's random choices. The agent must be its only user. Default:
 	// a source with a random seed.
 	Rand *rand.Rand

@@ -52,6 +52,15 @@
 // subscriber, a disk or a peer. All queues are bounded: what exceeds a limit is rejected, or
 // dropped and counted in [Agent.Stats].
 //
+// # Diagnosis
+//
+// These methods are for tools that monitor an agent or look for faults. Most programs need none:
+//
+//   - [Agent.CheckHealth], [Agent.Metrics] and [Agent.EachErrorCounter] show how it is running.
+//   - [Agent.WrongKey], [Agent.NameConflicts] and [Agent.ReachedLimits] show recent trouble.
+//   - [Agent.Encryption], [Agent.Recovered] and [Agent.RecentEvents] show parts of its state.
+//   - [Agent.TestPath] and [Query.TestReturnPath] test the network between members.
+//
 // # Tests
 //
 // Package agenttest runs several members in a test, on virtual time and without sockets.

@@ -47,7 +47,7 @@ type Subscription struct {
 // policy selects which events are dropped when the buffer is full. Earlier events are not included,
 // so subscribe before [Agent.Join] to receive an event for each member. Read the events with
 // [Subscription.All] or [Subscription.Next], and call [Subscription.Close] when done.
-func (a *Agent) Subscribe(filter eventbus.Filter, capacity int, policy eventbus.Policy) *Subscription {
+func (a *Agent) Subscribe(filter Filter, capacity int, policy Policy) *Subscription {
 	s := &Subscription{
 		events: &a.events,
 		ring:   eventbus.NewRing(filter, capacity, policy),
@@ -60,7 +60,7 @@ func (a *Agent) Subscribe(filter eventbus.Filter, capacity int, policy eventbus.
 
 // Next waits for the next event. It returns [ErrClosed] when the subscription or agent is closed
 // and all buffered events have been read. It must not be called concurrently.
-func (s *Subscription) Next(ctx context.Context) (eventbus.Event, error) {
+func (s *Subscription) Next(ctx context.Context) (Event, error) {
 	for {
 		s.mu.Lock()
 		e, ok := s.ring.Next()

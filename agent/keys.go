@@ -48,7 +48,7 @@ func (k *keys) set(ring *envelope.Keyring) {
 }
 
 // Keyring returns the current keys. It is empty without encryption.
-func (a *Agent) Keyring() *envelope.Keyring { return a.keys.ring.Load() }
+func (a *Agent) Keyring() *Keyring { return a.keys.ring.Load() }
 
 // InstallKey adds a key of 16, 24 or 32 bytes, in base64, to the keyring of all members. To replace
 // a key, continue with [Agent.UseKey] and [Agent.RemoveKey]. If some members fail or do not

@@ -42,7 +42,7 @@ func labelBytes(label string) int {
 // SetLabel changes Label and LabelMode of [Config.Envelope]. To introduce a label without
 // interrupting the cluster, complete each step on all members before the next one:
 // envelope.LabelAccept, envelope.LabelSend, envelope.LabelRequire. The reverse order removes it.
-func (a *Agent) SetLabel(label string, mode envelope.LabelMode) error {
+func (a *Agent) SetLabel(label string, mode LabelMode) error {
 	next := a.envelope
 	next.Label, next.LabelMode = label, mode
 	if err := next.Validate(); err != nil {

@@ -111,7 +111,7 @@ func (a *Agent) query(ctx context.Context, p QueryParams) (*Query, error) {
 }
 
 // ID returns the ID that other members see in the query event.
-func (q *Query) ID() eventbus.QueryID { return q.id }
+func (q *Query) ID() QueryID { return q.id }
 
 // Next waits for the next reply. It returns io.EOF when the query has ended and all replies have
 // been read, and [ErrClosed] when the query or agent is closed. It must not be called concurrently.
@@ -297,7 +297,7 @@ func (l *loop) onReply(x membership.Answer) {
 // Respond sends a response of up to 64 KiB to a received query, whose ID is the result of
 // Event.QueryID. Each query accepts one response. Errors are [ErrResponded], [ErrDeadline],
 // [ErrQueryUnknown], and [ErrTooLarge], after which a shorter response can be sent.
-func (a *Agent) Respond(ctx context.Context, id eventbus.QueryID, payload []byte) error {
+func (a *Agent) Respond(ctx context.Context, id QueryID, payload []byte) error {
 	payload = bytes.Clone(payload)
 	_, err := a.do(ctx, command{run: func(l *loop, now time.Time) error {
 		return l.cluster.Respond(now, id, payload)

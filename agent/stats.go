@@ -13,7 +13,6 @@ import (
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/membership/coordinate"
-	"serf/transport"
 )
 
 // stats holds the counters of an agent.
@@ -145,8 +144,8 @@ func (a *Agent) CheckHealth(ctx context.Context) error {
 
 // Metrics are the counters and gauges of an agent since its start.
 type Metrics struct {
-	Cluster   *membership.Stats
-	Transport transport.Stats
+	Cluster   *ClusterStats
+	Transport TransportStats
 	// Events and Queries are the numbers of user events and queries delivered to the application.
 	Events, Queries NameCounts
 }
@@ -173,7 +172,7 @@ var errNoCoordinate = errors.New("no coordinate")
 //	x, _ := a.Coordinate("web1")
 //	y, _ := a.Coordinate("web2")
 //	rtt := x.DistanceTo(&y)
-func (a *Agent) Coordinate(name string) (c coordinate.Coordinate, ok bool) {
+func (a *Agent) Coordinate(name string) (c Coordinate, ok bool) {
 	c, err := ask(context.Background(), a, func(l *loop, _ time.Time) (coordinate.Coordinate, error) {
 		c, known := l.cluster.CachedCoordinate(name)
 		if name == a.name {

@@ -1,8 +1,11 @@
 package agent
 
 import (
+	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
+	"serf/membership/coordinate"
+	"serf/transport"
 	"serf/transport/envelope"
 )
 
@@ -23,9 +26,14 @@ type (
 	//
 	//	Members    []*Member  // in any status, sorted by name
 	//	Local      *Member    // this member
-	//	State      LocalState // its state: running, leaving, left or stopped
+	//	State      LocalState // its state, such as StateAlive
 	//	Generation uint64     // increases with each change
 	View = membership.View
+	// LocalState is the state of this member in a [View], such as [StateAlive].
+	LocalState = membership.LocalState
+	// Coordinate is the position of a member in the network: see [Agent.Coordinate]. Its method
+	// DistanceTo estimates the round-trip time to another one.
+	Coordinate = coordinate.Coordinate
 	// Event is a change of members, a user event or a query: see [Agent.Subscribe]. It must not be
 	// modified.
 	//
@@ -72,6 +80,20 @@ type (
 	KeyResult = membership.KeyResult
 	// Keyring is an ordered list of encryption keys: see [Config.Keyring].
 	Keyring = envelope.Keyring
+	// LabelMode is a step in introducing a label, such as [LabelAccept]: see [Agent.SetLabel].
+	LabelMode = envelope.LabelMode
+	// ClusterConfig has the settings of the protocol: see [Config.Cluster] and [DefaultLANConfig].
+	ClusterConfig = membership.Config
+	// EnvelopeConfig configures labels, compression and encryption: see [Config.Envelope].
+	EnvelopeConfig = envelope.Config
+	// Transport sends and receives packets and streams: see [Config.Transport].
+	Transport = transport.Transport
+	// Journal is a log in the format of the command line: see [Config.Log].
+	Journal = journal.Journal
+	// ClusterStats has the counters of the protocol: see [Metrics].
+	ClusterStats = membership.Stats
+	// TransportStats has the counters of the [Transport]: see [Metrics].
+	TransportStats = transport.Stats
 )
 
 // Errors of other packages that the methods of [Agent] return, for use with errors.Is.
@@ -103,6 +125,25 @@ const (
 	StatusLeaving = eventbus.StatusLeaving
 	StatusLeft    = eventbus.StatusLeft
 	StatusFailed  = eventbus.StatusFailed
+)
+
+// States of this member. It is leaving during [Agent.Leave], has left after it, and is shut down
+// after [Agent.Shutdown].
+const (
+	StateAlive    = membership.StateAlive
+	StateLeaving  = membership.StateLeaving
+	StateLeft     = membership.StateLeft
+	StateShutdown = membership.StateShutdown
+)
+
+// Steps in introducing a label. Members in adjacent steps can communicate.
+const (
+	// LabelAccept sends no label, and accepts data with and without it.
+	LabelAccept = envelope.LabelAccept
+	// LabelSend sends the label, and also accepts data without a label.
+	LabelSend = envelope.LabelSend
+	// LabelRequire sends the label, and accepts only data with it.
+	LabelRequire = envelope.LabelRequire
 )
 
 // Types of events.
@@ -141,10 +182,10 @@ func NewKeyring(keys [][]byte, primary []byte) (*Keyring, error) {
 }
 
 // DefaultLANConfig returns the default [Config.Cluster] for a local network.
-func DefaultLANConfig() membership.Config { return membership.DefaultLAN() }
+func DefaultLANConfig() ClusterConfig { return membership.DefaultLAN() }
 
 // DefaultWANConfig returns the default [Config.Cluster] for links with a high latency.
-func DefaultWANConfig() membership.Config { return membership.DefaultWAN() }
+func DefaultWANConfig() ClusterConfig { return membership.DefaultWAN() }
 
 // DefaultLocalConfig returns the default [Config.Cluster] for agents on one host.
-func DefaultLocalConfig() membership.Config { return membership.DefaultLocal() }
+func DefaultLocalConfig() ClusterConfig { return membership.DefaultLocal() }
