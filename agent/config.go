@@ -59,6 +59,10 @@ type Config struct {
 	// second needs its own goroutine. So do calls of Send: if the OnMessage functions of two
 	// members send messages to each other, both wait. Default: messages are rejected.
 	OnMessage func(Message)
+	// OnGarbage is called when a stream has released a buffer of more than 512 KiB, before its
+	// share of the memory budget is used again. A program with a small heap and a strict memory
+	// limit can run the garbage collector in it. Calls may be concurrent. Default: none.
+	OnGarbage func(bytes int)
 	// SnapshotPath is the file that stores known members and delivered events over restarts. If it
 	// is empty, there is none.
 	SnapshotPath string

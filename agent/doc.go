@@ -52,6 +52,9 @@
 // subscriber, a disk or a peer. All queues are bounded: what exceeds a limit is rejected, or
 // dropped and counted in [Agent.Stats].
 //
+// The package changes nothing in its process: it starts no garbage collection, handles no signal,
+// and sets no limit or global variable of another package.
+//
 // # Diagnosis
 //
 // These methods are for tools that monitor an agent or look for faults. Most programs need none:

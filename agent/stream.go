@@ -8,8 +8,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"runtime"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,14 +24,13 @@ const (
 	// decodingMax is the maximum number of messages that are decompressed and decoded concurrently.
 	// Each may need tens of megabytes.
 	decodingMax = 1
-	// largeBytes is the message length above which memory is returned to the system before the next
-	// message is decoded. The state of 10,000 members is shorter.
+	// largeBytes is the length above which a message is released before the next one is decoded.
+	// The state of 10,000 members is shorter.
 	largeBytes = 4 << 20
 	// largeMembers is the number of members above which a state is treated like a message of
 	// largeBytes.
 	largeMembers = largeBytes / 16
-	// garbageBytes is the length of received data above which the garbage collector runs before
-	// more is read.
+	// garbageBytes is the length of a released buffer above which Config.OnGarbage is called.
 	garbageBytes = 512 << 10
 	// messageBytesMax is the maximum length of a message other than a push/pull: that of an
 	// application with its header. Serf itself sends at most 64 KiB.
@@ -60,6 +57,7 @@ var errBudget = fmt.Errorf("more than %d bytes received on open streams", stream
 type streams struct {
 	timeout       time.Duration // of streams opened by peers
 	nonMembersMax int64
+	onGarbage     func(bytes int)
 
 	accepted       atomic.Uint64 // number of the latest accepted exchange
 	pushPulls      atomic.Int64  // push/pulls of peers in progress
@@ -70,7 +68,6 @@ type streams struct {
 
 	replays  streamReplays
 	decoding chan struct{} // holds a token per message that is being decoded
-	large    bool          // the last decoded message was large; guarded by decoding
 	sealers  sync.Pool     // *envelope.Sealer
 	buffers  sync.Pool     // *[readBytes]byte
 }
@@ -79,8 +76,16 @@ func newStreams(cfg *Config) streams {
 	return streams{
 		timeout:        cfg.Cluster.Swim.StreamTimeout,
 		nonMembersMax:  int64(cfg.StreamsMax),
+		onGarbage:      cfg.OnGarbage,
 		decoding:       make(chan struct{}, decodingMax),
 		nonMemberLarge: make(chan struct{}, nonMemberLargeMax),
+	}
+}
+
+// noteGarbage reports a released buffer to the application if it is large.
+func (s *streams) noteGarbage(bytes int) {
+	if s.onGarbage != nil && bytes > garbageBytes {
+		s.onGarbage(bytes)
 	}
 }
 
@@ -125,6 +130,7 @@ type inboundStream struct {
 
 	peer     *nonMember // nil for members
 	decoding bool       // it holds a token of streams.decoding, because the message is large
+	large    int        // size of the decoded message in bytes if it exceeds largeBytes, or 0
 }
 
 // releaseMessage drops a large message, so that the next one can be decoded.
@@ -133,18 +139,14 @@ func (in *inboundStream) releaseMessage(a *Agent) {
 		return
 	}
 	in.decoding, in.state, in.message = false, nil, nil
-	if a.streams.large {
-		debug.FreeOSMemory() // otherwise the garbage of several messages would add up
-	}
+	a.streams.noteGarbage(in.large)
 	<-a.streams.decoding
 }
 
 // release is safe to call more than once.
 func (in *inboundStream) release(a *Agent) {
 	in.releaseMessage(a)
-	if in.bytes > garbageBytes {
-		runtime.GC() // otherwise its garbage would add up with the data of other streams
-	}
+	a.streams.noteGarbage(int(in.bytes))
 	a.streams.received.Add(-in.bytes)
 	in.bytes = 0
 	in.peer.release()
@@ -167,13 +169,15 @@ func (a *Agent) receive(conn net.Conn, s *envelope.Scanner, peer *nonMember) (in
 	if err == nil {
 		peer.release()
 	}
-	a.streams.large = len(message) > largeBytes
+	if len(message) > largeBytes {
+		in.large = len(message)
+	}
 	switch {
 	case err != nil:
 	case swim.MessageType(message[0]) == swim.TypePushPull:
 		if in.state, err = swim.DecodeState(message); err == nil && len(in.state.Members) > largeMembers {
-			a.streams.large = true
 			n := int64(len(in.state.Members)) * largeBytes / largeMembers
+			in.large = max(in.large, int(n))
 			in.bytes += n
 			a.streams.received.Add(n) // reduces the budget of other streams
 		}
@@ -184,7 +188,7 @@ func (a *Agent) receive(conn net.Conn, s *envelope.Scanner, peer *nonMember) (in
 	}
 	if err != nil {
 		in.releaseMessage(a)
-	} else if !a.streams.large {
+	} else if in.large == 0 {
 		in.decoding = false
 		<-a.streams.decoding
 	}
@@ -202,8 +206,8 @@ func (a *Agent) scan(conn net.Conn, s *envelope.Scanner, in *inboundStream) erro
 		}
 		size := s.Size()
 		done, scanErr := s.Feed(buf[:n])
-		if grown := s.Size(); grown > size && size > garbageBytes {
-			runtime.GC() // frees the previous buffers of the scanner, which are as large
+		if s.Size() > size {
+			a.streams.noteGarbage(size) // the previous buffer of the scanner
 		}
 		if scanErr != nil {
 			return scanErr

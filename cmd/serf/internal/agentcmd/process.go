@@ -203,6 +203,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	}
 	a.logKeyring(keys, isNew)
 	cfg.ExpectPeers = a.config.Discover != ""
+	cfg.OnGarbage = collectGarbage
 	a.agent, err = agent.Start(cfg)
 	if err != nil {
 		return wrapStartError(err, a.resolved.Bind)
