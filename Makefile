@@ -191,13 +191,13 @@ bench: ## run the benchmarks, and compare 60 agents with 60 of Debian's serf if 
 	@$(MAKE) --no-print-directory bench-side
 
 bench-side: build ## compare 60 agents with 60 of Debian's serf, about 5 min
-	$(GO) run ./sim/real/sidebyside -ours bin/serf
+	$(REAL) -v -timeout 0 -run SideBySide ./sim/real/sidebyside $(OURS)
 
 calibrate: build ## compare 30 real agents with 30 simulated members, about 5 min
-	$(GO) run ./sim/real/calibrate -serf bin/serf
+	$(REAL) -v -timeout 0 -run Compare ./sim/real/calibrate $(OURS)
 
 interop: ## run mixed clusters with Debian's serf, which must be installed (root)
-	$(REAL) -parallel 16 -timeout 15m ./sim/real/interop
+	$(REAL) -timeout 15m ./sim/real/interop
 
 CUTS    ?= 20000
 crashes: ## test snapshots with full disks, killed writers and CUTS power cuts (root)
@@ -209,7 +209,7 @@ overload: ## overload one of three agents and check its limits
 
 FOR     ?= 30m
 soak: build ## run five agents under load for FOR, and check for leaks and lost events (make soak FOR=2h)
-	@$(GO) build -tags $(TAGS) -o bin/soak ./sim/real/soak && exec ./bin/soak -serf bin/serf -for $(FOR)
+	$(REAL) -v -timeout 0 -run UnderLoad ./sim/real/soak $(OURS) -for $(FOR)
 
 http: ## test the HTTP and DNS listeners with Prometheus, nginx, HAProxy, Chromium, dig and resolvers
 	$(REAL) -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http

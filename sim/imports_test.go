@@ -69,13 +69,10 @@ var mayImport = map[string][]string{
 		"transport/envelope",
 	},
 
-	"sim":                 {"membership/...", "eventbus", "swim/...", "broadcast", "transport/envelope"},
-	"sim/experiment":      {"sim", "sim/chart", "membership", "eventbus", "swim"},
-	"sim/transcript":      {"swim"},
-	"sim/real/calibrate":  {"sim", "sim/experiment", "sim/real/process"},
-	"sim/testutil":        {"sim/real/process"},
-	"sim/real/sidebyside": {"agent/rpc", "sim/real/process"},
-	"sim/real/soak":       {"agent", "agent/rpc", "sim/real/process"},
+	"sim":            {"membership/...", "eventbus", "swim/...", "broadcast", "transport/envelope"},
+	"sim/experiment": {"sim", "sim/chart", "membership", "eventbus", "swim"},
+	"sim/transcript": {"swim"},
+	"sim/testutil":   {"sim/real/process"},
 }
 
 func TestImportsGoOneWay(t *testing.T) {

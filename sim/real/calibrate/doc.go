@@ -1,8 +1,8 @@
-//go:build linux
-
-// Command calibrate compares the simulator with reality. It runs real agents on loopback addresses
-// and the same number of simulated members, and compares how fast events spread and crashes are
-// detected.
+// Package calibrate compares the simulator with reality. It runs real agents on loopback addresses
+// and the same number of simulated members, and prints how fast events spread and crashes are
+// detected in both.
 //
-//	go run ./sim/real/calibrate -serf bin/serf -agents 30
-package main
+//	go test -tags real -v -timeout 0 ./sim/real/calibrate -agents 30
+//
+// With -short, a few measurements of five agents only show that the comparison works.
+package calibrate

@@ -66,7 +66,7 @@ func (t *trial) launch(s setup) *agentProc {
 
 // newProc prepares a command of the binary under test.
 func (t *trial) newProc(node string, args, env []string) *agentProc {
-	a := &agentProc{t: t, Agent: &process.Agent{Path: *agentPath, Node: node, Args: args}}
+	a := &agentProc{t: t, Agent: &process.Agent{Path: process.Ours, Node: node, Args: args}}
 	a.Prepare = func(cmd *exec.Cmd) { cmd.Stderr, cmd.Env = a.stderr, append(os.Environ(), env...) }
 	return a
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"serf/sim/real/process"
 )
 
 // check tests one statement of the specification.
@@ -121,7 +123,7 @@ func summary() string {
 	results.Lock()
 	defer results.Unlock()
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nconformance of %s\n%-14s %7s %7s %7s %7s\n", *agentPath, "section", "passed", "failed", "known", "fixed")
+	fmt.Fprintf(&b, "\nconformance of %s\n%-14s %7s %7s %7s %7s\n", process.Ours, "section", "passed", "failed", "known", "fixed")
 	var total [outcomes]int
 	for _, key := range sortedKeys(results.count) {
 		n := results.count[key]

@@ -27,7 +27,7 @@ func (t *trial) run(args ...string) result { return t.runEnv(nil, args...) }
 func (t *trial) runEnv(env []string, args ...string) result {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*replyTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, *agentPath, args...)
+	cmd := exec.CommandContext(ctx, process.Ours, args...)
 	cmd.Env = append(os.Environ(), env...)
 	out, err := process.Run(cmd)
 	r := result{out.Stdout, out.Stderr, out.Status}
@@ -35,7 +35,7 @@ func (t *trial) runEnv(env []string, args ...string) result {
 	if ctx.Err() != nil {
 		t.failf("expected: serf %s exits within %s\nseen:     %s", strings.Join(args, " "), 2*replyTimeout, r.all())
 	}
-	t.must(err, "run "+*agentPath)
+	t.must(err, "run "+process.Ours)
 	return r
 }
 

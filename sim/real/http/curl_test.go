@@ -16,13 +16,14 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/real/process"
 	"serf/sim/testutil"
 )
 
 // TestCurlWaitsForChanges runs a client that consists of one curl command. It waits until the list
 // of members differs from the one in its file.
 func TestCurlWaitsForChanges(t *testing.T) {
-	ip := newNetwork(t) + ".1"
+	ip := process.LoopbackSubnet(t) + ".1"
 	a := startAgent(t, "one", ip)
 	dir := t.TempDir()
 	list := filepath.Join(dir, "members.json")
@@ -42,14 +43,14 @@ func TestCurlWaitsForChanges(t *testing.T) {
 	}
 	changed := make(chan string)
 	go func() { changed <- request("60s") }()
-	run(t, serf, "tags", "-rpc-addr="+a.RPC, "-set", "role=web")
+	run(t, process.Ours, "tags", "-rpc-addr="+a.RPC, "-set", "role=web")
 	if got := <-changed; !strings.Contains(got, `"name":"one"`) {
 		t.Errorf("after a change of tags: got %s, want the member", got)
 	}
 }
 
 func TestRequestsAboveTheLimitsAreRejected(t *testing.T) {
-	ip := newNetwork(t) + ".1"
+	ip := process.LoopbackSubnet(t) + ".1"
 	startAgent(t, "one", ip, "-http-anonymous=event")
 	dir := t.TempDir()
 	large := filepath.Join(dir, "large")
@@ -73,7 +74,7 @@ func TestRequestsAboveTheLimitsAreRejected(t *testing.T) {
 }
 
 func TestReadinessNamesTheMissingMembers(t *testing.T) {
-	network := newNetwork(t)
+	network := process.LoopbackSubnet(t)
 	startAgent(t, "one", network+".1", "-retry-join="+network+".9:7946")
 	startAgent(t, "two", network+".2", "-snapshot="+filepath.Join(t.TempDir(), "snapshot"))
 	for url, want := range map[string]string{
@@ -87,7 +88,7 @@ func TestReadinessNamesTheMissingMembers(t *testing.T) {
 }
 
 func TestInfoIsTheSameAsOverRPC(t *testing.T) {
-	ip := newNetwork(t) + ".1"
+	ip := process.LoopbackSubnet(t) + ".1"
 	a := startAgent(t, "one", ip, "-http-anonymous=operator", "-event-handler=user:x=true")
 	groups := func(text string) string {
 		var info map[string]map[string]string
@@ -97,7 +98,7 @@ func TestInfoIsTheSameAsOverRPC(t *testing.T) {
 		return fmt.Sprint(slices.Sorted(maps.Keys(info)))
 	}
 	got := groups(run(t, "curl", "-sS", "http://"+ip+":7380/v1/info"))
-	if want := groups(run(t, serf, "info", "-rpc-addr="+a.RPC, "-format=json")); got != want {
+	if want := groups(run(t, process.Ours, "info", "-rpc-addr="+a.RPC, "-format=json")); got != want {
 		t.Errorf("got the groups %s, want %s", got, want)
 	}
 }
@@ -191,7 +192,7 @@ func (e exchange) sendFor(t *testing.T, ip string, limit time.Duration) (status 
 func TestEveryOperationFitsItsDescription(t *testing.T) {
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	testutil.WriteFile(t, tokens, "operator ci "+operatorToken+"\n")
-	network := newNetwork(t)
+	network := process.LoopbackSubnet(t)
 	ip := network + ".1"
 	first := startAgent(t, "a/<b>", ip, "-encrypt="+firstKey, "-auth-tokens-file="+tokens, "-tag=role=web",
 		"-event-handler=query:uptime=echo up")

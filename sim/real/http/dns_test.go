@@ -18,7 +18,7 @@ import (
 
 // TestHAProxyFollowsMembers lets HAProxy find its servers through the DNS listener of an agent.
 func TestHAProxyFollowsMembers(t *testing.T) {
-	network := newNetwork(t)
+	network := process.LoopbackSubnet(t)
 	first := startAgent(t, "one", network+".1", "-profile=local", "-dns-addr="+network+".1")
 	addrs, err := process.FreeAddresses(network+".9", 1)
 	if err != nil {

@@ -41,22 +41,20 @@ type crowd struct {
 // startCrowd starts an agent with limited memory, and announces n members with four tags to it.
 func startCrowd(t testing.TB, n int) *crowd {
 	t.Helper()
-	network := newNetwork(t)
+	network := process.LoopbackSubnet(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	a, err := process.NewAgent(serf, "real", network+".1", "-http-addr="+network+".1:7380", "-tag=t="+strings.Repeat("a", 400))
+	a, err := process.NewAgent(process.Ours, "real", network+".1", "-http-addr="+network+".1:7380", "-tag=t="+strings.Repeat("a", 400))
 	must(err)
 	// The limit also counts the address space that the runtime reserves without using it.
 	a.Wrapper = []string{"prlimit", fmt.Sprint("--data=", 256<<20)}
 	// An agent that was idle has one processor for the first seconds of a load.
 	a.Prepare = func(cmd *exec.Cmd) { cmd.Env = append(os.Environ(), "GOMAXPROCS=1") }
-	must(a.Start())
-	t.Cleanup(a.Kill)
-	must(a.AwaitReady(t.Context()))
+	a.MustStart(t)
 	socket, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.MustParseAddrPort(network+".2:0")))
 	must(err)
 	t.Cleanup(func() { _ = socket.Close() })

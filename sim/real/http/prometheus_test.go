@@ -6,8 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -27,61 +25,22 @@ const (
 	docs = "../../../docs"
 )
 
-// serf is the binary under test.
-var serf string
-
 func TestMain(m *testing.M) {
 	if addr := os.Getenv(pingVariable); addr != "" {
 		pingForever(addr)
 		return
 	}
-	testutil.ClearSerfEnvironment()
-	dir, err := os.MkdirTemp("", "serf-http")
-	if err == nil {
-		serf = filepath.Join(dir, "serf")
-		build := exec.Command("go", "build", "-tags", "codec.notfastpath,nethttpomithttp2", "-o", serf, "serf/cmd/serf")
-		build.Stderr = os.Stderr
-		err = build.Run()
-	}
-	status := 1
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-	} else {
-		status = m.Run()
-	}
-	_ = os.RemoveAll(dir)
-	os.Exit(status)
-}
-
-// newNetwork returns the first three numbers of IPv4 addresses that only this test uses, so that it
-// can use fixed ports. The tests can run several times on a host.
-func newNetwork(t testing.TB) string {
-	t.Helper()
-	for range 100 {
-		network := fmt.Sprintf("127.%d.%d", 100+rand.N(100), rand.N(256))
-		if lock, err := net.Listen("tcp", network+".254:7380"); err == nil {
-			t.Cleanup(func() { _ = lock.Close() })
-			return network
-		}
-	}
-	t.Fatal("no free loopback network")
-	return ""
+	process.Suite{}.Main(m.Run)
 }
 
 // startAgent starts an agent with an HTTP listener at ip:7380.
 func startAgent(t testing.TB, name, ip string, args ...string) *process.Agent {
 	t.Helper()
-	a, err := process.NewAgent(serf, name, ip, append([]string{"-http-addr=" + ip + ":7380"}, args...)...)
+	a, err := process.NewAgent(process.Ours, name, ip, append([]string{"-http-addr=" + ip + ":7380"}, args...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := a.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(a.Kill)
-	if err := a.AwaitReady(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	a.MustStart(t)
 	return a
 }
 
@@ -100,14 +59,14 @@ func TestMetricsPassPromtool(t *testing.T) {
 	for i := range 70 {
 		handlers = append(handlers, fmt.Sprintf(`-event-handler=user:handler-%d"\=true`, i))
 	}
-	ip := newNetwork(t) + ".1"
+	ip := process.LoopbackSubnet(t) + ".1"
 	a := startAgent(t, "one", ip, append(handlers, "-dns-addr="+ip+":7353")...)
 	names := []string{`a"b`, `a\b`, "ü", "plain", "\u202e"}
 	for i := range 65 {
 		names = append(names, fmt.Sprint(i)+strings.Repeat(`"`, 200))
 	}
 	for _, name := range names {
-		run(t, serf, "event", "-rpc-addr="+a.RPC, name)
+		run(t, process.Ours, "event", "-rpc-addr="+a.RPC, name)
 	}
 	metrics := filepath.Join(t.TempDir(), "metrics")
 	run(t, "curl", "-sSfo", metrics, "http://"+ip+":7380/metrics")
@@ -142,7 +101,7 @@ func monitor(t *testing.T, network string) (p prometheus, pids []int) {
 	}
 	commands = strings.NewReplacer(
 		"127.0.0.2", network+".", "127.0.0.1:", network+".9:", "/usr/share/doc/serf/examples", rules,
-		"serf agent ", serf+" agent -profile=local ", "15s", "1s", "for: 1m", "for: 1s",
+		"serf agent ", process.Ours+" agent -profile=local ", "15s", "1s", "for: 1m", "for: 1s",
 	).Replace(commands)
 
 	dir := t.TempDir()
@@ -215,7 +174,7 @@ func (p prometheus) query(ctx context.Context, expression string) (r queryResult
 
 func TestManualLeadsToAnAlert(t *testing.T) {
 	t.Parallel()
-	network := newNetwork(t)
+	network := process.LoopbackSubnet(t)
 	p, pids := monitor(t, network)
 	count := func(expression string) int {
 		r, err := p.query(t.Context(), expression)

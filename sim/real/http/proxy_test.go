@@ -78,7 +78,7 @@ func statusOf(t *testing.T, args ...string) string {
 // The proxies run as the agent's user, which is an operator on the socket.
 func TestClientsOfProxiesAreNotLocal(t *testing.T) {
 	t.Parallel()
-	network := newNetwork(t)
+	network := process.LoopbackSubnet(t)
 	socket := filepath.Join(t.TempDir(), "http.sock")
 	startAgent(t, "one", network+".1")
 	startAgent(t, "two", network+".2", "-http-addr=unix://"+socket)
@@ -102,7 +102,7 @@ func TestClientsOfProxiesAreNotLocal(t *testing.T) {
 
 func TestProxiesOfTheManualServeThePageBelowAPath(t *testing.T) {
 	t.Parallel()
-	network := newNetwork(t)
+	network := process.LoopbackSubnet(t)
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	testutil.WriteFile(t, tokens, "operator ci "+operatorToken+"\n")
 	startAgent(t, "one", network+".1", "-http-anonymous=metrics", "-auth-tokens-file="+tokens, "-encrypt="+firstKey)
@@ -126,7 +126,7 @@ func TestProxiesOfTheManualServeThePageBelowAPath(t *testing.T) {
 // of both proxies is 60 s.
 func TestEventsPassProxiesImmediately(t *testing.T) {
 	t.Parallel()
-	network := newNetwork(t)
+	network := process.LoopbackSubnet(t)
 	a := startAgent(t, "one", network+".1", "-http-anonymous=read")
 	for name := range proxies {
 		t.Run(name, func(t *testing.T) {
@@ -147,7 +147,7 @@ func TestEventsPassProxiesImmediately(t *testing.T) {
 			for i, pause := range []time.Duration{0, 65 * time.Second} {
 				await(t, lines, pause)
 				event := fmt.Sprintf("through-%s-%d", name, i)
-				run(t, serf, "event", "-rpc-addr="+a.RPC, "-coalesce=false", event)
+				run(t, process.Ours, "event", "-rpc-addr="+a.RPC, "-coalesce=false", event)
 				expect(t, lines, event)
 			}
 		})

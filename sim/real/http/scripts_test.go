@@ -19,7 +19,7 @@ import (
 // The script of the manual keeps its list while its agent restarts and cannot reach the others.
 func TestReloadScriptNeverGetsAnEmptyList(t *testing.T) {
 	t.Parallel()
-	network, dir := newNetwork(t), t.TempDir()
+	network, dir := process.LoopbackSubnet(t), t.TempDir()
 	web := startAgent(t, "web", network+".2", "-tag=role=web")
 	lb := startAgent(t, "lb", network+".1", "-retry-join="+web.Bind, "-dns-addr="+network+".1")
 	script := strings.ReplaceAll(testutil.ManualExample(t, docs+"/http.md", "while :; do\n    status="), "127.0.0.1", network+".1")
@@ -52,13 +52,13 @@ func TestReloadScriptNeverGetsAnEmptyList(t *testing.T) {
 	testutil.Eventually(t, "the script has asked again", func() bool { return len(read("errors")) > errors+2 })
 	dig := func() string { return run(t, "dig", "-p7353", "@"+network+".1", "web.role.tag.serf.internal") }
 	strict, _ := process.Run(lb.Command(t.Context(), "members", "-strict"))
-	info := run(t, serf, "info", "-rpc-addr="+lb.RPC)
+	info := run(t, process.Ours, "info", "-rpc-addr="+lb.RPC)
 	if answer := dig(); !strings.Contains(answer, "SERVFAIL") || strict.Status != 1 || !strings.Contains(info, "state = joining") {
 		t.Errorf("before the join: got %s, %+v and %s", answer, strict, info)
 	}
 	_ = web.Signal(syscall.SIGCONT)
 	testutil.Eventually(t, "DNS knows the web server", func() bool { return strings.Contains(dig(), network+".2\n") })
-	run(t, serf, "members", "-strict", "-rpc-addr="+lb.RPC)
+	run(t, process.Ours, "members", "-strict", "-rpc-addr="+lb.RPC)
 	if strings.Contains(read("reloads"), `"members":[]`) {
 		t.Errorf("the script has reloaded with an empty list: %s", read("reloads"))
 	}
@@ -67,7 +67,7 @@ func TestReloadScriptNeverGetsAnEmptyList(t *testing.T) {
 // Each remedy either removes exactly its member, or has no name in it.
 func TestRemediesOfDoctorCanBePasted(t *testing.T) {
 	t.Parallel()
-	network, dir := newNetwork(t), t.TempDir()
+	network, dir := process.LoopbackSubnet(t), t.TempDir()
 	first := startAgent(t, "first", network+".1", "-profile=local")
 	startAgent(t, "healthy", network+".2", "-profile=local", "-join="+first.Bind)
 	names := []string{`a\'; touch ran; '$(touch ran)`, "-prune", "a\tb'; touch ran; '"}
@@ -83,12 +83,12 @@ func TestRemediesOfDoctorCanBePasted(t *testing.T) {
 	}
 	for line := range strings.Lines(result.Stdout) {
 		if _, arguments, found := strings.Cut(line, ": serf force-leave "); found {
-			cmd := exec.Command("sh", "-c", serf+" force-leave "+arguments)
+			cmd := exec.Command("sh", "-c", process.Ours+" force-leave "+arguments)
 			cmd.Dir, cmd.Env = dir, append(os.Environ(), "SERF_RPC_ADDR="+first.RPC)
 			_ = cmd.Run() // the line without a name fails
 		}
 	}
-	failed := run(t, serf, "members", "-status=failed", "-rpc-addr="+first.RPC)
+	failed := run(t, process.Ours, "members", "-status=failed", "-rpc-addr="+first.RPC)
 	if files, _ := os.ReadDir(dir); len(files) > 0 || strings.Count(failed, "\n") != 1 || !strings.HasPrefix(failed, `a\tb`) {
 		t.Errorf("got the files %v and the failed members\n%safter the remedies in\n%s", files, failed, result.Stdout)
 	}

@@ -4,7 +4,6 @@ package interop
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -12,17 +11,18 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/real/process"
 	"serf/transport"
 )
 
-// transportIn returns a transport in a network namespace, on a free port of all addresses.
-func transportIn(t *testing.T, ns string) *transport.Net {
+// transportIn returns a transport on a host, on a free port of all addresses.
+func transportIn(t *testing.T, h *process.Host) *transport.Net {
 	t.Helper()
 	var n *transport.Net
-	inside(t, ns, func() (err error) {
+	mustSucceed(t, h.Do(func() (err error) {
 		n, err = transport.Listen(transport.Config{Bind: netip.MustParseAddrPort("[::]:0")})
 		return err
-	})
+	}))
 	t.Cleanup(func() { _ = n.Close() })
 	return n
 }
@@ -31,15 +31,14 @@ func transportIn(t *testing.T, ns string) *transport.Net {
 // or container does.
 func TestRecreatedInterfaceCarriesLinkLocalTraffic(t *testing.T) {
 	t.Parallel()
-	l := newLAN(t)
-	ns1, ns2 := l.ns(t, "a"), l.ns(t, "b")
-	from, to := transportIn(t, ns1), transportIn(t, ns2)
+	h1, h2 := process.NewHost(t), process.NewHost(t)
+	from, to := transportIn(t, h1), transportIn(t, h2)
 	target := netip.AddrPortFrom(netip.MustParseAddr("fe80::2%v0"), to.LocalAddr().Port())
 	for i := range 3 {
-		ip(t, "-n", ns1, "link", "add", "v0", "type", "veth", "peer", "name", "v0", "netns", ns2)
-		for j, ns := range []string{ns1, ns2} {
-			ip(t, "-n", ns, "link", "set", "v0", "addrgenmode", "none", "up")
-			ip(t, "-n", ns, "addr", "add", fmt.Sprintf("fe80::%d/64", j+1), "dev", "v0", "nodad")
+		h1.IP("link add v0 type veth peer name v0 netns " + h2.Name)
+		for j, h := range []*process.Host{h1, h2} {
+			h.IP("link set v0 addrgenmode none up")
+			h.IP(fmt.Sprintf("addr add fe80::%d/64 dev v0 nodad", j+1))
 		}
 		text := fmt.Appendf(nil, "packet %d", i)
 		// The kernel adds the route asynchronously.
@@ -54,14 +53,14 @@ func TestRecreatedInterfaceCarriesLinkLocalTraffic(t *testing.T) {
 		if got := b.Packets[0].From.Addr().String(); got != "fe80::1%v0" {
 			t.Errorf("packet %d came from %s, want fe80::1%%v0", i, got)
 		}
-		inside(t, ns1, func() error {
+		mustSucceed(t, h1.Do(func() error {
 			conn, err := from.Dial(t.Context(), target)
 			if err == nil {
 				_ = conn.Close()
 			}
 			return err
-		})
-		ip(t, "-n", ns1, "link", "del", "v0")
+		}))
+		h1.IP("link del v0")
 	}
 }
 
@@ -69,8 +68,8 @@ func TestRecreatedInterfaceCarriesLinkLocalTraffic(t *testing.T) {
 // host.
 func TestOneIPv6NetworkCannotUseAllStreams(t *testing.T) {
 	t.Parallel()
-	ns := newLAN(t).ns(t, "h")
-	n := transportIn(t, ns)
+	h := process.NewHost(t)
+	n := transportIn(t, h)
 	dial := func(from string) (net.Conn, error) {
 		d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}
 		return d.Dial("tcp", fmt.Sprintf("[::1]:%d", n.LocalAddr().Port()))
@@ -87,10 +86,10 @@ func TestOneIPv6NetworkCannotUseAllStreams(t *testing.T) {
 		}
 	}()
 	for i := range 4 {
-		ip(t, "-n", ns, "addr", "add", fmt.Sprintf("fd00::%d/64", i+1), "dev", "lo", "nodad")
+		h.IP(fmt.Sprintf("addr add fd00::%d/64 dev lo nodad", i+1))
 	}
-	ip(t, "-n", ns, "addr", "add", "fd00:0:0:1::1/64", "dev", "lo", "nodad")
-	inside(t, ns, func() error {
+	h.IP("addr add fd00:0:0:1::1/64 dev lo nodad")
+	mustSucceed(t, h.Do(func() error {
 		for i := range transport.StreamsMax {
 			conn, err := dial(fmt.Sprintf("fd00::%d", i%4+1))
 			if err != nil {
@@ -103,7 +102,7 @@ func TestOneIPv6NetworkCannotUseAllStreams(t *testing.T) {
 			t.Cleanup(func() { _ = conn.Close() })
 		}
 		return err
-	})
+	}))
 	for range transport.StreamsPerSourceMax {
 		<-accepted
 	}
@@ -122,24 +121,22 @@ func TestOneIPv6NetworkCannotUseAllStreams(t *testing.T) {
 func TestNewAddressIsAnnounced(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ family, setting, bind, old, new string }{
-		{"IPv4", "net/ipv4", "0.0.0.0", "10.81.0.1/24", "10.81.0.7/24"},
-		{"IPv6", "net/ipv6", "[::]", "fd81::1/64", "fd81::7/64"},
+		{"IPv4", "net.ipv4", "0.0.0.0", "10.81.0.1/24", "10.81.0.7/24"},
+		{"IPv6", "net.ipv6", "[::]", "fd81::1/64", "fd81::7/64"},
 	} {
 		for _, nonlocal := range []string{"0", "1"} {
 			t.Run(tt.family+" with ip_nonlocal_bind="+nonlocal, func(t *testing.T) {
 				t.Parallel()
-				ns := newLAN(t).ns(t, "h")
-				ip(t, "netns", "exec", ns, "sh", "-c", "echo "+nonlocal+" > /proc/sys/"+tt.setting+"/ip_nonlocal_bind")
-				ip(t, "-n", ns, "link", "add", "eth0", "type", "veth", "peer", "name", "eth1")
-				ip(t, "-n", ns, "link", "set", "eth0", "up")
-				ip(t, "-n", ns, "link", "set", "eth1", "up")
-				ip(t, "-n", ns, "addr", "add", tt.old, "dev", "eth0")
-				a := startIn(t, ours, ns, "n1", tt.bind, 7946, "-bind="+tt.bind)
-				ip(t, "-n", ns, "addr", "del", tt.old, "dev", "eth0")
-				ip(t, "-n", ns, "addr", "add", tt.new, "dev", "eth0")
+				h := process.NewHost(t)
+				h.Sysctl(tt.setting+".ip_nonlocal_bind", nonlocal)
+				h.IP("link add eth0 type veth peer name eth1", "link set eth0 up", "link set eth1 up")
+				h.IP("addr add " + tt.old + " dev eth0")
+				a := startOn(t, ours, h, "n1", 7946, "-bind="+tt.bind)
+				h.IP("addr del " + tt.old + " dev eth0")
+				h.IP("addr add " + tt.new + " dev eth0")
 				before, _, _ := strings.Cut(tt.old, "/")
 				after, _, _ := strings.Cut(tt.new, "/")
-				logs(t, a, fmt.Sprintf("host address changed to %s (was %s)", after, before))
+				a.AwaitLog(t, fmt.Sprintf("host address changed to %s (was %s)", after, before))
 			})
 		}
 	}
@@ -148,15 +145,15 @@ func TestNewAddressIsAnnounced(t *testing.T) {
 // TestPublicAddressIsUsedWithoutPrivateOne starts two hosts without private addresses.
 func TestPublicAddressIsUsedWithoutPrivateOne(t *testing.T) {
 	t.Parallel()
-	l := newLAN(t)
+	l := process.NewNetwork(t)
 	var all []*agent
 	for i := range 2 {
-		ns, private := l.host(t)
+		h := l.NewHost()
 		public := fmt.Sprintf("203.0.113.%d", i+1)
-		ip(t, "-n", ns, "addr", "del", private+"/16", "dev", "eth0")
-		ip(t, "-n", ns, "addr", "add", public+"/24", "dev", "eth0")
-		all = append(all, startIn(t, ours, ns, fmt.Sprintf("n%d", i+1), public, 7946, "-retry-join=203.0.113.1"))
-		logs(t, all[i], "[WARN] agent: this host has only public addresses: members reach this agent at "+public)
+		h.IP("addr del " + h.Addr + "/16 dev eth0")
+		h.IP("addr add " + public + "/24 dev eth0")
+		all = append(all, startOn(t, ours, h, fmt.Sprintf("n%d", i+1), 7946, "-retry-join=203.0.113.1"))
+		all[i].AwaitLog(t, "[WARN] agent: this host has only public addresses: members reach this agent at "+public)
 	}
 	awaitMembers(t, all, map[string]string{"n1": "alive", "n2": "alive"})
 }
@@ -168,26 +165,15 @@ func TestStartWaitsForTheAddressOfTheHost(t *testing.T) {
 	for arg, timeout := range map[string]string{"-bind=10.91.7.7": "10s", "-iface=eth0": "1m0s", "-bind=0.0.0.0": "1m0s", "-bind=[fd91::7]": "10s"} {
 		t.Run(arg, func(t *testing.T) {
 			t.Parallel()
-			l := newLAN(t)
-			ns, old := l.host(t)
-			ip(t, "-n", ns, "addr", "del", old+"/16", "dev", "eth0")
-			a := agentIn(ours, ns, "n1", "10.91.7.7", 7946, arg)
-			a.launch(t)
-			logs(t, a, "==> Waiting up to "+timeout+" for an address: ")
-			ip(t, "-n", ns, "addr", "add", "10.91.7.7/16", "dev", "eth0")
-			ip(t, "-n", ns, "addr", "add", "fd91::7/64", "dev", "eth0")
-			a.awaitReady(t)
+			l := process.NewNetwork(t)
+			h := l.NewHost()
+			h.IP("addr del " + h.Addr + "/16 dev eth0")
+			a := agentOn(ours, h, "n1", 7946, arg)
+			a.Launch(t)
+			a.AwaitLog(t, "==> Waiting up to "+timeout+" for an address: ")
+			h.IP("addr add 10.91.7.7/16 dev eth0")
+			h.IP("addr add fd91::7/64 dev eth0")
+			mustSucceed(t, a.AwaitReady(t.Context()))
 		})
 	}
-}
-
-// logs waits until a has logged text.
-func logs(t *testing.T, a *agent, text string) {
-	t.Helper()
-	eventually(t, fmt.Sprintf("%s logs %q", a.Node, text), func() error {
-		if !strings.Contains(a.log.String(), text) {
-			return errors.New(a.log.String())
-		}
-		return nil
-	})
 }

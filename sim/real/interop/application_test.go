@@ -39,7 +39,7 @@ func embed(t *testing.T, node string, s *text, receive func(embedded.Message)) *
 	cfg := embedded.Default(node)
 	cfg.Cluster = embedded.DefaultLocalConfig()
 	cfg.Cluster.Swim.Name = node
-	cfg.Bind = netip.MustParseAddrPort(host() + ":0")
+	cfg.Bind = netip.MustParseAddrPort(host(t) + ":0")
 	cfg.State, cfg.OnMessage = s, receive
 	a, err := embedded.Start(cfg)
 	if err != nil {
@@ -88,7 +88,7 @@ func TestApplicationsShareStateBesideDebiansSerf(t *testing.T) {
 
 	// It has received everything when it has seen a later event.
 	old.must(t, theirs, "event", "last")
-	for line := range strings.Lines(old.log.String()) {
+	for line := range strings.Lines(old.Log()) {
 		if strings.Contains(line, "[WARN]") || strings.Contains(line, "[ERR]") {
 			t.Errorf("Debian's serf logs %q", line)
 		}

@@ -46,7 +46,7 @@ func TestBrokenRPCClientsDoNotAffectOthers(t *testing.T) {
 				a.RPC = "unix://" + filepath.Join(t.TempDir(), "s")
 				a.Args = append(a.Args, "-rpc-addr="+a.RPC) // the last one counts
 			}
-			a.start(t)
+			a.MustStart(t)
 			c := dialAgent(t, a)
 			before, calm := a.memory(t, "VmRSS"), figure(t, c, "runtime", "goroutines")
 			times, stop := probe(t, 0, a.requestMembers)
@@ -72,7 +72,7 @@ func TestBrokenRPCClientsDoNotAffectOthers(t *testing.T) {
 				}
 				return nil
 			})
-			if lines := strings.Count(a.log.String(), "agent.ipc"); lines > 500 {
+			if lines := strings.Count(a.Log(), "agent.ipc"); lines > 500 {
 				t.Errorf("%d lines in the log", lines)
 			}
 		})

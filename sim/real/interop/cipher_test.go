@@ -25,7 +25,7 @@ func TestPeerWithoutSecondCipherIsLogged(t *testing.T) {
 	}
 	line := old.Bind + " does not support cipher xchacha20-poly1305"
 	eventually(t, "the log names the peer", func() error {
-		if log := modern.log.String(); strings.Count(log, line) != 1 {
+		if log := modern.Log(); strings.Count(log, line) != 1 {
 			return fmt.Errorf("no single line with %q in\n%s", line, tail(log, 20))
 		}
 		return nil

@@ -154,7 +154,7 @@ func (c *clockedMembers) agents() (list []*agent) {
 // begin starts a and subscribes to its events.
 func (a *clocked) begin(t *testing.T) {
 	t.Helper()
-	a.start(t)
+	a.MustStart(t)
 	a.client, a.want, a.received = dialAgent(t, a.agent), nil, nil
 	stream, err := a.client.Stream(t.Context(), "user,member-failed,member-leave,member-reap")
 	if err != nil {
@@ -296,7 +296,7 @@ func (a *clocked) isStored(t *testing.T) {
 func (a *clocked) logIsCalm(t *testing.T, jumped bool) {
 	t.Helper()
 	const unreadable = "Decrypt packet failed" // 500 packets were sent
-	past, future, lines := false, false, strings.Split(a.log.String(), "\n")
+	past, future, lines := false, false, strings.Split(a.Log(), "\n")
 	for _, line := range lines {
 		if line = strings.TrimSpace(line); len(line) > 19 {
 			if at, err := time.ParseInLocation("2006/01/02 15:04:05", line[:19], time.Local); err == nil {
@@ -310,11 +310,11 @@ func (a *clocked) logIsCalm(t *testing.T, jumped bool) {
 	if past != jumped || future != jumped {
 		t.Errorf("the log of %s has times of yesterday: %v, of tomorrow: %v, want both: %v", a.Node, past, future, jumped)
 	}
-	if n := strings.Count(a.log.String(), unreadable); n > 6 {
+	if n := strings.Count(a.Log(), unreadable); n > 6 {
 		t.Errorf("%s logged %d lines about packets that it cannot read", a.Node, n)
 	}
 	if len(lines) > 150 {
-		t.Errorf("%s logged %d lines:\n%s", a.Node, len(lines), a.log.String())
+		t.Errorf("%s logged %d lines:\n%s", a.Node, len(lines), a.Log())
 	}
 }
 

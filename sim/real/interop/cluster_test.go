@@ -59,14 +59,14 @@ func lifeCycle(t *testing.T, args []string) {
 		victim.Kill()
 		rest := without(all, victim)
 		awaitMembers(t, rest, statuses(all, victim, "failed"))
-		victim.start(t)
+		victim.MustStart(t)
 		checkJoined(t, victim.must(t, ours, "join", o1.Bind))
 		awaitMembers(t, all, statuses(all, nil, ""))
 	}
 
 	// Leave by a client of the other side and by a signal.
 	joinedAgain := func(a *agent) {
-		a.start(t)
+		a.MustStart(t)
 		checkJoined(t, a.must(t, a.side, "join", o1.Bind))
 		awaitMembers(t, all, statuses(all, nil, ""))
 	}

@@ -70,7 +70,7 @@ func TestWatchShowsHistoryOfDebiansAgent(t *testing.T) {
 	t.Parallel()
 	a := start(t, theirs, "watched")
 	start(t, theirs, "earlier", "-join="+a.Bind)
-	logs(t, a, "EventMemberJoin: earlier")
+	a.AwaitLog(t, "EventMemberJoin: earlier")
 	var screen process.Output
 	cmd := exec.Command("script", "-qfc", "stty rows 24 cols 120; exec "+ours.path+" watch -rpc-addr="+a.RPC, "/dev/null")
 	cmd.Env, cmd.Stdout = append(os.Environ(), "TERM=xterm"), &screen
@@ -169,14 +169,14 @@ func TestAgentsPrintTheSame(t *testing.T) {
 			var outputs []string
 			for _, s := range []side{theirs, ours} {
 				a := newAgent(t, s, "web1", "-tag", "role=web", "-event-handler", "user:x=true")
-				a.start(t)
-				logs(t, a, "Received event: member-join\n")
+				a.MustStart(t)
+				a.AwaitLog(t, "Received event: member-join\n")
 				if err := a.Signal(signal); err != nil {
 					t.Fatal(err)
 				}
 				checkExit(t, a, want)
 				gossip, _, _ := net.SplitHostPort(a.Bind)
-				text := strings.NewReplacer(a.Bind, "BIND", a.RPC, "RPC", gossip, "HOST").Replace(a.log.String())
+				text := strings.NewReplacer(a.Bind, "BIND", a.RPC, "RPC", gossip, "HOST").Replace(a.Log())
 				outputs = append(outputs, varyingOutput.ReplaceAllString(text, ""))
 			}
 			if outputs[0] != outputs[1] {

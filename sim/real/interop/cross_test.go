@@ -139,11 +139,11 @@ func startCross(t *testing.T, s side) clientView {
 // fixedWords are the placeholders that do not depend on an agent.
 func fixedWords(t *testing.T) []string {
 	t.Helper()
-	nowhere, err := process.FreeAddresses(host(), 1)
+	nowhere, err := process.FreeAddresses(host(t), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []string{"KEY1", key32, "KEY2", key16, "NOWHEREHOST", host(), "NOWHERE", nowhere[0],
+	return []string{"KEY1", key32, "KEY2", key16, "NOWHEREHOST", host(t), "NOWHERE", nowhere[0],
 		"LONGLONG", strings.Repeat("x", 1200), "LONG", strings.Repeat("x", 600)}
 }
 
@@ -182,7 +182,7 @@ func compareFailures(t *testing.T, used *uses) {
 // compareHung runs all commands against a server that never responds. Clients of HashiCorp Serf
 // wait forever.
 func compareHung(t *testing.T, used *uses) {
-	listener, err := net.Listen("tcp", net.JoinHostPort(host(), "0"))
+	listener, err := net.Listen("tcp", net.JoinHostPort(host(t), "0"))
 	if err != nil {
 		t.Fatal(err)
 	}

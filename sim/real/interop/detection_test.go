@@ -21,12 +21,12 @@ func TestRefusedConnectionsRevealCrashesInMixedClusters(t *testing.T) {
 		rest := without(all, victim)
 		awaitMembers(t, rest, statuses(all, victim, "failed"))
 		for _, a := range rest {
-			if strings.Contains(a.log.String(), "Marking "+victim.Node+" as failed, connections refused for ") {
+			if strings.Contains(a.Log(), "Marking "+victim.Node+" as failed, connections refused for ") {
 				early++
 				break
 			}
 		}
-		victim.start(t)
+		victim.MustStart(t)
 		checkJoined(t, victim.must(t, victim.side, "join", all[0].Bind))
 		awaitMembers(t, all, statuses(all, nil, ""))
 	}

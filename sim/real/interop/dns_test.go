@@ -25,20 +25,18 @@ const (
 
 // nameServer is dnsmasq on the switch of a network.
 type nameServer struct {
-	ns     string // namespace
-	addr   string
+	*process.Host
 	hosts  string // file with the addresses, in the format of /etc/hosts
 	resolv string // resolv.conf of the other hosts
 }
 
 // newNameServer prepares a name server without starting it.
-func newNameServer(t *testing.T, l *lan) *nameServer {
+func newNameServer(t *testing.T, l *process.Network) *nameServer {
 	t.Helper()
 	dir := t.TempDir()
-	s := &nameServer{ns: l.prefix + "-sw", addr: "10.91.255.254"}
+	s := &nameServer{Host: l.Switch}
 	s.hosts, s.resolv = filepath.Join(dir, "hosts"), filepath.Join(dir, "resolv.conf")
-	ip(t, "-n", s.ns, "addr", "add", s.addr+"/16", "dev", "br0")
-	if err := os.WriteFile(s.resolv, []byte("nameserver "+s.addr+"\n"), 0o644); err != nil {
+	if err := os.WriteFile(s.resolv, []byte("nameserver "+s.Addr+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -58,9 +56,9 @@ func (s *nameServer) start(t *testing.T, addrs ...string) (stop func()) {
 		t.Fatal(err)
 	}
 	var output process.Output
-	cmd := exec.Command("ip", "netns", "exec", s.ns, "dnsmasq",
+	cmd := exec.Command("ip", "netns", "exec", s.Name, "dnsmasq",
 		"--conf-file=/dev/null", "--pid-file=", "--user=root", "--keep-in-foreground", "--log-facility=-",
-		"--listen-address="+s.addr, "--bind-interfaces", // and no other servers:
+		"--listen-address="+s.Addr, "--bind-interfaces", // and no other servers:
 		"--no-resolv", "--no-hosts", "--addn-hosts="+s.hosts, "--local=/test/")
 	cmd.Stdout, cmd.Stderr = &output, &output
 	p, err := process.Start(cmd)
@@ -77,10 +75,10 @@ func (s *nameServer) start(t *testing.T, addrs ...string) (stop func()) {
 	return p.Kill
 }
 
-// agentFor prepares an agent in the namespace ns that is configured only by environment variables
-// and resolves names with s.
-func (s *nameServer) agentFor(ns, addr string, env ...string) *agent {
-	a := agentIn(ours, ns, addr, addr, 7946)
+// agentFor prepares an agent on h that is configured only by environment variables and
+// resolves names with s.
+func (s *nameServer) agentFor(h *process.Host, env ...string) *agent {
+	a := agentOn(ours, h, h.Addr, 7946)
 	a.RPC, a.Args = "127.0.0.1:7373", []string{"agent"}
 	a.Wrapper = append(a.Wrapper, "sh", "-c", `mount --bind "$0" /etc/resolv.conf && exec "$@"`, s.resolv)
 	env = append(env, "SERF_AGENT_NODE_NAME="+a.Node, "SERF_AGENT_RETRY_INTERVAL=1s", "SERF_AGENT_PROFILE=local")
@@ -91,25 +89,25 @@ func (s *nameServer) agentFor(ns, addr string, env ...string) *agent {
 // The agents start before the name server, and one of them before DHCP has assigned its address.
 func TestAgentsWithSameEnvironmentFindEachOther(t *testing.T) {
 	t.Parallel()
-	l := newLAN(t)
+	l := process.NewNetwork(t)
 	dns := newNameServer(t, l)
 	var all []*agent
-	var late string // namespace of the last host
+	var late *process.Host
 	var addrs []string
 	want := make(map[string]string)
 	for range 5 {
-		ns, addr := l.host(t)
-		all = append(all, dns.agentFor(ns, addr, "SERF_AGENT_RETRY_JOIN=dns+"+seedName))
-		late, addrs, want[addr] = ns, append(addrs, addr), "alive"
+		h := l.NewHost()
+		all = append(all, dns.agentFor(h, "SERF_AGENT_RETRY_JOIN=dns+"+seedName))
+		late, addrs, want[h.Addr] = h, append(addrs, h.Addr), "alive"
 	}
-	ip(t, "-n", late, "addr", "del", addrs[4]+"/16", "dev", "eth0")
+	late.IP("addr del " + addrs[4] + "/16 dev eth0")
 	for _, a := range all {
-		a.launch(t)
+		a.Launch(t)
 	}
-	logs(t, all[0], "failed to resolve dns+"+seedName)
-	logs(t, all[4], "==> Waiting up to 1m0s for an address")
+	all[0].AwaitLog(t, "failed to resolve dns+"+seedName)
+	all[4].AwaitLog(t, "==> Waiting up to 1m0s for an address")
 	stop := dns.start(t, addrs...)
-	ip(t, "-n", late, "addr", "add", addrs[4]+"/16", "dev", "eth0")
+	late.IP("addr add " + addrs[4] + "/16 dev eth0")
 	awaitMembers(t, all, want)
 
 	// All other hosts are replaced while the name server is away.
@@ -117,13 +115,13 @@ func TestAgentsWithSameEnvironmentFindEachOther(t *testing.T) {
 	for _, a := range all[1:] {
 		a.Kill()
 	}
-	ns, addr := l.host(t)
-	replacement := dns.agentFor(ns, addr)
-	replacement.start(t)
-	dns.start(t, addr)
+	h := l.NewHost()
+	replacement := dns.agentFor(h)
+	replacement.MustStart(t)
+	dns.start(t, h.Addr)
 	found := func() bool {
 		members, _ := all[0].members(t, ours)
-		return members[addr].Status == "alive"
+		return members[h.Addr].Status == "alive"
 	}
 	if !process.Poll(2*convergeTimeout, pollInterval, found) { // the name is looked up every 30 s
 		t.Error("the remaining agent has not found the new one")
@@ -133,12 +131,12 @@ func TestAgentsWithSameEnvironmentFindEachOther(t *testing.T) {
 // The response has to be repeated over TCP, because it is too large for a packet.
 func TestAgentContactsFewAddressesOfLargeName(t *testing.T) {
 	t.Parallel()
-	l := newLAN(t)
+	l := process.NewNetwork(t)
 	dns := newNameServer(t, l)
 	dns.start(t)
-	ip(t, "-n", dns.ns, "route", "add", "local", "10.92.0.0/16", "dev", "lo")
+	dns.IP("route add local 10.92.0.0/16 dev lo")
 	nft := func(rules string) string {
-		out, err := exec.Command("ip", "netns", "exec", dns.ns, "nft", rules).CombinedOutput()
+		out, err := exec.Command("ip", "netns", "exec", dns.Name, "nft", rules).CombinedOutput()
 		if err != nil {
 			t.Fatalf("nft %s: %v\n%s", rules, err, out)
 		}
@@ -146,15 +144,15 @@ func TestAgentContactsFewAddressesOfLargeName(t *testing.T) {
 	}
 	nft("add table ip t; add chain ip t in { type filter hook input priority 0; }; add counter ip t dials; " +
 		"add rule ip t in tcp dport 7946 tcp flags syn counter name dials")
-	ns, addr := l.host(t)
-	ip(t, "-n", ns, "route", "add", "10.92.0.0/16", "via", dns.addr)
-	a := dns.agentFor(ns, addr, "SERF_AGENT_START_JOIN=dns+"+manyName)
-	a.launch(t)
+	h := l.NewHost()
+	h.IP("route add 10.92.0.0/16 via " + dns.Addr)
+	a := dns.agentFor(h, "SERF_AGENT_START_JOIN=dns+"+manyName)
+	a.Launch(t)
 	if status := a.waitExit(t); status != 1 {
 		t.Errorf("exit status %d, want 1", status)
 	}
-	logs(t, a, fmt.Sprintf("resolved dns+%s to %d addresses", manyName, manyAddrs))
-	logs(t, a, "none of 32 addresses responded")
+	a.AwaitLog(t, fmt.Sprintf("resolved dns+%s to %d addresses", manyName, manyAddrs))
+	a.AwaitLog(t, "none of 32 addresses responded")
 	fields := strings.Fields(nft("list counter ip t dials"))
 	i := slices.Index(fields, "packets")
 	if n, err := strconv.Atoi(fields[i+1]); n != 32 || err != nil {
@@ -165,23 +163,22 @@ func TestAgentContactsFewAddressesOfLargeName(t *testing.T) {
 // The first name server drops all packets, and the name is in the third search domain.
 func TestNameIsJoinedWithFirstNameServerDown(t *testing.T) {
 	t.Parallel()
-	l := newLAN(t)
+	l := process.NewNetwork(t)
 	dns := newNameServer(t, l)
-	ns, addr := l.host(t)
-	dns.start(t, addr)
-	dns.agentFor(ns, addr).start(t)
-	ip(t, "-n", dns.ns, "addr", "add", "10.91.255.253/16", "dev", "br0")
-	ip(t, "netns", "exec", dns.ns, "nft", "add table ip t; add chain ip t in { type filter hook input priority 0; }; "+
-		"add rule ip t in ip daddr 10.91.255.253 drop")
-	resolv := "nameserver 10.91.255.253\nnameserver " + dns.addr + "\nsearch a.test b.test test\n"
+	h := l.NewHost()
+	dns.start(t, h.Addr)
+	dns.agentFor(h).MustStart(t)
+	dns.IP("addr add 10.91.255.253/16 dev br0")
+	dns.Filter("in ip daddr 10.91.255.253 drop")
+	resolv := "nameserver 10.91.255.253\nnameserver " + dns.Addr + "\nsearch a.test b.test test\n"
 	mustSucceed(t, os.WriteFile(dns.resolv, []byte(resolv), 0o644))
 	var all []*agent
 	for _, seed := range []string{"serf", "dns+serf"} {
-		ns, addr := l.host(t)
-		all = append(all, dns.agentFor(ns, addr, "SERF_AGENT_RETRY_JOIN="+seed))
-		all[len(all)-1].start(t)
+		h := l.NewHost()
+		all = append(all, dns.agentFor(h, "SERF_AGENT_RETRY_JOIN="+seed))
+		all[len(all)-1].MustStart(t)
 	}
 	for _, a := range all {
-		logs(t, a, "Join completed")
+		a.AwaitLog(t, "Join completed")
 	}
 }

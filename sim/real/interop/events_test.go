@@ -56,7 +56,7 @@ func TestEventsReachEveryMemberExactlyOnce(t *testing.T) {
 				for i := range events {
 					line := fmt.Sprintf("agent: Received event: user-event: deploy-%02d\n", i)
 					eventually(t, a.Node+" receives event "+line, func() error {
-						if got := strings.Count(a.log.String(), line); got != 1 {
+						if got := strings.Count(a.Log(), line); got != 1 {
 							return fmt.Errorf("%d times, want once", got)
 						}
 						return nil
@@ -189,13 +189,13 @@ func TestKeysRotateFromEitherSide(t *testing.T) {
 		for i := range sent {
 			line := fmt.Sprintf("agent: Received event: user-event: turn-%02d\n", i)
 			eventually(t, a.Node+" receives "+line, func() error {
-				if got := strings.Count(a.log.String(), line); got != 1 {
+				if got := strings.Count(a.Log(), line); got != 1 {
 					return fmt.Errorf("%d times, want once", got)
 				}
 				return nil
 			})
 		}
-		if strings.Contains(a.log.String(), "EventMemberFailed") {
+		if strings.Contains(a.Log(), "EventMemberFailed") {
 			t.Errorf("%s reported a failure while keys were rotated", a.Node)
 		}
 	}
@@ -261,9 +261,9 @@ func TestSidesReadEachOthersSnapshots(t *testing.T) {
 			a.Kill()
 			awaitMembers(t, []*agent{seed}, statuses(both, a, "failed"))
 			a.side = sides[1]
-			a.start(t)
+			a.MustStart(t)
 			awaitMembers(t, both, statuses(both, nil, ""))
-			if strings.Contains(a.log.String(), "user-event: before-0\n") {
+			if strings.Contains(a.Log(), "user-event: before-0\n") {
 				t.Errorf("the first event of %d was delivered again, although the snapshot has an event clock", sent)
 			}
 		})

@@ -41,7 +41,7 @@ func TestFakeMembersDoNotAffectRealOnes(t *testing.T) {
 		}
 		eventually(t, "the first fake is suspected", func() error {
 			for _, a := range o.all() {
-				if strings.Contains(a.log.String(), "Suspect fake-0 has failed") {
+				if strings.Contains(a.Log(), "Suspect fake-0 has failed") {
 					return nil
 				}
 			}
@@ -65,7 +65,7 @@ func TestFakeMembersDoNotAffectRealOnes(t *testing.T) {
 				return errors.New("it has not")
 			}
 			for _, a := range o.all() {
-				if n := strings.Count(a.log.String(), "Suspect fake-"); n < suspectedMin {
+				if n := strings.Count(a.Log(), "Suspect fake-"); n < suspectedMin {
 					return fmt.Errorf("%s has suspected %d fakes", a.Node, n)
 				}
 			}

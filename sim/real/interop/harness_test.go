@@ -7,28 +7,22 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"serf/sim/real/process"
-	"serf/sim/testutil"
 )
 
 const (
 	// convergeTimeout is the time in which a change must reach all agents. Failure detection takes
 	// about 5 s with the local profile; the rest is for a busy machine.
-	convergeTimeout = 60 * time.Second
+	convergeTimeout = process.Timeout
 	pollInterval    = 150 * time.Millisecond
-
-	install = "Debian's serf is needed as a peer: apt-get install -y serf"
 )
 
 // side is one of the two implementations.
@@ -37,112 +31,64 @@ type side struct {
 	path string // of the serf binary
 }
 
-var (
-	ours, theirs side
-	subnet       = fmt.Sprintf("127.%d", 64+rand.IntN(128))
-	hosts        struct {
-		sync.Mutex
-		next int
-	}
-)
+var ours, theirs side
 
-func TestMain(m *testing.M) {
-	testutil.ClearSerfEnvironment()
-	code, err := run(m)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "interop:", err)
-		code = 1
-	}
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { process.Suite{Parallel: 16}.Main(func() int { return run(m) }) }
 
-func run(m *testing.M) (int, error) {
-	dir, err := os.MkdirTemp("", "serf-interop-")
-	if err != nil {
-		return 1, err
-	}
-	defer os.RemoveAll(dir)
-	ours = side{"ours", filepath.Join(dir, "serf")}
-	if out, err := exec.Command("go", "build", "-tags", "codec.notfastpath", "-o", ours.path, "serf/cmd/serf").CombinedOutput(); err != nil {
-		return 1, fmt.Errorf("build: %w\n%s", err, out)
-	}
-	path, err := exec.LookPath("/usr/bin/serf")
-	if err != nil {
-		return 1, fmt.Errorf("%w\n%s", err, install)
-	}
-	theirs = side{"theirs", path}
+func run(m *testing.M) int {
+	ours, theirs = side{"ours", process.Ours}, side{"theirs", process.Theirs}
 	out, err := exec.Command(theirs.path, "version").Output()
 	if err != nil || !bytes.HasPrefix(out, []byte("0.8.2-dev\n")) {
-		return 1, fmt.Errorf("%s is not the expected version (%q, %v)\n%s", path, out, err, install)
+		fmt.Fprintf(os.Stderr, "%s is not Debian's serf (%q, %v); run apt-get install -y serf\n", theirs.path, out, err)
+		return 1
 	}
-	code := m.Run()
-	if code == 0 {
-		err = goleak.Find()
+	if status := m.Run(); status != 0 {
+		return status
 	}
-	return code, err
+	if err := goleak.Find(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return 0
 }
 
 // host returns an unused loopback address.
-func host() string {
-	hosts.Lock()
-	defer hosts.Unlock()
-	hosts.next++
-	return fmt.Sprintf("%s.%d.%d", subnet, hosts.next/250, 1+hosts.next%250)
-}
+func host(t *testing.T) string { return process.LoopbackSubnet(t) + ".1" }
 
 // agent is an agent of one of the implementations.
 type agent struct {
 	side
 	*process.Agent
-	log *process.Output // of the last start
 }
 
 // newAgent prepares an agent on an unused address.
 func newAgent(t *testing.T, s side, node string, args ...string) *agent {
 	t.Helper()
-	a, err := process.NewAgent(s.path, node, host(), append([]string{"-profile=local"}, args...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &agent{side: s, Agent: a}
+	return &agent{s, process.OnLoopback(t, s.path, node, append([]string{"-profile=local"}, args...)...)}
 }
 
 // start starts a new agent and waits until it is ready.
 func start(t *testing.T, s side, node string, args ...string) *agent {
 	t.Helper()
 	a := newAgent(t, s, node, append([]string{"-log-level=debug"}, args...)...)
-	a.start(t)
+	a.MustStart(t)
 	return a
 }
 
-func (a *agent) start(t *testing.T) {
+// startOn starts an agent on a host. RPC uses the next port of 127.0.0.1.
+func startOn(t *testing.T, s side, h *process.Host, node string, port int, args ...string) *agent {
 	t.Helper()
-	a.launch(t)
-	a.awaitReady(t)
+	a := agentOn(s, h, node, port, args...)
+	a.MustStart(t)
+	return a
 }
 
-// launch starts the agent without waiting.
-func (a *agent) launch(t *testing.T) {
-	t.Helper()
-	log := &process.Output{}
-	a.log, a.Output = log, log
-	if err := a.Start(); err != nil {
-		t.Fatal(err)
-	}
-	p := a.Process
-	t.Cleanup(func() {
-		p.Kill()
-		if t.Failed() {
-			t.Logf("log of %s (%s):\n%s", a.Node, a.name, tail(log.String(), 60))
-		}
-	})
-}
-
-func (a *agent) awaitReady(t *testing.T) {
-	t.Helper()
-	if err := a.AwaitReady(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+// agentOn prepares an agent for startOn. Without -bind in args, the agent chooses its address.
+func agentOn(s side, h *process.Host, node string, port int, args ...string) *agent {
+	a := h.NewAgent(s.path, node)
+	a.Bind, a.RPC = fmt.Sprintf("%s:%d", h.Addr, port), fmt.Sprintf("127.0.0.1:%d", port+1)
+	a.Args = append([]string{"agent", "-node=" + node, "-rpc-addr=" + a.RPC, "-log-level=debug"}, args...)
+	return &agent{s, a}
 }
 
 // waitExit waits until the agent has exited and returns its status.

@@ -51,7 +51,7 @@ func exchangeEvents(t *testing.T, all []*agent, name string) {
 	for _, a := range all {
 		for _, from := range all {
 			eventually(t, a.Node+" receives the event", func() error {
-				return contains(a.log.String(), "Received event: user-event: "+name+"-"+from.Node+"\n")
+				return contains(a.Log(), "Received event: user-event: "+name+"-"+from.Node+"\n")
 			})
 		}
 	}
@@ -83,12 +83,12 @@ func TestLabelIsIntroducedOneHostAtATime(t *testing.T) {
 				}
 			}
 			for _, a := range all {
-				if log := a.log.String(); strings.Contains(log, "EventMemberFailed") || strings.Contains(log, "label mismatch") {
+				if log := a.Log(); strings.Contains(log, "EventMemberFailed") || strings.Contains(log, "label mismatch") {
 					t.Errorf("%s has reported a failure or rejected data", a.Node)
 				}
 			}
 
-			old.start(t)
+			old.MustStart(t)
 			out, _ := old.cli(t, theirs, "join", all[0].Bind)
 			mustSucceed(t, contains(out, "wrong or missing cluster label"))
 			out, _ = all[0].cli(t, ours, "join", old.Bind)

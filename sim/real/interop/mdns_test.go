@@ -18,34 +18,35 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
+
+	"serf/sim/real/process"
 )
 
 // TestAgentsFindEachOtherByMDNS starts agents with -discover and without a join address.
 func TestAgentsFindEachOtherByMDNS(t *testing.T) {
 	t.Parallel()
-	l := newLAN(t)
-	ns1, addr1 := l.host(t)
-	ns2, addr2 := l.host(t)
-	n1 := startIn(t, ours, ns1, "n1", addr1, 7946, "-discover=x", "-iface=eth0")
+	l := process.NewNetwork(t)
+	h1, h2 := l.NewHost(), l.NewHost()
+	n1 := startOn(t, ours, h1, "n1", 7946, "-discover=x", "-iface=eth0")
 	// Two further agents and one of another cluster share the second host, and port 5353 there.
-	n2 := startIn(t, ours, ns2, "n2", addr2, 7946, "-discover=x", "-iface=eth0")
-	n3 := startIn(t, ours, ns2, "n3", addr2, 7950, "-discover=x", "-iface=eth0", "-bind="+addr2+":7950")
-	other := startIn(t, ours, ns2, "other", addr2, 7960, "-discover=X", "-iface=eth0", "-bind="+addr2+":7960")
+	n2 := startOn(t, ours, h2, "n2", 7946, "-discover=x", "-iface=eth0")
+	n3 := startOn(t, ours, h2, "n3", 7950, "-discover=x", "-iface=eth0", "-bind="+h2.Addr+":7950")
+	other := startOn(t, ours, h2, "other", 7960, "-discover=X", "-iface=eth0", "-bind="+h2.Addr+":7960")
 	awaitMembers(t, []*agent{n1, n2, n3}, map[string]string{"n1": "alive", "n2": "alive", "n3": "alive"})
 	for _, line := range []string{"[INFO] agent: Starting mDNS listener on interface eth0", "                   mDNS cluster: x"} {
-		if !strings.Contains(n1.log.String(), line) {
+		if !strings.Contains(n1.Log(), line) {
 			t.Errorf("n1 does not print %q", line)
 		}
 	}
 	eventually(t, "two polls find no agent", func() error {
-		if strings.Count(other.log.String(), "[DEBUG] agent.mdns: No new hosts found (0 responded)") < 2 {
-			return fmt.Errorf("log:\n%s", other.log)
+		if strings.Count(other.Log(), "[DEBUG] agent.mdns: No new hosts found (0 responded)") < 2 {
+			return fmt.Errorf("log:\n%s", other.Log())
 		}
 		return nil
 	})
 	awaitMembers(t, []*agent{other}, map[string]string{"other": "alive"})
 	for _, a := range []*agent{n1, n2, n3, other} {
-		if slices.Contains(joins(a.log.String()), a.Bind) {
+		if slices.Contains(joins(a.Log()), a.Bind) {
 			t.Errorf("%s joins itself", a.Node)
 		}
 	}
@@ -67,19 +68,19 @@ func TestDiscoveryWorksByOneFamily(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			l := newLAN(t)
+			l := process.NewNetwork(t)
 			var all []*agent
 			for i := range 2 {
-				ns, addr := l.host(t)
+				h := l.NewHost()
 				if !tt.ipv6 {
-					setIPv6(t, ns, "disable_ipv6", "1")
+					h.Sysctl("net.ipv6.conf.all.disable_ipv6", "1")
 				}
-				all = append(all, startIn(t, ours, ns, fmt.Sprintf("n%d", i+1), addr, 7946, append([]string{"-discover=x", "-bind=" + addr}, tt.args...)...))
+				all = append(all, startOn(t, ours, h, fmt.Sprintf("n%d", i+1), 7946, append([]string{"-discover=x", "-bind=" + h.Addr}, tt.args...)...))
 			}
 			awaitMembers(t, all, map[string]string{"n1": "alive", "n2": "alive"})
 			for _, a := range all {
-				if got := strings.Contains(a.log.String(), "failed, retrying"); got != (tt.broken != "") || !strings.Contains(a.log.String(), tt.broken) {
-					t.Errorf("%s: trouble in the log: %v, want %q:\n%s", a.Node, got, tt.broken, a.log)
+				if got := strings.Contains(a.Log(), "failed, retrying"); got != (tt.broken != "") || !strings.Contains(a.Log(), tt.broken) {
+					t.Errorf("%s: trouble in the log: %v, want %q:\n%s", a.Node, got, tt.broken, a.Log())
 				}
 			}
 		})
@@ -89,18 +90,18 @@ func TestDiscoveryWorksByOneFamily(t *testing.T) {
 // TestDiscoveryUsesAllInterfaces starts an agent in two networks, which finds the agents of both.
 func TestDiscoveryUsesAllInterfaces(t *testing.T) {
 	t.Parallel()
-	l1, l2 := newLAN(t), newLAN(t)
-	ns1, addr1 := l1.host(t)
-	ns2 := l2.ns(t, "h")
-	l2.plug(t, ns2, "eth0", "10.92.0.2/16")
-	ip(t, "-n", ns2, "route", "add", "10.91.0.0/16", "dev", "eth0")
-	both, addr := l1.host(t)
-	l2.plug(t, both, "eth1", "10.92.0.1/16")
+	l1, l2 := process.NewNetwork(t), process.NewNetwork(t)
+	h1 := l1.NewHost()
+	h2 := process.NewHost(t)
+	l2.Plug(h2, "eth0", "10.92.0.2/16")
+	h2.IP("route add 10.91.0.0/16 dev eth0")
+	both := l1.NewHost()
+	l2.Plug(both, "eth1", "10.92.0.1/16")
 	all := []*agent{
-		startIn(t, ours, ns1, "n1", addr1, 7946, "-discover=x", "-bind="+addr1),
-		startIn(t, ours, ns2, "n2", "10.92.0.2", 7946, "-discover=x", "-bind=10.92.0.2"),
+		startOn(t, ours, h1, "n1", 7946, "-discover=x", "-bind="+h1.Addr),
+		startOn(t, ours, h2, "n2", 7946, "-discover=x", "-bind=10.92.0.2"),
 	}
-	all = append(all, startIn(t, ours, both, "both", addr, 7946, "-discover=x"))
+	all = append(all, startOn(t, ours, both, "both", 7946, "-discover=x"))
 	eventually(t, "the agent in both networks sees both others", func() error {
 		members, err := all[2].members(t, ours)
 		if err == nil && len(members) != 3 {
@@ -117,11 +118,11 @@ func TestDiscoveryLeavesUnicastPacketsToOthers(t *testing.T) {
 	for network, to := range map[string]string{"udp4": "10.91.0.1:5353", "udp6": "[fd91::1]:5353"} {
 		t.Run(network, func(t *testing.T) {
 			t.Parallel()
-			l := newLAN(t)
-			ns, addr := l.host(t)
-			ip(t, "-n", ns, "addr", "add", "fd91::1/64", "dev", "eth0")
+			l := process.NewNetwork(t)
+			h := l.NewHost()
+			h.IP("addr add fd91::1/64 dev eth0")
 			var other, sender net.PacketConn
-			inside(t, ns, func() (err error) {
+			mustSucceed(t, h.Do(func() (err error) {
 				shared := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
 					var err error
 					return errors.Join(c.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_REUSEADDR, 1) }), err)
@@ -130,12 +131,12 @@ func TestDiscoveryLeavesUnicastPacketsToOthers(t *testing.T) {
 					sender, err = net.ListenPacket(network, ":0")
 				}
 				return err
-			})
+			}))
 			defer other.Close()
 			defer sender.Close()
 			for i := range 2 {
 				port := 7946 + 10*i
-				startIn(t, ours, ns, fmt.Sprintf("n%d", i), addr, port, "-discover=x", fmt.Sprintf("-bind=%s:%d", addr, port))
+				startOn(t, ours, h, fmt.Sprintf("n%d", i), port, "-discover=x", fmt.Sprintf("-bind=%s:%d", h.Addr, port))
 			}
 			target := net.UDPAddrFromAddrPort(netip.MustParseAddrPort(to))
 			buf := make([]byte, 9000)
@@ -161,10 +162,9 @@ func TestDiscoveryLeavesUnicastPacketsToOthers(t *testing.T) {
 // 5353.
 func TestDiscoveryAnswersOtherClients(t *testing.T) {
 	t.Parallel()
-	l := newLAN(t)
-	ns1, addr := l.host(t)
-	ns2, _ := l.host(t)
-	a := startIn(t, ours, ns1, "n1", addr, 7946, "-discover=x", "-bind="+addr)
+	l := process.NewNetwork(t)
+	h1, h2 := l.NewHost(), l.NewHost()
+	a := startOn(t, ours, h1, "n1", 7946, "-discover=x", "-bind="+h1.Addr)
 	group := &net.UDPAddr{IP: net.IPv4(224, 0, 0, 251), Port: 5353}
 	question := dnsmessage.Question{Name: dnsmessage.MustNewName("_serf_x._tcp.local."), Type: dnsmessage.TypePTR, Class: dnsmessage.ClassINET}
 	packet, err := (&dnsmessage.Message{Header: dnsmessage.Header{ID: 0x1234}, Questions: []dnsmessage.Question{question}}).Pack()
@@ -177,13 +177,13 @@ func TestDiscoveryAnswersOtherClients(t *testing.T) {
 		questions   int
 		destination string
 	}{{"dig", 0x1234, 1, "10.91.0.2"}, {"avahi", 0, 0, "224.0.0.251"}} {
-		c := mdnsClient(t, ns2, tt.client == "avahi")
+		c := mdnsClient(t, h2, tt.client == "avahi")
 		asked := time.Now()
 		if _, err := c.WriteTo(packet, nil, group); err != nil {
 			t.Fatal(err)
 		}
 		m, control, from := nextAnswer(t, c)
-		if m.ID != tt.id || len(m.Questions) != tt.questions || len(m.Answers) != 4 || from != addr+":5353" ||
+		if m.ID != tt.id || len(m.Questions) != tt.questions || len(m.Answers) != 4 || from != h1.Addr+":5353" ||
 			control.Dst.String() != tt.destination || control.TTL != 255 {
 			t.Errorf("%s: got an answer from %s to %v with TTL %d, ID %#x, %d questions and %d answers, want %+v",
 				tt.client, from, control.Dst, control.TTL, m.ID, len(m.Questions), len(m.Answers), tt)
@@ -192,7 +192,7 @@ func TestDiscoveryAnswersOtherClients(t *testing.T) {
 			t.Errorf("%s: got an answer after %v, want a random delay", tt.client, took)
 		}
 	}
-	c := mdnsClient(t, ns2, true)
+	c := mdnsClient(t, h2, true)
 	a.must(t, ours, "leave")
 	if m, _, _ := nextAnswer(t, c); len(m.Answers) != 1 || m.Answers[0].Header.TTL != 0 {
 		t.Errorf("after a leave: got %v, want a goodbye", m.Answers)
@@ -201,10 +201,10 @@ func TestDiscoveryAnswersOtherClients(t *testing.T) {
 
 // mdnsClient returns a socket in a namespace from which questions go to the network of eth0. With
 // group it also receives what is sent to all.
-func mdnsClient(t *testing.T, ns string, group bool) *ipv4.PacketConn {
+func mdnsClient(t *testing.T, h *process.Host, group bool) *ipv4.PacketConn {
 	t.Helper()
 	var c *ipv4.PacketConn
-	inside(t, ns, func() error {
+	mustSucceed(t, h.Do(func() error {
 		on, err := net.InterfaceByName("eth0")
 		if err != nil {
 			return err
@@ -221,7 +221,7 @@ func mdnsClient(t *testing.T, ns string, group bool) *ipv4.PacketConn {
 		t.Cleanup(func() { _ = conn.Close() })
 		c = ipv4.NewPacketConn(conn)
 		return errors.Join(c.SetMulticastInterface(on), c.SetControlMessage(ipv4.FlagDst|ipv4.FlagTTL, true))
-	})
+	}))
 	return c
 }
 
@@ -250,25 +250,25 @@ func TestDiscoveryMixesWithDebiansSerf(t *testing.T) {
 	for _, sides := range [][2]side{{ours, theirs}, {theirs, ours}} {
 		t.Run(sides[1].name+" finds", func(t *testing.T) {
 			t.Parallel()
-			l := newLAN(t)
+			l := process.NewNetwork(t)
 			var all []*agent
 			for i, s := range sides {
-				ns, addr := l.host(t)
-				routeMulticast(t, ns) // with -iface Debian's serf crashes
-				all = append(all, startIn(t, s, ns, s.name, addr, 7946, "-discover=x", "-bind="+addr))
+				h := l.NewHost()
+				h.IP("route add 224.0.0.0/4 dev eth0") // with -iface Debian's serf crashes
+				all = append(all, startOn(t, s, h, s.name, 7946, "-discover=x", "-bind="+h.Addr))
 				eventually(t, s.name+" has polled", func() error {
-					if i == 0 && s == ours && !strings.Contains(all[0].log.String(), "No new hosts found") {
-						return fmt.Errorf("log:\n%s", all[0].log)
+					if i == 0 && s == ours && !strings.Contains(all[0].Log(), "No new hosts found") {
+						return fmt.Errorf("log:\n%s", all[0].Log())
 					}
-					if i == 0 && s == theirs && !strings.Contains(all[0].log.String(), "agent.mdns: Joined 1 hosts") {
-						return fmt.Errorf("log:\n%s", all[0].log)
+					if i == 0 && s == theirs && !strings.Contains(all[0].Log(), "agent.mdns: Joined 1 hosts") {
+						return fmt.Errorf("log:\n%s", all[0].Log())
 					}
 					return nil
 				})
 			}
 			awaitMembers(t, all, map[string]string{"ours": "alive", "theirs": "alive"})
 			finder, found := all[1], all[0]
-			if log := finder.log.String(); !strings.Contains(log, "agent.mdns: Joined") || !strings.Contains(log, found.Bind) {
+			if log := finder.Log(); !strings.Contains(log, "agent.mdns: Joined") || !strings.Contains(log, found.Bind) {
 				t.Errorf("%s did not join %s by itself:\n%s", finder.name, found.name, log)
 			}
 		})
@@ -279,22 +279,20 @@ func TestDiscoveryMixesWithDebiansSerf(t *testing.T) {
 // without an agent, the address of the querier, and invalid packets.
 func TestDiscoverySurvivesAFlood(t *testing.T) {
 	t.Parallel()
-	l := newLAN(t)
-	ns1, addr1 := l.host(t)
-	ns2, addr2 := l.host(t)
-	hostile, hostileAddr := l.host(t)
-	floods := flood(t, hostile, hostileAddr, addr1)
-	n1 := startIn(t, ours, ns1, "n1", addr1, 7946, "-discover=x", "-iface=eth0")
+	l := process.NewNetwork(t)
+	h1, h2, hostile := l.NewHost(), l.NewHost(), l.NewHost()
+	floods := flood(t, hostile, h1.Addr)
+	n1 := startOn(t, ours, h1, "n1", 7946, "-discover=x", "-iface=eth0")
 	eventually(t, "n1 was flooded", func() error {
 		if floods.Load() == 0 {
 			return fmt.Errorf("no question came")
 		}
 		return nil
 	})
-	n2 := startIn(t, ours, ns2, "n2", addr2, 7946, "-discover=x", "-iface=eth0")
+	n2 := startOn(t, ours, h2, "n2", 7946, "-discover=x", "-iface=eth0")
 	awaitMembers(t, []*agent{n1, n2}, map[string]string{"n1": "alive", "n2": "alive"})
 	for _, a := range []*agent{n1, n2} {
-		log := a.log.String()
+		log := a.Log()
 		tried := joins(log)
 		// In up to three polls, an agent tries 8 addresses from one source, and the other agent.
 		if len(tried) > 3*8+2 {
@@ -322,18 +320,18 @@ func joins(log string) []string {
 }
 
 // flood answers every query in a namespace and counts the queries.
-func flood(t *testing.T, ns, addr, victim string) *atomic.Int64 {
+func flood(t *testing.T, h *process.Host, victim string) *atomic.Int64 {
 	t.Helper()
 	group := &net.UDPAddr{IP: net.IPv4(224, 0, 0, 251), Port: 5353}
 	var conn *net.UDPConn
-	inside(t, ns, func() error {
+	mustSucceed(t, h.Do(func() error {
 		on, err := net.InterfaceByName("eth0")
 		if err != nil {
 			return err
 		}
 		conn, err = net.ListenMulticastUDP("udp4", on, group)
 		return err
-	})
+	}))
 	var count atomic.Int64
 	done := make(chan struct{})
 	t.Cleanup(func() {
@@ -350,7 +348,7 @@ func flood(t *testing.T, ns, addr, victim string) *atomic.Int64 {
 			}
 			for i := range 10_000 {
 				// The test does not need all of them.
-				_, _ = conn.WriteToUDP(hostileAnswer(i, addr, victim), from)
+				_, _ = conn.WriteToUDP(hostileAnswer(i, h.Addr, victim), from)
 			}
 			count.Add(1)
 		}

@@ -99,7 +99,7 @@ func newOverload(t *testing.T, encrypted bool, key []byte) *overload {
 			a.Args = append(a.Args, "-http-addr="+o.http)
 			o.agent = a
 		}
-		a.start(t)
+		a.MustStart(t)
 		if i == 0 {
 			continue
 		}
@@ -182,15 +182,15 @@ func (o *overload) awaitIdle() time.Duration {
 
 // check checks the log and the peers after all phases.
 func (o *overload) check() {
-	log := o.agent.log.String()
+	log := o.agent.Log()
 	lines := strings.Count(log, "\n") - strings.Count(log, "agent: Received event: ")
 	if lines > overloadLinesMax {
 		o.t.Errorf("%d log lines besides those of events, want at most %d:\n%s",
 			lines, overloadLinesMax, tail(log, 2*overloadLinesMax))
 	}
 	for _, p := range o.peers {
-		if strings.Contains(p.log.String(), "Suspect "+o.agent.Node) {
-			o.t.Errorf("%s suspected the agent:\n%s", p.Node, p.log.String())
+		if strings.Contains(p.Log(), "Suspect "+o.agent.Node) {
+			o.t.Errorf("%s suspected the agent:\n%s", p.Node, p.Log())
 		}
 		members, err := p.members(o.t, ours)
 		if got := members[o.agent.Node].Status; err != nil || got != "alive" {

@@ -1,9 +1,7 @@
-//go:build linux
-
-// Command soak runs five real agents on loopback under load and checks that their resource usage
+// Package soak runs five real agents on loopback under load and checks that their resource usage
 // does not grow, and that each member receives every event exactly once.
 //
-//	go run ./sim/real/soak -serf bin/serf -for 30m
+//	go test -tags real -v -timeout 0 ./sim/real/soak -for 30m
 //
 // Two agents run all the time. They are measured, and send events and queries. The other three are
 // restarted, killed or leave at random, and return. Meanwhile encryption keys are rotated, RPC
@@ -13,6 +11,7 @@
 // deliveryTimeout afterwards. Receiving an event twice is always an error.
 //
 // Memory, goroutines, open files and disk usage are sampled. After a warm-up, a line is fitted to
-// the samples. The exit status is 1 if a line rises by more than its tolerance, an event was lost
-// or duplicated, or a step failed. Ctrl-C ends the test early and prints the report.
-package main
+// the samples. The test fails if a line rises by more than its tolerance, an event was lost or
+// duplicated, or a step failed. Ctrl-C ends the test early and prints the report. With -short the
+// test takes half a minute, which is too short for the lines.
+package soak

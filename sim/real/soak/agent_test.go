@@ -1,29 +1,24 @@
-//go:build linux
+//go:build real
 
-package main
+package soak
 
 import (
 	"context"
 	"syscall"
-	"time"
 
 	"serf/agent/rpc"
 	"serf/sim/real/process"
 )
 
-const (
-	gossipPort = "7946"
-	rpcPort    = "7373"
-	// stateTimeout is the time for an agent to join, leave or exit, and for an RPC request.
-	stateTimeout = 60 * time.Second
-)
+// stateTimeout is the time for an agent to join, leave or exit, and for an RPC request.
+const stateTimeout = process.Timeout
 
 // agent is one member, which can be restarted.
 type agent struct {
 	*process.Agent
-	addr, dir string
-	unwatch   context.CancelFunc // ends the event stream of the current run
-	run       *run               // nil while the agent is not expected to receive events
+	dir     string
+	unwatch context.CancelFunc // ends the event stream of the current run
+	run     *run               // nil while the agent is not expected to receive events
 }
 
 // stop sends a signal and waits for the exit.

@@ -1,6 +1,6 @@
-//go:build linux
+//go:build real
 
-package main
+package soak
 
 import (
 	"errors"
@@ -15,8 +15,8 @@ import (
 // wrongMax is the number of lost and duplicate deliveries that the report lists.
 const wrongMax = 20
 
-// report prints the results. It returns an error if a check failed.
-func (c *cluster) report(w io.Writer) error {
+// reportSteps prints the results of the steps and events. It returns an error if one failed.
+func (c *cluster) reportSteps(w io.Writer) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, kind := range slices.Sorted(maps.Keys(c.steps)) {
@@ -25,7 +25,6 @@ func (c *cluster) report(w io.Writer) error {
 	for _, err := range c.failures {
 		fmt.Fprintf(w, "failed: %v\n", err)
 	}
-	growth := c.reportMetrics(w)
 	accepted, required, wrong := c.ledger.check(time.Now())
 	fmt.Fprintf(w, "%d events accepted, %d deliveries required, %d lost or duplicate\n", accepted, required, len(wrong))
 	for _, s := range wrong[:min(len(wrong), wrongMax)] {
@@ -38,7 +37,7 @@ func (c *cluster) report(w io.Writer) error {
 	if len(wrong) > 0 {
 		err = errors.Join(err, fmt.Errorf("%d deliveries of events were lost or duplicate", len(wrong)))
 	}
-	return errors.Join(err, growth)
+	return err
 }
 
 // reportMetrics prints the fitted lines. It returns an error for each that rises too much.

@@ -1,9 +1,8 @@
-//go:build linux
+//go:build real
 
-package main
+package sidebyside
 
 import (
-	"context"
 	"errors"
 	"os"
 	"slices"
@@ -15,44 +14,30 @@ import (
 )
 
 // measureIdle measures what an agent uses on average while nothing happens.
-func (o *options) measureIdle(_ context.Context, c *cluster) ([]row, error) {
+func (c *cluster) measureIdle() []row {
 	cpuTime := func(a *process.Agent) (time.Duration, error) { return a.CPUTime() }
-	cpu0, err := sum(c.agents, cpuTime)
-	if err != nil {
-		return nil, err
-	}
-	sent, err := trafficDuring(func() error { time.Sleep(o.window); return nil })
-	if err != nil {
-		return nil, err
-	}
-	cpu1, err := sum(c.agents, cpuTime)
-	if err != nil {
-		return nil, err
-	}
-	resident, err := sum(c.agents, func(a *process.Agent) (int, error) { return a.MemoryKiB("VmRSS") })
-	if err != nil {
-		return nil, err
-	}
-	n := float64(len(c.agents))
-	perSecond := n * o.window.Seconds()
+	before := sum(c, cpuTime)
+	sent := c.trafficDuring(func() { time.Sleep(c.idle) })
+	used := sum(c, cpuTime) - before
+	resident := sum(c, func(a *process.Agent) (int, error) { return a.MemoryKiB("VmRSS") })
+	n := float64(c.agents)
+	perSecond := n * c.idle.Seconds()
 	return []row{
 		{"idle agent: resident memory, MiB", float64(resident) / 1024 / n},
-		{"CPU time, µs/s", float64((cpu1 - cpu0).Microseconds()) / perSecond},
+		{"CPU time, µs/s", float64(used.Microseconds()) / perSecond},
 		{"packets sent, 1/s", float64(sent.packets) / perSecond},
 		{"traffic, B/s", float64(sent.bytes) / perSecond},
-	}, nil
+	}
 }
 
 // sum adds a value of all agents.
-func sum[T int | time.Duration](agents []*process.Agent, value func(*process.Agent) (T, error)) (all T, err error) {
-	for _, a := range agents {
+func sum[T int | time.Duration](c *cluster, value func(*process.Agent) (T, error)) (all T) {
+	for _, a := range c.Agents {
 		one, err := value(a)
-		if err != nil {
-			return 0, err
-		}
+		must(c.t, err)
 		all += one
 	}
-	return all, nil
+	return all
 }
 
 // traffic counts what this host has sent, including other programs.
@@ -61,16 +46,13 @@ type traffic struct {
 	bytes   int // over the loopback interface, all protocols and headers
 }
 
-func trafficDuring(act func() error) (traffic, error) {
+func (c *cluster) trafficDuring(act func()) traffic {
 	before, err := readTraffic()
-	if err != nil {
-		return traffic{}, err
-	}
-	if err := act(); err != nil {
-		return traffic{}, err
-	}
+	must(c.t, err)
+	act()
 	after, err := readTraffic()
-	return traffic{after.packets - before.packets, after.bytes - before.bytes}, err
+	must(c.t, err)
+	return traffic{after.packets - before.packets, after.bytes - before.bytes}
 }
 
 func readTraffic() (t traffic, err error) {

@@ -1,17 +1,18 @@
-//go:build linux
+//go:build real
 
-package main
+package soak
 
 import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
+	"testing"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 const (
@@ -24,10 +25,9 @@ const (
 
 // cluster holds the agents and the results.
 type cluster struct {
-	serf, dir string
-	agents    []*agent
-	ledger    *ledger
-	watchers  sync.WaitGroup
+	agents   []*agent
+	ledger   *ledger
+	watchers sync.WaitGroup
 
 	mu       sync.Mutex
 	steps    map[string]int // by kind
@@ -53,44 +53,28 @@ func (c *cluster) record(kind string, err error) {
 	}
 }
 
-// start starts all agents and waits until they have joined.
-func (c *cluster) start(ctx context.Context, network string) error {
-	key := filepath.Join(c.dir, "key")
-	if err := os.WriteFile(key, []byte(newKey()), 0o600); err != nil {
-		return err
-	}
-	for i := range agentsCount {
-		a, err := c.newAgent(fmt.Sprintf("n%d", i+1), fmt.Sprintf("%s.%d", network, i+1))
-		if err != nil {
-			return err
+// startCluster starts all agents and waits until they have joined.
+func startCluster(t *testing.T) *cluster {
+	c, agents, key := &cluster{ledger: &ledger{}}, process.NewCluster(t), filepath.Join(t.TempDir(), "key")
+	testutil.WriteFile(t, key, newKey())
+	for range agentsCount {
+		a := &agent{dir: t.TempDir()}
+		a.Agent = agents.Add(process.Ours, "-profile=local", "-keyring-file="+filepath.Join(a.dir, "keyring"),
+			"-snapshot="+filepath.Join(a.dir, "snapshot"), "-rejoin", "-event-handler=user:slow=sleep 2", "-retry-interval=1s")
+		for _, seed := range c.agents[:min(len(c.agents), permanentCount)] {
+			a.Args = append(a.Args, "-retry-join="+seed.Bind)
 		}
 		c.agents = append(c.agents, a)
 		// The first start creates the keyring. Later ones must use the rotated keys in it.
-		if err := a.Start("-encrypt-file=" + key); err != nil {
-			return err
-		}
-		if err := a.AwaitReady(ctx); err != nil {
-			return err
-		}
+		a.MustStart(t, "-encrypt-file="+key)
 	}
+	t.Cleanup(c.stop)
 	for _, a := range c.agents {
-		if err := c.awaitJoined(ctx, a); err != nil {
-			return fmt.Errorf("%w; last log lines:\n%s", err, a.Tail())
+		if err := c.awaitJoined(t.Context(), a); err != nil {
+			t.Fatal(err)
 		}
 	}
-	return nil
-}
-
-func (c *cluster) newAgent(node, addr string) (*agent, error) {
-	a := &agent{addr: addr, dir: filepath.Join(c.dir, node)}
-	a.Agent = &process.Agent{Path: c.serf, Node: node, RPC: addr + ":" + rpcPort}
-	a.Args = []string{"agent", "-node=" + node, "-bind=" + addr + ":" + gossipPort, "-rpc-addr=" + a.RPC, "-profile=local",
-		"-keyring-file=" + filepath.Join(a.dir, "keyring"), "-snapshot=" + filepath.Join(a.dir, "snapshot"), "-rejoin",
-		"-event-handler=user:slow=sleep 2"}
-	for _, seed := range c.agents[:min(len(c.agents), permanentCount)] {
-		a.Args = append(a.Args, "-retry-join="+seed.addr, "-retry-interval=1s")
-	}
-	return a, os.Mkdir(a.dir, 0o700)
+	return c
 }
 
 // awaitJoined waits until a and the permanent agents list all members, and starts a run of a.

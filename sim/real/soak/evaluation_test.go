@@ -1,6 +1,6 @@
-//go:build linux
+//go:build real
 
-package main
+package soak
 
 import (
 	"math"

@@ -1,0 +1,97 @@
+//go:build real
+
+package calibrate
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"runtime"
+	"testing"
+	"time"
+
+	"serf/sim/real/process"
+)
+
+var (
+	agentCount = flag.Int("agents", 30, "members of each cluster")
+	eventCount = flag.Int("events", 20, "number of events to send")
+	crashCount = flag.Int("crashes", 6, "number of agents to kill, one at a time")
+)
+
+func TestMain(m *testing.M) { process.Suite{}.Main(m.Run) }
+
+// plan holds the size of the measurements.
+type plan struct {
+	agents, events, crashes int
+	settle                  time.Duration // until gossip about joins has ended
+	idle                    time.Duration // of the measurement without events
+}
+
+// cluster is a cluster of real agents.
+type cluster struct {
+	*process.Cluster
+	plan
+	t *testing.T
+}
+
+func TestCompareSimulationWithAgents(t *testing.T) {
+	p := plan{*agentCount, *eventCount, *crashCount, 10 * time.Second, 20 * time.Second}
+	if testing.Short() {
+		p = plan{agents: 5, events: 2, crashes: 1, idle: time.Second}
+	}
+	if p.agents < 3 || p.events < 1 || p.crashes < 1 {
+		t.Fatalf("-agents=%d -events=%d -crashes=%d: want at least 3, 1 and 1", p.agents, p.events, p.crashes)
+	}
+	c := &cluster{process.NewCluster(t), p, t}
+	for i := range p.agents {
+		c.Join(c.Add(process.Ours, fmt.Sprintf("-node=n%05d", i), "-log-level=debug"))
+	}
+	c.awaitQuiet()
+	before := c.usage()
+	time.Sleep(p.idle)
+	idle := c.usage()
+	spread := c.spread()
+	m := newMachine(runtime.NumCPU(), before, idle, c.usage(), p.events)
+	detected := c.detect()
+	c.Stop() // so that the simulations have all processors
+	if len(spread) == 0 || len(detected) == 0 {
+		t.Fatalf("agents logged %d deliveries and %d crashes, want some of each", len(spread), len(detected))
+	}
+	if err := compare(t.Context(), os.Stdout, p.agents, p.events, &m, spread, detected); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (c *cluster) awaitQuiet() {
+	c.AwaitAgreement()
+	time.Sleep(c.settle)
+}
+
+// spread sends events and returns the seconds until each agent received each of them. It leaves out
+// the first agent to log an event, which is usually the sender.
+func (c *cluster) spread() (list []float64) {
+	for i := range c.events {
+		name, sender := fmt.Sprintf("calibrate-%d", i), c.Agents[(i*13)%c.agents]
+		delays := c.Delays("user-event: "+name, c.agents, 10*time.Second, func() { sender.MustRun(c.t, "event", name) })
+		for _, d := range delays[min(1, len(delays)):] {
+			list = append(list, (d - delays[0]).Seconds())
+		}
+		time.Sleep(time.Second) // until the gossip has ended
+	}
+	return list
+}
+
+// detect kills agents one at a time and returns the seconds until another agent reported each as
+// failed.
+func (c *cluster) detect() (list []float64) {
+	for i := range c.crashes {
+		victim := c.Agents[1+(i*7)%(c.agents-1)]
+		if delays := c.Delays("EventMemberFailed: "+victim.Node, c.agents-1, time.Minute, victim.Kill); len(delays) > 0 {
+			list = append(list, delays[0].Seconds())
+		}
+		c.Join(victim)
+		c.awaitQuiet()
+	}
+	return list
+}

@@ -1,0 +1,105 @@
+//go:build real
+
+package sidebyside
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"testing"
+	"text/tabwriter"
+	"time"
+
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+const (
+	// remainingMin is the number of agents that neither leave nor crash.
+	remainingMin = 3
+	agentsMin    = remainingMin + 2
+)
+
+var (
+	agentCount = flag.Int("agents", 60, fmt.Sprintf("agents in each cluster, %d to %d", agentsMin, process.AgentsMax))
+	idleTime   = flag.Duration("for", 30*time.Second, "duration of the measurement of idle agents")
+)
+
+func TestMain(m *testing.M) { process.Suite{}.Main(m.Run) }
+
+// plan holds the size of the measurements.
+type plan struct {
+	agents, events, leaves, crashes int
+	// settle is the delay before the first measurement, so that it does not include joins.
+	settle, idle time.Duration
+}
+
+// newPlan returns a plan in which fewer agents leave and crash if the cluster is small.
+func newPlan(agents int, idle time.Duration) plan {
+	spare := agents - remainingMin
+	leaves := min(5, spare/2)
+	return plan{agents: agents, events: 21, leaves: leaves, crashes: min(7, spare-leaves), settle: 20 * time.Second, idle: idle}
+}
+
+func TestEveryClusterSizeHasAPlan(t *testing.T) {
+	for n := agentsMin; n <= process.AgentsMax; n++ {
+		if p := newPlan(n, time.Second); p.leaves < 1 || p.crashes < 1 || n-p.leaves-p.crashes < remainingMin {
+			t.Errorf("of %d agents, %d leave and %d crash", n, p.leaves, p.crashes)
+		}
+	}
+}
+
+// row is one measured value.
+type row struct {
+	name  string // with the unit
+	value float64
+}
+
+func TestSideBySide(t *testing.T) {
+	if *agentCount < agentsMin || *agentCount > process.AgentsMax || *idleTime <= 0 {
+		t.Fatalf("-agents=%d -for=%v: want %d to %d agents and a positive duration", *agentCount, *idleTime, agentsMin, process.AgentsMax)
+	}
+	if _, err := exec.LookPath(process.Theirs); err != nil {
+		testutil.Require(t, fmt.Errorf("HashiCorp Serf is not installed (apt-get install -y serf): %w", err))
+	}
+	p := newPlan(*agentCount, *idleTime)
+	if testing.Short() {
+		p = plan{agents: agentsMin, events: 1, leaves: 1, crashes: 1, idle: time.Second}
+	}
+	theirs, ours := measure(t, p, process.Theirs), measure(t, p, process.Ours)
+	fmt.Printf("side by side: %d agents each\n", p.agents)
+	must(t, printTable(os.Stdout, ours, theirs))
+}
+
+// measure starts a cluster of a binary and returns the rows of all measurements.
+func measure(t *testing.T, p plan, path string) (rows []row) {
+	c := startCluster(t, p, path)
+	defer c.Stop()
+	// Those that stop agents come last.
+	for _, measurement := range []func() []row{c.measureIdle, c.measureEvents, c.measureQueries, c.measureLeaves, c.measureCrashes} {
+		rows = append(rows, measurement()...)
+	}
+	return rows
+}
+
+func printTable(w io.Writer, ours, theirs []row) error {
+	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprintln(tw, "\tours\ttheirs\tours/theirs\t")
+	for i, r := range ours {
+		ratio := ""
+		if theirs[i].value != 0 {
+			ratio = fmt.Sprintf("%.3f", r.value/theirs[i].value)
+		}
+		fmt.Fprintf(tw, "%s\t%.1f\t%.1f\t%s\t\n", r.name, r.value, theirs[i].value, ratio)
+	}
+	return tw.Flush()
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
