@@ -1,10 +1,15 @@
 // Package real has no code. Its subdirectories test real agents, while package sim simulates them:
 //
-//   - process starts, measures and stops agents for the others.
+//   - process is the harness of the others: it starts agents, clusters and networks.
 //   - interop tests mixed clusters with Debian's serf.
 //   - conform tests any serf binary against the protocol specification.
+//   - http tests the HTTP and DNS listeners with the programs that use them.
 //   - lab injects faults into agents in network namespaces.
 //   - soak tests agents under load for leaks and lost events.
 //   - calibrate compares agents with simulated members.
 //   - sidebyside compares agents with those of HashiCorp Serf.
+//
+// The tests have the build tag real. "make test-real" runs every package with that tag, with
+// -short, so that a test that takes minutes must shorten itself or leave itself out then. A program
+// that a test needs belongs in the list in the script named missing.
 package real

@@ -38,7 +38,7 @@ type cluster struct {
 func TestCompareSimulationWithAgents(t *testing.T) {
 	p := plan{*agentCount, *eventCount, *crashCount, 10 * time.Second, 20 * time.Second}
 	if testing.Short() {
-		p = plan{agents: 5, events: 2, crashes: 1, idle: time.Second}
+		p = plan{agents: 5, events: 2, crashes: 1, settle: 3 * time.Second, idle: 2 * time.Second}
 	}
 	if p.agents < 3 || p.events < 1 || p.crashes < 1 {
 		t.Fatalf("-agents=%d -events=%d -crashes=%d: want at least 3, 1 and 1", p.agents, p.events, p.crashes)

@@ -98,8 +98,9 @@ func (u usage) scale(factor float64) usage {
 }
 
 // input returns the CPU time for each packet of an event, including the time for reading the logs.
+// Noise can make the measured time negative.
 func (m *machine) input(packets float64) time.Duration {
-	return time.Duration(float64(m.event.ran+m.event.reading) / packets)
+	return time.Duration(float64(max(0, m.event.ran+m.event.reading)) / packets)
 }
 
 func TestUsageOfEventsExcludesIdleUsage(t *testing.T) {
