@@ -44,6 +44,7 @@ type Agent struct {
 
 	application *application
 	incidents   incidents
+	failures    failures
 
 	// Inputs of the event loop.
 	inbox     *inbox

@@ -30,7 +30,7 @@
 //
 // [Agent.Members] lists all known members with their status and tags. [Agent.Changed] waits for the
 // next change. Call [Agent.Leave] before [Agent.Shutdown] if the member stops for good. Otherwise
-// the others report it as failed.
+// the others report it as failed, and [Agent.LastFailure] says why.
 //
 // # Communication
 //

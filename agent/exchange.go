@@ -24,6 +24,7 @@ type exchangeResult struct {
 	state    *swim.State     // of a push/pull; nil for other messages
 	body     []byte          // another message; empty if the request was sent and needs no response
 	err      error           // why a dialed exchange failed
+	outcome  outcome         // of a dialed exchange
 	reply    chan<- response // for the response to a request; with a buffer of one
 }
 
@@ -49,6 +50,7 @@ func (l *loop) onExchangeResult(now time.Time, r exchangeResult) {
 		l.onRequest(now, r)
 		return
 	}
+	l.evidence.note(now, r.from, r.outcome)
 	cancel, ok := l.dialed[r.exchange]
 	if !ok {
 		return // closed by the state machine
@@ -117,6 +119,10 @@ type dial struct {
 	deadline  time.Time
 }
 
+// expired reports whether a stream that began at start has had almost all of its time. The state
+// machine cancels a check at its deadline, often just before the stream notices the timeout.
+func (d *dial) expired(start time.Time) bool { return time.Until(d.deadline) < d.deadline.Sub(start)/8 }
+
 // onDial starts an exchange in its own goroutine.
 func (l *loop) onDial(e *swim.Effect) {
 	if len(l.dialed) >= dialsMax {
@@ -141,11 +147,13 @@ func (l *loop) onDial(e *swim.Effect) {
 func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
 	result := exchangeResult{exchange: d.exchange, from: d.to}
 	state := a.application.request(a.name, d.state)
+	start := time.Now()
 	dialCtx, cancel := context.WithDeadline(ctx, d.deadline)
 	defer cancel()
 	conn, err := a.transport.Dial(dialCtx, d.to)
 	if err != nil {
 		result.err = &swim.StreamError{Failure: dialFailure(err), Err: err}
+		result.outcome = connectOutcome(err, d.expired(start))
 		return result
 	}
 	defer conn.Close()
@@ -165,6 +173,7 @@ func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
 	if err != nil {
 		result.err = &swim.StreamError{Failure: swim.FailureNoReply, Err: err}
 	}
+	result.outcome = replyOutcome(in.message, err, d.expired(start))
 	a.checkCipher(d.to, in.message)
 	return result
 }

@@ -63,6 +63,7 @@ type loop struct {
 
 	accepted map[swim.Exchange]chan<- response
 	dialed   map[swim.Exchange]context.CancelFunc
+	evidence evidence
 
 	token   membership.Token                   // of the latest command or query
 	started map[membership.Token]chan<- result // commands in progress
@@ -90,6 +91,7 @@ func newLoop(a *Agent, c *membership.Cluster, self local) *loop {
 		timer:    newLoopTimer(),
 		accepted: make(map[swim.Exchange]chan<- response),
 		dialed:   make(map[swim.Exchange]context.CancelFunc),
+		evidence: make(evidence),
 		started:  make(map[membership.Token]chan<- result),
 		queries:  make(map[membership.Token]*Query),
 	}
@@ -228,10 +230,7 @@ func (l *loop) drain() {
 			l.agent.logEvent(*e.Event)
 			l.events = append(l.events, *e.Event)
 		case membership.EffectNotice:
-			if n := e.Notice; n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventConflict {
-				l.agent.incidents.noteConflict(&n.Swim)
-			}
-			logNotice(l.agent.log, l.self, *e.Notice)
+			l.onNotice(e.Notice)
 		case membership.EffectDone:
 			l.onDone(*e.Done)
 		case membership.EffectAnswer:
@@ -248,6 +247,16 @@ func (l *loop) drain() {
 			l.agent.fail(ErrNameConflict)
 		}
 	}
+}
+
+func (l *loop) onNotice(n *membership.Notice) {
+	switch {
+	case n.Kind == membership.NoticeMember:
+		l.noteMemberChange(n)
+	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventConflict:
+		l.agent.incidents.noteConflict(&n.Swim)
+	}
+	logNotice(l.agent.log, l.self, *n)
 }
 
 func (l *loop) onWire(e *swim.Effect) {

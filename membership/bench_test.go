@@ -50,7 +50,7 @@ func BenchmarkMemberChangePublished(b *testing.B) {
 	m.table.list()
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		m.table.onDeparture(0, infos[1+i%9000].Name, false)
+		m.table.onDeparture(0, infos[1+i%9000].Name, false, nil)
 		if err := m.table.onJoin(0, infos[1+i%9000]); err != nil {
 			b.Fatal(err)
 		}

@@ -66,7 +66,7 @@ func (c *Cluster) onSwimEvent(now time.Time, e *swim.Event) {
 		}
 		c.deliverChanges(now)
 	case swim.EventLeave:
-		c.table.onDeparture(c.at(now), e.Info.Name, e.Left)
+		c.table.onDeparture(c.at(now), e.Info.Name, e.Left, e.Verdict)
 		c.deliverChanges(now)
 	case swim.EventUpdate:
 		c.table.onUpdate(e.Info, true)

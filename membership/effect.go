@@ -183,6 +183,7 @@ type Notice struct {
 	Member          *Member
 	Target          JoinTarget // Rejoin, Rejoined, OtherCluster
 	Forced          bool
+	Verdict         *swim.Verdict // Member: of a failure, unless only the table of a peer shows it
 	Votes, VotesFor int
 	Lost            bool
 	Query           string // KeyQuery, BadPattern

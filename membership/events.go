@@ -147,7 +147,7 @@ func (c *Cluster) deliverOrdered(now time.Time) {
 // coalescer, and gossips join intents of the local member.
 func (c *Cluster) deliverChanges(now time.Time) {
 	for _, change := range c.table.changes {
-		c.notice(Notice{Kind: NoticeMember, Type: change.Type, Member: change.Member, Forced: change.forced})
+		c.notice(Notice{Kind: NoticeMember, Type: change.Type, Member: change.Member, Forced: change.forced, Verdict: change.verdict})
 		c.onMemberChange(now, change)
 		c.events.memberCoalescer.Push(now, change.Change)
 	}

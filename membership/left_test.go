@@ -56,7 +56,7 @@ func TestPushPullKeepsTimeOfLeaveAfterJoin(t *testing.T) {
 	m := newTestCluster("self")
 	m.join("self", "x")
 	m.table.leaveIntent(0, 14, "x", false)
-	m.table.onDeparture(0, "x", false)
+	m.table.onDeparture(0, "x", false, nil)
 	advertised := func() (ltime uint64, left bool) {
 		s, err := decodePushPull(m.encodeUserState(m.now.Add(time.Minute)), nil)
 		if err != nil {
@@ -80,7 +80,7 @@ func TestPushPullKeepsTimeOfLeaveAfterJoin(t *testing.T) {
 		t.Errorf("new run: advertised time %d, left %v; want 19, false", ltime, left)
 	}
 	m.table.leaveIntent(0, 21, "x", false)
-	m.table.onDeparture(0, "x", false)
+	m.table.onDeparture(0, "x", false, nil)
 	if ltime, left := advertised(); ltime != 21 || !left {
 		t.Errorf("next leave: advertised time %d, left %v; want 21, true", ltime, left)
 	}

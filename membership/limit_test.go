@@ -85,7 +85,7 @@ func TestDonePrunesAreBoundedAndRepeated(t *testing.T) {
 	for i := range donePrunesMax + 2 {
 		name := fmt.Sprint("m", i)
 		m.join(name)
-		m.table.onDeparture(0, name, false)
+		m.table.onDeparture(0, name, false, nil)
 		if _, err := m.table.leaveIntent(0, uint64(i+2), name, true); err != nil {
 			t.Fatal(err)
 		}

@@ -55,7 +55,7 @@ func TestMergeTwiceIsMergeOnce(t *testing.T) {
 		for range rapid.IntRange(0, 8).Draw(rt, "before") {
 			switch rapid.IntRange(0, 3).Draw(rt, "op") {
 			case 0:
-				m.table.onDeparture(0, name.Filter(func(s string) bool { return s != "self" }).Draw(rt, "name"), false)
+				m.table.onDeparture(0, name.Filter(func(s string) bool { return s != "self" }).Draw(rt, "name"), false, nil)
 			case 1:
 				m.join(name.Draw(rt, "name"))
 			case 2:
@@ -110,7 +110,7 @@ func FuzzHostilePeer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, first, second []byte, ignoreOld bool) {
 		m := newTestCluster("self")
 		m.join("self", "a", "node-a", "node-b")
-		m.table.onDeparture(0, "node-b", false)
+		m.table.onDeparture(0, "node-b", false, nil)
 		for _, b := range [][]byte{first, second, first} {
 			m.onMessage(m.now, b)
 			m.mergeUserState(m.now, b, mergeOptions{ignoreOld: ignoreOld})

@@ -27,7 +27,7 @@ func TestManyFailedMembersAreContactedTogether(t *testing.T) {
 				t.Fatal(err)
 			}
 			if i >= c.there-1 {
-				h.table.onDeparture(0, info.Name, false)
+				h.table.onDeparture(0, info.Name, false, nil)
 			}
 		}
 		h.do(func(c *Cluster, now time.Time) error { c.endInput(now); return nil })

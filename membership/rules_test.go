@@ -49,7 +49,7 @@ func TestLeftMemberDoesNotDriveClocks(t *testing.T) {
 	for _, m := range []*testCluster{a, b} {
 		m.join("a", "b", "x")
 		m.table.leaveIntent(0, 6, "x", false)
-		m.table.onDeparture(0, "x", false)
+		m.table.onDeparture(0, "x", false, nil)
 	}
 	exchange := func() {
 		fromA, fromB := a.encodeUserState(a.now), b.encodeUserState(b.now)
@@ -117,7 +117,7 @@ func TestIntentIsUsedOnce(t *testing.T) {
 	if got := m.statuses()["a"]; got != (statusPair{"leaving", 7}) {
 		t.Errorf("a is %v, want leaving since 7", got)
 	}
-	m.table.onDeparture(0, "a", false)
+	m.table.onDeparture(0, "a", false, nil)
 	m.table.reap(int64(48 * time.Hour))
 	m.join("a")
 	if got := m.statuses()["a"]; got != (statusPair{"alive", 0}) {
@@ -193,7 +193,7 @@ func TestPruneWaitsForMemberToLeave(t *testing.T) {
 		t.Fatalf("a member still there was pruned, or is looked at again: %+v", m.counters)
 	}
 	m.table.leaveIntent(wait, 40, "a", false) // another force-leave does not cancel the prune
-	m.table.onDeparture(wait, "a", false)
+	m.table.onDeparture(wait, "a", false, nil)
 	if m.table.find("a") != nil {
 		t.Error("the member was not forgotten when it had left")
 	}
@@ -206,7 +206,7 @@ func TestPruneWaitsForMemberToLeave(t *testing.T) {
 
 func TestPruneEndsWhenMemberHasLeft(t *testing.T) {
 	m := leavingToBePruned(t)
-	m.table.onDeparture(1, "a", false)
+	m.table.onDeparture(1, "a", false, nil)
 	if m.table.find("a") == nil {
 		t.Fatal("forgotten before the wait was over")
 	}
@@ -226,7 +226,7 @@ func TestLocalMemberIsNeverRemoved(t *testing.T) {
 	m.join("self")
 	m.state = StateLeaving
 	m.table.leaveIntent(0, 5, "self", true)
-	m.table.onDeparture(0, "self", false)
+	m.table.onDeparture(0, "self", false, nil)
 	m.table.leaveIntent(0, 6, "self", true)
 	m.table.reap(never - 1)
 	m.table.firePrunes(never-2, func(string) bool { return false })
@@ -240,10 +240,10 @@ func TestReapIsStrictlyAfterTheTimeout(t *testing.T) {
 	cfg.Swim.Name, cfg.ReconnectTimeout, cfg.TombstoneTimeout = "self", 10, 20
 	m := newTestClusterOf(cfg)
 	m.join("self", "failed", "left", "forced")
-	m.table.onDeparture(100, "failed", false)
+	m.table.onDeparture(100, "failed", false, nil)
 	m.table.leaveIntent(100, 5, "left", false)
-	m.table.onDeparture(100, "left", false)
-	m.table.onDeparture(100, "forced", false)
+	m.table.onDeparture(100, "left", false, nil)
+	m.table.onDeparture(100, "forced", false, nil)
 	m.table.leaveIntent(115, 6, "forced", false) // still counts from when it failed
 	for _, test := range []struct {
 		at   int64
@@ -271,8 +271,8 @@ func TestFullTableEvictsEarliestDeparture(t *testing.T) {
 	if err := m.table.onJoin(0, roleInfo("c", "")); !errors.Is(err, ErrMembersFull) {
 		t.Errorf("joining a table of live members: %v, want ErrMembersFull", err)
 	}
-	m.table.onDeparture(2, "a", false)
-	m.table.onDeparture(1, "b", false)
+	m.table.onDeparture(2, "a", false, nil)
+	m.table.onDeparture(1, "b", false, nil)
 	m.join("c")
 	if got := fmt.Sprint(m.statuses()); got != fmt.Sprint(map[string]statusPair{"a": {"failed", 0}, "c": {"alive", 0}, "self": {"alive", 0}}) {
 		t.Errorf("members %v, want a, c and self", got)
@@ -287,7 +287,7 @@ func TestFlapIsCounted(t *testing.T) {
 	m := newTestCluster("self")
 	m.join("self", "a")
 	for _, away := range []time.Duration{time.Second, time.Minute - 1, time.Minute} {
-		m.table.onDeparture(0, "a", false)
+		m.table.onDeparture(0, "a", false, nil)
 		if err := m.table.onJoin(int64(away), roleInfo("a", "")); err != nil {
 			t.Fatal(err)
 		}
@@ -301,7 +301,7 @@ func TestMemberListsShareUnchangedMembers(t *testing.T) {
 	m := newTestCluster("self")
 	m.join("self", "b", "a")
 	first := m.table.list()
-	m.table.onDeparture(0, "b", false)
+	m.table.onDeparture(0, "b", false, nil)
 	second := m.table.list()
 	if got := first[1].Status; got != eventbus.StatusAlive {
 		t.Errorf("an older list changed: b is %v", got)

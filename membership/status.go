@@ -62,7 +62,7 @@ func (t *table) onNewMember(info *swim.Info) error {
 // onDeparture handles a member that departed according to the failure detector. left reports that
 // the member announced it. This counts as a leave intent, which members that have just joined do
 // not receive, and which is not sent if no other member remains.
-func (t *table) onDeparture(now int64, name string, left bool) {
+func (t *table) onDeparture(now int64, name string, left bool, verdict *swim.Verdict) {
 	r := t.find(name)
 	if r == nil {
 		t.counters.LeaveUnknown++
@@ -80,6 +80,7 @@ func (t *table) onDeparture(now int64, name string, left bool) {
 		t.noteDeparture(r, now)
 		t.setStatus(r, eventbus.StatusFailed)
 		t.emit(eventbus.MemberFailed, r, false)
+		t.changes[len(t.changes)-1].verdict = verdict
 	default:
 		t.counters.LeaveNotAlive++
 	}

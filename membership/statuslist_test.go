@@ -18,8 +18,8 @@ func TestIdenticalStateIsMergedLikeDecodedState(t *testing.T) {
 		m.join("self", "a", "b", "c", "d", "e")
 		m.table.joinIntent(0, 7, "a")
 		m.table.leaveIntent(0, 9, "b", false)
-		m.table.onDeparture(0, "b", false) // left
-		m.table.onDeparture(0, "c", false) // failed
+		m.table.onDeparture(0, "b", false, nil) // left
+		m.table.onDeparture(0, "c", false, nil) // failed
 		m.table.mergeLeft(0, 4, "c")
 		m.table.joinIntent(0, 12, "b")
 		return m
@@ -30,7 +30,7 @@ func TestIdenticalStateIsMergedLikeDecodedState(t *testing.T) {
 	}{
 		{"nothing", func(*testCluster) {}},
 		{"a time", func(m *testCluster) { m.table.joinIntent(0, 30, "d") }},
-		{"a status", func(m *testCluster) { m.table.onDeparture(0, "d", false); m.table.leaveIntent(0, 31, "d", false) }},
+		{"a status", func(m *testCluster) { m.table.onDeparture(0, "d", false, nil); m.table.leaveIntent(0, 31, "d", false) }},
 		{"a departure", func(m *testCluster) { m.table.remove(m.table.find("b"), true) }},
 		{"the return of one who left", func(m *testCluster) {
 			info := swim.Info{Name: "b", Addr: netip.MustParseAddrPort("10.0.0.2:7946")}

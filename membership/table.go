@@ -6,6 +6,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership/lamport"
+	"serf/swim"
 	"serf/swim/paged"
 )
 
@@ -59,8 +60,9 @@ type departure struct {
 // memberChange is a member event, with the member as it was immediately after it.
 type memberChange struct {
 	eventbus.Change
-	id     uint32
-	forced bool
+	id      uint32
+	forced  bool
+	verdict *swim.Verdict // of a failure, or nil
 }
 
 func newTable(cfg *Config, localState *LocalState, counters *Counters) *table {
@@ -139,7 +141,7 @@ func (t *table) setDeparture(r *record, d departure) {
 // emit adds a member event of r, which must be the result of edit.
 func (t *table) emit(typ eventbus.EventType, r *record, forced bool) {
 	change := eventbus.Change{Member: r.member, Type: typ, Last: r.lastEvent()}
-	t.changes = append(t.changes, memberChange{change, r.id, forced})
+	t.changes = append(t.changes, memberChange{Change: change, id: r.id, forced: forced})
 	r.last = uint32(typ)
 	switch typ {
 	case eventbus.MemberJoin:

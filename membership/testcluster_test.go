@@ -155,7 +155,7 @@ func (m *testCluster) do(t *testing.T, op string, v *stepVector, i int) (relay b
 			t.Fatal(err)
 		}
 	case "notify_leave":
-		m.table.onDeparture(at, s.Node, false)
+		m.table.onDeparture(at, s.Node, false, nil)
 	case "notify_update":
 		m.table.onUpdate(roleInfo(s.Node, s.Role), true)
 	case "join_intent":

@@ -62,22 +62,24 @@ func (n *Node) markDeparted(member uint32, r record, a failureReport) {
 	info := n.names.info(r.info())
 	isSelf := member == n.self
 	id := n.broadcastDead(member, a)
+	status, verdict := Left, (*Verdict)(nil)
+	if string(a.from) != info.Name {
+		status, verdict = Dead, n.verdict(member, a)
+	}
 	if _, ok := n.suspicions.byMember[member]; ok {
 		n.cancelSuspicion(member)
 	}
 	if isSelf {
 		n.local.leaveID = id
 	}
-	status := Dead
-	if string(a.from) == info.Name {
-		status = Left
+	if status == Left {
 		n.ExpediteGossip()
 	}
 	put(&n.departed.since, member, n.now)
 	n.set(member, r.with(status, a.incarnation))
 	n.shortenSuspicions()
 	n.stats.DeadApplied++
-	n.out.event(Event{Kind: EventLeave, Info: info, Left: status == Left})
+	n.out.event(Event{Kind: EventLeave, Info: info, Left: status == Left, Verdict: verdict})
 	if !isSelf {
 		n.checkRejected(info.Name, departure{incarnation: a.incarnation, left: status == Left})
 	}

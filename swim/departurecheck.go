@@ -118,7 +118,7 @@ func (n *Node) awaitsRefutation(member uint32, a failureReport) bool {
 	if others := n.others(); others <= earlyCheckers || n.rng.IntN(others) < earlyCheckers {
 		return false
 	}
-	s.reported = true
+	s.reported, s.reporter = true, string(a.from)
 	n.limitSuspicion(s, n.now+int64(n.cfg.ProbeInterval))
 	n.broadcastDead(member, a)
 	return true

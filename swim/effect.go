@@ -143,6 +143,7 @@ type Event struct {
 	RTT           time.Duration  // PingAcked; Exchange of TestPath; Refused: how long
 	Exchange      Exchange       // Exchange, User
 	Err           error          // Exchange, PushPullFailed, Rejected
+	Verdict       *Verdict       // Leave without Left
 }
 
 // outbox is the list of effects of the last input. The memory of effects and their bytes is reused.

@@ -28,6 +28,7 @@ type suspicion struct {
 	timer     timerHandle
 	limit     int64         // latest end because of a reported death; 0: none
 	reported  bool          // the node relies on the checks of others, see awaitsRefutation
+	reporter  string        // of the death, if reported is set
 	check     *suspectCheck // nil if this node does not check the suspect
 }
 
@@ -35,8 +36,9 @@ type suspicion struct {
 type failureReport struct {
 	incarnation uint32
 	from        []byte
-	local       bool // observed by this node
-	verified    bool // the member was pinged, see departureCheck
+	local       bool       // observed by this node
+	verified    bool       // the member was pinged, see departureCheck
+	expired     *suspicion // the suspicion whose end is the reason, or nil
 }
 
 // incarnationJumpMax is how far the incarnation of a message may exceed the known one. A member
@@ -231,7 +233,7 @@ func (n *Node) fireSuspicion(member uint32) {
 	n.out.event(Event{
 		Kind: EventSuspicionExpired, Info: n.names.info(r.info()), Confirmations: s.confirmed,
 	})
-	n.dead(member, failureReport{incarnation: r.incarnation(), from: n.local.name, local: true})
+	n.dead(member, failureReport{incarnation: r.incarnation(), from: n.local.name, local: true, expired: s})
 }
 
 // suspicionTimeout returns the minimum duration of a suspicion:

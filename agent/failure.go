@@ -1,0 +1,155 @@
+package agent
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"serf/agent/journal"
+	"serf/membership"
+	"serf/swim"
+)
+
+// formerFailuresMax is the number of failures that are kept of members that have since returned or
+// left. The failures of members that are still failed are all kept.
+const formerFailuresMax = 256
+
+// Cause is the reason for a [Failure], as far as this agent knows it.
+type Cause string
+
+// Causes of failures. In a large cluster, only a few members check a silent member themselves. The
+// others have CauseReported, and the agent of Failure.Reporter knows more.
+const (
+	// CauseStopped means that the host refused connections: it is up, and no agent listens. A
+	// firewall that starts to reset connections and to drop packets looks the same.
+	CauseStopped Cause = "stopped"
+	// CauseNoResponse means that the member did not respond to this agent. It may be hung, its host
+	// may be down, or the network may fail at either end.
+	CauseNoResponse Cause = "no-response"
+	// CauseKeyMismatch means that an agent responded, but one side could not decrypt the other.
+	CauseKeyMismatch Cause = "key-mismatch"
+	// CauseReported means that another member reported it, and this agent did not check it.
+	CauseReported Cause = "reported"
+)
+
+// Failure says when and why a member failed. It contains what this agent knew at that time, and
+// does not change later.
+type Failure struct {
+	Member string
+	Time   time.Time
+	Cause  Cause
+	// Detail is what this agent observed, for people. It is empty with CauseReported.
+	Detail string
+	// Reporter is the member that reported the failure to this agent. It is empty if this agent
+	// detected the failure itself, or the reporter is not known.
+	Reporter string
+}
+
+// Summary returns the cause in a few printable words, such as "reported by web2".
+func (f Failure) Summary() string {
+	switch {
+	case f.Cause == CauseStopped:
+		return "agent stopped"
+	case f.Cause == CauseNoResponse:
+		return "no response"
+	case f.Cause == CauseKeyMismatch:
+		return "key mismatch"
+	case f.Cause != CauseReported:
+		return journal.QuoteUnprintable(string(f.Cause))
+	case f.Reporter == "":
+		return "reported by another member"
+	}
+	return "reported by " + journal.QuoteUnprintable(f.Reporter)
+}
+
+// String returns the summary with the detail.
+func (f Failure) String() string {
+	if f.Detail == "" {
+		return f.Summary()
+	}
+	return f.Summary() + ": " + journal.QuoteUnprintable(f.Detail)
+}
+
+// LastFailure returns the latest failure of a member. There is one for each member with
+// [StatusFailed], and for the last 256 that have returned or left after a failure.
+func (a *Agent) LastFailure(member string) (f Failure, ok bool) {
+	a.failures.mu.Lock()
+	defer a.failures.mu.Unlock()
+	f, ok = a.failures.byMember[member]
+	return f, ok
+}
+
+// failures holds the latest failure of members. The zero value is ready for use.
+type failures struct {
+	mu       sync.Mutex
+	byMember map[string]Failure
+	former   []string // members in byMember that are not failed any more, oldest first
+}
+
+func (s *failures) add(f Failure) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byMember == nil {
+		s.byMember = make(map[string]Failure)
+	}
+	s.byMember[f.Member] = f
+	s.former = slices.DeleteFunc(s.former, func(name string) bool { return name == f.Member })
+}
+
+// end notes that a member is not failed, or not any more.
+func (s *failures) end(member string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, known := s.byMember[member]; !known || slices.Contains(s.former, member) {
+		return
+	}
+	if len(s.former) == formerFailuresMax {
+		delete(s.byMember, s.former[0])
+		s.former = slices.Delete(s.former, 0, 1)
+	}
+	s.former = append(s.former, member)
+}
+
+// noteMemberChange updates the failures. It precedes the view that contains the change.
+func (l *loop) noteMemberChange(n *membership.Notice) {
+	switch n.Type {
+	case MemberFailed:
+		l.agent.failures.add(newFailure(n.Member.Name, time.Now(), n.Verdict, l.evidence[unmap(n.Member.Addr)]))
+	case MemberJoin, MemberLeave, MemberReap:
+		l.agent.failures.end(n.Member.Name)
+	}
+}
+
+// newFailure concludes why a member has failed. v is nil if only the table of a peer shows the
+// failure.
+func newFailure(member string, now time.Time, v *swim.Verdict, seen observations) Failure {
+	f := Failure{Member: member, Time: now, Cause: CauseReported}
+	if v == nil {
+		return f
+	}
+	if v.Refusing {
+		seen[outcomeRefused] = time.Time{}
+	}
+	f.Reporter = v.Reporter
+	if o := seen.best(v.Since); o != outcomeUnknown || v.Checked {
+		f.Cause, f.Detail = conclusions[o].cause, conclusions[o].detail
+	}
+	return f
+}
+
+// conclusions are the causes of failures by the outcome of streams to the member.
+var conclusions = [outcomes]struct {
+	cause  Cause
+	detail string
+}{
+	outcomeUnknown:     {CauseNoResponse, "it did not answer pings"},
+	outcomeSilent:      {CauseNoResponse, "its host answered neither pings nor connections"},
+	outcomeUnreachable: {CauseNoResponse, "the network or a firewall reported its host as unreachable"},
+	outcomeHung:        {CauseNoResponse, "its host accepted a connection, but the agent did not reply"},
+	outcomeClosed:      {CauseNoResponse, "a program at its address closed the connection without an ack"},
+	outcomeRefused:     {CauseStopped, "its host refused connections"},
+	outcomeOtherKey:    {CauseKeyMismatch, "it encrypts with a key that this agent does not have"},
+	outcomeLacksKey:    {CauseKeyMismatch, "it does not have the primary key of this agent"},
+	outcomePlaintext:   {CauseKeyMismatch, "it has no key, but this agent has one"},
+	outcomeEncrypted:   {CauseKeyMismatch, "it has a key, but this agent has none"},
+}
