@@ -45,6 +45,7 @@ func (h *Handlers) handle(script string, j *job) {
 	out := h.start(ctx, r)
 	slow.Stop()
 	took := time.Since(begin)
+	h.noteResult(j, out)
 	h.runCounter.add(j.queue.handler.filters(), Runs{1, took})
 	if measure := h.measure.Load(); measure != nil {
 		(*measure)(script, took)

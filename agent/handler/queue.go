@@ -33,6 +33,8 @@ type queue struct {
 	runningQueries int  // running jobs that are for queries
 	overdue        bool // the last run took longer than Options.Wait, so others do not wait
 	dropped        uint64
+	begun          []*job // whose scripts are running, oldest first
+	results        Status // only the fields about finished runs
 }
 
 // put adds j and returns the oldest job if it had to be dropped because the queue is full.

@@ -51,6 +51,7 @@ func (h *Handlers) begin(j *job) {
 		q.runningQueries++
 	}
 	j.begun = time.Now()
+	q.begun = append(q.begun, j)
 	for b := j.before; b != nil; b = b.before {
 		if !b.begun.IsZero() && !b.queue.overdue {
 			j.earlier = append(j.earlier, b.done)

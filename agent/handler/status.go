@@ -1,0 +1,65 @@
+package handler
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// Status is the state of one handler. Its counters start again when a reload changes the handler.
+type Status struct {
+	Filters string // such as "member-join,user:deploy"
+	Script  string // may contain secrets
+
+	Runs, Failed uint64 // finished runs, and the failed ones among them
+	// FailedInRow is the number of failed runs since the last one that succeeded.
+	FailedInRow uint64
+	// LastError is why the latest failed run failed, such as "exit status 1", and LastFailure is
+	// when. LastError contains neither the script nor its output.
+	LastError   string
+	LastFailure time.Time
+
+	// RunningSince is the start of the oldest run in progress, or zero.
+	RunningSince time.Time
+	Queued       int    // events that wait
+	Dropped      uint64 // events that were dropped because the queue was full
+}
+
+// Status returns the state of each handler, in the order of the configuration.
+func (h *Handlers) Status() []Status {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	list := make([]Status, len(h.queues))
+	for i, q := range h.queues {
+		s := q.results
+		s.Filters, s.Script, s.Queued, s.Dropped = q.handler.filters(), q.handler.Script, len(q.waiting), q.dropped
+		if len(q.begun) > 0 {
+			s.RunningSince = q.begun[0].begun
+		}
+		list[i] = s
+	}
+	return list
+}
+
+// noteResult adds a finished run to the status of its handler.
+func (h *Handlers) noteResult(j *job, out runResult) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	q := j.queue
+	q.begun = slices.DeleteFunc(q.begun, func(other *job) bool { return other == j })
+	s := &q.results
+	s.Runs++
+	if out.err == nil {
+		s.FailedInRow = 0
+		return
+	}
+	s.Failed++
+	s.FailedInRow++
+	s.LastError, s.LastFailure = out.err.Error(), time.Now()
+	switch out.cause {
+	case errTimeout:
+		s.LastError = "killed by the handler timeout"
+	case context.Canceled:
+		s.LastError = "killed because the agent exits"
+	}
+}
