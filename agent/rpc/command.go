@@ -75,6 +75,7 @@ var commands = map[string]command{
 	"list-keys":        {op: control.ManageKeys, kind: kindKeys, handler: withoutBody((*conn).runListKeys), empty: noKeys},
 	"doctor":           {op: control.RunDoctor, handler: withBody((*conn).runDoctor)},
 	"recent-events":    {op: control.ReadEvents, handler: withoutBody((*conn).runRecentEvents)},
+	"failures":         {op: control.ReadMembers, handler: withoutBody((*conn).runFailures)},
 	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinate), empty: coordinateReply{}},
 }
 

@@ -50,6 +50,9 @@ type ServerConfig struct {
 	// RecentEvents returns the user events and queries for the command recent-events, usually those
 	// of [agent.Agent.RecentEvents]; nil means that it is not supported.
 	RecentEvents func() []agent.RecentEvent
+	// LastFailure returns the failure of a member for the command failures, usually
+	// [agent.Agent.LastFailure]; nil means that it is not supported.
+	LastFailure func(member string) (agent.Failure, bool)
 	// RatedView returns the view for the command members-strict and the group "view" of the stats,
 	// usually [agent.Agent.RatedView]; nil means that they are not supported.
 	RatedView func() agent.RatedView
@@ -151,6 +154,8 @@ func (s *Server) supports(command string) bool {
 		return s.cfg.Doctor != nil
 	case "recent-events":
 		return s.cfg.RecentEvents != nil
+	case "failures":
+		return s.cfg.LastFailure != nil
 	case "members-strict":
 		return s.cfg.RatedView != nil
 	}

@@ -58,6 +58,7 @@ func (a *agentProcess) serveRPC() error {
 		Log:          a.log,
 		Left:         a.onLeft,
 		Doctor:       a.doctor,
+		LastFailure:  a.agent.LastFailure,
 		RatedView:    a.agent.RatedView,
 		RecentEvents: a.agent.RecentEvents,
 	})
