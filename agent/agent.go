@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"maps"
 	"net"
 	"net/netip"
 	"sync"
@@ -212,9 +211,6 @@ func (a *Agent) LocalAddr() netip.AddrPort { return a.transport.LocalAddr() }
 
 // Members returns all known members in any status, sorted by name. The result must not be modified.
 func (a *Agent) Members() []*Member { return a.View().Members }
-
-// Tags returns a copy of the tags of this member.
-func (a *Agent) Tags() map[string]string { return maps.Clone(a.View().Local.Tags) }
 
 // Done returns a channel that is closed when the agent has stopped. [Agent.Err] returns the reason.
 func (a *Agent) Done() <-chan struct{} { return a.done }

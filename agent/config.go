@@ -75,6 +75,9 @@ type Config struct {
 	// TagsFile is the file that stores the tags of this member. If it exists, it replaces
 	// Cluster.Tags. If TagsFile is empty, there is none.
 	TagsFile string
+	// TagFilter changes the tags that other members see, for example by the results of service
+	// checks. It is ignored with protocol version 2. Default: the tags are announced as they are.
+	TagFilter TagFilter
 	// Seeds are join addresses, as for [Agent.Join], that the agent contacts again whenever no
 	// member is known at them, so that a split cluster can merge again. This starts after the first
 	// successful Join. Only addresses in Seeds may read files or run programs.

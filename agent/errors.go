@@ -28,6 +28,8 @@ var (
 	// ErrNoReceiver is returned by [Agent.Send] if the member has no [Config.OnMessage], like all
 	// members that run HashiCorp Serf.
 	ErrNoReceiver = errors.New("agent: member does not receive messages")
+	// ErrReservedTag is returned for tags that [Config.TagFilter] rejects.
+	ErrReservedTag = errors.New("agent: reserved tag")
 	// ErrReservedQueryName is returned for names of queries that only Serf itself may send.
 	//
 	//lint:ignore ST1005 scripts match on this text

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,28 +21,104 @@ import (
 // most membership.TagsBytesMax bytes.
 const tagsFileBytesMax = 1 << 20
 
-// tags keeps the tags file of an agent.
+// protocolWithTags is the first protocol version that announces other tags than the role.
+const protocolWithTags = 3
+
+// TagFilter derives the tags that a member announces from those that have been set. Package check
+// implements it. No method may modify its argument, and only Open may block.
+type TagFilter interface {
+	// Open is called by [Start] with the advertised address and the first tags, before any contact
+	// with other members.
+	Open(addr netip.Addr, tags map[string]string)
+	// Validate returns an error if the application may not set these tags.
+	Validate(tags map[string]string) error
+	// Apply returns the tags to announce. It is called after Open, for each change of the tags and
+	// by [Agent.RefreshTags]. If a change fails, it is called again with the previous tags.
+	Apply(tags map[string]string) map[string]string
+}
+
+// tags keeps the tags that have been set, and the tags file.
 type tags struct {
 	protocol uint8                             // Serf's protocol version
 	file     file.Writer                       // Path is empty without a tags file
-	stored   atomic.Pointer[map[string]string] // content of file
+	filter   TagFilter                         // nil: none
+	stored   atomic.Pointer[map[string]string] // before the filter; content of file
 }
 
-// open returns the tags to start with.
+// open returns the tags to announce at the start.
 func (t *tags) open(cfg *Config) (map[string]string, error) {
 	t.protocol = cfg.Cluster.ProtocolVersion
 	t.file.Path = cfg.TagsFile
 	t.file.Content = func() []byte { return encodeTags(*t.stored.Load()) }
-	return readTags(cfg)
+	tags, err := readTags(cfg)
+	if err != nil {
+		return nil, err
+	}
+	tags = maps.Clone(tags)
+	t.stored.Store(&tags)
+	if t.protocol >= protocolWithTags && cfg.TagFilter != nil {
+		t.filter = cfg.TagFilter
+		t.filter.Open(cfg.Cluster.Swim.Advertise.Addr(), tags)
+	}
+	return t.announced(tags), nil
 }
 
-// check returns an error if set alone exceeds the maximum size. RPC clients may send megabytes,
-// which would delay the event loop.
-func (t *tags) check(set map[string]string) error {
-	if len(membership.AppendTags(nil, t.protocol, set)) > membership.TagsBytesMax {
+// announced returns what other members see of tags.
+func (t *tags) announced(tags map[string]string) map[string]string {
+	if t.filter == nil {
+		return tags
+	}
+	return orEmpty(t.filter.Apply(tags))
+}
+
+// announce makes tags the current ones. Only the event loop calls it.
+func (t *tags) announce(l *loop, now time.Time, tok membership.Token, tags map[string]string) error {
+	if t.tooLong(tags) { // the filter may omit some only for a while
 		return membership.ErrTagsTooLong
 	}
+	if err := l.cluster.SetTags(now, tok, t.announced(tags)); err != nil {
+		t.announced(*t.stored.Load())
+		return err
+	}
+	t.stored.Store(&tags)
 	return nil
+}
+
+func (t *tags) tooLong(tags map[string]string) bool {
+	return len(membership.AppendTags(nil, t.protocol, tags)) > membership.TagsBytesMax
+}
+
+// check returns an error if the filter rejects set, or if set alone exceeds the maximum size. RPC
+// clients may send megabytes, which would delay the event loop.
+func (t *tags) check(set map[string]string) error {
+	if t.tooLong(set) {
+		return membership.ErrTagsTooLong
+	}
+	if t.filter != nil {
+		if err := t.filter.Validate(set); err != nil {
+			return &publicError{err, ErrReservedTag}
+		}
+	}
+	return nil
+}
+
+// Tags returns a copy of the tags of this member as they have been set. [Agent.View] has them as
+// they are announced: see [Config.TagFilter].
+func (a *Agent) Tags() map[string]string {
+	if a.tags.filter == nil {
+		return maps.Clone(a.View().Local.Tags)
+	}
+	return maps.Clone(*a.tags.stored.Load())
+}
+
+// RefreshTags applies [Config.TagFilter] again and announces the result if it has changed. It does
+// not wait for the broadcast, and does not write the tags file.
+func (a *Agent) RefreshTags(ctx context.Context) error {
+	_, err := a.do(ctx, command{run: func(l *loop, now time.Time) error {
+		l.token++ // no command waits for it
+		return a.tags.announce(l, now, l.token, *a.tags.stored.Load())
+	}})
+	return err
 }
 
 // SetTags replaces the tags of this member and returns when the change has been broadcast. If the
@@ -62,7 +139,6 @@ func (a *Agent) UpdateTags(ctx context.Context, set map[string]string, remove []
 	}
 	set, remove = maps.Clone(set), slices.Clone(remove)
 	return a.changeTags(ctx, func(tags map[string]string) map[string]string {
-		tags = orEmpty(tags)
 		for _, name := range remove {
 			delete(tags, name)
 		}
@@ -76,12 +152,11 @@ func (a *Agent) UpdateTags(ctx context.Context, set map[string]string, remove []
 func (a *Agent) changeTags(ctx context.Context, change func(tags map[string]string) map[string]string) error {
 	written := make(chan *file.Write, 1)
 	_, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
-		tags := orEmpty(change(l.cluster.Tags()))
-		if err := l.cluster.SetTags(now, tok, tags); err != nil {
+		tags := orEmpty(change(maps.Clone(*a.tags.stored.Load())))
+		if err := a.tags.announce(l, now, tok, tags); err != nil {
 			return err
 		}
 		if a.tags.file.Path != "" {
-			a.tags.stored.Store(&tags)
 			written <- a.tags.file.Update()
 		}
 		return nil

@@ -3,6 +3,7 @@ package config
 import (
 	"time"
 
+	"serf/agent/check"
 	"serf/agent/handler"
 	"serf/transport/envelope"
 )
@@ -89,6 +90,9 @@ type Config struct {
 	HandlerAnswerStdoutOnly bool          // omit standard error from responses to queries
 	HandlerAnswerTruncate   bool          // truncate responses that are too large
 
+	Checks        []string      // "NAME=tcp", "NAME=/PATH" or "NAME=exec:COMMAND"
+	CheckInterval time.Duration // time between two attempts of a check, and their time limit
+
 	PacketSizeLimit        int // bytes of the largest gossip packet
 	UserEventSizeLimit     int // bytes
 	QuerySizeLimit         int // bytes
@@ -155,6 +159,7 @@ func Default() Config {
 		HandlerWait:            handler.WaitDefault,
 		HandlerConcurrency:     1,
 		HandlerStdin:           "text",
+		CheckInterval:          check.DefaultInterval,
 		PacketSizeLimit:        packetBytesMax,
 		UserEventSizeLimit:     512,
 		QuerySizeLimit:         1024,

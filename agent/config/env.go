@@ -97,7 +97,7 @@ func (k key) parse(text string) (any, error) {
 		}
 		return d, nil
 	case kindList:
-		return parseList(text, k.name == "event_handlers")
+		return parseList(text, k.name == "event_handlers" || k.name == "checks")
 	case kindTags:
 		return parseTags(text)
 	}
@@ -105,8 +105,8 @@ func (k key) parse(text string) (any, error) {
 }
 
 // parseList returns the entries of a JSON array, or of a text with one entry per line. Lines are
-// also split at commas, except those with a command that may contain some: event handlers, and
-// "exec:" if the text has several lines or ends in a line break.
+// also split at commas, except those with a command that may contain some: event handlers,
+// checks, and "exec:" if the text has several lines or ends in a line break.
 func parseList(text string, handlers bool) ([]string, error) {
 	if start, found := strings.CutPrefix(strings.TrimSpace(text), "["); found {
 		start = strings.TrimSpace(start) // an IPv6 address in brackets is not an array

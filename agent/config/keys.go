@@ -214,6 +214,13 @@ var keys = []key{
 	{name: "handler_answer_truncate", flag: "handler-answer-truncate", reloadable: true,
 		field: func(c *Config) any { return &c.HandlerAnswerTruncate },
 		help:  "Truncate query responses that are too large, keeping the end. By default they are not sent."},
+	{name: "checks", flag: "check", value: "name=test", reloadable: true,
+		field: func(c *Config) any { return &c.Checks },
+		help: "Check of the service in the tag port_NAME: NAME=tcp, NAME=/PATH for HTTP, or NAME=exec:COMMAND. While it " +
+			"fails, the tag is announced as down_NAME. Can be repeated."},
+	{name: "check_interval", flag: "check-interval", value: "2s", reloadable: true,
+		field: func(c *Config) any { return &c.CheckInterval },
+		help:  "Time between two attempts of a check, and their time limit. Minimum 1s."},
 	{name: "packet_size_limit", flag: "packet-size-limit", value: "1400",
 		field: func(c *Config) any { return &c.PacketSizeLimit },
 		help: "Maximum size of gossip packets sent by this agent, in bytes (1000 to 1400). Use less in tunnels that drop " +

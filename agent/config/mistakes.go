@@ -42,6 +42,7 @@ func (c Config) unusedKeys() (warnings []string) {
 		{[]string{"replay_on_join"}, len(c.StartJoin)+len(c.RetryJoin) > 0 || c.Discover != "", "'start_join', 'retry_join' or 'discover'"},
 		{[]string{"syslog_"}, c.EnableSyslog, "'enable_syslog'"},
 		{[]string{"handler_"}, len(c.EventHandlers) > 0, "'event_handlers'"},
+		{[]string{"check_"}, len(c.Checks) > 0, "'checks'"},
 		{[]string{"mdns.disable_"}, c.Discover != "", "'discover'"},
 	} {
 		for _, k := range keys {
@@ -115,18 +116,25 @@ func (c Config) textMistakes() (warnings []string) {
 	return warnings
 }
 
-// tagMistakes returns warnings about the tags, and about the text of the tags file.
-func (c Config) tagMistakes() (warnings []string) {
-	tags := c.Tags
+// startTags returns the tags with which the agent starts, and warnings about the text of the tags
+// file.
+func (c Config) startTags() (tags map[string]string, warnings []string) {
 	// A pipe could not be read again. Check reports the errors of the file.
-	if info, err := os.Stat(c.TagsFile); err == nil && info.Mode().IsRegular() {
-		content, _ := file.Read(c.TagsFile, FileBytesMax)
-		warnings, tags = ignoredText(c.TagsFile, content), make(map[string]string)
-		_ = file.EachValue(content, func(name, value string, _ bool) error {
-			tags[name] = value
-			return nil
-		})
+	if info, err := os.Stat(c.TagsFile); err != nil || !info.Mode().IsRegular() {
+		return c.Tags, nil
 	}
+	content, _ := file.Read(c.TagsFile, FileBytesMax)
+	tags = make(map[string]string)
+	_ = file.EachValue(content, func(name, value string, _ bool) error {
+		tags[name] = value
+		return nil
+	})
+	return tags, ignoredText(c.TagsFile, content)
+}
+
+// tagMistakes returns warnings about the tags, and about the text of the tags file.
+func (c Config) tagMistakes() []string {
+	tags, warnings := c.startTags()
 	for _, name := range slices.Sorted(maps.Keys(tags)) {
 		if mistake := textMistake(name); mistake != "" {
 			warnings = append(warnings, fmt.Sprintf("the name of the tag %q %s", name, mistake))

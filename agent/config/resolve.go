@@ -53,7 +53,7 @@ func (c Config) Resolve() (Resolved, error) {
 	var r Resolved
 	iface, err := c.findInterface()
 	errs := slices.Concat(c.checkHandlers(), []error{err, c.checkMDNS()}, r.resolveOutputs(c), r.resolveAddrs(c, iface),
-		r.resolveEncryption(c), r.resolveAccess(c), c.checkRanges())
+		r.resolveEncryption(c), r.resolveAccess(c), c.checkRanges(), c.serviceErrors())
 	return r, errors.Join(errs...)
 }
 

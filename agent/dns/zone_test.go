@@ -282,7 +282,7 @@ func TestKeysWithDotsAndSharedAddresses(t *testing.T) {
 
 func TestDoubtfulAnswersAreErrors(t *testing.T) {
 	members := []*eventbus.Member{
-		member("lb", "10.0.0.1:7946", eventbus.StatusAlive, "port_lb=80"),
+		member("lb", "10.0.0.1:7946", eventbus.StatusAlive, "port_lb=80", "down_mail=25"),
 		member("db", "10.0.0.2:7946", eventbus.StatusAlive, "port_db=5432"),
 		member("web1", "10.0.0.3:7946", eventbus.StatusAlive, "port_http=80"),
 		member("web2", "10.0.0.4:7946", eventbus.StatusFailed, "port_http=80", "port_lb=80", "role=mail"),
@@ -299,6 +299,7 @@ func TestDoubtfulAnswersAreErrors(t *testing.T) {
 	}{
 		{"web3.node", a, true}, {"mail.role.tag", a, true}, {"_smtp._tcp", srv, true},
 		{"_http._tcp", srv, true}, {"http.service", a, true}, // would lack web2
+		{"_mail._tcp", srv, true}, // down on all members that this agent can reach
 		{"_lb._tcp", srv, false}, {"lb.service", a, false}, {"lb.service", aaaa, false},
 		{"_db._tcp", srv, false}, {"web2.node", a, false}, {"_tcp", a, false}, {"_lb._tcp", a, false},
 	} {

@@ -2,6 +2,7 @@ package handler
 
 import (
 	"context"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/reaper"
 	"serf/agent/journal"
 	"serf/eventbus"
 )
@@ -69,7 +71,7 @@ func New(m Member, log *journal.Journal) *Handlers {
 	h := &Handlers{member: m, log: log}
 	h.run = h.shell.run
 	if os.Getpid() == 1 {
-		h.shell.reaper.on()
+		h.shell.stopReaping = reaper.On()
 	}
 	h.options.Store(new(Options))
 	h.ctx, h.kill = context.WithCancel(context.Background())
@@ -81,8 +83,16 @@ type agentMember struct{ *agent.Agent }
 
 var _ Member = agentMember{}
 
-// Self returns the local member.
-func (m agentMember) Self() *eventbus.Member { return m.View().Local }
+// Self returns the local member with the announced tags and those that have been set. A script
+// thus finds the port of a service also while it is down.
+func (m agentMember) Self() *eventbus.Member {
+	self := *m.View().Local
+	if tags := m.Tags(); !maps.Equal(tags, self.Tags) {
+		maps.Copy(tags, self.Tags)
+		self.Tags = tags
+	}
+	return &self
+}
 
 // forwardEvents handles events until the subscription ends.
 func (h *Handlers) forwardEvents() {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"serf/agent/internal/reaper"
 )
 
 func TestOrphansAreReapedAndScriptsKeepTheirStatus(t *testing.T) {
@@ -30,8 +32,7 @@ func runOrphanTest() error {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return err
 	}
-	var s shell
-	s.reaper.on()
+	s := shell{stopReaping: reaper.On()}
 	defer s.close()
 	var orphans []int
 	for i := range 20 {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"os"
 	"time"
+
+	"serf/agent/internal/reaper"
 )
 
 // outputWait is how long a run waits for the end of the output after its script has ended. The
@@ -38,7 +40,7 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	var p pipes
 	err := p.connect(cmd, r, out)
 	if err == nil {
-		err = s.reaper.start(cmd)
+		err = reaper.Start(cmd)
 	}
 	p.closeChildEnds()
 	if err != nil {
@@ -49,7 +51,7 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	s.watch(p.readers, read)
 	err = cmd.Wait()
 	cause := context.Cause(ctx)
-	s.reaper.waited(cmd)
+	reaper.Waited(cmd)
 	if p.stdin != nil {
 		_ = p.stdin.Close() // the script can no longer read
 	}

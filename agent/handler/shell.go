@@ -3,6 +3,8 @@ package handler
 import (
 	"os"
 	"sync"
+
+	"serf/agent/internal/reaper"
 )
 
 // lingerMax is the maximum number of runs that have ended, but whose output is kept open by
@@ -13,7 +15,7 @@ const lingerMax = 64
 // shell runs scripts. It keeps reading pipes that outlive a run, because background processes would
 // otherwise block or die when they write. The zero value is ready for use.
 type shell struct {
-	reaper reaper
+	stopReaping func() // nil unless orphans are reaped
 
 	mu        sync.Mutex
 	open      map[<-chan struct{}][]*os.File // pipes by the channel that is closed at their end
@@ -78,12 +80,12 @@ func (s *shell) detach() {
 func (s *shell) handOver(readers []*os.File) {
 	for _, r := range readers {
 		cmd := drain(r)
-		if cmd == nil || s.reaper.start(cmd) != nil {
+		if cmd == nil || reaper.Start(cmd) != nil {
 			continue
 		}
 		go func() {
 			_ = cmd.Wait()
-			s.reaper.waited(cmd)
+			reaper.Waited(cmd)
 		}()
 	}
 }
@@ -97,7 +99,9 @@ func (s *shell) close() {
 	}
 	s.mu.Unlock()
 	s.wg.Wait()
-	s.reaper.off()
+	if s.stopReaping != nil {
+		s.stopReaping()
+	}
 }
 
 func closeAll(files []*os.File) {

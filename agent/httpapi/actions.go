@@ -115,7 +115,7 @@ func (s *Server) forceLeave(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) tags(w http.ResponseWriter, _ *http.Request) error {
-	return writeJSON(w, validTags(s.cfg.Agent.View().Local.Tags))
+	return writeJSON(w, validTags(s.cfg.Tags()))
 }
 
 // decodeTags reads a JSON object with strings and null.
@@ -164,7 +164,7 @@ func (s *Server) putTags(w http.ResponseWriter, r *http.Request) error {
 		}
 		tags[key] = *value
 	}
-	old := slices.Collect(maps.Keys(s.cfg.Agent.View().Local.Tags))
+	old := slices.Collect(maps.Keys(s.cfg.Tags()))
 	if err := s.cfg.Backend.UpdateTags(r.Context(), tags, old); err != nil {
 		return agentError(err)
 	}

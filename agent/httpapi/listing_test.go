@@ -152,3 +152,17 @@ func TestClientsShareEncodedMembers(t *testing.T) {
 		t.Error("want the same encoding for the unchanged member only")
 	}
 }
+
+func TestServiceThatIsDownKeepsItsTargetAndTag(t *testing.T) {
+	f := newFake(newMember("web1", eventbus.StatusAlive, "down_http", "80"))
+	url := serve(t, f, func(c *Config) {
+		c.Tags = func() map[string]string { return map[string]string{"port_http": "80"} }
+	})
+	for path, want := range map[string]string{
+		"/v1/targets?service=http": `:80"]`, "/v1/tags": `{"port_http":"80"}`, "/v1/members": `{"down_http":"80"}`,
+	} {
+		if _, text := request(t, "GET", url+path, ""); !strings.Contains(text, want) {
+			t.Errorf("%s: got %s, want %s", path, text, want)
+		}
+	}
+}

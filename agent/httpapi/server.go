@@ -50,6 +50,8 @@ type Config struct {
 	// Join is agent.Agent.JoinEach. If it is nil, Backend.Join is used, which reports addresses
 	// that do not respond only if none does.
 	Join func(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error)
+	// Tags is agent.Agent.Tags. If it is nil, the announced tags are used.
+	Tags func() map[string]string
 	// Version is that of the program.
 	Version string
 	// Doctor finds the causes of trouble.
@@ -114,6 +116,9 @@ func New(cfg Config) *Server {
 	s.logs = places{make(chan struct{}, logsMax), "log streams", &s.counters.streamsRefused}
 	s.waits = places{make(chan struct{}, waitsMax), "waiting requests", &s.counters.waitsRefused}
 	s.queries = places{make(chan struct{}, queriesMax), "queries", &s.counters.waitsRefused}
+	if s.cfg.Tags == nil {
+		s.cfg.Tags = func() map[string]string { return cfg.Agent.View().Local.Tags }
+	}
 	if s.cfg.Limiter == nil {
 		s.cfg.Limiter = new(auth.Limiter)
 	}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"io"
 	"net/http"
 	"net/netip"
@@ -19,8 +20,9 @@ import (
 const targetsWait = 5 * time.Minute
 
 // targets lists the members as targets for the http_sd and file_sd of Prometheus, with one group
-// for each. Failed members are included, because their alerts would otherwise disappear. Instead of
-// a doubtful list it sends an error, so that Prometheus keeps its previous one.
+// for each. Failed members and services that are down are included, because their alerts would
+// otherwise disappear. Instead of a doubtful list it sends an error, so that Prometheus keeps its
+// previous one.
 func (s *Server) targets(w http.ResponseWriter, r *http.Request) error {
 	early := time.Since(s.started) < targetsWait
 	if err := s.cfg.Ready(); err != nil && early {
@@ -70,9 +72,9 @@ func targetPort(r *http.Request) (func(*eventbus.Member) uint16, error) {
 		}
 		return func(*eventbus.Member) uint16 { return uint16(n) }, nil
 	}
-	key := "port_" + service
+	up, down := "port_"+service, "down_"+service
 	return func(m *eventbus.Member) uint16 {
-		n, err := strconv.ParseUint(m.Tags[key], 10, 16)
+		n, err := strconv.ParseUint(cmp.Or(m.Tags[up], m.Tags[down]), 10, 16)
 		if err != nil {
 			return 0
 		}

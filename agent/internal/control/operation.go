@@ -73,7 +73,7 @@ func Classify(err error) Outcome {
 		return Succeeded
 	case errors.As(err, new(*eventbus.SizeError)), is(eventbus.ErrTooLarge, membership.ErrTagsTooLong):
 		return TooLarge
-	case is(eventbus.ErrName, eventbus.ErrPattern, agent.ErrReservedQueryName):
+	case is(eventbus.ErrName, eventbus.ErrPattern, agent.ErrReservedQueryName, agent.ErrReservedTag):
 		return Invalid
 	case is(membership.ErrLeaving, membership.ErrJoinState, membership.ErrShutdown, membership.ErrStopped, agent.ErrClosed):
 		return Leaving

@@ -97,6 +97,13 @@ groups:
     annotations:
       summary: "The encryption key has reached its limit"
       description: "Rotate it: serf keys -rotate=- -key-file=FILE"
+  - alert: SerfServiceDown
+    expr: serf_check_up{job="serf"} == 0
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: "Service {{ $labels.check }} on {{ $labels.instance }} is down"
+      description: "On that host, serf info shows the reason in the section checks."
   - alert: SerfHandlerFailing
     expr: increase(serf_trouble_total{job="serf",kind="handler_runs_failed"}[15m]) > 0
     labels: {severity: warning}

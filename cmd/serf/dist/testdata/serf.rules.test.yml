@@ -231,3 +231,17 @@ tests:
   - expr: count(ALERTS{alertname="SerfNoTargets",alertstate="firing"}) or vector(0)
     eval_time: 30m
     exp_samples: [{labels: '{}', value: 0}]
+- interval: 1m
+  input_series:
+  - {series: 'serf_check_up{job="serf",instance="a",check="http"}', values: '0x60'}
+  promql_expr_test:
+  - expr: count(ALERTS{alertname="SerfServiceDown",alertstate="firing"}) or vector(0)
+    eval_time: 30m
+    exp_samples: [{labels: '{}', value: 1}]
+- interval: 1m
+  input_series:
+  - {series: 'serf_check_up{job="serf",instance="a",check="http"}', values: '1x29 0 1x30'}
+  promql_expr_test:
+  - expr: count(ALERTS{alertname="SerfServiceDown",alertstate="firing"}) or vector(0)
+    eval_time: 30m
+    exp_samples: [{labels: '{}', value: 0}]

@@ -72,7 +72,8 @@ func (s *configSource) inputWarnings(c config.Config) []string {
 
 // hostWarnings returns the other warnings, which mostly depend on the files of this host.
 func (s *configSource) hostWarnings(c config.Config) []string {
-	return slices.Concat(c.SecretWarnings(s.paths, s.flags), c.HandlerWarnings(), c.ReadOnlyFiles(), c.JoinWarnings(), c.AdvertiseWarnings())
+	return slices.Concat(c.SecretWarnings(s.paths, s.flags), c.HandlerWarnings(), c.ServiceWarnings(),
+		c.ReadOnlyFiles(), c.JoinWarnings(), c.AdvertiseWarnings())
 }
 
 // configure reads the configuration and connects to the service manager and to syslog.

@@ -74,7 +74,7 @@ func (a *agentProcess) serveHTTP() error {
 		Version: a.command.Version, Ready: a.readiness(), Doctor: a.doctor, Log: a.log,
 		EachErrorCounter: a.eachErrorCounter, Collect: a.collectMetrics,
 		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.config.RPCAuth, Anonymous: anonymous,
-		Hosts: a.config.HTTPHosts,
+		Hosts: a.config.HTTPHosts, Tags: a.agent.Tags,
 	})
 	a.web.server.Store(server)
 	scheme, roles := "http", fmt.Sprintf("local=%v, remote=%v", anonymous.Local, anonymous.Remote)
@@ -156,7 +156,7 @@ func (a *agentProcess) eachErrorCounter(yield func(name string, n uint64)) {
 	a.server.EachErrorCounter(yield)
 }
 
-// collectMetrics adds the metrics of event handlers, RPC, DNS and discovery.
+// collectMetrics adds the metrics of event handlers, checks, RPC, DNS and discovery.
 func (a *agentProcess) collectMetrics(e *httpapi.Exposition) {
 	runs := a.handlers.Runs()
 	e.Counter("serf_handler_runs_total", "Event handler runs. Filters after the first 64 are counted as _others.")
@@ -169,6 +169,7 @@ func (a *agentProcess) collectMetrics(e *httpapi.Exposition) {
 		e.Sample(runs[filters].Duration.Seconds(), "handler", filters)
 	}
 	e.Gauge("serf_handler_events_queued", "Events waiting for event handlers.").Sample(float64(a.handlers.Queued()))
+	a.collectCheckMetrics(e)
 	e.Gauge("serf_rpc_clients", "Connected RPC clients.").Sample(float64(a.server.Clients()))
 	accepted, commands := a.server.Counts()
 	e.Counter("serf_rpc_connections_total", "RPC connections accepted.").Count(accepted)

@@ -14,6 +14,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/auth"
+	"serf/agent/check"
 	"serf/agent/config"
 	"serf/agent/discover"
 	"serf/agent/dns"
@@ -42,6 +43,7 @@ type agentProcess struct {
 
 	agent     *agent.Agent
 	handlers  *handler.Handlers
+	checks    *check.Monitor
 	discovery *discover.Discovery // nil: disabled
 	dns       *dns.Server         // nil: disabled
 	listen    rpc.ListenOptions
@@ -185,12 +187,13 @@ func (a *agentProcess) abortStart() {
 	cancel()
 	a.discovery.Close()
 	a.dns.Close()
+	a.checks.Close()
 	a.handlers.Close(canceled)
 	_ = a.agent.Shutdown()
 }
 
-// startMember starts the member and its event handlers. If isNew is set, keys are written to a new
-// keyring file.
+// startMember starts the member, its checks and its event handlers. If isNew is set, keys are
+// written to a new keyring file.
 func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	cfg, err := a.config.Agent(a.resolved, keys, a.log)
 	if err != nil {
@@ -204,10 +207,14 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	a.logKeyring(keys, isNew)
 	cfg.ExpectPeers = a.config.Discover != ""
 	cfg.OnGarbage = collectGarbage
+	a.checks = check.New(a.log)
+	a.setChecks()
+	cfg.TagFilter = a.checks
 	a.agent, err = agent.Start(cfg)
 	if err != nil {
 		return wrapStartError(err, a.resolved.Bind)
 	}
+	a.checks.Start(a.agent)
 	a.startHandlers()
 	return nil
 }
@@ -288,6 +295,7 @@ func (a *agentProcess) stop() {
 		_ = server.Close()
 	}
 	_ = a.agent.Shutdown()
+	a.checks.Close()
 	a.stopHandlers()
 	a.metrics.Close()
 	a.wg.Wait()

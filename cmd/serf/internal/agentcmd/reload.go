@@ -56,15 +56,16 @@ func (s *configSource) reload(level string) (r reloaded) {
 		r.config.LogLevel = level
 	}
 	r.resolved, r.err = r.config.Resolve()
-	for _, w := range slices.Concat(r.config.InputWarnings(), r.config.HandlerWarnings(), r.config.JoinWarnings()) {
+	for _, w := range slices.Concat(r.config.InputWarnings(), r.config.HandlerWarnings(),
+		r.config.ServiceWarnings(), r.config.JoinWarnings()) {
 		r.notes = append(r.notes, "Warning: "+w)
 	}
 	return r
 }
 
 // endReload applies the settings that can change at run time: the log level, the cluster label,
-// event handlers, tags and the effect of signals. If the configuration cannot be used, nothing
-// changes.
+// event handlers, checks, tags and the effect of signals. If the configuration cannot be used,
+// nothing changes.
 func (a *agentProcess) endReload(ctx context.Context, r reloaded) {
 	for _, n := range r.notes {
 		a.out.output(n)
@@ -106,6 +107,7 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 	}
 	handlers, options, _ := a.config.Handlers() // loaded has been checked
 	a.handlers.Set(handlers, options)
+	a.setChecks()
 	switch {
 	case tagsErr != nil:
 		a.out.output(fmt.Sprintf("Failed to update tags: %v", tagsErr))

@@ -113,10 +113,11 @@ func (b rpcBackend) Leave(ctx context.Context) error {
 	return b.Backend.Leave(ctx)
 }
 
-// Stats adds the group "event_handlers", and the counters of event handlers to the group "trouble".
+// Stats adds the groups of the process, and the counters of event handlers to the group "trouble".
 func (b rpcBackend) Stats() map[string]map[string]string {
 	groups := b.Backend.Stats()
 	groups["event_handlers"] = b.process.handlers.List()
+	b.process.addCheckStats(groups)
 	if server := b.process.web.server.Load(); server != nil {
 		groups["http"] = server.Stats()
 	}

@@ -1,0 +1,45 @@
+package check
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"serf/agent/internal/reaper"
+	"serf/sim/testutil"
+)
+
+func TestProgramsPassWithStatusZero(t *testing.T) {
+	defer reaper.On()() // as in process 1 of a container
+	for script, want := range map[string]string{
+		"echo fine": "",
+		"sleep 1 &": "",
+		"exit 3":    "exit status 3",
+		"echo; echo CRITICAL >&2; seq 99999; false": "exit status 1: CRITICAL",
+		`printf '\033[2J'; false`:                   `exit status 1: "\x1b[2J"`,
+		"kill -9 $$":                                "signal: killed",
+	} {
+		wantReason(t, script, runProgram(t.Context(), []string{"sh", "-c", script}), want)
+	}
+	wantReason(t, "a missing program", runProgram(t.Context(), []string{"/no/such/program"}), "fork/exec /no/such/program")
+}
+
+func TestProgramIsKilledWithItsChildren(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "pid")
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- runProgram(ctx, []string{"sh", "-c", `sleep 600 & echo $! >"$0"; wait`, path}) }()
+	var pid []byte
+	testutil.Eventually(t, "the child", func() bool {
+		pid, _ = os.ReadFile(path)
+		return len(pid) > 0
+	})
+	cancel()
+	wantReason(t, "the program", <-ended, "signal: killed")
+	testutil.Eventually(t, "the exit of the child", func() bool {
+		stat, err := os.ReadFile("/proc/" + strings.TrimSpace(string(pid)) + "/stat")
+		return err != nil || strings.Contains(string(stat), ") Z ")
+	})
+}

@@ -1,0 +1,65 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// wantReason checks the start of the reason. An empty one means that the attempt has passed.
+func wantReason(t *testing.T, what string, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), want) {
+		t.Errorf("%s: got %v, want %q", what, err, want)
+	}
+}
+
+func TestAttemptsOverTheNetwork(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("/status/{code}", func(w http.ResponseWriter, r *http.Request) {
+		code, _ := strconv.Atoi(r.PathValue("code"))
+		w.Header().Set("Location", "/status/500")
+		w.WriteHeader(code)
+	})
+	mux.HandleFunc("/hints", func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusEarlyHints)
+		w.WriteHeader(http.StatusBadGateway)
+	})
+	mux.HandleFunc("/endless", func(w http.ResponseWriter, _ *http.Request) {
+		for err := error(nil); err == nil; {
+			_, err = io.WriteString(w, "more")
+		}
+	})
+	mux.HandleFunc("/other", func(w http.ResponseWriter, _ *http.Request) {
+		conn, _, _ := http.NewResponseController(w).Hijack()
+		fmt.Fprintf(conn, "\x1b[2J%s\r\n", strings.Repeat("x", 1000))
+		conn.Close()
+	})
+	ctx, cancel := context.WithCancel(t.Context())
+	mux.HandleFunc("/hung", func(_ http.ResponseWriter, r *http.Request) {
+		cancel()
+		<-r.Context().Done()
+	})
+	server := httptest.NewServer(mux)
+	defer server.Close()
+	addr := netip.MustParseAddrPort(server.Listener.Addr().String())
+	for path, want := range map[string]string{
+		"": "", "/status/200": "", "/status/204?a=b": "", "/status/302": "", "/status/399": "", "/endless": "",
+		"/status/400": "status 400", "/status/503": "status 503", "/hints": "status 502", "/other": "no HTTP response: ",
+	} {
+		err := Check{path: path}.attempt(t.Context(), addr)
+		wantReason(t, path, err, want)
+		if text := fmt.Sprint(err); len(text) > 2*quotedBytesMax || strings.Contains(text, "\x1b") {
+			t.Errorf("%s: the reason %q is not fit for a log", path, text)
+		}
+	}
+	wantReason(t, "a hung server", Check{path: "/hung"}.attempt(ctx, addr), "no HTTP response")
+	server.Close()
+	wantReason(t, "a closed port", Check{}.attempt(t.Context(), addr), addr.String()+": ")
+}

@@ -1,0 +1,300 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"serf/agent"
+	"serf/agent/agenttest"
+	"serf/sim/testutil"
+)
+
+// fixture is a cluster in which member 1 has the tag port_http=80 and a check for it.
+type fixture struct {
+	*agenttest.World
+	t        *testing.T
+	monitor  *Monitor
+	tagsFile string
+
+	mu       sync.Mutex
+	result   func(ctx context.Context) error
+	attempts []netip.AddrPort
+	seen     []string // the tags of member 1 that member 0 has seen since the last call of want
+}
+
+func pass(context.Context) error { return nil }
+func fail(context.Context) error { return errors.New("status 503") }
+
+func hang(ctx context.Context) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func withFixture(t *testing.T, first func(context.Context) error, test func(f *fixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fixture{t: t, result: first, tagsFile: filepath.Join(t.TempDir(), "tags.json")}
+		f.World = agenttest.Cluster(t, 1, f.configure)
+		go f.observe()
+		f.start()
+		test(f)
+	})
+}
+
+func (f *fixture) configure(i int, cfg *agent.Config) {
+	if i != 1 {
+		return
+	}
+	f.monitor = New(nil)
+	f.monitor.attempt = func(_ Check, ctx context.Context, addr netip.AddrPort) error {
+		f.mu.Lock()
+		f.attempts = append(f.attempts, addr)
+		result := f.result
+		f.mu.Unlock()
+		return result(ctx)
+	}
+	f.t.Cleanup(f.monitor.Close)
+	f.monitor.Set(mustParse(f.t, "http=tcp"), DefaultInterval)
+	cfg.Cluster.Tags, cfg.TagsFile, cfg.TagFilter = map[string]string{"port_http": "80"}, f.tagsFile, f.monitor
+}
+
+// start starts member 1, and returns between its first two attempts.
+func (f *fixture) start() {
+	a := f.Start(1)
+	f.monitor.Start(a)
+	f.Pass(DefaultInterval / 2)
+}
+
+func (f *fixture) observe() {
+	a, last := f.Agents[0], "none"
+	for view, err := a.View(), error(nil); err == nil; view, err = a.Changed(f.t.Context(), view) {
+		if len(view.Members) == 2 && text(view.Members[1].Tags) != last {
+			last = text(view.Members[1].Tags)
+			f.mu.Lock()
+			f.seen = append(f.seen, last)
+			f.mu.Unlock()
+		}
+	}
+}
+
+func text(tags map[string]string) string {
+	return strings.ReplaceAll(strings.Trim(strings.TrimPrefix(fmt.Sprint(tags), "map"), "[]"), ":", "=")
+}
+
+// attempt lets the time of one attempt pass for each result.
+func (f *fixture) attempt(results ...func(context.Context) error) {
+	for _, result := range results {
+		f.setResult(result)
+		f.Pass(DefaultInterval)
+	}
+}
+
+func (f *fixture) setResult(result func(context.Context) error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.result = result
+}
+
+// takeAttempts returns the addresses of the attempts since the last call.
+func (f *fixture) takeAttempts() (attempts []netip.AddrPort) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	attempts, f.attempts = f.attempts, nil
+	return attempts
+}
+
+// want checks the state of the check, and the tags that member 0 has seen since the last call.
+func (f *fixture) want(status string, seen ...string) {
+	f.t.Helper()
+	got := fmt.Sprint(f.monitor.Statuses())
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if got != "["+status+"]" || !slices.Equal(f.seen, seen) {
+		f.t.Fatalf("got %s and the tags %q, want [%s] and %q", got, f.seen, status, seen)
+	}
+	f.seen = nil
+}
+
+func (f *fixture) update(set map[string]string, remove ...string) error {
+	defer f.Pass(time.Second)
+	return f.Agents[1].UpdateTags(f.t.Context(), set, remove)
+}
+
+func TestOnlyResultsInARowChangeAService(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		f.want("up", "port_http=80")
+		f.attempt(fail, fail, pass, fail, fail)
+		f.want("up")
+		f.attempt(fail)
+		f.want("down: status 503", "down_http=80")
+		f.attempt(pass, fail, pass)
+		f.want("down: status 503")
+		f.attempt(pass)
+		f.want("up", "port_http=80")
+		if s := f.monitor.Statuses()[0]; s.Reason != "" || time.Since(s.PassedAt) >= DefaultInterval {
+			f.t.Errorf("got the reason %q and a pass %v ago", s.Reason, time.Since(s.PassedAt))
+		}
+		if _, err := os.Stat(f.tagsFile); err == nil {
+			f.t.Error("a result has written the tags file")
+		}
+	})
+}
+
+func TestPassedAtIsTheStartOfAnAttempt(t *testing.T) {
+	start := make(chan time.Time, 1)
+	slow := func(ctx context.Context) error {
+		start <- time.Now()
+		sleep(ctx, DefaultInterval/4)
+		return nil
+	}
+	withFixture(t, slow, func(f *fixture) {
+		if got, want := f.monitor.Statuses()[0].PassedAt, <-start; !got.Equal(want) {
+			f.t.Errorf("got %v, want %v", got, want)
+		}
+	})
+}
+
+func TestRestartDoesNotChangeTheTag(t *testing.T) {
+	withFixture(t, hang, func(f *fixture) {
+		f.want("down: no result after 2s", "down_http=80")
+		f.Crash(1)
+		f.monitor.Close()
+		f.start()
+		f.want("down: no result after 2s")
+	})
+}
+
+func TestTagsFileKeepsThePort(t *testing.T) {
+	withFixture(t, fail, func(f *fixture) {
+		testutil.Require(f.t, f.update(map[string]string{"role": "web"}))
+		f.want("down: status 503", "down_http=80", "down_http=80 role=web")
+		testutil.CheckFile(f.t, f.tagsFile, "{\n  \"port_http\": \"80\",\n  \"role\": \"web\"\n}")
+		if got := text(f.Agents[1].Tags()); got != "port_http=80 role=web" {
+			f.t.Errorf("Tags returns %s", got)
+		}
+		f.Crash(1)
+		f.monitor.Close()
+		testutil.WriteFile(f.t, f.tagsFile, `{"port_http": "80", "down_http": "81"}`)
+		f.setResult(pass)
+		f.start()
+		f.want("up", "port_http=80")
+	})
+}
+
+func TestDeletedTagPausesTheCheck(t *testing.T) {
+	const paused = "paused until the tag port_http is set"
+	withFixture(t, pass, func(f *fixture) {
+		f.want("up", "port_http=80")
+		for _, c := range []struct {
+			result       func(context.Context) error
+			status, tags string
+		}{{fail, "down: status 503", "down_http=81"}, {pass, "up", "port_http=81"}} {
+			testutil.Require(f.t, f.update(nil, "port_http"))
+			f.takeAttempts()
+			f.attempt(c.result, c.result)
+			f.want(paused, "")
+			if attempts := f.takeAttempts(); len(attempts) > 0 {
+				f.t.Fatalf("a paused check has tested %v", attempts)
+			}
+			testutil.Require(f.t, f.update(map[string]string{"port_http": "81"}))
+			f.want(c.status, c.tags)
+			if got := f.takeAttempts()[0]; got != netip.AddrPortFrom(f.Agents[1].LocalAddr().Addr(), 81) {
+				f.t.Errorf("the check has tested %v", got)
+			}
+		}
+	})
+}
+
+func TestRejectedTagsChangeNothing(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		err := f.update(map[string]string{"down_http": "80"})
+		if !errors.Is(err, agent.ErrReservedTag) || err.Error() != `the tag down_http is set by the check "http"` {
+			f.t.Errorf("got %v", err)
+		}
+		f.want("up", "port_http=80")
+		testutil.Require(f.t, f.update(map[string]string{"a": strings.Repeat("a", 500)}, "port_http"))
+		if err := f.update(map[string]string{"port_http": "80"}); !errors.Is(err, agent.ErrTagsTooLong) {
+			f.t.Errorf("a tag that does not fit after the first result: got %v", err)
+		}
+		if s := f.monitor.Statuses()[0]; !s.Paused {
+			f.t.Errorf("the check is %v", s)
+		}
+	})
+}
+
+func TestLongestTagsCanGoDown(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		tags := map[string]string{"a": strings.Repeat("a", 512)}
+		for f.Agents[1].UpdateTags(f.t.Context(), tags, nil) != nil {
+			tags["a"] = tags["a"][1:]
+		}
+		f.attempt(fail, fail, fail, fail)
+		if tags["down_http"] = "80"; !maps.Equal(f.Agents[0].Members()[1].Tags, tags) {
+			f.t.Errorf("got %v", f.Agents[0].Members()[1].Tags)
+		}
+	})
+}
+
+func TestSetKeepsWhatHasNotChanged(t *testing.T) {
+	withFixture(t, fail, func(f *fixture) {
+		set := func(result func(context.Context) error, interval time.Duration, texts ...string) {
+			f.setResult(result)
+			f.monitor.Set(mustParse(f.t, texts...), interval)
+			f.Pass(time.Second / 2)
+		}
+		set(pass, time.Hour, "http=tcp")
+		f.want("down: status 503", "down_http=80")
+		set(pass, time.Hour, "http=/healthz")
+		f.want("up", "port_http=80")
+		set(fail, time.Hour, "http=/other")
+		f.want("down: status 503", "down_http=80")
+		set(fail, time.Hour)
+		f.want("", "port_http=80")
+		set(hang, time.Second, "http=tcp")
+		f.want(noResult)
+		f.Pass(time.Second)
+		f.want("down: no result after 1s", "down_http=80")
+	})
+}
+
+func TestProgramThatCannotBeKilledRunsOnce(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		f.takeAttempts()
+		released := make(chan error)
+		f.setResult(func(context.Context) error { return <-released })
+		f.Pass(time.Minute)
+		f.want("down: no result after 2s", "port_http=80", "down_http=80")
+		if n := len(f.takeAttempts()); n != 1 {
+			f.t.Errorf("%d attempts have started", n)
+		}
+		f.setResult(pass)
+		close(released)
+		f.attempt(pass, pass)
+		f.want("up", "port_http=80")
+	})
+}
+
+func TestMonitorWithoutChecksHasNoGoroutine(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		runs := func() bool {
+			stacks := make([]byte, 1<<20)
+			return strings.Contains(string(stacks[:runtime.Stack(stacks, true)]), "check.(*Monitor)")
+		}
+		before := runs()
+		f.monitor.Set(nil, DefaultInterval)
+		if synctest.Wait(); !before || runs() {
+			f.t.Errorf("goroutines with a check: %v; without: %v", before, runs())
+		}
+	})
+}

@@ -1,0 +1,142 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"time"
+)
+
+// The number of results in a row that change the state of a service.
+const failuresToDown, passesToUp = 3, 2
+
+// Status is the state of a check.
+type Status struct {
+	// Name is the name of the service.
+	Name string
+	// Up reports that the service counts as working. It is false while the check is paused, and
+	// until its first result.
+	Up bool
+	// Paused reports that the check does not run, because the tag port_NAME has no port.
+	Paused bool
+	// Reason is why the service is not up, or why the last attempt has failed although it is.
+	// Otherwise it is empty.
+	Reason string
+	// PassedAt is the start of the last attempt that passed, or the zero time.
+	PassedAt time.Time
+}
+
+// noResult is the reason of a check whose first attempt has not ended.
+const noResult = "no result yet"
+
+// IsDown reports whether the check has found the service down. A paused check, or one without a
+// result, is neither up nor down.
+func (s Status) IsDown() bool { return !s.Up && !s.Paused && s.Reason != noResult }
+
+// String returns "up", or the state with its reason, such as "down: status 503".
+func (s Status) String() string {
+	switch {
+	case s.Up:
+		return "up"
+	case s.IsDown():
+		return "down: " + s.Reason
+	}
+	return s.Reason
+}
+
+// service is a check with its state. Monitor.mu guards all fields except busy.
+type service struct {
+	check  Check
+	port   uint16 // 0: paused
+	status Status
+	// prefix is that of the announced tag. It is empty from the end of a pause to the first result,
+	// so that a service that returns is announced once, and only if it was tested.
+	prefix  string
+	settled bool // there was a result since the check or its port has changed
+	against int  // results in a row that contradict status.Up
+
+	stop context.CancelFunc // ends the attempts; nil if there are none
+	busy chan struct{}      // holds a value during an attempt
+}
+
+// newService returns a service that stays announced until its first result.
+func newService(c Check) *service {
+	return &service{check: c, prefix: upPrefix, status: Status{Name: c.name, Reason: noResult}, busy: make(chan struct{}, 1)}
+}
+
+// halt ends the attempts.
+func (s *service) halt() {
+	if s.stop != nil {
+		s.stop()
+		s.stop = nil
+	}
+}
+
+// reset makes the next result count immediately. The announced tag stays until then.
+func (s *service) reset() {
+	s.halt()
+	s.settled, s.against = false, 0
+	s.status = Status{Name: s.check.name, Reason: noResult}
+}
+
+// follow takes the port from tags. It reports whether this has paused the check.
+func (s *service) follow(tags map[string]string) (paused bool) {
+	wasPaused := s.status.Paused
+	if port := s.check.port(tags); port != s.port {
+		s.port = port
+		s.reset()
+	}
+	if s.port == 0 {
+		s.prefix, s.status.Paused, s.status.Reason = "", true, "paused "+s.check.pauseReason(tags)
+	}
+	return s.status.Paused && !wasPaused
+}
+
+// record applies the result of an attempt that began at start. It reports whether the service has
+// gone up or down.
+func (s *service) record(start time.Time, failure error) (changed bool) {
+	passed, needed, prefix := failure == nil, passesToUp, upPrefix
+	if passed {
+		s.status.PassedAt = start
+	} else {
+		s.status.Reason, needed, prefix = failure.Error(), failuresToDown, downPrefix
+	}
+	if s.against++; passed == s.status.Up {
+		s.against = 0
+	}
+	if changed = !s.settled || s.against >= needed; changed {
+		s.status.Up, s.prefix, s.settled, s.against = passed, prefix, true, 0
+	}
+	if passed && s.status.Up {
+		s.status.Reason = ""
+	}
+	return changed
+}
+
+// attemptFunc is the type of Check.attempt.
+type attemptFunc func(Check, context.Context, netip.AddrPort) error
+
+// within returns the result of attempt, or an error after the timeout. It does not wait for a
+// program that cannot be killed, as on a hung file system, and starts no attempt until that has
+// exited.
+func (s *service) within(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	result := make(chan error, 1)
+	select {
+	case s.busy <- struct{}{}:
+		go func() {
+			result <- attempt(ctx)
+			<-s.busy
+		}()
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-result:
+		if deadline, _ := ctx.Deadline(); err == nil || time.Now().Before(deadline) {
+			return err
+		}
+	case <-ctx.Done():
+	}
+	return fmt.Errorf("no result after %v", timeout)
+}

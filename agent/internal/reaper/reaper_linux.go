@@ -1,0 +1,88 @@
+package reaper
+
+import (
+	"os"
+	"os/exec"
+	"os/signal"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+var (
+	// starting is held for reading during Start and for writing during sweep, which therefore knows
+	// every command.
+	starting sync.RWMutex
+	known    sync.Map     // the process IDs of commands between Start and Waited
+	users    atomic.Int32 // calls of On without off
+)
+
+// On reaps orphans until off is called.
+func On() (off func()) {
+	users.Add(1)
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, syscall.SIGCHLD)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for range signals {
+			sweep()
+		}
+	})
+	return sync.OnceFunc(func() {
+		signal.Stop(signals)
+		close(signals)
+		wg.Wait()
+		users.Add(-1)
+	})
+}
+
+// Start starts cmd, and leaves its exit status to cmd.Wait.
+func Start(cmd *exec.Cmd) error {
+	starting.RLock()
+	defer starting.RUnlock()
+	err := cmd.Start()
+	if err == nil {
+		known.Store(cmd.Process.Pid, cmd)
+	}
+	return err
+}
+
+// Waited must be called after cmd.Wait.
+func Waited(cmd *exec.Cmd) {
+	known.CompareAndDelete(cmd.Process.Pid, cmd)
+	if users.Load() > 0 {
+		sweep() // the command may have hidden further zombies
+	}
+}
+
+// sweep reaps until no zombie is left or the next one is a command of Start.
+func sweep() {
+	starting.Lock()
+	defer starting.Unlock()
+	for {
+		pid := zombie()
+		if _, isKnown := known.Load(pid); pid == 0 || isKnown {
+			return
+		}
+		_, _ = syscall.Wait4(pid, nil, syscall.WNOHANG, nil)
+	}
+}
+
+// zombie returns the process ID of a child that has ended and has not been waited for; 0: none.
+func zombie() int {
+	var info unix.Siginfo
+	if err := unix.Waitid(unix.P_ALL, 0, &info, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil); err != nil {
+		return 0
+	}
+	// The process ID is the first field of the union after three numbers. The union is aligned like
+	// a pointer.
+	const (
+		numbers = 3 * unsafe.Sizeof(info.Signo)
+		pointer = unsafe.Sizeof(uintptr(0))
+		offset  = (numbers + pointer - 1) / pointer * pointer
+	)
+	return int(*(*int32)(unsafe.Add(unsafe.Pointer(&info), offset)))
+}

@@ -1,0 +1,35 @@
+package agentcmd
+
+import (
+	"serf/agent/check"
+	"serf/agent/httpapi"
+)
+
+// setChecks applies the service checks of the configuration, which has been checked.
+func (a *agentProcess) setChecks() {
+	checks, _ := check.Parse(a.config.Checks)
+	a.checks.Set(checks, a.config.CheckInterval)
+}
+
+// addCheckStats adds the group "checks" if there are any.
+func (a *agentProcess) addCheckStats(groups map[string]map[string]string) {
+	states := make(map[string]string)
+	for _, s := range a.checks.Statuses() {
+		states[s.Name] = s.String()
+	}
+	if len(states) > 0 {
+		groups["checks"] = states
+	}
+}
+
+// collectCheckMetrics omits paused checks, so that a drained service causes no alert.
+func (a *agentProcess) collectCheckMetrics(e *httpapi.Exposition) {
+	e.Gauge("serf_check_up", "Whether the service of a check is up. Absent while the check is paused.")
+	for _, s := range a.checks.Statuses() {
+		if s.Up {
+			e.Sample(1, "check", s.Name)
+		} else if s.IsDown() {
+			e.Sample(0, "check", s.Name)
+		}
+	}
+}
