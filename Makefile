@@ -51,46 +51,20 @@ bin/%/serf: always
 demo: build ## run five agents on loopback until Ctrl-C
 	@$(GO) build -tags $(TAGS) -o bin/demo ./cmd/serf/demo && exec ./bin/demo bin/serf
 
-# DESTDIR is put before every path, so that the same rules fill a package. An existing bin/serf is installed as it is,
-# because root often has no go command.
-PREFIX     ?= /usr
-SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX)),/etc,$(PREFIX)/etc)
-BIN         = $(DESTDIR)$(PREFIX)/bin
-LIB         = $(DESTDIR)$(PREFIX)/lib
-SHARE       = $(DESTDIR)$(PREFIX)/share
-ETC         = $(DESTDIR)$(SYSCONFDIR)/serf
-# Zsh reads site-functions. Debian's zsh also reads vendor-completions, but only below /usr, for packages.
-ZSH_DIR     = $(SHARE)/zsh/site-functions
+# install.sh explains the variables. An existing bin/serf is installed as it is, because root often has no go command.
+PREFIX  ?= /usr
+INSTALL_ENV = PREFIX='$(PREFIX)' SYSCONFDIR='$(SYSCONFDIR)' DESTDIR='$(DESTDIR)' ZSH_DIR='$(ZSH_DIR)'
 
-install: bin/serf ## install bin/serf with its unit, manual and completions (PREFIX=/usr, DESTDIR=)
-	install -D -m 0755 $(PROGRAM) $(BIN)/serf
-	install -d $(LIB)/systemd/system $(SHARE)/man/man1 $(SHARE)/man/man7 $(SHARE)/bash-completion/completions \
-	  $(ZSH_DIR) $(SHARE)/fish/vendor_completions.d
-	sed 's,/usr/\(bin/serf\|lib/serf\|share/doc\),$(PREFIX)/\1,g; s,/etc/serf,$(SYSCONFDIR)/serf,g' \
-	  $(DIST)/serf.service >$(LIB)/systemd/system/serf.service
-	install -D -m 0644 $(DIST)/defaults.json $(LIB)/serf/defaults.json
-	install -D -m 0644 $(DIST)/serf.json.example $(ETC)/serf.json.example
-	bin/serf man $(SHARE)/man/man1
-	install -m 0644 $(DIST)/serf-handlers.7 $(SHARE)/man/man7
-	bin/serf completion bash >$(SHARE)/bash-completion/completions/serf
-	bin/serf completion zsh >$(ZSH_DIR)/_serf
-	bin/serf completion fish >$(SHARE)/fish/vendor_completions.d/serf.fish
-	install -D -m 0644 LICENSE $(SHARE)/doc/serf/copyright
-	install -D -m 0644 $(DIST)/hardening.conf $(SHARE)/doc/serf/examples/hardening.conf
-	install -m 0644 $(DIST)/serf.rules.yml $(DIST)/serf.dashboard.json $(wildcard docs/examples/*) $(SHARE)/doc/serf/examples
-	install -m 0644 docs/*.md $(SHARE)/doc/serf
+install: bin/serf ## install bin/serf with its unit, user, manual and completions (PREFIX=/usr, DESTDIR=)
+	@tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && $(DIST)/stage $(PROGRAM) "$$tree" && $(INSTALL_ENV) sh "$$tree/install.sh"
 
 uninstall: ## remove what "make install" installed, with the same PREFIX; your configuration stays
-	rm -f $(BIN)/serf $(LIB)/systemd/system/serf.service $(ETC)/serf.json.example \
-	  $(SHARE)/man/man1/serf.1 $(SHARE)/man/man1/serf-*.1 $(SHARE)/man/man7/serf-handlers.7 \
-	  $(SHARE)/bash-completion/completions/serf $(ZSH_DIR)/_serf $(SHARE)/fish/vendor_completions.d/serf.fish
-	rm -rf $(LIB)/serf $(SHARE)/doc/serf
-	if [ -d $(ETC) ]; then rmdir --ignore-fail-on-non-empty $(ETC); fi
+	$(INSTALL_ENV) $(DIST)/install.sh uninstall
 
 bin/serf:
 	@$(MAKE) --no-print-directory build
 
-# ARCH=arm64 or ARCH=amd64 builds the package for other hosts.
+# ARCH=arm64 or ARCH=amd64 builds the package for other hosts. Debian's zsh reads vendor-completions for packages.
 ARCH :=
 deb: build $(ARCH:%=bin/linux_%/serf) ## build a Debian package, bin/serf_*.deb (ARCH=arm64)
 	rm -rf bin/deb bin/serf_*$(ARCH:%=_%).deb
