@@ -5,19 +5,61 @@ package dist
 import (
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
-// The installed program needs neither root nor the checkout.
-func TestMakeInstallWorksInAHomeDirectory(t *testing.T) {
-	t.Parallel()
-	h := newHost(t)
+// packCheckout returns a tar file with the part of the source that "make install" needs.
+func packCheckout(t *testing.T) string {
+	t.Helper()
 	checkout := filepath.Join(t.TempDir(), "checkout.tar")
 	if out, err := exec.Command("tar", "-C", "../../..", "-cf", checkout,
 		"Makefile", "LICENSE", "docs", "cmd/serf/dist", "bin/serf").CombinedOutput(); err != nil {
 		t.Fatalf("packing the checkout: %v\n%s", err, out)
 	}
-	h.run(`cat >/opt/serf/checkout.tar; dpkg --purge serf; useradd alice; install -d -o alice /home/alice`, checkout)
+	return checkout
+}
+
+// TestManualStartsClusterAfterEachInstallation follows install.md on hosts that never had serf.
+func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
+	const page = "../../../docs/install.md"
+	steps := testutil.ManualExample(t, page, "(umask 077; serf keygen") + testutil.ManualExample(t, page, "sudo install")
+	steps = strings.NewReplacer("sudo ", "", "sudoedit", `sed -i 's/"retry_join": \[/&"10.0.0.1:7947"/'`).Replace(steps)
+	for _, tt := range []struct{ name, prefix, install string }{
+		{"package", "/usr", install},
+		{"archive", "/usr/local", "cmd/serf/dist/stage bin/serf archive; archive/install.sh"},
+		{"source", "/usr/local", "make install PREFIX=/usr/local"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			h := newHost(t)
+			h.run("dpkg --purge serf; userdel _serf || ! id _serf; rm -rf /etc/serf /var/lib/serf")
+			h.run("mkdir /root/checkout; cd /root/checkout; tar -x; "+tt.install+"; rm -r /root/checkout", packCheckout(t))
+			h.wants(h.run("stat -c '%n %U:%G %a' /etc/serf /var/lib/serf"),
+				"/etc/serf root:_serf 750", "/var/lib/serf _serf:_serf 750")
+
+			const path = "PATH=/usr/local/bin:$PATH; cd /root; "
+			h.run(path + steps)
+			h.run(path + `systemd-run --quiet --unit=other "$(command -v serf)" agent -node=other -bind=10.0.0.1:7947 \
+				-rpc-addr=127.0.0.2 -encrypt-file=/etc/serf/gossip.key`)
+			h.waitFor(path + "serf members -status=alive | grep other")
+
+			// The unit and the manual name only installed files that exist.
+			h.run(strings.ReplaceAll(`
+				grep -ohE '/usr(/local)?/(lib|share/doc)/serf/[a-z./-]*[a-z]' PREFIX/share/doc/serf/*.md \
+					PREFIX/lib/systemd/system/serf.service >/root/named
+				xargs ls </root/named`, "PREFIX", tt.prefix))
+		})
+	}
+}
+
+// The installed program needs neither root nor the checkout.
+func TestMakeInstallWorksInAHomeDirectory(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	h.run(`cat >/opt/serf/checkout.tar; dpkg --purge serf; useradd alice; install -d -o alice /home/alice`, packCheckout(t))
 	const as = "cd /home/alice; export HOME=/home/alice; PATH=$HOME/.local/bin:$PATH; setpriv --reuid=alice --regid=alice --init-groups "
 	const unpack = "mkdir src; tar -C src -xf /opt/serf/checkout.tar"
 

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"runtime"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // TestArchiveRunsForNewUser follows the README of the archive, in a network of its own.
@@ -31,9 +33,20 @@ func TestArchiveRunsForNewUser(t *testing.T) {
 			grep -q "Apache License" LICENSE && grep -q "urfave/cli" LICENSE
 			bash -ec ". completions/serf.bash"
 			test "$(wc -l <start)" = 2
+			PREFIX=$HOME/.local ./install.sh
+			"$HOME/.local/bin/serf" members | grep -q "^two .*alive"
 		'`
 	cmd := exec.Command("sh", "-ec", `exec unshare --net --pid --fork --kill-child sh -ec "$0" <"$1"`, script, archive)
 	cmd.Dir = home
 	cmd.Env = []string{"HOME=" + home, "PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
 	run(t, cmd)
+
+	pages, _ := filepath.Glob(home + "/serf_*/docs/*.md") // the patterns are valid
+	readme, _ := filepath.Glob(home + "/serf_*/README.md")
+	if len(pages) == 0 || len(readme) != 1 {
+		t.Fatalf("got the pages %v and %v, want a README and a manual", readme, pages)
+	}
+	for _, page := range append(pages, readme...) {
+		testutil.CheckLinks(t, page)
+	}
 }

@@ -282,7 +282,6 @@ func TestAgentsOfManualStartWithoutWarnings(t *testing.T) {
 			lines = append(lines, fmt.Sprintf("serf agent -config-file=%d.json", i))
 		}
 	}
-	testutil.WriteFile(t, dir+"/tokens", regexp.MustCompile("# role [^`]*").FindString(manual))
 	if len(lines) < 10 {
 		t.Fatalf("%d lines found, want at least 10: this test expects another format of the page", len(lines))
 	}

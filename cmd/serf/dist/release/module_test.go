@@ -96,6 +96,40 @@ func TestModuleIsFoundOnItsHost(t *testing.T) {
 	}
 }
 
+// TestReadmeWorksWithGitURL runs the commands of the README. Git finds the repository on this host.
+func TestReadmeWorksWithGitURL(t *testing.T) {
+	checkout, err := filepath.Abs(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, readme := t.TempDir(), root+"/README.md"
+	downloaded := strings.TrimSpace(run(t, exec.Command("go", "env", "GOMODCACHE"))) + "/cache/download"
+	shell := func(script string) {
+		t.Helper()
+		cmd := exec.Command("sh", "-ec", script, checkout)
+		cmd.Dir = dir
+		cmd.Env = append(os.Environ(), "GOPROXY=file://"+downloaded, "GOSUMDB=off", "GOMODCACHE="+dir+"/cache",
+			"GOFLAGS=-trimpath -modcacherw", "GIT_CONFIG_COUNT=1",
+			"GIT_CONFIG_KEY_0=url.file://"+dir+"/.insteadOf", "GIT_CONFIG_VALUE_0=https://git.example.com/")
+		run(t, cmd)
+	}
+	shell(`git init -q --bare -b main serf.git; git -C serf.git fetch -q --update-shallow "$0" HEAD:main`)
+
+	shell(strings.NewReplacer("make demo", "", "make test", "", "sudo ", "DESTDIR="+dir+" ").
+		Replace(testutil.ManualExample(t, readme, "git clone")))
+	run(t, exec.Command("unshare", "--net", "--pid", "--fork", "--kill-child", "timeout", "60", "sh", "-ec", `
+		ip link set lo up
+		"$0" agent -node=one -bind=127.0.0.1 &
+		"$0" agent -node=two -bind=127.0.0.2 -rpc-addr=127.0.0.2 -retry-join=127.0.0.1 &
+		until "$0" members | grep "^two .*alive"; do sleep 0.1; done`, dir+"/usr/local/bin/serf"))
+
+	_, program, _ := strings.Cut(readExample(t, readme), "```go\n")
+	program, _, _ = strings.Cut(program, "```")
+	testutil.WriteFile(t, dir+"/main.go", program)
+	shell("mkdir project; cd project; mv ../main.go .; go mod init example.org/project\n" +
+		testutil.ManualExample(t, readme, "export GOPRIVATE") + "go build")
+}
+
 func checkVersion(t *testing.T, output string) {
 	t.Helper()
 	if !strings.HasPrefix(output, "Serf v1.2.3\n") {
