@@ -83,7 +83,7 @@ func (a *Agent) respond(conn net.Conn, label string, in *inboundStream) {
 	from := transport.RemoteAddr(conn)
 	reply := make(chan response, 1)
 	x := swim.Accepted(a.streams.accepted.Add(1))
-	sharesState := in.state != nil && membership.HasApplicationState(in.state)
+	wantsState := membership.StateRequest(in.state)
 	if !a.report(exchangeResult{exchange: x, from: from, state: in.state, body: in.message, reply: reply}) {
 		return
 	}
@@ -99,9 +99,7 @@ func (a *Agent) respond(conn net.Conn, label string, in *inboundStream) {
 		r.body = a.application.reply(ctx, r.message)
 		cancel()
 	}
-	if sharesState {
-		r.state = a.application.respond(a.name, r.state)
-	}
+	r.state = a.state.respond(a.ctx, r.state, wantsState)
 	_ = conn.SetDeadline(time.Now().Add(a.streams.timeout))
 	if err := a.send(conn, label, encode(r.state, r.body), false); err != nil && a.ctx.Err() == nil {
 		a.stats.errors.streamsFailed.Add(1)

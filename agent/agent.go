@@ -42,6 +42,7 @@ type Agent struct {
 	recovered int            // members in the snapshot at the start
 
 	application *application
+	state       *sharedState // nil without Config.State
 	incidents   incidents
 	failures    failures
 
@@ -158,6 +159,7 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 	if err := a.openSnapshot(&cfg); err != nil {
 		return nil, nil, err
 	}
+	a.state = newSharedState(&cfg, a.application)
 	a.rater.open(&cfg)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keys.open(&cfg)

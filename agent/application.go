@@ -18,10 +18,8 @@ import (
 	"serf/swim"
 )
 
-// Limits of messages and state in bytes.
+// Limits of messages in bytes.
 const (
-	// StateBytesMax is the maximum length of the state that [State].Local returns: 8 MiB.
-	StateBytesMax = membership.ApplicationStateMax
 	// MessageBytesMax is the maximum length of a message for [Agent.Send]: 1 MiB.
 	MessageBytesMax = eventbus.MessageBytesMax
 	// BroadcastBytesMax is the maximum length of a message for [Agent.Broadcast]: 1 KiB.
@@ -37,39 +35,9 @@ const (
 	// directMax is the maximum number of messages from Send that wait for the application. Each
 	// occupies a stream, and push/pulls need streams, too.
 	directMax = 32
-	// localTimeout is how long a push/pull waits for the local state. Without it, the push/pull
-	// still synchronizes the members.
-	localTimeout = time.Second
-	// stateInterval is the minimum time between push/pulls with the state that this agent starts,
-	// except for joins. A new member repeats push/pulls within seconds to find all members, and
-	// encoding and merging a large state each time would be slow.
-	stateInterval = 10 * time.Second
 	// closeTimeout is how long Shutdown waits for a running call.
 	closeTimeout = 3 * time.Second
 )
-
-// State is state that the application shares with its instances on other members. Members exchange
-// it when one joins the other, and regularly with a random member: every 30 s with [Default]. This
-// also merges the states of both sides after a partition. Changes that must arrive earlier can be
-// sent with [Agent.Broadcast] in addition. If a new member joins only members without a State, it
-// searches for one with a State, which takes some seconds.
-//
-// Merging must give the same result in any order and however often it is repeated, for example by
-// keeping the latest version of each entry.
-//
-// The agent calls these methods and [Config.OnMessage] one at a time, in a separate goroutine, and
-// possibly before [Start] returns. While one of them is running, members still detect failures and
-// exchange their member lists, but not the state. A panic is logged and reported to
-// [Config.OnStateError].
-type State interface {
-	// Local returns the encoded local state, at most [StateBytesMax] bytes, within a second. The
-	// slice must not be modified later. join reports whether one of the two members joins the
-	// other.
-	Local(join bool) []byte
-	// Merge adds the state of another member to the local state. from is the name of that member.
-	// Merge may keep and modify the slice.
-	Merge(from string, state []byte, join bool)
-}
 
 // Message is a message of another member's application. The receiver may keep and modify it.
 type Message struct {
@@ -126,7 +94,6 @@ func (a *Agent) Broadcast(ctx context.Context, payload []byte) error {
 // application calls the functions that the embedding program has configured, one at a time. The
 // goroutine that calls them runs only while there are calls.
 type application struct {
-	state        State
 	onMessage    func(Message)
 	onStateError func(error)
 	log          *journal.Journal
@@ -137,7 +104,7 @@ type application struct {
 	mu     sync.Mutex
 	queue  []call
 	bytes  int           // of all calls in queue
-	sent   time.Time     // start of the last push/pull with the state
+	since  time.Time     // start of the running call, or zero
 	idle   chan struct{} // closed when the goroutine ends; nil if there is none
 	closed bool
 }
@@ -153,7 +120,7 @@ type call struct {
 
 func newApplication(cfg *Config) *application {
 	return &application{
-		state: cfg.State, onMessage: cfg.OnMessage, onStateError: cfg.OnStateError, log: cfg.Log,
+		onMessage: cfg.OnMessage, onStateError: cfg.OnStateError, log: cfg.Log,
 		direct: make(chan struct{}, directMax),
 	}
 }
@@ -167,9 +134,23 @@ func (p *application) add(ctx context.Context, name string, bytes int, do func()
 	if p.closed || len(p.queue) >= callsMax || p.bytes+bytes > callBytesMax {
 		return nil
 	}
-	c := call{ctx: ctx, name: name, bytes: bytes, do: do, done: make(chan error, 1)}
+	return p.push(call{ctx: ctx, name: name, bytes: bytes, do: do})
+}
+
+// addBeyondLimits queues a call even if too many are waiting. The caller must limit such calls.
+func (p *application) addBeyondLimits(do func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.closed {
+		p.push(call{ctx: context.Background(), name: "the application", do: do})
+	}
+}
+
+// push queues c and returns its field done. The caller holds p.mu.
+func (p *application) push(c call) <-chan error {
+	c.done = make(chan error, 1)
 	p.queue = append(p.queue, c)
-	p.bytes += bytes
+	p.bytes += c.bytes
 	if p.idle == nil {
 		p.idle = make(chan struct{})
 		go p.run(p.idle)
@@ -183,7 +164,7 @@ func (p *application) run(idle chan struct{}) {
 	for {
 		p.mu.Lock()
 		if len(p.queue) == 0 {
-			p.queue, p.idle = nil, nil
+			p.queue, p.idle, p.since = nil, nil, time.Time{}
 			p.mu.Unlock()
 			return
 		}
@@ -191,75 +172,47 @@ func (p *application) run(idle chan struct{}) {
 		p.queue[0] = call{}
 		p.queue = p.queue[1:]
 		p.bytes -= c.bytes
+		p.since = time.Now()
 		p.mu.Unlock()
 		c.done <- p.call(c)
 	}
 }
 
 // call runs c. It returns an error if ctx has ended or the application panics.
-func (p *application) call(c call) (err error) {
+func (p *application) call(c call) error {
 	if c.ctx.Err() != nil {
 		return c.ctx.Err()
 	}
+	return p.protect(c.name, c.do)
+}
+
+// protect calls do, which is called name in the log. It returns an error if do panics.
+func (p *application) protect(name string, do func()) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			err = fmt.Errorf("agent: panic in %s: %v", c.name, cause)
+			err = fmt.Errorf("agent: panic in %s: %v", name, cause)
 			p.log.Printf(journal.Err, "agent", "%v\n%s", err, debug.Stack())
 			p.stateError(err)
 		}
 	}()
-	c.do()
+	do()
 	return nil
+}
+
+// busyFor returns how long the running call has taken so far, or 0 if there is none.
+func (p *application) busyFor() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.since.IsZero() {
+		return 0
+	}
+	return time.Since(p.since)
 }
 
 // stateError reports err to the application, in the goroutine of its calls.
 func (p *application) stateError(err error) {
 	if p.onStateError != nil {
 		p.onStateError(err)
-	}
-}
-
-// local returns the local state for a push/pull, or nil if there is none. It does not wait longer
-// than localTimeout.
-func (p *application) local(join bool) []byte {
-	ctx, cancel := context.WithTimeout(context.Background(), localTimeout)
-	defer cancel()
-	state := make(chan []byte, 1)
-	done := p.add(ctx, "State.Local", 0, func() {
-		s := p.state.Local(join)
-		if len(s) > StateBytesMax {
-			err := fmt.Errorf("%w (%d > %d bytes)", ErrStateTooLarge, len(s), StateBytesMax)
-			p.log.PrintfLimited("state too large", journal.Err, "agent", "%v", err)
-			p.stateError(err)
-			s = nil
-		}
-		state <- s
-	})
-	if done == nil {
-		return nil
-	}
-	select {
-	case s := <-state:
-		return s
-	case err := <-done:
-		if err == nil {
-			return <-state
-		}
-	case <-ctx.Done():
-		p.log.PrintfLimited("state timeout", journal.Warn, "agent",
-			"push/pull without the state of the application, which has been busy for %v", localTimeout)
-	}
-	return nil
-}
-
-// merge passes the state of another member to the application.
-func (p *application) merge(s *membership.ApplicationState) {
-	if p.state == nil {
-		return
-	}
-	do := func() { p.state.Merge(s.From, s.State, s.Join) }
-	if p.add(context.Background(), "State.Merge", len(s.State), do) == nil {
-		p.statesDropped.Add(1) // a later push/pull has it, too
 	}
 }
 
@@ -307,18 +260,6 @@ func (p *application) reply(ctx context.Context, m *membership.ApplicationMessag
 	return swim.AppendErrorMessage(nil, busyText)
 }
 
-// flush waits until the application has processed everything that it has received so far.
-func (p *application) flush(ctx context.Context) {
-	done := p.add(ctx, "", 0, func() {})
-	if done == nil {
-		return
-	}
-	select {
-	case <-done:
-	case <-ctx.Done():
-	}
-}
-
 // close drops all calls that have not started, and waits for the running one.
 func (p *application) close() {
 	p.mu.Lock()
@@ -339,33 +280,6 @@ func (p *application) close() {
 	case <-timeout.C:
 		p.log.Printf(journal.Warn, "agent", "shutdown: the application has been busy for %v", closeTimeout)
 	}
-}
-
-// request adds the state of the application to the request of a push/pull, unless it was exchanged
-// shortly before. s is nil for other requests.
-func (p *application) request(name string, s *swim.State) *swim.State {
-	if s == nil || p.state == nil || !p.isDue(s.Join) {
-		return s
-	}
-	return membership.WithApplicationState(s, name, p.local(s.Join))
-}
-
-func (p *application) isDue(join bool) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !join && !p.sent.IsZero() && time.Since(p.sent) < stateInterval {
-		return false
-	}
-	p.sent = time.Now()
-	return true
-}
-
-// respond adds the state of the application to the response s.
-func (p *application) respond(name string, s *swim.State) *swim.State {
-	if s == nil || p.state == nil {
-		return s
-	}
-	return membership.WithApplicationState(s, name, p.local(s.Join))
 }
 
 // onMessage passes a message to the application. A message over a stream is passed on by the

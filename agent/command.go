@@ -29,8 +29,9 @@ type command struct {
 
 // result is the result of a command.
 type result struct {
-	done membership.Done // only of commands with begin
-	err  error
+	done   membership.Done // only of commands with begin
+	err    error
+	merges []pendingMerge // of the states that a join has brought
 }
 
 // pendingResult is a result that is sent after the next View is published.
@@ -42,12 +43,17 @@ type pendingResult struct {
 // do executes c in the event loop and waits for the result. It returns ErrBusy if too many commands
 // are in progress, ErrClosed if the agent stops, or the error of ctx or c.
 func (a *Agent) do(ctx context.Context, c command) (membership.Done, error) {
+	r := a.execute(ctx, c)
+	return r.done, r.err
+}
+
+// execute is like do, and returns the whole result.
+func (a *Agent) execute(ctx context.Context, c command) result {
 	reply, err := a.submit(ctx, c)
 	if err != nil {
-		return membership.Done{}, err
+		return result{err: err}
 	}
-	r := a.await(ctx, reply)
-	return r.done, r.err
+	return a.await(ctx, reply)
 }
 
 // ask executes f in the event loop and returns its result. It returns the same errors as do.
@@ -140,7 +146,8 @@ func (l *loop) onDone(done membership.Done) {
 		return
 	}
 	delete(l.started, done.Token)
-	l.reply(reply, result{err: done.Err, done: done})
+	l.reply(reply, result{err: done.Err, done: done, merges: l.merges[done.Token]})
+	delete(l.merges, done.Token)
 }
 
 // reply sends r after the next View is published, so that the caller sees the effect of its

@@ -25,6 +25,9 @@ var (
 	// ErrStateTooLarge is reported to [Config.OnStateError] if the state is longer than
 	// [StateBytesMax].
 	ErrStateTooLarge = errors.New("agent: application state too large")
+	// ErrNoState is returned by [Agent.Join] if the [State] of the cluster could not be received or
+	// merged. The text has the reason.
+	ErrNoState = errors.New("state of the application is missing")
 	// ErrNoReceiver is returned by [Agent.Send] if the member has no [Config.OnMessage], like all
 	// members that run HashiCorp Serf.
 	ErrNoReceiver = errors.New("agent: member does not receive messages")

@@ -146,8 +146,10 @@ func (l *loop) onDial(e *swim.Effect) {
 // dial connects, sends the request and reads the response.
 func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
 	result := exchangeResult{exchange: d.exchange, from: d.to}
-	state := a.application.request(a.name, d.state)
+	planned := time.Now()
+	state := a.state.request(ctx, d.state, a.View(), d.to)
 	start := time.Now()
+	d.deadline = d.deadline.Add(start.Sub(planned)) // the peer needs all of it for its own state
 	dialCtx, cancel := context.WithDeadline(ctx, d.deadline)
 	defer cancel()
 	conn, err := a.transport.Dial(dialCtx, d.to)

@@ -41,9 +41,13 @@ func newJoins(cfg *Config, port uint16) joins {
 
 // Join contacts the members at addrs and merges their state. It returns the number of addresses
 // that were joined, and a [*JoinError] if there were none. If replay is false, user events sent
-// before the join are not delivered. When Join returns, [Config.State] has merged the states of
-// these members. It contacts several addresses concurrently, and waits up to 10 s for each. Lookups
-// may take as long as the resolver needs, unless another address responds.
+// before the join are not delivered. It contacts several addresses concurrently, and waits up to
+// 10 s for each. Lookups may take as long as the resolver needs, unless another address responds.
+//
+// When Join succeeds, [Config.State] has merged the states of these members. If none of them has a
+// State, Join asks about 40 other members for theirs, for up to 10 s; further ones are asked in the
+// background. The error matches [ErrNoState] if there are states, but none could be received and
+// merged. The agent is then a member nevertheless, and Join can be called again.
 //
 // Each address has the form "[name/]host[:port]", "dns+NAME[:PORT]", "srv+NAME", "file:PATH" or
 // "exec:COMMAND". The last four are lists: Join contacts three random addresses of a list at a time
@@ -63,7 +67,7 @@ func (a *Agent) JoinEach(ctx context.Context, addrs []string, replay bool) (n in
 	switch {
 	case err != nil || len(addrs) == 0:
 	case n > 0 || len(failures) == 0:
-		a.endJoin(ctx, addrs, n, failures)
+		a.endJoin(addrs, n, failures)
 	default:
 		err = &JoinError{Failures: failures}
 	}
@@ -74,8 +78,7 @@ func (a *Agent) JoinEach(ctx context.Context, addrs []string, replay bool) (n in
 }
 
 // endJoin is called after a successful join, which has reached n of addrs.
-func (a *Agent) endJoin(ctx context.Context, addrs []string, n int, failures []error) {
-	a.awaitMerge(ctx)
+func (a *Agent) endJoin(addrs []string, n int, failures []error) {
 	a.joins.once.Do(func() { close(a.joins.joined) })
 	a.log.Printf(a.resultLevel(journal.Info), "agent", "joined: %d nodes", n)
 	if n == 0 {
@@ -84,17 +87,6 @@ func (a *Agent) endJoin(ctx context.Context, addrs []string, n int, failures []e
 	for _, f := range failures {
 		a.log.Printf(journal.Warn, "agent", "%v", f)
 	}
-}
-
-// awaitMerge waits until the application has merged the states that a join has brought. Like the
-// join itself, this may take as long as a stream.
-func (a *Agent) awaitMerge(ctx context.Context) {
-	if a.application.state == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, a.streams.timeout)
-	defer cancel()
-	a.application.flush(ctx)
 }
 
 const (
@@ -193,7 +185,7 @@ func (a *Agent) joinEarly(ctx context.Context, addrs []string, end time.Time, re
 		}
 		n, failures, err := a.ratedJoin(ctx, addrs, replay)
 		if err == nil && (n > 0 || len(failures) == 0) {
-			a.endJoin(ctx, addrs, n, failures)
+			a.endJoin(addrs, n, failures)
 			return n, true
 		}
 	}
@@ -265,7 +257,7 @@ func joinFailure(f membership.JoinFailure, label string) error {
 func joinHint(f membership.JoinFailure, label string) string {
 	var op *net.OpError
 	switch {
-	case errors.As(f.Err, &op) && op.Op == "dial":
+	case errors.As(f.Err, &op) && op.Op == "dial", errors.Is(f.Err, ErrNoState):
 		return ""
 	case errors.Is(f.Err, envelope.ErrNoKey) && label != "": // Debian's serf replies like this
 		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or another key)", describeLabel(label))

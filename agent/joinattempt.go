@@ -41,6 +41,9 @@ type joinAttempt struct {
 	tried  map[netip.AddrPort]bool
 	joined int
 	err    error // why addresses could not be contacted at all
+
+	hasState bool  // the application has merged the state of a member
+	stateErr error // why it has not merged another one
 }
 
 // join returns the number of addresses that were joined. failures contains an error for each of
@@ -66,10 +69,17 @@ func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, f
 		wg.Go(func() { attempts[i].run(lookUps) })
 	}
 	wg.Wait()
+	lacksState := j.stateErr != nil && !j.hasState
+	if lacksState {
+		j.joined = 0 // members without a state may have responded
+	}
 	for _, l := range attempts {
 		if err := l.failure(); err != nil && (j.joined == 0 || l.contacted == 0) {
 			failures = append(failures, err)
 		}
+	}
+	if lacksState && !errors.Is(errors.Join(failures...), ErrNoState) {
+		failures = append(failures, j.stateErr)
 	}
 	switch {
 	case j.joined > 0:
@@ -137,9 +147,16 @@ func (j *joinAttempt) claim(addr netip.AddrPort) bool {
 
 // contact joins targets concurrently, and returns those that have failed.
 func (j *joinAttempt) contact(ctx context.Context, targets []membership.JoinTarget) []membership.JoinFailure {
-	done, err := j.agent.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
+	r := j.agent.execute(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
 		return l.cluster.Join(now, tok, targets, !j.replay)
 	}})
+	done, err := r.done, r.err
+	for _, m := range r.merges {
+		if err := j.awaitState(ctx, m); err != nil && m.target.Addr.IsValid() {
+			done.Joined--
+			done.Failures = append(done.Failures, membership.JoinFailure{Target: m.target, Err: err})
+		}
+	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if done.Joined == 0 && len(done.Failures) == 0 {
@@ -153,6 +170,19 @@ func (j *joinAttempt) contact(ctx context.Context, targets []membership.JoinTarg
 	}
 	j.joined += done.Joined
 	return done.Failures
+}
+
+// awaitState waits until the application has merged a state, and records the result.
+func (j *joinAttempt) awaitState(ctx context.Context, m pendingMerge) error {
+	err := j.agent.state.await(ctx, j.agent.stopped, m)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if err == nil {
+		j.hasState = true
+		return nil
+	}
+	j.stateErr = fmt.Errorf("%w: %w", ErrNoState, err)
+	return j.stateErr
 }
 
 func (j *joinAttempt) explain(f membership.JoinFailure) error {

@@ -68,6 +68,7 @@ type loop struct {
 	token   membership.Token                   // of the latest command or query
 	started map[membership.Token]chan<- result // commands in progress
 	queries map[membership.Token]*Query
+	merges  map[membership.Token][]pendingMerge // of joins in progress
 	results []pendingResult
 	events  []eventbus.Event // to deliver at the end of the iteration
 
@@ -242,7 +243,7 @@ func (l *loop) drain() {
 		case membership.EffectMessage:
 			l.onMessage(e.Message)
 		case membership.EffectState:
-			l.agent.application.merge(e.State)
+			l.onState(e.State)
 		case membership.EffectNameLost:
 			l.agent.fail(ErrNameConflict)
 		}

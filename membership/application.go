@@ -9,16 +9,12 @@ import (
 
 	"serf/eventbus"
 	"serf/swim"
-	"serf/swim/msgpack"
 )
 
-// This file transfers messages and state of applications. Members without them, such as those of
-// HashiCorp Serf, ignore both.
+// This file transfers messages of applications. Members without one, such as those of HashiCorp
+// Serf, ignore them.
 
 const (
-	// ApplicationStateMax is the maximum length of an application's state in bytes. A push/pull may
-	// have 20 MiB, but a receiver accepts only 10 MiB from addresses that are not members yet.
-	ApplicationStateMax = 8 << 20
 	// broadcastsMax is the maximum number of application broadcasts that wait to be gossiped often
 	// enough. They share a queue with queries.
 	broadcastsMax = 256
@@ -40,14 +36,6 @@ type ApplicationMessage struct {
 	// Exchange is the stream of a Send, or 0 for a Broadcast. The driver must reply to the stream
 	// with swim.AppendUserReply or swim.AppendErrorMessage.
 	Exchange swim.Exchange
-}
-
-// ApplicationState is the state that another member's application has sent in a push/pull.
-type ApplicationState struct {
-	From  string
-	State []byte
-	// Join reports that one of the two members joins the other.
-	Join bool
 }
 
 // sendCommand is a Send in progress.
@@ -155,57 +143,4 @@ func (c *Cluster) onDirectMessage(x swim.Exchange, m []byte) bool {
 	}
 	c.emit(Effect{Kind: EffectMessage, Message: &ApplicationMessage{From: from, Payload: bytes.Clone(payload), Exchange: x}})
 	return true
-}
-
-// The state of an application is an additional field of the user state. It comes first, so that a
-// receiver can remove it without copying it. HashiCorp Serf ignores unknown fields.
-const (
-	stateHeadWith    = "\x02\x87\xa3App" // type, map of 7, name of the first field
-	stateHeadWithout = "\x02\x86"
-)
-
-var applicationFields = []string{"Node", "State"}
-
-// WithApplicationState returns a copy of s that includes the state of the local application:
-//
-//	"App" {Node string, State bytes}
-func WithApplicationState(s *swim.State, node string, state []byte) *swim.State {
-	_, user := cutApplicationState(s.User) // an empty one, which only requests that of the peer
-	rest, ok := bytes.CutPrefix(user, []byte(stateHeadWithout))
-	if !ok {
-		return s
-	}
-	b := append(make([]byte, 0, len(state)+len(node)+len(rest)+64), stateHeadWith...)
-	b = msgpack.AppendRawString(msgpack.AppendRawString(msgpack.AppendMap(b, 2), "Node"), node)
-	b = msgpack.AppendRawBytes(msgpack.AppendRawString(b, "State"), state)
-	with := *s
-	with.User = append(b, rest...)
-	return &with
-}
-
-// HasApplicationState reports whether s includes the state of an application, which may be empty.
-func HasApplicationState(s *swim.State) bool { return bytes.HasPrefix(s.User, []byte(stateHeadWith)) }
-
-// cutApplicationState removes the state of an application from the user state b. It returns nil if
-// there is none. A malformed one stays in b, where the decoder reports it or ignores it.
-func cutApplicationState(b []byte) (*ApplicationState, []byte) {
-	value, ok := bytes.CutPrefix(b, []byte(stateHeadWith))
-	if !ok {
-		return nil, b
-	}
-	var s ApplicationState
-	d := msgpack.NewFields(value)
-	d.Begin(applicationFields)
-	for d.More() {
-		switch d.Field {
-		case 0:
-			s.From = string(d.Bytes())
-		case 1:
-			s.State = d.Bytes()
-		}
-	}
-	if d.Fault() != nil {
-		return nil, b
-	}
-	return &s, append([]byte(stateHeadWithout), d.R.Rest()...)
 }

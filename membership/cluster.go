@@ -178,10 +178,7 @@ func (c *Cluster) HandleState(now time.Time, x swim.Exchange, s *swim.State) err
 		if state := c.mergeUserState(now, user, o); state != nil {
 			if application != nil {
 				application.Join = s.Join
-				c.onStateReceived(now, x, application)
-				if len(application.State) > 0 {
-					c.emit(Effect{Kind: EffectState, State: application})
-				}
+				c.deliverState(now, x, application)
 			}
 			c.table.failMissedReturns(state, s.Members)
 			for _, m := range c.table.missedPrunes(c.at(now), state, s.Members) {

@@ -35,6 +35,11 @@ type joinCommand struct {
 	pending   int
 	joined    int
 	ignoreOld bool
+
+	contacted   bool  // all targets have responded or failed
+	metState    bool  // one of them shares application state
+	gotState    bool  // any member has sent its state meanwhile
+	searchUntil int64 // end of the wait for the state of other members, or 0
 }
 
 // joinDial is one exchange of a Join.
@@ -131,29 +136,36 @@ func (c *Cluster) finishExchanges(now time.Time) {
 	clear(s.finished)
 	s.finished = s.finished[:0]
 	s.running = slices.DeleteFunc(s.running, func(j *joinCommand) bool {
-		over := j.pending == 0 && j.next == len(j.targets)
+		if !j.contacted && j.pending == 0 && j.next == len(j.targets) {
+			c.onContacted(now, j)
+		}
+		over := j.contacted && !c.awaitsSearch(now, j)
 		if over {
-			c.finishJoin(now, j)
+			c.finishJoin(j)
 		}
 		return over
 	})
 }
 
-// finishJoin ends a Join. After a successful one it announces the local member with a join intent
-// that is later than everything it has received.
-func (c *Cluster) finishJoin(now time.Time, j *joinCommand) {
+// onContacted announces the local member after a successful Join, with a join intent that is later
+// than everything it has received.
+func (c *Cluster) onContacted(now time.Time, j *joinCommand) {
+	j.contacted = true
+	if j.joined > 0 && c.state == StateAlive {
+		c.table.announce(c.at(now))
+		c.searchStateFor(now, j)
+	}
+}
+
+func (c *Cluster) finishJoin(j *joinCommand) {
 	d := Done{Token: j.token, Joined: j.joined}
 	for i, err := range j.errs {
 		if err != nil {
 			d.Failures = append(d.Failures, JoinFailure{Target: j.targets[i], Err: err})
 		}
 	}
-	switch {
-	case j.joined == 0 && len(j.targets) > 0:
+	if j.joined == 0 && len(j.targets) > 0 {
 		d.Err = ErrJoinFailed
-	case j.joined > 0 && c.state == StateAlive:
-		c.table.announce(c.at(now))
-		c.searchState(now)
 	}
 	c.done(d)
 }

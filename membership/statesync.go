@@ -47,15 +47,52 @@ func (s *stateSync) nextDeadline() int64 {
 // searchState starts a search after a successful join, unless the join has brought a state.
 func (c *Cluster) searchState(now time.Time) {
 	s, at := c.stateSync, c.at(now)
-	if s == nil || s.asked != nil || at < s.receivedAt+int64(c.cfg.Swim.StreamTimeout) {
-		return
+	if s != nil && s.asked == nil && at >= s.receivedAt+int64(c.cfg.Swim.StreamTimeout) {
+		s.startSearch(at)
 	}
-	s.asked, s.empty = make(map[string]bool), 0
-	s.at = at + int64(stateSearchDelay)
 }
 
-// onStateReceived processes the application state in the push/pull x. Unless the state is empty, it
-// ends the search.
+func (s *stateSync) startSearch(at int64) {
+	s.asked, s.empty = make(map[string]bool), 0
+	s.at = min(s.at, at+int64(stateSearchDelay))
+}
+
+// searchStateFor is searchState for a Join. If its targets share no state, not even an empty one,
+// it waits for a search of its own: the application may have failed to merge earlier results.
+func (c *Cluster) searchStateFor(now time.Time, j *joinCommand) {
+	if c.stateSync == nil || j.metState || j.gotState {
+		c.searchState(now)
+		return
+	}
+	c.stateSync.startSearch(c.at(now))
+	j.searchUntil = c.at(now) + int64(c.cfg.Swim.StreamTimeout)
+}
+
+// awaitsSearch reports whether the Join j must wait for the result of a search.
+func (c *Cluster) awaitsSearch(now time.Time, j *joinCommand) bool {
+	return c.at(now) < j.searchUntil && !j.gotState && (c.stateSync.asked != nil || c.node.HasOpenPushPulls())
+}
+
+// deliverState passes the application state in the push/pull x to the driver.
+func (c *Cluster) deliverState(now time.Time, x swim.Exchange, state *ApplicationState) {
+	for _, j := range c.joins.running {
+		state.Joins = append(state.Joins, j.token)
+		j.gotState = j.gotState || len(state.State) > 0
+	}
+	for _, d := range c.joins.dials {
+		if d.exchange == x {
+			state.Dialer, state.Target = d.join.token, d.join.targets[d.target]
+			d.join.metState = true
+		}
+	}
+	c.onStateReceived(now, x, state)
+	if len(state.State) > 0 || state.Error != "" && !x.IsAccepted() {
+		c.emit(Effect{Kind: EffectState, State: state})
+	}
+}
+
+// onStateReceived processes the application state in the push/pull x. Unless the state is empty or
+// missing, it ends the search.
 func (c *Cluster) onStateReceived(now time.Time, x swim.Exchange, state *ApplicationState) {
 	s := c.stateSync
 	if s == nil {
@@ -64,9 +101,14 @@ func (c *Cluster) onStateReceived(now time.Time, x swim.Exchange, state *Applica
 	if _, known := c.node.Lookup(state.From); known { // the peer may have sent any text
 		s.addSource(state.From)
 	}
-	if len(state.State) > 0 {
+	switch {
+	case len(state.State) > 0, state.Sum != 0 && !x.IsAccepted(): // the latter is known here
 		s.asked, s.receivedAt = nil, c.at(now)
-	} else if x&1 == 0 { // not a request, which is empty while its sender is searching
+	case state.Sum != 0, state.Error != "": // the peer has a state that must still be requested
+		if s.at != never {
+			return
+		}
+	case !x.IsAccepted(): // a request is empty while its sender is searching
 		if s.empty++; s.empty >= stateEmptyMax {
 			s.asked = nil
 		}

@@ -138,6 +138,17 @@ func (n *Node) PushPull(now time.Time, name string) bool {
 	return true
 }
 
+// HasOpenPushPulls reports whether a push/pull that this node has started is in progress, except
+// those of Join.
+func (n *Node) HasOpenPushPulls() bool {
+	for _, e := range n.exchanges.open { //order-free: any one suffices
+		if e.kind == exchangePushPull {
+			return true
+		}
+	}
+	return false
+}
+
 // mayDial returns why an exchange must not be started, or nil.
 func (n *Node) mayDial(to netip.AddrPort, name string) error {
 	switch {
