@@ -104,11 +104,11 @@ func (a *Agent) MustRun(t testing.TB, command string, args ...string) string {
 }
 
 // AwaitLog waits until the agent has printed a line with text since its last start, and returns the
-// first one.
+// first one. A final newline in text matches the end of the line.
 func (a *Agent) AwaitLog(t testing.TB, text string) (found Line) {
 	t.Helper()
 	logged := func() (ok bool) {
-		found, ok = a.log.find(time.Time{}, func(line string) bool { return strings.Contains(line, text) })
+		found, ok = a.log.find(time.Time{}, func(line string) bool { return strings.Contains(line+"\n", text) })
 		return ok
 	}
 	if !Poll(Timeout, pollInterval, logged) {
