@@ -17,7 +17,8 @@ const queryApplication = "_serf_application"
 var noMember = [][]byte{appendNodeFilter(nil, []string{""})}
 
 const (
-	// MessageBytesMax is the maximum length of an application's message to one member.
+	// MessageBytesMax is the maximum length of an application's message to one member. Release
+	// 557528d limits the encoded message to this length, and logs an error for a longer one.
 	MessageBytesMax = 1 << 20
 	// BroadcastBytesMax is the maximum length of an application's message to all members. It leaves
 	// enough space in a packet for the longest usual name and for encryption.

@@ -98,7 +98,7 @@ type QueryID struct {
 func (e Event) QueryID() QueryID { return QueryID{e.LTime, e.ID} }
 
 // Member is the state of a member at one point in time. It is immutable: each change creates a new
-// Member.
+// Member. It is defined here because events contain it, and package membership imports this one.
 type Member struct {
 	Name string
 	// Addr is the gossip address of the member. IPv4 addresses are in 4-byte form.
