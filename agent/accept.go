@@ -74,7 +74,9 @@ func (a *Agent) serve(conn net.Conn, peer *nonMember) {
 			return
 		}
 	}
-	a.respond(conn, scanner.Label(), &in)
+	if !a.runs.serve(conn, scanner.Label(), in.message) {
+		a.respond(conn, scanner.Label(), &in)
+	}
 }
 
 // respond passes the request to the event loop and sends the response, if any. label is that of

@@ -34,6 +34,7 @@ type Agent struct {
 	stats     stats
 	events    events
 	streams   streams
+	runs      runStreams
 	keys      keys
 	labels    labels
 	tags      tags
@@ -161,6 +162,7 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 	}
 	a.state = newSharedState(&cfg, a.application)
 	a.rater.open(&cfg)
+	a.runs.open(a)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keys.open(&cfg)
 	a.labels.open(&cfg)

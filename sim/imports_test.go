@@ -32,14 +32,14 @@ var mayImport = map[string][]string{
 	"agent": {
 		"membership/...", "eventbus", "swim", "transport", "transport/envelope", "agent/file",
 		"agent/internal/addrlist", "agent/internal/addrwatch", "agent/internal/snapfile",
-		"agent/internal/systimer", "agent/journal",
+		"agent/internal/runlink", "agent/internal/systimer", "agent/journal",
 	},
 	"agent/agenttest": {"agent", "transport/memnet"},
 	"agent/check":     {"agent", "agent/internal/procgroup", "agent/internal/reaper", "agent/journal"},
 	"agent/config": {
 		"agent", "agent/auth", "agent/check", "agent/file", "agent/handler", "agent/internal/addrlist",
-		"agent/journal", "agent/telemetry", "agent/typo", "membership", "transport",
-		"transport/envelope",
+		"agent/internal/sshsig", "agent/journal", "agent/telemetry", "agent/typo", "membership",
+		"transport", "transport/envelope",
 	},
 	"agent/doctor": {
 		"agent", "agent/journal", "eventbus", "membership", "swim", "transport", "transport/envelope",
@@ -47,7 +47,7 @@ var mayImport = map[string][]string{
 	"agent/discover":          {"agent/journal", "membership", "eventbus"},
 	"agent/dns":               {"agent", "agent/internal/control", "agent/journal", "eventbus", "membership"},
 	"agent/internal/control":  {"agent", "agent/auth", "eventbus", "membership"},
-	"agent/handler":           {"agent", "agent/internal/procgroup", "agent/internal/reaper", "agent/journal", "eventbus"},
+	"agent/handler":           {"agent", "agent/internal/runlink", "agent/internal/procgroup", "agent/internal/reaper", "agent/journal", "eventbus"},
 	"agent/internal/addrlist": {"agent/file", "agent/internal/procgroup", "agent/journal"},
 	"agent/internal/snapfile": {"agent/file", "agent/journal", "membership/snapshot"},
 	"agent/auth":              {"agent/file"},
@@ -59,7 +59,13 @@ var mayImport = map[string][]string{
 		"agent", "agent/auth", "agent/doctor", "agent/file", "agent/internal/control", "agent/journal",
 		"eventbus", "membership/coordinate", "swim/msgpack",
 	},
-	"agent/telemetry": {"agent", "agent/journal"},
+	"agent/run": {
+		"agent", "agent/check", "agent/handler", "agent/internal/runlink", "agent/internal/sshsig",
+		"agent/journal", "eventbus", "swim/msgpack",
+	},
+	"agent/internal/sshsig":    {"agent/file"},
+	"cmd/serf/internal/sshkey": {"agent/file"},
+	"agent/telemetry":          {"agent", "agent/journal"},
 
 	"cmd/serf":                   {"agent/...", "eventbus", "membership/...", "cmd/serf/internal/..."},
 	"cmd/serf/demo":              {"agent/rpc", "sim/real/process"},

@@ -82,6 +82,7 @@ type Config struct {
 	StatsdAddr     string
 
 	EventHandlers           []string      // "[FILTER,...=]SCRIPT"
+	AllowedSignersFile      string        // SSH keys that may start run:NAME handlers
 	HandlerTimeout          time.Duration // time after which a script is killed; 0: never
 	HandlerWait             time.Duration // how long handlers wait for a running one; 0: not at all
 	HandlerConcurrency      int           // scripts that one handler may run concurrently

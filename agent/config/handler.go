@@ -24,7 +24,8 @@ func (c Config) Handlers() ([]handler.Handler, handler.Options, error) {
 	return handlers, o, err
 }
 
-// HandlerWarnings returns warnings about event handlers whose scripts cannot run now.
+// HandlerWarnings returns warnings about event handlers whose scripts cannot run now, and about
+// the allowed signers file.
 func (c Config) HandlerWarnings() []string {
 	handlers, _, _ := c.Handlers() // none after an error, which Check reports
 	var warnings []string
@@ -33,12 +34,15 @@ func (c Config) HandlerWarnings() []string {
 			warnings = append(warnings, err.Error())
 		}
 	}
-	return unique(warnings)
+	return append(unique(warnings), c.signersWarnings()...)
 }
 
 // checkHandlers checks the event handlers and their options.
 func (c Config) checkHandlers() []error {
 	_, _, err := c.Handlers()
+	if err == nil {
+		err = c.checkSigners()
+	}
 	errs := []error{err}
 	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if c.HandlerTimeout < 0 {

@@ -191,7 +191,11 @@ var keys = []key{
 	{name: "event_handlers", flag: "event-handler", value: "[filter,...=]script", reloadable: true,
 		field: func(c *Config) any { return &c.EventHandlers },
 		help: "Script to run for matching events. Can be repeated. Filters are member-join, member-leave, member-failed, " +
-			"member-update, member-reap, user, user:NAME, query, query:NAME and *."},
+			"member-update, member-reap, user, user:NAME, query, query:NAME, run:NAME (only for signed requests of " +
+			"serf run) and *."},
+	{name: "allowed_signers_file", flag: "allowed-signers-file", value: "path", reloadable: true,
+		field: func(c *Config) any { return &c.AllowedSignersFile },
+		help:  "File with the SSH keys that may start run:NAME handlers, in the format of ssh-keygen. Changes apply immediately."},
 	{name: "handler_timeout", flag: "handler-timeout", value: "0s", zero: true, reloadable: true,
 		field: func(c *Config) any { return &c.HandlerTimeout },
 		help:  "Kill an event handler and its child processes after this time. 0 means no limit."},

@@ -22,6 +22,9 @@
 // With a negative Options.Wait, handlers run independently of each other. Log lines and responses
 // to one query then still have the order of the configuration.
 //
+// The command "serf run" starts the script of a handler with the filter query:NAME or run:NAME
+// immediately, or not at all (direct.go). The filter run:NAME matches no event.
+//
 // # A run
 //
 // The shell of the system runs the script with the event in its environment (environ.go) and on its

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"serf/agent/internal/runlink"
 	"serf/eventbus"
 )
 
@@ -35,10 +36,7 @@ import (
 // characters \x00.
 func environment(self *eventbus.Member, e eventbus.Event, extra bool) (env, notes []string) {
 	var b environ
-	b.add("SERF_EVENT", e.Type.String())
-	b.add("SERF_SELF_NAME", self.Name)
-	b.add("SERF_SELF_ROLE", self.Tags["role"])
-	b.addTags(self.Tags)
+	b.addCommon(e.Type.String(), self)
 	switch e.Type {
 	case eventbus.User:
 		b.add("SERF_USER_EVENT", e.Name)
@@ -53,6 +51,24 @@ func environment(self *eventbus.Member, e eventbus.Event, extra bool) (env, note
 	return b.env, b.notes
 }
 
+// signedEnvironment is like environment for a handler with the filter run:NAME. Instead of the
+// variables of a query, the script gets
+//
+//	SERF_RUN_NAME      name of the handler
+//	SERF_RUN_ID        identifies the run on all members
+//	SERF_RUN_SIGNER    first field of the line that allows the key
+func signedEnvironment(self *eventbus.Member, s runlink.Script, extra bool) (env, notes []string) {
+	var b environ
+	b.addCommon(signedKind, self)
+	b.add("SERF_RUN_NAME", s.Name)
+	b.add("SERF_RUN_ID", s.ID)
+	b.add("SERF_RUN_SIGNER", s.Signer)
+	if extra {
+		b.addAddress(self)
+	}
+	return b.env, b.notes
+}
+
 // environ collects variables.
 type environ struct{ env, notes []string }
 
@@ -62,6 +78,13 @@ func (b *environ) add(name, value string) {
 		value = strings.ReplaceAll(value, "\x00", `\x00`)
 	}
 	b.env = append(b.env, name+"="+value)
+}
+
+func (b *environ) addCommon(kind string, self *eventbus.Member) {
+	b.add("SERF_EVENT", kind)
+	b.add("SERF_SELF_NAME", self.Name)
+	b.add("SERF_SELF_ROLE", self.Tags["role"])
+	b.addTags(self.Tags)
 }
 
 func (b *environ) addTags(tags map[string]string) {
@@ -78,9 +101,13 @@ func (b *environ) addTags(tags map[string]string) {
 	}
 }
 
-func (b *environ) addExtra(self *eventbus.Member, e eventbus.Event) {
+func (b *environ) addAddress(self *eventbus.Member) {
 	b.add("SERF_SELF_ADDR", self.Addr.Addr().Unmap().String())
 	b.add("SERF_SELF_PORT", strconv.Itoa(int(self.Addr.Port())))
+}
+
+func (b *environ) addExtra(self *eventbus.Member, e eventbus.Event) {
+	b.addAddress(self)
 	if e.Type == eventbus.Query {
 		b.add("SERF_QUERY_ID", strconv.FormatUint(uint64(e.ID), 10))
 		b.add("SERF_QUERY_FROM", e.From)

@@ -32,10 +32,7 @@ var errTimeout = errors.New("handler timeout")
 func (h *Handlers) handle(script string, j *job) {
 	o := h.current()
 	isQuery := j.event.Type == eventbus.Query
-	ctx, cancel := h.ctx, func() {}
-	if o.Timeout > 0 {
-		ctx, cancel = context.WithTimeoutCause(h.ctx, o.Timeout, errTimeout)
-	}
+	ctx, cancel := h.runContext(o)
 	defer cancel()
 	r := h.newRequest(script, j.event, o)
 	slow := time.AfterFunc(slowAfter, func() {
@@ -44,14 +41,9 @@ func (h *Handlers) handle(script string, j *job) {
 	begin := time.Now()
 	out := h.start(ctx, r)
 	slow.Stop()
-	took := time.Since(begin)
-	h.noteResult(j, out)
-	h.runCounter.add(j.queue.handler.filters(), Runs{1, took})
-	if measure := h.measure.Load(); measure != nil {
-		(*measure)(script, took)
-	}
+	h.count(j, out, time.Since(begin))
 	h.awaitEarlier(j)
-	h.logOutput(script, j.event, out)
+	h.logOutput(script, j.event.Type.String(), out)
 	switch {
 	case out.err != nil:
 		h.onFailure(script, out, o)
@@ -62,14 +54,29 @@ func (h *Handlers) handle(script string, j *job) {
 	}
 }
 
+// runContext returns the context whose end kills a script.
+func (h *Handlers) runContext(o *Options) (context.Context, context.CancelFunc) {
+	if o.Timeout > 0 {
+		return context.WithTimeoutCause(h.ctx, o.Timeout, errTimeout)
+	}
+	return h.ctx, func() {}
+}
+
+// count counts a finished run.
+func (h *Handlers) count(j *job, out runResult, took time.Duration) {
+	handler := j.queue.handler
+	h.noteResult(j, out)
+	h.runCounter.add(handler.filters(), Runs{1, took})
+	if measure := h.measure.Load(); measure != nil {
+		(*measure)(handler.Script, took)
+	}
+}
+
 // newRequest returns the request to run script for e.
 func (h *Handlers) newRequest(script string, e eventbus.Event, o *Options) runRequest {
 	self := h.member.Self()
 	env, notes := environment(self, e, o.ExtraEnvironment)
-	for _, note := range notes {
-		h.counters.replaced.Add(1)
-		h.log.PrintfLimited("handler environment", journal.Warn, component, "Event '%s': %s", e.Type, note)
-	}
+	h.logReplaced(e.Type.String(), notes)
 	r := runRequest{script: script, env: env, keep: outputBytesMax}
 	if o.JSON {
 		r.stdin = appendJSON(nil, self, e)
@@ -82,15 +89,23 @@ func (h *Handlers) newRequest(script string, e eventbus.Event, o *Options) runRe
 	return r
 }
 
+// logReplaced logs and counts the values that were changed to fit into the environment.
+func (h *Handlers) logReplaced(kind string, notes []string) {
+	for _, note := range notes {
+		h.counters.replaced.Add(1)
+		h.log.PrintfLimited("handler environment", journal.Warn, component, "Event '%s': %s", kind, note)
+	}
+}
+
 // logOutput logs the output of a run, at ERR if the script failed and at DEBUG otherwise.
-func (h *Handlers) logOutput(script string, e eventbus.Event, out runResult) {
+func (h *Handlers) logOutput(script, kind string, out runResult) {
 	text := out.output.bytes()
 	text = text[max(0, len(text)-outputBytesMax):]
 	level := journal.Debug
 	if out.err != nil && len(text) > 0 {
 		level = journal.Err
 	}
-	h.log.Printf(level, component, "Event '%s' script output: %s", e.Type, escapeControl(strings.TrimSuffix(string(text), "\n")))
+	h.log.Printf(level, component, "Event '%s' script output: %s", kind, escapeControl(strings.TrimSuffix(string(text), "\n")))
 	if out.output.total > outputBytesMax {
 		h.counters.truncated.Add(1)
 		h.log.Printf(journal.Warn, component, "Script '%s' wrote %d bytes, of which the last %d are logged",

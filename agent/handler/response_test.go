@@ -150,7 +150,7 @@ func TestRejectedResponseIsLoggedLikeHashiCorpSerf(t *testing.T) {
 
 func TestPayloadWriteErrorIsLogged(t *testing.T) {
 	w := start(t, Options{}, "true")
-	w.logOutput("true", eventbus.Event{Type: eventbus.User}, runResult{output: tail{}, input: errors.New("input/output error")})
+	w.logOutput("true", "user", runResult{output: tail{}, input: errors.New("input/output error")})
 	w.closeAndWait()
 	w.wantLog("[ERR] Error writing payload: input/output error")
 }

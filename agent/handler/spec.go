@@ -19,11 +19,12 @@ type Handler struct {
 type entry struct {
 	text   string // as configured; "*" if empty
 	filter eventbus.Filter
+	signed bool // run:NAME, which matches no event
 }
 
 // errHint follows the errors of ParseAll.
 var errHint = errors.New("hint: filters are member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, " +
-	"query, query:NAME and *, separated by commas without blanks; a script that holds '=' and is for all events is written " +
+	"query, query:NAME, run:NAME and *, separated by commas without blanks; a script that holds '=' and is for all events is written " +
 	"'*=SCRIPT'")
 
 // ParseAll parses all texts. The error has a line for each fault. With an error, no handlers are
@@ -38,6 +39,9 @@ func ParseAll(texts []string) ([]Handler, error) {
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, errors.Join(err, errHint)
+	}
+	if err := checkSignedNames(handlers); err != nil {
+		return nil, err
 	}
 	return handlers, nil
 }
@@ -54,6 +58,9 @@ func parse(text string) (Handler, error) {
 		return Handler{}, fmt.Errorf("event handler %q holds a NUL character, which no command line can", text)
 	}
 	filters, script, found := strings.Cut(text, "=")
+	if elements := strings.Split(filters, ","); found && slices.ContainsFunc(elements, isSignedFilter) {
+		return parseSigned(elements, script)
+	}
 	if !found || !isFilterList(filters) && isScript(filters) {
 		filters, script = "", text
 	}
@@ -64,7 +71,7 @@ func parse(text string) (Handler, error) {
 	var errs []error
 	for element := range strings.SplitSeq(filters, ",") {
 		if f, ok := parseFilter(element); ok {
-			h.entries = append(h.entries, entry{element, f})
+			h.entries = append(h.entries, entry{text: element, filter: f})
 			continue
 		}
 		//lint:ignore ST1005 scripts match on this text
@@ -147,11 +154,16 @@ func looksLikeKind(text string) bool {
 func (h Handler) matches(e eventbus.Event) int {
 	n := 0
 	for _, entry := range h.entries {
-		if entry.filter.Match(e) {
+		if !entry.signed && entry.filter.Match(e) {
 			n++
 		}
 	}
 	return n
+}
+
+// has reports whether the handler has a filter with this text.
+func (h Handler) has(filter string) bool {
+	return slices.ContainsFunc(h.entries, func(e entry) bool { return e.text == filter })
 }
 
 // filters returns the filters as configured.

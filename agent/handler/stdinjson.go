@@ -40,17 +40,25 @@ func appendJSON(b []byte, self *eventbus.Member, e eventbus.Event) []byte {
 		v.Members = append(v.Members, toJSON(m))
 	}
 	if !e.Type.OfMember() {
-		v.Name, v.LTime = &e.Name, e.LTime
-		if utf8.Valid(e.Payload) {
-			text := string(e.Payload)
-			v.Payload = &text
-		} else {
-			v.PayloadBase64 = e.Payload
-		}
+		v.setMessage(e.Name, e.Payload)
+		v.LTime = e.LTime
 	}
 	if e.Type == eventbus.Query {
 		v.ID, v.From, v.Deadline = e.ID, e.From, e.Deadline.UTC().Format(time.RFC3339Nano)
 	}
+	return v.appendTo(b)
+}
+
+func (v *eventJSON) setMessage(name string, payload []byte) {
+	v.Name = &name
+	if utf8.Valid(payload) {
+		v.Payload = new(string(payload))
+	} else {
+		v.PayloadBase64 = payload
+	}
+}
+
+func (v *eventJSON) appendTo(b []byte) []byte {
 	line, err := json.Marshal(v)
 	if err != nil { // strings and numbers can always be marshalled
 		panic("handler: " + err.Error())

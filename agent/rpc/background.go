@@ -35,11 +35,15 @@ const (
 type backgroundRequests struct {
 	running sync.WaitGroup
 	room    chan struct{}            // a semaphore
+	relays  chan struct{}            // a semaphore for runRelay
 	latest  map[kind]<-chan struct{} // closed after the reply
 }
 
 func newBackgroundRequests() backgroundRequests {
-	return backgroundRequests{room: make(chan struct{}, backgroundMax), latest: make(map[kind]<-chan struct{})}
+	return backgroundRequests{
+		room: make(chan struct{}, backgroundMax), relays: make(chan struct{}, relaysMax),
+		latest: make(map[kind]<-chan struct{}),
+	}
 }
 
 // wait returns when all background requests have their replies.

@@ -76,6 +76,7 @@ var commands = map[string]command{
 	"doctor":           {op: control.RunDoctor, handler: withBody((*conn).runDoctor)},
 	"recent-events":    {op: control.ReadEvents, handler: withoutBody((*conn).runRecentEvents)},
 	"failures":         {op: control.ReadMembers, handler: withoutBody((*conn).runFailures)},
+	"relay-run":        {op: control.RelayRun, handler: withBody((*conn).runRelay)},
 	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinate), empty: coordinateReply{}},
 }
 

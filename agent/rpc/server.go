@@ -56,6 +56,9 @@ type ServerConfig struct {
 	// RatedView returns the view for the command members-strict and the group "view" of the stats,
 	// usually [agent.Agent.RatedView]; nil means that they are not supported.
 	RatedView func() agent.RatedView
+	// RelayRun executes the command relay-run, which "serf run" uses; nil means that it is not
+	// supported. It is called concurrently.
+	RelayRun func(ctx context.Context, member string, request []byte) []byte
 	// ConnsMax limits the connections; 0 means 512.
 	ConnsMax int
 	// StreamsMax limits the streams of one connection; 0 means 64.
@@ -156,6 +159,8 @@ func (s *Server) supports(command string) bool {
 		return s.cfg.RecentEvents != nil
 	case "failures":
 		return s.cfg.LastFailure != nil
+	case "relay-run":
+		return s.cfg.RelayRun != nil
 	case "members-strict":
 		return s.cfg.RatedView != nil
 	}

@@ -41,6 +41,8 @@ var successes = []string{
 	"query up", "query -format=json -no-ack -node=nope -tag a=b -relay-factor=1 -timeout=1ms -wait -payload-file=- up",
 	"reachability", "reachability -verbose", "reachability -format=json",
 	"rtt n1", "rtt -all", "rtt -format=json n1 n1",
+	"run -all -batch=1 -keep-going -timeout=1m -payload-file=- ok",
+	"run -dry-run -node=n1 -name=n1 -status=alive -tag port_ok=1 -identity=DIR -wait-healthy=1m -format=json ok",
 	"tags -set a=b -delete c", "tags -list", "tags -format=json -list",
 	"version", "version -format=json",
 	"watch -interval=1h -tag role=web",
@@ -95,7 +97,7 @@ func TestCommandsFailIfOutputCannotBeWritten(t *testing.T) {
 // commandRunner starts an agent and returns a function that runs a command line against it.
 func commandRunner(t *testing.T) func(line string, stdout, stderr io.Writer) int {
 	t.Helper()
-	a := startAgent(program{}, "n1", "-encrypt="+firstKey)
+	a := startAgent(program{}, "n1", "-encrypt="+firstKey, "-event-handler=query:ok=true", "-tag=port_ok=1", "-check=ok=exec:true")
 	t.Cleanup(func() {
 		a.stop()
 		<-a.exited

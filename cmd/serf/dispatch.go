@@ -35,16 +35,17 @@ func (p *program) run(ctx context.Context, args []string) int {
 // dispatch handles requests for the version and help, then executes the subcommand. The first rule
 // that applies is used:
 //
-//  1. -v or --version anywhere, even after "--": the version.
+//  1. -v or --version anywhere, even after "--": the version. Not so for run, whose status 0
+//     must mean that the handler has run.
 //  2. -h, -help or --help before "--": help for the subcommand if there is one.
 //  3. No subcommand, or an unknown one such as help: help, status 127.
 //  4. Flags before the subcommand: an error.
 func (p *program) dispatch(ctx context.Context, args []string) int {
-	if slices.ContainsFunc(args, isVersion) {
+	name, rest, flags := split(args)
+	if slices.ContainsFunc(args, isVersion) && name != "run" {
 		p.printVersion()
 		return 0
 	}
-	name, rest, flags := split(args)
 	command := find(p.commands(), name)
 	help := wantsHelp(args)
 	switch {
@@ -153,6 +154,7 @@ func (p *program) commands() []*cli.Command {
 		p.queryCommand(),
 		p.reachabilityCommand(),
 		p.rttCommand(),
+		p.runCommand(),
 		p.tagsCommand(),
 		p.versionCommand(),
 		p.watchCommand(),

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 )
@@ -60,10 +61,40 @@ func parse(ctx context.Context, command *cli.Command, args []string) (*cli.Conte
 	if command.SkipFlagParsing {
 		args = slices.Concat([]string{"--"}, args)
 	}
+	if command.Name == "run" { // a flag after its name must never become the payload
+		args = flagsFirst(set, args)
+	}
 	if err := set.Parse(args); err != nil {
 		return nil, usageError{err}
 	}
 	c := cli.NewContext(nil, set, nil)
 	c.Context, c.Command = ctx, command
 	return c, nil
+}
+
+// flagsFirst moves the flags before "--", with their values, to the beginning.
+func flagsFirst(set *flag.FlagSet, args []string) []string {
+	var flags, others []string
+	for len(args) > 0 && args[0] != "--" {
+		arg := args[0]
+		args = args[1:]
+		if len(arg) < 2 || arg[0] != '-' {
+			others = append(others, arg)
+			continue
+		}
+		flags = append(flags, arg)
+		if f := set.Lookup(strings.TrimLeft(arg, "-")); f == nil || isBoolFlag(f) {
+			continue
+		}
+		if len(args) == 0 {
+			return flags // the parser reports the missing value
+		}
+		flags, args = append(flags, args[0]), args[1:]
+	}
+	return slices.Concat(flags, []string{"--"}, others, args[min(1, len(args)):])
+}
+
+func isBoolFlag(f *flag.Flag) bool {
+	b, ok := f.Value.(interface{ IsBoolFlag() bool })
+	return ok && b.IsBoolFlag()
 }

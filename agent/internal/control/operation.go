@@ -29,6 +29,7 @@ const (
 	ForceLeave
 	ManageKeys
 	RunDoctor
+	RelayRun // a request of "serf run" to one member
 )
 
 // Role returns the role that the operation requires.
@@ -40,7 +41,7 @@ func (o Operation) Role() auth.Role {
 		return auth.Metrics
 	case ReadMembers, ReadEvents, ReadStats:
 		return auth.Read
-	case SendEvent, SendQuery:
+	case SendEvent, SendQuery, RelayRun:
 		return auth.Event
 	}
 	return auth.Operator

@@ -156,7 +156,7 @@ func (a *agentProcess) eachErrorCounter(yield func(name string, n uint64)) {
 	a.server.EachErrorCounter(yield)
 }
 
-// collectMetrics adds the metrics of event handlers, checks, RPC, DNS and discovery.
+// collectMetrics adds the metrics of event handlers, checks, runs, RPC, DNS and discovery.
 func (a *agentProcess) collectMetrics(e *httpapi.Exposition) {
 	runs := a.handlers.Runs()
 	e.Counter("serf_handler_runs_total", "Event handler runs. Filters after the first 64 are counted as _others.")
@@ -170,6 +170,7 @@ func (a *agentProcess) collectMetrics(e *httpapi.Exposition) {
 	}
 	e.Gauge("serf_handler_events_queued", "Events waiting for event handlers.").Sample(float64(a.handlers.Queued()))
 	a.collectCheckMetrics(e)
+	a.collectRunMetrics(e)
 	e.Gauge("serf_rpc_clients", "Connected RPC clients.").Sample(float64(a.server.Clients()))
 	accepted, commands := a.server.Counts()
 	e.Counter("serf_rpc_connections_total", "RPC connections accepted.").Count(accepted)

@@ -22,6 +22,7 @@ import (
 	"serf/agent/handler"
 	"serf/agent/journal"
 	"serf/agent/rpc"
+	"serf/agent/run"
 	"serf/eventbus"
 	"serf/membership"
 )
@@ -44,6 +45,7 @@ type agentProcess struct {
 	agent     *agent.Agent
 	handlers  *handler.Handlers
 	checks    *check.Monitor
+	runs      *run.Server
 	discovery *discover.Discovery // nil: disabled
 	dns       *dns.Server         // nil: disabled
 	listen    rpc.ListenOptions
@@ -216,6 +218,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	}
 	a.checks.Start(a.agent)
 	a.startHandlers()
+	a.serveRuns()
 	return nil
 }
 

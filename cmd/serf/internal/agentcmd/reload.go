@@ -106,6 +106,7 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 		a.out.output(fmt.Sprintf("Warning: these changes need a restart: %s", strings.Join(names, ", ")))
 	}
 	handlers, options, _ := a.config.Handlers() // loaded has been checked
+	a.runs.SetSignersFile(a.config.AllowedSignersFile)
 	a.handlers.Set(handlers, options)
 	a.setChecks()
 	switch {

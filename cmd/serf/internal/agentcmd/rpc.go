@@ -59,6 +59,7 @@ func (a *agentProcess) serveRPC() error {
 		Left:         a.onLeft,
 		Doctor:       a.doctor,
 		LastFailure:  a.agent.LastFailure,
+		RelayRun:     a.runs.Relay,
 		RatedView:    a.agent.RatedView,
 		RecentEvents: a.agent.RecentEvents,
 	})
@@ -118,6 +119,7 @@ func (b rpcBackend) Stats() map[string]map[string]string {
 	groups := b.Backend.Stats()
 	groups["event_handlers"] = b.process.handlers.List()
 	b.process.addCheckStats(groups)
+	b.process.addRunStats(groups)
 	if server := b.process.web.server.Load(); server != nil {
 		groups["http"] = server.Stats()
 	}

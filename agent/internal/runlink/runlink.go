@@ -1,0 +1,81 @@
+// Package runlink connects package run with the streams of an agent and with its event handlers.
+// Runs are not part of the Go API, so packages agent and handler register their parts here instead
+// of exporting them.
+package runlink
+
+import (
+	"context"
+	"net/netip"
+	"strings"
+	"time"
+)
+
+var (
+	// NetworkOf returns the Network of an *agent.Agent. Package agent sets it.
+	NetworkOf func(agent any) Network
+	// ScriptsOf returns the Scripts of a *handler.Handlers. Package handler sets it.
+	ScriptsOf func(handlers any) Scripts
+)
+
+// Network exchanges requests and replies with single members.
+type Network interface {
+	// Exchange sends a request to an address over a stream, and returns the reply. The error is
+	// io.EOF if the peer closes the stream without a reply, as agents without runs do.
+	Exchange(ctx context.Context, to netip.AddrPort, body []byte) ([]byte, error)
+	// Serve makes reply answer all further requests. It is called concurrently, outside the event
+	// loop.
+	Serve(reply func(context.Context, Request) []byte)
+}
+
+// Request is a received request.
+type Request struct {
+	Origin
+	// Hold is how long the reply may be delayed. It is 0 while streams are scarce.
+	Hold time.Duration
+	Body []byte
+}
+
+// Origin describes the agent that has sent a request. None of it is signed.
+type Origin struct {
+	Name  string
+	Addr  netip.Addr
+	LTime uint64
+}
+
+// Scripts runs the scripts of handlers with the filter run:NAME or query:NAME.
+type Scripts interface {
+	// Find describes the handlers for a name.
+	Find(name string) Match
+	// Start starts a script immediately, and calls done in another goroutine when it has ended. It
+	// returns false, and does nothing, unless Find would return one handler that is not busy and is
+	// signed if and only if s has a signer.
+	Start(s Script, done func(Exit)) bool
+}
+
+// Match describes the handlers for a name.
+type Match struct {
+	Handlers int
+	Signed   bool // the filter is run:NAME
+	Busy     bool // no further script may start now
+}
+
+// Script is one run of a handler.
+type Script struct {
+	Name, ID string
+	Payload  []byte
+	Signer   string // empty for a handler with the filter query:NAME
+	Origin   Origin
+}
+
+// Exit is the result of a script.
+type Exit struct {
+	Failure string // empty after exit status 0
+	Status  int    // -1 if the script was killed or could not start
+	Output  []byte // the end of the output
+	Omitted int64  // bytes before Output
+}
+
+// FormatDuration formats d as users write it: 5m instead of 5m0s.
+func FormatDuration(d time.Duration) string {
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
+}

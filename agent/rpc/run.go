@@ -1,0 +1,54 @@
+package rpc
+
+import (
+	"context"
+
+	"serf/agent/internal/control"
+)
+
+// relaysMax limits the requests of "serf run" that one connection has in progress. At the limit, no
+// further request is read until one of them has its reply.
+const relaysMax = 64
+
+type relayRequest struct {
+	Node    string
+	Request []byte
+}
+
+type relayReply struct{ Reply []byte }
+
+// runRelay passes a request of "serf run" to a member. Unlike other requests that wait for members,
+// these run concurrently and are answered in any order.
+func (c *conn) runRelay(seq uint64, q relayRequest) error {
+	select {
+	case c.background.relays <- struct{}{}:
+	case <-c.ctx.Done():
+		return c.ctx.Err()
+	}
+	ctx, stop := c.grant.While(c.ctx, control.RelayRun)
+	c.background.running.Go(func() {
+		defer func() { <-c.background.relays }()
+		defer stop()
+		reply := c.server.cfg.RelayRun(ctx, q.Node, q.Request)
+		err := context.Cause(ctx)
+		if err == nil {
+			err = c.replyBody(seq, "", relayReply{reply})
+		}
+		if err != nil {
+			c.closeWith(err)
+		}
+	})
+	return nil
+}
+
+// RelayRun calls [ServerConfig.RelayRun] of the agent, for "serf run". Older agents reject it as an
+// unsupported command and close the connection.
+func (c *Client) RelayRun(ctx context.Context, member string, message []byte) ([]byte, error) {
+	body := encode(relayRequest{Node: member, Request: message})
+	body, err := c.call(ctx, request{command: "relay-run", body: body, reply: true, timeout: c.timeout})
+	if err != nil {
+		return nil, err
+	}
+	reply, err := decode[relayReply](body)
+	return reply.Reply, c.checkDecoded(err)
+}

@@ -1,0 +1,97 @@
+package run
+
+import (
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"serf/agent/internal/sshsig"
+	"serf/agent/journal"
+)
+
+// Details of denials that the command recognizes.
+const (
+	detailNeedsSignature = "needs a signature"
+	detailKeyNotAllowed  = "key is not allowed"
+)
+
+// admit decides whether this member would run a request, unless it is busy. It returns a refusal,
+// or a reply in the state prepared.
+func (s *Server) admit(in *incoming) *reply {
+	name := in.Run.Name
+	m := s.scripts.Find(name)
+	switch {
+	case m.Handlers == 0:
+		return refusal(NoHandler, "no handler for %s", name)
+	case m.Handlers > 1:
+		return refusal(NoHandler, "%d handlers for query:%s; serf run needs one", m.Handlers, name)
+	case in.WaitHealthy > 0 && len(s.checks()) == 0:
+		return refusal(Unsupported, "no checks for -wait-healthy")
+	case !matchTags(in.Run.Tags, s.agent.View().Local.Tags):
+		return refusal(Denied, "its tags do not match")
+	case !m.Signed:
+		return &reply{State: statePrepared}
+	case len(in.Signature) > 0:
+		return s.verify(in)
+	case in.Step == stepStart, in.Offer && len(in.Keys) == 0:
+		return refusal(Denied, detailNeedsSignature)
+	case in.Offer:
+		return s.chooseKeys(in)
+	}
+	return &reply{State: statePrepared, NeedsSignature: true}
+}
+
+// verify checks the SSH signature of a request. It looks for the key first, so that a peer
+// cannot choose one that is slow to verify.
+func (s *Server) verify(in *incoming) *reply {
+	signature, err := sshsig.Parse(in.Signature)
+	if err != nil {
+		return refusal(Denied, "invalid signature: %v", err)
+	}
+	signer, ok := s.readSigners().Find(ssh.FingerprintSHA256(signature.Key), in.Run.namespace(), time.Now())
+	if !ok {
+		return refusal(Denied, detailKeyNotAllowed)
+	}
+	if err := signature.Verify(in.Run.namespace(), in.Run.message()); err != nil {
+		return refusal(Denied, "invalid signature: %v", err)
+	}
+	return &reply{State: statePrepared, Signer: signer}
+}
+
+// chooseKeys replies with the offered keys that may sign the run.
+func (s *Server) chooseKeys(in *incoming) *reply {
+	r := &reply{State: statePrepared, NeedsSignature: true}
+	signers := s.readSigners()
+	for _, fingerprint := range in.Keys {
+		if _, ok := signers.Find(fingerprint, in.Run.namespace(), time.Now()); ok {
+			r.Allowed = append(r.Allowed, fingerprint)
+		}
+	}
+	if len(r.Allowed) == 0 {
+		return refusal(Denied, detailKeyNotAllowed)
+	}
+	return r
+}
+
+// readSigners returns the current content of the allowed signers file, and logs its problems. A
+// file that cannot be used allows no key.
+func (s *Server) readSigners() *sshsig.Signers {
+	signers, err := sshsig.ReadSigners(*s.signersFile.Load())
+	if err != nil {
+		s.log.PrintfLimited("signers file", journal.Err, component, "Failed to read allowed_signers_file: %v", err)
+		return new(sshsig.Signers)
+	}
+	for _, problem := range signers.Problems {
+		s.log.PrintfLimitedFor(problem, "signers line", journal.Warn, component, "%s", problem)
+	}
+	return signers
+}
+
+// fingerprintOf returns the fingerprint of the key in a signature, or "" if it is malformed.
+func fingerprintOf(signature []byte) string {
+	parsed, err := sshsig.Parse(signature)
+	if err != nil {
+		return ""
+	}
+	return ssh.FingerprintSHA256(parsed.Key)
+}

@@ -1,0 +1,156 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+)
+
+const (
+	// contactTimeout is how long a request is repeated without a reply.
+	contactTimeout = time.Minute
+	// attemptTimeout is how long one attempt may take. A start that was lost is repeated while its
+	// challenge is valid.
+	attemptTimeout = 12 * time.Second
+	// holdMax is how long a member may delay its reply to a poll.
+	holdMax = 5 * time.Second
+	// The backoff between attempts, and between polls that are not delayed, doubles from backoffMin
+	// to backoffMax. With many members, it grows to backoffPerMember for each of them.
+	backoffMin       = 10 * time.Millisecond
+	backoffMax       = 500 * time.Millisecond
+	backoffPerMember = 2 * time.Millisecond
+	// closedMax is the number of streams that a member closes without a reply before it counts as
+	// unsupported. An agent also does that while it starts, or if it has too many streams.
+	closedMax = 3
+)
+
+// The concurrent requests of a command fit into the streams that its agent has for runs. Starts
+// have their own share, so that slow members cannot make the challenges of others expire.
+const (
+	startsMax = 16
+	othersMax = 32
+)
+
+// lane limits concurrent requests.
+type lane chan struct{}
+
+// enter waits for room. It returns false if ctx ends first. Otherwise the caller must call leave.
+func (l lane) enter(ctx context.Context) bool {
+	select {
+	case l <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (l lane) leave() { <-l }
+
+// caller sends requests through the agent, and repeats them until they have a reply.
+type caller struct {
+	relay          func(ctx context.Context, member string, request []byte) ([]byte, error)
+	abort          func() // ends the run after an error of relay
+	starts, others lane
+	backoffMax     time.Duration
+
+	mu  sync.Mutex
+	err error // the first error of relay
+}
+
+func newCaller(relay func(context.Context, string, []byte) ([]byte, error), abort func(), members int) *caller {
+	return &caller{
+		relay: relay, abort: abort, starts: make(lane, startsMax), others: make(lane, othersMax),
+		backoffMax: max(backoffMax, time.Duration(members)*backoffPerMember),
+	}
+}
+
+// agentName returns the name of the agent. It fails if the agent does not relay requests.
+func (c *caller) agentName(ctx context.Context) (string, error) {
+	b, err := c.relay(ctx, "", nil)
+	if err != nil {
+		return "", err
+	}
+	r, err := decode[relayed](b)
+	if err != nil {
+		return "", fmt.Errorf("reply of the agent: %w", err)
+	}
+	return r.Agent, nil
+}
+
+// failure returns the error that has ended the run, or nil.
+func (c *caller) failure() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.err
+}
+
+// response is the result of call.
+type response struct {
+	*reply           // nil if there is none
+	last     relayed // of the last attempt
+	repeated bool    // an attempt had no reply
+}
+
+// call sends q until it has a reply, the timeout has passed or ctx ends. Each attempt sends the
+// same bytes. A prepare also ends if the member has failed, or does not support runs. inLane means
+// that the caller has entered a lane.
+func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, inLane bool) (r response) {
+	body := encode(q)
+	var deadline time.Time
+	closed := 0
+	for backoff := backoffMin; ; backoff = min(2*backoff, c.backoffMax) {
+		if !inLane && !c.others.enter(ctx) {
+			return r
+		}
+		if deadline.IsZero() {
+			deadline = time.Now().Add(timeout)
+		}
+		r.reply, r.last = c.attempt(ctx, q.Member, body, min(attemptTimeout, time.Until(deadline)))
+		if !inLane {
+			c.others.leave()
+		}
+		if r.last.Closed {
+			closed++
+		}
+		if r.reply != nil || q.Step == stepPrepare && (r.last.Gone || closed == closedMax) {
+			return r
+		}
+		r.repeated = true
+		if !pause(ctx, min(backoff, time.Until(deadline)), nil) || !time.Now().Before(deadline) {
+			return r
+		}
+	}
+}
+
+// attempt sends a request once. Without a reply, the relayed message has the reason.
+func (c *caller) attempt(ctx context.Context, member string, body []byte, timeout time.Duration) (*reply, relayed) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	b, err := c.relay(ctx, member, body)
+	if err != nil {
+		if ctx.Err() == nil {
+			c.fail(err)
+		}
+		return nil, relayed{Error: "timeout"}
+	}
+	r, err := decode[relayed](b)
+	if r.Error != "" {
+		return nil, r
+	}
+	answer, replyErr := decode[reply](r.Reply)
+	if err := cmp.Or(err, replyErr); err != nil {
+		return nil, relayed{Error: err.Error()}
+	}
+	return &answer, r
+}
+
+func (c *caller) fail(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.err == nil {
+		c.err = err
+	}
+	c.abort()
+}

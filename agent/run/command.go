@@ -1,0 +1,93 @@
+package run
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"time"
+)
+
+// Command is one call of "serf run".
+type Command struct {
+	Name    string
+	Payload []byte
+	// Members has the status of each selected member by its name.
+	Members map[string]string
+	// Tags are the filters that the members must match: see CompileFilter. Each checks them itself.
+	Tags map[string]string
+
+	// Batch limits the scripts that run concurrently; 0 means no limit. With a limit, no script
+	// starts after an outcome other than ok, unless KeepGoing is set.
+	Batch     int
+	KeepGoing bool
+	// DryRun reports members as ready instead of starting their scripts.
+	DryRun bool
+	// Timeout is how long to wait for each script; 0 means no limit.
+	Timeout time.Duration
+	// WaitHealthy is how long a member waits for its checks after its script; 0 means not at all.
+	WaitHealthy time.Duration
+	// Stop is closed to start no more scripts. It may be nil.
+	Stop <-chan struct{}
+
+	// Relay calls Server.Relay of an agent. Errors end the run, unless their context has ended.
+	Relay    func(ctx context.Context, member string, request []byte) ([]byte, error)
+	Signer   Signer
+	Observer Observer
+}
+
+// Signer signs with an SSH key. Each method is called at most once, and only if a member needs a
+// signature.
+type Signer interface {
+	// Keys returns the SHA256 fingerprints of the keys to choose from, best first. If the user has
+	// chosen a key, it returns false instead.
+	Keys(ctx context.Context) (fingerprints []string, choose bool)
+	// Sign returns a signature as "ssh-keygen -Y sign" writes it. fingerprint is empty if the user
+	// has chosen the key.
+	Sign(ctx context.Context, fingerprint, namespace string, message []byte) ([]byte, error)
+}
+
+// Observer follows a run. Its methods are called one at a time.
+type Observer interface {
+	// Signed is called when the first member has accepted the signature, with its name for the key.
+	Signed(name, fingerprint string)
+	// Started is called before a start is sent to a member.
+	Started(member string)
+	// Finished is called once for each member.
+	Finished(Result)
+}
+
+// Run runs the handler, and returns when all members have an outcome. When ctx ends, scripts
+// continue with the outcome unknown.
+//
+// The error is that of Relay or Signer.Sign, or describes a request that is too large. If it occurs
+// before the first start, skipped members are not reported.
+func (c Command) Run(ctx context.Context) error {
+	r, err := newRunner(c)
+	if err != nil {
+		return err
+	}
+	return r.run(ctx)
+}
+
+// signatureBytesMax is the room in a request for the signature, the member's name and small fields.
+const signatureBytesMax = 16 << 10
+
+// newManifest returns the manifest of a new run, and its temporary key.
+func newManifest(c *Command) (manifest, ed25519.PrivateKey, error) {
+	public, private, err := ed25519.GenerateKey(nil)
+	hash := sha256.Sum256(c.Payload)
+	m := manifest{ID: make([]byte, idBytes), Name: c.Name, PayloadHash: hash[:], Tags: c.Tags, Key: public}
+	_, _ = rand.Read(m.ID) // never fails
+	switch {
+	case err != nil:
+	case c.Name == "" || len(c.Name) > nameBytesMax:
+		err = fmt.Errorf("the name must have 1 to %d bytes", nameBytesMax)
+	case len(c.Payload) > payloadBytesMax:
+		err = fmt.Errorf("the payload has %d bytes, but the limit is %d", len(c.Payload), payloadBytesMax)
+	case len(encode(m))+payloadBytesMax+signatureBytesMax > requestBytesMax:
+		err = fmt.Errorf("the tag filters are too long (%d bytes)", len(encode(m.Tags)))
+	}
+	return m, private, err
+}

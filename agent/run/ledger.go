@@ -1,0 +1,76 @@
+package run
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// recordsMax limits the runs that a member remembers. At the limit it is busy: to forget a run
+	// early would allow it to start again.
+	recordsMax = 4096
+	// resultsMax limits the results that a member keeps, each with up to 64 KiB of output.
+	resultsMax = 64
+	// resultLifetime is how long a result is kept.
+	resultLifetime = 10 * time.Minute
+)
+
+// record is a run that has started on this member.
+type record struct {
+	id, name string
+	expires  time.Time // of its challenge
+	started  time.Time
+	ended    time.Time     // zero until done is closed
+	done     chan struct{} // closed when the outcome is known
+	reply    *reply        // the current state; nil after the result was dropped
+}
+
+// ledger remembers the runs that have started on this member. The zero value is ready for use.
+type ledger struct {
+	records map[digest]*record
+	results []*record // those that have ended and still have their reply, oldest first
+}
+
+func (l *ledger) add(run digest, r *record) {
+	if l.records == nil {
+		l.records = make(map[digest]*record)
+	}
+	l.records[run] = r
+}
+
+// isFull reports whether no further run can be remembered.
+func (l *ledger) isFull(now time.Time) bool {
+	if len(l.records) >= recordsMax {
+		l.sweep(now)
+	}
+	return len(l.records) >= recordsMax
+}
+
+// finish stores the result of r.
+func (l *ledger) finish(r *record, result *reply, now time.Time) {
+	r.reply, r.ended = result, now
+	close(r.done)
+	l.results = append(l.results, r)
+	l.sweep(now)
+}
+
+// sweep drops results that are too old or too many. It forgets their runs as soon as these cannot
+// start again.
+func (l *ledger) sweep(now time.Time) {
+	for len(l.results) > resultsMax || len(l.results) > 0 && now.Sub(l.results[0].ended) >= resultLifetime {
+		l.results[0].reply = nil
+		l.results = slices.Delete(l.results, 0, 1)
+	}
+	maps.DeleteFunc(l.records, func(_ digest, r *record) bool { return r.reply == nil && !now.Before(r.expires) })
+}
+
+// oldestRunning returns the earliest run of a handler whose script is running, or nil.
+func (l *ledger) oldestRunning(name string) (oldest *record) {
+	for _, r := range l.records {
+		if r.name == name && r.reply != nil && r.reply.State == stateRunning && (oldest == nil || r.started.Before(oldest.started)) {
+			oldest = r
+		}
+	}
+	return oldest
+}

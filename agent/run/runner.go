@@ -1,0 +1,229 @@
+package run
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/hex"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+// This file decides when each member takes its steps. target.go has the steps.
+
+// surveyTimeout is how long independent members wait for the first replies of the others, which
+// help to choose a key.
+const surveyTimeout = 2 * time.Second
+
+// runner is a Command in progress.
+type runner struct {
+	Command
+	manifest manifest
+	key      ed25519.PrivateKey // nil in a dry run
+	caller   *caller
+	signing  *signing
+	targets  []*target // in the order of their turns
+
+	// Each of these contexts also ends with the one before it.
+	following context.Context // ends when the command no longer waits for scripts
+	preparing context.Context // ends with Command.Stop
+	starting  context.Context // ends when no more scripts may start
+	halt      context.CancelFunc
+
+	mu       sync.Mutex // also serializes the calls of the observer
+	signed   bool
+	released bool // a start has been signed
+}
+
+func newRunner(c Command) (*runner, error) {
+	r := &runner{Command: c}
+	var err error
+	if r.manifest, r.key, err = newManifest(&c); err != nil {
+		return nil, err
+	}
+	if c.DryRun {
+		r.key = nil
+	}
+	return r, nil
+}
+
+// isStrict reports whether a problem on one member stops the others.
+func (r *runner) isStrict() bool { return r.Batch > 0 && !r.KeepGoing }
+
+func (r *runner) run(ctx context.Context) error {
+	ctx, abort := context.WithCancel(ctx)
+	defer abort()
+	r.openContexts(ctx)
+	r.caller = newCaller(r.Relay, abort, len(r.Members))
+	r.signing = newSigning(r.preparing, r.Signer, &r.manifest)
+	self, err := r.caller.agentName(r.preparing)
+	if err != nil && r.preparing.Err() == nil {
+		return err
+	}
+	r.orderTargets(self)
+
+	var wg sync.WaitGroup
+	r.prepareAll(&wg)
+	r.takeTurns(&wg)
+	wg.Wait()
+
+	if err = r.caller.failure(); err == nil {
+		err = r.signing.failure()
+	}
+	if err == nil || r.released {
+		for _, t := range r.targets {
+			r.finish(t, &reply{State: Skipped})
+		}
+	}
+	return err
+}
+
+// openContexts derives the contexts of r from ctx, which the caller must cancel in the end.
+func (r *runner) openContexts(ctx context.Context) {
+	preparing, stop := context.WithCancel(ctx)
+	r.following, r.preparing = ctx, preparing
+	r.starting, r.halt = context.WithCancel(preparing)
+	go func() {
+		defer stop()
+		select {
+		case <-r.Stop:
+		case <-ctx.Done():
+		}
+	}()
+}
+
+// orderTargets sorts the members by name. The member of the agent comes last, because its script
+// may restart the agent.
+func (r *runner) orderTargets(self string) {
+	names := slices.Sorted(maps.Keys(r.Members))
+	if i := slices.Index(names, self); i >= 0 {
+		names = append(slices.Delete(names, i, i+1), self)
+	}
+	for _, name := range names {
+		r.targets = append(r.targets, &target{
+			runner: r, name: name, surveyed: make(chan struct{}), prepared: make(chan struct{}),
+		})
+	}
+}
+
+// prepareAll asks all members whether they would run the handler, and signs if one needs it. It
+// returns when the first member may start. Independent members may still be preparing then.
+func (r *runner) prepareAll(wg *sync.WaitGroup) {
+	for _, t := range r.targets {
+		wg.Go(func() {
+			defer close(t.surveyed)
+			r.finishIfRefused(t, t.survey())
+		})
+	}
+	r.awaitSurveys()
+	if r.starting.Err() == nil && r.signing.isNeeded() {
+		r.sign()
+	}
+	for _, t := range r.targets {
+		wg.Go(func() {
+			defer close(t.prepared)
+			if <-t.surveyed; t.needsSignature && r.starting.Err() == nil && r.sign() {
+				r.finishIfRefused(t, t.confirm())
+			}
+		})
+	}
+	if r.isStrict() {
+		wg.Wait()
+	}
+}
+
+func (r *runner) awaitSurveys() {
+	var timeout <-chan time.Time
+	if !r.isStrict() {
+		timeout = time.After(surveyTimeout)
+	}
+	for _, t := range r.targets {
+		select {
+		case <-t.surveyed:
+		case <-timeout:
+			return
+		}
+	}
+}
+
+// sign reports whether the run is signed. It halts the run if that is not possible.
+func (r *runner) sign() bool {
+	if !r.signing.sign() {
+		r.halt()
+		return false
+	}
+	return true
+}
+
+// takeTurns gives each member its turn as soon as the batch has room.
+func (r *runner) takeTurns(wg *sync.WaitGroup) {
+	room := make(chan struct{}, len(r.targets))
+	if r.Batch > 0 {
+		room = make(chan struct{}, min(r.Batch, len(r.targets)))
+	}
+	for _, t := range r.targets {
+		room <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-room }()
+			if <-t.prepared; t.finished || r.starting.Err() != nil {
+				return
+			}
+			if result := t.takeTurn(); result.State != Skipped {
+				r.finish(t, result)
+			}
+		})
+	}
+}
+
+// release returns the signature that lets a member start, or nil if no more scripts may start.
+func (r *runner) release(member string, challenge []byte) []byte {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	select {
+	case <-r.Stop:
+		return nil
+	case <-r.starting.Done():
+		return nil
+	default:
+	}
+	r.released = true
+	r.Observer.Started(member)
+	return ed25519.Sign(r.key, startMessage(r.manifest.digest(), member, challenge))
+}
+
+// noteSigner reports the first name that a member has for the key.
+func (r *runner) noteSigner(name string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if name != "" && !r.signed {
+		r.signed = true
+		r.Observer.Signed(name, fingerprintOf(r.signing.result()))
+	}
+}
+
+func (r *runner) finishIfRefused(t *target, answer *reply) {
+	if answer.State.isRefusal() {
+		r.finish(t, answer)
+	}
+}
+
+// finish reports the outcome of a member, unless it has one.
+func (r *runner) finish(t *target, last *reply) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if t.finished {
+		return
+	}
+	t.finished = true
+	if r.isStrict() && !last.State.Succeeded() {
+		r.halt()
+	}
+	result := Result{Run: hex.EncodeToString(r.manifest.ID), Member: t.name, Outcome: last.State, Detail: last.Detail}
+	if last.State.Started() || last.State == Ready {
+		result.Signer = t.signer
+		result.ExitStatus, result.Duration, result.Output, result.Omitted = last.ExitStatus, last.Elapsed, last.Output, last.Omitted
+	}
+	result.KeyRejected = last.State == Denied && (last.Detail == detailKeyNotAllowed || last.Detail == detailNeedsSignature)
+	r.Observer.Finished(result)
+}

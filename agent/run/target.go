@@ -1,0 +1,228 @@
+package run
+
+import (
+	"context"
+	"time"
+
+	"serf/agent/internal/runlink"
+)
+
+const (
+	// busyTimeout is how long a busy member is asked again, every busyInterval.
+	busyTimeout  = 10 * time.Second
+	busyInterval = 250 * time.Millisecond
+	// lastPollTimeout is how long a poll may take beyond Command.Timeout.
+	lastPollTimeout = 2 * time.Second
+)
+
+// target is the command's side of a run on one member. Its steps take place one after another.
+// Replies are not trusted: each step accepts only the states that can follow it.
+type target struct {
+	runner *runner
+	name   string
+
+	surveyed, prepared chan struct{} // closed after survey, and after confirm if that is needed
+	needsSignature     bool
+	signer             string
+	start              *request // the only one that is ever signed for this member
+	uncertain          bool     // start was sent without a reply, so it may still arrive
+	finished           bool
+}
+
+func (t *target) newRequest(s step) *request {
+	return &request{Version: wireVersion, Step: s, Member: t.name, Run: t.runner.manifest}
+}
+
+// newPrepare returns a prepare with the signature, if there is one yet.
+func (t *target) newPrepare() *request {
+	q := t.newRequest(stepPrepare)
+	q.Signature, q.WaitHealthy = t.runner.signing.result(), t.runner.WaitHealthy
+	return q
+}
+
+// prepare sends q. The reply is a refusal, prepared, or skipped if ctx has ended.
+func (t *target) prepare(ctx context.Context, q *request, inLane bool) *reply {
+	r := t.runner.caller.call(ctx, q, contactTimeout, inLane)
+	switch {
+	case r.reply == nil && ctx.Err() != nil:
+		return &reply{State: Skipped}
+	case r.reply == nil && r.last.Closed && !r.last.Gone:
+		return refusal(Unsupported, "no reply: HashiCorp Serf or an older version")
+	case r.reply == nil:
+		return refusal(Unreachable, "%s", r.last.Error)
+	case r.State != statePrepared && !r.State.isRefusal():
+		return refusal(Unsupported, "unexpected reply")
+	}
+	if len(q.Signature) > 0 {
+		t.signer = r.Signer
+		t.runner.noteSigner(r.Signer)
+	}
+	return r.reply
+}
+
+// survey asks whether the member would run the handler, and which keys it allows.
+func (t *target) survey() *reply {
+	r := t.runner
+	if detail := goneDetail(r.Members[t.name]); detail != "" {
+		return refusal(Unreachable, "%s", detail)
+	}
+	q := t.newPrepare()
+	answer := whileBusy(r.preparing, func(last bool) *reply {
+		q.LastAttempt = last
+		answer := t.prepare(r.preparing, q, false)
+		if !r.isStrict() {
+			return ignoreBusy(answer)
+		}
+		return answer
+	})
+	if answer.State != statePrepared || !answer.NeedsSignature {
+		return answer
+	}
+	if q.Keys, q.Offer = r.signing.keys(); q.Offer {
+		q.LastAttempt = false
+		answer = ignoreBusy(t.prepare(r.preparing, q, false))
+	}
+	if t.needsSignature = answer.State == statePrepared; t.needsSignature {
+		r.signing.vote(answer.Allowed)
+	}
+	return answer
+}
+
+// confirm asks whether the member accepts the signature.
+func (t *target) confirm() *reply {
+	return ignoreBusy(t.prepare(t.runner.preparing, t.newPrepare(), false))
+}
+
+// ignoreBusy leaves it to its turn to wait for a busy member.
+func ignoreBusy(r *reply) *reply {
+	if r.State == Busy {
+		r.State = statePrepared
+	}
+	return r
+}
+
+// whileBusy repeats try while it returns busy, for busyTimeout or until ctx ends.
+func whileBusy(ctx context.Context, try func(last bool) *reply) *reply {
+	r := try(false)
+	deadline := time.Now().Add(busyTimeout)
+	for last := false; r.State == Busy && !last && pause(ctx, busyInterval, nil); {
+		last = !time.Now().Before(deadline)
+		r = try(last)
+	}
+	return r
+}
+
+// takeTurn starts the script and returns the outcome. It is skipped only if no start was signed.
+func (t *target) takeTurn() *reply {
+	r := whileBusy(t.runner.starting, t.tryStart)
+	switch {
+	case t.uncertain && r.State == Unreachable:
+		return &reply{State: Unknown, Detail: r.Detail}
+	case t.uncertain && r.State.isRefusal():
+		return &reply{State: Unknown, Detail: "no reply to the start, and then: " + r.Detail}
+	case t.start == nil || r.State.isRefusal():
+		return r
+	}
+	return t.follow(r)
+}
+
+// tryStart gets a challenge and signs it, unless that has been done, and sends the start.
+func (t *target) tryStart(last bool) *reply {
+	r := t.runner
+	ctx := r.starting
+	if t.start != nil {
+		ctx = r.following
+	}
+	if !r.caller.starts.enter(ctx) {
+		return t.withoutReply(0)
+	}
+	defer r.caller.starts.leave()
+	if t.start == nil {
+		if answer := t.release(last); t.start == nil {
+			return answer
+		}
+	}
+	timeout := t.replyTimeout(r.Timeout)
+	answer := r.caller.call(r.following, t.start, timeout, true)
+	t.uncertain = t.uncertain || answer.repeated
+	if answer.reply == nil {
+		return t.withoutReply(timeout)
+	}
+	return answer.reply
+}
+
+// release sets t.start, or returns why the member does not start.
+func (t *target) release(last bool) *reply {
+	r := t.runner
+	q := t.newPrepare()
+	q.LastAttempt, q.Offer = last, true // denied if a reload has made a signature necessary
+	answer := t.prepare(r.starting, q, true)
+	switch {
+	case answer.State != statePrepared:
+		return answer
+	case r.DryRun && t.signer != "":
+		return &reply{State: Ready, Detail: "signed by " + t.signer}
+	case r.DryRun:
+		return &reply{State: Ready, Detail: "needs no signature"}
+	}
+	proof := r.release(t.name, answer.Challenge)
+	if proof == nil {
+		return &reply{State: Skipped}
+	}
+	t.start = t.newRequest(stepStart)
+	t.start.Signature, t.start.WaitHealthy = q.Signature, q.WaitHealthy
+	t.start.Challenge, t.start.Payload, t.start.Proof = answer.Challenge, r.Payload, proof
+	return nil
+}
+
+// follow polls until the script has an outcome. last is the reply to the start.
+func (t *target) follow(last *reply) *reply {
+	r := t.runner
+	q := t.newRequest(stepWait)
+	q.Challenge = t.start.Challenge
+	deadline := time.Now().Add(r.Timeout - max(0, last.Elapsed))
+	for backoff := backoffMin; last.State == stateRunning || last.State == stateChecking; backoff = min(2*backoff, r.caller.backoffMax) {
+		timeout := contactTimeout
+		q.Hold = holdMax
+		if r.Timeout > 0 && last.State == stateRunning {
+			left := time.Until(deadline)
+			if left <= 0 {
+				return &reply{State: Unknown, Detail: "still running after " + runlink.FormatDuration(r.Timeout), Elapsed: last.Elapsed}
+			}
+			timeout, q.Hold = t.replyTimeout(left), min(holdMax, left)
+		}
+		next := time.Now().Add(min(backoff, q.Hold))
+		if last = r.caller.call(r.following, q, timeout, false).reply; last == nil {
+			return t.withoutReply(timeout)
+		}
+		if last.State == stateRunning || last.State == stateChecking {
+			pause(r.following, time.Until(next), nil)
+		}
+	}
+	if !last.State.Started() {
+		return &reply{State: Unknown, Detail: "unexpected reply: " + last.Detail}
+	}
+	return last
+}
+
+// replyTimeout returns how long to wait for a reply if the given part of Command.Timeout is left.
+func (t *target) replyTimeout(left time.Duration) time.Duration {
+	if t.runner.Timeout == 0 {
+		return contactTimeout
+	}
+	return min(contactTimeout-lastPollTimeout, left) + lastPollTimeout
+}
+
+// withoutReply returns the outcome of a member that has not replied within the timeout, or before
+// the run ended.
+func (t *target) withoutReply(timeout time.Duration) *reply {
+	switch {
+	case t.start == nil:
+		return &reply{State: Skipped}
+	case t.runner.caller.failure() != nil:
+		return &reply{State: Unknown, Detail: "lost the connection to the agent"}
+	case t.runner.following.Err() != nil:
+		return &reply{State: Unknown, Detail: "the command was interrupted"}
+	}
+	return &reply{State: Unknown, Detail: "no contact for " + runlink.FormatDuration(timeout.Round(time.Second))}
+}

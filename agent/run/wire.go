@@ -1,0 +1,169 @@
+package run
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ugorji/go/codec"
+
+	"serf/swim/msgpack"
+)
+
+const (
+	// wireVersion is the version of requests. A member refuses all others.
+	wireVersion = 1
+	// payloadBytesMax limits the payload of a run.
+	payloadBytesMax = 64 << 10
+	// nameBytesMax limits the name of a handler. No query has a longer one by default.
+	nameBytesMax = 1 << 10
+	// requestBytesMax limits a request, and a reply. It leaves room for a payload or the output.
+	requestBytesMax = 100_000
+	// offeredMax limits the keys that a command offers.
+	offeredMax = 64
+	// idBytes is the length of the ID of a run.
+	idBytes = 8
+)
+
+// manifest describes a run. It is the same for all members, and is what an SSH key signs.
+type manifest struct {
+	ID          []byte
+	Name        string
+	PayloadHash []byte            // SHA-256
+	Tags        map[string]string // filters that the tags of the member must match
+	Key         []byte            // public part of the temporary Ed25519 key
+}
+
+func (m *manifest) isValid() bool {
+	return len(m.ID) == idBytes && m.Name != "" && len(m.Name) <= nameBytesMax &&
+		len(m.PayloadHash) == sha256.Size && len(m.Key) == ed25519.PublicKeySize
+}
+
+// namespace returns the namespace of the SSH signature.
+func (m *manifest) namespace() string { return "serf:" + m.Name }
+
+// message returns the bytes that the SSH key signs.
+func (m *manifest) message() []byte {
+	b := appendFields(nil, "serf run manifest 1", string(m.ID), m.Name, string(m.PayloadHash), string(m.Key))
+	for _, key := range slices.Sorted(maps.Keys(m.Tags)) {
+		b = appendFields(b, key, m.Tags[key])
+	}
+	return b
+}
+
+// digest identifies a run on members. Unlike its ID, it cannot be taken by another run.
+type digest [sha256.Size]byte
+
+func (m *manifest) digest() digest { return sha256.Sum256(m.message()) }
+
+// startMessage returns the bytes that the temporary key signs to release a member.
+func startMessage(run digest, member string, challenge []byte) []byte {
+	return appendFields(nil, "serf run start 1", string(run[:]), member, string(challenge))
+}
+
+// appendFields appends each field after its length, so that no byte can move to another field.
+func appendFields(b []byte, fields ...string) []byte {
+	for _, f := range fields {
+		b = append(binary.BigEndian.AppendUint32(b, uint32(len(f))), f...)
+	}
+	return b
+}
+
+// step is the kind of a request.
+type step string
+
+const (
+	stepPrepare step = "prepare"
+	stepStart   step = "start"
+	stepWait    step = "wait"
+)
+
+// request is a message from the command to a member.
+type request struct {
+	_struct struct{} `codec:",omitempty"` //lint:ignore U1000 options of the library
+
+	Version int
+	Step    step
+	Member  string
+	Run     manifest
+
+	// Prepare and start.
+	Signature   []byte        // of the manifest, as ssh-keygen writes it
+	WaitHealthy time.Duration // how long the member waits for its checks after the script
+	LastAttempt bool          // prepare: the command gives up if the member is busy
+
+	// Prepare without a signature. With Offer, the member denies a signed handler unless it allows
+	// one of Keys, which are fingerprints.
+	Offer bool
+	Keys  []string
+
+	// Start and wait.
+	Challenge []byte
+	Hold      time.Duration // the longest time for which the reply may be delayed
+
+	// Start.
+	Payload []byte
+	Proof   []byte // signature of startMessage
+}
+
+// States of a run on a member that are not outcomes.
+const (
+	statePrepared Outcome = "prepared"
+	stateRunning  Outcome = "running"
+	stateChecking Outcome = "checking" // the script has succeeded, and checks have yet to pass
+)
+
+// reply is a message from a member to the command.
+type reply struct {
+	_struct struct{} `codec:",omitempty"` //lint:ignore U1000 options of the library
+
+	State  Outcome
+	Detail string
+	Signer string // first field of the line that allows the key
+
+	// After a prepare, in the state prepared or busy.
+	Challenge      []byte
+	NeedsSignature bool
+	Allowed        []string // those of request.Keys
+
+	// After a start.
+	Elapsed    time.Duration // for which the script has run
+	ExitStatus *int
+	Output     []byte
+	Omitted    int64
+}
+
+// relayed is a message from its agent to the command.
+type relayed struct {
+	_struct struct{} `codec:",omitempty"` //lint:ignore U1000 options of the library
+
+	Agent  string // name of the agent
+	Reply  []byte // of the member; empty after an error
+	Error  string
+	Closed bool // the member has closed the stream without a reply
+	Gone   bool // the member has failed, has left or is not known
+}
+
+// wireFormat is MessagePack with different types for strings and bytes.
+var wireFormat = &codec.MsgpackHandle{WriteExt: true}
+
+func encode(message any) (b []byte) {
+	codec.NewEncoderBytes(&b, wireFormat).MustEncode(message)
+	return b
+}
+
+var errMalformed = errors.New("malformed message")
+
+// decode decodes a message. It first checks that b is complete and not nested too deeply, because
+// the library trusts declared lengths.
+func decode[T any](b []byte) (message T, err error) {
+	r := msgpack.NewReader(b)
+	if len(b) > requestBytesMax || r.Skip() != nil || codec.NewDecoderBytes(b, wireFormat).Decode(&message) != nil {
+		return *new(T), errMalformed
+	}
+	return message, nil
+}

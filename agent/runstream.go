@@ -1,0 +1,123 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/internal/runlink"
+	"serf/eventbus"
+	"serf/swim"
+	"serf/transport"
+)
+
+// This file transfers the requests and replies of "serf run". They change nothing in the state
+// machine, so they do not pass through it.
+
+// Runs use at most 64 streams, so that push/pulls continue. Replies may be delayed on half of
+// them, so that waiting for scripts does not keep other scripts from starting.
+const (
+	runDialsMax   = 48
+	runAcceptsMax = 16
+)
+
+func init() {
+	runlink.NetworkOf = func(a any) runlink.Network { return &a.(*Agent).runs }
+}
+
+// runStreams implements runlink.Network.
+type runStreams struct {
+	agent    *Agent
+	reply    atomic.Pointer[func(context.Context, runlink.Request) []byte] // nil: no runs
+	dials    chan struct{}                                                 // a token per stream
+	accepted atomic.Int64
+}
+
+func (r *runStreams) open(a *Agent) { r.agent, r.dials = a, make(chan struct{}, runDialsMax) }
+
+// Serve implements runlink.Network.
+func (r *runStreams) Serve(reply func(context.Context, runlink.Request) []byte) {
+	r.reply.Store(&reply)
+}
+
+// Exchange implements runlink.Network. The timeout of the query is how long the member may delay
+// its reply.
+func (r *runStreams) Exchange(ctx context.Context, to netip.AddrPort, body []byte) ([]byte, error) {
+	a := r.agent
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(a.ctx, cancel)()
+	select {
+	case r.dials <- struct{}{}:
+		defer func() { <-r.dials }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	mayHold := len(r.dials) <= runDialsMax/2
+	m, err := ask(ctx, a, func(l *loop, _ time.Time) (eventbus.QueryMessage, error) { return l.cluster.RunQuery(), nil })
+	if err != nil {
+		return nil, err
+	}
+	m.Payload = body
+	if mayHold {
+		m.Timeout = a.streams.timeout / 2
+	}
+	// A host may be unable to reach its own advertised address.
+	if reply := r.reply.Load(); reply != nil && to == a.View().Local.Addr {
+		return (*reply)(ctx, runRequest(&m, to, m.Timeout)), nil
+	}
+	result := a.dial(ctx, dial{
+		to: to, body: swim.AppendUserStream(nil, eventbus.AppendQuery(nil, &m)),
+		wantReply: true, deadline: time.Now().Add(a.streams.timeout),
+	})
+	if result.err != nil {
+		return nil, result.err
+	}
+	return decodeRunReply(result.body)
+}
+
+func runRequest(m *eventbus.QueryMessage, from netip.AddrPort, hold time.Duration) runlink.Request {
+	origin := runlink.Origin{Name: string(m.SourceNode), Addr: from.Addr().Unmap(), LTime: m.LTime}
+	return runlink.Request{Origin: origin, Hold: hold, Body: m.Payload}
+}
+
+// decodeRunReply returns the payload of an ack, or the error of an error message.
+func decodeRunReply(b []byte) ([]byte, error) {
+	if text, err := swim.DecodeErrorMessage(b); err == nil {
+		return nil, fmt.Errorf("%w: %.256s", swim.ErrRemote, text)
+	}
+	ack, err := swim.DecodeAck(b)
+	return ack.Payload, err
+}
+
+// serve replies to message if it is the request of a run, and reports whether it was one. label is
+// that of the request.
+func (r *runStreams) serve(conn net.Conn, label string, message []byte) bool {
+	reply := r.reply.Load()
+	if reply == nil || len(message) == 0 || swim.MessageType(message[0]) != swim.TypeUser {
+		return false
+	}
+	payload, err := swim.DecodeUserStream(message)
+	m, isRun := eventbus.DecodeRunQuery(payload)
+	if err != nil || !isRun {
+		return false
+	}
+	a := r.agent
+	open := r.accepted.Add(1)
+	defer r.accepted.Add(-1)
+	hold := min(m.Timeout, a.streams.timeout/2)
+	if open > runAcceptsMax/2 {
+		hold = 0
+	}
+	response := swim.AppendErrorMessage(nil, "too many requests of serf run")
+	if open <= runAcceptsMax {
+		body := (*reply)(a.ctx, runRequest(&m, transport.RemoteAddr(conn), hold))
+		response = swim.AppendAck(nil, &swim.Ack{Payload: body})
+	}
+	_ = conn.SetDeadline(time.Now().Add(a.streams.timeout))
+	_ = a.send(conn, label, response, false) // the command repeats a request without a reply
+	return true
+}

@@ -1,0 +1,227 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/config"
+	"serf/agent/rpc"
+	"serf/agent/run"
+	"serf/cmd/serf/internal/sshkey"
+)
+
+// exitStarted is the exit status of a run that did not succeed, but may have started a script.
+const exitStarted = 2
+
+func (p *program) runCommand() *cli.Command {
+	identity := new(string)
+	return &cli.Command{
+		Name:      "run",
+		Usage:     "Run a handler on selected members and print every outcome",
+		UsageText: "serf run [options] name [payload]",
+		Description: "Run the handler with the filter query:NAME or run:NAME on the selected members, " +
+			"and print an outcome for each of them. A run:NAME handler needs the signature of an SSH " +
+			"key that the member allows. Select members with -tag, -name, -node or -all. Options can " +
+			"also follow the name; put -- before a payload that begins with a dash.\n\n" +
+			"The exit code is 0 if all members are ok. Otherwise it is 1 if no script was started, " +
+			"and 2 if one was or may have been. Ctrl-C starts no more scripts, and a second one stops " +
+			"waiting. The command never kills a script.\n\n" +
+			"Example: serf run -tag role=web -batch=1 deploy v1.2.3",
+		Flags: clientFlags(
+			listFlag("tag", "<key>=<regexp>", "Select members whose whole tag matches. Can be repeated with different keys."),
+			textFlag("name", "<regexp>", "Select members whose whole name matches."),
+			listFlag("node", "<node>", "Select the member with this name, whatever its status. Can be repeated."),
+			boolFlag("all", "Select all members."),
+			textFlag("status", "<regexp>", "Select only members whose status matches. Default: all but left."),
+			textFlag("batch", "<n>", "Run at most this number or percentage of scripts at a time. "+
+				"After an outcome other than ok, start no more."),
+			boolFlag("keep-going", "With -batch, continue after an outcome other than ok."),
+			boolFlag("dry-run", "Check handlers and sign, but start no script."),
+			&cli.DurationFlag{Name: "timeout", DefaultText: "<duration>", Usage: "Stop waiting for a script after this time. Default: no limit."},
+			&cli.DurationFlag{Name: "wait-healthy", DefaultText: "<duration>",
+				Usage: "After a script, wait up to this time for all checks of the member to pass."},
+			&cli.StringFlag{Name: "identity", DefaultText: "<path>", Destination: identity,
+				Usage: "SSH key to sign with, also written -i. Default: SERF_IDENTITY, or else a key of ssh-agent or ~/.ssh."},
+			&cli.StringFlag{Name: "i", Hidden: true, Destination: identity},
+			payloadFileFlag(),
+			formatFlag(),
+		),
+		Action: func(c *cli.Context) error { return p.runHandler(c, *identity) },
+	}
+}
+
+func (p *program) runHandler(c *cli.Context, identity string) error {
+	command, err := p.runOptions(c)
+	if err != nil {
+		return err
+	}
+	selection, err := newSelection(c, command.Tags)
+	if err != nil {
+		return err
+	}
+	batch, err := parseBatch(c)
+	if err != nil {
+		return err
+	}
+	client, err := p.open(c)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if command.Members, err = p.selectMembers(c, client, selection); err != nil {
+		return err
+	}
+	out := p.newRunOutput(c, command.Members)
+	signer := p.newSigner(identity)
+	command.Batch, command.Relay = batch(len(command.Members)), client.RelayRun
+	command.Signer, command.Observer = quietSigner{signer, out.progress}, out
+	err = p.runUntilSignals(c.Context, command, out.progress)
+	out.finish()
+	p.hintAfterRun(c, command, out.results, signer.Tried)
+	return p.runExit(out, err)
+}
+
+// runOptions returns the command that the command line describes, without members and batch size.
+func (p *program) runOptions(c *cli.Context) (command run.Command, err error) {
+	if args := c.Args().Slice(); len(args) > 2 {
+		p.hint("quote the payload: " + shellQuote(strings.Join(args[1:], " ")))
+		return command, failure("Too many arguments.")
+	}
+	if command.Name, command.Payload, err = p.nameAndPayload(c, "A handler name must be specified."); err != nil {
+		return command, err
+	}
+	if command.Tags, err = config.ParseTags(texts(c, "tag")); err != nil {
+		return command, failure("Error: %v", err)
+	}
+	for _, name := range []string{"timeout", "wait-healthy"} {
+		if d := c.Duration(name); d < 0 || d == 0 && name == "wait-healthy" && c.IsSet(name) {
+			return command, failure("Invalid -%s %q: want a positive duration such as 1m.", name, d.String())
+		}
+	}
+	command.KeepGoing, command.DryRun = c.Bool("keep-going"), c.Bool("dry-run")
+	command.Timeout, command.WaitHealthy = min(c.Duration("timeout"), runTimeMax), min(c.Duration("wait-healthy"), runTimeMax)
+	return command, nil
+}
+
+// runTimeMax keeps sums of durations from overflowing.
+const runTimeMax = 10 * 365 * 24 * time.Hour
+
+// parseBatch returns a function that computes the size of a batch from the number of members. The
+// size is 0 without -batch.
+func parseBatch(c *cli.Context) (size func(members int) int, err error) {
+	digits, isPercent := strings.CutSuffix(c.String("batch"), "%")
+	n, err := strconv.Atoi(digits)
+	switch {
+	case !c.IsSet("batch") && c.Bool("keep-going"):
+		return nil, failure("-keep-going needs -batch.")
+	case c.IsSet("batch") && (err != nil || n < 1 || isPercent && n > 100):
+		return nil, failure("Invalid -batch %q: want a positive number, or 1%% to 100%%.", c.String("batch"))
+	case isPercent:
+		return func(members int) int { return max(1, members*n/100) }, nil
+	}
+	return func(int) int { return n }, nil
+}
+
+func (p *program) newSigner(identity string) *sshkey.Signer {
+	s := &sshkey.Signer{
+		Identity: cmp.Or(identity, p.getenv("SERF_IDENTITY")), Home: cmp.Or(p.getenv("HOME"), p.getenv("USERPROFILE")),
+		Environ: p.environ, Notify: func(line string) { fmt.Fprintln(p.stderr, line) },
+	}
+	if f, ok := p.stdin.(*os.File); ok && isTerminal(f) {
+		s.Terminal = f
+	}
+	return s
+}
+
+// quietSigner keeps the progress line from overwriting the prompt for a passphrase.
+type quietSigner struct {
+	*sshkey.Signer
+	progress *runProgress
+}
+
+func (s quietSigner) Sign(ctx context.Context, fingerprint, namespace string, message []byte) ([]byte, error) {
+	defer s.progress.suspend()()
+	return s.Signer.Sign(ctx, fingerprint, namespace, message)
+}
+
+// runUntilSignals runs command. The first interrupt starts no more scripts. A second one, or
+// SIGTERM, stops waiting for them.
+func (p *program) runUntilSignals(ctx context.Context, command run.Command, progress *runProgress) error {
+	signals := p.signals
+	if signals == nil {
+		c := make(chan os.Signal, 2)
+		signal.Notify(c, os.Interrupt, syscall.SIGTERM)
+		defer signal.Stop(c)
+		signals = c
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stop, done := make(chan struct{}), make(chan error, 1)
+	command.Stop = stop
+	go func() { done <- command.Run(ctx) }()
+	for stopped := false; ; {
+		select {
+		case err := <-done:
+			return err
+		case s := <-signals:
+			if stopped || s != os.Interrupt {
+				cancel()
+				continue
+			}
+			stopped = true
+			close(stop)
+			progress.note("Starting no more scripts. Press Ctrl-C again to stop waiting for running ones.")
+		}
+	}
+}
+
+// runExit returns the end of a run whose error was err.
+func (p *program) runExit(out *runOutput, err error) error {
+	e := exit{status: exitFailure}
+	if err != nil {
+		e.text, e.cause = p.describeRunError(err)
+	}
+	switch {
+	case out.count(run.Outcome.Succeeded) == out.members:
+		return nil
+	case out.count(run.Outcome.Started) > 0:
+		e.status = exitStarted
+	}
+	if out.json && len(out.results) > 0 && e.text != "" { // each line of the output is a member
+		fmt.Fprintln(p.stderr, e.text)
+		e.text = ""
+	}
+	return e
+}
+
+// describeRunError returns the message for err, and the cause from which a hint is derived unless
+// it has added one.
+func (p *program) describeRunError(err error) (text string, cause error) {
+	if e, ok := errors.AsType[*sshkey.SignError](err); ok {
+		if strings.Contains(e.Text, "passphrase") {
+			p.hint("use ssh-add to load the key into ssh-agent, or run the command on a terminal")
+		}
+		return fmt.Sprintf("Error signing with %s: %s", printable(e.Key), printable(e.Text)), nil
+	}
+	if e, ok := errors.AsType[*rpc.RemoteError](err); ok && e.Text == "Unsupported command" {
+		p.hint("upgrade it, or use serf query")
+		return "The agent does not support serf run.", nil
+	}
+	switch {
+	case errors.Is(err, sshkey.ErrNoKeygen):
+		return "Signing needs ssh-keygen of OpenSSH, which is not in PATH.", nil
+	case errors.Is(err, rpc.ErrClosed):
+		return "Error: lost the connection to the agent", nil
+	}
+	return fmt.Sprintf("Error: %v", err), err
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/run"
+	"serf/cmd/serf/internal/sshkey"
+)
+
+// hintedMembersMax limits the members that a hint names.
+const hintedMembersMax = 10
+
+// hintAfterRun adds the hints about the results of command. tried are the SSH keys that were tried.
+func (p *program) hintAfterRun(c *cli.Context, command run.Command, results []run.Result, tried []sshkey.Key) {
+	has := func(is func(run.Result) bool) bool { return slices.ContainsFunc(results, is) }
+	if has(func(r run.Result) bool { return r.KeyRejected }) {
+		p.hintAboutKeys(command.Name, tried)
+	}
+	if has(func(r run.Result) bool { return command.Members[r.Member] == "failed" }) && !c.IsSet("node") {
+		p.hint("to leave out a failed member, add -status=alive, or remove it with serf force-leave")
+	}
+	if has(func(r run.Result) bool { return r.Outcome == run.Unknown }) {
+		p.hint(fmt.Sprintf("before you repeat the run on an unknown member, search its log for %s", results[0].Run))
+	}
+	if has(func(r run.Result) bool { return r.Outcome == run.OK }) {
+		p.hint(repeatHint(results))
+	}
+}
+
+func (p *program) hintAboutKeys(handler string, tried []sshkey.Key) {
+	if len(tried) == 0 {
+		p.hint("no SSH key was found in ssh-agent or ~/.ssh; pass one with -i or SERF_IDENTITY")
+		return
+	}
+	var names []string
+	for _, key := range tried {
+		names = append(names, fmt.Sprintf("%s (%s)", printable(key.Name), key.Fingerprint))
+	}
+	p.hint("tried " + strings.Join(names, ", "))
+	user := strings.Join(strings.Fields(cmp.Or(p.getenv("USER"), p.getenv("USERNAME"), "me")), "_")
+	p.hint(fmt.Sprintf("to allow the key, add this line to allowed_signers_file on the member: %s namespaces=%q %s",
+		printable(user), "serf:"+handler, tried[0].Public))
+}
+
+// repeatHint returns how to select the members that are not ok, or "" if there are none.
+func repeatHint(results []run.Result) string {
+	var flags []string
+	for _, r := range results {
+		if r.Outcome != run.OK {
+			flags = append(flags, "-node="+shellQuote(r.Member))
+		}
+	}
+	if len(flags) == 0 {
+		return ""
+	}
+	slices.Sort(flags)
+	text := "to repeat the others, select them with " + strings.Join(flags[:min(len(flags), hintedMembersMax)], " ")
+	if more := len(flags) - hintedMembersMax; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// shellQuote returns text as one word for a POSIX shell. Control characters are escaped.
+func shellQuote(text string) string {
+	special := func(r rune) bool {
+		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("._-/:@", r))
+	}
+	if text != "" && !strings.ContainsFunc(text, special) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(printable(text), "'", `'\''`) + "'"
+}

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/run"
+)
+
+// outcomeColumns is the width of the longest outcome.
+const outcomeColumns = len(run.Unsupported)
+
+// outcomes is the order of the summary: problems come first.
+var outcomes = []run.Outcome{
+	run.Failed, run.Unhealthy, run.Unknown, run.Denied, run.NoHandler, run.Busy, run.Unsupported,
+	run.Unreachable, run.Skipped, run.Ready, run.OK,
+}
+
+// runOutput prints the outcomes of a run as they arrive. It implements run.Observer.
+type runOutput struct {
+	w            io.Writer
+	json, colour bool
+	members      int
+	nameColumns  int
+	started      time.Time
+	progress     *runProgress
+	results      []run.Result // without their output
+}
+
+func (p *program) newRunOutput(c *cli.Context, members map[string]string) *runOutput {
+	o := &runOutput{
+		w: p.stdout, json: c.String("format") == "json", colour: p.colours(p.stdout), members: len(members),
+		started: time.Now(), progress: startProgress(p.stderr, len(members), p.interactive() && p.getenv("TERM") != "dumb"),
+	}
+	for name := range members {
+		o.nameColumns = max(o.nameColumns, utf8.RuneCountInString(printable(name)))
+	}
+	return o
+}
+
+func (o *runOutput) Signed(name, fingerprint string) {
+	if !o.json {
+		o.print(fmt.Sprintf("Signed by %s (%s)\n", printable(name), fingerprint))
+	}
+}
+
+func (o *runOutput) Started(member string) { o.progress.start(member) }
+
+func (o *runOutput) Finished(r run.Result) {
+	o.progress.finish(r.Member)
+	if o.json {
+		o.print(resultJSON(r))
+	} else {
+		o.print(o.text(r))
+	}
+	r.Output = nil
+	o.results = append(o.results, r)
+}
+
+func (o *runOutput) print(text string) {
+	defer o.progress.suspend()()
+	fmt.Fprint(o.w, text)
+}
+
+// text returns the entry of a member.
+func (o *runOutput) text(r run.Result) string {
+	cells := []string{o.label(r.Outcome), fmt.Sprintf("%-*s", o.nameColumns, printable(r.Member))}
+	if r.Outcome.Started() && r.Outcome != run.Unknown {
+		cells = append(cells, fmt.Sprintf("%.1f s", r.Duration.Seconds()))
+	}
+	lines := outputLines(r)
+	if r.Outcome == run.OK && len(lines) == 1 {
+		cells, lines = append(cells, lines[0]), nil
+	} else {
+		cells = append(cells, printable(r.Detail))
+	}
+	var b strings.Builder
+	b.WriteString(strings.TrimRight(strings.Join(cells, "  "), " ") + "\n")
+	for _, line := range lines {
+		b.WriteString(strings.TrimRight(fmt.Sprintf("%*s  | %s", outcomeColumns, "", line), " ") + "\n")
+	}
+	return b.String()
+}
+
+// outputLines returns the output of a script with escaped control characters, except tabs.
+func outputLines(r run.Result) (lines []string) {
+	if r.Omitted > 0 {
+		lines = append(lines, fmt.Sprintf("[%d bytes left out]", r.Omitted))
+	}
+	for line := range strings.Lines(string(r.Output)) {
+		if text, complete := strings.CutSuffix(line, "\n"); complete {
+			line = strings.TrimSuffix(text, "\r")
+		}
+		lines = append(lines, escapeUnprintable(line))
+	}
+	return lines
+}
+
+// escapeUnprintable is like printable, but keeps tabs, and backslashes in any line.
+func escapeUnprintable(line string) string {
+	var b strings.Builder
+	for len(line) > 0 {
+		_, size := utf8.DecodeRuneInString(line)
+		if line[0] == '\t' {
+			b.WriteByte('\t')
+		} else {
+			b.WriteString(printable(line[:size]))
+		}
+		line = line[size:]
+	}
+	return b.String()
+}
+
+func (o *runOutput) label(outcome run.Outcome) string {
+	label, colour := fmt.Sprintf("%-*s", outcomeColumns, outcome), 31 // red
+	switch {
+	case !o.colour || outcome == run.Skipped:
+		return label
+	case outcome.Succeeded():
+		colour = 32 // green
+	case outcome == run.Unknown:
+		colour = 33 // yellow
+	}
+	return fmt.Sprintf("\x1b[%dm%s\x1b[0m", colour, label)
+}
+
+// resultJSON returns the line of a member.
+func resultJSON(r run.Result) string {
+	v := struct {
+		Run          string      `json:"run"`
+		Member       string      `json:"member"`
+		Outcome      run.Outcome `json:"outcome"`
+		Detail       string      `json:"detail"`
+		ExitStatus   *int        `json:"exit_status"`
+		Seconds      float64     `json:"seconds"`
+		Output       string      `json:"output"`
+		OutputBase64 []byte      `json:"output_base64,omitempty"`
+		OmittedBytes int64       `json:"omitted_bytes"`
+		Signer       *string     `json:"signer"`
+	}{
+		Run: r.Run, Member: r.Member, Outcome: r.Outcome, Detail: r.Detail, ExitStatus: r.ExitStatus,
+		Seconds: math.Round(r.Duration.Seconds()*1000) / 1000, Output: string(r.Output), OmittedBytes: r.Omitted,
+	}
+	if !utf8.Valid(r.Output) {
+		v.OutputBase64 = r.Output
+	}
+	if r.Signer != "" {
+		v.Signer = &r.Signer
+	}
+	var b strings.Builder
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(v) // strings and finite numbers can always be encoded
+	return b.String()
+}
+
+// count returns the number of members with an outcome for which is returns true.
+func (o *runOutput) count(is func(run.Outcome) bool) (n int) {
+	for _, r := range o.results {
+		if is(r.Outcome) {
+			n++
+		}
+	}
+	return n
+}
+
+// finish removes the progress line. It prints the summary if all members have an outcome.
+func (o *runOutput) finish() {
+	o.progress.close()
+	if o.json || len(o.results) < o.members {
+		return
+	}
+	var counts []string
+	for _, outcome := range outcomes {
+		if n := o.count(func(other run.Outcome) bool { return other == outcome }); n > 0 {
+			counts = append(counts, fmt.Sprintf("%d %s", n, outcome))
+		}
+	}
+	fmt.Fprintf(o.w, "%s in %.1f s\n", strings.Join(counts, ", "), time.Since(o.started).Seconds())
+}

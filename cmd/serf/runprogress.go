@@ -1,0 +1,125 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// progressInterval is the time between two updates of the progress line.
+	progressInterval = 250 * time.Millisecond
+	// progressColumns limits the line. One that wraps cannot be erased.
+	progressColumns = 79
+)
+
+// runProgress is the line on a terminal that shows how far a run has come. It is safe for
+// concurrent use.
+type runProgress struct {
+	w     io.Writer
+	total int
+
+	mu        sync.Mutex
+	timer     *time.Timer // nil without a terminal, and after close
+	visible   bool
+	suspended int
+	done      int
+	running   []runningScript // oldest first
+}
+
+type runningScript struct {
+	member string
+	since  time.Time
+}
+
+// startProgress returns the progress of a run on total members. It is drawn if enabled is set.
+func startProgress(w io.Writer, total int, enabled bool) *runProgress {
+	p := &runProgress{w: w, total: total}
+	if enabled {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.timer = time.AfterFunc(progressInterval, p.tick)
+	}
+	return p
+}
+
+func (p *runProgress) tick() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.timer == nil {
+		return
+	}
+	p.timer.Reset(progressInterval)
+	if p.suspended == 0 {
+		p.visible = true
+		fmt.Fprintf(p.w, "\r%s\x1b[K", p.line())
+	}
+}
+
+func (p *runProgress) line() string {
+	const more = ", …"
+	line, separator := fmt.Sprintf("%d of %d done", p.done, p.total), "; running: "
+	for _, s := range p.running {
+		next := fmt.Sprintf("%s%s (%d s)", separator, printable(s.member), time.Since(s.since)/time.Second)
+		if len(line)+len(next)+len(more) > progressColumns {
+			return line + separator + "…"
+		}
+		line, separator = line+next, ", "
+	}
+	return line
+}
+
+// erase removes the line. The caller holds p.mu.
+func (p *runProgress) erase() {
+	if p.visible {
+		p.visible = false
+		fmt.Fprint(p.w, "\r\x1b[K")
+	}
+}
+
+// suspend removes the line until resume is called, so that other text can be printed.
+func (p *runProgress) suspend() (resume func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.erase()
+	p.suspended++
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.suspended--
+	}
+}
+
+// note prints a line that stays, also without a terminal.
+func (p *runProgress) note(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.erase()
+	fmt.Fprintln(p.w, text)
+}
+
+func (p *runProgress) start(member string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.running = append(p.running, runningScript{member, time.Now()})
+}
+
+func (p *runProgress) finish(member string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.done++
+	p.running = slices.DeleteFunc(p.running, func(s runningScript) bool { return s.member == member })
+}
+
+// close removes the line for good.
+func (p *runProgress) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.timer != nil {
+		p.timer.Stop()
+		p.timer = nil
+	}
+	p.erase()
+}

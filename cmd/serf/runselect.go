@@ -1,0 +1,84 @@
+package main
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/rpc"
+	"serf/agent/run"
+)
+
+// selection holds the filters of serf run. The command applies them itself, so that its agent
+// cannot add members.
+type selection struct {
+	nodes   []string
+	filters []func(rpc.Member) bool
+}
+
+func newSelection(c *cli.Context, tags map[string]string) (*selection, error) {
+	s := &selection{nodes: texts(c, "node")}
+	if len(s.nodes) == 0 && len(tags) == 0 && !c.IsSet("name") && !c.Bool("all") {
+		return nil, failure("Select members with -tag, -name or -node, or all of them with -all.")
+	}
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		if err := s.add("tag", tags[key], func(m rpc.Member) string { return m.Tags[key] }); err != nil {
+			return nil, err
+		}
+	}
+	if c.IsSet("name") { // an empty one, as from an unset variable, selects no member
+		if err := s.add("name", c.String("name"), func(m rpc.Member) string { return m.Name }); err != nil {
+			return nil, err
+		}
+	}
+	if c.IsSet("status") {
+		return s, s.add("status", c.String("status"), func(m rpc.Member) string { return m.Status })
+	}
+	if len(s.nodes) == 0 {
+		s.filters = append(s.filters, func(m rpc.Member) bool { return m.Status != "left" })
+	}
+	return s, nil
+}
+
+// add adds the filter that the whole value of a member matches expr.
+func (s *selection) add(flag, expr string, value func(rpc.Member) string) error {
+	matches, err := run.CompileFilter(expr)
+	if err != nil {
+		return failure("Invalid -%s %q: %v.", flag, expr, err)
+	}
+	s.filters = append(s.filters, func(m rpc.Member) bool { return matches(value(m)) })
+	return nil
+}
+
+func (s *selection) matches(m rpc.Member) bool {
+	return (len(s.nodes) == 0 || slices.Contains(s.nodes, m.Name)) &&
+		!slices.ContainsFunc(s.filters, func(passes func(rpc.Member) bool) bool { return !passes(m) })
+}
+
+// selectMembers returns the status of each selected member by its name.
+func (p *program) selectMembers(c *cli.Context, client *rpc.Client, s *selection) (map[string]string, error) {
+	list, err := client.Members(c.Context)
+	if err != nil {
+		return nil, failure("Error retrieving members: %v", err)
+	}
+	selected := make(map[string]string)
+	for _, m := range list {
+		if s.matches(m) {
+			selected[m.Name] = m.Status
+		}
+	}
+	for _, name := range s.nodes {
+		if !slices.ContainsFunc(list, func(m rpc.Member) bool { return m.Name == name }) {
+			return nil, failure("Unknown member %q.", name)
+		}
+		if _, ok := selected[name]; !ok {
+			return nil, failure("Member %q does not match the other filters.", name)
+		}
+	}
+	if len(selected) == 0 {
+		p.hint(noMembersHint(c.String("status"), c.IsSet("name") || c.IsSet("tag")))
+		return nil, failure("No member matches.")
+	}
+	return selected, nil
+}
