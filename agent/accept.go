@@ -74,6 +74,7 @@ func (a *Agent) serve(conn net.Conn, peer *nonMember) {
 			return
 		}
 	}
+	a.checkAdvertised(conn, in.state, false)
 	if !a.runs.serve(conn, scanner.Label(), in.message) {
 		a.respond(conn, scanner.Label(), &in)
 	}

@@ -47,6 +47,8 @@ type Agent struct {
 	incidents   incidents
 	failures    failures
 
+	advertiseCheck advertiseCheck
+
 	// Inputs of the event loop.
 	inbox     *inbox
 	commands  chan command
@@ -88,6 +90,7 @@ func Start(cfg Config) (*Agent, error) {
 	configured := cfg.Cluster.Swim.Advertise.IsValid()
 	advertised := a.View().Local.Addr
 	warnPublic(a.log, tr.LocalAddr().Addr(), advertised.Addr(), configured, a.Keyring().Len() > 0)
+	a.advertiseCheck = advertiseCheck{enabled: cfg.Transport == nil, configured: configured, timeout: cfg.Cluster.Swim.ProbeTimeout + reachSlack}
 	a.wg.Go(l.run)
 	a.wg.Go(a.readPackets)
 	a.wg.Go(a.acceptStreams)

@@ -177,6 +177,7 @@ func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
 	}
 	result.outcome = replyOutcome(in.message, err, d.expired(start))
 	a.checkCipher(d.to, in.message)
+	a.checkAdvertised(conn, in.state, true)
 	return result
 }
 

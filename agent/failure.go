@@ -115,7 +115,10 @@ func (l *loop) noteMemberChange(n *membership.Notice) {
 	switch n.Type {
 	case MemberFailed:
 		l.agent.failures.add(newFailure(n.Member.Name, time.Now(), n.Verdict, l.evidence[unmap(n.Member.Addr)]))
-	case MemberJoin, MemberLeave, MemberReap:
+	case MemberJoin:
+		l.agent.noteReturn(n.Member)
+		l.agent.failures.end(n.Member.Name)
+	case MemberLeave, MemberReap:
 		l.agent.failures.end(n.Member.Name)
 	}
 }

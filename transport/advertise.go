@@ -29,7 +29,7 @@ var (
 // AdvertiseAddr returns the address that other members should use to reach a transport bound to
 // bound. If bound is unspecified, this is the best address of all interfaces that are up, with the
 // port of bound: private addresses are preferred to public ones, then those on the interface of the
-// default route, then IPv4, then those in the largest network.
+// default route, then IPv4, then permanent IPv6 addresses, then those in the largest network.
 //
 // If there is no address, the error is ErrNoAdvertise for 0.0.0.0, and ErrNoAdvertiseIPv6 for ::,
 // which needs an IPv6 address.
@@ -58,6 +58,7 @@ type candidate struct {
 	iface        string
 	bits         int  // prefix length of its network
 	defaultRoute bool // its interface has a default route
+	lifetime     lifetime
 }
 
 func (c candidate) private() bool { return IsPrivate(c.addr) }
@@ -85,6 +86,7 @@ func choose(unspecified netip.Addr, candidates []candidate) (netip.Addr, error) 
 			before(a.private(), b.private()),
 			before(a.defaultRoute, b.defaultRoute),
 			before(a.addr.Is4(), b.addr.Is4()),
+			cmp.Compare(a.lifetime, b.lifetime),
 			cmp.Compare(a.bits, b.bits),
 		)
 	})
@@ -121,6 +123,10 @@ func interfaceAddrs() ([]candidate, error) {
 			continue // the interface was removed
 		}
 		list = append(list, candidatesOf(ifi.Name, addrs, outbound)...)
+	}
+	found := lifetimes()
+	for i := range list {
+		list[i].lifetime = found[list[i].addr]
 	}
 	return list, nil
 }

@@ -189,15 +189,18 @@ func (c Config) AddressTimeout() time.Duration {
 }
 
 // bindInterface returns bind with an address of iface: the address in bind or, if bind has none,
-// the first one that is not link-local. chosen reports the latter. Errors have the texts of
-// HashiCorp Serf.
+// the first one that is not link-local, and permanent if possible. chosen reports the latter.
+// Errors have the texts of HashiCorp Serf.
 func bindInterface(iface *net.Interface, bind netip.AddrPort) (_ netip.AddrPort, chosen bool, err error) {
 	list, err := iface.Addrs()
 	if err != nil {
 		//lint:ignore ST1005 scripts match on this text
 		return bind, false, fmt.Errorf("Failed to get interface addresses: %w", err)
 	}
-	return chooseAddress(iface.Name, list, bind)
+	if bind, chosen, err = chooseAddress(iface.Name, list, bind); chosen {
+		bind = netip.AddrPortFrom(transport.PermanentAddr(bind.Addr()), bind.Port())
+	}
+	return bind, chosen, err
 }
 
 // chooseAddress is bindInterface for an interface with a name and a list of addresses.
