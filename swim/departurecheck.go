@@ -194,6 +194,9 @@ func (d *departureCheck) apply(n *Node, refused bool) {
 		n.suspect(d.member, failureReport{incarnation: d.incarnation, from: d.from, local: true})
 	}
 	if s := n.suspicions.byMember[d.member]; s != nil && (d.doubt == doubtMoved || d.doubt == doubtEarly && !refused) {
+		if d.doubt == doubtEarly {
+			s.reporter = string(d.from)
+		}
 		n.limitSuspicion(s, s.start+int64(s.min))
 		return
 	}

@@ -28,7 +28,7 @@ type suspicion struct {
 	timer     timerHandle
 	limit     int64         // latest end because of a reported death; 0: none
 	reported  bool          // the node relies on the checks of others, see awaitsRefutation
-	reporter  string        // of the death, if reported is set
+	reporter  string        // the member that has reported an early death, if any
 	check     *suspectCheck // nil if this node does not check the suspect
 }
 

@@ -4,7 +4,7 @@ import "time"
 
 // Verdict says on what grounds a node has marked a member dead. It is immutable.
 type Verdict struct {
-	// Reporter is the member whose dead message was applied. It is empty if there was none.
+	// Reporter is the member that sent a dead message about it. It is empty if there was none.
 	Reporter string
 	// Checked reports that pings of this node were unanswered. Otherwise it relies on Reporter.
 	Checked bool
@@ -18,18 +18,20 @@ type Verdict struct {
 // verdict returns the grounds on which the report a makes a member dead.
 func (n *Node) verdict(member uint32, a failureReport) *Verdict {
 	v := &Verdict{Checked: a.local || a.verified, Refusing: n.streams.refusing.has(member)}
-	if string(a.from) != n.cfg.Name {
-		v.Reporter = string(a.from)
-	}
 	s, start := a.expired, n.now
 	if s == nil {
 		s = n.suspicions.byMember[member]
 	}
 	if s != nil {
-		start = s.start
+		start, v.Reporter = s.start, s.reporter
 	}
-	if a.expired != nil && s.reported {
-		v.Reporter, v.Checked = s.reporter, false
+	if string(a.from) != n.cfg.Name {
+		v.Reporter = string(a.from)
+	} else if v.Reporter == n.cfg.Name { // a message of an earlier run
+		v.Reporter = ""
+	}
+	if a.expired != nil {
+		v.Checked = !s.reported
 	}
 	// A probe precedes a suspicion. Without one, there was a departure check at most.
 	probe := n.probes.health.scale(int64(n.cfg.ProbeInterval))
