@@ -27,7 +27,8 @@ func (p *program) watchCommand() *cli.Command {
 			"changes and events, until q or Ctrl-C. The first line also has the health score of the " +
 			"agent; 0 is healthy.\n\n" +
 			"If the output is not a terminal, print a line for each change. Tabs separate the time, " +
-			"the event, the name, and the address and tags of a member or the payload of an event.\n\n" +
+			"the event, the name, and the address and tags of a member or the payload of an event. " +
+			"A line with the event \"cause\" follows member-failed, and says why the member has failed.\n\n" +
 			"Example: serf watch -tag role=web",
 		Flags: clientFlags(
 			&cli.DurationFlag{Name: "interval", Value: time.Second, DefaultText: "1s",

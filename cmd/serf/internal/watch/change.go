@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"serf/agent"
 )
 
 const (
@@ -19,10 +21,11 @@ const (
 // record is a change of one member, a user event, a query, or a change of the connection.
 type record struct {
 	at     time.Time
-	kind   string   // "member-join", …, "user", "query", "disconnected", "connected" or "dropped"
-	name   string   // of the member or event
-	text   string   // details for people
-	fields []string // details for scripts
+	kind   string      // "member-join", …, "user", "query", "disconnected", "connected" or "dropped"
+	name   string      // of the member or event
+	text   string      // details for people
+	fields []string    // details for scripts
+	cause  agent.Cause // of a failure, if known
 }
 
 func (r record) ofMember() bool { return strings.HasPrefix(r.kind, "member-") }
@@ -42,6 +45,9 @@ func appendChange(list []change, r record) []change {
 		last := &list[len(list)-1]
 		if last.kind == r.kind && r.at.Sub(last.at) < mergeTime {
 			last.merge(r.name)
+			if last.text != r.text {
+				last.text = ""
+			}
 			return list
 		}
 	}

@@ -17,6 +17,8 @@ const (
 	footerHeight = 6
 	// tagsMin is the smallest column for tags.
 	tagsMin = 6
+	// causeMax is the widest column for causes, which can contain a name.
+	causeMax = 30
 	// Long names are cut to these lengths before the address or the age is omitted.
 	nameWithAddress, nameWithAge = 30, 12
 )
@@ -144,7 +146,10 @@ func memberLines(members []*member, space size, now time.Time) []line {
 	for i, m := range members {
 		status := condition(m.Member)
 		rows[i] = []span{{display.Printable(status), statusStyles[status]}, {display.Printable(m.Name), bold},
-			{display.Address(m.Member), plain}, {age(m.since, now), plain}}
+			{display.Address(m.Member), plain}, {age(m.since, now), plain}, {"", red}}
+		if m.failure != nil {
+			rows[i][4].text = truncate(display.Printable(m.failure.Summary()), causeMax)
+		}
 	}
 	widths := columnWidths(rows, space.width)
 	var lines []line
@@ -166,10 +171,10 @@ func memberLines(members []*member, space size, now time.Time) []line {
 	return lines
 }
 
-// columnWidths returns the widths of the columns for status, name, address and age. A narrow window
-// has no address or no age.
+// columnWidths returns the widths of the columns for status, name, address, age and cause. A narrow
+// window has no address, and then no cause and no age.
 func columnWidths(rows [][]span, width int) []int {
-	widths := make([]int, 4)
+	widths := make([]int, 5)
 	for _, row := range rows {
 		for column, cell := range row {
 			widths[column] = max(widths[column], cells(cell.text))
@@ -187,8 +192,8 @@ func columnWidths(rows [][]span, width int) []int {
 	if room() < min(widths[1], nameWithAddress) {
 		widths[2] = 0
 	}
-	if room() < min(widths[1], nameWithAge) {
-		widths[3] = 0
+	for column := 4; column >= 3 && room() < min(widths[1], nameWithAge); column-- {
+		widths[column] = 0
 	}
 	widths[1] = min(widths[1], max(room(), 1))
 	return widths

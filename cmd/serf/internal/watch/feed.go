@@ -30,15 +30,16 @@ type feed struct {
 type session struct {
 	client *rpc.Client
 	events *rpc.Stream
+	causes causes
 	reply  snapshot
 }
 
 // newSession asks the agent for everything that the view needs. After an error it closes client.
-func newSession(ctx context.Context, client *rpc.Client) (*session, error) {
-	s := &session{client: client}
+func newSession(ctx context.Context, client *rpc.Client, o Options) (*session, error) {
+	s := &session{client: client, causes: causes{connect: o.Connect}}
 	var err error
 	if s.events, err = client.Stream(ctx, "user,query"); err == nil {
-		s.reply, err = load(ctx, client)
+		s.reply, err = s.load(ctx)
 	}
 	if err != nil {
 		_ = client.Close()
@@ -47,11 +48,14 @@ func newSession(ctx context.Context, client *rpc.Client) (*session, error) {
 	return s, nil
 }
 
-func load(ctx context.Context, client *rpc.Client) (n snapshot, err error) {
-	if n.members, err = client.Members(ctx); err != nil {
+func (s *session) load(ctx context.Context) (n snapshot, err error) {
+	if n.members, err = s.client.Members(ctx); err != nil {
 		return n, err
 	}
-	stats, err := client.Stats(ctx)
+	if n.failures, err = s.causes.load(ctx, s.client, n.members); err != nil {
+		return n, err
+	}
+	stats, err := s.client.Stats(ctx)
 	n.at, n.agent, n.health = time.Now(), stats["agent"]["name"], stats["serf"]["health_score"]
 	return n, err
 }
@@ -87,7 +91,7 @@ func (f *feed) reconnect(ctx context.Context, err error) *session {
 		var client *rpc.Client
 		if client, err = f.Connect(ctx); err == nil {
 			var s *session
-			if s, err = newSession(ctx, client); err == nil {
+			if s, err = newSession(ctx, client, f.Options); err == nil {
 				return s
 			}
 		}
@@ -120,7 +124,7 @@ func (f *feed) follow(ctx context.Context, s *session) error {
 		}
 		began := time.Now()
 		var err error
-		if next, err = load(ctx, s.client); err != nil {
+		if next, err = s.load(ctx); err != nil {
 			return err
 		}
 		wait = max(f.Interval, loadFactor*time.Since(began))

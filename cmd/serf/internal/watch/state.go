@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"serf/agent"
 	"serf/agent/rpc"
 	"serf/cmd/serf/internal/display"
 )
@@ -19,21 +20,23 @@ type state struct {
 	footer string       // last line of the view
 	report func(record) // is called for each change unless it is nil
 
-	agent   string            // name of the agent
-	health  string            // its health score; empty if unknown
-	at      time.Time         // of the latest snapshot
-	members map[string]member // all members by name; nil before the first snapshot
-	started time.Time         // of the first snapshot
-	history []record          // changes before the start, oldest first
-	changes []change          // changes since the start, oldest first
-	lost    string            // why there is no connection; empty if there is one
+	agent    string                   // name of the agent
+	health   string                   // its health score; empty if unknown
+	at       time.Time                // of the latest snapshot
+	members  map[string]member        // all members by name; nil before the first snapshot
+	failures map[string]agent.Failure // of the latest snapshot
+	started  time.Time                // of the first snapshot
+	history  []record                 // changes before the start, oldest first
+	changes  []change                 // changes since the start, oldest first
+	lost     string                   // why there is no connection; empty if there is one
 }
 
 // member is a member with the time since which it has its condition, or the zero time if that is
 // unknown.
 type member struct {
 	rpc.Member
-	since time.Time
+	since   time.Time
+	failure *agent.Failure // nil unless it has failed, and the agent knows why
 }
 
 // condition returns the status of m, or "down" if it is alive and the check of a service fails. Its
@@ -55,7 +58,16 @@ func condition(m rpc.Member) string {
 type snapshot struct {
 	at            time.Time
 	members       []rpc.Member
+	failures      map[string]agent.Failure
 	agent, health string
+}
+
+// member returns m with its failure. since is used if the agent does not know the time.
+func (n *snapshot) member(m rpc.Member, since time.Time) member {
+	if f, known := n.failures[m.Name]; known && m.Status == "failed" {
+		return member{Member: m, since: f.Time.Round(time.Second), failure: &f}
+	}
+	return member{Member: m, since: since}
 }
 
 // transition is a change of one member. before is the zero value for a new member, after for a
@@ -118,13 +130,13 @@ func (s *state) update(n snapshot) {
 		s.lost = ""
 		s.add(record{at: n.at, kind: "connected", name: s.addr})
 	}
-	s.at, s.agent, s.health = n.at, n.agent, n.health
+	s.at, s.agent, s.health, s.failures = n.at, n.agent, n.health, n.failures
 	previous := s.members
 	s.members = make(map[string]member, len(n.members))
 	if previous == nil {
 		s.started = n.at
 		for _, m := range n.members {
-			s.members[m.Name] = member{Member: m}
+			s.members[m.Name] = n.member(m, time.Time{})
 		}
 		return
 	}
@@ -141,7 +153,7 @@ func (s *state) update(n snapshot) {
 		if condition(before.Member) != condition(m) {
 			before.since = n.at
 		}
-		s.members[m.Name] = member{m, before.since}
+		s.members[m.Name] = n.member(m, before.since)
 	}
 	for name, m := range previous {
 		if _, listed := s.members[name]; !listed {
@@ -161,6 +173,9 @@ func (s *state) addTransitions(at time.Time, kind string, list []*transition) {
 		r := record{at: at, kind: kind, name: m.Name, fields: []string{display.Address(m), display.Tags(m.Tags)}}
 		if kind == "member-update" {
 			r.text = t.details()
+		}
+		if f := s.members[m.Name].failure; f != nil && kind == "member-failed" {
+			r.cause, r.text = f.Cause, display.Printable(f.String())
 		}
 		s.add(r)
 	}
@@ -198,6 +213,9 @@ func (s *state) remember(history []record) {
 		m, known := s.members[r.name]
 		if r.ofMember() && len(s.filter) > 0 && !(known && s.filter.match(m.Member)) {
 			continue
+		}
+		if f := s.failures[r.name]; r.kind == "member-failed" && f.Time.Sub(r.at).Abs() < 2*time.Second {
+			r.text = display.Printable(f.String()) // the log has whole seconds
 		}
 		s.history = append(s.history, r)
 		if known && m.since.Before(r.at) && r.kind == statusKinds[m.Status] && condition(m.Member) != "down" {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent"
 	"serf/agent/rpc"
 )
 
@@ -169,5 +170,39 @@ func TestPanicRestoresTerminal(t *testing.T) {
 		if output, err := os.ReadFile(file.Name()); err != nil || !strings.HasSuffix(string(output), leaveScreen) {
 			t.Errorf("%s: the output ends with %q, %v", name, output, err)
 		}
+	}
+}
+
+func TestFailuresAreShownWithTheirCause(t *testing.T) {
+	s := newState(newMember("db1", "alive", ""), newMember("web2", "alive", "role=web"), newMember("web3", "alive", ""))
+	var printed []string
+	s.report = func(r record) { printed = append(printed, r.tabbed()) }
+	n := snapshot{
+		at:      now,
+		members: []rpc.Member{newMember("db1", "alive", ""), newMember("web2", "failed", "role=web"), newMember("web3", "alive", "")},
+		failures: map[string]agent.Failure{
+			"db1":  {Cause: agent.CauseNoResponse}, // it has returned
+			"web2": {Time: now.Add(-3 * time.Second), Cause: agent.CauseStopped, Detail: "refused"},
+			"web3": {Time: now, Cause: agent.CauseReported, Reporter: "a\tb"},
+		},
+	}
+	check := func(window size, want ...string) {
+		t.Helper()
+		for i, l := range s.draw(window, now)[1:] {
+			if got := strings.TrimSpace(l.text()); got != want[i] {
+				t.Errorf("line %d: got %q, want %q", i+2, got, want[i])
+			}
+		}
+	}
+	s.update(n)
+	check(size{60, 3}, "failed  web2  10.0.0.6:7946  3s  agent stopped  role=web", "12:04:31  member-failed  web2  agent stopped: refused")
+	check(size{32, 2}, "failed  web2  3s  agent stopped")
+	check(size{20, 2}, "failed  web2  3s")
+	n.members[2].Status = "failed"
+	s.update(n)
+	check(size{60, 3}, `failed  web3  10.0.0.6:7946  0s  reported by "a\tb"`, "12:04:31  member-failed  web2, web3")
+	at := now.Format(time.RFC3339)
+	if want := at + "\tmember-failed\tweb2\t10.0.0.6:7946\trole=web\n" + at + "\tcause\tweb2\tstopped\tagent stopped: refused"; printed[0] != want {
+		t.Errorf("printed %q, want %q", printed[0], want)
 	}
 }

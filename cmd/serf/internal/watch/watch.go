@@ -42,7 +42,7 @@ func newView(ctx context.Context, client *rpc.Client, o Options) (*view, error) 
 		_ = client.Close()
 		return nil, err
 	}
-	first, err := newSession(ctx, client)
+	first, err := newSession(ctx, client, o)
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +99,14 @@ func Lines(ctx context.Context, client *rpc.Client, w io.Writer, o Options) erro
 	return nil
 }
 
-// tabbed returns the record as one line for scripts.
+// tabbed returns the record as one line for scripts. The cause of a failure has a line of its own,
+// so that the tags remain the last column of all lines about members.
 func (r record) tabbed() string {
-	columns := []string{r.at.Format(time.RFC3339), r.kind, display.Printable(r.name)}
-	return strings.Join(append(columns, r.fields...), "\t")
+	join := func(kind string, fields ...string) string {
+		return strings.Join(append([]string{r.at.Format(time.RFC3339), kind, display.Printable(r.name)}, fields...), "\t")
+	}
+	if r.cause == "" {
+		return join(r.kind, r.fields...)
+	}
+	return join(r.kind, r.fields...) + "\n" + join("cause", display.Printable(string(r.cause)), r.text)
 }
