@@ -52,7 +52,7 @@ var mayImport = map[string][]string{
 	"agent/internal/snapfile": {"agent/file", "agent/journal", "membership/snapshot"},
 	"agent/auth":              {"agent/file"},
 	"agent/httpapi": {
-		"agent", "agent/auth", "agent/doctor", "agent/internal/control", "agent/journal", "agent/rpc",
+		"agent", "agent/auth", "agent/doctor", "agent/handler", "agent/internal/control", "agent/journal", "agent/rpc",
 		"agent/typo", "eventbus", "membership", "membership/coordinate", "transport/envelope",
 	},
 	"agent/rpc": {

@@ -33,10 +33,11 @@ const (
 
 // record is one event in the history.
 type record struct {
-	number uint64
-	kind   string // "member-join", …, "user" or "query"
-	name   string // of a user event or query
-	text   []byte // JSON
+	number  uint64
+	kind    string   // "member-join", …, "user" or "query"
+	name    string   // of a user event or query
+	members []string // of the other kinds
+	text    []byte   // JSON
 }
 
 // history holds the latest events for all clients. A client that misses some, because it reads too
@@ -68,7 +69,7 @@ func newHistory(a Agent, backend rpc.Backend) *history {
 		agent: a, backend: backend, instance: hex.EncodeToString(id[:]), next: 1, changed: make(chan struct{}), view: a.View(),
 	}
 	for _, m := range h.view.Members {
-		h.entries = append(h.entries, &entry{member: m, self: m.Name == a.Name()})
+		h.entries = append(h.entries, &entry{member: m, self: m.Name == a.Name(), failure: lastFailure(a, m.Name)})
 	}
 	return h
 }
@@ -149,18 +150,18 @@ func (h *history) nextView(current *membership.View) *membership.View {
 func (h *history) update(view *membership.View) {
 	old := h.entries
 	entries := make([]*entry, len(view.Members))
-	changes := make(map[string][]*eventbus.Member)
+	changes := make(map[string][]eventMember)
 	now := time.Now()
 	for i, m := range view.Members { // both lists are sorted by name
 		for len(old) > 0 && old[0].member != m && old[0].member.Name < m.Name {
-			changes["member-reap"], old = append(changes["member-reap"], old[0].member), old[1:]
+			changes["member-reap"], old = append(changes["member-reap"], newEventMember(old[0].member)), old[1:]
 		}
 		if len(old) > 0 && old[0].member == m {
 			entries[i], old = old[0], old[1:]
 			continue
 		}
 		var before *eventbus.Member
-		entries[i] = &entry{member: m, self: m.Name == view.Local.Name, since: now}
+		entries[i] = &entry{member: m, self: m.Name == view.Local.Name, since: now, failure: lastFailure(h.agent, m.Name)}
 		if len(old) > 0 && old[0].member.Name == m.Name {
 			if before = old[0].member; before.Status == m.Status {
 				entries[i].since = old[0].since
@@ -168,16 +169,16 @@ func (h *history) update(view *membership.View) {
 			old = old[1:]
 		}
 		if kind := changeOf(before, m); kind != "" {
-			changes[kind] = append(changes[kind], m)
+			changes[kind] = append(changes[kind], entries[i].change(kind, before))
 		}
 	}
 	for _, e := range old {
-		changes["member-reap"] = append(changes["member-reap"], e.member)
+		changes["member-reap"] = append(changes["member-reap"], newEventMember(e.member))
 	}
 	h.view, h.entries = view, entries
 	for _, kind := range []string{"member-join", "member-update", "member-leaving", "member-leave", "member-failed", "member-reap"} {
 		for members := range slices.Chunk(changes[kind], recordMembers) {
-			h.append(kind, "", membersJSON(kind, members, now))
+			h.append(membersRecord(kind, members, now))
 		}
 	}
 }
@@ -206,7 +207,7 @@ func changeOf(before, after *eventbus.Member) string {
 func (h *history) add(kind, name string, text []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.append(kind, name, text)
+	h.append(record{kind: kind, name: name, text: text})
 }
 
 // skip is called when events were dropped. It removes all records, so that each client receives a
@@ -225,10 +226,11 @@ func (h *history) notify() {
 	h.changed = make(chan struct{})
 }
 
-func (h *history) append(kind, name string, text []byte) {
-	h.records = append(h.records, record{h.next, kind, name, text})
+func (h *history) append(r record) {
+	r.number = h.next
+	h.records = append(h.records, r)
 	h.next++
-	h.bytes += len(text)
+	h.bytes += len(r.text)
 	drop := 0
 	for len(h.records)-drop > historyMax || h.bytes > historyBytesMax && len(h.records)-drop > 1 {
 		h.bytes -= len(h.records[drop].text)
@@ -284,27 +286,34 @@ func (h *history) parseIndex(text string) (uint64, bool) {
 	return n, err == nil && instance == h.instance
 }
 
-// filter selects records by the syntax of event handlers: "member-join,user:deploy".
-type filter []string
+// filter selects records by the syntax of event handlers: "member-join,user:deploy". The zero value
+// selects all.
+type filter struct {
+	terms  []string
+	member string // only records about this member
+}
 
 var recordKinds = []string{"member-join", "member-leaving", "member-leave", "member-failed", "member-update", "member-reap", "user", "query"}
 
 func parseFilter(text string) (filter, error) {
 	if text == "" || text == "*" {
-		return nil, nil
+		return filter{}, nil
 	}
-	f := filter(strings.Split(text, ","))
-	for _, term := range f {
+	f := filter{terms: strings.Split(text, ",")}
+	for _, term := range f.terms {
 		kind, _, _ := strings.Cut(term, ":")
 		if !slices.Contains(recordKinds, kind) {
-			return nil, badRequest("unknown event type %q in filter: want %s", kind, strings.Join(recordKinds, ", "))
+			return f, badRequest("unknown event type %q in filter: want %s", kind, strings.Join(recordKinds, ", "))
 		}
 	}
 	return f, nil
 }
 
 func (f filter) match(r record) bool {
-	return f == nil || slices.Contains(f, r.kind) || slices.Contains(f, r.kind+":"+r.name)
+	if f.member != "" && !slices.Contains(r.members, f.member) {
+		return false
+	}
+	return f.terms == nil || slices.Contains(f.terms, r.kind) || slices.Contains(f.terms, r.kind+":"+r.name)
 }
 
 // payloadJSON is a payload as text, or in base64 if it is not UTF-8.
@@ -343,22 +352,41 @@ func eventJSON(e eventbus.Event) []byte {
 	return encode(v)
 }
 
-func membersJSON(kind string, members []*eventbus.Member, now time.Time) []byte {
-	list := make([]eventMember, len(members))
+func membersRecord(kind string, members []eventMember, now time.Time) record {
+	r := record{kind: kind, members: make([]string, len(members))}
 	for i, m := range members {
-		list[i] = eventMember{validUTF8(m.Name), m.Addr.Addr().String(), m.Addr.Port(), m.Status.String(), validTags(m.Tags)}
+		r.members[i] = m.Name
 	}
-	return encode(struct {
+	r.text = encode(struct {
 		Event   string        `json:"event"`
 		Time    time.Time     `json:"time"`
 		Members []eventMember `json:"members"`
-	}{kind, now.UTC(), list})
+	}{kind, now.UTC(), members})
+	return r
 }
 
 type eventMember struct {
-	Name    string            `json:"name"`
-	Address string            `json:"address"`
-	Port    uint16            `json:"port"`
-	Status  string            `json:"status"`
-	Tags    map[string]string `json:"tags"`
+	Name     string            `json:"name"`
+	Address  string            `json:"address"`
+	Port     uint16            `json:"port"`
+	Status   string            `json:"status"`
+	Tags     map[string]string `json:"tags"`
+	Previous *previousJSON     `json:"previous,omitempty"`
+	Failure  *failureJSON      `json:"last_failure,omitempty"`
+}
+
+func newEventMember(m *eventbus.Member) eventMember {
+	return eventMember{
+		Name: validUTF8(m.Name), Address: m.Addr.Addr().String(), Port: m.Addr.Port(), Status: m.Status.String(), Tags: validTags(m.Tags),
+	}
+}
+
+// change returns the member of e in an event. before is nil for a new member.
+func (e *entry) change(kind string, before *eventbus.Member) eventMember {
+	m := newEventMember(e.member)
+	m.Previous = previousOf(before, e.member)
+	if kind == "member-failed" {
+		m.Failure = e.failure
+	}
+	return m
 }

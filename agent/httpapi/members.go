@@ -26,6 +26,7 @@ type memberJSON struct {
 	Tags     map[string]string `json:"tags"`
 	Self     bool              `json:"self,omitempty"`
 	Since    *time.Time        `json:"since,omitempty"` // start of this status, if known
+	Failure  *failureJSON      `json:"last_failure,omitempty"`
 	Protocol protocolJSON      `json:"protocol"`
 }
 

@@ -25,7 +25,7 @@ addEventListener('click', (event) => {
 		observer.disconnect();
 		requestAnimationFrame(() => setTimeout(() => clicks.push(performance.now() - event.timeStamp)));
 	});
-	observer.observe(button, {attributes: true, attributeFilter: ['aria-pressed', 'aria-expanded']});
+	observer.observe(button, {attributes: true, attributeFilter: ['aria-pressed']});
 }, true); 0`
 
 // center returns the position of an element's centre.

@@ -517,6 +517,12 @@ func TestPageIsReadable(t *testing.T) {
 	ctx := openPage(t, url, 1440, 900)
 	waitFor(ctx, t, "an event", "document.querySelector('#events').textContent.includes('deploy')")
 	shoot(ctx, t, "mixed")
+	checkReadable(ctx, t)
+}
+
+// checkReadable looks for problems of contrast and layout in all sizes and colour schemes.
+func checkReadable(ctx context.Context, t *testing.T) {
+	t.Helper()
 	for _, scheme := range []string{"light", "dark"} {
 		for _, width := range []int64{320, 640, 960, 1440} {
 			emulate(ctx, t, scheme, width, 900)

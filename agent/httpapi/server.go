@@ -13,6 +13,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/auth"
+	"serf/agent/handler"
 	"serf/agent/internal/control"
 	"serf/agent/journal"
 	"serf/agent/rpc"
@@ -26,7 +27,8 @@ const component = "agent.http"
 // Agent is a running member. *agent.Agent implements it.
 //
 // If it also has the methods Changed and RatedView of *agent.Agent, the server records short
-// changes of members, and tells clients when the view is doubtful.
+// changes of members, and tells clients when the view is doubtful. With LastFailure, it says why
+// members have failed.
 type Agent interface {
 	Name() string
 	View() *membership.View
@@ -52,6 +54,8 @@ type Config struct {
 	Join func(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error)
 	// Tags is agent.Agent.Tags. If it is nil, the announced tags are used.
 	Tags func() map[string]string
+	// Handlers is handler.Handlers.Status; nil means that there are no event handlers.
+	Handlers func() []handler.Status
 	// Version is that of the program.
 	Version string
 	// Doctor finds the causes of trouble.

@@ -30,6 +30,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	match.member = query.Get("member")
 	limit, err := positive(query.Get("limit"), "limit", eventsDefault)
 	if err != nil {
 		return err
@@ -98,7 +99,7 @@ func (s *Server) latestEvents(match filter, limit int) ([][]byte, uint64) {
 	records, last := s.history.all()
 	records = slices.DeleteFunc(records, func(r record) bool { return !match.match(r) })
 	records = records[max(0, len(records)-limit):]
-	list, _ := selectEvents(records, nil, limit, last)
+	list, _ := selectEvents(records, filter{}, limit, last)
 	return list, last
 }
 
@@ -188,6 +189,9 @@ func (s *Server) status(r *http.Request) []byte {
 	v := map[string]any{
 		"event": "status", "time": time.Now().UTC(), "version": s.cfg.Version, "started": s.started.UTC(),
 		"state": stateName(view.State), "view": view.Quality.String(), "counts": counts,
+	}
+	if s.cfg.Handlers != nil {
+		v["handlers"] = handlersJSON(s.cfg.Handlers())
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()

@@ -1,7 +1,11 @@
 // This module keeps a copy of the agent's state: members, latest events and counters.
 
+import { details } from './member.js';
+
 const eventsMax = 50;
-const minute = 60000;
+const historyMax = 20; // changes of one member
+const mergeTime = 10000;
+const separateMax = 5; // entries of one type in a row that differ only in their details
 
 export const cluster = {
   loaded: false,
@@ -9,10 +13,9 @@ export const cluster = {
   seen: null, // time of the last data from the agent
   reason: '', // why the last attempt to load the lists failed
   members: new Map(), // by name
-  events: [], // newest first; those of one type within a minute are one entry
+  events: [], // newest first; similar ones are one entry
   eventsIndex: null, // position of the newest one
-  failedAt: new Map(), // times by name
-  flaps: new Map(), // times when failed members came back
+  history: { name: null, changes: [], problem: '' }, // of the member of followMember, newest first
   status: null, // the last event "status"
   rates: [], // counters of the last minute
   slowSince: null,
@@ -51,6 +54,35 @@ export function logOut() {
   token = null;
   sessionStorage.removeItem('serf-token');
   return had;
+}
+
+// followMember keeps cluster.history up to date for the member with a name, or for none.
+export function followMember(name) {
+  if (name === cluster.history.name) return;
+  cluster.history = { name, changes: [], problem: 'loading' };
+  loadHistory();
+}
+
+// loadHistory fetches the changes of the followed member, at most once a second.
+async function loadHistory() {
+  const { history } = cluster;
+  history.isStale = true;
+  if (history.name === null || history.isLoading) return;
+  history.isLoading = true;
+  while (history.isStale && history === cluster.history) {
+    history.isStale = false;
+    try {
+      const response = await get(`v1/events?${new URLSearchParams({ member: history.name, limit: historyMax })}`);
+      const memberOf = (e) => e.members.find((m) => m.name === history.name);
+      history.changes = (await response.json()).events.map((e) => ({ event: e.event, time: e.time, member: memberOf(e) })).reverse();
+      history.problem = '';
+    } catch (error) {
+      history.problem = error.reason ?? 'the agent does not respond';
+    }
+    changed();
+    await sleep(1000);
+  }
+  history.isLoading = false;
 }
 
 let token = sessionStorage.getItem('serf-token');
@@ -113,6 +145,7 @@ function load() {
         cluster.loaded = true;
         cluster.seen = Date.now();
         lastId = index;
+        loadHistory();
       } finally {
         const late = waiting;
         waiting = null;
@@ -237,6 +270,7 @@ function receive(id, event) {
 }
 
 function receiveMember(event, m) {
+  if (m.name === cluster.history.name) loadHistory();
   if (event.event === 'member-reap') {
     cluster.members.delete(m.name);
     return;
@@ -263,21 +297,31 @@ function receiveStatus(status) {
   cluster.status = status;
 }
 
-// addEvent combines events of one type within a minute.
+const areEqual = (a, b) => a.length === b.length && a.every((text, i) => text === b[i]);
+
+// commonDetails returns the details that all members of an event have, or none.
+function commonDetails(members = []) {
+  const first = members.length ? details(members[0]) : [];
+  return members.every((m) => areEqual(details(m), first)) ? first : [];
+}
+
+// addEvent combines changes of one type that follow each other. Those with other details remain
+// separate, unless there are many.
 function addEvent(event) {
   const time = Date.parse(event.time);
   const names = event.members?.map((m) => m.name) ?? [event.name];
-  if (event.event === 'member-failed') for (const name of names) cluster.failedAt.set(name, time);
-  if (event.event === 'member-reap') for (const name of names) cluster.failedAt.delete(name);
-  if (event.event === 'member-join') {
-    for (const name of names) if (cluster.failedAt.delete(name)) cluster.flaps.set(name, time);
-  }
+  const common = commonDetails(event.members);
   const [last] = cluster.events;
-  if (event.members && last?.event === event.event && time - last.time < minute) {
-    for (const name of names) last.names.add(name);
-    return;
+  const isSimilar = (e) => e?.event === event.event && time - e.time < mergeTime;
+  if (event.members && isSimilar(last)) {
+    const isSame = areEqual(last.details, common);
+    if (isSame || (cluster.events.length >= separateMax && cluster.events.slice(0, separateMax).every(isSimilar))) {
+      for (const name of names) last.names.add(name);
+      if (!isSame) last.details = [];
+      return;
+    }
   }
   const text = event.payload ?? (event.payload_base64 ? '(binary data)' : '');
-  cluster.events.unshift({ event: event.event, names: new Set(names), time, text, from: event.from });
+  cluster.events.unshift({ event: event.event, names: new Set(names), details: common, time, text, from: event.from });
   cluster.events.length = Math.min(cluster.events.length, eventsMax);
 }

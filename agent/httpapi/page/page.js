@@ -1,16 +1,18 @@
-// This module draws the page. Text from members is inserted as text or as an attribute, never as HTML.
+// This module draws the page.
 
-import { cluster, logIn, logOut, start } from './cluster.js';
+import { cluster, followMember, logIn, logOut, start } from './cluster.js';
+import { buildDetails, buildTime, causeText, copy, downServices, drawMember, eventTexts } from './member.js';
+import {
+  ago, clock, count, duration, format, h, looks, name, nameList, sentence, shorten, symbols, update, updateList, visible,
+} from './view.js';
 
 const $ = (id) => document.getElementById(id);
-const symbols = { ok: '✓', warn: '!', bad: '✕', gone: '–' };
-const looks = { alive: 'ok', failed: 'bad', leaving: 'warn', left: 'gone' };
 // The icon is an image of its own, so it does not have the colours of page.css.
 const iconColors = { ok: '#1a7f37', warn: '#8a5a00', bad: '#b3261e', gone: '#57606a' };
 const narrow = matchMedia('(max-width: 639px)');
 const problemsMax = { first: 8, all: 200 };
 const groupsMax = 12;
-const tagsMax = 4; // of each member, until its name is clicked
+const detailsMax = 3; // of an entry in the list of events
 const collapseAbove = 1000; // members
 const minute = 60000;
 const hour = 60 * minute;
@@ -22,20 +24,9 @@ const state = {
   group: null, // value of the tag groupKey
   groupKey: null,
   page: 0,
-  open: null, // name of the member that is shown completely
+  open: null, // name of the member in the dialog
   expanded: false, // a large cluster is listed
   allProblems: false,
-};
-
-// --- Text ---
-
-const eventTexts = {
-  'member-join': 'joined',
-  'member-leaving': 'leaving',
-  'member-leave': 'left',
-  'member-failed': 'failed',
-  'member-update': 'changed',
-  'member-reap': 'removed',
 };
 
 // troubles explains the error counters that users see most.
@@ -48,133 +39,22 @@ const troubles = {
   streams_refused: 'connections rejected, because too many are open',
 };
 
-// Creating a formatter takes much longer than using it.
-const numbers = new Intl.NumberFormat('en');
-const format = (n) => numbers.format(n);
-const count = (n, one) => `${format(n)} ${one}${n === 1 ? '' : 's'}`;
-
-// visible shows characters that have no shape, or that change the direction of the following text.
-const visible = (text) =>
-  text.replace(
-    /[\u0000-\u001f\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g,
-    (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
-
-const times = new Intl.DateTimeFormat('en-GB', { timeStyle: 'short' });
-const timesWithSeconds = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
-const days = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' });
-
-function clock(time, seconds) {
-  const date = new Date(time),
-    text = (seconds ? timesWithSeconds : times).format(date);
-  return date.toDateString() === new Date().toDateString() ? text : `${days.format(date)} ${text}`;
-}
-
-function duration(since) {
-  const seconds = Math.max(0, (Date.now() - since) / 1000);
-  if (seconds < 10) return 'a few seconds';
-  if (seconds < 60) return `${Math.floor(seconds / 10) * 10} s`;
-  if (seconds < 3600) return `${Math.floor(seconds / 60)} min`;
-  if (seconds < 172800) return `${Math.floor(seconds / 3600)} h`;
-  return `${Math.floor(seconds / 86400)} days`;
-}
-
-const ago = (time) => (Date.now() - time < 10000 ? 'just now' : `${duration(time)} ago`);
-
-// --- Elements ---
-
-// h returns a new element. Properties are attributes, except width.
-function h(name, properties, ...children) {
-  const e = document.createElement(name);
-  for (const [key, value] of Object.entries(properties ?? {})) {
-    if (key === 'width') e.style.width = value;
-    else if (value !== null && value !== undefined && value !== false) e.setAttribute(key, value);
-  }
-  e.append(
-    ...children.flat(Infinity).filter((c) => c !== '' && c !== null && c !== undefined && c !== false),
-  );
-  return e;
-}
-
-// name returns an element for text from members. Right-to-left text does not affect its surroundings.
-const name = (text) => h('bdi', null, visible(text));
-
-const sentence = (text) => text && `${text[0].toUpperCase()}${text.slice(1)}${text.endsWith('.') ? '' : '.'}`;
-
-const shorten = (text, length) => (text.length > length ? `${text.slice(0, length)}…` : text);
-
-// nameList returns elements for up to four names, or for three and the number of the others.
-function nameList(names) {
-  const shown = names.slice(0, names.length === 4 ? 4 : 3);
-  const parts = shown.flatMap((n, i) => [i ? ', ' : '', name(shorten(n, 60))]);
-  return names.length > shown.length ? [...parts, ` and ${format(names.length - shown.length)} more`] : parts;
-}
-
-const built = new WeakMap(); // the key and the version of each element of a list
-
-// updateList gives parent one element for each item. An item has a key, a version, which contains
-// everything that the element shows, and a function that builds the element. It is called only for
-// new versions, so the work depends on the number of changes. Elements with a known key are reused,
-// so that the focus and the scroll position stay.
-function updateList(parent, items) {
-  const keys = new Set(items.map((item) => item.key));
-  const known = new Map([...parent.children].map((e) => [built.get(e).key, e]));
-  let at = parent.firstChild;
-  for (const { key, version, build } of items) {
-    while (at && !keys.has(built.get(at).key)) at = remove(at);
-    let e = known.get(key);
-    if (!e) e = build();
-    else if (version.some((value, i) => value !== built.get(e).version[i])) adapt(e, build());
-    built.set(e, { key, version });
-    if (at && at.nextSibling === e) at = remove(at); // it moves down, and e keeps the focus
-    if (at === e) at = at.nextSibling;
-    else parent.insertBefore(e, at);
-  }
-  while (at) at = remove(at);
-}
-
-// update gives parent new children. It reuses elements of the same type.
-function update(parent, children) {
-  let at = parent.firstChild;
-  for (const child of children) {
-    if (at?.nodeName !== child.nodeName) {
-      parent.insertBefore(child, at);
-      continue;
-    }
-    adapt(at, child);
-    at = at.nextSibling;
-  }
-  while (at) at = remove(at);
-}
-
-function remove(node) {
-  const next = node.nextSibling;
-  node.remove();
-  return next;
-}
-
-function adapt(old, child) {
-  if (old.nodeType === Node.TEXT_NODE) {
-    if (old.data !== child.data) old.data = child.data;
-    return;
-  }
-  for (const a of [...old.attributes])
-    if (a.name !== 'style' && !child.hasAttribute(a.name)) old.removeAttribute(a.name);
-  for (const a of child.attributes)
-    if (a.name !== 'style' && old.getAttribute(a.name) !== a.value) old.setAttribute(a.name, a.value);
-  if (old.style.width !== child.style.width) old.style.width = child.style.width;
-  update(old, [...child.childNodes]);
-}
-
 // --- Page ---
 
-// downServices returns the services whose check fails on a member. Its agent then announces the tag
-// port_NAME as down_NAME.
-const downServices = ({ tags }) =>
-  Object.keys(tags)
-    .filter((key) => key.startsWith('down_') && /^\d+$/.test(tags[key]))
-    .map((key) => key.slice('down_'.length))
-    .filter((service) => !(`port_${service}` in tags));
+// handlerFaults returns the event handlers that have failed in the last hour or still do, and those
+// that are hung. isCurrent is false if the last run has succeeded.
+function handlerFaults() {
+  const { time, handlers = [] } = cluster.status ?? {};
+  const age = (text) => Date.parse(time) - Date.parse(text); // by the clock of the agent; NaN without text
+  return handlers.flatMap((x, i) => {
+    const fault = (isCurrent, text, when) => [{ key: i, title: `Handler for ${x.filter}`, isCurrent, text, when }];
+    if (x.queued && age(x.running_since) > minute)
+      return fault(true, `still running, ${count(x.queued, 'event')} waiting`, `started ${ago(Date.parse(x.running_since))}`);
+    if (!x.failed_in_row && !(age(x.last_failure) < hour)) return [];
+    const text = `${x.last_error}, ${format(x.failed)} of ${count(x.runs, 'run')} failed`;
+    return fault(x.failed_in_row > 0, text, `failed ${ago(Date.parse(x.last_failure))}`);
+  });
+}
 
 let verdict = ''; // look and text of the last one
 
@@ -208,7 +88,7 @@ function drawVerdict({ alive, leaving, failed, down, self }) {
   if (!cluster.connected) {
     setVerdict(
       'bad',
-      `No connection to this agent since ${clock(cluster.seen, true)}. Reconnecting.`,
+      `No connection to this agent since ${clock(cluster.seen)}. Reconnecting.`,
     );
     update($('seen'), [h('span', null, 'This page shows the state at that time.')]);
     return;
@@ -241,13 +121,15 @@ function drawVerdict({ alive, leaving, failed, down, self }) {
   } else if (down.length) {
     const where = down.length === 1 ? visible(shorten(down[0].name, 60)) : count(down.length, 'member');
     setVerdict('warn', `${all}, but a service is down on ${where}.`);
-  } else if (cluster.slowSince && Date.now() - cluster.slowSince >= 10000)
+  } else if (handlerFaults().some((f) => f.isCurrent))
+    setVerdict('warn', `${all}, but an event handler of this agent is failing.`);
+  else if (cluster.slowSince && Date.now() - cluster.slowSince >= 10000)
     setVerdict('warn', `${all}, but this agent is slow.`);
   else if (growing.length) {
     const losing = growing.some((n) => n.startsWith('packets_'));
     setVerdict('warn', `${all}, but this agent ${losing ? 'is losing packets' : 'has a problem'}.`);
   } else setVerdict('ok', `${all}.`);
-  const seen = ['Seen by ', name(shorten(self?.name ?? 'this agent', 60)), ` · ${clock(cluster.seen, true)}`];
+  const seen = ['Seen by ', name(shorten(self?.name ?? 'this agent', 60)), ` · ${clock(cluster.seen)}`];
   update($('seen'), [h('span', null, seen)]);
 }
 
@@ -273,8 +155,11 @@ function drawCounts(by) {
   );
 }
 
-// problem returns an item of the list "Needs attention".
-const problem = (look, subject, detail, when) => ({
+// memberButton returns a button that opens the dialog of a member.
+const memberButton = (text) => h('button', { class: 'link', 'data-member': text, 'aria-haspopup': 'dialog' }, name(text));
+
+// problem returns an item of the list "Needs attention". title builds the element for its subject.
+const problem = (look, subject, detail, when, title = memberButton) => ({
   key: `${look} ${subject} ${detail}`,
   version: [when],
   build: () =>
@@ -282,20 +167,25 @@ const problem = (look, subject, detail, when) => ({
       'li',
       null,
       h('span', { class: look, 'aria-hidden': 'true' }, symbols[look]),
-      h('div', null, name(subject), h('span', { class: 'muted' }, detail)),
+      h('div', null, title(subject), h('span', { class: 'muted' }, name(shorten(detail, 120)))),
       h('span', { class: 'muted' }, when),
     ),
 });
 
-function drawProblems({ failed, down }) {
+// Several handlers can have the same filter and the same fault.
+const handlerProblem = ({ key, title, text, when }) => ({
+  ...problem('warn', title, text, when, name),
+  key,
+  version: [title, text, when],
+});
+
+function drawProblems({ alive, failed, down }) {
   const since = (m) => m.since ?? ''; // unknown if it is long ago
-  const returned = [];
-  for (const [n, time] of cluster.flaps) {
-    if (Date.now() - time > hour) cluster.flaps.delete(n);
-    else if (cluster.members.get(n)?.status === 'alive') returned.push([n, time]);
-  }
+  const failedAt = (m) => Date.parse(m.last_failure.time);
+  const returned = alive.filter((m) => m.last_failure && Date.now() - failedAt(m) < hour);
   const growing = [...cluster.growing].filter(([, time]) => Date.now() - time < minute);
-  const total = failed.length + down.length + returned.length + growing.length;
+  const handlers = handlerFaults();
+  const total = failed.length + handlers.length + down.length + returned.length + growing.length;
   const most = state.allProblems ? problemsMax.all : problemsMax.first;
   $('attention').hidden = !total;
   updateList(
@@ -303,14 +193,17 @@ function drawProblems({ failed, down }) {
     [
       ...failed
         .toSorted((a, b) => (since(a) < since(b) ? -1 : Number(since(a) > since(b))))
-        .slice(0, most)
+        .slice(0, Math.max(most - handlers.length, most / 2)) // handlers are listed nowhere else
         .map((m) =>
-          problem('bad', m.name, m.address, m.since ? `failed ${ago(Date.parse(m.since))}` : 'failed'),
+          problem('bad', m.name, causeText(m.last_failure) || m.address, m.since ? `failed ${ago(Date.parse(m.since))}` : 'failed'),
         ),
-      ...down.slice(0, most).map((m) => problem('warn', m.name, visible(downServices(m).join(', ')), 'service down')),
-      ...returned.slice(0, most).map(([n, time]) => problem('warn', n, 'failed and came back', ago(time))),
+      ...handlers.map(handlerProblem),
+      ...down.slice(0, most).map((m) => problem('warn', m.name, downServices(m).join(', '), 'service down')),
+      ...returned.slice(0, most).map((m) =>
+        problem('warn', m.name, `came back (${causeText(m.last_failure)})`, `failed ${ago(failedAt(m))}`),
+      ),
       ...growing.map(([n]) =>
-        problem('warn', format(cluster.trouble.get(n)), troubles[n] ?? n.replaceAll('_', ' '), 'growing'),
+        problem('warn', format(cluster.trouble.get(n)), troubles[n] ?? n.replaceAll('_', ' '), 'growing', name),
       ),
     ].slice(0, most),
   );
@@ -452,19 +345,17 @@ function drawMembers(by) {
 }
 
 function memberRow(m) {
-  const isOpen = state.open === m.name;
   const since = m.since ?? (m.self ? cluster.status?.started : null);
   const when = since ? ago(Date.parse(since)) : '';
-  return { key: m.name, version: [m, isOpen, when], build: () => buildMember(m, isOpen, since, when) };
+  return { key: m.name, version: [m, when], build: () => buildMember(m, since, when) };
 }
 
-function buildMember(m, isOpen, since, when) {
+function buildMember(m, since, when) {
   const look = looks[m.status] ?? 'gone';
-  const tags = Object.entries(m.tags),
-    shown = isOpen ? tags : tags.slice(0, tagsMax);
+  const cause = m.status === 'failed' && causeText(m.last_failure);
   return h(
     'tr',
-    { class: isOpen && 'open' },
+    null,
     h('td', { class: look }, `${symbols[look]} ${m.status}`),
     h(
       'td',
@@ -472,22 +363,14 @@ function buildMember(m, isOpen, since, when) {
       h(
         'div',
         null,
-        h('button', { class: 'link', 'data-member': m.name, 'aria-expanded': String(isOpen) }, name(m.name)),
+        memberButton(m.name),
         m.self && h('span', { class: 'note' }, 'this agent'),
+        cause && h('span', { class: 'bad' }, name(shorten(cause, 60))),
         m.status === 'alive' && downServices(m).map((s) => h('span', { class: 'warn' }, name(s), ' is down')),
       ),
     ),
-    h('td', null, isOpen ? `${m.address}, port ${m.port}` : m.address),
-    h(
-      'td',
-      null,
-      h(
-        'div',
-        { class: 'tags' },
-        shown.map(([key, value]) => name(`${key}=${value}`)),
-        tags.length > shown.length && h('span', { class: 'muted' }, `and ${tags.length - shown.length} more`),
-      ),
-    ),
+    h('td', null, m.address),
+    h('td', null, h('div', { class: 'tags' }, Object.entries(m.tags).map(([key, value]) => name(`${key}=${value}`)))),
     h('td', { title: since && new Date(since).toLocaleString('en-GB') }, when),
   );
 }
@@ -497,22 +380,22 @@ function drawEvents() {
   $('events').hidden = !cluster.events.length;
   updateList(
     $('events'),
-    cluster.events.map((e) => {
-      const time = clock(e.time);
-      return { key: e, version: [e.names.size, time], build: () => buildEvent(e, time) };
-    }),
+    cluster.events.map((e) => ({ key: e, version: [e.names.size, e.details, clock(e.time)], build: () => buildEvent(e) })),
   );
 }
 
-function buildEvent(e, time) {
+function buildEvent(e) {
   const names = [...e.names],
     text = visible(shorten(e.text, 80));
+  const details = e.details.slice(0, detailsMax).map((detail) => shorten(detail, 80));
+  if (e.details.length > detailsMax) details.push(`and ${e.details.length - detailsMax} more`);
   const parts =
     e.event in eventTexts
       ? [
           nameList(names),
           ' ',
           h('span', { class: e.event === 'member-failed' && 'bad' }, eventTexts[e.event]),
+          buildDetails(details),
         ]
       : [
           e.event === 'user' ? 'Event ' : 'Query ',
@@ -521,7 +404,14 @@ function buildEvent(e, time) {
           text && ': ',
           text && h('span', null, text),
         ];
-  return h('li', null, h('time', { datetime: new Date(e.time).toISOString() }, time), h('span', null, parts));
+  return h('li', null, buildTime(e.time), h('div', null, parts));
+}
+
+function drawDialog({ self }) {
+  followMember(state.open);
+  if (state.open === null) return $('member').close();
+  drawMember(state.open, cluster.members.get(state.open), cluster.history, self);
+  if (!$('member').open) $('member').showModal();
 }
 
 // perMinute returns the growth of a counter in the last minute.
@@ -537,6 +427,11 @@ function healthText(score) {
   return score ? `score ${score}, 0 is healthy` : 'good';
 }
 
+function handlersText(total) {
+  const failing = handlerFaults().filter((f) => f.isCurrent).length;
+  return total && (failing ? h('span', { class: 'warn' }, `${failing} of ${total} failing`) : `${total}, none failing`);
+}
+
 function drawAgent({ self }) {
   const { status } = cluster;
   const rows = [
@@ -547,6 +442,7 @@ function drawAgent({ self }) {
     ['Encryption', cluster.encryption],
     ['View', status?.view],
     ['Health', status && healthText(status.health)],
+    ['Handlers', handlersText(status?.handlers?.length)],
     ['Events', perMinute('events')],
     ['Queries', perMinute('queries')],
   ];
@@ -602,6 +498,8 @@ function draw() {
   drawMembers(by);
   drawEvents();
   drawAgent(by);
+  drawDialog(by);
+  writeURL();
   next = start + 250;
   afterPaint(() => {
     const now = Date.now();
@@ -611,12 +509,38 @@ function draw() {
 
 const afterPaint = (run) => requestAnimationFrame(() => setTimeout(run));
 
+// --- URL ---
+
+// The selection is kept after the #, which browsers send to neither the agent nor a proxy.
+function writeURL() {
+  const { search: q, filter: status, group, groupKey, open: member } = state;
+  const values = { q, status, by: group !== null && groupKey, group, member };
+  const text = new URLSearchParams(Object.entries(values).filter(([key, value]) => value || (key === 'group' && value === '')));
+  const hash = text.size ? `#${text}` : '';
+  if (hash !== location.hash) history.replaceState(null, '', hash || location.pathname + location.search);
+}
+
+function readURL() {
+  const values = new URLSearchParams(location.hash.slice(1));
+  const status = values.get('status');
+  Object.assign(state, {
+    search: values.get('q')?.trim() ?? '',
+    filter: Object.hasOwn(looks, status) ? status : '',
+    groupKey: values.get('by') ?? state.groupKey,
+    group: values.has('by') ? values.get('group') : null,
+    open: values.get('member') || null,
+    page: 0,
+  });
+  $('search').value = state.search;
+}
+
 // --- Controls ---
 
 function askToken(reason) {
   const isWrong = logOut();
   $('content').hidden = $('toolbar').hidden = true;
   $('login').hidden = false;
+  $('member').close();
   showDenied(isWrong ? reason : '');
   setVerdict('gone', 'This agent requires a token.');
   $('seen').textContent = '';
@@ -648,10 +572,11 @@ function clearFilters() {
 document.addEventListener('click', (event) => {
   const button = event.target.closest('button');
   if (!button) return;
+  if ('copy' in button.dataset) return copy(button);
   const { status, group, member, clear } = button.dataset;
   if (status !== undefined) Object.assign(state, { filter: state.filter === status ? '' : status, page: 0 });
   if (group !== undefined) Object.assign(state, { group: state.group === group ? null : group, page: 0 });
-  if (member !== undefined) state.open = state.open === member ? null : member;
+  if (member !== undefined) state.open = member;
   if (clear !== undefined) {
     clearFilters();
     $('search').focus(); // the button disappears
@@ -678,8 +603,23 @@ $('search').oninput = (event) => {
   Object.assign(state, { search: event.target.value.trim(), page: 0 });
   draw();
 };
+// A click on the dialog itself is one on its backdrop, because its content fills it.
+$('member').onclick = (event) => {
+  if (event.target !== $('member') && event.target !== $('close')) return;
+  state.open = null;
+  draw();
+};
+$('member').oncancel = () => {
+  state.open = null;
+  draw();
+};
+onhashchange = () => {
+  readURL();
+  draw();
+};
 narrow.onchange = () => draw();
 document.addEventListener('keydown', (event) => {
+  if ($('member').open) return;
   if (event.key === 'Escape') {
     clearFilters();
     draw();
@@ -690,5 +630,6 @@ document.addEventListener('keydown', (event) => {
   }
 });
 
-setInterval(render, 10000); // times on the page change
+setInterval(() => document.hidden || render(), 1000); // times on the page change
+readURL();
 start(render, askToken);

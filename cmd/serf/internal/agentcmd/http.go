@@ -74,7 +74,7 @@ func (a *agentProcess) serveHTTP() error {
 		Version: a.command.Version, Ready: a.readiness(), Doctor: a.doctor, Log: a.log,
 		EachErrorCounter: a.eachErrorCounter, Collect: a.collectMetrics,
 		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.config.RPCAuth, Anonymous: anonymous,
-		Hosts: a.config.HTTPHosts, Tags: a.agent.Tags,
+		Hosts: a.config.HTTPHosts, Handlers: a.handlers.Status, Tags: a.agent.Tags,
 	})
 	a.web.server.Store(server)
 	scheme, roles := "http", fmt.Sprintf("local=%v, remote=%v", anonymous.Local, anonymous.Remote)

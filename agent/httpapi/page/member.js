@@ -1,0 +1,151 @@
+// This module describes one member: why it has failed, what to do next, and what has changed.
+
+import { ago, clock, h, looks, name, sentence, shorten, symbols, update, updateList, visible } from './view.js';
+
+export const eventTexts = {
+  'member-join': 'joined',
+  'member-leaving': 'leaving',
+  'member-leave': 'left',
+  'member-failed': 'failed',
+  'member-update': 'changed',
+  'member-reap': 'removed',
+};
+
+// downServices returns the services whose check fails on a member. Its agent then announces the tag
+// port_NAME as down_NAME.
+export const downServices = ({ tags }) =>
+  Object.keys(tags)
+    .filter((key) => key.startsWith('down_') && /^\d+$/.test(tags[key]))
+    .map((key) => key.slice('down_'.length))
+    .filter((service) => !(`port_${service}` in tags));
+
+const causeTexts = { stopped: 'agent stopped', 'no-response': 'no response', 'key-mismatch': 'key mismatch' };
+
+// causeText returns the cause of a failure in a few words, or '' if there is none.
+export function causeText(failure) {
+  if (!failure) return '';
+  return causeTexts[failure.cause] ?? `reported by ${failure.reporter ?? 'another member'}`;
+}
+
+const hostPort = ({ address, port }) => (address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`);
+
+// details returns texts for what an event says about one of its members: the cause of its failure,
+// or the changes of its address and tags.
+export function details(m) {
+  if (m.last_failure) return [causeText(m.last_failure)];
+  if (!m.previous) return [];
+  const before = new Map(Object.entries(m.previous.tags)),
+    after = new Map(Object.entries(m.tags));
+  const list = hostPort(m.previous) === hostPort(m) ? [] : [`${hostPort(m.previous)} → ${hostPort(m)}`];
+  for (const [key, value] of after) {
+    if (!before.has(key)) list.push(`+${key}=${value}`);
+    else if (before.get(key) !== value) list.push(`${key}: ${before.get(key) || '""'} → ${value || '""'}`);
+  }
+  for (const [key, value] of before) if (!after.has(key)) list.push(`−${key}=${value}`);
+  return list;
+}
+
+// withName returns a command for sh, zsh or fish that ends with the name of a member. It returns null
+// for names that a terminal, the encoding or the program would change.
+function withName(command, text) {
+  if (/[\p{C}\p{Zl}\p{Zp}\ufffd]/u.test(text) || text === '-v' || text === '--version') return null;
+  // Backslashes stand outside the quotes, because fish interprets them inside.
+  const word = /^[\w./:@-]+$/.test(text) ? text : `'${text.replace(/['\\]/g, "'\\$&'")}'`;
+  return `${command} ${text.startsWith('-') ? '-- ' : ''}${word}`;
+}
+
+// nextSteps returns pairs of a purpose and a command.
+function nextSteps(m) {
+  const doctor = (m.self ? null : withName('serf doctor', m.name)) ?? 'serf doctor';
+  if (m.status === 'left' || m.status === 'leaving') return [];
+  if (m.status === 'alive') return [[m.self ? 'Test this agent' : 'Test the path to it', doctor]];
+  const cause = m.last_failure?.cause;
+  return [
+    [cause === 'stopped' ? 'If it does not return when its agent is started' : 'Find out what is wrong now', doctor],
+    cause === 'key-mismatch'
+      ? ['Compare the keys here and on its host', 'serf keys -list']
+      : ['If it is gone for good', withName('serf force-leave', m.name)],
+  ].filter(([, command]) => command);
+}
+
+function buildFailure({ status, last_failure: failure }) {
+  const isCurrent = status === 'failed';
+  const { cause, detail, reporter, time } = failure;
+  const source = reporter && cause !== 'reported' && [' Also reported by ', name(reporter), '.'];
+  return h(
+    'div',
+    { class: `cause ${isCurrent ? 'bad' : 'warn'}` },
+    h('b', null, isCurrent ? 'Cause: ' : 'Last failure: ', name(causeText(failure))),
+    h('p', null, sentence(detail) ?? 'This agent has not checked it. The page of the reporter may say more.', source),
+    h('p', { class: 'muted' }, `Failed at ${clock(time)}, ${ago(Date.parse(time))}`),
+  );
+}
+
+const buildStep = ([purpose, command]) =>
+  h(
+    'li',
+    null,
+    `${purpose}:`,
+    h('div', { class: 'command' }, h('code', null, command), h('button', { 'data-copy': '' }, 'Copy')),
+  );
+
+function buildFacts(m, self) {
+  const host = self ? name(shorten(self.name, 60)) : 'this agent';
+  const look = looks[m.status] ?? 'gone',
+    steps = nextSteps(m),
+    tags = Object.entries(m.tags);
+  return [
+    h(
+      'p',
+      { class: 'state' },
+      h('span', { class: look }, `${symbols[look]} ${m.status}`),
+      h('span', null, hostPort(m)),
+      m.self && h('span', { class: 'muted' }, 'this agent'),
+      m.status === 'alive' && downServices(m).map((s) => h('span', { class: 'warn' }, name(s), ' is down')),
+    ),
+    h('div', null, m.last_failure && buildFailure(m)),
+    h('div', null, steps.length > 0 && [h('h3', null, 'Next steps, on ', host), h('ul', null, steps.map(buildStep))]),
+    h(
+      'div',
+      null,
+      tags.length > 0 && [
+        h('h3', null, 'Tags'),
+        h('dl', null, tags.map(([key, value]) => [h('dt', null, name(key)), h('dd', null, name(value))])),
+      ],
+    ),
+  ];
+}
+
+// buildDetails returns an element for the result of details.
+export const buildDetails = (list) => list.length > 0 && h('div', { class: 'details' }, list.map(name));
+
+// buildTime returns the time of an event.
+export const buildTime = (time) => h('time', { datetime: new Date(time).toISOString() }, clock(time));
+
+const buildChange = ({ event, time, member }) =>
+  h(
+    'li',
+    null,
+    buildTime(time),
+    h('div', null, h('span', { class: event === 'member-failed' && 'bad' }, eventTexts[event]), buildDetails(details(member))),
+  );
+
+// drawMember fills the dialog of a member. m is undefined if the agent does not know it. history is
+// that of cluster.js, and self the member of this agent.
+export function drawMember(title, m, history, self) {
+  const $ = (id) => document.getElementById(id);
+  $('member-title').textContent = visible(title);
+  update($('member-facts'), m ? buildFacts(m, self) : [h('p', null, 'This agent does not list this member.')]);
+  updateList(
+    $('member-history'),
+    history.changes.map((change) => ({ key: change, version: [clock(change.time)], build: () => buildChange(change) })),
+  );
+  $('no-history').hidden = history.changes.length > 0;
+  $('no-history').textContent = sentence(history.problem) || 'No change among the latest events of this agent.';
+}
+
+// copy selects the command before a button, and puts it on the clipboard.
+export function copy(button) {
+  getSelection().selectAllChildren(button.previousElementSibling);
+  if (document.execCommand('copy')) button.textContent = 'Copied'; // navigator.clipboard needs TLS
+}
