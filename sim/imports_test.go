@@ -71,7 +71,7 @@ var mayImport = map[string][]string{
 	"cmd/serf/demo":              {"agent/rpc", "sim/real/process"},
 	"cmd/serf/internal/agentcmd": {"agent/...", "eventbus", "membership/..."},
 	"cmd/serf/internal/display":  {"agent/rpc"},
-	"cmd/serf/internal/watch":    {"agent/journal", "agent/rpc", "cmd/serf/internal/display"},
+	"cmd/serf/internal/watch":    {"agent", "agent/journal", "agent/rpc", "cmd/serf/internal/display"},
 	"cmd/serfsim": {
 		"agent/config", "membership", "sim", "sim/experiment", "sim/chart", "eventbus", "swim",
 		"transport/envelope",

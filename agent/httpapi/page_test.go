@@ -545,7 +545,9 @@ func TestPageIsUsableWithTheKeyboard(t *testing.T) {
 	for _, step := range []struct{ keys, want string }{
 		{"host0058", "document.querySelectorAll('tbody tr').length === 1"},
 		{"\x1b", "document.querySelectorAll('tbody tr').length === 100 && document.querySelector('#search').value === ''"},
-		{"\t\r", "document.activeElement.dataset.group !== undefined || document.activeElement.id === 'group-key'"},
+		{"\t\r", "document.querySelector('#member').open && document.activeElement.id === 'close'"},
+		{"\r", "!document.querySelector('#member').open && document.activeElement.dataset.member === 'host0008'"},
+		{"\t\t\r", "document.activeElement.dataset.group !== undefined || document.activeElement.id === 'group-key'"},
 	} {
 		if err := chromedp.Do(ctx, chromedp.KeyEvent(step.keys)); err != nil {
 			t.Fatal(err)
