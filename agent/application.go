@@ -22,7 +22,8 @@ import (
 const (
 	// MessageBytesMax is the maximum length of a message for [Agent.Send]: 1 MiB.
 	MessageBytesMax = eventbus.MessageBytesMax
-	// BroadcastBytesMax is the maximum length of a message for [Agent.Broadcast]: 1 KiB.
+	// BroadcastBytesMax is the maximum length of a message for [Agent.Publish], [Agent.Broadcast]
+	// and [Agent.SendDatagram]: 1 KiB.
 	BroadcastBytesMax = eventbus.BroadcastBytesMax
 )
 
@@ -32,6 +33,9 @@ const (
 	// callBytesMax is the maximum total length of their messages and states. The state of one
 	// member always fits.
 	callBytesMax = 2 * StateBytesMax
+	// bulkMax is the maximum number of packets with messages that wait for the application. Further
+	// updates wait at their senders.
+	bulkMax = 256
 	// directMax is the maximum number of messages from Send that wait for the application. Each
 	// occupies a stream, and push/pulls need streams, too.
 	directMax = 32
@@ -69,28 +73,6 @@ func (a *Agent) Send(ctx context.Context, member string, payload []byte) error {
 	return fmt.Errorf("failed to send to %s: %w", journal.QuoteUnprintable(member), err)
 }
 
-// Broadcast sends payload to the applications of all other members by gossip, at most
-// [BroadcastBytesMax] bytes. It returns when the message is queued.
-//
-// Messages arrive at most once and in any order. With up to 20 messages per second in the whole
-// cluster, most arrive within 0.1 s. With more, some arrive seconds later. The limit is about 40
-// long or 150 short messages per second; above it, Broadcast returns [ErrQueueFull]. With many
-// members or much packet loss, some members may miss a message. Use [Agent.Send] for messages that
-// are longer or must arrive.
-//
-// The limit is lower in a cluster of more than 64 members that includes HashiCorp Serf or earlier
-// releases. Broadcast then returns [ErrQueueFull] before their gossip is overloaded.
-//
-// Unlike [Agent.UserEvent], a message is not visible to subscribers, event handlers and HashiCorp
-// Serf. In logs and metrics, it counts as a query.
-func (a *Agent) Broadcast(ctx context.Context, payload []byte) error {
-	payload = bytes.Clone(payload)
-	_, err := a.do(ctx, command{run: func(l *loop, now time.Time) error {
-		return l.cluster.Broadcast(now, payload)
-	}})
-	return err
-}
-
 // application calls the functions that the embedding program has configured, one at a time. The
 // goroutine that calls them runs only while there are calls.
 type application struct {
@@ -104,6 +86,8 @@ type application struct {
 	mu     sync.Mutex
 	queue  []call
 	bytes  int           // of all calls in queue
+	bulk   []call        // take turns with those in queue, so that they do not delay joins
+	isBulk bool          // of the latest call
 	since  time.Time     // start of the running call, or zero
 	idle   chan struct{} // closed when the goroutine ends; nil if there is none
 	closed bool
@@ -115,7 +99,7 @@ type call struct {
 	name  string // in the log
 	bytes int
 	do    func()
-	done  chan error // receives the result; with a buffer of one
+	done  chan error // receives the result; with a buffer of one, or nil
 }
 
 func newApplication(cfg *Config) *application {
@@ -151,31 +135,57 @@ func (p *application) push(c call) <-chan error {
 	c.done = make(chan error, 1)
 	p.queue = append(p.queue, c)
 	p.bytes += c.bytes
+	p.start()
+	return c.done
+}
+
+// addBulk queues one of many short calls. It returns false if too many are waiting.
+func (p *application) addBulk(name string, do func()) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || len(p.bulk) >= bulkMax {
+		return false
+	}
+	p.bulk = append(p.bulk, call{ctx: context.Background(), name: name, do: do})
+	p.start()
+	return true
+}
+
+// start starts the goroutine unless it is running. The caller holds p.mu.
+func (p *application) start() {
 	if p.idle == nil {
 		p.idle = make(chan struct{})
 		go p.run(p.idle)
 	}
-	return c.done
 }
 
 // run makes calls until there are none.
 func (p *application) run(idle chan struct{}) {
 	defer close(idle)
-	for {
-		p.mu.Lock()
-		if len(p.queue) == 0 {
-			p.queue, p.idle, p.since = nil, nil, time.Time{}
-			p.mu.Unlock()
-			return
+	for c, ok := p.next(); ok; c, ok = p.next() {
+		if err := p.call(c); c.done != nil {
+			c.done <- err
 		}
-		c := p.queue[0]
-		p.queue[0] = call{}
-		p.queue = p.queue[1:]
-		p.bytes -= c.bytes
-		p.since = time.Now()
-		p.mu.Unlock()
-		c.done <- p.call(c)
 	}
+}
+
+// next removes the next call. If there is none, the goroutine must end.
+func (p *application) next() (c call, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.queue)+len(p.bulk) == 0 {
+		p.queue, p.bulk, p.idle, p.since = nil, nil, nil, time.Time{}
+		return c, false
+	}
+	from := &p.queue
+	if p.isBulk = len(p.queue) == 0 || len(p.bulk) > 0 && !p.isBulk; p.isBulk {
+		from = &p.bulk
+	}
+	c, (*from)[0] = (*from)[0], call{}
+	*from = (*from)[1:]
+	p.bytes -= c.bytes
+	p.since = time.Now()
+	return c, true
 }
 
 // call runs c. It returns an error if ctx has ended or the application panics.
@@ -227,6 +237,17 @@ func (p *application) receive(ctx context.Context, m *membership.ApplicationMess
 	return done
 }
 
+// receiveAll queues the messages of one packet. It returns false if there is no room.
+func (p *application) receiveAll(from string, payloads [][]byte, broadcast bool) bool {
+	const name = "Config.OnMessage"
+	return p.addBulk(name, func() {
+		for _, payload := range payloads {
+			m := Message{From: from, Payload: bytes.Clone(payload), Broadcast: broadcast}
+			_ = p.protect(name, func() { p.onMessage(m) }) // logged there
+		}
+	})
+}
+
 // Errors that the sender of a direct message receives.
 const (
 	busyText   = "application is busy"
@@ -267,7 +288,7 @@ func (p *application) close() {
 	for _, c := range p.queue {
 		c.done <- ErrClosed
 	}
-	p.queue = nil
+	p.queue, p.bulk = nil, nil
 	idle := p.idle
 	p.mu.Unlock()
 	if idle == nil {

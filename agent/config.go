@@ -54,10 +54,11 @@ type Config struct {
 	State State
 	// OnStateError is called if State is too large or panics. The error is also logged.
 	OnStateError func(error)
-	// OnMessage receives the messages that other members send with [Agent.Send] and
-	// [Agent.Broadcast]. It is called like the methods of [State]. Work that takes longer than a
-	// second needs its own goroutine. So do calls of Send: if the OnMessage functions of two
-	// members send messages to each other, both wait. Default: messages are rejected.
+	// OnMessage receives the messages that other members send with [Agent.Send], [Agent.Publish],
+	// [Agent.Broadcast] and [Agent.SendDatagram]. It is called like the methods of [State]. Work
+	// that takes longer than a second needs its own goroutine. So do calls of Send and Publish: if
+	// the OnMessage functions of two members send messages to each other, both may wait. Default:
+	// messages are rejected.
 	OnMessage func(Message)
 	// OnGarbage is called when a stream has released a buffer of more than 512 KiB, before its
 	// share of the memory budget is used again. A program with a small heap and a strict memory

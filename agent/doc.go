@@ -42,7 +42,9 @@
 // The others are for instances of the same program:
 //
 //   - [Agent.Send] sends a message of up to 1 MiB to one member.
-//   - [Agent.Broadcast] sends a message of up to 1 KiB to all members.
+//   - [Agent.SendDatagram] sends one of up to 1 KiB in a single packet, which may be lost.
+//   - [Agent.Publish] sends updates of up to 1 KiB to all members, in order and at a high rate.
+//   - [Agent.Broadcast] is similar, but never waits, and also reaches earlier releases.
 //   - [State] is state of up to 8 MiB that all members share.
 //
 // # Concurrency and limits

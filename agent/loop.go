@@ -73,6 +73,7 @@ type loop struct {
 	events  []eventbus.Event // to deliver at the end of the iteration
 
 	reports
+	datagrams
 }
 
 // reports are outcomes that the state machine must be informed of at the end of the iteration.
@@ -186,6 +187,7 @@ func (l *loop) onMessages() {
 // endIteration applies the effects of the state machine, publishes its view and sets the timer.
 func (l *loop) endIteration(now time.Time) {
 	l.drain()
+	l.sendDatagrams(now)
 	for range reportRoundsMax {
 		l.flush()
 		if !l.report(now) {
@@ -242,6 +244,8 @@ func (l *loop) drain() {
 			l.agent.snapshot.Append(*e.Record)
 		case membership.EffectMessage:
 			l.onMessage(e.Message)
+		case membership.EffectDatagram:
+			l.onDatagram(e.Message)
 		case membership.EffectState:
 			l.onState(e.State)
 		case membership.EffectNameLost:
@@ -340,7 +344,7 @@ func (l *loop) publish() {
 
 // arm sets the timer to the next deadline.
 func (l *loop) arm(now time.Time) {
-	at := l.cluster.NextDeadline()
+	at := l.publisher.deadline(l.cluster.NextDeadline())
 	if !l.deferredUntil.IsZero() {
 		at = l.deferredUntil
 	}
@@ -363,6 +367,9 @@ func (l *loop) stop(now time.Time) {
 	}
 	if n := l.cluster.Stats().EventsWaiting; n > 0 {
 		l.agent.log.Printf(journal.Warn, "agent", "dropped %d unsent user events at shutdown", n)
+	}
+	if l.publisher != nil && l.publisher.Undelivered() > 0 {
+		l.agent.log.Printf(journal.Warn, "agent", "dropped %d undelivered updates at shutdown", l.publisher.Undelivered())
 	}
 	l.cluster.Shutdown(now)
 	l.drain()

@@ -34,7 +34,7 @@ const (
 // State is state that the application shares with its instances on other members. Members exchange
 // it when one joins the other, and regularly with a random member: every 30 s with [Default]. This
 // also merges the states of both sides after a partition. Changes that must arrive earlier can be
-// sent with [Agent.Broadcast] in addition.
+// sent with [Agent.Publish] in addition.
 //
 // Merging must give the same result in any order and however often it is repeated, for example by
 // keeping the latest version of each entry. Except in joins, a state of more than 32 KiB is not

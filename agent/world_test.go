@@ -33,15 +33,19 @@ type world struct {
 	mu  sync.Mutex
 	cut map[netip.AddrPort]bool // addresses that nothing reaches or leaves
 
+	loss float64 // fraction of the packets
+	rng  *rand.Rand
+
 	split func(i int) bool // divides the members into two halves; nil: no partition
 }
 
 // withWorld runs test with a new world in a synctest bubble.
 func withWorld(t *testing.T, test func(t *testing.T, w *world)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{t: t, cut: make(map[netip.AddrPort]bool)}
+		w := &world{t: t, cut: make(map[netip.AddrPort]bool), rng: rand.New(rand.NewPCG(1, 2))}
 		w.net = memnet.New(memnet.Config{
 			Latency: func(_, _ netip.AddrPort) time.Duration { return time.Millisecond },
+			Lose:    w.loses,
 			Cut:     func(from, to netip.AddrPort) bool { return w.isCut(from) || w.isCut(to) || w.isSplit(from, to) },
 		})
 		test(t, w)
@@ -59,6 +63,19 @@ func (w *world) isSplit(from, to netip.AddrPort) bool {
 	defer w.mu.Unlock()
 	half := func(a netip.AddrPort) bool { return w.split(int(a.Addr().As4()[3])) }
 	return w.split != nil && half(from) != half(to)
+}
+
+// lose sets the fraction of packets that are lost.
+func (w *world) lose(fraction float64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.loss = fraction
+}
+
+func (w *world) loses(_, _ netip.AddrPort) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.rng.Float64() < w.loss
 }
 
 // partition separates the members for which half is true from the others. nil ends the partition.

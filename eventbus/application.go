@@ -13,6 +13,9 @@ import (
 // queryApplication is the name of such a query.
 const queryApplication = "_serf_application"
 
+// queryDatagram is the name of a query that carries a datagram for one member.
+const queryDatagram = "_serf_datagram"
+
 // noMember is a filter for a member with an empty name, which does not exist.
 var noMember = [][]byte{appendNodeFilter(nil, []string{""})}
 
@@ -34,10 +37,28 @@ func (q *Queries) AppendDirect(dst, payload []byte) ([]byte, error) {
 	if n := len(payload); n > MessageBytesMax {
 		return dst, tooLarge(n, MessageBytesMax, "message of %d bytes exceeds limit of %d bytes", n, MessageBytesMax)
 	}
+	return q.appendUnicast(dst, queryApplication, payload), nil
+}
+
+func (q *Queries) appendUnicast(dst []byte, name string, payload []byte) []byte {
 	// The latest Lamport time is neither new nor too old for any member.
 	m := q.applicationMessage(payload, q.clock.Time()-1)
-	m.Flags = FlagNoBroadcast
-	return AppendQuery(dst, &m), nil
+	m.Name, m.Flags = []byte(name), FlagNoBroadcast
+	return AppendQuery(dst, &m)
+}
+
+// Datagram returns a message with payload for one member, which the caller must send in a packet.
+// It is valid until the next query. Unlike other queries, each copy of it is delivered. It returns
+// ErrTooLarge if the message does not fit into a packet.
+func (q *Queries) Datagram(payload []byte) ([]byte, error) {
+	q.queryBuffer = q.appendUnicast(q.queryBuffer[:0], queryDatagram, payload)
+	return q.queryBuffer, checkGossip(TypeQuery, len(q.queryBuffer), q.cfg.GossipBytesMax)
+}
+
+// DatagramBytesMax returns the length up to which Datagram accepts a payload at any Lamport time.
+func (q *Queries) DatagramBytesMax() int {
+	const growth = 8 + 2 // of the Lamport time and the length of the payload
+	return q.cfg.GossipBytesMax - len(q.appendUnicast(nil, queryDatagram, nil)) - growth
 }
 
 func (q *Queries) applicationMessage(payload []byte, ltime uint64) QueryMessage {

@@ -16,6 +16,9 @@ type ReceivedQuery struct {
 	// Application means that the message is a broadcast of an application: only LTime, From and
 	// Payload of Event are set, and Deliver is false.
 	Application bool
+	// Datagram means that the message was created by Queries.Datagram: only From and Payload of
+	// Event are set.
+	Datagram bool
 	// Rebroadcast means that the message must be gossiped unchanged.
 	Rebroadcast bool
 	// Named means that the query is for named members, which also receive it from its sender.
@@ -51,6 +54,9 @@ func (q *Queries) Receive(now time.Time, message []byte, tags map[string]string)
 	if err != nil {
 		q.stats.Malformed++
 		return ReceivedQuery{}, err
+	}
+	if string(m.Name) == queryDatagram {
+		return ReceivedQuery{Datagram: true, Event: Event{From: string(m.SourceNode), Payload: bytes.Clone(m.Payload)}}, nil
 	}
 	next := q.clock.Time()
 	isNew, err := q.accept(&m)

@@ -56,18 +56,15 @@ func (c *Cluster) Send(now time.Time, token Token, member string, payload []byte
 	if c.busy() {
 		return ErrBusy
 	}
-	r := c.table.find(member)
-	if r == nil {
-		return fmt.Errorf("membership: %w: %q", ErrUnknownMember, member)
-	}
-	if s := r.member.Status; s != eventbus.StatusAlive && s != eventbus.StatusLeaving {
-		return fmt.Errorf("membership: %w: %q is %v", ErrUnknownMember, member, s)
+	to, err := c.presentMember(member)
+	if err != nil {
+		return err
 	}
 	m, err := c.queries.AppendDirect(nil, payload)
 	if err != nil {
 		return err
 	}
-	x, err := c.node.SendUserRequest(now, r.member.Addr, m)
+	x, err := c.node.SendUserRequest(now, to.Addr, m)
 	if err != nil {
 		return err
 	}
@@ -75,6 +72,18 @@ func (c *Cluster) Send(now time.Time, token Token, member string, payload []byte
 	c.drainSwim(now)
 	c.endInput(now)
 	return nil
+}
+
+// presentMember returns the named member if it is alive or leaving, or ErrUnknownMember.
+func (c *Cluster) presentMember(name string) (*Member, error) {
+	r := c.table.find(name)
+	if r == nil {
+		return nil, fmt.Errorf("membership: %w: %q", ErrUnknownMember, name)
+	}
+	if s := r.member.Status; s != eventbus.StatusAlive && s != eventbus.StatusLeaving {
+		return nil, fmt.Errorf("membership: %w: %q is %v", ErrUnknownMember, name, s)
+	}
+	return r.member, nil
 }
 
 // finishSend ends the Send that has started the exchange of e. It returns false if there is none.

@@ -46,6 +46,8 @@ const (
 	EffectMessage
 	// EffectState: the driver passes State to the application.
 	EffectState
+	// EffectDatagram: Message was sent with SendDatagram.
+	EffectDatagram
 )
 
 // Effect is an action for the driver. Only the field for its Kind is set. The bytes of packets in

@@ -172,6 +172,9 @@ func (c *Cluster) onQueryMessage(now, receivedAt time.Time, b []byte) error {
 	if err != nil {
 		return err
 	}
+	if r.Datagram {
+		c.emit(Effect{Kind: EffectDatagram, Message: &ApplicationMessage{From: r.Event.From, Payload: r.Event.Payload}})
+	}
 	if r.Deliver && receivedAt.Before(now) && !now.Before(r.Event.Deadline) {
 		c.counters.HeldExpired++ // the query ended while it was in the startup buffer
 		return nil

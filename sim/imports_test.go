@@ -32,7 +32,7 @@ var mayImport = map[string][]string{
 	"agent": {
 		"membership/...", "eventbus", "swim", "transport", "transport/envelope", "agent/file",
 		"agent/internal/addrlist", "agent/internal/addrwatch", "agent/internal/snapfile",
-		"agent/internal/runlink", "agent/internal/systimer", "agent/journal",
+		"agent/internal/runlink", "agent/internal/systimer", "agent/internal/updates", "agent/journal",
 	},
 	"agent/agenttest": {"agent", "transport/memnet"},
 	"agent/check":     {"agent", "agent/internal/procgroup", "agent/internal/reaper", "agent/journal"},
@@ -50,6 +50,7 @@ var mayImport = map[string][]string{
 	"agent/handler":           {"agent", "agent/internal/runlink", "agent/internal/procgroup", "agent/internal/reaper", "agent/journal", "eventbus"},
 	"agent/internal/addrlist": {"agent/file", "agent/internal/procgroup", "agent/journal"},
 	"agent/internal/snapfile": {"agent/file", "agent/journal", "membership/snapshot"},
+	"agent/internal/updates":  {"eventbus"},
 	"agent/auth":              {"agent/file"},
 	"agent/httpapi": {
 		"agent", "agent/auth", "agent/doctor", "agent/handler", "agent/internal/control", "agent/journal", "agent/rpc",

@@ -21,7 +21,7 @@ import (
 // of its messages. Folders that do not exist are ignored.
 var purePackages = []string{
 	"swim", "swim/msgpack", "swim/paged", "broadcast", "eventbus", "membership", "membership/lamport", "membership/coordinate", "membership/snapshot",
-	"transport/envelope",
+	"transport/envelope", "agent/internal/updates",
 }
 
 // impureImports maps an import path to the reason why a pure package must not use it.

@@ -1,0 +1,113 @@
+package updates
+
+import (
+	"math"
+	"time"
+
+	"serf/eventbus"
+)
+
+const (
+	never = time.Duration(math.MaxInt64)
+
+	// windowMin and windowMax are the number of packets in a first and in a largest flight. Several
+	// largest flights fit into the socket buffer of a receiver.
+	windowMin, windowMax = 8, 32
+	// ackDelay is the time that an ack may take besides two round trips.
+	ackDelay = 30 * time.Millisecond
+	// quickRetries is the number of consecutive lost flights that are repeated without a delay.
+	quickRetries = 4
+	// retryDelay is the time between later attempts.
+	retryDelay = 400 * time.Millisecond
+	// retriesMax is the number of consecutive lost flights after which a receiver counts as
+	// unknown. They take longer than retention.
+	retriesMax = 64
+	// greetingDelayMax is the longest time between two greetings of a member that is no receiver.
+	// Another program may have started under its name.
+	greetingDelayMax = 10 * time.Second
+)
+
+// role is what a Sender knows about a member.
+type role uint8
+
+const (
+	roleUnknown  role = iota // it has not acked
+	roleReceiver             // its application receives updates
+	roleAbsent               // it has acked, but receives no messages
+)
+
+// peer is the state of the transfer to one member.
+type peer struct {
+	member *eventbus.Member
+	role   role
+	next   uint64 // number of the first update that it lacks
+
+	waitingSince time.Duration // since then it lacks updates and has accepted none; or never
+	retryAt      time.Duration // nothing is sent earlier
+	unanswered   int           // number of consecutive flights or greetings without an ack
+	rtt          time.Duration // smoothed
+	window       int           // number of packets in the next flight
+	queued       bool          // it is in Sender.ready
+	flight       flight
+}
+
+// flight is a group of packets that wait for one ack.
+type flight struct {
+	packets          int // 0 if there is no flight
+	from, to         uint64
+	sentAt, deadline time.Duration
+}
+
+// isStalled reports whether the peer has accepted no update for so long that it no longer makes
+// the application of the sender wait.
+func (p *peer) isStalled(now time.Duration) bool { return now-StallTimeout >= p.waitingSince }
+
+// ackTimeout returns how long the next flight waits for its ack.
+func (p *peer) ackTimeout() time.Duration {
+	return (2*p.rtt + ackDelay) * time.Duration(1+min(p.unanswered, quickRetries))
+}
+
+// onGreeting sets the time of the next greeting. The delay doubles with every second one.
+func (p *peer) onGreeting(now time.Duration) {
+	p.retryAt = now + min(Interval<<min(p.unanswered/2, 10), greetingDelayMax)
+	p.unanswered++
+}
+
+// onLoss handles a flight without an ack.
+func (p *peer) onLoss(now time.Duration) {
+	p.window = max(1, p.window/2)
+	if p.unanswered++; p.unanswered > quickRetries {
+		p.retryAt = now + retryDelay
+	}
+}
+
+// onAck applies any ack, also a late one.
+func (p *peer) onAck(now time.Duration, a *ack) {
+	if sample := now - a.sentAt; p.rtt == 0 {
+		p.rtt = sample
+	} else {
+		p.rtt += (sample - p.rtt) / 4
+	}
+	if p.role != roleReceiver || a.next > p.flight.from {
+		p.waitingSince = never
+	}
+	p.next, p.unanswered = max(p.next, a.next), 0
+	switch a.status {
+	case statusReady:
+		p.retryAt = now
+	case statusBusy:
+		p.retryAt = now + Interval/2
+	default:
+		p.retryAt = now + greetingDelayMax
+	}
+}
+
+// adaptWindow is called when the ack of the current flight has arrived.
+func (p *peer) adaptWindow() {
+	switch {
+	case p.next < p.flight.to:
+		p.window = max(1, p.window/2)
+	case p.flight.packets == p.window:
+		p.window = min(windowMax, 2*p.window)
+	}
+}

@@ -1,0 +1,306 @@
+package updates
+
+import (
+	"slices"
+	"time"
+
+	"serf/eventbus"
+)
+
+const (
+	// Interval is the time for which updates are collected to share packets. An update that follows
+	// a longer pause is sent immediately.
+	Interval = 100 * time.Millisecond
+	// QueueMax is the maximum number of updates that a Sender keeps.
+	QueueMax = 8192
+	// StallTimeout is the time without progress after which a member no longer keeps updates in a
+	// full queue.
+	StallTimeout = 5 * time.Second
+	// Linger is how long a delivered update is kept for members that join. The state that they get
+	// in the join may be older than the time at which the Sender learns of them.
+	Linger = 5 * time.Second
+	// retention is how long an update is kept for a stalled member.
+	retention = 30 * time.Second
+	// inFlightMax is the number of packets without an ack at which further flights wait. It limits
+	// the delay for probes and gossip, which use the same socket and link.
+	inFlightMax = 128
+	// greetingsMax is the maximum number of greetings in an Interval.
+	greetingsMax = 256
+)
+
+// Sender sends the updates of the local member. Call Flush after other methods and at NextDeadline.
+type Sender struct {
+	session     uint64
+	packetBytes int
+	queue       queue
+
+	peers   []*peer
+	byName  map[string]*peer
+	unknown int     // number of peers with roleUnknown
+	ready   []*peer // wait for their next flight
+	flying  []*peer // wait for an ack
+
+	tickAt     time.Duration
+	released   uint64 // earlier updates are due
+	releasedAt time.Duration
+	needed     uint64 // earlier updates may be removed
+	owed       uint64 // a stalled receiver lacks this update and later ones
+	greet      bool   // the next tick greets members even if they lack nothing
+	greeted    int    // position in peers of the next greeting
+	dropped    int
+
+	packet, body []byte
+}
+
+// NewSender returns a Sender for packets of up to packetBytes. session must be random.
+func NewSender(session uint64, packetBytes int) *Sender {
+	return &Sender{session: session, packetBytes: packetBytes, tickAt: never, releasedAt: -Interval}
+}
+
+// PayloadBytesMax returns the length of the longest update that fits into a packet.
+func (s *Sender) PayloadBytesMax() int {
+	return s.packetBytes - batchHeaderBytesMax - entryHeaderBytesMax
+}
+
+// SetMembers sets the members that get updates.
+func (s *Sender) SetMembers(now time.Duration, members []*eventbus.Member) {
+	former := s.byName
+	s.peers, s.byName, s.unknown = make([]*peer, len(members)), make(map[string]*peer, len(members)), 0
+	for i, m := range members {
+		p := former[m.Name]
+		if p == nil {
+			p = &peer{next: s.queue.firstSince(now - Linger), waitingSince: never, window: windowMin}
+			s.needed = min(s.needed, p.next)
+		}
+		if p.member != m { // it may have restarted
+			p.member, p.unanswered, p.retryAt = m, 0, 0
+		}
+		if p.role == roleUnknown {
+			s.unknown++
+		}
+		s.peers[i], s.byName[m.Name] = p, p
+	}
+	isGone := func(p *peer) bool { return s.byName[p.member.Name] != p }
+	s.ready, s.flying = slices.DeleteFunc(s.ready, isGone), slices.DeleteFunc(s.flying, isGone)
+}
+
+// ReachesAll reports whether all members are known to support updates. If not, it asks the others.
+func (s *Sender) ReachesAll(now time.Duration) bool {
+	if s.unknown > 0 {
+		s.greet = true
+		s.wake(now)
+	}
+	return s.unknown == 0
+}
+
+// HasRoom reports whether Add accepts an update with a new key.
+func (s *Sender) HasRoom() bool {
+	return s.queue.len < QueueMax || s.queue.entries[0].number < s.needed
+}
+
+// Add queues an update of up to PayloadBytesMax, and keeps payload. Unless key is empty, it
+// replaces the queued update with the same key. It returns false if there is no room.
+func (s *Sender) Add(now time.Duration, key string, payload []byte) bool {
+	if s.queue.len >= QueueMax && !s.queue.has(key) {
+		if !s.HasRoom() {
+			return false
+		}
+		s.removeFirst()
+	}
+	s.queue.add(now, key, payload)
+	s.wake(now)
+	return true
+}
+
+// wake moves the next tick to the earliest time that Interval allows.
+func (s *Sender) wake(now time.Duration) { s.tickAt = min(s.tickAt, max(now, s.releasedAt+Interval)) }
+
+func (s *Sender) removeFirst() {
+	if s.queue.entries[0].number >= s.owed {
+		s.dropped++
+	}
+	s.queue.removeFirst()
+}
+
+// TakeDropped returns the number of updates that were removed since the last call although a
+// receiver lacked them.
+func (s *Sender) TakeDropped() (n int) {
+	n, s.dropped = s.dropped, 0
+	return n
+}
+
+// Undelivered returns the number of queued updates that a receiver lacks.
+func (s *Sender) Undelivered() (n int) {
+	first := s.queue.next
+	for _, p := range s.peers {
+		if p.role == roleReceiver {
+			first = min(first, p.next)
+		}
+	}
+	for _, e := range s.queue.entries[s.queue.index(first):] {
+		if !e.replaced {
+			n++
+		}
+	}
+	return n
+}
+
+// HandleAck processes a datagram of KindAck from the named member.
+func (s *Sender) HandleAck(now time.Duration, from string, packet []byte) error {
+	a, err := decodeAck(packet)
+	p := s.byName[from]
+	if err != nil || p == nil || a.session != s.session {
+		return err
+	}
+	if a.next > s.queue.next || a.sentAt < 0 || a.sentAt > now {
+		return ErrMalformed
+	}
+	p.onAck(now, &a)
+	if a.status <= statusBusy {
+		s.setRole(p, roleReceiver)
+	} else {
+		s.setRole(p, roleAbsent)
+	}
+	if p.flight.packets > 0 && (a.sentAt == p.flight.sentAt || p.next >= p.flight.to) {
+		p.adaptWindow()
+		s.endFlight(p)
+	}
+	s.schedule(now, p)
+	return nil
+}
+
+func (s *Sender) setRole(p *peer, r role) {
+	if p.role == roleUnknown {
+		s.unknown--
+	}
+	if p.role = r; r == roleUnknown {
+		s.unknown++
+	}
+}
+
+func (s *Sender) endFlight(p *peer) {
+	p.flight.packets = 0
+	s.flying = slices.DeleteFunc(s.flying, func(other *peer) bool { return other == p })
+}
+
+// lacks reports whether updates are due for p.
+func (s *Sender) lacks(p *peer) bool { return max(p.next, s.queue.floor) < s.released }
+
+// schedule queues the next flight to p if it is due.
+func (s *Sender) schedule(now time.Duration, p *peer) {
+	if p.role == roleReceiver && !p.queued && p.flight.packets == 0 && p.retryAt <= now && s.lacks(p) {
+		p.queued, s.ready = true, append(s.ready, p)
+	}
+}
+
+// NextDeadline returns when Flush must be called. ok is false if the Sender is idle.
+func (s *Sender) NextDeadline() (at time.Duration, ok bool) {
+	at = s.tickAt
+	for _, p := range s.flying {
+		at = min(at, p.flight.deadline)
+	}
+	return at, at != never
+}
+
+// Flush processes expired deadlines, and calls send for each packet. send must not keep it.
+func (s *Sender) Flush(now time.Duration, send func(member string, packet []byte)) {
+	inFlight := 0
+	for i := len(s.flying) - 1; i >= 0; i-- {
+		if p := s.flying[i]; p.flight.deadline <= now {
+			s.onTimeout(now, p)
+		} else {
+			inFlight += p.flight.packets
+		}
+	}
+	if s.tickAt <= now {
+		s.tick(now, send)
+	}
+	for len(s.ready) > 0 && inFlight < inFlightMax {
+		p := s.ready[0]
+		if s.ready, p.queued = s.ready[1:], false; p.role == roleReceiver && s.lacks(p) {
+			s.sendFlight(now, p, send)
+			inFlight += p.flight.packets
+		}
+	}
+}
+
+func (s *Sender) onTimeout(now time.Duration, p *peer) {
+	s.endFlight(p)
+	if p.onLoss(now); p.unanswered >= retriesMax {
+		s.setRole(p, roleUnknown)
+	}
+	s.schedule(now, p)
+}
+
+// tick makes all queued updates due, and removes those that are no longer needed.
+func (s *Sender) tick(now time.Duration, send func(string, []byte)) {
+	if s.released < s.queue.next || s.greet {
+		s.released, s.releasedAt = s.queue.next, now
+	}
+	s.needed, s.owed = s.released, s.released
+	for _, p := range s.peers {
+		s.review(now, p)
+	}
+	s.sendGreetings(now, send)
+	for s.queue.len > 0 && s.isExpired(now, &s.queue.entries[0]) {
+		s.removeFirst()
+	}
+	if s.tickAt = never; s.queue.len > 0 {
+		s.tickAt = now + Interval
+	}
+}
+
+// review notes which updates must be kept for p, and schedules its next flight.
+func (s *Sender) review(now time.Duration, p *peer) {
+	if p.role == roleAbsent || !s.lacks(p) {
+		return
+	}
+	p.waitingSince = min(p.waitingSince, now)
+	switch {
+	case !p.isStalled(now):
+		s.needed = min(s.needed, p.next)
+	case p.role == roleReceiver:
+		s.owed = min(s.owed, p.next)
+	}
+	s.schedule(now, p)
+}
+
+func (s *Sender) isExpired(now time.Duration, e *entry) bool {
+	keep := Linger
+	if e.number >= s.owed {
+		keep = retention
+	}
+	return e.number < s.needed && now-e.at >= keep
+}
+
+// sendGreetings sends an empty batch to members that are not known as receivers.
+func (s *Sender) sendGreetings(now time.Duration, send func(string, []byte)) {
+	for i, sent := 0, 0; i < len(s.peers) && sent < greetingsMax; i++ {
+		s.greeted = (s.greeted + 1) % len(s.peers)
+		p := s.peers[s.greeted]
+		if p.role == roleReceiver || now < p.retryAt || !s.greet && !s.lacks(p) {
+			continue
+		}
+		p.onGreeting(now)
+		sent++
+		b := batch{session: s.session, floor: p.next, from: p.next, to: p.next, sentAt: now, last: true}
+		s.packet = b.append(s.packet[:0])
+		send(p.member.Name, s.packet)
+	}
+	s.greet = false
+}
+
+func (s *Sender) sendFlight(now time.Duration, p *peer, send func(string, []byte)) {
+	p.next = max(p.next, s.queue.floor)
+	b, packets := batch{session: s.session, floor: p.next, to: p.next, sentAt: now}, 0
+	for !b.last {
+		packets++
+		b.from = b.to
+		s.body, b.to = s.queue.encode(s.body[:0], b.from, s.packetBytes-batchHeaderBytesMax)
+		b.last = packets == p.window || b.to == s.queue.next
+		s.packet = append(b.append(s.packet[:0]), s.body...)
+		send(p.member.Name, s.packet)
+	}
+	p.flight = flight{packets: packets, from: p.next, to: b.to, sentAt: now, deadline: now + p.ackTimeout()}
+	s.flying = append(s.flying, p)
+}

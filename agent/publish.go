@@ -1,0 +1,235 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"serf/agent/internal/updates"
+	"serf/agent/journal"
+	"serf/membership"
+)
+
+// Publish sends an update to [Config.OnMessage] of all other members. payload and key may each have
+// [BroadcastBytesMax] bytes. Publish returns when the update is queued. While 8,192 updates wait
+// for a member, it waits for room until ctx ends.
+//
+// Unless key is empty, the update replaces a queued one with the same key, and then needs no room.
+// Members that do not have the older one yet get only the newer one. The key is not sent.
+//
+// Each member gets the updates of a sender once and in order; lost packets are repeated. In a
+// cluster of 20, 99 % of 1,000 updates per second arrive within 0.5 s, also if 10 % of all packets
+// are lost. Updates are sent to each member directly, so the traffic of the sender grows with the
+// cluster. They do not use gossip, and do not delay events and queries.
+//
+// A member that joins or returns also gets the updates of the last 5 s. One that accepts no update
+// for 5 s no longer makes Publish wait. It misses what does not fit into the queue or is 30 s old,
+// which is logged. Members also miss updates while they are failed, if UDP between the two is
+// blocked, or if the sender stops first. Use a [State] to repair this.
+//
+// HashiCorp Serf and releases without this method get no updates: see [Agent.Broadcast].
+func (a *Agent) Publish(ctx context.Context, key string, payload []byte) error {
+	payload = bytes.Clone(payload)
+	for {
+		room, err := ask(ctx, a, func(l *loop, now time.Time) (<-chan struct{}, error) {
+			p := l.publishing(now)
+			err := p.add(now, key, payload)
+			if errors.Is(err, ErrQueueFull) {
+				return p.awaitRoom(), nil
+			}
+			return nil, err
+		})
+		if room == nil {
+			return err
+		}
+		select {
+		case <-room:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-a.stopped:
+			return ErrClosed
+		}
+	}
+}
+
+// Broadcast sends payload to [Config.OnMessage] of all other members, at most [BroadcastBytesMax]
+// bytes. It returns when the message is queued, or [ErrQueueFull] instead of waiting for room.
+// Messages arrive at most once and in any order.
+//
+// A few messages per second are gossiped, which also reaches members without a direct path. More
+// are sent like those of [Agent.Publish], at the same rate. Unlike Publish, Broadcast also reaches
+// earlier releases. In a cluster with them or with HashiCorp Serf, it therefore gossips all
+// messages, and accepts only about 50 short ones per second; with more than 64 members, only a few.
+//
+// Unlike [Agent.UserEvent], a message is not visible to subscribers, event handlers and HashiCorp
+// Serf. In logs and metrics, a gossiped one counts as a query.
+func (a *Agent) Broadcast(ctx context.Context, payload []byte) error {
+	payload = bytes.Clone(payload)
+	_, err := a.do(ctx, command{run: func(l *loop, now time.Time) error {
+		if !l.cluster.HasGossipRoom(now) {
+			if p := l.publishing(now); p.ReachesAll(now.Sub(p.start)) {
+				return p.add(now, "", payload)
+			}
+		}
+		return l.cluster.Broadcast(now, payload)
+	}})
+	return err
+}
+
+// SendDatagram sends payload to [Config.OnMessage] of one member in a single packet, at most
+// [BroadcastBytesMax] bytes. Unlike [Agent.Send], it opens no connection and does not wait: the
+// packet may be lost. HashiCorp Serf and releases without this method ignore it. Errors are
+// [ErrTooLarge] and [ErrUnknownMember].
+func (a *Agent) SendDatagram(ctx context.Context, member string, payload []byte) error {
+	if err := checkLength("payload", len(payload), BroadcastBytesMax); err != nil {
+		return err
+	}
+	datagram := append([]byte{updates.KindSingle}, payload...)
+	_, err := a.do(ctx, command{run: func(l *loop, now time.Time) error {
+		return l.cluster.SendDatagram(now, member, datagram)
+	}})
+	return err
+}
+
+func checkLength(what string, n, limit int) error {
+	if n > limit {
+		return fmt.Errorf("%w: %s of %d bytes exceeds limit of %d bytes", ErrTooLarge, what, n, limit)
+	}
+	return nil
+}
+
+// datagrams is the part of the event loop that sends and receives updates.
+type datagrams struct {
+	publisher *publisher // nil before the first update
+	receiver  updates.Receiver
+	acks      []pendingAck
+}
+
+// pendingAck is sent at the end of the iteration, when the state machine accepts inputs again.
+type pendingAck struct {
+	to     string
+	packet []byte
+}
+
+// publisher sends the updates of the local application.
+type publisher struct {
+	*updates.Sender
+	start time.Time
+	view  *View         // from which Sender has its members
+	room  chan struct{} // closed when there is room again; nil if no caller waits
+}
+
+// publishing returns the publisher with the current members.
+func (l *loop) publishing(now time.Time) *publisher {
+	if l.publisher == nil {
+		// The session must differ after a restart, even if Config.Rand has the same seed.
+		l.publisher = &publisher{Sender: updates.NewSender(rand.Uint64(), l.cluster.DatagramBytesMax()), start: now}
+	}
+	p := l.publisher
+	if view := l.cluster.View(); view != p.view {
+		others := make([]*Member, 0, len(view.Members))
+		for _, m := range view.Members {
+			if m.Name != l.agent.name && (m.Status == StatusAlive || m.Status == StatusLeaving) {
+				others = append(others, m)
+			}
+		}
+		p.view = view
+		p.SetMembers(now.Sub(p.start), others)
+	}
+	return p
+}
+
+func (p *publisher) add(now time.Time, key string, payload []byte) error {
+	err := errors.Join(
+		checkLength("key", len(key), BroadcastBytesMax),
+		checkLength("payload", len(payload), min(BroadcastBytesMax, p.PayloadBytesMax())),
+	)
+	if err == nil && !p.Add(now.Sub(p.start), key, payload) {
+		err = fmt.Errorf("%d messages wait for other members: %w", updates.QueueMax, ErrQueueFull)
+	}
+	return err
+}
+
+func (p *publisher) awaitRoom() <-chan struct{} {
+	if p.room == nil {
+		p.room = make(chan struct{})
+	}
+	return p.room
+}
+
+// deadline returns the earlier of other and the next deadline of p. The zero time means none, and p
+// may be nil.
+func (p *publisher) deadline(other time.Time) time.Time {
+	if p == nil {
+		return other
+	}
+	if at, ok := p.NextDeadline(); ok && (other.IsZero() || p.start.Add(at).Before(other)) {
+		return p.start.Add(at)
+	}
+	return other
+}
+
+// sendDatagrams sends the acks and updates that are due.
+func (l *loop) sendDatagrams(now time.Time) {
+	send := func(member string, packet []byte) {
+		_ = l.cluster.SendDatagram(now, member, packet) // fails only if the member has departed
+		l.drain()
+	}
+	for _, a := range l.acks {
+		send(a.to, a.packet)
+	}
+	l.acks = nil
+	if l.publisher.deadline(time.Time{}).IsZero() {
+		return
+	}
+	p := l.publishing(now)
+	p.Flush(now.Sub(p.start), send)
+	if p.room != nil && p.HasRoom() {
+		close(p.room)
+		p.room = nil
+	}
+	if n := p.TakeDropped(); n > 0 {
+		l.agent.application.messagesDropped.Add(uint64(n))
+		l.agent.log.PrintfLimited("updates dropped", journal.Warn, "agent",
+			"dropped updates for a member that has accepted none for %v", updates.StallTimeout)
+	}
+}
+
+// onDatagram processes a datagram of another agent. Those of unknown kinds are ignored.
+func (l *loop) onDatagram(m *membership.ApplicationMessage) {
+	if len(m.Payload) == 0 {
+		return
+	}
+	var err error
+	switch app := l.agent.application; {
+	case m.Payload[0] == updates.KindSingle && app.onMessage != nil:
+		if !app.receiveAll(m.From, [][]byte{m.Payload[1:]}, false) {
+			app.messagesDropped.Add(1)
+		}
+	case m.Payload[0] == updates.KindBatch && l.cluster.Knows(m.From): // otherwise it is repeated
+		err = l.onBatch(m)
+	case m.Payload[0] == updates.KindAck && l.publisher != nil:
+		err = l.publisher.HandleAck(l.last.Sub(l.publisher.start), m.From, m.Payload)
+	}
+	if err != nil {
+		l.agent.stats.errors.messagesRejected.Add(1)
+		l.agent.log.PrintfLimited("datagram", journal.Warn, "agent",
+			"dropped message: %v from=%s", err, journal.QuoteUnprintable(m.From))
+	}
+}
+
+func (l *loop) onBatch(m *membership.ApplicationMessage) error {
+	var deliver func([][]byte) bool
+	if app := l.agent.application; app.onMessage != nil {
+		deliver = func(payloads [][]byte) bool { return app.receiveAll(m.From, payloads, true) }
+	}
+	l.receiver.Prune(len(l.cluster.View().Members), l.cluster.Knows)
+	ack, err := l.receiver.Receive(m.From, m.Payload, deliver)
+	if ack != nil {
+		l.acks = append(l.acks, pendingAck{m.From, ack})
+	}
+	return err
+}
