@@ -78,6 +78,7 @@ func (a *Agent) Send(ctx context.Context, member string, payload []byte) error {
 type application struct {
 	onMessage    func(Message)
 	onStateError func(error)
+	onProbe      func(member string, rtt time.Duration)
 	log          *journal.Journal
 	direct       chan struct{} // holds a token per message whose sender waits
 
@@ -104,7 +105,7 @@ type call struct {
 
 func newApplication(cfg *Config) *application {
 	return &application{
-		onMessage: cfg.OnMessage, onStateError: cfg.OnStateError, log: cfg.Log,
+		onMessage: cfg.OnMessage, onStateError: cfg.OnStateError, onProbe: cfg.OnProbe, log: cfg.Log,
 		direct: make(chan struct{}, directMax),
 	}
 }

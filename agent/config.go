@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"os"
+	"time"
 
 	"serf/agent/internal/snapfile"
 	"serf/agent/journal"
@@ -24,13 +25,15 @@ type Config struct {
 	//	Swim.Name      string            // unique in the cluster
 	//	Swim.Advertise netip.AddrPort    // where others reach this member; default: Bind
 	//
-	// Start sets Encrypted, Keys and ApplicationState. Swim.PacketBytesMax includes the overhead of
-	// encryption and other wrappers. Swim.StreamTimeout also applies to streams opened by peers.
+	// Start sets Encrypted, Keys, ApplicationState and ReportProbes. Swim.PacketBytesMax includes
+	// the overhead of encryption and other wrappers. Swim.StreamTimeout also applies to streams
+	// opened by peers.
 	Cluster ClusterConfig
 	// Bind is the address for packets and streams. With port 0 the system selects a port. Bind is
 	// ignored if Transport is set.
 	Bind netip.AddrPort
-	// Envelope configures labels, compression and encryption. Default of ReplayWindow: about
+	// Envelope configures labels, compression and encryption. Members ignore those with another
+	// Label, which keeps clusters apart: see [Agent.SetLabel]. Default of ReplayWindow: about
 	// 100,000 packets.
 	Envelope EnvelopeConfig
 	// Keyring contains the encryption keys: see [NewKeyring]. Without keys, messages are not
@@ -60,6 +63,16 @@ type Config struct {
 	// the OnMessage functions of two members send messages to each other, both may wait. Default:
 	// messages are rejected.
 	OnMessage func(Message)
+	// Admit rejects a member by returning an error, which is logged. It is called when a member is
+	// new or has changed. A rejected member is not listed, and its [State] is not merged; a
+	// rejected change is ignored. Join fails if all members of the peer are rejected. The decision
+	// is local, so give all members the same function. It does not replace encryption: a rejected
+	// member can still send and receive events and messages. Admit must return quickly, and must
+	// not call the agent. Default: all members are accepted.
+	Admit func(*Member) error
+	// OnProbe receives the round-trip time of each probe that a member has acked in time: one per
+	// second with [Default]. It is called like the methods of [State]. Default: none.
+	OnProbe func(member string, rtt time.Duration)
 	// OnGarbage is called when a stream has released a buffer of more than 512 KiB, before its
 	// share of the memory budget is used again. A program with a small heap and a strict memory
 	// limit can run the garbage collector in it. Calls may be concurrent. Default: none.
@@ -96,11 +109,19 @@ type Config struct {
 //
 // Each event is delivered immediately. To deliver joins, leaves and failures together, as the
 // command line does, set the coalesce and quiescent periods in Cluster.
-func Default(name string) Config {
+func Default(name string) Config { return withProfile(name, membership.DefaultLAN()) }
+
+// DefaultWAN is like [Default], with the times of the profile "wan" for links with a high latency.
+func DefaultWAN(name string) Config { return withProfile(name, membership.DefaultWAN()) }
+
+// DefaultLocal is like [Default], with the times of the profile "local" for members on one host.
+// Streams then time out after 1 s, which is too short for a large or slow [State].
+func DefaultLocal(name string) Config { return withProfile(name, membership.DefaultLocal()) }
+
+func withProfile(name string, cluster ClusterConfig) Config {
 	if name == "" {
 		name, _ = os.Hostname() // Start reports a missing name
 	}
-	cluster := membership.DefaultLAN()
 	cluster.Swim.Name = name
 	cluster.CoalescePeriod, cluster.QuiescentPeriod = 0, 0
 	cluster.UserCoalescePeriod, cluster.UserQuiescentPeriod = 0, 0
@@ -198,7 +219,10 @@ func (c Config) withAddress(bound netip.AddrPort) (Config, error) {
 		swim.PortDefault = bound.Port()
 	}
 	swim.PacketBytesMax -= c.Envelope.Overhead(c.Keyring)
-	c.Cluster.ApplicationState = c.State != nil
+	c.Cluster.ApplicationState, c.Cluster.ReportProbes = c.State != nil, c.OnProbe != nil
+	if c.Admit != nil {
+		addAdmission(swim, c.Admit)
+	}
 	c.Cluster.Encrypted, c.Cluster.Keys = false, nil
 	if c.Keyring.Len() > 0 {
 		c.Cluster.Encrypted, c.Cluster.Keys = true, c.Keyring.Keys()

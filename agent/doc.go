@@ -19,12 +19,17 @@
 //
 // # Configuration
 //
-// [Default] returns a [Config] that can be changed before [Start]:
+// [Default], [DefaultWAN] and [DefaultLocal] return a [Config] that can be changed before [Start]:
 //
 //	cfg := agent.Default("web1")
 //	cfg.Cluster.Tags = map[string]string{"role": "web"}
 //	cfg.Keyring, err = agent.NewKeyring(nil, key) // encrypts all messages
+//	cfg.Envelope.Label = "shop"                   // keeps other clusters away
 //	cfg.SnapshotPath = "/var/lib/web/members"     // rejoins the cluster after a restart
+//
+// [Config.Admit] accepts or rejects members, for example by their tags. [Config.OnProbe] receives
+// round-trip times. [Agent.SetKeyring] changes the keys of this member, and [Agent.InstallKey]
+// those of all.
 //
 // # Members
 //
@@ -37,14 +42,14 @@
 // Events and queries also reach scripts and members that run HashiCorp Serf:
 //
 //   - [Agent.UserEvent] sends an event of up to 480 bytes to all members.
-//   - [Agent.Query] asks all or selected members, which respond with up to 64 KiB.
+//   - [Agent.Query] asks all or selected members, which respond with up to about 64 KiB.
 //
 // The others are for instances of the same program:
 //
 //   - [Agent.Send] sends a message of up to 1 MiB to one member.
 //   - [Agent.SendDatagram] sends one of up to 1 KiB in a single packet, which may be lost.
 //   - [Agent.Publish] sends updates of up to 1 KiB to all members, in order and at a high rate.
-//   - [Agent.Broadcast] is similar, but never waits, and also reaches earlier releases.
+//   - [Agent.Broadcast] is similar, but does not wait for room, and reaches earlier releases.
 //   - [State] is state of up to 8 MiB that all members share.
 //
 // # Concurrency and limits
@@ -73,5 +78,6 @@
 // # Examples
 //
 // The files example_*_test.go of this package are programs to start from: a cache with consistent
-// hashing, a replicated state and its test with a partition, a job scheduler, and streams over TLS.
+// hashing, a replicated state and its tests with loss, a partition and restarts, a job scheduler,
+// and streams over TLS.
 package agent

@@ -30,22 +30,32 @@ func (s Silence) isOld() bool { return time.Since(s.Until) > 24*time.Hour }
 
 // Silences is a key-value state that all members share.
 type Silences struct {
-	agent *agent.Agent
+	agent   *agent.Agent
+	setting sync.Mutex // publishes changes in their order
 
 	mu      sync.Mutex
 	byAlert map[string]Silence
 }
 
-// NewSilences joins the members at seeds, if there are any, and takes over their silences.
+// NewSilences joins the members at seeds, if there are any, and takes over their silences. It
+// tries until it has them or ctx ends, so the result never lacks the silences of the cluster.
 func NewSilences(ctx context.Context, cfg agent.Config, seeds []string) (*Silences, error) {
 	s := &Silences{byAlert: make(map[string]Silence)}
+	cfg.Envelope.Label = "alerts" // other clusters stay apart
+	cfg.Cluster.Tags = map[string]string{"format": "1"}
+	cfg.Admit = func(m *agent.Member) error {
+		if format := m.Tags["format"]; format != "1" {
+			return fmt.Errorf("unknown format %q of silences", format)
+		}
+		return nil
+	}
 	cfg.State = s
 	cfg.OnMessage = func(m agent.Message) { s.Merge(m.From, m.Payload, false) }
 	a, err := agent.Start(cfg)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := a.Join(ctx, seeds, false); err != nil {
+	if _, err := a.JoinRetry(ctx, seeds, 5*time.Second); err != nil {
 		a.Shutdown()
 		return nil, err
 	}
@@ -53,9 +63,12 @@ func NewSilences(ctx context.Context, cfg agent.Config, seeds []string) (*Silenc
 	return s, nil
 }
 
-// Set mutes an alert on all members. After an error, only this member has the change. Like members
-// that miss the broadcast, the others get it with an exchange of states within a minute or two.
+// Set mutes an alert on all members. It waits if changes are made faster than the others receive
+// them. After an error, only this member has the change. Like members that cannot be reached, the
+// others get it with an exchange of states within a minute or two.
 func (s *Silences) Set(ctx context.Context, alert string, until time.Time) error {
+	s.setting.Lock()
+	defer s.setting.Unlock()
 	s.mu.Lock()
 	silence := Silence{Until: until, Changed: time.Now()}
 	if old := s.byAlert[alert]; !silence.Changed.After(old.Changed) {
@@ -67,7 +80,7 @@ func (s *Silences) Set(ctx context.Context, alert string, until time.Time) error
 	if err != nil {
 		return err
 	}
-	return s.agent.Broadcast(ctx, change)
+	return s.agent.Publish(ctx, alert, change) // replaces a queued change of this alert
 }
 
 // Muted reports whether an alert is muted.
@@ -82,7 +95,7 @@ func (s *Silences) Local(bool) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.byAlert, func(_ string, silence Silence) bool { return silence.isOld() })
-	b, _ := json.Marshal(s.byAlert)
+	b, _ := json.Marshal(s.byAlert) // sorts the keys, so that equal states are not sent again
 	return b
 }
 

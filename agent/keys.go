@@ -50,6 +50,18 @@ func (k *keys) set(ring *envelope.Keyring) {
 // Keyring returns the current keys. It is empty without encryption.
 func (a *Agent) Keyring() *Keyring { return a.keys.ring.Load() }
 
+// SetKeyring replaces the keys of this member only, for programs that distribute keys themselves.
+// It returns when they are in use and in [Config.KeyringFile]. To replace a key without an
+// interruption, complete each step on all members before the next one: add the new key, make it the
+// primary key, remove the old one. Encryption cannot be enabled or disabled this way.
+func (a *Agent) SetKeyring(ctx context.Context, ring *Keyring) error {
+	keys := ring.Keys()
+	_, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
+		return l.cluster.SetKeys(now, tok, keys)
+	}})
+	return err
+}
+
 // InstallKey adds a key of 16, 24 or 32 bytes, in base64, to the keyring of all members. To replace
 // a key, continue with [Agent.UseKey] and [Agent.RemoveKey]. If some members fail or do not
 // respond, it returns both a result and an error.

@@ -260,6 +260,8 @@ func (l *loop) onNotice(n *membership.Notice) {
 		l.noteMemberChange(n)
 	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventConflict:
 		l.agent.incidents.noteConflict(&n.Swim)
+	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventPingAcked:
+		l.agent.application.reportProbe(&n.Swim)
 	}
 	logNotice(l.agent.log, l.self, *n)
 }

@@ -13,6 +13,14 @@ import (
 	"serf/membership"
 )
 
+const (
+	// supportTimeout is how long Broadcast waits until new members have shown that they support
+	// updates. A burst would otherwise fill the gossip queue within one round trip.
+	supportTimeout = 250 * time.Millisecond
+	// supportInterval is the time between two checks meanwhile.
+	supportInterval = 5 * time.Millisecond
+)
+
 // Publish sends an update to [Config.OnMessage] of all other members. payload and key may each have
 // [BroadcastBytesMax] bytes. Publish returns when the update is queued. While 8,192 updates wait
 // for a member, it waits for room until ctx ends.
@@ -33,20 +41,26 @@ import (
 // HashiCorp Serf and releases without this method get no updates: see [Agent.Broadcast].
 func (a *Agent) Publish(ctx context.Context, key string, payload []byte) error {
 	payload = bytes.Clone(payload)
+	return retryCommand(ctx, a, func(l *loop, now time.Time) (<-chan struct{}, error) {
+		p := l.publishing(now)
+		err := p.add(now, key, payload)
+		if errors.Is(err, ErrQueueFull) {
+			return p.awaitRoom(), nil
+		}
+		return nil, err
+	})
+}
+
+// retryCommand executes try in the event loop. While it returns a channel, retryCommand waits for
+// that and tries again.
+func retryCommand[T any](ctx context.Context, a *Agent, try func(*loop, time.Time) (<-chan T, error)) error {
 	for {
-		room, err := ask(ctx, a, func(l *loop, now time.Time) (<-chan struct{}, error) {
-			p := l.publishing(now)
-			err := p.add(now, key, payload)
-			if errors.Is(err, ErrQueueFull) {
-				return p.awaitRoom(), nil
-			}
-			return nil, err
-		})
-		if room == nil {
+		again, err := ask(ctx, a, try)
+		if again == nil {
 			return err
 		}
 		select {
-		case <-room:
+		case <-again:
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-a.stopped:
@@ -62,21 +76,24 @@ func (a *Agent) Publish(ctx context.Context, key string, payload []byte) error {
 // A few messages per second are gossiped, which also reaches members without a direct path. More
 // are sent like those of [Agent.Publish], at the same rate. Unlike Publish, Broadcast also reaches
 // earlier releases. In a cluster with them or with HashiCorp Serf, it therefore gossips all
-// messages, and accepts only about 50 short ones per second; with more than 64 members, only a few.
+// messages, which can delay events by 0.2 s. It then accepts about 100 short ones per second, and
+// only a few if there are more than 64 members.
 //
 // Unlike [Agent.UserEvent], a message is not visible to subscribers, event handlers and HashiCorp
 // Serf. In logs and metrics, a gossiped one counts as a query.
 func (a *Agent) Broadcast(ctx context.Context, payload []byte) error {
 	payload = bytes.Clone(payload)
-	_, err := a.do(ctx, command{run: func(l *loop, now time.Time) error {
+	return retryCommand(ctx, a, func(l *loop, now time.Time) (<-chan time.Time, error) {
 		if !l.cluster.HasGossipRoom(now) {
-			if p := l.publishing(now); p.ReachesAll(now.Sub(p.start)) {
-				return p.add(now, "", payload)
+			switch p := l.publishing(now); {
+			case p.reachesAll(now):
+				return nil, p.add(now, "", payload)
+			case now.Sub(p.askedAt) < supportTimeout:
+				return time.After(supportInterval), nil
 			}
 		}
-		return l.cluster.Broadcast(now, payload)
-	}})
-	return err
+		return nil, l.cluster.Broadcast(now, payload)
+	})
 }
 
 // SendDatagram sends payload to [Config.OnMessage] of one member in a single packet, at most
@@ -117,9 +134,10 @@ type pendingAck struct {
 // publisher sends the updates of the local application.
 type publisher struct {
 	*updates.Sender
-	start time.Time
-	view  *View         // from which Sender has its members
-	room  chan struct{} // closed when there is room again; nil if no caller waits
+	start   time.Time
+	view    *View         // from which Sender has its members
+	room    chan struct{} // closed when there is room again; nil if no caller waits
+	askedAt time.Time     // since then, not all members are known to support updates; or zero
 }
 
 // publishing returns the publisher with the current members.
@@ -151,6 +169,17 @@ func (p *publisher) add(now time.Time, key string, payload []byte) error {
 		err = fmt.Errorf("%d messages wait for other members: %w", updates.QueueMax, ErrQueueFull)
 	}
 	return err
+}
+
+// reachesAll reports whether all members are known to support updates, and asks them otherwise.
+func (p *publisher) reachesAll(now time.Time) bool {
+	all := p.ReachesAll(now.Sub(p.start))
+	if all {
+		p.askedAt = time.Time{}
+	} else if p.askedAt.IsZero() {
+		p.askedAt = now
+	}
+	return all
 }
 
 func (p *publisher) awaitRoom() <-chan struct{} {

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"serf/agent/internal/updates"
 	"serf/sim/testutil"
+	"serf/transport"
 )
 
 // feed sends numbered updates, and records how they arrive.
@@ -124,11 +126,66 @@ func TestThousandUpdatesPerSecondArrive(t *testing.T) {
 	}
 }
 
+// olderRelease is the transport of a member that does not respond to updates. Its packets must not
+// be compressed.
+type olderRelease struct{ Transport }
+
+func (r olderRelease) WriteBatch(out []transport.Outgoing) (int, error) {
+	return r.Transport.WriteBatch(slices.DeleteFunc(slices.Clone(out), func(p transport.Outgoing) bool {
+		return bytes.Contains(p.Data, []byte("_serf_datagram"))
+	}))
+}
+
+// older makes the i-th member an older release.
+func (w *world) older(i int) func(*Config) {
+	return func(c *Config) {
+		if c.Cluster.Swim.Name == name(i) {
+			c.Transport = olderRelease{w.endpoint(i)}
+		}
+	}
+}
+
+func TestBroadcastReachesOlderReleases(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		const members, total = 8, 5000
+		f := newFeed()
+		agents := w.cluster(members, f.receive, uncompressed, w.older(3))
+		accepted := f.offer(t, agents[:1], total, (*Agent).Broadcast)
+		w.pass(20 * time.Second)
+		t.Logf("%d were accepted in 5 s", accepted)
+		if got := f.count(); accepted < 5*80 || accepted > 5*120 || got != accepted*(members-1) {
+			t.Errorf("%d were accepted in 5 s, and delivered %d times", accepted, got)
+		}
+	})
+}
+
+func TestBurstOfBroadcastsFillsTheQueue(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		f, accepted := newFeed(), 0
+		a := w.cluster(3, f.receive, uncompressed)[0]
+		var err error
+		for ; err == nil; accepted++ {
+			err = a.Broadcast(t.Context(), f.update(accepted))
+		}
+		w.pass(time.Second)
+		if got := f.count(); !errors.Is(err, ErrQueueFull) || accepted < updates.QueueMax || got != 2*(accepted-1) {
+			t.Errorf("call %d returned %v; %d deliveries", accepted, err, got)
+		}
+	})
+}
+
 func TestUpdatesDoNotDelayEventsAndQueries(t *testing.T) {
-	for name, send := range sendFuncs {
+	for _, tt := range []struct {
+		send  string
+		older int
+		limit time.Duration
+	}{
+		{"Publish", 0, 20 * time.Millisecond}, {"Publish", 3, 20 * time.Millisecond},
+		{"Broadcast", 0, 20 * time.Millisecond}, {"Broadcast", 3, 200 * time.Millisecond},
+	} {
 		withWorld(t, func(t *testing.T, w *world) {
-			f := newFeed()
-			agents := w.cluster(8, f.receive, uncompressed)
+			f, send := newFeed(), sendFuncs[tt.send]
+			agents := w.cluster(8, f.receive, uncompressed, w.older(tt.older))
 			events := agents[7].Subscribe(FilterTypes(UserEvent, QueryEvent), 8, DropNewest)
 			var wg sync.WaitGroup
 			defer wg.Wait()
@@ -143,8 +200,8 @@ func TestUpdatesDoNotDelayEventsAndQueries(t *testing.T) {
 					_, err := events.Next(t.Context())
 					testutil.Require(t, err)
 				}
-				if took := time.Since(start); took > 30*time.Millisecond {
-					t.Errorf("%s: an event and a query took %v", name, took)
+				if took := time.Since(start); took > tt.limit {
+					t.Errorf("%v: an event and a query took %v", tt, took)
 				}
 			}
 		})
@@ -219,6 +276,25 @@ func TestHungMemberDoesNotBlockPublish(t *testing.T) {
 		}
 		w.wantLine(agents[0], "[WARN] agent: dropped updates for a member that has accepted none for 5s")
 	})
+}
+
+func TestUpdatesAreKeptForAMemberWithoutUDP(t *testing.T) {
+	for outage, want := range map[time.Duration]int{28 * time.Second: 2, 32 * time.Second: 1} {
+		withWorld(t, func(t *testing.T, w *world) {
+			f := newFeed()
+			a := w.cluster(2, f.receive)[0]
+			f.flood(t, a, 1)
+			w.pass(time.Second)
+			w.lose(1) // streams keep the member alive
+			f.flood(t, a, 1)
+			w.pass(outage)
+			w.lose(0)
+			w.pass(time.Second)
+			if got, logged := f.count(), countLines(a.log, "dropped updates"); got != want || logged != 2-want {
+				t.Errorf("after %v: %d updates and %d lines in the log, want %d and %d", outage, got, logged, want, 2-want)
+			}
+		})
+	}
 }
 
 func TestUpdateReplacesTheQueuedOneWithItsKey(t *testing.T) {

@@ -60,9 +60,10 @@ var errLocalPanicked = errors.New("State.Local has panicked")
 
 // sharedState adds the state of the application to push/pulls, and passes on those of peers.
 type sharedState struct {
-	state State
-	app   *application
-	name  string
+	state  State
+	app    *application
+	name   string
+	admits bool // Config.Admit is set
 	// timeout is how long an exchange waits for the application. The rest of the stream timeout
 	// remains for the transfer.
 	timeout time.Duration
@@ -81,7 +82,7 @@ func newSharedState(cfg *Config, app *application) *sharedState {
 	}
 	return &sharedState{
 		state: cfg.State, app: app, name: cfg.Cluster.Swim.Name, timeout: cfg.Cluster.Swim.StreamTimeout * 3 / 4,
-		queued: make(map[bool]*localCall), merged: make(map[string]uint64),
+		admits: cfg.Admit != nil, queued: make(map[bool]*localCall), merged: make(map[string]uint64),
 	}
 }
 
@@ -294,7 +295,16 @@ func (l *loop) onState(peer *membership.ApplicationState) {
 	if l.agent.state == nil {
 		return
 	}
-	merge := l.agent.state.merge(peer)
+	var merge *mergeCall
+	switch rejected := l.agent.state.admits && !l.cluster.Knows(peer.From); {
+	case !rejected:
+		merge = l.agent.state.merge(peer)
+	case peer.Target.Addr.IsValid():
+		merge = newMergeCall()
+		merge.end(errRejected)
+	default:
+		return
+	}
 	for _, token := range peer.Joins {
 		m := pendingMerge{mergeCall: merge}
 		if token == peer.Dialer {

@@ -181,11 +181,12 @@ func NewKeyring(keys [][]byte, primary []byte) (*Keyring, error) {
 	return envelope.NewKeyring(keys, primary)
 }
 
-// DefaultLANConfig returns the default [Config.Cluster] for a local network.
+// DefaultLANConfig returns [Config.Cluster] as the command line uses it for a local network:
+// without a name, and with coalesced events. Most programs need [Default] instead.
 func DefaultLANConfig() ClusterConfig { return membership.DefaultLAN() }
 
-// DefaultWANConfig returns the default [Config.Cluster] for links with a high latency.
+// DefaultWANConfig is like [DefaultLANConfig]. Most programs need [DefaultWAN] instead.
 func DefaultWANConfig() ClusterConfig { return membership.DefaultWAN() }
 
-// DefaultLocalConfig returns the default [Config.Cluster] for agents on one host.
+// DefaultLocalConfig is like [DefaultLANConfig]. Most programs need [DefaultLocal] instead.
 func DefaultLocalConfig() ClusterConfig { return membership.DefaultLocal() }

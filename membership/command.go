@@ -129,6 +129,11 @@ func (c *Cluster) Shutdown(now time.Time) {
 	if c.leave.step != leaveNot {
 		c.done(Done{Token: c.leave.token, Err: ErrStopped})
 	}
+	for _, k := range c.keys.pending {
+		if k.isLocal {
+			c.done(Done{Token: k.token, Err: ErrStopped})
+		}
+	}
 	for _, t := range c.pathTests {
 		c.done(Done{Token: t.token, Err: ErrStopped})
 	}

@@ -58,6 +58,9 @@ func (c *Cluster) onPinged(now time.Time, e *swim.Event) {
 		c.onFailedAck(now, c.table.at(id).member)
 		return
 	}
+	if c.cfg.ReportProbes {
+		c.notice(Notice{Kind: NoticeSwim, Swim: *e})
+	}
 	if c.coordinates == nil {
 		return
 	}

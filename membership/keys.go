@@ -30,6 +30,7 @@ var (
 	errKeyPrimary = errors.New("removing the primary key is not allowed")
 	errKeyLater   = errors.New("a concurrent request has set another primary key")
 	errKeysFull   = fmt.Errorf("keyring is full (%d keys)", keysMax)
+	errKeysNone   = errors.New("keyring is empty (encryption cannot be disabled)")
 	errKeysBusy   = errors.New("too many key changes in progress")
 )
 
@@ -46,6 +47,8 @@ type keyring struct {
 type pendingKeyChange struct {
 	generation uint64
 	query      eventbus.QueryID
+	isLocal    bool // SetKeys has made the change, instead of a query
+	token      Token
 }
 
 func cloneKeys(keys [][]byte) [][]byte {
@@ -172,9 +175,41 @@ func (c *Cluster) onKeyQuery(now time.Time, e *eventbus.Event) {
 	if use {
 		k.lastUse = e.QueryID()
 	}
+	c.changeKeys(keys, pendingKeyChange{query: e.QueryID()})
+}
+
+// SetKeys replaces the keys of the local member only. The first is the primary key. Done follows
+// KeysStored.
+//
+// It returns ErrStopped, ErrBusy, or an error if the keys are invalid or encryption is disabled. In
+// these cases nothing has changed.
+func (c *Cluster) SetKeys(now time.Time, token Token, keys [][]byte) error {
+	switch {
+	case c.stopped():
+		return ErrStopped
+	case c.keys.list == nil:
+		return errKeyOff
+	case len(keys) == 0:
+		return errKeysNone
+	case len(keys) > keysMax:
+		return errKeysFull
+	case slices.ContainsFunc(keys, func(key []byte) bool { return checkKey(key) != nil }):
+		return errKeySize
+	case len(c.keys.pending) >= keyChangesMax:
+		return ErrBusy
+	}
+	c.changeKeys(cloneKeys(keys), pendingKeyChange{isLocal: true, token: token})
+	c.endInput(now)
+	return nil
+}
+
+// changeKeys passes new keys to the driver. change waits until it has stored them.
+func (c *Cluster) changeKeys(keys [][]byte, change pendingKeyChange) {
+	k := &c.keys
 	k.list = keys
 	k.generation++
-	k.pending = append(k.pending, pendingKeyChange{k.generation, e.QueryID()})
+	change.generation = k.generation
+	k.pending = append(k.pending, change)
 	c.emit(Effect{Kind: EffectKeys, Keys: &KeyChange{Generation: k.generation, Keys: keys}})
 }
 
@@ -189,9 +224,13 @@ func (c *Cluster) KeysStored(now time.Time, generation uint64, err error) {
 	if i < 0 {
 		return
 	}
-	id := c.keys.pending[i].query
+	change := c.keys.pending[i]
 	c.keys.pending = slices.Delete(c.keys.pending, i, i+1)
-	c.respondKeyOperation(now, id, "", err)
+	if change.isLocal {
+		c.done(Done{Token: change.token, Err: err})
+	} else {
+		c.respondKeyOperation(now, change.query, "", err)
+	}
 	c.endInput(now)
 }
 

@@ -148,7 +148,7 @@ func (n *Node) admit(c *aliveClaim) bool {
 	}
 	if err := n.cfg.Admit(c.info()); err != nil {
 		n.stats.AliveRefused++
-		n.reportRejected(errors.Join(ErrNotAdmitted, err), "alive", c.name)
+		n.reportRejected(fmt.Errorf("%w: %w", ErrNotAdmitted, err), "alive", c.name)
 		return false
 	}
 	return true

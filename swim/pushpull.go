@@ -96,7 +96,7 @@ func (n *Node) merge(s *State, join bool) error {
 	if join && n.cfg.AdmitMerge != nil {
 		if err := n.cfg.AdmitMerge(s.Members); err != nil {
 			n.stats.MergeRefused++
-			return errors.Join(fmt.Errorf("swim: push/pull: %w", ErrNotAdmitted), err)
+			return fmt.Errorf("swim: push/pull: %w: %w", ErrNotAdmitted, err)
 		}
 	}
 	if len(s.Members) == 0 { // the peer only inspects this node

@@ -144,7 +144,7 @@ func Default() Config {
 		ClusterLabelMode:       "require",
 		RPCAddr:                DefaultRPCAddr,
 		RetryInterval:          30 * time.Second,
-		LeaveTimeout:           3 * time.Second,
+		LeaveTimeout:           defaultLeaveTimeout("lan"),
 		BroadcastTimeout:       5 * time.Second,
 		ReconnectInterval:      30 * time.Second,
 		ReconnectTimeout:       24 * time.Hour,

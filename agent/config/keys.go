@@ -150,7 +150,7 @@ var keys = []key{
 		help:  "Exit immediately on SIGINT instead of leaving the cluster gracefully."},
 	{name: "leave_timeout", flag: "leave-timeout", value: "3s", reloadable: true,
 		field: func(c *Config) any { return &c.LeaveTimeout },
-		help:  "Timeout for a graceful leave after a signal. When it expires, the agent exits with status 1."},
+		help:  "Timeout for a graceful leave after a signal. When it expires, the agent exits with status 1. The default is 8s with the profile wan."},
 	{name: "broadcast_timeout", flag: "broadcast-timeout", value: "5s",
 		field: func(c *Config) any { return &c.BroadcastTimeout },
 		help:  "Timeout for broadcasting a leave, force-leave or tag change. Minimum 1s."},

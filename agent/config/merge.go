@@ -14,14 +14,28 @@ type Layer map[string]any
 // Merge returns c with the values of the layers, in this order. It changes neither c nor a layer.
 func (c Config) Merge(layers ...Layer) Config {
 	c.Tags = maps.Clone(c.Tags)
+	followsProfile := c.LeaveTimeout == defaultLeaveTimeout(c.Profile)
 	for _, l := range layers {
 		for _, k := range keys {
 			if v, ok := l[k.name]; ok {
 				k.merge(k.field(&c), v)
+				followsProfile = followsProfile && (k.name != "leave_timeout" || k.isUnset(v))
 			}
 		}
 	}
+	if followsProfile {
+		c.LeaveTimeout = defaultLeaveTimeout(c.Profile)
+	}
 	return c
+}
+
+// defaultLeaveTimeout returns the default of leave_timeout. A leave takes several gossip intervals,
+// which are longer with the profile "wan".
+func defaultLeaveTimeout(profile string) time.Duration {
+	if profile == "wan" {
+		return 8 * time.Second
+	}
+	return 3 * time.Second
 }
 
 // merge applies the value v of a layer to the field.

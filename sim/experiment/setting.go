@@ -79,7 +79,7 @@ type settingField struct {
 var notSettings = []string{
 	"RequireNodeNames", "ValidateNodeNames", "NameBytesMax", "MembersMax", "BroadcastsMax", "ServedMax", "ExchangesMax", "IntentsMax",
 	"JoinDialsMax", "CommandsMax", "Populated", "Encrypted", "SnapshotEnabled", "IgnoreMissed", "FlapTimeout", "QueueDepthWarning", "QueueCheckInterval",
-	"ApplicationState",
+	"ApplicationState", "ReportProbes",
 }
 
 // settingFields returns all durations, numbers and switches of c, except notSettings.

@@ -3,9 +3,11 @@
 package interop
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -36,9 +38,7 @@ func (s *text) Merge(_ string, state []byte, _ bool) {
 // embed starts a member in this process, whose application has the state s.
 func embed(t *testing.T, node string, s *text, receive func(embedded.Message)) *embedded.Agent {
 	t.Helper()
-	cfg := embedded.Default(node)
-	cfg.Cluster = embedded.DefaultLocalConfig()
-	cfg.Cluster.Swim.Name = node
+	cfg := embedded.DefaultLocal(node)
 	cfg.Bind = netip.MustParseAddrPort(host(t) + ":0")
 	cfg.State, cfg.OnMessage = s, receive
 	a, err := embedded.Start(cfg)
@@ -86,11 +86,41 @@ func TestApplicationsShareStateBesideDebiansSerf(t *testing.T) {
 		<-received
 	}
 
+	checkUpdatesBypass(t, old, a, received)
+
 	// It has received everything when it has seen a later event.
 	old.must(t, theirs, "event", "last")
 	for line := range strings.Lines(old.Log()) {
 		if strings.Contains(line, "[WARN]") || strings.Contains(line, "[ERR]") {
 			t.Errorf("Debian's serf logs %q", line)
+		}
+	}
+}
+
+// checkUpdatesBypass publishes more updates than gossip could carry. They must all be received, and
+// not become queries of Debian's serf, which would relay them before its user events.
+func checkUpdatesBypass(t *testing.T, old *agent, sender *embedded.Agent, received <-chan embedded.Message) {
+	const updates = 5000
+	for i := range updates {
+		if err := sender.Publish(t.Context(), "", fmt.Appendf(nil, "%0100d", i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := sender.SendDatagram(t.Context(), old.Node, []byte("ignored")); err != nil {
+		t.Error(err)
+	}
+	for i := range updates {
+		if got := string((<-received).Payload); got != fmt.Sprintf("%0100d", i) {
+			t.Fatalf("got %q as update %d", got, i)
+		}
+	}
+	var info struct{ Serf map[string]string }
+	if err := json.Unmarshal([]byte(old.must(t, theirs, "info", "-format=json")), &info); err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range []string{"query_time", "query_queue"} {
+		if n, err := strconv.Atoi(info.Serf[key]); err != nil || n > 30 {
+			t.Errorf("Debian's serf has %s %q after 20 broadcasts", key, info.Serf[key])
 		}
 	}
 }

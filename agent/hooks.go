@@ -1,0 +1,75 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"serf/agent/journal"
+	"serf/eventbus"
+	"serf/membership"
+	"serf/swim"
+)
+
+// errRejected is the reason why the state of a member is not merged.
+var errRejected = errors.New("its sender was rejected by Config.Admit")
+
+// admission applies Config.Admit in the failure detector.
+type admission struct {
+	local string
+	admit func(*Member) error
+}
+
+// addAdmission makes s ask admit, in addition to the functions that s already has.
+func addAdmission(s *swim.Config, admit func(*Member) error) {
+	a, member, merge := admission{s.Name, admit}, s.Admit, s.AdmitMerge
+	s.Admit = func(info *swim.Info) error {
+		if err := a.check(info); err != nil || member == nil {
+			return err
+		}
+		return member(info)
+	}
+	s.AdmitMerge = func(members []swim.MemberState) error {
+		if err := a.checkJoin(members); err != nil || merge == nil {
+			return err
+		}
+		return merge(members)
+	}
+}
+
+// check returns why the application rejects a member. A panic rejects it, too.
+func (a admission) check(info *swim.Info) (err error) {
+	if info.Name == a.local {
+		return nil
+	}
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("panic in Config.Admit: %v", cause)
+		}
+	}()
+	tags, _ := membership.DecodeTags(info.Meta) // the member list also has those before an error
+	return a.admit(&Member{
+		Name: info.Name, Addr: netip.AddrPortFrom(info.Addr.Addr().Unmap(), info.Addr.Port()),
+		Tags: tags, Status: StatusAlive, Versions: eventbus.Versions(info.Versions),
+	})
+}
+
+// checkJoin returns an error if the application rejects all alive members of a peer.
+func (a admission) checkJoin(members []swim.MemberState) (err error) {
+	for _, m := range members {
+		if m.Status != swim.Alive || m.Info.Name == a.local {
+			continue
+		}
+		if err = a.check(m.Info); err == nil {
+			return nil
+		}
+		err = fmt.Errorf("%s: %w", journal.QuoteUnprintable(m.Info.Name), err)
+	}
+	return err
+}
+
+// reportProbe passes the round-trip time of a probe to the application, unless it is too busy.
+func (p *application) reportProbe(e *swim.Event) {
+	member, rtt := e.Info.Name, e.RTT
+	p.addBulk("Config.OnProbe", func() { p.onProbe(member, rtt) })
+}
