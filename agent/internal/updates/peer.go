@@ -10,18 +10,21 @@ import (
 const (
 	never = time.Duration(math.MaxInt64)
 
-	// windowMin and windowMax are the number of packets in a first and in a largest flight. Several
-	// largest flights fit into the socket buffer of a receiver.
-	windowMin, windowMax = 8, 32
+	// windowStart and windowMax are the number of packets in a first and in a largest flight.
+	// Several largest flights fit into the socket buffer of a receiver.
+	windowStart, windowMax = 8, 32
+	// windowLossy is the number of packets to which single losses reduce a flight. They are often
+	// random, and shorter flights would mostly wait for timeouts.
+	windowLossy = 4
 	// ackDelay is the time that an ack may take besides two round trips.
 	ackDelay = 30 * time.Millisecond
 	// quickRetries is the number of consecutive lost flights that are repeated without a delay.
-	quickRetries = 4
+	quickRetries = 8
 	// retryDelay is the time between later attempts.
 	retryDelay = 400 * time.Millisecond
 	// retriesMax is the number of consecutive lost flights after which a receiver counts as
 	// unknown. They take longer than retention.
-	retriesMax = 64
+	retriesMax = 72
 	// greetingDelayMax is the longest time between two greetings of a member that is no receiver.
 	// Another program may have started under its name.
 	greetingDelayMax = 10 * time.Second
@@ -64,7 +67,7 @@ func (p *peer) isStalled(now time.Duration) bool { return now-StallTimeout >= p.
 
 // ackTimeout returns how long the next flight waits for its ack.
 func (p *peer) ackTimeout() time.Duration {
-	return (2*p.rtt + ackDelay) * time.Duration(1+min(p.unanswered, quickRetries))
+	return (2*p.rtt + ackDelay) * time.Duration(1+min(p.unanswered, quickRetries)/4)
 }
 
 // onGreeting sets the time of the next greeting. The delay doubles with every second one.
@@ -75,7 +78,7 @@ func (p *peer) onGreeting(now time.Duration) {
 
 // onLoss handles a flight without an ack.
 func (p *peer) onLoss(now time.Duration) {
-	p.window = max(1, p.window/2)
+	p.shrinkWindow(p.unanswered > 0)
 	if p.unanswered++; p.unanswered > quickRetries {
 		p.retryAt = now + retryDelay
 	}
@@ -106,8 +109,17 @@ func (p *peer) onAck(now time.Duration, a *ack) {
 func (p *peer) adaptWindow() {
 	switch {
 	case p.next < p.flight.to:
-		p.window = max(1, p.window/2)
+		p.shrinkWindow(p.next == p.flight.from)
 	case p.flight.packets == p.window:
 		p.window = min(windowMax, 2*p.window)
 	}
+}
+
+// shrinkWindow halves the flights after a loss. Only a severe one shortens them below windowLossy.
+func (p *peer) shrinkWindow(severe bool) {
+	least := min(p.window, windowLossy)
+	if severe {
+		least = 1
+	}
+	p.window = max(least, p.window/2)
 }

@@ -69,7 +69,7 @@ func (s *Sender) SetMembers(now time.Duration, members []*eventbus.Member) {
 	for i, m := range members {
 		p := former[m.Name]
 		if p == nil {
-			p = &peer{next: s.queue.firstSince(now - Linger), waitingSince: never, window: windowMin}
+			p = &peer{next: s.queue.firstSince(now - Linger), waitingSince: never, window: windowStart}
 			s.needed = min(s.needed, p.next)
 		}
 		if p.member != m { // it may have restarted
