@@ -33,7 +33,7 @@ const (
 // are lost. Updates are sent to each member directly, so the traffic of the sender grows with the
 // cluster. They do not use gossip, and do not delay events and queries.
 //
-// A member that joins or returns also gets the updates of the last 5 s. One that accepts no update
+// A member that joins or restarts also gets the updates of the last 5 s. One that accepts no update
 // for 5 s no longer makes Publish wait. It misses what does not fit into the queue or is 30 s old,
 // which is logged. Members also miss updates while they are failed, if UDP between the two is
 // blocked, or if the sender stops first. Use a [State] to repair this.

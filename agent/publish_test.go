@@ -349,7 +349,7 @@ func TestUpdatesContinueAfterJoinsAndRestarts(t *testing.T) {
 
 		first.want(t, "n1 old 3 true", "n1 recent 6 true", "n1 sender 6 true")
 		late.want(t, "n1 recent 6 true", "n1 sender 6 true", "n1 receiver 8 true")
-		restarted.want(t, "n1 receiver 8 true")
+		restarted.want(t, "n1 sender 6 true", "n1 receiver 8 true")
 	})
 }
 

@@ -25,7 +25,8 @@ const (
 var ErrMalformed = errors.New("malformed datagram of an application")
 
 // batch is the header of a packet with the updates from from to to, without to and without those
-// that were replaced. Each follows as its number minus from, its length, and its bytes.
+// that were replaced. Each follows as its number minus from, its length, and its bytes. A batch
+// with an empty range is a greeting, which starts the transfer.
 type batch struct {
 	session  uint64 // chosen at random by each Sender
 	floor    uint64 // earlier updates will not be sent again
@@ -72,6 +73,7 @@ const (
 	statusReady  status = iota
 	statusBusy          // it had no room for a batch
 	statusAbsent        // the member does not receive messages
+	statusNew           // it has restarted since the greeting
 )
 
 // ack is the reply to the last batch of a flight.

@@ -25,13 +25,12 @@ func (r *Receiver) Receive(from string, packet []byte, deliver func(payloads [][
 	}
 	reply := ack{session: b.session, sentAt: b.sentAt, status: statusAbsent}
 	if deliver != nil {
-		s := r.stream(from, b.session)
-		if s == nil {
-			return nil, nil
-		}
-		s.receive(&b, updates, deliver)
-		if reply.next, reply.status = s.next, statusReady; s.busy {
-			reply.status, s.busy = statusBusy, !b.last
+		reply.status = statusNew
+		if s := r.stream(from, &b); s != nil {
+			s.receive(&b, updates, deliver)
+			if reply.next, reply.status = s.next, statusReady; s.busy {
+				reply.status, s.busy = statusBusy, !b.last
+			}
 		}
 	}
 	if !b.last {
@@ -40,23 +39,25 @@ func (r *Receiver) Receive(from string, packet []byte, deliver func(payloads [][
 	return reply.append(nil), nil
 }
 
-// stream returns the stream of a sender, or nil for a late packet of its previous run.
-func (r *Receiver) stream(from string, session uint64) *stream {
+// stream returns the stream to which b belongs, or nil if there is none. Only a greeting starts
+// one, unless it is a late packet of the sender's previous run.
+func (r *Receiver) stream(from string, b *batch) *stream {
 	s := r.streams[from]
 	switch {
-	case s == nil:
-		if r.streams == nil {
-			r.streams = make(map[string]*stream)
-		}
-		s = &stream{session: session}
-		r.streams[from] = s
-	case session == s.session:
-	case session == s.former:
+	case s != nil && b.session == s.session:
+		return s
+	case b.from != b.to, s != nil && b.session == s.former:
 		return nil
-	default:
-		*s = stream{session: session, former: s.session}
 	}
-	return s
+	next := &stream{session: b.session}
+	if s != nil {
+		next.former = s.session
+	}
+	if r.streams == nil {
+		r.streams = make(map[string]*stream)
+	}
+	r.streams[from] = next
+	return next
 }
 
 // receive ignores a batch that follows a lost one.

@@ -155,6 +155,10 @@ func (s *Sender) HandleAck(now time.Duration, from string, packet []byte) error 
 	if a.next > s.queue.next || a.sentAt < 0 || a.sentAt > now {
 		return ErrMalformed
 	}
+	if a.status == statusNew {
+		s.onRestart(now, p)
+		return nil
+	}
 	p.onAck(now, &a)
 	if a.status <= statusBusy {
 		s.setRole(p, roleReceiver)
@@ -167,6 +171,18 @@ func (s *Sender) HandleAck(now time.Duration, from string, packet []byte) error 
 	}
 	s.schedule(now, p)
 	return nil
+}
+
+// onRestart treats p like a new member, because it has lost what its previous run had acked.
+func (s *Sender) onRestart(now time.Duration, p *peer) {
+	if p.role != roleReceiver {
+		return
+	}
+	s.endFlight(p)
+	s.setRole(p, roleUnknown)
+	p.next = min(p.next, s.queue.firstSince(now-Linger))
+	p.waitingSince, p.unanswered, p.retryAt = never, 0, 0
+	s.needed, s.tickAt = min(s.needed, p.next), now
 }
 
 func (s *Sender) setRole(p *peer, r role) {

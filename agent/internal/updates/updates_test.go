@@ -158,9 +158,12 @@ func TestLatePacketOfAPreviousRunIsIgnored(t *testing.T) {
 	var r Receiver
 	got := ""
 	for _, session := range []uint64{1, 2, 1, 2} {
-		packet := append((&batch{session: session, to: 1}).append(nil), 0, 1, byte('0'+session))
-		_, err := r.Receive("sender", packet, func(p [][]byte) bool { got += string(p[0]); return true })
-		testutil.Require(t, err)
+		greeting := (&batch{session: session}).append(nil)
+		update := append((&batch{session: session, to: 1}).append(nil), 0, 1, byte('0'+session))
+		for _, packet := range [][]byte{greeting, update} {
+			_, err := r.Receive("sender", packet, func(p [][]byte) bool { got += string(p[0]); return true })
+			testutil.Require(t, err)
+		}
 	}
 	if got != "12" {
 		t.Errorf("got the updates %q, want one of each run", got)
@@ -176,7 +179,10 @@ func FuzzDatagrams(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		packet := append([]byte{0}, body...)
 		testutil.CheckMemory(t, len(packet), func() {
-			_, _ = new(Receiver).Receive("0", packet, func([][]byte) bool { return true })
+			var r Receiver
+			for _, p := range [][]byte{(&batch{session: 1}).append(nil), packet} {
+				_, _ = r.Receive("0", p, func([][]byte) bool { return true })
+			}
 		})
 		s := NewSender(1, packetBytes)
 		s.SetMembers(0, members(1))
