@@ -152,12 +152,13 @@ func (a *Agent) UpdateTags(ctx context.Context, set map[string]string, remove []
 func (a *Agent) changeTags(ctx context.Context, change func(tags map[string]string) map[string]string) error {
 	written := make(chan *file.Write, 1)
 	_, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
-		tags := orEmpty(change(maps.Clone(*a.tags.stored.Load())))
-		if err := a.tags.announce(l, now, tok, tags); err != nil {
+		t := &l.agent.tags
+		tags := orEmpty(change(maps.Clone(*t.stored.Load())))
+		if err := t.announce(l, now, tok, tags); err != nil {
 			return err
 		}
-		if a.tags.file.Path != "" {
-			written <- a.tags.file.Update()
+		if t.file.Path != "" {
+			written <- t.file.Update()
 		}
 		return nil
 	}})
