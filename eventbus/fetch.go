@@ -79,22 +79,22 @@ func appendFetch(dst []byte, m *fetchMessage) []byte {
 func decodeFetch(b []byte) (m fetchMessage, err error) {
 	d := open(b, TypeFetch, fetchFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "Node":
 			m.Node = d.Text()
-		case 1:
+		case "AfterLTime":
 			m.After.LTime = d.Uint64()
-		case 2:
+		case "AfterHash":
 			m.After.Hash = d.Uint64()
-		case 3:
+		case "From":
 			m.from = d.Uint64()
-		case 4:
+		case "Width":
 			m.width = d.Uint(1 << 32)
-		case 5:
+		case "Sums":
 			if m.sums = d.Bytes(); len(m.sums) > 8*fetchRanges {
 				d.Fail(ErrElements)
 			}
-		case 6:
+		case "Events":
 			m.events = msgpack.ListOf(&d.Fields, d.list(), d.Bytes)
 		}
 	}

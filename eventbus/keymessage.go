@@ -78,14 +78,14 @@ func DecodeKeyResponse(b []byte) (KeyResponse, error) {
 	var m KeyResponse
 	d := open(b, TypeKeyResponse, keyResponseFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "Result":
 			m.Result = d.Bool()
-		case 1:
+		case "Message":
 			m.Message = d.Text()
-		case 2:
+		case "Keys":
 			m.Keys = msgpack.ListOf(&d.Fields, d.list(), d.Text)
-		case 3:
+		case "PrimaryKey":
 			m.PrimaryKey = d.Text()
 		}
 	}

@@ -79,10 +79,10 @@ func (m *matcher) matchTag(filter []byte, tags map[string]string, steps *int) (b
 	var tag, pattern []byte
 	d := open(filter, MessageType(filterTag), tagFilterFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "Tag":
 			tag = d.Bytes()
-		case 1:
+		case "Expr":
 			pattern = d.Bytes()
 		}
 	}

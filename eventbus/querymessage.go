@@ -99,28 +99,28 @@ func DecodeQuery(b []byte) (QueryMessage, error) {
 	var m QueryMessage
 	d := open(b, TypeQuery, queryFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "LTime":
 			m.LTime = d.Uint64()
-		case 1:
+		case "ID":
 			m.ID = d.Uint32()
-		case 2:
+		case "Addr":
 			m.Addr = d.Bytes()
-		case 3:
+		case "Port":
 			m.Port = d.Uint16()
-		case 4:
+		case "SourceNode":
 			m.SourceNode = d.Bytes()
-		case 5:
+		case "Filters":
 			m.Filters = msgpack.ListOf(&d.Fields, d.list(), d.Bytes)
-		case 6:
+		case "Flags":
 			m.Flags = d.Uint32()
-		case 7:
+		case "RelayFactor":
 			m.RelayFactor = d.Uint8()
-		case 8:
+		case "Timeout":
 			m.Timeout = time.Duration(d.Int())
-		case 9:
+		case "Name":
 			m.Name = d.Bytes()
-		case 10:
+		case "Payload":
 			m.Payload = d.Bytes()
 		}
 	}
@@ -192,16 +192,16 @@ func DecodeResponse(b []byte) (ResponseMessage, error) {
 	var m ResponseMessage
 	d := open(b, TypeResponse, responseFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "LTime":
 			m.LTime = d.Uint64()
-		case 1:
+		case "ID":
 			m.ID = d.Uint32()
-		case 2:
+		case "From":
 			m.From = d.Bytes()
-		case 3:
+		case "Flags":
 			m.Flags = d.Uint32()
-		case 4:
+		case "Payload":
 			m.Payload = d.Bytes()
 		}
 	}

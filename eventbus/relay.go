@@ -141,19 +141,19 @@ func decodeRelay(b []byte) (relayMessage, error) {
 	var m relayMessage
 	d := open(b, TypeRelay, relayFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
-			d.Inner(destFields, func(field int) {
-				switch field {
-				case 0:
+		switch d.Name() {
+		case "DestAddr":
+			d.Inner(destFields, func(int) {
+				switch d.Name() {
+				case "IP":
 					m.IP = d.Bytes()
-				case 1:
+				case "Port":
 					m.Port = d.Int()
-				case 2:
+				case "Zone":
 					m.Zone = d.Bytes()
 				}
 			})
-		case 1:
+		case "DestName":
 			m.Node = d.Bytes()
 		}
 	}

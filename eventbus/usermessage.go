@@ -70,16 +70,16 @@ func DecodeUser(b []byte) (UserMessage, error) {
 	var m UserMessage
 	d := open(b, TypeUser, userFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "LTime":
 			m.LTime = d.Uint64()
-		case 1:
+		case "Name":
 			m.Name = d.Bytes()
-		case 2:
+		case "Payload":
 			m.Payload = d.Bytes()
-		case 3:
+		case "CC":
 			m.Coalesce = d.Bool()
-		case 5:
+		case "A":
 			m.After = d.Uint64()
 		}
 	}

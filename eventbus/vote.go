@@ -8,13 +8,11 @@ import (
 	"serf/swim/msgpack"
 )
 
-var voteFields = []string{
-	"Name", "Addr", "Port", "Tags", "Status",
-	"ProtocolMin", "ProtocolMax", "ProtocolCur", "DelegateMin", "DelegateMax", "DelegateCur",
-}
-
-// versionsField is the index of ProtocolMin in voteFields. The rest of Versions follows in order.
-const versionsField = 5
+var (
+	voteFields = append([]string{"Name", "Addr", "Port", "Tags", "Status"}, versionFields...)
+	// versionFields are in the order of Versions.
+	versionFields = []string{"ProtocolMin", "ProtocolMax", "ProtocolCur", "DelegateMin", "DelegateMax", "DelegateCur"}
+)
 
 // AppendVote appends the response to a QueryConflict, with its type byte. m is the member that has
 // the disputed name in the table of the responding member, or nil if there is none:
@@ -76,23 +74,23 @@ func DecodeVote(b []byte) (*Member, error) {
 	var port uint16
 	d := open(b, TypeVote, voteFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "Name":
 			m.Name = d.Text()
-		case 1:
+		case "Addr":
 			addr = d.Bytes()
-		case 2:
+		case "Port":
 			port = d.Uint16()
-		case 3:
+		case "Tags":
 			m.Tags = d.tags()
-		case 4:
+		case "Status":
 			if s := d.Int(); s >= 0 && s <= int64(StatusFailed) {
 				m.Status = Status(s)
 			} else {
 				m.Status = StatusNone
 			}
 		default:
-			m.Versions[d.Field-versionsField] = d.Uint8()
+			m.Versions[slices.Index(versionFields, d.Name())] = d.Uint8()
 		}
 	}
 	if err := d.Err(); err != nil {

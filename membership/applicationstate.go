@@ -108,17 +108,17 @@ func decodeApplicationState(b []byte) (*ApplicationState, []byte) {
 	d := msgpack.NewFields(value)
 	d.Begin(applicationFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "Node":
 			s.From = string(d.Bytes())
-		case 1:
+		case "State":
 			s.State = d.Bytes()
-		case 2:
+		case "Error":
 			text := d.Bytes()
 			s.Error = string(text[:min(len(text), stateErrorBytesMax)])
-		case 3:
+		case "Sum":
 			s.Sum = d.Uint64()
-		case 4:
+		case "Merged":
 			s.Merged = d.Uint64()
 		}
 	}

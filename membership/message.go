@@ -53,12 +53,12 @@ func appendJoin(dst []byte, m joinIntent) []byte {
 func decodeLeave(b []byte) (m leaveIntent, err error) {
 	d := newDecoder("leave", typeLeave, b, leaveFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "LTime":
 			m.LTime = d.Uint64()
-		case 1:
+		case "Node":
 			m.Node = d.Text()
-		case 2:
+		case "Prune":
 			m.Prune = d.Bool()
 		}
 	}
@@ -69,10 +69,10 @@ func decodeLeave(b []byte) (m leaveIntent, err error) {
 func decodeJoin(b []byte) (m joinIntent, err error) {
 	d := newDecoder("join", typeJoin, b, joinFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "LTime":
 			m.LTime = d.Uint64()
-		case 1:
+		case "Node":
 			m.Node = d.Text()
 		}
 	}

@@ -101,20 +101,20 @@ func decodePushPull(b []byte, known *table) (*pushPull, error) {
 	d := newDecoder("push/pull", typePushPull, b, pushPullFields)
 	s, cached := new(pushPull), known.cachedStatuses()
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "LTime":
 			s.LTime = d.Uint64()
-		case 1:
+		case "StatusLTimes":
 			if s.Same = cached != nil && d.R.Pass(cached); !s.Same {
 				s.StatusLTimes, s.Stale = d.statusLTimes(known, s.LeftMembers)
 			}
-		case 2:
+		case "LeftMembers":
 			s.LeftMembers = msgpack.ListOf(&d.Fields, d.list(), d.text)
-		case 3:
+		case "EventLTime":
 			s.EventLTime = d.Uint64()
-		case 4:
+		case "Events":
 			s.Events = d.slots()
-		case 5:
+		case "QueryLTime":
 			s.QueryLTime = d.Uint64()
 		}
 	}
@@ -171,11 +171,11 @@ func (d *decoder) slots() (slots []*eventSlot) {
 			continue
 		}
 		slot := new(eventSlot)
-		d.Inner(slotFields, func(field int) {
-			switch field {
-			case 0:
+		d.Inner(slotFields, func(int) {
+			switch d.Name() {
+			case "LTime":
 				slot.LTime = d.Uint64()
-			case 1:
+			case "Events":
 				slot.Events = msgpack.ListOf(&d.Fields, d.list(), d.slotEvent)
 			}
 		})
@@ -188,13 +188,13 @@ func (d *decoder) slots() (slots []*eventSlot) {
 }
 
 func (d *decoder) slotEvent() (e slotEvent) {
-	d.Inner(eventFields, func(field int) {
-		switch field {
-		case 0:
+	d.Inner(eventFields, func(int) {
+		switch d.Name() {
+		case "Name":
 			e.Name = d.text()
-		case 1:
+		case "Payload":
 			e.Payload = d.Bytes()
-		case 2:
+		case "CC":
 			e.Coalesce = d.Bool()
 		}
 	})

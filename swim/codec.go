@@ -3,6 +3,7 @@ package swim
 import (
 	"errors"
 	"net/netip"
+	"slices"
 
 	"serf/swim/msgpack"
 )
@@ -15,10 +16,10 @@ func openMessage(b []byte, kind MessageType, names []string) decoder {
 	return decoder{msgpack.OpenMessage(b, kind, names)}
 }
 
-// limit fails unless n, the value of the field with this index, is within 0 and max.
-func (d *decoder) limit(field int, n, max int64) {
+// limit fails unless n, the value of the named one of fields, is within 0 and max.
+func (d *decoder) limit(fields []string, name string, n, max int64) {
 	if n < 0 || n > max {
-		d.FailIn(field, ErrDeclaredSize)
+		d.FailIn(slices.Index(fields, name), ErrDeclaredSize)
 	}
 }
 

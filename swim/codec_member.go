@@ -29,18 +29,18 @@ func DecodeAlive(b []byte) (AliveMessage, error) {
 	var m AliveMessage
 	d := openMessage(b, TypeAlive, aliveFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "Incarnation":
 			m.Incarnation = d.Uint32()
-		case 1:
+		case "Node":
 			m.Node = d.Bytes()
-		case 2:
+		case "Addr":
 			m.Addr = withAddr(m.Addr, d.addr())
-		case 3:
+		case "Port":
 			m.Addr = withPort(m.Addr, d.Uint16())
-		case 4:
+		case "Meta":
 			m.Meta = d.Bytes()
-		case 5:
+		case "Vsn":
 			m.Versions = d.Bytes()
 		}
 	}
@@ -84,12 +84,12 @@ func decodeFailureReport(b []byte, kind MessageType) (SuspectMessage, error) {
 	var m SuspectMessage
 	d := openMessage(b, kind, suspectFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "Incarnation":
 			m.Incarnation = d.Uint32()
-		case 1:
+		case "Node":
 			m.Node = d.Bytes()
-		case 2:
+		case "From":
 			m.From = d.Bytes()
 		}
 	}

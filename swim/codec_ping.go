@@ -63,18 +63,18 @@ func decodeAnyPing(b []byte) (Ping, error) {
 	var m Ping
 	d := openMessage(b, TypePing, pingFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "SeqNo":
 			m.Sequence = d.Uint32()
-		case 1:
+		case "Node":
 			m.Node = d.Bytes()
-		case 2:
+		case "SourceAddr":
 			m.Source = withAddr(m.Source, d.addr())
-		case 3:
+		case "SourcePort":
 			m.Source = withPort(m.Source, d.Uint16())
-		case 4:
+		case "SourceNode":
 			m.SourceNode = d.Bytes()
-		case 6:
+		case "Digest":
 			m.Digest = d.Bytes()
 		}
 	}
@@ -112,22 +112,22 @@ func DecodeIndirectPing(b []byte) (IndirectPing, error) {
 	var m IndirectPing
 	d := openMessage(b, TypeIndirectPing, indirectPingFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "SeqNo":
 			m.Sequence = d.Uint32()
-		case 1:
+		case "Target":
 			m.Target = withAddr(m.Target, d.addr())
-		case 2:
+		case "Port":
 			m.Target = withPort(m.Target, d.Uint16())
-		case 3:
+		case "Node":
 			m.Node = d.Bytes()
-		case 4:
+		case "Nack":
 			m.WantNack = d.Bool()
-		case 5:
+		case "SourceAddr":
 			m.Source = withAddr(m.Source, d.addr())
-		case 6:
+		case "SourcePort":
 			m.Source = withPort(m.Source, d.Uint16())
-		case 7:
+		case "SourceNode":
 			m.SourceNode = d.Bytes()
 		}
 	}
@@ -195,12 +195,12 @@ func decodeAnyAck(b []byte) (Ack, error) {
 	var m Ack
 	d := openMessage(b, TypeAck, ackFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "SeqNo":
 			m.Sequence = d.Uint32()
-		case 1:
+		case "Payload":
 			m.Payload = d.Bytes()
-		case 3:
+		case "Digest":
 			m.Digest = d.Bytes()
 		}
 	}

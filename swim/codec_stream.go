@@ -97,17 +97,17 @@ func DecodeStateSharing(b []byte, known *View) (*State, error) {
 	var members, user int64
 	s := &State{}
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "Nodes":
 			members = d.Int()
-		case 1:
+		case "UserStateLen":
 			user = d.Int()
-		case 2:
+		case "Join":
 			s.Join = d.Bool()
 		}
 	}
-	d.limit(0, members, StateMembersMax)
-	d.limit(1, user, UserBytesMax)
+	d.limit(stateFields, "Nodes", members, StateMembersMax)
+	d.limit(stateFields, "UserStateLen", user, UserBytesMax)
 	if d.Fault() == nil {
 		// Each member needs at least one byte, which limits the allocation.
 		s.Members = make([]MemberState, 0, min(int(members), len(d.R.Rest())))
@@ -136,21 +136,21 @@ func (d *decoder) member(share *infoReuser) MemberState {
 	var m MemberState
 	d.Begin(memberFields)
 	for d.More() {
-		switch d.Field {
-		case 0:
+		switch d.Name() {
+		case "Name":
 			w.name = d.Bytes()
-		case 1:
+		case "Addr":
 			a, _ := netip.AddrFromSlice(d.Bytes())
 			w.addr = withAddr(w.addr, a)
-		case 2:
+		case "Port":
 			w.addr = withPort(w.addr, d.Uint16())
-		case 3:
+		case "Meta":
 			w.meta = d.Bytes()
-		case 4:
+		case "Incarnation":
 			m.Incarnation = d.Uint32()
-		case 5:
+		case "State":
 			m.Status = statusOf(d.Int())
-		case 6:
+		case "Vsn":
 			w.versions = ParseVersions(d.Bytes())
 		}
 	}
@@ -257,7 +257,7 @@ func DecodeUserStream(b []byte) ([]byte, error) {
 	for d.More() {
 		n = d.Int()
 	}
-	d.limit(0, n, UserBytesMax)
+	d.limit(userStreamFields, "UserMsgLen", n, UserBytesMax)
 	payload := d.tail(n)
 	return payload, d.Err()
 }

@@ -41,14 +41,14 @@ func decodeAny(b []byte) (c Coordinate, err error) {
 	f := msgpack.NewFields(b[1:])
 	f.Begin(payloadFields)
 	for f.More() {
-		switch f.Field {
-		case 0:
+		switch f.Name() {
+		case "Vec":
 			dimensions, err = decodeVec(&f.R, &c.Vec)
-		case 1:
+		case "Error":
 			c.Error, err = f.R.Float()
-		case 2:
+		case "Adjustment":
 			c.Adjustment, err = f.R.Float()
-		case 3:
+		case "Height":
 			c.Height, err = f.R.Float()
 		}
 		f.Fail(err)

@@ -3,13 +3,13 @@ package msgpack
 import "math"
 
 // Fields iterates over the fields of a structure, which is a map in any order or an array in the
-// order of the names. While More returns true, the caller reads exactly one value for Field. At the
+// order of the names. While More returns true, the caller reads exactly one value for Name. At the
 // end, Fault returns the first error.
 //
 //	f.Begin(names)
 //	for f.More() {
-//		switch f.Field {
-//		case 0:
+//		switch f.Name() {
+//		case "SeqNo":
 //			m.Sequence = f.Uint32()
 //
 // If a field occurs twice, the last value is used. Unknown keys and additional array elements are
@@ -41,7 +41,7 @@ func (f *Fields) Begin(names []string) {
 }
 
 // Inner reads a structure within the current field. read must read exactly one value for the field
-// with the given index.
+// that Name returns, whose index it gets.
 func (f *Fields) Inner(names []string, read func(field int)) {
 	outer := *f
 	f.Begin(names)
