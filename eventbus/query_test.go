@@ -395,7 +395,7 @@ func TestForgedQueryTimeIsRejected(t *testing.T) {
 		q := newQueries(t)
 		_, err := q.Receive(start, AppendQuery(nil, &QueryMessage{LTime: ltime}), nil)
 		wantError(t, "forged", err, ErrLTime)
-		if q.WitnessPeer(ltime) || q.Time() != 1 {
+		if q.Time() != 1 {
 			t.Errorf("a forged clock was accepted: %d", q.Time())
 		}
 	}

@@ -37,7 +37,7 @@ func TestQueryDedupVectors(t *testing.T) {
 	testutil.ReadVectors(t, "query_dedup.json", &vs)
 	for _, v := range vs {
 		q := newQueries(t, func(c *QueryConfig) { c.Window = v.QueryBuffer })
-		q.WitnessPeer(v.StartQueryClock)
+		q.FollowPeer(v.StartQueryClock)
 		q.min = v.QueryMinTime
 		for i, s := range v.Steps {
 			m := QueryMessage{LTime: s.In.LTime, ID: s.In.ID, Flags: s.In.Flags}

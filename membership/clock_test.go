@@ -179,8 +179,8 @@ func TestClusterFollowsClocksOfHashiCorpSerf(t *testing.T) {
 	for _, h := range w.hosts[:2] { // as after a forged message
 		for range 4 {
 			h.table.clock.Witness(h.table.clock.Time() + lamport.AheadMax)
-			h.Cluster.events.user.WitnessPeer(h.Cluster.events.user.Time() + lamport.AheadMax)
-			h.Cluster.queries.WitnessPeer(h.Cluster.queries.Time() + lamport.AheadMax)
+			h.Cluster.events.user.FollowPeer(h.Cluster.events.user.Time() + lamport.AheadMax)
+			h.Cluster.queries.FollowPeer(h.Cluster.queries.Time() + lamport.AheadMax)
 		}
 	}
 	w.run(20 * time.Minute)

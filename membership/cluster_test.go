@@ -637,7 +637,7 @@ func TestIgnoreOldAffectsOnlyItsJoin(t *testing.T) {
 	w := newWorld(t, 22, 3)
 	for i, h := range w.hosts[1:] {
 		for range 10 * (i + 1) {
-			h.Cluster.events.user.WitnessPeer(h.Cluster.events.user.Time() + 1)
+			h.Cluster.events.user.FollowPeer(h.Cluster.events.user.Time() + 1)
 		}
 	}
 	h := w.hosts[0]

@@ -16,7 +16,7 @@ func (w *World) Assemble() error {
 		if err := w.Start(i); err != nil {
 			return err
 		}
-		state.Members = append(state.Members, h.cluster.Detector().Members...)
+		state.Members = append(state.Members, h.cluster.DetectorView().Members...)
 	}
 	for i := range w.hosts {
 		h := &w.hosts[i]

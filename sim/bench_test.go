@@ -271,7 +271,7 @@ func BenchmarkPushPullOf10000(b *testing.B) {
 			b.Fatal(err)
 		}
 		for e := c.NextEffect(); e != nil; e = c.NextEffect() {
-			if e.Kind == membership.EffectWire && e.Wire.Kind == swim.EffectReply {
+			if e.Kind == membership.EffectSwim && e.Wire.Kind == swim.EffectReply {
 				out = swim.AppendState(out[:0], e.Wire.State)
 			}
 		}

@@ -37,7 +37,7 @@ func (w *World) Pace(i int, d time.Duration) {
 
 // hold informs the member whether its sends are blocked.
 func (h *host) hold(on bool) {
-	h.cluster.Hold(h.now(), on)
+	h.cluster.SetBlocked(h.now(), on)
 	h.drain()
 }
 

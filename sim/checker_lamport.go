@@ -11,7 +11,7 @@ import (
 // restart with a snapshot, and that none gets near its maximum.
 //
 // After forged Lamport times, a clock may be set back to the time of its cluster, by about
-// lamport.JumpMax or more.
+// lamport.AheadMax or more.
 type lamportMonotone struct {
 	clocks map[int]Clocks // by host
 	forged bool
@@ -46,7 +46,7 @@ func (c *lamportMonotone) See(s *Sight) error {
 		{"event", before.Event, s.Clocks.Event},
 		{"query", before.Query, s.Clocks.Query},
 	} {
-		if clock.is < clock.was && !(c.forged && clock.was-clock.is > lamport.JumpMax/2) {
+		if clock.is < clock.was && !(c.forged && clock.was-clock.is > lamport.AheadMax/2) {
 			return fmt.Errorf("the %s clock of n%05d ran from %d back to %d", clock.name, s.Host, clock.was, clock.is)
 		}
 		if clock.is > lamportEnd {
@@ -73,14 +73,14 @@ func (clocksMeet) Settled(w *World) error {
 			continue
 		}
 		var c Clocks
-		c.Member, c.Event, c.Query = h.cluster.Clocks()
+		c.Member, c.Event, c.Query = h.cluster.LamportTimes()
 		if first {
 			least, most, first = c, c, false
 		}
 		least = Clocks{min(least.Member, c.Member), min(least.Event, c.Event), min(least.Query, c.Query)}
 		most = Clocks{max(most.Member, c.Member), max(most.Event, c.Event), max(most.Query, c.Query)}
 	}
-	if max(most.Member-least.Member, most.Event-least.Event, most.Query-least.Query) > lamport.JumpMax {
+	if max(most.Member-least.Member, most.Event-least.Event, most.Query-least.Query) > lamport.AheadMax {
 		return fmt.Errorf("the clocks are between %+v and %+v", least, most)
 	}
 	return nil

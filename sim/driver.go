@@ -20,7 +20,7 @@ func (h *host) drain() {
 			h.world.Observe(h.index, e)
 		}
 		switch e.Kind {
-		case membership.EffectWire:
+		case membership.EffectSwim:
 			h.post(e.Wire)
 		case membership.EffectEvent:
 			h.tally(*e.Event)
@@ -32,11 +32,11 @@ func (h *host) drain() {
 			h.useKeys(e.Keys.Keys)
 			h.disk.keys = e.Keys.Keys
 			h.cluster.KeysStored(h.now(), e.Keys.Generation, nil)
-		case membership.EffectPersist:
+		case membership.EffectSnapshot:
 			h.disk.append(h.world.clock.now, *e.Record)
 		case membership.EffectDone:
 			h.complete(e.Done)
-		case membership.EffectConflictLost:
+		case membership.EffectNameLost:
 			h.world.see(Sight{Kind: SawConflictLost, Host: h.index, Life: h.lives})
 		}
 	}

@@ -54,8 +54,8 @@ type machine struct {
 
 	rng    generator
 	name   string
-	lives  int                // number of starts
-	shared *membership.Shared // data shared with other hosts, or nil
+	lives  int                     // number of starts
+	shared *membership.SharedState // data shared with other hosts, or nil
 
 	cluster membership.Cluster
 
@@ -141,7 +141,7 @@ func (h *host) start() error {
 		h.sealer = envelope.NewSealer(h.world.envelope(), envelope.NewNonceCounter(nonce))
 		h.opener = envelope.NewOpener(h.world.envelope())
 	}
-	h.seen.clocks.Member, h.seen.clocks.Event, h.seen.clocks.Query = h.cluster.Clocks()
+	h.seen.clocks.Member, h.seen.clocks.Event, h.seen.clocks.Query = h.cluster.LamportTimes()
 	h.world.see(Sight{Kind: SawStart, Host: h.index, Life: h.lives, Clocks: h.seen.clocks, Floor: floor(cfg.Recovered), Recovered: cfg.Recovered != nil})
 	h.drain()
 	return nil
@@ -176,7 +176,7 @@ func (h *host) config() membership.Config {
 		c.Keys = h.keys
 	}
 	for _, i := range h.world.options.Seeds {
-		c.Seeds = append(c.Seeds, membership.Target{Addr: h.world.hosts[i].addr()})
+		c.Seeds = append(c.Seeds, membership.JoinTarget{Addr: h.world.hosts[i].addr()})
 	}
 	if h.world.options.Snapshots {
 		c.SnapshotEnabled = true

@@ -34,7 +34,7 @@ func TestForgedLamportTimesAreContained(t *testing.T) {
 	}
 	w.Run(10 * time.Second)
 	for i := range o.Hosts {
-		if _, clock, _ := w.hosts[i].cluster.Clocks(); clock > 100 {
+		if _, clock, _ := w.hosts[i].cluster.LamportTimes(); clock > 100 {
 			t.Fatalf("a forged time moved the event clock of host %d to %d", i, clock)
 		}
 		if w.Heard(i, "poison") > 0 {

@@ -30,7 +30,7 @@ func (r *record) effect(at int64, host int, e *membership.Effect) {
 	h := &r.hash
 	h.pair(uint64(at), uint64(host)<<8|uint64(e.Kind))
 	switch e.Kind {
-	case membership.EffectWire:
+	case membership.EffectSwim:
 		r.wire(e.Wire)
 	case membership.EffectEvent:
 		h.pair(uint64(e.Event.Type), e.Event.LTime)
@@ -51,7 +51,7 @@ func (r *record) effect(at int64, host int, e *membership.Effect) {
 		for _, key := range e.Keys.Keys {
 			h.write(key)
 		}
-	case membership.EffectPersist:
+	case membership.EffectSnapshot:
 		h.pair(uint64(e.Record.Kind), e.Record.LTime)
 		r.str(e.Record.Name)
 	}

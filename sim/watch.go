@@ -30,7 +30,7 @@ func (h *host) look() {
 		h.world.see(Sight{Kind: SawChanged, Host: h.index, Life: h.lives})
 	}
 	var c Clocks
-	if c.Member, c.Event, c.Query = h.cluster.Clocks(); c != h.seen.clocks {
+	if c.Member, c.Event, c.Query = h.cluster.LamportTimes(); c != h.seen.clocks {
 		h.seen.clocks = c
 		h.world.see(Sight{Kind: SawClocks, Host: h.index, Life: h.lives, Clocks: c})
 	}

@@ -81,10 +81,10 @@ type World struct {
 	ring       *envelope.Keyring // has only Key; used to calculate the envelope's overhead
 	counts     Counts
 	byName     map[string]int
-	leases     map[int]uint8      // by host: the number of its address, if that has changed
-	known      *membership.Shared // nil unless Shared
-	populating bool               // hosts start with all others in their member tables
-	tried      bool               // Freeze, Slow, Block or Pace was called
+	leases     map[int]uint8           // by host: the number of its address, if that has changed
+	known      *membership.SharedState // nil unless Shared
+	populating bool                    // hosts start with all others in their member tables
+	tried      bool                    // Freeze, Slow, Block or Pace was called
 	watch      watch
 	shared     processors
 	scratch    []byte // buffer for encoded states
@@ -109,7 +109,7 @@ func NewWorld(o Options) (*World, error) {
 		shared:  processors{make([]int64, o.Processors), int64(o.InputTime)},
 	}
 	if o.Shared {
-		w.known, w.record.digests = membership.NewShared(), new(digests)
+		w.known, w.record.digests = membership.NewSharedState(), new(digests)
 	}
 	if o.Key != nil {
 		ring, err := envelope.NewKeyring(nil, o.Key)
@@ -123,7 +123,7 @@ func NewWorld(o Options) (*World, error) {
 		h := &w.hosts[i]
 		h.skew, h.shared = o.skew(i), w.known
 		if o.apart {
-			h.shared = membership.NewShared()
+			h.shared = membership.NewSharedState()
 		}
 		w.byName[h.name] = i
 	}
@@ -188,9 +188,9 @@ func (w *World) Join(i int, others ...int) error { return w.JoinThen(i, others, 
 // JoinThen is like Join and calls done, unless nil, with the result. It does not call done if host
 // i goes down first.
 func (w *World) JoinThen(i int, others []int, done func(*membership.Done)) error {
-	var targets []membership.Target
+	var targets []membership.JoinTarget
 	for _, o := range others {
-		targets = append(targets, membership.Target{Addr: w.hosts[o].addr()})
+		targets = append(targets, membership.JoinTarget{Addr: w.hosts[o].addr()})
 	}
 	h := &w.hosts[i]
 	return h.command(func(c *membership.Cluster, now time.Time) error { return c.Join(now, h.token(done), targets, false) })
@@ -243,7 +243,7 @@ func (w *World) Event(i int, name string, payload []byte) error {
 func (w *World) send(i int, name string, payload []byte, coalesce bool) error {
 	h := &w.hosts[i]
 	return h.command(func(c *membership.Cluster, now time.Time) error {
-		_, ltime, _ := c.Clocks()
+		_, ltime, _ := c.LamportTimes()
 		err := c.UserEvent(now, name, payload, coalesce)
 		if err == nil {
 			w.see(Sight{Kind: SawSend, Host: i, Life: h.lives, Event: &eventbus.Event{Type: eventbus.User, Name: name, LTime: ltime}})

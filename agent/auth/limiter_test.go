@@ -137,20 +137,6 @@ func TestLimiterStoresAFewSourcesAndForgetsThem(t *testing.T) {
 	})
 }
 
-func TestDeprecatedMethodsStillDelayASource(t *testing.T) {
-	var l Limiter
-	now := time.Unix(1000, 0)
-	for i, want := range []time.Duration{0, 100, 200, 400, 800, 1600, 3200, 5000, 5000} {
-		if got := l.Delay(now, "10.0.0.1"); got != want*time.Millisecond {
-			t.Errorf("after %d wrong tokens: got %v, want %v", i, got, want*time.Millisecond)
-		}
-		l.Failed(now, "10.0.0.1")
-	}
-	if l.Succeeded("10.0.0.1"); l.Delay(now, "10.0.0.1") != 0 {
-		t.Error("the source is delayed after a right token")
-	}
-}
-
 func TestNetworksAndThisHostAreOneSource(t *testing.T) {
 	for text, want := range map[string]string{
 		"10.0.0.1": "10.0.0.1", "::ffff:10.0.0.1": "10.0.0.1", "2001:db8::1": "2001:db8::/64", "2001:db8::2": "2001:db8::/64", "fe80::1%eth0": "fe80::/64",

@@ -37,7 +37,7 @@ type Agent interface {
 	// EachTrouble is agent.Agent.EachErrorCounter.
 	EachTrouble(yield func(name string, n uint64))
 	// Figures is agent.Agent.Metrics.
-	Figures(ctx context.Context) (agent.Figures, error)
+	Figures(ctx context.Context) (agent.Metrics, error)
 	// Responds is agent.Agent.CheckHealth.
 	Responds(ctx context.Context) error
 	Done() <-chan struct{}

@@ -89,9 +89,9 @@ func (s *configSource) examine(command Command) (config.Config, []doctor.Check) 
 	if err != nil {
 		return c, errorChecks(err)
 	}
-	nameErr := c.FillNodeName()
+	nameErr := c.SetDefaultNodeName()
 	warnings, secretErr := s.secrets.Fill(&c)
-	c.Adjust()
+	c.Normalize()
 	warnings = append(warnings, s.warnings(c)...)
 	checked := nameErr
 	if secretErr != nil { // without keys and tokens, other checks would report false errors

@@ -64,7 +64,7 @@ func (a *agentProcess) joinAtStart(ctx context.Context) error {
 // isLeaving reports whether a join failed with err because the agent leaves or stops.
 func (a *agentProcess) isLeaving(err error) bool {
 	return errors.Is(err, agent.ErrClosed) || errors.Is(err, membership.ErrStopped) ||
-		a.agent.View().State != membership.LifeAlive
+		a.agent.View().State != membership.StateAlive
 }
 
 // onJoined is called after the first join, which has reached n of addrs. It logs if that was only

@@ -102,7 +102,7 @@ func (a *agentProcess) run(ctx context.Context) int {
 	a.log.Release()
 	a.retryJoin(ctx)
 	a.notifier.ready(a.status())
-	a.wg.Go(func() { a.notifier.sendWatchdog(ctx, a.agent.Responds) })
+	a.wg.Go(func() { a.notifier.sendWatchdog(ctx, a.agent.CheckHealth) })
 	err = a.wait(ctx)
 	a.stop()
 	switch {
@@ -263,7 +263,7 @@ func (a *agentProcess) discoverConfig() discover.Config {
 // status returns the text that the service manager shows.
 func (a *agentProcess) status() string {
 	view := a.agent.View()
-	if view.State != membership.LifeAlive {
+	if view.State != membership.StateAlive {
 		return "leaving the cluster"
 	}
 	count := make(map[eventbus.Status]int)
