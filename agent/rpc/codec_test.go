@@ -18,6 +18,7 @@ import (
 	"serf/agent/doctor"
 	"serf/eventbus"
 	"serf/membership/coordinate"
+	"serf/sim/testutil"
 	"serf/swim/msgpack"
 )
 
@@ -226,6 +227,18 @@ func TestTruncatedMessagesAreShort(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestRecordsOfABurstUseLittleMemory(t *testing.T) {
+	burst := bytes.Repeat(messages()["answer"].bytes, 2000)
+	testutil.CheckMemory(t, len(burst), func() {
+		in := bufio.NewReaderSize(bytes.NewReader(burst), 32<<10)
+		for range 2000 {
+			if _, err := readValue(in, nil, replyBytesMax); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
 }
 
 func TestMissingAndNilFieldsAreZero(t *testing.T) {

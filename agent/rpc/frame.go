@@ -16,6 +16,8 @@ const (
 	requestBytesMax = 1 << 20
 	// replyBytesMax limits a reply. A cluster of a million members stays below it.
 	replyBytesMax = 512 << 20
+	// firstPartBytes is how much is copied before the size of a value is known. Most records fit.
+	firstPartBytes = 256
 )
 
 // readValue appends the next MessagePack value of r, of at most bytesMax bytes, to dst. It returns
@@ -34,7 +36,8 @@ func readValue(r *bufio.Reader, dst []byte, bytesMax int) ([]byte, error) {
 			return dst, err
 		}
 		before := len(dst)
-		dst = append(dst, received...)
+		// In a burst, r holds many values. Each would otherwise keep a copy of all that follow.
+		dst = append(dst, received[:min(len(received), max(firstPartBytes, before-start))]...)
 		if err := v.measure(dst[start:]); err != nil {
 			return dst, err
 		}
