@@ -76,8 +76,8 @@ func retryCommand[T any](ctx context.Context, a *Agent, try func(*loop, time.Tim
 // A few messages per second are gossiped, which also reaches members without a direct path. More
 // are sent like those of [Agent.Publish], at the same rate. Unlike Publish, Broadcast also reaches
 // earlier releases. In a cluster with them or with HashiCorp Serf, it therefore gossips all
-// messages, which can delay events by 0.2 s. It then accepts about 100 short ones per second, and
-// only a few if there are more than 64 members.
+// messages, which can delay events and queries by 0.2 s. It then accepts about 100 short ones per
+// second, and only a few if there are more than 64 members.
 //
 // Unlike [Agent.UserEvent], a message is not visible to subscribers, event handlers and HashiCorp
 // Serf. In logs and metrics, a gossiped one counts as a query.

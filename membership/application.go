@@ -24,6 +24,8 @@ const (
 	// broadcastDirectMax is the number of members up to which a broadcast can be sent to each of
 	// them.
 	broadcastDirectMax = 64
+	// broadcastBurst is what HashiCorp Serf relays in about one round, before its user events.
+	broadcastBurst = relayBurst / 8
 )
 
 // ErrUnknownMember is returned by Send if no member has the name, or if it has left or failed.
@@ -106,7 +108,7 @@ func (c *Cluster) finishSend(e *swim.Event) bool {
 // It returns ErrStopped, or ErrTooLarge or ErrQueueFull of package eventbus. In these cases nothing
 // has changed.
 func (c *Cluster) Broadcast(now time.Time, payload []byte) error {
-	relayed := c.relays.allows(c.at(now))
+	relayed := c.HasGossipRoom(now)
 	direct := !relayed && c.hasPlainMembers(now)
 	switch {
 	case c.stopped():
@@ -138,6 +140,16 @@ func (c *Cluster) Broadcast(now time.Time, payload []byte) error {
 	}
 	c.endInput(now)
 	return nil
+}
+
+// HasGossipRoom reports whether all members would relay a Broadcast now. If it could be sent to
+// each member instead, only broadcastBurst of the relayBudget is used.
+func (c *Cluster) HasGossipRoom(now time.Time) bool {
+	at := c.at(now)
+	if c.presentCount() <= broadcastDirectMax {
+		at -= int64(relayBurst - broadcastBurst)
+	}
+	return c.relays.allows(at)
 }
 
 // onDirectMessage delivers a message of another application that was received over a stream. It

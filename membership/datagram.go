@@ -36,7 +36,3 @@ func (c *Cluster) DatagramBytesMax() int { return c.queries.DatagramBytesMax() }
 
 // Knows reports whether there is a member with the name, in any status.
 func (c *Cluster) Knows(name string) bool { return c.table.find(name) != nil }
-
-// HasGossipRoom reports whether all members would relay a Broadcast now. It then delays no user
-// events and queries.
-func (c *Cluster) HasGossipRoom(now time.Time) bool { return c.relays.allows(c.at(now)) }

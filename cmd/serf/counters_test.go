@@ -49,7 +49,7 @@ messages_sealed: messages that this agent has encrypted with the primary key`},
 accusations_refused: suspicions and failure reports with implausible content
 answers_dropped: replies to queries that the client did not read in time
 answers_unsent: replies and other direct messages that could not be sent
-application_messages_dropped: messages for an embedding program that was too slow
+application_messages_dropped: messages for an embedding program that was too slow, or updates for a stalled member
 application_states_dropped: states for an embedding program that was too slow
 commands_refused: joins, queries and other commands, because too many were running
 departures_unverified: failures and leaves accepted without a check, because too many checks were running
