@@ -1,5 +1,6 @@
 // Deprecated fails if the code or the tests of a module use one of its deprecated names, which are
-// those in files called deprecated.go. Staticcheck reports only those of other modules.
+// those in files called deprecated.go. Only these files and deprecated_test.go may use them.
+// Staticcheck reports only the deprecated names of other modules.
 //
 // Usage:
 //
@@ -50,7 +51,8 @@ func findUses(dir string, buildFlags []string) ([]string, error) {
 			if object.Pkg() == nil || !ours[object.Pkg().Path()] {
 				continue
 			}
-			if used, declared := p.Fset.Position(name.Pos()), p.Fset.Position(object.Pos()); isOld(declared) && !isOld(used) {
+			used, declared := p.Fset.Position(name.Pos()), p.Fset.Position(object.Pos())
+			if inFile(declared, "deprecated.go") && !inFile(used, "deprecated.go", "deprecated_test.go") {
 				uses = append(uses, fmt.Sprintf("%v: %s is deprecated: see %s:%d", used, name.Name, declared.Filename, declared.Line))
 			}
 		}
@@ -59,8 +61,6 @@ func findUses(dir string, buildFlags []string) ([]string, error) {
 	return slices.Compact(uses), nil // a package with tests is loaded twice
 }
 
-// isOld reports whether a position is in a file that declares or tests deprecated names.
-func isOld(p token.Position) bool {
-	name := filepath.Base(p.Filename)
-	return name == "deprecated.go" || name == "deprecated_test.go"
+func inFile(p token.Position, names ...string) bool {
+	return slices.Contains(names, filepath.Base(p.Filename))
 }

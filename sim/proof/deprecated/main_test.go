@@ -12,11 +12,12 @@ import (
 func TestUsesAreFoundByDeclaration(t *testing.T) {
 	dir := t.TempDir()
 	err := os.CopyFS(dir, fstest.MapFS{
-		"go.mod":          {Data: []byte("module m\ngo 1.26\n")},
-		"p/p.go":          {Data: []byte("package p\ntype T int\ntype Frozen interface{ Old() }\nconst New = Former\n")},
-		"p/deprecated.go": {Data: []byte("package p\nconst Former, Older = 1, Former\nfunc (T) Old() {}\n")},
-		"q/q.go":          {Data: []byte("package q\nimport \"m/p\"\nvar _ = p.T.Old\nvar _ = p.Frozen.Old\n")},
-		"q/tagged.go":     {Data: []byte("//go:build x\npackage q\nimport \"m/p\"\nconst Older = p.Older\nconst _ = Older\n")},
+		"go.mod":               {Data: []byte("module m\ngo 1.26\n")},
+		"p/p.go":               {Data: []byte("package p\ntype T int\ntype Frozen interface{ Old() }\nconst New = Former\n")},
+		"p/deprecated.go":      {Data: []byte("package p\nconst Former, Older = 1, Former\nfunc (T) Old() {}\n")},
+		"p/deprecated_test.go": {Data: []byte("package p\nconst _ = Former\nfunc ExampleT_Old() {\n/* Output: */\n}\n")},
+		"q/q.go":               {Data: []byte("package q\nimport \"m/p\"\nvar _ = p.T.Old\nvar _ = p.Frozen.Old\n")},
+		"q/tagged.go":          {Data: []byte("//go:build x\npackage q\nimport \"m/p\"\nconst Older = p.Older\nconst _ = Older\n")},
 	})
 	if err != nil {
 		t.Fatal(err)
