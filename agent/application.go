@@ -243,6 +243,9 @@ func (p *application) receiveAll(from string, payloads [][]byte, broadcast bool)
 	const name = "Config.OnMessage"
 	return p.addBulk(name, func() {
 		for _, payload := range payloads {
+			if p.isClosed() {
+				return
+			}
 			m := Message{From: from, Payload: bytes.Clone(payload), Broadcast: broadcast}
 			_ = p.protect(name, func() { p.onMessage(m) }) // logged there
 		}
@@ -280,6 +283,12 @@ func (p *application) reply(ctx context.Context, m *membership.ApplicationMessag
 	case <-ctx.Done():
 	}
 	return swim.AppendErrorMessage(nil, busyText)
+}
+
+func (p *application) isClosed() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.closed
 }
 
 // close drops all calls that have not started, and waits for the running one.

@@ -396,3 +396,28 @@ func TestDatagramReachesOneMemberWithoutAStream(t *testing.T) {
 		}
 	})
 }
+
+func TestShutdownEndsUpdatesOnBothSides(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		f := newFeed()
+		agents := w.cluster(2, f.receive, uncompressed, slowly(func() { <-time.After(time.Second) }))
+		ended := make(chan error)
+		go func() {
+			var err error
+			for err == nil {
+				err = agents[0].Publish(t.Context(), "", f.update(0))
+			}
+			ended <- err
+		}()
+		w.pass(1500 * time.Millisecond)
+		_ = agents[0].Shutdown()
+		if err := <-ended; !errors.Is(err, ErrClosed) {
+			t.Errorf("a waiting Publish returns %v, want %v", err, ErrClosed)
+		}
+		w.wantLine(agents[0], "undelivered updates at shutdown")
+		_ = agents[1].Shutdown()
+		if got := f.count(); got != 2 {
+			t.Errorf("OnMessage was called %d times, want no call to start after Shutdown", got)
+		}
+	})
+}
