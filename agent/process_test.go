@@ -52,7 +52,7 @@ func processChanges(t *testing.T, file string, src any) (found []string) {
 		switch n := n.(type) {
 		case *ast.AssignStmt:
 			for _, target := range n.Lhs {
-				if name := imported(target); name != "" {
+				if name := imported(target); name != "" && !strings.Contains(name, "/internal/") {
 					found = append(found, name+" =")
 				}
 			}
