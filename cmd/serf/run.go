@@ -87,7 +87,7 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 	command.Signer, command.Observer = quietSigner{signer, out.progress}, out
 	err = p.runUntilSignals(c.Context, command, out.progress)
 	out.finish()
-	p.hintAfterRun(c, command, out.results, signer.Tried)
+	p.hintAfterRun(c, command.Name, out.results, signer.Tried)
 	return p.runExit(out, err)
 }
 

@@ -15,14 +15,14 @@ import (
 // hintedMembersMax limits the members that a hint names.
 const hintedMembersMax = 10
 
-// hintAfterRun adds the hints about the results of command. tried are the SSH keys that were tried.
-func (p *program) hintAfterRun(c *cli.Context, command run.Command, results []run.Result, tried []sshkey.Key) {
+// hintAfterRun adds the hints about the results of a run, and the SSH keys that it has tried.
+func (p *program) hintAfterRun(c *cli.Context, handler string, results []run.Result, tried []sshkey.Key) {
 	has := func(is func(run.Result) bool) bool { return slices.ContainsFunc(results, is) }
 	if has(func(r run.Result) bool { return r.KeyRejected }) {
-		p.hintAboutKeys(command.Name, tried)
+		p.hintAboutKeys(handler, tried)
 	}
-	if has(func(r run.Result) bool { return command.Members[r.Member] == "failed" }) && !c.IsSet("node") {
-		p.hint("to leave out a failed member, add -status=alive, or remove it with serf force-leave")
+	if has(func(r run.Result) bool { return r.Outcome == run.Unreachable && r.Detail == "member is failed" }) && !c.IsSet("node") {
+		p.hint("add -status=alive, or remove it with serf force-leave")
 	}
 	if has(func(r run.Result) bool { return r.Outcome == run.Unknown }) {
 		p.hint(fmt.Sprintf("before you repeat the run on an unknown member, search its log for %s", results[0].Run))

@@ -4,6 +4,7 @@
 //   - interop tests mixed clusters with Debian's serf.
 //   - conform tests any serf binary against the protocol specification.
 //   - http tests the HTTP and DNS listeners with the programs that use them.
+//   - run tests "serf run" with OpenSSH.
 //   - lab injects faults into agents in network namespaces.
 //   - soak tests agents under load for leaks and lost events.
 //   - calibrate compares agents with simulated members.

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"serf/agent/run"
+)
+
+func TestRunProgressIsOneLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		out := newTranscript()
+		p := startProgress(out, 40, true)
+		wantLast := func(after time.Duration, want string) {
+			t.Helper()
+			time.Sleep(after)
+			synctest.Wait()
+			if text := out.String(); !strings.HasSuffix(text, "\r"+want+"\x1b[K") {
+				t.Errorf("got %q, want it to end with %q", text, want)
+			}
+		}
+		p.start("web12")
+		p.start("web13")
+		p.finish("web12")
+		wantLast(8*time.Second, "1 of 40 done; running: web13 (8 s)")
+		resume := p.suspend()
+		wantLast(time.Second, "")
+		resume()
+		for i := range 20 {
+			p.start(fmt.Sprintf("\x1bdb%d", i))
+		}
+		wantLast(time.Second, `1 of 40 done; running: web13 (10 s), \x1bdb0 (1 s), \x1bdb1 (1 s), …`)
+		p.close()
+		wantLast(time.Second, "")
+	})
+}
+
+func TestTextsOfMembersCannotForgeEntries(t *testing.T) {
+	o := &runOutput{colour: true}
+	got := o.text(run.Result{Member: "a\nok", Outcome: run.Failed, Detail: "\x1b[2K", Omitted: 5, Output: []byte("1\r\n2\rok\u202e\u009b\n")})
+	want := "\x1b[31mfailed     \x1b[0m  " + `a\nok  0.0 s  \x1b[2K
+             | [5 bytes left out]
+             | 1
+             | 2\rok\u202e\u009b
+`
+	if got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestRepeatHintNamesTenMembers(t *testing.T) {
+	results := []run.Result{{Member: "done", Outcome: run.OK}, {Member: "$(it's)", Outcome: run.Failed}}
+	for i := range 11 {
+		results = append(results, run.Result{Member: fmt.Sprintf("w%x", i), Outcome: run.Skipped})
+	}
+	got := repeatHint(results)
+	if !strings.Contains(got, `with -node='$(it'\''s)' -node=w0 `) || !strings.HasSuffix(got, " -node=w8 and 2 more") {
+		t.Error(got)
+	}
+}

@@ -1,0 +1,54 @@
+//go:build real
+
+package run
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"serf/sim/real/process"
+)
+
+func TestThirtyMembersWithPacketLoss(t *testing.T) {
+	t.Parallel()
+	const members = 30
+	runs := 20
+	if testing.Short() {
+		runs = 3
+	}
+	s := newSite(t, process.NewNetwork(t).NewCluster())
+	for _, a := range s.Start(members, process.Ours, s.signed("-encrypt=MDEyMzQ1Njc4OWFiY2RlZg==")...) {
+		a.Host.Filter("in iifname eth0 numgen random mod 100 < 5 drop")
+	}
+	s.tool("ssh-keygen", "-p", "-N", "secret", "-f", ".ssh/id_ed25519")
+	must(t, os.WriteFile(s.path("askpass"), []byte("#!/bin/sh\necho >> prompts; echo secret\n"), 0o700))
+	s.env = append(s.env, "SSH_ASKPASS="+s.path("askpass"))
+	var names []string
+	for _, a := range s.Agents {
+		names = append(names, a.Node)
+	}
+	slices.Sort(names)
+	for i := range runs {
+		s.run(0, args("-all sh"), fmt.Sprintf("%d ok in .*", members))
+		s.wantStarts(strings.Join(names, " "))
+		if prompts := len(s.read("prompts")); prompts != i+1 {
+			t.Fatalf("%d prompts for the passphrase in %d runs", prompts, i+1)
+		}
+	}
+}
+
+// BenchmarkSixtyAgents measures the whole command, for a handler that runs true.
+func BenchmarkSixtyAgents(b *testing.B) {
+	s := newSite(b, process.NewCluster(b))
+	s.Start(60, process.Ours, s.signed("-event-handler=query:unsigned=true", "-event-handler=run:signed=true")...)
+	for _, name := range []string{"unsigned", "signed"} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				s.run(0, args("-all "+name), "60 ok in .*")
+			}
+		})
+	}
+}
