@@ -8,9 +8,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"serf/agent"
 	"serf/agent/check"
 	"serf/agent/internal/runlink"
 	"serf/agent/internal/sshsig/sshsigtest"
@@ -287,4 +289,31 @@ func TestFilterMatchesWholeValue(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestWaitingCommandsLeaveStreamsForOthers(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		w.hosts[1].duration = time.Minute
+		start := w.withheldStart()
+		w.send("n1", start)
+		start.Step, start.Hold = stepWait, time.Hour
+		var waiting atomic.Int64
+		for range 200 {
+			waiting.Add(1)
+			go func() {
+				defer waiting.Add(-1)
+				w.relay(w.t.Context(), "n1", encode(start))
+			}()
+		}
+		if w.Pass(time.Second); waiting.Load() == 0 || waiting.Load() > 8 {
+			w.t.Errorf("%d replies are delayed", waiting.Load())
+		}
+		c := w.command("uptime", "n1")
+		c.DryRun = true
+		c.want("n1 ready: needs no signature")
+		c.wantFinished("n1", 0)
+		if w.Pass(agent.Default("").Cluster.Swim.StreamTimeout / 2); waiting.Load() > 0 {
+			w.t.Errorf("%d replies are delayed for more than half of the stream timeout", waiting.Load())
+		}
+	})
 }

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"flag"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -9,19 +10,14 @@ import (
 	"serf/agent"
 	"serf/agent/agenttest"
 	"serf/membership"
-	"serf/sim/testutil"
 	"serf/swim"
 )
 
-func TestManyMembersStartTogether(t *testing.T) { testManyMembers(t, 70) }
+// By default there are more members than the agent has streams for. 1,000 need 2 GB.
+var membersFlag = flag.Int("members", 70, "size of the cluster in TestManyMembersDelayNoProbe")
 
-func TestThousandMembersDelayNoProbe(t *testing.T) {
-	testutil.Long(t)
-	testManyMembers(t, 1000)
-}
-
-// testManyMembers runs a script on more members than the agent has streams for.
-func testManyMembers(t *testing.T, n int) {
+func TestManyMembersDelayNoProbe(t *testing.T) {
+	n := *membersFlag
 	synctest.Test(t, func(t *testing.T) {
 		const scriptTime = 6 * time.Second
 		w := newWorld(t, formedCluster(t, n))
@@ -46,8 +42,9 @@ func testManyMembers(t *testing.T, n int) {
 				t.Errorf("n%d has completed %d probes in %v", i, got, took)
 			}
 		}
-		if t.Logf("%d scripts of %v took %v", n, scriptTime, took); took > scriptTime+4*time.Second {
-			t.Fail()
+		t.Logf("%d scripts of %v took %v", n, scriptTime, took)
+		if took > scriptTime+4*time.Second {
+			t.Error("outcomes are late")
 		}
 	})
 }
