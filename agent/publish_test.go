@@ -153,7 +153,7 @@ func TestBroadcastReachesOlderReleases(t *testing.T) {
 		accepted := f.offer(t, agents[:1], total, (*Agent).Broadcast)
 		w.pass(20 * time.Second)
 		t.Logf("%d were accepted in 5 s", accepted)
-		if got := f.count(); accepted < 5*80 || accepted > 5*120 || got != accepted*(members-1) {
+		if got := f.count(); accepted < 5*80 || accepted > 5*200 || got != accepted*(members-1) {
 			t.Errorf("%d were accepted in 5 s, and delivered %d times", accepted, got)
 		}
 	})

@@ -17,6 +17,9 @@ func (q *Queue) check() {
 		panic(fmt.Sprintf("broadcast: %d queued and %d free of %d slots",
 			q.len, len(q.free), len(q.tree.entries)-1))
 	}
+	if q.unsent.len > q.len || (q.unsent.len > 0) != (q.len > 0 && q.tree.entries[q.tree.first()].transmits == 0) {
+		panic(fmt.Sprintf("broadcast: %d of %d messages are counted as unsent", q.unsent.len, q.len))
+	}
 	for name, x := range q.names { //order-free: only checks
 		if q.tree.entries[x].name != name {
 			panic(fmt.Sprintf("broadcast: name %q refers to a message named %q", name, q.tree.entries[x].name))

@@ -3,6 +3,7 @@ package broadcast
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 
@@ -24,6 +25,7 @@ type modelItem struct {
 	transmits int
 	notify    bool
 	boosted   bool
+	once      bool
 }
 
 func (m *model) sort() {
@@ -59,7 +61,7 @@ func (m *model) prune(max int) {
 }
 
 // take searches from the start of the order for each message.
-func (m *model) take(overhead, budget, members int) (messages []string, used int) {
+func (m *model) take(overhead, budget, members int, s Selection) (messages []string, used int) {
 	m.sort()
 	var taken []modelItem
 	for len(messages) < BatchLenMax && budget-used-overhead > 0 {
@@ -67,6 +69,9 @@ func (m *model) take(overhead, budget, members int) (messages []string, used int
 		i := slices.IndexFunc(m.items, func(it modelItem) bool {
 			if it.transmits != transmits {
 				transmits, skipped = it.transmits, 0
+			}
+			if it.transmits < s.From || it.transmits >= s.Below {
+				return false
 			}
 			fits := len(it.message) <= budget-used-overhead && skipped <= skippedMax
 			if !fits && m.cfg.OldestFirst {
@@ -84,13 +89,13 @@ func (m *model) take(overhead, budget, members int) (messages []string, used int
 		taken = append(taken, it)
 	}
 	for _, it := range taken {
-		it.transmits++
+		it.transmits += s.Copies
 		m.items = append(m.items, it)
 		limit := TransmitLimit(m.cfg.RetransmitMult, members)
 		if it.boosted {
 			limit *= 2
 		}
-		if it.transmits >= limit {
+		if it.once || it.transmits >= limit {
 			m.drop(len(m.items)-1, Sent)
 		}
 	}
@@ -129,6 +134,21 @@ func TestQueueBehavesLikeASortedSlice(t *testing.T) {
 					t.Fatalf("got id %d and error %v, want %d", id, err, m.lastID)
 				}
 			},
+			"push once": func(t *rapid.T) {
+				message := fmt.Sprintf("%0*d", rapid.IntRange(3, 40).Draw(t, "size"), m.lastID)
+				m.push("", message, false)
+				m.items[len(m.items)-1].once = true
+				if err := q.PushOnce("", []byte(message)); err != nil {
+					t.Fatal(err)
+				}
+			},
+			"finish": func(t *rapid.T) {
+				name := rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "name")
+				if i := slices.IndexFunc(m.items, func(it modelItem) bool { return it.name == name && it.transmits > 0 }); i >= 0 {
+					m.drop(i, Sent)
+				}
+				q.Finish([]byte(name))
+			},
 			"boost": func(t *rapid.T) {
 				name := rapid.SampledFrom([]string{"", "a", "b", "c", "d"}).Draw(t, "name")
 				for i := range m.items {
@@ -149,8 +169,9 @@ func TestQueueBehavesLikeASortedSlice(t *testing.T) {
 				budget := rapid.IntRange(-1, 300).Draw(t, "budget")
 				members := rapid.SampledFrom([]int{0, 1, 9, 10, 100}).Draw(t, "members")
 				var b Batch
-				used := q.Take(&b, overhead, budget, members)
-				want, wantUsed := m.take(overhead, budget, members)
+				s := rapid.SampledFrom([]Selection{{0, math.MaxInt, 1}, {1, math.MaxInt, 1}, {0, 1, 4}}).Draw(t, "selection")
+				used := q.TakeSome(&b, overhead, budget, members, s)
+				want, wantUsed := m.take(overhead, budget, members, s)
 				var got []string
 				for message := range b.All {
 					got = append(got, string(message))

@@ -60,10 +60,12 @@ type Queue struct {
 	cfg    Config
 	tree   tree
 	len    int
-	sum    *int // the total length of several queues; see SumInto
+	unsent struct{ len, bytes int } // messages without a transmit
+	sum    *int                     // the total length of several queues; see SumInto
 	names  map[string]slot
 	free   []slot
 	taken  []slot // buffer of Take
+	last   slot   // of the last Push
 	lastID ID
 	stats  Stats
 
@@ -125,7 +127,9 @@ func (q *Queue) Push(name string, message []byte, notify bool) (ID, error) {
 	q.lastID++
 	e := &q.tree.entries[x]
 	e.message = append(e.message[:0], message...)
-	e.name, e.id, e.transmits, e.notify, e.boosted = name, q.lastID, 0, notify, false
+	e.name, e.id, e.transmits, e.notify, e.boosted, e.once = name, q.lastID, 0, notify, false, false
+	q.addUnsent(e, 1)
+	q.last = x
 	if name != "" {
 		q.names[name] = x
 	}
@@ -136,13 +140,41 @@ func (q *Queue) Push(name string, message []byte, notify bool) (ID, error) {
 	return e.id, nil
 }
 
+// PushOnce is Push without notify, for a message that leaves the queue when it is first taken.
+func (q *Queue) PushOnce(name string, message []byte) error {
+	_, err := q.Push(name, message, false)
+	if err == nil {
+		q.tree.entries[q.last].once = true
+	}
+	return err
+}
+
+// Finish removes the message with the given name, if it has been sent. It counts as sent often
+// enough.
+func (q *Queue) Finish(name []byte) {
+	if x := q.names[string(name)]; x != 0 && q.tree.entries[x].transmits > 0 {
+		q.tree.remove(x)
+		q.stats.Sent++
+		q.release(x, Sent)
+		q.check()
+	}
+}
+
 // Contains reports whether a message with the given name is queued.
 func (q *Queue) Contains(name string) bool { return q.names[name] != 0 }
 
 // HasUnsent reports whether any message has not been sent yet.
-func (q *Queue) HasUnsent() bool {
-	x := q.tree.first()
-	return x != 0 && q.tree.entries[x].transmits == 0
+func (q *Queue) HasUnsent() bool { return q.unsent.len > 0 }
+
+// UnsentSize returns the number and the total length of the messages that have not been sent yet.
+func (q *Queue) UnsentSize() (messages, bytes int) { return q.unsent.len, q.unsent.bytes }
+
+// addUnsent adds e to q.unsent if it has no transmit. With sign −1, it removes e.
+func (q *Queue) addUnsent(e *entry, sign int) {
+	if e.transmits == 0 {
+		q.unsent.len += sign
+		q.unsent.bytes += sign * len(e.message)
+	}
 }
 
 // Boost doubles the transmit limit of the queued message with the given name, if there is one. It
@@ -166,8 +198,19 @@ func (q *Queue) Take(b *Batch, overhead, budget, members int) (used int) {
 
 // TakeNew is like Take, but leaves messages that have been sent at least transmits times.
 func (q *Queue) TakeNew(b *Batch, overhead, budget, members, transmits int) (used int) {
+	return q.TakeSome(b, overhead, budget, members, Selection{Below: transmits, Copies: 1})
+}
+
+// Selection selects the messages that have been sent at least From and fewer than Below times.
+type Selection struct {
+	From, Below int
+	Copies      int // number of members that receive the batch
+}
+
+// TakeSome is like Take for the messages in s.
+func (q *Queue) TakeSome(b *Batch, overhead, budget, members int, s Selection) (used int) {
 	taken := q.taken[:0]
-	at := cursor{}
+	at := cursor{transmits: s.From}
 	for b.Len() < BatchLenMax {
 		free := budget - used - overhead
 		if free <= 0 {
@@ -178,7 +221,7 @@ func (q *Queue) TakeNew(b *Batch, overhead, budget, members, transmits int) (use
 			break
 		}
 		e := &q.tree.entries[x]
-		if e.transmits >= transmits {
+		if e.transmits >= s.Below {
 			break
 		}
 		if at.skip(e, free) {
@@ -191,19 +234,20 @@ func (q *Queue) TakeNew(b *Batch, overhead, budget, members, transmits int) (use
 		q.tree.remove(x)
 		taken = append(taken, x)
 	}
-	q.requeue(taken, max(TransmitLimit(q.cfg.RetransmitMult, members), q.cfg.TransmitMin))
+	q.requeue(taken, s.Copies, max(TransmitLimit(q.cfg.RetransmitMult, members), q.cfg.TransmitMin))
 	q.taken = taken
 	return used
 }
 
-// requeue counts one transmit of each taken message, and queues those below limit again.
-func (q *Queue) requeue(taken []slot, limit int) {
+// requeue counts the transmits of each taken message, and queues those below limit again.
+func (q *Queue) requeue(taken []slot, copies, limit int) {
 	for _, x := range taken {
 		e := &q.tree.entries[x]
-		e.transmits++
-		q.stats.Transmits++
-		q.stats.TransmitBytes += uint64(len(e.message))
-		if e.transmits < limit || e.boosted && e.transmits < 2*limit {
+		q.addUnsent(e, -1)
+		e.transmits += copies
+		q.stats.Transmits += uint64(copies)
+		q.stats.TransmitBytes += uint64(copies * len(e.message))
+		if !e.once && (e.transmits < limit || e.boosted && e.transmits < 2*limit) {
 			q.tree.insert(x)
 			continue
 		}
@@ -270,6 +314,7 @@ func (q *Queue) newSlot() slot {
 // for reuse. When the queue becomes empty after a burst, its memory is released.
 func (q *Queue) release(x slot, why Reason) {
 	e := &q.tree.entries[x]
+	q.addUnsent(e, -1)
 	q.notifyFinished(e, why)
 	e.notify = false
 	if e.name != "" {

@@ -11,6 +11,7 @@ type entry struct {
 	transmits   int
 	notify      bool
 	boosted     bool // see Queue.Boost
+	once        bool // see Queue.PushOnce
 	left, right slot
 	priority    uint32
 }

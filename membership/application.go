@@ -109,7 +109,7 @@ func (c *Cluster) finishSend(e *swim.Event) bool {
 // has changed.
 func (c *Cluster) Broadcast(now time.Time, payload []byte) error {
 	relayed := c.HasGossipRoom(now)
-	direct := !relayed && c.hasPlainMembers(now)
+	direct := !relayed && c.hasPlainMembers()
 	switch {
 	case c.stopped():
 		return ErrStopped
@@ -135,7 +135,6 @@ func (c *Cluster) Broadcast(now time.Time, payload []byte) error {
 		if _, err := c.broadcast(now, queueQuery, m, true); err != nil {
 			return err
 		}
-		c.node.ExpediteGossip()
 		c.broadcasting++
 	}
 	c.endInput(now)

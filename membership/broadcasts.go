@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"serf/broadcast"
-	"serf/eventbus"
 	"serf/swim"
 )
 
@@ -24,9 +23,9 @@ const (
 // queueNames are the names in log messages.
 var queueNames = [queueKinds]string{queueIntent: "Intent", queueQuery: "Query", queueEvent: "Event"}
 
-// transmitMin is the minimum number of times that each member sends a message. With 12, one of
-// 160,000 members misses it. A lost query is never repeated, and push/pulls repeat only the latest
-// user events.
+// transmitMin is the minimum number of times that each member sends a message that it repeats. With
+// 12, one of 160,000 members misses it. A lost query is never repaired, and members without digests
+// get only the latest user events by push/pull.
 var transmitMin = [queueKinds]int{queueQuery: 12, queueEvent: 12}
 
 // broadcasts holds the messages that are being gossiped.
@@ -69,26 +68,49 @@ func (c *Cluster) gossip(now time.Time, kind queueKind, m []byte) {
 	}
 }
 
+// gossipOnce is gossip for a message of another member that digests cover. If all members repair
+// what they have missed, it is only forwarded.
+func (c *Cluster) gossipOnce(now time.Time, kind queueKind, m []byte) {
+	if q := c.broadcasts.queues[kind]; !c.node.RelaysOnce(q) || q.PushOnce("", c.broadcasts.frame(m)) != nil {
+		c.gossip(now, kind, m)
+		return
+	}
+	c.onQueued(now, kind)
+}
+
 // broadcast queues a copy of m as a user message of the gossip protocol. With notify,
 // handleSentBroadcasts receives the ID once the message has been sent often enough. It returns an
 // error if m is too long for a packet.
-//
-// User events and leaves are sent immediately. Join intents are not, because thousands of members
-// may join together. For queries see onQueryMessage.
 func (c *Cluster) broadcast(now time.Time, kind queueKind, m []byte, notify bool) (broadcast.ID, error) {
-	b := &c.broadcasts
-	b.framed = append(append(b.framed[:0], byte(swim.TypeUser)), m...)
-	id, err := b.queues[kind].Push("", b.framed, notify)
+	name := ""
+	if kind == queueEvent && notify {
+		name = string(m) // see onEcho
+	}
+	id, err := c.broadcasts.queues[kind].Push(name, c.broadcasts.frame(m), notify)
 	if err != nil {
 		return 0, fmt.Errorf("membership: %w", err)
 	}
-	c.wakeAt = min(c.wakeAt, c.at(now))
-	switch eventbus.MessageType(m[0]) {
-	case typeLeave, eventbus.TypeUser:
-		c.node.ExpediteGossip()
-	}
-	c.checkQueueDepth(now, kind)
+	c.onQueued(now, kind)
 	return id, nil
+}
+
+// frame returns m as a user message. The result is valid until the next call.
+func (b *broadcasts) frame(m []byte) []byte {
+	b.framed = append(append(b.framed[:0], byte(swim.TypeUser)), m...)
+	return b.framed
+}
+
+func (c *Cluster) onQueued(now time.Time, kind queueKind) {
+	c.wakeAt = min(c.wakeAt, c.at(now))
+	c.checkQueueDepth(now, kind)
+}
+
+// onEcho handles a user event that is not new. A local one is repeated until it comes back: a peer
+// then has it, and digests spread it from there, even if this member stops.
+func (c *Cluster) onEcho(m []byte) {
+	if c.events.inFlight > 0 && c.node.Repaired() {
+		c.broadcasts.queues[queueEvent].Finish(m)
+	}
 }
 
 // checkQueueDepth applies the limit that depends on the cluster size, and warns about a long queue.

@@ -140,7 +140,7 @@ func (c *Cluster) Shutdown(now time.Time) {
 	c.pathTests = nil
 	c.joins.running, c.joins.dials, c.waits, c.sends, c.leave = nil, nil, nil, nil, leaveState{deadline: never}
 	c.endQueries(now)
-	c.reportUnsent(c.events.pacer.Clear() + c.broadcasts.queues[queueEvent].Unsent())
+	c.dropUnsent()
 	c.events.reorder.Advance(c.events.user.Time())
 	c.deliverOrdered(now)
 	c.flushWindows()

@@ -18,6 +18,7 @@ type digest struct {
 	span
 	clocks        // zero before the first push/pull
 	intent uint64 // see repairState.intent
+	plain  uint64 // see plainState
 }
 
 // span is a range of Lamport times of user events, without to.
@@ -40,11 +41,11 @@ func (d *digester) AppendRequest(dst []byte) []byte {
 // AppendDigest appends the digest, with the part of the requested range that is stored here:
 //
 //	members:8  failed:4  events:8                                        big endian
-//	from  to − from  member clock  event clock  query clock  intent      varints
+//	from  to − from  member clock  event clock  query clock  intent  plain    varints
 func (d *digester) AppendDigest(dst, request []byte) []byte {
 	c := (*Cluster)(d)
 	var from, length uint64
-	if !readVarints(request, &from, &length) {
+	if readVarints(request, &from, &length) < 2 {
 		return dst
 	}
 	to := from + length
@@ -57,7 +58,7 @@ func (d *digester) AppendDigest(dst, request []byte) []byte {
 	if c.rejoin.synced {
 		k.member, k.event, k.query = c.LamportTimes()
 	}
-	return appendVarints(dst, from, to-from, k.member, k.event, k.query, c.repair.intent)
+	return appendVarints(dst, from, to-from, k.member, k.event, k.query, c.repair.intent, c.repair.plain.left)
 }
 
 // decodeDigest returns false if b is empty or malformed. It ignores additional bytes.
@@ -66,7 +67,8 @@ func decodeDigest(b []byte) (d digest, ok bool) {
 		return d, false
 	}
 	d.members, d.failed, d.events = binary.BigEndian.Uint64(b), binary.BigEndian.Uint32(b[8:]), binary.BigEndian.Uint64(b[12:])
-	ok = readVarints(b[20:], &d.from, &d.to, &d.member, &d.event, &d.query, &d.intent)
+	const required = 6 // all but plain
+	ok = readVarints(b[20:], &d.from, &d.to, &d.member, &d.event, &d.query, &d.intent, &d.plain) >= required
 	d.to += d.from
 	return d, ok
 }
@@ -78,15 +80,16 @@ func appendVarints(dst []byte, values ...uint64) []byte {
 	return dst
 }
 
-func readVarints(b []byte, values ...*uint64) bool {
-	for _, v := range values {
+// readVarints returns the number of values that it has read.
+func readVarints(b []byte, values ...*uint64) int {
+	for i, v := range values {
 		var n int
 		if *v, n = binary.Uvarint(b); n <= 0 {
-			return false
+			return i
 		}
 		b = b[n:]
 	}
-	return true
+	return len(values)
 }
 
 // memberSum returns a hash of the members that have not departed, with their last intents. It

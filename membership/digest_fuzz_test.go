@@ -29,7 +29,7 @@ func FuzzDecodeDigest(f *testing.F) {
 		if !ok {
 			return
 		}
-		encoded := appendVarints(slices.Clone(b[:sumsBytes]), d.from, d.to-d.from, d.member, d.event, d.query, d.intent)
+		encoded := appendVarints(slices.Clone(b[:sumsBytes]), d.from, d.to-d.from, d.member, d.event, d.query, d.intent, d.plain)
 		for _, b := range [][]byte{encoded, append(encoded, 0xff)} {
 			if again, ok := decodeDigest(b); !ok || again != d {
 				t.Errorf("%x: got %+v, %v, want %+v", b, again, ok, d)

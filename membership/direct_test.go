@@ -134,6 +134,7 @@ func TestFastBroadcastsAreNotRelayedByOtherImplementations(t *testing.T) {
 		sender.do(func(c *Cluster, now time.Time) error { return c.Broadcast(now, make([]byte, 100)) })
 		w.run(time.Second / perSecond)
 	}
+	w.run(100 * time.Millisecond)
 	for _, h := range w.hosts[1:] {
 		if backlog := time.Duration(h.relays.spentUntil - h.at(w.now)); backlog > relayBurst+time.Second {
 			t.Errorf("%s would have a backlog of %v", h.name, backlog)

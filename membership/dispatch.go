@@ -155,7 +155,7 @@ func (c *Cluster) onJoinMessage(now time.Time, b []byte) error {
 	case relay && c.node.InLargeInitialSync():
 		c.counters.JoinHeld++
 	case relay:
-		c.gossip(now, queueIntent, b)
+		c.gossipOnce(now, queueIntent, b)
 	}
 	return err
 }

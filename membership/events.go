@@ -96,9 +96,11 @@ func (c *Cluster) sendUserEvent(now time.Time, d eventbus.PendingEvent, alone bo
 	c.deliverInOrder(now, e, eventbus.Predecessor{})
 }
 
-// reportUnsent counts and reports n accepted local events that can no longer be sent.
-func (c *Cluster) reportUnsent(n int) {
-	if n > 0 {
+// dropUnsent counts and reports the accepted local events that can no longer be sent.
+func (c *Cluster) dropUnsent() {
+	q := c.broadcasts.queues[queueEvent]
+	if n := c.events.pacer.Clear() + q.Unsent(); n > 0 {
+		q.Clear()
 		c.counters.EventLost += uint64(n)
 		err := fmt.Errorf("dropped %d unsent user events", n)
 		c.notice(Notice{Kind: NoticeEventsUnsent, Depth: n, Err: err})
@@ -109,7 +111,9 @@ func (c *Cluster) reportUnsent(n int) {
 func (c *Cluster) onUserMessage(now time.Time, b []byte) error {
 	a, err := c.events.user.Arrive(b)
 	if a.Gossip {
-		c.gossip(now, queueEvent, b)
+		c.gossipOnce(now, queueEvent, b)
+	} else {
+		c.onEcho(b)
 	}
 	if a.Deliver {
 		c.deliverInOrder(now, a.Event, a.After)

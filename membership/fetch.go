@@ -127,6 +127,7 @@ func (c *Cluster) finishFetch(now time.Time, e *swim.Event) bool {
 	if i < 0 {
 		return false
 	}
+	c.repair.plain.onFetch(e.Err)
 	var got eventbus.Fetched
 	if e.Err != nil {
 		c.counters.FetchFailures++

@@ -97,7 +97,7 @@ func (c *Cluster) fireLeave(now time.Time) {
 	at := c.at(now)
 	switch c.leave.step {
 	case leaveIntentQueued:
-		if c.events.pacer.Len() > 0 && at < c.leave.eventsUntil {
+		if c.events.pacer.Len()+c.events.inFlight > 0 && at < c.leave.eventsUntil {
 			c.leave.deadline = min(c.leave.eventsUntil, at+int64(pendingEventsInterval))
 			return
 		}
@@ -112,7 +112,7 @@ func (c *Cluster) fireLeave(now time.Time) {
 		c.beginLeavePropagation(now)
 	case leavePropagating:
 		c.leave.step, c.leave.deadline = leaveNot, never
-		c.reportUnsent(c.events.pacer.Clear())
+		c.dropUnsent()
 		c.setState(StateLeft)
 		c.flushWindows() // the agent exits now
 		c.done(Done{Token: c.leave.token})

@@ -233,14 +233,14 @@ func TestUnsentEventsAreReported(t *testing.T) {
 					reported += n.Depth
 				}
 			}
-			for i := range 1000 {
+			for i := range 5000 {
 				h.event(fmt.Sprint("e", i), strings.Repeat("x", 400))
 			}
 			stop(h)
 			w.run(time.Minute)
 			lost, arrived := int(h.Stats().EventLost), len(w.hosts[0].delivered)
-			if lost == 0 || reported != lost || lost+arrived != 1000 {
-				t.Errorf("of 1000 events, %d arrived, %d were dropped and %d reported", arrived, lost, reported)
+			if lost == 0 || reported != lost || lost+arrived != 5000 {
+				t.Errorf("of 5000 events, %d arrived, %d were dropped and %d reported", arrived, lost, reported)
 			}
 		})
 	}

@@ -47,7 +47,6 @@ func TestCrashLosesAndRepeatsNoEvent(t *testing.T) {
 			w.cut = func(_, to *host) bool { return to == h }
 			send(w.hosts[0], "one", "", false)
 			w.run(5 * time.Second)
-			w.cut = func(from, to *host) bool { return to == h && from != w.hosts[1] }
 			h.receive(w.hosts[1], gossiped(h.Cluster.events.user.Time()+1, "two"))
 			w.run(1100 * time.Millisecond)
 		}, []string{"two="}, []string{"one="}},

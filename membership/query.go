@@ -136,7 +136,7 @@ const (
 // gossipQueryClock is called when a direct query has advanced the clock to ltime. Members without
 // digests learn that only by gossip.
 func (c *Cluster) gossipQueryClock(now time.Time, ltime uint64) {
-	due := ltime%clockGossipEvery == 0 || c.hasPlainMembers(now) && c.at(now) >= c.queries.clockAt
+	due := ltime%clockGossipEvery == 0 || c.hasPlainMembers() && c.at(now) >= c.queries.clockAt
 	if due && c.table.othersAlive(true) {
 		c.queries.clockAt = c.at(now) + clockGossipInterval
 		c.gossipQuery(now, c.queries.AppendClock(nil, c.rng))
@@ -188,9 +188,6 @@ func (c *Cluster) onQueryMessage(now, receivedAt time.Time, b []byte) error {
 			c.gossipQuery(now, b)
 		} else {
 			c.gossip(now, queueQuery, b) // see Broadcast
-		}
-		if !r.Named {
-			c.node.ExpediteGossip()
 		}
 	}
 	if r.Application {

@@ -44,7 +44,35 @@ type repairState struct {
 	at   int64  // when to start the push/pull, or never
 	with string // its peer
 
-	plainUntil int64 // until then, the cluster counts as having members without digests
+	plain plainState
+}
+
+// plainAcks is the number of acks for which a cluster counts as having a member that cannot repair.
+// Each member is probed about once per ack of the others, and the number spreads through 10,000
+// members in about 17 acks.
+const plainAcks = 30
+
+// plainState tells whether the cluster has members that cannot repair what they have missed: those
+// without digests, and those whose streams fail. Digests spread it, because in a large cluster each
+// member probes such a one only rarely.
+type plainState struct {
+	left          uint64 // number of acks for which it still holds
+	fetchFailures int    // consecutive ones
+}
+
+// onAck counts an ack, and takes over the number of the peer. That loses one more, so that members
+// cannot keep each other's numbers up.
+func (p *plainState) onAck(peer uint64) {
+	p.left = max(p.left, min(peer, plainAcks), 1) - 1
+}
+
+// onFetch notes the result of a fetch.
+func (p *plainState) onFetch(err error) {
+	if p.fetchFailures++; err == nil {
+		p.fetchFailures = 0
+	} else if p.fetchFailures > retriesMax {
+		p.left = plainAcks
+	}
 }
 
 // observe notes the local sum after an input.
@@ -93,6 +121,8 @@ func (r *repairState) schedule(at int64, peer string, least, most int64) {
 func (r *repairState) onFailure() {
 	if r.failures++; r.failures <= retriesMax {
 		r.backoff, r.notBefore = r.backoff/2, 0
+	} else {
+		r.plain.left = plainAcks
 	}
 }
 
@@ -101,12 +131,14 @@ func (c *Cluster) onDigest(now time.Time, e *swim.Event) {
 	at, interval := c.at(now), int64(c.cfg.Swim.ProbeInterval)
 	d, ok := decodeDigest(e.Payload)
 	if !ok {
-		// Each member is probed once in a round.
-		c.repair.plainUntil = at + 2*int64(c.presentCount())*interval
+		c.repair.plain.left = plainAcks
+		c.node.SetRepaired(false)
 		c.fetches.peer = ""
 		c.settleEvents(now)
 		return
 	}
+	c.repair.plain.onAck(d.plain)
+	c.node.SetRepaired(c.repair.plain.left == 0 && c.rejoin.synced && c.cfg.Swim.PushPullInterval > 0)
 	if c.rejoin.synced && d.member != 0 {
 		c.followClocks(now, d.clocks, false)
 	}
@@ -136,9 +168,9 @@ func (c *Cluster) fireRepair(now time.Time) {
 	}
 }
 
-// hasPlainMembers reports whether members without digests have been seen recently: HashiCorp Serf,
-// or earlier releases.
-func (c *Cluster) hasPlainMembers(now time.Time) bool { return c.at(now) < c.repair.plainUntil }
+// hasPlainMembers reports whether the cluster may have members without digests: HashiCorp Serf, or
+// earlier releases.
+func (c *Cluster) hasPlainMembers() bool { return c.repair.plain.left > 0 }
 
 // noteIntent notes the Lamport time of an intent that is being gossiped, unless it was rejected.
 func (c *Cluster) noteIntent(ltime uint64) {

@@ -87,7 +87,7 @@ func TestFakeMembersDoNotHideACrash(t *testing.T) {
 	const fakes = 500
 	compareDetection(t, fakes, 3)
 	equal := swim.Variant{StrangersEqual: true}
-	if hidden := detectionTime(t, 100, fakes, time.Minute, equal); hidden < time.Minute {
+	if hidden := detectionTime(t, 100, fakes, time.Minute, equal); hidden < 2*detectionTime(t, 100, fakes, time.Minute, swim.Variant{}) {
 		t.Errorf("a crash is detected after %v although unacked members are probed as often as others: this test has no effect", hidden)
 	}
 	if got, want := detectionTime(t, 101, 0, time.Minute, equal), detectionTime(t, 101, 0, time.Minute, swim.Variant{}); got != want {

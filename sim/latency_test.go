@@ -32,8 +32,8 @@ type spread struct {
 	last  map[string]time.Duration // from sending an event until the last host received it
 }
 
-// sendEvents sends n events from different hosts at the given interval, and waits two seconds.
-func sendEvents(t *testing.T, w *World, n int, interval time.Duration, before func(i int)) spread {
+// observeEvents records the arrival of the events that are sent with spread.send.
+func observeEvents(w *World) spread {
 	s := spread{make(map[string]time.Duration), make(map[string]int), make(map[string]time.Duration)}
 	w.Observe = func(_ int, e *membership.Effect) {
 		if e.Kind == membership.EffectEvent && e.Event.Type == eventbus.User {
@@ -41,13 +41,22 @@ func sendEvents(t *testing.T, w *World, n int, interval time.Duration, before fu
 			s.last[e.Event.Name] = w.Now() - s.sent[e.Event.Name]
 		}
 	}
+	return s
+}
+
+func (s *spread) send(t *testing.T, w *World, host int, name string, payload []byte) {
+	s.sent[name] = w.Now()
+	must(t, w.Event(host, name, payload))
+}
+
+// sendEvents sends n events from different hosts at the given interval, and waits two seconds.
+func sendEvents(t *testing.T, w *World, n int, interval time.Duration, before func(i int)) spread {
+	s := observeEvents(w)
 	for i := range n {
 		if before != nil {
 			before(i)
 		}
-		name := fmt.Sprint("event-", i)
-		s.sent[name] = w.Now()
-		must(t, w.Event(i%w.Hosts(), name, []byte("payload")))
+		s.send(t, w, i%w.Hosts(), fmt.Sprint("event at ", w.Now()), []byte("payload"))
 		w.Run(interval)
 	}
 	w.Run(2 * time.Second)

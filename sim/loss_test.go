@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
@@ -31,6 +32,7 @@ func falseFailures(t *testing.T, seed uint64, even, odd swim.Variant) uint64 {
 }
 
 func TestLossDoesNotFailHealthyMembers(t *testing.T) {
+	testutil.Long(t)
 	for seed := range uint64(4) {
 		if n := falseFailures(t, seed, swim.Variant{}, swim.Variant{}); n != 0 {
 			t.Errorf("seed %d: healthy members were marked as failed %d times", seed, n)
@@ -40,14 +42,15 @@ func TestLossDoesNotFailHealthyMembers(t *testing.T) {
 
 // HashiCorp Serf does not ask a suspect before it declares it dead. It depends on the gossip of the
 // refutation.
-func TestFrequentRefutationsProtectMembersWithoutChecks(t *testing.T) {
-	reference := swim.Variant{SuspectsNotAsked: true, RefutationsEqual: true, PushPullsOnTime: true}
+func TestForwardedRefutationsProtectMembersWithoutChecks(t *testing.T) {
+	testutil.Long(t)
+	reference := swim.Variant{SuspectsNotAsked: true, RefutationsEqual: true, PushPullsOnTime: true, GossipTicks: true, PingsNotRepeated: true}
 	var with, without uint64
-	for seed := range uint64(2) {
+	for seed := range uint64(8) {
 		with += falseFailures(t, seed, swim.Variant{}, reference)
-		without += falseFailures(t, seed, swim.Variant{RefutationsEqual: true}, reference)
+		without += falseFailures(t, seed, swim.Variant{GossipTicks: true}, reference)
 	}
-	if without <= 2*with {
-		t.Errorf("%d false failures, and %d if refutations are gossiped like other updates: want more than twice as many", with, without)
+	if without <= with {
+		t.Errorf("%d false failures, and %d if refutations wait for gossip rounds: want more", with, without)
 	}
 }

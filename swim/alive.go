@@ -277,10 +277,7 @@ func (n *Node) applyAlive(c *aliveClaim, r record) {
 	if c.quiet {
 		n.stats.AliveHeld++
 	} else {
-		n.broadcastAlive(is, c.incarnation, false)
-		if r.status() == Suspect || r.status() == Dead {
-			n.boost(is.Name)
-		}
+		n.relayAlive(is, c.incarnation, r.status() == Suspect || r.status() == Dead)
 	}
 	switch {
 	case was == nil || r.status() >= Dead:
@@ -292,6 +289,15 @@ func (n *Node) applyAlive(c *aliveClaim, r record) {
 		n.out.event(Event{Kind: EventUpdate, Info: is})
 	case was.Versions != is.Versions:
 		n.out.event(Event{Kind: EventVersions, Info: is})
+	}
+}
+
+// relayAlive queues an alive message about another member.
+func (n *Node) relayAlive(info *Info, incarnation uint32, isRefutation bool) {
+	if isRefutation || !n.RelaysOnce(n.gossip.queue) {
+		n.broadcastAlive(info, incarnation, false)
+	} else if n.gossip.queue.PushOnce(info.Name, n.encodeAlive(info, incarnation)) != nil {
+		n.stats.BroadcastRefused++
 	}
 }
 

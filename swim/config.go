@@ -314,8 +314,7 @@ type Variant struct {
 	StrangersEqual bool
 	// FewEqual uses the transmit limit of memberlist in clusters of 4 to 9 members, not that of 10.
 	FewEqual bool
-	// RefutationsEqual sends refutations as often as other broadcasts, not twice as often. It does
-	// not send them to members that have missed them.
+	// RefutationsEqual does not send refutations to members that have missed them.
 	RefutationsEqual bool
 	// PushPullsOnTime exchanges no digests, and starts no early push/pulls when many members join
 	// or an unknown member sends a packet.

@@ -72,9 +72,6 @@ func (n *Node) markDeparted(member uint32, r record, a failureReport) {
 	if isSelf {
 		n.local.leaveID = id
 	}
-	if status == Left {
-		n.ExpediteGossip()
-	}
 	put(&n.departed.since, member, n.now)
 	n.set(member, r.with(status, a.incarnation))
 	n.shortenSuspicions()

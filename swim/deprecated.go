@@ -62,3 +62,8 @@ const (
 	// Deprecated: use TimerProxied.
 	TimerServed = TimerProxied
 )
+
+// ExpediteGossip does nothing.
+//
+// Deprecated: all new broadcasts are sent immediately.
+func (n *Node) ExpediteGossip() {}

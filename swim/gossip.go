@@ -12,13 +12,15 @@ type gossip struct {
 	queue     *broadcast.Queue   // broadcasts about members
 	attached  []*broadcast.Queue // broadcasts of the application
 	lastAt    int64              // time of the last round
-	expedited expedited
+	limit     forwardLimit
+	repaired  bool  // see SetRepaired
+	lossy     int   // number of probes for which packets count as being lost
 	turn      int   // packet number modulo attachedFirstEvery
 	tickPhase int64 // of Variant.GossipTicks; 0 before the first tick
 }
 
-// Gossip rounds are more frequent while the application has many broadcasts, so that a burst of
-// events spreads within seconds.
+// Gossip rounds repeat broadcasts. They are more frequent while the application has many to repeat,
+// so that a burst of queries, or of events in a mixed cluster, ends within seconds.
 const (
 	// gossipQueueDeep is the number of application broadcasts up to which the interval is
 	// unchanged, about half as many as fit into a packet. Twice as many halve the interval.
@@ -46,55 +48,48 @@ func (n *Node) push(name string, message []byte, notify bool) broadcast.ID {
 	return id
 }
 
-// boost sends the latest broadcast about a member twice as often. It is used for refutations: a
-// member that misses one reports a healthy member as failed.
-func (n *Node) boost(name string) {
-	if !n.cfg.Variant.RefutationsEqual {
-		n.gossip.queue.Boost(name)
-	}
-}
-
 // hasBroadcasts reports whether any queue contains a message.
 func (n *Node) hasBroadcasts() bool { return n.pendingBroadcasts > 0 }
 
 // hasAttachedBroadcasts reports whether an attached queue contains a message.
 func (n *Node) hasAttachedBroadcasts() bool { return n.pendingBroadcasts > n.gossip.queue.Len() }
 
-// armGossip arms the next round if there are broadcasts and targets. It is due one interval after
-// the last round, which is often immediately, or earlier if it is expedited.
+// armGossip arms the timer if there are broadcasts and targets.
 func (n *Node) armGossip() {
-	wanted := n.gossip.expedited.wanted
-	if !n.hasBroadcasts() || n.blocked.gossip || n.timers.armed(TimerGossip) && !wanted ||
-		n.cfg.GossipInterval == 0 || n.cfg.GossipNodes == 0 || !n.hasGossipTarget() {
+	if !n.hasBroadcasts() || n.blocked.gossip || n.cfg.GossipInterval == 0 || n.cfg.GossipNodes == 0 {
 		return
 	}
-	if n.cfg.Variant.GossipTicks {
-		n.timers.arm(TimerGossip, n.nextGossipTick())
+	at, isNew := n.nextForward()
+	if n.timers.armed(TimerGossip) && !(isNew && n.forwards()) || !n.hasGossipTarget() {
 		return
 	}
-	at := n.nextRegularGossip()
-	if wanted {
-		at = min(at, n.gossip.expedited.nextAt(int64(n.cfg.GossipInterval)))
+	switch {
+	case n.cfg.Variant.GossipTicks:
+		at = n.nextGossipTick()
+	case !isNew:
+		at = n.nextRound()
+	case n.hasRepeats():
+		at = min(at, n.nextRound())
 	}
 	n.timers.arm(TimerGossip, max(n.now, at))
 }
 
-// nextRegularGossip returns when the next regular round is due.
-func (n *Node) nextRegularGossip() int64 { return n.gossip.lastAt + n.gossipInterval() }
-
-// gossipInterval returns the time between two rounds. It depends on the number of application
-// broadcasts.
-func (n *Node) gossipInterval() int64 {
-	depth := min(max(n.attachedLen(), gossipQueueDeep), gossipSpeedupMax*gossipQueueDeep)
-	return int64(n.cfg.GossipInterval) * gossipQueueDeep / int64(depth)
+// hasRepeats reports whether a broadcast waits for its repetition.
+func (n *Node) hasRepeats() bool {
+	messages, _ := n.unsent()
+	return n.pendingBroadcasts > messages
 }
 
-// attachedLen returns the number of application broadcasts.
-func (n *Node) attachedLen() (length int) {
+// nextRound returns when the next round is due. That depends on the number of application
+// broadcasts to repeat.
+func (n *Node) nextRound() int64 {
+	repeats := 0
 	for _, q := range n.gossip.attached {
-		length += q.Len()
+		unsent, _ := q.UnsentSize()
+		repeats += q.Len() - unsent
 	}
-	return length
+	depth := min(max(repeats, gossipQueueDeep), gossipSpeedupMax*gossipQueueDeep)
+	return n.gossip.lastAt + int64(n.cfg.GossipInterval)*gossipQueueDeep/int64(depth)
 }
 
 // hasGossipTarget reports whether any member is a gossip target.
@@ -125,56 +120,30 @@ func (n *Node) isGossipTarget(member uint32, r record) bool {
 	return r.status() != Left
 }
 
-// fireGossip sends a regular round, an expedited one, or both in one if both are due. A regular
-// round contains all broadcasts, and an expedited one only those that are new.
+// fireGossip forwards new broadcasts and repeats earlier ones, as far as each is due.
 func (n *Node) fireGossip() {
 	n.stats.GossipRounds++
-	x, transmits := &n.gossip.expedited, math.MaxInt
-	if x.wanted && n.now < n.nextRegularGossip() {
-		transmits = n.expeditedTransmits()
-	} else {
-		n.gossip.lastAt = n.now
-	}
-	if !x.wanted {
-		n.sendGossip(n.regularTargets(), transmits)
+	switch {
+	case !n.forwards():
+		n.sendRound()
 		return
+	case !n.hasRepeats():
+		n.gossip.lastAt = n.now // the first round follows one interval after forwarding
+	case n.now >= n.nextRound():
+		n.sendRound()
 	}
-	x.note(n.now, int64(n.cfg.GossipInterval))
-	targets := n.chooseGossipTargets(n.scratch.members[:0], n.expeditedRandom())
-	n.sendGossip(n.shuffled(n.appendSuccessors(targets, expeditedSuccessors)), transmits)
-	x.wanted = n.hasUnsent() && n.attachedLen() <= expeditedQueueMax
+	if at, isNew := n.nextForward(); isNew && n.now >= at {
+		n.forward()
+	}
 }
 
-// regularTargets returns the targets of a regular round. They are random, but during a burst one of
-// them is the next member in the order of names. Otherwise, one of 160,000 members would miss each
-// event, which is too many for thousands of events. Dead members get no packets meanwhile: if the
-// local member then leaves, events that were sent only to them are lost.
-func (n *Node) regularTargets() []uint32 {
-	if n.attachedLen() <= expeditedQueueMax || n.cfg.Variant.GossipTicks || n.others() == 0 {
-		return n.chooseGossipTargets(n.scratch.members[:0], n.cfg.GossipNodes)
-	}
-	next := n.appendSuccessors(n.scratch.members[:0], 1)
-	return n.shuffled(n.choose(next, n.cfg.GossipNodes-len(next), func(member uint32, r record) bool {
-		return !slices.Contains(next, member) && r.status() != Dead && n.isGossipTarget(member, r)
-	}))
-}
-
-// shuffled shuffles the targets of a round during a burst. Its packets contain different messages.
-// In a constant order, the same messages could go to the first target in each round.
-func (n *Node) shuffled(targets []uint32) []uint32 {
-	if n.attachedLen() > gossipQueueDeep {
-		n.rng.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
-	}
-	return targets
-}
-
-// sendGossip sends a packet with broadcasts to each target. Each packet is filled separately, with
-// broadcasts that were sent fewer than the given number of times.
-func (n *Node) sendGossip(targets []uint32, transmits int) {
-	n.scratch.members = targets
-	for _, member := range targets {
+// sendRound sends broadcasts to random members. Each packet is filled separately.
+func (n *Node) sendRound() {
+	n.gossip.lastAt = n.now
+	n.scratch.members = n.chooseGossipTargets(n.scratch.members[:0], n.cfg.GossipNodes, n.isGossipTarget)
+	for _, member := range n.scratch.members {
 		e := n.packetTo(n.infoOf(member))
-		n.addNewBroadcasts(e, transmits)
+		n.addBroadcasts(e)
 		if e.Batch.Len() == 0 {
 			n.out.drop()
 			return
@@ -193,15 +162,15 @@ func (n *Node) nextGossipTick() int64 {
 	return n.now + interval - (n.now+interval-n.gossip.tickPhase)%interval
 }
 
-// chooseGossipTargets appends k random targets of a gossip round. If most members have never acked,
-// at least one target has.
-func (n *Node) chooseGossipTargets(dst []uint32, k int) []uint32 {
+// chooseGossipTargets appends k random members for which isTarget is true. If most members have
+// never acked, at least one of them has.
+func (n *Node) chooseGossipTargets(dst []uint32, k int, isTarget func(uint32, record) bool) []uint32 {
 	if !n.mostlyUnacked() {
-		return n.choose(dst, k, n.isGossipTarget)
+		return n.choose(dst, k, isTarget)
 	}
-	dst = n.chooseAcked(dst, 1, n.isGossipTarget)
+	dst = n.chooseAcked(dst, 1, isTarget)
 	return n.choose(dst, k-1, func(member uint32, r record) bool {
-		return !slices.Contains(dst, member) && n.isGossipTarget(member, r)
+		return !slices.Contains(dst, member) && isTarget(member, r)
 	})
 }
 
@@ -209,21 +178,27 @@ func (n *Node) chooseGossipTargets(dst []uint32, k int) []uint32 {
 // of the capacity even while there are many broadcasts about members.
 const attachedFirstEvery = 4
 
-// addBroadcasts fills e with broadcasts up to Config.PacketBytesMax. Broadcasts about members come
-// first, except in one of attachedFirstEvery packets. Each message needs two more bytes for its
-// length. memberlist does not count these and exceeds the limit.
-func (n *Node) addBroadcasts(e *Effect) { n.addNewBroadcasts(e, math.MaxInt) }
-
-// addNewBroadcasts is addBroadcasts for those that were sent fewer than the given number of times.
-func (n *Node) addNewBroadcasts(e *Effect, transmits int) {
+// addBroadcasts fills e with broadcasts, except those that wait to be forwarded.
+func (n *Node) addBroadcasts(e *Effect) {
 	if !n.hasBroadcasts() {
 		return
 	}
+	s := broadcast.Selection{Below: math.MaxInt, Copies: 1}
+	if n.forwards() && n.others() > 0 {
+		s.From = 1
+	}
+	n.addSelected(e, s)
+}
+
+// addSelected fills e with broadcasts up to Config.PacketBytesMax. Broadcasts about members come
+// first, except in one of attachedFirstEvery packets. Each message needs two more bytes for its
+// length. memberlist does not count these and exceeds the limit.
+func (n *Node) addSelected(e *Effect, s broadcast.Selection) {
 	budget := n.room(e)
 	members := n.transmitSize()
 	take := func(q *broadcast.Queue) {
 		if q.Len() > 0 {
-			budget -= q.TakeNew(&e.Batch, partOverhead, budget, members, transmits)
+			budget -= q.TakeSome(&e.Batch, partOverhead, budget, members, s)
 		}
 	}
 	if !n.hasAttachedBroadcasts() {

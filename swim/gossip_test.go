@@ -31,11 +31,18 @@ func TestFirstGossipIsImmediate(t *testing.T) {
 		t.Fatalf("got %s at %s, want gossip immediately", why, at)
 	}
 	n.HandleDeadline(now)
-	want(t, "packets", len(takePackets(n)), n.cfg.GossipNodes)
+	want(t, "packets", len(takePackets(n)), n.cfg.GossipNodes+1)
 	handleMessage(t, n, now, aliveOf(21, "newer", 1))
 	at, why = n.NextDeadline()
-	if why != TimerGossip || !at.Equal(now.Add(n.cfg.GossipInterval)) {
-		t.Fatalf("got %s at %s, want gossip one interval later", why, at.Sub(now))
+	if why != TimerGossip || !at.Equal(now.Add(5*time.Millisecond)) {
+		t.Fatalf("got %s at %s, want gossip 5 ms later", why, at.Sub(now))
+	}
+}
+
+// markForwarded counts one transmit of each new message of q.
+func markForwarded(q *broadcast.Queue) {
+	for q.HasUnsent() {
+		q.TakeNew(new(broadcast.Batch), 0, 1<<20, 10, 1)
 	}
 }
 
@@ -53,7 +60,8 @@ func TestQueuedEventsShortenGossipInterval(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		want(t, fmt.Sprintf("interval with %d queued", c.queued), time.Duration(n.gossipInterval()), c.want)
+		markForwarded(q)
+		want(t, fmt.Sprintf("interval with %d queued", c.queued), time.Duration(n.nextRound()-n.gossip.lastAt), c.want)
 	}
 }
 
@@ -140,6 +148,7 @@ func TestTinyBroadcastsStopAt255Parts(t *testing.T) {
 	for range 1000 {
 		n.gossip.queue.Push("", []byte{byte(TypeUser)}, false)
 	}
+	markForwarded(n.gossip.queue)
 	n.HandlePacket(epoch, nonMember, AppendPing(nil, &Ping{Sequence: 1}))
 	p := takePackets(n)
 	want(t, "parts", p[len(p)-1].Batch.Len(), broadcast.BatchLenMax)
@@ -214,7 +223,9 @@ func TestAttachedQueuesGetAQuarterOfCapacity(t *testing.T) {
 			queues[i].Push("", append([]byte{byte(TypeUser), byte(i)}, make([]byte, 1200)...), false)
 			n.gossip.queue.Push("", make([]byte, 1200), false)
 		}
+		markForwarded(queues[i])
 	}
+	markForwarded(n.gossip.queue)
 	var last int
 	for range 4 * attachedFirstEvery {
 		handleMessage(t, n, epoch, AppendPing(nil, &Ping{Sequence: 7}))

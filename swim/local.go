@@ -166,7 +166,6 @@ func (n *Node) refute(incarnation uint32, message MessageType, accuser string) {
 	n.probes.health.adjust(1)
 	n.stats.Refutations++
 	n.broadcastAlive(n.infoOf(n.self), n.table.Get(n.self).incarnation(), false)
-	n.boost(n.cfg.Name)
 	n.out.event(Event{Kind: EventRefuted, Info: n.infoOf(n.self), Message: message, FromName: accuser})
 }
 

@@ -107,7 +107,7 @@ func TestGossipReachesAnAckedMember(t *testing.T) {
 	}
 	for range 20 {
 		var real int
-		for _, member := range c[0].chooseGossipTargets(nil, c[0].cfg.GossipNodes) {
+		for _, member := range c[0].chooseGossipTargets(nil, c[0].cfg.GossipNodes, c[0].isGossipTarget) {
 			if !c[0].isUnacked(member) {
 				real++
 			}

@@ -41,7 +41,7 @@ var hardenings = []hardening{
 	},
 	{
 		name: "refutations are told twice as often",
-		key:  "refutations", text: "Refutations are gossiped twice as often as other updates",
+		key:  "refutations", text: "A refutation is sent again to a member that has missed it",
 		off: func(o *sim.Options) { o.Cluster.Swim.Variant.RefutationsEqual = true },
 	},
 	{

@@ -120,7 +120,7 @@ var mutants = []mutant{
 	},
 	{
 		what: "a gossip round has one target less", file: "swim/gossip.go",
-		old: "n.scratch.members[:0], n.cfg.GossipNodes)", new: "n.scratch.members[:0], n.cfg.GossipNodes-1)",
+		old: "n.scratch.members[:0], n.cfg.GossipNodes,", new: "n.scratch.members[:0], n.cfg.GossipNodes-1,",
 	},
 	{
 		what: "push/pulls are twice as frequent", file: "swim/pushpull_schedule.go",
@@ -132,8 +132,8 @@ var mutants = []mutant{
 		old: "e.transmits < limit ||", new: "e.transmits <= limit ||",
 	},
 	{
-		what: "refutations are not sent more often", file: "broadcast/queue.go",
-		old: "e.boosted && e.transmits < 2*limit", new: "e.boosted && e.transmits < limit",
+		what: "a sender repeats its events after they have come back", file: "membership/broadcasts.go",
+		old: "c.broadcasts.queues[kind].Push(name,", new: "c.broadcasts.queues[kind].Push(name[:0],",
 	},
 	{
 		what: "all queries are acked", file: "eventbus/receive.go",

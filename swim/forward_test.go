@@ -11,8 +11,7 @@ import (
 	"serf/broadcast"
 )
 
-// applicationQueue attaches a queue to n. The returned function pushes a message and calls
-// ExpediteGossip.
+// applicationQueue attaches a queue to n. The returned function pushes a message.
 func applicationQueue(t *testing.T, n *Node) func(text string) {
 	q := broadcast.New(broadcast.Config{RetransmitMult: 4, TransmitMin: 12})
 	n.Attach(q)
@@ -21,7 +20,6 @@ func applicationQueue(t *testing.T, n *Node) func(text string) {
 		if _, err := q.Push("", append([]byte{byte(TypeUser)}, text...), false); err != nil {
 			t.Fatal(err)
 		}
-		n.ExpediteGossip()
 	}
 }
 
@@ -33,7 +31,7 @@ func gossipOnly(t *testing.T, members int) *Node {
 	return n
 }
 
-func TestExpeditedRoundContainsOnlyNewMessages(t *testing.T) {
+func TestForwardedPacketContainsOnlyNewMessages(t *testing.T) {
 	n := gossipOnly(t, 60)
 	push := applicationQueue(t, n)
 	push("first")
@@ -43,9 +41,9 @@ func TestExpeditedRoundContainsOnlyNewMessages(t *testing.T) {
 		push  string
 		want  string
 	}{
-		{0, "", "first"}, // regular and expedited
+		{0, "", "first"},
 		{50 * time.Millisecond, "second", "second"},
-		{150 * time.Millisecond, "", "second first"}, // regular
+		{150 * time.Millisecond, "", "second first"}, // a round
 	} {
 		now = now.Add(c.after)
 		if c.push != "" {
@@ -84,36 +82,33 @@ func TestMostTransmitsRemainForRegularRounds(t *testing.T) {
 	}
 }
 
-func TestFloodOfMessagesDoesNotExceedTheRateOfExpeditedRounds(t *testing.T) {
-	n := gossipOnly(t, 60)
-	push := applicationQueue(t, n)
-	start := epoch.Add(time.Minute)
+func TestRateOfForwardingIsLimited(t *testing.T) {
 	const seconds = 20
-	rounds, last := 0, start.Add(-time.Second)
-	for now := start; now.Sub(start) < seconds*time.Second; now = now.Add(time.Millisecond) {
-		if now.Sub(start)%(40*time.Millisecond) == 0 {
-			push("message")
+	for _, c := range []struct{ bytes, least, most int }{
+		{1, 20 * seconds, 20*seconds + forwardBurst + 2},
+		{1000, 199 * seconds, 200 * seconds}, // full packets
+	} {
+		n := gossipOnly(t, 60)
+		q := broadcast.New(broadcast.Config{})
+		n.Attach(q)
+		start := epoch.Add(time.Minute)
+		packets := 0
+		for now := start; now.Sub(start) < seconds*time.Second; now = now.Add(time.Millisecond) {
+			if err := q.PushOnce("", append([]byte{byte(TypeUser)}, make([]byte, c.bytes)...)); err != nil {
+				t.Fatal(err)
+			}
+			n.HandleDeadline(now) // arms the timer
+			n.HandleDeadline(now)
+			packets += len(takePackets(n))
 		}
-		before := n.stats.GossipRounds
-		n.HandleDeadline(now)
-		takePackets(n)
-		if n.stats.GossipRounds == before {
-			continue
+		if got := packets / 4; got < c.least || got > c.most {
+			t.Errorf("messages of %d bytes: forwarded %d times, want %d to %d", c.bytes, got, c.least, c.most)
 		}
-		rounds++
-		if now.Sub(last) < n.cfg.GossipInterval/expeditedSpacing {
-			t.Fatalf("two rounds within %v", now.Sub(last))
-		}
-		last = now
-	}
-	perSecond := int(time.Second / n.cfg.GossipInterval)
-	if most := expeditedBurst + 1 + seconds*perSecond*(expeditedRate+1); rounds > most {
-		t.Errorf("%d rounds in %d s, want at most %d", rounds, seconds, most)
 	}
 }
 
 // A message that is sent only to a crashed member, shortly before a leave, is lost without notice.
-func TestBurstIsNotSentToDeadMembers(t *testing.T) {
+func TestNewMessagesAreNotForwardedToDeadMembers(t *testing.T) {
 	n := gossipOnly(t, 5)
 	push := applicationQueue(t, n)
 	handleMessage(t, n, epoch, suspectOf("m1", 1, "m2"))
@@ -121,12 +116,14 @@ func TestBurstIsNotSentToDeadMembers(t *testing.T) {
 	want(t, "status", statusOfMember(n, "m1"), Dead)
 	packets := map[netip.AddrPort]int{}
 	for i := range 10 {
-		for n.attachedLen() <= 2*expeditedQueueMax {
-			push(strings.Repeat("x", 100))
-		}
+		text := strings.Repeat("x", 100+i)
+		push(text)
+		n.HandleDeadline(epoch.Add(time.Duration(i+1) * time.Second)) // arms the timer
 		n.HandleDeadline(epoch.Add(time.Duration(i+1) * time.Second))
 		for _, p := range takePackets(n) {
-			packets[p.To]++
+			if strings.Contains(string(p.Batch.Body), text) {
+				packets[p.To]++
+			}
 		}
 	}
 	if len(packets) != 3 || packets[bigAddr(1)] > 0 {
