@@ -30,7 +30,6 @@ type site struct {
 func newSite(t testing.TB, c *process.Cluster) *site {
 	s := &site{Cluster: c, t: t, dir: t.TempDir()}
 	s.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + s.dir, "USER=alice"}
-	s.env = append(s.env, "SSH_ASKPASS=false", "SSH_ASKPASS_REQUIRE=force") // as without a terminal
 	must(t, os.Mkdir(s.path(".ssh"), 0o700))
 	s.write("starts", "")
 	s.write("allowed", "alice "+s.newKey(".ssh/id_ed25519", "-t", "ed25519"))

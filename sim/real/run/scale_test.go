@@ -25,7 +25,7 @@ func TestThirtyMembersWithPacketLoss(t *testing.T) {
 	}
 	s.tool("ssh-keygen", "-p", "-N", "secret", "-f", ".ssh/id_ed25519")
 	must(t, os.WriteFile(s.path("askpass"), []byte("#!/bin/sh\necho >> prompts; echo secret\n"), 0o700))
-	s.env = append(s.env, "SSH_ASKPASS="+s.path("askpass"))
+	s.env = append(s.env, "SSH_ASKPASS="+s.path("askpass"), "SSH_ASKPASS_REQUIRE=force")
 	var names []string
 	for _, a := range s.Agents {
 		names = append(names, a.Node)

@@ -59,7 +59,9 @@ func TestRemediesForKeysWork(t *testing.T) {
 	s.Start(1, process.Ours, s.signed(s.handler("run:deploy"), s.handler("query:uptime"))...)
 	s.newKey("ci.key", "-t", "ed25519", "-N", "secret")
 	s.env = append(s.env, "SERF_IDENTITY=ci.key")
-	s.run(1, args("-all deploy"), `Error signing with ci.key: .*incorrect passphrase.*`, `hint: use ssh-add.*`)
+	s.Agents[0].Wrapper = []string{"setsid", "--wait"} // without the terminal of the test
+	s.run(1, args("-all deploy"), `Error signing with ci.key: Load key .*incorrect passphrase.*`, `hint: use ssh-add.*`)
+	s.Agents[0].Wrapper = nil
 	s.run(0, args("-all -dry-run uptime"), `ready        n1  needs no signature`)
 
 	s.tool("ssh-keygen", "-p", "-P", "secret", "-N", "", "-f", "ci.key")

@@ -196,10 +196,14 @@ func (s *Signer) keygen(ctx context.Context, args ...string) error {
 func (s *Signer) readMessages(stderr io.Reader) string {
 	var messages []string
 	for lines := bufio.NewScanner(stderr); lines.Scan(); {
-		switch line := strings.Trim(lines.Text(), "@ \r"); {
+		line := lines.Text()
+		if strings.HasPrefix(line, "Enter passphrase") { // without a terminal, no newline follows
+			_, line, _ = strings.Cut(line, ": ")
+		}
+		switch line = strings.Trim(line, "@ \r"); {
 		case strings.HasPrefix(line, "Confirm user presence"):
 			s.Notify(line)
-		case line != "" && !strings.HasPrefix(line, "Enter passphrase") && !strings.HasPrefix(line, "Signing file"):
+		case line != "" && !strings.HasPrefix(line, "Signing file"):
 			messages = append(messages, strings.TrimSuffix(line, "."))
 		}
 	}
