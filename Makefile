@@ -201,10 +201,10 @@ lab: build ## inject faults into real agents and write bin/lab.html (root, about
 	$(REAL) -v -timeout 0 -parallel $(AT_ONCE) -run 'Scenarios/($(LAB))' $(LAB_FLAGS) ./sim/real/lab $(OURS) -out=$(CURDIR)/bin/lab.html
 
 doctor: ## test serf doctor with real faults of hosts and networks (root)
-	@$(MAKE) --no-print-directory lab AT_ONCE=8 LAB='^doctor-'
+	$(REAL) -timeout 30m ./sim/real/doctor -runs 200
 
-lab-quick: ## run the shortest scenarios of make lab, without those of make doctor
-	@$(MAKE) --no-print-directory lab AT_ONCE=4 LAB_FLAGS='-short -skip Scenarios/^doctor-'
+lab-quick: ## run the shortest scenarios of make lab
+	@$(MAKE) --no-print-directory lab AT_ONCE=4 LAB_FLAGS=-short
 
 cover: ## print test coverage per package
 	$(GO) test -tags $(TAGS),invariants -cover ./...

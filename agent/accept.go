@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"serf/agent/internal/diag"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/swim"
@@ -87,6 +88,7 @@ func (a *Agent) respond(conn net.Conn, label string, in *inboundStream) {
 	reply := make(chan response, 1)
 	x := swim.Accepted(a.streams.accepted.Add(1))
 	wantsState := membership.StateRequest(in.state)
+	request, ping := diag.DecodeRequest(in.message), in.message
 	if !a.report(exchangeResult{exchange: x, from: from, state: in.state, body: in.message, reply: reply}) {
 		return
 	}
@@ -101,6 +103,9 @@ func (a *Agent) respond(conn net.Conn, label string, in *inboundStream) {
 		ctx, cancel := context.WithTimeout(a.ctx, a.streams.timeout)
 		r.body = a.application.reply(ctx, r.message)
 		cancel()
+	}
+	if request != diag.NoRequest {
+		r.body = a.reportTo(from, request, ping)
 	}
 	r.state = a.state.respond(a.ctx, r.state, wantsState)
 	_ = conn.SetDeadline(time.Now().Add(a.streams.timeout))

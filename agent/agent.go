@@ -46,6 +46,7 @@ type Agent struct {
 	state       *sharedState // nil without Config.State
 	incidents   incidents
 	failures    failures
+	diagnostics diagnostics
 
 	advertiseCheck advertiseCheck
 
@@ -169,6 +170,7 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keys.open(&cfg)
 	a.labels.open(&cfg)
+	a.diagnostics.open(&cfg)
 	cluster, err := membership.New(cfg.Cluster, time.Now(), cfg.Rand)
 	if err != nil {
 		a.cancel()

@@ -58,6 +58,8 @@ func connectOutcome(err error, expired bool) outcome {
 // replyOutcome returns what the reply on an open stream, or the error instead of it, shows.
 func replyOutcome(reply []byte, err error, expired bool) outcome {
 	switch {
+	case errors.Is(err, envelope.ErrType):
+		return outcomeClosed
 	case errors.Is(err, envelope.ErrNoKey):
 		return outcomeOtherKey
 	case errors.Is(err, envelope.ErrNotEncrypted):

@@ -41,6 +41,8 @@ type incidents struct {
 	wrongKey  WrongKey
 	conflicts []NameConflict // the latest last
 	limits    ReachedLimits
+
+	eventsMissedAt time.Time
 }
 
 func (i *incidents) noteWrongKey(from netip.AddrPort) {
@@ -67,10 +69,16 @@ func (i *incidents) noteLimits(names []string, now time.Time) {
 	i.limits = ReachedLimits{Names: names, At: now}
 }
 
-// isWrongKey reports whether a message was rejected because of its encryption.
+func (i *incidents) noteEventsMissed() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.eventsMissedAt = time.Now()
+}
+
+// isWrongKey reports whether gossip was rejected because of its encryption.
 func isWrongKey(err error) bool {
 	return errors.Is(err, envelope.ErrNoKey) || errors.Is(err, envelope.ErrEncrypted) ||
-		errors.Is(err, envelope.ErrNotEncrypted)
+		errors.Is(err, envelope.ErrNotEncrypted) && !errors.Is(err, envelope.ErrType)
 }
 
 // WrongKey returns the source of the last message whose encryption differs.

@@ -95,16 +95,20 @@ const failedNamesMax = 20
 // keyringsOfMembers returns the keys of each member that responds, by its name.
 func (a *Agent) keyringsOfMembers(ctx context.Context) (map[string]eventbus.KeyResponse, error) {
 	rings := make(map[string]eventbus.KeyResponse)
-	isSilent := func(m *Member) bool {
-		_, responded := rings[m.Name]
-		return isPresent(m) && !responded
-	}
-	for i := 0; i < keyCheckAttempts && slices.ContainsFunc(a.Members(), isSilent); i++ {
+	for i := 0; i < keyCheckAttempts && a.lacksKeyrings(rings); i++ {
 		if err := a.askForKeyrings(ctx, rings); err != nil {
 			return nil, err
 		}
 	}
 	return rings, nil
+}
+
+// lacksKeyrings reports whether an alive or leaving member is missing in rings.
+func (a *Agent) lacksKeyrings(rings map[string]eventbus.KeyResponse) bool {
+	return slices.ContainsFunc(a.Members(), func(m *Member) bool {
+		_, responded := rings[m.Name]
+		return isPresent(m) && !responded
+	})
 }
 
 // askForKeyrings sends the query of ListKeys, and adds the responses to rings.

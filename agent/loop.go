@@ -262,6 +262,8 @@ func (l *loop) onNotice(n *membership.Notice) {
 		l.agent.incidents.noteConflict(&n.Swim)
 	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventPingAcked:
 		l.agent.application.reportProbe(&n.Swim)
+	case n.Kind == membership.NoticeEventsMissed:
+		l.agent.incidents.noteEventsMissed()
 	}
 	logNotice(l.agent.log, l.self, *n)
 }

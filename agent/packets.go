@@ -54,6 +54,9 @@ func (a *Agent) openPacket(opener *envelope.Opener, p *transport.Packet) {
 		if !ok {
 			break
 		}
+		if a.diagnostics.consume(p.From, p.At, m) {
+			continue
+		}
 		if !a.inbox.putWait(a.stopping, p.From, p.At, m) {
 			return
 		}

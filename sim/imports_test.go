@@ -31,7 +31,7 @@ var mayImport = map[string][]string{
 
 	"agent": {
 		"membership/...", "eventbus", "swim", "transport", "transport/envelope", "agent/file",
-		"agent/internal/addrlist", "agent/internal/addrwatch", "agent/internal/snapfile",
+		"agent/internal/addrlist", "agent/internal/addrwatch", "agent/internal/diag", "agent/internal/snapfile",
 		"agent/internal/runlink", "agent/internal/systimer", "agent/internal/updates", "agent/journal",
 	},
 	"agent/agenttest": {"agent", "transport/memnet"},
@@ -42,8 +42,10 @@ var mayImport = map[string][]string{
 		"transport", "transport/envelope",
 	},
 	"agent/doctor": {
-		"agent", "agent/journal", "eventbus", "membership", "swim", "transport", "transport/envelope",
+		"agent", "agent/file", "agent/internal/diag", "agent/journal", "eventbus", "membership", "swim",
+		"transport", "transport/envelope",
 	},
+	"agent/internal/diag":     {"eventbus", "swim/...", "transport", "transport/envelope"},
 	"agent/discover":          {"agent/journal", "membership", "eventbus"},
 	"agent/dns":               {"agent", "agent/internal/control", "agent/journal", "eventbus", "membership"},
 	"agent/internal/control":  {"agent", "agent/auth", "eventbus", "membership"},

@@ -25,6 +25,13 @@ func Unreachable(err error) bool {
 }
 
 // rejectedError means that a firewall or router refused a connection.
-type rejectedError struct{ error }
+type rejectedError struct {
+	error
+	prohibited bool
+}
+
+// Prohibited reports whether the ICMP message is one of a firewall, and not of a missing host or
+// route.
+func (e *rejectedError) Prohibited() bool { return e.prohibited }
 
 func (e *rejectedError) Unwrap() error { return e.error }

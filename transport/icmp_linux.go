@@ -2,6 +2,7 @@ package transport
 
 import (
 	"net"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -33,11 +34,28 @@ func withICMP(d net.Dialer) (dialer *net.Dialer, finish func(error) error) {
 			_ = setReceiveErrors(socket, 0)
 			return nil
 		}
-		if _, _, _, _, queue := unix.Recvmsg(socket, nil, nil, unix.MSG_ERRQUEUE|unix.MSG_DONTWAIT); queue == nil {
-			return &rejectedError{err}
+		control := make([]byte, 256)
+		if _, n, _, _, queue := unix.Recvmsg(socket, nil, control, unix.MSG_ERRQUEUE|unix.MSG_DONTWAIT); queue == nil {
+			return &rejectedError{err, isProhibition(control[:n])}
 		}
 		return err
 	}
+}
+
+// isProhibition reports whether the control messages of an error queue contain an ICMP message
+// "destination unreachable" with one of the codes that firewalls send.
+func isProhibition(control []byte) bool {
+	messages, _ := unix.ParseSocketControlMessage(control)
+	return slices.ContainsFunc(messages, func(m unix.SocketControlMessage) bool {
+		isError := m.Header.Level == unix.IPPROTO_IP && m.Header.Type == unix.IP_RECVERR ||
+			m.Header.Level == unix.IPPROTO_IPV6 && m.Header.Type == unix.IPV6_RECVERR
+		if !isError || len(m.Data) < 7 {
+			return false
+		}
+		origin, kind, code := m.Data[4], m.Data[5], m.Data[6] // of struct sock_extended_err
+		return origin == unix.SO_EE_ORIGIN_ICMP && kind == 3 && slices.Contains([]byte{2, 3, 9, 10, 13}, code) ||
+			origin == unix.SO_EE_ORIGIN_ICMP6 && kind == 1 && slices.Contains([]byte{1, 4, 5, 6}, code)
+	})
 }
 
 // setReceiveErrors sets the option that stores ICMP errors in the error queue of a socket.

@@ -110,6 +110,17 @@ func (c *Config) ApplyReload(loaded Config) (restart []string) {
 	return restart
 }
 
+// Changes returns the names of the keys whose values differ in loaded: those that a reload applies,
+// and the others.
+func (c Config) Changes(loaded Config) (reload, restart []string) {
+	for _, k := range keys {
+		if k.reloadable && !equal(k.field(&c), k.field(&loaded)) {
+			reload = append(reload, k.name)
+		}
+	}
+	return reload, c.ApplyReload(loaded)
+}
+
 // equal compares two fields. Empty and nil lists or maps are equal.
 func equal(a, b any) bool {
 	x, y := reflect.ValueOf(a).Elem(), reflect.ValueOf(b).Elem()

@@ -2,9 +2,10 @@
 //
 // Programs that embed a member can use this package together with package agent.
 //
-// Start with Doctor.Start. A run first checks this host, even if no agent is running (host*.go,
-// seeds.go). With an agent, it then tests the network between the members with messages of the
-// gossip protocol (members.go), and evaluates the statistics of the agent (cluster.go).
+// Start with Doctor.Start. A run checks this host, even if no agent is running (host*.go, files.go,
+// limits.go), and reports what the agent knows about itself (state.go). For the network it has two
+// steps. It first collects evidence with messages of the gossip protocol (collect.go, survey*.go).
+// A pure function then turns the evidence into findings (conclude*.go).
 //
 // A run changes nothing and needs no special rights. It contacts only members and join addresses.
 package doctor
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/diag"
 )
 
 // Result is the result of a Check.
@@ -73,16 +75,20 @@ const (
 	PeersDefault = 8
 	PeersMax     = 64
 	// timeout and quickTimeout limit a run.
-	timeout      = 10 * time.Second
+	timeout      = 9 * time.Second
 	quickTimeout = 2 * time.Second
 )
 
 // Options are the options of one run.
 type Options struct {
-	// Peers is the number of members that are tested; 0 means PeersDefault.
+	// Peers is the number of members that are tested. With 0, PeersDefault members get the full
+	// test, and up to 120 others a brief one.
 	Peers int
 	// Quick omits the tests between members.
 	Quick bool
+	// Member is the name of a member that gets the full test and a finding of its own, unless
+	// Quick is set.
+	Member string `codec:",omitempty"`
 }
 
 // Validate returns an error if an option is out of range.
@@ -106,8 +112,8 @@ type Config struct {
 	// Running is set if an agent is running that does not support this package. Its name and
 	// addresses are not known.
 	Running bool
-	// Validate returns the problems of the configuration. If it is nil, the configuration is not
-	// checked.
+	// Validate returns the problems of the configuration, with the ID "config", and findings about
+	// other parts of the program. If it is nil, the configuration is not checked.
 	Validate func() []Check
 
 	Node string // name of the member
@@ -121,6 +127,8 @@ type Config struct {
 	Discover          bool // other agents are found by multicast DNS
 	// NeedsClock is set if a wrong clock causes problems, for example with TLS certificates.
 	NeedsClock bool
+	// PacketSizeLimit is the length of the longest packets if there is no Agent. Default: 1400.
+	PacketSizeLimit int
 }
 
 // ErrRunning is returned by Start during another run.
@@ -144,15 +152,12 @@ func (d *Doctor) Start(ctx context.Context, o Options) (<-chan Check, error) {
 	if !d.running.CompareAndSwap(false, true) {
 		return nil, ErrRunning
 	}
-	if o.Peers == 0 {
-		o.Peers = PeersDefault
-	}
 	limit := timeout
 	if o.Quick {
 		limit = quickTimeout
 	}
 	checks := make(chan Check)
-	run := &run{Config: d.cfg, options: o, caller: ctx, checks: checks, started: time.Now()}
+	run := &run{Config: d.cfg, options: o, access: openAccess(d.cfg.Agent), caller: ctx, checks: checks, started: time.Now()}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	run.ctx = ctx
 	go func() {
@@ -172,27 +177,54 @@ type run struct {
 	caller  context.Context // ends when the findings are no longer read
 	checks  chan<- Check
 	started time.Time
-	// badAddress is set if the advertised address is wrong, so that replies cannot arrive.
-	badAddress bool
+	access  diag.Access // nil without an agent
 }
 
-// all does all checks in the order of the output. The tests between members take longest, so they
-// start first.
+// all does all checks in the order of the output. Collecting evidence takes longest, so it starts
+// first.
 func (r *run) all() {
-	var cluster *clusterTests
-	if r.Agent != nil && !r.options.Quick {
-		cluster = r.startClusterTests()
-	}
-	for _, check := range hostChecks {
-		if r.caller.Err() != nil {
-			return
-		}
-		check(r)
-	}
-	if cluster != nil {
-		r.reportCluster(cluster)
+	collected := make(chan *evidence, 1)
+	go func() { collected <- r.collect() }()
+	r.checkHost()
+	for _, c := range conclude(<-collected) {
+		r.report(c)
 	}
 }
+
+// checkHost does the hostChecks. It abandons them when the time is over, because a disk can hang.
+func (r *run) checkHost() {
+	found := make(chan Check, hostFindingsMax)
+	host := *r
+	host.checks, host.caller = found, r.ctx
+	go func() {
+		defer close(found)
+		for _, check := range hostChecks {
+			if r.ctx.Err() == nil {
+				check(&host)
+			}
+		}
+	}()
+	for {
+		var c Check
+		var more bool
+		select {
+		case c, more = <-found:
+		case <-r.ctx.Done():
+			if more = len(found) > 0; !more {
+				r.skip("host", "the checks of this host did not end in time: a disk or a name server may hang")
+				return
+			}
+			c = <-found
+		}
+		if !more {
+			return
+		}
+		r.report(c)
+	}
+}
+
+// hostFindingsMax is the number of findings about the host that wait for a slow reader.
+const hostFindingsMax = 64
 
 // report passes a finding to the caller.
 func (r *run) report(c Check) {

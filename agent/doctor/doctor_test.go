@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -13,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -24,46 +22,12 @@ import (
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
-	"serf/swim"
-	"serf/transport/envelope"
 	"serf/transport/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var here, there = netip.MustParseAddrPort("10.0.0.1:7946"), netip.MustParseAddrPort("10.0.0.2:7946")
-
-func TestPathTestsAreInterpreted(t *testing.T) {
-	yes, no := pathResult{from: there}, pathResult{err: agent.ErrNoAck}
-	failing := func(err error) pathResult { return pathResult{err: err} }
-	for _, c := range []struct {
-		name string
-		peer peer
-		want diagnosis
-	}{
-		{"all tests succeed", peer{small: yes, large: yes, stream: yes}, healthy},
-		{"only TCP", peer{small: no, stream: yes, source: no, anyone: no}, noUDP},
-		{"packets are not sent", peer{small: failing(agent.ErrUnsent), stream: yes, source: no}, unsent},
-		{"acks only at the source of the packet", peer{small: no, stream: yes, source: yes}, noReply},
-		{"only small packets", peer{small: yes, large: no, stream: yes}, noLarge},
-		{"no long packet comes back", peer{small: yes, large: yes, stream: yes, returned: returnFailed}, noLargeBack},
-		{"only UDP", peer{small: yes, large: yes, stream: failing(syscall.ECONNREFUSED)}, noTCP},
-		{"another key", peer{small: no, source: no, stream: failing(envelope.ErrNoKey)}, otherKey},
-		{"no key", peer{small: no, source: no, stream: failing(envelope.ErrEncrypted)}, otherKey},
-		{"a missing key", peer{failed: true, small: no, source: no, stream: failing(fmt.Errorf("%w: %v", swim.ErrRemote, envelope.ErrNoKey))}, lacksKey},
-		{"another name", peer{small: no, source: no, stream: failing(io.EOF), anyone: yes}, otherName},
-		{"no route", peer{small: no, source: no, anyone: no, stream: failing(syscall.ENETUNREACH)}, noRoute},
-		{"nothing", peer{small: no, source: no, anyone: no, stream: no}, silent},
-		{"nothing, as expected", peer{failed: true, small: no, source: no, anyone: no, stream: no}, failed},
-		{"alive after all", peer{failed: true, small: yes, large: yes, stream: yes}, returning},
-		{"another port", peer{small: pathResult{from: netip.AddrPortFrom(there.Addr(), 1)}, large: yes, stream: yes}, translated},
-	} {
-		c.peer.addr = there
-		if got := c.peer.diagnose(); got != c.want {
-			t.Errorf("%s: got diagnosis %d, want %d", c.name, got, c.want)
-		}
-	}
-}
 
 // start starts n agents in memory and joins them. Nothing reaches or leaves the address in cut.
 func start(t *testing.T, n int, cut *atomic.Value) []*agent.Agent {
@@ -137,6 +101,56 @@ func TestMembersAreTested(t *testing.T) {
 		began := time.Now()
 		if got := problems(t, d, Options{Quick: true}); got != nil || time.Since(began) > quickTimeout {
 			t.Errorf("quick run: got problems %v after %v", got, time.Since(began))
+		}
+	})
+}
+
+func TestRunChangesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agents := start(t, 4, new(atomic.Value))
+		state := func() (text string) {
+			for _, a := range agents {
+				stats := a.Stats()
+				text += fmt.Sprintln(a.View().Generation, stats["serf"]["query_time"], stats["trouble"])
+			}
+			return text
+		}
+		before := state()
+		problems(t, New(Config{Agent: agents[0], Node: "n1", Bind: here, Advertise: here}), Options{})
+		if after := state(); after != before {
+			t.Errorf("got\n%swant\n%s", after, before)
+		}
+	})
+}
+
+func TestDeadAddressesInListAreNotReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var addrs string
+		for i := 100; i > 0; i-- {
+			addrs += fmt.Sprintf("10.0.0.%d\n", i)
+		}
+		path := filepath.Join(t.TempDir(), "members")
+		writeFile(t, path, addrs)
+		d := New(Config{Agent: start(t, 2, new(atomic.Value))[0], Node: "n1", Bind: here, Advertise: here, Seeds: []string{"file:" + path}})
+		if got := problems(t, d, Options{}); got != nil {
+			t.Errorf("got problems %v", got)
+		}
+	})
+}
+
+func TestHungCheckDoesNotProlongTheRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, began := make(chan []Check), time.Now()
+		defer close(disk)
+		checks, _ := New(Config{Node: "a", Bind: netip.MustParseAddrPort("127.0.0.1:0"),
+			Validate: func() []Check { return <-disk }}).Start(t.Context(), Options{})
+		if c := <-checks; c.ID != "host" || c.Result != Skip {
+			t.Errorf("got %v, want a note that the host was not checked", c)
+		}
+		for range checks {
+		}
+		if took := time.Since(began); took > 10*time.Second {
+			t.Errorf("the run took %v", took)
 		}
 	})
 }
@@ -230,21 +244,6 @@ func TestLowCPULimitIsReported(t *testing.T) {
 	}
 }
 
-func TestAgentWithoutIncomingStreamsIsNoticed(t *testing.T) {
-	m := agent.Metrics{Cluster: new(membership.Stats)}
-	if isNeverContacted(&m) {
-		t.Error("an agent that has just started is reported")
-	}
-	m.Cluster.Swim.ProbeAcks = contactProbesMin
-	if !isNeverContacted(&m) {
-		t.Error("an agent without incoming streams is not reported")
-	}
-	m.Transport.StreamsAccepted = 1
-	if isNeverContacted(&m) {
-		t.Error("an agent with incoming streams is reported")
-	}
-}
-
 func writeFile(t *testing.T, path, content string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -288,16 +287,22 @@ func TestTestedMembersIncludeFailedOnes(t *testing.T) {
 		}
 		members = append(members, m)
 	}
-	for _, c := range []struct{ n, failed int }{{8, 4}, {1, 1}, {64, 4}} {
-		failed := 0
-		chosen := choosePeers(members, "n1", c.n)
-		for _, p := range chosen {
-			if p.failed {
+	for _, c := range []struct {
+		options                Options
+		full, failed, untested int
+	}{{Options{}, 8, 4, 0}, {Options{Peers: 1}, 1, 1, 78}, {Options{Peers: 64}, 64, 25, 15}, {Options{Peers: 1, Member: "n5"}, 1, 0, 79}} {
+		s := newSurvey(t.Context(), nil, &local{name: "n1"})
+		untested, full, failed := s.addMembers(members, c.options, netip.MustParseAddr("10.0.0.9")), 0, 0
+		for _, target := range s.targets {
+			if !target.brief {
+				full++
+			}
+			if !target.brief && target.status == eventbus.StatusFailed {
 				failed++
 			}
 		}
-		if want := min(c.n, failedMax+39); len(chosen) != want || failed != c.failed {
-			t.Errorf("%d members: got %d, %d of them failed; want %d and %d", c.n, len(chosen), failed, want, c.failed)
+		if full != c.full || failed != c.failed || untested != c.untested {
+			t.Errorf("%+v: got %d full tests, %d of failed members, %d untested", c, full, failed, untested)
 		}
 	}
 }

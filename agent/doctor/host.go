@@ -5,14 +5,12 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 
-	"serf/agent/journal"
 	"serf/transport"
 )
 
@@ -21,10 +19,7 @@ var hostChecks = []func(*run){
 	(*run).checkConfig,
 	(*run).checkFiles,
 	(*run).checkPorts,
-	(*run).checkAddress,
-	(*run).checkBridge,
 	(*run).checkName,
-	(*run).checkSeeds,
 	(*run).checkBuffer,
 	(*run).checkDescriptors,
 	(*run).checkMTU,
@@ -32,6 +27,8 @@ var hostChecks = []func(*run){
 	(*run).checkConntrack,
 	(*run).checkCPU,
 	(*run).checkClock,
+	(*run).checkKeyUsage,
+	(*run).checkEvents,
 }
 
 func (r *run) checkConfig() {
@@ -39,45 +36,14 @@ func (r *run) checkConfig() {
 		return
 	}
 	problems := slices.DeleteFunc(r.Validate(), func(c Check) bool {
-		return strings.Contains(c.Text, transport.ErrNoAdvertise.Error()) // see checkAddress
+		return strings.Contains(c.Text, transport.ErrNoAdvertise.Error()) // see conclusion.address
 	})
 	for _, c := range problems {
 		r.report(c)
 	}
-	if len(problems) == 0 {
+	if !slices.ContainsFunc(problems, func(c Check) bool { return c.ID == "config" }) {
 		r.ok("config", "no problems found")
 	}
-}
-
-// freeBytesMin is the minimum free space for the files of an agent. The snapshot of a large cluster
-// has some megabytes, and both the old and the new file exist while it is rewritten.
-const freeBytesMin = 16 << 20
-
-func (r *run) checkFiles() {
-	checked, allOK := 0, true
-	for _, f := range r.Files {
-		dir := filepath.Dir(f.Path)
-		free, ok := freeBytes(dir)
-		if !ok {
-			continue // a missing directory is reported by checkConfig
-		}
-		checked++
-		if free < freeBytesMin {
-			allOK = false
-			r.fail("files", withArgument("free some space: df", dir, "DIRECTORY"),
-				"the disk of %s (%s) has only %s free", f.Path, f.Key, formatBytes(free))
-		}
-	}
-	if checked > 0 && allOK {
-		r.ok("files", "enough disk space for %d files", checked)
-	}
-}
-
-func formatBytes(n uint64) string {
-	if n >= 1<<20 {
-		return fmt.Sprintf("%d MiB", n>>20)
-	}
-	return fmt.Sprintf("%d KiB", n>>10)
 }
 
 // listener is an address that the agent listens on.
@@ -194,100 +160,19 @@ func (r *run) advertised() netip.AddrPort {
 	return addr
 }
 
-// usableAddr returns the best address of this host for other members, or a placeholder.
-func (r *run) usableAddr() string {
-	addr, err := transport.AdvertiseAddr(netip.AddrPortFrom(netip.IPv4Unspecified(), r.Bind.Port()))
-	if err != nil {
-		return "ADDRESS"
-	}
-	return addr.String()
-}
-
-func (r *run) checkAddress() {
-	if r.Running {
-		return
-	}
-	addr := r.advertised()
-	ip := addr.Addr()
-	iface := interfaceOf(ip)
-	switch {
-	case !ip.IsValid():
-		r.badAddress = true
-		r.fail("address", "connect the host to the network, or set -bind=ADDRESS", "this host has no address that other members can reach")
-	case ip.IsLoopback() && r.expectsOthers(), ip.IsLinkLocalUnicast(), ip.IsUnspecified():
-		text := fmt.Sprintf("this agent announces the address %s, which other hosts cannot reach", ip)
-		if ip == netip.AddrFrom4([4]byte{127, 0, 1, 1}) {
-			text += "; /etc/hosts probably maps the name of this host to it"
-		}
-		flag := "-advertise"
-		if r.Bind.Addr() == ip {
-			flag = "-bind"
-		}
-		r.badAddress = true
-		r.fail("address", fmt.Sprintf("set %s=%s and restart the agent", flag, r.usableAddr()), "%s", text)
-	case iface != nil && iface.Flags&net.FlagRunning == 0:
-		r.badAddress = true
-		r.fail("address", fmt.Sprintf("ip link set %s up, or check its cable", iface.Name), "%s, which has the address %s, is not connected", iface.Name, ip)
-	case r.Agent != nil && !r.Advertise.IsValid() && !ip.IsLoopback() && iface == nil:
-		r.badAddress = true
-		r.fail("address", fmt.Sprintf("restore the address, or restart the agent with -bind=%s", r.usableAddr()),
-			"this host no longer has the address %s, which this agent announces", ip)
-	default:
-		r.ok("address", "other members reach this agent at %v", addr)
-	}
-}
-
-// expectsOthers reports whether there are members or join addresses on other hosts.
-func (r *run) expectsOthers() bool {
-	if r.Agent != nil {
-		for _, m := range r.Agent.Members() {
-			if !m.Addr.Addr().IsLoopback() {
-				return true
-			}
-		}
-	}
-	return slices.ContainsFunc(r.Seeds, func(seed string) bool {
-		if strings.HasPrefix(seed, "file:") {
-			return r.listsOtherHosts(seed)
-		}
-		host := seed[strings.LastIndexByte(seed, '/')+1:]
-		return !strings.HasPrefix(host, "127.") && !strings.HasPrefix(host, "[::1]") && !strings.HasPrefix(host, "localhost")
-	})
-}
-
-// interfaceOf returns the network interface with an address, or nil.
-func interfaceOf(ip netip.Addr) *net.Interface {
-	interfaces, err := net.Interfaces()
-	if err != nil {
-		return nil
-	}
-	for i := range interfaces {
-		addrs, _ := interfaces[i].Addrs()
+// hostLinks returns the network interfaces of this host by their addresses.
+func hostLinks() map[netip.Addr]link {
+	links := make(map[netip.Addr]link)
+	interfaces, _ := net.Interfaces() // without them, no address is judged by its interface
+	for _, i := range interfaces {
+		addrs, _ := i.Addrs()
 		for _, a := range addrs {
-			if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().Unmap().WithZone("") == ip.Unmap().WithZone("") {
-				return &interfaces[i]
+			if p, err := netip.ParsePrefix(a.String()); err == nil {
+				links[p.Addr().Unmap()] = link{name: i.Name, up: i.Flags&net.FlagRunning != 0, mtu: i.MTU}
 			}
 		}
 	}
-	return nil
-}
-
-// bridges matches interfaces that connect containers or virtual machines on this host.
-var bridges = regexp.MustCompile(`^(docker0|br-[0-9a-f]{12}|cni0|cbr0|podman\d+|virbr\d+|lxcbr\d+|lxdbr\d+)$`)
-
-func (r *run) checkBridge() {
-	if r.Running {
-		return
-	}
-	ip := r.advertised().Addr()
-	iface := interfaceOf(ip)
-	if iface == nil || !bridges.MatchString(iface.Name) {
-		return
-	}
-	r.badAddress = true
-	r.fail("bridge", "set -bind to the address of another interface: ip address",
-		"this agent announces %s, the address of %s, which other hosts cannot reach: it connects only containers on this host",
-		ip, iface.Name)
+	return links
 }
 
 // containerID matches the host names that container engines choose.
@@ -310,12 +195,12 @@ func (r *run) checkName() {
 		r.warn("name", "set -node to a name that stays the same, for example "+unique,
 			"the name %s is the ID of a container: each new container becomes a new member, and the old one fails", name)
 	case r.DNSAddr != "" && !hostName.MatchString(name):
-		r.warn("name", remedy, "the name %s is not a valid host name, so that DNS clients cannot look it up", journal.QuoteUnprintable(name))
+		r.warn("name", remedy, "the name %s is not a valid host name, so that DNS clients cannot look it up", quote(name))
 	default:
-		r.ok("name", "%s", journal.QuoteUnprintable(name))
+		r.ok("name", "%s", quote(name))
 	}
 }
 
 func (r *run) keepsSnapshot() bool {
-	return slices.ContainsFunc(r.Files, func(f File) bool { return f.Key == "snapshot_path" })
+	return slices.ContainsFunc(r.Files, func(f File) bool { return f.Key == snapshotKey })
 }

@@ -10,13 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// freeBytes returns the free space of the file system with path.
-func freeBytes(path string) (n uint64, ok bool) {
+// diskOf returns the state of the file system with path.
+func diskOf(path string) (d disk, ok bool) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(path, &s); err != nil {
-		return 0, false
+		return d, false
 	}
-	return s.Bavail * uint64(s.Bsize), true
+	return disk{freeBytes: s.Bavail * uint64(s.Bsize), noInodes: s.Files > 0 && s.Ffree == 0}, true
 }
 
 // descriptors returns the number of open files of this process and its limit.
@@ -54,10 +54,34 @@ func portOwner(network string, port int) string {
 			}
 		}
 	}
+	return findProcess(func(_, target string) bool { return sockets[target] })
+}
+
+// otherWriter returns another process that has the file at path open for writing, or "".
+func otherWriter(path string) string {
+	path, _ = filepath.Abs(path)
+	self, _ := os.Readlink("/proc/self")
+	dir, _ := os.Stat(filepath.Dir(path))
+	return findProcess(func(link, target string) bool {
+		pid := strings.Split(link, "/")[2]
+		if pid == self || strings.TrimSuffix(target, " (deleted)") != path {
+			return false
+		}
+		// In a container, the same path can be another file. The link has the mode of the
+		// descriptor.
+		theirs, _ := os.Stat(filepath.Join("/proc", pid, "root", filepath.Dir(path)))
+		info, err := os.Lstat(link)
+		return err == nil && info.Mode()&0o200 != 0 && os.SameFile(dir, theirs)
+	})
+}
+
+// findProcess returns the name and ID of a process with an open file for which match is true, or
+// "".
+func findProcess(match func(link, target string) bool) string {
 	links, _ := filepath.Glob("/proc/[0-9]*/fd/*")
 	for _, link := range links {
 		target, err := os.Readlink(link)
-		if err != nil || !sockets[target] {
+		if err != nil || !match(link, target) {
 			continue
 		}
 		pid := strings.Split(link, "/")[2]

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -69,27 +70,34 @@ func (r *run) checkDescriptors() {
 	}
 }
 
-// headerBytes are the headers of IPv4 and UDP. IPv6 needs 20 more.
-const headerBytes = 28
+// packetBytesDefault is the default of packet_size_limit.
+const packetBytesDefault = 1400
 
 // checkMTU warns if the longest packets do not fit into the network of the advertised address. The
 // tests between members show whether they arrive nevertheless, so it runs only without these.
 func (r *run) checkMTU() {
 	ip := r.advertised().Addr()
-	iface := interfaceOf(ip)
-	if iface == nil || r.Running || r.Agent != nil && !r.options.Quick {
+	l, ok := hostLinks()[ip]
+	if !ok || r.Running || r.Agent != nil && !r.options.Quick {
 		return
 	}
-	need := packetBytes + headerBytes
+	limit, headers := cmp.Or(r.PacketSizeLimit, packetBytesDefault), 28
+	if r.Agent != nil {
+		limit = r.access.Facts().PacketBytes
+	}
 	if ip.Is6() {
-		need += 20
+		headers = 48
 	}
-	if iface.MTU < need {
-		r.warn("interface-mtu", fmt.Sprintf("ip link set %s mtu %d, if the network below permits it", iface.Name, need),
-			"the MTU of %s is %d: packets of up to %d bytes are split, and many firewalls drop the parts", iface.Name, iface.MTU, need)
+	if l.mtu >= limit+headers {
+		r.ok("interface-mtu", "the longest packets fit into the MTU of %s, %d", l.name, l.mtu)
 		return
 	}
-	r.ok("interface-mtu", "the longest packets fit into the MTU of %s, %d", iface.Name, iface.MTU)
+	remedy := fmt.Sprintf("set -packet-size-limit=%d (packet_size_limit) on all agents and restart them", l.mtu-headers)
+	if l.mtu-headers < packetLimitMin {
+		remedy = fmt.Sprintf("ip link set %s mtu %d, if the network below permits it", shellWord(l.name), limit+headers)
+	}
+	r.warn("interface-mtu", remedy, "the MTU of %s is %d: packets of up to %d bytes are split, and many firewalls drop the parts", l.name,
+		l.mtu, limit+headers)
 }
 
 // checkNeighbours compares the size of the neighbour table (ARP and NDP) with its limit. When it is
@@ -188,7 +196,8 @@ func (r *run) checkClock() {
 	case !ok:
 		r.skip("clock", "this system does not report whether its clock is synchronised")
 	case !synchronised:
-		r.warn("clock", "timedatectl set-ntp true", "the clock of this host is not synchronised: certificates may be rejected, and log times may be wrong")
+		r.warn("clock", "timedatectl set-ntp true",
+			"the clock of this host is not synchronised: certificates may be rejected, and log times may be wrong")
 	default:
 		r.ok("clock", "synchronised")
 	}

@@ -15,7 +15,7 @@ func (s *Server) doctor(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	o := doctor.Options{Quick: quick}
+	o := doctor.Options{Quick: quick, Member: r.URL.Query().Get("member")}
 	if text := r.URL.Query().Get("peers"); text != "" {
 		if o.Peers, err = strconv.Atoi(text); err != nil || o.Peers < 1 {
 			return badRequest("invalid peers %q: want 1 to %d", text, doctor.PeersMax)

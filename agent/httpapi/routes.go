@@ -61,7 +61,7 @@ var routes = []route{
 	{"GET", "/v1/rtt", control.ReadMembers, false, []string{"from", "to"}, (*Server).rtt},
 	{"GET", "/v1/info", control.ReadStats, false, nil, (*Server).info},
 	{"GET", "/v1/log", control.ReadLog, false, []string{"level"}, (*Server).followLog},
-	{"POST", "/v1/doctor", control.RunDoctor, false, []string{"peers", "quick"}, (*Server).doctor},
+	{"POST", "/v1/doctor", control.RunDoctor, false, []string{"member", "peers", "quick"}, (*Server).doctor},
 	{"GET", "/v1/targets", control.ReadMembers, false, []string{"port", "service", "name", "status", "tag"}, (*Server).targets},
 }
 

@@ -20,7 +20,7 @@ import (
 func (p *program) doctorCommand() *cli.Command {
 	paths := new(textList)
 	flags := clientFlags(
-		&cli.IntFlag{Name: "peers", DefaultText: fmt.Sprint(doctor.PeersDefault), Usage: "Number of members to test."},
+		&cli.IntFlag{Name: "peers", DefaultText: fmt.Sprint(doctor.PeersDefault), Usage: "Number of members to test. By default, up to 120 more get a brief test."},
 		boolFlag("quick", "Omit the tests between members."),
 		formatFlag(),
 	)
@@ -33,10 +33,11 @@ func (p *program) doctorCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "doctor",
 		Usage:     "Find out why members fail or do not join",
-		UsageText: "serf doctor [options]",
+		UsageText: "serf doctor [options] [member]",
 		Description: "Test this host and the network between this agent and other members, " +
 			"and print a remedy for each problem. The test takes up to 10 seconds and changes " +
-			"nothing. The exit code is 1 if something failed.\n\n" +
+			"nothing. The exit code is 1 if something failed. Name a member to find out why it " +
+			"has failed.\n\n" +
 			"If no agent is running, the command tests only this host. Pass the options of " +
 			"the agent then; all options of serf agent are accepted.\n\n" +
 			"Example: serf doctor -config-dir=/etc/serf",
@@ -61,7 +62,7 @@ func hideUnless(visible bool, f cli.Flag) cli.Flag {
 }
 
 func (p *program) doctor(c *cli.Context, paths []string) error {
-	o := doctor.Options{Peers: c.Int("peers"), Quick: c.Bool("quick")}
+	o := doctor.Options{Peers: c.Int("peers"), Quick: c.Bool("quick"), Member: c.Args().First()}
 	if err := cmp.Or(checkFormat(c.String("format")), o.Validate()); err != nil {
 		return failure("%v", err)
 	}
@@ -80,6 +81,11 @@ func (p *program) doctor(c *cli.Context, paths []string) error {
 	if interrupted(ctx) {
 		return failure("Test interrupted")
 	}
+	isNamed := func(c doctor.Check) bool { return c.Member == o.Member }
+	if o.Member != "" && !slices.ContainsFunc(out.report.Checks, isNamed) {
+		out.found(doctor.Check{ID: "peer", Result: doctor.Skip, Member: o.Member,
+			Text: o.Member + " was not tested by name: that needs a running agent of this version, and a run without -quick"})
+	}
 	return out.finish()
 }
 
@@ -97,8 +103,12 @@ func (p *program) agentSettings(c *cli.Context, paths []string) agentcmd.Command
 	}
 }
 
+// doctorRPCTimeout leaves time to check the host after a frozen agent has not responded.
+const doctorRPCTimeout = 6 * time.Second
+
 // examine runs the tests in the agent, or in this process if there is no agent that supports them.
 func (p *program) examine(ctx context.Context, c *cli.Context, host agentcmd.Command, o doctor.Options, out *doctorOutput) error {
+	p.rpcTimeout = cmp.Or(p.rpcTimeout, doctorRPCTimeout)
 	client, err := p.connect(c)
 	running := err == nil
 	if running {
@@ -113,11 +123,18 @@ func (p *program) examine(ctx context.Context, c *cli.Context, host agentcmd.Com
 		return nil
 	case isRejection && rejected.Text == "Unsupported command":
 		only.Text = "this agent does not support serf doctor: only this host is checked"
+		only.Remedy = "members and the paths to them were not tested: run serf reachability, or serf doctor on another member"
 	case running:
 		return failure("Error querying agent: %v", err)
 	case isRejection || !connecting:
 		return err
+	case errors.Is(cause, context.DeadlineExceeded) && strings.Contains(cause.Error(), "handshake"):
+		running, o.Quick, only.Result = true, true, doctor.Fail
+		only.Text = fmt.Sprintf("%s accepts connections, but nothing replies: the agent is frozen or overloaded, "+
+			"or another program has the port; only this host is checked", p.addr)
+		only.Remedy = "ss -lnp names the process; resume it (kill -CONT PID) or restart it"
 	default:
+		o.Quick = o.Quick || time.Since(out.started) > time.Second
 		only.Text = fmt.Sprintf("no agent responds at %s (%v): only this host is checked", p.addr, rootCause(cause))
 		only.Remedy = missingSettings(c)
 	}

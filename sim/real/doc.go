@@ -6,6 +6,7 @@
 //   - http tests the HTTP and DNS listeners with the programs that use them.
 //   - run tests "serf run" with OpenSSH.
 //   - lab injects faults into agents in network namespaces.
+//   - doctor tests that serf doctor explains such faults.
 //   - soak tests agents under load for leaks and lost events.
 //   - calibrate compares agents with simulated members.
 //   - sidebyside compares agents with those of HashiCorp Serf.

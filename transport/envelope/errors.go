@@ -48,6 +48,13 @@ var (
 	ErrLength = errors.New("declared length out of range")
 )
 
+// otherProtocolError is ErrNotEncrypted for data that is not gossip either. It also matches
+// ErrType.
+type otherProtocolError struct{}
+
+func (otherProtocolError) Error() string   { return ErrNotEncrypted.Error() }
+func (otherProtocolError) Unwrap() []error { return []error{ErrNotEncrypted, ErrType} }
+
 // DecodeError reports why an input was rejected, and in which wrapper.
 type DecodeError struct {
 	// Layer is "packet", "label", "encrypt", "checksum", "compress", "compound" or "stream".

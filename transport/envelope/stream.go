@@ -203,7 +203,11 @@ func (s *Scanner) stepType() bool {
 	case b[0] == typeEncrypt:
 		return s.enterFrame(b)
 	case s.ring.Len() > 0 && !s.cfg.AcceptPlaintext:
-		s.fail(ErrNotEncrypted, true)
+		err := ErrNotEncrypted
+		if _, isGossip := headerOf(b[0], s.acceptor); !isGossip {
+			err = otherProtocolError{}
+		}
+		s.fail(err, true)
 		return false
 	}
 	header, ok := headerOf(b[0], s.acceptor)

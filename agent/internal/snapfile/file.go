@@ -41,6 +41,9 @@ type File struct {
 	urgent  bool   // a leave must be synced to the disk
 	closed  bool
 
+	writeErr      error     // of the last write
+	foundReplaced time.Time // copy of writer.replacedAt
+
 	wake    chan struct{} // holds a token if the writer must check for work
 	closing chan struct{}
 	once    sync.Once
@@ -48,6 +51,14 @@ type File struct {
 	err     error // of the last write; valid when done is closed
 
 	writer
+}
+
+// Trouble returns when another process was last found to have changed the file, and the error of
+// the last write.
+func (f *File) Trouble() (replacedAt time.Time, writeErr error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.foundReplaced, f.writeErr
 }
 
 // Append records changes. It does not wait for the disk. After Close it does nothing.

@@ -49,17 +49,16 @@ func (f *File) write(now time.Time) error {
 		err = f.sync()
 	}
 	f.tried = now
+	f.mu.Lock()
+	f.writeErr, f.foundReplaced = err, f.replacedAt
+	f.urgent = f.urgent || urgent && err != nil
+	f.mu.Unlock()
 	if err == nil {
 		if f.backoff > 0 {
 			f.log.recovered()
 		}
 		f.backoff = 0
 		return nil
-	}
-	if urgent {
-		f.mu.Lock()
-		f.urgent = true
-		f.mu.Unlock()
 	}
 	f.backoff = min(max(2*f.backoff, flushInterval), retryIntervalMax)
 	f.log.problem(now, "failed to write snapshot: %v", err)

@@ -8,9 +8,6 @@ import (
 	"serf/sim/real/process"
 )
 
-// unusedAddr is an address of the network that no host has.
-const unusedAddr = "10.91.255.253"
-
 // gossip selects the packets to the gossip port in a rule of a firewall.
 var gossip = fmt.Sprintf("meta l4proto { tcp, udp } th dport %d", process.GossipPort)
 

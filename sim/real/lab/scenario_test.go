@@ -47,4 +47,4 @@ var scenarios = slices.Concat([]scenario{
 	{"renumbered", "the addresses of all five hosts change, 2 s apart", false, renumbered},
 	{"upgrade", "five agents of Debian's serf are replaced by ours one by one, and back, while events are sent", true, upgrade},
 	{"upgrade-crash", "three agents of Debian's serf with chosen addresses crash and are replaced by ours, and back", true, upgradeCrash},
-}, comparedScenarios, doctorScenarios)
+}, comparedScenarios)

@@ -48,9 +48,13 @@ func (a *agentProcess) newDoctor() *doctor.Doctor {
 	if a.rpcAddr.Network() == "unix" {
 		cfg.RPCAddr = a.config.RPCAddr
 	}
+	a.applied.Store(new(a.config))
 	cfg.Validate = func() []doctor.Check {
-		_, problems := a.source.examine(a.command)
-		return problems
+		loaded, problems := a.source.examine(a.command)
+		if slices.ContainsFunc(problems, func(c doctor.Check) bool { return c.Result == doctor.Fail }) {
+			return append(problems, a.stateChecks(nil)...)
+		}
+		return append(problems, a.stateChecks(&loaded)...)
 	}
 	return doctor.New(cfg)
 }
@@ -59,7 +63,7 @@ func doctorConfig(c config.Config, r config.Resolved) doctor.Config {
 	cfg := doctor.Config{
 		Node: c.NodeName, Bind: r.Bind, Advertise: r.Advertise, HTTPAddr: c.HTTPAddr,
 		Seeds: slices.Concat(c.StartJoin, c.RetryJoin), Discover: c.Discover != "",
-		NeedsClock: cmp.Or(c.RPCTLSCert, c.HTTPTLSCert) != "" || c.LogFormat == "json",
+		NeedsClock: cmp.Or(c.RPCTLSCert, c.HTTPTLSCert) != "" || c.LogFormat == "json", PacketSizeLimit: c.PacketSizeLimit,
 	}
 	if c.HTTPAddr != "" {
 		cfg.HTTPAddr = withPort(c.HTTPAddr, httpPort)

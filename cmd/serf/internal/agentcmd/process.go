@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"serf/agent"
@@ -33,7 +34,8 @@ type agentProcess struct {
 	out     *console
 
 	source   configSource
-	config   config.Config // of the last reload
+	config   config.Config                 // of the last reload
+	applied  atomic.Pointer[config.Config] // copy of config for the doctor
 	resolved config.Resolved
 	reload   reload
 

@@ -105,6 +105,7 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 	if names := a.config.ApplyReload(loaded); len(names) > 0 {
 		a.out.output(fmt.Sprintf("Warning: these changes need a restart: %s", strings.Join(names, ", ")))
 	}
+	a.applied.Store(new(a.config))
 	handlers, options, _ := a.config.Handlers() // loaded has been checked
 	a.runs.SetSignersFile(a.config.AllowedSignersFile)
 	a.handlers.Set(handlers, options)

@@ -1,0 +1,226 @@
+package doctor
+
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+
+	"serf/agent/internal/diag"
+	"serf/eventbus"
+	"serf/swim"
+)
+
+// bridges matches interfaces that connect containers or virtual machines on this host.
+var bridges = regexp.MustCompile(`^(docker0|br-[0-9a-f]{12}|cni0|cbr0|podman\d+|virbr\d+|lxcbr\d+|lxdbr\d+)$`)
+
+// address judges the advertised address.
+func (c *conclusion) address() {
+	l := &c.local
+	reached := c.where(c.reachesUs)
+	id, text, remedy := c.impossibleAddress()
+	if text == "" && len(reached) == 0 {
+		id, text, remedy = c.unreachedAddress()
+	}
+	switch {
+	case text != "":
+		c.badAddress = true
+		c.add(Fail, id, remedy, "%s", text)
+	case len(reached) > 0:
+		c.ok("address", "packets of %s reach this agent at %v", count(len(reached), "member"), l.advertised)
+	case l.link != link{} && len(c.members) == 0:
+		c.ok("address", "%v is an address of this host; whether other hosts reach it was not tested", l.advertised)
+	case l.advertised.Addr().IsLoopback() && len(c.members) == 0:
+		c.ok("address", "%v is an address for members on this host only", l.advertised)
+	default:
+		c.skip("address", "no member has confirmed that it reaches this agent at %v", l.advertised)
+	}
+}
+
+// reachesUs reports whether p has sent packets to the advertised address. Agents that do not know
+// this one may reply to the source of a ping instead.
+func (c *conclusion) reachesUs(p *peer) bool {
+	l := &c.local
+	return p.small.acked > 0 && (p.view.lists(l.name, l.advertised) || p.settings == nil && p.view != nil || p.seenAs == l.advertised.Addr() ||
+		!p.seenAs.IsValid())
+}
+
+// impossibleAddress returns what is wrong with the advertised address according to this host alone.
+func (c *conclusion) impossibleAddress() (id, text, remedy string) {
+	l := &c.local
+	switch ip := l.advertised.Addr(); {
+	case !ip.IsValid():
+		return "address", "this host has no address that other members can reach", "connect the host to the network, or set -bind=ADDRESS"
+	case ip.IsLoopback() && c.expectsOtherHosts(), ip.IsLinkLocalUnicast() && !slices.ContainsFunc(c.members, c.reachesUs), ip.IsUnspecified():
+		text = fmt.Sprintf("this agent announces the address %s, which other hosts cannot reach", ip)
+		if ip == netip.AddrFrom4([4]byte{127, 0, 1, 1}) {
+			text += "; /etc/hosts probably maps the name of this host to it"
+		}
+		return "address", text, fmt.Sprintf("set %s=%s and restart the agent", l.addressFlag(), l.usable)
+	case l.link != link{} && !l.link.up:
+		return "address", fmt.Sprintf("%s, which has the address %s, is not connected", l.link.name, ip),
+			fmt.Sprintf("ip link set %s up, or check its cable", shellWord(l.link.name))
+	case l.running && !l.configured && !ip.IsLoopback() && l.link == link{}:
+		return "address", fmt.Sprintf("this host no longer has the address %s, which this agent announces", ip),
+			"restore the address, or restart the agent with -bind=" + l.usable
+	}
+	return "", "", ""
+}
+
+// addressFlag returns the flag that determines the advertised address.
+func (l *local) addressFlag() string {
+	if l.configured || l.bind.Addr() != l.advertised.Addr() && !l.bind.Addr().IsUnspecified() {
+		return "-advertise"
+	}
+	return "-bind"
+}
+
+// expectsOtherHosts reports whether there are members or join addresses on other hosts.
+func (c *conclusion) expectsOtherHosts() bool {
+	return c.local.hasRemote || slices.ContainsFunc(c.seeds, func(s seed) bool {
+		return slices.ContainsFunc(s.addrs, func(ip netip.Addr) bool { return !ip.IsLoopback() })
+	})
+}
+
+// unreachedAddress returns what is wrong with an advertised address that no member has reached, if
+// the evidence shows that.
+func (c *conclusion) unreachedAddress() (id, text, remedy string) {
+	l := &c.local
+	ip, port := l.advertised.Addr(), l.bind.Port()
+	p := c.missesUs()
+	switch {
+	case bridges.MatchString(l.link.name):
+		remedy = "set -bind to the address of another interface: ip address"
+		if p != nil && p.seenAs.IsValid() && p.seenAs != ip {
+			remedy = fmt.Sprintf("set -bind to the address of another interface: restart the agent with %s=%v", l.addressFlag(),
+				netip.AddrPortFrom(p.seenAs, port))
+		}
+		return "bridge", fmt.Sprintf("this agent announces %s, the address of %s, which other hosts cannot reach: "+
+			"it connects only containers on this host", ip, l.link.name), remedy
+	case p == nil:
+		return "", "", ""
+	}
+	text = fmt.Sprintf("this agent reaches %v, but no member reaches it at the address that it announces, %v", p.addr, l.advertised)
+	seen := netip.AddrPortFrom(p.seenAs, port)
+	forward := fmt.Sprintf("forward %d/UDP and %d/TCP of the NAT device to this host, in a container with -p %d:%d/udp -p %d:%d/tcp; "+
+		"clear its old connections (conntrack -F)", port, port, port, port, port, port)
+	switch isDirect := slices.Contains(l.hostAddrs, p.seenAs); {
+	case l.link != link{} && l.advertised.Port() != port && isDirect:
+		return "nat", text + fmt.Sprintf(": it listens on port %d", port), fmt.Sprintf("set -advertise=%v and restart the agent", seen)
+	case l.link != link{} && isDirect && p.seenAs != ip:
+		return "address", text + fmt.Sprintf(" on %s: its connections to the cluster leave from %v", l.link.name, p.seenAs),
+			fmt.Sprintf("set %s=%v, or -iface to the interface with this address, and restart the agent; other hosts may need the same change",
+				l.addressFlag(), seen)
+	case l.link == link{} && isDirect:
+		return "nat", text + ", which is not an address of this host: it is wrong, or a NAT device does not forward it",
+			fmt.Sprintf("set -advertise=%v and restart the agent; behind NAT, %s", seen, forward)
+	case p.seenAs == ip && !isDirect:
+		return "nat", text + ": that is a NAT device, which does not forward the port", forward
+	case p.seenAs.IsValid() && !isDirect:
+		return "nat", text + fmt.Sprintf(": a NAT device changes its address to %v", p.seenAs), forward + fmt.Sprintf(", and set -advertise=%v", seen)
+	case p.source.acked > 0:
+		return "nat", text + ", although replies to the source of its packets arrive: a NAT device is in between",
+			forward + ", and set -advertise to the address and port of the device"
+	}
+	return "", "", "" // the address is right: see inbound
+}
+
+// missesUs returns a peer that this agent reaches, and that does not reach the advertised address.
+func (c *conclusion) missesUs() *peer {
+	for _, p := range c.members {
+		if p.small.blocked(p.source) {
+			return p
+		}
+	}
+	for _, p := range c.allPeers() {
+		_, knowsUs := p.view[c.local.name]
+		isSecondAddress := p.status == eventbus.StatusNone && knowsUs && p.settings == nil && c.noMemberResponds()
+		if isSecondAddress || p.callback.failsRepeatedly() && p.seenAs != c.local.advertised.Addr() && p.source.acked == 0 {
+			return p
+		}
+	}
+	return nil
+}
+
+// failsRepeatedly reports whether several streams have failed, and none has succeeded.
+func (o outcomes) failsRepeatedly() bool {
+	return !o.replied() && o.best() != diag.Local && (o.hasResult() || o.count[o.best()] >= streamsMin)
+}
+
+func (c *conclusion) noMemberResponds() bool {
+	return len(c.members) > 0 && !slices.ContainsFunc(c.members, (*peer).responds)
+}
+
+// inbound judges whether members can open streams to this agent. A firewall that admits only
+// replies passes all other tests.
+func (c *conclusion) inbound() {
+	responding := c.where((*peer).responds)
+	if c.badAddress || c.nameTaken || len(responding) == 0 {
+		return
+	}
+	port := c.local.advertised.Port()
+	var findings []finding
+	for _, p := range responding {
+		if !p.callback.blocked(p.reference()) {
+			continue
+		}
+		f := finding{peer: p, id: "inbound", text: "cannot connect to this agent over TCP: " + streamProblem(p.callback.best())}
+		f.remedy = fmt.Sprintf("open %d/TCP and %d/UDP for connections from %s to %s, in the firewalls of both hosts and in between",
+			port, port, p.addr.Addr(), c.local.advertised.Addr())
+		f.here = fmt.Sprintf("open %d/TCP and %d/UDP on this host (%s) for all members", port, port, c.local.advertised.Addr())
+		if isAccepted(p.callback.best()) {
+			f.remedy = fmt.Sprintf("check that only this host has the address %s, and that no NAT rule redirects the port", c.local.advertised.Addr())
+			f.here = f.remedy
+		}
+		findings = append(findings, f)
+	}
+	confirmed := c.where(func(p *peer) bool { return p.callback.replied() })
+	c.addFindings(findings, len(findings)+len(confirmed))
+	switch untested := len(responding) - len(confirmed) - len(findings); {
+	case len(findings) > 0:
+	case len(confirmed) == 0:
+		c.skip("inbound", "not tested whether members can connect to this agent over TCP: that needs a reply from an agent of this version")
+	case untested > 0:
+		c.ok("inbound", "%s connected to this agent on request; %d not tested", count(len(confirmed), "member"), untested)
+	default:
+		c.ok("inbound", "%s connected to this agent on request", count(len(confirmed), "member"))
+	}
+}
+
+// reference returns the packets by which the loss on the path to p is judged. If none was acked,
+// the streams that requested callbacks show that the path works.
+func (p *peer) reference() tally {
+	if p.small.acked > 0 {
+		return p.small
+	}
+	n := p.callback.count[p.callback.best()]
+	return tally{sent: int(testTime / streamInterval), acked: min(n, int(testTime/streamInterval))}
+}
+
+// nameConflicts reports names that two agents use.
+func (c *conclusion) nameConflicts() {
+	for _, conflict := range c.conflicts {
+		text := fmt.Sprintf("two agents use the name %s: %v and %v", quote(conflict.Name), conflict.Addr, conflict.Claimant)
+		if conflict.Name == c.local.name {
+			c.nameTaken = true
+			text = fmt.Sprintf("another agent also uses the name %s: %v", quote(conflict.Name), conflict.Claimant)
+		}
+		c.checks = append(c.checks, Check{
+			ID: "conflict", Result: Fail, Text: text, Member: conflict.Name, Address: conflict.Claimant.String(),
+			Remedy: "set a unique -node on one of them and restart it",
+		})
+	}
+}
+
+// sharesAddress returns another alive member with the address of p, which can be this agent, or "".
+func (c *conclusion) sharesAddress(p *peer) string {
+	if swim.SameAddr(p.addr, c.local.advertised) {
+		return c.local.name
+	}
+	for _, other := range c.members {
+		if other != p && other.addr == p.addr && other.responds() {
+			return other.name
+		}
+	}
+	return ""
+}

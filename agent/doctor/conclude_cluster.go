@@ -1,0 +1,248 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"serf/agent/internal/diag"
+	"serf/eventbus"
+	"serf/membership"
+)
+
+// lostMin is the number of lost pings to a member that is reported.
+const lostMin = 3
+
+// loss reports the share of pings that were lost on the way to members that respond, or back.
+func (c *conclusion) loss() {
+	measured := c.where(func(p *peer) bool { return p.small.acked > 0 && p.small.sent >= samplesMin })
+	var total tally
+	var lossy []*peer
+	var shares []string
+	for _, p := range measured {
+		total.sent, total.acked = total.sent+p.small.sent, total.acked+p.small.acked
+		if p.small.lost() >= lostMin {
+			lossy = append(lossy, p)
+			shares = append(shares, fmt.Sprintf("%s %.0f %%", quote(p.name), 100*(1-p.small.share())))
+		}
+	}
+	const places = "look for a congested or faulty link (ip -s link), and for a firewall that limits the rate or has a full connection table"
+	text := "packet loss on the way to members and back: " + shorten(shares)
+	switch {
+	case len(measured) == 0:
+	case len(lossy) == 0:
+		c.ok("loss", "%d of %d pings were acked", total.acked, total.sent)
+	case c.local.dropped > 0:
+		c.add(Warn, "loss", "find out what floods this agent, or give this host more CPU",
+			"%s; the receive buffer of this agent has overflowed during the test", text)
+	case len(lossy) == 1 && lossy[0].silentTail >= samplesMin && lossy[0].silentTail+lostMin > lossy[0].small.lost():
+		c.addFinding(finding{peer: lossy[0], result: Warn, id: "loss", remedy: "run serf doctor again",
+			text: "its acks ended during the test: the member or the path has just failed, or a firewall limits the number of packets"})
+	case len(lossy) == len(measured) && len(lossy) > 1:
+		c.add(Warn, "loss", "all paths lose packets, so begin with this host and its network: "+places, "%s", text)
+	default:
+		c.add(Warn, "loss", fmt.Sprintf("run serf doctor on %s: if it loses packets to all members, begin with that host, otherwise with the path; %s",
+			quote(lossy[0].name), places), "%s", text)
+	}
+}
+
+func (p *peer) medianRTT() time.Duration {
+	if len(p.rtts) == 0 {
+		return 0
+	}
+	return p.rtts[len(p.rtts)/2]
+}
+
+// isLate reports whether a quarter of the acks of p would be too late for a probe.
+func (p *peer) isLate(l *local) bool {
+	return len(p.rtts) >= streamsMin && p.rtts[len(p.rtts)*3/4] > l.ProbeTimeout+l.stalled
+}
+
+// wanProbeTimeout is the probe timeout of the profile wan.
+const wanProbeTimeout = 3 * time.Second
+
+// delay reports members whose acks are too late for probes.
+func (c *conclusion) delay() {
+	l := &c.local
+	if l.stalled > l.ProbeTimeout && (l.stalls > 1 || l.stalled > 2*time.Second) {
+		c.add(Warn, "delay", "give this host more CPU or memory, or raise the CPU limit of the agent",
+			"this agent did not run for %v during the test, so that it acks pings too late", rounded(l.stalled))
+	}
+	isFar := func(p *peer) bool { return p.rtts[0] > l.ProbeTimeout/2 }
+	far := c.where(func(p *peer) bool { return p.isLate(l) && isFar(p) })
+	stalling := c.where(func(p *peer) bool { return p.isLate(l) && !isFar(p) })
+	measure := func(p *peer) string {
+		return fmt.Sprintf("ping -c 10 %s: if that is fast, check the load and the CPU limit of that host, otherwise the link", p.addr.Addr())
+	}
+	if p := slowest(far); p != nil {
+		remedy := measure(p)
+		if l.ProbeTimeout < wanProbeTimeout {
+			remedy = "if the member is that far away, set -profile=wan on all agents and restart them; otherwise " + remedy
+		}
+		c.addShared(far, finding{result: Warn, id: "delay", remedy: remedy,
+			text: fmt.Sprintf("a round trip takes %v, and probes wait only %v", rounded(p.medianRTT()), l.ProbeTimeout)})
+	}
+	if p := slowest(stalling); p != nil {
+		c.addShared(stalling, finding{result: Warn, id: "delay", remedy: measure(p),
+			text: fmt.Sprintf("acks take %v to %v, and probes wait %v: that agent stalls, or a link is congested",
+				rounded(p.rtts[0]), rounded(slices.Max(p.rtts)), l.ProbeTimeout)})
+	}
+	if p := slowest(c.members); len(far)+len(stalling) == 0 && p != nil && len(p.rtts) > 0 && p.medianRTT() <= l.ProbeTimeout {
+		c.ok("delay", "round trips take up to %v (%s); probes wait %v", rounded(p.medianRTT()), quote(p.name), l.ProbeTimeout)
+	}
+}
+
+// slowest returns the peer with the longest round trips, or nil if there is none.
+func slowest(peers []*peer) *peer {
+	if len(peers) == 0 {
+		return nil
+	}
+	return slices.MaxFunc(peers, func(a, b *peer) int { return cmp.Compare(a.medianRTT(), b.medianRTT()) })
+}
+
+// rounded returns d with two or three digits.
+func rounded(d time.Duration) time.Duration {
+	unit := 10 * time.Microsecond
+	for d > 200*unit {
+		unit *= 10
+	}
+	return d.Round(unit)
+}
+
+// nacksMin is the least number of nacks that count as evidence.
+const nacksMin = 10
+
+// paths reports members that respond to this agent, but not to each other.
+func (c *conclusion) paths() {
+	working := 0
+	var broken []string
+	var first detour
+	for _, d := range c.detours {
+		switch {
+		case d.target.small.acked == 0:
+		case d.acks > 0:
+			working++
+		case c.isBroken(d):
+			if broken = append(broken, fmt.Sprintf("%s and %s", quote(d.helper.name), quote(d.target.name))); first.helper == nil {
+				first = d
+			}
+		}
+	}
+	switch {
+	case c.badAddress:
+	case len(broken) > 0:
+		c.add(Warn, "paths", fmt.Sprintf("run serf doctor on %s, which tells why; usually: open %d/UDP and %d/TCP in both directions between %s and %s",
+			quote(first.helper.name), first.target.addr.Port(), first.target.addr.Port(), first.helper.addr.Addr(), first.target.addr.Addr()),
+			"members respond to this agent, but get no ack from each other: %s", shorten(broken))
+	case working > 0:
+		c.ok("paths", "%s of other members reach each other over UDP", count(working, "pair"))
+	}
+}
+
+// isBroken reports whether loss and delay cannot explain the nacks of a detour. The path between
+// the two members is taken to be as bad as both paths from this agent together.
+func (c *conclusion) isBroken(d detour) bool {
+	timeout := c.local.ProbeTimeout
+	if d.helper.settings != nil {
+		timeout = d.helper.settings.ProbeTimeout
+	}
+	success := min(d.helper.small.share()*d.target.small.share(), 0.5)
+	return d.nacks >= nacksMin && math.Pow(1-success, float64(d.nacks)) < chanceMax &&
+		d.helper.medianRTT()+d.target.medianRTT() < timeout/2
+}
+
+// timing compares the settings of the members that have reported theirs.
+func (c *conclusion) timing() {
+	reporting := c.where(func(p *peer) bool { return p.settings != nil })
+	describe := func(s diag.Settings) string {
+		return fmt.Sprintf("profile %s, restart_grace %v", profileName(s), s.RestartGrace)
+	}
+	own := describe(c.local.Settings)
+	others := make(map[string][]*peer)
+	for _, p := range reporting {
+		if text := describe(*p.settings); text != own {
+			others[text] = append(others[text], p)
+		}
+	}
+	var parts []string
+	for _, text := range slices.Sorted(maps.Keys(others)) {
+		parts = append(parts, fmt.Sprintf("%s: %s", listMembers(others[text]), text))
+	}
+	if len(parts) > 0 {
+		c.add(Warn, "timing", "set the same profile and restart_grace on all agents, and restart them",
+			"members with shorter timeouts can mark others as failed too early; this agent: %s; %s", own, strings.Join(parts, "; "))
+	} else if len(reporting) > 0 {
+		c.ok("timing", "the same on %s: %s", count(len(reporting), "other member"), own)
+	}
+	if old := c.where(func(p *peer) bool { return p.settings == nil && p.stream.replied() }); len(old) > 0 {
+		c.skip("timing", "%s: timing and clock not tested, because HashiCorp Serf and older agents do not report them", listMembers(old))
+	}
+}
+
+// profileName returns the profile with the probe timing of s, or that timing.
+func profileName(s diag.Settings) string {
+	for _, name := range []string{"lan", "wan", "local"} {
+		if cfg, _ := membership.DefaultConfig(name); cfg.Swim.ProbeInterval == s.ProbeInterval && cfg.Swim.ProbeTimeout == s.ProbeTimeout {
+			return name
+		}
+	}
+	return fmt.Sprintf("with probes every %v that wait %v", s.ProbeInterval, s.ProbeTimeout)
+}
+
+// clockOffsetMax is more than clocks differ if they follow a time server.
+const clockOffsetMax = 10 * time.Second
+
+// clocks reports members whose clocks differ from that of this host.
+func (c *conclusion) clocks() {
+	off := c.where(func(p *peer) bool { return p.clockOffset.Abs() > clockOffsetMax })
+	if len(off) > 0 {
+		c.add(Warn, "clock", "timedatectl set-ntp true on the hosts whose date is wrong",
+			"%s: the clock differs from that of this host by %v; gossip is not affected, but logs and certificates are",
+			listMembers(off), off[0].clockOffset.Abs().Round(time.Second))
+	}
+}
+
+// keys compares the keyrings of the members with that of this agent. Texts never contain keys.
+func (c *conclusion) keys() {
+	own, known := c.keyrings[c.local.name]
+	if !known || len(own.Keys) == 0 || len(c.keyrings) == 1 {
+		return
+	}
+	holders := make(map[string]int)
+	for _, ring := range c.keyrings {
+		for _, key := range ring.Keys {
+			holders[key]++
+		}
+	}
+	fewest := slices.Min(slices.Collect(maps.Values(holders)))
+	// A list with a message is truncated, and does not prove that a key is missing.
+	lacking := c.keyringsWhere(func(r eventbus.KeyResponse) bool {
+		return r.Message == "" && len(r.Keys) < len(holders)
+	})
+	otherPrimary := c.keyringsWhere(func(r eventbus.KeyResponse) bool { return r.PrimaryKey != "" && r.PrimaryKey != own.PrimaryKey })
+	if len(lacking) > 0 {
+		c.add(Warn, "key", "serf keys -list shows the key that not all members have; then serf keys -install=KEY, or serf keys -remove=KEY",
+			"a key is installed on only %d of %d members; using it would lock out: %s", fewest, len(c.keyrings), shorten(lacking))
+	}
+	if len(otherPrimary) > 0 {
+		c.add(Warn, "key", "serf keys -use=KEY, with the key that most members use: serf keys -list",
+			"members encrypt with another primary key than this agent: %s", shorten(otherPrimary))
+	}
+	if len(lacking)+len(otherPrimary) == 0 {
+		c.ok("key", "the %d members that have responded have the same keys", len(c.keyrings))
+	}
+}
+
+// keyringsWhere returns the sorted and printable names of the members for whose keyring f is true.
+func (c *conclusion) keyringsWhere(f func(eventbus.KeyResponse) bool) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.keyrings)) {
+		if ring := c.keyrings[name]; len(ring.Keys) > 0 && f(ring) {
+			names = append(names, quote(name))
+		}
+	}
+	return names
+}

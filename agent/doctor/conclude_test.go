@@ -1,0 +1,281 @@
+package doctor
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"serf/agent"
+	"serf/agent/internal/diag"
+	"serf/eventbus"
+)
+
+func address(i int) netip.AddrPort {
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 7946)
+}
+
+func streams(o diag.Outcome, n int) (result outcomes) {
+	for range n {
+		result.add(o, fmt.Errorf("%s", o))
+	}
+	return result
+}
+
+var (
+	lan      = diag.Settings{ProbeInterval: time.Second, ProbeTimeout: 500 * time.Millisecond, RestartGrace: 3 * time.Second, PacketBytes: 1400}
+	none     = tally{sent: samplesMax}
+	complete = tally{samplesMax, samplesMax}
+	once     = tally{1, 1}
+)
+
+// healthyEvidence returns what n1 observes in a healthy cluster with n2, n3 and n4.
+func healthyEvidence() *evidence {
+	e := &evidence{local: local{
+		Facts: diag.Facts{Settings: lan}, name: "n1", running: true, bind: address(1), advertised: address(1), usable: address(1).String(),
+		link: link{"eth0", true, 1500}, hostAddrs: []netip.Addr{address(1).Addr()}, hasRemote: true,
+	}}
+	for i := 2; i <= 4; i++ {
+		e.members = append(e.members, &peer{
+			name: fmt.Sprint("n", i), addr: address(i), status: eventbus.StatusAlive, ackFrom: address(i), seenAs: address(1).Addr(),
+			small: complete, long: map[int]tally{1400: once}, back: map[int]tally{1400: once}, pingsSinceReply: samplesMax,
+			rtts:   slices.Repeat([]time.Duration{time.Millisecond}, samplesMax),
+			stream: streams(diag.Replied, 1), longStream: streams(diag.Replied, 1), callback: streams(diag.Replied, 1),
+			view: view{"n1": {address(1), true}}, settings: new(lan),
+		})
+	}
+	return e
+}
+
+// change alters the evidence, or that about the member n2.
+type change func(e *evidence, n2 *peer)
+
+// gone makes n2 a failed member whose streams end with o.
+func gone(o diag.Outcome, more ...change) change {
+	return func(e *evidence, p *peer) {
+		*p = peer{name: p.name, addr: p.addr, status: eventbus.StatusFailed, small: none, source: none, stream: streams(o, 20)}
+		for _, f := range more {
+			f(e, p)
+		}
+	}
+}
+
+func everywhere(f change) change {
+	return func(e *evidence, _ *peer) {
+		for _, p := range e.members {
+			f(e, p)
+		}
+	}
+}
+
+func asked(acks, nacks int) change {
+	return func(e *evidence, p *peer) { e.detours = append(e.detours, detour{e.members[1], p, acks, nacks}) }
+}
+
+func heard(from netip.AddrPort) change { return func(_ *evidence, p *peer) { p.heardFrom = from } }
+
+func noUDP(_ *evidence, p *peer) {
+	p.small, p.source, p.long, p.back, p.rtts = none, none, nil, nil, nil
+}
+
+// unreached makes the advertised address unreachable for members that see this agent as seenAs.
+func unreached(advertised string, l link, seenAs string) change {
+	return everywhere(func(e *evidence, p *peer) {
+		e.local.advertised, e.local.link, e.local.configured = netip.MustParseAddrPort(advertised), l, l == link{}
+		e.local.bind = netip.MustParseAddrPort("0.0.0.0:7946")
+		noUDP(e, p)
+		p.source, p.callback, p.seenAs = complete, streams(diag.NoAnswer, 20), netip.MustParseAddr(seenAs)
+	})
+}
+
+func withSeed(o diag.Outcome, v view) change {
+	return func(e *evidence, _ *peer) {
+		p := &peer{addr: address(9), stream: streams(o, 6), view: v}
+		e.seeds = []seed{{text: "dns+list", addrs: []netip.Addr{p.addr.Addr()}, peers: []*peer{p}, others: 1}}
+	}
+}
+
+func lines(checks []Check, results ...Result) (lines []string) {
+	for _, c := range checks {
+		if slices.Contains(results, c.Result) {
+			lines = append(lines, fmt.Sprintf("%s %s: %s => %s", c.Result, c.ID, c.Text, c.Remedy))
+		}
+	}
+	return lines
+}
+
+func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		change change
+		want   string // the only warning or failure
+	}{
+		{"healthy", func(*evidence, *peer) {}, ""},
+
+		{"killed", gone(diag.Refused), "^warn peer: n2 .*the agent has stopped.*serf force-leave n2$"},
+		{"killed and named", gone(diag.Refused, func(e *evidence, _ *peer) {
+			e.local.named, e.members[0].failure, e.members[0].failedFor = "n2", agent.Failure{Cause: agent.CauseReported, Reporter: "n3"}, time.Minute
+		}), `^fail peer: n2 .*the agent has stopped.*; last failure 1m0s ago \(reported by n3\)`},
+		{"frozen", gone(diag.Silent), "^fail peer: .*frozen.* or a hung program.* => .*ss -ltnp"},
+		{"one silent stream", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.stream.add(diag.Silent, nil) }), "no answer over UDP or TCP"},
+		{"unplugged", gone(diag.HostDown), "finds no host"},
+		{"no answer", gone(diag.NoAnswer, asked(0, 50)), "host is down .*or a firewall.*other members get no ack either => ping -c 3 10.0.0.2"},
+		{"shut down", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.failure.Cause = agent.CauseStopped }), "stopped while its host was up"},
+		{"rejected", gone(diag.Rejected), "^fail peer: .*a firewall rejects"},
+		{"no route", gone(diag.NoRoute), "no route"},
+		{"web server", gone(diag.OtherProtocol), "another program responds"},
+		{"proxy", gone(diag.Closed), "accepted and closed.* or a proxy"},
+		{"no descriptors here", gone(diag.Local), "this host cannot open connections"},
+		{"resets, but others reach it", gone(diag.Refused, asked(1, 0)), "^fail peer: .*its agent runs.*a firewall, or another host"},
+		{"blackhole route", gone(diag.Local, asked(1, 0), func(_ *evidence, p *peer) { p.sendErr = syscall.EINVAL }),
+			"its agent runs.*no route.*ip route get"},
+		{"resets, but it sends", gone(diag.Refused, heard(address(2))), "its agent runs and its packets arrive"},
+		{"sends from elsewhere", gone(diag.NoAnswer, heard(address(9))), "^fail nat: .*sends from 10.0.0.9"},
+		{"other cluster", gone(diag.Closed, func(_ *evidence, p *peer) {
+			p.anyone, p.view = streams(diag.Replied, 1), view{"x\n": {p.addr, true}}
+		}), `belongs to "x\\n", which is not in this cluster`},
+		{"address of this agent", gone(diag.Closed, func(_ *evidence, p *peer) { p.addr = address(1) }), "belongs to n1"},
+		{"all silent", everywhere(gone(diag.NoAnswer)), "^fail peer: 3 members .* => check the network of this host"},
+
+		{"other key", gone(diag.OtherKey), "^fail key: n2 .* => if that agent belongs to this cluster"},
+		{"other key everywhere", everywhere(gone(diag.OtherKey)), "^fail key: 3 members .*on this host, copy"},
+		{"missed install", gone(diag.LacksKey), "serf keys -use=OLD"},
+		{"other label", gone(diag.OtherLabel), "^fail label: "},
+		{"foreign gossip", func(e *evidence, _ *peer) { e.foreignKey = address(9).Addr() },
+			"10.0.0.9 .* => find out what runs on [^ ]+ if .* run serf doctor there$"},
+		{"repaired key", func(e *evidence, p *peer) { e.foreignKey = p.addr.Addr() }, ""},
+		{"key on some members", func(e *evidence, _ *peer) {
+			e.keyrings = map[string]eventbus.KeyResponse{"n1": {Keys: []string{"A", "B"}}, "n2": {Keys: []string{"A"}}}
+		}, "on only 1 of 2 members.*: n2 =>"},
+		{"truncated keys", func(e *evidence, _ *peer) {
+			e.keyrings = map[string]eventbus.KeyResponse{"n1": {Keys: []string{"A", "B"}}, "n2": {Keys: []string{"A"}, Message: "truncated"}}
+		}, ""},
+
+		{"no UDP", noUDP, "^fail udp: n2 .*between 10.0.0.1 and 10.0.0.2"},
+		{"no UDP to all", everywhere(noUDP), "^fail udp: 3 members .*on this host"},
+		{"UDP is not sent", func(e *evidence, p *peer) { noUDP(e, p); p.sendErr = syscall.EPERM }, "allow outgoing packets"},
+		{"started at the end", func(e *evidence, p *peer) { noUDP(e, p); p.pingsSinceReply = 2 }, ""},
+		{"no TCP", func(_ *evidence, p *peer) { p.stream = streams(diag.NoAnswer, 20) }, "^fail tcp: .*drops"},
+		{"few streams", func(_ *evidence, p *peer) { p.stream = streams(diag.NoAnswer, 2) }, ""},
+		{"streams are closed", func(_ *evidence, p *peer) { p.stream = streams(diag.Closed, 3) }, "^fail tcp: .*out of connections.* or they lead"},
+		{"replies only", everywhere(func(_ *evidence, p *peer) { p.callback = streams(diag.NoAnswer, 20) }), "^fail inbound: 3 members"},
+		{"small MTU", func(_ *evidence, p *peer) { p.long = map[int]tally{1400: none, 1372: none, 1232: once, 500: once} },
+			"-packet-size-limit=1232 "},
+		{"tiny MTU", func(_ *evidence, p *peer) { p.long = map[int]tally{1400: none, 500: once} }, "ping -M do -s 1400 10.0.0.2"},
+		{"small MTU back", func(_ *evidence, p *peer) { p.back = map[int]tally{1400: none, 1332: once} }, "do not reach this agent.*=1332 "},
+		{"no relay", func(_ *evidence, p *peer) { p.back = map[int]tally{1400: none, 500: none} }, ""},
+		{"long segments", func(_ *evidence, p *peer) { p.longStream = streams(diag.Silent, 20) }, "^fail mtu: .*tcp_mtu_probing"},
+		{"other port", func(_ *evidence, p *peer) { p.ackFrom = netip.AddrPortFrom(p.addr.Addr(), 1) }, "^warn nat: "},
+		{"second address", func(_ *evidence, p *peer) { p.ackFrom = address(9) }, ""},
+
+		{"loss", func(_ *evidence, p *peer) { p.small.acked = 90 }, "^warn loss: .*n2 25 % => run serf doctor on n2"},
+		{"loss to all", everywhere(func(_ *evidence, p *peer) { p.small.acked = 90 }), "begin with this host"},
+		{"heavy loss explains the rest", func(_ *evidence, p *peer) {
+			p.small.acked, p.long, p.stream = 6, map[int]tally{1400: none}, streams(diag.NoAnswer, 20)
+		}, "^warn loss: "},
+		{"fails during the run", func(_ *evidence, p *peer) { p.small.acked, p.silentTail = 20, 100 }, "acks ended during the test"},
+		{"far away", func(_ *evidence, p *peer) { p.rtts = slices.Repeat([]time.Duration{700 * time.Millisecond}, 30) }, "n2 .*700ms.*-profile=wan"},
+		{"stalls", func(_ *evidence, p *peer) {
+			p.rtts = append(p.rtts[:10], slices.Repeat([]time.Duration{time.Second}, 20)...)
+		}, "that agent stalls, or"},
+		{"this agent stalls", func(e *evidence, _ *peer) { e.local.stalled, e.local.stalls = time.Second, 3 }, "this agent did not run"},
+		{"between others", asked(0, 50), "^warn paths: .*n3 and n2"},
+		{"few nacks", asked(0, 12), ""},
+
+		{"not listed", func(_ *evidence, p *peer) { p.view = view{} }, "^fail views: .*does not list this agent"},
+		{"listed elsewhere", func(_ *evidence, p *peer) { p.view = view{"n1": {address(9), true}} }, "lists the name of this agent at 10.0.0.9"},
+		{"returning", func(_ *evidence, p *peer) { p.status = eventbus.StatusFailed }, "^warn views: .* => serf join 10.0.0.2:7946$"},
+		{"other timing", func(_ *evidence, p *peer) { p.settings.RestartGrace = 0 }, "n2: profile lan, restart_grace 0s"},
+		{"other clock", func(_ *evidence, p *peer) { p.clockOffset = -time.Hour }, "^warn clock: n2: .*1h0m0s"},
+		{"unknown name", func(e *evidence, _ *peer) { e.local.named = "n9" }, "^fail peer: .*no member with the name n9"},
+
+		{"container", unreached("10.0.0.1:7946", link{"eth0", true, 1500}, "10.9.9.9"), "^fail nat: .*-advertise=10.9.9.9:7946"},
+		{"wrong interface", unreached("172.18.0.2:7946", link{"eth1", true, 1500}, "10.0.0.1"), "^fail address: .*-bind=10.0.0.1:7946"},
+		{"wrong setting", unreached("10.9.9.9:7946", link{}, "10.0.0.1"), "^fail nat: .*-advertise=10.0.0.1:7946"},
+		{"wrong port", unreached("10.0.0.1:1", link{"eth0", true, 1500}, "10.0.0.1"), "listens on port 7946"},
+		{"bridge", unreached("172.17.0.1:7946", link{"docker0", true, 1500}, "10.0.0.1"), "^fail bridge: "},
+		{"bridge to containers", func(e *evidence, _ *peer) { e.local.link.name = "docker0" }, ""},
+
+		{"seed of another cluster", withSeed(diag.Replied, view{}), "^warn seeds: .*possibly split"},
+		{"load balancer", withSeed(diag.Replied, view{"n1": {address(1), true}}), ""},
+		{"seed with another label", withSeed(diag.OtherLabel, nil), "^warn seeds: .*rejects the cluster label"},
+		{"silent seed", withSeed(diag.NoAnswer, nil), "host is down, or a firewall.*ping -c 3"},
+	} {
+		e := healthyEvidence()
+		c.change(e, e.members[0])
+		got := lines(conclude(e), Warn, Fail)
+		if len(got) != min(len(c.want), 1) || len(got) == 1 && !regexp.MustCompile(c.want).MatchString(got[0]) {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyWhatWasTestedIsOK(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		change   change
+		ok, skip string // IDs
+	}{
+		{"healthy", func(*evidence, *peer) {}, "address peer inbound loss delay timing", ""},
+		{"many members", func(e *evidence, _ *peer) { e.untested = 17 }, "address peer inbound loss delay timing", "peer"},
+		{"older agents", everywhere(func(_ *evidence, p *peer) { p.settings, p.callback = nil, outcomes{} }), "address peer loss delay",
+			"inbound timing"},
+		{"cut off", everywhere(gone(diag.NoAnswer)), "", "address"},
+		{"container", unreached("10.0.0.1:7946", link{"eth0", true, 1500}, "10.9.9.9"), "timing", "peer"},
+	} {
+		e := healthyEvidence()
+		c.change(e, e.members[0])
+		ids := make(map[Result][]string)
+		for _, check := range conclude(e) {
+			ids[check.Result] = append(ids[check.Result], check.ID)
+		}
+		if ok, skip := strings.Join(ids[OK], " "), strings.Join(ids[Skip], " "); ok != c.ok || skip != c.skip {
+			t.Errorf("%s: got ok %q and skip %q, want %q and %q", c.name, ok, skip, c.ok, c.skip)
+		}
+	}
+}
+
+// Each test is repeated until it succeeds, as in a survey.
+func TestRandomLossIsNoOtherCause(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	for range 5000 {
+		success := 0.02 + rng.Float64()*0.6 // of a round trip
+		until := func(limit int) (n tally) {
+			for n.sent < limit && n.acked == 0 {
+				if n.sent++; rng.Float64() < success {
+					n.acked++
+				}
+			}
+			return n
+		}
+		e := healthyEvidence()
+		p := e.members[0]
+		p.small, p.long = tally{sent: samplesMax}, map[int]tally{1400: until(samplesMax)}
+		for range samplesMax {
+			p.small.acked += until(1).acked
+		}
+		if p.small.acked == 0 {
+			continue
+		}
+		if until(40).acked == 0 {
+			p.stream = streams(diag.NoAnswer, 20)
+		}
+		if got := lines(conclude(e), Warn, Fail); len(got) != 1 || !strings.HasPrefix(got[0], "warn loss") {
+			t.Fatalf("%v pings, %v long ones: got %q", p.small, p.long, got)
+		}
+	}
+}
+
+func TestNamesInRemediesAreQuoted(t *testing.T) {
+	e := healthyEvidence()
+	e.members[0].name = "a; reboot"
+	gone(diag.Refused)(e, e.members[0])
+	if got := lines(conclude(e), Warn); len(got) != 1 || !strings.HasSuffix(got[0], "serf force-leave 'a; reboot'") {
+		t.Errorf("got %q", got)
+	}
+}

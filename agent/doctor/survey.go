@@ -1,0 +1,202 @@
+package doctor
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"serf/agent/internal/diag"
+	"serf/eventbus"
+	"serf/membership"
+)
+
+const (
+	// tickInterval is the time between two packets of one test.
+	tickInterval = 50 * time.Millisecond
+	// testTime is how long tests are repeated at most, and replyTime how long replies are awaited
+	// after that. A quick run takes a quarter of both.
+	testTime  = 6 * time.Second
+	replyTime = 1500 * time.Millisecond
+	// failedMax is the number of failed members among those that are tested first.
+	failedMax = 4
+	// briefMax is the number of members that get a brief test, and promotedMax the number of those
+	// that get the full one, because they did not pass within briefTime.
+	briefMax    = 120
+	promotedMax = 16
+	briefTime   = time.Second
+)
+
+// survey collects the evidence about peers. It repeats each test until it succeeds or the time is
+// over, so that a missing reply is evidence in proportion to the number of attempts.
+type survey struct {
+	ctx     context.Context
+	access  diag.Access // nil without an agent: connections are only opened
+	local   *local
+	started time.Time
+	running sync.WaitGroup // streams
+
+	mu       sync.Mutex // guards all below, and the targets
+	targets  []*target
+	detours  []*detourTest
+	packets  map[uint32]*packet // by sequence number
+	sequence uint32
+	streams  int // open ones
+	promoted int
+	lookups  int // of join addresses, in progress
+}
+
+// target is a peer with its tests.
+type target struct {
+	*peer
+	// brief is set if each test ends with its first success, and loss is not measured.
+	brief   bool
+	inspect bool // its member list is requested
+	packetTests
+	streamTests
+}
+
+func newSurvey(ctx context.Context, access diag.Access, l *local) *survey {
+	return &survey{ctx: ctx, access: access, local: l, started: time.Now(), packets: make(map[uint32]*packet), sequence: rand.Uint32()}
+}
+
+// inspectedEntriesMax limits the total length of the member lists that a run requests.
+const inspectedEntriesMax = 50_000
+
+// addMembers adds the members to test, and returns the number of the others.
+func (s *survey) addMembers(members []*membership.Member, o Options, suspect netip.Addr) (untested int) {
+	ordered := orderMembers(members, s.local.name, o.Member, suspect)
+	full, brief := o.Peers, 0
+	if o.Peers == 0 {
+		full, brief = PeersDefault, briefMax
+	}
+	for i, m := range ordered[:min(len(ordered), full+brief)] {
+		s.targets = append(s.targets, &target{
+			peer:  &peer{name: m.Name, addr: m.Addr, status: m.Status},
+			brief: i >= full, inspect: i < full && i*len(members) < inspectedEntriesMax,
+		})
+	}
+	return len(ordered) - len(s.targets)
+}
+
+// orderMembers returns the members that can be tested, by priority: the named one, those at the
+// suspect address, some failed ones, those that are alive, and the other failed ones.
+func orderMembers(members []*membership.Member, self, named string, suspect netip.Addr) []*membership.Member {
+	var groups [5][]*membership.Member
+	for _, i := range rand.Perm(len(members)) {
+		m, group := members[i], 4
+		switch {
+		case m.Name == self:
+			continue
+		case m.Name == named:
+			group = 0
+		case m.Status != eventbus.StatusAlive && m.Status != eventbus.StatusFailed:
+			continue
+		case m.Addr.Addr() == suspect && len(groups[1]) == 0:
+			group = 1
+		case m.Status == eventbus.StatusAlive:
+			group = 3
+		case len(groups[2]) < failedMax:
+			group = 2
+		}
+		groups[group] = append(groups[group], m)
+	}
+	return slices.Concat(groups[:]...)
+}
+
+// run tests the targets until all tests have ended or the time is over.
+func (s *survey) run() {
+	tests, replies := testTime, replyTime
+	if s.local.quick {
+		tests, replies = tests/5, replies/3
+	}
+	ctx, cancel := context.WithDeadline(s.ctx, s.started.Add(tests+replies))
+	defer s.running.Wait()
+	defer cancel()
+	if s.access != nil {
+		defer s.access.Tap(s.onMessage)()
+	}
+	ticker := time.NewTicker(tickInterval)
+	defer ticker.Stop()
+	for tick, last := 0, time.Now(); ctx.Err() == nil; tick++ {
+		now := time.Now()
+		s.local.noteStall(now.Sub(last) - tickInterval)
+		last = now
+		if s.step(&round{survey: s, ctx: ctx, now: now, tick: tick, sending: now.Sub(s.started) < tests}) {
+			return
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// stallMin is the least time without a tick that counts as a process stall.
+const stallMin = 500 * time.Millisecond
+
+func (l *local) noteStall(d time.Duration) {
+	if l.stalled = max(l.stalled, d); d >= stallMin {
+		l.stalls++
+	}
+}
+
+// round is one tick of a survey.
+type round struct {
+	*survey
+	ctx     context.Context // ends with the survey
+	now     time.Time
+	tick    int
+	sending bool // false while the last replies are awaited
+	pending bool // a test has not ended
+}
+
+// step continues all tests, and reports whether they have ended.
+func (s *survey) step(r *round) (done bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, t := range s.targets {
+		before := r.pending
+		r.pending = false
+		r.testStreams(t)
+		if t.name != "" && !t.isOtherAgent() {
+			r.testPackets(t)
+		}
+		if r.pending && t.brief && r.now.Sub(s.started) >= briefTime && s.promoted < promotedMax {
+			t.brief = false
+			s.promoted++
+		}
+		r.pending = r.pending || before
+	}
+	r.testDetours()
+	return !r.pending && s.lookups == 0
+}
+
+// isOtherAgent reports whether an agent responds at the address that cannot ack pings for the
+// member. Each of them would only be an error in its log.
+func (t *target) isOtherAgent() bool {
+	return t.stream.mismatch() || t.anyone.replied() && !t.responds()
+}
+
+// finish adds the results to e. Members whose brief test has no result count as untested.
+func (s *survey) finish(e *evidence) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	for _, t := range s.targets {
+		t.countPackets(now)
+		switch {
+		case t.name == "":
+		case t.brief && (t.small.acked == 0 || !t.stream.replied()):
+			e.untested++
+		default:
+			e.members = append(e.members, t.peer)
+		}
+	}
+	slices.SortStableFunc(e.members, func(a, b *peer) int { return a.addr.Compare(b.addr) })
+	for _, d := range s.detours {
+		e.detours = append(e.detours, d.count())
+	}
+}

@@ -1,0 +1,315 @@
+package doctor
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+
+	"serf/agent/internal/diag"
+	"serf/eventbus"
+	"serf/swim"
+)
+
+const (
+	// samplesMin is the number of pings that a member gets if none is lost, and samplesMax the
+	// maximum number of packets of a test.
+	samplesMin = 30
+	samplesMax = int(testTime / tickInterval)
+	// briefEvery is the number of ticks between the packets of a brief test.
+	briefEvery = 5
+	// patienceMin is the time after which a reply is overdue, in addition to the longest round-trip
+	// time and a quarter of it.
+	patienceMin = 400 * time.Millisecond
+	// helpersMax is the number of members that ping each other, and witnessesMax the number of
+	// those that ping a member that does not respond.
+	helpersMax   = 8
+	witnessesMax = 3
+	// relayBytes is at least the length of the header of a relay message without the name.
+	relayBytes = 72
+	// checksumBytes is the length of the checksum that a peer may add to a packet.
+	checksumBytes = 5
+)
+
+// shorterSizes are tried if the longest packets do not arrive. They fit into common MTUs with IPv4
+// and IPv6; the last one fits into all.
+var shorterSizes = []int{1372, 1332, 1232, 1100, packetLimitMin, 500}
+
+// packet is a packet that requests a reply.
+type packet struct {
+	target *target
+	sent   time.Time
+	acked  bool
+	nacked bool
+	rtt    time.Duration
+}
+
+// series are the packets of one test.
+type series []*packet
+
+func (s series) acked() bool { return slices.ContainsFunc(s, func(p *packet) bool { return p.acked }) }
+
+// tally counts the packets, without those whose reply may still arrive.
+func (s series) tally(now time.Time) (t tally) {
+	for _, p := range s {
+		if p.acked {
+			t.acked++
+		}
+		if p.acked || now.Sub(p.sent) > patienceMin+p.target.rttMax*5/4 {
+			t.sent++
+		}
+	}
+	return t
+}
+
+// packetTests are the tests of a member over UDP; see peer.
+type packetTests struct {
+	smallPings, sourcePings series
+	longPings, returns      map[int]series
+	// oversized are pings as long as the request to send back a packet of the greatest length.
+	oversized series
+	rttMax    time.Duration
+	anySent   bool
+}
+
+// countPackets sets the tallies of the peer.
+func (t *target) countPackets(now time.Time) {
+	t.small, t.source = t.smallPings.tally(now), t.sourcePings.tally(now)
+	count := func(bySize map[int]series) map[int]tally {
+		tallies := make(map[int]tally)
+		for size, s := range bySize {
+			tallies[size] = s.tally(now)
+		}
+		return tallies
+	}
+	t.long, t.back = count(t.longPings), count(t.returns)
+	for _, p := range t.smallPings {
+		if !t.repliedAt.IsZero() && p.sent.After(t.repliedAt) {
+			t.pingsSinceReply++
+		}
+		if t.silentTail++; p.acked {
+			t.rtts, t.silentTail = append(t.rtts, p.rtt), 0
+		}
+	}
+	slices.Sort(t.rtts)
+}
+
+// testPackets sends the next packet of each test of t that has no result yet.
+func (r *round) testPackets(t *target) {
+	every, reached := 1, t.smallPings.acked()
+	if t.brief {
+		every = briefEvery
+	}
+	small := t.smallPings.tally(r.now)
+	if !reached || !t.brief && (len(t.smallPings) < samplesMin || r.seesLoss()) {
+		r.repeat(t, &t.smallPings, every, r.ping(t, 0))
+	}
+	r.pending = r.pending || small.sent < len(t.smallPings) && !t.brief
+	if !reached && small.lost() > 0 && !t.brief {
+		r.repeat(t, &t.sourcePings, 1, func(sequence uint32) []byte {
+			return diag.Ping(&swim.Ping{Sequence: sequence, Node: []byte(t.name)}, diag.NoRequest, 0)
+		})
+	}
+	if !reached {
+		return
+	}
+	limit := r.local.PacketBytes
+	if r.testSizes(t, &t.longPings, limit, every, r.ping) && !t.brief {
+		r.testReturns(t, limit)
+	}
+}
+
+// seesLoss reports whether a member that responds has missed a ping. All members then get many
+// pings, so that their loss can be compared.
+func (r *round) seesLoss() bool {
+	return slices.ContainsFunc(r.targets, func(t *target) bool {
+		small := t.smallPings.tally(r.now)
+		return !t.brief && small.acked > 0 && small.lost() > 0
+	})
+}
+
+// testSizes tests packets of the length limit, and reports whether one has arrived. While they do
+// not, it looks for the greatest length that does.
+func (r *round) testSizes(t *target, tests *map[int]series, limit, every int, encode func(*target, int) encoder) bool {
+	if *tests == nil {
+		*tests = make(map[int]series)
+	}
+	try := func(size, every int) (acked bool) {
+		s := (*tests)[size]
+		if s.acked() {
+			return true
+		}
+		r.repeat(t, &s, every, encode(t, size))
+		(*tests)[size] = s
+		return false
+	}
+	if try(limit, every) {
+		return true
+	}
+	for _, size := range shorterSizes {
+		if (*tests)[limit].tally(r.now).lost() < 3 || t.brief || size < limit && try(size, 3) {
+			break
+		}
+	}
+	return false
+}
+
+// testReturns tests long packets towards this agent. The request is longer than the packet that it
+// asks for, so it must be known to arrive.
+func (r *round) testReturns(t *target, limit int) {
+	if !t.view.lists(r.local.name, r.local.advertised) && t.view != nil {
+		return // members relay only to members
+	}
+	if t.settings != nil {
+		limit = min(limit, t.settings.PacketBytes)
+	}
+	header := relayBytes + len(r.local.name)
+	if !t.oversized.acked() && t.oversized.tally(r.now).lost() < 5 {
+		r.repeat(t, &t.oversized, 1, r.ping(t, limit+header))
+		return
+	}
+	if !t.oversized.acked() {
+		limit -= header
+	}
+	r.testSizes(t, &t.returns, limit, 1, r.relay)
+}
+
+// encoder returns the message with a sequence number.
+type encoder func(sequence uint32) []byte
+
+// repeat notes that a test is in progress, and sends its next packet to t if that is due.
+func (r *round) repeat(t *target, s *series, every int, encode encoder) {
+	r.pending = r.pending || len(*s) < samplesMax || !s.acked()
+	if !r.sending || r.tick%every != 0 || len(*s) >= samplesMax {
+		return
+	}
+	r.sequence++
+	if err := r.access.Send(t.addr, encode(r.sequence)); err == nil {
+		t.anySent, t.sendErr = true, nil
+	} else if !t.anySent {
+		t.sendErr = err
+	}
+	p := &packet{target: t, sent: time.Now()}
+	r.packets[r.sequence], *s = p, append(*s, p)
+}
+
+// ping returns the encoder of pings in packets of the given length, or as short as possible.
+func (r *round) ping(t *target, size int) encoder {
+	return func(sequence uint32) []byte {
+		m := swim.Ping{Sequence: sequence, Node: []byte(t.name), Source: r.local.advertised, SourceNode: []byte(r.local.name)}
+		return diag.Ping(&m, diag.NoRequest, size-r.local.OverheadBytes)
+	}
+}
+
+// relay returns the encoder of requests to send back a packet of the given length. All agents do
+// that for the response to a query.
+func (r *round) relay(t *target, size int) encoder {
+	return func(sequence uint32) []byte {
+		m := eventbus.ResponseMessage{ID: sequence, From: []byte(t.name)}
+		const typeAndLengthBytes = 3
+		m.Payload = diag.Padding(size - r.local.OverheadBytes - checksumBytes - typeAndLengthBytes - len(eventbus.AppendResponse(nil, &m)))
+		return eventbus.AppendRelayTo([]byte{byte(swim.TypeUser)}, r.local.advertised, r.local.name, eventbus.AppendResponse(nil, &m))
+	}
+}
+
+// detourTest asks helper to ping target.
+type detourTest struct {
+	helper, target *target
+	pings          series
+}
+
+func (d *detourTest) count() detour {
+	result := detour{helper: d.helper.peer, target: d.target.peer}
+	for _, p := range d.pings {
+		if p.acked {
+			result.acks++
+		} else if p.nacked {
+			result.nacks++
+		}
+	}
+	return result
+}
+
+// testDetours asks members that respond to ping each other, and the members that do not respond.
+func (r *round) testDetours() {
+	var helpers []*target
+	for _, t := range r.targets {
+		if len(helpers) < helpersMax && !t.brief && t.smallPings.acked() {
+			for _, helper := range helpers {
+				r.testDetour(helper, t)
+			}
+			helpers = append(helpers, t)
+		}
+	}
+	for _, t := range r.targets {
+		if small := t.smallPings.tally(r.now); !t.brief && small.acked == 0 && small.lost() > 0 && !t.isOtherAgent() {
+			for _, helper := range helpers[:min(len(helpers), witnessesMax)] {
+				r.testDetour(helper, t)
+			}
+		}
+	}
+}
+
+func (r *round) testDetour(helper, t *target) {
+	i := slices.IndexFunc(r.detours, func(d *detourTest) bool { return d.helper == helper && d.target == t })
+	if i < 0 {
+		i, r.detours = len(r.detours), append(r.detours, &detourTest{helper: helper, target: t})
+	}
+	if d := r.detours[i]; !d.pings.acked() {
+		r.repeat(helper, &d.pings, 1, func(sequence uint32) []byte {
+			return swim.AppendIndirectPing(nil, &swim.IndirectPing{
+				Sequence: sequence, Target: t.addr, Node: []byte(t.name), WantNack: true,
+				Source: r.local.advertised, SourceNode: []byte(r.local.name),
+			})
+		})
+	}
+}
+
+// onMessage is the diag.Tap of the survey. It consumes the replies to its packets.
+func (s *survey) onMessage(from netip.AddrPort, at time.Time, message []byte) bool {
+	from = netip.AddrPortFrom(from.Addr().Unmap().WithZone(""), from.Port())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sequence, isReply := decodeSequence(message)
+	p := s.packets[sequence]
+	switch {
+	case !isReply || p == nil:
+		s.noteSender(from, message)
+		return false
+	case swim.MessageType(message[0]) == swim.TypeNack:
+		p.nacked = true
+	case !p.acked:
+		p.acked, p.rtt = true, max(at.Sub(p.sent), 0)
+		p.target.ackFrom, p.target.rttMax = from, max(p.target.rttMax, p.rtt)
+	}
+	return true
+}
+
+// decodeSequence returns the sequence number of an ack or a nack, or the ID of a response.
+func decodeSequence(message []byte) (sequence uint32, ok bool) {
+	switch {
+	case len(message) < 2:
+	case swim.MessageType(message[0]) == swim.TypeAck:
+		m, err := swim.DecodeAck(message)
+		return m.Sequence, err == nil
+	case swim.MessageType(message[0]) == swim.TypeNack:
+		m, err := swim.DecodeNack(message)
+		return m.Sequence, err == nil
+	case swim.MessageType(message[0]) == swim.TypeUser && eventbus.MessageType(message[1]) == eventbus.TypeResponse:
+		m, err := eventbus.DecodeResponse(message[1:])
+		return m.ID, err == nil && m.LTime == 0
+	}
+	return 0, false
+}
+
+// noteSender notes that a member runs if message is one of its pings.
+func (s *survey) noteSender(from netip.AddrPort, message []byte) {
+	if len(message) == 0 || swim.MessageType(message[0]) != swim.TypePing {
+		return
+	}
+	m, err := swim.DecodePing(message)
+	for _, t := range s.targets {
+		if err == nil && t.name != "" && t.name == string(m.SourceNode) && swim.SameAddr(t.addr, m.Source) {
+			t.heardFrom = from
+		}
+	}
+}

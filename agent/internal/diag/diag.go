@@ -1,0 +1,53 @@
+// Package diag is the interface between an agent and package doctor. It lets a doctor exchange
+// messages through the sockets and keys of the agent, past the state machine: tests then change no
+// member and use up no limit of the protocol.
+package diag
+
+import (
+	"context"
+	"net/netip"
+	"time"
+
+	"serf/eventbus"
+)
+
+// Open returns the Access to an *agent.Agent. Package agent sets it.
+var Open func(agent any) Access
+
+// Access is what a doctor needs of an agent besides its public methods.
+type Access interface {
+	// Send sends a packet with one message, Facts.OverheadBytes longer than that.
+	Send(to netip.AddrPort, message []byte) error
+	// Tap passes each message of received packets to f, until stop is called.
+	Tap(f Tap) (stop func())
+	// Exchange sends a request over a new stream and waits for the reply. With closeWrite, the peer
+	// then reads the end of the stream, which makes most other servers respond or close.
+	Exchange(ctx context.Context, to netip.AddrPort, request []byte, closeWrite bool) Reply
+	// Keyrings returns the keys of the members that respond before ctx ends, by name.
+	Keyrings(ctx context.Context) map[string]eventbus.KeyResponse
+	Facts() Facts
+}
+
+// Tap reports whether it has consumed a message. It must not block or keep message.
+type Tap func(from netip.AddrPort, at time.Time, message []byte) bool
+
+// Facts are what an agent knows about itself.
+type Facts struct {
+	Settings
+	OverheadBytes int // of the envelope of a packet
+	SendsLabel    bool
+	// EventsMissedAt is when the agent last gave up fetching user events.
+	EventsMissedAt time.Time
+	// SnapshotErr is the error of the last write of the snapshot. SnapshotReplacedAt is when
+	// another process was last found to have changed the file.
+	SnapshotErr        error
+	SnapshotReplacedAt time.Time
+}
+
+// Settings are the values that should be the same on all members.
+type Settings struct {
+	ProbeInterval time.Duration
+	ProbeTimeout  time.Duration
+	RestartGrace  time.Duration
+	PacketBytes   int
+}

@@ -1,0 +1,117 @@
+package diag
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"strings"
+	"syscall"
+
+	"serf/swim"
+	"serf/transport"
+	"serf/transport/envelope"
+)
+
+// Outcome is how a stream ended. The values are sent to other members, and never change.
+type Outcome string
+
+// Outcomes of a stream.
+const (
+	Replied       Outcome = "replied"        // the peer replied as an agent does
+	OtherKey      Outcome = "other-key"      // this agent cannot decrypt the reply
+	LacksKey      Outcome = "lacks-key"      // the peer cannot decrypt the request
+	Encrypted     Outcome = "encrypted"      // only the peer has a key
+	Unencrypted   Outcome = "unencrypted"    // only this agent has a key
+	OtherLabel    Outcome = "other-label"    // the peer rejects the cluster label
+	RemoteError   Outcome = "remote-error"   // the peer replied with another error
+	OtherProtocol Outcome = "other-protocol" // the reply is not gossip
+	Closed        Outcome = "closed"         // accepted, and closed without a reply
+	Silent        Outcome = "silent"         // accepted, and no reply in time
+	Refused       Outcome = "refused"        // with a TCP reset
+	Rejected      Outcome = "rejected"       // with an ICMP message of a firewall
+	HostDown      Outcome = "host-down"      // the network finds no host with the address
+	NoRoute       Outcome = "no-route"       // to its network
+	NoAnswer      Outcome = "no-answer"      // to the attempt to connect
+	Local         Outcome = "local"          // an error of this host
+)
+
+// Reply is the result of a stream.
+type Reply struct {
+	Outcome Outcome
+	Err     error       // nil if the Outcome is Replied
+	Source  netip.Addr  // local address, if the peer accepted the stream
+	State   *swim.State // of a push/pull
+	Report  *Report     // of a ping with a Request, if the peer supports that
+}
+
+// DialFailure returns the Reply for an error of a dialer.
+func DialFailure(err error) Reply {
+	firewall, hasICMP := errors.AsType[interface {
+		error
+		Prohibited() bool
+	}](err)
+	r := Reply{Outcome: Local, Err: err}
+	switch {
+	case transport.Refused(err):
+		r.Outcome = Refused
+	case hasICMP && firewall.Prohibited(), errors.Is(err, syscall.EPERM), errors.Is(err, syscall.EACCES):
+		r.Outcome = Rejected
+	case errors.Is(err, syscall.EHOSTUNREACH) && hasICMP:
+		r.Outcome = HostDown
+	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EHOSTUNREACH):
+		r.Outcome = NoRoute
+	case isTimeout(err):
+		r.Outcome = NoAnswer
+	}
+	return r
+}
+
+// StreamFailure returns the Reply for an error after the peer has accepted a stream.
+func StreamFailure(err error) Reply {
+	_, isDecoding := errors.AsType[*envelope.DecodeError](err)
+	r := Reply{Outcome: Local, Err: err}
+	switch {
+	case errors.Is(err, envelope.ErrType):
+		r.Outcome = OtherProtocol
+	case errors.Is(err, envelope.ErrNoKey):
+		r.Outcome = OtherKey
+	case errors.Is(err, envelope.ErrEncrypted):
+		r.Outcome = Encrypted
+	case errors.Is(err, envelope.ErrNotEncrypted):
+		r.Outcome = Unencrypted
+	case isTimeout(err):
+		r.Outcome = Silent
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, envelope.ErrTruncated):
+		r.Outcome = Closed
+	case isDecoding:
+		r.Outcome = OtherProtocol
+	}
+	return r
+}
+
+// DecodeReply returns the Reply for a message that is not a push/pull.
+func DecodeReply(message []byte) Reply {
+	if ack, err := swim.DecodeAck(message); err == nil {
+		return Reply{Outcome: Replied, Report: decodeReport(ack.Payload)}
+	}
+	text, err := swim.DecodeErrorMessage(message)
+	switch {
+	case err != nil:
+		return Reply{Outcome: OtherProtocol, Err: err}
+	case strings.Contains(strings.ToLower(text), envelope.ErrNoKey.Error()):
+		return Reply{Outcome: LacksKey, Err: errors.New(text)}
+	case strings.Contains(text, "cluster label"):
+		return Reply{Outcome: OtherLabel, Err: errors.New(text)}
+	}
+	return Reply{Outcome: RemoteError, Err: errors.New(text[:min(len(text), errorBytesMax)])}
+}
+
+// errorBytesMax is the length to which the error texts of peers are truncated.
+const errorBytesMax = 200
+
+func isTimeout(err error) bool {
+	e, ok := errors.AsType[net.Error](err)
+	return ok && e.Timeout() || errors.Is(err, context.DeadlineExceeded)
+}

@@ -1,0 +1,53 @@
+package agentcmd
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/agent/doctor"
+	"serf/agent/handler"
+)
+
+// checkFinding requires one finding that contains want, or none if want is empty.
+func checkFinding(t *testing.T, checks []doctor.Check, want string) {
+	t.Helper()
+	if len(checks) != min(len(want), 1) || want != "" && !strings.Contains(checks[0].Text, want) {
+		t.Errorf("got %v, want %q", checks, want)
+	}
+}
+
+func TestDoctorKnowsWhatARestartDoesToKeys(t *testing.T) {
+	for _, c := range []struct{ current, stored, want string }{
+		{"", "", ""},
+		{"a b", "a b", ""},
+		{"b a", "a b", ""},
+		{"", "a", "now has an encryption key"},
+		{"a", "", "lock this agent out"},
+		{"b a", "a", "lock this agent out"},
+		{"a", "b a", "lock this agent out"},
+		{"a b", "a", "lose an installed"},
+	} {
+		checkFinding(t, keysAfterRestart(bytes.Fields([]byte(c.current)), bytes.Fields([]byte(c.stored)), ""), c.want)
+	}
+}
+
+func TestDoctorReportsHandlers(t *testing.T) {
+	now := time.Unix(1000, 0)
+	for _, c := range []struct {
+		status handler.Status
+		want   string
+	}{
+		{handler.Status{}, ""},
+		{handler.Status{Runs: 9, Failed: 1, LastFailure: now}, "has succeeded"},
+		{handler.Status{Runs: 5, Failed: 5, FailedInRow: 5, LastFailure: now, LastError: "exit status 1"}, "5 of 5 runs, last 0s ago: exit status 1"},
+		{handler.Status{Runs: 6, Failed: 3, LastFailure: now}, "3 of 6 runs"},
+		{handler.Status{RunningSince: now.Add(-10 * time.Second)}, ""},
+		{handler.Status{RunningSince: now.Add(-10 * time.Second), Queued: 2}, "running for 10s"},
+		{handler.Status{RunningSince: now.Add(-time.Hour)}, "running for 1h"},
+		{handler.Status{Dropped: 3}, "3 of its events were dropped"},
+	} {
+		checkFinding(t, handlerChecks([]handler.Status{c.status}, now), c.want)
+	}
+}

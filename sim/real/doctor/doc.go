@@ -1,0 +1,11 @@
+// Package doctor tests serf doctor with real agents and real faults in network namespaces. It needs
+// root, iproute2, nftables and Debian's serf.
+//
+// Each scenario creates a fault, requires that doctor reports it and nothing else, applies the
+// printed remedy, and requires that the findings are gone. A new finding needs a scenario.
+//
+// TestRandomFaultsGetNoFalseCause combines faults and packet loss by a seed. "make doctor" runs 200
+// combinations. To repeat one:
+//
+//	go test -tags real ./sim/real/doctor -v -runs 200 -run 'RandomFaults/seed-17$'
+package doctor

@@ -1,0 +1,64 @@
+//go:build real
+
+package doctor
+
+import (
+	"strings"
+	"testing"
+
+	"serf/sim/real/process"
+)
+
+// healthy requires no problems on the agents, and lines that begin with each of want.
+func (w *world) healthy(agents []agent, want ...string) {
+	w.Helper()
+	for _, a := range agents {
+		r := w.examine(a)
+		w.match(r)
+		for _, line := range want {
+			if !strings.Contains("\n"+describe(r.Checks...), "\n"+line) {
+				w.Errorf("%s: no line begins with %q in\n%s", a.Node, line, describe(r.Checks...))
+			}
+		}
+	}
+}
+
+func TestHealthyClustersGetNoWarning(t *testing.T) {
+	mixed := func(w *world, ours, theirs []string) {
+		debian := w.Start(2, process.Theirs, theirs...)
+		w.healthy(w.start(1, ours...), "ok peer: 2 of 2", "ok paths: 1 pair", "skip inbound", "skip timing")
+		w.healthy(debian[:1], "skip agent: this agent does not support serf doctor")
+	}
+	play(t, map[string]func(w *world){
+		"ours": func(w *world) {
+			w.healthy(w.start(3, w.keyFlag(key1), "-cluster-label=prod", "-bind=0.0.0.0")[:2],
+				"ok address: packets of 2 members", "ok peer: 2 of 2", "ok inbound: 2 members", "ok loss", "ok delay", "ok paths", "ok timing",
+				"ok key")
+		},
+		"mixed":           func(w *world) { mixed(w, nil, nil) },
+		"mixed-encrypted": func(w *world) { mixed(w, []string{w.keyFlag(key1)}, []string{"-encrypt=" + key1}) },
+		"behind-nat": func(w *world) {
+			m := w.start(2)
+			hidden := w.behindNAT("masquerade")
+			w.forward(hidden, "7946/UDP and 7946/TCP")
+			hidden.MustStart(w, "-advertise="+w.router.Addr, "-join="+m[0].Bind)
+			w.must(m[1].AwaitMembers(w.Context(), 3, process.Timeout))
+			w.healthy([]agent{hidden, m[0]}, "ok inbound: 2 members")
+		},
+		"loopback-seeds": func(w *world) {
+			h := w.network.NewHost()
+			first := h.NewAgent(process.Ours, "first", "-bind=127.0.0.1:7946")
+			first.MustStart(w)
+			const list = "127.0.0.1:7946\n127.0.0.2:7946\n"
+			for i, seed := range []string{"127.0.0.1:7946", "first/127.0.0.1:7946", "localhost:7946", "dns+localhost:7946",
+				"file:" + w.file(list), "exec:cat " + w.file(list)} {
+				a := h.NewAgent(process.Ours, "second", "-bind=127.0.0.2:7946", "-rpc-addr=127.0.0.2:7373")
+				a.RPC = "127.0.0.2:7373"
+				a.MustStart(w, "-retry-join="+seed)
+				w.must(a.AwaitMembers(w.Context(), 2, process.Timeout))
+				w.healthy([]agent{a, first}[:1+i/5], "ok peer: 1 of 1")
+				a.Kill()
+			}
+		},
+	})
+}

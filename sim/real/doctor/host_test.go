@@ -1,0 +1,181 @@
+//go:build real
+
+package doctor
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"serf/sim/real/process"
+)
+
+// mount returns the directory of a new file system in memory.
+func (w *world) mount(options string) string {
+	dir := w.TempDir()
+	w.must(unix.Mount("tmpfs", dir, "tmpfs", 0, options))
+	w.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	return dir
+}
+
+// withFile makes a see another content in a file of the system.
+func (w *world) withFile(a agent, path, content string) {
+	a.Wrapper = slices.Concat(a.Host.Wrapper(), []string{"unshare", "-m", "sh", "-c",
+		"mount --bind " + w.file(content) + " " + path + ` && exec "$@"`, "sh"})
+}
+
+func TestStateOfTheAgent(t *testing.T) {
+	play(t, map[string]func(w *world){
+		"failing-handler": func(w *world) {
+			script := w.file("exit 3")
+			a := w.start(2, "-event-handler=user:deploy=sh "+script)[0]
+			a.MustRun(w, "event", "deploy")
+			a.AwaitLog(w, "Error invoking script")
+			w.diagnose(a, "^warn handlers: the handler for user:deploy has failed in 1 of 1 runs.*exit status 3")
+			w.must(os.WriteFile(script, []byte("true"), 0))
+			a.MustRun(w, "event", "deploy")
+			w.cured(a)
+		},
+		"hung-handler": func(w *world) {
+			m := w.start(2, "-event-handler=user=sleep 100")
+			m[0].MustRun(w, "event", "one")
+			m[0].MustRun(w, "event", "two")
+			process.Poll(process.Timeout, time.Second, func() bool { return len(problems(w.examine(m[0]))) > 0 })
+			w.diagnose(m[0], "^warn handlers: .*has been running for .*wait for it: 1 => .*handler_timeout")
+		},
+		"changed-config": func(w *world) {
+			path := w.file(`{"tags": {"role": "web"}}`)
+			a := w.start(2, "-config-file="+path)[0]
+			w.must(os.WriteFile(path, []byte(`{"tags": {"role": "db"}, "profile": "wan", "encrypt_key": "`+key1+`"}`), 0))
+			restart := []string{"config: .*: profile => restart", "key: the configuration now has an encryption key"}
+			w.diagnose(a, append(restart, "config: .*: tags => reload.*SIGHUP")...)
+			w.must(a.Signal(syscall.SIGHUP))
+			a.AwaitLog(w, "need a restart")
+			w.diagnose(a, restart...)
+			w.restart(w.Agents)
+			w.cured(a)
+		},
+		"other-timing": func(w *world) {
+			m := slices.Concat(w.start(1), w.start(1, "-profile=wan"), w.start(1, "-profile=local", "-restart-grace=30s"))
+			w.diagnose(m[0], "^warn timing: .*this agent: profile lan, restart_grace 3s; n3: profile local, restart_grace 30s; n2: profile wan")
+			w.restart(m[1:], "-profile=lan", "-restart-grace=3s")
+			w.cured(m[0])
+		},
+		"shared-snapshot": func(w *world) {
+			path := filepath.Join(w.TempDir(), "snapshot")
+			m := w.start(2, "-snapshot="+path)
+			w.diagnose(m[0], fmt.Sprintf(`^fail files: .*\(pid %d\) also writes the snapshot.* => give each agent its own -snapshot`, m[1].PID()))
+			w.Stop()
+			w.restart(m[:1])
+			w.restart(m[1:], "-snapshot="+path+"2")
+			w.cured(m[0])
+		},
+		"no-inodes": func(w *world) {
+			dir := w.mount("nr_inodes=8")
+			w.start(1)
+			a := w.start(1, "-snapshot="+dir+"/snapshot")[0]
+			for i := 0; os.WriteFile(fmt.Sprint(dir, "/junk", i), nil, 0o600) == nil; i++ {
+			}
+			w.paste(a, w.part(w.diagnose(a, "^fail files: .*no free inodes"), "df .*"))
+			w.must(os.Remove(dir + "/junk0"))
+			w.cured(a)
+		},
+	})
+}
+
+func TestHosts(t *testing.T) {
+	play(t, map[string]func(w *world){
+		"limits": func(w *world) {
+			w.start(1)
+			poor := w.Add(process.Ours, "-node=localhost", "-snapshot="+w.mount("size=1m")+"/snapshot")
+			poor.Wrapper = append(poor.Wrapper, "prlimit", "--nofile=512")
+			w.Join(poor)
+			w.AwaitAgreement()
+			w.diagnose(poor, "files: .* => free some space: df /", "name: .* => set -node=", "descriptors: .*LimitNOFILE")
+		},
+		"port-in-use": func(w *world) {
+			a := w.start(1)[0]
+			idle := *a
+			idle.RPC = a.Host.Addr + ":7999"
+			remedy := w.match(w.examine(&idle, "-bind="+a.Bind), fmt.Sprintf(`^fail ports: .* => stop .* \(pid %d\)`, a.PID()))
+			w.cured(&idle, w.flag(remedy, "-bind"))
+		},
+		"loopback-name": func(w *world) {
+			seed, a := w.start(1)[0], w.Add(process.Ours)
+			w.withFile(a, "/etc/hosts", "127.0.0.1 localhost\n127.0.1.1 web1\n")
+			a.MustStart(w, "-retry-join=web1")
+			w.diagnose(a, "seeds: .* => replace 127.0.1.1 in /etc/hosts")
+			w.restart([]agent{a}, "-bind=web1")
+			w.restart([]agent{a}, w.flag(w.diagnose(a, "^fail address: .*127.0.1.1"), "-bind"))
+			w.cured(seed)
+		},
+		"flooded": func(w *world) {
+			m := w.start(2)
+			w.must(m[0].Signal(syscall.SIGSTOP))
+			w.must(m[1].Host.Do(func() error { return flood(m[0].Bind) }))
+			w.must(m[0].Signal(syscall.SIGCONT))
+			w.AwaitAgreement()
+			w.diagnose(m[0], "buffer: .*packets were dropped")
+		},
+	})
+}
+
+// flood sends more packets than a receive buffer holds.
+func flood(addr string) error {
+	conn, err := net.Dial("udp", addr)
+	if err != nil {
+		return err
+	}
+	for range 20000 {
+		_, _ = conn.Write(make([]byte, 100)) // lost packets are the purpose
+	}
+	return conn.Close()
+}
+
+func TestJoinAddresses(t *testing.T) {
+	scenarios := map[string]func(w *world){
+		"none": func(w *world) {
+			a, other := w.start(1)[0], w.Add(process.Ours)
+			other.MustStart(w)
+			w.paste(a, strings.Replace(w.part(w.diagnose(a, "^warn seeds: "), "serf join ADDRESS"), "ADDRESS", other.Bind, 1))
+			w.cured(a)
+		},
+		"split-list": func(w *world) {
+			m := w.start(2)
+			list := w.file(m[0].Bind + "\n")
+			a, apart := w.Add(process.Ours, "-retry-join=file:"+list), w.Add(process.Ours)
+			a.MustStart(w)
+			w.AwaitAgreement()
+			apart.MustStart(w)
+			w.must(os.WriteFile(list, []byte(m[0].Bind+"\n"+apart.Bind+"\n"), 0))
+			remedy := w.diagnose(a, "^warn seeds: .*the cluster is possibly split")
+			w.paste(a, w.part(remedy, "serf join '[^']*'"))
+			w.cured(a)
+		},
+	}
+	for name, c := range map[string]struct{ seed, want string }{
+		"wrong-port":   {"10.91.0.1:7999", "refuses connections.* usually 7946"},
+		"rpc-port":     {"10.91.0.1:7373", "not the gossip port of an agent.* usually 7946"},
+		"unknown-name": {"no-such-host.invalid", "correct the address"},
+		"missing-host": {"10.91.255.253", "cannot be reached.* => check that the host is up"},
+	} {
+		scenarios[name] = func(w *world) {
+			seed, a := w.start(1)[0], w.Add(process.Ours, "-retry-join="+c.seed)
+			a.MustStart(w)
+			w.diagnose(a, "^fail seeds: .*"+c.want)
+			a.Kill()
+			setFlags(a, "-retry-join="+seed.Bind)
+			a.MustStart(w)
+			w.cured(a)
+		}
+	}
+	play(t, scenarios)
+}

@@ -1,0 +1,172 @@
+//go:build real
+
+package doctor
+
+import (
+	"errors"
+	"net/netip"
+	"os"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	library "serf/agent"
+	"serf/sim/real/process"
+	"serf/swim"
+)
+
+func TestFailedMembersAreToldApart(t *testing.T) {
+	play(t, map[string]func(w *world){
+		"killed": func(w *world) {
+			m := append(w.start(2), w.start(1, "-node=it's $(gone)")...)
+			m[2].Kill()
+			m[0].AwaitLog(w, "EventMemberFailed")
+			remedy := w.match(w.examine(m[0], m[2].Node),
+				"^fail peer: it's.*host is up and refuses connections: the agent has stopped.*; last failure .*agent stopped")
+			w.paste(m[0], w.part(remedy, "serf force-leave .*"))
+			w.cured(m[0])
+		},
+		"all-others-killed": func(w *world) {
+			m := w.start(3)
+			m[1].Kill()
+			m[2].Kill()
+			w.awaitFailure(m[0], m[1])
+			w.awaitFailure(m[0], m[2])
+			w.diagnose(m[0], "peer: n2 .*the agent has stopped.* => start the agent there", "peer: n3 .*the agent has stopped")
+			w.Join(m[1:]...)
+			w.cured(m[0])
+		},
+		"frozen": func(w *world) {
+			m := w.start(3)
+			w.must(m[2].Signal(syscall.SIGSTOP))
+			w.awaitFailure(m[0], m[2])
+			w.diagnose(m[2], "^fail agent: .*the agent is frozen")
+			remedy := w.diagnose(m[0], "^fail peer: n3 .*the agent is frozen")
+			pid, _ := strconv.Atoi(w.part(w.paste(m[2], w.part(remedy, `ss -ltnp '.*'`)), `pid=(\d+)`))
+			if pid != m[2].PID() {
+				w.Fatalf("the remedy names the process %d, want %d", pid, m[2].PID())
+			}
+			w.must(m[2].Signal(syscall.SIGCONT))
+			w.cured(m[0])
+		},
+		"unplugged": func(w *world) {
+			m := w.start(3, "-bind=0.0.0.0")
+			m[2].Host.SetCarrier(false)
+			w.diagnose(m[2], "^fail address: eth0.* is not connected => .*check its cable")
+			w.diagnose(m[0], "peer: n3 .*host is down or disconnected.*other members get no ack either")
+			m[0].Host.IP("neigh flush dev eth0")
+			w.diagnose(m[0], "peer: n3 .*finds no host at its address")
+			m[2].Host.SetCarrier(true)
+			w.cured(m[0])
+		},
+		"other-program": func(w *world) {
+			m := w.start(3, w.keyFlag(key1))
+			m[2].Kill()
+			stop := w.serveHTTP(m[2])
+			w.diagnose(m[0], "peer: n3 .*another program responds on its port")
+			stop()
+			w.Join(m[2])
+			w.cured(m[0])
+		},
+		"successor": func(w *world) {
+			m := w.start(3)
+			w.restart(m[2:], "-node=successor")
+			w.awaitFailure(m[0], m[2])
+			w.paste(m[0], w.part(w.diagnose(m[0], "peer: n3 .*its address now belongs to successor"), `serf force-leave \w+`))
+			w.cured(m[0])
+		},
+		"same-name": func(w *world) {
+			m := w.start(3, "-disable-name-resolution")
+			same := w.Add(process.Ours, "-node=n2", "-disable-name-resolution")
+			same.MustStart(w, "-join="+m[0].Bind)
+			w.diagnose(same, "conflict: .*set a unique -node")
+			w.diagnose(m[0], "conflict: .*set a unique -node")
+			w.restart([]agent{same}, "-node=unique")
+			w.cured(same)
+		},
+		"not-admitted": notAdmitted,
+	})
+}
+
+// notAdmitted joins a program that rejects the agent after it has replied to the push/pull.
+func notAdmitted(w *world) {
+	var admits atomic.Bool
+	cfg := library.Default("server")
+	cfg.Bind = netip.MustParseAddrPort(process.LoopbackSubnet(w) + ".1:0")
+	cfg.Cluster.Swim.Admit = func(i *swim.Info) error {
+		if i.Name == "guest" && !admits.Load() {
+			return errors.New("not a server")
+		}
+		return nil
+	}
+	server, err := library.Start(cfg)
+	w.must(err)
+	defer server.Shutdown()
+	guest := process.OnLoopback(w, process.Ours, "guest")
+	guest.MustStart(w, "-join="+server.LocalAddr().String())
+	remedy := w.diagnose(guest, "^fail views: server .*responds, but does not list this agent")
+	admits.Store(true)
+	w.paste(guest, w.part(remedy, `serf join [^;]+`))
+	w.cured(guest)
+}
+
+func TestKeysAndLabels(t *testing.T) {
+	play(t, map[string]func(w *world){
+		"missed-install": func(w *world) {
+			both, old := `["`+key1+`","`+key2+`"]`, `["`+key1+`"]`
+			a, b := w.start(1, "-keyring-file="+w.file(both))[0], w.start(1, "-keyring-file="+w.file(both))[0]
+			c := w.start(1, "-keyring-file="+w.file(old))[0]
+			w.diagnose(a, "^warn key: a key is installed on only 2 of 3 members; using it would lock out: n3 ")
+			c.Kill()
+			w.awaitFailure(a, c)
+			a.MustRun(w, "keys", "-use="+key2)
+			w.Join(c)
+			w.diagnose(c, "^fail key: .*another encryption key", "maybe key: in the last minute, "+b.Host.Addr)
+			w.diagnose(a, "^fail key: n3 .*primary key of this agent is not installed there => serf keys -use=OLD")
+			a.MustRun(w, "keys", "-use="+key1)
+			w.AwaitAgreement()
+			a.MustRun(w, "keys", "-install="+key2)
+			a.MustRun(w, "keys", "-use="+key2)
+			w.cured(a)
+		},
+		"other-key": func(w *world) { joinsWithKey(w, "another encryption key", w.keyFlag(key2)) },
+		"no-key":    func(w *world) { joinsWithKey(w, "this agent has none") },
+		"other-label": func(w *world) {
+			m := w.start(3, "-cluster-label=prod")
+			w.restart(m[2:], "-cluster-label=test")
+			w.diagnose(m[0], "^fail label: n3 .*rejects the cluster label")
+			w.diagnose(m[2], "^fail seeds: .*rejects the cluster label")
+			w.restart(m[2:], "-cluster-label=prod")
+			w.cured(m[0])
+		},
+		"stray-client": func(w *world) {
+			m := w.start(2, w.keyFlag(key1))
+			w.sendHTTP(w.network.NewHost(), m[0].Bind)
+			m[0].AwaitLog(w, "failed to receive")
+			w.diagnose(m[0])
+		},
+		"lost-at-restart": func(w *world) {
+			path := w.file(key1)
+			m := w.start(2, "-encrypt-file="+path)
+			m[0].MustRun(w, "keys", "-install="+key2)
+			w.diagnose(m[0], "key: a restart would lose an installed encryption key")
+			m[0].MustRun(w, "keys", "-use="+key2)
+			m[0].MustRun(w, "keys", "-remove="+key1)
+			w.diagnose(m[0], "key: a restart would lock this agent out.* => write the primary key .* to the key file")
+			w.must(os.WriteFile(path, []byte(key2), 0o600))
+			w.cured(m[0])
+		},
+	})
+}
+
+// joinsWithKey starts an agent whose key differs from that of the cluster.
+func joinsWithKey(w *world, problem string, flags ...string) {
+	m := w.start(2, w.keyFlag(key1))
+	other := w.Add(process.Ours, flags...)
+	w.Join(other)
+	w.diagnose(other, "^fail key: .*"+problem+".* => .*copy the key file")
+	w.diagnose(m[0], "^warn key: in the last minute, "+other.Host.Addr+".* => find out what runs on [^ ]+ if it is an agent that should be a member, run serf doctor there$")
+	w.restart([]agent{other}, w.keyFlag(key1))
+	w.cured(m[0])
+}

@@ -1,0 +1,240 @@
+//go:build real
+
+package doctor
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"serf/sim/real/process"
+)
+
+// firewall returns a scenario in which the third of three hosts has rules. want is what doctor
+// reports on the host with the given index.
+func firewall(rules []string, on int, want ...string) func(w *world) {
+	return func(w *world) {
+		m := w.start(3)
+		m[2].Host.Filter(rules...)
+		w.open(w.diagnose(m[on], want...))
+		w.cured(m[on])
+	}
+}
+
+func TestFirewalls(t *testing.T) {
+	rules := func(r ...string) []string { return r }
+	play(t, map[string]func(w *world){
+		"udp-in-here":  firewall(rules("in udp dport 7946 drop"), 2, "^fail udp: 2 members .* => open 7946/UDP on this host"),
+		"udp-in-there": firewall(rules("in udp dport 7946 drop"), 0, "^fail udp: n3 .*only over TCP"),
+		"tcp-here": firewall(rules("in tcp dport 7946 drop", "in tcp sport 7946 drop"), 2,
+			"^fail tcp: 2 members .*drops the packets => open 7946/TCP on this host"),
+		"tcp-reset":    firewall(rules("in tcp dport 7946 reject with tcp reset"), 0, "^fail tcp: n3 .*rejects the connections"),
+		"replies-only": firewall(rules("in ct state established accept", "in "+gossipPorts+" drop"), 2, "^fail inbound: 2 members .* on this host"),
+		"reject-all":   firewall(rules("in "+gossipPorts+" reject with icmpx admin-prohibited"), 0, "^fail peer: n3 .*a firewall rejects"),
+		"one-way":      firewall(rules("in ip saddr 10.91.0.1 drop"), 0, "^fail peer: n3 .*other members reach it, but this agent does not"),
+		"between-others": firewall(rules("in ip saddr 10.91.0.2 drop"), 0,
+			"^warn paths: .*get no ack from each other: n. and n. "),
+		"udp-out": func(w *world) {
+			m := w.start(3)
+			m[0].Host.Filter("out udp dport 7946 drop")
+			w.open(w.diagnose(m[0], "^fail udp: .*does not send UDP.* => allow outgoing packets to 7946/UDP in the firewall of this host") + " " + m[0].Host.Addr)
+			w.cured(m[0])
+		},
+		"one-of-many": func(w *world) {
+			m := w.start(12)
+			m[11].Host.Filter("in tcp dport 7946 drop")
+			w.open(w.diagnose(m[0], "^fail tcp: n12 "))
+			w.cured(m[0])
+		},
+	})
+}
+
+func TestPoorPaths(t *testing.T) {
+	play(t, map[string]func(w *world){
+		"loss": func(w *world) {
+			m := w.start(5)
+			m[0].Host.Filter(lose(20))
+			w.diagnose(m[0], "^warn loss: packet loss.* => all paths lose packets, so begin with this host")
+			w.diagnose(m[1], `^warn loss: [^,]*: n1 \d+ % => run serf doctor on n1`)
+			m[0].Host.Heal()
+			w.cured(m[0])
+		},
+		"tunnel-ipv4": func(w *world) { tunnel(w, "10.91.0.%d:7946") },
+		"tunnel-ipv6": func(w *world) { tunnel(w, "[fd00::%d]:7946") },
+		"long-packets-in": func(w *world) {
+			m := w.start(3)
+			m[0].Host.Filter("in meta l4proto udp meta length > 1410 drop")
+			w.diagnose(m[1], "^fail mtu: n1 ")
+			w.restart(m, w.flag(w.diagnose(m[0], "^fail mtu: 2 members .*its long packets do not reach this agent"), "-packet-size-limit"))
+			w.cured(m[0])
+		},
+		"far-away": func(w *world) {
+			m := w.start(2)
+			far := w.farHost(350*time.Millisecond).NewAgent(process.Ours, "far")
+			w.Agents = append(w.Agents, far)
+			w.Join(far)
+			w.AwaitAgreement()
+			w.restart(w.Agents, w.flag(w.diagnose(m[0], `^warn delay: far .*a round trip takes 7\d\dms`), "-profile"))
+			w.AwaitAgreement()
+			w.cured(m[0])
+		},
+	})
+}
+
+// tunnel connects hosts by links with a small MTU that drop fragments.
+func tunnel(w *world, bind string) {
+	for i := 1; i <= 2; i++ {
+		a := w.Add(process.Ours, "-bind="+fmt.Sprintf(bind, i))
+		a.Bind = fmt.Sprintf(bind, i)
+		a.Host.IP(fmt.Sprintf("addr add fd00::%d/64 dev eth0", i), "link set eth0 mtu 1280")
+		a.Host.Nft("add table inet tunnel", "add chain inet tunnel in { type filter hook prerouting priority -450; }",
+			"add rule inet tunnel in ip frag-off & 0x3fff != 0 drop", "add rule inet tunnel in exthdr frag exists drop")
+		w.Join(a)
+	}
+	w.AwaitAgreement()
+	a := w.Agents[0]
+	w.match(w.examine(a, "-quick"), "interface-mtu: .* => set -packet-size-limit=12[35]2")
+	w.restart(w.Agents, w.flag(w.diagnose(a, "^fail mtu: n2 "), "-packet-size-limit"))
+	w.cured(a)
+	w.cured(a, "-quick")
+}
+
+// farHost returns a host whose packets to and from the existing agents are delayed.
+func (w *world) farHost(delay time.Duration) *process.Host {
+	far, router := process.NewHost(w), w.network.Switch
+	far.Addr = "10.92.0.2"
+	there, here := w.openTunnel(far), w.openTunnel(router)
+	far.IP("addr add 10.92.0.2/24 dev tun0", "link set tun0 up", "route add default dev tun0")
+	router.IP("addr add 10.92.0.1/24 dev tun0", "link set tun0 up")
+	router.Sysctl("net.ipv4.ip_forward", "1")
+	for _, a := range w.Agents {
+		a.Host.IP("route add 10.92.0.0/24 via " + router.Addr)
+	}
+	relay := func(from, to *os.File) {
+		for {
+			packet := make([]byte, 2048)
+			n, err := from.Read(packet)
+			if err != nil {
+				return
+			}
+			time.AfterFunc(delay, func() { _, _ = to.Write(packet[:n]) })
+		}
+	}
+	go relay(here, there)
+	go relay(there, here)
+	return far
+}
+
+// openTunnel creates the interface tun0, whose packets are read from and written to the file.
+func (w *world) openTunnel(h *process.Host) (f *os.File) {
+	w.must(h.Do(func() error {
+		fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+		if err != nil {
+			return err
+		}
+		request, _ := unix.NewIfreq("tun0") // the name is short enough
+		request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
+		err = unix.IoctlIfreq(fd, unix.TUNSETIFF, request)
+		f = os.NewFile(uintptr(fd), "tun0")
+		return err
+	}))
+	w.Cleanup(func() { _ = f.Close() })
+	return f
+}
+
+func TestAdvertisedAddresses(t *testing.T) {
+	play(t, map[string]func(w *world){
+		"container": func(w *world) {
+			m := w.start(2)
+			hidden := w.behindNAT("masquerade")
+			hidden.MustStart(w, "-join="+m[0].Bind)
+			r := w.examine(hidden)
+			remedy := w.match(r, "^fail nat: .*a NAT device changes its address")
+			if all := describe(r.Checks...); strings.Contains(all, "ok address") || strings.Contains(all, "ok inbound") {
+				w.Errorf("false comfort in\n%s", all)
+			}
+			w.forward(hidden, remedy)
+			hidden.MustRun(w, "leave")
+			hidden.Kill()
+			m[0].MustRun(w, "force-leave", "-prune", "hidden")
+			hidden.MustStart(w, "-retry-join="+m[0].Bind, w.flag(remedy, "-advertise"))
+			w.cured(hidden)
+		},
+		"not-forwarded": func(w *world) {
+			m := w.start(2)
+			hidden := w.behindNAT("masquerade random")
+			hidden.MustStart(w, "-join="+m[0].Bind, "-advertise="+w.router.Addr)
+			w.forward(hidden, w.diagnose(hidden, "^fail nat: .*does not forward the port"))
+			w.cured(hidden)
+		},
+		"overlay":        func(w *world) { wrongInterface(w, "eth1", "172.18.0.%d/16", "^fail address: .* on eth1") },
+		"docker0":        func(w *world) { wrongInterface(w, "docker0", "172.17.0.1/16", "^fail bridge: ") },
+		"separate-local": func(w *world) { wrongInterface(w, "eth1", "172.19.%d.2/29", "^fail address: .* on eth1") },
+		"typo": func(w *world) {
+			w.start(2)
+			a := w.Add(process.Ours, "-advertise=10.91.9.9")
+			w.Join(a)
+			w.restart([]agent{a}, w.flag(w.diagnose(a, "^fail nat: .*not an address of this host"), "-advertise"))
+			w.cured(a)
+		},
+	})
+}
+
+// wrongInterface starts agents without -bind on hosts whose default route uses an interface that
+// the other hosts do not reach. %d in addr is the number of the host.
+func wrongInterface(w *world, device, addr, want string) {
+	for i := 1; i <= 2; i++ {
+		a := w.Add(process.Ours, "-bind=0.0.0.0")
+		prefix := strings.Replace(addr, "%d", fmt.Sprint(i), 1)
+		a.Host.IP("link add "+device+" up type veth peer name other", "link set other up", "addr add "+prefix+" dev "+device,
+			"route add default dev "+device)
+		w.Join(a)
+	}
+	a := w.Agents[1]
+	a.AwaitLog(w, "EventMemberJoin: n1")
+	remedy := w.diagnose(a, want)
+	w.Stop()
+	setFlags(w.Agents[0], "-bind="+w.Agents[0].Bind)
+	w.restart(w.Agents[:1])
+	w.restart(w.Agents[1:], w.flag(remedy, "-bind"))
+	w.cured(a)
+}
+
+// behindNAT prepares an agent behind a router that translates its packets with the given statement.
+func (w *world) behindNAT(statement string) agent {
+	router := w.network.NewHost()
+	router.Nft("add table ip nat", "add chain ip nat before { type nat hook prerouting priority -100; }",
+		"add chain ip nat after { type nat hook postrouting priority 100; }", "add rule ip nat after oifname eth0 "+statement)
+	w.router = router
+	return router.NewInner().NewAgent(process.Ours, "hidden")
+}
+
+// forward makes the router of a forward the ports that a remedy names.
+func (w *world) forward(a agent, remedy string) {
+	for _, protocol := range []string{"UDP", "TCP"} {
+		w.router.Nft(fmt.Sprintf("add rule ip nat before iifname eth0 %s dport %s dnat to %s",
+			strings.ToLower(protocol), w.part(remedy, `(\d+)/`+protocol), a.Host.Addr))
+	}
+	if strings.Contains(remedy, "conntrack -F") {
+		w.must(w.router.Do(flushConnections))
+	}
+}
+
+// flushConnections does what conntrack -F does.
+func flushConnections() error {
+	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	const deleteConnections = unix.NFNL_SUBSYS_CTNETLINK<<8 | 2
+	request, _ := binary.Append(nil, binary.NativeEndian, unix.NlMsghdr{Len: unix.NLMSG_HDRLEN + 4, Type: deleteConnections,
+		Flags: unix.NLM_F_REQUEST})
+	_, err = unix.Write(fd, append(request, unix.AF_INET, 0, 0, 0))
+	return err
+}

@@ -1,0 +1,249 @@
+//go:build real
+
+package doctor
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/agent/doctor"
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+func TestMain(m *testing.M) { process.Suite{Parallel: 24, Isolated: true}.Main(m.Run) }
+
+// Encryption keys.
+const (
+	key1 = "MDEyMzQ1Njc4OWFiY2RlZg=="
+	key2 = "YW5vdGhlciBrZXkgaGVyZQ=="
+)
+
+type agent = *process.Agent
+
+// world is a cluster in a network of its own.
+type world struct {
+	*testing.T
+	*process.Cluster
+	network *process.Network
+	router  *process.Host // of behindNAT
+}
+
+// play runs scenarios concurrently.
+func play(t *testing.T, scenarios map[string]func(w *world)) {
+	t.Parallel()
+	for name, scenario := range scenarios {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			scenario(newWorld(t))
+		})
+	}
+}
+
+func newWorld(t *testing.T) *world {
+	network := process.NewNetwork(t)
+	return &world{T: t, Cluster: network.NewCluster(), network: network}
+}
+
+// start adds n agents of this project to the cluster.
+func (w *world) start(n int, args ...string) []agent { return w.Start(n, process.Ours, args...) }
+
+func (w *world) must(err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+// file creates a file and returns its path.
+func (w *world) file(content string) string {
+	path := filepath.Join(w.TempDir(), "file")
+	testutil.WriteFile(w, path, content)
+	w.must(os.Chmod(path, 0o600))
+	return path
+}
+
+func (w *world) keyFlag(key string) string { return "-encrypt-file=" + w.file(key) }
+
+// examine runs serf doctor on the host of a.
+func (w *world) examine(a agent, args ...string) (report doctor.Report) {
+	w.Helper()
+	r, err := process.Run(a.ClientCommand(w.Context(), process.Ours, "doctor", append([]string{"-format=json"}, args...)...))
+	w.must(err)
+	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil {
+		w.Fatalf("serf doctor on %s: %v in %s%s", a.Node, err, r.Stdout, r.Stderr)
+	}
+	if report.Seconds > 10 || (r.Status == 1) != (report.Fail > 0) {
+		w.Errorf("serf doctor on %s: status %d after %.1f s with %d failures", a.Node, r.Status, report.Seconds, report.Fail)
+	}
+	return report
+}
+
+// stalls matches the findings that a busy machine makes true.
+var stalls = regexp.MustCompile("this agent did not run for|that agent stalls")
+
+// problems returns the warnings and failures, except stalls.
+func problems(r doctor.Report) []doctor.Check {
+	return slices.DeleteFunc(slices.Clone(r.Checks), func(c doctor.Check) bool {
+		return c.Result != doctor.Warn && c.Result != doctor.Fail || stalls.MatchString(c.Text)
+	})
+}
+
+func describe(checks ...doctor.Check) string {
+	var lines []string
+	for _, c := range checks {
+		lines = append(lines, strings.TrimSuffix(fmt.Sprintf("%s %s: %s => %s", c.Result, c.ID, c.Text, c.Remedy), " => "))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// diagnose runs serf doctor, and requires problems as match does.
+func (w *world) diagnose(a agent, want ...string) (remedy string) {
+	w.Helper()
+	return w.match(w.examine(a), want...)
+}
+
+// match requires that each regular expression matches a problem, as printed by describe, and that
+// there are no others. An expression that begins with "maybe " is optional. match returns the
+// remedy of the first one.
+func (w *world) match(r doctor.Report, want ...string) (remedy string) {
+	w.Helper()
+	w.Logf("serf doctor:\n%s", describe(problems(r)...))
+	rest := problems(r)
+	for n, expr := range want {
+		expr, optional := strings.CutPrefix(expr, "maybe ")
+		matches := func(c doctor.Check) bool { return regexp.MustCompile(expr).MatchString(describe(c)) }
+		i := slices.IndexFunc(rest, matches)
+		if i < 0 && !optional {
+			w.Fatalf("no problem matches %q in\n%s", expr, describe(r.Checks...))
+		}
+		if n == 0 && i >= 0 {
+			remedy = rest[i].Remedy
+		}
+		rest = slices.DeleteFunc(rest, matches)
+	}
+	if len(rest) > 0 {
+		w.Fatalf("unexpected problems:\n%s", describe(rest...))
+	}
+	return remedy
+}
+
+// cured waits until serf doctor reports no problem.
+func (w *world) cured(a agent, args ...string) {
+	w.Helper()
+	process.Eventually(w, "the remedy works", func() error {
+		if left := problems(w.examine(a, args...)); len(left) > 0 {
+			return fmt.Errorf("%s", describe(left...))
+		}
+		return nil
+	})
+}
+
+// part returns the first match of a regular expression in a remedy, or its group if it has one.
+func (w *world) part(remedy, expr string) string {
+	w.Helper()
+	match := regexp.MustCompile(expr).FindStringSubmatch(remedy)
+	if match == nil {
+		w.Fatalf("the remedy %q does not contain %s", remedy, expr)
+	}
+	return match[len(match)-1]
+}
+
+// flag returns a flag with its value from a remedy.
+func (w *world) flag(remedy, name string) string {
+	w.Helper()
+	return w.part(remedy, name+`=[^ ,;]+`)
+}
+
+// paste runs a command of a remedy in a shell on the host of a.
+func (w *world) paste(a agent, command string) string {
+	w.Helper()
+	script := fmt.Sprintf("serf() { %q \"$@\"; }; export SERF_RPC_ADDR=%s; %s", process.Ours, a.RPC, command)
+	args := slices.Concat(a.Wrapper, []string{"sh", "-c", script})
+	out, err := exec.Command(args[0], args[1:]...).CombinedOutput()
+	if err != nil {
+		w.Fatalf("%s: %v\n%s", command, err, out)
+	}
+	return string(out)
+}
+
+// open opens the ports that a remedy names, in the firewalls of the hosts that it names.
+func (w *world) open(remedy string) {
+	w.Helper()
+	for _, a := range w.Agents {
+		if !regexp.MustCompile(regexp.QuoteMeta(a.Host.Addr) + `\b`).MatchString(remedy) {
+			continue
+		}
+		a.Host.Filter()
+		for _, m := range regexp.MustCompile(`(\d+)/(UDP|TCP)`).FindAllStringSubmatch(remedy, -1) {
+			for _, rule := range []string{"in %s dport", "in %s sport", "out %s dport", "out %s sport"} {
+				a.Host.Nft("insert rule inet faults " + fmt.Sprintf(rule, strings.ToLower(m[2])) + " " + m[1] + " accept")
+			}
+		}
+	}
+}
+
+// restart kills agents and starts them again. Flags replace earlier ones with their name.
+func (w *world) restart(agents []agent, flags ...string) {
+	w.Helper()
+	for _, a := range agents {
+		a.Kill()
+		setFlags(a, flags...)
+	}
+	w.Join(agents...)
+}
+
+func setFlags(a agent, flags ...string) {
+	for _, flag := range flags {
+		name, _, _ := strings.Cut(flag, "=")
+		a.Args = append(slices.DeleteFunc(a.Args, func(arg string) bool { return strings.HasPrefix(arg, name+"=") }), flag)
+	}
+}
+
+// awaitFailure waits until a lists victim as failed.
+func (w *world) awaitFailure(a, victim agent) {
+	w.Helper()
+	a.AwaitLog(w, "EventMemberFailed: "+victim.Node+" ")
+}
+
+// serveHTTP runs a web server on the gossip port of a.
+func (w *world) serveHTTP(a agent) (stop func()) {
+	var ln net.Listener
+	w.must(a.Host.Do(func() (err error) { ln, err = net.Listen("tcp", a.Bind); return err }))
+	server := &http.Server{Handler: http.NotFoundHandler()}
+	go func() { _ = server.Serve(ln) }()
+	stop = func() { _ = server.Close() }
+	w.Cleanup(stop)
+	return stop
+}
+
+// sendHTTP sends a request of a web client from a host to addr, and waits for the end of the reply.
+func (w *world) sendHTTP(from *process.Host, addr string) {
+	w.must(from.Do(func() error {
+		conn, err := net.DialTimeout("tcp", addr, process.Timeout)
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		_ = conn.SetDeadline(time.Now().Add(process.Timeout))
+		_, err = fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: %s\r\n\r\n", addr)
+		_, _ = io.Copy(io.Discard, conn) // the agent may reset the connection
+		return err
+	}))
+}
+
+// lose is the rule that drops a percentage of the packets from other hosts.
+func lose(percent int) string {
+	return fmt.Sprintf("in iif != lo numgen random mod 100 < %d drop", percent)
+}
