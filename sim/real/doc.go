@@ -5,6 +5,7 @@
 //   - conform tests any serf binary against the protocol specification.
 //   - http tests the HTTP and DNS listeners with the programs that use them.
 //   - run tests "serf run" with OpenSSH.
+//   - recipes runs the recipes of the manual with nginx and HAProxy.
 //   - lab injects faults into agents in network namespaces.
 //   - doctor tests that serf doctor explains such faults.
 //   - soak tests agents under load for leaks and lost events.

@@ -1,0 +1,114 @@
+//go:build real
+
+package recipes
+
+import (
+	"time"
+
+	"serf/sim/real/process"
+)
+
+// Debian's serf follows a check without knowing of it.
+func testAnnounce(s *site) {
+	webs := s.newWebServers(1)
+	old := s.newHostWith(process.Theirs, "old")
+	old.write("/etc/serf/handler.json", `{"event_handlers": ["member-update=cut -f 4 | grep -o '[a-z]*_http' >>/root/updates"]}`)
+	s.start(webs)
+	down := s.printed(s.heading, "serf members")
+	const updates = "cat /root/updates"
+	old.await(updates, "^port_http\n$")
+	old.expect(down, 0, `^\s*$`)
+
+	webs[0].setHealthy(false)
+	old.await(updates, "^port_http\ndown_http\n$")
+	old.expect(down, 0, `^web1 .* alive .*down_http=80`)
+	webs[0].AwaitLog(s, "Check 'http' is down: status 404")
+	webs[0].expect("serf info", 0, "checks:\n\thttp = down: status 404\n")
+
+	webs[0].Kill()
+	webs[0].MustStart(s)
+	webs[0].expect(down, 0, `^web1 .* alive .*down_http=80`)
+	webs[0].setHealthy(true)
+	old.await(updates, "^port_http\ndown_http\nport_http\n$")
+}
+
+// startHAProxy starts all agents, and HAProxy on a new host with requests for three web servers.
+func (s *site) startHAProxy(webs []*host) (lb *host, tr *traffic) {
+	s.Helper()
+	lb = s.newHost("lb")
+	s.install(haproxyRecipe, lb)
+	s.start(webs)
+	lb.sh(s.printed(haproxyRecipe, "service"))
+	return lb, s.startTraffic(lb, "web1 web2 web3")
+}
+
+func testHAProxy(s *site) {
+	const limit = 10 * time.Second
+	webs := s.newWebServers(3)
+	lb, tr := s.startHAProxy(webs)
+	webs[1].setHealthy(false)
+	dropped := tr.awaitServers("web1 web3")
+	webs[1].setHealthy(true)
+	returned := tr.awaitServers("web1 web2 web3")
+	s.Logf("HAProxy has dropped the server after %v, and used it again after %v", dropped, returned)
+	if max(dropped, returned) > limit {
+		s.Errorf("want at most %v", limit)
+	}
+	lb.Kill()
+	tr.awaitServers("web1 web2 web3")
+}
+
+func testDrain(s *site) {
+	webs := s.newWebServers(3)
+	webs[0].write("/etc/serf/http.json", `{"http_addr": "127.0.0.1"}`)
+	const metrics = "curl -sS 127.0.0.1:7380/metrics | grep ^serf_check_up"
+	lb, tr := s.startHAProxy(webs)
+	webs[0].expect(metrics, 0, `^serf_check_up\{check="http"\} 1\n$`)
+
+	webs[0].sh(s.printed(s.heading, "serf tags -delete"))
+	tr.awaitServers("web2 web3")
+	webs[0].sh("service nginx stop")
+	webs[0].Kill()
+	webs[0].MustStart(s)
+	webs[0].expect("serf info", 0, "http = paused")
+	webs[0].expect(metrics, 1)
+	lb.await("serf members -name=web1", " alive +role=web\n")
+
+	webs[0].sh(s.printed(s.heading, "serf tags -set")) // too early
+	lb.await("serf members -name=web1", " alive +down_http=80,role=web\n")
+	webs[0].expect(metrics, 0, `^serf_check_up\{check="http"\} 0\n$`)
+	webs[0].expect("curl -sS 127.0.0.1:7380/v1/tags", 0, `"port_http":"80"`)
+	webs[0].sh("service nginx start")
+	tr.awaitServers("web1 web2 web3")
+}
+
+func testUpstream(s *site) {
+	webs, lb := s.newWebServers(2), s.newHost("lb")
+	s.install(s.heading, lb)
+	s.start(webs)
+	lb.sh(s.printed(s.heading, "update-upstream"))
+	tr := s.startTraffic(lb, "web1 web2")
+
+	// The same list causes no reload. Tags that are not ports do not change it.
+	const state = "stat -c '%i %y' /etc/nginx/conf.d/*; pgrep -P $(cat /run/nginx.pid) -f 'worker process$'"
+	before := lb.sh(state)
+	for _, port := range []string{"0", "99999", "80; include /etc/passwd"} {
+		lb.sh("serf tags -set 'port_http=" + port + "'; update-upstream")
+	}
+	if after := lb.sh(state); after != before {
+		s.Errorf("the file or the workers of nginx have changed from\n%sto\n%s", before, after)
+	}
+
+	webs[0].setHealthy(false)
+	tr.awaitServers("web2")
+	webs[1].setHealthy(false)
+	lb.AwaitLog(s, "no server is up")
+	tr.awaitServers("web2")
+	webs[0].setHealthy(true)
+	tr.awaitServers("web1")
+
+	lb.Host.Filter("in udp dport 7946 drop", "in tcp dport 7946 drop", "out udp dport 7946 drop", "out tcp dport 7946 drop")
+	lb.await("serf members -status=failed -columns=name", "^web1\nweb2\n$")
+	lb.expect("update-upstream", 1)
+	tr.awaitServers("web1")
+}

@@ -1,0 +1,113 @@
+//go:build real
+
+package recipes
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+func TestMain(m *testing.M) { process.Suite{Parallel: 8, Isolated: true}.Main(m.Run) }
+
+// The headings of recipes that others build on.
+const (
+	announceRecipe = "Announce a web server"
+	haproxyRecipe  = "HAProxy by DNS"
+)
+
+// tests has a test for each heading of the page.
+var tests = map[string]func(*site){
+	announceRecipe:                        testAnnounce,
+	haproxyRecipe:                         testHAProxy,
+	"An nginx upstream kept by a handler": testUpstream,
+	"Drain a host for maintenance":        testDrain,
+	"Rolling deploy from CI":              testDeploy,
+	"A command on all hosts":              testCommand,
+	"Simple monitoring":                   testMonitoring,
+}
+
+func TestRecipes(t *testing.T) {
+	blocks := readPage(t)
+	for _, b := range blocks {
+		if tests[b.heading] == nil {
+			t.Fatalf("the recipe %q has no test", b.heading)
+		}
+	}
+	for _, heading := range slices.Sorted(maps.Keys(tests)) {
+		t.Run(heading, func(t *testing.T) {
+			t.Parallel()
+			s := &site{T: t, heading: heading, blocks: slices.Clone(blocks), network: process.NewNetwork(t)}
+			tests[heading](s)
+			for _, b := range s.blocks {
+				if b.heading == heading && !b.used {
+					t.Errorf("the test has not used this block:\n%s", b.text)
+				}
+			}
+		})
+	}
+}
+
+// block is a block of code on the page: a file, or commands.
+type block struct {
+	heading, text string
+	path          string // empty for commands
+	appended      bool   // to the file
+	used          bool
+}
+
+// pagePart matches a heading, or a block with the line before it if that ends in a path.
+var pagePart = regexp.MustCompile("(?m)^## (.*)|(?:^(.*)`(/[^`]+)`:\n\n)?^```\\w*\n((?s).*?)^```$")
+
+func readPage(t *testing.T) (blocks []block) {
+	page, err := os.ReadFile("../../../docs/recipes.md")
+	testutil.Require(t, err)
+	heading := ""
+	for _, m := range pagePart.FindAllStringSubmatch(string(page), -1) {
+		if m[1] != "" {
+			heading = m[1]
+			continue
+		}
+		blocks = append(blocks, block{heading: heading, text: m[4], path: m[3], appended: strings.HasPrefix(m[2], "Append")})
+	}
+	return blocks
+}
+
+// install writes the files of a recipe on hosts.
+func (s *site) install(heading string, hosts ...*host) {
+	s.Helper()
+	for i, b := range s.blocks {
+		if b.heading != heading || b.path == "" {
+			continue
+		}
+		s.blocks[i].used = true
+		for _, h := range hosts {
+			if b.appended {
+				h.appendTo(b.path, b.text)
+			} else {
+				h.write(b.path, b.text)
+			}
+		}
+	}
+}
+
+// printed returns the only block of a recipe that begins with start.
+func (s *site) printed(heading, start string) string {
+	s.Helper()
+	var found []string
+	for i, b := range s.blocks {
+		if b.heading == heading && strings.HasPrefix(b.text, start) {
+			found, s.blocks[i].used = append(found, b.text), true
+		}
+	}
+	if len(found) != 1 {
+		s.Fatalf("%d blocks of %q begin with %q, want 1", len(found), heading, start)
+	}
+	return found[0]
+}

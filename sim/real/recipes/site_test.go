@@ -1,0 +1,172 @@
+//go:build real
+
+package recipes
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+// site is the network and the hosts of the test of one recipe.
+type site struct {
+	*testing.T
+	heading string
+	blocks  []block
+	network *process.Network
+	hosts   []*host
+}
+
+// host is a machine with its own files, processes and address.
+type host struct {
+	*process.Agent
+	t *testing.T
+}
+
+// newHost creates a host whose agent is configured as in the package, and is not running yet.
+func (s *site) newHost(name string) *host {
+	s.Helper()
+	h := s.newHostWith(process.Ours, name)
+	defaults, err := os.ReadFile("../../../cmd/serf/dist/defaults.json")
+	testutil.Require(s, err)
+	h.write("/etc/serf/00-defaults.json", string(defaults))
+	return h
+}
+
+// newHostWith creates a host on which serf is the given program.
+func (s *site) newHostWith(serf, name string) *host {
+	s.Helper()
+	machine := s.network.NewHost()
+	var log process.Output
+	cmd := exec.Command("nsenter", "--net=/run/netns/"+machine.Name,
+		"unshare", "--mount", "--pid", "--mount-proc", "--kill-child", "testdata/host", s.TempDir(), serf)
+	cmd.Stdout, cmd.Stderr = &log, &log
+	p, err := process.Start(cmd)
+	testutil.Require(s, err)
+	s.Cleanup(p.Kill)
+	testutil.Eventually(s, "the start of "+name, func() bool {
+		if !p.Running() {
+			s.Fatalf("start of %s: %s", name, &log)
+		}
+		return strings.Contains(log.String(), "ready")
+	})
+	h := &host{machine.NewAgent("serf", name, "-rpc-addr=127.0.0.1:7373", "-config-dir=/etc/serf"), s.T}
+	h.RPC = "127.0.0.1:7373"
+	// nsenter stays as the parent of a command, and is the process that a test kills.
+	h.Wrapper = strings.Fields(fmt.Sprintf("nsenter --target=%d --mount --net --pid=/proc/%[1]d/ns/pid_for_children "+
+		"setpriv --pdeathsig=KILL env -i -C /root HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", p.PID()))
+	s.hosts = append(s.hosts, h)
+	return h
+}
+
+// newWebServers creates the hosts web1 to webN with a running nginx. It serves the release v1.2.2.
+// Of the other releases, the one called broken lacks /healthz.
+func (s *site) newWebServers(n int) (webs []*host) {
+	s.Helper()
+	for i := range n {
+		h := s.newHost(fmt.Sprintf("web%d", i+1))
+		h.write("/etc/nginx/sites-available/default", "server { listen 80; root /srv/current; }")
+		h.sh(`for v in v1.2.2 v1.2.3 broken; do
+				mkdir -p /srv/releases/$v
+				printf '%s' "` + h.Node + ` $v" >/srv/releases/$v/index.html
+				[ $v = broken ] || touch /srv/releases/$v/healthz
+			done
+			ln -s releases/v1.2.2 /srv/current
+			service nginx start`)
+		webs = append(webs, h)
+	}
+	s.install(announceRecipe, webs...)
+	return webs
+}
+
+// start starts all agents, announces the web servers, and waits until all agents list them.
+func (s *site) start(webs []*host) {
+	s.Helper()
+	for _, h := range s.hosts {
+		h.MustStart(s, "-join="+s.hosts[0].Bind)
+	}
+	for _, h := range webs {
+		h.sh(s.printed(announceRecipe, "serf tags"))
+	}
+	for _, h := range s.hosts {
+		testutil.Require(s, h.AwaitMembers(s.Context(), len(s.hosts), process.Timeout))
+		h.await("serf members -tag port_http=80 | grep -c alive", fmt.Sprintf("^%d\n", len(webs)))
+	}
+}
+
+// try runs a shell script as root. It ends at the first command that fails.
+func (h *host) try(script, input string) process.Result {
+	h.t.Helper()
+	ctx, cancel := context.WithTimeout(h.t.Context(), 2*process.Timeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, h.Wrapper[0], slices.Concat(h.Wrapper[1:], []string{"sh", "-ec", script})...)
+	cmd.Stdin = strings.NewReader(input)
+	r, err := process.Run(cmd)
+	if err != nil {
+		h.t.Fatalf("%s: %s: %v\n%s%s", h.Node, script, err, r.Stdout, r.Stderr)
+	}
+	return r
+}
+
+// expect runs a script, and checks its exit status and that its output matches each pattern.
+func (h *host) expect(script string, status int, patterns ...string) string {
+	h.t.Helper()
+	r := h.try(script, "")
+	missing := slices.ContainsFunc(patterns, func(p string) bool { return !regexp.MustCompile(p).MatchString(r.Stdout) })
+	if r.Status != status || missing {
+		h.t.Fatalf("%s: %s: exit status %d, want %d and %q\n%s%s", h.Node, script, r.Status, status, patterns, r.Stdout, r.Stderr)
+	}
+	return r.Stdout
+}
+
+// sh runs a script that must succeed, and returns its output.
+func (h *host) sh(script string) string {
+	h.t.Helper()
+	return h.expect(script, 0)
+}
+
+// await repeats a script until its output matches the pattern.
+func (h *host) await(script, pattern string) {
+	h.t.Helper()
+	process.Eventually(h.t, h.Node+": "+script, func() error {
+		if r := h.try(script, ""); !regexp.MustCompile(pattern).MatchString(r.Stdout) {
+			return fmt.Errorf("got %q%s, want %q", r.Stdout, r.Stderr, pattern)
+		}
+		return nil
+	})
+}
+
+// write replaces a file, and makes it executable if it is a script.
+func (h *host) write(path, content string) {
+	h.t.Helper()
+	h.sh("mkdir -p $(dirname " + path + "); : >" + path)
+	h.appendTo(path, content)
+	if strings.HasPrefix(content, "#!") {
+		h.sh("chmod +x " + path)
+	}
+}
+
+func (h *host) appendTo(path, content string) {
+	h.t.Helper()
+	if r := h.try("cat >>"+path, content); r.Status != 0 {
+		h.t.Fatalf("%s: %s", h.Node, r.Stderr)
+	}
+}
+
+// setHealthy changes the response to /healthz. The web server keeps serving other requests.
+func (h *host) setHealthy(healthy bool) {
+	h.t.Helper()
+	if healthy {
+		h.sh("touch /srv/current/healthz")
+	} else {
+		h.sh("rm /srv/current/healthz")
+	}
+}

@@ -1,0 +1,121 @@
+//go:build real
+
+package recipes
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"serf/sim/real/process"
+)
+
+const (
+	// requestInterval is the time between two requests of a client.
+	requestInterval = 10 * time.Millisecond
+	// sampleResponses is how many responses in a row show which servers a load balancer uses.
+	sampleResponses = 30
+)
+
+// traffic is a client that sends requests to a load balancer until the test ends.
+type traffic struct {
+	site *site
+
+	mu        sync.Mutex
+	responses []string // "web1 v1.2.2", or an error
+	failures  []string
+}
+
+// startTraffic returns when the load balancer on h uses exactly the given servers. From then on,
+// a request that fails also fails the test.
+func (s *site) startTraffic(h *host, servers string) *traffic {
+	s.Helper()
+	dial := func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+		err = s.network.Switch.Do(func() (err error) {
+			conn, err = new(net.Dialer).DialContext(ctx, network, addr)
+			return err
+		})
+		return conn, err
+	}
+	// On a connection that it has used before, the client would repeat a failed request.
+	client := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: process.Timeout}
+	tr := &traffic{site: s}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for tick := time.Tick(requestInterval); s.Context().Err() == nil; <-tick {
+			tr.record(get(client, "http://"+h.Host.Addr))
+		}
+	})
+	s.Cleanup(wg.Wait)
+	tr.awaitServers(servers)
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.responses, tr.failures = nil, nil
+	s.Cleanup(tr.report)
+	return tr
+}
+
+func get(client *http.Client, url string) (string, error) {
+	response, err := client.Get(url)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("status %d", response.StatusCode)
+	}
+	body, err := io.ReadAll(response.Body)
+	return string(body), err
+}
+
+func (tr *traffic) record(body string, err error) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	if err != nil {
+		body = err.Error()
+		tr.failures = append(tr.failures, time.Now().Format("15:04:05.000 ")+body)
+	}
+	tr.responses = append(tr.responses, body)
+}
+
+func (tr *traffic) report() {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.site.Logf("%d requests, %d failed", len(tr.responses), len(tr.failures))
+	if len(tr.failures) > 0 {
+		tr.site.Errorf("requests have failed: %q", tr.failures[:min(len(tr.failures), 10)])
+	}
+}
+
+// received returns all responses so far.
+func (tr *traffic) received() []string {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return slices.Clone(tr.responses)
+}
+
+// awaitServers waits until new responses come from exactly the given servers, such as "web1 web3".
+// It returns how long that took, including the sample.
+func (tr *traffic) awaitServers(want string) time.Duration {
+	tr.site.Helper()
+	start, old := time.Now(), len(tr.received())
+	process.Eventually(tr.site, "responses from "+want, func() error {
+		responses, servers := tr.received()[old:], make(map[string]bool)
+		for _, r := range responses[max(len(responses)-sampleResponses, 0):] {
+			name, _, _ := strings.Cut(r, " v")
+			servers[name] = true
+		}
+		if got := strings.Join(slices.Sorted(maps.Keys(servers)), " "); got != want || len(responses) < sampleResponses {
+			return fmt.Errorf("got %q", got)
+		}
+		return nil
+	})
+	return time.Since(start)
+}
