@@ -19,9 +19,11 @@ import (
 	"go.uber.org/goleak"
 
 	"serf/agent"
+	"serf/agent/internal/diag"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
+	"serf/swim"
 	"serf/transport/memnet"
 )
 
@@ -101,6 +103,38 @@ func TestMembersAreTested(t *testing.T) {
 		began := time.Now()
 		if got := problems(t, d, Options{Quick: true}); got != nil || time.Since(began) > quickTimeout {
 			t.Errorf("quick run: got problems %v after %v", got, time.Since(began))
+		}
+	})
+}
+
+func TestLargeClusterIsTestedInPart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := New(Config{Agent: start(t, 12, new(atomic.Value))[0], Node: "n1", Bind: here, Advertise: here})
+		for o, want := range map[Options]string{{}: "11 of 11 tested members", {Peers: 3}: "8 other members not tested"} {
+			checks, _ := d.Start(t.Context(), o)
+			var texts string
+			for c := range checks {
+				texts += c.Text + "\n"
+			}
+			if !strings.Contains(texts, want) {
+				t.Errorf("%+v: no %q in\n%s", o, want, texts)
+			}
+		}
+	})
+}
+
+func TestAgentsCallBackOnlyMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		access := openAccess(start(t, 3, new(atomic.Value))[0])
+		for _, c := range []struct {
+			name string
+			addr netip.AddrPort
+			want diag.Outcome
+		}{{"n1", here, diag.Replied}, {"n1", address(3), ""}, {"other", address(9), ""}} {
+			ping := diag.Ping(&swim.Ping{Source: c.addr, SourceNode: []byte(c.name)}, diag.WantCallback, 0)
+			if r := access.Exchange(t.Context(), there, ping, false); r.Report == nil || r.Report.Callback != c.want {
+				t.Errorf("%s at %v: got %+v, want the callback %q", c.name, c.addr, r.Report, c.want)
+			}
 		}
 	})
 }

@@ -151,12 +151,20 @@ type round struct {
 	tick    int
 	sending bool // false while the last replies are awaited
 	pending bool // a test has not ended
+	loss    bool // see seesLoss
+	quiet   int  // number of members with the full test whose hosts have sent nothing
 }
 
 // step continues all tests, and reports whether they have ended.
 func (s *survey) step(r *round) (done bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	r.loss = r.seesLoss()
+	for _, t := range s.targets {
+		if !t.brief && t.isQuiet() {
+			r.quiet++
+		}
+	}
 	for _, t := range s.targets {
 		before := r.pending
 		r.pending = false

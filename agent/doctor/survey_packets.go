@@ -37,6 +37,7 @@ var shorterSizes = []int{1372, 1332, 1232, 1100, packetLimitMin, 500}
 // packet is a packet that requests a reply.
 type packet struct {
 	target *target
+	tick   int
 	sent   time.Time
 	acked  bool
 	nacked bool
@@ -95,17 +96,18 @@ func (t *target) countPackets(now time.Time) {
 
 // testPackets sends the next packet of each test of t that has no result yet.
 func (r *round) testPackets(t *target) {
-	every, reached := 1, t.smallPings.acked()
-	if t.brief {
-		every = briefEvery
-	}
+	every, reached := r.ticksBetweenPackets(t), t.smallPings.acked()
 	small := t.smallPings.tally(r.now)
-	if !reached || !t.brief && (len(t.smallPings) < samplesMin || r.seesLoss()) {
+	if t.brief && t.isQuiet() {
+		r.pending = true // the streams find out whether its host is up
+		return
+	}
+	if !reached || !t.brief && (len(t.smallPings) < samplesMin || r.loss) {
 		r.repeat(t, &t.smallPings, every, r.ping(t, 0))
 	}
 	r.pending = r.pending || small.sent < len(t.smallPings) && !t.brief
 	if !reached && small.lost() > 0 && !t.brief {
-		r.repeat(t, &t.sourcePings, 1, func(sequence uint32) []byte {
+		r.repeat(t, &t.sourcePings, every, func(sequence uint32) []byte {
 			return diag.Ping(&swim.Ping{Sequence: sequence, Node: []byte(t.name)}, diag.NoRequest, 0)
 		})
 	}
@@ -116,6 +118,25 @@ func (r *round) testPackets(t *target) {
 	if r.testSizes(t, &t.longPings, limit, every, r.ping) && !t.brief {
 		r.testReturns(t, limit)
 	}
+}
+
+// ticksBetweenPackets returns how rarely t is pinged. All hosts without a sign of life together get
+// about one packet per tick: while the system looks for a missing neighbour, the packets for it
+// fill the send buffer of the gossip socket.
+func (r *round) ticksBetweenPackets(t *target) int {
+	switch {
+	case t.isQuiet():
+		return max(briefEvery, 2*r.quiet)
+	case t.brief:
+		return briefEvery
+	}
+	return 1
+}
+
+// isQuiet reports whether nothing has come from the host of a member.
+func (t *target) isQuiet() bool {
+	answered := t.stream.best() != "" && rank(t.stream.best()) <= rank(diag.Silent)
+	return t.name != "" && !answered && !t.ackFrom.IsValid() && !t.heardFrom.IsValid()
 }
 
 // seesLoss reports whether a member that responds has missed a ping. All members then get many
@@ -179,7 +200,7 @@ type encoder func(sequence uint32) []byte
 // repeat notes that a test is in progress, and sends its next packet to t if that is due.
 func (r *round) repeat(t *target, s *series, every int, encode encoder) {
 	r.pending = r.pending || len(*s) < samplesMax || !s.acked()
-	if !r.sending || r.tick%every != 0 || len(*s) >= samplesMax {
+	if !r.sending || len(*s) > 0 && r.tick-(*s)[len(*s)-1].tick < every || len(*s) >= samplesMax {
 		return
 	}
 	r.sequence++
@@ -188,7 +209,7 @@ func (r *round) repeat(t *target, s *series, every int, encode encoder) {
 	} else if !t.anySent {
 		t.sendErr = err
 	}
-	p := &packet{target: t, sent: time.Now()}
+	p := &packet{target: t, tick: r.tick, sent: time.Now()}
 	r.packets[r.sequence], *s = p, append(*s, p)
 }
 
@@ -255,7 +276,7 @@ func (r *round) testDetour(helper, t *target) {
 		i, r.detours = len(r.detours), append(r.detours, &detourTest{helper: helper, target: t})
 	}
 	if d := r.detours[i]; !d.pings.acked() {
-		r.repeat(helper, &d.pings, 1, func(sequence uint32) []byte {
+		r.repeat(helper, &d.pings, r.ticksBetweenPackets(t), func(sequence uint32) []byte {
 			return swim.AppendIndirectPing(nil, &swim.IndirectPing{
 				Sequence: sequence, Target: t.addr, Node: []byte(t.name), WantNack: true,
 				Source: r.local.advertised, SourceNode: []byte(r.local.name),

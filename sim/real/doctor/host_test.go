@@ -56,7 +56,7 @@ func TestStateOfTheAgent(t *testing.T) {
 			a := w.start(2, "-config-file="+path)[0]
 			w.must(os.WriteFile(path, []byte(`{"tags": {"role": "db"}, "profile": "wan", "encrypt_key": "`+key1+`"}`), 0))
 			restart := []string{"config: .*: profile => restart", "key: the configuration now has an encryption key"}
-			w.diagnose(a, append(restart, "config: .*: tags => reload.*SIGHUP")...)
+			w.diagnose(a, append(restart, "config: .*: tags.* => reload.*SIGHUP")...)
 			w.must(a.Signal(syscall.SIGHUP))
 			a.AwaitLog(w, "need a restart")
 			w.diagnose(a, restart...)

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -59,6 +60,20 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.diagnose(m[0], "peer: n3 .*finds no host at its address")
 			m[2].Host.SetCarrier(true)
 			w.cured(m[0])
+		},
+		// Packets wait in the send buffer of the gossip socket while their neighbour is looked up.
+		"many-unplugged": func(w *world) {
+			m := w.start(11)
+			for _, a := range m[3:] {
+				a.Host.SetCarrier(false)
+			}
+			for _, a := range m[:3] {
+				a.Host.IP("neigh flush dev eth0")
+			}
+			w.diagnose(m[0], "peer: .*finds no host at its address")
+			if log := m[0].Log(); strings.Contains(log, "failed to send") {
+				w.Errorf("the test has disturbed the agent:\n%s", log)
+			}
 		},
 		"other-program": func(w *world) {
 			m := w.start(3, w.keyFlag(key1))

@@ -22,7 +22,7 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestMain(m *testing.M) { process.Suite{Parallel: 24, Isolated: true}.Main(m.Run) }
+func TestMain(m *testing.M) { process.Suite{Parallel: 32, Isolated: true}.Main(m.Run) }
 
 // Encryption keys.
 const (
