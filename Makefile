@@ -169,7 +169,7 @@ bench: ## run the benchmarks, and compare 60 agents with 60 of Debian's serf if 
 bench-side: build ## compare 60 agents with 60 of Debian's serf, about 5 min
 	$(REAL) -v -timeout 0 -run SideBySide ./sim/real/sidebyside $(OURS)
 
-calibrate: build ## compare 30 real agents with 30 simulated members, about 5 min
+calibrate: build ## compare times and traffic of real agents and simulated members, about 7 min (root)
 	$(REAL) -v -timeout 0 -run Compare ./sim/real/calibrate $(OURS)
 
 interop: ## run mixed clusters with Debian's serf, which must be installed (root)

@@ -14,7 +14,7 @@ func (*bounded) Name() string { return "bounded" }
 func newBounded(w *World) *bounded {
 	c := w.Config()
 	return &bounded{
-		hosts: len(w.hosts), queue: c.MaxQueueDepth, intents: c.IntentsMax,
+		hosts: cap(w.hosts), queue: c.MaxQueueDepth, intents: c.IntentsMax,
 		exchanges: c.Swim.ExchangesMax, served: c.Swim.ServedMax, broadcasts: c.Swim.BroadcastsMax,
 	}
 }

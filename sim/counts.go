@@ -5,8 +5,8 @@ import "reflect"
 // Counts has counters of traffic and faults. All fields must be uint64, for Add.
 type Counts struct {
 	Packets     uint64 // sent
-	Bytes       uint64 // of all packets, before encryption
-	Lost        uint64 // packets lost by chance, a rule, a partition or their size
+	Bytes       uint64 // of all packets, before compression and encryption
+	Lost        uint64 // packets lost by chance, a rule, a partition, their size or a full link
 	TooLarge    uint64 // packets lost for their size
 	Duplicated  uint64
 	Delayed     uint64 // inputs that a busy host queued, and outputs that a block delayed
@@ -15,13 +15,18 @@ type Counts struct {
 	Refused     uint64 // streams refused by the network
 	Crowded     uint64 // streams closed because too many were open
 	Repeated    uint64 // packets dropped as replays
-	StreamBytes uint64 // of requests and replies, before encryption
+	StreamBytes uint64 // of requests and replies, before compression and encryption
 	Starts      uint64
 	Restarts    uint64 // starts except the first of each host
 	Crashes     uint64
 	Leaves      uint64
 	Forced      uint64 // forced leaves
 	Accused     uint64 // reports of running hosts as failed, one for each reporting member
+
+	// WireBytes is the size of all packets after compression and encryption, with IP and UDP
+	// headers. WireStreamBytes is the same for streams, without headers. Both are estimated from a
+	// sample, and only with Options.Metered. They include encryption even without Options.Key.
+	WireBytes, WireStreamBytes uint64
 }
 
 // HeaderBytes is the size of the IP and UDP headers of a packet. Counts.Bytes does not include

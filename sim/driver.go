@@ -28,6 +28,9 @@ func (h *host) drain() {
 			h.answers[answer{e.Answer.From, e.Answer.Ack}]++
 		case membership.EffectNotice:
 			h.blame(e.Notice)
+			if t := h.world.watch.tracer; t != nil {
+				t.notice(h.index, e.Notice)
+			}
 		case membership.EffectKeys:
 			h.useKeys(e.Keys.Keys)
 			h.disk.keys = e.Keys.Keys
@@ -116,6 +119,7 @@ func (h *host) sendPacket(e *swim.Effect) {
 		f.lost = true
 		w.counts.TooLarge++
 	}
+	h.meterPacket(w.meter.packet(&e.Batch, e.Checksum, size), &f)
 	w.counts.packet(&f, size)
 	if f.lost {
 		return
@@ -176,6 +180,9 @@ func (h *host) receive(from netip.AddrPort, message []byte) {
 	if h.up {
 		if h.world.watched() {
 			h.world.because(messageCause(h.world.hostAt(from), message))
+			if t := h.world.watch.tracer; t != nil {
+				t.message(h.index, message)
+			}
 		}
 		_ = h.cluster.HandlePacket(h.now(), from, message) // the member counts rejected messages
 		h.drain()

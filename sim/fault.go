@@ -10,11 +10,12 @@ import (
 type FaultKind uint8
 
 const (
-	// FaultCrash: hosts crash and restart after For, with their disks.
+	// FaultCrash: agents stop, and their hosts refuse connections. They restart after For, with
+	// their disks.
 	FaultCrash FaultKind = iota
 	// FaultWipe: like FaultCrash, but with empty disks.
 	FaultWipe
-	// FaultKill: hosts crash and stay down.
+	// FaultKill: like FaultCrash, but the agents stay down.
 	FaultKill
 	// FaultLeave: hosts leave, go down five seconds later and restart after For.
 	FaultLeave
@@ -76,6 +77,10 @@ const (
 	// FaultNoStreams: a firewall refuses all streams to the hosts, as their host would after a
 	// crash.
 	FaultNoStreams
+	// FaultPowerOff: hosts neither reply nor refuse connections, and restart after For.
+	FaultPowerOff
+	// FaultReplace: hosts lose power for good. New hosts take their places, and join after For.
+	FaultReplace
 
 	// FaultKinds is the number of kinds.
 	FaultKinds
@@ -84,7 +89,7 @@ const (
 var faultNames = [FaultKinds]string{
 	"crash", "wipe", "kill", "leave", "freeze", "slow", "partition", "one-way", "deaf", "lossy", "late", "tags", "events", "query", "block",
 	"force-leave", "prune", "suspend", "depart", "move", "forge", "clocks-ahead", "return", "rush", "burst", "coalesced",
-	"link", "no-streams",
+	"link", "no-streams", "power-off", "replace",
 }
 
 // String returns the name of the kind.
@@ -106,6 +111,8 @@ type Fault struct {
 	Share   float64
 	Delay   time.Duration
 	By      int
+	// Peers, unless nil, limits a fault of the network to the links between Hosts and Peers.
+	Peers []int
 }
 
 // String describes f in one line.
@@ -127,6 +134,9 @@ func (f *Fault) describe() string {
 		fmt.Fprintf(&b, " delay %v", f.Delay)
 	}
 	fmt.Fprintf(&b, " hosts %v", f.Hosts)
+	if f.Peers != nil {
+		fmt.Fprintf(&b, " to %v", f.Peers)
+	}
 	if f.Kind == FaultForce || f.Kind == FaultPrune {
 		fmt.Fprintf(&b, " by %d", f.By)
 	}
@@ -169,6 +179,10 @@ func (f *Fault) Apply(p *Operator) {
 		switch f.Kind {
 		case FaultCrash, FaultWipe, FaultKill, FaultAhead:
 			p.down(f, i)
+		case FaultPowerOff:
+			p.powerOff(i, f.For)
+		case FaultReplace:
+			p.replace(i, f.For)
 		case FaultLeave:
 			if w.Leave(i) == nil {
 				w.At(leaveTakes, func() { p.down(f, i) })
@@ -196,7 +210,7 @@ func (f *Fault) Apply(p *Operator) {
 			w.Slow(i, f.Delay)
 			w.At(f.For, func() { w.Slow(i, 0) })
 		case FaultTags:
-			_ = w.SetTags(i, map[string]string{"at": fmt.Sprint(w.Now())}) // fails if it is down
+			_ = w.SetTags(i, w.WithTag(i, "at", fmt.Sprint(w.Now()))) // fails if it is down
 		case FaultEvents:
 			p.sendEvent(i)
 		case FaultQuery:
@@ -216,26 +230,41 @@ func (f *Fault) Apply(p *Operator) {
 
 // bend adds the network rules of f for its duration.
 func (f *Fault) bend(w *World) {
-	var rules []*Rule
-	switch f.Kind {
-	case FaultPartition:
-		others := w.Others(f.Hosts)
-		rules = append(rules, &Rule{From: f.Hosts, To: others, Cut: true}, &Rule{From: others, To: f.Hosts, Cut: true})
-	case FaultOneWay:
-		rules = append(rules, &Rule{From: f.Hosts, Cut: f.Share == 0, Loss: f.Share})
-	case FaultDeaf:
-		rules = append(rules, &Rule{To: f.Hosts, Cut: f.Share == 0, Loss: f.Share})
-	case FaultLossy:
-		rules = append(rules, &Rule{From: f.Hosts, Loss: f.Share}, &Rule{To: f.Hosts, Loss: f.Share})
-	case FaultLink:
-		rules = append(rules, &Rule{From: f.Hosts, To: f.Hosts, Cut: true})
-	case FaultNoStreams:
-		rules = append(rules, &Rule{To: f.Hosts, Reject: true})
-	case FaultLate:
-		rules = append(rules, &Rule{To: f.Hosts, Delay: f.Delay})
-	}
-	for _, r := range rules {
+	for _, r := range f.rules(w) {
 		w.AddRule(r)
 		w.At(f.For, func() { w.RemoveRule(r) })
 	}
+}
+
+// rules returns the network rules of f.
+func (f *Fault) rules(w *World) []*Rule {
+	bothWays := func(peers []int, out Rule) []*Rule {
+		in := out
+		out.From, out.To, in.From, in.To = f.Hosts, peers, peers, f.Hosts
+		return []*Rule{&out, &in}
+	}
+	switch f.Kind {
+	case FaultPartition, FaultLink:
+		if f.Peers != nil {
+			return bothWays(f.Peers, Rule{Cut: true})
+		}
+		if f.Kind == FaultLink {
+			return []*Rule{{From: f.Hosts, To: f.Hosts, Cut: true}}
+		}
+		return bothWays(w.Others(f.Hosts), Rule{Cut: true})
+	case FaultOneWay:
+		return []*Rule{{From: f.Hosts, To: f.Peers, Cut: f.Share == 0, Loss: f.Share}}
+	case FaultDeaf:
+		return []*Rule{{From: f.Peers, To: f.Hosts, Cut: f.Share == 0, Loss: f.Share}}
+	case FaultLossy:
+		return bothWays(f.Peers, Rule{Loss: f.Share})
+	case FaultNoStreams:
+		return []*Rule{{From: f.Peers, To: f.Hosts, Reject: true}}
+	case FaultLate:
+		if f.Peers != nil {
+			return bothWays(f.Peers, Rule{Delay: f.Delay})
+		}
+		return []*Rule{{To: f.Hosts, Delay: f.Delay}}
+	}
+	return nil
 }

@@ -61,6 +61,7 @@ type machine struct {
 
 	other   *membership.Cluster // the agent of a second cluster at this address; see Reassign
 	inbox   inbox
+	uplink  uplink
 	keys    [][]byte // primary key first
 	sealer  *envelope.Sealer
 	opener  *envelope.Opener
@@ -80,6 +81,9 @@ type machine struct {
 	retag   map[string]string // tags for the next run; nil: those of the configuration
 	tokens  membership.Token
 	pending map[membership.Token]func(*membership.Done) // callbacks of commands in progress
+
+	stopped  int64 // virtual time at which it last went down
+	offUntil int64 // it has no power before this time; never if it was replaced
 }
 
 // answer identifies replies to queries: from which member, and whether they are acks or responses.
@@ -133,7 +137,7 @@ func (h *host) start() error {
 	}
 	var nonce [envelope.NonceSeedBytes]byte
 	binary.BigEndian.PutUint32(nonce[:], uint32(h.index)<<8|uint32(h.lives))
-	h.up, h.streams, h.born = true, 0, h.world.clock.now
+	h.up, h.streams, h.born, h.offUntil, h.uplink = true, 0, h.world.clock.now, 0, uplink{}
 	h.inbox, h.outbox, h.seen, h.leaving, h.tags = inbox{}, nil, seen{}, false, cfg.Tags
 	h.callers, h.dialled = make(map[swim.Exchange]caller), make(map[swim.Exchange]bool)
 	h.pending = make(map[membership.Token]func(*membership.Done))
@@ -161,14 +165,17 @@ func (g *generator) begin(a, b uint64) {
 
 // config returns the configuration for a new run.
 func (h *host) config() membership.Config {
-	c := h.world.Config()
+	c, place := h.world.Config(), h.world.Network.place(h.index)
 	if of := h.world.options.ClusterOf; of != nil {
-		if own := of(h.index); own != nil {
+		if own := of(place); own != nil {
 			c = h.world.complete(own)
 		}
 	}
 	c.Swim.Name, c.Swim.Advertise, c.Shared = h.name, h.addr(), h.shared
 	c.Populated = h.world.populating
+	if of := h.world.options.TagsOf; of != nil {
+		c.Tags = of(place)
+	}
 	if h.retag != nil {
 		c.Tags = h.retag
 	}
@@ -206,7 +213,7 @@ func (h *host) crash() {
 	}
 	h.world.see(sight)
 	h.disk.crash(h.world.clock.now)
-	h.up, h.cluster, h.wakeUp = false, membership.Cluster{}, asleep
+	h.up, h.cluster, h.wakeUp, h.stopped = false, membership.Cluster{}, asleep, h.world.clock.now
 	h.callers, h.dialled, h.pending, h.inbox, h.outbox, h.open = nil, nil, nil, inbox{}, nil, openStreams{}
 }
 

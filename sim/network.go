@@ -30,9 +30,13 @@ type Network struct {
 	// packets overtake them.
 	Reorder    float64
 	ReorderMax time.Duration
+	// Bandwidth, unless 0, is the number of bits that each host can send per second. It needs
+	// Options.Metered.
+	Bandwidth float64
 
-	group []int // by host: its side of a partition; hosts on different sides are separated
-	rules []*Rule
+	group  []int // by place: its side of a partition; hosts on different sides are separated
+	rules  []*Rule
+	places map[int]int // by host that was added by Replace: the initial host whose place it has
 }
 
 // fate is the effect of the network on one packet or stream.
@@ -63,7 +67,7 @@ func (n *Network) draw(d *dice, from, to int) fate {
 		f.delay += time.Duration(extra * float64(n.ReorderMax))
 	}
 	for _, r := range n.rules {
-		if r.concerns(from, to) {
+		if n.concerns(r, from, to) {
 			f.delay += r.Delay
 			f.lost = f.lost || r.Cut || lost < r.Loss
 		}
@@ -103,7 +107,7 @@ func (n *Network) resend(d *dice, loss float64, wait time.Duration) (held time.D
 func (n *Network) loss(from, to int) float64 {
 	share := n.Loss
 	for _, r := range n.rules {
-		if r.concerns(from, to) {
+		if n.concerns(r, from, to) {
 			share = max(share, r.Loss)
 		}
 	}
@@ -113,7 +117,7 @@ func (n *Network) loss(from, to int) float64 {
 // reaches reports whether packets can get from one host to another.
 func (n *Network) reaches(from, to int) bool {
 	for _, r := range n.rules {
-		if r.Cut && r.concerns(from, to) {
+		if r.Cut && n.concerns(r, from, to) {
 			return false
 		}
 	}
@@ -121,7 +125,9 @@ func (n *Network) reaches(from, to int) bool {
 }
 
 // parts reports whether two hosts are on different sides of a partition.
-func (n *Network) parts(a, b int) bool { return n.group != nil && n.group[a] != n.group[b] }
+func (n *Network) parts(a, b int) bool {
+	return n.group != nil && n.group[n.place(a)] != n.group[n.place(b)]
+}
 
 // connects reports whether streams between two hosts work. They need both directions.
 func (n *Network) connects(a, b int) bool { return n.reaches(a, b) && n.reaches(b, a) }
@@ -129,6 +135,6 @@ func (n *Network) connects(a, b int) bool { return n.reaches(a, b) && n.reaches(
 // rejects reports whether a firewall refuses streams between two hosts.
 func (n *Network) rejects(a, b int) bool {
 	return slices.ContainsFunc(n.rules, func(r *Rule) bool {
-		return r.Reject && (r.concerns(a, b) || r.Cut && r.concerns(b, a))
+		return r.Reject && (n.concerns(r, a, b) || r.Cut && n.concerns(r, b, a))
 	})
 }

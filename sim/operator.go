@@ -13,7 +13,7 @@ import (
 // Operator stops and restarts hosts, and retries joins until one succeeds.
 type Operator struct {
 	World *World
-	Err   error // of a failed start: the configuration is invalid
+	Err   error // the configuration is invalid, or no spare host is left
 }
 
 // down takes host i down. Unless f is FaultKill, the host restarts after f.For and joins again.
@@ -33,6 +33,24 @@ func (p *Operator) down(f *Fault, i int) {
 		return
 	}
 	w.At(f.For, func() { p.Start(i) })
+}
+
+// powerOff cuts the power of host i for d. If its agent was running, it then starts again.
+func (p *Operator) powerOff(i int, d time.Duration) {
+	if p.World.Up(i) {
+		p.World.At(d, func() { p.Start(i) })
+	}
+	p.World.PowerOff(i, d)
+}
+
+// replace replaces host i by a new one, which joins after d.
+func (p *Operator) replace(i int, d time.Duration) {
+	added, err := p.World.Replace(i)
+	if err != nil {
+		p.Err = err
+		return
+	}
+	p.World.At(d, func() { p.Start(added) })
 }
 
 const (
@@ -64,7 +82,7 @@ func (p *Operator) comeBack(i int) {
 		return
 	}
 	w.Crash(i)
-	h.retag = map[string]string{"started": fmt.Sprint(w.Now())}
+	h.retag = w.WithTag(i, "started", fmt.Sprint(w.Now()))
 	until := w.Now() + returnWithin
 	var look func()
 	look = func() {
@@ -111,10 +129,15 @@ func (p *Operator) force(f *Fault, i int) {
 	}
 }
 
-// Start starts host i again and makes it join the next host that is up.
+// Start starts host i again and makes it join the next host that is up. A host without power
+// starts when it has power again.
 func (p *Operator) Start(i int) {
-	w := p.World
-	if w.hosts[i].up {
+	w, h := p.World, &p.World.hosts[i]
+	if h.up || h.offUntil == never {
+		return
+	}
+	if h.off() {
+		w.clock.schedule(h.offUntil, func() { p.Start(i) })
 		return
 	}
 	if err := w.Start(i); err != nil {

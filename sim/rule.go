@@ -21,12 +21,18 @@ type Rule struct {
 	Delay time.Duration
 }
 
-func (r *Rule) concerns(from, to int) bool {
+// concerns reports whether r applies to traffic from one host to another.
+func (n *Network) concerns(r *Rule, from, to int) bool {
+	from, to = n.place(from), n.place(to)
 	return (r.From == nil || slices.Contains(r.From, from)) && (r.To == nil || slices.Contains(r.To, to))
 }
 
 // AddRule applies r until it is removed. The caller must not change r until then.
-func (w *World) AddRule(r *Rule) { w.Network.rules = append(w.Network.rules, r) }
+func (w *World) AddRule(r *Rule) {
+	n := &w.Network
+	r.From, r.To = n.placesOf(r.From), n.placesOf(r.To)
+	n.rules = append(n.rules, r)
+}
 
 // RemoveRules removes all rules.
 func (w *World) RemoveRules() { w.Network.rules = nil }
@@ -39,17 +45,17 @@ func (w *World) RemoveRule(r *Rule) {
 // Partition separates the given hosts from all others. Other hosts stay on their sides.
 func (w *World) Partition(hosts ...int) {
 	if w.Network.group == nil {
-		w.Network.group = make([]int, len(w.hosts))
+		w.Network.group = make([]int, w.options.Hosts)
 	}
 	side := slices.Max(w.Network.group) + 1
-	for _, i := range hosts {
+	for _, i := range w.Network.placesOf(hosts) {
 		w.Network.group[i] = side
 	}
 }
 
 // CutOff separates the first two fifths of the hosts from the others.
 func (w *World) CutOff() {
-	side := make([]int, w.Hosts()*2/5)
+	side := make([]int, w.options.Hosts*2/5)
 	for i := range side {
 		side[i] = i
 	}

@@ -15,6 +15,8 @@ type letter struct {
 	body   []byte
 	key    []byte // encryption key, or nil
 	sealed []byte // encoded message; unused with Direct
+
+	queued time.Duration // until the link of the sender has sent it
 }
 
 // pack encodes the message of e. It copies the bytes, which belong to the member.
@@ -24,7 +26,9 @@ func (h *host) pack(e *swim.Effect, initiator bool) letter {
 	message := l.body
 	if d := w.record.digests; l.state != nil && d != nil && w.options.Direct {
 		w.scratch = swim.AppendStateHead(w.scratch[:0], l.state)
-		w.counts.StreamBytes += uint64(len(w.scratch) + d.of(l.state.Members).bytes + len(l.state.User))
+		size := len(w.scratch) + d.of(l.state.Members).bytes + len(l.state.User)
+		w.counts.StreamBytes += uint64(size)
+		l.queued = h.meterStream(size, func() []byte { return swim.AppendState(w.scratch[:0], l.state) })
 		return l
 	}
 	if l.state != nil {
@@ -32,6 +36,7 @@ func (h *host) pack(e *swim.Effect, initiator bool) letter {
 		message = w.scratch
 	}
 	w.counts.StreamBytes += uint64(len(message))
+	l.queued = h.meterStream(len(message), func() []byte { return message })
 	if w.options.Direct {
 		return l
 	}
@@ -86,14 +91,16 @@ func (h *host) dial(e *swim.Effect) {
 		w.At(2*f.delay, func() { from.fail(errRefused) })
 		return
 	}
-	if !w.Network.connects(h.index, i) {
+	if !w.Network.connects(h.index, i) || to.off() {
 		return
 	}
 	l := h.pack(e, true)
 	wantReply := e.WantReply
-	connecting, sending := w.Network.connecting(&w.dice, h.index, i), w.Network.sending(&w.dice, h.index, i)
+	connecting, sending := w.Network.connecting(&w.dice, h.index, i), l.queued+w.Network.sending(&w.dice, h.index, i)
 	w.At(2*f.delay+connecting, func() {
 		switch {
+		case to.off():
+			return
 		case to.other != nil:
 			to.serveOther(from, l, f.delay)
 			return
@@ -118,7 +125,7 @@ func (h *host) dial(e *swim.Effect) {
 		w.At(sending, func() {
 			if to.up && to.lives == life {
 				request()
-			} else {
+			} else if !to.off() {
 				w.At(f.delay, func() { from.fail(errReset) })
 			}
 		})
@@ -177,13 +184,21 @@ func (h *host) serve(from caller, l letter) {
 	x := swim.Accepted(h.streams)
 	h.callers[x] = from
 	if l.state != nil {
-		h.world.because(Cause{Kind: CausePushPull, From: from.host.index})
-		_ = h.cluster.HandleState(h.now(), x, l.state) // the member counts rejected states
+		h.receiveState(from.host.index, x, l.state)
 	} else {
 		h.world.because(Cause{Kind: CauseStream, From: from.host.index})
 		_ = h.cluster.HandleStream(h.now(), x, from.host.addr(), l.body)
 	}
 	h.drain()
+}
+
+// receiveState passes the state of a push/pull to the member.
+func (h *host) receiveState(from int, x swim.Exchange, s *swim.State) {
+	h.world.because(Cause{Kind: CausePushPull, From: from})
+	if t := h.world.watch.tracer; t != nil {
+		t.state(h.index, s)
+	}
+	_ = h.cluster.HandleState(h.now(), x, s) // the member counts rejected states
 }
 
 // answer sends the reply on an accepted stream.
@@ -199,15 +214,14 @@ func (h *host) answer(e *swim.Effect) {
 		return // separated since the request: the exchange times out
 	}
 	l := h.pack(e, false)
-	w.At(f.delay+w.Network.sending(&w.dice, h.index, c.host.index), func() {
+	w.At(f.delay+l.queued+w.Network.sending(&w.dice, h.index, c.host.index), func() {
 		c.finish(func(now time.Time) {
 			l, ok := c.host.unpack(l, false)
 			switch {
 			case !ok:
 				c.host.cluster.HandleFailure(now, c.exchange, envelope.ErrNoKey)
 			case l.state != nil:
-				w.because(Cause{Kind: CausePushPull, From: h.index})
-				_ = c.host.cluster.HandleState(now, c.exchange, l.state)
+				c.host.receiveState(h.index, c.exchange, l.state)
 			default:
 				_ = c.host.cluster.HandleReply(now, c.exchange, l.body)
 			}

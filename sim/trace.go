@@ -26,7 +26,7 @@ type Change struct {
 	New string `json:"new,omitempty"`
 	// Incarnation is that of the new state, or of the old one if the member was removed.
 	Incarnation uint32 `json:"incarnation,omitempty"`
-	// Cause is the input that caused the change, such as "suspect message" or "probe failed".
+	// Cause is the reason for the change, such as "probe failed" or "dead message, verified".
 	Cause string `json:"cause,omitempty"`
 	// Path has the members through which the information came, from its origin to the observer.
 	Path []string `json:"path,omitempty"`
@@ -39,6 +39,7 @@ type tracer struct {
 	entries []map[int]*tableEntry // by observer and member
 	changed []entryKey            // by the current input
 	last    Sight
+	subject int                    // the member that the last message was about, or -1
 	origins map[receivedState]*hop // how each state reached its observer
 }
 
@@ -47,6 +48,7 @@ type tableEntry struct {
 	status   eventbus.Status
 	detector Known
 	shown    string // in the last Change
+	grounds
 }
 
 type entryKey struct{ observer, member int }
@@ -67,16 +69,16 @@ type hop struct {
 // Trace calls emit with each change in the member tables, in the order of time. It must be called
 // before the first Start, and does not influence the simulation.
 func (w *World) Trace(emit func(*Change)) {
-	w.watch.tracer = &tracer{world: w, emit: emit, entries: make([]map[int]*tableEntry, w.Hosts()), origins: make(map[receivedState]*hop)}
+	w.watch.tracer = &tracer{world: w, emit: emit, entries: make([]map[int]*tableEntry, cap(w.hosts)), origins: make(map[receivedState]*hop)}
 }
 
 func (t *tracer) see(s *Sight) {
 	switch s.Kind {
 	case SawRecord:
-		t.entry(s).detector = s.Is
+		t.entry(s.Host, s.Member).detector = s.Is
 		t.note(s)
 	case SawStatus:
-		t.entry(s).status = s.StatusIs
+		t.entry(s.Host, s.Member).status = s.StatusIs
 		t.note(s)
 	case SawChanged:
 		t.report()
@@ -107,12 +109,12 @@ func (t *tracer) event(s *Sight, what string, hosts ...int) {
 	t.emit(&c)
 }
 
-func (t *tracer) entry(s *Sight) *tableEntry {
-	of := t.entries[s.Host]
-	if of[s.Member] == nil {
-		of[s.Member] = &tableEntry{shown: stateUnknown}
+func (t *tracer) entry(observer, member int) *tableEntry {
+	of := t.entries[observer]
+	if of[member] == nil {
+		of[member] = &tableEntry{shown: stateUnknown}
 	}
-	return of[s.Member]
+	return of[member]
 }
 
 // note records that the current input has changed an entry. One input can change both its detector
@@ -124,8 +126,10 @@ func (t *tracer) note(s *Sight) {
 	}
 }
 
-// States in Change.Old and Change.New that eventbus.Status does not have.
+// States in Change.Old and Change.New.
 const (
+	stateAlive   = "alive"
+	stateLeft    = "left"
 	stateUnknown = "unknown"
 	stateSuspect = "suspect"
 )
@@ -147,36 +151,39 @@ func (t *tracer) report() {
 		b := t.entries[c.observer][c.member]
 		is := b.state()
 		f := receivedState{c, is, b.detector.Incarnation}
+		cause, from := t.cause(c, b, is)
+		b.refused, b.verdict = false, nil
 		if t.origins[f] == nil {
-			t.origins[f] = t.hop(f)
+			t.origins[f] = t.hop(f, from)
 		}
 		if is == b.shown {
 			continue
 		}
 		t.emit(&Change{
 			At: t.last.At.Seconds(), Observer: t.world.Name(c.observer), Member: t.world.Name(c.member), Old: b.shown, New: is,
-			Incarnation: b.detector.Incarnation, Cause: reason(b.shown, is, t.last.Cause), Path: t.path(t.origins[f]),
+			Incarnation: b.detector.Incarnation, Cause: cause, Path: t.path(t.origins[f]),
 		})
-		b.shown = is
+		if b.shown = is; is == stateAlive {
+			b.grounds = grounds{}
+		}
 	}
 	t.changed = t.changed[:0]
 }
 
 // hop returns the last step of the path on which a state has just arrived.
-func (t *tracer) hop(f receivedState) *hop {
+func (t *tracer) hop(f receivedState, from int) *hop {
 	h := &hop{host: f.observer}
-	from := t.last.Cause.From
 	if from < 0 || f.observer == f.member { // learned by itself, or about itself
 		return h
 	}
 	sent := f
 	sent.observer = from
-	for _, state := range []string{f.state, "failed", stateSuspect, "left", "leaving"} {
+	for _, state := range []string{f.state, "failed", stateSuspect, stateLeft, "leaving"} {
 		sent.state = state
 		if h.from = t.origins[sent]; h.from != nil {
 			return h
 		}
-		if f.state == "alive" {
+		if f.state == stateAlive {
 			break
 		}
 	}
@@ -190,22 +197,4 @@ func (t *tracer) path(h *hop) (names []string) {
 	}
 	slices.Reverse(names)
 	return names
-}
-
-// reason describes the cause of a change. For timers, the change shows which one it was.
-func reason(was, is string, c Cause) string {
-	if c.Kind != CauseTimer {
-		return c.String()
-	}
-	switch {
-	case is == stateSuspect:
-		return "probe failed"
-	case was == stateSuspect && is == "failed":
-		return "suspicion expired"
-	case is == stateUnknown:
-		return "removed after its timeout"
-	case is == "failed", is == "left":
-		return "reported as departed, and no reply to a ping"
-	}
-	return c.String()
 }

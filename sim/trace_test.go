@@ -3,6 +3,7 @@ package sim
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -81,5 +82,33 @@ func TestTraceShowsCausesAndPaths(t *testing.T) {
 	}
 	if longest < 4 {
 		t.Errorf("the longest path has %d members: want at least 4, because gossip takes several steps", longest)
+	}
+}
+
+// Members check a dead message, and the return of a failed member, before they apply it. The input
+// that ends the check is not the cause.
+func TestTraceNamesTheCauseOfVerifiedChanges(t *testing.T) {
+	w := newWorld(t, Options{Seed: 1, Hosts: 30, Network: lan, Direct: true})
+	var changes []Change
+	w.Trace(func(c *Change) { changes = append(changes, *c) })
+	form(t, w)
+	changes = nil
+	(&Fault{Kind: FaultCrash, Hosts: []int{3}, For: 20 * time.Second}).Apply(&Operator{World: w})
+	w.Run(30 * time.Second)
+	failed := make(map[string]string) // causes by observer
+	for _, c := range changes {
+		switch {
+		case c.Old == "failed" && !strings.HasPrefix(c.Cause, "alive message") && !strings.HasPrefix(c.Cause, "push/pull"):
+			t.Errorf("%+v: want an alive message or a push/pull", c)
+		case c.New != "failed":
+			continue
+		case c.Cause == "connection refused" && len(c.Path) == 1:
+		case c.Cause != "dead message, verified" || failed[c.Path[0]] != "connection refused":
+			t.Errorf("%+v: want a refused connection, or a verified message that began with one", c)
+		}
+		failed[c.Observer] = c.Cause
+	}
+	if len(failed) != 29 {
+		t.Errorf("%d members reported the crash, want 29", len(failed))
 	}
 }

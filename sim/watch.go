@@ -73,7 +73,7 @@ func (h *host) traceDetector() bool {
 	}
 	h.seen.generation = generation
 	if h.seen.known == nil {
-		h.seen.known = make([]Known, len(h.world.hosts))
+		h.seen.known = make([]Known, cap(h.world.hosts))
 	}
 	for i := range h.world.hosts {
 		is := Known{}

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -15,6 +16,14 @@ import (
 type Options struct {
 	Seed  uint64
 	Hosts int
+	// Spares is the number of hosts that Replace can add.
+	Spares int
+	// NameOf, unless nil, returns the name of a host's member. Names must sort like their hosts.
+	NameOf func(host int) string
+	// TagsOf, unless nil, returns the initial tags of a host's member.
+	TagsOf func(host int) map[string]string
+	// Metered enables Counts.WireBytes, Counts.WireStreamBytes and Network.Bandwidth.
+	Metered bool
 	// Network is the initial configuration of the network.
 	Network Network
 	// Cluster is the configuration of all members. Name and address are set for each host. The
@@ -80,6 +89,8 @@ type World struct {
 	record     record
 	ring       *envelope.Keyring // has only Key; used to calculate the envelope's overhead
 	counts     Counts
+	meter      *meter      // nil unless Metered
+	successors map[int]int // by place: its latest host, if that was added by Replace
 	byName     map[string]int
 	leases     map[int]uint8           // by host: the number of its address, if that has changed
 	known      *membership.SharedState // nil unless Shared
@@ -103,7 +114,7 @@ func NewWorld(o Options) (*World, error) {
 		Network: o.Network,
 		options: o,
 		clock:   newClock(o.Hosts),
-		hosts:   make([]host, o.Hosts),
+		hosts:   make([]host, 0, o.Hosts+o.Spares), // hosts must never move
 		dice:    dice{hi: o.Seed},
 		byName:  make(map[string]int),
 		shared:  processors{make([]int64, o.Processors), int64(o.InputTime)},
@@ -118,16 +129,32 @@ func NewWorld(o Options) (*World, error) {
 		}
 		w.ring = ring
 	}
-	for i := range o.Hosts {
-		w.hosts[i] = newHost(w, i)
-		h := &w.hosts[i]
-		h.skew, h.shared = o.skew(i), w.known
-		if o.apart {
-			h.shared = membership.NewSharedState()
+	if o.Metered {
+		var err error
+		if w.meter, err = newMeter(); err != nil {
+			return nil, err
 		}
-		w.byName[h.name] = i
+	}
+	for range o.Hosts {
+		w.addHost()
 	}
 	return w, nil
+}
+
+// addHost adds a host that is down, and returns its index.
+func (w *World) addHost() int {
+	i := len(w.hosts)
+	w.hosts = append(w.hosts, newHost(w, i))
+	h := &w.hosts[i]
+	h.skew, h.shared = w.options.skew(i), w.known
+	if w.options.apart {
+		h.shared = membership.NewSharedState()
+	}
+	if w.options.NameOf != nil {
+		h.name = w.options.NameOf(i)
+	}
+	w.byName[h.name] = i
+	return i
 }
 
 // Now returns the virtual time since the start of the simulation.
@@ -179,7 +206,8 @@ func (w *World) Start(i int) error { return w.hosts[i].start() }
 // then.
 func (w *World) Calm() { w.see(Sight{Kind: SawCalm}) }
 
-// Crash stops host i immediately, without a graceful leave.
+// Crash stops the agent of host i immediately, without a graceful leave. The host refuses
+// connections from then on.
 func (w *World) Crash(i int) { w.hosts[i].crash() }
 
 // Join makes host i join the given hosts.
@@ -233,6 +261,15 @@ func (w *World) SetTags(i int, tags map[string]string) error {
 		h.tags = tags
 	}
 	return err
+}
+
+// WithTag returns the tags that Options.TagsOf gives host i, and one more.
+func (w *World) WithTag(i int, key, value string) map[string]string {
+	tags := map[string]string{key: value}
+	if of := w.options.TagsOf; of != nil {
+		maps.Copy(tags, of(w.Network.place(i)))
+	}
+	return tags
 }
 
 // Event sends a user event from host i. Heard counts events by name, so use a new name for each.
@@ -290,6 +327,12 @@ func (w *World) Name(i int) string { return w.hosts[i].name }
 // Index returns the host whose member has the given name. The name must exist.
 func (w *World) Index(name string) int { return w.byName[name] }
 
+// Since returns when host i last started or went down.
+func (w *World) Since(i int) time.Duration {
+	h := &w.hosts[i]
+	return time.Duration(max(h.born, h.stopped))
+}
+
 // Up reports whether host i is up.
 func (w *World) Up(i int) bool { return w.hosts[i].up }
 
@@ -307,12 +350,13 @@ func (w *World) Stats(i int) (membership.Stats, bool) {
 	return w.hosts[i].cluster.Stats(), true
 }
 
-// Others returns all hosts except the given ones.
+// Others returns all hosts except the given ones and those that were replaced.
 func (w *World) Others(hosts []int) []int {
 	var others []int
-	for i := range w.hosts {
-		if !slices.Contains(hosts, i) {
-			others = append(others, i)
+	places := w.Network.placesOf(hosts)
+	for i := range w.options.Hosts {
+		if !slices.Contains(places, i) {
+			others = append(others, w.Successor(i))
 		}
 	}
 	return others

@@ -24,7 +24,8 @@ import (
 func (p *program) decodeCommand() *cli.Command {
 	return &cli.Command{
 		Name: "decode", Usage: "show the messages in a captured packet", UsageText: "serfsim decode [options] < PACKET.HEX",
-		Description: "Reads one UDP packet of a Serf cluster from standard input, as hexadecimal text. Prints one line of JSON per message.\n\n" +
+		Description: "Reads one UDP packet of a Serf cluster from standard input, as hexadecimal text.\n" +
+			"Prints one line of JSON per message.\n\n" +
 			"Example: xxd -p packet | serfsim decode -key \"$(cat key)\"",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "key", Usage: "encryption key of the cluster, in base64"},

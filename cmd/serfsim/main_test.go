@@ -59,8 +59,32 @@ func TestListShowsScenariosStudiesAndFaults(t *testing.T) {
 		named["run -faults "+f.Name] = f.Synopsis
 	}
 	for name, synopsis := range named {
-		if !strings.Contains(out, name+" ") || !strings.Contains(out, synopsis) {
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), name+" "+synopsis) {
 			t.Errorf("%s is missing from\n%s", name, out)
+		}
+	}
+}
+
+func TestOutputFitsTheLineWidth(t *testing.T) {
+	lines := []string{
+		"list", "help", "plan -nodes 4 -for 1m -compare loss=5%", "study -nodes 8 -runs 1 serf", "study -nodes 8 -runs 1 storm",
+		"run -nodes 6 -zones 3 -tag-bytes 100 -for 10s -faults power-off -compare hashicorp=50% faults",
+	}
+	for _, c := range new(program).app().Commands {
+		lines = append(lines, "help "+c.Name)
+	}
+	for _, s := range experiment.Scenarios() {
+		lines = append(lines, "run -nodes 4 -for 2m "+s.Name)
+	}
+	for _, args := range lines {
+		status, out, errs := call(t, t.Context(), strings.Fields(args)...)
+		if status != 0 {
+			t.Errorf("serfsim %s: status %d: %s", args, status, errs)
+		}
+		for line := range strings.SplitSeq(out, "\n") {
+			if len([]rune(line)) > experiment.LineWidth && !strings.HasPrefix(line, "command ") {
+				t.Errorf("serfsim %s: too long: %s", args, line)
+			}
 		}
 	}
 }
@@ -185,7 +209,7 @@ func TestAgentConfigurationCanBeSimulated(t *testing.T) {
 		t.Fatal(err)
 	}
 	status, text, errs := call(t, context.Background(), "run", "-config", path, "-set", "suspicion_mult=5", "-nodes", "5", "-for", "10s", "idle")
-	if status != 0 || !strings.Contains(text, "5 members, profile wan, loss 0 %, latency 1ms one way, reconnect_interval=2m0s, suspicion_mult=5, seed 1") {
+	if status != 0 || !strings.Contains(text, "5 members, profile wan, loss 0 %, latency 1ms one way, reconnect_interval=2m0s, suspicion_mult=5,") {
 		t.Errorf("status %d, %s%s", status, text, errs)
 	}
 	status, text, errs = call(t, context.Background(), "run", "-nodes", "5", "-for", "10s", "-compare", "config="+path+",loss=1%", "idle")

@@ -13,13 +13,18 @@ import (
 func (p *program) runCommand() *cli.Command {
 	return &cli.Command{
 		Name: "run", Usage: "run a scenario", UsageText: "serfsim run [options] SCENARIO",
-		Description: `-faults injects faults into any scenario; see serfsim list. A fault is a name followed by options. Defaults are
-hosts=1 at=0s for=30s. hosts also takes a percentage; every=1m repeats the fault on other hosts, or on the same ones
-with same. Some faults have share=30% or delay=20ms. Separate faults with semicolons.
+		Description: `-faults injects faults into any scenario; see serfsim list. A fault is a name followed by
+options. Defaults are hosts=1 at=0s for=30s. hosts also takes a percentage. every=1m repeats the
+fault on other hosts, or on the same ones with same. Some faults have share=30% or delay=20ms.
+Separate faults with semicolons.
+
+With -zones, zone=1 affects all hosts of the first zone, or as many of them as hosts says.
+to-zone=2 limits partition, link, one-way, lossy and late to the links with that zone.
 
 Example: serfsim run -nodes 200 -loss 5% crash
          serfsim run -compare suspicion_mult=6 crash
          serfsim run -faults "block hosts=4 for=16s every=17s same" faults
+         serfsim run -zones 3 -faults "power-off zone=1 for=2m" faults
          serfsim run -faults "crash every=20s for=1m; leave every=45s" event`,
 		Flags: append(paramFlags(), traceFlag()), OnUsageError: p.usage,
 		Action: p.run,

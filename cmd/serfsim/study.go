@@ -14,7 +14,8 @@ import (
 func (p *program) studyCommand() *cli.Command {
 	return &cli.Command{
 		Name: "study", Usage: "compare many runs with published results", UsageText: "serfsim study [options] STUDY",
-		Description: "Runs execute in parallel, one per CPU. Results depend only on the seed. An interrupt keeps finished runs.\n\n" +
+		Description: "Runs execute in parallel, one per CPU. Results depend only on the seed.\n" +
+			"An interrupt keeps finished runs.\n\n" +
 			"Example: serfsim study serf",
 		Flags: append([]cli.Flag{
 			&cli.Uint64Flag{Name: "seed", Value: 1, Usage: "random seed"},

@@ -17,9 +17,10 @@ import (
 func (p *program) swarmCommand() *cli.Command {
 	return &cli.Command{
 		Name: "swarm", Usage: "run random trials and check all invariants", UsageText: "serfsim swarm [options]",
-		Description: `Each seed determines the cluster, network and faults of a trial, which ends when all members agree again. Without
--nodes, each seed also stands for nine trials in small clusters and three checkups, which compare times, traffic and
-counters with reference ranges. The exit status is 1 if an invariant is violated or a value is outside its range.
+		Description: `Each seed determines the cluster, network and faults of a trial, which ends when all members
+agree again. Without -nodes, each seed also stands for nine trials in small clusters and three
+checkups, which compare times, traffic and counters with reference ranges. The exit status is 1
+if an invariant is violated or a value is outside its range.
 
 Example: serfsim swarm -seeds 1..200`,
 		Flags: append([]cli.Flag{

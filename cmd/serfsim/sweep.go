@@ -17,18 +17,22 @@ import (
 func (p *program) sweepCommand() *cli.Command {
 	return &cli.Command{
 		Name: "sweep", Usage: "run a scenario with all combinations of parameters, or a study in parts", UsageText: "serfsim sweep [options] FILE",
-		Description: `FILE describes the sweep in JSON; - is standard input. Each parameter has one value or a list of values:
+		Description: `FILE describes the sweep in JSON; - is standard input. Each parameter has one value or a list
+of values:
 
-   {"scenario": "crash", "seeds": "1..5", "nodes": [50, 100, 200], "loss": ["0%", "5%"], "for": "10m"}
+   {"scenario": "crash", "seeds": "1..5", "nodes": [50, 100, 200], "loss": ["0%", "5%"]}
 
-A sweep can also run a study. The final report is the same as that of serfsim study with the same options:
+A sweep can also run a study. The final report is the same as that of serfsim study with the same
+options:
 
    {"study": "lifeguard", "seeds": "1", "runs": 10, "full": true}
 
-Results are lines of JSON on standard output, or in the file of -to. With -to, the same command resumes an interrupted sweep.
+Results are lines of JSON on standard output, or in the file of -to. With -to, the same command
+resumes an interrupted sweep.
 
-To run a large sweep as several jobs, use -shard 1/8 to -shard 8/8, and serfsim merge to join the results. In an array job of a
-scheduler, -shard auto selects the part by the index of the job. Use -shard auto/8 if the scheduler does not provide the number of jobs.
+To run a large sweep as several jobs, use -shard 1/8 to -shard 8/8, and serfsim merge to join the
+results. In an array job of a scheduler, -shard auto selects the part by the index of the job.
+Use -shard auto/8 if the scheduler does not provide the number of jobs.
 
 Example: serfsim sweep -to crash.jsonl -out crash.html crash.json`,
 		Flags: append([]cli.Flag{

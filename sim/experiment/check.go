@@ -17,7 +17,30 @@ func (p *Params) check() error {
 	case p.Loss < 0 || p.Loss >= 1:
 		return fmt.Errorf("loss %g is not between 0 and 1", p.Loss)
 	}
-	return checkTogether(p.config())
+	for i := range p.Faults {
+		if err := p.checkZones(&p.Faults[i]); err != nil {
+			return err
+		}
+	}
+	if p.Nodes+p.spares() > NodesMax {
+		return fmt.Errorf("faults: replace may need more than %d hosts in all; replace fewer, or less often", NodesMax)
+	}
+	c := p.config()
+	if limit := c.UserEventSizeLimit - eventOverhead; p.EventBytes > 0 && p.EventBytes > limit {
+		return fmt.Errorf("events of %d bytes are too large: use at most %d, or raise user_event_size_limit with -set", p.EventBytes, max(0, limit))
+	}
+	return checkTogether(c)
+}
+
+// checkZones returns an error if a fault names a zone that the cluster does not have.
+func (p *Params) checkZones(t *FaultSpec) error {
+	switch zone := max(t.Zone, t.ToZone); {
+	case zone > p.Zones:
+		return fmt.Errorf("faults: %v: there is no zone %d; use -zones %[2]d or more", t.Kind, zone)
+	case t.Zone > 0 && t.Zone == t.ToZone:
+		return fmt.Errorf("faults: %v: zone and to-zone are both %d; use two zones", t.Kind, zone)
+	}
+	return nil
 }
 
 // Check returns an error if parameters that are valid alone make no sense together.
@@ -30,8 +53,8 @@ func (p *Params) Check() error {
 	}
 	for i := range p.Faults {
 		t := &p.Faults[i]
-		if t.Portion == 0 && t.Hosts > p.Nodes {
-			return fmt.Errorf("faults: %v hosts=%d: there are only %d members", t.Kind, t.Hosts, p.Nodes)
+		if n := p.candidates(t); t.Portion == 0 && t.Hosts > n {
+			return fmt.Errorf("faults: %v hosts=%d: there are only %d members to choose from", t.Kind, t.Hosts, n)
 		}
 		if p.For > 0 && t.At >= p.For {
 			return fmt.Errorf("faults: %v at=%v: only %v are measured; use a longer -for", t.Kind, t.At, p.For.Round(time.Millisecond))

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
-	"text/tabwriter"
 )
 
 // Variants of the reports that Compare returns.
@@ -70,63 +70,49 @@ func isComparison(reports []*Report) bool {
 
 // writeComparison writes the result of Compare as one table.
 func writeComparison(w io.Writer, a, b, d *Report) {
-	fmt.Fprintf(w, "%s\nA: %s\nB: %s\n\n", a.Title, a.Setting, b.Setting)
-	var rows strings.Builder
-	tab := tabwriter.NewWriter(&rows, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tab, "\tA\tB\tB − A\t95 % interval\tchange")
+	writeWrapped(w, a.Title, "A: "+a.Setting, "B: "+b.Setting, "")
+	rows := [][]string{{"", "A", "B", "B − A", "95 % interval", "change"}}
 	for i := range a.Figures {
 		f := &a.Figures[i]
-		k, n := b.counterpart(a, i), d.counterpart(a, i)
-		if k < 0 {
-			fmt.Fprintf(tab, "%s\t%s\n", f.text(), f.amount())
-			continue
+		row := []string{f.text(), f.amount()}
+		if k := b.counterpart(a, i); k >= 0 {
+			row = append(append(row, b.Figures[k].amount()), d.Figures[d.counterpart(a, i)].change(f)...)
 		}
-		fmt.Fprintf(tab, "%s\t%s\t%s\t%s\n", f.text(), f.amount(), b.Figures[k].amount(), d.Figures[n].change(f))
+		rows = append(rows, row)
 	}
-	_ = tab.Flush() // a strings.Builder returns no errors
-	for row := range strings.Lines(rows.String()) {
-		fmt.Fprintln(w, strings.TrimRight(row, " \n"))
-	}
+	WriteColumns(w, rows)
 	for _, r := range []*Report{a, b} {
 		for _, note := range r.Notes {
-			if r == a || !strings.Contains(strings.Join(a.Notes, "\n"), note) {
-				fmt.Fprintf(w, "\n%s\n", note)
+			if r == a || !slices.Contains(a.Notes, note) {
+				writeWrapped(w, "", note)
 			}
 		}
 		if r.Partial != "" {
-			fmt.Fprintf(w, "\n%.1s was interrupted: %s\n", r.Variant, r.Partial)
+			writeWrapped(w, "", fmt.Sprintf("%.1s was interrupted: %s", r.Variant, r.Partial))
 		}
 	}
-}
-
-// amount returns the value with its unit.
-func (f *Figure) amount() string {
-	if !f.measured() {
-		return notMeasured
-	}
-	return strings.TrimSpace(short(f.Value) + " " + f.Unit)
 }
 
 // change returns the columns of a difference from the figure a: the difference, its confidence
 // interval, and its share of a.
-func (f *Figure) change(a *Figure) string {
+func (f *Figure) change(a *Figure) []string {
 	if !f.measured() {
-		return ""
+		return nil
 	}
-	text := signed(f.Value) + "\t"
+	n := f.notation()
+	signed := func(v float64) string {
+		text := n.number(v)
+		if v > 0 && strings.Trim(text, "0.") != "" {
+			return "+" + text
+		}
+		return strings.Replace(text, "-", "−", 1)
+	}
+	columns := []string{n.withUnit(signed(f.Value)), "", ""}
 	if f.bounded() {
-		text += signed(f.Low) + " to " + signed(f.High)
+		columns[1] = signed(f.Low) + " to " + signed(f.High)
 	}
-	text += "\t"
 	if a.Value != 0 {
-		text += fmt.Sprintf("%+.0f %%", 100*f.Value/a.Value)
+		columns[2] = fmt.Sprintf("%+.0f %%", 100*f.Value/a.Value)
 	}
-	return text
-}
-
-func signed(v float64) string {
-	if v > 0 {
-		return "+" + short(v)
-	}
-	return strings.Replace(short(v), "-", "−", 1)
+	return columns
 }

@@ -31,7 +31,7 @@ func TestComparisonIsOneTable(t *testing.T) {
 	if err := WriteReports(&text, "text", Compare(a, b, "x=2")...); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"A: S\nB: S2\n", "old        4 s  3 s  −1     −2 to 0", "-25 %", "only in A  1", "A was interrupted: half"} {
+	for _, want := range []string{"A: S\nB: S2\n", "old        4 s  3.0 s  −1.0 s  −2.0 to 0", "-25 %", "only in A  1", "A was interrupted: half"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("%q is missing from\n%s", want, text.String())
 		}

@@ -12,11 +12,12 @@ import (
 // faultSchedule injects the faults of a run.
 type faultSchedule struct {
 	sim.Operator
-	end           time.Duration   // no fault starts after this time
-	whole         bool            // faults may last longer than that
-	injected      int             // number of faults so far
-	last          time.Duration   // time at which all of these have ended
-	affectedUntil []time.Duration // by host
+	end           time.Duration // no fault starts after this time
+	whole         bool          // faults may last longer than that
+	injected      int           // number of faults so far
+	last          time.Duration // time at which all of these have ended
+	params        *Params
+	affectedUntil map[int]time.Duration // by host; 0 if it has only sent something
 }
 
 // affectedAfter is the time for which a host still counts as affected after a fault, because gossip
@@ -26,12 +27,41 @@ const affectedAfter = time.Minute
 // scheduleFaults schedules the configured faults for a measurement that starts now and takes d. The
 // affected hosts depend only on the random seed, not on other parameters.
 func (p *Params) scheduleFaults(w *sim.World, d time.Duration) *faultSchedule {
-	s := &faultSchedule{Operator: sim.Operator{World: w}, end: w.Now() + d, affectedUntil: make([]time.Duration, w.Hosts())}
+	s := &faultSchedule{Operator: sim.Operator{World: w}, end: w.Now() + d, params: p, affectedUntil: make(map[int]time.Duration)}
 	for k := range p.Faults {
 		rng := rand.New(rand.NewPCG(p.Seed, randomStream("fault\x00")+uint64(k)))
-		w.At(p.Faults[k].At, func() { s.begin(&p.Faults[k], rng, rng.Perm(w.Hosts())) })
+		w.At(p.Faults[k].At, func() { s.begin(&p.Faults[k], rng, p.shuffledHosts(rng, p.Faults[k].Zone)) })
 	}
 	return s
+}
+
+// shuffledHosts returns the initial hosts of a zone in random order, or all of them for zone 0.
+func (p *Params) shuffledHosts(rng *rand.Rand, zone int) []int {
+	return slices.DeleteFunc(rng.Perm(p.Nodes), func(i int) bool { return zone > 0 && i%p.Zones != zone-1 })
+}
+
+// spares returns the number of hosts that faults can replace at most.
+func (p *Params) spares() (n int) {
+	for i := range p.Faults {
+		t := &p.Faults[i]
+		if t.Kind != sim.FaultReplace {
+			continue
+		}
+		times := 2 // a plan schedules the faults twice
+		if t.Every > 0 {
+			times += int(min(NodesMax, (p.span()+p.For)/t.Every))
+		}
+		n = min(NodesMax, n+times*t.count(p.candidates(t)))
+	}
+	return n
+}
+
+// candidates returns the number of hosts among which a fault chooses.
+func (p *Params) candidates(t *FaultSpec) int {
+	if t.Zone == 0 {
+		return p.Nodes
+	}
+	return len(p.inZone(t.Zone))
 }
 
 // begin starts a fault on the first of the given hosts, and schedules its repetition.
@@ -40,19 +70,17 @@ func (s *faultSchedule) begin(t *FaultSpec, rng *rand.Rand, hosts []int) {
 	if w.Now() >= s.end {
 		return
 	}
-	n := t.Hosts
-	if t.Portion > 0 {
-		n = max(1, int(t.Portion*float64(len(hosts))+0.5))
-	}
 	lasts := min(t.For, s.end-w.Now())
 	if s.whole {
 		lasts = t.For
 	}
-	f := sim.Fault{Kind: t.Kind, For: lasts, Hosts: slices.Clone(hosts[:min(n, len(hosts))]), Share: t.Share, Delay: t.Delay}
+	f := s.fault(t, hosts[:t.count(len(hosts))], lasts)
+	var until time.Duration
+	if !onlySends(t.Kind) {
+		until = w.Now() + f.Duration() + affectedAfter
+	}
 	for _, i := range f.Hosts {
-		if hasDuration(t.Kind) || t.Kind == sim.FaultMove {
-			s.affectedUntil[i] = max(s.affectedUntil[i], w.Now()+f.For+affectedAfter)
-		}
+		s.affectedUntil[i] = max(s.affectedUntil[i], until)
 	}
 	s.injected++
 	s.last = max(s.last, w.Now()+f.Duration())
@@ -60,10 +88,29 @@ func (s *faultSchedule) begin(t *FaultSpec, rng *rand.Rand, hosts []int) {
 	if t.Every > 0 {
 		w.At(t.Every, func() {
 			if !t.Same {
-				hosts = rng.Perm(w.Hosts())
+				hosts = s.params.shuffledHosts(rng, t.Zone)
 			}
 			s.begin(t, rng, hosts)
 		})
+	}
+}
+
+// fault returns a fault of the given initial hosts, or of those that have replaced them.
+func (s *faultSchedule) fault(t *FaultSpec, hosts []int, lasts time.Duration) *sim.Fault {
+	f := &sim.Fault{Kind: t.Kind, For: lasts, Share: t.Share, Delay: t.Delay}
+	for _, i := range hosts {
+		f.Hosts = append(f.Hosts, s.World.Successor(i))
+	}
+	if t.ToZone > 0 {
+		f.Peers = slices.DeleteFunc(s.params.inZone(t.ToZone), func(i int) bool { return slices.Contains(hosts, i) })
+	}
+	return f
+}
+
+func (s *faultSchedule) figures() []Figure {
+	return []Figure{
+		Figure{Name: "faults that began", Value: float64(s.injected)}.as("faults", "faults injected"),
+		Figure{Name: "members affected by faults", Value: float64(len(s.affectedUntil))}.as("affected", "members affected by them"),
 	}
 }
 

@@ -17,6 +17,9 @@ type FaultSpec struct {
 	// hosts.
 	Hosts   int
 	Portion float64
+	// Zone, unless 0, is the zone of the affected hosts, counted from 1. ToZone, unless 0, limits a
+	// fault of the network to their links with that zone.
+	Zone, ToZone int
 	// At is the start of the fault, counted from the start of the measurement. For is its duration.
 	At, For time.Duration
 	// Every is the interval at which the fault is repeated, or 0. Each time, it affects other
@@ -34,9 +37,9 @@ type FaultHelp struct{ Name, Synopsis string }
 // Faults returns all kinds of faults that a scenario can have.
 func Faults() (list []FaultHelp) {
 	for kind, synopsis := range [sim.FaultKinds]string{
-		sim.FaultCrash:     "hosts crash, and restart when the fault ends",
-		sim.FaultWipe:      "hosts crash and lose their disks, and restart when the fault ends",
-		sim.FaultKill:      "hosts crash and stay down",
+		sim.FaultCrash:     "agents stop, and their hosts refuse connections; they restart when the fault ends",
+		sim.FaultWipe:      "like crash, but the agents restart with empty disks",
+		sim.FaultKill:      "agents stop for good, and their hosts refuse connections",
 		sim.FaultLeave:     "hosts leave gracefully, and restart when the fault ends",
 		sim.FaultFreeze:    "processes get no processor time; their inputs are queued",
 		sim.FaultSlow:      "hosts need delay=10ms for each input",
@@ -55,13 +58,15 @@ func Faults() (list []FaultHelp) {
 		sim.FaultDepart:    "hosts leave gracefully and stay down",
 		sim.FaultMove:      "hosts get new addresses, one host every delay=2s",
 		sim.FaultForge:     "hosts receive forged messages with Lamport times that are far ahead",
-		sim.FaultAhead:     "hosts crash, and restart when the fault ends, from snapshots with Lamport clocks that are far ahead",
-		sim.FaultReturn:    "hosts crash, and restart with new tags as soon as a member has marked them as failed",
+		sim.FaultAhead:     "like crash, but the agents restart from snapshots with Lamport clocks that are far ahead",
+		sim.FaultReturn:    "like crash, but the agents restart with new tags as soon as a member has marked them as failed",
 		sim.FaultRush:      "hosts send 400 user events, leave immediately, and restart when the fault ends",
 		sim.FaultBurst:     "each host sends a user event and a query, all at the same time",
 		sim.FaultCoalesced: "each host sends a user event that may be coalesced, and then one that may not",
 		sim.FaultLink:      "hosts=2 cannot reach each other directly",
 		sim.FaultNoStreams: "a firewall refuses all streams to hosts",
+		sim.FaultPowerOff:  "hosts neither reply nor refuse connections, and restart when the fault ends",
+		sim.FaultReplace:   "hosts lose power for good; hosts with new names and addresses join when the fault ends",
 	} {
 		list = append(list, FaultHelp{sim.FaultKind(kind).String(), synopsis})
 	}
@@ -83,6 +88,16 @@ func hasDuration(k sim.FaultKind) bool {
 		return false
 	}
 	return true
+}
+
+// onlySends reports whether hosts with this kind of fault stay healthy, and only send something.
+func onlySends(k sim.FaultKind) bool {
+	return slices.Contains([]sim.FaultKind{sim.FaultTags, sim.FaultEvents, sim.FaultQuery, sim.FaultBurst, sim.FaultCoalesced}, k)
+}
+
+// concernsLinks reports whether this kind of fault can be limited to the links with a zone.
+func concernsLinks(k sim.FaultKind) bool {
+	return slices.Contains([]sim.FaultKind{sim.FaultPartition, sim.FaultLink, sim.FaultOneWay, sim.FaultLossy, sim.FaultLate}, k)
 }
 
 // ParseFaults parses a list of faults separated by semicolons, such as "block hosts=10% for=16s
@@ -128,6 +143,12 @@ func parseFault(text string) (FaultSpec, error) {
 	case sim.FaultMove:
 		t.Delay = 2 * time.Second
 	}
+	has := func(option string) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, option+"=") })
+	}
+	if has("zone") && !has("hosts") {
+		t.Portion = 1
+	}
 	for _, word := range words[1:] {
 		key, value, _ := strings.Cut(word, "=")
 		if err := t.set(key, value); err != nil {
@@ -153,6 +174,10 @@ func (t *FaultSpec) set(key, value string) (err error) {
 			return fmt.Errorf("%q is not a number of hosts, such as 4 or 10%%", value)
 		}
 		t.Portion = 0
+	case key == "zone":
+		t.Zone, err = parseZone(value)
+	case key == "to-zone" && concernsLinks(t.Kind):
+		t.ToZone, err = parseZone(value)
 	case key == "at":
 		t.At, err = parseTime(value)
 	case key == "every":
@@ -175,6 +200,22 @@ func (t *FaultSpec) set(key, value string) (err error) {
 	return err
 }
 
+func parseZone(value string) (int, error) {
+	zone, err := strconv.Atoi(value)
+	if err != nil || zone < 1 || zone > zonesMax {
+		return 0, fmt.Errorf("%q is not the number of a zone; the first is 1", value)
+	}
+	return zone, nil
+}
+
+// count returns how many of the candidates the fault affects.
+func (t *FaultSpec) count(candidates int) int {
+	if t.Portion > 0 {
+		return min(candidates, max(1, int(t.Portion*float64(candidates)+0.5)))
+	}
+	return min(candidates, t.Hosts)
+}
+
 // delayed reports whether faults of this kind have a delay.
 func (t *FaultSpec) delayed() bool {
 	return t.Kind == sim.FaultSlow || t.Kind == sim.FaultLate || t.Kind == sim.FaultMove
@@ -182,7 +223,11 @@ func (t *FaultSpec) delayed() bool {
 
 // words lists the options for faults of this kind.
 func (t *FaultSpec) words() string {
-	words := "use hosts=4 or hosts=10%, at=1m"
+	words := "use hosts=4 or hosts=10%, zone=1"
+	if concernsLinks(t.Kind) {
+		words += ", to-zone=2"
+	}
+	words += ", at=1m"
 	if hasDuration(t.Kind) {
 		words += ", for=30s"
 	}
@@ -200,6 +245,12 @@ func (t *FaultSpec) String() string {
 	text := fmt.Sprintf("%v hosts=%d", t.Kind, t.Hosts)
 	if t.Portion > 0 {
 		text = fmt.Sprintf("%v hosts=%s%%", t.Kind, number(100*t.Portion))
+	}
+	if t.Zone > 0 {
+		text += fmt.Sprintf(" zone=%d", t.Zone)
+	}
+	if t.ToZone > 0 {
+		text += fmt.Sprintf(" to-zone=%d", t.ToZone)
 	}
 	if t.At > 0 {
 		text += fmt.Sprintf(" at=%v", t.At)
@@ -233,7 +284,14 @@ func (p *Params) describe() string {
 
 // snapshots reports whether any fault requires hosts to write snapshots.
 func (p *Params) snapshots() bool {
-	return slices.ContainsFunc(p.Faults, func(t FaultSpec) bool {
-		return slices.Contains([]sim.FaultKind{sim.FaultCrash, sim.FaultWipe, sim.FaultLeave, sim.FaultAhead, sim.FaultRush}, t.Kind)
-	})
+	return p.hasFault(sim.FaultCrash, sim.FaultWipe, sim.FaultLeave, sim.FaultAhead, sim.FaultRush, sim.FaultPowerOff)
+}
+
+// stopsAgents reports whether any fault stops agents without a graceful leave.
+func (p *Params) stopsAgents() bool {
+	return p.hasFault(sim.FaultCrash, sim.FaultWipe, sim.FaultKill, sim.FaultAhead, sim.FaultReturn, sim.FaultPowerOff, sim.FaultReplace)
+}
+
+func (p *Params) hasFault(kinds ...sim.FaultKind) bool {
+	return slices.ContainsFunc(p.Faults, func(t FaultSpec) bool { return slices.Contains(kinds, t.Kind) })
 }

@@ -26,7 +26,7 @@ func TestParseFaults(t *testing.T) {
 		"melt":                                `unknown fault "melt": use crash, wipe,`,
 		"crash hosts=0":                       `crash: hosts: "0" is not a number of hosts, such as 4 or 10%`,
 		"crash hosts=150%":                    `"150%" is not a share below 1`,
-		"kill for=3s":                         "kill: for: unknown option: use hosts=4 or hosts=10%, at=1m, every=1m, same",
+		"kill for=3s":                         "kill: for: unknown option: use hosts=4 or hosts=10%, zone=1, at=1m, every=1m, same",
 		"block share=10%":                     "block: share: unknown option",
 		"crash every=1ms":                     `every: "1ms" is less than 10ms`,
 		"crash at=-1s":                        `at: "-1s" is not a duration`,
@@ -165,6 +165,7 @@ func TestOptionalParametersChangeTheRun(t *testing.T) {
 	for name, value := range map[string]string{
 		"latency-tail": "5ms", "duplicate": "20%", "reorder": "20%", "refuse": "50%", "packet-limit": "128", "skew": "1h", "zones": "3",
 		"zone-latency": "50ms", "faults": "slow", "set": "gossip_nodes=1", "formed": "true",
+		"name-bytes": "19", "tag-bytes": "100", "event-rate": "1", "event-bytes": "100", "bandwidth": "1Mbit", "hashicorp": "50%",
 	} {
 		r := run(name, value)
 		if r.Setting == plain.Setting {
@@ -174,8 +175,8 @@ func TestOptionalParametersChangeTheRun(t *testing.T) {
 			t.Errorf("%s %s did not change the run", name, value)
 		}
 	}
-	if n := len(Parameters()) - baseParameters; n != 11 {
-		t.Errorf("%d optional parameters, but 11 are tested", n)
+	if n := len(Parameters()) - baseParameters; n != 17 {
+		t.Errorf("%d optional parameters, but 17 are tested", n)
 	}
 }
 

@@ -226,19 +226,12 @@ func transpose(cells [][]string) [][]string {
 
 // cell returns the value with its unit, followed by its confidence interval and expected value.
 func (f *Figure) cell() string {
-	unit := ""
-	if f.Unit != "" {
-		unit = " " + f.Unit
-	}
-	text := chart.Number(f.Value) + unit
-	if !f.measured() {
-		text = notMeasured
-	}
+	text := f.amount()
 	if f.bounded() {
-		text += fmt.Sprintf("\n95 %%: %s to %s", chart.Number(f.Low), chart.Number(f.High))
+		text += "\n" + f.bounds()
 	}
 	if f.Source != "" {
-		text += "\nexpected " + chart.Number(f.Expected) + unit
+		text += "\nexpected " + f.expected()
 	}
 	return text
 }

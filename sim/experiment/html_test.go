@@ -33,7 +33,7 @@ func TestPageShowsVariantsSideBySide(t *testing.T) {
 	text := page(t, report("loss 1%", 1.25), report("loss 5%", 2.5))
 	for _, want := range []string{
 		`<th scope="col">loss 1%</th><th scope="col">loss 5%</th>`, "Expected first: book",
-		`<td>1.25 s<small>95 %: 1 to 2<br>expected 7 s</small></td><td>2.5 s<small>95 %: 1 to 2<br>expected 7 s</small></td>`,
+		`<td>1.3 s<small>95 %: 1.0 to 2.0<br>expected 7 s</small></td><td>2.5 s<small>95 %: 1.0 to 2.0<br>expected 7 s</small></td>`,
 		"Members: loss 1%", "Members: loss 5%", "loss 5%: 50 at 2.5",
 	} {
 		if !strings.Contains(text, want) {

@@ -13,6 +13,7 @@ const loadParts = 20
 // load measures what members send.
 type load struct {
 	world          *sim.World
+	members        int // without replacements
 	begin          time.Duration
 	before         sim.Counts // at the start
 	last           sim.Counts // at the end of the last part
@@ -21,7 +22,7 @@ type load struct {
 
 // beginLoad starts to measure the load.
 func beginLoad(w *sim.World) *load {
-	return &load{world: w, begin: w.Now(), before: w.Counts(), last: w.Counts()}
+	return &load{world: w, members: w.Hosts(), begin: w.Now(), before: w.Counts(), last: w.Counts()}
 }
 
 // beginSteadyLoad is like beginLoad, for a load that is the same all the time d. The figures have
@@ -38,21 +39,18 @@ func beginSteadyLoad(w *sim.World, d time.Duration) *load {
 func (l *load) endPart(took time.Duration) {
 	now := l.world.Counts()
 	l.packets.add(float64(now.Packets-l.last.Packets) / took.Seconds())
-	l.bytes.add(float64(packetBytes(&now)-packetBytes(&l.last)) / took.Seconds())
+	l.bytes.add(float64(now.WireBytes-l.last.WireBytes) / took.Seconds())
 	l.last = now
 }
-
-// packetBytes returns the bytes sent in packets with their headers.
-func packetBytes(c *sim.Counts) uint64 { return c.Bytes + sim.HeaderBytes*c.Packets }
 
 // figures returns the load of one member from the start until the given time. after contains the
 // counters at that time.
 func (l *load) figures(until time.Duration, after sim.Counts) []Figure {
-	each := (until - l.begin).Seconds() * float64(l.world.Hosts())
+	each := (until - l.begin).Seconds() * float64(l.members)
 	figure := func(s *sample, total uint64, name, unit string) Figure {
 		f := Figure{Name: name, Value: float64(total) / each, Unit: unit}
 		if sure := s.figure("", ""); sure.bounded() {
-			half := (sure.High - sure.Low) / 2 / float64(l.world.Hosts())
+			half := (sure.High - sure.Low) / 2 / float64(l.members)
 			f.Low, f.High = max(0, f.Value-half), f.Value+half
 		}
 		return f
@@ -60,7 +58,7 @@ func (l *load) figures(until time.Duration, after sim.Counts) []Figure {
 	return []Figure{
 		figure(&l.packets, after.Packets-l.before.Packets, "packets a member sends", "1/s").
 			as("packets", "packets sent by each member"),
-		figure(&l.bytes, packetBytes(&after)-packetBytes(&l.before), "what it sends in packets, with IP and UDP headers", "B/s").
+		figure(&l.bytes, after.WireBytes-l.before.WireBytes, "what it sends in packets, with IP and UDP headers", "B/s").
 			as("packet_bytes", "bytes sent in packets, with IP and UDP headers"),
 	}
 }

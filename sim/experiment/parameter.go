@@ -2,10 +2,13 @@ package experiment
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"serf/membership"
 )
 
 // Parameter is a setting of a scenario, set by an option or in a sweep file.
@@ -28,7 +31,7 @@ const baseParameters = 5
 // Parameters returns all parameters.
 func Parameters() []Parameter { return slices.Clone(allParameters) }
 
-var allParameters = append(basicParameters(), optionalParameters()...)
+var allParameters = slices.Concat(basicParameters(), optionalParameters(), workloadParameters())
 
 func shareParameter(name, usage string, of func(*Sweep) *values, field func(*Params) *float64) Parameter {
 	set := func(p *Params, value string) (err error) {
@@ -85,6 +88,71 @@ func optionalParameters() []Parameter {
 		{"formed", "start with an established cluster instead of forming one", "", setFormed,
 			func(s *Sweep) *values { return &s.Formed }, nil, ""},
 	}
+}
+
+// workloadParameters returns the optional parameters that describe the members and their load.
+func workloadParameters() []Parameter {
+	return []Parameter{
+		bytesParameter("name-bytes", "length of member names", nameBytesMin, membership.NodeNameBytesMax,
+			func(s *Sweep) *values { return &s.NameBytes }, func(p *Params) *int { return &p.NameBytes }),
+		bytesParameter("tag-bytes", "size of the keys and values of each member's tags", 0, tagBytesMax,
+			func(s *Sweep) *values { return &s.TagBytes }, func(p *Params) *int { return &p.TagBytes }),
+		{"event-rate", "user events that random members send per second, in all", "0", setEventRate,
+			func(s *Sweep) *values { return &s.EventRate }, func(p *Params) float64 { return p.EventRate }, "1/s"},
+		bytesParameter("event-bytes", "size of the payload of user events; 0 means a few bytes", 0, 1<<16,
+			func(s *Sweep) *values { return &s.EventBytes }, func(p *Params) *int { return &p.EventBytes }),
+		{"bandwidth", "what each host can send per second, for example 10Mbit; 0 means no limit", "0", setBandwidth,
+			func(s *Sweep) *values { return &s.Bandwidth }, func(p *Params) float64 { return p.Bandwidth / 1e6 }, "Mbit/s"},
+		{"hashicorp", "share of members with the rules of HashiCorp Serf, which ignore -set", "0", setHashiCorp,
+			func(s *Sweep) *values { return &s.HashiCorp }, func(p *Params) float64 { return 100 * p.HashiCorp }, "%"},
+	}
+}
+
+// bytesParameter returns a parameter for a size whose default is its minimum.
+func bytesParameter(name, usage string, low, high int, of func(*Sweep) *values, field func(*Params) *int) Parameter {
+	set := func(p *Params, value string) (err error) {
+		if *field(p), err = strconv.Atoi(value); err != nil || *field(p) < low || *field(p) > high {
+			return fmt.Errorf("%q is not between %d and %d bytes", value, low, high)
+		}
+		return nil
+	}
+	return Parameter{name, usage, strconv.Itoa(low), set, of, func(p *Params) float64 { return float64(*field(p)) }, "B"}
+}
+
+// Limits of Params.EventRate, besides 0.
+const eventRateMin, eventRateMax = 0.001, 100_000
+
+func setEventRate(p *Params, value string) (err error) {
+	p.EventRate, err = strconv.ParseFloat(value, 64)
+	if err != nil || p.EventRate != 0 && !(p.EventRate >= eventRateMin && p.EventRate <= eventRateMax) {
+		return fmt.Errorf("%q is not between %v and %v events per second, or 0", value, eventRateMin, eventRateMax)
+	}
+	return nil
+}
+
+func setBandwidth(p *Params, value string) error {
+	if value == "0" {
+		p.Bandwidth = 0
+		return nil
+	}
+	for i, unit := range []string{"kbit", "mbit", "gbit"} {
+		text, found := strings.CutSuffix(strings.TrimSuffix(strings.ToLower(value), "/s"), unit)
+		v, err := strconv.ParseFloat(text, 64)
+		if v *= math.Pow10(3 * (i + 1)); found && err == nil && v >= 1e3 && v <= 1e12 {
+			p.Bandwidth = v
+			return nil
+		}
+	}
+	return fmt.Errorf("%q is not a bandwidth from 1kbit to 1000Gbit, such as 10Mbit, or 0 for no limit", value)
+}
+
+func setHashiCorp(p *Params, value string) (err error) {
+	if value == "100%" || value == "1" {
+		p.HashiCorp = 1
+	} else if p.HashiCorp, err = ParseShare(value); err != nil {
+		return fmt.Errorf("%q is not a share from 0 to 100%%, such as 50%%", value)
+	}
+	return nil
 }
 
 func parameterNames() (names []string) {

@@ -34,13 +34,13 @@ func Plan(ctx context.Context, p Params) (*Report, error) {
 	}
 	t := small.watch(w)
 	small.part(0.4, 0.7)
-	crashes := small.crashes(ctx, w)
+	crashes := small.crashes(ctx, w, w.Crash)
 	small.part(0.7, 0.9)
 	small.schedule = small.scheduleFaults(w, small.For) // the faults of the previous part are over
 	spread := small.spread(ctx, w)
 	r.Partial = cmp.Or(idle.partial, crashes.partial, spread.partial)
 	r.Distributions = append(crashes.distributions(), spread.distributions()...)
-	t.fill(r)
+	small.finish(r, t)
 	if small.Nodes < p.Nodes {
 		r.drawnOf(fmt.Sprintf("%d members", small.Nodes))
 	}
@@ -54,7 +54,8 @@ func Plan(ctx context.Context, p Params) (*Report, error) {
 	if small.Nodes < p.Nodes {
 		r.Notes = append(r.Notes, fmt.Sprintf("Measured with %d members, each part for %v, and scaled to the full size: suspicion and gossip times with the "+
 			"logarithm of the size, push/pulls with the size and their interval, false suspicions with the size. Gossip about false suspicions is simulated "+
-			"at the rate of the full size.", small.Nodes, p.For))
+			"at the rate of the full size.", small.Nodes, p.For),
+			fmt.Sprintf("The time to agree after a partition is not scaled, and grows with the size. To measure it, use serfsim run -nodes %d -for 40s partition.", p.Nodes))
 	}
 	return r, nil
 }
@@ -70,19 +71,19 @@ func (p *Params) planTimes(small *Params, crashes *crashes, spread *spreading, h
 		list = append(list, f.scaled(times, plus).as(key, text))
 	}
 	add(first.figure("from a crash until the first member calls it failed, on average", "s"), 1, more,
-		"first_report", "from a crash of an agent until the first member reports it, on average")
+		"first_report", "from a crash of an agent until the first member reports it")
 	add(first.nineInTen("the same for nine crashes in ten", "s"), 1, more, "first_report_p90", "the same for 90 % of crashes")
 	add(last.figure("until the last member does, on average", "s"), 1, more+(s.logs()-1)*all.mean(),
-		"last_report", "until all members have reported it, on average")
+		"last_report", "until all members have reported it")
 	add(Figure{Name: "from the loss of a host until the first member calls it failed, calculated", Value: silent, Unit: "s"}, 1, 0,
-		"silent_report", "from the loss of a host or its network until the first member reports it (calculated)")
+		"silent_report", "from a loss of power until the first report (calculated)")
 	add(half.figure("until half of the members have heard an event", "s"), s.logs(), 0, "event_half", "from a user event until half of the members have it")
 	// The time from half to 99 % does not depend on the size.
 	add(most.figure("until 99 % have", "s"), 1, (s.logs()-1)*half.mean(), "event_p99", "until 99 % of the members have it")
 	add(Figure{Name: "members per event that gossip does not reach, and a push/pull does", Value: spread.missed.mean()}, s.ratio(), 0,
 		"event_missed", "members per event that receive it only by push/pull")
 	add(healed.figure(fmt.Sprintf("from the end of a cut until all of %d agree, on average", small.Nodes), "s"), 1, 0,
-		"partition_agreement", fmt.Sprintf("from the end of a partition until all of %d members agree, on average", small.Nodes))
+		"partition_agreement", fmt.Sprintf("from the end of a partition until all of %d members agree", small.Nodes))
 	add(Figure{Name: "until everybody agrees after a cut, at most", Value: p.agreementTimeout().Seconds(), Unit: "s"}, 1, 0,
 		"partition_bound", "the same if all timers run to their end (not measured)")
 	return list

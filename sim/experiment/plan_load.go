@@ -77,13 +77,17 @@ const equalPushPullShare = 1.0 / 32
 // cluster has too few push/pulls for an estimate, so their size is measured without digests.
 func (p *Params) streamLoad(ctx context.Context, found *idleResult, s scale) (float64, error) {
 	calm := *p
-	calm.Loss, calm.Faults, calm.For, calm.noDigests = 0, nil, p.pushPullRound(), true
+	calm.Loss, calm.Faults, calm.EventRate, calm.For, calm.noDigests = 0, nil, 0, p.pushPullRound(), true
 	calm.part(p.phase.to, p.phase.to)
 	w, err := calm.world(ctx)
 	if err != nil {
 		return 0, err
 	}
-	pushPulls := calm.measureIdle(ctx, w).streams * equalPushPullShare
+	all := calm.measureIdle(ctx, w).streams
+	pushPulls := all * equalPushPullShare
+	if p.HashiCorp > 0 { // without digests, there are enough push/pulls to count
+		pushPulls = min(all, found.streams)
+	}
 	return pushPulls*s.ratio()*s.pushPull() + found.streams - pushPulls, nil
 }
 
@@ -143,6 +147,6 @@ func (l *idleLoad) figures() []Figure {
 		l.packets[1].renamed("what a member sends in packets, with headers").as("packet_bytes", "bytes that each member sends in packets, with headers"),
 		Figure{Name: "what it sends in streams", Value: l.streams, Unit: "B/s"}.as("stream_bytes", "bytes that it sends in streams"),
 		Figure{Name: "processor time of a member's protocol on this machine, without system calls", Value: 1e6 * l.processor, Unit: "us/s", Clocked: true}.
-			as("processor", "processor time for its protocol on this machine, without system calls"),
+			as("processor", "processor time for its protocol on this machine"),
 	}
 }

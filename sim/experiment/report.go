@@ -7,8 +7,6 @@ import (
 	"io"
 	"strconv"
 	"strings"
-	"text/tabwriter"
-	"unicode/utf8"
 
 	"serf/sim/chart"
 )
@@ -111,25 +109,6 @@ func WriteReports(w io.Writer, format string, reports ...*Report) error {
 	return fmt.Errorf("experiment: unknown format %q: use text, json or csv", format)
 }
 
-func (r *Report) writeText(w io.Writer) {
-	if r.Variant != "" {
-		fmt.Fprintf(w, "%s: %s\n%s\n\n", r.Title, r.Variant, r.Setting)
-	} else {
-		fmt.Fprintf(w, "%s\n%s\n\n", r.Title, r.Setting)
-	}
-	if len(r.Tables) > 0 {
-		writeTables(w, r.Tables)
-	} else {
-		r.writeFigures(w)
-	}
-	for _, note := range r.Notes {
-		fmt.Fprintf(w, "\n%s\n", note)
-	}
-	if r.Partial != "" {
-		fmt.Fprintf(w, "\ninterrupted: %s\n", r.Partial)
-	}
-}
-
 // origin returns the hash and, after the last report of a command, the command and its version.
 func (r *Report) origin(last bool) (lines []string) {
 	if r.Hash != "" {
@@ -149,44 +128,6 @@ func (r *Report) madeBy() (lines []string) {
 		}
 	}
 	return lines
-}
-
-func (r *Report) writeFigures(w io.Writer) {
-	names, values := 0, 0
-	for _, f := range r.Figures {
-		names = max(names, utf8.RuneCountInString(f.text()))
-		if f.measured() {
-			values = max(values, len(short(f.Value)))
-		}
-	}
-	for _, f := range r.Figures {
-		value := fmt.Sprintf("%*s %-5s", values, short(f.Value), f.Unit)
-		if !f.measured() {
-			value = fmt.Sprintf("%-*s", values+6, notMeasured)
-		}
-		line := fmt.Sprintf("%-*s  %s", names, f.text(), value)
-		if f.bounded() {
-			line += fmt.Sprintf("  95 %%: %s to %s", short(f.Low), short(f.High))
-		}
-		if f.Source != "" {
-			line += fmt.Sprintf("  expected: %s (%s)", short(f.Expected), f.Source)
-		}
-		fmt.Fprintln(w, strings.TrimRight(line, " "))
-	}
-}
-
-func writeTables(w io.Writer, tables []Table) {
-	for i, t := range tables {
-		if i > 0 {
-			fmt.Fprintln(w)
-		}
-		fmt.Fprintln(w, t.Title)
-		tab := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-		for _, row := range append([][]string{t.Head}, t.Rows...) {
-			fmt.Fprintln(tab, "  "+strings.Join(row, "\t"))
-		}
-		_ = tab.Flush() // callers check the errors of all writes together
-	}
 }
 
 func writeCSV(w io.Writer, reports []*Report) error {

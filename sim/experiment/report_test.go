@@ -63,7 +63,7 @@ func TestReportShowsIntervalsAndExpectations(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"long name   1.235 s      95 %: 1 to 2  expected: 1.5 (book)\n", "n          123456\n", "interrupted: half\n",
+		"long name            1.2 s  95 %: 1.0 to 2.0\n  expected: book     1.5 s\n", "n                 123456\n", "interrupted: half\n",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("%q is missing from\n%s", want, b.String())
@@ -78,7 +78,7 @@ func TestUnmeasuredFiguresHaveNoValue(t *testing.T) {
 	var none sample
 	r := Report{Name: "n", Title: "T", Setting: "S", Partial: "half", Figures: []Figure{none.figure("time", "s").expect(3, "book"), {Name: "n", Value: 2}}}
 	for format, want := range map[string]string{
-		"text": "time  not measured  expected: 3 (book)\nn     2\n",
+		"text": "time              not measured\n  expected: book  3 s\nn                 2\n",
 		"csv":  "n,,time,,s,,,3,book,S,half,,,,\nn,,n,2,,,,,,S,half,,,,\n",
 		"json": `"name": "time",` + "\n" + `      "value": null,` + "\n" + `      "unit": "s",`,
 	} {

@@ -35,6 +35,17 @@ type Params struct {
 	// take ZoneLatency longer. 0 means no zones.
 	Zones       int
 	ZoneLatency time.Duration
+	// NameBytes is the length of member names, at least nameBytesMin. TagBytes is the size of the
+	// keys and values of each member's tags.
+	NameBytes, TagBytes int
+	// EventRate is the number of user events that random members send per second, in addition to
+	// those of the scenario. EventBytes is the size of all payloads; 0 means a few bytes.
+	EventRate  float64
+	EventBytes int
+	// Bandwidth is the number of bits that each host can send per second. 0 means no limit.
+	Bandwidth float64
+	// HashiCorp is the share of members that follow the rules of HashiCorp Serf, 0 to 1.
+	HashiCorp float64
 	// Faults are injected while the scenario measures.
 	Faults []FaultSpec
 	// Processors is the number of processors that all members share. Each packet occupies one of
@@ -56,6 +67,7 @@ type Params struct {
 	encrypted bool           // the members encrypt their packets
 	noDigests bool           // all periodic push/pulls take place
 	schedule  *faultSchedule // of Faults
+	events    *eventLoad     // of EventRate
 	lasts     time.Duration  // the measured part, if it is not For
 }
 
@@ -89,7 +101,7 @@ type Scenario struct {
 // Scenarios returns all scenarios, in the order in which to list them.
 func Scenarios() []Scenario {
 	return []Scenario{
-		formScenario, stormScenario, idleScenario, crashScenario, eventScenario, queryScenario, tagsScenario, keysScenario, partitionScenario, faultsScenario,
+		formScenario, stormScenario, idleScenario, crashScenario, powerOffScenario, eventScenario, queryScenario, tagsScenario, keysScenario, partitionScenario, faultsScenario,
 	}
 }
 
@@ -125,6 +137,12 @@ func (p *Params) cluster() string {
 		{p.Refuse > 0, fmt.Sprintf("%s %% of streams refused", number(100*p.Refuse))},
 		{p.Skew > 0, fmt.Sprintf("clock errors up to %v", p.Skew)},
 		{p.Zones > 1, fmt.Sprintf("%d zones with %v more latency between them", p.Zones, p.ZoneLatency)},
+		{p.NameBytes > nameBytesMin, fmt.Sprintf("names of %d bytes", p.NameBytes)},
+		{p.TagBytes > 0, fmt.Sprintf("tags of %d bytes", p.TagBytes)},
+		{p.EventRate > 0, fmt.Sprintf("%s events per second", number(p.EventRate))},
+		{p.EventBytes > 0, fmt.Sprintf("events of %d bytes", p.EventBytes)},
+		{p.Bandwidth > 0, fmt.Sprintf("bandwidth %s Mbit/s", number(p.Bandwidth/1e6))},
+		{p.HashiCorp > 0, fmt.Sprintf("%s %% with the rules of HashiCorp Serf", short(100*p.HashiCorp))},
 		{!p.Formed, "newly formed"},
 		{len(p.Faults) > 0, "faults: " + p.describe()},
 	} {
@@ -148,6 +166,7 @@ func (p *Params) build() (*sim.World, error) {
 		Seed: p.Seed, Hosts: p.Nodes, Cluster: &c, Direct: true, Shared: p.Formed, Skew: p.Skew, Snapshots: p.snapshots(),
 		Network:    sim.Network{LatencyMin: p.Latency / 2, LatencyMax: p.Latency * 3 / 2, LatencyTail: p.LatencyTail},
 		Processors: p.Processors, InputTime: p.InputTime,
+		Spares: p.spares(), Metered: true, NameOf: p.Name, TagsOf: p.Tags, ClusterOf: p.mixedConfigs(),
 	}
 	if p.encrypted {
 		o.Key = scenarioKey
@@ -167,19 +186,25 @@ func (p *Params) zones(w *sim.World) {
 	if p.Zones < 2 {
 		return
 	}
-	in := make([][]int, p.Zones)
-	for i := range p.Nodes {
-		in[i%p.Zones] = append(in[i%p.Zones], i)
-	}
-	for _, hosts := range in {
+	for zone := range p.Zones {
+		hosts := p.inZone(zone + 1)
 		w.AddRule(&sim.Rule{From: hosts, To: w.Others(hosts), Delay: p.ZoneLatency})
 	}
+}
+
+// inZone returns the initial hosts of a zone, counted from 1.
+func (p *Params) inZone(zone int) (hosts []int) {
+	for i := zone - 1; i < p.Nodes; i += p.Zones {
+		hosts = append(hosts, i)
+	}
+	return hosts
 }
 
 // setNetwork applies the configured packet loss and delays to the network. If packets are lost,
 // streams are delayed by retransmissions.
 func (p *Params) setNetwork(n *sim.Network) {
 	n.Loss, n.Duplicate, n.Reorder, n.ReorderMax, n.Refuse, n.PacketBytesMax = p.Loss, p.Duplicate, p.Reorder, reorderMax, p.Refuse, p.PacketBytesMax
+	n.Bandwidth = p.Bandwidth
 	n.Resend = p.Loss > 0 || slices.ContainsFunc(p.Faults, func(t FaultSpec) bool { return t.Share > 0 })
 }
 
@@ -202,9 +227,24 @@ func (p *Params) world(ctx context.Context) (*sim.World, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.begin(w)
+	return w, nil
+}
+
+// begin starts what disturbs the measured part: the network, the faults and the load of events.
+func (p *Params) begin(w *sim.World) {
 	p.setNetwork(&w.Network)
 	p.schedule = p.scheduleFaults(w, p.span())
-	return w, nil
+	p.events = p.sendEvents(w)
+}
+
+// finish adds the charts of t and the notes that all scenarios have to r.
+func (p *Params) finish(r *Report, t *timeline) {
+	t.fill(r)
+	if e := p.events; e.rejected > 0 {
+		r.Notes = append(r.Notes, fmt.Sprintf("%d of the %d events of -event-rate were not sent: "+
+			"the queue of the sender was full, or its agent did not run.", e.rejected, e.tried))
+	}
 }
 
 // formedRest is the pause after gossip about the joins has ended. Members that just joined still

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"serf/eventbus"
@@ -12,8 +13,13 @@ import (
 )
 
 var crashScenario = Scenario{
-	Name: "crash", Synopsis: "members crash one after the other: time until the first and until all others report it",
+	Name: "crash", Synopsis: "agents stop one after the other, and their hosts refuse connections: time until the first and until all others report it",
 	For: 20 * time.Minute, Run: runCrash,
+}
+
+var powerOffScenario = Scenario{
+	Name: "power-off", Synopsis: "hosts lose power one after the other, and are silent: time until the first and until all others report it",
+	For: 20 * time.Minute, Run: runPowerOff,
 }
 
 // crashPauseMin is the minimum time for which a crashed member stays down. The next member crashes
@@ -53,8 +59,8 @@ func (p *Params) crashesLast() time.Duration {
 	return time.Duration(p.crashRounds()) * p.crashPause() * 3 / 2
 }
 
-// crashes crashes one member after the other.
-func (p *Params) crashes(ctx context.Context, w *sim.World) (found crashes) {
+// crashes takes one host after the other down with stop.
+func (p *Params) crashes(ctx context.Context, w *sim.World, stop func(host int)) (found crashes) {
 	var at time.Duration
 	var victim int
 	var seen []float64
@@ -77,7 +83,7 @@ func (p *Params) crashes(ctx context.Context, w *sim.World) (found crashes) {
 		}
 		others := hostsUp(w) - 1
 		at, seen = w.Now(), nil
-		w.Crash(victim)
+		stop(victim)
 		if !p.run(ctx, w, pause, fmt.Sprintf("crash %d of %d", round+1, rounds)) {
 			found.partial = fmt.Sprintf("after %d of %d crashes", round, rounds)
 			return found
@@ -102,7 +108,7 @@ func runCrash(ctx context.Context, p Params) (*Report, error) {
 		return nil, err
 	}
 	t := p.watch(w)
-	found := p.crashes(ctx, w)
+	found := p.crashes(ctx, w, w.Crash)
 	r.Partial, r.Hash = found.partial, w.Hash()
 	_, refusing := p.detection()
 	r.Figures = []Figure{
@@ -114,7 +120,33 @@ func runCrash(ctx context.Context, p Params) (*Report, error) {
 		Figure{Name: "crashes", Value: float64(len(found.first.values))}.as("crashes", ""),
 	}
 	r.Distributions = found.distributions()
-	t.fill(r)
+	p.finish(r, t)
+	return r, nil
+}
+
+func runPowerOff(ctx context.Context, p Params) (*Report, error) {
+	r := &Report{Name: "power-off", Title: "Detection of silent hosts", Setting: p.setting(), Seed: p.seed()}
+	p.lasts = p.crashesLast()
+	w, err := p.world(ctx)
+	if err != nil {
+		return nil, err
+	}
+	t := p.watch(w)
+	found := p.crashes(ctx, w, func(host int) { w.PowerOff(host, p.crashPause()) })
+	r.Partial, r.Hash = found.partial, w.Hash()
+	silent, _ := p.detection()
+	r.Figures = []Figure{
+		found.first.figure("until the first member reports it", "s").as("first_report", "").
+			expect(silent, "time to the first probe + probe interval + suspicion"),
+		found.first.nineInTen("the same for 90 % of the hosts", "s").as("first_report_p90", ""),
+		found.last.figure("until all members have reported it", "s").as("last_report", ""),
+		{Key: "hosts", Name: "hosts that lost power", Value: float64(len(found.first.values))},
+	}
+	for _, d := range found.distributions() {
+		d.Name, d.Text = strings.Replace(d.Text, "a crash", "a loss of power", 1), ""
+		r.Distributions = append(r.Distributions, d)
+	}
+	p.finish(r, t)
 	return r, nil
 }
 
@@ -127,8 +159,14 @@ func runCrash(ctx context.Context, p Params) (*Report, error) {
 // refusal follows after the probe timeout.
 func (p *Params) detection() (silent, refusing float64) {
 	c := p.config()
+	if p.HashiCorp == 1 {
+		c = hashiCorpConfig(p.Profile)
+	}
 	s := &c.Swim
 	probe := s.ProbeInterval.Seconds()
 	silent = probe + probe + float64(s.SuspicionMult)*max(1, math.Log10(float64(p.Nodes)))*probe
+	if s.RestartGrace == 0 {
+		return silent, silent
+	}
 	return silent, min(silent, probe+s.ProbeTimeout.Seconds()+s.RestartGrace.Seconds())
 }

@@ -43,7 +43,7 @@ func runEvent(ctx context.Context, p Params) (*Report, error) {
 		Figure{Name: "events", Value: float64(len(found.missed.values))}.as("events", ""),
 	}
 	r.Distributions = found.distributions()
-	t.fill(r)
+	p.finish(r, t)
 	return r, nil
 }
 
@@ -78,7 +78,7 @@ func (p *Params) spread(ctx context.Context, w *sim.World) (found spreading) {
 	p.expect(w, time.Duration(rounds)*pause)
 	for round := range rounds {
 		name, at, received = fmt.Sprintf("event-%d", round), w.Now(), nil
-		up, sent := hostsUp(w), first(w, round*13, func(i int) bool { return w.Event(i, name, []byte("payload")) == nil }) >= 0
+		up, sent := hostsUp(w), first(w, round*13, func(i int) bool { return w.Event(i, name, p.Payload(round)) == nil }) >= 0
 		if !p.run(ctx, w, pause, fmt.Sprintf("event %d of %d", round+1, rounds)) {
 			found.partial = fmt.Sprintf("after %d of %d events", round, rounds)
 			return found

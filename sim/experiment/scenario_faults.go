@@ -40,12 +40,16 @@ func runFaults(ctx context.Context, p Params) (*Report, error) {
 	}
 	found.end(w.Now())
 	r.Hash = w.Hash()
-	r.Figures = append(found.figures(p.schedule), healed.figure())
+	r.Figures = p.schedule.figures()
+	if p.stopsAgents() {
+		r.Figures = append(r.Figures, found.stopped.figures()...)
+	}
+	r.Figures = append(append(r.Figures, found.figures()...), healed.figure())
 	r.Figures = append(r.Figures, load.figures(healed.measured, healed.counts)...)
 	seconds := (healed.measured - begin).Seconds()
-	r.Figures = append(r.Figures, streamFigure(float64(healed.counts.StreamBytes-load.before.StreamBytes)/seconds/float64(p.Nodes)))
+	r.Figures = append(r.Figures, streamFigure(float64(healed.counts.WireStreamBytes-load.before.WireStreamBytes)/seconds/float64(p.Nodes)))
 	r.Notes = append(r.Notes, "A member counts as affected until a minute after its fault. Affected members run, unless the fault takes them down.")
-	t.fill(r)
+	p.finish(r, t)
 	return r, p.schedule.Err
 }
 
@@ -116,6 +120,40 @@ type failureReports struct {
 	handlers          int              // member-failed events delivered to applications
 	hosts             map[int]*failure // hosts that were reported
 	changed           bool             // a member table has changed since this was last reset
+	stopped           stopReports
+}
+
+// stopReports holds when members reported hosts as failed that were down.
+type stopReports struct {
+	hosts       map[int]bool
+	first, last time.Duration // the shortest and the longest time from a stop to a report
+}
+
+// add counts a report. It ignores members that have started after the stop.
+func (s *stopReports) add(w *sim.World, by, about int) {
+	if w.Since(by) > w.Since(about) {
+		return
+	}
+	took := w.Now() - w.Since(about)
+	if s.hosts == nil {
+		s.hosts, s.first = make(map[int]bool), took
+	}
+	s.hosts[about] = true
+	s.first, s.last = min(s.first, took), max(s.last, took)
+}
+
+func (s *stopReports) figures() []Figure {
+	seconds := func(d time.Duration, key, name string) Figure {
+		if len(s.hosts) == 0 {
+			return Figure{Key: key, Name: name, Value: math.NaN(), Unit: "s"}
+		}
+		return Figure{Key: key, Name: name, Value: d.Seconds(), Unit: "s"}
+	}
+	return []Figure{
+		{Key: "stopped_members", Name: "stopped members that were reported as failed", Value: float64(len(s.hosts))},
+		seconds(s.first, "stopped_first_report", "from their stop until the first report"),
+		seconds(s.last, "stopped_last_report", "from their stop until the last report"),
+	}
 }
 
 // failure describes the reports of one running host as failed.
@@ -146,6 +184,7 @@ func (p *Params) countFailures(w *sim.World) *failureReports {
 			}
 			return
 		case !w.Up(about):
+			found.stopped.add(w, host, about)
 			return
 		case f == nil:
 			f = &failure{reporters: make(map[int]bool)}
@@ -189,13 +228,8 @@ func (b *failureReports) end(now time.Duration) {
 	}
 }
 
-func (b *failureReports) figures(s *faultSchedule) []Figure {
-	affected, longest, healthy := 0, time.Duration(0), 0
-	for _, until := range s.affectedUntil {
-		if until > 0 {
-			affected++
-		}
-	}
+func (b *failureReports) figures() []Figure {
+	longest, healthy := time.Duration(0), 0
 	for _, f := range b.hosts { //order-free: sums and a maximum
 		longest = max(longest, f.lasted)
 		if f.healthy {
@@ -206,8 +240,6 @@ func (b *failureReports) figures(s *faultSchedule) []Figure {
 		return Figure{Name: name, Value: float64(n)}.as(key, text)
 	}
 	return []Figure{
-		count("faults that began", s.injected, "faults", "faults injected"),
-		count("members affected by faults", affected, "affected", "members affected by them"),
 		count("different running members that were called failed", len(b.hosts), "failed_members", "running members that were reported as failed"),
 		Figure{Name: "the longest time that one of them was called failed", Value: longest.Seconds(), Unit: "s"}.
 			as("failed_longest", "longest time that one of them was reported as failed"),

@@ -42,13 +42,13 @@ func joinFirst(w *sim.World, i int) {
 // writes the results to r.
 func (p *Params) assemble(ctx context.Context, r *Report, within time.Duration) (*Report, error) {
 	r.Setting, r.Seed = p.setting(), p.seed()
+	p.lasts = p.agreementTimeout()
 	w, err := p.build()
 	if err != nil {
 		return nil, err
 	}
-	p.setNetwork(&w.Network)
 	t := p.watch(w)
-	p.schedule = p.scheduleFaults(w, p.agreementTimeout())
+	p.begin(w)
 	for i := range p.Nodes {
 		if err := w.Start(i); err != nil {
 			return nil, err
@@ -65,8 +65,8 @@ func (p *Params) assemble(ctx context.Context, r *Report, within time.Duration) 
 	r.Figures = []Figure{
 		agreed(w, "until all agree", "until all members agree", 0),
 		Figure{Name: "packets sent per member", Value: float64(c.Packets) / float64(p.Nodes)}.as("join_packets", "packets sent by each member until then"),
-		Figure{Name: "sent per member in packets", Value: float64(c.Bytes) / float64(p.Nodes), Unit: "B"}.as("join_bytes", "bytes in these packets, without headers"),
+		Figure{Name: "sent per member in packets", Value: float64(c.WireBytes) / float64(p.Nodes), Unit: "B"}.as("join_bytes", "bytes in these packets, with IP and UDP headers"),
 	}
-	t.fill(r)
+	p.finish(r, t)
 	return r, nil
 }

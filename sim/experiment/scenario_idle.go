@@ -30,13 +30,13 @@ func runIdle(ctx context.Context, p Params) (*Report, error) {
 	r.Figures = append(found.load,
 		streamFigure(found.streams),
 		Figure{Name: "time of this processor for a member's protocol, without system calls", Value: 1e6 * found.processor / float64(p.Nodes), Unit: "us/s", Clocked: true}.
-			as("processor", "time of this processor for the protocol of one member, without system calls"),
+			as("processor", "processor time for the protocol of one member"),
 		poissonRate("healthy members suspected, all together", found.suspected, found.days(), "1/day").as("suspected", "healthy members suspected, in the whole cluster"),
 		poissonRate("healthy members called failed, by each who did", found.failed, found.days(), "1/day").
 			as("reports_healthy", "reports of healthy members as failed, one for each member that reports it"),
 		Figure{Name: "virtual seconds per second of processor", Value: 1 / max(found.processor, 1e-9), Clocked: true}.
 			as("speed", "simulated seconds per second of processor time"))
-	t.fill(r)
+	p.finish(r, t)
 	return r, nil
 }
 
@@ -62,7 +62,7 @@ func (p *Params) measureIdle(ctx context.Context, w *sim.World) (found idleResul
 	found.streams = math.NaN()
 	round := p.pushPullRound()
 	for round > 0 && begin+p.For-w.Now() >= round && p.run(ctx, w, round, "idle") {
-		found.streams = float64(w.Counts().StreamBytes-load.before.StreamBytes) / ((w.Now() - begin).Seconds() * float64(p.Nodes))
+		found.streams = float64(w.Counts().WireStreamBytes-load.before.WireStreamBytes) / ((w.Now() - begin).Seconds() * float64(p.Nodes))
 	}
 	if !p.run(ctx, w, begin+p.For-w.Now(), "idle") {
 		found.partial = "after " + (w.Now() - begin).String()

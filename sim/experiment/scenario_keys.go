@@ -57,6 +57,6 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 			as("unreadable", "packets that could not be decrypted"),
 	}
 	r.Distributions = []Distribution{took.distribution("Until a key is replaced", "s", len(took.values)).as("rotation", "Time of a key rotation")}
-	t.fill(r)
+	p.finish(r, t)
 	return r, nil
 }

@@ -21,7 +21,7 @@ func runPartition(ctx context.Context, p Params) (*Report, error) {
 	w.CutOff()
 	if !p.run(ctx, w, p.For, "partitioned") {
 		r.Partial, r.Hash = "during the partition", w.Hash()
-		t.fill(r)
+		p.finish(r, t)
 		return r, nil
 	}
 	w.Heal()
@@ -34,6 +34,6 @@ func runPartition(ctx context.Context, p Params) (*Report, error) {
 		Figure{Name: "cut", Value: p.For.Seconds(), Unit: "s"}.as("partition", "duration of the partition"),
 		agreed(w, "from its end until all agree", "from its end until all members agree", begin),
 	}
-	t.fill(r)
+	p.finish(r, t)
 	return r, nil
 }

@@ -72,6 +72,6 @@ func runQuery(ctx context.Context, p Params) (*Report, error) {
 		acks.distribution("From a query until each member has confirmed it", "s", of).as("query_ack", "From a query until each ack arrives"),
 		answers.distribution("From a query until each member has answered it", "s", of).as("query_response", "From a query until each response arrives"),
 	}
-	t.fill(r)
+	p.finish(r, t)
 	return r, nil
 }

@@ -36,10 +36,12 @@ func runTags(ctx context.Context, p Params) (*Report, error) {
 	rounds := max(1, int(p.For/tagsPause))
 	p.expect(w, time.Duration(rounds)*tagsPause)
 	for round := range rounds {
-		tags := map[string]string{"change": fmt.Sprint(round)}
 		others := hostsUp(w) - 1
 		at, received = w.Now(), nil
-		origin = first(w, round*7, func(i int) bool { origin = i; return w.SetTags(i, tags) == nil })
+		origin = first(w, round*7, func(i int) bool {
+			origin = i
+			return w.SetTags(i, w.WithTag(i, "change", fmt.Sprint(round))) == nil
+		})
 		if !p.run(ctx, w, tagsPause, fmt.Sprintf("change %d of %d", round+1, rounds)) {
 			r.Partial = fmt.Sprintf("after %d of %d changes", round, rounds)
 			break
@@ -63,6 +65,6 @@ func runTags(ctx context.Context, p Params) (*Report, error) {
 	}
 	r.Distributions = []Distribution{each.distribution("From a change of tags until each other member knows", "s", of).
 		as("tags_each", "From a change of tags until each other member has it")}
-	t.fill(r)
+	p.finish(r, t)
 	return r, nil
 }

@@ -147,6 +147,6 @@ func (f *storm) run(ctx context.Context, seed uint64) error {
 	}
 	c := w.Counts()
 	f.Agreed, f.Sizes, f.Done = w.Now().Seconds(), len(reported), true
-	f.Packets, f.Streams = float64(c.Packets)/float64(f.nodes), float64(c.StreamBytes)/float64(f.nodes)
+	f.Packets, f.Streams = float64(c.Packets)/float64(f.nodes), float64(c.WireStreamBytes)/float64(f.nodes)
 	return nil
 }

@@ -13,6 +13,9 @@ import (
 // values.
 const deviationsShown = 12
 
+// replayPrefix precedes the command that repeats a trial, at the end of a note.
+const replayPrefix = "; replay: "
+
 // Report returns a report of the result of s. took is the time that the run needed.
 func (r *SwarmResult) Report(s *Swarm, took time.Duration) *Report {
 	out := &Report{
@@ -54,7 +57,7 @@ func (r *SwarmResult) Report(s *Swarm, took time.Duration) *Report {
 	out.Distributions = []Distribution{r.calm.distribution("From the last fault of a trial until all agree", "s", r.Trials).
 		as("from_the_last_fault_of_a_trial_until_all_agree", "From the last fault of a trial until all members agree")}
 	for _, f := range r.Failed {
-		out.Notes = append(out.Notes, fmt.Sprintf("seed %d: %v; replay: %s", f.Trial.Seed, f.Violation, f.replay()))
+		out.Notes = append(out.Notes, fmt.Sprintf("seed %d: %v", f.Trial.Seed, f.Violation)+replayPrefix+f.replay())
 	}
 	for _, d := range r.Deviations[:min(len(r.Deviations), deviationsShown)] {
 		out.Notes = append(out.Notes, d.String())

@@ -42,6 +42,12 @@ type Sweep struct {
 	Faults      values `json:"faults,omitempty"`
 	Set         values `json:"set,omitempty"`
 	Formed      values `json:"formed,omitempty"`
+	NameBytes   values `json:"name-bytes,omitempty"`
+	TagBytes    values `json:"tag-bytes,omitempty"`
+	EventRate   values `json:"event-rate,omitempty"`
+	EventBytes  values `json:"event-bytes,omitempty"`
+	Bandwidth   values `json:"bandwidth,omitempty"`
+	HashiCorp   values `json:"hashicorp,omitempty"`
 	// Charts stores the charts over time of each point, which takes about 50 kB per point.
 	Charts bool `json:"charts,omitempty"`
 
@@ -180,7 +186,7 @@ const checkedMax = 100
 
 // checkTogether returns an error if a combination of values makes no sense.
 func (s *Sweep) checkTogether() error {
-	if len(s.Faults)+len(s.Zones)+len(s.Set) == 0 {
+	if len(s.Faults)+len(s.Zones)+len(s.Set)+len(s.EventBytes) == 0 {
 		return nil
 	}
 	for i := range min(checkedMax, s.combinations()) {

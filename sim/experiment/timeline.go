@@ -199,12 +199,11 @@ func (t *timeline) traffic() chart.Chart {
 			continue
 		}
 		x := b.at.Seconds()
-		sent := b.counts.Bytes - a.counts.Bytes + sim.HeaderBytes*(b.counts.Packets-a.counts.Packets)
-		packets.Points = append(packets.Points, chart.Point{X: x, Y: float64(sent) / each})
-		streams.Points = append(streams.Points, chart.Point{X: x, Y: float64(b.counts.StreamBytes-a.counts.StreamBytes) / each})
+		packets.Points = append(packets.Points, chart.Point{X: x, Y: float64(b.counts.WireBytes-a.counts.WireBytes) / each})
+		streams.Points = append(streams.Points, chart.Point{X: x, Y: float64(b.counts.WireStreamBytes-a.counts.WireStreamBytes) / each})
 	}
 	return chart.Chart{Key: "bandwidth", Title: "Bandwidth", X: timeAxis, Y: chart.Axis{Label: "sent by each member", Unit: "B/s"},
-		Series: []chart.Series{packets, streams}, Note: "Packets include IP and UDP headers, streams do not. Both are before encryption."}
+		Series: []chart.Series{packets, streams}, Note: "Packets include IP and UDP headers, streams do not. Both are compressed and encrypted."}
 }
 
 func (t *timeline) falsePositives() chart.Chart {

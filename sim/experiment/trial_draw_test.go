@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,8 +24,9 @@ func TestEveryKindOfFaultIsDrawn(t *testing.T) {
 		}
 	}
 	for kind, n := range drawn {
-		// These belong to the fixed parts at the end of each trial.
-		if k := sim.FaultKind(kind); n == 0 && k != sim.FaultBurst && k != sim.FaultLink && k != sim.FaultNoStreams {
+		// The first three belong to the fixed end of each trial, the others to scenarios.
+		notDrawn := []sim.FaultKind{sim.FaultBurst, sim.FaultLink, sim.FaultNoStreams, sim.FaultPowerOff, sim.FaultReplace}
+		if n == 0 && !slices.Contains(notDrawn, sim.FaultKind(kind)) {
 			t.Errorf("no %v in 50 trials", sim.FaultKind(kind))
 		}
 	}

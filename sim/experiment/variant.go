@@ -3,6 +3,8 @@ package experiment
 import (
 	"context"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"time"
 
 	"serf/membership"
@@ -79,6 +81,32 @@ func plainLAN() membership.Config {
 	return c
 }
 
+// hashiCorpConfig returns the configuration of a member with the rules of HashiCorp Serf.
+func hashiCorpConfig(profile string) membership.Config {
+	c, _ := membership.DefaultConfig(profile)
+	s := &c.Swim
+	s.ProbeStalest, s.VerifyDepartures, s.RestartGrace = false, false, 0
+	s.Variant = variants[len(variants)-1].config(flavourReference).Swim.Variant
+	s.Variant.FewEqual, s.Variant.TrustLate = true, true
+	c.EventHold, c.EventOrderWait = 0, 0
+	return c
+}
+
+// mixedConfigs returns sim.Options.ClusterOf for the share p.HashiCorp of random hosts.
+func (p *Params) mixedConfigs() func(host int) *membership.Config {
+	if p.HashiCorp == 0 {
+		return nil
+	}
+	theirs, n := hashiCorpConfig(p.Profile), max(1, int(math.Round(p.HashiCorp*float64(p.Nodes))))
+	rank := rand.New(rand.NewPCG(p.Seed, randomStream("mixed"))).Perm(p.Nodes)
+	return func(host int) *membership.Config {
+		if rank[host] < n {
+			return &theirs
+		}
+		return nil
+	}
+}
+
 // swimPeriod is the protocol period in the experiments of SWIM §5.
 const swimPeriod = 2 * time.Second
 
@@ -114,7 +142,7 @@ func useSettings(ctx context.Context, c membership.Config) membership.Config {
 func stoppedWorld(ctx context.Context, seed uint64, hosts int, c membership.Config) (*sim.World, error) {
 	c = useSettings(ctx, c)
 	w, err := sim.NewWorld(sim.Options{
-		Seed: seed, Hosts: hosts, Cluster: &c, Direct: true, Shared: true,
+		Seed: seed, Hosts: hosts, Cluster: &c, Direct: true, Shared: true, Metered: true,
 		Network: sim.Network{LatencyMin: 200 * time.Microsecond, LatencyMax: 800 * time.Microsecond},
 	})
 	if err != nil {
