@@ -107,9 +107,11 @@ func (a *Agent) respond(conn net.Conn, label string, in *inboundStream) {
 	if request != diag.NoRequest {
 		r.body = a.reportTo(from, request, ping)
 	}
-	r.state = a.state.respond(a.ctx, r.state, wantsState)
+	buf := a.messageBuffer()
+	defer a.reuseBuffer(buf)
+	r.state = a.state.respond(a.ctx, r.state, wantsState, buf)
 	_ = conn.SetDeadline(time.Now().Add(a.streams.timeout))
-	if err := a.send(conn, label, encode(r.state, r.body), false); err != nil && a.ctx.Err() == nil {
+	if err := a.sendStateOr(conn, label, r.state, r.body, false); err != nil && a.ctx.Err() == nil {
 		a.stats.errors.streamsFailed.Add(1)
 		a.log.PrintfLimitedFor(from.Addr().String(), "reply", journal.Err, "memberlist",
 			"failed to send reply: %v to=%v", err, from)

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"fmt"
 	"net/netip"
 	"runtime"
@@ -81,45 +82,50 @@ type object struct {
 	_    [120]byte
 }
 
-// newHeap returns objects with a total size of bytes.
-func newHeap(bytes int) (lists [1024]*object) {
-	for i := range bytes / 128 {
+// newHeap returns objects with a total length of size bytes.
+func newHeap(size int) (lists [1024]*object) {
+	for i := range size / 128 {
 		lists[i%len(lists)] = &object{next: lists[i%len(lists)]}
 	}
 	return lists
 }
 
-// medianJoin returns the time that a new member needs to get a state of 2 MB.
-func medianJoin(b *testing.B) time.Duration {
+// medianJoin returns the time and processor time in which a new member gets a state of 2 MB.
+func medianJoin(b *testing.B) (wall, processor time.Duration) {
 	const size = 2 << 20
 	c := newSocketCluster(b, withState(newBlob(size)))
 	defer c.stop()
-	var times []time.Duration
+	// A running program has free pages from earlier collections. On virtual machines, the first use
+	// of a page takes so long that it would determine the result.
+	runtime.KeepAlive(bytes.Repeat([]byte{1}, 256<<20))
+	runtime.GC()
+	var times, used []time.Duration
 	for range 15 {
 		state := newBlob(0)
 		a := c.start(withState(state))
-		start := time.Now()
+		start, before := time.Now(), processTime(b)
 		if err := c.join(a); err != nil || len(state.Local(false)) != size {
 			b.Fatalf("joined with %d bytes: %v", len(state.Local(false)), err)
 		}
-		times = append(times, time.Since(start))
+		times, used = append(times, time.Since(start)), append(used, processTime(b)-before)
 	}
 	slices.Sort(times)
-	return times[len(times)/2]
+	slices.Sort(used)
+	return times[len(times)/2], used[len(used)/2]
 }
 
 // The target is a ratio of at most 1.5.
 func BenchmarkClusterJoinWithLargeHeap(b *testing.B) {
 	defer debug.FreeOSMemory()
 	for b.Loop() {
-		empty := medianJoin(b)
+		empty, emptyUsed := medianJoin(b)
 		heap := newHeap(2e9)
-		runtime.GC()
-		large := medianJoin(b)
+		large, largeUsed := medianJoin(b)
 		runtime.KeepAlive(heap)
 		reportTime(b, empty, "ms-empty-heap")
 		reportTime(b, large, "ms-2GB-heap")
 		b.ReportMetric(float64(large)/float64(empty), "ratio")
+		b.ReportMetric(float64(largeUsed)/float64(emptyUsed), "cpu-ratio")
 	}
 }
 

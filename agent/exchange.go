@@ -147,7 +147,9 @@ func (l *loop) onDial(e *swim.Effect) {
 func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
 	result := exchangeResult{exchange: d.exchange, from: d.to}
 	planned := time.Now()
-	state := a.state.request(ctx, d.state, a.View(), d.to)
+	buf := a.messageBuffer()
+	defer a.reuseBuffer(buf)
+	state := a.state.request(ctx, d.state, a.View(), d.to, buf)
 	start := time.Now()
 	d.deadline = d.deadline.Add(start.Sub(planned)) // the peer needs all of it for its own state
 	dialCtx, cancel := context.WithDeadline(ctx, d.deadline)
@@ -162,14 +164,18 @@ func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
 	defer closeWith(ctx, conn)()
 	_ = conn.SetDeadline(d.deadline)
 	wire := a.labels.current.Load() // the reply is authenticated with the label of the request
-	if err := a.send(conn, wire.SentLabel(), encode(state, d.body), true); err != nil {
+	if err := a.sendStateOr(conn, wire.SentLabel(), state, d.body, true); err != nil {
 		result.err = &swim.StreamError{Failure: swim.FailureNoReply, Err: err}
 		return result
 	}
 	if !d.wantReply {
 		return result
 	}
-	in, err := a.receive(conn, envelope.NewScanner(*wire, a.Keyring(), false), nil)
+	scanner := envelope.NewScanner(*wire, a.Keyring(), false)
+	if a.state != nil && state != nil && state.Join {
+		scanner.TrustLength() // avoids garbage, like reuseBuffer
+	}
+	in, err := a.receive(conn, scanner, nil)
 	defer in.release(a)
 	result.state, result.body = in.state, in.message
 	if err != nil {

@@ -171,8 +171,8 @@ func (s *sharedState) callLocal(join bool) membership.ApplicationState {
 
 // request adds the state to the request r of a push/pull with peer, unless it was exchanged shortly
 // before. A large state is included only once after each change: members that lack it get it in
-// the response to their own request. r is nil for other requests.
-func (s *sharedState) request(ctx context.Context, r *swim.State, view *View, peer netip.AddrPort) *swim.State {
+// the response to their own request. r is nil for other requests. The result uses buf.
+func (s *sharedState) request(ctx context.Context, r *swim.State, view *View, peer netip.AddrPort, buf *[]byte) *swim.State {
 	if s == nil || r == nil || !s.isDue(r.Join) {
 		return r
 	}
@@ -186,7 +186,7 @@ func (s *sharedState) request(ctx context.Context, r *swim.State, view *View, pe
 		local.Merged = s.merged[view.Members[i].Name]
 	}
 	s.mu.Unlock()
-	return local.AddTo(r)
+	return local.AddTo(r, buf)
 }
 
 func (s *sharedState) isDue(join bool) bool {
@@ -200,8 +200,8 @@ func (s *sharedState) isDue(join bool) bool {
 }
 
 // respond adds the state to the response r, or only its hash if the request shows that the peer has
-// it. request is nil if the peer has no state.
-func (s *sharedState) respond(ctx context.Context, r *swim.State, request *membership.ApplicationState) *swim.State {
+// it. request is nil if the peer has no state. The result uses buf.
+func (s *sharedState) respond(ctx context.Context, r *swim.State, request *membership.ApplicationState, buf *[]byte) *swim.State {
 	if s == nil || r == nil || request == nil {
 		return r
 	}
@@ -212,7 +212,7 @@ func (s *sharedState) respond(ctx context.Context, r *swim.State, request *membe
 	s.mu.Lock()
 	s.sent = local.Sum
 	s.mu.Unlock()
-	return local.AddTo(r)
+	return local.AddTo(r, buf)
 }
 
 // mergeCall is a call of State.Merge. Several joins may wait for it.

@@ -69,6 +69,7 @@ type streams struct {
 	replays  streamReplays
 	decoding chan struct{} // holds a token per message that is being decoded
 	sealers  sync.Pool     // *envelope.Sealer
+	messages sync.Pool     // *[]byte; see reuseBuffer
 	buffers  sync.Pool     // *[readBytes]byte
 }
 
@@ -93,12 +94,16 @@ func (s *streams) noteGarbage(bytes int) {
 func (a *Agent) send(conn net.Conn, label string, message []byte, initiator bool) error {
 	sealer, _ := a.streams.sealers.Get().(*envelope.Sealer)
 	if sealer == nil {
-		sealer = newSealer(a.envelope)
+		if sealer = newSealer(a.envelope); a.state != nil {
+			sealer.KeepBuffer()
+		}
 	}
 	defer a.streams.sealers.Put(sealer)
 	sealer.SetLabel(label)
-	sealed, err := sealer.SealStream(nil, a.Keyring(), message, initiator)
-	if err != nil {
+	buf := a.messageBuffer()
+	defer a.reuseBuffer(buf)
+	sealed, err := sealer.SealStream(*buf, a.Keyring(), message, initiator)
+	if *buf = sealed; err != nil {
 		return err
 	}
 	a.countEncryption()
@@ -114,12 +119,32 @@ func newSealer(cfg envelope.Config) *envelope.Sealer {
 	return envelope.NewSealer(cfg, envelope.NewNonceCounter(seed))
 }
 
-// encode returns the encoding of state, or body if state is nil.
-func encode(state *swim.State, body []byte) []byte {
+// sendStateOr sends state, or body if state is nil. Otherwise it is like send.
+func (a *Agent) sendStateOr(conn net.Conn, label string, state *swim.State, body []byte, initiator bool) error {
 	if state != nil {
-		return swim.AppendState(nil, state)
+		buf := a.messageBuffer()
+		defer a.reuseBuffer(buf)
+		*buf = swim.AppendState(*buf, state)
+		body = *buf
 	}
-	return body
+	return a.send(conn, label, body, initiator)
+}
+
+// messageBuffer returns an empty buffer for an outgoing message.
+func (a *Agent) messageBuffer() *[]byte {
+	if buf, ok := a.streams.messages.Get().(*[]byte); ok {
+		return buf
+	}
+	return new([]byte)
+}
+
+// reuseBuffer keeps buf until the next collections if the application has a state. Its heap may be
+// so large that garbage is rarely reused, and new pages cost more time than the transfer.
+func (a *Agent) reuseBuffer(buf *[]byte) {
+	if a.state != nil {
+		*buf = (*buf)[:0]
+		a.streams.messages.Put(buf)
+	}
 }
 
 // inboundStream is a received message with its share of the budgets. It must be released.

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"bytes"
+	"slices"
 
 	"serf/swim"
 	"serf/swim/msgpack"
@@ -46,16 +47,17 @@ const (
 
 var applicationFields = []string{"Node", "State", "Error", "Sum", "Merged"}
 
-// AddTo returns a copy of s that includes a:
+// AddTo returns a copy of s that includes a. Its user state is stored in *buf.
+// The field is:
 //
 //	"App" {Error string, Merged uint, Node string, State bytes, Sum uint}
-func (a *ApplicationState) AddTo(s *swim.State) *swim.State {
+func (a *ApplicationState) AddTo(s *swim.State, buf *[]byte) *swim.State {
 	_, user := cutApplicationState(s.User) // an empty one, which only requests that of the peer
 	rest, ok := bytes.CutPrefix(user, []byte(stateHeadWithout))
 	if !ok {
 		return s
 	}
-	b := append(make([]byte, 0, len(a.State)+len(a.From)+len(a.Error)+len(rest)+96), stateHeadWith...)
+	b := append(slices.Grow((*buf)[:0], len(a.State)+len(a.From)+len(a.Error)+len(rest)+96), stateHeadWith...)
 	b = msgpack.AppendMap(b, len(applicationFields))
 	b = msgpack.AppendRawString(msgpack.AppendRawString(b, "Error"), a.Error)
 	b = msgpack.AppendUint(msgpack.AppendRawString(b, "Merged"), a.Merged)
@@ -63,13 +65,14 @@ func (a *ApplicationState) AddTo(s *swim.State) *swim.State {
 	b = msgpack.AppendRawBytes(msgpack.AppendRawString(b, "State"), a.State)
 	b = msgpack.AppendUint(msgpack.AppendRawString(b, "Sum"), a.Sum)
 	with := *s
-	with.User = append(b, rest...)
+	*buf = append(b, rest...)
+	with.User = *buf
 	return &with
 }
 
 // WithApplicationState returns a copy of s that includes the state of the local application.
 func WithApplicationState(s *swim.State, node string, state []byte) *swim.State {
-	return (&ApplicationState{From: node, State: state}).AddTo(s)
+	return (&ApplicationState{From: node, State: state}).AddTo(s, new([]byte))
 }
 
 // HasApplicationState reports whether s includes the state of an application, which may be empty.

@@ -33,11 +33,14 @@ func (s *Sealer) compress(dst []byte, at int) []byte {
 		return dst
 	}
 	dst = appendCompress(dst[:at], s.packed[:n])
-	if cap(s.packed) > DatagramBytesMax+bitSlack {
+	if cap(s.packed) > DatagramBytesMax+bitSlack && !s.keepsBuffer {
 		s.packed = nil // do not keep the large buffer of a stream
 	}
 	return dst
 }
+
+// KeepBuffer makes s keep its buffer for compression, even if a stream has made it large.
+func (s *Sealer) KeepBuffer() { s.keepsBuffer = true }
 
 // appendCompress appends the compress message with the given compressed data.
 func appendCompress(dst, packed []byte) []byte {

@@ -9,6 +9,8 @@ import (
 // Sealer encodes packets and streams for sending. Its buffers use about 20 KiB after it has
 // compressed a packet.
 type Sealer struct {
+	keepsBuffer bool // see KeepBuffer
+
 	cfg      Config
 	nonces   NonceSource
 	deflater deflater

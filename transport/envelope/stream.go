@@ -36,6 +36,7 @@ type Scanner struct {
 	ring     *Keyring
 	acceptor bool
 	label    string // of the request
+	trusting bool   // see TrustLength
 
 	buf   []byte
 	stage stage
@@ -95,8 +96,15 @@ func (s *Scanner) grow(n int) {
 	if s.stage == stageFrame {
 		size = max(need, min(size, s.off)) // no more than the frame
 	}
+	if s.trusting {
+		size = max(size, s.off)
+	}
 	s.buf = append(make([]byte, 0, size), s.buf...)
 }
+
+// TrustLength makes s allocate the declared length of a message before its data has arrived. That
+// leaves a fifth of the garbage, but lets the peer claim as much memory as the limits allow.
+func (s *Scanner) TrustLength() { s.trusting = true }
 
 // doublingBytes is the size up to which the buffer of a stream doubles.
 const doublingBytes = 512 << 10

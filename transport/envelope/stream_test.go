@@ -252,3 +252,22 @@ func TestEndlessStreamIsBoundedByDefault(t *testing.T) {
 		t.Errorf("got error %v after %d bytes, want ErrTooLarge after %d", err, written, StreamBytesMax)
 	}
 }
+
+func TestTrustedLengthIsAllocatedOnce(t *testing.T) {
+	const size = 1 << 20
+	message := append([]byte("\x08\x81\xaaUserMsgLen\xce\x00\x10\x00\x00"), make([]byte, size)...)
+	for _, trusting := range []bool{false, true} {
+		s := NewScanner(Config{}, nil, true)
+		if trusting {
+			s.TrustLength()
+		}
+		for _, part := range [][]byte{message[:100], message[100:1000]} {
+			if _, err := s.Feed(part); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := s.Size(); (got == len(message)) != trusting {
+			t.Errorf("trusting %v: a buffer of %d bytes for %d", trusting, got, len(message))
+		}
+	}
+}
