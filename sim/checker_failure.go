@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -21,7 +22,7 @@ type noFalseFailure struct {
 
 func newNoFalseFailure(cfg swim.Config) *noFalseFailure {
 	return &noFalseFailure{
-		tolerated: time.Duration(cfg.SuspicionMult) * cfg.ProbeInterval, lag: 5 * cfg.ProbeInterval,
+		tolerated: cmp.Or(cfg.ToleratedPause, time.Duration(cfg.SuspicionMult)*cfg.ProbeInterval), lag: 5 * cfg.ProbeInterval,
 		down: make(map[int]bool), until: make(map[int]time.Duration),
 	}
 }

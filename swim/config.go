@@ -74,6 +74,11 @@ type Config struct {
 	// SuspicionMaxTimeoutMult is the factor by which an unconfirmed suspicion lasts longer than
 	// that.
 	SuspicionMaxTimeoutMult int
+	// ToleratedPause is how long a member may be silent without being declared dead, in a cluster
+	// of any size and whatever other members report. It replaces the minimum time of SuspicionMult,
+	// and adds one ping to each probe. It must be at least RestartGrace and twice ProbeInterval. 0
+	// disables this.
+	ToleratedPause time.Duration
 
 	// RestartGrace is how long a suspect must refuse connections until it is declared dead without
 	// waiting for the suspicion timeout. A member that restarts faster is not reported as failed. 0
@@ -204,6 +209,7 @@ func (c *Config) Validate() error {
 	var p problems
 	c.checkIdentity(&p)
 	c.checkTiming(&p)
+	c.checkPause(&p)
 	c.checkLimits(&p)
 	return errors.Join(p...)
 }
@@ -259,6 +265,17 @@ func (c *Config) checkTiming(p *problems) {
 		"awareness maximum multiplier %d is not within 1 to %d", c.AwarenessMaxMultiplier, multiplierMax)
 }
 
+func (c *Config) checkPause(p *problems) {
+	p.need(c.ToleratedPause >= 0 && c.ToleratedPause <= toleratedPauseMax,
+		"tolerated pause %s is not within 0s to %s", c.ToleratedPause, toleratedPauseMax)
+	if c.ToleratedPause > 0 {
+		p.need(c.ToleratedPause >= pauseIntervalsMin*c.ProbeInterval,
+			"tolerated pause %s is less than twice the probe interval %s", c.ToleratedPause, c.ProbeInterval)
+		p.need(c.ToleratedPause >= c.RestartGrace,
+			"tolerated pause %s is less than the restart grace %s", c.ToleratedPause, c.RestartGrace)
+	}
+}
+
 func (c *Config) checkLimits(p *problems) {
 	least := PacketBytesMin + max(0, c.NameBytesMax-255)
 	p.need(c.PacketBytesMax >= least && c.PacketBytesMax <= PacketBytesLimit,
@@ -276,10 +293,11 @@ const (
 	selectMax = 16
 	// suspicionMultMax limits the stored confirmations of a suspicion.
 	suspicionMultMax = 64
-	// multiplierMax and probeIntervalMax prevent overflows when intervals and multipliers are
-	// multiplied.
-	multiplierMax    = 1000
-	probeIntervalMax = time.Hour
+	// multiplierMax, probeIntervalMax and toleratedPauseMax prevent overflows when times and
+	// multipliers are multiplied.
+	toleratedPauseMax = time.Hour
+	multiplierMax     = 1000
+	probeIntervalMax  = time.Hour
 	// membersLimit is the largest member index that fits into a record.
 	membersLimit = 1 << 24
 )

@@ -143,7 +143,7 @@ func (n *Node) recentlyProbed(member uint32, round int64) bool {
 // members cannot have suspected a failed member and declared it dead in that time, so checks do not
 // delay the detection of real failures.
 func (n *Node) recentContact(member uint32) bool {
-	least := suspicionTimeout(n.cfg.SuspicionMult, n.table.Len(), n.cfg.ProbeInterval)
+	least := n.cfg.suspicionMin(n.table.Len())
 	return n.now-n.contacts.lastContact(member) <= int64(least)
 }
 

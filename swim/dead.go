@@ -52,6 +52,7 @@ func (n *Node) dead(member uint32, a failureReport) {
 	case member == n.self && !n.local.leaving:
 		n.refute(a.incarnation, TypeDead, string(a.from))
 	case n.needsDepartureCheck(member, r, a):
+	case n.toleratesPause(member, a):
 	default:
 		n.markDeparted(member, r, a)
 	}

@@ -103,7 +103,7 @@ func (n *Node) doubtMember(member uint32, why doubt) bool {
 // of its minimum earlier at other members.
 func (n *Node) isEarlyDeath(member uint32) bool {
 	s := n.suspicions.byMember[member]
-	return s != nil && n.cfg.RestartGrace > 0 && n.now-s.start < int64(s.min)*7/8
+	return s != nil && n.cfg.RestartGrace > 0 && (n.now-s.start < int64(s.min)*7/8 || n.mayBePaused(s))
 }
 
 // awaitsRefutation reports whether this node forwards the report of an early death without a check,
@@ -120,6 +120,7 @@ func (n *Node) awaitsRefutation(member uint32, a failureReport) bool {
 	}
 	s.reported, s.reporter = true, string(a.from)
 	n.limitSuspicion(s, n.now+int64(n.cfg.ProbeInterval))
+	n.postponeDepartureCheck(member, s)
 	n.broadcastDead(member, a)
 	return true
 }
@@ -200,5 +201,5 @@ func (d *departureCheck) apply(n *Node, refused bool) {
 		n.limitSuspicion(s, s.start+int64(s.min))
 		return
 	}
-	n.dead(d.member, failureReport{incarnation: d.incarnation, from: d.from, verified: true})
+	n.dead(d.member, failureReport{incarnation: d.incarnation, from: d.from, verified: true, refused: refused})
 }

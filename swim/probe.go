@@ -78,6 +78,7 @@ func (n *Node) fireProbe() {
 	n.timers.arm(TimerProbeLate, p.start+n.probeTimeout())
 	n.timers.arm(TimerProbeEnd, p.end)
 	defer n.testStream()
+	defer n.watchSuccessor()
 	e := n.sendPing(p.info, p.sequence, n.digestRequest())
 	e.Probe = p.sequence
 	if r.status() == Suspect && !n.cfg.Variant.NoBuddy { // it can refute immediately

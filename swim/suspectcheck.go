@@ -117,6 +117,9 @@ func (q *suspectCheck) conclude(n *Node, c *check) {
 		n.judgeRefusals(q, c.refusedAt-q.refusedSince)
 	default:
 		q.refusedSince = 0
+		if n.cfg.ToleratedPause > 0 && n.showsSilence(c) {
+			n.confirm(q.member, failureReport{incarnation: n.table.Get(q.member).incarnation(), from: n.local.name})
+		}
 	}
 	if !q.isCurrent(n) {
 		n.suspicions.checks--
@@ -138,7 +141,7 @@ func (q *suspectCheck) conclude(n *Node, c *check) {
 // and declares it dead after the grace period.
 func (n *Node) judgeRefusals(q *suspectCheck, refused int64) {
 	r := n.table.Get(q.member)
-	a := failureReport{incarnation: r.incarnation(), from: n.local.name, local: true}
+	a := failureReport{incarnation: r.incarnation(), from: n.local.name, local: true, refused: true}
 	if refused >= refusedConfirm && !q.confirmed {
 		q.confirmed = true
 		n.confirm(q.member, a)

@@ -38,6 +38,7 @@ type failureReport struct {
 	from        []byte
 	local       bool       // observed by this node
 	verified    bool       // the member was pinged, see departureCheck
+	refused     bool       // the host of the member refused connections
 	expired     *suspicion // the suspicion whose end is the reason, or nil
 }
 
@@ -174,7 +175,7 @@ func (n *Node) shortenSuspicions() {
 
 func newSuspicion(cfg *Config, members int, now int64, accuser string) *suspicion {
 	s := &suspicion{start: now, accusers: []string{accuser}}
-	s.min = suspicionTimeout(cfg.SuspicionMult, members, cfg.ProbeInterval)
+	s.min = cfg.suspicionMin(members)
 	s.max = time.Duration(cfg.SuspicionMaxTimeoutMult) * s.min
 	// A small cluster cannot provide the confirmations.
 	if s.wanted = cfg.SuspicionMult - 2; members-2 < s.wanted || cfg.Variant.NoConfirmations {
@@ -219,7 +220,7 @@ func (n *Node) cancelSuspicion(member uint32) {
 // stopped.
 func (n *Node) fireSuspicion(member uint32) {
 	s := n.suspicions.byMember[member]
-	if end := n.verdictAt(member, s); end > n.now {
+	if end := max(n.verdictAt(member, s), n.pauseEnd(s)); end > n.now {
 		n.stats.SuspicionsPutOff++
 		s.timer = n.timers.start(TimerSuspicion, member, end)
 		return

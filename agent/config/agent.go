@@ -29,12 +29,12 @@ func (c Config) Agent(r Resolved, keys [][]byte, log *journal.Journal) (agent.Co
 		return agent.Config{}, c.checkProfile()
 	}
 	ring, err := keyring(keys)
-	if err := errors.Join(c.checkStart(), err); err != nil {
+	if err := errors.Join(c.checkStart(), errors.Join(c.checkTiming()...), err); err != nil {
 		return agent.Config{}, err
 	}
 	cluster.Swim.Name = c.NodeName
 	cluster.Swim.Advertise = r.Advertise
-	cluster.Swim.RestartGrace = c.RestartGrace
+	c.applyTiming(&cluster)
 	cluster.Swim.PacketBytesMax = c.PacketSizeLimit
 	cluster.Tags = c.Tags
 	cluster.ProtocolVersion = uint8(c.Protocol)

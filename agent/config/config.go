@@ -74,6 +74,17 @@ type Config struct {
 	RestartGrace         time.Duration // time to restart without being reported; 0: disabled
 	EnableCompression    bool          // compress gossip
 
+	ToleratedPause time.Duration // time of silence that is not reported; 0: SuspicionMult decides
+
+	// These replace the values of Profile, unless they are 0.
+	ProbeInterval    time.Duration
+	ProbeTimeout     time.Duration
+	SuspicionMult    int
+	GossipInterval   time.Duration
+	GossipNodes      int
+	RetransmitMult   int
+	PushPullInterval time.Duration
+
 	LogLevel       string // trace, debug, info, warn or err, in any case
 	LogFormat      string // text or json
 	EnableSyslog   bool
@@ -144,7 +155,7 @@ func Default() Config {
 		ClusterLabelMode:       "require",
 		RPCAddr:                DefaultRPCAddr,
 		RetryInterval:          30 * time.Second,
-		LeaveTimeout:           defaultLeaveTimeout("lan"),
+		LeaveTimeout:           Config{}.defaultLeaveTimeout(),
 		BroadcastTimeout:       5 * time.Second,
 		ReconnectInterval:      30 * time.Second,
 		ReconnectTimeout:       24 * time.Hour,

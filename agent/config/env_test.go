@@ -37,6 +37,9 @@ func TestEveryKeyHasVariable(t *testing.T) {
 		case *map[string]string:
 			*v, text = map[string]string{"a": "b=c", "d": ""}, "a=b=c,d="
 		}
+		if k.name == "gossip_interval" {
+			c.LeaveTimeout = c.defaultLeaveTimeout()
+		}
 		env, err := FromEnv(variables(map[string]string{k.variable(): text}))
 		if got := changed(Default().Merge(env.Values), c); err != nil || len(got) > 0 {
 			t.Errorf("%s=%s: got %v, %v", k.variable(), text, env.Values, err)

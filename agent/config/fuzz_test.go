@@ -49,7 +49,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%v in\n%s", err, content)
 		}
-		for _, name := range changed(Default().Merge(again), c) {
+		for _, name := range changed(Default().Merge(again), c.withProfileTiming()) {
 			if !keyNamed(name).secret {
 				t.Errorf("%s has another value after reading\n%s", name, content)
 			}

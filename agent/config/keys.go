@@ -150,7 +150,7 @@ var keys = []key{
 		help:  "Exit immediately on SIGINT instead of leaving the cluster gracefully."},
 	{name: "leave_timeout", flag: "leave-timeout", value: "3s", reloadable: true,
 		field: func(c *Config) any { return &c.LeaveTimeout },
-		help:  "Timeout for a graceful leave after a signal. When it expires, the agent exits with status 1. The default is 8s with the profile wan."},
+		help:  "Timeout for a graceful leave after a signal. When it expires, the agent exits with status 1. The default is 8s with the profile wan, and at least 15 gossip intervals."},
 	{name: "broadcast_timeout", flag: "broadcast-timeout", value: "5s",
 		field: func(c *Config) any { return &c.BroadcastTimeout },
 		help:  "Timeout for broadcasting a leave, force-leave or tag change. Minimum 1s."},
@@ -167,6 +167,38 @@ var keys = []key{
 		field: func(c *Config) any { return &c.RestartGrace },
 		help: "Report an agent as failed after it has refused connections for this time, which is enough for a " +
 			"restart. 0 waits for the longer suspicion timeout. Use the same value on all agents."},
+	{name: "tolerated_pause", flag: "tolerated-pause", value: "0s", zero: true,
+		field: func(c *Config) any { return &c.ToleratedPause },
+		help: "Time for which an agent may be silent without being reported as failed, at any cluster size. Up to 1h. " +
+			"0 uses -suspicion-mult."},
+	{name: "probe_interval", flag: "probe-interval", value: "1s",
+		field: func(c *Config) any { return &c.ProbeInterval },
+		help: "Time between probes (50ms to 1m). " +
+			"The default is 5s with the profile wan."},
+	{name: "probe_timeout", flag: "probe-timeout", value: "500ms",
+		field: func(c *Config) any { return &c.ProbeTimeout },
+		help: "Time to wait for an ack before trying other paths (10ms to 30s). " +
+			"The default is 3s with the profile wan, 200ms with local."},
+	{name: "suspicion_mult", flag: "suspicion-mult", value: "4",
+		field: func(c *Config) any { return &c.SuspicionMult },
+		help: "Probe intervals for which a member is suspect before it fails, multiplied by log10 of the cluster size " +
+			"(2 to 64). The default is 6 with the profile wan, 3 with local."},
+	{name: "gossip_interval", flag: "gossip-interval", value: "200ms",
+		field: func(c *Config) any { return &c.GossipInterval },
+		help: "Time between gossip rounds (10ms to 10s). " +
+			"The default is 500ms with the profile wan, 100ms with local."},
+	{name: "gossip_nodes", flag: "gossip-nodes", value: "3",
+		field: func(c *Config) any { return &c.GossipNodes },
+		help: "Members that receive each gossip round (1 to 16). " +
+			"The default is 4 with the profile wan."},
+	{name: "retransmit_mult", flag: "retransmit-mult", value: "4",
+		field: func(c *Config) any { return &c.RetransmitMult },
+		help: "Transmits of a repeated broadcast, multiplied by log10 of the cluster size (1 to 16). " +
+			"The default is 2 with the profile local."},
+	{name: "push_pull_interval", flag: "push-pull-interval", value: "30s",
+		field: func(c *Config) any { return &c.PushPullInterval },
+		help: "Time between full state exchanges, unless digests match. Longer above 32 members (1s to 1h). " +
+			"The default is 1m with the profile wan, 15s with local."},
 	{name: "enable_compression", flag: "disable-compression", negated: true,
 		field: func(c *Config) any { return &c.EnableCompression },
 		help:  "Do not compress outgoing gossip."},

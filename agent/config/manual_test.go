@@ -57,7 +57,7 @@ func manualRows() string {
 
 // manualDefault formats the default value of k.
 func (k key) manualDefault() string {
-	c := Default()
+	c := Default().withProfileTiming()
 	switch v := k.field(&c).(type) {
 	case *string:
 		if *v == "" {
@@ -80,7 +80,7 @@ func TestEveryKeyIsDescribed(t *testing.T) {
 		if !strings.HasSuffix(k.help, ".") {
 			t.Errorf("%s: the help %q is not a sentence", k.name, k.help)
 		}
-		c := Default()
+		c := Default().withProfileTiming()
 		if d, ok := k.field(&c).(*time.Duration); ok && k.value != shortDuration(*d) {
 			t.Errorf("%s: the help shows %s, the default is %s", k.name, k.value, shortDuration(*d))
 		}

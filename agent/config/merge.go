@@ -14,7 +14,7 @@ type Layer map[string]any
 // Merge returns c with the values of the layers, in this order. It changes neither c nor a layer.
 func (c Config) Merge(layers ...Layer) Config {
 	c.Tags = maps.Clone(c.Tags)
-	followsProfile := c.LeaveTimeout == defaultLeaveTimeout(c.Profile)
+	followsProfile := c.LeaveTimeout == c.defaultLeaveTimeout()
 	for _, l := range layers {
 		for _, k := range keys {
 			if v, ok := l[k.name]; ok {
@@ -24,18 +24,19 @@ func (c Config) Merge(layers ...Layer) Config {
 		}
 	}
 	if followsProfile {
-		c.LeaveTimeout = defaultLeaveTimeout(c.Profile)
+		c.LeaveTimeout = c.defaultLeaveTimeout()
 	}
 	return c
 }
 
 // defaultLeaveTimeout returns the default of leave_timeout. A leave takes several gossip intervals,
 // which are longer with the profile "wan".
-func defaultLeaveTimeout(profile string) time.Duration {
-	if profile == "wan" {
-		return 8 * time.Second
+func (c Config) defaultLeaveTimeout() time.Duration {
+	least := 3 * time.Second
+	if c.Profile == "wan" {
+		least = 8 * time.Second
 	}
-	return 3 * time.Second
+	return max(least, 15*min(c.GossipInterval, gossipIntervalMax))
 }
 
 // merge applies the value v of a layer to the field.

@@ -8,8 +8,9 @@ import (
 )
 
 // MarshalJSONFile returns c as a configuration file that Load can read. It omits secrets. omitted
-// has the names of those that are set.
+// has the names of those that are set. Timing keys that are not set have the values of the profile.
 func (c Config) MarshalJSONFile() (content []byte, omitted []string) {
+	c = c.withProfileTiming()
 	file, inner := make(map[string]any), make(map[string]any)
 	for _, k := range keys {
 		value := k.jsonValue(&c)

@@ -30,7 +30,7 @@ func TestPrintedConfigurationIsReadBack(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v in\n%s", err, content)
 		}
-		for _, name := range changed(Default().Merge(l), c) {
+		for _, name := range changed(Default().Merge(l), c.withProfileTiming()) {
 			if !keyNamed(name).secret {
 				t.Errorf("%s has another value after reading\n%s", name, content)
 			}

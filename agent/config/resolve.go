@@ -140,7 +140,7 @@ func (r *Resolved) resolveAccess(c Config) (errs problems) {
 
 // checkRanges checks the settings of the protocol that need no decoding.
 func (c Config) checkRanges() problems {
-	errs := problems{c.checkProfile()}
+	errs := append(c.checkTiming(), c.checkProfile())
 	if c.PacketSizeLimit < packetBytesMin || c.PacketSizeLimit > packetBytesMax {
 		errs.fail("invalid packet_size_limit %d: must be between %d and %d", c.PacketSizeLimit, packetBytesMin, packetBytesMax)
 	}

@@ -63,5 +63,6 @@ func (p *program) params(c *cli.Context, formed bool, duration func(experiment.P
 	if err := params.Check(); err != nil {
 		return params, badUsage(c, "%v", err)
 	}
+	p.noteMissingKeys(c)
 	return params, nil
 }

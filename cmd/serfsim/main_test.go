@@ -218,6 +218,20 @@ func TestAgentConfigurationCanBeSimulated(t *testing.T) {
 	}
 }
 
+func TestParametersThatAgentsCannotSetAreMarked(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "agent.json")
+	if err := os.WriteFile(path, []byte(`{"tolerated_pause": "4s", "gossip_nodes": 4}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	status, text, errs := call(t, context.Background(), "run", "-config", path, "-set", "probe_timeout=400ms,indirect_checks=2",
+		"-compare", "packet_bytes_max=1200,loss=1%", "-nodes", "5", "-for", "10s", "idle")
+	const want = "note: agents cannot set indirect_checks; only Go programs can\n" +
+		"note: agents set packet_bytes_max with the key packet_size_limit\n"
+	if status != 0 || errs != want || !strings.Contains(text, "tolerated_pause=4s") || !strings.Contains(text, "gossip_nodes=4") {
+		t.Errorf("status %d, %s%s", status, text, errs)
+	}
+}
+
 func TestComparisonHasDifferencesInEveryFormat(t *testing.T) {
 	args := []string{"run", "-nodes", "10", "-for", "60s", "-compare", "probe_interval=2s", "-out", filepath.Join(t.TempDir(), "page.html")}
 	status, text, errs := call(t, context.Background(), append(args, "idle")...)

@@ -35,6 +35,9 @@ func promisedRepair(profile string) time.Duration {
 func longestDetection(c *membership.Config, n int) time.Duration {
 	s := &c.Swim
 	suspicion := float64(s.SuspicionMult*s.SuspicionMaxTimeoutMult) * max(1, math.Log10(float64(n))) * float64(s.ProbeInterval)
+	if s.ToleratedPause > 0 {
+		suspicion = float64(s.SuspicionMaxTimeoutMult) * float64(s.ToleratedPause)
+	}
 	return 2*time.Duration(s.AwarenessMaxMultiplier)*s.ProbeInterval + time.Duration(suspicion)
 }
 

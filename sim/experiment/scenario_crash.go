@@ -165,6 +165,9 @@ func (p *Params) detection() (silent, refusing float64) {
 	s := &c.Swim
 	probe := s.ProbeInterval.Seconds()
 	silent = probe + probe + float64(s.SuspicionMult)*max(1, math.Log10(float64(p.Nodes)))*probe
+	if s.ToleratedPause > 0 { // a witness pings the member in each interval
+		silent = probe/2 + probe + s.ToleratedPause.Seconds()
+	}
 	if s.RestartGrace == 0 {
 		return silent, silent
 	}

@@ -106,8 +106,8 @@ var mutants = []mutant{
 	},
 	{
 		what: "suspicions last half as long", file: "swim/suspicion.go",
-		old: "suspicionTimeout(cfg.SuspicionMult, members, cfg.ProbeInterval)",
-		new: "suspicionTimeout(cfg.SuspicionMult, members, cfg.ProbeInterval) / 2",
+		old: "cfg.suspicionMin(members)",
+		new: "cfg.suspicionMin(members) / 2",
 	},
 	{
 		what: "confirmations do not shorten a suspicion", file: "swim/suspicion.go",
