@@ -88,7 +88,7 @@ func (c *conclusion) addFindings(findings []finding, total int) {
 		case len(same) > 1 && len(same) == total && first.here != "":
 			c.add(Fail, first.id, first.here, "%s: %s", listMembers(same), first.text)
 		case len(same) >= summaryMin && first.name != c.local.named:
-			c.add(first.result, first.id, fmt.Sprintf("for %s: %s", quote(first.name), first.remedy), "%s: %s", listMembers(same), first.text)
+			c.add(first.result, first.id, fmt.Sprintf("for %s: %s", first.inRemedy(), first.remedy), "%s: %s", listMembers(same), first.text)
 		default:
 			c.addFinding(first)
 			findings = findings[1:]

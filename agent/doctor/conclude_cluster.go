@@ -46,7 +46,7 @@ func (c *conclusion) loss() {
 		c.add(Warn, "loss", "all paths lose packets, so begin with this host and its network: "+places, "%s", text)
 	default:
 		c.add(Warn, "loss", fmt.Sprintf("run serf doctor on %s: if it loses packets to all members, begin with that host, otherwise with the path; %s",
-			quote(lossy[0].name), places), "%s", text)
+			lossy[0].inRemedy(), places), "%s", text)
 	}
 }
 
@@ -136,7 +136,7 @@ func (c *conclusion) paths() {
 	case c.badAddress:
 	case len(broken) > 0:
 		c.add(Warn, "paths", fmt.Sprintf("run serf doctor on %s, which tells why; usually: open %d/UDP and %d/TCP in both directions between %s and %s",
-			quote(first.helper.name), first.target.addr.Port(), first.target.addr.Port(), first.helper.addr.Addr(), first.target.addr.Addr()),
+			first.helper.inRemedy(), first.target.addr.Port(), first.target.addr.Port(), first.helper.addr.Addr(), first.target.addr.Addr()),
 			"members respond to this agent, but get no ack from each other: %s", shorten(broken))
 	case working > 0:
 		c.ok("paths", "%s of other members reach each other over UDP", count(working, "pair"))

@@ -278,4 +278,12 @@ func TestNamesInRemediesAreQuoted(t *testing.T) {
 	if got := lines(conclude(e), Warn); len(got) != 1 || !strings.HasSuffix(got[0], "serf force-leave 'a; reboot'") {
 		t.Errorf("got %q", got)
 	}
+	e = healthyEvidence()
+	e.members[1].name, e.members[1].small.acked = "a; reboot", 100
+	asked(0, 50)(e, e.members[0])
+	for _, c := range conclude(e) {
+		if strings.Contains(c.Remedy, "reboot") {
+			t.Errorf("%s: the remedy %q contains the name", c.ID, c.Remedy)
+		}
+	}
 }

@@ -19,6 +19,15 @@ func withArgument(command, text, placeholder string) string {
 	return command + " " + shellWord(text)
 }
 
+// inRemedy returns the name of a member for the text of a remedy, which may be pasted as a whole.
+// Its address stands for a name that a shell would interpret.
+func (p *peer) inRemedy() string {
+	if shellWord(p.name) != p.name {
+		return p.addr.Addr().String()
+	}
+	return p.name
+}
+
 // shellWord quotes s for a shell if necessary. Backslashes stand outside the quotes, because fish
 // interprets them inside.
 func shellWord(s string) string {
