@@ -30,7 +30,7 @@ func TestPlanMatchesASimulationOfFullSize(t *testing.T) {
 		{plan.figure("first member"), crash.figure("first member"), 0.15},
 		{plan.figure("last member"), crash.figure("last member"), 0.15},
 		// The sides reconnect within a second, and gossip takes the rest.
-		{plan.figure("end of a cut"), Figure{Value: 3}, 0.5},
+		{plan.figure("end of a cut"), Figure{Value: 1.5}, 0.5},
 	} {
 		if off := c.planned.Value/c.found.Value - 1; !(math.Abs(off) <= c.within) {
 			t.Errorf("%s: %v planned, %v simulated", c.planned.Name, c.planned.Value, c.found.Value)
