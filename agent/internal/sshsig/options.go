@@ -3,8 +3,10 @@ package sshsig
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // options are the restrictions of a line. The zero value allows everything.
@@ -13,11 +15,21 @@ type options struct {
 	after, before time.Time
 }
 
-// isOption reports whether field begins with an option of OpenSSH.
+// isOption reports whether field contains an option of an allowed signers or authorized keys file.
 func isOption(field string) bool {
-	name, _, _ := strings.Cut(strings.ToLower(field), "=")
-	name, _, _ = strings.Cut(name, ",")
-	return name == "namespaces" || name == "valid-after" || name == "valid-before" || name == "cert-authority"
+	for option := range strings.SplitSeq(strings.ToLower(field), ",") {
+		name, value, _ := strings.Cut(option, "=")
+		if strings.HasPrefix(value, `"`) || slices.Contains(optionNames, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// optionNames are the options that restrict a key, except those that sshd accepts only with a value.
+var optionNames = []string{
+	"namespaces", "valid-after", "valid-before", "cert-authority", "restrict", "verify-required",
+	"no-agent-forwarding", "no-port-forwarding", "no-pty", "no-user-rc", "no-x11-forwarding",
 }
 
 func parseOptions(text string) (o options, err error) {
@@ -50,13 +62,43 @@ func (o *options) set(name, quoted string) (err error) {
 	case !ok:
 		err = fmt.Errorf("the value of %s must be in double quotes", name)
 	case name == "namespaces":
-		o.namespaces = &value
+		o.namespaces, err = &value, checkExclusions(value)
 	case name == "valid-after":
 		o.after, err = parseTime(value)
 	default:
 		o.before, err = parseTime(value)
 	}
 	return err
+}
+
+// checkExclusions rejects an exclusion that cannot have the intended effect, as in "serf:*, !serf:sh"
+// or "serf:*,!sh". OpenSSH ignores it, and allows the handler.
+func checkExclusions(patterns string) error {
+	for pattern := range strings.SplitSeq(patterns, ",") {
+		excluded, negated := strings.CutPrefix(strings.TrimSpace(pattern), "!")
+		switch {
+		case !negated:
+		case strings.ContainsFunc(pattern, unicode.IsSpace):
+			return fmt.Errorf("%.40q excludes nothing: write namespaces without spaces", pattern)
+		case !mayMatchHandler(excluded) && allPatternsAreForHandlers(patterns):
+			return fmt.Errorf("%.40q excludes nothing: the namespace of a handler is serf:NAME", pattern)
+		}
+	}
+	return nil
+}
+
+// mayMatchHandler reports whether pattern begins like the namespace of a handler.
+func mayMatchHandler(pattern string) bool {
+	literal, _, hasWildcard := strings.Cut(strings.ReplaceAll(pattern, "?", "*"), "*")
+	return strings.HasPrefix(literal, "serf:") || hasWildcard && strings.HasPrefix("serf:", literal)
+}
+
+// allPatternsAreForHandlers reports whether the list allows no namespace of another program, as
+// "*,!git" does.
+func allPatternsAreForHandlers(patterns string) bool {
+	return !slices.ContainsFunc(strings.Split(patterns, ","), func(pattern string) bool {
+		return !strings.HasPrefix(pattern, "!") && !strings.HasPrefix(pattern, "serf:")
+	})
 }
 
 func unquote(text string) (value string, ok bool) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -67,7 +68,7 @@ func parseSigners(path string, content []byte) *Signers {
 	}
 	s := new(Signers)
 	for i, line := range strings.Split(string(content), "\n") {
-		line = strings.Trim(line, " \t\r\uFEFF")
+		line = strings.TrimFunc(line, func(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' })
 		if line == "" || line[0] == '#' {
 			continue
 		}
@@ -104,6 +105,9 @@ func parseLine(line string) (s signer, err error) {
 	if s.name == "" || strings.ContainsFunc(s.name, unicode.IsControl) {
 		return s, errNoName
 	}
+	if isDisabled(s.name) {
+		return s, fmt.Errorf("%.40q is not a name; to disable a line, begin it with #", s.name)
+	}
 	key, err := parseKey(rest)
 	if text, after := cutField(rest, " \t"); err != nil && !looksLikeKeyType(text) && after != "" {
 		if s.options, err = parseOptions(text); err != nil {
@@ -116,6 +120,12 @@ func parseLine(line string) (s signer, err error) {
 	}
 	s.fingerprint = ssh.FingerprintSHA256(key)
 	return s, CheckKey(key)
+}
+
+// isDisabled reports whether names begins like a comment of another format, or only excludes names.
+func isDisabled(names string) bool {
+	return strings.HasPrefix(names, ";") || strings.HasPrefix(names, "//") ||
+		!slices.ContainsFunc(strings.Split(names, ","), func(name string) bool { return !strings.HasPrefix(name, "!") })
 }
 
 func looksLikeKeyType(text string) bool {

@@ -63,6 +63,22 @@ var lineForms = []struct {
 	{line: `alice`, problem: "invalid key"},
 	{line: `KEY alice@laptop`, problem: `f:1: the line must begin with a name, as in "alice ssh-ed25519 …"`},
 	{line: `namespaces="git,alice" KEY`, problem: "must begin with a name", differs: true},
+	{line: `restrict KEY`, problem: "must begin with a name"},
+	{line: `command="/bin/backup",no-pty KEY`, problem: "must begin with a name"},
+	{line: `pty,from="10.0.0.1" KEY`, problem: "must begin with a name"},
+	{line: `alice,namespaces="serf:sh" KEY`, problem: "must begin with a name", differs: true},
+	{line: `CN=alice,alice KEY`, allows: true},
+	{line: `!bob,alice KEY`, allows: true},
+	{line: `!alice KEY`, problem: "begin it with #"},
+	{line: `;alice KEY`, problem: "begin it with #"},
+	{line: `// KEY`, problem: "begin it with #"},
+	{line: "\u00a0#alice KEY"},
+	{line: `alice namespaces="serf:*, !serf:deploy" KEY`, problem: "without spaces", differs: true},
+	{line: `alice namespaces="*,! serf:deploy" KEY`, problem: "without spaces", differs: true},
+	{line: `alice namespaces="serf:*,!deploy" KEY`, problem: "is serf:NAME", differs: true},
+	{line: `alice namespaces="serf:*,!dep*" KEY`, problem: "is serf:NAME", differs: true},
+	{line: `alice namespaces="serf:*,!*sh,!s?rf:x" KEY`, allows: true},
+	{line: `alice namespaces="*,!git" KEY`, allows: true},
 }
 
 func TestFormsOfLines(t *testing.T) {
