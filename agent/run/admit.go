@@ -15,6 +15,9 @@ const (
 	detailKeyNotAllowed  = "key is not allowed"
 )
 
+// detailNoSigners is a denial that no line in the file would remedy.
+const detailNoSigners = detailKeyNotAllowed + ": its allowed_signers_file is unusable; see its log"
+
 // admit decides whether this member would run a request, unless it is busy. It returns a refusal,
 // or a reply in the state prepared.
 func (s *Server) admit(in *incoming) *reply {
@@ -48,7 +51,14 @@ func (s *Server) verify(in *incoming) *reply {
 	if err != nil {
 		return refusal(Denied, "invalid signature: %v", err)
 	}
-	signer, ok := s.readSigners().Find(ssh.FingerprintSHA256(signature.Key), in.Run.namespace(), time.Now())
+	if err := sshsig.CheckKey(signature.Key); err != nil { // no line would allow it
+		return refusal(Denied, "%v", err)
+	}
+	signers := s.readSigners()
+	if signers == nil {
+		return refusal(Denied, detailNoSigners)
+	}
+	signer, ok := signers.Find(ssh.FingerprintSHA256(signature.Key), in.Run.namespace(), time.Now())
 	if !ok {
 		return refusal(Denied, detailKeyNotAllowed)
 	}
@@ -62,6 +72,9 @@ func (s *Server) verify(in *incoming) *reply {
 func (s *Server) chooseKeys(in *incoming) *reply {
 	r := &reply{State: statePrepared, NeedsSignature: true}
 	signers := s.readSigners()
+	if signers == nil {
+		return refusal(Denied, detailNoSigners)
+	}
 	for _, fingerprint := range in.Keys {
 		if _, ok := signers.Find(fingerprint, in.Run.namespace(), time.Now()); ok {
 			r.Allowed = append(r.Allowed, fingerprint)
@@ -73,13 +86,13 @@ func (s *Server) chooseKeys(in *incoming) *reply {
 	return r
 }
 
-// readSigners returns the current content of the allowed signers file, and logs its problems. A
-// file that cannot be used allows no key.
+// readSigners returns the current content of the allowed signers file, and logs its problems. It
+// returns nil if the file cannot be used.
 func (s *Server) readSigners() *sshsig.Signers {
 	signers, err := sshsig.ReadSigners(*s.signersFile.Load())
 	if err != nil {
 		s.log.PrintfLimited("signers file", journal.Err, component, "Failed to read allowed_signers_file: %v", err)
-		return new(sshsig.Signers)
+		return nil
 	}
 	for _, problem := range signers.Problems {
 		s.log.PrintfLimitedFor(problem, "signers line", journal.Warn, component, "%s", problem)

@@ -2,6 +2,8 @@ package run
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/rsa"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/crypto/ssh"
 
 	"serf/agent"
 	"serf/agent/check"
@@ -85,7 +89,7 @@ func TestProblemBeforeFirstBatchStartsNothing(t *testing.T) {
 	for want, cause := range map[string]func(w *world){
 		"unreachable: member is failed":       func(w *world) { w.Crash(2) },
 		"no-handler: no handler for deploy":   func(w *world) { delete(w.hosts[2].handlers, "deploy") },
-		"denied: key is not allowed":          func(w *world) { w.hosts[2].SetSignersFile("") },
+		"denied: " + detailNoSigners:          func(w *world) { w.hosts[2].SetSignersFile("") },
 		"busy: running for an event or query": func(w *world) { w.hosts[2].handlers["deploy"] = runlink.Match{Handlers: 1, Busy: true} },
 	} {
 		inWorld(t, 3, func(w *world) {
@@ -145,6 +149,23 @@ func TestKeyThatMostMembersAllowSigns(t *testing.T) {
 			w.t.Errorf("signed with %q; results %+v", c.signed, c.results)
 		}
 		w.command("sh", "n1").want("n1 denied: key is not allowed")
+	})
+}
+
+func TestDenialNamesCauseThatNoLineRemedies(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		private, _ := rsa.GenerateKey(rand.Reader, 1024)
+		short, _ := ssh.NewSignerFromKey(private)
+		m, _, _ := newManifest(&w.command("deploy").Command)
+		w.hosts[0].SetSignersFile(w.signers + ".missing")
+		for want, key := range map[string]sshsigtest.Key{
+			"the RSA key has 1024 bits, but needs at least 2048": {Signer: short}, detailNoSigners: w.alice,
+		} {
+			q := &request{Version: wireVersion, Step: stepPrepare, Member: "n0", Run: m, Signature: key.SignFile(m.namespace(), m.message())}
+			if r := w.send("n0", q); r.State != Denied || r.Detail != want {
+				w.t.Errorf("reply %+v, want %q", r, want)
+			}
+		}
 	})
 }
 

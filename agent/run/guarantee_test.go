@@ -83,8 +83,8 @@ func TestChangedStartRunsNothing(t *testing.T) {
 			w.allow(fmt.Sprintf(`alice valid-before="%sZ" %s`, time.Now().UTC().Format("20060102150405"), w.alice.Line()))
 			w.Pass(time.Second)
 		}, detailKeyNotAllowed},
-		"file removed": {func(w *world, _ *request) { _ = os.Remove(w.signers) }, detailKeyNotAllowed},
-		"file unset":   {func(w *world, _ *request) { w.hosts[1].SetSignersFile("") }, detailKeyNotAllowed},
+		"file removed": {func(w *world, _ *request) { _ = os.Remove(w.signers) }, detailNoSigners},
+		"file unset":   {func(w *world, _ *request) { w.hosts[1].SetSignersFile("") }, detailNoSigners},
 		"tags of the member": {func(w *world, _ *request) {
 			_ = w.Agents[1].SetTags(w.t.Context(), map[string]string{"role": "webdb"})
 		}, "its tags do not match"},

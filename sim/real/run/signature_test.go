@@ -73,7 +73,7 @@ func TestRemediesForKeysWork(t *testing.T) {
 	s.run(0, args("-all deploy"))
 	s.run(1, args("-all sh"), `denied       n1  key is not allowed`)
 	must(t, os.Chmod(s.path("allowed"), 0o660))
-	s.run(1, args("-all deploy"), `denied       n1  key is not allowed`)
+	s.run(1, args("-all deploy"), `denied       n1  key is not allowed: its allowed_signers_file is unusable; see its log`)
 	s.Agents[0].AwaitLog(t, "the group or others can write it")
 
 	s.env = append(s.env, "PATH="+s.dir)
