@@ -137,6 +137,11 @@ func (a *Agent) UpdateTags(ctx context.Context, set map[string]string, remove []
 	if err := a.tags.check(set); err != nil {
 		return err
 	}
+	if len(set) == 0 {
+		if err := a.tags.check(a.derivedOnly(remove)); err != nil {
+			return err
+		}
+	}
 	set, remove = maps.Clone(set), slices.Clone(remove)
 	return a.changeTags(ctx, func(tags map[string]string) map[string]string {
 		for _, name := range remove {
@@ -145,6 +150,21 @@ func (a *Agent) UpdateTags(ctx context.Context, set map[string]string, remove []
 		maps.Copy(tags, set)
 		return tags
 	})
+}
+
+// derivedOnly returns the announced tags among names, unless one of names has been set. To delete
+// only those would succeed without an effect.
+func (a *Agent) derivedOnly(names []string) map[string]string {
+	announced, stored, derived := a.View().Local.Tags, a.Tags(), make(map[string]string)
+	for _, name := range names {
+		if _, isSet := stored[name]; isSet {
+			return nil
+		}
+		if value, ok := announced[name]; ok {
+			derived[name] = value
+		}
+	}
+	return derived
 }
 
 // changeTags replaces the tags with the result of change, and waits for the broadcast and the tags

@@ -93,6 +93,9 @@ func rejectionRemedy(text string) string {
 	if strings.HasPrefix(text, "Permission denied: ") {
 		return "pass a token with this role (-rpc-auth-file), or run the command as root if rpc_other_users is set"
 	}
+	if strings.Contains(text, " is set by the check ") {
+		return "to drain the service, delete its port_ tag"
+	}
 	if strings.HasPrefix(text, "Unknown log level: ") {
 		return "valid levels for -log-level are trace, debug, info, warn and err"
 	}
