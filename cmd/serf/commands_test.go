@@ -87,9 +87,12 @@ func TestCommandsFailIfOutputCannotBeWritten(t *testing.T) {
 		if run(line, &out, io.Discard); out.Len() == 0 {
 			continue // nothing to write
 		}
-		want := "Error executing CLI: no space left on device\n"
-		if status := run(line, fullDisk{}, &errs); status != 1 || !strings.HasPrefix(errs.String(), want) {
-			t.Errorf("serf %s: exit status %d and %q, want 1 and %q", line, status, errs.String(), want)
+		want, wantStatus := "Error executing CLI: no space left on device\n", exitFailure
+		if strings.HasPrefix(line, "run ") && !strings.Contains(line, "-dry-run") {
+			wantStatus = exitStarted
+		}
+		if status := run(line, fullDisk{}, &errs); status != wantStatus || !strings.HasPrefix(errs.String(), want) {
+			t.Errorf("serf %s: exit status %d and %q, want %d and %q", line, status, errs.String(), wantStatus, want)
 		}
 	}
 }

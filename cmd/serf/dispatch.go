@@ -37,7 +37,8 @@ func (p *program) run(ctx context.Context, args []string) int {
 //
 //  1. -v or --version anywhere, even after "--": the version. Not so for run, whose status 0
 //     must mean that the handler has run.
-//  2. -h, -help or --help before "--": help for the subcommand if there is one.
+//  2. -h, -help or --help before "--": help for the subcommand if there is one. Not so for run with
+//     the name of a handler, as in "serf run -all sh df -h".
 //  3. No subcommand, or an unknown one such as help: help, status 127.
 //  4. Flags before the subcommand: an error.
 func (p *program) dispatch(ctx context.Context, args []string) int {
@@ -47,7 +48,7 @@ func (p *program) dispatch(ctx context.Context, args []string) int {
 		return 0
 	}
 	command := find(p.commands(), name)
-	help := wantsHelp(args)
+	help := wantsHelp(args) && !(name == "run" && namesHandler(command, rest))
 	switch {
 	case help && (command != nil || name == ""):
 		fmt.Fprint(p.helpOutput(), p.help(command))
@@ -239,6 +240,9 @@ func (p *program) printUsageError(command *cli.Command, err usageError) {
 	if !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(p.stderr, err)
 		meant = nearestFlag(command, err)
+	}
+	if command.Name == "run" && meant == "" && (errors.Is(err, flag.ErrHelp) || strings.Contains(err.Error(), "not defined")) {
+		p.hint("quote a payload with spaces, as in 'df -h', and put -- before one that begins with a dash")
 	}
 	p.printUsage(p.stdout, command, meant)
 }

@@ -51,12 +51,9 @@ func texts(c *cli.Context, name string) []string { return c.Value(name).([]strin
 // parse parses the flags of command. It replaces cli.App, which would make the program much larger:
 // cli.App uses text/template, and then the linker cannot remove unused exported methods.
 func parse(ctx context.Context, command *cli.Command, args []string) (*cli.Context, error) {
-	set := flag.NewFlagSet(command.Name, flag.ContinueOnError)
-	set.SetOutput(io.Discard)
-	for _, f := range command.Flags {
-		if err := f.Apply(set); err != nil {
-			return nil, err
-		}
+	set, err := newFlagSet(command)
+	if err != nil {
+		return nil, err
 	}
 	if command.SkipFlagParsing {
 		args = slices.Concat([]string{"--"}, args)
@@ -70,6 +67,28 @@ func parse(ctx context.Context, command *cli.Command, args []string) (*cli.Conte
 	c := cli.NewContext(nil, set, nil)
 	c.Context, c.Command = ctx, command
 	return c, nil
+}
+
+func newFlagSet(command *cli.Command) (*flag.FlagSet, error) {
+	set := flag.NewFlagSet(command.Name, flag.ContinueOnError)
+	set.SetOutput(io.Discard)
+	for _, f := range command.Flags {
+		if err := f.Apply(set); err != nil {
+			return nil, err
+		}
+	}
+	return set, nil
+}
+
+// namesHandler reports whether the arguments of run contain more than flags.
+func namesHandler(run *cli.Command, args []string) bool {
+	set, err := newFlagSet(run)
+	if err != nil {
+		return false
+	}
+	args = flagsFirst(set, args)
+	i := slices.Index(args, "--")
+	return i >= 0 && i < len(args)-1
 }
 
 // flagsFirst moves the flags before "--", with their values, to the beginning.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -39,10 +40,10 @@ func (p *program) runCommand() *cli.Command {
 			"Example: serf run -tag role=web -batch=1 deploy v1.2.3",
 		Flags: clientFlags(
 			listFlag("tag", "<key>=<regexp>", "Select members whose whole tag matches. Can be repeated with different keys."),
-			textFlag("name", "<regexp>", "Select members whose whole name matches."),
+			filterFlag("name", "<regexp>", "Select members whose whole name matches."),
 			listFlag("node", "<node>", "Select the member with this name, whatever its status. Can be repeated."),
 			boolFlag("all", "Select all members."),
-			textFlag("status", "<regexp>", "Select only members whose status matches. Default: all but left."),
+			filterFlag("status", "<regexp>", "Select only members whose status matches. Default: all but left."),
 			textFlag("batch", "<n>", "Run at most this number or percentage of scripts at a time. "+
 				"After an outcome other than ok, start no more."),
 			boolFlag("keep-going", "With -batch, continue after an outcome other than ok."),
@@ -85,7 +86,10 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 	signer := p.newSigner(identity)
 	command.Batch, command.Relay = batch(len(command.Members)), client.RelayRun
 	command.Signer, command.Observer = quietSigner{signer, out.progress}, out
-	err = p.runUntilSignals(c.Context, command, out.progress)
+	command.Stop = out.stopped
+	if err = p.runUntilSignals(c.Context, command, out); errors.Is(err, errNotRead) {
+		return exit{status: exitStarted} // out is still in use, and a message would block, too
+	}
 	out.finish()
 	p.hintAfterRun(c, command.Name, out.results, signer.Tried)
 	return p.runExit(out, err)
@@ -102,6 +106,9 @@ func (p *program) runOptions(c *cli.Context) (command run.Command, err error) {
 	}
 	if command.Tags, err = config.ParseTags(texts(c, "tag")); err != nil {
 		return command, failure("Error: %v", err)
+	}
+	if err := checkRepeatedFilters(c); err != nil {
+		return command, err
 	}
 	for _, name := range []string{"timeout", "wait-healthy"} {
 		if d := c.Duration(name); d < 0 || d == 0 && name == "wait-healthy" && c.IsSet(name) {
@@ -133,8 +140,12 @@ func parseBatch(c *cli.Context) (size func(members int) int, err error) {
 }
 
 func (p *program) newSigner(identity string) *sshkey.Signer {
+	identity, home := cmp.Or(identity, p.getenv("SERF_IDENTITY")), cmp.Or(p.getenv("HOME"), p.getenv("USERPROFILE"))
+	if rest, ok := strings.CutPrefix(identity, "~/"); ok && home != "" { // shells keep it in -i=~/key
+		identity = filepath.Join(home, rest)
+	}
 	s := &sshkey.Signer{
-		Identity: cmp.Or(identity, p.getenv("SERF_IDENTITY")), Home: cmp.Or(p.getenv("HOME"), p.getenv("USERPROFILE")),
+		Identity: identity, Home: home,
 		Environ: p.environ, Notify: func(line string) { fmt.Fprintln(p.stderr, line) },
 	}
 	if f, ok := p.stdin.(*os.File); ok && isTerminal(f) {
@@ -154,33 +165,47 @@ func (s quietSigner) Sign(ctx context.Context, fingerprint, namespace string, me
 	return s.Signer.Sign(ctx, fingerprint, namespace, message)
 }
 
-// runUntilSignals runs command. The first interrupt starts no more scripts. A second one, or
-// SIGTERM, stops waiting for them.
-func (p *program) runUntilSignals(ctx context.Context, command run.Command, progress *runProgress) error {
+// reportTimeout is how long a run that a signal has ended may take to print its outcomes.
+const reportTimeout = 10 * time.Second
+
+// errNotRead is the error of a run that is still printing after reportTimeout.
+var errNotRead = errors.New("the output is not being read")
+
+// runUntilSignals runs command. The first interrupt starts no more scripts. A second one, SIGTERM
+// or SIGHUP stops waiting for them.
+func (p *program) runUntilSignals(ctx context.Context, command run.Command, out *runOutput) error {
 	signals := p.signals
 	if signals == nil {
 		c := make(chan os.Signal, 2)
 		signal.Notify(c, os.Interrupt, syscall.SIGTERM)
+		if !signal.Ignored(syscall.SIGHUP) { // as by nohup
+			signal.Notify(c, syscall.SIGHUP)
+		}
 		defer signal.Stop(c)
 		signals = c
+		// Until the process exits, a closed pipe must not replace its exit status.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stop, done := make(chan struct{}), make(chan error, 1)
-	command.Stop = stop
+	done := make(chan error, 1)
 	go func() { done <- command.Run(ctx) }()
+	var expired <-chan time.Time
 	for stopped := false; ; {
 		select {
 		case err := <-done:
 			return err
+		case <-expired:
+			return errNotRead
 		case s := <-signals:
 			if stopped || s != os.Interrupt {
 				cancel()
+				expired = cmp.Or(expired, time.After(reportTimeout))
 				continue
 			}
 			stopped = true
-			close(stop)
-			progress.note("Starting no more scripts. Press Ctrl-C again to stop waiting for running ones.")
+			out.stop()
+			out.progress.note("Starting no more scripts. Press Ctrl-C again to stop waiting for running ones.")
 		}
 	}
 }
@@ -192,7 +217,7 @@ func (p *program) runExit(out *runOutput, err error) error {
 		e.text, e.cause = p.describeRunError(err)
 	}
 	switch {
-	case out.count(run.Outcome.Succeeded) == out.members:
+	case out.count(run.Outcome.Succeeded) == out.members && !out.lost:
 		return nil
 	case out.count(run.Outcome.Started) > 0:
 		e.status = exitStarted
@@ -209,7 +234,7 @@ func (p *program) runExit(out *runOutput, err error) error {
 func (p *program) describeRunError(err error) (text string, cause error) {
 	if e, ok := errors.AsType[*sshkey.SignError](err); ok {
 		if strings.Contains(e.Text, "passphrase") {
-			p.hint("use ssh-add to load the key into ssh-agent, or run the command on a terminal")
+			p.hint("use ssh-add to load the key into ssh-agent, or type its passphrase on a terminal")
 		}
 		return fmt.Sprintf("Error signing with %s: %s", printable(e.Key), printable(e.Text)), nil
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -32,6 +33,10 @@ type runOutput struct {
 	started      time.Time
 	progress     *runProgress
 	results      []run.Result // without their output
+	lost         bool         // a write has failed
+
+	stopped chan struct{} // closed by stop
+	stop    func()        // starts no more scripts
 }
 
 func (p *program) newRunOutput(c *cli.Context, members map[string]string) *runOutput {
@@ -39,6 +44,8 @@ func (p *program) newRunOutput(c *cli.Context, members map[string]string) *runOu
 		w: p.stdout, json: c.String("format") == "json", colour: p.colours(p.stdout), members: len(members),
 		started: time.Now(), progress: startProgress(p.stderr, len(members), p.interactive() && p.getenv("TERM") != "dumb"),
 	}
+	o.stopped = make(chan struct{})
+	o.stop = sync.OnceFunc(func() { close(o.stopped) })
 	for name := range members {
 		o.nameColumns = max(o.nameColumns, utf8.RuneCountInString(printable(name)))
 	}
@@ -64,9 +71,13 @@ func (o *runOutput) Finished(r run.Result) {
 	o.results = append(o.results, r)
 }
 
+// print stops the run if it cannot write, because nobody would learn further outcomes.
 func (o *runOutput) print(text string) {
 	defer o.progress.suspend()()
-	fmt.Fprint(o.w, text)
+	if _, err := fmt.Fprint(o.w, text); err != nil {
+		o.lost = true
+		o.stop()
+	}
 }
 
 // text returns the entry of a member.
@@ -183,5 +194,5 @@ func (o *runOutput) finish() {
 			counts = append(counts, fmt.Sprintf("%d %s", n, outcome))
 		}
 	}
-	fmt.Fprintf(o.w, "%s in %.1f s\n", strings.Join(counts, ", "), time.Since(o.started).Seconds())
+	o.print(fmt.Sprintf("%s in %.1f s\n", strings.Join(counts, ", "), time.Since(o.started).Seconds()))
 }

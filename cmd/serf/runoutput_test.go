@@ -1,8 +1,14 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,6 +54,31 @@ func TestTextsOfMembersCannotForgeEntries(t *testing.T) {
 `
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestSignalEndsRunWhoseOutputIsNotRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		defer r.Close()
+		out := &runOutput{w: w, progress: startProgress(io.Discard, 1, false), stop: func() {}}
+		command := run.Command{Name: "a", Members: map[string]string{"n1": "failed"}, Observer: out}
+		command.Relay = func(context.Context, string, []byte) ([]byte, error) { return []byte("\x80"), nil } // an empty map
+		signals := make(chan os.Signal)
+		time.AfterFunc(time.Minute, func() { signals <- syscall.SIGTERM })
+		if err := (&program{signals: signals}).runUntilSignals(t.Context(), command, out); !errors.Is(err, errNotRead) {
+			t.Errorf("error %v", err)
+		}
+	})
+}
+
+func TestIdentityMayBeginWithTilde(t *testing.T) {
+	env := map[string]string{"HOME": "/home/alice", "SERF_IDENTITY": "~/ci.key"}
+	p := &program{getenv: func(name string) string { return env[name] }}
+	for flag, want := range map[string]string{"~/.ssh/a": "/home/alice/.ssh/a", "": "/home/alice/ci.key", "~a": "~a"} {
+		if got := filepath.ToSlash(p.newSigner(flag).Identity); got != want {
+			t.Errorf("-i=%s uses %s, want %s", flag, got, want)
+		}
 	}
 }
 

@@ -3,12 +3,54 @@ package main
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/rpc"
 	"serf/agent/run"
 )
+
+// countedText is the value of a flag that counts how often it is given.
+type countedText struct {
+	text  string
+	count int
+}
+
+var _ cli.Countable = (*countedText)(nil)
+
+func (t *countedText) String() string { return t.text }
+func (t *countedText) Get() any       { return t.text }
+func (t *countedText) Count() int     { return t.count }
+func (t *countedText) Set(text string) error {
+	t.text, t.count = text, t.count+1
+	return nil
+}
+
+// filterFlag returns a flag with text that checkRepeatedFilters can check.
+func filterFlag(name, placeholder, usage string) cli.Flag {
+	return &cli.GenericFlag{Name: name, Value: new(countedText), DefaultText: placeholder, Usage: usage}
+}
+
+// checkRepeatedFilters rejects a filter that is given twice. If only the last one counted, scripts
+// would run on members that the first one excludes.
+func checkRepeatedFilters(c *cli.Context) error {
+	const format = "-%s is given twice. To select either value, write one expression, as in 'a|b'."
+	for _, name := range []string{"name", "status"} {
+		if c.Count(name) > 1 {
+			return failure(format, name)
+		}
+	}
+	seen := make(map[string]bool)
+	for _, text := range texts(c, "tag") {
+		key, _, _ := strings.Cut(text, "=")
+		if seen[key] {
+			return failure(format, "tag "+printable(key))
+		}
+		seen[key] = true
+	}
+	return nil
+}
 
 // selection holds the filters of serf run. The command applies them itself, so that its agent
 // cannot add members.

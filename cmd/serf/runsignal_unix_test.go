@@ -1,0 +1,72 @@
+//go:build unix
+
+package main
+
+import (
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// runProcess returns "serf run" as a separate process, for a cluster of two members. Each adds its
+// name to the file starts, and then runs the payload as a script.
+func runProcess(t *testing.T, args ...string) (cmd *exec.Cmd, starts string, n2 *runningCommand) {
+	t.Helper()
+	starts = filepath.Join(t.TempDir(), "starts")
+	handler := `-event-handler=query:sh=echo $SERF_SELF_NAME >>'` + starts + `'; exec sh`
+	n1 := startAgent(program{}, "n1", handler)
+	addrs := n1.awaitOutput(t, banner)
+	n2 = startAgent(program{}, "n2", handler, "-join="+addrs[1])
+	t.Cleanup(func() {
+		for _, a := range []*runningCommand{n1, n2} {
+			a.stop()
+			<-a.exited
+		}
+	})
+	n1.awaitOutput(t, "EventMemberJoin: n2")
+	n2.awaitOutput(t, banner)
+	cmd = exec.Command("serf", append([]string{"run", "-rpc-addr=" + addrs[2], "sh"}, args...)...)
+	return cmd, starts, n2
+}
+
+// Status 1 would tell the caller that it is safe to repeat the run.
+func TestRunWithLostOutputStopsWithStatus2(t *testing.T) {
+	for _, args := range [][]string{{"-all", "-batch=1"}, {"-node=n2"}, {"-node=n2", "-format=json"}} {
+		cmd, starts, _ := runProcess(t, args...)
+		r, w, err := os.Pipe()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = r.Close()
+		cmd.Stdout, cmd.Stderr = w, w
+		err = cmd.Run()
+		_ = w.Close()
+		if started, _ := os.ReadFile(starts); cmd.ProcessState.ExitCode() != exitStarted || string(started) != "n2\n" {
+			t.Errorf("%q: %v after starts on %q", args, err, started)
+		}
+	}
+}
+
+func TestRunReportsOutcomesAfterHangup(t *testing.T) {
+	// With a handler here, the command does not inherit an ignored signal.
+	handled := make(chan os.Signal, 1)
+	signal.Notify(handled, syscall.SIGHUP)
+	defer signal.Stop(handled)
+	cmd, _, n2 := runProcess(t, "-all", "-batch=1", "exec sleep 60")
+	var out strings.Builder
+	cmd.Stdout = &out
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer time.AfterFunc(testTimeout, func() { _ = cmd.Process.Kill() }).Stop()
+	n2.awaitOutput(t, "Run 'sh' .* started")
+	_ = cmd.Process.Signal(syscall.SIGHUP)
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exitStarted || !strings.Contains(out.String(), "1 unknown, 1 skipped") {
+		t.Errorf("%v; output:\n%s", err, &out)
+	}
+}
