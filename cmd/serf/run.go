@@ -141,7 +141,7 @@ func parseBatch(c *cli.Context) (size func(members int) int, err error) {
 
 func (p *program) newSigner(identity string) *sshkey.Signer {
 	identity, home := cmp.Or(identity, p.getenv("SERF_IDENTITY")), cmp.Or(p.getenv("HOME"), p.getenv("USERPROFILE"))
-	if rest, ok := strings.CutPrefix(identity, "~/"); ok && home != "" { // shells keep it in -i=~/key
+	if rest, ok := strings.CutPrefix(identity, "~/"); ok && home != "" { // as in -i=~/key
 		identity = filepath.Join(home, rest)
 	}
 	s := &sshkey.Signer{

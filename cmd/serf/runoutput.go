@@ -71,7 +71,7 @@ func (o *runOutput) Finished(r run.Result) {
 	o.results = append(o.results, r)
 }
 
-// print stops the run if it cannot write, because nobody would learn further outcomes.
+// print stops the run if it cannot write, because further outcomes would be lost.
 func (o *runOutput) print(text string) {
 	defer o.progress.suspend()()
 	if _, err := fmt.Fprint(o.w, text); err != nil {

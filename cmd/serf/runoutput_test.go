@@ -63,7 +63,8 @@ func TestSignalEndsRunWhoseOutputIsNotRead(t *testing.T) {
 		defer r.Close()
 		out := &runOutput{w: w, progress: startProgress(io.Discard, 1, false), stop: func() {}}
 		command := run.Command{Name: "a", Members: map[string]string{"n1": "failed"}, Observer: out}
-		command.Relay = func(context.Context, string, []byte) ([]byte, error) { return []byte("\x80"), nil } // an empty map
+		const emptyMap = "\x80"
+		command.Relay = func(context.Context, string, []byte) ([]byte, error) { return []byte(emptyMap), nil }
 		signals := make(chan os.Signal)
 		time.AfterFunc(time.Minute, func() { signals <- syscall.SIGTERM })
 		if err := (&program{signals: signals}).runUntilSignals(t.Context(), command, out); !errors.Is(err, errNotRead) {

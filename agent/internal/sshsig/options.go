@@ -26,7 +26,7 @@ func isOption(field string) bool {
 	return false
 }
 
-// optionNames are the options that restrict a key, except those that sshd accepts only with a value.
+// optionNames are the options that restrict a key, except those of sshd that need a value.
 var optionNames = []string{
 	"namespaces", "valid-after", "valid-before", "cert-authority", "restrict", "verify-required",
 	"no-agent-forwarding", "no-port-forwarding", "no-pty", "no-user-rc", "no-x11-forwarding",
@@ -71,8 +71,8 @@ func (o *options) set(name, quoted string) (err error) {
 	return err
 }
 
-// checkExclusions rejects an exclusion that cannot have the intended effect, as in "serf:*, !serf:sh"
-// or "serf:*,!sh". OpenSSH ignores it, and allows the handler.
+// checkExclusions rejects an exclusion that has no effect, as in "serf:*, !serf:sh" or
+// "serf:*,!sh". OpenSSH ignores it, and allows the handler.
 func checkExclusions(patterns string) error {
 	for pattern := range strings.SplitSeq(patterns, ",") {
 		excluded, negated := strings.CutPrefix(strings.TrimSpace(pattern), "!")
