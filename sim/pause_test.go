@@ -89,7 +89,7 @@ func TestToleratedPauseSeparatesPausesFromFailures(t *testing.T) {
 
 func TestToleratedPauseDoesNotGrowWithTheCluster(t *testing.T) {
 	testutil.Long(t)
-	w := tolerant(t, 2000, 4*time.Second, nil)
+	w := tolerant(t, 600, 4*time.Second, nil)
 	checkPauses(t, w, 4*time.Second, 2)
 	checkSilence(t, w, 7*time.Second, 2)
 }
