@@ -180,10 +180,7 @@ func (c *Cluster) HandleState(now time.Time, x swim.Exchange, s *swim.State) err
 				application.Join = s.Join
 				c.deliverState(now, x, application)
 			}
-			c.table.failMissedReturns(state, s.Members)
-			for _, m := range c.table.missedPrunes(c.at(now), state, s.Members) {
-				c.gossip(now, queueIntent, appendLeave(nil, m))
-			}
+			c.correctStatuses(now, state, s.Members)
 		}
 	}
 	c.endInput(now)

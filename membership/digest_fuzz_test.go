@@ -4,8 +4,10 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"time"
 
 	"serf/sim/testutil"
+	"serf/swim"
 )
 
 // An accepted digest must be the same after encoding and decoding, also with additional bytes.
@@ -34,6 +36,24 @@ func FuzzDecodeDigest(f *testing.F) {
 			if again, ok := decodeDigest(b); !ok || again != d {
 				t.Errorf("%x: got %+v, %v, want %+v", b, again, ok, d)
 			}
+		}
+	})
+}
+
+// Each reply is a valid push/pull.
+func FuzzCompareReply(f *testing.F) {
+	for _, sums := range []int{0, 7, 8, 8 * rangesMax, 8*rangesMax + 1} {
+		f.Add(appendCompare(nil, &compareRequest{from: "n1", node: "n0", intent: 1, sums: make([]byte, sums)}))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		w := newCluster(t, 1, 3)
+		w.run(15 * time.Second)
+		reply, err := w.hosts[0].compareReply(w.now, b)
+		if err != nil || len(reply) == 0 {
+			return
+		}
+		if s, err := swim.DecodeState(reply); err != nil || len(s.Members) > 3 {
+			t.Errorf("%x: the reply is %+v, %v", b, s, err)
 		}
 	})
 }

@@ -24,9 +24,9 @@ func (c *Cluster) drainSwim(now time.Time) {
 		switch {
 		case e.Kind == swim.EffectPacket:
 		case e.Kind == swim.EffectEvent:
-			if !isFetchRequest(e.Event) {
+			if !isRepairRequest(e.Event) {
 				c.onSwimEvent(now, e.Event)
-			} else if c.onFetchRequest(now, e.Event.Exchange, e.Event.Payload) {
+			} else if c.onRepairRequest(now, e.Event.Exchange, e.Event.Payload) {
 				replied = e.Event.Exchange
 			}
 			continue
@@ -45,8 +45,29 @@ func (c *Cluster) drainSwim(now time.Time) {
 	}
 }
 
-func isFetchRequest(e *swim.Event) bool {
-	return e.Kind == swim.EventUser && e.Exchange != 0 && eventbus.MessageType(e.Payload[0]) == eventbus.TypeFetch
+func isRepairRequest(e *swim.Event) bool {
+	if e.Kind != swim.EventUser || e.Exchange == 0 {
+		return false
+	}
+	kind := eventbus.MessageType(e.Payload[0])
+	return kind == eventbus.TypeFetch || kind == typeCompare
+}
+
+// onRepairRequest replies to the request b on the accepted stream x.
+func (c *Cluster) onRepairRequest(now time.Time, x swim.Exchange, b []byte) (replied bool) {
+	replyTo := c.fetchReply
+	if eventbus.MessageType(b[0]) == typeCompare {
+		replyTo = c.compareReply
+	}
+	reply, err := replyTo(now, b)
+	if err != nil {
+		c.reject(err)
+		return false
+	}
+	c.emit(Effect{Kind: EffectSwim, Wire: &swim.Effect{
+		Kind: swim.EffectReply, Exchange: x, Body: swim.AppendAck(nil, &swim.Ack{Payload: reply}),
+	}})
+	return true
 }
 
 func (c *Cluster) onSwimEvent(now time.Time, e *swim.Event) {
@@ -78,7 +99,7 @@ func (c *Cluster) onSwimEvent(now time.Time, e *swim.Event) {
 			c.onMessage(now, e.Payload)
 		}
 	case swim.EventExchange:
-		if c.endPathTest(e) || c.finishFetch(now, e) {
+		if c.endPathTest(e) || c.finishFetch(now, e) || c.finishComparison(now, e) {
 			return
 		}
 		c.joins.finished = append(c.joins.finished, *e)

@@ -103,20 +103,13 @@ func (c *Cluster) fireFetches(now time.Time) {
 	c.drainSwim(now)
 }
 
-// onFetchRequest replies to the request b on the accepted stream x.
-func (c *Cluster) onFetchRequest(now time.Time, x swim.Exchange, b []byte) (replied bool) {
+// fetchReply returns the reply to the request b.
+func (c *Cluster) fetchReply(now time.Time, b []byte) ([]byte, error) {
 	reply, back, err := c.events.user.AppendFetchReply(nil, b)
-	if err != nil {
-		c.reject(err)
-		return false
-	}
-	c.emit(Effect{Kind: EffectSwim, Wire: &swim.Effect{
-		Kind: swim.EffectReply, Exchange: x, Body: swim.AppendAck(nil, &swim.Ack{Payload: reply}),
-	}})
-	if back != c.table.local && c.isAliveInSwim(back) {
+	if err == nil && back != c.table.local && c.isAliveInSwim(back) {
 		c.requestFetch(now, back, false)
 	}
-	return true
+	return reply, err
 }
 
 // finishFetch delivers the events in the reply of a fetch. It returns false if e belongs to another

@@ -34,18 +34,23 @@ func (c *Cluster) withUserState(now time.Time, s *swim.State) *swim.State {
 	return &with
 }
 
-// encodeUserState returns the current user state. It is immutable.
+// isOmitted returns a function that reports whether push/pulls omit a member that is leaving.
 //
-// It omits members that have just begun to leave: the peer would take the time of their leave for
+// They omit members that have just begun to leave: the peer would take the time of their leave for
 // that of a join, and ignore the leave when it arrives. They are included later, because a member
 // that only seems to leave must receive the intent to refute it. But if they may have departed
 // while this member was out of contact, the peer may have removed them, and would show them as
 // failed.
-func (c *Cluster) encodeUserState(now time.Time) []byte {
+func (c *Cluster) isOmitted(now time.Time) func(r *record) bool {
 	fresh := c.at(now) - 2*c.leaveTimeMax()
-	statuses := c.table.encodeStatuses(func(r *record) bool {
+	return func(r *record) bool {
 		return c.table.departures[r.id].since > fresh || c.node.IsUnconfirmed(r.member.Name)
-	})
+	}
+}
+
+// encodeUserState returns the current user state. It is immutable.
+func (c *Cluster) encodeUserState(now time.Time) []byte {
+	statuses := c.table.encodeStatuses(c.isOmitted(now))
 	state := userState{
 		statuses: statuses,
 		ltime:    c.table.clock.Time(),
@@ -120,6 +125,14 @@ func (c *Cluster) mergeUserState(now time.Time, b []byte, o mergeOptions) *pushP
 		c.table.records.Unify(&c.shared.records, (*record).hash)
 	}
 	return s
+}
+
+// correctStatuses applies what follows from both parts of a merged push/pull together.
+func (c *Cluster) correctStatuses(now time.Time, s *pushPull, members []swim.MemberState) {
+	c.table.failMissedReturns(s, members)
+	for _, m := range c.table.missedPrunes(c.at(now), s, members) {
+		c.gossip(now, queueIntent, appendLeave(nil, m))
+	}
 }
 
 // merge applies a peer's member statuses: first the left members, then all others as join intents.

@@ -8,8 +8,8 @@ import (
 )
 
 // This file compares the digests of peers with the local state. Clocks follow those of the peer.
-// Members and intents that differ for longer than gossip needs are repaired by a push/pull, and
-// user events by a fetch (fetch.go).
+// Members and intents that differ for longer than gossip needs are repaired by a comparison
+// (ranges.go) or a push/pull, and user events by a fetch (fetch.go).
 
 const (
 	// sumsMax is the number of local sums that are remembered between two acks. With more changes,
@@ -41,11 +41,22 @@ type repairState struct {
 	backoff   int64
 	notBefore int64
 
-	at   int64  // when to start the push/pull, or never
-	with string // its peer
+	at         int64  // when to continue the repair, or never
+	with       string // its peer
+	method     repairMethod
+	comparison comparison
 
 	plain plainState
 }
+
+// repairMethod is how a repair finds the difference.
+type repairMethod uint8
+
+const (
+	byComparison     repairMethod = iota // the first attempt
+	byComparisonBack                     // after a comparison of the peer
+	byPushPull                           // if the difference lasts, or is large
+)
 
 // plainAcks is the number of acks for which a cluster counts as having a member that cannot repair.
 // Each member is probed about once per ack of the others, and the number spreads through 10,000
@@ -112,9 +123,18 @@ func (r *repairState) schedule(at int64, peer string, least, most int64) {
 	if at < r.notBefore {
 		return
 	}
+	if r.method = byPushPull; r.backoff == 0 {
+		r.method = byComparison
+	}
 	r.backoff = min(max(2*r.backoff, least), most)
 	r.at, r.with, r.notBefore = at, peer, at+r.backoff
-	r.intent = max(r.intent, r.peerIntent)
+}
+
+// compareBack schedules a comparison with a peer that has started one, unless a repair is running.
+func (r *repairState) compareBack(at int64, peer string) {
+	if r.at == never && r.comparison.exchange == 0 {
+		r.at, r.with, r.method = at, peer, byComparisonBack
+	}
 }
 
 // onFailure lets the next repair start without a delay, because a push/pull has failed.
@@ -159,13 +179,21 @@ func (c *Cluster) onDigest(now time.Time, e *swim.Event) {
 	}
 }
 
-// fireRepair starts the push/pull that onDigest has scheduled.
+// fireRepair takes the next step of a repair.
 func (c *Cluster) fireRepair(now time.Time) {
-	c.repair.at = never
-	if c.node.PushPull(now, c.repair.with) {
+	r := &c.repair
+	r.at = never
+	switch reply := r.comparison.reply; {
+	case len(reply) > 0:
+		r.comparison.reply = nil
+		c.mergeComparison(now, reply)
+	case r.method == byComparisonBack:
+		c.startComparison(now, r.with, false)
+	case r.method == byComparison && c.startComparison(now, r.with, true), c.node.PushPull(now, r.with):
 		c.counters.Repairs++
-		c.drainSwim(now)
+		r.intent = max(r.intent, r.peerIntent)
 	}
+	c.drainSwim(now)
 }
 
 // hasPlainMembers reports whether the cluster may have members without digests: HashiCorp Serf, or

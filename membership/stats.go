@@ -68,7 +68,7 @@ type Counters struct {
 	EventsFetched    uint64 // new user events in replies to fetches
 	Fetches          uint64 // requests for missed user events
 	FetchFailures    uint64 // fetches without a reply
-	Repairs          uint64 // push/pulls started because digests differed
+	Repairs          uint64 // comparisons and push/pulls started because digests differed
 	SendsDropped     uint64 // unicasts dropped because too many were waiting
 	SendsFailed      uint64 // unicasts that were too large, or had no free stream
 	QueryUnknown     uint64 // internal queries with an unknown name

@@ -47,6 +47,19 @@ func (t *table) encodeStatuses(omit func(r *record) bool) *statusList {
 	return list
 }
 
+// encodeSomeStatuses is encodeStatuses for the members for which selected returns true.
+func (t *table) encodeSomeStatuses(omit, selected func(r *record) bool) *statusList {
+	list := &statusList{left: []string{}}
+	for r := range t.each {
+		if selected(r) && t.isAdvertised(r, omit) {
+			list.len++
+			list.encoded = t.appendStatus(list, r, omit)
+		}
+	}
+	list.encoded = append(msgpack.AppendMap(nil, list.len), list.encoded...)
+	return list
+}
+
 // appendStatus returns list.encoded with the status of r. If all members are alive, as usual, it
 // does not access the member.
 func (t *table) appendStatus(list *statusList, r *record, omit func(r *record) bool) []byte {
