@@ -7,7 +7,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"serf/sim/real/process"
 )
@@ -46,9 +48,24 @@ func BenchmarkSixtyAgents(b *testing.B) {
 	s.Start(60, process.Ours, s.signed("-event-handler=query:unsigned=true", "-event-handler=run:signed=true")...)
 	for _, name := range []string{"unsigned", "signed"} {
 		b.Run(name, func(b *testing.B) {
+			before := s.cpuTime()
 			for b.Loop() {
 				s.run(0, args("-all "+name), "60 ok in .*")
 			}
+			b.ReportMetric(float64((s.cpuTime()-before).Milliseconds())/float64(b.N), "cpu-ms/op")
 		})
 	}
+}
+
+// cpuTime returns the processor time of all agents and of finished commands, without scripts.
+func (s *site) cpuTime() time.Duration {
+	var commands syscall.Rusage
+	must(s.t, syscall.Getrusage(syscall.RUSAGE_CHILDREN, &commands))
+	sum := time.Duration(commands.Utime.Nano() + commands.Stime.Nano())
+	for _, a := range s.Agents {
+		d, err := a.CPUTime()
+		must(s.t, err)
+		sum += d
+	}
+	return sum
 }
