@@ -24,14 +24,23 @@ func isSignedFilter(element string) bool {
 	return element == signedKind || strings.HasPrefix(element, signedPrefix)
 }
 
+// firstSigned returns the first filter for signed runs in a list, or "".
+func firstSigned(filters string) string {
+	for element := range strings.SplitSeq(filters, ",") {
+		if isSignedFilter(element) {
+			return element
+		}
+	}
+	return ""
+}
+
 // parseSigned parses a handler with at least one filter for signed runs. Names have no characters
 // that are special in the namespace patterns of OpenSSH.
-func parseSigned(elements []string, script string) (Handler, error) {
+func parseSigned(filters, script string) (Handler, error) {
 	h := Handler{Script: script}
-	for _, element := range elements {
+	for element := range strings.SplitSeq(filters, ",") {
 		if !isSignedFilter(element) {
-			signed := elements[slices.IndexFunc(elements, isSignedFilter)]
-			return Handler{}, fmt.Errorf("%s cannot share a handler with filters that need no signature", signed)
+			return Handler{}, fmt.Errorf("%s cannot share a handler with filters that need no signature", firstSigned(filters))
 		}
 		_, name, _ := strings.Cut(element, ":")
 		invalid := func(r rune) bool {

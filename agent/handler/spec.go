@@ -58,8 +58,8 @@ func parse(text string) (Handler, error) {
 		return Handler{}, fmt.Errorf("event handler %q holds a NUL character, which no command line can", text)
 	}
 	filters, script, found := strings.Cut(text, "=")
-	if elements := strings.Split(filters, ","); found && slices.ContainsFunc(elements, isSignedFilter) {
-		return parseSigned(elements, script)
+	if found && firstSigned(filters) != "" {
+		return parseSigned(filters, script)
 	}
 	if !found || !isFilterList(filters) && isScript(filters) {
 		filters, script = "", text
