@@ -24,6 +24,7 @@ type Cluster struct {
 	outbox            *outbox
 	coordinates       *coordinate.Client // nil if coordinates are disabled
 	changed           bool               // this input did more than send packets and finish probes
+	inOwnTimers       bool               // see HandleDeadline
 	awaitingBroadcast bool               // the next packet may complete a command
 	state             LocalState         // of the local member
 	rng               *rand.Rand

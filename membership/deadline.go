@@ -5,16 +5,18 @@ import "time"
 // HandleDeadline processes the timers that have expired. It may be called at any time.
 //
 // Timers of this package come first. They may call the failure detector, and each such input
-// overwrites the bytes of its earlier effects. For the same reason, new broadcasts and unicasts are
-// only sent by this method: after any other input, the driver may not have taken all packets yet.
+// overwrites the bytes of its earlier effects, so these are copied. For the same reason, new
+// broadcasts and unicasts are only sent by this method: after any other input, the driver may not
+// have taken all packets yet.
 func (c *Cluster) HandleDeadline(now time.Time) {
 	if c.stopped() {
 		return
 	}
 	at := c.at(now)
 	if c.due <= at {
-		c.changed = true
+		c.changed, c.inOwnTimers = true, true
 		c.fireOwnTimers(now, at)
+		c.inOwnTimers = false
 	}
 	if c.nextSwimDeadline() <= at {
 		c.wakeAt = never

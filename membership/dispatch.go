@@ -3,6 +3,7 @@ package membership
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"time"
 
 	"serf/eventbus"
@@ -22,7 +23,7 @@ func (c *Cluster) drainSwim(now time.Time) {
 			return
 		}
 		switch {
-		case e.Kind == swim.EffectPacket:
+		case e.Kind == swim.EffectPacket && !c.inOwnTimers:
 		case e.Kind == swim.EffectEvent:
 			if !isRepairRequest(e.Event) {
 				c.onSwimEvent(now, e.Event)
@@ -35,6 +36,7 @@ func (c *Cluster) drainSwim(now time.Time) {
 		default: // copied, because there may be more inputs before the driver takes it
 			kept := *e
 			e, kept.Body = &kept, bytes.Clone(e.Body)
+			kept.Batch.Body, kept.Batch.Sizes = bytes.Clone(e.Batch.Body), slices.Clone(e.Batch.Sizes)
 			e.State = c.withUserState(now, e.State)
 			if e.Kind == swim.EffectDial {
 				e.State = c.withStateRequest(e.State)

@@ -1,10 +1,13 @@
 package membership
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
+
+	"serf/swim"
 )
 
 func (h *host) setVersion(token Token, version string) {
@@ -167,6 +170,27 @@ func TestEqualDigestsMakePushPullsRare(t *testing.T) {
 		if n := w.pushPulls() - before; n < test.least || n > test.most {
 			t.Errorf("%s: %d push/pulls, want %d to %d", test.name, n, test.least, test.most)
 		}
+	}
+}
+
+// The ping that checks a missed failure is sent although other timers use the failure detector.
+func TestPacketsOfAComparisonSurviveOtherTimers(t *testing.T) {
+	w := newCluster(t, 1, 4, withLAN)
+	w.run(15 * time.Second)
+	h, failed := w.hosts[0], w.hosts[3]
+	m, _ := h.node.Lookup(failed.name)
+	m.Status = swim.Dead
+	h.repair.comparison.reply = swim.AppendState(nil, &swim.State{Members: []swim.MemberState{m}})
+	h.repair.at, h.due, h.wakeAt = 0, 0, 0
+	h.HandleDeadline(w.now)
+	pings := 0
+	for e := h.NextEffect(); e != nil; e = h.NextEffect() {
+		if e.Kind == EffectSwim && e.Wire.Kind == swim.EffectPacket && bytes.Contains(e.Wire.Batch.Body, []byte("SeqNo")) {
+			pings++
+		}
+	}
+	if pings == 0 {
+		t.Error("no ping was sent")
 	}
 }
 
