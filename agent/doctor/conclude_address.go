@@ -161,7 +161,7 @@ func (c *conclusion) inbound() {
 	port := c.local.advertised.Port()
 	var findings []finding
 	for _, p := range responding {
-		if !p.callback.blocked(p.reference()) {
+		if !p.cannotCallBack() {
 			continue
 		}
 		f := finding{peer: p, id: "inbound", text: "cannot connect to this agent over TCP: " + streamProblem(p.callback.best())}
@@ -185,6 +185,11 @@ func (c *conclusion) inbound() {
 	default:
 		c.ok("inbound", "%s connected to this agent on request", count(len(confirmed), "member"))
 	}
+}
+
+// cannotCallBack reports whether the streams of p to this agent are blocked.
+func (p *peer) cannotCallBack() bool {
+	return p.callback.blocked(p.reference(), p.medianRTT(), diag.CallbackTimeout)
 }
 
 // reference returns the packets by which the loss on the path to p is judged. If none was acked,

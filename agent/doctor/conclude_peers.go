@@ -44,7 +44,7 @@ func (c *conclusion) peers() {
 	c.addFindings(impaired, len(c.where((*peer).responds)))
 	c.namedMember(healthy)
 	if len(unclear) > 0 {
-		c.skip("peer", "%s: some tests got no reply, which packet loss can explain", listMembers(unclear))
+		c.skip("peer", "%s: some tests got no reply, which packet loss or delay can explain", listMembers(unclear))
 	}
 	switch {
 	case len(c.members) == 0 && c.untested == 0:
@@ -180,7 +180,8 @@ func (c *conclusion) brokenPath(p *peer, known string, r remedies) finding {
 		return finding{text: known + "the network finds no host at its address from here", remedy: "check the route, netmask and VLAN: " + r.route}
 	}
 	return finding{text: known + "a firewall drops the packets, or a route or ARP entry is wrong",
-		remedy: fmt.Sprintf("%s; if they are open: %s; %s", r.open, r.route, neighbour)}
+		remedy: fmt.Sprintf("%s; if they are open: %s; %s; if those are correct, run serf doctor on %s",
+			r.open, r.route, neighbour, p.inRemedy())}
 }
 
 // hostAnswer explains the answer of a host whose agent does not respond. The text is empty if there
@@ -279,13 +280,13 @@ func (c *conclusion) successor(p *peer) string {
 
 // impairments returns the problems of a member that responds.
 func (c *conclusion) impairments(p *peer) (findings []finding) {
-	for _, test := range []func(*peer) finding{c.packetProblem, c.streamProblem, c.sizeProblem, c.translation} {
+	for _, test := range []func(*peer) finding{c.packetProblem, c.streamProblem, c.lengthProblem, c.translation} {
 		if f := test(p); f.id != "" {
 			findings = append(findings, f)
 		}
 	}
 	// Each of the other problems can make the members disagree.
-	if f := c.disagreement(p); f.id != "" && len(findings) == 0 && !p.callback.blocked(p.reference()) && !p.isLate(&c.local) {
+	if f := c.disagreement(p); f.id != "" && len(findings) == 0 && !p.cannotCallBack() && !p.isLate(&c.local) {
 		findings = append(findings, f)
 	}
 	for i := range findings {
@@ -317,7 +318,7 @@ func (c *conclusion) packetProblem(p *peer) finding {
 }
 
 func (c *conclusion) streamProblem(p *peer) finding {
-	if p.small.acked < streamsMin || !p.stream.blocked(p.small) {
+	if p.small.acked < streamsMin || !p.stream.blocked(p.small, p.medianRTT(), streamTimeout) {
 		return finding{}
 	}
 	port, self := p.addr.Port(), c.local.advertised.Addr()
@@ -326,7 +327,9 @@ func (c *conclusion) streamProblem(p *peer) finding {
 		f.remedy = fmt.Sprintf("run serf doctor on that host, and check where %d/TCP of %s is forwarded to", port, p.addr.Addr())
 		return f
 	}
-	f.remedy = fmt.Sprintf("open %d/TCP in both directions between %s and %s", port, self, p.addr.Addr())
+	// A firewall that tracks connections admits pings as replies while the member sends its own.
+	f.remedy = fmt.Sprintf("open %d/TCP in both directions between %s and %s, and also %d/UDP if the firewall admits only replies",
+		port, self, p.addr.Addr(), port)
 	f.here = fmt.Sprintf("open %d/TCP on this host (%s), for incoming and outgoing connections; if it is open, on the other members", port, self)
 	return f
 }
@@ -352,10 +355,22 @@ func isAccepted(o diag.Outcome) bool {
 // packetLimitMin is the lowest value of packet_size_limit.
 const packetLimitMin = 1000
 
-// sizeProblem reports long packets or segments that do not arrive.
-func (c *conclusion) sizeProblem(p *peer) finding {
+// lengthProblem reports long packets or segments that do not arrive. A full queue or a rate limit
+// drops long packets first, so they prove a limit of the length only on an otherwise good path.
+func (c *conclusion) lengthProblem(p *peer) finding {
+	f := c.mtuProblem(p)
+	if f.id == "" || p.small.lost() < lostMin && !p.isLate(&c.local) {
+		return f
+	}
+	return finding{id: f.id, result: Warn,
+		text:   "long packets do not get through, and short ones are lost or late: a link is congested, or the MTU of the path is too small as well",
+		remedy: "correct the loss or delay first, and run serf doctor again; if only long packets are still lost: " + f.remedy}
+}
+
+// mtuProblem explains the loss of long packets or segments by a limit of the length.
+func (c *conclusion) mtuProblem(p *peer) finding {
 	f := finding{id: "mtu"}
-	blocksStreams := p.stream.replied() && p.longStream.best() == diag.Silent && p.longStream.blocked(p.small)
+	blocksStreams := p.stream.replied() && p.longStream.best() == diag.Silent && p.longStream.blocked(p.small, p.medianRTT(), streamTimeout)
 	const probing = "sysctl net.ipv4.tcp_mtu_probing=1 on both hosts"
 	fitting, tooLong := fittingSize(p.long, p.small)
 	switch fittingBack, tooLongBack := fittingSize(p.back, p.small); {

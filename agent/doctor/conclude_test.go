@@ -83,6 +83,13 @@ func noUDP(_ *evidence, p *peer) {
 	p.small, p.source, p.long, p.back, p.rtts = none, none, nil, nil, nil
 }
 
+func distant(rtt time.Duration, more change) change {
+	return func(e *evidence, p *peer) {
+		p.rtts = slices.Repeat([]time.Duration{rtt}, samplesMax)
+		more(e, p)
+	}
+}
+
 // unreached makes the advertised address unreachable for members that see this agent as seenAs.
 func unreached(advertised string, l link, seenAs string) change {
 	return everywhere(func(e *evidence, p *peer) {
@@ -132,6 +139,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"proxy", gone(diag.Closed), "accepted and closed.* or a proxy"},
 		{"no descriptors here", gone(diag.Local), "this host cannot open connections"},
 		{"resets, but others reach it", gone(diag.Refused, asked(1, 0)), "^fail peer: .*its agent runs.*a firewall, or another host"},
+		{"silence, but others reach it", gone(diag.NoAnswer, asked(1, 0)), "its agent runs.*ip route get.*run serf doctor on n2$"},
 		{"blackhole route", gone(diag.Local, asked(1, 0), func(_ *evidence, p *peer) { p.sendErr = syscall.EINVAL }),
 			"its agent runs.*no route.*ip route get"},
 		{"resets, but it sends", gone(diag.Refused, heard(address(2))), "its agent runs and its packets arrive"},
@@ -160,7 +168,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"no UDP to all", everywhere(noUDP), "^fail udp: 3 members .*on this host"},
 		{"UDP is not sent", func(e *evidence, p *peer) { noUDP(e, p); p.sendErr = syscall.EPERM }, "allow outgoing packets"},
 		{"started at the end", func(e *evidence, p *peer) { noUDP(e, p); p.pingsSinceReply = 2 }, ""},
-		{"no TCP", func(_ *evidence, p *peer) { p.stream = streams(diag.NoAnswer, 20) }, "^fail tcp: .*drops"},
+		{"no TCP", func(_ *evidence, p *peer) { p.stream = streams(diag.NoAnswer, 20) }, "^fail tcp: .*drops.* => open 7946/TCP .*also 7946/UDP"},
 		{"few streams", func(_ *evidence, p *peer) { p.stream = streams(diag.NoAnswer, 2) }, ""},
 		{"streams are closed", func(_ *evidence, p *peer) { p.stream = streams(diag.Closed, 3) }, "^fail tcp: .*out of connections.* or they lead"},
 		{"replies only", everywhere(func(_ *evidence, p *peer) { p.callback = streams(diag.NoAnswer, 20) }), "^fail inbound: 3 members"},
@@ -210,6 +218,35 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		c.change(e, e.members[0])
 		got := lines(conclude(e), Warn, Fail)
 		if len(got) != min(len(c.want), 1) || len(got) == 1 && !regexp.MustCompile(c.want).MatchString(got[0]) {
+			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestCongestionIsNoOtherCause(t *testing.T) {
+	noLongPackets := func(_ *evidence, p *peer) { p.long = map[int]tally{1400: none, 1232: once} }
+	silent := streams(diag.Silent, 20)
+	for _, c := range []struct {
+		name   string
+		change change
+		want   string // all warnings and failures
+	}{
+		{"streams time out", distant(2*time.Second, func(_ *evidence, p *peer) { p.stream = silent }), "warn delay"},
+		{"long streams time out", distant(1200*time.Millisecond, func(_ *evidence, p *peer) { p.longStream = silent }), "warn delay"},
+		{"callbacks time out", distant(700*time.Millisecond, func(_ *evidence, p *peer) { p.callback = silent }), "warn delay"},
+		{"streams have enough time", distant(700*time.Millisecond, func(_ *evidence, p *peer) { p.stream = silent }), "fail tcp, warn delay"},
+		{"streams are rejected", distant(2*time.Second, func(_ *evidence, p *peer) { p.stream = streams(diag.Rejected, 20) }), "fail tcp, warn delay"},
+		{"full queue", distant(time.Second, noLongPackets), "warn mtu, warn delay"},
+		{"rate limit", func(e *evidence, p *peer) { noLongPackets(e, p); p.small.acked = 100 }, "warn mtu, warn loss"},
+		{"one lost ping", func(e *evidence, p *peer) { noLongPackets(e, p); p.small.acked-- }, "fail mtu"},
+	} {
+		e := healthyEvidence()
+		c.change(e, e.members[0])
+		got := lines(conclude(e), Warn, Fail)
+		for i := range got {
+			got[i], _, _ = strings.Cut(got[i], ":")
+		}
+		if strings.Join(got, ", ") != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}

@@ -214,18 +214,25 @@ func (o outcomes) mismatch() bool {
 // unanswered reports whether the result of the streams is the lack of any reply.
 func (o outcomes) unanswered() bool { return o.best() == diag.NoAnswer || o.best() == diag.Silent }
 
-// blocked reports whether all streams have failed, and random loss cannot explain that. reference
-// are packets on the same path.
-func (o outcomes) blocked(reference tally) bool {
+// blocked reports whether all streams have failed, and neither random loss nor delay can explain
+// that. reference are packets on the same path, rtt is their round-trip time, and timeout the time
+// limit of a stream.
+func (o outcomes) blocked(reference tally, rtt, timeout time.Duration) bool {
 	switch {
 	case o.replied(), o.best() == diag.Local, o.best() == "":
 		return false
 	case !o.unanswered():
 		return o.count[o.best()] > 1
+	case streamRoundTrips*rtt > timeout:
+		return false
 	}
 	// TCP sends each segment at least twice before a stream times out.
 	return o.count[o.best()] >= streamsMin && tally{sent: 2 * o.count[o.best()]}.blocked(reference)
 }
+
+// streamRoundTrips is the time that a stream needs for the handshake, the request and one
+// retransmission.
+const streamRoundTrips = 3
 
 // streamsMin is the least number of streams without a reply that count as evidence.
 const streamsMin = 5
