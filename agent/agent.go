@@ -243,10 +243,17 @@ func (a *Agent) fail(cause error) {
 // Leave announces a graceful leave and returns when it has been broadcast, after one to two
 // seconds. The agent keeps running until [Agent.Shutdown]. If ctx ends first, the leave continues
 // in the background.
+//
+// Before that, it waits until the other members have the updates of [Agent.Publish]: for up to 5 s,
+// and at most half of the time until the deadline of ctx.
 func (a *Agent) Leave(ctx context.Context) error {
 	a.log.Printf(journal.Info, "agent", "requesting graceful leave from Serf")
+	wait := deliveryTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2)
+	}
 	_, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
-		return l.cluster.Leave(now, tok)
+		return l.leaveAfterUpdates(now, tok, wait)
 	}})
 	return err
 }

@@ -23,7 +23,8 @@ const (
 	// MessageBytesMax is the maximum length of a message for [Agent.Send]: 1 MiB.
 	MessageBytesMax = eventbus.MessageBytesMax
 	// BroadcastBytesMax is the maximum length of a message for [Agent.Publish], [Agent.Broadcast]
-	// and [Agent.SendDatagram]: 1 KiB.
+	// and [Agent.SendDatagram]: 1 KiB. A message must also fit into one packet, so the limit can be
+	// lower with small packets, or if the label or the name of the sender has more than 64 bytes.
 	BroadcastBytesMax = eventbus.BroadcastBytesMax
 )
 
@@ -36,6 +37,8 @@ const (
 	// bulkMax is the maximum number of packets with messages that wait for the application. Further
 	// updates wait at their senders.
 	bulkMax = 256
+	// bulkTurn is how long their messages are passed on while other calls wait.
+	bulkTurn = 10 * time.Millisecond
 	// directMax is the maximum number of messages from Send that wait for the application. Each
 	// occupies a stream, and push/pulls need streams, too.
 	directMax = 32
@@ -87,7 +90,8 @@ type application struct {
 	mu     sync.Mutex
 	queue  []call
 	bytes  int           // of all calls in queue
-	bulk   []call        // take turns with those in queue, so that they do not delay joins
+	bulk   []series      // take turns with the calls in queue, so that they do not delay joins
+	turn   time.Time     // since then, only calls from bulk were made
 	isBulk bool          // of the latest call
 	since  time.Time     // start of the running call, or zero
 	idle   chan struct{} // closed when the goroutine ends; nil if there is none
@@ -101,6 +105,13 @@ type call struct {
 	bytes int
 	do    func()
 	done  chan error // receives the result; with a buffer of one, or nil
+}
+
+// series is a number of short calls, such as those for the messages of one packet.
+type series struct {
+	name    string // in the log
+	next, n int
+	do      func(i int)
 }
 
 func newApplication(cfg *Config) *application {
@@ -140,14 +151,14 @@ func (p *application) push(c call) <-chan error {
 	return c.done
 }
 
-// addBulk queues one of many short calls. It returns false if too many are waiting.
-func (p *application) addBulk(name string, do func()) bool {
+// addBulk queues n short calls, at least one. It returns false if too many are waiting.
+func (p *application) addBulk(name string, n int, do func(i int)) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || len(p.bulk) >= bulkMax {
 		return false
 	}
-	p.bulk = append(p.bulk, call{ctx: context.Background(), name: name, do: do})
+	p.bulk = append(p.bulk, series{name: name, n: n, do: do})
 	p.start()
 	return true
 }
@@ -178,15 +189,26 @@ func (p *application) next() (c call, ok bool) {
 		p.queue, p.bulk, p.idle, p.since = nil, nil, nil, time.Time{}
 		return c, false
 	}
-	from := &p.queue
-	if p.isBulk = len(p.queue) == 0 || len(p.bulk) > 0 && !p.isBulk; p.isBulk {
-		from = &p.bulk
+	if p.since = time.Now(); !p.isBulk {
+		p.turn = p.since
 	}
-	c, (*from)[0] = (*from)[0], call{}
-	*from = (*from)[1:]
+	if p.isBulk = len(p.queue) == 0 || len(p.bulk) > 0 && p.since.Sub(p.turn) < bulkTurn; p.isBulk {
+		return p.nextBulk(), true
+	}
+	c, p.queue[0] = p.queue[0], call{}
+	p.queue = p.queue[1:]
 	p.bytes -= c.bytes
-	p.since = time.Now()
 	return c, true
+}
+
+// nextBulk removes the next call of the first series. The caller holds p.mu.
+func (p *application) nextBulk() call {
+	s := p.bulk[0]
+	if p.bulk[0].next++; p.bulk[0].next == s.n {
+		p.bulk[0] = series{}
+		p.bulk = p.bulk[1:]
+	}
+	return call{ctx: context.Background(), name: s.name, do: func() { s.do(s.next) }}
 }
 
 // call runs c. It returns an error if ctx has ended or the application panics.
@@ -227,9 +249,12 @@ func (p *application) stateError(err error) {
 	}
 }
 
+// onMessageName is the name of the calls that pass on messages.
+const onMessageName = "Config.OnMessage"
+
 // receive queues a message for the application. It is skipped if ctx ends first.
 func (p *application) receive(ctx context.Context, m *membership.ApplicationMessage) <-chan error {
-	done := p.add(ctx, "Config.OnMessage", len(m.Payload), func() {
+	done := p.add(ctx, onMessageName, len(m.Payload), func() {
 		p.onMessage(Message{From: m.From, Payload: m.Payload, Broadcast: m.Exchange == 0})
 	})
 	if done == nil {
@@ -240,15 +265,8 @@ func (p *application) receive(ctx context.Context, m *membership.ApplicationMess
 
 // receiveAll queues the messages of one packet. It returns false if there is no room.
 func (p *application) receiveAll(from string, payloads [][]byte, broadcast bool) bool {
-	const name = "Config.OnMessage"
-	return p.addBulk(name, func() {
-		for _, payload := range payloads {
-			if p.isClosed() {
-				return
-			}
-			m := Message{From: from, Payload: bytes.Clone(payload), Broadcast: broadcast}
-			_ = p.protect(name, func() { p.onMessage(m) }) // logged there
-		}
+	return p.addBulk(onMessageName, len(payloads), func(i int) {
+		p.onMessage(Message{From: from, Payload: bytes.Clone(payloads[i]), Broadcast: broadcast})
 	})
 }
 
@@ -285,10 +303,19 @@ func (p *application) reply(ctx context.Context, m *membership.ApplicationMessag
 	return swim.AppendErrorMessage(nil, busyText)
 }
 
-func (p *application) isClosed() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.closed
+// waitingMessages returns the number of messages in the queues. The caller holds p.mu.
+func (p *application) waitingMessages() (n int) {
+	for _, c := range p.queue {
+		if c.name == onMessageName {
+			n++
+		}
+	}
+	for _, s := range p.bulk {
+		if s.name == onMessageName {
+			n += s.n - s.next
+		}
+	}
+	return n
 }
 
 // close drops all calls that have not started, and waits for the running one.
@@ -298,9 +325,12 @@ func (p *application) close() {
 	for _, c := range p.queue {
 		c.done <- ErrClosed
 	}
+	dropped, idle := p.waitingMessages(), p.idle
 	p.queue, p.bulk = nil, nil
-	idle := p.idle
 	p.mu.Unlock()
+	if dropped > 0 {
+		p.log.Printf(journal.Warn, "agent", "dropped %d received messages at shutdown", dropped)
+	}
 	if idle == nil {
 		return
 	}

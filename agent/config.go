@@ -67,8 +67,9 @@ type Config struct {
 	// new or has changed. A rejected member is not listed, and its [State] is not merged; a
 	// rejected change is ignored. Join fails if all members of the peer are rejected. The decision
 	// is local, so give all members the same function. It does not replace encryption: a rejected
-	// member can still send and receive events and messages. Admit must return quickly, and must
-	// not call the agent. Default: all members are accepted.
+	// member gets no error from Join, receives the State, and can still send and receive events and
+	// messages, except those of Publish. Admit must return quickly, and must not call the agent.
+	// Default: all members are accepted.
 	Admit func(*Member) error
 	// OnProbe receives the round-trip time of each probe that a member has acked in time: one per
 	// second with [Default]. It is called like the methods of [State]. Default: none.

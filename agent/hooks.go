@@ -71,5 +71,5 @@ func (a admission) checkJoin(members []swim.MemberState) (err error) {
 // reportProbe passes the round-trip time of a probe to the application, unless it is too busy.
 func (p *application) reportProbe(e *swim.Event) {
 	member, rtt := e.Info.Name, e.RTT
-	p.addBulk("Config.OnProbe", func() { p.onProbe(member, rtt) })
+	p.addBulk("Config.OnProbe", 1, func(int) { p.onProbe(member, rtt) })
 }

@@ -68,6 +68,22 @@ func TestAdmitRejectsMembersByTheirTags(t *testing.T) {
 	})
 }
 
+func TestRejectedMemberGetsTheStateButCannotPublish(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		var server mailbox
+		w.start(1, withRole("server"), admitServers, withState(newSharedMap("a", 1)), server.receive)
+		state := newSharedMap("b", 1)
+		client := w.start(2, withRole("client"), withState(state))
+		if w.join(client, addr(1).String()); state.len() != 2 {
+			t.Errorf("the rejected member has %d entries, want 2", state.len())
+		}
+		testutil.Require(t, client.Publish(t.Context(), "", []byte("update")))
+		testutil.Require(t, client.Send(t.Context(), "n1", []byte("direct")))
+		w.pass(time.Second)
+		server.want(t, "n2 direct 6 false")
+	})
+}
+
 func TestAdmitKeepsTheHookOfTheFailureDetector(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.start(1, admitServers, func(c *Config) {

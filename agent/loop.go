@@ -372,8 +372,8 @@ func (l *loop) stop(now time.Time) {
 	if n := l.cluster.Stats().EventsWaiting; n > 0 {
 		l.agent.log.Printf(journal.Warn, "agent", "dropped %d unsent user events at shutdown", n)
 	}
-	if l.publisher != nil && l.publisher.Undelivered() > 0 {
-		l.agent.log.Printf(journal.Warn, "agent", "dropped %d undelivered updates at shutdown", l.publisher.Undelivered())
+	if n := l.publisher.undelivered(now); n > 0 {
+		l.agent.log.Printf(journal.Warn, "agent", "dropped %d undelivered updates at shutdown", n)
 	}
 	l.cluster.Shutdown(now)
 	l.drain()

@@ -19,11 +19,17 @@ const (
 	supportTimeout = 250 * time.Millisecond
 	// supportInterval is the time between two checks meanwhile.
 	supportInterval = 5 * time.Millisecond
+	// deliveryTimeout is how long Leave waits until the other members have all updates.
+	deliveryTimeout = 5 * time.Second
 )
+
+// errPublishAfterLeave is the error of Publish as soon as Leave was called.
+var errPublishAfterLeave = fmt.Errorf("cannot publish after Leave: %w", ErrClosed)
 
 // Publish sends an update to [Config.OnMessage] of all other members. payload and key may each have
 // [BroadcastBytesMax] bytes. Publish returns when the update is queued. While 8,192 updates wait
-// for a member, it waits for room until ctx ends.
+// for a member, it waits for room until ctx ends. [Agent.Leave] waits for queued updates. Once it
+// was called, Publish returns [ErrClosed].
 //
 // Unless key is empty, the update replaces a queued one with the same key, and then needs no room.
 // Members that do not have the older one yet get only the newer one. The key is not sent.
@@ -33,15 +39,19 @@ const (
 // are lost. Updates are sent to each member directly, so the traffic of the sender grows with the
 // cluster. They do not use gossip, and do not delay events and queries.
 //
-// A member that joins or restarts also gets the updates of the last 5 s. One that accepts no update
-// for 5 s no longer makes Publish wait. It misses what does not fit into the queue or is 30 s old,
-// which is logged. Members also miss updates while they are failed, if UDP between the two is
-// blocked, or if the sender stops first. Use a [State] to repair this.
+// A member that joins also gets the updates of the last 5 s. So does one that restarts, but only
+// with the next update if it has neither left nor failed. One that accepts no update for 5 s no
+// longer makes Publish wait. It misses what does not fit into the queue or is 30 s old, which is
+// logged. Members also miss updates while they are failed, if UDP between the two is blocked, or if
+// one of the two stops first. Use a [State] to repair this.
 //
 // HashiCorp Serf and releases without this method get no updates: see [Agent.Broadcast].
 func (a *Agent) Publish(ctx context.Context, key string, payload []byte) error {
 	payload = bytes.Clone(payload)
 	return retryCommand(ctx, a, func(l *loop, now time.Time) (<-chan struct{}, error) {
+		if l.isLeaving() {
+			return nil, errPublishAfterLeave
+		}
 		p := l.publishing(now)
 		err := p.add(now, key, payload)
 		if errors.Is(err, ErrQueueFull) {
@@ -84,7 +94,7 @@ func retryCommand[T any](ctx context.Context, a *Agent, try func(*loop, time.Tim
 func (a *Agent) Broadcast(ctx context.Context, payload []byte) error {
 	payload = bytes.Clone(payload)
 	return retryCommand(ctx, a, func(l *loop, now time.Time) (<-chan time.Time, error) {
-		if !l.cluster.HasGossipRoom(now) {
+		if !l.cluster.HasGossipRoom(now) && !l.isLeaving() {
 			switch p := l.publishing(now); {
 			case p.reachesAll(now):
 				return nil, p.add(now, "", payload)
@@ -106,6 +116,9 @@ func (a *Agent) SendDatagram(ctx context.Context, member string, payload []byte)
 	}
 	datagram := append([]byte{updates.KindSingle}, payload...)
 	_, err := a.do(ctx, command{run: func(l *loop, now time.Time) error {
+		if err := checkLength("payload", len(datagram)-1, l.cluster.DatagramBytesMax()-1); err != nil {
+			return err
+		}
 		return l.cluster.SendDatagram(now, member, datagram)
 	}})
 	return err
@@ -123,6 +136,43 @@ type datagrams struct {
 	publisher *publisher // nil before the first update
 	receiver  updates.Receiver
 	acks      []pendingAck
+	leave     *pendingLeave // nil unless Leave waits for updates
+}
+
+// pendingLeave is a leave that starts when all updates are delivered, or at the deadline. Members
+// exchange no updates with one that has left.
+type pendingLeave struct {
+	token    membership.Token
+	deadline time.Time
+}
+
+// isLeaving reports whether Leave was called.
+func (l *loop) isLeaving() bool { return l.leave != nil || l.cluster.View().State != StateAlive }
+
+// leaveAfterUpdates starts a leave when all updates are delivered, at the latest after wait.
+func (l *loop) leaveAfterUpdates(now time.Time, token membership.Token, wait time.Duration) error {
+	switch {
+	case l.leave != nil:
+		return membership.ErrLeaving
+	case l.isLeaving() || l.publisher == nil || !l.publishing(now).isDelivering(now):
+		return l.cluster.Leave(now, token)
+	}
+	l.leave = &pendingLeave{token, now.Add(wait)}
+	return nil
+}
+
+// continueLeave starts the pending leave if it is due. Until then, the publisher wakes the event
+// loop in each updates.Interval.
+func (l *loop) continueLeave(now time.Time) {
+	leave := l.leave
+	if leave == nil || now.Before(leave.deadline) && l.publishing(now).isDelivering(now) {
+		return
+	}
+	l.leave = nil
+	if err := l.cluster.Leave(now, leave.token); err != nil {
+		l.onDone(membership.Done{Token: leave.token, Err: err})
+	}
+	l.drain()
 }
 
 // pendingAck is sent at the end of the iteration, when the state machine accepts inputs again.
@@ -182,6 +232,16 @@ func (p *publisher) reachesAll(now time.Time) bool {
 	return all
 }
 
+func (p *publisher) isDelivering(now time.Time) bool { return p.IsDelivering(now.Sub(p.start)) }
+
+// undelivered returns the number of updates that other members lack. p may be nil.
+func (p *publisher) undelivered(now time.Time) int {
+	if p == nil {
+		return 0
+	}
+	return p.Undelivered(now.Sub(p.start))
+}
+
 func (p *publisher) awaitRoom() <-chan struct{} {
 	if p.room == nil {
 		p.room = make(chan struct{})
@@ -216,7 +276,8 @@ func (l *loop) sendDatagrams(now time.Time) {
 	}
 	p := l.publishing(now)
 	p.Flush(now.Sub(p.start), send)
-	if p.room != nil && p.HasRoom() {
+	l.continueLeave(now)
+	if p.room != nil && (p.HasRoom() || l.isLeaving()) {
 		close(p.room)
 		p.room = nil
 	}

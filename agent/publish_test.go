@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -397,6 +398,90 @@ func TestDatagramReachesOneMemberWithoutAStream(t *testing.T) {
 	})
 }
 
+func TestSmallPacketsLowerTheLimitOfMessages(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		a := w.cluster(2, func(c *Config) { c.Cluster.Swim.PacketBytesMax = 1000 })[0]
+		payload := make([]byte, BroadcastBytesMax)
+		for i, err := range []error{a.Publish(t.Context(), "", payload), a.SendDatagram(t.Context(), "n2", payload)} {
+			if !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), "payload of 1024 bytes exceeds limit") {
+				t.Errorf("call %d: got %v, want %v with the limit", i, err, ErrTooLarge)
+			}
+		}
+	})
+}
+
+func TestShortUpdatesDoNotDelayJoinsAndSend(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		a := w.start(1)
+		slow := func(c *Config) { c.OnMessage = func(Message) { <-time.After(50 * time.Millisecond) } }
+		w.join(w.start(2, slow, withState(fixedState("x"))), addr(1).String())
+		for range 1000 { // hundreds share a packet
+			testutil.Require(t, a.Publish(t.Context(), "", []byte("x")))
+		}
+		w.pass(time.Second)
+		start := time.Now()
+		w.join(w.start(3, withState(noState{})), addr(2).String())
+		testutil.Require(t, a.Send(t.Context(), "n2", nil))
+		if took := time.Since(start); took > time.Second {
+			t.Errorf("a join and a message took %v", took)
+		}
+	})
+}
+
+func TestLeaveDeliversQueuedUpdates(t *testing.T) {
+	for how, send := range sendFuncs {
+		for _, loss := range []float64{0, 0.1} {
+			withWorld(t, func(t *testing.T, w *world) {
+				const members, total = 4, 4000
+				f := newFeed()
+				a := w.cluster(members, f.receive, uncompressed)[0]
+				w.lose(loss)
+				for i := range total {
+					testutil.Require(t, send(a, t.Context(), f.update(i)))
+				}
+				testutil.Require(t, a.Leave(t.Context()))
+				if err := a.Publish(t.Context(), "", f.update(total)); !errors.Is(err, ErrClosed) {
+					t.Errorf("Publish after Leave returns %v, want %v", err, ErrClosed)
+				}
+				_ = a.Shutdown()
+				w.pass(3 * time.Second)
+				if got, want := f.count(), total*(members-1); got != want {
+					t.Errorf("%s with a loss of %v: %d of %d deliveries", how, loss, got, want)
+				}
+			})
+		}
+	}
+}
+
+func TestLeaveWaitsForASlowMemberOnlyBriefly(t *testing.T) {
+	for timeout, wait := range map[time.Duration]time.Duration{time.Hour: 5 * time.Second, 6 * time.Second: 3 * time.Second} {
+		withWorld(t, func(t *testing.T, w *world) {
+			f := newFeed()
+			agents := w.cluster(2, f.receive, uncompressed, slowly(func() { <-time.After(10 * time.Millisecond) }))
+			f.flood(t, agents[0], updates.QueueMax)
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			start := time.Now()
+			testutil.Require(t, agents[0].Leave(ctx))
+			if took := time.Since(start); took < wait || took > wait+2*time.Second {
+				t.Errorf("with a timeout of %v, Leave took %v", timeout, took)
+			}
+			_ = agents[0].Shutdown()
+			w.wantLine(agents[0], "undelivered updates at shutdown")
+		})
+	}
+}
+
+func TestShutdownReportsAnUpdateBeforeTheFirstAck(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		f := newFeed()
+		a := w.cluster(2, f.receive)[0]
+		f.flood(t, a, 1)
+		_ = a.Shutdown()
+		w.wantLine(a, "dropped 1 undelivered updates at shutdown")
+	})
+}
+
 func TestShutdownEndsUpdatesOnBothSides(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		f := newFeed()
@@ -416,6 +501,7 @@ func TestShutdownEndsUpdatesOnBothSides(t *testing.T) {
 		}
 		w.wantLine(agents[0], "undelivered updates at shutdown")
 		_ = agents[1].Shutdown()
+		w.wantLine(agents[1], "received messages at shutdown")
 		if got := f.count(); got != 2 {
 			t.Errorf("OnMessage was called %d times, want no call to start after Shutdown", got)
 		}

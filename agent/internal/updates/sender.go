@@ -129,11 +129,19 @@ func (s *Sender) TakeDropped() (n int) {
 	return n
 }
 
-// Undelivered returns the number of queued updates that a receiver lacks.
-func (s *Sender) Undelivered() (n int) {
+// IsDelivering reports whether a member that is not stalled lacks a queued update.
+func (s *Sender) IsDelivering(now time.Duration) bool {
+	return s.queue.len > 0 && slices.ContainsFunc(s.peers, func(p *peer) bool {
+		return p.role != roleAbsent && p.next < s.queue.next && !p.isStalled(now)
+	})
+}
+
+// Undelivered returns the number of queued updates that a receiver lacks, or a member that may
+// still turn out to be one.
+func (s *Sender) Undelivered(now time.Duration) (n int) {
 	first := s.queue.next
 	for _, p := range s.peers {
-		if p.role == roleReceiver {
+		if p.role == roleReceiver || p.role == roleUnknown && !p.isStalled(now) {
 			first = min(first, p.next)
 		}
 	}
