@@ -181,7 +181,7 @@ func TestPacketsOfAComparisonSurviveOtherTimers(t *testing.T) {
 	m, _ := h.node.Lookup(failed.name)
 	m.Status = swim.Dead
 	h.repair.comparison.reply = swim.AppendState(nil, &swim.State{Members: []swim.MemberState{m}})
-	h.repair.at, h.due, h.wakeAt = 0, 0, 0
+	h.repair.at, h.Cluster.due, h.Cluster.wakeAt = 0, 0, 0
 	h.HandleDeadline(w.now)
 	pings := 0
 	for e := h.NextEffect(); e != nil; e = h.NextEffect() {
