@@ -42,6 +42,7 @@ func (d *diagnostics) open(cfg *Config) {
 	s := &cfg.Cluster.Swim
 	d.settings = diag.Settings{
 		ProbeInterval: s.ProbeInterval, ProbeTimeout: s.ProbeTimeout, RestartGrace: s.RestartGrace,
+		ToleratedPause: s.ToleratedPause, SuspicionMult: s.SuspicionMult,
 		PacketBytes: s.PacketBytesMax + cfg.Envelope.Overhead(cfg.Keyring),
 	}
 }

@@ -158,13 +158,10 @@ func (c *conclusion) isBroken(d detour) bool {
 // timing compares the settings of the members that have reported theirs.
 func (c *conclusion) timing() {
 	reporting := c.where(func(p *peer) bool { return p.settings != nil })
-	describe := func(s diag.Settings) string {
-		return fmt.Sprintf("profile %s, restart_grace %v", profileName(s), s.RestartGrace)
-	}
-	own := describe(c.local.Settings)
+	own := describeTiming(c.local.Settings)
 	others := make(map[string][]*peer)
 	for _, p := range reporting {
-		if text := describe(*p.settings); text != own {
+		if text := describeTiming(*p.settings); text != own {
 			others[text] = append(others[text], p)
 		}
 	}
@@ -173,7 +170,7 @@ func (c *conclusion) timing() {
 		parts = append(parts, fmt.Sprintf("%s: %s", listMembers(others[text]), text))
 	}
 	if len(parts) > 0 {
-		c.add(Warn, "timing", "set the same profile and restart_grace on all agents, and restart them",
+		c.add(Warn, "timing", "give these keys the same values on all agents, and restart them",
 			"members with shorter timeouts can mark others as failed too early; this agent: %s; %s", own, strings.Join(parts, "; "))
 	} else if len(reporting) > 0 {
 		c.ok("timing", "the same on %s: %s", count(len(reporting), "other member"), own)
@@ -183,14 +180,20 @@ func (c *conclusion) timing() {
 	}
 }
 
-// profileName returns the profile with the probe timing of s, or that timing.
-func profileName(s diag.Settings) string {
+// describeTiming returns the keys that result in s.
+func describeTiming(s diag.Settings) string {
+	text := fmt.Sprintf("probe_interval %v, probe_timeout %v, suspicion_mult %d", s.ProbeInterval, s.ProbeTimeout, s.SuspicionMult)
 	for _, name := range []string{"lan", "wan", "local"} {
-		if cfg, _ := membership.DefaultConfig(name); cfg.Swim.ProbeInterval == s.ProbeInterval && cfg.Swim.ProbeTimeout == s.ProbeTimeout {
-			return name
+		cfg, _ := membership.DefaultConfig(name)
+		if p := &cfg.Swim; p.ProbeInterval == s.ProbeInterval && p.ProbeTimeout == s.ProbeTimeout && p.SuspicionMult == s.SuspicionMult {
+			text = "profile " + name
 		}
 	}
-	return fmt.Sprintf("with probes every %v that wait %v", s.ProbeInterval, s.ProbeTimeout)
+	text += fmt.Sprintf(", restart_grace %v", s.RestartGrace)
+	if s.ToleratedPause > 0 {
+		text += fmt.Sprintf(", tolerated_pause %v", s.ToleratedPause)
+	}
+	return text
 }
 
 // clockOffsetMax is more than clocks differ if they follow a time server.

@@ -28,7 +28,7 @@ func streams(o diag.Outcome, n int) (result outcomes) {
 }
 
 var (
-	lan      = diag.Settings{ProbeInterval: time.Second, ProbeTimeout: 500 * time.Millisecond, RestartGrace: 3 * time.Second, PacketBytes: 1400}
+	lan      = diag.Settings{ProbeInterval: time.Second, ProbeTimeout: 500 * time.Millisecond, RestartGrace: 3 * time.Second, SuspicionMult: 4, PacketBytes: 1400}
 	none     = tally{sent: samplesMax}
 	complete = tally{samplesMax, samplesMax}
 	once     = tally{1, 1}
@@ -198,6 +198,8 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"not listed", func(_ *evidence, p *peer) { p.view = view{} }, "^fail views: .*does not list this agent"},
 		{"listed elsewhere", func(_ *evidence, p *peer) { p.view = view{"n1": {address(9), true}} }, "lists the name of this agent at 10.0.0.9"},
 		{"returning", func(_ *evidence, p *peer) { p.status = eventbus.StatusFailed }, "^warn views: .* => serf join 10.0.0.2:7946$"},
+		{"other pause", func(_ *evidence, p *peer) { p.settings.ToleratedPause = time.Minute }, "tolerated_pause 1m0s"},
+		{"other probes", func(_ *evidence, p *peer) { p.settings.SuspicionMult = 9 }, "probe_timeout 500ms, suspicion_mult 9"},
 		{"other timing", func(_ *evidence, p *peer) { p.settings.RestartGrace = 0 }, "n2: profile lan, restart_grace 0s"},
 		{"other clock", func(_ *evidence, p *peer) { p.clockOffset = -time.Hour }, "^warn clock: n2: .*1h0m0s"},
 		{"unknown name", func(e *evidence, _ *peer) { e.local.named = "n9" }, "^fail peer: .*no member with the name n9"},

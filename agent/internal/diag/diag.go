@@ -46,8 +46,10 @@ type Facts struct {
 
 // Settings are the values that should be the same on all members.
 type Settings struct {
-	ProbeInterval time.Duration
-	ProbeTimeout  time.Duration
-	RestartGrace  time.Duration
-	PacketBytes   int
+	ProbeInterval  time.Duration
+	ProbeTimeout   time.Duration
+	RestartGrace   time.Duration
+	ToleratedPause time.Duration
+	SuspicionMult  int
+	PacketBytes    int
 }

@@ -75,12 +75,17 @@ func DecodeRequest(message []byte) (r Request) {
 }
 
 // reportFields are the fields of an encoded Report. Times are in nanoseconds.
-var reportFields = []string{"ProbeInterval", "ProbeTimeout", "RestartGrace", "PacketBytes", "Time", "From", "Callback"}
+var reportFields = []string{
+	"ProbeInterval", "ProbeTimeout", "RestartGrace", "ToleratedPause", "SuspicionMult", "PacketBytes", "Time", "From", "Callback",
+}
 
 // Ack returns the reply to the ping with this sequence number.
 func (r *Report) Ack(sequence uint32) []byte {
 	b := msgpack.AppendMap(nil, len(reportFields))
-	numbers := []int64{int64(r.ProbeInterval), int64(r.ProbeTimeout), int64(r.RestartGrace), int64(r.PacketBytes), r.Time.UnixNano()}
+	numbers := []int64{
+		int64(r.ProbeInterval), int64(r.ProbeTimeout), int64(r.RestartGrace), int64(r.ToleratedPause),
+		int64(r.SuspicionMult), int64(r.PacketBytes), r.Time.UnixNano(),
+	}
 	for i, n := range numbers {
 		b = msgpack.AppendInt(msgpack.AppendRawString(b, reportFields[i]), n)
 	}
@@ -94,20 +99,24 @@ func decodeReport(payload []byte) *Report {
 	r, f := new(Report), msgpack.NewFields(payload)
 	f.Begin(reportFields)
 	for f.More() {
-		switch f.Field {
-		case 0:
+		switch f.Name() {
+		case "ProbeInterval":
 			r.ProbeInterval = time.Duration(f.Int())
-		case 1:
+		case "ProbeTimeout":
 			r.ProbeTimeout = time.Duration(f.Int())
-		case 2:
+		case "RestartGrace":
 			r.RestartGrace = time.Duration(f.Int())
-		case 3:
+		case "ToleratedPause":
+			r.ToleratedPause = time.Duration(f.Int())
+		case "SuspicionMult":
+			r.SuspicionMult = int(f.Uint16())
+		case "PacketBytes":
 			r.PacketBytes = int(f.Uint16())
-		case 4:
+		case "Time":
 			r.Time = time.Unix(0, f.Int())
-		case 5:
+		case "From":
 			r.From, _ = netip.AddrFromSlice(f.Bytes())
-		case 6:
+		case "Callback":
 			r.Callback = Outcome(f.Text())
 		}
 	}
