@@ -26,10 +26,10 @@ type cluster struct {
 	t *testing.T
 }
 
-func startCluster(t *testing.T, p plan, path string) *cluster {
+func startCluster(t *testing.T, p plan, path string, args ...string) *cluster {
 	c := &cluster{process.NewCluster(t), p, t}
 	for i := range p.agents {
-		c.Join(c.Add(path, fmt.Sprintf("-node=n%03d", i)))
+		c.Join(c.Add(path, append([]string{fmt.Sprintf("-node=n%03d", i)}, args...)...))
 	}
 	c.completeLists()
 	time.Sleep(p.settle)

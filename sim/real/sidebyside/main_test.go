@@ -33,14 +33,14 @@ func TestMain(m *testing.M) { process.Suite{}.Main(m.Run) }
 type plan struct {
 	agents, events, leaves, crashes int
 	// settle is the delay before the first measurement, so that it does not include joins.
-	settle, idle time.Duration
+	settle, idle, flood time.Duration
 }
 
 // newPlan returns a plan in which fewer agents leave and crash if the cluster is small.
 func newPlan(agents int, idle time.Duration) plan {
 	spare := agents - remainingMin
 	leaves := min(5, spare/2)
-	return plan{agents: agents, events: 21, leaves: leaves, crashes: min(7, spare-leaves), settle: 20 * time.Second, idle: idle}
+	return plan{agents: agents, events: 21, leaves: leaves, crashes: min(7, spare-leaves), settle: 20 * time.Second, idle: idle, flood: 5 * time.Second}
 }
 
 func TestEveryClusterSizeHasAPlan(t *testing.T) {
@@ -66,9 +66,10 @@ func TestSideBySide(t *testing.T) {
 	}
 	p := newPlan(*agentCount, *idleTime)
 	if testing.Short() {
-		p = plan{agents: agentsMin, events: 1, leaves: 1, crashes: 1, idle: time.Second}
+		p = plan{agents: agentsMin, events: 1, leaves: 1, crashes: 1, idle: time.Second, flood: 100 * time.Millisecond}
 	}
 	theirs, ours := measure(t, p, process.Theirs), measure(t, p, process.Ours)
+	theirs, ours = append(theirs, measureRate(t, p, process.Theirs)...), append(ours, measureRate(t, p, process.Ours)...)
 	fmt.Printf("side by side: %d agents each\n", p.agents)
 	must(t, printTable(os.Stdout, ours, theirs))
 }
