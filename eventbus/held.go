@@ -7,7 +7,7 @@ import (
 )
 
 // heldReply is an ack or response whose destination is not a member yet. The query of a member that
-// has just joined is gossiped faster than its alive message.
+// has just joined can arrive before its alive message.
 type heldReply struct {
 	Reply
 	deadline time.Time // of the query

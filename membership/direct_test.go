@@ -8,6 +8,7 @@ import (
 	"serf/eventbus"
 )
 
+// One member misses the alive message of the sender, and holds its replies until it has that.
 func TestQueryDirectlyAfterJoinReachesAll(t *testing.T) {
 	w := newWorld(t, 1, 30, withLAN)
 	for _, h := range w.hosts[1:29] {
@@ -15,10 +16,14 @@ func TestQueryDirectlyAfterJoinReachesAll(t *testing.T) {
 	}
 	w.run(20 * time.Second)
 	h := w.hosts[29]
+	w.isolate(w.hosts[5])
 	h.join(w.hosts[0])
+	w.run(50 * time.Millisecond)
+	w.cut = noCut
 	h.ask(2, QueryParams{Name: "q", Ack: true})
-	if acks := h.wait(2).Query.Acks; acks != 30 {
-		t.Errorf("%d of 30 acks", acks)
+	w.respondUntil(5*time.Second, h.isDone(2))
+	if q := h.dones[2].Query; q.Acks != 30 || q.Responses != 30 {
+		t.Errorf("%d acks and %d responses, want 30 of each", q.Acks, q.Responses)
 	}
 }
 
@@ -38,21 +43,6 @@ func TestNamedQueriesDoNotDisturbOthers(t *testing.T) {
 	other.drain()
 	if acks := other.wait(2).Query.Acks; acks != 10 {
 		t.Errorf("query of n5: %d of 10 acks", acks)
-	}
-}
-
-func TestResponseWaitsUntilItsSenderIsAMember(t *testing.T) {
-	w := newWorld(t, 1, 30, withLAN)
-	for _, h := range w.hosts[1:29] {
-		h.join(w.hosts[0])
-	}
-	w.run(20 * time.Second)
-	h := w.hosts[29]
-	h.join(w.hosts[0])
-	h.ask(2, QueryParams{Name: "q"})
-	w.respondUntil(2*time.Second, h.isDone(2))
-	if n := h.dones[2].Query.Responses; n != 30 {
-		t.Errorf("%d of 30 responses", n)
 	}
 }
 
