@@ -65,6 +65,9 @@ func newSelection(c *cli.Context, tags map[string]string) (*selection, error) {
 		return nil, failure("Select members with -tag, -name or -node, or all of them with -all.")
 	}
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		if tags[key] == "" { // probably from an unset variable
+			return nil, failure("-tag %s has no value. To select members without this tag, write '%[1]s=^$'.", printable(key))
+		}
 		if err := s.add("tag", tags[key], func(m rpc.Member) string { return m.Tags[key] }); err != nil {
 			return nil, err
 		}
