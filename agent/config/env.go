@@ -192,6 +192,9 @@ func (c Config) EnvWarnings(environ []string) []string {
 	defaults := Default()
 	for _, v := range environ {
 		name, value, _ := strings.Cut(v, "=")
+		if !strings.HasPrefix(strings.ToUpper(name), "SERF_") {
+			continue
+		}
 		for _, k := range keys {
 			switch {
 			case name == k.variable():

@@ -42,9 +42,12 @@ const (
 	kindTags
 )
 
+// typesOnly provides the types of fields. It is neither read nor written.
+var typesOnly Config
+
 // kind returns the type of the values of k.
 func (k key) kind() kind {
-	switch k.field(new(Config)).(type) {
+	switch k.field(&typesOnly).(type) {
 	case *string:
 		return kindText
 	case *int:

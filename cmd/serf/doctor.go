@@ -24,9 +24,12 @@ func (p *program) doctorCommand() *cli.Command {
 		boolFlag("quick", "Omit the tests between members."),
 		formatFlag(),
 	)
+	own := make(map[string]bool)
+	for _, f := range flags {
+		own[f.Names()[0]] = true
+	}
 	for _, f := range agentFlags(paths) {
-		name := f.Names()[0]
-		if !slices.ContainsFunc(flags, func(own cli.Flag) bool { return own.Names()[0] == name }) {
+		if name := f.Names()[0]; !own[name] {
 			flags = append(flags, hideUnless(name == "config-file" || name == "config-dir", f))
 		}
 	}
