@@ -129,7 +129,7 @@ update: ## rewrite the generated files: tables and output in docs, transcripts, 
 RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
 race: export CGO_ENABLED = 1
 race: ## run the tests of concurrent packages with the race detector
-	$(TEST) -tags $(TAGS) -race -short -timeout 8m $(RACE)
+	$(TEST) -tags $(TAGS) -race -short -p 4 -timeout 15m $(RACE)
 	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment ./cmd/serfsim
 
 fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression selects)

@@ -46,7 +46,7 @@ func withFixture(t *testing.T, first func(context.Context) error, test func(f *f
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t, result: first, tagsFile: filepath.Join(t.TempDir(), "tags.json")}
 		f.World = agenttest.Cluster(t, 1, f.configure)
-		go f.observe()
+		go f.observe(f.Agents[0])
 		f.start()
 		test(f)
 	})
@@ -76,8 +76,8 @@ func (f *fixture) start() {
 	f.Pass(DefaultInterval / 2)
 }
 
-func (f *fixture) observe() {
-	a, last := f.Agents[0], "none"
+func (f *fixture) observe(a *agent.Agent) {
+	last := "none"
 	for view, err := a.View(), error(nil); err == nil; view, err = a.Changed(f.t.Context(), view) {
 		if len(view.Members) == 2 && text(view.Members[1].Tags) != last {
 			last = text(view.Members[1].Tags)
