@@ -16,6 +16,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/transport"
 )
 
@@ -84,6 +85,7 @@ func TestJoinTransfersApplicationState(t *testing.T) {
 
 // Most members have no state, including the one that the others join.
 func TestStateIsExchangedAmongMembersWithoutState(t *testing.T) {
+	testutil.Long(t)
 	for _, plain := range []int{1, 8, 40} {
 		withWorld(t, func(t *testing.T, w *world) {
 			w.cluster(plain)
@@ -103,6 +105,7 @@ func TestStateIsExchangedAmongMembersWithoutState(t *testing.T) {
 }
 
 func TestSharedStateNeedsFewAdditionalPushPulls(t *testing.T) {
+	testutil.Long(t)
 	pushPulls := func(change ...func(*Config)) (n uint64) {
 		withWorld(t, func(t *testing.T, w *world) {
 			agents := w.cluster(6, change...)

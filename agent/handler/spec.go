@@ -67,7 +67,7 @@ func parse(text string) (Handler, error) {
 	if filters == "" {
 		filters = "*"
 	}
-	h := Handler{Script: script}
+	h := Handler{Script: script, entries: make([]entry, 0, strings.Count(filters, ",")+1)}
 	var errs []error
 	for element := range strings.SplitSeq(filters, ",") {
 		if f, ok := parseFilter(element); ok {
