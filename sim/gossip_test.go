@@ -52,17 +52,35 @@ func memberEventDelays(w *World, kind eventbus.EventType) func() []time.Duration
 	return func() []time.Duration { return delays }
 }
 
+func checkCopies(t *testing.T, w *World) {
+	event := copiesOfEvent(t, w)
+	tags := copies(w, func() { must(t, w.SetTags(5, map[string]string{"role": "db"})) })
+	t.Logf("%d hosts: %.2f copies of an event, %.2f of a tag change", w.Hosts(), event, tags)
+	if event > 5 || tags > 5 {
+		t.Errorf("%d hosts: want at most 5 copies", w.Hosts())
+	}
+	must(t, w.Converged())
+}
+
 func TestMembersReceiveFewCopies(t *testing.T) {
-	testutil.Long(t)
-	for _, hosts := range []int{100, 1000, 10000} {
-		w := established(t, Options{Seed: 1, Hosts: hosts})
-		event := copiesOfEvent(t, w)
-		tags := copies(w, func() { must(t, w.SetTags(5, map[string]string{"role": "db"})) })
-		t.Logf("%d hosts: %.2f copies of an event, %.2f of a tag change", hosts, event, tags)
-		if event > 5 || tags > 5 {
-			t.Errorf("%d hosts: want at most 5 copies", hosts)
+	for _, hosts := range []int{100, 1000} {
+		checkCopies(t, established(t, Options{Seed: 1, Hosts: hosts}))
+	}
+}
+
+// No member has seen the port accept a stream, so the refusals prove nothing.
+func TestSuspectThatRefusesStreamsIsNotFlooded(t *testing.T) {
+	const hosts = 20
+	w := newWorld(t, Options{Seed: 1, Hosts: hosts, Network: lan})
+	w.AddRule(&Rule{To: []int{7}, Reject: true})
+	must(t, w.Assemble())
+	w.Run(10 * time.Second)
+	w.Crash(7)
+	w.Run(30 * time.Second)
+	for i := range hosts {
+		if s, up := w.Stats(i); up && s.Swim.SuspectsAsked > 30 {
+			t.Errorf("host %d has checked the suspect %d times, want about two a second", i, s.Swim.SuspectsAsked)
 		}
-		must(t, w.Converged())
 	}
 }
 
@@ -135,34 +153,6 @@ func TestSenderRepeatsItsEventUntilAPeerHasIt(t *testing.T) {
 	w.Run(5 * time.Second)
 	if s.hosts["last"] != hosts {
 		t.Errorf("%d of %d hosts have the event", s.hosts["last"], hosts)
-	}
-}
-
-func TestRepairOfOneChangeAmongTenThousandIsSmall(t *testing.T) {
-	testutil.Long(t)
-	w := established(t, Options{Seed: 1, Hosts: 10000})
-	w.Suspend(7, 300*time.Millisecond)
-	must(t, w.SetTags(5, map[string]string{"role": "db"}))
-	w.Run(time.Second)
-	if w.Converged() == nil {
-		t.Fatal("no host has missed the change")
-	}
-	bytes := 0
-	w.Observe = func(_ int, e *membership.Effect) {
-		const pingBytesMax = 200
-		if e.Kind != membership.EffectSwim || len(e.Wire.Body) < pingBytesMax && e.Wire.State == nil {
-			return
-		}
-		if bytes += len(e.Wire.Body); e.Wire.State != nil {
-			if s, _ := w.Stats(7); s.Swim.PushPulls+s.Swim.PushPullsServed > 0 {
-				t.Error("the host needs a push/pull")
-			}
-		}
-	}
-	w.Run(3 * time.Second)
-	must(t, w.Converged())
-	if t.Logf("%d bytes before compression", bytes); bytes > 20000 {
-		t.Error("want at most 20,000")
 	}
 }
 

@@ -97,7 +97,7 @@ func (q *suspectCheck) deadline(n *Node, c *check) int64 {
 	if grace := q.refusedSince + int64(n.cfg.RestartGrace); grace > c.start {
 		end = min(end, grace)
 	}
-	if n.now-q.refusedSince >= int64(n.cfg.RestartGrace) {
+	if n.now-q.refusedSince >= int64(n.cfg.RestartGrace) && n.trustsRefusals(q) { // the last check
 		end = min(end, 2*n.now-c.start+refusedAckSlack)
 	}
 	return end
