@@ -194,6 +194,17 @@ func TestPacketsOfAComparisonSurviveOtherTimers(t *testing.T) {
 	}
 }
 
+func TestOnlyALastingDifferenceStartsARepair(t *testing.T) {
+	var r repairState
+	r.observe(1)
+	if r.compare(&digest{members: 2}) {
+		t.Error("the first difference starts a repair, although gossip may be on its way")
+	}
+	if !r.compare(&digest{members: 2}) {
+		t.Error("the second difference starts no repair")
+	}
+}
+
 func TestUpdatesThatGossipDeliversCauseFewRepairs(t *testing.T) {
 	w := newCluster(t, 1, 20, withLAN)
 	w.run(time.Minute)

@@ -92,8 +92,9 @@ var mutants = []mutant{
 	},
 	{
 		what: "events that a leave drops are not counted", file: "membership/events.go",
-		old: "c.counters.EventLost += uint64(n)",
-		new: "c.counters.EventLost += 0 * uint64(n)",
+		old:  "c.counters.EventLost += uint64(n)",
+		new:  "c.counters.EventLost += 0 * uint64(n)",
+		test: "TestUnsentEventsAreReported",
 	},
 	{
 		what: "successful probes do not improve the health score", file: "swim/probe.go",
@@ -194,7 +195,7 @@ var mutants = []mutant{
 	{
 		what: "the first different digest starts a repair", file: "membership/repair.go",
 		old: "return before && !busy", new: "return before || !busy",
-		test: "TestUpdatesThatGossipDeliversCauseFewRepairs",
+		test: "TestOnlyALastingDifferenceStartsARepair",
 	},
 	{
 		what: "equal digests do not delay push/pulls", file: "membership/repair.go",
