@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"maps"
 	"os"
@@ -155,7 +156,11 @@ func FuzzDecodeTags(f *testing.F) {
 		var tags, want map[string]string
 		var err error
 		testutil.CheckMemory(t, len(b), func() { tags, err = decodeTags(b) })
-		if wantErr := file.UnmarshalText(b, &want); (err == nil) != (wantErr == nil) || err == nil && !maps.Equal(tags, want) {
+		text, wantErr := file.DecodeJSON(b)
+		if wantErr == nil {
+			wantErr = json.Unmarshal(text, &want)
+		}
+		if (err == nil) != (wantErr == nil) || err == nil && !maps.Equal(tags, want) {
 			t.Errorf("%q became %q, %v; encoding/json: %q, %v", b, tags, err, want, wantErr)
 		}
 		if err != nil {

@@ -25,7 +25,7 @@ func FuzzEachValue(f *testing.F) {
 			}
 			return nil
 		})
-		text, textErr := DecodeText(content)
+		text, textErr := DecodeJSON(content)
 		var values map[string]any
 		decoder := json.NewDecoder(bytes.NewReader(text))
 		decoder.UseNumber()
