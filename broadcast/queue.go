@@ -177,8 +177,8 @@ func (q *Queue) addUnsent(e *entry, sign int) {
 	}
 }
 
-// Boost doubles the transmit limit of the queued message with the given name, if there is one. It
-// is for messages that must reach every member even if packets are lost.
+// Boost doubles the transmit limit of the queued message with the given name, if there is one.
+// Only programs written for earlier releases use it.
 func (q *Queue) Boost(name string) {
 	if x := q.names[name]; x != 0 {
 		q.tree.entries[x].boosted = true

@@ -74,7 +74,7 @@ func TestUpdatesArriveOnceAndInOrder(t *testing.T) {
 		latest, sent := make(map[string]int), 0
 		some := func(t *rapid.T) int {
 			if len(l.packets) == 0 {
-				t.Skip("no packets")
+				t.Skip("no packets") // rapid draws another action; the test goes on
 			}
 			return rapid.IntRange(0, len(l.packets)-1).Draw(t, "packet")
 		}
