@@ -142,7 +142,8 @@ type RecentEvent struct {
 }
 
 // RecentEvents returns the latest user events and queries that were delivered, oldest first. It
-// returns at most 64, with 64 KiB of payload in total.
+// returns at most 64, with 64 KiB of payload in total. Types named "query-sent" and "run-sent"
+// record what this agent has asked other members to do.
 func (a *Agent) RecentEvents() []RecentEvent {
 	a.events.mu.Lock()
 	defer a.events.mu.Unlock()

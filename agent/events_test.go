@@ -327,3 +327,32 @@ func TestRecentEventsAreLimited(t *testing.T) {
 		t.Errorf("got %d long events, want the last %d", len(got), want)
 	}
 }
+
+func TestQueryForOthersIsRecordedButNotDelivered(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		a := w.cluster(2)[0]
+		w.pass(time.Minute)
+		all := collectEvents(a, allEvents(t), nil)
+		for _, p := range []QueryParams{
+			{Name: "other", Payload: []byte("v1"), Nodes: []string{"n2"}},
+			{Name: "both", Nodes: []string{"n1", "n2"}},
+			{Name: "all"},
+			{Name: "unmatched", Tags: map[string]string{"role": "none"}},
+			{Name: eventbus.QueryPing, Nodes: []string{"n2"}},
+		} {
+			q, err := a.Query(t.Context(), p)
+			mustSucceed(t, err)
+			w.read(q)
+		}
+		var recent []string
+		for _, e := range a.RecentEvents() {
+			recent = append(recent, fmt.Sprintf("%v %s %s", e.Type, e.Name, e.Payload))
+		}
+		if want := []string{"query-sent other v1", "query both ", "query all ", "query-sent unmatched "}; !slices.Equal(recent, want) {
+			t.Errorf("recent events %q, want %q", recent, want)
+		}
+		if got := all.all(); len(got) != 2 || got[0].Name != "both" || got[1].Name != "all" {
+			t.Errorf("a subscriber of all events got %+v, want only the queries for its member", got)
+		}
+	})
+}

@@ -265,8 +265,20 @@ func (l *loop) startQuery(now time.Time, q *Query, p QueryParams) (eventbus.Quer
 	id, err := l.cluster.Query(now, l.token, p)
 	if err == nil {
 		l.queries[l.token] = q
+		l.recordQuery(id, p)
 	}
 	return id, err
+}
+
+// recordQuery adds an event about a query that has just started, unless the local member delivers
+// the query itself.
+func (l *loop) recordQuery(id eventbus.QueryID, p QueryParams) {
+	earlier := len(l.events)
+	l.drain()
+	isQuery := func(e Event) bool { return e.Type == eventbus.Query && e.QueryID() == id }
+	if !eventbus.IsInternal(p.Name) && !slices.ContainsFunc(l.events[earlier:], isQuery) {
+		l.events = append(l.events, Event{Type: eventbus.QuerySent, Name: p.Name, LTime: id.LTime, ID: id.ID, Payload: p.Payload})
+	}
 }
 
 func (l *loop) cancelQuery(now time.Time, token membership.Token) {

@@ -43,6 +43,11 @@ func (r *runStreams) Serve(reply func(context.Context, runlink.Request) []byte) 
 	r.reply.Store(&reply)
 }
 
+// Record implements runlink.Network.
+func (r *runStreams) Record(name, id string) {
+	r.agent.events.publish(Event{Type: eventbus.RunSent, Name: name, Payload: []byte(id)})
+}
+
 // Exchange implements runlink.Network. The timeout of the query is how long the member may delay
 // its reply.
 func (r *runStreams) Exchange(ctx context.Context, to netip.AddrPort, body []byte) ([]byte, error) {

@@ -18,7 +18,13 @@ const (
 	User         EventType = 5
 	Query        EventType = 6
 
-	eventTypes = 7
+	eventTypes = 7 // that members deliver, and that ParseFilter accepts
+
+	// QuerySent records a query that the local member has sent only to other members. RunSent
+	// records a "serf run" that it has relayed, with the ID of the run as the payload. These events
+	// ask for no action, so only a filter from FilterTypes that names them matches them.
+	QuerySent EventType = 7
+	RunSent   EventType = 8
 
 	// NoEvent means that there was no earlier event; see Change.Last.
 	NoEvent EventType = 255
@@ -27,7 +33,7 @@ const (
 // OfMember reports whether t is one of the five member event types.
 func (t EventType) OfMember() bool { return t <= MemberReap }
 
-var eventTypeNames = [eventTypes]string{
+var eventTypeNames = [...]string{
 	MemberJoin:   "member-join",
 	MemberLeave:  "member-leave",
 	MemberFailed: "member-failed",
@@ -35,11 +41,13 @@ var eventTypeNames = [eventTypes]string{
 	MemberReap:   "member-reap",
 	User:         "user",
 	Query:        "query",
+	QuerySent:    "query-sent",
+	RunSent:      "run-sent",
 }
 
 // String returns the name that filters and handlers use: "member-join", …, "user" or "query".
 func (t EventType) String() string {
-	if t < eventTypes {
+	if int(t) < len(eventTypeNames) {
 		return eventTypeNames[t]
 	}
 	return "unknown"

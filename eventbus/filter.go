@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Filter selects events by type and name. The zero Filter matches all events. It is immutable.
+// Filter selects events by type and name. The zero Filter matches all events that members
+// deliver. It is immutable.
 type Filter struct {
 	terms []term // an event must match one of them; empty matches all events
 }
@@ -46,7 +47,7 @@ func ParseFilter(text string) (Filter, error) {
 
 func parseTerm(text string) (term, bool) {
 	kind, name, colon := strings.Cut(text, ":")
-	i := slices.Index(eventTypeNames[:], kind)
+	i := slices.Index(eventTypeNames[:eventTypes], kind)
 	if i < 0 {
 		return term{}, false
 	}
@@ -66,7 +67,7 @@ func FilterTypes(types ...EventType) Filter {
 // Match reports whether f selects e.
 func (f Filter) Match(e Event) bool {
 	if len(f.terms) == 0 {
-		return true
+		return e.Type != QuerySent && e.Type != RunSent
 	}
 	for i := range f.terms {
 		if t := &f.terms[i]; t.typ == e.Type && (t.name == "" || t.name == e.Name) {

@@ -34,8 +34,8 @@ const (
 // record is one event in the history.
 type record struct {
 	number  uint64
-	kind    string   // "member-join", …, "user" or "query"
-	name    string   // of a user event or query
+	kind    string   // one of recordKinds
+	name    string   // of a user event, query or run
 	members []string // of the other kinds
 	text    []byte   // JSON
 }
@@ -85,7 +85,8 @@ func (h *history) rated() agent.RatedView {
 // run adds events until ctx ends. It follows the views, because member events are delayed and do
 // not contain all changes.
 func (h *history) run(ctx context.Context) {
-	events := h.backend.Subscribe(eventbus.FilterTypes(eventbus.User, eventbus.Query), subscriptionMax, eventbus.DropOldest)
+	types := eventbus.FilterTypes(eventbus.User, eventbus.Query, eventbus.QuerySent, eventbus.RunSent)
+	events := h.backend.Subscribe(types, subscriptionMax, eventbus.DropOldest)
 	defer events.Close()
 	go h.readEvents(ctx, events)
 	f, follows := h.agent.(follower)
@@ -293,7 +294,10 @@ type filter struct {
 	member string // only records about this member
 }
 
-var recordKinds = []string{"member-join", "member-leaving", "member-leave", "member-failed", "member-update", "member-reap", "user", "query"}
+var recordKinds = []string{
+	"member-join", "member-leaving", "member-leave", "member-failed", "member-update", "member-reap",
+	"user", "query", "query-sent", "run-sent",
+}
 
 func parseFilter(text string) (filter, error) {
 	if text == "" || text == "*" {
@@ -333,21 +337,25 @@ func eventJSON(e eventbus.Event) []byte {
 	type query struct {
 		ID       uint32    `json:"id"`
 		From     string    `json:"from,omitempty"`
-		Deadline time.Time `json:"deadline"`
+		Deadline time.Time `json:"deadline,omitzero"`
 	}
 	v := struct {
 		Event    string    `json:"event"`
 		Time     time.Time `json:"time"`
 		Name     string    `json:"name"`
-		LTime    uint64    `json:"ltime"`
+		LTime    *uint64   `json:"ltime,omitempty"`
+		Run      string    `json:"run,omitempty"`
 		Coalesce *bool     `json:"coalesce,omitempty"`
 		*query
 		payloadJSON
-	}{Event: e.Type.String(), Time: time.Now().UTC(), Name: validUTF8(e.Name), LTime: e.LTime, payloadJSON: payloadOf(e.Payload)}
-	if e.Type == eventbus.Query {
-		v.query = &query{e.ID, validUTF8(e.From), e.Deadline.UTC()}
-	} else {
+	}{Event: e.Type.String(), Time: time.Now().UTC(), Name: validUTF8(e.Name), LTime: &e.LTime, payloadJSON: payloadOf(e.Payload)}
+	switch e.Type {
+	case eventbus.User:
 		v.Coalesce = &e.Coalesce
+	case eventbus.RunSent:
+		v.Run, v.LTime, v.payloadJSON = string(e.Payload), nil, payloadJSON{}
+	default:
+		v.query = &query{e.ID, validUTF8(e.From), e.Deadline.UTC()}
 	}
 	return encode(v)
 }

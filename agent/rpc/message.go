@@ -73,7 +73,7 @@ type streamRequest struct{ Type string }
 // Event is an event of a stream.
 type Event struct {
 	// Type is "member-join", "member-leave", "member-failed", "member-update", "member-reap",
-	// "user" or "query".
+	// "user" or "query". The filter "sent" yields "query-sent" and "run-sent".
 	Type string `codec:"Event"`
 	// Members are the members of a member event.
 	Members []Member

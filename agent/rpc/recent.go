@@ -9,7 +9,7 @@ import (
 
 // RecentEvent is a user event or a query that was delivered before the request.
 type RecentEvent struct {
-	Event   string // "user" or "query"
+	Event   string // "user", "query", "query-sent" or "run-sent"
 	Name    string
 	Payload []byte
 	Age     time.Duration // since its delivery; the clocks of client and agent can differ

@@ -11,7 +11,7 @@ import (
 // runStream starts to send events. It subscribes before the reply, so that the client misses no
 // event after it.
 func (c *conn) runStream(seq uint64, q streamRequest) error {
-	f, err := eventbus.ParseFilter(q.Type)
+	f, err := parseStreamFilter(q.Type)
 	switch _, exists := c.subscriptions.streams[seq]; {
 	case err != nil:
 		return c.reply(seq, textFilterInvalid)
@@ -31,6 +31,15 @@ func (c *conn) runStream(seq uint64, q streamRequest) error {
 	}
 	c.subscriptions.streams[seq] = c.start(seq, control.ReadEvents, &c.stats.streams, s.run)
 	return nil
+}
+
+// parseStreamFilter parses the filter of an event handler, or "sent". That selects the records of
+// queries and runs for other members, which no other filter matches.
+func parseStreamFilter(text string) (eventbus.Filter, error) {
+	if text == "sent" {
+		return eventbus.FilterTypes(eventbus.QuerySent, eventbus.RunSent), nil
+	}
+	return eventbus.ParseFilter(text)
 }
 
 // stream sends events to a client. If the client is too slow, the oldest events are dropped, and
@@ -76,10 +85,10 @@ func (s *stream) send(e *eventbus.Event) error {
 		switch {
 		case e.Type.OfMember():
 			appendMemberEvent(p, e, lost)
-		case e.Type == eventbus.User:
-			p.buf = appendUserEvent(p.buf, e, lost)
 		case e.Type == eventbus.Query:
 			p.buf = appendQueryEvent(p.buf, e, s.conn.openQueries.add(e), lost)
+		default:
+			p.buf = appendUserEvent(p.buf, e, lost)
 		}
 	})
 	if err == nil && lost > 0 {

@@ -338,3 +338,21 @@ func TestWaitingCommandsLeaveStreamsForOthers(t *testing.T) {
 		}
 	})
 }
+
+func TestAgentRecordsEachStartedRunOnce(t *testing.T) {
+	inWorld(t, 3, func(w *world) {
+		dry := w.command("deploy", "n1")
+		dry.DryRun = true
+		dry.want("n1 ready: signed by alice")
+		w.command("missing", "n1").want("n1 no-handler: no handler for missing")
+		c := w.command("deploy", "n1", "n2")
+		c.want("n1 ok", "n2 ok")
+		got := w.Agents[0].RecentEvents()
+		if len(got) != 1 || got[0].Type.String() != "run-sent" || got[0].Name != "deploy" || string(got[0].Payload) != c.results["n1"].Run {
+			w.t.Errorf("recorded %+v, want the run %s", got, c.results["n1"].Run)
+		}
+		if got := w.Agents[1].RecentEvents(); len(got) > 0 {
+			w.t.Errorf("n1 has the events %+v", got)
+		}
+	})
+}

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"io"
 	"net"
@@ -11,6 +12,9 @@ import (
 
 	"serf/eventbus"
 )
+
+// recordedMax limits the IDs of recorded runs. A run that outlasts its ID is recorded again.
+const recordedMax = 64
 
 // Relay sends a request of a Command to a member, and returns the reply or the reason why there is
 // none. It contacts only addresses in the member list, but also those of failed members: a script
@@ -26,6 +30,7 @@ func (s *Server) Relay(ctx context.Context, member string, request []byte) []byt
 		r.Error = "request is too large"
 		return encode(r)
 	}
+	s.recordStart(request)
 	reply, err := s.network.Exchange(ctx, m.Addr, request)
 	if err == nil {
 		r.Reply = reply
@@ -36,6 +41,22 @@ func (s *Server) Relay(ctx context.Context, member string, request []byte) []byt
 		r.Error, r.Gone = goneDetail(m.Status.String()), true
 	}
 	return encode(r)
+}
+
+// recordStart records the run of a request if that is its first start. The payload is omitted: it
+// is in the logs of the members, which need a higher role than events.
+func (s *Server) recordStart(body []byte) {
+	q, err := decode[request](body)
+	if err != nil || q.Step != stepStart || !q.Run.isValid() {
+		return
+	}
+	id := hex.EncodeToString(q.Run.ID)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.Contains(s.recorded, id) {
+		s.recorded = append(s.recorded[max(0, len(s.recorded)+1-recordedMax):], id)
+		s.network.Record(q.Run.Name, id)
+	}
 }
 
 func (s *Server) findMember(name string) *eventbus.Member {

@@ -33,6 +33,8 @@ type Server struct {
 	ledger  ledger
 	counts  map[Outcome]uint64
 	sweeper *time.Timer // nil while there are no results
+
+	recorded []string // IDs of the latest relayed runs; guarded by mu
 }
 
 // Serve makes a reply to commands until it stops. checks returns the state of its service checks.

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"io"
+	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -81,4 +84,44 @@ func TestWatchEndsWhenAgentRejectsIt(t *testing.T) {
 	defer n1.stop()
 	watch.checkExit(t, 1)
 	watch.awaitOutput(t, "^Error querying agent: Authentication required$")
+}
+
+func TestSentQueriesAndRunsAppearInWatchAndAPI(t *testing.T) {
+	t.Parallel()
+	n1 := startAgent(program{}, "n1", "-http-addr=127.0.0.1:0")
+	defer n1.stop()
+	m := n1.awaitOutput(t, banner)
+	n2 := startAgent(program{}, "n2", "-join="+m[1], "-event-handler=query:echo=echo done")
+	defer n2.stop()
+	n1.awaitOutput(t, `EventMemberJoin: n2`)
+	n2.awaitOutput(t, banner)
+	watch := startCommand("watch", "-rpc-addr="+m[2])
+	defer watch.stop()
+	awaitEvent(t, m[2], watch.out.String)
+	for _, command := range []string{"query", "run"} {
+		if out, _, status := runAgainst(m[2], testTimeout, command, "-node=n2", "echo", "v1"); status != 0 {
+			t.Fatalf("%s: exit status %d\n%s", command, status, out)
+		}
+	}
+	watch.awaitOutput(t, `\tquery-sent\techo\tv1$`)
+	id := watch.awaitOutput(t, `\trun-sent\techo\t([0-9a-f]{16})$`)[1]
+	n2.awaitOutput(t, `Run 'echo' `+id+` started`)
+
+	url := n1.awaitOutput(t, `Listening on (http://\S+)`)[1] + "/v1/events?filter="
+	for _, test := range []struct{ filter, want string }{
+		{"query-sent:echo&wait=1m", `"name":"echo","ltime":\d+,"id":\d+,"payload":"v1"}]`},
+		{"run-sent&wait=1m", `"name":"echo","run":"` + id + `"}]`},
+		{"*", `"event":"query-sent".*"event":"run-sent"`},
+		{"query", `"events":\[]`},
+	} {
+		response, err := http.Get(url + test.filter)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(response.Body)
+		response.Body.Close()
+		if err != nil || !regexp.MustCompile(`(?s)`+test.want).Match(body) {
+			t.Errorf("filter %s: got %s and %v, want %s", test.filter, body, err, test.want)
+		}
+	}
 }

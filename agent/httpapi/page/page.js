@@ -384,6 +384,8 @@ function drawEvents() {
   );
 }
 
+const eventLabels = { user: 'Event ', query: 'Query ', 'query-sent': 'Sent query ', 'run-sent': 'Sent run ' };
+
 function buildEvent(e) {
   const names = [...e.names],
     text = visible(shorten(e.text, 80));
@@ -398,7 +400,7 @@ function buildEvent(e) {
           buildDetails(details),
         ]
       : [
-          e.event === 'user' ? 'Event ' : 'Query ',
+          eventLabels[e.event] ?? `${e.event} `,
           name(names[0]),
           e.from ? [' from ', name(e.from)] : '',
           text && ': ',

@@ -25,6 +25,8 @@ type Network interface {
 	// Serve makes reply answer all further requests. It is called concurrently, outside the event
 	// loop.
 	Serve(reply func(context.Context, Request) []byte)
+	// Record adds a run that this agent relays to its events.
+	Record(name, id string)
 }
 
 // Request is a received request.

@@ -21,7 +21,7 @@ const (
 // record is a change of one member, a user event, a query, or a change of the connection.
 type record struct {
 	at     time.Time
-	kind   string   // "member-join", …, "user", "query", "disconnected", "connected" or "dropped"
+	kind   string   // an event type, "disconnected", "connected" or "dropped"
 	name   string   // of the member or event
 	text   string   // details for people
 	fields []string // details for scripts

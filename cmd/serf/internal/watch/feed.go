@@ -28,17 +28,17 @@ type feed struct {
 
 // session is a connection to the agent with its first replies.
 type session struct {
-	client *rpc.Client
-	events *rpc.Stream
-	causes causes
-	reply  snapshot
+	client  *rpc.Client
+	streams []*rpc.Stream
+	causes  causes
+	reply   snapshot
 }
 
 // newSession asks the agent for everything that the view needs. After an error it closes client.
 func newSession(ctx context.Context, client *rpc.Client, o Options) (*session, error) {
 	s := &session{client: client, causes: causes{connect: o.Connect}}
-	var err error
-	if s.events, err = client.Stream(ctx, "user,query"); err == nil {
+	err := s.subscribe(ctx)
+	if err == nil {
 		s.reply, err = s.load(ctx)
 	}
 	if err != nil {
@@ -46,6 +46,21 @@ func newSession(ctx context.Context, client *rpc.Client, o Options) (*session, e
 		return nil, err
 	}
 	return s, nil
+}
+
+// subscribe opens the event streams. Agents that do not record what they send reject that filter.
+func (s *session) subscribe(ctx context.Context) error {
+	events, err := s.client.Stream(ctx, "user,query")
+	if err != nil {
+		return err
+	}
+	s.streams = append(s.streams, events)
+	if sent, err := s.client.Stream(ctx, "sent"); err == nil {
+		s.streams = append(s.streams, sent)
+	} else if !errors.As(err, new(*rpc.RemoteError)) {
+		return err
+	}
+	return nil
 }
 
 func (s *session) load(ctx context.Context) (n snapshot, err error) {
@@ -109,10 +124,12 @@ func (f *feed) follow(ctx context.Context, s *session) error {
 	defer s.client.Close()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	events.Go(func() {
-		defer f.guard()
-		cancel(f.followEvents(ctx, s.events))
-	})
+	for _, stream := range s.streams {
+		events.Go(func() {
+			defer f.guard()
+			cancel(f.followEvents(ctx, stream))
+		})
+	}
 	wait := f.Interval
 	for next := s.reply; ; {
 		latest := next // the other goroutine reads it while this one continues
