@@ -118,6 +118,20 @@ func TestLeaveIsSeenAsLeft(t *testing.T) {
 	})
 }
 
+func TestLeaveAfterJoinIsNotAFailure(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		w.cluster(2)
+		a := w.start(3)
+		w.join(a, addr(1).String())
+		mustSucceed(t, a.Leave(t.Context()))
+		m, err := a.Metrics(t.Context())
+		mustSucceed(t, err)
+		if logged, counted := countLines(a.log, "failed"), m.Cluster.Swim.PushPullFailures; logged > 0 || counted > 0 {
+			t.Errorf("%d failures logged, and %d push/pulls counted as failed", logged, counted)
+		}
+	})
+}
+
 func TestForceLeaveOfFailedMember(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		agents := w.cluster(3)

@@ -369,7 +369,7 @@ func (n *Node) complete(x Exchange, e exchange, ack *Ack, err error) {
 		done := n.out.payload(EventExchange, ack.Payload)
 		done.Exchange, done.From, done.FromName, done.Err = x, e.to, e.name, err
 	case exchangePushPull:
-		if err != nil {
+		if err != nil && !errors.Is(err, ErrLeaving) { // a leave only cancels it
 			n.stats.PushPullFailures++
 			known, _ := n.Lookup(e.name)
 			n.out.event(Event{Kind: EventPushPullFailed, Info: known.Info, From: unmap(e.to), Err: err})
