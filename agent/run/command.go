@@ -48,7 +48,7 @@ type Signer interface {
 	Sign(ctx context.Context, fingerprint, namespace string, message []byte) ([]byte, error)
 }
 
-// Observer follows a run. Its methods are called one at a time.
+// Observer follows a run. Its methods are called one at a time. While one blocks, no script starts.
 type Observer interface {
 	// Signed is called when the first member has accepted the signature, with its name for the key.
 	Signed(name, fingerprint string)

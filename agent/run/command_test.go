@@ -356,3 +356,18 @@ func TestAgentRecordsEachStartedRunOnce(t *testing.T) {
 		}
 	})
 }
+
+// stalledOutput is an Observer that blocks for longer than a challenge is valid. It suits only one
+// member, because virtual time stops while another waits for the lock of the runner.
+type stalledOutput struct{ Observer }
+
+func (stalledOutput) Started(string) { time.Sleep(2 * challengeLifetime) }
+
+func TestStalledOutputDoesNotExpireChallenges(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		c := w.command("deploy", "n1")
+		c.Observer = stalledOutput{c}
+		c.want("n1 ok")
+		w.wantStarts("n1 deploy v1")
+	})
+}

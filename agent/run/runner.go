@@ -176,20 +176,27 @@ func (r *runner) takeTurns(wg *sync.WaitGroup) {
 	}
 }
 
-// release returns the signature that lets a member start, or nil if no more scripts may start.
-func (r *runner) release(member string, challenge []byte) []byte {
+// release returns the signature that lets a member start, or nil if no more scripts may start. It
+// signs nothing and reports stale if the challenge has waited too long for the observer.
+func (r *runner) release(t *target, challenge []byte) (proof []byte, stale bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	select {
 	case <-r.Stop:
-		return nil
+		return nil, false
 	case <-r.starting.Done():
-		return nil
+		return nil, false
 	default:
 	}
+	if !t.announced {
+		t.announced = true
+		r.Observer.Started(t.name)
+	}
+	if time.Since(t.challenged) > challengeAgeMax {
+		return nil, true
+	}
 	r.released = true
-	r.Observer.Started(member)
-	return ed25519.Sign(r.key, startMessage(r.manifest.digest(), member, challenge))
+	return ed25519.Sign(r.key, startMessage(r.manifest.digest(), t.name, challenge)), false
 }
 
 // noteSigner reports the first name that a member has for the key.

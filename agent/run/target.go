@@ -13,6 +13,9 @@ const (
 	busyInterval = 250 * time.Millisecond
 	// lastPollTimeout is how long a poll may take beyond Command.Timeout.
 	lastPollTimeout = 2 * time.Second
+	// challengeAgeMax is the age up to which a challenge is signed. The start needs the rest of its
+	// lifetime for retries, since no second one is signed.
+	challengeAgeMax = 2 * time.Second
 )
 
 // target is the command's side of a run on one member. Its steps take place one after another.
@@ -24,8 +27,10 @@ type target struct {
 	surveyed, prepared chan struct{} // closed after survey, and after confirm if that is needed
 	needsSignature     bool
 	signer             string
-	start              *request // the only one that is ever signed for this member
-	uncertain          bool     // start was sent without a reply, so it may still arrive
+	challenged         time.Time // when the last prepare had its reply
+	announced          bool      // Observer.Started was called
+	start              *request  // the only one that is ever signed for this member
+	uncertain          bool      // start was sent without a reply, so it may still arrive
 	finished           bool
 }
 
@@ -53,6 +58,7 @@ func (t *target) prepare(ctx context.Context, q *request, inLane bool) *reply {
 	case r.State != statePrepared && !r.State.isRefusal():
 		return refusal(Unsupported, "unexpected reply")
 	}
+	t.challenged = time.Now()
 	if len(q.Signature) > 0 {
 		t.signer = r.Signer
 		t.runner.noteSigner(r.Signer)
@@ -165,7 +171,10 @@ func (t *target) release(last bool) *reply {
 	case r.DryRun:
 		return &reply{State: Ready, Detail: "needs no signature"}
 	}
-	proof := r.release(t.name, answer.Challenge)
+	proof, stale := r.release(t, answer.Challenge)
+	if stale {
+		return t.release(last)
+	}
 	if proof == nil {
 		return &reply{State: Skipped}
 	}

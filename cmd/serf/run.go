@@ -46,7 +46,8 @@ func (p *program) runCommand() *cli.Command {
 			filterFlag("status", "<regexp>", "Select only members whose status matches. Default: all but left."),
 			textFlag("batch", "<n>", "Run at most this number or percentage of scripts at a time. "+
 				"After an outcome other than ok, start no more."),
-			boolFlag("keep-going", "With -batch, continue after an outcome other than ok."),
+			boolFlag("keep-going", "With -batch, continue after an outcome other than ok. "+
+				"A script with the outcome unknown may still run, but no longer counts."),
 			boolFlag("dry-run", "Check handlers and sign, but start no script."),
 			&cli.DurationFlag{Name: "timeout", DefaultText: "<duration>", Usage: "Stop waiting for a script after this time. Default: no limit."},
 			&cli.DurationFlag{Name: "wait-healthy", DefaultText: "<duration>",
@@ -86,7 +87,7 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 	signer := p.newSigner(identity)
 	command.Batch, command.Relay = batch(len(command.Members)), client.RelayRun
 	command.Signer, command.Observer = quietSigner{signer, out.progress}, out
-	command.Stop = out.stopped
+	command.Stop, out.batch = out.stopped, command.Batch
 	if err = p.runUntilSignals(c.Context, command, out); errors.Is(err, errNotRead) {
 		return exit{status: exitStarted} // out is still in use, and a message would block, too
 	}
@@ -233,7 +234,10 @@ func (p *program) runExit(out *runOutput, err error) error {
 // it has added one.
 func (p *program) describeRunError(err error) (text string, cause error) {
 	if e, ok := errors.AsType[*sshkey.SignError](err); ok {
-		if strings.Contains(e.Text, "passphrase") {
+		switch {
+		case e.Text == sshkey.NotAFile:
+			p.hint("pass the file of a key, or pipe the key into 'ssh-add -' and omit -i and SERF_IDENTITY")
+		case strings.Contains(e.Text, "passphrase"):
 			p.hint("use ssh-add to load the key into ssh-agent, or type its passphrase on a terminal")
 		}
 		return fmt.Sprintf("Error signing with %s: %s", printable(e.Key), printable(e.Text)), nil

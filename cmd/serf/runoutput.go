@@ -35,6 +35,9 @@ type runOutput struct {
 	results      []run.Result // without their output
 	lost         bool         // a write has failed
 
+	batch     int             // 0 without -batch, and after the note about it
+	unsettled map[string]bool // members whose script is running, or may be
+
 	stopped chan struct{} // closed by stop
 	stop    func()        // starts no more scripts
 }
@@ -44,7 +47,7 @@ func (p *program) newRunOutput(c *cli.Context, members map[string]string) *runOu
 		w: p.stdout, json: c.String("format") == "json", colour: p.colours(p.stdout), members: len(members),
 		started: time.Now(), progress: startProgress(p.stderr, len(members), p.interactive() && p.getenv("TERM") != "dumb"),
 	}
-	o.stopped = make(chan struct{})
+	o.unsettled, o.stopped = make(map[string]bool), make(chan struct{})
 	o.stop = sync.OnceFunc(func() { close(o.stopped) })
 	for name := range members {
 		o.nameColumns = max(o.nameColumns, utf8.RuneCountInString(printable(name)))
@@ -58,10 +61,22 @@ func (o *runOutput) Signed(name, fingerprint string) {
 	}
 }
 
-func (o *runOutput) Started(member string) { o.progress.start(member) }
+// Started prints a note when -keep-going first exceeds the batch because of an unknown outcome.
+func (o *runOutput) Started(member string) {
+	o.progress.start(member)
+	o.unsettled[member] = true
+	if o.batch > 0 && len(o.unsettled) > o.batch {
+		o.progress.note(fmt.Sprintf("Starting %s although scripts with the outcome unknown may still run. This can exceed -batch=%d.",
+			printable(member), o.batch))
+		o.batch = 0
+	}
+}
 
 func (o *runOutput) Finished(r run.Result) {
 	o.progress.finish(r.Member)
+	if r.Outcome != run.Unknown {
+		delete(o.unsettled, r.Member)
+	}
 	if o.json {
 		o.print(resultJSON(r))
 	} else {

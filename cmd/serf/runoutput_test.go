@@ -73,6 +73,29 @@ func TestSignalEndsRunWhoseOutputIsNotRead(t *testing.T) {
 	})
 }
 
+func TestRunSaysOnceThatTheBatchMayBeExceeded(t *testing.T) {
+	notes := newTranscript()
+	out := &runOutput{w: io.Discard, progress: startProgress(notes, 5, false), batch: 2, unsettled: map[string]bool{}}
+	out.Started("a")
+	out.Finished(run.Result{Member: "a", Outcome: run.Unknown})
+	out.Started("b")
+	out.Finished(run.Result{Member: "b", Outcome: run.Failed})
+	for _, member := range []string{"c", "d", "e"} {
+		out.Started(member)
+	}
+	if got, want := notes.String(), "Starting d although scripts with the outcome unknown may still run. This can exceed -batch=2.\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestIdentityMustBeARegularFile(t *testing.T) {
+	p := &program{getenv: func(string) string { return "" }}
+	_, err := p.newSigner(os.DevNull).Sign(t.Context(), "", "serf:a", nil)
+	if text, _ := p.describeRunError(err); !strings.Contains(text, "not a regular file") {
+		t.Errorf("got %q", text)
+	}
+}
+
 func TestIdentityMayBeginWithTilde(t *testing.T) {
 	env := map[string]string{"HOME": "/home/alice", "SERF_IDENTITY": "~/ci.key"}
 	p := &program{getenv: func(name string) string { return env[name] }}

@@ -30,6 +30,10 @@ const (
 // ErrNoKeygen is the error of Sign if OpenSSH is not installed.
 var ErrNoKeygen = errors.New("ssh-keygen is not in PATH")
 
+// NotAFile is the text of a SignError for a key in a pipe, such as <(command), or a directory.
+// ssh-keygen opens a key several times.
+const NotAFile = "not a regular file"
+
 // SignError is a failure of ssh-keygen.
 type SignError struct {
 	Key  string // its file, or a description
@@ -129,6 +133,9 @@ func newKey(name string, public ssh.PublicKey) Key {
 
 // Sign implements run.Signer. The error is ErrNoKeygen or a *SignError.
 func (s *Signer) Sign(ctx context.Context, fingerprint, namespace string, message []byte) ([]byte, error) {
+	if info, err := os.Stat(s.Identity); err == nil && !info.Mode().IsRegular() {
+		return nil, &SignError{Key: s.Identity, Text: NotAFile}
+	}
 	if _, err := exec.LookPath("ssh-keygen"); err != nil {
 		return nil, ErrNoKeygen
 	}
