@@ -44,6 +44,9 @@ func (h *host) drain() {
 		}
 	}
 	h.look()
+	if t := h.world.watch.tracer; t != nil {
+		t.endInput()
+	}
 	h.wakeAt(h.due())
 }
 

@@ -196,7 +196,7 @@ func (h *host) serve(from caller, l letter) {
 func (h *host) receiveState(from int, x swim.Exchange, s *swim.State) {
 	h.world.because(Cause{Kind: CausePushPull, From: from})
 	if t := h.world.watch.tracer; t != nil {
-		t.state(h.index, s)
+		t.state(h.index, sourceOf(h.world.watch.cause), s)
 	}
 	_ = h.cluster.HandleState(h.now(), x, s) // the member counts rejected states
 }
@@ -223,6 +223,9 @@ func (h *host) answer(e *swim.Effect) {
 			case l.state != nil:
 				c.host.receiveState(h.index, c.exchange, l.state)
 			default:
+				if t := w.watch.tracer; t != nil {
+					t.reply(c.host.index, h.index, l.body)
+				}
 				_ = c.host.cluster.HandleReply(now, c.exchange, l.body)
 			}
 		})

@@ -41,6 +41,10 @@ type tracer struct {
 	last    Sight
 	subject int                    // the member that the last message was about, or -1
 	origins map[receivedState]*hop // how each state reached its observer
+
+	withFindings []*tableEntry // of the current input
+	compared     []source      // by observer: the comparison that its next deadline merges, if any
+	merging      source        // the comparison that the last deadline has merged, if any
 }
 
 // tableEntry is the state of a member in the table of an observer.
@@ -69,7 +73,10 @@ type hop struct {
 // Trace calls emit with each change in the member tables, in the order of time. It must be called
 // before the first Start, and does not influence the simulation.
 func (w *World) Trace(emit func(*Change)) {
-	w.watch.tracer = &tracer{world: w, emit: emit, entries: make([]map[int]*tableEntry, cap(w.hosts)), origins: make(map[receivedState]*hop)}
+	w.watch.tracer = &tracer{
+		world: w, emit: emit, entries: make([]map[int]*tableEntry, cap(w.hosts)),
+		origins: make(map[receivedState]*hop), compared: make([]source, cap(w.hosts)),
+	}
 }
 
 func (t *tracer) see(s *Sight) {
@@ -83,7 +90,7 @@ func (t *tracer) see(s *Sight) {
 	case SawChanged:
 		t.report()
 	case SawStart:
-		t.entries[s.Host] = make(map[int]*tableEntry)
+		t.entries[s.Host], t.compared[s.Host] = make(map[int]*tableEntry), source{}
 		t.event(s, "start", s.Host)
 	case SawCrash:
 		t.event(s, "crash", s.Host)
@@ -151,17 +158,16 @@ func (t *tracer) report() {
 		b := t.entries[c.observer][c.member]
 		is := b.state()
 		f := receivedState{c, is, b.detector.Incarnation}
-		cause, from := t.cause(c, b, is)
-		b.refused, b.verdict = false, nil
+		cause := t.cause(c, b, is)
 		if t.origins[f] == nil {
-			t.origins[f] = t.hop(f, from)
+			t.origins[f] = t.hop(f, cause.from)
 		}
 		if is == b.shown {
 			continue
 		}
 		t.emit(&Change{
 			At: t.last.At.Seconds(), Observer: t.world.Name(c.observer), Member: t.world.Name(c.member), Old: b.shown, New: is,
-			Incarnation: b.detector.Incarnation, Cause: cause, Path: t.path(t.origins[f]),
+			Incarnation: b.detector.Incarnation, Cause: cause.text, Path: t.path(t.origins[f]),
 		})
 		if b.shown = is; is == stateAlive {
 			b.grounds = grounds{}

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"serf/membership"
+	"serf/swim"
 )
 
 // traced runs a cluster in which a member crashes and others leave, restart and suspect each other.
@@ -111,4 +114,56 @@ func TestTraceNamesTheCauseOfVerifiedChanges(t *testing.T) {
 	if len(failed) != 29 {
 		t.Errorf("%d members reported the crash, want 29", len(failed))
 	}
+}
+
+// Members that were absent learn from the tables of peers, and apply this at a later deadline.
+func TestTraceNamesTablesOfPeersAsCauses(t *testing.T) {
+	causes := make(map[string]int)
+	for seed := range uint64(4) {
+		for _, c := range traceAbsences(t, seed) {
+			causes[c.New+": "+c.Cause]++
+			fromTable := strings.HasPrefix(c.Cause, "comparison") || strings.HasPrefix(c.Cause, "push/pull")
+			if c.Cause == "timer" || c.Cause == "stream" || fromTable && len(c.Path) < 2 && c.Observer != c.Member {
+				t.Errorf("seed %d: %+v: want a cause, and the peer that it came from", seed, c)
+			}
+		}
+	}
+	for _, cause := range []string{"left: comparison", "failed: push/pull, verified", "left: command"} {
+		if causes[cause] == 0 {
+			t.Errorf("%q is missing from the causes %v", cause, causes)
+		}
+	}
+}
+
+// traceAbsences returns the changes in a cluster in which members miss a failure and a leave.
+// It checks that a suspicion has expired whenever the trace says so.
+func traceAbsences(t *testing.T, seed uint64) (changes []Change) {
+	w := newWorld(t, Options{Seed: seed, Hosts: 20, Network: lan, Direct: true})
+	expired := make(map[[2]string]float64) // the time, by observer and member
+	w.Observe = func(host int, e *membership.Effect) {
+		if e.Kind == membership.EffectNotice && e.Notice.Swim.Kind == swim.EventSuspicionExpired {
+			expired[[2]string{w.Name(host), e.Notice.Swim.Info.Name}] = w.Now().Seconds()
+		}
+	}
+	w.Trace(func(c *Change) {
+		changes = append(changes, *c)
+		if c.Cause == "suspicion expired" && expired[[2]string{c.Observer, c.Member}] != c.At {
+			t.Errorf("seed %d: %+v: no suspicion has expired", seed, *c)
+		}
+	})
+	form(t, w)
+	p := &Operator{World: w}
+	for _, faults := range [][]Fault{
+		{{Kind: FaultSuspend, Hosts: []int{1, 2, 3}, For: 20 * time.Second}, {Kind: FaultPowerOff, Hosts: []int{4}, For: time.Hour}},
+		{{Kind: FaultDeaf, Hosts: []int{5, 6, 7}, For: time.Second}, {Kind: FaultForce, Hosts: []int{4}}},
+		{{Kind: FaultDepart, Hosts: []int{8}}},
+	} {
+		w.Run(20 * time.Second)
+		for _, f := range faults {
+			f.Apply(p)
+		}
+		w.Run(time.Minute)
+	}
+	must(t, p.Err)
+	return changes
 }

@@ -60,6 +60,9 @@ func (h *host) fire() {
 		return
 	}
 	h.world.because(Cause{Kind: CauseTimer, From: -1})
+	if t := h.world.watch.tracer; t != nil {
+		t.deadline(h.index)
+	}
 	h.cluster.HandleDeadline(h.now())
 	h.drain()
 }
