@@ -29,6 +29,7 @@ func (p *program) runAndWrite(c *cli.Context, params experiment.Params, duration
 	if err != nil {
 		return badUsage(c, "-compare: %v", err)
 	}
+	p.noteSettings(other.Profile, other.Settings, c.String("set")+","+changes)
 	if !c.IsSet("for") && other.For == params.For {
 		other.For = duration(other)
 	}
@@ -70,5 +71,5 @@ func withChanges(params experiment.Params, changes string) (experiment.Params, e
 			return params, err
 		}
 	}
-	return params, params.Check()
+	return params, checkParams(params)
 }

@@ -1,10 +1,6 @@
 package main
 
 import (
-	"fmt"
-	"slices"
-	"strings"
-
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/config"
@@ -41,29 +37,4 @@ func loadConfig(path string) (profile string, cluster membership.Config, err err
 	}
 	agent, err := loaded.Agent(config.Resolved{}, nil, nil)
 	return loaded.Profile, agent.Cluster, err
-}
-
-// otherKeys are the configuration keys of the protocol parameters that agents call differently.
-var otherKeys = map[string]string{
-	"packet_bytes_max":                "packet_size_limit",
-	"enable_name_conflict_resolution": "disable_name_resolution",
-}
-
-// noteMissingKeys marks the protocol parameters in -set and -compare that are not keys of
-// agents.
-func (p *program) noteMissingKeys(c *cli.Context) {
-	var given []string
-	for change := range strings.SplitSeq(c.String("set")+","+c.String("compare"), ",") {
-		name, _, _ := strings.Cut(change, "=")
-		given = append(given, strings.TrimSpace(name))
-	}
-	for _, name := range experiment.SettingNames() {
-		switch {
-		case !slices.Contains(given, name) || slices.Contains(config.Variables(), config.EnvPrefix+strings.ToUpper(name)):
-		case otherKeys[name] != "":
-			fmt.Fprintf(p.stderr, "note: agents set %s with the key %s\n", name, otherKeys[name])
-		default:
-			fmt.Fprintf(p.stderr, "note: agents cannot set %s; only Go programs can\n", name)
-		}
-	}
 }

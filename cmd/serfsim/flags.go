@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -60,9 +61,12 @@ func (p *program) params(c *cli.Context, formed bool, duration func(experiment.P
 	if !c.IsSet("for") {
 		params.For = duration(params)
 	}
-	if err := params.Check(); err != nil {
+	if err := checkParams(params); err != nil {
 		return params, badUsage(c, "%v", err)
 	}
-	p.noteMissingKeys(c)
+	if c.IsSet("zone-latency") && params.Zones < 2 && !strings.Contains(c.String("compare"), "zones=") {
+		p.note("-zone-latency has no effect without -zones 2 or more")
+	}
+	p.noteSettings(params.Profile, params.Settings, c.String("set"))
 	return params, nil
 }

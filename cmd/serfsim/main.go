@@ -8,9 +8,12 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"strings"
 	"syscall"
 
 	"github.com/urfave/cli/v2"
+
+	"serf/sim/experiment"
 )
 
 // ballastBytes is the size of an allocation that is never used. It makes the garbage collector run
@@ -48,11 +51,18 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	case err == nil:
 		return 0
 	case errors.As(err, &u):
-		fmt.Fprintf(stderr, "error: %v\nhint: serfsim help%s\n", err, u.command)
+		writeMessage(stderr, fmt.Sprintf("error: %v\nhint: serfsim help%s", err, u.command))
 		return statusUsage
 	}
-	fmt.Fprintf(stderr, "error: %v\n", err)
+	writeMessage(stderr, "error: "+err.Error())
 	return statusFailed
+}
+
+// writeMessage writes an error or a note. It wraps long lines, and indents their further parts.
+func writeMessage(w io.Writer, text string) {
+	for line := range strings.SplitSeq(text, "\n") {
+		experiment.WriteColumns(w, [][]string{{line}})
+	}
 }
 
 // checkedWriter stores the first error of w, so that commands need not check each write.
@@ -88,6 +98,7 @@ type program struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	progress       *progress
+	notes          []string // that were printed
 }
 
 func (p *program) app() *cli.App {

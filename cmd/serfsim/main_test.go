@@ -17,12 +17,18 @@ import (
 	"serf/sim/testutil"
 )
 
-// call runs one command line.
+// call runs one command line. It checks the width of errors and notes, and joins their wrapped
+// lines.
 func call(t *testing.T, ctx context.Context, args ...string) (status int, stdout, stderr string) {
 	t.Helper()
 	var out, errs bytes.Buffer
 	status = run(ctx, args, strings.NewReader(""), &out, &errs)
-	return status, out.String(), errs.String()
+	for line := range strings.SplitSeq(errs.String(), "\n") {
+		if len([]rune(line)) > experiment.LineWidth && len(strings.Fields(line)) > 1 {
+			t.Errorf("serfsim %v: too long: %s", args, line)
+		}
+	}
+	return status, out.String(), strings.ReplaceAll(errs.String(), "\n  ", " ")
 }
 
 // fullDisk is a writer that always fails.
@@ -220,7 +226,7 @@ func TestAgentConfigurationCanBeSimulated(t *testing.T) {
 
 func TestParametersThatAgentsCannotSetAreMarked(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "agent.json")
-	if err := os.WriteFile(path, []byte(`{"tolerated_pause": "4s", "gossip_nodes": 4}`), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(`{"tolerated_pause": "4s", "gossip_nodes": 4, "disable_name_resolution": true}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	status, text, errs := call(t, context.Background(), "run", "-config", path, "-set", "probe_timeout=400ms,indirect_checks=2",
@@ -229,6 +235,46 @@ func TestParametersThatAgentsCannotSetAreMarked(t *testing.T) {
 		"note: agents set packet_bytes_max with the key packet_size_limit\n"
 	if status != 0 || errs != want || !strings.Contains(text, "tolerated_pause=4s") || !strings.Contains(text, "gossip_nodes=4") {
 		t.Errorf("status %d, %s%s", status, text, errs)
+	}
+}
+
+func TestValuesThatAgentsTreatDifferentlyAreMarked(t *testing.T) {
+	for set, want := range map[string]string{
+		"tolerated_pause=4s,restart_grace=0s": "",
+		"tolerated_pause=0s":                  "",
+		"tolerated_pause=4s,suspicion_mult=5": "agents reject this: tolerated_pause 4s and suspicion_mult 5 both set",
+		"retransmit_mult=100":                 "agents reject this: invalid retransmit_mult 100",
+		"gossip_interval=8s":                  "agents reject this: gossip_interval 8s must be less than broadcast_timeout 5s",
+		"gossip_nodes=0":                      "agents read gossip_nodes=0 as the default",
+		"push_pull_interval=0s":               "agents read push_pull_interval=0s as the default",
+	} {
+		sweep := filepath.Join(t.TempDir(), "sweep.json")
+		if err := os.WriteFile(sweep, fmt.Appendf(nil, `{"scenario": "idle", "nodes": 3, "for": "1s", "set": %q}`, set), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, args := range [][]string{
+			{"run", "-nodes", "3", "-for", "1s", "-set", set, "-compare", "loss=1%", "idle"},
+			{"run", "-nodes", "3", "-for", "1s", "-compare", set, "idle"},
+			{"sweep", sweep},
+		} {
+			status, _, errs := call(t, t.Context(), args...)
+			if status != 0 || strings.Count(errs, "note: ") != min(1, len(want)) || !strings.Contains(errs, want) {
+				t.Errorf("%v: status %d and %q, want the note %q", args, status, errs, want)
+			}
+		}
+	}
+}
+
+func TestDescriptionsFollowTheOptions(t *testing.T) {
+	for args, want := range map[string]string{
+		"run -nodes 4 -for 1m -hashicorp 100% crash":  "expected: time to the first probe + probe interval + suspicion",
+		"run -nodes 4 -for 1s -bandwidth 64kbit idle": "bandwidth 64 kbit/s",
+		"run -nodes 4 -for 1s -zone-latency 5ms idle": "note: -zone-latency has no effect without -zones",
+		"plan -nodes 4 -for 1s":                       "To measure streams, use -for 30s or more.",
+	} {
+		if status, out, errs := call(t, t.Context(), strings.Fields(args)...); status != 0 || !strings.Contains(out+errs, want) {
+			t.Errorf("serfsim %s: status %d, and %q is missing from\n%s%s", args, status, want, out, errs)
+		}
 	}
 }
 
@@ -265,7 +311,10 @@ func TestInvalidCommandLinesAreReported(t *testing.T) {
 		{[]string{"run", "-faults", "freeze at=10m", "-for", "1m", "faults"}, "only 1m0s are measured"},
 		{[]string{"run", "-zones", "20", "-nodes", "10", "crash"}, "20 zones are too many for 10 members"},
 		{[]string{"run", "-set", "probe_intervall=2s", "crash"}, `-set: unknown parameter "probe_intervall": use awareness_max_multiplier, `},
-		{[]string{"plan", "-set", "probe_interval=100ms"}, "probe timeout 500ms exceeds the probe interval 100ms"},
+		{[]string{"plan", "-set", "probe_interval=100ms"}, "probe_timeout 500ms must be less than probe_interval 100ms"},
+		{[]string{"plan", "-compare", "tolerated_pause=2s"}, "tolerated_pause 2s must be at least restart_grace 3s"},
+		{[]string{"plan", "-set", "gossip_nodes=99"}, "invalid gossip_nodes 99: must be between 1 and 16"},
+		{[]string{"plan", "-set", "suspicion_mult=1", "-zones", "5", "-nodes", "4"}, "5 zones are too many"},
 		{[]string{"plan", "-compare", "loss=200%"}, `-compare: "200%" is not a share below 1`},
 		{[]string{"run", "-config", filepath.Join(t.TempDir(), "none.json"), "crash"}, "no such file"},
 		{[]string{"run", "-format", "xml", "crash"}, `"xml" is not one of text, json, csv`},

@@ -53,7 +53,7 @@ func (p *program) study(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	p.noteMissingKeys(c)
+	p.noteSettings("lan", settings, c.String("set"))
 	r, err := s.Run(c.Context, experiment.Setup{
 		Settings: settings,
 		Seed:     c.Uint64("seed"), Nodes: nodes, Runs: c.Int("runs"), Full: c.Bool("full"), Workers: c.Int("workers"),

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -63,6 +64,7 @@ func (p *program) sweep(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	p.noteSweep(sweep)
 	run := &experiment.SweepRun{Sweep: sweep, Shard: shard, Workers: c.Int("workers"), Done: func(done, of int) {
 		p.progress.show(experiment.Progress{What: fmt.Sprintf("%d of %d points", done, of), Done: float64(done) / float64(of)})
 	}}
@@ -70,6 +72,20 @@ func (p *program) sweep(c *cli.Context) error {
 		return p.sweepTo(c, run, p.stdout)
 	}
 	return p.sweepFile(c, run)
+}
+
+// noteSweep is noteSettings for each profile and each value of "set" in a sweep.
+func (p *program) noteSweep(s *experiment.Sweep) {
+	profiles := slices.Compact(slices.Sorted(slices.Values(s.Profile)))
+	if len(profiles) == 0 { // a study
+		profiles = []string{"lan"}
+	}
+	for _, set := range s.Set {
+		settings, _ := experiment.ParseSettings(set) // ParseSweep has checked it
+		for _, profile := range profiles {
+			p.noteSettings(profile, settings, set)
+		}
+	}
 }
 
 // parseShard parses "2/8", "auto" or "auto/8".

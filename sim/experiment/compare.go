@@ -70,7 +70,7 @@ func isComparison(reports []*Report) bool {
 
 // writeComparison writes the result of Compare as one table.
 func writeComparison(w io.Writer, a, b, d *Report) {
-	writeWrapped(w, a.Title, "A: "+a.Setting, "B: "+b.Setting, "")
+	writeTitle(w, a.Title, "A: "+a.Setting, "B: "+b.Setting)
 	rows := [][]string{{"", "A", "B", "B − A", "95 % interval", "change"}}
 	for i := range a.Figures {
 		f := &a.Figures[i]
@@ -111,8 +111,12 @@ func (f *Figure) change(a *Figure) []string {
 	if f.bounded() {
 		columns[1] = signed(f.Low) + " to " + signed(f.High)
 	}
-	if a.Value != 0 {
-		columns[2] = fmt.Sprintf("%+.0f %%", 100*f.Value/a.Value)
+	switch percent := math.Round(100 * f.Value / a.Value); {
+	case a.Value == 0:
+	case percent == 0:
+		columns[2] = "0 %"
+	default:
+		columns[2] = fmt.Sprintf("%+.0f %%", percent)
 	}
 	return columns
 }

@@ -23,6 +23,9 @@ func (f *Figure) notation() notation {
 	low, high := f.interval()
 	size := max(math.Abs(f.Value), math.Abs(low), math.Abs(high))
 	n := notation{unit: f.Unit, factor: 1}
+	if period, isRate := strings.CutPrefix(f.Unit, "1/"); isRate {
+		n.unit = "/" + period // "0 1/day" reads like two numbers
+	}
 	switch bytes := f.Unit == "B" || f.Unit == "B/s"; {
 	case !(size > 0):
 		return n

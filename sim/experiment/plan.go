@@ -48,6 +48,9 @@ func Plan(ctx context.Context, p Params) (*Report, error) {
 	healed, partial := small.cuts(ctx, w)
 	r.Partial = cmp.Or(r.Partial, partial)
 	r.Figures = append(p.planTimes(&small, &crashes, &spread, &healed), idle.figures()...)
+	if math.IsNaN(idle.streams) {
+		r.Notes = append(r.Notes, p.streamNotes(small.pushPullRound())...)
+	}
 	if idle.suspected.Value == 0 {
 		r.Notes = append(r.Notes, "No healthy member was suspected. The interval shows how often it may still happen. A longer -for narrows it.")
 	}
@@ -81,7 +84,7 @@ func (p *Params) planTimes(small *Params, crashes *crashes, spread *spreading, h
 	// The time from half to 99 % does not depend on the size.
 	add(most.figure("until 99 % have", "s"), 1, (s.logs()-1)*half.mean(), "event_p99", "until 99 % of the members have it")
 	add(Figure{Name: "members per event that gossip does not reach, and a push/pull does", Value: spread.missed.mean()}, s.ratio(), 0,
-		"event_missed", "members per event that receive it only by push/pull")
+		"event_missed", p.missedText())
 	add(healed.figure(fmt.Sprintf("from the end of a cut until all of %d agree, on average", small.Nodes), "s"), 1, 0,
 		"partition_agreement", fmt.Sprintf("from the end of a partition until all of %d members agree", small.Nodes))
 	add(Figure{Name: "until everybody agrees after a cut, at most", Value: p.agreementTimeout().Seconds(), Unit: "s"}, 1, 0,

@@ -7,8 +7,10 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
+	"serf/membership"
 	"serf/sim"
 )
 
@@ -70,12 +72,39 @@ func (p *Params) idleLoad(ctx context.Context) (*idleLoad, error) {
 	return l, small.addSuspicions(ctx, l, p.Nodes)
 }
 
-// equalPushPullShare is the share of periodic push/pulls that members with equal digests start.
-const equalPushPullShare = 1.0 / 32
+// shareSamples is the number of periodic push/pulls from which equalPushPullShare is measured.
+const shareSamples = 20_000
+
+// equalPushPullShare measures the share of periodic push/pulls that members with equal digests
+// start. It does not depend on the cluster, so two members with a short interval suffice.
+var equalPushPullShare = sync.OnceValues(func() (float64, error) {
+	c := membership.DefaultLAN()
+	c.Swim.PushPullInterval = c.Swim.ProbeInterval * 3 / 2 // a new digest arrives in each
+	c.DisableCoordinates = true
+	w, err := sim.NewWorld(sim.Options{Hosts: 2, Cluster: &c, Direct: true, Shared: true})
+	if err == nil {
+		err = w.Populate()
+	}
+	if err != nil {
+		return 0, err
+	}
+	w.Run(shareSamples / 2 * c.Swim.PushPullInterval)
+	a, _ := w.Stats(0)
+	b, _ := w.Stats(1)
+	started, skipped := a.Swim.PushPulls+b.Swim.PushPulls, a.Swim.PushPullsSkipped+b.Swim.PushPullsSkipped
+	return float64(started) / float64(started+skipped), nil
+})
 
 // streamLoad scales the traffic in streams. Push/pulls grow with the size, pings do not. A small
 // cluster has too few push/pulls for an estimate, so their size is measured without digests.
 func (p *Params) streamLoad(ctx context.Context, found *idleResult, s scale) (float64, error) {
+	if s.small == s.large {
+		return found.streams, nil
+	}
+	share, err := equalPushPullShare()
+	if err != nil {
+		return 0, err
+	}
 	calm := *p
 	calm.Loss, calm.Faults, calm.EventRate, calm.For, calm.noDigests = 0, nil, 0, p.pushPullRound(), true
 	calm.part(p.phase.to, p.phase.to)
@@ -84,7 +113,7 @@ func (p *Params) streamLoad(ctx context.Context, found *idleResult, s scale) (fl
 		return 0, err
 	}
 	all := calm.measureIdle(ctx, w).streams
-	pushPulls := all * equalPushPullShare
+	pushPulls := all * share
 	if p.HashiCorp > 0 { // without digests, there are enough push/pulls to count
 		pushPulls = min(all, found.streams)
 	}

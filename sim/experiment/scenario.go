@@ -141,7 +141,7 @@ func (p *Params) cluster() string {
 		{p.TagBytes > 0, fmt.Sprintf("tags of %d bytes", p.TagBytes)},
 		{p.EventRate > 0, fmt.Sprintf("%s events per second", number(p.EventRate))},
 		{p.EventBytes > 0, fmt.Sprintf("events of %d bytes", p.EventBytes)},
-		{p.Bandwidth > 0, fmt.Sprintf("bandwidth %s Mbit/s", number(p.Bandwidth/1e6))},
+		{p.Bandwidth > 0, "bandwidth " + bitRate(p.Bandwidth)},
 		{p.HashiCorp > 0, fmt.Sprintf("%s %% with the rules of HashiCorp Serf", short(100*p.HashiCorp))},
 		{!p.Formed, "newly formed"},
 		{len(p.Faults) > 0, "faults: " + p.describe()},
@@ -151,6 +151,14 @@ func (p *Params) cluster() string {
 		}
 	}
 	return text
+}
+
+// bitRate returns bits per second with a unit of -bandwidth.
+func bitRate(v float64) string {
+	if v < 1e6 {
+		return number(v/1e3) + " kbit/s"
+	}
+	return number(v/1e6) + " Mbit/s"
 }
 
 // build returns a simulated cluster without packet loss, in which no host is up yet.

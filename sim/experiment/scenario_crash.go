@@ -100,6 +100,9 @@ func (p *Params) crashes(ctx context.Context, w *sim.World, stop func(host int))
 	return found
 }
 
+// silentSource explains the expected time until a silent member is reported.
+const silentSource = "time to the first probe + probe interval + suspicion"
+
 func runCrash(ctx context.Context, p Params) (*Report, error) {
 	r := &Report{Name: "crash", Title: "Detection of crashes", Setting: p.setting(), Seed: p.seed()}
 	p.lasts = p.crashesLast()
@@ -110,11 +113,15 @@ func runCrash(ctx context.Context, p Params) (*Report, error) {
 	t := p.watch(w)
 	found := p.crashes(ctx, w, w.Crash)
 	r.Partial, r.Hash = found.partial, w.Hash()
-	_, refusing := p.detection()
+	silent, refusing := p.detection()
+	source := "mean time to the first probe + probe timeout + restart grace"
+	if refusing == silent {
+		source = silentSource
+	}
 	r.Figures = []Figure{
 		found.first.figure("until the first member calls it failed", "s").
 			as("first_report", "until the first member reports it").
-			expect(refusing, "mean time to the first probe + probe timeout + restart grace"),
+			expect(refusing, source),
 		found.first.nineInTen("of nine in ten crashes", "s").as("first_report_p90", "the same for 90 % of crashes"),
 		found.last.figure("until the last member does", "s").as("last_report", "until all members have reported it"),
 		Figure{Name: "crashes", Value: float64(len(found.first.values))}.as("crashes", ""),
@@ -137,7 +144,7 @@ func runPowerOff(ctx context.Context, p Params) (*Report, error) {
 	silent, _ := p.detection()
 	r.Figures = []Figure{
 		found.first.figure("until the first member reports it", "s").as("first_report", "").
-			expect(silent, "time to the first probe + probe interval + suspicion"),
+			expect(silent, silentSource),
 		found.first.nineInTen("the same for 90 % of the hosts", "s").as("first_report_p90", ""),
 		found.last.figure("until all members have reported it", "s").as("last_report", ""),
 		{Key: "hosts", Name: "hosts that lost power", Value: float64(len(found.first.values))},

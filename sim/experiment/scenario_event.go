@@ -20,6 +20,11 @@ func (p *Params) eventPause() time.Duration {
 	return max(15*time.Second, 30*c.Swim.GossipInterval)
 }
 
+// missedText describes the members that neither gossip nor repair reaches before the next event.
+func (p *Params) missedText() string {
+	return fmt.Sprintf("members per event that do not have it after %g s", p.eventPause().Seconds())
+}
+
 func runEvent(ctx context.Context, p Params) (*Report, error) {
 	r := &Report{Name: "event", Title: "Spread of user events", Setting: p.setting(), Seed: p.seed()}
 	w, err := p.world(ctx)
@@ -34,10 +39,10 @@ func runEvent(ctx context.Context, p Params) (*Report, error) {
 	r.Figures = []Figure{
 		found.half.figure("until half of the members have heard it", "s").as("event_half", "until half of the members have it"),
 		found.most.figure("until 99 % have, of those events that gossip brought to so many", "s").
-			as("event_p99", "until 99 % of the members have it, for events that reach them by gossip"),
-		found.last.figure("until the last has, of those reached by gossip", "s").as("event_last", "until the last member that gossip reaches has it"),
+			as("event_p99", "until 99 % of the members have it, for events that reach so many"),
+		found.last.figure("until the last has, of those reached by gossip", "s").as("event_last", "until the last member that it reaches has it"),
 		Figure{Name: "members per event that gossip did not reach, and a push/pull has to", Value: found.missed.mean()}.
-			as("event_missed", "members per event that receive it only by push/pull"),
+			as("event_missed", p.missedText()),
 		Figure{Name: "packets that all members send from one event to the next, 15 s later", Value: sent / float64(len(found.missed.values))}.
 			as("event_packets", "packets sent by all members from one event to the next"),
 		Figure{Name: "events", Value: float64(len(found.missed.values))}.as("events", ""),

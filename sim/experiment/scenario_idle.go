@@ -22,9 +22,7 @@ func runIdle(ctx context.Context, p Params) (*Report, error) {
 		return nil, err
 	}
 	t := p.watch(w)
-	if round := p.pushPullRound(); p.For < round {
-		r.Notes = append(r.Notes, fmt.Sprintf("Each member starts a push/pull every %v. To measure streams, use -for %[1]v or more.", round))
-	}
+	r.Notes = p.streamNotes(p.pushPullRound())
 	found := p.measureIdle(ctx, w)
 	r.Partial, r.Hash = found.partial, w.Hash()
 	r.Figures = append(found.load,
@@ -34,17 +32,26 @@ func runIdle(ctx context.Context, p Params) (*Report, error) {
 		poissonRate("healthy members suspected, all together", found.suspected, found.days(), "1/day").as("suspected", "healthy members suspected, in the whole cluster"),
 		poissonRate("healthy members called failed, by each who did", found.failed, found.days(), "1/day").
 			as("reports_healthy", "reports of healthy members as failed, one for each member that reports it"),
-		Figure{Name: "virtual seconds per second of processor", Value: 1 / max(found.processor, 1e-9), Clocked: true}.
+		Figure{Name: "virtual seconds per second of processor", Value: 1 / found.processor, Clocked: true}.
 			as("speed", "simulated seconds per second of processor time"))
 	p.finish(r, t)
 	return r, nil
+}
+
+// streamNotes explains why streams are not measured, if p.For is shorter than a round of
+// push/pulls.
+func (p *Params) streamNotes(round time.Duration) []string {
+	if p.For >= round {
+		return nil
+	}
+	return []string{fmt.Sprintf("Each member starts a push/pull every %v. To measure streams, use -for %[1]v or more.", round)}
 }
 
 // idleResult holds the measurements of an idle cluster.
 type idleResult struct {
 	load      []Figure
 	streams   float64 // bytes per second and member; NaN if it was not measured
-	processor float64 // processor time of all members per second
+	processor float64 // processor time of all members per second; NaN if the clock is too coarse
 	suspected float64 // number of times that a probe of a healthy member failed
 	failed    float64 // number of reports of healthy members as failed
 	lasted    time.Duration
@@ -69,7 +76,9 @@ func (p *Params) measureIdle(ctx context.Context, w *sim.World) (found idleResul
 	}
 	after := w.Counts()
 	found.lasted = w.Now() - begin
-	found.processor = (sim.ThreadTime() - start).Seconds() / found.lasted.Seconds()
+	if found.processor = (sim.ThreadTime() - start).Seconds() / found.lasted.Seconds(); found.processor == 0 {
+		found.processor = math.NaN()
+	}
 	found.load = load.figures(w.Now(), after)
 	found.suspected, found.failed = float64(w.Suspicions()-suspected), float64(after.Accused-load.before.Accused)
 	return found

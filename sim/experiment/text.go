@@ -20,7 +20,7 @@ func (r *Report) writeText(w io.Writer) {
 	if r.Variant != "" {
 		title += ": " + r.Variant
 	}
-	writeWrapped(w, title, r.Setting, "")
+	writeTitle(w, title, r.Setting)
 	if len(r.Tables) > 0 {
 		writeTables(w, r.Tables)
 	} else {
@@ -36,6 +36,23 @@ func (r *Report) writeText(w io.Writer) {
 	if r.Partial != "" {
 		writeWrapped(w, "", "interrupted: "+r.Partial)
 	}
+}
+
+// writeTitle writes a title, settings and an empty line. It breaks settings after commas if it can.
+func writeTitle(w io.Writer, title string, settings ...string) {
+	writeWrapped(w, title)
+	for _, setting := range settings {
+		line := ""
+		for part := range strings.SplitAfterSeq(setting, ", ") {
+			if line != "" && utf8.RuneCountInString(strings.TrimSpace(line+part)) > LineWidth {
+				writeWrapped(w, strings.TrimSpace(line))
+				line = ""
+			}
+			line += part
+		}
+		writeWrapped(w, line)
+	}
+	fmt.Fprintln(w)
 }
 
 // writeFigures writes a row for each figure and each expected value, with aligned numbers.

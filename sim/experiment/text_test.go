@@ -3,6 +3,7 @@ package experiment
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestFiguresHaveSensibleUnitsAndDigits(t *testing.T) {
@@ -12,7 +13,7 @@ func TestFiguresHaveSensibleUnitsAndDigits(t *testing.T) {
 		"6.01 ms, 95 %: 5.91 to 6.12":     {Value: 0.006014, Low: 0.005909, High: 0.006119, Unit: "s"},
 		"4.4 s, 95 %: 3.8 to 4.9":         {Value: 4.368, Low: 3.848, High: 4.888, Unit: "s"},
 		"323.4 B/s, 95 %: 323.4 to 323.5": {Value: 323.44, Low: 323.43, High: 323.46, Unit: "B/s"},
-		"0 1/day, 95 %: 0 to 1800":        {High: 1778, Unit: "1/day"},
+		"0 /day, 95 %: 0 to 1800":         {High: 1778, Unit: "1/day"},
 		"123 kB/s":                        {Value: 123456, Unit: "B/s"},
 		"18.2 MB":                         {Value: 18_234_567, Unit: "B"},
 		"123456":                          {Value: 123456},
@@ -44,5 +45,22 @@ func TestColumnsAreWrappedWithoutLosingWords(t *testing.T) {
 	word := strings.Repeat("x", 2*LineWidth)
 	if got := wrap("a "+word+" b", LineWidth, " "); len(got) != 3 || got[1] != " "+word {
 		t.Errorf("a long word is wrapped as %q", got)
+	}
+}
+
+func TestSettingsAreBrokenAfterCommas(t *testing.T) {
+	p := Params{Nodes: 50, Seed: 1, Profile: "lan", Latency: time.Millisecond, HashiCorp: 0.5, Formed: true}
+	var b strings.Builder
+	writeTitle(&b, "title", p.setting())
+	if !strings.HasSuffix(b.String(), "HashiCorp Serf,\nseed 1\n\n") {
+		t.Errorf("the head is %q", b.String())
+	}
+}
+
+func TestChangesOfZeroHaveNoSign(t *testing.T) {
+	for difference, want := range map[float64]string{-0.1: "0 %", 0: "0 %", 0.1: "0 %", 2: "+2 %"} {
+		if got := (&Figure{Value: difference}).change(&Figure{Value: 100})[2]; got != want {
+			t.Errorf("%v of 100 is shown as %q, want %q", difference, got, want)
+		}
 	}
 }
