@@ -27,13 +27,18 @@ func TestPlanMatchesASimulationOfFullSize(t *testing.T) {
 		{plan.figure("99 %"), event.figure("99 %"), 0.15},
 		{plan.figure("in packets"), idle.figure("in packets"), 0.02},
 		{plan.figure("in streams"), idle.figure("in streams"), 0.5}, // about 12 push/pulls
-		{plan.figure("first member"), crash.figure("first member"), 0.15},
-		{plan.figure("last member"), crash.figure("last member"), 0.15},
 		// The sides reconnect within a second, and gossip takes the rest.
 		{plan.figure("end of a cut"), Figure{Value: 1.5}, 0.5},
 	} {
 		if off := c.planned.Value/c.found.Value - 1; !(math.Abs(off) <= c.within) {
 			t.Errorf("%s: %v planned, %v simulated", c.planned.Name, c.planned.Value, c.found.Value)
+		}
+	}
+	// The plan has only three crashes, so their confidence interval counts.
+	for _, key := range []string{"first_report", "last_report"} {
+		planned, found := plan.figureByKey(key), crash.figureByKey(key)
+		if d, most := difference(&found, &planned), 0.1*found.Value; !(d.Low <= most && d.High >= -most) {
+			t.Errorf("%s: %v planned, %v simulated; the difference is %v to %v", key, planned.Value, found.Value, d.Low, d.High)
 		}
 	}
 	for _, d := range plan.Distributions {
