@@ -2,10 +2,13 @@ package agent
 
 import (
 	"context"
+	"errors"
+	"net"
 	"net/netip"
 	"strings"
 	"time"
 
+	"serf/agent/internal/diag"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/swim"
@@ -24,7 +27,7 @@ type exchangeResult struct {
 	state    *swim.State     // of a push/pull; nil for other messages
 	body     []byte          // another message; empty if the request was sent and needs no response
 	err      error           // why a dialed exchange failed
-	outcome  outcome         // of a dialed exchange
+	outcome  diag.Outcome    // of a dialed exchange
 	reply    chan<- response // for the response to a request; with a buffer of one
 }
 
@@ -119,9 +122,16 @@ type dial struct {
 	deadline  time.Time
 }
 
-// expired reports whether a stream that began at start has had almost all of its time. The state
-// machine cancels a check at its deadline, often just before the stream notices the timeout.
-func (d *dial) expired(start time.Time) bool { return time.Until(d.deadline) < d.deadline.Sub(start)/8 }
+// cause returns err, or a timeout if a stream that began at start was canceled after almost all of
+// its time. The state machine cancels a check at its deadline, often just before the stream notices
+// the timeout.
+func (d *dial) cause(err error, start time.Time) error {
+	canceled := errors.Is(err, context.Canceled) || errors.Is(err, net.ErrClosed)
+	if canceled && time.Until(d.deadline) < d.deadline.Sub(start)/8 {
+		return context.DeadlineExceeded
+	}
+	return err
+}
 
 // onDial starts an exchange in its own goroutine.
 func (l *loop) onDial(e *swim.Effect) {
@@ -157,7 +167,7 @@ func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
 	conn, err := a.transport.Dial(dialCtx, d.to)
 	if err != nil {
 		result.err = &swim.StreamError{Failure: dialFailure(err), Err: err}
-		result.outcome = connectOutcome(err, d.expired(start))
+		result.outcome = diag.DialFailure(d.cause(err, start)).Outcome
 		return result
 	}
 	defer conn.Close()
@@ -178,10 +188,13 @@ func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
 	in, err := a.receive(conn, scanner, nil)
 	defer in.release(a)
 	result.state, result.body = in.state, in.message
+	result.outcome = diag.Replied
 	if err != nil {
 		result.err = &swim.StreamError{Failure: swim.FailureNoReply, Err: err}
+		result.outcome = diag.StreamFailure(d.cause(err, start)).Outcome
+	} else if isErrorMessage(in.message) {
+		result.outcome = diag.DecodeReply(in.message).Outcome
 	}
-	result.outcome = replyOutcome(in.message, err, d.expired(start))
 	a.checkCipher(d.to, in.message)
 	a.checkAdvertised(conn, in.state, true)
 	return result
@@ -198,9 +211,11 @@ func dialFailure(err error) swim.StreamFailure {
 	return swim.FailureLocal
 }
 
+func isErrorMessage(m []byte) bool { return len(m) > 0 && swim.MessageType(m[0]) == swim.TypeError }
+
 // checkCipher logs a hint if reply is the error that HashiCorp Serf sends for an unknown cipher.
 func (a *Agent) checkCipher(peer netip.AddrPort, reply []byte) {
-	if a.envelope.Cipher == envelope.AESGCM || len(reply) == 0 || swim.MessageType(reply[0]) != swim.TypeError {
+	if a.envelope.Cipher == envelope.AESGCM || !isErrorMessage(reply) {
 		return
 	}
 	if !strings.Contains(string(reply), "encryption version") {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"serf/agent/internal/diag"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/swim"
@@ -130,29 +131,39 @@ func newFailure(member string, now time.Time, v *swim.Verdict, seen observations
 	if v == nil {
 		return f
 	}
+	var ignored diag.Outcome
 	if v.Refusing {
-		seen[outcomeRefused] = time.Time{}
+		ignored = diag.Refused
 	}
 	f.Reporter = v.Reporter
-	if o := seen.best(v.Since); o != outcomeUnknown || v.Checked {
-		f.Cause, f.Detail = conclusions[o].cause, conclusions[o].detail
+	if o := seen.best(v.Since, ignored); o != "" || v.Checked {
+		f.Cause, f.Detail = causeOf(o)
 	}
 	return f
 }
 
-// conclusions are the causes of failures by the outcome of streams to the member.
-var conclusions = [outcomes]struct {
-	cause  Cause
-	detail string
-}{
-	outcomeUnknown:     {CauseNoResponse, "it did not answer pings"},
-	outcomeSilent:      {CauseNoResponse, "its host answered neither pings nor connections"},
-	outcomeUnreachable: {CauseNoResponse, "the network or a firewall reported its host as unreachable"},
-	outcomeHung:        {CauseNoResponse, "its host accepted a connection, but the agent did not reply"},
-	outcomeClosed:      {CauseNoResponse, "a program at its address closed the connection without an ack"},
-	outcomeRefused:     {CauseStopped, "its host refused connections"},
-	outcomeOtherKey:    {CauseKeyMismatch, "it encrypts with a key that this agent does not have"},
-	outcomeLacksKey:    {CauseKeyMismatch, "it does not have the primary key of this agent"},
-	outcomePlaintext:   {CauseKeyMismatch, "it has no key, but this agent has one"},
-	outcomeEncrypted:   {CauseKeyMismatch, "it has a key, but this agent has none"},
+// causeOf returns the cause of a failure by the outcome of streams to the member, which can be
+// empty.
+func causeOf(o diag.Outcome) (cause Cause, detail string) {
+	switch o {
+	case "":
+		return CauseNoResponse, "it did not answer pings"
+	case diag.NoAnswer:
+		return CauseNoResponse, "its host answered neither pings nor connections"
+	case diag.Rejected, diag.HostDown, diag.NoRoute:
+		return CauseNoResponse, "the network or a firewall reported its host as unreachable"
+	case diag.Silent:
+		return CauseNoResponse, "its host accepted a connection, but the agent did not reply"
+	case diag.Refused:
+		return CauseStopped, "its host refused connections"
+	case diag.OtherKey:
+		return CauseKeyMismatch, "it encrypts with a key that this agent does not have"
+	case diag.LacksKey:
+		return CauseKeyMismatch, "it does not have the primary key of this agent"
+	case diag.Unencrypted:
+		return CauseKeyMismatch, "it has no key, but this agent has one"
+	case diag.Encrypted:
+		return CauseKeyMismatch, "it has a key, but this agent has none"
+	}
+	return CauseNoResponse, "a program at its address closed the connection without an ack"
 }

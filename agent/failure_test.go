@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/internal/diag"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -119,13 +120,13 @@ func TestCauseNeedsEvidence(t *testing.T) {
 		seen    observations
 		want    string
 	}{
-		{"table of a peer", nil, observations{outcomeRefused: first}, "reported by another member"},
+		{"table of a peer", nil, observations{diag.Refused: first}, "reported by another member"},
 		{"report", &swim.Verdict{Reporter: "a\nb"}, observations{}, `reported by "a\nb"`},
-		{"old refusal", &swim.Verdict{Reporter: "a"}, observations{outcomeRefused: before}, "reported by a"},
+		{"old refusal", &swim.Verdict{Reporter: "a"}, observations{diag.Refused: before}, "reported by a"},
 		{"pings only", &swim.Verdict{Reporter: "a", Checked: true}, observations{}, "no response"},
-		{"lost connection", &swim.Verdict{}, observations{outcomeRefused: first, outcomeSilent: second}, "agent stopped"},
-		{"restart", &swim.Verdict{}, observations{outcomeRefused: first, outcomeOtherKey: second}, "key mismatch"},
-		{"firewall", &swim.Verdict{Checked: true, Refusing: true}, observations{outcomeRefused: first}, "no response"},
+		{"lost connection", &swim.Verdict{}, observations{diag.Refused: first, diag.NoAnswer: second}, "agent stopped"},
+		{"restart", &swim.Verdict{}, observations{diag.Refused: first, diag.OtherKey: second}, "key mismatch"},
+		{"firewall", &swim.Verdict{Checked: true, Refusing: true}, observations{diag.Refused: first}, "no response"},
 	} {
 		if c.verdict != nil {
 			c.verdict.Since = since
@@ -144,7 +145,7 @@ func TestFailuresAndEvidenceAreBounded(t *testing.T) {
 		s.add(Failure{Member: name(i)})
 		s.end(name(i))
 		s.end(name(i))
-		e.note(time.Unix(int64(i), 0), netip.AddrPortFrom(addr(1).Addr(), uint16(i)), outcomeRefused)
+		e.note(time.Unix(int64(i), 0), netip.AddrPortFrom(addr(1).Addr(), uint16(i)), diag.Refused)
 	}
 	if _, kept := s.byMember["still failed"]; !kept || len(s.byMember) != formerFailuresMax+1 {
 		t.Errorf("got %d failures, want the current one and %d others", len(s.byMember), formerFailuresMax)

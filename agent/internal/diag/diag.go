@@ -1,6 +1,7 @@
 // Package diag is the interface between an agent and package doctor. It lets a doctor exchange
 // messages through the sockets and keys of the agent, past the state machine: tests then change no
-// member and use up no limit of the protocol.
+// member and use up no limit of the protocol. Doctors and the causes of failures share its
+// classification of streams, Outcome.
 package diag
 
 import (

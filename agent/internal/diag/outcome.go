@@ -64,6 +64,8 @@ func DialFailure(err error) Reply {
 		r.Outcome = NoRoute
 	case isTimeout(err):
 		r.Outcome = NoAnswer
+	case hasICMP:
+		r.Outcome = HostDown
 	}
 	return r
 }
@@ -83,7 +85,8 @@ func StreamFailure(err error) Reply {
 		r.Outcome = Unencrypted
 	case isTimeout(err):
 		r.Outcome = Silent
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, envelope.ErrTruncated):
+	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, envelope.ErrTruncated),
+		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		r.Outcome = Closed
 	case isDecoding:
 		r.Outcome = OtherProtocol
@@ -97,11 +100,15 @@ func DecodeReply(message []byte) Reply {
 		return Reply{Outcome: Replied, Report: decodeReport(ack.Payload)}
 	}
 	text, err := swim.DecodeErrorMessage(message)
-	switch {
+	switch lower := strings.ToLower(text); {
 	case err != nil:
 		return Reply{Outcome: OtherProtocol, Err: err}
-	case strings.Contains(strings.ToLower(text), envelope.ErrNoKey.Error()):
+	case strings.Contains(lower, envelope.ErrNoKey.Error()):
 		return Reply{Outcome: LacksKey, Err: errors.New(text)}
+	case strings.Contains(lower, envelope.ErrEncrypted.Error()):
+		return Reply{Outcome: Unencrypted, Err: errors.New(text)}
+	case strings.Contains(lower, envelope.ErrNotEncrypted.Error()):
+		return Reply{Outcome: Encrypted, Err: errors.New(text)}
 	case strings.Contains(text, "cluster label"):
 		return Reply{Outcome: OtherLabel, Err: errors.New(text)}
 	}
