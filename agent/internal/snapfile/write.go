@@ -195,7 +195,8 @@ func (f *File) rewrite(now time.Time) error {
 	image := f.state.Image()
 	f.mu.Unlock()
 	err := f.replace(now, &image)
-	if _, cannot := errors.AsType[replaceError](err); cannot {
+	// Without its directory the open file has no name, and what is written to it is lost.
+	if _, cannot := errors.AsType[replaceError](err); cannot && !errors.Is(err, fs.ErrNotExist) {
 		f.log.problem(now, "failed to replace snapshot, rewriting it in place: %v", err)
 		err = f.rewriteInPlace(now, &image)
 	}
