@@ -71,45 +71,77 @@ func (d *diagnostics) setTap(tap *diag.Tap, on bool) {
 func (a *Agent) reportTo(from netip.AddrPort, r diag.Request, ping []byte) []byte {
 	m, _ := swim.DecodePing(ping) // the state machine has accepted it
 	report := diag.Report{Settings: a.diagnostics.settings, From: from.Addr().Unmap().WithZone("")}
-	if r == diag.WantCallback {
-		report.Callback = a.callBack(string(m.SourceNode), m.Source)
+	if r == diag.WantCallback || r == diag.WantPacket {
+		report.Callback = a.callBack(r, &m)
 	}
 	report.Time = time.Now()
 	return report.Ack(m.Sequence)
 }
 
-// callBack pings a member over a stream. It contacts only addresses of members, so that a forged
-// request cannot direct traffic to another host.
-func (a *Agent) callBack(name string, addr netip.AddrPort) diag.Outcome {
+// callBack contacts the sender of a ping with a stream or a packet. It contacts only addresses of
+// members, so that a forged request cannot direct traffic to another host.
+func (a *Agent) callBack(r diag.Request, ping *swim.Ping) diag.Outcome {
 	defer a.diagnostics.callbacks.Add(-1)
-	m := findMember(a.View(), name)
-	if a.diagnostics.callbacks.Add(1) > callbacksMax || m == nil || !swim.SameAddr(m.Addr, addr) {
+	m := findMember(a.View(), string(ping.SourceNode))
+	if a.diagnostics.callbacks.Add(1) > callbacksMax || m == nil || !swim.SameAddr(m.Addr, ping.Source) {
 		return ""
+	}
+	x := &access{agent: a}
+	if r == diag.WantPacket {
+		if x.SendFromNewPort(m.Addr, swim.AppendAck(nil, &swim.Ack{Sequence: ping.Sequence})) != nil {
+			return diag.Local
+		}
+		return diag.Sent
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, diag.CallbackTimeout)
 	defer cancel()
-	return (&access{agent: a}).Exchange(ctx, m.Addr, swim.AppendPing(nil, &swim.Ping{Node: []byte(name)}), false).Outcome
+	return x.Exchange(ctx, m.Addr, swim.AppendPing(nil, &swim.Ping{Node: ping.SourceNode}), false).Outcome
 }
 
 // access implements diag.Access.
 type access struct {
 	agent  *Agent
-	sealer *envelope.Sealer // of Send, which must not be called concurrently
+	sealer *envelope.Sealer // of packets, which must not be sent concurrently
 }
 
 func (x *access) Send(to netip.AddrPort, message []byte) error {
+	packet, err := x.seal(message)
+	if err == nil {
+		_, err = x.agent.transport.WriteBatch([]transport.Outgoing{{To: to, Data: packet}})
+	}
+	return err
+}
+
+func (x *access) SendFromNewPort(to netip.AddrPort, message []byte) error {
+	sockets, ok := x.agent.transport.(*transport.Net)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	packet, err := x.seal(message)
+	if err != nil {
+		return err
+	}
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(sockets.LocalAddr().Addr(), 0)))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_, err = conn.WriteToUDPAddrPort(packet, unmap(to))
+	return err
+}
+
+// seal returns the packet with one message.
+func (x *access) seal(message []byte) ([]byte, error) {
 	a := x.agent
 	if x.sealer == nil {
 		x.sealer = newSealer(a.envelope)
 	}
 	x.sealer.SetLabel(a.labels.current.Load().SentLabel())
 	packet, err := x.sealer.SealPacket(nil, a.Keyring(), message, []uint16{uint16(len(message))}, false)
-	if err != nil {
-		return err
+	if err == nil {
+		a.countEncryption()
 	}
-	a.countEncryption()
-	_, err = a.transport.WriteBatch([]transport.Outgoing{{To: to, Data: packet}})
-	return err
+	return packet, err
 }
 
 func (x *access) Tap(f diag.Tap) (stop func()) {

@@ -151,13 +151,18 @@ func (c *conclusion) noMemberResponds() bool {
 	return len(c.members) > 0 && !slices.ContainsFunc(c.members, (*peer).responds)
 }
 
-// inbound judges whether members can open streams to this agent. A firewall that admits only
-// replies passes all other tests.
+// inbound judges whether members can open streams and start flows of packets to this agent. A
+// firewall that admits only replies passes all other tests.
 func (c *conclusion) inbound() {
 	responding := c.where((*peer).responds)
 	if c.badAddress || c.nameTaken || len(responding) == 0 {
 		return
 	}
+	c.inboundStreams(responding)
+	c.inboundPackets(responding)
+}
+
+func (c *conclusion) inboundStreams(responding []*peer) {
 	port := c.local.advertised.Port()
 	var findings []finding
 	for _, p := range responding {
@@ -176,14 +181,30 @@ func (c *conclusion) inbound() {
 	}
 	confirmed := c.where(func(p *peer) bool { return p.callback.replied() })
 	c.addFindings(findings, len(findings)+len(confirmed))
-	switch untested := len(responding) - len(confirmed) - len(findings); {
-	case len(findings) > 0:
-	case len(confirmed) == 0:
-		c.skip("inbound", "not tested whether members can connect to this agent over TCP: that needs a reply from an agent of this version")
-	case untested > 0:
-		c.ok("inbound", "%s connected to this agent on request; %d not tested", count(len(confirmed), "member"), untested)
+	if len(findings) == 0 {
+		c.confirmInbound("TCP", len(confirmed), len(responding))
+	}
+}
+
+func (c *conclusion) inboundPackets(responding []*peer) {
+	if blocked := c.where(func(p *peer) bool { return p.newFlowBack.blocked(p.small) }); len(blocked) > 0 {
+		c.addShared(blocked, repliesOnly("inbound", "packets from a new port do not reach this agent", c.local.advertised))
+		return
+	}
+	c.confirmInbound("UDP", len(c.where(func(p *peer) bool { return p.newFlowBack.acked > 0 })), len(responding))
+}
+
+// confirmInbound reports how many of the members that respond have reached this agent.
+func (c *conclusion) confirmInbound(protocol string, confirmed, responding int) {
+	text := fmt.Sprintf("%s reached this agent over %s from a new port", count(confirmed, "member"), protocol)
+	switch {
+	case confirmed == 0:
+		c.skip("inbound", "not tested whether members reach this agent over %s from a new port: "+
+			"that needs a connection from an agent of this version", protocol)
+	case confirmed < responding:
+		c.ok("inbound", "%s; %d not tested", text, responding-confirmed)
 	default:
-		c.ok("inbound", "%s connected to this agent on request", count(len(confirmed), "member"))
+		c.ok("inbound", "%s", text)
 	}
 }
 

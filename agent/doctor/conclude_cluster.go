@@ -30,7 +30,8 @@ func (c *conclusion) loss() {
 			shares = append(shares, fmt.Sprintf("%s %.0f %%", quote(p.name), 100*(1-p.small.share())))
 		}
 	}
-	const places = "look for a congested or faulty link (ip -s link), and for a firewall that limits the rate or has a full connection table"
+	const places = "look for a congested or faulty link (ip -s link), for a firewall that limits the rate or has a full connection table, " +
+		"and for two hosts with one address (ip monitor neigh on a third host then shows two hardware addresses)"
 	text := "packet loss on the way to members and back: " + shorten(shares)
 	switch {
 	case len(measured) == 0:
@@ -62,6 +63,15 @@ func (p *peer) isLate(l *local) bool {
 	return len(p.rtts) >= streamsMin && p.rtts[len(p.rtts)*3/4] > l.ProbeTimeout+l.stalled
 }
 
+// delayResult returns Fail if most acks of p arrive after the probe window, so that it is suspected
+// again and again. Until then, late acks only cause indirect pings.
+func (p *peer) delayResult(l *local) Result {
+	if p.medianRTT() > l.ProbeInterval+l.stalled {
+		return Fail
+	}
+	return Warn
+}
+
 // wanProbeTimeout is the probe timeout of the profile wan.
 const wanProbeTimeout = 3 * time.Second
 
@@ -83,11 +93,11 @@ func (c *conclusion) delay() {
 		if l.ProbeTimeout < wanProbeTimeout {
 			remedy = "if the member is that far away, set -profile=wan on all agents and restart them; otherwise " + remedy
 		}
-		c.addShared(far, finding{result: Warn, id: "delay", remedy: remedy,
+		c.addShared(far, finding{result: p.delayResult(l), id: "delay", remedy: remedy,
 			text: fmt.Sprintf("a round trip takes %v, and probes wait only %v", rounded(p.medianRTT()), l.ProbeTimeout)})
 	}
 	if p := slowest(stalling); p != nil {
-		c.addShared(stalling, finding{result: Warn, id: "delay", remedy: measure(p),
+		c.addShared(stalling, finding{result: p.delayResult(l), id: "delay", remedy: measure(p),
 			text: fmt.Sprintf("acks take %v to %v, and probes wait %v: that agent stalls, or a link is congested",
 				rounded(p.rtts[0]), rounded(slices.Max(p.rtts)), l.ProbeTimeout)})
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"syscall"
@@ -30,7 +31,7 @@ func (c *conclusion) peers() {
 		default:
 			findings := c.impairments(p)
 			impaired = append(impaired, findings...)
-			if len(findings) == 0 && p.small.acked > 0 && p.stream.replied() && p.long[c.local.PacketBytes].acked > 0 {
+			if len(findings) == 0 && p.hasPassed(&c.local) {
 				healthy = append(healthy, p)
 			} else if len(findings) == 0 {
 				unclear = append(unclear, p)
@@ -43,6 +44,9 @@ func (c *conclusion) peers() {
 	c.addFindings(absent, len(c.members))
 	c.addFindings(impaired, len(c.where((*peer).responds)))
 	c.namedMember(healthy)
+	if untested := c.where(func(p *peer) bool { return p.newFlow.sent == 0 && slices.Contains(healthy, p) }); len(untested) > 0 {
+		c.skip("udp", "%s: not tested whether a firewall admits UDP only as replies", listMembers(untested))
+	}
 	if len(unclear) > 0 {
 		c.skip("peer", "%s: some tests got no reply, which packet loss or delay can explain", listMembers(unclear))
 	}
@@ -54,6 +58,11 @@ func (c *conclusion) peers() {
 	case c.untested > 0:
 		c.skip("peer", "%s not tested; to test one: serf doctor NAME", count(c.untested, "other member"))
 	}
+}
+
+// hasPassed reports whether each test of the path to p has succeeded, if it was possible.
+func (p *peer) hasPassed(l *local) bool {
+	return p.small.acked > 0 && p.stream.replied() && p.long[l.PacketBytes].acked > 0 && (p.newFlow.acked > 0 || p.newFlow.sent == 0)
 }
 
 // namedMember reports on the member of Options.Member, unless it has a finding.
@@ -136,7 +145,12 @@ func (c *conclusion) explainAbsence(p *peer) finding {
 }
 
 // remedies are the parts of the remedies for a member that does not respond.
-type remedies struct{ gone, open, openHere, allowOut, route, listener string }
+type remedies struct {
+	gone, open, openHere, allowOut, route, listener string
+	// duplicate tests whether another host has the address of this one, and gets the replies. It is
+	// empty if the evidence excludes that.
+	duplicate string
+}
 
 // remediesFor returns the remedies for p. cutOff is set if other members do not reach it either.
 func (c *conclusion) remediesFor(p *peer, cutOff bool) remedies {
@@ -152,8 +166,34 @@ func (c *conclusion) remediesFor(p *peer, cutOff bool) remedies {
 	}
 	if cutOff {
 		r.open = fmt.Sprintf("open %s in both directions between %s and all members", ports(p.addr.Port()), ip)
+	} else if !p.heardFrom.IsValid() {
+		r.duplicate = c.duplicateTest(p)
 	}
 	return r
+}
+
+// duplicateTest returns the remedy that shows whether p sends its packets for this agent to another
+// host. It is empty if the interface of this agent has no hardware address.
+func (c *conclusion) duplicateTest(p *peer) string {
+	l := &c.local
+	if l.link.hardware == "" {
+		return ""
+	}
+	return fmt.Sprintf("on %s, or on the router in between: ip neigh show %s; if that shows a hardware address other than %s, "+
+		"two hosts have this IP address: change it on one", p.inRemedy(), l.advertised.Addr(), l.link.hardware)
+}
+
+// orDuplicate adds a duplicate address to the candidates of f, if there is a test for it.
+func (f finding) orDuplicate(test string) finding {
+	if test == "" {
+		return f
+	}
+	f.text += ", or another host has the address of this agent"
+	f.remedy = test + "; otherwise " + f.remedy
+	if f.here != "" {
+		f.here = test + "; otherwise " + f.here
+	}
+	return f
 }
 
 // lacksRoute reports whether the routes of this host or of a router do not lead to p.
@@ -181,7 +221,7 @@ func (c *conclusion) brokenPath(p *peer, known string, r remedies) finding {
 	}
 	return finding{text: known + "a firewall drops the packets, or a route or ARP entry is wrong",
 		remedy: fmt.Sprintf("%s; if they are open: %s; %s; if those are correct, run serf doctor on %s",
-			r.open, r.route, neighbour, p.inRemedy())}
+			r.open, r.route, neighbour, p.inRemedy())}.orDuplicate(r.duplicate)
 }
 
 // hostAnswer explains the answer of a host whose agent does not respond. The text is empty if there
@@ -226,7 +266,7 @@ func (c *conclusion) noHostAnswer(p *peer, r remedies) finding {
 	}
 	return finding{result: Warn, text: "no answer over UDP or TCP: its host is down or disconnected, or a firewall drops the packets",
 		here:   r.openHere,
-		remedy: fmt.Sprintf("ping -c 3 %s; if that works, %s; otherwise check the host; %s", p.addr.Addr(), r.open, r.gone)}
+		remedy: fmt.Sprintf("ping -c 3 %s; if that works, %s; if not, check the host; %s", p.addr.Addr(), r.open, r.gone)}.orDuplicate(r.duplicate)
 }
 
 // refusers returns what can refuse the connections to a member that does not ack either.
@@ -305,6 +345,8 @@ func (c *conclusion) packetProblem(p *peer) finding {
 	case p.small.blocked(p.source):
 		return finding{id: "nat", text: fmt.Sprintf("packets arrive there, but its replies to %v do not reach this agent", self),
 			remedy: fmt.Sprintf("on that host, check the route and the firewall for %s: ip route get %s", self.Addr(), self.Addr())}
+	case p.newFlow.blocked(p.small):
+		return repliesOnly("udp", "no response to pings from a new port", p.addr)
 	case p.small.acked+p.source.acked > 0, p.pingsSinceReply < pingsSure:
 		return finding{}
 	case p.sendErr != nil:
@@ -317,6 +359,16 @@ func (c *conclusion) packetProblem(p *peer) finding {
 			c.local.bind.Port(), self.Addr())}
 }
 
+// repliesOnly explains why packets from new ports do not arrive, although those from the gossip
+// port do. It is a warning because a firewall that requires the gossip port as source does no harm.
+func repliesOnly(id, observed string, to netip.AddrPort) finding {
+	return finding{id: id, result: Warn,
+		text: observed + ": a firewall admits UDP only as replies, so that probes and gossip are lost after an idle time, " +
+			"or it admits only the gossip port as source",
+		remedy: fmt.Sprintf("open %d/UDP on %s for new connections from all members; nft list ruleset there shows the rules",
+			to.Port(), to.Addr())}
+}
+
 func (c *conclusion) streamProblem(p *peer) finding {
 	if p.small.acked < streamsMin || !p.stream.blocked(p.small, p.medianRTT(), streamTimeout) {
 		return finding{}
@@ -327,9 +379,7 @@ func (c *conclusion) streamProblem(p *peer) finding {
 		f.remedy = fmt.Sprintf("run serf doctor on that host, and check where %d/TCP of %s is forwarded to", port, p.addr.Addr())
 		return f
 	}
-	// A firewall that tracks connections admits pings as replies while the member sends its own.
-	f.remedy = fmt.Sprintf("open %d/TCP in both directions between %s and %s, and also %d/UDP if the firewall admits only replies",
-		port, self, p.addr.Addr(), port)
+	f.remedy = fmt.Sprintf("open %d/TCP in both directions between %s and %s", port, self, p.addr.Addr())
 	f.here = fmt.Sprintf("open %d/TCP on this host (%s), for incoming and outgoing connections; if it is open, on the other members", port, self)
 	return f
 }

@@ -29,6 +29,7 @@ func streams(o diag.Outcome, n int) (result outcomes) {
 
 var (
 	lan      = diag.Settings{ProbeInterval: time.Second, ProbeTimeout: 500 * time.Millisecond, RestartGrace: 3 * time.Second, SuspicionMult: 4, PacketBytes: 1400}
+	eth0     = link{"eth0", true, 1500, "02:00:00:00:00:01"}
 	none     = tally{sent: samplesMax}
 	complete = tally{samplesMax, samplesMax}
 	once     = tally{1, 1}
@@ -38,11 +39,12 @@ var (
 func healthyEvidence() *evidence {
 	e := &evidence{local: local{
 		Facts: diag.Facts{Settings: lan}, name: "n1", running: true, bind: address(1), advertised: address(1), usable: address(1).String(),
-		link: link{"eth0", true, 1500}, hostAddrs: []netip.Addr{address(1).Addr()}, hasRemote: true,
+		link: eth0, hostAddrs: []netip.Addr{address(1).Addr()}, hasRemote: true,
 	}}
 	for i := 2; i <= 4; i++ {
 		e.members = append(e.members, &peer{
 			name: fmt.Sprint("n", i), addr: address(i), status: eventbus.StatusAlive, ackFrom: address(i), seenAs: address(1).Addr(),
+			newFlow: once, newFlowBack: once,
 			small: complete, long: map[int]tally{1400: once}, back: map[int]tally{1400: once}, pingsSinceReply: samplesMax,
 			rtts:   slices.Repeat([]time.Duration{time.Millisecond}, samplesMax),
 			stream: streams(diag.Replied, 1), longStream: streams(diag.Replied, 1), callback: streams(diag.Replied, 1),
@@ -81,6 +83,7 @@ func heard(from netip.AddrPort) change { return func(_ *evidence, p *peer) { p.h
 
 func noUDP(_ *evidence, p *peer) {
 	p.small, p.source, p.long, p.back, p.rtts = none, none, nil, nil, nil
+	p.newFlow, p.newFlowBack = tally{}, tally{}
 }
 
 func distant(rtt time.Duration, more change) change {
@@ -131,7 +134,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"frozen", gone(diag.Silent), "^fail peer: .*frozen.* or a hung program.* => .*ss -ltnp"},
 		{"one silent stream", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.stream.add(diag.Silent, nil) }), "no answer over UDP or TCP"},
 		{"unplugged", gone(diag.HostDown), "finds no host"},
-		{"no answer", gone(diag.NoAnswer, asked(0, 50)), "host is down .*or a firewall.*other members get no ack either => ping -c 3 10.0.0.2"},
+		{"no answer", gone(diag.NoAnswer, asked(0, 50)), "host is down .*or a firewall drops the packets; other members get no ack either => ping -c 3 10.0.0.2"},
 		{"shut down", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.failure.Cause = agent.CauseStopped }), "stopped while its host was up"},
 		{"rejected", gone(diag.Rejected), "^fail peer: .*a firewall rejects"},
 		{"no route", gone(diag.NoRoute), "no route"},
@@ -148,7 +151,11 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 			p.anyone, p.view = streams(diag.Replied, 1), view{"x\n": {p.addr, true}}
 		}), `belongs to "x\\n", which is not in this cluster`},
 		{"address of this agent", gone(diag.Closed, func(_ *evidence, p *peer) { p.addr = address(1) }), "belongs to n1"},
-		{"all silent", everywhere(gone(diag.NoAnswer)), "^fail peer: 3 members .* => check the network of this host"},
+		{"all silent", everywhere(gone(diag.NoAnswer)), "^fail peer: 3 members .*, or another host has the address of this agent => " +
+			"on n2, .*: ip neigh show 10.0.0.1; .* other than 02:00:00:00:00:01, .*; otherwise check the network of this host"},
+		{"replies go elsewhere", gone(diag.NoAnswer, asked(1, 0)), "another host has the address of this agent => .*ip neigh show 10.0.0.1;"},
+		{"silence, but it sends", gone(diag.NoAnswer, heard(address(2))), "ARP entry is wrong => open "},
+		{"silence in a tunnel", gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.link.hardware = "" }), "drops the packets => ping "},
 
 		{"other key", gone(diag.OtherKey), "^fail key: n2 .* => if that agent belongs to this cluster"},
 		{"other key everywhere", everywhere(gone(diag.OtherKey)), "^fail key: 3 members .*on this host, copy"},
@@ -168,10 +175,15 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"no UDP to all", everywhere(noUDP), "^fail udp: 3 members .*on this host"},
 		{"UDP is not sent", func(e *evidence, p *peer) { noUDP(e, p); p.sendErr = syscall.EPERM }, "allow outgoing packets"},
 		{"started at the end", func(e *evidence, p *peer) { noUDP(e, p); p.pingsSinceReply = 2 }, ""},
-		{"no TCP", func(_ *evidence, p *peer) { p.stream = streams(diag.NoAnswer, 20) }, "^fail tcp: .*drops.* => open 7946/TCP .*also 7946/UDP"},
+		{"no TCP", func(_ *evidence, p *peer) { p.stream = streams(diag.NoAnswer, 20) }, "^fail tcp: .*drops.* => open 7946/TCP "},
 		{"few streams", func(_ *evidence, p *peer) { p.stream = streams(diag.NoAnswer, 2) }, ""},
 		{"streams are closed", func(_ *evidence, p *peer) { p.stream = streams(diag.Closed, 3) }, "^fail tcp: .*out of connections.* or they lead"},
 		{"replies only", everywhere(func(_ *evidence, p *peer) { p.callback = streams(diag.NoAnswer, 20) }), "^fail inbound: 3 members"},
+		{"UDP replies only there", func(_ *evidence, p *peer) { p.newFlow = tally{sent: 24} },
+			"^warn udp: n2 .*only as replies.* or .* => open 7946/UDP on 10.0.0.2 "},
+		{"UDP replies only here", everywhere(func(_ *evidence, p *peer) { p.newFlowBack = tally{sent: 24} }),
+			"^warn inbound: 3 members .*only as replies.* or .* => open 7946/UDP on 10.0.0.1 "},
+		{"few new flows", func(_ *evidence, p *peer) { p.newFlow, p.newFlowBack = tally{sent: 2}, tally{sent: 2} }, ""},
 		{"small MTU", func(_ *evidence, p *peer) { p.long = map[int]tally{1400: none, 1372: none, 1232: once, 500: once} },
 			"-packet-size-limit=1232 "},
 		{"tiny MTU", func(_ *evidence, p *peer) { p.long = map[int]tally{1400: none, 500: once} }, "ping -M do -s 1400 10.0.0.2"},
@@ -187,10 +199,14 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 			p.small.acked, p.long, p.stream = 6, map[int]tally{1400: none}, streams(diag.NoAnswer, 20)
 		}, "^warn loss: "},
 		{"fails during the run", func(_ *evidence, p *peer) { p.small.acked, p.silentTail = 20, 100 }, "acks ended during the test"},
-		{"far away", func(_ *evidence, p *peer) { p.rtts = slices.Repeat([]time.Duration{700 * time.Millisecond}, 30) }, "n2 .*700ms.*-profile=wan"},
+		{"far away", func(_ *evidence, p *peer) { p.rtts = slices.Repeat([]time.Duration{700 * time.Millisecond}, 30) }, "^warn delay: n2 .*700ms.*-profile=wan"},
+		{"too far for probes", distant(1200*time.Millisecond, func(*evidence, *peer) {}), "^fail delay: n2 .*1.2s.*-profile=wan"},
+		{"late after a stall here", distant(1200*time.Millisecond, func(e *evidence, _ *peer) { e.local.stalled = 400 * time.Millisecond }),
+			"^warn delay: n2 "},
+		{"queue fills", distant(3*time.Second, func(_ *evidence, p *peer) { p.rtts[0] = time.Millisecond }), "^fail delay: n2 .*is congested"},
 		{"stalls", func(_ *evidence, p *peer) {
 			p.rtts = append(p.rtts[:10], slices.Repeat([]time.Duration{time.Second}, 20)...)
-		}, "that agent stalls, or"},
+		}, "^warn delay: .*that agent stalls, or"},
 		{"this agent stalls", func(e *evidence, _ *peer) { e.local.stalled, e.local.stalls = time.Second, 3 }, "this agent did not run"},
 		{"between others", asked(0, 50), "^warn paths: .*n3 and n2"},
 		{"few nacks", asked(0, 12), ""},
@@ -204,11 +220,11 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"other clock", func(_ *evidence, p *peer) { p.clockOffset = -time.Hour }, "^warn clock: n2: .*1h0m0s"},
 		{"unknown name", func(e *evidence, _ *peer) { e.local.named = "n9" }, "^fail peer: .*no member with the name n9"},
 
-		{"container", unreached("10.0.0.1:7946", link{"eth0", true, 1500}, "10.9.9.9"), "^fail nat: .*-advertise=10.9.9.9:7946"},
-		{"wrong interface", unreached("172.18.0.2:7946", link{"eth1", true, 1500}, "10.0.0.1"), "^fail address: .*-bind=10.0.0.1:7946"},
+		{"container", unreached("10.0.0.1:7946", eth0, "10.9.9.9"), "^fail nat: .*-advertise=10.9.9.9:7946"},
+		{"wrong interface", unreached("172.18.0.2:7946", link{name: "eth1", up: true}, "10.0.0.1"), "^fail address: .*-bind=10.0.0.1:7946"},
 		{"wrong setting", unreached("10.9.9.9:7946", link{}, "10.0.0.1"), "^fail nat: .*-advertise=10.0.0.1:7946"},
-		{"wrong port", unreached("10.0.0.1:1", link{"eth0", true, 1500}, "10.0.0.1"), "listens on port 7946"},
-		{"bridge", unreached("172.17.0.1:7946", link{"docker0", true, 1500}, "10.0.0.1"), "^fail bridge: "},
+		{"wrong port", unreached("10.0.0.1:1", eth0, "10.0.0.1"), "listens on port 7946"},
+		{"bridge", unreached("172.17.0.1:7946", link{name: "docker0", up: true}, "10.0.0.1"), "^fail bridge: "},
 		{"bridge to containers", func(e *evidence, _ *peer) { e.local.link.name = "docker0" }, ""},
 
 		{"seed of another cluster", withSeed(diag.Replied, view{}), "^warn seeds: .*possibly split"},
@@ -233,11 +249,11 @@ func TestCongestionIsNoOtherCause(t *testing.T) {
 		change change
 		want   string // all warnings and failures
 	}{
-		{"streams time out", distant(2*time.Second, func(_ *evidence, p *peer) { p.stream = silent }), "warn delay"},
-		{"long streams time out", distant(1200*time.Millisecond, func(_ *evidence, p *peer) { p.longStream = silent }), "warn delay"},
+		{"streams time out", distant(2*time.Second, func(_ *evidence, p *peer) { p.stream = silent }), "fail delay"},
+		{"long streams time out", distant(1200*time.Millisecond, func(_ *evidence, p *peer) { p.longStream = silent }), "fail delay"},
 		{"callbacks time out", distant(700*time.Millisecond, func(_ *evidence, p *peer) { p.callback = silent }), "warn delay"},
 		{"streams have enough time", distant(700*time.Millisecond, func(_ *evidence, p *peer) { p.stream = silent }), "fail tcp, warn delay"},
-		{"streams are rejected", distant(2*time.Second, func(_ *evidence, p *peer) { p.stream = streams(diag.Rejected, 20) }), "fail tcp, warn delay"},
+		{"streams are rejected", distant(2*time.Second, func(_ *evidence, p *peer) { p.stream = streams(diag.Rejected, 20) }), "fail tcp, fail delay"},
 		{"full queue", distant(time.Second, noLongPackets), "warn mtu, warn delay"},
 		{"rate limit", func(e *evidence, p *peer) { noLongPackets(e, p); p.small.acked = 100 }, "warn mtu, warn loss"},
 		{"one lost ping", func(e *evidence, p *peer) { noLongPackets(e, p); p.small.acked-- }, "fail mtu"},
@@ -260,12 +276,16 @@ func TestOnlyWhatWasTestedIsOK(t *testing.T) {
 		change   change
 		ok, skip string // IDs
 	}{
-		{"healthy", func(*evidence, *peer) {}, "address peer inbound loss delay timing", ""},
-		{"many members", func(e *evidence, _ *peer) { e.untested = 17 }, "address peer inbound loss delay timing", "peer"},
-		{"older agents", everywhere(func(_ *evidence, p *peer) { p.settings, p.callback = nil, outcomes{} }), "address peer loss delay",
-			"inbound timing"},
+		{"healthy", func(*evidence, *peer) {}, "address peer inbound inbound loss delay timing", ""},
+		{"many members", func(e *evidence, _ *peer) { e.untested = 17 }, "address peer inbound inbound loss delay timing", "peer"},
+		{"older agents", everywhere(func(_ *evidence, p *peer) { p.settings, p.callback, p.newFlowBack = nil, outcomes{}, tally{} }),
+			"address peer loss delay", "inbound inbound timing"},
+		{"no new ports", everywhere(func(_ *evidence, p *peer) { p.newFlow, p.newFlowBack = tally{}, tally{} }),
+			"address peer inbound loss delay timing", "udp inbound"},
+		{"few new flows", everywhere(func(_ *evidence, p *peer) { p.newFlow, p.newFlowBack = tally{sent: 2}, tally{sent: 2} }),
+			"address inbound loss delay timing", "peer inbound"},
 		{"cut off", everywhere(gone(diag.NoAnswer)), "", "address"},
-		{"container", unreached("10.0.0.1:7946", link{"eth0", true, 1500}, "10.9.9.9"), "timing", "peer"},
+		{"container", unreached("10.0.0.1:7946", eth0, "10.9.9.9"), "timing", "peer"},
 	} {
 		e := healthyEvidence()
 		c.change(e, e.members[0])
@@ -295,6 +315,7 @@ func TestRandomLossIsNoOtherCause(t *testing.T) {
 		e := healthyEvidence()
 		p := e.members[0]
 		p.small, p.long = tally{sent: samplesMax}, map[int]tally{1400: until(samplesMax)}
+		p.newFlow, p.newFlowBack = until(24), until(24)
 		for range samplesMax {
 			p.small.acked += until(1).acked
 		}

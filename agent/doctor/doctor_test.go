@@ -32,7 +32,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 var here, there = netip.MustParseAddrPort("10.0.0.1:7946"), netip.MustParseAddrPort("10.0.0.2:7946")
 
 // start starts n agents in memory and joins them. Nothing reaches or leaves the address in cut.
-func start(t *testing.T, n int, cut *atomic.Value) []*agent.Agent {
+func start(t *testing.T, n int, cut *atomic.Value, changes ...func(*agent.Config)) []*agent.Agent {
 	t.Helper()
 	network := memnet.New(memnet.Config{Cut: func(from, to netip.AddrPort) bool {
 		return cut.Load() == from || cut.Load() == to
@@ -48,6 +48,9 @@ func start(t *testing.T, n int, cut *atomic.Value) []*agent.Agent {
 			Rand: rand.New(rand.NewPCG(1, uint64(i))),
 		}
 		cfg.Cluster.Swim.Name = fmt.Sprintf("n%d", i+1)
+		for _, change := range changes {
+			change(&cfg)
+		}
 		a, err := agent.Start(cfg)
 		if err != nil {
 			t.Fatal(err)
@@ -127,13 +130,21 @@ func TestAgentsCallBackOnlyMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		access := openAccess(start(t, 3, new(atomic.Value))[0])
 		for _, c := range []struct {
-			name string
-			addr netip.AddrPort
-			want diag.Outcome
-		}{{"n1", here, diag.Replied}, {"n1", address(3), ""}, {"other", address(9), ""}} {
-			ping := diag.Ping(&swim.Ping{Source: c.addr, SourceNode: []byte(c.name)}, diag.WantCallback, 0)
+			request diag.Request
+			name    string
+			addr    netip.AddrPort
+			want    diag.Outcome
+		}{
+			{diag.WantCallback, "n1", here, diag.Replied},
+			{diag.WantCallback, "n1", address(3), ""},
+			{diag.WantCallback, "other", address(9), ""},
+			{diag.WantPacket, "n1", here, diag.Local}, // a network in memory has no new ports
+			{diag.WantPacket, "n1", address(3), ""},
+			{diag.WantPacket, "other", address(9), ""},
+		} {
+			ping := diag.Ping(&swim.Ping{Source: c.addr, SourceNode: []byte(c.name)}, c.request, 0)
 			if r := access.Exchange(t.Context(), there, ping, false); r.Report == nil || r.Report.Callback != c.want {
-				t.Errorf("%s at %v: got %+v, want the callback %q", c.name, c.addr, r.Report, c.want)
+				t.Errorf("%+v: got %+v", c, r.Report)
 			}
 		}
 	})

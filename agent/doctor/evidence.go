@@ -55,9 +55,10 @@ type local struct {
 
 // link is a network interface. The zero value means that there is none.
 type link struct {
-	name string
-	up   bool
-	mtu  int
+	name     string
+	up       bool
+	mtu      int
+	hardware string // address; empty for tunnels and loopback
 }
 
 // peer is what was observed at an address: that of a member, or a join address.
@@ -69,10 +70,13 @@ type peer struct {
 	failure   agent.Failure
 	failedFor time.Duration
 
-	small   tally         // pings like those of probes
-	source  tally         // pings whose ack goes to their source, not to the advertised address
-	long    map[int]tally // padded pings, by the length of the packet
-	back    map[int]tally // packets that the peer was asked to send back, by their length
+	small  tally         // pings like those of probes
+	source tally         // pings whose ack goes to their source, not to the advertised address
+	long   map[int]tally // padded pings, by the length of the packet
+	back   map[int]tally // packets that the peer was asked to send back, by their length
+	// newFlow are pings from new ports, and newFlowBack packets from new ports of the peer.
+	newFlow, newFlowBack tally
+
 	rtts    []time.Duration
 	sendErr error          // why this host sent none of the packets
 	ackFrom netip.AddrPort // source of the last ack

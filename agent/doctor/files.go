@@ -20,12 +20,15 @@ type disk struct {
 func (r *run) checkFiles() {
 	checked, allOK := 0, true
 	for _, f := range r.Files {
-		d, ok := diskOf(filepath.Dir(f.Path))
-		if !ok {
-			continue // a missing directory is reported by checkConfig
+		var c Check
+		if d, ok := diskOf(filepath.Dir(f.Path)); ok { // checkConfig reports a missing directory
+			checked++
+			c = diskProblem(f, d)
 		}
-		checked++
-		if c := r.fileProblem(f, d); c.Text != "" {
+		if c.Text == "" && r.Agent != nil && f.Key == snapshotKey {
+			c = r.snapshotProblem(f.Path)
+		}
+		if c.Text != "" {
 			c.ID, allOK = "files", false
 			r.report(c)
 		}
@@ -35,8 +38,8 @@ func (r *run) checkFiles() {
 	}
 }
 
-// fileProblem returns why the agent cannot keep a file, or the zero Check.
-func (r *run) fileProblem(f File, d disk) Check {
+// diskProblem returns why a file does not fit on its disk, or the zero Check.
+func diskProblem(f File, d disk) Check {
 	dir, name := filepath.Dir(f.Path), fmt.Sprintf("%s (%s)", f.Path, f.Key)
 	switch {
 	case d.freeBytes < freeBytesMin:
@@ -45,8 +48,6 @@ func (r *run) fileProblem(f File, d disk) Check {
 	case d.noInodes:
 		return Check{Result: Fail, Text: fmt.Sprintf("the disk of %s has no free inodes, so that the file cannot be replaced", name),
 			Remedy: withArgument("delete some files: df -i", dir, "DIRECTORY")}
-	case r.Agent != nil && f.Key == snapshotKey:
-		return r.snapshotProblem(f.Path)
 	}
 	return Check{}
 }
@@ -58,7 +59,7 @@ func (r *run) snapshotProblem(path string) Check {
 	facts := r.access.Facts()
 	if facts.SnapshotErr != nil {
 		return Check{Result: Fail, Text: fmt.Sprintf("the snapshot cannot be written: %v", facts.SnapshotErr),
-			Remedy: "make the file and its directory writable for the user of the agent"}
+			Remedy: "correct that error: the user of the agent must be able to write the file and its directory"}
 	}
 	if target, err := file.Target(path); err == nil {
 		if writer := otherWriter(target); writer != "" {

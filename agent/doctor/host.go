@@ -168,7 +168,7 @@ func hostLinks() map[netip.Addr]link {
 		addrs, _ := i.Addrs()
 		for _, a := range addrs {
 			if p, err := netip.ParsePrefix(a.String()); err == nil {
-				links[p.Addr().Unmap()] = link{name: i.Name, up: i.Flags&net.FlagRunning != 0, mtu: i.MTU}
+				links[p.Addr().Unmap()] = link{name: i.Name, up: i.Flags&net.FlagRunning != 0, mtu: i.MTU, hardware: i.HardwareAddr.String()}
 			}
 		}
 	}

@@ -42,7 +42,8 @@ func (r *run) checkBuffer() {
 	case dropped == 0:
 		r.ok("buffer", "no packets were dropped")
 	case buffer >= transport.ReceiveBufferBytes:
-		r.warn("buffer", "give this host more CPU", "%d packets were dropped because the agent did not read them in time", dropped)
+		r.warn("buffer", "give this host more CPU, or stop what floods the agent; a restart of the agent resets the count",
+			"%d packets were dropped because the agent did not read them in time", dropped)
 	default:
 		r.warn("buffer", "sysctl net.core.rmem_max=4194304, then restart the agent",
 			"%d packets were dropped because the receive buffer of %d KiB was full", dropped, buffer>>10)

@@ -42,6 +42,8 @@ type packet struct {
 	acked  bool
 	nacked bool
 	rtt    time.Duration
+	// viaStream is set if a stream has requested the ack. Its source and time then show nothing.
+	viaStream bool
 }
 
 // series are the packets of one test.
@@ -67,14 +69,16 @@ type packetTests struct {
 	smallPings, sourcePings series
 	longPings, returns      map[int]series
 	// oversized are pings as long as the request to send back a packet of the greatest length.
-	oversized series
-	rttMax    time.Duration
-	anySent   bool
+	oversized           series
+	flowThere, flowBack flowTest
+	rttMax              time.Duration
+	anySent             bool
 }
 
 // countPackets sets the tallies of the peer.
 func (t *target) countPackets(now time.Time) {
 	t.small, t.source = t.smallPings.tally(now), t.sourcePings.tally(now)
+	t.newFlow, t.newFlowBack = t.flowThere.packets.tally(now), t.flowBack.packets.tally(now)
 	count := func(bySize map[int]series) map[int]tally {
 		tallies := make(map[int]tally)
 		for size, s := range bySize {
@@ -114,6 +118,7 @@ func (r *round) testPackets(t *target) {
 	if !reached {
 		return
 	}
+	r.testNewFlow(t)
 	limit := r.local.PacketBytes
 	if r.testSizes(t, &t.longPings, limit, every, r.ping) && !t.brief {
 		r.testReturns(t, limit)
@@ -199,18 +204,29 @@ type encoder func(sequence uint32) []byte
 
 // repeat notes that a test is in progress, and sends its next packet to t if that is due.
 func (r *round) repeat(t *target, s *series, every int, encode encoder) {
-	r.pending = r.pending || len(*s) < samplesMax || !s.acked()
-	if !r.sending || len(*s) > 0 && r.tick-(*s)[len(*s)-1].tick < every || len(*s) >= samplesMax {
+	if !r.isDue(*s, every) {
 		return
 	}
-	r.sequence++
-	if err := r.access.Send(t.addr, encode(r.sequence)); err == nil {
+	sequence, p := r.expect(t)
+	if err := r.access.Send(t.addr, encode(sequence)); err == nil {
 		t.anySent, t.sendErr = true, nil
 	} else if !t.anySent {
 		t.sendErr = err
 	}
-	p := &packet{target: t, tick: r.tick, sent: time.Now()}
-	r.packets[r.sequence], *s = p, append(*s, p)
+	*s = append(*s, p)
+}
+
+// isDue notes that a test is in progress, and reports whether its next packet must be sent.
+func (r *round) isDue(s series, every int) bool {
+	r.pending = r.pending || len(s) < samplesMax || !s.acked()
+	return r.sending && len(s) < samplesMax && (len(s) == 0 || r.tick-s[len(s)-1].tick >= every)
+}
+
+// expect returns a new sequence number, and the packet that notes the reply with this number.
+func (r *round) expect(t *target) (sequence uint32, p *packet) {
+	r.sequence++
+	r.packets[r.sequence] = &packet{target: t, tick: r.tick, sent: time.Now()}
+	return r.sequence, r.packets[r.sequence]
 }
 
 // ping returns the encoder of pings in packets of the given length, or as short as possible.
@@ -298,6 +314,8 @@ func (s *survey) onMessage(from netip.AddrPort, at time.Time, message []byte) bo
 		return false
 	case swim.MessageType(message[0]) == swim.TypeNack:
 		p.nacked = true
+	case p.viaStream:
+		p.acked = true
 	case !p.acked:
 		p.acked, p.rtt = true, max(at.Sub(p.sent), 0)
 		p.target.ackFrom, p.target.rttMax = from, max(p.target.rttMax, p.rtt)

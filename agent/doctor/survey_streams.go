@@ -27,7 +27,7 @@ const (
 
 // streamTests are the tests of a peer over TCP; see peer.
 type streamTests struct {
-	pingTest, longTest, anyoneTest, callbackTest, inspectTest streamTest
+	pingTest, longTest, anyoneTest, callbackTest, flowRequest, inspectTest streamTest
 
 	repliedAt time.Time // of the first reply to a ping
 }
@@ -58,6 +58,9 @@ func (r *round) testStreams(t *target) {
 	}
 	if t.settings != nil && !t.brief && !t.callback.hasResult() && r.expectsCallback(t) {
 		r.open(t, &t.callbackTest, streamInterval, r.streamPing(t.name, diag.WantCallback, 0), t.noteCallback)
+	}
+	if t.callback.replied() && t.smallPings.acked() {
+		r.testNewFlowBack(t)
 	}
 	if t.name != "" && !t.brief && !t.longStream.hasResult() {
 		r.open(t, &t.longTest, interval, r.streamPing(t.name, diag.NoRequest, longStreamBytes),
@@ -91,8 +94,7 @@ func (r *round) streamPing(name string, request diag.Request, size int) []byte {
 // open notes that a test is in progress, and opens its next stream to t if that is due. note is
 // called with the reply while the survey is locked.
 func (r *round) open(t *target, test *streamTest, interval time.Duration, request []byte, note func(diag.Reply)) {
-	r.pending = true
-	if !r.sending || r.streams >= streamsMax || r.now.Sub(test.last) < interval-tickInterval/2 {
+	if !r.isStreamDue(test, interval) {
 		return
 	}
 	test.last, test.attempts = r.now, test.attempts+1
@@ -107,6 +109,12 @@ func (r *round) open(t *target, test *streamTest, interval time.Duration, reques
 		r.streams--
 		note(reply)
 	})
+}
+
+// isStreamDue notes that a test is in progress, and reports whether its next stream must be opened.
+func (r *round) isStreamDue(test *streamTest, interval time.Duration) bool {
+	r.pending = true
+	return r.sending && r.streams < streamsMax && r.now.Sub(test.last) >= interval-tickInterval/2
 }
 
 func (s *survey) exchange(ctx context.Context, to netip.AddrPort, request []byte, closeWrite bool) diag.Reply {

@@ -19,6 +19,9 @@ var Open func(agent any) Access
 type Access interface {
 	// Send sends a packet with one message, Facts.OverheadBytes longer than that.
 	Send(to netip.AddrPort, message []byte) error
+	// SendFromNewPort is like Send, but no firewall can take the packet for a reply. It fails if
+	// the transport of the agent has no sockets.
+	SendFromNewPort(to netip.AddrPort, message []byte) error
 	// Tap passes each message of received packets to f, until stop is called.
 	Tap(f Tap) (stop func())
 	// Exchange sends a request over a new stream and waits for the reply. With closeWrite, the peer

@@ -15,7 +15,7 @@ import (
 )
 
 func TestPingsWithRequestsAreOrdinaryPings(t *testing.T) {
-	for _, r := range []Request{NoRequest, WantReport, WantCallback} {
+	for _, r := range []Request{NoRequest, WantReport, WantCallback, WantPacket} {
 		for _, size := range []int{0, 500, 1400} {
 			b := Ping(&swim.Ping{Sequence: 7, Node: []byte("a")}, r, size)
 			m, err := swim.DecodePing(b)

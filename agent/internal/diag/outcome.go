@@ -35,6 +35,7 @@ const (
 	NoRoute       Outcome = "no-route"       // to its network
 	NoAnswer      Outcome = "no-answer"      // to the attempt to connect
 	Local         Outcome = "local"          // an error of this host
+	Sent          Outcome = "sent"           // of a packet instead of a stream: see WantPacket
 )
 
 // Reply is the result of a stream.

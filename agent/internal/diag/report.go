@@ -18,6 +18,7 @@ const (
 	NoRequest Request = iota
 	WantReport
 	WantCallback // a Report with a Callback
+	WantPacket   // a Report, and a further ack in a packet from a new port
 )
 
 const requestField = "Report"
@@ -30,8 +31,8 @@ type Report struct {
 	Settings
 	Time time.Time
 	From netip.Addr // source of the request
-	// Callback is the outcome of a ping over a new stream to the requester. It is empty unless the
-	// requester is a member at the address in its ping.
+	// Callback is the outcome of a ping over a new stream to the requester; for WantPacket it is
+	// Sent or Local. It is empty unless the requester is a member at the address in its ping.
 	Callback Outcome
 }
 

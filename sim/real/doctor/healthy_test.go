@@ -32,8 +32,8 @@ func TestHealthyClustersGetNoWarning(t *testing.T) {
 	play(t, map[string]func(w *world){
 		"ours": func(w *world) {
 			w.healthy(w.start(3, w.keyFlag(key1), "-cluster-label=prod", "-bind=0.0.0.0")[:2],
-				"ok address: packets of 2 members", "ok peer: 2 of 2", "ok inbound: 2 members", "ok loss", "ok delay", "ok paths", "ok timing",
-				"ok key")
+				"ok address: packets of 2 members", "ok peer: 2 of 2", "ok loss", "ok delay", "ok paths", "ok timing", "ok key",
+				"ok inbound: 2 members reached this agent over TCP", "ok inbound: 2 members reached this agent over UDP")
 		},
 		"mixed":           func(w *world) { mixed(w, nil, nil) },
 		"mixed-encrypted": func(w *world) { mixed(w, []string{w.keyFlag(key1)}, []string{"-encrypt=" + key1}) },
@@ -43,7 +43,7 @@ func TestHealthyClustersGetNoWarning(t *testing.T) {
 			w.forward(hidden, "7946/UDP and 7946/TCP")
 			hidden.MustStart(w, "-advertise="+w.router.Addr, "-join="+m[0].Bind)
 			w.must(m[1].AwaitMembers(w.Context(), 3, process.Timeout))
-			w.healthy([]agent{hidden, m[0]}, "ok inbound: 2 members")
+			w.healthy([]agent{hidden, m[0]}, "ok peer: 2 of 2", "ok inbound: 2 members reached this agent over UDP")
 		},
 		"loopback-seeds": func(w *world) {
 			h := w.network.NewHost()

@@ -44,12 +44,13 @@ func TestStateOfTheAgent(t *testing.T) {
 			a.MustRun(w, "event", "deploy")
 			w.cured(a)
 		},
-		"hung-handler": func(w *world) {
-			m := w.start(2, "-event-handler=user=sleep 100")
-			m[0].MustRun(w, "event", "one")
-			m[0].MustRun(w, "event", "two")
-			process.Poll(process.Timeout, time.Second, func() bool { return len(problems(w.examine(m[0]))) > 0 })
-			w.diagnose(m[0], "^warn handlers: .*has been running for .*wait for it: 1 => .*handler_timeout")
+		"hung-handler": hungHandler,
+		"service-down": func(w *world) {
+			running := filepath.Join(w.TempDir(), "running")
+			a := w.start(2, "-tag=port_web=80", "-check=web=exec:test -e "+running)[0]
+			w.diagnose(a, "^warn service: web is announced as down: .* => repair the service")
+			w.must(os.WriteFile(running, nil, 0o600))
+			w.cured(a)
 		},
 		"changed-config": func(w *world) {
 			path := w.file(`{"tags": {"role": "web"}}`)
@@ -91,15 +92,43 @@ func TestStateOfTheAgent(t *testing.T) {
 	})
 }
 
+// hungHandler runs a script that hangs for the event "hang".
+func hungHandler(w *world) {
+	pidFile := w.file("")
+	script := w.file(`[ "$SERF_USER_EVENT" != hang ] || { echo $$ >` + pidFile + "; exec sleep 1000; }")
+	w.start(1)
+	a := w.start(1, "-event-handler=user=sh "+script)[0]
+	a.MustRun(w, "event", "hang")
+	a.MustRun(w, "event", "next")
+	process.Poll(process.Timeout, time.Second, func() bool { return len(problems(w.examine(a))) > 0 })
+	w.diagnose(a, "^warn handlers: .*has been running for .*wait for it: 1 => .*end its process, and set handler_timeout")
+	w.paste(a, "kill $(cat "+pidFile+")")
+	w.cured(a)
+
+	w.restart([]agent{a}, "-handler-timeout=2s")
+	a.MustRun(w, "event", "hang")
+	a.AwaitLog(w, "was killed")
+}
+
 func TestHosts(t *testing.T) {
 	play(t, map[string]func(w *world){
 		"limits": func(w *world) {
 			w.start(1)
-			poor := w.Add(process.Ours, "-node=localhost", "-snapshot="+w.mount("size=1m")+"/snapshot")
+			dir := w.mount("size=17m")
+			w.must(os.WriteFile(dir+"/junk", make([]byte, 2<<20), 0o600))
+			poor := w.Add(process.Ours, "-node=localhost", "-snapshot="+dir+"/snapshot")
 			poor.Wrapper = append(poor.Wrapper, "prlimit", "--nofile=512")
 			w.Join(poor)
 			w.AwaitAgreement()
-			w.diagnose(poor, "files: .* => free some space: df /", "name: .* => set -node=", "descriptors: .*LimitNOFILE")
+			r := w.examine(poor)
+			w.match(r, "files: .* => free some space: df /", "name: .* => set -node=", "descriptors: .*LimitNOFILE")
+			remedies := describe(problems(r)...)
+			w.paste(poor, w.part(remedies, "df /.*"))
+			w.must(os.Remove(dir + "/junk"))
+			poor.MustRun(w, "leave")
+			poor.Wrapper = append(poor.Host.Wrapper(), "sh", "-c", w.part(remedies, `ulimit -n \d+`)+` && exec "$@"`, "sh")
+			w.restart([]agent{poor}, w.flag(remedies, "-node"))
+			w.cured(poor)
 		},
 		"port-in-use": func(w *world) {
 			a := w.start(1)[0]
@@ -123,7 +152,9 @@ func TestHosts(t *testing.T) {
 			w.must(m[1].Host.Do(func() error { return flood(m[0].Bind) }))
 			w.must(m[0].Signal(syscall.SIGCONT))
 			w.AwaitAgreement()
-			w.diagnose(m[0], "buffer: .*packets were dropped")
+			w.diagnose(m[0], "buffer: .*packets were dropped.* => .*restart", "maybe trouble: .*packets_dropped")
+			w.restart(m[:1])
+			w.cured(m[0])
 		},
 	})
 }

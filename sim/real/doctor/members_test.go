@@ -159,6 +159,9 @@ func TestKeysAndLabels(t *testing.T) {
 			m := w.start(2, w.keyFlag(key1))
 			w.sendHTTP(w.network.NewHost(), m[0].Bind)
 			m[0].AwaitLog(w, "failed to receive")
+			mistaken := *m[0]
+			mistaken.Wrapper = w.network.NewHost().Wrapper()
+			w.paste(&mistaken, "! serf members -rpc-addr="+m[0].Bind)
 			w.diagnose(m[0])
 		},
 		"lost-at-restart": func(w *world) {

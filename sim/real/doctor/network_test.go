@@ -5,8 +5,11 @@ package doctor
 import (
 	"encoding/binary"
 	"fmt"
+	"net"
 	"os"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,6 +42,8 @@ func TestFirewalls(t *testing.T) {
 		"one-way":      firewall(rules("in ip saddr 10.91.0.1 drop"), 0, "^fail peer: n3 .*other members reach it, but this agent does not"),
 		"between-others": firewall(rules("in ip saddr 10.91.0.2 drop"), 0,
 			"^warn paths: .*get no ack from each other: n. and n. "),
+		"udp-replies-only-here":  func(w *world) { udpRepliesOnly(w, process.Ours, "drop", 2, "^warn inbound: 2 members ") },
+		"udp-replies-only-there": func(w *world) { udpRepliesOnly(w, process.Theirs, "reject", 0, "^warn udp: n3 ") },
 		"udp-out": func(w *world) {
 			m := w.start(3)
 			m[0].Host.Filter("out udp dport 7946 drop")
@@ -52,6 +57,19 @@ func TestFirewalls(t *testing.T) {
 			w.cured(m[0])
 		},
 	})
+}
+
+// udpRepliesOnly gives the third host, which runs the binary at path, a firewall that admits all
+// TCP connections, but UDP only as replies. want is what doctor reports on the host with the given
+// index.
+func udpRepliesOnly(w *world, path, verdict string, on int, want string) {
+	m := append(w.start(2), w.Add(path))
+	m[2].Host.Filter("in udp dport 7946 ct state new " + verdict)
+	w.Join(m[2])
+	w.AwaitAgreement()
+	// Pings are lost until the third member has sent a packet on their path.
+	w.open(w.diagnose(m[on], want+".*admits UDP only as replies", "maybe ^warn loss: "))
+	w.cured(m[on])
 }
 
 func TestPoorPaths(t *testing.T) {
@@ -73,17 +91,23 @@ func TestPoorPaths(t *testing.T) {
 			w.restart(m, w.flag(w.diagnose(m[0], "^fail mtu: 2 members .*its long packets do not reach this agent"), "-packet-size-limit"))
 			w.cured(m[0])
 		},
-		"far-away": func(w *world) {
-			m := w.start(2)
-			far := w.farHost(350*time.Millisecond).NewAgent(process.Ours, "far")
-			w.Agents = append(w.Agents, far)
-			w.Join(far)
-			w.AwaitAgreement()
-			w.restart(w.Agents, w.flag(w.diagnose(m[0], `^warn delay: far .*a round trip takes 7\d\dms`), "-profile"))
-			w.AwaitAgreement()
-			w.cured(m[0])
-		},
+		"far-away":    func(w *world) { farAway(w, 700*time.Millisecond, `^warn delay: far .*a round trip takes 7\d\dms`) },
+		"probes-fail": func(w *world) { farAway(w, 1600*time.Millisecond, `^fail delay: far .*a round trip takes 1\.\d+s`) },
 	})
+}
+
+// farAway delays the packets of a member after it has joined.
+func farAway(w *world, roundTrip time.Duration, want string) {
+	m := w.start(2)
+	var delay atomic.Int64
+	far := w.farHost(&delay).NewAgent(process.Ours, "far")
+	w.Agents = append(w.Agents, far)
+	w.Join(far)
+	w.AwaitAgreement()
+	delay.Store(int64(roundTrip / 2))
+	w.restart(w.Agents, w.flag(w.diagnose(m[0], want), "-profile"))
+	w.AwaitAgreement()
+	w.cured(m[0])
 }
 
 // tunnel connects hosts by links with a small MTU that drop fragments.
@@ -104,8 +128,9 @@ func tunnel(w *world, bind string) {
 	w.cured(a, "-quick")
 }
 
-// farHost returns a host whose packets to and from the existing agents are delayed.
-func (w *world) farHost(delay time.Duration) *process.Host {
+// farHost returns a host whose packets to and from the existing agents are delayed by a
+// number of nanoseconds.
+func (w *world) farHost(delay *atomic.Int64) *process.Host {
 	far, router := process.NewHost(w), w.network.Switch
 	far.Addr = "10.92.0.2"
 	there, here := w.openTunnel(far), w.openTunnel(router)
@@ -122,7 +147,7 @@ func (w *world) farHost(delay time.Duration) *process.Host {
 			if err != nil {
 				return
 			}
-			time.AfterFunc(delay, func() { _, _ = to.Write(packet[:n]) })
+			time.AfterFunc(time.Duration(delay.Load()), func() { _, _ = to.Write(packet[:n]) })
 		}
 	}
 	go relay(here, there)
@@ -175,6 +200,8 @@ func TestAdvertisedAddresses(t *testing.T) {
 		"overlay":        func(w *world) { wrongInterface(w, "eth1", "172.18.0.%d/16", "^fail address: .* on eth1") },
 		"docker0":        func(w *world) { wrongInterface(w, "docker0", "172.17.0.1/16", "^fail bridge: ") },
 		"separate-local": func(w *world) { wrongInterface(w, "eth1", "172.19.%d.2/29", "^fail address: .* on eth1") },
+		"taken-for-all":  func(w *world) { takenAddress(w, 2, "^fail peer: 2 members .*no answer") },
+		"taken-for-one":  func(w *world) { takenAddress(w, 1, "^fail peer: n1 .*other members reach it") },
 		"typo": func(w *world) {
 			w.start(2)
 			a := w.Add(process.Ours, "-advertise=10.91.9.9")
@@ -183,6 +210,44 @@ func TestAdvertisedAddresses(t *testing.T) {
 			w.cured(a)
 		},
 	})
+}
+
+// takenAddress gives the address of the third member to another host. The first misled members send
+// their packets there.
+func takenAddress(w *world, misled int, want string) {
+	m, other := w.start(3), w.network.NewHost()
+	addr := m[2].Host.Addr
+	other.IP("addr add " + addr + "/16 dev eth0")
+	for i, a := range m[:2] {
+		winner := m[2].Host
+		if i < misled {
+			winner = other
+		}
+		// The entry is permanent. Otherwise it follows the host that has last used ARP.
+		a.Host.IP("neigh replace " + addr + " lladdr " + w.hardwareAddr(winner) + " dev eth0")
+	}
+	remedy := w.diagnose(m[2], want+".*another host has the address of this agent", "maybe ^warn views: n2 ")
+	witness := m[slices.IndexFunc(m, func(a agent) bool { return a.Node == w.part(remedy, `^on (\w+),`) })]
+	showsThisHost := func() bool {
+		return strings.Contains(w.paste(witness, w.part(remedy, `ip neigh show [^;]+`)), w.part(remedy, `other than ([0-9a-f:]{17})`))
+	}
+	if showsThisHost() {
+		w.Error("the remedy does not reveal the other host")
+	}
+	other.IP("addr del " + addr + "/16 dev eth0")
+	for _, a := range m[:misled] {
+		a.Host.IP("neigh del " + addr + " dev eth0")
+	}
+	w.cured(m[2])
+	if !showsThisHost() {
+		w.Error("the remedy reports another host after the repair")
+	}
+}
+
+func (w *world) hardwareAddr(h *process.Host) string {
+	var eth0 *net.Interface
+	w.must(h.Do(func() (err error) { eth0, err = net.InterfaceByName("eth0"); return err }))
+	return eth0.HardwareAddr.String()
 }
 
 // wrongInterface starts agents without -bind on hosts whose default route uses an interface that

@@ -32,9 +32,10 @@ const (
 	blocksInbound // TCP connections to the host
 	rejects       // and does not drop
 	limitsLength
+	blocksNewUDP // packets to the host that are not replies
 
 	notRunning = stopped | frozen | otherProgram
-	filters    = blocksUDP | blocksTCP | blocksInbound
+	filters    = blocksUDP | blocksNewUDP | blocksTCP | blocksInbound
 )
 
 // fault is something that goes wrong on a host.
@@ -56,6 +57,7 @@ var faults = []fault{
 	{"stray client", 0, nil, func(w *world, a agent) { w.sendHTTP(w.network.Switch, a.Bind) }},
 	{"UDP in", blocksUDP, []string{"in udp dport 7946 drop"}, nil},
 	{"UDP out", blocksUDP, []string{"out udp dport 7946 drop"}, nil},
+	{"UDP replies only", blocksNewUDP, []string{"in udp dport 7946 ct state new drop"}, nil},
 	{"TCP in", blocksInbound, []string{"in tcp dport 7946 drop"}, nil},
 	{"TCP", blocksTCP, []string{"in tcp dport 7946 drop", "out tcp dport 7946 drop"}, nil},
 	{"TCP reset", blocksInbound | rejects, []string{"in tcp dport 7946 reject with tcp reset"}, nil},
@@ -95,7 +97,7 @@ func (t *truth) path(from, to agent) (e effect) {
 		case f.victim == to && (f.peer == nil || f.peer == from):
 			e |= f.effect
 		case f.victim == from && (f.peer == nil || f.peer == to):
-			e |= f.effect &^ (blocksInbound | notRunning)
+			e |= f.effect &^ (blocksInbound | blocksNewUDP | notRunning)
 		}
 	}
 	return e
@@ -117,7 +119,8 @@ var claims = []struct {
 	{"peer: .*finds no host", unplugged},
 	{"peer: .*its agent stopped while", stopped | otherProgram | otherKey},
 	{"peer: .*no answer over UDP or TCP", unplugged | filters},
-	{"udp: ", blocksUDP},
+	{"udp: .*only as replies", blocksNewUDP},
+	{"udp: ", blocksUDP | blocksNewUDP},
 	{"tcp: .*rejects", rejects},
 	{"tcp: .*drops", blocksTCP | blocksInbound},
 	{"mtu: ", limitsLength},
@@ -138,16 +141,23 @@ func (t *truth) justifies(c doctor.Check, members []agent) bool {
 	}
 	switch c.ID {
 	case "loss":
-		return t.loss > 0
+		return t.loss > 0 || slices.ContainsFunc(t.faults, func(f injected) bool { return f.effect == blocksNewUDP })
 	case "views": // states only what the member lists contain
 		return t.loss > 0 || len(t.faults) > 0
 	case "address":
 		return t.of(t.observer)&unplugged != 0
 	case "inbound":
-		return all(func(a agent) bool { return t.path(a, t.observer)&(blocksInbound|blocksTCP) != 0 })
+		needs := blocksInbound | blocksTCP
+		if strings.Contains(line, "only as replies") {
+			needs = blocksNewUDP
+		}
+		return all(func(a agent) bool { return t.path(a, t.observer)&needs != 0 })
 	case "paths":
 		pairs := strings.Split(line[strings.LastIndex(line, ": "):], ", ")
-		return !slices.ContainsFunc(pairs, func(pair string) bool { return t.path(named(pair)[0], named(pair)[1])&blocksUDP == 0 })
+		return !slices.ContainsFunc(pairs, func(pair string) bool {
+			a, b := named(pair)[0], named(pair)[1]
+			return (t.path(a, b)|t.path(b, a))&(blocksUDP|blocksNewUDP) == 0
+		})
 	}
 	if strings.Contains(line, "cannot decrypt") {
 		return all(func(a agent) bool { return t.of(a)&otherKey != 0 })

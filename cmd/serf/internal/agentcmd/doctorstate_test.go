@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/check"
 	"serf/agent/doctor"
 	"serf/agent/handler"
 )
@@ -49,5 +50,20 @@ func TestDoctorReportsHandlers(t *testing.T) {
 		{handler.Status{Dropped: 3}, "3 of its events were dropped"},
 	} {
 		checkFinding(t, handlerChecks([]handler.Status{c.status}, now), c.want)
+	}
+}
+
+func TestDoctorReportsServicesThatAreDown(t *testing.T) {
+	for _, c := range []struct {
+		status check.Status
+		want   string
+	}{
+		{check.Status{Name: "web", Up: true}, ""},
+		{check.Status{Name: "web", Up: true, Reason: "status 503"}, ""},
+		{check.Status{Name: "web", Paused: true, Reason: "no port"}, ""},
+		{check.Status{Name: "web", Reason: "status 503"}, "web is announced as down: status 503"},
+		{check.Status{Name: "a\nb", Reason: "timeout"}, `"a\nb" is announced as down`},
+	} {
+		checkFinding(t, serviceChecks([]check.Status{c.status}), c.want)
 	}
 }
