@@ -69,6 +69,14 @@ func TestPageExplainsAnIncident(t *testing.T) {
 	waitForText(ctx, t, "#problems", "host0002agent stopped")
 }
 
+func TestPageShowsWhatTheAgentHasSent(t *testing.T) {
+	f := newFake(cluster(2)...)
+	ctx := openPage(t, serve(t, f), 390, 844)
+	f.events <- eventbus.Event{Type: eventbus.QuerySent, Name: "load", Payload: []byte("v1")}
+	f.events <- eventbus.Event{Type: eventbus.RunSent, Name: "deploy", Payload: []byte("7f3a")}
+	waitForText(ctx, t, "#events", "Sent query load: v1", "Sent run deploy: ID 7f3a")
+}
+
 func TestPageKeepsTheSelectionInItsURL(t *testing.T) {
 	ctx := openPage(t, serve(t, newFake(cluster(100)...)), 1440, 900)
 	waitFor(ctx, t, "the members", "document.querySelectorAll('tbody tr').length === 100")

@@ -321,7 +321,7 @@ function addEvent(event) {
       return;
     }
   }
-  const text = event.payload ?? event.run ?? (event.payload_base64 ? '(binary data)' : '');
+  const text = event.run ? `ID ${event.run}` : (event.payload ?? (event.payload_base64 ? '(binary data)' : ''));
   cluster.events.unshift({ event: event.event, names: new Set(names), details: common, time, text, from: event.from });
   cluster.events.length = Math.min(cluster.events.length, eventsMax);
 }
