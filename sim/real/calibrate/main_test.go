@@ -19,12 +19,14 @@ var (
 	crashCount = flag.Int("crashes", 6, "number of agents to kill, one at a time")
 )
 
+// eventGap is the time between the last delivery of an event and the next event.
+const eventGap = time.Second
+
 func TestMain(m *testing.M) { process.Suite{}.Main(m.Run) }
 
 // plan holds the size of the measurements.
 type plan struct {
 	agents, events, crashes int
-	settle                  time.Duration // until gossip about joins has ended
 	idle                    time.Duration // of the measurement without events
 }
 
@@ -36,18 +38,18 @@ type cluster struct {
 }
 
 func TestCompareSimulationWithAgents(t *testing.T) {
-	p := plan{*agentCount, *eventCount, *crashCount, 10 * time.Second, 20 * time.Second}
+	p := plan{*agentCount, *eventCount, *crashCount, 20 * time.Second}
 	if testing.Short() {
-		p = plan{agents: 5, events: 2, crashes: 1, settle: 3 * time.Second, idle: 2 * time.Second}
+		p = plan{agents: 5, events: 2, crashes: 1, idle: 2 * time.Second}
 	}
 	if p.agents < 3 || p.events < 1 || p.crashes < 1 {
 		t.Fatalf("-agents=%d -events=%d -crashes=%d: want at least 3, 1 and 1", p.agents, p.events, p.crashes)
 	}
 	c := &cluster{process.NewCluster(t), p, t}
 	for i := range p.agents {
-		c.Join(c.Add(process.Ours, fmt.Sprintf("-node=n%05d", i), "-log-level=debug"))
+		c.Join(c.Add(process.Ours, fmt.Sprintf("-node=n%05d", i), "-log-level=debug", metricsFlag(t)))
 	}
-	c.awaitQuiet()
+	awaitIdle(t, c.Cluster)
 	before := c.usage()
 	time.Sleep(p.idle)
 	idle := c.usage()
@@ -63,11 +65,6 @@ func TestCompareSimulationWithAgents(t *testing.T) {
 	}
 }
 
-func (c *cluster) awaitQuiet() {
-	c.AwaitAgreement()
-	time.Sleep(c.settle)
-}
-
 // spread sends events and returns the seconds until each agent received each of them. It leaves out
 // the first agent to log an event, which is usually the sender.
 func (c *cluster) spread() (list []float64) {
@@ -77,7 +74,8 @@ func (c *cluster) spread() (list []float64) {
 		for _, d := range delays[min(1, len(delays)):] {
 			list = append(list, (d - delays[0]).Seconds())
 		}
-		time.Sleep(time.Second) // until the gossip has ended
+		// The agents' CPU time is being measured, and requests for their queues would add to it.
+		time.Sleep(eventGap)
 	}
 	return list
 }
@@ -91,7 +89,8 @@ func (c *cluster) detect() (list []float64) {
 			list = append(list, delays[0].Seconds())
 		}
 		c.Join(victim)
-		c.awaitQuiet()
+		c.AwaitAgreement()
+		awaitEmptyQueues(c.t, c.Running())
 	}
 	return list
 }

@@ -73,13 +73,11 @@ var phases = []phase{
 // The kernel counts what the agents send. The simulated members then repeat each action at the time
 // at which the agents did it, so that a busy host does not distort the comparison.
 func TestCompareTrafficWithAgents(t *testing.T) {
-	agents, actions, settle := min(*agentCount, trafficAgentsMax), 100, 20*time.Second
+	agents, actions := min(*agentCount, trafficAgentsMax), 100
 	if testing.Short() {
-		agents, actions, settle = 5, 20, 3*time.Second
+		agents, actions = 5, 20
 	}
 	c, w := startCounted(t, agents), startSimulated(t, agents)
-	time.Sleep(settle) // until gossip about the joins has ended
-	w.Run(settle)
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprintf(table, "B/s sent by each of %d members\tagents\tsimulated\tdifference\t\n", agents)
 	for _, p := range phases {
@@ -100,7 +98,7 @@ func TestCompareTrafficWithAgents(t *testing.T) {
 func startCounted(t *testing.T, agents int) *process.Cluster {
 	c := process.NewNetwork(t).NewCluster()
 	for i := range agents {
-		args := []string{"-node=" + workload.Name(i), "-encrypt=" + trafficKey}
+		args := []string{"-node=" + workload.Name(i), "-encrypt=" + trafficKey, metricsFlag(t)}
 		for key, value := range workload.Tags(i) {
 			args = append(args, "-tag="+key+"="+value)
 		}
@@ -108,7 +106,7 @@ func startCounted(t *testing.T, agents int) *process.Cluster {
 		a.Host.Filter("out oifname eth0 meta l4proto udp counter", "out oifname eth0 meta l4proto tcp counter")
 		c.Join(a)
 	}
-	c.AwaitAgreement()
+	awaitIdle(t, c)
 	return c
 }
 
@@ -123,6 +121,7 @@ func startSimulated(t *testing.T, agents int) *sim.World {
 	if err != nil {
 		t.Fatal(err)
 	}
+	w.Run(20 * time.Second) // until the start has no effect on the traffic
 	return w
 }
 
@@ -136,7 +135,7 @@ func (p *phase) runAgents(t *testing.T, agents []*process.Agent, actions int) (s
 		p.real(t, agents, k, k%len(agents))
 		time.Sleep(actionGap)
 	}
-	time.Sleep(time.Second) // until gossip has ended
+	awaitEmptyQueues(t, agents)
 	times = append(times, time.Since(begin))
 	return p.counted(t, agents) - before, times
 }
