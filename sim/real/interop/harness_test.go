@@ -177,10 +177,7 @@ func awaitMembers(t *testing.T, viewers []*agent, want map[string]string) {
 // eventually polls check until it returns nil. After convergeTimeout it fails the test.
 func eventually(t *testing.T, what string, check func() error) {
 	t.Helper()
-	var err error
-	if !process.Poll(convergeTimeout, pollInterval, func() bool { err = check(); return err == nil }) {
-		t.Fatalf("not within %v: %s: %v", convergeTimeout, what, err)
-	}
+	process.Await(t, convergeTimeout, pollInterval, what, check)
 }
 
 func tail(s string, lines int) string {

@@ -144,10 +144,7 @@ func (l *lab) wait(d time.Duration) { time.Sleep(d) }
 // eventually waits until ok returns nil, and aborts the scenario after the limit.
 func (l *lab) eventually(what string, limit time.Duration, ok func() error) {
 	l.t.Helper()
-	var err error
-	if !process.Poll(limit, pollInterval, func() bool { err = ok(); return err == nil }) {
-		l.t.Fatalf("not within %v: %s: %v", limit, what, err)
-	}
+	process.Await(l.t, limit, pollInterval, what, ok)
 }
 
 // within checks a duration against its bound.

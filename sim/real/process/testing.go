@@ -22,9 +22,15 @@ const (
 // Eventually polls check until it returns nil. It fails the test after Timeout.
 func Eventually(t testing.TB, what string, check func() error) {
 	t.Helper()
+	Await(t, Timeout, pollInterval, what, check)
+}
+
+// Await is Eventually with another timeout and interval.
+func Await(t testing.TB, timeout, interval time.Duration, what string, check func() error) {
+	t.Helper()
 	var err error
-	if !Poll(Timeout, pollInterval, func() bool { err = check(); return err == nil }) {
-		t.Fatalf("not within %v: %s: %v", Timeout, what, err)
+	if !Poll(timeout, interval, func() bool { err = check(); return err == nil }) {
+		t.Fatalf("not within %v: %s: %v", timeout, what, err)
 	}
 }
 
