@@ -221,6 +221,9 @@ func (n *Node) aliveOtherAddr(member uint32, r record, c *aliveClaim) {
 		other := c.info()
 		n.checks.noteRejected(other, c.incarnation)
 		n.out.event(Event{Kind: EventConflict, Status: r.status(), Info: existing, Other: other})
+		if s := n.suspicions.byMember[member]; s != nil {
+			s.moved = true
+		}
 		n.doubtMember(member, doubtMoved)
 		return
 	}

@@ -197,6 +197,8 @@ func (d *departureCheck) apply(n *Node, refused bool) {
 	if s := n.suspicions.byMember[d.member]; s != nil && (d.doubt == doubtMoved || d.doubt == doubtEarly && !refused) {
 		if d.doubt == doubtEarly {
 			s.reporter = string(d.from)
+		} else {
+			s.moved = true
 		}
 		n.limitSuspicion(s, s.start+int64(s.min))
 		return

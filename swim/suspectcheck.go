@@ -160,12 +160,10 @@ func (n *Node) judgeRefusals(q *suspectCheck, refused int64) {
 //
 // The suspect must not have sent anything since then. It must have accepted streams before, and
 // enough other members must have confirmed the suspicion. These two conditions do not apply if
-// another address has claimed the name: the suspect has probably moved, and members that have its
-// new address do not confirm the suspicion.
+// the suspect has probably moved: members that have its new address do not confirm the suspicion.
 func (n *Node) trustsRefusals(q *suspectCheck) bool {
-	_, moved := n.Claimed(n.names.name(q.member))
 	proven := n.hasProvenPort(q.member) && q.suspicion.confirmed >= q.suspicion.wanted
-	return (moved || proven) && n.probes.health.score == 0 && n.contacts.lastContact(q.member) < q.refusedSince
+	return (q.suspicion.moved || proven) && n.probes.health.score == 0 && n.contacts.lastContact(q.member) < q.refusedSince
 }
 
 // hasManySuspects reports whether more than a tenth of the other members are suspect, and more than

@@ -29,6 +29,7 @@ type suspicion struct {
 	limit     int64         // latest end because of a reported death; 0: none
 	reported  bool          // the node relies on the checks of others, see awaitsRefutation
 	reporter  string        // the member that has reported an early death, if any
+	moved     bool          // another address has claimed the name since the suspect last answered
 	check     *suspectCheck // nil if this node does not check the suspect
 }
 

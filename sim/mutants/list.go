@@ -273,4 +273,9 @@ var mutants = []mutant{
 		old: "b.spentUntil-at < int64(relayBurst)", new: "true",
 		test: "TestFastBroadcastsAreNotRelayedByOtherImplementations",
 	},
+	{
+		what: "a suspect counts as moved long after a claim to its name", file: "swim/suspectcheck.go",
+		old: "(q.suspicion.moved || proven)", new: "(q.suspicion.moved || proven || n.stats.AliveConflict > 0)",
+		test: "TestRefusalsAfterAnOldClaimCauseNoFailure", in: "membership",
+	},
 }
