@@ -83,7 +83,7 @@ func (c *Cluster) gossipOnce(now time.Time, kind queueKind, m []byte) {
 // error if m is too long for a packet.
 func (c *Cluster) broadcast(now time.Time, kind queueKind, m []byte, notify bool) (broadcast.ID, error) {
 	name := ""
-	if kind == queueEvent && notify {
+	if kind != queueQuery && notify {
 		name = string(m) // see onEcho
 	}
 	id, err := c.broadcasts.queues[kind].Push(name, c.broadcasts.frame(m), notify)
@@ -105,11 +105,11 @@ func (c *Cluster) onQueued(now time.Time, kind queueKind) {
 	c.checkQueueDepth(now, kind)
 }
 
-// onEcho handles a user event that is not new. A local one is repeated until it comes back: a peer
-// then has it, and digests spread it from there, even if this member stops.
-func (c *Cluster) onEcho(m []byte) {
-	if c.events.inFlight > 0 && c.node.Repaired() {
-		c.broadcasts.queues[queueEvent].Finish(m)
+// onEcho handles a message that is not new. A local user event or leave is repeated until it comes
+// back: a peer then has it, and digests spread it from there, even if this member stops.
+func (c *Cluster) onEcho(kind queueKind, m []byte) {
+	if c.node.Repaired() {
+		c.broadcasts.queues[kind].Finish(m)
 	}
 }
 

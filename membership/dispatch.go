@@ -160,6 +160,8 @@ func (c *Cluster) onLeaveMessage(now time.Time, b []byte) error {
 	c.deliverChanges(now)
 	if relay {
 		c.gossip(now, queueIntent, b)
+	} else if m.Node == c.table.local && c.state == StateLeaving {
+		c.onEcho(queueIntent, b)
 	}
 	return err
 }

@@ -112,8 +112,8 @@ func (c *Cluster) onUserMessage(now time.Time, b []byte) error {
 	a, err := c.events.user.Arrive(b)
 	if a.Gossip {
 		c.gossipOnce(now, queueEvent, b)
-	} else {
-		c.onEcho(b)
+	} else if c.events.inFlight > 0 {
+		c.onEcho(queueEvent, b)
 	}
 	if a.Deliver {
 		c.deliverInOrder(now, a.Event, a.After)

@@ -84,7 +84,7 @@ func TestSuspectThatRefusesStreamsIsNotFlooded(t *testing.T) {
 	}
 }
 
-func TestTagChangesAndJoinsReachAThousandWithin20ms(t *testing.T) {
+func TestTagChangesLeavesAndJoinsReachAThousandWithin20ms(t *testing.T) {
 	const hosts = 1000
 	w := established(t, Options{Seed: 1, Hosts: hosts})
 	check := func(kind eventbus.EventType, do func()) {
@@ -98,8 +98,8 @@ func TestTagChangesAndJoinsReachAThousandWithin20ms(t *testing.T) {
 		}
 	}
 	check(eventbus.MemberUpdate, func() { must(t, w.SetTags(5, map[string]string{"role": "db"})) })
-	must(t, w.Leave(7))
-	w.Run(5 * time.Second)
+	check(eventbus.MemberLeave, func() { must(t, w.Leave(7)) })
+	w.Run(3 * time.Second)
 	w.Crash(7)
 	must(t, w.Start(7))
 	check(eventbus.MemberJoin, func() { must(t, w.Join(7, 500)) })
