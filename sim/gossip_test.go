@@ -110,19 +110,23 @@ func TestOneSenderReachesAThousandEventsPerSecond(t *testing.T) {
 	const hosts, events = 20, 5000
 	for _, c := range []struct {
 		loss float64
+		busy bool          // each receiver gets a processor only every 15 ms
 		want time.Duration // for 99 % of the events
-	}{{0, 100 * time.Millisecond}, {0.05, 2 * time.Second}} {
+	}{{0, false, 100 * time.Millisecond}, {0.05, false, 2 * time.Second}, {0, true, 300 * time.Millisecond}} {
 		w := established(t, Options{Seed: 1, Hosts: hosts})
 		w.Network.Loss = c.loss
 		s := observeEvents(w)
 		for i := range events {
 			s.send(t, w, 0, fmt.Sprint(i), make([]byte, 100))
+			for host := 1 + i%15; c.busy && host < hosts; host += 15 {
+				w.Freeze(host, 14*time.Millisecond)
+			}
 			w.Run(time.Millisecond)
 		}
 		w.Run(5 * time.Second)
-		t.Logf("loss %v: 99 %% within %v, all within %v", c.loss, s.delay(hosts, 0.99), s.delay(hosts, 1))
+		t.Logf("loss %v, busy %v: 99 %% within %v, all within %v", c.loss, c.busy, s.delay(hosts, 0.99), s.delay(hosts, 1))
 		if s.delay(hosts, 0.99) > c.want || s.delay(hosts, 1) > 5*time.Second {
-			t.Errorf("loss %v: want 99 %% within %v, and none lost", c.loss, c.want)
+			t.Errorf("loss %v, busy %v: want 99 %% within %v, and none lost", c.loss, c.busy, c.want)
 		}
 	}
 }

@@ -17,10 +17,13 @@ const (
 	// forwardSuccessors is the number of members in the order of names that receive a new
 	// broadcast. The second one closes gaps if a packet is lost or the first has failed.
 	forwardSuccessors = 2
-	// forwardSpacing divides Config.GossipInterval: the result is the minimum time between two
-	// forwarded packets. Messages that arrive within this time share a packet. On a LAN, this
-	// limits a member to 9 Mbit/s, or 2,000 events of 100 bytes per second.
+	// forwardSpacing divides Config.GossipInterval: the result is the time between two forwarded
+	// packets. Messages that arrive within this time share a packet. On a LAN, this limits a member
+	// to 9 Mbit/s, or 2,000 events of 100 bytes per second.
 	forwardSpacing = 40
+	// forwardCatchUp is the number of full packets that may be sent ahead of forwardSpacing. Timers
+	// on a busy host are late by several milliseconds, which would otherwise halve the rate.
+	forwardCatchUp = 8
 	// forwardRate is the maximum average number of forwarded packets per Config.GossipInterval that
 	// are not full. A steady flow of messages thus fills packets.
 	forwardRate = 4
@@ -31,23 +34,23 @@ const (
 
 // forwardLimit limits the rate of forwarded packets.
 type forwardLimit struct {
-	lastAt int64
+	// spacedUntil is the time at which all earlier packets have had their forwardSpacing.
+	spacedUntil int64
 	// spentUntil is the time at which the rate of all earlier packets equals forwardRate.
 	spentUntil int64
 }
 
 // nextAt returns the earliest time of the next packet.
 func (l *forwardLimit) nextAt(interval int64, isFull bool) int64 {
-	at := l.lastAt + interval/forwardSpacing
 	if isFull {
-		return at
+		return l.spacedUntil - forwardCatchUp*interval/forwardSpacing
 	}
-	return max(at, l.spentUntil-forwardBurst*interval/forwardRate)
+	return max(l.spacedUntil, l.spentUntil-forwardBurst*interval/forwardRate)
 }
 
 // note counts a packet.
 func (l *forwardLimit) note(now, interval int64) {
-	l.lastAt = now
+	l.spacedUntil = max(l.spacedUntil, now) + interval/forwardSpacing
 	l.spentUntil = min(max(l.spentUntil, now), now+forwardBurst*interval/forwardRate) + interval/forwardRate
 }
 

@@ -110,7 +110,7 @@ func (n *Node) Init(cfg Config, now time.Time, rng *rand.Rand) error {
 		timers: newTimers(),
 		local:  localMember{addr: cfg.Advertise, versions: cfg.Identity().Versions},
 		probes: prober{health: awareness{max: cfg.AwarenessMaxMultiplier}},
-		gossip: gossip{lastAt: -int64(cfg.GossipInterval), limit: forwardLimit{lastAt: beginningOfTime}},
+		gossip: gossip{lastAt: -int64(cfg.GossipInterval), limit: forwardLimit{spacedUntil: beginningOfTime}},
 	}
 	n.gossip.queue = broadcast.New(broadcast.Config{
 		RetransmitMult:  cfg.RetransmitMult,
