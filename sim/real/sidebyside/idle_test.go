@@ -20,10 +20,13 @@ func (c *cluster) measureIdle() []row {
 	sent := c.trafficDuring(func() { time.Sleep(c.idle) })
 	used := sum(c, cpuTime) - before
 	resident := sum(c, func(a *process.Agent) (int, error) { return a.MemoryKiB("VmRSS") })
+	// The rest are pages of the program file, which the kernel can drop.
+	private := sum(c, func(a *process.Agent) (int, error) { return a.MemoryKiB("RssAnon") })
 	n := float64(c.agents)
 	perSecond := n * c.idle.Seconds()
 	return []row{
 		{"idle agent: resident memory, MiB", float64(resident) / 1024 / n},
+		{"of this private, MiB", float64(private) / 1024 / n},
 		{"CPU time, µs/s", float64(used.Microseconds()) / perSecond},
 		{"packets sent, 1/s", float64(sent.packets) / perSecond},
 		{"traffic, B/s", float64(sent.bytes) / perSecond},
