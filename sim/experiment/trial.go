@@ -33,10 +33,11 @@ type Trial struct {
 	// Direct passes messages between hosts without encoding them. It does not influence the result.
 	Direct bool
 
-	checkup bool                // the trial stands for the checkup with the number Seed
-	only    []int               // the argument of Select, if it was called
-	trace   func(c *sim.Change) // see sim.World.Trace
-	check   sim.Checker         // an additional invariant, for tests
+	tolerant bool                // members have a tolerated pause as long as the shortest default suspicion
+	checkup  bool                // the trial stands for the checkup with the number Seed
+	only     []int               // the argument of Select, if it was called
+	trace    func(c *sim.Change) // see sim.World.Trace
+	check    sim.Checker         // an additional invariant, for tests
 }
 
 // HostsMin and HostsMax are the limits for the number of hosts in a large trial.
@@ -102,6 +103,7 @@ func DrawTrial(seed uint64, hosts int) Trial {
 		t.Seeds = true
 	}
 	t.Aftermath = drawAftermath(seed, t.Hosts, t.Snapshots)
+	t.tolerant = rand.New(rand.NewPCG(seed, randomStream("tolerant"))).IntN(5) == 0
 	t.Skew = max(0, drawTime(rng, -time.Hour, time.Hour)) // zero in half of the trials
 	t.Network.LatencyTail = max(0, drawTime(rng, -20*time.Millisecond, 20*time.Millisecond))
 	t.Network.Refuse = max(0, rng.Float64()*0.6-0.3)
@@ -120,9 +122,12 @@ func needsSeeds(f sim.Fault) bool {
 }
 
 func (t *Trial) String() string {
-	n := &t.Network
+	n, timing := &t.Network, t.Profile
+	if t.tolerant {
+		timing += " with tolerated_pause"
+	}
 	return fmt.Sprintf("seed %d: %d hosts, %s, %s, loss %.3f, duplicate %.3f, reorder %.3f by %v, %sstreams refused %.3f, clocks within %v, encrypted %v, snapshots %v, "+
-		"seeds %v, %d faults in %v", t.Seed, t.Hosts, t.Profile, latencyText(n), n.Loss, n.Duplicate, n.Reorder, n.ReorderMax, limitText(n), n.Refuse,
+		"seeds %v, %d faults in %v", t.Seed, t.Hosts, timing, latencyText(n), n.Loss, n.Duplicate, n.Reorder, n.ReorderMax, limitText(n), n.Refuse,
 		t.Skew, t.Encrypted, t.Snapshots, t.Seeds, len(t.Faults), t.Chaos)
 }
 
@@ -230,6 +235,9 @@ func (t *Trial) Run() (Outcome, error) {
 
 func (t *Trial) options() sim.Options {
 	c, _ := membership.DefaultConfig(t.Profile)
+	if t.tolerant {
+		c.Swim.ToleratedPause = time.Duration(c.Swim.SuspicionMult) * c.Swim.ProbeInterval
+	}
 	o := sim.Options{Seed: t.Seed, Hosts: t.Hosts, Network: t.Network, Cluster: &c, Direct: t.Direct, Snapshots: t.Snapshots, Skew: t.Skew}
 	if t.Encrypted {
 		o.Key = scenarioKey
