@@ -10,12 +10,16 @@ import (
 	"os/exec"
 	"path"
 	"strings"
+	"unicode"
 )
 
 // Check returns an error if the program at the beginning of the script cannot run now. It checks
 // only file paths, because other scripts may use any feature of the shell.
 func (h Handler) Check() error {
 	words := strings.Fields(h.Script)
+	if len(words) > 0 && isMistypedFilter(words[0]) {
+		return fmt.Errorf("event handler '%s' cannot be run: a filter begins with user:, query: or run:, in lower case and without a space", words[0])
+	}
 	if len(words) == 0 || strings.ContainsAny(words[0], "$`*?[]{}()<>|&;'\"\\~=#!") {
 		return nil
 	}
@@ -41,6 +45,14 @@ func (h Handler) Check() error {
 		return fmt.Errorf("event handler '%s' cannot be run: %w", program, err)
 	}
 	return nil
+}
+
+// isMistypedFilter reports whether the first word of a script has the form KIND:NAME=, such as
+// "Run:deploy=x". A single letter can be a drive of Windows.
+func isMistypedFilter(word string) bool {
+	kind, rest, _ := strings.Cut(word, ":")
+	isNoLetter := func(r rune) bool { return !unicode.IsLetter(r) }
+	return len(kind) > 1 && strings.Contains(rest, "=") && !strings.ContainsFunc(kind, isNoLetter)
 }
 
 // checkFirstLine returns an error if the system does not find the interpreter of the script at

@@ -55,6 +55,9 @@ func TestCheckExplainsWhyScriptCannotRun(t *testing.T) {
 		"./env.sh":       "its interpreter no-python is not in PATH",
 		"./found.sh":     "",
 		"./text.sh":      "",
+		"Run:a=x":        "a filter begins with user:, query: or run:, in lower case and without a space",
+		"a:b --env=x":    "",
+		"URL=http://h?=": "",
 		"./marked.sh":    "the file begins with a byte order mark; save it as UTF-8 without one",
 	} {
 		err := (Handler{Script: script}).Check()

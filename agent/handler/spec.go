@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"serf/eventbus"
 )
@@ -113,9 +112,6 @@ func isScript(text string) bool {
 	if isVariable(text) {
 		return true
 	}
-	if beginsWithNamedFilter(text) {
-		return false
-	}
 	foreign := false
 	for element := range strings.SplitSeq(text, ",") {
 		kind, _, _ := strings.Cut(element, ":")
@@ -125,14 +121,6 @@ func isScript(text string) bool {
 		foreign = foreign || strings.ContainsFunc(kind, func(r rune) bool { return r != '-' && (r < 'a' || r > 'z') })
 	}
 	return foreign
-}
-
-// beginsWithNamedFilter reports whether text begins with "WORD:", as a mistyped "run:NAME" does and
-// no command. A single letter can be a drive of Windows.
-func beginsWithNamedFilter(text string) bool {
-	kind, _, named := strings.Cut(text, ":")
-	kind = strings.TrimLeft(kind, " \t")
-	return named && len(kind) > 1 && !strings.ContainsFunc(kind, func(r rune) bool { return !unicode.IsLetter(r) })
 }
 
 // isVariable reports whether text is the name of a variable in upper case.
