@@ -33,7 +33,7 @@ type Trial struct {
 	// Direct passes messages between hosts without encoding them. It does not influence the result.
 	Direct bool
 
-	tolerant bool                // members have a tolerated pause as long as the shortest default suspicion
+	tolerant bool                // members have a tolerated pause
 	checkup  bool                // the trial stands for the checkup with the number Seed
 	only     []int               // the argument of Select, if it was called
 	trace    func(c *sim.Change) // see sim.World.Trace
