@@ -193,6 +193,26 @@ func TestGossipFollowsARollingDowngradeAndUpgrade(t *testing.T) {
 	}
 }
 
+// Rounds at the usual interval would carry about 20.
+func TestMixedClusterCarries200EventsPerSecond(t *testing.T) {
+	const hosts, events = 20, 600
+	plain := membership.DefaultLAN()
+	plain.Swim.Variant.PushPullsOnTime = true
+	w := established(t, Options{Seed: 1, Hosts: hosts, ClusterOf: func(host int) *membership.Config {
+		return map[int]*membership.Config{7: &plain}[host]
+	}})
+	w.Run(10 * time.Second)
+	s := observeEvents(w)
+	for i := range events {
+		s.send(t, w, 0, fmt.Sprint(i), make([]byte, 100))
+		w.Run(5 * time.Millisecond)
+	}
+	w.Run(time.Second)
+	if s.delay(hosts, 1) > time.Second {
+		t.Errorf("the slowest event took %v, want at most 1 s", s.delay(hosts, 1))
+	}
+}
+
 func TestOneMemberWithoutDigestsMakesALargeClusterRepeatGossip(t *testing.T) {
 	testutil.Long(t)
 	plain := membership.DefaultLAN()
