@@ -60,13 +60,19 @@ func (p *peer) medianRTT() time.Duration {
 
 // isLate reports whether a quarter of the acks of p would be too late for a probe.
 func (p *peer) isLate(l *local) bool {
-	return len(p.rtts) >= streamsMin && p.rtts[len(p.rtts)*3/4] > l.ProbeTimeout+l.stalled
+	return len(p.rtts) >= streamsMin && p.exceeds(p.rtts[len(p.rtts)*3/4], l.ProbeTimeout, l)
+}
+
+// exceeds reports whether rtt, a round-trip time of p, is above limit for another reason than a
+// stall of this process. A stall does not delay all round trips.
+func (p *peer) exceeds(rtt, limit time.Duration, l *local) bool {
+	return rtt > limit+l.stalled || p.rtts[0] > limit
 }
 
 // delayResult returns Fail if most acks of p arrive after the probe window, so that it is suspected
 // again and again. Until then, late acks only cause indirect pings.
 func (p *peer) delayResult(l *local) Result {
-	if p.medianRTT() > l.ProbeInterval+l.stalled {
+	if p.exceeds(p.medianRTT(), l.ProbeInterval, l) {
 		return Fail
 	}
 	return Warn

@@ -201,8 +201,11 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"fails during the run", func(_ *evidence, p *peer) { p.small.acked, p.silentTail = 20, 100 }, "acks ended during the test"},
 		{"far away", func(_ *evidence, p *peer) { p.rtts = slices.Repeat([]time.Duration{700 * time.Millisecond}, 30) }, "^warn delay: n2 .*700ms.*-profile=wan"},
 		{"too far for probes", distant(1200*time.Millisecond, func(*evidence, *peer) {}), "^fail delay: n2 .*1.2s.*-profile=wan"},
-		{"late after a stall here", distant(1200*time.Millisecond, func(e *evidence, _ *peer) { e.local.stalled = 400 * time.Millisecond }),
-			"^warn delay: n2 "},
+		{"late in spite of a stall", distant(1200*time.Millisecond, func(e *evidence, _ *peer) { e.local.stalled = time.Second }),
+			"^fail delay: n2 "},
+		{"late because of a stall", distant(1200*time.Millisecond, func(e *evidence, p *peer) {
+			e.local.stalled, p.rtts[0] = time.Second, time.Millisecond
+		}), ""},
 		{"queue fills", distant(3*time.Second, func(_ *evidence, p *peer) { p.rtts[0] = time.Millisecond }), "^fail delay: n2 .*is congested"},
 		{"stalls", func(_ *evidence, p *peer) {
 			p.rtts = append(p.rtts[:10], slices.Repeat([]time.Duration{time.Second}, 20)...)

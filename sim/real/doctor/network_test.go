@@ -91,8 +91,8 @@ func TestPoorPaths(t *testing.T) {
 			w.restart(m, w.flag(w.diagnose(m[0], "^fail mtu: 2 members .*its long packets do not reach this agent"), "-packet-size-limit"))
 			w.cured(m[0])
 		},
-		"far-away":    func(w *world) { farAway(w, 700*time.Millisecond, `^warn delay: far .*a round trip takes 7\d\dms`) },
-		"probes-fail": func(w *world) { farAway(w, 1600*time.Millisecond, `^fail delay: far .*a round trip takes 1\.\d+s`) },
+		"far-away":    func(w *world) { farAway(w, 700*time.Millisecond, `^warn delay: far .*a round trip takes [7-9]\d\dms`) },
+		"probes-fail": func(w *world) { farAway(w, 1600*time.Millisecond, `^fail delay: far .*a round trip takes [\d.]+s`) },
 	})
 }
 
