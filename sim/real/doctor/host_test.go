@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -73,7 +72,8 @@ func TestStateOfTheAgent(t *testing.T) {
 		"shared-snapshot": func(w *world) {
 			path := filepath.Join(w.TempDir(), "snapshot")
 			m := w.start(2, "-snapshot="+path)
-			w.diagnose(m[0], fmt.Sprintf(`^fail files: .*\(pid %d\) also writes the snapshot.* => give each agent its own -snapshot`, m[1].PID()))
+			// The other agent is not found while it replaces the file.
+			w.match(w.awaitFinding(m[0], "also writes"), fmt.Sprintf(`^fail files: .*\(pid %d\) also writes the snapshot.* => give each agent its own -snapshot`, m[1].PID()))
 			w.Stop()
 			w.restart(m[:1])
 			w.restart(m[1:], "-snapshot="+path+"2")
@@ -100,8 +100,7 @@ func hungHandler(w *world) {
 	a := w.start(1, "-event-handler=user=sh "+script)[0]
 	a.MustRun(w, "event", "hang")
 	a.MustRun(w, "event", "next")
-	process.Poll(process.Timeout, time.Second, func() bool { return len(problems(w.examine(a))) > 0 })
-	w.diagnose(a, "^warn handlers: .*has been running for .*wait for it: 1 => .*end its process, and set handler_timeout")
+	w.match(w.awaitFinding(a, "has been running"), "^warn handlers: .*has been running for .*wait for it: 1 => .*end its process, and set handler_timeout")
 	w.paste(a, "kill $(cat "+pidFile+")")
 	w.cured(a)
 

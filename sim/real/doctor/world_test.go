@@ -139,6 +139,17 @@ func (w *world) match(r doctor.Report, want ...string) (remedy string) {
 	return remedy
 }
 
+// awaitFinding runs serf doctor until a problem contains text or the time is over, and returns the
+// last report.
+func (w *world) awaitFinding(a agent, text string) (r doctor.Report) {
+	w.Helper()
+	process.Poll(process.Timeout, time.Second, func() bool {
+		r = w.examine(a)
+		return strings.Contains(describe(problems(r)...), text)
+	})
+	return r
+}
+
 // cured waits until serf doctor reports no problem.
 func (w *world) cured(a agent, args ...string) {
 	w.Helper()
