@@ -59,7 +59,7 @@ func (s *stream) run(ctx context.Context) error {
 		if err != nil {
 			return nil // stopped, or the agent has ended
 		}
-		if err := s.send(&e); err != nil {
+		if err := s.send(e); err != nil {
 			return err
 		}
 	}
@@ -75,26 +75,52 @@ func (s *stream) missed(lost uint64) {
 	s.conn.server.counters.droppedEvents.Add(lost)
 }
 
-func (s *stream) send(e *eventbus.Event) error {
+// eventsPerWrite limits how long a stream keeps the replies of its connection waiting.
+const eventsPerWrite = 16
+
+// noWait makes Events.Next fail unless an event is ready.
+var noWait = func() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}()
+
+// send writes e together with the events that are ready, since the system call costs the most.
+func (s *stream) send(e eventbus.Event) error {
+	before := s.reported
+	err := s.conn.record(s.seq, s.lost, func(p *chunkWriter) {
+		s.appendEvent(p, &e)
+		for range eventsPerWrite - 1 {
+			p.flushFull()
+			next, err := s.events.Next(noWait)
+			if err != nil {
+				return
+			}
+			p.buf = appendReplyHeader(p.buf, replyHeader{Seq: s.seq})
+			s.appendEvent(p, &next)
+		}
+	})
+	if err == nil && s.reported > before {
+		s.conn.logDropped("event", s.reported-before)
+	}
+	return err
+}
+
+// appendEvent appends the body of a record, with the number of events dropped before it.
+func (s *stream) appendEvent(p *chunkWriter, e *eventbus.Event) {
 	lost := s.lost()
 	if lost > 0 {
 		s.reported += lost
 		s.missed(lost)
 	}
-	err := s.conn.record(s.seq, s.lost, func(p *chunkWriter) {
-		switch {
-		case e.Type.OfMember():
-			appendMemberEvent(p, e, lost)
-		case e.Type == eventbus.Query:
-			p.buf = appendQueryEvent(p.buf, e, s.conn.openQueries.add(e), lost)
-		default:
-			p.buf = appendUserEvent(p.buf, e, lost)
-		}
-	})
-	if err == nil && lost > 0 {
-		s.conn.logDropped("event", lost)
+	switch {
+	case e.Type.OfMember():
+		appendMemberEvent(p, e, lost)
+	case e.Type == eventbus.Query:
+		p.buf = appendQueryEvent(p.buf, e, s.conn.openQueries.add(e), lost)
+	default:
+		p.buf = appendUserEvent(p.buf, e, lost)
 	}
-	return err
 }
 
 // runStop ends the stream or monitor with the given Seq. An unknown Seq is not an error.
