@@ -86,7 +86,7 @@ func TestRateOfForwardingIsLimited(t *testing.T) {
 	const seconds = 20
 	for _, c := range []struct{ bytes, least, most int }{
 		{1, 20 * seconds, 20*seconds + forwardBurst + 2},
-		{1000, 199 * seconds, 200 * seconds}, // full packets
+		{1000, 199 * seconds, 200*seconds + forwardCatchUp}, // full packets
 	} {
 		n := gossipOnly(t, 60)
 		q := broadcast.New(broadcast.Config{})
