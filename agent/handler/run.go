@@ -45,7 +45,7 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	p.closeChildEnds()
 	if err != nil {
 		p.closeOwnEnds()
-		return runResult{err: err}
+		return runResult{err: err, cause: context.Cause(ctx)}
 	}
 	read, written := p.start(r.stdin)
 	s.watch(p.readers, read)
