@@ -34,7 +34,7 @@ func (r *run) collect() *evidence {
 	}
 	if r.Agent != nil && !r.options.Quick {
 		e.untested = s.addMembers(members, r.options, e.foreignKey)
-		background.Go(func() { e.conflicts = r.currentConflicts() })
+		background.Go(func() { e.conflicts = r.testConflicts() })
 		if r.Agent.Keyring().Len() > 0 && !e.local.alone {
 			background.Go(func() { e.keyrings = r.access.Keyrings(r.ctx) })
 		}
@@ -89,25 +89,30 @@ func (r *run) packetsDropped() uint64 {
 	return m.Transport.PacketsDropped
 }
 
-// currentConflicts returns the name conflicts in which both agents still respond.
-func (r *run) currentConflicts() []agent.NameConflict {
+// testConflicts contacts both addresses of each name conflict.
+func (r *run) testConflicts() []conflict {
 	ctx, cancel := context.WithTimeout(r.ctx, testTime)
 	defer cancel()
 	responds := func(name string, addr netip.AddrPort) bool {
 		_, err := r.Agent.TestPath(ctx, agent.PathTest{Name: name, To: addr, Stream: true, Timeout: streamTimeout})
 		return err == nil
 	}
-	conflicts := r.Agent.NameConflicts()
+	claims := r.Agent.NameConflicts()
+	conflicts := make([]conflict, len(claims))
 	var wg sync.WaitGroup
-	for i, c := range conflicts {
+	for i, claim := range claims {
 		wg.Go(func() {
-			if !responds(c.Name, c.Claimant) || c.Name != r.Agent.Name() && !responds(c.Name, c.Addr) {
-				conflicts[i].Name = ""
+			if claim.Name != r.Agent.Name() && !responds(claim.Name, claim.Addr) {
+				return
 			}
+			c := conflict{NameConflict: claim, age: max(r.started.Sub(claim.At), 0), current: responds(claim.Name, claim.Claimant)}
+			c.replaced = !c.current && responds("", claim.Claimant)
+			_, c.hasFailed = r.Agent.LastFailure(claim.Name)
+			conflicts[i] = c
 		})
 	}
 	wg.Wait()
-	return slices.DeleteFunc(conflicts, func(c agent.NameConflict) bool { return c.Name == "" })
+	return slices.DeleteFunc(conflicts, func(c conflict) bool { return c.Name == "" })
 }
 
 // openAccess returns the access to a, or nil if a is nil.

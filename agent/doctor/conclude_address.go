@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"time"
 
 	"serf/agent/internal/diag"
 	"serf/eventbus"
@@ -223,18 +224,30 @@ func (p *peer) reference() tally {
 	return tally{sent: int(testTime / streamInterval), acked: min(n, int(testTime/streamInterval))}
 }
 
+// lostClaimAgeMax is how long an agent is reported that has claimed a name and then exited.
+const lostClaimAgeMax = 10 * time.Minute
+
 // nameConflicts reports names that two agents use.
 func (c *conclusion) nameConflicts() {
 	for _, conflict := range c.conflicts {
-		text := fmt.Sprintf("two agents use the name %s: %v and %v", quote(conflict.Name), conflict.Addr, conflict.Claimant)
-		if conflict.Name == c.local.name {
+		name := quote(conflict.Name)
+		check := Check{ID: "conflict", Result: Fail, Member: conflict.Name, Address: conflict.Claimant.String(),
+			Remedy: "set a unique -node on one of them and restart it"}
+		switch {
+		case conflict.current && conflict.Name == c.local.name:
 			c.nameTaken = true
-			text = fmt.Sprintf("another agent also uses the name %s: %v", quote(conflict.Name), conflict.Claimant)
+			check.Text = fmt.Sprintf("another agent also uses the name %s: %v", name, conflict.Claimant)
+		case conflict.current:
+			check.Text = fmt.Sprintf("two agents use the name %s: %v and %v", name, conflict.Addr, conflict.Claimant)
+		case conflict.replaced || conflict.hasFailed || conflict.age > lostClaimAgeMax:
+			continue
+		default:
+			check.Result = Warn
+			check.Text = fmt.Sprintf("%v ago, the name %s was claimed for %v, where no agent responds now: "+
+				"a second agent with this name has exited, or that is a former address", conflict.age.Round(time.Second), name, conflict.Claimant)
+			check.Remedy = "if the log on that host ends with a name conflict, set a unique -node there and start the agent"
 		}
-		c.checks = append(c.checks, Check{
-			ID: "conflict", Result: Fail, Text: text, Member: conflict.Name, Address: conflict.Claimant.String(),
-			Remedy: "set a unique -node on one of them and restart it",
-		})
+		c.checks = append(c.checks, check)
 	}
 }
 

@@ -147,8 +147,8 @@ func (c *conclusion) explainAbsence(p *peer) finding {
 // remedies are the parts of the remedies for a member that does not respond.
 type remedies struct {
 	gone, open, openHere, allowOut, route, listener string
-	// duplicate tests whether another host has the address of this one, and gets the replies. It is
-	// empty if the evidence excludes that.
+	// duplicate tests whether the replies go elsewhere, because another host has the address of
+	// this one or an ARP entry is wrong. It is empty if the evidence excludes that.
 	duplicate string
 }
 
@@ -180,7 +180,8 @@ func (c *conclusion) duplicateTest(p *peer) string {
 		return ""
 	}
 	return fmt.Sprintf("on %s, or on the router in between: ip neigh show %s; if that shows a hardware address other than %s, "+
-		"two hosts have this IP address: change it on one", p.inRemedy(), l.advertised.Addr(), l.link.hardware)
+		"delete the entry (ip neigh del) if it is PERMANENT, or else find the second host with this IP address and change it",
+		p.inRemedy(), l.advertised.Addr(), l.link.hardware)
 }
 
 // orDuplicate adds a duplicate address to the candidates of f, if there is a test for it.
@@ -264,7 +265,11 @@ func (c *conclusion) noHostAnswer(p *peer, r remedies) finding {
 		return finding{result: Warn, text: "the network finds no host at its address: the host is down or disconnected, or has another address now",
 			remedy: "check the power, link and address of that host; " + r.gone, here: r.openHere}
 	}
-	return finding{result: Warn, text: "no answer over UDP or TCP: its host is down or disconnected, or a firewall drops the packets",
+	text := "no answer over UDP or TCP: its host is down or disconnected, or a firewall drops the packets"
+	if r.duplicate != "" {
+		text += ", or an ARP entry is wrong"
+	}
+	return finding{result: Warn, text: text,
 		here:   r.openHere,
 		remedy: fmt.Sprintf("ping -c 3 %s; if that works, %s; if not, check the host; %s", p.addr.Addr(), r.open, r.gone)}.orDuplicate(r.duplicate)
 }
@@ -353,10 +358,11 @@ func (c *conclusion) packetProblem(p *peer) finding {
 		remedy := fmt.Sprintf("allow outgoing packets to %d/UDP in the firewall of this host", port)
 		return finding{id: "udp", text: fmt.Sprintf("this host does not send UDP packets there (%v)", cause(p.sendErr)), remedy: remedy, here: remedy}
 	}
-	return finding{id: "udp", text: "no response over UDP, only over TCP",
-		remedy: fmt.Sprintf("open %d/UDP in both directions between %s and %s", port, self.Addr(), p.addr.Addr()),
-		here: fmt.Sprintf("open %d/UDP on this host (%s), for incoming and outgoing packets; if it is open, on the other members",
-			c.local.bind.Port(), self.Addr())}
+	const limit = "; if it is open, look for a limit of the packet rate: nft list ruleset"
+	return finding{id: "udp", text: "no response over UDP, only over TCP: the port is closed, or its rate is limited",
+		remedy: fmt.Sprintf("open %d/UDP in both directions between %s and %s", port, self.Addr(), p.addr.Addr()) + limit,
+		here: fmt.Sprintf("open %d/UDP on this host (%s), for incoming and outgoing packets, or else on the other members",
+			c.local.bind.Port(), self.Addr()) + limit}
 }
 
 // repliesOnly explains why packets from new ports do not arrive, although those from the gossip

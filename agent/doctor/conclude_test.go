@@ -110,6 +110,14 @@ func withSeed(o diag.Outcome, v view) change {
 	}
 }
 
+// claimed adds a claim to the name of n2 from another address.
+func claimed(c conflict) change {
+	return func(e *evidence, p *peer) {
+		c.NameConflict = agent.NameConflict{Name: p.name, Addr: p.addr, Claimant: address(9)}
+		e.conflicts = []conflict{c}
+	}
+}
+
 func lines(checks []Check, results ...Result) (lines []string) {
 	for _, c := range checks {
 		if slices.Contains(results, c.Result) {
@@ -126,6 +134,12 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		want   string // the only warning or failure
 	}{
 		{"healthy", func(*evidence, *peer) {}, ""},
+
+		{"same name", claimed(conflict{current: true}), "^fail conflict: two agents use the name n2"},
+		{"clone has exited", claimed(conflict{age: time.Minute}), "^warn conflict: 1m0s ago, .*10.0.0.9.*has exited.* => .*-node"},
+		{"clone has exited long ago", claimed(conflict{age: time.Hour}), ""},
+		{"clone was renamed", claimed(conflict{replaced: true}), ""},
+		{"former address", claimed(conflict{hasFailed: true}), ""},
 
 		{"killed", gone(diag.Refused), "^warn peer: n2 .*the agent has stopped.*serf force-leave n2$"},
 		{"killed and named", gone(diag.Refused, func(e *evidence, _ *peer) {
@@ -153,7 +167,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"address of this agent", gone(diag.Closed, func(_ *evidence, p *peer) { p.addr = address(1) }), "belongs to n1"},
 		{"all silent", everywhere(gone(diag.NoAnswer)), "^fail peer: 3 members .*, or another host has the address of this agent => " +
 			"on n2, .*: ip neigh show 10.0.0.1; .* other than 02:00:00:00:00:01, .*; otherwise check the network of this host"},
-		{"replies go elsewhere", gone(diag.NoAnswer, asked(1, 0)), "another host has the address of this agent => .*ip neigh show 10.0.0.1;"},
+		{"replies go elsewhere", gone(diag.NoAnswer, asked(1, 0)), "ARP entry is wrong, or another host has the address of this agent => .*ip neigh show 10.0.0.1;"},
 		{"silence, but it sends", gone(diag.NoAnswer, heard(address(2))), "ARP entry is wrong => open "},
 		{"silence in a tunnel", gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.link.hardware = "" }), "drops the packets => ping "},
 

@@ -26,9 +26,18 @@ type evidence struct {
 	detours []detour
 
 	keyrings  map[string]eventbus.KeyResponse // of the members that responded, by name
-	conflicts []agent.NameConflict            // in which both agents respond
+	conflicts []conflict
 	// foreignKey is the source of recent gossip that this agent could not decrypt.
 	foreignKey netip.Addr
+}
+
+// conflict is a claim to the name of a member that still responds at its own address.
+type conflict struct {
+	agent.NameConflict
+	age time.Duration
+	// current is set if the claimant responds to the name, and replaced if only to another one.
+	current, replaced bool
+	hasFailed         bool // the member has failed before, so it may have moved
 }
 
 // local is what is known about this agent and its host.

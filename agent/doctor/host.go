@@ -196,6 +196,8 @@ func (r *run) checkName() {
 			"the name %s is the ID of a container: each new container becomes a new member, and the old one fails", name)
 	case r.DNSAddr != "" && !hostName.MatchString(name):
 		r.warn("name", remedy, "the name %s is not a valid host name, so that DNS clients cannot look it up", quote(name))
+	case r.Agent == nil:
+		r.ok("name", "%s is valid; whether another agent has this name was not tested", quote(name))
 	default:
 		r.ok("name", "%s", quote(name))
 	}

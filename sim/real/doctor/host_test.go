@@ -100,7 +100,7 @@ func hungHandler(w *world) {
 	a := w.start(1, "-event-handler=user=sh "+script)[0]
 	a.MustRun(w, "event", "hang")
 	a.MustRun(w, "event", "next")
-	w.match(w.awaitFinding(a, "has been running"), "^warn handlers: .*has been running for .*wait for it: 1 => .*end its process, and set handler_timeout")
+	w.match(w.awaitFinding(a, "has been running"), "^warn handlers: .*has been running for .*that wait: 1 => .*end its process, and set handler_timeout")
 	w.paste(a, "kill $(cat "+pidFile+")")
 	w.cured(a)
 

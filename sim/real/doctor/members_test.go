@@ -100,6 +100,16 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.restart([]agent{same}, "-node=unique")
 			w.cured(same)
 		},
+		"clone-exits": func(w *world) {
+			m := w.start(3)
+			clone := w.Add(process.Ours, "-node=n2")
+			clone.MustStart(w, "-join="+m[0].Bind)
+			clone.AwaitLog(w, "minority in name conflict resolution, quiting")
+			clone.Kill()
+			w.diagnose(m[0], "^warn conflict: .*a second agent with this name has exited.*set a unique -node")
+			w.restart([]agent{clone}, "-node=unique")
+			w.cured(m[0])
+		},
 		"not-admitted": notAdmitted,
 	})
 }

@@ -89,8 +89,13 @@ const (
 // scripts may contain secrets.
 func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Check) {
 	var runs uint64
+	blocked := 0 // events whose own handler is idle, so that they wait for another one
 	for _, h := range handlers {
-		runs += h.Runs
+		if runs += h.Runs; h.RunningSince.IsZero() {
+			blocked += h.Queued
+		}
+	}
+	for _, h := range handlers {
 		warn := func(remedy, format string, args ...any) {
 			text := fmt.Sprintf("the handler for %s ", journal.QuoteUnprintable(h.Filters)) + fmt.Sprintf(format, args...)
 			checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.Warn, Text: text, Remedy: remedy})
@@ -99,10 +104,10 @@ func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Ch
 		if h.FailedInRow > 0 || h.Failed > 1 && 2*h.Failed >= h.Runs && now.Sub(h.LastFailure) < handlerFailuresAgeMax {
 			warn(debug, "has failed in %d of %d runs, last %v ago: %s", h.Failed, h.Runs, now.Sub(h.LastFailure).Round(time.Second), h.LastError)
 		}
-		running := now.Sub(h.RunningSince)
-		if !h.RunningSince.IsZero() && (running > handlerHungAfter || running > handlerBlockingAfter && h.Queued > 0) {
+		running, waiting := now.Sub(h.RunningSince), h.Queued+blocked
+		if !h.RunningSince.IsZero() && (running > handlerHungAfter || running > handlerBlockingAfter && waiting > 0) {
 			warn("if it hangs, end its process, and set handler_timeout",
-				"has been running for %v; events that wait for it: %d", running.Round(time.Second), h.Queued)
+				"has been running for %v; events that wait: %d", running.Round(time.Second), waiting)
 		}
 		if h.Dropped > 0 {
 			warn("make the script faster, or send fewer events", "is too slow: %d of its events were dropped", h.Dropped)

@@ -51,6 +51,8 @@ func TestDoctorReportsHandlers(t *testing.T) {
 	} {
 		checkFinding(t, handlerChecks([]handler.Status{c.status}, now), c.want)
 	}
+	blocking := []handler.Status{{Filters: "user:purge", Queued: 3}, {Filters: "user:deploy", RunningSince: now.Add(-10 * time.Second)}}
+	checkFinding(t, handlerChecks(blocking, now), "user:deploy has been running for 10s; events that wait: 3")
 }
 
 func TestDoctorReportsServicesThatAreDown(t *testing.T) {
