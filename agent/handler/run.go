@@ -38,17 +38,21 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	cmd.Env = append(os.Environ(), r.env...)
 	out := &collector{result: runResult{output: tail{max: r.keep}, stdout: tail{max: r.keep}}}
 	var p pipes
-	err := p.connect(cmd, r, out)
-	if err == nil {
-		err = reaper.Start(cmd)
+	if err := p.connect(cmd, r, out); err != nil {
+		p.closeChildEnds()
+		p.closeOwnEnds()
+		return runResult{err: err}
 	}
+	// The script may stop the agent as its first action, so detach must already know the pipes.
+	read, written := p.start(r.stdin)
+	s.watch(p.readers, read)
+	err := reaper.Start(cmd)
 	p.closeChildEnds()
 	if err != nil {
 		p.closeOwnEnds()
+		s.forget(read)
 		return runResult{err: err, cause: context.Cause(ctx)}
 	}
-	read, written := p.start(r.stdin)
-	s.watch(p.readers, read)
 	err = cmd.Wait()
 	cause := context.Cause(ctx)
 	reaper.Waited(cmd)

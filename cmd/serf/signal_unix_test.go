@@ -170,8 +170,11 @@ exec serf agent -node=n2 -bind=$bind -rpc-addr=$rpc >new.log 2>&1
 			}
 			_, _ = io.ReadAll(stdout)
 			_ = cmd.Wait()
+			var log []byte
+			var err error
+			defer func() { t.Logf("output of the new agent: %q, %v", log, err) }()
 			testutil.Eventually(t, "the new agent runs", func() bool {
-				log, _ := os.ReadFile(filepath.Join(dir, "new.log"))
+				log, err = os.ReadFile(filepath.Join(dir, "new.log"))
 				return regexp.MustCompile(banner).Match(log)
 			})
 			if out, err := exec.Command("serf", "leave", "-rpc-addr="+m[2]).CombinedOutput(); err != nil {
