@@ -209,6 +209,6 @@ func (x *access) Facts() diag.Facts {
 	}
 	a.incidents.mu.Lock()
 	defer a.incidents.mu.Unlock()
-	f.EventsMissedAt = a.incidents.eventsMissedAt
+	f.EventsMissedAt, f.Stalled, f.StalledAt = a.incidents.eventsMissedAt, a.incidents.stalled, a.incidents.stalledAt
 	return f
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"serf/agent/internal/diag"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -43,6 +44,8 @@ type incidents struct {
 	limits    ReachedLimits
 
 	eventsMissedAt time.Time
+	stalled        time.Duration // the latest long stall
+	stalledAt      time.Time
 }
 
 func (i *incidents) noteWrongKey(from netip.AddrPort) {
@@ -73,6 +76,14 @@ func (i *incidents) noteEventsMissed() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.eventsMissedAt = time.Now()
+}
+
+func (i *incidents) noteStall(d time.Duration, now time.Time) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if d > diag.LongStall {
+		i.stalled, i.stalledAt = d, now
+	}
 }
 
 // isWrongKey reports whether gossip was rejected because of its encryption.

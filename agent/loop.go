@@ -152,6 +152,7 @@ func (l *loop) onTimer(now time.Time) {
 	}
 	if late > stallThreshold && l.deferredUntil.IsZero() {
 		l.deferredUntil = now.Add(stallGrace)
+		l.agent.incidents.noteStall(late, now)
 		l.agent.log.PrintfLimited("stall", journal.Warn, "agent", "process stalled for %v", late.Round(time.Millisecond))
 		return
 	}

@@ -172,8 +172,8 @@ func (c *conclusion) inboundStreams(responding []*peer) {
 		}
 		f := finding{peer: p, id: "inbound", text: "cannot connect to this agent over TCP: " + streamProblem(p.callback.best())}
 		f.remedy = fmt.Sprintf("open %d/TCP and %d/UDP for connections from %s to %s, in the firewalls of both hosts and in between",
-			port, port, p.addr.Addr(), c.local.advertised.Addr())
-		f.here = fmt.Sprintf("open %d/TCP and %d/UDP on this host (%s) for all members", port, port, c.local.advertised.Addr())
+			port, port, p.addr.Addr(), c.local.advertised.Addr()) + orRedirected
+		f.here = fmt.Sprintf("open %d/TCP and %d/UDP on this host (%s) for all members", port, port, c.local.advertised.Addr()) + orRedirected
 		if isAccepted(p.callback.best()) {
 			f.remedy = fmt.Sprintf("check that only this host has the address %s, and that no NAT rule redirects the port", c.local.advertised.Addr())
 			f.here = f.remedy

@@ -81,12 +81,19 @@ func (p *peer) delayResult(l *local) Result {
 // wanProbeTimeout is the probe timeout of the profile wan.
 const wanProbeTimeout = 3 * time.Second
 
+const stallRemedy = "give this host more CPU or memory, or raise the CPU limit of the agent"
+
+// isStarved reports whether this process has missed so much of the test that silence proves
+// nothing.
+func (l *local) isStarved() bool { return l.stalled > testTime/2 }
+
 // delay reports members whose acks are too late for probes.
 func (c *conclusion) delay() {
 	l := &c.local
-	if l.stalled > l.ProbeTimeout && (l.stalls > 1 || l.stalled > 2*time.Second) {
-		c.add(Warn, "delay", "give this host more CPU or memory, or raise the CPU limit of the agent",
-			"this agent did not run for %v during the test, so that it acks pings too late", rounded(l.stalled))
+	first := ""
+	if l.stalled > l.ProbeTimeout && (l.stalls > 1 || l.stalled > diag.LongStall) {
+		c.add(Warn, "delay", stallRemedy, "this agent did not run for %v during the test, so that it acks pings too late", rounded(l.stalled))
+		first = "the stalls of this agent can be the cause, so end them first; then "
 	}
 	isFar := func(p *peer) bool { return p.rtts[0] > l.ProbeTimeout/2 }
 	far := c.where(func(p *peer) bool { return p.isLate(l) && isFar(p) })
@@ -99,11 +106,11 @@ func (c *conclusion) delay() {
 		if l.ProbeTimeout < wanProbeTimeout {
 			remedy = "if the member is that far away, set -profile=wan on all agents and restart them; otherwise " + remedy
 		}
-		c.addShared(far, finding{result: p.delayResult(l), id: "delay", remedy: remedy,
+		c.addShared(far, finding{result: p.delayResult(l), id: "delay", remedy: first + remedy,
 			text: fmt.Sprintf("a round trip takes %v, and probes wait only %v", rounded(p.medianRTT()), l.ProbeTimeout)})
 	}
 	if p := slowest(stalling); p != nil {
-		c.addShared(stalling, finding{result: p.delayResult(l), id: "delay", remedy: measure(p),
+		c.addShared(stalling, finding{result: p.delayResult(l), id: "delay", remedy: first + measure(p),
 			text: fmt.Sprintf("acks take %v to %v, and probes wait %v: that agent stalls, or a link is congested",
 				rounded(p.rtts[0]), rounded(slices.Max(p.rtts)), l.ProbeTimeout)})
 	}

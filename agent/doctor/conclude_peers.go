@@ -26,6 +26,8 @@ func (c *conclusion) peers() {
 		case p.stream.mismatch():
 			absent = append(absent, c.mismatch(p))
 		case c.badAddress:
+		case !p.responds() && p.stream.unanswered() && c.local.isStarved():
+			unclear = append(unclear, p)
 		case !p.responds():
 			absent = append(absent, c.absence(p))
 		default:
@@ -216,7 +218,7 @@ func (c *conclusion) brokenPath(p *peer, known string, r remedies) finding {
 		return finding{text: known + "a firewall rejects the connections", remedy: r.open}
 	case outcome == diag.Refused, isAccepted(outcome):
 		return finding{text: known + "a firewall, or another host with its address, answers in its place",
-			remedy: fmt.Sprintf("compare %s with the hardware address of that host; if they are equal, %s", neighbour, r.open)}
+			remedy: fmt.Sprintf("compare %s with the hardware address of that host; if they are equal, %s", neighbour, r.open) + orRedirected}
 	case outcome == diag.HostDown:
 		return finding{text: known + "the network finds no host at its address from here", remedy: "check the route, netmask and VLAN: " + r.route}
 	}
@@ -349,7 +351,8 @@ func (c *conclusion) packetProblem(p *peer) finding {
 	switch {
 	case p.small.blocked(p.source):
 		return finding{id: "nat", text: fmt.Sprintf("packets arrive there, but its replies to %v do not reach this agent", self),
-			remedy: fmt.Sprintf("on that host, check the route and the firewall for %s: ip route get %s", self.Addr(), self.Addr())}
+			remedy: fmt.Sprintf("on that host, check the route: ip route get %s; on both hosts, look for a firewall or NAT rule: nft list ruleset",
+				self.Addr())}
 	case p.newFlow.blocked(p.small):
 		return repliesOnly("udp", "no response to pings from a new port", p.addr)
 	case p.small.acked+p.source.acked > 0, p.pingsSinceReply < pingsSure:
@@ -375,6 +378,9 @@ func repliesOnly(id, observed string, to netip.AddrPort) finding {
 			to.Port(), to.Addr())}
 }
 
+// orRedirected ends a remedy that opens a port.
+const orRedirected = "; if that is done, look for a NAT rule that redirects the port: nft list ruleset"
+
 func (c *conclusion) streamProblem(p *peer) finding {
 	if p.small.acked < streamsMin || !p.stream.blocked(p.small, p.medianRTT(), streamTimeout) {
 		return finding{}
@@ -385,7 +391,7 @@ func (c *conclusion) streamProblem(p *peer) finding {
 		f.remedy = fmt.Sprintf("run serf doctor on that host, and check where %d/TCP of %s is forwarded to", port, p.addr.Addr())
 		return f
 	}
-	f.remedy = fmt.Sprintf("open %d/TCP in both directions between %s and %s", port, self, p.addr.Addr())
+	f.remedy = fmt.Sprintf("open %d/TCP in both directions between %s and %s", port, self, p.addr.Addr()) + orRedirected
 	f.here = fmt.Sprintf("open %d/TCP on this host (%s), for incoming and outgoing connections; if it is open, on the other members", port, self)
 	return f
 }

@@ -224,6 +224,8 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"stalls", func(_ *evidence, p *peer) {
 			p.rtts = append(p.rtts[:10], slices.Repeat([]time.Duration{time.Second}, 20)...)
 		}, "^warn delay: .*that agent stalls, or"},
+		{"silence while this agent is starved", everywhere(gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.stalled = 8 * time.Second })),
+			"^warn delay: this agent did not run for 8s"},
 		{"this agent stalls", func(e *evidence, _ *peer) { e.local.stalled, e.local.stalls = time.Second, 3 }, "this agent did not run"},
 		{"between others", asked(0, 50), "^warn paths: .*n3 and n2"},
 		{"few nacks", asked(0, 12), ""},

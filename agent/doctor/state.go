@@ -26,7 +26,7 @@ func (r *run) checkKeyUsage() {
 // missedEventsAgeMax is how long missed events are reported. Nothing repairs them.
 const missedEventsAgeMax = time.Hour
 
-// checkEvents reports messages that the agent has dropped or missed recently.
+// checkEvents reports messages that the agent has dropped, missed or read late recently.
 func (r *run) checkEvents() {
 	if r.Agent == nil {
 		return
@@ -35,7 +35,12 @@ func (r *run) checkEvents() {
 		r.warn("trouble", "send fewer events and queries, or find their sender: serf monitor",
 			"limits were reached in the last minute: %s", strings.Join(limits.Names, ", "))
 	}
-	if at := r.access.Facts().EventsMissedAt; r.isRecent(at, missedEventsAgeMax) {
+	facts := r.access.Facts()
+	if r.isRecent(facts.StalledAt, recentlyMax) {
+		r.warn("delay", "unless it was suspended on purpose, "+stallRemedy,
+			"this agent did not run for %v in the last minute, so that others may have suspected it", rounded(facts.Stalled))
+	}
+	if at := facts.EventsMissedAt; r.isRecent(at, missedEventsAgeMax) {
 		r.warn("events", "send the events again if they matter; serf info counts them as events_missed",
 			"%v ago, this agent found that it has missed user events that no member could send again", r.started.Sub(at).Round(time.Second))
 	}

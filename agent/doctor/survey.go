@@ -120,11 +120,11 @@ func (s *survey) run() {
 	}
 	ticker := time.NewTicker(tickInterval)
 	defer ticker.Stop()
-	for tick, last := 0, time.Now(); ctx.Err() == nil; tick++ {
+	for tick, last := 0, s.started; ; tick++ {
 		now := time.Now()
 		s.local.noteStall(now.Sub(last) - tickInterval)
 		last = now
-		if s.step(&round{survey: s, ctx: ctx, now: now, tick: tick, sending: now.Sub(s.started) < tests}) {
+		if ctx.Err() != nil || s.step(&round{survey: s, ctx: ctx, now: now, tick: tick, sending: now.Sub(s.started) < tests}) {
 			return
 		}
 		select {

@@ -35,6 +35,9 @@ type Access interface {
 // Tap reports whether it has consumed a message. It must not block or keep message.
 type Tap func(from netip.AddrPort, at time.Time, message []byte) bool
 
+// LongStall is the duration above which a single process stall is worth a warning.
+const LongStall = 2 * time.Second
+
 // Facts are what an agent knows about itself.
 type Facts struct {
 	Settings
@@ -42,6 +45,9 @@ type Facts struct {
 	SendsLabel    bool
 	// EventsMissedAt is when the agent last gave up fetching user events.
 	EventsMissedAt time.Time
+	// Stalled is the duration of the last process stall above LongStall, and StalledAt its end.
+	Stalled   time.Duration
+	StalledAt time.Time
 	// SnapshotErr is the error of the last write of the snapshot. SnapshotReplacedAt is when
 	// another process was last found to have changed the file.
 	SnapshotErr        error

@@ -49,6 +49,10 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 				w.Fatalf("the remedy names the process %d, want %d", pid, m[2].PID())
 			}
 			w.must(m[2].Signal(syscall.SIGCONT))
+			m[2].AwaitLog(w, "process stalled for ")
+			if text := describe(w.examine(m[2], "-quick").Checks...); !strings.Contains(text, "warn delay: this agent did not run for") {
+				w.Errorf("no warning of the stall in\n%s", text)
+			}
 			w.cured(m[0])
 		},
 		"unplugged": func(w *world) {

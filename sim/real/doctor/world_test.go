@@ -84,7 +84,8 @@ func (w *world) examine(a agent, args ...string) (report doctor.Report) {
 	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil {
 		w.Fatalf("serf doctor on %s: %v in %s%s", a.Node, err, r.Stdout, r.Stderr)
 	}
-	if report.Seconds > 10 || (r.Status == 1) != (report.Fail > 0) {
+	late := report.Seconds > 10 && !stalls.MatchString(describe(report.Checks...))
+	if late || (r.Status == 1) != (report.Fail > 0) {
 		w.Errorf("serf doctor on %s: status %d after %.1f s with %d failures", a.Node, r.Status, report.Seconds, report.Fail)
 	}
 	return report
