@@ -72,11 +72,12 @@ func TestUpdatesArriveOnceAndInOrder(t *testing.T) {
 		l := &link{t: t, sender: NewSender(1, packetBytes)}
 		l.sender.SetMembers(0, members(1))
 		latest, sent := make(map[string]int), 0
-		some := func(t *rapid.T) int {
-			if len(l.packets) == 0 {
-				t.Skip("no packets") // rapid draws another action; the test goes on
+		withPacket := func(act func(i int)) func(*rapid.T) {
+			return func(t *rapid.T) {
+				if len(l.packets) > 0 {
+					act(rapid.IntRange(0, len(l.packets)-1).Draw(t, "packet"))
+				}
 			}
-			return rapid.IntRange(0, len(l.packets)-1).Draw(t, "packet")
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
@@ -90,8 +91,8 @@ func TestUpdatesArriveOnceAndInOrder(t *testing.T) {
 				}
 			},
 			"pass":   func(*rapid.T) { l.pass(min(Interval/2, (Linger-l.now)/4)) },
-			"arrive": func(t *rapid.T) { l.arrive(l.packets[some(t)]) },
-			"lose":   func(t *rapid.T) { i := some(t); l.packets = slices.Delete(l.packets, i, i+1) },
+			"arrive": withPacket(func(i int) { l.arrive(l.packets[i]) }),
+			"lose":   withPacket(func(i int) { l.packets = slices.Delete(l.packets, i, i+1) }),
 			"busy":   func(*rapid.T) { l.busy = !l.busy },
 		})
 		l.busy = false
