@@ -5,6 +5,21 @@ import (
 	"time"
 )
 
+// checkRefusingPause pauses h while its firewall refuses streams. No observer may report a failure.
+func (w *world) checkRefusingPause(seed uint64, h *host, observers []*host) {
+	w.t.Helper()
+	w.refuses = true
+	resume := h.suspend()
+	w.run(4500 * time.Millisecond)
+	resume()
+	w.run(10 * time.Second)
+	for _, o := range observers {
+		if n := o.counters.Failures; n > 0 {
+			w.t.Errorf("seed %d: %s has reported %d failures", seed, o.name, n)
+		}
+	}
+}
+
 // The firewall drops streams at first, so the port is known neither to accept nor to refuse them.
 func TestRefusalsOfAnUnprovenPortCauseNoFailure(t *testing.T) {
 	for seed := range uint64(10) {
@@ -13,16 +28,7 @@ func TestRefusalsOfAnUnprovenPortCauseNoFailure(t *testing.T) {
 		h.firewalled = true
 		w.joinAll()
 		w.run(10 * time.Second)
-		w.refuses = true
-		resume := h.suspend()
-		w.run(4500 * time.Millisecond)
-		resume()
-		w.run(10 * time.Second)
-		for _, o := range w.hosts {
-			if n := o.counters.Failures; n > 0 {
-				t.Errorf("seed %d: %s has reported %d failures", seed, o.name, n)
-			}
-		}
+		w.checkRefusingPause(seed, h, w.hosts)
 	}
 }
 
@@ -39,15 +45,6 @@ func TestRefusalsAfterAnOldClaimCauseNoFailure(t *testing.T) {
 		w.waitFor(20*time.Second, "the claimant loses the name", func() bool { return claimant.lost })
 		claimant.crash()
 		w.run(10 * time.Second)
-		w.refuses = true
-		resume := h.suspend()
-		w.run(4500 * time.Millisecond)
-		resume()
-		w.run(10 * time.Second)
-		for _, o := range w.hosts[:4] {
-			if n := o.counters.Failures; n > 0 {
-				t.Errorf("seed %d: %s has reported %d failures", seed, o.name, n)
-			}
-		}
+		w.checkRefusingPause(seed, h, w.hosts[:4])
 	}
 }
