@@ -14,7 +14,7 @@ import (
 )
 
 // Check returns an error if the program at the beginning of the script cannot run now. It checks
-// only file paths, because other scripts may use any feature of the shell.
+// only file paths and mistyped filters, because other scripts may use any feature of the shell.
 func (h Handler) Check() error {
 	words := strings.Fields(h.Script)
 	if len(words) > 0 && isMistypedFilter(words[0]) {

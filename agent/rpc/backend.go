@@ -48,7 +48,9 @@ type Backend interface {
 
 // Events is a subscription to events.
 type Events interface {
-	// Next waits for an event. It fails when the agent has ended or ctx ends.
+	// Next waits for an event. It fails when the agent has ended or ctx ends. The server also calls
+	// it with a ctx that has ended, to get an event that is ready. That must not end the
+	// subscription.
 	Next(ctx context.Context) (eventbus.Event, error)
 	// Dropped returns how many events were dropped because the reader was too slow.
 	Dropped() uint64
