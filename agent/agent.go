@@ -165,7 +165,7 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 		return nil, nil, err
 	}
 	a.state = newSharedState(&cfg, a.application)
-	a.rater.open(&cfg)
+	a.rater.open(&cfg, a.LastFailure)
 	a.runs.open(a)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keys.open(&cfg)

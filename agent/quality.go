@@ -28,7 +28,7 @@ const (
 	// encryption key.
 	ViewRejected
 	// ViewIsolated: members have failed while no other member was in contact. The fault may be that
-	// of this agent or its network.
+	// of this agent or its network. Failures with [CauseStopped] do not count: the host has answered.
 	ViewIsolated
 )
 
@@ -54,14 +54,17 @@ type RatedView struct {
 func (a *Agent) RatedView() RatedView { return *a.rater.latest.Load() }
 
 // Doubt returns nil if a program can act on a list of n members from this view, and otherwise the
-// reason. The reason contains no names or addresses.
+// reason. The reason contains no names or addresses; v.Missing has the names.
 //
 // In a cluster of two, the survivor cannot tell a failure from an isolation. It must still serve
 // its own services, so only its empty lists are doubtful.
 func (v RatedView) Doubt(n int) error {
 	switch {
-	case v.Quality == ViewJoining:
+	case v.Quality == ViewJoining && len(v.Missing) == 0:
 		return errors.New("joining: no other member has responded yet")
+	case v.Quality == ViewJoining:
+		return fmt.Errorf("joining: no other member has responded yet (missing members: %d); "+
+			"run serf doctor", len(v.Missing))
 	case v.Quality == ViewRejected:
 		return errors.New("rejected: a join address has rejected this agent; run serf doctor")
 	case v.Quality != ViewIsolated, n > 0 && len(v.Missing) == 1 && !hasPeer(v.View):
@@ -85,6 +88,7 @@ const (
 type rater struct {
 	latest        atomic.Pointer[RatedView]
 	probeInterval time.Duration
+	lastFailure   func(member string) (Failure, bool)
 
 	// Only the event loop uses these fields.
 	lastContact time.Time // of any peer
@@ -96,8 +100,8 @@ type rater struct {
 }
 
 // open sets what the agent expects at its start.
-func (r *rater) open(cfg *Config) {
-	r.probeInterval = cfg.Cluster.Swim.ProbeInterval
+func (r *rater) open(cfg *Config, lastFailure func(member string) (Failure, bool)) {
+	r.probeInterval, r.lastFailure = cfg.Cluster.Swim.ProbeInterval, lastFailure
 	r.seeds, r.expected = slices.Clone(cfg.Seeds), cfg.ExpectPeers
 	var missing []string
 	if snapshot := cfg.Cluster.Recovered; snapshot != nil {
@@ -167,10 +171,16 @@ func (r *rater) afterChange(now time.Time, old RatedView, view *View) (ViewQuali
 		missing = nil // the survivor of two has a new peer
 	}
 	if alone || r.isSilent(now) {
-		missing = append(missing, newlyFailed(old.View, view)...)
+		missing = append(missing, slices.DeleteFunc(newlyFailed(old.View, view), r.hasStopped)...)
 		slices.Sort(missing)
 	}
 	return ViewIsolated, missing // store corrects it if no member is missing
+}
+
+// hasStopped reports whether the host of a failed member has shown that no agent runs there.
+func (r *rater) hasStopped(member string) bool {
+	f, _ := r.lastFailure(member)
+	return f.Cause == CauseStopped
 }
 
 // ratedJoin is like join, and passes the result to the rater.

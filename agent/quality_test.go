@@ -130,6 +130,27 @@ func TestIsolatedAgentDoubtsEveryFailure(t *testing.T) {
 	}
 }
 
+func TestSurvivorOfStoppedAgentsIsNotIsolated(t *testing.T) {
+	for _, n := range []int{2, 3, 8} {
+		synctest.Test(t, func(t *testing.T) {
+			w := agenttest.Cluster(t, n, func(_ int, c *agent.Config) { c.Cluster.ReconnectTimeout = 2 * time.Minute })
+			w.Pass(20 * time.Second)
+			for i := 1; i < n; i++ {
+				w.Crash(i)
+			}
+			for range 300 {
+				w.Pass(time.Second)
+				if v := w.Agents[0].RatedView(); v.Doubt(0) != nil {
+					t.Fatalf("%d members: the view is %v with %v missing", n, v.Quality, v.Missing)
+				}
+			}
+			if got := w.Agents[0].Members(); len(got) != 1 {
+				t.Errorf("%d members: %v are left", n, got)
+			}
+		})
+	}
+}
+
 func TestSurvivorOfTwoDoubtsOnlyEmptyLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := agenttest.Cluster(t, 3, func(_ int, c *agent.Config) { c.Cluster.ReconnectTimeout = 5 * time.Minute })
@@ -137,12 +158,14 @@ func TestSurvivorOfTwoDoubtsOnlyEmptyLists(t *testing.T) {
 		w.Crash(2)
 		w.Pass(time.Minute)
 		checkQuality(t, "one of three has failed", a, agent.ViewJoined)
+		w.Isolate(1)
 		w.Crash(1)
 		w.Pass(10 * time.Minute)
 		checkQuality(t, "after the failed members were reaped", a, agent.ViewIsolated)
 		if v := a.RatedView(); len(v.Members) != 1 || v.Doubt(1) != nil || v.Doubt(0) == nil {
 			t.Errorf("got %d members and the doubts %v and %v", len(v.Members), v.Doubt(1), v.Doubt(0))
 		}
+		w.Isolate()
 		w.Start(3)
 		w.Pass(time.Second)
 		checkQuality(t, "with a new peer", a, agent.ViewJoined)

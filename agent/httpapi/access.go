@@ -43,7 +43,7 @@ func (s *Server) anonymous(r *http.Request) auth.Role {
 		return roles.Remote
 	case !isOnSocket(r):
 		return roles.Local
-	case isOwner(connOf(r)):
+	case isOwner(connOf(r)) && portOf(r.Host) == "": // with a port, the owner is only a tunnel
 		return roles.Socket
 	}
 	return min(roles.Local, roles.Socket)
@@ -99,8 +99,8 @@ var proxyHeaders = []string{
 	"L5d-", "Tailscale-",
 }
 
-// proxySign returns the part of a request from this host that suggests a proxy, or "". Proxies need
-// not reveal themselves, so this is no replacement for a lower role of local clients.
+// proxySign returns the part of a request from this host that suggests a proxy, or "". It only
+// catches mistakes: proxies need not reveal themselves, and their clients choose the Host.
 func proxySign(r *http.Request) string {
 	for name := range r.Header {
 		for _, start := range proxyHeaders {
@@ -117,29 +117,32 @@ func proxySign(r *http.Request) string {
 		return "HTTP/1.0"
 	case !isOnSocket(r) && !ipOf(connOf(r).LocalAddr()).IsLoopback(): // mesh sidecars
 		return "a connection to an address other than loopback"
-	case !namesListener(r): // HAProxy passes on the Host of its client
-		return "a Host other than the address of this agent"
+	case !hasLocalHost(r): // HAProxy passes on the Host of its client
+		return "a Host other than localhost"
 	}
 	return ""
 }
 
-// namesListener reports whether the Host of a request is what a direct client sends.
-func namesListener(r *http.Request) bool {
-	host := hostOf(r.Host)
+// hasLocalHost reports whether the Host of a request is what a program on this host sends. Through
+// a tunnel such as ssh -L, it has another port than the listener.
+func hasLocalHost(r *http.Request) bool {
+	host, port := hostOf(r.Host), portOf(r.Host)
 	ip, _ := netip.ParseAddr(host)
-	_, port, _ := net.SplitHostPort(r.Host)
-	if isOnSocket(r) { // clients use a placeholder, such as localhost or unix
-		return port == "" && (ip.IsLoopback() || !strings.ContainsAny(host, ".:"))
+	switch {
+	case ip.IsLoopback(), ip.IsUnspecified(), host == "localhost", strings.HasSuffix(host, ".localhost"):
+		return true
+	case isOnSocket(r): // clients use a placeholder, such as unix
+		return port == "" && !strings.ContainsAny(host, ".:")
 	}
-	listener := connOf(r).LocalAddr()
-	_, want, _ := net.SplitHostPort(listener.String())
-	if port != want && (port != "" || want != "80" && want != "443") {
-		return false
-	}
-	if ip.IsValid() {
-		return ip.Unmap() == ipOf(listener) || ip.IsUnspecified()
-	}
-	return host == "localhost" || strings.HasSuffix(host, ".localhost") || isOwnHostname(host)
+	// Other hosts know this name too, and reach a proxy under it.
+	want := portOf(connOf(r).LocalAddr().String())
+	return isOwnHostname(host) && (port == want || port == "" && (want == "80" || want == "443"))
+}
+
+// portOf returns the port of an address or a Host header, or "".
+func portOf(addr string) string {
+	_, port, _ := net.SplitHostPort(addr)
+	return port
 }
 
 // isPrivate reports whether a request has not crossed the network as plain text, as far as the

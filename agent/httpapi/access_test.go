@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -35,6 +36,7 @@ func (c connWithEnds) LocalAddr() net.Addr  { return c.to }
 
 func TestRoleWithoutATokenDependsOnProxies(t *testing.T) {
 	tcp := func(ip string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(ip), Port: 7380} }
+	hostname, _ := os.Hostname()
 	socket := &net.UnixAddr{Name: "/run/serf/http.sock"}
 	s := &Server{cfg: Config{Anonymous: Anonymous{Socket: auth.Operator, Local: auth.Read, Remote: auth.Metrics}}}
 	for _, c := range []struct {
@@ -45,13 +47,17 @@ func TestRoleWithoutATokenDependsOnProxies(t *testing.T) {
 		{tcp("127.0.0.1"), tcp("127.0.0.2"), "127.0.0.2:7380", auth.Read},
 		{tcp("::1"), tcp("::1"), "[::1]:7380", auth.Read},
 		{tcp("127.0.0.1"), tcp("127.0.0.1"), "LocalHost:7380", auth.Read},
-		{tcp("127.0.0.1"), tcp("127.0.0.1"), "127.0.0.1:8080", auth.Metrics},
-		{tcp("127.0.0.1"), tcp("127.0.0.1"), "127.0.0.9:7380", auth.Metrics},
+		{tcp("127.0.0.1"), tcp("127.0.0.1"), "127.0.0.1:8080", auth.Read}, // ssh -L
+		{tcp("127.0.0.1"), tcp("127.0.0.1"), "localhost:8080", auth.Read},
+		{tcp("127.0.0.1"), tcp("127.0.0.1"), "localhost", auth.Read},
+		{tcp("127.0.0.1"), tcp("127.0.0.1"), hostname + ":7380", auth.Read},
+		{tcp("127.0.0.1"), tcp("127.0.0.1"), "10.0.0.5:7380", auth.Metrics},
 		{tcp("127.0.0.1"), tcp("127.0.0.1"), "serf.example.com", auth.Metrics},
 		{tcp("127.0.0.6"), tcp("10.0.0.5"), "10.0.0.5:7380", auth.Metrics},
 		{tcp("10.0.0.9"), tcp("10.0.0.5"), "localhost:7380", auth.Metrics},
 		{socketUser(0), socket, "localhost", auth.Operator},
 		{socketUser(0), socket, "unix", auth.Operator},
+		{socketUser(0), socket, "localhost:8080", auth.Read},
 		{socketUser(0), socket, "10.0.0.5:8080", auth.Metrics},
 		{socketUser(0), socket, "serf.example.com", auth.Metrics},
 		{socketUser(1 << 30), socket, "localhost", auth.Read},

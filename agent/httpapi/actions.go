@@ -102,14 +102,14 @@ func (s *Server) forceLeave(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	m, err := s.history.compare().find(r.PathValue("name"))
-	if err != nil {
+	name, now := r.PathValue("name"), s.history.compare()
+	if _, err := now.find(name); err != nil && !slices.Contains(now.Missing, name) {
 		return err
 	}
-	if err := s.cfg.Backend.ForceLeave(r.Context(), m.member.Name, prune); err != nil {
+	if err := s.cfg.Backend.ForceLeave(r.Context(), name, prune); err != nil {
 		return agentError(err)
 	}
-	s.log(r, "force-leave of %q", m.member.Name)
+	s.log(r, "force-leave of %q", name)
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }

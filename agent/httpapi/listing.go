@@ -69,12 +69,15 @@ type snapshot struct {
 	last    uint64 // number of the last event that it includes
 }
 
+// doubt is like Doubt, and names the missing members.
+func (s snapshot) doubt(n int) error { return control.Doubt(s.RatedView, n) }
+
 // find returns the entry of a member.
 func (s snapshot) find(name string) (*entry, error) {
 	i, found := slices.BinarySearchFunc(s.entries, name, func(e *entry, name string) int { return strings.Compare(e.member.Name, name) })
 	if !found {
 		p := fail(http.StatusNotFound, "unknown_member", "unknown member %q", name)
-		if doubt := s.Doubt(0); doubt != nil {
+		if doubt := s.doubt(0); doubt != nil {
 			p.Hint = "the member may exist; " + doubt.Error()
 		}
 		return nil, p

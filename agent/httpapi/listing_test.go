@@ -101,6 +101,25 @@ func TestDoubtfulListsAreErrorsOnRequest(t *testing.T) {
 	}
 }
 
+func TestDoubtsNameMembersThatCanBeRemoved(t *testing.T) {
+	f := newRatedFake(agent.ViewIsolated, web1)
+	f.views[0].Missing = []string{"db1", "db2"} // they were reaped
+	url := serve(t, f.fakeAgent, f.use)
+	for _, path := range []string{"/v1/members?strict", "/v1/members/x", "/v1/members/x?strict", "/v1/targets?port=1"} {
+		if _, text := request(t, "GET", url+path, ""); !strings.Contains(text, "missing: db1, db2") {
+			t.Errorf("%s does not name the missing members: %s", path, text)
+		}
+	}
+	if _, text := request(t, "GET", url+"/readyz", ""); strings.Contains(text, "db1") || !strings.Contains(text, "serf doctor") {
+		t.Errorf("/readyz needs no token, and must only lead to the names: %s", text)
+	}
+	for name, want := range map[string]int{"db1": 204, "db3": 404} {
+		if response, text := request(t, "POST", url+"/v1/members/"+name+"/force-leave", "", asOperator); response.StatusCode != want {
+			t.Errorf("force-leave of %s: got status %d, want %d: %s", name, response.StatusCode, want, text)
+		}
+	}
+}
+
 func TestShortChangesAreInTheHistory(t *testing.T) {
 	alive, left := newMember("web2", eventbus.StatusAlive), newMember("web2", eventbus.StatusLeft)
 	f := newRatedFake(agent.ViewJoined, web1, alive)

@@ -139,7 +139,7 @@ func (s *Server) members(w http.ResponseWriter, r *http.Request) error {
 func (s *Server) listMembers(ctx context.Context, q listRequest) (snapshot, selection, error) {
 	now, found, err := s.selectMembers(ctx, q.filter)
 	if err == nil && q.strict {
-		if doubt := now.Doubt(len(found.entries)); doubt != nil {
+		if doubt := now.doubt(len(found.entries)); doubt != nil {
 			err = notReady(doubt)
 		}
 	}
@@ -219,7 +219,7 @@ func (s *Server) member(w http.ResponseWriter, r *http.Request) error {
 	}
 	now := s.history.compare()
 	e, err := now.find(r.PathValue("name"))
-	if doubt := now.Doubt(int(oneIf(err == nil))); strict && doubt != nil {
+	if doubt := now.doubt(int(oneIf(err == nil))); strict && doubt != nil {
 		return notReady(doubt)
 	}
 	if err != nil {

@@ -46,7 +46,7 @@ func (s *Server) targets(w http.ResponseWriter, r *http.Request) error {
 		return e.member.Status == eventbus.StatusLeft && !withLeft || port(e.member) == 0
 	})
 	isFirst := now.Quality == agent.ViewJoining && len(now.Missing) == 0 && !early
-	if doubt := now.Doubt(len(targets)); doubt != nil && !isFirst {
+	if doubt := now.doubt(len(targets)); doubt != nil && !isFirst {
 		return notReady(doubt)
 	}
 	var text []byte

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/control"
 	"serf/eventbus"
 	"serf/swim/msgpack"
 )
@@ -50,7 +51,7 @@ func (s *Server) selectMembers(ctx context.Context, q filterRequest, current fun
 	if members, err = f.pass(ctx, view.Members, time.Now); err != nil {
 		return nil, textFilterCostly + err.Error()
 	}
-	return members, errorText(view.Doubt(len(members)))
+	return members, errorText(control.Doubt(view, len(members)))
 }
 
 func (c *conn) replyMembers(seq uint64, members []*eventbus.Member) error {

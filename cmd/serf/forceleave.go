@@ -41,16 +41,29 @@ func (p *program) forceLeave(c *cli.Context) error {
 	if err != nil {
 		return failure("Error force leaving: %v", err)
 	}
+	missing := ""
+	if !known && p.interactive() {
+		missing = missingCount(c, client)
+	}
 	if err := client.ForceLeave(c.Context, node, prune); err != nil {
 		return failure("Error force leaving: %v", err)
 	}
-	p.hint(forceLeaveHint(node, before, known, prune))
+	if missing == "" || missing == missingCount(c, client) { // otherwise the agent has missed the member
+		p.hint(forceLeaveHint(node, before, known, prune))
+	}
 	if c.String("format") == "text" {
 		return nil
 	}
 	return writeJSON(p.stdout, map[string]any{
 		"node": node, "prune": prune, "known": known, "status_before": before.Status,
 	})
+}
+
+// missingCount returns the number of members that the view of the agent misses, or "" if it does
+// not tell.
+func missingCount(c *cli.Context, client *rpc.Client) string {
+	stats, _ := client.Stats(c.Context)
+	return stats["view"]["missing_members"]
 }
 
 // forceLeaveHint explains a force-leave without a lasting effect.

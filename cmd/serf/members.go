@@ -89,10 +89,14 @@ func (p *program) members(c *cli.Context) error {
 // doubtHint returns a hint if the view of the agent is doubtful, or "".
 func doubtHint(c *cli.Context, client *rpc.Client) string {
 	stats, _ := client.Stats(c.Context) // the list was complete without it
-	if state := stats["view"]["state"]; state != "" && state != agent.ViewJoined.String() {
-		return fmt.Sprintf("run serf doctor: this agent is %s, so other members may be alive", printable(state))
+	state, missing := stats["view"]["state"], stats["view"]["missing_names"]
+	if state == "" || state == agent.ViewJoined.String() {
+		return ""
 	}
-	return ""
+	if missing != "" {
+		missing = ": " + printable(missing)
+	}
+	return fmt.Sprintf("run serf doctor: this agent is %s, so other members may be alive%s", printable(state), missing)
 }
 
 // memberList is the result of members.

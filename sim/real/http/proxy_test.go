@@ -92,7 +92,7 @@ func TestClientsOfProxiesAreNotLocal(t *testing.T) {
 				"/livez": "200", "/metrics": "200", "/v1/members": "401", "/v1/events": "401", "/v1/leave -XPOST": "401",
 				"/ -ualice:password": "200", "/livez -ualice:password": "200",
 			} {
-				if got := statusOf(t, strings.Fields(front+request)...); got != want {
+				if got := statusOf(t, strings.Fields(front+request+" -HHost:10.0.0.5:8080")...); got != want {
 					t.Errorf("%s to %s: %s: got status %s, want %s", name, listener, request, got, want)
 				}
 			}
@@ -112,6 +112,7 @@ func TestProxiesOfTheManualServeThePageBelowAPath(t *testing.T) {
 		const token = " --oauth2-bearer " + operatorToken
 		for request, want := range map[string]string{
 			"/": "200", "/page.js": "200", "/v1/members": "401", "/v1/members" + token: "200",
+			"/v1/events/app%2Fdeploy?coalesce -dv1" + token: "204", "/v1/members?x" + token: "400",
 			"/v1/members -HHost:" + network + ".1:7380":                                             "401",
 			`/v1/keys/install -HX-Forwarded-Proto:https --json {"key":"` + secondKey + `"}` + token: "403",
 		} {
