@@ -7,10 +7,9 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"serf/agent/file"
+	"serf/agent/journal"
 )
 
 // secretBytesMax is the maximum size of a file with one secret.
@@ -166,16 +165,6 @@ func (s *Secrets) read(path string) (string, error) {
 	return value, nil
 }
 
-// shellWord quotes s as one word for a shell.
-func shellWord(s string) string {
-	if s != "" && !strings.ContainsFunc(s, func(r rune) bool {
-		return r < utf8.RuneSelf && !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/._-+:@%,", r)
-	}) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
-
 // fileWarnings returns a warning if all users of the host can read the file, which contains a
 // secret.
 func fileWarnings(path string) []string {
@@ -184,7 +173,7 @@ func fileWarnings(path string) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s contains a secret and is readable by all users (mode %#o); run chmod o-rwx %s",
-		path, info.Mode().Perm(), shellWord(path))}
+		path, info.Mode().Perm(), journal.ShellWord(path))}
 }
 
 // SecretWarnings returns warnings about secrets that others can read: on the command line, in the

@@ -129,17 +129,6 @@ func TestEmptySecretsAreNotReported(t *testing.T) {
 	}
 }
 
-func TestSuggestedCommandsCanBePasted(t *testing.T) {
-	for path, want := range map[string]string{
-		"/etc/serf/serf.json": "/etc/serf/serf.json", "größe": "größe", "my conf.json": "'my conf.json'", "it's": `'it'\''s'`,
-		"$(reboot)": "'$(reboot)'", "a;b": "'a;b'", "": "''",
-	} {
-		if got := shellWord(path); got != want {
-			t.Errorf("%q: got %s, want %s", path, got, want)
-		}
-	}
-}
-
 // environment returns an environment with one variable.
 func environment(name, value string) func(string) string {
 	return func(n string) string {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/swim"
 )
@@ -60,7 +61,7 @@ func (c *conclusion) impossibleAddress() (id, text, remedy string) {
 		return "address", text, fmt.Sprintf("set %s=%s and restart the agent", l.addressFlag(), l.usable)
 	case l.link != link{} && !l.link.up:
 		return "address", fmt.Sprintf("%s, which has the address %s, is not connected", l.link.name, ip),
-			fmt.Sprintf("ip link set %s up, or check its cable", shellWord(l.link.name))
+			fmt.Sprintf("ip link set %s up, or check its cable", journal.ShellWord(l.link.name))
 	case l.running && !l.configured && !ip.IsLoopback() && l.link == link{}:
 		return "address", fmt.Sprintf("this host no longer has the address %s, which this agent announces", ip),
 			"restore the address, or restart the agent with -bind=" + l.usable

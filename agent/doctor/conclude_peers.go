@@ -13,6 +13,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
+	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/swim"
 )
@@ -508,7 +509,7 @@ func (c *conclusion) translation(p *peer) finding {
 func (c *conclusion) disagreement(p *peer) finding {
 	l := &c.local
 	entry, listed := p.view[l.name]
-	join := "serf join " + shellWord(p.addr.String())
+	join := "serf join " + journal.ShellWord(p.addr.String())
 	switch {
 	case c.nameTaken, p.small.acked == 0, !p.stream.replied():
 	case listed && entry.alive && !swim.SameAddr(entry.addr, l.advertised):

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"serf/agent/journal"
 	"serf/transport"
 )
 
@@ -95,7 +96,7 @@ func (r *run) checkMTU() {
 	}
 	remedy := fmt.Sprintf("set -packet-size-limit=%d (packet_size_limit) on all agents and restart them", l.mtu-headers)
 	if l.mtu-headers < packetLimitMin {
-		remedy = fmt.Sprintf("ip link set %s mtu %d, if the network below permits it", shellWord(l.name), limit+headers)
+		remedy = fmt.Sprintf("ip link set %s mtu %d, if the network below permits it", journal.ShellWord(l.name), limit+headers)
 	}
 	r.warn("interface-mtu", remedy, "the MTU of %s is %d: packets of up to %d bytes are split, and many firewalls drop the parts", l.name,
 		l.mtu, limit+headers)

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"serf/agent/journal"
 )
 
 // withArgument returns a command that ends with a text that a user or another member has chosen.
@@ -16,28 +18,16 @@ func withArgument(command, text, placeholder string) string {
 	if strings.HasPrefix(text, "-") {
 		command += " --"
 	}
-	return command + " " + shellWord(text)
+	return command + " " + journal.ShellWord(text)
 }
 
 // inRemedy returns the name of a member for the text of a remedy, which may be pasted as a whole.
 // Its address stands for a name that a shell would interpret.
 func (p *peer) inRemedy() string {
-	if shellWord(p.name) != p.name {
+	if journal.ShellWord(p.name) != p.name {
 		return p.addr.Addr().String()
 	}
 	return p.name
-}
-
-// shellWord quotes s for a shell if necessary. Backslashes stand outside the quotes, because fish
-// interprets them inside.
-func shellWord(s string) string {
-	isSpecial := func(c rune) bool {
-		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune("-_./:@", c)
-	}
-	if s != "" && !strings.ContainsFunc(s, isSpecial) {
-		return s
-	}
-	return "'" + strings.NewReplacer("'", `'\''`, `\`, `'\\'`).Replace(s) + "'"
 }
 
 // forceLeave returns the remedy that removes a member.

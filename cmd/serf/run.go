@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/config"
+	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/agent/run"
 	"serf/cmd/serf/internal/sshkey"
@@ -99,7 +100,7 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 // runOptions returns the command that the command line describes, without members and batch size.
 func (p *program) runOptions(c *cli.Context) (command run.Command, err error) {
 	if args := c.Args().Slice(); len(args) > 2 {
-		p.hint("quote the payload: " + shellQuote(strings.Join(args[1:], " ")))
+		p.hint("quote the payload: " + journal.ShellWord(strings.Join(args[1:], " ")))
 		return command, failure("Too many arguments.")
 	}
 	if command.Name, command.Payload, err = p.nameAndPayload(c, "A handler name must be specified."); err != nil {

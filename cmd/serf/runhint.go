@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent/journal"
 	"serf/agent/run"
 	"serf/cmd/serf/internal/sshkey"
 )
@@ -52,7 +53,7 @@ func repeatHint(results []run.Result) string {
 	var flags []string
 	for _, r := range results {
 		if r.Outcome != run.OK {
-			flags = append(flags, "-node="+shellQuote(r.Member))
+			flags = append(flags, "-node="+journal.ShellWord(r.Member))
 		}
 	}
 	if len(flags) == 0 {
@@ -64,15 +65,4 @@ func repeatHint(results []run.Result) string {
 		text += fmt.Sprintf(" and %d more", more)
 	}
 	return text
-}
-
-// shellQuote returns text as one word for a POSIX shell. Control characters are escaped.
-func shellQuote(text string) string {
-	special := func(r rune) bool {
-		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("._-/:@", r))
-	}
-	if text != "" && !strings.ContainsFunc(text, special) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(printable(text), "'", `'\''`) + "'"
 }

@@ -1,9 +1,10 @@
 package main
 
 import (
-	"regexp"
 	"runtime/debug"
 	"strings"
+
+	"serf/agent/journal"
 )
 
 // version is the version of this program, which reports contain. The linker can set it:
@@ -16,17 +17,11 @@ func init() {
 	}
 }
 
-// plainWord matches arguments that a shell does not change.
-var plainWord = regexp.MustCompile(`^[-\w./:=,%@+]+$`)
-
 // commandLine returns the command with these arguments, quoted for a shell.
 func commandLine(args []string) string {
 	line := "serfsim"
 	for _, a := range args {
-		if !plainWord.MatchString(a) {
-			a = "'" + strings.ReplaceAll(a, "'", `'\''`) + "'"
-		}
-		line += " " + a
+		line += " " + journal.ShellWord(a)
 	}
 	return line
 }
