@@ -13,6 +13,9 @@ import (
 // a result never makes the tags too long.
 const upPrefix, downPrefix = "port_", "down_"
 
+// drainPrefix begins the tag that takes a service out for maintenance. Its value is the reason.
+const drainPrefix = "drain_"
+
 // nameBytesMax limits the name of a service to what fits into a label of DNS after "_".
 const nameBytesMax = 62
 

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/procgroup"
 	"serf/agent/journal"
 )
 
@@ -19,7 +21,7 @@ const (
 	// IntervalMin is the shortest one. Each change of a service is gossiped to all members.
 	IntervalMin = time.Second
 	// killWait is how long Close waits for the programs that it has killed.
-	killWait = time.Second
+	killWait = procgroup.KillDelay + time.Second
 )
 
 // Monitor runs the checks of a member. It is the [agent.Config.TagFilter] of one agent. Its methods
@@ -37,6 +39,7 @@ type Monitor struct {
 	tags     map[string]string
 	interval time.Duration
 	services map[string]*service
+	drains   []string // the reasons of the calls of Drain that are not released
 }
 
 var _ agent.TagFilter = (*Monitor)(nil)
@@ -135,12 +138,65 @@ func (m *Monitor) Apply(tags map[string]string) map[string]string {
 			continue
 		}
 		delete(announced, upPrefix+name)
-		if s.prefix != "" {
+		if s.held || m.drainOf(s) != "" {
+			announced[downPrefix+name] = tags[upPrefix+name]
+		} else if s.prefix != "" {
 			announced[s.prefix+name] = tags[upPrefix+name]
 		}
 	}
 	m.resume(0)
 	return announced
+}
+
+// Drain announces all checked services as down, and returns when the agent has begun to gossip
+// that. reason appears in [Status.Drain]. The checks go on. After release, each service is tested
+// immediately, and is announced as up when an attempt has passed and its check is up.
+//
+// Drains can overlap. They exist only in memory, so a restart ends them. Call Drain after
+// [Monitor.Start]. It returns an error, and nothing stays drained, if the tags cannot be announced.
+func (m *Monitor) Drain(reason string) (release func(), err error) {
+	reason = cmp.Or(reason, noReason)
+	m.mu.Lock()
+	m.drains = append(m.drains, reason)
+	m.mu.Unlock()
+	release = sync.OnceFunc(func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		i := slices.Index(m.drains, reason)
+		m.drains = slices.Delete(m.drains, i, i+1)
+		for _, s := range m.services {
+			s.held = true
+			s.halt() // an attempt in progress may have tested the previous release
+		}
+		m.resume(0)
+	})
+	if err := m.agent.RefreshTags(m.ctx); err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
+}
+
+// noReason stands for an empty reason of a drain.
+const noReason = "no reason given"
+
+// drainOf returns the Status.Drain of s. The caller holds mu.
+func (m *Monitor) drainOf(s *service) string {
+	switch reason, isSet := m.tags[drainPrefix+s.check.name]; {
+	case s.port == 0:
+	case isSet:
+		return cmp.Or(reason, noReason)
+	case len(m.drains) > 0:
+		return m.drains[0]
+	}
+	return ""
+}
+
+// statusOf returns the complete status of s. The caller holds mu.
+func (m *Monitor) statusOf(s *service) Status {
+	status := s.status
+	status.Drain = m.drainOf(s)
+	return status
 }
 
 // Statuses returns the state of each check, sorted by name.
@@ -149,7 +205,7 @@ func (m *Monitor) Statuses() []Status {
 	defer m.mu.Unlock()
 	var statuses []Status
 	for _, name := range slices.Sorted(maps.Keys(m.services)) {
-		statuses = append(statuses, m.services[name].status)
+		statuses = append(statuses, m.statusOf(m.services[name]))
 	}
 	return statuses
 }
@@ -161,8 +217,9 @@ func (m *Monitor) Close() {
 	services := slices.Collect(maps.Values(m.services))
 	m.mu.Unlock()
 	m.wg.Wait()
+	deadline := time.Now().Add(killWait)
 	for _, s := range services { // programs would survive the exit of this process
-		_ = s.within(context.Background(), killWait, func(context.Context) error { return nil })
+		_ = s.within(context.Background(), time.Until(deadline), func(context.Context) error { return nil })
 	}
 }
 
@@ -202,16 +259,19 @@ func (m *Monitor) test(ctx context.Context, s *service, host netip.Addr) (change
 	failure := s.within(ctx, timeout, func(ctx context.Context) error { return m.attempt(c, ctx, addr) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if ctx.Err() != nil || !s.record(start, failure) { // the result of a halted check is stale
+	if ctx.Err() != nil { // the result of a halted check is stale
 		return false
 	}
-	m.logStatus(s.status)
-	return true
+	wasHeld := s.held
+	if changed = s.record(start, failure); changed {
+		m.logStatus(m.statusOf(s))
+	}
+	return changed || s.held != wasHeld
 }
 
 func (m *Monitor) logStatus(s Status) {
 	level := journal.Info
-	if s.IsDown() {
+	if s.IsDown() && s.Drain == "" {
 		level = journal.Warn
 	}
 	m.log.Printf(level, "agent", "Check '%s' is %v", s.Name, s)

@@ -298,3 +298,60 @@ func TestMonitorWithoutChecksHasNoGoroutine(t *testing.T) {
 		}
 	})
 }
+
+func (f *fixture) drain(reason string) (release func()) {
+	release, err := f.monitor.Drain(reason)
+	testutil.Require(f.t, err)
+	return release
+}
+
+func TestDrainLastsUntilAPassAfterItsRelease(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		first, second := f.drain("deploy"), f.drain("backup")
+		f.attempt(pass)
+		f.want("drained: deploy (up)", "port_http=80", "down_http=80")
+		f.attempt(fail, fail, fail)
+		f.want("drained: deploy (down: status 503)")
+		first()
+		first()
+		f.attempt(pass, pass)
+		f.want("drained: backup (up)")
+		f.setResult(fail)
+		second()
+		f.Pass(DefaultInterval / 2)
+		f.want("up")
+		f.attempt(pass)
+		f.want("up", "port_http=80")
+	})
+}
+
+func TestRestartEndsADrain(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		f.drain("deploy")
+		testutil.Require(f.t, f.update(map[string]string{"role": "web"}))
+		testutil.CheckFile(f.t, f.tagsFile, "{\n  \"port_http\": \"80\",\n  \"role\": \"web\"\n}")
+		f.Crash(1)
+		f.monitor.Close()
+		f.start()
+		if got := text(f.Agents[0].Members()[1].Tags); got != "port_http=80 role=web" {
+			f.t.Errorf("got %s", got)
+		}
+	})
+}
+
+func TestDrainTagLastsUntilItIsDeleted(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		testutil.Require(f.t, f.update(map[string]string{"drain_http": "disk"}))
+		f.want("drained: disk (up)", "port_http=80", "down_http=80 drain_http=disk")
+		f.drain("deploy")()
+		f.attempt(pass, pass)
+		f.Crash(1)
+		f.monitor.Close()
+		f.start()
+		f.want("drained: disk (up)")
+		testutil.Require(f.t, f.update(map[string]string{"drain_http": ""}))
+		f.want("drained: no reason given (up)", "down_http=80 drain_http=")
+		testutil.Require(f.t, f.update(nil, "drain_http"))
+		f.want("up", "port_http=80")
+	})
+}

@@ -24,6 +24,10 @@ type Status struct {
 	Reason string
 	// PassedAt is the start of the last attempt that passed, or the zero time.
 	PassedAt time.Time
+	// Drain is why the service is announced as down whatever its check finds: the value of the tag
+	// drain_NAME, or the reason given to [Monitor.Drain]. It is empty unless the service is drained.
+	// The check goes on, and the other fields have its results.
+	Drain string
 }
 
 // noResult is the reason of a check whose first attempt has not ended.
@@ -33,9 +37,14 @@ const noResult = "no result yet"
 // result, is neither up nor down.
 func (s Status) IsDown() bool { return !s.Up && !s.Paused && s.Reason != noResult }
 
-// String returns "up", or the state with its reason, such as "down: status 503".
+// String returns "up", or the state with its reason, such as "down: status 503" or
+// "drained: disk (up)".
 func (s Status) String() string {
 	switch {
+	case s.Drain != "":
+		reason := s.Drain
+		s.Drain = ""
+		return fmt.Sprintf("drained: %s (%v)", quote(reason), s)
 	case s.Up:
 		return "up"
 	case s.IsDown():
@@ -54,6 +63,7 @@ type service struct {
 	prefix  string
 	settled bool // there was a result since the check or its port has changed
 	against int  // results in a row that contradict status.Up
+	held    bool // a drain has ended, and the service stays down until an attempt passes
 
 	stop context.CancelFunc // ends the attempts; nil if there are none
 	busy chan struct{}      // holds a value during an attempt
@@ -108,7 +118,7 @@ func (s *service) record(start time.Time, failure error) (changed bool) {
 		s.status.Up, s.prefix, s.settled, s.against = passed, prefix, true, 0
 	}
 	if passed && s.status.Up {
-		s.status.Reason = ""
+		s.status.Reason, s.held = "", false
 	}
 	return changed
 }
