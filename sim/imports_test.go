@@ -16,7 +16,7 @@ import (
 // all packages below it.
 var mayImport = map[string][]string{
 	"swim/msgpack": nil, "swim/paged": nil, "broadcast": nil, "membership/lamport": nil,
-	"transport": nil, "agent/file": nil, "agent/journal": nil, "agent/internal/procgroup": nil,
+	"transport": nil, "agent/file": nil, "agent/journal": nil,
 	"agent/internal/systimer": nil, "agent/internal/addrwatch": nil, "agent/typo": nil,
 	"agent/internal/reaper": nil,
 	"sim/chart":             nil, "sim/real/process": nil,
@@ -35,7 +35,7 @@ var mayImport = map[string][]string{
 		"agent/internal/runlink", "agent/internal/systimer", "agent/internal/updates", "agent/journal",
 	},
 	"agent/agenttest": {"agent", "transport/memnet"},
-	"agent/check":     {"agent", "agent/internal/procgroup", "agent/internal/reaper", "agent/journal"},
+	"agent/check":     {"agent", "agent/internal/procgroup", "agent/journal"},
 	"agent/config": {
 		"agent", "agent/auth", "agent/check", "agent/file", "agent/handler", "agent/internal/addrlist",
 		"agent/internal/sshsig", "agent/journal", "agent/telemetry", "agent/typo", "membership",
@@ -66,6 +66,7 @@ var mayImport = map[string][]string{
 		"agent", "agent/check", "agent/handler", "agent/internal/runlink", "agent/internal/sshsig",
 		"agent/journal", "eventbus", "swim/msgpack",
 	},
+	"agent/internal/procgroup": {"agent/internal/reaper"},
 	"agent/internal/sshsig":    {"agent/file"},
 	"cmd/serf/internal/sshkey": {"agent/file"},
 	"agent/telemetry":          {"agent", "agent/journal"},
@@ -76,7 +77,7 @@ var mayImport = map[string][]string{
 	"cmd/serf/internal/display":  {"agent/rpc"},
 	"cmd/serf/internal/watch":    {"agent", "agent/journal", "agent/rpc", "cmd/serf/internal/display"},
 	"cmd/serfsim": {
-		"agent/config", "membership", "sim", "sim/experiment", "sim/chart", "eventbus", "swim",
+		"agent/config", "agent/journal", "membership", "sim", "sim/experiment", "sim/chart", "eventbus", "swim",
 		"transport/envelope",
 	},
 

@@ -16,15 +16,13 @@ import (
 	"time"
 
 	"serf/agent/internal/procgroup"
-	"serf/agent/internal/reaper"
 	"serf/agent/journal"
 )
 
 const (
 	// responseBytesMax is how much of an HTTP response is read. Only the head matters.
 	responseBytesMax = 256 << 10
-	// restWait is how long an attempt with a result reads the rest of a response, or the output of
-	// a background process.
+	// restWait is how long an attempt with a result reads the rest of a response.
 	restWait = 100 * time.Millisecond
 	// quotedBytesMax is the maximum length of the text of a service or program in a reason.
 	quotedBytesMax = 200
@@ -77,19 +75,13 @@ func get(conn net.Conn, host netip.AddrPort, path string) error {
 	}
 }
 
-// runProgram returns an error unless the program exits with 0. The end of ctx kills it with its
-// children.
+// runProgram returns an error unless the program exits with 0. It leaves no process behind.
 func runProgram(ctx context.Context, program []string) error {
 	var output firstLine
-	cmd := exec.CommandContext(ctx, program[0], program[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, restWait
-	procgroup.KillOnCancel(cmd)
-	if err := reaper.Start(cmd); err != nil {
-		return err
-	}
-	err := cmd.Wait()
-	reaper.Waited(cmd)
-	if err == nil || errors.Is(err, exec.ErrWaitDelay) {
+	cmd := exec.Command(program[0], program[1:]...)
+	cmd.Stdout, cmd.Stderr = &output, &output
+	err := procgroup.Run(ctx, cmd)
+	if err == nil {
 		return nil
 	}
 	if line := output.String(); line != "" {

@@ -37,7 +37,7 @@ func TestProgramIsKilledWithItsChildren(t *testing.T) {
 		return len(pid) > 0
 	})
 	cancel()
-	wantReason(t, "the program", <-ended, "signal: killed")
+	wantReason(t, "the program", <-ended, "signal: terminated")
 	testutil.Eventually(t, "the exit of the child", func() bool {
 		stat, err := os.ReadFile("/proc/" + strings.TrimSpace(string(pid)) + "/stat")
 		return err != nil || strings.Contains(string(stat), ") Z ")

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/procgroup"
 	"serf/agent/internal/reaper"
 	"serf/agent/journal"
 	"serf/eventbus"
 )
 
 // killWait is how long Close waits for the end of killed scripts.
-const killWait = time.Second
+const killWait = procgroup.KillDelay + time.Second
 
 // Member is the member whose events are handled.
 type Member interface {

@@ -15,8 +15,8 @@ type Options struct {
 	// Wait is how long other handlers wait for one that is still running; 0 means WaitDefault. With
 	// a negative value they do not wait: each handler runs independently of the others.
 	Wait time.Duration
-	// Timeout is the maximum duration of a run, after which its process group is killed. 0 means no
-	// limit.
+	// Timeout is the maximum duration of a run, after which its processes get SIGTERM, and later
+	// SIGKILL. 0 means no limit.
 	Timeout time.Duration
 	// Concurrency is how many scripts one handler may run concurrently; less than 1 means 1. With
 	// more than 1 there is no order, so handlers do not wait for each other either.

@@ -88,7 +88,7 @@ func TestHungIndependentHandlerDelaysNoOther(t *testing.T) {
 	}
 	w.waitForLog("[WARN] agent: Script 'sleep 1000' slow, execution exceeding 1s")
 	w.closeNow()
-	w.wantLog("[ERR] agent: Error invoking script 'sleep 1000': signal: killed", "[WARN] agent: Script 'sleep 1000' was killed: the agent ends",
+	w.wantLog("[ERR] agent: Error invoking script 'sleep 1000': signal: terminated", "[WARN] agent: Script 'sleep 1000' was killed: the agent ends",
 		"[WARN] agent: Script 'sleep 1000' was not run for 2 more events: the agent ends")
 	w.wantStats(map[string]uint64{"handler_events_dropped": 2, "handler_runs_failed": 1, "handler_runs_cut_off": 1})
 }
@@ -98,7 +98,7 @@ func TestTimeoutKillsTheWholeProcessGroup(t *testing.T) {
 	w.sendUserEvents("x")
 	w.closeAndWait()
 	w.wantLog("[WARN] agent: Script 'echo $$; sleep 1000 & sleep 1000; exit 0' was killed: it ran longer than the handler timeout of 300ms")
-	if log := w.logText(); strings.Contains(log, "background") || !strings.Contains(log, "signal: killed") {
+	if log := w.logText(); strings.Contains(log, "background") || !strings.Contains(log, "signal: terminated") {
 		t.Errorf("the output of the script is still open:\n%s", log)
 	}
 	w.wantStats(map[string]uint64{"handler_runs_failed": 1, "handler_runs_timed_out": 1})

@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"serf/agent/internal/reaper"
+	"serf/agent/internal/procgroup"
 )
 
 // outputWait is how long a run waits for the end of the output after its script has ended. The
@@ -32,9 +32,10 @@ type runResult struct {
 	cause  error // why the script was killed; nil: it was not
 }
 
-// run runs r until it ends. The end of ctx kills the script and its process group.
+// run runs r until it ends. The end of ctx ends the script with all its processes; run then returns
+// only when none of them is left.
 func (s *shell) run(ctx context.Context, r runRequest) runResult {
-	cmd := command(ctx, r.script)
+	cmd := command(r.script)
 	cmd.Env = append(os.Environ(), r.env...)
 	out := &collector{result: runResult{output: tail{max: r.keep}, stdout: tail{max: r.keep}}}
 	var p pipes
@@ -46,16 +47,18 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	// The script may stop the agent as its first action, so detach must already know the pipes.
 	read, written := p.start(r.stdin)
 	s.watch(p.readers, read)
-	err := reaper.Start(cmd)
+	err := procgroup.Start(ctx, cmd)
 	p.closeChildEnds()
 	if err != nil {
 		p.closeOwnEnds()
 		s.forget(read)
 		return runResult{err: err, cause: context.Cause(ctx)}
 	}
-	err = cmd.Wait()
-	cause := context.Cause(ctx)
-	reaper.Waited(cmd)
+	var cause error
+	killed, err := procgroup.Wait(ctx, cmd)
+	if killed {
+		cause = context.Cause(ctx)
+	}
 	if p.stdin != nil {
 		_ = p.stdin.Close() // the script can no longer read
 	}

@@ -3,7 +3,6 @@
 package handler
 
 import (
-	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -11,17 +10,9 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
-
-	"serf/agent/internal/procgroup"
 )
 
-// command returns a command that runs script in a separate process group. The end of ctx kills the
-// group.
-func command(ctx context.Context, script string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script)
-	procgroup.KillOnCancel(cmd)
-	return cmd
-}
+func command(script string) *exec.Cmd { return exec.Command("/bin/sh", "-c", script) }
 
 // stdinUnread reports whether err means that a script has not read its whole standard input.
 func stdinUnread(err error) bool { return errors.Is(err, syscall.EPIPE) }

@@ -1,24 +1,20 @@
 package handler
 
 import (
-	"context"
 	"errors"
 	"os"
 	"os/exec"
 	"syscall"
-
-	"serf/agent/internal/procgroup"
 )
 
 // errorNoData is the error of writing to a pipe without a reader.
 const errorNoData = syscall.Errno(232)
 
-// command returns a command that runs script. The end of ctx kills it and its child processes. The
-// command line is passed unchanged, because cmd does not understand Go's quoting.
-func command(ctx context.Context, script string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, "cmd")
+// command returns a command that runs script. The command line is passed unchanged, because cmd
+// does not understand Go's quoting.
+func command(script string) *exec.Cmd {
+	cmd := exec.Command("cmd")
 	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: "cmd /C " + script}
-	procgroup.KillOnCancel(cmd)
 	return cmd
 }
 

@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"os/exec"
 	"strings"
-	"syscall"
 	"time"
 
 	"serf/agent/file"
@@ -19,9 +18,6 @@ import (
 const (
 	// programTimeout is the maximum run time of a program.
 	programTimeout = 10 * time.Second
-	// outputWait is how long the output of a program is read after it has exited. Only a background
-	// process can keep the output open.
-	outputWait = time.Second
 	// quotedBytesMax is the maximum length of an error message of a program that an error quotes.
 	quotedBytesMax = 200
 )
@@ -38,14 +34,9 @@ func run(ctx context.Context, program []string, timeout time.Duration) ([]Entry,
 	defer cancel()
 	stdout := &output{full: func() { stop(errFlood) }}
 	stderr := &output{}
-	cmd := exec.CommandContext(ctx, program[0], program[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, outputWait
-	procgroup.KillOnCancel(cmd)
-	err := cmd.Run()
-	// The first process of a container reaps all children, so that the status may be missing.
-	if errors.Is(err, exec.ErrWaitDelay) || errors.Is(err, syscall.ECHILD) {
-		err = nil
-	}
+	cmd := exec.Command(program[0], program[1:]...)
+	cmd.Stdout, cmd.Stderr = stdout, stderr
+	err := procgroup.Run(ctx, cmd)
 	switch reason := stderr.lastLine(); {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)

@@ -1,18 +1,21 @@
-// Package procgroup kills a command together with its child processes.
 package procgroup
 
 import (
+	"os"
 	"os/exec"
 	"strconv"
 )
 
-// KillOnCancel makes the end of the context of cmd kill the command and its child processes. cmd
-// must have been created with exec.CommandContext.
-func KillOnCancel(cmd *exec.Cmd) {
-	cmd.Cancel = func() error {
-		if err := exec.Command("taskkill", "/T", "/F", "/PID", strconv.Itoa(cmd.Process.Pid)).Run(); err != nil {
-			return cmd.Process.Kill()
-		}
-		return nil
+func isolate(*exec.Cmd) {}
+
+// terminate kills immediately: Windows has no signal that asks a program without a window to exit.
+func terminate(first *os.Process) { kill(first) }
+
+func kill(first *os.Process) {
+	if err := exec.Command("taskkill", "/T", "/F", "/PID", strconv.Itoa(first.Pid)).Run(); err != nil {
+		_ = first.Kill()
 	}
 }
+
+// isLeft returns false: the tree of processes is not known after its first process has exited.
+func isLeft(*os.Process) bool { return false }

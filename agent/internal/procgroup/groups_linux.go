@@ -1,0 +1,57 @@
+package procgroup
+
+import (
+	"bytes"
+	"os"
+	"slices"
+	"strconv"
+
+	"golang.org/x/sys/unix"
+)
+
+// groups returns the process groups of a session that have a running process.
+func groups(session int) []int {
+	var running []int
+	sawLeading := false
+	for _, pid := range processes() {
+		if sid, err := unix.Getsid(pid); err != nil || sid != session {
+			continue
+		}
+		group, err := unix.Getpgid(pid)
+		if err != nil {
+			continue
+		}
+		sawLeading = sawLeading || group == session
+		if !slices.Contains(running, group) && !isZombie(pid) {
+			running = append(running, group)
+		}
+	}
+	if !sawLeading { // /proc may be missing, or hide the processes of other users
+		running = append(running, leadingGroup(session)...)
+	}
+	return running
+}
+
+// processes returns the IDs of the processes that /proc shows.
+func processes() (pids []int) {
+	dir, err := os.Open("/proc")
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(0)
+	for _, name := range names {
+		if name[0] <= '9' {
+			pid, _ := strconv.Atoi(name)
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// isZombie reports whether a process has exited. The first process of a container may never reap
+// it. The state is that of the main thread, so other threads are counted, too.
+func isZombie(pid int) bool {
+	status, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
+	return bytes.Contains(status, []byte("\nState:\tZ")) && bytes.Contains(status, []byte("\nThreads:\t1\n"))
+}

@@ -1,0 +1,89 @@
+// Package procgroup runs and ends the programs of users: handlers, checks and lists of addresses.
+//
+// A program consists of all processes in the session that [Start] creates for it. That includes
+// those under sudo, and those in a process group of their own, as under timeout. A daemon starts
+// its own session, and is then no longer a part of the program. Other systems than Linux know only
+// the process group, or on Windows the tree of processes.
+//
+// To end a program, its processes get SIGTERM, which sudo passes on and traps can handle, and later
+// SIGKILL. The program has ended only when none of them is left. That can take forever, because
+// they may belong to another user or wait for a hung disk.
+package procgroup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os/exec"
+	"time"
+
+	"serf/agent/internal/reaper"
+)
+
+const (
+	// KillDelay is the time from SIGTERM to SIGKILL.
+	KillDelay = 3 * time.Second
+	// restDelay is how long Run reads the output of background processes, and then their time from
+	// SIGTERM to SIGKILL. It is short, because the result of the program waits.
+	restDelay = 100 * time.Millisecond
+	// The backoff between two looks at the remaining processes doubles from pollMin to pollMax.
+	pollMin, pollMax = time.Millisecond, 200 * time.Millisecond
+)
+
+// Start starts cmd unless ctx has ended. After a success, the caller must call [Wait].
+func Start(ctx context.Context, cmd *exec.Cmd) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	isolate(cmd)
+	return reaper.Start(cmd)
+}
+
+// Wait returns the result of the first process of cmd when that exits; background processes
+// continue. If ctx ends earlier, Wait ends the whole program, and returns when nothing of it is
+// left. killed is then true, and err is not nil.
+func Wait(ctx context.Context, cmd *exec.Cmd) (killed bool, err error) {
+	ended := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() {
+		defer close(ended)
+		terminate(cmd.Process)
+		awaitEnd(cmd, KillDelay)
+	})
+	err = cmd.Wait()
+	killed = !stop()
+	reaper.Waited(cmd)
+	if killed {
+		<-ended
+		err = cmp.Or(err, context.Cause(ctx)) // a trap may exit with 0
+	}
+	return killed, err
+}
+
+// Run is Start and Wait for a program that runs again and again. It also ends the background
+// processes, which would otherwise add up.
+func Run(ctx context.Context, cmd *exec.Cmd) error {
+	cmd.WaitDelay = restDelay
+	if err := Start(ctx, cmd); err != nil {
+		return err
+	}
+	killed, err := Wait(ctx, cmd)
+	if !killed && isLeft(cmd.Process) {
+		terminate(cmd.Process)
+		awaitEnd(cmd, restDelay)
+	}
+	if errors.Is(err, exec.ErrWaitDelay) {
+		return nil
+	}
+	return err
+}
+
+// awaitEnd returns when no process of cmd is left. It kills those that it finds after killDelay.
+func awaitEnd(cmd *exec.Cmd, killDelay time.Duration) {
+	start := time.Now()
+	for backoff := pollMin; isLeft(cmd.Process); backoff = min(2*backoff, pollMax) {
+		if time.Since(start) >= killDelay {
+			kill(cmd.Process)
+		}
+		time.Sleep(backoff)
+	}
+}
