@@ -25,6 +25,7 @@ const (
 	textRespondFailed      = "failed to respond to key query: "
 	textTooManyStreams     = "Too many streams on this connection (limit %d)"
 	textTLSRequired        = "This agent speaks TLS only"
+	textTooManyClients     = "Too many clients (limit %d)"
 	textTooManyQueries     = "Too many queries on this connection (limit %d)"
 
 	// textForbiddenWithBody is followed by a body, unlike textForbidden. The texts differ, so that

@@ -129,8 +129,13 @@ func TestOldestUnauthenticatedClientIsReplaced(t *testing.T) {
 			newReplyReader(nc).header(t)
 		}
 		// Now all clients are authenticated, so another one is rejected.
-		if rest := readAll(t, ln.Dial("10.0.0.1:5")); len(rest) > 0 {
-			t.Errorf("the client above the limit reads %x, want io.EOF", rest)
+		rejected := ln.Dial("10.0.0.1:5")
+		send(t, rejected, handshake(1))
+		if h := newReplyReader(rejected).header(t); h != (replyHeader{Seq: 1, Error: "Too many clients (limit 3)"}) {
+			t.Errorf("the client above the limit reads %+v", h)
+		}
+		if rest := readAll(t, rejected); len(rest) > 0 {
+			t.Errorf("after the error, it reads %x, want io.EOF", rest)
 		}
 		// After one has disconnected, another one is accepted.
 		_ = second.Close()

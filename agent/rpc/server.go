@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -104,6 +105,7 @@ type Server struct {
 	listeners map[net.Listener]struct{}
 	conns     map[*conn]struct{}
 	accepted  uint64
+	rejecting int // connections in reject
 }
 
 // Counts returns how many connections were accepted and how many commands were read since the
@@ -234,7 +236,7 @@ func (s *Server) admit(nc net.Conn) {
 		s.cfg.Log.PrintfLimitedFor(Origin(nc.RemoteAddr()), "rpc foreign", journal.Warn, component, "Rejecting client %s: user not in rpc_socket_uids", nc.RemoteAddr())
 		return
 	case len(s.conns) >= s.cfg.ConnsMax && !s.evict():
-		abort(nc)
+		s.reject(nc)
 		s.counters.rejected.Add(1)
 		s.cfg.Log.PrintfLimited("rpc full", journal.Warn, component, "Rejecting client %s: connection limit reached (%d)", nc.RemoteAddr(), s.cfg.ConnsMax)
 		return
@@ -252,6 +254,32 @@ func (s *Server) admit(nc net.Conn) {
 			c.left()
 		}
 	}()
+}
+
+// rejectingMax is the number of clients above the limit that concurrently get the reason.
+const rejectingMax = 16
+
+// reject responds to the handshake of a client above the limit with an error, and closes nc. The
+// caller holds s.mu.
+func (s *Server) reject(nc net.Conn) {
+	if s.rejecting == rejectingMax {
+		abort(nc)
+		return
+	}
+	s.rejecting++
+	s.running.Go(func() {
+		defer context.AfterFunc(s.ctx, func() { abort(nc) })()
+		_ = nc.SetDeadline(time.Now().Add(lingerTime))
+		// Clients ignore a reply that arrives before their request.
+		if _, err := nc.Read(make([]byte, 64)); err == nil {
+			_, _ = nc.Write(appendReplyHeader(nil, replyHeader{Error: fmt.Sprintf(textTooManyClients, s.cfg.ConnsMax), Seq: firstSeq}))
+			linger(nc, nc)
+		}
+		abort(nc)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.rejecting--
+	})
 }
 
 // mayConnect reports whether the process at the other end of a Unix socket has one of the

@@ -75,6 +75,9 @@ func remedy(err error, addr string) string {
 	return ""
 }
 
+// tooManyClients begins the error of an agent that is at its limit of connections.
+const tooManyClients = "Too many clients"
+
 // rejectionRemedy returns a hint about an error text from an agent, or "".
 func rejectionRemedy(text string) string {
 	switch text {
@@ -95,6 +98,9 @@ func rejectionRemedy(text string) string {
 	}
 	if strings.Contains(text, " is set by the check ") {
 		return "to drain the service, delete its port_ tag"
+	}
+	if strings.HasPrefix(text, tooManyClients) {
+		return "find the program that does not close its connections to the agent: ss -txp, as root"
 	}
 	if strings.HasPrefix(text, "Unknown log level: ") {
 		return "valid levels for -log-level are trace, debug, info, warn and err"
