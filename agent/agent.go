@@ -74,7 +74,7 @@ type lifecycle struct {
 // error if the configuration is invalid, the address cannot be bound, or no address to advertise is
 // found. On error it closes cfg.Transport.
 func Start(cfg Config) (*Agent, error) {
-	ownLog := cfg.Log == nil
+	ownLog, began := cfg.Log == nil, time.Now()
 	cfg = cfg.withDefaults()
 	tr, err := listen(cfg)
 	if err != nil {
@@ -92,6 +92,7 @@ func Start(cfg Config) (*Agent, error) {
 	advertised := a.View().Local.Addr
 	warnPublic(a.log, tr.LocalAddr().Addr(), advertised.Addr(), configured, a.Keyring().Len() > 0)
 	a.advertiseCheck = advertiseCheck{enabled: cfg.Transport == nil, configured: configured, timeout: cfg.Cluster.Swim.ProbeTimeout + reachSlack}
+	a.incidents.noteStart(began, a.log)
 	a.wg.Go(l.run)
 	a.wg.Go(a.readPackets)
 	a.wg.Go(a.acceptStreams)

@@ -71,6 +71,7 @@ func (d *diagnostics) setTap(tap *diag.Tap, on bool) {
 func (a *Agent) reportTo(from netip.AddrPort, r diag.Request, ping []byte) []byte {
 	m, _ := swim.DecodePing(ping) // the state machine has accepted it
 	report := diag.Report{Settings: a.diagnostics.settings, From: from.Addr().Unmap().WithZone("")}
+	report.Failures = a.failures.count(string(m.SourceNode), time.Now())
 	if r == diag.WantCallback || r == diag.WantPacket {
 		report.Callback = a.callBack(r, &m)
 	}
@@ -210,5 +211,14 @@ func (x *access) Facts() diag.Facts {
 	a.incidents.mu.Lock()
 	defer a.incidents.mu.Unlock()
 	f.EventsMissedAt, f.Stalled, f.StalledAt = a.incidents.eventsMissedAt, a.incidents.stalled, a.incidents.stalledAt
+	f.StartWarnings, f.JoinErr = a.incidents.startWarnings, a.incidents.joinErr
 	return f
+}
+
+func (x *access) Failures(member string) int { return x.agent.failures.count(member, time.Now()) }
+
+func (x *access) TaggedSince(member, tag string) time.Time {
+	x.agent.incidents.mu.Lock()
+	defer x.agent.incidents.mu.Unlock()
+	return x.agent.incidents.serviceTags[member][tag]
 }

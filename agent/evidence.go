@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/swim"
 )
 
 // evidenceMax is the number of addresses whose failed streams are remembered. It is several times
@@ -14,12 +15,26 @@ const evidenceMax = 512
 // observations holds when streams to one address last had each outcome.
 type observations map[diag.Outcome]time.Time
 
+// These keys of observations are not outcomes of streams. Their value is the time of the last
+// refusal after which the member has sent a ping: from that port, or from another one.
+const (
+	pinged          diag.Outcome = "pinged"
+	pingedElsewhere diag.Outcome = "pinged-elsewhere"
+)
+
+// isSending reports whether the agent runs although its address refuses streams. Pings from the
+// same port count only if they follow a refusal after since: earlier ones show a restart.
+func (s observations) isSending(since time.Time) bool {
+	return s[pinged].After(since) || !s[pingedElsewhere].IsZero()
+}
+
 // best returns the latest outcome after since other than ignored, or "". Silence counts only if
 // there is nothing else: a lost packet does not disprove an earlier answer.
 func (s observations) best(since time.Time, ignored diag.Outcome) (best diag.Outcome) {
 	latest := since
 	for o, at := range s {
-		if o != ignored && o != diag.NoAnswer && (at.After(latest) || at.Equal(latest) && o < best) {
+		isAnswer := o != ignored && o != diag.NoAnswer && o != pinged && o != pingedElsewhere
+		if isAnswer && (at.After(latest) || at.Equal(latest) && o < best) {
 			best, latest = o, at
 		}
 	}
@@ -54,6 +69,22 @@ func (e evidence) note(now time.Time, to netip.AddrPort, o diag.Outcome) {
 			e.dropOldest(now)
 		}
 		e[to] = observations{o: now}
+	}
+}
+
+// notePacket notes a ping of a member whose address has refused a stream.
+func (e evidence) notePacket(from netip.AddrPort, message []byte) {
+	if len(e) == 0 || len(message) == 0 || swim.MessageType(message[0]) != swim.TypePing {
+		return
+	}
+	ping, err := swim.DecodePing(message)
+	seen := e[unmap(ping.Source)]
+	switch refused := seen[diag.Refused]; {
+	case err != nil || refused.IsZero():
+	case from.Port() == ping.Source.Port():
+		seen[pinged] = refused
+	default:
+		seen[pingedElsewhere] = refused
 	}
 }
 

@@ -15,6 +15,10 @@ import (
 // left. The failures of members that are still failed are all kept.
 const formerFailuresMax = 256
 
+// failureTimesMax is the number of failures of one member that are counted. It is more than one
+// in each minute of diag.FailuresAge.
+const failureTimesMax = 100
+
 // Cause is the reason for a [Failure], as far as this agent knows it.
 type Cause string
 
@@ -84,17 +88,32 @@ func (a *Agent) LastFailure(member string) (f Failure, ok bool) {
 type failures struct {
 	mu       sync.Mutex
 	byMember map[string]Failure
-	former   []string // members in byMember that are not failed any more, oldest first
+	times    map[string][]time.Time // of the last failures of the members in byMember
+	former   []string               // members in byMember that are not failed any more, oldest first
 }
 
 func (s *failures) add(f Failure) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.byMember == nil {
-		s.byMember = make(map[string]Failure)
+		s.byMember, s.times = make(map[string]Failure), make(map[string][]time.Time)
 	}
+	times := s.times[f.Member]
+	s.times[f.Member] = append(times[max(len(times)+1-failureTimesMax, 0):], f.Time)
 	s.byMember[f.Member] = f
 	s.former = slices.DeleteFunc(s.former, func(name string) bool { return name == f.Member })
+}
+
+// count returns how often a member has failed within diag.FailuresAge.
+func (s *failures) count(member string, now time.Time) (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, at := range s.times[member] {
+		if now.Sub(at) <= diag.FailuresAge {
+			n++
+		}
+	}
+	return n
 }
 
 // end notes that a member is not failed, or not any more.
@@ -106,6 +125,7 @@ func (s *failures) end(member string) {
 	}
 	if len(s.former) == formerFailuresMax {
 		delete(s.byMember, s.former[0])
+		delete(s.times, s.former[0])
 		s.former = slices.Delete(s.former, 0, 1)
 	}
 	s.former = append(s.former, member)
@@ -113,6 +133,7 @@ func (s *failures) end(member string) {
 
 // noteMemberChange updates the failures. It precedes the view that contains the change.
 func (l *loop) noteMemberChange(n *membership.Notice) {
+	l.agent.incidents.noteTags(n.Type, n.Member)
 	switch n.Type {
 	case MemberFailed:
 		l.agent.failures.add(newFailure(n.Member.Name, time.Now(), n.Verdict, l.evidence[unmap(n.Member.Addr)]))
@@ -132,7 +153,7 @@ func newFailure(member string, now time.Time, v *swim.Verdict, seen observations
 		return f
 	}
 	var ignored diag.Outcome
-	if v.Refusing {
+	if v.Refusing || seen.isSending(v.Since) {
 		ignored = diag.Refused
 	}
 	f.Reporter = v.Reporter

@@ -126,6 +126,9 @@ func TestCauseNeedsEvidence(t *testing.T) {
 		{"pings only", &swim.Verdict{Reporter: "a", Checked: true}, observations{}, "no response"},
 		{"lost connection", &swim.Verdict{}, observations{diag.Refused: first, diag.NoAnswer: second}, "agent stopped"},
 		{"restart", &swim.Verdict{}, observations{diag.Refused: first, diag.OtherKey: second}, "key mismatch"},
+		{"still sending", &swim.Verdict{Checked: true}, observations{diag.Refused: second, pinged: first}, "no response"},
+		{"earlier restart", &swim.Verdict{}, observations{diag.Refused: first, pinged: before}, "agent stopped"},
+		{"other port", &swim.Verdict{Checked: true}, observations{diag.Refused: first, pingedElsewhere: before}, "no response"},
 		{"firewall", &swim.Verdict{Checked: true, Refusing: true}, observations{diag.Refused: first}, "no response"},
 	} {
 		if c.verdict != nil {
@@ -133,6 +136,42 @@ func TestCauseNeedsEvidence(t *testing.T) {
 		}
 		if got := newFailure("x", second, c.verdict, c.seen).Summary(); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestMemberThatAnnouncesAnotherPortHasNotStopped(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		agents := w.cluster(2)
+		w.join(w.start(3, func(c *Config) {
+			c.Cluster.Swim.Advertise = netip.AddrPortFrom(addr(3).Addr(), addr(3).Port()+1)
+		}), addr(1).String())
+		seen := false
+		for range 300 {
+			w.pass(time.Second)
+			for _, a := range agents {
+				f, ok := a.LastFailure(name(3))
+				if seen = seen || ok; f.Cause == CauseStopped {
+					t.Fatalf("%s: got %v for an agent that runs", a.Name(), f)
+				}
+			}
+		}
+		if !seen {
+			t.Error("the member has never failed")
+		}
+	})
+}
+
+func TestFailuresOfTheLastHourAreCounted(t *testing.T) {
+	var s failures
+	at := time.Unix(0, 0)
+	for range 2 * failureTimesMax {
+		at = at.Add(time.Second)
+		s.add(Failure{Member: "a", Time: at})
+	}
+	for age, want := range map[time.Duration]int{0: failureTimesMax, time.Hour - time.Second: 2, 2 * time.Hour: 0} {
+		if got := s.count("a", at.Add(age)); got != want {
+			t.Errorf("after %v: got %d failures, want %d", age, got, want)
 		}
 	}
 }
@@ -147,7 +186,7 @@ func TestFailuresAndEvidenceAreBounded(t *testing.T) {
 		s.end(name(i))
 		e.note(time.Unix(int64(i), 0), netip.AddrPortFrom(addr(1).Addr(), uint16(i)), diag.Refused)
 	}
-	if _, kept := s.byMember["still failed"]; !kept || len(s.byMember) != formerFailuresMax+1 {
+	if _, kept := s.byMember["still failed"]; !kept || len(s.byMember) != formerFailuresMax+1 || len(s.times) != len(s.byMember) {
 		t.Errorf("got %d failures, want the current one and %d others", len(s.byMember), formerFailuresMax)
 	}
 	if _, kept := e[netip.AddrPortFrom(addr(1).Addr(), evidenceMax)]; !kept || len(e) != evidenceMax {

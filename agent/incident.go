@@ -4,10 +4,12 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/agent/journal"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -36,7 +38,7 @@ type ReachedLimits struct {
 	At    time.Time // zero: there were none
 }
 
-// incidents stores the latest faults that need both addresses to be explained.
+// incidents stores the latest faults, with the details that a doctor needs to explain them.
 type incidents struct {
 	mu        sync.Mutex
 	wrongKey  WrongKey
@@ -46,6 +48,61 @@ type incidents struct {
 	eventsMissedAt time.Time
 	stalled        time.Duration // the latest long stall
 	stalledAt      time.Time
+
+	startWarnings []journal.Line
+	joinErr       error // of an address of the last join
+	// serviceTags holds, by member and tag, since when a member announces a service as down or
+	// drained. The time is zero if the member had the tag when it joined.
+	serviceTags map[string]map[string]time.Time
+}
+
+// noteStart keeps the warnings that log has got since the start began.
+func (i *incidents) noteStart(began time.Time, log *journal.Journal) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for _, line := range log.Tail() {
+		if line.Level >= journal.Warn && !line.At.Before(began) {
+			i.startWarnings = append(i.startWarnings, line)
+		}
+	}
+}
+
+func (i *incidents) noteJoin(failures []error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.joinErr = nil
+	for _, err := range failures {
+		if i.joinErr == nil || isRejection(err) { // says more than an address without an agent
+			i.joinErr = err
+		}
+	}
+}
+
+// noteTags updates serviceTags after a change of m.
+func (i *incidents) noteTags(change EventType, m *Member) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	old := i.serviceTags[m.Name]
+	delete(i.serviceTags, m.Name)
+	if change != MemberJoin && change != MemberUpdate {
+		return
+	}
+	for tag := range m.Tags {
+		if !strings.HasPrefix(tag, diag.DownPrefix) && !strings.HasPrefix(tag, diag.DrainPrefix) {
+			continue
+		}
+		since, known := old[tag]
+		if !known && change == MemberUpdate {
+			since = time.Now()
+		}
+		if i.serviceTags == nil {
+			i.serviceTags = make(map[string]map[string]time.Time)
+		}
+		if i.serviceTags[m.Name] == nil {
+			i.serviceTags[m.Name] = make(map[string]time.Time)
+		}
+		i.serviceTags[m.Name][tag] = since
+	}
 }
 
 func (i *incidents) noteWrongKey(from netip.AddrPort) {

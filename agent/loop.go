@@ -178,6 +178,7 @@ func (l *loop) onMessages() {
 		body := l.batch.body[start:m.end]
 		start = m.end
 		l.agent.rater.noteContact(l.monotonic(m.at))
+		l.evidence.notePacket(m.from, body)
 		if err := l.cluster.HandlePacket(l.monotonic(m.at), m.from, body); err != nil {
 			l.agent.onBadMessage(m.from, err)
 		}

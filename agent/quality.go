@@ -191,6 +191,7 @@ func (a *Agent) ratedJoin(ctx context.Context, addrs []string, replay bool) (n i
 	}
 	if err == nil {
 		a.rater.noteJoin(addrs, failures)
+		a.incidents.noteJoin(failures)
 	}
 	return n, failures, err
 }

@@ -45,7 +45,7 @@ var mayImport = map[string][]string{
 		"agent", "agent/file", "agent/internal/diag", "agent/journal", "eventbus", "membership", "swim",
 		"transport", "transport/envelope",
 	},
-	"agent/internal/diag":     {"eventbus", "swim/...", "transport", "transport/envelope"},
+	"agent/internal/diag":     {"agent/journal", "eventbus", "swim/...", "transport", "transport/envelope"},
 	"agent/discover":          {"agent/journal", "membership", "eventbus"},
 	"agent/dns":               {"agent", "agent/internal/control", "agent/journal", "eventbus", "membership"},
 	"agent/internal/control":  {"agent", "agent/auth", "eventbus", "membership"},

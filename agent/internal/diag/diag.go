@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	"serf/agent/journal"
 	"serf/eventbus"
 )
 
@@ -30,7 +31,18 @@ type Access interface {
 	// Keyrings returns the keys of the members that respond before ctx ends, by name.
 	Keyrings(ctx context.Context) map[string]eventbus.KeyResponse
 	Facts() Facts
+	// Failures returns how often a member has failed within FailuresAge.
+	Failures(member string) int
+	// TaggedSince returns when a member got a tag with DownPrefix or DrainPrefix, or the zero time
+	// if this agent has not seen that.
+	TaggedSince(member, tag string) time.Time
 }
+
+// FailuresAge is how long the failures of a member are counted.
+const FailuresAge = time.Hour
+
+// Prefixes of the tags that announce a service as down, and as drained.
+const DownPrefix, DrainPrefix = "down_", "drain_"
 
 // Tap reports whether it has consumed a message. It must not block or keep message.
 type Tap func(from netip.AddrPort, at time.Time, message []byte) bool
@@ -52,6 +64,10 @@ type Facts struct {
 	// another process was last found to have changed the file.
 	SnapshotErr        error
 	SnapshotReplacedAt time.Time
+	// StartWarnings were logged by agent.Start.
+	StartWarnings []journal.Line
+	// JoinErr is the error of one address of the last join.
+	JoinErr error
 }
 
 // Settings are the values that should be the same on all members.

@@ -31,6 +31,8 @@ type Report struct {
 	Settings
 	Time time.Time
 	From netip.Addr // source of the request
+	// Failures is how often the requester has failed within FailuresAge, as seen by this agent.
+	Failures int
 	// Callback is the outcome of a ping over a new stream to the requester; for WantPacket it is
 	// Sent or Local. It is empty unless the requester is a member at the address in its ping.
 	Callback Outcome
@@ -77,7 +79,8 @@ func DecodeRequest(message []byte) (r Request) {
 
 // reportFields are the fields of an encoded Report. Times are in nanoseconds.
 var reportFields = []string{
-	"ProbeInterval", "ProbeTimeout", "RestartGrace", "ToleratedPause", "SuspicionMult", "PacketBytes", "Time", "From", "Callback",
+	"ProbeInterval", "ProbeTimeout", "RestartGrace", "ToleratedPause", "SuspicionMult", "PacketBytes", "Time", "Failures",
+	"From", "Callback",
 }
 
 // Ack returns the reply to the ping with this sequence number.
@@ -85,7 +88,7 @@ func (r *Report) Ack(sequence uint32) []byte {
 	b := msgpack.AppendMap(nil, len(reportFields))
 	numbers := []int64{
 		int64(r.ProbeInterval), int64(r.ProbeTimeout), int64(r.RestartGrace), int64(r.ToleratedPause),
-		int64(r.SuspicionMult), int64(r.PacketBytes), r.Time.UnixNano(),
+		int64(r.SuspicionMult), int64(r.PacketBytes), r.Time.UnixNano(), int64(r.Failures),
 	}
 	for i, n := range numbers {
 		b = msgpack.AppendInt(msgpack.AppendRawString(b, reportFields[i]), n)
@@ -115,6 +118,8 @@ func decodeReport(payload []byte) *Report {
 			r.PacketBytes = int(f.Uint16())
 		case "Time":
 			r.Time = time.Unix(0, f.Int())
+		case "Failures":
+			r.Failures = int(f.Uint16())
 		case "From":
 			r.From, _ = netip.AddrFromSlice(f.Bytes())
 		case "Callback":
