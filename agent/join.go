@@ -10,10 +10,10 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"serf/agent/journal"
+	"serf/internal/sockerr"
 	"serf/membership"
 	"serf/swim"
 	"serf/transport/envelope"
@@ -282,12 +282,6 @@ func joinHint(f membership.JoinFailure, label string) string {
 // isOtherProtocol reports whether err is typical of a peer with another protocol, which closes the
 // connection or sends unknown data.
 func isOtherProtocol(err error) bool {
-	for _, typical := range []error{
-		io.EOF, syscall.ECONNRESET, syscall.EPIPE, envelope.ErrType, membership.ErrMessageType,
-	} {
-		if errors.Is(err, typical) {
-			return true
-		}
-	}
-	return false
+	return errors.Is(err, io.EOF) || sockerr.Reset(err) ||
+		errors.Is(err, envelope.ErrType) || errors.Is(err, membership.ErrMessageType)
 }

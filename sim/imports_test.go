@@ -143,6 +143,10 @@ func TestAllowedImportsHaveNoCycle(t *testing.T) {
 
 // allowed reports whether package from may import package to. Both are folders of this module.
 func allowed(from, to string) bool {
+	if to == "internal/sockerr" { // for all code that has sockets
+		top, _, _ := strings.Cut(from, "/")
+		return from == "transport" || top == "agent" || top == "cmd"
+	}
 	return slices.ContainsFunc(mayImport[from], func(entry string) bool {
 		root, tree := strings.CutSuffix(entry, "/...")
 		return to == root || tree && strings.HasPrefix(to, root+"/")

@@ -2,8 +2,8 @@ package transport
 
 import (
 	"errors"
-	"net"
-	"syscall"
+
+	"serf/internal/sockerr"
 )
 
 // Refused reports whether err, an error of Dial, proves that the host of the peer is up and that no
@@ -13,15 +13,14 @@ import (
 // retries refused connections for two seconds before it returns this error.
 func Refused(err error) bool {
 	_, rejected := errors.AsType[*rejectedError](err)
-	return isRefused(err) && !rejected
+	return sockerr.Refused(err) && !rejected
 }
 
 // Unreachable reports whether err, an error of Dial, means that the peer did not respond, or that a
 // router or firewall on the way reported an error. All other errors have their cause on this host.
 func Unreachable(err error) bool {
-	timeout, isNet := errors.AsType[net.Error](err)
 	_, rejected := errors.AsType[*rejectedError](err)
-	return isNet && timeout.Timeout() || errors.Is(err, syscall.EHOSTUNREACH) || rejected
+	return sockerr.Timeout(err) || sockerr.HostUnreachable(err) || rejected
 }
 
 // rejectedError means that a firewall or router refused a connection.

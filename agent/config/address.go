@@ -8,10 +8,10 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"serf/agent"
+	"serf/internal/sockerr"
 	"serf/transport"
 )
 
@@ -121,7 +121,7 @@ func (c Config) missingBind() error {
 // checkLocal returns an error if no interface of this host has the address ip.
 func checkLocal(ip netip.Addr) error {
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
-	if errors.Is(err, syscall.EADDRNOTAVAIL) {
+	if sockerr.NotLocal(err) {
 		return fmt.Errorf("no interface has the address %s", ip)
 	}
 	if err == nil {

@@ -15,6 +15,7 @@ import (
 	"serf/agent/internal/diag"
 	"serf/agent/journal"
 	"serf/eventbus"
+	"serf/internal/sockerr"
 	"serf/swim"
 )
 
@@ -203,8 +204,8 @@ func (f finding) orDuplicate(test string) finding {
 // lacksRoute reports whether the routes of this host or of a router do not lead to p.
 func (p *peer) lacksRoute() bool {
 	// Linux returns the last two for routes of the types blackhole and prohibit.
-	return p.stream.best() == diag.NoRoute || slices.ContainsFunc([]error{syscall.ENETUNREACH, syscall.EHOSTUNREACH, syscall.EINVAL, syscall.EACCES},
-		func(err error) bool { return errors.Is(p.sendErr, err) })
+	return p.stream.best() == diag.NoRoute || sockerr.NoRoute(p.sendErr) ||
+		errors.Is(p.sendErr, syscall.EINVAL) || errors.Is(p.sendErr, syscall.EACCES)
 }
 
 // brokenPath explains what happens to the traffic towards a member that is known to run.
@@ -213,7 +214,7 @@ func (c *conclusion) brokenPath(p *peer, known string, r remedies) finding {
 	switch outcome := p.stream.best(); {
 	case p.lacksRoute():
 		return finding{text: known + "there is no route to it", remedy: "add or correct the route: " + r.route}
-	case errors.Is(p.sendErr, syscall.EPERM):
+	case sockerr.Prohibited(p.sendErr):
 		return finding{text: known + "the firewall of this host does not let packets out to it", remedy: r.allowOut, here: r.allowOut}
 	case outcome == diag.Rejected:
 		return finding{text: known + "a firewall rejects the connections", remedy: r.open}
@@ -254,7 +255,7 @@ func (c *conclusion) noHostAnswer(p *peer, r remedies) finding {
 	case p.lacksRoute():
 		return finding{result: Warn, text: "there is no route from this host to its address", here: r.openHere,
 			remedy: fmt.Sprintf("add a route (see %s), or on that host set -advertise to an address that all members reach; %s", r.route, r.gone)}
-	case errors.Is(p.sendErr, syscall.EPERM):
+	case sockerr.Prohibited(p.sendErr):
 		return finding{text: "the firewall of this host does not let packets out to it", remedy: r.allowOut, here: r.allowOut}
 	case outcome == diag.Rejected:
 		return finding{text: "a firewall rejects connections to it", remedy: r.open, here: r.openHere}

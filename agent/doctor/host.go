@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -9,8 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
+	"serf/internal/sockerr"
 	"serf/transport"
 )
 
@@ -123,7 +122,7 @@ func (r *run) reportPort(l listener, err error) {
 	host, port, _ := net.SplitHostPort(l.addr)
 	number, _ := strconv.Atoi(port)
 	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
+	case sockerr.InUse(err):
 		text := l.String() + " is in use"
 		remedy := "stop the other program"
 		if owner := portOwner(l.network, number); owner != "" {
@@ -131,7 +130,7 @@ func (r *run) reportPort(l listener, err error) {
 			remedy = "stop " + owner
 		}
 		r.fail("ports", fmt.Sprintf("%s, or set %s=%s", remedy, l.other, net.JoinHostPort(host, strconv.Itoa(number+1))), "%s", text)
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
+	case sockerr.NotLocal(err):
 		r.fail("address", fmt.Sprintf("set %s to an address of this host: ip address", l.other),
 			"no interface of this host has the address %s", host)
 	default:

@@ -9,8 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"syscall"
 	"time"
+
+	"serf/internal/sockerr"
 )
 
 // staleDialTimeout limits the check whether another process listens on an existing socket.
@@ -57,7 +58,7 @@ func removeStale(path string) error {
 	case err == nil:
 		_ = nc.Close()
 		return fmt.Errorf("%s is in use by another agent; stop it or choose another path", path)
-	case !errors.Is(err, syscall.ECONNREFUSED): // may be a full backlog
+	case !sockerr.Refused(err): // may be a full backlog
 		return fmt.Errorf("%s may be in use: %w", path, err)
 	}
 	return os.Remove(path)

@@ -9,10 +9,10 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"serf/agent"
 	"serf/agent/rpc"
+	"serf/internal/sockerr"
 )
 
 // connectError is an error that occurred before the connection to an agent was established.
@@ -52,12 +52,11 @@ func (p *program) interactive() bool { return p.terminal || isTerminal(p.stderr)
 // remedy returns a hint about err, or "". addr is the address of the agent.
 func remedy(err error, addr string) string {
 	var rejection *rpc.RemoteError
-	var netErr net.Error
 	var connecting connectError
 	switch {
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, &connecting):
 		return "run the command as the agent's user or root, or change rpc_socket_mode"
-	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, fs.ErrNotExist) && errors.As(err, new(*net.OpError)):
+	case sockerr.Refused(err), errors.Is(err, fs.ErrNotExist) && errors.As(err, new(*net.OpError)):
 		return fmt.Sprintf("check that an agent is running and listening on %s (-rpc-addr, SERF_RPC_ADDR)", addr)
 	case errors.As(err, &rejection):
 		return rejectionRemedy(rejection.Text)
@@ -65,10 +64,10 @@ func remedy(err error, addr string) string {
 		return fmt.Sprintf("the server at %s closed the connection%s", addr, portHint(addr))
 	case errors.Is(err, rpc.ErrClosed):
 		return "the agent closed the connection: it exited, or it is HashiCorp Serf and rejected a regular expression"
-	case (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) && errors.As(err, &connecting):
+	case (errors.Is(err, io.EOF) || sockerr.Reset(err)) && errors.As(err, &connecting):
 		return fmt.Sprintf("the server at %s closed the connection during the TLS handshake; "+
 			"if the agent does not use TLS, omit -rpc-tls-ca and SERF_RPC_TLS_CA", addr)
-	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &netErr) && netErr.Timeout():
+	case errors.Is(err, context.DeadlineExceeded), sockerr.Timeout(err):
 		return fmt.Sprintf("no response from %s: the agent may be hung or a firewall may drop packets%s; "+
 			"use -rpc-timeout to wait longer", addr, portHint(addr))
 	}

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"net/netip"
 	"strings"
-	"syscall"
 
+	"serf/internal/sockerr"
 	"serf/swim"
 	"serf/transport"
 	"serf/transport/envelope"
@@ -57,11 +56,11 @@ func DialFailure(err error) Reply {
 	switch {
 	case transport.Refused(err):
 		r.Outcome = Refused
-	case hasICMP && firewall.Prohibited(), errors.Is(err, syscall.EPERM), errors.Is(err, syscall.EACCES):
+	case hasICMP && firewall.Prohibited(), sockerr.Prohibited(err):
 		r.Outcome = Rejected
-	case errors.Is(err, syscall.EHOSTUNREACH) && hasICMP:
+	case sockerr.HostUnreachable(err) && hasICMP:
 		r.Outcome = HostDown
-	case errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EHOSTUNREACH):
+	case sockerr.NoRoute(err):
 		r.Outcome = NoRoute
 	case isTimeout(err):
 		r.Outcome = NoAnswer
@@ -87,7 +86,7 @@ func StreamFailure(err error) Reply {
 	case isTimeout(err):
 		r.Outcome = Silent
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, envelope.ErrTruncated),
-		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+		sockerr.Reset(err):
 		r.Outcome = Closed
 	case isDecoding:
 		r.Outcome = OtherProtocol
@@ -120,6 +119,5 @@ func DecodeReply(message []byte) Reply {
 const errorBytesMax = 200
 
 func isTimeout(err error) bool {
-	e, ok := errors.AsType[net.Error](err)
-	return ok && e.Timeout() || errors.Is(err, context.DeadlineExceeded)
+	return sockerr.Timeout(err) || errors.Is(err, context.DeadlineExceeded)
 }

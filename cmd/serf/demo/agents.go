@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"serf/internal/sockerr"
 	"serf/sim/real/process"
 )
 
@@ -65,9 +65,9 @@ func (a *agents) checkAddresses() error {
 			switch {
 			case err == nil:
 				_ = l.Close()
-			case errors.Is(err, syscall.EADDRINUSE):
+			case sockerr.InUse(err):
 				return fmt.Errorf("%s is in use; stop the other demo or choose other addresses, for example -net=127.78.0", addr)
-			case errors.Is(err, syscall.EADDRNOTAVAIL):
+			case sockerr.NotLocal(err):
 				return fmt.Errorf("address %s is not available; on macOS run sudo ifconfig lo0 alias %s", p.addr, p.addr)
 			default:
 				return fmt.Errorf("cannot listen on %s: %w", addr, err)

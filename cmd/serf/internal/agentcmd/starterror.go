@@ -7,9 +7,9 @@ import (
 	"net"
 	"net/netip"
 	"strings"
-	"syscall"
 
 	"serf/agent"
+	"serf/internal/sockerr"
 )
 
 // fail prints why the agent does not start, and returns the exit status. The reason is the last
@@ -47,7 +47,7 @@ func startProblems(err error) []startProblem {
 		}
 		last := &all[len(all)-1]
 		last.hints = append(last.hints, hints...)
-		if errors.Is(e, syscall.EADDRINUSE) {
+		if sockerr.InUse(e) {
 			last.hints = append(last.hints, "the address is in use, possibly by another agent; "+
 				"give each agent on this host its own -bind, -rpc-addr, -http-addr and -dns-addr")
 		}
