@@ -23,8 +23,8 @@ type index struct {
 	ports map[string][]*eventbus.Member // alive members by service
 	// Names that exist in DNS because they are the end of longer ones, such as example.com for the
 	// member web.example.com.
-	nameEnds, tagEnds map[string]bool
-	families          map[dnsmessage.Type]bool // of the addresses of all members
+	nameEnds, tagEnds, portEnds map[string]bool
+	families                    map[dnsmessage.Type]bool // of the addresses of all members
 	// missing has the members that a doubtful view may lack, as if they were alive. It is nil if
 	// the view is not doubtful.
 	missing *index
@@ -71,7 +71,7 @@ func indexOf(view agent.RatedView, seed maphash.Seed) *index {
 func newIndex(members []*eventbus.Member) *index {
 	x := &index{
 		names: make(map[string][]*eventbus.Member), tags: make(map[string][]*eventbus.Member),
-		ports:    make(map[string][]*eventbus.Member),
+		ports: make(map[string][]*eventbus.Member), portEnds: make(map[string]bool),
 		nameEnds: make(map[string]bool), tagEnds: make(map[string]bool), families: make(map[dnsmessage.Type]bool),
 	}
 	for _, m := range members {
@@ -103,6 +103,7 @@ func (x *index) addTags(m *eventbus.Member) {
 		eachEnd(name, func(end string) { x.tagEnds[end] = true })
 		if service, ok := strings.CutPrefix(key, "port_"); ok && service != "serf" && portOf(m, service) != 0 {
 			x.ports[service] = append(x.ports[service], m)
+			eachEnd(service, func(end string) { x.portEnds[end] = true })
 		}
 	}
 }

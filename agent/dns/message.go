@@ -72,6 +72,9 @@ func parse(b []byte) (r request, ok bool) {
 			return r, true
 		}
 		if h.Type == dnsmessage.TypeOPT {
+			if r.edns { // RFC 6891 §6.1.1
+				return r, true
+			}
 			r.edns = true
 			r.localSize = min(max(int(h.Class), plainBytesMax), localPacketBytesMax)
 			r.size = min(r.localSize, packetBytesMax)

@@ -64,8 +64,16 @@ func (z *zone) answer(q dnsmessage.Question, rest string) answer {
 	if rest == "" {
 		return z.apex(q)
 	}
-	if service, base, ok := cutService(rest); ok {
-		return z.srv(q, service, base)
+	if owner, base, ok := cutProtocol(rest); ok {
+		var a answer
+		service, isService := strings.CutPrefix(owner, "_")
+		if isService = isService && service != "" || owner == ""; isService {
+			a = z.srv(q, service, base)
+		}
+		// The name of a member or the value of a tag can contain a protocol, too.
+		if a.exists = a.exists || z.portEnds[owner]; a.exists || isService && !strings.Contains(owner, ".") {
+			return a
+		}
 	}
 	before, kind := cutLast(rest)
 	switch {
@@ -76,7 +84,9 @@ func (z *zone) answer(q dnsmessage.Question, rest string) answer {
 	case kind == "node":
 		return z.node(q, before)
 	case kind == "service" && before != "":
-		return z.group(q, z.ports[before])
+		a := z.group(q, z.ports[before])
+		a.exists = a.exists || z.portEnds[before]
+		return a
 	case kind == "tag" && before != "":
 		return z.tagged(q, before)
 	case kind == "tag", kind == "service":
@@ -364,16 +374,17 @@ func (z *zone) record(name dnsmessage.Name, body dnsmessage.ResourceBody) dnsmes
 	return dnsmessage.Resource{Header: h, Body: body}
 }
 
-// cutService splits _SERVICE._tcp.BASE and _SERVICE._udp.BASE. BASE can be missing, and so can
-// _SERVICE if there is a base.
-func cutService(name string) (service, base string, ok bool) {
-	first, rest, _ := strings.Cut(name, ".")
-	if isProtocol(first) && rest != "" {
-		return "", rest, true
+// cutProtocol splits a name at its first label _tcp or _udp, unless that is the only one. The name
+// of a service before it can contain dots.
+func cutProtocol(name string) (owner, base string, ok bool) {
+	for rest, more := name, true; more; {
+		var label string
+		start := len(name) - len(rest)
+		if label, rest, more = strings.Cut(rest, "."); isProtocol(label) {
+			return name[:max(start-1, 0)], rest, label != name
+		}
 	}
-	protocol, base, _ := strings.Cut(rest, ".")
-	service, ok = strings.CutPrefix(first, "_")
-	return service, base, ok && service != "" && isProtocol(protocol)
+	return "", "", false
 }
 
 func isProtocol(label string) bool { return label == "_tcp" || label == "_udp" }

@@ -31,7 +31,7 @@ func newZone(members ...*eventbus.Member) *zone {
 var testMembers = []*eventbus.Member{
 	member("web1", "10.0.0.1:7946", eventbus.StatusAlive, "role=web", "port_http=80"),
 	member("web2.Example.com", "[fd00::2]:7947", eventbus.StatusAlive, "role=web", "port_http=8080", "dc=eu.west"),
-	member("db_1", "10.0.0.3:7946", eventbus.StatusAlive, "Role=DB"),
+	member("db_1", "10.0.0.3:7946", eventbus.StatusAlive, "Role=DB", "port_sql.read=5432"),
 	member("down", "10.0.0.4:7946", eventbus.StatusFailed, "role=web", "port_http=80"),
 	member("gone", "10.0.0.5:7946", eventbus.StatusLeft, "role=web", "port_http=80"),
 }
@@ -132,6 +132,13 @@ func TestNames(t *testing.T) {
 		{"_tcp", srv, noData},
 		{"_http", srv, noName},
 		{"_smtp._tcp", srv, noName},
+		{"sql.read.service", a, "10.0.0.3"},
+		{"read.service", a, noData}, // the last part of service names
+		{"_sql.read._tcp", srv, "0:1:5432:0a000003.addr.serf.internal."},
+		{"_sql.read._tcp.db.role.tag", srv, "0:1:5432:0a000003.addr.serf.internal."},
+		{"read._tcp", srv, noData},
+		{"read._tcp.db.role.tag", srv, noData},
+		{"_sql.write._tcp", srv, noName},
 		// db_1 is not a valid host name.
 		{"_serf._udp.db.role.tag", srv, "0:1:7946:0a000003.addr.serf.internal."},
 		{"0a000003.addr", a, "10.0.0.3"},
@@ -205,6 +212,7 @@ func TestUnsuitableRequestsAreRejected(t *testing.T) {
 		{"no question", "serf.internal.", dnsmessage.TypeA, func(m *dnsmessage.Message) { m.Questions = nil }, dnsmessage.RCodeFormatError},
 		{"two questions", "serf.internal.", dnsmessage.TypeA, func(m *dnsmessage.Message) { m.Questions = append(m.Questions, m.Questions[0]) }, dnsmessage.RCodeFormatError},
 		{"an update", "serf.internal.", dnsmessage.TypeSOA, func(m *dnsmessage.Message) { m.OpCode = 5 }, dnsmessage.RCodeNotImplemented},
+		{"two OPT records", "serf.internal.", dnsmessage.TypeSOA, func(m *dnsmessage.Message) { option(0)(m); option(0)(m) }, dnsmessage.RCodeFormatError},
 		{"EDNS version 1", "serf.internal.", dnsmessage.TypeSOA, option(1), badVersion},
 		{"EDNS version 0", "serf.internal.", dnsmessage.TypeSOA, option(0), dnsmessage.RCodeSuccess},
 	} {
