@@ -149,7 +149,7 @@ func TestImpossibleJoinAddressesCauseWarnings(t *testing.T) {
 		"dnssrvnoa+a": "prefix is unknown", "DNS+a": "prefix is unknown", "10.0.0.0/24": "a network", "10.0.0.256": "four numbers",
 		"010.0.0.1": "four numbers", "7946": "four numbers", " a": "space", "a\u200b": "invisible", "serf..svc": "is missing",
 		"root@a": "no host name has", "a:1:2": "not an IPv6 address", "provider=aws secret_access_key=hunter2": "use exec:",
-		"exec:list hunter2 | head": "without a shell", "exec:list --tag 'hunter2 b'": "without a shell",
+		"exec:list hunter2 | head": "without a shell", "exec:list --tag='hunter2 b'": "quotes that do not enclose",
 
 		"a_b.example.": "", "n 1/a:5": "", "[fe80::1%eth0]:7": "", "::1": "", "dns+[::1]:7": "", "srv+_serf._tcp.a": "", "drucker-büro.local": "",
 		"file:/a b,c": "", "exec:list --format={{.IP}} a=b,c": "", "3com": "",

@@ -16,9 +16,6 @@ import (
 	"serf/eventbus"
 )
 
-// killWait is how long Close waits for the end of killed scripts.
-const killWait = procgroup.KillDelay + time.Second
-
 // Member is the member whose events are handled.
 type Member interface {
 	// Self returns the current state of the local member.
@@ -33,7 +30,7 @@ type Handlers struct {
 	log     *journal.Journal
 	options atomic.Pointer[Options]
 	shell   shell
-	run     func(context.Context, runRequest) runResult // shell.run, except in tests
+	run     func(context.Context, runRequest) runResult // runScript, except in tests
 
 	mu            sync.Mutex
 	queues        []*queue // in the order of the configuration
@@ -70,7 +67,7 @@ func (h *Handlers) subscribe(a *agent.Agent) {
 // New returns Handlers without handlers; see Set. The caller passes events to Handle.
 func New(m Member, log *journal.Journal) *Handlers {
 	h := &Handlers{member: m, log: log}
-	h.run = h.shell.run
+	h.run = h.runScript
 	if os.Getpid() == 1 {
 		h.shell.stopReaping = reaper.On()
 	}
@@ -185,7 +182,7 @@ func (h *Handlers) Close(ctx context.Context) {
 	case <-ctx.Done():
 	}
 	h.kill()
-	timer := time.NewTimer(killWait)
+	timer := time.NewTimer(procgroup.EndTimeout)
 	defer timer.Stop()
 	select {
 	case <-done:

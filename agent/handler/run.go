@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/agent/internal/procgroup"
+	"serf/agent/journal"
 )
 
 // outputWait is how long a run waits for the end of the output after its script has ended. The
@@ -30,6 +31,14 @@ type runResult struct {
 	input  error
 	err    error // nil: status 0
 	cause  error // why the script was killed; nil: it was not
+}
+
+// runScript runs r, and logs if it cannot be killed.
+func (h *Handlers) runScript(ctx context.Context, r runRequest) runResult {
+	defer procgroup.IfStuck(ctx, func() {
+		h.log.Printf(journal.Warn, component, "Script '%s' has processes that cannot be killed; its handler is busy until they exit", r.script)
+	})()
+	return h.shell.run(ctx, r)
 }
 
 // run runs r until it ends. The end of ctx ends the script with all its processes; run then returns

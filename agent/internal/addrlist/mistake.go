@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"serf/agent/internal/procgroup"
 )
 
 // Quotes are the quotation marks that editors and environment files leave in a value.
@@ -101,11 +103,5 @@ func (s Source) mistake() string {
 	if IsTemplate(s.file) {
 		return "it contains a variable that was not replaced; write its value"
 	}
-	for _, word := range s.program {
-		if strings.HasPrefix(word, `"`) || strings.HasPrefix(word, "'") || IsTemplate(word) && !strings.Contains(word, "{{") ||
-			strings.Trim(word, "|&;<>") == "" || strings.HasPrefix(word, "2>") {
-			return "programs run without a shell, so quotes, variables and pipes are passed as arguments; put the command into a script"
-		}
-	}
-	return ""
+	return procgroup.Mistake(s.command)
 }

@@ -22,21 +22,26 @@ const (
 	quotedBytesMax = 200
 )
 
+var errStuck = errors.New("the program has exceeded its time, and has processes that cannot be killed; it runs again when they have exited")
+
 var errFlood = fmt.Errorf("the program printed more than %d bytes; print only some of the addresses", bytesMax)
 
 // run returns the addresses that a program prints, separated by white space. They must be IP
 // addresses, with or without a port. Host names are not allowed, because the words of an error
 // message would be valid host names.
-func run(ctx context.Context, program []string, timeout time.Duration) ([]Entry, error) {
+func (s Source) run(ctx context.Context, timeout time.Duration) ([]Entry, error) {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no result after %v; the program was killed", timeout))
 	defer cancel()
 	stdout := &output{full: func() { stop(errFlood) }}
 	stderr := &output{}
-	cmd := exec.Command(program[0], program[1:]...)
+	cmd := exec.Command(s.program[0], s.program[1:]...)
 	cmd.Stdout, cmd.Stderr = stdout, stderr
-	err := procgroup.Run(ctx, cmd)
+	err := s.runAlone(ctx, cmd)
+	if err == errStuck {
+		return nil, err
+	}
 	switch reason := stderr.lastLine(); {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
@@ -54,6 +59,24 @@ func run(ctx context.Context, program []string, timeout time.Duration) ([]Entry,
 		text = stdout.text // parseOutput reports what is wrong with it
 	}
 	return parseOutput(string(text))
+}
+
+// runAlone runs cmd unless an earlier run is left. It does not wait for a program that cannot be
+// killed, because the agent would then neither try other addresses nor exit.
+func (s Source) runAlone(ctx context.Context, cmd *exec.Cmd) error {
+	select {
+	case s.busy <- struct{}{}:
+	default:
+		return errStuck
+	}
+	result := make(chan error, 2)
+	defer procgroup.IfStuck(ctx, func() { result <- errStuck })()
+	go func() {
+		err := procgroup.Run(ctx, cmd)
+		<-s.busy
+		result <- err
+	}()
+	return <-result
 }
 
 func parseOutput(text string) ([]Entry, error) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"serf/agent/file"
+	"serf/agent/internal/procgroup"
 )
 
 // bytesMax is the maximum size of a file, and of the output of a program. It is enough for 3,000
@@ -18,8 +19,10 @@ const bytesMax = 64 << 10
 
 // Source is a file or a program that lists join addresses.
 type Source struct {
-	file    string   // path; empty: a program
-	program []string // name and arguments
+	file    string // path; empty: a program
+	command string
+	program []string      // the words of command
+	busy    chan struct{} // holds a value while a process of the program is left
 }
 
 // ParseSource returns the source in a join address of the form "file:PATH" or "exec:COMMAND". It
@@ -33,7 +36,7 @@ func ParseSource(text string) (Source, bool) {
 	case "file":
 		return Source{file: value}, true
 	case "exec":
-		return Source{program: strings.Fields(value)}, true
+		return Source{command: value, program: procgroup.Words(value), busy: make(chan struct{}, 1)}, true
 	}
 	return Source{}, false
 }
@@ -78,7 +81,7 @@ type Entry struct {
 // quotes the list, because it may be a file with secrets that is configured by mistake.
 func (s Source) Read(ctx context.Context) ([]Entry, error) {
 	if s.file == "" {
-		return run(ctx, s.program, programTimeout)
+		return s.run(ctx, programTimeout)
 	}
 	content, err := file.ReadText(s.file, bytesMax)
 	if err != nil {

@@ -90,7 +90,7 @@ func TestProgram(t *testing.T) {
 		{"yes 10.0.0.1", "", "the program printed more than 65536 bytes; print only some of the addresses"},
 		{"yes error | head -c 240000 >&2; exit 1", "", "exit status 1: error"},
 	} {
-		entries, err := run(t.Context(), []string{"sh", "-c", tt.script}, time.Minute)
+		entries, err := program("sh", "-c", tt.script).run(t.Context(), time.Minute)
 		var got []string
 		for _, e := range entries {
 			got = append(got, e.Addr)
@@ -99,11 +99,11 @@ func TestProgram(t *testing.T) {
 			t.Errorf("%s\ngot  %q, %q\nwant %q, %q", tt.script, got, text, tt.want, tt.err)
 		}
 	}
-	_, err := run(t.Context(), []string{"/no/program"}, time.Minute)
+	_, err := program("/no/program").run(t.Context(), time.Minute)
 	if got, want := errorText(err, "\x00"), "fork/exec /no/program: no such file or directory"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	_, err = run(t.Context(), []string{"sleep", "1000"}, time.Millisecond)
+	_, err = program("sleep", "1000").run(t.Context(), time.Millisecond)
 	if got, want := errorText(err, "\x00"), "no result after 1ms; the program was killed"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -119,7 +119,7 @@ func TestHungProgramIsKilledWithItsChildren(t *testing.T) {
 	defer cancel()
 	ended := make(chan error, 1)
 	go func() {
-		_, err := run(ctx, []string{"sh", "-c", "exec 3>" + fifo + "; sleep 1000 & echo >&3; sleep 1000"}, time.Minute)
+		_, err := program("sh", "-c", "exec 3>"+fifo+"; sleep 1000 & echo >&3; sleep 1000").run(ctx, time.Minute)
 		ended <- err
 	}()
 	f, err := os.Open(fifo)
@@ -167,5 +167,14 @@ func TestOutputKeepsItsEnd(t *testing.T) {
 	}
 	if got := o.lastLine(); got != "99999" || len(o.text) != bytesMax || slices.Contains(o.text, 0) {
 		t.Errorf("got %q in %d bytes", got, len(o.text))
+	}
+}
+
+func program(words ...string) Source { return Source{program: words, busy: make(chan struct{}, 1)} }
+
+func TestWordsOfAProgramCanBeQuoted(t *testing.T) {
+	s, _ := ParseSource(`exec:sh -c "echo 10.0.0.1 | tr 1 2"`)
+	if entries, err := s.Read(t.Context()); err != nil || len(entries) != 1 || entries[0].Addr != "20.0.0.2" || s.mistake() != "" {
+		t.Errorf("got %v, %v and the mistake %q", entries, err, s.mistake())
 	}
 }

@@ -23,6 +23,8 @@ import (
 const (
 	// KillDelay is the time from SIGTERM to SIGKILL.
 	KillDelay = 3 * time.Second
+	// EndTimeout is the time from SIGTERM after which a program counts as one that cannot be killed.
+	EndTimeout = KillDelay + time.Second
 	// restDelay is how long Run reads the output of background processes, and then their time from
 	// SIGTERM to SIGKILL. It is short, because the result of the program waits.
 	restDelay = 100 * time.Millisecond
@@ -75,6 +77,23 @@ func Run(ctx context.Context, cmd *exec.Cmd) error {
 		return nil
 	}
 	return err
+}
+
+// IfStuck calls f in another goroutine EndTimeout after the end of ctx, unless stop is called
+// before. The caller calls stop when the program that runs with ctx has ended.
+func IfStuck(ctx context.Context, f func()) (stop func()) {
+	ended := make(chan struct{})
+	unregister := context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(EndTimeout):
+			f()
+		case <-ended:
+		}
+	})
+	return func() {
+		unregister()
+		close(ended)
+	}
 }
 
 // awaitEnd returns when no process of cmd is left. It kills those that it finds after killDelay.
