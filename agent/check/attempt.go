@@ -3,14 +3,14 @@ package check
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
-	"errors"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"os/exec"
 	"strings"
 	"time"
@@ -28,38 +28,71 @@ const (
 	quotedBytesMax = 200
 )
 
-// attempt tests the service at addr once, and returns the reason if it fails.
+// redirect is the result of an attempt that has passed with a redirect to this target.
+type redirect string
+
+func (r redirect) Error() string { return "redirect to " + string(r) }
+
+// attempt tests the service that is advertised at addr once. It returns the reason if it fails, or
+// a redirect.
 func (c Check) attempt(ctx context.Context, addr netip.AddrPort) error {
 	if c.command != "" {
-		return runProgram(ctx, strings.Fields(c.command))
+		return runProgram(ctx, procgroup.Words(c.command))
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr.String())
-	if cause, ok := errors.AsType[*os.SyscallError](err); ok {
-		return fmt.Errorf("%v: %w", addr, cause.Err)
-	} else if err != nil {
+	raw, err := dial(ctx, hostAddrs(c.hostName(), addr.Addr()), cmp.Or(c.urlPort, addr.Port()))
+	if err != nil {
 		return err
 	}
-	defer conn.Close()
+	defer raw.Close()
 	if c.path == "" {
 		return nil
 	}
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	return get(conn, netip.AddrPortFrom(addr.Addr().WithZone(""), addr.Port()), c.path)
+	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
+	conn := raw
+	if c.tls {
+		// The peer is this host. A certificate that expires would take all servers out together.
+		secure := tls.Client(raw, &tls.Config{ServerName: c.hostName(), InsecureSkipVerify: true})
+		defer secure.Close()
+		if err := secure.Handshake(); err != nil {
+			return fmt.Errorf("no TLS handshake: %s", quote(err.Error()))
+		}
+		conn = secure
+	}
+	advertised := netip.AddrPortFrom(addr.Addr().WithZone(""), addr.Port())
+	response, err := get(conn, cmp.Or(c.host, advertised.String()), c.path)
+	if err != nil {
+		return err
+	}
+	return c.judge(response)
 }
 
-// get sends a request and returns an error unless the status is from 200 to 399. It does without
-// http.Client, whose redirects, proxies and pools a check must not use.
-func get(conn net.Conn, host netip.AddrPort, path string) error {
+// judge returns the result of an attempt with this response.
+func (c Check) judge(response *http.Response) error {
+	target, _, _ := strings.Cut(response.Header.Get("Location"), "?") // a query can have secrets
+	switch class := response.StatusCode / 100; {
+	case class == 2, class == 3 && c.host == "" && target == "":
+		return nil
+	case class == 3 && c.host == "":
+		return redirect(quote(target))
+	case class == 3 && target != "":
+		return fmt.Errorf("status %d, %v", response.StatusCode, redirect(quote(target)))
+	}
+	return fmt.Errorf("status %d", response.StatusCode)
+}
+
+// get sends a request and returns the head of the response. It does without http.Client, whose
+// redirects, proxies and pools a check must not use.
+func get(conn net.Conn, host, path string) (*http.Response, error) {
 	const request = "GET %s HTTP/1.1\r\nHost: %v\r\n" +
 		"User-Agent: serf-check\r\nAccept: */*\r\nConnection: close\r\n\r\n"
 	if _, err := fmt.Fprintf(conn, request, path, host); err != nil {
-		return err
+		return nil, err
 	}
 	r := bufio.NewReader(io.LimitReader(conn, responseBytesMax))
 	for {
 		response, err := http.ReadResponse(r, nil)
 		if err != nil {
-			return fmt.Errorf("no HTTP response: %s", quote(err.Error()))
+			return nil, fmt.Errorf("no HTTP response: %s", quote(err.Error()))
 		}
 		status := response.StatusCode
 		if status/100 == 1 && status != http.StatusSwitchingProtocols {
@@ -68,10 +101,7 @@ func get(conn net.Conn, host netip.AddrPort, path string) error {
 		// Closing with unread data resets the connection, which servers log as an error.
 		_ = conn.SetReadDeadline(time.Now().Add(restWait))
 		_, _ = io.Copy(io.Discard, response.Body)
-		if status < 200 || status > 399 {
-			return fmt.Errorf("status %d", status)
-		}
-		return nil
+		return response, nil
 	}
 }
 

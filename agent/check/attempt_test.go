@@ -50,7 +50,7 @@ func TestAttemptsOverTheNetwork(t *testing.T) {
 	defer server.Close()
 	addr := netip.MustParseAddrPort(server.Listener.Addr().String())
 	for path, want := range map[string]string{
-		"": "", "/status/200": "", "/status/204?a=b": "", "/status/302": "", "/status/399": "", "/endless": "",
+		"": "", "/status/200": "", "/status/204?a=b": "", "/status/302": "redirect to /status/500", "/endless": "",
 		"/status/400": "status 400", "/status/503": "status 503", "/hints": "status 502", "/other": "no HTTP response: ",
 	} {
 		err := Check{path: path}.attempt(t.Context(), addr)
@@ -63,3 +63,38 @@ func TestAttemptsOverTheNetwork(t *testing.T) {
 	server.Close()
 	wantReason(t, "a closed port", Check{}.attempt(t.Context(), addr), addr.String()+": ")
 }
+
+func TestURLIsTestedOnThisHost(t *testing.T) {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, _, _ := strings.Cut(r.Host, ":")
+		switch {
+		case r.URL.Path == "/moved":
+			http.Redirect(w, r, "/login?token=secret", http.StatusFound)
+		case r.URL.Path == "/same":
+			w.WriteHeader(http.StatusNotModified)
+		case name != r.URL.Path[1:] || r.TLS != nil && r.TLS.ServerName != name:
+			w.WriteHeader(http.StatusMisdirectedRequest)
+		}
+	})
+	plain, secure := httptest.NewServer(handler), httptest.NewTLSServer(handler)
+	defer plain.Close()
+	defer secure.Close()
+	ports := strings.NewReplacer("PLAIN", portOf(plain), "SECURE", portOf(secure))
+	for _, c := range [][3]string{
+		{"127.0.0.1", "http://www.invalid:PLAIN/www.invalid", ""},
+		{"127.0.0.1", "https://www.invalid:SECURE/www.invalid", ""},
+		{"127.0.0.2", "http://localhost:PLAIN/localhost", ""},
+		{"127.0.0.2", "http://127.0.0.1:PLAIN/127.0.0.1", ""},
+		{"127.0.0.1", "http://www.invalid:PLAIN/other", "status 421"},
+		{"127.0.0.1", "http://www.invalid:PLAIN/moved", "status 302, redirect to /login"},
+		{"127.0.0.1", "http://www.invalid:PLAIN/same", "status 304"},
+		{"127.0.0.1", "https://www.invalid:PLAIN/", "no TLS handshake: "},
+	} {
+		err := mustParse(t, "a="+ports.Replace(c[1]))[0].attempt(t.Context(), netip.MustParseAddrPort(c[0]+":1"))
+		if wantReason(t, c[1], err, c[2]); strings.Contains(fmt.Sprint(err), "secret") {
+			t.Errorf("%s: the reason has the query: %v", c[1], err)
+		}
+	}
+}
+
+func portOf(s *httptest.Server) string { return s.URL[strings.LastIndexByte(s.URL, ':')+1:] }

@@ -3,10 +3,13 @@ package check
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
+
+	"serf/agent/internal/procgroup"
 )
 
 // The tag of a service is its name after one of these prefixes. They have the same length, so that
@@ -23,11 +26,16 @@ const nameBytesMax = 62
 type Check struct {
 	name    string
 	path    string // of an HTTP request; empty for other checks
-	command string // program and arguments, separated by spaces; empty for other checks
+	command string // program and arguments; empty for other checks
+
+	// The parts of a URL; zero for other checks.
+	host    string // as written, with or without a port
+	urlPort uint16
+	tls     bool
 }
 
-// Parse returns the checks in texts of the forms NAME=tcp, NAME=/PATH and NAME=exec:COMMAND. The
-// error has a line for each invalid text; the result has the other checks.
+// Parse returns the checks in texts of the forms NAME=tcp, NAME=/PATH, NAME=URL and
+// NAME=exec:COMMAND. The error has a line for each invalid text; the result has the other checks.
 func Parse(texts []string) ([]Check, error) {
 	var checks []Check
 	var errs []error
@@ -54,27 +62,58 @@ func parse(text string) (Check, error) {
 	case how == "tcp":
 	case strings.HasPrefix(how, "/"):
 		c.path = how
-	case isProgram && strings.TrimSpace(command) != "":
+	case strings.HasPrefix(how, "http://"), strings.HasPrefix(how, "https://"):
+		if err := c.setURL(how); err != nil {
+			return c, err
+		}
+	case isProgram && len(procgroup.Words(command)) > 0:
 		c.command = command
 	default:
-		return c, errors.New("want NAME=tcp, NAME=/PATH or NAME=exec:COMMAND")
+		return c, errors.New("want NAME=tcp, NAME=/PATH, NAME=http[s]://HOST[:PORT]/PATH or NAME=exec:COMMAND")
 	}
 	if name == "" || len(name) > nameBytesMax || strings.ContainsFunc(name, notInName) {
 		return c, fmt.Errorf("want a name of 1 to %d letters, digits, dots, dashes or underscores", nameBytesMax)
 	}
-	if strings.ContainsFunc(c.path, func(r rune) bool { return r <= ' ' || r > '~' }) {
+	if strings.ContainsFunc(c.path, notInURL) {
 		return c, errors.New("want a path of ASCII characters without spaces, encoded as in a URL; a program needs exec:")
 	}
 	return c, nil
 }
+
+func (c *Check) setURL(text string) error {
+	u, err := url.Parse(text)
+	if err != nil || u.Hostname() == "" || strings.ContainsFunc(text+u.Host, notInURL) {
+		return errors.New("want a URL such as https://www.example.com:8443/healthz, of ASCII characters without spaces")
+	}
+	if u.User != nil {
+		return errors.New("want a URL without a user and password; a check that logs in needs exec:")
+	}
+	c.host, c.path, c.tls, c.urlPort = u.Host, u.RequestURI(), u.Scheme == "https", 80
+	if c.tls {
+		c.urlPort = 443
+	}
+	if u.Port() != "" {
+		if c.urlPort = parsePort(u.Port()); c.urlPort == 0 {
+			return errors.New("want a port from 1 to 65535")
+		}
+	}
+	return nil
+}
+
+// hostName returns the host of the URL without its port, or "" for other checks.
+func (c Check) hostName() string { return (&url.URL{Host: c.host}).Hostname() }
+
+func notInURL(r rune) bool { return r <= ' ' || r > '~' }
 
 func notInName(r rune) bool {
 	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("._-", r)
 }
 
 // port returns the port of the service in tags, or 0 if it has none.
-func (c Check) port(tags map[string]string) uint16 {
-	port, err := strconv.ParseUint(tags[upPrefix+c.name], 10, 16)
+func (c Check) port(tags map[string]string) uint16 { return parsePort(tags[upPrefix+c.name]) }
+
+func parsePort(text string) uint16 {
+	port, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
 		return 0
 	}
@@ -105,12 +144,11 @@ func (c Check) Warnings(tags map[string]string) (warnings []string) {
 	if c.command == "" {
 		return warnings
 	}
-	if _, err := exec.LookPath(strings.Fields(c.command)[0]); err != nil {
+	if _, err := exec.LookPath(procgroup.Words(c.command)[0]); err != nil {
 		warnings = append(warnings, fmt.Sprintf("check %q cannot run: %v", c.name, err))
 	}
-	if strings.ContainsAny(c.command, `"'|&;<>$`) {
-		warnings = append(warnings, fmt.Sprintf("check %q runs without a shell, so quotation marks, variables and "+
-			"operators are plain text; put the command into a script", c.name))
+	if mistake := procgroup.Mistake(c.command); mistake != "" {
+		warnings = append(warnings, fmt.Sprintf("check %q: %s", c.name, mistake))
 	}
 	return warnings
 }

@@ -2,7 +2,8 @@
 // embed a member can import it.
 //
 // A service is a tag such as port_http=80. While its check fails, the member announces this tag as
-// down_http=80. The tags that have been set, and the tags file, keep port_http.
+// down_http=80. The tags that have been set, and the tags file, keep port_http. The tag
+// drain_http=REASON and [Monitor.Drain] announce the service as down whatever its check finds.
 //
 // Start with [Parse] and [New]:
 //
@@ -12,7 +13,7 @@
 //	defer monitor.Close()
 //	monitor.Set(checks, check.DefaultInterval)
 //	cfg.TagFilter = monitor
-//	a, err := agent.Start(cfg) // waits for the first results
+//	a, err := agent.Start(cfg) // waits up to a second for the first results
 //	...
 //	monitor.Start(a)
 //

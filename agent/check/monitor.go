@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -20,8 +21,9 @@ const (
 	DefaultInterval = 2 * time.Second
 	// IntervalMin is the shortest one. Each change of a service is gossiped to all members.
 	IntervalMin = time.Second
-	// killWait is how long Close waits for the programs that it has killed.
-	killWait = procgroup.KillDelay + time.Second
+	// openWait is how long Open waits for the first results. A restart of the agent must end before
+	// the other members report it as failed.
+	openWait = time.Second
 )
 
 // Monitor runs the checks of a member. It is the [agent.Config.TagFilter] of one agent. Its methods
@@ -32,10 +34,12 @@ type Monitor struct {
 	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
+	results chan struct{} // wakes Open after a result
 
 	mu       sync.Mutex
 	agent    *agent.Agent // nil before Start
-	opened   time.Time    // start of the first attempts; zero before Open
+	host     netip.Addr   // the advertised address until Start
+	opened   bool
 	tags     map[string]string
 	interval time.Duration
 	services map[string]*service
@@ -46,7 +50,7 @@ var _ agent.TagFilter = (*Monitor)(nil)
 
 // New returns a monitor without checks. It logs each change of a service unless log is nil.
 func New(log *journal.Journal) *Monitor {
-	m := &Monitor{log: log, attempt: Check.attempt}
+	m := &Monitor{log: log, attempt: Check.attempt, results: make(chan struct{}, 1)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -71,7 +75,7 @@ func (m *Monitor) Set(checks []Check, interval time.Duration) {
 		case interval != m.interval:
 			s.halt()
 		}
-		if !m.opened.IsZero() {
+		if m.opened {
 			s.follow(m.tags)
 		}
 		m.services[c.name] = s
@@ -81,33 +85,51 @@ func (m *Monitor) Set(checks []Check, interval time.Duration) {
 		s.halt()
 	}
 	m.interval = interval
-	m.resume(0)
+	m.resume()
 	if len(old) > 0 && m.isRunning() {
 		m.wg.Go(m.announce)
 	}
 }
 
-// Open implements [agent.TagFilter]. It waits for the first result of each check, for one interval
-// at most, so that a restart does not change the announced tags.
+// Open implements [agent.TagFilter]. It begins the attempts and waits for the first result of each
+// check, so that a restart does not change the announced tags. After a second it stops waiting, and
+// the services without a result are down until they have one.
 func (m *Monitor) Open(addr netip.Addr, tags map[string]string) {
-	var first sync.WaitGroup
-	defer first.Wait()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.opened, m.tags = time.Now(), tags
+	m.opened, m.host, m.tags = true, addr, tags
 	for _, s := range m.services {
-		if s.follow(tags); s.port != 0 {
-			first.Go(func() { m.test(m.ctx, s, addr) })
+		s.follow(tags)
+	}
+	m.resume()
+	ctx, cancel := context.WithTimeout(m.ctx, openWait)
+	defer cancel()
+	for len(m.untested()) > 0 && ctx.Err() == nil {
+		m.mu.Unlock()
+		select {
+		case <-m.results:
+		case <-ctx.Done():
 		}
+		m.mu.Lock()
+	}
+	for _, s := range m.untested() {
+		s.prefix, s.status.Reason = downPrefix, fmt.Sprintf("no result after %v", openWait)
+		m.logStatus(s)
 	}
 }
 
-// Start begins the regular attempts. a is the agent whose TagFilter is m.
+// untested returns the services that wait for their first result. The caller holds mu.
+func (m *Monitor) untested() []*service {
+	return slices.DeleteFunc(slices.Collect(maps.Values(m.services)), func(s *service) bool { return s.settled || s.port == 0 })
+}
+
+// Start begins to announce the results. a is the agent whose TagFilter is m.
 func (m *Monitor) Start(a *agent.Agent) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.agent = a
-	m.resume(m.interval - time.Since(m.opened))
+	if m.agent = a; len(m.services) > 0 && m.isRunning() {
+		m.wg.Go(m.announce) // a result may have arrived since Open
+	}
 }
 
 // Validate implements [agent.TagFilter]. It rejects the tag down_NAME of each check.
@@ -130,8 +152,8 @@ func (m *Monitor) Apply(tags map[string]string) map[string]string {
 	m.tags = tags
 	announced := maps.Clone(tags)
 	for name, s := range m.services {
-		if s.follow(tags) {
-			m.logStatus(s.status)
+		if paused := s.follow(tags); paused || s.drain != m.drainOf(s) {
+			m.logStatus(s)
 		}
 		delete(announced, downPrefix+name) // from a time without this check
 		if s.port == 0 {
@@ -144,7 +166,7 @@ func (m *Monitor) Apply(tags map[string]string) map[string]string {
 			announced[s.prefix+name] = tags[upPrefix+name]
 		}
 	}
-	m.resume(0)
+	m.resume()
 	return announced
 }
 
@@ -168,7 +190,7 @@ func (m *Monitor) Drain(reason string) (release func(), err error) {
 			s.held = true
 			s.halt() // an attempt in progress may have tested the previous release
 		}
-		m.resume(0)
+		m.resume()
 	})
 	if err := m.agent.RefreshTags(m.ctx); err != nil {
 		release()
@@ -217,43 +239,45 @@ func (m *Monitor) Close() {
 	services := slices.Collect(maps.Values(m.services))
 	m.mu.Unlock()
 	m.wg.Wait()
-	deadline := time.Now().Add(killWait)
+	deadline := time.Now().Add(procgroup.EndTimeout)
 	for _, s := range services { // programs would survive the exit of this process
 		_ = s.within(context.Background(), time.Until(deadline), func(context.Context) error { return nil })
 	}
 }
 
-// isRunning reports whether m is between Start and Close. The caller holds mu.
-func (m *Monitor) isRunning() bool { return m.agent != nil && m.ctx.Err() == nil }
+// isRunning reports whether m is between Open and Close. The caller holds mu.
+func (m *Monitor) isRunning() bool { return m.opened && m.ctx.Err() == nil }
 
-// resume starts the attempts of each check that has none and is not paused. The first one begins
-// after delay. The caller holds mu.
-func (m *Monitor) resume(delay time.Duration) {
+// resume starts the attempts of each check that has none and is not paused. The caller holds mu.
+func (m *Monitor) resume() {
 	for _, s := range m.services {
 		if m.isRunning() && s.port != 0 && s.stop == nil {
 			ctx, stop := context.WithCancel(m.ctx)
 			s.stop = stop
 			interval := m.interval
-			m.wg.Go(func() { m.run(ctx, s, delay, interval) })
+			m.wg.Go(func() { m.run(ctx, s, interval) })
 		}
 	}
 }
 
 // run tests s until ctx ends.
-func (m *Monitor) run(ctx context.Context, s *service, delay, interval time.Duration) {
-	for sleep(ctx, delay) {
+func (m *Monitor) run(ctx context.Context, s *service, interval time.Duration) {
+	for delay := time.Duration(0); sleep(ctx, delay); {
 		start := time.Now()
-		if m.test(ctx, s, m.agent.View().Local.Addr.Addr()) {
+		if m.test(ctx, s) {
 			m.announce()
 		}
 		delay = interval - time.Since(start)
 	}
 }
 
-// test makes one attempt, and reports whether the service has gone up or down.
-func (m *Monitor) test(ctx context.Context, s *service, host netip.Addr) (changed bool) {
+// test makes one attempt, and reports whether the announced tag may have changed.
+func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 	m.mu.Lock()
-	c, addr, timeout := s.check, netip.AddrPortFrom(host.Unmap(), s.port), m.interval
+	if m.agent != nil {
+		m.host = m.agent.View().Local.Addr.Addr()
+	}
+	c, addr, timeout := s.check, netip.AddrPortFrom(m.host.Unmap(), s.port), m.interval
 	m.mu.Unlock()
 	start := time.Now()
 	failure := s.within(ctx, timeout, func(ctx context.Context) error { return m.attempt(c, ctx, addr) })
@@ -262,25 +286,46 @@ func (m *Monitor) test(ctx context.Context, s *service, host netip.Addr) (change
 	if ctx.Err() != nil { // the result of a halted check is stale
 		return false
 	}
+	if r, ok := errors.AsType[redirect](failure); ok {
+		failure = nil
+		m.warnOfRedirect(s, r)
+	}
 	wasHeld := s.held
 	if changed = s.record(start, failure); changed {
-		m.logStatus(m.statusOf(s))
+		m.logStatus(s)
 	}
 	return changed || s.held != wasHeld
 }
 
-func (m *Monitor) logStatus(s Status) {
-	level := journal.Info
-	if s.IsDown() && s.Drain == "" {
-		level = journal.Warn
+// warnOfRedirect logs the first redirect of a check. The caller holds mu.
+func (m *Monitor) warnOfRedirect(s *service, r redirect) {
+	if !s.redirected {
+		s.redirected = true
+		m.log.Printf(journal.Warn, "agent", "Check '%s' passes with a %v, which it does not follow; to test the service, use %[1]s=URL",
+			s.check.name, r)
 	}
-	m.log.Printf(level, "agent", "Check '%s' is %v", s.Name, s)
 }
 
-// announce makes the agent call Apply. Errors other than ErrBusy mean that the member has left or
-// stopped.
+// logStatus logs the current state of s. The caller holds mu.
+func (m *Monitor) logStatus(s *service) {
+	status, level := m.statusOf(s), journal.Info
+	if s.drain = status.Drain; status.IsDown() && status.Drain == "" {
+		level = journal.Warn
+	}
+	m.log.Printf(level, "agent", "Check '%s' is %v", status.Name, status)
+}
+
+// announce makes the agent call Apply, or wakes Open. Errors other than ErrBusy mean that the
+// member has left or stopped.
 func (m *Monitor) announce() {
-	for errors.Is(m.agent.RefreshTags(m.ctx), agent.ErrBusy) && sleep(m.ctx, IntervalMin) {
+	select {
+	case m.results <- struct{}{}:
+	default:
+	}
+	m.mu.Lock()
+	a := m.agent
+	m.mu.Unlock()
+	for a != nil && errors.Is(a.RefreshTags(m.ctx), agent.ErrBusy) && sleep(m.ctx, IntervalMin) {
 	}
 }
 

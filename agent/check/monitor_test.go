@@ -167,11 +167,38 @@ func TestPassedAtIsTheStartOfAnAttempt(t *testing.T) {
 
 func TestRestartDoesNotChangeTheTag(t *testing.T) {
 	withFixture(t, hang, func(f *fixture) {
+		f.Pass(time.Second)
 		f.want("down: no result after 2s", "down_http=80")
 		f.Crash(1)
 		f.monitor.Close()
 		f.start()
+		f.Pass(time.Second)
 		f.want("down: no result after 2s")
+	})
+}
+
+func TestSlowCheckDelaysTheStartByASecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := New(nil)
+		defer m.Close()
+		m.attempt = func(c Check, ctx context.Context, _ netip.AddrPort) error {
+			sleep(ctx, map[string]time.Duration{"fast": time.Millisecond, "slow": time.Minute, "hung": time.Hour}[c.name])
+			return ctx.Err()
+		}
+		m.Set(mustParse(t, "fast=tcp", "slow=tcp", "hung=tcp"), 5*time.Minute)
+		w := agenttest.Cluster(t, 0, func(_ int, cfg *agent.Config) {
+			cfg.Cluster.Tags, cfg.TagFilter = map[string]string{"port_fast": "1", "port_slow": "2", "port_hung": "3"}, m
+		})
+		start := time.Now()
+		a := w.Start(0)
+		m.Start(a)
+		if got := text(a.View().Local.Tags); time.Since(start) != openWait || got != "down_hung=3 down_slow=2 port_fast=1" {
+			t.Errorf("got %s after %v", got, time.Since(start))
+		}
+		w.Pass(time.Minute)
+		if got := text(a.View().Local.Tags); got != "down_hung=3 port_fast=1 port_slow=2" {
+			t.Errorf("after the first result: got %s", got)
+		}
 	})
 }
 
@@ -274,7 +301,7 @@ func TestProgramThatCannotBeKilledRunsOnce(t *testing.T) {
 		released := make(chan error)
 		f.setResult(func(context.Context) error { return <-released })
 		f.Pass(time.Minute)
-		f.want("down: no result after 2s", "port_http=80", "down_http=80")
+		f.want("down: an earlier attempt has processes that have not exited", "port_http=80", "down_http=80")
 		if n := len(f.takeAttempts()); n != 1 {
 			f.t.Errorf("%d attempts have started", n)
 		}

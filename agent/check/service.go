@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"time"
@@ -65,6 +66,10 @@ type service struct {
 	against int  // results in a row that contradict status.Up
 	held    bool // a drain has ended, and the service stays down until an attempt passes
 
+	// These are what was logged last.
+	drain      string
+	redirected bool
+
 	stop context.CancelFunc // ends the attempts; nil if there are none
 	busy chan struct{}      // holds a value during an attempt
 }
@@ -85,7 +90,7 @@ func (s *service) halt() {
 // reset makes the next result count immediately. The announced tag stays until then.
 func (s *service) reset() {
 	s.halt()
-	s.settled, s.against = false, 0
+	s.settled, s.against, s.redirected = false, 0, false
 	s.status = Status{Name: s.check.name, Reason: noResult}
 }
 
@@ -127,8 +132,8 @@ func (s *service) record(start time.Time, failure error) (changed bool) {
 type attemptFunc func(Check, context.Context, netip.AddrPort) error
 
 // within returns the result of attempt, or an error after the timeout. It does not wait for a
-// program that cannot be killed, as on a hung file system, and starts no attempt until that has
-// exited.
+// program that cannot be killed, as under sudo or on a hung file system, and starts no attempt
+// until that has exited.
 func (s *service) within(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -140,6 +145,7 @@ func (s *service) within(ctx context.Context, timeout time.Duration, attempt fun
 			<-s.busy
 		}()
 	case <-ctx.Done():
+		return errors.New("an earlier attempt has processes that have not exited")
 	}
 	select {
 	case err := <-result:

@@ -252,7 +252,7 @@ var keys = []key{
 		help:  "Truncate query responses that are too large, keeping the end. By default they are not sent."},
 	{name: "checks", flag: "check", value: "name=test", reloadable: true,
 		field: func(c *Config) any { return &c.Checks },
-		help: "Check of the service in the tag port_NAME: NAME=tcp, NAME=/PATH for HTTP, or NAME=exec:COMMAND. While it " +
+		help: "Check of the service in the tag port_NAME: NAME=tcp, NAME=/PATH or NAME=URL for HTTP, or NAME=exec:COMMAND. While it " +
 			"fails, the tag is announced as down_NAME. Can be repeated."},
 	{name: "check_interval", flag: "check-interval", value: "2s", reloadable: true,
 		field: func(c *Config) any { return &c.CheckInterval },

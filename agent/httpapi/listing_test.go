@@ -185,3 +185,12 @@ func TestServiceThatIsDownKeepsItsTargetAndTag(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainedServiceIsNotATarget(t *testing.T) {
+	drained := newMember("web1", eventbus.StatusAlive, "down_http", "81", "drain_http", "disk")
+	unchecked := newMember("web2", eventbus.StatusAlive, "port_http", "82", "drain_http", "disk")
+	_, text := request(t, "GET", serve(t, newFake(drained, unchecked))+"/v1/targets?service=http", "")
+	if strings.Contains(text, `:81"]`) || !strings.Contains(text, `:82"]`) {
+		t.Errorf("got %s, want only web2", text)
+	}
+}

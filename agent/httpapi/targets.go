@@ -74,7 +74,11 @@ func targetPort(r *http.Request) (func(*eventbus.Member) uint16, error) {
 	}
 	up, down := "port_"+service, "down_"+service
 	return func(m *eventbus.Member) uint16 {
-		n, err := strconv.ParseUint(cmp.Or(m.Tags[up], m.Tags[down]), 10, 16)
+		text := m.Tags[up]
+		if _, isDrained := m.Tags["drain_"+service]; !isDrained { // maintenance must not cause an alert
+			text = cmp.Or(text, m.Tags[down])
+		}
+		n, err := strconv.ParseUint(text, 10, 16)
 		if err != nil {
 			return 0
 		}

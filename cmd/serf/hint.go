@@ -96,7 +96,7 @@ func rejectionRemedy(text string) string {
 		return "pass a token with this role (-rpc-auth-file), or run the command as root if rpc_other_users is set"
 	}
 	if strings.Contains(text, " is set by the check ") {
-		return "to drain the service, delete its port_ tag"
+		return "to drain the service, use serf tags -set drain_NAME=REASON"
 	}
 	if strings.HasPrefix(text, tooManyClients) {
 		return "find the program that does not close its connections to the agent: ss -txp, as root"

@@ -55,10 +55,24 @@ func (p *program) tags(c *cli.Context) error {
 	if err := client.UpdateTags(c.Context, tags, remove); err != nil {
 		return failure("Error setting tags: %v", err)
 	}
+	p.warnOfDrains(c, client, tags)
 	return show(p.stdout, c.String("format"), message{
 		"Successfully updated agent tags",
 		map[string]any{"set": tags, "deleted": append([]string{}, remove...)},
 	})
+}
+
+// warnOfDrains warns of each tag drain_NAME in tags that has not taken a service out.
+func (p *program) warnOfDrains(c *cli.Context, client *rpc.Client, tags map[string]string) {
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		name, isDrain := strings.CutPrefix(key, "drain_")
+		if !isDrain {
+			continue
+		}
+		if stats, err := client.Stats(c.Context); err == nil && !strings.HasPrefix(stats["checks"][name], "drained") {
+			fmt.Fprintf(p.stderr, "warning: drain_%s drains nothing: it needs the tag port_%[1]s, a check %[1]s, and an agent that supports drains\n", printable(name))
+		}
+	}
 }
 
 func (p *program) listTags(c *cli.Context, client *rpc.Client) error {

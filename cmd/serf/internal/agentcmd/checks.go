@@ -22,13 +22,15 @@ func (a *agentProcess) addCheckStats(groups map[string]map[string]string) {
 	}
 }
 
-// collectCheckMetrics omits paused checks, so that a drained service causes no alert.
+// collectCheckMetrics omits drained services and paused checks, so that they cause no alert.
 func (a *agentProcess) collectCheckMetrics(e *httpapi.Exposition) {
-	e.Gauge("serf_check_up", "Whether the service of a check is up. Absent while the check is paused.")
+	e.Gauge("serf_check_up", "Whether the service of a check is up. Absent while it is drained or its check is paused.")
 	for _, s := range a.checks.Statuses() {
-		if s.Up {
+		switch {
+		case s.Drain != "":
+		case s.Up:
 			e.Sample(1, "check", s.Name)
-		} else if s.IsDown() {
+		case s.IsDown():
 			e.Sample(0, "check", s.Name)
 		}
 	}

@@ -216,6 +216,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	cfg.TagFilter = a.checks
 	a.agent, err = agent.Start(cfg)
 	if err != nil {
+		a.checks.Close()
 		return wrapStartError(err, a.resolved.Bind)
 	}
 	a.checks.Start(a.agent)
