@@ -2,6 +2,7 @@ package membership
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -22,6 +23,7 @@ type SharedState struct {
 	members    map[memberKey]*Member
 	records    paged.Pool[record]
 	outbox     *outbox // for the next cluster that needs one
+	originals  originals
 
 	// Rings of the latest values, with the index of the next one to replace.
 	statusLists    [sharedMax]*statusList
@@ -54,8 +56,40 @@ type memberKey struct {
 func (s *SharedState) addMember(info *swim.Info, m *Member) {
 	if len(s.members) >= sharedMembersMax {
 		clear(s.members)
+		s.originals = originals{}
 	}
 	s.members[memberKey{info, m.Status}] = m
+	if invariants {
+		s.originals.add(m)
+	}
+}
+
+// originals has a copy of each shared member, in builds with invariants.
+type originals struct {
+	shared []*Member
+	copies []Member
+	next   int // index of the next one to verify
+}
+
+// verifiedMax is the number of members that are verified at a time, so that large clusters stay
+// fast.
+const verifiedMax = 16
+
+func (o *originals) add(m *Member) {
+	original := *m
+	original.Tags = maps.Clone(m.Tags)
+	o.shared, o.copies = append(o.shared, m), append(o.copies, original)
+	o.verify()
+}
+
+// verify panics if one of the next members has been modified.
+func (o *originals) verify() {
+	for range min(verifiedMax, len(o.shared)) {
+		o.next = (o.next + 1) % len(o.shared)
+		if is, was := o.shared[o.next], &o.copies[o.next]; !sameMember(is, was) {
+			panic(fmt.Sprintf("membership: shared member %+v was changed to %+v", *was, *is))
+		}
+	}
 }
 
 // population is a set of members that clusters with Config.Populated know from the start.
@@ -183,6 +217,7 @@ func (s *SharedState) shareMembers(list []*Member) []*Member {
 	if s == nil {
 		return list
 	}
+	s.originals.verify()
 	for _, other := range s.memberLists {
 		if slices.Equal(other, list) {
 			return other

@@ -57,6 +57,7 @@ func runFaults(ctx context.Context, p Params) (*Report, error) {
 type healing struct {
 	last     time.Duration // end of the last fault
 	at       time.Duration // when all members agreed, and continued to
+	ended    time.Duration // end of the run
 	agreed   bool
 	partial  bool          // the run was interrupted
 	measured time.Duration // end of the time for which the load is measured
@@ -71,7 +72,7 @@ func (p *Params) heal(ctx context.Context, w *sim.World, found *failureReports) 
 	end := w.Now() + p.For
 	for {
 		now := w.Now()
-		h.last = max(h.last, p.schedule.last)
+		h.last, h.ended = max(h.last, p.schedule.last), now
 		switch {
 		case now < h.last:
 			h.agreed = false
@@ -107,7 +108,7 @@ func (h *healing) figure() Figure {
 	case h.agreed:
 		f.Value = max(0, h.at-h.last).Seconds()
 	default:
-		f.Name, f.Text, f.Value = noAgreement, "members still disagree after", (h.measured - h.last).Seconds()
+		f.Name, f.Text, f.Value = noAgreement, "members still disagree after", (h.ended - h.last).Seconds()
 	}
 	return f
 }

@@ -45,6 +45,22 @@ func TestFaultsCountTheHostsThatWereReported(t *testing.T) {
 	}
 }
 
+// Restarted members receive leave intents about members that they do not know yet.
+func TestRollingRestartOfSharedMembersEnds(t *testing.T) {
+	r := runWithOptions(t, faultsScenario, "nodes", "50", "for", "6s", "faults", "leave hosts=5 for=1s every=1s")
+	if f := r.figureByKey("agreement"); f.Name == noAgreement || f.Value > 15 {
+		t.Errorf("%s %v s; %q", f.Text, f.Value, r.Notes)
+	}
+}
+
+// Without reconnects, the sides of a partition never agree.
+func TestDisagreementIsMeasuredUntilTheEndOfTheRun(t *testing.T) {
+	r := runWithOptions(t, faultsScenario, "nodes", "4", "for", "1s", "set", "reconnect_interval=0s", "faults", "partition hosts=2 for=3m")
+	if f := r.figureByKey("agreement"); f.Name != noAgreement || f.Value < 60 {
+		t.Errorf("%s %v s, want a disagreement of minutes", f.Text, f.Value)
+	}
+}
+
 // figureByKey returns the figure with the given key, or an empty one.
 func (r *Report) figureByKey(key string) Figure {
 	for _, f := range r.Figures {
