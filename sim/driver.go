@@ -150,7 +150,8 @@ func (h *host) packet(e *swim.Effect, to *host) func() {
 	if err != nil {
 		panic(fmt.Sprintf("sim: seal: %v", err)) // the packet is too large
 	}
-	return func() { to.arriving(func() { to.receiveBytes(from, packet) }) }
+	read := func() { to.receiveBytes(from, packet) }
+	return func() { to.buffer(func() { to.arriving(read) }) }
 }
 
 // arriving handles a packet, unless the host is down.

@@ -54,12 +54,13 @@ type machine struct {
 
 	rng    generator
 	name   string
-	lives  int                     // number of starts
-	shared *membership.SharedState // data shared with other hosts, or nil
+	lives  int // number of starts
+	socket socket
 
 	cluster membership.Cluster
 
-	other   *membership.Cluster // the agent of a second cluster at this address; see Reassign
+	shared  *membership.SharedState // data shared with other hosts, or nil
+	other   *membership.Cluster     // the agent of a second cluster at this address; see Reassign
 	inbox   inbox
 	uplink  uplink
 	keys    [][]byte // primary key first

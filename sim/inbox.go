@@ -2,8 +2,8 @@ package sim
 
 import "time"
 
-// inboxMax is the maximum number of queued packets and new streams of a host. It corresponds to a
-// typical socket buffer.
+// inboxMax is the maximum number of queued packets and new streams of a host. A socket buffer of
+// Linux's default size, 208 KiB, holds as many small packets.
 const inboxMax = 256
 
 // inbox queues the inputs of a frozen, slow or blocked host. They are handled in order, and before

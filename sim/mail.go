@@ -9,13 +9,13 @@ import (
 
 // mail is a packet in transit with Options.Direct. Its memory and its functions are reused.
 type mail struct {
-	from    netip.AddrPort
-	to      *host
-	key     []byte // the sender's primary key
-	batch   broadcast.Batch
-	copies  int // in transit or queued at a busy host
-	deliver func()
-	read    func()
+	from   netip.AddrPort
+	to     *host
+	key    []byte // the sender's primary key
+	batch  broadcast.Batch
+	copies int // in transit or queued at a busy host
+	// The steps of a copy: it enters the socket, leaves it, and is handled by the member.
+	deliver, pass, read func()
 }
 
 // mails is the pool of unused mails.
@@ -38,6 +38,11 @@ func (p *mails) take() *mail {
 	}
 	m := new(mail)
 	m.deliver = func() {
+		if !m.to.buffer(m.pass) {
+			p.done(m)
+		}
+	}
+	m.pass = func() {
 		switch to := m.to; {
 		case !to.up:
 			p.done(m)

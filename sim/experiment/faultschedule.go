@@ -37,7 +37,7 @@ func (p *Params) scheduleFaults(w *sim.World, d time.Duration) *faultSchedule {
 
 // shuffledHosts returns the initial hosts of a zone in random order, or all of them for zone 0.
 func (p *Params) shuffledHosts(rng *rand.Rand, zone int) []int {
-	return slices.DeleteFunc(rng.Perm(p.Nodes), func(i int) bool { return zone > 0 && i%p.Zones != zone-1 })
+	return slices.DeleteFunc(rng.Perm(p.Nodes), func(i int) bool { return zone > 0 && p.zoneOf(i) != zone })
 }
 
 // spares returns the number of hosts that faults can replace at most.

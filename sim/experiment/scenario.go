@@ -200,10 +200,16 @@ func (p *Params) zones(w *sim.World) {
 	}
 }
 
-// inZone returns the initial hosts of a zone, counted from 1.
+// zoneOf returns the zone of an initial host, counted from 1. The names in a zone follow each other,
+// like those that are made of addresses or racks.
+func (p *Params) zoneOf(host int) int { return 1 + host*p.Zones/p.Nodes }
+
+// inZone returns the initial hosts of a zone.
 func (p *Params) inZone(zone int) (hosts []int) {
-	for i := zone - 1; i < p.Nodes; i += p.Zones {
-		hosts = append(hosts, i)
+	for i := range p.Nodes {
+		if p.zoneOf(i) == zone {
+			hosts = append(hosts, i)
+		}
 	}
 	return hosts
 }

@@ -106,7 +106,7 @@ func TestLinkBetweenTwoZonesSparesTheThird(t *testing.T) {
 	var fault string
 	p.Trace = func(c *sim.Change) { fault += c.Fault }
 	r := runScenario(t, runFaults, p)
-	if !strings.HasSuffix(fault, " to [1 4 7 10 13 16 19]") || r.figureByKey("failed_members").Value != 0 {
+	if !strings.HasSuffix(fault, " to [7 8 9 10 11 12 13]") || r.figureByKey("failed_members").Value != 0 {
 		t.Errorf("fault %q, figures %+v", fault, r.Figures)
 	}
 	if r := runWithOptions(t, faultsScenario, "zones", "3", "faults", "partition zone=1"); r.figureByKey("failed_members").Value != 21 {
