@@ -3,6 +3,7 @@ package agent
 import (
 	"errors"
 
+	"serf/agent/file"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
@@ -16,6 +17,9 @@ var (
 	ErrClosed = errors.New("agent: closed")
 	// ErrBusy is returned if too many commands are in progress. The command had no effect.
 	ErrBusy = errors.New("agent: too many commands waiting")
+	// ErrDoubtfulView is returned by operations on the keys of all members while the agent may not
+	// know all of them: see [RatedView.Doubt] and [ForceKeys]. The operation had no effect.
+	ErrDoubtfulView = errors.New("agent: view of the cluster is doubtful")
 	// ErrNameConflict is returned by [Agent.Err] if another member uses the same name and won the
 	// vote.
 	ErrNameConflict = errors.New("agent: lost name conflict")
@@ -77,9 +81,10 @@ func reason(err error) error {
 	return err
 }
 
-// logWriteError returns a function that logs errors in writing the file called what.
-func logWriteError(log *journal.Journal, what string) func(error) {
-	return func(err error) {
+// logWrites makes w log its errors and their end. what names the file.
+func logWrites(w *file.Writer, log *journal.Journal, what string) {
+	w.Failed = func(err error) {
 		log.PrintfLimited(what, journal.Err, "agent", "failed to write %s: %v", what, err)
 	}
+	w.Repaired = func() { log.Printf(journal.Info, "agent", "%s is up to date again", what) }
 }

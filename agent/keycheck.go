@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"serf/agent/internal/force"
 	"serf/agent/journal"
 	"serf/eventbus"
 )
@@ -40,20 +41,43 @@ func checkRemove(ring eventbus.KeyResponse, key string) string {
 	return ""
 }
 
+// checkView returns a result and an error if the agent may not know all members. n is the argument
+// of RatedView.Doubt. Without encryption, the error of the operation itself says more.
+func (a *Agent) checkView(ctx context.Context, n int) (*KeyResult, error) {
+	view := a.RatedView()
+	doubt := view.Doubt(n)
+	if doubt == nil || force.Is(ctx) || a.Keyring().Len() == 0 {
+		return nil, nil
+	}
+	result := &KeyResult{Messages: make(map[string]string)}
+	for _, name := range view.Missing {
+		result.Messages[name] = "missing, but it may be alive"
+	}
+	return result, doubtfulViewError(doubt)
+}
+
+func doubtfulViewError(doubt error) error {
+	return &publicError{fmt.Errorf("this agent may not know all members: %w", doubt), ErrDoubtfulView}
+}
+
 // checkKeyChange returns a result and an error if only some members would make a change. The result
 // names the others. If all would reject it, the change is harmless, and they report their own
 // errors.
 func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) (*KeyResult, error) {
-	if check == nil || a.Keyring().Len() == 0 {
-		return nil, nil
+	if result, err := a.checkView(ctx, 0); err != nil || check == nil || a.Keyring().Len() == 0 {
+		return result, err
 	}
 	rings, err := a.keyringsOfMembers(ctx)
 	if err != nil {
 		return nil, err
 	}
+	members := a.Members()
+	if result, err := a.checkView(ctx, 0); err != nil { // silent members may have failed meanwhile
+		return result, err
+	}
 	result := &KeyResult{Messages: make(map[string]string)}
 	var failed []string
-	for _, m := range a.Members() {
+	for _, m := range members {
 		if m.Status == eventbus.StatusFailed {
 			failed = append(failed, journal.QuoteUnprintable(m.Name))
 		}
@@ -72,14 +96,15 @@ func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) 
 			result.Messages[m.Name] = objection
 		}
 	}
-	const unchanged = "; no key was changed, because members would be cut off"
 	switch {
 	case result.NumErr == result.NumNodes:
 		return nil, nil
 	case result.NumErr > 0:
-		return result, fmt.Errorf("%d/%d nodes reported failure"+unchanged, result.NumErr, result.NumNodes)
-	case result.NumResp < result.NumNodes:
-		return result, fmt.Errorf("%d/%d nodes reported success"+unchanged, result.NumResp, result.NumNodes)
+		return result, fmt.Errorf("%d/%d nodes reported failure; no key was changed, because members "+
+			"would be cut off", result.NumErr, result.NumNodes)
+	case result.NumResp < result.NumNodes && !force.Is(ctx):
+		return result, fmt.Errorf("%d/%d nodes reported success; no key was changed, because members "+
+			"that do not respond might be cut off", result.NumResp, result.NumNodes)
 	}
 	// Failed members do not prevent the change, as in HashiCorp Serf.
 	if len(failed) > 0 {

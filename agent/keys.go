@@ -1,16 +1,19 @@
 package agent
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"serf/agent/file"
+	"serf/agent/internal/force"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/transport/envelope"
@@ -22,6 +25,9 @@ type keys struct {
 	file  file.Writer // Path is empty without a keyring file
 	usage keyUsage
 
+	initial    *Keyring      // a restart without a keyring file brings it back
+	generation atomic.Uint64 // of ring; stored after it
+
 	writes   chan keyWrite // finished writes of file, for the event loop
 	changing chan struct{} // holds a token while a key operation of this agent is in progress
 }
@@ -32,13 +38,32 @@ type keyWrite struct {
 	err        error
 }
 
-func (k *keys) open(cfg *Config) {
+// open prepares the keyring file. stopped is closed when the event loop has stopped.
+func (k *keys) open(cfg *Config, stopped <-chan struct{}) {
 	k.writes, k.changing = make(chan keyWrite), make(chan struct{}, 1)
-	k.file.Path, k.file.Failed = cfg.KeyringFile, logWriteError(cfg.Log, "the keyring file")
-	k.file.Content = func() []byte { return encodeKeys(k.ring.Load().Keys()) }
+	k.file.Path, k.initial = cfg.KeyringFile, cfg.Keyring
+	logWrites(&k.file, cfg.Log, "the keyring file")
+	var written uint64 // the file has this generation or a later one
+	k.file.Content = func() []byte {
+		written = k.generation.Load()
+		return encodeKeys(k.ring.Load().Keys())
+	}
+	logRepair := k.file.Repaired
+	k.file.Repaired = func() {
+		logRepair()
+		k.report(keyWrite{written, nil}, stopped)
+	}
 	k.usage.open(cfg)
 	k.set(cfg.Keyring)
 	k.usage.file.Flush()
+}
+
+// report passes w to the event loop.
+func (k *keys) report(w keyWrite, stopped <-chan struct{}) {
+	select {
+	case k.writes <- w:
+	case <-stopped:
+	}
 }
 
 // set replaces the keyring for all packets and streams from now on.
@@ -62,9 +87,15 @@ func (a *Agent) SetKeyring(ctx context.Context, ring *Keyring) error {
 	return err
 }
 
+// ForceKeys returns a context with which operations on the keys of all members proceed although the
+// view is doubtful or members do not respond, for example to remove a leaked key. Members that miss
+// the change may be locked out. The clients of package rpc pass it on to their agent.
+func ForceKeys(ctx context.Context) context.Context { return force.With(ctx) }
+
 // InstallKey adds a key of 16, 24 or 32 bytes, in base64, to the keyring of all members. To replace
 // a key, continue with [Agent.UseKey] and [Agent.RemoveKey]. If some members fail or do not
-// respond, it returns both a result and an error.
+// respond, it returns both a result and an error. So it does with [ErrDoubtfulView]; the result
+// then names the missing members.
 func (a *Agent) InstallKey(ctx context.Context, key string) (*KeyResult, error) {
 	return a.changeKeys(ctx, "key installation", key, nil, (*membership.Cluster).InstallKey)
 }
@@ -85,6 +116,9 @@ func (a *Agent) RemoveKey(ctx context.Context, key string) (*KeyResult, error) {
 
 // ListKeys lists the keys of all members. It returns the same errors as [Agent.InstallKey].
 func (a *Agent) ListKeys(ctx context.Context) (*KeyResult, error) {
+	if result, err := a.checkView(ctx, 1); err != nil {
+		return result, err
+	}
 	done, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
 		a.log.Printf(journal.Info, "agent", "Initiating key listing")
 		return l.cluster.ListKeys(now, tok, 0)
@@ -149,13 +183,17 @@ func (l *loop) onKeys(change membership.KeyChange) {
 		return
 	}
 	a.keys.set(ring)
-	if a.keys.file.Path == "" {
-		a.log.PrintfLimited("keys in memory", journal.Warn, "agent",
-			"encryption keys changed in memory only; set keyring_file to keep them after a restart")
-		l.keyWrites = append(l.keyWrites, keyWrite{change.Generation, nil})
+	a.keys.generation.Store(change.Generation)
+	if a.keys.file.Path != "" {
+		a.writeKeys(change.Generation)
 		return
 	}
-	a.writeKeys(change.Generation)
+	if !slices.EqualFunc(change.Keys, a.keys.initial.Keys(), bytes.Equal) {
+		err = membership.ErrKeysInMemory
+		a.log.PrintfLimited("keys in memory", journal.Warn, "agent",
+			"encryption keys changed in memory only; set keyring_file to keep them after a restart")
+	}
+	l.keyWrites = append(l.keyWrites, keyWrite{change.Generation, err})
 }
 
 // writeKeys writes the keyring file in the background and then informs the event loop.
@@ -165,12 +203,10 @@ func (a *Agent) writeKeys(generation uint64) {
 		<-w.Done()
 		err := w.Err()
 		if err != nil {
-			err = fmt.Errorf("failed to write the keyring file: %w", err)
+			err = fmt.Errorf("failed to write the keyring file: %w; "+
+				"the change is in effect, and the agent keeps trying", err)
 		}
-		select {
-		case a.keys.writes <- keyWrite{generation, err}:
-		case <-a.stopped:
-		}
+		a.keys.report(keyWrite{generation, err}, a.stopped)
 	}()
 }
 

@@ -72,7 +72,7 @@ func (c *Config) keyUsagePath() string {
 func (u *keyUsage) open(cfg *Config) {
 	u.log, u.limited = cfg.Log, cfg.Envelope.Cipher == envelope.AESGCM
 	u.file.Path, u.file.Content = cfg.keyUsagePath(), u.encode
-	u.file.Failed = logWriteError(cfg.Log, "the encryption counter")
+	logWrites(&u.file, cfg.Log, "the encryption counter")
 	u.counts = make(map[string]uint64)
 	if u.file.Path == "" {
 		return
@@ -182,7 +182,7 @@ func (u *keyUsage) close() {
 		u.save(0)
 	}
 	u.mu.Unlock()
-	u.file.Flush()
+	u.file.Close()
 }
 
 // add counts one message in a cluster with the given number of members.

@@ -97,6 +97,12 @@ func (a *Agent) query(ctx context.Context, p QueryParams) (*Query, error) {
 	if eventbus.IsInternal(p.Name) && (p.Name != eventbus.QueryPing || p.Payload != nil) {
 		return nil, ErrReservedQueryName
 	}
+	// "serf reachability" would report that it has reached all members.
+	if p.Name == eventbus.QueryPing && len(p.Nodes) == 0 {
+		if doubt := a.RatedView().Doubt(1); doubt != nil {
+			return nil, doubtfulViewError(doubt)
+		}
+	}
 	p.Payload, p.Nodes, p.Tags = bytes.Clone(p.Payload), slices.Clone(p.Nodes), maps.Clone(p.Tags)
 	q := &Query{agent: a, ready: make(chan struct{}, 1)}
 	id, err := ask(ctx, a, func(l *loop, now time.Time) (eventbus.QueryID, error) {

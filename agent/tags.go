@@ -49,6 +49,7 @@ type tags struct {
 func (t *tags) open(cfg *Config) (map[string]string, error) {
 	t.protocol = cfg.Cluster.ProtocolVersion
 	t.file.Path = cfg.TagsFile
+	logWrites(&t.file, cfg.Log, "the tags file")
 	t.file.Content = func() []byte { return encodeTags(*t.stored.Load()) }
 	tags, err := readTags(cfg)
 	if err != nil {
@@ -185,7 +186,7 @@ func (a *Agent) changeTags(ctx context.Context, change func(tags map[string]stri
 	select {
 	case w := <-written:
 		if writeErr := w.Wait(); err == nil && writeErr != nil {
-			return fmt.Errorf("agent: tags changed, but not saved: %w", writeErr)
+			return fmt.Errorf("agent: tags changed, but not saved: %w; the agent keeps trying", writeErr)
 		}
 	default:
 	}

@@ -77,6 +77,7 @@ type (
 	//	Messages    map[string]string // errors and other messages, by member
 	//	Keys        map[string]int    // number of members by key; only of ListKeys
 	//	PrimaryKeys map[string]int    // the same for primary keys
+	//	NotStored   []string          // members that would have other keys after a restart
 	KeyResult = membership.KeyResult
 	// Keyring is an ordered list of encryption keys: see [Config.Keyring].
 	Keyring = envelope.Keyring

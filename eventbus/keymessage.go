@@ -47,16 +47,25 @@ type KeyResponse struct {
 	// response to a QueryListKeys.
 	Keys       []string
 	PrimaryKey string
+	// NotStored reports that a restart would undo a change of the member's keys. HashiCorp Serf and
+	// earlier releases neither send nor read it.
+	NotStored bool
 }
 
-var keyResponseFields = []string{"Result", "Message", "Keys", "PrimaryKey"}
+var keyResponseFields = []string{"Result", "Message", "Keys", "PrimaryKey", "NotStored"}
 
 // AppendKeyResponse appends m with its type byte:
 //
 //	08  map of 4  "Keys" list of str  "Message" str  "PrimaryKey" str  "Result" bool
+//
+// A fifth field, "NotStored" true, is present only if it is set.
 func AppendKeyResponse(dst []byte, m *KeyResponse) []byte {
-	dst = append(dst, byte(TypeKeyResponse))
-	dst = append(dst, "\x84\xa4Keys"...)
+	if dst = append(dst, byte(TypeKeyResponse)); m.NotStored {
+		dst = msgpack.AppendBool(append(dst, "\x85\xa9NotStored"...), true)
+	} else {
+		dst = append(dst, 0x84)
+	}
+	dst = append(dst, "\xa4Keys"...)
 	if m.Keys == nil {
 		dst = msgpack.AppendNil(dst)
 	} else {
@@ -87,6 +96,8 @@ func DecodeKeyResponse(b []byte) (KeyResponse, error) {
 			m.Keys = msgpack.ListOf(&d.Fields, d.list(), d.Text)
 		case "PrimaryKey":
 			m.PrimaryKey = d.Text()
+		case "NotStored":
+			m.NotStored = d.Bool()
 		}
 	}
 	return m, d.Err()
@@ -101,8 +112,13 @@ const keyBytesMin = 25
 // bytes, the payload has only the first keys that fit, and a message that reports this.
 // TruncateKeyList returns nil if not even one key fits.
 func TruncateKeyList(head ResponseMessage, keys []string, limit int) (payload []byte) {
-	m := KeyResponse{Result: true, Keys: keys}
-	if len(keys) > 0 {
+	return KeyResponse{Keys: keys}.TruncatedList(head, limit)
+}
+
+// TruncatedList is like TruncateKeyList for m.Keys, and includes m.NotStored.
+func (m KeyResponse) TruncatedList(head ResponseMessage, limit int) (payload []byte) {
+	keys := m.Keys
+	if m.Result = true; len(keys) > 0 {
 		m.PrimaryKey = keys[0]
 	}
 	if payload = AppendKeyResponse(nil, &m); responseSize(head, payload) <= limit {

@@ -114,6 +114,9 @@ type KeyResult struct {
 	// NumNodes is the number of members, NumResp that of responses, and NumErr that of errors among
 	// these.
 	NumNodes, NumResp, NumErr int
+	// NotStored are the sorted names of members whose changed keys a restart would undo. HashiCorp
+	// Serf and earlier releases do not report this.
+	NotStored []string
 }
 
 // JoinTarget is a join address, with the member's name if that is known.

@@ -34,11 +34,16 @@ var (
 	errKeysBusy   = errors.New("too many key changes in progress")
 )
 
+// ErrKeysInMemory tells KeysStored that the driver has no file for keys. The change succeeds, and
+// its result names the member.
+var ErrKeysInMemory = errors.New("keys are kept in memory only")
+
 // keyring holds the keys of the gossip encryption. A list of keys is never modified once it was
 // returned.
 type keyring struct {
 	list       [][]byte // the primary key first; nil: encryption is disabled
 	generation uint64   // of list
+	notStored  bool     // a restart would bring other keys
 	pending    []pendingKeyChange
 	lastUse    eventbus.QueryID // the query that set the primary key
 }
@@ -155,7 +160,7 @@ func (c *Cluster) keyOperation(now time.Time, token Token, name string, key []by
 func (c *Cluster) onKeyQuery(now time.Time, e *eventbus.Event) {
 	m, err := eventbus.DecodeKeyRequest(e.Payload)
 	if err != nil {
-		c.respondKeyOperation(now, e.QueryID(), "", errors.New(""))
+		c.respondKeyOperation(now, e.QueryID(), "", false, errors.New(""))
 		return
 	}
 	k := &c.keys
@@ -169,7 +174,7 @@ func (c *Cluster) onKeyQuery(now time.Time, e *eventbus.Event) {
 		err = errKeysBusy
 	}
 	if err != nil {
-		c.respondKeyOperation(now, e.QueryID(), e.Name, err)
+		c.respondKeyOperation(now, e.QueryID(), e.Name, false, err)
 		return
 	}
 	if use {
@@ -206,7 +211,7 @@ func (c *Cluster) SetKeys(now time.Time, token Token, keys [][]byte) error {
 // changeKeys passes new keys to the driver. change waits until it has stored them.
 func (c *Cluster) changeKeys(keys [][]byte, change pendingKeyChange) {
 	k := &c.keys
-	k.list = keys
+	k.list, k.notStored = keys, true
 	k.generation++
 	change.generation = k.generation
 	k.pending = append(k.pending, change)
@@ -214,11 +219,18 @@ func (c *Cluster) changeKeys(keys [][]byte, change pendingKeyChange) {
 }
 
 // KeysStored reports that the driver uses the keys of a KeyChange and has stored them, or why
-// storing them failed. The member that started the operation receives the result. Unknown
-// generations are ignored.
+// storing them failed. The member that started the operation receives the result. If a later
+// attempt succeeds, the driver reports the generation again. Unknown generations are ignored.
 func (c *Cluster) KeysStored(now time.Time, generation uint64, err error) {
 	if c.stopped() {
 		return
+	}
+	if generation == c.keys.generation {
+		c.keys.notStored = err != nil
+	}
+	notStored := err != nil
+	if err == ErrKeysInMemory {
+		err = nil
 	}
 	i := slices.IndexFunc(c.keys.pending, func(k pendingKeyChange) bool { return k.generation == generation })
 	if i < 0 {
@@ -229,15 +241,15 @@ func (c *Cluster) KeysStored(now time.Time, generation uint64, err error) {
 	if change.isLocal {
 		c.done(Done{Token: change.token, Err: err})
 	} else {
-		c.respondKeyOperation(now, change.query, "", err)
+		c.respondKeyOperation(now, change.query, "", notStored, err)
 	}
 	c.endInput(now)
 }
 
 // respondKeyOperation responds to a key operation that has succeeded, or failed with err. name is
 // that of the query if the keyring has rejected the change.
-func (c *Cluster) respondKeyOperation(now time.Time, id eventbus.QueryID, name string, err error) {
-	response := eventbus.KeyResponse{Result: err == nil}
+func (c *Cluster) respondKeyOperation(now time.Time, id eventbus.QueryID, name string, notStored bool, err error) {
+	response := eventbus.KeyResponse{Result: err == nil, NotStored: notStored}
 	if err != nil {
 		response.Message = err.Error()
 	}
@@ -253,7 +265,7 @@ func (c *Cluster) respondKeyOperation(now time.Time, id eventbus.QueryID, name s
 // onListQuery responds with the keys, truncated to the maximum length of a response.
 func (c *Cluster) onListQuery(now time.Time, e *eventbus.Event) {
 	if c.keys.list == nil {
-		c.respondKeyOperation(now, e.QueryID(), "", errKeyListOff)
+		c.respondKeyOperation(now, e.QueryID(), "", false, errKeyListOff)
 		return
 	}
 	texts := make([]string, len(c.keys.list))
@@ -261,7 +273,7 @@ func (c *Cluster) onListQuery(now time.Time, e *eventbus.Event) {
 		texts[i] = base64.StdEncoding.EncodeToString(key)
 	}
 	head := eventbus.ResponseMessage{LTime: e.LTime, ID: e.ID, From: []byte(c.table.local)}
-	payload := eventbus.TruncateKeyList(head, texts, c.cfg.QueryResponseSizeLimit)
+	payload := eventbus.KeyResponse{Keys: texts, NotStored: c.keys.notStored}.TruncatedList(head, c.cfg.QueryResponseSizeLimit)
 	if payload == nil {
 		c.notice(Notice{Kind: NoticeDropped, Err: fmt.Errorf("membership: key list: %w", eventbus.ErrTooLarge)})
 		return
@@ -283,6 +295,10 @@ func (r *KeyResult) add(from string, response []byte) {
 	}
 	if !m.Result || m.Message != "" {
 		r.Messages[from] = m.Message
+	}
+	if m.NotStored {
+		i, _ := slices.BinarySearch(r.NotStored, from)
+		r.NotStored = slices.Insert(r.NotStored, i, from)
 	}
 	for _, key := range m.Keys {
 		r.Keys[key]++

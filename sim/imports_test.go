@@ -18,8 +18,8 @@ var mayImport = map[string][]string{
 	"swim/msgpack": nil, "swim/paged": nil, "broadcast": nil, "membership/lamport": nil,
 	"transport": nil, "agent/file": nil, "agent/journal": nil,
 	"agent/internal/systimer": nil, "agent/internal/addrwatch": nil, "agent/typo": nil,
-	"agent/internal/reaper": nil,
-	"sim/chart":             nil, "sim/real/process": nil,
+	"agent/internal/reaper": nil, "agent/internal/force": nil,
+	"sim/chart": nil, "sim/real/process": nil,
 
 	"swim":                  {"broadcast", "swim/msgpack", "swim/paged"},
 	"eventbus":              {"broadcast", "swim/msgpack", "membership/lamport"},
@@ -33,6 +33,7 @@ var mayImport = map[string][]string{
 		"membership/...", "eventbus", "swim", "transport", "transport/envelope", "agent/file",
 		"agent/internal/addrlist", "agent/internal/addrwatch", "agent/internal/diag", "agent/internal/snapfile",
 		"agent/internal/runlink", "agent/internal/systimer", "agent/internal/updates", "agent/journal",
+		"agent/internal/force",
 	},
 	"agent/agenttest": {"agent", "transport/memnet"},
 	"agent/check":     {"agent", "agent/internal/procgroup", "agent/journal"},
@@ -48,7 +49,7 @@ var mayImport = map[string][]string{
 	"agent/internal/diag":     {"agent/journal", "eventbus", "swim/...", "transport", "transport/envelope"},
 	"agent/discover":          {"agent/journal", "membership", "eventbus"},
 	"agent/dns":               {"agent", "agent/internal/control", "agent/journal", "eventbus", "membership"},
-	"agent/internal/control":  {"agent", "agent/auth", "eventbus", "membership"},
+	"agent/internal/control":  {"agent", "agent/auth", "agent/journal", "eventbus", "membership"},
 	"agent/handler":           {"agent", "agent/internal/runlink", "agent/internal/procgroup", "agent/internal/reaper", "agent/journal", "eventbus"},
 	"agent/internal/addrlist": {"agent/file", "agent/internal/procgroup", "agent/journal"},
 	"agent/internal/snapfile": {"agent/file", "agent/journal", "membership/snapshot"},
@@ -59,7 +60,7 @@ var mayImport = map[string][]string{
 		"agent/typo", "eventbus", "membership", "membership/coordinate", "transport/envelope",
 	},
 	"agent/rpc": {
-		"agent", "agent/auth", "agent/doctor", "agent/file", "agent/internal/control", "agent/journal",
+		"agent", "agent/auth", "agent/doctor", "agent/file", "agent/internal/control", "agent/internal/force", "agent/journal",
 		"eventbus", "membership/coordinate", "swim/msgpack",
 	},
 	"agent/run": {

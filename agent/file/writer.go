@@ -12,17 +12,26 @@ const Patience = 5 * time.Second
 // ErrHangs reports that the disk took longer than Patience. The content may still be written later.
 var ErrHangs = fmt.Errorf("the disk has not answered within %v", Patience)
 
-// Writer updates a file in the background. Its exported fields must be set before the first Update.
-// Its methods may be called concurrently.
+// retryInterval is the time between attempts to replace a file after an error.
+const retryInterval = time.Second
+
+// Writer updates a file in the background. After an error it tries again, until it succeeds or is
+// closed. Its exported fields must be set before the first Update. Its methods may be called
+// concurrently.
 type Writer struct {
 	Path string
 	// Content returns the current content for the file.
 	Content func() []byte
 	// Failed, unless nil, is called with each error.
 	Failed func(error)
+	// Repaired, unless nil, is called when a replacement succeeds after an error. The next one
+	// waits for it.
+	Repaired func()
 
-	mu   sync.Mutex
-	last *Write // nil: there was none
+	mu     sync.Mutex
+	last   *Write      // nil: there was none
+	retry  *time.Timer // nil unless the last replacement that has ended has failed
+	closed bool
 }
 
 // Write is one replacement of a file.
@@ -37,6 +46,11 @@ type Write struct {
 func (w *Writer) Update() *Write {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	return w.update()
+}
+
+// update is like Update. The caller holds w.mu.
+func (w *Writer) update() *Write {
 	earlier := w.last
 	if earlier != nil && !earlier.begun {
 		return earlier
@@ -56,9 +70,44 @@ func (w *Writer) run(x, earlier *Write) {
 	x.begun = true
 	w.mu.Unlock()
 	x.err = Replace(w.Path, w.Content())
-	if x.err != nil {
+	switch hadFailed := w.planRetry(x.err); {
+	case x.err != nil:
 		w.fail(x.err)
+	case hadFailed && w.Repaired != nil:
+		w.Repaired()
 	}
+}
+
+// planRetry schedules another attempt unless err is nil. It reports whether the replacement before
+// this one had failed.
+func (w *Writer) planRetry(err error) (hadFailed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if hadFailed = w.retry != nil; hadFailed {
+		w.retry.Stop()
+		w.retry = nil
+	}
+	if err != nil {
+		w.retry = time.AfterFunc(retryInterval, func() {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			if !w.closed {
+				w.update()
+			}
+		})
+	}
+	return hadFailed
+}
+
+// Close makes a last attempt if the file is out of date, and then is like Flush.
+func (w *Writer) Close() {
+	w.mu.Lock()
+	if w.retry != nil && !w.closed {
+		w.update()
+	}
+	w.closed = true
+	w.mu.Unlock()
+	w.Flush()
 }
 
 func (w *Writer) fail(err error) {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -22,6 +23,8 @@ type keyReport struct {
 	Keys      []keyJSON         `json:"keys,omitzero"`
 	// Failed are the members that were not asked, because they have failed.
 	Failed []string `json:"failed,omitempty"`
+	// NotStored are the members that would have other keys after a restart.
+	NotStored []string `json:"not_stored,omitempty"`
 }
 
 type keyJSON struct {
@@ -40,11 +43,24 @@ func fingerprint(key string) string {
 	return hex.EncodeToString(hash[:8])
 }
 
+// keyContext returns the context for the key operation of a request.
+func keyContext(r *http.Request) (context.Context, error) {
+	force, err := isTrue(r, "force")
+	if force {
+		return agent.ForceKeys(r.Context()), nil
+	}
+	return r.Context(), err
+}
+
 func (s *Server) keys(w http.ResponseWriter, r *http.Request) error {
+	ctx, err := keyContext(r)
+	if err != nil {
+		return err
+	}
 	if err := s.responds(r.Context()); err != nil {
 		return agentError(err)
 	}
-	result, err := s.cfg.Backend.ListKeys(r.Context())
+	result, err := s.cfg.Backend.ListKeys(ctx)
 	if result == nil {
 		return agentError(err)
 	}
@@ -63,17 +79,28 @@ func (s *Server) reportKeys(w http.ResponseWriter, result *agent.KeyResult, keys
 			report.Failed = append(report.Failed, validUTF8(m.Name))
 		}
 	}
-	if err != nil {
-		p := fail(http.StatusBadGateway, "keys_failed", "%v", err)
-		p.keyReport = report
-		return p
+	for _, name := range result.NotStored {
+		report.NotStored = append(report.NotStored, validUTF8(name))
 	}
-	return writeJSON(w, report)
+	if err == nil {
+		return writeJSON(w, report)
+	}
+	p := fail(http.StatusBadGateway, "keys_failed", "%v", err)
+	if errors.Is(err, agent.ErrDoubtfulView) {
+		p = notReady(err)
+		p.Hint = "add ?force to proceed without the missing members"
+	}
+	p.keyReport = report
+	return p
 }
 
 // changeKey returns a handler for a key operation.
 func changeKey(change func(rpc.Backend, context.Context, string) (*agent.KeyResult, error)) func(*Server, http.ResponseWriter, *http.Request) error {
 	return func(s *Server, w http.ResponseWriter, r *http.Request) error {
+		ctx, err := keyContext(r)
+		if err != nil {
+			return err
+		}
 		var request struct {
 			Key         string `json:"key"`
 			Fingerprint string `json:"fingerprint"`
@@ -96,7 +123,7 @@ func changeKey(change func(rpc.Backend, context.Context, string) (*agent.KeyResu
 			return badRequest("want a key in base64, or the fingerprint of a key that this agent has")
 		}
 		s.log(r, "change of key %s requested", fingerprint(request.Key))
-		result, err := change(s.cfg.Backend, r.Context(), request.Key)
+		result, err := change(s.cfg.Backend, ctx, request.Key)
 		if result == nil {
 			return agentError(err)
 		}

@@ -80,6 +80,7 @@ type request struct {
 	timeout time.Duration
 	records *records // receives the records after the reply, if any
 	ends    uint64   // see call
+	force   bool     // see requestHeader
 }
 
 // Dial connects and authenticates. It returns the error of package net if dialing fails, and a
@@ -279,7 +280,7 @@ func (c *Client) send(ctx context.Context, q request, pending *call) error {
 		<-c.done
 		return c.closed()
 	}
-	b := appendMessage(make([]byte, 0, 64+len(q.body)), requestHeader{Command: q.command, Seq: seq})
+	b := appendMessage(make([]byte, 0, 64+len(q.body)), requestHeader{Command: q.command, Seq: seq, Force: q.force})
 	go c.write(append(b, q.body...))
 	return nil
 }

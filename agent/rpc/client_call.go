@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 
+	"serf/agent/internal/force"
 	"serf/membership/coordinate"
 )
 
@@ -29,7 +30,8 @@ func (c *Client) Respond(ctx context.Context, id uint64, payload []byte) error {
 }
 
 // InstallKey installs an additional key, in base64, on all members. All key operations return a
-// result together with a *RemoteError if some members failed or did not respond.
+// result together with a *RemoteError if some members failed or did not respond. They follow
+// agent.ForceKeys.
 func (c *Client) InstallKey(ctx context.Context, key string) (KeyResult, error) {
 	return c.keys(ctx, "install-key", encode(keyRequest{key}))
 }
@@ -50,7 +52,9 @@ func (c *Client) ListKeys(ctx context.Context) (KeyResult, error) {
 }
 
 func (c *Client) keys(ctx context.Context, command string, body []byte) (KeyResult, error) {
-	b, err := c.call(ctx, request{command: command, body: body, reply: true, timeout: longTimeoutFactor * c.timeout})
+	b, err := c.call(ctx, request{
+		command: command, body: body, reply: true, timeout: longTimeoutFactor * c.timeout, force: force.Is(ctx),
+	})
 	if b == nil {
 		return KeyResult{}, err
 	}

@@ -101,7 +101,7 @@ func messages() map[string]sample {
 	tags, long, p := map[string]string{"b": "2", "a": "1"}, strings.Repeat("x", 40), []byte("p")
 	at := coordinate.Coordinate{Vec: [8]float64{2}, Height: 2}
 	return map[string]sample{
-		"request header": requestSample(requestHeader{"stats", 256}, "\x82\xa7Command\xa5stats\xa3Seq\xcd\x01\x00"),
+		"request header": requestSample(requestHeader{Command: "stats", Seq: 256}, "\x82\xa7Command\xa5stats\xa3Seq\xcd\x01\x00"),
 		"handshake":      requestSample(handshakeRequest{-200}, "\x81\xa7Version\xd1\xff\x38"),
 		"auth":           requestSample(authRequest{long}, "\x81\xa7AuthKey\xd9\x28"+long),
 		"join":           requestSample(joinRequest{[]string{"a", "b"}, true}, "\x82\xa8Existing\x92\xa1a\xa1b\xa6Replay\xc3"),
@@ -125,7 +125,7 @@ func messages() map[string]sample {
 		"stats":        replySample(statsReply{"serf": tags, "agent": {}}, "\x82\xa5agent\x80\xa4serf"+tagBytes),
 		"log":          replySample(logRecord{"l"}, "\x81\xa3Log\xa1l"),
 		"answer":       replySample(answerRecord{"a", p, "response"}, "\x83\xa4From\xa1a\xa7Payload\xc4\x01p\xa4Type\xa8response"),
-		"keys": replySample(KeyResult{map[string]int{"k": 1}, tags, 1, 2, 3, map[string]int{"k": 2}},
+		"keys": replySample(KeyResult{map[string]int{"k": 1}, tags, 1, 2, 3, map[string]int{"k": 2}, nil},
 			"\x86\xa4Keys\x81\xa1k\x01\xa8Messages"+tagBytes+"\xa6NumErr\x01\xa8NumNodes\x02\xa7NumResp\x03\xabPrimaryKeys\x81\xa1k\x02"),
 		"coordinates": replySample(newCoordinateReply(at, true),
 			"\x82\xa5Coord\x84\xaaAdjustment"+zero+"\xa5Error"+zero+"\xa6Height"+two+"\xa3Vec\x98"+two+strings.Repeat(zero, 7)+"\xa2Ok\xc3"),

@@ -8,30 +8,31 @@ import (
 	"serf/agent"
 )
 
-func (c *conn) runInstallKey(seq uint64, q keyRequest) error {
-	return c.changeKey(seq, q, c.server.backend.InstallKey)
+// changeKey returns the handler of install-key, use-key or remove-key.
+func changeKey(change func(Backend, context.Context, string) (*agent.KeyResult, error)) handler {
+	return handler{body: true, run: func(c *conn, h requestHeader, body []byte) error {
+		q, err := decodeRequest[keyRequest](h.Command, body)
+		if err != nil {
+			return err
+		}
+		if _, err := base64.StdEncoding.DecodeString(q.Key); err != nil {
+			return c.replyKeys(h.Seq, nil, err, false)
+		}
+		result, err := change(c.server.backend, c.keyContext(h), q.Key)
+		return c.replyKeys(h.Seq, result, err, false)
+	}}
 }
 
-func (c *conn) runUseKey(seq uint64, q keyRequest) error {
-	return c.changeKey(seq, q, c.server.backend.UseKey)
+func (c *conn) runListKeys(h requestHeader, _ []byte) error {
+	result, err := c.server.backend.ListKeys(c.keyContext(h))
+	return c.replyKeys(h.Seq, result, err, true)
 }
 
-func (c *conn) runRemoveKey(seq uint64, q keyRequest) error {
-	return c.changeKey(seq, q, c.server.backend.RemoveKey)
-}
-
-// changeKey executes install-key, use-key or remove-key.
-func (c *conn) changeKey(seq uint64, q keyRequest, change func(context.Context, string) (*agent.KeyResult, error)) error {
-	if _, err := base64.StdEncoding.DecodeString(q.Key); err != nil {
-		return c.replyKeys(seq, nil, err, false)
+func (c *conn) keyContext(h requestHeader) context.Context {
+	if h.Force {
+		return agent.ForceKeys(c.ctx)
 	}
-	result, err := change(c.ctx, q.Key)
-	return c.replyKeys(seq, result, err, false)
-}
-
-func (c *conn) runListKeys(seq uint64) error {
-	result, err := c.server.backend.ListKeys(c.ctx)
-	return c.replyKeys(seq, result, err, true)
+	return c.ctx
 }
 
 // replyKeys sends result, which may be nil. list adds the keys.
@@ -40,10 +41,11 @@ func (c *conn) replyKeys(seq uint64, result *agent.KeyResult, err error, list bo
 		result = new(agent.KeyResult)
 	}
 	reply := KeyResult{
-		Messages: emptyIfNil(result.Messages),
-		NumNodes: result.NumNodes,
-		NumErr:   result.NumErr,
-		NumResp:  result.NumResp,
+		Messages:  emptyIfNil(result.Messages),
+		NumNodes:  result.NumNodes,
+		NumErr:    result.NumErr,
+		NumResp:   result.NumResp,
+		NotStored: result.NotStored,
 	}
 	if list {
 		reply.Keys = emptyIfNil(result.Keys)

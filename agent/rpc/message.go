@@ -18,6 +18,8 @@ const protocolVersion = 1
 type requestHeader struct {
 	Command string
 	Seq     uint64
+	// Force applies agent.ForceKeys to a key operation. It is here because list-keys has no body.
+	Force bool `codec:",omitempty"`
 }
 
 // replyHeader is the header of a reply or record. Error is empty on success.
@@ -159,6 +161,8 @@ type KeyResult struct {
 	// PrimaryKeys counts the members whose primary key is each key. It is nil if no member reports
 	// it, as with older agents.
 	PrimaryKeys map[string]int `codec:",omitempty"`
+	// NotStored are the members that report that they would have other keys after a restart.
+	NotStored []string `codec:",omitempty"`
 }
 
 type coordinateRequest struct{ Node string }

@@ -20,7 +20,7 @@ import (
 
 // requestOf returns the bytes of a request; body may be nil.
 func requestOf(command string, seq uint64, body []byte) []byte {
-	return append(encode(requestHeader{command, seq}), body...)
+	return append(encode(requestHeader{Command: command, Seq: seq}), body...)
 }
 
 func handshake(seq uint64) []byte {

@@ -49,21 +49,48 @@ func (k *keyRun) rotate(key string) error {
 		}
 		return err
 	}
-	if k.json {
-		return writeJSON(k.program.stdout, map[string]any{"action": "rotate", "removed": len(others)})
+	return k.reportRotation(len(others))
+}
+
+// reportRotation prints the result of a rotation that has removed n keys.
+func (k *keyRun) reportRotation(n int) error {
+	if len(k.missed) > 0 && !k.json {
+		fmt.Fprintln(k.program.stderr, failedMembersWarning+strings.Join(k.missed, ", "))
 	}
-	k.announce(fmt.Sprintf("All members use the new key; removed %d old keys", len(others)))
+	if k.partial {
+		k.program.hint("run serf members to find them; they need the new key and a restart")
+		return rotationFailure("the members that responded use the new key, and have removed %d old keys; "+
+			"the others may be locked out", n)
+	}
+	if k.json {
+		fields := map[string]any{"action": "rotate", "removed": n}
+		if len(k.missed) > 0 {
+			fields["failed"] = k.missed
+		}
+		if len(k.notStored) > 0 {
+			fields["not_stored"] = k.notStored
+		}
+		return writeJSON(k.program.stdout, fields)
+	}
+	who, limit := "All members", ""
+	if k.force {
+		who = "The members that this agent reaches"
+	}
+	if len(k.notStored) > 0 {
+		limit = fmt.Sprintf(", %d of them only until they restart", len(k.notStored))
+	}
+	k.announce(fmt.Sprintf("%s use the new key%s; removed %d old keys", who, limit, n))
 	return nil
 }
 
 // checkNoFailedMember returns an error if a member is failed, because it would rejoin without the
-// new key.
+// new key. A forced rotation only notes them.
 func (k *keyRun) checkNoFailedMember() error {
 	names, err := k.failedMembers()
 	if err != nil {
 		return rotationFailure("%v", err)
 	}
-	if len(names) == 0 {
+	if k.missed = names; len(names) == 0 || k.force {
 		return nil
 	}
 	k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
@@ -86,7 +113,7 @@ func (k *keyRun) otherKeys(key string) ([]string, error) {
 	if err != nil {
 		return nil, k.failed(keyList, result, err)
 	}
-	if have := result.Keys[key]; have != result.NumNodes {
+	if have := result.Keys[key]; have != result.NumResp {
 		return nil, rotationFailure("only %d of %d members have the new key; no key was removed, "+
 			"run the command again", have, result.NumNodes)
 	}

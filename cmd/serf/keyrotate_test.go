@@ -100,6 +100,27 @@ func TestNewKeyIsNotUsedIfMemberFailsDuringRotation(t *testing.T) {
 	}
 }
 
+func TestForcedRotationContinuesWithoutSilentMembers(t *testing.T) {
+	calls := 0
+	a := keyAction{run: func(*rpc.Client, context.Context, string) (rpc.KeyResult, error) {
+		calls++
+		return rpc.KeyResult{NumNodes: 3, NumResp: 2}, errors.New("2/3 nodes reported success")
+	}}
+	var out bytes.Buffer
+	k := &keyRun{program: &program{stdout: &out}, repeats: rotateRepeats, force: true}
+	for range 2 {
+		if _, err := k.do(a, "key"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if calls != rotateRepeats+2 || !strings.Contains(out.String(), "Continuing without 1 of 3 members") {
+		t.Errorf("%d calls, printed %q", calls, &out)
+	}
+	if err := k.reportRotation(1); err == nil {
+		t.Error("the rotation is reported as a success")
+	}
+}
+
 func TestMissingResponsesAreReported(t *testing.T) {
 	for _, tt := range []struct {
 		result rpc.KeyResult

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent"
 	"serf/agent/rpc"
 )
 
@@ -35,6 +36,8 @@ func (p *program) keysCommand() *cli.Command {
 				"a member is failed, because it would be locked out."),
 			textFlag("key-file", "<path>", "File to read the key from when the key is given as -."),
 			boolFlag("list", "List all keys and how many members have each."),
+			boolFlag("force", "Proceed although this agent has lost contact with its cluster, or members have failed "+
+				"or do not respond. Members that miss a change may be locked out."),
 			formatFlag(),
 		),
 		Action: p.keys,
@@ -75,7 +78,11 @@ func (p *program) keys(c *cli.Context) error {
 		return err
 	}
 	defer client.Close()
-	k := &keyRun{program: p, client: client, ctx: c.Context, json: c.String("format") == "json"}
+	k := &keyRun{program: p, client: client, ctx: c.Context, json: c.String("format") == "json", force: c.Bool("force")}
+	if k.force {
+		k.ctx = agent.ForceKeys(k.ctx)
+	}
+	defer k.warnOfNotStored()
 	if action == nil {
 		return k.rotate(key)
 	}
@@ -158,9 +165,30 @@ type keyRun struct {
 	client  *rpc.Client
 	ctx     context.Context
 	json    bool
+	force   bool
 	repeats int      // how often an operation is repeated if members do not respond
 	missed  []string // failed members, which are not asked
+
+	notStored []string // members that would have other keys after a restart, by the latest result
+	partial   bool     // a forced rotation has continued without the response of a member
 }
+
+// warnOfNotStored names the members whose restart would undo a change. Unlike other warnings it is
+// also for the logs of scripts, because nothing else shows the fault before the restart.
+func (k *keyRun) warnOfNotStored() {
+	if len(k.notStored) == 0 || k.json {
+		return
+	}
+	names := make([]string, len(k.notStored))
+	for i, name := range k.notStored {
+		names[i] = printable(name)
+	}
+	fmt.Fprintf(k.program.stderr, "warning: these members have not stored their keys, and lose the change "+
+		"when they restart: %s\n", strings.Join(names, ", "))
+	k.program.hint("give them a keyring_file that they can write, or replace their configured key before they restart")
+}
+
+const failedMembersWarning = "warning: failed members miss this change and may be locked out: "
 
 // warnOfFailedMembers names the members that a change does not reach, on a terminal or in the JSON
 // result. Otherwise the command sends only the requests that the one of HashiCorp Serf sends.
@@ -170,7 +198,7 @@ func (k *keyRun) warnOfFailedMembers() {
 	}
 	k.missed, _ = k.failedMembers() // the change reports an error of the connection
 	if len(k.missed) > 0 {
-		k.program.progress("warning: failed members miss this change and may be locked out: " + strings.Join(k.missed, ", "))
+		k.program.progress(failedMembersWarning + strings.Join(k.missed, ", "))
 	}
 }
 
@@ -188,6 +216,9 @@ func (k *keyRun) do(a keyAction, key string) (rpc.KeyResult, error) {
 	if err != nil {
 		return result, k.failed(a, result, err)
 	}
+	if result.NumResp < result.NumNodes {
+		a.succeeded = fmt.Sprintf("Continuing without %d of %d members", result.NumNodes-result.NumResp, result.NumNodes)
+	}
 	k.announce(a.succeeded)
 	return result, nil
 }
@@ -197,8 +228,18 @@ func (k *keyRun) do(a keyAction, key string) (rpc.KeyResult, error) {
 func (k *keyRun) ask(a keyAction, key string) (result rpc.KeyResult, err error) {
 	for again := 0; ; again++ {
 		result, err = a.run(k.client, k.ctx, key)
+		if result.NumResp > 0 {
+			k.notStored = result.NotStored
+		}
 		silent := result.NumNodes - result.NumResp
-		if err == nil || silent <= 0 || result.NumErr > 0 || again == k.repeats {
+		switch isRotation := k.repeats > 0; {
+		case err == nil || silent <= 0 || result.NumErr > 0:
+			return result, err
+		// An earlier release ignores the force, and names the silent members instead of proceeding.
+		case isRotation && k.force && len(result.Messages) == 0 && (again == k.repeats || k.partial):
+			k.partial = true
+			return result, nil
+		case again == k.repeats:
 			return result, err
 		}
 		k.program.progress(fmt.Sprintf("no response from %d of %d members, retrying", silent, result.NumNodes))
@@ -218,6 +259,10 @@ func (k *keyRun) failed(a keyAction, result rpc.KeyResult, err error) error {
 		k.program.hint(fmt.Sprintf("no response from %d of %d members; run serf reachability to list them",
 			silent, result.NumNodes))
 	}
+	if text := err.Error(); !k.force && (strings.Contains(text, "may not know all members") ||
+		strings.Contains(text, "might be cut off")) {
+		k.program.hint("add -force to proceed without the members that this agent cannot reach")
+	}
 	e := failure("\n%s: %v", a.failed, err).(exit)
 	e.fields = k.fields(a.flag, result)
 	return e
@@ -236,6 +281,9 @@ func (k *keyRun) fields(action string, r rpc.KeyResult) map[string]any {
 	}
 	if len(k.missed) > 0 {
 		fields["failed"] = k.missed
+	}
+	if len(r.NotStored) > 0 {
+		fields["not_stored"] = r.NotStored
 	}
 	if len(r.PrimaryKeys) > 0 {
 		fields["primary_keys"] = r.PrimaryKeys
