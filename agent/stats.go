@@ -67,6 +67,7 @@ func (a *Agent) EachErrorCounter(yield func(name string, n uint64)) {
 	yield("application_messages_dropped", a.application.messagesDropped.Load())
 	yield("application_states_dropped", a.application.statesDropped.Load())
 	yield("packets_dropped", t.PacketsDropped)
+	yield("run_requests_refused", a.runs.rejected.Load())
 	yield("streams_refused", t.StreamsRefused+t.StreamsRefusedSource)
 }
 

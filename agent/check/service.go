@@ -25,6 +25,9 @@ type Status struct {
 	Reason string
 	// PassedAt is the start of the last attempt that passed, or the zero time.
 	PassedAt time.Time
+	// FailedAt is the end of the last attempt that failed, and DownAt that of the last one after
+	// which the service was down. Both are zero without such an attempt.
+	FailedAt, DownAt time.Time
 	// Drain is why the service is announced as down whatever its check finds: the value of the tag
 	// drain_NAME, or the reason given to [Monitor.Drain]. It is empty unless the service is drained.
 	// The check goes on, and the other fields have its results.
@@ -121,6 +124,12 @@ func (s *service) record(start time.Time, failure error) (changed bool) {
 	}
 	if changed = !s.settled || s.against >= needed; changed {
 		s.status.Up, s.prefix, s.settled, s.against = passed, prefix, true, 0
+	}
+	if !passed {
+		s.status.FailedAt = time.Now()
+	}
+	if !s.status.Up {
+		s.status.DownAt = time.Now()
 	}
 	if passed && s.status.Up {
 		s.status.Reason, s.held = "", false

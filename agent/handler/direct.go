@@ -53,52 +53,103 @@ func (d direct) find(name string) (m runlink.Match, found *queue) {
 	return m, found
 }
 
-// Start implements runlink.Scripts.
-func (d direct) Start(s runlink.Script, done func(runlink.Exit)) bool {
+// Reserve implements runlink.Scripts.
+func (d direct) Reserve(s runlink.Script) runlink.Slot {
 	h := d.h
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m, q := d.find(s.Name)
 	if m != (runlink.Match{Handlers: 1, Signed: s.Signer != ""}) {
-		return false
+		return nil
 	}
-	j := &job{queue: q, begun: time.Now()}
-	q.begun = append(q.begun, j)
 	q.running++
 	q.runningQueries++ // keeps a query for the same handler from starting early
-	h.runs.Go(func() {
-		exit := d.run(j, s)
-		h.mu.Lock()
-		q.running--
-		q.runningQueries--
-		h.dispatch()
-		h.mu.Unlock()
-		done(exit)
-	})
-	return true
+	return &slot{direct: d, queue: q, script: s, options: h.current()}
 }
 
-// run runs the script of j. Unlike Handlers.start, it makes only one attempt, because the
-// permission to start expires.
-func (d direct) run(j *job, s runlink.Script) runlink.Exit {
-	h, handler, o := d.h, j.queue.handler, d.h.current()
-	ctx, cancel := h.runContext(o)
+// Stop implements runlink.Scripts.
+func (d direct) Stop(name string) (ends []<-chan struct{}) {
+	d.h.mu.Lock()
+	defer d.h.mu.Unlock()
+	for _, q := range slices.Concat(d.h.queues, d.h.removedQueues) {
+		for _, j := range q.begun {
+			if j.stop != nil && q.handler.has("query:"+name) {
+				j.stop(runlink.Stopped{})
+				ends = append(ends, j.done)
+			}
+		}
+	}
+	return ends
+}
+
+// slot implements runlink.Slot.
+type slot struct {
+	direct
+	queue   *queue
+	script  runlink.Script
+	options *Options
+	output  collector
+}
+
+// Run implements runlink.Slot. Unlike Handlers.start, it makes only one attempt, because the
+// permission to start expires. Failures are not among the counters of errors: the command reports
+// them, and they include each grep without a match.
+func (s *slot) Run(stop context.Context) runlink.Exit {
+	h, script, o := s.h, s.queue.handler.Script, s.options
+	j := s.begin()
+	if j == nil {
+		return runlink.Exit{Failure: "cannot start: the agent ends", Status: -1}
+	}
+	defer h.runs.Done()
+	stoppable, end := context.WithCancelCause(h.ctx)
+	defer end(nil)
+	defer context.AfterFunc(stop, func() { end(context.Cause(stop)) })()
+	ctx, cancel := runContext(stoppable, o)
 	defer cancel()
-	kind, r := d.newRequest(handler.Script, s, o)
+	kind, r := s.newRequest(script, s.script, o)
+	r.collector = &s.output
 	out := h.run(ctx, r)
 	h.count(j, out, time.Since(j.begun))
-	h.logOutput(handler.Script, kind, out)
-	output := &out.output
-	if o.AnswerStdoutOnly {
-		output = &out.stdout
+	h.logOutput(script, kind, out)
+	if out.err == nil {
+		return runlink.Exit{}
 	}
-	exit := runlink.Exit{Output: output.bytes()}
-	exit.Omitted = output.total - int64(len(exit.Output))
-	if out.err != nil {
-		h.onFailure(handler.Script, out, o)
-		exit.Failure, exit.Status = describeFailure(out, o)
+	text, status := describeFailure(out, o)
+	return runlink.Exit{Failure: text, Status: status}
+}
+
+// begin adds the script to Handlers.runs. It returns nil if the handlers have been closed.
+func (s *slot) begin() *job {
+	s.h.mu.Lock()
+	defer s.h.mu.Unlock()
+	if s.h.closed {
+		return nil
 	}
-	return exit
+	j := &job{queue: s.queue, begun: time.Now()}
+	s.queue.begun = append(s.queue.begun, j)
+	s.h.runs.Add(1)
+	return j
+}
+
+// Output implements runlink.Slot.
+func (s *slot) Output() (end []byte, omitted int64) {
+	s.output.mu.Lock()
+	defer s.output.mu.Unlock()
+	output := &s.output.result.output
+	if s.options.AnswerStdoutOnly {
+		output = &s.output.result.stdout
+	}
+	end = output.bytes()
+	return end, output.total - int64(len(end))
+}
+
+// Release implements runlink.Slot.
+func (s *slot) Release() {
+	s.h.mu.Lock()
+	defer s.h.mu.Unlock()
+	s.queue.running--
+	s.queue.runningQueries--
+	s.h.dispatch()
 }
 
 // newRequest returns the request to run script for s, and the value of SERF_EVENT.
@@ -128,6 +179,9 @@ func describeFailure(out runResult, o *Options) (text string, status int) {
 		return "killed after handler_timeout of " + runlink.FormatDuration(o.Timeout), -1
 	case context.Canceled:
 		return "killed because the agent ends", -1
+	}
+	if out.cause != nil {
+		return out.cause.Error(), -1
 	}
 	if exit, ok := errors.AsType[*exec.ExitError](out.err); ok {
 		return exit.Error(), exit.ExitCode()

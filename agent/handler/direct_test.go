@@ -13,14 +13,31 @@ import (
 	"serf/eventbus"
 )
 
-// startDirect starts a script as "serf run" does. The channel is nil if it was not started.
-func (w *world) startDirect(name, signer string) <-chan runlink.Exit {
-	exit := make(chan runlink.Exit, 1)
+// directResult is the result of a script with its output.
+type directResult struct {
+	runlink.Exit
+	Output []byte
+}
+
+func (w *world) reserve(name, signer string) runlink.Slot {
 	s := runlink.Script{Name: name, ID: "7f", Payload: []byte("v1"), Signer: signer, Origin: runlink.Origin{Name: "ci", LTime: 9}}
-	if !runlink.ScriptsOf(w.Handlers).Start(s, func(e runlink.Exit) { exit <- e }) {
+	return runlink.ScriptsOf(w.Handlers).Reserve(s)
+}
+
+// startDirect starts a script as "serf run" does. The channel is nil if it was not started.
+func (w *world) startDirect(name, signer string) <-chan directResult {
+	slot := w.reserve(name, signer)
+	if slot == nil {
 		return nil
 	}
-	return exit
+	result := make(chan directResult, 1)
+	go func() {
+		exit := slot.Run(context.Background())
+		output, _ := slot.Output()
+		slot.Release()
+		result <- directResult{exit, output}
+	}()
+	return result
 }
 
 // simulate replaces scripts by ones that take a minute, and returns those that have started.
@@ -64,8 +81,12 @@ func TestResultsOfDirectRuns(t *testing.T) {
 		if strings.HasPrefix(tt.spec, "run:") {
 			signer = "alice"
 		}
-		if e := <-start(t, tt.o, tt.spec).startDirect("a", signer); string(e.Output) != tt.output || e.Failure != tt.failure || e.Status != tt.status {
+		w := start(t, tt.o, tt.spec)
+		if e := <-w.startDirect("a", signer); string(e.Output) != tt.output || e.Failure != tt.failure || e.Status != tt.status {
 			t.Errorf("%s: output %q, failure %q, status %d", tt.spec, e.Output, e.Failure, e.Status)
+		}
+		if stats := w.Stats(); len(stats) > 0 {
+			t.Errorf("%s: counters %v", tt.spec, stats)
 		}
 	}
 }
@@ -118,6 +139,49 @@ func TestScriptsOfOneHandlerDoNotOverlap(t *testing.T) {
 		w.set(Options{Concurrency: 2}, "run:a=new")
 		if w.startDirect("a", "alice") == nil || w.startDirect("a", "alice") != nil {
 			t.Errorf("started %q with a concurrency of 2", started())
+		}
+	})
+}
+
+func TestReservedHandlerIsBusyWithoutScript(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, Options{}, "query:a=a")
+		started := w.simulate()
+		slot := w.reserve("a", "")
+		slot.Run(t.Context())
+		if w.sendQuery("a", ""); w.reserve("a", "") != nil || started() != "a" {
+			t.Errorf("started %q before the release", started())
+		}
+		if slot.Release(); started() != "a a" {
+			t.Errorf("started %q after the release", started())
+		}
+	})
+}
+
+func TestReservedScriptDoesNotStartAfterDetach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, Options{}, "query:a=a")
+		started := w.simulate()
+		slot := w.reserve("a", "")
+		w.Detach()
+		if exit := slot.Run(t.Context()); exit.Failure == "" || started() != "" {
+			t.Errorf("exit %+v; started %q", exit, started())
+		}
+	})
+}
+
+func TestStopEndsScriptsOfQueriesForOneHandler(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, Options{Concurrency: 2}, "query:a=a", "query:b=b")
+		started, began := w.simulate(), time.Now()
+		w.sendQuery("a", "")
+		w.sendQuery("b", "")
+		ends := runlink.ScriptsOf(w.Handlers).Stop("a")
+		if len(ends) != 1 || len(started()) != len("a b") {
+			t.Fatalf("stopped %d of %q", len(ends), started())
+		}
+		if <-ends[0]; time.Since(began) > time.Second || w.Status()[1].RunningSince.IsZero() {
+			t.Errorf("after %v: %+v", time.Since(began), w.Status())
 		}
 	})
 }

@@ -29,10 +29,10 @@ const (
 var errTimeout = errors.New("handler timeout")
 
 // handle runs script for j, logs the result and responds to a query.
-func (h *Handlers) handle(script string, j *job) {
+func (h *Handlers) handle(ctx context.Context, script string, j *job) {
 	o := h.current()
 	isQuery := j.event.Type == eventbus.Query
-	ctx, cancel := h.runContext(o)
+	ctx, cancel := runContext(ctx, o)
 	defer cancel()
 	r := h.newRequest(script, j.event, o)
 	slow := time.AfterFunc(slowAfter, func() {
@@ -55,11 +55,11 @@ func (h *Handlers) handle(script string, j *job) {
 }
 
 // runContext returns the context whose end kills a script.
-func (h *Handlers) runContext(o *Options) (context.Context, context.CancelFunc) {
+func runContext(ctx context.Context, o *Options) (context.Context, context.CancelFunc) {
 	if o.Timeout > 0 {
-		return context.WithTimeoutCause(h.ctx, o.Timeout, errTimeout)
+		return context.WithTimeoutCause(ctx, o.Timeout, errTimeout)
 	}
-	return h.ctx, func() {}
+	return ctx, func() {}
 }
 
 // count counts a finished run.

@@ -201,7 +201,7 @@ func (h *Handlers) Detach() {
 	defer h.mu.Unlock()
 	h.dropWaiting()
 	for _, q := range slices.Concat(h.removedQueues, h.queues) {
-		if q.running > 0 {
+		if len(q.begun) > 0 {
 			h.log.Printf(journal.Info, component, "Script '%s' continues without the agent", q.handler.Script)
 		}
 	}

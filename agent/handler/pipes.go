@@ -116,6 +116,13 @@ type collector struct {
 	finished bool
 }
 
+// open sets how many bytes are kept from the end of the output.
+func (c *collector) open(keep int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.result.output.max, c.result.stdout.max = keep, keep
+}
+
 func (c *collector) write(b []byte, stdout bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -23,6 +24,8 @@ type job struct {
 	overdueTimer *time.Timer       // lets other handlers continue; nil if none waits for this job
 	earlier      []<-chan struct{} // done of the jobs in before that were running at the start
 	done         chan struct{}     // closed when it has ended
+
+	stop context.CancelCauseFunc // ends its script; nil while it waits, and for "serf run"
 }
 
 // queue holds the waiting events of one handler. Handlers.mu guards it.

@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"time"
@@ -21,6 +22,8 @@ type runRequest struct {
 	stdin  []byte
 	keep   int  // how many bytes are kept from the end of the output
 	split  bool // also keep standard output separately
+
+	collector *collector // lets the caller see the output while the script runs; may be nil
 }
 
 // runResult is the result of a run.
@@ -46,7 +49,8 @@ func (h *Handlers) runScript(ctx context.Context, r runRequest) runResult {
 func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	cmd := command(r.script)
 	cmd.Env = append(os.Environ(), r.env...)
-	out := &collector{result: runResult{output: tail{max: r.keep}, stdout: tail{max: r.keep}}}
+	out := cmp.Or(r.collector, new(collector))
+	out.open(r.keep)
 	var p pipes
 	if err := p.connect(cmd, r, out); err != nil {
 		p.closeChildEnds()

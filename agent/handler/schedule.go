@@ -1,6 +1,7 @@
 package handler
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -61,8 +62,11 @@ func (h *Handlers) begin(j *job) {
 		h.awaitedJobs++
 		j.overdueTimer = time.AfterFunc(wait, func() { h.onOverdue(j, wait) })
 	}
+	ctx, stop := context.WithCancelCause(h.ctx)
+	j.stop = stop
 	h.runs.Go(func() {
-		h.handle(q.handler.Script, j)
+		defer stop(nil)
+		h.handle(ctx, q.handler.Script, j)
 		h.end(j)
 	})
 }

@@ -51,7 +51,8 @@ func (l lane) leave() { <-l }
 // caller sends requests through the agent, and repeats them until they have a reply.
 type caller struct {
 	relay          func(ctx context.Context, member string, request []byte) ([]byte, error)
-	abort          func() // ends the run after an error of relay
+	abort          func()                      // ends the run after an error of relay
+	onSilence      func(member, reason string) // called after each poll without a reply
 	starts, others lane
 	backoffMax     time.Duration
 
@@ -94,8 +95,8 @@ type response struct {
 }
 
 // call sends q until it has a reply, the timeout has passed or ctx ends. Each attempt sends the
-// same bytes. A prepare also ends if the member has failed, or does not support runs. inLane means
-// that the caller has entered a lane.
+// same bytes. A prepare or a question about health also ends if the member has failed, or does not
+// support runs. inLane means that the caller has entered a lane.
 func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, inLane bool) (r response) {
 	body := encode(q)
 	var deadline time.Time
@@ -107,15 +108,22 @@ func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, in
 		if deadline.IsZero() {
 			deadline = time.Now().Add(timeout)
 		}
+		previous := r.last
 		r.reply, r.last = c.attempt(ctx, q.Member, body, min(attemptTimeout, time.Until(deadline)))
+		if r.reply == nil && previous.isOverloaded() && !time.Now().Before(deadline) {
+			r.last = previous // the last attempt was cut short
+		}
 		if !inLane {
 			c.others.leave()
 		}
 		if r.last.Closed {
 			closed++
 		}
-		if r.reply != nil || q.Step == stepPrepare && (r.last.Gone || closed == closedMax) {
+		if r.reply != nil || (q.Step == stepPrepare || q.Step == stepHealth) && (r.last.Gone || closed == closedMax) {
 			return r
+		}
+		if q.Step == stepWait && ctx.Err() == nil {
+			c.onSilence(q.Member, r.last.Error)
 		}
 		r.repeated = true
 		if !pause(ctx, min(backoff, time.Until(deadline)), nil) || !time.Now().Before(deadline) {

@@ -28,13 +28,34 @@ type Command struct {
 	Timeout time.Duration
 	// WaitHealthy is how long a member waits for its checks after its script; 0 means not at all.
 	WaitHealthy time.Duration
+	// HealthyFor is how long the checks must keep passing after WaitHealthy. Older members cannot
+	// watch them. They are unsupported with NeedsHealthyFor, and otherwise ok after one pass.
+	HealthyFor      time.Duration
+	NeedsHealthyFor bool
+	// Drain is how long a member announces its services as down before its script starts.
+	Drain time.Duration
+	// StopScripts ends the running scripts of the handler instead of starting one.
+	StopScripts bool
+	// Follow asks for output more often, so that less of it is omitted.
+	Follow bool
 	// Stop is closed to start no more scripts. It may be nil.
 	Stop <-chan struct{}
 
 	// Relay calls Server.Relay of an agent. Errors end the run, unless their context has ended.
-	Relay    func(ctx context.Context, member string, request []byte) ([]byte, error)
+	Relay func(ctx context.Context, member string, request []byte) ([]byte, error)
+	// List returns the member list of the agent. Errors end the run. With it and WaitHealthy,
+	// members with a service that is down go first, and no script starts after a member that was ok
+	// has failed or gone down. Only a Follower learns of that member.
+	List func(ctx context.Context) ([]Member, error)
+
 	Signer   Signer
 	Observer Observer
+}
+
+// Member is an entry of the member list.
+type Member struct {
+	Name, Status string
+	Tags         map[string]string
 }
 
 // Signer signs with an SSH key. Each method is called at most once, and only if a member needs a
@@ -58,11 +79,23 @@ type Observer interface {
 	Finished(Result)
 }
 
+// Follower is an Observer that also learns what happens before and after the outcome of a member.
+type Follower interface {
+	Observer
+	// Progress is called when a member begins to wait for something else, such as "draining". The
+	// text is empty while its script runs.
+	Progress(member, text string)
+	// Output is called with new output of a script. omitted bytes were lost before it.
+	Output(member string, omitted int64, output []byte)
+	// Relapsed is called at most once, after Finished, with the new result of a member that was ok.
+	Relapsed(Result)
+}
+
 // Run runs the handler, and returns when all members have an outcome. When ctx ends, scripts
 // continue with the outcome unknown.
 //
-// The error is that of Relay or Signer.Sign, or describes a request that is too large. If it occurs
-// before the first start, skipped members are not reported.
+// The error is that of Relay, List or Signer.Sign, or describes a request that is too large. If it
+// occurs before the first start, skipped members are not reported.
 func (c Command) Run(ctx context.Context) error {
 	r, err := newRunner(c)
 	if err != nil {
@@ -79,6 +112,7 @@ func newManifest(c *Command) (manifest, ed25519.PrivateKey, error) {
 	public, private, err := ed25519.GenerateKey(nil)
 	hash := sha256.Sum256(c.Payload)
 	m := manifest{ID: make([]byte, idBytes), Name: c.Name, PayloadHash: hash[:], Tags: c.Tags, Key: public}
+	m.Drain, m.Stop = c.Drain, c.StopScripts
 	_, _ = rand.Read(m.ID) // never fails
 	switch {
 	case err != nil:

@@ -24,7 +24,8 @@ import (
 
 func TestEachMemberHasItsOwnOutcome(t *testing.T) {
 	inWorld(t, 8, func(w *world) {
-		w.hosts[1].exit = runlink.Exit{Failure: "exit status 3", Status: 3, Output: []byte("full"), Omitted: 7}
+		w.hosts[1].exit = runlink.Exit{Failure: "exit status 3", Status: 3}
+		w.hosts[1].output, w.hosts[1].omitted = []byte("full"), 7
 		delete(w.hosts[2].handlers, "uptime")
 		w.hosts[3].handlers["uptime"] = runlink.Match{Handlers: 2}
 		w.hosts[4].handlers["uptime"] = runlink.Match{Handlers: 1, Busy: true}
@@ -282,7 +283,7 @@ func TestWaitHealthyNeedsPassAfterScript(t *testing.T) {
 
 func TestLargestPayloadAndOutputFit(t *testing.T) {
 	inWorld(t, 2, func(w *world) {
-		w.hosts[1].exit.Output = make([]byte, 64<<10)
+		w.hosts[1].output = make([]byte, 64<<10)
 		c := w.command("deploy", "n1")
 		c.Payload = []byte(strings.Repeat("\n", payloadBytesMax))
 		c.want("n1 ok")

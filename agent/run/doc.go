@@ -12,7 +12,10 @@
 //  1. Prepare. The member replies with a refusal or a challenge, and stores nothing.
 //  2. Sign. An SSH key signs the manifest of the run, which contains a temporary key.
 //  3. Start. The temporary key signs the manifest, the member's name and a new challenge.
-//  4. Wait. The command polls the state.
+//  4. Wait. The command polls the state and the output.
+//
+// With Command.WaitHealthy, the member judges its checks after the script (health.go), and the
+// command keeps watching the members that were ok (watch.go).
 //
 // # Guarantees
 //

@@ -10,7 +10,7 @@ import (
 
 func FuzzRequest(f *testing.F) {
 	m, _, _ := newManifest(&Command{Name: "deploy", Tags: map[string]string{"role": "w.*"}})
-	for _, s := range []step{stepPrepare, stepStart, stepWait} {
+	for _, s := range []step{stepPrepare, stepStart, stepWait, stepHealth} {
 		f.Add(encode(request{Version: wireVersion, Step: s, Member: "n0", Run: m, Offer: true, Keys: []string{"k"}, Hold: time.Hour,
 			Signature: []byte("s"), Challenge: make([]byte, challengeBytes), Proof: make([]byte, 64)}))
 	}
@@ -28,7 +28,7 @@ func FuzzRequest(f *testing.F) {
 }
 
 func FuzzReply(f *testing.F) {
-	for _, state := range []Outcome{statePrepared, stateRunning, stateChecking, OK, Busy, Skipped} {
+	for _, state := range []Outcome{statePrepared, stateDraining, stateRunning, stateChecking, OK, Busy, Skipped} {
 		f.Add(encode(reply{State: statePrepared, NeedsSignature: state == OK}), encode(reply{State: state, Elapsed: -1, ExitStatus: new(1)}))
 	}
 	f.Fuzz(func(t *testing.T, toPrepare, toOthers []byte) {

@@ -1,9 +1,12 @@
 package run
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
+
+	"serf/agent/internal/runlink"
 )
 
 const (
@@ -24,6 +27,12 @@ type record struct {
 	ended    time.Time     // zero until done is closed
 	done     chan struct{} // closed when the outcome is known
 	reply    *reply        // the current state; nil after the result was dropped
+
+	// Until done is closed. A request to stop scripts has none of these.
+	slot   runlink.Slot
+	stop   context.CancelCauseFunc
+	judged bool      // checks decide the outcome
+	began  time.Time // of the script, if it is running
 }
 
 // ledger remembers the runs that have started on this member. The zero value is ready for use.
@@ -49,7 +58,7 @@ func (l *ledger) isFull(now time.Time) bool {
 
 // finish stores the result of r.
 func (l *ledger) finish(r *record, result *reply, now time.Time) {
-	r.reply, r.ended = result, now
+	r.reply, r.ended, r.slot, r.stop = result, now, nil, nil
 	close(r.done)
 	l.results = append(l.results, r)
 	l.sweep(now)
@@ -65,12 +74,13 @@ func (l *ledger) sweep(now time.Time) {
 	maps.DeleteFunc(l.records, func(_ digest, r *record) bool { return r.reply == nil && !now.Before(r.expires) })
 }
 
-// oldestRunning returns the earliest run of a handler whose script is running, or nil.
-func (l *ledger) oldestRunning(name string) (oldest *record) {
+// inProgress returns the runs that keep a handler busy, oldest first.
+func (l *ledger) inProgress(name string) (runs []*record) {
 	for _, r := range l.records {
-		if r.name == name && r.reply != nil && r.reply.State == stateRunning && (oldest == nil || r.started.Before(oldest.started)) {
-			oldest = r
+		if r.name == name && r.slot != nil {
+			runs = append(runs, r)
 		}
 	}
-	return oldest
+	slices.SortFunc(runs, func(a, b *record) int { return a.started.Compare(b.started) })
+	return runs
 }

@@ -47,7 +47,7 @@ func (s *Server) Relay(ctx context.Context, member string, request []byte) []byt
 // is in the logs of the members, which need a higher role than events.
 func (s *Server) recordStart(body []byte) {
 	q, err := decode[request](body)
-	if err != nil || q.Step != stepStart || !q.Run.isValid() {
+	if err != nil || q.Step != stepStart || q.Run.Stop || !q.Run.isValid() {
 		return
 	}
 	id := hex.EncodeToString(q.Run.ID)

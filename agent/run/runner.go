@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/hex"
@@ -24,6 +25,7 @@ type runner struct {
 	caller   *caller
 	signing  *signing
 	targets  []*target // in the order of their turns
+	watch    *watch    // nil unless the health of members matters after their outcomes
 
 	// Each of these contexts also ends with the one before it.
 	following context.Context // ends when the command no longer waits for scripts
@@ -61,16 +63,21 @@ func (r *runner) run(ctx context.Context) error {
 	if err != nil && r.preparing.Err() == nil {
 		return err
 	}
-	r.orderTargets(self)
+	var down map[string]bool
+	if r.WaitHealthy > 0 && r.List != nil && !r.DryRun {
+		r.watch = newWatch(r)
+		down = r.watch.membersWithServiceDown()
+	}
+	r.orderTargets(self, down)
 
 	var wg sync.WaitGroup
 	r.prepareAll(&wg)
+	endWatch := r.watch.start()
 	r.takeTurns(&wg)
 	wg.Wait()
+	err = endWatch()
 
-	if err = r.caller.failure(); err == nil {
-		err = r.signing.failure()
-	}
+	err = cmp.Or(r.caller.failure(), r.signing.failure(), err)
 	if err == nil || r.released {
 		for _, t := range r.targets {
 			r.finish(t, &reply{State: Skipped})
@@ -94,17 +101,23 @@ func (r *runner) openContexts(ctx context.Context) {
 }
 
 // orderTargets sorts the members by name. The member of the agent comes last, because its script
-// may restart the agent.
-func (r *runner) orderTargets(self string) {
+// may restart the agent. Members whose service is down come first, because a bad release does no
+// harm there.
+func (r *runner) orderTargets(self string, down map[string]bool) {
 	names := slices.Sorted(maps.Keys(r.Members))
 	if i := slices.Index(names, self); i >= 0 {
 		names = append(slices.Delete(names, i, i+1), self)
 	}
-	for _, name := range names {
-		r.targets = append(r.targets, &target{
-			runner: r, name: name, surveyed: make(chan struct{}), prepared: make(chan struct{}),
-		})
+	byName := make(map[string]*target, len(names))
+	for _, wantDown := range []bool{true, false} {
+		for _, name := range names {
+			if down[name] == wantDown {
+				byName[name] = &target{runner: r, name: name, surveyed: make(chan struct{}), prepared: make(chan struct{})}
+				r.targets = append(r.targets, byName[name])
+			}
+		}
 	}
+	r.caller.onSilence = func(member, reason string) { r.noteProgress(byName[member], "no contact: "+reason) }
 }
 
 // prepareAll asks all members whether they would run the handler, and signs if one needs it. It
@@ -169,6 +182,7 @@ func (r *runner) takeTurns(wg *sync.WaitGroup) {
 			if <-t.prepared; t.finished || r.starting.Err() != nil {
 				return
 			}
+			r.watch.look()
 			if result := t.takeTurn(); result.State != Skipped {
 				r.finish(t, result)
 			}
@@ -209,6 +223,25 @@ func (r *runner) noteSigner(name string) {
 	}
 }
 
+// tell calls f if the observer is a Follower.
+func (r *runner) tell(f func(Follower)) {
+	if follower, ok := r.Observer.(Follower); ok {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		f(follower)
+	}
+}
+
+// noteProgress reports what a member waits for, if that has changed.
+func (r *runner) noteProgress(t *target, text string) {
+	r.tell(func(f Follower) {
+		if text != t.progress {
+			t.progress = text
+			f.Progress(t.name, text)
+		}
+	})
+}
+
 func (r *runner) finishIfRefused(t *target, answer *reply) {
 	if answer.State.isRefusal() {
 		r.finish(t, answer)
@@ -229,8 +262,11 @@ func (r *runner) finish(t *target, last *reply) {
 	result := Result{Run: hex.EncodeToString(r.manifest.ID), Member: t.name, Outcome: last.State, Detail: last.Detail}
 	if last.State.Started() || last.State == Ready {
 		result.Signer = t.signer
-		result.ExitStatus, result.Duration, result.Output, result.Omitted = last.ExitStatus, last.Elapsed, last.Output, last.Omitted
+		result.ExitStatus, result.Duration, result.Output, result.Omitted = last.ExitStatus, last.Elapsed, t.output.end, t.output.omitted()
 	}
 	result.KeyRejected = last.State == Denied && (last.Detail == detailKeyNotAllowed || last.Detail == detailNeedsSignature)
+	if last.State == OK {
+		r.watch.add(t, result)
+	}
 	r.Observer.Finished(result)
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"time"
 
@@ -19,8 +20,10 @@ import (
 const (
 	// loggedBytesMax is how much of a payload is logged.
 	loggedBytesMax = 256
-	// healthInterval is the time between two looks at the results of the checks.
-	healthInterval = 100 * time.Millisecond
+	// lookInterval is the time between two looks at the output, or at the results of the checks.
+	lookInterval = 100 * time.Millisecond
+	// stopTimeout is how long a request to stop scripts waits for their end.
+	stopTimeout = 30 * time.Second
 )
 
 // start starts the script of a request. It returns nil if the run has started, now or earlier, and
@@ -49,29 +52,51 @@ func (s *Server) start(in *incoming) *reply {
 		return refusal(Denied, "the start arrived after more than %s", runlink.FormatDuration(challengeLifetime))
 	case admitted.State != statePrepared:
 		return admitted
-	case s.ledger.isFull(now) || !s.launch(in, admitted.Signer, valid.expires):
+	case s.isBusy(in, now) || !s.launch(in, admitted.Signer, valid.expires):
 		return refusal(Busy, "%s", s.describeBusy(in.Run.Name, now))
 	}
 	return nil
 }
 
-// launch starts a script and records it, unless its handler is busy. The caller holds s.mu.
+// launch starts a run and records it, unless its handler is busy. The caller holds s.mu.
 func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
+	now := time.Now()
 	r := &record{
-		id: hex.EncodeToString(in.Run.ID), name: in.Run.Name, expires: expires, started: time.Now(),
-		done: make(chan struct{}), reply: &reply{State: stateRunning, Signer: signer},
+		id: hex.EncodeToString(in.Run.ID), name: in.Run.Name, expires: expires, started: now, began: now,
+		done: make(chan struct{}), reply: &reply{State: stateRunning, Signer: signer}, judged: in.WaitHealthy > 0,
 	}
-	script := runlink.Script{Name: r.name, ID: r.id, Payload: in.Payload, Signer: signer, Origin: in.origin}
-	waitHealthy := in.WaitHealthy
-	if !s.scripts.Start(script, func(exit runlink.Exit) { s.onExit(r, exit, waitHealthy) }) {
-		return false
-	}
-	s.ledger.add(in.digest, r)
 	by := "without a signature"
 	if signer != "" {
 		by = fmt.Sprintf("by %s (%s)", journal.QuoteUnprintable(signer), fingerprintOf(in.Signature))
 	}
+	if in.Run.Stop {
+		s.ledger.add(in.digest, r)
+		s.logRun(r, "stops the scripts of the handler, requested %s from %v", by, in.origin.Addr)
+		go s.awaitEnds(r, s.stopScripts(r.name, signer))
+		return true
+	}
+	r.slot = s.scripts.Reserve(runlink.Script{Name: r.name, ID: r.id, Payload: in.Payload, Signer: signer, Origin: in.origin})
+	if r.slot == nil {
+		return false
+	}
+	s.ledger.add(in.digest, r)
 	s.logRun(r, "started %s from %v: %s", by, in.origin.Addr, quotePayload(in.Payload))
+	if in.Run.Drain > 0 {
+		r.reply.State = stateDraining
+	}
+	ctx, stop := context.WithCancelCause(context.Background())
+	r.stop = stop
+	go func() {
+		defer stop(nil)
+		result := s.perform(ctx, r, &in.request)
+		result.Signer = signer
+		result.Output, result.Omitted = r.slot.Output()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		r.slot.Release()
+		s.counts[result.State]++
+		s.finish(r, result)
+	}()
 	return true
 }
 
@@ -86,70 +111,101 @@ func (s *Server) logRun(r *record, format string, args ...any) {
 	s.log.Printf(journal.Info, component, "Run '%s' %s %s", journal.QuoteUnprintable(r.name), r.id, fmt.Sprintf(format, args...))
 }
 
-// onExit records the end of a script.
-func (s *Server) onExit(r *record, exit runlink.Exit, waitHealthy time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ended := time.Now()
-	result := reply{
-		State: OK, Detail: exit.Failure, Signer: r.reply.Signer, Elapsed: ended.Sub(r.started),
-		Output: exit.Output, Omitted: exit.Omitted,
-	}
+// perform takes a run to its outcome. The cause of ctx is why it was stopped.
+func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
+	exit, elapsed := s.runScript(ctx, r, q.Run.Drain)
+	result := &reply{State: OK, Detail: exit.Failure, Elapsed: elapsed}
 	if exit.Status >= 0 {
 		result.ExitStatus = &exit.Status
 	}
-	s.logRun(r, "ended after %.1fs: %s", result.Elapsed.Seconds(), cmp.Or(exit.Failure, "exit status 0"))
-	switch {
-	case exit.Failure != "":
+	s.logRun(r, "ended after %.1fs: %s", elapsed.Seconds(), cmp.Or(exit.Failure, "exit status 0"))
+	if exit.Failure != "" {
 		result.State = Failed
-	case waitHealthy > 0:
-		r.reply = &reply{State: stateChecking, Signer: result.Signer, Elapsed: result.Elapsed}
-		go s.awaitChecks(r, result, ended, waitHealthy)
-		return
-	}
-	s.finish(r, &result)
-}
-
-// awaitChecks finishes a run when all checks have passed since its script ended, or after the
-// timeout.
-func (s *Server) awaitChecks(r *record, result reply, ended time.Time, timeout time.Duration) {
-	problem := s.healthProblem(ended)
-	for ; problem != "" && time.Since(ended) < timeout; problem = s.healthProblem(ended) {
-		if !pause(context.Background(), min(healthInterval, timeout-time.Since(ended)), s.agent.Done()) {
-			return
+	} else if q.WaitHealthy > 0 {
+		result.State, result.Detail = s.awaitChecks(ctx, r, elapsed, newTrialPeriod(time.Now(), q.WaitHealthy, q.HealthyFor))
+		if result.State != OK {
+			s.logRun(r, "is %s: %s", result.State, result.Detail)
 		}
 	}
-	if problem != "" {
-		result.State, result.Detail = Unhealthy, problem
-		s.logRun(r, "is unhealthy after %s: %s", runlink.FormatDuration(timeout), problem)
+	return result
+}
+
+// runScript runs the script of r. With a drain time, the services are announced as down from that
+// long before its start to its end.
+func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) (runlink.Exit, time.Duration) {
+	if drain > 0 {
+		release, err := (*s.drain.Load())("serf run " + r.name)
+		if err != nil {
+			return runlink.Exit{Failure: "cannot drain: " + err.Error(), Status: -1}, 0
+		}
+		defer release()
+		if !pause(ctx, drain, s.agent.Done()) {
+			why := cmp.Or(context.Cause(ctx), errors.New("the agent has exited"))
+			return runlink.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0
+		}
+		s.mu.Lock()
+		r.began, r.reply.State = time.Now(), stateRunning
+		s.mu.Unlock()
 	}
+	return r.slot.Run(ctx), time.Since(r.began)
+}
+
+// awaitChecks returns the outcome of a run whose script has succeeded after elapsed.
+func (s *Server) awaitChecks(ctx context.Context, r *record, elapsed time.Duration, p *trialPeriod) (Outcome, string) {
+	for {
+		state, detail := p.judge(s.checks(), time.Now())
+		if state != stateChecking {
+			return state, detail
+		}
+		s.mu.Lock()
+		r.reply.State, r.reply.Detail, r.reply.Elapsed = state, detail, elapsed
+		s.mu.Unlock()
+		switch {
+		case pause(ctx, lookInterval, s.agent.Done()):
+		case ctx.Err() != nil:
+			return Unhealthy, context.Cause(ctx).Error() + " while waiting for checks"
+		default:
+			return Unknown, "the agent has exited"
+		}
+	}
+}
+
+// stopScripts ends the runs and scripts of a handler, and returns a channel for the end of each.
+// The caller holds s.mu.
+func (s *Server) stopScripts(name, signer string) []<-chan struct{} {
+	cause := runlink.Stopped{By: signer}
+	ends := s.scripts.Stop(name)
+	for _, r := range s.ledger.inProgress(name) {
+		r.stop(cause)
+		ends = append(ends, r.done)
+	}
+	return ends
+}
+
+// awaitEnds finishes a request to stop scripts.
+func (s *Server) awaitEnds(r *record, ends []<-chan struct{}) {
+	result := &reply{State: OK, Detail: fmt.Sprintf("stopped %d scripts", len(ends))}
+	switch len(ends) {
+	case 0:
+		result.Detail = "no script was running"
+	case 1:
+		result.Detail = "stopped 1 script"
+	}
+	for _, end := range ends {
+		if pause(context.Background(), stopTimeout-time.Since(r.started), end) {
+			result.State, result.Detail = Failed, "a script is still running after "+runlink.FormatDuration(stopTimeout)
+			break
+		}
+	}
+	s.logRun(r, "ended: %s", result.Detail)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.finish(r, &result)
+	result.Signer, result.Elapsed = r.reply.Signer, time.Since(r.started)
+	s.finish(r, result)
 }
 
-// healthProblem describes a check that is not up, or has not passed since the given time. It
-// returns "" if there is none.
-func (s *Server) healthProblem(since time.Time) (problem string) {
-	statuses := s.checks()
-	if len(statuses) == 0 {
-		return "its checks were removed"
-	}
-	for _, c := range statuses {
-		switch {
-		case c.Up && c.PassedAt.After(since):
-		case c.Reason != "":
-			return fmt.Sprintf("check %s: %s", c.Name, c.Reason)
-		default:
-			problem = fmt.Sprintf("check %s: has not passed since the script ended", c.Name)
-		}
-	}
-	return problem
-}
-
-// finish stores and counts the outcome of a run. The caller holds s.mu.
+// finish stores the outcome of a run. The caller holds s.mu.
 func (s *Server) finish(r *record, result *reply) {
-	s.counts[result.State]++
 	s.ledger.finish(r, result, time.Now())
 	s.scheduleSweep()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,7 @@ type Server struct {
 	log         *journal.Journal
 	issuer      *issuer
 	signersFile atomic.Pointer[string]
+	drain       atomic.Pointer[func(reason string) (release func(), err error)] // may be nil
 
 	mu      sync.Mutex
 	ledger  ledger
@@ -56,6 +58,11 @@ func serve(a *agent.Agent, scripts runlink.Scripts, checks func() []check.Status
 // SetSignersFile changes the path of the allowed signers file. The file is read for each request.
 func (s *Server) SetSignersFile(path string) { s.signersFile.Store(&path) }
 
+// SetDrain lets runs drain the services of the member. drain is [check.Monitor.Drain].
+func (s *Server) SetDrain(drain func(reason string) (release func(), err error)) {
+	s.drain.Store(&drain)
+}
+
 // Counts returns the number of runs on this member by their outcome.
 func (s *Server) Counts() map[Outcome]uint64 {
 	s.mu.Lock()
@@ -73,8 +80,8 @@ type incoming struct {
 func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 	q, err := decode[request](r.Body)
 	switch {
-	case err == nil && q.Version != wireVersion:
-		return refusal(Unsupported, "the member supports only version %d of serf run", wireVersion)
+	case err == nil && (q.Version < firstVersion || q.Version > wireVersion):
+		return refusal(Unsupported, "the member supports only versions %d to %d of serf run", firstVersion, wireVersion)
 	case err != nil || !q.Run.isValid() || len(q.Keys) > offeredMax || len(q.Payload) > payloadBytesMax:
 		return refusal(Unsupported, "the member cannot read the request")
 	case q.Member != s.agent.Name():
@@ -91,6 +98,11 @@ func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 		return s.wait(ctx, in, min(q.Hold, r.Hold))
 	case stepWait:
 		return s.wait(ctx, in, min(q.Hold, r.Hold))
+	case stepHealth:
+		if !s.issuer.isOwn(q.Challenge) {
+			return &reply{State: Unknown, Detail: detailRestarted}
+		}
+		return currentHealth(s.checks(), time.Now().Add(-q.Age))
 	}
 	return refusal(Unsupported, "the member does not know the step of the request")
 }
@@ -122,48 +134,80 @@ func (s *Server) prepare(in *incoming) *reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	r.Challenge = s.issuer.issue(in.digest, now)
-	if s.ledger.isFull(now) || s.scripts.Find(in.Run.Name).Busy {
+	r.Version, r.Challenge = wireVersion, s.issuer.issue(in.digest, now)
+	if s.isBusy(in, now) {
 		r.State, r.Detail = Busy, s.describeBusy(in.Run.Name, now)
 	}
 	return r
 }
 
+// isBusy reports whether a request cannot start now. The caller holds s.mu.
+func (s *Server) isBusy(in *incoming, now time.Time) bool {
+	if s.ledger.isFull(now) {
+		return true
+	}
+	// Whatever the concurrency of the handler, checks cannot judge two of its runs.
+	conflicts := func(r *record) bool { return r.judged && in.WaitHealthy > 0 }
+	return !in.Run.Stop && (s.scripts.Find(in.Run.Name).Busy || slices.ContainsFunc(s.ledger.inProgress(in.Run.Name), conflicts))
+}
+
 // describeBusy returns why a handler cannot start now. The caller holds s.mu.
 func (s *Server) describeBusy(name string, now time.Time) string {
-	r := s.ledger.oldestRunning(name)
+	runs := s.ledger.inProgress(name)
 	switch {
 	case s.ledger.isFull(now):
 		return fmt.Sprintf("more than %d runs within %s", recordsMax, runlink.FormatDuration(challengeLifetime))
-	case r == nil:
+	case len(runs) == 0:
 		return "running for an event or query"
-	case r.reply.Signer == "":
-		return fmt.Sprintf("running for %.0f s", now.Sub(r.started).Seconds())
 	}
-	return fmt.Sprintf("running for %.0f s, signed by %s", now.Sub(r.started).Seconds(), r.reply.Signer)
+	r := runs[0]
+	text := fmt.Sprintf("running for %.0f s", now.Sub(r.started).Seconds())
+	if r.reply.Signer != "" {
+		text += ", signed by " + r.reply.Signer
+	}
+	if r.reply.State == stateChecking {
+		text += ", now waiting for checks"
+	}
+	return text
 }
 
-// wait returns the state of a run. It waits for the outcome, but no longer than hold.
+// wait returns the state of a run. It waits for the outcome or for something that the command has
+// not seen, but no longer than hold.
 func (s *Server) wait(ctx context.Context, in *incoming, hold time.Duration) *reply {
-	s.mu.Lock()
-	r := s.ledger.records[in.digest]
-	s.mu.Unlock()
-	if r != nil {
-		pause(ctx, hold, r.done)
+	deadline := time.Now().Add(hold)
+	for {
+		state, done := s.state(in)
+		isNew := in.Seen != nil && (state.State != in.Seen.State || state.Detail != in.Seen.Detail || len(state.Output) > 0)
+		left := time.Until(deadline)
+		if !state.State.inProgress() || isNew || left <= 0 || ctx.Err() != nil {
+			return state
+		}
+		pause(ctx, min(left, lookInterval), done)
 	}
+}
+
+// state returns the current state of a run, and a channel that is closed when it has an outcome.
+func (s *Server) state(in *incoming) (*reply, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	r := s.ledger.records[in.digest]
 	if r == nil || r.reply == nil {
 		if !s.issuer.isOwn(in.Challenge) {
-			return &reply{State: Unknown, Detail: detailRestarted}
+			return &reply{State: Unknown, Detail: detailRestarted}, nil
 		}
-		return &reply{State: Unknown, Detail: "the member no longer has the result"}
+		return &reply{State: Unknown, Detail: "the member no longer has the result"}, nil
 	}
 	state := *r.reply
 	if state.State == stateRunning {
-		state.Elapsed = time.Since(r.started)
+		state.Elapsed = time.Since(r.began)
 	}
-	return &state
+	if in.Seen != nil {
+		if r.slot != nil {
+			state.Output, state.Omitted = r.slot.Output()
+		}
+		state.Output, state.Omitted = outputAfter(in.Seen.Output, state.Output, state.Omitted)
+	}
+	return &state, r.done
 }
 
 const detailRestarted = "the agent restarted"

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -31,17 +32,27 @@ type target struct {
 	announced          bool      // Observer.Started was called
 	start              *request  // the only one that is ever signed for this member
 	uncertain          bool      // start was sent without a reply, so it may still arrive
-	finished           bool
+	version            int       // the latest that the member supports
+	output             outputTail
+
+	// Guarded by runner.mu.
+	finished bool
+	progress string // the last text for Follower.Progress
 }
 
 func (t *target) newRequest(s step) *request {
-	return &request{Version: wireVersion, Step: s, Member: t.name, Run: t.runner.manifest}
+	r := t.runner
+	q := &request{Version: firstVersion, Step: s, Member: t.name, Run: r.manifest}
+	if !r.manifest.isFirstVersion() || r.NeedsHealthyFor || s == stepHealth {
+		q.Version = wireVersion
+	}
+	return q
 }
 
 // newPrepare returns a prepare with the signature, if there is one yet.
 func (t *target) newPrepare() *request {
 	q := t.newRequest(stepPrepare)
-	q.Signature, q.WaitHealthy = t.runner.signing.result(), t.runner.WaitHealthy
+	q.Signature, q.WaitHealthy, q.HealthyFor = t.runner.signing.result(), t.runner.WaitHealthy, t.runner.HealthyFor
 	return q
 }
 
@@ -57,8 +68,10 @@ func (t *target) prepare(ctx context.Context, q *request, inLane bool) *reply {
 		return refusal(Unreachable, "%s", r.last.Error)
 	case r.State != statePrepared && !r.State.isRefusal():
 		return refusal(Unsupported, "unexpected reply")
+	case r.State == Unsupported && r.Detail == "the member supports only version 1 of serf run":
+		return refusal(Unsupported, "an older version without -drain, -healthy-for and -stop")
 	}
-	t.challenged = time.Now()
+	t.challenged, t.version = time.Now(), r.Version
 	if len(q.Signature) > 0 {
 		t.signer = r.Signer
 		t.runner.noteSigner(r.Signer)
@@ -140,7 +153,7 @@ func (t *target) tryStart(last bool) *reply {
 		ctx = r.following
 	}
 	if !r.caller.starts.enter(ctx) {
-		return t.withoutReply(0)
+		return t.withoutReply(0, relayed{})
 	}
 	defer r.caller.starts.leave()
 	if t.start == nil {
@@ -152,7 +165,7 @@ func (t *target) tryStart(last bool) *reply {
 	answer := r.caller.call(r.following, t.start, timeout, true)
 	t.uncertain = t.uncertain || answer.repeated
 	if answer.reply == nil {
-		return t.withoutReply(timeout)
+		return t.withoutReply(timeout, answer.last)
 	}
 	return answer.reply
 }
@@ -179,7 +192,7 @@ func (t *target) release(last bool) *reply {
 		return &reply{State: Skipped}
 	}
 	t.start = t.newRequest(stepStart)
-	t.start.Signature, t.start.WaitHealthy = q.Signature, q.WaitHealthy
+	t.start.Signature, t.start.WaitHealthy, t.start.HealthyFor = q.Signature, q.WaitHealthy, q.HealthyFor
 	t.start.Challenge, t.start.Payload, t.start.Proof = answer.Challenge, r.Payload, proof
 	return nil
 }
@@ -189,29 +202,61 @@ func (t *target) follow(last *reply) *reply {
 	r := t.runner
 	q := t.newRequest(stepWait)
 	q.Challenge = t.start.Challenge
-	deadline := time.Now().Add(r.Timeout - max(0, last.Elapsed))
-	for backoff := backoffMin; last.State == stateRunning || last.State == stateChecking; backoff = min(2*backoff, r.caller.backoffMax) {
+	var deadline, next time.Time
+	for backoff := backoffMin; ; backoff = min(2*backoff, r.caller.backoffMax) {
+		if t.takeOutput(last) && r.Follow {
+			backoff = backoffMin
+		}
+		if !last.State.inProgress() {
+			break
+		}
+		r.noteProgress(t, describeProgress(last))
+		if deadline.IsZero() && last.State == stateRunning {
+			deadline = time.Now().Add(r.Timeout - max(0, last.Elapsed))
+		}
+		timed := r.Timeout > 0 && last.State == stateRunning
+		if timed && !time.Now().Before(deadline) {
+			return &reply{State: Unknown, Detail: "still running after " + runlink.FormatDuration(r.Timeout), Elapsed: last.Elapsed}
+		}
+		pause(r.following, time.Until(next), nil)
 		timeout := contactTimeout
-		q.Hold = holdMax
-		if r.Timeout > 0 && last.State == stateRunning {
-			left := time.Until(deadline)
-			if left <= 0 {
-				return &reply{State: Unknown, Detail: "still running after " + runlink.FormatDuration(r.Timeout), Elapsed: last.Elapsed}
-			}
+		q.Hold, q.Seen = holdMax, &seen{State: last.State, Detail: last.Detail, Output: t.output.total}
+		if left := max(0, time.Until(deadline)); timed {
 			timeout, q.Hold = t.replyTimeout(left), min(holdMax, left)
 		}
-		next := time.Now().Add(min(backoff, q.Hold))
-		if last = r.caller.call(r.following, q, timeout, false).reply; last == nil {
-			return t.withoutReply(timeout)
-		}
-		if last.State == stateRunning || last.State == stateChecking {
-			pause(r.following, time.Until(next), nil)
+		next = time.Now().Add(min(backoff, q.Hold))
+		answer := r.caller.call(r.following, q, timeout, false)
+		if last = answer.reply; last == nil {
+			return t.withoutReply(timeout, answer.last)
 		}
 	}
-	if !last.State.Started() {
+	switch {
+	case !last.State.Started():
 		return &reply{State: Unknown, Detail: "unexpected reply: " + last.Detail}
+	case last.State == OK && r.HealthyFor > 0 && t.version < wireVersion:
+		last.Detail = "an older version: its checks have passed once"
 	}
 	return last
+}
+
+// takeOutput keeps and reports the new output in a reply. It reports whether there was any.
+func (t *target) takeOutput(r *reply) bool {
+	omitted, output := t.output.add(r.Output, r.Omitted)
+	if len(output) > 0 {
+		t.runner.tell(func(f Follower) { f.Output(t.name, omitted, output) })
+	}
+	return len(output) > 0
+}
+
+// describeProgress returns the text for Follower.Progress.
+func describeProgress(r *reply) string {
+	switch r.State {
+	case stateDraining:
+		return "draining"
+	case stateChecking:
+		return "waiting for " + cmp.Or(r.Detail, "its checks")
+	}
+	return ""
 }
 
 // replyTimeout returns how long to wait for a reply if the given part of Command.Timeout is left.
@@ -224,7 +269,7 @@ func (t *target) replyTimeout(left time.Duration) time.Duration {
 
 // withoutReply returns the outcome of a member that has not replied within the timeout, or before
 // the run ended.
-func (t *target) withoutReply(timeout time.Duration) *reply {
+func (t *target) withoutReply(timeout time.Duration, last relayed) *reply {
 	switch {
 	case t.start == nil:
 		return &reply{State: Skipped}
@@ -232,6 +277,8 @@ func (t *target) withoutReply(timeout time.Duration) *reply {
 		return &reply{State: Unknown, Detail: "lost the connection to the agent"}
 	case t.runner.following.Err() != nil:
 		return &reply{State: Unknown, Detail: "the command was interrupted"}
+	case last.isOverloaded():
+		return &reply{State: Unknown, Detail: last.Error}
 	}
 	return &reply{State: Unknown, Detail: "no contact for " + runlink.FormatDuration(timeout.Round(time.Second))}
 }

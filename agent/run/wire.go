@@ -7,18 +7,23 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/ugorji/go/codec"
 
+	"serf/agent/internal/runlink"
 	"serf/swim/msgpack"
 )
 
 const (
-	// wireVersion is the version of requests. A member refuses all others.
-	wireVersion = 1
+	// wireVersion is the latest version of requests. A request has firstVersion if a member may
+	// ignore the fields that this version lacks. Members refuse versions that they do not know.
+	firstVersion, wireVersion = 1, 2
 	// payloadBytesMax limits the payload of a run.
 	payloadBytesMax = 64 << 10
+	// outputBytesMax is how much of the end of its output a result has.
+	outputBytesMax = 64 << 10
 	// nameBytesMax limits the name of a handler. No query has a longer one by default.
 	nameBytesMax = 1 << 10
 	// requestBytesMax limits a request, and a reply. It leaves room for a payload or the output.
@@ -36,7 +41,14 @@ type manifest struct {
 	PayloadHash []byte            // SHA-256
 	Tags        map[string]string // filters that the tags of the member must match
 	Key         []byte            // public part of the temporary Ed25519 key
+
+	// Version 2.
+	Drain time.Duration `codec:",omitempty"` // signed because it delays the script
+	Stop  bool          `codec:",omitempty"` // end scripts instead of starting one
 }
+
+// isFirstVersion reports whether members of the first version can do what m describes.
+func (m *manifest) isFirstVersion() bool { return m.Drain == 0 && !m.Stop }
 
 func (m *manifest) isValid() bool {
 	return len(m.ID) == idBytes && m.Name != "" && len(m.Name) <= nameBytesMax &&
@@ -48,7 +60,11 @@ func (m *manifest) namespace() string { return "serf:" + m.Name }
 
 // message returns the bytes that the SSH key signs.
 func (m *manifest) message() []byte {
-	b := appendFields(nil, "serf run manifest 1", string(m.ID), m.Name, string(m.PayloadHash), string(m.Key))
+	b := appendFields(nil, "serf run manifest 1")
+	if !m.isFirstVersion() {
+		b = appendFields(nil, "serf run manifest 2", strconv.FormatInt(int64(m.Drain), 10), strconv.FormatBool(m.Stop))
+	}
+	b = appendFields(b, string(m.ID), m.Name, string(m.PayloadHash), string(m.Key))
 	for _, key := range slices.Sorted(maps.Keys(m.Tags)) {
 		b = appendFields(b, key, m.Tags[key])
 	}
@@ -80,6 +96,7 @@ const (
 	stepPrepare step = "prepare"
 	stepStart   step = "start"
 	stepWait    step = "wait"
+	stepHealth  step = "health" // version 2
 )
 
 // request is a message from the command to a member.
@@ -94,6 +111,7 @@ type request struct {
 	// Prepare and start.
 	Signature   []byte        // of the manifest, as ssh-keygen writes it
 	WaitHealthy time.Duration // how long the member waits for its checks after the script
+	HealthyFor  time.Duration // how long the checks must then keep passing
 	LastAttempt bool          // prepare: the command gives up if the member is busy
 
 	// Prepare without a signature. With Offer, the member denies a signed handler unless it allows
@@ -101,29 +119,50 @@ type request struct {
 	Offer bool
 	Keys  []string
 
-	// Start and wait.
+	// Start, wait and health.
 	Challenge []byte
 	Hold      time.Duration // the longest time for which the reply may be delayed
 
 	// Start.
 	Payload []byte
 	Proof   []byte // signature of startMessage
+
+	// Wait. With Seen, the member sends output while the script runs, and replies as soon as it has
+	// something new.
+	Seen *seen
+
+	// Health.
+	Age time.Duration // since the outcome of the member
+}
+
+// seen is what the command knows of a run on a member.
+type seen struct {
+	State  Outcome
+	Detail string
+	Output int64 // bytes
 }
 
 // States of a run on a member that are not outcomes.
 const (
 	statePrepared Outcome = "prepared"
+	stateDraining Outcome = "draining"
 	stateRunning  Outcome = "running"
-	stateChecking Outcome = "checking" // the script has succeeded, and checks have yet to pass
+	stateChecking Outcome = "checking" // the script has succeeded, and checks have yet to decide
 )
+
+// inProgress reports whether o is the state of a run that has started and has no outcome yet.
+func (o Outcome) inProgress() bool {
+	return o == stateDraining || o == stateRunning || o == stateChecking
+}
 
 // reply is a message from a member to the command.
 type reply struct {
 	_struct struct{} `codec:",omitempty"` //lint:ignore U1000 options of the library
 
-	State  Outcome
-	Detail string
-	Signer string // first field of the line that allows the key
+	Version int // the latest that the member supports; 0 means firstVersion
+	State   Outcome
+	Detail  string
+	Signer  string // first field of the line that allows the key
 
 	// After a prepare, in the state prepared or busy.
 	Challenge      []byte
@@ -134,7 +173,7 @@ type reply struct {
 	Elapsed    time.Duration // for which the script has run
 	ExitStatus *int
 	Output     []byte
-	Omitted    int64
+	Omitted    int64 // bytes before Output
 }
 
 // relayed is a message from its agent to the command.
@@ -147,6 +186,9 @@ type relayed struct {
 	Closed bool // the member has closed the stream without a reply
 	Gone   bool // the member has failed, has left or is not known
 }
+
+// isOverloaded reports whether the agent has not even sent the request.
+func (r relayed) isOverloaded() bool { return r.Error == runlink.ErrOverloaded.Error() }
 
 // wireFormat is MessagePack with different types for strings and bytes.
 var wireFormat = &codec.MsgpackHandle{WriteExt: true}

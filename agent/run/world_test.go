@@ -47,6 +47,10 @@ type host struct {
 	handlers map[string]runlink.Match
 	duration time.Duration
 	exit     runlink.Exit
+	output   []byte               // written at the start of each script
+	omitted  int64                // bytes before output
+	service  *service             // nil without one
+	onEnd    func(payload string) // called when a script ends by itself; may be nil
 	statuses func() []check.Status
 }
 
@@ -68,12 +72,18 @@ func newWorld(t *testing.T, cluster *agenttest.World) *world {
 	return w
 }
 
-func (w *world) newHost(a *agent.Agent) *host {
+// newHost makes a reply to commands. It calls the prepare functions before any request arrives.
+func (w *world) newHost(a *agent.Agent, prepare ...func(*host)) *host {
 	h := &host{w: w, name: a.Name(), log: journal.New(journal.Options{}), duration: time.Second, handlers: map[string]runlink.Match{
 		"deploy": {Handlers: 1, Signed: true}, "sh": {Handlers: 1, Signed: true}, "uptime": {Handlers: 1},
 	}}
 	h.statuses = func() []check.Status { return nil }
-	h.Server = serve(a, h, func() []check.Status { return h.statuses() }, w.signers, h.log)
+	prepared := make(chan struct{})
+	defer close(prepared)
+	h.Server = serve(a, h, func() []check.Status { <-prepared; return h.statuses() }, w.signers, h.log)
+	for _, f := range prepare {
+		f(h)
+	}
 	return h
 }
 
@@ -102,23 +112,56 @@ func (h *host) Find(name string) runlink.Match {
 	return h.handlers[name]
 }
 
-func (h *host) Start(s runlink.Script, done func(runlink.Exit)) bool {
-	w := h.w
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	idle := runlink.Match{Handlers: 1, Signed: s.Signer != ""}
-	if h.handlers[s.Name] != idle {
-		return false
+func (h *host) Reserve(s runlink.Script) runlink.Slot {
+	h.w.mu.Lock()
+	defer h.w.mu.Unlock()
+	if h.handlers[s.Name] != (runlink.Match{Handlers: 1, Signed: s.Signer != ""}) {
+		return nil
 	}
-	h.handlers[s.Name] = runlink.Match{Handlers: 1, Signed: idle.Signed, Busy: true}
-	w.starts = append(w.starts, fmt.Sprintf("%s %s %s", h.name, s.Name, s.Payload))
-	w.running++
-	w.runningMax = max(w.runningMax, w.running)
-	time.AfterFunc(h.duration, func() {
-		w.change(func() { w.running, h.handlers[s.Name] = w.running-1, idle })
-		done(h.exit)
+	h.handlers[s.Name] = runlink.Match{Handlers: 1, Signed: s.Signer != "", Busy: true}
+	return &slot{host: h, script: s}
+}
+
+func (h *host) Stop(string) []<-chan struct{} { return nil }
+
+// slot is a simulated script. It implements runlink.Slot.
+type slot struct {
+	*host
+	script  runlink.Script
+	started bool
+}
+
+func (s *slot) Run(ctx context.Context) runlink.Exit {
+	w := s.w
+	var duration time.Duration
+	w.change(func() {
+		s.started, duration = true, s.duration
+		w.starts = append(w.starts, fmt.Sprintf("%s %s %s", s.name, s.script.Name, s.script.Payload))
+		w.running++
+		w.runningMax = max(w.runningMax, w.running)
 	})
-	return true
+	ended := pause(ctx, duration, s.agent.Done())
+	w.change(func() { w.running-- })
+	if !ended {
+		return runlink.Exit{Failure: fmt.Sprint(context.Cause(ctx)), Status: -1}
+	}
+	if s.onEnd != nil {
+		s.onEnd(string(s.script.Payload))
+	}
+	return s.exit
+}
+
+func (s *slot) Output() (end []byte, omitted int64) {
+	s.w.change(func() {
+		if s.started {
+			end, omitted = s.output, s.omitted
+		}
+	})
+	return end, omitted
+}
+
+func (s *slot) Release() {
+	s.w.change(func() { s.handlers[s.script.Name] = runlink.Match{Handlers: 1, Signed: s.script.Signer != ""} })
 }
 
 func (h *host) logText() string {
@@ -132,6 +175,7 @@ func (h *host) logText() string {
 // wantStarts checks which scripts have started so far, in any order.
 func (w *world) wantStarts(want ...string) {
 	w.t.Helper()
+	synctest.Wait()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if got := slices.Sorted(slices.Values(w.starts)); !slices.Equal(got, want) {
@@ -157,7 +201,17 @@ func (w *world) relay(ctx context.Context, member string, body []byte) []byte {
 	return h.Relay(ctx, member, body)
 }
 
-// trial is a command with its results. It implements Signer and Observer.
+func (w *world) list(context.Context) (list []Member, _ error) {
+	w.mu.Lock()
+	h := w.hosts[0]
+	w.mu.Unlock()
+	for _, m := range h.agent.Members() {
+		list = append(list, Member{Name: m.Name, Status: m.Status.String(), Tags: m.Tags})
+	}
+	return list, nil
+}
+
+// trial is a command with its results. It implements Signer and Follower.
 type trial struct {
 	Command
 	w    *world
@@ -171,12 +225,13 @@ type trial struct {
 	results  map[string]Result
 	finished map[string]time.Duration
 	began    time.Time
+	followed []string // "MEMBER > PROGRESS" and "MEMBER OMITTED OUTPUT"
 }
 
 // command returns a command that runs a handler on members, or else on all, with the payload v1.
 func (w *world) command(name string, members ...string) *trial {
 	c := &trial{w: w, keys: []sshsigtest.Key{w.alice}, results: map[string]Result{}, finished: map[string]time.Duration{}}
-	c.Command = Command{Name: name, Payload: []byte("v1"), Members: map[string]string{}, Signer: c, Observer: c, Relay: c.relay}
+	c.Command = Command{Name: name, Payload: []byte("v1"), Members: map[string]string{}, Signer: c, Observer: c, Relay: c.relay, List: w.list}
 	for _, m := range w.Agents[0].Members() {
 		if len(members) == 0 || slices.Contains(members, m.Name) {
 			c.Members[m.Name] = m.Status.String()
@@ -223,6 +278,19 @@ func (c *trial) Sign(_ context.Context, fingerprint, namespace string, message [
 
 func (c *trial) Signed(string, string) {}
 func (c *trial) Started(string)        {}
+
+func (c *trial) Progress(member, text string) { c.followed = append(c.followed, member+" > "+text) }
+
+func (c *trial) Output(member string, omitted int64, output []byte) {
+	c.followed = append(c.followed, fmt.Sprintf("%s %d %.20s", member, omitted, output))
+}
+
+func (c *trial) Relapsed(r Result) {
+	if c.results[r.Member].Outcome != OK {
+		c.w.t.Errorf("%s has relapsed after %+v", r.Member, c.results[r.Member])
+	}
+	c.results[r.Member] = r
+}
 
 func (c *trial) Finished(r Result) {
 	if _, twice := c.results[r.Member]; twice {

@@ -102,6 +102,7 @@ queries_too_old: queries older than the history
 query_queue_dropped: queries dropped from the full gossip queue
 strangers_passed_over: probes skipped of members that have never acked
 strangers_refused: queries, replies and relay requests of hosts that are not members
+run_requests_refused: requests of serf run, because too many were in progress; the command repeats them
 streams_bad: incoming streams that were malformed or could not be answered
 streams_idle: incoming streams without a complete request in time
 streams_of_guests_refused: streams over the limits for hosts that are not members

@@ -37,7 +37,7 @@ func (p *program) runCommand() *cli.Command {
 			"also follow the name; put -- before a payload that begins with a dash.\n\n" +
 			"The exit code is 0 if all members are ok. Otherwise it is 1 if no script was started, " +
 			"and 2 if one was or may have been. Ctrl-C starts no more scripts, and a second one stops " +
-			"waiting. The command never kills a script.\n\n" +
+			"waiting. Scripts then continue; -stop ends them.\n\n" +
 			"Example: serf run -tag role=web -batch=1 deploy v1.2.3",
 		Flags: clientFlags(
 			listFlag("tag", "<key>=<regexp>", "Select members whose whole tag matches. Can be repeated with different keys."),
@@ -45,6 +45,7 @@ func (p *program) runCommand() *cli.Command {
 			listFlag("node", "<node>", "Select the member with this name, whatever its status. Can be repeated."),
 			boolFlag("all", "Select all members."),
 			filterFlag("status", "<regexp>", "Select only members whose status matches. Default: all but left."),
+			textFlag("expect", "<n>", "Start nothing unless at least this number of members is selected."),
 			textFlag("batch", "<n>", "Run at most this number or percentage of scripts at a time. "+
 				"After an outcome other than ok, start no more."),
 			boolFlag("keep-going", "With -batch, continue after an outcome other than ok. "+
@@ -53,6 +54,12 @@ func (p *program) runCommand() *cli.Command {
 			&cli.DurationFlag{Name: "timeout", DefaultText: "<duration>", Usage: "Stop waiting for a script after this time. Default: no limit."},
 			&cli.DurationFlag{Name: "wait-healthy", DefaultText: "<duration>",
 				Usage: "After a script, wait up to this time for all checks of the member to pass."},
+			&cli.DurationFlag{Name: "healthy-for", DefaultText: "10s",
+				Usage: "With -wait-healthy, how long the checks must then keep passing."},
+			&cli.DurationFlag{Name: "drain", DefaultText: "<duration>",
+				Usage: "Announce the checked services of a member as down, and wait this long before its script."},
+			boolFlag("follow", "Print each start, and the output of scripts as it comes."),
+			boolFlag("stop", "End the running scripts of the handler instead of starting one."),
 			&cli.StringFlag{Name: "identity", DefaultText: "<path>", Destination: identity,
 				Usage: "SSH key to sign with, also written -i. Default: SERF_IDENTITY, or else a key of ssh-agent or ~/.ssh."},
 			&cli.StringFlag{Name: "i", Hidden: true, Destination: identity},
@@ -81,10 +88,12 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 		return err
 	}
 	defer client.Close()
-	if command.Members, err = p.selectMembers(c, client, selection); err != nil {
+	var left []string
+	if command.Members, left, err = p.selectMembers(c, client, selection); err != nil {
 		return err
 	}
 	out := p.newRunOutput(c, command.Members)
+	command.List, out.left = memberLister(client), left
 	signer := p.newSigner(identity)
 	command.Batch, command.Relay = batch(len(command.Members)), client.RelayRun
 	command.Signer, command.Observer = quietSigner{signer, out.progress}, out
@@ -93,7 +102,7 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 		return exit{status: exitStarted} // out is still in use, and a message would block, too
 	}
 	out.finish()
-	p.hintAfterRun(c, command.Name, out.results, signer.Tried)
+	p.hintAfterRun(c, identity, command.Name, out.results, signer.Tried)
 	return p.runExit(out, err)
 }
 
@@ -112,14 +121,41 @@ func (p *program) runOptions(c *cli.Context) (command run.Command, err error) {
 	if err := checkRepeatedFilters(c); err != nil {
 		return command, err
 	}
-	for _, name := range []string{"timeout", "wait-healthy"} {
-		if d := c.Duration(name); d < 0 || d == 0 && name == "wait-healthy" && c.IsSet(name) {
-			return command, failure("Invalid -%s %q: want a positive duration such as 1m.", name, d.String())
-		}
-	}
 	command.KeepGoing, command.DryRun = c.Bool("keep-going"), c.Bool("dry-run")
-	command.Timeout, command.WaitHealthy = min(c.Duration("timeout"), runTimeMax), min(c.Duration("wait-healthy"), runTimeMax)
-	return command, nil
+	command.Follow, command.StopScripts = c.Bool("follow"), c.Bool("stop")
+	if command.StopScripts && (c.IsSet("drain") || c.IsSet("wait-healthy") || len(command.Payload) > 0) {
+		return command, failure("-stop starts no script, so it takes no payload, -drain or -wait-healthy.")
+	}
+	return command, setRunTimes(c, &command)
+}
+
+// defaultHealthyFor is the default of -healthy-for.
+const defaultHealthyFor = 10 * time.Second
+
+// setRunTimes copies the durations from the command line to command.
+func setRunTimes(c *cli.Context, command *run.Command) error {
+	for _, f := range []struct {
+		name      string
+		value     *time.Duration
+		mayBeZero bool
+	}{
+		{"timeout", &command.Timeout, true}, {"wait-healthy", &command.WaitHealthy, false},
+		{"healthy-for", &command.HealthyFor, true}, {"drain", &command.Drain, false},
+	} {
+		d := c.Duration(f.name)
+		if d < 0 || d == 0 && !f.mayBeZero && c.IsSet(f.name) {
+			return failure("Invalid -%s %q: want a positive duration such as 1m.", f.name, d.String())
+		}
+		*f.value = min(d, runTimeMax)
+	}
+	command.NeedsHealthyFor = command.HealthyFor > 0
+	switch {
+	case c.IsSet("healthy-for") && command.WaitHealthy == 0:
+		return failure("-healthy-for needs -wait-healthy.")
+	case !c.IsSet("healthy-for") && command.WaitHealthy > 0:
+		command.HealthyFor = defaultHealthyFor
+	}
+	return nil
 }
 
 // runTimeMax keeps sums of durations from overflowing.
@@ -219,7 +255,7 @@ func (p *program) runExit(out *runOutput, err error) error {
 		e.text, e.cause = p.describeRunError(err)
 	}
 	switch {
-	case out.count(run.Outcome.Succeeded) == out.members && !out.lost:
+	case out.count(run.Outcome.Succeeded) == out.members && !out.lost && err == nil:
 		return nil
 	case out.count(run.Outcome.Started) > 0:
 		e.status = exitStarted
@@ -243,7 +279,7 @@ func (p *program) describeRunError(err error) (text string, cause error) {
 		}
 		return fmt.Sprintf("Error signing with %s: %s", printable(e.Key), printable(e.Text)), nil
 	}
-	if e, ok := errors.AsType[*rpc.RemoteError](err); ok && e.Text == "Unsupported command" {
+	if isUnsupportedCommand(err) {
 		p.hint("upgrade it, or use serf query")
 		return "The agent does not support serf run.", nil
 	}
@@ -254,4 +290,10 @@ func (p *program) describeRunError(err error) (text string, cause error) {
 		return "Error: lost the connection to the agent", nil
 	}
 	return fmt.Sprintf("Error: %v", err), err
+}
+
+// isUnsupportedCommand reports whether err is from an agent that is older than serf run.
+func isUnsupportedCommand(err error) bool {
+	e, ok := errors.AsType[*rpc.RemoteError](err)
+	return ok && e.Text == "Unsupported command"
 }

@@ -17,7 +17,7 @@ import (
 const hintedMembersMax = 10
 
 // hintAfterRun adds the hints about the results of a run, and the SSH keys that it has tried.
-func (p *program) hintAfterRun(c *cli.Context, handler string, results []run.Result, tried []sshkey.Key) {
+func (p *program) hintAfterRun(c *cli.Context, identity, handler string, results []run.Result, tried []sshkey.Key) {
 	has := func(is func(run.Result) bool) bool { return slices.ContainsFunc(results, is) }
 	if has(func(r run.Result) bool { return r.KeyRejected }) {
 		p.hintAboutKeys(handler, tried)
@@ -25,12 +25,62 @@ func (p *program) hintAfterRun(c *cli.Context, handler string, results []run.Res
 	if has(func(r run.Result) bool { return r.Outcome == run.Unreachable && r.Detail == "member is failed" }) && !c.IsSet("node") {
 		p.hint("add -status=alive, or remove it with serf force-leave")
 	}
-	if has(func(r run.Result) bool { return r.Outcome == run.Unknown }) {
+	restarted := func(r run.Result) bool { return r.Outcome == run.Unknown && r.Detail == "the agent restarted" }
+	if has(restarted) {
+		p.hint("check the result on the host: an agent that has restarted does not log it, and the script may still run")
+	}
+	unsettled := func(r run.Result) bool {
+		return r.Outcome == run.Unknown && !strings.HasSuffix(r.Detail, "the agent restarted")
+	}
+	if has(unsettled) {
 		p.hint(fmt.Sprintf("before you repeat the run on an unknown member, search its log for %s", results[0].Run))
+	}
+	if !c.Bool("stop") {
+		p.hint(stopHint(c, identity, handler, results, func(r run.Result) bool { return r.Outcome == run.Busy || unsettled(r) }))
 	}
 	if has(func(r run.Result) bool { return r.Outcome == run.OK }) {
 		p.hint(repeatHint(results))
 	}
+}
+
+// stopHint returns the command that ends the scripts on the members whose results satisfy
+// mayRun, or "" if there are none. It omits the token, which is a secret.
+func stopHint(c *cli.Context, identity, handler string, results []run.Result, mayRun func(run.Result) bool) string {
+	var flags []string
+	add := func(name string, values ...string) {
+		for _, value := range values {
+			flags = append(flags, "-"+name+"="+journal.ShellWord(value))
+		}
+	}
+	for _, r := range results {
+		if mayRun(r) {
+			add("node", r.Member)
+		}
+	}
+	if slices.Sort(flags); len(flags) == 0 {
+		return ""
+	}
+	if len(flags) > hintedMembersMax && !c.IsSet("node") {
+		flags = []string{"-all"}
+		add("tag", texts(c, "tag")...)
+		for _, name := range []string{"name", "status"} {
+			if c.IsSet(name) {
+				add(name, c.String(name))
+			}
+		}
+	}
+	if identity != "" {
+		add("identity", identity)
+	}
+	for _, f := range clientFlags() {
+		if name := f.Names()[0]; c.IsSet(name) && name != "rpc-auth" {
+			add(name, c.String(name))
+		}
+	}
+	if strings.HasPrefix(handler, "-") {
+		flags = append(flags, "--")
+	}
+	return fmt.Sprintf("to end the scripts that still run: serf run -stop %s %s", strings.Join(flags, " "), journal.ShellWord(handler))
 }
 
 func (p *program) hintAboutKeys(handler string, tried []sshkey.Key) {

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -24,7 +26,7 @@ var outcomes = []run.Outcome{
 	run.Unreachable, run.Skipped, run.Ready, run.OK,
 }
 
-// runOutput prints the outcomes of a run as they arrive. It implements run.Observer.
+// runOutput prints the outcomes of a run as they arrive. It implements run.Follower.
 type runOutput struct {
 	w            io.Writer
 	json, colour bool
@@ -33,6 +35,8 @@ type runOutput struct {
 	started      time.Time
 	progress     *runProgress
 	results      []run.Result // without their output
+	left         []string     // matching members that have left
+	follower     *runFollower // nil without -follow
 	lost         bool         // a write has failed
 
 	batch     int             // 0 without -batch, and after the note about it
@@ -41,6 +45,8 @@ type runOutput struct {
 	stopped chan struct{} // closed by stop
 	stop    func()        // starts no more scripts
 }
+
+var _ run.Follower = (*runOutput)(nil)
 
 func (p *program) newRunOutput(c *cli.Context, members map[string]string) *runOutput {
 	o := &runOutput{
@@ -51,6 +57,12 @@ func (p *program) newRunOutput(c *cli.Context, members map[string]string) *runOu
 	o.stop = sync.OnceFunc(func() { close(o.stopped) })
 	for name := range members {
 		o.nameColumns = max(o.nameColumns, utf8.RuneCountInString(printable(name)))
+	}
+	if c.Bool("follow") {
+		o.follower = &runFollower{nameColumns: o.nameColumns, unfinished: make(map[string][]byte), print: o.print}
+		if o.json { // each line of the standard output is an outcome
+			o.follower.print = func(text string) { o.progress.note(strings.TrimSuffix(text, "\n")) }
+		}
 	}
 	return o
 }
@@ -64,6 +76,7 @@ func (o *runOutput) Signed(name, fingerprint string) {
 // Started prints a note when -keep-going first exceeds the batch because of an unknown outcome.
 func (o *runOutput) Started(member string) {
 	o.progress.start(member)
+	o.follower.state(member, "started")
 	o.unsettled[member] = true
 	if o.batch > 0 && len(o.unsettled) > o.batch {
 		o.progress.note(fmt.Sprintf("Starting %s although scripts with the outcome unknown may still run. This can exceed -batch=%d.",
@@ -72,11 +85,31 @@ func (o *runOutput) Started(member string) {
 	}
 }
 
+func (o *runOutput) Progress(member, text string) {
+	o.progress.setState(member, text)
+	o.follower.state(member, cmp.Or(text, "running"))
+}
+
+func (o *runOutput) Output(member string, omitted int64, output []byte) {
+	o.follower.output(member, omitted, output)
+}
+
 func (o *runOutput) Finished(r run.Result) {
 	o.progress.finish(r.Member)
+	o.follower.flush(r.Member)
 	if r.Outcome != run.Unknown {
 		delete(o.unsettled, r.Member)
 	}
+	o.report(r)
+}
+
+// Relapsed prints a second entry for a member. Only that one counts.
+func (o *runOutput) Relapsed(r run.Result) {
+	o.results = slices.DeleteFunc(o.results, func(old run.Result) bool { return old.Member == r.Member })
+	o.report(r)
+}
+
+func (o *runOutput) report(r run.Result) {
 	if o.json {
 		o.print(resultJSON(r))
 	} else {
@@ -101,8 +134,11 @@ func (o *runOutput) text(r run.Result) string {
 	if r.Outcome.Started() && r.Outcome != run.Unknown {
 		cells = append(cells, fmt.Sprintf("%.1f s", r.Duration.Seconds()))
 	}
-	lines := outputLines(r)
-	if r.Outcome == run.OK && len(lines) == 1 {
+	var lines []string
+	if o.follower == nil {
+		lines = outputLines(r.Omitted, r.Output)
+	}
+	if r.Outcome == run.OK && r.Detail == "" && len(lines) == 1 {
 		cells, lines = append(cells, lines[0]), nil
 	} else {
 		cells = append(cells, printable(r.Detail))
@@ -116,11 +152,11 @@ func (o *runOutput) text(r run.Result) string {
 }
 
 // outputLines returns the output of a script with escaped control characters, except tabs.
-func outputLines(r run.Result) (lines []string) {
-	if r.Omitted > 0 {
-		lines = append(lines, fmt.Sprintf("[%d bytes left out]", r.Omitted))
+func outputLines(omitted int64, output []byte) (lines []string) {
+	if omitted > 0 {
+		lines = append(lines, fmt.Sprintf("[%d bytes left out]", omitted))
 	}
-	for line := range strings.Lines(string(r.Output)) {
+	for line := range strings.Lines(string(output)) {
 		if text, complete := strings.CutSuffix(line, "\n"); complete {
 			line = strings.TrimSuffix(text, "\r")
 		}
@@ -200,6 +236,11 @@ func (o *runOutput) count(is func(run.Outcome) bool) (n int) {
 // finish removes the progress line. It prints the summary if all members have an outcome.
 func (o *runOutput) finish() {
 	o.progress.close()
+	if line := describeLeft(o.left); line != "" && o.json {
+		o.progress.note(line)
+	} else if line != "" {
+		o.print(line + "\n")
+	}
 	if o.json || len(o.results) < o.members {
 		return
 	}

@@ -39,6 +39,8 @@ func TestRunProgressIsOneLine(t *testing.T) {
 			p.start(fmt.Sprintf("\x1bdb%d", i))
 		}
 		wantLast(time.Second, `1 of 40 done; running: web13 (10 s), \x1bdb0 (1 s), \x1bdb1 (1 s), …`)
+		p.setState("web13", "waiting for check http: status 404, and a long text")
+		wantLast(time.Second, "1 of 40 done; running: web13 (11 s, waiting for check http: status 404, a), …")
 		p.close()
 		wantLast(time.Second, "")
 	})
@@ -54,6 +56,22 @@ func TestTextsOfMembersCannotForgeEntries(t *testing.T) {
 `
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestFollowPrintsWholeLines(t *testing.T) {
+	var got strings.Builder
+	f := &runFollower{print: func(text string) { got.WriteString(text) }, nameColumns: 2, unfinished: map[string][]byte{}}
+	f.output("a", 0, []byte("1\n\xc3"))
+	f.output("b", 0, []byte("\x1b2"))
+	f.output("a", 0, []byte("\xa9\n3"))
+	f.output("a", 7, []byte("4\n"))
+	f.flush("b")
+	if want := "a  | 1\na  | é\na  | 3\na  | [7 bytes left out]\na  | 4\nb  | \\x1b2\n"; got.String() != want {
+		t.Errorf("got %q, want %q", &got, want)
+	}
+	if f.output("a", 0, make([]byte, unfinishedBytesMax)); len(f.unfinished["a"]) > 0 {
+		t.Error("a line without an end is kept")
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -32,6 +33,7 @@ type runProgress struct {
 type runningScript struct {
 	member string
 	since  time.Time
+	state  string // what it waits for; empty while the script runs
 }
 
 // startProgress returns the progress of a run on total members. It is drawn if enabled is set.
@@ -63,6 +65,10 @@ func (p *runProgress) line() string {
 	line, separator := fmt.Sprintf("%d of %d done", p.done, p.total), "; running: "
 	for _, s := range p.running {
 		next := fmt.Sprintf("%s%s (%d s)", separator, printable(s.member), time.Since(s.since)/time.Second)
+		if room := progressColumns - len(line) - len(next) - len(", ") - len(more); s.state != "" && room > 0 {
+			state := printable(s.state)
+			next = strings.TrimSuffix(next, ")") + ", " + strings.ToValidUTF8(state[:min(len(state), room)], "") + ")"
+		}
 		if len(line)+len(next)+len(more) > progressColumns {
 			return line + separator + "…"
 		}
@@ -103,7 +109,15 @@ func (p *runProgress) note(text string) {
 func (p *runProgress) start(member string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.running = append(p.running, runningScript{member, time.Now()})
+	p.running = append(p.running, runningScript{member: member, since: time.Now()})
+}
+
+func (p *runProgress) setState(member, state string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if i := slices.IndexFunc(p.running, func(s runningScript) bool { return s.member == member }); i >= 0 {
+		p.running[i].state = state
+	}
 }
 
 func (p *runProgress) finish(member string) {

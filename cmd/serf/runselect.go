@@ -1,8 +1,12 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -55,8 +59,10 @@ func checkRepeatedFilters(c *cli.Context) error {
 // selection holds the filters of serf run. The command applies them itself, so that its agent
 // cannot add members.
 type selection struct {
-	nodes   []string
-	filters []func(rpc.Member) bool
+	nodes     []string
+	filters   []func(rpc.Member) bool
+	omitsLeft bool // members that have left are not selected although they match
+	expected  int
 }
 
 func newSelection(c *cli.Context, tags map[string]string) (*selection, error) {
@@ -72,6 +78,12 @@ func newSelection(c *cli.Context, tags map[string]string) (*selection, error) {
 			return nil, err
 		}
 	}
+	if c.IsSet("expect") {
+		var err error
+		if s.expected, err = strconv.Atoi(c.String("expect")); err != nil || s.expected < 1 {
+			return nil, failure("Invalid -expect %q: want a positive number.", c.String("expect"))
+		}
+	}
 	if c.IsSet("name") { // an empty one, as from an unset variable, selects no member
 		if err := s.add("name", c.String("name"), func(m rpc.Member) string { return m.Name }); err != nil {
 			return nil, err
@@ -80,9 +92,7 @@ func newSelection(c *cli.Context, tags map[string]string) (*selection, error) {
 	if c.IsSet("status") {
 		return s, s.add("status", c.String("status"), func(m rpc.Member) string { return m.Status })
 	}
-	if len(s.nodes) == 0 {
-		s.filters = append(s.filters, func(m rpc.Member) bool { return m.Status != "left" })
-	}
+	s.omitsLeft = len(s.nodes) == 0
 	return s, nil
 }
 
@@ -101,29 +111,93 @@ func (s *selection) matches(m rpc.Member) bool {
 		!slices.ContainsFunc(s.filters, func(passes func(rpc.Member) bool) bool { return !passes(m) })
 }
 
-// selectMembers returns the status of each selected member by its name.
-func (p *program) selectMembers(c *cli.Context, client *rpc.Client, s *selection) (map[string]string, error) {
-	list, err := client.Members(c.Context)
+// selectMembers returns the status of each selected member by its name, and the sorted names of
+// matching members that are omitted because they have left.
+func (p *program) selectMembers(c *cli.Context, client *rpc.Client, s *selection) (selected map[string]string, left []string, err error) {
+	list, err := p.listToSelectFrom(c, client, s)
 	if err != nil {
-		return nil, failure("Error retrieving members: %v", err)
+		return nil, nil, err
 	}
-	selected := make(map[string]string)
+	selected = make(map[string]string)
 	for _, m := range list {
-		if s.matches(m) {
+		switch {
+		case !s.matches(m):
+		case s.omitsLeft && m.Status == "left":
+			left = append(left, m.Name)
+		default:
 			selected[m.Name] = m.Status
 		}
 	}
+	slices.Sort(left)
 	for _, name := range s.nodes {
 		if !slices.ContainsFunc(list, func(m rpc.Member) bool { return m.Name == name }) {
-			return nil, failure("Unknown member %q.", name)
+			return nil, nil, failure("Unknown member %q.", name)
 		}
 		if _, ok := selected[name]; !ok {
-			return nil, failure("Member %q does not match the other filters.", name)
+			return nil, nil, failure("Member %q does not match the other filters.", name)
 		}
 	}
-	if len(selected) == 0 {
+	var problem string
+	switch {
+	case len(selected) == 0:
 		p.hint(noMembersHint(c.String("status"), c.IsSet("name") || c.IsSet("tag")))
-		return nil, failure("No member matches.")
+		problem = "No member matches."
+	case len(selected) < s.expected:
+		problem = fmt.Sprintf("Expected at least %d members, but found %d: %s", s.expected, len(selected), joinNames(slices.Sorted(maps.Keys(selected))))
+	default:
+		return selected, left, nil
 	}
-	return selected, nil
+	return nil, nil, failure("%s", strings.TrimSpace(problem+"\n"+describeLeft(left)))
+}
+
+// listToSelectFrom returns the member list. It rejects a doubtful one unless s names its members.
+func (p *program) listToSelectFrom(c *cli.Context, client *rpc.Client, s *selection) (list []rpc.Member, err error) {
+	if len(s.nodes) > 0 {
+		list, err = client.Members(c.Context)
+	} else {
+		list, err = client.MembersStrict(c.Context, nil, "", "")
+	}
+	switch remote, _ := errors.AsType[*rpc.RemoteError](err); {
+	case err == nil:
+		return list, nil
+	case isUnsupportedCommand(err):
+		text, _ := p.describeRunError(err)
+		return nil, failure("%s", text)
+	case remote != nil && doubtHint(c, client) != "":
+		p.hint("this agent may not know all members; wait until it has joined, or select them with -node")
+	}
+	return nil, failure("Error retrieving members: %v", err)
+}
+
+// describeLeft returns the line about matching members that have left, or "" if there are none.
+func describeLeft(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return "Not selected because they have left: " + joinNames(names)
+}
+
+// joinNames returns the first names as text.
+func joinNames(names []string) string {
+	shown := names[:min(len(names), listedMembersMax)]
+	text := printable(strings.Join(shown, ", "))
+	if more := len(names) - len(shown); more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}
+
+// listedMembersMax limits the members that a message names.
+const listedMembersMax = 100
+
+// memberLister returns the function for run.Command.List.
+func memberLister(client *rpc.Client) func(context.Context) ([]run.Member, error) {
+	return func(ctx context.Context) ([]run.Member, error) {
+		list, err := client.Members(ctx)
+		members := make([]run.Member, len(list))
+		for i, m := range list {
+			members[i] = run.Member{Name: m.Name, Status: m.Status, Tags: m.Tags}
+		}
+		return members, err
+	}
 }

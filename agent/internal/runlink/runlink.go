@@ -4,7 +4,9 @@
 package runlink
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/netip"
 	"strings"
 	"time"
@@ -16,6 +18,9 @@ var (
 	// ScriptsOf returns the Scripts of a *handler.Handlers. Package handler sets it.
 	ScriptsOf func(handlers any) Scripts
 )
+
+// ErrOverloaded is the error of a request for which the agent had no stream.
+var ErrOverloaded = errors.New("the agent of this command is overloaded by other runs")
 
 // Network exchanges requests and replies with single members.
 type Network interface {
@@ -48,11 +53,32 @@ type Origin struct {
 type Scripts interface {
 	// Find describes the handlers for a name.
 	Find(name string) Match
-	// Start starts a script immediately, and calls done in another goroutine when it has ended. It
-	// returns false, and does nothing, unless Find would return one handler that is not busy and is
-	// signed if and only if s has a signer.
-	Start(s Script, done func(Exit)) bool
+	// Reserve makes the handler of s busy. It returns nil, and does nothing, unless Find would
+	// return one handler that is not busy and is signed if and only if s has a signer.
+	Reserve(s Script) Slot
+	// Stop ends the scripts that the handlers for a name are running for events and queries. It
+	// returns a channel for each, which is closed when the script has ended.
+	Stop(name string) []<-chan struct{}
 }
+
+// Slot is the place of one run among the concurrent scripts of a handler.
+type Slot interface {
+	// Run runs the script and waits for its end. The end of ctx ends the script. Run is called at
+	// most once.
+	Run(ctx context.Context) Exit
+	// Output returns the end of the output so far, and the number of bytes before it. It may be
+	// called concurrently with Run.
+	Output() (end []byte, omitted int64)
+	// Release lets the handler start another script.
+	Release()
+}
+
+// Stopped is the cause with which "serf run -stop" ends a script.
+type Stopped struct {
+	By string // the signer; may be empty
+}
+
+func (s Stopped) Error() string { return "stopped by " + cmp.Or(s.By, "serf run -stop") }
 
 // Match describes the handlers for a name.
 type Match struct {
@@ -73,8 +99,6 @@ type Script struct {
 type Exit struct {
 	Failure string // empty after exit status 0
 	Status  int    // -1 if the script was killed or could not start
-	Output  []byte // the end of the output
-	Omitted int64  // bytes before Output
 }
 
 // FormatDuration formats d as users write it: 5m instead of 5m0s.

@@ -21,10 +21,9 @@ func TestEveryOutcome(t *testing.T) {
 		return s.Add(process.Ours, append([]string{"-node=" + name, "-tag=role=web", "-tag=port_http=1", "-check-interval=1s"}, args...)...)
 	}
 	const passes = "-check=http=exec:true"
-	for _, name := range []string{"ok", "failed", "busy"} {
+	for _, name := range []string{"ok", "failed", "busy", "unknown"} {
 		add(name, s.signed(passes)...)
 	}
-	add("unknown", s.signed(passes, "-handler-concurrency=2")...)
 	unreachable := add("unreachable")
 	add("unhealthy", s.signed("-check=http=exec:false")...)
 	add("no-handler", passes)
@@ -40,7 +39,7 @@ func TestEveryOutcome(t *testing.T) {
 	s.awaitStarts("busy")
 	s.wantStarts("busy")
 
-	line := args("-tag role=web -timeout=5s -wait-healthy=5s sh",
+	line := args("-tag role=web -timeout=5s -wait-healthy=5s -healthy-for=0 sh",
 		`case $SERF_SELF_NAME in failed) echo a; printf 'b\033\377' >&2; exit 3;; unknown) `+untilReleased+`;; *) echo "$SERF_RUN_SIGNER";; esac`)
 	s.run(2, line, `Signed by alice \(SHA256:\S{43}\)`,
 		`ok           ok           \d+\.\d s  alice`,
@@ -57,6 +56,7 @@ func TestEveryOutcome(t *testing.T) {
 		`hint: to repeat the others, select them with -node=busy -node=denied -node=failed .* -node=unsupported`)
 	s.wantStarts("failed ok unhealthy unknown")
 
+	s.run(0, args("-node=unknown -stop sh"))
 	results := decodeLines(t, s.run(2, append(line, "-format=json")))
 	s.wantStarts("failed ok unhealthy unknown")
 	for member, r := range results {

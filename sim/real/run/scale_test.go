@@ -42,6 +42,24 @@ func TestThirtyMembersWithPacketLoss(t *testing.T) {
 	}
 }
 
+func TestSilentMembersDoNotFalsifyOtherRuns(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewNetwork(t).NewCluster())
+	agents := s.Start(10, process.Ours, s.handler("query:sh"))
+	for _, a := range agents[2:] {
+		a.Host.Filter("in tcp dport 7946 drop")
+	}
+	for range 8 {
+		s.background(args("-name=n([3-9]|10) sh")...)
+	}
+	agents[0].AwaitLog(t, "Too many outgoing requests of serf run")
+	s.run(0, args("-node=n1 -timeout=5s sh"), `1 ok in .*`)
+	_, out, _ := s.background(args("-node=n2 -timeout=5s sh")...)
+	s.await("n2 has an outcome", func() bool { return strings.Contains(out.String(), " in ") })
+	s.wantLines(out.String(), `(ok           n2 .*|unknown      n2  the agent of this command is overloaded by other runs)`)
+	s.wantLines(agents[0].MustRun(t, "info"), `\trun_requests_refused = \d+`)
+}
+
 // BenchmarkSixtyAgents measures the whole command, for a handler that runs true.
 func BenchmarkSixtyAgents(b *testing.B) {
 	s := newSite(b, process.NewCluster(b))

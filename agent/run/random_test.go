@@ -1,0 +1,148 @@
+package run
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+var seedsFlag = flag.Int("seeds", 50, "number of histories in TestRandomDeploys")
+
+const randomServers = 5
+
+// history is a site with random deploys and faults.
+type history struct {
+	*world
+	rand     *rand.Rand
+	services []*service          // by the number of the host
+	outages  map[int][]time.Time // when each host has died or rebooted
+}
+
+func TestRandomDeploys(t *testing.T) {
+	statuses := make(map[int]int)
+	for seed := range *seedsFlag {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			inSite(t, randomServers, func(w *world) {
+				h := &history{world: w, rand: rand.New(rand.NewPCG(uint64(seed), 0)), outages: map[int][]time.Time{}}
+				for _, c := range h.play() {
+					statuses[h.check(c)]++
+				}
+			})
+		})
+	}
+	t.Logf("runs by exit status: %v", statuses)
+	if len(statuses) < 3 && *seedsFlag >= 50 && !t.Failed() {
+		t.Error("the histories lack an exit status")
+	}
+}
+
+func (h *history) upTo(d time.Duration) time.Duration { return time.Duration(h.rand.Int64N(int64(d))) }
+
+// play runs one to three deploys during faults, and returns them when all have ended.
+func (h *history) play() (deploys []*trial) {
+	for _, host := range h.hosts {
+		h.services, host.duration = append(h.services, host.service), h.upTo(4*time.Second)
+	}
+	var wg sync.WaitGroup
+	for i := range 1 + h.rand.IntN(3) {
+		c := h.deploy(fmt.Sprint("v", i+1))
+		c.Batch, c.Drain = 1+h.rand.IntN(3), time.Duration(h.rand.IntN(2))*5*time.Second
+		if limit := []time.Duration{0, 0, 0, 1, c.HealthyFor, time.Minute}[h.rand.IntN(6)]; limit > 0 {
+			c.Payload = fmt.Appendf(c.Payload, "/%v", h.upTo(limit))
+		}
+		delay := h.upTo([]time.Duration{time.Millisecond, time.Minute}[h.rand.IntN(2)])
+		deploys = append(deploys, c)
+		wg.Go(func() {
+			time.Sleep(delay)
+			c.began = time.Now()
+			if err := c.Run(h.t.Context()); err != nil {
+				h.t.Error(err)
+			}
+		})
+	}
+	for range h.rand.IntN(3) {
+		time.Sleep(h.upTo(time.Minute))
+		h.causeFault()
+	}
+	wg.Wait()
+	time.Sleep(time.Minute) // for starts that are still on their way
+	return deploys
+}
+
+func (h *history) causeFault() {
+	i, kind := 1+h.rand.IntN(randomServers), h.rand.IntN(4)
+	if kind < 2 {
+		h.Isolate(i * kind) // the host of the commands, or a server
+		time.Sleep(h.upTo(90 * time.Second))
+		h.Isolate()
+		return
+	}
+	h.outages[i] = append(h.outages[i], time.Now())
+	if h.Crash(i); kind == 3 {
+		time.Sleep(h.upTo(20 * time.Second))
+		host := h.newHost(h.Start(i), h.services[i].attach)
+		h.change(func() { h.hosts[i] = host })
+	}
+}
+
+// check checks the promises of a deploy that has ended, and returns its exit status.
+func (h *history) check(c *trial) (status int) {
+	name, started, succeeded := string(c.Payload), false, true
+	for _, r := range c.results {
+		started, succeeded = started || r.Outcome.Started(), succeeded && r.Outcome.Succeeded()
+	}
+	reached := len(slices.DeleteFunc(slices.Clone(h.starts), func(s string) bool { return !strings.HasSuffix(s, " "+name) }))
+	if len(c.results) != randomServers || lifetime(name) <= c.HealthyFor && reached > c.Batch {
+		h.t.Errorf("%s has reached %d servers with a batch of %d: %+v", name, reached, c.Batch, c.results)
+	}
+	switch {
+	case succeeded:
+		last := c.began.Add(slices.Max(slices.Collect(maps.Values(c.finished))))
+		for i := 1; i <= randomServers; i++ {
+			if problem := h.problem(i, name, c.HealthyFor, last); problem != "" {
+				h.t.Errorf("%s has succeeded, but n%d %s", name, i, problem)
+			}
+		}
+		return 0
+	case started:
+		return 2
+	case reached > 0:
+		h.t.Errorf("%s has started on %d servers, but reports %+v", name, reached, c.results)
+	}
+	return 1
+}
+
+// problem returns why host i has not installed a release and then stayed healthy until the end, or
+// "". A check needs three attempts to notice a fault.
+func (h *history) problem(i int, name string, healthyFor time.Duration, end time.Time) string {
+	s := h.services[i]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first := slices.IndexFunc(s.releases, func(r release) bool { return r.name == name })
+	if first < 0 {
+		return "has not installed it"
+	}
+	since := s.releases[first].installed
+	if slices.ContainsFunc(h.outages[i], func(at time.Time) bool { return at.After(since) && at.Before(end) }) {
+		return "has died or rebooted"
+	}
+	for j, r := range s.releases[first:] {
+		until := end
+		if next := first + j + 1; next < len(s.releases) && s.releases[next].installed.Before(end) {
+			until = s.releases[next].installed
+		}
+		switch {
+		case j == 0 && min(until.Sub(since), r.broken.Sub(since)) < healthyFor:
+			return "has not served it for long enough"
+		case until.Sub(r.broken) > 3*checkInterval:
+			return "was down with " + r.name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,202 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// This file watches the members that were ok for the rest of a run.
+//
+// To ask each of them before each start would take quadratic time, so only those with a problem in
+// the member list are asked. The list cannot decide alone: it lags, and it also shows drained
+// services as down. At the end of the run, all of them are asked.
+
+const (
+	// watchBackoffs is the time between two looks at the list, in units of caller.backoffMax.
+	watchBackoffs = 2
+	// gossipDelay is how long the list may still show a service as down after it has passed.
+	gossipDelay = 5 * time.Second
+)
+
+// watch finds members that fail or go down after the outcome ok. A nil watch does nothing.
+type watch struct {
+	runner *runner
+
+	looking lane      // has room for one look
+	looked  time.Time // start of the last look
+
+	healthy map[string]okMember // by name; guarded by runner.mu
+}
+
+// okMember is a member whose outcome is ok so far.
+type okMember struct {
+	*target
+	result Result
+	since  time.Time
+}
+
+func newWatch(r *runner) *watch {
+	return &watch{runner: r, looking: make(lane, 1), healthy: make(map[string]okMember)}
+}
+
+// add begins to watch a member. The caller holds runner.mu.
+func (w *watch) add(t *target, result Result) {
+	if w != nil {
+		result.Output, result.Omitted = nil, 0
+		w.healthy[t.name] = okMember{t, result, time.Now()}
+	}
+}
+
+// start looks at the list regularly. end stops that, and asks all members for the last time. It
+// returns an error if all of them seem to be ok, but the run has ended before they were asked.
+func (w *watch) start() (end func() error) {
+	if w == nil {
+		return func() error { return nil }
+	}
+	done := make(chan struct{})
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for pause(w.runner.following, watchBackoffs*w.runner.caller.backoffMax, done) {
+			w.look()
+		}
+	})
+	return func() error {
+		close(done)
+		wg.Wait()
+		if w.examineAll(true); w.runner.following.Err() != nil && len(w.healthy) == len(w.runner.targets) {
+			return errors.New("interrupted before the members had confirmed that they are still healthy")
+		}
+		return nil
+	}
+}
+
+// look examines the members that have a problem in the list. Concurrent calls share one look.
+func (w *watch) look() {
+	if w == nil {
+		return
+	}
+	called := time.Now()
+	if !w.looking.enter(w.runner.following) {
+		return
+	}
+	defer w.looking.leave()
+	if !w.looked.After(called) {
+		w.looked = time.Now()
+		w.examineAll(false)
+	}
+}
+
+// list returns the member list by name. After an error it is nil, and the run has ended.
+func (w *watch) list() map[string]Member {
+	r := w.runner
+	members, err := r.List(r.following)
+	if err != nil {
+		if r.following.Err() == nil {
+			r.caller.fail(err)
+		}
+		return nil
+	}
+	byName := make(map[string]Member, len(members))
+	for _, m := range members {
+		byName[m.Name] = m
+	}
+	return byName
+}
+
+func (w *watch) membersWithServiceDown() map[string]bool {
+	down := make(map[string]bool)
+	for name, m := range w.list() {
+		down[name] = serviceDown(m) != ""
+	}
+	return down
+}
+
+// serviceDown returns the first service that m announces as down, or "".
+func serviceDown(m Member) string {
+	for _, key := range slices.Sorted(maps.Keys(m.Tags)) {
+		if name, ok := strings.CutPrefix(key, "down_"); ok {
+			return name
+		}
+	}
+	return ""
+}
+
+// examineAll reports the members that are no longer ok.
+func (w *watch) examineAll(isLast bool) {
+	r := w.runner
+	r.mu.Lock()
+	members := slices.Collect(maps.Values(w.healthy))
+	r.mu.Unlock()
+	if len(members) == 0 {
+		return
+	}
+	list := w.list()
+	var wg sync.WaitGroup
+	for _, m := range members {
+		if listed := list[m.name]; isLast || listed.Status != "alive" || serviceDown(listed) != "" {
+			wg.Go(func() {
+				if state := w.examine(r.following, m, listed); r.following.Err() == nil && state.State != OK {
+					w.relapse(m, state)
+				}
+			})
+		}
+	}
+	wg.Wait()
+}
+
+// examine returns the current state of m, which the list describes as listed. The result means
+// nothing if ctx has ended.
+func (w *watch) examine(ctx context.Context, m okMember, listed Member) *reply {
+	switch lag := gossipDelay - time.Since(m.since); {
+	case ctx.Err() != nil:
+		return nil
+	case listed.Status != "alive":
+		return refusal(Unhealthy, "%s", cmp.Or(goneDetail(listed.Status), "member is "+cmp.Or(listed.Status, "not known")))
+	case m.version >= wireVersion:
+		return w.ask(ctx, m)
+	case serviceDown(listed) == "":
+		return &reply{State: OK}
+	case lag > 0:
+		pause(ctx, min(lag, w.runner.caller.backoffMax), nil)
+		return w.examine(ctx, m, w.list()[m.name])
+	}
+	return refusal(Unhealthy, "%s is down", serviceDown(listed))
+}
+
+// ask asks m for the state of its checks. While one is about to go down, it waits for the decision.
+func (w *watch) ask(ctx context.Context, m okMember) *reply {
+	q := m.newRequest(stepHealth)
+	q.Challenge = m.start.Challenge
+	for deadline := time.Now().Add(contactTimeout); ; pause(ctx, w.runner.caller.backoffMax, nil) {
+		q.Age = time.Since(m.since)
+		switch answer := w.runner.caller.call(ctx, q, contactTimeout, false); {
+		case answer.reply == nil && answer.last.Gone:
+			return refusal(Unhealthy, "%s", answer.last.Error)
+		case answer.reply == nil:
+			return m.withoutReply(contactTimeout, answer.last)
+		case answer.State == OK || answer.State == Unknown:
+			return answer.reply
+		case answer.State != stateChecking || !time.Now().Before(deadline):
+			return refusal(Unhealthy, "%s", answer.Detail)
+		}
+	}
+}
+
+// relapse reports the state of m and stops the run.
+func (w *watch) relapse(m okMember, state *reply) {
+	r := w.runner
+	if !r.KeepGoing {
+		r.halt()
+	}
+	r.mu.Lock()
+	delete(w.healthy, m.name)
+	r.mu.Unlock()
+	m.result.Outcome, m.result.Detail = state.State, "was ok, but then: "+state.Detail
+	r.tell(func(f Follower) { f.Relapsed(m.result) })
+}

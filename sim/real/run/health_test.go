@@ -1,0 +1,106 @@
+//go:build real
+
+package run
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"serf/sim/real/process"
+)
+
+// newServers returns a site with the member ci and the servers web1 to webN. The service of a
+// server is down while the file NAME.down exists.
+func newServers(t *testing.T, n int) *site {
+	s := newSite(t, process.NewCluster(t))
+	s.Add(process.Ours, "-node=ci")
+	for i := range n {
+		name := fmt.Sprint("web", i+1)
+		s.Add(process.Ours, s.signed("-node="+name, "-tag=role=web", "-tag=port_http=80", "-check-interval=1s",
+			"-check=http=exec:test ! -e "+s.path(name+".down"))...)
+	}
+	s.Join(s.Agents...)
+	s.AwaitAgreement()
+	s.awaitDown("")
+	return s
+}
+
+// awaitDown waits until exactly the given servers are announced as down, and the others as up.
+func (s *site) awaitDown(names string) {
+	s.t.Helper()
+	with := func(tag string) []string {
+		return strings.Fields(s.Agents[0].MustRun(s.t, "members", "-tag="+tag+"=80", "-columns=name"))
+	}
+	s.await("these are down: "+names, func() bool {
+		down := with("down_http")
+		return strings.Join(down, " ") == names && len(down)+len(with("port_http")) == len(s.Agents)-1
+	})
+}
+
+// Scripts that break and repair the service of their member.
+const (
+	breaks  = "touch $SERF_SELF_NAME.down"
+	repairs = "rm -f $SERF_SELF_NAME.down"
+)
+
+const rolling = "-tag role=web -batch=1 -follow "
+
+func TestReleaseThatBreaksLateReachesOneServer(t *testing.T) {
+	t.Parallel()
+	s := newServers(t, 2)
+	_, out, wait := s.background(args(rolling + "-wait-healthy=3s -healthy-for=1h sh")...)
+	s.await("the check has passed", func() bool { return strings.Contains(out.String(), "web1 > waiting for its checks to keep passing") })
+	s.run(1, args(rolling+"-wait-healthy=1m sh", repairs), `busy         web1  running for \d+ s, signed by alice, now waiting for checks`)
+	s.write("web1.down", "")
+	wait(2, `unhealthy    web1 .* check http: .*, after it had passed`, `skipped      web2`)
+	s.wantStarts("web1")
+}
+
+func TestRolloutJudgesTheWholeService(t *testing.T) {
+	t.Parallel()
+	s := newServers(t, 3)
+	s.write("web2.down", "")
+	s.awaitDown("web2")
+	s.run(2, args(rolling+"-wait-healthy=1s sh", breaks), `unhealthy    web2 .*`, `1 unhealthy, 2 skipped in .*`)
+	s.wantStarts("web2")
+
+	_, out, wait := s.background(args(rolling+"-wait-healthy=1m -healthy-for=1s sh", repairs+"; [ $SERF_SELF_NAME = web2 ] || "+untilReleased)...)
+	s.awaitStarts("web1 web2")
+	s.write("web2.down", "")
+	s.await("web2 has relapsed", func() bool { return strings.Contains(out.String(), "was ok") })
+	s.release()
+	wait(2, `ok           web2 .*`, `unhealthy    web2 .* was ok, but then: check http: .*`, `1 unhealthy, 1 skipped, 1 ok in .*`)
+	s.wantStarts("web1 web2")
+}
+
+func TestDrainEndsWithTheAgent(t *testing.T) {
+	t.Parallel()
+	s := newServers(t, 1)
+	_, _, wait := s.background(args(rolling + "-drain=1h sh")...)
+	s.awaitDown("web1")
+	s.Agents[1].Kill()
+	s.Join(s.Agents[1])
+	wait(2, `web1 > draining`, `unknown      web1  the agent restarted`, `hint: check the result on the host: .*`)
+	s.awaitDown("")
+	s.wantStarts("")
+}
+
+func TestDrainNeedsNoDisk(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	must(t, os.Mkdir(s.path("state"), 0o700))
+	s.write("state/tags", `{"role": "web", "port_http": "80"}`)
+	s.Add(process.Ours, "-node=ci")
+	s.Add(process.Ours, s.signed("-node=web1", "-tags-file="+s.path("state/tags"), "-check=http=exec:true")...)
+	s.Join(s.Agents...)
+	s.AwaitAgreement()
+	must(t, os.RemoveAll(s.path("state")))
+	s.write("state", "") // each write of the tags fails from now on
+	_, _, wait := s.background(args(rolling+"-drain=1ms -wait-healthy=1m -healthy-for=0 sh", untilReleased)...)
+	s.awaitDown("web1")
+	s.release()
+	wait(0, `1 ok in .*`)
+	s.awaitDown("")
+}
