@@ -65,18 +65,18 @@ func testDrain(s *site) {
 	lb, tr := s.startHAProxy(webs)
 	webs[0].expect(metrics, 0, `^serf_check_up\{check="http"\} 1\n$`)
 
-	webs[0].sh(s.printed(s.heading, "serf tags -delete"))
+	webs[0].sh(s.printed(s.heading, "serf tags -set"))
 	tr.awaitServers("web2 web3")
 	webs[0].sh("service nginx stop")
 	webs[0].Kill()
 	webs[0].MustStart(s)
-	webs[0].expect("serf info", 0, "http = paused")
+	webs[0].expect("serf info", 0, "http = drained: disk")
 	webs[0].expect(metrics, 1)
-	lb.await("serf members -name=web1", " alive +role=web\n")
+	lb.await("serf members -name=web1", " alive +down_http=80,drain_http=disk,role=web\n")
 
-	webs[0].sh(s.printed(s.heading, "serf tags -set")) // too early
+	webs[0].sh(s.printed(s.heading, "serf tags -delete")) // too early
 	lb.await("serf members -name=web1", " alive +down_http=80,role=web\n")
-	webs[0].expect(metrics, 0, `^serf_check_up\{check="http"\} 0\n$`)
+	webs[0].await(metrics, `^serf_check_up\{check="http"\} 0\n$`)
 	webs[0].expect("curl -sS 127.0.0.1:7380/v1/tags", 0, `"port_http":"80"`)
 	webs[0].sh("service nginx start")
 	tr.awaitServers("web1 web2 web3")

@@ -20,6 +20,7 @@ func TestMain(m *testing.M) { process.Suite{Parallel: 8, Isolated: true}.Main(m.
 const (
 	announceRecipe = "Announce a web server"
 	haproxyRecipe  = "HAProxy by DNS"
+	commandRecipe  = "A command on all hosts"
 )
 
 // tests has a test for each heading of the page.
@@ -29,7 +30,8 @@ var tests = map[string]func(*site){
 	"An nginx upstream kept by a handler": testUpstream,
 	"Drain a host for maintenance":        testDrain,
 	"Rolling deploy from CI":              testDeploy,
-	"A command on all hosts":              testCommand,
+	commandRecipe:                         testCommand,
+	"Restart or upgrade the agents":       testRestart,
 	"Simple monitoring":                   testMonitoring,
 }
 

@@ -22,7 +22,7 @@ func testDeploy(s *site) {
 	_, tr := s.startHAProxy(webs)
 	deploy := s.printed(s.heading, "serf run -identity=ci.key -tag")
 	withRelease := func(version string) string {
-		return strings.NewReplacer("v1.2.3", version, "-wait-healthy=1m", "-wait-healthy=10s").Replace(deploy)
+		return strings.NewReplacer("v1.2.3", version, "-wait-healthy=1m", "-wait-healthy=6s").Replace(deploy)
 	}
 	wantReleases := func(versions ...string) {
 		s.Helper()
@@ -31,9 +31,12 @@ func testDeploy(s *site) {
 		}
 	}
 
-	ci.expect(withRelease("../releases"), 2, `failed +web1`, "invalid version")
+	ci.expect(strings.Replace(withRelease("../releases"), "-drain=5s", "", 1), 2, `failed +web1`, "invalid version")
 	ci.expect(withRelease("broken"), 2, `unhealthy +web1 .*check http: status 404`, `skipped +web2`, `skipped +web3`)
 	wantReleases("broken", "v1.2.2", "v1.2.2")
+	webs[0].sh("(until readlink /srv/current | grep -q late; do sleep 0.1; done; sleep 5; rm /srv/current/healthz) >/dev/null 2>&1 &")
+	ci.expect(withRelease("late"), 2, `unhealthy +web1 .*check http: status 404`, `2 skipped`)
+	wantReleases("late", "v1.2.2", "v1.2.2")
 	ci.expect(s.printed(s.heading, "serf run -identity=ci.key -node"), 0, `ok +web1 .*deployed v1.2.2`)
 	tr.awaitServers("web1 web2 web3")
 
@@ -49,21 +52,82 @@ func testDeploy(s *site) {
 		s.Error("the broken release has served a request")
 	}
 
-	webs[0].sh("serf tags -delete port_http")
-	ci.expect(deploy, 2, `failed +web1`, "this host is drained")
+	webs[2].sh("serf tags -set drain_http=disk")
+	tr.awaitServers("web1 web2")
+	ci.expect(deploy[:len(deploy)-1]+" -dry-run -expect=2 -tag 'drain_http=^$'", 0, "2 ready")
+	ci.expect("serf run -identity=ci.key -node=web3 -drain=1ms -wait-healthy=1m -healthy-for=0 deploy v1.2.2", 0, "1 ok")
+	wantReleases("v1.2.3", "v1.2.3", "v1.2.2")
+	tr.awaitServers("web1 web2")
+
+	// The script of an earlier agent still has the lock.
+	webs[2].sh("exec 9>/run/deploy.lock; flock 9; sleep infinity >/dev/null 2>&1 &")
+	ci.expect("serf run -identity=ci.key -node=web3 -timeout=1s deploy v1.2.3", 2, "still running")
+	ci.expect("serf run -identity=ci.key -node=web3 -stop deploy", 0, "stopped 1 script")
+	wantReleases("v1.2.3", "v1.2.3", "v1.2.2")
+
+	webs[2].sh("serf leave")
+	ci.await("serf members -name=web3", " left ")
+	ci.expect(deploy, 1, "Expected at least 3 members", "have left: web3")
+}
+
+// installShell installs the handler sh on all hosts, and allows the key of own.
+func (s *site) installShell(own *host) {
+	s.Helper()
+	s.install(commandRecipe, s.hosts...)
+	own.sh("mkdir .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
+	allow(own, s.printed(commandRecipe, "echo"), s.hosts...)
 }
 
 func testCommand(s *site) {
 	own, db := s.newHost("own"), s.newHost("db1")
-	s.install(s.heading, s.hosts...)
-	own.sh("mkdir .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
-	allow(own, s.printed(s.heading, "echo"), s.hosts...)
+	s.installShell(own)
 	s.start(nil)
-	command := s.printed(s.heading, "serf run")
+	command := s.printed(s.heading, "serf run -all sh")
 	own.expect(command, 0, `ok +own`, `ok +db1`, `(?s)% /var\n.*% /var\n`)
 	db.expect(command, 1, `denied +own`, `denied +db1`)
+
+	// A shell may read several KiB of its input before it runs the first command.
+	own.write("/root/script", "set -e\necho migrating\ncat >/dev/null\n"+strings.Repeat("# comment\n", 1000)+"echo restarting\nexit 3\n")
+	own.expect("serf run -node=db1 -payload-file=script sh", 2, `failed +db1 .*exit status 3\n.*migrating\n.*restarting\n`)
+
+	own.expect("serf run -all -timeout=1ms sh 'tail -f /dev/null'", 2, "2 unknown")
+	own.expect(s.printed(s.heading, "serf run -all -stop"), 0, `db1 .*stopped 1 script`, `own .*stopped 1 script`)
+	db.expect("pgrep -x tail", 1)
+
 	db.Kill()
 	own.expect(command, 2, `ok +own`, `unreachable +db1`)
+}
+
+// systemctl replaces the agent of a host by a new process, as the packaged unit does.
+const systemctl = `#!/bin/sh -eu
+pid=$(pgrep -of '^serf agent')
+command=$(tr '\0' ' ' </proc/$pid/cmdline)
+kill -INT $pid
+while grep -qs serf /proc/$pid/cmdline; do sleep 0.1; done
+setsid $command >/root/agent.log 2>&1 &
+until serf info >/dev/null; do kill -0 $!; sleep 0.1; done
+echo restart >>/root/restarts
+`
+
+func testRestart(s *site) {
+	first, own, last := s.newHost("db1"), s.newHost("own"), s.newHost("web1")
+	s.installShell(own)
+	s.install(s.heading, own)
+	for _, h := range s.hosts {
+		h.write("/usr/local/bin/systemctl", systemctl)
+	}
+	s.start(nil)
+	command := s.printed(s.heading, "restart-agents")
+	own.expect(command, 0, `(?s)ok +db1 .*Serf v.*ok +own .*Serf v.*ok +web1 .*Serf v`)
+	for _, h := range s.hosts {
+		h.expect("cat restarts", 0, "^restart\n$")
+		h.await("serf members | grep -c alive", "^3\n")
+	}
+
+	first.write("/etc/serf/broken.json", "{")
+	own.expect(strings.Replace(command, "60", "5", 1), 1, "db1 has not come back")
+	own.expect("cat restarts", 0, "^restart\n$")
+	last.expect("cat restarts", 0, "^restart\n$")
 }
 
 func testMonitoring(s *site) {
@@ -82,4 +146,9 @@ func testMonitoring(s *site) {
 	webs[0].AwaitLog(s, "Check 'http' is down")
 	db.await(job, "http is down")
 	db.expect(job, 0, `failed +web1`, `failed +db1`, `/var is 9\d% full`, `unreachable +mail1`)
+
+	webs[0].sh("serf tags -set drain_http=disk")
+	db.expect(job, 0, `ok +web1`)
+	db.sh("serf force-leave -prune mail1")
+	db.await(job, "Expected at least 3 members, but found 2: db1, web1")
 }

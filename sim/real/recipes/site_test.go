@@ -74,7 +74,7 @@ func (s *site) newWebServers(n int) (webs []*host) {
 	for i := range n {
 		h := s.newHost(fmt.Sprintf("web%d", i+1))
 		h.write("/etc/nginx/sites-available/default", "server { listen 80; root /srv/current; }")
-		h.sh(`for v in v1.2.2 v1.2.3 broken; do
+		h.sh(`for v in v1.2.2 v1.2.3 broken late; do
 				mkdir -p /srv/releases/$v
 				printf '%s' "` + h.Node + ` $v" >/srv/releases/$v/index.html
 				[ $v = broken ] || touch /srv/releases/$v/healthz
