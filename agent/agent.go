@@ -187,7 +187,7 @@ func (a *Agent) openSnapshot(cfg *Config) error {
 	if cfg.SnapshotPath == "" {
 		return nil
 	}
-	s, recovered, err := snapfile.Open(cfg.SnapshotPath, cfg.RejoinAfterLeave, cfg.Log)
+	s, recovered, err := snapfile.Open(cfg.SnapshotPath, a.name, cfg.RejoinAfterLeave, cfg.Log)
 	if err != nil {
 		return err
 	}

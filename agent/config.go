@@ -79,7 +79,7 @@ type Config struct {
 	// limit can run the garbage collector in it. Calls may be concurrent. Default: none.
 	OnGarbage func(bytes int)
 	// SnapshotPath is the file that stores known members and delivered events over restarts. If it
-	// is empty, there is none.
+	// is empty, there is none. A file that was written under another name of the member is ignored.
 	SnapshotPath string
 	// RejoinAfterLeave makes the agent rejoin the members in the snapshot even after a graceful
 	// leave.

@@ -81,6 +81,35 @@ func TestRejoinAfterLeaveIsOptional(t *testing.T) {
 	}
 }
 
+func TestSnapshotOfAnotherNameIsNotUsed(t *testing.T) {
+	dir := t.TempDir()
+	withWorld(t, func(t *testing.T, w *world) {
+		agents := w.cluster(2, withSnapshotIn(dir))
+		mustSucceed(t, agents[0].UserEvent(t.Context(), "deploy", nil, false))
+		w.pass(5 * time.Second)
+		content, err := os.ReadFile(filepath.Join(dir, agents[1].Name()))
+		mustSucceed(t, err)
+		mustSucceed(t, os.WriteFile(filepath.Join(dir, name(7)), content, 0o600))
+		for range 2 { // the second start reads the file of the first
+			clone := w.start(7, withSnapshotIn(dir))
+			w.pass(time.Minute)
+			if v := clone.RatedView(); len(v.Members) != 1 || v.Quality != ViewJoined || len(agents[0].Members()) != 2 {
+				t.Errorf("the clone is %v and knows %v", v.Quality, v.Members)
+			}
+			_ = clone.Shutdown()
+		}
+		// Files of earlier releases and of HashiCorp Serf have no name.
+		old := "alive: " + agents[0].Name() + " " + agents[0].LocalAddr().String() + "\n"
+		mustSucceed(t, os.WriteFile(filepath.Join(dir, name(8)), []byte(old), 0o600))
+		a := w.start(8, withSnapshotIn(dir))
+		w.until("the rejoin", time.Minute, func() bool { return len(a.Members()) == 3 })
+		_ = a.Shutdown()
+		if content, _ = os.ReadFile(filepath.Join(dir, name(8))); !strings.Contains(string(content), "\n# node: \"n8\"\n") {
+			t.Errorf("the file has not got its name: %s", content)
+		}
+	})
+}
+
 func TestUnusableSnapshotPreventsStart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "none", "snapshot")
 	withWorld(t, func(t *testing.T, w *world) {

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"serf/agent"
@@ -47,7 +48,7 @@ func (c Config) stateFiles() agent.Config {
 }
 
 // ReadOnlyFiles returns warnings about files that the agent can read, but not write when keys or
-// tags change.
+// tags change, and about such a snapshot.
 func (c Config) ReadOnlyFiles() []string {
 	var warnings []string
 	for _, f := range []struct{ key, path, effect string }{
@@ -61,7 +62,24 @@ func (c Config) ReadOnlyFiles() []string {
 			warnings = append(warnings, fmt.Sprintf("%s cannot be written, so %s: %v", keyNamed(f.key).displayName(), f.effect, err))
 		}
 	}
+	if err := checkWritable(c.SnapshotPath); c.SnapshotPath != "" && err != nil {
+		warnings = append(warnings, fmt.Sprintf("%s cannot be written, so the next start may miss members and repeat events: %v",
+			keyNamed("snapshot_path").displayName(), err))
+	}
 	return warnings
+}
+
+// checkWritable returns an error if the file at path cannot be created or appended to.
+func checkWritable(path string) error {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() {
+		return file.CheckCreate(path)
+	}
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err == nil {
+		_ = f.Close()
+	}
+	return err
 }
 
 // JoinWarnings returns warnings about join addresses that cannot be used now, but do not keep the

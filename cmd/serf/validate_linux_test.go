@@ -29,16 +29,17 @@ func TestValidateNamesFilesWithoutPermission(t *testing.T) {
 		status int
 		want   []string
 	}{
-		{[]string{"-snapshot=" + path("snapshot"), "-keyring-file=" + path("secret"), "-tags-file=" + path("secret")}, 1, []string{
-			"==> Failed to setup snapshot: failed to open snapshot: open " + path("snapshot") + denied,
+		{[]string{"-snapshot=" + path("secret"), "-keyring-file=" + path("secret"), "-tags-file=" + path("secret")}, 1, []string{
+			"==> Failed to setup snapshot: failed to open snapshot: open " + path("secret") + denied,
 			"==> Failed to read keyring file: open " + path("secret") + denied,
 			"==> Failed to read tags file: open " + path("secret") + denied,
 			"==> hint: this process runs as user ",
 		}},
-		{[]string{"-snapshot=" + path("new")}, 1, []string{"open " + path("new") + denied}},
 		{[]string{"-rpc-addr=unix://" + path("sock")}, 1, []string{"listen unix " + path("sock") + ": bind" + denied}},
 		{[]string{"-config-file=" + path("secret")}, 1, []string{"==> Error reading '" + path("secret") + "': open " + path("secret") + denied}},
 		// The agent can start with these, so they are not errors.
+		{[]string{"-snapshot=" + path("snapshot")}, 0, []string{"==> Warning: 'snapshot_path' (-snapshot) cannot be written"}},
+		{[]string{"-snapshot=" + path("new")}, 0, []string{"cannot be written", "open " + path("new") + denied}},
 		{[]string{"-keyring-file=" + path("keys.json"), "-tags-file=" + path("new")}, 0, []string{
 			"==> Warning: 'keyring_file' (-keyring-file) cannot be written, so changes of keys (serf keys) will fail on this host: ",
 			"==> Warning: 'tags_file' (-tags-file) cannot be written, so changes of tags (serf tags) will be lost at the next start: ",

@@ -8,6 +8,7 @@ import (
 
 // Image is an immutable copy of a State. Another goroutine can encode it while the state changes.
 type Image struct {
+	node         string
 	members      []member
 	clock, query uint64
 	events       finishedEvents
@@ -17,6 +18,7 @@ type Image struct {
 // Image returns a copy of the state. For 10,000 members this takes 0.3 ms.
 func (s *State) Image() Image {
 	m := Image{
+		node:    s.node,
 		members: slices.Clone(s.members),
 		clock:   s.clock,
 		query:   s.query,
@@ -65,9 +67,12 @@ func (m *Image) appendMembers(dst []byte) (lines []byte, n int) {
 	return dst, n
 }
 
-// appendRest appends the clocks, the finished events and the leave. Each has its own checksum, so
-// that damage to one does not affect the others.
+// appendRest appends the local name, the clocks, the finished events and the leave. Each has its
+// own checksum, so that damage to one does not affect the others.
 func (m *Image) appendRest(dst []byte) []byte {
+	if m.node != "" {
+		dst = AppendChecksummed(dst, appendNode(nil, m.node))
+	}
 	dst = AppendChecksummed(dst, appendClock(nil, clockPrefix, m.clock))
 	dst = m.events.appendTo(dst)
 	dst = AppendChecksummed(dst, appendClock(nil, queryClockPrefix, m.query))

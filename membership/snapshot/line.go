@@ -21,6 +21,7 @@ import (
 // HashiCorp Serf skips all comments. This package writes and reads the following ones:
 //
 //	# crc: N XXXXXXXX             hexadecimal CRC-32C of the N bytes before this line
+//	# node: "NAME"                the member that writes the file, quoted as in Go
 //	# failed: NAME IP:PORT        the member failed; its next not-alive line keeps it failed
 //	# alive: "NAME" IP:PORT       a name that contains a newline, quoted as in Go
 //	# not-alive: "NAME"
@@ -41,6 +42,7 @@ const (
 	leaveLine        = "leave"
 
 	checksumPrefix       = "# crc: "
+	nodePrefix           = "# node: "
 	failedPrefix         = "# failed: "
 	quotedAlivePrefix    = "# alive: "
 	quotedNotAlivePrefix = "# not-alive: "
@@ -86,6 +88,10 @@ func appendFailed(dst []byte, name, addr string) []byte {
 		dst = append(dst, name...)
 	}
 	return appendAddr(dst, addr)
+}
+
+func appendNode(dst []byte, name string) []byte {
+	return append(strconv.AppendQuote(append(dst, nodePrefix...), name), '\n')
 }
 
 func appendAddr(dst []byte, addr string) []byte {
@@ -169,6 +175,13 @@ func (s *State) applyComment(line []byte, intact bool) (reason string) {
 		}
 		s.setNotAlive(name)
 		return ""
+	}
+	if rest, ok := cut(line, nodePrefix); ok && intact { // a wrong name would discard the file
+		name, err := strconv.Unquote(string(rest))
+		if err != nil || len(name) > nameBytesMax {
+			return reasonName
+		}
+		s.node = name
 	}
 	if reason, isEvent := s.applyEventComment(line, intact); isEvent {
 		return reason

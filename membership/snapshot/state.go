@@ -34,6 +34,7 @@ const (
 // Invariants: alive, failed and removed count the members with that status. index contains every
 // member. Names are at most nameBytesMax long, and addresses are valid.
 type State struct {
+	node    string // name of the local member, or empty
 	rejoin  bool
 	left    bool // the latest record is a leave
 	leaving bool // the running member has recorded its leave
@@ -92,6 +93,11 @@ func (s *State) AppendRecord(dst []byte, r Record) []byte {
 		return s.recordEvent(dst, eventbus.EventKey{LTime: r.LTime, Hash: r.Hash})
 	case RecordEventsBefore:
 		return s.recordEventsBefore(dst, r.LTime)
+	case RecordNode:
+		if r.Name != s.node && len(r.Name) <= nameBytesMax {
+			s.node = r.Name
+			return appendNode(dst, r.Name)
+		}
 	}
 	return dst
 }
@@ -178,7 +184,7 @@ func (s *State) cleared() bool { return s.leaving && !s.rejoin }
 
 // Recovered returns the state as a restarted member needs it.
 func (s *State) Recovered() Recovered {
-	r := Recovered{Clock: s.clock, EventClock: s.events.latest, QueryClock: s.query, Left: s.left}
+	r := Recovered{Node: s.node, Clock: s.clock, EventClock: s.events.latest, QueryClock: s.query, Left: s.left}
 	if !s.events.allUpToLatest() {
 		r.EventsBefore, r.Events = s.events.before, append(r.Events, s.events.list...)
 	}

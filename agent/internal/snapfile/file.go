@@ -31,6 +31,7 @@ const (
 // replays to state.
 type File struct {
 	path            string
+	node            string // name of the local member
 	disk            disk
 	compactBytesMin int64
 

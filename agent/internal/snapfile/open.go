@@ -3,8 +3,11 @@ package snapfile
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"strings"
 
 	"serf/agent/file"
 	"serf/agent/journal"
@@ -17,13 +20,16 @@ const defaultMode = 0o644
 var errNotRegular = errors.New("not a regular file")
 
 // Open opens or creates the snapshot file at path, reads it, and starts its writer. Damaged lines
-// are logged and skipped. If rejoin is true, the members survive an earlier graceful leave.
-func Open(path string, rejoin bool, log *journal.Journal) (*File, snapshot.Recovered, error) {
+// are logged and skipped. If rejoin is true, the members survive an earlier graceful leave. node is the
+// name of the local member: the file of another one is replaced. A file that cannot be written is
+// only read, until that changes.
+func Open(path, node string, rejoin bool, log *journal.Journal) (*File, snapshot.Recovered, error) {
 	target, err := file.Target(path) // a compaction must not replace a symbolic link
 	if err != nil {
 		return nil, snapshot.Recovered{}, setupError(err)
 	}
 	f := newFile(osDisk{}, target, log, snapshot.CompactBytesMin)
+	f.node = node
 	recovered, err := f.open(rejoin)
 	if err != nil {
 		return nil, snapshot.Recovered{}, setupError(err)
@@ -40,14 +46,17 @@ func Check(path string) error {
 	}
 	info, err := stat(osDisk{}, path)
 	if err == nil && info == nil {
-		err = file.CheckCreate(path)
+		_, err = os.Stat(filepath.Dir(path))
 	} else if err == nil {
 		var f *os.File
-		if f, err = os.OpenFile(path, os.O_RDWR, 0); err == nil {
+		if f, err = os.Open(path); err == nil {
 			_ = f.Close()
 		}
 	}
-	return setupError(err)
+	if err != nil {
+		return setupError(openError(path, err))
+	}
+	return nil
 }
 
 // setupError adds the text of HashiCorp Serf to err.
@@ -77,9 +86,8 @@ func (f *File) open(rejoin bool) (snapshot.Recovered, error) {
 	if err != nil {
 		return snapshot.Recovered{}, err
 	}
-	f.file, err = f.disk.Open(f.path, os.O_RDWR|os.O_CREATE, defaultMode)
-	if err != nil {
-		return snapshot.Recovered{}, err
+	if f.file, err = f.disk.Open(f.path, os.O_RDWR|os.O_CREATE, defaultMode); err != nil {
+		return f.openUnwritable(rejoin, err)
 	}
 	if created {
 		f.dirUnsynced = true
@@ -87,21 +95,49 @@ func (f *File) open(rejoin bool) (snapshot.Recovered, error) {
 	} else {
 		_ = f.disk.Remove(f.path + compactSuffix) // of an interrupted compaction
 	}
-	state, report := snapshot.Replay(f.file, rejoin)
-	recovered := state.Recovered()
-	f.logReport(report, rejoin)
-	f.state, f.size = state, report.Clean
-	f.needsRewrite = report.Err != nil || report.Unfinished
+	recovered, report := f.read(f.file, rejoin)
 	if report.Torn > 0 && report.Err == nil {
 		if err := f.file.Truncate(f.size); err != nil {
 			f.log.Printf(journal.Warn, "serf",
 				"snapshot: failed to truncate the incomplete last line: %v", err)
 		}
 	}
-	if f.needsRewrite {
+	return recovered, nil
+}
+
+// openUnwritable reads a file that could not be opened for writing because of cause. The writer
+// keeps trying. A missing directory and a file that cannot be read are mistakes of the
+// configuration, and remain errors.
+func (f *File) openUnwritable(rejoin bool, cause error) (snapshot.Recovered, error) {
+	var content io.Reader = strings.NewReader("")
+	switch in, err := f.disk.Open(f.path, os.O_RDONLY, 0); {
+	case err == nil:
+		defer in.Close()
+		content = in
+	case errors.Is(cause, fs.ErrNotExist) || !errors.Is(err, fs.ErrNotExist):
+		return snapshot.Recovered{}, cause
+	}
+	f.file, f.writeErr, f.needsRewrite = nil, cause, true
+	recovered, _ := f.read(content, rejoin)
+	return recovered, nil
+}
+
+// read sets the state to the content of the file, unless another member has written it: a cloned
+// disk must not join its host to the cluster of the original.
+func (f *File) read(content io.Reader, rejoin bool) (snapshot.Recovered, snapshot.Report) {
+	state, report := snapshot.Replay(content, rejoin)
+	recovered := state.Recovered()
+	f.logReport(report, rejoin)
+	if recovered.Node != "" && recovered.Node != f.node {
+		f.log.Printf(journal.Warn, "serf", "snapshot: ignoring %s, which belongs to node %q", f.path, recovered.Node)
+		state, recovered, f.needsRewrite = snapshot.New(rejoin), snapshot.Recovered{}, true
+	}
+	f.state, f.size = state, report.Clean
+	f.Append(snapshot.Record{Kind: snapshot.RecordNode, Name: f.node})
+	if f.needsRewrite = f.needsRewrite || report.Err != nil || report.Unfinished; f.needsRewrite {
 		f.wakeWriter()
 	}
-	return recovered, nil
+	return recovered, report
 }
 
 // stat returns information about the regular file at path, or nil if there is no file.

@@ -19,7 +19,7 @@ const compactSuffix = ".compact"
 // writer is the part of a File that only its goroutine uses.
 type writer struct {
 	log       problemLog
-	file      diskFile
+	file      diskFile // nil until it can be opened for writing; needsRewrite is then set
 	mode      fs.FileMode
 	size      int64  // length of the complete lines in the file; the next write starts there
 	compacted int64  // size after the last compaction
@@ -90,6 +90,13 @@ func (f *File) takePendingLocked() {
 
 // writeTaken appends the unwritten lines, or replaces the file if it is damaged or has grown.
 func (f *File) writeTaken(now time.Time) error {
+	if f.file == nil {
+		file, err := f.disk.Open(f.path, os.O_RDWR|os.O_CREATE, defaultMode)
+		if err != nil {
+			return err
+		}
+		f.file, f.dirUnsynced = file, true
+	}
 	f.checkReplaced(now)
 	if f.needsRewrite {
 		return f.rewrite(now)
@@ -273,6 +280,9 @@ func (f *File) writeFinal() error {
 	err := f.write(time.Now())
 	if err == nil {
 		err = f.sync()
+	}
+	if f.file == nil {
+		return err
 	}
 	if closeErr := f.file.Close(); err == nil {
 		err = closeErr
