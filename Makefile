@@ -163,6 +163,7 @@ bench: ## run the benchmarks, and compare 60 agents with 60 of Debian's serf if 
 	$(GO) test -tags $(TAGS) -run '^$$' -bench . -benchmem ./...
 	$(GO) test -tags $(TAGS) -v -run ManyMembers ./agent/run -members=1000
 	$(REAL) -run '^$$' -bench . ./sim/real/run
+	$(REAL) -run '^$$' -bench LargestRequests ./sim/real/http
 	@$(MAKE) --no-print-directory build && wc -c bin/serf
 	@$(MAKE) --no-print-directory bench-side
 

@@ -35,6 +35,7 @@ const (
 type backgroundRequests struct {
 	running sync.WaitGroup
 	room    chan struct{}            // a semaphore
+	own     chan struct{}            // a semaphore for the one request that needs no budget
 	relays  chan struct{}            // a semaphore for runRelay
 	latest  map[kind]<-chan struct{} // closed after the reply
 }
@@ -42,7 +43,7 @@ type backgroundRequests struct {
 func newBackgroundRequests() backgroundRequests {
 	return backgroundRequests{
 		room: make(chan struct{}, backgroundMax), relays: make(chan struct{}, relaysMax),
-		latest: make(map[kind]<-chan struct{}),
+		own: make(chan struct{}, 1), latest: make(map[kind]<-chan struct{}),
 	}
 }
 
@@ -55,16 +56,10 @@ func (c *conn) execute(cmd command, h requestHeader, body []byte) error {
 	if cmd.kind == "" || len(body) > unauthenticatedBytesMax {
 		return cmd.run(c, h, body)
 	}
-	select {
-	case c.background.room <- struct{}{}:
-	case <-c.ctx.Done():
-		return c.ctx.Err()
-	}
 	body, grant := bytes.Clone(body), c.grant
 	earlier, answered := c.background.latest[cmd.kind], make(chan struct{})
 	c.background.latest[cmd.kind] = answered
-	c.background.running.Go(func() {
-		defer func() { <-c.background.room }()
+	err := c.startTask(c.background.room, func() {
 		defer close(answered)
 		if earlier != nil {
 			<-earlier
@@ -75,6 +70,9 @@ func (c *conn) execute(cmd command, h requestHeader, body []byte) error {
 			c.closeWith(err)
 		}
 	})
+	if err != nil {
+		return err
+	}
 	return await(c.ctx, answered, orderWait)
 }
 

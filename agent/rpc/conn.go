@@ -39,6 +39,8 @@ type conn struct {
 	authed          bool
 	grant           control.Grant // that of clients without a token until auth
 	buf             []byte        // of the request being read
+	values          uint64        // number of values in its header
+	place           place         // its share of the budget
 	left            func()        // set when a leave was carried out
 	closed          chan struct{} // shared; closed when left has returned, too
 	background      backgroundRequests
@@ -66,6 +68,7 @@ func (c *conn) serve() {
 	for err == nil {
 		err = c.serveOne()
 	}
+	c.endRequest()
 	c.awaitReplies(err)
 	c.closeLogged.Do(func() { c.logClose(err) })
 	c.cancel()
@@ -97,6 +100,7 @@ const emptyMap = "\x80"
 
 // serveOne reads and executes one request.
 func (c *conn) serveOne() error {
+	c.endRequest()
 	if _, err := c.in.Peek(1); err != nil {
 		return c.readError(err)
 	}
@@ -146,9 +150,7 @@ func (c *conn) run(cmd command, h requestHeader, body []byte) error {
 		}
 	}()
 	err := c.execute(cmd, h, body)
-	if cap(c.buf) > unauthenticatedBytesMax {
-		c.buf = nil // so that an idle client uses no memory for its largest request
-	}
+	c.endRequest()
 	if err != nil {
 		c.awaitReplies(err)
 	}
@@ -164,8 +166,24 @@ func (c *conn) run(cmd command, h requestHeader, body []byte) error {
 	return err
 }
 
+// endRequest releases the memory of the last request, so that an idle client uses little.
+func (c *conn) endRequest() {
+	if c.buf, c.values = c.buf[:0], 0; cap(c.buf) > smallCostMax {
+		c.buf = nil
+	}
+	c.place.release()
+}
+
+// readPart returns c.buf followed by the header or the body of a request.
+func (c *conn) readPart() ([]byte, error) {
+	v := valueSize{due: 1, values: c.values, bytesMax: uint64(c.bytesMax() - len(c.buf))}
+	b, err := v.read(c.in, c.buf, func() error { return c.reserve(uint64(len(c.buf))+v.bytes+v.due, v.values+v.due) })
+	c.values = v.values
+	return b, err
+}
+
 func (c *conn) readHeader() (requestHeader, error) {
-	b, err := readValue(c.in, c.buf[:0], c.bytesMax())
+	b, err := c.readPart()
 	if err != nil {
 		return requestHeader{}, c.headerError(c.readError(err))
 	}
@@ -181,7 +199,7 @@ func (c *conn) readBody(cmd command) ([]byte, error) {
 		return nil, nil
 	}
 	head := len(c.buf)
-	b, err := readValue(c.in, c.buf, c.bytesMax()-head)
+	b, err := c.readPart()
 	if err != nil {
 		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
@@ -224,6 +242,7 @@ func (c *conn) demandAuth(seq uint64, cmd command) error {
 
 // refuse replies with an error and ends the connection.
 func (c *conn) refuse(seq uint64, text string) error {
+	c.endRequest()
 	c.background.wait()
 	if err := c.reply(seq, text); err != nil {
 		return err

@@ -54,8 +54,11 @@
 //
 // ServerConfig has the limits for connections, streams, queries and waiting records. If there are
 // too many connections, a new one replaces the oldest that is not authenticated. A request has at
-// most 64 KiB before authentication and 1 MiB after it. Memory is never allocated from a length
-// that the peer declares, and a reply is encoded in parts while it is sent.
+// most 64 KiB before authentication and 1 MiB after it. A reply is encoded in parts while it is
+// sent.
+//
+// Requests of more than 4 KiB share a memory budget with those of all other connections, and wait
+// for it. Smaller ones never do.
 //
 // Records that a slow client misses are counted and marked: the next event has the field Dropped,
 // and a monitor gets a line. The log names the client. A client that reads no record for 5 s is

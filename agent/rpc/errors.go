@@ -24,6 +24,7 @@ const (
 	textUnknownQuery       = "No pending queries matching ID"
 	textRespondFailed      = "failed to respond to key query: "
 	textTooManyStreams     = "Too many streams on this connection (limit %d)"
+	textStreamsFull        = "Too many streams on all connections"
 	textTLSRequired        = "This agent speaks TLS only"
 	textTooManyClients     = "Too many clients (limit %d)"
 	textTooManyQueries     = "Too many queries on this connection (limit %d)"

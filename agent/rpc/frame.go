@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"slices"
 
 	"serf/swim/msgpack"
 )
@@ -25,8 +26,14 @@ const (
 // as a declared length exceeds the limit, and msgpack.ErrReserved for an invalid byte. After an
 // error r cannot be used.
 func readValue(r *bufio.Reader, dst []byte, bytesMax int) ([]byte, error) {
-	start := len(dst)
 	v := valueSize{due: 1, bytesMax: uint64(bytesMax)}
+	return v.read(r, dst, nil)
+}
+
+// read is like readValue. Unless reserve is nil, it is called whenever v has learned more, and can
+// wait or reject the value.
+func (v *valueSize) read(r *bufio.Reader, dst []byte, reserve func() error) ([]byte, error) {
+	start := len(dst)
 	for v.due > 0 || v.bytes > uint64(len(dst)-start) {
 		received, err := r.Peek(max(1, r.Buffered()))
 		if err == io.EOF && len(dst) > start {
@@ -41,6 +48,14 @@ func readValue(r *bufio.Reader, dst []byte, bytesMax int) ([]byte, error) {
 		if err := v.measure(dst[start:]); err != nil {
 			return dst, err
 		}
+		if reserve != nil {
+			if err := reserve(); err != nil {
+				return dst, err
+			}
+			if need := start + int(v.bytes); need > cap(dst) { // append would leave much more garbage
+				dst = slices.Grow(dst, max(need, min(2*cap(dst), start+int(v.bytesMax)))-len(dst))
+			}
+		}
 		if v.due == 0 && v.bytes < uint64(len(dst)-start) {
 			dst = dst[:start+int(v.bytes)] // the rest stays in r
 		}
@@ -53,6 +68,7 @@ func readValue(r *bufio.Reader, dst []byte, bytesMax int) ([]byte, error) {
 type valueSize struct {
 	due      uint64 // values whose headers have not been received
 	bytes    uint64 // size of the other ones
+	values   uint64 // their number
 	bytesMax uint64
 }
 
@@ -66,7 +82,7 @@ func (v *valueSize) measure(b []byte) error {
 		if err != nil {
 			return err
 		}
-		v.bytes, v.due = v.bytes+size, v.due+children-1
+		v.bytes, v.due, v.values = v.bytes+size, v.due+children-1, v.values+1
 		if v.bytes+v.due > v.bytesMax { // each value has at least one byte
 			return fmt.Errorf("value of more than %d bytes is %w", v.bytesMax, ErrTooLarge)
 		}

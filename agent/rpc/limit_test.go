@@ -38,8 +38,9 @@ func TestRequestsAreBounded(t *testing.T) {
 		{name: "unauthenticated with an endless array", key: "k", request: []byte{0xdd, 0xff, 0xff, 0xff, 0xff}, refused: "too large"},
 		{name: "at the limit", request: largeJoin(2, requestBytesMax)},
 		{name: "above the limit", request: largeJoin(2, requestBytesMax+1), refused: "bytes is too large"},
+		{name: "too many values", request: joinRequestOf(2, make([]string, requestValuesMax)...), refused: "values is too large"},
 		{name: "nested arrays", request: []byte(strings.Repeat("\x91", requestBytesMax+1)), refused: "too large"},
-		{name: "nested arrays below the limit", request: append([]byte(strings.Repeat("\x91", 100000)), 0), refused: "wrong type"},
+		{name: "nested arrays below the limit", request: append([]byte(strings.Repeat("\x91", requestValuesMax-1)), 0), refused: "wrong type"},
 	}
 	for _, size := range []int{unauthenticatedBytesMax, unauthenticatedBytesMax + 1, requestBytesMax} {
 		if got := len(largeJoin(2, size)); got != size {

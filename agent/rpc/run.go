@@ -20,14 +20,9 @@ type relayReply struct{ Reply []byte }
 // runRelay passes a request of "serf run" to a member. Unlike other requests that wait for members,
 // these run concurrently and are answered in any order.
 func (c *conn) runRelay(seq uint64, q relayRequest) error {
-	select {
-	case c.background.relays <- struct{}{}:
-	case <-c.ctx.Done():
-		return c.ctx.Err()
-	}
-	ctx, stop := c.grant.While(c.ctx, control.RelayRun)
-	c.background.running.Go(func() {
-		defer func() { <-c.background.relays }()
+	grant := c.grant
+	return c.startTask(c.background.relays, func() {
+		ctx, stop := grant.While(c.ctx, control.RelayRun)
 		defer stop()
 		reply := c.server.cfg.RelayRun(ctx, q.Node, q.Request)
 		err := context.Cause(ctx)
@@ -38,7 +33,6 @@ func (c *conn) runRelay(seq uint64, q relayRequest) error {
 			c.closeWith(err)
 		}
 	})
-	return nil
 }
 
 // RelayRun calls [ServerConfig.RelayRun] of the agent, for "serf run". Older agents reject it as an

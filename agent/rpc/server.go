@@ -94,6 +94,7 @@ type Server struct {
 	cfg      ServerConfig
 	gate     control.Gate
 	load     *control.Load
+	budget   *budget
 	ctx      context.Context
 	cancel   context.CancelFunc
 	running  sync.WaitGroup // Serve and conns; Add under mu while open
@@ -145,6 +146,7 @@ func NewServer(backend Backend, cfg ServerConfig) *Server {
 		cfg:       cfg,
 		gate:      control.Gate{OperatorToken: cfg.AuthKey, Tokens: cfg.Tokens, Limiter: cfg.Limiter},
 		load:      control.NewLoad(),
+		budget:    newBudget(),
 		listeners: make(map[net.Listener]struct{}),
 		conns:     make(map[*conn]struct{}),
 	}

@@ -70,6 +70,9 @@ func (c *conn) logClose(err error) {
 		c.limited("stalled", journal.Warn, "Closing client %s: %v", c.peer, err)
 	case errors.Is(err, control.ErrRevoked):
 		c.limited("revoked", journal.Warn, "Closing client %s: %v", c.peer, err)
+	case errors.Is(err, errNoMemory):
+		c.server.counters.overloaded.Add(1)
+		c.server.cfg.Log.PrintfLimited("rpc memory", journal.Warn, component, "Closing client %s: %v", c.peer, errNoMemory)
 	case errors.Is(err, ErrTooLarge):
 		c.server.counters.tooLarge.Add(1)
 		c.limited("large", journal.Warn, "Closing client %s: request refused: %v", c.peer, err)

@@ -101,6 +101,9 @@ func (s *shape) check(r *msgpack.Reader) (err error) {
 const structBytesMin = len("\x81\xa4Name\xa0")
 
 func (s *shape) checkList(r *msgpack.Reader) error {
+	if rest := r.Rest(); len(rest) > 0 && rest[0] == emptyMap[0] { // the empty table of Lua
+		return r.Skip()
+	}
 	n, err := r.Array()
 	if err == nil && s.element != nil && s.element.kind == reflect.Struct && n > len(r.Rest())/structBytesMin {
 		return msgpack.ErrShort

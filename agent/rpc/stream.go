@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"serf/agent/internal/control"
+	"serf/agent/journal"
 	"serf/eventbus"
 )
 
@@ -21,9 +22,15 @@ func (c *conn) runStream(seq uint64, q streamRequest) error {
 		c.server.counters.subscriptionsRejected.Add(1)
 		return c.reply(seq, fmt.Sprintf(textTooManyStreams, c.server.cfg.StreamsMax))
 	}
-	s := &stream{conn: c, seq: seq, events: c.server.backend.Subscribe(f, c.server.cfg.EventsMax, eventbus.DropOldest)}
+	cost := min(1, len(c.subscriptions.streams)) + len(q.Type)/streamFilterBytes
+	if !c.server.budget.addStreams(cost) {
+		c.server.counters.subscriptionsRejected.Add(1)
+		c.limited("streams", journal.Warn, "Rejecting a stream of client %s: too many on all connections", c.peer)
+		return c.reply(seq, textStreamsFull)
+	}
+	s := &stream{conn: c, seq: seq, cost: cost, events: c.server.backend.Subscribe(f, c.server.cfg.EventsMax, eventbus.DropOldest)}
 	if err := c.reply(seq, ""); err != nil {
-		s.events.Close()
+		s.close()
 		return err
 	}
 	if c.subscriptions.streams == nil {
@@ -48,11 +55,17 @@ type stream struct {
 	conn     *conn
 	seq      uint64
 	events   Events
+	cost     int    // in budget.streams
 	reported uint64 // dropped events that were reported to the client
 }
 
+func (s *stream) close() {
+	s.events.Close()
+	s.conn.server.budget.addStreams(-s.cost)
+}
+
 func (s *stream) run(ctx context.Context) error {
-	defer s.events.Close()
+	defer s.close()
 	defer func() { s.missed(s.lost()) }()
 	for ctx.Err() == nil {
 		e, err := s.events.Next(ctx)

@@ -17,6 +17,8 @@ type difference struct {
 	remove func(them, us outcome) (outcome, outcome)
 }
 
+var notStoredLine = regexp.MustCompile(`(?m)^warning: these members have not stored their keys.*\n`)
+
 // intendedDifferences are all differences. One that does not occur any more fails the test.
 var intendedDifferences = map[string]difference{
 	"order": {"HashiCorp Serf prints members, tags, acks and failures in random order, this program sorted; the width of " +
@@ -29,6 +31,10 @@ var intendedDifferences = map[string]difference{
 		if us.code != 0 {
 			us.stderr = hintLine.ReplaceAllString(us.stderr, "")
 		}
+		return them, us
+	}},
+	"not-stored": {"this program warns of members without a keyring file", func(them, us outcome) (outcome, outcome) {
+		us.stderr = notStoredLine.ReplaceAllString(us.stderr, "")
 		return them, us
 	}},
 	"role": {"HashiCorp Serf prints the warning about -role even before JSON, which makes it invalid",

@@ -1,0 +1,146 @@
+package rpc
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/internal/control"
+)
+
+// The cost of a request is its length plus valueCostBytes for each value in it. The agent needs
+// about three times as much memory to read, decode and execute it.
+const (
+	// valueCostBytes stands for the headers and map entries of a decoded value.
+	valueCostBytes = 32
+	// requestValuesMax limits the values in a request. A join of 30,000 addresses fits.
+	requestValuesMax = 32 << 10
+	// smallCostMax is the cost up to which a request never waits. All usual ones are small.
+	smallCostMax = 4 << 10
+	// mediumCostMax has room for a response to a query, and for a request of "serf run".
+	mediumCostMax = 128 << 10
+
+	// mediumRequestsMax, largeRequestsMax and loginRequestsMax limit the other requests of all
+	// connections. Each kind has its own limit, so that it cannot keep the others waiting.
+	mediumRequestsMax, largeRequestsMax, loginRequestsMax = 32, 2, 8
+	// sharedTasksMax limits the requests in the background, besides one for each connection.
+	sharedTasksMax = 256
+	// sharedStreamsMax limits the event streams, besides one for each connection. Each
+	// streamFilterBytes of a filter count as another stream.
+	sharedStreamsMax  = 1024
+	streamFilterBytes = 1 << 10
+)
+
+// errNoMemory ends a connection whose request has not got its share of the budget. The rest of the
+// request is unread, so there can be no reply.
+var errNoMemory = fmt.Errorf("no memory for a large request: %w", control.ErrOverloaded)
+
+// budget limits the memory for the requests of all connections. Its channels are semaphores.
+type budget struct {
+	medium, large, login chan struct{}
+	// growing is for requests that turn out to be large, and keep a medium place while they wait.
+	growing chan struct{}
+	tasks   chan struct{}
+	streams atomic.Int64
+}
+
+func newBudget() *budget {
+	return &budget{
+		medium: make(chan struct{}, mediumRequestsMax), large: make(chan struct{}, largeRequestsMax),
+		login: make(chan struct{}, loginRequestsMax), growing: make(chan struct{}, mediumRequestsMax/2),
+		tasks: make(chan struct{}, sharedTasksMax),
+	}
+}
+
+// addStreams counts n streams, or returns false if there is no room. n can be negative.
+func (b *budget) addStreams(n int) bool {
+	if b.streams.Add(int64(n)) > sharedStreamsMax && n > 0 {
+		b.streams.Add(int64(-n))
+		return false
+	}
+	return true
+}
+
+// place is a token in a semaphore. The zero value is none.
+type place struct{ in chan struct{} }
+
+// release returns the token. It can be called more than once.
+func (p *place) release() {
+	if p.in != nil {
+		<-p.in
+		p.in = nil
+	}
+}
+
+// move returns the place for another owner.
+func (p *place) move() *place {
+	moved := *p
+	p.in = nil
+	return &moved
+}
+
+// reserve waits until the request that is being read may have at least this size. Its unread part
+// stays in the socket meanwhile.
+func (c *conn) reserve(bytes, values uint64) error {
+	b, cfg, cost := c.server.budget, &c.server.cfg, bytes+values*valueCostBytes
+	want, wait := b.large, 2*cfg.RequestTimeout // longer than a slow client can keep its place
+	switch {
+	case values > requestValuesMax:
+		return fmt.Errorf("request with more than %d values is %w", requestValuesMax, ErrTooLarge)
+	case cost <= smallCostMax:
+		return nil
+	case c.unauthenticated.Load():
+		want, wait = b.login, cfg.LoginTimeout
+	case cost <= mediumCostMax:
+		want = b.medium
+	}
+	if c.place.in == want {
+		return nil
+	}
+	if c.place.in != nil {
+		select {
+		case b.growing <- struct{}{}:
+			defer func() { <-b.growing }()
+		default:
+			return errNoMemory
+		}
+	}
+	select {
+	case want <- struct{}{}:
+	case <-c.ctx.Done():
+		return c.ctx.Err()
+	case <-time.After(wait):
+		return errNoMemory
+	}
+	c.place.release()
+	if c.place.in = want; want != b.login { // the client has not caused the wait
+		_ = c.net.SetReadDeadline(time.Now().Add(cfg.RequestTimeout))
+	}
+	return nil
+}
+
+// startTask runs f in the background as soon as limit, a semaphore of the connection, and the
+// budget have room. The current request keeps its place until f returns.
+func (c *conn) startTask(limit chan struct{}, f func()) error {
+	select {
+	case limit <- struct{}{}:
+	case <-c.ctx.Done():
+		return c.ctx.Err()
+	}
+	task := c.background.own
+	select {
+	case task <- struct{}{}:
+	case c.server.budget.tasks <- struct{}{}:
+		task = c.server.budget.tasks
+	case <-c.ctx.Done():
+		return c.ctx.Err()
+	}
+	request := c.place.move()
+	c.background.running.Go(func() {
+		f()
+		request.release()
+		<-task
+		<-limit
+	})
+	return nil
+}

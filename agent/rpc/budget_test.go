@@ -1,0 +1,135 @@
+package rpc
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestSlowLargeRequestsDoNotDelaySmallerOnes(t *testing.T) {
+	for name, request := range map[string][]byte{
+		"one long value":  largeJoin(2, requestBytesMax),
+		"many short ones": joinRequestOf(2, slices.Repeat([]string{strings.Repeat("a", 1000)}, 1000)...),
+	} {
+		bubble(t, ServerConfig{}, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {
+			var read atomic.Int64
+			for i := range 100 {
+				nc, _ := bubbleClient(t, ln, fmt.Sprint("10.0.0.1:", i+1))
+				go func() {
+					var sent int64
+					for part := range slices.Chunk(request[:len(request)-1], 4<<10) {
+						n, err := nc.Write(part)
+						if err != nil {
+							read.Add(-sent) // the server has closed the connection
+							return
+						}
+						sent += int64(n)
+						read.Add(int64(n))
+					}
+				}()
+			}
+			synctest.Wait()
+			if limit := largeRequestsMax*requestBytesMax + mediumRequestsMax*mediumCostMax; read.Load() > int64(limit) {
+				t.Errorf("%s: the server holds %d bytes, want at most %d", name, read.Load(), limit)
+			}
+			start := time.Now()
+			nc, r := bubbleClient(t, ln, "10.0.0.2:1")
+			post(t, nc, requestOf("members", 2, nil), largeJoin(3, 100_000))
+			r.answers(t, 2, 3)
+			if d := time.Since(start); d > 0 {
+				t.Errorf("%s: another client has waited for %v", name, d)
+			}
+			time.Sleep(2 * time.Minute) // all slow clients are closed
+			post(t, nc, largeJoin(4, requestBytesMax))
+			r.answers(t, 4)
+		})
+	}
+}
+
+func TestLargeRequestsTakeTurns(t *testing.T) {
+	bubble(t, ServerConfig{}, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {
+		done := make(chan error)
+		for i := range 20 {
+			nc, r := bubbleClient(t, ln, fmt.Sprint("10.0.0.1:", i+1))
+			post(t, nc, largeJoin(2, requestBytesMax))
+			go func() {
+				_, err := io.ReadFull(r.in, make([]byte, len(appendReplyHeader(nil, replyHeader{Seq: 2}))))
+				done <- err
+			}()
+		}
+		for range 20 {
+			if err := <-done; err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+func TestBackgroundRequestsOfAllConnectionsAreBounded(t *testing.T) {
+	const clients = 20
+	for size, want := range map[int]int64{10: sharedTasksMax + clients, 99_000: mediumRequestsMax} {
+		var running atomic.Int64
+		cfg := ServerConfig{RelayRun: func(ctx context.Context, member string, _ []byte) []byte {
+			if member == "silent" {
+				running.Add(1)
+				<-ctx.Done()
+			}
+			return nil
+		}}
+		bubble(t, cfg, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {
+			request := requestOf("relay-run", 2, encode(relayRequest{Node: "silent", Request: make([]byte, size)}))
+			for i := range clients {
+				nc, _ := bubbleClient(t, ln, fmt.Sprint("10.0.0.1:", i+1))
+				go func() { _, _ = nc.Write(slices.Repeat(request, relaysMax)) }()
+			}
+			synctest.Wait()
+			if got := running.Load(); got > want || got < want-clients {
+				t.Errorf("%d bytes: %d requests run, want about %d", size, got, want)
+			}
+			nc, r := bubbleClient(t, ln, "10.0.0.2:1")
+			post(t, nc, requestOf("relay-run", 2, encode(relayRequest{Node: "web1"})))
+			r.answers(t, 2)
+		})
+	}
+}
+
+func TestStreamsOfAllConnectionsAreBounded(t *testing.T) {
+	bubble(t, ServerConfig{StreamsMax: 2 * sharedStreamsMax}, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {
+		ask := func(nc net.Conn, r *replyReader, request []byte, want string) {
+			t.Helper()
+			post(t, nc, request)
+			if h := r.header(t); h.Error != want {
+				t.Fatalf("got %+v, want the error %q", h, want)
+			}
+		}
+		greedy, r := bubbleClient(t, ln, "10.0.0.1:1")
+		for seq := range uint64(sharedStreamsMax + 1) {
+			ask(greedy, r, streamOf(seq+2, "user"), "")
+		}
+		other, otherReplies := bubbleClient(t, ln, "10.0.0.2:1")
+		ask(other, otherReplies, streamOf(2, "user:"+strings.Repeat("a", streamFilterBytes)), textStreamsFull)
+		ask(other, otherReplies, streamOf(3, "user"), "")
+		ask(other, otherReplies, streamOf(4, "user"), textStreamsFull)
+		ask(greedy, r, requestOf("stop", 1, encode(stopRequest{Stop: 3})), "")
+		ask(other, otherReplies, streamOf(5, "user"), "")
+	})
+}
+
+func TestEmptyMapIsAnEmptyList(t *testing.T) {
+	for body, want := range map[string]string{
+		"\x82\xaaDeleteTags\x80\xa4Tags\x81\xa1a\xa1b": "{map[a:b] []}",
+		"\x82\xa4Tags\x80\xaaDeleteTags\x80":           "{map[] []}",
+		"\x92\x80\x80":                                 "{map[] []}",
+	} {
+		if q, err := decodeRequest[tagsRequest]("tags", []byte(body)); err != nil || fmt.Sprint(q) != want {
+			t.Errorf("%q: got %v, %v, want %s", body, q, err, want)
+		}
+	}
+}
