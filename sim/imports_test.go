@@ -69,7 +69,7 @@ var mayImport = map[string][]string{
 	},
 	"agent/internal/procgroup": {"agent/internal/reaper"},
 	"agent/internal/sshsig":    {"agent/file"},
-	"cmd/serf/internal/sshkey": {"agent/file"},
+	"cmd/serf/internal/sshkey": {"agent/file", "agent/journal"},
 	"agent/telemetry":          {"agent", "agent/journal"},
 
 	"cmd/serf":                   {"agent/...", "eventbus", "membership/...", "cmd/serf/internal/..."},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"serf/agent/internal/sshsig"
 )
@@ -35,4 +36,24 @@ func (c Config) signersWarnings() []string {
 		return nil
 	}
 	return signers.Problems
+}
+
+// SignerRights describes which signed handlers each line of the allowed signers file allows now,
+// and which other users can change the file. It returns nil without a usable file.
+func (c Config) SignerRights() []string {
+	signers, err := sshsig.ReadSigners(c.AllowedSignersFile)
+	if err != nil {
+		return nil
+	}
+	var names []string
+	for _, text := range c.EventHandlers {
+		if filters, _, found := strings.Cut(text, "="); found && strings.HasPrefix(filters, "run:") {
+			names = append(names, strings.Split(strings.ReplaceAll(filters, "run:", ""), ",")...)
+		}
+	}
+	rights := signers.Rights(names, time.Now())
+	if editors := sshsig.OtherEditors(c.AllowedSignersFile); editors != "" {
+		rights = append(rights, fmt.Sprintf("%s can be changed by %s", c.AllowedSignersFile, editors))
+	}
+	return rights
 }

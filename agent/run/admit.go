@@ -62,7 +62,7 @@ func (s *Server) verify(in *incoming) *reply {
 	}
 	signer, ok := signers.Find(ssh.FingerprintSHA256(signature.Key), in.Run.namespace(), time.Now())
 	if !ok {
-		return refusal(Denied, detailKeyNotAllowed)
+		return refuseKeys(signers, in, ssh.FingerprintSHA256(signature.Key))
 	}
 	if err := signature.Verify(in.Run.namespace(), in.Run.message()); err != nil {
 		return refusal(Denied, "invalid signature: %v", err)
@@ -83,9 +83,17 @@ func (s *Server) chooseKeys(in *incoming) *reply {
 		}
 	}
 	if len(r.Allowed) == 0 {
-		return refusal(Denied, detailKeyNotAllowed)
+		return refuseKeys(signers, in, in.Keys...)
 	}
 	return r
+}
+
+// refuseKeys returns the refusal of keys that no line allows for the run.
+func refuseKeys(signers *sshsig.Signers, in *incoming, fingerprints ...string) *reply {
+	if why := signers.WhyNot(fingerprints, in.Run.namespace(), time.Now()); why != "" {
+		return refusal(Denied, "%s: %s", detailKeyNotAllowed, why)
+	}
+	return refusal(Denied, detailKeyNotAllowed)
 }
 
 // readSigners returns the current content of the allowed signers file, and logs its problems. It

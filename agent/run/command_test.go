@@ -149,7 +149,7 @@ func TestKeyThatMostMembersAllowSigns(t *testing.T) {
 		if !slices.Equal(c.signed, []string{w.alice.Fingerprint()}) || !c.results["n0"].KeyRejected {
 			w.t.Errorf("signed with %q; results %+v", c.signed, c.results)
 		}
-		w.command("sh", "n1").want("n1 denied: key is not allowed")
+		w.command("sh", "n1").want(`n1 denied: key is not allowed: line 2 of allowed_signers_file has namespaces="serf:deploy", which does not allow serf:sh`)
 	})
 }
 

@@ -82,7 +82,7 @@ func TestChangedStartRunsNothing(t *testing.T) {
 		"key expired": {func(w *world, _ *request) {
 			w.allow(fmt.Sprintf(`alice valid-before="%sZ" %s`, time.Now().UTC().Format("20060102150405"), w.alice.Line()))
 			w.Pass(time.Second)
-		}, detailKeyNotAllowed},
+		}, detailKeyNotAllowed + ": line 1 of allowed_signers_file expired at 2000-01-01 00:00:00 UTC"},
 		"file removed": {func(w *world, _ *request) { _ = os.Remove(w.signers) }, detailNoSigners},
 		"file unset":   {func(w *world, _ *request) { w.hosts[1].SetSignersFile("") }, detailNoSigners},
 		"tags of the member": {func(w *world, _ *request) {

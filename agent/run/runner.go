@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -264,7 +265,8 @@ func (r *runner) finish(t *target, last *reply) {
 		result.Signer = t.signer
 		result.ExitStatus, result.Duration, result.Output, result.Omitted = last.ExitStatus, last.Elapsed, t.output.end, t.output.omitted()
 	}
-	result.KeyRejected = last.State == Denied && (last.Detail == detailKeyNotAllowed || last.Detail == detailNeedsSignature)
+	result.KeyRejected = last.State == Denied && last.Detail != detailNoSigners &&
+		(strings.HasPrefix(last.Detail, detailKeyNotAllowed) || last.Detail == detailNeedsSignature)
 	if last.State == OK {
 		r.watch.add(t, result)
 	}

@@ -125,13 +125,20 @@ func parseTime(text string) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("invalid time %.40q: want YYYYMMDD or YYYYMMDDHHMM[SS], followed by Z for UTC", text)
 }
 
-// allow reports whether the options allow a signature in the namespace at the given time.
-func (o *options) allow(namespace string, now time.Time) bool {
-	now = now.Truncate(time.Second)
-	if now.Before(o.after) || !o.before.IsZero() && now.After(o.before) {
-		return false
+const timeLayout = time.DateTime + " MST"
+
+// obstacle completes "the line" with why the options do not allow a signature in the namespace at
+// the given time. It returns "" if they do.
+func (o *options) obstacle(namespace string, now time.Time) string {
+	switch now = now.Truncate(time.Second); {
+	case now.Before(o.after):
+		return "is not valid before " + o.after.Format(timeLayout)
+	case !o.before.IsZero() && now.After(o.before):
+		return "expired at " + o.before.Format(timeLayout)
+	case o.namespaces != nil && !matchList(*o.namespaces, namespace):
+		return fmt.Sprintf("has namespaces=%.60q, which does not allow %s", *o.namespaces, namespace)
 	}
-	return o.namespaces == nil || matchList(*o.namespaces, namespace)
+	return ""
 }
 
 // matchList reports whether text matches one of the patterns, and none that begins with "!".

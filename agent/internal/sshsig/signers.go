@@ -27,11 +27,13 @@ type Signers struct {
 	// Problems describes each line that allows nothing, as "PATH:LINE: reason".
 	Problems []string
 
+	path  string
 	lines []signer
 }
 
 // signer is a valid line.
 type signer struct {
+	number      int // of the line
 	name        string
 	fingerprint string
 	options
@@ -66,7 +68,7 @@ func parseSigners(path string, content []byte) *Signers {
 	if text, err := file.DecodeText(content); err == nil {
 		content = text
 	}
-	s := new(Signers)
+	s := &Signers{path: path}
 	for i, line := range strings.Split(string(content), "\n") {
 		line = strings.TrimFunc(line, func(r rune) bool { return unicode.IsSpace(r) || r == '\uFEFF' })
 		if line == "" || line[0] == '#' {
@@ -75,6 +77,7 @@ func parseSigners(path string, content []byte) *Signers {
 		if parsed, err := parseLine(line); err != nil {
 			s.Problems = append(s.Problems, fmt.Sprintf("%s:%d: %v", path, i+1, err))
 		} else {
+			parsed.number = i + 1
 			s.lines = append(s.lines, parsed)
 		}
 	}
@@ -85,7 +88,7 @@ func parseSigners(path string, content []byte) *Signers {
 // time. fingerprint is the result of ssh.FingerprintSHA256.
 func (s *Signers) Find(fingerprint, namespace string, now time.Time) (name string, ok bool) {
 	for _, line := range s.lines {
-		if line.fingerprint == fingerprint && line.allow(namespace, now) {
+		if line.fingerprint == fingerprint && line.obstacle(namespace, now) == "" {
 			return line.name, true
 		}
 	}
@@ -122,9 +125,10 @@ func parseLine(line string) (s signer, err error) {
 	return s, CheckKey(key)
 }
 
-// isDisabled reports whether names begins like a comment of another format, or only excludes names.
+// isDisabled reports whether names begins like a comment or a marker of another format, or only
+// excludes names.
 func isDisabled(names string) bool {
-	return strings.HasPrefix(names, ";") || strings.HasPrefix(names, "//") ||
+	return strings.HasPrefix(names, ";") || strings.HasPrefix(names, "//") || names == "@revoked" || names == "@cert-authority" ||
 		!slices.ContainsFunc(strings.Split(names, ","), func(name string) bool { return !strings.HasPrefix(name, "!") })
 }
 

@@ -71,6 +71,7 @@ var lineForms = []struct {
 	{line: `!bob,alice KEY`, allows: true},
 	{line: `!alice KEY`, problem: "begin it with #"},
 	{line: `;alice KEY`, problem: "begin it with #"},
+	{line: `@revoked KEY`, problem: "begin it with #"},
 	{line: `// KEY`, problem: "begin it with #"},
 	{line: "\u00a0#alice KEY"},
 	{line: `alice namespaces="serf:*, !serf:deploy" KEY`, problem: "without spaces", differs: true},

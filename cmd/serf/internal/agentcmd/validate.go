@@ -18,6 +18,9 @@ import (
 func (a *agentProcess) validate(sourceErr error) int {
 	err := errors.Join(sourceErr, a.checkConfig())
 	if err == nil {
+		for _, line := range a.config.SignerRights() {
+			a.out.output(line)
+		}
 		a.out.output("Configuration is valid")
 		a.printCheckedUser()
 		return 0

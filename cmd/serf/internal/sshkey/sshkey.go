@@ -1,8 +1,9 @@
-// Package sshkey signs with the programs of OpenSSH, as git does. It never reads a private key.
+// Package sshkey signs with the programs of OpenSSH, as git does. It never decodes a private key.
 package sshkey
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/pem"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -18,12 +20,13 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"serf/agent/file"
+	"serf/agent/journal"
 )
 
 const (
 	// listTimeout is how long ssh-agent may take to list its keys. A forwarded one can hang.
 	listTimeout = 5 * time.Second
-	// fileBytesMax limits files with a public key or a signature.
+	// fileBytesMax limits files with a key or a signature.
 	fileBytesMax = 16 << 10
 )
 
@@ -60,7 +63,7 @@ type Signer struct {
 	Environ  []string
 	// Terminal is where ssh-keygen reads a passphrase. It is nil if standard input is not one.
 	Terminal *os.File
-	// Notify shows a request to touch a security key.
+	// Notify shows a request to touch a security key, or a warning.
 	Notify func(line string)
 
 	// Tried are the keys that were offered, or the one that has signed.
@@ -72,7 +75,7 @@ func (s *Signer) Keys(ctx context.Context) (fingerprints []string, choose bool) 
 	if s.Identity != "" {
 		return nil, false
 	}
-	for _, key := range slices.Concat(s.agentKeys(ctx), s.fileKeys()) {
+	for _, key := range slices.Concat(s.agentKeys(ctx), s.fileKeys(ctx)) {
 		if !slices.Contains(fingerprints, key.Fingerprint) {
 			s.Tried, fingerprints = append(s.Tried, key), append(fingerprints, key.Fingerprint)
 		}
@@ -80,12 +83,18 @@ func (s *Signer) Keys(ctx context.Context) (fingerprints []string, choose bool) 
 	return fingerprints, true
 }
 
+// agentKeys returns the keys of ssh-agent. If that is hung, it is no longer used, because ssh-keygen
+// would wait for it forever, even with a key in a file.
 func (s *Signer) agentKeys(ctx context.Context) (keys []Key) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	limited, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	list := exec.CommandContext(ctx, "ssh-add", "-L")
+	list := exec.CommandContext(limited, "ssh-add", "-L")
 	list.Env = s.Environ
-	out, _ := list.Output() // it fails without an agent, or without keys
+	out, err := list.Output() // it fails without an agent, or without keys
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		s.Notify(fmt.Sprintf("warning: ssh-agent has not responded for %v, so only keys in files can sign; check SSH_AUTH_SOCK", listTimeout))
+		s.Environ = append(slices.Clip(s.Environ), "SSH_AUTH_SOCK=")
+	}
 	for line := range strings.Lines(string(out)) {
 		if key, ok := parsePublic([]byte(line)); ok {
 			key.Name = strings.TrimSpace(key.Name + " in ssh-agent")
@@ -95,26 +104,73 @@ func (s *Signer) agentKeys(ctx context.Context) (keys []Key) {
 	return keys
 }
 
-func (s *Signer) fileKeys() (keys []Key) {
+func (s *Signer) fileKeys(ctx context.Context) (keys []Key) {
 	if s.Home == "" {
 		return nil
 	}
 	dir := filepath.Join(s.Home, ".ssh")
 	entries, _ := os.ReadDir(dir) // it need not exist
 	for _, entry := range entries {
-		name, isPublic := strings.CutSuffix(entry.Name(), ".pub")
-		private := filepath.Join(dir, name)
-		if _, err := os.Stat(private); err != nil || !isPublic || !strings.HasPrefix(name, "id_") {
+		private := filepath.Join(dir, entry.Name())
+		if !strings.HasPrefix(entry.Name(), "id_") || strings.HasSuffix(private, ".pub") {
 			continue
 		}
-		content, _ := file.Read(private+".pub", fileBytesMax)
-		if key, ok := parsePublic(content); ok {
+		if key, ok := parsePublic(s.publicLine(ctx, private)); ok {
 			key.Name, key.path = private, private
 			keys = append(keys, key)
 		}
 	}
 	return keys
 }
+
+// publicLine returns the public key for a private one, without asking for a passphrase.
+func (s *Signer) publicLine(ctx context.Context, private string) []byte {
+	if info, err := os.Stat(private); err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	if line, err := file.Read(private+".pub", fileBytesMax); err == nil {
+		return line
+	}
+	// The format of OpenSSH has the public key in a head that is never encrypted.
+	content, _ := file.Read(private, fileBytesMax)
+	var head struct {
+		Magic                   [len("openssh-key-v1\x00")]byte
+		Cipher, KDF, KDFOptions string
+		Keys                    uint32
+		Key                     []byte
+		Rest                    []byte `ssh:"rest"`
+	}
+	if block, _ := pem.Decode(content); block != nil && ssh.Unmarshal(block.Bytes, &head) == nil {
+		if public, err := ssh.ParsePublicKey(head.Key); err == nil {
+			return ssh.MarshalAuthorizedKey(public)
+		}
+	}
+	derive := exec.CommandContext(ctx, "ssh-keygen", "-y", "-P", "", "-f", private)
+	derive.Env = s.Environ
+	line, _ := derive.Output()
+	return line
+}
+
+// explain returns the cause of a failure of ssh-keygen with the key at path. If a file is not a valid
+// key, ssh-keygen reports that path.pub is missing, or an error of its library.
+func explain(path string, failure error) string {
+	content, err := file.Read(path, fileBytesMax)
+	text, isPrivate := failure.Error(), bytes.Contains(content, []byte("PRIVATE KEY-----"))
+	switch {
+	case err != nil || !unreadableKey.MatchString(text):
+		return text
+	case isPrivate && bytes.Contains(content, []byte("\r\n")):
+		return "the file has Windows line ends; save it with Unix line ends"
+	case isPrivate && !bytes.HasSuffix(content, []byte("\n")) && bytes.Count(content, []byte("\n")) > 1:
+		return "the file does not end with a newline; add one with: echo >> " + journal.ShellWord(path)
+	}
+	if _, isPublic := parsePublic(content); isPublic {
+		return text
+	}
+	return "the file is not a key that OpenSSH can read; check that it is complete and has kept its line breaks"
+}
+
+var unreadableKey = regexp.MustCompile("No such file|invalid format|error in libcrypto")
 
 // parsePublic parses the line of a public key. Its comment becomes the name. Agents do not accept
 // certificates.
@@ -139,13 +195,16 @@ func (s *Signer) Sign(ctx context.Context, fingerprint, namespace string, messag
 	if _, err := exec.LookPath("ssh-keygen"); err != nil {
 		return nil, ErrNoKeygen
 	}
+	if s.Identity != "" { // otherwise Keys has found out whether ssh-agent responds
+		s.agentKeys(ctx)
+	}
 	key := Key{Name: s.Identity, path: s.Identity}
 	if i := slices.IndexFunc(s.Tried, func(k Key) bool { return k.Fingerprint == fingerprint }); i >= 0 {
 		key = s.Tried[i]
 	}
 	signature, err := s.signWith(ctx, key, namespace, message)
 	if err != nil {
-		return nil, &SignError{Key: key.Name, Text: err.Error()}
+		return nil, &SignError{Key: key.Name, Text: explain(key.path, err)}
 	}
 	if public, err := keyOf(signature); err == nil {
 		s.Tried = []Key{newKey(key.Name, public)}
