@@ -145,6 +145,12 @@ func popKey(members map[string]any, name string) (any, bool) {
 
 // value stores one value of k, or records a problem.
 func (d *decoder) value(k key, v any) {
+	problems := len(d.problems)
+	defer func() {
+		if len(d.problems) > problems && len(d.hints) < hintsMax {
+			d.hints = append(d.hints, typeHint(k))
+		}
+	}()
 	switch k.kind() {
 	case kindText:
 		storeAs[string](d, k, "string", v)

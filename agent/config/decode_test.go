@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -113,7 +114,20 @@ func TestDecodeIsAsLenientAsHashiCorpSerf(t *testing.T) {
 
 func TestNumberOfDecodeErrorsIsBounded(t *testing.T) {
 	_, err := decode([]byte(`{"start_join":[` + strings.Repeat("1,", 100) + `1]}`))
-	if err == nil || strings.Count(err.Error(), "\n") != problemsMax+2 || !strings.HasSuffix(err.Error(), "\nand 51 more") {
+	if err == nil || strings.Count(err.Error(), "\n") != problemsMax+3 || !strings.Contains(err.Error(), "\nand 51 more\nhint: ") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestValueOfAnotherTypeHasAHintThatWorks(t *testing.T) {
+	for _, c := range [][2]string{
+		{"tags", `{"port_http": 80}`}, {"checks", `[{"name": "http"}]`}, {"checks", `"http=/"`}, {"check_interval", "5"},
+	} {
+		_, err := decode(fmt.Appendf(nil, `{"%s": %s}`, c[0], c[1]))
+		_, hint, _ := strings.Cut(fmt.Sprint(err), "\nhint: write '"+c[0]+"' as ")
+		_, example, _ := strings.Cut(hint, "such as ")
+		if _, exampleErr := decode(fmt.Appendf(nil, `{"%s": %s}`, c[0], example)); exampleErr != nil {
+			t.Errorf("%s: the example in %q fails: %v", c[1], err, exampleErr)
+		}
 	}
 }

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"cmp"
+	"fmt"
 	"strings"
 
 	"serf/agent/typo"
@@ -30,6 +32,31 @@ func withHints(err error, hints ...string) error {
 		return err
 	}
 	return &hintedError{err, given}
+}
+
+// typeHint returns how to write a value of k.
+func typeHint(k key) string {
+	var form string
+	switch k.kind() {
+	case kindText:
+		form = "a text in quotation marks"
+	case kindBool:
+		form = "true or false, without quotation marks"
+	case kindNumber:
+		form = "a number of up to 9 digits, without quotation marks"
+	case kindDuration:
+		form = `a text with a unit, such as "30s"`
+	case kindTags:
+		form = `an object whose values have quotation marks, such as {"port_http": "80"}`
+	case kindList:
+		form = "a list of texts, such as " + cmp.Or(listExamples[k.name], `["a", "b"]`)
+	}
+	return fmt.Sprintf("write '%s' as %s", k.name, form)
+}
+
+var listExamples = map[string]string{
+	"checks": `["http=/healthz"]`, "event_handlers": `["user:deploy=/usr/local/bin/deploy"]`,
+	"start_join": `["10.0.0.1"]`, "retry_join": `["10.0.0.1"]`,
 }
 
 // suggestKey returns the key that was probably meant by name, or "".

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -240,11 +241,26 @@ func (p *program) printUsageError(command *cli.Command, err usageError) {
 	if !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(p.stderr, err)
 		meant = nearestFlag(command, err)
+		p.hint(unitHint(command, err))
 	}
 	if command.Name == "run" && meant == "" && (errors.Is(err, flag.ErrHelp) || strings.Contains(err.Error(), "not defined")) {
 		p.hint("quote a payload with spaces, as in 'df -h', and put -- before one that begins with a dash")
 	}
 	p.printUsage(p.stdout, command, meant)
+}
+
+// bareNumber matches the error of the flag parser about a number as the value of a flag.
+var bareNumber = regexp.MustCompile(`^invalid value "([\d.]+)" for flag -([\w-]+): parse error`)
+
+// unitHint returns a hint if err is about a duration without a unit, or "".
+func unitHint(command *cli.Command, err error) string {
+	m := bareNumber.FindStringSubmatch(err.Error())
+	for _, f := range command.Flags {
+		if _, isDuration := f.(*cli.DurationFlag); isDuration && m != nil && slices.Contains(f.Names(), m[2]) {
+			return fmt.Sprintf("add a unit, as in -%s=%ss; the units are ms, s, m and h", m[2], m[1])
+		}
+	}
+	return ""
 }
 
 // printUsage prints the usage line of command and refers to its help, which is long enough to hide

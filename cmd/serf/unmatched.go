@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -82,6 +84,28 @@ func partialMatchWarning(c *cli.Context, client *rpc.Client, q rpc.QueryParams) 
 	}
 	return fmt.Sprintf("warning: -tag matches only a part of the value on %d %s, such as %s; write ^VALUE$ to exclude them",
 		len(names), plural(len(names), "member"), strings.Join(names[:min(len(names), namesMax)], ", "))
+}
+
+// alternativesWarning names a member that serf members lists only because the agent puts ^ and $
+// around a|b without a group. serf run would omit it. It returns "" if there is none.
+func alternativesWarning(list []rpc.Member, tags map[string]string, name string) string {
+	check := func(expr string, valueOf func(rpc.Member) string) string {
+		if !strings.Contains(expr, "|") {
+			return ""
+		}
+		whole, err := rpc.CompileFilter("(?:" + expr + ")")
+		i := slices.IndexFunc(list, func(m rpc.Member) bool { return err == nil && !whole.MatchString(valueOf(m)) })
+		if i < 0 {
+			return ""
+		}
+		return printable(fmt.Sprintf("warning: %s matches only a part of the value on %s; write (%[1]s) to match whole values, as serf run does",
+			expr, list[i].Name))
+	}
+	warning := check(name, func(m rpc.Member) string { return m.Name })
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		warning = cmp.Or(warning, check(tags[key], func(m rpc.Member) string { return m.Tags[key] }))
+	}
+	return warning
 }
 
 // withTags returns the members whose tags match the expressions, as compile interprets them.
