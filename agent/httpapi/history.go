@@ -165,7 +165,7 @@ func (h *history) update(view *membership.View) {
 		entries[i] = &entry{member: m, self: m.Name == view.Local.Name, since: now, failure: lastFailure(h.agent, m.Name)}
 		if len(old) > 0 && old[0].member.Name == m.Name {
 			if before = old[0].member; before.Status == m.Status {
-				entries[i].since = old[0].since
+				entries[i].since, entries[i].downSince = old[0].since, downSince(old[0], m, now)
 			}
 			old = old[1:]
 		}
@@ -182,6 +182,30 @@ func (h *history) update(view *membership.View) {
 			h.append(membersRecord(kind, members, now))
 		}
 	}
+}
+
+// downSince returns when the services of m went down or were drained, as far as that is known.
+// before is its previous entry.
+func downSince(before *entry, m *eventbus.Member, now time.Time) (times map[string]time.Time) {
+	for key := range m.Tags {
+		name, isDown := strings.CutPrefix(key, "down_")
+		if !isDown {
+			continue
+		}
+		_, wasDown := before.member.Tags[key]
+		_, wasDrained := before.member.Tags["drain_"+name]
+		since := before.downSince[name]
+		if _, isDrained := m.Tags["drain_"+name]; !wasDown || isDrained != wasDrained {
+			since = now.UTC().Truncate(time.Second)
+		}
+		if !since.IsZero() {
+			if times == nil {
+				times = make(map[string]time.Time)
+			}
+			times[name] = since
+		}
+	}
+	return times
 }
 
 // changeOf returns the event that turned before, nil if it was unknown, into after.

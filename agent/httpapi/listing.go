@@ -32,10 +32,11 @@ const (
 
 // entry is one state of a member with its encodings.
 type entry struct {
-	member  *eventbus.Member
-	self    bool
-	since   time.Time    // start of its status; zero if not known
-	failure *failureJSON // the latest one, or nil
+	member    *eventbus.Member
+	self      bool
+	since     time.Time            // start of its status; zero if not known
+	downSince map[string]time.Time // when services went down or were drained, if known
+	failure   *failureJSON         // the latest one, or nil
 
 	textOnce, labelsOnce sync.Once
 	text, labels         []byte
@@ -48,7 +49,7 @@ func (e *entry) json() []byte {
 		v := newMemberJSON(e.member)
 		sum := sha256.Sum256(encode(v))
 		e.hash = [16]byte(sum[:])
-		if v.Self, v.Failure = e.self, e.failure; !e.since.IsZero() {
+		if v.Self, v.Failure, v.DownSince = e.self, e.failure, e.downSince; !e.since.IsZero() {
 			v.Since = new(e.since.UTC().Truncate(time.Second))
 		}
 		e.text = encode(v)

@@ -19,15 +19,16 @@ import (
 
 // memberJSON has the fields that event handlers get with handler_stdin=json, and some more.
 type memberJSON struct {
-	Name     string            `json:"name"`
-	Address  string            `json:"address"`
-	Port     uint16            `json:"port"`
-	Status   string            `json:"status"`
-	Tags     map[string]string `json:"tags"`
-	Self     bool              `json:"self,omitempty"`
-	Since    *time.Time        `json:"since,omitempty"` // start of this status, if known
-	Failure  *failureJSON      `json:"last_failure,omitempty"`
-	Protocol protocolJSON      `json:"protocol"`
+	Name      string               `json:"name"`
+	Address   string               `json:"address"`
+	Port      uint16               `json:"port"`
+	Status    string               `json:"status"`
+	Tags      map[string]string    `json:"tags"`
+	Self      bool                 `json:"self,omitempty"`
+	Since     *time.Time           `json:"since,omitempty"`      // start of this status, if known
+	DownSince map[string]time.Time `json:"down_since,omitempty"` // by service, if known
+	Failure   *failureJSON         `json:"last_failure,omitempty"`
+	Protocol  protocolJSON         `json:"protocol"`
 }
 
 type protocolJSON struct {

@@ -197,17 +197,55 @@ func shoot(ctx context.Context, t *testing.T, state string) {
 	}
 }
 
-func TestPageShowsServicesThatAreDown(t *testing.T) {
-	members := cluster(5)
-	members[1].Tags["down_for"] = "repair"
-	members[3].Tags["down_http"] = "80"
-	f := newFake(members...)
-	ctx := openPage(t, serve(t, f), 1440, 900)
-	waitForHeading(ctx, t, "All 5 members are alive, but a service is down on host0004.")
-	waitFor(ctx, t, "the problem", "document.querySelector('#problems').textContent === '!host0004httpservice down'")
-	waitFor(ctx, t, "its row first", "document.querySelector('tbody tr').textContent.includes('http is down')")
+func TestPageSpeaksOfServices(t *testing.T) {
+	with := func(tags ...string) []*eventbus.Member {
+		members := cluster(5)
+		for i, m := range members {
+			m.Tags["port_ssh"] = "22"
+			for tag := range strings.FieldsSeq(tags[i]) {
+				key, value, _ := strings.Cut(tag, "=")
+				m.Tags[key] = value
+			}
+		}
+		return members
+	}
+	const up, down = "port_http=80", "down_http=80"
+	f := newFake(with(up, up+" down_for=repair", up, up, down)...)
+	url := serve(t, f)
+	ctx := openPage(t, url, 1440, 900)
+	waitForHeading(ctx, t, "All 5 members are alive, but http is down on host0005.")
+	waitFor(ctx, t, "no time", "document.querySelector('#problems').textContent === '!host0005http went down'")
+
+	members := with(up, up, down+" drain_http=disk", down, up)
+	f.set(members...)
+	waitForText(ctx, t, "#events", "http drained: disk")
+	for range 2 { // the times come from events, and after a reload from the agent
+		waitFor(ctx, t, "the problems", `/^!host0004http went down\d+ s ago–host0003http drained: disk\d+ s ago$/.test(
+			document.querySelector('#problems').textContent)`)
+		waitForText(ctx, t, "#service-list", "http3 of 5 up, 1 down, 1 drainedssh5 of 5 up")
+		waitForText(ctx, t, "tbody tr", "http drained: disk", " s ago")
+		if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	failed := *members[1]
+	failed.Status, members[1] = eventbus.StatusFailed, &failed
+	f.set(members...)
+	waitForHeading(ctx, t, "1 of 5 members has failed: host0002. Also, http is down on host0004.")
+	waitForText(ctx, t, "#service-list", "2 of 5 up, 1 down, 1 failed, 1 drained")
 	shoot(ctx, t, "service")
-	f.set(cluster(5)...)
+	checkReadable(ctx, t)
+	for name, texts := range map[string][]string{
+		"host0003": {"http drained: disk", "on host0003:serf tags -delete drain_http"},
+		"host0004": {"http went downAt ", "on host0004:serf info"},
+		"host0005": {"changedhttp came back"},
+	} {
+		evaluate[any](ctx, t, "location.hash = 'member="+name+"'")
+		waitForText(ctx, t, "#member[open]", texts...)
+		shoot(ctx, t, "service-"+name)
+		checkReadable(ctx, t)
+	}
+	f.set(with(up, up, down+" drain_http=", up, up)...)
 	waitForHeading(ctx, t, "All 5 members are alive.")
 }
 

@@ -1,6 +1,6 @@
 // This module keeps a copy of the agent's state: members, latest events and counters.
 
-import { details } from './member.js';
+import { details, downSince } from './member.js';
 
 const eventsMax = 50;
 const historyMax = 20; // changes of one member
@@ -276,7 +276,9 @@ function receiveMember(event, m) {
     return;
   }
   const old = cluster.members.get(m.name);
-  cluster.members.set(m.name, { ...old, ...m, since: old?.status === m.status ? old.since : event.time });
+  const times =
+    old?.status === m.status ? { since: old.since, down_since: downSince(old, m, event.time) } : { since: event.time, down_since: null };
+  cluster.members.set(m.name, { ...old, ...m, ...times });
 }
 
 function receiveStatus(status) {
@@ -311,6 +313,10 @@ function addEvent(event) {
   const time = Date.parse(event.time);
   const names = event.members?.map((m) => m.name) ?? [event.name];
   const common = commonDetails(event.members);
+  if (event.event === 'member-update' && !common.length && names.length > 1 && names.length <= separateMax) {
+    for (const m of event.members) addEvent({ ...event, members: [m] });
+    return;
+  }
   const [last] = cluster.events;
   const isSimilar = (e) => e?.event === event.event && time - e.time < mergeTime;
   if (event.members && isSimilar(last)) {

@@ -11,13 +11,41 @@ export const eventTexts = {
   'member-reap': 'removed',
 };
 
-// downServices returns the services whose check fails on a member. Its agent then announces the tag
-// port_NAME as down_NAME.
-export const downServices = ({ tags }) =>
-  Object.keys(tags)
-    .filter((key) => key.startsWith('down_') && /^\d+$/.test(tags[key]))
-    .map((key) => key.slice('down_'.length))
-    .filter((service) => !(`port_${service}` in tags));
+const tagPrefixes = ['port_', 'down_', 'drain_'];
+
+// services returns the services in the tags of a member, each with the state up, down or drained.
+// While a check fails or the tag drain_NAME is set, the agent announces port_NAME as down_NAME.
+export function services({ tags, down_since: times }) {
+  const list = [];
+  for (const key in tags) {
+    const isUp = key.startsWith('port_');
+    if (!(isUp || key.startsWith('down_')) || !/^\d+$/.test(tags[key])) continue;
+    const service = key.slice('port_'.length),
+      reason = tags[`drain_${service}`];
+    if (isUp) list.push({ service, state: 'up' });
+    else if (!(`port_${service}` in tags)) {
+      const since = times && Object.hasOwn(times, service) ? times[service] : undefined;
+      list.push({ service, state: reason === undefined ? 'down' : 'drained', reason, since });
+    }
+  }
+  return list;
+}
+
+// outages returns the services that are down or drained on an alive member.
+export const outages = (m) => (m.status === 'alive' ? services(m).filter((s) => s.state !== 'up') : []);
+
+// outageText returns "http drained: disk", or the name of the service followed by verb.
+export const outageText = ({ service, state, reason }, verb) =>
+  `${service} ${state === 'drained' ? `drained${reason && `: ${reason}`}` : verb}`;
+
+export const outageLook = ({ state }) => (state === 'drained' ? 'gone' : 'warn');
+
+// downSince returns the field down_since of a member after a change of its tags at a time.
+export function downSince(before, after, time) {
+  const old = outages(before);
+  const since = (s) => (old.find((o) => o.service === s.service && o.state === s.state) ?? { since: time }).since;
+  return Object.fromEntries(outages(after).map((s) => [s.service, since(s)]));
+}
 
 const causeTexts = { stopped: 'agent stopped', 'no-response': 'no response', 'key-mismatch': 'key mismatch' };
 
@@ -30,13 +58,20 @@ export function causeText(failure) {
 const hostPort = ({ address, port }) => (address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`);
 
 // details returns texts for what an event says about one of its members: the cause of its failure,
-// or the changes of its address and tags.
+// or the changes of its address, services and tags.
 export function details(m) {
   if (m.last_failure) return [causeText(m.last_failure)];
   if (!m.previous) return [];
   const before = new Map(Object.entries(m.previous.tags)),
     after = new Map(Object.entries(m.tags));
   const list = hostPort(m.previous) === hostPort(m) ? [] : [`${hostPort(m.previous)} → ${hostPort(m)}`];
+  const old = new Map(services(m.previous).map((s) => [s.service, s]));
+  for (const s of services(m)) {
+    const { state = 'up', reason } = old.get(s.service) ?? {};
+    if (s.state === state && s.reason === reason) continue;
+    list.push(outageText(s, s.state === 'up' ? 'came back' : 'went down'));
+    for (const tags of [before, after]) for (const prefix of tagPrefixes) tags.delete(prefix + s.service);
+  }
   for (const [key, value] of after) {
     if (!before.has(key)) list.push(`+${key}=${value}`);
     else if (before.get(key) !== value) list.push(`${key}: ${before.get(key) || '""'} → ${value || '""'}`);
@@ -57,7 +92,7 @@ function withName(command, text) {
 // nextSteps returns pairs of a purpose and a command.
 function nextSteps(m) {
   const doctor = (m.self ? null : withName('serf doctor', m.name)) ?? 'serf doctor';
-  if (m.status === 'left' || m.status === 'leaving') return [];
+  if (m.status === 'left' || m.status === 'leaving' || outages(m).length) return [];
   if (m.status === 'alive') return [[m.self ? 'Test this agent' : 'Test the path to it', doctor]];
   const cause = m.last_failure?.cause;
   return [
@@ -85,9 +120,25 @@ const buildStep = ([purpose, command]) =>
   h(
     'li',
     null,
-    `${purpose}:`,
+    purpose,
+    ':',
     h('div', { class: 'command' }, h('code', null, command), h('button', { 'data-copy': '' }, 'Copy')),
   );
+
+// buildOutage leads to the reason of an outage, which only the member knows, or to its end.
+function buildOutage(m, s) {
+  const [purpose, command] =
+    s.state === 'drained'
+      ? ['Put it back', withName('serf tags -delete', `drain_${s.service}`)]
+      : ['Read the reason in the section “checks”', 'serf info'];
+  return h(
+    'div',
+    { class: `cause ${outageLook(s)}` },
+    h('b', null, name(outageText(s, 'went down'))),
+    h('p', { class: 'muted' }, s.since ? `At ${clock(s.since)}, ${ago(Date.parse(s.since))}` : 'This agent has not seen when.'),
+    command && h('ul', null, buildStep([[purpose, ', on ', name(shorten(m.name, 60))], command])),
+  );
+}
 
 function buildFacts(m, self) {
   const host = self ? name(shorten(self.name, 60)) : 'this agent';
@@ -101,9 +152,8 @@ function buildFacts(m, self) {
       h('span', { class: look }, `${symbols[look]} ${m.status}`),
       h('span', null, hostPort(m)),
       m.self && h('span', { class: 'muted' }, 'this agent'),
-      m.status === 'alive' && downServices(m).map((s) => h('span', { class: 'warn' }, name(s), ' is down')),
     ),
-    h('div', null, m.last_failure && buildFailure(m)),
+    h('div', null, outages(m).map((s) => buildOutage(m, s)), m.last_failure && buildFailure(m)),
     h('div', null, steps.length > 0 && [h('h3', null, 'Next steps, on ', host), h('ul', null, steps.map(buildStep))]),
     h(
       'div',

@@ -1,7 +1,9 @@
 // This module draws the page.
 
 import { cluster, followMember, logIn, logOut, start } from './cluster.js';
-import { buildDetails, buildTime, causeText, copy, downServices, drawMember, eventTexts } from './member.js';
+import {
+  buildDetails, buildTime, causeText, copy, drawMember, eventTexts, outageLook, outageText, outages, services,
+} from './member.js';
 import {
   ago, clock, count, duration, format, h, looks, name, nameList, sentence, shorten, symbols, update, updateList, visible,
 } from './view.js';
@@ -58,13 +60,13 @@ function handlerFaults() {
 
 let verdict = ''; // look and text of the last one
 
-// setVerdict shows a sentence, which can end with the names of failed members.
-function setVerdict(look, text, failed = []) {
+// setVerdict shows a sentence, which can go on with the names of failed members and another text.
+function setVerdict(look, text, failed = [], rest = '') {
   document.title = `${symbols[look]} ${failed.length ? `${format(failed.length)} failed · ` : ''}serf`;
-  const version = [look, text, failed.length, ...failed.slice(0, 4)].join('\n');
+  const version = [look, text, rest, failed.length, ...failed.slice(0, 4)].join('\n');
   if (version === verdict) return; // screen readers would read it again
   verdict = version;
-  $('verdict').replaceChildren(h('h1', null, text, nameList(failed)));
+  $('verdict').replaceChildren(h('h1', null, text, nameList(failed), rest));
   if ($('banner').className === look) return;
   $('banner').className = look;
   $('symbol').textContent = symbols[look];
@@ -81,7 +83,18 @@ const doubts = {
   isolated: ['bad', 'This agent has lost contact with its cluster.'],
 };
 
-function drawVerdict({ alive, leaving, failed, down, self }) {
+// downText describes the services that are down but not drained, or returns ''.
+function downText({ down, servers }) {
+  const members = down.filter((m) => outages(m).some((s) => s.state === 'down'));
+  if (!members.length) return '';
+  const affected = [...servers].filter(([, n]) => n.down);
+  const what = affected.length > 1 ? `${affected.length} services are` : `${visible(shorten(affected[0][0], 60))} is`;
+  return `${what} down on ${members.length > 1 ? count(members.length, 'member') : visible(shorten(members[0].name, 60))}`;
+}
+
+function drawVerdict(by) {
+  const { alive, leaving, failed, servers, self } = by;
+  const down = downText(by);
   const total = alive.length + leaving.length + failed.length;
   const all = total === 2 ? 'Both members are alive' : `All ${format(total)} members are alive`;
   const growing = [...cluster.growing].filter(([, time]) => Date.now() - time < minute).map(([n]) => n);
@@ -117,10 +130,10 @@ function drawVerdict({ alive, leaving, failed, down, self }) {
       'bad',
       `${format(n)} of ${count(total, 'member')} ${n === 1 ? 'has' : 'have'} failed: `,
       failed.map((m) => m.name),
+      down && `. Also, ${down}.`,
     );
-  } else if (down.length) {
-    const where = down.length === 1 ? visible(shorten(down[0].name, 60)) : count(down.length, 'member');
-    setVerdict('warn', `${all}, but a service is down on ${where}.`);
+  } else if (down) {
+    setVerdict([...servers.values()].some((n) => n.down && !n.up) ? 'bad' : 'warn', `${all}, but ${down}.`);
   } else if (handlerFaults().some((f) => f.isCurrent))
     setVerdict('warn', `${all}, but an event handler of this agent is failing.`);
   else if (cluster.slowSince && Date.now() - cluster.slowSince >= 10000)
@@ -185,7 +198,10 @@ function drawProblems({ alive, failed, down }) {
   const returned = alive.filter((m) => m.last_failure && Date.now() - failedAt(m) < hour);
   const growing = [...cluster.growing].filter(([, time]) => Date.now() - time < minute);
   const handlers = handlerFaults();
-  const total = failed.length + handlers.length + down.length + returned.length + growing.length;
+  const out = down
+    .flatMap((m) => outages(m).map((s) => [m.name, s]))
+    .toSorted(([, a], [, b]) => (a.state === 'drained') - (b.state === 'drained'));
+  const total = failed.length + handlers.length + out.length + returned.length + growing.length;
   const most = state.allProblems ? problemsMax.all : problemsMax.first;
   $('attention').hidden = !total;
   updateList(
@@ -198,7 +214,9 @@ function drawProblems({ alive, failed, down }) {
           problem('bad', m.name, causeText(m.last_failure) || m.address, m.since ? `failed ${ago(Date.parse(m.since))}` : 'failed'),
         ),
       ...handlers.map(handlerProblem),
-      ...down.slice(0, most).map((m) => problem('warn', m.name, downServices(m).join(', '), 'service down')),
+      ...out
+        .slice(0, most)
+        .map(([member, s]) => problem(outageLook(s), member, outageText(s, 'went down'), s.since ? ago(Date.parse(s.since)) : '')),
       ...returned.slice(0, most).map((m) =>
         problem('warn', m.name, `came back (${causeText(m.last_failure)})`, `failed ${ago(failedAt(m))}`),
       ),
@@ -211,6 +229,54 @@ function drawProblems({ alive, failed, down }) {
   const shown = total > problemsMax.all ? `${problemsMax.all} of` : 'all';
   $('more-problems').textContent = state.allProblems ? 'Show fewer' : `Show ${shown} ${format(total)}`;
 }
+
+const serverLooks = { up: 'ok', down: 'warn', failed: 'bad', drained: 'gone' };
+
+// countServers returns for each service how many of its servers are in each state of serverLooks.
+function countServers(members) {
+  const servers = new Map();
+  for (const m of members) {
+    for (const { service, state } of services(m)) {
+      if (!servers.has(service)) servers.set(service, { total: 0, up: 0, down: 0, failed: 0, drained: 0 });
+      const n = servers.get(service);
+      n.total++;
+      n[m.status === 'failed' ? 'failed' : state]++;
+    }
+  }
+  return servers;
+}
+
+function drawServices({ servers }) {
+  $('services').hidden = !servers.size;
+  const sorted = [...servers].toSorted(([x, a], [y, b]) => a.up / a.total - b.up / b.total || (x < y ? -1 : 1));
+  const rows = sorted.slice(0, groupsMax).map(([service, n]) => ({
+    key: service,
+    version: Object.values(n),
+    build: () => {
+      const states = Object.keys(serverLooks).filter((s) => n[s]);
+      return h(
+        'li',
+        null,
+        name(service),
+        h(
+          'span',
+          { class: 'bar', 'aria-hidden': 'true' },
+          states.map((s) => h('i', { class: serverLooks[s], width: `${(100 * n[s]) / n.total}%` })),
+        ),
+        h(
+          'span',
+          null,
+          h('span', { class: !n.up && 'bad' }, `${format(n.up)} of ${format(n.total)} up`),
+          states.filter((s) => s !== 'up').map((s) => [', ', h('span', { class: serverLooks[s] }, `${format(n[s])} ${s}`)]),
+        ),
+      );
+    },
+  }));
+  updateList($('service-list'), [...rows, ...othersRow(servers.size - groupsMax)]);
+}
+
+const othersRow = (n) =>
+  n > 0 ? [{ key: null, version: [n], build: () => h('li', { class: 'muted' }, `and ${count(n, 'other')}`) }] : [];
 
 // groupKeys returns the tags with 2 to 50 values, and the numbers of members and failures by value.
 function groupKeys(members) {
@@ -257,10 +323,7 @@ function drawGroups({ alive, leaving, failed }) {
   );
   const largest = Math.max(...groups.map(([, group]) => group.total));
   const rows = groups.slice(0, groupsMax).map(([value, group]) => groupRow(value, group, largest));
-  const others = groups.length - groupsMax;
-  if (others > 0)
-    rows.push({ key: null, version: [others], build: () => h('li', { class: 'muted' }, `and ${count(others, 'other')}`) });
-  updateList($('group-list'), rows);
+  updateList($('group-list'), [...rows, ...othersRow(groups.length - groupsMax)]);
 }
 
 function groupRow(value, { total, failed }, largest) {
@@ -345,7 +408,10 @@ function drawMembers(by) {
 }
 
 function memberRow(m) {
-  const since = m.since ?? (m.self ? cluster.status?.started : null);
+  const out = outages(m); // the time of the join would be taken for that of an outage
+  const since = out.length
+    ? out.map((s) => s.since).filter(Boolean).toSorted().at(-1)
+    : (m.since ?? (m.self ? cluster.status?.started : null));
   const when = since ? ago(Date.parse(since)) : '';
   return { key: m.name, version: [m, when], build: () => buildMember(m, since, when) };
 }
@@ -366,7 +432,7 @@ function buildMember(m, since, when) {
         memberButton(m.name),
         m.self && h('span', { class: 'note' }, 'this agent'),
         cause && h('span', { class: 'bad' }, name(shorten(cause, 60))),
-        m.status === 'alive' && downServices(m).map((s) => h('span', { class: 'warn' }, name(s), ' is down')),
+        outages(m).map((s) => h('span', { class: outageLook(s) }, name(shorten(outageText(s, 'is down'), 60)))),
       ),
     ),
     h('td', null, m.address),
@@ -457,7 +523,7 @@ function drawAgent({ self }) {
 }
 
 // membersByStatus returns a list for each status, sorted by name, the alive members with a
-// service that is down, and this agent.
+// service that is down or drained, the result of countServers, and this agent.
 function membersByStatus() {
   const by = { alive: [], failed: [], leaving: [], left: [], self: null };
   for (const m of cluster.members.values()) {
@@ -466,7 +532,8 @@ function membersByStatus() {
   }
   // The agent lists members by name, so only new ones are out of order.
   for (const status in looks) by[status].sort((a, b) => (a.name < b.name ? -1 : 1));
-  by.down = by.alive.filter((m) => downServices(m).length);
+  by.down = by.alive.filter((m) => outages(m).length);
+  by.servers = countServers([...by.alive, ...by.failed]);
   return by;
 }
 
@@ -496,6 +563,7 @@ function draw() {
   drawVerdict(by);
   drawCounts(by);
   drawProblems(by);
+  drawServices(by);
   drawGroups(by);
   drawMembers(by);
   drawEvents();

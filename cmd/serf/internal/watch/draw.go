@@ -37,10 +37,15 @@ func (s *state) draw(window size, now time.Time) []line {
 	if window.height >= footerHeight {
 		free--
 	}
-	lines = append(lines, s.body(size{window.width, max(free, 0)}, now)...)
+	members := s.needAttention()
+	lines = append(lines, s.body(members, size{window.width, max(free, 0)}, now)...)
 	if window.height >= footerHeight {
 		lines = append(lines, make([]line, window.height-1-len(lines))...)
-		lines = append(lines, line{{s.footer, faint}})
+		footer := s.footer
+		if slices.ContainsFunc(members, func(m *member) bool { return condition(m.Member) == "down" }) {
+			footer += " · serf info on its host shows why a service is down"
+		}
+		lines = append(lines, line{{footer, faint}})
 	}
 	lines = lines[:min(len(lines), window.height)]
 	for i := range lines {
@@ -50,8 +55,8 @@ func (s *state) draw(window size, now time.Time) []line {
 }
 
 // body returns the members that need attention, a rule and the latest changes.
-func (s *state) body(space size, now time.Time) []line {
-	members, changes := s.needAttention(), s.all()
+func (s *state) body(members []*member, space size, now time.Time) []line {
+	changes := s.all()
 	slices.Reverse(changes)
 	if len(members)+len(changes) == 0 && space.height > 0 {
 		return []line{{{"No changes since " + clock(s.started), faint}}}
@@ -75,7 +80,7 @@ func memberRows(free, members, changes int) int {
 }
 
 // statuses are the conditions other than alive, the most urgent first.
-var statuses = []string{"failed", "down", "leaving", "left", "none"}
+var statuses = []string{"failed", "down", "drained", "leaving", "left", "none"}
 
 var statusStyles = map[string]style{"failed": red, "down": yellow, "leaving": yellow}
 
@@ -86,8 +91,8 @@ func (s *state) header(width int) line {
 	for _, m := range s.members {
 		if s.filter.match(m.Member) {
 			count[m.Status]++
-			if condition(m.Member) == "down" {
-				count["down"]++
+			if c := condition(m.Member); c != m.Status {
+				count[c]++
 			}
 		}
 	}
@@ -95,8 +100,8 @@ func (s *state) header(width int) line {
 	for _, status := range statuses {
 		if n := count[status]; n > 0 {
 			text := fmt.Sprintf("%d %s", n, status)
-			if status == "down" { // these members are also counted as alive
-				text = fmt.Sprintf("%d with a service down", n)
+			if status == "down" || status == "drained" { // these members are also counted as alive
+				text = fmt.Sprintf("%d with a service %s", n, status)
 			}
 			left = append(left, span{gap, plain}, span{text, statusStyles[status]})
 		}
@@ -146,7 +151,10 @@ func memberLines(members []*member, space size, now time.Time) []line {
 	for i, m := range members {
 		status := condition(m.Member)
 		rows[i] = []span{{display.Printable(status), statusStyles[status]}, {display.Printable(m.Name), bold},
-			{display.Address(m.Member), plain}, {age(m.since, now), plain}, {"", red}}
+			{display.Address(m.Member), plain}, {age(m.since, now), plain}, {truncate(outageText(m.Member), causeMax), statusStyles[status]}}
+		if m.earlier {
+			rows[i][3].text = ">" + rows[i][3].text
+		}
 		if m.failure != nil {
 			rows[i][4].text = truncate(display.Printable(m.failure.Summary()), causeMax)
 		}

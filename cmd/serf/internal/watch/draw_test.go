@@ -17,9 +17,11 @@ import (
 var now = time.Date(2026, 3, 14, 12, 4, 31, 0, time.Local)
 
 func newMember(name, status, tags string) rpc.Member {
-	m := rpc.Member{Name: name, Addr: net.IPv4(10, 0, 0, 6), Port: 7946, Status: status}
-	if key, value, ok := strings.Cut(tags, "="); ok {
-		m.Tags = map[string]string{key: value}
+	m := rpc.Member{Name: name, Addr: net.IPv4(10, 0, 0, 6), Port: 7946, Status: status, Tags: map[string]string{}}
+	for tag := range strings.SplitSeq(tags, ",") {
+		if key, value, ok := strings.Cut(tag, "="); ok {
+			m.Tags[key] = value
+		}
 	}
 	return m
 }
@@ -94,10 +96,13 @@ q quit`},
 failed  web7
 12:03:31  m…`},
 		{"service down", newState(newMember("web1", "alive", "down_for=repair"), newMember("web2", "alive", "down_http=80"),
-			newMember("web3", "failed", "down_http=80")), size{50, 3}, `
-2 alive  1 failed  1 with a service down  12:04:31
-failed  web3  10.0.0.6:7946  -  down_http=80
-down    web2  10.0.0.6:7946  -  down_http=80`},
+			newMember("web3", "failed", "down_http=80"), newMember("web4", "alive", "down_db=1,drain_db=disk")), size{80, 6}, `
+3 alive  1 failed  1 with a service down  1 with a service drained      12:04:31
+failed   web3  10.0.0.6:7946  -                    down_http=80
+down     web2  10.0.0.6:7946  -  http is down      down_http=80
+drained  web4  10.0.0.6:7946  -  db drained: disk  down_db=1,drain_db=disk
+
+q quit · serf info on its host shows why a service is down`},
 		{"one line", incident(), size{30, 1}, "\n2 alive  2 failed  1 left"},
 		{"one character", incident(), size{1, 1}, "\n…"},
 		{"no connection", lost, size{60, 4}, `

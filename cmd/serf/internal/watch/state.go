@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -36,22 +35,8 @@ type state struct {
 type member struct {
 	rpc.Member
 	since   time.Time
+	earlier bool           // the condition may have begun before since
 	failure *agent.Failure // nil unless it has failed, and the agent knows why
-}
-
-// condition returns the status of m, or "down" if it is alive and the check of a service fails. Its
-// agent then announces the tag port_NAME as down_NAME.
-func condition(m rpc.Member) string {
-	for key, value := range m.Tags {
-		service, isDown := strings.CutPrefix(key, "down_")
-		if !isDown || m.Status != "alive" || m.Tags["port_"+service] != "" {
-			continue
-		}
-		if _, err := strconv.ParseUint(value, 10, 16); err == nil {
-			return "down"
-		}
-	}
-	return m.Status
 }
 
 // snapshot is what the agent knows at one time.
@@ -101,21 +86,25 @@ func (t *transition) kind() string {
 	return ""
 }
 
-// details returns the new address, the new tags, and the names of removed tags after a minus.
+// details returns the new address, the changes of services, the new tags, and the names of removed
+// tags after a minus.
 func (t *transition) details() string {
 	var parts []string
 	if now := display.Address(t.after); now != display.Address(t.before) {
 		parts = append(parts, now)
 	}
-	tags := maps.Clone(t.after.Tags)
+	services, before, tags := t.serviceChanges()
+	if len(services) > 0 {
+		parts = append(parts, strings.Join(services, ", "))
+	}
 	maps.DeleteFunc(tags, func(k, v string) bool {
-		old, had := t.before.Tags[k]
+		old, had := before[k]
 		return had && old == v
 	})
 	if len(tags) > 0 {
 		parts = append(parts, display.Tags(tags))
 	}
-	for _, k := range slices.Sorted(maps.Keys(t.before.Tags)) {
+	for _, k := range slices.Sorted(maps.Keys(before)) {
 		if _, kept := t.after.Tags[k]; !kept {
 			parts = append(parts, "-"+display.Printable(k))
 		}
@@ -150,10 +139,12 @@ func (s *state) update(n snapshot) {
 	for _, m := range n.members {
 		before := previous[m.Name]
 		compare(before.Member, m)
-		if condition(before.Member) != condition(m) {
-			before.since = n.at
+		if before.Status != m.Status || !slices.Equal(outages(before.Member), outages(m)) {
+			before.since, before.earlier = n.at, false
 		}
-		s.members[m.Name] = n.member(m, before.since)
+		after := n.member(m, before.since)
+		after.earlier = before.earlier
+		s.members[m.Name] = after
 	}
 	for name, m := range previous {
 		if _, listed := s.members[name]; !listed {
@@ -218,8 +209,10 @@ func (s *state) remember(history []record) {
 			r.text = display.Printable(f.String()) // the log has whole seconds
 		}
 		s.history = append(s.history, r)
-		if known && m.since.Before(r.at) && r.kind == statusKinds[m.Status] && condition(m.Member) != "down" {
-			m.since = r.at
+		// The log does not have tags, so a service has been down at least since the last update.
+		isOut := len(outages(m.Member)) > 0
+		if known && m.since.Before(r.at) && (r.kind == statusKinds[m.Status] || isOut && r.kind == "member-update") {
+			m.since, m.earlier = r.at, isOut
 			s.members[r.name] = m
 		}
 	}

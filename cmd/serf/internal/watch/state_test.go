@@ -206,3 +206,31 @@ func TestFailuresAreShownWithTheirCause(t *testing.T) {
 		t.Errorf("printed %q, want %q", printed[0], want)
 	}
 }
+
+func TestChangesOfServicesAreSentences(t *testing.T) {
+	s := newState(newMember("web", "alive", "port_http=80,port_db=1"))
+	for i, c := range [][2]string{
+		{"down_http=80,port_db=1", "http went down"},
+		{"down_http=80,down_db=1,v=2", "db went down v=2"},
+		{"down_http=80,drain_http=disk,port_db=1", "http drained: disk, db came back -v"},
+		{"down_http=80,drain_http=,port_db=1", "http drained"},
+		{"down_http=80,port_db=1", "http went down"},
+		{"port_db=1", "-down_http"},
+	} {
+		at := now.Add(time.Duration(i+1) * time.Minute)
+		s.update(snapshot{at: at, members: []rpc.Member{newMember("web", "alive", c[0])}})
+		if got := shown(s)[i]; got != "member-update web "+c[1] || !s.members["web"].since.Equal(at) {
+			t.Errorf("%s: got %q since %v, want %q since %v", c[0], got, s.members["web"].since, c[1], at)
+		}
+	}
+}
+
+func TestServiceIsDownAtLeastSinceTheLastLoggedUpdate(t *testing.T) {
+	web := newMember("web", "alive", "down_http=80")
+	s := newState(web)
+	s.remember([]record{{at: now.Add(-time.Hour), kind: "member-join", name: "web"}, {at: now.Add(-5 * time.Minute), kind: "member-update", name: "web"}})
+	s.update(snapshot{at: now, members: []rpc.Member{web}})
+	if got := s.draw(size{80, 10}, now)[1].text(); !strings.Contains(got, "  >5m  http is down") {
+		t.Errorf("got %q", got)
+	}
+}
