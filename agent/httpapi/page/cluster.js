@@ -1,6 +1,7 @@
 // This module keeps a copy of the agent's state: members, latest events and counters.
 
-import { details, downSince } from './member.js';
+import { details } from './member.js';
+import { downSince } from './services.js';
 
 const eventsMax = 50;
 const historyMax = 20; // changes of one member

@@ -1,5 +1,6 @@
 // This module describes one member: why it has failed, what to do next, and what has changed.
 
+import { outageLook, outageText, outages, services, tagPrefixes } from './services.js';
 import { ago, clock, h, looks, name, sentence, shorten, symbols, update, updateList, visible } from './view.js';
 
 export const eventTexts = {
@@ -10,42 +11,6 @@ export const eventTexts = {
   'member-update': 'changed',
   'member-reap': 'removed',
 };
-
-const tagPrefixes = ['port_', 'down_', 'drain_'];
-
-// services returns the services in the tags of a member, each with the state up, down or drained.
-// While a check fails or the tag drain_NAME is set, the agent announces port_NAME as down_NAME.
-export function services({ tags, down_since: times }) {
-  const list = [];
-  for (const key in tags) {
-    const isUp = key.startsWith('port_');
-    if (!(isUp || key.startsWith('down_')) || !/^\d+$/.test(tags[key])) continue;
-    const service = key.slice('port_'.length),
-      reason = tags[`drain_${service}`];
-    if (isUp) list.push({ service, state: 'up' });
-    else if (!(`port_${service}` in tags)) {
-      const since = times && Object.hasOwn(times, service) ? times[service] : undefined;
-      list.push({ service, state: reason === undefined ? 'down' : 'drained', reason, since });
-    }
-  }
-  return list;
-}
-
-// outages returns the services that are down or drained on an alive member.
-export const outages = (m) => (m.status === 'alive' ? services(m).filter((s) => s.state !== 'up') : []);
-
-// outageText returns "http drained: disk", or the name of the service followed by verb.
-export const outageText = ({ service, state, reason }, verb) =>
-  `${service} ${state === 'drained' ? `drained${reason && `: ${reason}`}` : verb}`;
-
-export const outageLook = ({ state }) => (state === 'drained' ? 'gone' : 'warn');
-
-// downSince returns the field down_since of a member after a change of its tags at a time.
-export function downSince(before, after, time) {
-  const old = outages(before);
-  const since = (s) => (old.find((o) => o.service === s.service && o.state === s.state) ?? { since: time }).since;
-  return Object.fromEntries(outages(after).map((s) => [s.service, since(s)]));
-}
 
 const causeTexts = { stopped: 'agent stopped', 'no-response': 'no response', 'key-mismatch': 'key mismatch' };
 

@@ -1,11 +1,10 @@
 // This module draws the page.
 
 import { cluster, followMember, logIn, logOut, start } from './cluster.js';
+import { buildDetails, buildTime, causeText, copy, drawMember, eventTexts } from './member.js';
+import { countServers, downText, drawServices, outageLook, outageText, outages } from './services.js';
 import {
-  buildDetails, buildTime, causeText, copy, drawMember, eventTexts, outageLook, outageText, outages, services,
-} from './member.js';
-import {
-  ago, clock, count, duration, format, h, looks, name, nameList, sentence, shorten, symbols, update, updateList, visible,
+  ago, clock, count, duration, format, h, looks, name, nameList, othersRow, sentence, shorten, symbols, update, updateList, visible,
 } from './view.js';
 
 const $ = (id) => document.getElementById(id);
@@ -82,15 +81,6 @@ const doubts = {
   rejected: ['bad', 'The cluster has rejected this agent.'],
   isolated: ['bad', 'This agent has lost contact with its cluster.'],
 };
-
-// downText describes the services that are down but not drained, or returns ''.
-function downText({ down, servers }) {
-  const members = down.filter((m) => outages(m).some((s) => s.state === 'down'));
-  if (!members.length) return '';
-  const affected = [...servers].filter(([, n]) => n.down);
-  const what = affected.length > 1 ? `${affected.length} services are` : `${visible(shorten(affected[0][0], 60))} is`;
-  return `${what} down on ${members.length > 1 ? count(members.length, 'member') : visible(shorten(members[0].name, 60))}`;
-}
 
 function drawVerdict(by) {
   const { alive, leaving, failed, servers, self } = by;
@@ -229,54 +219,6 @@ function drawProblems({ alive, failed, down }) {
   const shown = total > problemsMax.all ? `${problemsMax.all} of` : 'all';
   $('more-problems').textContent = state.allProblems ? 'Show fewer' : `Show ${shown} ${format(total)}`;
 }
-
-const serverLooks = { up: 'ok', down: 'warn', failed: 'bad', drained: 'gone' };
-
-// countServers returns for each service how many of its servers are in each state of serverLooks.
-function countServers(members) {
-  const servers = new Map();
-  for (const m of members) {
-    for (const { service, state } of services(m)) {
-      if (!servers.has(service)) servers.set(service, { total: 0, up: 0, down: 0, failed: 0, drained: 0 });
-      const n = servers.get(service);
-      n.total++;
-      n[m.status === 'failed' ? 'failed' : state]++;
-    }
-  }
-  return servers;
-}
-
-function drawServices({ servers }) {
-  $('services').hidden = !servers.size;
-  const sorted = [...servers].toSorted(([x, a], [y, b]) => a.up / a.total - b.up / b.total || (x < y ? -1 : 1));
-  const rows = sorted.slice(0, groupsMax).map(([service, n]) => ({
-    key: service,
-    version: Object.values(n),
-    build: () => {
-      const states = Object.keys(serverLooks).filter((s) => n[s]);
-      return h(
-        'li',
-        null,
-        name(service),
-        h(
-          'span',
-          { class: 'bar', 'aria-hidden': 'true' },
-          states.map((s) => h('i', { class: serverLooks[s], width: `${(100 * n[s]) / n.total}%` })),
-        ),
-        h(
-          'span',
-          null,
-          h('span', { class: !n.up && 'bad' }, `${format(n.up)} of ${format(n.total)} up`),
-          states.filter((s) => s !== 'up').map((s) => [', ', h('span', { class: serverLooks[s] }, `${format(n[s])} ${s}`)]),
-        ),
-      );
-    },
-  }));
-  updateList($('service-list'), [...rows, ...othersRow(servers.size - groupsMax)]);
-}
-
-const othersRow = (n) =>
-  n > 0 ? [{ key: null, version: [n], build: () => h('li', { class: 'muted' }, `and ${count(n, 'other')}`) }] : [];
 
 // groupKeys returns the tags with 2 to 50 values, and the numbers of members and failures by value.
 function groupKeys(members) {

@@ -65,6 +65,10 @@ export function nameList(names) {
   return names.length > shown.length ? [...parts, ` and ${format(names.length - shown.length)} more`] : parts;
 }
 
+// othersRow returns the item of updateList that stands for n omitted ones, or none.
+export const othersRow = (n) =>
+  n > 0 ? [{ key: null, version: [n], build: () => h('li', { class: 'muted' }, `and ${count(n, 'other')}`) }] : [];
+
 const built = new WeakMap(); // the key and the version of each element of a list
 
 // updateList gives parent one element for each item. An item has a key, a version, which contains
