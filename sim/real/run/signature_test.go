@@ -71,7 +71,7 @@ func TestRemediesForKeysWork(t *testing.T) {
 	_, line, _ := strings.Cut(r.Stderr, "allowed_signers_file on the member: ")
 	s.write("allowed", line)
 	s.run(0, args("-all deploy"))
-	s.run(1, args("-all sh"), `denied       n1  key is not allowed`)
+	s.run(1, args("-all sh"), `denied       n1  key is not allowed: .* does not allow serf:sh`)
 	must(t, os.Chmod(s.path("allowed"), 0o660))
 	s.run(1, args("-all deploy"), `denied       n1  key is not allowed: its allowed_signers_file is unusable; see its log`)
 	s.Agents[0].AwaitLog(t, "the group or others can write it")

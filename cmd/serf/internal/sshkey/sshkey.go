@@ -75,7 +75,7 @@ func (s *Signer) Keys(ctx context.Context) (fingerprints []string, choose bool) 
 	if s.Identity != "" {
 		return nil, false
 	}
-	for _, key := range slices.Concat(s.agentKeys(ctx), s.fileKeys(ctx)) {
+	for _, key := range slices.Concat(s.agentKeys(ctx), s.fileKeys()) {
 		if !slices.Contains(fingerprints, key.Fingerprint) {
 			s.Tried, fingerprints = append(s.Tried, key), append(fingerprints, key.Fingerprint)
 		}
@@ -104,7 +104,7 @@ func (s *Signer) agentKeys(ctx context.Context) (keys []Key) {
 	return keys
 }
 
-func (s *Signer) fileKeys(ctx context.Context) (keys []Key) {
+func (s *Signer) fileKeys() (keys []Key) {
 	if s.Home == "" {
 		return nil
 	}
@@ -115,7 +115,7 @@ func (s *Signer) fileKeys(ctx context.Context) (keys []Key) {
 		if !strings.HasPrefix(entry.Name(), "id_") || strings.HasSuffix(private, ".pub") {
 			continue
 		}
-		if key, ok := parsePublic(s.publicLine(ctx, private)); ok {
+		if key, ok := parsePublic(publicLine(private)); ok {
 			key.Name, key.path = private, private
 			keys = append(keys, key)
 		}
@@ -123,8 +123,8 @@ func (s *Signer) fileKeys(ctx context.Context) (keys []Key) {
 	return keys
 }
 
-// publicLine returns the public key for a private one, without asking for a passphrase.
-func (s *Signer) publicLine(ctx context.Context, private string) []byte {
+// publicLine returns the public key for a private one, without asking for a passphrase, or nil.
+func publicLine(private string) []byte {
 	if info, err := os.Stat(private); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
@@ -145,24 +145,25 @@ func (s *Signer) publicLine(ctx context.Context, private string) []byte {
 			return ssh.MarshalAuthorizedKey(public)
 		}
 	}
-	derive := exec.CommandContext(ctx, "ssh-keygen", "-y", "-P", "", "-f", private)
-	derive.Env = s.Environ
-	line, _ := derive.Output()
-	return line
+	return nil
 }
 
 // explain returns the cause of a failure of ssh-keygen with the key at path. If a file is not a valid
 // key, ssh-keygen reports that path.pub is missing, or an error of its library.
 func explain(path string, failure error) string {
 	content, err := file.Read(path, fileBytesMax)
-	text, isPrivate := failure.Error(), bytes.Contains(content, []byte("PRIVATE KEY-----"))
+	text, word := failure.Error(), journal.ShellWord(path)
+	isPrivate := bytes.Contains(content, []byte("OPENSSH PRIVATE KEY-----"))
+	block, _ := pem.Decode(content)
 	switch {
 	case err != nil || !unreadableKey.MatchString(text):
 		return text
+	case !isPrivate && block != nil && strings.HasSuffix(block.Type, "PRIVATE KEY") && strings.Contains(text, "No such file"):
+		return fmt.Sprintf("a key in PEM format needs its public key; create it with: ssh-keygen -y -f %s > %[1]s.pub", word)
 	case isPrivate && bytes.Contains(content, []byte("\r\n")):
 		return "the file has Windows line ends; save it with Unix line ends"
 	case isPrivate && !bytes.HasSuffix(content, []byte("\n")) && bytes.Count(content, []byte("\n")) > 1:
-		return "the file does not end with a newline; add one with: echo >> " + journal.ShellWord(path)
+		return "the file does not end with a newline; add one with: echo >> " + word
 	}
 	if _, isPublic := parsePublic(content); isPublic {
 		return text

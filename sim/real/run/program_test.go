@@ -1,0 +1,189 @@
+//go:build real
+
+package run
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+
+	"serf/sim/real/process"
+)
+
+// script writes a shell script that runs in the directory of s, and returns its path.
+func (s *site) script(name, text string) string {
+	s.write(name, fmt.Sprintf("#!/bin/sh\ncd '%s'\n%s\n", s.dir, text))
+	must(s.t, os.Chmod(s.path(name), 0o755))
+	return s.path(name)
+}
+
+// running returns how many process IDs the file has, and how many of these processes still run.
+func (s *site) running(file string) (started, running int) {
+	content, _ := os.ReadFile(s.path(file))
+	for pid := range strings.FieldsSeq(string(content)) {
+		started++
+		if stat, err := os.ReadFile("/proc/" + pid + "/stat"); err == nil && !strings.Contains(string(stat), ") Z ") {
+			running++
+		}
+	}
+	return started, running
+}
+
+// newSudoSite returns a site whose directory all users can use.
+func newSudoSite(t *testing.T) *site {
+	dir, err := os.MkdirTemp("", "sudo")
+	must(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	must(t, os.Chmod(dir, 0o777|os.ModeSticky))
+	s := &site{Cluster: process.NewCluster(t), t: t, dir: dir, env: []string{"PATH=" + os.Getenv("PATH")}}
+	s.write("starts", "")
+	return s
+}
+
+// startWithSudo starts an agent of an ordinary user who may run the scripts of s as root. That rule
+// exists only in the mount namespace of the agent.
+func (s *site) startWithSudo(args ...string) *process.Agent {
+	s.write("sudoers", "Defaults !fqdn, !syslog, !pam_session, !pam_acct_mgmt\nnobody ALL=(root) NOPASSWD: "+s.dir+"/\n")
+	s.tool("install", process.Ours, "serf")
+	a := s.Add(s.path("serf"), args...)
+	a.Wrapper = []string{"unshare", "--mount", "sh", "-c",
+		`mount --bind "$0" /etc/sudoers && exec setpriv --reuid=nobody --regid=nogroup --clear-groups --pdeathsig=KILL "$@"`, s.path("sudoers")}
+	s.Join(a)
+	a.Wrapper = nil
+	return a
+}
+
+func TestScriptUnderSudoHasEndedWhenItIsKilled(t *testing.T) {
+	t.Parallel()
+	s := newSudoSite(t)
+	obeys := s.script("obeys", "echo $$ >> obeys.pids; exec sleep 600")
+	ignores := s.script("ignores", "trap '' TERM; echo $$ >> ignores.pids; "+untilReleased)
+	a := s.startWithSudo("-handler-timeout=2s", "-event-handler=query:obeys=sudo -n "+obeys, "-event-handler=query:ignores=sudo -n "+ignores)
+
+	_, _, wait := s.background("-node=n1", "ignores")
+	s.run(2, args("-node=n1 obeys"), `failed +n1 .* killed after handler_timeout of 2s`)
+	if started, running := s.running("obeys.pids"); started != 1 || running != 0 {
+		t.Errorf("%d of %d scripts run after their outcome", running, started)
+	}
+
+	a.AwaitLog(t, "has processes that cannot be killed")
+	s.run(1, args("-node=n1 ignores"), `busy +n1 .*`)
+	s.release()
+	wait(2, `failed +n1 .* killed after handler_timeout of 2s`)
+	if started, running := s.running("ignores.pids"); started != 1 || running != 0 {
+		t.Errorf("%d of %d scripts run after their outcome", running, started)
+	}
+}
+
+func TestChecksAndListsLeaveNoProcesses(t *testing.T) {
+	t.Parallel()
+	s := newSudoSite(t)
+	hang := s.script("hang", `echo $$ >> "$1"; exec sleep 600`)
+	checks := map[string]string{
+		"sudo":       "sudo -n " + hang + " sudo.pids",
+		"timeout":    s.script("with timeout", "timeout 600 ./hang timeout.pids; exit 0"),
+		"background": s.script("background", "sleep 600 & echo $! >> background.pids"),
+		"lock":       s.script("lock", "mkdir locked || exit 1; trap 'rmdir locked; exit 1' TERM; ./hang lock.pids & wait"),
+		"stuck":      "sudo -n " + s.script("stuck", "trap '' TERM; echo $$ >> stuck.pids; "+untilReleased),
+	}
+	checks["timeout"] = strconv.Quote(checks["timeout"])
+	flags := []string{"-check-interval=1s", "-retry-join=exec:" + s.script("list", "sleep 600 & echo $! >> list.pids")}
+	for name, command := range checks {
+		flags = append(flags, "-tag=port_"+name+"=1", "-check="+name+"=exec:"+command)
+	}
+	a := s.startWithSudo(flags...)
+	for name, attempts := range map[string]int{"sudo": 4, "timeout": 4, "background": 4, "lock": 4, "list": 1} {
+		s.await(name+" has run, and nothing of earlier attempts is left", func() bool {
+			started, running := s.running(name + ".pids")
+			return started >= attempts && running <= min(1, attempts-1)
+		})
+	}
+	s.awaitCheck(a, "background", "up")
+	s.awaitCheck(a, "stuck", "down: an earlier attempt has processes that have not exited")
+	if started, _ := s.running("stuck.pids"); started != 1 {
+		t.Errorf("%d attempts have started while the first one runs", started)
+	}
+	s.release()
+	s.awaitCheck(a, "stuck", "up")
+	_, err := a.Stop(os.Interrupt, process.Timeout)
+	must(t, err)
+	for name := range checks {
+		if _, running := s.running(name + ".pids"); running > 0 {
+			t.Errorf("%d processes of %s have survived the agent", running, name)
+		}
+	}
+}
+
+func TestHintSelectsAnyNameInAnyShell(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	s.Start(1, process.Ours, "-event-handler=query:x=true")
+	names := []string{`a\'; touch ran; #`, "db\t1", "-%s\n\"$(touch ran)\u202e!x", "=ls"}
+	for _, name := range names {
+		s.Start(1, process.Ours, "-node="+name)
+	}
+	r, err := process.Run(s.command("-all", "-keep-going", "x"))
+	must(t, err)
+	s.check(r.Status, 2, r.Stdout+r.Stderr, `hint: to repeat the others, .*`)
+	_, flags, _ := strings.Cut(r.Stderr, "select them with ")
+	flags, _, _ = strings.Cut(flags, "\n")
+	for _, shell := range []string{"sh", "bash", "zsh", "fish"} {
+		cmd := exec.Command(shell, "-c", fmt.Sprintf("%s run -rpc-addr=%s -keep-going %s x", process.Ours, s.Agents[0].RPC, flags))
+		cmd.Dir, cmd.Env = s.dir, s.env
+		out, _ := cmd.CombinedOutput()
+		if _, err := os.Stat(s.path("ran")); err == nil || !strings.Contains(string(out), "4 no-handler") {
+			t.Errorf("%s with %s: has run a name: %v\n%s", shell, flags, err == nil, out)
+		}
+	}
+}
+
+func TestFaultsOfKeysAreNamed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	a := s.Start(1, process.Ours, s.signed()...)[0]
+	key, public := s.read(".ssh/id_ed25519"), s.read(".ssh/id_ed25519.pub")
+	must(t, os.Remove(s.path(".ssh/id_ed25519.pub")))
+	s.run(0, args("-all sh"), `Signed by alice .*`)
+
+	for _, c := range [][2]string{
+		{strings.ReplaceAll(key, "\n", "\r\n"), "the file has Windows line ends; .*"},
+		{strings.ReplaceAll(key, "\n", " "), "the file is not a key that OpenSSH can read; .*"},
+		{strings.TrimSpace(key), "the file does not end with a newline; add one with: echo >> ci.key"},
+	} {
+		must(t, os.WriteFile(s.path("ci.key"), []byte(c[0]), 0o600))
+		s.run(1, args("-all -i ci.key sh"), "Error signing with ci.key: "+c[1])
+	}
+	s.tool("sh", "-c", "echo >> ci.key")
+	s.run(0, args("-all -i ci.key sh"))
+
+	s.write("allowed", `alice namespaces="git" `+public+`bob valid-before="20200101Z" `+s.newKey("bob", "-t", "ed25519")+
+		"carol "+strings.TrimSpace(s.newKey("pem", "-t", "rsa", "-m", "PEM"))+` namespaces="git"`)
+	const git = `has namespaces="git", which does not allow serf:sh`
+	s.run(1, args("-all -i ci.key sh"), `denied +n1 +key is not allowed: line 1 of allowed_signers_file `+git, `hint: to allow the key.*`)
+	s.run(1, args("-all -i bob sh"), `denied +n1 +key is not allowed: line 2 of allowed_signers_file expired at 2020-01-01 .*`)
+	a.AwaitLog(t, "expired at 2020-01-01")
+	must(t, os.Remove(s.path("pem.pub")))
+	s.run(1, args("-all -i pem sh"), `Error signing with pem: .* create it with: ssh-keygen -y -f pem > pem.pub`)
+	s.tool("sh", "-c", "ssh-keygen -y -f pem > pem.pub")
+	s.run(0, args("-all -i pem sh"), `Signed by carol .*`)
+	r, err := process.Run(exec.Command(process.Ours, append(args("agent -validate -bind=127.0.0.1"), s.signed()...)...))
+	must(t, err)
+	s.check(r.Status, 0, r.Stdout, `.*allowed:1: alice may run nothing: the line `+git, `.*allowed:3: carol may run sh`)
+}
+
+func TestKeyInAFileSignsWhileSSHAgentIsHung(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	s.Start(1, process.Ours, s.signed("-handler-concurrency=2")...)
+	hung, err := net.Listen("unix", s.path("sock"))
+	must(t, err)
+	defer hung.Close()
+	s.env = append(s.env, "SSH_AUTH_SOCK="+s.path("sock"))
+	_, _, wait := s.background(args("-all -i .ssh/id_ed25519 sh")...)
+	s.run(0, args("-all sh"), `warning: ssh-agent has not responded .*`, `Signed by alice .*`)
+	wait(0, `warning: ssh-agent has not responded .*`, `Signed by alice .*`)
+}
