@@ -230,7 +230,7 @@ var keys = []key{
 		help:  "File with the SSH keys that may start run:NAME handlers, in the format of ssh-keygen. Changes apply immediately."},
 	{name: "handler_timeout", flag: "handler-timeout", value: "0s", zero: true, reloadable: true,
 		field: func(c *Config) any { return &c.HandlerTimeout },
-		help:  "Kill an event handler and its child processes after this time. 0 means no limit."},
+		help:  "End an event handler and its child processes after this time, with SIGTERM and later SIGKILL. 0 means no limit."},
 	{name: "handler_wait", flag: "handler-wait", value: "5m", zero: true, reloadable: true,
 		field: func(c *Config) any { return &c.HandlerWait },
 		help:  "Maximum time that event handlers wait for one that is still running. 0 runs them independently of each other."},

@@ -126,13 +126,13 @@ func TestHintSelectsAnyNameInAnyShell(t *testing.T) {
 	for _, name := range names {
 		s.Start(1, process.Ours, "-node="+name)
 	}
-	r, err := process.Run(s.command("-all", "-keep-going", "x"))
+	r, err := process.Run(s.command("-all", "-batch=5", "-keep-going", "x"))
 	must(t, err)
 	s.check(r.Status, 2, r.Stdout+r.Stderr, `hint: to repeat the others, .*`)
 	_, flags, _ := strings.Cut(r.Stderr, "select them with ")
 	flags, _, _ = strings.Cut(flags, "\n")
 	for _, shell := range []string{"sh", "bash", "zsh", "fish"} {
-		cmd := exec.Command(shell, "-c", fmt.Sprintf("%s run -rpc-addr=%s -keep-going %s x", process.Ours, s.Agents[0].RPC, flags))
+		cmd := exec.Command(shell, "-c", fmt.Sprintf("%s run -rpc-addr=%s %s x", process.Ours, s.Agents[0].RPC, flags))
 		cmd.Dir, cmd.Env = s.dir, s.env
 		out, _ := cmd.CombinedOutput()
 		if _, err := os.Stat(s.path("ran")); err == nil || !strings.Contains(string(out), "4 no-handler") {
