@@ -83,8 +83,8 @@ func (s *Signer) Keys(ctx context.Context) (fingerprints []string, choose bool) 
 	return fingerprints, true
 }
 
-// agentKeys returns the keys of ssh-agent. If that is hung, it is no longer used, because ssh-keygen
-// would wait for it forever, even with a key in a file.
+// agentKeys returns the keys of ssh-agent. If that is hung, it is no longer used, because
+// ssh-keygen would wait for it forever, even with a key in a file.
 func (s *Signer) agentKeys(ctx context.Context) (keys []Key) {
 	limited, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
@@ -148,8 +148,8 @@ func publicLine(private string) []byte {
 	return nil
 }
 
-// explain returns the cause of a failure of ssh-keygen with the key at path. If a file is not a valid
-// key, ssh-keygen reports that path.pub is missing, or an error of its library.
+// explain returns the cause of a failure of ssh-keygen with the key at path. If a file is not a
+// valid key, ssh-keygen reports that path.pub is missing, or an error of its library.
 func explain(path string, failure error) string {
 	content, err := file.Read(path, fileBytesMax)
 	text, word := failure.Error(), journal.ShellWord(path)
