@@ -149,6 +149,44 @@ func (q *Queue) PushOnce(name string, message []byte) error {
 	return err
 }
 
+// PushRepeated is Push for a message that counts as sent once, unless it replaces an unsent one.
+func (q *Queue) PushRepeated(name string, message []byte, notify bool) (ID, error) {
+	old := q.names[name]
+	isRepeated := old == 0 || q.tree.entries[old].transmits > 0
+	id, err := q.Push(name, message, notify)
+	if err == nil && isRepeated {
+		q.tree.remove(q.last)
+		e := &q.tree.entries[q.last]
+		q.addUnsent(e, -1)
+		e.transmits = 1
+		q.tree.insert(q.last)
+		q.check()
+	}
+	return id, err
+}
+
+// LimitLast sets the time at which Expire removes the message of the last Push. Call it directly
+// after that. The time is positive, and its unit is up to the caller.
+func (q *Queue) LimitLast(until int64) { q.tree.entries[q.last].until = until }
+
+// Expire removes the messages whose time has come, as Clear does. It returns the earliest time of
+// the others, or math.MaxInt64. It takes O(n) time.
+func (q *Queue) Expire(now int64) (next int64) {
+	next = math.MaxInt64
+	for x := 1; x < len(q.tree.entries); x++ { // release may replace the entries
+		switch until := q.tree.entries[x].until; {
+		case until == 0:
+		case until <= now:
+			q.tree.remove(slot(x))
+			q.release(slot(x), Dropped)
+		default:
+			next = min(next, until)
+		}
+	}
+	q.check()
+	return next
+}
+
 // Finish removes the message with the given name, if it has been sent. It counts as sent often
 // enough.
 func (q *Queue) Finish(name []byte) {
@@ -316,7 +354,7 @@ func (q *Queue) release(x slot, why Reason) {
 	e := &q.tree.entries[x]
 	q.addUnsent(e, -1)
 	q.notifyFinished(e, why)
-	e.notify = false
+	e.notify, e.until = false, 0
 	if e.name != "" {
 		delete(q.names, e.name)
 		e.name = ""
@@ -338,7 +376,7 @@ type Reason uint8
 const (
 	Sent     Reason = iota + 1 // it reached the transmit limit
 	Replaced                   // a newer message with the same name was pushed
-	Dropped                    // the queue was full, or Prune or Clear removed it
+	Dropped                    // the queue was full, or Prune, Expire or Clear removed it
 )
 
 // String returns "sent", "replaced" or "dropped".

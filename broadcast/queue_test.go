@@ -3,6 +3,7 @@ package broadcast
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -384,5 +385,18 @@ func TestOldestFirstSkipsFewMessages(t *testing.T) {
 		if b.Len() != want {
 			t.Errorf("after %d messages that do not fit: took %d, want %d", long, b.Len(), want)
 		}
+	}
+}
+
+func TestExpireRemovesOnlyMessagesWhoseTimeHasCome(t *testing.T) {
+	q := New(Config{RetransmitMult: 4})
+	for _, until := range []int64{30, 0, 10, 20} {
+		if _, err := q.Push(fmt.Sprint(until), []byte{1}, false); err != nil {
+			t.Fatal(err)
+		}
+		q.LimitLast(until)
+	}
+	if next := q.Expire(20); next != 30 || q.Len() != 2 || !q.Contains("0") || !q.Contains("30") {
+		t.Errorf("%d messages are left, the next until %d", q.Len(), next)
 	}
 }

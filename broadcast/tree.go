@@ -9,6 +9,7 @@ type entry struct {
 	name        string
 	id          ID
 	transmits   int
+	until       int64 // see Queue.LimitLast; 0 if there is none
 	notify      bool
 	boosted     bool // see Queue.Boost
 	once        bool // see Queue.PushOnce

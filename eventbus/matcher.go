@@ -52,7 +52,7 @@ func (m *matcher) match(filters [][]byte, name string, tags map[string]string) (
 		switch {
 		case len(f) == 0:
 		case f[0] == filterNodes:
-			matched = matchNodes(f, name)
+			matched = matchNodes(f, func(node []byte) bool { return string(node) == name })
 		case f[0] == filterTag:
 			matched, err = m.matchTag(f, tags, &steps)
 		}
@@ -63,12 +63,13 @@ func (m *matcher) match(filters [][]byte, name string, tags map[string]string) (
 	return true, nil
 }
 
-// matchNodes decodes the whole list even after a match, because no member matches a malformed list.
-func matchNodes(filter []byte, name string) bool {
+// matchNodes reports whether a name in the filter matches. It decodes the whole list even after a
+// match, because no member matches a malformed list.
+func matchNodes(filter []byte, matches func(node []byte) bool) bool {
 	d := decoder{msgpack.Message[MessageType]{Fields: msgpack.NewFields(filter[1:])}}
 	n, found := d.list(), false
 	for i := 0; i < n && d.Fault() == nil; i++ {
-		if string(d.Bytes()) == name {
+		if matches(d.Bytes()) {
 			found = true
 		}
 	}

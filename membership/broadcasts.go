@@ -61,21 +61,26 @@ func (b *broadcasts) check(m []byte) error {
 }
 
 // gossip queues a copy of the Serf message m. A message that is too long for a packet is dropped.
-func (c *Cluster) gossip(now time.Time, kind queueKind, m []byte) {
-	if _, err := c.broadcast(now, kind, m, false); err != nil {
+func (c *Cluster) gossip(now time.Time, kind queueKind, m []byte) { c.gossipFor(now, kind, m, 0) }
+
+// gossipFor is gossip for a message that must not be sent after limit.
+func (c *Cluster) gossipFor(now time.Time, kind queueKind, m []byte, limit time.Duration) {
+	if _, err := c.broadcasts.queues[kind].Push("", c.broadcasts.frame(m), false); err != nil {
 		c.counters.MessageTooLarge++
-		c.notice(Notice{Kind: NoticeDropped, Err: err})
+		c.notice(Notice{Kind: NoticeDropped, Err: fmt.Errorf("membership: %w", err)})
+		return
 	}
+	c.onQueued(now, kind, limit)
 }
 
 // gossipOnce is gossip for a message of another member that digests cover. If all members repair
 // what they have missed, it is only forwarded.
 func (c *Cluster) gossipOnce(now time.Time, kind queueKind, m []byte) {
-	if q := c.broadcasts.queues[kind]; !c.node.RelaysOnce(q) || q.PushOnce("", c.broadcasts.frame(m)) != nil {
+	if !c.node.Repaired() || c.broadcasts.queues[kind].PushOnce("", c.broadcasts.frame(m)) != nil {
 		c.gossip(now, kind, m)
 		return
 	}
-	c.onQueued(now, kind)
+	c.onQueued(now, kind, 0)
 }
 
 // broadcast queues a copy of m as a user message of the gossip protocol. With notify,
@@ -90,7 +95,7 @@ func (c *Cluster) broadcast(now time.Time, kind queueKind, m []byte, notify bool
 	if err != nil {
 		return 0, fmt.Errorf("membership: %w", err)
 	}
-	c.onQueued(now, kind)
+	c.onQueued(now, kind, 0)
 	return id, nil
 }
 
@@ -100,9 +105,30 @@ func (b *broadcasts) frame(m []byte) []byte {
 	return b.framed
 }
 
-func (c *Cluster) onQueued(now time.Time, kind queueKind) {
+// eventRoundsMax is the number of gossip intervals for which a user event is queued at most.
+// Receivers take gossip for new. Repairs pass an older event on with its age.
+const eventRoundsMax = 50
+
+// onQueued follows each Push. The message is gossiped for at most limit, if that is positive.
+func (c *Cluster) onQueued(now time.Time, kind queueKind, limit time.Duration) {
+	if kind == queueEvent {
+		limit = eventRoundsMax * c.cfg.Swim.GossipInterval
+	}
+	if limit > 0 {
+		until := c.at(now) + int64(min(limit, never/2))
+		c.broadcasts.queues[kind].LimitLast(until)
+		c.expiresAt = min(c.expiresAt, until)
+	}
 	c.wakeAt = min(c.wakeAt, c.at(now))
 	c.checkQueueDepth(now, kind)
+}
+
+// dropExpired removes the broadcasts whose time is over. It is called before packets are sent.
+func (c *Cluster) dropExpired(now time.Time) {
+	if c.expiresAt != never && c.expiresAt <= c.at(now) {
+		at, q := c.at(now), &c.broadcasts.queues
+		c.expiresAt = min(q[queueQuery].Expire(at), q[queueEvent].Expire(at))
+	}
 }
 
 // onEcho handles a message that is not new. A local user event or leave is repeated until it comes

@@ -72,6 +72,7 @@ func TestNewMemberJoinsClusterWithForgedClocks(t *testing.T) {
 	}
 	existing.wait(2)
 	w.run(time.Minute)
+	joiner.start(withKeys(1))
 	joiner.join(existing)
 	if d := existing.runKeyOperation(func(c *Cluster, now time.Time) error { return c.InstallKey(now, 1, key(1), 0) }); d.Keys.NumResp != 4 {
 		t.Errorf("%d of %d members installed a key, want all 4", d.Keys.NumResp, d.Keys.NumNodes)

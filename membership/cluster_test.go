@@ -634,7 +634,7 @@ func TestConflictIsNoticed(t *testing.T) {
 
 // In HashiCorp Serf, a concurrent exchange that another member started ignores old events too.
 func TestIgnoreOldAffectsOnlyItsJoin(t *testing.T) {
-	w := newWorld(t, 22, 3)
+	w := newWorld(t, 22, 3, func(c *Config) { c.ReplayMissed = true })
 	for i, h := range w.hosts[1:] {
 		for range 10 * (i + 1) {
 			h.Cluster.events.user.FollowPeer(h.Cluster.events.user.Time() + 1)

@@ -12,6 +12,7 @@ func (c *Cluster) HandleDeadline(now time.Time) {
 	if c.stopped() {
 		return
 	}
+	c.dropExpired(now)
 	at := c.at(now)
 	if c.due <= at {
 		c.changed, c.inOwnTimers = true, true

@@ -117,3 +117,39 @@ func (h *host) aliveMessage() []byte {
 		Incarnation: m.Incarnation, Node: []byte(h.name), Addr: m.Info.Addr, Meta: m.Info.Meta, Versions: m.Info.Versions[:],
 	})
 }
+
+// Host names that are made from addresses, as on many clouds.
+func TestOtherClusterWithTheSameHostNameIsNotJoined(t *testing.T) {
+	w := newCluster(t, 1, 3, withLAN, func(c *Config) { c.ReconnectTimeout = time.Minute })
+	reused := w.hosts[2]
+	reused.crash()
+	w.run(3 * time.Hour)
+	other := w.addHost()
+	other.start(withLAN)
+	reused.start(withLAN)
+	reused.join(other)
+	w.run(5 * time.Minute)
+	if s := w.hosts[0].status(other); s != "" {
+		t.Errorf("the member of the other cluster is %s", s)
+	}
+}
+
+// The only seed is replaced by a host with the same address and a new name.
+func TestReplacedSeedIsJoined(t *testing.T) {
+	w := newWorld(t, 1, 1, withLAN)
+	seed := w.hosts[0]
+	for range 3 {
+		h := w.addHost()
+		h.start(asService(seed))
+		h.joinWithoutReplay(seed)
+	}
+	w.run(time.Minute)
+	seed.crash()
+	w.run(2 * time.Minute)
+	seed.name = "replacement"
+	seed.start(withLAN)
+	w.run(time.Hour)
+	if s := w.hosts[1].status(seed); s != "alive" {
+		t.Errorf("after an hour, the seed is %q and has %d members", s, len(seed.View().Members))
+	}
+}

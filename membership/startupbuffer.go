@@ -8,37 +8,31 @@ import (
 
 const (
 	// bufferedMax and bufferedBytesMax limit the startup buffer. All members may send a message
-	// before the first push/pull. If messages are dropped, the push/pull still contains the user
-	// events, but not the queries.
+	// before the first push/pull. If messages are dropped, the push/pull still contains them.
 	bufferedMax      = 8192
 	bufferedBytesMax = 2 << 20
 )
 
-// startupBuffer keeps received user events and queries until the first push/pull provides the
-// cluster's Lamport clocks, for at most Config.EventHold. A restarted member receives gossip
-// immediately. Without the clocks it could not distinguish new messages from those that its
-// previous run delivered, or from recorded packets that are replayed.
+// startupBuffer keeps received user events until the first push/pull provides the cluster's Lamport
+// clocks, for at most Config.EventHold. A restarted member receives gossip immediately. Without the
+// clocks it could not distinguish new events from those that its previous run delivered, or from
+// recorded packets that are replayed. Queries do not wait: they would end meanwhile.
 //
 // Invariants: at most bufferedMax messages; bytes is the sum of their lengths, at most
 // bufferedBytesMax; empty once closed.
 type startupBuffer struct {
 	closed   bool
 	deadline int64
-	messages []bufferedMessage
+	messages [][]byte
 	bytes    int
 }
 
-type bufferedMessage struct {
-	receivedAt time.Time
-	message    []byte
-}
-
 // add stores a copy of message, and returns false if the buffer is full.
-func (b *startupBuffer) add(now time.Time, message []byte) bool {
+func (b *startupBuffer) add(message []byte) bool {
 	if len(b.messages) >= bufferedMax || b.bytes+len(message) > bufferedBytesMax {
 		return false
 	}
-	b.messages = append(b.messages, bufferedMessage{now, bytes.Clone(message)})
+	b.messages = append(b.messages, bytes.Clone(message))
 	b.bytes += len(message)
 	return true
 }
@@ -68,7 +62,7 @@ func (c *Cluster) bufferAtStartup(now time.Time, message []byte) bool {
 		c.releaseStartupBuffer(now)
 		return false
 	}
-	if b.add(now, message) {
+	if b.add(message) {
 		c.counters.Held++
 		return true
 	}
@@ -83,6 +77,6 @@ func (c *Cluster) releaseStartupBuffer(now time.Time) {
 	messages := c.startup.messages
 	c.startup = startupBuffer{closed: true}
 	for _, m := range messages {
-		c.onApplicationMessage(now, m.receivedAt, m.message)
+		c.reject(c.onUserMessage(now, m))
 	}
 }

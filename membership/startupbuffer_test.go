@@ -82,32 +82,3 @@ func TestLocalEventsAreNotBufferedAtStartup(t *testing.T) {
 		t.Errorf("received %v, want %v", w.hosts[0].delivered, want)
 	}
 }
-
-func TestQueriesWaitForFirstPushPull(t *testing.T) {
-	w := newWorld(t, 84, 2)
-	ask := func(ltime uint64, name string, timeout time.Duration) []byte {
-		source := w.hosts[0].addr
-		return eventbus.AppendQuery([]byte{byte(swim.TypeUser)}, &eventbus.QueryMessage{
-			LTime: ltime, ID: 1, Addr: source.Addr().AsSlice(), Port: source.Port(), SourceNode: []byte("n0"),
-			Timeout: timeout, Name: []byte(name),
-		})
-	}
-	h := w.hosts[1]
-	h.receive(w.hosts[0], ask(3, "short", time.Second))
-	h.receive(w.hosts[0], ask(4, "long", time.Minute))
-	w.run(2 * time.Second)
-	if len(h.delivered) != 0 {
-		t.Fatalf("received %v before the first push/pull", h.delivered)
-	}
-	asked := w.now.Add(-2 * time.Second)
-	h.join(w.hosts[0])
-	if want := []string{"long?"}; !slices.Equal(h.delivered, want) {
-		t.Fatalf("received %v, want %v: the other query has ended", h.delivered, want)
-	}
-	if got := h.queries[0].Deadline.Sub(asked); got != time.Minute {
-		t.Errorf("the answer is due %v after the query, want a minute", got)
-	}
-	if got := h.Stats().HeldExpired; got != 1 {
-		t.Errorf("HeldExpired %d, want 1", got)
-	}
-}

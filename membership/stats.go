@@ -57,9 +57,9 @@ type Counters struct {
 	StateMalformed   uint64 // push/pulls whose user state could not be decoded
 	StateEventNews   uint64 // new user events in push/pulls
 	StateEventFailed uint64 // invalid user events in push/pulls
-	Held             uint64 // user events and queries in the startup buffer
-	HeldDropped      uint64 // user events and queries dropped because the startup buffer was full
-	HeldExpired      uint64 // queries that ended while they were in the startup buffer
+	Held             uint64 // user events in the startup buffer
+	HeldDropped      uint64 // user events dropped because the startup buffer was full
+	HeldExpired      uint64 // always 0: queries are not held
 	EventUnheard     uint64 // local user events that were not gossiped because the member was alone
 	EventUnordered   uint64 // user events delivered early because the reorder buffer was full
 	EventRefused     uint64 // local user events rejected because too many were waiting
@@ -102,7 +102,7 @@ type Counters struct {
 	Reconnects        uint64 // attempts to contact a departed member or a seed
 	ReconnectsSkipped uint64 // reconnect rounds that were left to other members
 	Rejoins           uint64 // attempts of this member to find others while it was alone
-	LostForgotten     uint64 // lost members replaced by others because there were too many
+	LostForgotten     uint64 // always 0: removed members are not kept
 	QueueWarnings     uint64 // warnings about long queues
 	QueuePruned       uint64 // broadcasts dropped because of MinQueueDepth
 }

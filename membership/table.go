@@ -275,6 +275,12 @@ func (t *table) list() []*Member {
 // len returns the number of members in all statuses.
 func (t *table) len() int { return t.count }
 
+// isPresent reports whether the named member is alive or leaving.
+func (t *table) isPresent(name string) bool {
+	r := t.find(name)
+	return r != nil && (r.member.Status == eventbus.StatusAlive || r.member.Status == eventbus.StatusLeaving)
+}
+
 // othersAlive reports whether there is an alive member besides the local one. With leaving, members
 // that are leaving count too.
 func (t *table) othersAlive(leaving bool) bool {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"serf/sim/testutil"
 	"serf/swim/msgpack"
@@ -130,4 +131,19 @@ func FuzzDecodeTags(f *testing.F) {
 			t.Errorf("round trip of %v gives %v, %v", tags, again, err)
 		}
 	})
+}
+
+func TestFrequentTagChangesAreGossipedOncePerRound(t *testing.T) {
+	w := newCluster(t, 1, 6, withLAN)
+	w.run(15 * time.Second)
+	h, other := w.hosts[0], w.hosts[5]
+	other.events = nil
+	for i := range 200 {
+		h.setVersion(Token(100+i), fmt.Sprint(i))
+		w.run(50 * time.Millisecond)
+	}
+	w.run(300 * time.Millisecond)
+	if got := other.table.find(h.name).member.Tags["v"]; got != "199" || len(other.events) > 90 {
+		t.Errorf("version %q after %d updates in 50 rounds", got, len(other.events))
+	}
 }

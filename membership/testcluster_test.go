@@ -123,6 +123,7 @@ func newTestCluster(local string) *testCluster {
 	cfg := DefaultLAN()
 	cfg.Swim.Name = local
 	cfg.BroadcastTimeout, cfg.LeavePropagateDelay = 0, 0
+	cfg.ReplayMissed = true // as with HashiCorp Serf
 	return newTestClusterOf(cfg)
 }
 

@@ -23,7 +23,7 @@ func (n *Node) SetBlocked(now time.Time, on bool) {
 	}
 	was := n.blocked
 	n.blocked = blockedSends{on: on}
-	if was.gossip && n.cfg.Variant.GossipTicks && n.hasBroadcasts() && n.hasGossipTarget() {
+	if was.gossip && n.cfg.Variant.GossipTicks && n.hasBroadcasts() && n.HasGossipTarget() {
 		n.timers.disarm(TimerGossip)
 		n.fireGossip()
 	}

@@ -330,7 +330,9 @@ type Variant struct {
 	SuspectsNotAsked bool
 	// StrangersEqual treats members that have never acked like all others; see ackHistory.
 	StrangersEqual bool
-	// FewEqual uses the transmit limit of memberlist in clusters of 4 to 9 members, not that of 10.
+	// FewEqual has no effect.
+	//
+	// Deprecated: all clusters use the transmit limit of memberlist.
 	FewEqual bool
 	// RefutationsEqual does not send refutations to members that have missed them.
 	RefutationsEqual bool

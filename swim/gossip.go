@@ -14,7 +14,6 @@ type gossip struct {
 	lastAt    int64              // time of the last round
 	limit     forwardLimit
 	repaired  bool  // see SetRepaired
-	lossy     int   // number of probes for which packets count as being lost
 	turn      int   // packet number modulo attachedFirstEvery
 	tickPhase int64 // of Variant.GossipTicks; 0 before the first tick
 }
@@ -60,7 +59,7 @@ func (n *Node) armGossip() {
 		return
 	}
 	at, isNew := n.nextForward()
-	if n.timers.armed(TimerGossip) && !(isNew && n.forwards()) || !n.hasGossipTarget() {
+	if n.timers.armed(TimerGossip) && !(isNew && n.forwards()) || !n.HasGossipTarget() {
 		return
 	}
 	switch {
@@ -92,8 +91,8 @@ func (n *Node) nextRound() int64 {
 	return n.gossip.lastAt + int64(n.cfg.GossipInterval)*gossipQueueDeep/int64(depth)
 }
 
-// hasGossipTarget reports whether any member is a gossip target.
-func (n *Node) hasGossipTarget() bool {
+// HasGossipTarget reports whether any member receives gossip: also one that has just failed.
+func (n *Node) HasGossipTarget() bool {
 	if n.others() > 0 {
 		return true
 	}
@@ -195,7 +194,7 @@ func (n *Node) addBroadcasts(e *Effect) {
 // length. memberlist does not count these and exceeds the limit.
 func (n *Node) addSelected(e *Effect, s broadcast.Selection) {
 	budget := n.room(e)
-	members := n.transmitSize()
+	members := n.table.Len()
 	take := func(q *broadcast.Queue) {
 		if q.Len() > 0 {
 			budget -= q.TakeSome(&e.Batch, partOverhead, budget, members, s)
@@ -216,21 +215,4 @@ func (n *Node) addSelected(e *Effect, s broadcast.Selection) {
 	for _, q := range n.gossip.attached {
 		take(q)
 	}
-}
-
-// Clusters of 4 to 9 members send each broadcast as often as one of 10, which is twice as often as
-// memberlist does. Otherwise, in about one of 1,000 crashes in a cluster of 5, a member would miss
-// both the suspect and the dead message and detect the failure seconds later.
-const (
-	transmitSizeSmall = 3
-	transmitSizeMin   = 10
-)
-
-// transmitSize returns the cluster size from which the transmit limit is calculated.
-func (n *Node) transmitSize() int {
-	members := n.table.Len()
-	if members <= transmitSizeSmall || members >= transmitSizeMin || n.cfg.Variant.FewEqual {
-		return members
-	}
-	return transmitSizeMin
 }

@@ -36,6 +36,19 @@ func (n *Node) Rejoin(now time.Time, to netip.AddrPort, name string) (Exchange, 
 	return x, nil
 }
 
+// rejoinProber joins a member that has pinged this node by name, although this node knows no other
+// member. It has restarted, and the others may not have noticed: without their table it would be
+// listed as alive, but could not reply to their queries.
+func (n *Node) rejoinProber(to netip.AddrPort, name string) {
+	if n.now < n.pushPulls.proberUntil || n.cfg.Variant.PushPullsOnTime || name == n.cfg.Name || n.mayDial(to, name) != nil {
+		return
+	}
+	n.pushPulls.proberUntil = n.now + n.contactGapMax()
+	e := exchange{kind: exchangeJoin, to: to, name: name}
+	x, _ := n.open(e)
+	n.identify(x, e)
+}
+
 // pushPullWith starts a push/pull with a member. The caller has checked Config.ExchangesMax.
 func (n *Node) pushPullWith(info *Info) {
 	e := exchange{kind: exchangePushPull, to: info.Addr, name: info.Name}

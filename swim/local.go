@@ -26,6 +26,8 @@ type localMember struct {
 	formKept   bool // keepForm has changed addr
 	// formerAddrs are the addresses before the last calls of SetAddr, the latest first.
 	formerAddrs [formerAddrsMax]netip.AddrPort
+	// updatedUntil is the time until which a further update waits for the next gossip round.
+	updatedUntil int64
 }
 
 // Longer names and payloads are allocated separately.
@@ -113,7 +115,7 @@ func (n *Node) repeatLocal() {
 }
 
 // updateLocal stores meta with the next incarnation and broadcasts it.
-func (n *Node) updateLocal(meta []byte) (id broadcast.ID) {
+func (n *Node) updateLocal(meta []byte) broadcast.ID {
 	r := n.table.Get(n.self)
 	was := n.names.info(r.info())
 	_, info := n.names.intern(n.cfg.Name, n.local.addr, meta, n.local.versions)
@@ -124,7 +126,15 @@ func (n *Node) updateLocal(meta []byte) (id broadcast.ID) {
 	n.set(n.self, newRecord(info, incarnation, Alive))
 	is := n.names.info(info)
 	n.local.metaID = 0 // an earlier SetMeta is not reported
-	id = n.broadcastAlive(is, incarnation, true)
+	push := n.gossip.queue.Push
+	if n.now < n.local.updatedUntil && n.forwards() && n.others() > 0 {
+		push = n.gossip.queue.PushRepeated // all members forward each version: one per round is enough
+	}
+	n.local.updatedUntil = n.now + int64(n.cfg.GossipInterval)
+	id, err := push(is.Name, n.encodeAlive(is, incarnation), true)
+	if err != nil {
+		n.stats.BroadcastRefused++
+	}
 	n.stats.AliveApplied++
 	if string(was.Meta) != string(is.Meta) || !SameAddr(was.Addr, is.Addr) {
 		n.out.event(Event{Kind: EventUpdate, Info: is})
@@ -214,10 +224,10 @@ func (n *Node) notifyBroadcasts() {
 			n.notifyMetaBroadcast()
 		}
 	}
-	if n.local.leaveID != 0 && !n.hasGossipTarget() { // all other members have departed
+	if n.local.leaveID != 0 && !n.HasGossipTarget() { // all other members have departed
 		n.notifyLeft()
 	}
-	if n.local.metaID != 0 && !n.hasGossipTarget() {
+	if n.local.metaID != 0 && !n.HasGossipTarget() {
 		n.notifyMetaBroadcast()
 	}
 }

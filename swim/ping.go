@@ -71,6 +71,9 @@ func (n *Node) onPing(from netip.AddrPort, b []byte) error {
 	n.addBroadcasts(n.sendAck(to, checksum, &Ack{
 		Sequence: m.Sequence, Payload: n.local.ackPayload, Digest: n.digestFor(m.Digest),
 	}))
+	if n.table.Len() == 1 && len(m.Node) > 0 && len(m.SourceNode) > 0 {
+		n.rejoinProber(to, string(m.SourceNode))
+	}
 	return nil
 }
 

@@ -54,6 +54,7 @@ func (c Config) Agent(r Resolved, keys [][]byte, log *journal.Journal) (agent.Co
 	out := agent.Config{Cluster: cluster, Bind: r.Bind, Envelope: env, Log: log, TagsFile: c.TagsFile, KeyringFile: c.KeyringFile,
 		SnapshotPath: c.SnapshotPath, RejoinAfterLeave: c.RejoinAfterLeave, Seeds: slices.Concat(c.StartJoin, c.RetryJoin), Keyring: ring}
 	out.Cluster.IgnoreMissed = len(out.Seeds) > 0 && !c.ReplayOnJoin
+	out.Cluster.ReplayMissed = c.ReplayOnJoin
 	// JoinWarnings names the invalid ones.
 	out.Seeds = slices.DeleteFunc(out.Seeds, func(addr string) bool { return agent.ValidateJoinAddr(addr) != nil })
 	return out, nil

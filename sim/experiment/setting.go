@@ -78,7 +78,7 @@ type settingField struct {
 // against overload, and what the simulator sets.
 var notSettings = []string{
 	"RequireNodeNames", "ValidateNodeNames", "NameBytesMax", "MembersMax", "BroadcastsMax", "ServedMax", "ExchangesMax", "IntentsMax",
-	"JoinDialsMax", "CommandsMax", "Populated", "Encrypted", "SnapshotEnabled", "IgnoreMissed", "FlapTimeout", "QueueDepthWarning", "QueueCheckInterval",
+	"JoinDialsMax", "CommandsMax", "Populated", "Encrypted", "SnapshotEnabled", "IgnoreMissed", "ReplayMissed", "FlapTimeout", "QueueDepthWarning", "QueueCheckInterval",
 	"ApplicationState", "ReportProbes",
 }
 

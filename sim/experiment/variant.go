@@ -87,7 +87,7 @@ func hashiCorpConfig(profile string) membership.Config {
 	s := &c.Swim
 	s.ProbeStalest, s.VerifyDepartures, s.RestartGrace = false, false, 0
 	s.Variant = variants[len(variants)-1].config(flavourReference).Swim.Variant
-	s.Variant.FewEqual, s.Variant.TrustLate = true, true
+	s.Variant.TrustLate = true
 	c.EventHold, c.EventOrderWait = 0, 0
 	return c
 }
@@ -119,7 +119,7 @@ func swim2002() membership.Config {
 	s.ProbeInterval, s.ProbeTimeout, s.IndirectChecks = swimPeriod, swimPeriod/4, 1
 	s.GossipInterval, s.PushPullInterval, s.DisableStreamPings = 0, 0, true
 	s.SuspicionMult, s.SuspicionMaxTimeoutMult, s.AwarenessMaxMultiplier = 7, 1, 1
-	s.Variant = swim.Variant{NoConfirmations: true, NoBuddy: true, StrangersEqual: true, RefutationsEqual: true, FewEqual: true,
+	s.Variant = swim.Variant{NoConfirmations: true, NoBuddy: true, StrangersEqual: true, RefutationsEqual: true,
 		PushPullsOnTime: true, PingsNotRepeated: true, SuspectsNotAsked: true}
 	return c
 }
