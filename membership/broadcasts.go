@@ -76,7 +76,7 @@ func (c *Cluster) gossipFor(now time.Time, kind queueKind, m []byte, limit time.
 // gossipOnce is gossip for a message of another member that digests cover. If all members repair
 // what they have missed, it is only forwarded.
 func (c *Cluster) gossipOnce(now time.Time, kind queueKind, m []byte) {
-	if !c.node.Repaired() || c.broadcasts.queues[kind].PushOnce("", c.broadcasts.frame(m)) != nil {
+	if q := c.broadcasts.queues[kind]; !c.node.RelaysOnce(q) || q.PushOnce("", c.broadcasts.frame(m)) != nil {
 		c.gossip(now, kind, m)
 		return
 	}

@@ -105,9 +105,12 @@ func TestRestartRecoversFromDisk(t *testing.T) {
 	w.Crash(2)
 	w.Wipe(2)
 	must(t, w.Start(2))
-	w.Run(3 * time.Second)
 	if n := len(w.View(2).Members); n != 1 {
-		t.Errorf("without a snapshot, the table has %d members before any join", n)
+		t.Errorf("without a snapshot, the table has %d members at the start", n)
+	}
+	agree(t, w, "after a restart without a disk", 5*time.Second) // it joins a member that probes it
+	if got := w.Heard(2, "deploy"); got > 1 {
+		t.Errorf("the event was received %d times", got)
 	}
 }
 

@@ -154,9 +154,12 @@ func TestConsecutiveQueriesTakeMilliseconds(t *testing.T) {
 			}
 		}
 		query()
-		w.Run(queries * 2 * time.Millisecond)
-		if ended != queries {
-			t.Errorf("named %v: %d of %d queries have ended after 2 ms for each", named, ended, queries)
+		each := 2 * time.Millisecond
+		if !named {
+			each = 50 * time.Millisecond // the rate at which members forward packets that are not full
+		}
+		if w.Run(queries * each); ended != queries {
+			t.Errorf("named %v: %d of %d queries have ended after %v for each", named, ended, queries, each)
 		}
 		w.Run(2 * time.Second)
 		if fmt.Sprint(got) != fmt.Sprint(handled) {

@@ -1,7 +1,5 @@
 package swim
 
-import "serf/broadcast"
-
 import "time"
 
 // Former names. They remain so that programs written for them compile.
@@ -69,8 +67,3 @@ const (
 //
 // Deprecated: all new broadcasts are sent immediately.
 func (n *Node) ExpediteGossip() {}
-
-// RelaysOnce reports whether a broadcast of another member that digests cover needs no repetitions.
-//
-// Deprecated: use Repaired.
-func (n *Node) RelaysOnce(*broadcast.Queue) bool { return n.Repaired() }

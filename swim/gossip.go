@@ -14,6 +14,7 @@ type gossip struct {
 	lastAt    int64              // time of the last round
 	limit     forwardLimit
 	repaired  bool  // see SetRepaired
+	lossy     int   // number of probes for which packets count as being lost
 	turn      int   // packet number modulo attachedFirstEvery
 	tickPhase int64 // of Variant.GossipTicks; 0 before the first tick
 }

@@ -175,6 +175,7 @@ func (n *Node) onProbeAck(from netip.AddrPort, m *Ack) {
 // probeSucceeded ends the probe of a live member.
 func (n *Node) probeSucceeded() {
 	n.noteTargetAcked()
+	n.gossip.noteAck(n.probes.current.late)
 	if !n.probes.current.unsent {
 		n.probes.health.adjust(-1)
 	}
