@@ -43,7 +43,8 @@ func isLocal(addr netip.Addr) bool {
 		return true
 	}
 	own, err := net.InterfaceAddrs()
-	if err != nil { // a sandbox can forbid the list; to bind is less exact, because it can be allowed for all
+	if err != nil { // a sandbox can forbid the list
+		// To bind is less exact, because a host can allow that for all addresses.
 		conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(addr, 0)))
 		return err == nil && conn.Close() == nil
 	}

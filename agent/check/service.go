@@ -29,8 +29,8 @@ type Status struct {
 	// which the service was down. Both are zero without such an attempt.
 	FailedAt, DownAt time.Time
 	// Drain is why the service is announced as down whatever its check finds: the value of the tag
-	// drain_NAME, or the reason given to [Monitor.Drain]. It is empty unless the service is drained.
-	// The check goes on, and the other fields have its results.
+	// drain_NAME, or the reason given to [Monitor.Drain]. It is empty unless the service is
+	// drained. The check goes on, and the other fields have its results.
 	Drain string
 }
 

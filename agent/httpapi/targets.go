@@ -75,7 +75,7 @@ func targetPort(r *http.Request) (func(*eventbus.Member) uint16, error) {
 	up, down := "port_"+service, "down_"+service
 	return func(m *eventbus.Member) uint16 {
 		text := m.Tags[up]
-		if _, isDrained := m.Tags["drain_"+service]; !isDrained { // maintenance must not cause an alert
+		if _, isDrained := m.Tags["drain_"+service]; !isDrained { // it must cause no alert
 			text = cmp.Or(text, m.Tags[down])
 		}
 		n, err := strconv.ParseUint(text, 10, 16)

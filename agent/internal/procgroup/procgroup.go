@@ -23,7 +23,7 @@ import (
 const (
 	// KillDelay is the time from SIGTERM to SIGKILL.
 	KillDelay = 3 * time.Second
-	// EndTimeout is the time from SIGTERM after which a program counts as one that cannot be killed.
+	// EndTimeout is the time from SIGTERM after which a program counts as stuck.
 	EndTimeout = KillDelay + time.Second
 	// restDelay is how long Run reads the output of background processes, and then their time from
 	// SIGTERM to SIGKILL. It is short, because the result of the program waits.

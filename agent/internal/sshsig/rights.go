@@ -12,8 +12,8 @@ import (
 
 // This file explains the effect of an allowed signers file.
 
-// WhyNot returns why the first line with one of these keys does not allow the namespace at the given
-// time, or "" if there is no such line.
+// WhyNot returns why the first line with one of these keys does not allow the namespace at the
+// given time, or "" if there is no such line.
 func (s *Signers) WhyNot(fingerprints []string, namespace string, now time.Time) string {
 	for _, line := range s.lines {
 		if obstacle := line.obstacle(namespace, now); obstacle != "" && slices.Contains(fingerprints, line.fingerprint) {
