@@ -41,8 +41,9 @@ func newJoins(cfg *Config, port uint16) joins {
 
 // Join contacts the members at addrs and merges their state. It returns the number of addresses
 // that were joined, and a [*JoinError] if there were none. If replay is false, user events sent
-// before the join are not delivered. It contacts several addresses concurrently, and waits up to
-// 10 s for each. Lookups may take as long as the resolver needs, unless another address responds.
+// before the join are not delivered, unless the agent already is a member of that cluster. It
+// contacts several addresses concurrently, and waits up to 10 s for each. Lookups may take as long
+// as the resolver needs, unless another address responds.
 //
 // When Join succeeds, [Config.State] has merged the states of these members. If none of them has a
 // State, Join asks about 40 other members for theirs, for up to 10 s; further ones are asked in the

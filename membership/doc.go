@@ -21,7 +21,7 @@
 // operations.
 //
 // Each ack contains a digest of the state. A lasting difference starts a push/pull (repair.go) or
-// a fetch of user events (fetch.go). Failed and lost members are contacted until they return.
+// a fetch of user events (fetch.go). Failed members are contacted until they return or are removed.
 //
 // A Cluster has the same structure as a swim.Node. The driver calls methods for inputs and
 // commands, and then takes the effects. Commands that take time end with an EffectDone, which

@@ -156,7 +156,7 @@ func TestConsecutiveQueriesTakeMilliseconds(t *testing.T) {
 		query()
 		each := 2 * time.Millisecond
 		if !named {
-			each = 50 * time.Millisecond // the rate at which members forward packets that are not full
+			each = 50 * time.Millisecond // members forward 20 small packets a second
 		}
 		if w.Run(queries * each); ended != queries {
 			t.Errorf("named %v: %d of %d queries have ended after %v for each", named, ended, queries, each)

@@ -128,7 +128,8 @@ func (n *Node) updateLocal(meta []byte) broadcast.ID {
 	n.local.metaID = 0 // an earlier SetMeta is not reported
 	push := n.gossip.queue.Push
 	if n.now < n.local.updatedUntil && n.forwards() && n.others() > 0 {
-		push = n.gossip.queue.PushRepeated // all members forward each version: one per round is enough
+		// All members forward each version that they get, so one in each round is enough.
+		push = n.gossip.queue.PushRepeated
 	}
 	n.local.updatedUntil = n.now + int64(n.cfg.GossipInterval)
 	id, err := push(is.Name, n.encodeAlive(is, incarnation), true)

@@ -56,14 +56,14 @@ departures_unverified: failures and leaves accepted without a check, because too
 dials_refused: outgoing streams, because too many were open
 event_queue_dropped: user events dropped from the full gossip queue
 events_forgotten: user events removed early from the history to limit memory
-events_held_dropped: user events and queries dropped from the full buffer during the start
+events_held_dropped: user events dropped from the full buffer during the start
 events_missed: user events that never arrived and that no member could supply
 events_out_of_order: user events delivered early because too many were waiting for an earlier one
 events_refused: own user events rejected because too many were waiting
 events_replaced: coalesced user events dropped for a later one with the same name
 events_same_time_dropped: user events dropped because too many had one Lamport time
 events_too_old: user events older than the history
-events_unsent: own user events still waiting when the agent stopped
+events_unsent: own user events still waiting when the agent stopped, or too far behind the cluster to be delivered
 handler_answers_failed: responses of query handlers that could not be sent
 handler_events_dropped: events for which a handler did not run, because its queue was full or the agent exited
 handler_outputs_cut: handler runs with more output than is kept
@@ -76,7 +76,7 @@ intents_full: joins and leaves of unknown members, dropped because too many were
 lamport_clocks_moved: Lamport clocks of this agent that were reset to the cluster's
 lamport_times_refused: messages whose Lamport time was too far ahead
 log_lines_lost: log lines dropped because the output was blocked
-lost_members_forgotten: removed members that this agent no longer tries to reach
+lost_members_forgotten: always 0; it remains for existing alerts
 members_evicted: departed members removed early because the member list was full
 members_full: members not added because the member list was full
 members_refused: members with an invalid name, address, version or tags
