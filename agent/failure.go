@@ -89,7 +89,7 @@ type failures struct {
 	mu       sync.Mutex
 	byMember map[string]Failure
 	times    map[string][]time.Time // of the last failures of the members in byMember
-	former   []string               // members in byMember that are not failed any more, oldest first
+	former   []string               // those that are not failed any more, oldest first
 }
 
 func (s *failures) add(f Failure) {

@@ -56,12 +56,13 @@ type incidents struct {
 	serviceTags map[string]map[string]time.Time
 }
 
-// noteStart keeps the warnings that log has got since the start began.
+// noteStart keeps the warnings that log has got since the start began. Service checks already run
+// then, but their results change.
 func (i *incidents) noteStart(began time.Time, log *journal.Journal) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, line := range log.Tail() {
-		if line.Level >= journal.Warn && !line.At.Before(began) {
+		if line.Level >= journal.Warn && !line.At.Before(began) && !strings.HasPrefix(line.Body(), "Check '") {
 			i.startWarnings = append(i.startWarnings, line)
 		}
 	}

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/agent/internal/diag"
-	"serf/eventbus"
 	"serf/membership"
 	"serf/transport"
 )
@@ -27,27 +25,31 @@ func (r *run) collect() *evidence {
 	var background sync.WaitGroup
 	if r.Agent != nil {
 		members = r.Agent.Members()
-		e.local.noteMembers(members)
+		for _, m := range members {
+			e.local.alone = e.local.alone && (m.Status != agent.StatusAlive || m.Name == e.local.name)
+			e.local.hasRemote = e.local.hasRemote || !m.Addr.Addr().IsLoopback() && m.Name != e.local.name
+		}
 		if w := r.Agent.WrongKey(); r.isRecent(w.At, recentlyMax) {
 			e.foreignKey = w.From.Addr().Unmap()
 		}
+		var all []*peer
+		all, e.untested = s.addMembers(members, r.options, e.foreignKey)
+		for _, p := range all { // now, so that the failures match the statuses
+			p.failure, _ = r.Agent.LastFailure(p.name)
+			p.failedFor, p.failures = max(r.started.Sub(p.failure.Time), 0), r.access.Failures(p.name)
+		}
 	}
 	if r.Agent != nil && !r.options.Quick {
-		e.untested = s.addMembers(members, r.options, e.foreignKey)
 		background.Go(func() { e.conflicts = r.testConflicts() })
-		if r.Agent.Keyring().Len() > 0 && !e.local.alone {
+		if e.local.hasKey && !e.local.alone {
 			background.Go(func() { e.keyrings = r.access.Keyrings(r.ctx) })
 		}
 	}
 	e.seeds = s.addSeeds(r.Seeds, members)
-	dropped := r.packetsDropped()
+	dropped, filtered := r.packetsDropped(), reversePathDrops()
 	s.run()
 	s.finish(e)
-	for _, p := range e.members {
-		p.failure, _ = r.Agent.LastFailure(p.name)
-		p.failedFor = max(r.started.Sub(p.failure.Time), 0)
-	}
-	e.local.dropped = max(r.packetsDropped(), dropped) - dropped
+	e.local.dropped, e.local.filtered = max(r.packetsDropped(), dropped)-dropped, max(reversePathDrops(), filtered)-filtered
 	background.Wait()
 	return e
 }
@@ -58,7 +60,7 @@ func (r *run) isRecent(at time.Time, age time.Duration) bool {
 
 func (r *run) local() local {
 	l := local{
-		name: r.Node, running: r.Agent != nil, quick: r.options.Quick, named: r.options.Member, discovers: r.Discover,
+		name: r.Node, running: r.Agent != nil, quick: r.options.Quick, named: r.options.Member,
 		bind: r.Bind, advertised: r.advertised(), configured: r.Advertise.IsValid(), usable: "ADDRESS", alone: true,
 	}
 	links := hostLinks()
@@ -68,17 +70,10 @@ func (r *run) local() local {
 	}
 	if r.Agent != nil {
 		l.name, l.bind, l.Facts = r.Agent.Name(), r.Agent.LocalAddr(), r.access.Facts()
+		view := r.Agent.RatedView()
+		l.tags, l.doubtful, l.hasKey = view.Local.Tags, view.Quality != agent.ViewJoined, r.Agent.Keyring().Len() > 0
 	}
 	return l
-}
-
-func (l *local) noteMembers(members []*membership.Member) {
-	for _, m := range members {
-		if m.Name != l.name {
-			l.alone = l.alone && m.Status != eventbus.StatusAlive
-			l.hasRemote = l.hasRemote || !m.Addr.Addr().IsLoopback()
-		}
-	}
 }
 
 func (r *run) packetsDropped() uint64 {
@@ -113,12 +108,4 @@ func (r *run) testConflicts() []conflict {
 	}
 	wg.Wait()
 	return slices.DeleteFunc(conflicts, func(c conflict) bool { return c.Name == "" })
-}
-
-// openAccess returns the access to a, or nil if a is nil.
-func openAccess(a *agent.Agent) diag.Access {
-	if a == nil {
-		return nil
-	}
-	return diag.Open(a)
 }

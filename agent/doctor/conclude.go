@@ -9,11 +9,12 @@ import (
 
 // conclude turns evidence into findings. It is a pure function.
 //
-// A finding names a cause only if the evidence excludes the others, including random loss.
-// Otherwise it lists the candidates, and its remedy tells them apart. A check is ok only if it was
-// tested.
+// A finding says what was seen. It names a cause only if the evidence excludes the others,
+// including random loss; otherwise its remedy tells the candidates apart. A step that cannot be
+// undone begins with its condition. A check is ok only if it was tested.
 func conclude(e *evidence) []Check {
 	c := &conclusion{evidence: e}
+	c.earlierFailures()
 	if !e.local.unknown {
 		c.address()
 	}
@@ -21,20 +22,17 @@ func conclude(e *evidence) []Check {
 	if !e.local.running {
 		return c.checks
 	}
-	if e.local.quick {
-		c.skip("peer", "a quick run does not test members")
-	} else {
-		c.nameConflicts()
-		c.peers()
-		c.inbound()
-		c.loss()
-		c.delay()
-		c.paths()
-		c.timing()
-		c.clocks()
-		c.keys()
-	}
+	c.nameConflicts()
+	c.peers()
+	c.inbound()
+	c.loss()
+	c.delay()
+	c.paths()
+	c.timing()
+	c.clocks()
+	c.keys()
 	c.foreignGossip()
+	c.reversePath()
 	return c.checks
 }
 
@@ -56,65 +54,60 @@ func (c *conclusion) ok(id, format string, args ...any)   { c.add(OK, id, "", fo
 func (c *conclusion) skip(id, format string, args ...any) { c.add(Skip, id, "", format, args...) }
 
 // where returns the tested members for which f is true.
-func (e *evidence) where(f func(*peer) bool) []*peer {
-	return slices.DeleteFunc(slices.Clone(e.members), func(p *peer) bool { return !f(p) })
+func (e *evidence) where(f func(*peer) bool) []*peer { return filter(e.members, f) }
+
+func filter(peers []*peer, f func(*peer) bool) []*peer {
+	return slices.DeleteFunc(slices.Clone(peers), func(p *peer) bool { return !f(p) })
 }
 
 // finding is a problem with one peer.
 type finding struct {
 	*peer
-	result           Result
+	result           Result // empty: Fail
 	id, text, remedy string
-	// here replaces the remedy if all members have this problem, so that this host is the likeliest
-	// place. It is empty if the cause is elsewhere even then.
-	here string
+	// remote is set if the cause is not on this host, even if all members have the problem.
+	remote bool
 }
 
-// summaryMin is the number of members with the same problem that get one line together.
-const summaryMin = 6
-
-// addFindings adds the findings about members. total is the number of members that could have them.
+// addFindings adds one finding for each problem. total is the number of members that could have it.
 func (c *conclusion) addFindings(findings []finding, total int) {
 	for len(findings) > 0 {
 		first := findings[0]
 		var same []*peer
-		isSame := func(f finding) bool { return f.id == first.id && f.text == first.text }
-		for _, f := range findings {
-			if isSame(f) {
-				same = append(same, f.peer)
+		findings = slices.DeleteFunc(findings, func(f finding) bool {
+			if f.id != first.id || f.text != first.text {
+				return false
 			}
+			same = append(same, f.peer)
+			return true
+		})
+		isSpecific := strings.Contains(first.remedy, first.addr.Addr().String()) || strings.Contains(first.remedy, " "+first.inRemedy())
+		if len(same) > 1 && isSpecific && (len(same) < total || first.remote) {
+			first.remedy += fmt.Sprintf("; these steps take %s as an example for all of them", first.inRemedy())
 		}
-		switch {
-		case len(same) > 1 && len(same) == total && first.here != "":
-			c.add(Fail, first.id, first.here, "%s: %s", listMembers(same), first.text)
-		case len(same) >= summaryMin && first.name != c.local.named:
-			c.add(first.result, first.id, fmt.Sprintf("for %s: %s", first.inRemedy(), first.remedy), "%s: %s", listMembers(same), first.text)
-		default:
-			c.addFinding(first)
-			findings = findings[1:]
-			continue
-		}
-		findings = slices.DeleteFunc(findings, isSame)
+		c.addShared(same, first, total)
 	}
 }
 
-// addShared adds one finding about several members.
-func (c *conclusion) addShared(peers []*peer, f finding) {
-	if f.peer = peers[0]; len(peers) == 1 {
-		c.addFinding(f)
-		return
+// addShared adds one finding about one or more of total members.
+func (c *conclusion) addShared(peers []*peer, f finding, total int) {
+	check := Check{ID: f.id, Result: cmp.Or(f.result, Fail), Remedy: f.remedy, Text: listMembers(peers) + ": " + f.text}
+	if p := peers[0]; len(peers) == 1 {
+		check.Text, check.Member, check.Address = p.label()+": "+f.text, p.name, p.addr.String()
+	} else if len(peers) == total && !f.remote {
+		check.Remedy = fmt.Sprintf("all paths are affected, so begin with this host (%v); %s", c.local.advertised.Addr(), f.remedy)
 	}
-	c.add(f.result, f.id, f.remedy, "%s: %s", listMembers(peers), f.text)
+	check.Text += c.shared(peers)
+	if i := slices.IndexFunc(peers, c.isNamed); i >= 0 && f.id != "failures" {
+		check.Text, check.Member, check.Address = check.Text+peers[i].history(), peers[i].name, peers[i].addr.String()
+	}
+	if f.id == "peer" && c.isSerious(peers) {
+		check.Result = Fail
+	}
+	c.checks = append(c.checks, check)
 }
 
-func (c *conclusion) addFinding(f finding) {
-	if f.name == c.local.named {
-		f.text += f.history()
-	}
-	c.checks = append(c.checks, Check{
-		ID: f.id, Result: cmp.Or(f.result, Fail), Text: f.label() + ": " + f.text, Remedy: f.remedy, Member: f.name, Address: f.addr.String(),
-	})
-}
+func (e *evidence) isNamed(p *peer) bool { return p.name == e.local.named }
 
 // listMembers returns the name of one member, or the number and the first names of several.
 func listMembers(peers []*peer) string {

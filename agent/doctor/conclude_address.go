@@ -30,10 +30,8 @@ func (c *conclusion) address() {
 		c.add(Fail, id, remedy, "%s", text)
 	case len(reached) > 0:
 		c.ok("address", "packets of %s reach this agent at %v", count(len(reached), "member"), l.advertised)
-	case l.link != link{} && len(c.members) == 0:
+	case (l.link != link{} || l.advertised.Addr().IsLoopback()) && len(c.members) == 0:
 		c.ok("address", "%v is an address of this host; whether other hosts reach it was not tested", l.advertised)
-	case l.advertised.Addr().IsLoopback() && len(c.members) == 0:
-		c.ok("address", "%v is an address for members on this host only", l.advertised)
 	default:
 		c.skip("address", "no member has confirmed that it reaches this agent at %v", l.advertised)
 	}
@@ -90,12 +88,12 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 	l := &c.local
 	ip, port := l.advertised.Addr(), l.bind.Port()
 	p := c.missesUs()
+	isOnLink := func(p *peer) bool { return l.link.network.Contains(p.addr.Addr()) && p.addr != l.advertised }
 	switch {
-	case bridges.MatchString(l.link.name):
-		remedy = "set -bind to the address of another interface: ip address"
+	case bridges.MatchString(l.link.name) && (p != nil || len(c.where(isOnLink)) == 0 && (l.alone || !l.quick)):
+		remedy = "if the members are on other hosts, set -bind to the address of another interface"
 		if p != nil && p.seenAs.IsValid() && p.seenAs != ip {
-			remedy = fmt.Sprintf("set -bind to the address of another interface: restart the agent with %s=%v", l.addressFlag(),
-				netip.AddrPortFrom(p.seenAs, port))
+			remedy += fmt.Sprintf(": restart the agent with %s=%v", l.addressFlag(), netip.AddrPortFrom(p.seenAs, port))
 		}
 		return "bridge", fmt.Sprintf("this agent announces %s, the address of %s, which other hosts cannot reach: "+
 			"it connects only containers on this host", ip, l.link.name), remedy
@@ -104,25 +102,25 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 	}
 	text = fmt.Sprintf("this agent reaches %v, but no member reaches it at the address that it announces, %v", p.addr, l.advertised)
 	seen := netip.AddrPortFrom(p.seenAs, port)
-	forward := fmt.Sprintf("forward %d/UDP and %d/TCP of the NAT device to this host, in a container with -p %d:%d/udp -p %d:%d/tcp; "+
-		"clear its old connections (conntrack -F)", port, port, port, port, port, port)
+	forward := fmt.Sprintf("forward "+both+" of the NAT device to this host, in a container with -p %[1]d:%[1]d/udp -p %[1]d:%[1]d/tcp; "+
+		"clear its old entries for this port: conntrack -D -p udp --dport %[1]d", port)
 	switch isDirect := slices.Contains(l.hostAddrs, p.seenAs); {
 	case l.link != link{} && l.advertised.Port() != port && isDirect:
 		return "nat", text + fmt.Sprintf(": it listens on port %d", port), fmt.Sprintf("set -advertise=%v and restart the agent", seen)
 	case l.link != link{} && isDirect && p.seenAs != ip:
 		return "address", text + fmt.Sprintf(" on %s: its connections to the cluster leave from %v", l.link.name, p.seenAs),
-			fmt.Sprintf("set %s=%v, or -iface to the interface with this address, and restart the agent; other hosts may need the same change",
-				l.addressFlag(), seen)
+			fmt.Sprintf("if the members should use %s, repair that network: ip route get %v; otherwise set %s=%v and restart the agent",
+				l.link.name, p.addr.Addr(), l.addressFlag(), seen)
 	case l.link == link{} && isDirect:
 		return "nat", text + ", which is not an address of this host: it is wrong, or a NAT device does not forward it",
-			fmt.Sprintf("set -advertise=%v and restart the agent; behind NAT, %s", seen, forward)
+			fmt.Sprintf("unless this host is behind NAT, set -advertise=%v and restart the agent; behind NAT, %s", seen, forward)
 	case p.seenAs == ip && !isDirect:
-		return "nat", text + ": that is a NAT device, which does not forward the port", forward
+		return "nat", text + ": that is a NAT device, which does not forward the port, or a firewall blocks it", forward
 	case p.seenAs.IsValid() && !isDirect:
-		return "nat", text + fmt.Sprintf(": a NAT device changes its address to %v", p.seenAs), forward + fmt.Sprintf(", and set -advertise=%v", seen)
+		return "nat", text + fmt.Sprintf(": a NAT device changes its address to %v", p.seenAs), fmt.Sprintf("%s; set -advertise=%v", forward, seen)
 	case p.source.acked > 0:
 		return "nat", text + ", although replies to the source of its packets arrive: a NAT device is in between",
-			forward + ", and set -advertise to the address and port of the device"
+			forward + "; set -advertise to the address and port of the device"
 	}
 	return "", "", "" // the address is right: see inbound
 }
@@ -130,14 +128,13 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 // missesUs returns a peer that this agent reaches, and that does not reach the advertised address.
 func (c *conclusion) missesUs() *peer {
 	for _, p := range c.members {
-		if p.small.blocked(p.source) {
+		if p.small.blocked(p.source) && !c.lacksFamily(p) {
 			return p
 		}
 	}
 	for _, p := range c.allPeers() {
-		_, knowsUs := p.view[c.local.name]
-		isSecondAddress := p.status == eventbus.StatusNone && knowsUs && p.settings == nil && c.noMemberResponds()
-		if isSecondAddress || p.callback.failsRepeatedly() && p.seenAs != c.local.advertised.Addr() && p.source.acked == 0 {
+		isSecondAddress := p.status == eventbus.StatusNone && c.knowsUs(p) && p.settings == nil && len(c.members) > 0 && len(c.where((*peer).responds)) == 0
+		if isSecondAddress || p.callback.failsRepeatedly() && p.seenAs != c.local.advertised.Addr() && p.source.acked == 0 && !c.lacksFamily(p) {
 			return p
 		}
 	}
@@ -149,10 +146,6 @@ func (o outcomes) failsRepeatedly() bool {
 	return !o.replied() && o.best() != diag.Local && (o.hasResult() || o.count[o.best()] >= streamsMin)
 }
 
-func (c *conclusion) noMemberResponds() bool {
-	return len(c.members) > 0 && !slices.ContainsFunc(c.members, (*peer).responds)
-}
-
 // inbound judges whether members can open streams and start flows of packets to this agent. A
 // firewall that admits only replies passes all other tests.
 func (c *conclusion) inbound() {
@@ -160,24 +153,19 @@ func (c *conclusion) inbound() {
 	if c.badAddress || c.nameTaken || len(responding) == 0 {
 		return
 	}
-	c.inboundStreams(responding)
-	c.inboundPackets(responding)
-}
-
-func (c *conclusion) inboundStreams(responding []*peer) {
 	port := c.local.advertised.Port()
 	var findings []finding
 	for _, p := range responding {
-		if !p.cannotCallBack() {
+		if !p.cannotCallBack() || c.lacksFamily(p) {
 			continue
 		}
 		f := finding{peer: p, id: "inbound", text: "cannot connect to this agent over TCP: " + streamProblem(p.callback.best())}
-		f.remedy = fmt.Sprintf("open %d/TCP and %d/UDP for connections from %s to %s, in the firewalls of both hosts and in between",
-			port, port, p.addr.Addr(), c.local.advertised.Addr()) + orRedirected
-		f.here = fmt.Sprintf("open %d/TCP and %d/UDP on this host (%s) for all members", port, port, c.local.advertised.Addr()) + orRedirected
-		if isAccepted(p.callback.best()) {
+		f.remedy = fmt.Sprintf("open "+both+" for connections from %v to %v, in the firewalls of both hosts and in between%s; %s",
+			port, p.addr.Addr(), c.local.advertised.Addr(), orRedirected, c.routes(p))
+		if p.callback.accepted() {
 			f.remedy = fmt.Sprintf("check that only this host has the address %s, and that no NAT rule redirects the port", c.local.advertised.Addr())
-			f.here = f.remedy
+		} else if p.callback.best() == diag.NoRoute {
+			f.remedy = c.routes(p)
 		}
 		findings = append(findings, f)
 	}
@@ -186,11 +174,8 @@ func (c *conclusion) inboundStreams(responding []*peer) {
 	if len(findings) == 0 {
 		c.confirmInbound("TCP", len(confirmed), len(responding))
 	}
-}
-
-func (c *conclusion) inboundPackets(responding []*peer) {
 	if blocked := c.where(func(p *peer) bool { return p.newFlowBack.blocked(p.small) }); len(blocked) > 0 {
-		c.addShared(blocked, repliesOnly("inbound", "packets from a new port do not reach this agent", c.local.advertised))
+		c.addShared(blocked, repliesOnly("inbound", "packets from a new port do not reach this agent", c.local.advertised), 0)
 		return
 	}
 	c.confirmInbound("UDP", len(c.where(func(p *peer) bool { return p.newFlowBack.acked > 0 })), len(responding))
@@ -198,31 +183,22 @@ func (c *conclusion) inboundPackets(responding []*peer) {
 
 // confirmInbound reports how many of the members that respond have reached this agent.
 func (c *conclusion) confirmInbound(protocol string, confirmed, responding int) {
-	text := fmt.Sprintf("%s reached this agent over %s from a new port", count(confirmed, "member"), protocol)
-	switch {
-	case confirmed == 0:
+	if confirmed == 0 {
 		c.skip("inbound", "not tested whether members reach this agent over %s from a new port: "+
 			"that needs a connection from an agent of this version", protocol)
-	case confirmed < responding:
-		c.ok("inbound", "%s; %d not tested", text, responding-confirmed)
-	default:
-		c.ok("inbound", "%s", text)
+		return
 	}
+	c.ok("inbound", "%s reached this agent over %s from a new port, of %d that respond", count(confirmed, "member"), protocol, responding)
 }
 
 // cannotCallBack reports whether the streams of p to this agent are blocked.
 func (p *peer) cannotCallBack() bool {
-	return p.callback.blocked(p.reference(), p.medianRTT(), diag.CallbackTimeout)
-}
-
-// reference returns the packets by which the loss on the path to p is judged. If none was acked,
-// the streams that requested callbacks show that the path works.
-func (p *peer) reference() tally {
-	if p.small.acked > 0 {
-		return p.small
+	reference := p.small
+	if most := int(testTime / streamInterval); reference.acked == 0 {
+		// The requests for callbacks show that the path works.
+		reference = tally{sent: most, acked: min(p.callback.count[p.callback.best()], most)}
 	}
-	n := p.callback.count[p.callback.best()]
-	return tally{sent: int(testTime / streamInterval), acked: min(n, int(testTime/streamInterval))}
+	return p.callback.blocked(reference, p.medianRTT(), diag.CallbackTimeout)
 }
 
 // lostClaimAgeMax is how long an agent is reported that has claimed a name and then exited.
@@ -240,7 +216,7 @@ func (c *conclusion) nameConflicts() {
 			check.Text = fmt.Sprintf("another agent also uses the name %s: %v", name, conflict.Claimant)
 		case conflict.current:
 			check.Text = fmt.Sprintf("two agents use the name %s: %v and %v", name, conflict.Addr, conflict.Claimant)
-		case conflict.replaced || conflict.hasFailed || conflict.age > lostClaimAgeMax:
+		case conflict.replaced || conflict.hasFailed || conflict.age > lostClaimAgeMax || conflict.Name == c.local.name:
 			continue
 		default:
 			check.Result = Warn
@@ -257,10 +233,8 @@ func (c *conclusion) sharesAddress(p *peer) string {
 	if swim.SameAddr(p.addr, c.local.advertised) {
 		return c.local.name
 	}
-	for _, other := range c.members {
-		if other != p && other.addr == p.addr && other.responds() {
-			return other.name
-		}
+	if others := c.where(func(o *peer) bool { return o != p && o.addr == p.addr && o.responds() }); len(others) > 0 {
+		return others[0].name
 	}
 	return ""
 }

@@ -6,11 +6,9 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"serf/agent/internal/diag"
-	"serf/eventbus"
 	"serf/membership"
 )
 
@@ -30,9 +28,9 @@ func (c *conclusion) loss() {
 			shares = append(shares, fmt.Sprintf("%s %.0f %%", quote(p.name), 100*(1-p.small.share())))
 		}
 	}
-	const places = "look for a congested or faulty link (ip -s link), for a firewall that limits the rate or has a full connection table, " +
-		"and for two hosts with one address (ip monitor neigh on a third host then shows two hardware addresses)"
-	text := "packet loss on the way to members and back: " + shorten(shares)
+	const places = "look for a congested or faulty link: ip -s link; look for a firewall that limits the rate or has a full connection table; " +
+		"look for two hosts with one address: ip monitor neigh on a third host then shows two hardware addresses"
+	text := "packet loss on the way to members and back: " + shorten(shares) + c.shared(lossy)
 	switch {
 	case len(measured) == 0:
 	case len(lossy) == 0:
@@ -41,10 +39,10 @@ func (c *conclusion) loss() {
 		c.add(Warn, "loss", "find out what floods this agent, or give this host more CPU",
 			"%s; the receive buffer of this agent has overflowed during the test", text)
 	case len(lossy) == 1 && lossy[0].silentTail >= samplesMin && lossy[0].silentTail+lostMin > lossy[0].small.lost():
-		c.addFinding(finding{peer: lossy[0], result: Warn, id: "loss", remedy: "run serf doctor again",
-			text: "its acks ended during the test: the member or the path has just failed, or a firewall limits the number of packets"})
+		c.addShared(lossy, finding{result: Warn, id: "loss", remedy: "run serf doctor again",
+			text: "its acks ended during the test: the member or the path has just failed, or a firewall limits the number of packets"}, 0)
 	case len(lossy) == len(measured) && len(lossy) > 1:
-		c.add(Warn, "loss", "all paths lose packets, so begin with this host and its network: "+places, "%s", text)
+		c.add(Warn, "loss", "all paths lose packets, so begin with this host and its network; "+places, "%s", text)
 	default:
 		c.add(Warn, "loss", fmt.Sprintf("run serf doctor on %s: if it loses packets to all members, begin with that host, otherwise with the path; %s",
 			lossy[0].inRemedy(), places), "%s", text)
@@ -69,15 +67,6 @@ func (p *peer) exceeds(rtt, limit time.Duration, l *local) bool {
 	return rtt > limit+l.stalled || p.rtts[0] > limit
 }
 
-// delayResult returns Fail if most acks of p arrive after the probe window, so that it is suspected
-// again and again. Until then, late acks only cause indirect pings.
-func (p *peer) delayResult(l *local) Result {
-	if p.exceeds(p.medianRTT(), l.ProbeInterval, l) {
-		return Fail
-	}
-	return Warn
-}
-
 // wanProbeTimeout is the probe timeout of the profile wan.
 const wanProbeTimeout = 3 * time.Second
 
@@ -93,38 +82,28 @@ func (c *conclusion) delay() {
 	first := ""
 	if l.stalled > l.ProbeTimeout && (l.stalls > 1 || l.stalled > diag.LongStall) {
 		c.add(Warn, "delay", stallRemedy, "this agent did not run for %v during the test, so that it acks pings too late", rounded(l.stalled))
-		first = "the stalls of this agent can be the cause, so end them first; then "
+		first = "the stalls of this agent can be the cause, so end them first; "
 	}
-	isFar := func(p *peer) bool { return p.rtts[0] > l.ProbeTimeout/2 }
-	far := c.where(func(p *peer) bool { return p.isLate(l) && isFar(p) })
-	stalling := c.where(func(p *peer) bool { return p.isLate(l) && !isFar(p) })
-	measure := func(p *peer) string {
-		return fmt.Sprintf("ping -c 10 %s: if that is fast, check the load and the CPU limit of that host, otherwise the link", p.addr.Addr())
-	}
-	if p := slowest(far); p != nil {
-		remedy := measure(p)
-		if l.ProbeTimeout < wanProbeTimeout {
-			remedy = "if the member is that far away, set -profile=wan on all agents and restart them; otherwise " + remedy
+	byRTT := func(a, b *peer) int { return cmp.Compare(a.medianRTT(), b.medianRTT()) }
+	if late := c.where(func(p *peer) bool { return p.isLate(l) }); len(late) > 0 {
+		p := slices.MaxFunc(late, byRTT)
+		f := finding{result: Warn, id: "delay",
+			text:   fmt.Sprintf("round trips take %v to %v, and probes wait only %v", rounded(p.rtts[0]), rounded(slices.Max(p.rtts)), l.ProbeTimeout),
+			remedy: fmt.Sprintf("%sping -c 10 %s; if that is fast, check the load and the CPU limit of that host, otherwise the link", first, p.addr.Addr())}
+		if p.rtts[0] <= l.ProbeTimeout/2 {
+			f.text += ": possibly that agent stalls, or a link is congested"
+		} else if l.ProbeTimeout < wanProbeTimeout {
+			f.remedy += "; if the member is that far away, set -profile=wan on all agents and restart them"
 		}
-		c.addShared(far, finding{result: p.delayResult(l), id: "delay", remedy: first + remedy,
-			text: fmt.Sprintf("a round trip takes %v, and probes wait only %v", rounded(p.medianRTT()), l.ProbeTimeout)})
+		if p.exceeds(p.medianRTT(), l.ProbeInterval, l) { // less only causes indirect pings
+			f.result = Fail
+		}
+		c.addShared(late, f, len(c.members))
+	} else if timed := c.where(func(p *peer) bool { return len(p.rtts) > 0 }); len(timed) > 0 {
+		if p := slices.MaxFunc(timed, byRTT); p.medianRTT() <= l.ProbeTimeout {
+			c.ok("delay", "round trips take up to %v (%s); probes wait %v", rounded(p.medianRTT()), quote(p.name), l.ProbeTimeout)
+		}
 	}
-	if p := slowest(stalling); p != nil {
-		c.addShared(stalling, finding{result: p.delayResult(l), id: "delay", remedy: first + measure(p),
-			text: fmt.Sprintf("acks take %v to %v, and probes wait %v: that agent stalls, or a link is congested",
-				rounded(p.rtts[0]), rounded(slices.Max(p.rtts)), l.ProbeTimeout)})
-	}
-	if p := slowest(c.members); len(far)+len(stalling) == 0 && p != nil && len(p.rtts) > 0 && p.medianRTT() <= l.ProbeTimeout {
-		c.ok("delay", "round trips take up to %v (%s); probes wait %v", rounded(p.medianRTT()), quote(p.name), l.ProbeTimeout)
-	}
-}
-
-// slowest returns the peer with the longest round trips, or nil if there is none.
-func slowest(peers []*peer) *peer {
-	if len(peers) == 0 {
-		return nil
-	}
-	return slices.MaxFunc(peers, func(a, b *peer) int { return cmp.Compare(a.medianRTT(), b.medianRTT()) })
 }
 
 // rounded returns d with two or three digits.
@@ -158,8 +137,8 @@ func (c *conclusion) paths() {
 	switch {
 	case c.badAddress:
 	case len(broken) > 0:
-		c.add(Warn, "paths", fmt.Sprintf("run serf doctor on %s, which tells why; usually: open %d/UDP and %d/TCP in both directions between %s and %s",
-			first.helper.inRemedy(), first.target.addr.Port(), first.target.addr.Port(), first.helper.addr.Addr(), first.target.addr.Addr()),
+		c.add(Warn, "paths", fmt.Sprintf("run serf doctor on %s, which tests that path; if a firewall is the cause, open %d/UDP in both directions between %s and %s",
+			first.helper.inRemedy(), first.target.addr.Port(), first.helper.addr.Addr(), first.target.addr.Addr()),
 			"members respond to this agent, but get no ack from each other: %s", shorten(broken))
 	case working > 0:
 		c.ok("paths", "%s of other members reach each other over UDP", count(working, "pair"))
@@ -182,20 +161,15 @@ func (c *conclusion) isBroken(d detour) bool {
 func (c *conclusion) timing() {
 	reporting := c.where(func(p *peer) bool { return p.settings != nil })
 	own := describeTiming(c.local.Settings)
-	others := make(map[string][]*peer)
+	var others []finding
 	for _, p := range reporting {
 		if text := describeTiming(*p.settings); text != own {
-			others[text] = append(others[text], p)
+			others = append(others, finding{peer: p, id: "timing", result: Warn,
+				text:   fmt.Sprintf("%s, but this agent has %s, so that one can mark the other as failed too early", text, own),
+				remedy: "give these keys the same values on all agents, and restart those that change"})
 		}
 	}
-	var parts []string
-	for _, text := range slices.Sorted(maps.Keys(others)) {
-		parts = append(parts, fmt.Sprintf("%s: %s", listMembers(others[text]), text))
-	}
-	if len(parts) > 0 {
-		c.add(Warn, "timing", "give these keys the same values on all agents, and restart them",
-			"members with shorter timeouts can mark others as failed too early; this agent: %s; %s", own, strings.Join(parts, "; "))
-	} else if len(reporting) > 0 {
+	if c.addFindings(others, len(reporting)); len(others) == 0 && len(reporting) > 0 {
 		c.ok("timing", "the same on %s: %s", count(len(reporting), "other member"), own)
 	}
 	if old := c.where(func(p *peer) bool { return p.settings == nil && p.stream.replied() }); len(old) > 0 {
@@ -245,30 +219,27 @@ func (c *conclusion) keys() {
 		}
 	}
 	fewest := slices.Min(slices.Collect(maps.Values(holders)))
-	// A list with a message is truncated, and does not prove that a key is missing.
-	lacking := c.keyringsWhere(func(r eventbus.KeyResponse) bool {
-		return r.Message == "" && len(r.Keys) < len(holders)
-	})
-	otherPrimary := c.keyringsWhere(func(r eventbus.KeyResponse) bool { return r.PrimaryKey != "" && r.PrimaryKey != own.PrimaryKey })
+	var lacking, otherPrimary []string
+	for _, name := range slices.Sorted(maps.Keys(c.keyrings)) {
+		ring := c.keyrings[name]
+		// A list with a message is truncated, and does not prove that a key is missing.
+		if ring.Message == "" && len(ring.Keys) > 0 && len(ring.Keys) < len(holders) {
+			lacking = append(lacking, quote(name))
+		}
+		if ring.PrimaryKey != "" && ring.PrimaryKey != own.PrimaryKey {
+			otherPrimary = append(otherPrimary, quote(name))
+		}
+	}
 	if len(lacking) > 0 {
-		c.add(Warn, "key", "serf keys -list shows the key that not all members have; then serf keys -install=KEY, or serf keys -remove=KEY",
+		c.add(Warn, "key", "serf keys -list shows the key that not all members have; "+
+			"if it is a new one: serf keys -install=KEY; if it is an old one that no member uses: serf keys -remove=KEY",
 			"a key is installed on only %d of %d members; using it would lock out: %s", fewest, len(c.keyrings), shorten(lacking))
 	}
 	if len(otherPrimary) > 0 {
-		c.add(Warn, "key", "serf keys -use=KEY, with the key that most members use: serf keys -list",
+		c.add(Warn, "key", "serf keys -list shows the keys; when all members have the new one, finish the change: serf keys -use=KEY",
 			"members encrypt with another primary key than this agent: %s", shorten(otherPrimary))
 	}
 	if len(lacking)+len(otherPrimary) == 0 {
 		c.ok("key", "the %d members that have responded have the same keys", len(c.keyrings))
 	}
-}
-
-// keyringsWhere returns the sorted and printable names of the members for whose keyring f is true.
-func (c *conclusion) keyringsWhere(f func(eventbus.KeyResponse) bool) (names []string) {
-	for _, name := range slices.Sorted(maps.Keys(c.keyrings)) {
-		if ring := c.keyrings[name]; len(ring.Keys) > 0 && f(ring) {
-			names = append(names, quote(name))
-		}
-	}
-	return names
 }

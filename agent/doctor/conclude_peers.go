@@ -14,15 +14,15 @@ import (
 	"serf/agent"
 	"serf/agent/internal/diag"
 	"serf/agent/journal"
-	"serf/eventbus"
 	"serf/internal/sockerr"
 	"serf/swim"
 )
 
-// peers judges each tested member.
+// peers judges each tested member, and reports the failed ones among the others.
 func (c *conclusion) peers() {
 	var absent, impaired []finding
 	var healthy, unclear []*peer
+	silent := filter(c.untested, func(p *peer) bool { return p.isFailed() && c.isSilent(p) && !c.badAddress })
 	for _, p := range c.members {
 		switch {
 		case p.stream.mismatch():
@@ -30,6 +30,8 @@ func (c *conclusion) peers() {
 		case c.badAddress:
 		case !p.responds() && p.stream.unanswered() && c.local.isStarved():
 			unclear = append(unclear, p)
+		case c.isSilent(p):
+			silent = append(silent, p)
 		case !p.responds():
 			absent = append(absent, c.absence(p))
 		default:
@@ -45,22 +47,34 @@ func (c *conclusion) peers() {
 	if len(healthy) > 0 {
 		c.ok("peer", "%d of %d tested members respond over UDP and TCP", len(healthy), len(c.members))
 	}
+	single := c.outages(silent)
+	for _, p := range single {
+		if slices.Contains(c.members, p) {
+			absent = append(absent, c.absence(p))
+		}
+	}
 	c.addFindings(absent, len(c.members))
 	c.addFindings(impaired, len(c.where((*peer).responds)))
+	failed := filter(c.untested, func(p *peer) bool { return p.isFailed() && (!c.isSilent(p) || slices.Contains(single, p)) })
+	if len(failed) > 0 {
+		c.addShared(failed, finding{id: "peer", result: Warn, text: "listed as failed, and not tested", remedy: "to test one: serf doctor NAME"}, 0)
+	}
 	c.namedMember(healthy)
-	if untested := c.where(func(p *peer) bool { return p.newFlow.sent == 0 && slices.Contains(healthy, p) }); len(untested) > 0 {
+	if untested := filter(healthy, func(p *peer) bool { return p.newFlow.sent == 0 }); len(untested) > 0 {
 		c.skip("udp", "%s: not tested whether a firewall admits UDP only as replies", listMembers(untested))
 	}
 	if len(unclear) > 0 {
 		c.skip("peer", "%s: some tests got no reply, which packet loss or delay can explain", listMembers(unclear))
 	}
 	switch {
-	case len(c.members) == 0 && c.untested == 0:
+	case c.local.quick:
+		c.skip("peer", "a quick run does not test members")
+	case len(c.members)+len(c.untested) == 0:
 		c.skip("peer", "this agent knows no other member")
 	case c.badAddress:
 		c.skip("peer", "members were not judged, because they cannot reach this agent")
-	case c.untested > 0:
-		c.skip("peer", "%s not tested; to test one: serf doctor NAME", count(c.untested, "other member"))
+	case len(c.untested) > 0:
+		c.skip("peer", "%s not tested; to test one: serf doctor NAME", count(len(c.untested), "other member"))
 	}
 }
 
@@ -72,23 +86,22 @@ func (p *peer) hasPassed(l *local) bool {
 // namedMember reports on the member of Options.Member, unless it has a finding.
 func (c *conclusion) namedMember(healthy []*peer) {
 	name := c.local.named
-	isNamed := func(p *peer) bool { return p.name == name }
 	check := Check{ID: "peer", Member: name}
-	switch i := slices.IndexFunc(c.members, isNamed); {
-	case name == "", slices.ContainsFunc(c.checks, func(c Check) bool { return c.Member == name }):
+	switch i := slices.IndexFunc(c.members, c.isNamed); {
+	case name == "", c.local.quick, slices.ContainsFunc(c.checks, func(c Check) bool { return c.Member == name && c.ID != "failures" }):
 		return
 	case name == c.local.name:
 		check.Result, check.Text = OK, quote(name)+" is this agent"
 	case i < 0:
 		check.Result, check.Text = Fail, fmt.Sprintf("this agent knows no member with the name %s", quote(name))
 		check.Remedy = "compare the name with serf members; if that agent has not joined, run serf doctor on its host"
-	case slices.ContainsFunc(healthy, isNamed):
-		p := c.members[i]
-		check.Result, check.Address = OK, p.addr.String()
-		check.Text = fmt.Sprintf("%s responds over UDP and TCP, in %v", p.label(), rounded(p.medianRTT())) + p.history()
 	default:
 		p := c.members[i]
-		check.Result, check.Address, check.Text = Skip, p.addr.String(), fmt.Sprintf("%s is %v in the member list", p.label(), p.status)+p.history()
+		check.Result, check.Address, check.Text = Skip, p.addr.String(), fmt.Sprintf("%s is %v in the member list", p.label(), p.status)
+		if slices.Contains(healthy, p) {
+			check.Result, check.Text = OK, fmt.Sprintf("%s responds over UDP and TCP, in %v", p.label(), rounded(p.medianRTT()))
+		}
+		check.Text += p.history()
 	}
 	c.checks = append(c.checks, check)
 }
@@ -98,207 +111,175 @@ func (p *peer) history() string {
 	if p.failure.Cause == "" {
 		return ""
 	}
-	return fmt.Sprintf("; last failure %v ago (%v)", p.failedFor.Round(time.Second), p.failure)
+	return fmt.Sprintf("; last failure of %s %v ago (%v)", quote(p.name), p.failedFor.Round(time.Second), p.failure)
+}
+
+// isSilent reports whether there is no sign of the agent or the host of a member. A rejection is
+// not one: firewalls on the way send it, and only for some of the packets.
+func (c *conclusion) isSilent(p *peer) bool {
+	witnesses, _ := c.witnesses(p)
+	o := p.stream.best()
+	return (o == "" || rank(o) > rank(diag.Refused) && o != diag.Silent && o != diag.Local || p.lacksRoute()) && !p.responds() && !p.heardFrom.IsValid() &&
+		len(witnesses) == 0 && !p.hasStopped() && !sockerr.Prohibited(p.sendErr) && !c.lacksFamily(p) && !swim.SameAddr(p.addr, c.local.advertised)
 }
 
 // hasStopped reports whether a member is failed because its agent stopped while its host was up.
-func (p *peer) hasStopped() bool {
-	return p.status == eventbus.StatusFailed && p.failure.Cause == agent.CauseStopped
-}
+func (p *peer) hasStopped() bool { return p.isFailed() && p.failure.Cause == agent.CauseStopped }
 
-// absence explains why a member responds to nothing.
+// absence explains why a member responds to nothing. The result is Warn if it may be gone for good.
 func (c *conclusion) absence(p *peer) finding {
-	f := c.explainAbsence(p)
-	f.peer, f.id = p, cmp.Or(f.id, "peer")
-	if f.result == Warn && (p.status == eventbus.StatusAlive || p.name == c.local.named || len(c.members) > 1 && c.noMemberResponds()) {
-		f.result = Fail
-	}
-	return f
-}
-
-// explainAbsence returns the result Warn if the member may be gone for good, which the cluster
-// tolerates.
-func (c *conclusion) explainAbsence(p *peer) finding {
 	witnesses, doubters := c.witnesses(p)
-	r := c.remediesFor(p, len(doubters) > 0)
-	switch owner := c.sharesAddress(p); {
+	f, owner := c.unreachable(p), c.sharesAddress(p)
+	switch {
+	case c.lacksFamily(p):
 	case len(witnesses) > 0:
-		return c.brokenPath(p, "its agent runs, and other members reach it, but this agent does not: ", r)
+		f = c.brokenPath(p, "its agent runs, and other members reach it, but this agent does not: ")
+		if !p.lacksRoute() && p.sendErr == nil {
+			f.remedy += c.duplicateTest(p)
+		}
 	case p.heardFrom.IsValid() && !swim.SameAddr(p.heardFrom, p.addr):
-		return finding{id: "nat", text: fmt.Sprintf("its agent runs and sends from %v, but does not respond at the address that it announces",
-			p.heardFrom.Addr()),
-			remedy: "on that host, set -advertise to an address that all members reach, or forward its port; serf doctor there names it"}
-	case owner != "":
-		return finding{result: Warn, text: "its address now belongs to " + quote(owner),
-			remedy: r.gone + "; if it runs, set -bind or -advertise there to an address of its own"}
-	case p.anyone.replied():
-		return finding{result: Warn, text: c.successor(p), remedy: r.gone + "; if it runs, check that no other host has its address"}
-	}
-	f := c.hostAnswer(p, r)
-	if p.heardFrom.IsValid() {
-		f = c.brokenPath(p, "its agent runs and its packets arrive here, but it does not respond: ", r)
-	} else if f.text != "" {
-		return f
-	} else {
-		f = c.noHostAnswer(p, r)
-	}
-	if len(doubters) > 0 {
+		from := p.heardFrom.Addr().String()
+		if p.heardFrom.Addr() == p.addr.Addr() {
+			from = fmt.Sprint("port ", p.heardFrom.Port())
+		}
+		f = finding{id: "nat", text: fmt.Sprintf("its agent runs and sends from %s, but does not respond at the address that it announces", from),
+			remedy: fmt.Sprintf("run serf doctor on %s, which tests its -bind and -advertise, and the path back", p.inRemedy())}
+		if owner != "" {
+			f.text += ", which is that of " + quote(owner)
+		}
+	case owner != "", p.anyone.replied():
+		f = finding{result: Warn, remote: true, text: c.successor(p, owner),
+			remedy: "if the member runs, give it an address that no other host has, with -bind or -advertise"}
+	case p.heardFrom.IsValid():
+		f = c.brokenPath(p, "its agent runs and its packets arrive here, but it does not respond: ")
+	case p.hasStopped() && (p.stream.best() == diag.NoAnswer || p.stream.best() == diag.HostDown):
+		f = finding{result: Warn, remote: true, remedy: "check that the host is up and connected, and start the agent there",
+			text: "its host refused connections when it failed, and does not answer now, as after a shutdown"}
+	case p.stream.best() == diag.NoAnswer && len(doubters) == 0:
+		f.remedy += c.duplicateTest(p)
+	case len(doubters) > 0 && !f.remote:
 		f.text += "; other members get no ack either"
 	}
+	if f.result == Warn && !p.isAlive() {
+		f.remedy += "; if the member is gone for good: " + forceLeave(p.name)
+	}
+	f.peer, f.id = p, cmp.Or(f.id, "peer")
 	return f
 }
 
-// remedies are the parts of the remedies for a member that does not respond.
-type remedies struct {
-	gone, open, openHere, allowOut, route, listener string
-	// duplicate tests whether the replies go elsewhere, because another host has the address of
-	// this one or an ARP entry is wrong. It is empty if the evidence excludes that.
-	duplicate string
+// forceLeave returns the command that removes a member.
+func forceLeave(name string) string {
+	switch {
+	case name == "-v" || name == "--version": // the program takes them for flags, even after --
+		return "POST /v1/members/" + name + "/force-leave"
+	case strings.HasPrefix(name, "-"):
+		return "serf force-leave -- " + journal.ShellWord(name)
+	}
+	return "serf force-leave " + journal.ShellWord(name)
 }
 
-// remediesFor returns the remedies for p. cutOff is set if other members do not reach it either.
-func (c *conclusion) remediesFor(p *peer, cutOff bool) remedies {
-	ip, self := p.addr.Addr(), c.local.advertised.Addr()
-	ports := func(port uint16) string { return fmt.Sprintf("%d/UDP and %d/TCP", port, port) }
-	r := remedies{
-		gone:     "if the member is gone: " + forceLeave(p.name),
-		open:     fmt.Sprintf("open %s in both directions between %s and %s", ports(p.addr.Port()), self, ip),
-		openHere: fmt.Sprintf("check the network of this host (%s), and open %s", self, ports(c.local.bind.Port())),
-		allowOut: fmt.Sprintf("allow outgoing packets to %s in the firewall of this host (%s)", ports(p.addr.Port()), self),
-		route:    fmt.Sprintf("ip route get %s", ip),
-		listener: fmt.Sprintf("on that host: ss -ltnp 'sport = :%d'", p.addr.Port()),
+// unreachable describes the streams to a member or join address where no agent is known to run.
+func (c *conclusion) unreachable(p *peer) finding {
+	ip, host := p.addr.Addr(), p.inRemedy()
+	listener := fmt.Sprintf("on %s: ss -ltnp 'sport = :%d' names the program", host, p.addr.Port())
+	switch outcome := p.stream.best(); {
+	case c.lacksFamily(p):
+		return c.otherFamily(p)
+	case p.lacksRoute():
+		return finding{result: Warn, text: "this host or a router has no route to it", remedy: c.routes(p)}
+	case sockerr.Prohibited(p.sendErr):
+		return finding{text: "the firewall of this host does not let packets out to it", remedy: c.allowOut(p, both)}
+	case outcome == diag.Local:
+		return finding{text: fmt.Sprintf("this host cannot open connections to it: %v", cause(p.stream.err[outcome])),
+			remedy: "correct that error, and run serf doctor again"}
+	case outcome == diag.Rejected:
+		return finding{text: "a firewall rejects connections to it", remedy: c.open(p, both)}
+	case outcome == diag.OtherProtocol:
+		return finding{result: Warn, remote: true, text: "another program responds on its port, not with gossip", remedy: listener}
+	case outcome == diag.Closed:
+		return finding{result: Warn, remote: true, remedy: listener + "; " + compareLabels,
+			text: "connections are accepted and closed without a reply: possibly it is not the gossip port of an agent, " +
+				"or a proxy has no agent behind it, or the cluster labels differ"}
+	case outcome == diag.Refused:
+		return finding{result: Warn, remote: true,
+			text:   "its host refuses connections: the agent has stopped or listens elsewhere, unless a firewall or another host answers in its place",
+			remedy: fmt.Sprintf("run serf doctor on %s; if no agent runs there, read its log for why it stopped, and start it", host)}
+	case outcome == diag.Silent && (p.name == "" || p.stream.count[outcome] >= streamsMin):
+		return finding{remote: true, remedy: listener + "; if ps shows it as stopped (T), resume it: kill -CONT PID",
+			text: "connections are accepted, but nothing replies: possibly the agent is frozen, or a hung program or a proxy has its port"}
+	case outcome == diag.HostDown:
+		return finding{result: Warn, text: "the network finds no host at its address: the host or a link on the way is down, or the address has changed",
+			remedy: fmt.Sprintf("check the power, link and address of %s; check the route to it: ip route get %v", host, ip)}
 	}
-	if cutOff {
-		r.open = fmt.Sprintf("open %s in both directions between %s and all members", ports(p.addr.Port()), ip)
-	} else if !p.heardFrom.IsValid() {
-		r.duplicate = c.duplicateTest(p)
-	}
-	return r
+	return finding{result: Warn, text: "no answer: possibly its host is down or disconnected, or a firewall or router drops the packets",
+		remedy: fmt.Sprintf("ping -c 3 %v; if that works, %s; if not, check the host and the route to it", ip, c.open(p, both))}
 }
 
-// duplicateTest returns the remedy that shows whether p sends its packets for this agent to another
-// host. It is empty if the interface of this agent has no hardware address.
+// Protocols, as formats for a port.
+const udp, tcp, both = "%[1]d/UDP", "%[1]d/TCP", udp + " and " + tcp
+
+// open returns the step that opens the firewalls between this agent and p.
+func (c *conclusion) open(p *peer, protocols string) string {
+	return fmt.Sprintf("open "+protocols+" in both directions between %v and %v", p.addr.Port(), c.local.advertised.Addr(), p.addr.Addr())
+}
+
+func (c *conclusion) allowOut(p *peer, protocols string) string {
+	return fmt.Sprintf("allow outgoing packets to "+protocols+" in the firewall of this host (%v)", p.addr.Port(), c.local.advertised.Addr())
+}
+
+// routes returns the steps that show the routes between this agent and p.
+func (c *conclusion) routes(p *peer) string {
+	return fmt.Sprintf("check the route to it: ip route get %v; check the route back, on %s: ip route get %v", p.addr.Addr(), p.inRemedy(), c.local.advertised.Addr())
+}
+
+const (
+	// orRedirected follows a step that opens a port.
+	orRedirected  = "; if it is open, look on both hosts for a rule that redirects or limits it: nft list ruleset"
+	compareLabels = "compare cluster_label and cluster_label_mode in serf info on both hosts"
+)
+
+// duplicateTest returns the further step that shows whether p sends its packets for this agent to
+// another host. It is empty if the interface of this agent has no hardware address.
 func (c *conclusion) duplicateTest(p *peer) string {
-	l := &c.local
-	if l.link.hardware == "" {
+	if c.local.link.hardware == "" {
 		return ""
 	}
-	return fmt.Sprintf("on %s, or on the router in between: ip neigh show %s; if that shows a hardware address other than %s, "+
-		"delete the entry (ip neigh del) if it is PERMANENT, or else find the second host with this IP address and change it",
-		p.inRemedy(), l.advertised.Addr(), l.link.hardware)
-}
-
-// orDuplicate adds a duplicate address to the candidates of f, if there is a test for it.
-func (f finding) orDuplicate(test string) finding {
-	if test == "" {
-		return f
-	}
-	f.text += ", or another host has the address of this agent"
-	f.remedy = test + "; otherwise " + f.remedy
-	if f.here != "" {
-		f.here = test + "; otherwise " + f.here
-	}
-	return f
+	return fmt.Sprintf("; on %s, or on the router in between: ip neigh show %v; a hardware address other than %s there means "+
+		"that the entry is wrong, or that another host has the address of this agent", p.inRemedy(), c.local.advertised.Addr(), c.local.link.hardware)
 }
 
 // lacksRoute reports whether the routes of this host or of a router do not lead to p.
 func (p *peer) lacksRoute() bool {
 	// Linux returns the last two for routes of the types blackhole and prohibit.
-	return p.stream.best() == diag.NoRoute || sockerr.NoRoute(p.sendErr) ||
-		errors.Is(p.sendErr, syscall.EINVAL) || errors.Is(p.sendErr, syscall.EACCES)
+	return p.stream.best() == diag.NoRoute || sockerr.NoRoute(p.sendErr) || errors.Is(p.sendErr, syscall.EINVAL) || errors.Is(p.sendErr, syscall.EACCES)
+}
+
+// lacksFamily reports whether p and this agent announce addresses of different families, and one
+// of them cannot send to the other.
+func (c *conclusion) lacksFamily(p *peer) bool {
+	cannot := func(o outcomes) bool { return o.best() == diag.NoRoute || o.best() == diag.Local }
+	return p.addr.Addr().Is4() != c.local.advertised.Addr().Is4() && (cannot(p.stream) || cannot(p.callback) || p.sendErr != nil && p.lacksRoute())
+}
+
+func (c *conclusion) otherFamily(p *peer) finding {
+	family := map[bool]string{true: "IPv4", false: "IPv6"}
+	theirs, own := family[p.addr.Addr().Is4()], family[c.local.advertised.Addr().Is4()]
+	text := fmt.Sprintf("the address is %s, that of this agent is %s, and this agent cannot send to that %[1]s address", theirs, own)
+	if p.responds() {
+		text = fmt.Sprintf("the address is %s, that of this agent is %s, and the agent there cannot send to this %[2]s address", theirs, own)
+	}
+	return finding{id: "address", remote: true, text: text,
+		remedy: c.routes(p) + "; set -bind on all agents to addresses of a family that all hosts have, or give all hosts both families"}
 }
 
 // brokenPath explains what happens to the traffic towards a member that is known to run.
-func (c *conclusion) brokenPath(p *peer, known string, r remedies) finding {
-	neighbour := fmt.Sprintf("ip neigh show %s", p.addr.Addr())
-	switch outcome := p.stream.best(); {
-	case p.lacksRoute():
-		return finding{text: known + "there is no route to it", remedy: "add or correct the route: " + r.route}
-	case sockerr.Prohibited(p.sendErr):
-		return finding{text: known + "the firewall of this host does not let packets out to it", remedy: r.allowOut, here: r.allowOut}
-	case outcome == diag.Rejected:
-		return finding{text: known + "a firewall rejects the connections", remedy: r.open}
-	case outcome == diag.Refused, isAccepted(outcome):
-		return finding{text: known + "a firewall, or another host with its address, answers in its place",
-			remedy: fmt.Sprintf("compare %s with the hardware address of that host; if they are equal, %s", neighbour, r.open) + orRedirected}
-	case outcome == diag.HostDown:
-		return finding{text: known + "the network finds no host at its address from here", remedy: "check the route, netmask and VLAN: " + r.route}
+func (c *conclusion) brokenPath(p *peer, known string) finding {
+	if p.lacksRoute() || sockerr.Prohibited(p.sendErr) {
+		f := c.unreachable(p)
+		return finding{text: known + f.text, remedy: f.remedy}
 	}
-	return finding{text: known + "a firewall drops the packets, or a route or ARP entry is wrong",
-		remedy: fmt.Sprintf("%s; if they are open: %s; %s; if those are correct, run serf doctor on %s",
-			r.open, r.route, neighbour, p.inRemedy())}.orDuplicate(r.duplicate)
-}
-
-// hostAnswer explains the answer of a host whose agent does not respond. The text is empty if there
-// was none.
-func (c *conclusion) hostAnswer(p *peer, r remedies) finding {
-	switch outcome := p.stream.best(); {
-	case outcome == diag.OtherProtocol:
-		return finding{result: Warn, text: "another program responds on its port, not an agent",
-			remedy: r.listener + ", then stop that program and start the agent; " + r.gone}
-	case outcome == diag.Closed:
-		return finding{result: Warn, text: "connections are accepted and closed, and pings get no ack: " + c.closers(),
-			remedy: r.listener + c.compareLabels() + "; " + r.gone}
-	case outcome == diag.Refused:
-		return finding{result: Warn, text: "its host is up and refuses connections: " + refusers(p),
-			remedy: "start the agent there, and read its log for why it stopped; if it runs, run serf doctor there; " + r.gone}
-	case outcome == diag.Silent && p.stream.count[outcome] >= streamsMin:
-		return finding{text: "its host accepts connections, but nothing replies: the agent is frozen (stopped, paused or out of memory), or a hung program has its port",
-			remedy: r.listener + " names the process; resume it (kill -CONT PID) or restart it"}
-	}
-	return finding{}
-}
-
-// noHostAnswer explains why the host of a member does not answer.
-func (c *conclusion) noHostAnswer(p *peer, r remedies) finding {
-	switch outcome := p.stream.best(); {
-	case p.lacksRoute():
-		return finding{result: Warn, text: "there is no route from this host to its address", here: r.openHere,
-			remedy: fmt.Sprintf("add a route (see %s), or on that host set -advertise to an address that all members reach; %s", r.route, r.gone)}
-	case sockerr.Prohibited(p.sendErr):
-		return finding{text: "the firewall of this host does not let packets out to it", remedy: r.allowOut, here: r.allowOut}
-	case outcome == diag.Rejected:
-		return finding{text: "a firewall rejects connections to it", remedy: r.open, here: r.openHere}
-	case outcome == diag.Local:
-		return finding{result: Warn, text: fmt.Sprintf("no ack, and this host cannot open connections: %v", cause(p.stream.err[outcome])),
-			remedy: "correct that error, and run serf doctor again"}
-	case p.hasStopped():
-		return finding{result: Warn, text: "its agent stopped while its host was up; now the host does not answer either, as after a shutdown",
-			remedy: "check the host, and start the agent there; " + r.gone}
-	case outcome == diag.HostDown:
-		return finding{result: Warn, text: "the network finds no host at its address: the host is down or disconnected, or has another address now",
-			remedy: "check the power, link and address of that host; " + r.gone, here: r.openHere}
-	}
-	text := "no answer over UDP or TCP: its host is down or disconnected, or a firewall drops the packets"
-	if r.duplicate != "" {
-		text += ", or an ARP entry is wrong"
-	}
-	return finding{result: Warn, text: text,
-		here:   r.openHere,
-		remedy: fmt.Sprintf("ping -c 3 %s; if that works, %s; if not, check the host; %s", p.addr.Addr(), r.open, r.gone)}.orDuplicate(r.duplicate)
-}
-
-// refusers returns what can refuse the connections to a member that does not ack either.
-func refusers(p *peer) string {
-	if p.status == eventbus.StatusAlive {
-		return "the agent has just stopped, or a firewall or NAT device answers in its place"
-	}
-	return "the agent has stopped, unless a firewall or NAT device answers in its place"
-}
-
-// closers returns what accepts a connection and closes it without a reply.
-func (c *conclusion) closers() string {
-	if c.local.SendsLabel {
-		return "the agent there possibly has no cluster label, or another program has the port"
-	}
-	return "another program has the port, or a proxy without an agent behind it, or an agent that requires a cluster label"
-}
-
-func (c *conclusion) compareLabels() string {
-	if c.local.SendsLabel {
-		return "; compare cluster_label in serf info on both hosts"
-	}
-	return ""
+	return finding{text: known + streamProblem(p.stream.best()), remedy: fmt.Sprintf("%s%s; %s; compare its hardware address with: ip neigh show %v",
+		c.open(p, both), orRedirected, c.routes(p), p.addr.Addr())}
 }
 
 // witnesses returns the members that got an ack from p, and those that tried in vain.
@@ -315,21 +296,25 @@ func (c *conclusion) witnesses(p *peer) (witnesses, doubters []*peer) {
 	return witnesses, doubters
 }
 
-// successor describes the agent that responds at the address of a member.
-func (c *conclusion) successor(p *peer) string {
-	name := p.view.nameAt(p.addr)
+// successor describes the agent at the address of a member. owner is its name, if it is a member.
+func (c *conclusion) successor(p *peer, owner string) string {
+	name := cmp.Or(owner, p.view.nameAt(p.addr))
 	if name == "" {
 		return "an agent with another name responds at its address"
 	}
-	if _, knowsUs := p.view[c.local.name]; !knowsUs {
-		return fmt.Sprintf("its address now belongs to %s, which is not in this cluster", quote(name))
+	if !c.knowsUs(p) && owner == "" {
+		return fmt.Sprintf("its address now leads to %s, which does not know this agent", quote(name))
 	}
-	return "its address now belongs to " + quote(name)
+	return "its address now leads to " + quote(name)
 }
 
 // impairments returns the problems of a member that responds.
 func (c *conclusion) impairments(p *peer) (findings []finding) {
-	for _, test := range []func(*peer) finding{c.packetProblem, c.streamProblem, c.lengthProblem, c.translation} {
+	tests := []func(*peer) finding{c.packetProblem, c.streamProblem, c.lengthProblem}
+	if c.lacksFamily(p) {
+		tests = []func(*peer) finding{c.otherFamily}
+	}
+	for _, test := range tests {
 		if f := test(p); f.id != "" {
 			findings = append(findings, f)
 		}
@@ -349,71 +334,66 @@ func (c *conclusion) impairments(p *peer) (findings []finding) {
 const pingsSure = 50
 
 func (c *conclusion) packetProblem(p *peer) finding {
-	port, self := p.addr.Port(), c.local.advertised
 	switch {
+	case p.small.blocked(p.source) && p.seenAs.IsValid() && !slices.Contains(c.local.hostAddrs, p.seenAs):
+		return finding{id: "nat", text: fmt.Sprintf("replies to %v do not arrive, and a NAT device changes the address of this host to %v", c.local.advertised, p.seenAs),
+			remedy: "let the router in between pass gossip in both directions without NAT, or forward the port and set -advertise"}
 	case p.small.blocked(p.source):
-		return finding{id: "nat", text: fmt.Sprintf("packets arrive there, but its replies to %v do not reach this agent", self),
-			remedy: fmt.Sprintf("on that host, check the route: ip route get %s; on both hosts, look for a firewall or NAT rule: nft list ruleset",
-				self.Addr())}
+		return finding{id: "udp", text: fmt.Sprintf("packets arrive there, but its replies to %v do not reach this agent", c.local.advertised),
+			remedy: c.routes(p) + "; on both hosts, look for a firewall or NAT rule: nft list ruleset"}
 	case p.newFlow.blocked(p.small):
 		return repliesOnly("udp", "no response to pings from a new port", p.addr)
 	case p.small.acked+p.source.acked > 0, p.pingsSinceReply < pingsSure:
 		return finding{}
+	case sockerr.Prohibited(p.sendErr):
+		return finding{id: "udp", text: "the firewall of this host does not let UDP packets out to it", remedy: c.allowOut(p, udp)}
 	case p.sendErr != nil:
-		remedy := fmt.Sprintf("allow outgoing packets to %d/UDP in the firewall of this host", port)
-		return finding{id: "udp", text: fmt.Sprintf("this host does not send UDP packets there (%v)", cause(p.sendErr)), remedy: remedy, here: remedy}
+		return finding{id: "udp", text: fmt.Sprintf("this host does not send UDP packets there (%v)", cause(p.sendErr)), remedy: c.routes(p)}
 	}
-	const limit = "; if it is open, look for a limit of the packet rate: nft list ruleset"
-	return finding{id: "udp", text: "no response over UDP, only over TCP: the port is closed, or its rate is limited",
-		remedy: fmt.Sprintf("open %d/UDP in both directions between %s and %s", port, self.Addr(), p.addr.Addr()) + limit,
-		here: fmt.Sprintf("open %d/UDP on this host (%s), for incoming and outgoing packets, or else on the other members",
-			c.local.bind.Port(), self.Addr()) + limit}
+	return finding{id: "udp", text: "no response over UDP, only over TCP: possibly a firewall drops UDP, or a NAT device or proxy forwards only TCP",
+		remedy: c.open(p, udp) + orRedirected}
 }
 
 // repliesOnly explains why packets from new ports do not arrive, although those from the gossip
 // port do. It is a warning because a firewall that requires the gossip port as source does no harm.
 func repliesOnly(id, observed string, to netip.AddrPort) finding {
 	return finding{id: id, result: Warn,
-		text: observed + ": a firewall admits UDP only as replies, so that probes and gossip are lost after an idle time, " +
-			"or it admits only the gossip port as source",
-		remedy: fmt.Sprintf("open %d/UDP on %s for new connections from all members; nft list ruleset there shows the rules",
-			to.Port(), to.Addr())}
+		text: observed + ", so that gossip may be lost after an idle time: possibly a firewall admits UDP only as replies " +
+			"or from the gossip port, or a NAT rule redirects new flows",
+		remedy: fmt.Sprintf("open %d/UDP on %s for new connections from all members%s", to.Port(), to.Addr(), orRedirected)}
 }
-
-// orRedirected ends a remedy that opens a port.
-const orRedirected = "; if that is done, look for a NAT rule that redirects the port: nft list ruleset"
 
 func (c *conclusion) streamProblem(p *peer) finding {
 	if p.small.acked < streamsMin || !p.stream.blocked(p.small, p.medianRTT(), streamTimeout) {
 		return finding{}
 	}
-	port, self := p.addr.Port(), c.local.advertised.Addr()
-	f := finding{id: "tcp", text: "responds over UDP only, so that joins and full updates fail; over TCP, " + streamProblem(p.stream.best())}
-	if isAccepted(p.stream.best()) {
-		f.remedy = fmt.Sprintf("run serf doctor on that host, and check where %d/TCP of %s is forwarded to", port, p.addr.Addr())
-		return f
+	f := finding{id: "tcp", text: "responds over UDP only, so that joins and full updates fail; over TCP, " + streamProblem(p.stream.best()),
+		remedy: c.open(p, tcp) + orRedirected + "; " + c.routes(p)}
+	if p.stream.accepted() {
+		f.remedy = fmt.Sprintf("run serf doctor on %s; check where %d/TCP of %v is forwarded to", p.inRemedy(), p.addr.Port(), p.addr.Addr())
+	} else if p.stream.best() == diag.NoRoute {
+		f.remedy = c.routes(p)
 	}
-	f.remedy = fmt.Sprintf("open %d/TCP in both directions between %s and %s", port, self, p.addr.Addr()) + orRedirected
-	f.here = fmt.Sprintf("open %d/TCP on this host (%s), for incoming and outgoing connections; if it is open, on the other members", port, self)
 	return f
 }
 
 // streamProblem describes the failure of streams to an agent that runs.
 func streamProblem(o diag.Outcome) string {
-	switch {
-	case o == diag.Refused, o == diag.Rejected, o == diag.HostDown, o == diag.NoRoute:
-		return "a firewall or NAT device rejects the connections"
-	case o == diag.NoAnswer:
-		return "a firewall or NAT device drops the packets"
-	case o == diag.Closed, o == diag.Silent:
-		return "connections get no reply: the agent is out of connections or file descriptors, or they lead to another program"
+	switch o {
+	case diag.Rejected:
+		return "a firewall rejects the connections"
+	case diag.Refused:
+		return "connections are refused, possibly by a firewall, or because they lead to another host or port"
+	case diag.NoRoute:
+		return "there is no route"
+	case diag.HostDown:
+		return "the network reports that it finds no host at the address"
+	case diag.Closed, diag.Silent:
+		return "connections are accepted and get no reply, possibly because the agent is out of connections or file descriptors, or they lead elsewhere"
+	case diag.NoAnswer, diag.Local, "":
+		return "connections get no answer, possibly because a firewall drops the packets or a route is wrong"
 	}
 	return "another program or agent responds"
-}
-
-// isAccepted reports whether a stream with this outcome was accepted.
-func isAccepted(o diag.Outcome) bool {
-	return o != "" && rank(o) <= rank(diag.Closed) || o == diag.Silent
 }
 
 // packetLimitMin is the lowest value of packet_size_limit.
@@ -427,7 +407,7 @@ func (c *conclusion) lengthProblem(p *peer) finding {
 		return f
 	}
 	return finding{id: f.id, result: Warn,
-		text:   "long packets do not get through, and short ones are lost or late: a link is congested, or the MTU of the path is too small as well",
+		text:   "long packets do not get through, and short ones are lost or late: possibly a link is congested, or the MTU of the path is too small as well",
 		remedy: "correct the loss or delay first, and run serf doctor again; if only long packets are still lost: " + f.remedy}
 }
 
@@ -445,13 +425,12 @@ func (c *conclusion) mtuProblem(p *peer) finding {
 		fitting, tooLong = fittingBack, tooLongBack
 	case blocksStreams:
 		f.text = "long TCP segments do not arrive there, so that joins and full updates hang"
-		f.remedy = probing + ", or correct the MTU in between"
-		f.here = f.remedy
+		f.remedy = "compare the MTU of both hosts and of the links in between: ip link; until it is corrected, try " + probing
 		return f
 	default:
 		return finding{}
 	}
-	f.text += ": the MTU of the path is too small and fragments are dropped, or a firewall limits the length"
+	f.text += ": the MTU of the path is too small, or fragments are dropped, or a firewall limits the length"
 	if l := c.local.link; l.mtu > 0 && l.mtu < tooLong {
 		f.text += fmt.Sprintf("; %s on this host has the MTU %d", l.name, l.mtu)
 	}
@@ -464,7 +443,6 @@ func (c *conclusion) mtuProblem(p *peer) finding {
 	if blocksStreams {
 		f.remedy += "; long TCP segments are lost too: " + probing
 	}
-	f.here = f.remedy
 	return f
 }
 
@@ -496,38 +474,26 @@ func (c *conclusion) fittingSizeOfAll() int {
 	return size
 }
 
-// translation reports acks from another port. Another address alone is normal on a host with
-// several. If this agent is behind a NAT device, that one can change ports too.
-func (c *conclusion) translation(p *peer) finding {
-	if p.small.acked == 0 || p.ackFrom.Port() == p.addr.Port() || !slices.Contains(c.local.hostAddrs, p.seenAs) {
-		return finding{}
-	}
-	return finding{id: "nat", result: Warn, text: fmt.Sprintf("replies come from %v: there is a NAT device in between", p.ackFrom),
-		remedy: "on that host, set -advertise to the address and port that the NAT device forwards to it"}
-}
-
 // disagreement reports a member that responds, although one side does not count the other as alive.
 func (c *conclusion) disagreement(p *peer) finding {
 	l := &c.local
 	entry, listed := p.view[l.name]
-	join := "serf join " + journal.ShellWord(p.addr.String())
+	join := "if that agent belongs to this cluster: serf join " + journal.ShellWord(p.addr.String())
 	switch {
 	case c.nameTaken, p.small.acked == 0, !p.stream.replied():
 	case listed && entry.alive && !swim.SameAddr(entry.addr, l.advertised):
 		return finding{id: "views",
 			text:   fmt.Sprintf("lists the name of this agent at %v: another agent has the name, or this one has just moved", entry.addr),
 			remedy: fmt.Sprintf("if an agent runs at %v, set a unique -node on one of them; otherwise wait until that member has failed", entry.addr)}
-	case p.status != eventbus.StatusAlive:
+	case !p.isAlive():
 		return finding{id: "views", result: Warn, text: fmt.Sprintf("there is a response, although this agent lists it as %v", p.status),
 			remedy: join}
 	case p.view != nil && !entry.alive:
 		f := finding{id: "views", text: "responds, but does not list this agent as a member: it rejects this agent, or has lost contact with it",
-			remedy: join + "; if that changes nothing, it rejects this agent, and its log says why"}
+			remedy: join + "; if that changes nothing, read its log"}
 		if listed {
 			f.result, f.text = Warn, "responds, but lists this agent as failed or left"
-			return f
 		}
-		f.here = f.remedy
 		return f
 	}
 	return finding{}
@@ -536,62 +502,61 @@ func (c *conclusion) disagreement(p *peer) finding {
 // mismatch explains the reply of an agent that cannot exchange gossip with this one.
 func (c *conclusion) mismatch(p *peer) finding {
 	f := finding{peer: p, id: "key"}
-	outcome := p.stream.best()
-	switch outcome {
-	case diag.LacksKey:
+	switch outcome := p.stream.best(); {
+	case outcome == diag.Encrypted && c.local.hasKey, outcome == diag.Unencrypted && !c.local.hasKey:
+		f.id, f.text = "peer", "an agent replies, but did not get the request as it was sent: possibly a proxy in between adds to it"
+		f.remedy = "use the address of the agent itself, or turn off the PROXY protocol (send-proxy) of the proxy"
+	case outcome == diag.LacksKey:
 		f.text = "the primary key of this agent is not installed there"
-		f.remedy = "serf keys -use=OLD with the previous key from serf keys -list; when the member is alive again, " +
-			"serf keys -install=NEW and serf keys -use=NEW"
-		f.here = f.remedy
-	case diag.OtherKey:
+		f.remedy = fmt.Sprintf("serf keys -list shows the keys; if that agent belongs to this cluster, on %s: "+
+			"serf keys -force -install=KEY, with the primary key of this agent; when it is alive again: serf keys -use=KEY", p.inRemedy())
+	case outcome == diag.OtherKey:
 		f.text = "another encryption key than that of this agent"
-		f.remedy = "compare serf keys -list on both hosts; on the host with the old key, " + replaceKey
-		f.here = "this agent has probably missed a key change: compare serf keys -list here and there; on this host, " + replaceKey
+		f.remedy = "compare the key files and keyring files of both hosts; if both agents belong to one cluster, on the host with the wrong key, " +
+			"copy the key file of the cluster, rename the keyring file if there is one, and restart the agent"
 		if c.local.SendsLabel {
-			f.text += ", or it has no cluster label"
-			f.remedy, f.here = f.remedy+c.compareLabels(), f.here+c.compareLabels()
-		} else if slices.ContainsFunc(c.members, (*peer).responds) {
-			f.remedy = "if that agent belongs to this cluster, on its host " + replaceKey
+			f.text, f.remedy = f.text+", or it has no cluster label", compareLabels+"; "+f.remedy
 		}
-	case diag.Encrypted:
+	case outcome == diag.Encrypted:
 		f.text = "an encryption key is required, and this agent has none"
-		f.remedy = "copy the key file of the other agent to this host, set encrypt_key_file and restart the agent"
-		f.here = f.remedy
-	case diag.Unencrypted:
+		f.remedy = "if this agent belongs to that cluster, copy the key file of the cluster to this host, set encrypt_key_file and restart the agent"
+	case outcome == diag.Unencrypted:
 		f.text = "no encryption key there, but this agent has one"
 		f.remedy = "if that agent belongs to this cluster, copy the key file to its host, set encrypt_key_file there and restart it"
-		f.here = "remove the key of this agent, or set it on all members"
-	case diag.OtherLabel:
-		f.id, f.text = "label", "rejects the cluster label of this agent"
-		f.remedy = "compare cluster_label and cluster_label_mode in serf info on both hosts"
-		f.here = f.remedy
+	case outcome == diag.OtherLabel:
+		f.id, f.text, f.remedy = "label", "rejects the cluster label of this agent", compareLabels
 	default:
 		reply := fmt.Sprint(p.stream.err[outcome])
 		f.id, f.text, f.remedy = "peer", "replies with an error: "+quote(reply), "read the log of that agent"
 		if strings.Contains(reply, "encryption version") {
-			f.id, f.remedy = "key", "it does not support the cipher: set encrypt_cipher to aes-gcm on this agent"
+			f.id, f.remedy = "key", "if it is HashiCorp Serf, which has only one cipher, set encrypt_cipher to aes-gcm on this agent"
 		}
 	}
 	return f
 }
 
-// replaceKey says how an agent gets the key of its cluster. A keyring file that exists has priority
-// over the key file.
-const replaceKey = "copy the key file of the cluster, delete the keyring file if there is one, and restart the agent"
-
 // foreignGossip reports gossip that this agent cannot decrypt, unless the tests have explained it.
 // Any host can send that, so the remedy never hands out the key.
 func (c *conclusion) foreignGossip() {
 	isSource := func(p *peer) bool { return p.addr.Addr() == c.foreignKey && (p.responds() || p.stream.mismatch()) }
-	if !c.foreignKey.IsValid() || slices.ContainsFunc(c.allPeers(), isSource) || c.foreignKey.IsLoopback() && c.hasFinding("key") {
+	isKey := func(check Check) bool { return check.ID == "key" && check.Result == Fail }
+	if !c.foreignKey.IsValid() || slices.ContainsFunc(c.allPeers(), isSource) || c.foreignKey.IsLoopback() && slices.ContainsFunc(c.checks, isKey) {
 		return
 	}
 	c.add(Warn, "key", fmt.Sprintf("find out what runs on %s; if it is an agent that should be a member, run serf doctor there", c.foreignKey),
 		"in the last minute, %s has sent messages that this agent cannot decrypt: it has another key or none, or is not an agent", c.foreignKey)
 }
 
-func (c *conclusion) hasFinding(id string) bool {
-	return slices.ContainsFunc(c.checks, func(check Check) bool { return check.ID == id && check.Result == Fail })
+// reversePathMin is the number of packets that stray traffic does not explain.
+const reversePathMin = 10
+
+// reversePath reports packets that the kernel has dropped, if they can explain another finding.
+func (c *conclusion) reversePath() {
+	if c.local.filtered >= reversePathMin && slices.ContainsFunc(c.checks, func(check Check) bool { return check.Result == Fail }) {
+		c.add(Fail, "route", "ip route get ADDRESS must show the interface on which the packets of that member arrive; "+
+			"correct the routes, or set the sysctl net.ipv4.conf.all.rp_filter=2",
+			"during the test, this host dropped %d packets because its route to their source uses another interface (rp_filter)", c.local.filtered)
+	}
 }
 
 // allPeers returns the members and the peers at join addresses. It can contain duplicates.

@@ -19,7 +19,7 @@ func (c *conclusion) joinAddresses() {
 	if c.badAddress {
 		return
 	}
-	if len(c.seeds) == 0 && c.local.running && c.local.alone && len(c.members) == 0 && !c.local.discovers {
+	if len(c.seeds) == 0 && c.local.running && !c.local.doubtful && len(c.members)+len(c.untested) == 0 {
 		c.add(Warn, "seeds", "serf join ADDRESS, with the address of another agent, or set retry_join",
 			"this agent knows no other alive member, and has no address to join")
 	}
@@ -33,7 +33,7 @@ func (c *conclusion) joinAddresses() {
 	}
 	stranded := c.local.alone && usable == 0
 	for _, s := range c.seeds {
-		check := c.seedProblem(s, stranded && len(c.members) == 0)
+		check := c.seedProblem(s, stranded && len(c.members)+len(c.untested) == 0)
 		if check.Result == Fail && !stranded {
 			check.Result = Warn
 		}
@@ -76,16 +76,12 @@ func (c *conclusion) seedProblem(s seed, needed bool) Check {
 	case s.responds():
 		return c.outsiders(s)
 	}
-	var telling *peer // members have their own findings
-	for _, p := range s.peers {
-		if p.name == "" && p.stream.best() != "" && (telling == nil || rank(p.stream.best()) < rank(telling.stream.best())) {
-			telling = p
-		}
-	}
-	if telling == nil {
+	// Members have their own findings.
+	tried := filter(s.peers, func(p *peer) bool { return p.name == "" && p.stream.best() != "" })
+	if len(tried) == 0 {
 		return Check{}
 	}
-	return c.unusableSeed(s, telling)
+	return c.unusableSeed(s, slices.MinFunc(tried, func(a, b *peer) int { return rank(a.stream.best()) - rank(b.stream.best()) }))
 }
 
 func lookUpProblem(s seed) Check {
@@ -104,91 +100,53 @@ func lookUpProblem(s seed) Check {
 
 // isThisHost returns the finding for a join address that leads to this host.
 func (s seed) isThisHost() Check {
-	text := fmt.Sprintf("the join address %s is that of this agent", s.text)
-	remedy := "add the address of another agent to retry_join"
-	if ip := s.addrs[0]; ip.IsLoopback() && s.isRemoteName() {
-		text = fmt.Sprintf("the join address %s leads to this host: /etc/hosts maps it to %s", s.text, ip)
-		remedy = fmt.Sprintf("replace %s in /etc/hosts by the address that other hosts use, or join another agent", ip)
-	}
-	return Check{ID: "seeds", Result: Fail, Text: text, Remedy: remedy}
-}
-
-// isRemoteName reports whether s is a host name that should not lead to a loopback address.
-func (s seed) isRemoteName() bool {
-	return !s.isList() && !strings.Contains(s.text, s.addrs[0].String()) && !strings.Contains(s.text, "localhost")
-}
-
-// isList reports whether a join address stands for any number of members.
-func (s seed) isList() bool {
-	return strings.Contains(s.text, "+") || strings.HasPrefix(s.text, "file:")
-}
-
-// outsiders returns the finding for agents at a join address that are not in this cluster, if any.
-func (c *conclusion) outsiders(s seed) Check {
-	outside := slices.DeleteFunc(slices.Clone(s.peers), func(p *peer) bool {
-		_, knowsUs := p.view[c.local.name]
-		// An agent that knows this one is a member with a second address, or behind a load
-		// balancer.
-		return p.status != eventbus.StatusNone || p.view == nil || knowsUs
-	})
-	if len(outside) == 0 {
-		return Check{}
-	}
-	addr := outside[0].addr
-	check := Check{ID: "seeds", Result: Warn,
-		Text:   fmt.Sprintf("%s: an agent responds at %v, where no member is known; the cluster is possibly split", s.text, addr),
-		Remedy: fmt.Sprintf("serf join '%v', if that agent belongs to this cluster; otherwise remove its address from the list", addr)}
-	if c.local.alone {
-		check.Text = fmt.Sprintf("%s: an agent responds at %v, but this agent has not joined it", s.text, addr)
-		check.Remedy = fmt.Sprintf("serf join '%v' joins it now, or prints the reason why that fails", addr)
+	check := Check{ID: "seeds", Result: Fail, Text: fmt.Sprintf("the join address %s leads only to this host (%v)", s.text, s.addrs[0]),
+		Remedy: "add the address of another agent to retry_join"}
+	if s.isLoopbackName() {
+		check.Remedy = fmt.Sprintf("if /etc/hosts maps the name to %v, use the address of that host there; otherwise %s", s.addrs[0], check.Remedy)
 	}
 	return check
 }
 
+// isLoopbackName reports whether s is a host name that should not lead to a loopback address.
+func (s seed) isLoopbackName() bool {
+	return s.addrs[0].IsLoopback() && !strings.HasPrefix(s.text, "file:") && !strings.Contains(s.text, s.addrs[0].String()) &&
+		!strings.Contains(s.text, "localhost")
+}
+
+// outsiders returns the finding for agents at a join address that are not in this cluster, if any.
+func (c *conclusion) outsiders(s seed) Check {
+	// An agent that knows this one is a member with a second address, or behind a load balancer.
+	outside := filter(s.peers, func(p *peer) bool { return p.status == eventbus.StatusNone && p.view != nil && !c.knowsUs(p) })
+	if len(outside) == 0 {
+		return Check{}
+	}
+	return Check{ID: "seeds", Result: Warn,
+		Text:   fmt.Sprintf("%s: an agent responds at %v that does not know this one: possibly the cluster is split, or that is another one", s.text, outside[0].addr),
+		Remedy: fmt.Sprintf("if that agent belongs to this cluster: serf join '%v'; otherwise remove it from the join addresses", outside[0].addr)}
+}
+
 // unusableSeed explains why no agent responds at a join address.
 func (c *conclusion) unusableSeed(s seed, p *peer) Check {
-	name, ip, port := s.text, p.addr.Addr(), p.addr.Port()
-	if !strings.Contains(name, ip.String()) {
+	name, f := s.text, c.unreachable(p)
+	if name != p.addr.String() {
 		name += fmt.Sprintf(" (%v)", p.addr)
 	}
-	fail := func(text, remedy string) Check {
-		return Check{ID: "seeds", Result: Fail, Text: name + text, Remedy: remedy}
-	}
-	open := fmt.Sprintf("open %d/TCP and %d/UDP between %s and %s", port, port, c.local.advertised.Addr(), ip)
-	gossipPort := fmt.Sprintf("use the gossip port of that agent, usually %d", agent.DefaultPort)
-	switch outcome := p.stream.best(); {
-	case outcome == diag.OtherLabel:
-		return fail(" "+c.mismatch(p).text, c.mismatch(p).remedy)
+	switch port := p.addr.Port(); {
 	case p.stream.mismatch():
-		f := c.mismatch(p)
-		return Check{ID: strings.Replace(f.id, "peer", "seeds", 1), Result: Fail, Text: name + ": " + f.text, Remedy: f.remedy}
-	case outcome == diag.Refused && ip.IsLoopback() && s.isRemoteName():
+		f = c.mismatch(p)
+	case p.stream.best() == diag.Refused && s.isLoopbackName():
 		return s.isThisHost()
-	case outcome == diag.Refused && port != agent.DefaultPort:
-		return fail(" refuses connections: no agent listens there",
-			"start an agent there, or correct the address: the gossip port is usually "+fmt.Sprint(agent.DefaultPort))
-	case outcome == diag.Refused:
-		return fail(" refuses connections: no agent listens there",
-			"start an agent there, or correct the address; if one runs, compare its -bind, and check its firewall")
-	case outcome == diag.OtherProtocol:
-		return fail(" is not the gossip port of an agent", gossipPort)
-	case outcome == diag.Closed && c.local.SendsLabel:
-		return fail(" does not understand this agent: it possibly has no cluster label, or is not the gossip port of an agent",
-			"compare cluster_label in serf info on both hosts, and "+gossipPort)
-	case outcome == diag.Closed:
-		return fail(" closes connections without a reply: it is not the gossip port of an agent, or a proxy without an agent behind it", gossipPort)
-	case outcome == diag.Rejected:
-		return fail(" cannot be reached: a firewall rejects connections", open)
-	case outcome == diag.Silent:
-		return fail(" accepts connections, but does not reply: the agent is frozen, another program has the port, or many packets are lost",
-			fmt.Sprintf("on that host, ss -ltnp 'sport = :%d' names the process; %s", port, gossipPort))
-	case outcome == diag.NoAnswer:
-		return fail(" does not respond: its host is down, or a firewall drops the packets",
-			fmt.Sprintf("check that the host is up: ping -c 3 %s; if it is, %s", ip, open))
-	default:
-		return fail(fmt.Sprintf(" cannot be reached: %v", cause(p.stream.err[outcome])),
-			"check that the host is up, and the route to it: ip route get "+ip.String())
+	case port != agent.DefaultPort && port == c.local.bind.Port() && !strings.HasSuffix(s.text, fmt.Sprint(":", port)):
+		f.remedy = fmt.Sprintf("a join address without a port means the port of this agent, %d: if the other one has the usual port, add :%d; %s",
+			port, agent.DefaultPort, f.remedy)
+	case port != agent.DefaultPort:
+		f.remedy = fmt.Sprintf("check that %d is the gossip port of that agent, which is usually %d; %s", port, agent.DefaultPort, f.remedy)
 	}
+	if f.id != "key" {
+		f.id = "seeds"
+	}
+	return Check{ID: f.id, Result: Fail, Text: name + ": " + f.text, Remedy: f.remedy}
 }
 
 // cause returns the innermost error, without the addresses that a net.OpError adds.

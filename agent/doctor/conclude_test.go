@@ -29,7 +29,7 @@ func streams(o diag.Outcome, n int) (result outcomes) {
 
 var (
 	lan      = diag.Settings{ProbeInterval: time.Second, ProbeTimeout: 500 * time.Millisecond, RestartGrace: 3 * time.Second, SuspicionMult: 4, PacketBytes: 1400}
-	eth0     = link{"eth0", true, 1500, "02:00:00:00:00:01"}
+	eth0     = link{name: "eth0", up: true, mtu: 1500, hardware: "02:00:00:00:00:01"}
 	none     = tally{sent: samplesMax}
 	complete = tally{samplesMax, samplesMax}
 	once     = tally{1, 1}
@@ -43,7 +43,7 @@ func healthyEvidence() *evidence {
 	}}
 	for i := 2; i <= 4; i++ {
 		e.members = append(e.members, &peer{
-			name: fmt.Sprint("n", i), addr: address(i), status: eventbus.StatusAlive, ackFrom: address(i), seenAs: address(1).Addr(),
+			name: fmt.Sprint("n", i), addr: address(i), status: eventbus.StatusAlive, seenAs: address(1).Addr(),
 			newFlow: once, newFlowBack: once,
 			small: complete, long: map[int]tally{1400: once}, back: map[int]tally{1400: once}, pingsSinceReply: samplesMax,
 			rtts:   slices.Repeat([]time.Duration{time.Millisecond}, samplesMax),
@@ -118,6 +118,11 @@ func claimed(c conflict) change {
 	}
 }
 
+// failedBefore gives a member n failures, from which it has returned.
+func failedBefore(n int, cause agent.Cause) change {
+	return func(_ *evidence, p *peer) { p.failures, p.failure.Cause, p.failedFor = n, cause, 11*time.Second }
+}
+
 func lines(checks []Check, results ...Result) (lines []string) {
 	for _, c := range checks {
 		if slices.Contains(results, c.Result) {
@@ -139,41 +144,47 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"clone has exited", claimed(conflict{age: time.Minute}), "^warn conflict: 1m0s ago, .*10.0.0.9.*has exited.* => .*-node"},
 		{"clone has exited long ago", claimed(conflict{age: time.Hour}), ""},
 		{"clone was renamed", claimed(conflict{replaced: true}), ""},
+		{"former address of this agent", func(e *evidence, p *peer) { claimed(conflict{})(e, p); e.conflicts[0].Name = "n1" }, ""},
 		{"former address", claimed(conflict{hasFailed: true}), ""},
 
 		{"killed", gone(diag.Refused), "^warn peer: n2 .*the agent has stopped.*serf force-leave n2$"},
 		{"killed and named", gone(diag.Refused, func(e *evidence, _ *peer) {
 			e.local.named, e.members[0].failure, e.members[0].failedFor = "n2", agent.Failure{Cause: agent.CauseReported, Reporter: "n3"}, time.Minute
-		}), `^fail peer: n2 .*the agent has stopped.*; last failure 1m0s ago \(reported by n3\)`},
+		}), `^fail peer: n2 .*the agent has stopped.*; last failure of n2 1m0s ago \(reported by n3\)`},
 		{"frozen", gone(diag.Silent), "^fail peer: .*frozen.* or a hung program.* => .*ss -ltnp"},
-		{"one silent stream", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.stream.add(diag.Silent, nil) }), "no answer over UDP or TCP"},
+		{"one silent stream", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.stream.add(diag.Silent, nil) }), "no answer: possibly"},
 		{"unplugged", gone(diag.HostDown), "finds no host"},
-		{"no answer", gone(diag.NoAnswer, asked(0, 50)), "host is down .*or a firewall drops the packets; other members get no ack either => ping -c 3 10.0.0.2"},
-		{"shut down", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.failure.Cause = agent.CauseStopped }), "stopped while its host was up"},
+		{"no answer", gone(diag.NoAnswer, asked(0, 50)), "host is down .*or a firewall or router drops the packets; other members get no ack either => ping -c 3 10.0.0.2"},
+		{"shut down", gone(diag.NoAnswer, func(_ *evidence, p *peer) { p.failure.Cause = agent.CauseStopped }), "as after a shutdown"},
 		{"rejected", gone(diag.Rejected), "^fail peer: .*a firewall rejects"},
+		{"firewall answers only some", everywhere(func(e *evidence, p *peer) {
+			gone(map[bool]diag.Outcome{true: diag.Rejected, false: diag.NoAnswer}[p.name == "n3"])(e, p)
+		}), "^fail peer: 3 members .*a firewall rejects connections, for example to n3"},
+		{"NAT towards one member", func(e *evidence, p *peer) { noUDP(e, p); p.source, p.seenAs = complete, address(9).Addr() },
+			"^fail nat: n2 .*changes the address of this host to 10.0.0.9"},
 		{"no route", gone(diag.NoRoute), "no route"},
 		{"web server", gone(diag.OtherProtocol), "another program responds"},
 		{"proxy", gone(diag.Closed), "accepted and closed.* or a proxy"},
 		{"no descriptors here", gone(diag.Local), "this host cannot open connections"},
-		{"resets, but others reach it", gone(diag.Refused, asked(1, 0)), "^fail peer: .*its agent runs.*a firewall, or another host"},
-		{"silence, but others reach it", gone(diag.NoAnswer, asked(1, 0)), "its agent runs.*ip route get.*run serf doctor on n2$"},
+		{"resets, but others reach it", gone(diag.Refused, asked(1, 0)), "^fail peer: .*its agent runs.*refused, possibly by a firewall, or .*another host"},
+		{"silence, but others reach it", gone(diag.NoAnswer, asked(1, 0)), "its agent runs.*ip route get"},
 		{"blackhole route", gone(diag.Local, asked(1, 0), func(_ *evidence, p *peer) { p.sendErr = syscall.EINVAL }),
 			"its agent runs.*no route.*ip route get"},
 		{"resets, but it sends", gone(diag.Refused, heard(address(2))), "its agent runs and its packets arrive"},
 		{"sends from elsewhere", gone(diag.NoAnswer, heard(address(9))), "^fail nat: .*sends from 10.0.0.9"},
 		{"other cluster", gone(diag.Closed, func(_ *evidence, p *peer) {
 			p.anyone, p.view = streams(diag.Replied, 1), view{"x\n": {p.addr, true}}
-		}), `belongs to "x\\n", which is not in this cluster`},
-		{"address of this agent", gone(diag.Closed, func(_ *evidence, p *peer) { p.addr = address(1) }), "belongs to n1"},
-		{"all silent", everywhere(gone(diag.NoAnswer)), "^fail peer: 3 members .*, or another host has the address of this agent => " +
-			"on n2, .*: ip neigh show 10.0.0.1; .* other than 02:00:00:00:00:01, .*; otherwise check the network of this host"},
-		{"replies go elsewhere", gone(diag.NoAnswer, asked(1, 0)), "ARP entry is wrong, or another host has the address of this agent => .*ip neigh show 10.0.0.1;"},
-		{"silence, but it sends", gone(diag.NoAnswer, heard(address(2))), "ARP entry is wrong => open "},
-		{"silence in a tunnel", gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.link.hardware = "" }), "drops the packets => ping "},
+		}), `leads to "x\\n", which does not know this agent`},
+		{"address of this agent", gone(diag.Closed, func(_ *evidence, p *peer) { p.addr = address(1) }), "leads to n1"},
+		{"all silent", everywhere(gone(diag.NoAnswer)), "^fail peer: 3 members .* => all paths are affected, so begin with this host.*" +
+			"on n2, .*: ip neigh show 10.0.0.1; .* other than 02:00:00:00:00:01 "},
+		{"replies go elsewhere", gone(diag.NoAnswer, asked(1, 0)), "ip neigh show 10.0.0.1;.* another host has the address of this agent$"},
+		{"silence, but it sends", gone(diag.NoAnswer, heard(address(2))), " => open .* with: ip neigh show 10.0.0.2$"},
+		{"silence in a tunnel", gone(diag.NoAnswer, func(e *evidence, _ *peer) { e.local.link.hardware = "" }), "drops the packets => ping .* route to it; if the member is gone"},
 
-		{"other key", gone(diag.OtherKey), "^fail key: n2 .* => if that agent belongs to this cluster"},
-		{"other key everywhere", everywhere(gone(diag.OtherKey)), "^fail key: 3 members .*on this host, copy"},
-		{"missed install", gone(diag.LacksKey), "serf keys -use=OLD"},
+		{"other key", gone(diag.OtherKey), "^fail key: n2 .* => compare .* rename the keyring file"},
+		{"other key everywhere", everywhere(gone(diag.OtherKey)), "^fail key: 3 members .*begin with this host"},
+		{"missed install", gone(diag.LacksKey), "on n2: serf keys -force -install=KEY"},
 		{"other label", gone(diag.OtherLabel), "^fail label: "},
 		{"foreign gossip", func(e *evidence, _ *peer) { e.foreignKey = address(9).Addr() },
 			"10.0.0.9 .* => find out what runs on [^ ]+ if .* run serf doctor there$"},
@@ -186,7 +197,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		}, ""},
 
 		{"no UDP", noUDP, "^fail udp: n2 .*between 10.0.0.1 and 10.0.0.2"},
-		{"no UDP to all", everywhere(noUDP), "^fail udp: 3 members .*on this host"},
+		{"no UDP to all", everywhere(noUDP), "^fail udp: 3 members .*begin with this host"},
 		{"UDP is not sent", func(e *evidence, p *peer) { noUDP(e, p); p.sendErr = syscall.EPERM }, "allow outgoing packets"},
 		{"started at the end", func(e *evidence, p *peer) { noUDP(e, p); p.pingsSinceReply = 2 }, ""},
 		{"no TCP", func(_ *evidence, p *peer) { p.stream = streams(diag.NoAnswer, 20) }, "^fail tcp: .*drops.* => open 7946/TCP "},
@@ -204,8 +215,6 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"small MTU back", func(_ *evidence, p *peer) { p.back = map[int]tally{1400: none, 1332: once} }, "do not reach this agent.*=1332 "},
 		{"no relay", func(_ *evidence, p *peer) { p.back = map[int]tally{1400: none, 500: none} }, ""},
 		{"long segments", func(_ *evidence, p *peer) { p.longStream = streams(diag.Silent, 20) }, "^fail mtu: .*tcp_mtu_probing"},
-		{"other port", func(_ *evidence, p *peer) { p.ackFrom = netip.AddrPortFrom(p.addr.Addr(), 1) }, "^warn nat: "},
-		{"second address", func(_ *evidence, p *peer) { p.ackFrom = address(9) }, ""},
 
 		{"loss", func(_ *evidence, p *peer) { p.small.acked = 90 }, "^warn loss: .*n2 25 % => run serf doctor on n2"},
 		{"loss to all", everywhere(func(_ *evidence, p *peer) { p.small.acked = 90 }), "begin with this host"},
@@ -232,10 +241,10 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 
 		{"not listed", func(_ *evidence, p *peer) { p.view = view{} }, "^fail views: .*does not list this agent"},
 		{"listed elsewhere", func(_ *evidence, p *peer) { p.view = view{"n1": {address(9), true}} }, "lists the name of this agent at 10.0.0.9"},
-		{"returning", func(_ *evidence, p *peer) { p.status = eventbus.StatusFailed }, "^warn views: .* => serf join 10.0.0.2:7946$"},
+		{"returning", func(_ *evidence, p *peer) { p.status = eventbus.StatusFailed }, "^warn views: .* => if .*: serf join 10.0.0.2:7946$"},
 		{"other pause", func(_ *evidence, p *peer) { p.settings.ToleratedPause = time.Minute }, "tolerated_pause 1m0s"},
 		{"other probes", func(_ *evidence, p *peer) { p.settings.SuspicionMult = 9 }, "probe_timeout 500ms, suspicion_mult 9"},
-		{"other timing", func(_ *evidence, p *peer) { p.settings.RestartGrace = 0 }, "n2: profile lan, restart_grace 0s"},
+		{"other timing", func(_ *evidence, p *peer) { p.settings.RestartGrace = 0 }, "n2 .*: profile lan, restart_grace 0s, but this agent has"},
 		{"other clock", func(_ *evidence, p *peer) { p.clockOffset = -time.Hour }, "^warn clock: n2: .*1h0m0s"},
 		{"unknown name", func(e *evidence, _ *peer) { e.local.named = "n9" }, "^fail peer: .*no member with the name n9"},
 
@@ -246,16 +255,86 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"bridge", unreached("172.17.0.1:7946", link{name: "docker0", up: true}, "10.0.0.1"), "^fail bridge: "},
 		{"bridge to containers", func(e *evidence, _ *peer) { e.local.link.name = "docker0" }, ""},
 
-		{"seed of another cluster", withSeed(diag.Replied, view{}), "^warn seeds: .*possibly split"},
+		{"proxy protocol", func(e *evidence, p *peer) { e.local.hasKey = true; withSeed(diag.Encrypted, nil)(e, p) },
+			"^warn seeds: .*did not get the request as it was sent.*send-proxy"},
+		{"no key here", withSeed(diag.Encrypted, nil), "^warn key: .*this agent has none"},
+		{"seed without a port", func(e *evidence, p *peer) {
+			withSeed(diag.Refused, nil)(e, p)
+			e.local.bind = netip.MustParseAddrPort("0.0.0.0:7947")
+			e.seeds[0].text, e.seeds[0].peers[0].addr = "10.0.0.9", netip.MustParseAddrPort("10.0.0.9:7947")
+		}, `^warn seeds: 10.0.0.9 \(10.0.0.9:7947\): .* => a join address without a port means the port of this agent, 7947`},
+		{"no IPv6 here", gone(diag.NoRoute, func(_ *evidence, p *peer) { p.addr = netip.MustParseAddrPort("[fd00::2]:7946") }),
+			"^fail address: n2 .*is IPv6, that of this agent is IPv4, and this agent cannot send"},
+		{"no IPv4 there", func(e *evidence, p *peer) {
+			noUDP(e, p)
+			p.addr, p.source, p.callback = netip.MustParseAddrPort("[fd00::2]:7946"), complete, streams(diag.NoRoute, 20)
+		}, "^fail address: n2 .*the agent there cannot send to this IPv4 address"},
+		{"both families", func(_ *evidence, p *peer) { p.addr = netip.MustParseAddrPort("[fd00::2]:7946") }, ""},
+		{"no route back", func(_ *evidence, p *peer) { p.callback = streams(diag.NoRoute, 20) }, "^fail inbound: n2 .*there is no route => check the route"},
+		{"stray packets are filtered", func(e *evidence, _ *peer) { e.local.filtered = 100 }, ""},
+
+		{"one restart", failedBefore(1, agent.CauseStopped), ""},
+		{"two rolling restarts", everywhere(failedBefore(2, agent.CauseStopped)), ""},
+		{"crash loop", failedBefore(5, agent.CauseStopped),
+			`^warn failures: n2 .*failed 5 times in the last hour, last 11s ago \(agent stopped\) => .*why the agent exits`},
+		{"one reboot", failedBefore(1, agent.CauseNoResponse), ""},
+		{"flapping link", failedBefore(3, agent.CauseNoResponse), "^warn failures: n2 .*3 times.*no response.* => run serf doctor on n2"},
+		{"healed partition", everywhere(failedBefore(1, agent.CauseNoResponse)), "^warn failures: 3 members .*failed together.*begin with this host"},
+		{"this agent flaps", func(_ *evidence, p *peer) { p.failuresSeen = 5 }, "^warn failures: this agent has failed 5 times .*seen by n2"},
+
+		{"seed of another cluster", withSeed(diag.Replied, view{}), "^warn seeds: .*possibly the cluster is split"},
 		{"load balancer", withSeed(diag.Replied, view{"n1": {address(1), true}}), ""},
 		{"seed with another label", withSeed(diag.OtherLabel, nil), "^warn seeds: .*rejects the cluster label"},
-		{"silent seed", withSeed(diag.NoAnswer, nil), "host is down, or a firewall.*ping -c 3"},
+		{"silent seed", withSeed(diag.NoAnswer, nil), "host is down .*or a firewall.*ping -c 3"},
 	} {
 		e := healthyEvidence()
 		c.change(e, e.members[0])
 		got := lines(conclude(e), Warn, Fail)
 		if len(got) != min(len(c.want), 1) || len(got) == 1 && !regexp.MustCompile(c.want).MatchString(got[0]) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestMembersThatFailTogetherAreOneFinding(t *testing.T) {
+	type lost struct {
+		n          int
+		subnet, dc string
+		ago        time.Duration
+	}
+	for name, c := range map[string]struct {
+		alive int
+		lost  []lost
+		want  string
+	}{
+		"partition": {6, []lost{{14, "10.0.2", "west", time.Minute}}, "^fail peer: 14 members .*14 of the 23 other members; " +
+			"they share the subnet 10.0.2.0/24, the tag dc=west; 14 of them failed together, 1m0s ago => check the path to them[^\n]*$"},
+		"rack":           {40, []lost{{3, "10.0.0", "west", time.Minute}}, "^warn peer: 3 members .*; they share the tag dc=west; 3 of[^\n]*$"},
+		"nothing shared": {40, []lost{{3, "10.0.0", "east", time.Minute}}, "^warn peer: 3 members .*other members; 3 of[^\n]*$"},
+		"two incidents": {40, []lost{{2, "10.0.2", "east", time.Minute}, {3, "10.0.3", "east", time.Hour}},
+			"^warn peer: 2 members .*10.0.2.0/24.*\nwarn peer: 3 members .*10.0.3.0/24.*1h0m0s ago[^\n]*$"},
+	} {
+		e := healthyEvidence()
+		e.local.tags = map[string]string{"dc": "east", "role": "web"}
+		for i := range c.alive {
+			e.untested = append(e.untested, &peer{name: fmt.Sprint("e", i), addr: address(10 + i), status: eventbus.StatusAlive, tags: e.local.tags})
+		}
+		for _, l := range c.lost {
+			for i := range l.n {
+				p := &peer{name: fmt.Sprint("w", i), addr: netip.MustParseAddrPort(fmt.Sprintf("%s.%d:7946", l.subnet, 11+17*i))}
+				gone([]diag.Outcome{diag.NoAnswer, diag.HostDown}[i%2])(e, p)
+				p.failedFor, p.tags = l.ago+time.Duration(i)*time.Second, map[string]string{"dc": l.dc, "role": "web"}
+				if i < 2 {
+					e.members = append(e.members, p)
+				} else {
+					p.stream = outcomes{}
+					e.untested = append(e.untested, p)
+				}
+			}
+		}
+		got := strings.Join(lines(conclude(e), Warn, Fail), "\n")
+		if !regexp.MustCompile(c.want).MatchString(got) || strings.Contains(got, "force-leave") || strings.Contains(got, "neigh") {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
@@ -296,7 +375,7 @@ func TestOnlyWhatWasTestedIsOK(t *testing.T) {
 		ok, skip string // IDs
 	}{
 		{"healthy", func(*evidence, *peer) {}, "address peer inbound inbound loss delay timing", ""},
-		{"many members", func(e *evidence, _ *peer) { e.untested = 17 }, "address peer inbound inbound loss delay timing", "peer"},
+		{"many members", func(e *evidence, _ *peer) { e.untested = []*peer{{name: "n5", status: eventbus.StatusAlive}} }, "address peer inbound inbound loss delay timing", "peer"},
 		{"older agents", everywhere(func(_ *evidence, p *peer) { p.settings, p.callback, p.newFlowBack = nil, outcomes{}, tally{} }),
 			"address peer loss delay", "inbound inbound timing"},
 		{"no new ports", everywhere(func(_ *evidence, p *peer) { p.newFlow, p.newFlowBack = tally{}, tally{} }),

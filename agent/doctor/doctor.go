@@ -2,8 +2,8 @@
 //
 // Programs that embed a member can use this package together with package agent.
 //
-// Start with Doctor.Start. A run checks this host, even if no agent is running (host*.go, files.go,
-// limits.go), and reports what the agent knows about itself (state.go). For the network it has two
+// Start with Doctor.Start. A run begins with what the agent knows (state.go), and checks this host,
+// even if no agent is running (host*.go, limits.go). For the network it has two
 // steps. It first collects evidence with messages of the gossip protocol (collect.go, survey*.go).
 // A pure function then turns the evidence into findings (conclude*.go).
 //
@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -38,7 +39,7 @@ type Check struct {
 	ID     string `json:"id"` // never changes
 	Result Result `json:"result"`
 	Text   string `json:"text"`
-	// Remedy is a command, or an instruction.
+	// Remedy consists of commands or instructions, separated by "; ".
 	Remedy string `json:"remedy,omitempty" codec:"remedy"`
 	// Member and Address are set if the finding is about one member or address.
 	Member  string `json:"member,omitempty" codec:"member"`
@@ -157,7 +158,10 @@ func (d *Doctor) Start(ctx context.Context, o Options) (<-chan Check, error) {
 		limit = quickTimeout
 	}
 	checks := make(chan Check)
-	run := &run{Config: d.cfg, options: o, access: openAccess(d.cfg.Agent), caller: ctx, checks: checks, started: time.Now()}
+	run := &run{Config: d.cfg, options: o, caller: ctx, checks: checks, started: time.Now()}
+	if run.Agent != nil {
+		run.access = diag.Open(run.Agent)
+	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	run.ctx = ctx
 	go func() {
@@ -183,6 +187,7 @@ type run struct {
 // all does all checks in the order of the output. Collecting evidence takes longest, so it starts
 // first.
 func (r *run) all() {
+	r.findAgent()
 	collected := make(chan *evidence, 1)
 	go func() { collected <- r.collect() }()
 	r.checkHost()
@@ -191,36 +196,31 @@ func (r *run) all() {
 	}
 }
 
-// checkHost does the hostChecks. It abandons them when the time is over, because a disk can hang.
+// checkHost does the checks without tests of the network. It abandons them when the time is over,
+// because a disk can hang.
 func (r *run) checkHost() {
 	found := make(chan Check, hostFindingsMax)
-	host := *r
-	host.checks, host.caller = found, r.ctx
+	host, checks := *r, hostChecks
+	if host.checks, host.caller = found, r.ctx; r.Agent != nil {
+		checks = slices.Concat(agentChecks, hostChecks)
+	}
 	go func() {
 		defer close(found)
-		for _, check := range hostChecks {
-			if r.ctx.Err() == nil {
-				check(&host)
-			}
+		for i := 0; i < len(checks) && r.ctx.Err() == nil; i++ {
+			checks[i](&host)
 		}
 	}()
-	for {
-		var c Check
-		var more bool
+	for r.ctx.Err() == nil || len(found) > 0 {
 		select {
-		case c, more = <-found:
-		case <-r.ctx.Done():
-			if more = len(found) > 0; !more {
-				r.skip("host", "the checks of this host did not end in time: a disk or a name server may hang")
+		case c, more := <-found:
+			if !more {
 				return
 			}
-			c = <-found
+			r.report(c)
+		case <-r.ctx.Done():
 		}
-		if !more {
-			return
-		}
-		r.report(c)
 	}
+	r.skip("host", "the checks of this host did not end in time: a disk or a name server may hang")
 }
 
 // hostFindingsMax is the number of findings about the host that wait for a slow reader.

@@ -104,7 +104,7 @@ func TestMembersAreTested(t *testing.T) {
 			t.Errorf("unreachable member: got problems %v, want peer", got)
 		}
 		began := time.Now()
-		if got := problems(t, d, Options{Quick: true}); got != nil || time.Since(began) > quickTimeout {
+		if got := problems(t, d, Options{Quick: true}); !slices.Equal(got, []string{"peer"}) || time.Since(began) > quickTimeout {
 			t.Errorf("quick run: got problems %v after %v", got, time.Since(began))
 		}
 	})
@@ -128,7 +128,7 @@ func TestLargeClusterIsTestedInPart(t *testing.T) {
 
 func TestAgentsCallBackOnlyMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		access := openAccess(start(t, 3, new(atomic.Value))[0])
+		access := diag.Open(start(t, 3, new(atomic.Value))[0])
 		for _, c := range []struct {
 			request diag.Request
 			name    string
@@ -240,7 +240,7 @@ func TestFullTablesOfTheSystemAreReported(t *testing.T) {
 		}, "conntrack: sysctl net.netfilter.nf_conntrack_max=200"},
 		{"neighbours", map[string]string{
 			"sys/net/ipv4/neigh/default/gc_thresh3": "10\n", "net/arp": arp + strings.Repeat("x\n", 9),
-		}, "neighbours: sysctl net.ipv4.neigh.default.gc_thresh3=20 net.ipv4.neigh.default.gc_thresh2=10"},
+		}, "neighbours: sysctl net.ipv4.neigh.default.gc_thresh3=20"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			old := procDir
@@ -251,8 +251,7 @@ func TestFullTablesOfTheSystemAreReported(t *testing.T) {
 			}
 			checks := make(chan Check, 10)
 			r := &run{caller: t.Context(), checks: checks}
-			r.checkNeighbours()
-			r.checkConntrack()
+			r.checkTables()
 			close(checks)
 			var got []string
 			for check := range checks {
@@ -337,7 +336,8 @@ func TestTestedMembersIncludeFailedOnes(t *testing.T) {
 		full, failed, untested int
 	}{{Options{}, 8, 4, 0}, {Options{Peers: 1}, 1, 1, 78}, {Options{Peers: 64}, 64, 25, 15}, {Options{Peers: 1, Member: "n5"}, 1, 0, 79}} {
 		s := newSurvey(t.Context(), nil, &local{name: "n1"})
-		untested, full, failed := s.addMembers(members, c.options, netip.MustParseAddr("10.0.0.9")), 0, 0
+		_, rest := s.addMembers(members, c.options, netip.MustParseAddr("10.0.0.9"))
+		untested, full, failed := len(rest), 0, 0
 		for _, target := range s.targets {
 			if !target.brief {
 				full++

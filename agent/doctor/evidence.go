@@ -19,8 +19,8 @@ import (
 type evidence struct {
 	local   local
 	members []*peer // those that were tested
-	// untested is the number of other members that are alive or failed.
-	untested int
+	// untested are the other members that are alive or failed.
+	untested []*peer
 	seeds    []seed
 	// detours are the tests in which one member pinged another on behalf of this agent.
 	detours []detour
@@ -48,7 +48,9 @@ type local struct {
 	unknown    bool // an agent runs whose name and addresses are not known
 	quick      bool
 	named      string // Options.Member
-	discovers  bool
+	doubtful   bool   // see agent.ViewQuality
+	hasKey     bool
+	tags       map[string]string
 	bind       netip.AddrPort
 	advertised netip.AddrPort // not valid if the host has no address
 	configured bool           // the advertised address is a setting
@@ -58,6 +60,7 @@ type local struct {
 	alone      bool           // no other member is alive
 	hasRemote  bool           // a member has an address that is not a loopback address
 	dropped    uint64         // packets that did not fit into the receive buffer during the run
+	filtered   uint64         // packets that rp_filter dropped during the run
 	stalled    time.Duration  // the longest time for which this process did not run
 	stalls     int
 }
@@ -67,6 +70,7 @@ type link struct {
 	name     string
 	up       bool
 	mtu      int
+	network  netip.Prefix
 	hardware string // address; empty for tunnels and loopback
 }
 
@@ -75,9 +79,13 @@ type peer struct {
 	name   string // empty for a join address
 	addr   netip.AddrPort
 	status eventbus.Status // in the list of this agent
+	tags   map[string]string
 	// failure is the last one that this agent has recorded, failedFor before the run.
 	failure   agent.Failure
 	failedFor time.Duration
+	// failures counts those of the member in the last hour, and failuresSeen those of this agent
+	// that the member has recorded.
+	failures, failuresSeen int
 
 	small  tally         // pings like those of probes
 	source tally         // pings whose ack goes to their source, not to the advertised address
@@ -87,8 +95,7 @@ type peer struct {
 	newFlow, newFlowBack tally
 
 	rtts    []time.Duration
-	sendErr error          // why this host sent none of the packets
-	ackFrom netip.AddrPort // source of the last ack
+	sendErr error // why this host sent none of the packets
 	// heardFrom is the source of a packet that the member has sent on its own during the run.
 	heardFrom netip.AddrPort
 	// silentTail is the number of small pings after the last one that was acked.
@@ -114,6 +121,15 @@ type peer struct {
 // label returns the name and address of a member for texts.
 func (p *peer) label() string { return fmt.Sprintf("%s (%v)", quote(p.name), p.addr) }
 
+// inRemedy returns the name of a peer for the text of a remedy, which may be pasted as a whole.
+// Its address stands for a name that is empty, or that a shell would interpret.
+func (p *peer) inRemedy() string {
+	if journal.ShellWord(p.name) != p.name {
+		return p.addr.Addr().String()
+	}
+	return p.name
+}
+
 func quote(name string) string { return journal.QuoteUnprintable(name) }
 
 // responds reports whether the peer has responded over UDP or TCP.
@@ -132,6 +148,9 @@ type listing struct {
 func (v view) lists(name string, addr netip.AddrPort) bool {
 	return v[name].alive && swim.SameAddr(v[name].addr, addr)
 }
+
+// knowsUs reports whether the member list of p has the name of this agent.
+func (e *evidence) knowsUs(p *peer) bool { return p.view[e.local.name] != listing{} }
 
 // nameAt returns the name of the alive member at addr, or "".
 func (v view) nameAt(addr netip.AddrPort) string {
@@ -218,6 +237,11 @@ func (o outcomes) best() diag.Outcome {
 }
 
 func (o outcomes) replied() bool { return o.count[diag.Replied] > 0 }
+
+// accepted reports whether a stream was accepted.
+func (o outcomes) accepted() bool {
+	return o.best() != "" && rank(o.best()) <= rank(diag.Closed) || o.best() == diag.Silent
+}
 
 // mismatch reports whether an agent has replied, but does not share the key or label.
 func (o outcomes) mismatch() bool {

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"regexp"
@@ -13,22 +14,14 @@ import (
 	"serf/transport"
 )
 
-// hostChecks are the checks of this host, in the order of the output.
-var hostChecks = []func(*run){
-	(*run).checkConfig,
-	(*run).checkFiles,
-	(*run).checkPorts,
-	(*run).checkName,
-	(*run).checkBuffer,
-	(*run).checkDescriptors,
-	(*run).checkMTU,
-	(*run).checkNeighbours,
-	(*run).checkConntrack,
-	(*run).checkCPU,
-	(*run).checkClock,
-	(*run).checkKeyUsage,
-	(*run).checkEvents,
-}
+// agentChecks need a running agent, and come first. hostChecks follow, in the order of the output.
+var (
+	agentChecks = []func(*run){(*run).checkView, (*run).checkStart, (*run).checkServices, (*run).checkIncidents, (*run).checkBuffer, (*run).checkCPU}
+	hostChecks  = []func(*run){
+		(*run).checkConfig, (*run).checkFiles, (*run).checkPorts, (*run).checkName, (*run).checkDescriptors, (*run).checkMTU,
+		(*run).checkTables, (*run).checkClock,
+	}
+)
 
 func (r *run) checkConfig() {
 	if r.Validate == nil {
@@ -67,54 +60,64 @@ func (r *run) listeners() []listener {
 
 // String returns the port with its protocol for gossip, and the whole address otherwise.
 func (l listener) String() string {
-	if l.other == "-bind" {
-		_, port, _ := net.SplitHostPort(l.addr)
+	if _, port, _ := net.SplitHostPort(l.addr); l.other == "-bind" {
 		return port + "/" + strings.ToUpper(l.network)
 	}
 	return l.addr
 }
 
-func (r *run) checkPorts() {
-	if r.Running {
+// findAgent sets r.Running if an agent that the caller has not reached has the gossip port.
+func (r *run) findAgent() {
+	if r.Agent != nil || r.Running || !sockerr.InUse(r.listeners()[0].try()) {
 		return
 	}
-	list := r.listeners()
-	names := make([]string, len(list))
-	for i, l := range list {
-		names[i] = l.String()
+	if owner := portOwner("udp", int(r.Bind.Port())); owner.isAgent {
+		r.Running = true
+		r.warn("agent", fmt.Sprintf("ss -lnp | grep pid=%s, shows where it listens; pass its -rpc-addr, or its -config-dir; "+
+			"a second agent on this host needs another -bind", owner.pid),
+			"an agent runs as %v on port %d, but was not tested: it has another RPC address, or rejects clients", owner, r.Bind.Port())
+	}
+}
+
+// process is a process of this host. The zero value means that none was found.
+type process struct {
+	name, pid string
+	isAgent   bool
+}
+
+func (p process) String() string { return fmt.Sprintf("%s (pid %s)", quote(p.name), p.pid) }
+
+func (r *run) checkPorts() {
+	var names []string
+	failed := "" // the flag of the last problem: both ports of gossip get one finding
+	for _, l := range r.listeners() {
+		if names = append(names, l.String()); r.Agent != nil || r.Running || l.other == failed {
+			continue
+		}
+		if err := l.try(); err != nil {
+			failed = l.other
+			r.reportPort(l, err)
+		}
 	}
 	if r.Agent != nil {
-		r.ok("ports", "this agent uses %s", enumerate(names))
-		return
-	}
-	allOK := true
-	for i, l := range list {
-		err := l.try()
-		if err == nil || i > 0 && l.other == list[i-1].other && list[i-1].try() != nil {
-			continue // both ports of gossip are reported together
-		}
-		allOK = false
-		r.reportPort(l, err)
-	}
-	if allOK {
-		r.ok("ports", "%s are free", enumerate(names))
+		r.ok("ports", "this agent uses %s", strings.Join(names, ", "))
+	} else if !r.Running && failed == "" {
+		r.ok("ports", "%s are free", strings.Join(names, ", "))
 	}
 }
 
 // try binds the address and releases it immediately.
-func (l listener) try() error {
+func (l listener) try() (err error) {
+	var socket io.Closer
 	if l.network == "udp" {
-		conn, err := net.ListenPacket(l.network, l.addr)
-		if err == nil {
-			_ = conn.Close()
-		}
+		socket, err = net.ListenPacket(l.network, l.addr)
+	} else {
+		socket, err = net.Listen(l.network, l.addr)
+	}
+	if err != nil {
 		return err
 	}
-	ln, err := net.Listen(l.network, l.addr)
-	if err == nil {
-		_ = ln.Close()
-	}
-	return err
+	return socket.Close()
 }
 
 // reportPort reports that an address cannot be bound.
@@ -124,26 +127,17 @@ func (r *run) reportPort(l listener, err error) {
 	switch {
 	case sockerr.InUse(err):
 		text := l.String() + " is in use"
-		remedy := "stop the other program"
-		if owner := portOwner(l.network, number); owner != "" {
-			text += " by " + owner
-			remedy = "stop " + owner
+		remedy := "run serf doctor as root, which names the program; if it is the agent, pass its -rpc-addr; otherwise"
+		if owner := portOwner(l.network, number); owner.pid != "" {
+			text, remedy = fmt.Sprint(text, " by ", owner), "give that program another port, or"
 		}
-		r.fail("ports", fmt.Sprintf("%s, or set %s=%s", remedy, l.other, net.JoinHostPort(host, strconv.Itoa(number+1))), "%s", text)
+		r.fail("ports", fmt.Sprintf("%s set %s=%s", remedy, l.other, net.JoinHostPort(host, strconv.Itoa(number+1))), "%s", text)
 	case sockerr.NotLocal(err):
 		r.fail("address", fmt.Sprintf("set %s to an address of this host: ip address", l.other),
 			"no interface of this host has the address %s", host)
 	default:
-		r.fail("ports", "see the reason", "%s cannot be used: %v", l, err)
+		r.fail("ports", "set "+l.other+" to an address that the user of the agent may use", "%s cannot be used: %v", l, err)
 	}
-}
-
-// enumerate returns "a, b and c".
-func enumerate(list []string) string {
-	if len(list) < 2 {
-		return strings.Join(list, "")
-	}
-	return strings.Join(list[:len(list)-1], ", ") + " and " + list[len(list)-1]
 }
 
 // advertised returns the address that other members use to reach this agent. It is not valid if the
@@ -167,7 +161,8 @@ func hostLinks() map[netip.Addr]link {
 		addrs, _ := i.Addrs()
 		for _, a := range addrs {
 			if p, err := netip.ParsePrefix(a.String()); err == nil {
-				links[p.Addr().Unmap()] = link{name: i.Name, up: i.Flags&net.FlagRunning != 0, mtu: i.MTU, hardware: i.HardwareAddr.String()}
+				links[p.Addr().Unmap()] = link{name: i.Name, up: i.Flags&net.FlagRunning != 0, mtu: i.MTU, network: p,
+					hardware: i.HardwareAddr.String()}
 			}
 		}
 	}
@@ -190,7 +185,7 @@ func (r *run) checkName() {
 	switch {
 	case name == "", name == "localhost", strings.HasPrefix(name, "localhost."):
 		r.warn("name", remedy, "the name of this member is %q, which other hosts also use", name)
-	case containerID.MatchString(name) && r.keepsSnapshot():
+	case containerID.MatchString(name) && slices.ContainsFunc(r.Files, func(f File) bool { return f.Key == snapshotKey }):
 		r.warn("name", "set -node to a name that stays the same, for example "+unique,
 			"the name %s is the ID of a container: each new container becomes a new member, and the old one fails", name)
 	case r.DNSAddr != "" && !hostName.MatchString(name):
@@ -200,8 +195,4 @@ func (r *run) checkName() {
 	default:
 		r.ok("name", "%s", quote(name))
 	}
-}
-
-func (r *run) keepsSnapshot() bool {
-	return slices.ContainsFunc(r.Files, func(f File) bool { return f.Key == snapshotKey })
 }

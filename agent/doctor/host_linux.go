@@ -1,9 +1,9 @@
 package doctor
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -35,9 +35,9 @@ func clockSynchronised() (synchronised, ok bool) {
 	return state != unix.TIME_ERROR, err == nil
 }
 
-// portOwner returns the program that listens on a local port, or "" if it is not known. Only root
+// portOwner returns the program that listens on a local port, if it is known. Only root
 // can see the files of other users.
-func portOwner(network string, port int) string {
+func portOwner(network string, port int) process {
 	sockets := make(map[string]bool)
 	for _, table := range []string{network, network + "6"} {
 		text, _ := os.ReadFile("/proc/net/" + table)
@@ -57,8 +57,8 @@ func portOwner(network string, port int) string {
 	return findProcess(func(_, target string) bool { return sockets[target] })
 }
 
-// otherWriter returns another process that has the file at path open for writing, or "".
-func otherWriter(path string) string {
+// otherWriter returns another process that has the file at path open for writing.
+func otherWriter(path string) process {
 	path, _ = filepath.Abs(path)
 	self, _ := os.Readlink("/proc/self")
 	dir, _ := os.Stat(filepath.Dir(path))
@@ -75,9 +75,11 @@ func otherWriter(path string) string {
 	})
 }
 
-// findProcess returns the name and ID of a process with an open file for which match is true, or
-// "".
-func findProcess(match func(link, target string) bool) string {
+// agentCommand matches the command line of serf agent.
+var agentCommand = regexp.MustCompile(`^[^\x00]*serf[^\x00/]*\x00agent\x00`)
+
+// findProcess returns a process with an open file for which match is true.
+func findProcess(match func(link, target string) bool) process {
 	links, _ := filepath.Glob("/proc/[0-9]*/fd/*")
 	for _, link := range links {
 		target, err := os.Readlink(link)
@@ -86,7 +88,8 @@ func findProcess(match func(link, target string) bool) string {
 		}
 		pid := strings.Split(link, "/")[2]
 		name, _ := os.ReadFile("/proc/" + pid + "/comm")
-		return fmt.Sprintf("%s (pid %s)", strings.TrimSpace(string(name)), pid)
+		command, _ := os.ReadFile("/proc/" + pid + "/cmdline")
+		return process{strings.TrimSpace(string(name)), pid, agentCommand.Match(command)}
 	}
-	return ""
+	return process{}
 }

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"serf/agent/file"
 	"serf/agent/journal"
 	"serf/transport"
 )
@@ -30,9 +32,6 @@ func readNumber(path string) (n uint64, ok bool) {
 
 // checkBuffer warns if packets were dropped and a larger receive buffer may help.
 func (r *run) checkBuffer() {
-	if r.Agent == nil {
-		return
-	}
 	m, err := r.Agent.Metrics(r.ctx)
 	if err != nil {
 		r.skip("buffer", "the agent does not respond: %v", err)
@@ -62,7 +61,7 @@ func (r *run) checkDescriptors() {
 	used, limit, ok := descriptors()
 	const remedy = "set LimitNOFILE=16384 in the service, or ulimit -n 16384, and restart the agent"
 	switch {
-	case !ok:
+	case !ok, r.Running: // the limit is that of another process
 	case limit < descriptorsMin:
 		r.warn("descriptors", remedy, "the agent may open only %d files and connections", limit)
 	case r.Agent != nil && used*100 > limit*fullPercent:
@@ -94,48 +93,41 @@ func (r *run) checkMTU() {
 		r.ok("interface-mtu", "the longest packets fit into the MTU of %s, %d", l.name, l.mtu)
 		return
 	}
-	remedy := fmt.Sprintf("set -packet-size-limit=%d (packet_size_limit) on all agents and restart them", l.mtu-headers)
-	if l.mtu-headers < packetLimitMin {
-		remedy = fmt.Sprintf("ip link set %s mtu %d, if the network below permits it", journal.ShellWord(l.name), limit+headers)
-	}
+	remedy := fmt.Sprintf("if serf doctor without -quick reports mtu, set -packet-size-limit=%d on all agents", max(l.mtu-headers, packetLimitMin))
 	r.warn("interface-mtu", remedy, "the MTU of %s is %d: packets of up to %d bytes are split, and many firewalls drop the parts", l.name,
 		l.mtu, limit+headers)
 }
 
-// checkNeighbours compares the size of the neighbour table (ARP and NDP) with its limit. When it is
-// full, packets to other hosts of the network cannot be sent.
-func (r *run) checkNeighbours() {
-	limit, ok := readNumber("/sys/net/ipv4/neigh/default/gc_thresh3")
-	table, err := os.ReadFile(procDir + "/net/arp")
-	if !ok || err != nil {
-		return // namespaces of containers do not have the setting
+// checkTables compares tables of the kernel with their limits. When one is full, the kernel drops
+// packets to new neighbours, or those of new connections. Namespaces of containers lack some files.
+func (r *run) checkTables() {
+	check := func(id, table, setting string, n uint64) {
+		switch limit, ok := readNumber("/sys/" + strings.ReplaceAll(setting, ".", "/")); {
+		case !ok:
+		case n*100 > limit*fullPercent:
+			r.fail(id, fmt.Sprintf("sysctl %s=%d", setting, 2*limit), "the %s has %d of at most %d entries", table, n, limit)
+		default:
+			r.ok(id, "the %s has %d of at most %d entries", table, n, limit)
+		}
 	}
-	n := uint64(max(bytes.Count(table, []byte("\n"))-1, 0)) // without the header line
-	if n*100 > limit*fullPercent {
-		r.fail("neighbours", "sysctl net.ipv4.neigh.default.gc_thresh3="+double(limit)+" net.ipv4.neigh.default.gc_thresh2="+strconv.FormatUint(limit, 10),
-			"the ARP table has %d of at most %d entries", n, limit)
-		return
+	if table, err := os.ReadFile(procDir + "/net/arp"); err == nil {
+		check("neighbours", "ARP table", "net.ipv4.neigh.default.gc_thresh3", uint64(max(bytes.Count(table, []byte("\n"))-1, 0)))
 	}
-	r.ok("neighbours", "the ARP table has %d of at most %d entries", n, limit)
+	if n, ok := readNumber("/sys/net/netfilter/nf_conntrack_count"); ok {
+		check("conntrack", "table of tracked connections", "net.netfilter.nf_conntrack_max", n)
+	}
 }
 
-// checkConntrack compares the number of tracked connections with its limit. When it is reached, the
-// system drops packets of new ones.
-func (r *run) checkConntrack() {
-	limit, hasLimit := readNumber("/sys/net/netfilter/nf_conntrack_max")
-	n, ok := readNumber("/sys/net/netfilter/nf_conntrack_count")
-	if !hasLimit || !ok {
-		return // this host does not track connections
+// reversePathDrops returns how many packets rp_filter has dropped on this host.
+func reversePathDrops() (n uint64) {
+	text, _ := os.ReadFile(procDir + "/net/netstat")
+	lines := append(strings.Split(string(text), "\n"), "") // names, then their values
+	names, values := strings.Fields(lines[0]), strings.Fields(lines[1])
+	if i := slices.Index(names, "IPReversePathFilter"); i >= 0 && i < len(values) {
+		n, _ = strconv.ParseUint(values[i], 10, 64)
 	}
-	if n*100 > limit*fullPercent {
-		r.fail("conntrack", "sysctl net.netfilter.nf_conntrack_max="+double(limit),
-			"this host tracks %d connections, and drops packets of new ones above %d", n, limit)
-		return
-	}
-	r.ok("conntrack", "this host tracks %d connections of at most %d", n, limit)
+	return n
 }
-
-func double(n uint64) string { return strconv.FormatUint(2*n, 10) }
 
 // cgroupDir contains the control groups of Linux.
 var cgroupDir = "/sys/fs/cgroup"
@@ -150,9 +142,6 @@ const (
 
 // checkCPU warns if a CPU limit often stops the agent, so that it acks pings too late.
 func (r *run) checkCPU() {
-	if r.Agent == nil {
-		return
-	}
 	stat := cpuStat()
 	periods, throttled := stat["nr_periods"], stat["nr_throttled"]
 	switch {
@@ -165,20 +154,15 @@ func (r *run) checkCPU() {
 	}
 }
 
+// cpuGroup matches the controllers and the path of a control group that can limit the CPU.
+var cpuGroup = regexp.MustCompile(`(?m)^\d+:(|(?:\w+,)*cpu(?:,\w+)*):(.*)$`)
+
 // cpuStat returns the counters of the control group of this process that limits the CPU.
 func cpuStat() map[string]uint64 {
 	groups, _ := os.ReadFile(procDir + "/self/cgroup")
 	stat := make(map[string]uint64)
-	for line := range strings.Lines(string(groups)) {
-		fields := strings.SplitN(strings.TrimSpace(line), ":", 3) // number, controllers, path
-		if len(fields) < 3 {
-			continue
-		}
-		controllers := strings.Split(fields[1], ",")
-		if fields[1] != "" && !slices.Contains(controllers, "cpu") {
-			continue
-		}
-		text, _ := os.ReadFile(filepath.Join(cgroupDir, fields[1], fields[2], "cpu.stat"))
+	for _, group := range cpuGroup.FindAllStringSubmatch(string(groups), -1) {
+		text, _ := os.ReadFile(filepath.Join(cgroupDir, group[1], group[2], "cpu.stat"))
 		for line := range strings.Lines(string(text)) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 			if n, err := strconv.ParseUint(value, 10, 64); err == nil {
@@ -203,4 +187,70 @@ func (r *run) checkClock() {
 	default:
 		r.ok("clock", "synchronised")
 	}
+}
+
+// freeBytesMin is the minimum free space for the files of an agent. The snapshot of a large cluster
+// has some megabytes, and both the old and the new file exist while it is rewritten.
+const freeBytesMin = 16 << 20
+
+// disk is the state of a file system.
+type disk struct {
+	freeBytes uint64
+	noInodes  bool
+}
+
+func (r *run) checkFiles() {
+	checked, allOK := 0, true
+	for _, f := range r.Files {
+		var c Check
+		if d, ok := diskOf(filepath.Dir(f.Path)); ok { // checkConfig reports a missing directory
+			checked++
+			c = diskProblem(f, d)
+		}
+		if c.Text == "" && r.Agent != nil && f.Key == snapshotKey {
+			c = r.snapshotProblem(f.Path)
+		}
+		if c.Text != "" {
+			c.ID, allOK = "files", false
+			r.report(c)
+		}
+	}
+	if checked > 0 && allOK {
+		r.ok("files", "enough disk space and inodes for %s", count(checked, "file"))
+	}
+}
+
+// diskProblem returns why a file does not fit on its disk, or the zero Check.
+func diskProblem(f File, d disk) Check {
+	dir, name := journal.ShellWord(filepath.Dir(f.Path)), fmt.Sprintf("%s (%s)", f.Path, f.Key)
+	switch {
+	case d.freeBytes < freeBytesMin:
+		return Check{Result: Fail, Text: fmt.Sprintf("the disk of %s has only %d KiB free", name, d.freeBytes>>10),
+			Remedy: "free some space: df " + dir}
+	case d.noInodes:
+		return Check{Result: Fail, Text: fmt.Sprintf("the disk of %s has no free inodes, so that the file cannot be replaced", name),
+			Remedy: "find the files that use them up: df -i " + dir}
+	}
+	return Check{}
+}
+
+const snapshotKey = "snapshot_path"
+
+func (r *run) snapshotProblem(path string) Check {
+	const own = "give each agent its own -snapshot, and restart them"
+	facts := r.access.Facts()
+	if facts.SnapshotErr != nil {
+		return Check{Result: Fail, Text: fmt.Sprintf("the snapshot cannot be written: %v", facts.SnapshotErr),
+			Remedy: "correct that error: the user of the agent must be able to write the file and its directory"}
+	}
+	if target, err := file.Target(path); err == nil {
+		if writer := otherWriter(target); writer.pid != "" {
+			return Check{Result: Fail, Text: fmt.Sprintf("%v also writes the snapshot %s", writer, path), Remedy: own}
+		}
+	}
+	if r.isRecent(facts.SnapshotReplacedAt, recentlyMax) {
+		return Check{Result: Warn, Text: fmt.Sprintf("another process has changed or removed the snapshot %s in the last minute", path),
+			Remedy: "if that is an agent, " + own}
+	}
+	return Check{}
 }

@@ -1,35 +1,102 @@
 package doctor
 
 import (
+	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
+	"serf/agent"
+	"serf/agent/internal/diag"
 	"serf/transport/envelope"
 )
 
-// This file reports what the running agent knows about itself.
-
-// keyMessagesMax is the number of messages after which an AES-GCM key should be replaced. All
-// members together may encrypt four times as many.
-const keyMessagesMax = 1 << 30
-
-func (r *run) checkKeyUsage() {
-	if r.Agent == nil {
+// checkView reports a doubtful view, whether or not the tests find its cause.
+func (r *run) checkView() {
+	view := r.Agent.RatedView()
+	text := map[agent.ViewQuality]string{
+		agent.ViewJoining:  "this agent has not joined: no other member has responded since its start",
+		agent.ViewRejected: "this agent has not joined: a join address has accepted the connection, but not the join",
+		agent.ViewIsolated: "this agent is isolated: members have failed while it had contact with no other one",
+	}[view.Quality]
+	if text == "" {
 		return
 	}
-	if e := r.Agent.Encryption(); e.Cipher == envelope.AESGCM.String() && e.Messages > keyMessagesMax {
-		r.warn("key-worn", "serf keygen >new.key && serf keys -rotate=- -key-file=new.key",
-			"this agent has encrypted %d messages with the current key", e.Messages)
+	remedy := "correct what the other findings report"
+	if view.Quality == agent.ViewJoining {
+		remedy = "if this is the first member, start the others; otherwise " + remedy
+	}
+	if view.Quality != agent.ViewIsolated {
+		if r.Discover {
+			remedy += "; for -discover, compare its name and -mdns-iface with another agent, and check that multicast to 5353/UDP passes"
+		}
+		remedy += "; to join now, or to see why that fails: serf join ADDRESS"
+		if err := r.access.Facts().JoinErr; err != nil {
+			text += "; last error: " + quote(err.Error())
+		}
+	}
+	if len(view.Missing) > 0 {
+		text += fmt.Sprintf("; it misses %s: %s", count(len(view.Missing), "member"), quote(shorten(view.Missing)))
+		remedy += "; serf info lists the missing members; only for those that are gone for good: serf force-leave NAME"
+	}
+	r.fail("cluster", remedy, "%s", text)
+}
+
+// checkStart repeats what the member has logged at its start. Lines about the content of the
+// snapshot are outdated after some time, because the file is rewritten.
+func (r *run) checkStart() {
+	for _, line := range r.access.Facts().StartWarnings {
+		if line.Component != "serf" || r.isRecent(line.At, diag.FailuresAge) {
+			r.warn("start", "if that is not intended, correct it; the agent checks it again at its next start",
+				"at its start%s, the agent warned: %s", r.ago(", ", line.At), line.Body())
+		}
 	}
 }
 
-// missedEventsAgeMax is how long missed events are reported. Nothing repairs them.
-const missedEventsAgeMax = time.Hour
+// ago returns prefix and how long before the run at was, or "" if at is zero.
+func (r *run) ago(prefix string, at time.Time) string {
+	if at.IsZero() {
+		return ""
+	}
+	return fmt.Sprintf("%s%v ago", prefix, max(r.started.Sub(at), 0).Round(time.Second))
+}
 
-// checkEvents reports messages that the agent has dropped, missed or read late recently.
-func (r *run) checkEvents() {
-	if r.Agent == nil {
+// checkServices reports the services that are down or drained on the member of Options.Member.
+func (r *run) checkServices() {
+	members := r.Agent.Members()
+	i := slices.IndexFunc(members, func(m *agent.Member) bool { return m.Name == r.options.Member && m.Status == agent.StatusAlive })
+	if i < 0 {
 		return
+	}
+	m := members[i]
+	for _, tag := range slices.Sorted(maps.Keys(m.Tags)) {
+		c, since := Check{ID: "service", Member: m.Name, Address: m.Addr.String()}, r.access.TaggedSince(m.Name, tag)
+		service, isDown := strings.CutPrefix(tag, diag.DownPrefix)
+		if drained, ok := strings.CutPrefix(tag, diag.DrainPrefix); ok {
+			c.Result, c.Text = OK, fmt.Sprintf("%s: %s is drained: %s%s", quote(m.Name), quote(drained), quote(m.Tags[tag]), r.ago(", set ", since))
+			r.report(c)
+		} else if _, isDrained := m.Tags[diag.DrainPrefix+service]; isDown && !isDrained {
+			c.Result, c.Text = Warn, fmt.Sprintf("%s: %s went down%s", quote(m.Name), quote(service), r.ago(" ", since))
+			c.Remedy = fmt.Sprintf("serf info on %s shows the reason, under checks", (&peer{name: m.Name, addr: m.Addr}).inRemedy())
+			r.report(c)
+		}
+	}
+}
+
+const (
+	// keyMessagesMax is the number of messages after which an AES-GCM key should be replaced. All
+	// members together may encrypt four times as many.
+	keyMessagesMax = 1 << 30
+	// missedEventsAgeMax is how long missed events are reported. Nothing repairs them.
+	missedEventsAgeMax = time.Hour
+)
+
+// checkIncidents reports limits that the agent has reached, and messages that it has missed.
+func (r *run) checkIncidents() {
+	if e := r.Agent.Encryption(); e.Cipher == envelope.AESGCM.String() && e.Messages > keyMessagesMax {
+		r.warn("key-worn", "serf keygen >new.key && serf keys -rotate=- -key-file=new.key",
+			"this agent has encrypted %d messages with the current key", e.Messages)
 	}
 	if limits := r.Agent.ReachedLimits(); r.isRecent(limits.At, recentlyMax) {
 		r.warn("trouble", "send fewer events and queries, or find their sender: serf monitor",
@@ -42,6 +109,6 @@ func (r *run) checkEvents() {
 	}
 	if at := facts.EventsMissedAt; r.isRecent(at, missedEventsAgeMax) {
 		r.warn("events", "send the events again if they matter; serf info counts them as events_missed",
-			"%v ago, this agent found that it has missed user events that no member could send again", r.started.Sub(at).Round(time.Second))
+			"%s, this agent found that it has missed user events that no member could send again", r.ago("", at))
 	}
 }

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -34,7 +35,7 @@ func checkState(t *testing.T, a *agent.Agent, access diag.Access, snapshot, want
 		r.Files = []File{{snapshotKey, snapshot}}
 	}
 	r.checkFiles()
-	r.checkEvents()
+	r.checkIncidents()
 	close(found)
 	var checks []Check
 	for c := range found {
@@ -72,12 +73,12 @@ func TestFactsOfTheAgentBecomeFindings(t *testing.T) {
 func TestMissedEventsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agents := start(t, 2, new(atomic.Value))
-		a, access := agents[0], openAccess(agents[0])
+		a, access := agents[0], diag.Open(agents[0])
 		<-time.After(time.Minute)
 		checkState(t, a, access, "", "")
 		// No member has the events before this one, as after a crash of their sender.
 		event := eventbus.AppendUser([]byte{byte(swim.TypeUser)}, &eventbus.UserMessage{LTime: 5, Name: []byte("deploy")})
-		if err := openAccess(agents[1]).Send(here, event); err != nil {
+		if err := diag.Open(agents[1]).Send(here, event); err != nil {
 			t.Fatal(err)
 		}
 		<-time.After(time.Minute)
@@ -100,13 +101,105 @@ func TestSnapshotErrorIsReportedUntilCorrected(t *testing.T) {
 		path := filepath.Join(dir, "snapshot")
 		must(os.Mkdir(dir, 0o755))
 		a := start(t, 1, new(atomic.Value), func(c *agent.Config) { c.SnapshotPath = path })[0]
-		checkState(t, a, openAccess(a), path, "")
+		checkState(t, a, diag.Open(a), path, "")
 		must(os.RemoveAll(dir))
 		must(a.UserEvent(t.Context(), "deploy", nil, false))
 		<-time.After(2 * recentlyMax)
-		checkState(t, a, openAccess(a), path, "fail files: the snapshot cannot be written: .*"+regexp.QuoteMeta(path)+".*")
+		checkState(t, a, diag.Open(a), path, "fail files: the snapshot cannot be written: .*"+regexp.QuoteMeta(path)+".*")
 		must(os.Mkdir(dir, 0o755))
 		<-time.After(2 * recentlyMax)
-		checkState(t, a, openAccess(a), path, "")
+		checkState(t, a, diag.Open(a), path, "")
+	})
+}
+
+// findings runs a doctor for a, and returns its findings with this ID.
+func findings(t *testing.T, a *agent.Agent, o Options, id string) string {
+	t.Helper()
+	checks, err := New(Config{Agent: a, Node: a.Name(), Bind: here, Advertise: here}).Start(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var found []Check
+	for c := range checks {
+		if c.ID == id {
+			found = append(found, c)
+		}
+	}
+	return strings.Join(lines(found, OK, Warn, Fail), "\n")
+}
+
+func wantFindings(t *testing.T, a *agent.Agent, o Options, id, want string) {
+	t.Helper()
+	if got := findings(t, a, o, id); !regexp.MustCompile("^" + want + "$").MatchString(got) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAgentThatHasNotJoinedFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := start(t, 1, new(atomic.Value), func(c *agent.Config) { c.ExpectPeers = true })[0]
+		wantFindings(t, a, Options{Quick: true}, "cluster", "fail cluster: this agent has not joined: [^;]* => .*")
+		_, _ = a.Join(t.Context(), []string{there.String()}, false)
+		wantFindings(t, a, Options{}, "cluster", "fail cluster: .*; last error: failed to join 10.0.0.2:7946: .*")
+	})
+}
+
+func TestIsolatedAgentNamesReapedMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cut atomic.Value
+		a := start(t, 3, &cut, func(c *agent.Config) { c.Cluster.ReconnectTimeout = 8 * time.Second })[0]
+		wantFindings(t, a, Options{}, "cluster", "")
+		cut.Store(here)
+		<-time.After(5 * time.Minute)
+		if n := len(a.Members()); n != 1 {
+			t.Fatalf("got %d members, want the others reaped", n)
+		}
+		wantFindings(t, a, Options{}, "cluster", "fail cluster: this agent is isolated.*it misses 2 members: n2, n3 => .*gone for good: serf force-leave NAME")
+		wantFindings(t, a, Options{}, "seeds", "")
+	})
+}
+
+func TestRepeatedFailuresAreReportedForAnHour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cut atomic.Value
+		agents := start(t, 4, &cut)
+		for range 3 {
+			cut.Store(there)
+			<-time.After(20 * time.Second)
+			cut.Store(netip.AddrPort{})
+			<-time.After(2 * time.Minute)
+		}
+		wantFindings(t, agents[0], Options{}, "failures", "warn failures: n2 .*failed 3 times in the last hour.*")
+		wantFindings(t, agents[1], Options{}, "failures", "(?s).*warn failures: this agent has failed 3 times.*")
+		<-time.After(time.Hour)
+		wantFindings(t, agents[0], Options{}, "failures", "")
+	})
+}
+
+func TestServicesOfANamedMemberAreReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agents := start(t, 2, new(atomic.Value), func(c *agent.Config) { c.Cluster.Tags = map[string]string{"down_db": "5432"} })
+		tags := map[string]string{"down_db": "5432", "down_http": "80", "down_smtp": "25", "drain_smtp": "disk", "port_dns": "53"}
+		for _, role := range []string{"old", "new"} { // other changes keep the times
+			tags["role"] = role
+			if err := agents[1].SetTags(t.Context(), tags); err != nil {
+				t.Fatal(err)
+			}
+			<-time.After(time.Minute)
+		}
+		wantFindings(t, agents[0], Options{}, "service", "")
+		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "warn service: n2: db went down => serf info on n2 .*\n"+
+			`warn service: n2: http went down 2m\ds ago => .*`+"\n"+`ok service: n2: smtp is drained: disk, set 2m\ds ago => `)
+	})
+}
+
+func TestWarningsOfTheStartAreRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "snapshot")
+		writeFile(t, path, "clock: 1\nclock: 2")
+		a := start(t, 1, new(atomic.Value), func(c *agent.Config) { c.SnapshotPath = path })[0]
+		wantFindings(t, a, Options{}, "start", "warn start: at its start, 2s ago, the agent warned: snapshot: skipped incomplete last line.*")
+		<-time.After(time.Hour)
+		wantFindings(t, a, Options{}, "start", "")
 	})
 }

@@ -72,7 +72,7 @@ type packetTests struct {
 	oversized           series
 	flowThere, flowBack flowTest
 	rttMax              time.Duration
-	anySent             bool
+	anySent, anyAcked   bool
 }
 
 // countPackets sets the tallies of the peer.
@@ -141,7 +141,7 @@ func (r *round) ticksBetweenPackets(t *target) int {
 // isQuiet reports whether nothing has come from the host of a member.
 func (t *target) isQuiet() bool {
 	answered := t.stream.best() != "" && rank(t.stream.best()) <= rank(diag.Silent)
-	return t.name != "" && !answered && !t.ackFrom.IsValid() && !t.heardFrom.IsValid()
+	return t.name != "" && !answered && !t.anyAcked && !t.heardFrom.IsValid()
 }
 
 // seesLoss reports whether a member that responds has missed a ping. All members then get many
@@ -255,11 +255,9 @@ type detourTest struct {
 }
 
 func (d *detourTest) count() detour {
-	result := detour{helper: d.helper.peer, target: d.target.peer}
+	result := detour{helper: d.helper.peer, target: d.target.peer, acks: d.pings.tally(time.Now()).acked}
 	for _, p := range d.pings {
-		if p.acked {
-			result.acks++
-		} else if p.nacked {
+		if p.nacked && !p.acked {
 			result.nacks++
 		}
 	}
@@ -318,7 +316,7 @@ func (s *survey) onMessage(from netip.AddrPort, at time.Time, message []byte) bo
 		p.acked = true
 	case !p.acked:
 		p.acked, p.rtt = true, max(at.Sub(p.sent), 0)
-		p.target.ackFrom, p.target.rttMax = from, max(p.target.rttMax, p.rtt)
+		p.target.anyAcked, p.target.rttMax = true, max(p.target.rttMax, p.rtt)
 	}
 	return true
 }
@@ -351,4 +349,50 @@ func (s *survey) noteSender(from netip.AddrPort, message []byte) {
 			t.heardFrom = from
 		}
 	}
+}
+
+// A firewall that tracks connections takes all packets between two gossip ports for replies, as
+// long as both members send. Only a packet from a new port shows whether it admits new flows.
+
+// newFlowEvery is the number of ticks between pings from new ports. Each of them takes an entry in
+// the connection tables on its way.
+const newFlowEvery = 2
+
+// flowTest sends packets from new ports in one direction.
+type flowTest struct {
+	packets    series // those that are known to be sent
+	impossible bool   // the sender cannot send them
+}
+
+func (f *flowTest) hasResult() bool { return f.impossible || f.packets.acked() }
+
+// testNewFlow sends the next ping from a new port to t. Its ack goes to the advertised address.
+func (r *round) testNewFlow(t *target) {
+	test := &t.flowThere
+	if test.hasResult() || !r.isDue(test.packets, max(r.ticksBetweenPackets(t), newFlowEvery)) {
+		return
+	}
+	sequence, p := r.expect(t)
+	if test.impossible = r.access.SendFromNewPort(t.addr, r.ping(t, 0)(sequence)) != nil; !test.impossible {
+		test.packets = append(test.packets, p)
+	}
+}
+
+// testNewFlowBack asks t for its next packet from a new port.
+func (r *round) testNewFlowBack(t *target) {
+	test := &t.flowBack
+	if test.hasResult() || !r.isStreamDue(&t.flowRequest, streamInterval) {
+		return
+	}
+	sequence, p := r.expect(t)
+	p.viaStream = true
+	m := swim.Ping{Sequence: sequence, Node: []byte(t.name), Source: r.local.advertised, SourceNode: []byte(r.local.name)}
+	r.open(t, &t.flowRequest, streamInterval, diag.Ping(&m, diag.WantPacket, 0), func(reply diag.Reply) {
+		switch {
+		case p.acked, reply.Report != nil && reply.Report.Callback == diag.Sent:
+			p.sent, test.packets = time.Now(), append(test.packets, p)
+		case reply.Report != nil:
+			test.impossible = true
+		}
+	})
 }

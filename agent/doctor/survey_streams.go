@@ -140,7 +140,7 @@ func (t *target) notePing(sent time.Time) func(diag.Reply) {
 			t.seenAs = reply.Source
 		}
 		if report := reply.Report; report != nil {
-			t.settings, t.seenAs = &report.Settings, report.From
+			t.settings, t.seenAs, t.failuresSeen = &report.Settings, report.From, report.Failures
 			t.clockOffset = max(time.Until(report.Time), 0) + min(report.Time.Sub(sent), 0)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -15,15 +16,20 @@ import (
 	"serf/agent/doctor"
 	"serf/agent/rpc"
 	"serf/cmd/serf/internal/agentcmd"
+	"serf/internal/sockerr"
 )
 
-func (p *program) doctorCommand() *cli.Command {
-	paths := new(textList)
-	flags := clientFlags(
+// doctorFlags returns the flags of serf doctor that do not describe the agent.
+func doctorFlags() []cli.Flag {
+	return clientFlags(
 		&cli.IntFlag{Name: "peers", DefaultText: fmt.Sprint(doctor.PeersDefault), Usage: "Number of members to test. By default, up to 120 more get a brief test."},
 		boolFlag("quick", "Omit the tests between members."),
 		formatFlag(),
 	)
+}
+
+func (p *program) doctorCommand() *cli.Command {
+	paths, flags := new(textList), doctorFlags()
 	own := make(map[string]bool)
 	for _, f := range flags {
 		own[f.Names()[0]] = true
@@ -40,9 +46,9 @@ func (p *program) doctorCommand() *cli.Command {
 		Description: "Test this host and the network between this agent and other members, " +
 			"and print a remedy for each problem. The test takes up to 10 seconds and changes " +
 			"nothing. The exit code is 1 if something failed. Name a member to find out why it " +
-			"has failed.\n\n" +
-			"If no agent is running, the command tests only this host. Pass the options of " +
-			"the agent then; all options of serf agent are accepted.\n\n" +
+			"has failed, and which of its services are down.\n\n" +
+			"To test this host before its agent starts, pass the options of " +
+			"the agent; all options of serf agent are accepted.\n\n" +
 			"Example: serf doctor -config-dir=/etc/serf",
 		Flags:  flags,
 		Action: func(c *cli.Context) error { return p.doctor(c, *paths) },
@@ -75,7 +81,7 @@ func (p *program) doctor(c *cli.Context, paths []string) error {
 			return err
 		}
 	}
-	out := &doctorOutput{program: p, started: time.Now(), json: c.String("format") == "json", colour: p.colours(p.stdout)}
+	out := p.newDoctorOutput(c.String("format") == "json")
 	ctx, stop := p.interruptible(c.Context)
 	defer stop()
 	if err := p.examine(ctx, c, host, o, out); err != nil {
@@ -84,7 +90,7 @@ func (p *program) doctor(c *cli.Context, paths []string) error {
 	if interrupted(ctx) {
 		return failure("Test interrupted")
 	}
-	isNamed := func(c doctor.Check) bool { return c.Member == o.Member }
+	isNamed := func(c doctor.Check) bool { return c.Member == o.Member && c.ID != "service" && c.ID != "failures" }
 	if o.Member != "" && !slices.ContainsFunc(out.report.Checks, isNamed) {
 		out.found(doctor.Check{ID: "peer", Result: doctor.Skip, Member: o.Member,
 			Text: o.Member + " was not tested by name: that needs a running agent of this version, and a run without -quick"})
@@ -118,35 +124,50 @@ func (p *program) examine(ctx context.Context, c *cli.Context, host agentcmd.Com
 		defer client.Close()
 		err = client.Doctor(ctx, o, out.found)
 	}
-	only := doctor.Check{ID: "agent", Result: doctor.Skip}
+	only := doctor.Check{ID: "agent", Result: doctor.Fail}
 	cause := causeOf(err)
 	rejected, isRejection := errors.AsType[*rpc.RemoteError](cause)
+	isAbsent := sockerr.Refused(cause) || errors.Is(cause, fs.ErrNotExist)
 	switch _, connecting := errors.AsType[connectError](cause); {
 	case err == nil:
 		return nil
 	case isRejection && rejected.Text == "Unsupported command":
-		only.Text = "this agent does not support serf doctor: only this host is checked"
+		only.Result, only.Text = doctor.Skip, "this agent does not support serf doctor: only this host is checked"
 		only.Remedy = "members and the paths to them were not tested: run serf reachability, or serf doctor on another member"
 	case running:
 		return failure("Error querying agent: %v", err)
+	case isRejection && strings.HasPrefix(rejected.Text, tooManyClients):
+		running, only.Remedy = true, rejectionRemedy(rejected.Text)
+		only.Text = fmt.Sprintf("the agent at %s runs, but rejects new clients: %s; only this host is checked", p.addr, rejected.Text)
 	case isRejection || !connecting:
 		return err
 	case errors.Is(cause, context.DeadlineExceeded) && strings.Contains(cause.Error(), "handshake"):
-		running, o.Quick, only.Result = true, true, doctor.Fail
-		only.Text = fmt.Sprintf("%s accepts connections, but nothing replies: the agent is frozen or overloaded, "+
+		running, o.Quick = true, true
+		only.Text = fmt.Sprintf("%s accepts connections, but nothing replies: possibly the agent is frozen, overloaded or out of file descriptors, "+
 			"or another program has the port; only this host is checked", p.addr)
-		only.Remedy = "ss -lnp names the process; resume it (kill -CONT PID) or restart it"
+		only.Remedy = "ss -lnp names the process; if ps shows it as stopped (T), resume it: kill -CONT PID; otherwise read its log"
 	default:
 		o.Quick = o.Quick || time.Since(out.started) > time.Second
 		only.Text = fmt.Sprintf("no agent responds at %s (%v): only this host is checked", p.addr, rootCause(cause))
-		only.Remedy = missingSettings(c)
+		if only.Remedy = remedy(cause, p.addr); isAbsent || only.Remedy == "" {
+			only.Remedy = missingAgent()
+		}
+		if isAbsent && describesAgent(c) {
+			only.Result, only.Remedy = doctor.Skip, ""
+		}
 	}
-	out.found(only)
 	checks, err := host.Doctor(running).Start(ctx, o)
 	if err != nil {
 		return err
 	}
-	for check := range checks {
+	// If an agent has the gossip port, the first finding says so.
+	first, ok := <-checks
+	if first.ID != only.ID || !isAbsent {
+		out.found(only)
+	} else {
+		first.Text += fmt.Sprintf("; nothing listens at %s", p.addr)
+	}
+	for check := first; ok; check, ok = <-checks {
 		out.found(check)
 	}
 	return nil
@@ -171,88 +192,21 @@ func rootCause(err error) error {
 // packagedConfig is where the Debian package and "make install" expect the configuration.
 const packagedConfig = "/etc/serf"
 
-// missingSettings returns how to check an agent that is not running, if the flags do not describe
-// it.
-func missingSettings(c *cli.Context) string {
+// missingAgent returns the remedy for an agent that does not respond.
+func missingAgent() string {
 	dir := packagedConfig
 	if _, err := os.Stat(dir); err != nil {
 		dir = "DIRECTORY"
 	}
-	for _, f := range c.Command.Flags {
-		if name := f.Names()[0]; c.IsSet(name) && !slices.Contains([]string{"quick", "peers", "format", "rpc-addr"}, name) {
-			return ""
-		}
-	}
-	return "to check its configuration too: serf doctor -config-dir=" + dir
+	return "if the agent has exited, its log says why: journalctl -u serf; if it runs, pass its -rpc-addr; " +
+		"to check its configuration: serf doctor -config-dir=" + dir
 }
 
-// doctorOutput prints findings as they arrive, or all together as JSON.
-type doctorOutput struct {
-	program *program
-	started time.Time
-	json    bool
-	colour  bool
-	report  doctor.Report
-}
-
-func (o *doctorOutput) found(c doctor.Check) {
-	o.report.Add(c)
-	if o.json {
-		return
-	}
-	fmt.Fprintf(o.program.stdout, "%s  %-13s  %s\n", o.label(c.Result), c.ID, printable(c.Text))
-	if c.Remedy != "" {
-		fmt.Fprintf(o.program.stdout, "      %-13s  %s\n", "remedy:", printable(c.Remedy))
-	}
-}
-
-// label returns the four characters that begin a line.
-func (o *doctorOutput) label(r doctor.Result) string {
-	label, colour := string(r), 0
-	switch r {
-	case doctor.OK:
-		colour = 32 // green
-	case doctor.Warn:
-		colour = 33 // yellow
-	case doctor.Fail:
-		label, colour = "FAIL", 31 // red
-	}
-	label = fmt.Sprintf("%-4s", label)
-	if !o.colour || colour == 0 {
-		return label
-	}
-	return fmt.Sprintf("\x1b[%dm%s\x1b[0m", colour, label)
-}
-
-// finish prints the end of the output and returns the exit status.
-func (o *doctorOutput) finish() error {
-	r := &o.report
-	r.Seconds = time.Since(o.started).Seconds()
-	if o.json {
-		if err := writeJSON(o.program.stdout, r); err != nil {
-			return err
-		}
-	} else {
-		var counts []string
-		for _, n := range []struct {
-			n    int
-			what string
-		}{{r.Fail, "failed"}, {r.Warn, plural(r.Warn, "warning")}, {r.OK, "ok"}, {r.Skip, "skipped"}} {
-			if n.n > 0 {
-				counts = append(counts, fmt.Sprintf("%d %s", n.n, n.what))
-			}
-		}
-		fmt.Fprintf(o.program.stdout, "%s in %.1f s\n", strings.Join(counts, ", "), r.Seconds)
-	}
-	if r.Fail > 0 {
-		return exit{status: exitFailure}
-	}
-	return nil
-}
-
-func plural(n int, noun string) string {
-	if n == 1 {
-		return noun
-	}
-	return noun + "s"
+// describesAgent reports whether there are options of serf agent, as in a test before its start.
+func describesAgent(c *cli.Context) bool {
+	return slices.ContainsFunc(c.Command.Flags, func(f cli.Flag) bool {
+		name := f.Names()[0]
+		isOwn := func(own cli.Flag) bool { return own.Names()[0] == name }
+		return c.IsSet(name) && !slices.ContainsFunc(doctorFlags(), isOwn)
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"serf/agent/rpc"
 	"serf/sim/real/process"
 )
 
@@ -65,7 +67,7 @@ func TestStateOfTheAgent(t *testing.T) {
 		},
 		"other-timing": func(w *world) {
 			m := slices.Concat(w.start(1), w.start(1, "-profile=wan"), w.start(1, "-profile=local", "-restart-grace=30s"))
-			w.diagnose(m[0], "^warn timing: .*this agent: profile lan, restart_grace 3s; n3: profile local, restart_grace 30s; n2: profile wan")
+			w.diagnose(m[0], "^warn timing: n2 .*profile wan.* this agent has profile lan, restart_grace 3s", "^warn timing: n3 .*profile local, restart_grace 30s")
 			w.restart(m[1:], "-profile=lan", "-restart-grace=3s")
 			w.cured(m[0])
 		},
@@ -130,17 +132,32 @@ func TestHosts(t *testing.T) {
 			w.cured(poor)
 		},
 		"port-in-use": func(w *world) {
+			a := w.Add(process.Ours)
+			w.serveHTTP(a)
+			remedy := w.match(w.examine(a, "-bind="+a.Bind), fmt.Sprintf(`^fail ports: 7946/TCP is in use by .* \(pid %d\)`, os.Getpid()))
+			w.cured(a, w.flag(remedy, "-bind"))
+		},
+		"crashed": func(w *world) {
 			a := w.start(1)[0]
-			idle := *a
-			idle.RPC = a.Host.Addr + ":7999"
-			remedy := w.match(w.examine(&idle, "-bind="+a.Bind), fmt.Sprintf(`^fail ports: .* => stop .* \(pid %d\)`, a.PID()))
-			w.cured(&idle, w.flag(remedy, "-bind"))
+			a.Kill()
+			w.diagnose(a, "^fail agent: no agent responds.* => if the agent has exited")
+		},
+		"other-rpc-address": func(w *world) {
+			a := w.start(1)[0]
+			mistaken := *a
+			mistaken.RPC = "127.0.0.1:7373"
+			remedy := w.diagnose(&mistaken, fmt.Sprintf(`^warn agent: an agent runs as serf \(pid %d\).*another RPC address`, a.PID()))
+			w.part(w.paste(a, w.part(remedy, `ss -lnp \S+ grep \S+`)), a.RPC)
+		},
+		"too-many-clients": tooManyClients,
+		"open-rpc-port": func(w *world) {
+			w.part(describe(w.examine(w.start(1)[0], "-quick").Checks...), "warn config: RPC address .*"+openRPC+" => set rpc_auth_file")
 		},
 		"loopback-name": func(w *world) {
 			seed, a := w.start(1)[0], w.Add(process.Ours)
 			w.withFile(a, "/etc/hosts", "127.0.0.1 localhost\n127.0.1.1 web1\n")
 			a.MustStart(w, "-retry-join=web1")
-			w.diagnose(a, "seeds: .* => replace 127.0.1.1 in /etc/hosts")
+			w.diagnose(a, "seeds: .* => if /etc/hosts maps the name to 127.0.1.1")
 			w.restart([]agent{a}, "-bind=web1")
 			w.restart([]agent{a}, w.flag(w.diagnose(a, "^fail address: .*127.0.1.1"), "-bind"))
 			w.cured(seed)
@@ -158,6 +175,33 @@ func TestHosts(t *testing.T) {
 	})
 }
 
+// tooManyClients keeps connections open, as a leaking client does.
+func tooManyClients(w *world) {
+	a := w.start(2)[0]
+	var clients []*rpc.Client
+	release := func() {
+		for _, c := range clients {
+			_ = c.Close()
+		}
+	}
+	defer release()
+	err := a.Host.Do(func() error {
+		for {
+			c, err := rpc.Dial(w.Context(), rpc.Options{Addr: a.RPC})
+			if err != nil {
+				return err
+			}
+			clients = append(clients, c)
+		}
+	})
+	w.part(err.Error(), "Too many clients")
+	remedy := w.diagnose(a, "^fail agent: the agent at .* runs, but rejects new clients: Too many clients")
+	w.part(w.paste(a, w.part(remedy, `ss -\w+`)), fmt.Sprintf("pid=%d,", os.Getpid()))
+	release()
+	process.Eventually(w, "the agent accepts clients", func() error { return a.AwaitMembers(w.Context(), 2, process.Timeout) })
+	w.cured(a)
+}
+
 // flood sends more packets than a receive buffer holds.
 func flood(addr string) error {
 	conn, err := net.Dial("udp", addr)
@@ -170,6 +214,28 @@ func flood(addr string) error {
 	return conn.Close()
 }
 
+// haproxy starts a TCP proxy for a server on a new host, and returns its address.
+func (w *world) haproxy(server string) string {
+	h := w.network.NewHost()
+	addr := h.Addr + ":7946"
+	config := w.file("listen gossip\n mode tcp\n maxconn 100\n timeout connect 2s\n timeout client 9s\n timeout server 9s\n bind " + addr +
+		"\n server s " + server + "\n")
+	args := append(h.Wrapper(), "haproxy", "-db", "-n", "100", "-f", config)
+	p, err := process.Start(exec.Command(args[0], args[1:]...))
+	w.must(err)
+	w.Cleanup(p.Kill)
+	process.Eventually(w, "the proxy listens", func() error {
+		return h.Do(func() error {
+			conn, err := net.Dial("tcp", addr)
+			if err != nil {
+				return err
+			}
+			return conn.Close()
+		})
+	})
+	return addr
+}
+
 func TestJoinAddresses(t *testing.T) {
 	scenarios := map[string]func(w *world){
 		"none": func(w *world) {
@@ -177,6 +243,24 @@ func TestJoinAddresses(t *testing.T) {
 			other.MustStart(w)
 			w.paste(a, strings.Replace(w.part(w.diagnose(a, "^warn seeds: "), "serf join ADDRESS"), "ADDRESS", other.Bind, 1))
 			w.cured(a)
+		},
+		"discovery-blocked": func(w *world) {
+			w.Add(process.Ours, "-discover=prod").MustStart(w)
+			a := w.Add(process.Ours, "-discover=prod")
+			a.Host.Filter("in udp dport 5353 drop", "out udp dport 5353 drop")
+			a.MustStart(w)
+			w.diagnose(a, "^fail cluster: this agent has not joined.* => .*5353/UDP")
+		},
+		"without-port": func(w *world) {
+			seed, a := w.start(1)[0], w.Add(process.Ours, "-bind=0.0.0.0:7947")
+			a.MustStart(w, "-retry-join="+seed.Host.Addr)
+			w.diagnose(a, `^fail seeds: 10.91.0.1 \(10.91.0.1:7947\).* => .*without a port.*add :7946`, "^fail cluster: .*last error: .*:7947")
+		},
+		"proxy-protocol": func(w *world) {
+			seed, a := w.start(1, w.keyFlag(key1))[0], w.Add(process.Ours, w.keyFlag(key1))
+			proxy := w.haproxy(seed.Bind + " send-proxy")
+			a.MustStart(w, "-retry-join="+proxy)
+			w.diagnose(a, "^fail seeds: .*possibly a proxy in between.* => .*send-proxy", "^fail cluster: ")
 		},
 		"split-list": func(w *world) {
 			m := w.start(2)
@@ -186,7 +270,7 @@ func TestJoinAddresses(t *testing.T) {
 			w.AwaitAgreement()
 			apart.MustStart(w)
 			w.must(os.WriteFile(list, []byte(m[0].Bind+"\n"+apart.Bind+"\n"), 0))
-			remedy := w.diagnose(a, "^warn seeds: .*the cluster is possibly split")
+			remedy := w.diagnose(a, "^warn seeds: .*possibly the cluster is split")
 			w.paste(a, w.part(remedy, "serf join '[^']*'"))
 			w.cured(a)
 		},
@@ -195,7 +279,7 @@ func TestJoinAddresses(t *testing.T) {
 		"wrong-port":   {"10.91.0.1:7999", "refuses connections.* usually 7946"},
 		"rpc-port":     {"10.91.0.1:7373", "not the gossip port of an agent.* usually 7946"},
 		"unknown-name": {"no-such-host.invalid", "correct the address"},
-		"missing-host": {"10.91.255.253", "cannot be reached.* => check that the host is up"},
+		"missing-host": {"10.91.255.253", "finds no host.* => check the power"},
 	} {
 		scenarios[name] = func(w *world) {
 			seed, a := w.start(1)[0], w.Add(process.Ours, "-retry-join="+c.seed)

@@ -24,7 +24,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m[2].Kill()
 			m[0].AwaitLog(w, "EventMemberFailed")
 			remedy := w.match(w.examine(m[0], m[2].Node),
-				"^fail peer: it's.*host is up and refuses connections: the agent has stopped.*; last failure .*agent stopped")
+				"^fail peer: it's.*host refuses connections: the agent has stopped.*; last failure .*agent stopped")
 			w.paste(m[0], w.part(remedy, "serf force-leave .*"))
 			w.cured(m[0])
 		},
@@ -34,9 +34,21 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m[2].Kill()
 			w.awaitFailure(m[0], m[1])
 			w.awaitFailure(m[0], m[2])
-			w.diagnose(m[0], "peer: n2 .*the agent has stopped.* => start the agent there", "peer: n3 .*the agent has stopped")
+			w.diagnose(m[0], "^fail peer: 2 members .*the agent has stopped.*2 of them failed together.* => .*start it")
 			w.Join(m[1:]...)
 			w.cured(m[0])
+		},
+		"crash-loop": func(w *world) {
+			m := w.start(3)
+			for range 3 {
+				if len(w.Delays("EventMemberFailed: n3", 2, process.Timeout, m[2].Kill)) < 2 {
+					w.Fatal("the failure was not detected")
+				}
+				w.Join(m[2])
+				w.AwaitAgreement()
+			}
+			w.diagnose(m[0], "^warn failures: n3 .*failed 3 times in the last hour")
+			w.diagnose(m[2], "^warn failures: this agent has failed 3 times")
 		},
 		"frozen": func(w *world) {
 			m := w.start(3)
@@ -74,7 +86,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			for _, a := range m[:3] {
 				a.Host.IP("neigh flush dev eth0")
 			}
-			w.diagnose(m[0], "peer: .*finds no host at its address")
+			w.diagnose(m[0], "^fail peer: 8 members .*no contact")
 			if log := m[0].Log(); strings.Contains(log, "failed to send") {
 				w.Errorf("the test has disturbed the agent:\n%s", log)
 			}
@@ -92,7 +104,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m := w.start(3)
 			w.restart(m[2:], "-node=successor")
 			w.awaitFailure(m[0], m[2])
-			w.paste(m[0], w.part(w.diagnose(m[0], "peer: n3 .*its address now belongs to successor"), `serf force-leave \w+`))
+			w.paste(m[0], w.part(w.diagnose(m[0], "peer: n3 .*its address now leads to successor"), `serf force-leave \w+`))
 			w.cured(m[0])
 		},
 		"same-name": func(w *world) {
@@ -152,10 +164,9 @@ func TestKeysAndLabels(t *testing.T) {
 			a.MustRun(w, "keys", "-use="+key2)
 			w.Join(c)
 			w.diagnose(c, "^fail key: .*another encryption key", "maybe key: in the last minute, "+b.Host.Addr)
-			w.diagnose(a, "^fail key: n3 .*primary key of this agent is not installed there => serf keys -use=OLD")
-			a.MustRun(w, "keys", "-use="+key1)
+			w.diagnose(a, "^fail key: n3 .*primary key of this agent is not installed there => .*on n3: serf keys -force -install=KEY")
+			c.Run(w, "keys", "-force", "-install="+key2)
 			w.AwaitAgreement()
-			a.MustRun(w, "keys", "-install="+key2)
 			a.MustRun(w, "keys", "-use="+key2)
 			w.cured(a)
 		},

@@ -3,8 +3,9 @@
 package doctor
 
 import (
-	"encoding/binary"
+	"encoding/base64"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"slices"
@@ -32,12 +33,12 @@ func firewall(rules []string, on int, want ...string) func(w *world) {
 func TestFirewalls(t *testing.T) {
 	rules := func(r ...string) []string { return r }
 	play(t, map[string]func(w *world){
-		"udp-in-here":  firewall(rules("in udp dport 7946 drop"), 2, "^fail udp: 2 members .* => open 7946/UDP on this host"),
+		"udp-in-here":  firewall(rules("in udp dport 7946 drop"), 2, "^fail udp: 2 members .* => .*begin with this host"),
 		"udp-in-there": firewall(rules("in udp dport 7946 drop"), 0, "^fail udp: n3 .*only over TCP"),
 		"tcp-here": firewall(rules("in tcp dport 7946 drop", "in tcp sport 7946 drop"), 2,
-			"^fail tcp: 2 members .*drops the packets => open 7946/TCP on this host"),
-		"tcp-reset":    firewall(rules("in tcp dport 7946 reject with tcp reset"), 0, "^fail tcp: n3 .*rejects the connections"),
-		"replies-only": firewall(rules("in ct state established accept", "in "+gossipPorts+" drop"), 2, "^fail inbound: 2 members .* on this host"),
+			"^fail tcp: 2 members .*get no answer.* => .*begin with this host"),
+		"tcp-reset":    firewall(rules("in tcp dport 7946 reject with tcp reset"), 0, "^fail tcp: n3 .*connections are refused"),
+		"replies-only": firewall(rules("in ct state established accept", "in "+gossipPorts+" drop"), 2, "^fail inbound: 2 members .*begin with this host"),
 		"reject-all":   firewall(rules("in "+gossipPorts+" reject with icmpx admin-prohibited"), 0, "^fail peer: n3 .*a firewall rejects"),
 		"one-way":      firewall(rules("in ip saddr 10.91.0.1 drop"), 0, "^fail peer: n3 .*other members reach it, but this agent does not"),
 		"between-others": firewall(rules("in ip saddr 10.91.0.2 drop"), 0,
@@ -47,7 +48,7 @@ func TestFirewalls(t *testing.T) {
 		"udp-out": func(w *world) {
 			m := w.start(3)
 			m[0].Host.Filter("out udp dport 7946 drop")
-			w.open(w.diagnose(m[0], "^fail udp: .*does not send UDP.* => allow outgoing packets to 7946/UDP in the firewall of this host") + " " + m[0].Host.Addr)
+			w.open(w.diagnose(m[0], "^fail udp: .*does not let UDP.* => .*allow outgoing packets to 7946/UDP in the firewall of this host") + " " + m[0].Host.Addr)
 			w.cured(m[0])
 		},
 		"one-of-many": func(w *world) {
@@ -72,6 +73,78 @@ func udpRepliesOnly(w *world, path, verdict string, on int, want string) {
 	w.cured(m[on])
 }
 
+func TestRoutes(t *testing.T) {
+	play(t, map[string]func(w *world){
+		"router-stops": func(w *world) {
+			east, west, router := w.twoSites(3, 4)
+			router.Sysctl("net.ipv4.ip_forward", "0")
+			for _, a := range west[:2] {
+				w.awaitFailure(east[0], a)
+			}
+			w.diagnose(east[0], "^fail peer: 4 members .*share the subnet 10.92.0.0/24, the tag dc=west; . of them failed together.* => check the path")
+		},
+		"reverse-path": func(w *world) {
+			east, west, _ := w.twoSites(2, 2)
+			h := east[0].Host
+			h.Sysctl("net.ipv4.conf.all.rp_filter", "1")
+			w.other.Plug(h, "eth1", "10.92.0.99/24")
+			remedy := w.diagnose(east[0], "^fail route: .*rp_filter", "maybe ^fail (udp|inbound|peer|tcp): [^=]*("+west[0].Node+"|"+west[1].Node+")")
+			h.Sysctl(w.part(remedy, `sysctl ([^=]+)=2`), "2")
+			w.cured(east[0])
+		},
+		"only-ipv4": func(w *world) {
+			m := w.start(1, "-bind=[::]:7946", "-advertise=10.91.0.1")
+			six := w.Add(process.Ours, "-bind=[::]:7946", "-advertise=[fd00::2]:7946")
+			m[0].Host.IP("addr add fd00::1/64 dev eth0")
+			six.Host.IP("addr add fd00::2/64 dev eth0")
+			w.Join(six)
+			four := w.start(1)[0]
+			w.diagnose(six, "^fail address: n3 .*the agent there cannot send to this IPv6 address", "maybe ^warn paths: ")
+			w.diagnose(four, "^fail address: n2 .*this agent cannot send to that IPv6 address")
+		},
+		"long-replies-lost": func(w *world) {
+			m := w.start(5)
+			a := w.Add(process.Ours)
+			for i, member := range m {
+				member.MustRun(w, "tags", "-set", "note="+noise(i))
+			}
+			a.Host.Filter("in iif != lo meta length > 1300 drop")
+			w.Join(a)
+			a.AwaitLog(w, "Join failed")
+			w.diagnose(a, "^fail cluster: this agent has not joined.*last error: .*large packets are dropped")
+		},
+	})
+}
+
+// noise returns a tag value that cannot be compressed.
+func noise(seed int) string {
+	b := make([]byte, 300)
+	_, _ = rand.NewChaCha8([32]byte{byte(seed)}).Read(b)
+	return base64.RawURLEncoding.EncodeToString(b)
+}
+
+// twoSites starts members in two subnets with a router in between. The second one is w.other.
+func (w *world) twoSites(inEast, inWest int, args ...string) (east, west []agent, router *process.Host) {
+	east, w.other = w.start(inEast, append(args, "-tag=dc=east")...), process.NewNetwork(w)
+	router = w.network.NewHost()
+	w.other.Plug(router, "eth1", "10.92.0.254/24")
+	router.Sysctl("net.ipv4.ip_forward", "1")
+	for _, a := range east {
+		a.Host.IP("route add default via " + router.Addr)
+	}
+	for i := 1; i <= inWest; i++ {
+		h := process.NewHost(w)
+		h.Addr = fmt.Sprint("10.92.0.", i)
+		w.other.Plug(h, "eth0", h.Addr+"/24")
+		h.IP("route add default via 10.92.0.254")
+		west = append(west, h.NewAgent(process.Ours, fmt.Sprint("w", i), append(args, "-tag=dc=west")...))
+	}
+	w.Agents = append(w.Agents, west...)
+	w.Join(west...)
+	w.AwaitAgreement()
+	return east, west, router
+}
+
 func TestPoorPaths(t *testing.T) {
 	play(t, map[string]func(w *world){
 		"loss": func(w *world) {
@@ -91,8 +164,8 @@ func TestPoorPaths(t *testing.T) {
 			w.restart(m, w.flag(w.diagnose(m[0], "^fail mtu: 2 members .*its long packets do not reach this agent"), "-packet-size-limit"))
 			w.cured(m[0])
 		},
-		"far-away":    func(w *world) { farAway(w, 700*time.Millisecond, `^warn delay: far .*a round trip takes [7-9]\d\dms`) },
-		"probes-fail": func(w *world) { farAway(w, 1600*time.Millisecond, `^fail delay: far .*a round trip takes [\d.]+s`) },
+		"far-away":    func(w *world) { farAway(w, 700*time.Millisecond, `^warn delay: far .*round trips take [7-9]\d\dms`) },
+		"probes-fail": func(w *world) { farAway(w, 1600*time.Millisecond, `^fail delay: far .*round trips take [\d.]+s`) },
 	})
 }
 
@@ -122,7 +195,7 @@ func tunnel(w *world, bind string) {
 	}
 	w.AwaitAgreement()
 	a := w.Agents[0]
-	w.match(w.examine(a, "-quick"), "interface-mtu: .* => set -packet-size-limit=12[35]2")
+	w.match(w.examine(a, "-quick"), "interface-mtu: .* => .*set -packet-size-limit=12[35]2")
 	w.restart(w.Agents, w.flag(w.diagnose(a, "^fail mtu: n2 "), "-packet-size-limit"))
 	w.cured(a)
 	w.cured(a, "-quick")
@@ -200,7 +273,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 		"overlay":        func(w *world) { wrongInterface(w, "eth1", "172.18.0.%d/16", "^fail address: .* on eth1") },
 		"docker0":        func(w *world) { wrongInterface(w, "docker0", "172.17.0.1/16", "^fail bridge: ") },
 		"separate-local": func(w *world) { wrongInterface(w, "eth1", "172.19.%d.2/29", "^fail address: .* on eth1") },
-		"taken-for-all":  func(w *world) { takenAddress(w, 2, "^fail peer: 2 members .*no answer") },
+		"taken-for-all":  func(w *world) { takenAddress(w, 2, "^fail peer: 2 members .*no contact") },
 		"taken-for-one":  func(w *world) { takenAddress(w, 1, "^fail peer: n1 .*other members reach it") },
 		"typo": func(w *world) {
 			w.start(2)
@@ -227,9 +300,9 @@ func takenAddress(w *world, misled int, want string) {
 		a.Host.IP("neigh replace " + addr + " lladdr " + w.hardwareAddr(winner) + " dev eth0")
 	}
 	remedy := w.diagnose(m[2], want+".*another host has the address of this agent", "maybe ^warn views: n2 ")
-	witness := m[slices.IndexFunc(m, func(a agent) bool { return a.Node == w.part(remedy, `^on (\w+),`) })]
+	witness := m[slices.IndexFunc(m, func(a agent) bool { return a.Node == w.part(remedy, `on (\w+), or on the router`) })]
 	showsThisHost := func() bool {
-		return strings.Contains(w.paste(witness, w.part(remedy, `ip neigh show [^;]+`)), w.part(remedy, `other than ([0-9a-f:]{17})`))
+		return strings.Contains(w.paste(witness, w.part(remedy, `between: (ip neigh show [^;]+)`)), w.part(remedy, `other than ([0-9a-f:]{17})`))
 	}
 	if showsThisHost() {
 		w.Error("the remedy does not reveal the other host")
@@ -285,21 +358,7 @@ func (w *world) forward(a agent, remedy string) {
 		w.router.Nft(fmt.Sprintf("add rule ip nat before iifname eth0 %s dport %s dnat to %s",
 			strings.ToLower(protocol), w.part(remedy, `(\d+)/`+protocol), a.Host.Addr))
 	}
-	if strings.Contains(remedy, "conntrack -F") {
-		w.must(w.router.Do(flushConnections))
+	if strings.Contains(remedy, "conntrack") { // its status is 1 if there are no such entries
+		w.paste(&process.Agent{Wrapper: w.router.Wrapper()}, w.part(remedy, "conntrack [^;]+")+" || [ $? = 1 ]")
 	}
-}
-
-// flushConnections does what conntrack -F does.
-func flushConnections() error {
-	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
-	if err != nil {
-		return err
-	}
-	defer unix.Close(fd)
-	const deleteConnections = unix.NFNL_SUBSYS_CTNETLINK<<8 | 2
-	request, _ := binary.Append(nil, binary.NativeEndian, unix.NlMsghdr{Len: unix.NLMSG_HDRLEN + 4, Type: deleteConnections,
-		Flags: unix.NLM_F_REQUEST})
-	_, err = unix.Write(fd, append(request, unix.AF_INET, 0, 0, 0))
-	return err
 }

@@ -109,19 +109,20 @@ var claims = []struct {
 	expr  string
 	needs effect
 }{
-	{"peer: .*its agent runs.*(rejects|in its place)", rejects},
+	{"peer: .*its agent runs.*(rejects|refused)", rejects},
 	{"peer: .*its agent runs", filters},
 	{"peer: .*refuses connections", stopped | rejects},
 	{"peer: .*the agent is frozen", frozen},
 	{"peer: .*another program responds on its port", otherProgram},
+	{"peer: .*no contact", unplugged | filters},
 	{"peer: .*a firewall rejects", rejects},
 	{"peer: .*the firewall of this host", blocksUDP},
 	{"peer: .*finds no host", unplugged},
-	{"peer: .*its agent stopped while", stopped | otherProgram | otherKey},
-	{"peer: .*no answer over UDP or TCP", unplugged | filters},
+	{"peer: .*as after a shutdown", stopped | otherProgram | otherKey},
+	{"peer: .*no answer", unplugged | filters},
 	{"udp: .*only as replies", blocksNewUDP},
 	{"udp: ", blocksUDP | blocksNewUDP},
-	{"tcp: .*rejects", rejects},
+	{"tcp: .*(rejects|refused)", rejects},
 	{"tcp: .*drops", blocksTCP | blocksInbound},
 	{"mtu: ", limitsLength},
 	{"key: .*another encryption key", otherKey},
@@ -142,7 +143,7 @@ func (t *truth) justifies(c doctor.Check, members []agent) bool {
 	switch c.ID {
 	case "loss":
 		return t.loss > 0 || slices.ContainsFunc(t.faults, func(f injected) bool { return f.effect == blocksNewUDP })
-	case "views": // states only what the member lists contain
+	case "views", "cluster", "failures": // state only what the agents have recorded
 		return t.loss > 0 || len(t.faults) > 0
 	case "address":
 		return t.of(t.observer)&unplugged != 0

@@ -37,7 +37,8 @@ type world struct {
 	*testing.T
 	*process.Cluster
 	network *process.Network
-	router  *process.Host // of behindNAT
+	router  *process.Host    // of behindNAT
+	other   *process.Network // of twoSites
 }
 
 // play runs scenarios concurrently.
@@ -94,10 +95,13 @@ func (w *world) examine(a agent, args ...string) (report doctor.Report) {
 // stalls matches the findings that a busy machine makes true.
 var stalls = regexp.MustCompile("this agent did not run for|that agent stalls")
 
-// problems returns the warnings and failures, except stalls.
+// openRPC is the warning about the RPC address that all agents of these tests have.
+const openRPC = "accepts commands without authentication"
+
+// problems returns the warnings and failures, except stalls and openRPC.
 func problems(r doctor.Report) []doctor.Check {
 	return slices.DeleteFunc(slices.Clone(r.Checks), func(c doctor.Check) bool {
-		return c.Result != doctor.Warn && c.Result != doctor.Fail || stalls.MatchString(c.Text)
+		return c.Result != doctor.Warn && c.Result != doctor.Fail || stalls.MatchString(c.Text) || strings.Contains(c.Text, openRPC)
 	})
 }
 
@@ -117,7 +121,7 @@ func (w *world) diagnose(a agent, want ...string) (remedy string) {
 
 // match requires that each regular expression matches a problem, as printed by describe, and that
 // there are no others. An expression that begins with "maybe " is optional. match returns the
-// remedy of the first one.
+// remedy of the first one. A fault may also have caused failures and a doubtful view.
 func (w *world) match(r doctor.Report, want ...string) (remedy string) {
 	w.Helper()
 	w.Logf("serf doctor:\n%s", describe(problems(r)...))
@@ -133,6 +137,9 @@ func (w *world) match(r doctor.Report, want ...string) (remedy string) {
 			remedy = rest[i].Remedy
 		}
 		rest = slices.DeleteFunc(rest, matches)
+	}
+	if len(want) > 0 {
+		rest = slices.DeleteFunc(rest, func(c doctor.Check) bool { return c.ID == "cluster" || isHistory(c) })
 	}
 	if len(rest) > 0 {
 		w.Fatalf("unexpected problems:\n%s", describe(rest...))
@@ -151,11 +158,13 @@ func (w *world) awaitFinding(a agent, text string) (r doctor.Report) {
 	return r
 }
 
-// cured waits until serf doctor reports no problem.
+func isHistory(c doctor.Check) bool { return c.ID == "failures" }
+
+// cured waits until serf doctor reports no problem, except earlier failures.
 func (w *world) cured(a agent, args ...string) {
 	w.Helper()
 	process.Eventually(w, "the remedy works", func() error {
-		if left := problems(w.examine(a, args...)); len(left) > 0 {
+		if left := slices.DeleteFunc(problems(w.examine(a, args...)), isHistory); len(left) > 0 {
 			return fmt.Errorf("%s", describe(left...))
 		}
 		return nil

@@ -95,7 +95,9 @@ func (s *configSource) examine(command Command) (config.Config, []doctor.Check) 
 	}
 	nameErr := c.SetDefaultNodeName()
 	warnings, secretErr := s.secrets.Fill(&c)
-	c.Normalize()
+	for _, notice := range c.Normalize() {
+		warnings = append(warnings, strings.TrimPrefix(notice, "Warning: "))
+	}
 	warnings = append(warnings, s.warnings(c)...)
 	checked := nameErr
 	if secretErr != nil { // without keys and tokens, other checks would report false errors
@@ -104,14 +106,19 @@ func (s *configSource) examine(command Command) (config.Config, []doctor.Check) 
 		a := &agentProcess{command: command, config: c}
 		a.resolved, _ = c.Resolve() // Check returns its error
 		checked = errors.Join(checked, c.Check(), a.checkListeners())
+		for _, w := range a.setupWarnings() {
+			warnings = append(warnings, w.text)
+		}
 	}
 	checks := errorChecks(checked)
 	for _, w := range warnings {
 		text, remedy, _ := strings.Cut(w, "; ")
-		checks = append(checks, doctor.Check{ID: "config", Result: doctor.Warn, Text: text, Remedy: remedy})
+		checks = append(checks, doctor.Check{ID: "config", Result: doctor.Warn, Text: text, Remedy: cmp.Or(remedy, "correct the configuration; "+validateRemedy)})
 	}
 	return c, checks
 }
+
+const validateRemedy = "to check the configuration again: serf agent -validate, with the options of the agent"
 
 // errorChecks returns a failed check for each part of err.
 func errorChecks(err error) []doctor.Check {
@@ -120,8 +127,12 @@ func errorChecks(err error) []doctor.Check {
 	}
 	var checks []doctor.Check
 	for _, p := range startProblems(err) {
+		if strings.Contains(p.reason, "Encryption key not allowed") { // the start prints no hint
+			p.hints = append(p.hints, "remove encrypt_key (-encrypt), because the keyring file has the keys")
+		}
 		checks = append(checks, doctor.Check{
-			ID: "config", Result: doctor.Fail, Text: p.reason, Remedy: strings.Join(p.hints, "; "),
+			ID: "config", Result: doctor.Fail, Text: p.reason,
+			Remedy: strings.Join(slices.Concat([]string{"correct this now, because the next start would fail"}, p.hints, []string{validateRemedy}), "; "),
 		})
 	}
 	return checks

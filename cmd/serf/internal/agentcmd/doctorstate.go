@@ -119,10 +119,10 @@ func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Ch
 	return checks
 }
 
-// serviceChecks returns a finding for each service whose check fails.
+// serviceChecks returns a finding for each service whose check fails, unless it is drained.
 func serviceChecks(services []check.Status) (checks []doctor.Check) {
 	for _, s := range services {
-		if s.IsDown() {
+		if s.IsDown() && s.Drain == "" {
 			checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn, Remedy: "repair the service, or correct its check",
 				Text: fmt.Sprintf("%s is announced as down: %s", journal.QuoteUnprintable(s.Name), s.Reason)})
 		}

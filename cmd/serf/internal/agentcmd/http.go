@@ -85,10 +85,6 @@ func (a *agentProcess) serveHTTP() error {
 		scheme, roles = "unix", fmt.Sprintf("owner=%v, %s", anonymous.Socket, roles)
 	}
 	a.log.Printf(journal.Info, "agent.http", "Listening on %s://%v (without a token: %s)", scheme, a.web.addr, roles)
-	if anonymous.Remote > auth.Read {
-		a.log.Printf(journal.Warn, "agent.http", "HTTP clients without a token have the role %v; "+
-			"set http_anonymous to read and give tokens to those who need more (auth_tokens_file)", anonymous.Remote)
-	}
 	a.wg.Go(func() { _ = server.Serve(listener, settings) })
 	return nil
 }

@@ -3,7 +3,6 @@ package agentcmd
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"net"
@@ -164,6 +163,9 @@ func (a *agentProcess) start() error {
 		a.log.Printf(journal.Warn, "agent", "%s", w)
 	}
 	a.ignored = nil
+	for _, w := range a.setupWarnings() {
+		a.log.Printf(journal.Warn, w.component, "%s", w.text)
+	}
 	if err := a.startDiscovery(); err != nil {
 		a.abortStart()
 		return fmt.Errorf("Error starting mDNS listener: %w", err)
@@ -225,7 +227,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	return nil
 }
 
-// logKeyring logs where the keys come from, and warns if the configured key is not among them.
+// logKeyring logs where the keys come from.
 func (a *agentProcess) logKeyring(keys [][]byte, isNew bool) {
 	path := a.config.KeyringFile
 	if isNew {
@@ -236,11 +238,6 @@ func (a *agentProcess) logKeyring(keys [][]byte, isNew bool) {
 		return
 	}
 	a.log.Printf(journal.Info, "agent", "Restored keyring with %d keys from %s", len(keys), path)
-	isConfigured := func(key []byte) bool { return base64.StdEncoding.EncodeToString(key) == a.config.EncryptKey }
-	if a.config.EncryptKey != "" && !slices.ContainsFunc(keys, isConfigured) {
-		a.log.Printf(journal.Warn, "agent", "ignoring the configured encryption key: it is not in %s. "+
-			"To use it, delete that file", path)
-	}
 }
 
 // startDiscovery starts to search for other agents by multicast DNS if it is configured.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"net"
 	"strconv"
 
 	"serf/agent/auth"
@@ -43,7 +42,6 @@ func (a *agentProcess) serveRPC() error {
 	}
 	a.rpcAddr = listener.Addr()
 	a.out.output("Starting Serf agent RPC...")
-	a.warnUnauthenticated()
 	a.doctor = a.newDoctor()
 	a.server = rpc.NewServer(rpcBackend{rpc.ForAgent(a.agent), a}, rpc.ServerConfig{
 		AuthKey:      a.config.RPCAuth,
@@ -88,17 +86,6 @@ func (a *agentProcess) onLeft(err error) {
 func (a *agentProcess) logOldCertificate(err error) {
 	a.log.PrintfLimited("rpc certificate", journal.Err, "agent.ipc",
 		"Failed to reload the certificate, using the old one: %v", err)
-}
-
-// warnUnauthenticated warns if other hosts can control the agent without a token or certificate.
-func (a *agentProcess) warnUnauthenticated() {
-	tcp, ok := a.rpcAddr.(*net.TCPAddr)
-	authenticated := a.resolved.RPCAnonymous <= auth.Read || a.resolved.RPCOtherUsers == auth.Read || a.config.RPCTLSClientCA != ""
-	if !ok || authenticated || tcp.IP.IsLoopback() {
-		return
-	}
-	a.log.Printf(journal.Warn, "agent.ipc", "RPC address %s accepts commands without authentication; "+
-		"set rpc_auth_file or rpc_tls_client_ca, or use -rpc-addr=unix:///path", tcp)
 }
 
 // rpcBackend adds event handlers and the service manager to the backend of an agent.

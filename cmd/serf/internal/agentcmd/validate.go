@@ -59,7 +59,11 @@ func (a *agentProcess) checkConfig() error {
 	if check == nil {
 		check = c.MissingAddress()
 	}
-	return errors.Join(err, check, a.dialSyslog(), a.checkListeners())
+	err = errors.Join(err, check, a.dialSyslog(), a.checkListeners())
+	for _, w := range a.setupWarnings() {
+		a.out.output("Warning: " + w.text)
+	}
+	return err
 }
 
 // checkListeners checks the settings of discovery and of the RPC listener, and prepares a.listen.

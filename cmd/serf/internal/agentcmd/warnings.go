@@ -1,0 +1,92 @@
+package agentcmd
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"serf/agent/auth"
+	"serf/agent/rpc"
+)
+
+// warning is a line for the log, in the form "PROBLEM; REMEDY".
+type warning struct{ component, text string }
+
+// setupWarnings returns the warnings about listeners and keys, after checkListeners. The start,
+// -validate and serf doctor all print these and configSource.warnings.
+func (a *agentProcess) setupWarnings() (warnings []warning) {
+	add := func(component, text string) {
+		if text != "" {
+			warnings = append(warnings, warning{component, text})
+		}
+	}
+	add("agent", a.ignoredKey())
+	add("agent.ipc", a.openRPC())
+	add("agent.ipc", certificateWarning(a.config.RPCTLSCert, a.listen.TLS, time.Now()))
+	add("agent.http", certificateWarning(a.config.HTTPTLSCert, a.web.listen.TLS, time.Now()))
+	if role := a.anonymousRoles().Remote; a.config.HTTPAddr != "" && role > auth.Read {
+		add("agent.http", fmt.Sprintf("HTTP clients without a token have the role %v; "+
+			"set http_anonymous to read and give tokens to those who need more (auth_tokens_file)", role))
+	}
+	return warnings
+}
+
+// ignoredKey warns if the keyring file does not have the configured key.
+func (a *agentProcess) ignoredKey() string {
+	keys, _, err := a.config.LoadKeys(a.resolved.Key)
+	isConfigured := func(key []byte) bool { return base64.StdEncoding.EncodeToString(key) == a.config.EncryptKey }
+	if err != nil || a.config.KeyringFile == "" || a.config.EncryptKey == "" || slices.ContainsFunc(keys, isConfigured) {
+		return ""
+	}
+	return fmt.Sprintf("ignoring the configured encryption key: it is not in %s; after a key rotation, write the new key to the key file; "+
+		"only if the configured key is that of the cluster, rename the keyring file", a.config.KeyringFile)
+}
+
+// openRPC warns if other hosts can control the agent without a token or certificate.
+func (a *agentProcess) openRPC() string {
+	network, address, err := rpc.ParseAddress(a.config.RPCAddr)
+	authenticated := a.resolved.RPCAnonymous <= auth.Read || a.resolved.RPCOtherUsers == auth.Read || a.config.RPCTLSClientCA != ""
+	if err != nil || network != "tcp" || authenticated {
+		return ""
+	}
+	if tcp, err := net.ResolveTCPAddr(network, address); err != nil || tcp.IP.IsLoopback() {
+		return ""
+	}
+	return fmt.Sprintf("RPC address %s accepts commands without authentication; "+
+		"set rpc_auth_file or rpc_tls_client_ca, or use -rpc-addr=unix:///path", address)
+}
+
+// A certificate expires soon in the last expiryShare of its life, but at most expiryWarning before
+// the end. Programs that renew certificates do so earlier.
+const (
+	expiryWarning = 14 * 24 * time.Hour
+	expiryShare   = 10
+)
+
+// certificateWarning warns if a certificate in the chain of a server is not valid, or expires soon.
+func certificateWarning(path string, server *tls.Config, now time.Time) string {
+	if server == nil {
+		return ""
+	}
+	pair, _ := server.GetCertificate(nil) // returns the pair that it has loaded
+	for _, der := range pair.Certificate {
+		c, err := x509.ParseCertificate(der)
+		if err != nil {
+			continue // clients report that
+		}
+		const renew = "; replace the certificate and its key, which the agent then reads again"
+		switch left, end := c.NotAfter.Sub(now), c.NotAfter.UTC().Format(time.RFC3339); {
+		case left < 0:
+			return fmt.Sprintf("a certificate in %s expired at %s%s", path, end, renew)
+		case left < min(expiryWarning, c.NotAfter.Sub(c.NotBefore)/expiryShare):
+			return fmt.Sprintf("a certificate in %s expires at %s%s", path, end, renew)
+		case now.Before(c.NotBefore):
+			return fmt.Sprintf("a certificate in %s is not valid before %s; check the clock of this host", path, c.NotBefore.UTC().Format(time.RFC3339))
+		}
+	}
+	return ""
+}
