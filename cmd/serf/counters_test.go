@@ -68,7 +68,7 @@ handler_answers_failed: responses of query handlers that could not be sent
 handler_events_dropped: events for which a handler did not run, because its queue was full or the agent exited
 handler_outputs_cut: handler runs with more output than is kept
 handler_runs_cut_off: handlers killed because the agent exited
-handler_runs_failed: handler runs that did not start or did not exit with 0
+handler_runs_failed: handler runs that did not start or did not exit with 0, except those of serf run
 handler_runs_timed_out: handlers killed after their timeout
 handler_values_replaced: tags and names changed to fit into a handler's variables
 intent_queue_dropped: joins and leaves dropped from the full gossip queue

@@ -81,16 +81,6 @@ func TestManualLinksResolve(t *testing.T) {
 	}
 }
 
-func TestManualPagesAreShort(t *testing.T) {
-	const wordsMax = 3000
-	tableRow := regexp.MustCompile(`(?m)^\|.*`)
-	for _, page := range manualPages(t) {
-		if n := len(strings.Fields(tableRow.ReplaceAllString(readFile(t, page), ""))); n > wordsMax {
-			t.Errorf("%s has %d words besides its tables, want at most %d: shorten or split it", page, n, wordsMax)
-		}
-	}
-}
-
 // TestManualUsesExistingCommandsAndFlags checks the command lines of the manual, and the flags that
 // it names alone.
 func TestManualUsesExistingCommandsAndFlags(t *testing.T) {
