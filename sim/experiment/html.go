@@ -136,41 +136,32 @@ func writeHead(b *strings.Builder, r *Report) {
 	}
 }
 
-// notes returns the notes of all reports, and one note for each source of expected values.
+// notes returns the notes of all reports, and a numbered one for each source of expected values.
 func notes(group []*Report) (list []string) {
-	add := func(text string) {
-		if !slices.Contains(list, text) {
-			list = append(list, text)
-		}
+	for i, source := range sources(group) {
+		list = append(list, fmt.Sprintf("[%d] %s", i+1, source))
 	}
-	var sources []string
-	names := make(map[string][]string) // by source
 	for _, r := range group {
 		for _, n := range r.Notes {
-			add(n)
-		}
-		for _, f := range r.Figures {
-			if f.Source == "" || slices.Contains(names[f.Source], f.text()) {
-				continue
+			if !slices.Contains(list, n) {
+				list = append(list, n)
 			}
-			if names[f.Source] == nil {
-				sources = append(sources, f.Source)
-			}
-			names[f.Source] = append(names[f.Source], f.text())
 		}
-	}
-	for _, source := range sources {
-		of := names[source]
-		if more := len(of) - sourceNamesMax; more > 0 {
-			of = append(of[:sourceNamesMax:sourceNamesMax], fmt.Sprintf("%d more", more))
-		}
-		add("Expected " + strings.Join(of, "; ") + ": " + source)
 	}
 	return list
 }
 
-// sourceNamesMax is the maximum number of figures that the note about a source lists by name.
-const sourceNamesMax = 3
+// sources returns the different sources of expected values in the table of figures.
+func sources(group []*Report) (list []string) {
+	for _, r := range group {
+		for i := range r.Figures {
+			if s := r.Figures[i].Source; s != "" && !slices.Contains(list, s) {
+				list = append(list, s)
+			}
+		}
+	}
+	return list
+}
 
 // besideColumns is the maximum number of reports shown as columns. More reports are shown as rows.
 const besideColumns = 6
@@ -184,7 +175,7 @@ func figures(group []*Report) string {
 		nth int
 	}
 	columns, head := make(map[place]int), []string{""}
-	cells := [][]string{nil}
+	cells, numbered := [][]string{nil}, sources(group)
 	for _, r := range group {
 		row, nth := make(map[int]string), make(map[string]int)
 		for i := range r.Figures {
@@ -195,7 +186,7 @@ func figures(group []*Report) string {
 				columns[p] = len(head)
 				head = append(head, f.text())
 			}
-			row[columns[p]] = f.cell()
+			row[columns[p]] = f.cell(numbered)
 		}
 		line := make([]string, len(head))
 		line[0] = cmp.Or(r.Variant, "value")
@@ -225,13 +216,14 @@ func transpose(cells [][]string) [][]string {
 }
 
 // cell returns the value with its unit, followed by its confidence interval and expected value.
-func (f *Figure) cell() string {
+// That has the number of its source.
+func (f *Figure) cell(sources []string) string {
 	text := f.amount()
 	if f.bounded() {
 		text += "\n" + f.bounds()
 	}
 	if f.Source != "" {
-		text += "\nexpected " + f.expected()
+		text += fmt.Sprintf("\nexpected %s [%d]", f.expected(), 1+slices.Index(sources, f.Source))
 	}
 	return text
 }

@@ -32,8 +32,8 @@ func TestPageShowsVariantsSideBySide(t *testing.T) {
 	}
 	text := page(t, report("loss 1%", 1.25), report("loss 5%", 2.5))
 	for _, want := range []string{
-		`<th scope="col">loss 1%</th><th scope="col">loss 5%</th>`, "Expected first: book",
-		`<td>1.3 s<small>95 %: 1.0 to 2.0<br>expected 7 s</small></td><td>2.5 s<small>95 %: 1.0 to 2.0<br>expected 7 s</small></td>`,
+		`<th scope="col">loss 1%</th><th scope="col">loss 5%</th>`, "[1] book",
+		`<td>1.3 s<small>95 %: 1.0 to 2.0<br>expected 7 s [1]</small></td><td>2.5 s<small>95 %: 1.0 to 2.0<br>expected 7 s [1]</small></td>`,
 		"Members: loss 1%", "Members: loss 5%", "loss 5%: 50 at 2.5",
 	} {
 		if !strings.Contains(text, want) {
@@ -111,7 +111,7 @@ func TestPageShowsFiguresWithEqualNames(t *testing.T) {
 		{Name: "b", Value: 5.5, Source: source}, {Name: "c", Value: 6.5, Source: source}, {Name: "d", Value: 7.5, Source: source},
 	}}
 	text := page(t, r)
-	for _, want := range []string{"<td>1.5<", "<td>2.5<", "<td>3.5<", "<td>4.5<", "<td>7.5<", "Expected until all; b; c; 1 more: a model"} {
+	for _, want := range []string{"<td>1.5<", "<td>2.5<", "<td>3.5<", "<td>4.5<", "<td>7.5<", "[1] a model"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing from\n%s", want, text)
 		}

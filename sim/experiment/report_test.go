@@ -87,7 +87,7 @@ func TestUnmeasuredFiguresHaveNoValue(t *testing.T) {
 			t.Errorf("%s: %v, %q is missing from\n%s", format, err, want, b.String())
 		}
 	}
-	if text := page(t, &r); !strings.Contains(text, "<td>not measured<small>expected 3 s</small></td>") {
+	if text := page(t, &r); !strings.Contains(text, "<td>not measured<small>expected 3 s [1]</small></td>") {
 		t.Errorf("the page does not show that the value is missing:\n%s", text)
 	}
 	b, err := json.Marshal(&r)

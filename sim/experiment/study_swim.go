@@ -1,12 +1,15 @@
 package experiment
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"serf/sim"
+	"serf/sim/chart"
 )
 
 var swimStudy = Study{
@@ -117,9 +120,31 @@ func swimFigures(r *Report, sizes []swimSize) {
 			Figure{Name: "the share of that time's variance that log n explains", Value: share}.
 				as("update_half_r2", "coefficient of determination (R²) of this fit"))
 	}
+	r.Charts = append(r.Charts, swimChart(r, sizes, "detection", "From a crash until the first probe fails"),
+		swimChart(r, sizes, "update_half", "From an update until half of the members have it"))
 	r.Notes = append(r.Notes,
 		"The analysis in the SWIM paper assumes large groups in which each probe goes to a random member. Here, as in SWIM §4.3, each member probes all others once in "+
 			"random order, and then starts again. Small groups therefore detect a crash earlier. The expected values include this effect.")
+}
+
+// swimChart draws the figures with a key and their expected values over the cluster size.
+func swimChart(r *Report, sizes []swimSize, key, title string) chart.Chart {
+	measured, expected := chart.Series{Name: "measured"}, chart.Series{Name: "expected", Expected: true}
+	for i := range sizes {
+		n := sizes[i].nodes
+		if k := slices.IndexFunc(r.Figures, func(f Figure) bool { return f.Key == fmt.Sprint(key, "_", n) }); k >= 0 {
+			f := &r.Figures[k]
+			measured.Points = append(measured.Points, chart.Point{X: float64(n), Y: f.Value, Low: f.Low, High: f.High})
+			expected.Points = append(expected.Points, chart.Point{X: float64(n), Y: f.Expected})
+		}
+	}
+	for _, s := range []chart.Series{measured, expected} {
+		slices.SortFunc(s.Points, func(a, b chart.Point) int { return cmp.Compare(a.X, b.X) })
+	}
+	return chart.Chart{
+		Key: key, Title: title, X: chart.Axis{Label: "members", Log: true}, Y: chart.Axis{Label: "time", Unit: "periods"},
+		Series: []chart.Series{measured, expected},
+	}
 }
 
 // firstDetection returns the expected number of protocol periods until the first probe of a crashed
