@@ -14,7 +14,7 @@ type Checker interface {
 	// Name returns the name of the invariant for reports.
 	Name() string
 	// See is called with each change, in order. It returns an error if the change violates the
-	// invariant.
+	// invariant. s and its Stats are valid only during the call.
 	See(s *Sight) error
 }
 
@@ -57,6 +57,11 @@ const (
 	SawConflictLost
 	// SawFault: Fault begins. Host is not set.
 	SawFault
+	// SawSync: the host has merged the state of another one, for the first time in this run, or in
+	// a join that ignores old events and leads to an address that is not in its table.
+	SawSync
+	// SawQuery: the host's application sent Query.
+	SawQuery
 )
 
 // Known is the state of a member in a failure detector. The zero value is an unknown member.
@@ -87,10 +92,12 @@ type Sight struct {
 	Was, Is             Known
 	StatusWas, StatusIs membership.Status
 	Event               *eventbus.Event
+	Query               *membership.QueryParams
 	Clocks, Floor       Clocks
 	Stats               *membership.Stats
 	Inbox               int  // SawStats: number of queued packets and new streams
 	Recovered           bool // SawStart: from a snapshot
+	OnlyNew             bool // SawStart: it must not deliver user events from before
 	Late                bool // SawRecord: caused by an input that had been queued
 	Fault               *Fault
 	Cause               Cause // the last input before the change
@@ -113,9 +120,13 @@ func (s *Sight) String() string {
 	case SawStatus:
 		return head + fmt.Sprintf("n%05d %v -> %v", s.Member, s.StatusWas, s.StatusIs)
 	case SawEvent:
-		return head + fmt.Sprintf("receives %s %q ltime %d", s.Event.Type, s.Event.Name, s.Event.LTime)
+		return head + fmt.Sprintf("receives %s %q ltime %d", s.Event.Type, eventID(s.Event), s.Event.LTime)
 	case SawSend:
-		return head + fmt.Sprintf("sends %q", s.Event.Name)
+		return head + fmt.Sprintf("sends %q", eventID(s.Event))
+	case SawQuery:
+		return head + fmt.Sprintf("sends the query %q to %v", s.Query.Name, s.Query.Nodes)
+	case SawSync:
+		return head + "has joined"
 	case SawClocks:
 		return head + fmt.Sprintf("clocks %d %d %d", s.Clocks.Member, s.Clocks.Event, s.Clocks.Query)
 	case SawStats:
@@ -153,12 +164,14 @@ const lastMax = 24
 
 // watch holds the checkers and the last changes.
 type watch struct {
-	checkers []Checker
-	tracer   *tracer
-	last     [lastMax]Sight
-	seen     int
-	broken   *Violation
-	cause    Cause // the last input
+	checkers   []Checker
+	tracer     *tracer
+	last       [lastMax]Sight
+	now        Sight // the change that the checkers see
+	seen       int
+	broken     *Violation
+	cause      Cause         // the last input
+	checkpoint time.Duration // see World.Checkpoint; 0: none
 }
 
 // Check adds checkers. It must be called before the first Start.
@@ -173,8 +186,8 @@ func (w *World) Check(checkers ...Checker) {
 func Invariants(w *World) []Checker {
 	return []Checker{
 		incarnationMonotone{}, newNoResurrection(), legalTransition{}, newSelfOnlyRaises(), newBounded(w),
-		newLamportMonotone(), newExactlyOnceEvents(), newNoFalseLeave(), newInformed(), clocksMeet{}, keptNames{}, new(healthRecovers),
-		newVerdictsHaveOrigins(), newNoFalseFailure(w.Config().Swim),
+		newLamportMonotone(), newExactlyOnceEvents(w), newNoFalseLeave(), newInformed(), clocksMeet{}, keptNames{}, new(healthRecovers),
+		newVerdictsHaveOrigins(), newNoFalseFailure(w.Config().Swim), newNoOldEvents(w), newQueriesArrive(w),
 	}
 }
 
@@ -185,6 +198,10 @@ type Settler interface {
 	// Settled returns an error if this invariant does not hold yet.
 	Settled(w *World) error
 }
+
+// Checkpoint makes Settled ignore the user events that are sent from now on, until the next call.
+// Under a steady load, some events are always on their way.
+func (w *World) Checkpoint() { w.watch.checkpoint = w.Now() }
 
 // Settled reports whether the cluster has converged. It returns the first invariant that does not
 // hold yet and the cause, or nil if all hold.
@@ -209,20 +226,22 @@ func (w *World) Violation() *Violation { return w.watch.broken }
 func (w *World) watched() bool { return len(w.watch.checkers) > 0 || w.watch.tracer != nil }
 
 // see passes s to all checkers.
-func (w *World) see(s Sight) {
+func (w *World) see(seen Sight) {
 	if !w.watched() || w.watch.broken != nil {
 		return
 	}
+	s := &w.watch.now // avoids an allocation for each change
+	*s = seen
 	s.At, s.Cause = w.Now(), w.watch.cause
 	if s.Kind != SawStats && s.Kind != SawClocks && s.Kind != SawChanged {
-		w.watch.last[w.watch.seen%lastMax] = s
+		w.watch.last[w.watch.seen%lastMax] = *s
 		w.watch.seen++
 	}
 	if w.watch.tracer != nil {
-		w.watch.tracer.see(&s)
+		w.watch.tracer.see(s)
 	}
 	for _, c := range w.watch.checkers {
-		if err := c.See(&s); err != nil {
+		if err := c.See(s); err != nil {
 			w.Break(c.Name(), err)
 			return
 		}

@@ -2,17 +2,23 @@ package sim
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
 	"serf/eventbus"
+	"serf/membership/lamport"
 )
 
 // ExactlyOnceEvents checks that no application receives a user event twice, in one run of its
 // member or in runs that continue from a snapshot, or an event that was not sent. Settled checks
-// for missing events. Events are identified by their names, and the runs of a host by the number of
-// its starts.
+// for missing events: only an event that was sent later in virtual time may replace another one.
+// Events are identified by eventID, and the runs of a host by the number of its starts.
 type ExactlyOnceEvents struct {
 	sent     map[string]*sentEvent
-	order    []string           // names in the order of sending
+	order    []string            // IDs in the order of sending
+	versions map[string][]string // IDs of the events that may be coalesced, by name
+	delays   delays
+	clocks   map[int]uint64     // the event clock, by host
 	received map[delivery]int64 // when
 	crashed  map[delivery]int64 // by host and run, without event: when it went down
 	since    map[int]memberRun  // by host: the present run; absent if the host is down or leaving
@@ -24,11 +30,13 @@ type ExactlyOnceEvents struct {
 
 // sentEvent is a user event and its sender.
 type sentEvent struct {
+	name    string
 	at      int64
 	host    int
 	run     int
 	ltime   uint64
 	arrived bool // at another host, or there was none
+	forged  bool // see noteClock
 }
 
 // memberRun is the start of a run: its time, and the Lamport time of the first event that the
@@ -37,6 +45,17 @@ type memberRun struct {
 	at    int64
 	ltime uint64
 	run   int
+
+	onlyNew bool
+	syncAt  int64 // see SawSync; never before that
+}
+
+// eventID returns the name of a user event, with its version if it is one of World.Deploy.
+func eventID(e *eventbus.Event) string {
+	if e.Coalesce && len(e.Payload) > 0 {
+		return e.Name + " " + string(e.Payload)
+	}
+	return e.Name
 }
 
 // delivery identifies an event that a host received during a run.
@@ -45,8 +64,9 @@ type delivery struct {
 	host, run int
 }
 
-func newExactlyOnceEvents() *ExactlyOnceEvents {
+func newExactlyOnceEvents(w *World) *ExactlyOnceEvents {
 	return &ExactlyOnceEvents{
+		versions: make(map[string][]string), delays: newDelays(w), clocks: make(map[int]uint64),
 		sent: make(map[string]*sentEvent), received: make(map[delivery]int64), crashed: make(map[delivery]int64),
 		since: make(map[int]memberRun), first: make(map[int]memberRun), lost: make(map[delivery]int),
 	}
@@ -56,8 +76,18 @@ func (*ExactlyOnceEvents) Name() string { return "exactly-once-events" }
 
 func (c *ExactlyOnceEvents) See(s *Sight) error {
 	switch s.Kind {
+	case SawFault:
+		c.delays.add(s.At, s.Fault)
+	case SawClocks:
+		c.noteClock(s.Host, s.Clocks.Event)
+	case SawSync:
+		if r, up := c.since[s.Host]; up {
+			r.syncAt = int64(s.At)
+			c.since[s.Host] = r
+		}
 	case SawStart:
-		c.since[s.Host] = memberRun{int64(s.At), s.Clocks.Event, s.Life}
+		c.clocks[s.Host] = s.Clocks.Event
+		c.since[s.Host] = memberRun{int64(s.At), s.Clocks.Event, s.Life, s.OnlyNew, never}
 		if _, continues := c.first[s.Host]; !continues || !s.Recovered {
 			c.first[s.Host] = c.since[s.Host]
 		}
@@ -73,19 +103,38 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 		c.calm = int64(s.At)
 	case SawSend:
 		// A member that is alone cannot send events to any other one.
-		alone := len(c.since) < 2
-		c.sent[s.Event.Name] = &sentEvent{at: int64(s.At), host: s.Host, run: s.Life, ltime: s.Event.LTime, arrived: alone}
-		c.order = append(c.order, s.Event.Name)
+		e, id, alone := s.Event, eventID(s.Event), len(c.since) < 2
+		c.sent[id] = &sentEvent{name: e.Name, at: int64(s.At), host: s.Host, run: s.Life, ltime: e.LTime, arrived: alone}
+		c.order = append(c.order, id)
+		if e.Coalesce {
+			c.versions[e.Name] = append(c.versions[e.Name], id)
+		}
 	case SawForge:
 		c.sent[s.Event.Name] = new(sentEvent) // may be lost
 		delete(c.first, s.Host)               // its snapshot is wrong
 	case SawEvent:
 		if s.Event.Type == eventbus.User {
-			return c.receive(delivery{s.Event.Name, s.Host, s.Life}, int64(s.At))
+			return c.receive(delivery{eventID(s.Event), s.Host, s.Life}, int64(s.At))
 		}
 	}
 	return nil
 }
+
+// noteClock excuses the events of a host whose clock jumps because of forged times. They are then
+// outside its history.
+func (c *ExactlyOnceEvents) noteClock(host int, clock uint64) {
+	if forgedApart(clock, c.clocks[host]) {
+		for _, id := range c.order[c.done:] {
+			if s := c.sent[id]; s.host == host {
+				s.forged = true
+			}
+		}
+	}
+	c.clocks[host] = clock
+}
+
+// forgedApart reports whether only forged times can explain the distance of two Lamport times.
+func forgedApart(a, b uint64) bool { return max(a, b)-min(a, b) > lamport.AheadMax/2 }
 
 func (c *ExactlyOnceEvents) receive(d delivery, at int64) error {
 	sent := c.sent[d.event]
@@ -121,12 +170,16 @@ func (c *ExactlyOnceEvents) Settled(w *World) error {
 	for ; c.done < len(c.order); c.done++ {
 		event := c.order[c.done]
 		sent := c.sent[event]
-		if from, up := c.since[sent.host]; !up || from.at > sent.at {
+		if due := int64(w.watch.checkpoint); due > 0 && sent.at > due {
+			break
+		}
+		if from, up := c.since[sent.host]; !up || from.at > sent.at || sent.forged {
 			continue
 		}
 		for i := range w.hosts {
 			if c.misses(i, event, sent) {
-				return fmt.Errorf("%s never received %q, which n%05d sent at %.3f s", w.hosts[i].name, event, sent.host, float64(sent.at)/1e9)
+				return fmt.Errorf("%s never received %q, which n%05d sent at %.3f s, or a later event with its name",
+					w.hosts[i].name, event, sent.host, float64(sent.at)/1e9)
 			}
 		}
 	}
@@ -152,26 +205,37 @@ func (c *ExactlyOnceEvents) accounted() error {
 
 // misses reports whether a host has not received an event that it must receive.
 //
-// A member must receive events that are sent during its run, unless their Lamport time is before
-// that of its snapshot. A restarted sender without a snapshot uses such times until it has joined.
-// A member with a snapshot must also receive the events that were sent since its first run, in any
-// of its runs.
+// A member must receive all events that are sent after it has joined. Unless it delivers only new
+// events, it must also receive those since its start, and with a snapshot those since its first
+// run, in any of its runs. That does not hold for Lamport times before those of its snapshot.
 func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool {
 	from, up := c.since[host]
-	if !up {
-		return false
-	}
-	if from.at < sent.at {
-		return from.ltime <= sent.ltime && !c.has(delivery{event, host, from.run})
-	}
 	first, known := c.first[host]
-	if !known || first.ltime > sent.ltime || first.at >= sent.at {
+	switch {
+	case !up:
 		return false
+	case from.syncAt < sent.at:
+		first = from
+	case from.onlyNew:
+		return false
+	case from.at < sent.at && from.ltime <= sent.ltime:
+		first = from
+	case from.at < sent.at || !known || first.ltime > sent.ltime || first.at >= sent.at:
+		return false
+	case len(c.versions[sent.name]) > 1 && from.ltime > sent.ltime:
+		return false // a snapshot has no ages, so the Lamport time decides which version is the last
 	}
 	for run := first.run; run <= from.run; run++ {
-		if c.has(delivery{event, host, run}) {
+		if c.has(delivery{event, host, run}) || c.hasLater(host, run, sent) {
 			return false
 		}
 	}
 	return true
+}
+
+// hasLater reports whether a host has received an event that may replace sent.
+func (c *ExactlyOnceEvents) hasLater(host, run int, sent *sentEvent) bool {
+	return slices.ContainsFunc(c.versions[sent.name], func(id string) bool {
+		return c.has(delivery{id, host, run}) && c.delays.latest(time.Duration(c.sent[id].at)) >= time.Duration(sent.at)
+	})
 }

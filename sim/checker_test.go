@@ -16,6 +16,11 @@ func state(s swim.Status, incarnation uint32) Known { return Known{true, s, inca
 
 func user(name string) *eventbus.Event { return &eventbus.Event{Type: eventbus.User, Name: name} }
 
+// deploy returns an event of World.Deploy.
+func deploy(version string, ltime uint64) *eventbus.Event {
+	return &eventbus.Event{Type: eventbus.User, Name: "deploy", Payload: []byte(version), Coalesce: true, LTime: ltime}
+}
+
 // saw returns a change of member's state in the failure detector of host.
 func saw(host, member int, was, is Known) Sight {
 	return Sight{Kind: SawRecord, Host: host, Member: member, Life: 1, Was: was, Is: is}
@@ -110,13 +115,32 @@ func TestCheckersFindViolations(t *testing.T) {
 			{Kind: SawClocks, Host: 1, Clocks: Clocks{8, 9, 4}},
 		}},
 		{"a member gives up its name", keptNames{}, []Sight{{Kind: SawConflictLost, Host: 1}}},
-		{"an event is received twice", newExactlyOnceEvents(), []Sight{
+		{"an event is received twice", newExactlyOnceEvents(world), []Sight{
 			{Kind: SawSend, Host: 0, Life: 1, Event: user("deploy")},
 			{Kind: SawEvent, Host: 1, Life: 1, Event: user("deploy")},
 			{Kind: SawEvent, Host: 1, Life: 2, Event: user("deploy")},
 			{Kind: SawEvent, Host: 1, Life: 1, Event: user("deploy")},
 		}},
-		{"an event that no member sent", newExactlyOnceEvents(), []Sight{
+		{"an event from before the start is received", newNoOldEvents(world), []Sight{
+			{Kind: SawSend, Event: user("old")},
+			at(10*time.Second, Sight{Kind: SawSend, Event: user("waited")}),
+			at(11*time.Second, Sight{Kind: SawFault, Fault: &Fault{Kind: FaultFreeze, For: 10 * time.Second}}),
+			at(20*time.Second, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
+			at(20*time.Second, Sight{Kind: SawStart, Host: 2}),
+			at(21*time.Second, Sight{Kind: SawEvent, Host: 2, Event: user("old")}),
+			at(21*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("waited")}),
+			at(21*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
+		}},
+		{"an event is received after a later one with its name", newNoOldEvents(world), []Sight{
+			{Kind: SawStart, Host: 1},
+			{Kind: SawSend, Event: deploy("v1", 1)},
+			{Kind: SawSend, Event: deploy("v2", 9)},
+			at(10*time.Second, Sight{Kind: SawSend, Event: deploy("v3", 5)}),
+			{Kind: SawEvent, Host: 1, Event: deploy("v3", 5)},
+			{Kind: SawEvent, Host: 1, Event: deploy("v2", 9)},
+			{Kind: SawEvent, Host: 1, Event: deploy("v1", 1)},
+		}},
+		{"an event that no member sent", newExactlyOnceEvents(world), []Sight{
 			{Kind: SawEvent, Host: 1, Life: 1, Event: user("ghost")},
 		}},
 		{"a member that was not asked to leave has left", newNoFalseLeave(), []Sight{
@@ -148,7 +172,7 @@ func TestCheckersFindViolations(t *testing.T) {
 func TestEventThatDidNotArriveIsMissing(t *testing.T) {
 	o := Options{Seed: 62, Hosts: 3, Network: lan, Direct: true}
 	w := newWorld(t, o)
-	events := newExactlyOnceEvents()
+	events := newExactlyOnceEvents(w)
 	w.Check(events)
 	form(t, w)
 	w.Partition(2)
@@ -163,11 +187,65 @@ func TestEventThatDidNotArriveIsMissing(t *testing.T) {
 	}
 }
 
+func TestOnlyALaterEventMayReplaceAnother(t *testing.T) {
+	for received, ok := range map[string]bool{"v1": false, "v2": true} {
+		w := newWorld(t, Options{Hosts: 1})
+		c := newExactlyOnceEvents(w)
+		for _, s := range []Sight{
+			{Kind: SawStart, OnlyNew: true}, {Kind: SawSync},
+			at(time.Second, Sight{Kind: SawSend, Event: deploy("v1", 9)}),
+			at(10*time.Second, Sight{Kind: SawSend, Event: deploy("v2", 1)}),
+			{Kind: SawEvent, Event: deploy(received, 0)},
+		} {
+			must(t, c.See(&s))
+		}
+		if err := c.Settled(w); (err == nil) != ok {
+			t.Errorf("only %s was received: error %v", received, err)
+		}
+	}
+}
+
+// A checker that sees none of the deliveries on host 3 must report that exactly if it has a path.
+func TestMissedQueryIsReportedIfThereIsAPath(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault    Fault
+		reported bool
+	}{
+		"link is down": {Fault{Kind: FaultLink, For: Forever, Hosts: []int{0, 3}}, true},
+		"no path":      {Fault{Kind: FaultLink, For: Forever, Hosts: []int{3}, Peers: []int{0, 1, 2}}, false},
+		"pause":        {Fault{Kind: FaultSuspend, For: time.Second, Hosts: []int{3}}, false},
+	} {
+		w := newWorld(t, Options{Seed: 1, Hosts: 4, Network: lan, Direct: true})
+		w.Check(blindTo{newQueriesArrive(w), 3})
+		form(t, w)
+		w.Calm()
+		w.Run(20 * time.Second)
+		test.fault.Apply(&Operator{World: w})
+		must(t, w.Query(0, membership.QueryParams{Name: "uptime", Timeout: 2 * time.Second}))
+		if w.Run(5 * time.Second); (w.Violation() != nil) != test.reported {
+			t.Errorf("%s: violation %v", name, w.Violation())
+		}
+	}
+}
+
+// blindTo hides the events that a host receives from a checker.
+type blindTo struct {
+	Checker
+	host int
+}
+
+func (b blindTo) See(s *Sight) error {
+	if s.Kind == SawEvent && s.Host == b.host {
+		return nil
+	}
+	return b.Checker.See(s)
+}
+
 // A member that leaves must report its events that no other member has received, unless it was
 // alone.
 func TestUnreportedEventsAreMissingUnlessTheSenderWasAlone(t *testing.T) {
 	for others := range 2 {
-		c := newExactlyOnceEvents()
+		c := newExactlyOnceEvents(newWorld(t, Options{}))
 		sights := []Sight{
 			{Kind: SawStart}, {Kind: SawCalm, At: 1},
 			{Kind: SawSend, At: 2, Event: &eventbus.Event{Type: eventbus.User, Name: "deploy"}},

@@ -147,7 +147,10 @@ func (h *host) start() error {
 		h.opener = envelope.NewOpener(h.world.envelope())
 	}
 	h.seen.clocks.Member, h.seen.clocks.Event, h.seen.clocks.Query = h.cluster.LamportTimes()
-	h.world.see(Sight{Kind: SawStart, Host: h.index, Life: h.lives, Clocks: h.seen.clocks, Floor: floor(cfg.Recovered), Recovered: cfg.Recovered != nil})
+	h.world.see(Sight{
+		Kind: SawStart, Host: h.index, Life: h.lives, Clocks: h.seen.clocks, Floor: floor(cfg.Recovered),
+		Recovered: cfg.Recovered != nil, OnlyNew: h.startup().onlyNew(),
+	})
 	h.drain()
 	return nil
 }
@@ -183,13 +186,7 @@ func (h *host) config() membership.Config {
 	if len(h.keys) > 0 {
 		c.Keys = h.keys
 	}
-	for _, i := range h.world.options.Seeds {
-		c.Seeds = append(c.Seeds, membership.JoinTarget{Addr: h.world.hosts[i].addr()})
-	}
-	if h.world.options.Snapshots {
-		c.SnapshotEnabled = true
-		c.Recovered = h.disk.open()
-	}
+	h.applyStartup(&c)
 	return c
 }
 

@@ -22,7 +22,7 @@ func forge(t *testing.T, w *World, i, from int, message []byte) {
 func TestForgedLamportTimesAreContained(t *testing.T) {
 	o := Options{Seed: 61, Hosts: 100, Network: lan, Direct: true}
 	w := newWorld(t, o)
-	events := newExactlyOnceEvents()
+	events := newExactlyOnceEvents(w)
 	w.Check(newLamportMonotone(), events)
 	form(t, w)
 	must(t, w.Event(7, "before", nil))

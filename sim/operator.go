@@ -98,16 +98,26 @@ func (p *Operator) comeBack(i int) {
 // sawFail reports whether a running member shows host i as failed.
 func (w *World) sawFail(i int) bool {
 	for k := range w.hosts {
-		if v := w.View(k); v != nil && k != i {
-			at, found := slices.BinarySearchFunc(v.Members, w.hosts[i].name, func(m *membership.Member, name string) int {
-				return cmp.Compare(m.Name, name)
-			})
-			if found && v.Members[at].Status == eventbus.StatusFailed {
-				return true
-			}
+		if m := w.member(k, i); k != i && m != nil && m.Status == eventbus.StatusFailed {
+			return true
 		}
 	}
 	return false
+}
+
+// member returns host i in the member table of another one, or nil.
+func (w *World) member(viewer, i int) *membership.Member {
+	v := w.View(viewer)
+	if v == nil {
+		return nil
+	}
+	at, found := slices.BinarySearchFunc(v.Members, w.hosts[i].name, func(m *membership.Member, name string) int {
+		return cmp.Compare(m.Name, name)
+	})
+	if !found {
+		return nil
+	}
+	return v.Members[at]
 }
 
 // sendEvent sends a user event from host i, if it is up.
@@ -129,8 +139,9 @@ func (p *Operator) force(f *Fault, i int) {
 	}
 }
 
-// Start starts host i again and makes it join the next host that is up. A host without power
-// starts when it has power again.
+// Start starts host i again and makes it join the next host that is up. With Options.StartupOf,
+// that is done by hand, after the agent has tried its join addresses. A host without power starts
+// when it has power again.
 func (p *Operator) Start(i int) {
 	w, h := p.World, &p.World.hosts[i]
 	if h.up || h.offUntil == never {
@@ -144,8 +155,20 @@ func (p *Operator) Start(i int) {
 		p.Err = err
 		return
 	}
-	p.join(i, 1)
+	if w.options.StartupOf == nil {
+		p.join(i, 1)
+		return
+	}
+	if h.startup().RetryJoin {
+		_ = w.Join(i, w.options.Seeds...) // the member contacts them again if this fails
+	}
+	life := h.lives
+	w.At(joinByHand, func() { p.again(i, life, 1) })
 }
+
+// joinByHand is the time from the start of an agent until an operator makes it join. Other members
+// may find it first.
+const joinByHand = 2 * time.Second
 
 // joinRetry is the delay before the next attempt after a failed join.
 const joinRetry = 5 * time.Second
@@ -160,9 +183,13 @@ func (p *Operator) join(i, k int) {
 		if o == i || !w.hosts[o].up || w.hosts[o].leaving {
 			continue
 		}
+		m := w.member(i, o)
+		known := m != nil && m.Addr == w.hosts[o].addr()
 		err := w.JoinThen(i, []int{o}, func(d *membership.Done) {
 			if d.Err != nil {
 				w.At(joinRetry, func() { p.again(i, life, k+1) })
+			} else if !known && w.hosts[i].startup().onlyNew() {
+				w.see(Sight{Kind: SawSync, Host: i, Life: life})
 			}
 		})
 		if err != nil { // frozen

@@ -198,7 +198,10 @@ func (h *host) receiveState(from int, x swim.Exchange, s *swim.State) {
 	if t := h.world.watch.tracer; t != nil {
 		t.state(h.index, sourceOf(h.world.watch.cause), s)
 	}
-	_ = h.cluster.HandleState(h.now(), x, s) // the member counts rejected states
+	if err := h.cluster.HandleState(h.now(), x, s); err == nil && from != h.index && !h.seen.synced {
+		h.seen.synced = true
+		h.world.see(Sight{Kind: SawSync, Host: h.index, Life: h.lives})
+	}
 }
 
 // answer sends the reply on an accepted stream.

@@ -16,6 +16,7 @@ type seen struct {
 	view     *membership.View
 	detector *swim.View
 	clocks   Clocks
+	synced   bool // see SawSync
 	// If there is only a tracer, these replace detector.
 	generation uint64
 	known      []Known // by host
@@ -156,12 +157,13 @@ func equal[T comparable](a, b []T) (k int) {
 
 // lookAround passes the stats of all hosts to the checkers, and schedules its next call.
 func (w *World) lookAround() {
+	var stats membership.Stats
 	for i := range w.hosts {
 		h := &w.hosts[i]
 		if !h.up {
 			continue
 		}
-		stats := h.cluster.Stats()
+		stats = h.cluster.Stats()
 		w.see(Sight{Kind: SawStats, Host: h.index, Life: h.lives, Stats: &stats, Inbox: h.inbox.arrived})
 	}
 	w.At(statsInterval, w.lookAround)

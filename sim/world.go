@@ -50,6 +50,9 @@ type Options struct {
 	Skew time.Duration
 	// Snapshots enables snapshots on the simulated disks. Restarted hosts recover from them.
 	Snapshots bool
+	// StartupOf, unless nil, returns the settings of a host, and Snapshots is ignored. Otherwise
+	// all hosts use Seeds, and each Join replays old user events.
+	StartupOf func(host int) Startup
 	// Shared lets hosts share equal names and member data, which saves much memory in large
 	// clusters. It changes how members are numbered, so the same seed gives a different run.
 	Shared bool
@@ -210,7 +213,7 @@ func (w *World) Calm() { w.see(Sight{Kind: SawCalm}) }
 // connections from then on.
 func (w *World) Crash(i int) { w.hosts[i].crash() }
 
-// Join makes host i join the given hosts.
+// Join makes host i join the given hosts. It ignores old user events if the host's Startup does.
 func (w *World) Join(i int, others ...int) error { return w.JoinThen(i, others, nil) }
 
 // JoinThen is like Join and calls done, unless nil, with the result. It does not call done if host
@@ -221,7 +224,9 @@ func (w *World) JoinThen(i int, others []int, done func(*membership.Done)) error
 		targets = append(targets, membership.JoinTarget{Addr: w.hosts[o].addr()})
 	}
 	h := &w.hosts[i]
-	return h.command(func(c *membership.Cluster, now time.Time) error { return c.Join(now, h.token(done), targets, false) })
+	return h.command(func(c *membership.Cluster, now time.Time) error {
+		return c.Join(now, h.token(done), targets, h.startup().onlyNew())
+	})
 }
 
 // Leave makes host i leave gracefully. The host stays up until Crash.
@@ -277,13 +282,19 @@ func (w *World) Event(i int, name string, payload []byte) error {
 	return w.send(i, name, payload, false)
 }
 
+// Deploy sends a user event that may be coalesced. Use a new version for each one with the name.
+func (w *World) Deploy(i int, name, version string) error {
+	return w.send(i, name, []byte(version), true)
+}
+
 func (w *World) send(i int, name string, payload []byte, coalesce bool) error {
 	h := &w.hosts[i]
 	return h.command(func(c *membership.Cluster, now time.Time) error {
 		_, ltime, _ := c.LamportTimes()
 		err := c.UserEvent(now, name, payload, coalesce)
 		if err == nil {
-			w.see(Sight{Kind: SawSend, Host: i, Life: h.lives, Event: &eventbus.Event{Type: eventbus.User, Name: name, LTime: ltime}})
+			e := &eventbus.Event{Type: eventbus.User, Name: name, LTime: ltime, Payload: payload, Coalesce: coalesce}
+			w.see(Sight{Kind: SawSend, Host: i, Life: h.lives, Event: e})
 		}
 		return err
 	})
@@ -301,6 +312,9 @@ func (w *World) QueryThen(i int, p membership.QueryParams, done func(*membership
 	h := &w.hosts[i]
 	return h.command(func(c *membership.Cluster, now time.Time) error {
 		_, err := c.Query(now, h.token(done), p)
+		if err == nil {
+			w.see(Sight{Kind: SawQuery, Host: i, Life: h.lives, Query: &p})
+		}
 		return err
 	})
 }

@@ -12,7 +12,6 @@ func chaos(t *testing.T, seed uint64, hosts int, loss float64) Outcome {
 	t.Helper()
 	trial := DrawTrial(seed, hosts)
 	trial.Network.Loss = loss
-	trial.Snapshots = true
 	out, err := trial.Run()
 	if err != nil {
 		t.Fatal(err)

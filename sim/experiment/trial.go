@@ -21,9 +21,10 @@ type Trial struct {
 	Network sim.Network
 	// Skew is the maximum difference between a host's clock and the correct time.
 	Skew time.Duration
-	// Encrypted, Snapshots and Seeds state whether hosts encrypt their messages, write snapshots,
-	// and have seeds to rejoin.
-	Encrypted, Snapshots, Seeds bool
+	// Encrypted and Shared state whether hosts encrypt their messages, and share their memory.
+	Encrypted, Shared bool
+	// Startups has the settings of each host.
+	Startups []sim.Startup
 	// Chaos is the period in which Faults occur.
 	Chaos  time.Duration
 	Faults []sim.Fault
@@ -48,7 +49,7 @@ const (
 	hostsSmallMax = 12
 )
 
-// seedHosts is the number of hosts that all hosts use as seeds, in trials with seeds.
+// seedHosts is the number of hosts whose addresses are the join addresses of the others.
 const seedHosts = 3
 
 // packetLimitMin and packetLimitMax are the limits for the maximum packet size, which half of the
@@ -92,17 +93,15 @@ func DrawTrial(seed uint64, hosts int) Trial {
 	t.Network.Duplicate = max(0, rng.Float64()*0.2-0.1)
 	t.Network.Reorder = max(0, rng.Float64()*0.4-0.2)
 	t.Network.ReorderMax = drawTime(rng, time.Millisecond, 300*time.Millisecond)
-	t.Encrypted, t.Snapshots, t.Seeds = rng.IntN(2) == 0, rng.IntN(2) == 0, rng.IntN(2) == 0
+	t.Encrypted, t.Shared = rng.IntN(2) == 0, rng.IntN(3) == 0
 	t.Chaos = min(drawTime(rng, chaosMin, chaosMax), chaosLimit(t.Hosts))
 	for range 4 + rng.IntN(6+t.Hosts/4) {
 		t.Faults = append(t.Faults, drawFault(rng, t.Hosts, t.Chaos))
 	}
 	drawBlocks(seed, t.Faults)
 	t.Faults = append(t.Faults, drawForced(seed, t.Hosts, t.Faults, t.Chaos)...)
-	if t.Hosts < HostsMin && slices.ContainsFunc(t.Faults, needsSeeds) {
-		t.Seeds = true
-	}
-	t.Aftermath = drawAftermath(seed, t.Hosts, t.Snapshots)
+	t.Startups = drawStartups(seed, t.Hosts, t.Hosts < HostsMin && slices.ContainsFunc(t.Faults, needsSeeds))
+	t.Aftermath = drawAftermath(seed, t.Startups)
 	t.tolerant = rand.New(rand.NewPCG(seed, randomStream("tolerant"))).IntN(5) == 0
 	t.Skew = max(0, drawTime(rng, -time.Hour, time.Hour)) // zero in half of the trials
 	t.Network.LatencyTail = max(0, drawTime(rng, -20*time.Millisecond, 20*time.Millisecond))
@@ -126,9 +125,9 @@ func (t *Trial) String() string {
 	if t.tolerant {
 		timing += " with tolerated_pause"
 	}
-	return fmt.Sprintf("seed %d: %d hosts, %s, %s, loss %.3f, duplicate %.3f, reorder %.3f by %v, %sstreams refused %.3f, clocks within %v, encrypted %v, snapshots %v, "+
-		"seeds %v, %d faults in %v", t.Seed, t.Hosts, timing, latencyText(n), n.Loss, n.Duplicate, n.Reorder, n.ReorderMax, limitText(n), n.Refuse,
-		t.Skew, t.Encrypted, t.Snapshots, t.Seeds, len(t.Faults), t.Chaos)
+	return fmt.Sprintf("seed %d: %d hosts, %s, %s, loss %.3f, duplicate %.3f, reorder %.3f by %v, %sstreams refused %.3f, clocks within %v, encrypted %v, shared %v, "+
+		"%s, %d faults in %v", t.Seed, t.Hosts, timing, latencyText(n), n.Loss, n.Duplicate, n.Reorder, n.ReorderMax, limitText(n), n.Refuse,
+		t.Skew, t.Encrypted, t.Shared, startupText(t.Startups), len(t.Faults), t.Chaos)
 }
 
 func latencyText(n *sim.Network) string {
@@ -144,6 +143,20 @@ func limitText(n *sim.Network) string {
 		return ""
 	}
 	return fmt.Sprintf("packets up to %d bytes, ", n.PacketBytesMax)
+}
+
+// startupText lists the hosts that have each setting.
+func startupText(startups []sim.Startup) string {
+	with := func(has func(sim.Startup) bool) (hosts []int) {
+		for i, s := range startups {
+			if has(s) {
+				hosts = append(hosts, i)
+			}
+		}
+		return hosts
+	}
+	return fmt.Sprintf("snapshot %v, retry_join %v, replay %v", with(func(s sim.Startup) bool { return s.Snapshot }),
+		with(func(s sim.Startup) bool { return s.RetryJoin }), with(func(s sim.Startup) bool { return s.Replay }))
 }
 
 // Timeline lists the faults, one per line, with the numbers that Select takes.
@@ -201,6 +214,7 @@ type Outcome struct {
 type trial struct {
 	*Trial
 	sim.Operator
+	load trialLoad
 }
 
 // Run runs the trial until its end or until an invariant is broken.
@@ -221,6 +235,8 @@ func (t *Trial) Run() (Outcome, error) {
 	if err := r.form(); err != nil {
 		return Outcome{}, err
 	}
+	r.load = trialLoad{world: w, rng: rand.New(rand.NewPCG(t.Seed, randomStream("load")))}
+	r.load.step()
 	r.chaos()
 	out := Outcome{Trial: *t, Bound: promisedAgreement(t.Profile, t.Hosts)}
 	out.Calm = r.calm(out.Bound)
@@ -238,14 +254,13 @@ func (t *Trial) options() sim.Options {
 	if t.tolerant {
 		c.Swim.ToleratedPause = time.Duration(c.Swim.SuspicionMult) * c.Swim.ProbeInterval
 	}
-	o := sim.Options{Seed: t.Seed, Hosts: t.Hosts, Network: t.Network, Cluster: &c, Direct: t.Direct, Snapshots: t.Snapshots, Skew: t.Skew}
+	o := sim.Options{Seed: t.Seed, Hosts: t.Hosts, Network: t.Network, Cluster: &c, Direct: t.Direct, Shared: t.Shared, Skew: t.Skew}
+	o.StartupOf = func(host int) sim.Startup { return t.Startups[host] }
 	if t.Encrypted {
 		o.Key = scenarioKey
 	}
-	if t.Seeds {
-		for i := range min(seedHosts, t.Hosts) {
-			o.Seeds = append(o.Seeds, i)
-		}
+	for i := range min(seedHosts, t.Hosts) {
+		o.Seeds = append(o.Seeds, i)
 	}
 	return o
 }
@@ -275,7 +290,7 @@ func (t *trial) form() error {
 func (t *trial) chaos() {
 	for i := range t.Faults {
 		f := &t.Faults[i]
-		t.World.At(f.At, func() { f.Apply(&t.Operator) })
+		t.World.At(f.At, func() { t.apply(*f) })
 	}
 	t.World.Run(t.Chaos + 6*time.Second) // time for a graceful leave to complete
 }
@@ -298,6 +313,7 @@ func (t *trial) calm(bound time.Duration) time.Duration {
 func (t *trial) settle(bound time.Duration, since string) time.Duration {
 	w := t.World
 	begin := w.Now()
+	w.Checkpoint()
 	if !w.RunUntil(bound, time.Second, func() bool { _, err := w.Settled(); return err == nil }) {
 		if invariant, err := w.Settled(); err != nil {
 			w.Break(invariant, fmt.Errorf("not within %v %s: %w", bound, since, err))

@@ -34,11 +34,11 @@ const movedApart = 600 * time.Millisecond
 // drawAftermath draws the faults that occur after the members have agreed again. The network is
 // healthy then, so stricter conditions apply than during the chaos, in which any message can be
 // lost.
-func drawAftermath(seed uint64, hosts int, snapshots bool) []sim.Fault {
-	rng := rand.New(rand.NewPCG(seed, randomStream("after")))
+func drawAftermath(seed uint64, startups []sim.Startup) []sim.Fault {
+	rng, hosts := rand.New(rand.NewPCG(seed, randomStream("after"))), len(startups)
 	order := rng.Perm(hosts)
 	first, others := order[:1], order[1:1+max(1, hosts/8)]
-	back := drawTime(rng, time.Second, 20*time.Second)
+	back, snapshot := drawTime(rng, time.Second, 20*time.Second), startups[first[0]].Snapshot
 	switch rng.IntN(8) {
 	case 0, 1: // a member departs while another one is suspended
 		departure := sim.Fault{Kind: sim.FaultDepart, At: drawTime(rng, 0, 5*time.Second), Hosts: others}
@@ -63,12 +63,12 @@ func drawAftermath(seed uint64, hosts int, snapshots bool) []sim.Fault {
 		}
 		return faults
 	case 4:
-		if snapshots {
+		if snapshot {
 			return []sim.Fault{{Kind: sim.FaultAhead, For: back, Hosts: first}}
 		}
 		return []sim.Fault{{Kind: sim.FaultReturn, Hosts: first}}
 	case 5: // a member crashes before it has delivered an event
-		if snapshots {
+		if snapshot {
 			crash := sim.Fault{Kind: sim.FaultCrash, At: drawTime(rng, recorded, coalesced), For: back, Hosts: first}
 			return []sim.Fault{{Kind: sim.FaultCoalesced, Hosts: others}, crash}
 		}
@@ -85,7 +85,7 @@ func (t *trial) aftermath(bound time.Duration) {
 	var end time.Duration
 	for i := range t.Aftermath {
 		f := &t.Aftermath[i]
-		w.At(f.At, func() { f.Apply(&t.Operator) })
+		w.At(f.At, func() { t.apply(*f) })
 		end = max(end, f.At+f.For+time.Duration(len(f.Hosts))*f.Delay)
 	}
 	w.Run(end + aftermathWatch)

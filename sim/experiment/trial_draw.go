@@ -79,6 +79,19 @@ func drawForced(seed uint64, hosts int, faults []sim.Fault, end time.Duration) (
 	return forced
 }
 
+// drawStartups draws the settings of each host. In some trials all hosts have a setting, or none.
+// With seeds, all have join addresses.
+func drawStartups(seed uint64, hosts int, seeds bool) []sim.Startup {
+	rng := rand.New(rand.NewPCG(seed, randomStream("startup")))
+	share := func() float64 { return []float64{0, 0.5, 0.5, 1}[rng.IntN(4)] }
+	snapshot, retryJoin, replay := share(), share(), share()/2
+	list := make([]sim.Startup, hosts)
+	for i := range list {
+		list[i] = sim.Startup{Snapshot: rng.Float64() < snapshot, RetryJoin: rng.Float64() < retryJoin || seeds, Replay: rng.Float64() < replay}
+	}
+	return list
+}
+
 func drawTime(rng *rand.Rand, from, to time.Duration) time.Duration {
 	d := from + time.Duration(rng.Float64()*float64(max(0, to-from)))
 	return d.Round(time.Millisecond)

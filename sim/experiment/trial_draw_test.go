@@ -32,6 +32,25 @@ func TestEveryKindOfFaultIsDrawn(t *testing.T) {
 	}
 }
 
+func TestHostsOfATrialHaveTheirOwnSettings(t *testing.T) {
+	drawn, mixed, shared := make(map[sim.Startup]bool), 0, 0
+	for seed := range uint64(50) {
+		trial := DrawTrial(seed, 0)
+		for _, s := range trial.Startups {
+			drawn[s] = true
+		}
+		if len(slices.Compact(trial.Startups)) > 1 {
+			mixed++
+		}
+		if trial.Shared {
+			shared++
+		}
+	}
+	if len(drawn) != 8 || mixed < 25 || shared < 5 || shared > 45 {
+		t.Errorf("%d of 8 combinations; of 50 trials, %d have several and %d share memory", len(drawn), mixed, shared)
+	}
+}
+
 func TestBlocksInTrialsAreShort(t *testing.T) {
 	blocks := 0
 	for seed := range uint64(60) {

@@ -40,11 +40,27 @@ func (t *trial) lasting() {
 	w.Run(3 * pause)
 	if rng.IntN(2) == 0 {
 		t.apply(sim.Fault{Kind: sim.FaultLink, For: sim.Forever, Hosts: up[:2]})
+		t.queryBehindLink(up[0], up[1], up[2])
 	}
 	t.outage(up[0], up[2], drawTime(rng, cfg.ProbeInterval, time.Duration(3+rng.IntN(2)*57)*cfg.ProbeInterval))
 }
 
-func (t *trial) apply(f sim.Fault) { f.Apply(&t.Operator) }
+// apply starts a fault, and directs the load to its hosts.
+func (t *trial) apply(f sim.Fault) {
+	t.load.troubled = f.Hosts
+	f.Apply(&t.Operator)
+}
+
+// queryBehindLink sends a series of queries that only other members can pass on to behind.
+func (t *trial) queryBehindLink(host, behind, other int) {
+	w := t.World
+	w.Run(promisedRepair(t.Profile))
+	for k, nodes := range [][]string{nil, nil, {w.Name(behind)}, {w.Name(behind), w.Name(other)}} {
+		t.load.query(host, fmt.Sprint("link-", k), nodes...)
+		w.Run(seriesGap)
+	}
+	w.Run(t.load.timeout() + time.Second) // they are judged once a second
+}
 
 // reassign kills a host, and gives its address to a second cluster when gossip to it has ended.
 func (t *trial) reassign(host int) {

@@ -29,6 +29,6 @@ func (t *trial) measure(calm, aftermath time.Duration) map[string]float64 {
 	}
 	before := w.Counts()
 	w.Run(healthyTime)
-	counters(reflect.ValueOf(before), reflect.ValueOf(w.Counts()), func(name string, n float64) { add("quiet network."+name, n) })
+	counters(reflect.ValueOf(before), reflect.ValueOf(w.Counts()), func(name string, n float64) { add("healthy network."+name, n) })
 	return measured
 }

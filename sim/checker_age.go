@@ -1,0 +1,120 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"serf/eventbus"
+)
+
+// delays determines how new a user event can seem to the members. Gossip carries no age, so it
+// counts as sent when it is read.
+type delays struct {
+	gossip time.Duration // for how long an event is gossiped
+	absent time.Duration // the pause after which a member drops its queued gossip
+	pauses []pause       // sorted by their start
+}
+
+// pause is a time in which a host keeps packets without handling them.
+type pause struct{ from, to time.Duration }
+
+func newDelays(w *World) delays {
+	c := w.Config().Swim
+	return delays{gossip: 15 * c.GossipInterval, absent: c.GossipToTheDeadTime / 2}
+}
+
+// add notes a fault that begins.
+func (d *delays) add(at time.Duration, f *Fault) {
+	switch k := f.Kind; {
+	case k == FaultFreeze, k == FaultBlock, k == FaultSlow, k == FaultLate, k == FaultSuspend && f.For <= d.absent:
+		d.pauses = append(d.pauses, pause{at, at + f.For})
+	}
+}
+
+// latest returns the latest time at which an event can seem to have been sent.
+func (d *delays) latest(sent time.Duration) time.Duration {
+	latest := sent + d.gossip
+	for _, p := range d.pauses {
+		if p.from <= latest {
+			latest = max(latest, p.to+d.gossip)
+		}
+	}
+	return latest
+}
+
+// noOldEvents checks user events against virtual time, which no member knows. An agent that
+// delivers only new events must deliver none from before its start. No agent may deliver an event
+// after a later one with its name, unless the Lamport times of the two say the opposite.
+//
+// An agent whose wall clock is behind that of a peer cannot tell whether its own clock has stopped.
+// It delivers events that are older than its start by up to that difference.
+type noOldEvents struct {
+	world  *World
+	delays delays
+	sent   map[string]time.Duration // by eventID
+	runs   map[int]*eventRun        // by host
+}
+
+// eventRun is the present run of a host.
+type eventRun struct {
+	since  time.Duration      // no event may be older
+	newest map[string]version // by name: the event that was sent last among those delivered
+}
+
+// version is a delivered event that may be coalesced.
+type version struct {
+	id    string
+	sent  time.Duration
+	ltime uint64
+}
+
+func newNoOldEvents(w *World) *noOldEvents {
+	return &noOldEvents{world: w, delays: newDelays(w), sent: make(map[string]time.Duration), runs: make(map[int]*eventRun)}
+}
+
+func (*noOldEvents) Name() string { return "no-old-events" }
+
+func (c *noOldEvents) See(s *Sight) error {
+	switch s.Kind {
+	case SawFault:
+		c.delays.add(s.At, s.Fault)
+	case SawStart:
+		c.runs[s.Host] = &eventRun{newest: make(map[string]version)}
+		if s.OnlyNew {
+			c.runs[s.Host].since = s.At - c.world.behind(s.Host)
+		}
+	case SawSend:
+		c.sent[eventID(s.Event)] = s.At
+	case SawEvent:
+		if s.Event.Type == eventbus.User {
+			return c.deliver(s.Host, s.Event)
+		}
+	}
+	return nil
+}
+
+// behind returns how far the clock of host i is behind that of any other host.
+func (w *World) behind(i int) (d time.Duration) {
+	for k := range w.hosts {
+		d = max(d, w.hosts[k].skew-w.hosts[i].skew)
+	}
+	return d
+}
+
+func (c *noOldEvents) deliver(host int, e *eventbus.Event) error {
+	id, run := eventID(e), c.runs[host]
+	sent, known := c.sent[id]
+	if !known { // forged
+		return nil
+	}
+	latest, newest := c.delays.latest(sent), run.newest[e.Name]
+	switch {
+	case latest < run.since:
+		return fmt.Errorf("n%05d received %q, which was sent %v before its start", host, id, c.world.Since(host)-sent)
+	case latest < newest.sent && e.LTime < newest.ltime && !forgedApart(e.LTime, newest.ltime):
+		return fmt.Errorf("n%05d received %q after %q, which was sent %v later", host, id, newest.id, newest.sent-sent)
+	case e.Coalesce && sent >= newest.sent:
+		run.newest[e.Name] = version{id, sent, e.LTime}
+	}
+	return nil
+}

@@ -1,0 +1,126 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"serf/eventbus"
+	"serf/membership"
+)
+
+// queriesArrive checks that a query reaches each selected member that has a path from its sender,
+// directly or through other members. It covers the queries that are sent after SawCalm, with a
+// timeout and without a tag filter. Faults of the sender or the member excuse a miss,
+// but links that are down do not.
+type queriesArrive struct {
+	world   *World
+	calm    bool
+	repair  time.Duration         // after a fault, members may disagree about the host for this long
+	until   map[int]time.Duration // by host: the end of its last fault, or of its down time
+	running []*runningQuery
+}
+
+// runningQuery is a query whose timeout has not expired.
+type runningQuery struct {
+	name    string
+	sender  int
+	at, end time.Duration
+	named   bool
+	missing []int // hosts that the sender lists as alive, and that have not received it
+}
+
+func newQueriesArrive(w *World) *queriesArrive {
+	return &queriesArrive{world: w, repair: 15 * w.Config().Swim.ProbeInterval, until: make(map[int]time.Duration)}
+}
+
+func (*queriesArrive) Name() string { return "queries-arrive" }
+
+func (c *queriesArrive) See(s *Sight) error {
+	switch s.Kind {
+	case SawCalm:
+		c.calm = true
+	case SawStart:
+		c.until[s.Host] = s.At
+	case SawCrash, SawLeave:
+		c.until[s.Host] = s.At + Forever
+	case SawForge: // clocks are set back only after several peers have confirmed the difference
+		for i := range c.world.hosts {
+			c.until[i] = max(c.until[i], s.At+3*c.repair)
+		}
+	case SawFault:
+		c.noteFault(s.At, s.Fault)
+	case SawQuery:
+		c.begin(s.At, s.Host, s.Query)
+	case SawEvent:
+		for _, q := range c.running {
+			if s.Event.Type == eventbus.Query && s.Event.Name == q.name && c.world.Name(q.sender) == s.Event.From && s.At <= q.end {
+				q.missing = slices.DeleteFunc(q.missing, func(i int) bool { return i == s.Host })
+			}
+		}
+	case SawStats:
+		return c.end(s.At)
+	}
+	return nil
+}
+
+// end judges the queries whose timeout has expired.
+func (c *queriesArrive) end(now time.Duration) (err error) {
+	c.running = slices.DeleteFunc(c.running, func(q *runningQuery) bool {
+		if q.end < now && err == nil {
+			err = c.judge(q)
+		}
+		return q.end < now
+	})
+	return err
+}
+
+func (c *queriesArrive) noteFault(at time.Duration, f *Fault) {
+	lasts := f.Duration()
+	switch f.Kind {
+	case FaultLink, FaultNoStreams, FaultTags, FaultEvents, FaultQuery, FaultBurst, FaultCoalesced:
+		return
+	case FaultMove: // the old address must fail before members accept the new one
+		lasts += 8 * c.repair
+	}
+	for _, i := range f.Hosts {
+		c.until[i] = max(c.until[i], at+lasts)
+	}
+}
+
+func (c *queriesArrive) begin(at time.Duration, sender int, p *membership.QueryParams) {
+	if !c.calm || p.Timeout == 0 || len(p.Tags) > 0 {
+		return
+	}
+	q := &runningQuery{name: p.Name, sender: sender, at: at, end: at + p.Timeout, named: len(p.Nodes) > 0}
+	for _, m := range c.world.hosts[sender].seen.view.Members {
+		if m.Status == eventbus.StatusAlive && (!q.named || slices.Contains(p.Nodes, m.Name)) {
+			q.missing = append(q.missing, c.world.Index(m.Name))
+		}
+	}
+	c.running = append(c.running, q)
+}
+
+// judge returns an error if a query that has ended has missed a member with a path. Gossip finds a
+// member only if the others agree about it. A named query needs no other member on a direct link.
+func (c *queriesArrive) judge(q *runningQuery) error {
+	settled := func(i int) bool { return c.world.Up(i) && c.until[i]+c.repair < q.at }
+	if len(q.missing) == 0 || !settled(q.sender) {
+		return nil
+	}
+	n := &c.world.Network
+	reached := []int{q.sender}
+	for k := 0; k < len(reached); k++ {
+		for i := range c.world.hosts {
+			if settled(i) && n.reaches(reached[k], i) && !slices.Contains(reached, i) {
+				reached = append(reached, i)
+			}
+		}
+	}
+	for _, i := range q.missing {
+		if slices.Contains(reached, i) || q.named && c.until[i] < q.at && n.reaches(q.sender, i) {
+			return fmt.Errorf("n%05d never received the query %q, which n%05d sent at %.3f s", i, q.name, q.sender, q.at.Seconds())
+		}
+	}
+	return nil
+}

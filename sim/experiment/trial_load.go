@@ -1,0 +1,68 @@
+package experiment
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"serf/membership"
+	"serf/sim"
+)
+
+const (
+	// loadGap is the mean time between two operations of the load, in probe intervals.
+	loadGap = 3
+	// versionsMax is the number of deploys with the same name. Each name needs a last one, because
+	// a later deploy makes up for one that is lost.
+	versionsMax = 3
+	// seriesGap is the time between the queries of a series.
+	seriesGap = 50 * time.Millisecond
+)
+
+// trialLoad sends user events and queries, and changes tags, from the forming of the cluster until
+// the end of a trial.
+type trialLoad struct {
+	world    *sim.World
+	rng      *rand.Rand
+	troubled []int // the hosts of the latest fault
+	steps    int
+	deploys  int
+}
+
+// step performs one operation and schedules the next. A host with a fault performs half of them.
+// Errors are expected: the host may be down, frozen or leaving.
+func (l *trialLoad) step() {
+	w, rng := l.world, l.rng
+	host, one, other := rng.IntN(w.Hosts()), w.Name(rng.IntN(w.Hosts())), w.Name(rng.IntN(w.Hosts()))
+	if k := rng.Int(); k%2 == 0 && len(l.troubled) > 0 {
+		host = l.troubled[k/2%len(l.troubled)]
+	}
+	l.steps++
+	switch name := fmt.Sprint("load-", l.steps); rng.IntN(8) {
+	case 0, 1, 2:
+		_ = w.Deploy(host, fmt.Sprint("deploy-", l.deploys/versionsMax), fmt.Sprint("v", l.deploys%versionsMax+1))
+		l.deploys++
+	case 3:
+		_ = w.Event(host, name, nil)
+	case 4:
+		_ = w.SetTags(host, w.WithTag(host, "step", name))
+	case 5:
+		l.query(host, name+"a")
+		w.At(seriesGap, func() { l.query(host, name+"b") })
+	case 6:
+		l.query(host, name, one)
+	case 7:
+		l.query(host, name, one, other)
+	}
+	w.At(drawTime(rng, 0, 2*loadGap*w.Config().Swim.ProbeInterval), l.step)
+}
+
+func (l *trialLoad) query(host int, name string, nodes ...string) {
+	_ = l.world.Query(host, membership.QueryParams{Name: name, Nodes: nodes, Timeout: l.timeout()})
+}
+
+// timeout returns the default timeout of queries in a small cluster.
+func (l *trialLoad) timeout() time.Duration {
+	c := l.world.Config()
+	return time.Duration(c.QueryTimeoutMult) * c.Swim.GossipInterval
+}
