@@ -87,7 +87,11 @@ func Start(cfg Config) (*Agent, error) {
 	}
 	a.ownLog = ownLog
 	a.log.Printf(journal.Info, "agent", "Serf agent starting")
-	l.endIteration(time.Now()) // publishes the first View
+	l.publish() // the first View; events follow with the effects
+	if cfg.OnStart != nil {
+		cfg.OnStart(a)
+	}
+	l.endIteration(time.Now())
 	configured := cfg.Cluster.Swim.Advertise.IsValid()
 	advertised := a.View().Local.Addr
 	warnPublic(a.log, tr.LocalAddr().Addr(), advertised.Addr(), configured, a.Keyring().Len() > 0)

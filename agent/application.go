@@ -3,11 +3,8 @@ package agent
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"runtime/debug"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +12,6 @@ import (
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
-	"serf/swim"
 )
 
 // Limits of messages in bytes.
@@ -37,6 +33,9 @@ const (
 	// bulkMax is the maximum number of packets with messages that wait for the application. Further
 	// updates wait at their senders.
 	bulkMax = 256
+	// bulkWaitMax is the expected wait of a message above which no further packet is accepted. The
+	// sender then sees that the application is slow.
+	bulkWaitMax = time.Second
 	// bulkTurn is how long their messages are passed on while other calls wait.
 	bulkTurn = 10 * time.Millisecond
 	// directMax is the maximum number of messages from Send that wait for the application. Each
@@ -54,32 +53,11 @@ type Message struct {
 	Broadcast bool
 }
 
-// Send sends payload to the application of one member, at most [MessageBytesMax] bytes. It returns
-// when [Config.OnMessage] has returned there, after 10 s at most.
-//
-// Errors are [ErrTooLarge], [ErrUnknownMember], [ErrNoReceiver], [ErrBusy] if 32 messages already
-// wait for that application, and errors of the network. After a timeout, the message may still
-// arrive.
-func (a *Agent) Send(ctx context.Context, member string, payload []byte) error {
-	payload = bytes.Clone(payload)
-	_, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
-		return l.cluster.Send(now, tok, member, payload)
-	}})
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, io.EOF):
-		err = ErrNoReceiver
-	case errors.Is(err, swim.ErrRemote) && strings.HasSuffix(err.Error(), busyText):
-		err = ErrBusy
-	}
-	return fmt.Errorf("failed to send to %s: %w", journal.QuoteUnprintable(member), err)
-}
-
 // application calls the functions that the embedding program has configured, one at a time. The
 // goroutine that calls them runs only while there are calls.
 type application struct {
 	onMessage    func(Message)
+	onMissed     func(from string)
 	onStateError func(error)
 	onProbe      func(member string, rtt time.Duration)
 	log          *journal.Journal
@@ -87,15 +65,17 @@ type application struct {
 
 	messagesDropped, statesDropped atomic.Uint64
 
-	mu     sync.Mutex
-	queue  []call
-	bytes  int           // of all calls in queue
-	bulk   []series      // take turns with the calls in queue, so that they do not delay joins
-	turn   time.Time     // since then, only calls from bulk were made
-	isBulk bool          // of the latest call
-	since  time.Time     // start of the running call, or zero
-	idle   chan struct{} // closed when the goroutine ends; nil if there is none
-	closed bool
+	mu        sync.Mutex
+	queue     []call
+	bytes     int           // of all calls in queue
+	bulk      []series      // take turns with the calls in queue, so that they do not delay joins
+	bulkCalls int           // number of calls in bulk
+	bulkCall  time.Duration // smoothed duration of one of them
+	turn      time.Time     // since then, only calls from bulk were made
+	isBulk    bool          // of the latest call
+	since     time.Time     // start of the running call, or zero
+	idle      chan struct{} // closed when the goroutine ends; nil if there is none
+	closed    bool
 }
 
 // call is a call of the application.
@@ -116,8 +96,8 @@ type series struct {
 
 func newApplication(cfg *Config) *application {
 	return &application{
-		onMessage: cfg.OnMessage, onStateError: cfg.OnStateError, onProbe: cfg.OnProbe, log: cfg.Log,
-		direct: make(chan struct{}, directMax),
+		onMessage: cfg.OnMessage, onMissed: cfg.OnMissed, onStateError: cfg.OnStateError, onProbe: cfg.OnProbe,
+		log: cfg.Log, direct: make(chan struct{}, directMax),
 	}
 }
 
@@ -155,9 +135,10 @@ func (p *application) push(c call) <-chan error {
 func (p *application) addBulk(name string, n int, do func(i int)) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || len(p.bulk) >= bulkMax {
+	if p.closed || len(p.bulk) >= bulkMax || time.Duration(p.bulkCalls)*p.bulkCall > bulkWaitMax {
 		return false
 	}
+	p.bulkCalls += n
 	p.bulk = append(p.bulk, series{name: name, n: n, do: do})
 	p.start()
 	return true
@@ -185,6 +166,9 @@ func (p *application) run(idle chan struct{}) {
 func (p *application) next() (c call, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.isBulk && !p.since.IsZero() {
+		p.bulkCall += (time.Since(p.since) - p.bulkCall) / 8
+	}
 	if len(p.queue)+len(p.bulk) == 0 {
 		p.queue, p.bulk, p.idle, p.since = nil, nil, nil, time.Time{}
 		return c, false
@@ -204,6 +188,7 @@ func (p *application) next() (c call, ok bool) {
 // nextBulk removes the next call of the first series. The caller holds p.mu.
 func (p *application) nextBulk() call {
 	s := p.bulk[0]
+	p.bulkCalls--
 	if p.bulk[0].next++; p.bulk[0].next == s.n {
 		p.bulk[0] = series{}
 		p.bulk = p.bulk[1:]
@@ -263,44 +248,20 @@ func (p *application) receive(ctx context.Context, m *membership.ApplicationMess
 	return done
 }
 
-// receiveAll queues the messages of one packet. It returns false if there is no room.
-func (p *application) receiveAll(from string, payloads [][]byte, broadcast bool) bool {
-	return p.addBulk(onMessageName, len(payloads), func(i int) {
-		p.onMessage(Message{From: from, Payload: bytes.Clone(payloads[i]), Broadcast: broadcast})
+// receiveAll queues the messages of one packet, after a call of OnMissed if earlier ones were
+// missed. It returns false if there is no room.
+func (p *application) receiveAll(from string, missed bool, payloads [][]byte, broadcast bool) bool {
+	first := 0
+	if missed && p.onMissed != nil {
+		first = 1
+	}
+	return first+len(payloads) == 0 || p.addBulk(onMessageName, first+len(payloads), func(i int) {
+		if i < first {
+			p.onMissed(from)
+			return
+		}
+		p.onMessage(Message{From: from, Payload: bytes.Clone(payloads[i-first]), Broadcast: broadcast})
 	})
-}
-
-// Errors that the sender of a direct message receives.
-const (
-	busyText   = "application is busy"
-	failedText = "application failed to process the message"
-)
-
-// reply waits until the application has processed a direct message. It returns the reply for the
-// sender.
-func (p *application) reply(ctx context.Context, m *membership.ApplicationMessage) []byte {
-	select {
-	case p.direct <- struct{}{}:
-		defer func() { <-p.direct }()
-	default:
-		p.messagesDropped.Add(1)
-		return swim.AppendErrorMessage(nil, busyText)
-	}
-	done := p.receive(ctx, m)
-	if done == nil {
-		return swim.AppendErrorMessage(nil, busyText)
-	}
-	select {
-	case err := <-done:
-		if err == nil {
-			return swim.AppendUserReply(nil)
-		}
-		if ctx.Err() == nil {
-			return swim.AppendErrorMessage(nil, failedText)
-		}
-	case <-ctx.Done():
-	}
-	return swim.AppendErrorMessage(nil, busyText)
 }
 
 // waitingMessages returns the number of messages in the queues. The caller holds p.mu.
@@ -340,20 +301,5 @@ func (p *application) close() {
 	case <-idle:
 	case <-timeout.C:
 		p.log.Printf(journal.Warn, "agent", "shutdown: the application has been busy for %v", closeTimeout)
-	}
-}
-
-// onMessage passes a message to the application. A message over a stream is passed on by the
-// goroutine of the stream, which then replies.
-func (l *loop) onMessage(m *membership.ApplicationMessage) {
-	app := l.agent.application
-	reply, open := l.accepted[m.Exchange]
-	switch {
-	case app.onMessage == nil:
-	case m.Exchange == 0:
-		app.receive(context.Background(), m)
-	case open:
-		delete(l.accepted, m.Exchange)
-		reply <- response{message: m}
 	}
 }

@@ -91,11 +91,11 @@ func TestSendReportsWhyItFailed(t *testing.T) {
 			{"n9", 1, membership.ErrUnknownMember},
 			{"n2", MessageBytesMax + 1, eventbus.ErrTooLarge},
 		} {
-			if err := send(tt.to, tt.n); !errors.Is(err, tt.want) || !strings.Contains(err.Error(), tt.to) {
+			if err := send(tt.to, tt.n); !errors.Is(err, tt.want) || !errors.Is(err, ErrNotDelivered) || !strings.Contains(err.Error(), tt.to) {
 				t.Errorf("%d bytes to %s: %v, want %v", tt.n, tt.to, err, tt.want)
 			}
 		}
-		if err := send("n3", 1); err == nil || !strings.Contains(err.Error(), failedText) {
+		if err := send("n3", 1); err == nil || errors.Is(err, ErrNotDelivered) || !strings.Contains(err.Error(), failedText) {
 			t.Errorf("after a panic: %v", err)
 		}
 
@@ -104,7 +104,7 @@ func TestSendReportsWhyItFailed(t *testing.T) {
 			go func() { results <- send("n4", 1) }()
 		}
 		w.pass(time.Second)
-		if err := send("n4", 1); !errors.Is(err, ErrBusy) {
+		if err := send("n4", 1); !errors.Is(err, ErrBusy) || !errors.Is(err, ErrNotDelivered) {
 			t.Errorf("with %d messages waiting: %v, want %v", directMax, err, ErrBusy)
 		}
 		close(end)
@@ -115,8 +115,23 @@ func TestSendReportsWhyItFailed(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := a.Send(ctx, "n4", nil); !errors.Is(err, context.Canceled) {
+		if err := a.Send(ctx, "n4", nil); !errors.Is(err, context.Canceled) || !errors.Is(err, ErrNotDelivered) {
 			t.Errorf("without a context: %v", err)
+		}
+	})
+}
+
+func TestOnlyAMemberWithoutDigestsIgnoresMessages(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		a, plain := w.start(1), w.start(3, func(c *Config) { c.Cluster.Swim.Variant.PushPullsOnTime = true })
+		w.join(w.start(2), addr(1).String())
+		w.join(plain, addr(1).String())
+		if a.ignoresMessages(t.Context(), "n2") || !a.ignoresMessages(t.Context(), "n3") {
+			t.Error("the members are not told apart")
+		}
+		_ = plain.Shutdown()
+		if a.ignoresMessages(t.Context(), "n3") {
+			t.Error("a member that has crashed may have processed the message")
 		}
 	})
 }

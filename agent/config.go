@@ -63,6 +63,16 @@ type Config struct {
 	// the OnMessage functions of two members send messages to each other, both may wait. Default:
 	// messages are rejected.
 	OnMessage func(Message)
+	// OnMissed is called if updates that the member from has sent with [Agent.Publish] will never
+	// arrive, before any later one is passed to OnMessage. A cache can then drop its entries. The
+	// agent also exchanges the [State] with that member. It is called like OnMessage, and only if
+	// that is set. Default: none.
+	OnMissed func(from string)
+	// OnStart is called by [Start] before the agent contacts a member, delivers an event, or calls
+	// State, OnMessage or OnProbe. A subscription that it makes gets every event of this run. It
+	// can also store the agent for these functions. Methods with a context wait until OnStart has
+	// returned, so it must not call them. Default: none.
+	OnStart func(*Agent)
 	// Admit rejects a member by returning an error, which is logged. It is called when a member is
 	// new or has changed. A rejected member is not listed, and its [State] is not merged; a
 	// rejected change is ignored. Join fails if all members of the peer are rejected. The decision

@@ -4,12 +4,13 @@
 //
 //	cfg := agent.Default("") // named like the host, on port 7946
 //	cfg.Logger = slog.Default()
+//	var events *agent.Subscription
+//	cfg.OnStart = func(a *agent.Agent) { events = a.Subscribe(agent.Filter{}, 64, agent.DropOldest) }
 //	a, err := agent.Start(cfg)
 //	if err != nil {
 //		return err
 //	}
 //	defer a.Shutdown()
-//	events := a.Subscribe(agent.Filter{}, 64, agent.DropOldest) // before joining, to miss nothing
 //	if _, err := a.JoinRetry(ctx, []string{"seed.example.com"}, 10*time.Second); err != nil {
 //		return err
 //	}
@@ -27,30 +28,40 @@
 //	cfg.Envelope.Label = "shop"                   // keeps other clusters away
 //	cfg.SnapshotPath = "/var/lib/web/members"     // rejoins the cluster after a restart
 //
-// [Config.Admit] accepts or rejects members, for example by their tags. [Config.OnProbe] receives
-// round-trip times. [Agent.SetKeyring] changes the keys of this member, and [Agent.InstallKey]
-// those of all.
+// Call [Agent.Leave] before [Agent.Shutdown] if the member stops for good. Otherwise the others
+// report it as failed, and [Agent.LastFailure] says why.
 //
-// # Members
+// # What to use
 //
-// [Agent.Members] lists all known members with their status and tags. [Agent.Changed] waits for the
-// next change. Call [Agent.Leave] before [Agent.Shutdown] if the member stops for good. Otherwise
-// the others report it as failed, and [Agent.LastFailure] says why.
+// The last column is for programs that have used hashicorp/memberlist.
 //
-// # Communication
+//	I want to                                use                  in memberlist
+//	---------------------------------------  -------------------  --------------------------
+//	start a member                           Default, Start       DefaultLANConfig, Create
+//	join a cluster                           Join, JoinRetry      Join
+//	stop for good                            Leave, Shutdown      Leave, Shutdown
+//	list the members, in any status          Members, View        Members, LocalNode
+//	get every join, leave and failure        OnStart, Subscribe   EventDelegate
+//	wait until the members change            Changed
+//	know whether the list can be trusted     RatedView
+//	describe this member to the others       SetTags, UpdateTags  NodeMeta, UpdateNode
+//	keep some members out                    Config.Admit         AliveDelegate, MergeDelegate
+//	send 1 MiB to one member, with an ack    Send                 SendReliable
+//	send 1 KiB to one member, maybe lost     SendDatagram         SendBestEffort
+//	send 1 KiB to all members, in order      Publish              TransmitLimitedQueue
+//	replace an update that is still queued   Publish with a key   Broadcast.Invalidates
+//	reach earlier releases, too              Broadcast
+//	receive all of these                     Config.OnMessage     NotifyMsg
+//	learn that updates were missed           Config.OnMissed
+//	share 8 MiB of state with all members    Config.State         LocalState, MergeRemoteState
+//	ask members, and get 64 KiB from each    Query, Respond
+//	send 480 bytes to scripts and programs   UserEvent
+//	get round-trip times                     Config.OnProbe       PingDelegate
+//	change the keys of this member           SetKeyring           Keyring
+//	change the keys of all members           InstallKey, UseKey, RemoveKey
 //
-// Events and queries also reach scripts and members that run HashiCorp Serf:
-//
-//   - [Agent.UserEvent] sends an event of up to 480 bytes to all members.
-//   - [Agent.Query] asks all or selected members, which respond with up to about 64 KiB.
-//
-// The others are for instances of the same program:
-//
-//   - [Agent.Send] sends a message of up to 1 MiB to one member.
-//   - [Agent.SendDatagram] sends one of up to 1 KiB in a single packet, which may be lost.
-//   - [Agent.Publish] sends updates of up to 1 KiB to all members, in order and at a high rate.
-//   - [Agent.Broadcast] is similar, but does not wait for room, and reaches earlier releases.
-//   - [State] is state of up to 8 MiB that all members share.
+// [Agent.UserEvent] and [Agent.Query] also reach event handlers and members that run HashiCorp
+// Serf. [Agent.Send], [Agent.Publish] and [State] are for instances of the same program.
 //
 // # Concurrency and limits
 //

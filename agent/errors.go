@@ -35,6 +35,9 @@ var (
 	// ErrNoReceiver is returned by [Agent.Send] if the member has no [Config.OnMessage], like all
 	// members that run HashiCorp Serf.
 	ErrNoReceiver = errors.New("agent: member does not receive messages")
+	// ErrNotDelivered is matched by those errors of [Agent.Send] after which the member has
+	// certainly not got the message.
+	ErrNotDelivered = errors.New("agent: message not delivered")
 	// ErrReservedTag is returned for tags that [Config.TagFilter] rejects.
 	ErrReservedTag = errors.New("agent: reserved tag")
 	// ErrReservedQueryName is returned for names of queries that only Serf itself may send.

@@ -44,9 +44,10 @@ type Subscription struct {
 }
 
 // Subscribe returns a subscription for events that match filter. It buffers up to capacity events;
-// policy selects which events are dropped when the buffer is full. Earlier events are not included,
-// so subscribe before [Agent.Join] to receive an event for each member. Read the events with
-// [Subscription.All] or [Subscription.Next], and call [Subscription.Close] when done.
+// policy selects which events are dropped when the buffer is full. Earlier events are not included.
+// To miss none, subscribe in [Config.OnStart]: after a restart, members may be in contact before
+// [Agent.Join] is called. Read the events with [Subscription.All] or [Subscription.Next], and call
+// [Subscription.Close] when done.
 func (a *Agent) Subscribe(filter Filter, capacity int, policy Policy) *Subscription {
 	s := &Subscription{
 		events: &a.events,

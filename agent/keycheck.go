@@ -79,7 +79,7 @@ func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) 
 	var failed []string
 	for _, m := range members {
 		if m.Status == eventbus.StatusFailed {
-			failed = append(failed, journal.QuoteUnprintable(m.Name))
+			failed = append(failed, m.Name)
 		}
 		if !isPresent(m) {
 			continue
@@ -109,13 +109,22 @@ func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) 
 	// Failed members do not prevent the change, as in HashiCorp Serf.
 	if len(failed) > 0 {
 		a.log.Printf(journal.Warn, "agent", "%d failed members miss this key change and may be locked out: %s",
-			len(failed), strings.Join(failed[:min(len(failed), failedNamesMax)], ", "))
+			len(failed), someNames(failed))
 	}
 	return nil, nil
 }
 
-// failedNamesMax limits the names in a log line.
-const failedNamesMax = 20
+// loggedNamesMax limits the names in a log line.
+const loggedNamesMax = 20
+
+// someNames returns the first names for a log line.
+func someNames(names []string) string {
+	var quoted []string
+	for _, name := range names[:min(len(names), loggedNamesMax)] {
+		quoted = append(quoted, journal.QuoteUnprintable(name))
+	}
+	return strings.Join(quoted, ", ")
+}
 
 // keyringsOfMembers returns the keys of each member that responds, by its name.
 func (a *Agent) keyringsOfMembers(ctx context.Context) (map[string]eventbus.KeyResponse, error) {

@@ -350,7 +350,7 @@ func (l *loop) publish() {
 
 // arm sets the timer to the next deadline.
 func (l *loop) arm(now time.Time) {
-	at := l.publisher.deadline(l.cluster.NextDeadline())
+	at := l.repairs.deadline(l.publisher.deadline(l.cluster.NextDeadline()))
 	if !l.deferredUntil.IsZero() {
 		at = l.deferredUntil
 	}
@@ -374,9 +374,7 @@ func (l *loop) stop(now time.Time) {
 	if n := l.cluster.Stats().EventsWaiting; n > 0 {
 		l.agent.log.Printf(journal.Warn, "agent", "dropped %d unsent user events at shutdown", n)
 	}
-	if n := l.publisher.undelivered(now); n > 0 {
-		l.agent.log.Printf(journal.Warn, "agent", "dropped %d undelivered updates at shutdown", n)
-	}
+	l.publisher.logUndelivered(now, l.agent.log)
 	l.cluster.Shutdown(now)
 	l.drain()
 	l.outgoing, l.probes = nil, nil

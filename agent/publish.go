@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"serf/agent/internal/updates"
@@ -27,38 +28,50 @@ const (
 var errPublishAfterLeave = fmt.Errorf("cannot publish after Leave: %w", ErrClosed)
 
 // Publish sends an update to [Config.OnMessage] of all other members. payload and key may each have
-// [BroadcastBytesMax] bytes. Publish returns when the update is queued. While 8,192 updates wait
-// for a member, it waits for room until ctx ends. [Agent.Leave] waits for queued updates. Once it
-// was called, Publish returns [ErrClosed].
+// [BroadcastBytesMax] bytes. Publish returns when the update is queued. [Agent.Leave] waits for queued
+// updates. Once it was called, Publish returns [ErrClosed].
+//
+// While 8,192 updates are queued, Publish waits for room until ctx ends; its error then names the
+// slowest member. It does not wait for a member that accepts no update for 5 s, or is 5 s behind
+// another member. That one misses what does not fit into the queue or is 30 s old.
 //
 // Unless key is empty, the update replaces a queued one with the same key, and then needs no room.
 // Members that do not have the older one yet get only the newer one. The key is not sent.
 //
 // Each member gets the updates of a sender once and in order; lost packets are repeated. In a
-// cluster of 20, 99 % of 1,000 updates per second arrive within 0.5 s, also if 10 % of all packets
-// are lost. Updates are sent to each member directly, so the traffic of the sender grows with the
-// cluster. They do not use gossip, and do not delay events and queries.
+// cluster of 20, 99 % of 1,000 updates per second of 100 bytes arrive within 0.5 s, also if 10 % of
+// all packets are lost. Longer updates have a lower rate. Updates are sent to each member directly,
+// so the traffic of the sender grows with the cluster. They do not use gossip, and do not delay
+// events and queries.
 //
 // A member that joins also gets the updates of the last 5 s. So does one that restarts, but only
-// with the next update if it has neither left nor failed. One that accepts no update for 5 s no
-// longer makes Publish wait. It misses what does not fit into the queue or is 30 s old, which is
-// logged. Members also miss updates while they are failed, if UDP between the two is blocked, or if
-// one of the two stops first. Use a [State] to repair this.
+// with the next update if it has neither left nor failed.
+//
+// Members also miss updates while they are failed, or if UDP between the two is blocked. As soon as
+// the sender reaches such a member again, [Config.OnMissed] is called there, and the two exchange
+// their [State]. Both log the name of the other. If the sender stops first, only the regular
+// exchange of the State repairs the loss.
 //
 // HashiCorp Serf and releases without this method get no updates: see [Agent.Broadcast].
 func (a *Agent) Publish(ctx context.Context, key string, payload []byte) error {
 	payload = bytes.Clone(payload)
-	return retryCommand(ctx, a, func(l *loop, now time.Time) (<-chan struct{}, error) {
+	var slowest atomic.Value // the event loop may still run the function when ctx ends
+	err := retryCommand(ctx, a, func(l *loop, now time.Time) (<-chan struct{}, error) {
 		if l.isLeaving() {
 			return nil, errPublishAfterLeave
 		}
 		p := l.publishing(now)
 		err := p.add(now, key, payload)
 		if errors.Is(err, ErrQueueFull) {
+			slowest.Store(p.Slowest())
 			return p.awaitRoom(), nil
 		}
 		return nil, err
 	})
+	if name, _ := slowest.Load().(string); name != "" && err != nil && err == ctx.Err() {
+		return fmt.Errorf("updates wait for member %s: %w", journal.QuoteUnprintable(name), err)
+	}
+	return err
 }
 
 // retryCommand executes try in the event loop. While it returns a channel, retryCommand waits for
@@ -136,6 +149,7 @@ type datagrams struct {
 	publisher *publisher // nil before the first update
 	receiver  updates.Receiver
 	acks      []pendingAck
+	repairs   stateRepairs
 	leave     *pendingLeave // nil unless Leave waits for updates
 }
 
@@ -200,7 +214,7 @@ func (l *loop) publishing(now time.Time) *publisher {
 	if view := l.cluster.View(); view != p.view {
 		others := make([]*Member, 0, len(view.Members))
 		for _, m := range view.Members {
-			if m.Name != l.agent.name && (m.Status == StatusAlive || m.Status == StatusLeaving) {
+			if m.Name != l.agent.name && m.Status != StatusLeft {
 				others = append(others, m)
 			}
 		}
@@ -234,12 +248,14 @@ func (p *publisher) reachesAll(now time.Time) bool {
 
 func (p *publisher) isDelivering(now time.Time) bool { return p.IsDelivering(now.Sub(p.start)) }
 
-// undelivered returns the number of updates that other members lack. p may be nil.
-func (p *publisher) undelivered(now time.Time) int {
+// logUndelivered logs the updates that other members lack at shutdown. p may be nil.
+func (p *publisher) logUndelivered(now time.Time, log *journal.Journal) {
 	if p == nil {
-		return 0
+		return
 	}
-	return p.Undelivered(now.Sub(p.start))
+	if n, members := p.Undelivered(now.Sub(p.start)); n > 0 {
+		log.Printf(journal.Warn, "agent", "dropped %d undelivered updates at shutdown, for %s", n, someNames(members))
+	}
 }
 
 func (p *publisher) awaitRoom() <-chan struct{} {
@@ -271,20 +287,24 @@ func (l *loop) sendDatagrams(now time.Time) {
 		send(a.to, a.packet)
 	}
 	l.acks = nil
-	if l.publisher.deadline(time.Time{}).IsZero() {
+	l.repairState(now)
+	if l.publisher == nil {
 		return
 	}
-	p := l.publishing(now)
+	p := l.publishing(now) // also when it is idle: a member may have returned
 	p.Flush(now.Sub(p.start), send)
 	l.continueLeave(now)
 	if p.room != nil && (p.HasRoom() || l.isLeaving()) {
 		close(p.room)
 		p.room = nil
 	}
-	if n := p.TakeDropped(); n > 0 {
+	if name := p.Slowest(); p.room != nil && name != "" {
+		l.agent.log.PrintfLimited("updates wait", journal.Info, "agent", "Publish waits for member %s", journal.QuoteUnprintable(name))
+	}
+	if n, members := p.TakeDropped(); n > 0 {
 		l.agent.application.messagesDropped.Add(uint64(n))
 		l.agent.log.PrintfLimited("updates dropped", journal.Warn, "agent",
-			"dropped updates for a member that has accepted none for %v", updates.StallTimeout)
+			"dropped updates for members that are slow or cannot be reached: %s", someNames(members))
 	}
 }
 
@@ -296,7 +316,7 @@ func (l *loop) onDatagram(m *membership.ApplicationMessage) {
 	var err error
 	switch app := l.agent.application; {
 	case m.Payload[0] == updates.KindSingle && app.onMessage != nil:
-		if !app.receiveAll(m.From, [][]byte{m.Payload[1:]}, false) {
+		if !app.receiveAll(m.From, false, [][]byte{m.Payload[1:]}, false) {
 			app.messagesDropped.Add(1)
 		}
 	case m.Payload[0] == updates.KindBatch && l.cluster.Knows(m.From): // otherwise it is repeated
@@ -312,9 +332,15 @@ func (l *loop) onDatagram(m *membership.ApplicationMessage) {
 }
 
 func (l *loop) onBatch(m *membership.ApplicationMessage) error {
-	var deliver func([][]byte) bool
+	var deliver updates.Deliver
 	if app := l.agent.application; app.onMessage != nil {
-		deliver = func(payloads [][]byte) bool { return app.receiveAll(m.From, payloads, true) }
+		deliver = func(missed bool, payloads [][]byte) bool {
+			accepted := app.receiveAll(m.From, missed, payloads, true)
+			if accepted && missed {
+				l.onMissed(m.From)
+			}
+			return accepted
+		}
 	}
 	l.receiver.Prune(len(l.cluster.View().Members), l.cluster.Knows)
 	ack, err := l.receiver.Receive(m.From, m.Payload, deliver)

@@ -226,11 +226,14 @@ func (f *feed) flood(t *testing.T, a *Agent, n int) {
 	}
 }
 
-func TestPublishWaitsForASlowMember(t *testing.T) {
+func TestPublishWaitsIfAllMembersAreSlow(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		const total = 2 * updates.QueueMax
 		f := newFeed()
-		agents := w.cluster(3, f.receive, uncompressed, withState(fixedState("x")), slowly(func() { <-time.After(5 * time.Millisecond) }))
+		agents := w.cluster(3, f.receive, uncompressed, withState(fixedState("x")), func(c *Config) {
+			receive := c.OnMessage
+			c.OnMessage = func(m Message) { <-time.After(5 * time.Millisecond); receive(m) }
+		})
 		f.flood(t, agents[0], total)
 
 		full := func() error {
@@ -241,8 +244,8 @@ func TestPublishWaitsForASlowMember(t *testing.T) {
 		extra := 0
 		for ; full() == nil; extra++ {
 		}
-		if err := full(); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("with a full queue: got %v, want the error of the context", err)
+		if err := full(); !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "wait for member n") {
+			t.Errorf("with a full queue: got %v, want the error of the context with a name", err)
 		}
 		start := time.Now()
 		if w.join(w.start(4, withState(noState{})), addr(2).String()); time.Since(start) > time.Second {
@@ -275,7 +278,7 @@ func TestHungMemberDoesNotBlockPublish(t *testing.T) {
 		if got := agents[0].Stats()["trouble"]["application_messages_dropped"]; got != missed {
 			t.Errorf("%s updates are counted as dropped, but %s were", got, missed)
 		}
-		w.wantLine(agents[0], "[WARN] agent: dropped updates for a member that has accepted none for 5s")
+		w.wantLine(agents[0], "[WARN] agent: dropped updates for members that are slow or cannot be reached: n2")
 	})
 }
 
@@ -478,7 +481,7 @@ func TestShutdownReportsAnUpdateBeforeTheFirstAck(t *testing.T) {
 		a := w.cluster(2, f.receive)[0]
 		f.flood(t, a, 1)
 		_ = a.Shutdown()
-		w.wantLine(a, "dropped 1 undelivered updates at shutdown")
+		w.wantLine(a, "dropped 1 undelivered updates at shutdown, for n2")
 	})
 }
 

@@ -34,7 +34,8 @@ const (
 // State is state that the application shares with its instances on other members. Members exchange
 // it when one joins the other, and regularly with a random member: every 30 s with [Default]. This
 // also merges the states of both sides after a partition. Changes that must arrive earlier can be
-// sent with [Agent.Publish] in addition.
+// sent with [Agent.Publish] in addition. A member that misses such updates exchanges the state with
+// their sender immediately, and then at most every 10 s.
 //
 // Merging must give the same result in any order and however often it is repeated, for example by
 // keeping the latest version of each entry. Except in joins, a state of more than 32 KiB is not
@@ -69,10 +70,11 @@ type sharedState struct {
 	timeout time.Duration
 
 	mu          sync.Mutex
-	queued      map[bool]*localCall // calls that have not started, by their argument
-	requestedAt time.Time           // of the last push/pull with the state that this agent started
-	sent        uint64              // hash of the last large state that was sent
-	merged      map[string]uint64   // hash of the last large state of each member that was merged
+	queued      map[bool]*localCall     // calls that have not started, by their argument
+	requestedAt time.Time               // of the last push/pull with the state that this agent started
+	wanted      map[netip.AddrPort]bool // peers whose next push/pull has the state in any case
+	sent        uint64                  // hash of the last large state that was sent
+	merged      map[string]uint64       // hash of the last large state of each member that was merged
 }
 
 // newSharedState returns nil if the application has no state.
@@ -173,7 +175,7 @@ func (s *sharedState) callLocal(join bool) membership.ApplicationState {
 // before. A large state is included only once after each change: members that lack it get it in
 // the response to their own request. r is nil for other requests. The result uses buf.
 func (s *sharedState) request(ctx context.Context, r *swim.State, view *View, peer netip.AddrPort, buf *[]byte) *swim.State {
-	if s == nil || r == nil || !s.isDue(r.Join) {
+	if s == nil || r == nil || !s.isDue(r.Join, peer) {
 		return r
 	}
 	local := s.local(ctx, r.Join)
@@ -189,10 +191,22 @@ func (s *sharedState) request(ctx context.Context, r *swim.State, view *View, pe
 	return local.AddTo(r, buf)
 }
 
-func (s *sharedState) isDue(join bool) bool {
+// wantFrom adds the state to the next push/pull that this agent starts with peer.
+func (s *sharedState) wantFrom(peer netip.AddrPort) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !join && !s.requestedAt.IsZero() && time.Since(s.requestedAt) < stateInterval {
+	if s.wanted == nil || len(s.wanted) >= stateSumsMax {
+		s.wanted = make(map[netip.AddrPort]bool)
+	}
+	s.wanted[unmap(peer)] = true
+}
+
+func (s *sharedState) isDue(join bool, peer netip.AddrPort) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wanted := s.wanted[unmap(peer)]
+	delete(s.wanted, unmap(peer))
+	if !join && !wanted && !s.requestedAt.IsZero() && time.Since(s.requestedAt) < stateInterval {
 		return false
 	}
 	s.requestedAt = time.Now()

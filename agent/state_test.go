@@ -280,8 +280,8 @@ func TestHungApplicationSkipsAbandonedCalls(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if got := string(p.reply(ctx, new(membership.ApplicationMessage))); !strings.Contains(got, busyText) {
-			t.Errorf("got the reply %q, want %q", got, busyText)
+		if got := string(p.reply(ctx, new(membership.ApplicationMessage))); !strings.Contains(got, unfinishedText) {
+			t.Errorf("got the reply %q, want %q", got, unfinishedText)
 		}
 		p.receive(t.Context(), new(membership.ApplicationMessage))
 		close(release)

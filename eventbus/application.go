@@ -3,6 +3,8 @@ package eventbus
 import (
 	"bytes"
 	"errors"
+	"hash/crc32"
+	"math"
 	"math/rand/v2"
 )
 
@@ -31,34 +33,49 @@ const (
 // ErrNotApplication is returned by DecodeDirect for other queries.
 var ErrNotApplication = errors.New("not a message of an application")
 
-// AppendDirect appends a message of the local application for one member. It must be sent over a
-// stream. It returns ErrTooLarge if payload is longer than MessageBytesMax.
+// ErrOtherReceiver is returned by Queries.Receive for a datagram that is meant for another member.
+var ErrOtherReceiver = errors.New("message is for a former member at this address")
+
+// ReceiverID returns the ID of messages for the named member. It is a hash, so that the room in a
+// packet does not depend on the name. Earlier releases send the ID 0, which any member accepts.
+func ReceiverID(name string) uint32 { return max(1, crc32.ChecksumIEEE([]byte(name))) }
+
+// AppendDirect is like AppendDirectTo, for any member that receives the message.
 func (q *Queries) AppendDirect(dst, payload []byte) ([]byte, error) {
+	return q.AppendDirectTo(dst, 0, payload)
+}
+
+// AppendDirectTo appends a message of the local application for the member with a ReceiverID. It
+// must be sent over a stream. It returns ErrTooLarge if payload is longer than MessageBytesMax.
+func (q *Queries) AppendDirectTo(dst []byte, to uint32, payload []byte) ([]byte, error) {
 	if n := len(payload); n > MessageBytesMax {
 		return dst, tooLarge(n, MessageBytesMax, "message of %d bytes exceeds limit of %d bytes", n, MessageBytesMax)
 	}
-	return q.appendUnicast(dst, queryApplication, payload), nil
+	return q.appendUnicast(dst, queryApplication, to, payload), nil
 }
 
-func (q *Queries) appendUnicast(dst []byte, name string, payload []byte) []byte {
+func (q *Queries) appendUnicast(dst []byte, name string, to uint32, payload []byte) []byte {
 	// The latest Lamport time is neither new nor too old for any member.
 	m := q.applicationMessage(payload, q.clock.Time()-1)
-	m.Name, m.Flags = []byte(name), FlagNoBroadcast
+	m.Name, m.Flags, m.ID = []byte(name), FlagNoBroadcast, to
 	return AppendQuery(dst, &m)
 }
 
-// Datagram returns a message with payload for one member, which the caller must send in a packet.
-// It is valid until the next query. Unlike other queries, each copy of it is delivered. It returns
-// ErrTooLarge if the message does not fit into a packet.
-func (q *Queries) Datagram(payload []byte) ([]byte, error) {
-	q.queryBuffer = q.appendUnicast(q.queryBuffer[:0], queryDatagram, payload)
+// Datagram is like DatagramTo, for any member that receives the message.
+func (q *Queries) Datagram(payload []byte) ([]byte, error) { return q.DatagramTo(0, payload) }
+
+// DatagramTo returns a message with payload for the member with a ReceiverID, which the caller must
+// send in a packet. It is valid until the next query. It returns ErrTooLarge if the message does
+// not fit into a packet.
+func (q *Queries) DatagramTo(to uint32, payload []byte) ([]byte, error) {
+	q.queryBuffer = q.appendUnicast(q.queryBuffer[:0], queryDatagram, to, payload)
 	return q.queryBuffer, checkGossip(TypeQuery, len(q.queryBuffer), q.cfg.GossipBytesMax)
 }
 
-// DatagramBytesMax returns the length up to which Datagram accepts a payload at any Lamport time.
+// DatagramBytesMax returns the length up to which DatagramTo accepts a payload at any Lamport time.
 func (q *Queries) DatagramBytesMax() int {
 	const growth = 8 + 2 // of the Lamport time and the length of the payload
-	return q.cfg.GossipBytesMax - len(q.appendUnicast(nil, queryDatagram, nil)) - growth
+	return q.cfg.GossipBytesMax - len(q.appendUnicast(nil, queryDatagram, math.MaxUint32, nil)) - growth
 }
 
 func (q *Queries) applicationMessage(payload []byte, ltime uint64) QueryMessage {

@@ -3,6 +3,8 @@ package membership
 import (
 	"fmt"
 	"time"
+
+	"serf/eventbus"
 )
 
 // SendDatagram sends payload to the driver of one member, in a single packet. It gets
@@ -18,7 +20,7 @@ func (c *Cluster) SendDatagram(now time.Time, member string, payload []byte) err
 	if err != nil {
 		return err
 	}
-	m, err := c.queries.Datagram(payload)
+	m, err := c.queries.DatagramTo(eventbus.ReceiverID(member), payload)
 	if err != nil {
 		return err
 	}

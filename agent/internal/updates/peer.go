@@ -46,6 +46,8 @@ type peer struct {
 	next   uint64 // number of the first update that it lacks
 
 	waitingSince time.Duration // since then it lacks updates and has accepted none; or never
+	behind       bool          // it was StallTimeout behind another receiver, and has not caught up
+	greetUntil   time.Duration // after its return from a failure, it is greeted even if the queue is empty
 	retryAt      time.Duration // nothing is sent earlier
 	unanswered   int           // number of consecutive flights or greetings without an ack
 	rtt          time.Duration // smoothed
@@ -61,8 +63,8 @@ type flight struct {
 	sentAt, deadline time.Duration
 }
 
-// isStalled reports whether the peer has accepted no update for so long that it no longer makes
-// the application of the sender wait.
+// isStalled reports whether the peer has accepted no update for so long that it is useless to
+// wait for it.
 func (p *peer) isStalled(now time.Duration) bool { return now-StallTimeout >= p.waitingSince }
 
 // ackTimeout returns how long the next flight waits for its ack.
@@ -109,7 +111,7 @@ func (p *peer) onAck(now time.Duration, a *ack) {
 func (p *peer) adaptWindow() {
 	switch {
 	case p.next < p.flight.to:
-		p.shrinkWindow(p.next == p.flight.from)
+		p.shrinkWindow(p.next <= p.flight.from)
 	case p.flight.packets == p.window:
 		p.window = min(windowMax, 2*p.window)
 	}

@@ -14,12 +14,14 @@ type queue struct {
 	byKey   map[string]uint64 // number of the latest entry with the key
 	len     int               // number of entries that are not replaced
 	floor   uint64            // earlier entries were removed
+	acked   uint64            // at least one receiver has acked all earlier entries
 	next    uint64            // number of the next entry
 }
 
 type entry struct {
 	number   uint64
 	at       time.Duration
+	ackedAt  time.Duration // by the first receiver; valid below queue.acked
 	key      string
 	payload  []byte
 	replaced bool
@@ -76,6 +78,22 @@ func (q *queue) compact() {
 func (q *queue) index(number uint64) int {
 	i, _ := slices.BinarySearchFunc(q.entries, number, func(e entry, n uint64) int { return cmp.Compare(e.number, n) })
 	return i
+}
+
+// noteAck notes that a receiver lacks no update before next.
+func (q *queue) noteAck(now time.Duration, next uint64) {
+	for i := q.index(q.acked); i < len(q.entries) && q.entries[i].number < next; i++ {
+		q.entries[i].ackedAt = now
+	}
+	q.acked = max(q.acked, next)
+}
+
+// lag returns for how long another receiver has had the first queued update from next on.
+func (q *queue) lag(now time.Duration, next uint64) time.Duration {
+	if i := q.index(next); i < len(q.entries) && q.entries[i].number < q.acked {
+		return now - q.entries[i].ackedAt
+	}
+	return 0
 }
 
 // firstSince returns the number of the first update that was added at the given time or later.

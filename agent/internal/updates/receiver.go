@@ -15,10 +15,14 @@ type stream struct {
 	busy            bool   // a batch was rejected since the last ack
 }
 
+// Deliver takes new updates, whose bytes are parts of a packet. missed reports that earlier ones
+// will never arrive; there may then be no payloads. It returns false if it has no room: both are
+// then passed again later.
+type Deliver func(missed bool, payloads [][]byte) bool
+
 // Receive processes a datagram of KindBatch from the named member, and returns the ack for it, if
-// any. It passes new updates to deliver, which returns false if it has no room for them: they are
-// then sent again. Their bytes are parts of packet. deliver is nil if there is no application.
-func (r *Receiver) Receive(from string, packet []byte, deliver func(payloads [][]byte) bool) ([]byte, error) {
+// any. deliver is nil if there is no application.
+func (r *Receiver) Receive(from string, packet []byte, deliver Deliver) ([]byte, error) {
 	b, updates, err := decodeBatch(packet)
 	if err != nil {
 		return nil, err
@@ -49,7 +53,7 @@ func (r *Receiver) stream(from string, b *batch) *stream {
 	case b.from != b.to, s != nil && b.session == s.former:
 		return nil
 	}
-	next := &stream{session: b.session}
+	next := &stream{session: b.session, next: b.floor}
 	if s != nil {
 		next.former = s.session
 	}
@@ -61,9 +65,9 @@ func (r *Receiver) stream(from string, b *batch) *stream {
 }
 
 // receive ignores a batch that follows a lost one.
-func (s *stream) receive(b *batch, updates []update, deliver func([][]byte) bool) {
-	s.next = max(s.next, b.floor)
-	if b.from > s.next || b.to <= s.next {
+func (s *stream) receive(b *batch, updates []update, deliver Deliver) {
+	missed := b.floor > s.next
+	if b.from > max(s.next, b.floor) || b.to <= s.next {
 		return
 	}
 	var payloads [][]byte
@@ -72,7 +76,7 @@ func (s *stream) receive(b *batch, updates []update, deliver func([][]byte) bool
 			payloads = append(payloads, u.payload)
 		}
 	}
-	if s.busy = len(payloads) > 0 && !deliver(payloads); !s.busy {
+	if s.busy = (missed || len(payloads) > 0) && !deliver(missed, payloads); !s.busy {
 		s.next = b.to
 	}
 }

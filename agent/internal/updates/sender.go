@@ -1,6 +1,7 @@
 package updates
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -13,13 +14,14 @@ const (
 	Interval = 100 * time.Millisecond
 	// QueueMax is the maximum number of updates that a Sender keeps.
 	QueueMax = 8192
-	// StallTimeout is the time without progress after which a member no longer keeps updates in a
-	// full queue.
+	// StallTimeout is how long a member may make no progress, or lag behind another one, and still
+	// keep updates in a full queue. Members that are all slow thus slow the sender down and lose
+	// nothing, but a single one cannot set the rate for the others.
 	StallTimeout = 5 * time.Second
 	// Linger is how long a delivered update is kept for members that join. The state that they get
 	// in the join may be older than the time at which the Sender learns of them.
 	Linger = 5 * time.Second
-	// retention is how long an update is kept for a stalled member.
+	// retention is how long an update is kept for a member beyond StallTimeout.
 	retention = 30 * time.Second
 	// inFlightMax is the number of packets without an ack at which further flights wait. It limits
 	// the delay for probes and gossip, which use the same socket and link.
@@ -36,17 +38,20 @@ type Sender struct {
 
 	peers   []*peer
 	byName  map[string]*peer
-	unknown int     // number of peers with roleUnknown
-	ready   []*peer // wait for their next flight
-	flying  []*peer // wait for an ack
+	failed  map[string]*peer // get nothing, and learn what they have missed when they return
+	unknown int              // number of peers with roleUnknown
+	ready   []*peer          // wait for their next flight
+	flying  []*peer          // wait for an ack
 
 	tickAt     time.Duration
 	released   uint64 // earlier updates are due
 	releasedAt time.Duration
-	needed     uint64 // earlier updates may be removed
-	owed       uint64 // a stalled receiver lacks this update and later ones
-	greet      bool   // the next tick greets members even if they lack nothing
-	greeted    int    // position in peers of the next greeting
+	needed     uint64   // earlier updates may be removed
+	owed       uint64   // a late receiver lacks this update and later ones
+	slowest    string   // the member that has set needed
+	late       []string // receivers beyond StallTimeout
+	greet      bool     // the next tick greets members even if they lack nothing
+	greeted    int      // position in peers of the next greeting
 	dropped    int
 
 	packet, body []byte
@@ -62,14 +67,25 @@ func (s *Sender) PayloadBytesMax() int {
 	return s.packetBytes - batchHeaderBytesMax - entryHeaderBytesMax
 }
 
-// SetMembers sets the members that get updates.
+// SetMembers sets the members that get updates, and those that have failed.
 func (s *Sender) SetMembers(now time.Duration, members []*eventbus.Member) {
-	former := s.byName
-	s.peers, s.byName, s.unknown = make([]*peer, len(members)), make(map[string]*peer, len(members)), 0
-	for i, m := range members {
-		p := former[m.Name]
+	former, failed := s.byName, s.failed
+	s.peers, s.byName, s.unknown = make([]*peer, 0, len(members)), make(map[string]*peer, len(members)), 0
+	s.failed = make(map[string]*peer)
+	for _, m := range members {
+		p := cmp.Or(former[m.Name], failed[m.Name])
 		if p == nil {
 			p = &peer{next: s.queue.firstSince(now - Linger), waitingSince: never, window: windowStart}
+		}
+		if m.Status == eventbus.StatusFailed {
+			s.failed[m.Name] = p
+			continue
+		}
+		if failed[m.Name] != nil {
+			*p = peer{next: p.next, waitingSince: never, window: windowStart, greetUntil: now + retention}
+			s.wake(now)
+		}
+		if former[m.Name] == nil {
 			s.needed = min(s.needed, p.next)
 		}
 		if p.member != m { // it may have restarted
@@ -78,7 +94,7 @@ func (s *Sender) SetMembers(now time.Duration, members []*eventbus.Member) {
 		if p.role == roleUnknown {
 			s.unknown++
 		}
-		s.peers[i], s.byName[m.Name] = p, p
+		s.peers, s.byName[m.Name] = append(s.peers, p), p
 	}
 	isGone := func(p *peer) bool { return s.byName[p.member.Name] != p }
 	s.ready, s.flying = slices.DeleteFunc(s.ready, isGone), slices.DeleteFunc(s.flying, isGone)
@@ -122,12 +138,15 @@ func (s *Sender) removeFirst() {
 	s.queue.removeFirst()
 }
 
-// TakeDropped returns the number of updates that were removed since the last call although a
-// receiver lacked them.
-func (s *Sender) TakeDropped() (n int) {
+// TakeDropped returns the number of updates that were removed since the last call although
+// receivers lacked them, and the names of these.
+func (s *Sender) TakeDropped() (n int, members []string) {
 	n, s.dropped = s.dropped, 0
-	return n
+	return n, s.late
 }
+
+// Slowest returns the name of the member for which a full queue waits, or "" if it is not known.
+func (s *Sender) Slowest() string { return s.slowest }
 
 // IsDelivering reports whether a member that is not stalled lacks a queued update.
 func (s *Sender) IsDelivering(now time.Duration) bool {
@@ -137,12 +156,12 @@ func (s *Sender) IsDelivering(now time.Duration) bool {
 }
 
 // Undelivered returns the number of queued updates that a receiver lacks, or a member that may
-// still turn out to be one.
-func (s *Sender) Undelivered(now time.Duration) (n int) {
+// still turn out to be one, and the names of these members.
+func (s *Sender) Undelivered(now time.Duration) (n int, members []string) {
 	first := s.queue.next
 	for _, p := range s.peers {
-		if p.role == roleReceiver || p.role == roleUnknown && !p.isStalled(now) {
-			first = min(first, p.next)
+		if p.next < s.queue.next && (p.role == roleReceiver || p.role == roleUnknown && !p.isStalled(now)) {
+			first, members = min(first, p.next), append(members, p.member.Name)
 		}
 	}
 	for _, e := range s.queue.entries[s.queue.index(first):] {
@@ -150,7 +169,7 @@ func (s *Sender) Undelivered(now time.Duration) (n int) {
 			n++
 		}
 	}
-	return n
+	return n, members
 }
 
 // HandleAck processes a datagram of KindAck from the named member.
@@ -170,6 +189,7 @@ func (s *Sender) HandleAck(now time.Duration, from string, packet []byte) error 
 	p.onAck(now, &a)
 	if a.status <= statusBusy {
 		s.setRole(p, roleReceiver)
+		s.queue.noteAck(now, a.next)
 	} else {
 		s.setRole(p, roleAbsent)
 	}
@@ -207,12 +227,17 @@ func (s *Sender) endFlight(p *peer) {
 	s.flying = slices.DeleteFunc(s.flying, func(other *peer) bool { return other == p })
 }
 
-// lacks reports whether updates are due for p.
-func (s *Sender) lacks(p *peer) bool { return max(p.next, s.queue.floor) < s.released }
+// lacks reports whether updates are due for p, or whether it must learn that it has missed some.
+func (s *Sender) lacks(now time.Duration, p *peer) bool {
+	if p.role == roleReceiver || now < p.greetUntil {
+		return p.next < s.released
+	}
+	return max(p.next, s.queue.floor) < s.released
+}
 
 // schedule queues the next flight to p if it is due.
 func (s *Sender) schedule(now time.Duration, p *peer) {
-	if p.role == roleReceiver && !p.queued && p.flight.packets == 0 && p.retryAt <= now && s.lacks(p) {
+	if p.role == roleReceiver && !p.queued && p.flight.packets == 0 && p.retryAt <= now && s.lacks(now, p) {
 		p.queued, s.ready = true, append(s.ready, p)
 	}
 }
@@ -241,7 +266,7 @@ func (s *Sender) Flush(now time.Duration, send func(member string, packet []byte
 	}
 	for len(s.ready) > 0 && inFlight < inFlightMax {
 		p := s.ready[0]
-		if s.ready, p.queued = s.ready[1:], false; p.role == roleReceiver && s.lacks(p) {
+		if s.ready, p.queued = s.ready[1:], false; p.role == roleReceiver && s.lacks(now, p) {
 			s.sendFlight(now, p, send)
 			inFlight += p.flight.packets
 		}
@@ -261,32 +286,37 @@ func (s *Sender) tick(now time.Duration, send func(string, []byte)) {
 	if s.released < s.queue.next || s.greet {
 		s.released, s.releasedAt = s.queue.next, now
 	}
-	s.needed, s.owed = s.released, s.released
+	s.needed, s.owed, s.slowest, s.late = s.released, s.released, "", s.late[:0]
+	busy := false
 	for _, p := range s.peers {
-		s.review(now, p)
+		busy = s.review(now, p) || busy
 	}
 	s.sendGreetings(now, send)
 	for s.queue.len > 0 && s.isExpired(now, &s.queue.entries[0]) {
 		s.removeFirst()
 	}
-	if s.tickAt = never; s.queue.len > 0 {
+	if s.tickAt = never; s.queue.len > 0 || busy {
 		s.tickAt = now + Interval
 	}
 }
 
-// review notes which updates must be kept for p, and schedules its next flight.
-func (s *Sender) review(now time.Duration, p *peer) {
-	if p.role == roleAbsent || !s.lacks(p) {
-		return
+// review notes which updates must be kept for p, and schedules its next flight. It reports whether
+// p lacks anything.
+func (s *Sender) review(now time.Duration, p *peer) bool {
+	p.behind = p.next < s.queue.acked && (p.behind || s.queue.lag(now, p.next) >= StallTimeout)
+	if p.role == roleAbsent || !s.lacks(now, p) {
+		return false
 	}
 	p.waitingSince = min(p.waitingSince, now)
-	switch {
-	case !p.isStalled(now):
-		s.needed = min(s.needed, p.next)
-	case p.role == roleReceiver:
-		s.owed = min(s.owed, p.next)
+	// A new member starts behind the others, and must have time for its first ack.
+	switch late := p.isStalled(now) || p.behind && p.role == roleReceiver; {
+	case !late && p.next < s.needed:
+		s.needed, s.slowest = p.next, p.member.Name
+	case late && p.role == roleReceiver:
+		s.owed, s.late = min(s.owed, p.next), append(s.late, p.member.Name)
 	}
 	s.schedule(now, p)
+	return true
 }
 
 func (s *Sender) isExpired(now time.Duration, e *entry) bool {
@@ -302,7 +332,7 @@ func (s *Sender) sendGreetings(now time.Duration, send func(string, []byte)) {
 	for i, sent := 0, 0; i < len(s.peers) && sent < greetingsMax; i++ {
 		s.greeted = (s.greeted + 1) % len(s.peers)
 		p := s.peers[s.greeted]
-		if p.role == roleReceiver || now < p.retryAt || !s.greet && !s.lacks(p) {
+		if p.role == roleReceiver || now < p.retryAt || !s.greet && !s.lacks(now, p) {
 			continue
 		}
 		p.onGreeting(now)
@@ -315,8 +345,8 @@ func (s *Sender) sendGreetings(now time.Duration, send func(string, []byte)) {
 }
 
 func (s *Sender) sendFlight(now time.Duration, p *peer, send func(string, []byte)) {
-	p.next = max(p.next, s.queue.floor)
-	b, packets := batch{session: s.session, floor: p.next, to: p.next, sentAt: now}, 0
+	floor := max(p.next, s.queue.floor)
+	b, packets := batch{session: s.session, floor: floor, to: floor, sentAt: now}, 0
 	for !b.last {
 		packets++
 		b.from = b.to
@@ -325,6 +355,6 @@ func (s *Sender) sendFlight(now time.Duration, p *peer, send func(string, []byte
 		s.packet = append(b.append(s.packet[:0]), s.body...)
 		send(p.member.Name, s.packet)
 	}
-	p.flight = flight{packets: packets, from: p.next, to: b.to, sentAt: now, deadline: now + p.ackTimeout()}
+	p.flight = flight{packets: packets, from: floor, to: b.to, sentAt: now, deadline: now + p.ackTimeout()}
 	s.flying = append(s.flying, p)
 }

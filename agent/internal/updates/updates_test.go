@@ -44,7 +44,10 @@ func (l *link) pass(d time.Duration) {
 	})
 }
 
-func (l *link) deliver(payloads [][]byte) bool {
+func (l *link) deliver(missed bool, payloads [][]byte) bool {
+	if missed {
+		l.t.Fatal("a gap is reported, although no update was dropped")
+	}
 	for _, p := range payloads {
 		if n, _ := strconv.Atoi(string(p)); !l.busy {
 			l.got = append(l.got, n)
@@ -125,7 +128,7 @@ func TestSilentMembersGetFewEmptyPackets(t *testing.T) {
 			}
 		})
 	}
-	if packets > 25 || s.TakeDropped() > 0 {
+	if dropped, _ := s.TakeDropped(); packets > 25 || dropped > 0 {
 		t.Errorf("%d packets in two minutes, or dropped updates were counted", packets)
 	}
 }
@@ -141,7 +144,7 @@ func TestBurstsToManyMembersAreLimited(t *testing.T) {
 			if receivers[member] == nil {
 				receivers[member] = new(Receiver)
 			}
-			acks[member], _ = receivers[member].Receive("sender", packet, func([][]byte) bool { delivered++; return true })
+			acks[member], _ = receivers[member].Receive("sender", packet, func(bool, [][]byte) bool { delivered++; return true })
 		})
 		if len(acks) > greetingsMax+inFlightMax {
 			t.Fatalf("%d packets in one burst", len(acks))
@@ -162,7 +165,7 @@ func TestLatePacketOfAPreviousRunIsIgnored(t *testing.T) {
 		greeting := (&batch{session: session}).append(nil)
 		update := append((&batch{session: session, to: 1}).append(nil), 0, 1, byte('0'+session))
 		for _, packet := range [][]byte{greeting, update} {
-			_, err := r.Receive("sender", packet, func(p [][]byte) bool { got += string(p[0]); return true })
+			_, err := r.Receive("sender", packet, func(_ bool, p [][]byte) bool { got += string(p[0]); return true })
 			testutil.Require(t, err)
 		}
 	}
@@ -182,7 +185,7 @@ func FuzzDatagrams(f *testing.F) {
 		testutil.CheckMemory(t, len(packet), func() {
 			var r Receiver
 			for _, p := range [][]byte{(&batch{session: 1}).append(nil), packet} {
-				_, _ = r.Receive("0", p, func([][]byte) bool { return true })
+				_, _ = r.Receive("0", p, func(bool, [][]byte) bool { return true })
 			}
 		})
 		s := NewSender(1, packetBytes)

@@ -216,13 +216,15 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	a.checks = check.New(a.log)
 	a.setChecks()
 	cfg.TagFilter = a.checks
-	a.agent, err = agent.Start(cfg)
-	if err != nil {
+	cfg.OnStart = func(member *agent.Agent) { // the members of a snapshot are contacted right after it
+		a.agent = member
+		a.startHandlers()
+	}
+	if _, err := agent.Start(cfg); err != nil {
 		a.checks.Close()
 		return wrapStartError(err, a.resolved.Bind)
 	}
 	a.checks.Start(a.agent)
-	a.startHandlers()
 	a.serveRuns()
 	return nil
 }

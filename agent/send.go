@@ -1,0 +1,156 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/journal"
+	"serf/eventbus"
+	"serf/membership"
+	"serf/swim"
+)
+
+// Errors that the sender of a direct message receives. Earlier releases also send busyText alone,
+// which does not prove that the message was not delivered.
+const (
+	notDeliveredText = "not delivered: "
+
+	busyText          = "application is busy"
+	noReceiverText    = "no application receives messages"
+	otherReceiverText = "another member has the address"
+	failedText        = "application failed to process the message"
+	unfinishedText    = "application has not finished in time"
+)
+
+// Send sends payload to the application of one member, at most [MessageBytesMax] bytes. It returns
+// when [Config.OnMessage] has returned there, after 10 s at most. Another member that has taken
+// over the address rejects the message, unless it runs an earlier release.
+//
+// If the error matches [ErrNotDelivered], the member has certainly not got the message, so it is
+// safe to send it again or to another member. That is so for [ErrTooLarge], [ErrUnknownMember] and
+// [ErrNoReceiver], if no connection could be made, and for [ErrBusy] if 32 messages already wait
+// for that application. After all other errors, such as a timeout, a closed connection or a panic,
+// the message may have been processed, or may still be.
+func (a *Agent) Send(ctx context.Context, member string, payload []byte) error {
+	payload = bytes.Clone(payload)
+	var decided atomic.Bool // by the event loop when it sends, or by the caller when it gives up
+	_, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
+		if decided.Swap(true) {
+			return ctx.Err()
+		}
+		if err := l.cluster.Send(now, tok, member, payload); err != nil {
+			return notDelivered(err)
+		}
+		return nil
+	}})
+	switch {
+	case err == nil:
+		return nil
+	case !decided.Swap(true):
+		err = notDelivered(err)
+	case errors.Is(err, io.EOF) && a.ignoresMessages(ctx, member):
+		err = notDelivered(ErrNoReceiver)
+	default:
+		err = sendError(err)
+	}
+	if !errors.Is(err, ErrNotDelivered) {
+		err = fmt.Errorf("%w; the message may have been processed", err)
+	}
+	return fmt.Errorf("failed to send to %s: %w", journal.QuoteUnprintable(member), err)
+}
+
+func notDelivered(err error) error { return &publicError{err, ErrNotDelivered} }
+
+// sendError returns the error of Send for that of its stream.
+func sendError(err error) error {
+	replied := func(text string) bool {
+		return errors.Is(err, swim.ErrRemote) && strings.HasSuffix(err.Error(), text)
+	}
+	stream, isStream := errors.AsType[*swim.StreamError](err)
+	switch {
+	case isStream && stream.Failure != swim.FailureNoReply:
+		return notDelivered(err)
+	case errors.Is(err, errDials), replied(notDeliveredText + busyText):
+		return notDelivered(ErrBusy)
+	case replied(busyText):
+		return ErrBusy
+	case replied(noReceiverText):
+		return notDelivered(ErrNoReceiver)
+	case replied(otherReceiverText):
+		return notDelivered(fmt.Errorf("%w: %s", ErrUnknownMember, otherReceiverText))
+	}
+	return err
+}
+
+// ignoresMessages reports whether a member that has just closed the stream of a message is still
+// running, and has no digests. HashiCorp Serf and the first releases cannot reject a message in
+// another way.
+func (a *Agent) ignoresMessages(ctx context.Context, member string) bool {
+	m := findMember(a.View(), member)
+	if m == nil {
+		return false
+	}
+	ping := swim.AppendPing(nil, &swim.Ping{Node: []byte(member), Digest: []byte{0, 0}}) // a digest of no events
+	r := a.dial(ctx, dial{to: m.Addr, body: ping, wantReply: true, deadline: time.Now().Add(a.streams.timeout / 4)})
+	ack, err := swim.DecodeAck(r.body)
+	return r.err == nil && err == nil && len(ack.Digest) == 0
+}
+
+// onMessage passes a message to the application. A message over a stream is passed on by the
+// goroutine of the stream, which then replies.
+func (l *loop) onMessage(m *membership.ApplicationMessage) {
+	app := l.agent.application
+	reply, open := l.accepted[m.Exchange]
+	r := response{message: m}
+	switch {
+	case m.To != 0 && m.To != eventbus.ReceiverID(l.agent.name):
+		r = response{body: rejection(otherReceiverText)}
+	case app.onMessage == nil && m.To != 0:
+		r = response{body: rejection(noReceiverText)}
+	case app.onMessage == nil:
+		return // earlier releases expect a closed stream
+	case m.Exchange == 0:
+		app.receive(context.Background(), m)
+		return
+	}
+	if open {
+		delete(l.accepted, m.Exchange)
+		reply <- r
+	}
+}
+
+// rejection returns the reply to a message that the application will never get.
+func rejection(reason string) []byte { return swim.AppendErrorMessage(nil, notDeliveredText+reason) }
+
+// reply waits until the application has processed a direct message. It returns the reply for the
+// sender.
+func (p *application) reply(ctx context.Context, m *membership.ApplicationMessage) []byte {
+	select {
+	case p.direct <- struct{}{}:
+		defer func() { <-p.direct }()
+	default:
+		p.messagesDropped.Add(1)
+		return rejection(busyText)
+	}
+	done := p.receive(ctx, m)
+	if done == nil {
+		return rejection(busyText)
+	}
+	select {
+	case err := <-done:
+		if err == nil {
+			return swim.AppendUserReply(nil)
+		}
+		if ctx.Err() == nil {
+			return swim.AppendErrorMessage(nil, failedText)
+		}
+	case <-ctx.Done():
+	}
+	return swim.AppendErrorMessage(nil, unfinishedText)
+}
