@@ -78,8 +78,8 @@ func (p *program) members(c *cli.Context) error {
 	if len(list) == 0 {
 		p.hint(noMembersHint(c.String("status"), c.String("name") != "" || len(tags) > 0))
 	}
-	if warning := alternativesWarning(list, tags, c.String("name")); warning != "" {
-		fmt.Fprintln(p.stderr, warning)
+	if p.interactive() {
+		p.hint(alternativesHint(list, tags, c.String("name")))
 	}
 	slices.SortStableFunc(list, func(a, b rpc.Member) int { return strings.Compare(a.Name, b.Name) })
 	found := memberList{members: list, detailed: c.Bool("detailed")}

@@ -86,9 +86,9 @@ func partialMatchWarning(c *cli.Context, client *rpc.Client, q rpc.QueryParams) 
 		len(names), plural(len(names), "member"), strings.Join(names[:min(len(names), namesMax)], ", "))
 }
 
-// alternativesWarning names a member that serf members lists only because the agent puts ^ and $
+// alternativesHint names a member that serf members lists only because the agent puts ^ and $
 // around a|b without a group. serf run would omit it. It returns "" if there is none.
-func alternativesWarning(list []rpc.Member, tags map[string]string, name string) string {
+func alternativesHint(list []rpc.Member, tags map[string]string, name string) string {
 	check := func(expr string, valueOf func(rpc.Member) string) string {
 		if !strings.Contains(expr, "|") {
 			return ""
@@ -98,14 +98,14 @@ func alternativesWarning(list []rpc.Member, tags map[string]string, name string)
 		if i < 0 {
 			return ""
 		}
-		return printable(fmt.Sprintf("warning: %s matches only a part of the value on %s; write (%[1]s) to match whole values, as serf run does",
+		return printable(fmt.Sprintf("write (%s) to match whole values, as serf run does; %[1]s matches only a part on %s",
 			expr, list[i].Name))
 	}
-	warning := check(name, func(m rpc.Member) string { return m.Name })
+	hint := check(name, func(m rpc.Member) string { return m.Name })
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		warning = cmp.Or(warning, check(tags[key], func(m rpc.Member) string { return m.Tags[key] }))
+		hint = cmp.Or(hint, check(tags[key], func(m rpc.Member) string { return m.Tags[key] }))
 	}
-	return warning
+	return hint
 }
 
 // withTags returns the members whose tags match the expressions, as compile interprets them.

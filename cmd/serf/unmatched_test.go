@@ -27,7 +27,9 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		{"members -status=none", ""}, // as expected
 		{"members -name=web", wholeValue},
 		{"members -name=x|we", wholeValue},
-		{"members -name=web|d", ""}, // begins with web
+		{"members -name=web|d", "hint: write (web|d) to match whole values"}, // begins with web
+		{"members -tag role=we|x", "hint: write (we|x) to match whole values"},
+		{"members -name=web1|db", ""},
 		{"members -status=dead|gone", `hint: "dead|gone" is not a member status`},
 		{"members -status=al|x", ""},
 		{"members -tag dc=eas", wholeValue},
