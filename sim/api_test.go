@@ -45,9 +45,9 @@ func TestImportingProgramsStillCompile(t *testing.T) {
 		t.Error("programs that use these names no longer compile. Restore them, or keep the old names in deprecated.go")
 	}
 	internal := internalParts(t, current.lines)
-	for folder, isInternal := range internal {
+	for folder, isPart := range internal {
 		inFolder := func(line string) bool { return packageOf(line) == folder }
-		if isInternal && !slices.ContainsFunc(recorded, inFolder) {
+		if isPart && !slices.ContainsFunc(recorded, inFolder) {
 			t.Fatalf("package %s is a new internal part: move it into a folder called internal", folder)
 		}
 	}
@@ -127,15 +127,18 @@ func packageComment(t *testing.T, folder string) string {
 type api struct {
 	lines   []string          // sorted; each ends with a newline
 	aliases map[string]string // types by their other names
+	moved   map[string]string // public names of internal types
 }
 
 // typeName matches a qualified name, such as "membership/snapshot.Record".
 var typeName = regexp.MustCompile(`[\w/]+\.\w+`)
 
 // resolve replaces aliases in a line, so that old and new names of a type are equal.
-func (a *api) resolve(line string) string {
+func (a *api) resolve(line string) string { return rename(line, a.aliases) }
+
+func rename(line string, names map[string]string) string {
 	return typeName.ReplaceAllStringFunc(line, func(name string) string {
-		if target, ok := a.aliases[name]; ok {
+		if target, ok := names[name]; ok {
 			return target
 		}
 		return name
@@ -174,10 +177,30 @@ func beforeVariadic(line string) (string, bool) {
 // exportedNames returns the API of the module in dir. It reads what the compiler has exported.
 func exportedNames(t *testing.T, dir string) api {
 	t.Helper()
-	list := exec.Command("go", "list", "-export", "-deps", "-tags", "codec.notfastpath,invariants", "-f", "{{.ImportPath}} {{.Export}}")
+	var patterns []string
 	for _, top := range publicFolders(t, dir) {
-		list.Args = append(list.Args, "./"+top+"/...")
+		patterns = append(patterns, "./"+top+"/...")
 	}
+	paths, load := compiled(t, dir, patterns)
+	var public []*types.Package
+	for _, path := range paths {
+		if !strings.HasPrefix(path, "serf/") || strings.Contains(path, "internal") {
+			continue
+		}
+		p, err := load.Import(path)
+		if err != nil {
+			t.Fatalf("%s: %v", path, err)
+		}
+		public = append(public, p)
+	}
+	return newAPI(public...)
+}
+
+// compiled returns the packages that match the patterns or that they import, and their importer.
+func compiled(t *testing.T, dir string, patterns []string) (paths []string, load types.Importer) {
+	t.Helper()
+	list := exec.Command("go", "list", "-export", "-deps", "-tags", "codec.notfastpath,invariants", "-f", "{{.ImportPath}} {{.Export}}")
+	list.Args = append(list.Args, patterns...)
 	list.Dir = dir
 	var stderr bytes.Buffer
 	list.Stderr = &stderr
@@ -186,22 +209,25 @@ func exportedNames(t *testing.T, dir string) api {
 		t.Fatalf("go list: %v\n%s", err, &stderr)
 	}
 	files := make(map[string]string)
-	var packages []string
 	for line := range strings.Lines(string(out)) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		files[path] = file
-		if name, ours := strings.CutPrefix(path, "serf/"); ours && !strings.Contains(name, "internal") {
-			packages = append(packages, path)
-		}
+		files[path], paths = file, append(paths, path)
 	}
-	load := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
-	a := api{aliases: make(map[string]string)}
-	for _, path := range packages {
-		p, err := load.Import(path)
-		if err != nil {
-			t.Fatalf("%s: %v", path, err)
-		}
+	return paths, importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
+}
+
+// newAPI returns the API of public packages. A type of an internal package counts as declared by
+// the public alias that refers to it, so moving it there changes no line.
+func newAPI(public ...*types.Package) api {
+	a := api{aliases: make(map[string]string), moved: make(map[string]string)}
+	for _, p := range public {
 		a.addPackage(p)
+	}
+	for i, line := range a.lines {
+		a.lines[i] = rename(line, a.moved)
+	}
+	for name, target := range a.aliases {
+		a.aliases[name] = rename(target, a.moved)
 	}
 	slices.Sort(a.lines)
 	return a
@@ -249,13 +275,15 @@ func (a *api) addPackage(p *types.Package) {
 }
 
 func (a *api) addType(full string, o *types.TypeName) {
-	if o.IsAlias() {
+	if alias, ok := o.Type().(*types.Alias); ok && isInternal(alias.Rhs()) && a.moved[typeText(alias.Rhs())] == "" {
+		a.moved[typeText(alias.Rhs())] = full
+	} else if o.IsAlias() {
 		target := typeText(types.Unalias(o.Type()))
 		a.aliases[full] = target
 		a.add("type %s = %s", full, target)
 		return
 	}
-	named := o.Type().(*types.Named)
+	named := types.Unalias(o.Type()).(*types.Named)
 	switch u := named.Underlying().(type) {
 	case *types.Struct:
 		a.add("type %s struct", full)
@@ -280,6 +308,12 @@ func (a *api) addType(full string, o *types.TypeName) {
 			a.add("method %s.%s%s", receiver, f.Name(), signature(f))
 		}
 	}
+}
+
+// isInternal reports whether t is an exported type of an internal package.
+func isInternal(t types.Type) bool {
+	named, ok := t.(*types.Named)
+	return ok && named.Obj().Exported() && named.Obj().Pkg() != nil && strings.Contains(named.Obj().Pkg().Path(), "/internal/")
 }
 
 // addFields adds the exported fields of a struct, including those of embedded types that are not
@@ -389,20 +423,36 @@ func TestUpdateRecordsNoNewInternalNames(t *testing.T) {
 	}
 }
 
+func TestAPIIsFollowedIntoInternalPackages(t *testing.T) {
+	const moved = "type Entry struct { Size int; Next *Entry }; func (Entry) Len() int { return 0 }"
+	before := apiOf(t, "package p; type Record = Item; "+strings.ReplaceAll(moved, "Entry", "Item"))
+	for source, want := range map[string]string{
+		moved: "",
+		strings.Replace(moved, "Size", "size", 1): "field p.Item.Size int\n",
+		strings.Replace(moved, "Len", "len", 1):   "method p.Item.Len() int\n",
+	} {
+		part := typeCheck(t, "p/internal/part", "package part; "+source, nil)
+		p := typeCheck(t, "p", `package p; import "p/internal/part"; type Record = Item; type Item = part.Entry`, part)
+		if missing, added := compareAPI(before.lines, newAPI(p)); strings.Join(missing, "") != want || added != nil {
+			t.Errorf("%s: missing %q and added %q, want only %q missing", source, missing, added, want)
+		}
+	}
+}
+
 // apiOf returns the API of one file.
-func apiOf(t *testing.T, source string) api {
+func apiOf(t *testing.T, source string) api { return newAPI(typeCheck(t, "p", source, nil)) }
+
+// onlyImport is an importer that knows one package.
+type onlyImport struct{ p *types.Package }
+
+func (i onlyImport) Import(string) (*types.Package, error) { return i.p, nil }
+
+func typeCheck(t *testing.T, path, source string, imported *types.Package) *types.Package {
 	t.Helper()
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, "p.go", source, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := new(types.Config).Check("p", fset, []*ast.File{f}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a := api{aliases: make(map[string]string)}
-	a.addPackage(p)
-	slices.Sort(a.lines)
-	return a
+	must(t, err)
+	p, err := (&types.Config{Importer: onlyImport{imported}}).Check(path, fset, []*ast.File{f}, nil)
+	must(t, err)
+	return p
 }

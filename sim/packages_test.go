@@ -1,0 +1,272 @@
+package sim
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A kind says how strict the rules for the code of a package are. Each includes the one before.
+type kind int
+
+const (
+	plain kind = iota
+	timed      // computes deadlines of the protocol, so it must not use the time of day
+	pure       // deterministic: no goroutines, clocks or I/O
+)
+
+// packages has a row for each package of this module: its kind, and the packages of this module
+// that it may import outside its tests. A name that ends in /... includes all packages below it.
+var packages = map[string]struct {
+	kind    kind
+	imports string
+}{
+	"broadcast":    {pure, ""},
+	"swim":         {pure, "broadcast swim/..."},
+	"swim/msgpack": {pure, ""},
+	"swim/paged":   {pure, ""},
+
+	"eventbus":              {pure, "broadcast membership/lamport swim/msgpack"},
+	"membership":            {pure, "broadcast eventbus membership/... swim/..."},
+	"membership/coordinate": {pure, "swim/msgpack"},
+	"membership/lamport":    {pure, ""},
+	"membership/snapshot":   {pure, "eventbus membership/lamport"},
+
+	"internal/sockerr":   {plain, ""},
+	"transport":          {timed, "internal/sockerr"},
+	"transport/envelope": {pure, "swim/msgpack"},
+	"transport/memnet":   {plain, "transport"},
+
+	"agent": {timed, `agent/file agent/internal/addrlist agent/internal/addrwatch agent/internal/diag
+		agent/internal/force agent/internal/runlink agent/internal/snapfile
+		agent/internal/systimer agent/internal/updates agent/journal eventbus
+		internal/sockerr membership/... swim transport transport/envelope`},
+	"agent/agenttest": {plain, "agent transport/memnet"},
+	"agent/auth":      {plain, "agent/file"},
+	"agent/check":     {plain, "agent agent/internal/procgroup agent/journal"},
+	"agent/config": {plain, `agent agent/auth agent/check agent/file agent/handler agent/internal/addrlist
+		agent/internal/sshsig agent/journal agent/telemetry agent/typo internal/sockerr
+		membership transport transport/envelope`},
+	"agent/discover": {plain, "agent/journal eventbus membership"},
+	"agent/dns":      {plain, "agent agent/internal/control agent/journal eventbus membership"},
+	"agent/doctor": {plain, `agent agent/file agent/internal/diag agent/journal eventbus internal/sockerr
+		membership swim transport transport/envelope`},
+	"agent/file": {plain, ""},
+	"agent/handler": {plain, `agent agent/internal/procgroup agent/internal/reaper agent/internal/runlink
+		agent/journal eventbus`},
+	"agent/httpapi": {plain, `agent agent/auth agent/doctor agent/handler agent/internal/control agent/journal
+		agent/rpc agent/typo eventbus membership membership/coordinate transport/envelope`},
+	"agent/internal/addrlist":          {plain, "agent/file agent/internal/procgroup agent/journal"},
+	"agent/internal/addrwatch":         {plain, ""},
+	"agent/internal/control":           {plain, "agent agent/auth agent/journal eventbus membership"},
+	"agent/internal/diag":              {plain, "agent/journal eventbus internal/sockerr swim/... transport transport/envelope"},
+	"agent/internal/force":             {plain, ""},
+	"agent/internal/procgroup":         {plain, "agent/internal/reaper"},
+	"agent/internal/reaper":            {plain, ""},
+	"agent/internal/runlink":           {plain, ""},
+	"agent/internal/snapfile":          {plain, "agent/file agent/journal membership/snapshot"},
+	"agent/internal/sshsig":            {plain, "agent/file"},
+	"agent/internal/sshsig/sshsigtest": {plain, ""},
+	"agent/internal/systimer":          {timed, ""},
+	"agent/internal/updates":           {pure, "eventbus"},
+	"agent/journal":                    {plain, ""},
+	"agent/rpc": {plain, `agent agent/auth agent/doctor agent/file agent/internal/control agent/internal/force
+		agent/journal eventbus internal/sockerr membership/coordinate swim/msgpack`},
+	"agent/run": {plain, `agent agent/check agent/handler agent/internal/runlink agent/internal/sshsig
+		agent/journal eventbus swim/msgpack`},
+	"agent/telemetry": {plain, "agent agent/journal"},
+	"agent/typo":      {plain, ""},
+
+	"cmd/serf":                   {plain, "agent/... cmd/serf/internal/... eventbus internal/sockerr membership/..."},
+	"cmd/serf/demo":              {plain, "agent/rpc internal/sockerr sim/real/process"},
+	"cmd/serf/dist":              {plain, ""},
+	"cmd/serf/dist/release":      {plain, ""},
+	"cmd/serf/internal/agentcmd": {plain, "agent/... eventbus internal/sockerr membership/..."},
+	"cmd/serf/internal/display":  {plain, "agent/rpc"},
+	"cmd/serf/internal/sshkey":   {plain, "agent/file agent/journal"},
+	"cmd/serf/internal/watch":    {plain, "agent agent/journal agent/rpc cmd/serf/internal/display"},
+	"cmd/serfsim": {plain, `agent/config agent/journal eventbus membership sim sim/chart sim/experiment swim
+		transport/envelope`},
+
+	"sim":                  {plain, "broadcast eventbus membership/... swim/... transport/envelope"},
+	"sim/chart":            {plain, ""},
+	"sim/experiment":       {plain, "eventbus membership sim sim/chart swim"},
+	"sim/mutants":          {plain, ""},
+	"sim/proof/deprecated": {plain, ""},
+	"sim/real":             {plain, ""},
+	"sim/real/calibrate":   {plain, ""},
+	"sim/real/conform":     {plain, ""},
+	"sim/real/doctor":      {plain, ""},
+	"sim/real/http":        {plain, ""},
+	"sim/real/interop":     {plain, ""},
+	"sim/real/lab":         {plain, ""},
+	"sim/real/process":     {plain, ""},
+	"sim/real/recipes":     {plain, ""},
+	"sim/real/run":         {plain, ""},
+	"sim/real/sidebyside":  {plain, ""},
+	"sim/real/soak":        {plain, ""},
+	"sim/testutil":         {plain, "sim/real/process"},
+	"sim/transcript":       {plain, "swim"},
+}
+
+// sources are the files of the module without its tests, for all systems and build tags.
+type sources struct {
+	fset  *token.FileSet
+	files map[string][]*ast.File // by folder
+}
+
+func readSources(t *testing.T, root string) sources {
+	t.Helper()
+	s := sources{token.NewFileSet(), make(map[string][]*ast.File)}
+	must(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if d.IsDir() && path != root && (d.Name() == "testdata" || d.Name() == "bin" || d.Name()[0] == '.') {
+			return filepath.SkipDir
+		}
+		if d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return nil
+		}
+		f, err := parser.ParseFile(s.fset, path, nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			return err
+		}
+		folder, err := filepath.Rel(root, filepath.Dir(path))
+		folder = filepath.ToSlash(folder)
+		s.files[folder] = append(s.files[folder], f)
+		return err
+	}))
+	return s
+}
+
+// foldersOf returns the packages that are at least of kind k.
+func foldersOf(k kind) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(packages)), func(p string) bool { return packages[p].kind < k })
+}
+
+func TestPackagesFollowTheirRules(t *testing.T) {
+	s := readSources(t, "..")
+	for name, check := range map[string]func(*testing.T, sources) []string{
+		"Listed": unlisted, "Imports": forbiddenImports, "WallClock": usesOfWallClock,
+		"Pure": func(t *testing.T, s sources) []string { return impurities(t, s, foldersOf(pure)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, finding := range check(t, s) {
+				t.Error(finding)
+			}
+		})
+	}
+}
+
+// unlisted reports packages without a row, and rows without a package.
+func unlisted(_ *testing.T, s sources) (found []string) {
+	for folder := range s.files {
+		if _, ok := packages[folder]; !ok {
+			found = append(found, folder+" is not listed: add it to packages in sim/packages_test.go")
+		}
+	}
+	for folder := range packages {
+		if s.files[folder] == nil {
+			found = append(found, folder+" does not exist: remove it from packages")
+		}
+	}
+	return found
+}
+
+func forbiddenImports(_ *testing.T, s sources) (found []string) {
+	for from, files := range s.files {
+		for _, f := range files {
+			for _, spec := range f.Imports {
+				if to, own := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), "serf/"); own && !allowed(from, to) {
+					found = append(found, s.fset.Position(spec.Pos()).String()+": "+from+" must not import "+to)
+				}
+			}
+		}
+	}
+	return found
+}
+
+// allowed reports whether package from may import package to. Both are folders of this module.
+func allowed(from, to string) bool {
+	return slices.ContainsFunc(strings.Fields(packages[from].imports), func(entry string) bool {
+		root, tree := strings.CutSuffix(entry, "/...")
+		return to == root || tree && strings.HasPrefix(to, root+"/")
+	})
+}
+
+func TestAllowedImportsHaveNoCycle(t *testing.T) {
+	done := make(map[string]bool)
+	var visit func(from string, path []string)
+	visit = func(from string, path []string) {
+		if slices.Contains(path, from) {
+			t.Fatalf("import cycle: %s", strings.Join(append(path, from), " -> "))
+		}
+		for to := range packages {
+			if to != from && !done[to] && allowed(from, to) {
+				visit(to, append(path, from))
+			}
+		}
+		done[from] = true
+	}
+	for from := range packages {
+		visit(from, nil)
+	}
+}
+
+// Purity would mean little if a pure package could call an impure one.
+func TestPurePackagesImportOnlyPureOnes(t *testing.T) {
+	for _, from := range foldersOf(pure) {
+		for to, rule := range packages {
+			if rule.kind != pure && allowed(from, to) {
+				t.Errorf("%s is pure and may import %s, which is not", from, to)
+			}
+		}
+	}
+}
+
+func TestEachBrokenRuleOfAPackageIsFound(t *testing.T) {
+	root := t.TempDir()
+	for path, source := range map[string]string{
+		"a/new/p.go":     "package p",
+		"transport/p.go": `package p; import "serf/swim"; var _ = now.UnixNano()`,
+		"swim/p.go": `package p
+import ("os"; "time"; "math/rand/v2")
+func f(m map[int]int, c chan int) {
+	_ = os.Args
+	_ = time.Now()
+	_ = rand.IntN(3)
+	go f(nil, nil)
+	select { case <-c: default: }
+	for range m {}
+	for range m { //order-free: counts only
+	}
+}`,
+	} {
+		path = filepath.Join(root, path)
+		must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		must(t, os.WriteFile(path, []byte(source), 0o600))
+	}
+	s := readSources(t, root)
+	found := slices.Concat(unlisted(t, s), forbiddenImports(t, s), usesOfWallClock(t, s), impurities(t, s, []string{"swim"}))
+	got := strings.Join(found, "\n")
+	for _, want := range []string{
+		"a/new is not listed", "agent does not exist", "transport must not import swim", "transport/p.go: now.UnixNano: new use",
+		"p.go:2:9: imports os", "p.go:5:6: uses time.Now", "p.go:6:6: uses math/rand/v2.IntN", "p.go:7:2: starts a goroutine",
+		"p.go:8:2: selects", "p.go:3:25: uses a channel type", "p.go:9:2: ranges over a map",
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("finding missing: want %q in\n%s", want, got)
+		}
+	}
+	if strings.Contains(got, "p.go:10") {
+		t.Errorf("a marked range over a map was reported:\n%s", got)
+	}
+}
