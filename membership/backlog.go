@@ -30,18 +30,18 @@ func newBacklog(cfg *Config, user *eventbus.UserEvents) backlog {
 	return b
 }
 
-// request handles a Join with replay. Another member may have found this one first. The result has
-// the events that were ignored then.
+// request handles the push/pull of a Join with replay. Another member may have found this one
+// first. The result has the events that were ignored then.
 func (b *backlog) request(user *eventbus.UserEvents) []eventbus.Event {
-	if b.replayed || b.declined {
-		return nil
-	}
-	b.replayed = true
-	if b.resumed {
+	found := !b.replayed && !b.declined
+	if b.replayed = true; b.resumed {
 		user.SetReplay(eventbus.ReplayAll)
 		return nil
 	}
-	return user.ReplayIgnored()
+	if user.SetReplay(eventbus.ReplaySlots); found {
+		return user.ReplayIgnored()
+	}
+	return nil
 }
 
 // decline handles the push/pull of a Join that ignores old events. clock is that of the peer, and

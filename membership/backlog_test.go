@@ -189,3 +189,28 @@ func TestBacklogDoesNotDependOnTheFirstPeer(t *testing.T) {
 		}
 	}
 }
+
+func TestJoinWithReplayRunsTheEventsOfAnotherCluster(t *testing.T) {
+	w := newWorld(t, 1, 2, undelayed)
+	other, seed, h := w.hosts[0], w.hosts[1], w.addHost()
+	other.sendSeries("old", 20, 2, time.Second)
+	h.start(asService(seed))
+	h.joinWithoutReplay(seed)
+	w.run(time.Minute)
+	h.join(other)
+	if w.run(time.Minute); len(h.delivered) != 20 {
+		t.Errorf("%d of 20 events", len(h.delivered))
+	}
+}
+
+func TestFailedJoinReplaysNothing(t *testing.T) {
+	w := newWorld(t, 1, 1, undelayed)
+	seed, h, down := w.hosts[0], w.addHost(), w.addHost()
+	seed.sendSeries("old", 20, 2, time.Second)
+	h.start(undelayed)
+	seed.join(h)
+	w.run(time.Minute)
+	if d := h.join(down); d.Err == nil || len(h.delivered) > 0 {
+		t.Errorf("error %v, %d events", d.Err, len(h.delivered))
+	}
+}

@@ -113,6 +113,9 @@ func (c *Cluster) fireLeave(now time.Time) {
 	case leavePropagating:
 		c.leave.step, c.leave.deadline = leaveNot, never
 		c.dropUnsent()
+		if c.table.failed > 0 || c.table.othersAlive(true) {
+			c.countUnheard("may be lost")
+		}
 		c.setState(StateLeft)
 		c.flushWindows() // the agent exits now
 		c.done(Done{Token: c.leave.token})

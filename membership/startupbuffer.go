@@ -64,6 +64,7 @@ func (c *Cluster) bufferAtStartup(now time.Time, message []byte) bool {
 	}
 	if b.add(message) {
 		c.counters.Held++
+		c.events.user.Witness(message)
 		return true
 	}
 	c.counters.HeldDropped++

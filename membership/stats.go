@@ -60,7 +60,7 @@ type Counters struct {
 	Held             uint64 // user events in the startup buffer
 	HeldDropped      uint64 // user events dropped because the startup buffer was full
 	HeldExpired      uint64 // always 0: queries are not held
-	EventUnheard     uint64 // local user events that were not gossiped because the member was alone
+	EventUnheard     uint64 // local user events that were sent while the member was alone
 	EventUnordered   uint64 // user events delivered early because the reorder buffer was full
 	EventRefused     uint64 // local user events rejected because too many were waiting
 	EventLost        uint64 // accepted local user events dropped when this member stopped

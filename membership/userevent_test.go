@@ -126,8 +126,15 @@ func TestLoneMemberSendsEventsWithoutLimit(t *testing.T) {
 	for i := range 6000 {
 		w.hosts[0].event("alone", fmt.Sprint(i))
 	}
-	if n := w.hosts[0].Stats().EventQueue; n != 0 {
-		t.Errorf("%d events are queued without another member", n)
+	if n := w.hosts[0].Stats().EventQueue; n > eventbus.InFlightMax || len(w.hosts[0].delivered) != 6000 {
+		t.Errorf("%d events are queued without another member, %d delivered", n, len(w.hosts[0].delivered))
+	}
+	w.run(time.Minute)
+	h := w.addHost()
+	h.start()
+	h.joinWithoutReplay(w.hosts[0])
+	if w.run(time.Second); h.Stats().Held+h.Stats().Events.Received > 0 || w.hosts[0].Stats().QueuedEvent.Transmits > 0 {
+		t.Error("the events were gossiped a minute later")
 	}
 }
 
