@@ -182,6 +182,7 @@ func TestSyncedRecordsSurvivePowerCut(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		d := newFakeDisk()
 		log := journal.New(journal.Options{})
+		d.windows = seed%2 == 1
 		mode := []string{"plain", "in place", "full"}[seed%3]
 		switch mode {
 		case "in place":

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime"
 
 	"serf/agent/file"
 )
@@ -14,6 +15,8 @@ type disk interface {
 	Open(path string, flag int, mode fs.FileMode) (diskFile, error)
 	Stat(path string) (fs.FileInfo, error)
 	Rename(from, to string) error
+	// RenamesOpenFiles reports whether Rename works while one of the files is open.
+	RenamesOpenFiles() bool
 	Remove(path string) error
 	// Holds reports whether path still refers to file and the file has the given size. It returns
 	// true if this cannot be determined.
@@ -53,6 +56,8 @@ func (osDisk) Rename(from, to string) error {
 	}
 	return os.Rename(from, to)
 }
+
+func (osDisk) RenamesOpenFiles() bool { return runtime.GOOS != "windows" }
 
 func (osDisk) Remove(path string) error { return os.Remove(path) }
 

@@ -24,12 +24,14 @@ type fakeDisk struct {
 	space   int                                   // free bytes; negative: unlimited
 	steps   int                                   // changes until the power cut; negative: none
 	fail    func(op, path string, at int64) error // called before each change, unlocked
+	windows bool                                  // open files cannot be renamed or replaced
 }
 
 // fakeInode is the content of a file.
 type fakeInode struct {
 	data, durable []byte
 	changes       []fakeChange // made since durable
+	open          int          // number of open files
 }
 
 // fakeChange is bytes written at an offset, or, without bytes, a truncation there.
@@ -82,6 +84,7 @@ func (d *fakeDisk) Open(path string, flag int, _ fs.FileMode) (diskFile, error) 
 	if flag&os.O_TRUNC != 0 {
 		node.apply(fakeChange{})
 	}
+	node.open++
 	return &fakeFile{disk: d, path: path, node: node}, nil
 }
 
@@ -103,12 +106,17 @@ func (d *fakeDisk) Rename(from, to string) error {
 	if d.now[from] == nil {
 		return fs.ErrNotExist
 	}
+	if d.windows && (d.now[from].open > 0 || d.now[to] != nil && d.now[to].open > 0) {
+		return errors.New("sharing violation")
+	}
 	d.move(func(names map[string]*fakeInode) {
 		names[to] = names[from]
 		delete(names, from)
 	})
 	return nil
 }
+
+func (d *fakeDisk) RenamesOpenFiles() bool { return !d.windows }
 
 func (d *fakeDisk) Remove(path string) error {
 	d.mu.Lock()
@@ -232,10 +240,11 @@ func (d *fakeDisk) fit(n *fakeInode, at int64, size int) int {
 
 // fakeFile is an open file of a fakeDisk.
 type fakeFile struct {
-	disk *fakeDisk
-	path string
-	node *fakeInode
-	read int
+	disk   *fakeDisk
+	path   string
+	node   *fakeInode
+	read   int
+	closed bool
 }
 
 func (f *fakeFile) Read(p []byte) (int, error) {
@@ -257,6 +266,9 @@ func (f *fakeFile) Read(p []byte) (int, error) {
 func (f *fakeFile) WriteAt(p []byte, at int64) (int, error) {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
+	if f.closed {
+		return 0, fs.ErrClosed
+	}
 	n := f.disk.fit(f.node, at, len(p))
 	err := f.disk.change("write", f.path, at)
 	switch {
@@ -293,7 +305,16 @@ func (f *fakeFile) Sync() error {
 	return nil
 }
 
-func (f *fakeFile) Close() error { return nil }
+func (f *fakeFile) Close() error {
+	f.disk.mu.Lock()
+	defer f.disk.mu.Unlock()
+	if f.closed {
+		return fs.ErrClosed
+	}
+	f.closed = true
+	f.node.open--
+	return nil
+}
 
 // fakeInfo describes an ordinary file.
 type fakeInfo struct{ fs.FileInfo }

@@ -273,10 +273,29 @@ func TestFileIsRewrittenInPlaceIfItCannotBeReplaced(t *testing.T) {
 	}
 }
 
+func TestCompactionClosesFilesOnWindows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newFakeDisk()
+		d.windows = true
+		s, _, log := runSnapshot(t, d, 1000)
+		for i := range 500 {
+			s.Append(eventRecord(uint64(i)))
+			<-time.After(100 * time.Millisecond)
+		}
+		closeSnapshot(t, s)
+		checkSnapshotFile(t, s, d.text(snapPath))
+		if size := len(d.text(snapPath)); size > 2000 || len(log.Tail()) > 0 {
+			t.Errorf("got %d bytes and the log %v, want a compacted file and no warning", size, log.Tail())
+		}
+	})
+}
+
 func TestNothingIsLostAfterDiskErrors(t *testing.T) {
-	for _, op := range []string{"write", "sync", "truncate", "open", "rename", "remove", "syncdir"} {
+	ops := []string{"write", "sync", "truncate", "open", "rename", "remove", "syncdir"}
+	for i, op := range slices.Concat(ops, ops) {
 		synctest.Test(t, func(t *testing.T) {
 			d := newFakeDisk()
+			d.windows = i >= len(ops)
 			s, _, _ := runSnapshot(t, d, 1000)
 			var calls atomic.Int64
 			var healthy atomic.Bool

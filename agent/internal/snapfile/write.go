@@ -215,7 +215,7 @@ func (f *File) rewrite(now time.Time) error {
 	return nil
 }
 
-// replace writes a new file and renames it. The old file stays open and intact until then.
+// replace writes a new file and renames it. The old file stays intact until then.
 func (f *File) replace(now time.Time, image *snapshot.Image) error {
 	path := f.path + compactSuffix
 	file, err := f.disk.Open(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, f.mode)
@@ -228,21 +228,41 @@ func (f *File) replace(now time.Time, image *snapshot.Image) error {
 		err = file.Sync()
 	}
 	if err == nil {
-		if err = f.disk.Rename(path, f.path); err != nil {
-			err = replaceError{err}
-		}
+		err = f.switchTo(file, path, int64(len(content)))
 	}
 	if err != nil {
 		_ = file.Close()
 		_ = f.disk.Remove(path)
 		return err
 	}
-	_ = f.file.Close()
-	f.file, f.size, f.dirUnsynced = file, int64(len(content)), true
 	if err := f.syncDir(); err != nil {
 		f.log.problem(now, "snapshot compacted, but syncing the directory failed: %v", err)
 	}
 	return nil
+}
+
+// switchTo makes file, which has the given path and size, the snapshot.
+func (f *File) switchTo(file diskFile, path string, size int64) error {
+	reopen := !f.disk.RenamesOpenFiles()
+	if reopen {
+		_, _ = file.Close(), f.file.Close()
+	}
+	err := f.disk.Rename(path, f.path)
+	if err != nil {
+		err = replaceError{err}
+	} else {
+		_ = f.file.Close()
+		f.file, f.size, f.dirUnsynced = file, size, true
+	}
+	if reopen { // the old file, if the rename has failed
+		opened, openErr := f.disk.Open(f.path, os.O_RDWR, f.mode)
+		if openErr != nil {
+			f.needsRewrite = true // f.file is closed
+			return openErr
+		}
+		f.file = opened
+	}
+	return err
 }
 
 // rewriteInPlace appends the full state and syncs it. Then it overwrites the start of the file with
