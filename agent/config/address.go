@@ -118,9 +118,10 @@ func (c Config) missingBind() error {
 	return err
 }
 
-// checkLocal returns an error if no interface of this host has the address ip.
+// checkLocal returns an error if no interface of this host has the address ip. It tries TCP,
+// because Wine binds UDP sockets to any address.
 func checkLocal(ip netip.Addr) error {
-	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	conn, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
 	if sockerr.NotLocal(err) {
 		return fmt.Errorf("no interface has the address %s", ip)
 	}

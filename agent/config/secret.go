@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -166,10 +167,10 @@ func (s *Secrets) read(path string) (string, error) {
 }
 
 // fileWarnings returns a warning if all users of the host can read the file, which contains a
-// secret.
+// secret. On Windows, the mode of a file says nothing about that.
 func fileWarnings(path string) []string {
 	info, err := os.Stat(path)
-	if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o004 == 0 {
+	if err != nil || runtime.GOOS == "windows" || !info.Mode().IsRegular() || info.Mode().Perm()&0o004 == 0 {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s contains a secret and is readable by all users (mode %#o); run chmod o-rwx %s",

@@ -2,12 +2,30 @@
 
 package file
 
-import "io/fs"
+import (
+	"io/fs"
+	"os"
+	"syscall"
+)
 
 // InheritOwner does nothing: a new file has the rights of its folder.
 func InheritOwner(string, fs.FileInfo) error { return nil }
 
-// canCreate always returns nil: only an attempt shows whether files can be created.
-func canCreate(string) error { return nil }
+// canCreate returns an error if dir is not a directory. Only an attempt would show whether this
+// process has the right to create files in it.
+func canCreate(dir string) error {
+	info, err := os.Stat(dir)
+	if err == nil && !info.IsDir() {
+		return syscall.ENOTDIR
+	}
+	return err
+}
 
-func canWrite(string) error { return nil }
+// canWrite returns an error if this process cannot write to an existing file.
+func canWrite(path string) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path"
+	"runtime"
 	"strings"
 	"unicode"
 )
@@ -19,6 +20,9 @@ func (h Handler) Check() error {
 	words := strings.Fields(h.Script)
 	if len(words) > 0 && isMistypedFilter(words[0]) {
 		return fmt.Errorf("event handler '%s' cannot be run: a filter begins with user:, query: or run:, in lower case and without a space", words[0])
+	}
+	if runtime.GOOS == "windows" {
+		return checkForCmd(h.Script)
 	}
 	if len(words) == 0 || strings.ContainsAny(words[0], "$`*?[]{}()<>|&;'\"\\~=#!") {
 		return nil

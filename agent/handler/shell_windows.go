@@ -10,11 +10,12 @@ import (
 // errorNoData is the error of writing to a pipe without a reader.
 const errorNoData = syscall.Errno(232)
 
-// command returns a command that runs script. The command line is passed unchanged, because cmd
-// does not understand Go's quoting.
+// command returns a command that runs script. cmd does not understand Go's quoting. It keeps the
+// quotation marks around the script if that is only the path of a program, and otherwise removes
+// them. So a path with spaces works without marks, and so does each line that works at the prompt.
 func command(script string) *exec.Cmd {
 	cmd := exec.Command("cmd")
-	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: "cmd /C " + script}
+	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd /C "` + script + `"`}
 	return cmd
 }
 
