@@ -40,15 +40,24 @@ type Command struct {
 	// Version is the version of the program, for "serf info".
 	Version string
 
-	// Signals replaces the signals of the operating system in tests.
+	// Signals replaces the signals of the operating system in tests and in a service of Windows.
 	Signals <-chan os.Signal
 	// SyslogPaths replaces journal.SyslogPaths in tests.
 	SyslogPaths []string
+
+	onReady func() // if not nil, it is called when the agent has started
 }
 
 // Run runs an agent until it leaves or is stopped. When ctx ends, it stops without leaving. Errors
 // of Stdout are ignored: an agent continues if nothing reads its output.
 func (c Command) Run(ctx context.Context) int {
+	if status, isService := c.runAsService(ctx); isService {
+		return status
+	}
+	return c.run(ctx)
+}
+
+func (c Command) run(ctx context.Context) int {
 	a, err := c.process()
 	a.out.json = config.Config{}.Merge(a.source.env.Values, a.source.flags).LogFormat == "json"
 	if err != nil {

@@ -130,9 +130,20 @@ func (c *console) write(l journal.Line, text string) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.closed {
-		_, _ = io.WriteString(c.w, text+"\n") // the agent does not need a reader
+	if c.closed {
+		return
 	}
+	// Errors are ignored, because the agent does not need a reader.
+	if w, ok := c.w.(levelWriter); ok {
+		_ = w.writeLevel(l.Level, text)
+	} else {
+		_, _ = io.WriteString(c.w, text+"\n")
+	}
+}
+
+// levelWriter is an output that records the level of each message.
+type levelWriter interface {
+	writeLevel(level journal.Level, text string) error
 }
 
 // close discards everything that is printed from now on.

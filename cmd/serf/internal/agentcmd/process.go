@@ -103,6 +103,9 @@ func (a *agentProcess) run(ctx context.Context) int {
 	a.log.Release()
 	a.retryJoin(ctx)
 	a.notifier.ready(a.status())
+	if a.command.onReady != nil {
+		a.command.onReady()
+	}
 	a.wg.Go(func() { a.notifier.sendWatchdog(ctx, a.agent.CheckHealth) })
 	err = a.wait(ctx)
 	a.stop()
