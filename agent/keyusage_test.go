@@ -119,7 +119,7 @@ func TestKeyUsageWarningDependsOnClusterSize(t *testing.T) {
 func TestKeyUsageWarningAfterEachStart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keyring")
 	key := fingerprint([]byte(strings.Repeat("a", 16)))
-	if err := os.WriteFile(path+keyUsageSuffix, fmt.Appendf(nil, `{%q:%d}`, key, keyUsageMax/2+7), 0o600); err != nil {
+	if err := os.WriteFile(path+keyUsageSuffix, fmt.Appendf(nil, `{%q:%d}`, key, uint64(keyUsageMax/2+7)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	withWorld(t, func(t *testing.T, w *world) {

@@ -10,7 +10,7 @@ import (
 func BenchmarkTake(b *testing.B) {
 	for _, n := range []int{12, 100, 1000, 4096} {
 		b.Run(fmt.Sprintf("len=%d", n), func(b *testing.B) {
-			q := New(Config{RetransmitMult: 1 << 40})
+			q := New(Config{RetransmitMult: 1 << 26})
 			for i := range n {
 				if _, err := q.Push("", make([]byte, 100+i%20), false); err != nil {
 					b.Fatal(err)

@@ -1,6 +1,7 @@
 package eventbus
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -320,7 +321,7 @@ func TestQueriesEndInOrderOfTheirDeadlines(t *testing.T) {
 			}
 			model = append(model, running{id, timeout})
 		}
-		slices.SortStableFunc(model, func(a, b running) int { return int(a.at - b.at) })
+		slices.SortStableFunc(model, func(a, b running) int { return cmp.Compare(a.at, b.at) })
 		for _, want := range model {
 			if got := q.NextDeadline(); q.running.byID[want.id] != nil && !got.Equal(start.Add(want.at)) {
 				t.Fatalf("next deadline after %s, want %s", got.Sub(start), want.at)

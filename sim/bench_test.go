@@ -198,7 +198,7 @@ func aliveBatch(b *testing.B, incarnation uint32) *broadcast.Batch {
 // compressed, sealed.
 func BenchmarkCompoundOut(b *testing.B) {
 	x := newBench(b, 1)
-	q := broadcast.New(broadcast.Config{RetransmitMult: 1 << 40, MessageBytesMax: 1300, LenMax: 1000})
+	q := broadcast.New(broadcast.Config{RetransmitMult: 1 << 26, MessageBytesMax: 1300, LenMax: 1000})
 	for i, m := range stateOf(100).Members {
 		if _, err := q.Push(m.Info.Name, aliveMessage(&m, uint32(i)), false); err != nil {
 			b.Fatal(err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -105,7 +106,9 @@ func TestDeclaredLengthsAreNotAllocated(t *testing.T) {
 	for _, head := range []string{"\xdb\x7f\xff\xff\xff", "\xc6\x7f\xff\xff\xff", "\xdf\x3f\xff\xff\xff", "\xdd\x7f\xff\xff\xff", "\xc9\x7f\xff\xff\xff"} {
 		var b []byte
 		var err error
-		allocated := testing.AllocsPerRun(1, func() { b, err = readValue(newReplyReader(strings.NewReader(head+"abc")).in, nil, 1<<31+100) })
+		allocated := testing.AllocsPerRun(1, func() {
+			b, err = readValue(newReplyReader(strings.NewReader(head+"abc")).in, nil, min(1<<31+100, math.MaxInt))
+		})
 		if cap(b) > 100 || err != io.ErrUnexpectedEOF || allocated > 20 {
 			t.Errorf("%x: got %d bytes, %v, %v allocations", head, cap(b), err, allocated)
 		}

@@ -362,7 +362,7 @@ func TestReportLimitsExamples(t *testing.T) {
 }
 
 func TestChecksumLengthIsLimited(t *testing.T) {
-	for size, want := range map[int]bool{1: true, checksumBytesMax: true, checksumBytesMax + 1: false, 1 << 40: false} {
+	for size, want := range map[int64]bool{1: true, checksumBytesMax: true, checksumBytesMax + 1: false, 1 << 40: false} {
 		if _, _, ok := parseChecksum(fmt.Append(nil, size, " 0123abcd")); ok != want {
 			t.Errorf("a checksum of %d bytes is understood: %v", size, ok)
 		}

@@ -85,7 +85,7 @@ func newCheckup(kind checkupKind, seed uint64) (*checkup, error) {
 	config.ReconnectTimeout, config.TombstoneTimeout, config.ReapInterval = 60*unit, 40*unit, 5*unit
 	config.Tags = map[string]string{"role": "web"}
 	w, err := sim.NewWorld(sim.Options{
-		Seed: sim.Mix(seed, 0x636865636b), Hosts: kind.Hosts, Cluster: &config, Direct: true, Snapshots: seed%3 == 0,
+		Seed: sim.Mix(seed^0x636865636b, 0), Hosts: kind.Hosts, Cluster: &config, Direct: true, Snapshots: seed%3 == 0,
 		Network: sim.Network{LatencyMin: 200 * time.Microsecond, LatencyMax: 800 * time.Microsecond, Resend: true},
 	})
 	if err != nil {

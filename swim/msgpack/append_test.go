@@ -88,7 +88,7 @@ func TestOtherValuesAreWrittenLikeTheLibrary(t *testing.T) {
 }
 
 func TestMapHeaderIsReadBack(t *testing.T) {
-	for _, n := range []int{0, 1, 15, 16, 65535, 65536, math.MaxUint32} {
+	for _, n := range []int{0, 1, 15, 16, 65535, 65536, min(math.MaxUint32, math.MaxInt)} {
 		r := NewReader(AppendMap(nil, n))
 		if got, isMap, err := r.Container(); got != n || !isMap || err != nil || len(r.Rest()) != 0 {
 			t.Errorf("got %d, %v, %v; want a map of %d", got, isMap, err, n)
