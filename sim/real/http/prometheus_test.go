@@ -185,6 +185,7 @@ func TestManualLeadsToAnAlert(t *testing.T) {
 	}
 	testutil.Eventually(t, "three targets are up", func() bool { return count(`up{job="serf"} == 1`) == 3 })
 	checkDashboard(t, p)
+	testutil.Eventually(t, "all names are in the history", func() bool { return count(`count_over_time(serf_node_info[1h:]) > 0`) == 3 })
 
 	if err := syscall.Kill(pids[2], syscall.SIGKILL); err != nil {
 		t.Fatal(err)
@@ -196,6 +197,9 @@ func TestManualLeadsToAnAlert(t *testing.T) {
 	}
 	if count(`up{job="serf"} == 1`) != 2 || count(`up{job="serf"} == 0`) != 1 {
 		t.Error("the failed member is no longer a target, or another one is down")
+	}
+	if r, err := p.query(t.Context(), dashboard(t)["Members that are down"][0]); len(r.Result) != 1 || r.Result[0].Metric["node"] != "web3" {
+		t.Errorf("members that the dashboard shows as down: got %v, %v, want web3", r.Result, err)
 	}
 
 	// The agent that Prometheus asks returns with a wrong key.
@@ -214,37 +218,5 @@ func TestManualLeadsToAnAlert(t *testing.T) {
 	}
 	if n := count(`up{job="serf"}`); n != 3 {
 		t.Errorf("%d targets remain, want 3", n)
-	}
-}
-
-// checkDashboard sends each expression of the Grafana dashboard to Prometheus. Rendering in Grafana
-// is not tested.
-func checkDashboard(t *testing.T, p prometheus) {
-	t.Helper()
-	content, err := os.ReadFile(filepath.Join(dist, "serf.dashboard.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var dashboard struct {
-		Panels []struct {
-			Title   string
-			Targets []struct{ Expr string }
-		}
-	}
-	if err := json.Unmarshal(content, &dashboard); err != nil {
-		t.Fatal(err)
-	}
-	variables := strings.NewReplacer("$job", "serf", "$instance", ".*", "$__rate_interval", "5m", "$__range", "6h")
-	for _, panel := range dashboard.Panels {
-		for _, target := range panel.Targets {
-			r, err := p.query(t.Context(), variables.Replace(target.Expr))
-			if err != nil {
-				t.Errorf("%s: %v", panel.Title, err)
-			}
-			// These series need more than one scrape, or trouble.
-			if len(r.Result) == 0 && !strings.Contains(target.Expr, "rate(") && !strings.Contains(target.Expr, "increase(") {
-				t.Errorf("%s: %s has no result", panel.Title, target.Expr)
-			}
-		}
 	}
 }
