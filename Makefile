@@ -18,6 +18,8 @@ LDFLAGS  = -s -w -funcalign=16 -X main.version=$(VERSION:v%=%)
 # quarter less memory.
 export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
+# Programs for 32-bit ARM also run on the first Raspberry Pi and the Zero.
+export GOARM ?= 6
 
 .DEFAULT_GOAL := help
 TARGETS := $(shell awk -F: '/^[a-z-]+:.*\#\# /{print $$1}' $(MAKEFILE_LIST))
@@ -64,32 +66,31 @@ uninstall: ## remove what "make install" installed, with the same PREFIX; your c
 bin/serf:
 	@$(MAKE) --no-print-directory build
 
-# ARCH=arm64 or ARCH=amd64 builds the package for other hosts. Debian's zsh reads vendor-completions for packages.
+# ARCH=amd64, arm64 or armhf builds the package for other hosts. Debian's zsh reads vendor-completions for packages.
 ARCH :=
-deb: build $(ARCH:%=bin/linux_%/serf) ## build a Debian package, bin/serf_*.deb (ARCH=arm64)
-	rm -rf bin/deb bin/serf_*$(ARCH:%=_%).deb
-	@$(MAKE) --no-print-directory install $(ARCH:%=PROGRAM=bin/linux_%/serf) DESTDIR=$(CURDIR)/bin/deb \
+DEB_ARCH    = $(ARCH:arm=armhf)
+DEB_PROGRAM = $(patsubst %,bin/linux_%/serf,$(ARCH:armhf=arm))
+deb: build $(DEB_PROGRAM) ## build a Debian package, bin/serf_*.deb (ARCH=arm64, ARCH=armhf)
+	rm -rf bin/deb bin/serf_*$(DEB_ARCH:%=_%).deb
+	@$(MAKE) --no-print-directory install $(DEB_PROGRAM:%=PROGRAM=%) DESTDIR=$(CURDIR)/bin/deb \
 	  ZSH_DIR=$(CURDIR)/bin/deb/usr/share/zsh/vendor-completions
-	@architecture=$(or $(ARCH),$$(dpkg --print-architecture)) && \
+	@architecture=$(or $(DEB_ARCH),$$(dpkg --print-architecture)) && \
 	  $(DIST)/deb/build bin/deb $(VERSION:v%=%) $$architecture bin/serf_$(VERSION:v%=%)_$$architecture.deb
 
-oci: bin/linux_amd64/serf bin/linux_arm64/serf bin/release bin/LICENSE ## build container images, bin/serf_*.oci.tar
+oci: bin/linux_amd64/serf bin/linux_arm64/serf bin/release bin/LICENSE ## build a container image for amd64 and arm64, bin/serf_*.oci.tar
 	rm -f bin/serf_*.oci.tar
-	@set -e; for architecture in amd64 arm64; do \
-	  bin/release -version=$(VERSION:v%=%) -commit=$$($(DIST)/version commit) -time=$$($(DIST)/version time) \
-	    image $$architecture bin/linux_$$architecture/serf bin/LICENSE bin/serf_$(VERSION:v%=%)_$$architecture.oci.tar; \
-	done
+	bin/release -version=$(VERSION:v%=%) -commit=$$($(DIST)/version commit) -time=$$($(DIST)/version time) \
+	  image bin/LICENSE bin/serf_$(VERSION:v%=%).oci.tar amd64=bin/linux_amd64/serf arm64=bin/linux_arm64/serf
 
-PLATFORMS ?= linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 windows_arm64 freebsd_amd64 freebsd_arm64
+PLATFORMS ?= linux_amd64 linux_arm64 linux_arm darwin_amd64 darwin_arm64 windows_amd64 windows_arm64 freebsd_amd64 freebsd_arm64
 dist: build $(PLATFORMS:%=bin/%/serf) bin/release bin/LICENSE ## build release archives and their checksums in bin/dist
 	$(DIST)/archives $(VERSION:v%=%) $(PLATFORMS)
 
 MODULE ?= $(error Name the new path of the module: make module MODULE=example.com/serf VERSION=v1.2.3)
-module: bin/release ## write a module for "go get" to bin/module (MODULE=example.com/serf VERSION=v1.2.3)
-	rm -rf bin/source && mkdir -p bin/source && git archive HEAD | tar -x -C bin/source
-	bin/release -version=v$(VERSION:v%=%) -time=$$($(DIST)/version time) module $(MODULE) bin/source bin/module
-	rm -r bin/source
-	@echo 'Serve bin/module at https://$(firstword $(subst /, ,$(MODULE))) for: go get $(MODULE)/agent'
+module: bin/release ## tag a release for "go install", and write it to bin/module (MODULE=example.com/serf VERSION=v1.2.3)
+	bin/release -version=v$(VERSION:v%=%) -time=$$($(DIST)/version time) module $(MODULE) bin/module
+	@echo 'Publish it with: git push origin v$(VERSION:v%=%) source/v$(VERSION:v%=%)'
+	@echo 'Or serve bin/module at https://$(firstword $(subst /, ,$(MODULE))). Then: go install $(MODULE)/cmd/serf@latest'
 
 bin/release: always
 	@$(GO) build -o $@ ./$(DIST)/release
@@ -113,7 +114,7 @@ test: vet ## run the fast tests, with invariant checks compiled in
 # The packages with the build tag real, except those that check-deb and check-release test.
 REAL_PACKAGES = $(shell grep -rlE --include='*_test.go' '^//go:build (.* )?real( |$$)' . | xargs -n 1 dirname | sort -u | grep -v $(DIST))
 test-real: export REQUIRE_TEST_TOOLS = 1
-test-real: ## run the tests with real programs: Debian's serf, systemd, nginx and others (root)
+test-real: ## run the tests with real programs: Debian's serf, systemd, nginx, Wine and others (root)
 	@test "$$(id -u)" = 0 || { echo 'make test-real needs root, for network namespaces and mounts' >&2; exit 1; }
 	@missing=$$(sim/real/missing); test -z "$$missing" || { echo "programs are missing; run: apt-get install $$missing" >&2; exit 1; }
 	@$(MAKE) --no-print-directory check-deb
@@ -222,8 +223,10 @@ lint: vet ## run go vet, gofmt and staticcheck on all code, and check the width 
 	@out=$$(gofmt -l .); test -z "$$out" || { echo "not formatted (run gofmt -w):"; echo "$$out"; exit 1; }
 	@sim/proof/wording
 
-cross: ## build and vet for macOS, Windows and FreeBSD
-	@set -e; for os in darwin windows freebsd; do echo "== $$os"; GOOS=$$os $(GO) build -tags $(TAGS) ./...; GOOS=$$os $(GO) vet -tags $(TAGS) ./...; done
+# One platform for each other system, and one with 32 bits.
+CROSS := windows_amd64 darwin_arm64 freebsd_amd64 linux_arm
+cross: $(CROSS:%=bin/%/serf) ## build the program, and check the types of all code, for Windows, macOS, FreeBSD and 32-bit ARM
+	$(GO) run ./sim/proof/cross -tags $(TAGS),invariants,long $(CROSS)
 
 clean: ## remove what was built
 	rm -rf bin

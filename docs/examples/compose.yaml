@@ -1,6 +1,6 @@
 # Starts members that find each other by the name of the service:
 #
-#     make oci && docker load -i bin/serf_*_amd64.oci.tar    # prints the name of the image, serf:VERSION
+#     make oci && docker load -i bin/serf_*.oci.tar    # prints the name of the image, serf:VERSION
 #     export SERF_VERSION=VERSION
 #     docker run --rm serf:$SERF_VERSION keygen >gossip.key
 #     sudo chown 65532 gossip.key && sudo chmod 400 gossip.key    # the user in the container must read it
@@ -15,7 +15,8 @@ services:
       SERF_AGENT_LEAVE_ON_TERMINATE: "true"
       SERF_AGENT_ENCRYPT_KEY_FILE: /run/secrets/gossip_key
     secrets: [gossip_key]
-    healthcheck: {test: [CMD, /usr/bin/serf, info], interval: 10s, timeout: 5s, start_period: 10s}
+    # A container is healthy when its agent has joined the cluster.
+    healthcheck: {test: [CMD, /usr/bin/serf, members, -strict], interval: 10s, timeout: 5s, start_period: 10s}
 
 secrets:
   gossip_key: {file: ./gossip.key}

@@ -6,8 +6,8 @@
 #     kubectl apply -f kubernetes-statefulset.yaml
 #     kubectl exec serf-0 -- serf members
 #
-# Replace serf:VERSION by the name of the image in your registry. This file was checked against the
-# schemas of Kubernetes, but not tried in a cluster.
+# Replace serf:VERSION by the name of the image in your registry. The pods meet the
+# Pod Security level restricted.
 apiVersion: v1
 kind: Service
 metadata: {name: serf}

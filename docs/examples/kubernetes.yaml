@@ -6,8 +6,8 @@
 #     kubectl apply -f kubernetes.yaml
 #     kubectl exec daemonset/serf -- serf members
 #
-# Replace serf:VERSION by the name of the image in your registry. This file was checked against the
-# schemas of Kubernetes, but not tried in a cluster.
+# Replace serf:VERSION by the name of the image in your registry. It needs a namespace
+# with the Pod Security level privileged.
 apiVersion: v1
 kind: Service
 metadata: {name: serf}
@@ -39,6 +39,7 @@ spec:
         runAsGroup: 65532
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
+      nodeSelector: {kubernetes.io/os: linux}
       tolerations: [{operator: Exists}]
       containers:
       - name: serf

@@ -6,6 +6,7 @@
 //   - http tests the HTTP and DNS listeners with the programs that use them.
 //   - run tests "serf run" with OpenSSH.
 //   - recipes runs the recipes of the manual with nginx and HAProxy.
+//   - platforms runs the programs for ARM and Windows under qemu-user and Wine.
 //   - lab injects faults into agents in network namespaces.
 //   - doctor tests that serf doctor explains such faults.
 //   - soak tests agents under load for leaks and lost events.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the program from this directory, with its systemd unit, manual and completions.
+# Installs the program from this directory, with its manual, completions, and the file for systemd, launchd or rc.d.
 #
 #   ./install.sh            install below PREFIX (/usr/local), with the configuration in SYSCONFDIR (/etc)
 #   ./install.sh uninstall  remove these files; the configuration, the state and the user stay
@@ -19,6 +19,15 @@ lib=${DESTDIR:-}$prefix/lib
 share=${DESTDIR:-}$prefix/share
 etc=${DESTDIR:-}$sysconfdir/serf
 zsh=${ZSH_DIR:-$share/zsh/site-functions}
+rc=${DESTDIR:-}$prefix/etc/rc.d/serf
+if [ "$prefix" = /usr ]; then
+	rc=${DESTDIR:-}/etc/rc.d/serf
+fi
+# The service of macOS and FreeBSD runs as a user that these systems already have.
+user=daemon
+if [ -f "$here/service/serf.service" ]; then
+	user=_serf
+fi
 
 # put FILE TARGET [MODE] copies a file.
 put() {
@@ -34,8 +43,16 @@ put_text() {
 
 install_files() {
 	put "$here/serf" "$bin/serf" 0755
-	put_text "$here/service/serf.service" "$lib/systemd/system/serf.service" \
-		"s,/etc/serf,$sysconfdir/serf,g; s,=/usr/bin/serf,=$prefix/bin/serf,"
+	paths="s,/etc/serf,$sysconfdir/serf,g; s,\([=>]\)/usr/bin/serf,\1$prefix/bin/serf,"
+	if [ -f "$here/service/serf.plist" ]; then
+		# In /Library/LaunchDaemons it would start the agent at boot, even without an encryption key.
+		put_text "$here/service/serf.plist" "$lib/serf/serf.plist" "$paths"
+	elif [ -f "$here/service/serf.rc" ]; then
+		put_text "$here/service/serf.rc" "$rc" "$paths"
+		chmod 0755 "$rc"
+	else
+		put_text "$here/service/serf.service" "$lib/systemd/system/serf.service" "$paths"
+	fi
 	put "$here/service/defaults.json" "$lib/serf/defaults.json"
 	put "$here/service/serf.json.example" "$etc/serf.json.example"
 	put "$here/completions/serf.bash" "$share/bash-completion/completions/serf"
@@ -52,13 +69,13 @@ install_files() {
 	done
 }
 
-# prepare_service creates the user of the unit and its directories. Existing directories keep their owner and mode.
+# prepare_service creates the user of the service and its directories. Existing directories keep their owner and mode.
 prepare_service() {
-	if ! id _serf >/dev/null 2>&1; then
-		useradd --system --user-group --home-dir /var/lib/serf --no-create-home --shell /usr/sbin/nologin _serf
+	if ! id $user >/dev/null 2>&1; then
+		useradd --system --user-group --home-dir /var/lib/serf --no-create-home --shell /usr/sbin/nologin $user
 	fi
-	[ -d "$etc" ] || { mkdir -p "$sysconfdir" && install -d -g _serf -m 0750 "$etc"; }
-	[ -d /var/lib/serf ] || install -d -o _serf -g _serf -m 0750 /var/lib/serf
+	[ -d "$etc" ] || { mkdir -p "$sysconfdir" && install -d -g $user -m 0750 "$etc"; }
+	[ -d /var/lib/serf ] || install -d -o $user -g $user -m 0750 /var/lib/serf
 }
 
 reload_systemd() {
@@ -68,7 +85,7 @@ reload_systemd() {
 }
 
 remove_files() {
-	rm -f "$bin/serf" "$lib/systemd/system/serf.service" "$etc/serf.json.example" \
+	rm -f "$bin/serf" "$lib/systemd/system/serf.service" "$rc" "$etc/serf.json.example" \
 		"$share/man/man1/serf.1" "$share"/man/man1/serf-*.1 "$share/man/man7/serf-handlers.7" \
 		"$share/bash-completion/completions/serf" "$zsh/_serf" "$share/fish/vendor_completions.d/serf.fish"
 	rm -rf "$lib/serf" "$share/doc/serf"
@@ -82,14 +99,14 @@ case ${1:-} in
 	PATH=$PATH:/usr/sbin # for useradd
 	if [ -n "${DESTDIR:-}" ]; then
 		install_files
-	elif [ "$(id -u)" = 0 ] && command -v useradd >/dev/null; then
+	elif [ "$(id -u)" = 0 ] && { [ $user = daemon ] || command -v useradd >/dev/null; }; then
 		prepare_service
 		install_files
 		reload_systemd
 		echo "Installed $bin/serf. To configure and start the service, see $share/doc/serf/install.md"
 	else
 		install_files
-		echo "Installed $bin/serf. The user of the service, _serf, was not created: this needs root and useradd."
+		echo "Installed $bin/serf. The user and the directories of the service were not created: this needs root, and on Linux useradd."
 	fi
 	;;
 uninstall) remove_files ;;

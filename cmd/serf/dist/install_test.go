@@ -43,8 +43,9 @@ func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 			const path = "PATH=/usr/local/bin:$PATH; cd /root; "
 			h.run(path + steps)
 			h.run(path + `systemd-run --quiet --unit=other "$(command -v serf)" agent -node=other -bind=10.0.0.1:7947 \
-				-rpc-addr=127.0.0.2 -encrypt-file=/etc/serf/gossip.key`)
+				-rpc-addr=127.0.0.2 -encrypt-file=/etc/serf/gossip.key -event-handler=query:uptime=uptime`)
 			h.waitFor(path + "serf members -status=alive | grep other")
+			h.wants(h.run(path+"serf run -all uptime"), "load average", "2 ok")
 
 			// The unit and the manual name only installed files that exist.
 			h.run(strings.ReplaceAll(`

@@ -63,14 +63,14 @@ func TestDashboardShowsIncidents(t *testing.T) {
 	type object = map[string]any
 	var series []object
 	for name, values := range map[string]string{ // one value for each minute
-		// At the address a, a deploy arrives in minute 10, and another one in minute 20. Then a service fails.
+		// At the address a, deploys arrive in the minutes 10 and 20. Then a service fails.
 		`up{instance="a"}`:                                    "1x30",
 		`serf_responding{instance="a"}`:                       "1x30",
 		`serf_node_info{instance="a",node="web1"}`:            "1x30",
 		`serf_user_events_total{instance="a",event="deploy"}`: "_x10 1x9 2x10",
 		`serf_check_up{instance="a",check="http"}`:            "1x24 0x5",
 		`serf_check_up{instance="a",check="drained"}`:         "0x24 stale",
-		// The address b is reused, and its second member fails. The member at c has never responded.
+		// The address b is reused, and its second member fails. The member at c never responds.
 		`up{instance="b"}`:                         "1x19 0x10",
 		`serf_node_info{instance="b",node="old"}`:  "1x9 stale",
 		`serf_node_info{instance="b",node="web2"}`: "_x10 1x9 stale",

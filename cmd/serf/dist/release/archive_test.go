@@ -34,7 +34,10 @@ func TestArchiveRunsForNewUser(t *testing.T) {
 			bash -ec ". completions/serf.bash"
 			test "$(wc -l <start)" = 2
 			PREFIX=$HOME/.local ./install.sh
-			"$HOME/.local/bin/serf" members | grep -q "^two .*alive"
+			serf=$HOME/.local/bin/serf
+			$serf agent -node=three -bind=127.0.0.3:7948 -rpc-addr=127.0.0.3 -join=127.0.0.1:7946 -event-handler="query:hello=echo hi" &
+			until $serf members | grep -q "^three .*alive"; do sleep 0.1; done
+			$serf run -node=three hello | grep -q "^ok .* hi$"
 		'`
 	cmd := exec.Command("sh", "-ec", `exec unshare --net --pid --fork --kill-child sh -ec "$0" <"$1"`, script, archive)
 	cmd.Dir = home

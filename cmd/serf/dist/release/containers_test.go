@@ -45,6 +45,7 @@ func shellIn(t *testing.T, namespace, script string) string {
 type pod struct {
 	*process.Agent
 	name, ip, namespace string
+	keyFile             string // the secret, as a path on this host
 	output              *process.Output
 }
 
@@ -66,7 +67,8 @@ func startPods(t *testing.T, keyPath string, environment func(pod) []string) []p
 		if key == "" {
 			key = run(t, exec.Command("chroot", c.root, "/usr/bin/serf", "keygen"))
 		}
-		install(c.root+keyPath, key)
+		p.keyFile = c.root + keyPath
+		install(p.keyFile, key)
 		install(c.root+"/etc/hosts", "10.93.0.1 serf\n10.93.0.2 serf\n")
 		p.output = new(process.Output)
 		p.Agent = c.agent(p.namespace, environment(p))
@@ -82,9 +84,58 @@ func startPods(t *testing.T, keyPath string, environment func(pod) []string) []p
 // exec runs a command in the container, with its environment, and returns the output.
 func (p pod) exec(t *testing.T, command ...string) string {
 	t.Helper()
+	return run(t, p.command(command...))
+}
+
+func (p pod) command(command ...string) *exec.Cmd {
 	cmd := exec.Command(p.Wrapper[0], slices.Concat(p.Wrapper[1:], command)...)
 	p.Prepare(cmd)
-	return run(t, cmd)
+	return cmd
+}
+
+// checkRotation replaces the key as the manual describes for a tool, docker or kubectl. The second
+// pod restarts before and after its secret has changed. healthy runs the health check of a pod.
+func checkRotation(t *testing.T, pods []pod, tool string, healthy func(pod) bool) {
+	t.Helper()
+	awaitHealth := func(p pod, want bool) {
+		t.Helper()
+		if !process.Poll(time.Minute, 100*time.Millisecond, func() bool { return healthy(p) == want }) {
+			t.Fatalf("%s is healthy: got %t, want %t\n%s", p.name, !want, want, p.output)
+		}
+	}
+	restart := func(p pod) {
+		t.Helper()
+		if _, err := p.Stop(syscall.SIGINT, time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		launch(t, p.Agent)
+	}
+	for _, p := range pods {
+		testutil.Eventually(t, "both are members", func() bool { return strings.Count(p.exec(t, "serf", "members"), "alive") == 2 })
+		awaitHealth(p, true)
+	}
+	step := regexp.MustCompile(`(?m)^` + tool + ` .* (serf keys .*) <new.key$`).FindStringSubmatch(readExample(t, root+"/docs/containers.md"))
+	if step == nil {
+		t.Fatalf("the manual has no rotation with %s", tool)
+	}
+	key, rotate := pods[0].exec(t, "serf", "keygen"), pods[0].command(strings.Fields(step[1])...)
+	rotate.Stdin = strings.NewReader(key)
+	run(t, rotate)
+
+	restart(pods[1])
+	testutil.Eventually(t, "the pod with the old key is rejected", func() bool {
+		return strings.Contains(pods[1].exec(t, "serf", "info"), "rejected\n")
+	})
+	if healthy(pods[1]) {
+		t.Error("the pod with the old key is healthy")
+	}
+	for _, p := range pods {
+		testutil.WriteFile(t, p.keyFile, key)
+	}
+	restart(pods[1])
+	for _, p := range pods {
+		awaitHealth(p, true)
+	}
 }
 
 // wantStatus requests url from the network of p.
@@ -153,21 +204,25 @@ func TestComposeExampleFormsHealthyCluster(t *testing.T) {
 		}
 		return list
 	})
-	for _, p := range pods {
-		p.exec(t, service.Healthcheck.Test[1:]...)
-	}
+	checkRotation(t, pods, "docker", func(p pod) bool { return p.command(service.Healthcheck.Test[1:]...).Run() == nil })
 	checkCluster(t, pods)
 }
 
-// startWorkload starts the pods of a Kubernetes example, and runs their probes.
+// probe is a health check of Kubernetes.
+type probe struct {
+	HTTPGet struct {
+		Host, Path string
+		Port       int
+	}
+}
+
+func (pr probe) url(p pod) string {
+	return fmt.Sprintf("http://%s:%d%s", cmp.Or(pr.HTTPGet.Host, p.ip), pr.HTTPGet.Port, pr.HTTPGet.Path)
+}
+
+// startWorkload starts the pods of a Kubernetes example, probes them, and replaces their key.
 func startWorkload(t *testing.T, name string) []pod {
 	t.Helper()
-	type probe struct {
-		HTTPGet struct {
-			Host, Path string
-			Port       int
-		}
-	}
 	var file struct {
 		Spec struct {
 			Template struct {
@@ -197,12 +252,14 @@ func startWorkload(t *testing.T, name string) []pod {
 	})
 	for _, p := range pods {
 		for _, probe := range []probe{c.ReadinessProbe, c.LivenessProbe} {
-			get := probe.HTTPGet
-			p.wantStatus(t, fmt.Sprintf("http://%s:%d%s", cmp.Or(get.Host, p.ip), get.Port, get.Path), "200")
+			p.wantStatus(t, probe.url(p), "200")
 		}
 		p.wantStatus(t, "http://127.0.0.1:7380/metrics", "200")
 		p.wantStatus(t, "http://127.0.0.1:7380/v1/members", "401")
 	}
+	checkRotation(t, pods, "kubectl", func(p pod) bool {
+		return exec.Command("ip", "netns", "exec", p.namespace, "curl", "-sf", "--noproxy", "*", c.ReadinessProbe.url(p)).Run() == nil
+	})
 	return pods
 }
 

@@ -16,6 +16,7 @@ const (
 	// database of their own usually have this number for an unprivileged user.
 	imageUser = 65532
 
+	indexType    = "application/vnd.oci.image.index.v1+json"
 	manifestType = "application/vnd.oci.image.manifest.v1+json"
 	configType   = "application/vnd.oci.image.config.v1+json"
 	layerType    = "application/vnd.oci.image.layer.v1.tar"
@@ -23,17 +24,25 @@ const (
 
 type object = map[string]any
 
-// writeImage writes an image with one program. The file is an OCI layout and a Docker archive.
-func (s source) writeImage(architecture, program, licenses, output string) error {
-	programContent, err := os.ReadFile(program)
-	if err != nil {
-		return err
-	}
+// writeImage writes an image with several architectures. Each of programs has the form
+// ARCHITECTURE=PATH. The file is an OCI layout and a Docker archive.
+func (s source) writeImage(licenses, output string, programs []string) error {
 	licensesContent, err := os.ReadFile(licenses)
 	if err != nil {
 		return err
 	}
-	files, err := s.imageFiles(architecture, imageLayer(programContent, licensesContent))
+	i := image{source: s, tag: strings.ReplaceAll(s.version, "+", "-")} // tags have no plus sign
+	for _, p := range programs {
+		architecture, path, _ := strings.Cut(p, "=")
+		program, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		if err := i.add(architecture, imageLayer(program, licensesContent)); err != nil {
+			return err
+		}
+	}
+	files, err := i.files()
 	if err != nil {
 		return err
 	}
@@ -88,44 +97,65 @@ func (b *blobs) addJSON(mediaType string, value object) (object, error) {
 	return b.add(mediaType, content), nil
 }
 
-// imageFiles returns the files of the image.
-func (s source) imageFiles(architecture string, layerFiles []file) ([]file, error) {
+// image collects the parts of an image.
+type image struct {
+	source
+	tag       string
+	blobs     blobs
+	manifests []object // a descriptor for each architecture
+	docker    []object // the same for the format of Docker
+}
+
+// add adds an architecture with one layer.
+func (i *image) add(architecture string, layerFiles []file) error {
 	var layer bytes.Buffer
-	if err := writeTar(&layer, s.time, layerFiles); err != nil {
-		return nil, err
+	if err := writeTar(&layer, i.time, layerFiles); err != nil {
+		return err
 	}
-	var all blobs
-	layerBlob := all.add(layerType, layer.Bytes())
-	layerName := all[0].name
-	configBlob, err := all.addJSON(configType, s.imageConfig(architecture, layerBlob["digest"]))
+	first := len(i.blobs)
+	layerBlob := i.blobs.add(layerType, layer.Bytes())
+	configBlob, err := i.blobs.addJSON(configType, i.imageConfig(architecture, layerBlob["digest"]))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	configName := all[1].name
-	manifestBlob, err := all.addJSON(manifestType, object{
+	manifestBlob, err := i.blobs.addJSON(manifestType, object{
 		"schemaVersion": 2, "mediaType": manifestType, "config": configBlob, "layers": []object{layerBlob},
 	})
 	if err != nil {
+		return err
+	}
+	manifestBlob["platform"] = object{"architecture": architecture, "os": "linux"}
+	i.manifests = append(i.manifests, manifestBlob)
+
+	name := "serf:" + i.tag
+	if len(i.docker) > 0 { // in the format of Docker, a name stands for one architecture
+		name += "-" + architecture
+	}
+	i.docker = append(i.docker, object{
+		"Config": i.blobs[first+1].name, "RepoTags": []string{name}, "Layers": []string{i.blobs[first].name},
+	})
+	return nil
+}
+
+// files completes the image and returns its files.
+func (i *image) files() ([]file, error) {
+	indexBlob, err := i.blobs.addJSON(indexType, object{"schemaVersion": 2, "mediaType": indexType, "manifests": i.manifests})
+	if err != nil {
 		return nil, err
 	}
-
-	tag := strings.ReplaceAll(s.version, "+", "-") // tags have no plus sign
-	manifestBlob["platform"] = object{"architecture": architecture, "os": "linux"}
-	manifestBlob["annotations"] = object{
-		"org.opencontainers.image.ref.name": tag,
+	indexBlob["annotations"] = object{
+		"org.opencontainers.image.ref.name": i.tag,
 		// Docker and containerd use this name after an import.
-		"io.containerd.image.name": "docker.io/library/serf:" + tag,
+		"io.containerd.image.name": "docker.io/library/serf:" + i.tag,
 	}
 	files := []file{{name: "blobs/", mode: 0o755}, {name: "blobs/sha256/", mode: 0o755}}
-	files = append(files, all...)
+	files = append(files, i.blobs...)
 	for _, f := range []struct {
 		name  string
 		value any
 	}{
-		{"index.json", object{
-			"schemaVersion": 2, "mediaType": "application/vnd.oci.image.index.v1+json", "manifests": []object{manifestBlob},
-		}},
-		{"manifest.json", []object{{"Config": configName, "RepoTags": []string{"serf:" + tag}, "Layers": []string{layerName}}}},
+		{"index.json", object{"schemaVersion": 2, "mediaType": indexType, "manifests": []object{indexBlob}}},
+		{"manifest.json", i.docker},
 		{"oci-layout", object{"imageLayoutVersion": "1.0.0"}},
 	} {
 		content, err := json.Marshal(f.value)

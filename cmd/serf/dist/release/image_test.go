@@ -3,6 +3,7 @@
 package main
 
 import (
+	"debug/elf"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -54,24 +55,34 @@ type imageConfig struct {
 	} `json:"config"`
 }
 
-func TestImagesAreValidInBothFormats(t *testing.T) {
-	for _, architecture := range []string{"amd64", "arm64"} {
-		for _, format := range []string{"oci-archive:", "docker-archive:"} {
-			image := format + built(t, "serf_*_"+architecture+".oci.tar")
-			var config imageConfig
-			if err := json.Unmarshal([]byte(run(t, exec.Command("skopeo", "inspect", "--config", image))), &config); err != nil {
+func TestImageHasBothArchitecturesInBothFormats(t *testing.T) {
+	archive := built(t, "serf_*.oci.tar")
+	tag := strings.NewReplacer("serf_", "", ".oci.tar", "", "+", "-").Replace(filepath.Base(archive))
+	copied := "oci:" + t.TempDir() + ":" + tag // stands for a registry
+	run(t, exec.Command("skopeo", "copy", "--all", "oci-archive:"+archive, copied))
+	for architecture, want := range map[string]struct {
+		dockerName string
+		machine    elf.Machine
+	}{"amd64": {"serf:" + tag, elf.EM_X86_64}, "arm64": {"serf:" + tag + "-arm64", elf.EM_AARCH64}} {
+		for _, image := range []string{copied, "docker-archive:" + archive + ":" + want.dockerName} {
+			c := unpackImage(t, image, architecture) // compares all hashes
+			if c.config.Architecture != architecture || c.config.Config.User != "65532:65532" || c.config.Config.StopSignal != "SIGINT" {
+				t.Errorf("configuration of %s for %s: got %+v", image, architecture, c.config)
+			}
+			program, err := elf.Open(c.root + "/usr/bin/serf")
+			if err != nil {
 				t.Fatal(err)
 			}
-			if config.Architecture != architecture || config.Config.User != "65532:65532" || config.Config.StopSignal != "SIGINT" {
-				t.Errorf("configuration of %s: got %+v", image, config)
+			defer program.Close()
+			if program.Machine != want.machine {
+				t.Errorf("program of %s for %s: got %v", image, architecture, program.Machine)
 			}
-			run(t, exec.Command("skopeo", "copy", image, "dir:"+t.TempDir())) // compares all hashes
 		}
 	}
 }
 
 func TestImagesAreReproducible(t *testing.T) {
-	image := built(t, "serf_*_arm64.oci.tar")
+	image := built(t, "serf_*.oci.tar")
 	before, err := os.ReadFile(image)
 	if err != nil {
 		t.Fatal(err)
@@ -91,9 +102,13 @@ type container struct {
 
 func unpack(t *testing.T) container {
 	t.Helper()
+	return unpackImage(t, "oci-archive:"+built(t, "serf_*.oci.tar"), runtime.GOARCH)
+}
+
+func unpackImage(t *testing.T, image, architecture string) container {
+	t.Helper()
 	dir := t.TempDir()
-	image := "oci-archive:" + built(t, "serf_*_"+runtime.GOARCH+".oci.tar")
-	run(t, exec.Command("skopeo", "copy", image, "oci:"+dir+"/image:test"))
+	run(t, exec.Command("skopeo", "--override-arch="+architecture, "copy", image, "oci:"+dir+"/image:test"))
 	run(t, exec.Command("umoci", "unpack", "--image", dir+"/image:test", dir+"/bundle"))
 	// The user of the agent needs access to the files.
 	for _, path := range []string{dir, filepath.Dir(dir), filepath.Join(dir, "bundle")} {
@@ -102,7 +117,7 @@ func unpack(t *testing.T) container {
 		}
 	}
 	c := container{root: filepath.Join(dir, "bundle", "rootfs")}
-	if err := json.Unmarshal([]byte(run(t, exec.Command("skopeo", "inspect", "--config", image))), &c.config); err != nil {
+	if err := json.Unmarshal([]byte(run(t, exec.Command("skopeo", "inspect", "--config", "oci:"+dir+"/image:test"))), &c.config); err != nil {
 		t.Fatal(err)
 	}
 	return c

@@ -11,9 +11,9 @@ import (
 )
 
 const usage = `usage:
-  release [options] image ARCHITECTURE PROGRAM LICENSES OUTPUT
+  release [options] image LICENSES OUTPUT ARCHITECTURE=PROGRAM...
   release [options] archive DIRECTORY OUTPUT
-  release [options] module PATH DIRECTORY OUTPUT`
+  release [options] module PATH OUTPUT`
 
 // source describes the source that the packed files were built from.
 type source struct {
@@ -36,12 +36,12 @@ func main() {
 
 func (s source) run(args []string) error {
 	switch command := strings.Join(args[:min(len(args), 1)], ""); {
-	case command == "image" && len(args) == 5:
-		return s.writeImage(args[1], args[2], args[3], args[4])
+	case command == "image" && len(args) >= 4:
+		return s.writeImage(args[1], args[2], args[3:])
 	case command == "archive" && len(args) == 3:
 		return s.writeArchive(args[1], args[2])
-	case command == "module" && len(args) == 4:
-		return s.writeModule(args[1], args[2], args[3])
+	case command == "module" && len(args) == 3:
+		return s.releaseModule(args[1], args[2])
 	}
 	return fmt.Errorf("wrong arguments %q\n%s", args, usage)
 }

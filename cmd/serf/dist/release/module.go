@@ -15,10 +15,9 @@ import (
 	"golang.org/x/mod/zip"
 )
 
-// writeModule changes the path of the module in a directory, and adds it as version s.version to
-// output. If a web server for the host in path serves this directory, "go get" finds the module.
-// Elsewhere the directory works as GOPROXY.
-func (s source) writeModule(path, directory, output string) error {
+// releaseModule makes version s.version of a module with another path from the commit HEAD. It tags
+// the result in the repository, and writes it to output.
+func (s source) releaseModule(path, output string) error {
 	err := module.Check(path, s.version)
 	if err == nil && module.CanonicalVersion(s.version) != s.version {
 		err = fmt.Errorf("version %q has a part that modules cannot have", s.version)
@@ -27,9 +26,23 @@ func (s source) writeModule(path, directory, output string) error {
 		return fmt.Errorf("%w\nUse a path that begins with a host name, and a version such as v1.2.3: "+
 			"make module MODULE=example.com/serf VERSION=v1.2.3", err)
 	}
-	if err := renameModule(directory, path); err != nil {
+	c, err := newCheckout()
+	if err != nil {
 		return err
 	}
+	defer c.remove()
+	if err := renameModule(c.files(), path); err != nil {
+		return err
+	}
+	if err := c.tag(path, s.version); err != nil {
+		return err
+	}
+	return s.writeModule(path, c.files(), output)
+}
+
+// writeModule adds the module in a directory to output. If a web server for the host in path serves
+// output, "go get" finds the module. Elsewhere output works as GOPROXY.
+func (s source) writeModule(path, directory, output string) error {
 	escaped, err := module.EscapePath(path)
 	if err != nil {
 		return err

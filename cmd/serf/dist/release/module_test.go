@@ -17,14 +17,29 @@ import (
 	"serf/sim/testutil"
 )
 
-// TestModuleCanBeFetched uses the module as other projects do, without a network.
-func TestModuleCanBeFetched(t *testing.T) {
-	const path = "example.com/Group/serf"
-	run(t, exec.Command("make", "-C", root, "module", "MODULE="+path, "VERSION=v1.2.3"))
-	module, err := filepath.Abs(filepath.Join(root, "bin", "module"))
+// makeModule makes the release v1.2.3 in a clone, so that this repository gets no tags. It returns
+// the directory with the module.
+func makeModule(t *testing.T, path string) string {
+	t.Helper()
+	clone := t.TempDir()
+	run(t, exec.Command("sh", "-ec", `git -C "$1" init -q; git -C "$1" fetch -q --depth=1 "$0" HEAD; cd "$1"; git checkout -q FETCH_HEAD
+		make module MODULE="$2" VERSION=v1.2.3`, checkoutPath(t), clone, path))
+	return filepath.Join(clone, "bin", "module")
+}
+
+func checkoutPath(t *testing.T) string {
+	t.Helper()
+	path, err := filepath.Abs(root)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return path
+}
+
+// TestModuleCanBeFetched uses the module as other projects do, without a network.
+func TestModuleCanBeFetched(t *testing.T) {
+	const path = "git.example.com/serf.git" // as in the manual, so that it is compiled only once
+	module := makeModule(t, path)
 	downloaded := strings.TrimSpace(run(t, exec.Command("go", "env", "GOMODCACHE"))) + "/cache/download"
 	project := t.TempDir()
 	goCommand := func(args ...string) string {
@@ -54,8 +69,7 @@ func TestModuleCanBeFetched(t *testing.T) {
 // TestModuleIsFoundOnItsHost requests the module from a web server at https://example.com.
 func TestModuleIsFoundOnItsHost(t *testing.T) {
 	const path = "example.com/Group/serf"
-	run(t, exec.Command("make", "-C", root, "module", "MODULE="+path, "VERSION=v1.2.3"))
-	host := httptest.NewTLSServer(http.FileServer(http.Dir(filepath.Join(root, "bin", "module"))))
+	host := httptest.NewTLSServer(http.FileServer(http.Dir(makeModule(t, path))))
 	defer host.Close()
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodConnect || r.Host != "example.com:443" {
@@ -96,20 +110,17 @@ func TestModuleIsFoundOnItsHost(t *testing.T) {
 	}
 }
 
-// TestReadmeWorksWithGitURL runs the commands of the README. Git finds the repository on this host.
+// TestReadmeWorksWithGitURL runs the commands of the README, and those of the manual for a release.
+// Git finds the repository on this host.
 func TestReadmeWorksWithGitURL(t *testing.T) {
-	checkout, err := filepath.Abs(root)
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, readme := t.TempDir(), root+"/README.md"
+	dir, readme, install := t.TempDir(), root+"/README.md", root+"/docs/install.md"
 	downloaded := strings.TrimSpace(run(t, exec.Command("go", "env", "GOMODCACHE"))) + "/cache/download"
 	shell := func(script string) {
 		t.Helper()
-		cmd := exec.Command("sh", "-ec", script, checkout)
+		cmd := exec.Command("unshare", "--net", "sh", "-ec", script, checkoutPath(t))
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "GOPROXY=file://"+downloaded, "GOSUMDB=off", "GOMODCACHE="+dir+"/cache",
-			"GOFLAGS=-trimpath -modcacherw", "GIT_CONFIG_COUNT=1",
+			"GOFLAGS=-trimpath -modcacherw", "GOBIN="+dir+"/gobin", "GIT_CONFIG_COUNT=1",
 			"GIT_CONFIG_KEY_0=url.file://"+dir+"/.insteadOf", "GIT_CONFIG_VALUE_0=https://git.example.com/")
 		run(t, cmd)
 	}
@@ -117,12 +128,23 @@ func TestReadmeWorksWithGitURL(t *testing.T) {
 
 	shell(strings.NewReplacer("make demo", "", "make test", "", "sudo ", "DESTDIR="+dir+" ").
 		Replace(testutil.ManualExample(t, readme, "git clone")))
-	run(t, exec.Command("unshare", "--net", "--pid", "--fork", "--kill-child", "timeout", "60", "sh", "-ec", `
-		ip link set lo up
-		"$0" agent -node=one -bind=127.0.0.1 &
-		"$0" agent -node=two -bind=127.0.0.2 -rpc-addr=127.0.0.2 -retry-join=127.0.0.1 &
-		until "$0" members | grep "^two .*alive"; do sleep 0.1; done`, dir+"/usr/local/bin/serf"))
+	release := testutil.ManualExample(t, install, "make module")
+	shell("cd serf\n" + release + release + `test -z "$(git status --porcelain)"; test "$(cmd/serf/dist/version)" = 1.2.3
+		test "$(git rev-parse HEAD)" = "$(git rev-parse origin/main)"
+		make module MODULE=example.com/other VERSION=v1.2.3 2>&1 | grep "git tag -d v1.2.3"
+		test ! -e bin/module/example.com; cd ..; rm -rf serf`)
+	shell(testutil.ManualExample(t, install, "GOPRIVATE="))
+	checkVersion(t, run(t, exec.Command(dir+"/gobin/serf", "version")))
+	for _, program := range []string{dir + "/usr/local/bin/serf", dir + "/gobin/serf"} {
+		run(t, exec.Command("unshare", "--net", "--pid", "--fork", "--kill-child", "timeout", "60", "sh", "-ec", `
+			cd /; ip link set lo up
+			"$0" agent -node=one -bind=127.0.0.1 &
+			"$0" agent -node=two -bind=127.0.0.2 -rpc-addr=127.0.0.2 -retry-join=127.0.0.1 -event-handler="query:hello=echo hi" &
+			until "$0" members | grep "^two .*alive"; do sleep 0.1; done
+			"$0" run -node=two hello | grep "^ok .* hi$"`, program))
+	}
 
+	// The release does not disturb programs that import the path "serf".
 	_, program, _ := strings.Cut(readExample(t, readme), "```go\n")
 	program, _, _ = strings.Cut(program, "```")
 	testutil.WriteFile(t, dir+"/main.go", program)

@@ -43,7 +43,7 @@ func TestArchivesDependOnContentOnly(t *testing.T) {
 			output := filepath.Join(t.TempDir(), name)
 			args := []string{"archive", tree, output}
 			if name == "image" {
-				args = []string{"image", "arm64", filepath.Join(tree, "serf"), filepath.Join(tree, "docs", "README.md"), output}
+				args = []string{"image", filepath.Join(tree, "docs", "README.md"), output, "arm64=" + filepath.Join(tree, "serf")}
 			}
 			if err := testSource.run(args); err != nil {
 				t.Fatal(err)
@@ -119,10 +119,10 @@ func TestWrongArgumentsAreReported(t *testing.T) {
 	}{
 		{"", nil, []string{"usage:"}},
 		{"", []string{"image", "amd64"}, []string{"usage:"}},
-		{"v1.2.3", []string{"module", "serf", "", ""}, []string{"missing dot in first path element", remedy}},
-		{"v2.0.0", []string{"module", "example.com/serf", "", ""}, []string{"v2.0.0", remedy}},
-		{"1.2.3", []string{"module", "example.com/serf", "", ""}, []string{"1.2.3", remedy}},
-		{"v1.2.3+5.gabcdef0", []string{"module", "example.com/serf", "", ""}, []string{"v1.2.3+5.gabcdef0", remedy}},
+		{"v1.2.3", []string{"module", "serf", ""}, []string{"missing dot in first path element", remedy}},
+		{"v2.0.0", []string{"module", "example.com/serf", ""}, []string{"v2.0.0", remedy}},
+		{"1.2.3", []string{"module", "example.com/serf", ""}, []string{"1.2.3", remedy}},
+		{"v1.2.3+5.gabcdef0", []string{"module", "example.com/serf", ""}, []string{"v1.2.3+5.gabcdef0", remedy}},
 	} {
 		err := source{version: tt.version}.run(tt.args)
 		for _, want := range tt.want {
@@ -166,6 +166,8 @@ func TestVersionComesFromGit(t *testing.T) {
 		{"git tag v1.2.0-rc.1", "1.2.0-rc.1"},
 		{"git tag other && git tag -d v1.2.0-rc.1 && git tag v1.2.0", "1.2.0"},
 		{"git commit -q --allow-empty -m two && git commit -q --allow-empty -m three", "1.2.0+2.g*"},
+		{"git tag source/v1.3.0 && git tag v1.3.0 $(git commit-tree -p HEAD -m release HEAD:)", "1.3.0"},
+		{"git commit -q --allow-empty -m four", "1.3.0+1.g*"},
 	} {
 		shell(checkout, tt.change)
 		archive := t.TempDir()
