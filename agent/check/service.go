@@ -44,11 +44,14 @@ func (s Status) IsDown() bool { return !s.Up && !s.Paused && s.Reason != noResul
 // String returns "up", or the state with its reason, such as "down: status 503" or
 // "drained: disk (up)".
 func (s Status) String() string {
+	if s.Drain != "" {
+		return fmt.Sprintf("drained: %s (%s)", quote(s.Drain), s.result())
+	}
+	return s.result()
+}
+
+func (s Status) result() string {
 	switch {
-	case s.Drain != "":
-		reason := s.Drain
-		s.Drain = ""
-		return fmt.Sprintf("drained: %s (%v)", quote(reason), s)
 	case s.Up:
 		return "up"
 	case s.IsDown():

@@ -118,6 +118,17 @@ func TestChecksAndListsLeaveNoProcesses(t *testing.T) {
 	}
 }
 
+func TestListThatCannotBeKilledDoesNotBlockTheExit(t *testing.T) {
+	t.Parallel()
+	s := newSudoSite(t)
+	a := s.startWithSudo("-retry-join=exec:sudo -n " + s.script("list", "trap '' TERM; echo $$ >> list.pids; "+untilReleased))
+	s.await("the program runs", func() bool { _, running := s.running("list.pids"); return running == 1 })
+	_, err := a.Stop(os.Interrupt, process.Timeout)
+	must(t, err)
+	s.release()
+	s.await("the program has exited", func() bool { _, running := s.running("list.pids"); return running == 0 })
+}
+
 func TestHintSelectsAnyNameInAnyShell(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, process.NewCluster(t))
