@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -181,8 +182,19 @@ func TestUsageErrorsAreShort(t *testing.T) {
 	}
 }
 
+func TestHelpByTaskHasEachLineOfTheSortedList(t *testing.T) {
+	commandLines := func(help string) []string {
+		return slices.Sorted(slices.Values(regexp.MustCompile(`(?m)^    .*`).FindAllString(help, -1)))
+	}
+	byTask, _, _ := runOn("", true, "-h")
+	_, sorted, _ := runOn("", false, "-h")
+	if byTask == sorted || !slices.Equal(commandLines(byTask), commandLines(sorted)) {
+		t.Errorf("got on a terminal\n%s\nwant the commands of this list in groups\n%s", byTask, sorted)
+	}
+}
+
 func TestRequestedHelpCanBeSearchedOnTerminal(t *testing.T) {
-	for _, args := range [][]string{{"-h"}, {"agent", "-h"}, {"members", "--help"}} {
+	for _, args := range [][]string{{"help"}, {"help", "run"}, {"agent", "-h"}, {"members", "--help"}} {
 		onTerminal, nothing, _ := runOn("", true, args...)
 		alsoNothing, inScript, _ := runOn("", false, args...)
 		if !strings.HasPrefix(onTerminal, "Usage: serf ") || inScript != onTerminal || nothing+alsoNothing != "" {

@@ -40,7 +40,7 @@ func (p *program) run(ctx context.Context, args []string) int {
 //     must mean that the handler has run.
 //  2. -h, -help or --help before "--": help for the subcommand if there is one. Not so for run with
 //     the name of a handler, as in "serf run -all sh df -h".
-//  3. No subcommand, or an unknown one such as help: help, status 127.
+//  3. No subcommand, or an unknown one other than help: help, status 127.
 //  4. Flags before the subcommand: an error.
 func (p *program) dispatch(ctx context.Context, args []string) int {
 	name, rest, flags := split(args)
@@ -54,14 +54,10 @@ func (p *program) dispatch(ctx context.Context, args []string) int {
 	case help && (command != nil || name == ""):
 		fmt.Fprint(p.helpOutput(), p.help(command))
 		return 0
-	case name == "help" && jsonWanted(rest):
-		return p.report(nil, writeJSON(p.stdout, describe(p.commands())))
+	case name == "help":
+		return p.runHelp(rest)
 	case command == nil:
-		fmt.Fprint(p.stderr, p.help(nil))
-		if name != "" {
-			p.hint(suggestion(p.commands(), name, rest))
-		}
-		return exitUnknownCommand
+		return p.unknownCommand(name)
 	case len(flags) > 0:
 		fmt.Fprint(p.stderr, "Invalid flags before the subcommand. If these flags are for\n"+
 			"the subcommand, please put them after the subcommand.\n\n"+usage(command))

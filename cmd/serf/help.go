@@ -16,6 +16,9 @@ const (
 
 // help returns the help of command, or the general help if command is nil.
 func (p *program) help(command *cli.Command) string {
+	if command == nil && p.interactive() {
+		return helpByTask(p.commands())
+	}
 	if command == nil {
 		return generalHelp(p.commands())
 	}
@@ -54,17 +57,75 @@ func (p *program) connectionHelp() string {
 		flagHelp("-rpc-...", "Token, timeout and TLS: see man serf.")
 }
 
-// generalHelp lists the commands with their synopses.
+// generalUsage begins both lists of commands. Programs look for it, and for the indented lines
+// after it.
+const generalUsage = "Usage: serf [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n"
+
+// generalHelp lists the commands with their synopses, sorted by name as in HashiCorp Serf.
 func generalHelp(commands []*cli.Command) string {
+	return generalUsage + synopses(visible(commands)) + "\n"
+}
+
+// tasks has each visible command once, in the order in which a new user needs them.
+var tasks = []struct {
+	heading  string
+	commands []string
+}{
+	{"Form a cluster", []string{"agent", "join", "leave", "force-leave", "tags"}},
+	{"See its state", []string{"members", "watch", "info"}},
+	{"Run scripts on members", []string{"run", "event", "query"}},
+	{"Find a problem", []string{"doctor", "monitor", "reachability", "rtt"}},
+	{"Encrypt gossip", []string{"keygen", "keys"}},
+	{"About this program", []string{"version", "completion"}},
+}
+
+// helpByTask lists the commands with their synopses under the headings of tasks.
+func helpByTask(commands []*cli.Command) string {
 	var b strings.Builder
-	b.WriteString("Usage: serf [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n")
-	for _, c := range commands {
-		if !c.Hidden {
-			fmt.Fprintf(&b, "    %-16s%s\n", c.Name, c.Usage)
+	b.WriteString(generalUsage)
+	for _, task := range tasks {
+		var group []*cli.Command
+		for _, name := range task.commands {
+			group = append(group, find(commands, name))
 		}
+		fmt.Fprintf(&b, "\n  %s:\n%s", task.heading, synopses(group))
 	}
-	b.WriteString("\n")
+	b.WriteString("\nRun \"serf help COMMAND\" for the options of a command.\n")
 	return b.String()
+}
+
+func synopses(commands []*cli.Command) string {
+	var b strings.Builder
+	for _, c := range commands {
+		fmt.Fprintf(&b, "    %-16s%s\n", c.Name, c.Usage)
+	}
+	return b.String()
+}
+
+// runHelp executes "serf help" with args, and returns the exit status.
+func (p *program) runHelp(args []string) int {
+	name, _, _ := split(args)
+	command := find(p.commands(), name)
+	switch {
+	case jsonWanted(args):
+		return p.report(nil, writeJSON(p.stdout, describe(p.commands())))
+	case command != nil:
+		fmt.Fprint(p.helpOutput(), p.help(command))
+	case name == "" || name == "help":
+		fmt.Fprint(p.helpOutput(), helpByTask(p.commands()))
+	default:
+		return p.unknownCommand(name)
+	}
+	return 0
+}
+
+// unknownCommand prints the general help and a hint about name, and returns the exit status.
+func (p *program) unknownCommand(name string) int {
+	fmt.Fprint(p.stderr, p.help(nil))
+	if name != "" {
+		p.hint(suggestion(p.commands(), name))
+	}
+	return exitUnknownCommand
 }
 
 // flagLabel returns a flag with the placeholder of its value, which the library's "default text"

@@ -85,6 +85,7 @@ func TestManualLinksResolve(t *testing.T) {
 // it names alone.
 func TestManualUsesExistingCommandsAndFlags(t *testing.T) {
 	flags := make(map[string]map[string]bool) // of each command: whether a flag takes a value
+	flags["help"] = nil
 	all := make(map[string]bool)
 	for _, c := range visible((&program{}).commands()) {
 		flags[c.Name] = map[string]bool{"-help": false}

@@ -11,13 +11,7 @@ import (
 )
 
 // suggestion returns a hint about name, which is not a command, or "".
-func suggestion(commands []*cli.Command, name string, rest []string) string {
-	if name == "help" {
-		if len(rest) > 0 && find(commands, rest[0]) != nil {
-			return fmt.Sprintf("run serf %s -help", rest[0])
-		}
-		return "run serf COMMAND -help"
-	}
+func suggestion(commands []*cli.Command, name string) string {
 	var names []string
 	for _, c := range visible(commands) {
 		names = append(names, c.Name)

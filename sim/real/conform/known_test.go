@@ -17,5 +17,7 @@ var knownLists = map[string]map[string]difference{
 
 // ours lists the intended differences of this project.
 var ours = map[string]difference{
+	"TestCLI/2/help-command-is-127":              {why: "help is a command"},
+	"TestCLI/2/help-with-argument-is-127":        {why: "help is a command"},
 	"TestSerf/6.3/dead-without-intent-is-failed": {why: "a dead message from the member itself means that it has left, even without a leave intent"},
 }

@@ -51,6 +51,10 @@ var intendedDifferences = map[string]difference{
 		us.stderr = hintLine.ReplaceAllString(us.stderr, "")
 		return them, us
 	}},
+	"help-command": {"HashiCorp Serf takes help for an unknown command", func(them, us outcome) (outcome, outcome) {
+		them.code = 0
+		return them, us
+	}},
 	"version-help": {"HashiCorp Serf has no help for version", func(them, us outcome) (outcome, outcome) {
 		us.stderr = "\n"
 		return them, us
