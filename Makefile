@@ -50,8 +50,8 @@ bin/%/serf: always
 	@$(MAKE) --no-print-directory build PROGRAM=$@ GOOS=$(firstword $(subst _, ,$*)) GOARCH=$(lastword $(subst _, ,$*))
 .PHONY: always
 
-demo: build ## run five agents on loopback until Ctrl-C
-	@$(GO) build -tags $(TAGS) -o bin/demo ./cmd/serf/demo && exec ./bin/demo bin/serf
+demo: build ## run a small site on loopback until Ctrl-C, with commands to try
+	@$(GO) build -tags $(TAGS) -o bin/demo ./cmd/serf/demo && exec ./bin/demo
 
 # install.sh explains the variables. An existing bin/serf is installed as it is, because root often has no go command.
 PREFIX  ?= /usr

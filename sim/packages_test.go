@@ -85,7 +85,7 @@ var packages = map[string]struct {
 	"agent/typo":      {plain, ""},
 
 	"cmd/serf":                   {plain, "agent/... cmd/serf/internal/... eventbus internal/sockerr membership/..."},
-	"cmd/serf/demo":              {plain, "agent/rpc internal/sockerr sim/real/process"},
+	"cmd/serf/demo":              {plain, "internal/sockerr sim/real/process"},
 	"cmd/serf/dist":              {plain, ""},
 	"cmd/serf/dist/release":      {plain, ""},
 	"cmd/serf/internal/agentcmd": {plain, "agent/... eventbus internal/sockerr membership/..."},

@@ -11,45 +11,20 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
-	"serf/agent/rpc"
 	"serf/sim/real/process"
 )
 
 const testTimeout = time.Minute
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func TestChangesDescribeDifferences(t *testing.T) {
-	seen := map[string]rpc.Member{
-		"a": member("a", 1, "alive"), "b": member("b", 2, "alive"), "c": member("c", 3, "failed"),
-		"d": member("d", 4, "alive"), "e": member("e", 5, "left"), "f": member("f", 6, "alive"), "g": member("g", 7, "alive"),
-	}
-	now := []rpc.Member{
-		member("a", 1, "alive"), member("b", 2, "failed"), member("c", 3, "alive"), member("d", 4, "leaving"),
-		member("f", 60, "alive"), member("g", 7, "left"), member("h", 8, "alive"),
-	}
-	want := []string{
-		"b failed", "c is alive again", "d is leaving", "e was removed",
-		"f moved to 10.0.0.60:7946", "g left", "h joined: alive at 10.0.0.8:7946",
-	}
-	if got := changes(seen, now); !reflect.DeepEqual(got, want) {
-		t.Errorf("got  %q\nwant %q", got, want)
-	}
-}
-
-func member(name string, last byte, status string) rpc.Member {
-	return rpc.Member{Name: name, Addr: net.IPv4(10, 0, 0, last), Port: 7946, Status: status}
-}
 
 func TestAddressInUseIsReported(t *testing.T) {
 	network := freeNetwork(t)
@@ -60,7 +35,7 @@ func TestAddressInUseIsReported(t *testing.T) {
 	defer held.Close()
 	var out bytes.Buffer
 	status := run(context.Background(), []string{"-net=" + network, "-serf=" + os.Args[0]}, &out)
-	want := fmt.Sprintf("demo: %s.3:7373 is in use; stop the other demo or choose other addresses, for example -net=127.78.0\n", network)
+	want := fmt.Sprintf("demo: %s.3:7373 is in use; stop the program that listens there, such as another demo\n", network)
 	if status != 1 || out.String() != want {
 		t.Errorf("status %d, %q; want 1, %q", status, out.String(), want)
 	}
@@ -74,7 +49,7 @@ func TestMissingBinaryIsReported(t *testing.T) {
 	}
 }
 
-func TestDemoShowsCrashAndStopsAgents(t *testing.T) {
+func TestTourWorksAsPrinted(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "serf")
 	if out, err := exec.Command("go", "build", "-tags", "codec.notfastpath", "-o", binary, "serf/cmd/serf").CombinedOutput(); err != nil {
 		t.Fatalf("building serf: %v\n%s", err, out)
@@ -85,25 +60,40 @@ func TestDemoShowsCrashAndStopsAgents(t *testing.T) {
 	go func() { status <- run(ctx, []string{"-net=" + freeNetwork(t), "-serf=" + binary}, out) }()
 	defer cancel()
 
-	pid, err := strconv.Atoi(expect(t, out, `kill -9 (\d+)`)[1])
-	if err != nil {
-		t.Fatal(err)
+	expect(t, out, `DNS: web1 web2 web3\n`)
+	dir := expect(t, out, `The logs are in (.*)\. Ctrl-C`)[1]
+	commands := regexp.MustCompile(`(?m)^    (.*)`).FindAllStringSubmatch(out.String(), -1)
+	steps := []struct {
+		status       int
+		output, here string // expressions for the output of the command and of the demo
+	}{
+		{0, `(?s)(alive.*){5}`, ``},
+		{0, `web3 .* deployed v2\n3 ok`, ``},
+		{2, `(?s)unhealthy +web1 .*status 500.*skipped +web2\nskipped +web3`, `DNS: web2 web3\n`},
+		{0, `^$`, `web3 exited: signal: killed\n(?s:.*)DNS: web2\n`},
+		{-1, `web3`, ``}, // the status depends on this host
 	}
-	if got := strings.Count(out.String(), "  alive"); got != agentsCount {
-		t.Errorf("%d members alive at the start, want %d:\n%s", got, agentsCount, out)
+	if len(commands) != 1+len(steps) {
+		t.Fatalf("got the commands %q, want an export and %d more", commands, len(steps))
 	}
-	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
-		t.Fatal(err)
+	for i, step := range steps {
+		r, err := process.Run(exec.Command("sh", "-c", commands[0][1]+"\n"+commands[1+i][1]))
+		if err != nil || step.status >= 0 && r.Status != step.status || !regexp.MustCompile(step.output).MatchString(r.Stdout) {
+			t.Fatalf("%s: got %+v, %v; want status %d and %q", commands[1+i][1], r, err, step.status, step.output)
+		}
+		expect(t, out, step.here)
 	}
-	expect(t, out, `n5 exited \(PID \d+\): signal: killed`)
-	expect(t, out, `  n5 failed`)
+
 	cancel()
 	if got := <-status; got != 0 {
 		t.Errorf("status %d, want 0", got)
 	}
-	stopped := regexp.MustCompile(`n\d \((\d+)\)`).FindAllStringSubmatch(expect(t, out, `\nStopped (.*)\.\n`)[1], -1)
-	if len(stopped) != agentsCount-1 {
-		t.Errorf("stopped %v, want %d processes", stopped, agentsCount-1)
+	stopped := regexp.MustCompile(`\w \((\d+)\)`).FindAllStringSubmatch(expect(t, out, `\nStopped (.*)\.\n`)[1], -1)
+	if len(stopped) != 4 {
+		t.Errorf("stopped %v, want 4 processes", stopped)
+	}
+	if _, err := os.Stat(dir); !os.IsNotExist(err) {
+		t.Errorf("%s: got %v, want that it is removed", dir, err)
 	}
 	for _, m := range stopped {
 		pid, _ := strconv.Atoi(m[1])
@@ -132,7 +122,7 @@ func freeNetwork(t *testing.T) string {
 	t.Helper()
 	for range 20 {
 		network := fmt.Sprintf("127.%d.%d", 100+rand.IntN(100), rand.IntN(256))
-		if newAgents("", network, nil).checkAddresses() == nil {
+		if newSite("", network).checkAddresses() == nil {
 			return network
 		}
 	}

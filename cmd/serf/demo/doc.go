@@ -1,3 +1,5 @@
-// Command demo starts five agents on loopback addresses, prints the changes that they see, and
-// stops them when it exits. Run it with make demo.
+// Command demo starts a small site on loopback addresses: three web servers with checks and a
+// deploy handler, a database host, and a load balancer with DNS and the web page. It prints
+// commands to try and what they change, and removes everything when it exits. Run it with make
+// demo.
 package main

@@ -8,30 +8,29 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"syscall"
 	"time"
+
+	"serf/sim/real/process"
 )
 
-const (
-	// joinTimeout is the time in which all agents must have joined.
-	joinTimeout = 20 * time.Second
-	// pollInterval is the time between two requests for the members.
-	pollInterval = 200 * time.Millisecond
-)
+// joinTimeout is the time in which all agents must have joined.
+const joinTimeout = 20 * time.Second
 
 func main() {
 	// The kernel kills the agents when the thread that started them exits. The main thread lives as
 	// long as the process.
 	runtime.LockOSThread()
+	process.ClearEnvironment()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	os.Exit(run(ctx, os.Args[1:], os.Stdout))
 }
 
-// run shows the demo until ctx ends, the parent process exits or no agent is running. It returns
-// the exit status.
+// run shows the demo until ctx ends or it cannot continue, and returns the exit status.
 func run(ctx context.Context, args []string, out io.Writer) int {
 	flags := flag.NewFlagSet("demo", flag.ContinueOnError)
 	flags.SetOutput(out)
@@ -40,54 +39,61 @@ func run(ctx context.Context, args []string, out io.Writer) int {
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
-	if _, err := exec.LookPath(*path); err != nil {
+	binary, err := exec.LookPath(*path)
+	if err == nil {
+		binary, err = filepath.Abs(binary)
+	}
+	if err != nil {
 		fmt.Fprintf(out, "demo: %s not found; run make build\n", *path)
 		return 1
 	}
-	a := newAgents(*path, *network, out)
-	if err := a.checkAddresses(); err != nil {
-		fmt.Fprintf(out, "demo: %v\n", err)
-		return 1
-	}
-	defer a.stop()
-	if err := show(ctx, a, out); err != nil && ctx.Err() == nil {
+	if err := show(ctx, newSite(binary, *network), out); err != nil && ctx.Err() == nil {
 		fmt.Fprintf(out, "demo: %v\n", err)
 		return 1
 	}
 	return 0
 }
 
-func show(ctx context.Context, a *agents, out io.Writer) error {
-	fmt.Fprintf(out, "Starting five agents on %s to %s.\n", a.list[0].addr, a.list[len(a.list)-1].addr)
-	if err := a.start(ctx); err != nil {
+func show(ctx context.Context, s *site, out io.Writer) error {
+	if err := s.checkAddresses(); err != nil {
 		return err
 	}
-	if err := a.printMembers(ctx); err != nil {
+	defer func() {
+		if stopped := s.stop(); len(stopped) > 0 {
+			fmt.Fprintf(out, "\nStopped %s.\n", strings.Join(stopped, ", "))
+		}
+	}()
+	fmt.Fprintln(out, "Starting a load balancer, three web servers and a database host, each with an agent.")
+	if err := s.start(ctx); err != nil {
 		return err
 	}
-	fmt.Fprintln(out, strings.Join(suggestions(a), "\n"))
-	w := &watcher{agents: a, out: out}
-	defer w.close()
-	return w.watch(ctx)
+	lb, web := s.balancer(), s.lastWebServer()
+	const deploy = "serf run -tag role=web -batch=1 -wait-healthy=10s -healthy-for=2s deploy "
+	fmt.Fprintf(out, tour, lb.addr(pagePort), shellQuote(filepath.Dir(s.binary)), lb.RPC,
+		deploy+"v2", deploy+brokenRelease, web.Node, web.PID(), dnsPort, lb.ip, serviceName, s.dir)
+	return follow(ctx, s, out)
 }
 
-// suggestions returns the text about what to try.
-func suggestions(a *agents) []string {
-	first, fourth, last := a.list[0], a.list[3], a.list[4]
-	return []string{
-		"",
-		"Run these commands in another terminal and watch the result here:",
-		"",
-		fmt.Sprintf("  %s leaves gracefully:", fourth.Node),
-		fmt.Sprintf("    %s leave -rpc-addr=%s", a.binary, fourth.RPC),
-		fmt.Sprintf("  %s crashes:", last.Node),
-		fmt.Sprintf("    kill -9 %d", last.PID()),
-		fmt.Sprintf("  %s restarts (press Ctrl-C there to leave):", last.Node),
-		fmt.Sprintf("    %s %s", a.binary, strings.Join(last.Args, " ")),
-		"",
-		fmt.Sprintf("List the members with %s members -rpc-addr=%s.", a.binary, first.RPC),
-		fmt.Sprintf("Follow failures and events with %s watch -rpc-addr=%s.", a.binary, first.RPC),
-		fmt.Sprintf("Agent logs are in %s. Press Ctrl-C here to stop everything.", a.logs),
-		"",
-	}
-}
+// tour says what to try. Lines with four spaces are commands.
+const tour = `
+Open http://%s in a browser, and paste these commands into another terminal.
+
+    export PATH=%s:"$PATH" SERF_RPC_ADDR=%s
+
+1. List the members and their tags:
+    serf members
+2. Deploy a release to one web server after another:
+    %s
+3. Deploy a broken one. It stops at the first server, which leaves DNS. Step 2 repairs it.
+    %s
+4. Crash the agent of %s, and watch here how it leaves DNS:
+    kill -9 %d
+5. Ask what is wrong:
+    serf doctor
+
+To ask DNS yourself: dig +short -p %s @%s %s
+The logs are in %s. Ctrl-C stops and removes everything.
+
+`
+
+func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }

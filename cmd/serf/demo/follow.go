@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	serviceName = "http.service.serf.internal"
+	// pollInterval is the time between two DNS queries.
+	pollInterval = 200 * time.Millisecond
+)
+
+// follow prints each change of the web servers in DNS, and each agent that exits. It returns when
+// ctx ends, or when the parent process or the agent with DNS has exited.
+func follow(ctx context.Context, s *site, out io.Writer) error {
+	say := func(text string) { fmt.Fprintf(out, "%s  %s\n", time.Now().Format(time.TimeOnly), text) }
+	parent, running, last := os.Getppid(), slices.Clone(s.hosts), ""
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-ticker.C:
+		}
+		if os.Getppid() != parent {
+			return errors.New("the process that started the demo has exited")
+		}
+		running = slices.DeleteFunc(running, func(h *host) bool {
+			if h.Running() {
+				return false
+			}
+			say(fmt.Sprintf("the agent of %s exited: %s", h.Node, h.State()))
+			return true
+		})
+		if !s.balancer().Running() {
+			return fmt.Errorf("the demo needs the agent of %s", s.balancer().Node)
+		}
+		if names, err := webServers(ctx, s); err == nil && names != last {
+			say("web servers in DNS: " + names)
+			last = names
+		}
+	}
+}
+
+// webServers returns the names of the hosts whose addresses the balancer's DNS has for the service.
+func webServers(ctx context.Context, s *site) (string, error) {
+	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, s.balancer().addr(dnsPort))
+	}}
+	addrs, err := resolver.LookupHost(ctx, serviceName+".")
+	if dnsErr, ok := errors.AsType[*net.DNSError](err); ok && dnsErr.IsNotFound {
+		return "none", nil
+	}
+	var names []string
+	for _, h := range s.hosts {
+		if slices.Contains(addrs, h.ip) {
+			names = append(names, h.Node)
+		}
+	}
+	return strings.Join(names, " "), err
+}

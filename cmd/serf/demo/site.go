@@ -1,0 +1,185 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"serf/internal/sockerr"
+	"serf/sim/real/process"
+)
+
+// stopTimeout is the time after which a program that does not exit is killed.
+const stopTimeout = 3 * time.Second
+
+const (
+	gossipPort = "7946"
+	rpcPort    = "7373"
+	pagePort   = "7380"
+	dnsPort    = "7353"
+	webPort    = "8080"
+)
+
+// brokenRelease is the release whose health check fails.
+const brokenRelease = "broken"
+
+// deployScript is the handler of the web servers. It writes the file that serveRelease reads.
+const deployScript = `read -r release
+case $release in
+  '' | *[!A-Za-z0-9.]*) echo "name a release, such as v2"; exit 1 ;;
+esac
+echo "$release" >"$SERF_SELF_NAME.release"
+"$SERF" tags -set release="$release" >/dev/null
+echo "deployed $release"
+`
+
+// site is the set of hosts that the demo starts and stops.
+type site struct {
+	binary string // absolute path of serf
+	dir    string // for logs, releases and the handler; empty before start
+	hosts  []*host
+}
+
+// host is an agent on a loopback address, and for the role web also a web server.
+type host struct {
+	*process.Agent
+	ip, role string
+	log      *os.File
+	server   *http.Server
+}
+
+func newSite(binary, network string) *site {
+	s := &site{binary: binary}
+	for i, name := range []string{"lb1", "web1", "web2", "web3", "db1"} {
+		h := &host{ip: fmt.Sprintf("%s.%d", network, i+1), role: name[:len(name)-1]}
+		h.Agent = &process.Agent{Path: binary, Node: name, RPC: h.addr(rpcPort)}
+		h.Args = []string{"agent", "-node=" + name, "-bind=" + h.ip, "-rpc-addr=" + h.RPC, "-tag=role=" + h.role}
+		switch h.role {
+		case "lb":
+			h.Args = append(h.Args, "-http-addr="+h.addr(pagePort), "-dns-addr="+h.addr(dnsPort))
+		case "web":
+			h.Args = append(h.Args, "-tag=release=v1", "-tag=port_http="+webPort, "-check=http=/healthz",
+				"-check-interval=1s", "-event-handler=query:deploy=sh deploy")
+		}
+		if i > 0 {
+			h.Args = append(h.Args, "-join="+s.balancer().ip)
+		}
+		s.hosts = append(s.hosts, h)
+	}
+	return s
+}
+
+func (h *host) addr(port string) string { return net.JoinHostPort(h.ip, port) }
+
+// balancer returns the host with DNS and the web page, which the others join.
+func (s *site) balancer() *host { return s.hosts[0] }
+
+// lastWebServer returns the host that the user is asked to crash.
+func (s *site) lastWebServer() *host { return s.hosts[3] }
+
+// checkAddresses returns an error with a remedy if an address of the site cannot be used.
+func (s *site) checkAddresses() error {
+	further := map[string][]string{"lb": {pagePort, dnsPort}, "web": {webPort}}
+	for _, h := range s.hosts {
+		for _, port := range append([]string{gossipPort, rpcPort}, further[h.role]...) {
+			l, err := net.Listen("tcp", h.addr(port))
+			switch {
+			case err == nil:
+				_ = l.Close()
+			case sockerr.InUse(err):
+				return fmt.Errorf("%s is in use; stop the program that listens there, such as another demo", h.addr(port))
+			case sockerr.NotLocal(err):
+				return fmt.Errorf("address %s is not available; on macOS run sudo ifconfig lo0 alias %s", h.ip, h.ip)
+			default:
+				return fmt.Errorf("cannot listen on %s: %w", h.addr(port), err)
+			}
+		}
+	}
+	return nil
+}
+
+// start starts all hosts and waits until they have joined.
+func (s *site) start(ctx context.Context) (err error) {
+	if s.dir, err = os.MkdirTemp("", "serf-demo-"); err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(s.dir, "deploy"), []byte(deployScript), 0o600); err != nil {
+		return err
+	}
+	for _, h := range s.hosts {
+		if err := s.startHost(ctx, h); err != nil {
+			return err
+		}
+	}
+	return s.balancer().AwaitMembers(ctx, len(s.hosts), joinTimeout)
+}
+
+func (s *site) startHost(ctx context.Context, h *host) (err error) {
+	if h.role == "web" {
+		l, err := net.Listen("tcp", h.addr(webPort))
+		if err != nil {
+			return err
+		}
+		h.server = &http.Server{Handler: serveRelease(h.Node, filepath.Join(s.dir, h.Node+".release"))}
+		go func() { _ = h.server.Serve(l) }() // ends with Close
+	}
+	if h.log, err = os.Create(filepath.Join(s.dir, h.Node+".log")); err != nil {
+		return err
+	}
+	h.Output = h.log
+	h.Prepare = func(cmd *exec.Cmd) {
+		cmd.Dir = s.dir
+		cmd.Env = append(os.Environ(), "SERF="+s.binary, "SERF_RPC_ADDR="+h.RPC)
+	}
+	if err := h.Start(); err != nil {
+		return err
+	}
+	return h.AwaitReady(ctx)
+}
+
+// serveRelease returns a web server that names the release in the file at path.
+func serveRelease(node, path string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		release := "v1"
+		if text, err := os.ReadFile(path); err == nil {
+			release = strings.TrimSpace(string(text))
+		}
+		w.Header().Set("Content-Type", "text/plain")
+		if release == brokenRelease {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+		fmt.Fprintf(w, "%s serves release %s\n", node, release)
+	}
+}
+
+// stop stops all hosts, removes their files, and returns the agents that were still running.
+func (s *site) stop() (stopped []string) {
+	var all sync.WaitGroup
+	for _, h := range s.hosts {
+		if h.Running() {
+			stopped = append(stopped, fmt.Sprintf("%s (%d)", h.Node, h.PID()))
+			all.Go(func() { _, _ = h.Stop(syscall.SIGTERM, stopTimeout) }) // exits in any case
+		}
+	}
+	all.Wait()
+	for _, h := range s.hosts {
+		if h.server != nil {
+			_ = h.server.Close()
+		}
+		if h.log != nil {
+			_ = h.log.Close()
+		}
+	}
+	if s.dir != "" {
+		_ = os.RemoveAll(s.dir)
+	}
+	return stopped
+}
