@@ -145,11 +145,11 @@ func TestReadmeWorksWithGitURL(t *testing.T) {
 	}
 
 	// The release does not disturb programs that import the path "serf".
-	_, program, _ := strings.Cut(readExample(t, readme), "```go\n")
+	_, program, _ := strings.Cut(readExample(t, root+"/docs/library.md"), "```go\n")
 	program, _, _ = strings.Cut(program, "```")
 	testutil.WriteFile(t, dir+"/main.go", program)
 	shell("mkdir project; cd project; mv ../main.go .; go mod init example.org/project\n" +
-		testutil.ManualExample(t, readme, "export GOPRIVATE") + "go build")
+		testutil.ManualExample(t, root+"/docs/library.md", "export GOPRIVATE") + "go build")
 }
 
 func checkVersion(t *testing.T, output string) {
