@@ -14,16 +14,16 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite docs/counters.md")
+var update = flag.Bool("update", false, "rewrite docs/reference/counters.md")
 
-const countersPath = "../../docs/counters.md"
+const countersPath = "../../docs/reference/counters.md"
 
 const countersIntro = `# Counters
 
 These are the counters of ` + "`serf info`" + `, by section. They count from the start of the agent.
 Those of errors appear only if they are not zero; the metric ` + "`serf_trouble_total`" + ` has them all.
 A few are harmless. Look for the cause of one that keeps growing, with
-[` + "`serf doctor`" + `](troubleshooting.md).
+[` + "`serf doctor`" + `](../troubleshooting.md).
 `
 
 // counterSections explains the counters of "serf info". Each line has a name and its meaning.

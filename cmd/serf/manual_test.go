@@ -62,17 +62,15 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	}
 }
 
-// developerPages name the flags of other programs, such as go test and serfsim.
-var developerPages = []string{"CONTRIBUTING.md", "architecture.md", "design.md", "protocol.md", "simulation.md"}
-
 // manualPages returns the paths of the README and of all pages in docs.
 func manualPages(t *testing.T) []string {
 	t.Helper()
 	pages, err := filepath.Glob("../../docs/*.md")
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("no pages in docs: %v", err)
+	below, _ := filepath.Glob("../../docs/*/*.md") // the pattern is valid
+	if err != nil || len(pages) == 0 || len(below) == 0 {
+		t.Fatalf("no pages in docs or its directories: %v", err)
 	}
-	return append(pages, "../../README.md")
+	return slices.Concat(pages, below, []string{"../../README.md"})
 }
 
 func TestManualLinksResolve(t *testing.T) {
@@ -98,8 +96,8 @@ func TestManualUsesExistingCommandsAndFlags(t *testing.T) {
 	flag := regexp.MustCompile("`(-[a-z][a-z0-9-]+)[^`]*`")
 	found := 0
 	for _, page := range manualPages(t) {
-		if slices.Contains(developerPages, filepath.Base(page)) {
-			continue
+		if filepath.Base(filepath.Dir(page)) == "internals" {
+			continue // these pages name the flags of other programs, such as go test and serfsim
 		}
 		text := readFile(t, page)
 		for _, m := range line.FindAllStringSubmatch(text, -1) {

@@ -15,9 +15,9 @@ import (
 	"serf/sim/testutil"
 )
 
-// This file compares the output in docs/simulation.md with that of the program.
+// This file compares the output in docs/internals/simulation.md with that of the program.
 
-const simulationPath = "../../docs/simulation.md"
+const simulationPath = "../../docs/internals/simulation.md"
 
 var update = flag.Bool("update", false, "record the output of the examples and the list of figures instead of comparing them")
 

@@ -6,7 +6,7 @@ import (
 )
 
 // hardening is a rule that protects members against faults or attacks, and that could therefore
-// delay the detection of crashes or the delivery of events. docs/design.md explains the
+// delay the detection of crashes or the delivery of events. docs/internals/design.md explains the
 // rules.
 type hardening struct {
 	name      string // in names of figures, which must not change

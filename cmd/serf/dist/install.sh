@@ -64,8 +64,8 @@ install_files() {
 	put "$here/LICENSE" "$share/doc/serf/copyright"
 	cp -R "$here/docs/." "$share/doc/serf"
 	chmod -R u=rwX,go=rX "$share/doc/serf"
-	for page in "$here"/docs/*.md; do
-		put_text "$page" "$share/doc/serf/${page##*/}"
+	for page in "$here"/docs/*.md "$here"/docs/*/*.md; do
+		put_text "$page" "$share/doc/serf/${page#"$here"/docs/}"
 	done
 }
 

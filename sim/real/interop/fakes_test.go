@@ -23,7 +23,7 @@ const (
 
 // TestFakeMembersDoNotAffectRealOnes announces thousands of members that do not exist. Without
 // encryption, agents cannot distinguish them from real members and add them; see
-// docs/design.md.
+// docs/internals/design.md.
 func TestFakeMembersDoNotAffectRealOnes(t *testing.T) {
 	t.Parallel()
 	o := newOverload(t, false, nil)

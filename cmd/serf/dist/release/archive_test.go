@@ -45,6 +45,8 @@ func TestArchiveRunsForNewUser(t *testing.T) {
 	run(t, cmd)
 
 	pages, _ := filepath.Glob(home + "/serf_*/docs/*.md") // the patterns are valid
+	below, _ := filepath.Glob(home + "/serf_*/docs/*/*.md")
+	pages = append(pages, below...)
 	readme, _ := filepath.Glob(home + "/serf_*/README.md")
 	if len(pages) == 0 || len(readme) != 1 {
 		t.Fatalf("got the pages %v and %v, want a README and a manual", readme, pages)
