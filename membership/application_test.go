@@ -148,6 +148,7 @@ func TestStatesOfApplicationsAreExchanged(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	a, b, without := w.hosts[0], w.hosts[1], w.hosts[2]
 	a.app, b.app = "red", "blue"
+	a.event("e", "") // it adds fields to the push/pull
 	without.join(a)
 	if b.join(a); !slices.Equal(b.received, []string{"n0 has red join=true"}) {
 		t.Errorf("the new member got %q", b.received)

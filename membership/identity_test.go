@@ -66,8 +66,11 @@ func TestNoContactMergesWithAnotherCluster(t *testing.T) {
 			newcomer.addr, old.addr = old.addr, newAddr(99)
 			newcomer.start(withLAN)
 			newcomer.join(other)
+			w.run(time.Minute) // the gossip to the dead has ended
+			newcomer.delivered = nil
+			h.event("deploy", "")
 			w.run(time.Hour)
-			if h.status(newcomer) != "" || newcomer.status(h) != "" {
+			if h.status(newcomer) != "" || newcomer.status(h) != "" || len(newcomer.delivered) > 0 {
 				t.Errorf("two clusters have merged:\n%s", w.state())
 			}
 			// Only a seed is contacted again: the operator has named its address.

@@ -281,7 +281,7 @@ func TestTruncatedMessagesAreShort(t *testing.T) {
 		joinIntent{LTime: 1 << 40, Node: "node-b"},
 		pushPull{
 			LTime: 9, StatusLTimes: []statusLTime{{Name: "a", LTime: 300}, {Name: "b", LTime: 2}}, LeftMembers: []string{"b"}, EventLTime: 3,
-			Events: []*eventSlot{nil, {2, []slotEvent{{Name: "deploy", Payload: []byte("v1")}}}}, QueryLTime: 4,
+			Events: []*eventSlot{nil, {LTime: 2, Events: []slotEvent{{Name: "deploy", Payload: []byte("v1")}}}}, QueryLTime: 4,
 		},
 	} {
 		b := encodeAny(m)

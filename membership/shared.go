@@ -143,7 +143,7 @@ func (s *SharedState) encodeUserState(u userState) []byte {
 	for i := range s.userStates {
 		other := &s.userStates[i]
 		if other.statuses == u.statuses && other.ltime == u.ltime && other.events == u.events &&
-			other.query == u.query && other.time == u.time && bytes.Equal(other.replay, u.replay) {
+			other.query == u.query && bytes.Equal(other.replay, u.replay) {
 			return other.encoded
 		}
 	}
