@@ -259,8 +259,10 @@ func (t *Trial) options() sim.Options {
 	if t.Encrypted {
 		o.Key = scenarioKey
 	}
-	for i := range min(seedHosts, t.Hosts) {
-		o.Seeds = append(o.Seeds, i)
+	if slices.ContainsFunc(t.Startups, func(s sim.Startup) bool { return s.RetryJoin }) {
+		for i := range min(seedHosts, t.Hosts) {
+			o.Seeds = append(o.Seeds, i)
+		}
 	}
 	return o
 }
