@@ -189,8 +189,8 @@ func TestEndlessSeriesOfQueriesLeavesRoomForOthers(t *testing.T) {
 		must(t, w.Query(10+i, membership.QueryParams{Name: "other"}))
 	}
 	w.Run(time.Second)
-	if received != 10*20 || ended < 2000 {
-		t.Errorf("%d of 200 other queries were received during a series of %d, want all during at least 2000", received, ended)
+	if received != 10*20 || ended < 200 { // forwarding limits a series to about 20 a second
+		t.Errorf("%d of 200 other queries were received during a series of %d, want all during at least 200", received, ended)
 	}
 }
 
