@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"context"
-	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -60,11 +59,10 @@ func (r *run) isRecent(at time.Time, age time.Duration) bool {
 
 func (r *run) local() local {
 	l := local{
-		name: r.Node, running: r.Agent != nil, quick: r.options.Quick, named: r.options.Member,
+		name: r.Node, running: r.Agent != nil, unknown: r.Running, quick: r.options.Quick, named: r.options.Member, links: hostLinks(),
 		bind: r.Bind, advertised: r.advertised(), configured: r.Advertise.IsValid(), usable: "ADDRESS", alone: true,
 	}
-	links := hostLinks()
-	l.unknown, l.link, l.hostAddrs = r.Running, links[l.advertised.Addr().Unmap()], slices.Collect(maps.Keys(links))
+	l.link = l.links[l.advertised.Addr().Unmap()]
 	if addr, err := transport.AdvertiseAddr(netip.AddrPortFrom(netip.IPv4Unspecified(), r.Bind.Port())); err == nil {
 		l.usable = addr.String()
 	}

@@ -104,7 +104,7 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 	seen := netip.AddrPortFrom(p.seenAs, port)
 	forward := fmt.Sprintf("forward "+both+" of the NAT device to this host, in a container with -p %[1]d:%[1]d/udp -p %[1]d:%[1]d/tcp; "+
 		"clear its old entries for this port: conntrack -D -p udp --dport %[1]d", port)
-	switch isDirect := slices.Contains(l.hostAddrs, p.seenAs); {
+	switch isDirect := l.hasAddr(p.seenAs); {
 	case l.link != link{} && l.advertised.Port() != port && isDirect:
 		return "nat", text + fmt.Sprintf(": it listens on port %d", port), fmt.Sprintf("set -advertise=%v and restart the agent", seen)
 	case l.link != link{} && isDirect && p.seenAs != ip:

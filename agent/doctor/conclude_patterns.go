@@ -96,7 +96,7 @@ func (c *conclusion) outages(silent []*peer) (single []*peer) {
 		}
 		p := group[0]
 		f := finding{id: "peer", result: Warn,
-			text: fmt.Sprintf("no contact with these %d of the %d other members", len(group), total),
+			text: fmt.Sprintf("no contact with these %d of the %d other members%s", len(group), total, c.otherLink(p)),
 			remedy: fmt.Sprintf("check the path to them, for example: ip route get %[1]v; ping -c 3 %[1]v; if ping works, %s; "+
 				"if it does not, check the routers and switches in between, and whether their hosts are up", p.addr.Addr(), c.open(p, both))}
 		if i := slices.IndexFunc(group, func(p *peer) bool { return p.stream.best() == diag.Rejected }); i >= 0 {

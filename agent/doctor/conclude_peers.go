@@ -134,7 +134,7 @@ func (c *conclusion) absence(p *peer) finding {
 	case c.lacksFamily(p):
 	case len(witnesses) > 0:
 		f = c.brokenPath(p, "its agent runs, and other members reach it, but this agent does not: ")
-		if !p.lacksRoute() && p.sendErr == nil {
+		if !p.lacksRoute() && p.sendErr == nil && p.stream.best() != diag.HostDown {
 			f.remedy += c.duplicateTest(p)
 		}
 	case p.heardFrom.IsValid() && !swim.SameAddr(p.heardFrom, p.addr):
@@ -208,7 +208,7 @@ func (c *conclusion) unreachable(p *peer) finding {
 		return finding{remote: true, remedy: listener + "; if ps shows it as stopped (T), resume it: kill -CONT PID",
 			text: "connections are accepted, but nothing replies: possibly the agent is frozen, or a hung program or a proxy has its port"}
 	case outcome == diag.HostDown:
-		return finding{result: Warn, text: "the network finds no host at its address: the host or a link on the way is down, or the address has changed",
+		return finding{result: Warn, text: "the network finds no host at its address: the host or a link on the way is down, or the address has changed" + c.otherLink(p),
 			remedy: fmt.Sprintf("check the power, link and address of %s; check the route to it: ip route get %v", host, ip)}
 	}
 	return finding{result: Warn, text: "no answer: possibly its host is down or disconnected, or a firewall or router drops the packets",
@@ -274,12 +274,25 @@ func (c *conclusion) otherFamily(p *peer) finding {
 
 // brokenPath explains what happens to the traffic towards a member that is known to run.
 func (c *conclusion) brokenPath(p *peer, known string) finding {
-	if p.lacksRoute() || sockerr.Prohibited(p.sendErr) {
-		f := c.unreachable(p)
+	if f := c.unreachable(p); p.lacksRoute() || sockerr.Prohibited(p.sendErr) {
 		return finding{text: known + f.text, remedy: f.remedy}
 	}
-	return finding{text: known + streamProblem(p.stream.best()), remedy: fmt.Sprintf("%s%s; %s; compare its hardware address with: ip neigh show %v",
-		c.open(p, both), orRedirected, c.routes(p), p.addr.Addr())}
+	first, second := c.open(p, both)+orRedirected, fmt.Sprintf("%s; compare its hardware address with: ip neigh show %v", c.routes(p), p.addr.Addr())
+	if p.stream.best() == diag.HostDown { // firewalls rarely send this error
+		first, second = second, "check the netmask and VLAN of both hosts"
+	}
+	return finding{text: known + streamProblem(p.stream.best()) + c.otherLink(p), remedy: first + "; " + second}
+}
+
+// otherLink returns a further clause if the address of p is in the network of another interface
+// than that of this agent, such as a bridge or a VPN.
+func (c *conclusion) otherLink(p *peer) string {
+	for _, l := range c.local.links {
+		if l.name != c.local.link.name && l.network.Contains(p.addr.Addr()) && !p.addr.Addr().IsLoopback() {
+			return fmt.Sprintf("; on this host, the address is in the network of %s (%v)", l.name, l.network.Masked())
+		}
+	}
+	return ""
 }
 
 // witnesses returns the members that got an ack from p, and those that tried in vain.
@@ -335,11 +348,11 @@ const pingsSure = 50
 
 func (c *conclusion) packetProblem(p *peer) finding {
 	switch {
-	case p.small.blocked(p.source) && p.seenAs.IsValid() && !slices.Contains(c.local.hostAddrs, p.seenAs):
+	case p.small.blocked(p.source) && p.seenAs.IsValid() && !c.local.hasAddr(p.seenAs):
 		return finding{id: "nat", text: fmt.Sprintf("replies to %v do not arrive, and a NAT device changes the address of this host to %v", c.local.advertised, p.seenAs),
 			remedy: "let the router in between pass gossip in both directions without NAT, or forward the port and set -advertise"}
 	case p.small.blocked(p.source):
-		return finding{id: "udp", text: fmt.Sprintf("packets arrive there, but its replies to %v do not reach this agent", c.local.advertised),
+		return finding{id: "udp", text: fmt.Sprintf("acks arrive if they go to the source of a ping, but not if they go to %v", c.local.advertised),
 			remedy: c.routes(p) + "; on both hosts, look for a firewall or NAT rule: nft list ruleset"}
 	case p.newFlow.blocked(p.small):
 		return repliesOnly("udp", "no response to pings from a new port", p.addr)
@@ -364,6 +377,9 @@ func repliesOnly(id, observed string, to netip.AddrPort) finding {
 }
 
 func (c *conclusion) streamProblem(p *peer) finding {
+	if f := c.unreachable(p); p.stream.best() == diag.Local && p.stream.count[diag.Local] >= streamsMin {
+		return finding{id: "tcp", text: f.text, remedy: f.remedy}
+	}
 	if p.small.acked < streamsMin || !p.stream.blocked(p.small, p.medianRTT(), streamTimeout) {
 		return finding{}
 	}

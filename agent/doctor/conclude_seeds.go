@@ -90,9 +90,8 @@ func lookUpProblem(s seed) Check {
 		check.Text = s.err.Error()
 	}
 	if e, ok := errors.AsType[*net.DNSError](s.err); ok && !e.IsNotFound {
-		check.Remedy = "check that each name server in /etc/resolv.conf responds, then correct the address"
-	}
-	if strings.HasPrefix(s.text, "file:") {
+		check.Remedy = "check that each name server in /etc/resolv.conf responds; if they do, correct the address"
+	} else if strings.HasPrefix(s.text, "file:") {
 		check.Remedy = "correct the address: the file must be readable by the agent, and have one address in each line"
 	}
 	return check

@@ -39,7 +39,7 @@ var (
 func healthyEvidence() *evidence {
 	e := &evidence{local: local{
 		Facts: diag.Facts{Settings: lan}, name: "n1", running: true, bind: address(1), advertised: address(1), usable: address(1).String(),
-		link: eth0, hostAddrs: []netip.Addr{address(1).Addr()}, hasRemote: true,
+		link: eth0, links: map[netip.Addr]link{address(1).Addr(): eth0}, hasRemote: true,
 	}}
 	for i := 2; i <= 4; i++ {
 		e.members = append(e.members, &peer{
@@ -168,6 +168,10 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"no descriptors here", gone(diag.Local), "this host cannot open connections"},
 		{"resets, but others reach it", gone(diag.Refused, asked(1, 0)), "^fail peer: .*its agent runs.*refused, possibly by a firewall, or .*another host"},
 		{"silence, but others reach it", gone(diag.NoAnswer, asked(1, 0)), "its agent runs.*ip route get"},
+		{"overlapping bridge", gone(diag.HostDown, asked(1, 0), func(e *evidence, _ *peer) {
+			e.local.links[address(200).Addr()] = link{name: "docker0", network: netip.MustParsePrefix("10.0.0.200/16")}
+		}), `its agent runs.*finds no host.*in the network of docker0 \(10.0.0.0/16\) => check the route`},
+		{"no ports here", func(_ *evidence, p *peer) { p.stream = streams(diag.Local, 20) }, "^fail tcp: n2 .*this host cannot open connections"},
 		{"blackhole route", gone(diag.Local, asked(1, 0), func(_ *evidence, p *peer) { p.sendErr = syscall.EINVAL }),
 			"its agent runs.*no route.*ip route get"},
 		{"resets, but it sends", gone(diag.Refused, heard(address(2))), "its agent runs and its packets arrive"},

@@ -234,18 +234,9 @@ func (r *run) report(c Check) {
 	}
 }
 
-func (r *run) ok(id, format string, args ...any) {
-	r.report(Check{ID: id, Result: OK, Text: fmt.Sprintf(format, args...)})
+func (r *run) add(result Result, id, remedy, format string, args ...any) {
+	r.report(Check{ID: id, Result: result, Text: fmt.Sprintf(format, args...), Remedy: remedy})
 }
 
-func (r *run) skip(id, format string, args ...any) {
-	r.report(Check{ID: id, Result: Skip, Text: fmt.Sprintf(format, args...)})
-}
-
-func (r *run) warn(id, remedy, format string, args ...any) {
-	r.report(Check{ID: id, Result: Warn, Text: fmt.Sprintf(format, args...), Remedy: remedy})
-}
-
-func (r *run) fail(id, remedy, format string, args ...any) {
-	r.report(Check{ID: id, Result: Fail, Text: fmt.Sprintf(format, args...), Remedy: remedy})
-}
+func (r *run) ok(id, format string, args ...any)   { r.add(OK, id, "", format, args...) }
+func (r *run) skip(id, format string, args ...any) { r.add(Skip, id, "", format, args...) }

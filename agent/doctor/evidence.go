@@ -52,18 +52,20 @@ type local struct {
 	hasKey     bool
 	tags       map[string]string
 	bind       netip.AddrPort
-	advertised netip.AddrPort // not valid if the host has no address
-	configured bool           // the advertised address is a setting
-	usable     string         // the address that the agent would choose without settings
-	link       link           // that has the advertised address
-	hostAddrs  []netip.Addr   // of all interfaces
-	alone      bool           // no other member is alive
-	hasRemote  bool           // a member has an address that is not a loopback address
-	dropped    uint64         // packets that did not fit into the receive buffer during the run
-	filtered   uint64         // packets that rp_filter dropped during the run
-	stalled    time.Duration  // the longest time for which this process did not run
+	advertised netip.AddrPort      // not valid if the host has no address
+	configured bool                // the advertised address is a setting
+	usable     string              // the address that the agent would choose without settings
+	link       link                // that has the advertised address
+	links      map[netip.Addr]link // all of this host
+	alone      bool                // no other member is alive
+	hasRemote  bool                // a member has an address that is not a loopback address
+	dropped    uint64              // packets that did not fit into the receive buffer during the run
+	filtered   uint64              // packets that rp_filter dropped during the run
+	stalled    time.Duration       // the longest time for which this process did not run
 	stalls     int
 }
+
+func (l *local) hasAddr(ip netip.Addr) bool { return l.links[ip] != link{} }
 
 // link is a network interface. The zero value means that there is none.
 type link struct {

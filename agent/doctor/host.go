@@ -73,7 +73,7 @@ func (r *run) findAgent() {
 	}
 	if owner := portOwner("udp", int(r.Bind.Port())); owner.isAgent {
 		r.Running = true
-		r.warn("agent", fmt.Sprintf("ss -lnp | grep pid=%s, shows where it listens; pass its -rpc-addr, or its -config-dir; "+
+		r.add(Warn, "agent", fmt.Sprintf("ss -lnp | grep pid=%s, shows where it listens; pass its -rpc-addr, or its -config-dir; "+
 			"a second agent on this host needs another -bind", owner.pid),
 			"an agent runs as %v on port %d, but was not tested: it has another RPC address, or rejects clients", owner, r.Bind.Port())
 	}
@@ -131,12 +131,12 @@ func (r *run) reportPort(l listener, err error) {
 		if owner := portOwner(l.network, number); owner.pid != "" {
 			text, remedy = fmt.Sprint(text, " by ", owner), "give that program another port, or"
 		}
-		r.fail("ports", fmt.Sprintf("%s set %s=%s", remedy, l.other, net.JoinHostPort(host, strconv.Itoa(number+1))), "%s", text)
+		r.add(Fail, "ports", fmt.Sprintf("%s set %s=%s", remedy, l.other, net.JoinHostPort(host, strconv.Itoa(number+1))), "%s", text)
 	case sockerr.NotLocal(err):
-		r.fail("address", fmt.Sprintf("set %s to an address of this host: ip address", l.other),
+		r.add(Fail, "address", fmt.Sprintf("set %s to an address of this host: ip address", l.other),
 			"no interface of this host has the address %s", host)
 	default:
-		r.fail("ports", "set "+l.other+" to an address that the user of the agent may use", "%s cannot be used: %v", l, err)
+		r.add(Fail, "ports", "set "+l.other+" to an address that the user of the agent may use", "%s cannot be used: %v", l, err)
 	}
 }
 
@@ -184,12 +184,12 @@ func (r *run) checkName() {
 	remedy := fmt.Sprintf("set -node=%s, or another unique name", unique)
 	switch {
 	case name == "", name == "localhost", strings.HasPrefix(name, "localhost."):
-		r.warn("name", remedy, "the name of this member is %q, which other hosts also use", name)
+		r.add(Warn, "name", remedy, "the name of this member is %q, which other hosts also use", name)
 	case containerID.MatchString(name) && slices.ContainsFunc(r.Files, func(f File) bool { return f.Key == snapshotKey }):
-		r.warn("name", "set -node to a name that stays the same, for example "+unique,
+		r.add(Warn, "name", "set -node to a name that stays the same, for example "+unique,
 			"the name %s is the ID of a container: each new container becomes a new member, and the old one fails", name)
 	case r.DNSAddr != "" && !hostName.MatchString(name):
-		r.warn("name", remedy, "the name %s is not a valid host name, so that DNS clients cannot look it up", quote(name))
+		r.add(Warn, "name", remedy, "the name %s is not a valid host name, so that DNS clients cannot look it up", quote(name))
 	case r.Agent == nil:
 		r.ok("name", "%s is valid; whether another agent has this name was not tested", quote(name))
 	default:

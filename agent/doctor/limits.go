@@ -37,15 +37,14 @@ func (r *run) checkBuffer() {
 		r.skip("buffer", "the agent does not respond: %v", err)
 		return
 	}
-	buffer, dropped := m.Transport.ReceiveBufferBytes, m.Transport.PacketsDropped
-	switch {
+	switch buffer, dropped := m.Transport.ReceiveBufferBytes, m.Transport.PacketsDropped; {
 	case dropped == 0:
 		r.ok("buffer", "no packets were dropped")
 	case buffer >= transport.ReceiveBufferBytes:
-		r.warn("buffer", "give this host more CPU, or stop what floods the agent; a restart of the agent resets the count",
+		r.add(Warn, "buffer", "give this host more CPU, or stop what floods the agent; a restart of the agent resets the count",
 			"%d packets were dropped because the agent did not read them in time", dropped)
 	default:
-		r.warn("buffer", "sysctl net.core.rmem_max=4194304, then restart the agent",
+		r.add(Warn, "buffer", "sysctl net.core.rmem_max=4194304, then restart the agent",
 			"%d packets were dropped because the receive buffer of %d KiB was full", dropped, buffer>>10)
 	}
 }
@@ -58,14 +57,13 @@ const (
 )
 
 func (r *run) checkDescriptors() {
-	used, limit, ok := descriptors()
 	const remedy = "set LimitNOFILE=16384 in the service, or ulimit -n 16384, and restart the agent"
-	switch {
+	switch used, limit, ok := descriptors(); {
 	case !ok, r.Running: // the limit is that of another process
 	case limit < descriptorsMin:
-		r.warn("descriptors", remedy, "the agent may open only %d files and connections", limit)
+		r.add(Warn, "descriptors", remedy, "the agent may open only %d files and connections", limit)
 	case r.Agent != nil && used*100 > limit*fullPercent:
-		r.warn("descriptors", remedy, "the agent has %d of %d files and connections open", used, limit)
+		r.add(Warn, "descriptors", remedy, "the agent has %d of %d files and connections open", used, limit)
 	default:
 		r.ok("descriptors", "the agent may open %d files and connections", limit)
 	}
@@ -94,7 +92,7 @@ func (r *run) checkMTU() {
 		return
 	}
 	remedy := fmt.Sprintf("if serf doctor without -quick reports mtu, set -packet-size-limit=%d on all agents", max(l.mtu-headers, packetLimitMin))
-	r.warn("interface-mtu", remedy, "the MTU of %s is %d: packets of up to %d bytes are split, and many firewalls drop the parts", l.name,
+	r.add(Warn, "interface-mtu", remedy, "the MTU of %s is %d: packets of up to %d bytes are split, and many firewalls drop the parts", l.name,
 		l.mtu, limit+headers)
 }
 
@@ -105,7 +103,7 @@ func (r *run) checkTables() {
 		switch limit, ok := readNumber("/sys/" + strings.ReplaceAll(setting, ".", "/")); {
 		case !ok:
 		case n*100 > limit*fullPercent:
-			r.fail(id, fmt.Sprintf("sysctl %s=%d", setting, 2*limit), "the %s has %d of at most %d entries", table, n, limit)
+			r.add(Fail, id, fmt.Sprintf("sysctl %s=%d", setting, 2*limit), "the %s has %d of at most %d entries", table, n, limit)
 		default:
 			r.ok(id, "the %s has %d of at most %d entries", table, n, limit)
 		}
@@ -143,11 +141,10 @@ const (
 // checkCPU warns if a CPU limit often stops the agent, so that it acks pings too late.
 func (r *run) checkCPU() {
 	stat := cpuStat()
-	periods, throttled := stat["nr_periods"], stat["nr_throttled"]
-	switch {
+	switch periods, throttled := stat["nr_periods"], stat["nr_throttled"]; {
 	case periods < periodsMin: // there is no limit
 	case throttled*100 > periods*throttledPercentMax:
-		r.warn("cpu", "raise or remove the CPU limit of the agent: CPUQuota= of its service, or resources.limits.cpu of its pod",
+		r.add(Warn, "cpu", "raise or remove the CPU limit of the agent: CPUQuota= of its service, or resources.limits.cpu of its pod",
 			"the CPU limit has stopped this agent in %d of %d periods, so that it acks pings too late", throttled, periods)
 	default:
 		r.ok("cpu", "the CPU limit rarely stops this agent")
@@ -177,12 +174,11 @@ func (r *run) checkClock() {
 	if !r.NeedsClock {
 		return
 	}
-	synchronised, ok := clockSynchronised()
-	switch {
+	switch synchronised, ok := clockSynchronised(); {
 	case !ok:
 		r.skip("clock", "this system does not report whether its clock is synchronised")
 	case !synchronised:
-		r.warn("clock", "timedatectl set-ntp true",
+		r.add(Warn, "clock", "timedatectl set-ntp true",
 			"the clock of this host is not synchronised: certificates may be rejected, and log times may be wrong")
 	default:
 		r.ok("clock", "synchronised")

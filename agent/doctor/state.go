@@ -40,7 +40,7 @@ func (r *run) checkView() {
 		text += fmt.Sprintf("; it misses %s: %s", count(len(view.Missing), "member"), quote(shorten(view.Missing)))
 		remedy += "; serf info lists the missing members; only for those that are gone for good: serf force-leave NAME"
 	}
-	r.fail("cluster", remedy, "%s", text)
+	r.add(Fail, "cluster", remedy, "%s", text)
 }
 
 // checkStart repeats what the member has logged at its start. Lines about the content of the
@@ -48,7 +48,7 @@ func (r *run) checkView() {
 func (r *run) checkStart() {
 	for _, line := range r.access.Facts().StartWarnings {
 		if line.Component != "serf" || r.isRecent(line.At, diag.FailuresAge) {
-			r.warn("start", "if that is not intended, correct it; the agent checks it again at its next start",
+			r.add(Warn, "start", "if that is not intended, correct it; the agent checks it again at its next start",
 				"at its start%s, the agent warned: %s", r.ago(", ", line.At), line.Body())
 		}
 	}
@@ -95,20 +95,20 @@ const (
 // checkIncidents reports limits that the agent has reached, and messages that it has missed.
 func (r *run) checkIncidents() {
 	if e := r.Agent.Encryption(); e.Cipher == envelope.AESGCM.String() && e.Messages > keyMessagesMax {
-		r.warn("key-worn", "serf keygen >new.key && serf keys -rotate=- -key-file=new.key",
+		r.add(Warn, "key-worn", "serf keygen >new.key && serf keys -rotate=- -key-file=new.key",
 			"this agent has encrypted %d messages with the current key", e.Messages)
 	}
 	if limits := r.Agent.ReachedLimits(); r.isRecent(limits.At, recentlyMax) {
-		r.warn("trouble", "send fewer events and queries, or find their sender: serf monitor",
+		r.add(Warn, "trouble", "send fewer events and queries, or find their sender: serf monitor",
 			"limits were reached in the last minute: %s", strings.Join(limits.Names, ", "))
 	}
 	facts := r.access.Facts()
 	if r.isRecent(facts.StalledAt, recentlyMax) {
-		r.warn("delay", "unless it was suspended on purpose, "+stallRemedy,
+		r.add(Warn, "delay", "unless it was suspended on purpose, "+stallRemedy,
 			"this agent did not run for %v in the last minute, so that others may have suspected it", rounded(facts.Stalled))
 	}
 	if at := facts.EventsMissedAt; r.isRecent(at, missedEventsAgeMax) {
-		r.warn("events", "send the events again if they matter; serf info counts them as events_missed",
+		r.add(Warn, "events", "send the events again if they matter; serf info counts them as events_missed",
 			"%s, this agent found that it has missed user events that no member could send again", r.ago("", at))
 	}
 }

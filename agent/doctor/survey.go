@@ -269,7 +269,7 @@ func (s *survey) lookUp(text string) (seed, []netip.AddrPort) {
 
 // isOwn reports whether addr is an address of this agent.
 func (l *local) isOwn(addr netip.AddrPort) bool {
-	listens := l.bind.Addr().IsUnspecified() && (addr.Addr().IsLoopback() || slices.Contains(l.hostAddrs, addr.Addr()))
+	listens := l.bind.Addr().IsUnspecified() && (addr.Addr().IsLoopback() || l.hasAddr(addr.Addr()))
 	return addr == l.advertised || addr == l.bind || listens && addr.Port() == l.bind.Port()
 }
 
