@@ -158,9 +158,10 @@ func (w *world) awaitFinding(a agent, text string) (r doctor.Report) {
 	return r
 }
 
-func isHistory(c doctor.Check) bool { return c.ID == "failures" }
+// isHistory reports whether c is about the past, which no remedy changes.
+func isHistory(c doctor.Check) bool { return c.ID == "failures" || c.ID == "start" }
 
-// cured waits until serf doctor reports no problem, except earlier failures.
+// cured waits until serf doctor reports no problem, except those of the past.
 func (w *world) cured(a agent, args ...string) {
 	w.Helper()
 	process.Eventually(w, "the remedy works", func() error {
