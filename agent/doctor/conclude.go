@@ -83,7 +83,7 @@ func (c *conclusion) addFindings(findings []finding, total int) {
 		})
 		isSpecific := strings.Contains(first.remedy, first.addr.Addr().String()) || strings.Contains(first.remedy, " "+first.inRemedy())
 		if len(same) > 1 && isSpecific && (len(same) < total || first.remote) {
-			first.remedy += fmt.Sprintf("; these steps take %s as an example for all of them", first.inRemedy())
+			first.remedy = fmt.Sprintf("these steps take %s as an example; %s", first.inRemedy(), first.remedy)
 		}
 		c.addShared(same, first, total)
 	}

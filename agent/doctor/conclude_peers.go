@@ -525,7 +525,8 @@ func (c *conclusion) mismatch(p *peer) finding {
 	case outcome == diag.LacksKey:
 		f.text = "the primary key of this agent is not installed there"
 		f.remedy = fmt.Sprintf("serf keys -list shows the keys; if that agent belongs to this cluster, on %s: "+
-			"serf keys -force -install=KEY, with the primary key of this agent; when it is alive again: serf keys -use=KEY", p.inRemedy())
+			"serf keys -force -install=KEY, with the primary key of this agent; when it is alive again: serf keys -use=KEY; "+
+			"or, if the previous key has not leaked, return to it: serf keys -force -use=OLD", p.inRemedy())
 	case outcome == diag.OtherKey:
 		f.text = "another encryption key than that of this agent"
 		f.remedy = "compare the key files and keyring files of both hosts; if both agents belong to one cluster, on the host with the wrong key, " +

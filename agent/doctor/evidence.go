@@ -59,7 +59,7 @@ type local struct {
 	links      map[netip.Addr]link // all of this host
 	alone      bool                // no other member is alive
 	hasRemote  bool                // a member has an address that is not a loopback address
-	dropped    uint64              // packets that did not fit into the receive buffer during the run
+	dropped    uint64              // packets that overflowed the receive buffer during the run
 	filtered   uint64              // packets that rp_filter dropped during the run
 	stalled    time.Duration       // the longest time for which this process did not run
 	stalls     int

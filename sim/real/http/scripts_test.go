@@ -64,7 +64,7 @@ func TestReloadScriptNeverGetsAnEmptyList(t *testing.T) {
 	}
 }
 
-// Each remedy either removes exactly its member, or has no name in it.
+// Each remedy removes exactly one of the failed members.
 func TestRemediesOfDoctorCanBePasted(t *testing.T) {
 	t.Parallel()
 	network, dir := process.LoopbackSubnet(t), t.TempDir()
@@ -77,19 +77,19 @@ func TestRemediesOfDoctorCanBePasted(t *testing.T) {
 	if err := first.AwaitMembers(t.Context(), 2, time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	result, err := process.Run(first.Command(t.Context(), "doctor"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(result.Stdout) {
-		if _, arguments, found := strings.Cut(line, ": serf force-leave "); found {
-			cmd := exec.Command("sh", "-c", process.Ours+" force-leave "+arguments)
-			cmd.Dir, cmd.Env = dir, append(os.Environ(), "SERF_RPC_ADDR="+first.RPC)
-			_ = cmd.Run() // the line without a name fails
+	for left := len(names) - 1; left >= 0; left-- {
+		result, err := process.Run(first.Command(t.Context(), "doctor"))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	failed := run(t, process.Ours, "members", "-status=failed", "-rpc-addr="+first.RPC)
-	if files, _ := os.ReadDir(dir); len(files) > 0 || strings.Count(failed, "\n") != 1 || !strings.HasPrefix(failed, `a\tb`) {
-		t.Errorf("got the files %v and the failed members\n%safter the remedies in\n%s", files, failed, result.Stdout)
+		_, arguments, _ := strings.Cut(result.Stdout, ": serf force-leave ")
+		arguments, _, _ = strings.Cut(arguments, "\n")
+		cmd := exec.Command("sh", "-c", process.Ours+" force-leave "+arguments)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "SERF_RPC_ADDR="+first.RPC)
+		err = cmd.Run()
+		failed := run(t, process.Ours, "members", "-status=failed", "-rpc-addr="+first.RPC)
+		if files, _ := os.ReadDir(dir); err != nil || len(files) > 0 || strings.Count(failed, "failed") != left {
+			t.Fatalf("got %v, the files %v and the failed members\n%safter the remedy in\n%s", err, files, failed, result.Stdout)
+		}
 	}
 }

@@ -49,14 +49,14 @@ func TestKeyIsNotUsedWhileDebiansAgentLacksIt(t *testing.T) {
 	// HashiCorp Serf does not check, and locks itself out.
 	late.cli(t, theirs, "keys", "-use="+keyTwo)
 	eventually(t, "serf doctor names the key", func() error {
-		if out, _ := a.cli(t, ours, "doctor"); !strings.Contains(out, "serf keys -use=OLD") {
+		if out, _ := a.cli(t, ours, "doctor"); !strings.Contains(out, "serf keys -force -use=OLD") {
 			return errors.New(out)
 		}
 		return nil
 	})
-	for _, step := range []string{"-use=" + keyOne, "-install=" + keyTwo, "-use=" + keyTwo, "-remove=" + keyOne} {
+	for _, step := range []string{"-force -use=" + keyOne, "-install=" + keyTwo, "-use=" + keyTwo, "-remove=" + keyOne} {
 		eventually(t, "keys "+step+" succeeds", func() error {
-			if out, status := a.cli(t, ours, "keys", step); status != 0 {
+			if out, status := a.cli(t, ours, "keys", strings.Fields(step)...); status != 0 {
 				return errors.New(out)
 			}
 			return nil
