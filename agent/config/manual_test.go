@@ -12,7 +12,7 @@ import (
 var update = flag.Bool("update", false, "write the table of keys into the manual")
 
 const (
-	manualPath  = "../../docs/configuration.md"
+	manualPath  = "../../docs/reference/configuration.md"
 	manualBegin = "| key | flag | default | meaning |\n|---|---|---|---|\n"
 )
 

@@ -21,28 +21,16 @@ var libraryTexts = []string{
 	"connect: connection refused", "dial tcp", "listen tcp", "EOF",
 }
 
-// TestTroubleshootingQuotesRealMessages searches the sources for each text in the first column of
+// TestManualQuotesRealMessages searches the sources for each text in the first column of
 // the tables. Text between < and > varies.
-func TestTroubleshootingQuotesRealMessages(t *testing.T) {
-	var sources strings.Builder
-	for _, top := range []string{"agent", "cmd/serf", "eventbus", "membership", "swim", "transport"} {
-		err := filepath.WalkDir(filepath.Join("../..", top), func(path string, d fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-				return err
-			}
-			text, err := os.ReadFile(path)
-			sources.Write(text)
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	manual, err := os.ReadFile("../../docs/troubleshooting.md")
+func TestManualQuotesRealMessages(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/reference/messages.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	known := sources.String() + strings.Join(libraryTexts, "\n")
+	sources := readSources(t, false, "agent", "cmd/serf", "eventbus", "membership", "swim", "transport")
+	sources = regexp.MustCompile(`" ?\+\n\s*"`).ReplaceAllString(sources, "") // texts on several lines
+	known := sources + strings.Join(libraryTexts, "\n")
 	row := regexp.MustCompile("(?m)^\\| ([^|]*`[^|]*) \\|")
 	quoted := regexp.MustCompile("`([^`]+)`")
 	varies := regexp.MustCompile(`<[^>]*>|…|: |\[[A-Z]+\] [a-z.]+`)
@@ -60,6 +48,44 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 	if pieces < 100 {
 		t.Errorf("%d pieces found, want at least 100: this test expects another format of the page", pieces)
 	}
+}
+
+// TestEachGuaranteeNamesItsProof checks the comments after the promises on the page.
+func TestEachGuaranteeNamesItsProof(t *testing.T) {
+	tests := readSources(t, true, "agent", "eventbus", "membership", "sim", "swim")
+	simulator := readSources(t, false, "sim")
+	page := readFile(t, "../../docs/guarantees.md")
+	promises := regexp.MustCompile(`(?m)^\* .*(\n  .*)*`).FindAllString(page, -1)
+	if len(promises) < 10 {
+		t.Fatalf("%d promises found, want at least 10: this test expects another format of the page", len(promises))
+	}
+	for _, promise := range promises {
+		if !strings.HasSuffix(promise, " -->") {
+			t.Errorf("no comment names the proof of %s", promise)
+		}
+	}
+	for _, m := range regexp.MustCompile(` <!-- (.*) -->`).FindAllStringSubmatch(page, -1) {
+		for name := range strings.SplitSeq(m[1], ", ") {
+			if !strings.Contains(tests, "func "+name+"(") && !strings.Contains(simulator, `Name() string { return "`+name+`"`) {
+				t.Errorf("%s is neither a test nor an invariant of the simulator", name)
+			}
+		}
+	}
+}
+
+// readSources returns the Go files below the directories: either the tests, or all others.
+func readSources(t *testing.T, tests bool, dirs ...string) string {
+	t.Helper()
+	var sources strings.Builder
+	for _, dir := range dirs {
+		testutil.Require(t, filepath.WalkDir(filepath.Join("../..", dir), func(path string, _ fs.DirEntry, err error) error {
+			if err == nil && strings.HasSuffix(path, ".go") && strings.HasSuffix(path, "_test.go") == tests {
+				sources.WriteString(readFile(t, path))
+			}
+			return err
+		}))
+	}
+	return sources.String()
 }
 
 // manualPages returns the paths of the README and of all pages in docs.
