@@ -39,6 +39,7 @@ var packages = map[string]struct {
 	"membership/lamport":    {pure, ""},
 	"membership/snapshot":   {pure, "eventbus membership/lamport"},
 
+	"internal/reaper":    {plain, ""},
 	"internal/sockerr":   {plain, ""},
 	"transport":          {timed, "internal/sockerr"},
 	"transport/envelope": {pure, "swim/msgpack"},
@@ -59,8 +60,8 @@ var packages = map[string]struct {
 	"agent/doctor": {plain, `agent agent/file agent/internal/diag agent/journal eventbus internal/sockerr
 		membership swim transport transport/envelope`},
 	"agent/file": {plain, ""},
-	"agent/handler": {plain, `agent agent/internal/procgroup agent/internal/reaper agent/internal/runlink
-		agent/journal eventbus`},
+	"agent/handler": {plain, `agent agent/internal/procgroup agent/internal/runlink
+		agent/journal eventbus internal/reaper`},
 	"agent/httpapi": {plain, `agent agent/auth agent/doctor agent/handler agent/internal/control agent/journal
 		agent/rpc agent/typo eventbus membership membership/coordinate transport/envelope`},
 	"agent/internal/addrlist":          {plain, "agent/file agent/internal/procgroup agent/journal"},
@@ -68,8 +69,7 @@ var packages = map[string]struct {
 	"agent/internal/control":           {plain, "agent agent/auth agent/journal eventbus membership"},
 	"agent/internal/diag":              {plain, "agent/journal eventbus internal/sockerr swim/... transport transport/envelope"},
 	"agent/internal/force":             {plain, ""},
-	"agent/internal/procgroup":         {plain, "agent/internal/reaper"},
-	"agent/internal/reaper":            {plain, ""},
+	"agent/internal/procgroup":         {plain, "internal/reaper"},
 	"agent/internal/runlink":           {plain, ""},
 	"agent/internal/snapfile":          {plain, "agent/file agent/journal membership/snapshot"},
 	"agent/internal/sshsig":            {plain, "agent/file"},
@@ -88,7 +88,7 @@ var packages = map[string]struct {
 	"cmd/serf/demo":              {plain, "internal/sockerr sim/real/process"},
 	"cmd/serf/dist":              {plain, ""},
 	"cmd/serf/dist/release":      {plain, ""},
-	"cmd/serf/internal/agentcmd": {plain, "agent/... eventbus internal/sockerr membership/..."},
+	"cmd/serf/internal/agentcmd": {plain, "agent/... eventbus internal/reaper internal/sockerr membership/..."},
 	"cmd/serf/internal/display":  {plain, "agent/rpc"},
 	"cmd/serf/internal/sshkey":   {plain, "agent/file agent/journal"},
 	"cmd/serf/internal/watch":    {plain, "agent agent/journal agent/rpc cmd/serf/internal/display"},

@@ -7,12 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"serf/agent/internal/reaper"
 	"serf/sim/testutil"
 )
 
 func TestProgramsPassWithStatusZero(t *testing.T) {
-	defer reaper.On()() // as in process 1 of a container
 	for script, want := range map[string]string{
 		"echo fine": "",
 		"sleep 1 &": "",

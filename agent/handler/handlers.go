@@ -3,7 +3,6 @@ package handler
 import (
 	"context"
 	"maps"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,7 +10,6 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/procgroup"
-	"serf/agent/internal/reaper"
 	"serf/agent/journal"
 	"serf/eventbus"
 )
@@ -68,9 +66,6 @@ func (h *Handlers) subscribe(a *agent.Agent) {
 func New(m Member, log *journal.Journal) *Handlers {
 	h := &Handlers{member: m, log: log}
 	h.run = h.runScript
-	if os.Getpid() == 1 {
-		h.shell.stopReaping = reaper.On()
-	}
 	h.options.Store(new(Options))
 	h.ctx, h.kill = context.WithCancel(context.Background())
 	return h

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strconv"
 	"strings"
 	"syscall"
@@ -13,7 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"serf/agent/internal/reaper"
+	"serf/agent/internal/procgroup"
+	"serf/internal/reaper"
 )
 
 func TestOrphansAreReapedAndScriptsKeepTheirStatus(t *testing.T) {
@@ -32,13 +34,19 @@ func runOrphanTest() error {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		return err
 	}
-	s := shell{stopReaping: reaper.On()}
+	exits := make(chan os.Signal, 1)
+	signal.Notify(exits, syscall.SIGCHLD)
+	reaper.On(exits)
+	var s shell
 	defer s.close()
 	var orphans []int
 	for i := range 20 {
 		o := s.run(context.Background(), runRequest{script: "sh -c 'sleep 0.1 >/dev/null 2>&1 & echo $!'; exit " + strconv.Itoa(i+1), keep: 100})
 		if want := fmt.Sprintf("exit status %d", i+1); o.err == nil || o.err.Error() != want {
 			return fmt.Errorf("script ended with %v, want %s", o.err, want)
+		}
+		if err := procgroup.Run(context.Background(), exec.Command("false")); fmt.Sprint(err) != "exit status 1" {
+			return fmt.Errorf("the program of a check ended with %v", err)
 		}
 		pid, err := strconv.Atoi(strings.TrimSpace(string(o.output.bytes())))
 		if err != nil {

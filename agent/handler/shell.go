@@ -4,7 +4,7 @@ import (
 	"os"
 	"sync"
 
-	"serf/agent/internal/reaper"
+	"serf/internal/reaper"
 )
 
 // lingerMax is the maximum number of runs that have ended, but whose output is kept open by
@@ -15,8 +15,6 @@ const lingerMax = 64
 // shell runs scripts. It keeps reading pipes that outlive a run, because background processes would
 // otherwise block or die when they write. The zero value is ready for use.
 type shell struct {
-	stopReaping func() // nil unless orphans are reaped
-
 	mu        sync.Mutex
 	open      map[<-chan struct{}][]*os.File // pipes by the channel that is closed at their end
 	lingering int                            // how many of them belong to runs that have ended
@@ -99,9 +97,6 @@ func (s *shell) close() {
 	}
 	s.mu.Unlock()
 	s.wg.Wait()
-	if s.stopReaping != nil {
-		s.stopReaping()
-	}
 }
 
 func closeAll(files []*os.File) {

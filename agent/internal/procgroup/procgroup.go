@@ -17,7 +17,7 @@ import (
 	"os/exec"
 	"time"
 
-	"serf/agent/internal/reaper"
+	"serf/internal/reaper"
 )
 
 const (

@@ -198,3 +198,14 @@ func TestKeyInAFileSignsWhileSSHAgentIsHung(t *testing.T) {
 	s.run(0, args("-all sh"), `warning: ssh-agent has not responded .*`, `Signed by alice .*`)
 	wait(0, `warning: ssh-agent has not responded .*`, `Signed by alice .*`)
 }
+
+func TestProcessOneOfAContainerReapsOrphans(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	a := s.Add(process.Ours, s.handler("query:sh"))
+	a.Wrapper = []string{"unshare", "--pid", "--mount-proc", "--kill-child"}
+	s.Join(a)
+	a.Wrapper = nil
+	const script = `orphan=$(sleep 0.1 >/dev/null & echo $!); while [ -e /proc/$orphan ]; do sleep 0.05; done; exit 3`
+	s.run(2, args("-all -timeout=30s sh", script), `failed +n1 .* exit status 3`)
+}

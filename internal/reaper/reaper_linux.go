@@ -3,7 +3,6 @@ package reaper
 import (
 	"os"
 	"os/exec"
-	"os/signal"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -16,27 +15,19 @@ var (
 	// starting is held for reading during Start and for writing during sweep, which therefore knows
 	// every command.
 	starting sync.RWMutex
-	known    sync.Map     // the process IDs of commands between Start and Waited
-	users    atomic.Int32 // calls of On without off
+	known    sync.Map // the process IDs of commands between Start and Waited
+	isOn     atomic.Bool
 )
 
-// On reaps orphans until off is called.
-func On() (off func()) {
-	users.Add(1)
-	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, syscall.SIGCHLD)
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for range signals {
+// On reaps orphans for the rest of the life of this process. exits must receive SIGCHLD. The caller
+// arranges that, because a library must not handle the signals of the program that embeds it.
+func On(exits <-chan os.Signal) {
+	isOn.Store(true)
+	go func() {
+		for range exits {
 			sweep()
 		}
-	})
-	return sync.OnceFunc(func() {
-		signal.Stop(signals)
-		close(signals)
-		wg.Wait()
-		users.Add(-1)
-	})
+	}()
 }
 
 // Start starts cmd, and leaves its exit status to cmd.Wait.
@@ -53,7 +44,7 @@ func Start(cmd *exec.Cmd) error {
 // Waited must be called after cmd.Wait.
 func Waited(cmd *exec.Cmd) {
 	known.CompareAndDelete(cmd.Process.Pid, cmd)
-	if users.Load() > 0 {
+	if isOn.Load() {
 		sweep() // the command may have hidden further zombies
 	}
 }
