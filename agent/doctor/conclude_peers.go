@@ -524,7 +524,7 @@ func (c *conclusion) mismatch(p *peer) finding {
 		f.remedy = "use the address of the agent itself, or turn off the PROXY protocol (send-proxy) of the proxy"
 	case outcome == diag.LacksKey:
 		f.text = "the primary key of this agent is not installed there"
-		f.remedy = fmt.Sprintf("serf keys -list shows the keys; if that agent belongs to this cluster, on %s: "+
+		f.remedy = fmt.Sprintf("serf keys -list -force shows the keys; if that agent belongs to this cluster, on %s: "+
 			"serf keys -force -install=KEY, with the primary key of this agent; when it is alive again: serf keys -use=KEY; "+
 			"or, if the previous key has not leaked, return to it: serf keys -force -use=OLD", p.inRemedy())
 	case outcome == diag.OtherKey:

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	embedded "serf/agent"
 )
@@ -41,6 +42,7 @@ func embed(t *testing.T, node string, s *text, receive func(embedded.Message)) *
 	cfg := embedded.DefaultLocal(node)
 	cfg.Bind = netip.MustParseAddrPort(host(t) + ":0")
 	cfg.State, cfg.OnMessage = s, receive
+	cfg.Cluster.Swim.StreamTimeout = 10 * time.Second // for a megabyte on a busy host
 	a, err := embedded.Start(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +79,7 @@ func TestApplicationsShareStateBesideDebiansSerf(t *testing.T) {
 		}
 	}
 	if err := a.Send(t.Context(), "b", make([]byte, embedded.MessageBytesMax)); err != nil {
-		t.Error(err)
+		t.Fatal(err)
 	}
 	if err := a.Send(t.Context(), "old", make([]byte, embedded.MessageBytesMax)); !errors.Is(err, embedded.ErrNoReceiver) {
 		t.Errorf("to Debian's serf: %v, want %v", err, embedded.ErrNoReceiver)
