@@ -62,20 +62,26 @@ func (b *budget) addStreams(n int) bool {
 }
 
 // place is a token in a semaphore. The zero value is none.
-type place struct{ in chan struct{} }
+type place struct {
+	in      chan struct{}
+	collect func() // unless nil, it frees the garbage of the request
+}
 
 // release returns the token. It can be called more than once.
 func (p *place) release() {
+	if p.collect != nil {
+		p.collect()
+	}
 	if p.in != nil {
 		<-p.in
-		p.in = nil
 	}
+	*p = place{}
 }
 
 // move returns the place for another owner.
 func (p *place) move() *place {
 	moved := *p
-	p.in = nil
+	*p = place{}
 	return &moved
 }
 
@@ -113,7 +119,10 @@ func (c *conn) reserve(bytes, values uint64) error {
 		return errNoMemory
 	}
 	c.place.release()
-	if c.place.in = want; want != b.login { // the client has not caused the wait
+	if c.place.in = want; want == b.large && cfg.OnGarbage != nil {
+		c.place.collect = func() { cfg.OnGarbage(requestBytesMax) }
+	}
+	if want != b.login { // the client has not caused the wait
 		_ = c.net.SetReadDeadline(time.Now().Add(cfg.RequestTimeout))
 	}
 	return nil

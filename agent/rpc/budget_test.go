@@ -54,7 +54,8 @@ func TestSlowLargeRequestsDoNotDelaySmallerOnes(t *testing.T) {
 }
 
 func TestLargeRequestsTakeTurns(t *testing.T) {
-	bubble(t, ServerConfig{}, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {
+	var collections atomic.Int64
+	bubble(t, ServerConfig{OnGarbage: func(int) { collections.Add(1) }}, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {
 		done := make(chan error)
 		for i := range 20 {
 			nc, r := bubbleClient(t, ln, fmt.Sprint("10.0.0.1:", i+1))
@@ -70,6 +71,9 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 			}
 		}
 	})
+	if n := collections.Load(); n != 20 {
+		t.Errorf("OnGarbage was called %d times after 20 requests", n)
+	}
 }
 
 func TestBackgroundRequestsOfAllConnectionsAreBounded(t *testing.T) {

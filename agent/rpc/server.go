@@ -60,6 +60,9 @@ type ServerConfig struct {
 	// RelayRun executes the command relay-run, which "serf run" uses; nil means that it is not
 	// supported. It is called concurrently.
 	RelayRun func(ctx context.Context, member string, request []byte) []byte
+	// OnGarbage, if set, is called after each request of more than 128 KiB, like
+	// [agent.Config.OnGarbage].
+	OnGarbage func(bytes int)
 	// ConnsMax limits the connections; 0 means 512.
 	ConnsMax int
 	// StreamsMax limits the streams of one connection; 0 means 64.

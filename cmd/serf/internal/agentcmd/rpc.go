@@ -58,6 +58,7 @@ func (a *agentProcess) serveRPC() error {
 		Doctor:       a.doctor,
 		LastFailure:  a.agent.LastFailure,
 		RelayRun:     a.runs.Relay,
+		OnGarbage:    collectGarbage,
 		RatedView:    a.agent.RatedView,
 		RecentEvents: a.agent.RecentEvents,
 	})
