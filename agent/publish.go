@@ -28,8 +28,8 @@ const (
 var errPublishAfterLeave = fmt.Errorf("cannot publish after Leave: %w", ErrClosed)
 
 // Publish sends an update to [Config.OnMessage] of all other members. payload and key may each have
-// [BroadcastBytesMax] bytes. Publish returns when the update is queued. [Agent.Leave] waits for queued
-// updates. Once it was called, Publish returns [ErrClosed].
+// [BroadcastBytesMax] bytes. Publish returns when the update is queued. [Agent.Leave] waits for
+// queued updates. Once it was called, Publish returns [ErrClosed].
 //
 // While 8,192 updates are queued, Publish waits for room until ctx ends; its error then names the
 // slowest member. It does not wait for a member that accepts no update for 5 s, or is 5 s behind

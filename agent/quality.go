@@ -28,7 +28,7 @@ const (
 	// encryption key.
 	ViewRejected
 	// ViewIsolated: members have failed while no other member was in contact. The fault may be that
-	// of this agent or its network. Failures with [CauseStopped] do not count: the host has answered.
+	// of this agent or its network. Failures with [CauseStopped] do not count.
 	ViewIsolated
 )
 

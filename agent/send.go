@@ -96,7 +96,8 @@ func (a *Agent) ignoresMessages(ctx context.Context, member string) bool {
 	if m == nil {
 		return false
 	}
-	ping := swim.AppendPing(nil, &swim.Ping{Node: []byte(member), Digest: []byte{0, 0}}) // a digest of no events
+	// The ping requests a digest of no events.
+	ping := swim.AppendPing(nil, &swim.Ping{Node: []byte(member), Digest: []byte{0, 0}})
 	r := a.dial(ctx, dial{to: m.Addr, body: ping, wantReply: true, deadline: time.Now().Add(a.streams.timeout / 4)})
 	ack, err := swim.DecodeAck(r.body)
 	return r.err == nil && err == nil && len(ack.Digest) == 0

@@ -70,11 +70,12 @@ type sharedState struct {
 	timeout time.Duration
 
 	mu          sync.Mutex
-	queued      map[bool]*localCall     // calls that have not started, by their argument
-	requestedAt time.Time               // of the last push/pull with the state that this agent started
-	wanted      map[netip.AddrPort]bool // peers whose next push/pull has the state in any case
-	sent        uint64                  // hash of the last large state that was sent
-	merged      map[string]uint64       // hash of the last large state of each member that was merged
+	queued      map[bool]*localCall // calls that have not started, by their argument
+	requestedAt time.Time           // of the last push/pull with the state that this agent started
+	sent        uint64              // hash of the last large state that was sent
+	merged      map[string]uint64   // hash of the last large state of each member that was merged
+
+	wanted map[netip.AddrPort]bool // peers whose next push/pull has the state in any case
 }
 
 // newSharedState returns nil if the application has no state.

@@ -52,7 +52,7 @@ func (v *valueSize) read(r *bufio.Reader, dst []byte, reserve func() error) ([]b
 			if err := reserve(); err != nil {
 				return dst, err
 			}
-			if need := start + int(v.bytes); need > cap(dst) { // append would leave much more garbage
+			if need := start + int(v.bytes); need > cap(dst) { // append leaves more garbage
 				dst = slices.Grow(dst, max(need, min(2*cap(dst), start+int(v.bytesMax)))-len(dst))
 			}
 		}

@@ -48,7 +48,7 @@ func (p *program) forceLeave(c *cli.Context) error {
 	if err := client.ForceLeave(c.Context, node, prune); err != nil {
 		return failure("Error force leaving: %v", err)
 	}
-	if missing == "" || missing == missingCount(c, client) { // otherwise the agent has missed the member
+	if missing == "" || missing == missingCount(c, client) { // otherwise it was missing
 		p.hint(forceLeaveHint(node, before, known, prune))
 	}
 	if c.String("format") == "text" {

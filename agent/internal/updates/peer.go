@@ -47,7 +47,7 @@ type peer struct {
 
 	waitingSince time.Duration // since then it lacks updates and has accepted none; or never
 	behind       bool          // it was StallTimeout behind another receiver, and has not caught up
-	greetUntil   time.Duration // after its return from a failure, it is greeted even if the queue is empty
+	greetUntil   time.Duration // after a failure, it is greeted even if the queue is empty
 	retryAt      time.Duration // nothing is sent earlier
 	unanswered   int           // number of consecutive flights or greetings without an ack
 	rtt          time.Duration // smoothed

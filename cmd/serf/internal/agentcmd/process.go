@@ -220,7 +220,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	a.checks = check.New(a.log)
 	a.setChecks()
 	cfg.TagFilter = a.checks
-	cfg.OnStart = func(member *agent.Agent) { // the members of a snapshot are contacted right after it
+	cfg.OnStart = func(member *agent.Agent) { // before the members of a snapshot are contacted
 		a.agent = member
 		a.startHandlers()
 	}
