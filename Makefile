@@ -145,7 +145,7 @@ ifdef SEED
 else
 	$(GO) run ./cmd/serfsim swarm -seeds 1..200
 	$(TEST) -tags $(TAGS),invariants -timeout 20m -run '^($(LONG_TESTS))$$' $(sort $(dir $(LONG_FILES)))
-	$(TEST) -tags long -count=1 -timeout 8m -run 'CutForAnHour|RealKeyrings|FalseFailures|TenThousand' ./sim ./sim/experiment
+	$(TEST) -tags long -count=1 -timeout 8m -run 'CutForAnHour|RealKeyrings|FalseFailures|TenThousand|ThirtyChanges|LossOfAThird' ./sim ./sim/experiment
 	$(TEST) -count=1 -run AllShortSequences ./membership -search.link
 	$(TEST) -count=1 -run AllShortSequences ./membership -search.depth=9 -search.random=1000
 	$(TEST) -count=1 -run AllShortSequences ./membership -search.depth=9 -search.random=500 -search.link

@@ -223,7 +223,7 @@ func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool
 	case from.at < sent.at || !known || first.ltime > sent.ltime || first.at >= sent.at:
 		return false
 	case len(c.versions[sent.name]) > 1 && from.ltime > sent.ltime:
-		return false // a snapshot has no ages, so the Lamport time decides which version is the last
+		return false // a snapshot has no ages: the Lamport time decides which version is the last
 	}
 	for run := first.run; run <= from.run; run++ {
 		if c.has(delivery{event, host, run}) || c.hasLater(host, run, sent) {

@@ -16,7 +16,7 @@ import (
 type queriesArrive struct {
 	world   *World
 	calm    bool
-	repair  time.Duration         // after a fault, members may disagree about the host for this long
+	repair  time.Duration         // for how long members may disagree after a fault
 	until   map[int]time.Duration // by host: the end of its last fault, or of its down time
 	running []*runningQuery
 }

@@ -23,8 +23,8 @@
 //
 // # Limits
 //
-// A host reads one packet in 2 µs, and drops packets while 256 are waiting. A frozen, slow or blocked
-// host queues as many packets and new streams. A Violation has the last 24 changes.
+// A host reads one packet in 2 µs, and drops packets while 256 are waiting. A frozen, slow or
+// blocked host queues as many packets and new streams. A Violation has the last 24 changes.
 //
 // The network draws the same random numbers whether or not a fault hides their effect. Disabling
 // one fault therefore does not change the others.

@@ -10,7 +10,7 @@ import (
 	"serf/swim"
 )
 
-// repeating sends a user event, and returns how many members repeat it after they have forwarded it.
+// repeating sends a user event, and returns how many members repeat it after forwarding it.
 func repeating(t *testing.T, w *World, event string) (n int) {
 	t.Helper()
 	must(t, w.Event(0, event, nil))

@@ -1,3 +1,7 @@
+//go:build !invariants
+
+// With invariants, each change of a member table takes time in proportion to its size.
+
 package sim
 
 import (

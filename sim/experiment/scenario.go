@@ -200,8 +200,8 @@ func (p *Params) zones(w *sim.World) {
 	}
 }
 
-// zoneOf returns the zone of an initial host, counted from 1. The names in a zone follow each other,
-// like those that are made of addresses or racks.
+// zoneOf returns the zone of an initial host, counted from 1. The names in a zone follow each
+// other, like those that are made of addresses or racks.
 func (p *Params) zoneOf(host int) int { return 1 + host*p.Zones/p.Nodes }
 
 // inZone returns the initial hosts of a zone.
