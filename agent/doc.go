@@ -5,7 +5,9 @@
 //	cfg := agent.Default("") // named like the host, on port 7946
 //	cfg.Logger = slog.Default()
 //	var events *agent.Subscription
-//	cfg.OnStart = func(a *agent.Agent) { events = a.Subscribe(agent.Filter{}, 64, agent.DropOldest) }
+//	cfg.OnStart = func(a *agent.Agent) { // before any contact, to miss nothing
+//		events = a.Subscribe(agent.Filter{}, 64, agent.DropOldest)
+//	}
 //	a, err := agent.Start(cfg)
 //	if err != nil {
 //		return err

@@ -35,7 +35,7 @@ var successes = []string{
 	"join OWN", "join -replay -format=json OWN",
 	"keygen", "keygen -format=json",
 	"keys -list", "keys -install=" + secondKey, "keys -use=" + secondKey, "keys -remove=" + firstKey,
-	"keys -rotate=- -key-file=KEYFILE", "keys -list -format=json",
+	"keys -rotate=- -key-file=KEYFILE", "keys -list -force -format=json",
 	"man DIR",
 	"members", "members -detailed -strict", "members -columns=name", "members -name=nope -role=x -status=nope -tag a=b -format=json",
 	"monitor", "monitor -log-level=debug -event=user -format=json", "monitor -no-log -text-payload", "monitor -no-events -reconnect",
@@ -101,7 +101,8 @@ func TestCommandsFailIfOutputCannotBeWritten(t *testing.T) {
 // commandRunner starts an agent and returns a function that runs a command line against it.
 func commandRunner(t *testing.T) func(line string, stdout, stderr io.Writer) int {
 	t.Helper()
-	a := startAgent(program{}, "n1", "-encrypt="+firstKey, "-event-handler=query:ok=true", "-tag=port_ok=1", "-check=ok=exec:true")
+	a := startAgent(program{}, "n1", "-encrypt="+firstKey, "-keyring-file="+t.TempDir()+"/keyring.json",
+		"-event-handler=query:ok=true", "-tag=port_ok=1", "-check=ok=exec:true")
 	t.Cleanup(func() {
 		a.stop()
 		<-a.exited
