@@ -101,17 +101,17 @@ func TestCommandsFailIfOutputCannotBeWritten(t *testing.T) {
 // commandRunner starts an agent and returns a function that runs a command line against it.
 func commandRunner(t *testing.T) func(line string, stdout, stderr io.Writer) int {
 	t.Helper()
-	a := startAgent(program{}, "n1", "-encrypt="+firstKey, "-keyring-file="+t.TempDir()+"/keyring.json",
+	keyFile := t.TempDir() + "/key"
+	if err := os.WriteFile(keyFile, []byte(firstKey), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a := startAgent(program{}, "n1", "-encrypt-file="+keyFile, "-keyring-file="+keyFile+"ring.json",
 		"-event-handler=query:ok=true", "-tag=port_ok=1", "-check=ok=exec:true")
 	t.Cleanup(func() {
 		a.stop()
 		<-a.exited
 	})
 	m := a.awaitOutput(t, banner)
-	keyFile := t.TempDir() + "/key"
-	if err := os.WriteFile(keyFile, []byte(firstKey), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	words := strings.NewReplacer("OWN", m[1], "KEYFILE", keyFile, "DIR", t.TempDir())
 	return func(line string, stdout, stderr io.Writer) int {
 		interrupts := make(chan os.Signal, 1)
