@@ -11,6 +11,7 @@ import (
 // counts as sent when it is read.
 type delays struct {
 	gossip time.Duration // for how long an event is gossiped
+	queued time.Duration // for how long a sender tries to gossip it
 	absent time.Duration // the pause after which a member drops its queued gossip
 	pauses []pause       // sorted by their start
 }
@@ -20,7 +21,7 @@ type pause struct{ from, to time.Duration }
 
 func newDelays(w *World) delays {
 	c := w.Config().Swim
-	return delays{gossip: 15 * c.GossipInterval, absent: c.GossipToTheDeadTime / 2}
+	return delays{gossip: 15 * c.GossipInterval, queued: 50 * c.GossipInterval, absent: c.GossipToTheDeadTime / 2}
 }
 
 // add notes a fault that begins.
@@ -51,8 +52,17 @@ func (d *delays) latest(sent time.Duration) time.Duration {
 type noOldEvents struct {
 	world  *World
 	delays delays
-	sent   map[string]time.Duration // by eventID
-	runs   map[int]*eventRun        // by host
+	sent   map[string]*sending // by eventID
+	runs   map[int]*eventRun   // by host
+}
+
+// sending describes when an event was sent.
+type sending struct {
+	host int
+	at   time.Duration
+	// left is when another host first received it. A sender that is cut off queues it for
+	// delays.queued at most.
+	left time.Duration
 }
 
 // eventRun is the present run of a host.
@@ -69,7 +79,7 @@ type version struct {
 }
 
 func newNoOldEvents(w *World) *noOldEvents {
-	return &noOldEvents{world: w, delays: newDelays(w), sent: make(map[string]time.Duration), runs: make(map[int]*eventRun)}
+	return &noOldEvents{world: w, delays: newDelays(w), sent: make(map[string]*sending), runs: make(map[int]*eventRun)}
 }
 
 func (*noOldEvents) Name() string { return "no-old-events" }
@@ -84,10 +94,10 @@ func (c *noOldEvents) See(s *Sight) error {
 			c.runs[s.Host].since = s.At - c.world.behind(s.Host)
 		}
 	case SawSend:
-		c.sent[eventID(s.Event)] = s.At
+		c.sent[eventID(s.Event)] = &sending{s.Host, s.At, s.At + c.delays.queued}
 	case SawEvent:
 		if s.Event.Type == eventbus.User {
-			return c.deliver(s.Host, s.Event)
+			return c.deliver(s.At, s.Host, s.Event)
 		}
 	}
 	return nil
@@ -101,17 +111,20 @@ func (w *World) behind(i int) (d time.Duration) {
 	return d
 }
 
-func (c *noOldEvents) deliver(host int, e *eventbus.Event) error {
+func (c *noOldEvents) deliver(now time.Duration, host int, e *eventbus.Event) error {
 	id, run := eventID(e), c.runs[host]
-	sent, known := c.sent[id]
-	if !known { // forged
+	s := c.sent[id]
+	if s == nil { // forged
 		return nil
 	}
-	latest, newest := c.delays.latest(sent), run.newest[e.Name]
+	if host != s.host {
+		s.left = min(s.left, now)
+	}
+	sent, newest := s.at, run.newest[e.Name]
 	switch {
-	case latest < run.since:
+	case c.delays.latest(sent) < run.since:
 		return fmt.Errorf("n%05d received %q, which was sent %v before its start", host, id, c.world.Since(host)-sent)
-	case latest < newest.sent && e.LTime < newest.ltime && !forgedApart(e.LTime, newest.ltime):
+	case c.delays.latest(s.left) < newest.sent && e.LTime < newest.ltime && !forgedApart(e.LTime, newest.ltime):
 		return fmt.Errorf("n%05d received %q after %q, which was sent %v later", host, id, newest.id, newest.sent-sent)
 	case e.Coalesce && sent >= newest.sent:
 		run.newest[e.Name] = version{id, sent, e.LTime}

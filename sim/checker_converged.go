@@ -1,11 +1,15 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 
 	"serf/eventbus"
 )
+
+// ErrDepartureDiffers means that a host that is down is failed in some tables and left in others.
+var ErrDepartureDiffers = errors.New("members disagree about a departure")
 
 // Converged compares the member tables of all running hosts with the real state. It returns nil if
 // they agree, otherwise an error with the first difference.
@@ -61,7 +65,7 @@ func (w *World) agrees(viewer *host, gone []eventbus.Status) error {
 			}
 		case status == eventbus.StatusNone:
 		case gone[h.index] != eventbus.StatusNone && gone[h.index] != status:
-			return fmt.Errorf("%s sees %s, which is down, as %v, others as %v", viewer.name, h.name, status, gone[h.index])
+			return fmt.Errorf("%w: %s sees %s as %v, others as %v", ErrDepartureDiffers, viewer.name, h.name, status, gone[h.index])
 		case status == eventbus.StatusLeft && h.left, status == eventbus.StatusFailed:
 			gone[h.index] = status
 		default:

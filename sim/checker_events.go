@@ -187,12 +187,12 @@ func (c *ExactlyOnceEvents) Settled(w *World) error {
 }
 
 // accounted returns an error if a member that left a healthy cluster reported too few unsent
-// events: fewer than those that no other host received.
+// events: fewer than those that no other host received, and that no other event can have replaced.
 func (c *ExactlyOnceEvents) accounted() error {
 	for sender, lost := range c.lost {
 		missing := 0
 		for _, event := range c.order {
-			if s := c.sent[event]; s.host == sender.host && s.run == sender.run && s.at >= c.calm && !s.arrived {
+			if s := c.sent[event]; s.host == sender.host && s.run == sender.run && s.at >= c.calm && !s.arrived && len(c.versions[s.name]) < 2 {
 				missing++
 			}
 		}

@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -316,10 +317,16 @@ func (t *trial) settle(bound time.Duration, since string) time.Duration {
 	w := t.World
 	begin := w.Now()
 	w.Checkpoint()
-	if !w.RunUntil(bound, time.Second, func() bool { _, err := w.Settled(); return err == nil }) {
-		if invariant, err := w.Settled(); err != nil {
-			w.Break(invariant, fmt.Errorf("not within %v %s: %w", bound, since, err))
-		}
+	var invariant string
+	var err error
+	settled := func() bool { invariant, err = w.Settled(); return err == nil }
+	if !w.RunUntil(bound, time.Second, settled) && errors.Is(err, sim.ErrDepartureDiffers) {
+		// Only periodic push/pulls repair this.
+		more := pushPullRounds * w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
+		w.RunUntil(more, time.Second, func() bool { return settled() || !errors.Is(err, sim.ErrDepartureDiffers) })
+	}
+	if err != nil {
+		w.Break(invariant, fmt.Errorf("not within %v %s: %w", w.Now()-begin, since, err))
 	}
 	return w.Now() - begin
 }
