@@ -18,6 +18,9 @@ import (
 const (
 	// programTimeout is the maximum run time of a program.
 	programTimeout = 10 * time.Second
+	// outputWait is how long the output of a program is read after it has exited. A background
+	// process may still be writing it, and a busy host needs time to read it.
+	outputWait = time.Second
 	// quotedBytesMax is the maximum length of an error message of a program that an error quotes.
 	quotedBytesMax = 200
 )
@@ -37,7 +40,7 @@ func (s Source) run(ctx context.Context, timeout time.Duration) ([]Entry, error)
 	stdout := &output{full: func() { stop(errFlood) }}
 	stderr := &output{}
 	cmd := exec.Command(s.program[0], s.program[1:]...)
-	cmd.Stdout, cmd.Stderr = stdout, stderr
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = stdout, stderr, outputWait
 	err := s.runAlone(ctx, cmd)
 	if err == errStuck {
 		return nil, err

@@ -62,9 +62,9 @@ func Wait(ctx context.Context, cmd *exec.Cmd) (killed bool, err error) {
 }
 
 // Run is Start and Wait for a program that runs again and again. It also ends the background
-// processes, which would otherwise add up.
+// processes, which would otherwise add up. A caller that needs their output sets cmd.WaitDelay.
 func Run(ctx context.Context, cmd *exec.Cmd) error {
-	cmd.WaitDelay = restDelay
+	cmd.WaitDelay = cmp.Or(cmd.WaitDelay, restDelay)
 	if err := Start(ctx, cmd); err != nil {
 		return err
 	}

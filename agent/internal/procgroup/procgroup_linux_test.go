@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"serf/sim/testutil"
 )
@@ -79,6 +80,15 @@ func TestOnlyRunEndsBackgroundProcesses(t *testing.T) {
 		if runs(pid) {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
+	}
+}
+
+func TestRunReadsLateOutputIfAskedTo(t *testing.T) {
+	cmd := exec.Command("sh", "-c", "(sleep 0.3; echo late) & echo early")
+	var output strings.Builder
+	cmd.Stdout, cmd.WaitDelay = &output, time.Hour
+	if err := Run(t.Context(), cmd); err != nil || !strings.Contains(output.String(), "late") {
+		t.Errorf("got %q, %v", output.String(), err)
 	}
 }
 
