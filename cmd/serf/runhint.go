@@ -60,7 +60,9 @@ func stopHint(c *cli.Context, identity, handler string, results []run.Result, ma
 	if slices.Sort(flags); len(flags) == 0 {
 		return ""
 	}
-	if len(flags) > hintedMembersMax && !c.IsSet("node") {
+	// A drain or a check renames the tag of a service, so that its filter would miss the member.
+	isService := func(tag string) bool { return strings.HasPrefix(tag, "port_") || strings.HasPrefix(tag, "down_") }
+	if len(flags) > hintedMembersMax && !c.IsSet("node") && !slices.ContainsFunc(texts(c, "tag"), isService) {
 		flags = []string{"-all"}
 		add("tag", texts(c, "tag")...)
 		for _, name := range []string{"name", "status"} {

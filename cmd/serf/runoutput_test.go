@@ -134,3 +134,19 @@ func TestRepeatHintNamesTenMembers(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestStopHintSelectsDrainedMembersByName(t *testing.T) {
+	var results []run.Result
+	for i := range hintedMembersMax + 1 {
+		results = append(results, run.Result{Member: fmt.Sprint("n", i)})
+	}
+	for tag, want := range map[string]string{"role=web": "-stop -all -tag=", "port_http=80": " -node=n9 sh", "down_http=80": " -node=n9 sh"} {
+		c, err := parse(t.Context(), new(program).runCommand(), []string{"-tag", tag, "sh"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := stopHint(c, "", "sh", results, func(run.Result) bool { return true }); !strings.Contains(got, want) {
+			t.Errorf("-tag %s: got %q, want it to contain %q", tag, got, want)
+		}
+	}
+}
