@@ -37,6 +37,10 @@ const (
 	runSilenceTime    = time.Minute
 )
 
+// runFlagMayDrain is runlink.Origin.MayDrain in the flags of the query. It is not in the body,
+// because older agents relay that as their clients have written it.
+const runFlagMayDrain uint32 = 1 << 3
+
 func init() {
 	runlink.NetworkOf = func(a any) runlink.Network { return &a.(*Agent).runs }
 }
@@ -125,6 +129,9 @@ func (r *runStreams) Exchange(ctx context.Context, to netip.AddrPort, body []byt
 		return nil, err
 	}
 	m.Payload = body
+	if runlink.MayDrain(ctx) {
+		m.Flags |= runFlagMayDrain
+	}
 	// A host may be unable to reach its own advertised address.
 	if reply := r.reply.Load(); reply != nil && to == a.View().Local.Addr {
 		return (*reply)(ctx, runRequest(&m, to, a.streams.timeout/2)), nil
@@ -156,7 +163,9 @@ func (r *runStreams) Exchange(ctx context.Context, to netip.AddrPort, body []byt
 }
 
 func runRequest(m *eventbus.QueryMessage, from netip.AddrPort, hold time.Duration) runlink.Request {
-	origin := runlink.Origin{Name: string(m.SourceNode), Addr: from.Addr().Unmap(), LTime: m.LTime}
+	origin := runlink.Origin{
+		Name: string(m.SourceNode), Addr: from.Addr().Unmap(), LTime: m.LTime, MayDrain: m.Flags&runFlagMayDrain != 0,
+	}
 	return runlink.Request{Origin: origin, Hold: hold, Body: m.Payload}
 }
 

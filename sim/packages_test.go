@@ -78,7 +78,7 @@ var packages = map[string]struct {
 	"agent/internal/updates":           {pure, "eventbus"},
 	"agent/journal":                    {plain, ""},
 	"agent/rpc": {plain, `agent agent/auth agent/doctor agent/file agent/internal/control agent/internal/force
-		agent/journal eventbus internal/sockerr membership/coordinate swim/msgpack`},
+		agent/internal/runlink agent/journal eventbus internal/sockerr membership/coordinate swim/msgpack`},
 	"agent/run": {plain, `agent agent/check agent/handler agent/internal/runlink agent/internal/sshsig
 		agent/journal eventbus swim/msgpack`},
 	"agent/telemetry": {plain, "agent agent/journal"},

@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"serf/agent/internal/runlink"
 	"serf/agent/internal/sshsig"
 	"serf/agent/journal"
 )
@@ -23,6 +24,9 @@ const detailNoSigners = detailKeyNotAllowed + ": its allowed_signers_file is unu
 func (s *Server) admit(in *incoming) *reply {
 	name := in.Run.Name
 	m := s.scripts.Find(name)
+	if in.Run.Stop && m.Handlers != 1 {
+		m = s.findStoppable(name, m)
+	}
 	switch {
 	case m.Handlers == 0:
 		return refusal(NoHandler, "no handler for %s", name)
@@ -34,6 +38,8 @@ func (s *Server) admit(in *incoming) *reply {
 		return refusal(Unsupported, "no checks for -drain")
 	case !matchTags(in.Run.Tags, s.agent.View().Local.Tags):
 		return refusal(Denied, "its tags do not match")
+	case in.Run.Drain > 0 && !m.Signed && !in.origin.MayDrain:
+		return refusal(Denied, "-drain needs a signed handler, or the role operator on an upgraded agent")
 	case !m.Signed:
 		return &reply{State: statePrepared}
 	case len(in.Signature) > 0:
@@ -44,6 +50,17 @@ func (s *Server) admit(in *incoming) *reply {
 		return s.chooseKeys(in)
 	}
 	return &reply{State: statePrepared, NeedsSignature: true}
+}
+
+// findStoppable replaces m if runs have outlived their handler, which a reload has removed or
+// doubled. To stop them needs a signature if one of them had it, or if a start needs it now.
+func (s *Server) findStoppable(name string, m runlink.Match) runlink.Match {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.ledger.inProgress(name) {
+		m.Handlers, m.Signed = 1, m.Signed || r.reply.Signer != ""
+	}
+	return m
 }
 
 // verify checks the SSH signature of a request. It looks for the key first, so that a peer

@@ -126,6 +126,22 @@ func TestStopNeedsTheSignatureOfAStart(t *testing.T) {
 	})
 }
 
+func TestStopEndsRunWhoseHandlerWasReplaced(t *testing.T) {
+	for _, handlers := range []int{0, 2} {
+		inWorld(t, 2, func(w *world) {
+			h := w.hosts[1]
+			h.duration = time.Hour
+			w.send("n1", w.withheldStart())
+			w.change(func() { h.handlers["deploy"] = runlink.Match{Handlers: handlers} })
+			c := w.stop("deploy", "n1")
+			c.keys = nil
+			c.want("n1 denied: needs a signature")
+			w.stop("deploy", "n1").want("n1 ok: stopped 1 script")
+			w.stop("typo", "n1").want("n1 no-handler: no handler for typo")
+		})
+	}
+}
+
 func TestRunsOnSilentMembersLeaveStreamsForOthers(t *testing.T) {
 	const silent = 20
 	synctest.Test(t, func(t *testing.T) {

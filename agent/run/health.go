@@ -10,6 +10,8 @@ import (
 
 // This file judges the checks of a member. It ignores drains, which do not change their results.
 
+const detailNoChecks = "its checks were removed"
+
 // trialPeriod decides whether a member is healthy after its script. Its checks must begin to pass
 // within a timeout, and then keep passing. A failure before the timeout lets them begin again,
 // because the first passes may have reached a process that was about to be replaced.
@@ -52,7 +54,7 @@ func (p *trialPeriod) judge(statuses []check.Status, now time.Time) (Outcome, st
 // problem describes a check that is not passing. It returns "" if there is none.
 func (p *trialPeriod) problem(statuses []check.Status) (problem string) {
 	if len(statuses) == 0 {
-		return "its checks were removed"
+		return detailNoChecks
 	}
 	for _, c := range statuses {
 		switch {
@@ -68,8 +70,12 @@ func (p *trialPeriod) problem(statuses []check.Status) (problem string) {
 }
 
 // currentHealth returns the state of a member that was ok at the given time: OK, Unhealthy if a
-// service has been down since then, or stateChecking if one may be about to go down.
+// service has been down since then, or stateChecking if one may be about to go down, is paused or
+// has no result.
 func currentHealth(statuses []check.Status, since time.Time) *reply {
+	if len(statuses) == 0 {
+		return refusal(Unhealthy, detailNoChecks)
+	}
 	state := &reply{State: OK}
 	for _, c := range statuses {
 		switch {
@@ -77,7 +83,7 @@ func currentHealth(statuses []check.Status, since time.Time) *reply {
 			return refusal(Unhealthy, "check %s: %s", c.Name, c.Reason)
 		case c.DownAt.After(since):
 			return refusal(Unhealthy, "check %s: was down for a while", c.Name)
-		case c.Up && c.Reason != "":
+		case c.Reason != "":
 			state = refusal(stateChecking, "check %s: %s", c.Name, c.Reason)
 		}
 	}

@@ -101,6 +101,59 @@ func TestMembersAreAskedAtTheEnd(t *testing.T) {
 	}
 }
 
+func TestMemberThatIsNoLongerCheckedIsNotOK(t *testing.T) {
+	for want, statuses := range map[string][]check.Status{
+		"check http: paused":        {{Name: "http", Paused: true, Reason: "paused"}},
+		"check http: no result yet": {{Name: "http", Reason: "no result yet"}},
+		"its checks were removed":   nil,
+	} {
+		inSite(t, 2, func(w *world) {
+			h, changed := w.hosts[1], time.Now().Add(20*time.Second)
+			checked := h.statuses
+			h.statuses = func() []check.Status {
+				if time.Now().Before(changed) {
+					return checked()
+				}
+				return statuses
+			}
+			w.deploy("v1").want("n1 unhealthy: was ok, but then: "+want, "n2 ok")
+		})
+	}
+}
+
+func TestOutageCountsWhileTheOutcomeIsOnItsWay(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		c := w.deploy("v1")
+		c.intercept = func(q *request, pass func(*request) *reply) *reply {
+			r := pass(q)
+			if q.Step == stepWait && r.State == OK {
+				w.hosts[1].service.install("v0/0s")
+				time.Sleep(4 * checkInterval)
+				w.hosts[1].service.install("v0")
+				time.Sleep(3 * checkInterval)
+			}
+			return r
+		}
+		c.want("n1 unhealthy: was ok, but then: check http: was down for a while")
+	})
+}
+
+func TestRunWithChecksSharesItsHandlerWithNoOther(t *testing.T) {
+	for _, waits := range [][2]time.Duration{{time.Minute, 0}, {0, time.Minute}} {
+		inSite(t, 1, func(w *world) {
+			h := w.hosts[1]
+			h.duration = time.Minute
+			first, second := w.deploy("v1"), w.deploy("v2")
+			first.WaitHealthy, second.WaitHealthy = waits[0], waits[1]
+			time.AfterFunc(2*time.Second, func() {
+				w.change(func() { h.handlers["deploy"] = h.handlers["sh"] }) // as with a handler_concurrency above 1
+				second.want("n1 busy: running for 12 s, signed by alice")
+			})
+			first.want("n1 ok")
+		})
+	}
+}
+
 func TestInterruptedLastLookIsAnError(t *testing.T) {
 	inSite(t, 1, func(w *world) {
 		ctx, cancel := context.WithCancel(w.t.Context())

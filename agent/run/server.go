@@ -102,9 +102,20 @@ func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 		if !s.issuer.isOwn(q.Challenge) {
 			return &reply{State: Unknown, Detail: detailRestarted}
 		}
-		return currentHealth(s.checks(), time.Now().Add(-q.Age))
+		return currentHealth(s.checks(), s.outcomeTime(in))
 	}
 	return refusal(Unsupported, "the member does not know the step of the request")
+}
+
+// outcomeTime returns when a run had its outcome. The command may have learned of that much later,
+// so its estimate counts only if the run is forgotten.
+func (s *Server) outcomeTime(in *incoming) time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.ledger.records[in.digest]; r != nil {
+		return r.ended
+	}
+	return time.Now().Add(-in.Age)
 }
 
 func refusal(o Outcome, format string, args ...any) *reply {
@@ -146,8 +157,8 @@ func (s *Server) isBusy(in *incoming, now time.Time) bool {
 	if s.ledger.isFull(now) {
 		return true
 	}
-	// Whatever the concurrency of the handler, checks cannot judge two of its runs.
-	conflicts := func(r *record) bool { return r.judged && in.WaitHealthy > 0 }
+	// Whatever the concurrency of the handler, checks could not tell the effects of two runs apart.
+	conflicts := func(r *record) bool { return r.judged || in.WaitHealthy > 0 }
 	return !in.Run.Stop && (s.scripts.Find(in.Run.Name).Busy || slices.ContainsFunc(s.ledger.inProgress(in.Run.Name), conflicts))
 }
 

@@ -47,7 +47,19 @@ type Origin struct {
 	Name  string
 	Addr  netip.Addr
 	LTime uint64
+	// MayDrain reports that the client of that agent may change tags, and thus drain services anyway.
+	MayDrain bool
 }
+
+type noDrainKey struct{}
+
+// WithoutDrain marks the context of a request whose client may not change tags.
+func WithoutDrain(ctx context.Context) context.Context {
+	return context.WithValue(ctx, noDrainKey{}, true)
+}
+
+// MayDrain reports whether ctx lacks the mark of WithoutDrain.
+func MayDrain(ctx context.Context) bool { return ctx.Value(noDrainKey{}) == nil }
 
 // Scripts runs the scripts of handlers with the filter run:NAME or query:NAME.
 type Scripts interface {

@@ -104,3 +104,19 @@ func TestDrainNeedsNoDisk(t *testing.T) {
 	wait(0, `1 ok in .*`)
 	s.awaitDown("")
 }
+
+func TestDrainNeedsASignatureOrTheRightToChangeTags(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	flags := s.signed("-tag=port_http=80", "-check=http=exec:true", s.handler("query:open"))
+	s.write("event.json", `{"rpc_anonymous": "event"}`)
+	s.Add(process.Ours, append([]string{"-config-file=" + s.path("event.json")}, flags...)...)
+	s.Add(process.Ours, flags...)
+	s.Join(s.Agents...)
+	s.AwaitAgreement()
+	s.run(1, args("-all -drain=1ms open"), `denied +n1 +-drain needs a signed handler, or the role operator .*`, `2 denied in .*`)
+	s.wantStarts("")
+	s.run(0, args("-all open"), `2 ok in .*`)
+	s.run(0, args("-all -drain=1ms sh"), `2 ok in .*`)
+	s.wantLines(s.Agents[1].MustRun(t, "run", "-all", "-drain=1ms", "open"), `2 ok in .*`)
+}
