@@ -29,7 +29,8 @@ func TestManualQuotesRealMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	sources := readSources(t, false, "agent", "cmd/serf", "eventbus", "membership", "swim", "transport")
-	sources = regexp.MustCompile(`" ?\+\n\s*"`).ReplaceAllString(sources, "") // texts on several lines
+	// Long texts are split over several lines.
+	sources = regexp.MustCompile(`" ?\+\n\s*"`).ReplaceAllString(sources, "")
 	known := sources + strings.Join(libraryTexts, "\n")
 	row := regexp.MustCompile("(?m)^\\| ([^|]*`[^|]*) \\|")
 	quoted := regexp.MustCompile("`([^`]+)`")
