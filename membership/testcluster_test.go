@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"math/rand/v2"
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -133,6 +134,13 @@ func newTestClusterOf(cfg Config) *testCluster {
 	err := c.init(cfg, start, rand.New(rand.NewPCG(1, 2)))
 	if err != nil {
 		panic(err)
+	}
+	alone := swim.DefaultLAN() // the node only answers questions
+	alone.Name, alone.Advertise = "unused", netip.MustParseAddrPort("127.0.0.1:1")
+	if err := c.node.Init(alone, start, rand.New(rand.NewPCG(3, 4))); err != nil {
+		panic(err)
+	}
+	for c.node.NextEffect() != nil {
 	}
 	for kind := range c.broadcasts.queues {
 		c.broadcasts.queues[kind] = broadcast.New(broadcast.Config{}) // everything is sent once

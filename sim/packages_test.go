@@ -33,6 +33,13 @@ var packages = map[string]struct {
 	"swim/msgpack": {pure, ""},
 	"swim/paged":   {pure, ""},
 
+	"swim/internal/gossip":    {pure, "broadcast swim/internal/timer"},
+	"swim/internal/lifeguard": {pure, ""},
+	"swim/internal/peers":     {pure, "swim/internal/table swim/internal/timer"},
+	"swim/internal/pushpull":  {pure, "swim/internal/table"},
+	"swim/internal/table":     {pure, "broadcast swim/paged"},
+	"swim/internal/timer":     {pure, ""},
+
 	"eventbus":              {pure, "broadcast membership/lamport swim/msgpack"},
 	"membership":            {pure, "broadcast eventbus membership/... swim/..."},
 	"membership/coordinate": {pure, "swim/msgpack"},

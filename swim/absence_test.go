@@ -27,14 +27,14 @@ func TestStateAfterAStallHasConfirmedMembersOnly(t *testing.T) {
 		a.stopped, gone.stopped = true, true
 		w.run(c.stall)
 		a.HandleDeadline(w.now)
-		want(t, "after "+c.stall.String(), nameList(a.localState(false)), c.lists)
+		want(t, "after "+c.stall.String(), nameList(a.sync.localState(false)), c.lists)
 		a.stopped = false
 		w.drain(a)
 		w.run(30 * time.Second)
 		for _, o := range []*actor{a, b} {
 			want(t, "alive members at "+o.name, o.Stats().Alive, 4)
 		}
-		want(t, "unconfirmed members later", a.absence.unconfirmedCount, 0)
+		want(t, "unconfirmed members later", a.absence.Unconfirmed(), 0)
 		want(t, "stalls", a.Stats().Stalls, 1)
 	}
 }
@@ -55,7 +55,7 @@ func TestSuspensionIsSeenInTheWallClock(t *testing.T) {
 	n.HandleDeadline(now.Add(time.Second))
 	want(t, "suspects, since the answer to the probe may be lost", n.Stats().Suspect, 0)
 	want(t, "stalls", n.Stats().Stalls, 1)
-	want(t, "listed members", nameList(n.localState(false)), "m0")
+	want(t, "listed members", nameList(n.sync.localState(false)), "m0")
 }
 
 // A ping that verifies a report is repeated after a stall, because its ack may be lost.
@@ -64,13 +64,13 @@ func TestStallDoesNotConfirmADeparture(t *testing.T) {
 	a := w.cluster(5, nil)[0]
 	m, _ := a.Lookup("b")
 	w.inject(a, deadOf("b", m.Incarnation, "c"))
-	want(t, "departure checks", len(a.checks.departures), 1)
+	want(t, "departure checks", len(a.judge.checks.departures), 1)
 	w.deliveries = nil // the ping and its ack
 	w.now = w.now.Add(5 * time.Second)
 	w.run(5 * time.Second)
 	want(t, "status", a.status("b"), "alive")
 	want(t, "reported departures", len(a.eventsAbout(EventLeave, "b")), 0)
-	want(t, "departure checks later", len(a.checks.departures), 0)
+	want(t, "departure checks later", len(a.judge.checks.departures), 0)
 }
 
 func TestStallDoesNotRejectAClaim(t *testing.T) {
@@ -80,7 +80,7 @@ func TestStallDoesNotRejectAClaim(t *testing.T) {
 	a := w.actors[0]
 	w.inject(a, outdated)
 	for range claimCheckTries {
-		want(t, "claim checks", len(a.checks.claims), 1)
+		want(t, "claim checks", len(a.judge.checks.claims), 1)
 		w.deliveries = nil
 		w.now = w.now.Add(5 * time.Second)
 		a.HandleDeadline(w.now)

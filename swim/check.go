@@ -4,6 +4,10 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+
+	"serf/swim/internal/peers"
+	"serf/swim/internal/table"
+	"serf/swim/internal/timer"
 )
 
 // check asks whether a member is alive. It is the only way in which a node does so: probes,
@@ -17,7 +21,7 @@ type check struct {
 	info       *Info
 	start, end int64
 	late       bool     // helpers were asked
-	helpers    []helper // at most selectMax
+	helpers    []helper // at most table.ChooseMax
 	stream     Exchange // 0: none was opened
 
 	acked     bool       // by a packet of the member or of a helper
@@ -42,57 +46,57 @@ func (c *check) answered() bool { return c.acked || c.streamed }
 
 // isHelper reports whether a member that was asked to ping the target has this address.
 func (c *check) isHelper(from netip.AddrPort) bool {
-	return slices.ContainsFunc(c.helpers, func(h helper) bool { return sameHost(h.addr.Addr(), from) })
+	return slices.ContainsFunc(c.helpers, func(h helper) bool { return peers.SameHost(h.addr.Addr(), from) })
 }
 
 // askHelpers asks random members to ping the target of c. Unless report is nil, they receive this
 // message first.
-func (n *Node) askHelpers(c *check, wantNacks bool, report []byte) {
+func (pg *pinger) askHelpers(c *check, wantNacks bool, report []byte) {
 	c.late = true
-	canHelp := func(member uint32, r record) bool {
-		return r.status() == Alive && member != n.self && member != c.member
+	canHelp := func(member uint32, r table.Record) bool {
+		return r.Status() == Alive && member != pg.table.Self() && member != c.member
 	}
-	n.scratch.members = n.chooseAcked(n.scratch.members[:0], n.cfg.IndirectChecks, canHelp)
-	for _, member := range n.scratch.members {
-		info := n.infoOf(member)
+	pg.scratch.members = pg.selector.Choose(pg.scratch.members[:0], pg.cfg.IndirectChecks, canHelp)
+	for _, member := range pg.scratch.members {
+		info := pg.table.InfoOf(member)
 		wantNack := wantNacks && info.Versions.ProtocolMax() >= nackProtocol
 		c.helpers = append(c.helpers, helper{addr: info.Addr, member: member, wantNack: wantNack})
-		e := n.packetTo(info)
+		e := pg.out.packetTo(info)
 		e.Batch.Body = AppendIndirectPing(e.Batch.Body, &IndirectPing{
 			Sequence: c.sequence, Target: c.info.Addr, Node: []byte(c.info.Name), WantNack: wantNack,
-			Source: n.local.addr, SourceNode: n.local.name,
+			Source: pg.local.addr, SourceNode: pg.local.name,
 		})
 		endMessage(&e.Batch)
-		n.addMessage(e, report)
-		n.addBroadcasts(e)
+		pg.send.addMessage(e, report)
+		pg.send.addBroadcasts(e)
 	}
 }
 
 // pingOverStream also pings the target of c over a stream: a network that drops packets may still
 // carry streams. It returns false if it has done so before, such pings are disabled, or too many
 // streams are open.
-func (n *Node) pingOverStream(c *check, digest []byte) bool {
-	if c.stream != 0 || n.cfg.DisableStreamPings || c.info.Versions.ProtocolMax() < streamPingProtocol ||
-		n.cfg.StreamPingDisabled != nil && n.cfg.StreamPingDisabled(c.info.Name) {
+func (pg *pinger) pingOverStream(c *check, digest []byte) bool {
+	if c.stream != 0 || pg.cfg.DisableStreamPings || c.info.Versions.ProtocolMax() < streamPingProtocol ||
+		pg.cfg.StreamPingDisabled != nil && pg.cfg.StreamPingDisabled(c.info.Name) {
 		return false
 	}
-	x, ok := n.open(exchange{kind: exchangePing, sequence: c.sequence, to: c.info.Addr})
+	x, ok := pg.exchanges.add(exchange{kind: exchangePing, sequence: c.sequence, to: c.info.Addr})
 	if !ok {
 		return false
 	}
 	c.stream = x
-	e := n.dial(x, c.info.Addr)
-	e.Deadline = n.timeAt(c.end)
-	e.Body = n.encodePing(e.Body, c.sequence, c.info.Name, digest)
+	e := pg.exchanges.dial(x, c.info.Addr)
+	e.Deadline = pg.clock.At(c.end)
+	e.Body = pg.send.encodePing(e.Body, c.sequence, c.info.Name, digest)
 	return true
 }
 
 // acceptAck stores an ack if it comes from the target of c or a helper. Another sender that knows
 // the sequence number may be the target with a second address.
-func (n *Node) acceptAck(c *check, from netip.AddrPort) bool {
-	direct := n.isSentBy(c.member, c.info, from)
+func (pg *pinger) acceptAck(c *check, from netip.AddrPort) bool {
+	direct := pg.contacts.IsSentBy(c.member, c.info, from)
 	if !direct && !c.isHelper(from) {
-		n.stats.AckSource++
+		pg.stats.AckSource++
 		c.otherAddr = from.Addr().Unmap().WithZone("")
 		return false
 	}
@@ -101,136 +105,151 @@ func (n *Node) acceptAck(c *check, from netip.AddrPort) bool {
 }
 
 // closeCheck cancels the stream of c, and stores what c has shown about the paths to the member.
-func (n *Node) closeCheck(c *check) {
+func (pg *pinger) closeCheck(c *check) {
+	if c.sequence == pg.reserved {
+		pg.reserved = 0
+	}
 	if c.stream != 0 {
-		if _, open := n.exchanges.open[c.stream]; open {
-			delete(n.exchanges.open, c.stream)
-			n.out.add(EffectClose).Exchange = c.stream
-		}
-		if n.isAt(c.member, c.info) {
-			n.streams.note(c)
+		pg.exchanges.cancel(c.stream)
+		switch {
+		case !pg.table.IsAt(c.member, c.info):
+		case c.streamed:
+			pg.ports.NoteAccepted(c.member)
+		case c.refusedAt != 0 && c.acked:
+			pg.ports.NoteRefusing(c.member)
 		}
 	}
 	if c.answered() && c.otherAddr.IsValid() {
-		n.noteAlias(c.member, c.info, c.otherAddr)
+		pg.contacts.NoteAlias(c.member, c.info, c.otherAddr)
 	}
 }
 
-// streamPinged handles the result of a ping over a stream. A probe continues until the end of its
-// window, because an ack by packet would show that the network works normally.
-func (n *Node) streamPinged(sequence uint32, ack *Ack, err error) {
-	c, q := &n.probes.current.check, n.pings.checks[sequence]
-	switch {
-	case q != nil:
-		c = &q.check
-	case !n.probes.current.open || c.sequence != sequence:
-		return
-	case err != nil:
-		n.stats.ProbeStreamErrors++
-	default:
-		n.reportDigest(c, ack.Digest)
-	}
-	c.streamed = err == nil
-	if isRefused(err) {
-		c.refusedAt = n.now
-	}
+// streamPinged handles the result of a ping over a stream, and reports whether a check has sent it.
+func (pg *pinger) streamPinged(sequence uint32, err error) bool {
+	q := pg.checks[sequence]
 	if q != nil {
-		n.advanceCheck(q)
+		q.noteStream(pg.now, err)
+		pg.advanceCheck(q)
+	}
+	return q != nil
+}
+
+// noteStream stores the result of the ping over a stream.
+func (c *check) noteStream(now int64, err error) {
+	if c.streamed = err == nil; isRefused(err) {
+		c.refusedAt = now
 	}
 }
 
-// purpose is the reason for a check other than a probe. Its methods do not send pings themselves.
+// purpose is the reason for a check other than a probe. It belongs to the role that started it.
 type purpose interface {
 	// appendReport appends a message about the member that it can refute, or nothing.
-	appendReport(n *Node, dst []byte) []byte
+	appendReport(dst []byte) []byte
 	// deadline returns when c ends, given its results so far. This is c.end at the latest.
-	deadline(n *Node, c *check) int64
+	deadline(c *check) int64
 	// conclude is called once, after c has ended. It may start another check.
-	conclude(n *Node, c *check)
+	conclude(c *check)
 }
 
 // openCheck is a check other than the probe. Helpers are asked after half of its time.
 type openCheck struct {
 	check
 	purpose purpose
-	timer   timerHandle
+	timer   timer.Handle
 }
 
 // hasRoomForPing reports whether another ping or check may be started.
-func (n *Node) hasRoomForPing() bool { return len(n.pings.own)+len(n.pings.checks) < pingsMax }
+func (pg *pinger) hasRoomForPing() bool { return len(pg.own)+len(pg.checks) < pingsMax }
 
 // startCheck starts a check that lasts for the given time at most. With stream, the member is
 // pinged over a stream immediately, to see whether its host refuses connections.
-func (n *Node) startCheck(member uint32, info *Info, p purpose, lasts int64, stream bool) *openCheck {
-	q := n.addCheck(member, info, p, lasts)
-	n.timers.move(q.timer, n.now+lasts/2)
+func (pg *pinger) startCheck(member uint32, info *Info, p purpose, lasts int64, stream bool) *openCheck {
+	q := pg.addCheck(member, info, p, lasts)
+	pg.timers.Move(q.timer, pg.now+lasts/2)
 	q.late = false
-	n.pingWithReport(q)
+	pg.pingWithReport(q)
 	if stream {
-		n.pingOverStream(&q.check, nil)
+		pg.pingOverStream(&q.check, nil)
 	}
 	return q
 }
 
 // addCheck adds a check that sends nothing, and only delays the next call of p.conclude.
-func (n *Node) addCheck(member uint32, info *Info, p purpose, lasts int64) *openCheck {
-	c := check{sequence: n.newSequence(), member: member, info: info, start: n.now, end: n.now + lasts, late: true}
-	q := &openCheck{check: c, purpose: p, timer: n.timers.start(TimerPing, c.sequence, c.end)}
-	put(&n.pings.checks, c.sequence, q)
+func (pg *pinger) addCheck(member uint32, info *Info, p purpose, lasts int64) *openCheck {
+	c := check{sequence: pg.newSequence(), member: member, info: info, start: pg.now, end: pg.now + lasts, late: true}
+	q := &openCheck{check: c, purpose: p, timer: pg.timers.Start(TimerPing, c.sequence, c.end)}
+	put(&pg.checks, c.sequence, q)
 	return q
 }
 
 // pingWithReport sends the report before the ping, so that the ack can contain the refutation.
-func (n *Node) pingWithReport(q *openCheck) {
-	e := n.packetTo(q.info)
-	if e.Batch.Body = q.purpose.appendReport(n, e.Batch.Body); len(e.Batch.Body) > 0 {
+func (pg *pinger) pingWithReport(q *openCheck) {
+	e := pg.out.packetTo(q.info)
+	if e.Batch.Body = q.purpose.appendReport(e.Batch.Body); len(e.Batch.Body) > 0 {
 		endMessage(&e.Batch)
 	}
-	e.Batch.Body = n.encodePing(e.Batch.Body, q.sequence, q.info.Name, nil)
+	e.Batch.Body = pg.send.encodePing(e.Batch.Body, q.sequence, q.info.Name, nil)
 	endMessage(&e.Batch)
 }
 
-func (n *Node) onCheckAck(q *openCheck, from netip.AddrPort) {
-	if n.acceptAck(&q.check, from) {
-		n.advanceCheck(q)
+func (pg *pinger) onCheckAck(q *openCheck, from netip.AddrPort) {
+	if pg.acceptAck(&q.check, from) {
+		pg.advanceCheck(q)
 	}
 }
 
 // advanceCheck ends q earlier if its results allow that.
-func (n *Node) advanceCheck(q *openCheck) {
-	switch q.end = q.purpose.deadline(n, &q.check); {
-	case q.end <= n.now:
-		n.timers.stop(q.timer)
-		n.endCheck(q)
-	case q.end < n.timers.keyed[q.timer].at:
-		n.timers.move(q.timer, q.end)
+func (pg *pinger) advanceCheck(q *openCheck) {
+	switch q.end = q.purpose.deadline(&q.check); {
+	case q.end <= pg.now:
+		pg.timers.Stop(q.timer)
+		pg.endCheck(q)
+	case q.end < pg.timers.Deadline(q.timer):
+		pg.timers.Move(q.timer, q.end)
 	}
 }
 
 // fireCheck tries the other paths to a member that has not answered, or ends the check. Helpers
 // receive only suspect messages: HashiCorp Serf would apply a dead message.
-func (n *Node) fireCheck(q *openCheck) {
-	if n.now >= q.end {
-		n.endCheck(q)
+func (pg *pinger) fireCheck(q *openCheck) {
+	if pg.now >= q.end {
+		pg.endCheck(q)
 		return
 	}
-	q.timer = n.timers.start(TimerPing, q.sequence, q.end)
+	q.timer = pg.timers.Start(TimerPing, q.sequence, q.end)
 	if q.late || q.answered() {
 		return
 	}
-	report := q.purpose.appendReport(n, n.scratch.message[:0])
-	if n.scratch.message = report; len(report) == 0 || MessageType(report[0]) != TypeSuspect {
+	report := q.purpose.appendReport(pg.scratch.message[:0])
+	if pg.scratch.message = report; len(report) == 0 || MessageType(report[0]) != TypeSuspect {
 		report = nil
 	}
-	n.askHelpers(&q.check, false, report)
-	n.pingWithReport(q)
-	if !n.hasManySuspects() || report == nil { // after a partition, hundreds of streams would hang
-		n.pingOverStream(&q.check, nil)
+	pg.askHelpers(&q.check, false, report)
+	pg.pingWithReport(q)
+	if !pg.hasManySuspects() || report == nil { // after a partition, hundreds of streams would hang
+		pg.pingOverStream(&q.check, nil)
 	}
 }
 
-func (n *Node) endCheck(q *openCheck) {
-	delete(n.pings.checks, q.sequence)
-	n.closeCheck(&q.check)
-	q.purpose.conclude(n, &q.check)
+func (pg *pinger) endCheck(q *openCheck) {
+	delete(pg.checks, q.sequence)
+	pg.closeCheck(&q.check)
+	q.purpose.conclude(&q.check)
+}
+
+// showsSilence reports whether a check was unanswered although this node is healthy.
+func (pg *pinger) showsSilence(c *check) bool {
+	return !c.answered() && pg.health.Score() == 0 && pg.absence.StalledUntil() <= c.start
+}
+
+// hasManySuspects reports whether more than a tenth of the other members are suspect, and more than
+// one. A firewall may then separate parts of the cluster.
+func (pg *pinger) hasManySuspects() bool {
+	return pg.table.Count(Suspect) > max(1, pg.table.Others()/10)
+}
+
+// noteContact stores that a member itself has sent a packet.
+func (pg *pinger) noteContact(member uint32) {
+	pg.absence.Confirm(member)
+	pg.contacts.Note(member, pg.now)
 }

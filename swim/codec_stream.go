@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"serf/swim/internal/table"
 	"serf/swim/msgpack"
 )
 
@@ -206,7 +207,7 @@ func (h *infoReuser) find(name []byte) *Info {
 // is reports whether w equals info.
 func (w *wireMember) is(info *Info) bool {
 	return info.Name == string(w.name) && info.Addr == w.addr && info.Versions == w.versions &&
-		sameBytes(info.Meta, w.meta)
+		table.SameBytes(info.Meta, w.meta)
 }
 
 // UserBytesMax is the maximum length of a user message over a stream, and of the user state in a

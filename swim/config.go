@@ -3,8 +3,14 @@ package swim
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/netip"
+	"slices"
 	"time"
+
+	"serf/swim/internal/lifeguard"
+	"serf/swim/internal/peers"
+	"serf/swim/internal/table"
 )
 
 // Limits that do not depend on the configuration.
@@ -251,10 +257,10 @@ func (c *Config) checkTiming(p *problems) {
 	p.need(c.PushPullInterval >= 0, "push/pull interval %s is negative", c.PushPullInterval)
 	p.need(c.GossipToTheDeadTime >= 0, "gossip to the dead time %s is negative", c.GossipToTheDeadTime)
 	p.need(c.DeadNodeReclaimTime >= 0, "dead node reclaim time %s is negative", c.DeadNodeReclaimTime)
-	p.need(c.IndirectChecks >= 0 && c.IndirectChecks <= selectMax,
-		"%d indirect checks are not within 0 to %d", c.IndirectChecks, selectMax)
-	p.need(c.GossipNodes >= 0 && c.GossipNodes <= selectMax,
-		"%d gossip nodes are not within 0 to %d", c.GossipNodes, selectMax)
+	p.need(c.IndirectChecks >= 0 && c.IndirectChecks <= table.ChooseMax,
+		"%d indirect checks are not within 0 to %d", c.IndirectChecks, table.ChooseMax)
+	p.need(c.GossipNodes >= 0 && c.GossipNodes <= table.ChooseMax,
+		"%d gossip nodes are not within 0 to %d", c.GossipNodes, table.ChooseMax)
 	p.need(c.RetransmitMult >= 0, "retransmit multiplier %d is negative", c.RetransmitMult)
 	p.need(c.RestartGrace >= 0, "restart grace %s is negative", c.RestartGrace)
 	p.need(c.SuspicionMult >= 1 && c.SuspicionMult <= suspicionMultMax,
@@ -289,8 +295,6 @@ func (c *Config) checkLimits(p *problems) {
 }
 
 const (
-	// selectMax limits the number of members chosen at random at a time.
-	selectMax = 16
 	// suspicionMultMax limits the stored confirmations of a suspicion.
 	suspicionMultMax = 64
 	// multiplierMax, probeIntervalMax and toleratedPauseMax prevent overflows when times and
@@ -328,7 +332,7 @@ type Variant struct {
 	PingsNotRepeated bool
 	// SuspectsNotAsked does not check suspects between probes, or before it declares them dead.
 	SuspectsNotAsked bool
-	// StrangersEqual treats members that have never acked like all others; see ackHistory.
+	// StrangersEqual treats members that have never acked like all others; see peers.Selector.
 	StrangersEqual bool
 	// FewEqual has no effect.
 	//
@@ -341,4 +345,59 @@ type Variant struct {
 	PushPullsOnTime bool
 	// TrustLate ignores process stalls, so that overdue suspicions and probes fail immediately.
 	TrustLate bool
+}
+
+// allowed reports whether members may have the address a.
+func (c *Config) allowed(a netip.Addr) bool {
+	return len(c.CIDRsAllowed) == 0 ||
+		slices.ContainsFunc(c.CIDRsAllowed, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
+}
+
+// receivedPort returns a received address with its effective port. Protocol version 1 has no ports,
+// so a node that uses it replaces all received ones.
+func (c *Config) receivedPort(a netip.AddrPort) netip.AddrPort {
+	if c.ProtocolVersion == 1 {
+		return netip.AddrPortFrom(a.Addr(), c.PortDefault)
+	}
+	return c.withPort(a)
+}
+
+// withPort replaces port 0 by the default port.
+func (c *Config) withPort(a netip.AddrPort) netip.AddrPort {
+	if a.Port() == 0 {
+		return netip.AddrPortFrom(a.Addr(), c.PortDefault)
+	}
+	return a
+}
+
+// checksSuspects reports whether the node asks suspects itself. Only variants for studies do not.
+func (c *Config) checksSuspects() bool {
+	return !c.Variant.NoBuddy && !c.Variant.SuspectsNotAsked
+}
+
+// pauseIntervalsMin is the shortest Config.ToleratedPause in probe intervals. The first check of a
+// suspect may start one interval after the suspicion, and takes another one.
+const pauseIntervalsMin = 2
+
+// suspicionMin returns the minimum duration of a suspicion in a cluster of the given size.
+func (c *Config) suspicionMin(members int) time.Duration {
+	if c.ToleratedPause > 0 {
+		return c.ToleratedPause
+	}
+	return lifeguard.MinTimeout(c.SuspicionMult, members, c.ProbeInterval)
+}
+
+// contactGapMax returns how long a node with a working network receives nothing at most. It gets an
+// ack or a nack in each probe interval.
+func (c *Config) contactGapMax() int64 { return 2 * int64(c.ProbeInterval) }
+
+// absenceLimits returns from when on the node counts as absent.
+func (c *Config) absenceLimits() peers.Limits {
+	// Peers remember a departure for GossipToTheDeadTime. The other half of that time remains to
+	// learn about it.
+	l := peers.Limits{Stall: int64(max(c.ProbeInterval, time.Second)), Gap: c.contactGapMax(), Outdated: int64(c.GossipToTheDeadTime) / 2}
+	if c.Variant.TrustLate {
+		l.Stall = math.MaxInt64
+	}
+	return l
 }

@@ -101,6 +101,6 @@ func TestLargestAliveMessageFitsTheSmallestPacket(t *testing.T) {
 	c.Meta = make([]byte, MetaBytesMax)
 	c.Advertise = netip.MustParseAddrPort("[2001:db8::1]:65535")
 	n := newNode(t, c)
-	want(t, "queued", n.gossip.queue.Len(), 1)
+	want(t, "queued", n.queue.Len(), 1)
 	want(t, "BroadcastRefused", n.Stats().BroadcastRefused, 0)
 }

@@ -5,51 +5,24 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
+	"serf/swim/internal/lifeguard"
 )
 
-// TestContactsAreTheLatest compares the ring buffer with a list of all contacts.
-func TestContactsAreTheLatest(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var c contacts
-		var model []contactTime
-		member := rapid.OneOf(rapid.Uint32Range(0, 2*contactsMax), rapid.Uint32Range(0, 3), rapid.Uint32())
-		for now := range int64(rapid.IntRange(0, 4*contactsMax).Draw(t, "contacts")) {
-			m := member.Draw(t, "member")
-			c.note(m, now)
-			if n := len(model); n > 0 && model[n-1].member == m {
-				model = model[:n-1]
-			}
-			model = append(model, contactTime{now, m})
-		}
-		want := make(map[uint32]int64)
-		for i, h := range model {
-			if want[h.member] = beginningOfTime; i >= len(model)-contactsMax {
-				want[h.member] = h.at
-			}
-		}
-		for m, at := range want {
-			if got := c.lastContact(m); got != at {
-				t.Fatalf("member %d: got %d, want %d", m, got, at)
-			}
-		}
-	})
-}
-
 func TestLatestContactIsStored(t *testing.T) {
+	const contactsMax = 64
 	n := bigNode(t, 3)
 	n.beginInput(epoch.Add(time.Second))
 	for i := range uint32(2 * contactsMax) {
 		n.now++
-		n.noteContact(i)
+		n.pings.noteContact(i)
 	}
 	for i := range uint32(2 * contactsMax) {
-		want(t, fmt.Sprint("recent contact: ", i), n.recentContact(i), i >= contactsMax)
+		want(t, fmt.Sprint("recent contact: ", i), n.judge.recentContact(i), i >= contactsMax)
 	}
-	n.now += int64(suspicionTimeout(n.cfg.SuspicionMult, n.table.Len(), n.cfg.ProbeInterval))
-	want(t, "contact as long ago as a suspicion lasts", n.recentContact(2*contactsMax-1), true)
+	n.now += int64(lifeguard.MinTimeout(n.cfg.SuspicionMult, n.table.Len(), n.cfg.ProbeInterval))
+	want(t, "contact as long ago as a suspicion lasts", n.judge.recentContact(2*contactsMax-1), true)
 	n.now++
-	want(t, "older contact", n.recentContact(2*contactsMax-1), false)
+	want(t, "older contact", n.judge.recentContact(2*contactsMax-1), false)
 }
 
 // In a small cluster, a crash is suspected sooner than with probes in random order.
@@ -109,12 +82,18 @@ func TestAllOfFewAreProbedOften(t *testing.T) {
 			w.seed = 1000 * seed
 			actors := w.cluster(size, nil)
 			rounds := 2*time.Duration(size-1)*time.Second + 2*time.Second
+			probed := map[string]int64{}
 			for range 20 {
-				w.run(rounds)
+				for end := w.now.Add(rounds); w.step(end); {
+					for _, a := range actors {
+						if p := &a.probes.current; p.open {
+							probed[a.name+p.info.Name] = p.start
+						}
+					}
+				}
 				for _, a := range actors {
 					for _, o := range actors {
-						m, _ := a.names.find(o.name)
-						if ago := time.Duration(a.now - a.contacts.times(m).probed); a != o && ago > rounds {
+						if ago := time.Duration(a.now - probed[a.name+o.name]); a != o && ago > rounds {
 							t.Fatalf("seed %d: %s of %d has not probed %s for %v, want %v at most", seed, a.name, size, o.name, ago, rounds)
 						}
 					}
@@ -162,11 +141,11 @@ func TestSilentHelpersKeepLocalHealth(t *testing.T) {
 		w := newWorld(t)
 		n := w.cluster(5, nil)[0].Node
 		for i := range 3 {
-			m, _ := n.names.find(string(rune('c' + i)))
-			n.contacts.times(m).received = n.now
+			m, _ := n.table.Find(string(rune('c' + i)))
+			n.contacts.Note(m, n.now)
 			n.probes.current.helpers = append(n.probes.current.helpers, helper{member: m, wantNack: true, nacked: i > 0 && i <= c.nacks})
 		}
-		n.contacts.times(n.probes.current.helpers[0].member).received = n.now - int64(c.silent)
-		want(t, fmt.Sprintf("blame after %v and %d nacks", c.silent, c.nacks), n.healthPenalty(), c.blame)
+		n.contacts.Note(n.probes.current.helpers[0].member, n.now-int64(c.silent))
+		want(t, fmt.Sprintf("blame after %v and %d nacks", c.silent, c.nacks), n.probes.healthPenalty(), c.blame)
 	}
 }

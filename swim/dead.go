@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"serf/broadcast"
+	"serf/swim/internal/table"
 )
 
 // departed stores when members became dead or left. Entries are deleted when a member returns or is
@@ -21,74 +22,74 @@ type departed struct {
 var ErrIncarnationJump = errors.New("incarnation too far ahead")
 
 // onDead handles a dead message. A leave from the member itself needs no departure check.
-func (n *Node) onDead(from netip.AddrPort, b []byte) error {
+func (j *judge) onDead(from netip.AddrPort, b []byte) error {
 	m, err := DecodeDead(b)
 	if err != nil {
-		return n.malformed(err)
+		return j.stats.malformed(err)
 	}
-	member, ok := n.names.findBytes(m.Node)
+	member, ok := j.table.FindBytes(m.Node)
 	if !ok {
-		n.stats.DeadUnknown++
+		j.stats.DeadUnknown++
 		return nil
 	}
-	r := n.table.Get(member)
-	verified := r.known() && bytes.Equal(m.From, m.Node) && SameAddr(n.names.info(r.info()).Addr, from)
-	n.correct(from, member, m.Incarnation)
-	n.dead(member, failureReport{incarnation: m.Incarnation, from: m.From, verified: verified})
+	r := j.table.Get(member)
+	verified := r.Known() && bytes.Equal(m.From, m.Node) && SameAddr(j.table.Info(r).Addr, from)
+	j.announcer.correct(from, member, m.Incarnation)
+	j.dead(member, failureReport{incarnation: m.Incarnation, from: m.From, verified: verified})
 	return nil
 }
 
 // dead applies a dead message to a member. If the sender is the member itself, the member leaves.
-func (n *Node) dead(member uint32, a failureReport) {
-	r := n.table.Get(member)
+func (j *judge) dead(member uint32, a failureReport) {
+	r := j.table.Get(member)
 	switch {
-	case !r.known():
-		n.stats.DeadUnknown++
-	case a.incarnation < r.incarnation():
-		n.stats.DeadOldIncarnation++
-	case !n.isPlausible(member, r, &a):
-	case r.status() == Dead || r.status() == Left:
-		n.stats.DeadRepeated++
-	case member == n.self && !n.local.leaving:
-		n.refute(a.incarnation, TypeDead, string(a.from))
-	case n.needsDepartureCheck(member, r, a):
-	case n.toleratesPause(member, a):
+	case !r.Known():
+		j.stats.DeadUnknown++
+	case a.incarnation < r.Incarnation():
+		j.stats.DeadOldIncarnation++
+	case !j.isPlausible(member, r, &a):
+	case r.Status() == Dead || r.Status() == Left:
+		j.stats.DeadRepeated++
+	case member == j.table.Self() && !j.local.leaving:
+		j.announcer.refute(a.incarnation, TypeDead, string(a.from))
+	case j.needsDepartureCheck(member, r, a):
+	case j.toleratesPause(member, a):
 	default:
-		n.markDeparted(member, r, a)
+		j.markDeparted(member, r, a)
 	}
 }
 
 // markDeparted marks an alive or suspect member dead or left and broadcasts this.
-func (n *Node) markDeparted(member uint32, r record, a failureReport) {
-	info := n.names.info(r.info())
-	isSelf := member == n.self
-	id := n.broadcastDead(member, a)
+func (j *judge) markDeparted(member uint32, r table.Record, a failureReport) {
+	info := j.table.Info(r)
+	isSelf := member == j.table.Self()
+	id := j.broadcastDead(member, a)
 	status, verdict := Left, (*Verdict)(nil)
 	if string(a.from) != info.Name {
-		status, verdict = Dead, n.verdict(member, a)
+		status, verdict = Dead, j.verdict(member, a)
 	}
-	if _, ok := n.suspicions.byMember[member]; ok {
-		n.cancelSuspicion(member)
+	if _, ok := j.suspicions.byMember[member]; ok {
+		j.cancelSuspicion(member)
 	}
 	if isSelf {
-		n.local.leaveID = id
+		j.announcer.awaitLeave(id)
 	}
-	put(&n.departed.since, member, n.now)
-	n.set(member, r.with(status, a.incarnation))
-	n.shortenSuspicions()
-	n.stats.DeadApplied++
-	n.out.event(Event{Kind: EventLeave, Info: info, Left: status == Left, Verdict: verdict})
+	put(&j.departed.since, member, j.now)
+	j.setStatus(member, status, a.incarnation)
+	j.shortenSuspicions()
+	j.stats.DeadApplied++
+	j.out.event(Event{Kind: EventLeave, Info: info, Left: status == Left, Verdict: verdict})
 	if !isSelf {
-		n.checkRejected(info.Name, departure{incarnation: a.incarnation, left: status == Left})
+		j.checkRejected(info.Name, departure{incarnation: a.incarnation, left: status == Left})
 	}
 }
 
 // broadcastDead forwards a dead message with its original sender.
-func (n *Node) broadcastDead(member uint32, a failureReport) broadcast.ID {
-	name := n.names.name(member)
+func (j *judge) broadcastDead(member uint32, a failureReport) broadcast.ID {
+	name := j.table.Name(member)
 	m := DeadMessage{Incarnation: a.incarnation, Node: []byte(name), From: a.from}
-	n.scratch.message = AppendDead(n.scratch.message[:0], &m)
-	return n.push(name, n.scratch.message, member == n.self)
+	j.scratch.message = AppendDead(j.scratch.message[:0], &m)
+	return j.send.push(name, j.scratch.message, member == j.table.Self())
 }
 
 // reapPause is the minimum time between two searches of a full table.
@@ -96,37 +97,299 @@ const reapPause = int64(time.Second)
 
 // armReap arms the timer that reaps departed members if there are no probes. Otherwise members are
 // reaped between probe rounds.
-func (n *Node) armReap() {
-	if n.timers.armed(TimerReap) || n.table.count[Dead]+n.table.count[Left] == 0 ||
-		n.cfg.ProbeInterval > 0 && n.others() > 0 {
+func (j *judge) armReap() {
+	if j.timers.Armed(TimerReap) || j.table.Count(Dead)+j.table.Count(Left) == 0 ||
+		j.cfg.ProbeInterval > 0 && j.table.Others() > 0 {
 		return
 	}
-	if len(n.departed.since) == 1 && n.local.leaving { // the local member is never reaped
+	if len(j.departed.since) == 1 && j.local.leaving { // the local member is never reaped
 		return
 	}
-	n.timers.arm(TimerReap, n.now+max(int64(n.cfg.GossipToTheDeadTime), reapPause))
+	j.timers.Arm(TimerReap, j.now+max(int64(j.cfg.GossipToTheDeadTime), reapPause))
 }
 
 // reap removes members that have been dead or left for longer than Config.GossipToTheDeadTime. The
 // local member is never removed.
-func (n *Node) reap() {
-	n.departed.reapedAt = n.now
-	if len(n.departed.since) == 0 {
+func (j *judge) reap() {
+	j.departed.reapedAt = j.now
+	if len(j.departed.since) == 0 {
 		return
 	}
-	for member := range n.table.Cap() {
-		r := n.table.Get(member)
-		if r.status() < Dead || member == n.self ||
-			n.now-n.departed.since[member] <= int64(n.cfg.GossipToTheDeadTime) {
+	for member := range j.table.Cap() {
+		r := j.table.Get(member)
+		if r.Status() < Dead || member == j.table.Self() ||
+			j.now-j.departed.since[member] <= int64(j.cfg.GossipToTheDeadTime) {
 			continue
 		}
-		info := n.names.info(r.info())
-		d := departure{incarnation: r.incarnation(), left: r.status() == Left}
-		n.checks.reaped.put(info.Name, d, departuresMax)
-		delete(n.departed.since, member)
-		n.contacts.forget(member)
-		n.set(member, 0)
-		n.stats.Reaped++
-		n.out.event(Event{Kind: EventReaped, Info: info})
+		info := j.table.Info(r)
+		d := departure{incarnation: r.Incarnation(), left: r.Status() == Left}
+		j.checks.reaped.put(info.Name, d, departuresMax)
+		delete(j.departed.since, member)
+		j.contacts.Forget(member)
+		j.noteChange(member, j.table.Remove(member))
+		j.stats.Reaped++
+		j.out.event(Event{Kind: EventReaped, Info: info})
+	}
+}
+
+// Verdict says on what grounds a node has marked a member dead. It is immutable.
+type Verdict struct {
+	// Reporter is the member that sent a dead message about it. It is empty if there was none.
+	Reporter string
+	// Checked reports that pings of this node were unanswered. Otherwise it relies on Reporter.
+	Checked bool
+	// Refusing reports that the member refused streams while it was alive, so that a refusal does
+	// not show that its agent has stopped.
+	Refusing bool
+	// Since is the earliest start of the checks that belong to this failure.
+	Since time.Time
+}
+
+// verdict returns the grounds on which the report a makes a member dead.
+func (j *judge) verdict(member uint32, a failureReport) *Verdict {
+	v := &Verdict{Checked: a.local || a.verified, Refusing: j.ports.IsRefusing(member)}
+	s, start := a.expired, j.now
+	if s == nil {
+		s = j.suspicions.byMember[member]
+	}
+	if s != nil {
+		start, v.Reporter = s.Start(), s.reporter
+	}
+	if string(a.from) != j.cfg.Name {
+		v.Reporter = string(a.from)
+	} else if v.Reporter == j.cfg.Name { // a message of an earlier run
+		v.Reporter = ""
+	}
+	if a.expired != nil {
+		v.Checked = !s.reported
+	}
+	// A probe precedes a suspicion. Without one, there was a departure check at most.
+	probe := j.health.Scale(int64(j.cfg.ProbeInterval))
+	v.Since = j.clock.At(start - max(probe, int64(doubtChecks[doubtMissing])*int64(j.cfg.ProbeTimeout)))
+	return v
+}
+
+const (
+	// departureChecksMax limits the concurrent departure checks, so that a flood of reports causes
+	// no additional traffic. Further dead messages are applied without a check.
+	departureChecksMax = 64
+	// earlyCheckers is the average number of members that check an early death. In a larger
+	// cluster, that many connections within a second could look like an attack on the host of the
+	// dead member.
+	earlyCheckers = 1000
+)
+
+// doubt is the reason for a departure check.
+type doubt uint8
+
+const (
+	doubtLeave   doubt = iota // another member reports the leave of a member with recent contact
+	doubtDeath                // the member was in contact recently, or is not suspect here
+	doubtEarly                // see isEarlyDeath
+	doubtMissing              // the table of a peer does not have the member as alive
+	doubtMoved                // another address claims its name
+)
+
+// doubtChecks is the number of checks that must be unanswered. A single lost packet delays a stream
+// by a second, and the table of a peer may be much older than a gossiped message.
+var doubtChecks = [...]int{doubtLeave: 1, doubtDeath: 2, doubtEarly: 4, doubtMissing: 4, doubtMoved: 2}
+
+// departureCheck verifies a sign that a member has departed.
+type departureCheck struct {
+	judge       *judge
+	member      uint32
+	incarnation uint32
+	name, from  []byte // of the dead message; from is a copy
+	doubt       doubt
+	silent      int // unanswered checks
+}
+
+// needsDepartureCheck reports whether a dead message is verified before it is applied. This is the
+// case if the member was in contact with this node recently, or is reported dead early or without
+// having been suspect here. The sender may then be the only one that suspected it, for example
+// because its own network fails.
+func (j *judge) needsDepartureCheck(member uint32, r table.Record, a failureReport) bool {
+	if a.local || a.verified || !j.cfg.VerifyDepartures || member == j.table.Self() || r.Status() > Suspect {
+		return false
+	}
+	why := doubtDeath
+	switch {
+	case string(a.from) == j.table.Info(r).Name:
+		why = doubtLeave
+	case j.isEarlyDeath(member):
+		why = doubtEarly
+	}
+	sudden := why == doubtDeath && r.Status() == Alive
+	if why != doubtEarly && !sudden && !j.recentContact(member) {
+		return false
+	}
+	if why == doubtEarly && j.checks.departures[member] == nil && j.awaitsRefutation(member, a) {
+		return true
+	}
+	if !j.checkDeparture(member, why, a) {
+		j.stats.DeparturesUnverified++
+		return false
+	}
+	return true
+}
+
+// checkDeparture starts a departure check, or adds the report to the one in progress. It returns
+// false if there is no room.
+func (j *judge) checkDeparture(member uint32, why doubt, a failureReport) bool {
+	if d := j.checks.departures[member]; d != nil {
+		j.stats.DeparturesRepeated++
+		if d.doubt >= doubtMissing && why < doubtMissing { // a message says more than a table
+			d.doubt, d.incarnation, d.from = why, a.incarnation, bytes.Clone(a.from)
+		}
+		return true
+	}
+	if len(j.checks.departures) >= departureChecksMax || !j.pings.hasRoomForPing() {
+		return false
+	}
+	info := j.table.InfoOf(member)
+	d := &departureCheck{
+		judge: j, member: member, incarnation: a.incarnation, name: []byte(info.Name), from: bytes.Clone(a.from), doubt: why,
+	}
+	put(&j.checks.departures, member, d)
+	j.stats.DeparturesDoubted++
+	d.start(info)
+	return true
+}
+
+// doubtMember checks another member that is alive or suspect here, because of a sign other than a
+// dead message. It returns false if there is no room.
+func (j *judge) doubtMember(member uint32, why doubt) bool {
+	r := j.table.Get(member)
+	if !j.cfg.VerifyDepartures || !r.Known() || r.Status() > Suspect || member == j.table.Self() {
+		return true
+	}
+	return j.checkDeparture(member, why, failureReport{incarnation: r.Incarnation(), from: j.local.name})
+}
+
+// isEarlyDeath reports whether a death of a suspect was reported before the suspicion could have
+// ended anywhere, because the suspect refused connections. The suspicion may have started an eighth
+// of its minimum earlier at other members.
+func (j *judge) isEarlyDeath(member uint32) bool {
+	s := j.suspicions.byMember[member]
+	return s != nil && j.cfg.RestartGrace > 0 && (j.now-s.Start() < s.Min()*7/8 || j.mayBePaused(s))
+}
+
+// awaitsRefutation reports whether this node forwards the report of an early death without a check,
+// and waits one probe interval for a refutation. In a large cluster, only about earlyCheckers
+// random members check the death.
+func (j *judge) awaitsRefutation(member uint32, a failureReport) bool {
+	s := j.suspicions.byMember[member]
+	if s.reported {
+		j.stats.DeparturesRepeated++
+		return true
+	}
+	if others := j.table.Others(); others <= earlyCheckers || j.rng.IntN(others) < earlyCheckers {
+		return false
+	}
+	s.reported, s.reporter = true, string(a.from)
+	j.limitSuspicion(s, j.now+int64(j.cfg.ProbeInterval))
+	j.postponeDepartureCheck(member, s)
+	j.broadcastDead(member, a)
+	return true
+}
+
+// limitSuspicion lets a suspicion expire at the given time at the latest.
+func (j *judge) limitSuspicion(s *suspicion, end int64) {
+	s.Limit(end)
+	j.timers.Move(s.timer, max(j.now, s.End()))
+}
+
+func (d *departureCheck) start(info *Info) {
+	d.judge.pings.startCheck(d.member, info, d, int64(d.judge.cfg.ProbeTimeout), d.trustsRefusal())
+}
+
+// trustsRefusal reports whether a refused connection confirms the report.
+func (d *departureCheck) trustsRefusal() bool {
+	j := d.judge
+	reported := d.doubt == doubtDeath || d.doubt == doubtEarly
+	return j.cfg.RestartGrace > 0 && !j.ports.IsRefusing(d.member) &&
+		(reported || d.doubt == doubtMissing && j.hasProvenPort(d.member))
+}
+
+// appendReport appends the dead message, if there was one.
+func (d *departureCheck) appendReport(dst []byte) []byte {
+	if d.doubt >= doubtMissing {
+		return dst
+	}
+	return AppendDead(dst, &DeadMessage{Incarnation: d.incarnation, Node: d.name, From: d.from})
+}
+
+// deadline ends the check of a member that responds. A member that leaves also responds, but does
+// not refute; its leave is applied after the timeout. A suspect that refuses connections is dead
+// unless an ack follows soon. Without a suspicion, helpers are asked first.
+func (d *departureCheck) deadline(c *check) int64 {
+	switch {
+	case c.answered() && d.doubt != doubtLeave:
+		return d.judge.now
+	case c.refusedAt != 0 && d.trustsRefusal() && d.judge.table.Get(d.member).Status() == Suspect:
+		return min(c.end, 2*c.refusedAt-c.start+refusedAckSlack)
+	}
+	return c.end
+}
+
+// conclude applies a departure that was not refuted in time.
+func (d *departureCheck) conclude(c *check) {
+	j := d.judge
+	r := j.table.Get(d.member)
+	present := j.table.IsAt(d.member, c.info) && r.Status() <= Suspect
+	denied := c.answered() && d.doubt != doubtLeave || d.incarnation < r.Incarnation()
+	refused := c.refusedAt != 0 && d.trustsRefusal()
+	if d.silent++; j.absence.StalledUntil() > c.start { // the ack may be lost
+		d.silent, refused = 0, false
+	}
+	if present && !denied && !refused && d.silent < doubtChecks[d.doubt] {
+		d.start(c.info)
+		return
+	}
+	delete(j.checks.departures, d.member)
+	switch {
+	case !present:
+	case denied:
+		j.stats.DeparturesDenied++
+		j.absence.Confirm(d.member)
+	default:
+		d.apply(refused)
+	}
+	j.checkUnconfirmed()
+}
+
+// apply handles a member that has not answered. Silence proves neither an early death nor a move.
+// The member is then suspect for the minimum time, since no confirmations will arrive.
+func (d *departureCheck) apply(refused bool) {
+	j := d.judge
+	if d.doubt == doubtMoved {
+		j.suspect(d.member, failureReport{incarnation: d.incarnation, from: d.from, local: true})
+	}
+	if s := j.suspicions.byMember[d.member]; s != nil && (d.doubt == doubtMoved || d.doubt == doubtEarly && !refused) {
+		if d.doubt == doubtEarly {
+			s.reporter = string(d.from)
+		} else {
+			s.moved = true
+		}
+		j.limitSuspicion(s, s.Start()+s.Min())
+		return
+	}
+	j.dead(d.member, failureReport{incarnation: d.incarnation, from: d.from, verified: true, refused: refused})
+}
+
+// recentContact reports whether a member sent a packet within the minimum suspicion timeout. Other
+// members cannot have suspected a failed member and declared it dead in that time, so checks do not
+// delay the detection of real failures.
+func (j *judge) recentContact(member uint32) bool {
+	least := j.cfg.suspicionMin(j.table.Len())
+	return j.now-j.contacts.Last(member) <= int64(least)
+}
+
+// checkUnconfirmed checks the members that a push/pull has not confirmed, as far as there is room.
+func (j *judge) checkUnconfirmed() {
+	for member := range j.absence.Unchecked {
+		if !j.doubtMember(member, doubtMissing) {
+			return
+		}
 	}
 }

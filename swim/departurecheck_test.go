@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"serf/swim/internal/peers"
 )
 
 // inject passes b to a, from an address that is not a member.
@@ -34,7 +36,7 @@ func TestForgedDeparturesAreRefuted(t *testing.T) {
 			if s := a.Stats(); s.DeparturesDenied == 0 || s.DeparturesDenied > s.DeparturesDoubted {
 				t.Errorf("denied %d of %d departures, want some", s.DeparturesDenied, s.DeparturesDoubted)
 			}
-			want(t, "departure checks left", len(a.checks.departures), 0)
+			want(t, "departure checks left", len(a.judge.checks.departures), 0)
 		})
 	}
 }
@@ -56,7 +58,7 @@ func TestSuddenDeathIsVerified(t *testing.T) {
 	for _, alive := range []bool{true, false} {
 		w := newWorld(t)
 		a, b := w.cluster(3, nil)[0], w.actors[1]
-		a.contacts = contacts{}
+		a.contacts = peers.NewContacts(&a.table, a.cfg.ProbeInterval, true)
 		b.stopped = !alive
 		m, _ := a.Lookup("b")
 		w.inject(a, deadOf("b", m.Incarnation, "c"))
@@ -70,7 +72,7 @@ func TestSuddenDeathIsVerified(t *testing.T) {
 func TestDeathAfterRecentContactIsVerified(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.cluster(3, nil)[0], w.actors[1]
-	for !a.recentContact(memberOf(a.Node, "b")) {
+	for !a.judge.recentContact(memberOf(a.Node, "b")) {
 		w.run(10 * time.Millisecond)
 	}
 	b.stopped = true
@@ -101,11 +103,11 @@ func TestDepartureChecksAreBounded(t *testing.T) {
 	n := bigNode(t, 3*departureChecksMax)
 	for i := 1; i < 3*departureChecksMax; i++ {
 		n.beginInput(epoch.Add(time.Duration(i)))
-		n.noteContact(memberOf(n, fmt.Sprint("m", i)))
+		n.pings.noteContact(memberOf(n, fmt.Sprint("m", i)))
 		handleMessage(t, n, epoch.Add(time.Duration(i)), deadOf(fmt.Sprint("m", i), 1, "m0"))
 		handleMessage(t, n, epoch.Add(time.Duration(i)), deadOf(fmt.Sprint("m", i), 1, "m0"))
 	}
-	want(t, "departure checks", len(n.checks.departures), departureChecksMax)
+	want(t, "departure checks", len(n.judge.checks.departures), departureChecksMax)
 	want(t, "doubted", n.Stats().DeparturesDoubted, departureChecksMax)
 	want(t, "repeated during the check", n.Stats().DeparturesRepeated, departureChecksMax)
 	want(t, "applied without a check", n.Stats().DeadApplied, 3*departureChecksMax-1-departureChecksMax)
@@ -113,7 +115,7 @@ func TestDepartureChecksAreBounded(t *testing.T) {
 }
 
 func memberOf(n *Node, name string) uint32 {
-	member, _ := n.names.find(name)
+	member, _ := n.table.Find(name)
 	return member
 }
 
@@ -150,7 +152,7 @@ func TestOutdatedClaimDoesNotReviveADepartedMember(t *testing.T) {
 		w.run(20 * time.Second)
 		for _, a := range w.actors[:4] {
 			want(t, "joins that "+a.name+" saw", len(a.eventsAbout(EventJoin, gone.name)), 0)
-			want(t, "inquiries left at "+a.name, len(a.checks.claims), 0)
+			want(t, "inquiries left at "+a.name, len(a.judge.checks.claims), 0)
 		}
 	}
 }
@@ -173,13 +175,13 @@ func TestClaimIsAppliedAfterAck(t *testing.T) {
 func TestClaimsBeyondLimitAreApplied(t *testing.T) {
 	n := newNode(t, testConfig("m0", 1))
 	for i := range 3 * claimChecksMax {
-		n.checks.reaped.put(fmt.Sprint("m", i+1), departure{incarnation: 1}, departuresMax)
+		n.judge.checks.reaped.put(fmt.Sprint("m", i+1), departure{incarnation: 1}, departuresMax)
 	}
 	for i := range 3 * claimChecksMax {
 		handleMessage(t, n, epoch, aliveOf(i+1, fmt.Sprint("m", i+1), 1))
 		handleMessage(t, n, epoch, aliveOf(i+1, fmt.Sprint("m", i+1), 1))
 	}
-	want(t, "inquiries", len(n.checks.claims), claimChecksMax)
+	want(t, "inquiries", len(n.judge.checks.claims), claimChecksMax)
 	want(t, "repeated", n.Stats().ClaimsRepeated, claimChecksMax)
 	want(t, "applied claims", n.Stats().Alive, 1+2*claimChecksMax)
 	want(t, "unverified", n.Stats().ClaimsUnverified, 2*claimChecksMax)
@@ -220,6 +222,6 @@ func TestProbeOfAPreviousAddressSuspectsNoMember(t *testing.T) {
 	n.HandleDeadline(now.Add(500 * time.Millisecond))
 	n.HandleDeadline(now.Add(time.Second))
 	want(t, "status of b", n.Stats().Alive, 2)
-	want(t, "health", n.probes.health.score, 0)
+	want(t, "health", n.health.Score(), 0)
 	want(t, "probes without a result", n.Stats().ProbesMoved, 1)
 }

@@ -26,8 +26,14 @@
 // One check asks whether a member is alive: a ping, then helpers and a stream (check.go). It serves
 // probes, suspicions, reported departures and claims. The target of an unanswered probe becomes
 // suspect, and is dead unless it refutes in time. Silence during an absence of the node is not
-// evidence (absence.go). Probes carry the digests of a Digester, and a push/pull that the node
-// starts on its own first identifies the peer (identify.go).
+// evidence. Probes carry the digests of a Digester, and a push/pull that the node starts on its own
+// first identifies the peer.
+//
+// # Structure
+//
+// A Node passes each input to one of its roles, such as the prober or the judge; see its fields.
+// The roles handle messages and emit effects. What they remember and compute is in the packages
+// below the folder internal, which know neither.
 //
 // # Determinism
 //

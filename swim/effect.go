@@ -1,6 +1,7 @@
 package swim
 
 import (
+	"fmt"
 	"net/netip"
 	"time"
 
@@ -277,4 +278,17 @@ func (o *outbox) scribble() {
 		}
 	}
 	clear(o.events)
+}
+
+// packetTo adds an empty packet for a member.
+func (o *outbox) packetTo(info *Info) *Effect {
+	e := o.packet(info.Addr)
+	e.Checksum = wantsChecksum(info)
+	return e
+}
+
+// reportRejected reports that a message about the named member was rejected.
+func (o *outbox) reportRejected(why error, message, name string) {
+	err := fmt.Errorf("swim: %s: %w (%q)", message, why, name)
+	o.event(Event{Kind: EventRejected, FromName: name, Err: err})
 }

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// exchanges are the open streams that this node started.
+// exchanges is the role that keeps the open streams that this node started.
 type exchanges struct {
+	*shared
 	open map[Exchange]exchange
 	last Exchange
 }
@@ -36,7 +37,7 @@ const (
 	exchangePathTest
 )
 
-// exchangeStep is the present stream of a push/pull; see identify.go. Other exchanges have one.
+// exchangeStep is the present stream of a push/pull; see syncer.identify. Other exchanges have one.
 type exchangeStep uint8
 
 const (
@@ -89,76 +90,54 @@ func isRefused(err error) bool {
 	return ok && e.Failure == FailureRefused
 }
 
-// open registers a new exchange, unless Config.ExchangesMax are open.
-func (n *Node) open(x exchange) (Exchange, bool) {
-	e := &n.exchanges
-	if len(e.open) >= n.cfg.ExchangesMax {
+// add registers a new exchange, unless Config.ExchangesMax are open.
+func (xs *exchanges) add(e exchange) (Exchange, bool) {
+	if xs.isFull() {
 		return 0, false
 	}
-	e.last += 2
-	put(&e.open, e.last, x)
-	return e.last, true
+	x := xs.newNumber()
+	put(&xs.open, x, e)
+	return x, true
+}
+
+func (xs *exchanges) isFull() bool { return len(xs.open) >= xs.cfg.ExchangesMax }
+
+func (xs *exchanges) newNumber() Exchange {
+	xs.last += 2
+	return xs.last
+}
+
+// update stores the next step of an open exchange, or of one that take has returned.
+func (xs *exchanges) update(x Exchange, e exchange) { xs.open[x] = e }
+
+// cancel closes a stream, unless it has ended.
+func (xs *exchanges) cancel(x Exchange) {
+	if _, open := xs.open[x]; open {
+		delete(xs.open, x)
+		xs.out.add(EffectClose).Exchange = x
+	}
 }
 
 // take removes an exchange and returns it.
-func (n *Node) take(x Exchange) (exchange, bool) {
-	e, ok := n.exchanges.open[x]
+func (xs *exchanges) take(x Exchange) (exchange, bool) {
+	e, ok := xs.open[x]
 	if !ok {
-		n.stats.UnexpectedExchange++
+		xs.stats.UnexpectedExchange++
 	}
-	delete(n.exchanges.open, x)
+	delete(xs.open, x)
 	return e, ok
 }
 
-// Join starts a push/pull with the member at the given address to join its cluster. name may be
-// empty if it is unknown. An EventExchange reports the result. Join fails with ErrNameRequired,
-// ErrLeaving, ErrAddress or ErrBusy; then nothing has changed.
-func (n *Node) Join(now time.Time, to netip.AddrPort, name string) (Exchange, error) {
-	if err := n.mayDial(to, name); err != nil {
-		return 0, fmt.Errorf("swim: join: %w", err)
-	}
-	n.beginInput(now)
-	e := exchange{kind: exchangeJoin, to: n.withPort(to), name: name}
-	x, _ := n.open(e)
-	n.sendState(x, e)
-	n.endInput()
-	return x, nil
-}
-
-// PushPull starts a push/pull with a member, in addition to the periodic ones. It returns false if
-// the member is unknown, the local member is leaving, or too many streams are open.
-func (n *Node) PushPull(now time.Time, name string) bool {
-	m, known := n.Lookup(name)
-	if !known || n.mayDial(m.Info.Addr, name) != nil {
-		return false
-	}
-	n.beginInput(now)
-	n.pushPullWith(m.Info)
-	n.endInput()
-	return true
-}
-
-// HasOpenPushPulls reports whether a push/pull that this node has started is in progress, except
-// those of Join.
-func (n *Node) HasOpenPushPulls() bool {
-	for _, e := range n.exchanges.open { //order-free: any one suffices
-		if e.kind == exchangePushPull {
-			return true
-		}
-	}
-	return false
-}
-
 // mayDial returns why an exchange must not be started, or nil.
-func (n *Node) mayDial(to netip.AddrPort, name string) error {
+func (xs *exchanges) mayDial(to netip.AddrPort, name string) error {
 	switch {
-	case n.local.leaving:
+	case xs.local.leaving:
 		return ErrLeaving
 	case !to.Addr().IsValid():
 		return ErrAddress
-	case n.cfg.RequireNodeNames && name == "":
+	case xs.cfg.RequireNodeNames && name == "":
 		return ErrNameRequired
-	case len(n.exchanges.open) >= n.cfg.ExchangesMax:
+	case xs.isFull():
 		return ErrBusy
 	}
 	return nil
@@ -172,7 +151,7 @@ func (n *Node) SendUser(now time.Time, to netip.AddrPort, payload []byte) error 
 			ErrTooLarge, len(payload), PacketBytesLimit)
 	}
 	n.beginInput(now)
-	e := n.out.packet(n.withPort(to))
+	e := n.out.packet(n.cfg.withPort(to))
 	e.Batch.Body = append(append(e.Batch.Body, byte(TypeUser)), payload...)
 	endMessage(&e.Batch)
 	n.stats.UserSent++
@@ -200,13 +179,13 @@ func (n *Node) sendUserStream(now time.Time, kind exchangeKind, to netip.AddrPor
 		return 0, fmt.Errorf("swim: user message: %w (%d > %d bytes)",
 			ErrTooLarge, len(payload), UserBytesMax)
 	}
-	to = n.withPort(to)
-	x, ok := n.open(exchange{kind: kind, to: to})
+	to = n.cfg.withPort(to)
+	x, ok := n.exchanges.add(exchange{kind: kind, to: to})
 	if !ok {
 		return 0, fmt.Errorf("swim: user message: %w", ErrBusy)
 	}
 	n.beginInput(now)
-	e := n.dial(x, to)
+	e := n.exchanges.dial(x, to)
 	e.WantReply = kind == exchangeUserRequest
 	e.Body = AppendUserStream(e.Body, payload)
 	n.stats.UserSent++
@@ -215,10 +194,10 @@ func (n *Node) sendUserStream(now time.Time, kind exchangeKind, to netip.AddrPor
 }
 
 // dial adds the effect that opens a stream. The caller adds the request.
-func (n *Node) dial(x Exchange, to netip.AddrPort) *Effect {
-	e := n.out.add(EffectDial)
+func (xs *exchanges) dial(x Exchange, to netip.AddrPort) *Effect {
+	e := xs.out.add(EffectDial)
 	e.Exchange, e.To, e.WantReply = x, unmap(to), true
-	e.Deadline = n.timeAt(n.now + int64(n.cfg.StreamTimeout))
+	e.Deadline = xs.clock.At(xs.now + int64(xs.cfg.StreamTimeout))
 	return e
 }
 
@@ -237,9 +216,9 @@ func (n *Node) onStream(x Exchange, from netip.AddrPort, b []byte) error {
 	var err error
 	switch {
 	case len(b) == 0:
-		err = n.malformed(fmt.Errorf("swim: stream: %w", ErrEmpty))
+		err = n.stats.malformed(fmt.Errorf("swim: stream: %w", ErrEmpty))
 	case MessageType(b[0]) == TypePing:
-		return n.onStreamPing(x, b)
+		return n.pings.onStreamPing(x, b)
 	case MessageType(b[0]) == TypeUser:
 		err = n.onStreamUser(x, from, b)
 	default:
@@ -250,30 +229,10 @@ func (n *Node) onStream(x Exchange, from netip.AddrPort, b []byte) error {
 	return err
 }
 
-func (n *Node) onStreamPing(x Exchange, b []byte) error {
-	m, err := DecodePing(b)
-	switch {
-	case err != nil:
-		err = n.malformed(err)
-	case len(m.Node) > 0 && string(m.Node) != n.cfg.Name:
-		n.stats.PingsOtherNode++
-		err = fmt.Errorf("swim: stream: %w (%q)", ErrWrongNode, m.Node)
-	}
-	if err != nil {
-		n.out.add(EffectClose).Exchange = x
-		return err
-	}
-	n.stats.StreamsServed++
-	e := n.out.add(EffectReply)
-	e.Exchange = x
-	e.Body = AppendAck(e.Body, &Ack{Sequence: m.Sequence, Digest: n.digestFor(m.Digest)})
-	return nil
-}
-
 func (n *Node) onStreamUser(x Exchange, from netip.AddrPort, b []byte) error {
 	payload, err := DecodeUserStream(b)
 	if err != nil {
-		return n.malformed(err)
+		return n.stats.malformed(err)
 	}
 	n.stats.StreamsServed++
 	if len(payload) > 0 {
@@ -288,11 +247,11 @@ func (n *Node) onStreamUser(x Exchange, from netip.AddrPort, b []byte) error {
 func (n *Node) HandleReply(now time.Time, x Exchange, b []byte) error {
 	n.beginInput(now)
 	defer n.endInput()
-	e, ok := n.take(x)
+	e, ok := n.exchanges.take(x)
 	if !ok {
 		return nil
 	}
-	ack, err := n.decodeReply(e, b)
+	ack, err := n.exchanges.decodeReply(e, b)
 	if len(b) > 0 {
 		n.noteTraffic()
 	}
@@ -314,7 +273,7 @@ func quoteUnprintable(text string) string {
 }
 
 // decodeReply returns the ack in the reply b, if one is expected, or what is wrong with b.
-func (n *Node) decodeReply(e exchange, b []byte) (m Ack, err error) {
+func (xs *exchanges) decodeReply(e exchange, b []byte) (m Ack, err error) {
 	wantsState := (e.kind == exchangeJoin || e.kind == exchangePushPull) && e.step != stepIdentify
 	switch {
 	case e.kind == exchangeUser:
@@ -322,7 +281,7 @@ func (n *Node) decodeReply(e exchange, b []byte) (m Ack, err error) {
 	case len(b) > 0 && MessageType(b[0]) == TypeError:
 		text, err := DecodeErrorMessage(b)
 		if err != nil {
-			return m, n.malformed(err)
+			return m, xs.stats.malformed(err)
 		}
 		return m, fmt.Errorf("%w: %s", ErrRemote, quoteUnprintable(text))
 	case wantsState || len(b) == 0:
@@ -330,7 +289,7 @@ func (n *Node) decodeReply(e exchange, b []byte) (m Ack, err error) {
 	}
 	switch m, err = DecodeAck(b); {
 	case err != nil:
-		return Ack{}, n.malformed(err)
+		return Ack{}, xs.stats.malformed(err)
 	case m.Sequence != e.sequence:
 		return Ack{}, fmt.Errorf("swim: %w (ack %d, want %d)", ErrReply, m.Sequence, e.sequence)
 	}
@@ -346,7 +305,7 @@ func (n *Node) HandleFailure(now time.Time, x Exchange, cause error) {
 		n.noteTraffic()
 	}
 	if !x.IsAccepted() {
-		if e, ok := n.take(x); ok {
+		if e, ok := n.exchanges.take(x); ok {
 			n.complete(x, e, new(Ack), cause)
 		}
 	}
@@ -355,7 +314,7 @@ func (n *Node) HandleFailure(now time.Time, x Exchange, cause error) {
 
 // complete reports the result of an exchange, unless it has another step.
 func (n *Node) complete(x Exchange, e exchange, ack *Ack, err error) {
-	if n.proceed(x, e, err) {
+	if n.sync.proceed(x, e, err) {
 		return
 	}
 	if err == nil && e.step != stepFinal {
@@ -375,7 +334,9 @@ func (n *Node) complete(x Exchange, e exchange, ack *Ack, err error) {
 			n.out.event(Event{Kind: EventPushPullFailed, Info: known.Info, From: unmap(e.to), Err: err})
 		}
 	case exchangePing:
-		n.streamPinged(e.sequence, ack, err)
+		if !n.pings.streamPinged(e.sequence, err) {
+			n.probes.onProbeStream(e.sequence, ack, err)
+		}
 	case exchangePathTest:
 		n.out.event(Event{Kind: EventExchange, Exchange: x, From: e.to, RTT: time.Duration(n.now - e.start), Err: err})
 	}

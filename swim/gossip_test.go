@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/broadcast"
+	"serf/swim/internal/gossip"
 )
 
 // takePackets returns the packets that n sends.
@@ -21,10 +22,8 @@ func takePackets(n *Node) (list []Effect) {
 }
 
 func TestFirstGossipIsImmediate(t *testing.T) {
-	n := bigNode(t, 10)
+	n := gossipOnly(t, 10)
 	now := epoch.Add(time.Minute)
-	n.cfg.ProbeInterval, n.cfg.PushPullInterval = 0, 0
-	n.timers = newTimers()
 	handleMessage(t, n, now, aliveOf(20, "new", 1))
 	at, why := n.NextDeadline()
 	if why != TimerGossip || !at.Equal(now) {
@@ -46,29 +45,8 @@ func markForwarded(q *broadcast.Queue) {
 	}
 }
 
-func TestQueuedEventsShortenGossipInterval(t *testing.T) {
-	n := bigNode(t, 10)
-	q := broadcast.New(broadcast.Config{RetransmitMult: 4})
-	n.Attach(q)
-	for _, c := range []struct {
-		queued int
-		want   time.Duration
-	}{{1, n.cfg.GossipInterval}, {gossipQueueDeep, n.cfg.GossipInterval}, {4 * gossipQueueDeep, n.cfg.GossipInterval / 4},
-		{4000, n.cfg.GossipInterval / gossipSpeedupMax}} {
-		for q.Len() < c.queued {
-			if _, err := q.Push("", []byte{byte(TypeUser)}, false); err != nil {
-				t.Fatal(err)
-			}
-		}
-		markForwarded(q)
-		want(t, fmt.Sprintf("interval with %d queued", c.queued), time.Duration(n.nextRound()-n.gossip.lastAt), c.want)
-	}
-}
-
 func TestGossipStopsWhenNothingIsQueued(t *testing.T) {
-	n := bigNode(t, 10)
-	n.cfg.ProbeInterval, n.cfg.PushPullInterval = 0, 0
-	n.timers = newTimers()
+	n := gossipOnly(t, 10)
 	handleMessage(t, n, epoch, aliveOf(20, "new", 1))
 	rounds := 0
 	for now, why := n.NextDeadline(); why == TimerGossip; now, why = n.NextDeadline() {
@@ -77,13 +55,13 @@ func TestGossipStopsWhenNothingIsQueued(t *testing.T) {
 	}
 	limit := broadcast.TransmitLimit(4, 11)
 	want(t, "rounds with packets", rounds, (limit+2)/3)
-	want(t, "queued", n.gossip.queue.Len(), 0)
+	want(t, "queued", n.queue.Len(), 0)
 }
 
 func TestSingleNodeHasNoDeadline(t *testing.T) {
 	w := newWorld(t)
 	a := w.add("a", nil)
-	want(t, "queued", a.gossip.queue.Len(), 1)
+	want(t, "queued", a.queue.Len(), 1)
 	q := broadcast.New(broadcast.Config{RetransmitMult: 4})
 	a.Attach(q)
 	q.Push("", []byte{byte(TypeUser), 1}, false)
@@ -100,7 +78,7 @@ func TestAttachedQueuesFollowMemberBroadcasts(t *testing.T) {
 	q := broadcast.New(broadcast.Config{RetransmitMult: 4})
 	c[0].Attach(q)
 	q.Push("", []byte{byte(TypeUser), 'h', 'i'}, false)
-	c[0].gossip.queue.Push("x", suspectOf("unknown", 1, "b"), false)
+	c[0].queue.Push("x", suspectOf("unknown", 1, "b"), false)
 	mark := len(c[0].packets)
 	c[0].HandleDeadline(w.now)
 	w.run(100 * time.Millisecond)
@@ -119,7 +97,7 @@ func TestPacketsStayWithinTheBudget(t *testing.T) {
 	n := bigNode(t, 500)
 	for i := range 500 {
 		size := 1 + i*7%1300
-		n.gossip.queue.Push("", make([]byte, size), false)
+		n.queue.Push("", make([]byte, size), false)
 	}
 	now := epoch
 	count := 0
@@ -129,7 +107,7 @@ func TestPacketsStayWithinTheBudget(t *testing.T) {
 		for _, e := range takePackets(n) {
 			size := len(e.Batch.Body)
 			if e.Batch.Len() > 1 {
-				size += compoundOverhead + partOverhead*e.Batch.Len()
+				size += compoundOverhead + gossip.PartOverhead*e.Batch.Len()
 			}
 			if size > n.cfg.PacketBytesMax || e.Batch.Len() > broadcast.BatchLenMax {
 				t.Fatalf("packet of %d messages has %d bytes, want at most %d", e.Batch.Len(), size, n.cfg.PacketBytesMax)
@@ -146,9 +124,9 @@ func TestPacketsStayWithinTheBudget(t *testing.T) {
 func TestTinyBroadcastsStopAt255Parts(t *testing.T) {
 	n := bigNode(t, 5)
 	for range 1000 {
-		n.gossip.queue.Push("", []byte{byte(TypeUser)}, false)
+		n.queue.Push("", []byte{byte(TypeUser)}, false)
 	}
-	markForwarded(n.gossip.queue)
+	markForwarded(n.queue)
 	n.HandlePacket(epoch, nonMember, AppendPing(nil, &Ping{Sequence: 1}))
 	p := takePackets(n)
 	want(t, "parts", p[len(p)-1].Batch.Len(), broadcast.BatchLenMax)
@@ -174,7 +152,7 @@ func TestGossipGoesToTheRecentlyDeadButNotToTheLeft(t *testing.T) {
 	handleMessage(t, n, epoch, deadOf("m2", 1, "m2"))
 	to := map[netip.AddrPort]int{}
 	for i := range 160 {
-		n.gossip.queue.Push("", []byte{byte(TypeUser)}, false)
+		n.queue.Push("", []byte{byte(TypeUser)}, false)
 		n.HandleDeadline(epoch.Add(time.Duration(i) * 200 * time.Millisecond))
 		for _, e := range takePackets(n) {
 			to[e.To]++
@@ -183,7 +161,7 @@ func TestGossipGoesToTheRecentlyDeadButNotToTheLeft(t *testing.T) {
 	if to[bigAddr(1)] == 0 || to[bigAddr(2)] != 0 {
 		t.Errorf("got packets to %v, want some to m1 and none to m2", to)
 	}
-	n.gossip.queue.Push("", []byte{byte(TypeUser)}, false)
+	n.queue.Push("", []byte{byte(TypeUser)}, false)
 	n.HandleDeadline(epoch.Add(time.Hour))
 	want(t, "packets to the long dead", len(takePackets(n)), 0)
 }
@@ -221,13 +199,13 @@ func TestAttachedQueuesGetAQuarterOfCapacity(t *testing.T) {
 		n.Attach(queues[i])
 		for range 100 {
 			queues[i].Push("", append([]byte{byte(TypeUser), byte(i)}, make([]byte, 1200)...), false)
-			n.gossip.queue.Push("", make([]byte, 1200), false)
+			n.queue.Push("", make([]byte, 1200), false)
 		}
 		markForwarded(queues[i])
 	}
-	markForwarded(n.gossip.queue)
+	markForwarded(n.queue)
 	var last int
-	for range 4 * attachedFirstEvery {
+	for range 16 {
 		handleMessage(t, n, epoch, AppendPing(nil, &Ping{Sequence: 7}))
 		for _, p := range takePackets(n) {
 			for m := range p.Batch.All {

@@ -335,3 +335,6 @@ func clusterState(size int) *State {
 func bigAddr(i int) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, byte((i + 1) >> 16), byte((i + 1) >> 8), byte(i + 1)}), 7946)
 }
+
+// setHealth sets the local health score.
+func (n *Node) setHealth(score int) { n.health.Adjust(score - n.health.Score()) }

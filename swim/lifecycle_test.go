@@ -231,7 +231,7 @@ func TestDeadAreRememberedForAWhile(t *testing.T) {
 	w.run(30 * time.Second)
 	want(t, "status of c later", c[0].status("c"), "unknown")
 	want(t, "EventReaped", len(c[0].eventsAbout(EventReaped, "c")), 1)
-	want(t, "names in the Interner", len(c[0].names.members), 2)
+	want(t, "check of the table", c[0].table.Check(), nil)
 }
 
 func TestDeadAreReapedWithoutProbes(t *testing.T) {
@@ -305,7 +305,7 @@ func TestProbeFollowsLongWindowImmediately(t *testing.T) {
 	w := newWorld(t)
 	c := w.cluster(2, func(c *Config) { c.SuspicionMult = 60 })
 	c[1].stopped = true
-	c[0].probes.health.score = 3
+	c[0].setHealth(3)
 	before := c[0].Stats().Probes
 	w.run(30 * time.Second)
 	s := c[0].Stats()

@@ -9,13 +9,26 @@ import (
 	"time"
 
 	"serf/broadcast"
+	"serf/swim/internal/table"
 )
 
-// localMember is the state of the member that this node runs.
+// announcer is the role that speaks for the local member: it announces changes and refutes what is
+// false.
+type announcer struct {
+	*shared
+	send *sender
+
+	metaID   broadcast.ID // broadcast of the last SetMeta; 0: none is pending
+	leaveID  broadcast.ID // broadcast of the local leave; 0: none is pending
+	formKept bool         // keepForm has changed the address
+	// formerAddrs are the addresses before the last calls of SetAddr, the latest first.
+	formerAddrs [formerAddrsMax]netip.AddrPort
+	// updatedUntil is the time until which a further update waits for the next gossip round.
+	updatedUntil int64
+}
+
+// localMember is what messages say about the member that this node runs.
 type localMember struct {
-	metaID     broadcast.ID // broadcast of the last SetMeta; 0: none is pending
-	leaveID    broadcast.ID // broadcast of the local leave; 0: none is pending
-	alive      bool         // in the table
 	leaving    bool
 	ackPayload []byte
 	ackBuf     [ackBufBytes]byte // initial memory of ackPayload
@@ -23,11 +36,6 @@ type localMember struct {
 	nameBuf    [nameBufBytes]byte
 	addr       netip.AddrPort
 	versions   Versions
-	formKept   bool // keepForm has changed addr
-	// formerAddrs are the addresses before the last calls of SetAddr, the latest first.
-	formerAddrs [formerAddrsMax]netip.AddrPort
-	// updatedUntil is the time until which a further update waits for the next gossip round.
-	updatedUntil int64
 }
 
 // Longer names and payloads are allocated separately.
@@ -36,17 +44,28 @@ const (
 	ackBufBytes  = 88
 )
 
-// addLocal adds the local member to the table, alive with incarnation 1.
-func (n *Node) addLocal(meta []byte) {
-	member, info := n.names.intern(n.cfg.Name, n.local.addr, meta, n.local.versions)
-	n.self = member
-	n.set(member, newRecord(info, 1, Alive))
-	is := n.names.info(info)
-	if n.cfg.Population == nil {
-		n.broadcastAlive(is, 1, false)
+// join announces the local member, unless the others know it from the start.
+func (an *announcer) join() {
+	self := an.table.InfoOf(an.table.Self())
+	if an.cfg.Population == nil {
+		an.send.broadcastAlive(self, 1, false)
 	}
-	n.stats.AliveApplied++
-	n.out.event(Event{Kind: EventJoin, Info: is})
+	an.stats.AliveApplied++
+	an.out.event(Event{Kind: EventJoin, Info: self})
+}
+
+// restartGossip replaces all queued broadcasts by one about the local member. After an absence,
+// they may be wrong.
+func (an *announcer) restartGossip() {
+	if an.local.leaving {
+		return
+	}
+	an.queue.Clear()
+	self := an.table.State(an.table.Get(an.table.Self()))
+	id := an.send.broadcastAlive(self.Info, self.Incarnation, an.metaID != 0)
+	if an.metaID != 0 {
+		an.metaID = id
+	}
 }
 
 // SetMeta announces new metadata of at most MetaBytesMax bytes with a new incarnation.
@@ -61,10 +80,12 @@ func (n *Node) SetMeta(now time.Time, meta []byte) error {
 		return fmt.Errorf("swim: metadata: %w", ErrLeaving)
 	}
 	n.beginInput(now)
-	n.local.metaID = n.updateLocal(meta)
+	n.announcer.setMeta(meta)
 	n.endInput()
 	return nil
 }
+
+func (an *announcer) setMeta(meta []byte) { an.metaID = an.updateLocal(meta) }
 
 // formerAddrsMax is the number of previous local addresses that the node recognises. Alive messages
 // with one of them are outdated, not a name conflict. A host that changes networks may have two or
@@ -81,71 +102,71 @@ func (n *Node) SetAddr(now time.Time, addr netip.AddrPort) error {
 	case n.local.leaving:
 		return fmt.Errorf("swim: address: %w", ErrLeaving)
 	}
-	if n.local.addr.Addr().Is4In6() { // keep the form
-		addr = netip.AddrPortFrom(netip.AddrFrom16(addr.Addr().As16()), addr.Port())
-	}
 	n.beginInput(now)
-	copy(n.local.formerAddrs[1:], n.local.formerAddrs[:])
-	n.local.formerAddrs[0], n.local.addr = n.local.addr, addr
-	n.repeatLocal()
+	n.announcer.setAddr(addr)
 	n.endInput()
 	return nil
+}
+
+func (an *announcer) setAddr(addr netip.AddrPort) {
+	if an.local.addr.Addr().Is4In6() { // keep the form
+		addr = netip.AddrPortFrom(netip.AddrFrom16(addr.Addr().As16()), addr.Port())
+	}
+	copy(an.formerAddrs[1:], an.formerAddrs[:])
+	an.formerAddrs[0], an.local.addr = an.local.addr, addr
+	an.repeatLocal()
 }
 
 // keepForm announces the local IPv4 address with as many bytes as in known, the address under which
 // another member knows this one. memberlist compares the bytes: after a restart, it would take the
 // other form for a name conflict, and report the member as failed. The form changes only once, as
 // members may know different ones.
-func (n *Node) keepForm(known netip.AddrPort) {
-	if n.local.formKept || n.local.leaving || known == n.local.addr || !SameAddr(known, n.local.addr) {
+func (an *announcer) keepForm(known netip.AddrPort) {
+	if an.formKept || an.local.leaving || known == an.local.addr || !SameAddr(known, an.local.addr) {
 		return
 	}
-	n.local.formKept, n.local.addr = true, known
-	n.repeatLocal()
+	an.formKept, an.local.addr = true, known
+	an.repeatLocal()
 }
 
 // repeatLocal announces the local member with its present metadata. A pending SetMeta is reported
 // when this has been broadcast.
-func (n *Node) repeatLocal() {
-	awaited := n.local.metaID != 0
-	id := n.updateLocal(n.infoOf(n.self).Meta)
+func (an *announcer) repeatLocal() {
+	awaited := an.metaID != 0
+	id := an.updateLocal(an.table.InfoOf(an.table.Self()).Meta)
 	if awaited {
-		n.local.metaID = id
+		an.metaID = id
 	}
 }
 
 // updateLocal stores meta with the next incarnation and broadcasts it.
-func (n *Node) updateLocal(meta []byte) broadcast.ID {
-	r := n.table.Get(n.self)
-	was := n.names.info(r.info())
-	_, info := n.names.intern(n.cfg.Name, n.local.addr, meta, n.local.versions)
-	if info == r.info() {
-		n.names.release(info)
-	}
-	incarnation := nextIncarnation(r.incarnation())
-	n.set(n.self, newRecord(info, incarnation, Alive))
-	is := n.names.info(info)
-	n.local.metaID = 0 // an earlier SetMeta is not reported
-	push := n.gossip.queue.Push
-	if n.now < n.local.updatedUntil && n.forwards() && n.others() > 0 {
+func (an *announcer) updateLocal(meta []byte) broadcast.ID {
+	r := an.table.Get(an.table.Self())
+	was := an.table.Info(r)
+	incarnation := nextIncarnation(r.Incarnation())
+	an.store(&Info{Name: an.cfg.Name, Addr: an.local.addr, Meta: meta, Versions: an.local.versions}, Alive, incarnation)
+	is := an.table.InfoOf(an.table.Self())
+	an.metaID = 0 // an earlier SetMeta is not reported
+	push := an.queue.Push
+	if an.now < an.updatedUntil && an.gossip.Forwards() && an.table.Others() > 0 {
 		// All members forward each version that they get, so one in each round is enough.
-		push = n.gossip.queue.PushRepeated
+		push = an.queue.PushRepeated
 	}
-	n.local.updatedUntil = n.now + int64(n.cfg.GossipInterval)
-	id, err := push(is.Name, n.encodeAlive(is, incarnation), true)
+	an.updatedUntil = an.now + int64(an.cfg.GossipInterval)
+	id, err := push(is.Name, an.send.encodeAlive(is, incarnation), true)
 	if err != nil {
-		n.stats.BroadcastRefused++
+		an.stats.BroadcastRefused++
 	}
-	n.stats.AliveApplied++
+	an.stats.AliveApplied++
 	if string(was.Meta) != string(is.Meta) || !SameAddr(was.Addr, is.Addr) {
-		n.out.event(Event{Kind: EventUpdate, Info: is})
+		an.out.event(Event{Kind: EventUpdate, Info: is})
 	}
 	return id
 }
 
 // isFormer reports whether a was an address of the local member.
-func (l *localMember) isFormer(a netip.AddrPort) bool {
-	return slices.ContainsFunc(l.formerAddrs[:], func(f netip.AddrPort) bool {
+func (an *announcer) isFormer(a netip.AddrPort) bool {
+	return slices.ContainsFunc(an.formerAddrs[:], func(f netip.AddrPort) bool {
 		return f.IsValid() && SameAddr(f, a)
 	})
 }
@@ -158,34 +179,34 @@ func (n *Node) AckPayload() []byte { return n.local.ackPayload }
 
 // aliveSelf handles an alive message about the local member. It refutes the message unless it is
 // identical to the last announcement.
-func (n *Node) aliveSelf(r record, c *aliveClaim) {
-	info := n.names.info(r.info())
-	if c.incarnation == r.incarnation() && SameAddr(c.addr, info.Addr) &&
+func (an *announcer) aliveSelf(r table.Record, c *aliveClaim) {
+	info := an.table.Info(r)
+	if c.incarnation == r.Incarnation() && SameAddr(c.addr, info.Addr) &&
 		bytes.Equal(c.meta, info.Meta) && c.versions == info.Versions {
-		n.stats.AliveSelfSame++
+		an.stats.AliveSelfSame++
 		return
 	}
-	n.refute(c.incarnation, TypeAlive, c.name)
+	an.refute(c.incarnation, TypeAlive, c.name)
 }
 
 // refute broadcasts the local member with a higher incarnation than that of a false or outdated
 // message. Incarnations saturate: no message can exceed the largest one, and messages that carry it
 // are rejected.
-func (n *Node) refute(incarnation uint32, message MessageType, accuser string) {
-	r := n.table.Get(n.self)
-	n.set(n.self, r.with(Alive, nextIncarnation(max(r.incarnation(), incarnation))))
-	n.probes.health.adjust(1)
-	n.stats.Refutations++
-	n.broadcastAlive(n.infoOf(n.self), n.table.Get(n.self).incarnation(), false)
-	n.out.event(Event{Kind: EventRefuted, Info: n.infoOf(n.self), Message: message, FromName: accuser})
+func (an *announcer) refute(incarnation uint32, message MessageType, accuser string) {
+	r := an.table.Get(an.table.Self())
+	an.setStatus(an.table.Self(), Alive, nextIncarnation(max(r.Incarnation(), incarnation)))
+	an.health.Adjust(1)
+	an.stats.Refutations++
+	an.send.broadcastAlive(an.table.InfoOf(an.table.Self()), an.table.Get(an.table.Self()).Incarnation(), false)
+	an.out.event(Event{Kind: EventRefuted, Info: an.table.InfoOf(an.table.Self()), Message: message, FromName: accuser})
 }
 
 // correct replies to a suspect or dead message about an earlier incarnation of the local member
 // with its alive message. The sender has missed the refutation, and may be checking this member.
-func (n *Node) correct(sender netip.AddrPort, member, incarnation uint32) {
-	current := n.table.Get(n.self).incarnation()
-	if member == n.self && incarnation < current && !n.local.leaving && !n.cfg.Variant.RefutationsEqual {
-		n.addMessage(n.out.packet(sender), n.encodeAlive(n.infoOf(n.self), current))
+func (an *announcer) correct(sender netip.AddrPort, member, incarnation uint32) {
+	current := an.table.Get(an.table.Self()).Incarnation()
+	if member == an.table.Self() && incarnation < current && !an.local.leaving && !an.cfg.Variant.RefutationsEqual {
+		an.send.addMessage(an.out.packet(sender), an.send.encodeAlive(an.table.InfoOf(an.table.Self()), current))
 	}
 }
 
@@ -206,39 +227,42 @@ func (n *Node) Leave(now time.Time) {
 	}
 	n.beginInput(now)
 	n.local.leaving = true
-	r := n.table.Get(n.self)
-	n.dead(n.self, failureReport{incarnation: r.incarnation(), from: n.local.name, local: true})
+	r := n.table.Get(n.table.Self())
+	n.judge.dead(n.table.Self(), failureReport{incarnation: r.Incarnation(), from: n.local.name, local: true})
 	n.endInput()
 }
 
 // notifyBroadcasts reports that the last leave or metadata update has been broadcast. A later
 // broadcast about the local member that replaced it contains the same information.
-func (n *Node) notifyBroadcasts() {
-	if n.local.leaveID == 0 && n.local.metaID == 0 {
+func (an *announcer) notifyBroadcasts() {
+	if an.leaveID == 0 && an.metaID == 0 {
 		return
 	}
-	for f, ok := n.gossip.queue.NextFinished(); ok; f, ok = n.gossip.queue.NextFinished() {
+	for f, ok := an.queue.NextFinished(); ok; f, ok = an.queue.NextFinished() {
 		switch f.ID {
-		case n.local.leaveID:
-			n.notifyLeft()
-		case n.local.metaID:
-			n.notifyMetaBroadcast()
+		case an.leaveID:
+			an.notifyLeft()
+		case an.metaID:
+			an.notifyMetaBroadcast()
 		}
 	}
-	if n.local.leaveID != 0 && !n.HasGossipTarget() { // all other members have departed
-		n.notifyLeft()
+	if an.leaveID != 0 && !an.HasGossipTarget() { // all other members have departed
+		an.notifyLeft()
 	}
-	if n.local.metaID != 0 && !n.HasGossipTarget() {
-		n.notifyMetaBroadcast()
+	if an.metaID != 0 && !an.HasGossipTarget() {
+		an.notifyMetaBroadcast()
 	}
 }
 
-func (n *Node) notifyMetaBroadcast() {
-	n.local.metaID = 0
-	n.out.event(Event{Kind: EventMetaBroadcast, Info: n.infoOf(n.self)})
+func (an *announcer) notifyMetaBroadcast() {
+	an.metaID = 0
+	an.out.event(Event{Kind: EventMetaBroadcast, Info: an.table.InfoOf(an.table.Self())})
 }
 
-func (n *Node) notifyLeft() {
-	n.local.leaveID = 0
-	n.out.event(Event{Kind: EventLeft, Info: n.infoOf(n.self)})
+func (an *announcer) notifyLeft() {
+	an.leaveID = 0
+	an.out.event(Event{Kind: EventLeft, Info: an.table.InfoOf(an.table.Self())})
 }
+
+// awaitLeave sends EventLeft when the given broadcast has finished.
+func (an *announcer) awaitLeave(id broadcast.ID) { an.leaveID = id }

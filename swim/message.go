@@ -40,17 +40,6 @@ func (t MessageType) String() string {
 	return "type " + strconv.Itoa(int(t))
 }
 
-// Versions contains the protocol versions that a member supports and uses: [protocol min, max,
-// current, delegate min, max, current].
-type Versions [6]uint8
-
-// Valid reports whether v contains protocol versions.
-func (v Versions) Valid() bool { return v[0] != 0 && v[1] != 0 && v[0] <= v[1] }
-
-// ProtocolMax returns the highest gossip protocol version that the member supports. It determines
-// which features may be used with it.
-func (v Versions) ProtocolMax() uint8 { return v[1] }
-
 // ParseVersions returns the versions in b, which has six bytes on the wire. Further bytes are
 // ignored. If there are fewer, the result is zero, which means unknown.
 func ParseVersions(b []byte) Versions {
@@ -60,57 +49,9 @@ func ParseVersions(b []byte) Versions {
 	return Versions(b[:len(Versions{})])
 }
 
-// Info is what a member announces about itself, except for its incarnation. It is immutable and
-// shared.
-type Info struct {
-	// Name identifies the member in the cluster.
-	Name string
-	// Addr is the address of the member, in the form (4 or 16 bytes) that it announced. The form
-	// must be kept when the address is forwarded, since memberlist compares the bytes. Compare
-	// addresses with SameAddr.
-	Addr netip.AddrPort
-	// Meta is application data of at most MetaBytesMax bytes. Nil and empty differ on the wire.
-	Meta []byte
-	// Versions is zero if the member announced none.
-	Versions Versions
-}
-
-// SameAddr reports whether a and b are equal, with IPv4 addresses in either form.
-func SameAddr(a, b netip.AddrPort) bool {
-	return a.Port() == b.Port() && a.Addr().Unmap() == b.Addr().Unmap()
-}
-
-// Status is the state of a member in the failure detector.
-type Status uint8
-
-// The values are those of push/pull messages.
-const (
-	Alive   Status = 0
-	Suspect Status = 1
-	Dead    Status = 2
-	Left    Status = 3
-)
-
-var statusNames = [...]string{Alive: "alive", Suspect: "suspect", Dead: "dead", Left: "left"}
-
-// String returns "alive", "suspect", "dead" or "left".
-func (s Status) String() string {
-	if int(s) < len(statusNames) {
-		return statusNames[s]
-	}
-	return "unknown"
-}
-
 // MetaBytesMax is the maximum length of a member's metadata. memberlist has the same limit, and
 // terminates the process if its own metadata is longer.
 const MetaBytesMax = 512
-
-// MemberState is the state of one member in a push/pull or View.
-type MemberState struct {
-	Info        *Info
-	Incarnation uint32
-	Status      Status
-}
 
 // State is the content of a push/pull in either direction. It is immutable after it was passed on.
 type State struct {

@@ -30,8 +30,8 @@ func drainAll(n *Node) (effects int) {
 func checkBounds(t *testing.T, n *Node) {
 	t.Helper()
 	s := n.Stats()
-	if n.table.Len() > 16 || s.Serving > 4 || s.Queued > 32 || s.Open > 4 || s.Suspicions > 16 || len(n.contacts.aliases) > 16 || len(n.names.members) > 16+len(n.table.retired) {
-		t.Fatalf("got %d members, %d names, %+v, beyond the limits", n.table.Len(), len(n.names.members), s)
+	if n.table.Len() > 16 || s.Serving > 4 || s.Queued > 32 || s.Open > 4 || s.Suspicions > 16 {
+		t.Fatalf("got %d members, %+v, beyond the limits", n.table.Len(), s)
 	}
 	n.checkInvariants()
 }

@@ -1,24 +1,34 @@
 package swim
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
 	"net/netip"
 	"time"
+
+	"serf/swim/internal/peers"
+	"serf/swim/internal/timer"
+	"serf/swim/msgpack"
 )
 
-// pings are the open pings besides the probe, by sequence number.
-type pings struct {
-	own     map[uint32]*ownPing
-	checks  map[uint32]*openCheck
-	proxied map[uint32]*proxiedPing
+// pinger is the role that asks and answers whether members are alive. It keeps the open pings by
+// sequence number, and draws no conclusions: the purpose of a check does.
+type pinger struct {
+	*shared
+	send      *sender
+	exchanges *exchanges
+
+	reserved uint32 // sequence number of the open probe, or 0
+	own      map[uint32]*ownPing
+	checks   map[uint32]*openCheck
+	proxied  map[uint32]*proxiedPing
 }
 
 // ownPing is an open ping of the Ping command, or of a PathTest.
 type ownPing struct {
 	info     *Info
 	start    int64
-	timer    timerHandle
+	timer    timer.Handle
 	pathTest Exchange // 0 for the Ping command
 }
 
@@ -30,51 +40,42 @@ type proxiedPing struct {
 	info      *Info
 	wantNack  bool // a nack was requested and not sent yet
 	end       int64
-	timer     timerHandle
+	timer     timer.Handle
 }
 
 // pingsMax limits the open pings and checks besides the probe.
 const pingsMax = 1024
 
-func (n *Node) onAck(from netip.AddrPort, b []byte) error {
-	m, err := DecodeAck(b)
-	if err != nil {
-		return n.malformed(err)
+// newSequence returns a random sequence number that no open ping uses. It cannot be guessed, so
+// only a host that received the ping can ack it.
+func (pg *pinger) newSequence() uint32 {
+	for {
+		s := pg.rng.Uint32()
+		if s != 0 && s != pg.reserved && pg.proxied[s] == nil && pg.own[s] == nil &&
+			pg.checks[s] == nil {
+			return s
+		}
 	}
-	switch {
-	case n.probes.current.open && n.probes.current.sequence == m.Sequence:
-		n.onProbeAck(from, &m)
-	case n.pings.checks[m.Sequence] != nil:
-		n.onCheckAck(n.pings.checks[m.Sequence], from)
-	case n.pings.proxied[m.Sequence] != nil:
-		n.onProxiedAck(from, m.Sequence)
-	case n.pings.own[m.Sequence] != nil:
-		n.onPingAck(from, m.Sequence, m.Payload)
-	default:
-		n.stats.StaleAck++
-	}
-	return nil
 }
 
-// onPing acks a ping, unless it names another member.
-func (n *Node) onPing(from netip.AddrPort, b []byte) error {
-	m, err := DecodePing(b)
-	if err != nil {
-		return n.malformed(err)
+// reserveSequence returns a sequence number for a probe. No ping gets it until closeCheck.
+func (pg *pinger) reserveSequence() uint32 {
+	pg.reserved = pg.newSequence()
+	return pg.reserved
+}
+
+// acked handles an ack that is not for the probe.
+func (pg *pinger) acked(from netip.AddrPort, m *Ack) {
+	switch {
+	case pg.checks[m.Sequence] != nil:
+		pg.onCheckAck(pg.checks[m.Sequence], from)
+	case pg.proxied[m.Sequence] != nil:
+		pg.onProxiedAck(from, m.Sequence)
+	case pg.own[m.Sequence] != nil:
+		pg.onPingAck(from, m.Sequence, m.Payload)
+	default:
+		pg.stats.StaleAck++
 	}
-	if len(m.Node) > 0 && !bytes.Equal(m.Node, n.local.name) {
-		n.stats.PingsOtherNode++
-		return fmt.Errorf("swim: %w (%q)", ErrWrongNode, m.Node)
-	}
-	n.stats.PingsAnswered++
-	to, checksum := n.replyAddr(from, m.Source, m.SourceNode)
-	n.addBroadcasts(n.sendAck(to, checksum, &Ack{
-		Sequence: m.Sequence, Payload: n.local.ackPayload, Digest: n.digestFor(m.Digest),
-	}))
-	if n.table.Len() == 1 && len(m.Node) > 0 && len(m.SourceNode) > 0 {
-		n.rejoinProber(to, string(m.SourceNode))
-	}
-	return nil
 }
 
 // replyAddr returns the address for an ack or nack. It is the source address in the message if that
@@ -83,81 +84,82 @@ func (n *Node) onPing(from netip.AddrPort, b []byte) error {
 //
 // It also reports whether the member supports checksums, and notes contact, second addresses and
 // unknown senders.
-func (n *Node) replyAddr(from, source netip.AddrPort, node []byte) (to netip.AddrPort, checksum bool) {
-	member, r := n.lookup(node)
-	if len(node) > 0 && (!r.known() || r.status() == Dead) {
-		n.noteUnknownSender()
+func (pg *pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.AddrPort, checksum bool) {
+	member, r := pg.table.LookupBytes(node)
+	if len(node) > 0 && (!r.Known() || r.Status() == Dead) &&
+		!pg.cfg.Variant.PushPullsOnTime && pg.schedule.NoteUnknownSender(pg.now) {
+		pg.expediteNext()
 	}
 	isMember := false
-	if r.known() {
-		info := n.names.info(r.info())
+	if r.Known() {
+		info := pg.table.Info(r)
 		checksum = wantsChecksum(info)
 		isMember = SameAddr(info.Addr, source)
 		if isMember {
-			n.noteContact(member)
+			pg.noteContact(member)
 		}
-		if isMember && !n.isSentBy(member, info, from) {
-			n.noteAlias(member, info, from.Addr().Unmap().WithZone(""))
+		if isMember && !pg.contacts.IsSentBy(member, info, from) {
+			pg.contacts.NoteAlias(member, info, from.Addr().Unmap().WithZone(""))
 		}
 	}
 	switch {
 	case !source.Addr().IsValid() || source.Port() == 0:
 		return from, checksum
-	case isMember || sameHost(source.Addr(), from):
+	case isMember || peers.SameHost(source.Addr(), from):
 		return source, checksum
 	}
-	n.stats.RepliesReturned++
+	pg.stats.RepliesReturned++
 	return from, checksum
 }
 
 // onIndirectPing pings a member on behalf of another one. The target must be in the table.
-func (n *Node) onIndirectPing(from netip.AddrPort, b []byte) error {
+func (pg *pinger) onIndirectPing(from netip.AddrPort, b []byte) error {
 	m, err := DecodeIndirectPing(b)
 	if err != nil {
-		return n.malformed(err)
+		return pg.stats.malformed(err)
 	}
-	requester, _ := n.replyAddr(from, m.Source, m.SourceNode)
-	m.Target = n.receivedPort(m.Target)
-	member, r := n.lookup(m.Node)
+	requester, _ := pg.replyAddr(from, m.Source, m.SourceNode)
+	m.Target = pg.cfg.receivedPort(m.Target)
+	member, r := pg.table.LookupBytes(m.Node)
 	switch {
-	case !r.known() || !SameAddr(n.names.info(r.info()).Addr, m.Target) || member == n.self:
-		n.stats.ServedRefused++
-	case len(n.pings.proxied) >= n.cfg.ServedMax:
-		n.stats.ServedFull++
+	case !r.Known() || !SameAddr(pg.table.Info(r).Addr, m.Target) || member == pg.table.Self():
+		pg.stats.ServedRefused++
+	case len(pg.proxied) >= pg.cfg.ServedMax:
+		pg.stats.ServedFull++
 	default:
-		n.proxyPing(member, n.names.info(r.info()), requester, &m)
+		pg.proxyPing(member, pg.table.Info(r), requester, &m)
 		return nil
 	}
 	if m.WantNack {
-		n.sendNack(requester, m.Sequence)
+		pg.send.sendNack(requester, m.Sequence)
 	}
 	return nil
 }
 
-func (n *Node) proxyPing(member uint32, info *Info, requester netip.AddrPort, m *IndirectPing) {
-	sequence := n.newSequence()
-	end := n.now + int64(n.cfg.ProbeTimeout)
+func (pg *pinger) proxyPing(member uint32, info *Info, requester netip.AddrPort, m *IndirectPing) {
+	sequence := pg.newSequence()
+	end := pg.now + int64(pg.cfg.ProbeTimeout)
 	first := end
 	if m.WantNack {
-		if first = n.now + n.nackDelay(); n.cfg.Variant.LateNacks {
+		if first = pg.now + pg.nackDelay(); pg.cfg.Variant.LateNacks {
 			first = end
 		}
 	}
-	put(&n.pings.proxied, sequence, &proxiedPing{
+	put(&pg.proxied, sequence, &proxiedPing{
 		requester: requester, original: m.Sequence, member: member, info: info, wantNack: m.WantNack,
-		end: end, timer: n.timers.start(TimerProxied, sequence, first),
+		end: end, timer: pg.timers.Start(TimerProxied, sequence, first),
 	})
-	n.stats.Served++
-	n.addBroadcasts(n.sendPing(info, sequence, nil))
+	pg.stats.Served++
+	pg.send.addBroadcasts(pg.send.sendPing(info, sequence, nil))
 }
 
 // nackDelay returns how long the node waits for an ack before it sends a nack. The nack must arrive
 // within the probe window of the requester, of which one probe timeout has already passed.
 // Lifeguard (§IV-A) uses 80 % of the timeout. Later acks are still forwarded until the probe
 // timeout.
-func (n *Node) nackDelay() int64 {
-	wait := int64(n.cfg.ProbeTimeout)
-	if rest := int64(n.cfg.ProbeInterval) - wait; rest > 0 {
+func (pg *pinger) nackDelay() int64 {
+	wait := int64(pg.cfg.ProbeTimeout)
+	if rest := int64(pg.cfg.ProbeInterval) - wait; rest > 0 {
 		wait = min(wait, rest)
 	}
 	return wait * 4 / 5
@@ -165,96 +167,214 @@ func (n *Node) nackDelay() int64 {
 
 // onProxiedAck forwards the ack of a target to the requester. The alive message of the target
 // follows, because the requester cannot get a refutation from the target itself.
-func (n *Node) onProxiedAck(from netip.AddrPort, sequence uint32) {
-	s := n.pings.proxied[sequence]
-	if !n.isSentBy(s.member, s.info, from) {
-		n.stats.AckSource++
+func (pg *pinger) onProxiedAck(from netip.AddrPort, sequence uint32) {
+	s := pg.proxied[sequence]
+	if !pg.contacts.IsSentBy(s.member, s.info, from) {
+		pg.stats.AckSource++
 		return
 	}
-	n.timers.stop(s.timer)
-	delete(n.pings.proxied, sequence)
-	n.stats.ServedAcks++
-	e := n.sendAck(s.requester, false, &Ack{Sequence: s.original})
-	if r := n.table.Get(s.member); n.isAt(s.member, s.info) && r.status() == Alive && r.incarnation() > 1 && n.checksSuspects() {
-		n.addMessage(e, n.encodeAlive(n.infoOf(s.member), r.incarnation()))
+	pg.timers.Stop(s.timer)
+	delete(pg.proxied, sequence)
+	pg.stats.ServedAcks++
+	e := pg.send.sendAck(s.requester, false, &Ack{Sequence: s.original})
+	if r := pg.table.Get(s.member); pg.table.IsAt(s.member, s.info) && r.Status() == Alive && r.Incarnation() > 1 && pg.cfg.checksSuspects() {
+		pg.send.addMessage(e, pg.send.encodeAlive(pg.table.InfoOf(s.member), r.Incarnation()))
 	}
-	n.addBroadcasts(e)
+	pg.send.addBroadcasts(e)
 }
 
 // fireProxied sends a nack to the requester, or ends the proxied ping.
-func (n *Node) fireProxied(sequence uint32) {
-	s := n.pings.proxied[sequence]
+func (pg *pinger) fireProxied(sequence uint32) {
+	s := pg.proxied[sequence]
 	if !s.wantNack {
-		delete(n.pings.proxied, sequence)
+		delete(pg.proxied, sequence)
 		return
 	}
 	s.wantNack = false
-	s.timer = n.timers.start(TimerProxied, sequence, s.end)
-	n.stats.ServedNacks++
-	n.sendNack(s.requester, s.original)
+	s.timer = pg.timers.Start(TimerProxied, sequence, s.end)
+	pg.stats.ServedNacks++
+	pg.send.sendNack(s.requester, s.original)
 }
 
 // Ping sends one ping to the named member at the given address. EventPingAcked follows if an ack
 // arrives within the probe timeout; otherwise no event does. The result changes neither the
 // member's status nor the local health. Ping fails with ErrBusy if too many pings are open.
 func (n *Node) Ping(now time.Time, name string, to netip.AddrPort) error {
-	if !n.hasRoomForPing() {
+	if !n.pings.hasRoomForPing() {
 		n.stats.PingsRefused++
 		return fmt.Errorf("swim: ping: %w (%d)", ErrBusy, pingsMax)
 	}
 	n.beginInput(now)
-	info := &Info{Name: name, Addr: n.withPort(to)}
+	info := &Info{Name: name, Addr: n.cfg.withPort(to)}
 	if known, ok := n.Lookup(name); ok && SameAddr(known.Info.Addr, info.Addr) {
 		info = known.Info
 	}
-	n.sendPing(info, n.startPing(info, 0, int64(n.cfg.ProbeTimeout)), nil)
+	n.send.sendPing(info, n.pings.startPing(info, 0, int64(n.cfg.ProbeTimeout)), nil)
 	n.endInput()
 	return nil
 }
 
 // startPing registers a ping that ends with an ack or after the timeout.
-func (n *Node) startPing(info *Info, pathTest Exchange, timeout int64) (sequence uint32) {
-	sequence = n.newSequence()
-	put(&n.pings.own, sequence, &ownPing{info: info, start: n.now, pathTest: pathTest,
-		timer: n.timers.start(TimerPing, sequence, n.now+timeout)})
+func (pg *pinger) startPing(info *Info, pathTest Exchange, timeout int64) (sequence uint32) {
+	sequence = pg.newSequence()
+	put(&pg.own, sequence, &ownPing{info: info, start: pg.now, pathTest: pathTest,
+		timer: pg.timers.Start(TimerPing, sequence, pg.now+timeout)})
 	return sequence
 }
 
-func (n *Node) onPingAck(from netip.AddrPort, sequence uint32, payload []byte) {
-	p := n.pings.own[sequence]
+func (pg *pinger) onPingAck(from netip.AddrPort, sequence uint32, payload []byte) {
+	p := pg.own[sequence]
 	if p.pathTest != 0 {
-		n.finishPathTest(sequence, from, nil)
+		pg.finishPathTest(sequence, from, nil)
 		return
 	}
-	member, ok := n.names.find(p.info.Name)
-	if !sameHost(p.info.Addr.Addr(), from) && !(ok && n.isSentBy(member, p.info, from)) {
-		n.stats.AckSource++
+	member, ok := pg.table.Find(p.info.Name)
+	if !peers.SameHost(p.info.Addr.Addr(), from) && !(ok && pg.contacts.IsSentBy(member, p.info, from)) {
+		pg.stats.AckSource++
 		return
 	}
-	n.endPing(sequence, p)
-	n.reportPingAcked(member, p.info, p.start, payload)
+	pg.endPing(sequence, p)
+	pg.reportPingAcked(member, p.info, p.start, payload)
 }
 
-func (n *Node) endPing(sequence uint32, p *ownPing) {
-	n.timers.stop(p.timer)
-	delete(n.pings.own, sequence)
+func (pg *pinger) endPing(sequence uint32, p *ownPing) {
+	pg.timers.Stop(p.timer)
+	delete(pg.own, sequence)
 }
 
 // firePing continues a check, or ends a ping without an ack.
-func (n *Node) firePing(sequence uint32) {
-	if q := n.pings.checks[sequence]; q != nil {
-		n.fireCheck(q)
+func (pg *pinger) firePing(sequence uint32) {
+	if q := pg.checks[sequence]; q != nil {
+		pg.fireCheck(q)
 		return
 	}
-	p := n.pings.own[sequence]
-	delete(n.pings.own, sequence)
+	p := pg.own[sequence]
+	delete(pg.own, sequence)
 	if p.pathTest != 0 {
-		n.out.event(Event{Kind: EventExchange, Exchange: p.pathTest, From: p.info.Addr, Err: ErrNoAck})
+		pg.out.event(Event{Kind: EventExchange, Exchange: p.pathTest, From: p.info.Addr, Err: ErrNoAck})
 	}
 }
 
 // reportPingAcked delivers the round-trip time and payload of an ack to the application.
-func (n *Node) reportPingAcked(member uint32, info *Info, start int64, payload []byte) {
-	e := n.out.payload(EventPingAcked, payload)
-	e.Info, e.Member, e.RTT = info, member, time.Duration(n.now-start)
+func (pg *pinger) reportPingAcked(member uint32, info *Info, start int64, payload []byte) {
+	e := pg.out.payload(EventPingAcked, payload)
+	e.Info, e.Member, e.RTT = info, member, time.Duration(pg.now-start)
+}
+
+func (pg *pinger) onStreamPing(x Exchange, b []byte) error {
+	m, err := DecodePing(b)
+	switch {
+	case err != nil:
+		err = pg.stats.malformed(err)
+	case len(m.Node) > 0 && string(m.Node) != pg.cfg.Name:
+		pg.stats.PingsOtherNode++
+		err = fmt.Errorf("swim: stream: %w (%q)", ErrWrongNode, m.Node)
+	}
+	if err != nil {
+		pg.out.add(EffectClose).Exchange = x
+		return err
+	}
+	pg.stats.StreamsServed++
+	e := pg.out.add(EffectReply)
+	e.Exchange = x
+	e.Body = AppendAck(e.Body, &Ack{Sequence: m.Sequence, Digest: pg.send.digestFor(m.Digest)})
+	return nil
+}
+
+// PathTest is a ping that tests the network path to an address. It differs from a probe: its result
+// is only reported, and an ack counts from any address, because its sender is part of the result.
+type PathTest struct {
+	// Name is the member that is pinged. If it is empty, any member at the address responds.
+	Name string
+	To   netip.AddrPort
+	// Bytes is the length to which the ping is padded. 0 means no padding, and values above
+	// Config.PacketBytesMax mean that length.
+	Bytes int
+	// Stream sends the ping over a stream instead of in a packet.
+	Stream bool
+	// ReplyToSource requests that the ack is sent to the source of the packet instead of to the
+	// advertised address. The two differ behind a NAT device.
+	ReplyToSource bool
+	Timeout       time.Duration
+}
+
+// Errors of a PathTest.
+var (
+	// ErrNoAck means that no ack arrived before the timeout.
+	ErrNoAck = errors.New("no ack")
+	// ErrUnsent means that the operating system did not send the packet.
+	ErrUnsent = errors.New("packet could not be sent")
+)
+
+// TestPath starts t. An EventExchange reports the result: Err is nil if an ack arrived, From is its
+// sender, and RTT the time that it took. TestPath fails with ErrBusy if too many pings or streams
+// are open, and with ErrAddress.
+func (n *Node) TestPath(now time.Time, t PathTest) (Exchange, error) {
+	switch {
+	case !t.To.Addr().IsValid():
+		return 0, fmt.Errorf("swim: test path: %w", ErrAddress)
+	case !n.pings.hasRoomForPing() || t.Stream && n.exchanges.isFull():
+		n.stats.PingsRefused++
+		return 0, fmt.Errorf("swim: test path: %w", ErrBusy)
+	}
+	n.beginInput(now)
+	defer n.endInput()
+	return n.pings.testPath(t), nil
+}
+
+func (pg *pinger) testPath(t PathTest) Exchange {
+	info := &Info{Name: t.Name, Addr: pg.cfg.withPort(t.To)}
+	if t.Stream {
+		sequence := pg.newSequence()
+		x, _ := pg.exchanges.add(exchange{kind: exchangePathTest, to: info.Addr, sequence: sequence, start: pg.now})
+		e := pg.exchanges.dial(x, info.Addr)
+		e.Deadline = pg.clock.At(pg.now + int64(t.Timeout))
+		e.Body = pg.appendTestPing(e.Body, sequence, &t)
+		return x
+	}
+	x := pg.exchanges.newNumber()
+	sequence := pg.startPing(info, x, int64(t.Timeout))
+	e := pg.out.packetTo(info)
+	e.Probe = sequence
+	e.Batch.Body = pg.appendTestPing(e.Batch.Body, sequence, &t)
+	endMessage(&e.Batch)
+	return x
+}
+
+// appendTestPing appends a ping with padding in an unknown field, which all members ignore. The
+// padding is random, so that it cannot be compressed.
+func (pg *pinger) appendTestPing(dst []byte, sequence uint32, t *PathTest) []byte {
+	m := Ping{Sequence: sequence, Node: []byte(t.Name)}
+	if !t.ReplyToSource {
+		m.Source, m.SourceNode = pg.local.addr, pg.local.name
+	}
+	start := len(dst)
+	dst = AppendPing(dst, &m)
+	const overhead = 1 + len("Padding") + 3 // of the field
+	padding := min(t.Bytes, pg.cfg.PacketBytesMax) - (len(dst) - start) - overhead
+	if padding <= 0 {
+		return dst
+	}
+	dst[start+1]++ // number of fields
+	dst = msgpack.AppendRawBytes(dst, []byte("Padding"))
+	random := make([]byte, padding)
+	for i := range random {
+		random[i] = byte(pg.rng.Uint32())
+	}
+	return msgpack.AppendRawBytes(dst, random)
+}
+
+func (pg *pinger) onUnsent(sequence uint32) {
+	if ping := pg.own[sequence]; ping != nil && ping.pathTest != 0 {
+		pg.finishPathTest(sequence, ping.info.Addr, ErrUnsent)
+	}
+}
+
+// finishPathTest reports the result of a ping that was acked from an address, or could not be sent.
+func (pg *pinger) finishPathTest(sequence uint32, from netip.AddrPort, err error) {
+	ping := pg.own[sequence]
+	pg.endPing(sequence, ping)
+	pg.out.event(Event{
+		Kind: EventExchange, Exchange: ping.pathTest, From: unmap(from), RTT: time.Duration(pg.now - ping.start), Err: err,
+	})
 }

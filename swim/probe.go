@@ -3,14 +3,21 @@ package swim
 import (
 	"net/netip"
 	"time"
+
+	"serf/swim/internal/peers"
 )
 
-// prober probes all members in random order, one at a time.
+// prober is the role that probes all members in random order, one at a time, and reports those that
+// do not answer to the judge.
 type prober struct {
-	current probe
-	order   permutation
-	health  awareness
+	*shared
+	send  *sender
+	pings *pinger
+	judge *judge
+
 	started bool // the timer was armed since there are other members
+	current probe
+	order   peers.Permutation
 }
 
 // probe is the periodic check that is in progress. It tries the other paths after the probe
@@ -23,243 +30,275 @@ type probe struct {
 	check
 }
 
-// awareness is the local health score of Lifeguard. It grows when failures may be caused by this
-// host. 0 is healthy. A higher score extends the probe window.
-type awareness struct{ score, max int }
-
-// adjust adds delta and keeps the score within 0 and max-1.
-func (a *awareness) adjust(delta int) { a.score = min(max(a.score+delta, 0), a.max-1) }
-
-// scale returns window × (score + 1).
-func (a *awareness) scale(window int64) int64 { return window * int64(a.score+1) }
-
 // armProbe arms the timer of the next probe if there are other members and no probe is open. The
 // first probe starts at a random time within the first interval, each later one an interval after
 // the last.
-func (n *Node) armProbe() {
-	if n.timers.armed(TimerProbe) || n.probes.current.open || n.cfg.ProbeInterval == 0 {
+func (pr *prober) armProbe() {
+	if pr.timers.Armed(TimerProbe) || pr.current.open || pr.cfg.ProbeInterval == 0 {
 		return
 	}
-	if n.others() == 0 {
-		n.probes.started = false
+	if pr.table.Others() == 0 {
+		pr.started = false
 		return
 	}
-	at := n.nextProbeAt()
-	if !n.probes.started {
-		at = n.now + n.rng.Int64N(int64(n.cfg.ProbeInterval))
-		n.absence.contactAt = n.now
+	at := pr.nextProbeAt()
+	if !pr.started {
+		at = pr.now + pr.rng.Int64N(int64(pr.cfg.ProbeInterval))
+		pr.absence.ExpectTraffic(pr.now)
 	}
-	n.probes.started = true
-	n.timers.arm(TimerProbe, max(at, n.now))
+	pr.started = true
+	pr.timers.Arm(TimerProbe, max(at, pr.now))
 }
 
 // fireProbe starts the next probe.
-func (n *Node) fireProbe() {
-	member, ok := n.nextTarget()
+func (pr *prober) fireProbe() {
+	member, ok := pr.nextTarget()
 	if !ok {
 		return
 	}
-	if n.probesStalest() {
-		member = n.stalest(member)
-		n.contacts.times(member).probed = n.now
-	}
-	n.acks.lastUnacked = n.unackedCount() > 0 && n.isUnacked(member)
-	r := n.table.Get(member)
-	p := &n.probes.current
-	*p = probe{open: true, incarnation: r.incarnation(), check: check{
-		sequence: n.newSequence(), member: member, info: n.names.info(r.info()),
-		start: n.now, end: n.now + n.probes.health.scale(int64(n.cfg.ProbeInterval)),
+	member = pr.contacts.ChooseProbe(member, pr.now, pr.judge.suspectedAt)
+	pr.selector.NoteProbe(member)
+	r := pr.table.Get(member)
+	p := &pr.current
+	*p = probe{open: true, incarnation: r.Incarnation(), check: check{
+		sequence: pr.pings.reserveSequence(), member: member, info: pr.table.Info(r),
+		start: pr.now, end: pr.now + pr.health.Scale(int64(pr.cfg.ProbeInterval)),
 		helpers: p.helpers[:0],
 	}}
-	n.stats.Probes++
-	if n.probes.health.score > 0 {
-		n.stats.ProbesDegraded++
+	pr.stats.Probes++
+	if pr.health.Score() > 0 {
+		pr.stats.ProbesDegraded++
 	}
-	n.timers.arm(TimerProbeLate, p.start+n.probeTimeout())
-	n.timers.arm(TimerProbeEnd, p.end)
-	defer n.testStream()
-	defer n.watchSuccessor()
-	e := n.sendPing(p.info, p.sequence, n.digestRequest())
+	pr.timers.Arm(TimerProbeLate, p.start+pr.probeTimeout())
+	pr.timers.Arm(TimerProbeEnd, p.end)
+	defer pr.testStream()
+	defer pr.watchSuccessor()
+	e := pr.send.sendPing(p.info, p.sequence, pr.send.digestRequest())
 	e.Probe = p.sequence
-	if r.status() == Suspect && !n.cfg.Variant.NoBuddy { // it can refute immediately
+	if r.Status() == Suspect && !pr.cfg.Variant.NoBuddy { // it can refute immediately
 		e.Batch.Body = AppendSuspect(e.Batch.Body,
-			&SuspectMessage{Incarnation: r.incarnation(), Node: []byte(p.info.Name), From: n.local.name})
+			&SuspectMessage{Incarnation: r.Incarnation(), Node: []byte(p.info.Name), From: pr.local.name})
 		endMessage(&e.Batch)
 		return
 	}
-	n.addBroadcasts(e)
+	pr.send.addBroadcasts(e)
 }
 
 // nextTarget returns the next member to probe. Each round contains every member once, in random
 // order. Departed members are reaped between rounds, so that a large cluster remembers them longer
 // than messages about them circulate.
-func (n *Node) nextTarget() (uint32, bool) {
+func (pr *prober) nextTarget() (uint32, bool) {
 	for passes := 0; passes < 2; {
-		member, ok := n.probes.order.next()
+		member, ok := pr.order.Next()
 		if !ok {
 			passes++
-			if n.mayReap() {
-				n.reap()
+			if pr.mayReap() {
+				pr.judge.reap()
 			}
-			n.probes.order.begin(n.table.Cap(), n.rng)
+			pr.order.Begin(pr.table.Cap(), pr.rng)
 			continue
 		}
-		r := n.table.Get(member)
-		if r.known() && r.status() <= Suspect && member != n.self && !n.skipsProbe(member) {
+		r := pr.table.Get(member)
+		switch {
+		case !r.Known() || r.Status() > Suspect || member == pr.table.Self():
+		case pr.selector.SkipsProbe(member):
+			pr.stats.ProbesPassedOver++
+		default:
 			return member, true
 		}
 	}
 	return 0, false
 }
 
+// mayReap reports whether departed members may be reaped at the end of a probe round. While unacked
+// members are skipped, rounds are short, but messages about departed members circulate as long as
+// in a cluster of that size.
+func (pr *prober) mayReap() bool {
+	round := int64(pr.table.Len()) * int64(pr.cfg.ProbeInterval)
+	return !pr.selector.MostlyUnacked() || pr.now-pr.departed.reapedAt >= round
+}
+
 // HandleUnsent reports that the driver could not send the packet with this Effect.Probe number. The
 // probe continues immediately as if its timeout had passed. A path test ends.
 func (n *Node) HandleUnsent(now time.Time, sequence uint32) {
 	n.beginInput(now)
-	if p := &n.probes.current; p.open && p.sequence == sequence && !p.late {
-		p.unsent = true
-		n.stats.ProbesUnsent++
-		n.timers.disarm(TimerProbeLate)
-		n.fireProbeLate()
-	} else if ping := n.pings.own[sequence]; ping != nil && ping.pathTest != 0 {
-		n.finishPathTest(sequence, ping.info.Addr, ErrUnsent)
+	if n.probes.isOpen(sequence) {
+		n.probes.onProbeUnsent()
+	} else {
+		n.pings.onUnsent(sequence)
 	}
 	n.endInput()
+}
+
+func (pr *prober) onProbeUnsent() {
+	if p := &pr.current; !p.late {
+		p.unsent = true
+		pr.stats.ProbesUnsent++
+		pr.timers.Disarm(TimerProbeLate)
+		pr.fireProbeLate()
+	}
 }
 
 // fireProbeLate tries the other paths, because the direct ping was not acked in time. It also
 // repeats that ping, now and later in the window. Otherwise, a few lost packets would make a
 // healthy member suspect, and a node would notice late that its network works again.
-func (n *Node) fireProbeLate() {
-	p := &n.probes.current
-	next := n.now + int64(n.cfg.ProbeInterval)
+func (pr *prober) fireProbeLate() {
+	p := &pr.current
+	next := pr.now + int64(pr.cfg.ProbeInterval)
 	if !p.late {
-		next = min(next, n.now+(p.end-n.now)/2)
-		n.out.event(Event{Kind: EventProbeLate, Info: p.info})
+		next = min(next, pr.now+(p.end-pr.now)/2)
+		pr.out.event(Event{Kind: EventProbeLate, Info: p.info})
 		// Nacks only affect the health score, which is constant if its maximum is 0.
-		n.askHelpers(&p.check, n.probes.health.max > 1, nil)
-		if n.pingOverStream(&p.check, n.digestRequest()) {
-			n.stats.ProbeStreams++
+		pr.pings.askHelpers(&p.check, pr.cfg.AwarenessMaxMultiplier > 1, nil)
+		if pr.pings.pingOverStream(&p.check, pr.send.digestRequest()) {
+			pr.stats.ProbeStreams++
 		}
 	}
-	if n.cfg.Variant.PingsNotRepeated {
+	if pr.cfg.Variant.PingsNotRepeated {
 		return
 	}
-	n.addBroadcasts(n.sendPing(p.info, p.sequence, n.digestRequest()))
-	if n.now < next && next < p.end {
-		n.timers.arm(TimerProbeLate, next)
+	pr.send.addBroadcasts(pr.send.sendPing(p.info, p.sequence, pr.send.digestRequest()))
+	if pr.now < next && next < p.end {
+		pr.timers.Arm(TimerProbeLate, next)
 	}
 }
 
 // onProbeAck ends the probe successfully if the ack comes from the target or a helper.
-func (n *Node) onProbeAck(from netip.AddrPort, m *Ack) {
-	p := &n.probes.current
-	if !n.acceptAck(&p.check, from) {
+func (pr *prober) onProbeAck(from netip.AddrPort, m *Ack) {
+	p := &pr.current
+	if !pr.pings.acceptAck(&p.check, from) {
 		return
 	}
 	if p.late {
-		n.stats.ProbeLateAcks++
+		pr.stats.ProbeLateAcks++
 	} else {
-		n.stats.ProbeAcks++
-		n.reportPingAcked(p.member, p.info, p.start, m.Payload)
+		pr.stats.ProbeAcks++
+		pr.pings.reportPingAcked(p.member, p.info, p.start, m.Payload)
 	}
 	if p.direct {
-		n.noteContact(p.member)
+		pr.pings.noteContact(p.member)
 	}
 	if p.direct && (!p.isHelper(from) || len(m.Digest) > 0) { // members may share an IP address
-		n.reportDigest(&p.check, m.Digest)
+		pr.reportDigest(&p.check, m.Digest)
 	}
-	n.probeSucceeded()
+	pr.probeSucceeded()
+}
+
+// reportDigest handles an ack that the target of the probe c has sent itself.
+func (pr *prober) reportDigest(c *check, digest []byte) {
+	pr.schedule.NoteAck(pr.now, c.member, c.info, len(digest) > 0)
+	if pr.send.digester != nil {
+		pr.out.payload(EventDigest, digest).Info = c.info
+	}
+}
+
+// onProbeStream handles the result of a ping over a stream. The probe continues until the end of
+// its window, because an ack by packet would show that the network works normally.
+func (pr *prober) onProbeStream(sequence uint32, ack *Ack, err error) {
+	if !pr.isOpen(sequence) {
+		return
+	}
+	if err != nil {
+		pr.stats.ProbeStreamErrors++
+	} else {
+		pr.reportDigest(&pr.current.check, ack.Digest)
+	}
+	pr.current.noteStream(pr.now, err)
+}
+
+// isOpen reports whether the open probe has this sequence number.
+func (pr *prober) isOpen(sequence uint32) bool {
+	return pr.current.open && pr.current.sequence == sequence
 }
 
 // probeSucceeded ends the probe of a live member.
-func (n *Node) probeSucceeded() {
-	n.noteTargetAcked()
-	n.gossip.noteAck(n.probes.current.late)
-	if !n.probes.current.unsent {
-		n.probes.health.adjust(-1)
+func (pr *prober) probeSucceeded() {
+	pr.selector.NoteAck(pr.current.member, pr.current.info)
+	pr.gossip.NoteAck(pr.current.late)
+	if !pr.current.unsent {
+		pr.health.Adjust(-1)
 	}
-	n.closeProbe()
+	pr.closeProbe()
 }
 
 // closeProbe ends the probe without a result.
-func (n *Node) closeProbe() {
-	n.probes.current.open = false
-	n.timers.disarm(TimerProbeLate)
-	n.timers.disarm(TimerProbeEnd)
-	n.closeCheck(&n.probes.current.check)
+func (pr *prober) closeProbe() {
+	pr.current.open = false
+	pr.timers.Disarm(TimerProbeLate)
+	pr.timers.Disarm(TimerProbeEnd)
+	pr.pings.closeCheck(&pr.current.check)
 }
 
-func (n *Node) onNack(from netip.AddrPort, b []byte) error {
+func (pr *prober) onNack(from netip.AddrPort, b []byte) error {
 	m, err := DecodeNack(b)
 	if err != nil {
-		return n.malformed(err)
+		return pr.stats.malformed(err)
 	}
-	p := &n.probes.current
-	if !p.open || p.sequence != m.Sequence {
-		n.stats.StaleNack++
+	p := &pr.current
+	if !pr.isOpen(m.Sequence) {
+		pr.stats.StaleNack++
 		return nil
 	}
 	for i := range p.helpers {
-		if h := &p.helpers[i]; !h.nacked && sameHost(h.addr.Addr(), from) {
+		if h := &p.helpers[i]; !h.nacked && peers.SameHost(h.addr.Addr(), from) {
 			h.nacked = true
-			n.stats.ProbeNacks++
+			pr.stats.ProbeNacks++
 			return nil
 		}
 	}
-	n.stats.NackSource++
+	pr.stats.NackSource++
 	return nil
 }
 
 // fireProbeEnd ends the probe window: no ack has arrived by packet. If the process was stalled
 // meanwhile, acks may have been lost, so the target is not suspected.
-func (n *Node) fireProbeEnd() {
-	p := &n.probes.current
-	if n.absence.stalledUntil > p.start {
-		n.stats.ProbesVoid++
-		n.probes.health.adjust(1)
-		n.closeProbe()
+func (pr *prober) fireProbeEnd() {
+	p := &pr.current
+	if pr.absence.StalledUntil() > p.start {
+		pr.stats.ProbesVoid++
+		pr.health.Adjust(1)
+		pr.closeProbe()
 		return
 	}
 	if p.streamed {
-		n.stats.ProbeStreamAcks++
-		n.out.event(Event{Kind: EventUDPFailed, Info: p.info})
-		n.probeSucceeded()
+		pr.stats.ProbeStreamAcks++
+		pr.out.event(Event{Kind: EventUDPFailed, Info: p.info})
+		pr.probeSucceeded()
 		return
 	}
-	if !n.isAt(p.member, p.info) {
-		n.stats.ProbesMoved++
-		n.closeProbe()
+	if !pr.table.IsAt(p.member, p.info) {
+		pr.stats.ProbesMoved++
+		pr.closeProbe()
 		return
 	}
-	n.stats.ProbeFailures++
-	n.noteTargetFailed()
-	n.out.event(Event{Kind: EventProbeFailed, Info: p.info})
-	n.probes.health.adjust(n.healthPenalty())
-	n.closeProbe()
-	a := failureReport{incarnation: p.incarnation, from: n.local.name, local: true}
-	if n.cfg.Variant.NoSuspicion {
-		n.dead(p.member, a)
+	pr.stats.ProbeFailures++
+	pr.selector.NoteFailure(p.member)
+	pr.out.event(Event{Kind: EventProbeFailed, Info: p.info})
+	pr.health.Adjust(pr.healthPenalty())
+	pr.closeProbe()
+	a := failureReport{incarnation: p.incarnation, from: pr.local.name, local: true}
+	if pr.cfg.Variant.NoSuspicion {
+		pr.judge.dead(p.member, a)
 		return
 	}
-	n.suspect(p.member, a)
+	pr.judge.suspect(p.member, a)
 }
 
 // healthPenalty returns how much a failed probe raises the local health score: by one for each
 // missing nack, since these helpers could not be reached either. If other helpers sent nacks, a
 // helper that was overdue before may have failed itself and does not count. A refused
 // connection shows that the network of this node works.
-func (n *Node) healthPenalty() int {
-	if n.probes.current.refusedAt != 0 && n.cfg.RestartGrace > 0 {
+func (pr *prober) healthPenalty() int {
+	if pr.current.refusedAt != 0 && pr.cfg.RestartGrace > 0 {
 		return 0
 	}
 	nacks, missed, down := 0, 0, 0
-	for _, h := range n.probes.current.helpers {
+	for _, h := range pr.current.helpers {
 		switch {
 		case !h.wantNack:
 		case h.nacked:
 			nacks++
-		case n.overdueContact(h.member):
+		case pr.contacts.IsOverdue(h.member, pr.now):
 			down++
 		default:
 			missed++
@@ -268,29 +307,106 @@ func (n *Node) healthPenalty() int {
 	if nacks == 0 {
 		missed += down
 	}
-	if nacks+missed+down == 0 || n.cfg.Variant.BlameBoth {
+	if nacks+missed+down == 0 || pr.cfg.Variant.BlameBoth {
 		missed++
 	}
 	return missed
 }
 
 // probeTimeout returns how long the direct ping of a new probe may take.
-func (n *Node) probeTimeout() int64 {
-	if n.cfg.Variant.ScaleAll {
-		return n.probes.health.scale(int64(n.cfg.ProbeTimeout))
+func (pr *prober) probeTimeout() int64 {
+	if pr.cfg.Variant.ScaleAll {
+		return pr.health.Scale(int64(pr.cfg.ProbeTimeout))
 	}
-	return int64(n.cfg.ProbeTimeout)
+	return int64(pr.cfg.ProbeTimeout)
 }
 
 // nextProbeAt returns the start of the next probe.
-func (n *Node) nextProbeAt() int64 {
-	interval := int64(n.cfg.ProbeInterval)
+func (pr *prober) nextProbeAt() int64 {
+	interval := int64(pr.cfg.ProbeInterval)
 	switch {
-	case n.cfg.Variant.ScaleAll:
-		return n.probes.current.start + n.probes.health.scale(interval)
-	case n.cfg.Variant.WholeTicks:
-		ticks := max(1, (n.now-n.probes.current.start+interval-1)/interval)
-		return n.probes.current.start + ticks*interval
+	case pr.cfg.Variant.ScaleAll:
+		return pr.current.start + pr.health.Scale(interval)
+	case pr.cfg.Variant.WholeTicks:
+		ticks := max(1, (pr.now-pr.current.start+interval-1)/interval)
+		return pr.current.start + ticks*interval
 	}
-	return n.probes.current.start + interval
+	return pr.current.start + interval
+}
+
+// testStream tests the port of one witnessed member that is untested.
+func (pr *prober) testStream() {
+	if !pr.ports.MayHaveTest() || pr.cfg.RestartGrace == 0 || pr.cfg.DisableStreamPings || !pr.pings.hasRoomForPing() {
+		return
+	}
+	member, ok := pr.ports.NextTest(pr.judge.witnessed())
+	if !ok {
+		return
+	}
+	pr.stats.StreamTests++
+	q := pr.pings.startCheck(member, pr.table.InfoOf(member), streamTest{pr}, int64(pr.cfg.ProbeInterval), true)
+	q.late = true // helpers cannot test the port
+}
+
+// streamTest is a check that only updates what is known about the port.
+type streamTest struct{ prober *prober }
+
+func (streamTest) appendReport(dst []byte) []byte { return dst }
+
+func (q streamTest) deadline(c *check) int64 {
+	if c.streamed || c.acked && c.refusedAt != 0 {
+		return q.prober.now
+	}
+	return c.end
+}
+
+// conclude repeats a test without a clear result.
+func (q streamTest) conclude(c *check) {
+	pr := q.prober
+	switch {
+	case c.streamed || !pr.table.IsAt(c.member, c.info):
+	case c.refusedAt == 0:
+		pr.ports.NoteUnanswered(c.member)
+	case !c.acked:
+		pr.ports.Retest(c.member)
+	}
+}
+
+// watchSuccessor checks the next member in the ring, in addition to the current probe. If that is
+// suspect, the one after it is not watched, so all witnessed members are checked.
+func (pr *prober) watchSuccessor() {
+	if pr.cfg.ToleratedPause == 0 || !pr.pings.hasRoomForPing() {
+		return
+	}
+	watched := pr.judge.witnessed()
+	if len(watched) > 0 && pr.table.Get(watched[0]).Status() == Alive {
+		watched = watched[:1]
+	}
+	for _, member := range watched {
+		if r := pr.table.Get(member); r.Status() == Alive && member != pr.current.member && pr.pings.hasRoomForPing() {
+			pr.pings.startCheck(member, pr.table.InfoOf(member), successorCheck{pr, r.Incarnation()}, int64(pr.cfg.ProbeInterval), false)
+		}
+	}
+}
+
+// successorCheck suspects a member that does not answer, like a probe.
+type successorCheck struct {
+	prober      *prober
+	incarnation uint32
+}
+
+func (successorCheck) appendReport(dst []byte) []byte { return dst }
+
+func (q successorCheck) deadline(c *check) int64 {
+	if c.answered() {
+		return q.prober.now
+	}
+	return c.end
+}
+
+func (q successorCheck) conclude(c *check) {
+	pr := q.prober
+	if pr.pings.showsSilence(c) && pr.table.IsAt(c.member, c.info) {
+		pr.judge.suspect(c.member, failureReport{incarnation: q.incarnation, from: pr.local.name, local: true})
+	}
 }

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"serf/swim/internal/peers"
 )
 
 func TestDirectAckEndsProbeAndReportsRoundTrip(t *testing.T) {
@@ -133,7 +135,7 @@ func TestUnsentPingStartsIndirectPings(t *testing.T) {
 	w := newWorld(t)
 	c := w.cluster(3, nil)
 	w.unsent = func(from *actor, to netip.AddrPort) bool { return from == c[0] && to == c[1].addr }
-	c[0].probes.health.score = 3
+	c[0].setHealth(3)
 	w.run(8 * time.Second)
 	s := c[0].Stats()
 	if s.ProbesUnsent == 0 || s.ProbeLateAcks != s.ProbesUnsent {
@@ -149,10 +151,10 @@ func TestPingInformsSuspect(t *testing.T) {
 	c := w.cluster(3, func(c *Config) {
 		c.SuspicionMult, c.GossipInterval, c.PushPullInterval, c.Variant.SuspectsNotAsked = 60, 0, 0, true
 	})
-	b, _ := c[0].names.find("b")
+	b, _ := c[0].table.Find("b")
 	c[0].beginInput(w.now)
-	c[0].suspect(b, failureReport{incarnation: 1, from: []byte("x"), local: true})
-	c[0].gossip.queue.Prune(0)
+	c[0].judge.suspect(b, failureReport{incarnation: 1, from: []byte("x"), local: true})
+	c[0].queue.Prune(0)
 	c[0].endInput()
 	mark := len(c[0].packets)
 	w.run(3 * time.Second)
@@ -237,7 +239,7 @@ func TestProbeTimerNeedsOtherMembers(t *testing.T) {
 	}
 	b := w.add("b", nil)
 	w.join(b, a)
-	want(t, "probe armed", a.timers.armed(TimerProbe) || a.probes.current.open, true)
+	want(t, "probe armed", a.timers.Armed(TimerProbe) || a.probes.current.open, true)
 }
 
 func TestIndirectPingOfUnknownTargetGetsNack(t *testing.T) {
@@ -360,11 +362,11 @@ func TestPingCommandReportsAnswer(t *testing.T) {
 func TestEachPassProbesEveryMemberOnce(t *testing.T) {
 	for _, size := range []int{2, 3, 7, 20, 200} {
 		n := bigNode(t, size)
-		n.probes.order = permutation{}
+		n.probes.order = peers.Permutation{}
 		for pass := range 3 {
 			seen := map[uint32]int{}
 			for range size - 1 {
-				m, ok := n.nextTarget()
+				m, ok := n.probes.nextTarget()
 				if !ok {
 					t.Fatalf("size %d: no target", size)
 				}
@@ -390,7 +392,7 @@ func bigNodeOf(t testing.TB, cfg Config, size int) *Node {
 	if err := n.HandleState(epoch, Accepted(1), clusterState(size)); err != nil {
 		t.Fatal(err)
 	}
-	n.gossip.queue.Prune(0)
+	n.queue.Prune(0)
 	drainAll(n)
 	return n
 }

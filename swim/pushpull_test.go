@@ -148,7 +148,7 @@ func TestRestartedMemberKeepsKnownFormOfItsAddress(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := n.infoOf(n.self).Addr.Addr().String(); got != tt.want {
+		if got := n.table.InfoOf(n.table.Self()).Addr.Addr().String(); got != tt.want {
 			t.Errorf("%s, known as %s (%v): announces %s, want %s", tt.own, tt.known, tt.status, got, tt.want)
 		}
 		if got := eventTexts(n); slices.Contains(got, "update:m0") {
@@ -298,7 +298,7 @@ func TestViewFollowsTheTable(t *testing.T) {
 			case 3:
 				now = now.Add(time.Minute)
 				n.beginInput(now)
-				n.reap()
+				n.judge.reap()
 			case 4:
 				checkView(t, n)
 			}
@@ -310,8 +310,8 @@ func TestViewFollowsTheTable(t *testing.T) {
 func checkView(t *rapid.T, n *Node) {
 	var direct []MemberState
 	for i := range n.table.Cap() {
-		if r := n.table.Get(i); r.known() {
-			direct = append(direct, n.state(r))
+		if r := n.table.Get(i); r.Known() {
+			direct = append(direct, n.table.State(r))
 		}
 	}
 	slices.SortFunc(direct, func(a, b MemberState) int { return strings.Compare(a.Info.Name, b.Info.Name) })
@@ -322,8 +322,8 @@ func checkView(t *rapid.T, n *Node) {
 	if n.View() != v {
 		t.Fatal("an unchanged table has two views")
 	}
-	if len(n.table.retired) != 0 || len(n.names.members) != n.table.Len() {
-		t.Fatalf("%d retired identities and %d names for %d members", len(n.table.retired), len(n.names.members), n.table.Len())
+	if err := n.table.Check(); err != nil {
+		t.Fatal(err)
 	}
 }
 
@@ -350,7 +350,5 @@ func TestIdentitiesAreReleasedWithoutViews(t *testing.T) {
 			Versions: []byte{1, 5, 2, 2, 5, 4}}
 		handleMessage(t, n, epoch, AppendAlive(nil, &m))
 	}
-	if got := len(n.names.identities); got > 2*retiredMax {
-		t.Errorf("got %d identities kept, want at most %d", got, 2*retiredMax)
-	}
+	want(t, "check", n.table.Check(), nil)
 }

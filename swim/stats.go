@@ -120,11 +120,17 @@ type Stats struct {
 // Stats returns the counters and the current state.
 func (n *Node) Stats() Stats {
 	s := n.stats
-	count := &n.table.count
-	s.Alive, s.Suspect, s.Dead, s.Left = count[Alive], count[Suspect], count[Dead], count[Left]
-	s.Health, s.Strangers = n.probes.health.score, n.unackedCount()
-	s.Queued = n.gossip.queue.Len()
-	s.Suspicions, s.Serving = len(n.suspicions.byMember), len(n.pings.proxied)
+	count := n.table.Count
+	s.Alive, s.Suspect, s.Dead, s.Left = count(Alive), count(Suspect), count(Dead), count(Left)
+	s.Health, s.Strangers = n.health.Score(), n.selector.Unacked()
+	s.Queued = n.queue.Len()
+	s.Suspicions, s.Serving = len(n.judge.suspicions.byMember), len(n.pings.proxied)
 	s.Open = len(n.exchanges.open)
 	return s
+}
+
+// malformed counts a message that could not be decoded.
+func (s *Stats) malformed(err error) error {
+	s.Malformed++
+	return err
 }

@@ -6,6 +6,10 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"serf/swim/internal/lifeguard"
+	"serf/swim/internal/table"
+	"serf/swim/internal/timer"
 )
 
 // suspicions are the suspicions in progress.
@@ -14,23 +18,14 @@ type suspicions struct {
 	checks   int // open suspectChecks
 }
 
-// suspicion is the time in which a suspect can refute. It starts long and gets shorter with each
-// confirmation: a single member that suspects another may have a problem itself (Lifeguard §IV-B).
-//
-// Invariants: confirmed ≤ wanted unless wanted is 0; accusers contains the first accuser and one
-// for each confirmation; timer is armed.
+// suspicion is a running suspicion, with the evidence that this node has about the suspect.
 type suspicion struct {
-	start     int64
-	min, max  time.Duration
-	wanted    int // number of confirmations that shorten it to min
-	confirmed int
-	accusers  []string
-	timer     timerHandle
-	limit     int64         // latest end because of a reported death; 0: none
-	reported  bool          // the node relies on the checks of others, see awaitsRefutation
-	reporter  string        // the member that has reported an early death, if any
-	moved     bool          // another address has claimed the name since the suspect last answered
-	check     *suspectCheck // nil if this node does not check the suspect
+	lifeguard.Suspicion
+	timer    timer.Handle  // always armed
+	reported bool          // the node relies on the checks of others, see awaitsRefutation
+	reporter string        // the member that has reported an early death, if any
+	moved    bool          // another address has claimed the name since the suspect last answered
+	check    *suspectCheck // nil if this node does not check the suspect
 }
 
 // failureReport is a suspect or dead message. Its bytes may be part of a packet.
@@ -56,44 +51,44 @@ func isIncarnationJump(known, incarnation uint32) bool {
 		uint64(incarnation) > uint64(max(known, 1<<31))+incarnationJumpMax
 }
 
-func (n *Node) onSuspect(from netip.AddrPort, b []byte) error {
+func (j *judge) onSuspect(from netip.AddrPort, b []byte) error {
 	m, err := DecodeSuspect(b)
 	if err != nil {
-		return n.malformed(err)
+		return j.stats.malformed(err)
 	}
-	member, ok := n.names.findBytes(m.Node)
+	member, ok := j.table.FindBytes(m.Node)
 	if !ok {
-		n.stats.SuspectUnknown++
+		j.stats.SuspectUnknown++
 		return nil
 	}
-	n.correct(from, member, m.Incarnation)
-	n.suspect(member, failureReport{incarnation: m.Incarnation, from: m.From})
+	j.announcer.correct(from, member, m.Incarnation)
+	j.suspect(member, failureReport{incarnation: m.Incarnation, from: m.From})
 	return nil
 }
 
 // suspect applies a suspect message to a member.
-func (n *Node) suspect(member uint32, a failureReport) {
-	r := n.table.Get(member)
+func (j *judge) suspect(member uint32, a failureReport) {
+	r := j.table.Get(member)
 	switch {
-	case !r.known():
-		n.stats.SuspectUnknown++
-	case a.incarnation < r.incarnation():
-		n.stats.SuspectOldIncarnation++
-	case !n.isPlausible(member, r, &a):
-	case r.status() == Suspect:
-		n.confirm(member, a)
-		if s := n.suspicions.byMember[member]; a.local && s.check == nil {
-			n.startSuspectCheck(member, s, 0)
+	case !r.Known():
+		j.stats.SuspectUnknown++
+	case a.incarnation < r.Incarnation():
+		j.stats.SuspectOldIncarnation++
+	case !j.isPlausible(member, r, &a):
+	case r.Status() == Suspect:
+		j.confirm(member, a)
+		if s := j.suspicions.byMember[member]; a.local && s.check == nil {
+			j.startSuspectCheck(member, s, 0)
 		}
-	case r.status() != Alive:
-		n.stats.SuspectNotAlive++
-	case member == n.self:
-		n.refute(a.incarnation, TypeSuspect, string(a.from))
+	case r.Status() != Alive:
+		j.stats.SuspectNotAlive++
+	case member == j.table.Self():
+		j.announcer.refute(a.incarnation, TypeSuspect, string(a.from))
 	default:
-		n.set(member, r.with(Suspect, a.incarnation))
-		n.stats.SuspectApplied++
-		n.broadcastSuspect(member, a)
-		n.startSuspicion(member, a)
+		j.setStatus(member, Suspect, a.incarnation)
+		j.stats.SuspectApplied++
+		j.broadcastSuspect(member, a)
+		j.startSuspicion(member, a)
 	}
 }
 
@@ -101,16 +96,16 @@ func (n *Node) suspect(member uint32, a failureReport) {
 // messages from a sender whose name is too long, and those with the largest incarnation, which
 // cannot be refuted. It also rejects incarnations far above the known one, unless the message is
 // about the local member, which can refute it.
-func (n *Node) isPlausible(member uint32, r record, a *failureReport) bool {
+func (j *judge) isPlausible(member uint32, r table.Record, a *failureReport) bool {
 	switch {
 	case a.local:
 		return true
-	case len(a.from) > n.cfg.NameBytesMax:
-		n.stats.AccusationName++
-	case isIncarnationJump(r.incarnation(), a.incarnation),
-		member != n.self && a.incarnation-r.incarnation() > incarnationJumpMax:
-		n.stats.AccusationFar++
-		n.reportRejected(ErrIncarnationJump, "accusation", n.names.info(r.info()).Name)
+	case len(a.from) > j.cfg.NameBytesMax:
+		j.stats.AccusationName++
+	case isIncarnationJump(r.Incarnation(), a.incarnation),
+		member != j.table.Self() && a.incarnation-r.Incarnation() > incarnationJumpMax:
+		j.stats.AccusationFar++
+		j.out.reportRejected(ErrIncarnationJump, "accusation", j.table.Info(r).Name)
 	default:
 		return true
 	}
@@ -118,141 +113,376 @@ func (n *Node) isPlausible(member uint32, r record, a *failureReport) bool {
 }
 
 // confirm counts another member that suspects the same member.
-func (n *Node) confirm(member uint32, a failureReport) {
-	s := n.suspicions.byMember[member]
-	if !s.confirm(a.from) {
-		n.stats.SuspectRepeated++
+func (j *judge) confirm(member uint32, a failureReport) {
+	s := j.suspicions.byMember[member]
+	if !s.Confirm(a.from) {
+		j.stats.SuspectRepeated++
 		return
 	}
-	n.stats.SuspectConfirmed++
-	n.timers.move(s.timer, max(n.now, s.end()))
-	n.broadcastSuspect(member, a)
+	j.stats.SuspectConfirmed++
+	j.timers.Move(s.timer, max(j.now, s.End()))
+	j.broadcastSuspect(member, a)
 }
 
 // broadcastSuspect forwards a suspect message with its original sender.
-func (n *Node) broadcastSuspect(member uint32, a failureReport) {
-	name := n.names.name(member)
+func (j *judge) broadcastSuspect(member uint32, a failureReport) {
+	name := j.table.Name(member)
 	m := SuspectMessage{Incarnation: a.incarnation, Node: []byte(name), From: a.from}
-	n.scratch.message = AppendSuspect(n.scratch.message[:0], &m)
-	n.push(name, n.scratch.message, false)
+	j.scratch.message = AppendSuspect(j.scratch.message[:0], &m)
+	j.send.push(name, j.scratch.message, false)
 }
 
 // startSuspicion starts the suspicion of a member that has just become suspect.
-func (n *Node) startSuspicion(member uint32, a failureReport) {
-	s := newSuspicion(&n.cfg, n.sizeWithoutLeft(), n.now, string(a.from))
-	n.limitConfirmations(s)
-	s.timer = n.timers.start(TimerSuspicion, member, s.end())
-	put(&n.suspicions.byMember, member, s)
-	if a.local || n.checksSuspects() && n.isWitnessOf(member) {
-		n.startSuspectCheck(member, s, 0)
+func (j *judge) startSuspicion(member uint32, a failureReport) {
+	s := newSuspicion(&j.cfg, j.sizeWithoutLeft(), j.now, string(a.from))
+	s.LimitConfirmers(j.table.Others() - 1)
+	s.timer = j.timers.Start(TimerSuspicion, member, s.End())
+	put(&j.suspicions.byMember, member, s)
+	if a.local || j.cfg.checksSuspects() && j.isWitnessOf(member) {
+		j.startSuspectCheck(member, s, 0)
 	}
 }
 
 // sizeWithoutLeft returns the cluster size for suspicion timeouts. Members that left receive no
 // gossip and so do not delay a refutation.
-func (n *Node) sizeWithoutLeft() int { return n.table.Len() - n.table.count[Left] }
-
-// limitConfirmations makes s expect no confirmations if there are too few other members to send
-// them.
-func (n *Node) limitConfirmations(s *suspicion) {
-	if n.others()-1 < s.wanted {
-		s.wanted = 0
-	}
-}
+func (j *judge) sizeWithoutLeft() int { return j.table.Len() - j.table.Count(Left) }
 
 // shortenSuspicions ends the wait for confirmations if a departure leaves too few members to send
 // them.
-func (n *Node) shortenSuspicions() {
-	if len(n.suspicions.byMember) == 0 || n.others()-1 >= n.cfg.SuspicionMult-2 {
+func (j *judge) shortenSuspicions() {
+	if len(j.suspicions.byMember) == 0 || j.table.Others()-1 >= j.cfg.SuspicionMult-2 {
 		return
 	}
-	for _, member := range slices.Sorted(maps.Keys(n.suspicions.byMember)) {
-		s := n.suspicions.byMember[member]
-		if n.limitConfirmations(s); s.wanted == 0 {
-			n.timers.move(s.timer, max(n.now, s.end()))
+	for _, member := range slices.Sorted(maps.Keys(j.suspicions.byMember)) {
+		s := j.suspicions.byMember[member]
+		if s.LimitConfirmers(j.table.Others() - 1); s.Wanted() == 0 {
+			j.timers.Move(s.timer, max(j.now, s.End()))
 		}
 	}
 }
 
 func newSuspicion(cfg *Config, members int, now int64, accuser string) *suspicion {
-	s := &suspicion{start: now, accusers: []string{accuser}}
-	s.min = cfg.suspicionMin(members)
-	s.max = time.Duration(cfg.SuspicionMaxTimeoutMult) * s.min
-	// A small cluster cannot provide the confirmations.
-	if s.wanted = cfg.SuspicionMult - 2; members-2 < s.wanted || cfg.Variant.NoConfirmations {
-		s.wanted = 0
+	least, wanted := cfg.suspicionMin(members), max(cfg.SuspicionMult-2, 0)
+	if cfg.Variant.NoConfirmations {
+		wanted = 0
 	}
-	s.wanted = max(s.wanted, 0)
+	most := time.Duration(cfg.SuspicionMaxTimeoutMult) * least
+	s := &suspicion{Suspicion: lifeguard.NewSuspicion(now, accuser, least, most, wanted)}
+	s.LimitConfirmers(members - 2)
 	return s
 }
 
-// end returns the deadline of the suspicion.
-func (s *suspicion) end() int64 {
-	end := s.start + int64(s.min)
-	if s.wanted > 0 {
-		end = s.start + int64(suspicionTotal(s.confirmed, s.wanted, s.min, s.max))
-	}
-	if s.limit != 0 {
-		return min(end, s.limit)
-	}
-	return end
-}
-
-// confirm adds an accuser and reports whether it is new and shortens the suspicion.
-func (s *suspicion) confirm(from []byte) bool {
-	if s.confirmed >= s.wanted {
-		return false
-	}
-	if slices.Contains(s.accusers, string(from)) {
-		return false
-	}
-	s.accusers = append(s.accusers, string(from))
-	s.confirmed++
-	return true
-}
-
 // cancelSuspicion stops the suspicion of a member.
-func (n *Node) cancelSuspicion(member uint32) {
-	n.timers.stop(n.suspicions.byMember[member].timer)
-	delete(n.suspicions.byMember, member)
+func (j *judge) cancelSuspicion(member uint32) {
+	j.timers.Stop(j.suspicions.byMember[member].timer)
+	delete(j.suspicions.byMember, member)
 }
 
 // fireSuspicion declares a member dead that did not refute or answer in time. Its timer is already
 // stopped.
-func (n *Node) fireSuspicion(member uint32) {
-	s := n.suspicions.byMember[member]
-	if end := max(n.verdictAt(member, s), n.pauseEnd(s)); end > n.now {
-		n.stats.SuspicionsPutOff++
-		s.timer = n.timers.start(TimerSuspicion, member, end)
+func (j *judge) fireSuspicion(member uint32) {
+	s := j.suspicions.byMember[member]
+	if end := max(j.verdictAt(member, s), j.pauseEnd(s)); end > j.now {
+		j.stats.SuspicionsPutOff++
+		s.timer = j.timers.Start(TimerSuspicion, member, end)
 		return
 	}
-	delete(n.suspicions.byMember, member)
-	r := n.table.Get(member)
-	n.stats.SuspicionsExpired++
-	if s.confirmed < s.wanted {
-		n.stats.SuspicionsDegraded++
+	delete(j.suspicions.byMember, member)
+	r := j.table.Get(member)
+	j.stats.SuspicionsExpired++
+	if s.Confirmations() < s.Wanted() {
+		j.stats.SuspicionsDegraded++
 	}
-	n.out.event(Event{
-		Kind: EventSuspicionExpired, Info: n.names.info(r.info()), Confirmations: s.confirmed,
+	j.out.event(Event{
+		Kind: EventSuspicionExpired, Info: j.table.Info(r), Confirmations: s.Confirmations(),
 	})
-	n.dead(member, failureReport{incarnation: r.incarnation(), from: n.local.name, local: true, expired: s})
+	j.dead(member, failureReport{incarnation: r.Incarnation(), from: j.local.name, local: true, expired: s})
 }
 
-// suspicionTimeout returns the minimum duration of a suspicion:
-//
-//	mult · max(1, log10 members) · interval
-//
-// The logarithm is truncated to three decimals, so that all implementations agree.
-func suspicionTimeout(mult, members int, interval time.Duration) time.Duration {
-	scale := max(1, math.Log10(max(1, float64(members))))
-	return time.Duration(mult) * time.Duration(scale*1000) * interval / 1000
+// suspectedAt returns the start of the suspicion of a member, or timer.Never.
+func (j *judge) suspectedAt(member uint32) int64 {
+	if s := j.suspicions.byMember[member]; s != nil {
+		return s.Start()
+	}
+	return timer.Never
 }
 
-// suspicionTotal returns the duration of a suspicion with n of k confirmations. It decreases on a
-// logarithmic scale from most, without confirmations, to least, with all of them, in whole
-// milliseconds.
-func suspicionTotal(n, k int, least, most time.Duration) time.Duration {
-	share := math.Log(float64(n)+1) / math.Log(float64(k)+1)
-	seconds := most.Seconds() - share*(most.Seconds()-least.Seconds())
-	return max(least, time.Duration(math.Floor(1000*seconds))*time.Millisecond)
+// witnesses is the number of members that check a suspect: those that precede it in the
+// ring. In a large cluster, checks by all members would flood it.
+const witnesses = 8
+
+// witnessed returns the members whose witness the local member is. The slice is valid until members
+// are chosen again.
+func (j *judge) witnessed() []uint32 {
+	j.scratch.members = j.selector.Successors(j.scratch.members[:0], witnesses)
+	return j.scratch.members
+}
+
+func (j *judge) isWitnessOf(member uint32) bool { return slices.Contains(j.witnessed(), member) }
+
+// hasProvenPort reports whether a member is known to accept streams. Only its witnesses keep this
+// knowledge current.
+func (j *judge) hasProvenPort(member uint32) bool {
+	return j.ports.IsProven(member) && j.isWitnessOf(member)
+}
+
+const (
+	// suspectChecksMax limits the suspects that this node checks concurrently. After a partition,
+	// most members may be suspect.
+	suspectChecksMax = 64
+	// silentIntervals is the number of probe intervals for which the checks of this node must have
+	// been unanswered before it declares a suspect dead.
+	silentIntervals = 3
+	// refusedInterval is the time between two checks of a suspect that refuses connections.
+	refusedInterval = int64(500 * time.Millisecond)
+	// refusedConfirm is how long a suspect must refuse connections until this node confirms the
+	// suspicion.
+	refusedConfirm = int64(time.Second)
+	// refusedAckSlack is how much longer than a refused connection an ack may take.
+	refusedAckSlack = int64(10 * time.Millisecond)
+)
+
+// suspectCheck checks a suspect again and again until the suspicion ends.
+//
+// Each ping contains the suspicion, so that the suspect can refute it. A host that received nothing
+// for a few seconds has missed the gossip, and the next probe may come too late.
+//
+// If the host of the suspect refuses connections, the host is up, and no agent listens. If this
+// lasts for Config.RestartGrace, the suspect is dead. Silence has many causes. It proves nothing,
+// and the suspicion takes its usual time.
+type suspectCheck struct {
+	judge       *judge
+	member      uint32
+	suspicion   *suspicion
+	silentSince int64 // no check has been answered since then
+	// refusedSince is the start of the present series of refusals, or 0. A series that includes the
+	// first check began with the probe that failed.
+	refusedSince int64
+	asked        bool // the first check has been started
+	confirmed    bool // this node has confirmed the suspicion
+}
+
+// startSuspectCheck starts to check a suspect after a delay.
+func (j *judge) startSuspectCheck(member uint32, s *suspicion, delay int64) {
+	if !j.cfg.checksSuspects() {
+		return
+	}
+	if j.suspicions.checks >= suspectChecksMax || !j.pings.hasRoomForPing() {
+		j.stats.SuspectsUnasked++
+		return
+	}
+	j.suspicions.checks++
+	s.check = &suspectCheck{
+		judge: j, member: member, suspicion: s, silentSince: j.now + delay,
+		refusedSince: j.now + delay - int64(j.cfg.ProbeInterval-j.cfg.ProbeTimeout),
+	}
+	if s.check.silentSince > s.End() {
+		s.check.refusedSince = 0
+	}
+	j.pings.addCheck(member, j.table.InfoOf(member), s.check, delay+j.rng.Int64N(j.suspectCheckInterval()))
+}
+
+// suspectCheckInterval returns the time between two checks of a silent suspect. Each witness sends
+// about one ping in a probe interval, or more if there are few.
+func (j *judge) suspectCheckInterval() int64 {
+	checkers := min(j.table.Others(), witnesses)
+	return max(int64(j.cfg.ProbeTimeout), int64(j.cfg.ProbeInterval)*int64(checkers)/witnesses)
+}
+
+func (q *suspectCheck) isCurrent() bool { return q.judge.suspicions.byMember[q.member] == q.suspicion }
+
+func (q *suspectCheck) appendReport(dst []byte) []byte {
+	if !q.isCurrent() {
+		return dst
+	}
+	return AppendSuspect(dst, &SuspectMessage{
+		Incarnation: q.judge.table.Get(q.member).Incarnation(),
+		Node:        []byte(q.judge.table.Name(q.member)), From: []byte(q.suspicion.Accuser()),
+	})
+}
+
+// deadline shortens a check that was refused: the next one follows after refusedInterval, or when
+// the grace period ends.
+func (q *suspectCheck) deadline(c *check) int64 {
+	j := q.judge
+	if c.answered() {
+		q.silentSince = j.now
+	}
+	if !q.isRefused(c) {
+		return c.end
+	}
+	if q.refusedSince == 0 || q.refusedSince < j.absence.StalledUntil() {
+		q.refusedSince = j.now
+	}
+	end := min(c.end, c.start+refusedInterval)
+	if grace := q.refusedSince + int64(j.cfg.RestartGrace); grace > c.start {
+		end = min(end, grace)
+	}
+	if j.now-q.refusedSince >= int64(j.cfg.RestartGrace) && j.trustsRefusals(q) { // the last check
+		end = min(end, 2*j.now-c.start+refusedAckSlack)
+	}
+	return end
+}
+
+// isRefused reports whether c shows that no agent listens at the address of the suspect.
+func (q *suspectCheck) isRefused(c *check) bool {
+	j := q.judge
+	return c.refusedAt != 0 && !c.answered() && j.cfg.RestartGrace > 0 && !j.pings.hasManySuspects() &&
+		!j.ports.IsRefusing(q.member)
+}
+
+// conclude evaluates a check and starts the next one.
+func (q *suspectCheck) conclude(c *check) {
+	j := q.judge
+	switch {
+	case !q.asked || !q.isCurrent():
+	case q.isRefused(c) && q.refusedSince != 0:
+		j.judgeRefusals(q, c.refusedAt-q.refusedSince)
+	default:
+		q.refusedSince = 0
+		if j.cfg.ToleratedPause > 0 && j.pings.showsSilence(c) {
+			j.confirm(q.member, failureReport{incarnation: j.table.Get(q.member).Incarnation(), from: j.local.name})
+		}
+	}
+	if !q.isCurrent() {
+		j.suspicions.checks--
+		return
+	}
+	if c.answered() {
+		j.requestPushPulls(1) // HashiCorp Serf does not repeat a refutation
+	}
+	q.asked = true
+	if j.blocked.on {
+		j.pings.addCheck(q.member, c.info, q, j.suspectCheckInterval())
+		return
+	}
+	j.stats.SuspectsAsked++
+	j.pings.startCheck(q.member, c.info, q, j.suspectCheckInterval(), j.cfg.RestartGrace > 0 && !j.pings.hasManySuspects())
+}
+
+// judgeRefusals confirms the suspicion of a member that has refused connections for the given time,
+// and declares it dead after the grace period.
+func (j *judge) judgeRefusals(q *suspectCheck, refused int64) {
+	r := j.table.Get(q.member)
+	a := failureReport{incarnation: r.Incarnation(), from: j.local.name, local: true, refused: true}
+	if refused >= refusedConfirm && !q.confirmed {
+		q.confirmed = true
+		j.confirm(q.member, a)
+	}
+	if refused < max(int64(j.cfg.RestartGrace), refusedConfirm) || !j.trustsRefusals(q) {
+		return
+	}
+	j.stats.SuspectsRefused++
+	j.out.event(Event{Kind: EventRefused, Info: j.table.Info(r),
+		Confirmations: q.suspicion.Confirmations(), RTT: time.Duration(refused)})
+	j.dead(q.member, a)
+}
+
+// trustsRefusals reports whether refused connections prove that the suspect is dead, and not that
+// the network fails.
+//
+// The suspect must not have sent anything since then. It must have accepted streams before, and
+// enough other members must have confirmed the suspicion. These two conditions do not apply if
+// the suspect has probably moved: members that have its new address do not confirm the suspicion.
+func (j *judge) trustsRefusals(q *suspectCheck) bool {
+	proven := j.hasProvenPort(q.member) && q.suspicion.Confirmations() >= q.suspicion.Wanted()
+	return (q.suspicion.moved || proven) && j.health.Score() == 0 && j.contacts.Last(q.member) < q.refusedSince
+}
+
+// verdictAt returns the earliest time at which this node may declare a suspect dead whose suspicion
+// has expired. A refutation that has not arrived is not evidence. Only checks of this node are, and
+// only while it is running and in contact with other members.
+//
+// A node that is not a witness starts its checks now. It waits one probe interval first, in which
+// the dead message of a witness usually arrives.
+func (j *judge) verdictAt(member uint32, s *suspicion) int64 {
+	interval, a := int64(j.cfg.ProbeInterval), &j.absence
+	if !j.cfg.checksSuspects() || s.reported || interval == 0 {
+		return a.RecoveredAt()
+	}
+	if s.check == nil {
+		if j.startSuspectCheck(member, s, interval); s.check == nil {
+			return j.now + interval
+		}
+	}
+	at := max(s.check.silentSince, a.StalledUntil()) + min(silentIntervals*interval, s.Min())
+	// Otherwise all others may be dead.
+	if j.now < s.Start()+s.Max() && j.table.Count(Alive) > 1 {
+		if a.IsIsolated(j.now) {
+			return j.now + interval/2
+		}
+		if a.IsolatedUntil() > s.Start() { // the suspicion may have had no reason until then
+			return max(at, a.IsolatedUntil()+s.Min())
+		}
+	}
+	return at
+}
+
+// The following rules apply only with Config.ToleratedPause.
+//
+// A suspicion starts at least one probe interval after a member fell silent, and lasts for the
+// tolerated pause. That interval remains for the refutation. No report of another member ends the
+// suspicion earlier, unless the suspect refuses connections.
+//
+// Random probes take a random time to find a silent member and to confirm the suspicion. Witnesses
+// therefore do both, so that a failure is not reported much later than the pause requires.
+
+// pauseEnd returns the earliest time at which silence ends a suspicion. During a stall of this
+// node, the suspect may have returned and begun another pause.
+func (j *judge) pauseEnd(s *suspicion) int64 {
+	return max(s.Start(), j.absence.StalledUntil()) + int64(j.cfg.ToleratedPause)
+}
+
+// mayBePaused reports whether it is too early to believe another member that a silent suspect is
+// dead. The suspicion may have started half a probe interval earlier there.
+func (j *judge) mayBePaused(s *suspicion) bool {
+	return j.cfg.ToleratedPause > 0 && j.now < s.Start()+int64(j.cfg.ToleratedPause-j.cfg.ProbeInterval/2)
+}
+
+// toleratesPause reports whether a member stays suspect despite a report of its death. The source
+// may be a member that tolerates less, or a few unanswered checks. An alive member becomes suspect.
+func (j *judge) toleratesPause(member uint32, a failureReport) bool {
+	leaves := member == j.table.Self() || string(a.from) == j.table.Name(member)
+	if j.cfg.ToleratedPause == 0 || leaves || a.refused || a.expired != nil {
+		return false
+	}
+	if j.table.Get(member).Status() == Alive {
+		j.suspect(member, failureReport{incarnation: a.incarnation, from: a.from, local: a.verified})
+	}
+	s := j.suspicions.byMember[member]
+	if s == nil || !j.mayBePaused(s) {
+		return false
+	}
+	s.reporter = string(a.from)
+	j.limitSuspicion(s, s.Start()+s.Min()) // members that have it as dead do not confirm
+	return true
+}
+
+// postponeDepartureCheck checks an early death later, so that about earlyCheckers members do so in
+// each probe interval. Only a check can tell a crash from a pause that the reporter does not
+// tolerate.
+func (j *judge) postponeDepartureCheck(member uint32, s *suspicion) {
+	if !j.mayBePaused(s) || !j.pings.hasRoomForPing() {
+		return
+	}
+	delay := j.rng.Int64N(int64(j.cfg.ProbeInterval)*int64(j.table.Others())/earlyCheckers + 1)
+	j.pings.addCheck(member, j.table.InfoOf(member), postponedCheck{j, s}, delay)
+}
+
+// postponedCheck starts a departure check if the suspicion has not ended meanwhile.
+type postponedCheck struct {
+	judge     *judge
+	suspicion *suspicion
+}
+
+func (postponedCheck) appendReport(dst []byte) []byte { return dst }
+
+func (postponedCheck) deadline(c *check) int64 { return c.end }
+
+func (q postponedCheck) conclude(c *check) {
+	j := q.judge
+	if s := q.suspicion; j.suspicions.byMember[c.member] == s {
+		a := failureReport{incarnation: j.table.Get(c.member).Incarnation(), from: []byte(s.reporter)}
+		j.checkDeparture(c.member, doubtEarly, a)
+	}
 }

@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"serf/broadcast"
+	"serf/swim/internal/lifeguard"
+	"serf/swim/internal/timer"
 )
 
 // Departed members remain in the table for 30 seconds, but cannot confirm a suspicion.
@@ -138,7 +140,7 @@ func TestImplausibleIncarnationsAreRejected(t *testing.T) {
 			want(t, "status of m1", statusOfMember(n, "m1"), Alive)
 			m, _ := n.Lookup("m0")
 			want(t, "own incarnation", m.Incarnation, 1)
-			want(t, "broadcasts", n.gossip.queue.Len(), 0)
+			want(t, "broadcasts", n.queue.Len(), 0)
 		})
 	}
 }
@@ -169,11 +171,11 @@ func TestIncarnationCannotBeDrivenToMaximum(t *testing.T) {
 func TestRefutationReplacesOldBroadcast(t *testing.T) {
 	n := bigNode(t, 5)
 	n.SetMeta(epoch, []byte("x"))
-	want(t, "queued", n.gossip.queue.Len(), 1)
+	want(t, "queued", n.queue.Len(), 1)
 	handleMessage(t, n, epoch, suspectOf("m0", 7, "m2"))
-	want(t, "queued", n.gossip.queue.Len(), 1)
+	want(t, "queued", n.queue.Len(), 1)
 	var b broadcast.Batch
-	n.gossip.queue.Take(&b, 0, 1<<16, 5)
+	n.queue.Take(&b, 0, 1<<16, 5)
 	m, err := DecodeAlive(b.Body)
 	if err != nil || m.Incarnation != 8 || string(m.Meta) != "x" {
 		t.Errorf("got %+v, %v, want incarnation 8 with the new metadata", m, err)
@@ -208,29 +210,28 @@ func TestConfirmationsShortenSuspicion(t *testing.T) {
 	handleMessage(t, n, epoch, suspectOf("m1", 1, "m2"))
 	want(t, "same accuser", firstSuspicion(n), 24*time.Second)
 	handleMessage(t, n, epoch, suspectOf("m1", 1, "m3"))
-	want(t, "one confirmation", firstSuspicion(n), suspicionTotal(1, 2, 4*time.Second, 24*time.Second))
+	want(t, "one confirmation", firstSuspicion(n), lifeguard.Timeout(1, 2, 4*time.Second, 24*time.Second))
 	handleMessage(t, n, epoch, suspectOf("m1", 1, "m4"))
 	want(t, "two confirmations", firstSuspicion(n), 4*time.Second)
 	want(t, "SuspectConfirmed", n.Stats().SuspectConfirmed, 2)
 	handleMessage(t, n, epoch, aliveOf(1, "m1", 2))
-	want(t, "timer after refutation", firstSuspicion(n), time.Duration(never))
+	want(t, "timer after refutation", firstSuspicion(n), time.Duration(timer.Never))
 }
 
 // firstSuspicion returns the end of the first suspicion, as the time since the start of the node.
 func firstSuspicion(n *Node) time.Duration {
-	end := int64(never)
-	for _, s := range n.suspicions.byMember {
-		end = min(end, n.timers.keyed[s.timer].at)
+	end := int64(timer.Never)
+	for _, s := range n.judge.suspicions.byMember {
+		end = min(end, n.timers.Deadline(s.timer))
 	}
 	return time.Duration(end)
 }
 
 func TestLateConfirmationEndsSuspicionImmediately(t *testing.T) {
-	n := bigNode(t, 10)
-	n.cfg.ProbeInterval, n.cfg.PushPullInterval = 0, 0
-	n.cfg.ProbeInterval = time.Second
-	n.cfg.Variant.TrustLate, n.cfg.Variant.SuspectsNotAsked = true, true // only the timer decides
-	n.timers.disarm(TimerPushPull)
+	cfg := testConfig("m0", 1)
+	cfg.PushPullInterval = 0
+	cfg.Variant.TrustLate, cfg.Variant.SuspectsNotAsked = true, true // only the timer decides
+	n := bigNodeOf(t, cfg, 10)
 	handleMessage(t, n, epoch, suspectOf("m1", 1, "m2"))
 	later := epoch.Add(15 * time.Second)
 	handleMessage(t, n, later, suspectOf("m1", 1, "m3"))
@@ -248,19 +249,19 @@ func TestSuspicionFormula(t *testing.T) {
 		members := rapid.IntRange(1, 20000).Draw(t, "members")
 		s := newSuspicion(&cfg, members, 0, "first")
 		confirmed := map[string]bool{"first": true}
-		last := s.end()
+		last := s.End()
 		for range rapid.IntRange(0, 20).Draw(t, "accusers") {
 			from := rapid.StringMatching("[a-h]|first").Draw(t, "from")
-			news := !confirmed[from] && len(confirmed)-1 < s.wanted
-			if got := s.confirm([]byte(from)); got != news {
+			news := !confirmed[from] && len(confirmed)-1 < s.Wanted()
+			if got := s.Confirm([]byte(from)); got != news {
 				t.Fatalf("confirm %q: got %v, want %v", from, got, news)
 			}
 			if news {
 				confirmed[from] = true
 			}
-			end := s.end()
-			if end > last || end < int64(s.min) || end > int64(s.max) {
-				t.Fatalf("end went from %d to %d, want it to fall within %d and %d", last, end, s.min, s.max)
+			end := s.End()
+			if end > last || end < s.Min() || end > s.Max() {
+				t.Fatalf("end went from %d to %d, want it to fall within %d and %d", last, end, s.Min(), s.Max())
 			}
 			last = end
 		}
@@ -268,11 +269,11 @@ func TestSuspicionFormula(t *testing.T) {
 		if members-2 < cfg.SuspicionMult-2 {
 			k = 0
 		}
-		if s.wanted != k {
-			t.Fatalf("got %d wanted, want %d", s.wanted, k)
+		if s.Wanted() != k {
+			t.Fatalf("got %d wanted, want %d", s.Wanted(), k)
 		}
-		if len(confirmed)-1 == k && s.end() != int64(s.min) {
-			t.Fatalf("with all confirmations: got %d, want %d", s.end(), s.min)
+		if len(confirmed)-1 == k && s.End() != s.Min() {
+			t.Fatalf("with all confirmations: got %d, want %d", s.End(), s.Min())
 		}
 	})
 }
@@ -306,7 +307,7 @@ func TestAliveRejections(t *testing.T) {
 			handleMessage(t, n, epoch, AppendAlive(nil, &m))
 			want(t, "counter", tc.counter(n.Stats()), 1)
 			want(t, "members", n.table.Len(), 3)
-			want(t, "broadcasts", n.gossip.queue.Len(), 0)
+			want(t, "broadcasts", n.queue.Len(), 0)
 			e := n.NextEffect()
 			want(t, "event", e.Event.Kind, EventRejected)
 		})
@@ -322,7 +323,7 @@ func TestTableIsBounded(t *testing.T) {
 	}
 	want(t, "members", n.table.Len(), 10)
 	want(t, "AliveTableFull", n.Stats().AliveTableFull, 15)
-	want(t, "names in the Interner", len(n.names.members), 10)
+	want(t, "check of the table", n.table.Check(), nil)
 }
 
 func TestFullTableReapsDeadMembers(t *testing.T) {
@@ -401,11 +402,12 @@ func TestProtocolOneIgnoresPorts(t *testing.T) {
 func TestNewAddressRemovesSecondOne(t *testing.T) {
 	n := bigNode(t, 3)
 	handleMessage(t, n, epoch, AppendPing(nil, &Ping{Sequence: 1, Source: bigAddr(1), SourceNode: []byte("m1")}))
-	want(t, "second addresses", len(n.contacts.aliases), 1)
+	hasSecond := func() bool { return n.contacts.IsSentBy(1, n.table.InfoOf(1), nonMember) }
+	want(t, "second address", hasSecond(), true)
 	handleMessage(t, n, epoch, deadOf("m1", 1, "m1"))
 	n.HandleDeadline(epoch.Add(n.cfg.ProbeTimeout)) // the end of the departure check
 	handleMessage(t, n, epoch, aliveOf(7, "m1", 1))
-	want(t, "second addresses after the move", len(n.contacts.aliases), 0)
+	want(t, "second address after the move", hasSecond(), false)
 }
 
 // failedProbe returns a node whose probe has just failed. All its peers are stopped, except for the
@@ -416,42 +418,28 @@ func failedProbe(t *testing.T, helpers, max int, v Variant) *actor {
 	c := w.cluster(2+helpers, func(c *Config) { c.AwarenessMaxMultiplier, c.Variant, c.SuspicionMult = max, v, 60 })
 	c[1].stopped = true
 	for a := c[0]; a.Stats().ProbeFailures == 0; {
-		a.probes.health.score = 0
+		a.setHealth(0)
 		w.run(10 * time.Millisecond)
 	}
 	return c[0]
 }
 
 func TestHealthFollowsProbesAndRefutations(t *testing.T) {
-	want(t, "failure that three nacks explain, in the paper", failedProbe(t, 3, 9, Variant{BlameBoth: true, ScaleAll: true}).probes.health.score, 1)
-	want(t, "the same with members that run memberlist", failedProbe(t, 3, 8, Variant{WholeTicks: true}).probes.health.score, 0)
-	want(t, "failure without helpers", failedProbe(t, 0, 9, Variant{BlameBoth: true, ScaleAll: true}).probes.health.score, 1)
+	want(t, "failure that three nacks explain, in the paper", failedProbe(t, 3, 9, Variant{BlameBoth: true, ScaleAll: true}).health.Score(), 1)
+	want(t, "the same with members that run memberlist", failedProbe(t, 3, 8, Variant{WholeTicks: true}).health.Score(), 0)
+	want(t, "failure without helpers", failedProbe(t, 0, 9, Variant{BlameBoth: true, ScaleAll: true}).health.Score(), 1)
 
 	w := newWorld(t)
 	a := w.cluster(2, func(c *Config) { c.AwarenessMaxMultiplier = 9 })[0]
 	m, _ := a.Lookup("a")
 	handleMessage(t, a.Node, w.now, AppendSuspect(nil, &SuspectMessage{Incarnation: m.Incarnation, Node: []byte("a"), From: []byte("b")}))
 	w.drain(a)
-	want(t, "refutation", a.probes.health.score, 1)
+	want(t, "refutation", a.health.Score(), 1)
 	before := a.Stats().ProbeAcks
 	for a.Stats().ProbeAcks == before {
 		w.run(10 * time.Millisecond)
 	}
-	want(t, "success", a.probes.health.score, 0)
-}
-
-func TestHealthStaysWithinItsBounds(t *testing.T) {
-	for max, most := range map[int]int{9: 8, 8: 7, 1: 0} {
-		h := awareness{max: max}
-		for range 20 {
-			h.adjust(3)
-		}
-		want(t, "at most", h.score, most)
-		for range 20 {
-			h.adjust(-1)
-		}
-		want(t, "at least", h.score, 0)
-	}
+	want(t, "success", a.health.Score(), 0)
 }
 
 // The formula is max(Min, Max - (Max-Min)·log(C+1)/log(K+1)) with K = α-2.
@@ -467,12 +455,12 @@ func TestSuspicionsLastAsPublished(t *testing.T) {
 		cfg := testConfig("a", 1)
 		cfg.SuspicionMult, cfg.SuspicionMaxTimeoutMult = c.alpha, c.beta
 		s := newSuspicion(&cfg, 100, 0, "x")
-		want(t, "K", s.wanted, c.wanted)
+		want(t, "K", s.Wanted(), c.wanted)
 		for k, lasts := range c.lasts {
 			if k > 0 {
-				s.confirm([]byte{byte('a' + k)})
+				s.Confirm([]byte{byte('a' + k)})
 			}
-			want(t, "suspicion", time.Duration(s.end()), lasts)
+			want(t, "suspicion", time.Duration(s.End()), lasts)
 		}
 	}
 }

@@ -102,13 +102,13 @@ func TestGossipReachesAnAckedMember(t *testing.T) {
 	w.run(10 * time.Second)
 	w.announceFakes(c[0], 300)
 	w.probesOfFakes(c[0], 6)
-	if !c[0].mostlyUnacked() {
+	if !c[0].selector.MostlyUnacked() {
 		t.Fatal("300 silent members cause no restrictions")
 	}
 	for range 20 {
 		var real int
-		for _, member := range c[0].chooseGossipTargets(nil, c[0].cfg.GossipNodes, c[0].isGossipTarget) {
-			if !c[0].isUnacked(member) {
+		for _, member := range c[0].selector.ChooseGossipTargets(nil, c[0].cfg.GossipNodes, c[0].isGossipTarget) {
+			if !c[0].selector.IsUnacked(member) {
 				real++
 			}
 		}

@@ -12,7 +12,7 @@ func probesOf(t *testing.T, score int, v Variant) uint64 {
 	w := newWorld(t)
 	a := w.cluster(4, func(c *Config) { c.SuspicionMult, c.Variant = 60, v })[0]
 	for range 30 {
-		a.probes.health.score = score
+		a.setHealth(score)
 		w.run(time.Second)
 	}
 	return a.Stats().Probes
@@ -28,19 +28,19 @@ func TestScaleAllStretchesTheTimeBetweenProbes(t *testing.T) {
 func TestScaleAllStretchesTheTimeout(t *testing.T) {
 	w := newWorld(t)
 	a := w.cluster(2, func(c *Config) { c.Variant.ScaleAll = true })[0]
-	a.probes.health.score = 2
-	want(t, "timeout", time.Duration(a.probeTimeout()), 3*a.cfg.ProbeTimeout)
+	a.setHealth(2)
+	want(t, "timeout", time.Duration(a.probes.probeTimeout()), 3*a.cfg.ProbeTimeout)
 	a.cfg.Variant.ScaleAll = false
-	want(t, "timeout", time.Duration(a.probeTimeout()), a.cfg.ProbeTimeout)
+	want(t, "timeout", time.Duration(a.probes.probeTimeout()), a.cfg.ProbeTimeout)
 }
 
 func TestWholeTicksKeepTheirPhase(t *testing.T) {
 	w := newWorld(t)
 	a := w.cluster(2, func(c *Config) { c.Variant.WholeTicks = true })[0]
 	a.probes.current.start = a.now - int64(2300*time.Millisecond)
-	want(t, "next probe after one of 2.3 s", time.Duration(a.nextProbeAt()-a.now), 700*time.Millisecond)
+	want(t, "next probe after one of 2.3 s", time.Duration(a.probes.nextProbeAt()-a.now), 700*time.Millisecond)
 	a.cfg.Variant.WholeTicks = false
-	want(t, "without ticks it is overdue", time.Duration(a.nextProbeAt()-a.now), -1300*time.Millisecond)
+	want(t, "without ticks it is overdue", time.Duration(a.probes.nextProbeAt()-a.now), -1300*time.Millisecond)
 }
 
 func TestLateNacksTakeTheWholeTimeout(t *testing.T) {
@@ -65,9 +65,9 @@ func TestBlameBothCountsTheFailureItself(t *testing.T) {
 		for i := range c.wanted {
 			n.probes.current.helpers = append(n.probes.current.helpers, helper{wantNack: true, nacked: i < c.nacks})
 		}
-		one := n.healthPenalty()
+		one := n.probes.healthPenalty()
 		n.cfg.Variant.BlameBoth = true
-		want(t, "blame", [2]int{one, n.healthPenalty()}, [2]int{c.one, c.both})
+		want(t, "blame", [2]int{one, n.probes.healthPenalty()}, [2]int{c.one, c.both})
 	}
 }
 
@@ -75,8 +75,8 @@ func TestNoConfirmationsLeavesSuspicionsAsTheyAre(t *testing.T) {
 	cfg := testConfig("a", 1)
 	cfg.Variant.NoConfirmations = true
 	s := newSuspicion(&cfg, 100, 0, "x")
-	want(t, "confirmation counts", s.confirm([]byte("y")), false)
-	want(t, "end", time.Duration(s.end()), s.min)
+	want(t, "confirmation counts", s.Confirm([]byte("y")), false)
+	want(t, "end", s.End(), s.Min())
 }
 
 func TestNoBuddyDoesNotInformSuspect(t *testing.T) {
@@ -85,8 +85,8 @@ func TestNoBuddyDoesNotInformSuspect(t *testing.T) {
 		c := w.cluster(2, func(c *Config) { c.Variant, c.GossipInterval, c.PushPullInterval = v, 0, 0 })
 		a, b := c[0], c[1]
 		m, _ := a.Lookup("b")
-		a.suspect(memberOf(a.Node, "b"), failureReport{incarnation: m.Incarnation, from: a.Node.local.name, local: true})
-		a.gossip.queue.Prune(0) // so that only the ping informs the suspect
+		a.judge.suspect(memberOf(a.Node, "b"), failureReport{incarnation: m.Incarnation, from: a.Node.local.name, local: true})
+		a.queue.Prune(0) // so that only the ping informs the suspect
 		w.run(1500 * time.Millisecond)
 		return b.Stats().Refutations > 0
 	}

@@ -10,6 +10,8 @@ import (
 
 	"serf/broadcast"
 	"serf/sim/testutil"
+	"serf/swim/internal/lifeguard"
+	"serf/swim/internal/pushpull"
 )
 
 // transitionCase is a recorded sequence of state transitions of memberlist.
@@ -168,24 +170,24 @@ func runTransitions(t *testing.T, c *transitionCase) transitionResult {
 	for _, s := range c.Setup {
 		now = now.Add(runStep(t, n, now, s))
 	}
-	n.gossip.queue.Prune(0)
+	n.queue.Prune(0)
 	eventTexts(n)
 	for _, s := range c.Steps {
 		now = now.Add(runStep(t, n, now, s))
 	}
 	r := transitionResult{Health: n.Health(), Events: eventTexts(n)}
 	var b broadcast.Batch
-	n.gossip.queue.Take(&b, 0, 1<<20, n.table.Len())
+	n.queue.Take(&b, 0, 1<<20, n.table.Len())
 	b.All(func(m []byte) bool { r.broadcastText = append(r.broadcastText, messageText(m)); return true })
 	m, ok := n.Lookup(c.Watch)
 	if !ok {
 		return r
 	}
-	member, _ := n.names.find(c.Watch)
+	member, _ := n.table.Find(c.Watch)
 	r.Known, r.State, r.Incarnation = true, m.Status.String(), m.Incarnation
 	r.Addr, r.Port = m.Info.Addr.Addr().Unmap().String(), m.Info.Addr.Port()
 	r.Meta, r.Vsn = hex.EncodeToString(m.Info.Meta), hex.EncodeToString(m.Info.Versions[:])
-	_, r.Suspicion = n.suspicions.byMember[member]
+	_, r.Suspicion = n.judge.suspicions.byMember[member]
 	return r
 }
 
@@ -307,15 +309,15 @@ func TestFormulaVectors(t *testing.T) {
 	}
 	testutil.ReadVectors(t, "formulas.json", &v)
 	for _, c := range v.Suspicion {
-		got := suspicionTimeout(c.Mult, c.N, time.Duration(c.IntervalMS)*time.Millisecond)
+		got := lifeguard.MinTimeout(c.Mult, c.N, time.Duration(c.IntervalMS)*time.Millisecond)
 		want(t, fmt.Sprintf("suspicion timeout %+v", c), int64(got), c.Timeout)
 	}
 	for _, c := range v.Scale {
-		want(t, fmt.Sprintf("push/pull scale %+v", c), c.IntervalMS*pushPullScale(c.N), c.Scaled)
+		want(t, fmt.Sprintf("push/pull scale %+v", c), c.IntervalMS*pushpull.Scale(c.N), c.Scaled)
 	}
 	for _, c := range v.Remaining {
 		ms := time.Millisecond
-		total := suspicionTotal(c.N, c.K, time.Duration(c.MinMS)*ms, time.Duration(c.MaxMS)*ms)
+		total := lifeguard.Timeout(c.N, c.K, time.Duration(c.MinMS)*ms, time.Duration(c.MaxMS)*ms)
 		want(t, fmt.Sprintf("remaining %+v", c), int64(total-time.Duration(c.ElapsedMS)*ms), c.Remaining)
 	}
 	if len(v.Suspicion) == 0 || len(v.Scale) == 0 || len(v.Remaining) == 0 {

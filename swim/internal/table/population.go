@@ -1,4 +1,4 @@
-package swim
+package table
 
 import (
 	"cmp"
@@ -8,9 +8,9 @@ import (
 // Population is a set of members that simulated nodes know from the start. It is immutable. Nodes
 // with the same Interner share its memory until their tables change.
 type Population struct {
-	table    table
+	table    Table            // only its records and their counts
 	members  []MemberState    // sorted by name
-	acked    memberSet        // contains all members
+	indexes  Set              // of all members
 	versions map[Versions]int // number of members by protocol versions
 }
 
@@ -20,44 +20,46 @@ func (p *Population) Members() []MemberState { return p.members }
 // NewPopulation returns a population of the given members, all alive with incarnation 1.
 func (d *Interner) NewPopulation(members []Info) *Population {
 	p := &Population{versions: make(map[Versions]int)}
-	var all ackHistory
 	for i := range members {
 		m := &members[i]
 		member, info := d.intern(m.Name, m.Addr, m.Meta, m.Versions)
-		p.table.Set(member, newRecord(info, 1, Alive))
+		p.table.setRecord(member, newRecord(info, 1, Alive))
 		p.table.sum += d.hash(newRecord(info, 1, Alive))
 		p.members = append(p.members, MemberState{Info: d.info(info), Incarnation: 1, Status: Alive})
 		p.versions[m.Versions]++
-		all.add(member)
+		p.indexes.Add(member)
 	}
-	p.acked = all.acked
 	slices.SortFunc(p.members, func(a, b MemberState) int { return cmp.Compare(a.Info.Name, b.Info.Name) })
 	p.members, _ = d.lists.share(p.members)
 	return p
 }
 
-// addPopulation adds the members of p to the table, as if all had acked a probe before. The record
-// of the local member is kept.
-func (n *Node) addPopulation(p *Population) {
-	self := n.table.Get(n.self)
-	n.table = p.table.share()
-	n.otherVersions = n.table.Len() - p.versions[n.local.versions]
-	for member := range n.table.Cap() {
-		if r := n.table.Get(member); r.known() {
-			n.names.identities[r.info()].users++
+// AddPopulation adds the members of p to a new table, and returns the indexes of all except the
+// local one, whose record is kept.
+func (t *Table) AddPopulation(p *Population) Set {
+	self, from := t.Get(t.self), &p.table
+	t.records, t.len, t.cap, t.count, t.sum = from.records.Share(), from.len, from.cap, from.count, from.sum
+	t.otherVersions = t.len - p.versions[t.versions]
+	for member := range t.cap {
+		if r := t.Get(member); r.Known() {
+			t.names.identities[r.info()].users++
 		}
 	}
-	n.acks = ackHistory{acked: slices.Clone(p.acked), live: n.table.Len()}
-	n.acks.reset(n.self)
-	n.views.generation++
-	n.views.latest = &View{Generation: n.views.generation, Members: p.members}
-	n.views.shared = true
-	if n.table.Get(n.self) == self {
-		n.names.release(self.info())
+	t.views.generation++
+	t.views.latest = &View{Generation: t.views.generation, Members: p.members}
+	t.views.shared = true
+	if t.Get(t.self) == self {
+		t.names.release(self.info())
 	} else {
-		n.set(n.self, self)
+		t.set(t.self, self)
 	}
+	others := slices.Clone(p.indexes)
+	others.Remove(t.self)
+	return others
 }
+
+// IsShared reports whether other tables may have the same Interner.
+func (t *Table) IsShared() bool { return t.names.lists.enabled }
 
 // listsMax is the number of member lists that an Interner shares. While an update spreads, some
 // nodes have applied it and others have not.
@@ -129,65 +131,46 @@ func (l *sharedLists) find(members []MemberState) *sharedList {
 // sameList reports whether a and b are the same slice.
 func sameList(a, b []MemberState) bool { return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0] }
 
-// mergeIdentical merges a state whose member list is the same slice as that of this node, which is
-// common in simulations. Alive members need no comparison then. It returns false without changes
-// for any other state.
-func (n *Node) mergeIdentical(s *State) bool {
-	view := n.views.latest
-	if view == nil || view.Generation != n.views.generation || !sameList(s.Members, view.Members) {
-		return false
+// Identical reports whether members is the very slice of the current View, and all of them have the
+// same protocol versions. If so, it returns the positions of the local member and of those that are
+// not alive.
+func (t *Table) Identical(members []MemberState) (self int, notAlive []int, ok bool) {
+	view := t.views.latest
+	if view == nil || view.Generation != t.views.generation || !sameList(members, view.Members) {
+		return 0, nil, false
 	}
-	same := n.names.lists.find(s.Members)
-	if same == nil || !same.sameVersions || n.local.leaving {
-		return false
+	same := t.names.lists.find(members)
+	if same == nil || !same.sameVersions {
+		return 0, nil, false
 	}
-	self := n.localPosition(s.Members)
-	if first := s.Members[self]; first.Status != Alive || !n.isCompatible(&first) {
-		return false
-	}
-	n.stats.AliveOldIncarnation += uint64(len(s.Members) - len(same.notAlive) - 1)
-	others := same.notAlive
-	at, _ := slices.BinarySearch(others, self) // not found: the local member is alive
-	for _, i := range others[:at] {
-		n.mergeMember(&s.Members[i], false)
-	}
-	n.mergeMember(&s.Members[self], false)
-	for _, i := range others[at:] {
-		n.mergeMember(&s.Members[i], false)
-	}
-	return true
-}
-
-// localPosition returns the index of the local member in a list of all members.
-func (n *Node) localPosition(members []MemberState) int {
-	at, _ := slices.BinarySearchFunc(members, n.cfg.Name, func(m MemberState, name string) int {
+	self, _ = slices.BinarySearchFunc(members, t.Name(t.self), func(m MemberState, name string) int {
 		return cmp.Compare(m.Info.Name, name)
 	})
-	return at
+	return self, same.notAlive, true
 }
 
-// viewWalk iterates over the member list of this node in parallel with that of a peer, to find
-// equal entries without a lookup.
-type viewWalk struct {
-	node *Node
+// Cursor iterates over the member list of a table in parallel with that of a peer, to find equal
+// entries without a lookup.
+type Cursor struct {
+	self string // name of the local member
 	rest []MemberState
 }
 
-// walk returns a viewWalk. It is empty if the node has no current list, or no other node shares its
+// Walk returns a Cursor. It is empty if the table has no current list, or no other table shares its
 // Interner.
-func (n *Node) walk() viewWalk {
-	if !n.names.lists.enabled || n.views.latest == nil || n.views.latest.Generation != n.views.generation {
-		return viewWalk{}
+func (t *Table) Walk() Cursor {
+	if !t.names.lists.enabled || t.views.latest == nil || t.views.latest.Generation != t.views.generation {
+		return Cursor{}
 	}
-	return viewWalk{n, n.views.latest.Members}
+	return Cursor{t.Name(t.self), t.views.latest.Members}
 }
 
-// unchanged reports whether m is another alive member that the node already knew in the same state
+// Unchanged reports whether m is another alive member that the node already knew in the same state
 // when the walk began. m must follow the previous one in the order of names. Changes since then do
 // not make m new.
-func (w *viewWalk) unchanged(m *MemberState) bool {
+func (w *Cursor) Unchanged(m *MemberState) bool {
 	for len(w.rest) > 0 && w.rest[0].Info != m.Info && w.rest[0].Info.Name < m.Info.Name {
 		w.rest = w.rest[1:]
 	}
-	return len(w.rest) > 0 && w.rest[0] == *m && m.Status == Alive && m.Info.Name != w.node.cfg.Name
+	return len(w.rest) > 0 && w.rest[0] == *m && m.Status == Alive && m.Info.Name != w.self
 }

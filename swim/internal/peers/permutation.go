@@ -1,15 +1,15 @@
-package swim
+package peers
 
 import (
 	"math/bits"
 	"math/rand/v2"
 )
 
-// permutation iterates over the numbers below a power of two in random order, each once. It needs a
+// Permutation iterates over the numbers below a power of two in random order, each once. It needs a
 // few words of memory for any length. A member that is added during a round gets a random position
 // in it, unless its index is beyond the end. Up to smallLen numbers all permutations are equally
 // likely; for more, the order is a keyed bijection.
-type permutation struct {
+type Permutation struct {
 	pos   uint32
 	len   uint32 // a power of two; 0 before the first round
 	bits  uint8
@@ -20,8 +20,8 @@ type permutation struct {
 // smallLen is the number of 4-bit numbers in one word.
 const smallLen = 16
 
-// begin starts a round over at least the numbers below n.
-func (o *permutation) begin(n uint32, rng *rand.Rand) {
+// Begin starts a round over at least the numbers below n.
+func (o *Permutation) Begin(n uint32, rng *rand.Rand) {
 	o.pos = 0
 	o.bits = uint8(bits.Len32(max(n, 1) - 1))
 	o.len = 1 << o.bits
@@ -35,7 +35,7 @@ func (o *permutation) begin(n uint32, rng *rand.Rand) {
 }
 
 // shuffle is a Fisher–Yates shuffle within one word.
-func (o *permutation) shuffle(rng *rand.Rand) {
+func (o *Permutation) shuffle(rng *rand.Rand) {
 	var p [smallLen]uint64
 	for i := range o.len {
 		j := rng.Uint32N(i + 1)
@@ -48,8 +48,8 @@ func (o *permutation) shuffle(rng *rand.Rand) {
 	}
 }
 
-// next returns the next number, or false at the end of the round.
-func (o *permutation) next() (uint32, bool) {
+// Next returns the next number, or false at the end of the round.
+func (o *Permutation) Next() (uint32, bool) {
 	if o.pos >= o.len {
 		return 0, false
 	}
@@ -62,7 +62,7 @@ func (o *permutation) next() (uint32, bool) {
 }
 
 // mix maps the numbers below len to each other. Each step is invertible within o.bits bits.
-func (o *permutation) mix(x uint32) uint32 {
+func (o *Permutation) mix(x uint32) uint32 {
 	mask := o.len - 1
 	for i, k := range o.keys {
 		x = (x ^ k) & mask

@@ -1,4 +1,4 @@
-package swim
+package table
 
 import (
 	"bytes"
@@ -31,12 +31,10 @@ type Interner struct {
 		name   string
 		member uint32
 	} // by find
-	index   NameIndex          // of the names
-	ring    []uint64           // see ringKey; sorted
-	pages   paged.Pool[record] // of their tables
-	lists   sharedLists
-	effects *effects // free memory for the effects of a node, or nil
-	digest  []byte   // memory for the digest that a node sends
+	index NameIndex          // of the names
+	ring  []uint64           // see ringKey; sorted
+	pages paged.Pool[Record] // of their tables
+	lists sharedLists
 }
 
 // identity is an Info in the linked list of identities with the same name.
@@ -48,16 +46,9 @@ type identity struct {
 	users  uint32 // number of records
 }
 
-// NewInterner returns an empty interner for several nodes.
-func NewInterner() *Interner {
-	d := newInterner()
-	d.lists.enabled = true
-	return d
-}
-
-// newInterner returns an empty interner for a single node.
-func newInterner() *Interner {
-	return &Interner{members: make(map[string]uint32), identities: make([]identity, 1)}
+// NewInterner returns an empty interner. If it is for several tables, they also share their views.
+func NewInterner(shared bool) *Interner {
+	return &Interner{members: make(map[string]uint32), identities: make([]identity, 1), lists: sharedLists{enabled: shared}}
 }
 
 // find returns the member index of name. The last result is cached, since names are often looked up
@@ -69,12 +60,6 @@ func (d *Interner) find(name string) (member uint32, ok bool) {
 	if member, ok = d.members[name]; ok {
 		d.lastFound.name, d.lastFound.member = d.name(member), member
 	}
-	return member, ok
-}
-
-// findBytes is like find for a name in a packet. It does not allocate.
-func (d *Interner) findBytes(name []byte) (member uint32, ok bool) {
-	member, ok = d.members[string(name)]
 	return member, ok
 }
 
@@ -105,7 +90,7 @@ func (d *Interner) intern(name string, addr netip.AddrPort, meta []byte, version
 	member, known := d.find(name)
 	if known {
 		for x := d.chains[member]; x != 0; x = d.identities[x].next {
-			if i := d.identities[x].info; i.Addr == addr && i.Versions == versions && sameBytes(i.Meta, meta) {
+			if i := d.identities[x].info; i.Addr == addr && i.Versions == versions && SameBytes(i.Meta, meta) {
 				d.identities[x].users++
 				return member, x
 			}
@@ -123,9 +108,6 @@ func (d *Interner) intern(name string, addr netip.AddrPort, meta []byte, version
 	d.chains[member] = index
 	return member, index
 }
-
-// sameBytes reports whether a and b are equal on the wire, where nil and empty differ.
-func sameBytes(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
 
 func (d *Interner) newMember(name string) uint32 {
 	var member uint32

@@ -1,4 +1,4 @@
-package swim
+package peers
 
 import (
 	"math/rand/v2"
@@ -11,17 +11,17 @@ func TestPermutationContainsEachNumberOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.Uint32Range(1, 5000).Draw(t, "n")
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
-		var o permutation
-		o.begin(n, rng)
+		var o Permutation
+		o.Begin(n, rng)
 		seen := make([]bool, o.len)
 		for range o.len {
-			i, ok := o.next()
+			i, ok := o.Next()
 			if !ok || i >= o.len || seen[i] {
 				t.Fatalf("got %d, %v after %d numbers below %d", i, ok, o.pos, o.len)
 			}
 			seen[i] = true
 		}
-		if _, ok := o.next(); ok || o.len < n || o.len >= 2*n && n > 1 {
+		if _, ok := o.Next(); ok || o.len < n || o.len >= 2*n && n > 1 {
 			t.Fatalf("pass of %d over %d numbers does not end", o.len, n)
 		}
 	})
@@ -34,10 +34,10 @@ func TestPermutationIsFair(t *testing.T) {
 		rng := rand.New(rand.NewPCG(5, 6))
 		const passes = 20000
 		count := make([]int, n)
-		var o permutation
+		var o Permutation
 		for range passes {
-			o.begin(n, rng)
-			i, _ := o.next()
+			o.Begin(n, rng)
+			i, _ := o.Next()
 			count[i]++
 		}
 		mean := passes / int(n)
@@ -53,11 +53,11 @@ func TestPermutationsDiffer(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	seen := map[[4]uint32]bool{}
 	for range 100 {
-		var o permutation
-		o.begin(1000, rng)
+		var o Permutation
+		o.Begin(1000, rng)
 		var first [4]uint32
 		for i := range first {
-			first[i], _ = o.next()
+			first[i], _ = o.Next()
 		}
 		seen[first] = true
 	}

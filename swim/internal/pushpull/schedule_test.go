@@ -1,0 +1,67 @@
+package pushpull
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"testing"
+	"time"
+
+	"serf/swim/internal/table"
+)
+
+func want[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+// info returns the member that gets the index i in newTable.
+func info(i int) *table.Info {
+	return &table.Info{Name: fmt.Sprint("m", i), Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), 1)}
+}
+
+// newTable returns a table of alive members. The local one has the index 0.
+func newTable(size int) *table.Table {
+	t := table.New(table.NewInterner(false), *info(0))
+	for i := 1; i < size; i++ {
+		t.Put(info(i), table.Alive, 1)
+	}
+	return &t
+}
+
+const second = int64(time.Second)
+
+func newSchedule(members int) Schedule {
+	return NewSchedule(newTable(members), rand.New(rand.NewPCG(1, 2)), Config{Interval: 30 * second, Fresh: 2 * second})
+}
+
+func TestPeriodGrowsWithTheCluster(t *testing.T) {
+	for members, seconds := range map[int]int64{2: 30, 32: 30, 33: 60, 64: 60, 65: 90} {
+		s := newSchedule(members)
+		want(t, fmt.Sprint("period of ", members), s.Period(), seconds*second)
+	}
+}
+
+func TestRequestedPushPullsAreEarly(t *testing.T) {
+	s := newSchedule(5)
+	s.Request(2)
+	for _, early := range []bool{true, true, false} {
+		want(t, "advanced", s.Advance(0, 30*second) < int64(earlyDelayMax), early)
+		want(t, "early", s.Start(), early)
+	}
+	s.NoteAck(0, 1, info(1), true)
+	want(t, "request if peers send digests", s.Request(2), false)
+}
+
+func TestFreshAckSelectsOnePeer(t *testing.T) {
+	s := newSchedule(5)
+	s.NoteAck(0, 3, info(3), true)
+	want(t, "identified by an old ack", s.Identified(2*second+1), nil)
+	peer, skip := s.TakePeer(2 * second)
+	want(t, "peer", peer, s.table.InfoOf(3))
+	want(t, "skipped", skip, false)
+	peer, _ = s.TakePeer(2 * second)
+	want(t, "second peer", peer, nil)
+}

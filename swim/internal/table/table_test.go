@@ -1,0 +1,165 @@
+package table
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"serf/swim/paged"
+)
+
+func want[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+// info returns the member that gets the index i in newTable.
+func info(i int) *Info {
+	return &Info{Name: fmt.Sprint("m", i), Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), 1)}
+}
+
+// newTable returns a table of alive members. The local one has the index 0.
+func newTable(size int) *Table {
+	t := New(NewInterner(false), *info(0))
+	for i := 1; i < size; i++ {
+		t.Put(info(i), Alive, 1)
+	}
+	return &t
+}
+func TestRecordKeepsItsParts(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		info := rapid.Uint32Range(1, 1<<30-1).Draw(t, "info")
+		incarnation := rapid.Uint32().Draw(t, "incarnation")
+		s := Status(rapid.IntRange(0, 3).Draw(t, "status"))
+		r := newRecord(info, incarnation, s)
+		if r.info() != info || r.Incarnation() != incarnation || r.Status() != s || !r.Known() {
+			t.Fatalf("got %d %d %s, want %d %d %s", r.info(), r.Incarnation(), r.Status(), info, incarnation, s)
+		}
+	})
+}
+
+func TestTableAgreesWithModel(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var table Table
+		model := map[uint32]Record{}
+		index := rapid.Uint32Range(0, 5*paged.PageLen)
+		t.Repeat(map[string]func(*rapid.T){
+			"set": func(t *rapid.T) {
+				i, r := index.Draw(t, "i"), Record(rapid.Uint64Range(0, 3).Draw(t, "r")<<34)
+				table.setRecord(i, r)
+				model[i] = r
+				if r == 0 {
+					delete(model, i)
+				}
+			},
+			"": func(t *rapid.T) {
+				if table.Len() != len(model) {
+					t.Fatalf("got %d members, want %d", table.Len(), len(model))
+				}
+				for i := range uint32(6 * paged.PageLen) {
+					if got, want := table.Get(i), model[i]; got != want {
+						t.Fatalf("record %d: got %x, want %x", i, got, want)
+					}
+					if model[i] != 0 && i >= table.Cap() {
+						t.Fatalf("cap %d, but %d is in use", table.Cap(), i)
+					}
+				}
+			},
+		})
+	})
+}
+
+func TestChooseFindsAllEligible(t *testing.T) {
+	table, rng := newTable(300), rand.New(rand.NewPCG(3, 4))
+	rapid.Check(t, func(t *rapid.T) {
+		k := rapid.IntRange(0, ChooseMax).Draw(t, "k")
+		above := rapid.Uint32Range(0, 310).Draw(t, "above")
+		eligible := func(member uint32, r Record) bool { return member >= above }
+		got := table.Choose(nil, k, rng, eligible)
+		if most := min(k, max(0, 300-int(above))); len(got) != most {
+			t.Fatalf("got %d of %d wanted, want %d", len(got), k, most)
+		}
+		for i, m := range got {
+			if m < above || slices.Contains(got[:i], m) || !table.Get(m).Known() {
+				t.Fatalf("got %v, want different members from %d on", got, above)
+			}
+		}
+	})
+}
+
+// All eligible members must be chosen about equally often, by random draws and by searching the
+// table. The bounds are more than six standard deviations wide.
+func TestChooseIsFair(t *testing.T) {
+	for name, eligible := range map[string]func(uint32, Record) bool{
+		"drawing":     func(m uint32, r Record) bool { return m < 250 },
+		"looking":     func(m uint32, r Record) bool { return m < 8 },
+		"looking all": func(m uint32, r Record) bool { return m < 3 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			table, rng := newTable(300), rand.New(rand.NewPCG(3, 4))
+			const rounds = 20000
+			count, total := map[uint32]int{}, 0
+			for range rounds {
+				for _, m := range table.Choose(nil, 3, rng, eligible) {
+					count[m]++
+					total++
+				}
+			}
+			mean := total / len(count)
+			for m, c := range count {
+				if c < mean/2 || c > mean*3/2 {
+					t.Errorf("member %d was chosen %d times, want about %d", m, c, mean)
+				}
+			}
+		})
+	}
+}
+
+func TestSharedListsAreBounded(t *testing.T) {
+	l := sharedLists{enabled: true}
+	list := func(i int) []MemberState {
+		return append(l.buffer(1), MemberState{Info: &Info{Name: fmt.Sprint(i)}})
+	}
+	var kept [][]MemberState
+	for i := range listsMax + 1 {
+		members, _ := l.share(list(i))
+		kept = append(kept, members)
+	}
+	for i, members := range kept {
+		want(t, fmt.Sprint("kept: ", i), l.find(members) != nil, i > 0)
+	}
+}
+
+func TestCountersAndViewFollowEachChange(t *testing.T) {
+	table := newTable(4)
+	before, sum := table.View(), table.Sum()
+	table.SetStatus(1, Suspect, 1)
+	want(t, "sum with a suspect", table.Sum(), sum)
+	table.SetStatus(2, Dead, 1)
+	table.Remove(3)
+	want(t, "other live members", table.Others(), 1)
+	want(t, "members in the view", len(table.View().Members), 3)
+	want(t, "status in the earlier view", before.Members[2].Status, Alive)
+	want(t, "check", table.Check(), nil)
+	table.count[Dead]++
+	want(t, "wrong counter is found", table.Check() != nil, true)
+}
+
+func TestPopulationIsNotChangedByItsTables(t *testing.T) {
+	names := NewInterner(true)
+	p := names.NewPopulation([]Info{*info(0), *info(1), *info(2)})
+	a, b := New(names, *info(0)), New(names, *info(1))
+	others := a.AddPopulation(p)
+	want(t, "others of a", [3]bool{others.Has(0), others.Has(1), others.Has(2)}, [3]bool{false, true, true})
+	a.SetStatus(2, Dead, 1)
+	want(t, "others of b include a", b.AddPopulation(p).Has(0), true)
+	want(t, "status at b", b.Get(2).Status(), Alive)
+	want(t, "check", errors.Join(a.Check(), b.Check()), nil)
+}

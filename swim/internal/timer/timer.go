@@ -1,0 +1,203 @@
+// Package timer keeps the deadlines of a node, and says which one is next.
+//
+// Its state is the armed timers. It reads no clock, and does not know what a timer is for. Times
+// are nanoseconds since the start of the node.
+package timer
+
+import "math"
+
+const (
+	// Never is the deadline of a timer that is not armed.
+	Never = math.MaxInt64
+	// LongAgo is before all times of a node. It marks things that have never happened.
+	LongAgo = math.MinInt64 / 2
+)
+
+// Singles divides the kinds of timers. Those from 1 to Singles-1 exist once, the others once for
+// each key. Kind 0 means no timer.
+const Singles = 7
+
+// Handle identifies an armed keyed timer. 0 is invalid.
+type Handle uint32
+
+// keyedTimer is a timer for one member index or sequence number, the key.
+type keyedTimer struct {
+	at        int64
+	seq       uint64 // order in which timers were armed
+	key       uint32
+	kind      uint8
+	heapIndex int32
+}
+
+// Set contains all deadlines of a node: a slot for each timer that exists once, and an indexed heap
+// for keyed timers. The earliest fires first. Equal deadlines are ordered by kind, then by the
+// order in which they were armed.
+//
+// Invariants, checked by the model test: heap[keyed[h].heapIndex] == h for each armed h; the heap
+// contains only armed timers; slot 0 contains the first deadline of the heap, so that Due only
+// reads slots.
+type Set[K ~uint8] struct {
+	single [Singles]int64
+	heap   []Handle
+	keyed  []keyedTimer // by Handle; 0 is unused
+	free   []Handle
+	seq    uint64
+}
+
+// NewSet returns a set in which no timer is armed.
+func NewSet[K ~uint8]() Set[K] {
+	t := Set[K]{keyed: make([]keyedTimer, 1)}
+	for k := range t.single {
+		t.single[k] = Never
+	}
+	return t
+}
+
+// Arm sets the single timer k, which may already be armed.
+func (t *Set[K]) Arm(k K, at int64) { t.single[k] = at }
+
+// Disarm stops the single timer k.
+func (t *Set[K]) Disarm(k K) { t.single[k] = Never }
+
+// Armed reports whether the single timer k is armed.
+func (t *Set[K]) Armed(k K) bool { return t.single[k] != Never }
+
+// At returns the deadline of the single timer k, or Never.
+func (t *Set[K]) At(k K) int64 { return t.single[k] }
+
+// Start arms a keyed timer.
+func (t *Set[K]) Start(k K, key uint32, at int64) Handle {
+	var h Handle
+	if n := len(t.free); n > 0 {
+		h = t.free[n-1]
+		t.free = t.free[:n-1]
+	} else {
+		t.keyed = append(t.keyed, keyedTimer{})
+		h = Handle(len(t.keyed) - 1)
+	}
+	t.seq++
+	t.keyed[h] = keyedTimer{at: at, seq: t.seq, key: key, kind: uint8(k), heapIndex: int32(len(t.heap))}
+	t.heap = append(t.heap, h)
+	t.up(len(t.heap) - 1)
+	t.noteFirst()
+	return h
+}
+
+// Move changes the deadline of an armed keyed timer.
+func (t *Set[K]) Move(h Handle, at int64) {
+	a := &t.keyed[h]
+	t.seq++
+	a.at, a.seq = at, t.seq
+	t.fix(int(a.heapIndex))
+	t.noteFirst()
+}
+
+// Stop removes an armed keyed timer.
+func (t *Set[K]) Stop(h Handle) {
+	place, last := int(t.keyed[h].heapIndex), len(t.heap)-1
+	t.swap(place, last)
+	t.heap = t.heap[:last]
+	if place < last {
+		t.fix(place)
+	}
+	t.free = append(t.free, h)
+	t.noteFirst()
+}
+
+// Deadline returns the deadline of an armed keyed timer.
+func (t *Set[K]) Deadline(h Handle) int64 { return t.keyed[h].at }
+
+// Keyed returns the number of armed keyed timers.
+func (t *Set[K]) Keyed() int { return len(t.heap) }
+
+// noteFirst copies the first deadline of the heap to slot 0.
+func (t *Set[K]) noteFirst() {
+	t.single[0] = Never
+	if len(t.heap) > 0 {
+		t.single[0] = t.keyed[t.heap[0]].at
+	}
+}
+
+// Due returns the earliest deadline, or Never.
+func (t *Set[K]) Due() int64 {
+	s := &t.single
+	return min(s[0], s[1], s[2], s[3], s[4], s[5], s[6])
+}
+
+// Next returns the earliest deadline, or Never, and its kind.
+func (t *Set[K]) Next() (at int64, k K) {
+	at = Never
+	for i := 1; i < Singles; i++ {
+		if t.single[i] < at {
+			at, k = t.single[i], K(i)
+		}
+	}
+	if t.single[0] < at {
+		return t.single[0], K(t.keyed[t.heap[0]].kind)
+	}
+	return at, k
+}
+
+// Pop stops the earliest timer, and returns its kind and, for a keyed one, its key.
+func (t *Set[K]) Pop() (k K, key uint32) {
+	if _, k = t.Next(); k < Singles {
+		t.Disarm(k)
+		return k, 0
+	}
+	key = t.keyed[t.heap[0]].key
+	t.Stop(t.heap[0])
+	return k, key
+}
+
+func (t *Set[K]) less(i, j int) bool {
+	a, b := &t.keyed[t.heap[i]], &t.keyed[t.heap[j]]
+	switch {
+	case a.at != b.at:
+		return a.at < b.at
+	case a.kind != b.kind:
+		return a.kind < b.kind
+	}
+	return a.seq < b.seq
+}
+
+func (t *Set[K]) swap(i, j int) {
+	t.heap[i], t.heap[j] = t.heap[j], t.heap[i]
+	t.keyed[t.heap[i]].heapIndex, t.keyed[t.heap[j]].heapIndex = int32(i), int32(j)
+}
+
+func (t *Set[K]) fix(i int) {
+	if !t.down(i) {
+		t.up(i)
+	}
+}
+
+func (t *Set[K]) up(i int) {
+	for i > 0 {
+		parent := (i - 1) / 2
+		if !t.less(i, parent) {
+			return
+		}
+		t.swap(i, parent)
+		i = parent
+	}
+}
+
+// down reports whether it moved anything.
+func (t *Set[K]) down(i int) bool {
+	start := i
+	for {
+		child := 2*i + 1
+		if child >= len(t.heap) {
+			break
+		}
+		if child+1 < len(t.heap) && t.less(child+1, child) {
+			child++
+		}
+		if !t.less(child, i) {
+			break
+		}
+		t.swap(i, child)
+		i = child
+	}
+	return i > start
+}

@@ -1,0 +1,158 @@
+package swim
+
+import (
+	"net/netip"
+	"time"
+
+	"serf/swim/internal/table"
+)
+
+// The types of the member table. "go doc serf/swim/internal/table" describes them.
+type (
+	Info        = table.Info
+	Versions    = table.Versions
+	Status      = table.Status
+	MemberState = table.MemberState
+	View        = table.View
+	Population  = table.Population
+	NameIndex   = table.NameIndex
+)
+
+// The values are those of push/pull messages.
+const (
+	Alive   = table.Alive
+	Suspect = table.Suspect
+	Dead    = table.Dead
+	Left    = table.Left
+)
+
+// SameAddr reports whether a and b are equal, with IPv4 addresses in either form.
+func SameAddr(a, b netip.AddrPort) bool { return table.SameAddr(a, b) }
+
+// Interner lets the nodes of a simulation store names, identities and buffers once. It is not safe
+// for concurrent use.
+type Interner struct {
+	names   *table.Interner
+	effects *effects // free memory for the effects of a node, or nil
+	digest  []byte   // memory for the digest that a node sends
+}
+
+// NewInterner returns an empty interner for several nodes.
+func NewInterner() *Interner { return &Interner{names: table.NewInterner(true)} }
+
+// NewPopulation returns a population of the given members, all alive with incarnation 1.
+func (d *Interner) NewPopulation(members []Info) *Population { return d.names.NewPopulation(members) }
+
+// Lookup returns the state of the named member.
+func (n *Node) Lookup(name string) (MemberState, bool) { return n.table.Lookup(name) }
+
+// View returns the current table. It reuses the last View if nothing has changed. Push/pulls
+// contain the same Members slice, so it must not be modified.
+func (n *Node) View() *View { return n.table.View() }
+
+// Generation returns the Generation that the next View will have.
+func (n *Node) Generation() uint64 { return n.table.Generation() }
+
+// IsUnconfirmed reports whether a member may have departed while this node was out of contact.
+// Push/pulls do not contain it until another member or an ack confirms that it is alive.
+func (n *Node) IsUnconfirmed(name string) bool { return n.absence.IsUnconfirmed(name) }
+
+// Claimed returns the address of the last rejected claim to a name: that of another member, or of
+// the same one after it moved.
+func (n *Node) Claimed(name string) (addr netip.AddrPort, ok bool) {
+	r, ok := n.judge.checks.rejected.get(name)
+	if !ok {
+		return netip.AddrPort{}, false
+	}
+	return r.info.Addr, true
+}
+
+// Sum returns a hash of the names, addresses, metadata and incarnations of all members that are
+// alive or suspect. It differs from that of all other nodes while the table may be outdated.
+func (n *Node) Sum() uint64 {
+	if n.absence.IsUnsynced() {
+		return n.table.Sum() + n.table.LocalSum()
+	}
+	return n.table.Sum()
+}
+
+// RangeOf returns the range of a member, from 0 to ranges − 1.
+func RangeOf(name string, ranges int) int { return table.RangeOf(name, ranges) }
+
+// CanRepairRanges reports whether the table is complete except for what digests show. After an
+// absence, the node needs whole push/pulls.
+func (n *Node) CanRepairRanges() bool {
+	return !n.absence.IsUnsynced() && n.absence.Unconfirmed() == 0 && !n.local.leaving
+}
+
+// AddRangeSums adds the part of each member in Sum to the element of its range.
+func (n *Node) AddRangeSums(sums []uint64) { n.table.AddRangeSums(sums) }
+
+// RangeMembers returns the members, also departed ones, of the ranges that are selected.
+func (n *Node) RangeMembers(selected []bool) (members []MemberState) {
+	return n.table.RangeMembers(selected)
+}
+
+// MergeMembers applies the RangeMembers of a peer as a push/pull does.
+func (n *Node) MergeMembers(now time.Time, members []MemberState) {
+	n.beginInput(now)
+	defer n.endInput()
+	for i := range members {
+		if m := &members[i]; n.sync.isCompatible(m) {
+			n.sync.mergeMember(m, false)
+		} else {
+			n.stats.MergeSkipped++
+		}
+	}
+}
+
+// store adds or replaces a member, and returns its index.
+func (sh *shared) store(info *Info, s Status, incarnation uint32) uint32 {
+	member, old := sh.table.Put(info, s, incarnation)
+	sh.noteChange(member, old)
+	return member
+}
+
+func (sh *shared) setStatus(member uint32, s Status, incarnation uint32) {
+	sh.noteChange(member, sh.table.SetStatus(member, s, incarnation))
+}
+
+// noteChange updates the observations about a member whose record was old.
+func (sh *shared) noteChange(member uint32, old table.Record) {
+	r := sh.table.Get(member)
+	sh.selector.NoteChange(member, old, r)
+	if r.Status() >= Dead {
+		sh.ports.NoteDeparture()
+	}
+	if r.Status() != Suspect {
+		sh.absence.Confirm(member)
+	}
+}
+
+// HasGossipTarget reports whether any member receives gossip: also one that has just failed.
+func (sh *shared) HasGossipTarget() bool {
+	if sh.table.Others() > 0 {
+		return true
+	}
+	if sh.table.Count(Dead) == 0 {
+		return false
+	}
+	for member := range sh.departed.since { //order-free: any target suffices
+		if sh.isGossipTarget(member, sh.table.Get(member)) {
+			return true
+		}
+	}
+	return false
+}
+
+// isGossipTarget reports whether a member receives gossip: other members that are alive, suspect,
+// or dead for less than Config.GossipToTheDeadTime, so that they can refute.
+func (sh *shared) isGossipTarget(member uint32, r table.Record) bool {
+	switch {
+	case member == sh.table.Self():
+		return false
+	case r.Status() == Dead:
+		return sh.now-sh.departed.since[member] <= int64(sh.cfg.GossipToTheDeadTime)
+	}
+	return r.Status() != Left
+}
