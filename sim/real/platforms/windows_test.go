@@ -191,7 +191,7 @@ func (w windows) recognisesSocketErrors(t *testing.T) {
 	late := process.OnLoopback(t, exe, "late", "-bind=10.94.0.1")
 	wants(t, w.try(t, exe, "members", "-rpc-addr="+late.RPC), "hint: check that an agent is running")
 	wants(t, w.try(t, exe, "agent", "-bind="+other.Bind, "-rpc-addr="+late.RPC), "hint: the address is in use")
-	wants(t, w.try(t, exe, "doctor", "-bind="+other.Bind, "-rpc-addr="+late.RPC), "stop the other program")
+	wants(t, w.try(t, exe, "doctor", "-bind="+other.Bind, "-rpc-addr="+late.RPC), "is in use", "set -bind=")
 
 	late.Wrapper = []string{"wine"}
 	late.Launch(t)
