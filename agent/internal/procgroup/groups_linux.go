@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -30,6 +31,37 @@ func groups(session int) []int {
 		running = append(running, leadingGroup(session)...)
 	}
 	return running
+}
+
+// userSwitchers can run their command in a new session, which does not make it a daemon.
+var userSwitchers = []string{"su", "runuser", "sudo"}
+
+// innerSessions returns the sessions that the userSwitchers in a session are waiting for.
+func innerSessions(session int) []int {
+	var switchers, leaders []int
+	for _, pid := range processes() {
+		switch sid, _ := unix.Getsid(pid); {
+		case sid == session && slices.Contains(userSwitchers, statusField(pid, "Name")):
+			switchers = append(switchers, pid)
+		case sid == pid:
+			leaders = append(leaders, pid)
+		}
+	}
+	if len(switchers) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(leaders, func(pid int) bool {
+		parent, _ := strconv.Atoi(statusField(pid, "PPid"))
+		return !slices.Contains(switchers, parent)
+	})
+}
+
+// statusField returns a value from the status file of a process, or "".
+func statusField(pid int, name string) string {
+	status, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
+	_, rest, _ := strings.Cut("\n"+string(status), "\n"+name+":\t")
+	value, _, _ := strings.Cut(rest, "\n")
+	return value
 }
 
 // processes returns the IDs of the processes that /proc shows.

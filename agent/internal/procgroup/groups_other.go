@@ -3,3 +3,5 @@
 package procgroup
 
 func groups(session int) []int { return leadingGroup(session) }
+
+func innerSessions(int) []int { return nil }

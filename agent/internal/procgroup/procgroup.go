@@ -1,9 +1,9 @@
 // Package procgroup runs and ends the programs of users: handlers, checks and lists of addresses.
 //
 // A program consists of all processes in the session that [Start] creates for it. That includes
-// those under sudo, and those in a process group of their own, as under timeout. A daemon starts
-// its own session, and is then no longer a part of the program. Other systems than Linux know only
-// the process group, or on Windows the tree of processes.
+// those in a process group of their own, as under timeout, and the sessions in which su and sudo
+// run their commands. A daemon starts its own session, and is then no longer a part of the program.
+// Other systems than Linux know only the process group, or on Windows the tree of processes.
 //
 // To end a program, its processes get SIGTERM, which sudo passes on and traps can handle, and later
 // SIGKILL. The program has ended only when none of them is left. That can take forever, because
@@ -48,8 +48,7 @@ func Wait(ctx context.Context, cmd *exec.Cmd) (killed bool, err error) {
 	ended := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(ended)
-		terminate(cmd.Process)
-		awaitEnd(cmd, KillDelay)
+		end(newProgram(cmd.Process), KillDelay)
 	})
 	err = cmd.Wait()
 	killed = !stop()
@@ -69,9 +68,8 @@ func Run(ctx context.Context, cmd *exec.Cmd) error {
 		return err
 	}
 	killed, err := Wait(ctx, cmd)
-	if !killed && isLeft(cmd.Process) {
-		terminate(cmd.Process)
-		awaitEnd(cmd, restDelay)
+	if p := newProgram(cmd.Process); !killed && p.isLeft() {
+		end(p, restDelay)
 	}
 	if errors.Is(err, exec.ErrWaitDelay) {
 		return nil
@@ -96,12 +94,14 @@ func IfStuck(ctx context.Context, f func()) (stop func()) {
 	}
 }
 
-// awaitEnd returns when no process of cmd is left. It kills those that it finds after killDelay.
-func awaitEnd(cmd *exec.Cmd, killDelay time.Duration) {
+// end terminates p, and returns when no process of it is left. It kills those that it finds after
+// killDelay.
+func end(p *program, killDelay time.Duration) {
+	p.terminate()
 	start := time.Now()
-	for backoff := pollMin; isLeft(cmd.Process); backoff = min(2*backoff, pollMax) {
+	for backoff := pollMin; p.isLeft(); backoff = min(2*backoff, pollMax) {
 		if time.Since(start) >= killDelay {
-			kill(cmd.Process)
+			p.kill()
 		}
 		time.Sleep(backoff)
 	}

@@ -60,6 +60,23 @@ func TestEndedProgramLeavesNothing(t *testing.T) {
 	}
 }
 
+func TestOnlySessionsUnderSuEndWithTheProgram(t *testing.T) {
+	for name, survives := range map[string]bool{"su": false, "runuser": false, "starter": true} {
+		// Like su, this parent waits for a command in a new session, but it needs no privileges.
+		cmd, printed := shell(t, `ln -s /bin/sh `+name+`; ./`+name+` -c 'setsid sh -c "sleep 600 & echo \$!; wait"; true'; true`)
+		ctx, cancel := context.WithCancel(t.Context())
+		testutil.Require(t, Start(ctx, cmd))
+		pid := printed()
+		cancel()
+		if killed, _ := Wait(ctx, cmd); !killed || runs(pid) != survives {
+			t.Errorf("%s: killed: %v; the inner process runs: %v", name, killed, runs(pid))
+		}
+		if runs(pid) {
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
+	}
+}
+
 func TestOnlyRunEndsBackgroundProcesses(t *testing.T) {
 	wait := func(ctx context.Context, cmd *exec.Cmd) error {
 		testutil.Require(t, Start(ctx, cmd))

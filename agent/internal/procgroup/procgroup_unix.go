@@ -5,22 +5,41 @@ package procgroup
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"syscall"
 )
 
 func isolate(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
 
+// program holds the sessions of a program that is being ended.
+type program struct{ sessions []int }
+
+func newProgram(first *os.Process) *program { return &program{[]int{first.Pid}} }
+
 // terminate also sends SIGCONT, because a stopped process cannot handle SIGTERM.
-func terminate(first *os.Process) { signal(first, syscall.SIGTERM, syscall.SIGCONT) }
+func (p *program) terminate() { p.signal(syscall.SIGTERM, syscall.SIGCONT) }
 
-func kill(first *os.Process) { signal(first, syscall.SIGKILL) }
+func (p *program) kill() { p.signal(syscall.SIGKILL) }
 
-func isLeft(first *os.Process) bool { return len(groups(first.Pid)) > 0 }
+// isLeft forgets empty sessions, because other programs may get their IDs.
+func (p *program) isLeft() bool {
+	p.sessions = slices.DeleteFunc(p.sessions, func(session int) bool { return len(groups(session)) == 0 })
+	return len(p.sessions) > 0
+}
 
-func signal(first *os.Process, signals ...syscall.Signal) {
-	for _, group := range groups(first.Pid) {
-		for _, s := range signals {
-			_ = syscall.Kill(-group, s) // isLeft reports those that the signal does not reach
+func (p *program) signal(signals ...syscall.Signal) {
+	for i := 0; i < len(p.sessions); i++ { // first, because a signal can end the process that links two
+		for _, inner := range innerSessions(p.sessions[i]) {
+			if !slices.Contains(p.sessions, inner) {
+				p.sessions = append(p.sessions, inner)
+			}
+		}
+	}
+	for _, session := range p.sessions {
+		for _, group := range groups(session) {
+			for _, s := range signals {
+				_ = syscall.Kill(-group, s) // isLeft reports those that the signal does not reach
+			}
 		}
 	}
 }

@@ -8,14 +8,19 @@ import (
 
 func isolate(*exec.Cmd) {}
 
-// terminate kills immediately: Windows has no signal that asks a program without a window to exit.
-func terminate(first *os.Process) { kill(first) }
+// program is the tree of processes below the first one.
+type program struct{ first *os.Process }
 
-func kill(first *os.Process) {
-	if err := exec.Command("taskkill", "/T", "/F", "/PID", strconv.Itoa(first.Pid)).Run(); err != nil {
-		_ = first.Kill()
+func newProgram(first *os.Process) *program { return &program{first} }
+
+// terminate kills immediately: Windows has no signal that asks a program without a window to exit.
+func (p *program) terminate() { p.kill() }
+
+func (p *program) kill() {
+	if err := exec.Command("taskkill", "/T", "/F", "/PID", strconv.Itoa(p.first.Pid)).Run(); err != nil {
+		_ = p.first.Kill()
 	}
 }
 
 // isLeft returns false: the tree of processes is not known after its first process has exited.
-func isLeft(*os.Process) bool { return false }
+func (*program) isLeft() bool { return false }

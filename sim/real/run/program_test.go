@@ -79,6 +79,19 @@ func TestScriptUnderSudoHasEndedWhenItIsKilled(t *testing.T) {
 	}
 }
 
+func TestStopEndsTheCommandOfSu(t *testing.T) {
+	t.Parallel()
+	s := newSudoSite(t)
+	s.Start(1, process.Ours, s.handler("query:sh"))
+	_, _, wait := s.background(args("-all sh", `su nobody -s /bin/sh -c 'sleep 600 & echo $! >su.pids; wait'`)...)
+	s.await("the command runs", func() bool { _, running := s.running("su.pids"); return running == 1 })
+	s.run(0, args("-all -stop sh"), `ok +n1 .* stopped 1 script`)
+	if _, running := s.running("su.pids"); running > 0 {
+		t.Error("the command of su still runs")
+	}
+	wait(2, `failed +n1 .* stopped by serf run -stop`)
+}
+
 func TestChecksAndListsLeaveNoProcesses(t *testing.T) {
 	t.Parallel()
 	s := newSudoSite(t)
