@@ -222,11 +222,17 @@ func (sn *sender) sendRound() {
 func (sn *sender) forward() {
 	targets := sn.forwardTargets()
 	sn.scratch.members = targets
+	copies := 0 // only those count that will be forwarded further
+	for _, member := range targets {
+		if sn.table.Get(member).Status() != Dead {
+			copies++
+		}
+	}
 	var first broadcast.Batch
 	for i, member := range targets {
 		e := sn.out.packetTo(sn.table.InfoOf(member))
 		if i == 0 {
-			sn.gossip.FillNew(&e.Batch, sn.table.Len(), len(targets))
+			sn.gossip.FillNew(&e.Batch, sn.table.Len(), max(1, copies))
 			first = e.Batch
 		} else {
 			e.Batch.Body, e.Batch.Sizes = append(e.Batch.Body, first.Body...), append(e.Batch.Sizes, first.Sizes...)
@@ -235,11 +241,11 @@ func (sn *sender) forward() {
 	}
 }
 
-// forwardTargets returns the successors and random members. Dead ones are chosen only if there are
-// no others: they would not forward the packet.
+// forwardTargets returns the successors and random members. These include members that have just
+// failed: they may still receive, and most broadcasts are not repeated.
 func (sn *sender) forwardTargets() []uint32 {
 	next := sn.selector.Successors(sn.scratch.members[:0], gossip.Successors)
 	return sn.selector.ChooseGossipTargets(next, max(1, sn.cfg.GossipNodes-1), func(member uint32, r table.Record) bool {
-		return !slices.Contains(next, member) && (r.Status() != Dead || sn.table.Others() == 0) && sn.isGossipTarget(member, r)
+		return !slices.Contains(next, member) && sn.isGossipTarget(member, r)
 	})
 }
