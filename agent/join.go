@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"serf/agent/journal"
-	"serf/internal/sockerr"
 	"serf/membership"
 	"serf/swim"
 	"serf/transport/envelope"
+	"serf/transport/sockerr"
 )
 
 // DefaultPort is the port for packets and streams unless configured otherwise.

@@ -46,37 +46,37 @@ var packages = map[string]struct {
 	"membership/lamport":    {pure, ""},
 	"membership/snapshot":   {pure, "eventbus membership/lamport"},
 
-	"internal/reaper":    {plain, ""},
-	"internal/sockerr":   {plain, ""},
-	"transport":          {timed, "internal/sockerr"},
+	"transport/sockerr":  {plain, ""},
+	"transport":          {timed, "transport/sockerr"},
 	"transport/envelope": {pure, "swim/msgpack"},
 	"transport/memnet":   {plain, "transport"},
 
 	"agent": {timed, `agent/file agent/internal/addrlist agent/internal/addrwatch agent/internal/diag
 		agent/internal/force agent/internal/runlink agent/internal/snapfile
 		agent/internal/systimer agent/internal/updates agent/journal eventbus
-		internal/sockerr membership/... swim transport transport/envelope`},
+		transport/sockerr membership/... swim transport transport/envelope`},
 	"agent/agenttest": {plain, "agent transport/memnet"},
 	"agent/auth":      {plain, "agent/file"},
 	"agent/check":     {plain, "agent agent/internal/procgroup agent/journal"},
 	"agent/config": {plain, `agent agent/auth agent/check agent/file agent/handler agent/internal/addrlist
-		agent/internal/sshsig agent/journal agent/telemetry agent/typo internal/sockerr
+		agent/internal/sshsig agent/journal agent/telemetry agent/typo transport/sockerr
 		membership transport transport/envelope`},
 	"agent/discover": {plain, "agent/journal eventbus membership"},
 	"agent/dns":      {plain, "agent agent/internal/control agent/journal eventbus membership"},
-	"agent/doctor": {plain, `agent agent/file agent/internal/diag agent/journal eventbus internal/sockerr
+	"agent/doctor": {plain, `agent agent/file agent/internal/diag agent/journal eventbus transport/sockerr
 		membership swim transport transport/envelope`},
 	"agent/file": {plain, ""},
 	"agent/handler": {plain, `agent agent/internal/procgroup agent/internal/runlink
-		agent/journal eventbus internal/reaper`},
+		agent/journal eventbus agent/internal/reaper`},
 	"agent/httpapi": {plain, `agent agent/auth agent/doctor agent/handler agent/internal/control agent/journal
 		agent/rpc agent/typo eventbus membership membership/coordinate transport/envelope`},
 	"agent/internal/addrlist":          {plain, "agent/file agent/internal/procgroup agent/journal"},
 	"agent/internal/addrwatch":         {plain, ""},
 	"agent/internal/control":           {plain, "agent agent/auth agent/journal eventbus membership"},
-	"agent/internal/diag":              {plain, "agent/journal eventbus internal/sockerr swim/... transport transport/envelope"},
+	"agent/internal/diag":              {plain, "agent/journal eventbus transport/sockerr swim/... transport transport/envelope"},
 	"agent/internal/force":             {plain, ""},
-	"agent/internal/procgroup":         {plain, "internal/reaper"},
+	"agent/internal/procgroup":         {plain, "agent/internal/reaper"},
+	"agent/internal/reaper":            {plain, ""},
 	"agent/internal/runlink":           {plain, ""},
 	"agent/internal/snapfile":          {plain, "agent/file agent/journal membership/snapshot"},
 	"agent/internal/sshsig":            {plain, "agent/file"},
@@ -85,17 +85,17 @@ var packages = map[string]struct {
 	"agent/internal/updates":           {pure, "eventbus"},
 	"agent/journal":                    {plain, ""},
 	"agent/rpc": {plain, `agent agent/auth agent/doctor agent/file agent/internal/control agent/internal/force
-		agent/internal/runlink agent/journal eventbus internal/sockerr membership/coordinate swim/msgpack`},
+		agent/internal/runlink agent/journal eventbus transport/sockerr membership/coordinate swim/msgpack`},
 	"agent/run": {plain, `agent agent/check agent/handler agent/internal/runlink agent/internal/sshsig
 		agent/journal eventbus swim/msgpack`},
 	"agent/telemetry": {plain, "agent agent/journal"},
 	"agent/typo":      {plain, ""},
 
-	"cmd/serf":                   {plain, "agent/... cmd/serf/internal/... eventbus internal/sockerr membership/..."},
-	"cmd/serf/demo":              {plain, "internal/sockerr sim/real/process"},
+	"cmd/serf":                   {plain, "agent/... cmd/serf/internal/... eventbus transport/sockerr membership/..."},
+	"cmd/serf/demo":              {plain, "transport/sockerr sim/real/process"},
 	"cmd/serf/dist":              {plain, ""},
 	"cmd/serf/dist/release":      {plain, ""},
-	"cmd/serf/internal/agentcmd": {plain, "agent/... eventbus internal/reaper internal/sockerr membership/..."},
+	"cmd/serf/internal/agentcmd": {plain, "agent/... eventbus transport/sockerr membership/..."},
 	"cmd/serf/internal/display":  {plain, "agent/rpc"},
 	"cmd/serf/internal/sshkey":   {plain, "agent/file agent/journal"},
 	"cmd/serf/internal/watch":    {plain, "agent agent/journal agent/rpc cmd/serf/internal/display"},

@@ -3,7 +3,7 @@ package transport
 import (
 	"errors"
 
-	"serf/internal/sockerr"
+	"serf/transport/sockerr"
 )
 
 // Refused reports whether err, an error of Dial, proves that the host of the peer is up and that no

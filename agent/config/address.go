@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"serf/agent"
-	"serf/internal/sockerr"
 	"serf/transport"
+	"serf/transport/sockerr"
 )
 
 // lookUpTimeout ends the lookup of a hung resolver. A working one has its own timeouts, which add

@@ -14,8 +14,8 @@ import (
 	"serf/agent"
 	"serf/agent/internal/diag"
 	"serf/agent/journal"
-	"serf/internal/sockerr"
 	"serf/swim"
+	"serf/transport/sockerr"
 )
 
 // peers judges each tested member, and reports the failed ones among the others.

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"serf/internal/sockerr"
 	"serf/transport"
+	"serf/transport/sockerr"
 )
 
 // agentChecks need a running agent, and come first. hostChecks follow, in the order of the output.

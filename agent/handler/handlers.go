@@ -66,6 +66,7 @@ func (h *Handlers) subscribe(a *agent.Agent) {
 func New(m Member, log *journal.Journal) *Handlers {
 	h := &Handlers{member: m, log: log}
 	h.run = h.runScript
+	reapOrphans()
 	h.options.Store(new(Options))
 	h.ctx, h.kill = context.WithCancel(context.Background())
 	return h

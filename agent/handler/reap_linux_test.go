@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"serf/agent/internal/procgroup"
-	"serf/internal/reaper"
+	"serf/agent/internal/reaper"
 )
 
 func TestOrphansAreReapedAndScriptsKeepTheirStatus(t *testing.T) {

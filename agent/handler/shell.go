@@ -4,7 +4,7 @@ import (
 	"os"
 	"sync"
 
-	"serf/internal/reaper"
+	"serf/agent/internal/reaper"
 )
 
 // lingerMax is the maximum number of runs that have ended, but whose output is kept open by

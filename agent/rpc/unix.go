@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"serf/internal/sockerr"
+	"serf/transport/sockerr"
 )
 
 // staleDialTimeout limits the check whether another process listens on an existing socket.

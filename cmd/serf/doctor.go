@@ -16,7 +16,7 @@ import (
 	"serf/agent/doctor"
 	"serf/agent/rpc"
 	"serf/cmd/serf/internal/agentcmd"
-	"serf/internal/sockerr"
+	"serf/transport/sockerr"
 )
 
 // doctorFlags returns the flags of serf doctor that do not describe the agent.

@@ -12,7 +12,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/rpc"
-	"serf/internal/sockerr"
+	"serf/transport/sockerr"
 )
 
 // connectError is an error that occurred before the connection to an agent was established.

@@ -7,10 +7,10 @@ import (
 	"net/netip"
 	"strings"
 
-	"serf/internal/sockerr"
 	"serf/swim"
 	"serf/transport"
 	"serf/transport/envelope"
+	"serf/transport/sockerr"
 )
 
 // Outcome is how a stream ended. The values are sent to other members, and never change.

@@ -17,7 +17,7 @@ import (
 	"os/exec"
 	"time"
 
-	"serf/internal/reaper"
+	"serf/agent/internal/reaper"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"serf/internal/sockerr"
 	"serf/sim/real/process"
+	"serf/transport/sockerr"
 )
 
 // stopTimeout is the time after which a program that does not exit is killed.

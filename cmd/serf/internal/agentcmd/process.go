@@ -74,7 +74,6 @@ type agentProcess struct {
 func (a *agentProcess) run(ctx context.Context) int {
 	stopSignals := a.listenSignals()
 	defer stopSignals()
-	reapOrphans()
 	err, interrupted := a.await(a.configure)
 	if interrupted {
 		return exitFailure

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"serf/agent"
-	"serf/internal/sockerr"
+	"serf/transport/sockerr"
 )
 
 // fail prints why the agent does not start, and returns the exit status. The reason is the last

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package agentcmd
+package handler
 
 // reapOrphans does nothing: only Linux has containers.
 func reapOrphans() {}

@@ -1,5 +1,7 @@
 // Package sockerr classifies the errors of sockets on all systems.
 //
+// Programs that embed a member do not need this package.
+//
 // On Windows, constants such as syscall.ECONNREFUSED compile, but sockets return other numbers.
 // Portable code therefore calls these functions. They recognise the constants on Windows too,
 // because the in-memory network returns them.

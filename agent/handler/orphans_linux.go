@@ -1,18 +1,19 @@
-package agentcmd
+package handler
 
 import (
 	"os"
 	"os/signal"
+	"sync"
 	"syscall"
 
-	"serf/internal/reaper"
+	"serf/agent/internal/reaper"
 )
 
 // reapOrphans reaps orphans from now on if this is process 1 of a container.
-func reapOrphans() {
+var reapOrphans = sync.OnceFunc(func() {
 	if os.Getpid() == 1 {
 		exits := make(chan os.Signal, 1)
 		signal.Notify(exits, syscall.SIGCHLD)
 		reaper.On(exits)
 	}
-}
+})
