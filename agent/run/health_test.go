@@ -146,7 +146,8 @@ func TestRunWithChecksSharesItsHandlerWithNoOther(t *testing.T) {
 			first, second := w.deploy("v1"), w.deploy("v2")
 			first.WaitHealthy, second.WaitHealthy = waits[0], waits[1]
 			time.AfterFunc(2*time.Second, func() {
-				w.change(func() { h.handlers["deploy"] = h.handlers["sh"] }) // as with a handler_concurrency above 1
+				// As with a handler_concurrency above 1.
+				w.change(func() { h.handlers["deploy"] = h.handlers["sh"] })
 				second.want("n1 busy: running for 12 s, signed by alice")
 			})
 			first.want("n1 ok")

@@ -28,7 +28,8 @@ func (p *program) isLeft() bool {
 }
 
 func (p *program) signal(signals ...syscall.Signal) {
-	for i := 0; i < len(p.sessions); i++ { // first, because a signal can end the process that links two
+	// This comes first, because a signal can end the process that links two sessions.
+	for i := 0; i < len(p.sessions); i++ {
 		for _, inner := range innerSessions(p.sessions[i]) {
 			if !slices.Contains(p.sessions, inner) {
 				p.sessions = append(p.sessions, inner)

@@ -47,7 +47,7 @@ type Origin struct {
 	Name  string
 	Addr  netip.Addr
 	LTime uint64
-	// MayDrain reports that the client of that agent may change tags, and thus drain services anyway.
+	// MayDrain reports that the client of that agent may change tags, which can also drain.
 	MayDrain bool
 }
 
