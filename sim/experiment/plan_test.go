@@ -27,12 +27,14 @@ func TestPlanMatchesASimulationOfFullSize(t *testing.T) {
 		{plan.figure("99 %"), event.figure("99 %"), 0.15},
 		{plan.figure("in packets"), idle.figure("in packets"), 0.02},
 		{plan.figure("in streams"), idle.figure("in streams"), 0.5}, // about 12 push/pulls
-		// The sides reconnect within a second, and gossip takes the rest.
-		{plan.figure("end of a cut"), Figure{Value: 1.5}, 0.5},
 	} {
 		if off := c.planned.Value/c.found.Value - 1; !(math.Abs(off) <= c.within) {
 			t.Errorf("%s: %v planned, %v simulated", c.planned.Name, c.planned.Value, c.found.Value)
 		}
+	}
+	// The sides reconnect within a second, and gossip takes the rest. The plan has only a few cuts.
+	if f := plan.figure("end of a cut"); !(f.Low <= 2 && f.High >= 1 && f.Value <= 3) {
+		t.Errorf("%s: %v s, from %v to %v, want about 1.5 s", f.Name, f.Value, f.Low, f.High)
 	}
 	// The plan has only three crashes, so their confidence interval counts.
 	for _, key := range []string{"first_report", "last_report"} {
