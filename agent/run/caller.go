@@ -122,7 +122,7 @@ func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, in
 		if r.reply != nil || (q.Step == stepPrepare || q.Step == stepHealth) && (r.last.Gone || closed == closedMax) {
 			return r
 		}
-		if q.Step == stepWait && ctx.Err() == nil {
+		if (q.Step == stepWait || q.Step == stepCancel) && ctx.Err() == nil {
 			c.onSilence(q.Member, r.last.Error)
 		}
 		r.repeated = true

@@ -38,7 +38,7 @@ type Command struct {
 	StopScripts bool
 	// Follow asks for output more often, so that less of it is omitted.
 	Follow bool
-	// Stop is closed to start no more scripts. It may be nil.
+	// Stop is closed to start no more scripts, also on members that are draining. It may be nil.
 	Stop <-chan struct{}
 
 	// Relay calls Server.Relay of an agent. Errors end the run, unless their context has ended.

@@ -90,7 +90,7 @@ func TestStopEndsRunInEachState(t *testing.T) {
 	for after, want := range map[time.Duration]string{
 		time.Second:      "failed: stopped by alice before the script started",
 		10 * time.Second: "failed: stopped by alice",
-		20 * time.Second: "unhealthy: stopped by alice while waiting for checks",
+		20 * time.Second: "failed: stopped by alice while waiting for checks; the script had succeeded",
 	} {
 		inSite(t, 1, func(w *world) {
 			w.hosts[1].duration = 10 * time.Second

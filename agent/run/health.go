@@ -2,9 +2,11 @@ package run
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"serf/agent/check"
+	"serf/agent/internal/diag"
 	"serf/agent/internal/runlink"
 )
 
@@ -59,7 +61,7 @@ func (p *trialPeriod) problem(statuses []check.Status) (problem string) {
 	for _, c := range statuses {
 		switch {
 		case c.Reason != "":
-			return fmt.Sprintf("check %s: %s", c.Name, c.Reason)
+			return describeCheck(c)
 		case !c.Up || !c.PassedAt.After(p.ended):
 			problem = fmt.Sprintf("check %s: has not passed since the script ended", c.Name)
 		case !p.passing.IsZero() && c.FailedAt.After(p.passing): // between two looks
@@ -80,12 +82,24 @@ func currentHealth(statuses []check.Status, since time.Time) *reply {
 	for _, c := range statuses {
 		switch {
 		case c.IsDown():
-			return refusal(Unhealthy, "check %s: %s", c.Name, c.Reason)
+			return refusal(Unhealthy, "%s", describeCheck(c))
 		case c.DownAt.After(since):
 			return refusal(Unhealthy, "check %s: was down for a while", c.Name)
 		case c.Reason != "":
-			state = refusal(stateChecking, "check %s: %s", c.Name, c.Reason)
+			state = refusal(stateChecking, "%s", describeCheck(c))
 		}
 	}
 	return state
+}
+
+// drainReasonPrefix begins the reason of each drain that a run has caused.
+const drainReasonPrefix = "serf run "
+
+// describeCheck returns why a check does not pass. Maintenance is a likely cause, so it is named.
+func describeCheck(c check.Status) string {
+	text := fmt.Sprintf("check %s: %s", c.Name, c.Reason)
+	if c.Drain != "" && !strings.HasPrefix(c.Drain, drainReasonPrefix) {
+		text += fmt.Sprintf(" (in maintenance: tag %s%s=%s)", diag.DrainPrefix, c.Name, c.Drain)
+	}
+	return text
 }

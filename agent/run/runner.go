@@ -184,7 +184,7 @@ func (r *runner) takeTurns(wg *sync.WaitGroup) {
 				return
 			}
 			r.watch.look()
-			if result := t.takeTurn(); result.State != Skipped {
+			if result := t.takeTurn(); result.State != Skipped || t.start != nil {
 				r.finish(t, result)
 			}
 		})

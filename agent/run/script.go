@@ -58,6 +58,22 @@ func (s *Server) start(in *incoming) *reply {
 	return nil
 }
 
+// errCancelled is why a run ends whose command has taken its start back.
+var errCancelled = errors.New("cancelled")
+
+// cancel ends the run of a request unless its script has started. It returns nil or a refusal.
+func (s *Server) cancel(in *incoming) *reply {
+	if !ed25519.Verify(in.Run.Key, cancelMessage(in.digest, s.agent.Name()), in.Proof) {
+		return refusal(Denied, "the command has not cancelled the run")
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.ledger.records[in.digest]; r != nil && r.stop != nil && r.reply.State == stateDraining {
+		r.stop(errCancelled)
+	}
+	return nil
+}
+
 // launch starts a run and records it, unless its handler is busy. The caller holds s.mu.
 func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 	now := time.Now()
@@ -94,7 +110,9 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		r.slot.Release()
-		s.counts[result.State]++
+		if result.State != Skipped {
+			s.counts[result.State]++
+		}
 		s.finish(r, result)
 	}()
 	return true
@@ -119,9 +137,12 @@ func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 		result.ExitStatus = &exit.Status
 	}
 	s.logRun(r, "ended after %.1fs: %s", elapsed.Seconds(), cmp.Or(exit.Failure, "exit status 0"))
-	if exit.Failure != "" {
+	switch {
+	case errors.Is(context.Cause(ctx), errCancelled):
+		result.State = Skipped
+	case exit.Failure != "":
 		result.State = Failed
-	} else if q.WaitHealthy > 0 {
+	case q.WaitHealthy > 0:
 		result.State, result.Detail = s.awaitChecks(ctx, r, elapsed, newTrialPeriod(time.Now(), q.WaitHealthy, q.HealthyFor))
 		if result.State != OK {
 			s.logRun(r, "is %s: %s", result.State, result.Detail)
@@ -134,20 +155,29 @@ func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 // long before its start to its end.
 func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) (runlink.Exit, time.Duration) {
 	if drain > 0 {
-		release, err := (*s.drain.Load())("serf run " + r.name)
+		release, err := (*s.drain.Load())(drainReasonPrefix + r.name)
 		if err != nil {
 			return runlink.Exit{Failure: "cannot drain: " + err.Error(), Status: -1}, 0
 		}
 		defer release()
-		if !pause(ctx, drain, s.agent.Done()) {
+		if !pause(ctx, drain, s.agent.Done()) || !s.beginScript(ctx, r) {
 			why := cmp.Or(context.Cause(ctx), errors.New("the agent has exited"))
 			return runlink.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0
 		}
-		s.mu.Lock()
-		r.began, r.reply.State = time.Now(), stateRunning
-		s.mu.Unlock()
 	}
 	return r.slot.Run(ctx), time.Since(r.began)
+}
+
+// beginScript ends the state draining, after which r cannot be cancelled. It returns false if ctx
+// has ended.
+func (s *Server) beginScript(ctx context.Context, r *record) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if ctx.Err() != nil {
+		return false
+	}
+	r.began, r.reply.State = time.Now(), stateRunning
+	return true
 }
 
 // awaitChecks returns the outcome of a run whose script has succeeded after elapsed.
@@ -163,7 +193,7 @@ func (s *Server) awaitChecks(ctx context.Context, r *record, elapsed time.Durati
 		switch {
 		case pause(ctx, lookInterval, s.agent.Done()):
 		case ctx.Err() != nil:
-			return Unhealthy, context.Cause(ctx).Error() + " while waiting for checks"
+			return Failed, context.Cause(ctx).Error() + " while waiting for checks; the script had succeeded"
 		default:
 			return Unknown, "the agent has exited"
 		}

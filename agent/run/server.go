@@ -96,6 +96,11 @@ func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 			return s.noteRefusal(in, refused)
 		}
 		return s.wait(ctx, in, min(q.Hold, r.Hold))
+	case stepCancel:
+		if refused := s.cancel(in); refused != nil {
+			return s.noteRefusal(in, refused)
+		}
+		return s.wait(ctx, in, min(q.Hold, r.Hold))
 	case stepWait:
 		return s.wait(ctx, in, min(q.Hold, r.Hold))
 	case stepHealth:

@@ -3,6 +3,7 @@ package run
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"time"
 
 	"serf/agent/internal/runlink"
@@ -32,6 +33,7 @@ type target struct {
 	announced          bool      // Observer.Started was called
 	start              *request  // the only one that is ever signed for this member
 	uncertain          bool      // start was sent without a reply, so it may still arrive
+	cancelled          bool      // a cancel was signed
 	version            int       // the latest that the member supports
 	output             outputTail
 
@@ -131,7 +133,8 @@ func whileBusy(ctx context.Context, try func(last bool) *reply) *reply {
 	return r
 }
 
-// takeTurn starts the script and returns the outcome. It is skipped only if no start was signed.
+// takeTurn starts the script and returns the outcome. It is skipped only if no start was signed, or
+// if the member has confirmed a cancel.
 func (t *target) takeTurn() *reply {
 	r := whileBusy(t.runner.starting, t.tryStart)
 	switch {
@@ -165,7 +168,7 @@ func (t *target) tryStart(last bool) *reply {
 	answer := r.caller.call(r.following, t.start, timeout, true)
 	t.uncertain = t.uncertain || answer.repeated
 	if answer.reply == nil {
-		return t.withoutReply(timeout, answer.last)
+		return warnOfStart(t.withoutReply(timeout, answer.last), r.Drain > 0)
 	}
 	return answer.reply
 }
@@ -225,18 +228,64 @@ func (t *target) follow(last *reply) *reply {
 			timeout, q.Hold = t.replyTimeout(left), min(holdMax, left)
 		}
 		next = time.Now().Add(min(backoff, q.Hold))
-		answer := r.caller.call(r.following, q, timeout, false)
+		isDraining := last.State == stateDraining
+		answer := t.poll(q, timeout, isDraining)
 		if last = answer.reply; last == nil {
-			return t.withoutReply(timeout, answer.last)
+			return warnOfStart(t.withoutReply(timeout, answer.last), isDraining)
 		}
 	}
 	switch {
+	case last.State == Skipped && t.cancelled:
+	case last.State.isRefusal() && t.cancelled:
+		return warnOfStart(&reply{State: Unknown, Detail: last.Detail}, true)
 	case !last.State.Started():
 		return &reply{State: Unknown, Detail: "unexpected reply: " + last.Detail}
 	case last.State == OK && r.HealthyFor > 0 && t.version < wireVersion:
 		last.Detail = "an older version: its checks have passed once"
 	}
 	return last
+}
+
+// poll sends the wait q. It cancels the run on a member that is draining as soon as no more scripts
+// may start.
+func (t *target) poll(q *request, timeout time.Duration, isDraining bool) response {
+	r := t.runner
+	if !isDraining {
+		return r.caller.call(r.following, q, timeout, false)
+	}
+	if r.starting.Err() == nil {
+		if answer := r.caller.call(r.starting, q, timeout, false); answer.reply != nil || r.starting.Err() == nil {
+			return answer
+		}
+	}
+	return t.cancel(*q, timeout)
+}
+
+// cancel sends the wait q as a cancel. It keeps trying briefly after the command has stopped
+// waiting for scripts, and uses the lane of starts, which polls cannot fill.
+func (t *target) cancel(q request, timeout time.Duration) response {
+	r := t.runner
+	ctx, end := context.WithCancel(context.WithoutCancel(r.following))
+	defer end()
+	defer context.AfterFunc(r.following, func() {
+		pause(ctx, lastPollTimeout, nil)
+		end()
+	})()
+	if !r.caller.starts.enter(ctx) {
+		return response{}
+	}
+	defer r.caller.starts.leave()
+	t.cancelled = true
+	q.Step, q.Proof = stepCancel, ed25519.Sign(r.key, cancelMessage(r.manifest.digest(), t.name))
+	return r.caller.call(ctx, &q, timeout, true)
+}
+
+// warnOfStart returns the unknown outcome r of a member, with a warning if it may be draining.
+func warnOfStart(r *reply, mayBeDraining bool) *reply {
+	if mayBeDraining && r.State == Unknown {
+		r.Detail += "; not cancelled, so expect the script to start after the drain"
+	}
+	return r
 }
 
 // takeOutput keeps and reports the new output in a reply. It reports whether there was any.

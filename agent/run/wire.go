@@ -81,6 +81,11 @@ func startMessage(run digest, member string, challenge []byte) []byte {
 	return appendFields(nil, "serf run start 1", string(run[:]), member, string(challenge))
 }
 
+// cancelMessage returns the bytes that the temporary key signs to take the start of a member back.
+func cancelMessage(run digest, member string) []byte {
+	return appendFields(nil, "serf run cancel 1", string(run[:]), member)
+}
+
 // appendFields appends each field after its length, so that no byte can move to another field.
 func appendFields(b []byte, fields ...string) []byte {
 	for _, f := range fields {
@@ -97,6 +102,7 @@ const (
 	stepStart   step = "start"
 	stepWait    step = "wait"
 	stepHealth  step = "health" // version 2
+	stepCancel  step = "cancel" // version 2: a wait that first ends the run if it is still draining
 )
 
 // request is a message from the command to a member.
@@ -125,7 +131,7 @@ type request struct {
 
 	// Start.
 	Payload []byte
-	Proof   []byte // signature of startMessage
+	Proof   []byte // signature of startMessage; in a cancel, of cancelMessage
 
 	// Wait. With Seen, the member sends output while the script runs, and replies as soon as it has
 	// something new.

@@ -1,0 +1,102 @@
+package run
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/agent/check"
+)
+
+// interrupted runs c with a drain of 5 s. It closes Stop and ends the context after the given
+// times, unless these are 0.
+func (c *trial) interrupted(stopAfter, endAfter time.Duration) *trial {
+	ctx, end := context.WithCancel(c.w.t.Context())
+	defer end()
+	stop := make(chan struct{})
+	if stopAfter > 0 {
+		time.AfterFunc(stopAfter, func() { close(stop) })
+	}
+	if endAfter > 0 {
+		time.AfterFunc(endAfter, end)
+	}
+	c.Drain, c.Stop, c.began = 5*time.Second, stop, time.Now()
+	if err := c.Run(ctx); err != nil {
+		c.w.t.Errorf("run: %v", err)
+	}
+	return c
+}
+
+const cancelled = " skipped: cancelled before the script started"
+
+func TestInterruptDuringDrainStartsNoScript(t *testing.T) {
+	for _, after := range [][2]time.Duration{{time.Second, 0}, {time.Second, time.Second}, {0, time.Second}} {
+		inSite(t, 3, func(w *world) {
+			c := w.deploy("v1")
+			c.Batch = 2
+			c.interrupted(after[0], after[1]).wantResults("n1"+cancelled, "n2"+cancelled, "n3 skipped")
+			c.wantFinished("n1", time.Second)
+			if w.hosts[1].service.isDrained() {
+				w.t.Error("still drained")
+			}
+			w.Pass(time.Minute)
+			w.wantStarts()
+			w.deploy("v2").want("n1 ok", "n2 ok", "n3 ok")
+		})
+	}
+}
+
+func TestRelapseCancelsDrain(t *testing.T) {
+	inSite(t, 2, func(w *world) {
+		c := w.deploy("v1")
+		c.Drain = time.Minute
+		time.AfterFunc(90*time.Second, func() { w.hosts[1].service.install("v0/0s") })
+		c.want("n1 unhealthy: was ok, but then: check http: status 404", "n2"+cancelled)
+		w.wantStarts("n1 deploy v1")
+	})
+}
+
+func TestCancelThatDoesNotWorkIsReported(t *testing.T) {
+	const warning = "; not cancelled, so expect the script to start after the drain"
+	for want, onCancel := range map[string]func(q *request, pass func(*request) *reply) *reply{
+		"unknown: the command was interrupted" + warning: func(*request, func(*request) *reply) *reply { return nil },
+		"unknown: the command has not cancelled the run" + warning: func(q *request, pass func(*request) *reply) *reply {
+			q.Proof[0]++
+			return pass(q)
+		},
+		"ok": func(q *request, pass func(*request) *reply) *reply {
+			time.Sleep(4500 * time.Millisecond) // the script is running then
+			return pass(q)
+		},
+	} {
+		inSite(t, 1, func(w *world) {
+			c := w.deploy("v1")
+			c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
+				q, _ := decode[request](body)
+				if q.Step != stepCancel {
+					return c.relay(ctx, member, body)
+				}
+				if r := onCancel(&q, func(q *request) *reply { return w.send(member, q) }); r != nil {
+					return encode(relayed{Reply: encode(r)}), nil
+				}
+				return encode(relayed{Error: "timeout"}), nil
+			}
+			c.interrupted(time.Second, 30*time.Second).wantResults("n1 " + want)
+			w.Pass(time.Minute)
+			w.wantStarts("n1 deploy v1")
+		})
+	}
+}
+
+func TestFailingCheckNamesMaintenance(t *testing.T) {
+	for drain, want := range map[string]bool{"disk": true, "": false, drainReasonPrefix + "sh": false} {
+		statuses := []check.Status{{Name: "http", Reason: "status 502", Drain: drain}}
+		_, judged := newTrialPeriod(time.Now(), 0, 0).judge(statuses, time.Now())
+		for _, detail := range []string{judged, currentHealth(statuses, time.Now()).Detail} {
+			if strings.Contains(detail, "tag drain_http="+drain) != want {
+				t.Errorf("with the drain %q: %s", drain, detail)
+			}
+		}
+	}
+}
