@@ -87,13 +87,19 @@ func writeImportPage(path, output string) error {
 // renameModule replaces the module path "serf" in go.mod and in all Go files, including strings
 // that contain package paths.
 func renameModule(directory, path string) error {
+	goMod := filepath.Join(directory, "go.mod")
+	// Git also finds the repository of another project around an unpacked archive of the source.
+	if content, _ := os.ReadFile(goMod); !slices.Contains(strings.Split(string(content), "\n"), "module serf") {
+		return errors.New(`the commit HEAD has no go.mod with the line "module serf"` +
+			"\nRun make module in a clone of serf's repository, on its main branch")
+	}
 	return filepath.WalkDir(directory, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
 		before, after := `"serf/`, `"`+path+`/`
 		switch {
-		case name == filepath.Join(directory, "go.mod"):
+		case name == goMod:
 			before, after = "module serf\n", "module "+path+"\n"
 		case filepath.Ext(name) != ".go":
 			return nil

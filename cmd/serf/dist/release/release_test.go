@@ -186,3 +186,49 @@ func TestVersionComesFromGit(t *testing.T) {
 		t.Errorf("with a changed file: got %q, want a version that ends in .dirty", got)
 	}
 }
+
+// TestTagHasThePublicPathOrIsNotMade makes releases in repositories with unusual contents and settings.
+func TestTagHasThePublicPathOrIsNotMade(t *testing.T) {
+	const path = "example.com/serf"
+	for name, tt := range map[string]struct {
+		change  string
+		refused bool
+	}{
+		"line ends of Windows": {"git config core.autocrlf true", false},
+		"sparse checkout":      {"git sparse-checkout set other", false},
+		"uncommitted changes":  {"echo broken >go.mod; git add go.mod; echo broken >agent/a.go", false},
+		"another project":      {"git rm -q go.mod; git commit -qm two", true},
+		"a release":            {"echo module example.com/old >go.mod; git commit -qam two", true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
+			shell := func(script string) string {
+				t.Helper()
+				out, err := exec.Command("sh", "-ec", script).CombinedOutput()
+				if err != nil {
+					t.Fatalf("%s: %v\n%s", script, err, out)
+				}
+				return string(out)
+			}
+			shell(`git init -q; git config user.name t; git config user.email t@example.com; mkdir agent
+				echo module serf >go.mod; echo 'import "serf/swim"' >agent/a.go; git add .; git commit -qm one; ` + tt.change)
+			const state = "git rev-parse HEAD; git status --porcelain; git diff; git diff --cached"
+			before := shell(state)
+			err := source{version: "v1.2.3"}.releaseModule(path, t.TempDir())
+			if after := shell(state); after != before {
+				t.Errorf("got the repository\n%swant it as it was:\n%s", after, before)
+			}
+			if tags := shell("git tag"); tt.refused != (err != nil) || tt.refused != (tags == "") {
+				t.Fatalf("got %v and the tags %q, want refused: %v", err, tags, tt.refused)
+			}
+			if tt.refused {
+				return
+			}
+			want := "module " + path + "\nimport \"" + path + "/swim\"\n"
+			if got := shell("git show v1.2.3:go.mod v1.2.3:agent/a.go"); got != want {
+				t.Errorf("got the files %q, want %q", got, want)
+			}
+		})
+	}
+}

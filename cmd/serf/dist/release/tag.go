@@ -38,9 +38,11 @@ func (c checkout) files() string { return filepath.Join(c.temporary, "files") }
 
 func (c checkout) remove() { _ = os.RemoveAll(c.temporary) }
 
-// git runs a command of git with additional variables, and returns its output.
+// git runs a command of git with additional variables, and returns its output. The copy has all
+// files as they were committed, whatever the user has chosen for their own files.
 func (c checkout) git(env []string, args ...string) (string, error) {
-	cmd := exec.Command("git", append([]string{"--work-tree=" + c.files()}, args...)...)
+	options := []string{"--work-tree=" + c.files(), "-c", "core.autocrlf=false", "-c", "core.eol=lf", "-c", "core.sparseCheckout=false"}
+	cmd := exec.Command("git", append(options, args...)...)
 	cmd.Env = append(append(os.Environ(), env...), "GIT_INDEX_FILE="+filepath.Join(c.temporary, "index"))
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
