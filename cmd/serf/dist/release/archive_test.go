@@ -29,11 +29,14 @@ func TestArchiveRunsForNewUser(t *testing.T) {
 			grep "^\./serf agent" README.md >start
 			. ./start
 			until ./serf members | grep -q "^two .*alive"; do sleep 0.1; done
-			test -s man/man1/serf-agent.1 && test -s man/man7/serf-handlers.7
-			grep -q "Apache License" LICENSE && grep -q "urfave/cli" LICENSE
+			test -s man/man1/serf-agent.1; test -s man/man7/serf-handlers.7
+			grep -q "Apache License" LICENSE; grep -q "urfave/cli" LICENSE
 			bash -ec ". completions/serf.bash"
 			test "$(wc -l <start)" = 2
+			moved=$HOME/.local/share/doc/serf/counters.md
+			install -D /dev/null "$moved"
 			PREFIX=$HOME/.local ./install.sh
+			test ! -e "$moved"
 			serf=$HOME/.local/bin/serf
 			$serf agent -node=three -bind=127.0.0.3:7948 -rpc-addr=127.0.0.3 -join=127.0.0.1:7946 -event-handler="query:hello=echo hi" &
 			until $serf members | grep -q "^three .*alive"; do sleep 0.1; done
