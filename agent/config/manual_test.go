@@ -4,9 +4,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 var update = flag.Bool("update", false, "write the table of keys into the manual")
@@ -35,6 +39,28 @@ func TestManualListsEveryKey(t *testing.T) {
 	}
 	if err := os.WriteFile(manualPath, []byte(before+manualBegin+want+rest[end+1:]), 0o644); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// The guides show JSON only as configuration files. Output is in the reference.
+func TestManualShowsOnlyFilesThatLoad(t *testing.T) {
+	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is valid
+	block := regexp.MustCompile("(?s)```json\n(.*?)```")
+	found := 0
+	for _, page := range pages {
+		content, err := os.ReadFile(page)
+		testutil.Require(t, err)
+		for _, m := range block.FindAllStringSubmatch(string(content), -1) {
+			found++
+			file := filepath.Join(t.TempDir(), "example.json")
+			testutil.WriteFile(t, file, m[1])
+			if _, err := Load([]string{file}); err != nil {
+				t.Errorf("%s: %s%v", page, m[1], err)
+			}
+		}
+	}
+	if found < 5 {
+		t.Errorf("%d examples found, want at least 5: this test expects another format of the pages", found)
 	}
 }
 
