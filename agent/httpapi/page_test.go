@@ -558,6 +558,34 @@ func TestPageIsReadable(t *testing.T) {
 	checkReadable(ctx, t)
 }
 
+// splitNumbers lists the numbers in the table of members and the agent's details that span two lines.
+const splitNumbers = `[...document.querySelectorAll('#members td, #agent dd, #agent dd *')].flatMap((e) => [...e.childNodes])
+	.filter((node) => node.nodeType === Node.TEXT_NODE)
+	.flatMap((node) => [...node.data.matchAll(/\d+/g)].filter((m) => {
+		const range = new Range();
+		range.setStart(node, m.index);
+		range.setEnd(node, m.index + m[0].length);
+		return range.getClientRects().length > 1;
+	}).map((m) => m[0] + ' in ' + node.data)).join('; ')`
+
+func TestPageKeepsTheNumbersOfAddressesWhole(t *testing.T) {
+	for _, addr := range []string{"127.77.10.1:7946", "192.168.200.200:17946", "[fd00::1]:7946"} {
+		members := cluster(2)
+		for _, m := range members {
+			m.Addr = netip.MustParseAddrPort(addr)
+		}
+		ctx := openPage(t, serve(t, newFake(members...)), 1440, 900)
+		waitFor(ctx, t, addr, fmt.Sprintf("document.querySelector('#agent').textContent.includes(%q) && "+
+			"document.querySelector('#agent').textContent.includes('Running for')", addr))
+		for _, width := range []int64{320, 640, 960, 1100, 1440} {
+			emulate(ctx, t, "light", width, 900)
+			if split, err := chromedp.Run(ctx, chromedp.Evaluate[string](splitNumbers)); err != nil || split != "" {
+				t.Errorf("%d pixels: got the split numbers %q, %v; want none", width, split, err)
+			}
+		}
+	}
+}
+
 // checkReadable looks for problems of contrast and layout in all sizes and colour schemes.
 func checkReadable(ctx context.Context, t *testing.T) {
 	t.Helper()

@@ -22,6 +22,9 @@ export function causeText(failure) {
 
 const hostPort = ({ address, port }) => (address.includes(':') ? `[${address}]:${port}` : `${address}:${port}`);
 
+// buildAddress returns an element for the address and port. A narrow column wraps it before the port.
+export const buildAddress = (m) => h('span', null, hostPort(m).replace(/:\d+$/, ''), h('wbr'), `:${m.port}`);
+
 // details returns texts for what an event says about one of its members: the cause of its failure,
 // or the changes of its address, services and tags.
 export function details(m) {
@@ -115,7 +118,7 @@ function buildFacts(m, self) {
       'p',
       { class: 'state' },
       h('span', { class: look }, `${symbols[look]} ${m.status}`),
-      h('span', null, hostPort(m)),
+      buildAddress(m),
       m.self && h('span', { class: 'muted' }, 'this agent'),
     ),
     h('div', null, outages(m).map((s) => buildOutage(m, s)), m.last_failure && buildFailure(m)),

@@ -1,7 +1,7 @@
 // This module draws the page.
 
 import { cluster, followMember, logIn, logOut, start } from './cluster.js';
-import { buildDetails, buildTime, causeText, copy, drawMember, eventTexts } from './member.js';
+import { buildAddress, buildDetails, buildTime, causeText, copy, drawMember, eventTexts } from './member.js';
 import { countServers, downText, drawServices, outageLook, outageText, outages } from './services.js';
 import {
   ago, clock, count, duration, format, h, looks, name, nameList, othersRow, sentence, shorten, symbols, update, updateList, visible,
@@ -446,7 +446,7 @@ function drawAgent({ self }) {
   const { status } = cluster;
   const rows = [
     ['Name', self && name(self.name)],
-    ['Address', self && `${self.address}:${self.port}`],
+    ['Address', self && buildAddress(self)],
     ['Version', status?.version],
     ['Running for', status && duration(Date.parse(status.started))],
     ['Encryption', cluster.encryption],
