@@ -78,7 +78,7 @@ type (
 	//	Keys        map[string]int    // number of members by key; only of ListKeys
 	//	PrimaryKeys map[string]int    // the same for primary keys
 	//	NotStored   []string          // members that would have other keys after a restart
-	KeyResult = membership.KeyResult
+	KeyResult = eventbus.KeyResult
 	// Keyring is an ordered list of encryption keys: see [Config.Keyring].
 	Keyring = envelope.Keyring
 	// LabelMode is a step in introducing a label, such as [LabelAccept]: see [Agent.SetLabel].

@@ -138,3 +138,19 @@ func responseSize(head ResponseMessage, payload []byte) int {
 	head.Payload = payload
 	return len(AppendResponse(nil, &head))
 }
+
+// KeyResult contains the responses to a key operation.
+type KeyResult struct {
+	// Messages contains the messages of members by their names, mostly errors.
+	Messages map[string]string
+	// Keys is the number of members that have each key, in base64. PrimaryKeys is the number of
+	// members whose primary key it is. Only ListKeys sets them. Other operations count responses
+	// under the empty key.
+	Keys, PrimaryKeys map[string]int
+	// NumNodes is the number of members, NumResp that of responses, and NumErr that of errors among
+	// these.
+	NumNodes, NumResp, NumErr int
+	// NotStored are the sorted names of members whose changed keys a restart would undo. HashiCorp
+	// Serf and earlier releases do not report this.
+	NotStored []string
+}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/membership/internal/effect"
+	"serf/membership/internal/roster"
 	"serf/swim"
 )
 
@@ -77,19 +79,6 @@ func TestBroadcastReachesAllOtherApplicationsOnce(t *testing.T) {
 		if len(h.delivered) > 0 {
 			t.Errorf("%s: subscribers got %q", h.name, h.delivered)
 		}
-	}
-}
-
-func TestStateSourcesAreBounded(t *testing.T) {
-	w := newWorld(t, 1, 10, func(c *Config) { c.ApplicationState = true })
-	w.joinAll()
-	a := w.hosts[0]
-	for _, h := range w.hosts[1:] {
-		a.onStateReceived(w.now, 1, &ApplicationState{From: h.name})
-		a.onStateReceived(w.now, 1, &ApplicationState{From: "no member " + h.name})
-	}
-	if want := []string{"n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"}; !slices.Equal(a.stateSync.sources, want) {
-		t.Errorf("got %q, want the latest members: %q", a.stateSync.sources, want)
 	}
 }
 
@@ -172,16 +161,16 @@ func TestApplicationStateIsAnUnknownFieldForOthers(t *testing.T) {
 	if HasApplicationState(state) || !HasApplicationState(with) {
 		t.Error("HasApplicationState is wrong for one of the two states")
 	}
-	old, err := decodePushPull(with.User, nil)
+	old, err := roster.DecodePushPull(with.User, nil)
 	if err != nil || len(old.StatusLTimes) != 1 {
 		t.Errorf("with the field: %+v, %v", old, err)
 	}
-	application, rest := cutApplicationState(with.User)
+	application, rest := effect.CutApplicationState(with.User)
 	if application == nil || application.From != "n9" || len(application.State) != 100_000 || string(rest) != string(state.User) {
 		t.Errorf("cut: got %+v and %d bytes, want the former state", application, len(rest))
 	}
 	for n := range 200 { // truncated
-		if application, rest := cutApplicationState(with.User[:n]); application != nil || len(rest) != n {
+		if application, rest := effect.CutApplicationState(with.User[:n]); application != nil || len(rest) != n {
 			t.Errorf("%d bytes: got %+v", n, application)
 		}
 	}

@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"serf/eventbus"
+	"serf/membership/internal/delivery"
+	"serf/membership/internal/spread"
+	"serf/membership/internal/wire"
 	"serf/swim"
 )
 
@@ -19,7 +22,7 @@ func newFilledCluster(n int) (*testCluster, []*swim.Info) {
 	infos := make([]*swim.Info, n)
 	for i := range infos {
 		infos[i] = roleInfo(fmt.Sprintf("node-%05d", i), "web")
-		if err := m.table.onJoin(0, infos[i]); err != nil {
+		if err := m.table.OnJoin(0, infos[i]); err != nil {
 			panic(err)
 		}
 		m.endInputWithoutNode()
@@ -41,27 +44,27 @@ func BenchmarkStateMerged(b *testing.B) {
 	b.ReportAllocs()
 	b.SetBytes(int64(len(state)))
 	for b.Loop() {
-		m.mergeUserState(m.now, state, mergeOptions{})
+		m.mergeUserState(m.now, state, delivery.MergeOptions{})
 	}
 }
 
 func BenchmarkMemberChangePublished(b *testing.B) {
 	m, infos := newFilledCluster(benchMembers)
-	m.table.list()
+	m.table.List()
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		m.table.onDeparture(0, infos[1+i%9000].Name, false, nil)
-		if err := m.table.onJoin(0, infos[1+i%9000]); err != nil {
+		m.table.OnDeparture(0, infos[1+i%9000].Name, false, nil)
+		if err := m.table.OnJoin(0, infos[1+i%9000]); err != nil {
 			b.Fatal(err)
 		}
-		m.table.list()
+		m.table.List()
 		m.endInputWithoutNode()
 	}
 }
 
 func BenchmarkKnownIntentIgnored(b *testing.B) {
 	m, _ := newFilledCluster(benchMembers)
-	message := appendJoin(nil, joinIntent{LTime: 0, Node: "node-00007"})
+	message := wire.AppendJoin(nil, wire.JoinIntent{LTime: 0, Node: "node-00007"})
 	b.ReportAllocs()
 	for b.Loop() {
 		m.onMessage(m.now, message)
@@ -105,12 +108,12 @@ func BenchmarkMemberMemory(b *testing.B) {
 		runtime.ReadMemStats(&before)
 		m := newTestCluster("node-00000")
 		for _, info := range infos {
-			if err := m.table.onJoin(0, info); err != nil {
+			if err := m.table.OnJoin(0, info); err != nil {
 				b.Fatal(err)
 			}
 			m.endInputWithoutNode()
 		}
-		m.table.list()
+		m.table.List()
 		runtime.GC()
 		runtime.ReadMemStats(&after)
 		b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/benchMembers, "bytes/member")
@@ -131,24 +134,24 @@ func BenchmarkUserEventPassedOn(b *testing.B) {
 		m.onMessage(m.now, message)
 		for m.NextEffect() != nil {
 		}
-		m.broadcasts.queues[queueEvent].Prune(64)
+		m.network.queues[spread.Events].Prune(64)
 	}
 }
 
 // BenchmarkQueryOfTenThousand measures a query that 10,000 members ack and respond to.
 func BenchmarkQueryOfTenThousand(b *testing.B) {
 	m, _ := newFilledCluster(10_000)
-	members := m.table.list()
+	members := m.table.List()
 	var message []byte
 	b.ReportAllocs()
 	for b.Loop() {
-		id, err := m.startQuery(m.now, &QueryParams{Name: "up", Ack: true}, runningQuery{token: 1})
+		id, err := m.queries.Start(m.now, 1, &QueryParams{Name: "up", Ack: true})
 		if err != nil {
 			b.Fatal(err)
 		}
 		ends := 0
 		drain := func() {
-			m.handleQueryUpdates(m.now)
+			m.queries.HandleUpdates(m.now)
 			for e := m.NextEffect(); e != nil; e = m.NextEffect() {
 				if e.Kind == EffectDone {
 					ends++

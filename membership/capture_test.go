@@ -7,6 +7,10 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/membership/internal/delivery"
+	"serf/membership/internal/roster"
+	"serf/membership/internal/spread"
+	"serf/membership/internal/wire"
 	"serf/sim/testutil"
 	"serf/swim"
 )
@@ -25,7 +29,7 @@ func newCapturedCluster(local string) *testCluster {
 	for i, name := range []string{"node-a", "node-b", "node-c"} {
 		info := roleInfo(name, "")
 		info.Addr, info.Versions = capturedAddr(i), swim.Versions{1, 5, 2, 2, 5, 5}
-		if err := m.table.onJoin(0, info); err != nil {
+		if err := m.table.OnJoin(0, info); err != nil {
 			panic(err)
 		}
 	}
@@ -61,7 +65,7 @@ func TestCapturedQueryGetsReferenceReplies(t *testing.T) {
 	c := newCapturedCluster("node-c")
 	c.onMessage(c.now, query)
 	sent := map[string]int{}
-	for _, s := range c.unicasts {
+	for _, s := range c.unicasts() {
 		switch {
 		case s.to == capturedAddr(0) && bytes.Equal(s.message, ack):
 			sent["ack"]++
@@ -74,32 +78,22 @@ func TestCapturedQueryGetsReferenceReplies(t *testing.T) {
 	if sent["ack"] != 1 || sent["relay"] != 1 {
 		t.Errorf("node-c sends %v, want one ack and one relayed ack", sent)
 	}
-	if n := c.broadcasts.queues[queueQuery].Len(); n != 1 {
+	if n := c.gossip.Len(spread.Queries); n != 1 {
 		t.Errorf("%d queries are gossiped on, want 1", n)
 	}
 
 	b := newCapturedCluster("node-b")
 	b.onMessage(b.now, query)
-	if len(b.unicasts) != 0 {
-		t.Errorf("node-b, which was not asked, sends %d messages", len(b.unicasts))
+	if len(b.unicasts()) != 0 {
+		t.Errorf("node-b, which was not asked, sends %d messages", len(b.unicasts()))
 	}
 	b.onMessage(b.now, relay)
-	if len(b.unicasts) != 1 || b.unicasts[0].to != capturedAddr(0) || !bytes.Equal(b.unicasts[0].message, ack) {
-		t.Errorf("node-b forwards %+v, want the ack to node-a", b.unicasts)
+	if len(b.unicasts()) != 1 || b.unicasts()[0].to != capturedAddr(0) || !bytes.Equal(b.unicasts()[0].message, ack) {
+		t.Errorf("node-b forwards %+v, want the ack to node-a", b.unicasts())
 	}
 	b.onMessage(b.now, eventbus.AppendRelayTo(nil, capturedAddr(7), "node-a", ack))
-	if len(b.unicasts) != 1 || b.queries.Stats().RelayRefused != 1 {
+	if len(b.unicasts()) != 1 || b.Stats().Queries.RelayRefused != 1 {
 		t.Error("node-b relays an ack to a non-member")
-	}
-}
-
-func TestQueuedRepliesAreBounded(t *testing.T) {
-	m := newCapturedCluster("node-a")
-	for range 2 * unicastsMax {
-		m.send(m.now, capturedAddr(1), nil, false)
-	}
-	if n := m.counters.SendsDropped; len(m.unicasts) != unicastsMax || n != unicastsMax {
-		t.Errorf("%d answers wait, %d were dropped", len(m.unicasts), n)
 	}
 }
 
@@ -108,14 +102,14 @@ func TestForgedClocksAreRejected(t *testing.T) {
 	for _, b := range [][]byte{
 		eventbus.AppendUser(nil, &eventbus.UserMessage{LTime: 1<<64 - 1, Name: []byte("x")}),
 		eventbus.AppendQuery(nil, &eventbus.QueryMessage{LTime: 1<<64 - 1, Name: []byte("x"), Timeout: time.Second}),
-		encodePushPull(&pushPull{LTime: 1<<64 - 1, EventLTime: 1<<64 - 1, QueryLTime: 1<<64 - 1}),
+		encodePushPull(&roster.PushPull{LTime: 1<<64 - 1, EventLTime: 1<<64 - 1, QueryLTime: 1<<64 - 1}),
 	} {
 		m.onMessage(m.now, b)
-		if b[0] == byte(typePushPull) {
-			m.mergeUserState(m.now, b, mergeOptions{ignoreOld: true})
+		if b[0] == byte(wire.TypePushPull) {
+			m.mergeUserState(m.now, b, delivery.MergeOptions{IgnoreOld: true})
 		}
 	}
-	if e, q, c := m.Cluster.events.user.Time(), m.queries.Time(), m.table.clock.Time(); e != 1 || q != 1 || c != 1 || m.Cluster.events.user.MinTime() != 0 {
-		t.Errorf("clocks %d, %d, %d, least time %d; want them unmoved", e, q, c, m.Cluster.events.user.MinTime())
+	if e, q, c := m.Cluster.events.Time(), m.queries.Time(), m.table.Time(); e != 1 || q != 1 || c != 1 || m.Cluster.events.MinTime() != 0 {
+		t.Errorf("clocks %d, %d, %d, least time %d; want them unmoved", e, q, c, m.Cluster.events.MinTime())
 	}
 }

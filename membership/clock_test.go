@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/membership/internal/roster"
 	"serf/membership/lamport"
 	"serf/membership/snapshot"
 	"serf/swim"
@@ -155,10 +156,10 @@ func TestNewMemberJoinsClusterWithClocksAtTheEnd(t *testing.T) {
 		h.join(w.hosts[0])
 	}
 	w.run(15 * time.Second)
-	forged := clocks{lamport.RestoreMax, lamport.RestoreMax, lamport.RestoreMax}
+	forged := encodePushPull(&roster.PushPull{LTime: lamport.RestoreMax, EventLTime: lamport.RestoreMax, QueryLTime: lamport.RestoreMax})
 	for _, h := range w.hosts[:5] {
 		for range 10 {
-			h.followClocks(w.now, forged, false)
+			h.repair.MergeStatuses(w.now, forged, false)
 		}
 		h.endInput(w.now)
 		h.drain()
@@ -179,9 +180,9 @@ func TestClusterFollowsClocksOfHashiCorpSerf(t *testing.T) {
 	w.joinAll()
 	for _, h := range w.hosts[:2] { // as after a forged message
 		for range 4 {
-			h.table.clock.Witness(h.table.clock.Time() + lamport.AheadMax)
-			h.Cluster.events.user.FollowPeer(h.Cluster.events.user.Time() + lamport.AheadMax)
-			h.Cluster.queries.FollowPeer(h.Cluster.queries.Time() + lamport.AheadMax)
+			h.table.FollowClock(h.table.Time() + lamport.AheadMax)
+			h.Cluster.events.FollowClock(h.Cluster.events.Time() + lamport.AheadMax)
+			h.Cluster.queries.FollowClock(h.Cluster.queries.Time() + lamport.AheadMax)
 		}
 	}
 	w.run(20 * time.Minute)

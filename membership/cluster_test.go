@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"serf/membership/internal/env"
+	"serf/membership/internal/spread"
+	"serf/membership/internal/wire"
 	"serf/swim"
 )
 
@@ -42,9 +45,9 @@ func TestJoinMakesOneCluster(t *testing.T) {
 	// All members have all join intents, not only the alive messages.
 	w.run(5 * time.Second)
 	for _, h := range w.hosts[1:] {
-		want := h.table.ltime(h.table.find(h.name))
+		want := h.table.LTime(h.name)
 		for _, viewer := range w.hosts {
-			if got := viewer.table.ltime(viewer.table.find(h.name)); got != want || got == 0 {
+			if got := viewer.table.LTime(h.name); got != want || got == 0 {
 				t.Errorf("%s has %s at %d, want %d", viewer.name, h.name, got, want)
 			}
 		}
@@ -57,7 +60,7 @@ func TestJoinReportsUnreachableTargets(t *testing.T) {
 	if d := w.hosts[0].join(w.hosts[2]); !errors.Is(d.Err, ErrJoinFailed) || d.Joined != 0 || len(d.Failures) != 1 {
 		t.Errorf("join of a dead host: %+v", d)
 	}
-	if got := w.hosts[0].table.clock.Time(); got != 1 {
+	if got := w.hosts[0].table.Time(); got != 1 {
 		t.Errorf("clock %d after a failed join, want 1: nothing is announced", got)
 	}
 	d := w.hosts[0].join(w.hosts[2], w.hosts[1], w.hosts[2], w.hosts[1])
@@ -155,7 +158,7 @@ func TestLeaveWithoutGossipEndsAfterItsTimeouts(t *testing.T) {
 	w.joinAll()
 	w.hosts[1].crash()
 	h := w.hosts[0]
-	for h.broadcasts.queues[queueIntent].Len() > 0 {
+	for h.gossip.Len(spread.Intents) > 0 {
 		w.run(time.Second)
 	}
 	w.cut = func(_, _ *host) bool { return true }
@@ -199,8 +202,8 @@ func TestFailedMemberIsReconnected(t *testing.T) {
 	if got := w.hosts[0].Stats().Reconnects + isolated.Stats().Reconnects; got == 0 {
 		t.Error("no member reconnected, but all are alive")
 	}
-	if at := w.hosts[0].NextDeadline(); at.IsZero() || w.hosts[0].rejoin.reconnectAt != never {
-		t.Errorf("the reconnect timer is armed at %v although no member failed", w.hosts[0].rejoin.reconnectAt)
+	if at := w.hosts[0].NextDeadline(); at.IsZero() || w.hosts[0].reconnect.Deadline() != env.Never {
+		t.Errorf("the reconnect timer is armed at %v although no member failed", w.hosts[0].reconnect.Deadline())
 	}
 }
 
@@ -273,10 +276,11 @@ func TestForceLeaveWithTimeOfJoinIsRefuted(t *testing.T) {
 	w := newWorld(t, 26, 3)
 	remover, joiner, other := w.hosts[0], w.hosts[1], w.hosts[2]
 	remover.do(func(c *Cluster, now time.Time) error { return c.ForceLeave(now, 1, joiner.name, false) })
-	other.table.clock.Witness(remover.table.clock.Time() - 2)
+	leftAt := remover.table.Time() - 1
+	other.table.FollowClock(leftAt)
 	joiner.join(other)
-	if i, own := remover.table.intents.byName[joiner.name], joiner.table.ltime(joiner.table.find(joiner.name)); i.ltime != own {
-		t.Fatalf("a leave at %d and a join at %d, want the same time", i.ltime, own)
+	if own := joiner.table.LTime(joiner.name); leftAt != own {
+		t.Fatalf("a leave at %d and a join at %d, want the same time", leftAt, own)
 	}
 	w.run(time.Minute)
 	remover.join(other)
@@ -430,7 +434,7 @@ func TestExpiredMembersAreReapedEverywhere(t *testing.T) {
 	if got := w.hosts[0].events[len(w.hosts[0].events)-1]; got != "member-reap n2" {
 		t.Errorf("last event %q, want the reap", got)
 	}
-	if w.hosts[0].reapAt != never {
+	if w.hosts[0].table.Deadline() != env.Never {
 		t.Error("the reap timer is armed although nothing is left to forget")
 	}
 }
@@ -515,7 +519,7 @@ func TestLongQueueIsReportedOnceAndBounded(t *testing.T) {
 	w := newWorld(t, 19, 1, func(c *Config) { c.QueueDepthWarning, c.MinQueueDepth = 3, 5 })
 	h := w.hosts[0]
 	for i := range 10 {
-		h.onMessage(w.now, appendJoin(nil, joinIntent{LTime: 5, Node: fmt.Sprint("x", i)}))
+		h.onMessage(w.now, wire.AppendJoin(nil, wire.JoinIntent{LTime: 5, Node: fmt.Sprint("x", i)}))
 	}
 	s := h.Stats()
 	if s.IntentQueue != 5 || s.QueuePruned != 5 || s.QueueWarnings != 1 {
@@ -527,7 +531,7 @@ func TestViewIsTheSameUntilSomethingChanges(t *testing.T) {
 	w := newWorld(t, 20, 2)
 	h := w.hosts[0]
 	before := h.View()
-	h.onMessage(w.now, appendJoin(nil, joinIntent{LTime: 50, Node: "unknown"}))
+	h.onMessage(w.now, wire.AppendJoin(nil, wire.JoinIntent{LTime: 50, Node: "unknown"}))
 	if h.View() != before {
 		t.Error("an intent of an unknown member made a new view")
 	}
@@ -637,7 +641,7 @@ func TestIgnoreOldAffectsOnlyItsJoin(t *testing.T) {
 	w := newWorld(t, 22, 3, func(c *Config) { c.ReplayMissed = true })
 	for i, h := range w.hosts[1:] {
 		for range 10 * (i + 1) {
-			h.Cluster.events.user.FollowPeer(h.Cluster.events.user.Time() + 1)
+			h.Cluster.events.FollowClock(h.Cluster.events.Time() + 1)
 		}
 	}
 	h := w.hosts[0]
@@ -647,7 +651,7 @@ func TestIgnoreOldAffectsOnlyItsJoin(t *testing.T) {
 	w.hosts[2].do(func(c *Cluster, now time.Time) error { return c.Join(now, 1, []JoinTarget{{Addr: h.addr}}, false) })
 	h.wait(1)
 	w.hosts[2].wait(1)
-	if got, clock := h.Cluster.events.user.MinTime(), h.Cluster.events.user.Time(); got != 11 || clock != 21 {
+	if got, clock := h.Cluster.events.MinTime(), h.Cluster.events.Time(); got != 11 || clock != 21 {
 		t.Errorf("event minimum %d, clock %d, want 11 and 21", got, clock)
 	}
 }
@@ -663,7 +667,7 @@ func TestProtocolVersionIsUpdatedAfterAQuickRestart(t *testing.T) {
 	h.join(w.hosts[0])
 	w.run(10 * time.Second)
 	for _, other := range w.hosts {
-		if got := other.table.find(h.name).member.Versions[5]; got != ProtocolVersionMax {
+		if got := other.table.Member(h.name).Versions[5]; got != ProtocolVersionMax {
 			t.Errorf("%s shows version %d, want %d", other.name, got, ProtocolVersionMax)
 		}
 	}

@@ -2,20 +2,74 @@ package membership
 
 import (
 	"bytes"
-	"maps"
 	"net/netip"
-	"slices"
 	"time"
 
-	"serf/broadcast"
+	"serf/membership/internal/query"
+	"serf/membership/internal/reconnect"
+	"serf/membership/internal/roster"
+	"serf/membership/internal/spread"
+	"serf/membership/internal/wire"
+	"serf/membership/snapshot"
 )
 
-// broadcastWait is a command that ends when its broadcast has been sent often enough.
-type broadcastWait struct {
-	token      Token
-	id         broadcast.ID // in the intent queue; 0: the metadata in the failure detector
-	deadline   int64
-	timeoutErr error // Done.Err after the deadline
+// Join exchanges member lists with the members at the targets, at first JoinDialsMax concurrently.
+// Done contains the number of targets that responded; its Err is ErrJoinFailed if there were none.
+// With ignoreOld, user events from before the join are not delivered. Without it, the latest ones
+// are, unless an earlier Join has ignored them.
+//
+// It returns ErrJoinState after Leave or Shutdown, or ErrBusy. In these cases nothing has changed.
+func (c *Cluster) Join(now time.Time, token Token, targets []JoinTarget, ignoreOld bool) error {
+	if c.env.State() != StateAlive {
+		return ErrJoinState
+	}
+	if c.busy() {
+		return ErrBusy
+	}
+	c.joins.Start(now, token, targets, ignoreOld)
+	c.drainSwim(now)
+	c.endInput(now)
+	return nil
+}
+
+// SeedsMax is the maximum number of seeds. Each is compared with all members whenever one of them
+// is to be contacted.
+const SeedsMax = reconnect.SeedsMax
+
+// SetSeeds is ReplaceSeeds without literal addresses.
+func (c *Cluster) SetSeeds(now time.Time, seeds []JoinTarget) { c.ReplaceSeeds(now, nil, seeds) }
+
+// ReplaceSeeds replaces the addresses of Config.Seeds, for example after a change in DNS. Addresses
+// beyond SeedsMax are ignored. The slices are copied.
+//
+// resolved are the current answers for host names and lists. This member merges with any agent
+// there. An address in literal, like those of Config.Seeds, says less: once its member has left or
+// was removed, it only leads to that member or its cluster.
+func (c *Cluster) ReplaceSeeds(now time.Time, literal, resolved []JoinTarget) {
+	c.reconnect.ReplaceSeeds(literal, resolved)
+	c.endInput(now)
+}
+
+// Leave announces that this member leaves, so that other members do not consider it failed. Done
+// follows when the departure has been gossiped or has timed out. The member remains reachable until
+// the driver stops it. Pending user events are sent first, within BroadcastTimeout. After the
+// member has left, Done follows immediately.
+//
+// It returns ErrLeaving during another Leave, and ErrShutdown. In these cases nothing has changed.
+func (c *Cluster) Leave(now time.Time, token Token) error {
+	switch c.env.State() {
+	case StateLeaving:
+		return ErrLeaving
+	case StateShutdown:
+		return ErrShutdown
+	case StateLeft:
+		c.env.Done(Done{Token: token})
+		return nil
+	}
+	c.recorder.Record(snapshot.Record{Kind: snapshot.RecordLeave})
+	c.repair.NoteIntent(c.leave.Start(now, token, c.joins.IsDialing()))
+	c.endInput(now)
+	return nil
 }
 
 // ForceLeave changes the status of a failed member to left in the whole cluster. A member that is
@@ -25,36 +79,33 @@ type broadcastWait struct {
 // It returns ErrStopped, ErrBusy, or an error if node is too long to be gossiped. In these cases
 // nothing has changed.
 func (c *Cluster) ForceLeave(now time.Time, token Token, node string, prune bool) error {
-	if c.stopped() {
-		return ErrStopped
-	}
-	if c.busy() {
-		return ErrBusy
+	if err := c.admit(); err != nil {
+		return err
 	}
 	// A member that has just joined uses the local clock for its join intent. The leave intent must
 	// be later, in case the join intent has not arrived yet.
-	m := leaveIntent{LTime: later(c.table.clock.Time()), Node: node, Prune: prune}
-	if err := c.broadcasts.check(appendLeave(nil, m)); err != nil {
+	m := wire.LeaveIntent{LTime: roster.Later(c.table.Time()), Node: node, Prune: prune}
+	if err := c.gossip.Check(wire.AppendLeave(nil, m)); err != nil {
 		return err
 	}
 	// Count before the intent is applied: in a cluster of two, the other member must receive it to
 	// refute it.
-	others := c.table.othersAlive(true)
-	c.abandonLost(node)
+	others := c.table.OthersAlive(true)
+	c.reconnect.AbandonLost(node)
 	// This only fails if too many intents are stored.
-	c.table.leaveIntent(c.at(now), m.LTime, m.Node, m.Prune)
-	c.noteIntent(m.LTime)
+	c.table.OnLeaveIntent(c.env.At(now), m.LTime, m.Node, m.Prune)
+	c.repair.NoteIntent(m.LTime)
 	c.deliverChanges(now)
 	if !others {
-		c.done(Done{Token: token})
+		c.env.Done(Done{Token: token})
 		c.endInput(now)
 		return nil
 	}
-	id, err := c.broadcast(now, queueIntent, appendLeave(nil, m), true)
+	id, err := c.gossip.Track(now, spread.Intents, wire.AppendLeave(nil, m))
 	if err != nil {
 		panic(err) // the length was checked
 	}
-	c.addWait(now, token, id, ErrForceLeaveTimeout)
+	c.commands.AddWait(now, token, id, ErrForceLeaveTimeout)
 	c.endInput(now)
 	return nil
 }
@@ -65,15 +116,16 @@ func (c *Cluster) ForceLeave(now time.Time, token Token, node string, prune bool
 // It returns ErrStopped, or an error if addr is invalid or the member is leaving. In these cases
 // nothing has changed.
 func (c *Cluster) SetAddr(now time.Time, addr netip.AddrPort) error {
-	if c.stopped() {
+	if c.env.Stopped() {
 		return ErrStopped
 	}
 	if err := c.node.SetAddr(now, addr); err != nil {
 		return err
 	}
 	c.cfg.Swim.Advertise = addr
-	c.queries.SetSource(c.cfg.source())
-	c.node.ExpeditePushPulls(unresolvedPushPulls)
+	c.env.SetAddr(c.cfg.source())
+	c.queries.OnAddrChange()
+	c.node.ExpeditePushPulls(query.UnresolvedPushPulls)
 	c.drainSwim(now)
 	c.endInput(now)
 	return nil
@@ -85,26 +137,24 @@ func (c *Cluster) SetAddr(now time.Time, addr netip.AddrPort) error {
 // It returns ErrStopped, ErrBusy, ErrTagsTooLong, or an error if the member has left. In these
 // cases nothing has changed.
 func (c *Cluster) SetTags(now time.Time, token Token, tags map[string]string) error {
-	if c.stopped() {
-		return ErrStopped
-	}
-	if c.busy() {
-		return ErrBusy
+	if err := c.admit(); err != nil {
+		return err
 	}
 	meta := AppendTags(nil, c.cfg.ProtocolVersion, tags)
 	if len(meta) > TagsBytesMax {
 		return ErrTagsTooLong
 	}
-	if len(tags) == 0 && len(c.tags) == 0 || bytes.Equal(meta, c.meta) {
-		c.tags = maps.Clone(tags)
-		c.done(Done{Token: token})
+	if len(tags) == 0 && len(c.env.Tags()) == 0 || bytes.Equal(meta, c.meta) {
+		c.env.SetTags(tags)
+		c.env.Done(Done{Token: token})
 		return nil
 	}
 	if err := c.node.SetMeta(now, meta); err != nil {
 		return err
 	}
-	c.tags, c.meta = maps.Clone(tags), meta
-	c.addWait(now, token, 0, ErrUpdateTimeout)
+	c.env.SetTags(tags)
+	c.meta = meta
+	c.commands.AddWait(now, token, 0, ErrUpdateTimeout)
 	c.drainSwim(now)
 	c.endInput(now)
 	return nil
@@ -114,84 +164,31 @@ func (c *Cluster) SetTags(now time.Time, token Token, tags map[string]string) er
 // delivered, and later inputs are ignored. Other members consider this one failed unless it has
 // left. A second call has no effect.
 func (c *Cluster) Shutdown(now time.Time) {
-	if c.stopped() {
+	if c.env.Stopped() {
 		return
 	}
-	for _, j := range c.joins.running {
-		c.done(Done{Token: j.token, Joined: j.joined, Err: ErrStopped})
-	}
-	for _, w := range c.waits {
-		c.done(Done{Token: w.token, Err: ErrStopped})
-	}
-	for _, s := range c.sends {
-		c.done(Done{Token: s.token, Err: ErrStopped})
-	}
-	if c.leave.step != leaveNot {
-		c.done(Done{Token: c.leave.token, Err: ErrStopped})
-	}
-	for _, k := range c.keys.pending {
-		if k.isLocal {
-			c.done(Done{Token: k.token, Err: ErrStopped})
-		}
-	}
-	for _, t := range c.pathTests {
-		c.done(Done{Token: t.token, Err: ErrStopped})
-	}
-	c.pathTests = nil
-	c.joins.running, c.joins.dials, c.waits, c.sends, c.leave = nil, nil, nil, nil, leaveState{deadline: never}
-	c.endQueries(now)
-	c.dropUnsent()
-	c.events.reorder.Advance(c.events.user.Time())
-	c.deliverOrdered(now)
-	c.flushWindows()
-	c.recordClock()
-	c.setState(StateShutdown)
+	c.joins.Stop()
+	c.commands.Stop()
+	c.leave.Stop()
+	c.queries.Stop(now)
+	c.events.Stop(now)
+	c.recorder.RecordClock(c.table.LamportClock())
+	c.env.SetState(StateShutdown)
 }
 
 // busy reports whether the maximum number of commands is in progress.
 func (c *Cluster) busy() bool {
-	return len(c.waits)+len(c.sends)+len(c.joins.running)+len(c.queries.running) >= c.cfg.CommandsMax
+	waits, sends, _ := c.commands.Len()
+	return waits+sends+c.joins.Running()+c.queries.Running() >= c.cfg.CommandsMax
 }
 
-// addWait makes a command wait for the broadcast with the given ID. All commands wait equally long.
-func (c *Cluster) addWait(now time.Time, token Token, id broadcast.ID, timeoutErr error) {
-	c.waits = append(c.waits, broadcastWait{token, id, c.at(now) + int64(c.cfg.BroadcastTimeout), timeoutErr})
-}
-
-// onIntentSent ends the command, or the step of the local leave, that waits for this broadcast.
-func (c *Cluster) onIntentSent(now time.Time, f broadcast.Finished) {
-	var err error
-	if f.Why == broadcast.Dropped {
-		err = ErrBroadcastDropped
+// admit returns ErrStopped or ErrBusy if no command can start.
+func (c *Cluster) admit() error {
+	switch {
+	case c.env.Stopped():
+		return ErrStopped
+	case c.busy():
+		return ErrBusy
 	}
-	if c.leave.step == leaveIntentQueued && c.leave.id == f.ID {
-		c.leave.intentErr, c.leave.deadline = err, c.at(now)
-		return
-	}
-	c.finishWaits(f.ID, err)
-}
-
-// finishWaits ends the commands that wait for the broadcast with the given ID.
-func (c *Cluster) finishWaits(id broadcast.ID, err error) {
-	c.waits = slices.DeleteFunc(c.waits, func(w broadcastWait) bool {
-		if w.id == id {
-			c.done(Done{Token: w.token, Err: err})
-		}
-		return w.id == id
-	})
-}
-
-func (c *Cluster) nextWaitDeadline() int64 {
-	if len(c.waits) == 0 {
-		return never
-	}
-	return c.waits[0].deadline
-}
-
-// fireWaits ends the commands whose deadline has passed.
-func (c *Cluster) fireWaits(at int64) {
-	for len(c.waits) > 0 && c.waits[0].deadline <= at {
-		c.done(Done{Token: c.waits[0].token, Err: c.waits[0].timeoutErr})
-		c.waits = slices.Delete(c.waits, 0, 1)
-	}
+	return nil
 }

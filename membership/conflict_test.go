@@ -108,56 +108,6 @@ func TestNameConflictResolutionCanBeDisabled(t *testing.T) {
 	}
 }
 
-func TestVoteNeedsMajorityForOtherAddress(t *testing.T) {
-	own := DefaultLAN()
-	own.Swim.Advertise = newAddr(1)
-	vote := func(i byte) []byte {
-		return eventbus.AppendVote(nil, &Member{Name: "self", Addr: newAddr(i)})
-	}
-	unknown := eventbus.AppendVote(nil, nil)
-	for _, tt := range []struct {
-		what    string
-		answers [][]byte
-		lost    bool
-	}{
-		{"silence", nil, false},
-		{"one against", [][]byte{vote(2)}, false},
-		{"two against", [][]byte{vote(2), vote(2)}, true},
-		{"a tie", [][]byte{vote(1), vote(2)}, false},
-		{"two to one against", [][]byte{vote(1), vote(2), vote(2)}, true},
-		{"two to one for", [][]byte{vote(1), vote(1), vote(2)}, false},
-		{"ignorance", [][]byte{unknown, unknown, unknown}, false},
-		{"one against, two ignorant", [][]byte{vote(2), unknown, unknown}, false},
-		{"garbage", [][]byte{{}, {6}, {5, 0xc0}, {6, 0xc1}}, false},
-	} {
-		var v votes
-		for _, payload := range tt.answers {
-			v.add(payload, own.source())
-		}
-		if v.lost() != tt.lost {
-			t.Errorf("%s: lost %v, want %v", tt.what, v.lost(), tt.lost)
-		}
-	}
-}
-
-func TestResponsesToClaimantsAreLimited(t *testing.T) {
-	w := newWorld(t, 65, 2)
-	w.joinAll()
-	h := w.hosts[0]
-	for i := range 100 {
-		m := eventbus.QueryMessage{LTime: uint64(100 + i), ID: 1, Addr: []byte{192, 0, 2, 1}, Port: 1, SourceNode: []byte("n1"),
-			Timeout: time.Second, Name: []byte(eventbus.QueryConflict), Payload: []byte("n1")}
-		h.onMessage(w.now, eventbus.AppendQuery(nil, &m))
-	}
-	if n := len(h.unicasts); n != nonMemberVotesMax {
-		t.Errorf("%d responses to a non-member, want %d", n, nonMemberVotesMax)
-	}
-	answered := slices.ContainsFunc(h.unicasts, func(s unicast) bool { return s.to == newAddr(1) })
-	if answered {
-		t.Error("an answer went elsewhere")
-	}
-}
-
 // A member that restarts on another host loses the vote against its previous address, but keeps its
 // name, since no agent responds there. This must have no effect when its address changes later.
 func TestAddressChangeAfterUnansweredVoteKeepsName(t *testing.T) {
@@ -177,28 +127,5 @@ func TestAddressChangeAfterUnansweredVoteKeepsName(t *testing.T) {
 		if m.lost {
 			t.Errorf("seed %d: gave up its name, although no other member uses it", seed)
 		}
-	}
-}
-
-// Other members need some minutes to notice that no agent is left at the other address. Only after
-// that do lost votes show that they can reach one.
-func TestVotesAreLostToSilentClaimantAfterMinutes(t *testing.T) {
-	h := newWorld(t, 66, 1).hosts[0]
-	lostAfter := func(now time.Time, pause time.Duration) time.Duration {
-		for begin := now; now.Sub(begin) < time.Hour; now = now.Add(pause) {
-			h.conflict.claimant = newAddr(9)
-			h.onVoteResult(now, &votes{answers: 3, others: 3})
-			if h.conflict.nameLost {
-				return now.Sub(begin)
-			}
-			h.fireClaimantTimeout(now)
-		}
-		return 0
-	}
-	if got := lostAfter(start, 3*time.Minute); got != 0 {
-		t.Errorf("rare conflicts: the name was lost after %v", got)
-	}
-	if got := lostAfter(start.Add(2*time.Hour), voteInterval); got != silentVotesTime {
-		t.Errorf("the name was lost after %v, want %v", got, silentVotesTime)
 	}
 }

@@ -3,7 +3,6 @@ package membership
 import (
 	"time"
 
-	"serf/eventbus"
 	"serf/membership/coordinate"
 	"serf/swim"
 )
@@ -33,38 +32,37 @@ func (c *Cluster) Coordinate() (coordinate.Coordinate, bool) {
 // CachedCoordinate returns the network coordinate of a member as of its last probe, or false if
 // there is none.
 func (c *Cluster) CachedCoordinate(name string) (coordinate.Coordinate, bool) {
-	known := c.table.find(name)
+	id, known := c.table.ID(name)
 	switch {
-	case c.coordinates == nil || known == nil:
+	case c.coordinates == nil || !known:
 		return coordinate.Coordinate{}, false
-	case name == c.table.local:
+	case name == c.env.Name():
 		return c.coordinates.Coordinate(), true
 	}
-	return c.coordinates.Peer(known.id)
+	return c.coordinates.Peer(id)
 }
 
 // onPinged updates the local coordinate with the round-trip time of a probe. An ack from another
 // member with the local name belongs to a name conflict.
 func (c *Cluster) onPinged(now time.Time, e *swim.Event) {
-	id, known := c.table.names.findHint(e.Member, e.Info.Name)
-	if !known || c.table.at(id) == nil {
+	id, failed, local, known := c.table.Probed(e.Member, e.Info.Name)
+	switch {
+	case !known:
 		return
-	}
-	if id == c.table.localID {
-		c.onClaimantAck(now, e.Info.Addr)
+	case local:
+		c.queries.OnClaimantAck(now, e.Info.Addr)
 		return
-	}
-	if c.table.failed > 0 && c.table.at(id).member.Status == eventbus.StatusFailed {
-		c.onFailedAck(now, c.table.at(id).member)
+	case failed != nil:
+		c.reconnect.OnFailedAck(now, failed)
 		return
 	}
 	if c.cfg.ReportProbes {
-		c.notice(Notice{Kind: NoticeSwim, Swim: *e})
+		c.env.Notice(Notice{Kind: NoticeSwim, Swim: *e})
 	}
 	if c.coordinates == nil {
 		return
 	}
-	if err := c.coordinates.HandleAck(id, e.Payload, e.RTT, c.rng); err != nil {
+	if err := c.coordinates.HandleAck(id, e.Payload, e.RTT, c.env.Rand()); err != nil {
 		return // counted by HandleAck
 	}
 	c.announceCoordinate()

@@ -1,6 +1,12 @@
 package membership
 
-import "time"
+import (
+	"time"
+
+	"serf/membership/internal/delivery"
+	"serf/membership/internal/env"
+	"serf/swim"
+)
 
 // HandleDeadline processes the timers that have expired. It may be called at any time.
 //
@@ -9,140 +15,106 @@ import "time"
 // broadcasts and unicasts are only sent by this method: after any other input, the driver may not
 // have taken all packets yet.
 func (c *Cluster) HandleDeadline(now time.Time) {
-	if c.stopped() {
+	if c.env.Stopped() {
 		return
 	}
-	c.dropExpired(now)
-	at := c.at(now)
+	c.gossip.DropExpired(now)
+	at := c.env.At(now)
 	if c.due <= at {
-		c.changed, c.inOwnTimers = true, true
+		c.env.MarkChanged()
+		c.inOwnTimers = true
 		c.fireOwnTimers(now, at)
 		c.inOwnTimers = false
 	}
 	if c.nextSwimDeadline() <= at {
-		c.wakeAt = never
-		c.flushUnicasts(now)
+		for m := c.gossip.Flush(now); m != nil; m = c.gossip.Flush(now) {
+			c.env.MarkChanged()
+			c.deliverChanges(now)
+			c.queries.OnLocalQuery(now, m)
+		}
 		c.node.HandleDeadline(now)
 		c.drainSwim(now)
 	}
 	c.endInputIfChanged(now)
 }
 
-// fireOwnTimers processes the expired timers outside the failure detector.
+// fireOwnTimers processes the expired timers outside the failure detector. Parts may call the
+// failure detector, but only drainSwim takes its outputs. Seeded runs depend on this order.
 func (c *Cluster) fireOwnTimers(now time.Time, at int64) {
-	c.events.memberCoalescer.HandleDeadline(now)
-	c.events.userCoalescer.HandleDeadline(now)
-	c.queries.HandleDeadline(now)
-	c.repeatQueries(now)
-	if c.reapAt <= at {
-		c.reapAt = never
-		c.table.reap(at)
+	c.events.FireCoalescers(now)
+	c.queries.Fire(now)
+	c.table.Fire(at, func(name string) bool { return env.IsAlive(c.node.Lookup(name)) })
+	if c.events.StartupDeadline() <= at {
+		c.deliverChanges(now)
+		c.events.ReleaseStartupBuffer(now)
 	}
-	if c.table.prunes.nextDeadline() <= at {
-		c.table.firePrunes(at, c.isAliveInSwim)
+	if c.repair.ReorderDeadline() <= at {
+		c.deliverChanges(now)
+		c.repair.FireReorder(now)
 	}
-	if c.startup.nextDeadline() <= at {
-		c.releaseStartupBuffer(now)
+	c.events.DeliverOrdered(now)
+	compared := c.repair.Fire(now)
+	c.drainSwim(now)
+	if compared != nil {
+		c.mergeComparison(now, compared)
 	}
-	if c.reorderDeadline() <= at {
-		c.fireReorder(now)
+	c.commands.Fire(at)
+	c.joins.Fire(now)
+	c.drainSwim(now)
+	if c.recorder.Deadline() <= at {
+		c.recorder.RecordClock(c.table.LamportClock())
 	}
-	c.deliverOrdered(now)
-	if c.fetches.nextDeadline() <= at {
-		c.fireFetches(now)
+	c.reconnect.FireRejoin(now)
+	c.drainSwim(now)
+	c.leave.FireLingering(now)
+	c.joins.FireStateSync(now)
+	c.drainSwim(now)
+	c.reconnect.FireReconnect(now)
+	c.drainSwim(now)
+	c.reconnect.FireSeek(now)
+	c.drainSwim(now)
+	c.queries.FireVote(now)
+	c.leave.Fire(now)
+	c.drainSwim(now)
+}
+
+// mergeComparison merges the reply to a comparison of ranges.
+func (c *Cluster) mergeComparison(now time.Time, s *swim.State) {
+	before := c.repair.MemberSum()
+	c.node.MergeMembers(now, s.Members)
+	c.drainSwim(now)
+	if state := c.mergeUserState(now, s.User, delivery.MergeOptions{}); state != nil {
+		c.correctStatuses(now, state, s.Members)
 	}
-	if c.repair.at <= at {
-		c.fireRepair(now)
-	}
-	if c.nextWaitDeadline() <= at {
-		c.fireWaits(at)
-	}
-	if c.joins.dialAt <= at {
-		c.dialJoins(now)
-	}
-	if c.recorded.at <= at {
-		c.recordClock()
-	}
-	if c.rejoin.retryAt <= at {
-		c.fireRejoin(now)
-	}
-	if c.lingeringAt <= at {
-		c.sendLingeringLeaves(now)
-	}
-	if c.stateSync.nextDeadline() <= at {
-		c.fireStateSync(now)
-	}
-	if c.rejoin.reconnectAt <= at {
-		c.fireReconnect(now)
-	}
-	if c.rejoin.seekAt <= at {
-		c.fireSeek(now)
-	}
-	if c.conflict.pingUntil <= at {
-		c.fireClaimantTimeout(now)
-	}
-	if c.leave.deadline <= at {
-		c.fireLeave(now)
-	}
+	c.repair.OnCompared(c.repair.MemberSum() != before)
 }
 
 // NextDeadline returns when HandleDeadline must be called, or the zero time if no timer is armed.
 func (c *Cluster) NextDeadline() time.Time {
 	due := c.Due()
-	if due == never {
+	if due == env.Never {
 		return time.Time{}
 	}
-	return c.epoch.At(int64(due))
+	return c.env.Time(int64(due))
 }
 
 // Due returns NextDeadline as the time since New, or math.MaxInt64 if no timer is armed.
 func (c *Cluster) Due() time.Duration {
-	if c.stopped() {
-		return never
+	if c.env.Stopped() {
+		return env.Never
 	}
 	return time.Duration(min(c.due, c.nextSwimDeadline()))
 }
 
 // nextSwimDeadline returns when the failure detector must be called. It has the same epoch as c.
-func (c *Cluster) nextSwimDeadline() int64 { return min(c.wakeAt, int64(c.node.NextDeadlineOffset())) }
+func (c *Cluster) nextSwimDeadline() int64 {
+	return min(c.gossip.Deadline(), int64(c.node.NextDeadlineOffset()))
+}
 
 // nextOwnDeadline returns the earliest deadline outside the failure detector.
 func (c *Cluster) nextOwnDeadline() int64 {
-	earliest := min(
-		c.reapAt, c.lingeringAt, c.joins.dialAt, c.recorded.at, c.rejoin.reconnectAt, c.rejoin.retryAt,
-		c.leave.deadline, c.conflict.pingUntil, c.rejoin.seekAt,
-		c.repair.at, c.fetches.nextDeadline(), c.reorderDeadline(),
-		c.table.prunes.nextDeadline(), c.startup.nextDeadline(), c.nextWaitDeadline(),
-		c.stateSync.nextDeadline(),
+	return min(
+		c.table.Deadline(), c.recorder.Deadline(), c.commands.Deadline(), c.events.Deadline(), c.reconnect.Deadline(),
+		c.joins.Deadline(), c.leave.Deadline(), c.queries.Deadline(), c.repair.Deadline(),
 	)
-	for _, deadline := range [...]time.Time{
-		c.events.memberCoalescer.NextDeadline(), c.events.userCoalescer.NextDeadline(),
-		c.queries.NextDeadline(),
-	} {
-		if !deadline.IsZero() {
-			earliest = min(earliest, c.at(deadline))
-		}
-	}
-	return earliest
-}
-
-// arm starts the periodic timers that are needed, and stops the others.
-func (c *Cluster) arm(now time.Time) {
-	at := c.at(now)
-	switch {
-	case !c.table.reapable():
-		c.reapAt = never
-	case c.reapAt == never:
-		c.reapAt = at + int64(c.cfg.ReapInterval)
-	}
-	switch {
-	case c.table.leaving == 0:
-		c.lingeringAt = never
-	case c.lingeringAt == never && c.state == StateAlive:
-		c.lingeringAt = at + c.leaveTimeMax()
-	}
-	c.armReconnect(at)
-	c.armSeek(at)
-	c.armRecord(at)
-	c.armRejoin(at)
 }

@@ -20,8 +20,10 @@
 // responds to internal queries, whose names start with "_serf_": pings, votes on a name, and key
 // operations.
 //
-// Each ack contains a digest of the state. A lasting difference starts a push/pull (repair.go) or
-// a fetch of user events (fetch.go). Failed members are contacted until they return or are removed.
+// Each ack contains a digest of the state. A lasting difference starts a push/pull or a fetch of
+// user events. Failed members are contacted until they return or are removed.
+//
+// The rules are in the packages below internal: see docs/internals/architecture.md.
 //
 // A Cluster has the same structure as a swim.Node. The driver calls methods for inputs and
 // commands, and then takes the effects. Commands that take time end with an EffectDone, which

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/membership/internal/wire"
 	"serf/swim"
 )
 
@@ -31,7 +32,7 @@ func TestFullQueuesAreCounted(t *testing.T) {
 	w.joinAll()
 	h := w.hosts[0]
 	for i := range uint64(10) {
-		h.receive(w.hosts[1], appendLeave([]byte{byte(swim.TypeUser)}, leaveIntent{LTime: 100 + i, Node: fmt.Sprint("unknown", i)}))
+		h.receive(w.hosts[1], wire.AppendLeave([]byte{byte(swim.TypeUser)}, wire.LeaveIntent{LTime: 100 + i, Node: fmt.Sprint("unknown", i)}))
 		h.receive(w.hosts[1], eventbus.AppendQuery([]byte{byte(swim.TypeUser)}, &eventbus.QueryMessage{LTime: 100 + i, ID: uint32(i),
 			Addr: w.hosts[1].addr.Addr().AsSlice(), Port: 7946, SourceNode: []byte("n1"), Timeout: time.Minute, Name: []byte("q")}))
 	}

@@ -1,6 +1,14 @@
 package membership
 
-import "errors"
+import (
+	"errors"
+
+	"serf/membership/internal/delivery"
+	"serf/membership/internal/effect"
+	"serf/membership/internal/roster"
+	"serf/membership/internal/spread"
+	"serf/membership/internal/wire"
+)
 
 // Errors of commands. Compare them using errors.Is. Texts that RPC clients may compare are those of
 // HashiCorp Serf.
@@ -12,7 +20,7 @@ var (
 	// ErrShutdown: Leave was called after Shutdown.
 	ErrShutdown = errors.New("Leave called after Shutdown")
 	// ErrStopped: Shutdown was called before the command, or during it.
-	ErrStopped = errors.New("membership: shut down")
+	ErrStopped = effect.ErrStopped
 	// ErrForceLeaveTimeout: a force-leave was applied here, but not gossiped within
 	// BroadcastTimeout.
 	ErrForceLeaveTimeout = errors.New("timed out broadcasting node removal")
@@ -21,29 +29,33 @@ var (
 	// ErrTagsTooLong: the encoded tags are longer than TagsBytesMax.
 	ErrTagsTooLong = errors.New("Encoded length of tags exceeds limit of 512 bytes")
 	// ErrJoinFailed: no target of a Join responded. Done.Failures contains the reasons.
-	ErrJoinFailed = errors.New("membership: no address responded")
+	ErrJoinFailed = effect.ErrJoinFailed
 	// ErrBusy: Config.CommandsMax commands are in progress.
-	ErrBusy = errors.New("membership: too many commands in progress")
+	ErrBusy = effect.ErrBusy
 	// ErrQueryVersion: the configured protocol version does not support queries.
-	ErrQueryVersion = errors.New("feature not supported")
+	ErrQueryVersion = effect.ErrQueryVersion
 	// ErrNoRelay: the member is unknown, or too old to relay responses.
-	ErrNoRelay = errors.New("membership: the member does not relay responses")
+	ErrNoRelay = effect.ErrNoRelay
 	// ErrBroadcastDropped: the broadcast of a command was dropped because its queue was full.
-	ErrBroadcastDropped = errors.New("membership: broadcast dropped because the queue was full")
+	ErrBroadcastDropped = effect.ErrBroadcastDropped
 )
 
 // Errors in the Notice of an ignored message, in addition to those of package eventbus.
 var (
 	// ErrMessageEmpty: a user message has no type byte.
-	ErrMessageEmpty = errors.New("empty message")
+	ErrMessageEmpty = wire.ErrMessageEmpty
 	// ErrMessageType: a message has an unknown type, or one that must not be sent in this way.
-	ErrMessageType = errors.New("unexpected message type")
+	ErrMessageType = wire.ErrMessageType
 	// ErrIntentsFull: Config.IntentsMax intents about unknown members are stored.
-	ErrIntentsFull = errors.New("too many intents about unknown members")
+	ErrIntentsFull = roster.ErrIntentsFull
 	// ErrMembersFull: the table has Config.MembersMax members, and none has departed.
-	ErrMembersFull = errors.New("too many members")
+	ErrMembersFull = roster.ErrMembersFull
 	// ErrStartupBufferFull: the startup buffer is full.
-	ErrStartupBufferFull = errors.New("too many messages before the first push/pull")
+	ErrStartupBufferFull = delivery.ErrStartupBufferFull
 	// ErrQueueDeep: a queue has at least Config.QueueDepthWarning broadcasts.
-	ErrQueueDeep = errors.New("too many queued broadcasts")
+	ErrQueueDeep = spread.ErrQueueDeep
 )
+
+// DecodeError reports why a message could not be decoded. Compare the cause using errors.Is: it is
+// an error of package msgpack, ErrMessageType or ErrMessageEmpty.
+type DecodeError = wire.DecodeError

@@ -74,7 +74,7 @@ func TestNoContactMergesWithAnotherCluster(t *testing.T) {
 				t.Errorf("two clusters have merged:\n%s", w.state())
 			}
 			// Only a seed is contacted again: the operator has named its address.
-			if len(logged) == 0 || !strings.Contains(logged[0], newcomer.name) || len(logged) > 1 && len(h.rejoin.seeds) == 0 {
+			if len(logged) == 0 || !strings.Contains(logged[0], newcomer.name) || len(logged) > 1 && !strings.Contains(name, "seed") {
 				t.Errorf("logged %q, want one line with the name of the peer", logged)
 			}
 		})
@@ -99,8 +99,8 @@ func TestContactMergesWithPeersThatMayBelongToTheCluster(t *testing.T) {
 				newcomer.receive(friend, friend.aliveMessage())
 				w.cut = func(a, b *host) bool { return a == newcomer && b == friend || a == friend && b == newcomer }
 				h.do(func(c *Cluster, now time.Time) error {
-					c.reconnect(now, c.table.find(old.name).member)
-					c.drainSwim(now)
+					c.reconnect.OnFailedAck(now, c.table.Member(old.name))
+					c.endInput(now)
 					return nil
 				})
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/membership/internal/wire"
 	"serf/swim"
 )
 
@@ -43,11 +44,11 @@ func TestInitialSyncGossipsNoJoinIntents(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			h := newMemberOf(t, tt.members)
 			now := h.w.now.Add(tt.later)
-			news := appendJoin([]byte{byte(swim.TypeUser)}, joinIntent{LTime: 7, Node: "m1"})
+			news := wire.AppendJoin([]byte{byte(swim.TypeUser)}, wire.JoinIntent{LTime: 7, Node: "m1"})
 			if err := h.HandlePacket(now, newAddr(1), news); err != nil {
 				t.Fatal(err)
 			}
-			if got := h.table.ltime(h.table.find("m1")); got != 7 {
+			if got := h.table.LTime("m1"); got != 7 {
 				t.Errorf("m1 has Lamport time %d, want 7", got)
 			}
 			if got := h.Stats(); got.IntentQueue != tt.passed || got.JoinHeld != uint64(1-tt.passed) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"serf/eventbus"
-	"serf/sim/testutil"
+	"serf/membership/internal/keyring"
 )
 
 // key returns a different key of 16 bytes for each i.
@@ -58,8 +58,8 @@ func TestKeysRotate(t *testing.T) {
 			t.Errorf("%s: %+v, result %+v", s.what, d, r)
 		}
 		for _, h := range w.hosts {
-			if !slices.EqualFunc(h.Cluster.keys.list, s.want, slices.Equal) || !slices.EqualFunc(h.keys, s.want, slices.Equal) {
-				t.Errorf("%s: %s has %q, its driver %q, want %q", s.what, h.name, h.Cluster.keys.list, h.keys, s.want)
+			if !slices.EqualFunc(h.keys, s.want, slices.Equal) {
+				t.Errorf("%s: %s has %q, want %q", s.what, h.name, h.keys, s.want)
 			}
 		}
 	}
@@ -75,15 +75,15 @@ func TestKeyOperationsReportFailedMembers(t *testing.T) {
 	w.joinAll()
 	h := w.hosts[0]
 	d := h.runKeyOperation(func(c *Cluster, now time.Time) error { return c.RemoveKey(now, 1, key(0), 0) })
-	if want := "3/3 nodes reported failure"; d.Err == nil || d.Err.Error() != want || d.Keys.Messages["n2"] != errKeyPrimary.Error() {
+	if want := "3/3 nodes reported failure"; d.Err == nil || d.Err.Error() != want || d.Keys.Messages["n2"] != "removing the primary key is not allowed" {
 		t.Errorf("removing the primary key: %v, %v, want %s", d.Err, d.Keys.Messages, want)
 	}
 	d = h.runKeyOperation(func(c *Cluster, now time.Time) error { return c.UseKey(now, 1, key(9), 0) })
-	if d.Err == nil || d.Keys.Messages["n1"] != errKeyMissing.Error() {
+	if d.Err == nil || d.Keys.Messages["n1"] != "requested key is not in the keyring" {
 		t.Errorf("using an unknown key: %v, %v", d.Err, d.Keys.Messages)
 	}
 	d = h.runKeyOperation(func(c *Cluster, now time.Time) error { return c.InstallKey(now, 1, []byte("short"), 0) })
-	if d.Err == nil || d.Keys.Messages["n0"] != errKeySize.Error() {
+	if d.Err == nil || d.Keys.Messages["n0"] != "key size must be 16, 24 or 32 bytes" {
 		t.Errorf("installing a short key: %v, %v", d.Err, d.Keys.Messages)
 	}
 	w.hosts[2].storing = errors.New("disk full")
@@ -112,7 +112,7 @@ func TestConcurrentUseKeyLeavesOnePrimaryKey(t *testing.T) {
 			t.Errorf("seed %d: both operations succeeded", seed)
 		}
 		for _, h := range w.hosts {
-			if got, want := h.Cluster.keys.list[0], w.hosts[0].Cluster.keys.list[0]; !bytes.Equal(got, want) {
+			if got, want := h.keys[0], w.hosts[0].keys[0]; !bytes.Equal(got, want) {
 				t.Errorf("seed %d: %s encrypts with %q, n0 with %q", seed, h.name, got, want)
 			}
 		}
@@ -134,11 +134,11 @@ func TestKeyOperationsWithoutEncryptionFail(t *testing.T) {
 	w := newWorld(t, 53, 2)
 	w.joinAll()
 	d := w.hosts[0].runKeyOperation(func(c *Cluster, now time.Time) error { return c.InstallKey(now, 1, key(0), 0) })
-	if d.Err == nil || d.Keys.Messages["n1"] != errKeyOff.Error() {
+	if d.Err == nil || d.Keys.Messages["n1"] != keyring.ErrDisabled.Error() {
 		t.Errorf("install: %v, %v", d.Err, d.Keys.Messages)
 	}
 	d = w.hosts[0].runKeyOperation(func(c *Cluster, now time.Time) error { return c.ListKeys(now, 1, 0) })
-	if d.Err == nil || d.Keys.Messages["n1"] != errKeyListOff.Error() {
+	if d.Err == nil || d.Keys.Messages["n1"] != "Keyring is empty (encryption not enabled)" {
 		t.Errorf("list: %v, %v", d.Err, d.Keys.Messages)
 	}
 }
@@ -181,41 +181,8 @@ func TestRandomKeyRotationsLeaveOnePrimaryKey(t *testing.T) {
 		}
 	}
 	for _, h := range w.hosts {
-		if got := h.Cluster.keys.list; len(got) != 1 || string(got[0]) != string(key(100)) {
+		if got := h.keys; len(got) != 1 || string(got[0]) != string(key(100)) {
 			t.Errorf("%s has %q, want the last key", h.name, got)
-		}
-	}
-}
-
-// The key operations must have the same results as those of HashiCorp Serf.
-func TestKeyringVectors(t *testing.T) {
-	var vs []struct {
-		Name    string
-		Initial [][]byte `json:"initial_keys"`
-		Steps   []struct {
-			Op struct {
-				Op  string
-				Key []byte
-			}
-			Keys    [][]byte
-			Result  bool
-			Message string
-		}
-	}
-	testutil.ReadVectors(t, "keyring.json", &vs)
-	for _, v := range vs {
-		k := keyring{list: v.Initial}
-		for i, s := range v.Steps {
-			keys, err := k.apply(eventbus.InternalPrefix+s.Op.Op, s.Op.Key)
-			if err == nil {
-				k.list = keys
-			}
-			if (err == nil) != s.Result || err != nil && err.Error() != s.Message {
-				t.Errorf("%s: step %d: %v, want %v %q", v.Name, i, err, s.Result, s.Message)
-			}
-			if !slices.EqualFunc(k.list, s.Keys, slices.Equal) {
-				t.Errorf("%s: step %d: keys %q, want %q", v.Name, i, k.list, s.Keys)
-			}
 		}
 	}
 }

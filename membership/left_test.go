@@ -10,82 +10,6 @@ import (
 	"serf/membership/snapshot"
 )
 
-// A member that left with time 6 restarts and joins with time 7. That is also the time which a
-// push/pull infers for its leave. The member must be alive, whatever the order of the messages.
-func TestJoinReplacesLeaveWithInferredTime(t *testing.T) {
-	left := encodePushPull(&pushPull{LTime: 7, LeftMembers: []string{"x"}, StatusLTimes: []statusLTime{{Name: "x", LTime: 6}}})
-	steps := map[byte]func(m *testCluster){
-		'l': func(m *testCluster) { m.mergeUserState(m.now, left, mergeOptions{}) },
-		'j': func(m *testCluster) { m.table.joinIntent(0, 7, "x") },
-		'a': func(m *testCluster) { m.join("x") },
-	}
-	for _, order := range []string{"laj", "lja", "alj", "jla", "jal", "ajl"} {
-		m := newTestCluster("self")
-		m.join("self")
-		for _, step := range []byte(order) {
-			steps[step](m)
-		}
-		if got, want := m.statuses()["x"], (statusPair{"alive", 7}); got != want {
-			t.Errorf("order %s: x is %v, want %v", order, got, want)
-		}
-	}
-}
-
-// Member x left with time 14, and joined again with time 17. A peer that received the join intent
-// before the alive message lists x as left with time 17. The join must still replace that leave.
-func TestJoinReplacesLeaveWithTimeOfJoin(t *testing.T) {
-	m := newTestCluster("self")
-	m.join("self")
-	m.mergeUserState(m.now, encodePushPull(&pushPull{LTime: 15, LeftMembers: []string{"x"}, StatusLTimes: []statusLTime{{Name: "x", LTime: 14}}}), mergeOptions{})
-	m.join("x")
-	if got, want := m.statuses()["x"], (statusPair{"leaving", 15}); got != want {
-		t.Fatalf("before the join x is %v, want %v", got, want)
-	}
-	m.mergeUserState(m.now, encodePushPull(&pushPull{LTime: 18, LeftMembers: []string{"x"}, StatusLTimes: []statusLTime{{Name: "x", LTime: 17}}}), mergeOptions{})
-	if relay, err := m.table.joinIntent(0, 17, "x"); !relay || err != nil {
-		t.Errorf("join intent: relay %v, error %v", relay, err)
-	}
-	if got, want := m.statuses()["x"], (statusPair{"alive", 17}); got != want {
-		t.Errorf("x is %v, want %v", got, want)
-	}
-}
-
-// Until x is alive again, push/pulls must contain the time of its leave, not that of a later join
-// intent.
-func TestPushPullKeepsTimeOfLeaveAfterJoin(t *testing.T) {
-	m := newTestCluster("self")
-	m.join("self", "x")
-	m.table.leaveIntent(0, 14, "x", false)
-	m.table.onDeparture(0, "x", false, nil)
-	advertised := func() (ltime uint64, left bool) {
-		s, err := decodePushPull(m.encodeUserState(m.now.Add(time.Minute)), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, l := range s.StatusLTimes {
-			if l.Name == "x" {
-				ltime = l.LTime
-			}
-		}
-		return ltime, len(s.LeftMembers) == 1
-	}
-	for _, ltime := range []uint64{17, 19} {
-		m.table.joinIntent(0, ltime, "x")
-		if ltime, left := advertised(); ltime != 14 || !left {
-			t.Errorf("advertised time %d, left %v; want 14, true", ltime, left)
-		}
-	}
-	m.join("x")
-	if ltime, left := advertised(); ltime != 19 || left {
-		t.Errorf("new run: advertised time %d, left %v; want 19, false", ltime, left)
-	}
-	m.table.leaveIntent(0, 21, "x", false)
-	m.table.onDeparture(0, "x", false, nil)
-	if ltime, left := advertised(); ltime != 21 || !left {
-		t.Errorf("next leave: advertised time %d, left %v; want 21, true", ltime, left)
-	}
-}
-
 func TestLeaveDuringAJoinIsSeenAsLeft(t *testing.T) {
 	w := newWorld(t, 901, 2)
 	x := w.hosts[1]
@@ -191,10 +115,10 @@ func TestSnapshotDropsMembersBeyondTheLostOnes(t *testing.T) {
 	r := snap.Recovered()
 	w := newWorld(t, 8, 1, withLANAndSnapshot, func(c *Config) { c.Recovered = &r })
 	h := w.hosts[0]
-	h.abandonLeft(left)
+	h.reconnect.AbandonLeft(left)
 	h.drain()
-	if h.save(snap); len(h.rejoin.lost.members) != 0 || snap.Len() != 1 {
-		t.Errorf("%d are lost, the snapshot has %d members, want only the local one", len(h.rejoin.lost.members), snap.Len())
+	if h.save(snap); h.Stats().Lost != 0 || snap.Len() != 1 {
+		t.Errorf("%d are lost, the snapshot has %d members, want only the local one", h.Stats().Lost, snap.Len())
 	}
 }
 
@@ -280,18 +204,18 @@ func TestReturnedMemberRefutesItsLeaveToAMemberThatMissedTheJoin(t *testing.T) {
 	w.run(10 * time.Second) // until the initial sync is over
 	observer, returned := w.hosts[0], w.hosts[1]
 	returned.do(func(c *Cluster, now time.Time) error {
-		_, err := c.table.joinIntent(c.at(now), 40, returned.name)
+		_, err := c.table.OnJoinIntent(c.env.At(now), 40, returned.name)
 		return err
 	})
 	observer.do(func(c *Cluster, now time.Time) error {
-		_, err := c.table.leaveIntent(c.at(now), 30, returned.name, false)
-		c.table.clock.Witness(50) // messages about others have arrived
+		_, err := c.table.OnLeaveIntent(c.env.At(now), 30, returned.name, false)
+		c.table.FollowClock(51) // messages about others have arrived
 		c.endInput(now)
 		return err
 	})
 	if got := observer.status(returned); got != "leaving" {
 		t.Fatalf("after the leave intent, the member is %s", got)
 	}
-	limit := time.Duration(2*observer.leaveTimeMax()) + time.Second
+	limit := 2*observer.cfg.roster().LeaveTimeMax + time.Second
 	w.waitFor(limit, "alive", func() bool { return observer.status(returned) == "alive" })
 }

@@ -85,8 +85,8 @@ func (h *host) changeAddr(last byte) {
 // isSeenByAll reports whether all members list h as alive at its address.
 func (w *world) isSeenByAll(h *host) bool {
 	return !slices.ContainsFunc(w.hosts, func(viewer *host) bool {
-		r := viewer.table.find(h.name)
-		return r == nil || r.member.Status != eventbus.StatusAlive || r.member.Addr != h.addr
+		m := viewer.table.Member(h.name)
+		return m == nil || m.Status != eventbus.StatusAlive || m.Addr != h.addr
 	})
 }
 

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"serf/membership/internal/delivery"
+	"serf/membership/internal/wire"
 	"serf/membership/snapshot"
 )
 
@@ -47,7 +49,7 @@ func TestCrashLosesAndRepeatsNoEvent(t *testing.T) {
 			w.cut = func(_, to *host) bool { return to == h }
 			send(w.hosts[0], "one", "", false)
 			w.run(5 * time.Second)
-			h.receive(w.hosts[1], gossiped(h.Cluster.events.user.Time()+1, "two"))
+			h.receive(w.hosts[1], gossiped(h.Cluster.events.Time()+1, "two"))
 			w.run(1100 * time.Millisecond)
 		}, []string{"two="}, []string{"one="}},
 	} {
@@ -88,8 +90,11 @@ func TestSnapshotOfFirstReleaseFinishesEvents(t *testing.T) {
 	w := newWorld(t, 1, 1, withSnapshot, func(c *Config) { c.Recovered = &recovered })
 	h := w.hosts[0]
 	for ltime, delivered := range map[uint64]bool{21: false, 22: false, 23: true} {
-		if _, news, err := h.Cluster.events.user.Merge(ltime, "deploy", nil, false); news != delivered || err != nil {
-			t.Errorf("event of time %d: delivered %v, %v, want %v", ltime, news, err, delivered)
+		h.delivered = nil
+		h.Cluster.events.Merge(w.now, []*wire.EventSlot{{LTime: ltime, Events: []wire.SlotEvent{{Name: "deploy"}}}}, 0, delivery.MergeOptions{})
+		h.Cluster.events.EndReorderWait(w.now.Add(time.Minute))
+		if h.drain(); (len(h.delivered) == 1) != delivered {
+			t.Errorf("event of time %d: delivered %q, want %v", ltime, h.delivered, delivered)
 		}
 	}
 }

@@ -14,7 +14,7 @@ func (w *world) checkRefusingPause(seed uint64, h *host, observers []*host) {
 	resume()
 	w.run(10 * time.Second)
 	for _, o := range observers {
-		if n := o.counters.Failures; n > 0 {
+		if n := o.Stats().Failures; n > 0 {
 			w.t.Errorf("seed %d: %s has reported %d failures", seed, o.name, n)
 		}
 	}

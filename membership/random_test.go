@@ -41,7 +41,7 @@ func TestRandomFaultsKeepTheGuarantees(t *testing.T) {
 		w.cut = func(a, b *host) bool { return side[a.i] != side[b.i] || oneWay[[2]int{a.i, b.i}] }
 		for step := range 25 {
 			h, token := w.hosts[rng.IntN(n)], Token(100+step)
-			up, op := h.Cluster != nil && h.state == StateAlive, rng.IntN(13)
+			up, op := h.Cluster != nil && h.env.State() == StateAlive, rng.IntN(13)
 			log = append(log, fmt.Sprint(w.now.Sub(start), " ", h.name, " op", op))
 			switch {
 			case op == 0 && h.i > 0 && up:
@@ -81,7 +81,7 @@ func TestRandomFaultsKeepTheGuarantees(t *testing.T) {
 			}
 			w.run([]time.Duration{20 * time.Millisecond, time.Second, 7 * time.Second, 45 * time.Second}[rng.IntN(4)])
 			for i, x := range w.hosts {
-				if x.Cluster != nil && x.state == StateLeft {
+				if x.Cluster != nil && x.env.State() == StateLeft {
 					x.crash()
 				}
 				if resume[i] != nil && (rng.IntN(3) == 0 || step == 24) {
@@ -93,7 +93,7 @@ func TestRandomFaultsKeepTheGuarantees(t *testing.T) {
 		w.cut, w.loss = noCut, 0
 		w.run(15 * time.Second)
 		for _, h := range w.hosts {
-			if h.Cluster == nil || h.state != StateAlive {
+			if h.Cluster == nil || h.env.State() != StateAlive {
 				all[h.i] = append(all[h.i], h.delivered...)
 				h.restart(true, options[h.i])
 			}
@@ -102,13 +102,13 @@ func TestRandomFaultsKeepTheGuarantees(t *testing.T) {
 		var wrong []string
 		work := func() (n uint64) {
 			for _, h := range w.hosts {
-				n += h.counters.Fetches + h.counters.Repairs
+				n += h.Stats().Fetches + h.Stats().Repairs
 			}
 			return n
 		}
 		for _, h := range w.hosts {
 			for _, o := range w.hosts {
-				if s := h.status(o); s != "alive" || !maps.Equal(h.table.find(o.name).member.Tags, tags[o.i]) {
+				if s := h.status(o); s != "alive" || !maps.Equal(h.table.Member(o.name).Tags, tags[o.i]) {
 					wrong = append(wrong, fmt.Sprintf("%s has %s as %q", h.name, o.name, s))
 				}
 			}

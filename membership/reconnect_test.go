@@ -23,11 +23,11 @@ func TestManyFailedMembersAreContactedTogether(t *testing.T) {
 		for i := range c.there + c.failed - 1 {
 			info := roleInfo(fmt.Sprintf("m%04d", i), "")
 			info.Addr = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}), 7946)
-			if err := h.table.onJoin(0, info); err != nil {
+			if err := h.table.OnJoin(0, info); err != nil {
 				t.Fatal(err)
 			}
 			if i >= c.there-1 {
-				h.table.onDeparture(0, info.Name, false, nil)
+				h.table.OnDeparture(0, info.Name, false, nil)
 			}
 		}
 		h.do(func(c *Cluster, now time.Time) error { c.endInput(now); return nil })
@@ -65,7 +65,7 @@ func TestFailedMemberReturnsAtNewAddress(t *testing.T) {
 		h.join(w.hosts[0])
 		w.waitForAllAlive(5 * time.Second)
 		for _, other := range w.hosts {
-			if got := other.table.find(h.name).member.Addr; got != h.addr {
+			if got := other.table.Member(h.name).Addr; got != h.addr {
 				t.Errorf("%s finds n3 at %v, want %v", other.name, got, h.addr)
 			}
 			if n := other.Stats().Conflicts; n != 0 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/membership/internal/env"
 	"serf/swim"
 )
 
@@ -70,7 +71,7 @@ func TestStartupBufferIsBounded(t *testing.T) {
 	if s := h.Stats(); s.Held != bufferedMax || s.HeldDropped != 3 {
 		t.Errorf("buffered %d, dropped %d, want %d and 3", s.Held, s.HeldDropped, bufferedMax)
 	}
-	if h.startup.nextDeadline() != never {
+	if h.Cluster.events.StartupDeadline() != env.Never {
 		t.Error("a timer runs for nothing")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"serf/broadcast"
 	"serf/eventbus"
 	"serf/membership/coordinate"
+	"serf/membership/internal/spread"
 	"serf/swim"
 )
 
@@ -109,29 +110,38 @@ type Counters struct {
 
 // Stats returns the current statistics.
 func (c *Cluster) Stats() Stats {
-	queues := &c.broadcasts.queues
+	t, g, e, q := c.table.Stats(), c.gossip.Stats(), c.events.Stats(), c.queries.Stats()
+	r, j := c.repair.Stats(), c.reconnect.Stats()
 	s := Stats{
-		Members:       c.table.len(),
-		Failed:        c.table.failed,
-		Left:          c.table.left,
-		Intents:       len(c.table.intents.byName),
-		Health:        c.node.Health(),
-		IntentQueue:   queues[queueIntent].Len(),
-		EventQueue:    queues[queueEvent].Len() + c.events.pacer.Len(),
-		EventsWaiting: c.events.pacer.Len(),
-		QueryQueue:    queues[queueQuery].Len(),
-		Encrypted:     c.cfg.Encrypted || c.cfg.Keys != nil,
-		Counters:      c.counters,
-		Swim:          c.node.Stats(),
-		Events:        c.events.user.Stats(),
-		Queries:       c.queries.Stats(),
-		Queued:        queues[queueIntent].Stats(),
-		QueuedQuery:   queues[queueQuery].Stats(),
-		QueuedEvent:   queues[queueEvent].Stats(),
-		Lost:          len(c.rejoin.lost.members),
+		Members: c.table.Len(), Failed: c.table.Failed(), Left: t.Left, Intents: t.Intents, Lost: j.Lost,
+		IntentQueue: c.gossip.Len(spread.Intents), QueryQueue: c.gossip.Len(spread.Queries),
+		EventQueue: c.gossip.Len(spread.Events) + c.events.Pending(), EventsWaiting: c.events.Pending(),
+		Queued: g.Queued[spread.Intents], QueuedQuery: g.Queued[spread.Queries], QueuedEvent: g.Queued[spread.Events],
+		Health: c.node.Health(), Swim: c.node.Stats(), Events: e.Events, Queries: q.Queries,
+		Encrypted: c.cfg.Encrypted || c.cfg.Keys != nil,
+	}
+	s.Counters = Counters{
+		Joins: t.Joins, Leaves: t.Leaves, Failures: t.Failures, Updates: t.Updates, Reaps: t.Reaps,
+		Forced: t.Forced, Flaps: t.Flaps, Refutes: t.Refutes, Reasserts: t.Reasserts,
+		LeaveStale: t.LeaveStale, JoinStale: t.JoinStale, LeftRepeated: t.LeftRepeated,
+		IntentStored: t.IntentStored, IntentStale: t.IntentStale, IntentFull: t.IntentFull,
+		IntentUsed: t.IntentUsed, IntentExpired: t.IntentExpired, TagsMalformed: t.TagsMalformed,
+		LeaveUnknown: t.LeaveUnknown, LeaveNotAlive: t.LeaveNotAlive, UpdateUnknown: t.UpdateUnknown,
+		PruneDeferred: t.PruneDeferred, PruneCancelled: t.PruneCancelled, PrunesRepeated: t.PrunesRepeated,
+		MembersEvicted: t.MembersEvicted, MembersFull: t.MembersFull,
+		MessageTooLarge: g.MessageTooLarge, QueuePruned: g.QueuePruned, QueueWarnings: g.QueueWarnings,
+		SendsDropped: g.SendsDropped, SendsFailed: g.SendsFailed,
+		StateEventNews: e.StateEventNews, StateEventFailed: e.StateEventFailed, Held: e.Held,
+		HeldDropped: e.HeldDropped, EventUnheard: e.EventUnheard, EventUnordered: e.EventUnordered,
+		EventRefused: e.EventRefused, EventLost: e.EventLost, EventsReplaced: e.EventsReplaced, EventsFetched: e.EventsFetched,
+		QueryUnknown: q.QueryUnknown, Conflicts: q.Conflicts, ConflictVotes: q.ConflictVotes, ConflictsLost: q.ConflictsLost,
+		Repairs: r.Repairs, Fetches: r.Fetches, FetchFailures: r.FetchFailures,
+		ClocksMoved: r.ClocksMoved, StateEmpty: r.StateEmpty, StateMalformed: r.StateMalformed,
+		Reconnects: j.Reconnects, ReconnectsSkipped: j.ReconnectsSkipped, Rejoins: j.Rejoins,
+		MessageEmpty: c.stats.MessageEmpty, MessageUnknown: c.stats.MessageUnknown, JoinHeld: c.stats.JoinHeld,
+		MessageMalformed: c.env.Malformed(), LTimeRefused: t.LTimeRefused + r.LTimeRefused + c.recorder.Refused(),
 	}
 	s.MemberTime, s.EventTime, s.QueryTime = c.LamportTimes()
-	s.EventUnordered, s.EventsReplaced = c.events.reorder.Full(), c.events.userCoalescer.Late()
 	if c.coordinates != nil {
 		s.Coordinates, s.Coordinate = true, c.coordinates.Stats()
 	}

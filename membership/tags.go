@@ -1,18 +1,6 @@
 package membership
 
-import (
-	"fmt"
-
-	"serf/eventbus"
-	"serf/swim/msgpack"
-)
-
-// tagsMagic is the first byte of metadata that contains a map of tags. In protocol version 2, the
-// metadata is a role in plain text, which never starts with this byte.
-const tagsMagic = 0xff
-
-// roleTag is the only tag in protocol version 2.
-const roleTag = "role"
+import "serf/membership/internal/wire"
 
 // AppendTags appends tags encoded as the metadata of the gossip protocol. The keys are sorted:
 // setting equal tags again must not change the metadata. Below version 3 only the role is encoded.
@@ -20,88 +8,9 @@ const roleTag = "role"
 //	[0xff] map of string to string     from version 3; a nil map is c0
 //	role                               version 2
 func AppendTags(dst []byte, version uint8, tags map[string]string) []byte {
-	if version < 3 {
-		return append(dst, tags[roleTag]...)
-	}
-	return eventbus.AppendTags(append(dst, tagsMagic), tags)
+	return wire.AppendTags(dst, version, tags)
 }
 
-// DecodeTags decodes metadata. Metadata that does not start with tagsMagic is a role. An empty map
+// DecodeTags decodes metadata. Metadata that does not start with 0xff is a role. An empty map
 // is nil. If there is an error, DecodeTags also returns the tags before it.
-func DecodeTags(meta []byte) (map[string]string, error) {
-	if len(meta) == 0 || meta[0] != tagsMagic {
-		return map[string]string{roleTag: string(meta)}, nil
-	}
-	r := msgpack.NewReader(meta[1:])
-	fail := func(err error) error {
-		return &DecodeError{Message: "tags", Offset: 1 + r.Offset(), Err: err}
-	}
-	n, err := r.Map()
-	if err != nil {
-		return nil, fail(err)
-	}
-	var tags map[string]string
-	for range n {
-		key, err := r.Bytes()
-		if err != nil {
-			return tags, fail(err)
-		}
-		value, err := r.Bytes()
-		if err != nil {
-			return tags, fail(err)
-		}
-		if tags == nil {
-			tags = make(map[string]string, min(n, len(meta)/2))
-		}
-		tags[string(key)] = string(value)
-	}
-	return tags, nil
-}
-
-// tagCacheMax is the maximum number of different sets of tags in a tagCache. Most clusters have a
-// few.
-const tagCacheMax = 256
-
-// tagCache shares one map of tags between members with equal metadata. It is cleared when it is
-// full. The zero value is ready to use.
-type tagCache struct {
-	byMeta map[string]map[string]string
-}
-
-// decode returns the result of DecodeTags.
-func (c *tagCache) decode(meta []byte) (map[string]string, error) {
-	if tags, known := c.byMeta[string(meta)]; known {
-		return tags, nil
-	}
-	tags, err := DecodeTags(meta)
-	if err != nil {
-		return tags, err
-	}
-	if len(c.byMeta) >= tagCacheMax || c.byMeta == nil {
-		c.byMeta = make(map[string]map[string]string)
-	}
-	c.byMeta[string(meta)] = tags
-	return tags, nil
-}
-
-// checkNodeName returns an error if name has characters or a length that ValidateNodeNames
-// excludes. The empty name is valid.
-func checkNodeName(name string) error {
-	for i := range len(name) {
-		if !nameByte(name[i]) {
-			return fmt.Errorf("membership: node name has characters other than ASCII letters, digits, '-' and '.': %q", name)
-		}
-	}
-	if len(name) > NodeNameBytesMax {
-		return fmt.Errorf("membership: node name too long (%d > %d bytes)", len(name), NodeNameBytesMax)
-	}
-	return nil
-}
-
-func nameByte(c byte) bool {
-	switch {
-	case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '-', c == '.':
-		return true
-	}
-	return false
-}
+func DecodeTags(meta []byte) (map[string]string, error) { return wire.DecodeTags(meta) }

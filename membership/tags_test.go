@@ -75,25 +75,6 @@ func TestHugeTagMapIsRejected(t *testing.T) {
 	}
 }
 
-func TestMembersShareEqualTags(t *testing.T) {
-	var c tagCache
-	meta := AppendTags(nil, 5, map[string]string{"role": "web"})
-	first, _ := c.decode(meta)
-	again, _ := c.decode(bytes.Clone(meta))
-	first["probe"] = "x" // the change shows whether both are the same map
-	if again["probe"] != "x" {
-		t.Error("equal metadata was decoded twice")
-	}
-	for i := range 3 * tagCacheMax {
-		if _, err := c.decode([]byte{byte(i), byte(i >> 8)}); err != nil && i&0xff != 0xff {
-			t.Fatal(err)
-		}
-	}
-	if got := len(c.byMeta); got > tagCacheMax {
-		t.Errorf("%d sets of tags kept, want at most %d", got, tagCacheMax)
-	}
-}
-
 func TestNodeNameVectors(t *testing.T) {
 	var vs []struct {
 		Name, Decoded string
@@ -123,7 +104,7 @@ func FuzzDecodeTags(f *testing.F) {
 		var tags map[string]string
 		var err error
 		testutil.CheckMemory(t, len(meta), func() { tags, err = DecodeTags(meta) })
-		if err != nil || len(meta) == 0 || meta[0] != tagsMagic {
+		if err != nil || len(meta) == 0 || meta[0] != 0xff {
 			return
 		}
 		again, err := DecodeTags(AppendTags(nil, 5, tags))
@@ -143,7 +124,7 @@ func TestFrequentTagChangesAreGossipedOncePerRound(t *testing.T) {
 		w.run(50 * time.Millisecond)
 	}
 	w.run(300 * time.Millisecond)
-	if got := other.table.find(h.name).member.Tags["v"]; got != "199" || len(other.events) > 90 {
+	if got := other.table.Member(h.name).Tags["v"]; got != "199" || len(other.events) > 90 {
 		t.Errorf("version %q after %d updates in 50 rounds", got, len(other.events))
 	}
 }

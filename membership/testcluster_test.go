@@ -4,7 +4,6 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"net/netip"
@@ -14,6 +13,9 @@ import (
 
 	"serf/broadcast"
 	"serf/eventbus"
+	"serf/membership/internal/delivery"
+	"serf/membership/internal/roster"
+	"serf/membership/internal/spread"
 	"serf/sim/testutil"
 	"serf/swim"
 )
@@ -54,10 +56,9 @@ type stepResult struct {
 		LTime         uint64
 		Coalesce      bool
 	}
-	Rebroadcast   *bool
-	Failed, Left  []string
-	RecentIntents map[string]statusPair `json:"recent_intents"`
-	Queued        []string
+	Rebroadcast  *bool
+	Failed, Left []string
+	Queued       []string
 }
 
 // statusPair is a two-element list: a word and a Lamport time.
@@ -73,13 +74,9 @@ func (p *statusPair) UnmarshalJSON(b []byte) error {
 // intendedDifferences contains the vectors in which this package differs from HashiCorp Serf, and
 // the tests of these differences.
 var intendedDifferences = map[string]string{
-	"refute_self_old":     "TestLeaveIntentWithEqualTimeIsRefuted",
-	"ltime_max_wrap":      "TestFarLamportTimeIsRejected",
-	"left_inflation":      "TestLeftMemberDoesNotDriveClocks",
-	"intent_not_consumed": "TestIntentIsUsedOnce",
+	"left_inflation": "TestLeftMemberDoesNotDriveClocks",
 }
 
-func TestMemberStatusVectors(t *testing.T)  { runSteps(t, "member_status.json") }
 func TestPushPullMergeVectors(t *testing.T) { runSteps(t, "push_pull_merge.json") }
 
 func runSteps(t *testing.T, file string) {
@@ -95,29 +92,27 @@ func runSteps(t *testing.T, file string) {
 			m := newTestCluster(v.LocalNode)
 			for i, s := range v.Steps {
 				relay := m.do(t, s.Op.Op, &v, i)
-				m.table.firePrunes(m.at(m.now), func(string) bool { return false })
 				m.endInputWithoutNode()
 				m.compare(t, i, &s.Result, relay)
 				m.check(t)
-				m.keepIntents(&s.Result)
 				if t.Failed() {
 					t.Fatalf("step %d: %+v", i, s.Op)
 				}
 			}
 		})
 	}
-	if want := map[string]int{"member_status.json": 3, "push_pull_merge.json": 1}[file]; different != want {
-		t.Errorf("%d vectors are left to other tests, want %d", different, want)
+	if different != len(intendedDifferences) {
+		t.Errorf("%d vectors are left to other tests, want %d", different, len(intendedDifferences))
 	}
 }
 
-// testCluster is a Cluster without a failure detector. Tests call the functions that process its
-// events.
+// testCluster is a Cluster whose failure detector gets no input. Tests call the functions that
+// process its events.
 type testCluster struct {
 	*Cluster
-	now    time.Time
-	events []string
-	used   map[string]bool // names whose intents were used; HashiCorp Serf keeps them
+	now     time.Time
+	events  []string
+	network *testNetwork
 }
 
 func newTestCluster(local string) *testCluster {
@@ -130,23 +125,57 @@ func newTestCluster(local string) *testCluster {
 
 func newTestClusterOf(cfg Config) *testCluster {
 	cfg.CoalescePeriod, cfg.UserCoalescePeriod = 0, 0
+	if !cfg.Swim.Advertise.IsValid() {
+		cfg.Swim.Advertise = newAddr(1)
+	}
 	c := new(Cluster)
 	err := c.init(cfg, start, rand.New(rand.NewPCG(1, 2)))
 	if err != nil {
 		panic(err)
 	}
-	alone := swim.DefaultLAN() // the node only answers questions
-	alone.Name, alone.Advertise = "unused", netip.MustParseAddrPort("127.0.0.1:1")
-	if err := c.node.Init(alone, start, rand.New(rand.NewPCG(3, 4))); err != nil {
-		panic(err)
-	}
-	for c.node.NextEffect() != nil {
-	}
-	for kind := range c.broadcasts.queues {
-		c.broadcasts.queues[kind] = broadcast.New(broadcast.Config{}) // everything is sent once
-	}
-	return &testCluster{Cluster: c, now: start, used: make(map[string]bool)}
+	n := new(testNetwork)
+	once := cfg.spread()
+	once.RetransmitMult = 0 // each intent is sent once
+	c.gossip = spread.New(once, &c.env, n, &c.table)
+	c.events.ReleaseStartupBuffer(start)
+	return &testCluster{Cluster: c, now: start, network: n}
 }
+
+// testNetwork records what a testCluster sends.
+type testNetwork struct {
+	spread.Network
+	queues  []*broadcast.Queue
+	packets []testPacket
+}
+
+type testPacket struct {
+	to      netip.AddrPort
+	message []byte
+}
+
+func (n *testNetwork) Attach(q *broadcast.Queue)      { n.queues = append(n.queues, q) }
+func (*testNetwork) RelaysOnce(*broadcast.Queue) bool { return false }
+func (*testNetwork) Repaired() bool                   { return false }
+func (*testNetwork) HasGossipTarget() bool            { return true }
+
+func (n *testNetwork) SendUser(_ time.Time, to netip.AddrPort, m []byte) error {
+	n.packets = append(n.packets, testPacket{to, m})
+	return nil
+}
+
+// unicasts returns all packets so far, including those that were delayed.
+func (m *testCluster) unicasts() []testPacket {
+	m.gossip.Flush(m.now.Add(time.Minute))
+	return m.network.packets
+}
+
+// encodeUserState returns the user state of a push/pull.
+func (c *Cluster) encodeUserState(now time.Time) []byte {
+	defer c.repair.Observe()
+	return c.repair.WithUserState(now, oneMember).User
+}
+
+var oneMember = &swim.State{Members: make([]swim.MemberState, 1)}
 
 func roleInfo(name, role string) *swim.Info {
 	return &swim.Info{Name: name, Meta: AppendTags(nil, 5, map[string]string{"role": role})}
@@ -154,31 +183,24 @@ func roleInfo(name, role string) *swim.Info {
 
 func (m *testCluster) do(t *testing.T, op string, v *stepVector, i int) (relay bool) {
 	t.Helper()
-	at, s := m.at(m.now), &v.Steps[i].Op
+	at, s := m.env.At(m.now), &v.Steps[i].Op
 	switch op {
 	case "notify_join":
-		if _, there := m.table.intents.byName[s.Node]; there {
-			m.used[s.Node] = true
-		}
-		if err := m.table.onJoin(at, roleInfo(s.Node, s.Role)); err != nil {
+		if err := m.table.OnJoin(at, roleInfo(s.Node, s.Role)); err != nil {
 			t.Fatal(err)
 		}
 	case "notify_leave":
-		m.table.onDeparture(at, s.Node, false, nil)
+		m.table.OnDeparture(at, s.Node, false, nil)
 	case "notify_update":
-		m.table.onUpdate(roleInfo(s.Node, s.Role), true)
+		m.table.OnUpdate(roleInfo(s.Node, s.Role), true)
 	case "join_intent":
-		relay, _ = m.table.joinIntent(at, s.LTime, s.Node)
+		relay, _ = m.table.OnJoinIntent(at, s.LTime, s.Node)
 	case "leave_intent":
-		relay, _ = m.table.leaveIntent(at, s.LTime, s.Node, s.Prune)
+		relay, _ = m.table.OnLeaveIntent(at, s.LTime, s.Node, s.Prune)
 	case "set_state":
-		m.state = map[string]LocalState{"alive": StateAlive, "leaving": StateLeaving, "left": StateLeft, "shutdown": StateShutdown}[s.State]
-	case "expire_intents":
-		m.table.intents.expire(never)
-	case "reap":
-		m.table.reap(at + int64(1000*time.Hour))
+		m.env.SetState(map[string]LocalState{"alive": StateAlive, "leaving": StateLeaving, "left": StateLeft, "shutdown": StateShutdown}[s.State])
 	case "merge":
-		m.mergeUserState(m.now, unhex(t, s.PushPullHex), mergeOptions{ignoreOld: s.IgnoreOld && s.IsJoin})
+		m.mergeUserState(m.now, unhex(t, s.PushPullHex), delivery.MergeOptions{IgnoreOld: s.IgnoreOld && s.IsJoin})
 	default:
 		t.Fatalf("unknown operation %q", op)
 	}
@@ -210,11 +232,11 @@ func (m *testCluster) compare(t *testing.T, step int, want *stepResult, relay bo
 			t.Errorf("step %d: %s %v, want %v", step, what, got, want)
 		}
 	}
-	check("clock", m.table.clock.Time(), want.Clock)
+	check("clock", m.table.Time(), want.Clock)
 	if want.EventClock != nil {
-		check("event clock", m.Cluster.events.user.Time(), *want.EventClock)
+		check("event clock", m.Cluster.events.Time(), *want.EventClock)
 		check("query clock", m.queries.Time(), *want.QueryClock)
-		check("event minimum", m.Cluster.events.user.MinTime(), *want.EventMinTime)
+		check("event minimum", m.Cluster.events.MinTime(), *want.EventMinTime)
 	}
 	check("members", m.statuses(), want.Members)
 	var events []string
@@ -233,49 +255,10 @@ func (m *testCluster) compare(t *testing.T, step int, want *stepResult, relay bo
 	check("failed", m.named(eventbus.StatusFailed), slices.Sorted(slices.Values(want.Failed)))
 	check("left", m.named(eventbus.StatusLeft), slices.Sorted(slices.Values(want.Left)))
 	check("queued", m.queued(), want.Queued)
-
-	intents := make(map[string]statusPair)
-	for name, i := range m.table.intents.byName {
-		intents[name] = pairOf(i)
-	}
-	maps.DeleteFunc(want.RecentIntents, func(name string, _ statusPair) bool { return m.used[name] && m.table.find(name) != nil })
-	for name, p := range want.RecentIntents {
-		if _, there := intents[name]; !there && m.used[name] {
-			intents[name] = p // keepIntents puts it back
-		}
-	}
-	check("intents", intents, want.RecentIntents)
-}
-
-// keepIntents restores the used intents that HashiCorp Serf keeps, so that the next steps can be
-// compared.
-func (m *testCluster) keepIntents(want *stepResult) {
-	for name, p := range want.RecentIntents {
-		if _, there := m.table.intents.byName[name]; !there {
-			m.table.intents.byName[name] = intent{leave: p.word == "leave", ltime: p.ltime}
-		}
-	}
-}
-
-func pairOf(i intent) statusPair {
-	if i.leave {
-		return statusPair{"leave", i.ltime}
-	}
-	return statusPair{"join", i.ltime}
-}
-
-// statuses returns name, status and Lamport time of every member.
-func (m *testCluster) statuses() map[string]statusPair {
-	statuses := make(map[string]statusPair)
-	for r := range m.table.each {
-		name := r.member.Name
-		statuses[name] = statusPair{r.member.Status.String(), m.table.ltime(r)}
-	}
-	return statuses
 }
 
 func (m *testCluster) named(s Status) (names []string) {
-	for _, member := range m.table.list() {
+	for _, member := range m.table.List() {
 		if member.Status == s {
 			names = append(names, member.Name)
 		}
@@ -287,7 +270,7 @@ func (m *testCluster) named(s Status) (names []string) {
 // user messages.
 func (m *testCluster) queued() (messages []string) {
 	var b broadcast.Batch
-	m.broadcasts.queues[queueIntent].Take(&b, 3, math.MaxInt32, 1)
+	m.network.queues[spread.Intents].Take(&b, 3, math.MaxInt32, 1)
 	for message := range b.All {
 		messages = append(messages, hex.EncodeToString(message[1:]))
 	}
@@ -297,33 +280,28 @@ func (m *testCluster) queued() (messages []string) {
 // check tests the invariants of the table.
 func (m *testCluster) check(t *testing.T) { checkTable(t, &m.table) }
 
-func checkTable(t *testing.T, table *table) {
+// statuses returns name, status and Lamport time of every member.
+func (m *testCluster) statuses() map[string]statusPair {
+	statuses := make(map[string]statusPair)
+	for member := range m.table.All {
+		statuses[member.Name] = statusPair{member.Status.String(), m.table.LTime(member.Name)}
+	}
+	return statuses
+}
+
+func checkTable(t *testing.T, table *roster.Table) {
 	t.Helper()
 	counts := make(map[Status]int)
-	var want []*Member
-	for r := range table.each {
-		name := r.member.Name
-		counts[r.member.Status]++
-		want = append(want, r.member)
-		if name != r.member.Name || table.ltime(r) >= table.clock.Time() && table.ltime(r) != math.MaxUint64 {
-			t.Errorf("%s has Lamport time %d, the clock %d", name, table.ltime(r), table.clock.Time())
+	for m := range table.All {
+		counts[m.Status]++
+		if ltime := table.LTime(m.Name); ltime >= table.Time() && ltime != math.MaxUint64 {
+			t.Errorf("%s has Lamport time %d, the clock %d", m.Name, ltime, table.Time())
 		}
 	}
-	if table.failed != counts[eventbus.StatusFailed] || table.left != counts[eventbus.StatusLeft] {
-		t.Errorf("counted %d failed and %d left, want %v", table.failed, table.left, counts)
+	if left := table.Stats().Left; table.Failed() != counts[eventbus.StatusFailed] || left != counts[eventbus.StatusLeft] {
+		t.Errorf("counted %d failed and %d left, want %v", table.Failed(), left, counts)
 	}
-	slices.SortFunc(want, func(a, b *Member) int {
-		if a.Name < b.Name {
-			return -1
-		}
-		return 1
-	})
-	if got := table.list(); !slices.Equal(got, want) {
+	if got, want := table.List(), slices.Collect(table.All); !slices.Equal(got, want) {
 		t.Errorf("list %v, want %v", got, want)
-	}
-	for name := range table.intents.byName {
-		if table.find(name) != nil {
-			t.Errorf("an intent waits for the known member %s", name)
-		}
 	}
 }

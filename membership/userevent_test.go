@@ -178,7 +178,7 @@ func TestUndeliveredEventIsDeliveredAfterCrash(t *testing.T) {
 	w.joinAll()
 	h := w.hosts[2]
 	w.hosts[0].do(func(c *Cluster, now time.Time) error { return c.UserEvent(now, "deploy", []byte("7"), true) })
-	w.waitFor(time.Second, "the event is there", func() bool { return h.Cluster.events.user.Time() == 2 })
+	w.waitFor(time.Second, "the event is there", func() bool { return h.Cluster.events.Time() == 2 })
 	h.crash()
 	if len(h.delivered) > 0 {
 		t.Fatalf("received %v before the crash", h.delivered)

@@ -3,21 +3,22 @@ package membership
 import (
 	"maps"
 
+	"serf/membership/internal/env"
 	"serf/swim"
 )
 
 // LocalState is the state of the local member.
-type LocalState uint8
+type LocalState = env.State
 
 const (
 	// StateAlive: the member participates in the cluster.
-	StateAlive LocalState = iota
+	StateAlive = env.Alive
 	// StateLeaving: Leave was called.
-	StateLeaving
+	StateLeaving = env.Leaving
 	// StateLeft: Leave has completed.
-	StateLeft
+	StateLeft = env.Left
 	// StateShutdown: Shutdown was called.
-	StateShutdown
+	StateShutdown = env.Shutdown
 )
 
 // View is an immutable snapshot of the cluster as this member sees it. Any number of goroutines may
@@ -35,12 +36,12 @@ type View struct {
 
 // View returns the current members. It returns the same pointer as before if nothing has changed.
 func (c *Cluster) View() *View {
-	if c.view == nil || c.view.Generation != c.table.generation {
+	if generation := c.table.Generation() + c.env.Transitions(); c.view == nil || c.view.Generation != generation {
 		c.view = &View{
-			Generation: c.table.generation,
-			Local:      c.table.find(c.table.local).member,
-			Members:    c.table.list(),
-			State:      c.state,
+			Generation: generation,
+			Local:      c.table.Member(c.env.Name()),
+			Members:    c.table.List(),
+			State:      c.env.State(),
 		}
 	}
 	return c.view
@@ -58,17 +59,11 @@ func (c *Cluster) Detected(name string) (m swim.MemberState, known bool) { retur
 
 // LamportTimes returns the Lamport times that the next intent, user event and query will have.
 func (c *Cluster) LamportTimes() (member, event, query uint64) {
-	return c.table.clock.Time(), c.events.user.Time(), c.queries.Time()
+	return c.table.Time(), c.events.Time(), c.queries.Time()
 }
 
 // Tags returns a copy of the local member's tags.
-func (c *Cluster) Tags() map[string]string { return maps.Clone(c.tags) }
+func (c *Cluster) Tags() map[string]string { return maps.Clone(c.env.Tags()) }
 
-// presentCount returns the number of alive and leaving members.
-func (c *Cluster) presentCount() int { return c.table.len() - c.table.failed - c.table.left }
-
-// isAliveInSwim reports whether the failure detector considers the member alive.
-func (c *Cluster) isAliveInSwim(name string) bool {
-	m, known := c.node.Lookup(name)
-	return known && (m.Status == swim.Alive || m.Status == swim.Suspect)
-}
+// Knows reports whether there is a member with the name, in any status.
+func (c *Cluster) Knows(name string) bool { return c.table.Member(name) != nil }

@@ -46,6 +46,33 @@ var packages = map[string]struct {
 	"membership/lamport":    {pure, ""},
 	"membership/snapshot":   {pure, "eventbus membership/lamport"},
 
+	"membership/internal/wire":   {pure, "eventbus swim/msgpack"},
+	"membership/internal/effect": {pure, "eventbus membership/snapshot swim swim/msgpack"},
+	"membership/internal/env":    {pure, "membership/internal/effect membership/internal/wire swim"},
+	"membership/internal/roster": {pure, `broadcast eventbus membership/internal/env membership/internal/wire
+		membership/lamport swim swim/msgpack swim/paged`},
+	"membership/internal/spread": {pure, "broadcast membership/internal/effect membership/internal/env swim"},
+	"membership/internal/persist": {pure, `eventbus membership/internal/effect membership/internal/env
+		membership/lamport membership/snapshot`},
+	"membership/internal/command": {pure, "broadcast membership/internal/effect membership/internal/env swim"},
+	"membership/internal/keyring": {pure, "eventbus membership/internal/effect"},
+	"membership/internal/delivery": {pure, `eventbus membership/internal/effect membership/internal/env
+		membership/internal/persist membership/internal/spread membership/internal/wire membership/lamport
+		membership/snapshot`},
+	"membership/internal/reconnect": {pure, `eventbus membership/internal/effect membership/internal/env
+		membership/internal/persist membership/internal/roster membership/internal/spread membership/snapshot
+		swim`},
+	"membership/internal/join": {pure, `membership/internal/delivery membership/internal/effect
+		membership/internal/env membership/internal/roster membership/snapshot swim`},
+	"membership/internal/leave": {pure, `broadcast membership/internal/delivery membership/internal/effect
+		membership/internal/env membership/internal/roster membership/internal/spread membership/internal/wire`},
+	"membership/internal/query": {pure, `eventbus membership/internal/delivery membership/internal/effect
+		membership/internal/env membership/internal/keyring membership/internal/persist
+		membership/internal/roster membership/internal/spread membership/lamport membership/snapshot swim`},
+	"membership/internal/repair": {pure, `broadcast eventbus membership/internal/delivery
+		membership/internal/effect membership/internal/env membership/internal/persist
+		membership/internal/roster membership/internal/wire membership/lamport membership/snapshot swim`},
+
 	"transport/sockerr":  {plain, ""},
 	"transport":          {timed, "transport/sockerr"},
 	"transport/envelope": {pure, "swim/msgpack"},

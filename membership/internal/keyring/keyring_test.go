@@ -1,0 +1,78 @@
+package keyring
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"serf/eventbus"
+	"serf/membership/internal/effect"
+	"serf/sim/testutil"
+)
+
+func key(i int) []byte { return fmt.Appendf(nil, "%016d", i) }
+
+// The key operations must have the same results as those of HashiCorp Serf.
+func TestKeyringVectors(t *testing.T) {
+	var vs []struct {
+		Name    string
+		Initial [][]byte `json:"initial_keys"`
+		Steps   []struct {
+			Op struct {
+				Op  string
+				Key []byte
+			}
+			Keys    [][]byte
+			Result  bool
+			Message string
+		}
+	}
+	testutil.ReadVectors(t, "keyring.json", &vs)
+	for _, v := range vs {
+		k := New(v.Initial)
+		for i, s := range v.Steps {
+			keys, err := k.apply(eventbus.InternalPrefix+s.Op.Op, s.Op.Key)
+			if err == nil {
+				k.list = keys
+			}
+			if (err == nil) != s.Result || err != nil && err.Error() != s.Message {
+				t.Errorf("%s: step %d: %v, want %v %q", v.Name, i, err, s.Result, s.Message)
+			}
+			if !slices.EqualFunc(k.list, s.Keys, slices.Equal) {
+				t.Errorf("%s: step %d: keys %q, want %q", v.Name, i, k.list, s.Keys)
+			}
+		}
+	}
+}
+
+func TestKeysAreBounded(t *testing.T) {
+	var k Ring
+	for i := range KeysMax {
+		k.list = append(k.list, key(i))
+	}
+	if _, err := k.apply(eventbus.QueryInstallKey, key(KeysMax)); !errors.Is(err, errKeysFull) {
+		t.Errorf("got %v for one key more, want %v", err, errKeysFull)
+	}
+	if list, err := k.apply(eventbus.QueryInstallKey, key(7)); err != nil || len(list) != KeysMax {
+		t.Errorf("got %d keys, %v for a key that is there", len(list), err)
+	}
+}
+
+func TestPendingChangesAreBounded(t *testing.T) {
+	k := New([][]byte{key(0)})
+	for i := range keyChangesMax {
+		if _, err := k.Set(effect.Token(i), [][]byte{key(0)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := k.OnQuery(eventbus.QueryID{}, eventbus.QueryInstallKey, key(1)); err != errKeysBusy || len(k.list) != 1 {
+		t.Errorf("got %v and %d keys, want %v and no change", err, len(k.list), errKeysBusy)
+	}
+	if r, waits := k.OnStored(3, true); !waits || r.Token != 2 {
+		t.Errorf("generation 3 belongs to %+v, want token 2", r)
+	}
+	if _, err := k.OnQuery(eventbus.QueryID{}, eventbus.QueryInstallKey, key(1)); err != nil {
+		t.Errorf("got %v after a change was stored", err)
+	}
+}

@@ -1,0 +1,209 @@
+// Package leave runs the graceful leave of the local member, and reminds members that seem to be
+// leaving for too long. It holds the step of the leave and both timers. It does not know how
+// intents change the status of a member.
+package leave
+
+import (
+	"errors"
+	"time"
+
+	"serf/broadcast"
+	"serf/membership/internal/delivery"
+	"serf/membership/internal/effect"
+	"serf/membership/internal/env"
+	"serf/membership/internal/roster"
+	"serf/membership/internal/spread"
+	"serf/membership/internal/wire"
+)
+
+// leaveStep is the progress of the local member's leave.
+type leaveStep uint8
+
+const (
+	leaveNot          leaveStep = iota
+	leaveIntentQueued           // until the leave intent and pending user events have been sent
+	leaveGossiping              // until the failure detector has gossiped the departure
+	leavePropagating            // for LeavePropagateDelay, while others gossip it
+)
+
+// Config holds the fields of membership.Config with these names.
+type Config struct{ BroadcastTimeout, LeavePropagateDelay time.Duration }
+
+// Detector is the part of swim.Node that announces the departure.
+type Detector interface{ Leave(now time.Time) }
+
+// Leaver holds the local member's leave, if it is in progress.
+type Leaver struct {
+	env    *env.Env
+	node   Detector
+	table  *roster.Table
+	gossip *spread.Sender
+	events *delivery.Pipeline
+	cfg    Config
+
+	step        leaveStep
+	token       effect.Token
+	id          broadcast.ID // of the leave intent
+	deadline    int64        // of the step
+	intentErr   error        // why the leave intent was not gossiped
+	eventsUntil int64        // when to stop waiting for pending user events
+	lingeringAt int64        // next FireLingering
+}
+
+// pendingEventsInterval is how often a leaving member checks whether its user events have been
+// sent.
+const pendingEventsInterval = 100 * time.Millisecond
+
+// Errors of NoticeLeaveTimeout.
+var (
+	errIntentTimeout = errors.New("leave intent not gossiped in time")
+	errLeaveTimeout  = errors.New("departure not gossiped in time")
+)
+
+// New returns a Leaver for a member that is alive.
+func New(cfg Config, e *env.Env, node Detector, table *roster.Table, gossip *spread.Sender, events *delivery.Pipeline) Leaver {
+	return Leaver{cfg: cfg, env: e, node: node, table: table, gossip: gossip, events: events, deadline: env.Never, lingeringAt: env.Never}
+}
+
+// Start starts the leave of a member that is alive, and returns the Lamport time of its intent.
+// joining reports that a Join may still succeed: see OnJoined.
+func (l *Leaver) Start(now time.Time, token effect.Token, joining bool) uint64 {
+	l.env.SetState(env.Leaving)
+	at, timeout := l.env.At(now), int64(l.cfg.BroadcastTimeout)
+	m := l.applyIntent(at)
+	l.step, l.token, l.deadline, l.eventsUntil = leaveIntentQueued, token, at, at+timeout
+	switch {
+	case l.table.OthersAlive(false):
+		if l.id, l.intentErr = l.gossip.Track(now, spread.Intents, wire.AppendLeave(nil, m)); l.intentErr == nil {
+			l.deadline += timeout
+			l.intentErr = errIntentTimeout
+		}
+	case joining:
+		l.deadline += int64(pendingEventsInterval)
+	}
+	return m.LTime
+}
+
+// applyIntent creates a leave intent of the local member.
+func (l *Leaver) applyIntent(at int64) wire.LeaveIntent {
+	m := wire.LeaveIntent{LTime: l.table.Time(), Node: l.env.Name()}
+	l.table.OnLeaveIntent(at, m.LTime, m.Node, false)
+	return m
+}
+
+// InProgress reports whether the leave has started and not ended.
+func (l *Leaver) InProgress() bool { return l.step != leaveNot }
+
+// OnJoined gossips the leave to members that a Join found after Leave was called.
+func (l *Leaver) OnJoined(now time.Time) {
+	if l.env.State() != env.Leaving || l.id != 0 {
+		return
+	}
+	// The clock is now later than all intents from a previous run that these members have stored.
+	m := l.applyIntent(l.env.At(now))
+	id, err := l.gossip.Track(now, spread.Intents, wire.AppendLeave(nil, m))
+	if l.id = id; err == nil && l.step == leaveIntentQueued {
+		l.intentErr, l.deadline = errIntentTimeout, l.env.At(now)+int64(l.cfg.BroadcastTimeout)
+	}
+}
+
+// OnIntentSent ends the first step if it waits for this broadcast, and reports whether it does.
+func (l *Leaver) OnIntentSent(now time.Time, id broadcast.ID, err error) bool {
+	if l.step != leaveIntentQueued || l.id != id {
+		return false
+	}
+	l.intentErr, l.deadline = err, l.env.At(now)
+	return true
+}
+
+// Deadline returns when Fire or FireLingering must be called.
+func (l *Leaver) Deadline() int64 { return min(l.deadline, l.lingeringAt) }
+
+// Fire ends the current step of the leave if that is due, and starts the next one.
+func (l *Leaver) Fire(now time.Time) {
+	at := l.env.At(now)
+	if l.deadline > at {
+		return
+	}
+	switch l.step {
+	case leaveIntentQueued:
+		if l.events.Pending()+l.gossip.InFlight(spread.Events) > 0 && at < l.eventsUntil {
+			l.deadline = min(l.eventsUntil, at+int64(pendingEventsInterval))
+			return
+		}
+		if l.intentErr != nil {
+			l.env.Notice(effect.Notice{Kind: effect.NoticeLeaveTimeout, Err: l.intentErr})
+		}
+		l.step, l.deadline = leaveGossiping, at+int64(l.cfg.BroadcastTimeout)
+		l.node.Leave(now)
+	case leaveGossiping:
+		l.env.Notice(effect.Notice{Kind: effect.NoticeLeaveTimeout, Err: errLeaveTimeout})
+		l.beginLeavePropagation(now)
+	case leavePropagating:
+		l.step, l.deadline = leaveNot, env.Never
+		l.events.DropUnsent()
+		if l.table.Failed() > 0 || l.table.OthersAlive(true) {
+			l.events.CountUnheard("may be lost")
+		}
+		l.env.SetState(env.Left)
+		l.events.Flush() // the agent exits now
+		l.env.Done(effect.Done{Token: l.token})
+	}
+}
+
+// OnLeft continues the leave when the failure detector has gossiped the departure.
+func (l *Leaver) OnLeft(now time.Time) {
+	if l.step == leaveGossiping {
+		l.beginLeavePropagation(now)
+	}
+}
+
+func (l *Leaver) beginLeavePropagation(now time.Time) {
+	l.step, l.deadline = leavePropagating, l.env.At(now)+int64(l.cfg.LeavePropagateDelay)
+}
+
+// Stop aborts the leave.
+func (l *Leaver) Stop() {
+	if l.InProgress() {
+		l.env.Done(effect.Done{Token: l.token, Err: effect.ErrStopped})
+	}
+	l.step, l.deadline = leaveNot, env.Never
+}
+
+// lingeringLeavesMax is the maximum number of messages that FireLingering sends at a time.
+const lingeringLeavesMax = 16
+
+// leaveTimeMax returns how long a leave takes at most, unless the cluster is overloaded.
+func (l *Leaver) leaveTimeMax() int64 {
+	return int64(l.cfg.BroadcastTimeout + l.cfg.LeavePropagateDelay)
+}
+
+// Arm starts or stops the timer of FireLingering.
+func (l *Leaver) Arm(at int64) {
+	switch {
+	case l.table.Leaving() == 0:
+		l.lingeringAt = env.Never
+	case l.lingeringAt == env.Never && l.env.State() == env.Alive:
+		l.lingeringAt = at + l.leaveTimeMax()
+	}
+}
+
+// FireLingering sends members that have been leaving for too long a leave intent about
+// themselves. A member that has already returned refutes it, and all members receive the
+// refutation. A member that is leaving ignores it.
+//
+// The intent has the present time, not that of the leave: the member may have sent a later join
+// intent that has not arrived here. It would ignore an older leave intent.
+func (l *Leaver) FireLingering(now time.Time) {
+	if l.lingeringAt > l.env.At(now) {
+		return
+	}
+	l.lingeringAt = env.Never
+	if l.env.State() != env.Alive {
+		return
+	}
+	members := l.table.LeavingSince(l.env.At(now) - l.leaveTimeMax())
+	for _, m := range members[:min(len(members), lingeringLeavesMax)] {
+		l.gossip.Send(now, m.Addr, wire.AppendLeave(nil, wire.LeaveIntent{LTime: l.table.Time(), Node: m.Name}), false)
+	}
+}

@@ -1,0 +1,162 @@
+// Package persist decides what a member writes to its snapshot. Its state is the latest Lamport
+// times that the snapshot has. It knows neither the member table nor the file.
+package persist
+
+import (
+	"fmt"
+	"time"
+
+	"serf/eventbus"
+	"serf/membership/internal/effect"
+	"serf/membership/internal/env"
+	"serf/membership/lamport"
+	"serf/membership/snapshot"
+)
+
+// persistInterval is the time between records of a membership clock that advances without member
+// events, as in HashiCorp Serf.
+const persistInterval = 500 * time.Millisecond
+
+// Recorder emits the records of the snapshot.
+type Recorder struct {
+	env                 *env.Env
+	enabled             bool
+	clock, event, query uint64 // the latest times in the snapshot
+	eventsBefore        uint64 // all earlier user events are finished
+	due                 int64  // when to record the membership clock next
+	refused             uint64
+}
+
+// New returns a Recorder. Unless it is enabled, it emits no records.
+func New(e *env.Env, enabled bool) Recorder {
+	return Recorder{env: e, enabled: enabled, due: env.Never}
+}
+
+// Restore passes the clocks of the previous run to the functions, which return false for a time
+// that is too large to be genuine. Other members would reject each message with it.
+func (w *Recorder) Restore(r *snapshot.Recovered, member, event, query func(ltime uint64) bool) {
+	for _, clock := range []struct {
+		name     string
+		restore  func(uint64) bool
+		ltime    uint64
+		recorded *uint64
+	}{
+		{"clock", member, r.Clock, &w.clock},
+		{"event clock", event, r.EventClock, &w.event},
+		{"query clock", query, r.QueryClock, &w.query},
+	} {
+		if clock.restore(clock.ltime) {
+			*clock.recorded = clock.ltime
+			continue
+		}
+		w.refused++
+		w.env.Drop(fmt.Errorf("membership: snapshot: %s: %w (%d)", clock.name, eventbus.ErrLTime, clock.ltime))
+	}
+}
+
+// Refused returns the number of times that Restore has rejected.
+func (w *Recorder) Refused() uint64 { return w.refused }
+
+// ResumeEvents notes that the previous run has finished the events before ltime.
+func (w *Recorder) ResumeEvents(ltime uint64) { w.eventsBefore = ltime }
+
+// recording reports whether the snapshot still accepts records. After the local member has left, it
+// accepts only clocks and events.
+func (w *Recorder) recording() bool { return w.enabled && !w.env.Stopped() }
+
+// Record writes r to the snapshot.
+func (w *Recorder) Record(r snapshot.Record) {
+	if w.recording() && (w.env.State() == env.Alive || r.LTime > 0) {
+		kept := r
+		w.env.Emit(effect.Effect{Kind: effect.KindSnapshot, Record: &kept})
+	}
+}
+
+// RecordMember writes the change of a member's status or address.
+func (w *Recorder) RecordMember(change *eventbus.Change, clock lamport.Clock) {
+	m := change.Member
+	switch change.Type {
+	case eventbus.MemberJoin:
+		w.Record(snapshot.Record{Kind: snapshot.RecordAlive, Name: m.Name, Addr: m.Addr})
+	case eventbus.MemberUpdate:
+		if m.Status == eventbus.StatusAlive || m.Status == eventbus.StatusLeaving {
+			w.Record(snapshot.Record{Kind: snapshot.RecordAlive, Name: m.Name, Addr: m.Addr})
+		}
+	case eventbus.MemberFailed:
+		w.Record(snapshot.Record{Kind: snapshot.RecordFailed, Name: m.Name, Addr: m.Addr})
+	case eventbus.MemberLeave, eventbus.MemberReap:
+		w.Record(snapshot.Record{Kind: snapshot.RecordGone, Name: m.Name})
+	}
+	w.RecordClock(clock)
+}
+
+// RecordClock writes the membership clock if it has advanced.
+func (w *Recorder) RecordClock(clock lamport.Clock) {
+	if r := snapshot.ClockRecord(snapshot.RecordClock, clock); w.recording() && r.LTime > w.clock {
+		w.clock = r.LTime
+		w.Record(r)
+	}
+}
+
+// RecordEvent writes that a user event is finished: it is about to be delivered, or a later event
+// has replaced it. With replaces, earlier events with its name must not follow it in the next run
+// either. It ignores events from before the event clock was set back.
+func (w *Recorder) RecordEvent(e *eventbus.Event, replaces bool, clock uint64) {
+	if !w.recording() || e.LTime < w.eventsBefore || e.LTime >= clock {
+		return
+	}
+	w.Record(snapshot.Record{Kind: snapshot.RecordEvent, LTime: e.LTime, Hash: e.Key().Hash})
+	if replaces {
+		w.Record(snapshot.Record{Kind: snapshot.RecordEvent, LTime: e.LTime, Hash: eventbus.NameKey(e).Hash})
+	}
+	w.recordLTime(snapshot.RecordEventClock, e.LTime, &w.event)
+}
+
+// RecordIgnored writes that the ignored events before ltime are finished. Others are only
+// finished one by one: the other side of a partition may have events with any Lamport time.
+func (w *Recorder) RecordIgnored(ltime uint64) {
+	if w.recording() && ltime > w.eventsBefore {
+		w.eventsBefore = ltime
+		w.Record(snapshot.Record{Kind: snapshot.RecordEventsBefore, LTime: ltime})
+	}
+}
+
+// recordLTime writes the time of a user event or query if it is later than last, before it is
+// delivered.
+func (w *Recorder) recordLTime(kind snapshot.RecordKind, ltime uint64, last *uint64) {
+	if ltime > *last && w.recording() {
+		*last = ltime
+		w.Record(snapshot.Record{Kind: kind, LTime: ltime})
+	}
+}
+
+// RecordQuery writes the time of a query before it is delivered.
+func (w *Recorder) RecordQuery(ltime uint64) {
+	w.recordLTime(snapshot.RecordQueryClock, ltime, &w.query)
+}
+
+// SetBack writes that the clock of the given kind was set back.
+func (w *Recorder) SetBack(kind snapshot.RecordKind) {
+	w.Record(snapshot.Record{Kind: kind, SetBack: true})
+	switch kind {
+	case snapshot.RecordClock:
+		w.clock = 0
+	case snapshot.RecordEventClock:
+		w.event, w.eventsBefore = 0, 0
+	case snapshot.RecordQueryClock:
+		w.query = 0
+	}
+}
+
+// Arm schedules the next record of the clock if it has advanced.
+func (w *Recorder) Arm(at int64, clock lamport.Clock) {
+	switch {
+	case !w.recording() || snapshot.ClockRecord(snapshot.RecordClock, clock).LTime <= w.clock:
+		w.due = env.Never
+	case w.due == env.Never:
+		w.due = at + int64(persistInterval)
+	}
+}
+
+// Deadline returns when RecordClock must be called.
+func (w *Recorder) Deadline() int64 { return w.due }

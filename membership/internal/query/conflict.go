@@ -1,0 +1,205 @@
+package query
+
+import (
+	"fmt"
+	"net/netip"
+	"time"
+
+	"serf/eventbus"
+	"serf/membership/internal/effect"
+	"serf/membership/internal/env"
+	"serf/membership/snapshot"
+	"serf/swim"
+)
+
+// This file resolves conflicts in which two addresses use one name. If another address claims the
+// local name, the members vote: each responds with the address that it has for the name. If most
+// name the other address, and an agent responds there to a ping for this name, the local member
+// must stop.
+
+const (
+	// votesMin is the minimum number of responses for a decision. One member, or one forged
+	// response, decides nothing.
+	votesMin = 2
+	// voteInterval is the minimum time between two votes. An unresolved conflict is reported again
+	// with every alive message.
+	voteInterval = 30 * time.Second
+	// UnresolvedPushPulls is the number of early push/pulls while other members have another
+	// address for this one: after a change of address, and after a vote for an address that does
+	// not respond. Members accept the new address in the first push/pull after they failed to reach
+	// the old one.
+	UnresolvedPushPulls = 8
+	// silentClaimantTime is how long a claimant that did not respond is remembered.
+	silentClaimantTime = 4 * voteInterval
+	// silentVotesTime is how long all votes must be lost to a claimant that does not respond until
+	// the member gives up its name: other members can then reach an agent there that this one
+	// cannot. It must be longer than they need to notice that no agent is left there, which takes
+	// minutes on a WAN.
+	silentVotesTime = 5 * time.Minute
+	// nonMemberVotesMax is the maximum number of responses per voteInterval that are sent to
+	// non-members, which claim the name of another member. The limit is low, because a forged query
+	// could direct the responses to any host.
+	nonMemberVotesMax = 8
+)
+
+// nameConflict holds the vote on the local name, and limits the responses to votes on other names.
+type nameConflict struct {
+	claimant   netip.AddrPort // the other address with the local name
+	voteWanted bool           // start a vote at the end of this input
+	running    bool
+	votes      votes // of the last vote
+	nextVoteAt int64
+	nameLost   bool
+
+	pingUntil      int64          // deadline for the claimant's ack, or never without a ping
+	silentClaimant netip.AddrPort // the last one that did not respond after it won a vote
+	silentSince    int64          // when it did not respond for the first time
+	silentAt       int64          // and for the last time
+
+	answering     string // name in the query that is being responded to, if a non-member claims it
+	answered      int    // responses to non-members since answeredSince
+	answeredSince int64
+}
+
+// votes counts the responses about the local name.
+type votes struct {
+	answers int // all that could be decoded
+	ours    int // for the address of the local member
+	others  int // for another address
+}
+
+// add counts one response. source is the address of the local member.
+func (v *votes) add(response []byte, source netip.AddrPort) {
+	m, err := eventbus.DecodeVote(response)
+	switch {
+	case err != nil:
+		return
+	case m == nil:
+	case swim.SameAddr(m.Addr, source):
+		v.ours++
+	default:
+		v.others++
+	}
+	v.answers++
+}
+
+// lost reports whether most of the members that responded have another address for the local name.
+func (v *votes) lost() bool { return v.answers >= votesMin && v.others >= v.answers/2+1 }
+
+// OnConflict handles a claim of a member's name by another address.
+func (qs *Service) OnConflict(now time.Time, e *swim.Event) {
+	qs.stats.Conflicts++
+	qs.env.Notice(effect.Notice{Kind: effect.NoticeSwim, Swim: *e})
+	n := &qs.conflict
+	if e.Info.Name != qs.env.Name() || !qs.cfg.EnableNameConflictResolution || qs.env.State() != env.Alive ||
+		n.running || n.nameLost || qs.env.At(now) < n.nextVoteAt {
+		return
+	}
+	n.voteWanted, n.claimant = true, e.Other.Addr
+}
+
+// StartVote starts a vote on the local name if this input has reported a conflict. It runs at the
+// end of the input, since the push/pull with the conflict may contain more members. busy reports
+// whether too many commands are in progress.
+func (qs *Service) StartVote(now time.Time, busy func() bool) {
+	if !qs.conflict.voteWanted {
+		return
+	}
+	qs.conflict.voteWanted = false
+	err := effect.ErrBusy
+	if !busy() {
+		_, err = qs.startQuery(now,
+			&eventbus.QueryParams{Name: eventbus.QueryConflict, Payload: []byte(qs.env.Name()), MembersOnly: true},
+			runningQuery{purpose: purposeConflict})
+	}
+	if err != nil {
+		qs.env.Drop(fmt.Errorf("membership: name conflict: %w", err))
+		return
+	}
+	qs.stats.ConflictVotes++
+	qs.conflict.running = true
+}
+
+// onConflictQuery responds to a vote with the member that has the disputed name in the local table.
+// There is no response if the name is that of the local member: the vote was then started by
+// another claimant.
+//
+// A vote is started by one of the two members with the name. If this is not the one in the local
+// table, its address is that of a non-member, and isMemberAt accepts it only because of answering.
+func (qs *Service) onConflictQuery(now time.Time, e *eventbus.Event) {
+	name := string(e.Payload)
+	if name == qs.env.Name() {
+		return
+	}
+	known := qs.table.Member(name)
+	n, at := &qs.conflict, qs.env.At(now)
+	if at-n.answeredSince >= int64(voteInterval) {
+		n.answeredSince, n.answered = at, 0
+	}
+	if known != nil && e.From == name && n.answered < nonMemberVotesMax {
+		n.answered++
+		n.answering = name
+	}
+	qs.respondInternal(now, e.QueryID(), eventbus.AppendVote(nil, known))
+	n.answering = ""
+}
+
+// onVoteResult handles the end of a vote. If it is lost, the claimant is pinged first: it may be
+// the previous run of this agent on another host, which has stopped a moment ago.
+func (qs *Service) onVoteResult(now time.Time, v *votes) {
+	n := &qs.conflict
+	n.votes = *v
+	at := qs.env.At(now)
+	if v.lost() && !(n.isSilent(at) && at-n.silentSince >= int64(silentVotesTime)) {
+		n.pingUntil = at + int64(qs.cfg.ProbeTimeout)
+		qs.gossip.Ping(now, qs.env.Name(), n.claimant)
+		return
+	}
+	qs.endNameConflict(now, v.lost(), netip.AddrPort{})
+}
+
+// isSilent reports whether the present claimant has recently won a vote without responding.
+func (n *nameConflict) isSilent(at int64) bool {
+	return swim.SameAddr(n.silentClaimant, n.claimant) && at-n.silentAt <= int64(silentClaimantTime)
+}
+
+// OnClaimantAck handles an ack for the local name from the given address.
+func (qs *Service) OnClaimantAck(now time.Time, from netip.AddrPort) {
+	if n := &qs.conflict; n.pingUntil != env.Never && swim.SameAddr(from, n.claimant) {
+		n.pingUntil = env.Never
+		qs.env.MarkChanged()
+		qs.endNameConflict(now, true, netip.AddrPort{})
+	}
+}
+
+// FireVote handles a claimant that did not respond. The other members will notice this
+// too, and early push/pulls give them the local address. Otherwise the next vote decides.
+func (qs *Service) FireVote(now time.Time) {
+	n, at := &qs.conflict, qs.env.At(now)
+	if n.pingUntil > at {
+		return
+	}
+	since := at
+	if n.isSilent(at) {
+		since = n.silentSince
+	}
+	n.pingUntil = env.Never
+	qs.endNameConflict(now, false, n.claimant)
+	n.silentClaimant, n.silentSince, n.silentAt = n.claimant, since, at
+	qs.node.ExpeditePushPulls(UnresolvedPushPulls)
+}
+
+// endNameConflict reports the result of a vote. silent is the claimant if it did not respond.
+func (qs *Service) endNameConflict(now time.Time, lost bool, silent netip.AddrPort) {
+	n := &qs.conflict
+	n.running, n.silentClaimant, n.nextVoteAt = false, netip.AddrPort{}, qs.env.At(now)+int64(voteInterval)
+	qs.env.Notice(effect.Notice{
+		Kind: effect.NoticeVoteResult, Votes: n.votes.answers, VotesFor: n.votes.ours, Lost: lost,
+		Target: snapshot.JoinTarget{Addr: silent},
+	})
+	if lost {
+		n.nameLost = true
+		qs.stats.ConflictsLost++
+		qs.env.Emit(effect.Effect{Kind: effect.KindNameLost})
+	}
+}

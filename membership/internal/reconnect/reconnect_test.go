@@ -1,0 +1,55 @@
+package reconnect
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"testing"
+	"time"
+
+	"serf/eventbus"
+	"serf/membership/internal/env"
+	"serf/membership/internal/persist"
+	"serf/membership/internal/roster"
+	"serf/membership/snapshot"
+)
+
+var start = time.Unix(1_000_000, 0)
+
+func addr(i byte) netip.AddrPort {
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, i}), 7946)
+}
+
+func newReconnector(cfg Config) *Reconnector {
+	e := env.New("self", addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
+	table := roster.New(roster.Config{MembersMax: 100}, &e, nil)
+	recorder := persist.New(&e, false)
+	rc := New(cfg, &e, nil, &table, nil, &recorder)
+	return &rc
+}
+
+func TestLostMemberIsFoundByNameOrAddress(t *testing.T) {
+	rc := newReconnector(Config{Recovered: &snapshot.Recovered{Failed: []snapshot.JoinTarget{
+		{Name: "a", Addr: addr(6)}, {Addr: addr(2)}, {Name: "c", Addr: addr(3)}, {Name: "d", Addr: addr(4)}, {Name: "self", Addr: addr(5)},
+	}}})
+	for name, i := range map[string]byte{"a": 9, "b": 2, "renamed": 3} {
+		rc.OnMemberChange(start, &eventbus.Change{Type: eventbus.MemberJoin, Member: &eventbus.Member{Name: name, Addr: addr(i)}})
+	}
+	if want := []snapshot.JoinTarget{{Name: "d", Addr: addr(4)}}; !slices.Equal(rc.lost.members, want) {
+		t.Errorf("lost %v, want %v", rc.lost.members, want)
+	}
+	if rc.AbandonLeft([]string{"d"}); rc.Stats().Lost != 0 {
+		t.Errorf("a member that left counts as lost: %v", rc.lost.members)
+	}
+}
+
+func TestSeedsAreBounded(t *testing.T) {
+	var many []snapshot.JoinTarget
+	for i := range 2 * SeedsMax {
+		many = append(many, snapshot.JoinTarget{Addr: netip.AddrPortFrom(addr(9).Addr(), uint16(1000+i))})
+	}
+	rc := newReconnector(Config{})
+	if rc.ReplaceSeeds(nil, many); len(rc.seeds) != SeedsMax {
+		t.Errorf("%d seeds, want %d", len(rc.seeds), SeedsMax)
+	}
+}

@@ -1,0 +1,118 @@
+package repair
+
+import (
+	"fmt"
+	"time"
+
+	"serf/broadcast"
+	"serf/eventbus"
+	"serf/membership/internal/effect"
+	"serf/membership/internal/env"
+	"serf/membership/internal/wire"
+	"serf/membership/lamport"
+	"serf/membership/snapshot"
+)
+
+// AppendRequest appends the range of events to compare.
+func (rp *Repairer) AppendRequest(dst []byte) []byte {
+	to := rp.fetches.settled
+	from := rp.events.Compared(to)
+	return wire.AppendDigestRequest(dst, from, max(from, to))
+}
+
+// AppendDigest appends the digest, with the part of the requested range that is stored here.
+func (rp *Repairer) AppendDigest(dst, request []byte) []byte {
+	from, to, ok := wire.DecodeDigestRequest(request)
+	if !ok {
+		return dst
+	}
+	from = max(from, rp.events.Compared(to))
+	to = max(from, to)
+	_, failed := rp.table.Sums()
+	d := wire.Digest{
+		Members: rp.MemberSum(), Failed: failed, Events: rp.events.Sum(from, to), From: from, To: to,
+		Intent: rp.members.intent, Plain: rp.members.plain,
+	}
+	if rp.env.Synced() {
+		d.Clocks = rp.Clocks()
+	}
+	return wire.AppendDigest(dst, &d)
+}
+
+// MemberSum returns a hash of the members that have not departed, with their last intents. It
+// differs from that of all other members until the first push/pull.
+func (rp *Repairer) MemberSum() uint64 {
+	sum, _ := rp.table.Sums()
+	if !rp.env.Synced() {
+		sum += broadcast.Hash(rp.env.Name())
+	}
+	return sum + rp.node.Sum()
+}
+
+// Clocks returns the local Lamport clocks.
+func (rp *Repairer) Clocks() wire.Clocks {
+	return wire.Clocks{Member: rp.table.Time(), Event: rp.events.Time(), Query: rp.queries.Time()}
+}
+
+// followClocks compares the Lamport clocks with those of the peer. If a clock is so far from the
+// cluster's that one side would reject all messages of the other, it is set to the cluster's: see
+// lamport.Clock. A peer that is joining is usually far behind, and adopts the local clocks.
+func (rp *Repairer) followClocks(now time.Time, peer wire.Clocks, joining bool) {
+	own, rejected, behind := rp.Clocks(), false, false
+	if peer.Member > own.Member {
+		rp.env.MarkChanged() // for the snapshot
+	}
+	for _, clock := range [...]struct {
+		name      string
+		own, peer uint64
+		follow    func(peer uint64) lamport.Outcome
+		onSetBack func(now time.Time)
+	}{
+		{"member", own.Member, peer.Member, rp.table.FollowClock, rp.onMemberClockSetBack},
+		{"event", own.Event, peer.Event, rp.events.FollowClock, rp.onEventClockSetBack},
+		{"query", own.Query, peer.Query, rp.queries.FollowClock, func(time.Time) {}},
+	} {
+		if joining && clock.peer < clock.own && clock.own-clock.peer > lamport.AheadMax {
+			continue
+		}
+		switch clock.follow(clock.peer) {
+		case lamport.Agreed:
+			continue
+		case lamport.Ahead:
+			rejected = true
+			continue
+		case lamport.Behind:
+			behind = true
+			continue
+		case lamport.SetBack:
+			clock.onSetBack(now)
+		}
+		rp.stats.ClocksMoved++
+		rp.env.MarkChanged()
+		rp.env.Notice(effect.Notice{
+			Kind: effect.NoticeClock,
+			Err:  fmt.Errorf("%s clock was far from the cluster's, set to %d", clock.name, clock.peer),
+		})
+	}
+	if rejected {
+		rp.stats.LTimeRefused++
+		rp.env.Drop(fmt.Errorf("membership: push/pull: %w", eventbus.ErrLTime))
+	}
+	if behind { // the next peer may show that the local clock is wrong
+		rp.node.ExpeditePushPulls(1)
+	}
+}
+
+// onMemberClockSetBack removes the Lamport times that are now in the future, and announces the
+// local member with a time that other members accept.
+func (rp *Repairer) onMemberClockSetBack(now time.Time) {
+	rp.recorder.SetBack(snapshot.RecordClock)
+	rp.members.intent = 0
+	rp.table.ForgetLTimes()
+	if rp.env.State() == env.Alive {
+		rp.table.Announce(rp.env.At(now))
+	}
+	rp.recorder.RecordClock(rp.table.LamportClock())
+}
+
+func (rp *Repairer) onEventClockSetBack(time.Time) { rp.fetches.settled, rp.fetches.due = 0, 0 }

@@ -1,0 +1,238 @@
+package roster
+
+import (
+	"maps"
+	"strings"
+
+	"serf/eventbus"
+	"serf/membership/internal/env"
+	"serf/membership/lamport"
+)
+
+// This file applies join and leave intents. An intent only counts if its Lamport time is later than
+// that of the last one about the member.
+
+// intents stores intents about unknown members: an intent may arrive before the member's alive
+// message.
+//
+// Invariants: len(byName) ≤ max; no name is that of a known member.
+type intents struct {
+	byName map[string]intent
+	max    int
+}
+
+type intent struct {
+	leave    bool
+	inferred bool // see departure.inferred
+	ltime    uint64
+	at       int64 // when it was received
+}
+
+// put stores i unless a newer intent is stored. It returns ErrIntentsFull if there is no capacity.
+func (s *intents) put(name string, i intent) (stored bool, err error) {
+	old, known := s.byName[name]
+	switch {
+	case known && !isNewer(i.ltime, old.ltime, old.inferred && !i.leave):
+		return false, nil
+	case !known && len(s.byName) >= s.max:
+		return false, ErrIntentsFull
+	}
+	if !known {
+		name = strings.Clone(name)
+	}
+	s.byName[name] = i
+	return true, nil
+}
+
+// take removes and returns the intent for name. It must not affect a later run of the member.
+func (s *intents) take(name string) (intent, bool) {
+	i, ok := s.byName[name]
+	delete(s.byName, name)
+	return i, ok
+}
+
+// expire removes the intents received before the given time, and returns their number.
+func (s *intents) expire(before int64) (expired int) {
+	for name, i := range s.byName { //order-free: only deletes and counts
+		if i.at < before {
+			delete(s.byName, name)
+			expired++
+		}
+	}
+	return expired
+}
+
+// storeIntent stores an intent about an unknown member.
+func (t *Table) storeIntent(name string, i intent) (relay bool, err error) {
+	stored, err := t.intents.put(name, i)
+	switch {
+	case err != nil:
+		t.stats.IntentFull++
+	case stored:
+		t.stats.IntentStored++
+	default:
+		t.stats.IntentStale++
+	}
+	return stored, err
+}
+
+// OnLeaveIntent applies a leave intent. relay reports whether to gossip it further. It returns
+// ErrLTime or ErrIntentsFull; in these cases nothing has changed.
+func (t *Table) OnLeaveIntent(now int64, ltime uint64, name string, prune bool) (relay bool, err error) {
+	t.notePruneSeen(now, name, ltime)
+	return t.applyLeaveIntent(now, intent{leave: true, ltime: ltime, at: now}, name, prune)
+}
+
+func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (relay bool, err error) {
+	ltime := i.ltime
+	if !t.clock.Witness(ltime) {
+		t.stats.LTimeRefused++
+		return false, eventbus.ErrLTime
+	}
+	r := t.find(name)
+	if r == nil {
+		return t.storeIntent(name, i)
+	}
+	if name == t.local && t.env.State() == env.Alive && ltime >= t.ltime(r) {
+		// Of two intents with equal times, each member keeps the first one that it receives. An
+		// equal time must therefore be refuted too.
+		t.stats.Refutes++
+		t.Announce(now)
+		return false, nil
+	}
+	if ltime <= t.ltime(r) {
+		t.stats.LeaveStale++
+		return false, nil
+	}
+	r = t.edit(r)
+	t.setLTime(r, ltime, i.inferred)
+	t.setLeaveLTime(r, 0)
+	t.applyLeave(now, r, prune)
+	return true, nil
+}
+
+// applyLeave changes the status of r after a new leave intent. r must be the result of edit.
+func (t *Table) applyLeave(now int64, r *record, prune bool) {
+	switch r.member.Status {
+	case eventbus.StatusAlive:
+		t.noteDeparture(r, now)
+		t.setStatus(r, eventbus.StatusLeaving)
+	case eventbus.StatusFailed:
+		t.setStatus(r, eventbus.StatusLeft)
+		t.emit(eventbus.MemberLeave, r, true)
+	}
+	if prune {
+		t.prune(now, r)
+	}
+}
+
+// OnJoinIntent applies a join intent, with the results of OnLeaveIntent. It never changes a failed or
+// left member to alive: only the failure detector does.
+func (t *Table) OnJoinIntent(now int64, ltime uint64, name string) (relay bool, err error) {
+	return t.applyJoinIntent(now, ltime, name, t.find(name))
+}
+
+// applyJoinIntent is OnJoinIntent for a member whose record, or nil, is already known.
+func (t *Table) applyJoinIntent(now int64, ltime uint64, name string, r *record) (relay bool, err error) {
+	if !t.clock.Witness(ltime) {
+		t.stats.LTimeRefused++
+		return false, eventbus.ErrLTime
+	}
+	if r == nil {
+		return t.storeIntent(name, intent{ltime: ltime, at: now})
+	}
+	last := t.ltime(r)
+	if !isNewer(ltime, last, ltime == last && t.departures[r.id].inferred) {
+		t.stats.JoinStale++
+		return false, nil
+	}
+	if r.member.Status == eventbus.StatusLeft && t.departures[r.id].leaveLTime == 0 {
+		t.setLeaveLTime(r, min(last, ltime-1))
+	}
+	t.setLTime(r, ltime, false)
+	t.cancelPrune(r)
+	if r.member.Status == eventbus.StatusLeaving {
+		t.setStatus(t.edit(r), eventbus.StatusAlive)
+	}
+	return true, nil
+}
+
+// reassert handles a push/pull with a later intent about the local member than any that was
+// received. It may be a leave intent, so the member announces itself again.
+func (t *Table) reassert(now int64, ltime uint64) error {
+	if _, err := t.OnJoinIntent(now, ltime, t.local); err != nil {
+		return err
+	}
+	t.stats.Reasserts++
+	t.Announce(now)
+	return nil
+}
+
+// Announce creates a join intent of the local member that is later than all received intents.
+func (t *Table) Announce(now int64) {
+	ltime := t.clock.Time()
+	t.OnJoinIntent(now, ltime, t.local) // cannot fail: the time is that of the local clock
+	t.announced = append(t.announced, ltime)
+}
+
+// isNewer reports whether an intent with time ltime replaces one with the time last. A join intent
+// also replaces a leave with the same time if that time was inferred: the member's next run may
+// start with this time, after the leave.
+func isNewer(ltime, last uint64, inferred bool) bool {
+	return ltime > last || inferred && ltime == last
+}
+
+// mergeLeft handles a member that is listed as left in a push/pull with the Lamport time ltime. If
+// it is neither leaving nor left here, a leave with the next higher time is inferred, so that it
+// replaces the last intent.
+//
+// Otherwise the time is stored unchanged. If each push/pull increased it, two peers would advance
+// each other's clocks without limit. The time also counts as inferred: if the peer has received the
+// join intent of a new run before the alive message, it is the time of that intent.
+func (t *Table) mergeLeft(now int64, ltime uint64, name string) error {
+	r := t.find(name)
+	if r == nil || r.member.Status != eventbus.StatusLeft && r.member.Status != eventbus.StatusLeaving {
+		_, err := t.applyLeaveIntent(now, intent{leave: true, inferred: true, ltime: Later(ltime), at: now}, name, false)
+		return err
+	}
+	if ltime <= t.ltime(r) {
+		t.stats.LeftRepeated++
+		return nil
+	}
+	if !t.clock.Witness(ltime) {
+		t.stats.LTimeRefused++
+		return eventbus.ErrLTime
+	}
+	t.setLTime(r, ltime, true)
+	t.setLeaveLTime(r, 0)
+	return nil
+}
+
+// Later returns the Lamport time after ltime, or ltime if it is the last one.
+func Later(ltime uint64) uint64 {
+	clock := lamport.ClockAt(ltime)
+	return clock.Increment()
+}
+
+// Time returns the Lamport time of the next intent.
+func (t *Table) Time() uint64 { return t.clock.Time() }
+
+// LamportClock returns a copy of the clock.
+func (t *Table) LamportClock() lamport.Clock { return t.clock }
+
+// RestoreClock is lamport.Clock.Restore.
+func (t *Table) RestoreClock(ltime uint64) bool { return t.clock.Restore(ltime) }
+
+// FollowClock is lamport.Clock.Follow. ForgetLTimes must follow if the clock was set back.
+func (t *Table) FollowClock(peer uint64) lamport.Outcome { return t.clock.Follow(peer) }
+
+// ForgetLTimes removes all Lamport times that are not before the clock.
+func (t *Table) ForgetLTimes() {
+	for r := range t.each {
+		if t.ltime(r) >= t.clock.Time() {
+			t.setLTime(r, 0, false)
+			t.setLeaveLTime(r, 0)
+		}
+	}
+	maps.DeleteFunc(t.intents.byName, func(_ string, i intent) bool { return i.ltime >= t.clock.Time() })
+}

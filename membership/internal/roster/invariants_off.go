@@ -1,0 +1,6 @@
+//go:build !invariants
+
+package roster
+
+// invariants enables expensive checks.
+const invariants = false

@@ -1,0 +1,125 @@
+package roster
+
+import (
+	"time"
+
+	"serf/eventbus"
+	"serf/membership/internal/env"
+)
+
+const (
+	// deferred is the deadline of a prune that waits until its member has departed.
+	deferred = env.Never - 1
+
+	// donePrunesMax is the number of completed prunes that are remembered. If there are more, the
+	// one with the earliest Lamport time is forgotten.
+	donePrunesMax = 1024
+	// pruneRepeatInterval is the minimum time between two repetitions of a prune.
+	pruneRepeatInterval = int64(30 * time.Second)
+)
+
+// prunes holds the members that an operator asked to remove.
+type prunes struct {
+	deadlines map[uint32]int64 // of pending prunes, by member number
+	queue     []pendingPrune   // earliest first; obsolete if deadlines differs
+	done      map[string]donePrune
+}
+
+type pendingPrune struct {
+	at int64
+	id uint32 // number of the member
+}
+
+// donePrune is a completed prune. Members that missed it, for example during a partition, still
+// list the member in their push/pulls.
+type donePrune struct {
+	ltime    uint64 // of the leave intent with which the member was removed, or of a later one
+	repeatAt int64  // the prune is not repeated before this time
+}
+
+// cancel cancels the pending prune of a member, and reports whether there was one.
+func (p *prunes) cancel(id uint32) bool {
+	_, pending := p.deadlines[id]
+	delete(p.deadlines, id)
+	return pending
+}
+
+// nextDeadline returns when firePrunes must be called. All prunes wait equally long.
+func (p *prunes) nextDeadline() int64 {
+	for len(p.queue) > 0 {
+		at, pending := p.deadlines[p.queue[0].id]
+		if pending && at == p.queue[0].at {
+			return at
+		}
+		p.queue = p.queue[1:]
+	}
+	p.queue = nil
+	return env.Never
+}
+
+// remember adds a completed prune.
+func (p *prunes) remember(name string, d donePrune) {
+	if p.done == nil {
+		p.done = make(map[string]donePrune)
+	}
+	if len(p.done) >= donePrunesMax {
+		oldest := ""
+		for name, d := range p.done { //order-free: the name decides between equal times
+			if was := p.done[oldest]; oldest == "" || d.ltime < was.ltime || d.ltime == was.ltime && name < oldest {
+				oldest = name
+			}
+		}
+		delete(p.done, oldest)
+	}
+	p.done[name] = d
+}
+
+// prune removes the member of r: immediately if it has left, otherwise after the time that it needs
+// to depart or to refute the leave. The local member is never removed.
+func (t *Table) prune(now int64, r *record) {
+	switch {
+	case r.member.Name == t.local:
+	case r.member.Status == eventbus.StatusLeft:
+		t.removePruned(now, r)
+	default:
+		at := now + int64(t.cfg.LeaveTimeMax)
+		t.prunes.deadlines[r.id] = at
+		t.prunes.queue = append(t.prunes.queue, pendingPrune{at, r.id})
+	}
+}
+
+// cancelPrune cancels the prune of a member that refuted its leave.
+func (t *Table) cancelPrune(r *record) {
+	if t.prunes.cancel(r.id) {
+		t.stats.PruneCancelled++
+	}
+}
+
+// firePrunes removes the members whose deadline has passed. A member that is still leaving, but
+// alive according to isAlive, is removed once it has departed. Otherwise it would be missing from
+// the table while it runs, until it fails and returns.
+func (t *Table) firePrunes(now int64, isAlive func(name string) bool) {
+	for t.prunes.nextDeadline() <= now {
+		r := t.at(t.prunes.queue[0].id)
+		if r.member.Status == eventbus.StatusLeaving && isAlive(r.member.Name) {
+			t.prunes.deadlines[r.id] = deferred
+			t.stats.PruneDeferred++
+			continue
+		}
+		t.removePruned(now, r)
+	}
+}
+
+// removePruned removes r and remembers the prune.
+func (t *Table) removePruned(now int64, r *record) {
+	t.prunes.remember(r.member.Name, donePrune{t.ltime(r), now + pruneRepeatInterval})
+	t.remove(r, true)
+}
+
+// notePruneSeen records that a leave intent was received. If the member was pruned here, another
+// member repeats the prune, and this one need not do so for a while.
+func (t *Table) notePruneSeen(now int64, name string, ltime uint64) {
+	if p, pruned := t.prunes.done[name]; pruned && ltime > p.ltime {
+		t.prunes.done[name] = donePrune{ltime, now + pruneRepeatInterval}
+	}
+}

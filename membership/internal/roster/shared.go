@@ -1,0 +1,210 @@
+package roster
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"serf/eventbus"
+	"serf/membership/internal/env"
+	"serf/swim"
+	"serf/swim/paged"
+)
+
+// Shared stores data that the members of a simulation have in common: names, identities,
+// members and encoded push/pulls. It saves memory and time, and does not change the behaviour of a
+// member.
+//
+// It is not safe for concurrent use.
+type Shared struct {
+	directory  *swim.Interner
+	names      *nameTable
+	population *population
+	members    map[memberKey]*eventbus.Member
+	records    paged.Pool[record]
+	originals  originals
+
+	// Rings of the latest values, with the index of the next one to replace.
+	statusLists    [sharedMax]*statusList
+	nextStatusList int
+	userStates     [sharedMax]userState
+	nextUserState  int
+	memberLists    [sharedMax][]*eventbus.Member
+	nextMemberList int
+
+	// Buffers
+	decodedStatuses []StatusLTime
+	statusBytes     []byte // for the next statusList
+}
+
+const (
+	// sharedMax is the number of different lists of each kind that are shared. While an update
+	// spreads, some members have it and some do not.
+	sharedMax = 8
+	// sharedMembersMax is the number of shared members, after which the map is cleared.
+	sharedMembersMax = 1 << 18
+)
+
+// memberKey identifies the contents of a Member.
+type memberKey struct {
+	info   *swim.Info
+	status eventbus.Status
+}
+
+// addMember shares m, which was created from info. m must not be modified any more.
+func (s *Shared) addMember(info *swim.Info, m *eventbus.Member) {
+	if len(s.members) >= sharedMembersMax {
+		clear(s.members)
+		s.originals = originals{}
+	}
+	s.members[memberKey{info, m.Status}] = m
+	if invariants {
+		s.originals.add(m)
+	}
+}
+
+// originals has a copy of each shared member, in builds with invariants.
+type originals struct {
+	shared []*eventbus.Member
+	copies []eventbus.Member
+	next   int // index of the next one to verify
+}
+
+// verifiedMax is the number of members that are verified at a time, so that large clusters stay
+// fast.
+const verifiedMax = 16
+
+func (o *originals) add(m *eventbus.Member) {
+	original := *m
+	original.Tags = maps.Clone(m.Tags)
+	o.shared, o.copies = append(o.shared, m), append(o.copies, original)
+	o.verify()
+}
+
+// verify panics if one of the next members has been modified.
+func (o *originals) verify() {
+	for range min(verifiedMax, len(o.shared)) {
+		o.next = (o.next + 1) % len(o.shared)
+		if is, was := o.shared[o.next], &o.copies[o.next]; !sameMember(is, was) {
+			panic(fmt.Sprintf("membership: shared member %+v was changed to %+v", *was, *is))
+		}
+	}
+}
+
+// population is a set of members that clusters with Config.Populated know from the start.
+type population struct {
+	swim  *swim.Population
+	table Table // without a local member
+}
+
+// NewShared returns an empty Shared for one simulation.
+func NewShared() *Shared {
+	return &Shared{directory: swim.NewInterner(), names: newNameTable(), members: make(map[memberKey]*eventbus.Member)}
+}
+
+// Populate sets the members that clusters with Config.Populated know from the start. All are alive.
+func (s *Shared) Populate(members []swim.Info) {
+	t, known := New(Config{}, new(env.Env), s), s.directory.NewPopulation(members)
+	for _, m := range known.Members() {
+		t.insert(t.member(m.Info, eventbus.StatusAlive))
+	}
+	t.List()
+	t.statuses = (&Syncer{t: &t}).encodeStatuses(func(*record) bool { return true })
+	t.statuses.shared = true
+	s.population = &population{swim: known, table: t}
+}
+
+// Populate adds the shared population to the table. The local member's record does not change.
+func (t *Table) Populate() {
+	p, local := t.shared.population, t.find(t.local)
+	old, ltime, inferred := *local, t.ltime(local), t.departures[local.id].inferred
+	for r := range p.table.each {
+		t.names.refs[r.id]++
+	}
+	t.names.release(old.id)
+	t.records, t.ltimes, t.departures = p.table.records.Share(), p.table.ltimes.Share(), nil
+	t.sums = p.table.sums
+	t.count, t.listed, t.listedStale, t.statuses = p.table.count, p.table.listed, nil, p.table.statuses
+	if r := t.find(t.local); t.ltime(r) != ltime || !sameMember(r.member, old.member) {
+		t.setLTime(r, ltime, inferred)
+		t.replace(t.edit(r), old.member)
+	}
+	t.generation++
+}
+
+func sameMember(a, b *eventbus.Member) bool {
+	return a.Name == b.Name && a.Addr == b.Addr && a.Status == b.Status && a.Versions == b.Versions && maps.Equal(a.Tags, b.Tags)
+}
+
+// encodeUserState returns the encoded state, which is shared with members that have an equal one.
+func (s *Shared) encodeUserState(u userState) []byte {
+	for i := range s.userStates {
+		other := &s.userStates[i]
+		if other.statuses == u.statuses && other.ltime == u.ltime && other.events == u.events &&
+			other.query == u.query && bytes.Equal(other.replay, u.replay) {
+			return other.encoded
+		}
+	}
+	u.replay, u.encoded = bytes.Clone(u.replay), u.encode()
+	s.userStates[s.nextUserState] = u
+	s.nextUserState = (s.nextUserState + 1) % sharedMax
+	return u.encoded
+}
+
+// shareStatuses returns an equal list of another member, or list itself. cached is what the member
+// may cache: nil for a list that no other member has had yet, since each member has a different one
+// while many members join.
+func (s *Shared) shareStatuses(list *statusList) (result, cached *statusList) {
+	if s == nil {
+		return list, list
+	}
+	for _, other := range s.statusLists {
+		if other != nil && other.inferred == list.inferred && string(other.encoded) == string(list.encoded) &&
+			slices.Equal(other.left, list.left) {
+			other.shared, s.statusBytes = true, list.encoded
+			return other, other
+		}
+	}
+	if last := s.statusLists[s.nextStatusList]; last != nil && !last.shared {
+		s.statusBytes = last.encoded
+	}
+	s.statusLists[s.nextStatusList] = list
+	s.nextStatusList = (s.nextStatusList + 1) % sharedMax
+	return list, nil
+}
+
+// statusBuffer returns memory for about n bytes of statuses, if possible that of a list which is
+// not used any more.
+func (s *Shared) statusBuffer(n int) []byte {
+	if s == nil || cap(s.statusBytes) < n {
+		return make([]byte, 0, n)
+	}
+	b := s.statusBytes[:0]
+	s.statusBytes = nil
+	return b
+}
+
+// shareMembers returns an equal list of another member, or list itself.
+func (s *Shared) shareMembers(list []*eventbus.Member) []*eventbus.Member {
+	if s == nil {
+		return list
+	}
+	s.originals.verify()
+	for _, other := range s.memberLists {
+		if slices.Equal(other, list) {
+			return other
+		}
+	}
+	s.memberLists[s.nextMemberList] = list
+	s.nextMemberList = (s.nextMemberList + 1) % sharedMax
+	return list
+}
+
+// Detector returns what the failure detectors share. population is nil before Populate.
+func (s *Shared) Detector() (directory *swim.Interner, population *swim.Population) {
+	if s.population != nil {
+		population = s.population.swim
+	}
+	return s.directory, population
+}

@@ -1,0 +1,30 @@
+//go:build invariants
+
+package roster
+
+import (
+	"testing"
+
+	"serf/eventbus"
+	"serf/swim"
+)
+
+func TestChangeOfASharedMemberPanics(t *testing.T) {
+	for name, change := range map[string]func(*eventbus.Member){
+		"status": func(m *eventbus.Member) { m.Status = eventbus.StatusLeaving },
+		"tags":   func(m *eventbus.Member) { m.Tags["role"] = "db" },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, m := NewShared(), &eventbus.Member{Name: "a", Status: eventbus.StatusAlive, Tags: map[string]string{"role": "web"}}
+			s.addMember(new(swim.Info), m)
+			s.shareMembers([]*eventbus.Member{m})
+			change(m)
+			defer func() {
+				if recover() == nil {
+					t.Error("no panic")
+				}
+			}()
+			s.shareMembers([]*eventbus.Member{m})
+		})
+	}
+}

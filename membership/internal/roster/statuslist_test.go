@@ -1,0 +1,65 @@
+package roster
+
+import (
+	"fmt"
+	"net/netip"
+	"testing"
+	"time"
+
+	"serf/swim"
+)
+
+// One member recognizes that a state is identical to its own. The other one decodes it. Both must
+// have the same result.
+func TestIdenticalStateIsMergedLikeDecodedState(t *testing.T) {
+	build := func() *fixture {
+		m := newFixture("self")
+		m.join("self", "a", "b", "c", "d", "e")
+		m.table.OnJoinIntent(0, 7, "a")
+		m.table.OnLeaveIntent(0, 9, "b", false)
+		m.table.OnDeparture(0, "b", false, nil) // left
+		m.table.OnDeparture(0, "c", false, nil) // failed
+		m.table.mergeLeft(0, 4, "c")
+		m.table.OnJoinIntent(0, 12, "b")
+		return m
+	}
+	for _, change := range []struct {
+		name string
+		do   func(m *fixture)
+	}{
+		{"nothing", func(*fixture) {}},
+		{"a time", func(m *fixture) { m.table.OnJoinIntent(0, 30, "d") }},
+		{"a status", func(m *fixture) { m.table.OnDeparture(0, "d", false, nil); m.table.OnLeaveIntent(0, 31, "d", false) }},
+		{"a departure", func(m *fixture) { m.table.remove(m.table.find("b"), true) }},
+		{"the return of one who left", func(m *fixture) {
+			info := swim.Info{Name: "b", Addr: netip.MustParseAddrPort("10.0.0.2:7946")}
+			if err := m.table.OnJoin(0, &info); err != nil {
+				t.Fatal(err)
+			}
+		}},
+	} {
+		t.Run(change.name, func(t *testing.T) {
+			peer, caching, decoding := build(), build(), build()
+			state := peer.encode(time.Minute)
+			for _, m := range []*fixture{caching, decoding} {
+				m.encode(time.Minute)
+				change.do(m)
+			}
+			if change.name == "nothing" && caching.syncer.cachedStatuses() == nil {
+				t.Fatal("the status list was not cached")
+			}
+			decoding.table.statuses = nil
+			for _, m := range []*fixture{caching, decoding} {
+				m.merge(state)
+				m.takeChanges()
+			}
+			got := fmt.Sprint(caching.statuses(), caching.table.Time(), caching.table.stats)
+			if want := fmt.Sprint(decoding.statuses(), decoding.table.Time(), decoding.table.stats); got != want {
+				t.Errorf("got  %s\nwant %s", got, want)
+			}
+			if change.name == "nothing" && caching.table.stats.LeftRepeated != 2 {
+				t.Errorf("two members left, %d of them repeated", caching.table.stats.LeftRepeated)
+			}
+		})
+	}
+}

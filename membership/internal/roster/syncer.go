@@ -1,0 +1,233 @@
+package roster
+
+import (
+	"fmt"
+	"slices"
+
+	"serf/eventbus"
+	"serf/membership/internal/env"
+	"serf/membership/internal/wire"
+	"serf/swim"
+	"serf/swim/msgpack"
+)
+
+// Syncer creates and merges the statuses in push/pulls for one Table.
+type Syncer struct {
+	t             *Table
+	isUnconfirmed func(name string) bool
+}
+
+// NewSyncer returns a Syncer for t. isUnconfirmed is that of the failure detector.
+func NewSyncer(t *Table, isUnconfirmed func(name string) bool) Syncer {
+	return Syncer{t, isUnconfirmed}
+}
+
+// isOmitted returns a function that reports whether push/pulls omit a member that is leaving.
+//
+// They omit members that have just begun to leave: the peer would take the time of their leave for
+// that of a join, and ignore the leave when it arrives. They are included later, because a member
+// that only seems to leave must receive the intent to refute it. But if they may have departed
+// while this member was out of contact, the peer may have removed them, and would show them as
+// failed.
+func (y *Syncer) isOmitted(now int64) func(r *record) bool {
+	fresh := now - 2*int64(y.t.cfg.LeaveTimeMax)
+	return func(r *record) bool {
+		return y.t.departures[r.id].since > fresh || y.isUnconfirmed(r.member.Name)
+	}
+}
+
+// Encode returns the user state of a push/pull with the given clocks and encoded events. It is
+// immutable.
+func (y *Syncer) Encode(now int64, k wire.Clocks, replay []byte) []byte {
+	state := userState{statuses: y.encodeStatuses(y.isOmitted(now)), ltime: k.Member, events: k.Event, query: k.Query, replay: replay}
+	if y.t.shared != nil && y.t.statuses == state.statuses {
+		return y.t.shared.encodeUserState(state)
+	}
+	return state.encode()
+}
+
+// EncodeRanges returns a user state without events for the members in the selected ranges, and the
+// number of these members.
+func (y *Syncer) EncodeRanges(now int64, k wire.Clocks, selected []bool) (encoded []byte, members int) {
+	statuses := y.encodeSomeStatuses(y.isOmitted(now), func(r *record) bool {
+		return selected[swim.RangeOf(r.member.Name, len(selected))]
+	})
+	state := userState{statuses: statuses, ltime: k.Member, events: k.Event, query: k.Query, replay: msgpack.AppendArray(nil, 0)}
+	return state.encode(), statuses.len
+}
+
+// AddRangeSums adds the hash of each member's last intent to the sum of its range.
+func (y *Syncer) AddRangeSums(sums []uint64) {
+	for r := range y.t.each {
+		var s tableSums
+		s.add(r.member, y.t.ltime(r), 1)
+		sums[swim.RangeOf(r.member.Name, len(sums))] += s.intents
+	}
+}
+
+// SelectDeparted selects the ranges with a member that is not alive, and has an intent after ltime.
+func (y *Syncer) SelectDeparted(selected []bool, ltime uint64) {
+	for r := range y.t.each {
+		if y.advertisedLTime(r) > ltime && r.member.Status != eventbus.StatusAlive {
+			selected[swim.RangeOf(r.member.Name, len(selected))] = true
+		}
+	}
+}
+
+// Decode decodes a user state. Members with equal statuses share the result of a shared
+// state. It must not be modified, except for the order of events.
+func (y *Syncer) Decode(b []byte) (*PushPull, error) {
+	statuses := y.cachedStatuses()
+	if y.t.shared == nil || statuses == nil {
+		return DecodePushPull(b, y)
+	}
+	for i := range y.t.shared.userStates {
+		u := &y.t.shared.userStates[i]
+		if u.statuses == nil || !sameMemory(u.encoded, b) || !sameMemory(u.statuses.encoded, statuses) {
+			continue
+		}
+		if u.decoded == nil {
+			var err error
+			if u.decoded, err = DecodePushPull(b, y); err != nil {
+				return nil, err
+			}
+		}
+		return u.decoded, nil
+	}
+	return DecodePushPull(b, y)
+}
+
+// sameMemory reports whether a and b are the same slice.
+func sameMemory(a, b []byte) bool { return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0] }
+
+// Merge applies a peer's member statuses: first the left members, then all others as join intents.
+// It returns the last error, if any.
+func (y *Syncer) Merge(now int64, s *PushPull) (last error) {
+	// A clock that was set back may have changed the statuses since they were compared.
+	if s.Same && y.t.statuses != nil && slices.Equal(s.LeftMembers, y.t.statuses.left) {
+		y.t.stats.LeftRepeated += uint64(len(y.t.statuses.left))
+		y.t.stats.JoinStale += uint64(y.t.statuses.len - len(y.t.statuses.left))
+		return nil
+	}
+	if s.Same {
+		s.StatusLTimes = y.statusLTimes()
+	}
+	y.t.stats.JoinStale += uint64(s.Stale)
+	left := make(map[string]uint64, len(s.LeftMembers))
+	for _, name := range s.LeftMembers {
+		left[name] = 0
+	}
+	for _, m := range s.StatusLTimes {
+		if _, is := left[m.Name]; is {
+			left[m.Name] = m.LTime
+		}
+	}
+	for _, name := range s.LeftMembers {
+		if err := y.t.mergeLeft(now, left[name], name); err != nil {
+			last = fmt.Errorf("membership: push/pull: %w", err)
+		}
+	}
+	for _, m := range s.StatusLTimes {
+		if _, is := left[m.Name]; is {
+			continue
+		}
+		var err error
+		r := y.recordOf(&m)
+		if r != nil && m.Name == y.t.local && y.t.env.State() == env.Alive && m.LTime > y.t.ltime(r) {
+			err = y.t.reassert(now, m.LTime)
+		} else {
+			_, err = y.t.applyJoinIntent(now, m.LTime, m.Name, r)
+		}
+		if err != nil {
+			last = fmt.Errorf("membership: push/pull: %w", err)
+		}
+	}
+	return last
+}
+
+// Compact lets the table share equal records with the other tables of a simulation.
+func (y *Syncer) Compact() {
+	if y.t.shared != nil {
+		y.t.records.Unify(&y.t.shared.records, (*record).hash)
+	}
+}
+
+// Correct applies what follows from both parts of a merged push/pull together. It returns the leave
+// intents to gossip.
+func (y *Syncer) Correct(now int64, s *PushPull, members []swim.MemberState) []wire.LeaveIntent {
+	y.failMissedReturns(s, members)
+	return y.missedPrunes(now, s, members)
+}
+
+// failMissedReturns changes left members to failed if they returned and failed without any notice
+// here. A peer's push/pull shows this: it has a join intent from after the leave, the member is not
+// left there, and it is not alive. state is the merged Serf part of the push/pull, members the
+// other one.
+func (y *Syncer) failMissedReturns(state *PushPull, members []swim.MemberState) {
+	if state.Same || y.t.left == 0 {
+		return
+	}
+	var excluded map[string]bool // left or alive at the peer
+	for i := range state.StatusLTimes {
+		m := &state.StatusLTimes[i]
+		r := y.recordOf(m)
+		if r == nil || r.member.Status != eventbus.StatusLeft || r.member.Name == y.t.local {
+			continue
+		}
+		if left := y.t.departures[r.id].leaveLTime; left == 0 || m.LTime <= left {
+			continue
+		}
+		if excluded == nil {
+			excluded = leftOrAlive(state, members)
+		}
+		if !excluded[m.Name] {
+			y.t.setLeaveLTime(r, 0)
+			r = y.t.edit(r)
+			y.t.setStatus(r, eventbus.StatusFailed)
+			y.t.emit(eventbus.MemberFailed, r, false)
+		}
+	}
+}
+
+func leftOrAlive(state *PushPull, members []swim.MemberState) map[string]bool {
+	names := make(map[string]bool)
+	for _, name := range state.LeftMembers {
+		names[name] = true
+	}
+	for _, m := range members {
+		if m.Status < swim.Dead {
+			names[m.Info.Name] = true
+		}
+	}
+	return names
+}
+
+// missedPrunes returns leave intents that repeat the prunes which a peer has missed, according to
+// its push/pull: state is the Serf part, members the other one. Their Lamport times are later than
+// those that the peer has. A member that is alive, or has joined again after the prune, is not
+// included.
+func (y *Syncer) missedPrunes(now int64, state *PushPull, members []swim.MemberState) (missed []wire.LeaveIntent) {
+	if len(y.t.prunes.done) == 0 || state.Same {
+		return nil
+	}
+	for i := range state.StatusLTimes {
+		m := &state.StatusLTimes[i]
+		p, pruned := y.t.prunes.done[m.Name]
+		if !pruned || now < p.repeatAt {
+			continue
+		}
+		latest := p.ltime
+		if slices.Contains(state.LeftMembers, m.Name) {
+			latest = Later(latest) // the peer may have inferred the time from a push/pull
+		}
+		alive := func(s swim.MemberState) bool { return s.Info.Name == m.Name && s.Status < swim.Dead }
+		if m.LTime > latest || slices.ContainsFunc(members, alive) {
+			continue
+		}
+		p.repeatAt = now + pruneRepeatInterval
+		y.t.prunes.done[m.Name] = p
+		missed = append(missed, wire.LeaveIntent{LTime: Later(Later(p.ltime)), Node: m.Name, Prune: true})
+		y.t.stats.PrunesRepeated++
+	}
+	return missed
+}

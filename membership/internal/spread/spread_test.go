@@ -1,0 +1,67 @@
+package spread
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"serf/broadcast"
+	"serf/membership/internal/env"
+)
+
+var start = time.Unix(1_000_000, 0)
+
+// network accepts broadcasts, and counts packets.
+type network struct {
+	Network
+	packets int
+}
+
+func (*network) Attach(*broadcast.Queue)                            {}
+func (*network) HasGossipTarget() bool                              { return true }
+func (*network) RelaysOnce(*broadcast.Queue) bool                   { return false }
+func (n *network) SendUser(time.Time, netip.AddrPort, []byte) error { n.packets++; return nil }
+
+func newSender() (*Sender, *network) {
+	e, n := env.New("self", netip.AddrPort{}, start, nil, nil), new(network)
+	g := New(Config{MessageMax: 100, MaxQueueDepth: 1}, &e, n, nil)
+	return &g, n
+}
+
+func TestUnicastsAreBounded(t *testing.T) {
+	g, n := newSender()
+	for range 2 * unicastsMax {
+		g.Send(start, netip.AddrPort{}, []byte{1}, false)
+	}
+	if g.Flush(start); n.packets != unicastsMax || g.Stats().SendsDropped != unicastsMax {
+		t.Errorf("%d were sent and %d dropped, want %d each", n.packets, g.Stats().SendsDropped, unicastsMax)
+	}
+}
+
+func TestFlushStopsAtAHeldQueryAndKeepsLaterMessages(t *testing.T) {
+	g, n := newSender()
+	g.SendAfter(start, time.Minute, netip.AddrPort{}, []byte("late"), false)
+	g.Hold(start, 0, []byte("query"))
+	if held := g.Flush(start); string(held) != "query" {
+		t.Fatalf("got %q, want the query", held)
+	}
+	g.Send(start, netip.AddrPort{}, []byte("ack"), false)
+	if held := g.Flush(start); held != nil || n.packets != 1 {
+		t.Errorf("got %q and %d packets, want only the ack", held, n.packets)
+	}
+	if g.Flush(start.Add(time.Minute)); n.packets != 2 || g.Deadline() != env.Never {
+		t.Errorf("%d packets and the deadline %d, want 2 and none", n.packets, g.Deadline())
+	}
+}
+
+func TestIntentThatAFullQueueDropsIsReported(t *testing.T) {
+	g, _ := newSender()
+	for _, m := range []string{"a", "b"} {
+		if _, err := g.Track(start, Intents, []byte(m)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if f, ok := g.NextSent(); !ok || f.Why != broadcast.Dropped || g.InFlight(Intents) != 1 {
+		t.Errorf("got %+v, %v with %d in flight, want one dropped and one in flight", f, ok, g.InFlight(Intents))
+	}
+}

@@ -1,0 +1,96 @@
+package spread
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"time"
+
+	"serf/membership/internal/env"
+)
+
+// unicastsMax is the maximum number of queued unicasts. They are sent by the next Flush,
+// so this limits what one batch of received packets can cause.
+const unicastsMax = 16384
+
+// unicast is a message to one address. It is sent by a separate call, since another input to the
+// failure detector would overwrite the bytes of effects that the driver has not taken yet.
+type unicast struct {
+	at      int64 // when it is due
+	to      netip.AddrPort
+	message []byte // nil: a ping for name
+	name    string
+	stream  bool
+	gossip  bool // message is a local query that has waited; see Hold
+}
+
+// Send queues a copy of the Serf message m for one address, in a separate packet or over a stream.
+func (g *Sender) Send(now time.Time, to netip.AddrPort, m []byte, stream bool) {
+	g.queueUnicast(now, unicast{to: to, message: bytes.Clone(m), stream: stream}, 0)
+}
+
+// SendAfter is Send with a delay.
+func (g *Sender) SendAfter(now time.Time, delay time.Duration, to netip.AddrPort, m []byte, stream bool) {
+	g.queueUnicast(now, unicast{to: to, message: bytes.Clone(m), stream: stream}, delay)
+}
+
+// Hold keeps a copy of a local query. Flush returns it after the delay.
+func (g *Sender) Hold(now time.Time, delay time.Duration, m []byte) {
+	g.queueUnicast(now, unicast{message: bytes.Clone(m), gossip: true}, delay)
+}
+
+// Ping queues a ping. EventPingAcked follows if an agent at the address uses the name.
+func (g *Sender) Ping(now time.Time, name string, to netip.AddrPort) {
+	g.queueUnicast(now, unicast{to: to, name: name}, 0)
+}
+
+func (g *Sender) queueUnicast(now time.Time, u unicast, delay time.Duration) {
+	if len(g.unicasts) >= unicastsMax {
+		g.stats.SendsDropped++
+		return
+	}
+	u.at = g.env.At(now) + int64(delay)
+	g.unicasts = append(g.unicasts, u)
+	g.wakeAt = min(g.wakeAt, u.at)
+}
+
+// Deadline returns when Flush and then the failure detector must be called.
+func (g *Sender) Deadline() int64 { return g.wakeAt }
+
+// Flush sends the unicasts that are due. It stops at each message of Hold that is due, and returns
+// it. The caller may queue more messages then, and must call Flush until it returns nil.
+func (g *Sender) Flush(now time.Time) (held []byte) {
+	if g.flushed == 0 {
+		g.wakeAt = env.Never
+	}
+	if len(g.unicasts) == 0 {
+		return nil
+	}
+	return g.flush(now)
+}
+
+func (g *Sender) flush(now time.Time) (held []byte) {
+	for g.flushed < len(g.unicasts) {
+		u := g.unicasts[g.flushed]
+		g.flushed++
+		var err error
+		switch {
+		case u.at > g.env.At(now):
+			g.unicasts[g.waiting], g.wakeAt = u, min(g.wakeAt, u.at)
+			g.waiting++
+		case u.gossip:
+			return u.message
+		case u.message == nil:
+			err = g.node.Ping(now, u.name, u.to)
+		case u.stream:
+			_, err = g.node.SendUserStream(now, u.to, u.message)
+		default:
+			err = g.node.SendUser(now, u.to, u.message)
+		}
+		if err != nil {
+			g.stats.SendsFailed++
+		}
+	}
+	g.unicasts, g.flushed, g.waiting = slices.Delete(g.unicasts, g.waiting, len(g.unicasts)), 0, 0
+	return nil
+}

@@ -1,0 +1,57 @@
+package wire
+
+import (
+	"serf/eventbus"
+	"serf/swim/msgpack"
+)
+
+// tagsMagic is the first byte of metadata that contains a map of tags. In protocol version 2, the
+// metadata is a role in plain text, which never starts with this byte.
+const tagsMagic = 0xff
+
+// roleTag is the only tag in protocol version 2.
+const roleTag = "role"
+
+// AppendTags appends tags encoded as the metadata of the gossip protocol. The keys are sorted:
+// setting equal tags again must not change the metadata. Below version 3 only the role is encoded.
+//
+//	[0xff] map of string to string     from version 3; a nil map is c0
+//	role                               version 2
+func AppendTags(dst []byte, version uint8, tags map[string]string) []byte {
+	if version < 3 {
+		return append(dst, tags[roleTag]...)
+	}
+	return eventbus.AppendTags(append(dst, tagsMagic), tags)
+}
+
+// DecodeTags decodes metadata. Metadata that does not start with tagsMagic is a role. An empty map
+// is nil. If there is an error, DecodeTags also returns the tags before it.
+func DecodeTags(meta []byte) (map[string]string, error) {
+	if len(meta) == 0 || meta[0] != tagsMagic {
+		return map[string]string{roleTag: string(meta)}, nil
+	}
+	r := msgpack.NewReader(meta[1:])
+	fail := func(err error) error {
+		return &DecodeError{Message: "tags", Offset: 1 + r.Offset(), Err: err}
+	}
+	n, err := r.Map()
+	if err != nil {
+		return nil, fail(err)
+	}
+	var tags map[string]string
+	for range n {
+		key, err := r.Bytes()
+		if err != nil {
+			return tags, fail(err)
+		}
+		value, err := r.Bytes()
+		if err != nil {
+			return tags, fail(err)
+		}
+		if tags == nil {
+			tags = make(map[string]string, min(n, len(meta)/2))
+		}
+		tags[string(key)] = string(value)
+	}
+	return tags, nil
+}

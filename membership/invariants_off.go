@@ -1,6 +1,0 @@
-//go:build !invariants
-
-package membership
-
-// invariants enables expensive checks.
-const invariants = false
