@@ -558,7 +558,7 @@ func TestPageIsReadable(t *testing.T) {
 	checkReadable(ctx, t)
 }
 
-// splitNumbers lists the numbers in the table of members and the agent's details that span two lines.
+// splitNumbers lists the numbers that span two lines in the members and the agent's details.
 const splitNumbers = `[...document.querySelectorAll('#members td, #agent dd, #agent dd *')].flatMap((e) => [...e.childNodes])
 	.filter((node) => node.nodeType === Node.TEXT_NODE)
 	.flatMap((node) => [...node.data.matchAll(/\d+/g)].filter((m) => {

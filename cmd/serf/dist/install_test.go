@@ -47,7 +47,7 @@ func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 			h.waitFor(path + "serf members -status=alive | grep other")
 			h.wants(h.run(path+"serf run -all uptime"), "load average", "2 ok")
 
-			// The unit and the manual name only installed files that exist, except the one for macOS.
+			// The files that the unit and the manual name exist, except the one for macOS.
 			h.run(strings.ReplaceAll(`
 				grep -ohE '/usr(/local)?/(lib|share/doc)/serf/[a-z./-]*[a-z]' PREFIX/share/doc/serf/*.md \
 					PREFIX/lib/systemd/system/serf.service | grep -v serf.plist >/root/named

@@ -61,7 +61,7 @@ func (q largeRequest) send(ctx context.Context, t testing.TB, addr string) {
 		t.Error(err)
 		return
 	}
-	_ = conn.(*net.TCPConn).SetWriteBuffer(64 << 10) // otherwise the test fills gigabytes of buffers
+	_ = conn.(*net.TCPConn).SetWriteBuffer(64 << 10) // or the test fills gigabytes of buffers
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	go func() { _, _ = io.Copy(io.Discard, conn) }()
 	_, err = conn.Write(rpcRequest("handshake", object{"Version": 1}))

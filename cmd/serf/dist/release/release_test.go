@@ -187,7 +187,7 @@ func TestVersionComesFromGit(t *testing.T) {
 	}
 }
 
-// TestTagHasThePublicPathOrIsNotMade makes releases in repositories with unusual contents and settings.
+// TestTagHasThePublicPathOrIsNotMade uses repositories with unusual contents and settings.
 func TestTagHasThePublicPathOrIsNotMade(t *testing.T) {
 	const path = "example.com/serf"
 	for name, tt := range map[string]struct {
