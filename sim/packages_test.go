@@ -113,8 +113,8 @@ var packages = map[string]struct {
 	"agent/journal":                    {plain, ""},
 	"agent/rpc": {plain, `agent agent/auth agent/doctor agent/file agent/internal/control agent/internal/force
 		agent/internal/runlink agent/journal eventbus transport/sockerr membership/coordinate swim/msgpack`},
-	"agent/run": {plain, `agent agent/check agent/handler agent/internal/runlink agent/internal/sshsig
-		agent/journal eventbus swim/msgpack`},
+	"agent/run": {plain, `agent agent/check agent/handler agent/internal/diag agent/internal/runlink
+		agent/internal/sshsig agent/journal eventbus swim/msgpack`},
 	"agent/telemetry": {plain, "agent agent/journal"},
 	"agent/typo":      {plain, ""},
 
