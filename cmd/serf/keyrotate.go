@@ -49,6 +49,9 @@ func (k *keyRun) rotate(key string) error {
 		}
 		return err
 	}
+	if err := k.findLeftMembers(); err != nil {
+		return rotationFailure("%v", err)
+	}
 	return k.reportRotation(len(others))
 }
 
@@ -56,6 +59,10 @@ func (k *keyRun) rotate(key string) error {
 func (k *keyRun) reportRotation(n int) error {
 	if len(k.missed) > 0 && !k.json {
 		fmt.Fprintln(k.program.stderr, failedMembersWarning+strings.Join(k.missed, ", "))
+	}
+	if len(k.left) > 0 && !k.json {
+		fmt.Fprintln(k.program.stderr, leftMembersWarning+strings.Join(k.left, ", "))
+		k.program.hint("on each of them that is to return, replace the key file and delete the keyring file")
 	}
 	if k.partial {
 		k.program.hint("run serf members to find them; they need the new key and a restart")
@@ -67,12 +74,18 @@ func (k *keyRun) reportRotation(n int) error {
 		if len(k.missed) > 0 {
 			fields["failed"] = k.missed
 		}
+		if len(k.left) > 0 {
+			fields["left"] = k.left
+		}
 		if len(k.notStored) > 0 {
 			fields["not_stored"] = k.notStored
 		}
 		return writeJSON(k.program.stdout, fields)
 	}
 	who, limit := "All members", ""
+	if len(k.left) > 0 {
+		who = "All members that have not left"
+	}
 	if k.force {
 		who = "The members that this agent reaches"
 	}

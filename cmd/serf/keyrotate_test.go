@@ -137,3 +137,34 @@ func TestMissingResponsesAreReported(t *testing.T) {
 		}
 	}
 }
+
+// stoppedHost is a cluster of two, one member of which has left.
+type stoppedHost struct{ hostFailure }
+
+func (*stoppedHost) Members() []*eventbus.Member {
+	return []*eventbus.Member{{Name: "web1", Status: eventbus.StatusAlive}, {Name: "db", Status: eventbus.StatusLeft}}
+}
+
+func (*stoppedHost) ListKeys(context.Context) (*agent.KeyResult, error) {
+	return &agent.KeyResult{Keys: map[string]int{keyForAll: 1}, NumNodes: 1, NumResp: 1}, nil
+}
+
+func TestKeyChangesNameMembersThatHaveLeft(t *testing.T) {
+	addr, stop, err := startBackend(&stoppedHost{}, rpc.ServerConfig{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, action := range []string{"-rotate=", "-use=", "-remove="} {
+		out, warnings, status := runOn(addr, action != "-rotate=", "keys", action+keyForAll)
+		if status != 0 || !strings.Contains(warnings, leftMembersWarning+"db\n") || strings.Contains(out, "All members use") {
+			t.Errorf("%s: exit status %d, printed %q and %q", action, status, out, warnings)
+		}
+		out, _, _ = runOn(addr, false, "keys", "-format=json", action+keyForAll)
+		if !strings.Contains(strings.Join(strings.Fields(out), ""), `"left":["db"]`) {
+			t.Errorf("%s: printed %q", action, out)
+		}
+	}
+	if err := stop(); err != nil {
+		t.Error(err)
+	}
+}

@@ -168,6 +168,7 @@ type keyRun struct {
 	force   bool
 	repeats int      // how often an operation is repeated if members do not respond
 	missed  []string // failed members, which are not asked
+	left    []string // members that have left, which are not asked either
 
 	notStored []string // members that would have other keys after a restart, by the latest result
 	partial   bool     // a forced rotation has continued without the response of a member
@@ -190,6 +191,18 @@ func (k *keyRun) warnOfNotStored() {
 
 const failedMembersWarning = "warning: failed members miss this change and may be locked out: "
 
+const leftMembersWarning = "warning: these members have left, and need the new key before they return: "
+
+// findLeftMembers notes the members that have left. They block no change, because most never return.
+func (k *keyRun) findLeftMembers() error {
+	members, err := k.client.MembersFiltered(k.ctx, nil, "left", "")
+	for _, m := range members {
+		k.left = append(k.left, printable(m.Name))
+	}
+	slices.Sort(k.left)
+	return err
+}
+
 // warnOfFailedMembers names the members that a change does not reach, on a terminal or in the JSON
 // result. Otherwise the command sends only the requests that the one of HashiCorp Serf sends.
 func (k *keyRun) warnOfFailedMembers() {
@@ -199,6 +212,9 @@ func (k *keyRun) warnOfFailedMembers() {
 	k.missed, _ = k.failedMembers() // the change reports an error of the connection
 	if len(k.missed) > 0 {
 		k.program.progress(failedMembersWarning + strings.Join(k.missed, ", "))
+	}
+	if _ = k.findLeftMembers(); len(k.left) > 0 {
+		k.program.progress(leftMembersWarning + strings.Join(k.left, ", "))
 	}
 }
 
@@ -281,6 +297,9 @@ func (k *keyRun) fields(action string, r rpc.KeyResult) map[string]any {
 	}
 	if len(k.missed) > 0 {
 		fields["failed"] = k.missed
+	}
+	if len(k.left) > 0 {
+		fields["left"] = k.left
 	}
 	if len(r.NotStored) > 0 {
 		fields["not_stored"] = r.NotStored
