@@ -3,10 +3,12 @@ package agentcmd
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"serf/agent"
 	"serf/agent/check"
 	"serf/agent/config"
 	"serf/agent/doctor"
@@ -26,7 +28,8 @@ func (a *agentProcess) stateChecks(loaded *config.Config) (checks []doctor.Check
 			checks = append(checks, keysAfterRestart(a.agent.Keyring().Keys(), keys, loaded.KeyringFile)...)
 		}
 	}
-	return slices.Concat(checks, handlerChecks(a.handlers.Status(), time.Now()), serviceChecks(a.checks.Statuses()))
+	return slices.Concat(checks, handlerChecks(a.handlers.Status(), time.Now()), serviceChecks(a.checks.Statuses()),
+		otherServices(a.agent.Members(), a.agent.Name()))
 }
 
 // changedConfig returns the findings about settings on disk that the agent does not use.
@@ -68,7 +71,8 @@ func keysAfterRestart(current, stored [][]byte, keyringFile string) []doctor.Che
 	default:
 		return nil
 	}
-	c.Remedy = "write the primary key from serf keys -list to the key file, and set keyring_file, which keeps later changes"
+	c.Remedy = "write the primary key (primary_keys in serf keys -list -format=json) to the key file, " +
+		"and set keyring_file, which keeps later changes"
 	if keyringFile != "" {
 		c.Remedy = "serf keys -install=KEY with a key from serf keys -list writes the keyring file again"
 	}
@@ -100,7 +104,7 @@ func handlerChecks(handlers []handler.Status, now time.Time) (checks []doctor.Ch
 			text := fmt.Sprintf("the handler for %s ", journal.QuoteUnprintable(h.Filters)) + fmt.Sprintf(format, args...)
 			checks = append(checks, doctor.Check{ID: "handlers", Result: doctor.Warn, Text: text, Remedy: remedy})
 		}
-		const debug = "find its output in the log of the agent, before \"Error invoking script\"; serf info shows the script"
+		const debug = `if it wrote any output, the log of the agent has it after "script output"; serf info shows the script`
 		if h.FailedInRow > 0 || h.Failed > 1 && 2*h.Failed >= h.Runs && now.Sub(h.LastFailure) < handlerFailuresAgeMax {
 			warn(debug, "has failed in %d of %d runs, last %v ago: %s", h.Failed, h.Runs, now.Sub(h.LastFailure).Round(time.Second), h.LastError)
 		}
@@ -128,4 +132,36 @@ func serviceChecks(services []check.Status) (checks []doctor.Check) {
 		}
 	}
 	return checks
+}
+
+// otherServices returns one finding for the services that other members announce as down, except
+// for maintenance.
+func otherServices(members []*agent.Member, self string) []doctor.Check {
+	const shownMax = 5
+	down := make(map[string][]string) // members by service
+	for _, m := range members {
+		for tag := range m.Tags {
+			service, isDown := strings.CutPrefix(tag, "down_")
+			if _, isDrained := m.Tags["drain_"+service]; isDown && !isDrained && m.Name != self && m.Status == agent.StatusAlive {
+				down[service] = append(down[service], journal.QuoteUnprintable(m.Name))
+			}
+		}
+	}
+	shorten := func(items []string, separator string) string {
+		if more := len(items) - shownMax; more > 0 {
+			return fmt.Sprintf("%s and %d more", strings.Join(items[:shownMax], separator), more)
+		}
+		return strings.Join(items, separator)
+	}
+	var texts []string
+	for _, service := range slices.Sorted(maps.Keys(down)) {
+		texts = append(texts, journal.QuoteUnprintable(service)+" on "+shorten(down[service], ", "))
+	}
+	if len(texts) == 0 {
+		return nil
+	}
+	return []doctor.Check{{
+		ID: "service", Result: doctor.Warn, Text: "other members announce services as down: " + shorten(texts, "; "),
+		Remedy: "serf info on such a member shows the reason, under checks",
+	}}
 }

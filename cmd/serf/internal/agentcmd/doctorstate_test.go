@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent"
 	"serf/agent/check"
 	"serf/agent/doctor"
 	"serf/agent/handler"
@@ -68,4 +69,20 @@ func TestDoctorReportsServicesThatAreDown(t *testing.T) {
 	} {
 		checkFinding(t, serviceChecks([]check.Status{c.status}), c.want)
 	}
+}
+
+func TestDoctorReportsServicesOfOtherMembersInOneLine(t *testing.T) {
+	down := map[string]string{"down_http": "80"}
+	members := []*agent.Member{
+		{Name: "self", Status: agent.StatusAlive, Tags: down},
+		{Name: "gone", Status: agent.StatusLeft, Tags: down},
+		{Name: "drained", Status: agent.StatusAlive, Tags: map[string]string{"down_http": "80", "drain_http": "disk"}},
+		{Name: "up", Status: agent.StatusAlive, Tags: map[string]string{"port_http": "80"}},
+	}
+	checkFinding(t, otherServices(members, "self"), "")
+	members = append(members, &agent.Member{Name: "db1", Status: agent.StatusAlive, Tags: map[string]string{"down_db": "5432"}})
+	for _, name := range "abcdefg" {
+		members = append(members, &agent.Member{Name: string(name), Status: agent.StatusAlive, Tags: down})
+	}
+	checkFinding(t, otherServices(members, "self"), "down: db on db1; http on a, b, c, d, e and 2 more")
 }
