@@ -23,7 +23,11 @@ func (p *program) hintAfterRun(c *cli.Context, identity, handler string, results
 		p.hintAboutKeys(handler, tried)
 	}
 	if has(func(r run.Result) bool { return r.Outcome == run.Unreachable && r.Detail == "member is failed" }) && !c.IsSet("node") {
-		p.hint("add -status=alive, or remove it with serf force-leave")
+		text := "add -status=alive, or remove it with serf force-leave"
+		if c.IsSet("expect") {
+			text += "; in both cases, lower -expect"
+		}
+		p.hint(text)
 	}
 	restarted := func(r run.Result) bool { return r.Outcome == run.Unknown && r.Detail == "the agent restarted" }
 	if has(restarted) {
@@ -36,16 +40,35 @@ func (p *program) hintAfterRun(c *cli.Context, identity, handler string, results
 		p.hint(fmt.Sprintf("before you repeat the run on an unknown member, search its log for %s", results[0].Run))
 	}
 	if !c.Bool("stop") {
-		p.hint(stopHint(c, identity, handler, results, func(r run.Result) bool { return r.Outcome == run.Busy || unsettled(r) }))
+		if stop := stopCommand(c, identity, handler, results, hasOutcome(run.Busy)); stop != "" {
+			p.hint("wait until the handler has ended on the busy members, and try again; another deploy may be in progress")
+			p.hint("only if it hangs, abort it: " + stop)
+		}
+		if stop := stopCommand(c, identity, handler, results, unsettled); stop != "" {
+			p.hint("to end the scripts that still run: " + stop)
+		}
 	}
-	if has(func(r run.Result) bool { return r.Outcome == run.OK }) {
-		p.hint(repeatHint(results))
+	if has(hasOutcome(run.Unhealthy)) {
+		p.hint("to roll the unhealthy members back, deploy the previous release: " + selectHint(c, results, hasOutcome(run.Unhealthy)))
+	}
+	if isOther := func(r run.Result) bool { return r.Outcome != run.OK }; has(hasOutcome(run.OK)) && has(isOther) {
+		p.hint("to repeat the others, " + selectHint(c, results, isOther))
 	}
 }
 
-// stopHint returns the command that ends the scripts on the members whose results satisfy
+func hasOutcome(o run.Outcome) func(run.Result) bool {
+	return func(r run.Result) bool { return r.Outcome == o }
+}
+
+// isServiceFilter reports whether a -tag filter is about a service. A drain or a check renames such
+// a tag, so that the filter may no longer match the same members.
+func isServiceFilter(tag string) bool {
+	return strings.HasPrefix(tag, "port_") || strings.HasPrefix(tag, "down_")
+}
+
+// stopCommand returns the command that ends the scripts on the members whose results satisfy
 // mayRun, or "" if there are none. It omits the token, which is a secret.
-func stopHint(c *cli.Context, identity, handler string, results []run.Result, mayRun func(run.Result) bool) string {
+func stopCommand(c *cli.Context, identity, handler string, results []run.Result, mayRun func(run.Result) bool) string {
 	var flags []string
 	add := func(name string, values ...string) {
 		for _, value := range values {
@@ -60,9 +83,7 @@ func stopHint(c *cli.Context, identity, handler string, results []run.Result, ma
 	if slices.Sort(flags); len(flags) == 0 {
 		return ""
 	}
-	// A drain or a check renames the tag of a service, so that its filter would miss the member.
-	isService := func(tag string) bool { return strings.HasPrefix(tag, "port_") || strings.HasPrefix(tag, "down_") }
-	if len(flags) > hintedMembersMax && !c.IsSet("node") && !slices.ContainsFunc(texts(c, "tag"), isService) {
+	if len(flags) > hintedMembersMax && !c.IsSet("node") && !slices.ContainsFunc(texts(c, "tag"), isServiceFilter) {
 		flags = []string{"-all"}
 		add("tag", texts(c, "tag")...)
 		for _, name := range []string{"name", "status"} {
@@ -82,7 +103,7 @@ func stopHint(c *cli.Context, identity, handler string, results []run.Result, ma
 	if strings.HasPrefix(handler, "-") {
 		flags = append(flags, "--")
 	}
-	return fmt.Sprintf("to end the scripts that still run: serf run -stop %s %s", strings.Join(flags, " "), journal.ShellWord(handler))
+	return fmt.Sprintf("serf run -stop %s %s", strings.Join(flags, " "), journal.ShellWord(handler))
 }
 
 func (p *program) hintAboutKeys(handler string, tried []sshkey.Key) {
@@ -100,21 +121,31 @@ func (p *program) hintAboutKeys(handler string, tried []sshkey.Key) {
 		printable(user), "serf:"+handler, tried[0].Public))
 }
 
-// repeatHint returns how to select the members that are not ok, or "" if there are none.
-func repeatHint(results []run.Result) string {
+// selectHint returns how to change the command so that it selects the members whose results satisfy
+// is.
+func selectHint(c *cli.Context, results []run.Result, is func(run.Result) bool) string {
 	var flags []string
 	for _, r := range results {
-		if r.Outcome != run.OK {
+		if is(r) {
 			flags = append(flags, "-node="+journal.ShellWord(r.Member))
 		}
 	}
-	if len(flags) == 0 {
-		return ""
-	}
 	slices.Sort(flags)
-	text := "to repeat the others, select them with " + strings.Join(flags[:min(len(flags), hintedMembersMax)], " ")
+	text := "select them with " + strings.Join(flags[:min(len(flags), hintedMembersMax)], " ")
 	if more := len(flags) - hintedMembersMax; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
+	}
+	var obstacles []string
+	if c.IsSet("expect") {
+		obstacles = append(obstacles, "-expect")
+	}
+	for _, tag := range texts(c, "tag") {
+		if isServiceFilter(tag) {
+			obstacles = append(obstacles, "-tag "+journal.ShellWord(tag))
+		}
+	}
+	if len(obstacles) > 0 {
+		text = "omit " + strings.Join(obstacles, " and ") + ", and " + text
 	}
 	return text
 }

@@ -129,7 +129,7 @@ func TestRepeatHintNamesTenMembers(t *testing.T) {
 	for i := range 11 {
 		results = append(results, run.Result{Member: fmt.Sprintf("w%x", i), Outcome: run.Skipped})
 	}
-	got := repeatHint(results)
+	got := hintsAfter(t, "-all", results...)
 	if !strings.Contains(got, `with -node='$(it'\''s)' -node=w0 `) || !strings.HasSuffix(got, " -node=w8 and 2 more") {
 		t.Error(got)
 	}
@@ -145,8 +145,63 @@ func TestStopHintSelectsDrainedMembersByName(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := stopHint(c, "", "sh", results, func(run.Result) bool { return true }); !strings.Contains(got, want) {
+		if got := stopCommand(c, "", "sh", results, func(run.Result) bool { return true }); !strings.Contains(got, want) {
 			t.Errorf("-tag %s: got %q, want it to contain %q", tag, got, want)
 		}
+	}
+}
+
+// hintsAfter returns the hints of "serf run FLAGS deploy".
+func hintsAfter(t *testing.T, flags string, results ...run.Result) string {
+	t.Helper()
+	p := new(program)
+	c, err := parse(t.Context(), p.runCommand(), strings.Fields(flags+" deploy"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.hintAfterRun(c, "", "deploy", results, nil)
+	return strings.Join(p.hints, "\n")
+}
+
+func TestHintsFitTheCommand(t *testing.T) {
+	ok := run.Result{Member: "web1", Outcome: run.OK}
+	web2 := func(o run.Outcome, detail string) run.Result {
+		return run.Result{Member: "web2", Outcome: o, Detail: detail}
+	}
+	for _, c := range []struct {
+		flags   string
+		results []run.Result
+		want    string
+	}{
+		{"-all", []run.Result{ok}, ""},
+		{"-all", []run.Result{web2(run.Busy, "")}, "wait until the handler has ended on the busy members, and try again; " +
+			"another deploy may be in progress\nonly if it hangs, abort it: serf run -stop -node=web2 deploy"},
+		{"-tag role=web -expect=2", []run.Result{ok, web2(run.Failed, "")},
+			"to repeat the others, omit -expect, and select them with -node=web2"},
+		{"-tag port_http=80", []run.Result{web2(run.Unhealthy, "")}, "to roll the unhealthy members back, " +
+			"deploy the previous release: omit -tag port_http=80, and select them with -node=web2"},
+		{"-all -expect=2", []run.Result{web2(run.Unreachable, "member is failed")},
+			"add -status=alive, or remove it with serf force-leave; in both cases, lower -expect"},
+	} {
+		if got := hintsAfter(t, c.flags, c.results...); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.flags, got, c.want)
+		}
+	}
+}
+
+func TestDrainOfAllWorkingServersIsNoted(t *testing.T) {
+	up, down := map[string]string{"port_http": "80"}, map[string]string{"down_http": "80"}
+	list := []run.Member{
+		{Name: "a", Status: "alive", Tags: up}, {Name: "b", Status: "alive", Tags: up},
+		{Name: "c", Status: "alive", Tags: down}, {Name: "d", Status: "failed", Tags: up},
+	}
+	both := map[string]string{"a": "alive", "b": "alive"}
+	for batch, want := range []bool{true, false, true} {
+		if got := describeOutage(list, both, batch); strings.HasSuffix(got, "http without a server: it is up only on a, b.") != want {
+			t.Errorf("-batch=%d: %q", batch, got)
+		}
+	}
+	if got := describeOutage(list, map[string]string{"a": "alive"}, 0); got != "" {
+		t.Errorf("with a server that is not selected: %q", got)
 	}
 }

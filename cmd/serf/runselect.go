@@ -131,6 +131,7 @@ func (p *program) selectMembers(c *cli.Context, client *rpc.Client, s *selection
 	slices.Sort(left)
 	for _, name := range s.nodes {
 		if !slices.ContainsFunc(list, func(m rpc.Member) bool { return m.Name == name }) {
+			p.hint(doubtHint(c, client))
 			return nil, nil, failure("Unknown member %q.", name)
 		}
 		if _, ok := selected[name]; !ok {
@@ -164,9 +165,31 @@ func (p *program) listToSelectFrom(c *cli.Context, client *rpc.Client, s *select
 		text, _ := p.describeRunError(err)
 		return nil, failure("%s", text)
 	case remote != nil && doubtHint(c, client) != "":
-		p.hint("this agent may not know all members; wait until it has joined, or select them with -node")
+		p.hint("this agent may not know all members; use another one, or run serf doctor to see why; " +
+			"until then, -node can select only those in serf members")
 	}
 	return nil, failure("Error retrieving members: %v", err)
+}
+
+// describeOutage returns a note if the drains of a run can take out all working servers of a
+// service at the same time, and otherwise "".
+func describeOutage(list []run.Member, selected map[string]string, batch int) string {
+	servers := make(map[string][]string) // by service
+	for _, m := range list {
+		for tag := range m.Tags {
+			if service, ok := strings.CutPrefix(tag, "port_"); ok && m.Status == "alive" {
+				servers[service] = append(servers[service], m.Name)
+			}
+		}
+	}
+	isSpared := func(name string) bool { return selected[name] == "" }
+	for _, service := range slices.Sorted(maps.Keys(servers)) {
+		if names := servers[service]; (batch == 0 || len(names) <= batch) && !slices.ContainsFunc(names, isSpared) {
+			slices.Sort(names)
+			return fmt.Sprintf("-drain may leave %s without a server: it is up only on %s.", printable(service), joinNames(names))
+		}
+	}
+	return ""
 }
 
 // describeLeft returns the line about matching members that have left, or "" if there are none.

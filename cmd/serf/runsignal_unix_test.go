@@ -3,6 +3,7 @@
 package main
 
 import (
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -68,5 +69,47 @@ func TestRunReportsOutcomesAfterHangup(t *testing.T) {
 	_ = cmd.Process.Signal(syscall.SIGHUP)
 	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != exitStarted || !strings.Contains(out.String(), "1 unknown, 1 skipped") {
 		t.Errorf("%v; output:\n%s", err, &out)
+	}
+}
+
+func TestDoctorLeadsToTheLogOfAFailedRun(t *testing.T) {
+	a := startAgent(program{}, "n1", "-event-handler=query:deploy=echo broken; exit 3")
+	defer func() {
+		a.stop()
+		<-a.exited
+	}()
+	addr := a.awaitOutput(t, banner)[2]
+	if out, _, status := runOn(addr, false, "run", "-node=n1", "deploy"); status != exitStarted {
+		t.Fatalf("exit status %d:\n%s", status, out)
+	}
+	out, _, _ := runOn(addr, false, "doctor")
+	_, text, found := strings.Cut(out, `the log of the agent has it after "`)
+	if text, _, _ = strings.Cut(text, `"`); !found {
+		t.Fatalf("no remedy in:\n%s", out)
+	}
+	a.awaitOutput(t, text+": broken")
+}
+
+func TestSignalsDuringDrainStartNoScript(t *testing.T) {
+	service, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer service.Close()
+	_, port, _ := net.SplitHostPort(service.Addr().String())
+	a := startAgent(program{}, "n1", "-event-handler=query:deploy=true", "-tag=port_db="+port, "-check=db=tcp")
+	defer func() {
+		a.stop()
+		<-a.exited
+	}()
+	addr := a.awaitOutput(t, banner)[2]
+	for _, signals := range [][]os.Signal{{os.Interrupt}, {os.Interrupt, os.Interrupt}, {syscall.SIGTERM}} {
+		c := startCommand("run", "-rpc-addr="+addr, "-node=n1", "-drain=1h", "-follow", "deploy")
+		c.awaitOutput(t, "n1 > draining")
+		for _, s := range signals {
+			c.signals <- s
+		}
+		c.awaitOutput(t, "skipped +n1 +cancelled before the script started")
+		c.checkExit(t, exitFailure)
 	}
 }

@@ -18,8 +18,9 @@ func TestDoubtfulViewSelectsOnlyByNode(t *testing.T) {
 	must(t, err)
 	s.Start(1, process.Ours, s.signed("-tag=role=web", "-retry-join="+silent[0])...)
 	for _, selection := range []string{"-all", "-tag=role=web", "-name=n1", "-all -status=alive"} {
-		s.run(1, args(selection+" sh"), `Error retrieving members: joining: .*`, `hint: .* select them with -node`)
+		s.run(1, args(selection+" sh"), `Error retrieving members: joining: .*`, `hint: .* -node can select only those in serf members`)
 	}
+	s.run(1, args("-node=n2 sh"), `Unknown member "n2".`, `hint: run serf doctor: this agent is joining.*`)
 	s.wantStarts("")
 	s.run(0, args("-node=n1 sh"), `1 ok in .*`)
 }
