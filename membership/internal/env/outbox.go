@@ -10,8 +10,8 @@ import (
 type outbox struct {
 	effects []effect.Effect
 	head    int             // index of the next effect
-	large   bool            // an effect is not a packet, and may refer to the state of the whole cluster
-	notices []effect.Notice // the array of earlier ones may have been replaced: effects still refer to it
+	large   bool            // an effect is not a packet, and may refer to much memory
+	notices []effect.Notice // effects may still refer to an earlier array
 }
 
 // keptEffectsMax is the maximum capacity for effects that a member keeps after a burst.

@@ -126,8 +126,8 @@ func (t *Table) applyLeave(now int64, r *record, prune bool) {
 	}
 }
 
-// OnJoinIntent applies a join intent, with the results of OnLeaveIntent. It never changes a failed or
-// left member to alive: only the failure detector does.
+// OnJoinIntent applies a join intent, with the results of OnLeaveIntent. It never changes a failed
+// or left member to alive: only the failure detector does.
 func (t *Table) OnJoinIntent(now int64, ltime uint64, name string) (relay bool, err error) {
 	return t.applyJoinIntent(now, ltime, name, t.find(name))
 }

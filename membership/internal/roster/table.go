@@ -1,7 +1,7 @@
 // Package roster holds the members, their statuses and the Lamport clock of intents. It applies
-// what the failure detector reports, join and leave intents, prunes, and the statuses in push/pulls.
-// The caller takes the resulting changes. The package sends nothing, and knows no user events or
-// queries.
+// what the failure detector reports, join and leave intents, prunes, and the statuses in
+// push/pulls. The caller takes the resulting changes. The package sends nothing, and knows no user
+// events or queries.
 package roster
 
 import (
@@ -26,7 +26,9 @@ var (
 type Config struct {
 	MembersMax, IntentsMax                                                             int
 	ReapInterval, ReconnectTimeout, TombstoneTimeout, RecentIntentTimeout, FlapTimeout time.Duration
-	LeaveTimeMax                                                                       time.Duration // how long a leave takes at most, unless the cluster is overloaded
+
+	// LeaveTimeMax is how long a leave takes at most, unless the cluster is overloaded.
+	LeaveTimeMax time.Duration
 }
 
 // Stats holds the fields of membership.Stats with these names.
@@ -82,7 +84,7 @@ type Table struct {
 type record struct {
 	member *eventbus.Member // nil: no member
 	id     uint32           // number in the nameTable
-	last   uint32           // eventbus.EventType of the last event; 32 bits, so that there is no padding
+	last   uint32           // type of the last event; 32 bits, so that there is no padding
 }
 
 // lastEvent returns the type of the member's last event.

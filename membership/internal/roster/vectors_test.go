@@ -13,7 +13,8 @@ import (
 	"serf/sim/testutil"
 )
 
-// The vectors were recorded from HashiCorp Serf. Package membership compares the user events in them.
+// The vectors were recorded from HashiCorp Serf. Package membership compares the user events in
+// them.
 const vectors = "../../../../testdata/vectors/"
 
 // stepVector is a sequence of operations with the state after each of them.

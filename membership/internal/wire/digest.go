@@ -13,7 +13,7 @@ type Digest struct {
 	From, To uint64 // range of their Lamport times, without To
 	Clocks   Clocks // zero before the first push/pull
 	Intent   uint64 // Lamport time of the latest intent that was gossiped
-	Plain    uint64 // number of acks for which the cluster counts as having members that cannot repair
+	Plain    uint64 // acks for which the cluster counts as having members that cannot repair
 }
 
 // Clocks are the Lamport times of the next intent, user event and query.
