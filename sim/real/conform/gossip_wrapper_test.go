@@ -60,7 +60,7 @@ var wrapperChecks = []check{
 		p.fence(a, 1)
 	}},
 	{"6", "packets-are-compressed-only-if-shorter", "compression is used only if the result is strictly shorter", func(t *trial) {
-		a, p := t.sharedAgent(), t.peer("p1")
+		a, p := t.agent(), t.peer("p1")
 		p.fence(a, 1)
 		m := p.awaitAck(1)
 		t.expect(!strings.Contains(m.layers, "compress") || len(m.packet) < len(m.body)+1, "a packet not longer than its message", m.packet)

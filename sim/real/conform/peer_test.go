@@ -76,7 +76,11 @@ func (p *peer) alive(incarnation uint32) alive {
 
 // ping returns a ping that the agent acks to the address of the peer.
 func (p *peer) ping(a *agentProc, seq uint32) []byte {
-	return message(typePing, ping{SeqNo: seq, Node: a.Node, SourceAddr: p.addr(), SourcePort: 7946, SourceNode: p.name})
+	m := ping{SeqNo: seq, Node: a.Node, SourceAddr: p.addr(), SourcePort: 7946}
+	if a.Node != "shared" { // a lone agent may join a sender with a name
+		m.SourceNode = p.name
+	}
+	return message(typePing, m)
 }
 
 // send sends messages in a packet with the wrappers of the peer.

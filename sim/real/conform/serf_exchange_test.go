@@ -58,7 +58,7 @@ var exchangeChecks = []check{
 		a.awaitLTime("query_time", 70)
 	}},
 	{"8.2", "events-are-replayed", "each event as a user event with CC = false", func(t *trial) {
-		a, p := t.agent(), t.peer("p1")
+		a, p := t.agent("-replay"), t.peer("p1")
 		events := []*eventSlot{nil, {3, []slotEvent{{"first", nil}, {"second", []byte("x")}}}}
 		p.pushPull(a, true, serfState(serfStateFields{EventLTime: 4, Events: events}), p.self(1))
 		a.awaitOutput("Received event: user-event: first")

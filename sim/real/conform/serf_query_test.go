@@ -101,7 +101,7 @@ var queryChecks = []check{
 	{"10.3", "filtered-queries-are-passed-on", "filtered-out queries are still rebroadcast, and never acked", func(t *trial) {
 		a, p := t.cluster()
 		q := p.query(5, 1, "up")
-		q.Filters = [][]byte{message(0, []string{"unknown"})}
+		q.Filters = [][]byte{message(0, []string{"unknown", p.name})}
 		p.send(a, user(serfQuery, q))
 		p.awaitQuery("up")
 		p.neverAnswered(1)
