@@ -98,7 +98,7 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 	command.Batch, command.Relay = batch(len(command.Members)), client.RelayRun
 	command.Signer, command.Observer = quietSigner{signer, out.progress}, out
 	command.Stop, out.batch = out.stopped, command.Batch
-	if command.Drain > 0 {
+	if command.Drain > 0 && p.interactive() {
 		list, _ := command.List(c.Context) // the run reports an error of the connection
 		if note := describeOutage(list, command.Members, command.Batch); note != "" {
 			out.progress.note(note)
