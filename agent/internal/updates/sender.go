@@ -44,7 +44,8 @@ type Sender struct {
 	flying  []*peer          // wait for an ack
 
 	tickAt     time.Duration
-	released   uint64 // earlier updates are due
+	addedAt    time.Duration // of the latest update
+	released   uint64        // earlier updates are due
 	releasedAt time.Duration
 	needed     uint64   // earlier updates may be removed
 	owed       uint64   // a late receiver lacks this update and later ones
@@ -124,6 +125,7 @@ func (s *Sender) Add(now time.Duration, key string, payload []byte) bool {
 		s.removeFirst()
 	}
 	s.queue.add(now, key, payload)
+	s.addedAt = now
 	s.wake(now)
 	return true
 }
@@ -295,8 +297,13 @@ func (s *Sender) tick(now time.Duration, send func(string, []byte)) {
 	for s.queue.len > 0 && s.isExpired(now, &s.queue.entries[0]) {
 		s.removeFirst()
 	}
-	if s.tickAt = never; s.queue.len > 0 || busy {
+	switch s.tickAt = never; {
+	case s.queue.len > 0 || busy:
 		s.tickAt = now + Interval
+	case slices.ContainsFunc(s.peers, func(p *peer) bool { return p.role == roleUnknown && p.next < s.released }):
+		// It must learn of its loss even if no update follows. The greetings become rare, because
+		// HashiCorp Serf never acks.
+		s.tickAt, s.greet = now+max(greetingDelayMax, (now-s.addedAt)/8), true
 	}
 }
 
