@@ -25,6 +25,9 @@ const (
 	mediumRequestsMax, largeRequestsMax, loginRequestsMax = 32, 2, 8
 	// sharedTasksMax limits the requests in the background, besides one for each connection.
 	sharedTasksMax = 256
+	// taskCostMax limits the cost of those that have returned their medium place. They can wait for
+	// members for minutes, and would otherwise keep the requests of other clients waiting.
+	taskCostMax = 4 << 20
 	// sharedStreamsMax limits the event streams, besides one for each connection. Each
 	// streamFilterBytes of a filter count as another stream.
 	sharedStreamsMax  = 1024
@@ -39,9 +42,10 @@ var errNoMemory = fmt.Errorf("no memory for a large request: %w", control.ErrOve
 type budget struct {
 	medium, large, login chan struct{}
 	// growing is for requests that turn out to be large, and keep a medium place while they wait.
-	growing chan struct{}
-	tasks   chan struct{}
-	streams atomic.Int64
+	growing  chan struct{}
+	tasks    chan struct{}
+	taskCost atomic.Int64
+	streams  atomic.Int64
 }
 
 func newBudget() *budget {
@@ -53,9 +57,12 @@ func newBudget() *budget {
 }
 
 // addStreams counts n streams, or returns false if there is no room. n can be negative.
-func (b *budget) addStreams(n int) bool {
-	if b.streams.Add(int64(n)) > sharedStreamsMax && n > 0 {
-		b.streams.Add(int64(-n))
+func (b *budget) addStreams(n int) bool { return addUpTo(&b.streams, int64(n), sharedStreamsMax) }
+
+// addUpTo adds n to sum, or returns false if that would exceed limit.
+func addUpTo(sum *atomic.Int64, n, limit int64) bool {
+	if sum.Add(n) > limit && n > 0 {
+		sum.Add(-n)
 		return false
 	}
 	return true
@@ -64,6 +71,7 @@ func (b *budget) addStreams(n int) bool {
 // place is a token in a semaphore. The zero value is none.
 type place struct {
 	in      chan struct{}
+	cost    uint64 // of the request, as far as it was read
 	collect func() // unless nil, it frees the garbage of the request
 }
 
@@ -100,7 +108,7 @@ func (c *conn) reserve(bytes, values uint64) error {
 	case cost <= mediumCostMax:
 		want = b.medium
 	}
-	if c.place.in == want {
+	if c.place.cost = cost; c.place.in == want {
 		return nil
 	}
 	if c.place.in != nil {
@@ -119,7 +127,7 @@ func (c *conn) reserve(bytes, values uint64) error {
 		return errNoMemory
 	}
 	c.place.release()
-	if c.place.in = want; want == b.large && cfg.OnGarbage != nil {
+	if c.place.in, c.place.cost = want, cost; want == b.large && cfg.OnGarbage != nil {
 		c.place.collect = func() { cfg.OnGarbage(requestBytesMax) }
 	}
 	if want != b.login { // the client has not caused the wait
@@ -129,7 +137,7 @@ func (c *conn) reserve(bytes, values uint64) error {
 }
 
 // startTask runs f in the background as soon as limit, a semaphore of the connection, and the
-// budget have room. The current request keeps its place until f returns.
+// budget have room. The current request keeps its share of the budget until f returns.
 func (c *conn) startTask(limit chan struct{}, f func()) error {
 	select {
 	case limit <- struct{}{}:
@@ -144,10 +152,15 @@ func (c *conn) startTask(limit chan struct{}, f func()) error {
 	case <-c.ctx.Done():
 		return c.ctx.Err()
 	}
-	request := c.place.move()
+	b, request := c.server.budget, c.place.move()
+	free, cost := request.release, int64(request.cost)
+	if request.in == b.medium && addUpTo(&b.taskCost, cost, taskCostMax) {
+		request.release()
+		free = func() { b.taskCost.Add(-cost) }
+	}
 	c.background.running.Go(func() {
 		f()
-		request.release()
+		free()
 		<-task
 		<-limit
 	})

@@ -78,7 +78,7 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 
 func TestBackgroundRequestsOfAllConnectionsAreBounded(t *testing.T) {
 	const clients = 20
-	for size, want := range map[int]int64{10: sharedTasksMax + clients, 99_000: mediumRequestsMax} {
+	for size, want := range map[int]int64{10: sharedTasksMax + clients, 99_000: mediumRequestsMax + taskCostMax/99_000} {
 		var running atomic.Int64
 		cfg := ServerConfig{RelayRun: func(ctx context.Context, member string, _ []byte) []byte {
 			if member == "silent" {
@@ -102,6 +102,33 @@ func TestBackgroundRequestsOfAllConnectionsAreBounded(t *testing.T) {
 			r.answers(t, 2)
 		})
 	}
+}
+
+func TestRequestsThatWaitForMembersDoNotDelayOtherClients(t *testing.T) {
+	var running atomic.Int64
+	cfg := ServerConfig{RelayRun: func(context.Context, string, []byte) []byte {
+		running.Add(1)
+		time.Sleep(10 * time.Second)
+		return nil
+	}}
+	bubble(t, cfg, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {
+		const size = 8 << 10
+		request := requestOf("relay-run", 2, encode(relayRequest{Node: "silent", Request: make([]byte, size)}))
+		for round := range 2 * taskCostMax / (size * relaysMax) { // each must return its share
+			busy, replies := bubbleClient(t, ln, fmt.Sprint("10.0.0.1:", round+1))
+			go func() { _, _ = io.Copy(io.Discard, replies.in) }()
+			post(t, busy, slices.Repeat(request, relaysMax))
+			synctest.Wait()
+			start := time.Now()
+			nc, r := bubbleClient(t, ln, fmt.Sprint("10.0.0.2:", round+1))
+			post(t, nc, largeJoin(2, 100_000))
+			r.answers(t, 2)
+			if n, d := running.Swap(0), time.Since(start); n != relaysMax || d > 0 {
+				t.Fatalf("%d requests run, and another client has waited for %v", n, d)
+			}
+			time.Sleep(11 * time.Second)
+		}
+	})
 }
 
 func TestStreamsOfAllConnectionsAreBounded(t *testing.T) {
