@@ -211,7 +211,7 @@ func (x *access) Facts() diag.Facts {
 	a.incidents.mu.Lock()
 	defer a.incidents.mu.Unlock()
 	f.EventsMissedAt, f.Stalled, f.StalledAt = a.incidents.eventsMissedAt, a.incidents.stalled, a.incidents.stalledAt
-	f.StartWarnings, f.JoinErr = a.incidents.startWarnings, a.incidents.joinErr
+	f.Uptime, f.StartWarnings, f.JoinErr = time.Since(a.incidents.began), a.incidents.startWarnings, a.incidents.joinErr
 	return f
 }
 

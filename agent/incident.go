@@ -49,6 +49,7 @@ type incidents struct {
 	stalled        time.Duration // the latest long stall
 	stalledAt      time.Time
 
+	began         time.Time
 	startWarnings []journal.Line
 	joinErr       error // of an address of the last join
 	// serviceTags holds, by member and tag, since when a member announces a service as down or
@@ -61,6 +62,7 @@ type incidents struct {
 func (i *incidents) noteStart(began time.Time, log *journal.Journal) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	i.began = began
 	for _, line := range log.Tail() {
 		if line.Level >= journal.Warn && !line.At.Before(began) && !strings.HasPrefix(line.Body(), "Check '") {
 			i.startWarnings = append(i.startWarnings, line)

@@ -64,6 +64,7 @@ type Facts struct {
 	// another process was last found to have changed the file.
 	SnapshotErr        error
 	SnapshotReplacedAt time.Time
+	Uptime             time.Duration
 	// StartWarnings were logged by agent.Start.
 	StartWarnings []journal.Line
 	// JoinErr is the error of one address of the last join.

@@ -47,8 +47,8 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 				w.Join(m[2])
 				w.AwaitAgreement()
 			}
-			w.diagnose(m[0], "^warn failures: n3 .*failed 3 times in the last hour")
-			w.diagnose(m[2], "^warn failures: this agent has failed 3 times")
+			w.diagnose(m[0], "^fail failures: n3 .*failed 3 times in the last hour")
+			w.diagnose(m[2], "^fail failures: this agent has failed 3 times")
 		},
 		"frozen": func(w *world) {
 			m := w.start(3)
