@@ -41,6 +41,7 @@ type Agent struct {
 	joins     joins
 	snapshot  *snapfile.File // nil without a snapshot
 	recovered int            // members in the snapshot at the start
+	lost      lostMembers
 
 	application *application
 	state       *sharedState // nil without Config.State
@@ -54,6 +55,7 @@ type Agent struct {
 	inbox     *inbox
 	commands  chan command
 	exchanges chan exchangeResult
+	inOnStart atomic.Bool // the event loop does not run yet
 
 	lifecycle
 }
@@ -89,7 +91,10 @@ func Start(cfg Config) (*Agent, error) {
 	a.log.Printf(journal.Info, "agent", "Serf agent starting")
 	l.publish() // the first View; events follow with the effects
 	if cfg.OnStart != nil {
+		a.stats.cluster.Store(new(l.cluster.Stats()))
+		a.inOnStart.Store(true)
 		cfg.OnStart(a)
+		a.inOnStart.Store(false)
 	}
 	l.endIteration(time.Now())
 	configured := cfg.Cluster.Swim.Advertise.IsValid()
@@ -171,6 +176,7 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 	}
 	a.state = newSharedState(&cfg, a.application)
 	a.rater.open(&cfg, a.LastFailure)
+	a.lost.open(a.RatedView().Missing)
 	a.runs.open(a)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keys.open(&cfg, a.stopped)

@@ -70,8 +70,8 @@ type Config struct {
 	OnMissed func(from string)
 	// OnStart is called by [Start] before the agent contacts a member, delivers an event, or calls
 	// State, OnMessage or OnProbe. A subscription that it makes gets every event of this run. It
-	// can also store the agent for these functions. Methods with a context wait until OnStart has
-	// returned, so it must not call them. Default: none.
+	// can also store the agent for these functions. Shutdown and the methods with a context wait
+	// until OnStart has returned, so it must not call them. Default: none.
 	OnStart func(*Agent)
 	// Admit rejects a member by returning an error, which is logged. It is called when a member is
 	// new or has changed. A rejected member is not listed, and its [State] is not merged; a

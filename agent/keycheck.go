@@ -76,7 +76,7 @@ func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) 
 		return result, err
 	}
 	result := &KeyResult{Messages: make(map[string]string)}
-	var failed []string
+	failed := a.lost.list()
 	for _, m := range members {
 		if m.Status == eventbus.StatusFailed {
 			failed = append(failed, m.Name)

@@ -85,6 +85,36 @@ func TestKeyChangeStopsIfTheAgentIsCutOffDuringItsCheck(t *testing.T) {
 	})
 }
 
+func TestMembersThatOnlyTheSnapshotKnowsAreNamed(t *testing.T) {
+	withPrograms(t, 5, func(_ int, c *agent.Config) { withKeys(c, 1, 2) }, func(t *testing.T, w programs) {
+		w.Crash(0)
+		w.Crash(1)
+		w.Crash(4)
+		w.Isolate(0, 1)
+		w.restart(1)
+		a := w.restart(0)
+		check := func(when, want string) {
+			t.Helper()
+			if got := a.Stats()["serf"]["lost_names"]; got != want {
+				t.Errorf("%s: got %q as lost, want %q", when, got, want)
+			}
+		}
+		check("after the restart", "n2, n3, n4")
+		_, err := a.UseKey(t.Context(), keyText(2))
+		if _, _, log := w.of[0].got(); err != nil || !strings.Contains(log, "may be locked out: n2, n3, n4") {
+			t.Errorf("got %v and the log %s", err, log)
+		}
+		if err := w.Agents[1].ForceLeave(t.Context(), "n4", false); err != nil {
+			t.Fatal(err)
+		}
+		w.Pass(5 * time.Second)
+		check("after a forced leave", "n2, n3")
+		w.Isolate()
+		w.Pass(3 * time.Minute)
+		check("after the partition", "")
+	})
+}
+
 func TestForceRemovesAKeyDespiteASilentMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := agenttest.Cluster(t, 4, func(i int, c *agent.Config) {

@@ -244,6 +244,7 @@ func (l *loop) drain() {
 			l.onKeys(*e.Keys)
 		case membership.EffectSnapshot:
 			l.agent.snapshot.Append(*e.Record)
+			l.agent.lost.note(e.Record)
 		case membership.EffectMessage:
 			l.onMessage(e.Message)
 		case membership.EffectDatagram:

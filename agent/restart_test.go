@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -158,6 +159,22 @@ func TestProgramGetsEveryEventOfItsRun(t *testing.T) {
 		w.restart(1)
 		send("after")
 		w.wantEvents(1, "member-join n0", "member-join n1", "user after", "user meanwhile")
+	})
+}
+
+func TestOnStartCanCallTheMethodsWithoutArguments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		onStart := func(a *agent.Agent) {
+			for name, method := range reflect.ValueOf(a).Methods() {
+				if method.Type().NumIn() == 0 && name.Name != "Shutdown" {
+					method.Call(nil) // the bubble reports a deadlock
+				}
+			}
+			if _, ok := a.Coordinate("n1"); ok || a.Stats()["serf"]["members"] != "1" {
+				t.Errorf("got a coordinate: %v, and the stats %v", ok, a.Stats())
+			}
+		}
+		agenttest.Cluster(t, 1, func(_ int, c *agent.Config) { c.OnStart = onStart })
 	})
 }
 
@@ -336,6 +353,22 @@ func TestReceiverLearnsOfMissedUpdates(t *testing.T) {
 			w.wantCalls(2, []string{"0", "missed n0"}[1-before:]...)
 			if _, words, log := w.of[2].got(); words != 5 || !strings.Contains(log, "missed updates of member n0") {
 				t.Errorf("%s: the state has %d words; log: %s", name, words, log)
+			}
+		})
+	}
+}
+
+func TestLastUpdateIsNotMissedSilently(t *testing.T) {
+	for before := range 2 {
+		withPrograms(t, 2, noRegularExchange, func(t *testing.T, w programs) {
+			w.publish(0, before, time.Second)
+			w.Lose(1) // streams keep the members alive
+			w.publish(1, 2, 2*time.Minute)
+			w.Lose(0)
+			w.Pass(20 * time.Second)
+			w.wantCalls(1, []string{"0", "missed n0"}[1-before:]...)
+			if _, words, _ := w.of[1].got(); words != before+1 {
+				t.Errorf("the state has %d words, want %d", words, before+1)
 			}
 		})
 	}

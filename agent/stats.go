@@ -92,6 +92,9 @@ func (a *Agent) Stats() map[string]map[string]string {
 			"messages_sealed": strconv.FormatUint(a.keys.usage.count.Load(), 10),
 		}
 	}
+	if lost := a.lost.list(); len(lost) > 0 && cluster.Lost > 0 {
+		groups["serf"]["lost_names"] = someNames(lost)
+	}
 	a.labels.addStats(groups["agent"])
 	trouble := make(map[string]string)
 	add := func(name string, n uint64) {
@@ -118,9 +121,12 @@ func runtimeStats() map[string]string {
 	}
 }
 
-// lastClusterStats returns the stats of the state machine. If the event loop is too busy or has
-// stopped, it returns the last known ones.
+// lastClusterStats returns the stats of the state machine. If the event loop does not run, it
+// returns the last known ones.
 func (a *Agent) lastClusterStats() *membership.Stats {
+	if a.inOnStart.Load() {
+		return a.stats.cluster.Load()
+	}
 	if s, err := a.clusterStats(context.Background()); err == nil {
 		a.stats.cluster.Store(s)
 	}
@@ -174,6 +180,9 @@ var errNoCoordinate = errors.New("no coordinate")
 //	y, _ := a.Coordinate("web2")
 //	rtt := x.DistanceTo(&y)
 func (a *Agent) Coordinate(name string) (c Coordinate, ok bool) {
+	if a.inOnStart.Load() {
+		return c, false
+	}
 	c, err := ask(context.Background(), a, func(l *loop, _ time.Time) (coordinate.Coordinate, error) {
 		c, known := l.cluster.CachedCoordinate(name)
 		if name == a.name {

@@ -15,7 +15,7 @@ const rotateRepeats = 2
 // key, it could not read the messages of the others. After a failure, the command can be repeated.
 func (k *keyRun) rotate(key string) error {
 	k.repeats = rotateRepeats
-	if err := k.checkNoFailedMember(); err != nil {
+	if err := k.checkNoFailedMember(lockedOut); err != nil {
 		return err
 	}
 	if _, err := k.do(keyInstall, key); err != nil {
@@ -24,13 +24,13 @@ func (k *keyRun) rotate(key string) error {
 	if _, err := k.otherKeys(key); err != nil {
 		return err
 	}
-	if err := k.checkNoFailedMember(); err != nil { // it may have failed before the installation
+	if err := k.checkNoFailedMember(lockedOut); err != nil { // it may have failed before the installation
 		return err
 	}
 	if _, err := k.do(keyUse, key); err != nil {
 		return err
 	}
-	if err := k.checkNoFailedMember(); err != nil { // in the meantime
+	if err := k.checkNoFailedMember(lockedOut); err != nil { // in the meantime
 		return err
 	}
 	others, err := k.otherKeys(key)
@@ -51,6 +51,9 @@ func (k *keyRun) rotate(key string) error {
 	}
 	if err := k.findLeftMembers(); err != nil {
 		return rotationFailure("%v", err)
+	}
+	if err := k.checkNoFailedMember("failed members may still accept an old key"); err != nil {
+		return err
 	}
 	return k.reportRotation(len(others))
 }
@@ -96,9 +99,11 @@ func (k *keyRun) reportRotation(n int) error {
 	return nil
 }
 
-// checkNoFailedMember returns an error if a member is failed, because it would rejoin without the
-// new key. A forced rotation only notes them.
-func (k *keyRun) checkNoFailedMember() error {
+const lockedOut = "failed members would be locked out"
+
+// checkNoFailedMember returns an error if a member is failed. risk says what that means for it. A
+// forced rotation only notes them.
+func (k *keyRun) checkNoFailedMember(risk string) error {
 	names, err := k.failedMembers()
 	if err != nil {
 		return rotationFailure("%v", err)
@@ -107,14 +112,21 @@ func (k *keyRun) checkNoFailedMember() error {
 		return nil
 	}
 	k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
-	return rotationFailure("failed members would be locked out: %s", strings.Join(names, ", "))
+	return rotationFailure("%s: %s", risk, strings.Join(names, ", "))
 }
 
-// failedMembers returns the sorted and printable names of the failed members.
+// failedMembers returns the sorted and printable names of the failed members, and of those that the
+// agent has not reached since its restart.
 func (k *keyRun) failedMembers() (names []string, err error) {
 	members, err := k.client.MembersFiltered(k.ctx, nil, "failed", "")
 	for _, m := range members {
 		names = append(names, printable(m.Name))
+	}
+	if err == nil {
+		var stats map[string]map[string]string
+		if stats, err = k.client.Stats(k.ctx); stats["serf"]["lost_names"] != "" {
+			names = append(names, strings.Split(printable(stats["serf"]["lost_names"]), ", ")...)
+		}
 	}
 	slices.Sort(names)
 	return names, err

@@ -53,11 +53,21 @@ func TestRotationRepeatsStepsWithoutResponse(t *testing.T) {
 type hostFailure struct {
 	fakeBackend
 	steps []string
+	after int // it fails after one more step than this
+}
+
+// restarted is like hostFailure, but knows db only from its snapshot.
+type restarted struct{ hostFailure }
+
+func (*restarted) Members() []*eventbus.Member { return nil }
+
+func (*restarted) Stats() map[string]map[string]string {
+	return map[string]map[string]string{"serf": {"lost_names": "db"}}
 }
 
 func (h *hostFailure) Members() []*eventbus.Member {
 	db := &eventbus.Member{Name: "db", Status: eventbus.StatusAlive}
-	if len(h.steps) > 0 {
+	if len(h.steps) > h.after {
 		db.Status = eventbus.StatusFailed
 	}
 	return []*eventbus.Member{{Name: "web1", Status: eventbus.StatusAlive}, db}
@@ -79,24 +89,59 @@ func (h *hostFailure) RemoveKey(context.Context, string) (*agent.KeyResult, erro
 }
 
 func (h *hostFailure) ListKeys(context.Context) (*agent.KeyResult, error) {
-	return &agent.KeyResult{Keys: map[string]int{keyForAll: 1, "AAAA": 1}, NumNodes: 1, NumResp: 1}, nil
+	keys := map[string]int{keyForAll: 1}
+	if !slices.Contains(h.steps, "remove") {
+		keys["AAAA"] = 1
+	}
+	return &agent.KeyResult{Keys: keys, NumNodes: 1, NumResp: 1}, nil
 }
 
-func TestNewKeyIsNotUsedIfMemberFailsDuringRotation(t *testing.T) {
-	cluster := &hostFailure{}
-	addr, stop, err := startBackend(cluster, rpc.ServerConfig{})
-	if err != nil {
-		t.Fatal(err)
+func TestRotationStopsIfAMemberIsAbsent(t *testing.T) {
+	early, late, lost := &hostFailure{}, &hostFailure{after: 2}, &restarted{}
+	for _, tt := range []struct {
+		cluster   rpc.Backend
+		steps     *[]string
+		wantSteps []string
+		want      string
+	}{
+		{lost, &lost.steps, nil, "failed members would be locked out: db"},
+		{early, &early.steps, []string{"install"}, "failed members would be locked out: db"},
+		{late, &late.steps, []string{"install", "use", "remove"}, "failed members may still accept an old key: db"},
+	} {
+		addr, stop, err := startBackend(tt.cluster, rpc.ServerConfig{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		out, _, status := runOn(addr, false, "keys", "-rotate="+keyForAll)
+		if err := stop(); err != nil {
+			t.Error(err)
+		}
+		if status != 1 || !strings.Contains(out, tt.want) {
+			t.Errorf("exit status %d, printed %q; want status 1 and %q", status, out, tt.want)
+		}
+		if !slices.Equal(*tt.steps, tt.wantSteps) {
+			t.Errorf("key operations: got %v, want %v", *tt.steps, tt.wantSteps)
+		}
 	}
-	out, _, status := runOn(addr, false, "keys", "-rotate="+keyForAll)
-	if err := stop(); err != nil {
-		t.Error(err)
-	}
-	if want := "failed members would be locked out: db"; status != 1 || !strings.Contains(out, want) {
-		t.Errorf("exit status %d, printed %q; want status 1 and %q", status, out, want)
-	}
-	if want := []string{"install"}; !slices.Equal(cluster.steps, want) {
-		t.Errorf("key operations: got %v, want %v", cluster.steps, want)
+}
+
+func TestOnlyAForcedRotationContinuesIfAKeyIsNotStored(t *testing.T) {
+	for _, tt := range []struct {
+		force, fails bool
+		messages     map[string]string
+	}{
+		{false, true, map[string]string{"db": "disk full"}},
+		{true, false, map[string]string{"db": "disk full"}},
+		{true, true, map[string]string{"db": "disk full", "web1": "encryption not enabled"}},
+	} {
+		a := keyAction{run: func(*rpc.Client, context.Context, string) (rpc.KeyResult, error) {
+			return rpc.KeyResult{NumNodes: 3, NumResp: 3, NumErr: len(tt.messages), Messages: tt.messages, NotStored: []string{"db", "web2"}},
+				errors.New("nodes reported failure")
+		}}
+		k := &keyRun{program: &program{}, repeats: rotateRepeats, force: tt.force}
+		if _, err := k.ask(a, "key"); (err != nil) != tt.fails || len(k.notStored) != 2 {
+			t.Errorf("%+v: got %v, and %v as not stored", tt, err, k.notStored)
+		}
 	}
 }
 

@@ -193,7 +193,7 @@ const failedMembersWarning = "warning: failed members miss this change and may b
 
 const leftMembersWarning = "warning: these members have left, and need the new key before they return: "
 
-// findLeftMembers notes the members that have left. They block no change, because most never return.
+// findLeftMembers notes the members that have left. They block no change: most never return.
 func (k *keyRun) findLeftMembers() error {
 	members, err := k.client.MembersFiltered(k.ctx, nil, "left", "")
 	for _, m := range members {
@@ -247,8 +247,14 @@ func (k *keyRun) ask(a keyAction, key string) (result rpc.KeyResult, err error) 
 		if result.NumResp > 0 {
 			k.notStored = result.NotStored
 		}
-		silent := result.NumNodes - result.NumResp
-		switch isRotation := k.repeats > 0; {
+		silent, isRotation := result.NumNodes-result.NumResp, k.repeats > 0
+		// A full disk must not keep a leaked key in use.
+		if isRotation && k.force && onlyStoringFailed(result) {
+			if result.NumErr, result.Messages = 0, nil; silent <= 0 {
+				err = nil
+			}
+		}
+		switch {
 		case err == nil || silent <= 0 || result.NumErr > 0:
 			return result, err
 		// An earlier release ignores the force, and names the silent members instead of proceeding.
@@ -260,6 +266,18 @@ func (k *keyRun) ask(a keyAction, key string) (result rpc.KeyResult, err error) 
 		}
 		k.program.progress(fmt.Sprintf("no response from %d of %d members, retrying", silent, result.NumNodes))
 	}
+}
+
+// onlyStoringFailed reports whether there are errors, and all are of members that have made the
+// change but could not store it.
+func onlyStoringFailed(r rpc.KeyResult) bool {
+	n := 0
+	for _, name := range r.NotStored {
+		if r.Messages[name] != "" {
+			n++
+		}
+	}
+	return n > 0 && n == r.NumErr
 }
 
 // failed prints the errors of members and returns the exit.
