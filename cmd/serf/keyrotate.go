@@ -24,7 +24,7 @@ func (k *keyRun) rotate(key string) error {
 	if _, err := k.otherKeys(key); err != nil {
 		return err
 	}
-	if err := k.checkNoFailedMember(lockedOut); err != nil { // it may have failed before the installation
+	if err := k.checkNoFailedMember(lockedOut); err != nil { // before the installation
 		return err
 	}
 	if _, err := k.do(keyUse, key); err != nil {
