@@ -94,7 +94,8 @@ func TestCommandsFailIfOutputCannotBeWritten(t *testing.T) {
 			wantStatus = exitStarted
 		}
 		status := run(line, fullDisk{}, &errs)
-		if strings.Contains(line, "-drain") && status == exitFailure { // the error has cancelled the drain in time
+		// The error may cancel the drain before the script starts.
+		if strings.Contains(line, "-drain") && status == exitFailure {
 			wantStatus = exitFailure
 		}
 		if status != wantStatus || !strings.HasPrefix(errs.String(), want) {

@@ -49,7 +49,8 @@ func TestStateOfTheAgent(t *testing.T) {
 		"service-down": func(w *world) {
 			running := filepath.Join(w.TempDir(), "running")
 			a := w.start(2, "-tag=port_web=80", "-check=web=exec:test -e "+running)[0]
-			w.diagnose(a, "^warn service: web is announced as down: .* => repair the service")
+			w.diagnose(a, "^warn service: web is announced as down: .* => repair the service",
+				"^warn service: other members announce services as down: web on n2 => serf info")
 			w.must(os.WriteFile(running, nil, 0o600))
 			w.cured(a)
 		},
