@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -196,6 +197,9 @@ func TestMessagesBeyondTheLimitsAreCounted(t *testing.T) {
 	filters := append(append([]byte{8, 4, 0x81}, "\xa7Filters"...), 0xdd, 0, 0, 0x10, 0x01)
 	filters = append(filters, bytes.Repeat([]byte{0xc4, 0}, 4097)...)
 	statuses := append(append([]byte{2, 0x81}, "\xacStatusLTimes"...), 0xdf, 0, 0x10, 0, 1)
+	peer := []swim.MemberState{{Incarnation: 1, Info: &swim.Info{
+		Name: "peer", Addr: netip.MustParseAddrPort("10.0.0.9:7946"), Versions: swim.Versions{1, 5, 2, 2, 5, 5},
+	}}}
 	event := eventbus.AppendUser([]byte{8}, &eventbus.UserMessage{LTime: 1, Name: []byte("large"), Payload: make([]byte, eventbus.UserBytesMax)})
 	endless := append([]byte{8, 0x81}, "\xaaUserMsgLen\xce\x01\x40\x00\x01"...) // 20 MiB and a byte
 	for _, tt := range []struct {
@@ -206,7 +210,7 @@ func TestMessagesBeyondTheLimitsAreCounted(t *testing.T) {
 		{"a bomb on a stream", "streams_bad", nil, compressedZeros(t, 60<<20)},
 		{"nesting without end", "messages_malformed", nested, nil},
 		{"a list that is too long", "messages_malformed", filters, nil},
-		{"too many elements of a state", "messages_malformed", nil, pushPull(0, uint32(len(statuses)), statuses...)},
+		{"too many elements of a state", "messages_malformed", nil, swim.AppendState(nil, &swim.State{Members: peer, User: statuses})},
 		{"an event longer than any that is sent", "messages_too_large", event, nil},
 		{"too many members of a state", "streams_bad", nil, pushPull(1<<20+1, 0)},
 		{"too long a user part of a state", "streams_bad", nil, pushPull(0, 20<<20+1)},
