@@ -36,7 +36,7 @@ func TestRandomFaultsKeepTheGuarantees(t *testing.T) {
 		}
 		w.joinAll()
 		w.run(15 * time.Second)
-		all, sent, log := make([][]string, n), []string{}, []string{}
+		all, log := make([][]string, n), []string{}
 		side, oneWay := make([]int, n), map[[2]int]bool{}
 		w.cut = func(a, b *host) bool { return side[a.i] != side[b.i] || oneWay[[2]int{a.i, b.i}] }
 		for step := range 25 {
@@ -74,9 +74,6 @@ func TestRandomFaultsKeepTheGuarantees(t *testing.T) {
 			case up:
 				for k := range 1 + rng.IntN(20) {
 					h.event("e", fmt.Sprint(step, "-", k))
-					if h.i == 0 {
-						sent = append(sent, fmt.Sprint("e=", step, "-", k))
-					}
 				}
 			}
 			w.run([]time.Duration{20 * time.Millisecond, time.Second, 7 * time.Second, 45 * time.Second}[rng.IntN(4)])
