@@ -19,7 +19,10 @@ const (
 )
 
 // MayRelay reports whether the budget allows another message at the given time.
-func (g *Sender) MayRelay(at int64) bool { return g.relayedAt-at < int64(RelayBurst) }
+func (g *Sender) MayRelay(at int64) bool { return g.RelayBacklog(at) < RelayBurst }
+
+// RelayBacklog returns how long HashiCorp Serf still needs to relay the messages so far.
+func (g *Sender) RelayBacklog(at int64) time.Duration { return time.Duration(g.relayedAt - at) }
 
 // ChargeRelay counts a message of any member.
 func (g *Sender) ChargeRelay(at int64, bytes int) {
