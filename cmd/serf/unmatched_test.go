@@ -55,12 +55,12 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		{"force-leave -prune old", ""},
 		{"event -coalesce false x", `hint: this sent an event named "false"`},
 		{"event -- deploy -coalesce", ""},
-		{"keys -use=MDEyMzQ1Njc4OWFiY2RlZg==", "warning: failed members miss this change and may be locked out: db"},
+		{"keys -use=MDEyMzQ1Njc4OWFiY2RlZg==", "warning: failed members miss this change and may be locked out: db\nwarning: these members have left"},
 		{"keys -list", "hint: primary key on 1 of 2 members"},
 	} {
 		args := strings.Fields(tt.args)
 		_, hints, status := runOn(addr, true, args...)
-		if status != 0 || !strings.Contains(hints, tt.want) || strings.Count(hints, "\n") != min(len(tt.want), 1) {
+		if status != 0 || !strings.Contains(hints, tt.want) || strings.Count(hints, "\n") != min(len(tt.want), 1)+strings.Count(tt.want, "\n") {
 			t.Errorf("serf %s: exit status %d, got %q, want %q", tt.args, status, hints, tt.want)
 		}
 		if _, hints, _ = runOn(addr, false, args...); hints != "" {

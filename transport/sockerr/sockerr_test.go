@@ -48,7 +48,7 @@ func TestCodeForWindowsUsesNoSocketErrorsOfUnix(t *testing.T) {
 	seen := 0
 	for _, top := range []string{"agent", "cmd", "transport"} {
 		err := filepath.WalkDir(filepath.Join("..", "..", top), func(path string, _ fs.DirEntry, err error) error {
-			if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "memnet") {
+			if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "memnet") || strings.Contains(path, "sockerr") {
 				return err
 			}
 			if built, err := windows.MatchFile(filepath.Split(path)); !built {

@@ -135,16 +135,17 @@ func givesNoSecrets(h *host) {
 	h.run(as + "alice sh -c '! ls /etc/serf && ! cat /etc/serf/gossip.key && ! ls /var/lib/serf && ! cat /var/lib/serf/keyring.json'")
 
 	h.configure(`{"encrypt_key_file": "/etc/serf/gossip.key"}`)
+	// The snapshot has members of other tests, so the view is doubtful.
 	const overTCP = "setpriv --init-groups --regid=1 --reuid="
-	h.run("serf keys -list; " + overTCP + "_serf serf keys -list; " + overTCP + "bob serf members")
-	h.wants(h.run("! "+overTCP+"bob serf keys -list"), "Permission denied")
+	h.run("serf keys -list -force; " + overTCP + "_serf serf keys -list -force; " + overTCP + "bob serf members")
+	h.wants(h.run("! "+overTCP+"bob serf keys -list -force"), "Permission denied")
 
 	// An upgrade from a version without this restriction does not add it.
 	h.run(`echo '{"snapshot_path": "/var/lib/serf/snapshot"}' >/usr/lib/serf/defaults.json; systemctl restart serf`)
 	h.wants(h.run(install), "00-rpc.conf")
-	h.run(overTCP + "bob serf keys -list")
+	h.run(overTCP + "bob serf keys -list -force")
 	h.run("rm /etc/systemd/system/serf.service.d/00-rpc.conf; systemctl daemon-reload; systemctl restart serf")
-	h.run("! " + overTCP + "bob serf keys -list")
+	h.run("! " + overTCP + "bob serf keys -list -force")
 }
 
 func keepsLocalChanges(h *host) {
