@@ -138,8 +138,8 @@ func TestOnlyShortStatesAreSentEvery30Seconds(t *testing.T) {
 			w.pass(time.Minute)
 			merges.Store(0)
 			w.pass(10 * 30 * time.Second)
-			if got := merges.Load(); got != want {
-				t.Errorf("%d bytes: %d merges in 5 minutes, want %d", size, got, want)
+			if got := merges.Load(); got < want-want/5 || got > want+want/5 { // the period varies
+				t.Errorf("%d bytes: %d merges in 5 minutes, want about %d", size, got, want)
 			}
 		})
 	}
