@@ -532,8 +532,8 @@ function writeURL() {
   if (hash !== location.hash) history.replaceState(null, '', hash || location.pathname + location.search);
 }
 
-function readURL() {
-  const values = new URLSearchParams(location.hash.slice(1));
+function readURL(hash = location.hash) {
+  const values = new URLSearchParams(hash.slice(1));
   const status = values.get('status');
   Object.assign(state, {
     search: values.get('q')?.trim() ?? '',
@@ -625,8 +625,8 @@ $('member').oncancel = () => {
   state.open = null;
   draw();
 };
-onhashchange = () => {
-  readURL();
+onhashchange = (event) => {
+  readURL(new URL(event.newURL).hash); // a redraw may have replaced the URL meanwhile
   draw();
 };
 narrow.onchange = () => draw();
