@@ -286,6 +286,7 @@ func (a *Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 		return err
 	}
 	a.rater.noteGone(node)
+	a.lost.remove(node)
 	return nil
 }
 

@@ -244,7 +244,7 @@ func (l *loop) drain() {
 			l.onKeys(*e.Keys)
 		case membership.EffectSnapshot:
 			l.agent.snapshot.Append(*e.Record)
-			l.agent.lost.note(e.Record)
+			l.agent.lost.remove(e.Record.Name)
 		case membership.EffectMessage:
 			l.onMessage(e.Message)
 		case membership.EffectDatagram:

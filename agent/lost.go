@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-
-	"serf/membership/snapshot"
 )
 
 // lostMembers are the members that only the snapshot of the previous run knows. They are not in the
@@ -22,12 +20,12 @@ func (l *lostMembers) open(names []string) {
 	}
 }
 
-// note is called for each record of the snapshot. One about a member shows that it is in the view,
-// or that it will not return.
-func (l *lostMembers) note(r *snapshot.Record) {
+// remove is called for each record of the snapshot, and for a forced leave. Both show that the
+// member is in the view, or that it will not return.
+func (l *lostMembers) remove(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if delete(l.names, r.Name); len(l.names) == 0 {
+	if delete(l.names, name); len(l.names) == 0 {
 		l.names = nil
 	}
 }

@@ -92,8 +92,8 @@ func (a *Agent) Stats() map[string]map[string]string {
 			"messages_sealed": strconv.FormatUint(a.keys.usage.count.Load(), 10),
 		}
 	}
-	if lost := a.lost.list(); len(lost) > 0 && cluster.Lost > 0 {
-		groups["serf"]["lost_names"] = someNames(lost)
+	if lost := a.lost.list(); len(lost) > 0 {
+		groups["serf"]["lost_names"] = strings.Join(quoteAll(lost), ", ") // key commands need them all
 	}
 	a.labels.addStats(groups["agent"])
 	trouble := make(map[string]string)

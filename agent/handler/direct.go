@@ -59,10 +59,11 @@ func (d direct) Reserve(s runlink.Script) runlink.Slot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m, q := d.find(s.Name)
-	if m != (runlink.Match{Handlers: 1, Signed: s.Signer != ""}) {
+	if m != (runlink.Match{Handlers: 1, Signed: s.Signer != ""}) || q.exclusive || s.Exclusive && q.running > 0 {
 		return nil
 	}
 	q.running++
+	q.exclusive = s.Exclusive
 	q.runningQueries++ // keeps a query for the same handler from starting early
 	return &slot{direct: d, queue: q, script: s, options: h.current()}
 }
@@ -148,6 +149,7 @@ func (s *slot) Release() {
 	s.h.mu.Lock()
 	defer s.h.mu.Unlock()
 	s.queue.running--
+	s.queue.exclusive = false
 	s.queue.runningQueries--
 	s.h.dispatch()
 }

@@ -143,6 +143,24 @@ func TestScriptsOfOneHandlerDoNotOverlap(t *testing.T) {
 	})
 }
 
+// Checks could not tell the effects of the query from those of the run.
+func TestExclusiveRunOverlapsWithNoQuery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, Options{Concurrency: 2}, "query:a=a")
+		started := w.simulate()
+		scripts, exclusive := direct{w.Handlers}, runlink.Script{Name: "a", Exclusive: true}
+		slot := scripts.Reserve(exclusive)
+		w.sendQuery("a", "")
+		if synctest.Wait(); started() != "" || w.reserve("a", "") != nil {
+			t.Errorf("started %q next to the run", started())
+		}
+		slot.Release()
+		if synctest.Wait(); started() != "a" || scripts.Reserve(exclusive) != nil {
+			t.Errorf("started %q; want the query, and no run next to it", started())
+		}
+	})
+}
+
 func TestReservedHandlerIsBusyWithoutScript(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := start(t, Options{}, "query:a=a")

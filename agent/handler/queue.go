@@ -33,6 +33,7 @@ type queue struct {
 	handler        Handler
 	waiting        []*job // oldest first, at most queueMax
 	running        int
+	exclusive      bool // see runlink.Script.Exclusive
 	runningQueries int  // running jobs that are for queries
 	overdue        bool // the last run took longer than Options.Wait, so others do not wait
 	dropped        uint64

@@ -91,7 +91,9 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 		go s.awaitEnds(r, s.stopScripts(r.name, signer))
 		return true
 	}
-	r.slot = s.scripts.Reserve(runlink.Script{Name: r.name, ID: r.id, Payload: in.Payload, Signer: signer, Origin: in.origin})
+	r.slot = s.scripts.Reserve(runlink.Script{
+		Name: r.name, ID: r.id, Payload: in.Payload, Signer: signer, Origin: in.origin, Exclusive: in.WaitHealthy > 0,
+	})
 	if r.slot == nil {
 		return false
 	}

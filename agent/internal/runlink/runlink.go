@@ -105,6 +105,8 @@ type Script struct {
 	Payload  []byte
 	Signer   string // empty for a handler with the filter query:NAME
 	Origin   Origin
+	// Exclusive means that no other script of the handler runs until the slot is released.
+	Exclusive bool
 }
 
 // Exit is the result of a script.
