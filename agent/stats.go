@@ -93,7 +93,8 @@ func (a *Agent) Stats() map[string]map[string]string {
 		}
 	}
 	if lost := a.lost.list(); len(lost) > 0 {
-		groups["serf"]["lost_names"] = strings.Join(quoteAll(lost), ", ") // key commands need them all
+		// Key commands need all names.
+		groups["serf"]["lost_names"] = strings.Join(quoteAll(lost), ", ")
 	}
 	a.labels.addStats(groups["agent"])
 	trouble := make(map[string]string)
