@@ -61,8 +61,11 @@ var wrapperChecks = []check{
 	}},
 	{"6", "packets-are-compressed-only-if-shorter", "compression is used only if the result is strictly shorter", func(t *trial) {
 		a, p := t.agent(), t.peer("p1")
-		p.fence(a, 1)
-		m := p.awaitAck(1)
+		const last = 20 // the first acks may also carry gossip
+		for seq := range uint32(last) {
+			p.fence(a, seq+1)
+		}
+		m := p.awaitAck(last)
 		t.expect(!strings.Contains(m.layers, "compress") || len(m.packet) < len(m.body)+1, "a packet not longer than its message", m.packet)
 	}},
 	{"6", "repetitive-gossip-is-compressed", "compression is tried on every packet", func(t *trial) {
