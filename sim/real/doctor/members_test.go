@@ -71,7 +71,8 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			m := w.start(3, "-bind=0.0.0.0")
 			m[2].Host.SetCarrier(false)
 			w.diagnose(m[2], "^fail address: eth0.* is not connected => .*check its cable")
-			w.diagnose(m[0], "peer: n3 .*host is down or disconnected.*other members get no ack either")
+			// The kernel may already have given up the neighbour.
+			w.diagnose(m[0], "peer: n3 .*(host is down or disconnected|finds no host at its address).*other members get no ack either")
 			m[0].Host.IP("neigh flush dev eth0")
 			w.diagnose(m[0], "peer: n3 .*finds no host at its address")
 			m[2].Host.SetCarrier(true)
