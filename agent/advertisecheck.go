@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
 	"serf/swim"
 	"serf/transport"
@@ -83,7 +84,7 @@ func (a *Agent) checkAdvertised(conn net.Conn, state *swim.State, dialed bool) {
 	if !a.advertiseCheck.enabled || !isTCP || state == nil || !state.Join {
 		return
 	}
-	p := joinPath{advertised: unmap(a.View().Local.Addr), local: local.AddrPort().Addr().Unmap(), peer: transport.RemoteAddr(conn)}
+	p := joinPath{advertised: netaddr.Unmap(a.View().Local.Addr), local: local.AddrPort().Addr().Unmap(), peer: transport.RemoteAddr(conn)}
 	if only := state.Members; len(only) == 1 && only[0].Info.Name != a.name && swim.SameAddr(only[0].Info.Addr, p.advertised) {
 		a.warnSharedAddr(only[0].Info.Name)
 	}
@@ -189,5 +190,5 @@ func (a *Agent) noteReturn(m *Member) {
 func (a *Agent) warnSharedAddr(member string) {
 	a.log.PrintfLimited("shared address", journal.Warn, "agent",
 		"advertised address %v is also announced by %s; set -advertise on each host to an address at which the others reach it",
-		unmap(a.View().Local.Addr), journal.QuoteUnprintable(member))
+		netaddr.Unmap(a.View().Local.Addr), journal.QuoteUnprintable(member))
 }

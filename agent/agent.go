@@ -10,7 +10,10 @@ import (
 	"time"
 
 	"serf/agent/file"
+	"serf/agent/internal/health"
+	"serf/agent/internal/logtext"
 	"serf/agent/internal/snapfile"
+	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/transport"
@@ -29,8 +32,8 @@ type Agent struct {
 	ownLog    bool            // Config.Log was nil: the application has no access to log
 	envelope  envelope.Config // of the start; labels has the current label
 
-	views     views
-	rater     rater
+	views     views.History
+	rater     *health.Rater
 	stats     stats
 	events    events
 	streams   streams
@@ -41,12 +44,12 @@ type Agent struct {
 	joins     joins
 	snapshot  *snapfile.File // nil without a snapshot
 	recovered int            // members in the snapshot at the start
-	lost      lostMembers
+	lost      *health.Lost
 
 	application *application
 	state       *sharedState // nil without Config.State
-	incidents   incidents
-	failures    failures
+	incidents   health.Incidents
+	failures    health.Failures
 	diagnostics diagnostics
 
 	advertiseCheck advertiseCheck
@@ -101,7 +104,7 @@ func Start(cfg Config) (*Agent, error) {
 	advertised := a.View().Local.Addr
 	warnPublic(a.log, tr.LocalAddr().Addr(), advertised.Addr(), configured, a.Keyring().Len() > 0)
 	a.advertiseCheck = advertiseCheck{enabled: cfg.Transport == nil, configured: configured, timeout: cfg.Cluster.Swim.ProbeTimeout + reachSlack}
-	a.incidents.noteStart(began, a.log)
+	a.incidents.NoteStart(began, a.log)
 	a.wg.Go(l.run)
 	a.wg.Go(a.readPackets)
 	a.wg.Go(a.acceptStreams)
@@ -175,8 +178,8 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 		return nil, nil, err
 	}
 	a.state = newSharedState(&cfg, a.application)
-	a.rater.open(&cfg, a.LastFailure)
-	a.lost.open(a.RatedView().Missing)
+	a.rater = health.NewRater(&cfg.Cluster, cfg.Seeds, cfg.ExpectPeers, &a.failures)
+	a.lost = health.NewLost(a.rater.Latest().Missing)
 	a.runs.open(a)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.keys.open(&cfg, a.stopped)
@@ -188,7 +191,7 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 		a.closeSnapshot()
 		return nil, nil, err
 	}
-	self := local{name: a.name, resolution: cfg.Cluster.EnableNameConflictResolution}
+	self := logtext.Self{Name: a.name, Resolution: cfg.Cluster.EnableNameConflictResolution}
 	return a, newLoop(a, cluster, self), nil
 }
 
@@ -285,8 +288,8 @@ func (a *Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 		a.log.Printf(journal.Warn, "agent", "failed to remove node%s: %v", how, err)
 		return err
 	}
-	a.rater.noteGone(node)
-	a.lost.remove(node)
+	a.rater.NoteGone(node)
+	a.lost.Remove(node)
 	return nil
 }
 

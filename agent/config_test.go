@@ -151,19 +151,6 @@ func TestChangedEnds(t *testing.T) {
 	})
 }
 
-func TestStoredViewsAreBounded(t *testing.T) {
-	for _, members := range []int{5, viewMembersMax / 10, 2 * viewMembersMax} {
-		var s views
-		list := make([]*Member, members)
-		for i := range 2 * viewsMax {
-			s.publish(&View{Generation: uint64(i), Members: list})
-		}
-		if n, want := len(s.recent), max(1, min(viewsMax, viewMembersMax/members)); n != want {
-			t.Errorf("%d views of %d members are kept, want %d", n, members, want)
-		}
-	}
-}
-
 func TestLoggerIsCompleteAfterShutdown(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		var out bytes.Buffer

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/agent/internal/netaddr"
+	"serf/agent/internal/views"
 	"serf/eventbus"
 	"serf/swim"
 	"serf/transport"
@@ -71,7 +73,7 @@ func (d *diagnostics) setTap(tap *diag.Tap, on bool) {
 func (a *Agent) reportTo(from netip.AddrPort, r diag.Request, ping []byte) []byte {
 	m, _ := swim.DecodePing(ping) // the state machine has accepted it
 	report := diag.Report{Settings: a.diagnostics.settings, From: from.Addr().Unmap().WithZone("")}
-	report.Failures = a.failures.count(string(m.SourceNode), time.Now())
+	report.Failures = a.failures.Count(string(m.SourceNode), time.Now())
 	if r == diag.WantCallback || r == diag.WantPacket {
 		report.Callback = a.callBack(r, &m)
 	}
@@ -83,7 +85,7 @@ func (a *Agent) reportTo(from netip.AddrPort, r diag.Request, ping []byte) []byt
 // members, so that a forged request cannot direct traffic to another host.
 func (a *Agent) callBack(r diag.Request, ping *swim.Ping) diag.Outcome {
 	defer a.diagnostics.callbacks.Add(-1)
-	m := findMember(a.View(), string(ping.SourceNode))
+	m := views.Find(a.View(), string(ping.SourceNode))
 	if a.diagnostics.callbacks.Add(1) > callbacksMax || m == nil || !swim.SameAddr(m.Addr, ping.Source) {
 		return ""
 	}
@@ -127,7 +129,7 @@ func (x *access) SendFromNewPort(to netip.AddrPort, message []byte) error {
 		return err
 	}
 	defer conn.Close()
-	_, err = conn.WriteToUDPAddrPort(packet, unmap(to))
+	_, err = conn.WriteToUDPAddrPort(packet, netaddr.Unmap(to))
 	return err
 }
 
@@ -208,17 +210,12 @@ func (x *access) Facts() diag.Facts {
 	if a.snapshot != nil {
 		f.SnapshotReplacedAt, f.SnapshotErr = a.snapshot.Trouble()
 	}
-	a.incidents.mu.Lock()
-	defer a.incidents.mu.Unlock()
-	f.EventsMissedAt, f.Stalled, f.StalledAt = a.incidents.eventsMissedAt, a.incidents.stalled, a.incidents.stalledAt
-	f.Uptime, f.StartWarnings, f.JoinErr = time.Since(a.incidents.began), a.incidents.startWarnings, a.incidents.joinErr
+	a.incidents.AddTo(&f)
 	return f
 }
 
-func (x *access) Failures(member string) int { return x.agent.failures.count(member, time.Now()) }
+func (x *access) Failures(member string) int { return x.agent.failures.Count(member, time.Now()) }
 
 func (x *access) TaggedSince(member, tag string) time.Time {
-	x.agent.incidents.mu.Lock()
-	defer x.agent.incidents.mu.Unlock()
-	return x.agent.incidents.serviceTags[member][tag]
+	return x.agent.incidents.TaggedSince(member, tag)
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/eventbus"
 )
@@ -20,7 +21,7 @@ import (
 // is not sent.
 func (a *Agent) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) error {
 	a.log.Printf(journal.Debug, "agent", "Requesting user event send: %s. Coalesced: %v. Payload: %q",
-		journal.QuoteUnprintable(name), coalesce, truncatePayload(payload))
+		journal.QuoteUnprintable(name), coalesce, logtext.Payload(payload))
 	payload = bytes.Clone(payload)
 	_, err := a.do(ctx, command{run: func(l *loop, now time.Time) error {
 		return l.cluster.UserEvent(now, name, payload, coalesce)
@@ -250,4 +251,19 @@ func (c *nameCounter) counts() NameCounts {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return NameCounts{Names: maps.Clone(c.names), Others: c.others}
+}
+
+// logEvent logs an event that is delivered to applications. There is one line for each event,
+// because scripts and alerts count them.
+func (a *Agent) logEvent(e eventbus.Event) {
+	a.log.Printf(a.resultLevel(journal.Info), "agent", "Received event: %s", logtext.EventName(e))
+}
+
+// resultLevel returns the level of lines about events and results that the application receives.
+// Programs with a Config.Logger log what they need of them, and may have thousands per second.
+func (a *Agent) resultLevel(level journal.Level) journal.Level {
+	if a.ownLog {
+		return journal.Debug
+	}
+	return level
 }

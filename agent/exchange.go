@@ -53,7 +53,7 @@ func (l *loop) onExchangeResult(now time.Time, r exchangeResult) {
 		l.onRequest(now, r)
 		return
 	}
-	l.evidence.note(now, r.from, r.outcome)
+	l.evidence.NoteStream(now, r.from, r.outcome)
 	cancel, ok := l.dialed[r.exchange]
 	if !ok {
 		return // closed by the state machine

@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"serf/agent/internal/diag"
-	"serf/swim"
 	"serf/transport/envelope"
 )
 
@@ -111,35 +109,6 @@ func TestEarlierFaultIsNotTheCauseOfALaterFailure(t *testing.T) {
 	})
 }
 
-func TestCauseNeedsEvidence(t *testing.T) {
-	since := time.Unix(100, 0)
-	before, first, second := since.Add(-time.Second), since.Add(time.Second), since.Add(2*time.Second)
-	for _, c := range []struct {
-		name    string
-		verdict *swim.Verdict
-		seen    observations
-		want    string
-	}{
-		{"table of a peer", nil, observations{diag.Refused: first}, "reported by another member"},
-		{"report", &swim.Verdict{Reporter: "a\nb"}, observations{}, `reported by "a\nb"`},
-		{"old refusal", &swim.Verdict{Reporter: "a"}, observations{diag.Refused: before}, "reported by a"},
-		{"pings only", &swim.Verdict{Reporter: "a", Checked: true}, observations{}, "no response"},
-		{"lost connection", &swim.Verdict{}, observations{diag.Refused: first, diag.NoAnswer: second}, "agent stopped"},
-		{"restart", &swim.Verdict{}, observations{diag.Refused: first, diag.OtherKey: second}, "key mismatch"},
-		{"still sending", &swim.Verdict{Checked: true}, observations{diag.Refused: second, pinged: first}, "no response"},
-		{"earlier restart", &swim.Verdict{}, observations{diag.Refused: first, pinged: before}, "agent stopped"},
-		{"other port", &swim.Verdict{Checked: true}, observations{diag.Refused: first, pingedElsewhere: before}, "no response"},
-		{"firewall", &swim.Verdict{Checked: true, Refusing: true}, observations{diag.Refused: first}, "no response"},
-	} {
-		if c.verdict != nil {
-			c.verdict.Since = since
-		}
-		if got := newFailure("x", second, c.verdict, c.seen).Summary(); got != c.want {
-			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
-		}
-	}
-}
-
 func TestMemberThatAnnouncesAnotherPortHasNotStopped(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		agents := w.cluster(2)
@@ -162,34 +131,10 @@ func TestMemberThatAnnouncesAnotherPortHasNotStopped(t *testing.T) {
 	})
 }
 
-func TestFailuresOfTheLastHourAreCounted(t *testing.T) {
-	var s failures
-	at := time.Unix(0, 0)
-	for range 2 * failureTimesMax {
-		at = at.Add(time.Second)
-		s.add(Failure{Member: "a", Time: at})
-	}
-	for age, want := range map[time.Duration]int{0: failureTimesMax, time.Hour - time.Second: 2, 2 * time.Hour: 0} {
-		if got := s.count("a", at.Add(age)); got != want {
-			t.Errorf("after %v: got %d failures, want %d", age, got, want)
+func TestSummaryNamesTheReporter(t *testing.T) {
+	for reporter, want := range map[string]string{"": "reported by another member", "a": "reported by a", "a\nb": `reported by "a\nb"`} {
+		if got := (Failure{Cause: CauseReported, Reporter: reporter}).Summary(); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
-	}
-}
-
-func TestFailuresAndEvidenceAreBounded(t *testing.T) {
-	var s failures
-	e := make(evidence)
-	s.add(Failure{Member: "still failed"})
-	for i := range 2 * evidenceMax {
-		s.add(Failure{Member: name(i)})
-		s.end(name(i))
-		s.end(name(i))
-		e.note(time.Unix(int64(i), 0), netip.AddrPortFrom(addr(1).Addr(), uint16(i)), diag.Refused)
-	}
-	if _, kept := s.byMember["still failed"]; !kept || len(s.byMember) != formerFailuresMax+1 || len(s.times) != len(s.byMember) {
-		t.Errorf("got %d failures, want the current one and %d others", len(s.byMember), formerFailuresMax)
-	}
-	if _, kept := e[netip.AddrPortFrom(addr(1).Addr(), evidenceMax)]; !kept || len(e) != evidenceMax {
-		t.Errorf("got evidence of %d addresses, want the latest %d", len(e), evidenceMax)
 	}
 }

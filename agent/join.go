@@ -5,18 +5,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"serf/agent/internal/diag"
+	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/swim"
 	"serf/transport/envelope"
-	"serf/transport/sockerr"
 )
 
 // DefaultPort is the port for packets and streams unless configured otherwise.
@@ -63,7 +64,7 @@ func (a *Agent) Join(ctx context.Context, addrs []string, replay bool) (int, err
 // JoinEach is like [Agent.Join]. It also returns an error for each address that was not joined,
 // even if others were.
 func (a *Agent) JoinEach(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
-	a.log.Printf(a.resultLevel(journal.Info), "agent", "joining: %v replay: %v", quoteAll(addrs), replay)
+	a.log.Printf(a.resultLevel(journal.Info), "agent", "joining: %v replay: %v", logtext.QuoteAll(addrs), replay)
 	n, failures, err = a.ratedJoin(ctx, addrs, replay)
 	switch {
 	case err != nil || len(addrs) == 0:
@@ -83,7 +84,7 @@ func (a *Agent) endJoin(addrs []string, n int, failures []error) {
 	a.joins.once.Do(func() { close(a.joins.joined) })
 	a.log.Printf(a.resultLevel(journal.Info), "agent", "joined: %d nodes", n)
 	if n == 0 {
-		a.log.Printf(journal.Info, "agent", "%v contains only this agent, which waits for others", quoteAll(addrs))
+		a.log.Printf(journal.Info, "agent", "%v contains only this agent, which waits for others", logtext.QuoteAll(addrs))
 	}
 	for _, f := range failures {
 		a.log.Printf(journal.Warn, "agent", "%v", f)
@@ -270,7 +271,7 @@ func joinHint(f membership.JoinFailure, label string) string {
 		return " (the peer gossips, but does not speak versions 2 to 5 of the Serf protocol; it possibly uses memberlist without Serf)"
 	case errors.Is(f.Err, swim.ErrRemote) && strings.Contains(f.Err.Error(), labelRejected):
 		return fmt.Sprintf(" (this agent sends %s; compare cluster_label and cluster_label_mode)", describeLabel(label))
-	case !isOtherProtocol(f.Err):
+	case !diag.IsOtherProtocol(f.Err):
 		return ""
 	case label != "":
 		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or this is not a gossip port)", describeLabel(label))
@@ -280,9 +281,15 @@ func joinHint(f membership.JoinFailure, label string) string {
 	return " (another program listens there, or the peer requires a cluster label)"
 }
 
-// isOtherProtocol reports whether err is typical of a peer with another protocol, which closes the
-// connection or sends unknown data.
-func isOtherProtocol(err error) bool {
-	return errors.Is(err, io.EOF) || sockerr.Reset(err) ||
-		errors.Is(err, envelope.ErrType) || errors.Is(err, membership.ErrMessageType)
+// ratedJoin is like join, and passes the result to the rater.
+func (a *Agent) ratedJoin(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
+	n, failures, err = a.join(ctx, addrs, replay)
+	if n > 0 { // join omits the failures of lists then
+		addrs = slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool { return a.joins.lists[addr] != nil })
+	}
+	if err == nil {
+		a.rater.NoteJoin(addrs, failures)
+		a.incidents.NoteJoin(failures)
+	}
+	return n, failures, err
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"serf/agent/internal/addrlist"
+	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/swim"
@@ -237,32 +238,20 @@ func (a *Agent) selfAddrs() func(netip.AddrPort) bool {
 	bound := a.LocalAddr()
 	own := []netip.AddrPort{bound, a.View().Local.Addr}
 	if bound.Addr().IsUnspecified() {
-		own = append(own, hostAddrs(bound.Port())...)
+		own = append(own, netaddr.OfHost(bound.Port())...)
 	}
 	return func(addr netip.AddrPort) bool {
 		return slices.ContainsFunc(own, func(o netip.AddrPort) bool { return swim.SameAddr(o, addr) })
 	}
 }
 
-// hostAddrs returns the addresses of all interfaces with port. After an error there are none, and
-// the agent contacts itself, which is harmless.
-func hostAddrs(port uint16) (addrs []netip.AddrPort) {
-	list, _ := net.InterfaceAddrs()
-	for _, addr := range list {
-		if p, err := netip.ParsePrefix(addr.String()); err == nil {
-			addrs = append(addrs, netip.AddrPortFrom(p.Addr().Unmap(), port))
-		}
-	}
-	return addrs
-}
-
 // isUnboundOwnAddr reports whether f is the refusal of another address of this host, such as the
 // IPv4 address of an agent that is bound to IPv6. A list with that address means this agent. Other
 // loopback addresses of the bound family are not of this kind: they are for other agents.
 func (a *Agent) isUnboundOwnAddr(f membership.JoinFailure) bool {
-	bound, addr := unmap(a.LocalAddr()), f.Target.Addr
+	bound, addr := netaddr.Unmap(a.LocalAddr()), f.Target.Addr
 	if addr.Addr().IsLoopback() && addr.Addr().Is4() == bound.Addr().Is4() {
 		return false
 	}
-	return transport.Refused(f.Err) && slices.Contains(hostAddrs(bound.Port()), addr)
+	return transport.Refused(f.Err) && slices.Contains(netaddr.OfHost(bound.Port()), addr)
 }

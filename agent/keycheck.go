@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/agent/internal/force"
+	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/eventbus"
 )
@@ -76,12 +77,12 @@ func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) 
 		return result, err
 	}
 	result := &KeyResult{Messages: make(map[string]string)}
-	failed := a.lost.list()
+	failed := a.lost.List()
 	for _, m := range members {
 		if m.Status == eventbus.StatusFailed {
 			failed = append(failed, m.Name)
 		}
-		if !isPresent(m) {
+		if !views.IsPresent(m) {
 			continue
 		}
 		result.NumNodes++
@@ -141,7 +142,7 @@ func (a *Agent) keyringsOfMembers(ctx context.Context) (map[string]eventbus.KeyR
 func (a *Agent) lacksKeyrings(rings map[string]eventbus.KeyResponse) bool {
 	return slices.ContainsFunc(a.Members(), func(m *Member) bool {
 		_, responded := rings[m.Name]
-		return isPresent(m) && !responded
+		return views.IsPresent(m) && !responded
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
@@ -57,7 +58,7 @@ func TestPacketsOfOneWriteAreBounded(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		r := &packetMeter{Endpoint: w.endpoint(1)}
 		a := w.start(1, func(c *Config) { c.Transport = r })
-		l := newLoop(a, nil, local{})
+		l := newLoop(a, nil, logtext.Self{})
 		ping := swim.AppendDead(nil, &swim.DeadMessage{Incarnation: 1, Node: []byte("n9"), From: []byte("n1")})
 		for range 3*outgoingMax + 1 {
 			e := swim.Effect{To: addr(2)}
@@ -77,7 +78,7 @@ func TestPacketsOfOneWriteAreBounded(t *testing.T) {
 func TestDialedStreamsAreBounded(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.start(1)
-		l := newLoop(a, nil, local{})
+		l := newLoop(a, nil, logtext.Self{})
 		for i := range dialsMax {
 			l.dialed[swim.Exchange(1000+i)] = func() {}
 		}
@@ -94,7 +95,7 @@ func TestDialedStreamsAreBounded(t *testing.T) {
 func TestStartedCommandsAreBounded(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.start(1)
-		l := newLoop(a, nil, local{})
+		l := newLoop(a, nil, logtext.Self{})
 		for i := range startedMax {
 			l.started[membership.Token(1000+i)] = nil
 		}

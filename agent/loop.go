@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"serf/agent/internal/health"
+	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
@@ -45,7 +47,7 @@ var errDials = errors.New("too many streams open")
 type loop struct {
 	agent   *Agent
 	cluster *membership.Cluster
-	self    local
+	self    logtext.Self
 	limits  limitLog
 
 	timer         loopTimer
@@ -63,7 +65,7 @@ type loop struct {
 
 	accepted map[swim.Exchange]chan<- response
 	dialed   map[swim.Exchange]context.CancelFunc
-	evidence evidence
+	evidence health.Evidence
 
 	token   membership.Token                   // of the latest command or query
 	started map[membership.Token]chan<- result // commands in progress
@@ -84,7 +86,7 @@ type reports struct {
 	keyWrites       []keyWrite
 }
 
-func newLoop(a *Agent, c *membership.Cluster, self local) *loop {
+func newLoop(a *Agent, c *membership.Cluster, self logtext.Self) *loop {
 	l := &loop{
 		agent:    a,
 		cluster:  c,
@@ -93,7 +95,6 @@ func newLoop(a *Agent, c *membership.Cluster, self local) *loop {
 		timer:    newLoopTimer(),
 		accepted: make(map[swim.Exchange]chan<- response),
 		dialed:   make(map[swim.Exchange]context.CancelFunc),
-		evidence: make(evidence),
 		started:  make(map[membership.Token]chan<- result),
 		queries:  make(map[membership.Token]*Query),
 	}
@@ -116,7 +117,7 @@ func (l *loop) run() {
 		case r := <-l.agent.exchanges:
 			now := l.monotonic(time.Now())
 			if r.state != nil || len(r.body) > 0 {
-				l.agent.rater.noteContact(now)
+				l.agent.rater.NoteContact(now)
 			}
 			l.onExchangeResult(now, r)
 		case w := <-l.agent.keys.writes:
@@ -152,7 +153,7 @@ func (l *loop) onTimer(now time.Time) {
 	}
 	if late > stallThreshold && l.deferredUntil.IsZero() {
 		l.deferredUntil = now.Add(stallGrace)
-		l.agent.incidents.noteStall(late, now)
+		l.agent.incidents.NoteStall(late, now)
 		l.agent.log.PrintfLimited("stall", journal.Warn, "agent", "process stalled for %v", late.Round(time.Millisecond))
 		return
 	}
@@ -177,8 +178,8 @@ func (l *loop) onMessages() {
 	for _, m := range l.batch.messages {
 		body := l.batch.body[start:m.end]
 		start = m.end
-		l.agent.rater.noteContact(l.monotonic(m.at))
-		l.evidence.notePacket(m.from, body)
+		l.agent.rater.NoteContact(l.monotonic(m.at))
+		l.evidence.NotePacket(m.from, body)
 		if err := l.cluster.HandlePacket(l.monotonic(m.at), m.from, body); err != nil {
 			l.agent.onBadMessage(m.from, err)
 		}
@@ -244,7 +245,7 @@ func (l *loop) drain() {
 			l.onKeys(*e.Keys)
 		case membership.EffectSnapshot:
 			l.agent.snapshot.Append(*e.Record)
-			l.agent.lost.remove(e.Record.Name)
+			l.agent.lost.Remove(e.Record.Name)
 		case membership.EffectMessage:
 			l.onMessage(e.Message)
 		case membership.EffectDatagram:
@@ -259,16 +260,20 @@ func (l *loop) drain() {
 
 func (l *loop) onNotice(n *membership.Notice) {
 	switch {
-	case n.Kind == membership.NoticeMember:
-		l.noteMemberChange(n)
+	case n.Kind == membership.NoticeMember: // precedes the view that contains the change
+		l.agent.incidents.NoteTags(n.Type, n.Member)
+		l.agent.failures.Note(time.Now(), n, &l.evidence)
+		if n.Type == MemberJoin {
+			l.agent.noteReturn(n.Member)
+		}
 	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventConflict:
-		l.agent.incidents.noteConflict(&n.Swim)
+		l.agent.incidents.NoteConflict(&n.Swim)
 	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventPingAcked:
 		l.agent.application.reportProbe(&n.Swim)
 	case n.Kind == membership.NoticeEventsMissed:
-		l.agent.incidents.noteEventsMissed()
+		l.agent.incidents.NoteEventsMissed()
 	}
-	logNotice(l.agent.log, l.self, *n)
+	logtext.Notice(l.agent.log, l.self, *n)
 }
 
 func (l *loop) onWire(e *swim.Effect) {
@@ -335,8 +340,8 @@ func (l *loop) flush() {
 // Their receivers see the view that includes the change.
 func (l *loop) publish() {
 	view := l.cluster.View()
-	l.agent.rater.rate(l.last, view)
-	l.agent.views.publish(view)
+	l.agent.rater.Rate(l.last, view)
+	l.agent.views.Publish(view)
 	for _, e := range l.events {
 		l.agent.events.publish(e)
 	}

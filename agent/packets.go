@@ -82,7 +82,7 @@ func (a *Agent) onBadPacket(from netip.AddrPort, err error) {
 	}
 	if errors.Is(err, envelope.ErrNoKey) {
 		a.stats.errors.packetsWrongKey.Add(1)
-		a.incidents.noteWrongKey(from)
+		a.incidents.NoteWrongKey(from)
 		a.log.PrintfLimitedFor(from.Addr().String(), "packet key", journal.Err, "memberlist",
 			"Decrypt packet failed: %v from=%v (key mismatch?)", reason(err), from)
 		return

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
@@ -85,7 +86,7 @@ type Query struct {
 // [ErrPattern], and [ErrBusy] if 1,024 queries are running.
 func (a *Agent) Query(ctx context.Context, p QueryParams) (*Query, error) {
 	a.log.Printf(journal.Debug, "agent", "Requesting query send: %s. Payload: %q",
-		journal.QuoteUnprintable(p.Name), truncatePayload(p.Payload))
+		journal.QuoteUnprintable(p.Name), logtext.Payload(p.Payload))
 	q, err := a.query(ctx, p)
 	if err != nil {
 		a.log.Printf(journal.Warn, "agent", "failed to start user query: %v", err)

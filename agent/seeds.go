@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/agent/internal/addrlist"
+	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
@@ -117,7 +118,7 @@ func (s *seeds) run(ctx context.Context) {
 func (s *seeds) startRound(ctx context.Context, lookUps *sync.WaitGroup) time.Duration {
 	now, alive := time.Now(), s.agent.aliveMembers()
 	present, alone := addrsOf(alive), len(alive) <= 1
-	if slices.ContainsFunc(s.alive, func(m *membership.Member) bool { return !present[unmap(m.Addr)] }) {
+	if slices.ContainsFunc(s.alive, func(m *membership.Member) bool { return !present[netaddr.Unmap(m.Addr)] }) {
 		s.departedAt = now
 	}
 	if alone && len(s.alive) > 1 {
@@ -234,12 +235,7 @@ func (a *Agent) aliveMembers() []*membership.Member {
 func addrsOf(members []*membership.Member) map[netip.AddrPort]bool {
 	addrs := make(map[netip.AddrPort]bool, len(members))
 	for _, m := range members {
-		addrs[unmap(m.Addr)] = true
+		addrs[netaddr.Unmap(m.Addr)] = true
 	}
 	return addrs
-}
-
-// unmap returns addr with an IPv4 address in its short form.
-func unmap(addr netip.AddrPort) netip.AddrPort {
-	return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 }

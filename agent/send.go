@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
@@ -92,7 +93,7 @@ func sendError(err error) error {
 // running, and has no digests. HashiCorp Serf and the first releases cannot reject a message in
 // another way.
 func (a *Agent) ignoresMessages(ctx context.Context, member string) bool {
-	m := findMember(a.View(), member)
+	m := views.Find(a.View(), member)
 	if m == nil {
 		return false
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/swim"
@@ -199,14 +200,14 @@ func (s *sharedState) wantFrom(peer netip.AddrPort) {
 	if s.wanted == nil || len(s.wanted) >= stateSumsMax {
 		s.wanted = make(map[netip.AddrPort]bool)
 	}
-	s.wanted[unmap(peer)] = true
+	s.wanted[netaddr.Unmap(peer)] = true
 }
 
 func (s *sharedState) isDue(join bool, peer netip.AddrPort) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	wanted := s.wanted[unmap(peer)]
-	delete(s.wanted, unmap(peer))
+	wanted := s.wanted[netaddr.Unmap(peer)]
+	delete(s.wanted, netaddr.Unmap(peer))
 	if !join && !wanted && !s.requestedAt.IsZero() && time.Since(s.requestedAt) < stateInterval {
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"serf/agent/internal/views"
 	"serf/agent/journal"
 )
 
@@ -79,7 +80,7 @@ func (l *loop) repairState(now time.Time) {
 	if !ok {
 		return
 	}
-	m := findMember(l.cluster.View(), name)
+	m := views.Find(l.cluster.View(), name)
 	if m == nil || m.Status == StatusLeft {
 		return
 	}

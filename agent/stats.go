@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/membership/coordinate"
@@ -92,9 +93,9 @@ func (a *Agent) Stats() map[string]map[string]string {
 			"messages_sealed": strconv.FormatUint(a.keys.usage.count.Load(), 10),
 		}
 	}
-	if lost := a.lost.list(); len(lost) > 0 {
+	if lost := a.lost.List(); len(lost) > 0 {
 		// Key commands need all names.
-		groups["serf"]["lost_names"] = strings.Join(quoteAll(lost), ", ")
+		groups["serf"]["lost_names"] = strings.Join(logtext.QuoteAll(lost), ", ")
 	}
 	a.labels.addStats(groups["agent"])
 	trouble := make(map[string]string)
@@ -227,7 +228,7 @@ func (g *limitLog) log(now time.Time, l *loop) {
 	s := l.cluster.Stats()
 	s.Limits(compare)
 	if len(names) > 0 {
-		l.agent.incidents.noteLimits(names, now)
+		l.agent.incidents.NoteLimits(names, now)
 	}
 	compare("packets_dropped", l.agent.transport.Stats().PacketsDropped)
 	if len(reached) > 0 {

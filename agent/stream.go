@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"serf/agent/internal/diag"
 	"serf/agent/journal"
 	"serf/swim"
 	"serf/transport/envelope"
@@ -274,8 +275,8 @@ func (a *Agent) onBadStream(key string, from netip.AddrPort, err error) {
 	if errors.Is(err, envelope.ErrLabel) {
 		hint = labelHint
 	}
-	if isWrongKey(err) {
-		a.incidents.noteWrongKey(from)
+	if diag.IsWrongKey(err) {
+		a.incidents.NoteWrongKey(from)
 	}
 	a.stats.errors.streamsFailed.Add(1)
 	a.log.PrintfLimitedFor(from.Addr().String(), key, journal.Err, "memberlist",

@@ -2,72 +2,15 @@ package agent
 
 import (
 	"context"
-	"sort"
-	"sync"
-	"sync/atomic"
+	"errors"
+	"fmt"
 
-	"serf/membership"
+	"serf/agent/internal/health"
+	"serf/agent/internal/views"
 )
-
-const (
-	// viewsMax is the maximum number of recent views that are kept for Changed. Reading them takes
-	// microseconds, so only a reader that does something else between its calls falls behind.
-	viewsMax = 256
-	// viewMembersMax is the maximum total number of members in them. Each one takes 8 bytes, since
-	// views share the members that have not changed.
-	viewMembersMax = 64 << 10
-)
-
-// views holds the latest view and some earlier ones. The zero value is ready for use.
-type views struct {
-	latest atomic.Pointer[membership.View]
-
-	mu      sync.Mutex
-	recent  []*membership.View // with increasing generations; the last one is the latest
-	members int                // total number of their members
-	changed chan struct{}      // closed with the next view; nil if there are no readers
-}
-
-// publish makes v the latest view. Only the event loop calls it.
-func (s *views) publish(v *membership.View) {
-	if old := s.latest.Load(); old != nil && old.Generation == v.Generation {
-		return
-	}
-	s.latest.Store(v)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.recent = append(s.recent, v)
-	s.members += len(v.Members)
-	drop := 0
-	for len(s.recent)-drop > viewsMax || s.members > viewMembersMax && len(s.recent)-drop > 1 {
-		s.members -= len(s.recent[drop].Members)
-		s.recent[drop] = nil
-		drop++
-	}
-	s.recent = s.recent[drop:]
-	if s.changed != nil {
-		close(s.changed)
-		s.changed = nil
-	}
-}
-
-// after returns the first view that is later than since. If there is none, it returns a channel
-// that is closed with the next one.
-func (s *views) after(since *membership.View) (*membership.View, <-chan struct{}) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	i := sort.Search(len(s.recent), func(i int) bool { return s.recent[i].Generation > since.Generation })
-	if i < len(s.recent) {
-		return s.recent[i], nil
-	}
-	if s.changed == nil {
-		s.changed = make(chan struct{})
-	}
-	return nil, s.changed
-}
 
 // View returns an immutable snapshot of the cluster as seen by this member.
-func (a *Agent) View() *View { return a.views.latest.Load() }
+func (a *Agent) View() *View { return a.views.Latest() }
 
 // Changed waits for the view after since and returns it. To follow all changes, start with since =
 // nil, which returns the current view, and pass each result to the next call:
@@ -87,7 +30,7 @@ func (a *Agent) Changed(ctx context.Context, since *View) (*View, error) {
 	}
 	for {
 		stopped := a.hasStopped() // before looking for a view: the last one is published earlier
-		v, changed := a.views.after(since)
+		v, changed := a.views.After(since)
 		switch {
 		case v != nil:
 			return v, nil
@@ -110,4 +53,66 @@ func (a *Agent) hasStopped() bool {
 	default:
 		return false
 	}
+}
+
+// ViewQuality tells whether a member that is absent from a [View], or failed in it, is really gone.
+type ViewQuality uint8
+
+// Qualities of a view. All except ViewJoined are doubtful.
+const (
+	// ViewJoined: the agent is in contact with its cluster, or is its only member.
+	ViewJoined ViewQuality = health.Joined
+	// ViewJoining: the agent expects other members, and has not reached one since its start.
+	ViewJoining ViewQuality = health.Joining
+	// ViewRejected: like ViewJoining, and a peer has rejected a join, for example because of its
+	// encryption key.
+	ViewRejected ViewQuality = health.Rejected
+	// ViewIsolated: members have failed while no other member was in contact. The fault may be that
+	// of this agent or its network. Failures with [CauseStopped] do not count.
+	ViewIsolated ViewQuality = health.Isolated
+)
+
+// String returns "joined", "joining", "rejected" or "isolated".
+func (q ViewQuality) String() string {
+	if names := [...]string{"joined", "joining", "rejected", "isolated"}; int(q) < len(names) {
+		return names[q]
+	}
+	return "unknown"
+}
+
+// RatedView is a view with its quality. It must not be modified.
+type RatedView struct {
+	*View
+	Quality ViewQuality
+	// Missing are the sorted names of members that may be alive although the view does not say so.
+	// They are those of the snapshot before the first join, and those that failed in an isolation.
+	// [Agent.ForceLeave] removes a name.
+	Missing []string
+}
+
+// RatedView returns the current view and how far it can be trusted.
+func (a *Agent) RatedView() RatedView {
+	r := a.rater.Latest()
+	return RatedView{r.View, ViewQuality(r.Quality), r.Missing}
+}
+
+// Doubt returns nil if a program can act on a list of n members from this view, and otherwise the
+// reason. The reason contains no names or addresses; v.Missing has the names.
+//
+// In a cluster of two, the survivor cannot tell a failure from an isolation. It must still serve
+// its own services, so only its empty lists are doubtful.
+func (v RatedView) Doubt(n int) error {
+	switch {
+	case v.Quality == ViewJoining && len(v.Missing) == 0:
+		return errors.New("joining: no other member has responded yet")
+	case v.Quality == ViewJoining:
+		return fmt.Errorf("joining: no other member has responded yet (missing members: %d); "+
+			"run serf doctor", len(v.Missing))
+	case v.Quality == ViewRejected:
+		return errors.New("rejected: a join address has rejected this agent; run serf doctor")
+	case v.Quality != ViewIsolated, n > 0 && len(v.Missing) == 1 && !views.HasPeer(v.View):
+		return nil
+	}
+	return fmt.Errorf("isolated: this agent has lost contact with its cluster (missing members: %d); "+
+		"run serf doctor", len(v.Missing))
 }

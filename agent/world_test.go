@@ -279,3 +279,12 @@ func canceled() context.Context {
 	cancel()
 	return ctx
 }
+
+// lines returns all lines without their times.
+func lines(log *journal.Journal) []string {
+	var out []string
+	for _, l := range log.Tail() {
+		out = append(out, strings.TrimPrefix(l.Text, l.Text[:len(time.DateTime)]+" "))
+	}
+	return out
+}

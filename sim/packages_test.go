@@ -80,8 +80,16 @@ var packages = map[string]struct {
 
 	"agent": {timed, `agent/file agent/internal/addrlist agent/internal/addrwatch agent/internal/diag
 		agent/internal/force agent/internal/runlink agent/internal/snapfile
+		agent/internal/health agent/internal/logtext agent/internal/netaddr agent/internal/views
 		agent/internal/systimer agent/internal/updates agent/journal eventbus
 		transport/sockerr membership/... swim transport transport/envelope`},
+
+	"agent/internal/health": {timed, `agent/internal/diag agent/internal/netaddr agent/internal/views agent/journal
+		eventbus membership swim`},
+	"agent/internal/logtext": {timed, "agent/internal/netaddr agent/journal eventbus membership swim"},
+	"agent/internal/netaddr": {timed, ""},
+	"agent/internal/views":   {timed, "eventbus membership"},
+
 	"agent/agenttest": {plain, "agent transport/memnet"},
 	"agent/auth":      {plain, "agent/file"},
 	"agent/check":     {plain, "agent agent/internal/procgroup agent/journal"},
@@ -100,7 +108,7 @@ var packages = map[string]struct {
 	"agent/internal/addrlist":          {plain, "agent/file agent/internal/procgroup agent/journal"},
 	"agent/internal/addrwatch":         {plain, ""},
 	"agent/internal/control":           {plain, "agent agent/auth agent/journal eventbus membership"},
-	"agent/internal/diag":              {plain, "agent/journal eventbus transport/sockerr swim/... transport transport/envelope"},
+	"agent/internal/diag":              {plain, "agent/journal eventbus membership transport/sockerr swim/... transport transport/envelope"},
 	"agent/internal/force":             {plain, ""},
 	"agent/internal/procgroup":         {plain, "agent/internal/reaper"},
 	"agent/internal/reaper":            {plain, ""},

@@ -1,4 +1,4 @@
-package agent
+package logtext
 
 import (
 	"errors"
@@ -94,7 +94,7 @@ func TestNoticeLines(t *testing.T) {
 	}
 	for _, tt := range tests {
 		log := journal.New(journal.Options{})
-		logNotice(log, local{name: "n1"}, tt.notice)
+		Notice(log, Self{Name: "n1"}, tt.notice)
 		if got := lastLine(log); got != tt.want {
 			t.Errorf("got  %q\nwant %q", got, tt.want)
 		}
@@ -128,8 +128,8 @@ func TestLogLimitsAreSeparateForEachPeer(t *testing.T) {
 		now := time.Unix(0, 0)
 		log := journal.New(journal.Options{Now: func() time.Time { return now }})
 		for range 50 {
-			logNotice(log, local{}, notice("n2", netip.MustParseAddrPort("10.0.0.2:7946")))
-			logNotice(log, local{}, notice("n3", netip.MustParseAddrPort("10.0.0.3:7946")))
+			Notice(log, Self{}, notice("n2", netip.MustParseAddrPort("10.0.0.2:7946")))
+			Notice(log, Self{}, notice("n3", netip.MustParseAddrPort("10.0.0.3:7946")))
 		}
 		got := lines(log)
 		if n := len(got); n < 2 || n > 4 || got[0] == got[n-1] { // a conflict has two lines
@@ -142,12 +142,12 @@ func TestKeyOperationsAreAllLogged(t *testing.T) {
 	log := journal.New(journal.Options{})
 	for range 3 {
 		for _, query := range []string{"install-key", "use-key", "remove-key", "list-keys"} {
-			logNotice(log, local{}, membership.Notice{Kind: membership.NoticeKeyQuery, Query: "_serf_" + query})
+			Notice(log, Self{}, membership.Notice{Kind: membership.NoticeKeyQuery, Query: "_serf_" + query})
 			if got, want := lastLine(log), "[INFO] serf: Received "+query+" query"; got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
-		logNotice(log, local{}, membership.Notice{Kind: membership.NoticeKeyRefused, Err: errors.New("refused")})
+		Notice(log, Self{}, membership.Notice{Kind: membership.NoticeKeyRefused, Err: errors.New("refused")})
 	}
 	if got := len(log.Tail()); got != 15 {
 		t.Errorf("%d lines about 15 operations", got)
@@ -157,7 +157,7 @@ func TestKeyOperationsAreAllLogged(t *testing.T) {
 func TestLocalNameConflictIsLogged(t *testing.T) {
 	log := journal.New(journal.Options{})
 	info := &swim.Info{Name: "n1", Addr: netip.MustParseAddrPort("127.0.0.71:7946")}
-	logNotice(log, local{name: "n1", resolution: true}, membership.Notice{Kind: membership.NoticeSwim, Swim: swim.Event{Kind: swim.EventConflict, Info: info, Other: info}})
+	Notice(log, Self{Name: "n1", Resolution: true}, membership.Notice{Kind: membership.NoticeSwim, Swim: swim.Event{Kind: swim.EventConflict, Info: info, Other: info}})
 	want := "[ERR] serf: Node name conflicts with another node at 127.0.0.71:7946. Names must be unique! (Resolution enabled: true)"
 	if got := lastLine(log); got != want {
 		t.Errorf("got  %q\nwant %q", got, want)

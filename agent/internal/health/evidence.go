@@ -1,10 +1,11 @@
-package agent
+package health
 
 import (
 	"net/netip"
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/agent/internal/netaddr"
 	"serf/swim"
 )
 
@@ -53,32 +54,38 @@ func (s observations) latest() (latest time.Time) {
 	return latest
 }
 
-// evidence holds the observations of addresses whose last stream has failed.
-type evidence map[netip.AddrPort]observations
+// Evidence holds the observations of addresses whose last stream has failed. The zero value is
+// ready for use. It is not safe for concurrent use.
+type Evidence struct {
+	byAddr map[netip.AddrPort]observations
+}
 
-func (e evidence) note(now time.Time, to netip.AddrPort, o diag.Outcome) {
-	to = unmap(to)
+// NoteStream notes the outcome of a stream.
+func (e *Evidence) NoteStream(now time.Time, to netip.AddrPort, o diag.Outcome) {
+	to = netaddr.Unmap(to)
 	switch {
 	case o == "", o == diag.Local: // shows nothing about the peer
 	case o == diag.Replied:
-		delete(e, to)
-	case e[to] != nil:
-		e[to][o] = now
+		delete(e.byAddr, to)
+	case e.byAddr[to] != nil:
+		e.byAddr[to][o] = now
 	default:
-		if len(e) == evidenceMax {
+		if e.byAddr == nil {
+			e.byAddr = make(map[netip.AddrPort]observations)
+		} else if len(e.byAddr) == evidenceMax {
 			e.dropOldest(now)
 		}
-		e[to] = observations{o: now}
+		e.byAddr[to] = observations{o: now}
 	}
 }
 
-// notePacket notes a ping of a member whose address has refused a stream.
-func (e evidence) notePacket(from netip.AddrPort, message []byte) {
-	if len(e) == 0 || len(message) == 0 || swim.MessageType(message[0]) != swim.TypePing {
+// NotePacket notes a ping of a member whose address has refused a stream.
+func (e *Evidence) NotePacket(from netip.AddrPort, message []byte) {
+	if len(e.byAddr) == 0 || len(message) == 0 || swim.MessageType(message[0]) != swim.TypePing {
 		return
 	}
 	ping, err := swim.DecodePing(message)
-	seen := e[unmap(ping.Source)]
+	seen := e.byAddr[netaddr.Unmap(ping.Source)]
 	switch refused := seen[diag.Refused]; {
 	case err != nil || refused.IsZero():
 	case from.Port() == ping.Source.Port():
@@ -88,12 +95,12 @@ func (e evidence) notePacket(from netip.AddrPort, message []byte) {
 	}
 }
 
-func (e evidence) dropOldest(now time.Time) {
+func (e *Evidence) dropOldest(now time.Time) {
 	var oldest netip.AddrPort
-	for addr, seen := range e {
+	for addr, seen := range e.byAddr {
 		if at := seen.latest(); !at.After(now) {
 			oldest, now = addr, at
 		}
 	}
-	delete(e, oldest)
+	delete(e.byAddr, oldest)
 }

@@ -1,22 +1,23 @@
-package agent
+// Package logtext writes the log lines for notices of the state machine. Scripts match on them. It
+// has no state, and changes nothing but the log.
+package logtext
 
 import (
 	"fmt"
 	"net/netip"
 	"strings"
 
+	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/swim"
 )
 
-// This file contains the log lines for notices of the state machine. Scripts match on them.
-
-// local describes this member.
-type local struct {
-	name       string
-	resolution bool // name conflicts are resolved
+// Self describes this member.
+type Self struct {
+	Name       string
+	Resolution bool // name conflicts are resolved
 }
 
 // keyFailures are the texts before the reason why the keyring has rejected a change.
@@ -26,8 +27,8 @@ var keyFailures = map[string]string{
 	eventbus.QueryRemoveKey:  "Failed to remove key: ",
 }
 
-// logNotice logs n from the view of the member self.
-func logNotice(log *journal.Journal, self local, n membership.Notice) {
+// Notice logs n from the view of the member self.
+func Notice(log *journal.Journal, self Self, n membership.Notice) {
 	switch n.Kind {
 	case membership.NoticeMember:
 		logMember(log, n)
@@ -35,10 +36,10 @@ func logNotice(log *journal.Journal, self local, n membership.Notice) {
 		logSwim(log, self, n.Swim)
 	case membership.NoticeReconnect:
 		if n.Member.Name == "" { // a seed, which may no longer exist
-			log.Printf(journal.Debug, "serf", "attempting reconnect to seed %v", unmap(n.Member.Addr))
+			log.Printf(journal.Debug, "serf", "attempting reconnect to seed %v", netaddr.Unmap(n.Member.Addr))
 			return
 		}
-		log.PrintfLimitedFor(n.Member.Name, "reconnect", journal.Info, "serf", "attempting reconnect to %s %v", journal.QuoteUnprintable(n.Member.Name), unmap(n.Member.Addr))
+		log.PrintfLimitedFor(n.Member.Name, "reconnect", journal.Info, "serf", "attempting reconnect to %s %v", journal.QuoteUnprintable(n.Member.Name), netaddr.Unmap(n.Member.Addr))
 	case membership.NoticeDropped:
 		log.PrintfLimited("dropped message", journal.Warn, "serf", "ignored message: %v", n.Err)
 	case membership.NoticeQueueDepth:
@@ -75,23 +76,8 @@ func logNotice(log *journal.Journal, self local, n membership.Notice) {
 	}
 }
 
-// logEvent logs an event that is delivered to applications. There is one line for each event,
-// because scripts and alerts count them.
-func (a *Agent) logEvent(e eventbus.Event) {
-	a.log.Printf(a.resultLevel(journal.Info), "agent", "Received event: %s", eventName(e))
-}
-
-// resultLevel returns the level of lines about events and results that the application receives.
-// Programs with a Config.Logger log what they need of them, and may have thousands per second.
-func (a *Agent) resultLevel(level journal.Level) journal.Level {
-	if a.ownLog {
-		return journal.Debug
-	}
-	return level
-}
-
-// eventName returns the name of an event in the log.
-func eventName(e eventbus.Event) string {
+// EventName returns the name of an event in the log.
+func EventName(e eventbus.Event) string {
 	switch e.Type {
 	case eventbus.User:
 		return "user-event: " + journal.QuoteUnprintable(e.Name)
@@ -128,7 +114,7 @@ func logMember(log *journal.Journal, n membership.Notice) {
 
 // logSwim logs an event of the failure detector. Lines that a single packet can cause are
 // rate-limited.
-func logSwim(log *journal.Journal, self local, e swim.Event) {
+func logSwim(log *journal.Journal, self Self, e swim.Event) {
 	const component = "memberlist"
 	switch e.Kind {
 	case swim.EventProbeFailed:
@@ -164,14 +150,14 @@ func logSwim(log *journal.Journal, self local, e swim.Event) {
 }
 
 // logConflict logs two lines about two addresses that use the same name.
-func logConflict(log *journal.Journal, self local, e swim.Event) {
+func logConflict(log *journal.Journal, self Self, e swim.Event) {
 	subject := infoName(e.Info) + " " + infoAddr(e.Other).String()
 	log.PrintfLimitedFor(subject, "conflict", journal.Err, "memberlist", "Conflicting address for %s. Mine: %v Theirs: %v Old state: %d",
 		infoName(e.Info), infoAddr(e.Info), infoAddr(e.Other), e.Status)
-	if e.Info != nil && e.Info.Name == self.name {
+	if e.Info != nil && e.Info.Name == self.Name {
 		log.PrintfLimitedFor(subject, "conflict self", journal.Err, "serf",
 			"Node name conflicts with another node at %v. Names must be unique! (Resolution enabled: %v)",
-			infoAddr(e.Other), self.resolution)
+			infoAddr(e.Other), self.Resolution)
 		return
 	}
 	log.PrintfLimitedFor(subject, "conflict other", journal.Warn, "serf", "Name conflict for '%s' both %v and %v are claiming",
@@ -181,9 +167,9 @@ func logConflict(log *journal.Journal, self local, e swim.Event) {
 // formatTarget formats a former member or a seed.
 func formatTarget(t membership.JoinTarget) string {
 	if t.Name == "" {
-		return unmap(t.Addr).String()
+		return netaddr.Unmap(t.Addr).String()
 	}
-	return journal.QuoteUnprintable(t.Name) + ": " + unmap(t.Addr).String()
+	return journal.QuoteUnprintable(t.Name) + ": " + netaddr.Unmap(t.Addr).String()
 }
 
 // logVoteResult logs the result of a vote on the local name. Without a majority this member keeps
@@ -219,9 +205,9 @@ func messageName(t swim.MessageType) string {
 func formatPeer(e swim.Event) string {
 	switch {
 	case e.Info == nil:
-		return unmap(e.From).String()
+		return netaddr.Unmap(e.From).String()
 	case e.From.IsValid():
-		return infoName(e.Info) + " " + unmap(e.From).String()
+		return infoName(e.Info) + " " + netaddr.Unmap(e.From).String()
 	}
 	return infoName(e.Info) + " " + infoAddr(e.Info).String()
 }
@@ -237,11 +223,11 @@ func infoAddr(i *swim.Info) netip.AddrPort {
 	if i == nil {
 		return netip.AddrPort{}
 	}
-	return unmap(i.Addr)
+	return netaddr.Unmap(i.Addr)
 }
 
-// quoteAll returns names with unprintable ones quoted.
-func quoteAll(names []string) []string {
+// QuoteAll returns names with unprintable ones quoted.
+func QuoteAll(names []string) []string {
 	out := make([]string, len(names))
 	for i, name := range names {
 		out[i] = journal.QuoteUnprintable(name)
@@ -249,8 +235,8 @@ func quoteAll(names []string) []string {
 	return out
 }
 
-// truncatePayload returns the part of payload that is logged. RPC clients may send a megabyte,
+// Payload returns the part of payload that is logged. RPC clients may send a megabyte,
 // which would take long to quote.
-func truncatePayload(payload []byte) []byte {
+func Payload(payload []byte) []byte {
 	return payload[:min(len(payload), eventbus.UserBytesMax)]
 }

@@ -1,0 +1,29 @@
+package diag
+
+import (
+	"errors"
+	"io"
+
+	"serf/membership"
+	"serf/swim"
+	"serf/transport/envelope"
+	"serf/transport/sockerr"
+)
+
+// IsRejection reports whether a join failed with err although a peer has accepted the connection.
+func IsRejection(err error) bool {
+	return IsWrongKey(err) || errors.Is(err, swim.ErrRemote) || IsOtherProtocol(err)
+}
+
+// IsWrongKey reports whether gossip was rejected because of its encryption.
+func IsWrongKey(err error) bool {
+	return errors.Is(err, envelope.ErrNoKey) || errors.Is(err, envelope.ErrEncrypted) ||
+		errors.Is(err, envelope.ErrNotEncrypted) && !errors.Is(err, envelope.ErrType)
+}
+
+// IsOtherProtocol reports whether err is typical of a peer with another protocol, which closes the
+// connection or sends unknown data.
+func IsOtherProtocol(err error) bool {
+	return errors.Is(err, io.EOF) || sockerr.Reset(err) ||
+		errors.Is(err, envelope.ErrType) || errors.Is(err, membership.ErrMessageType)
+}

@@ -1,0 +1,179 @@
+package health
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"serf/agent/internal/diag"
+	"serf/agent/internal/netaddr"
+	"serf/agent/journal"
+	"serf/eventbus"
+	"serf/swim"
+)
+
+// conflictsMax is the number of name conflicts that are stored.
+const conflictsMax = 8
+
+// Conflict is a member name that two addresses claim.
+type Conflict struct {
+	Name           string
+	Addr, Claimant netip.AddrPort
+	At             time.Time
+}
+
+// Incidents stores the latest faults, with the details that a doctor needs to explain them. The
+// zero value is ready for use.
+type Incidents struct {
+	mu           sync.Mutex
+	wrongKeyFrom netip.AddrPort
+	wrongKeyAt   time.Time
+	conflicts    []Conflict // the latest last
+	limits       []string
+	limitsAt     time.Time
+
+	eventsMissedAt time.Time
+	stalled        time.Duration // the latest long stall
+	stalledAt      time.Time
+
+	began         time.Time
+	startWarnings []journal.Line
+	joinErr       error // of an address of the last join
+	// serviceTags holds, by member and tag, since when a member announces a service as down or
+	// drained. The time is zero if the member had the tag when it joined.
+	serviceTags map[string]map[string]time.Time
+}
+
+// NoteStart keeps the warnings that log has got since the start began. Service checks already run
+// then, but their results change.
+func (i *Incidents) NoteStart(began time.Time, log *journal.Journal) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.began = began
+	for _, line := range log.Tail() {
+		if line.Level >= journal.Warn && !line.At.Before(began) && !strings.HasPrefix(line.Body(), "Check '") {
+			i.startWarnings = append(i.startWarnings, line)
+		}
+	}
+}
+
+// NoteJoin keeps the most telling of the failures of a join.
+func (i *Incidents) NoteJoin(failures []error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.joinErr = nil
+	for _, err := range failures {
+		if i.joinErr == nil || diag.IsRejection(err) { // says more than an address without an agent
+			i.joinErr = err
+		}
+	}
+}
+
+// NoteTags notes which services m announces as down or drained after a change.
+func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	old := i.serviceTags[m.Name]
+	delete(i.serviceTags, m.Name)
+	if change != eventbus.MemberJoin && change != eventbus.MemberUpdate {
+		return
+	}
+	for tag := range m.Tags {
+		if !strings.HasPrefix(tag, diag.DownPrefix) && !strings.HasPrefix(tag, diag.DrainPrefix) {
+			continue
+		}
+		since, known := old[tag]
+		if !known && change == eventbus.MemberUpdate {
+			since = time.Now()
+		}
+		if i.serviceTags == nil {
+			i.serviceTags = make(map[string]map[string]time.Time)
+		}
+		if i.serviceTags[m.Name] == nil {
+			i.serviceTags[m.Name] = make(map[string]time.Time)
+		}
+		i.serviceTags[m.Name][tag] = since
+	}
+}
+
+// NoteWrongKey notes a message whose encryption differs.
+func (i *Incidents) NoteWrongKey(from netip.AddrPort) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.wrongKeyFrom, i.wrongKeyAt = from, time.Now()
+}
+
+// NoteConflict notes a swim.EventConflict.
+func (i *Incidents) NoteConflict(e *swim.Event) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.conflicts = slices.DeleteFunc(i.conflicts, func(c Conflict) bool { return c.Name == e.Info.Name })
+	if len(i.conflicts) == conflictsMax {
+		i.conflicts = slices.Delete(i.conflicts, 0, 1)
+	}
+	i.conflicts = append(i.conflicts, Conflict{
+		Name: e.Info.Name, Addr: netaddr.Unmap(e.Info.Addr), Claimant: netaddr.Unmap(e.Other.Addr), At: time.Now(),
+	})
+}
+
+// NoteLimits notes the names of limits that were reached.
+func (i *Incidents) NoteLimits(names []string, now time.Time) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.limits, i.limitsAt = names, now
+}
+
+// NoteEventsMissed notes that user events will never arrive.
+func (i *Incidents) NoteEventsMissed() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.eventsMissedAt = time.Now()
+}
+
+// NoteStall notes that the process did not run for d.
+func (i *Incidents) NoteStall(d time.Duration, now time.Time) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if d > diag.LongStall {
+		i.stalled, i.stalledAt = d, now
+	}
+}
+
+// WrongKey returns the source and the time of the last message whose encryption differs.
+func (i *Incidents) WrongKey() (netip.AddrPort, time.Time) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.wrongKeyFrom, i.wrongKeyAt
+}
+
+// Conflicts returns the latest conflict for each name.
+func (i *Incidents) Conflicts() []Conflict {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return slices.Clone(i.conflicts)
+}
+
+// Limits returns the limits that were reached last, and when.
+func (i *Incidents) Limits() ([]string, time.Time) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.limits, i.limitsAt
+}
+
+// TaggedSince returns since when a member has a tag of a service that is down or drained, or the
+// zero time if that is not known.
+func (i *Incidents) TaggedSince(member, tag string) time.Time {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.serviceTags[member][tag]
+}
+
+// AddTo adds the incidents to the facts for a doctor.
+func (i *Incidents) AddTo(f *diag.Facts) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	f.EventsMissedAt, f.Stalled, f.StalledAt = i.eventsMissedAt, i.stalled, i.stalledAt
+	f.Uptime, f.StartWarnings, f.JoinErr = time.Since(i.began), i.startWarnings, i.joinErr
+}

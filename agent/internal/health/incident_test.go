@@ -1,0 +1,35 @@
+package health
+
+import (
+	"strconv"
+	"testing"
+
+	"serf/eventbus"
+	"serf/swim"
+)
+
+func TestLatestConflictOfEachNameIsKept(t *testing.T) {
+	var s Incidents
+	for i := range 3 * conflictsMax {
+		info := &swim.Info{Name: strconv.Itoa(i / 2)}
+		s.NoteConflict(&swim.Event{Info: info, Other: info})
+	}
+	got := s.Conflicts()
+	if len(got) != conflictsMax || got[0].Name != strconv.Itoa(conflictsMax/2) {
+		t.Errorf("got %v, want one for each of the last %d names", got, conflictsMax)
+	}
+}
+
+func TestAgeOfATagIsKnownOnlyIfItWasSeenToAppear(t *testing.T) {
+	var s Incidents
+	m := &eventbus.Member{Name: "a", Tags: map[string]string{"down_web": ""}}
+	s.NoteTags(eventbus.MemberJoin, m)
+	m.Tags["down_db"] = ""
+	s.NoteTags(eventbus.MemberUpdate, m)
+	if web, db := s.TaggedSince("a", "down_web"), s.TaggedSince("a", "down_db"); !web.IsZero() || db.IsZero() {
+		t.Errorf("got %v for the old tag and %v for the new one", web, db)
+	}
+	if s.NoteTags(eventbus.MemberReap, m); len(s.serviceTags) > 0 {
+		t.Errorf("got %v after the member was removed", s.serviceTags)
+	}
+}

@@ -1,0 +1,183 @@
+package health
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/internal/diag"
+	"serf/agent/internal/views"
+	"serf/eventbus"
+	"serf/membership"
+)
+
+const (
+	// silenceProbes is the number of probe intervals without any message after which a failure
+	// starts an isolation. It is shorter than the shortest suspicion. Waiting until all members
+	// have failed would take minutes, since an isolated agent probes slowly.
+	silenceProbes = 3
+	// settleProbes is the number of probe intervals that missing members get to refute their
+	// failure after the contact has returned.
+	settleProbes = 5
+)
+
+// Qualities of a view. Package agent describes them.
+const (
+	Joined = iota
+	Joining
+	Rejected
+	Isolated
+)
+
+// Rating is a view with its quality, and the sorted names of members that it may be wrong about.
+type Rating struct {
+	View    *membership.View
+	Quality uint8
+	Missing []string
+}
+
+// Rater derives the quality of views from contacts, joins and failures.
+type Rater struct {
+	latest        atomic.Pointer[Rating]
+	probeInterval time.Duration
+	failures      *Failures
+
+	// Only the event loop uses these fields.
+	lastContact time.Time // of any peer
+	returned    time.Time // first contact after the last silence
+
+	mu       sync.Mutex
+	seeds    []string // those that may lead to other members
+	expected bool     // any peer, also without seeds
+}
+
+// NewRater returns a rater that waits for the members of the snapshot in cfg, for seeds, and with
+// expectPeers for any member.
+func NewRater(cfg *membership.Config, seeds []string, expectPeers bool, failures *Failures) *Rater {
+	r := &Rater{probeInterval: cfg.Swim.ProbeInterval, failures: failures, seeds: slices.Clone(seeds), expected: expectPeers}
+	var missing []string
+	if snapshot := cfg.Recovered; snapshot != nil {
+		for _, m := range slices.Concat(snapshot.Alive, snapshot.Failed) {
+			if m.Name != "" && m.Name != cfg.Swim.Name {
+				missing = append(missing, m.Name)
+			}
+		}
+		slices.Sort(missing)
+	}
+	r.store(Rating{Quality: Joining, Missing: slices.Compact(missing)})
+	return r
+}
+
+// Latest returns the current rating. It must not be modified.
+func (r *Rater) Latest() Rating { return *r.latest.Load() }
+
+// store publishes v. A doubt ends when nothing is left to wait for.
+func (r *Rater) store(v Rating) {
+	if len(v.Missing) == 0 && (v.Quality == Isolated || len(r.seeds) == 0 && !r.expected) {
+		v.Quality = Joined
+	}
+	r.latest.Store(&v)
+}
+
+func (r *Rater) isSilent(now time.Time) bool {
+	return now.Sub(r.lastContact) >= silenceProbes*r.probeInterval
+}
+
+// NoteContact is called for each message that a peer has sent.
+func (r *Rater) NoteContact(now time.Time) {
+	if r.isSilent(now) {
+		r.returned = now
+	}
+	r.lastContact = now
+}
+
+// Rate publishes view with its quality. The event loop calls it after each iteration.
+func (r *Rater) Rate(now time.Time, view *membership.View) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	old := *r.latest.Load()
+	v := Rating{view, old.Quality, old.Missing}
+	if view != old.View {
+		v.Quality, v.Missing = r.afterChange(now, old, view)
+	}
+	settled := r.lastContact.Sub(r.returned) >= settleProbes*r.probeInterval
+	if v.Quality == Isolated && settled && !r.isSilent(now) && views.HasPeer(view) {
+		v.Missing = nil
+	} else if view == old.View {
+		return
+	}
+	r.store(v)
+}
+
+// afterChange returns the rating of view, which follows old.
+func (r *Rater) afterChange(now time.Time, old Rating, view *membership.View) (uint8, []string) {
+	alone := !views.HasPeer(view)
+	if old.Quality == Joining || old.Quality == Rejected {
+		if alone {
+			return old.Quality, old.Missing
+		}
+		return Joined, nil
+	}
+	// A member that was reaped is still missing: time does not prove that it is gone.
+	missing := slices.DeleteFunc(slices.Clone(old.Missing), func(name string) bool {
+		m := views.Find(view, name)
+		return m != nil && m.Status != eventbus.StatusFailed
+	})
+	if !alone && len(missing) == 1 && len(old.Missing) == 1 && !views.HasPeer(old.View) {
+		missing = nil // the survivor of two has a new peer
+	}
+	if alone || r.isSilent(now) {
+		missing = append(missing, slices.DeleteFunc(newlyFailed(old.View, view), r.hasStopped)...)
+		slices.Sort(missing)
+	}
+	return Isolated, missing // store corrects it if no member is missing
+}
+
+// hasStopped reports whether the host of a failed member has shown that no agent runs there.
+func (r *Rater) hasStopped(member string) bool {
+	f, _ := r.failures.Last(member)
+	return f.Cause == Stopped
+}
+
+// NoteJoin is called with the failures of each join. Seeds that were joined without a failure, and
+// without finding a peer, lead only to this agent.
+func (r *Rater) NoteJoin(addrs []string, failures []error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	v := *r.latest.Load()
+	if v.Quality != Joining && v.Quality != Rejected {
+		return
+	}
+	if len(failures) == 0 {
+		r.seeds = slices.DeleteFunc(r.seeds, func(seed string) bool { return slices.Contains(addrs, seed) })
+	}
+	if slices.ContainsFunc(failures, diag.IsRejection) {
+		v.Quality = Rejected
+	}
+	r.store(v)
+}
+
+// NoteGone is called when the operator has declared that a member is gone.
+func (r *Rater) NoteGone(name string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	v := *r.latest.Load()
+	if i, found := slices.BinarySearch(v.Missing, name); found {
+		v.Missing = slices.Delete(slices.Clone(v.Missing), i, i+1)
+		r.store(v)
+	}
+}
+
+// newlyFailed returns the names of the members that are present in old and failed in view.
+func newlyFailed(old, view *membership.View) (names []string) {
+	if old == nil {
+		return nil
+	}
+	for _, m := range view.Members {
+		if m.Status == eventbus.StatusFailed && views.IsPresent(views.Find(old, m.Name)) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}

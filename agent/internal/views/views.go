@@ -1,0 +1,97 @@
+// Package views passes the member lists of the state machine to other goroutines, and searches
+// them. Its state is the latest views. It does not know how they come about.
+package views
+
+import (
+	"slices"
+	"sort"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"serf/eventbus"
+	"serf/membership"
+)
+
+const (
+	// historyMax is the maximum number of recent views that are kept. Reading them takes
+	// microseconds, so only a reader that does something else between its calls falls behind.
+	historyMax = 256
+	// membersMax is the maximum total number of members in them. Each one takes 8 bytes, since
+	// views share the members that have not changed.
+	membersMax = 64 << 10
+)
+
+// History holds the latest view and some earlier ones. The zero value is ready for use.
+type History struct {
+	latest atomic.Pointer[membership.View]
+
+	mu      sync.Mutex
+	recent  []*membership.View // with increasing generations; the last one is the latest
+	members int                // total number of their members
+	changed chan struct{}      // closed with the next view; nil if there are no readers
+}
+
+// Publish makes v the latest view. Only the event loop calls it.
+func (h *History) Publish(v *membership.View) {
+	if old := h.latest.Load(); old != nil && old.Generation == v.Generation {
+		return
+	}
+	h.latest.Store(v)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.recent = append(h.recent, v)
+	h.members += len(v.Members)
+	drop := 0
+	for len(h.recent)-drop > historyMax || h.members > membersMax && len(h.recent)-drop > 1 {
+		h.members -= len(h.recent[drop].Members)
+		h.recent[drop] = nil
+		drop++
+	}
+	h.recent = h.recent[drop:]
+	if h.changed != nil {
+		close(h.changed)
+		h.changed = nil
+	}
+}
+
+// After returns the first view that is later than since. If there is none, it returns a channel
+// that is closed with the next one.
+func (h *History) After(since *membership.View) (*membership.View, <-chan struct{}) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	i := sort.Search(len(h.recent), func(i int) bool { return h.recent[i].Generation > since.Generation })
+	if i < len(h.recent) {
+		return h.recent[i], nil
+	}
+	if h.changed == nil {
+		h.changed = make(chan struct{})
+	}
+	return nil, h.changed
+}
+
+// Latest returns the view that was published last, or nil.
+func (h *History) Latest() *membership.View { return h.latest.Load() }
+
+// Find returns the member with a name, or nil.
+func Find(view *membership.View, name string) *membership.Member {
+	i, found := slices.BinarySearchFunc(view.Members, name, func(m *membership.Member, name string) int {
+		return strings.Compare(m.Name, name)
+	})
+	if !found {
+		return nil
+	}
+	return view.Members[i]
+}
+
+// IsPresent reports whether m is alive or leaving. m may be nil.
+func IsPresent(m *membership.Member) bool {
+	return m != nil && (m.Status == eventbus.StatusAlive || m.Status == eventbus.StatusLeaving)
+}
+
+// HasPeer reports whether another member is alive or leaving.
+func HasPeer(view *membership.View) bool {
+	return slices.ContainsFunc(view.Members, func(m *membership.Member) bool {
+		return IsPresent(m) && m.Name != view.Local.Name
+	})
+}
