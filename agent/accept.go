@@ -101,7 +101,7 @@ func (a *Agent) respond(conn net.Conn, label string, in *inboundStream) {
 	if r.message != nil {
 		in.release(a) // push/pulls need the budget while the application is busy
 		ctx, cancel := context.WithTimeout(a.ctx, a.streams.timeout)
-		r.body = a.application.reply(ctx, r.message)
+		r.body = a.calls.Reply(ctx, r.message)
 		cancel()
 	}
 	if request != diag.NoRequest {
@@ -109,7 +109,7 @@ func (a *Agent) respond(conn net.Conn, label string, in *inboundStream) {
 	}
 	buf := a.messageBuffer()
 	defer a.reuseBuffer(buf)
-	r.state = a.state.respond(a.ctx, r.state, wantsState, buf)
+	r.state = a.state.Respond(a.ctx, r.state, wantsState, buf)
 	_ = conn.SetDeadline(time.Now().Add(a.streams.timeout))
 	if err := a.sendStateOr(conn, label, r.state, r.body, false); err != nil && a.ctx.Err() == nil {
 		a.stats.errors.streamsFailed.Add(1)
@@ -144,7 +144,7 @@ func (a *Agent) onBadRequest(conn net.Conn, s *envelope.Scanner, err error) {
 	text, ok := s.ReplyError()
 	if errors.Is(err, envelope.ErrLabel) {
 		// Without a label the stream is closed silently, as by HashiCorp Serf.
-		text, ok = labelRejected, a.labels.current.Load().Label != ""
+		text, ok = diag.LabelRejected, a.labels.current.Load().Label != ""
 	}
 	if ok {
 		_ = a.send(conn, s.Label(), swim.AppendErrorMessage(nil, text), false)

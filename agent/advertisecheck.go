@@ -139,7 +139,11 @@ func (a *Agent) pingBothWays(peer netip.AddrPort) (arrives bool, controls int32)
 		}
 	}
 	for round, wait := 0, reachDelay; round < reachRounds; round, wait = round+1, reachInterval {
-		if !receive(a.ctx, time.After(wait)) || advertised.Load() > 0 {
+		select {
+		case <-time.After(wait):
+		case <-a.ctx.Done():
+		}
+		if a.ctx.Err() != nil || advertised.Load() > 0 {
 			break
 		}
 		wg.Go(func() { ping(&advertised) })

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"serf/agent/file"
+	"serf/agent/internal/app"
 	"serf/agent/internal/health"
+	"serf/agent/internal/joiner"
 	"serf/agent/internal/logtext"
 	"serf/agent/internal/snapfile"
 	"serf/agent/internal/views"
@@ -41,13 +43,13 @@ type Agent struct {
 	keys      keys
 	labels    labels
 	tags      tags
-	joins     joins
+	joiner    *joiner.Joiner
 	snapshot  *snapfile.File // nil without a snapshot
 	recovered int            // members in the snapshot at the start
 	lost      *health.Lost
 
-	application *application
-	state       *sharedState // nil without Config.State
+	calls       *app.Calls
+	state       *app.SharedState // nil without Config.State
 	incidents   health.Incidents
 	failures    health.Failures
 	diagnostics diagnostics
@@ -63,8 +65,11 @@ type Agent struct {
 	lifecycle
 }
 
-// lifecycle coordinates the shutdown of an agent.
+// lifecycle coordinates the first join and the shutdown of an agent.
 type lifecycle struct {
+	joined     chan struct{} // closed after the first successful Join
+	joinedOnce sync.Once
+
 	ctx      context.Context // canceled by Shutdown; ends all streams
 	cancel   context.CancelFunc
 	stopping chan struct{} // closed by Shutdown to stop the event loop
@@ -114,8 +119,7 @@ func Start(cfg Config) (*Agent, error) {
 		}
 	}
 	if len(cfg.Seeds) > 0 {
-		s := newSeeds(a, cfg.Seeds)
-		a.wg.Go(func() { s.run(a.ctx) })
+		a.followSeeds(cfg.Seeds)
 	}
 	return a, nil
 }
@@ -158,14 +162,14 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 		log:       cfg.Log,
 		envelope:  cfg.Envelope,
 		streams:   newStreams(&cfg),
-		joins:     newJoins(&cfg, bound.Port()),
 		inbox:     newInbox(),
 
-		application: newApplication(&cfg),
+		calls: newCalls(&cfg),
 
 		commands:  make(chan command, commandsMax),
 		exchanges: make(chan exchangeResult),
 		lifecycle: lifecycle{
+			joined:   make(chan struct{}),
 			stopping: make(chan struct{}),
 			stopped:  make(chan struct{}),
 			done:     make(chan struct{}),
@@ -177,7 +181,8 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 	if err := a.openSnapshot(&cfg); err != nil {
 		return nil, nil, err
 	}
-	a.state = newSharedState(&cfg, a.application)
+	a.joiner = joiner.New(cfg.Resolver, bound, cfg.Seeds, &a.views, cfg.Log)
+	a.state = app.NewSharedState(cfg.State, a.calls, &cfg.Cluster.Swim, cfg.Admit != nil)
 	a.rater = health.NewRater(&cfg.Cluster, cfg.Seeds, cfg.ExpectPeers, &a.failures)
 	a.lost = health.NewLost(a.rater.Latest().Missing)
 	a.runs.open(a)
@@ -320,7 +325,7 @@ func (a *Agent) shutdown() {
 		a.log.Printf(journal.Warn, "agent", "failed to close sockets: %v", err)
 	}
 	a.wg.Wait()
-	a.application.close()
+	a.calls.Close()
 	a.keys.file.Close()
 	a.tags.file.Close()
 	a.keys.usage.close()

@@ -95,10 +95,11 @@ func TestSendReportsWhyItFailed(t *testing.T) {
 				t.Errorf("%d bytes to %s: %v, want %v", tt.n, tt.to, err, tt.want)
 			}
 		}
-		if err := send("n3", 1); err == nil || errors.Is(err, ErrNotDelivered) || !strings.Contains(err.Error(), failedText) {
+		if err := send("n3", 1); err == nil || errors.Is(err, ErrNotDelivered) || !strings.Contains(err.Error(), "application failed to process") {
 			t.Errorf("after a panic: %v", err)
 		}
 
+		const directMax = 32 // see Agent.Send
 		results := make(chan error, directMax)
 		for range directMax {
 			go func() { results <- send("n4", 1) }()

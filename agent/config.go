@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"serf/agent/internal/app"
 	"serf/agent/internal/snapfile"
 	"serf/agent/journal"
 	"serf/membership"
@@ -197,6 +198,9 @@ func (c Config) withDefaults() Config {
 	if c.Envelope.ReplayWindow == 0 {
 		c.Envelope.ReplayWindow = packetReplayWindow
 	}
+	if c.Resolver == nil {
+		c.Resolver = SystemResolver
+	}
 	if c.Rand == nil {
 		c.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	}
@@ -232,7 +236,7 @@ func (c Config) withAddress(bound netip.AddrPort) (Config, error) {
 	swim.PacketBytesMax -= c.Envelope.Overhead(c.Keyring)
 	c.Cluster.ApplicationState, c.Cluster.ReportProbes = c.State != nil, c.OnProbe != nil
 	if c.Admit != nil {
-		addAdmission(swim, c.Admit)
+		app.AddAdmission(swim, c.Admit)
 	}
 	c.Cluster.Encrypted, c.Cluster.Keys = false, nil
 	if c.Keyring.Len() > 0 {

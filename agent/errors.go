@@ -4,11 +4,12 @@ import (
 	"errors"
 
 	"serf/agent/file"
+	"serf/agent/internal/app"
+	"serf/agent/internal/joiner"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/swim"
-	"serf/transport/envelope"
 )
 
 // Errors of an [Agent], for use with errors.Is.
@@ -28,10 +29,10 @@ var (
 	ErrResponseTooLarge = errors.New("agent: response too large")
 	// ErrStateTooLarge is reported to [Config.OnStateError] if the state is longer than
 	// [StateBytesMax].
-	ErrStateTooLarge = errors.New("agent: application state too large")
+	ErrStateTooLarge = app.ErrStateTooLarge
 	// ErrNoState is returned by [Agent.Join] if the [State] of the cluster could not be received or
 	// merged. The text has the reason.
-	ErrNoState = errors.New("state of the application is missing")
+	ErrNoState = joiner.ErrNoState
 	// ErrNoReceiver is returned by [Agent.Send] if the member has no [Config.OnMessage], like all
 	// members that run HashiCorp Serf.
 	ErrNoReceiver = errors.New("agent: member does not receive messages")
@@ -74,15 +75,6 @@ func (e *SetupError) Error() string { return e.Err.Error() }
 
 // Unwrap returns e.Err.
 func (e *SetupError) Unwrap() error { return e.Err }
-
-// reason returns err for a log line. For errors of package envelope it omits the wrapper that could
-// not be decoded.
-func reason(err error) error {
-	if e, ok := errors.AsType[*envelope.DecodeError](err); ok {
-		return e.Err
-	}
-	return err
-}
 
 // logWrites makes w log its errors and their end. what names the file.
 func logWrites(w *file.Writer, log *journal.Journal, what string) {

@@ -159,7 +159,7 @@ func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
 	planned := time.Now()
 	buf := a.messageBuffer()
 	defer a.reuseBuffer(buf)
-	state := a.state.request(ctx, d.state, a.View(), d.to, buf)
+	state := a.state.Request(ctx, d.state, a.View(), d.to, buf)
 	start := time.Now()
 	d.deadline = d.deadline.Add(start.Sub(planned)) // the peer needs all of it for its own state
 	dialCtx, cancel := context.WithDeadline(ctx, d.deadline)

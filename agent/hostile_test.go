@@ -20,6 +20,7 @@ import (
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
 	"serf/swim"
 	"serf/transport"
 	"serf/transport/envelope"
@@ -28,7 +29,7 @@ import (
 
 func TestJoinErrorNamesUnreachableAddress(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
-		a := w.start(1, func(c *Config) { c.Resolver = fixedNames{} })
+		a := w.start(1, func(c *Config) { c.Resolver = testutil.FixedNames{} })
 		_, err := a.Join(t.Context(), []string{"10.0.0.9:1", "nope.example"}, false)
 		var failed *JoinError
 		if !errors.As(err, &failed) || len(failed.Failures) != 2 {

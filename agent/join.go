@@ -6,38 +6,47 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
+	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"serf/agent/internal/diag"
+	"serf/agent/internal/joiner"
 	"serf/agent/internal/logtext"
+	"serf/agent/internal/nss"
 	"serf/agent/journal"
 	"serf/membership"
-	"serf/swim"
-	"serf/transport/envelope"
 )
 
 // DefaultPort is the port for packets and streams unless configured otherwise.
-const DefaultPort = 7946
+const DefaultPort = joiner.DefaultPort
 
-// joins holds what an agent needs to contact join addresses.
-type joins struct {
-	resolver Resolver
-	port     uint16               // of addresses without a port
-	lists    map[string]*joinList // those in Config.Seeds
-	joined   chan struct{}        // closed after the first successful Join
-	once     sync.Once
+// Resolver looks up host names. It is implemented by *net.Resolver. Join addresses with "srv+" also
+// need its method LookupSRV.
+type Resolver interface {
+	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
 
-func newJoins(cfg *Config, port uint16) joins {
-	resolver := cfg.Resolver
-	if resolver == nil {
-		resolver = SystemResolver
-	}
-	return joins{resolver: resolver, port: port, lists: seedLists(cfg.Seeds), joined: make(chan struct{})}
+var _ Resolver = (*net.Resolver)(nil)
+
+// SystemResolver finds host names like the other programs of the host. Package net, which is built
+// without cgo, knows only /etc/hosts and DNS. On hosts whose /etc/nsswitch.conf names further
+// sources, such as mDNS, systemd or LDAP, getent is asked.
+var SystemResolver Resolver = nss.System
+
+// Dial connects like a net.Dialer, also to a host that only [SystemResolver] finds.
+func Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	return nss.System.Dial(ctx, net.Dialer{}, network, address)
+}
+
+// ValidateJoinAddr returns an error if text does not have the form of a join address. It does not
+// look up host names.
+func ValidateJoinAddr(text string) error { return joiner.Validate(text) }
+
+// ResolveJoinAddr returns the IP addresses of a join address. Addresses of single hosts get
+// defaultPort if they have none. Programs of exec: addresses are run.
+func ResolveJoinAddr(ctx context.Context, text string, defaultPort uint16) ([]netip.AddrPort, error) {
+	return joiner.Resolve(ctx, SystemResolver, text, defaultPort)
 }
 
 // Join contacts the members at addrs and merges their state. It returns the number of addresses
@@ -65,7 +74,7 @@ func (a *Agent) Join(ctx context.Context, addrs []string, replay bool) (int, err
 // even if others were.
 func (a *Agent) JoinEach(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
 	a.log.Printf(a.resultLevel(journal.Info), "agent", "joining: %v replay: %v", logtext.QuoteAll(addrs), replay)
-	n, failures, err = a.ratedJoin(ctx, addrs, replay)
+	n, failures, err = a.join(ctx, addrs, replay)
 	switch {
 	case err != nil || len(addrs) == 0:
 	case n > 0 || len(failures) == 0:
@@ -79,9 +88,61 @@ func (a *Agent) JoinEach(ctx context.Context, addrs []string, replay bool) (n in
 	return n, failures, err
 }
 
+// join makes one attempt, and passes its result to the rater.
+func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(a.ctx, func() { cancel(ErrClosed) })()
+	n, failures, err = a.joiner.Join(ctx, addrs, a.labels.current.Load().SentLabel(), a.contact(replay))
+	if n == 0 && a.ctx.Err() != nil {
+		return 0, nil, ErrClosed
+	}
+	if n > 0 { // the failures of lists are omitted then
+		addrs = slices.DeleteFunc(slices.Clone(addrs), a.joiner.IsSeedList)
+	}
+	if err == nil {
+		a.rater.NoteJoin(addrs, failures)
+		a.incidents.NoteJoin(failures)
+	}
+	return n, failures, err
+}
+
+// contact returns the function that joins members, and waits until their states are merged.
+func (a *Agent) contact(replay bool) joiner.Contact {
+	return func(ctx context.Context, targets []membership.JoinTarget) joiner.Result {
+		r := a.execute(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
+			return l.cluster.Join(now, tok, targets, !replay)
+		}})
+		result := joiner.Result{Joined: r.done.Joined, Failures: r.done.Failures, Err: r.err}
+		for _, m := range r.merges {
+			result.Merges = append(result.Merges, membership.JoinFailure{Target: m.target, Err: a.state.Await(ctx, m.call)})
+		}
+		return result
+	}
+}
+
+// followSeeds passes the addresses of seeds to the state machine until the agent stops. It starts
+// after the first successful Join, which decides whether old events are delivered.
+func (a *Agent) followSeeds(addrs []string) {
+	seeds := a.joiner.NewSeeds(addrs, func(fixed, found []membership.JoinTarget) {
+		// This fails only if the agent stops.
+		_, _ = a.do(a.ctx, command{run: func(l *loop, now time.Time) error {
+			l.cluster.ReplaceSeeds(now, fixed, found)
+			return nil
+		}})
+	})
+	a.wg.Go(func() {
+		select {
+		case <-a.joined:
+			seeds.Run(a.ctx)
+		case <-a.ctx.Done():
+		}
+	})
+}
+
 // endJoin is called after a successful join, which has reached n of addrs.
 func (a *Agent) endJoin(addrs []string, n int, failures []error) {
-	a.joins.once.Do(func() { close(a.joins.joined) })
+	a.joinedOnce.Do(func() { close(a.joined) })
 	a.log.Printf(a.resultLevel(journal.Info), "agent", "joined: %d nodes", n)
 	if n == 0 {
 		a.log.Printf(journal.Info, "agent", "%v contains only this agent, which waits for others", logtext.QuoteAll(addrs))
@@ -185,7 +246,7 @@ func (a *Agent) joinEarly(ctx context.Context, addrs []string, end time.Time, re
 		if a.View().State != membership.StateAlive {
 			return 0, false
 		}
-		n, failures, err := a.ratedJoin(ctx, addrs, replay)
+		n, failures, err := a.join(ctx, addrs, replay)
 		if err == nil && (n > 0 || len(failures) == 0) {
 			a.endJoin(addrs, n, failures)
 			return n, true
@@ -249,47 +310,3 @@ func (e *JoinError) Error() string {
 
 // Unwrap returns e.Failures, so that errors.Is and errors.As examine each of them.
 func (e *JoinError) Unwrap() []error { return e.Failures }
-
-// joinFailure returns the error for an address that did not respond to a request with label.
-func joinFailure(f membership.JoinFailure, label string) error {
-	return fmt.Errorf("failed to join %s: %w%s", f.Target.Addr, reason(f.Err), joinHint(f, label))
-}
-
-// joinHint returns a probable cause in parentheses, or "".
-func joinHint(f membership.JoinFailure, label string) string {
-	var op *net.OpError
-	switch {
-	case errors.As(f.Err, &op) && op.Op == "dial", errors.Is(f.Err, ErrNoState):
-		return ""
-	case errors.Is(f.Err, envelope.ErrNoKey) && label != "": // Debian's serf replies like this
-		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or another key)", describeLabel(label))
-	case errors.Is(f.Err, envelope.ErrNoKey):
-		return " (key mismatch?)"
-	case errors.Is(f.Err, os.ErrDeadlineExceeded):
-		return " (connected, but no response: the agent may be hung, or large packets are dropped; check the MTU)"
-	case errors.Is(f.Err, swim.ErrIncompatible):
-		return " (the peer gossips, but does not speak versions 2 to 5 of the Serf protocol; it possibly uses memberlist without Serf)"
-	case errors.Is(f.Err, swim.ErrRemote) && strings.Contains(f.Err.Error(), labelRejected):
-		return fmt.Sprintf(" (this agent sends %s; compare cluster_label and cluster_label_mode)", describeLabel(label))
-	case !diag.IsOtherProtocol(f.Err):
-		return ""
-	case label != "":
-		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or this is not a gossip port)", describeLabel(label))
-	case f.Target.Addr.Port() != DefaultPort:
-		return " (not a gossip port? The default is 7946; 7373 is for RPC) (or the peer requires a cluster label)"
-	}
-	return " (another program listens there, or the peer requires a cluster label)"
-}
-
-// ratedJoin is like join, and passes the result to the rater.
-func (a *Agent) ratedJoin(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
-	n, failures, err = a.join(ctx, addrs, replay)
-	if n > 0 { // join omits the failures of lists then
-		addrs = slices.DeleteFunc(slices.Clone(addrs), func(addr string) bool { return a.joins.lists[addr] != nil })
-	}
-	if err == nil {
-		a.rater.NoteJoin(addrs, failures)
-		a.incidents.NoteJoin(failures)
-	}
-	return n, failures, err
-}

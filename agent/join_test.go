@@ -4,129 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/netip"
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"serf/eventbus"
-	"serf/membership"
-	"serf/sim/testutil"
-	"serf/swim"
-	"serf/transport/envelope"
 )
-
-func TestJoinAddressVectors(t *testing.T) {
-	var file struct {
-		EnsurePort []struct {
-			In      string `json:"in"`
-			HasPort bool   `json:"has_port"`
-			Want    string `json:"with_default_8301"`
-		} `json:"ensure_port"`
-	}
-	testutil.ReadVectors(t, "join_addresses.json", &file)
-	for _, v := range file.EnsurePort {
-		p, err := parseJoinAddr(v.In, 8301)
-		if v.In == "" {
-			if err == nil {
-				t.Errorf("an empty address gave %+v", p)
-			}
-			continue
-		}
-		if got := net.JoinHostPort(p.host, fmt.Sprint(p.port)); got != v.Want || err != nil {
-			t.Errorf("%q: got %q, %v; want %q", v.In, got, err, v.Want)
-		}
-		if got := p.port != 8301; got != v.HasPort {
-			t.Errorf("%q: has port: got %v, want %v", v.In, got, v.HasPort)
-		}
-	}
-}
-
-func TestJoinAddressMayNameTheMember(t *testing.T) {
-	for text, want := range map[string]joinAddr{
-		"n1/10.0.0.1":      {name: "n1", host: "10.0.0.1", port: 7946},
-		"n1/[::1]:99":      {name: "n1", host: "::1", port: 99},
-		"n1/::1":           {name: "n1", host: "::1", port: 7946},
-		"a.example:1":      {host: "a.example", port: 1},
-		"n1/a.example:123": {name: "n1", host: "a.example", port: 123},
-	} {
-		want.text = text
-		if got, err := parseJoinAddr(text, 7946); got != want || err != nil {
-			t.Errorf("%q: got %+v, %v; want %+v", text, got, err, want)
-		}
-	}
-}
-
-func TestInvalidJoinAddressErrors(t *testing.T) {
-	for _, text := range []string{"", "/10.0.0.1", "n1/", "10.0.0.1:", "10.0.0.1:x", "10.0.0.1:70000", "10.0.0.1:0", "[::1", "[::1]99", "[::1]:", "[]", ":1"} {
-		_, err := parseJoinAddr(text, 7946)
-		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("%q", text)) {
-			t.Errorf("%q: got %v, want an error that quotes it", text, err)
-		}
-	}
-}
-
-// fixedNames is a resolver with fixed names. The lookup of "hangs" does not end.
-type fixedNames map[string][]netip.Addr
-
-func (n fixedNames) LookupNetIP(ctx context.Context, _, host string) ([]netip.Addr, error) {
-	if host == "hangs" {
-		<-ctx.Done()
-		return nil, fmt.Errorf("lookup %s: %w", host, ctx.Err())
-	}
-	if ips, ok := n[host]; ok {
-		return ips, nil
-	}
-	return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
-}
-
-func TestAllAddressesOfHostNameAreTried(t *testing.T) {
-	r := fixedNames{"two": {netip.MustParseAddr("::ffff:10.0.0.1"), netip.MustParseAddr("fd00::1")}}
-	targets, failures := resolveAll(t.Context(), r, listEntries([]string{"n/two:5", "10.0.0.1:5", "nope:7"}), 7946)
-	want := []membership.JoinTarget{
-		{Name: "n", Addr: netip.MustParseAddrPort("10.0.0.1:5")},
-		{Name: "n", Addr: netip.MustParseAddrPort("[fd00::1]:5")},
-	}
-	if fmt.Sprint(targets) != fmt.Sprint(want) {
-		t.Errorf("targets: got %v, want %v", targets, want)
-	}
-	if got, want := fmt.Sprint(failures), "[failed to resolve nope:7: lookup nope: no such host]"; got != want {
-		t.Errorf("failures: got %s, want %s", got, want)
-	}
-}
-
-func TestHostNameLookupsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		many := make([]netip.Addr, 1000)
-		for i := range many {
-			many[i] = netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)})
-		}
-		addrs := []string{"many", "10.1.1.1"}
-		for range 2 * lookUpsMax {
-			addrs = append(addrs, "hangs")
-		}
-		start := time.Now()
-		targets, failures := resolveAll(t.Context(), fixedNames{"many": many}, listEntries(addrs), 7946)
-		if got, want := len(targets), hostAddrsMax+1; got != want {
-			t.Errorf("%d targets, want %d", got, want)
-		}
-		if got, want := len(failures), 2*lookUpsMax; got != want {
-			t.Errorf("%d failures, want %d", got, want)
-		}
-		if got := time.Since(start); got < 2*lookUpTimeout || got > 3*lookUpTimeout {
-			t.Errorf("took %v", got)
-		}
-	})
-}
 
 func TestJoinErrorText(t *testing.T) {
 	refused := errors.New("dial tcp 127.0.0.79:1: connect: connection refused")
-	target := membership.JoinTarget{Addr: netip.MustParseAddrPort("127.0.0.79:1")}
-	one := joinFailure(membership.JoinFailure{Target: target, Err: refused}, "")
+	one := fmt.Errorf("failed to join 127.0.0.79:1: %w", refused)
 	err := error(&JoinError{Failures: []error{one}})
 	want := "1 error occurred:\n\t* failed to join 127.0.0.79:1: dial tcp 127.0.0.79:1: connect: connection refused\n\n"
 	if got := err.Error(); got != want {
@@ -146,93 +35,6 @@ func TestOneLine(t *testing.T) {
 	if got, want := oneLine(err), "2 errors occurred: failed to join a: x; failed to join b: y"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-}
-
-// The error suggests another port only if the port can be the cause.
-func TestJoinErrorHintsAtOtherProtocol(t *testing.T) {
-	const asks = "not a gossip port?"
-	for _, tt := range []struct {
-		port uint16
-		err  error
-		want bool
-	}{
-		{7373, io.EOF, true},
-		{7373, &net.OpError{Op: "read", Err: syscall.ECONNRESET}, true},
-		{80, &envelope.DecodeError{Layer: "stream", Err: envelope.ErrType}, true},
-		{7946, io.EOF, false},
-		{7373, syscall.ECONNREFUSED, false},
-		{7373, io.ErrUnexpectedEOF, false},
-	} {
-		addr := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.79"), tt.port)
-		err := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: addr}, Err: tt.err}, "")
-		if got := strings.Contains(err.Error(), asks); got != tt.want || !errors.Is(err, reason(tt.err)) {
-			t.Errorf("%d, %v: got %q, want the question: %v", tt.port, tt.err, err, tt.want)
-		}
-	}
-}
-
-func TestJoinErrorsNameProbableCauses(t *testing.T) {
-	for err, want := range map[error]string{
-		fmt.Errorf("push/pull: %w", swim.ErrIncompatible): "versions 2 to 5 of the Serf protocol",
-		io.EOF: "the peer requires a cluster label",
-	} {
-		if got := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: addr(1)}, Err: err}, ""); !strings.Contains(got.Error(), want) {
-			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
-// The error distinguishes hosts that reject connections from those that do not respond.
-func TestJoinTimeoutHints(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	conn, err := net.Dial("tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	past := time.Unix(1, 0)
-	_ = conn.SetDeadline(past)
-	_, unanswered := conn.Read(make([]byte, 1))
-	late, cancel := context.WithDeadline(t.Context(), past)
-	defer cancel()
-	_, unconnected := new(net.Dialer).DialContext(late, "tcp", l.Addr().String())
-	for err, want := range map[error]bool{unanswered: true, unconnected: false} {
-		text := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: addr(1)}, Err: err}, "").Error()
-		if got := strings.Contains(text, "MTU"); got != want {
-			t.Errorf("%q mentions the MTU: %v, want %v", text, got, want)
-		}
-	}
-}
-
-func FuzzParseJoinAddr(f *testing.F) {
-	for _, s := range []string{"host", "host:1", "n/[::1]:2", "::1", "[", "]:", "a/b/c", "%", "a]", "[a[]:1", "n/[::1]"} {
-		f.Add(s)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		var p joinAddr
-		var err error
-		testutil.CheckMemory(t, len(text), func() { p, err = parseJoinAddr(text, 7946) })
-		if wrong := ValidateJoinAddr(text); (wrong == nil) != (err == nil) {
-			t.Fatalf("%q: got %v, ValidateJoinAddr returns %v", text, err, wrong)
-		}
-		if err != nil {
-			return
-		}
-		written := fmt.Sprintf("[%s]:%d", p.host, p.port)
-		if p.name != "" {
-			written = p.name + "/" + written
-		}
-		if again, err := parseJoinAddr(written, 1); err != nil || again.name != p.name || again.host != p.host || again.port != p.port {
-			t.Fatalf("%q is %+v, but %q is %+v, %v", text, p, written, again, err)
-		}
-		if p.host == "" || p.port == 0 || strings.Contains(p.name, "/") {
-			t.Fatalf("%q was accepted as %+v", text, p)
-		}
-	})
 }
 
 func TestJoinRetrySucceedsWhenTheSeedHasStarted(t *testing.T) {

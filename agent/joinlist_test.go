@@ -22,6 +22,9 @@ import (
 	"serf/sim/testutil"
 )
 
+// The limits that the manual states.
+const listDialsMax, hostAddrsMax = 3, 32
+
 func TestJoinListForms(t *testing.T) {
 	const srv = "want a name without a port, such as srv+_serf._tcp.example.com; SRV records contain the port"
 	for text, want := range map[string]string{
@@ -186,7 +189,7 @@ func TestInvalidLinesDoNotPreventJoin(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "members")
 		testutil.WriteFile(t, path, "10.0.0.2\nhangs\nc2VjcmV0Cg==\n[10.0.0\nsecret:secret\nsecret/a[b\n")
 		seeds := []string{"file:" + path}
-		a, _ := w.start(1, func(c *Config) { c.Seeds, c.Resolver = seeds, fixedNames{} }), w.start(2)
+		a, _ := w.start(1, func(c *Config) { c.Seeds, c.Resolver = seeds, testutil.FixedNames{} }), w.start(2)
 		w.join(a, seeds...)
 		for _, want := range []string{
 			"line 3: no such host", "line 4: missing ]", "line 5 is not an address; want HOST or HOST:PORT",

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"serf/agent/internal/force"
+	"serf/agent/internal/logtext"
 	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/eventbus"
@@ -110,21 +110,9 @@ func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) 
 	// Failed members do not prevent the change, as in HashiCorp Serf.
 	if len(failed) > 0 {
 		a.log.Printf(journal.Warn, "agent", "%d failed members miss this key change and may be locked out: %s",
-			len(failed), someNames(failed))
+			len(failed), logtext.SomeNames(failed))
 	}
 	return nil, nil
-}
-
-// loggedNamesMax limits the names in a log line.
-const loggedNamesMax = 20
-
-// someNames returns the first names for a log line.
-func someNames(names []string) string {
-	var quoted []string
-	for _, name := range names[:min(len(names), loggedNamesMax)] {
-		quoted = append(quoted, journal.QuoteUnprintable(name))
-	}
-	return strings.Join(quoted, ", ")
 }
 
 // keyringsOfMembers returns the keys of each member that responds, by its name.

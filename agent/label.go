@@ -10,9 +10,6 @@ import (
 )
 
 const (
-	// labelRejected is the error that a peer gets for a request with a wrong label. It does not
-	// contain the right one.
-	labelRejected = "wrong or missing cluster label"
 	// labelHint follows log lines about a wrong label.
 	labelHint = " (another cluster? If not, compare cluster_label and cluster_label_mode)"
 )
@@ -65,13 +62,6 @@ func describeStep(c *envelope.Config) string {
 		return "none"
 	}
 	return fmt.Sprintf("%q (%s)", c.Label, labelModes[c.LabelMode])
-}
-
-func describeLabel(label string) string {
-	if label == "" {
-		return "no cluster label"
-	}
-	return fmt.Sprintf("the cluster label %q", label)
 }
 
 // addStats adds the label, if there is one, to a group of [Agent.Stats].

@@ -269,7 +269,7 @@ func (l *loop) onNotice(n *membership.Notice) {
 	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventConflict:
 		l.agent.incidents.NoteConflict(&n.Swim)
 	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventPingAcked:
-		l.agent.application.reportProbe(&n.Swim)
+		l.agent.calls.ReportProbe(&n.Swim)
 	case n.Kind == membership.NoticeEventsMissed:
 		l.agent.incidents.NoteEventsMissed()
 	}
@@ -356,7 +356,7 @@ func (l *loop) publish() {
 
 // arm sets the timer to the next deadline.
 func (l *loop) arm(now time.Time) {
-	at := l.repairs.deadline(l.publisher.deadline(l.cluster.NextDeadline()))
+	at := l.repairs.Deadline(l.publisher.Deadline(l.cluster.NextDeadline()))
 	if !l.deferredUntil.IsZero() {
 		at = l.deferredUntil
 	}
@@ -380,7 +380,7 @@ func (l *loop) stop(now time.Time) {
 	if n := l.cluster.Stats().EventsWaiting; n > 0 {
 		l.agent.log.Printf(journal.Warn, "agent", "dropped %d unsent user events at shutdown", n)
 	}
-	l.publisher.logUndelivered(now, l.agent.log)
+	l.publisher.LogUndelivered(now)
 	l.cluster.Shutdown(now)
 	l.drain()
 	l.outgoing, l.probes = nil, nil

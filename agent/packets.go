@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/transport"
 	"serf/transport/envelope"
@@ -84,13 +85,13 @@ func (a *Agent) onBadPacket(from netip.AddrPort, err error) {
 		a.stats.errors.packetsWrongKey.Add(1)
 		a.incidents.NoteWrongKey(from)
 		a.log.PrintfLimitedFor(from.Addr().String(), "packet key", journal.Err, "memberlist",
-			"Decrypt packet failed: %v from=%v (key mismatch?)", reason(err), from)
+			"Decrypt packet failed: %v from=%v (key mismatch?)", logtext.Reason(err), from)
 		return
 	}
 	a.stats.errors.packetsMalformed.Add(1)
 	if errors.Is(err, envelope.ErrLabel) {
 		a.log.PrintfLimitedFor(from.Addr().String(), "packet label", journal.Warn, "memberlist",
-			"dropped packet: %v from=%v%s", reason(err), from, labelHint)
+			"dropped packet: %v from=%v%s", logtext.Reason(err), from, labelHint)
 		return
 	}
 	a.log.PrintfLimitedFor(from.Addr().String(), "packet", journal.Warn, "memberlist",

@@ -2,8 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/netip"
 	"time"
 
@@ -11,14 +9,8 @@ import (
 	"serf/swim"
 )
 
-// PathTest is a ping that tests the network path to an address: see [Agent.TestPath].
-//
-//	To            netip.AddrPort
-//	Name          string        // of the member; default: any member at the address responds
-//	Timeout       time.Duration // required
-//	Bytes         int           // length of the packet; default: as short as possible
-//	Stream        bool          // use a stream instead of a packet
-//	ReplyToSource bool          // request the ack at the source address, to pass a NAT device
+// PathTest is a ping that tests the network path to an address: see [Agent.TestPath]. See
+// [swim.PathTest] for its fields; To and Timeout are required.
 type PathTest = swim.PathTest
 
 // PathResult is the result of a successful PathTest.
@@ -36,26 +28,6 @@ var (
 	// ErrUnsent means that the operating system did not send the packet. The log has the reason.
 	ErrUnsent = swim.ErrUnsent
 )
-
-// ResolveJoinAddr returns the IP addresses of a join address. Addresses of single hosts get
-// defaultPort if they have none. Programs of exec: addresses are run.
-func ResolveJoinAddr(ctx context.Context, text string, defaultPort uint16) ([]netip.AddrPort, error) {
-	entries := listEntries([]string{text})
-	list, err := parseJoinList(text)
-	if list != nil {
-		defaultPort = DefaultPort
-		entries, err = list.read(ctx, SystemResolver)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("failed to resolve %s: %w", text, err)
-	}
-	targets, failures := resolveAll(ctx, SystemResolver, entries, defaultPort)
-	addrs := make([]netip.AddrPort, len(targets))
-	for i, t := range targets {
-		addrs[i] = t.Addr
-	}
-	return addrs, errors.Join(failures...)
-}
 
 // TestPath sends one ping, from the gossip socket of this agent, and waits for the ack. The result
 // does not affect the status of the member. Path tests do not count as probes.

@@ -5,20 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
+	"serf/agent/internal/app"
 	"serf/agent/internal/updates"
 	"serf/agent/journal"
 	"serf/membership"
 )
 
 const (
-	// supportTimeout is how long Broadcast waits until new members have shown that they support
-	// updates. A burst would otherwise fill the gossip queue within one round trip.
-	supportTimeout = 250 * time.Millisecond
-	// supportInterval is the time between two checks meanwhile.
+	// supportInterval is how often Broadcast checks whether new members support updates.
 	supportInterval = 5 * time.Millisecond
 	// deliveryTimeout is how long Leave waits until the other members have all updates.
 	deliveryTimeout = 5 * time.Second
@@ -61,10 +58,11 @@ func (a *Agent) Publish(ctx context.Context, key string, payload []byte) error {
 			return nil, errPublishAfterLeave
 		}
 		p := l.publishing(now)
-		err := p.add(now, key, payload)
+		err := p.Add(now, key, payload)
 		if errors.Is(err, ErrQueueFull) {
-			slowest.Store(p.Slowest())
-			return p.awaitRoom(), nil
+			room, name := p.AwaitRoom()
+			slowest.Store(name)
+			return room, nil
 		}
 		return nil, err
 	})
@@ -108,10 +106,11 @@ func (a *Agent) Broadcast(ctx context.Context, payload []byte) error {
 	payload = bytes.Clone(payload)
 	return retryCommand(ctx, a, func(l *loop, now time.Time) (<-chan time.Time, error) {
 		if !l.cluster.HasGossipRoom(now) && !l.isLeaving() {
-			switch p := l.publishing(now); {
-			case p.reachesAll(now):
-				return nil, p.add(now, "", payload)
-			case now.Sub(p.askedAt) < supportTimeout:
+			p := l.publishing(now)
+			switch all, asking := p.ReachesAll(now); {
+			case all:
+				return nil, p.Add(now, "", payload)
+			case asking:
 				return time.After(supportInterval), nil
 			}
 		}
@@ -124,12 +123,12 @@ func (a *Agent) Broadcast(ctx context.Context, payload []byte) error {
 // packet may be lost. HashiCorp Serf and releases without this method ignore it. Errors are
 // [ErrTooLarge] and [ErrUnknownMember].
 func (a *Agent) SendDatagram(ctx context.Context, member string, payload []byte) error {
-	if err := checkLength("payload", len(payload), BroadcastBytesMax); err != nil {
+	if err := app.CheckLength("payload", len(payload), BroadcastBytesMax); err != nil {
 		return err
 	}
 	datagram := append([]byte{updates.KindSingle}, payload...)
 	_, err := a.do(ctx, command{run: func(l *loop, now time.Time) error {
-		if err := checkLength("payload", len(datagram)-1, l.cluster.DatagramBytesMax()-1); err != nil {
+		if err := app.CheckLength("payload", len(datagram)-1, l.cluster.DatagramBytesMax()-1); err != nil {
 			return err
 		}
 		return l.cluster.SendDatagram(now, member, datagram)
@@ -137,19 +136,12 @@ func (a *Agent) SendDatagram(ctx context.Context, member string, payload []byte)
 	return err
 }
 
-func checkLength(what string, n, limit int) error {
-	if n > limit {
-		return fmt.Errorf("%w: %s of %d bytes exceeds limit of %d bytes", ErrTooLarge, what, n, limit)
-	}
-	return nil
-}
-
 // datagrams is the part of the event loop that sends and receives updates.
 type datagrams struct {
-	publisher *publisher // nil before the first update
+	publisher *app.Publisher // nil before the first update
 	receiver  updates.Receiver
 	acks      []pendingAck
-	repairs   stateRepairs
+	repairs   app.Repairs
 	leave     *pendingLeave // nil unless Leave waits for updates
 }
 
@@ -168,7 +160,7 @@ func (l *loop) leaveAfterUpdates(now time.Time, token membership.Token, wait tim
 	switch {
 	case l.leave != nil:
 		return membership.ErrLeaving
-	case l.isLeaving() || l.publisher == nil || !l.publishing(now).isDelivering(now):
+	case l.isLeaving() || l.publisher == nil || !l.publishing(now).IsDelivering(now):
 		return l.cluster.Leave(now, token)
 	}
 	l.leave = &pendingLeave{token, now.Add(wait)}
@@ -179,7 +171,7 @@ func (l *loop) leaveAfterUpdates(now time.Time, token membership.Token, wait tim
 // loop in each updates.Interval.
 func (l *loop) continueLeave(now time.Time) {
 	leave := l.leave
-	if leave == nil || now.Before(leave.deadline) && l.publishing(now).isDelivering(now) {
+	if leave == nil || now.Before(leave.deadline) && l.publishing(now).IsDelivering(now) {
 		return
 	}
 	l.leave = nil
@@ -195,86 +187,13 @@ type pendingAck struct {
 	packet []byte
 }
 
-// publisher sends the updates of the local application.
-type publisher struct {
-	*updates.Sender
-	start   time.Time
-	view    *View         // from which Sender has its members
-	room    chan struct{} // closed when there is room again; nil if no caller waits
-	askedAt time.Time     // since then, not all members are known to support updates; or zero
-}
-
 // publishing returns the publisher with the current members.
-func (l *loop) publishing(now time.Time) *publisher {
+func (l *loop) publishing(now time.Time) *app.Publisher {
 	if l.publisher == nil {
-		// The session must differ after a restart, even if Config.Rand has the same seed.
-		l.publisher = &publisher{Sender: updates.NewSender(rand.Uint64(), l.cluster.DatagramBytesMax()), start: now}
+		l.publisher = app.NewPublisher(now, l.cluster.DatagramBytesMax(), l.agent.calls)
 	}
-	p := l.publisher
-	if view := l.cluster.View(); view != p.view {
-		others := make([]*Member, 0, len(view.Members))
-		for _, m := range view.Members {
-			if m.Name != l.agent.name && m.Status != StatusLeft {
-				others = append(others, m)
-			}
-		}
-		p.view = view
-		p.SetMembers(now.Sub(p.start), others)
-	}
-	return p
-}
-
-func (p *publisher) add(now time.Time, key string, payload []byte) error {
-	err := errors.Join(
-		checkLength("key", len(key), BroadcastBytesMax),
-		checkLength("payload", len(payload), min(BroadcastBytesMax, p.PayloadBytesMax())),
-	)
-	if err == nil && !p.Add(now.Sub(p.start), key, payload) {
-		err = fmt.Errorf("%d messages wait for other members: %w", updates.QueueMax, ErrQueueFull)
-	}
-	return err
-}
-
-// reachesAll reports whether all members are known to support updates, and asks them otherwise.
-func (p *publisher) reachesAll(now time.Time) bool {
-	all := p.ReachesAll(now.Sub(p.start))
-	if all {
-		p.askedAt = time.Time{}
-	} else if p.askedAt.IsZero() {
-		p.askedAt = now
-	}
-	return all
-}
-
-func (p *publisher) isDelivering(now time.Time) bool { return p.IsDelivering(now.Sub(p.start)) }
-
-// logUndelivered logs the updates that other members lack at shutdown. p may be nil.
-func (p *publisher) logUndelivered(now time.Time, log *journal.Journal) {
-	if p == nil {
-		return
-	}
-	if n, members := p.Undelivered(now.Sub(p.start)); n > 0 {
-		log.Printf(journal.Warn, "agent", "dropped %d undelivered updates at shutdown, for %s", n, someNames(members))
-	}
-}
-
-func (p *publisher) awaitRoom() <-chan struct{} {
-	if p.room == nil {
-		p.room = make(chan struct{})
-	}
-	return p.room
-}
-
-// deadline returns the earlier of other and the next deadline of p. The zero time means none, and p
-// may be nil.
-func (p *publisher) deadline(other time.Time) time.Time {
-	if p == nil {
-		return other
-	}
-	if at, ok := p.NextDeadline(); ok && (other.IsZero() || p.start.Add(at).Before(other)) {
-		return p.start.Add(at)
-	}
-	return other
+	l.publisher.SetView(now, l.cluster.View())
+	return l.publisher
 }
 
 // sendDatagrams sends the acks and updates that are due.
@@ -291,21 +210,9 @@ func (l *loop) sendDatagrams(now time.Time) {
 	if l.publisher == nil {
 		return
 	}
-	p := l.publishing(now) // also when it is idle: a member may have returned
-	p.Flush(now.Sub(p.start), send)
+	// Also an idle publisher gets the members: one of them may have returned.
+	l.publishing(now).Flush(now, l.isLeaving(), send)
 	l.continueLeave(now)
-	if p.room != nil && (p.HasRoom() || l.isLeaving()) {
-		close(p.room)
-		p.room = nil
-	}
-	if name := p.Slowest(); p.room != nil && name != "" {
-		l.agent.log.PrintfLimited("updates wait", journal.Info, "agent", "Publish waits for member %s", journal.QuoteUnprintable(name))
-	}
-	if n, members := p.TakeDropped(); n > 0 {
-		l.agent.application.messagesDropped.Add(uint64(n))
-		l.agent.log.PrintfLimited("updates dropped", journal.Warn, "agent",
-			"dropped updates for members that are slow or cannot be reached: %s", someNames(members))
-	}
 }
 
 // onDatagram processes a datagram of another agent. Those of unknown kinds are ignored.
@@ -314,15 +221,13 @@ func (l *loop) onDatagram(m *membership.ApplicationMessage) {
 		return
 	}
 	var err error
-	switch app := l.agent.application; {
-	case m.Payload[0] == updates.KindSingle && app.onMessage != nil:
-		if !app.receiveAll(m.From, false, [][]byte{m.Payload[1:]}, false) {
-			app.messagesDropped.Add(1)
-		}
+	switch {
+	case m.Payload[0] == updates.KindSingle && l.agent.calls.HasReceiver():
+		l.agent.calls.ReceiveDatagram(m.From, m.Payload[1:])
 	case m.Payload[0] == updates.KindBatch && l.cluster.Knows(m.From): // otherwise it is repeated
 		err = l.onBatch(m)
 	case m.Payload[0] == updates.KindAck && l.publisher != nil:
-		err = l.publisher.HandleAck(l.last.Sub(l.publisher.start), m.From, m.Payload)
+		err = l.publisher.HandleAck(l.last, m.From, m.Payload)
 	}
 	if err != nil {
 		l.agent.stats.errors.messagesRejected.Add(1)
@@ -333,9 +238,9 @@ func (l *loop) onDatagram(m *membership.ApplicationMessage) {
 
 func (l *loop) onBatch(m *membership.ApplicationMessage) error {
 	var deliver updates.Deliver
-	if app := l.agent.application; app.onMessage != nil {
+	if l.agent.calls.HasReceiver() {
 		deliver = func(missed bool, payloads [][]byte) bool {
-			accepted := app.receiveAll(m.From, missed, payloads, true)
+			accepted := l.agent.calls.ReceiveAll(m.From, missed, payloads, true)
 			if accepted && missed {
 				l.onMissed(m.From)
 			}

@@ -17,6 +17,14 @@ import (
 	"serf/sim/testutil"
 )
 
+// The times that the manual states.
+const (
+	seedsInterval      = 5 * time.Minute
+	seedsIntervalShort = 30 * time.Second
+	answerAgeMax       = time.Minute
+	lookUpGrace        = 10 * time.Second
+)
+
 // nameServer is a resolver whose answers change.
 type nameServer struct {
 	mu      sync.Mutex
@@ -31,13 +39,17 @@ func (n *nameServer) LookupNetIP(ctx context.Context, network, host string) ([]n
 	n.mu.Lock()
 	answers, delay, err := maps.Clone(n.answers), n.delay, n.err
 	n.mu.Unlock()
-	if delay > 0 && !receive(ctx, time.After(delay)) {
+	select {
+	case <-time.After(delay):
+	case <-ctx.Done():
+	}
+	if delay > 0 && ctx.Err() != nil {
 		err = ctx.Err()
 	}
 	if err != nil {
 		return nil, err
 	}
-	return fixedNames(answers).LookupNetIP(ctx, network, host)
+	return testutil.FixedNames(answers).LookupNetIP(ctx, network, host)
 }
 
 func (n *nameServer) set(host string, member int) {
@@ -310,7 +322,7 @@ func TestRefusingAddressOfThisHostIsThisAgent(t *testing.T) {
 	_ = free.Close()
 	cfg := Default("n1")
 	cfg.Bind, cfg.Seeds = netip.AddrPortFrom(netip.IPv6Loopback(), port), []string{fmt.Sprint("dns+a.test:", port)}
-	cfg.Resolver = fixedNames{"a.test": {netip.IPv6Loopback(), netip.MustParseAddr("127.0.0.1")}}
+	cfg.Resolver = testutil.FixedNames{"a.test": {netip.IPv6Loopback(), netip.MustParseAddr("127.0.0.1")}}
 	a, err := Start(cfg)
 	mustSucceed(t, err)
 	defer a.Shutdown()

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"serf/eventbus"
@@ -231,8 +230,8 @@ func TestShutdownDoesNotWaitForAHungApplication(t *testing.T) {
 		_, _ = b.Join(t.Context(), []string{addr(1).String()}, false) // calls Merge
 		start := time.Now()
 		_ = a.Shutdown()
-		if took := time.Since(start); took > closeTimeout+time.Second {
-			t.Errorf("took %v, want about %v", took, closeTimeout)
+		if took := time.Since(start); took > 4*time.Second {
+			t.Errorf("took %v, want about 3 s", took)
 		}
 	})
 }
@@ -250,44 +249,6 @@ func TestStateAboveTheLimitIsReported(t *testing.T) {
 		}
 		if large.len() != 2 || other.len() != 1 {
 			t.Errorf("%d and %d entries, want the other member's state to arrive still", large.len(), other.len())
-		}
-	})
-}
-
-// countedState counts the calls of Local.
-type countedState struct {
-	*sharedMap
-	calls int
-}
-
-func (s *countedState) Local(join bool) []byte {
-	s.calls++
-	return s.sharedMap.Local(join)
-}
-
-// While the application is hung, push/pulls and senders time out. Their calls must not run later.
-func TestHungApplicationSkipsAbandonedCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		release, messages := make(chan struct{}), 0
-		s := &countedState{sharedMap: newSharedMap("a", 1)}
-		cfg := Default("n1")
-		cfg.State, cfg.OnMessage = s, func(Message) { messages++ }
-		p := newApplication(&cfg)
-		defer p.close()
-		p.add(t.Context(), "", 0, func() { <-release })
-		if got := newSharedState(&cfg, p).local(t.Context(), false).State; got != nil {
-			t.Errorf("got the state %s, want none", got)
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if got := string(p.reply(ctx, new(membership.ApplicationMessage))); !strings.Contains(got, unfinishedText) {
-			t.Errorf("got the reply %q, want %q", got, unfinishedText)
-		}
-		p.receive(t.Context(), new(membership.ApplicationMessage))
-		close(release)
-		synctest.Wait()
-		if s.calls != 0 || messages != 1 {
-			t.Errorf("got %d calls of Local and %d messages, want 0 and 1", s.calls, messages)
 		}
 	})
 }
@@ -394,7 +355,7 @@ func TestJoinWithoutTheStateFailsAndIsRetried(t *testing.T) {
 		{name: "too large", want: "too large (8388609 > 8388608 bytes)", seed: faultyState{local: large}},
 		{name: "merge panics", want: "panic in State.Merge: oops", fresh: faultyState{merge: panics}},
 		{name: "member is hung", want: "State.Merge was not called", fresh: faultyState{local: blocks}},
-		{name: "full queue", want: "too many calls", calls: callsMax + 1},
+		{name: "full queue", want: "too many calls", calls: 2000},
 	} {
 		for _, through := range [][]int{{1}, {2}, {1, 2}} { // n2 has no state
 			t.Run(fmt.Sprint(tt.name, through), func(t *testing.T) {
@@ -404,9 +365,9 @@ func TestJoinWithoutTheStateFailsAndIsRetried(t *testing.T) {
 					seed.repaired, fresh.repaired = repaired, repaired
 					w.start(1, withState(&seed))
 					w.join(w.start(2), addr(1).String())
-					a := w.start(3, withState(&fresh))
+					a := w.start(3, withState(&fresh), func(c *Config) { c.OnMessage = func(Message) { <-repaired } })
 					for range tt.calls {
-						a.application.addBeyondLimits(func() { <-repaired })
+						a.calls.Receive(t.Context(), new(membership.ApplicationMessage))
 					}
 					var addrs []string
 					for _, i := range through {

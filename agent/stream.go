@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/swim"
 	"serf/transport/envelope"
@@ -280,7 +281,7 @@ func (a *Agent) onBadStream(key string, from netip.AddrPort, err error) {
 	}
 	a.stats.errors.streamsFailed.Add(1)
 	a.log.PrintfLimitedFor(from.Addr().String(), key, journal.Err, "memberlist",
-		"failed to receive: %v from=%v%s", reason(err), from, hint)
+		"failed to receive: %v from=%v%s", logtext.Reason(err), from, hint)
 }
 
 // streamReplays remembers recent stream requests.

@@ -12,22 +12,13 @@ import (
 // Types of other packages that programs need to use an Agent. They are declared here so that one
 // import is enough.
 type (
-	// Member is the state of a member at one point in time. It must not be modified.
-	//
-	//	Name     string
-	//	Addr     netip.AddrPort    // for gossip
-	//	Tags     map[string]string // see Agent.SetTags
-	//	Status   Status
-	//	Versions Versions          // of the protocols
+	// Member is the state of a member at one point in time. It must not be modified. See
+	// [eventbus.Member] for its fields.
 	Member = eventbus.Member
 	// Status is the status of a [Member], such as [StatusAlive].
 	Status = eventbus.Status
-	// View is a snapshot of the cluster: see [Agent.View]. It must not be modified.
-	//
-	//	Members    []*Member  // in any status, sorted by name
-	//	Local      *Member    // this member
-	//	State      LocalState // its state, such as StateAlive
-	//	Generation uint64     // increases with each change
+	// View is a snapshot of the cluster: see [Agent.View]. It must not be modified. See
+	// [membership.View] for its fields.
 	View = membership.View
 	// LocalState is the state of this member in a [View], such as [StateAlive].
 	LocalState = membership.LocalState
@@ -35,19 +26,7 @@ type (
 	// DistanceTo estimates the round-trip time to another one.
 	Coordinate = coordinate.Coordinate
 	// Event is a change of members, a user event or a query: see [Agent.Subscribe]. It must not be
-	// modified.
-	//
-	//	Type     EventType
-	//	Members  []*Member // that have changed, in the state after the change
-	//
-	//	Name     string    // of a user event or query
-	//	Payload  []byte
-	//	Coalesce bool      // see Agent.UserEvent
-	//	LTime    uint64    // Lamport time: later events have higher ones
-	//
-	//	From     string    // sender of a query; user events do not have it
-	//	Deadline time.Time // for the response to a query
-	//	ID       uint32    // part of QueryID(), which Agent.Respond needs
+	// modified. See [eventbus.Event] for its fields.
 	Event = eventbus.Event
 	// EventType is the type of an [Event], such as [MemberJoin].
 	EventType = eventbus.EventType
@@ -57,27 +36,12 @@ type (
 	Policy = eventbus.Policy
 	// QueryID identifies a query: see [Agent.Respond].
 	QueryID = eventbus.QueryID
-	// QueryParams are the parameters of [Agent.Query]. All fields except Name are optional.
-	//
-	//	Name        string
-	//	Payload     []byte
-	//	Nodes       []string          // names of the members to ask; default: all
-	//	Tags        map[string]string // regular expressions that tags must match
-	//	Timeout     time.Duration     // default: 3.2 s, with hundreds of members 9.6 s
-	//	Ack         bool              // also request a Reply with ReplyAck
-	//	RelayFactor uint8             // members that forward each reply; see Agent.Query
-	//	WaitFull    bool              // wait until the timeout, even if all have responded
-	//	MembersOnly bool              // ignore responses of non-members
+	// QueryParams are the parameters of [Agent.Query]. All fields except Name are optional. The
+	// default Timeout is 3.2 s, and 9.6 s with hundreds of members. See [eventbus.QueryParams] for
+	// its fields.
 	QueryParams = eventbus.QueryParams
-	// KeyResult contains the replies of all members to a key operation: see [Agent.InstallKey].
-	//
-	//	NumNodes    int               // members
-	//	NumResp     int               // responses
-	//	NumErr      int               // errors among them
-	//	Messages    map[string]string // errors and other messages, by member
-	//	Keys        map[string]int    // number of members by key; only of ListKeys
-	//	PrimaryKeys map[string]int    // the same for primary keys
-	//	NotStored   []string          // members that would have other keys after a restart
+	// KeyResult contains the replies of all members to a key operation: see [Agent.InstallKey]. See
+	// [eventbus.KeyResult] for its fields.
 	KeyResult = eventbus.KeyResult
 	// Keyring is an ordered list of encryption keys: see [Config.Keyring].
 	Keyring = envelope.Keyring

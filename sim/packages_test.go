@@ -78,15 +78,21 @@ var packages = map[string]struct {
 	"transport/envelope": {pure, "swim/msgpack"},
 	"transport/memnet":   {plain, "transport"},
 
-	"agent": {timed, `agent/file agent/internal/addrlist agent/internal/addrwatch agent/internal/diag
+	"agent": {timed, `agent/file agent/internal/addrwatch agent/internal/diag
 		agent/internal/force agent/internal/runlink agent/internal/snapfile
+		agent/internal/app agent/internal/joiner agent/internal/nss
 		agent/internal/health agent/internal/logtext agent/internal/netaddr agent/internal/views
 		agent/internal/systimer agent/internal/updates agent/journal eventbus
 		transport/sockerr membership/... swim transport transport/envelope`},
 
+	"agent/internal/app": {timed, `agent/internal/logtext agent/internal/netaddr agent/internal/updates agent/journal
+		eventbus membership swim`},
+	"agent/internal/joiner": {timed, `agent/internal/addrlist agent/internal/diag agent/internal/logtext
+		agent/internal/netaddr agent/internal/views agent/journal eventbus membership swim transport transport/envelope`},
+	"agent/internal/nss": {timed, "agent/file"},
 	"agent/internal/health": {timed, `agent/internal/diag agent/internal/netaddr agent/internal/views agent/journal
 		eventbus membership swim`},
-	"agent/internal/logtext": {timed, "agent/internal/netaddr agent/journal eventbus membership swim"},
+	"agent/internal/logtext": {timed, "agent/internal/netaddr agent/journal eventbus membership swim transport/envelope"},
 	"agent/internal/netaddr": {timed, ""},
 	"agent/internal/views":   {timed, "eventbus membership"},
 

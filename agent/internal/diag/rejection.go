@@ -27,3 +27,7 @@ func IsOtherProtocol(err error) bool {
 	return errors.Is(err, io.EOF) || sockerr.Reset(err) ||
 		errors.Is(err, envelope.ErrType) || errors.Is(err, membership.ErrMessageType)
 }
+
+// LabelRejected is the error that a peer gets for a request with a wrong label. It does not
+// contain the right one.
+const LabelRejected = "wrong or missing cluster label"

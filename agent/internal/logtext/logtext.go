@@ -3,6 +3,7 @@
 package logtext
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"serf/eventbus"
 	"serf/membership"
 	"serf/swim"
+	"serf/transport/envelope"
 )
 
 // Self describes this member.
@@ -239,4 +241,33 @@ func QuoteAll(names []string) []string {
 // which would take long to quote.
 func Payload(payload []byte) []byte {
 	return payload[:min(len(payload), eventbus.UserBytesMax)]
+}
+
+// loggedNamesMax limits the names in a log line.
+const loggedNamesMax = 20
+
+// SomeNames returns the first names for a log line.
+func SomeNames(names []string) string {
+	var quoted []string
+	for _, name := range names[:min(len(names), loggedNamesMax)] {
+		quoted = append(quoted, journal.QuoteUnprintable(name))
+	}
+	return strings.Join(quoted, ", ")
+}
+
+// Reason returns err for a log line. For errors of package envelope it omits the wrapper that could
+// not be decoded.
+func Reason(err error) error {
+	if e, ok := errors.AsType[*envelope.DecodeError](err); ok {
+		return e.Err
+	}
+	return err
+}
+
+// Label describes a cluster label, which may be empty.
+func Label(label string) string {
+	if label == "" {
+		return "no cluster label"
+	}
+	return fmt.Sprintf("the cluster label %q", label)
 }

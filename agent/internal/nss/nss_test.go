@@ -1,4 +1,4 @@
-package agent
+package nss
 
 import (
 	"context"
@@ -26,7 +26,7 @@ esac
 `
 
 func TestLookupUsesNameServiceSwitch(t *testing.T) {
-	plain := fixedNames{
+	plain := testutil.FixedNames{
 		"db1.localhost": {netip.MustParseAddr("10.0.0.1")}, "broken": {netip.MustParseAddr("10.0.0.2")}, "known.dns": nil,
 	}
 	const unknown = "lookup %s: no such host"
@@ -42,7 +42,7 @@ func TestLookupUsesNameServiceSwitch(t *testing.T) {
 			" (asked only /etc/hosts and DNS, not myhostname, sss: fork/exec /no/getent: no such file or directory)"},
 	} {
 		dir := t.TempDir()
-		r := nssResolver{config: filepath.Join(dir, "nsswitch.conf"), getent: tt.getent, plain: plain}
+		r := Resolver{config: filepath.Join(dir, "nsswitch.conf"), getent: tt.getent, plain: plain}
 		testutil.WriteFile(t, r.config, tt.hosts+"\n")
 		if r.getent == "" {
 			r.getent = filepath.Join(dir, "getent")
@@ -65,7 +65,7 @@ func TestDialUsesGetent(t *testing.T) {
 	defer l.Close()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	dir := t.TempDir()
-	r := nssResolver{config: filepath.Join(dir, "nsswitch.conf"), getent: filepath.Join(dir, "getent")}
+	r := Resolver{config: filepath.Join(dir, "nsswitch.conf"), getent: filepath.Join(dir, "getent")}
 	testutil.WriteFile(t, r.config, "hosts: files myhostname\n")
 	if err := os.WriteFile(r.getent, []byte(fakeGetent), 0o755); err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestDialUsesGetent(t *testing.T) {
 		return nil, errors.New("no name server")
 	}}}
 	for host, want := range map[string]string{"db1.localhost": "<nil>", "nope.invalid": "dial tcp: lookup nope.invalid"} {
-		conn, err := r.dial(t.Context(), withoutDNS, "tcp", net.JoinHostPort(host, port))
+		conn, err := r.Dial(t.Context(), withoutDNS, "tcp", net.JoinHostPort(host, port))
 		if !strings.HasPrefix(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", host, err, want)
 		}
@@ -86,7 +86,7 @@ func TestDialUsesGetent(t *testing.T) {
 
 func TestLookupUsesDNSWithoutNameServiceSwitch(t *testing.T) {
 	want := netip.MustParseAddr("10.0.0.1")
-	r := nssResolver{config: filepath.Join(t.TempDir(), "missing"), getent: "/no/getent", plain: fixedNames{"a": {want}}}
+	r := Resolver{config: filepath.Join(t.TempDir(), "missing"), getent: "/no/getent", plain: testutil.FixedNames{"a": {want}}}
 	if got, err := r.LookupNetIP(t.Context(), "ip", "a"); len(got) != 1 || got[0] != want || err != nil {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}

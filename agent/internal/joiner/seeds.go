@@ -1,4 +1,4 @@
-package agent
+package joiner
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 const (
 	// seedsInterval is the time between lookups of a seed whose answer has probably not changed.
 	seedsInterval = 5 * time.Minute
-	// seedsIntervalShort is the interval while it may change: see seeds.isDue.
+	// seedsIntervalShort is the interval while it may change: see Seeds.isDue.
 	seedsIntervalShort = 30 * time.Second
 	// seedsBackoffMin is the first interval after the join, and of a member that is alone. It
 	// doubles up to seedsIntervalShort: when many members start together, the first lookup may find
@@ -30,12 +30,13 @@ const (
 	answerAgeMax = 2 * seedsIntervalShort
 )
 
-// seeds passes the addresses of Config.Seeds to the state machine, which merges with any peer at
+// Seeds passes the addresses of the seeds to the state machine, which merges with any peer at
 // an address from a lookup. Hosts get addresses of former members within minutes. Such an address
 // is therefore passed only if no member was alive at it then, and only until the next lookup ends,
 // with whatever result, or for answerAgeMax.
-type seeds struct {
-	agent   *Agent
+type Seeds struct {
+	joiner  *Joiner
+	replace func(fixed, found []membership.JoinTarget)
 	fixed   []membership.JoinTarget // configured as IP addresses
 	named   []*seed
 	sent    []membership.JoinTarget // last addresses passed to the state machine
@@ -68,14 +69,16 @@ type seedAnswer struct {
 	failed  bool
 }
 
-func newSeeds(a *Agent, addrs []string) *seeds {
-	s := &seeds{agent: a, answers: make(chan seedAnswer)}
+// NewSeeds returns the seeds at addrs. Run calls replace whenever their addresses change, with
+// those that are configured as IP addresses and those from lookups.
+func (j *Joiner) NewSeeds(addrs []string, replace func(fixed, found []membership.JoinTarget)) *Seeds {
+	s := &Seeds{joiner: j, replace: replace, answers: make(chan seedAnswer)}
 	for _, text := range addrs {
-		if err := ValidateJoinAddr(text); err != nil {
-			a.log.Printf(journal.Warn, "agent", "ignored seed: %v", err)
-		} else if list := a.joins.lists[text]; list != nil {
+		if err := Validate(text); err != nil {
+			j.log.Printf(journal.Warn, "agent", "ignored seed: %v", err)
+		} else if list := j.lists[text]; list != nil {
 			s.named = append(s.named, &seed{list: list})
-		} else if host, _ := parseJoinAddr(text, a.joins.port); host.literal() == nil {
+		} else if host, _ := parseJoinAddr(text, j.bound.Port()); host.literal() == nil {
 			s.named = append(s.named, &seed{host: host})
 		} else {
 			s.fixed = append(s.fixed, host.literal()...)
@@ -84,20 +87,16 @@ func newSeeds(a *Agent, addrs []string) *seeds {
 	return s
 }
 
-// run starts after the first successful Join, which decides whether old events are delivered. It
-// returns when ctx ends, or early if all seeds are IP addresses. Each lookup has its own goroutine,
-// so that a slow one delays neither the others nor the withdrawal of old answers.
-func (s *seeds) run(ctx context.Context) {
-	if !receive(ctx, s.agent.joins.joined) {
-		return
-	}
+// Run returns when ctx ends, or early if all seeds are IP addresses. Each lookup has its own
+// goroutine, so that a slow one delays neither the others nor the withdrawal of old answers.
+func (s *Seeds) Run(ctx context.Context) {
 	s.joinedAt = time.Now()
 	var lookUps sync.WaitGroup
 	defer lookUps.Wait()
 	round := time.NewTimer(0)
 	defer round.Stop()
 	for {
-		expiry := s.send(ctx)
+		expiry := s.send()
 		if len(s.named) == 0 {
 			return
 		}
@@ -115,8 +114,8 @@ func (s *seeds) run(ctx context.Context) {
 }
 
 // startRound starts the lookups that are due, and returns the time until the next round.
-func (s *seeds) startRound(ctx context.Context, lookUps *sync.WaitGroup) time.Duration {
-	now, alive := time.Now(), s.agent.aliveMembers()
+func (s *Seeds) startRound(ctx context.Context, lookUps *sync.WaitGroup) time.Duration {
+	now, alive := time.Now(), s.joiner.aliveMembers()
 	present, alone := addrsOf(alive), len(alive) <= 1
 	if slices.ContainsFunc(s.alive, func(m *membership.Member) bool { return !present[netaddr.Unmap(m.Addr)] }) {
 		s.departedAt = now
@@ -138,7 +137,7 @@ func (s *seeds) startRound(ctx context.Context, lookUps *sync.WaitGroup) time.Du
 // isDue reports whether a member that is not alone looks up seed in this round. Programs often ask
 // an interface with a quota. Departures and dead addresses, which large clusters always have,
 // therefore do not make them run more often.
-func (s *seeds) isDue(seed *seed, now time.Time) bool {
+func (s *Seeds) isDue(seed *seed, now time.Time) bool {
 	switch {
 	case now.Sub(s.joinedAt) < seedsUnsettled, now.Sub(seed.startedAt) >= seedsInterval:
 		return true
@@ -148,8 +147,8 @@ func (s *seeds) isDue(seed *seed, now time.Time) bool {
 	return seed.failed || len(seed.missing) > 0 || now.Sub(s.departedAt) < seedsUnsettled
 }
 
-// lookUp reports the answer for seed to run, and again whenever host names in it were resolved.
-func (s *seeds) lookUp(ctx context.Context, seed *seed) {
+// lookUp reports the answer for seed to Run, and again whenever host names in it were resolved.
+func (s *Seeds) lookUp(ctx context.Context, seed *seed) {
 	report := func(a seedAnswer) {
 		select {
 		case s.answers <- a:
@@ -158,9 +157,9 @@ func (s *seeds) lookUp(ctx context.Context, seed *seed) {
 	}
 	answer := s.read(ctx, seed)
 	if answer.err != nil {
-		s.agent.log.PrintfLimitedFor(answer.err.Error(), "seeds", journal.Debug, "agent", "%v", answer.err)
+		s.joiner.log.PrintfLimitedFor(answer.err.Error(), "seeds", journal.Debug, "agent", "%v", answer.err)
 	}
-	present, isSelf := addrsOf(s.agent.aliveMembers()), s.agent.selfAddrs()
+	present, isSelf := addrsOf(s.joiner.aliveMembers()), s.joiner.selfAddrs()
 	isKnown := func(t membership.JoinTarget) bool { return present[t.Addr] || isSelf(t.Addr) }
 	// Members are removed before the sample is drawn, since a long list consists mostly of them.
 	entries := slices.DeleteFunc(slices.Clone(answer.entries), func(e addrlist.Entry) bool {
@@ -173,10 +172,10 @@ func (s *seeds) lookUp(ctx context.Context, seed *seed) {
 	}
 	names, cancel := context.WithDeadline(ctx, answer.at.Add(answerAgeMax))
 	defer cancel()
-	for batch := range resolve(names, s.agent.joins.resolver, sample(entries), DefaultPort) {
+	for batch := range resolve(names, s.joiner.resolver, sample(entries), DefaultPort) {
 		for _, r := range batch {
 			if seed.list != nil && ctx.Err() == nil {
-				seed.list.logEntryError(s.agent.log, r.err)
+				seed.list.logEntryError(s.joiner.log, r.err)
 			}
 			result.missing = slices.Concat(result.missing, slices.DeleteFunc(r.targets, isKnown))
 		}
@@ -188,11 +187,11 @@ func (s *seeds) lookUp(ctx context.Context, seed *seed) {
 }
 
 // read returns the current addresses of seed.
-func (s *seeds) read(ctx context.Context, seed *seed) listAnswer {
+func (s *Seeds) read(ctx context.Context, seed *seed) listAnswer {
 	if seed.list != nil {
-		return seed.list.lookUp(ctx, s.agent.joins.resolver)
+		return seed.list.lookUp(ctx, s.joiner.resolver)
 	}
-	r := seed.host.lookUp(ctx, s.agent.joins.resolver)
+	r := seed.host.lookUp(ctx, s.joiner.resolver)
 	answer := listAnswer{at: time.Now(), err: r.err}
 	for _, t := range r.targets {
 		text := t.Addr.String()
@@ -206,7 +205,7 @@ func (s *seeds) read(ctx context.Context, seed *seed) listAnswer {
 
 // send passes the current addresses to the state machine if they have changed. The result receives
 // when the first of them expires.
-func (s *seeds) send(ctx context.Context) (expiry <-chan time.Time) {
+func (s *Seeds) send() (expiry <-chan time.Time) {
 	targets, first := slices.Clone(s.fixed), 2*answerAgeMax
 	for _, seed := range s.named {
 		if left := time.Until(seed.expires); left > 0 && len(seed.missing) > 0 {
@@ -218,18 +217,14 @@ func (s *seeds) send(ctx context.Context) (expiry <-chan time.Time) {
 	if slices.Equal(targets, s.sent) {
 		return expiry
 	}
-	// This fails only if the agent stops.
-	_, _ = s.agent.do(ctx, command{run: func(l *loop, now time.Time) error {
-		l.cluster.ReplaceSeeds(now, s.fixed, targets[len(s.fixed):])
-		return nil
-	}})
+	s.replace(s.fixed, targets[len(s.fixed):])
 	s.sent = targets
 	return expiry
 }
 
 // aliveMembers returns the members that are alive, including the local one.
-func (a *Agent) aliveMembers() []*membership.Member {
-	return slices.DeleteFunc(slices.Clone(a.Members()), func(m *membership.Member) bool { return m.Status != eventbus.StatusAlive })
+func (j *Joiner) aliveMembers() []*membership.Member {
+	return slices.DeleteFunc(slices.Clone(j.views.Latest().Members), func(m *membership.Member) bool { return m.Status != eventbus.StatusAlive })
 }
 
 func addrsOf(members []*membership.Member) map[netip.AddrPort]bool {

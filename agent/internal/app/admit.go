@@ -1,10 +1,10 @@
-package agent
+package app
 
 import (
 	"errors"
 	"fmt"
-	"net/netip"
 
+	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
@@ -17,11 +17,11 @@ var errRejected = errors.New("its sender was rejected by Config.Admit")
 // admission applies Config.Admit in the failure detector.
 type admission struct {
 	local string
-	admit func(*Member) error
+	admit func(*eventbus.Member) error
 }
 
-// addAdmission makes s ask admit, in addition to the functions that s already has.
-func addAdmission(s *swim.Config, admit func(*Member) error) {
+// AddAdmission makes s ask admit, in addition to the functions that s already has.
+func AddAdmission(s *swim.Config, admit func(*eventbus.Member) error) {
 	a, member, merge := admission{s.Name, admit}, s.Admit, s.AdmitMerge
 	s.Admit = func(info *swim.Info) error {
 		if err := a.check(info); err != nil || member == nil {
@@ -48,9 +48,9 @@ func (a admission) check(info *swim.Info) (err error) {
 		}
 	}()
 	tags, _ := membership.DecodeTags(info.Meta) // the member list also has those before an error
-	return a.admit(&Member{
-		Name: info.Name, Addr: netip.AddrPortFrom(info.Addr.Addr().Unmap(), info.Addr.Port()),
-		Tags: tags, Status: StatusAlive, Versions: eventbus.Versions(info.Versions),
+	return a.admit(&eventbus.Member{
+		Name: info.Name, Addr: netaddr.Unmap(info.Addr),
+		Tags: tags, Status: eventbus.StatusAlive, Versions: eventbus.Versions(info.Versions),
 	})
 }
 
@@ -66,10 +66,4 @@ func (a admission) checkJoin(members []swim.MemberState) (err error) {
 		err = fmt.Errorf("%s: %w", journal.QuoteUnprintable(m.Info.Name), err)
 	}
 	return err
-}
-
-// reportProbe passes the round-trip time of a probe to the application, unless it is too busy.
-func (p *application) reportProbe(e *swim.Event) {
-	member, rtt := e.Info.Name, e.RTT
-	p.addBulk("Config.OnProbe", 1, func(int) { p.onProbe(member, rtt) })
 }

@@ -1,4 +1,4 @@
-package agent
+package joiner
 
 import (
 	"context"
@@ -30,11 +30,28 @@ const (
 
 var errAbandoned = errors.New("no answer yet, and another address has responded")
 
+// ErrNoState is matched by the failures of members whose state was not merged.
+var ErrNoState = errors.New("state of the application is missing")
+
+// Contact exchanges the member lists with targets concurrently.
+type Contact func(ctx context.Context, targets []membership.JoinTarget) Result
+
+// Result is the outcome of a Contact.
+type Result struct {
+	Joined   int
+	Failures []membership.JoinFailure
+	Err      error // why no target could be contacted at all
+	// Merges has an element for each state of an application that has arrived. Err is nil if it was
+	// merged. Target is zero if the state is from another member.
+	Merges []membership.JoinFailure
+}
+
 // joinAttempt is one call of Join. It contacts each address as soon as it is known, so that a slow
 // lookup or a dead host does not delay the others.
 type joinAttempt struct {
-	agent     *Agent
-	replay    bool
+	*Joiner
+	exchange  Contact
+	label     string        // that the agent sends
 	succeeded chan struct{} // closed when the first address was joined
 
 	mu     sync.Mutex
@@ -46,14 +63,18 @@ type joinAttempt struct {
 	stateErr error // why it has not merged another one
 }
 
-// join returns the number of addresses that were joined. failures contains an error for each of
-// addrs that was not. There is none for a seed that leads only to this agent.
-func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
-	j := &joinAttempt{agent: a, replay: replay, succeeded: make(chan struct{}), tried: make(map[netip.AddrPort]bool)}
-	lists, hosts, failures := a.joins.joinLists(addrs)
+// Join returns the number of addresses that were joined. failures contains an error for each of
+// addrs that was not. There is none for a seed that leads only to this agent. label is the
+// cluster label that c sends.
+func (j *Joiner) Join(ctx context.Context, addrs []string, label string, c Contact) (n int, failures []error, err error) {
+	a := &joinAttempt{Joiner: j, exchange: c, label: label, succeeded: make(chan struct{}), tried: make(map[netip.AddrPort]bool)}
+	return a.run(ctx, addrs)
+}
+
+func (j *joinAttempt) run(ctx context.Context, addrs []string) (n int, failures []error, err error) {
+	lists, hosts, failures := j.joinLists(addrs)
 	lookUps, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer context.AfterFunc(a.ctx, func() { cancel(ErrClosed) })()
 	graceEnd := time.After(lookUpGrace)
 	go func() {
 		if receive(lookUps, j.succeeded) && receive(lookUps, graceEnd) {
@@ -83,8 +104,6 @@ func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, f
 	}
 	switch {
 	case j.joined > 0:
-	case a.ctx.Err() != nil:
-		return 0, nil, ErrClosed
 	case j.err != nil:
 		return 0, nil, j.err
 	case len(j.tried) == 0:
@@ -109,7 +128,7 @@ func (j *joinAttempt) joinHosts(ctx, lookUps context.Context, hosts []string) []
 	unresolved, failed := make([]error, len(hosts)), make([][]error, len(hosts))
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, lookUpsMax)
-	for batch := range resolve(lookUps, j.agent.joins.resolver, listEntries(hosts), j.agent.joins.port) {
+	for batch := range resolve(lookUps, j.resolver, listEntries(hosts), j.bound.Port()) {
 		var targets []membership.JoinTarget
 		owner := make(map[netip.AddrPort]int)
 		for _, r := range batch {
@@ -127,7 +146,7 @@ func (j *joinAttempt) joinHosts(ctx, lookUps context.Context, hosts []string) []
 		wg.Go(func() {
 			for _, f := range j.contact(ctx, targets) {
 				i := owner[f.Target.Addr]
-				failed[i] = append(failed[i], j.explain(f))
+				failed[i] = append(failed[i], joinFailure(f, j.label))
 			}
 			<-slots
 		})
@@ -147,22 +166,24 @@ func (j *joinAttempt) claim(addr netip.AddrPort) bool {
 
 // contact joins targets concurrently, and returns those that have failed.
 func (j *joinAttempt) contact(ctx context.Context, targets []membership.JoinTarget) []membership.JoinFailure {
-	r := j.agent.execute(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
-		return l.cluster.Join(now, tok, targets, !j.replay)
-	}})
-	done, err := r.done, r.err
-	for _, m := range r.merges {
-		if err := j.awaitState(ctx, m); err != nil && m.target.Addr.IsValid() {
-			done.Joined--
-			done.Failures = append(done.Failures, membership.JoinFailure{Target: m.target, Err: err})
-		}
-	}
+	done := j.exchange(ctx, targets)
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	for _, m := range done.Merges {
+		if m.Err == nil {
+			j.hasState = true
+			continue
+		}
+		j.stateErr = fmt.Errorf("%w: %w", ErrNoState, m.Err)
+		if m.Target.Addr.IsValid() {
+			done.Joined--
+			done.Failures = append(done.Failures, membership.JoinFailure{Target: m.Target, Err: j.stateErr})
+		}
+	}
 	if done.Joined == 0 && len(done.Failures) == 0 {
-		j.err = err
+		j.err = done.Err
 		for _, t := range targets {
-			done.Failures = append(done.Failures, membership.JoinFailure{Target: t, Err: err})
+			done.Failures = append(done.Failures, membership.JoinFailure{Target: t, Err: done.Err})
 		}
 	}
 	if j.joined == 0 && done.Joined > 0 {
@@ -170,23 +191,6 @@ func (j *joinAttempt) contact(ctx context.Context, targets []membership.JoinTarg
 	}
 	j.joined += done.Joined
 	return done.Failures
-}
-
-// awaitState waits until the application has merged a state, and records the result.
-func (j *joinAttempt) awaitState(ctx context.Context, m pendingMerge) error {
-	err := j.agent.state.await(ctx, j.agent.stopped, m)
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if err == nil {
-		j.hasState = true
-		return nil
-	}
-	j.stateErr = fmt.Errorf("%w: %w", ErrNoState, err)
-	return j.stateErr
-}
-
-func (j *joinAttempt) explain(f membership.JoinFailure) error {
-	return joinFailure(f, j.agent.labels.current.Load().SentLabel())
 }
 
 // listAttempt joins one member of a list.
@@ -206,14 +210,14 @@ type listAttempt struct {
 
 // run contacts listDialsMax addresses at a time until the join has succeeded, or all have failed.
 func (l *listAttempt) run(ctx context.Context) {
-	answer := l.list.lookUp(ctx, l.agent.joins.resolver)
+	answer := l.list.lookUp(ctx, l.resolver)
 	l.total, l.unresolved = len(answer.entries), answer.err
 
 	ctx, cancel := context.WithCancel(ctx)
 	var contacts sync.WaitGroup
 	defer contacts.Wait()
 	defer cancel()
-	arrivals := resolve(ctx, l.agent.joins.resolver, sample(answer.entries), DefaultPort)
+	arrivals := resolve(ctx, l.resolver, sample(answer.entries), DefaultPort)
 	results := make(chan []membership.JoinFailure, hostAddrsMax)
 	delay := time.NewTicker(listDelay)
 	defer delay.Stop()
@@ -256,12 +260,12 @@ func (l *listAttempt) run(ctx context.Context) {
 
 // add queues the addresses in batch, except those of this agent.
 func (l *listAttempt) add(batch []resolved) {
-	isSelf := l.agent.selfAddrs()
+	isSelf := l.selfAddrs()
 	for _, r := range batch {
 		if r.err != nil && l.unresolved == nil {
 			l.unresolved = fmt.Errorf("failed to resolve %s: %w", l.list.text, r.err)
 		}
-		l.list.logEntryError(l.agent.log, r.err)
+		l.list.logEntryError(l.log, r.err)
 		for _, t := range r.targets {
 			if isSelf(t.Addr) {
 				l.hasSelf = true
@@ -282,9 +286,9 @@ func (l *listAttempt) next() (targets []membership.JoinTarget) {
 		}
 	}
 	if name, list := journal.QuoteUnprintable(l.list.text), strings.Join(texts, ", "); l.started == 0 && len(texts) > 0 {
-		l.agent.log.Printf(journal.Info, "agent", "resolved %s to %s, trying %s", name, addressCount(l.total), list)
+		l.log.Printf(journal.Info, "agent", "resolved %s to %s, trying %s", name, addressCount(l.total), list)
 	} else if len(texts) > 0 {
-		l.agent.log.Printf(journal.Info, "agent", "no address of %s has responded, trying %s", name, list)
+		l.log.Printf(journal.Info, "agent", "no address of %s has responded, trying %s", name, list)
 	}
 	n := len(targets)
 	l.started, l.contacted, l.pending = l.started+n, l.contacted+n, l.pending+n
@@ -302,11 +306,11 @@ func addressCount(n int) string {
 func (l *listAttempt) finish(failures []membership.JoinFailure) {
 	l.pending--
 	for _, f := range failures {
-		if l.agent.isUnboundOwnAddr(f) {
+		if l.isUnboundOwnAddr(f) {
 			l.hasSelf = true
 			l.contacted--
 		} else {
-			l.lastFail = l.explain(f)
+			l.lastFail = joinFailure(f, l.label)
 		}
 	}
 }
@@ -317,7 +321,7 @@ var errOnlySelf = errors.New("it contains only the address of this agent")
 // failure returns why no member of the list was joined. It returns nil if the list contains only
 // this agent and is a seed: it is then looked up again.
 func (l *listAttempt) failure() error {
-	text, port, hint := l.list.text, l.agent.joins.port, ""
+	text, port, hint := l.list.text, l.bound.Port(), ""
 	if l.list.dns != nil && l.list.dns.port == DefaultPort && port != DefaultPort {
 		hint = fmt.Sprintf(" (this agent uses port %d; to join the same port, use dns+%s:%d)", port, l.list.dns.host, port)
 	}

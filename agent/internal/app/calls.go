@@ -1,7 +1,9 @@
-package agent
+// Package app connects an agent with the program that embeds it. It queues the calls of that
+// program, adds its state to push/pulls, and sends its updates. It does not know the event loop or
+// the sockets, and never makes them wait for the program.
+package app
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"runtime/debug"
@@ -10,18 +12,8 @@ import (
 	"time"
 
 	"serf/agent/journal"
-	"serf/eventbus"
 	"serf/membership"
-)
-
-// Limits of messages in bytes.
-const (
-	// MessageBytesMax is the maximum length of a message for [Agent.Send]: 1 MiB.
-	MessageBytesMax = eventbus.MessageBytesMax
-	// BroadcastBytesMax is the maximum length of a message for [Agent.Publish], [Agent.Broadcast]
-	// and [Agent.SendDatagram]: 1 KiB. A message must also fit into one packet, so the limit can be
-	// lower with small packets, or if the label or the name of the sender has more than 64 bytes.
-	BroadcastBytesMax = eventbus.BroadcastBytesMax
+	"serf/swim"
 )
 
 const (
@@ -29,7 +21,7 @@ const (
 	callsMax = 1024
 	// callBytesMax is the maximum total length of their messages and states. The state of one
 	// member always fits.
-	callBytesMax = 2 * StateBytesMax
+	callBytesMax = 2 * membership.ApplicationStateMax
 	// bulkMax is the maximum number of packets with messages that wait for the application. Further
 	// updates wait at their senders.
 	bulkMax = 256
@@ -45,23 +37,20 @@ const (
 	closeTimeout = 3 * time.Second
 )
 
-// Message is a message of another member's application. The receiver may keep and modify it.
-type Message struct {
-	From    string // name of the member
-	Payload []byte
-	// Broadcast reports that it was sent to all members.
-	Broadcast bool
+// Callbacks are the functions of the embedding program. Each may be nil.
+type Callbacks struct {
+	Message    func(from string, payload []byte, broadcast bool)
+	Missed     func(from string)
+	StateError func(error)
+	Probe      func(member string, rtt time.Duration)
 }
 
-// application calls the functions that the embedding program has configured, one at a time. The
+// Calls calls the functions that the embedding program has configured, one at a time. The
 // goroutine that calls them runs only while there are calls.
-type application struct {
-	onMessage    func(Message)
-	onMissed     func(from string)
-	onStateError func(error)
-	onProbe      func(member string, rtt time.Duration)
-	log          *journal.Journal
-	direct       chan struct{} // holds a token per message whose sender waits
+type Calls struct {
+	on     Callbacks
+	log    *journal.Journal
+	direct chan struct{} // holds a token per message whose sender waits
 
 	messagesDropped, statesDropped atomic.Uint64
 
@@ -94,17 +83,20 @@ type series struct {
 	do      func(i int)
 }
 
-func newApplication(cfg *Config) *application {
-	return &application{
-		onMessage: cfg.OnMessage, onMissed: cfg.OnMissed, onStateError: cfg.OnStateError, onProbe: cfg.OnProbe,
-		log: cfg.Log, direct: make(chan struct{}, directMax),
-	}
+// NewCalls returns an empty queue.
+func NewCalls(on Callbacks, log *journal.Journal) *Calls {
+	return &Calls{on: on, log: log, direct: make(chan struct{}, directMax)}
+}
+
+// Dropped returns the numbers of messages and states for which there was no room.
+func (p *Calls) Dropped() (messages, states uint64) {
+	return p.messagesDropped.Load(), p.statesDropped.Load()
 }
 
 // add queues a call. It returns nil if too many calls are waiting. Otherwise, the channel receives
 // nil after the call, or an error if the call panics or is skipped. It is skipped if ctx ends
 // first.
-func (p *application) add(ctx context.Context, name string, bytes int, do func()) <-chan error {
+func (p *Calls) add(ctx context.Context, name string, bytes int, do func()) <-chan error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || len(p.queue) >= callsMax || p.bytes+bytes > callBytesMax {
@@ -114,7 +106,7 @@ func (p *application) add(ctx context.Context, name string, bytes int, do func()
 }
 
 // addBeyondLimits queues a call even if too many are waiting. The caller must limit such calls.
-func (p *application) addBeyondLimits(do func()) {
+func (p *Calls) addBeyondLimits(do func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.closed {
@@ -123,7 +115,7 @@ func (p *application) addBeyondLimits(do func()) {
 }
 
 // push queues c and returns its field done. The caller holds p.mu.
-func (p *application) push(c call) <-chan error {
+func (p *Calls) push(c call) <-chan error {
 	c.done = make(chan error, 1)
 	p.queue = append(p.queue, c)
 	p.bytes += c.bytes
@@ -132,7 +124,7 @@ func (p *application) push(c call) <-chan error {
 }
 
 // addBulk queues n short calls, at least one. It returns false if too many are waiting.
-func (p *application) addBulk(name string, n int, do func(i int)) bool {
+func (p *Calls) addBulk(name string, n int, do func(i int)) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || len(p.bulk) >= bulkMax || time.Duration(p.bulkCalls)*p.bulkCall > bulkWaitMax {
@@ -145,7 +137,7 @@ func (p *application) addBulk(name string, n int, do func(i int)) bool {
 }
 
 // start starts the goroutine unless it is running. The caller holds p.mu.
-func (p *application) start() {
+func (p *Calls) start() {
 	if p.idle == nil {
 		p.idle = make(chan struct{})
 		go p.run(p.idle)
@@ -153,7 +145,7 @@ func (p *application) start() {
 }
 
 // run makes calls until there are none.
-func (p *application) run(idle chan struct{}) {
+func (p *Calls) run(idle chan struct{}) {
 	defer close(idle)
 	for c, ok := p.next(); ok; c, ok = p.next() {
 		if err := p.call(c); c.done != nil {
@@ -163,7 +155,7 @@ func (p *application) run(idle chan struct{}) {
 }
 
 // next removes the next call. If there is none, the goroutine must end.
-func (p *application) next() (c call, ok bool) {
+func (p *Calls) next() (c call, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.isBulk && !p.since.IsZero() {
@@ -186,7 +178,7 @@ func (p *application) next() (c call, ok bool) {
 }
 
 // nextBulk removes the next call of the first series. The caller holds p.mu.
-func (p *application) nextBulk() call {
+func (p *Calls) nextBulk() call {
 	s := p.bulk[0]
 	p.bulkCalls--
 	if p.bulk[0].next++; p.bulk[0].next == s.n {
@@ -197,7 +189,7 @@ func (p *application) nextBulk() call {
 }
 
 // call runs c. It returns an error if ctx has ended or the application panics.
-func (p *application) call(c call) error {
+func (p *Calls) call(c call) error {
 	if c.ctx.Err() != nil {
 		return c.ctx.Err()
 	}
@@ -205,7 +197,7 @@ func (p *application) call(c call) error {
 }
 
 // protect calls do, which is called name in the log. It returns an error if do panics.
-func (p *application) protect(name string, do func()) (err error) {
+func (p *Calls) protect(name string, do func()) (err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("agent: panic in %s: %v", name, cause)
@@ -218,7 +210,7 @@ func (p *application) protect(name string, do func()) (err error) {
 }
 
 // busyFor returns how long the running call has taken so far, or 0 if there is none.
-func (p *application) busyFor() time.Duration {
+func (p *Calls) busyFor() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.since.IsZero() {
@@ -228,44 +220,14 @@ func (p *application) busyFor() time.Duration {
 }
 
 // stateError reports err to the application, in the goroutine of its calls.
-func (p *application) stateError(err error) {
-	if p.onStateError != nil {
-		p.onStateError(err)
+func (p *Calls) stateError(err error) {
+	if p.on.StateError != nil {
+		p.on.StateError(err)
 	}
-}
-
-// onMessageName is the name of the calls that pass on messages.
-const onMessageName = "Config.OnMessage"
-
-// receive queues a message for the application. It is skipped if ctx ends first.
-func (p *application) receive(ctx context.Context, m *membership.ApplicationMessage) <-chan error {
-	done := p.add(ctx, onMessageName, len(m.Payload), func() {
-		p.onMessage(Message{From: m.From, Payload: m.Payload, Broadcast: m.Exchange == 0})
-	})
-	if done == nil {
-		p.messagesDropped.Add(1)
-	}
-	return done
-}
-
-// receiveAll queues the messages of one packet, after a call of OnMissed if earlier ones were
-// missed. It returns false if there is no room.
-func (p *application) receiveAll(from string, missed bool, payloads [][]byte, broadcast bool) bool {
-	first := 0
-	if missed && p.onMissed != nil {
-		first = 1
-	}
-	return first+len(payloads) == 0 || p.addBulk(onMessageName, first+len(payloads), func(i int) {
-		if i < first {
-			p.onMissed(from)
-			return
-		}
-		p.onMessage(Message{From: from, Payload: bytes.Clone(payloads[i-first]), Broadcast: broadcast})
-	})
 }
 
 // waitingMessages returns the number of messages in the queues. The caller holds p.mu.
-func (p *application) waitingMessages() (n int) {
+func (p *Calls) waitingMessages() (n int) {
 	for _, c := range p.queue {
 		if c.name == onMessageName {
 			n++
@@ -279,12 +241,12 @@ func (p *application) waitingMessages() (n int) {
 	return n
 }
 
-// close drops all calls that have not started, and waits for the running one.
-func (p *application) close() {
+// Close drops all calls that have not started, and waits for the running one.
+func (p *Calls) Close() {
 	p.mu.Lock()
 	p.closed = true
 	for _, c := range p.queue {
-		c.done <- ErrClosed
+		c.done <- context.Canceled
 	}
 	dropped, idle := p.waitingMessages(), p.idle
 	p.queue, p.bulk = nil, nil
@@ -302,4 +264,10 @@ func (p *application) close() {
 	case <-timeout.C:
 		p.log.Printf(journal.Warn, "agent", "shutdown: the application has been busy for %v", closeTimeout)
 	}
+}
+
+// ReportProbe passes the round-trip time of a probe to the application, unless it is too busy.
+func (p *Calls) ReportProbe(e *swim.Event) {
+	member, rtt := e.Info.Name, e.RTT
+	p.addBulk("Config.OnProbe", 1, func(int) { p.on.Probe(member, rtt) })
 }

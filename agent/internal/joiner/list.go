@@ -1,4 +1,4 @@
-package agent
+package joiner
 
 import (
 	"cmp"
@@ -15,11 +15,7 @@ import (
 	"time"
 
 	"serf/agent/internal/addrlist"
-	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
-	"serf/membership"
-	"serf/swim"
-	"serf/transport"
 )
 
 // programInterval is the minimum time between two runs of a program, which often asks an interface
@@ -86,7 +82,7 @@ func parseJoinList(text string) (*joinList, error) {
 // joinLists returns the lists in addrs, and the other addresses. Lists that read files or run
 // programs must be in Config.Seeds, because clients that may join other members must not be able to
 // do that.
-func (j *joins) joinLists(addrs []string) (lists []*joinList, hosts []string, failures []error) {
+func (j *Joiner) joinLists(addrs []string) (lists []*joinList, hosts []string, failures []error) {
 	for _, text := range addrs {
 		l, err := j.lists[text], error(nil)
 		if l == nil {
@@ -231,27 +227,4 @@ func (l *joinList) hint(err error) string {
 		return " (the name needs SRV records)"
 	}
 	return " (the name needs A or AAAA records)"
-}
-
-// selfAddrs returns a function that reports whether an address leads to this agent.
-func (a *Agent) selfAddrs() func(netip.AddrPort) bool {
-	bound := a.LocalAddr()
-	own := []netip.AddrPort{bound, a.View().Local.Addr}
-	if bound.Addr().IsUnspecified() {
-		own = append(own, netaddr.OfHost(bound.Port())...)
-	}
-	return func(addr netip.AddrPort) bool {
-		return slices.ContainsFunc(own, func(o netip.AddrPort) bool { return swim.SameAddr(o, addr) })
-	}
-}
-
-// isUnboundOwnAddr reports whether f is the refusal of another address of this host, such as the
-// IPv4 address of an agent that is bound to IPv6. A list with that address means this agent. Other
-// loopback addresses of the bound family are not of this kind: they are for other agents.
-func (a *Agent) isUnboundOwnAddr(f membership.JoinFailure) bool {
-	bound, addr := netaddr.Unmap(a.LocalAddr()), f.Target.Addr
-	if addr.Addr().IsLoopback() && addr.Addr().Is4() == bound.Addr().Is4() {
-		return false
-	}
-	return transport.Refused(f.Err) && slices.Contains(netaddr.OfHost(bound.Port()), addr)
 }

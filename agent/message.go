@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"serf/agent/internal/app"
 	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/eventbus"
@@ -17,17 +18,32 @@ import (
 	"serf/swim"
 )
 
-// Errors that the sender of a direct message receives. Earlier releases also send busyText alone,
-// which does not prove that the message was not delivered.
+// Limits of messages in bytes.
 const (
-	notDeliveredText = "not delivered: "
-
-	busyText          = "application is busy"
-	noReceiverText    = "no application receives messages"
-	otherReceiverText = "another member has the address"
-	failedText        = "application failed to process the message"
-	unfinishedText    = "application has not finished in time"
+	// MessageBytesMax is the maximum length of a message for [Agent.Send]: 1 MiB.
+	MessageBytesMax = eventbus.MessageBytesMax
+	// BroadcastBytesMax is the maximum length of a message for [Agent.Publish], [Agent.Broadcast]
+	// and [Agent.SendDatagram]: 1 KiB. A message must also fit into one packet, so the limit can be
+	// lower with small packets, or if the label or the name of the sender has more than 64 bytes.
+	BroadcastBytesMax = eventbus.BroadcastBytesMax
 )
+
+// Message is a message of another member's application. The receiver may keep and modify it.
+type Message struct {
+	From    string // name of the member
+	Payload []byte
+	// Broadcast reports that it was sent to all members.
+	Broadcast bool
+}
+
+// newCalls returns the queue for the functions in cfg.
+func newCalls(cfg *Config) *app.Calls {
+	on := app.Callbacks{Missed: cfg.OnMissed, StateError: cfg.OnStateError, Probe: cfg.OnProbe}
+	if receive := cfg.OnMessage; receive != nil {
+		on.Message = func(from string, payload []byte, broadcast bool) { receive(Message{from, payload, broadcast}) }
+	}
+	return app.NewCalls(on, cfg.Log)
+}
 
 // Send sends payload to the application of one member, at most [MessageBytesMax] bytes. It returns
 // when [Config.OnMessage] has returned there, after 10 s at most. Another member that has taken
@@ -77,14 +93,14 @@ func sendError(err error) error {
 	switch {
 	case isStream && stream.Failure != swim.FailureNoReply:
 		return notDelivered(err)
-	case errors.Is(err, errDials), replied(notDeliveredText + busyText):
+	case errors.Is(err, errDials), replied(app.NotDeliveredText + app.BusyText):
 		return notDelivered(ErrBusy)
-	case replied(busyText):
+	case replied(app.BusyText):
 		return ErrBusy
-	case replied(noReceiverText):
+	case replied(app.NoReceiverText):
 		return notDelivered(ErrNoReceiver)
-	case replied(otherReceiverText):
-		return notDelivered(fmt.Errorf("%w: %s", ErrUnknownMember, otherReceiverText))
+	case replied(app.OtherReceiverText):
+		return notDelivered(fmt.Errorf("%w: %s", ErrUnknownMember, app.OtherReceiverText))
 	}
 	return err
 }
@@ -107,52 +123,22 @@ func (a *Agent) ignoresMessages(ctx context.Context, member string) bool {
 // onMessage passes a message to the application. A message over a stream is passed on by the
 // goroutine of the stream, which then replies.
 func (l *loop) onMessage(m *membership.ApplicationMessage) {
-	app := l.agent.application
+	calls := l.agent.calls
 	reply, open := l.accepted[m.Exchange]
 	r := response{message: m}
 	switch {
 	case m.To != 0 && m.To != eventbus.ReceiverID(l.agent.name):
-		r = response{body: rejection(otherReceiverText)}
-	case app.onMessage == nil && m.To != 0:
-		r = response{body: rejection(noReceiverText)}
-	case app.onMessage == nil:
+		r = response{body: app.Rejection(app.OtherReceiverText)}
+	case !calls.HasReceiver() && m.To != 0:
+		r = response{body: app.Rejection(app.NoReceiverText)}
+	case !calls.HasReceiver():
 		return // earlier releases expect a closed stream
 	case m.Exchange == 0:
-		app.receive(context.Background(), m)
+		calls.Receive(context.Background(), m)
 		return
 	}
 	if open {
 		delete(l.accepted, m.Exchange)
 		reply <- r
 	}
-}
-
-// rejection returns the reply to a message that the application will never get.
-func rejection(reason string) []byte { return swim.AppendErrorMessage(nil, notDeliveredText+reason) }
-
-// reply waits until the application has processed a direct message. It returns the reply for the
-// sender.
-func (p *application) reply(ctx context.Context, m *membership.ApplicationMessage) []byte {
-	select {
-	case p.direct <- struct{}{}:
-		defer func() { <-p.direct }()
-	default:
-		p.messagesDropped.Add(1)
-		return rejection(busyText)
-	}
-	done := p.receive(ctx, m)
-	if done == nil {
-		return rejection(busyText)
-	}
-	select {
-	case err := <-done:
-		if err == nil {
-			return swim.AppendUserReply(nil)
-		}
-		if ctx.Err() == nil {
-			return swim.AppendErrorMessage(nil, failedText)
-		}
-	case <-ctx.Done():
-	}
-	return swim.AppendErrorMessage(nil, unfinishedText)
 }

@@ -1,4 +1,4 @@
-package agent
+package joiner
 
 import (
 	"cmp"
@@ -32,16 +32,6 @@ type joinAddr struct {
 	name string // of the member; may be empty
 	host string
 	port uint16
-}
-
-// ValidateJoinAddr returns an error if text does not have the form of a join address. It does not
-// look up host names.
-func ValidateJoinAddr(text string) error {
-	list, err := parseJoinList(text)
-	if list == nil && err == nil {
-		_, err = parseJoinAddr(text, 1)
-	}
-	return err
 }
 
 // parseJoinAddr parses text. A host in brackets may be followed by a port. Otherwise a text with
@@ -240,4 +230,34 @@ func mistakeHint(text string) string {
 		return " (" + mistake + ")"
 	}
 	return ""
+}
+
+// Validate returns an error if text does not have the form of a join address. It does not
+// look up host names.
+func Validate(text string) error {
+	list, err := parseJoinList(text)
+	if list == nil && err == nil {
+		_, err = parseJoinAddr(text, 1)
+	}
+	return err
+}
+
+// Resolve returns the IP addresses of a join address. Those of single hosts get defaultPort if they
+// have none.
+func Resolve(ctx context.Context, r Resolver, text string, defaultPort uint16) ([]netip.AddrPort, error) {
+	entries := listEntries([]string{text})
+	list, err := parseJoinList(text)
+	if list != nil {
+		defaultPort = DefaultPort
+		entries, err = list.read(ctx, r)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("failed to resolve %s: %w", text, err)
+	}
+	targets, failures := resolveAll(ctx, r, entries, defaultPort)
+	addrs := make([]netip.AddrPort, len(targets))
+	for i, t := range targets {
+		addrs[i] = t.Addr
+	}
+	return addrs, errors.Join(failures...)
 }

@@ -1,4 +1,6 @@
-package agent
+// Package nss finds host names like the programs that use the C library. It has no state, and knows
+// nothing of members or join addresses.
+package nss
 
 import (
 	"context"
@@ -14,37 +16,27 @@ import (
 	"serf/agent/file"
 )
 
-// Resolver looks up host names. It is implemented by *net.Resolver. Join addresses with "srv+" also
-// need its method LookupSRV.
-type Resolver interface {
-	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
-}
+// System uses the configuration of this host.
+var System = Resolver{config: "/etc/nsswitch.conf", getent: "getent", plain: net.DefaultResolver}
 
-var _ Resolver = (*net.Resolver)(nil)
-
-// SystemResolver finds host names like the other programs of the host. Package net, which is built
-// without cgo, knows only /etc/hosts and DNS. On hosts whose /etc/nsswitch.conf names further
-// sources, such as mDNS, systemd or LDAP, getent is asked.
-var SystemResolver Resolver = hostResolver
-
-var hostResolver = nssResolver{config: "/etc/nsswitch.conf", getent: "getent", plain: net.DefaultResolver}
-
-// nssConfigBytesMax is the maximum size of /etc/nsswitch.conf, which usually has 500 bytes.
-const nssConfigBytesMax = 64 << 10
+// configBytesMax is the maximum size of /etc/nsswitch.conf, which usually has 500 bytes.
+const configBytesMax = 64 << 10
 
 // getentNotFound is the exit status of getent for a name that no source knows.
 const getentNotFound = 2
 
-// nssResolver looks up host names by the sources that the name service switch of the C library
+// Resolver looks up host names by the sources that the name service switch of the C library
 // uses.
-type nssResolver struct {
+type Resolver struct {
 	config string // path of nsswitch.conf
 	getent string // command that asks all sources in their order
-	plain  Resolver
+	plain  interface {
+		LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
+	}
 }
 
-// LookupNetIP implements Resolver.
-func (r nssResolver) LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error) {
+// LookupNetIP is like the method of net.Resolver.
+func (r Resolver) LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error) {
 	sources := r.pluginSources()
 	if len(sources) == 0 {
 		return r.plain.LookupNetIP(ctx, network, host)
@@ -64,16 +56,12 @@ func (r nssResolver) LookupNetIP(ctx context.Context, network, host string) ([]n
 }
 
 // LookupSRV returns the SRV records of name. Only DNS has them.
-func (r nssResolver) LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error) {
+func (r Resolver) LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error) {
 	return net.DefaultResolver.LookupSRV(ctx, service, proto, name)
 }
 
-// Dial connects like a net.Dialer, also to a host that only [SystemResolver] finds.
-func Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	return hostResolver.dial(ctx, net.Dialer{}, network, address)
-}
-
-func (r nssResolver) dial(ctx context.Context, d net.Dialer, network, address string) (net.Conn, error) {
+// Dial connects with d, also to a host that only r finds.
+func (r Resolver) Dial(ctx context.Context, d net.Dialer, network, address string) (net.Conn, error) {
 	conn, err := d.DialContext(ctx, network, address)
 	if _, unknown := errors.AsType[*net.DNSError](err); !unknown || len(r.pluginSources()) == 0 {
 		return conn, err
@@ -95,8 +83,8 @@ func (r nssResolver) dial(ctx context.Context, d net.Dialer, network, address st
 }
 
 // pluginSources returns the configured sources of host names that package net does not know.
-func (r nssResolver) pluginSources() []string {
-	text, err := file.Read(r.config, nssConfigBytesMax)
+func (r Resolver) pluginSources() []string {
+	text, err := file.Read(r.config, configBytesMax)
 	if err != nil {
 		return nil // other C libraries have no such file
 	}
@@ -124,7 +112,7 @@ func withoutConditions(sources string) string {
 }
 
 // ask runs getent. It fails with a *net.DNSError if no source knows host.
-func (r nssResolver) ask(ctx context.Context, host string) ([]netip.Addr, error) {
+func (r Resolver) ask(ctx context.Context, host string) ([]netip.Addr, error) {
 	out, err := exec.CommandContext(ctx, r.getent, "ahosts", "--", host).Output()
 	var addrs []netip.Addr
 	// Each address has several lines, such as "10.0.0.5  STREAM db1".

@@ -1,0 +1,81 @@
+package joiner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"serf/agent/internal/views"
+	"serf/agent/journal"
+	"serf/eventbus"
+	"serf/membership"
+	"serf/sim/testutil"
+)
+
+func host(i int) netip.AddrPort {
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, byte(i)}), DefaultPort)
+}
+
+// newJoiner returns the joiner of a lone agent at host(1). The name "all" has hosts 1 to n.
+func newJoiner(n int, seeds ...string) *Joiner {
+	names := make(testutil.FixedNames)
+	for i := range n {
+		names["all"] = append(names["all"], host(i+1).Addr())
+	}
+	local := &membership.Member{Addr: host(1), Status: eventbus.StatusAlive}
+	var v views.History
+	v.Publish(&membership.View{Members: []*membership.Member{local}, Local: local})
+	return New(names, host(1), seeds, &v, journal.New(journal.Options{}))
+}
+
+func TestListIsContactedInGroupsUntilOneResponds(t *testing.T) {
+	for responds, want := range map[bool]int{true: listDialsMax, false: hostAddrsMax} {
+		synctest.Test(t, func(t *testing.T) {
+			var contacts atomic.Int64
+			n, failures, err := newJoiner(100).Join(t.Context(), []string{"dns+all"}, "", func(_ context.Context, to []membership.JoinTarget) Result {
+				if contacts.Add(1); to[0].Addr == host(1) {
+					t.Error("the agent contacts itself")
+				}
+				if responds {
+					return Result{Joined: 1}
+				}
+				return Result{Failures: []membership.JoinFailure{{Target: to[0], Err: io.ErrUnexpectedEOF}}}
+			})
+			if int(contacts.Load()) != want || (n > 0) != responds || (len(failures) == 0) != responds || err != nil {
+				t.Errorf("got %d, %v, %v after %d contacts, want %d contacts", n, failures, err, contacts.Load(), want)
+			}
+		})
+	}
+}
+
+func TestJoinFailsIfNoStateWasMerged(t *testing.T) {
+	lost := membership.JoinFailure{Err: io.EOF}
+	for want, merges := range map[int][]membership.JoinFailure{0: {lost}, 1: {lost, {}}} {
+		n, failures, _ := newJoiner(0).Join(t.Context(), []string{host(2).String()}, "", func(context.Context, []membership.JoinTarget) Result {
+			return Result{Joined: 1, Merges: merges}
+		})
+		if n != want || errors.Is(errors.Join(failures...), ErrNoState) != (want == 0) {
+			t.Errorf("got %d and %v, want %d", n, failures, want)
+		}
+	}
+}
+
+func TestSeedsPassOnlyAddressesWithoutAMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		addrs := []string{"dns+all", host(9).String()}
+		var got string
+		seeds := newJoiner(2, addrs...).NewSeeds(addrs, func(fixed, found []membership.JoinTarget) { got = fmt.Sprint(fixed, found) })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		seeds.Run(ctx)
+		if want := fmt.Sprint([]membership.JoinTarget{{Addr: host(9)}}, []membership.JoinTarget{{Addr: host(2)}}); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}

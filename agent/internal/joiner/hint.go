@@ -1,0 +1,46 @@
+package joiner
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+
+	"serf/agent/internal/diag"
+	"serf/agent/internal/logtext"
+	"serf/membership"
+	"serf/swim"
+	"serf/transport/envelope"
+)
+
+// joinFailure returns the error for an address that did not respond to a request with label.
+func joinFailure(f membership.JoinFailure, label string) error {
+	return fmt.Errorf("failed to join %s: %w%s", f.Target.Addr, logtext.Reason(f.Err), joinHint(f, label))
+}
+
+// joinHint returns a probable cause in parentheses, or "".
+func joinHint(f membership.JoinFailure, label string) string {
+	var op *net.OpError
+	switch {
+	case errors.As(f.Err, &op) && op.Op == "dial", errors.Is(f.Err, ErrNoState):
+		return ""
+	case errors.Is(f.Err, envelope.ErrNoKey) && label != "": // Debian's serf replies like this
+		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or another key)", logtext.Label(label))
+	case errors.Is(f.Err, envelope.ErrNoKey):
+		return " (key mismatch?)"
+	case errors.Is(f.Err, os.ErrDeadlineExceeded):
+		return " (connected, but no response: the agent may be hung, or large packets are dropped; check the MTU)"
+	case errors.Is(f.Err, swim.ErrIncompatible):
+		return " (the peer gossips, but does not speak versions 2 to 5 of the Serf protocol; it possibly uses memberlist without Serf)"
+	case errors.Is(f.Err, swim.ErrRemote) && strings.Contains(f.Err.Error(), diag.LabelRejected):
+		return fmt.Sprintf(" (this agent sends %s; compare cluster_label and cluster_label_mode)", logtext.Label(label))
+	case !diag.IsOtherProtocol(f.Err):
+		return ""
+	case label != "":
+		return fmt.Sprintf(" (this agent sends %s; the peer possibly has none, or this is not a gossip port)", logtext.Label(label))
+	case f.Target.Addr.Port() != DefaultPort:
+		return " (not a gossip port? The default is 7946; 7373 is for RPC) (or the peer requires a cluster label)"
+	}
+	return " (another program listens there, or the peer requires a cluster label)"
+}

@@ -1,0 +1,79 @@
+package joiner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"serf/agent/internal/logtext"
+	"serf/membership"
+	"serf/swim"
+	"serf/transport/envelope"
+)
+
+// The error suggests another port only if the port can be the cause.
+func TestJoinErrorHintsAtOtherProtocol(t *testing.T) {
+	const asks = "not a gossip port?"
+	for _, tt := range []struct {
+		port uint16
+		err  error
+		want bool
+	}{
+		{7373, io.EOF, true},
+		{7373, &net.OpError{Op: "read", Err: syscall.ECONNRESET}, true},
+		{80, &envelope.DecodeError{Layer: "stream", Err: envelope.ErrType}, true},
+		{7946, io.EOF, false},
+		{7373, syscall.ECONNREFUSED, false},
+		{7373, io.ErrUnexpectedEOF, false},
+	} {
+		addr := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.79"), tt.port)
+		err := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: addr}, Err: tt.err}, "")
+		if got := strings.Contains(err.Error(), asks); got != tt.want || !errors.Is(err, logtext.Reason(tt.err)) {
+			t.Errorf("%d, %v: got %q, want the question: %v", tt.port, tt.err, err, tt.want)
+		}
+	}
+}
+
+func TestJoinErrorsNameProbableCauses(t *testing.T) {
+	for err, want := range map[error]string{
+		fmt.Errorf("push/pull: %w", swim.ErrIncompatible): "versions 2 to 5 of the Serf protocol",
+		io.EOF: "the peer requires a cluster label",
+	} {
+		if got := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: host(1)}, Err: err}, ""); !strings.Contains(got.Error(), want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+// The error distinguishes hosts that reject connections from those that do not respond.
+func TestJoinTimeoutHints(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	conn, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	past := time.Unix(1, 0)
+	_ = conn.SetDeadline(past)
+	_, unanswered := conn.Read(make([]byte, 1))
+	late, cancel := context.WithDeadline(t.Context(), past)
+	defer cancel()
+	_, unconnected := new(net.Dialer).DialContext(late, "tcp", l.Addr().String())
+	for err, want := range map[error]bool{unanswered: true, unconnected: false} {
+		text := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: host(1)}, Err: err}, "").Error()
+		if got := strings.Contains(text, "MTU"); got != want {
+			t.Errorf("%q mentions the MTU: %v, want %v", text, got, want)
+		}
+	}
+}
