@@ -134,7 +134,7 @@ func BenchmarkUserEventPassedOn(b *testing.B) {
 		m.onMessage(m.now, message)
 		for m.NextEffect() != nil {
 		}
-		m.network.queues[spread.Events].Prune(64)
+		m.network.Queues[spread.Events].Prune(64)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"serf/membership/internal/spread"
 	"serf/membership/internal/wire"
 	"serf/sim/testutil"
+	"serf/sim/testutil/membertest"
 	"serf/swim"
 )
 
@@ -50,7 +51,7 @@ func TestCapturedQueryGetsReferenceReplies(t *testing.T) {
 		for _, v := range vs {
 			if v.From == from && v.Message == message && v.To == to.String() {
 				if i == 0 {
-					return unhex(t, v.Hex)
+					return membertest.Unhex(t, v.Hex)
 				}
 				i--
 			}
@@ -67,12 +68,12 @@ func TestCapturedQueryGetsReferenceReplies(t *testing.T) {
 	sent := map[string]int{}
 	for _, s := range c.unicasts() {
 		switch {
-		case s.to == capturedAddr(0) && bytes.Equal(s.message, ack):
+		case s.To == capturedAddr(0) && bytes.Equal(s.Message, ack):
 			sent["ack"]++
-		case s.to == capturedAddr(1) && bytes.Equal(s.message, relay):
+		case s.To == capturedAddr(1) && bytes.Equal(s.Message, relay):
 			sent["relay"]++
 		default:
-			t.Errorf("node-c sends %x to %v", s.message, s.to)
+			t.Errorf("node-c sends %x to %v", s.Message, s.To)
 		}
 	}
 	if sent["ack"] != 1 || sent["relay"] != 1 {
@@ -88,7 +89,7 @@ func TestCapturedQueryGetsReferenceReplies(t *testing.T) {
 		t.Errorf("node-b, which was not asked, sends %d messages", len(b.unicasts()))
 	}
 	b.onMessage(b.now, relay)
-	if len(b.unicasts()) != 1 || b.unicasts()[0].to != capturedAddr(0) || !bytes.Equal(b.unicasts()[0].message, ack) {
+	if len(b.unicasts()) != 1 || b.unicasts()[0].To != capturedAddr(0) || !bytes.Equal(b.unicasts()[0].Message, ack) {
 		t.Errorf("node-b forwards %+v, want the ack to node-a", b.unicasts())
 	}
 	b.onMessage(b.now, eventbus.AppendRelayTo(nil, capturedAddr(7), "node-a", ack))

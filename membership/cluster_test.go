@@ -13,6 +13,7 @@ import (
 	"serf/membership/internal/env"
 	"serf/membership/internal/spread"
 	"serf/membership/internal/wire"
+	"serf/sim/testutil/membertest"
 	"serf/swim"
 )
 
@@ -36,7 +37,7 @@ func TestJoinMakesOneCluster(t *testing.T) {
 		if got := slices.Sorted(slices.Values(h.events)); len(got) != 5 || got[0] != "member-join n0" || h.events[0] != "member-join "+h.name {
 			t.Errorf("%s received %v, want five joins, its own first", h.name, h.events)
 		}
-		checkTable(t, &h.table)
+		membertest.CheckTable(t, &h.table)
 		s := h.Stats()
 		if got := s.Map(); got["members"] != "5" || got["failed"] != "0" || got["encrypted"] != "false" || got["member_time"] == "1" {
 			t.Errorf("%s: statistics %v", h.name, got)

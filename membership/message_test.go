@@ -1,29 +1,20 @@
 package membership
 
 import (
-	"encoding/hex"
-	"encoding/json"
 	"slices"
 	"testing"
 
 	"serf/membership/internal/roster"
 	"serf/membership/internal/wire"
 	"serf/sim/testutil"
+	"serf/sim/testutil/membertest"
 	"serf/swim/msgpack"
 )
 
-type messageVector struct {
-	Name, Message, Outcome string
-	Hex                    *string
-	TypeByte               byte `json:"type_byte"`
-	Len                    int
-	Decoded                json.RawMessage
-}
-
 func TestEmptyAndUnknownMessagesAreCounted(t *testing.T) {
-	var vs []messageVector
+	var vs []membertest.MessageVector
 	testutil.ReadVectors(t, "malformed.json", &vs)
-	vs = slices.DeleteFunc(vs, func(v messageVector) bool { return v.Hex != nil && v.Outcome != "unknown-type" })
+	vs = slices.DeleteFunc(vs, func(v membertest.MessageVector) bool { return v.Hex != nil && v.Outcome != "unknown-type" })
 	for _, v := range vs {
 		checkIgnored(t, v)
 	}
@@ -33,7 +24,7 @@ func TestEmptyAndUnknownMessagesAreCounted(t *testing.T) {
 }
 
 // checkIgnored processes a message that is empty or has an unknown type. It must only be counted.
-func checkIgnored(t *testing.T, v messageVector) {
+func checkIgnored(t *testing.T, v membertest.MessageVector) {
 	t.Helper()
 	m := newTestCluster("self")
 	want := Counters{MessageUnknown: 1}
@@ -41,7 +32,7 @@ func checkIgnored(t *testing.T, v messageVector) {
 	if v.Outcome == "ignored" {
 		want = Counters{MessageEmpty: 1}
 	} else {
-		b = unhex(t, *v.Hex)
+		b = membertest.Unhex(t, *v.Hex)
 	}
 	if m.onMessage(m.now, b); m.Stats().Counters != want {
 		t.Errorf("%s: counted %+v, want %+v", v.Name, m.Stats().Counters, want)
@@ -61,15 +52,6 @@ func encodePushPull(s *roster.PushPull) []byte {
 	b = msgpack.AppendMap(msgpack.AppendRawString(b, "StatusLTimes"), len(s.StatusLTimes))
 	for _, m := range s.StatusLTimes {
 		b = msgpack.AppendUint(msgpack.AppendRawString(b, m.Name), m.LTime)
-	}
-	return b
-}
-
-func unhex(t testing.TB, s string) []byte {
-	t.Helper()
-	b, err := hex.DecodeString(s)
-	if err != nil {
-		t.Fatal(err)
 	}
 	return b
 }

@@ -8,17 +8,18 @@ import (
 	"serf/membership/internal/env"
 	"serf/membership/internal/wire"
 	"serf/sim/testutil"
+	"serf/sim/testutil/membertest"
 )
 
 // FuzzHostilePeer processes arbitrary messages and push/pulls. They must neither cause a panic nor
 // violate an invariant.
 func FuzzHostilePeer(f *testing.F) {
 	for _, file := range []string{"messages.json", "malformed.json"} {
-		var vs []messageVector
+		var vs []membertest.MessageVector
 		testutil.ReadVectors(f, file, &vs)
 		for _, v := range vs {
 			if v.Hex != nil && v.TypeByte <= byte(wire.TypePushPull) {
-				f.Add(unhex(f, *v.Hex), unhex(f, *v.Hex), v.TypeByte == 2)
+				f.Add(membertest.Unhex(f, *v.Hex), membertest.Unhex(f, *v.Hex), v.TypeByte == 2)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"serf/membership/internal/delivery"
 	"serf/membership/internal/roster"
 	"serf/membership/lamport"
+	"serf/sim/testutil/membertest"
 )
 
 func TestFarLamportTimeIsRejected(t *testing.T) {
@@ -27,8 +28,8 @@ func TestFarLamportTimeIsRejected(t *testing.T) {
 		LTime: math.MaxUint64, EventLTime: math.MaxUint64, QueryLTime: 40, LeftMembers: []string{"b"},
 		StatusLTimes: []roster.StatusLTime{{Name: "a", LTime: 6}, {Name: "self", LTime: math.MaxUint64}, {Name: "b", LTime: math.MaxUint64}},
 	}), delivery.MergeOptions{IgnoreOld: true})
-	want := map[string]statusPair{"self": {"alive", 0}, "a": {"alive", 6}}
-	if got := fmt.Sprint(m.statuses()); got != fmt.Sprint(want) {
+	want := map[string]membertest.Status{"self": {Word: "alive", LTime: 0}, "a": {Word: "alive", LTime: 6}}
+	if got := fmt.Sprint(membertest.Statuses(&m.table)); got != fmt.Sprint(want) {
 		t.Errorf("members %v, want %v", got, want)
 	}
 	if c, e, q := m.table.Time(), m.Cluster.events.Time(), m.queries.Time(); c != 7 || e != 1 || q != 40 {

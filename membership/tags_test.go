@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/sim/testutil"
+	"serf/sim/testutil/membertest"
 	"serf/swim/msgpack"
 )
 
@@ -34,7 +35,7 @@ func TestTagVectors(t *testing.T) {
 	testutil.ReadVectors(t, "tags.json", &vs)
 	for _, v := range vs {
 		t.Run(v.Name, func(t *testing.T) {
-			meta := unhex(t, v.Hex)
+			meta := membertest.Unhex(t, v.Hex)
 			if v.Kind == "encode" {
 				got := AppendTags(nil, v.Protocol, v.Tags)
 				if v.ByteExact && !bytes.Equal(got, meta) {
@@ -93,7 +94,7 @@ func FuzzDecodeTags(f *testing.F) {
 	var vs []tagsVector
 	testutil.ReadVectors(f, "tags.json", &vs)
 	for _, v := range vs {
-		f.Add(unhex(f, v.Hex))
+		f.Add(membertest.Unhex(f, v.Hex))
 	}
 	many := make(map[string]string)
 	for i := range 1000 {

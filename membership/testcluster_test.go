@@ -2,108 +2,37 @@ package membership
 
 import (
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
 	"serf/broadcast"
 	"serf/eventbus"
 	"serf/membership/internal/delivery"
-	"serf/membership/internal/roster"
 	"serf/membership/internal/spread"
-	"serf/sim/testutil"
+	"serf/sim/testutil/membertest"
 	"serf/swim"
 )
 
 // This file tests how intents and push/pulls change the status of members. The vectors were
 // recorded from HashiCorp Serf.
 
-// start is the time at which all tests begin.
-var start = time.Unix(1_000_000, 0).UTC()
+var start = membertest.Start
 
-// stepVector is a sequence of operations with the state after each of them.
-type stepVector struct {
-	Name      string
-	LocalNode string `json:"local_node"`
-	Steps     []struct {
-		Op struct {
-			Op, Node, Role, State string
-			LTime                 uint64
-			Prune                 bool
-			PushPullHex           string `json:"push_pull_hex"`
-			IsJoin                bool   `json:"is_join"`
-			IgnoreOld             bool   `json:"ignore_old"`
+func TestPushPullMergeVectors(t *testing.T) {
+	different := map[string]string{"left_inflation": "TestLeftMemberDoesNotDriveClocks"}
+	membertest.RunSteps(t, "push_pull_merge.json", different, func(local string) func(*testing.T, *membertest.Op, *membertest.Result) {
+		m := newTestCluster(local)
+		return func(t *testing.T, op *membertest.Op, want *membertest.Result) {
+			relay := m.do(t, op)
+			m.endInputWithoutNode()
+			want.Compare(t, &m.table, relay)
+			m.compare(t, want)
+			m.check(t)
 		}
-		Result stepResult
-	}
-}
-
-type stepResult struct {
-	Clock        uint64
-	EventClock   *uint64 `json:"event_clock"`
-	QueryClock   *uint64 `json:"query_clock"`
-	EventMinTime *uint64 `json:"event_min_time"`
-	Members      map[string]statusPair
-	Events       []struct {
-		Type          string
-		Members       []string
-		Name, Payload string
-		LTime         uint64
-		Coalesce      bool
-	}
-	Rebroadcast  *bool
-	Failed, Left []string
-	Queued       []string
-}
-
-// statusPair is a two-element list: a word and a Lamport time.
-type statusPair struct {
-	word  string
-	ltime uint64
-}
-
-func (p *statusPair) UnmarshalJSON(b []byte) error {
-	return json.Unmarshal(b, &[]any{&p.word, &p.ltime})
-}
-
-// intendedDifferences contains the vectors in which this package differs from HashiCorp Serf, and
-// the tests of these differences.
-var intendedDifferences = map[string]string{
-	"left_inflation": "TestLeftMemberDoesNotDriveClocks",
-}
-
-func TestPushPullMergeVectors(t *testing.T) { runSteps(t, "push_pull_merge.json") }
-
-func runSteps(t *testing.T, file string) {
-	var vs []stepVector
-	testutil.ReadVectors(t, file, &vs)
-	different := 0
-	for _, v := range vs {
-		if intendedDifferences[v.Name] != "" {
-			different++
-			continue
-		}
-		t.Run(v.Name, func(t *testing.T) {
-			m := newTestCluster(v.LocalNode)
-			for i, s := range v.Steps {
-				relay := m.do(t, s.Op.Op, &v, i)
-				m.endInputWithoutNode()
-				m.compare(t, i, &s.Result, relay)
-				m.check(t)
-				if t.Failed() {
-					t.Fatalf("step %d: %+v", i, s.Op)
-				}
-			}
-		})
-	}
-	if different != len(intendedDifferences) {
-		t.Errorf("%d vectors are left to other tests, want %d", different, len(intendedDifferences))
-	}
+	})
 }
 
 // testCluster is a Cluster whose failure detector gets no input. Tests call the functions that
@@ -112,7 +41,7 @@ type testCluster struct {
 	*Cluster
 	now     time.Time
 	events  []string
-	network *testNetwork
+	network *membertest.Network
 }
 
 func newTestCluster(local string) *testCluster {
@@ -133,7 +62,7 @@ func newTestClusterOf(cfg Config) *testCluster {
 	if err != nil {
 		panic(err)
 	}
-	n := new(testNetwork)
+	n := new(membertest.Network)
 	once := cfg.spread()
 	once.RetransmitMult = 0 // each intent is sent once
 	c.gossip = spread.New(once, &c.env, n, &c.table)
@@ -141,32 +70,10 @@ func newTestClusterOf(cfg Config) *testCluster {
 	return &testCluster{Cluster: c, now: start, network: n}
 }
 
-// testNetwork records what a testCluster sends.
-type testNetwork struct {
-	spread.Network
-	queues  []*broadcast.Queue
-	packets []testPacket
-}
-
-type testPacket struct {
-	to      netip.AddrPort
-	message []byte
-}
-
-func (n *testNetwork) Attach(q *broadcast.Queue)      { n.queues = append(n.queues, q) }
-func (*testNetwork) RelaysOnce(*broadcast.Queue) bool { return false }
-func (*testNetwork) Repaired() bool                   { return false }
-func (*testNetwork) HasGossipTarget() bool            { return true }
-
-func (n *testNetwork) SendUser(_ time.Time, to netip.AddrPort, m []byte) error {
-	n.packets = append(n.packets, testPacket{to, m})
-	return nil
-}
-
 // unicasts returns all packets so far, including those that were delayed.
-func (m *testCluster) unicasts() []testPacket {
+func (m *testCluster) unicasts() []membertest.Packet {
 	m.gossip.Flush(m.now.Add(time.Minute))
-	return m.network.packets
+	return m.network.Packets
 }
 
 // encodeUserState returns the user state of a push/pull.
@@ -181,10 +88,10 @@ func roleInfo(name, role string) *swim.Info {
 	return &swim.Info{Name: name, Meta: AppendTags(nil, 5, map[string]string{"role": role})}
 }
 
-func (m *testCluster) do(t *testing.T, op string, v *stepVector, i int) (relay bool) {
+func (m *testCluster) do(t *testing.T, s *membertest.Op) (relay bool) {
 	t.Helper()
-	at, s := m.env.At(m.now), &v.Steps[i].Op
-	switch op {
+	at := m.env.At(m.now)
+	switch s.Op {
 	case "notify_join":
 		if err := m.table.OnJoin(at, roleInfo(s.Node, s.Role)); err != nil {
 			t.Fatal(err)
@@ -200,9 +107,9 @@ func (m *testCluster) do(t *testing.T, op string, v *stepVector, i int) (relay b
 	case "set_state":
 		m.env.SetState(map[string]LocalState{"alive": StateAlive, "leaving": StateLeaving, "left": StateLeft, "shutdown": StateShutdown}[s.State])
 	case "merge":
-		m.mergeUserState(m.now, unhex(t, s.PushPullHex), delivery.MergeOptions{IgnoreOld: s.IgnoreOld && s.IsJoin})
+		m.mergeUserState(m.now, membertest.Unhex(t, s.PushPullHex), delivery.MergeOptions{IgnoreOld: s.IgnoreOld && s.IsJoin})
 	default:
-		t.Fatalf("unknown operation %q", op)
+		t.Fatalf("unknown operation %q", s.Op)
 	}
 	return relay
 }
@@ -224,21 +131,14 @@ func (m *testCluster) endInputWithoutNode() {
 	}
 }
 
-func (m *testCluster) compare(t *testing.T, step int, want *stepResult, relay bool) {
+// compare compares what the member table does not have.
+func (m *testCluster) compare(t *testing.T, want *membertest.Result) {
 	t.Helper()
-	check := func(what string, got, want any) {
-		t.Helper()
-		if fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("step %d: %s %v, want %v", step, what, got, want)
-		}
-	}
-	check("clock", m.table.Time(), want.Clock)
 	if want.EventClock != nil {
-		check("event clock", m.Cluster.events.Time(), *want.EventClock)
-		check("query clock", m.queries.Time(), *want.QueryClock)
-		check("event minimum", m.Cluster.events.MinTime(), *want.EventMinTime)
+		membertest.Check(t, "event clock", m.Cluster.events.Time(), *want.EventClock)
+		membertest.Check(t, "query clock", m.queries.Time(), *want.QueryClock)
+		membertest.Check(t, "event minimum", m.Cluster.events.MinTime(), *want.EventMinTime)
 	}
-	check("members", m.statuses(), want.Members)
 	var events []string
 	for _, e := range want.Events {
 		if e.Type == "user" {
@@ -248,29 +148,15 @@ func (m *testCluster) compare(t *testing.T, step int, want *stepResult, relay bo
 			events = append(events, e.Type+" "+member)
 		}
 	}
-	check("events", m.events, events)
-	if want.Rebroadcast != nil {
-		check("rebroadcast", relay, *want.Rebroadcast)
-	}
-	check("failed", m.named(eventbus.StatusFailed), slices.Sorted(slices.Values(want.Failed)))
-	check("left", m.named(eventbus.StatusLeft), slices.Sorted(slices.Values(want.Left)))
-	check("queued", m.queued(), want.Queued)
-}
-
-func (m *testCluster) named(s Status) (names []string) {
-	for _, member := range m.table.List() {
-		if member.Status == s {
-			names = append(names, member.Name)
-		}
-	}
-	return names
+	membertest.Check(t, "events", m.events, events)
+	membertest.Check(t, "queued", m.queued(), want.Queued)
 }
 
 // queued removes and returns the queued broadcasts, in hexadecimal and without the type byte of
 // user messages.
 func (m *testCluster) queued() (messages []string) {
 	var b broadcast.Batch
-	m.network.queues[spread.Intents].Take(&b, 3, math.MaxInt32, 1)
+	m.network.Queues[spread.Intents].Take(&b, 3, math.MaxInt32, 1)
 	for message := range b.All {
 		messages = append(messages, hex.EncodeToString(message[1:]))
 	}
@@ -278,30 +164,4 @@ func (m *testCluster) queued() (messages []string) {
 }
 
 // check tests the invariants of the table.
-func (m *testCluster) check(t *testing.T) { checkTable(t, &m.table) }
-
-// statuses returns name, status and Lamport time of every member.
-func (m *testCluster) statuses() map[string]statusPair {
-	statuses := make(map[string]statusPair)
-	for member := range m.table.All {
-		statuses[member.Name] = statusPair{member.Status.String(), m.table.LTime(member.Name)}
-	}
-	return statuses
-}
-
-func checkTable(t *testing.T, table *roster.Table) {
-	t.Helper()
-	counts := make(map[Status]int)
-	for m := range table.All {
-		counts[m.Status]++
-		if ltime := table.LTime(m.Name); ltime >= table.Time() && ltime != math.MaxUint64 {
-			t.Errorf("%s has Lamport time %d, the clock %d", m.Name, ltime, table.Time())
-		}
-	}
-	if left := table.Stats().Left; table.Failed() != counts[eventbus.StatusFailed] || left != counts[eventbus.StatusLeft] {
-		t.Errorf("counted %d failed and %d left, want %v", table.Failed(), left, counts)
-	}
-	if got, want := table.List(), slices.Collect(table.All); !slices.Equal(got, want) {
-		t.Errorf("list %v, want %v", got, want)
-	}
-}
+func (m *testCluster) check(t *testing.T) { membertest.CheckTable(t, &m.table) }

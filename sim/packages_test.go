@@ -164,6 +164,8 @@ var packages = map[string]struct {
 	"sim/real/soak":        {plain, ""},
 	"sim/testutil":         {plain, "sim/real/process"},
 	"sim/transcript":       {plain, "swim"},
+
+	"sim/testutil/membertest": {plain, "broadcast eventbus sim/testutil swim"},
 }
 
 // sources are the files of the module without its tests, for all systems and build tags.

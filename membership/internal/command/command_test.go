@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"serf/membership/internal/env"
+	"serf/sim/testutil/membertest"
 	"serf/swim"
 )
 
-var start = time.Unix(1_000_000, 0)
+var start = membertest.Start
 
 func TestEachCommandEndsOnce(t *testing.T) {
 	e := env.New("self", netip.AddrPort{}, start, nil, nil)

@@ -6,29 +6,18 @@ import (
 	"testing"
 	"time"
 
-	"serf/broadcast"
 	"serf/eventbus"
 	"serf/membership/internal/env"
 	"serf/membership/internal/persist"
 	"serf/membership/internal/spread"
+	"serf/sim/testutil/membertest"
 )
 
-var start = time.Unix(1_000_000, 0)
-
-// network accepts broadcasts, and counts packets.
-type network struct {
-	spread.Network
-	packets int
-}
-
-func (*network) Attach(*broadcast.Queue)                            {}
-func (*network) HasGossipTarget() bool                              { return true }
-func (*network) RelaysOnce(*broadcast.Queue) bool                   { return false }
-func (n *network) SendUser(time.Time, netip.AddrPort, []byte) error { n.packets++; return nil }
+var start = membertest.Start
 
 func newPipeline(t *testing.T, cfg Config) (*Pipeline, *env.Env) {
 	e := env.New("self", netip.AddrPort{}, start, nil, nil)
-	gossip, recorder := spread.New(spread.Config{MessageMax: 1400, MaxQueueDepth: 100}, &e, new(network), nil), persist.New(&e, false)
+	gossip, recorder := spread.New(spread.Config{MessageMax: 1400, MaxQueueDepth: 100}, &e, new(membertest.Network), nil), persist.New(&e, false)
 	cfg.User = eventbus.DefaultUser()
 	p, err := New(cfg, &e, &gossip, &recorder)
 	if err != nil {

@@ -13,14 +13,11 @@ import (
 	"serf/membership/internal/env"
 	"serf/membership/internal/roster"
 	"serf/membership/snapshot"
+	"serf/sim/testutil/membertest"
 	"serf/swim"
 )
 
-var start = time.Unix(1_000_000, 0)
-
-func addr(i byte) netip.AddrPort {
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, i}), 7946)
-}
+var start = membertest.Start
 
 // dialer numbers its exchanges, and knows the members whose names start with n.
 type dialer struct {
@@ -38,7 +35,7 @@ func (*dialer) Lookup(name string) (swim.MemberState, bool) {
 }
 
 func newJoiner(cfg Config) (*Joiner, *dialer) {
-	e := env.New("self", addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
+	e := env.New("self", membertest.Addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
 	table := roster.New(roster.Config{MembersMax: 100}, &e, nil)
 	d := new(dialer)
 	js := New(cfg, &e, d, &table, nil)

@@ -2,47 +2,31 @@ package query
 
 import (
 	"math/rand/v2"
-	"net/netip"
 	"testing"
 	"time"
 
-	"serf/broadcast"
 	"serf/eventbus"
 	"serf/membership/internal/env"
 	"serf/membership/internal/persist"
 	"serf/membership/internal/roster"
 	"serf/membership/internal/spread"
+	"serf/sim/testutil/membertest"
 	"serf/swim"
 )
 
-var start = time.Unix(1_000_000, 0)
-
-func addr(i byte) netip.AddrPort {
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, i}), 7946)
-}
-
-// network accepts broadcasts, and counts packets.
-type network struct {
-	spread.Network
-	packets int
-}
-
-func (*network) Attach(*broadcast.Queue)                            {}
-func (*network) HasGossipTarget() bool                              { return true }
-func (*network) RelaysOnce(*broadcast.Queue) bool                   { return false }
-func (n *network) SendUser(time.Time, netip.AddrPort, []byte) error { n.packets++; return nil }
+var start = membertest.Start
 
 type detector struct{ Detector }
 
 func (detector) ExpeditePushPulls(int) {}
 
 // newService returns the Service of the member self, which knows n1.
-func newService(t *testing.T) (*Service, *network) {
-	e := env.New("self", addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
+func newService(t *testing.T) (*Service, *membertest.Network) {
+	e := env.New("self", membertest.Addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
 	table := roster.New(roster.Config{MembersMax: 100}, &e, nil)
-	n := new(network)
+	n := new(membertest.Network)
 	gossip := spread.New(spread.Config{MessageMax: 1400, PacketBytesMax: 1400, MaxQueueDepth: 1000}, &e, n, &table)
-	table.OnJoin(0, &swim.Info{Name: "n1", Addr: addr(2)})
+	table.OnJoin(0, &swim.Info{Name: "n1", Addr: membertest.Addr(2)})
 	cfg, recorder := Config{Queries: eventbus.DefaultQuery()}, persist.New(&e, false)
 	cfg.Queries.Name, cfg.Queries.Source = e.Name(), e.Addr()
 	qs, err := New(cfg, &e, detector{}, &table, &gossip, nil, &recorder)
@@ -54,7 +38,7 @@ func newService(t *testing.T) (*Service, *network) {
 
 func TestVoteNeedsMajorityForOtherAddress(t *testing.T) {
 	vote := func(i byte) []byte {
-		return eventbus.AppendVote(nil, &eventbus.Member{Name: "self", Addr: addr(i)})
+		return eventbus.AppendVote(nil, &eventbus.Member{Name: "self", Addr: membertest.Addr(i)})
 	}
 	unknown := eventbus.AppendVote(nil, nil)
 	for _, tt := range []struct {
@@ -74,7 +58,7 @@ func TestVoteNeedsMajorityForOtherAddress(t *testing.T) {
 	} {
 		var v votes
 		for _, payload := range tt.answers {
-			v.add(payload, addr(1))
+			v.add(payload, membertest.Addr(1))
 		}
 		if v.lost() != tt.lost {
 			t.Errorf("%s: lost %v, want %v", tt.what, v.lost(), tt.lost)
@@ -89,8 +73,8 @@ func TestResponsesToClaimantsAreLimited(t *testing.T) {
 			Timeout: time.Second, Name: []byte(eventbus.QueryConflict), Payload: []byte("n1")}
 		qs.OnMessage(start, eventbus.AppendQuery(nil, &m))
 	}
-	if qs.gossip.Flush(start.Add(time.Second)); n.packets != nonMemberVotesMax {
-		t.Errorf("%d responses to a non-member, want %d", n.packets, nonMemberVotesMax)
+	if qs.gossip.Flush(start.Add(time.Second)); len(n.Packets) != nonMemberVotesMax {
+		t.Errorf("%d responses to a non-member, want %d", len(n.Packets), nonMemberVotesMax)
 	}
 }
 
@@ -100,7 +84,7 @@ func TestVotesAreLostToSilentClaimantAfterMinutes(t *testing.T) {
 	qs, _ := newService(t)
 	lostAfter := func(now time.Time, pause time.Duration) time.Duration {
 		for begin := now; now.Sub(begin) < time.Hour; now = now.Add(pause) {
-			qs.conflict.claimant = addr(9)
+			qs.conflict.claimant = membertest.Addr(9)
 			qs.onVoteResult(now, &votes{answers: 3, others: 3})
 			if qs.conflict.nameLost {
 				return now.Sub(begin)

@@ -5,23 +5,19 @@ import (
 	"net/netip"
 	"slices"
 	"testing"
-	"time"
 
 	"serf/eventbus"
 	"serf/membership/internal/env"
 	"serf/membership/internal/persist"
 	"serf/membership/internal/roster"
 	"serf/membership/snapshot"
+	"serf/sim/testutil/membertest"
 )
 
-var start = time.Unix(1_000_000, 0)
-
-func addr(i byte) netip.AddrPort {
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, i}), 7946)
-}
+var start = membertest.Start
 
 func newReconnector(cfg Config) *Reconnector {
-	e := env.New("self", addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
+	e := env.New("self", membertest.Addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
 	table := roster.New(roster.Config{MembersMax: 100}, &e, nil)
 	recorder := persist.New(&e, false)
 	rc := New(cfg, &e, nil, &table, nil, &recorder)
@@ -30,12 +26,12 @@ func newReconnector(cfg Config) *Reconnector {
 
 func TestLostMemberIsFoundByNameOrAddress(t *testing.T) {
 	rc := newReconnector(Config{Recovered: &snapshot.Recovered{Failed: []snapshot.JoinTarget{
-		{Name: "a", Addr: addr(6)}, {Addr: addr(2)}, {Name: "c", Addr: addr(3)}, {Name: "d", Addr: addr(4)}, {Name: "self", Addr: addr(5)},
+		{Name: "a", Addr: membertest.Addr(6)}, {Addr: membertest.Addr(2)}, {Name: "c", Addr: membertest.Addr(3)}, {Name: "d", Addr: membertest.Addr(4)}, {Name: "self", Addr: membertest.Addr(5)},
 	}}})
 	for name, i := range map[string]byte{"a": 9, "b": 2, "renamed": 3} {
-		rc.OnMemberChange(start, &eventbus.Change{Type: eventbus.MemberJoin, Member: &eventbus.Member{Name: name, Addr: addr(i)}})
+		rc.OnMemberChange(start, &eventbus.Change{Type: eventbus.MemberJoin, Member: &eventbus.Member{Name: name, Addr: membertest.Addr(i)}})
 	}
-	if want := []snapshot.JoinTarget{{Name: "d", Addr: addr(4)}}; !slices.Equal(rc.lost.members, want) {
+	if want := []snapshot.JoinTarget{{Name: "d", Addr: membertest.Addr(4)}}; !slices.Equal(rc.lost.members, want) {
 		t.Errorf("lost %v, want %v", rc.lost.members, want)
 	}
 	if rc.AbandonLeft([]string{"d"}); rc.Stats().Lost != 0 {
@@ -46,7 +42,7 @@ func TestLostMemberIsFoundByNameOrAddress(t *testing.T) {
 func TestSeedsAreBounded(t *testing.T) {
 	var many []snapshot.JoinTarget
 	for i := range 2 * SeedsMax {
-		many = append(many, snapshot.JoinTarget{Addr: netip.AddrPortFrom(addr(9).Addr(), uint16(1000+i))})
+		many = append(many, snapshot.JoinTarget{Addr: netip.AddrPortFrom(membertest.Addr(9).Addr(), uint16(1000+i))})
 	}
 	rc := newReconnector(Config{})
 	if rc.ReplaceSeeds(nil, many); len(rc.seeds) != SeedsMax {

@@ -3,15 +3,13 @@ package roster
 import (
 	"encoding/hex"
 	"fmt"
-	"math"
 	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
-	"serf/eventbus"
 	"serf/membership/internal/env"
 	"serf/membership/internal/wire"
+	"serf/sim/testutil/membertest"
 	"serf/swim"
 )
 
@@ -77,45 +75,14 @@ func roleInfo(name, role string) *swim.Info {
 	return &swim.Info{Name: name, Meta: wire.AppendTags(nil, 5, map[string]string{"role": role})}
 }
 
-// statuses returns name, status and Lamport time of every member.
-func (m *fixture) statuses() map[string]statusPair {
-	statuses := make(map[string]statusPair)
-	for r := range m.table.each {
-		name := r.member.Name
-		statuses[name] = statusPair{r.member.Status.String(), m.table.ltime(r)}
-	}
-	return statuses
-}
+func (m *fixture) statuses() map[string]membertest.Status { return membertest.Statuses(&m.table) }
 
 // check tests the invariants of the table.
-func (m *fixture) check(t *testing.T) { checkTable(t, &m.table) }
-
-func checkTable(t *testing.T, table *Table) {
+func (m *fixture) check(t *testing.T) {
 	t.Helper()
-	counts := make(map[eventbus.Status]int)
-	var want []*eventbus.Member
-	for r := range table.each {
-		name := r.member.Name
-		counts[r.member.Status]++
-		want = append(want, r.member)
-		if name != r.member.Name || table.ltime(r) >= table.Time() && table.ltime(r) != math.MaxUint64 {
-			t.Errorf("%s has Lamport time %d, the clock %d", name, table.ltime(r), table.Time())
-		}
-	}
-	if table.failed != counts[eventbus.StatusFailed] || table.left != counts[eventbus.StatusLeft] {
-		t.Errorf("counted %d failed and %d left, want %v", table.failed, table.left, counts)
-	}
-	slices.SortFunc(want, func(a, b *eventbus.Member) int {
-		if a.Name < b.Name {
-			return -1
-		}
-		return 1
-	})
-	if got := table.List(); !slices.Equal(got, want) {
-		t.Errorf("list %v, want %v", got, want)
-	}
-	for name := range table.intents.byName {
-		if table.find(name) != nil {
+	membertest.CheckTable(t, &m.table)
+	for name := range m.table.intents.byName {
+		if m.table.find(name) != nil {
 			t.Errorf("an intent waits for the known member %s", name)
 		}
 	}

@@ -15,16 +15,9 @@ import (
 	"serf/eventbus"
 	"serf/membership/internal/wire"
 	"serf/sim/testutil"
+	"serf/sim/testutil/membertest"
 	"serf/swim/msgpack"
 )
-
-type messageVector struct {
-	Name, Message, Outcome string
-	Hex                    *string
-	TypeByte               byte `json:"type_byte"`
-	Len                    int
-	Decoded                json.RawMessage
-}
 
 // eventbusMessages are the messages that package eventbus decodes and tests with the same vectors.
 var eventbusMessages = []string{"user_event", "query", "query_response", "relay", "conflict_response", "key_request", "key_response"}
@@ -98,7 +91,7 @@ func appendSlots(dst []byte, slots []*wire.EventSlot) []byte {
 }
 
 // wantedMessage returns the decoded message of a vector.
-func wantedMessage(t *testing.T, v messageVector) any {
+func wantedMessage(t *testing.T, v membertest.MessageVector) any {
 	t.Helper()
 	var m any
 	var err error
@@ -183,7 +176,7 @@ func wantedState(t *testing.T, decoded []byte) PushPull {
 		for _, e := range slot.Events {
 			event := wire.SlotEvent{Name: e.Name}
 			if e.Payload != nil {
-				event.Payload = append([]byte{}, unhex(t, *e.Payload)...)
+				event.Payload = append([]byte{}, membertest.Unhex(t, *e.Payload)...)
 			}
 			s.Events[i].Events = append(s.Events[i].Events, event)
 		}
@@ -192,7 +185,7 @@ func wantedState(t *testing.T, decoded []byte) PushPull {
 }
 
 func TestMessageVectors(t *testing.T) {
-	var vs []messageVector
+	var vs []membertest.MessageVector
 	testutil.ReadVectors(t, vectors+"messages.json", &vs)
 	seen := map[string]int{}
 	for _, v := range vs {
@@ -201,7 +194,7 @@ func TestMessageVectors(t *testing.T) {
 		}
 		seen[v.Message]++
 		t.Run(v.Name, func(t *testing.T) {
-			want, b := wantedMessage(t, v), unhex(t, *v.Hex)
+			want, b := wantedMessage(t, v), membertest.Unhex(t, *v.Hex)
 			got, err := decodeAny(v.Message, b)
 			if err != nil {
 				t.Fatalf("decoding: %v", err)
@@ -220,7 +213,7 @@ func TestMessageVectors(t *testing.T) {
 }
 
 func TestMalformedVectors(t *testing.T) {
-	var vs []messageVector
+	var vs []membertest.MessageVector
 	testutil.ReadVectors(t, vectors+"malformed.json", &vs)
 	ran, ignored := 0, 0
 	for _, v := range vs {
@@ -233,7 +226,7 @@ func TestMalformedVectors(t *testing.T) {
 		}
 		ran++
 		t.Run(v.Name, func(t *testing.T) {
-			got, err := decodeAny(v.Message, unhex(t, *v.Hex))
+			got, err := decodeAny(v.Message, membertest.Unhex(t, *v.Hex))
 			if v.Outcome == "decode-error" {
 				var malformed *wire.DecodeError
 				if !errors.As(err, &malformed) {
@@ -288,11 +281,11 @@ func TestTruncatedMessagesAreShort(t *testing.T) {
 }
 
 func TestDecodeErrorNamesFieldAndOffset(t *testing.T) {
-	_, err := wire.DecodeJoin(unhex(t, "0181a54c54696d65a135"))
+	_, err := wire.DecodeJoin(membertest.Unhex(t, "0181a54c54696d65a135"))
 	if got, want := fmt.Sprint(err), "membership: join: LTime: wrong type at byte 9"; got != want {
 		t.Errorf("error %q, want %q", got, want)
 	}
-	_, err = DecodePushPull(unhex(t, "0281a64576656e74739181a64576656e74739181a75061796c6f616405"), nil)
+	_, err = DecodePushPull(membertest.Unhex(t, "0281a64576656e74739181a64576656e74739181a75061796c6f616405"), nil)
 	if got, want := fmt.Sprint(err), "membership: push/pull: Payload: wrong type at byte 29"; got != want {
 		t.Errorf("error %q, want %q", got, want)
 	}
@@ -315,7 +308,7 @@ func TestStateWithTooManyElementsIsRejected(t *testing.T) {
 
 func FuzzDecodeMessage(f *testing.F) {
 	for _, file := range []string{"messages.json", "malformed.json"} {
-		var vs []messageVector
+		var vs []membertest.MessageVector
 		testutil.ReadVectors(f, vectors+file, &vs)
 		for _, v := range vs {
 			if v.Hex != nil {
@@ -348,13 +341,4 @@ func FuzzDecodeMessage(f *testing.F) {
 			}
 		}
 	})
-}
-
-func unhex(t testing.TB, s string) []byte {
-	t.Helper()
-	b, err := hex.DecodeString(s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
 }

@@ -11,6 +11,7 @@ import (
 	"serf/eventbus"
 	"serf/membership/internal/env"
 	"serf/membership/internal/wire"
+	"serf/sim/testutil/membertest"
 )
 
 // In HashiCorp Serf, each exchange between two members increases the Lamport time of a left member,
@@ -60,7 +61,7 @@ func TestLeaveIntentWithEqualTimeIsRefuted(t *testing.T) {
 			t.Errorf("leave at %d: relay %v, error %v", ltime, relay, err)
 		}
 	}
-	if got := m.statuses()["self"]; got != (statusPair{"alive", 13}) {
+	if got := m.statuses()["self"]; got != (membertest.Status{Word: "alive", LTime: 13}) {
 		t.Errorf("self is %v, want alive since 13", got)
 	}
 	if m.table.stats.Refutes != 1 || m.table.stats.LeaveStale != 3 {
@@ -75,7 +76,7 @@ func TestNewerIntentAboutLocalMemberIsAnswered(t *testing.T) {
 	for range 2 {
 		m.merge(state)
 	}
-	if got := m.statuses()["self"]; got != (statusPair{"alive", 9}) || m.table.stats.Reasserts != 1 {
+	if got := m.statuses()["self"]; got != (membertest.Status{Word: "alive", LTime: 9}) || m.table.stats.Reasserts != 1 {
 		t.Errorf("self is %v after %d answers, want alive since 9 after one", got, m.table.stats.Reasserts)
 	}
 }
@@ -85,13 +86,13 @@ func TestIntentIsUsedOnce(t *testing.T) {
 	m.join("self")
 	m.table.OnLeaveIntent(0, 7, "a", false)
 	m.join("a")
-	if got := m.statuses()["a"]; got != (statusPair{"leaving", 7}) {
+	if got := m.statuses()["a"]; got != (membertest.Status{Word: "leaving", LTime: 7}) {
 		t.Errorf("a is %v, want leaving since 7", got)
 	}
 	m.table.OnDeparture(0, "a", false, nil)
 	m.table.reap(int64(48 * time.Hour))
 	m.join("a")
-	if got := m.statuses()["a"]; got != (statusPair{"alive", 0}) {
+	if got := m.statuses()["a"]; got != (membertest.Status{Word: "alive", LTime: 0}) {
 		t.Errorf("a, back again, is %v, want alive since 0", got)
 	}
 	if got := m.table.stats.IntentUsed; got != 1 {
@@ -140,7 +141,7 @@ func TestRefutedPruneKeepsMember(t *testing.T) {
 			m := leavingToBePruned(t)
 			deny.do(m)
 			m.table.firePrunes(env.Never-2, func(string) bool { return true })
-			if got := m.statuses()["a"].word; got != "alive" {
+			if got := m.statuses()["a"].Word; got != "alive" {
 				t.Errorf("a is %q, want alive", got)
 			}
 			if m.table.stats.PruneCancelled != 1 || m.table.prunes.nextDeadline() != env.Never {
@@ -201,7 +202,7 @@ func TestLocalMemberIsNeverRemoved(t *testing.T) {
 	m.table.OnLeaveIntent(0, 6, "self", true)
 	m.table.reap(env.Never - 1)
 	m.table.firePrunes(env.Never-2, func(string) bool { return false })
-	if got := m.statuses()["self"].word; got != "left" {
+	if got := m.statuses()["self"].Word; got != "left" {
 		t.Errorf("self is %q, want left", got)
 	}
 }
@@ -245,7 +246,7 @@ func TestFullTableEvictsEarliestDeparture(t *testing.T) {
 	m.table.OnDeparture(2, "a", false, nil)
 	m.table.OnDeparture(1, "b", false, nil)
 	m.join("c")
-	if got := fmt.Sprint(m.statuses()); got != fmt.Sprint(map[string]statusPair{"a": {"failed", 0}, "c": {"alive", 0}, "self": {"alive", 0}}) {
+	if got := fmt.Sprint(m.statuses()); got != fmt.Sprint(map[string]membertest.Status{"a": {Word: "failed", LTime: 0}, "c": {Word: "alive", LTime: 0}, "self": {Word: "alive", LTime: 0}}) {
 		t.Errorf("members %v, want a, c and self", got)
 	}
 	if m.table.stats.MembersEvicted != 1 || m.table.stats.MembersFull != 1 {
@@ -334,7 +335,7 @@ func TestJoinReplacesLeaveWithInferredTime(t *testing.T) {
 		for _, step := range []byte(order) {
 			steps[step](m)
 		}
-		if got, want := m.statuses()["x"], (statusPair{"alive", 7}); got != want {
+		if got, want := m.statuses()["x"], (membertest.Status{Word: "alive", LTime: 7}); got != want {
 			t.Errorf("order %s: x is %v, want %v", order, got, want)
 		}
 	}
@@ -348,14 +349,14 @@ func TestJoinReplacesLeaveWithTimeOfJoin(t *testing.T) {
 	m.join("self")
 	m.merge(encodePushPull(&PushPull{LTime: 15, LeftMembers: []string{"x"}, StatusLTimes: []StatusLTime{{Name: "x", LTime: 14}}}))
 	m.join("x")
-	if got, want := m.statuses()["x"], (statusPair{"leaving", 15}); got != want {
+	if got, want := m.statuses()["x"], (membertest.Status{Word: "leaving", LTime: 15}); got != want {
 		t.Fatalf("before the join x is %v, want %v", got, want)
 	}
 	m.merge(encodePushPull(&PushPull{LTime: 18, LeftMembers: []string{"x"}, StatusLTimes: []StatusLTime{{Name: "x", LTime: 17}}}))
 	if relay, err := m.table.OnJoinIntent(0, 17, "x"); !relay || err != nil {
 		t.Errorf("join intent: relay %v, error %v", relay, err)
 	}
-	if got, want := m.statuses()["x"], (statusPair{"alive", 17}); got != want {
+	if got, want := m.statuses()["x"], (membertest.Status{Word: "alive", LTime: 17}); got != want {
 		t.Errorf("x is %v, want %v", got, want)
 	}
 }

@@ -1,105 +1,48 @@
 package roster
 
 import (
-	"encoding/json"
-	"fmt"
 	"maps"
-	"slices"
 	"testing"
 	"time"
 
-	"serf/eventbus"
 	"serf/membership/internal/env"
-	"serf/sim/testutil"
+	"serf/sim/testutil/membertest"
 )
 
 // The vectors were recorded from HashiCorp Serf. Package membership compares the user events in
 // them.
 const vectors = "../../../../testdata/vectors/"
 
-// stepVector is a sequence of operations with the state after each of them.
-type stepVector struct {
-	Name      string
-	LocalNode string `json:"local_node"`
-	Steps     []struct {
-		Op struct {
-			Op, Node, Role, State string
-			LTime                 uint64
-			Prune                 bool
-			PushPullHex           string `json:"push_pull_hex"`
-		}
-		Result stepResult
+func TestMemberStatusVectors(t *testing.T) {
+	membertest.RunSteps(t, vectors+"member_status.json", map[string]string{
+		"refute_self_old":     "TestLeaveIntentWithEqualTimeIsRefuted",
+		"ltime_max_wrap":      "TestFarLamportTimeIsRejected",
+		"intent_not_consumed": "TestIntentIsUsedOnce",
+	}, startSteps)
+}
+
+func TestPushPullMergeVectors(t *testing.T) {
+	different := map[string]string{"left_inflation": "TestLeftMemberDoesNotDriveClocks"}
+	membertest.RunSteps(t, vectors+"push_pull_merge.json", different, startSteps)
+}
+
+func startSteps(local string) func(*testing.T, *membertest.Op, *membertest.Result) {
+	m := newFixture(local)
+	return func(t *testing.T, op *membertest.Op, want *membertest.Result) {
+		relay := m.do(t, op)
+		m.table.firePrunes(0, func(string) bool { return false })
+		m.takeChanges()
+		want.Compare(t, &m.table, relay)
+		m.compare(t, want)
+		m.check(t)
+		m.keepIntents(want)
 	}
 }
 
-type stepResult struct {
-	Clock   uint64
-	Members map[string]statusPair
-	Events  []struct {
-		Type    string
-		Members []string
-	}
-	Rebroadcast   *bool
-	Failed, Left  []string
-	RecentIntents map[string]statusPair `json:"recent_intents"`
-	Queued        []string
-}
-
-// statusPair is a two-element list: a word and a Lamport time.
-type statusPair struct {
-	word  string
-	ltime uint64
-}
-
-func (p *statusPair) UnmarshalJSON(b []byte) error {
-	return json.Unmarshal(b, &[]any{&p.word, &p.ltime})
-}
-
-// intendedDifferences contains the vectors in which this package differs from HashiCorp Serf, and
-// the tests of these differences.
-var intendedDifferences = map[string]string{
-	"refute_self_old":     "TestLeaveIntentWithEqualTimeIsRefuted",
-	"ltime_max_wrap":      "TestFarLamportTimeIsRejected",
-	"left_inflation":      "TestLeftMemberDoesNotDriveClocks",
-	"intent_not_consumed": "TestIntentIsUsedOnce",
-}
-
-func TestMemberStatusVectors(t *testing.T)  { runSteps(t, "member_status.json") }
-func TestPushPullMergeVectors(t *testing.T) { runSteps(t, "push_pull_merge.json") }
-
-func runSteps(t *testing.T, file string) {
-	var vs []stepVector
-	testutil.ReadVectors(t, vectors+file, &vs)
-	different := 0
-	for _, v := range vs {
-		if intendedDifferences[v.Name] != "" {
-			different++
-			continue
-		}
-		t.Run(v.Name, func(t *testing.T) {
-			m := newFixture(v.LocalNode)
-			for i, s := range v.Steps {
-				relay := m.do(t, s.Op.Op, &v, i)
-				m.table.firePrunes(0, func(string) bool { return false })
-				m.takeChanges()
-				m.compare(t, i, &s.Result, relay)
-				m.check(t)
-				m.keepIntents(&s.Result)
-				if t.Failed() {
-					t.Fatalf("step %d: %+v", i, s.Op)
-				}
-			}
-		})
-	}
-	if want := map[string]int{"member_status.json": 3, "push_pull_merge.json": 1}[file]; different != want {
-		t.Errorf("%d vectors are left to other tests, want %d", different, want)
-	}
-}
-
-func (m *fixture) do(t *testing.T, op string, v *stepVector, i int) (relay bool) {
+func (m *fixture) do(t *testing.T, s *membertest.Op) (relay bool) {
 	t.Helper()
-	at, s := int64(0), &v.Steps[i].Op
-	switch op {
+	at := int64(0)
+	switch s.Op {
 	case "notify_join":
 		if _, there := m.table.intents.byName[s.Node]; there {
 			m.used[s.Node] = true
@@ -122,72 +65,51 @@ func (m *fixture) do(t *testing.T, op string, v *stepVector, i int) (relay bool)
 	case "reap":
 		m.table.reap(at + int64(1000*time.Hour))
 	case "merge":
-		m.merge(unhex(t, s.PushPullHex))
+		m.merge(membertest.Unhex(t, s.PushPullHex))
 	default:
-		t.Fatalf("unknown operation %q", op)
+		t.Fatalf("unknown operation %q", s.Op)
 	}
 	return relay
 }
 
-func (m *fixture) compare(t *testing.T, step int, want *stepResult, relay bool) {
+// compare compares the member events, the announcements and the stored intents.
+func (m *fixture) compare(t *testing.T, want *membertest.Result) {
 	t.Helper()
-	check := func(what string, got, want any) {
-		t.Helper()
-		if fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("step %d: %s %v, want %v", step, what, got, want)
-		}
-	}
-	check("clock", m.table.Time(), want.Clock)
-	check("members", m.statuses(), want.Members)
 	var events []string
 	for _, e := range want.Events {
 		for _, member := range e.Members {
 			events = append(events, e.Type+" "+member)
 		}
 	}
-	check("events", m.events, events)
-	if want.Rebroadcast != nil {
-		check("rebroadcast", relay, *want.Rebroadcast)
-	}
-	check("failed", m.named(eventbus.StatusFailed), slices.Sorted(slices.Values(want.Failed)))
-	check("left", m.named(eventbus.StatusLeft), slices.Sorted(slices.Values(want.Left)))
-	check("queued", m.announced, want.Queued)
+	membertest.Check(t, "events", m.events, events)
+	membertest.Check(t, "queued", m.announced, want.Queued)
 
-	intents := make(map[string]statusPair)
+	intents := make(map[string]membertest.Status)
 	for name, i := range m.table.intents.byName {
 		intents[name] = pairOf(i)
 	}
-	maps.DeleteFunc(want.RecentIntents, func(name string, _ statusPair) bool { return m.used[name] && m.table.find(name) != nil })
+	maps.DeleteFunc(want.RecentIntents, func(name string, _ membertest.Status) bool { return m.used[name] && m.table.find(name) != nil })
 	for name, p := range want.RecentIntents {
 		if _, there := intents[name]; !there && m.used[name] {
 			intents[name] = p // keepIntents puts it back
 		}
 	}
-	check("intents", intents, want.RecentIntents)
+	membertest.Check(t, "intents", intents, want.RecentIntents)
 }
 
 // keepIntents restores the used intents that HashiCorp Serf keeps, so that the next steps can be
 // compared.
-func (m *fixture) keepIntents(want *stepResult) {
+func (m *fixture) keepIntents(want *membertest.Result) {
 	for name, p := range want.RecentIntents {
 		if _, there := m.table.intents.byName[name]; !there {
-			m.table.intents.byName[name] = intent{leave: p.word == "leave", ltime: p.ltime}
+			m.table.intents.byName[name] = intent{leave: p.Word == "leave", ltime: p.LTime}
 		}
 	}
 }
 
-func pairOf(i intent) statusPair {
+func pairOf(i intent) membertest.Status {
 	if i.leave {
-		return statusPair{"leave", i.ltime}
+		return membertest.Status{Word: "leave", LTime: i.ltime}
 	}
-	return statusPair{"join", i.ltime}
-}
-
-func (m *fixture) named(s eventbus.Status) (names []string) {
-	for _, member := range m.table.List() {
-		if member.Status == s {
-			names = append(names, member.Name)
-		}
-	}
-	return names
+	return membertest.Status{Word: "join", LTime: i.ltime}
 }

@@ -7,23 +7,13 @@ import (
 
 	"serf/broadcast"
 	"serf/membership/internal/env"
+	"serf/sim/testutil/membertest"
 )
 
-var start = time.Unix(1_000_000, 0)
+var start = membertest.Start
 
-// network accepts broadcasts, and counts packets.
-type network struct {
-	Network
-	packets int
-}
-
-func (*network) Attach(*broadcast.Queue)                            {}
-func (*network) HasGossipTarget() bool                              { return true }
-func (*network) RelaysOnce(*broadcast.Queue) bool                   { return false }
-func (n *network) SendUser(time.Time, netip.AddrPort, []byte) error { n.packets++; return nil }
-
-func newSender() (*Sender, *network) {
-	e, n := env.New("self", netip.AddrPort{}, start, nil, nil), new(network)
+func newSender() (*Sender, *membertest.Network) {
+	e, n := env.New("self", netip.AddrPort{}, start, nil, nil), new(membertest.Network)
 	g := New(Config{MessageMax: 100, MaxQueueDepth: 1}, &e, n, nil)
 	return &g, n
 }
@@ -33,8 +23,8 @@ func TestUnicastsAreBounded(t *testing.T) {
 	for range 2 * unicastsMax {
 		g.Send(start, netip.AddrPort{}, []byte{1}, false)
 	}
-	if g.Flush(start); n.packets != unicastsMax || g.Stats().SendsDropped != unicastsMax {
-		t.Errorf("%d were sent and %d dropped, want %d each", n.packets, g.Stats().SendsDropped, unicastsMax)
+	if g.Flush(start); len(n.Packets) != unicastsMax || g.Stats().SendsDropped != unicastsMax {
+		t.Errorf("%d were sent and %d dropped, want %d each", len(n.Packets), g.Stats().SendsDropped, unicastsMax)
 	}
 }
 
@@ -46,11 +36,11 @@ func TestFlushStopsAtAHeldQueryAndKeepsLaterMessages(t *testing.T) {
 		t.Fatalf("got %q, want the query", held)
 	}
 	g.Send(start, netip.AddrPort{}, []byte("ack"), false)
-	if held := g.Flush(start); held != nil || n.packets != 1 {
-		t.Errorf("got %q and %d packets, want only the ack", held, n.packets)
+	if held := g.Flush(start); held != nil || len(n.Packets) != 1 {
+		t.Errorf("got %q and %d packets, want only the ack", held, len(n.Packets))
 	}
-	if g.Flush(start.Add(time.Minute)); n.packets != 2 || g.Deadline() != env.Never {
-		t.Errorf("%d packets and the deadline %d, want 2 and none", n.packets, g.Deadline())
+	if g.Flush(start.Add(time.Minute)); len(n.Packets) != 2 || g.Deadline() != env.Never {
+		t.Errorf("%d packets and the deadline %d, want 2 and none", len(n.Packets), g.Deadline())
 	}
 }
 
