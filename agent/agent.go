@@ -10,16 +10,17 @@ import (
 	"time"
 
 	"serf/agent/file"
+	"serf/agent/internal/advertise"
 	"serf/agent/internal/app"
 	"serf/agent/internal/health"
 	"serf/agent/internal/joiner"
+	"serf/agent/internal/link"
 	"serf/agent/internal/logtext"
 	"serf/agent/internal/snapfile"
 	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/transport"
-	"serf/transport/envelope"
 )
 
 // flushTimeout is the maximum time for which Shutdown waits for Config.Logger.
@@ -31,37 +32,29 @@ type Agent struct {
 	name      string
 	transport transport.Transport
 	log       *journal.Journal
-	ownLog    bool            // Config.Log was nil: the application has no access to log
-	envelope  envelope.Config // of the start; labels has the current label
+	ownLog    bool // Config.Log was nil: the application has no access to log
 
 	views     views.History
 	rater     *health.Rater
 	stats     stats
 	events    events
-	streams   streams
-	runs      runStreams
-	keys      keys
-	labels    labels
 	tags      tags
 	joiner    *joiner.Joiner
 	snapshot  *snapfile.File // nil without a snapshot
 	recovered int            // members in the snapshot at the start
 	lost      *health.Lost
 
-	calls       *app.Calls
-	state       *app.SharedState // nil without Config.State
-	incidents   health.Incidents
-	failures    health.Failures
-	diagnostics diagnostics
-
-	advertiseCheck advertiseCheck
+	calls     *app.Calls
+	state     *app.SharedState // nil without Config.State
+	incidents health.Incidents
+	failures  health.Failures
 
 	// Inputs of the event loop.
-	inbox     *inbox
 	commands  chan command
 	exchanges chan exchangeResult
 	inOnStart atomic.Bool // the event loop does not run yet
 
+	network
 	lifecycle
 }
 
@@ -107,12 +100,11 @@ func Start(cfg Config) (*Agent, error) {
 	l.endIteration(time.Now())
 	configured := cfg.Cluster.Swim.Advertise.IsValid()
 	advertised := a.View().Local.Addr
-	warnPublic(a.log, tr.LocalAddr().Addr(), advertised.Addr(), configured, a.Keyring().Len() > 0)
-	a.advertiseCheck = advertiseCheck{enabled: cfg.Transport == nil, configured: configured, timeout: cfg.Cluster.Swim.ProbeTimeout + reachSlack}
+	advertise.WarnPublic(a.log, tr.LocalAddr().Addr(), advertised.Addr(), configured, a.Keyring().Len() > 0)
 	a.incidents.NoteStart(began, a.log)
 	a.wg.Go(l.run)
-	a.wg.Go(a.readPackets)
-	a.wg.Go(a.acceptStreams)
+	a.wg.Go(a.link.ReadPackets)
+	a.wg.Go(func() { a.link.AcceptStreams(a.respond) })
 	if !configured && cfg.Transport == nil {
 		if addr, err := transport.FindAdvertisedAddr(tr.LocalAddr(), advertised); err == nil {
 			a.wg.Go(func() { a.followHostAddr(addr) })
@@ -135,7 +127,7 @@ func listen(cfg Config) (transport.Transport, error) {
 	n, err := transport.Listen(transport.Config{
 		Bind:          cfg.Bind,
 		StreamTimeout: cfg.Cluster.Swim.StreamTimeout,
-		StreamsMax:    cfg.StreamsMax + memberStreamsMax,
+		StreamsMax:    cfg.StreamsMax + link.MemberStreamsMax,
 		Report: func(err error) {
 			cfg.Log.PrintfLimited("transport", journal.Err, "memberlist", "%v", err)
 		},
@@ -148,7 +140,7 @@ func listen(cfg Config) (transport.Transport, error) {
 
 // assemble creates an agent and its event loop. It starts no goroutine except that of the snapshot.
 func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
-	bound := tr.LocalAddr()
+	bound, configured := tr.LocalAddr(), cfg.Cluster.Swim.Advertise.IsValid()
 	cfg, err := cfg.withAddress(bound)
 	if err != nil {
 		return nil, nil, err
@@ -160,9 +152,6 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 		name:      cfg.Cluster.Swim.Name,
 		transport: tr,
 		log:       cfg.Log,
-		envelope:  cfg.Envelope,
-		streams:   newStreams(&cfg),
-		inbox:     newInbox(),
 
 		calls: newCalls(&cfg),
 
@@ -185,11 +174,8 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 	a.state = app.NewSharedState(cfg.State, a.calls, &cfg.Cluster.Swim, cfg.Admit != nil)
 	a.rater = health.NewRater(&cfg.Cluster, cfg.Seeds, cfg.ExpectPeers, &a.failures)
 	a.lost = health.NewLost(a.rater.Latest().Missing)
-	a.runs.open(a)
 	a.ctx, a.cancel = context.WithCancel(context.Background())
-	a.keys.open(&cfg, a.stopped)
-	a.labels.open(&cfg)
-	a.diagnostics.open(&cfg)
+	a.openNetwork(&cfg, configured)
 	cluster, err := membership.New(cfg.Cluster, time.Now(), cfg.Rand)
 	if err != nil {
 		a.cancel()
@@ -326,9 +312,8 @@ func (a *Agent) shutdown() {
 	}
 	a.wg.Wait()
 	a.calls.Close()
-	a.keys.file.Close()
+	a.keys.Close()
 	a.tags.file.Close()
-	a.keys.usage.close()
 	a.closeSnapshot()
 	a.events.close()
 	a.log.Printf(journal.Info, "agent", "shutdown complete")

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/internal/link"
 	"serf/swim"
 	"serf/transport"
 	"serf/transport/envelope"
@@ -31,7 +32,9 @@ func newPingResponder(tb testing.TB) (answer func(), end *discardEndpoint) {
 	}
 	end = &discardEndpoint{Endpoint: e}
 	cfg := Config{Cluster: clusterConfig("n1"), Envelope: envelope.Default(), Keyring: testKeyring(tb, 'k')}
-	a, l, err := assemble(cfg.withDefaults(), end)
+	cfg = cfg.withDefaults()
+	cfg.Envelope.ReplayWindow = 0 // the same packet arrives again and again
+	a, l, err := assemble(cfg, end)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -41,17 +44,16 @@ func newPingResponder(tb testing.TB) (answer func(), end *discardEndpoint) {
 		_ = e.Close()
 	})
 	ping := swim.AppendPing(nil, &swim.Ping{Sequence: 1, Node: []byte("n1")})
-	sealed, err := newSealer(cfg.Envelope).SealPacket(nil, cfg.Keyring, ping, []uint16{uint16(len(ping))}, false)
+	sealed, err := link.NewSealer(cfg.Envelope).SealPacket(nil, cfg.Keyring, ping, []uint16{uint16(len(ping))}, false)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	opener := envelope.NewOpener(cfg.Envelope)
 	packet := transport.Packet{From: addr(2), Data: sealed}
 	now := time.Now()
 	return func() {
 		now = now.Add(time.Microsecond)
 		packet.At = now
-		a.openPacket(opener, &packet)
+		a.link.OpenPacket(&packet)
 		l.onMessages()
 		l.endIteration(now)
 	}, end

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/internal/link"
 	"serf/eventbus"
 	"serf/swim"
 	"serf/transport/envelope"
@@ -43,25 +44,10 @@ func TestMembersWithDifferentCiphersCommunicate(t *testing.T) {
 	})
 }
 
-func TestUnsupportedCipherIsLoggedWithPeer(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		a := w.cluster(2, func(c *Config) { c.Keyring, c.Envelope.Cipher = testKeyring(t, 'a'), envelope.XChaCha20 })[0]
-		a.checkCipher(addr(2), swim.AppendErrorMessage(nil, "no time for a push/pull"))
-		const line = "does not support cipher"
-		if n := countLines(a.log, line); n != 0 {
-			t.Errorf("another error: got %d lines with %q, want none", n, line)
-		}
-		for range 3 {
-			a.checkCipher(addr(2), swim.AppendErrorMessage(nil, "Unsupported encryption version 64"))
-		}
-		w.wantLine(a, "memberlist: n2 10.0.0.2:7946 "+line+" xchacha20-poly1305")
-	})
-}
-
 func TestReplayedPacketsAndStreamsAreDropped(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.cluster(1, func(c *Config) { c.Keyring = testKeyring(t, 'a') })[0]
-		outsider, sealer := w.endpoint(9), newSealer(a.envelope)
+		outsider, sealer := w.endpoint(9), link.NewSealer(*a.link.Envelope())
 		ping := swim.AppendPing(nil, &swim.Ping{Sequence: 1, Node: []byte(a.Name())})
 		packet, err := sealer.SealPacket(nil, a.Keyring(), ping, []uint16{uint16(len(ping))}, false)
 		if err != nil {
@@ -93,7 +79,7 @@ func TestStreamsWithNoncesOfAnotherMemberAreAccepted(t *testing.T) {
 		a := w.cluster(1, func(c *Config) { c.Keyring = testKeyring(t, 'a') })[0]
 		peer := w.endpoint(9)
 		for sequence := range uint32(2) {
-			sealer := envelope.NewSealer(a.envelope, envelope.NewNonceCounter([envelope.NonceSeedBytes]byte{1}))
+			sealer := envelope.NewSealer(*a.link.Envelope(), envelope.NewNonceCounter([envelope.NonceSeedBytes]byte{1}))
 			ping := swim.AppendPing(nil, &swim.Ping{Sequence: sequence, Node: []byte(a.Name())})
 			stream, err := sealer.SealStream(nil, a.Keyring(), ping, true)
 			if err != nil {

@@ -515,3 +515,18 @@ func TestInvalidConfigurationReportsAllErrors(t *testing.T) {
 		}
 	})
 }
+
+func TestSharedAddressIsLoggedButNewNameIsNot(t *testing.T) {
+	const warning = "is also announced by"
+	withWorld(t, func(t *testing.T, w *world) {
+		_ = w.cluster(3)[1].Shutdown()
+		renamed := w.start(2, func(c *Config) { c.Cluster.Swim.Name = "renamed" })
+		w.join(renamed, addr(1).String())
+		w.pass(3 * time.Minute)
+		if n := countLines(renamed.log, warning); n > 0 {
+			t.Errorf("got %d warnings about the former name", n)
+		}
+		w.join(w.start(4, func(c *Config) { c.Cluster.Swim.Advertise = addr(2) }), addr(1).String())
+		w.until("a warning", 3*time.Minute, func() bool { return countLines(renamed.log, warning+" n4") > 0 })
+	})
+}

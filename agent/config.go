@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/agent/internal/app"
+	"serf/agent/internal/link"
 	"serf/agent/internal/snapfile"
 	"serf/agent/journal"
 	"serf/membership"
@@ -196,7 +197,7 @@ func (c Config) withDefaults() Config {
 		c.Log = journal.FromSlog(c.Logger.Handler(), journal.Trace)
 	}
 	if c.Envelope.ReplayWindow == 0 {
-		c.Envelope.ReplayWindow = packetReplayWindow
+		c.Envelope.ReplayWindow = link.PacketReplayWindow
 	}
 	if c.Resolver == nil {
 		c.Resolver = SystemResolver

@@ -3,10 +3,8 @@ package agent
 import (
 	"errors"
 
-	"serf/agent/file"
 	"serf/agent/internal/app"
 	"serf/agent/internal/joiner"
-	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/swim"
@@ -75,11 +73,3 @@ func (e *SetupError) Error() string { return e.Err.Error() }
 
 // Unwrap returns e.Err.
 func (e *SetupError) Unwrap() error { return e.Err }
-
-// logWrites makes w log its errors and their end. what names the file.
-func logWrites(w *file.Writer, log *journal.Journal, what string) {
-	w.Failed = func(err error) {
-		log.PrintfLimited(what, journal.Err, "agent", "failed to write %s: %v", what, err)
-	}
-	w.Repaired = func() { log.Printf(journal.Info, "agent", "%s is up to date again", what) }
-}

@@ -267,3 +267,11 @@ func (a *Agent) resultLevel(level journal.Level) journal.Level {
 	}
 	return level
 }
+
+// notify puts a token into c unless it holds one. c has a buffer of one.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -2,18 +2,14 @@ package agent
 
 import (
 	"context"
-	"errors"
-	"net"
 	"net/netip"
-	"strings"
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/agent/internal/link"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/swim"
-	"serf/transport"
-	"serf/transport/envelope"
 )
 
 // An exchange is a request and its response on one stream. The state machine starts exchanges with
@@ -22,13 +18,10 @@ import (
 
 // exchangeResult is a request, a response or an error that a stream passes to the event loop.
 type exchangeResult struct {
-	exchange swim.Exchange
-	from     netip.AddrPort
-	state    *swim.State     // of a push/pull; nil for other messages
-	body     []byte          // another message; empty if the request was sent and needs no response
-	err      error           // why a dialed exchange failed
-	outcome  diag.Outcome    // of a dialed exchange
-	reply    chan<- response // for the response to a request; with a buffer of one
+	link.Result // a request has only State or Body
+	exchange    swim.Exchange
+	from        netip.AddrPort
+	reply       chan<- response // for the response to a request; with a buffer of one
 }
 
 // response is the response to a request. If the channel is closed instead, there is none.
@@ -53,7 +46,7 @@ func (l *loop) onExchangeResult(now time.Time, r exchangeResult) {
 		l.onRequest(now, r)
 		return
 	}
-	l.evidence.NoteStream(now, r.from, r.outcome)
+	l.evidence.NoteStream(now, r.from, r.Outcome)
 	cancel, ok := l.dialed[r.exchange]
 	if !ok {
 		return // closed by the state machine
@@ -62,15 +55,15 @@ func (l *loop) onExchangeResult(now time.Time, r exchangeResult) {
 	cancel()
 	var err error
 	switch {
-	case r.err != nil:
-		l.cluster.HandleFailure(now, r.exchange, r.err)
-	case r.state != nil:
-		err = l.cluster.HandleState(now, r.exchange, r.state)
+	case r.Err != nil:
+		l.cluster.HandleFailure(now, r.exchange, r.Err)
+	case r.State != nil:
+		err = l.cluster.HandleState(now, r.exchange, r.State)
 	default:
-		err = l.cluster.HandleReply(now, r.exchange, r.body)
+		err = l.cluster.HandleReply(now, r.exchange, r.Body)
 	}
 	if err != nil {
-		l.agent.onBadMessage(r.from, err)
+		l.onBadMessage(r.from, err)
 	}
 }
 
@@ -78,13 +71,13 @@ func (l *loop) onExchangeResult(now time.Time, r exchangeResult) {
 func (l *loop) onRequest(now time.Time, r exchangeResult) {
 	l.accepted[r.exchange] = r.reply
 	var err error
-	if r.state != nil {
-		err = l.cluster.HandleState(now, r.exchange, r.state)
+	if r.State != nil {
+		err = l.cluster.HandleState(now, r.exchange, r.State)
 	} else {
-		err = l.cluster.HandleStream(now, r.exchange, r.from, r.body)
+		err = l.cluster.HandleStream(now, r.exchange, r.from, r.Body)
 	}
 	if err != nil {
-		l.agent.onBadMessage(r.from, err)
+		l.onBadMessage(r.from, err)
 	}
 	l.drain()
 	l.closeExchange(r.exchange)
@@ -112,27 +105,6 @@ func (l *loop) closeExchange(x swim.Exchange) {
 	}
 }
 
-// dial is a copy of a dial effect, whose bytes are valid only until the next input.
-type dial struct {
-	exchange  swim.Exchange
-	to        netip.AddrPort
-	state     *swim.State
-	body      []byte
-	wantReply bool
-	deadline  time.Time
-}
-
-// cause returns err, or a timeout if a stream that began at start was canceled after almost all of
-// its time. The state machine cancels a check at its deadline, often just before the stream notices
-// the timeout.
-func (d *dial) cause(err error, start time.Time) error {
-	canceled := errors.Is(err, context.Canceled) || errors.Is(err, net.ErrClosed)
-	if canceled && time.Until(d.deadline) < d.deadline.Sub(start)/8 {
-		return context.DeadlineExceeded
-	}
-	return err
-}
-
 // onDial starts an exchange in its own goroutine.
 func (l *loop) onDial(e *swim.Effect) {
 	if len(l.dialed) >= dialsMax {
@@ -140,94 +112,72 @@ func (l *loop) onDial(e *swim.Effect) {
 		l.rejectedDials = append(l.rejectedDials, e.Exchange)
 		return
 	}
-	d := dial{
-		exchange:  e.Exchange,
-		to:        e.To,
-		state:     e.State,
-		body:      append([]byte(nil), e.Body...),
-		wantReply: e.WantReply,
-		deadline:  e.Deadline,
-	}
-	ctx, cancel := context.WithCancel(l.agent.ctx)
-	l.dialed[d.exchange] = cancel
-	l.agent.wg.Go(func() { l.agent.report(l.agent.dial(ctx, d)) })
+	a, x := l.agent, e.Exchange
+	d := link.Dial{To: e.To, State: e.State, Body: append([]byte(nil), e.Body...), WantReply: e.WantReply, Deadline: e.Deadline}
+	ctx, cancel := context.WithCancel(a.ctx)
+	l.dialed[x] = cancel
+	a.wg.Go(func() {
+		planned, buf := time.Now(), a.link.Buffer()
+		defer a.link.Reuse(buf)
+		d.State = a.state.Request(ctx, d.State, a.View(), d.To, buf)
+		d.Deadline = d.Deadline.Add(time.Since(planned)) // the peer needs all of it for its own state
+		r := a.link.Dial(ctx, d)
+		a.checkAdvertised(r.Ends, r.State, true)
+		a.report(exchangeResult{Result: r, exchange: x, from: d.To})
+	})
 }
 
-// dial connects, sends the request and reads the response.
-func (a *Agent) dial(ctx context.Context, d dial) exchangeResult {
-	result := exchangeResult{exchange: d.exchange, from: d.to}
-	planned := time.Now()
-	buf := a.messageBuffer()
-	defer a.reuseBuffer(buf)
-	state := a.state.Request(ctx, d.state, a.View(), d.to, buf)
-	start := time.Now()
-	d.deadline = d.deadline.Add(start.Sub(planned)) // the peer needs all of it for its own state
-	dialCtx, cancel := context.WithDeadline(ctx, d.deadline)
-	defer cancel()
-	conn, err := a.transport.Dial(dialCtx, d.to)
-	if err != nil {
-		result.err = &swim.StreamError{Failure: dialFailure(err), Err: err}
-		result.outcome = diag.DialFailure(d.cause(err, start)).Outcome
-		return result
-	}
-	defer conn.Close()
-	defer closeWith(ctx, conn)()
-	_ = conn.SetDeadline(d.deadline)
-	wire := a.labels.current.Load() // the reply is authenticated with the label of the request
-	if err := a.sendStateOr(conn, wire.SentLabel(), state, d.body, true); err != nil {
-		result.err = &swim.StreamError{Failure: swim.FailureNoReply, Err: err}
-		return result
-	}
-	if !d.wantReply {
-		return result
-	}
-	scanner := envelope.NewScanner(*wire, a.Keyring(), false)
-	if a.state != nil && state != nil && state.Join {
-		scanner.TrustLength() // avoids garbage, like reuseBuffer
-	}
-	in, err := a.receive(conn, scanner, nil)
-	defer in.release(a)
-	result.state, result.body = in.state, in.message
-	result.outcome = diag.Replied
-	if err != nil {
-		result.err = &swim.StreamError{Failure: swim.FailureNoReply, Err: err}
-		result.outcome = diag.StreamFailure(d.cause(err, start)).Outcome
-	} else if isErrorMessage(in.message) {
-		result.outcome = diag.DecodeReply(in.message).Outcome
-	}
-	a.checkCipher(d.to, in.message)
-	a.checkAdvertised(conn, in.state, true)
-	return result
-}
-
-// dialFailure returns what an error of Dial proves about the peer.
-func dialFailure(err error) swim.StreamFailure {
-	switch {
-	case transport.Refused(err):
-		return swim.FailureRefused
-	case transport.Unreachable(err):
-		return swim.FailureTimeout
-	}
-	return swim.FailureLocal
-}
-
-func isErrorMessage(m []byte) bool { return len(m) > 0 && swim.MessageType(m[0]) == swim.TypeError }
-
-// checkCipher logs a hint if reply is the error that HashiCorp Serf sends for an unknown cipher.
-func (a *Agent) checkCipher(peer netip.AddrPort, reply []byte) {
-	if a.envelope.Cipher == envelope.AESGCM || !isErrorMessage(reply) {
+// respond passes the request of a peer to the event loop and sends the response, if any.
+func (a *Agent) respond(in *link.Request) {
+	a.checkAdvertised(in.Ends, in.State, false)
+	if a.runs.Respond(in) {
 		return
 	}
-	if !strings.Contains(string(reply), "encryption version") {
+	reply := make(chan response, 1)
+	x := swim.Accepted(a.accepted.Add(1))
+	wantsState := membership.StateRequest(in.State)
+	request, ping := diag.DecodeRequest(in.Message), in.Message
+	if !a.report(exchangeResult{Result: link.Result{State: in.State, Body: in.Message}, exchange: x, from: in.Peer, reply: reply}) {
 		return
 	}
-	name := peer.String()
-	for _, m := range a.Members() {
-		if m.Addr == peer {
-			name = journal.QuoteUnprintable(m.Name) + " " + name
-		}
+	// The event loop responds to or closes each request that it has received, even when it stops.
+	r, ok := <-reply
+	in.ReleaseMessage()
+	if !ok {
+		return
 	}
-	a.log.PrintfLimitedFor(name, "cipher", journal.Err, "memberlist",
-		"%s does not support cipher %v; upgrade it or set encrypt_cipher to %v on this agent",
-		name, a.envelope.Cipher, envelope.AESGCM)
+	if r.message != nil {
+		in.Release() // push/pulls need the budget while the application is busy
+		ctx, cancel := context.WithTimeout(a.ctx, a.link.StreamTimeout())
+		r.body = a.calls.Reply(ctx, r.message)
+		cancel()
+	}
+	if request != diag.NoRequest {
+		r.body = a.inspector.Report(a.ctx, in.Peer, request, ping)
+	}
+	buf := a.link.Buffer()
+	defer a.link.Reuse(buf)
+	in.Reply(a.state.Respond(a.ctx, r.state, wantsState, buf), r.body)
+}
+
+// checkAdvertised is called with the state that a peer has sent. dialed reports that this agent has
+// opened the stream. It does not block.
+func (a *Agent) checkAdvertised(stream link.Ends, state *swim.State, dialed bool) {
+	p, mustTest := a.advertised.NoteState(stream.Local, stream.Peer, state, dialed)
+	if !mustTest {
+		return
+	}
+	a.wg.Go(func() {
+		a.advertised.Test(a.ctx, p, func(t PathTest) bool {
+			_, err := a.TestPath(a.ctx, t)
+			return err == nil
+		})
+	})
+}
+
+// onBadMessage counts and logs a message that the state machine rejected.
+func (l *loop) onBadMessage(from netip.AddrPort, err error) {
+	l.agent.stats.errors.messagesRejected.Add(1)
+	l.agent.log.PrintfLimitedFor(from.Addr().String(), "message", journal.Warn, "memberlist",
+		"dropped message: %v from=%v", err, from)
 }

@@ -1,14 +1,12 @@
 package agent
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,25 +15,6 @@ import (
 	"serf/agent/file"
 	"serf/sim/testutil"
 )
-
-func TestHungKeyringFileDoesNotBlockShutdown(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		a := w.start(1, func(c *Config) {
-			c.Keyring, c.KeyringFile = testKeyring(t, 'a'), filepath.Join(t.TempDir(), "keys.json")
-		})
-		disk := make(chan struct{})
-		defer a.keys.file.Flush() // before the folder is removed
-		defer close(disk)
-		a.keys.file.Content = func() []byte { <-disk; return nil }
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if _, err := a.InstallKey(ctx, "MDEyMzQ1Njc4OWFiY2RlZg=="); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatalf("the key was installed although it is not in the file: %v", err)
-		}
-		_ = a.Shutdown()
-		w.wantLine(a, "[ERR] agent: failed to write the keyring file: the disk has not answered within 5s")
-	})
-}
 
 func TestTagsFileStoresTags(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "tags.json")
@@ -169,31 +148,6 @@ func FuzzDecodeTags(f *testing.F) {
 		again, err := decodeTags(encodeTags(tags))
 		if err != nil || !maps.Equal(again, tags) {
 			t.Errorf("%q became %q, %v", tags, again, err)
-		}
-	})
-}
-
-// FuzzDecodeKeys checks that decoded keys can be encoded and decoded again.
-func FuzzDecodeKeys(f *testing.F) {
-	f.Add([]byte(`["MDEyMzQ1Njc4OWFiY2RlZg==","ZmVkY2JhOTg3NjU0MzIxMA=="]`))
-	f.Add([]byte(`[null,"="]`))
-	f.Add([]byte("[" + strings.Repeat(`"",`, 2000) + `""]`))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		var keys [][]byte
-		var err error
-		testutil.CheckMemory(t, len(b), func() { keys, err = decodeKeys(b) })
-		if err != nil {
-			return
-		}
-		total := 0
-		for _, k := range keys {
-			total += len(k)
-		}
-		if len(keys) == 0 || total > len(b) {
-			t.Errorf("%d keys of %d bytes out of %d", len(keys), total, len(b))
-		}
-		if again, err := decodeKeys(encodeKeys(keys)); err != nil || !slices.EqualFunc(again, keys, bytes.Equal) {
-			t.Errorf("%x became %x, %v", keys, again, err)
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"serf/agent/internal/link"
 	"serf/swim"
 	"serf/transport"
 	"serf/transport/envelope"
@@ -52,12 +53,12 @@ func TestInvalidPacketsCostLittleTime(t *testing.T) {
 				body = swim.AppendAlive(body, &swim.AliveMessage{Incarnation: 1, Node: []byte("x"), Versions: []byte{1, 5, 2, 2, 5, 4}, Addr: addr(7)})
 				sizes = append(sizes, uint16(len(body)-start))
 			}
-			good, err := newSealer(envelope.Config{}).SealPacket(nil, a.Keyring(), body, sizes, false)
+			good, err := link.NewSealer(envelope.Config{}).SealPacket(nil, a.Keyring(), body, sizes, false)
 			if err != nil {
 				t.Fatal(err)
 			}
 			const packets = 5000
-			rng, opener := rand.New(rand.NewPCG(3, 4)), envelope.NewOpener(a.envelope)
+			rng := rand.New(rand.NewPCG(3, 4))
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
 			before, bad := threadTime(t), make([]byte, len(good))
@@ -66,7 +67,7 @@ func TestInvalidPacketsCostLittleTime(t *testing.T) {
 				for range 1 + rng.IntN(8) {
 					bad[rng.IntN(len(bad))] ^= byte(1 + rng.IntN(255))
 				}
-				a.openPacket(opener, &transport.Packet{From: addr(9), At: time.Now(), Data: bad})
+				a.link.OpenPacket(&transport.Packet{From: addr(9), At: time.Now(), Data: bad})
 				l.onMessages()
 			}
 			each := (threadTime(t) - before) / packets

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/internal/link"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
@@ -94,7 +95,7 @@ func TestPacketsWithAnotherKeyAreCountedAndLogged(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.start(1, func(c *Config) { c.Keyring = testKeyring(t, 'a') })
 		evil := w.endpoint(9)
-		sealer := newSealer(envelope.Config{})
+		sealer := link.NewSealer(envelope.Config{})
 		sealed, err := sealer.SealPacket(nil, testKeyring(t, 'b'), []byte{8, 1, 2}, []uint16{3}, false)
 		if err != nil {
 			t.Fatal(err)
@@ -119,7 +120,7 @@ func TestPacketsWithAnotherKeyAreCountedAndLogged(t *testing.T) {
 func TestEachPeerWithTheSameFaultIsLogged(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.start(1, func(c *Config) { c.Keyring = testKeyring(t, 'a') })
-		sealed, err := newSealer(envelope.Config{}).SealPacket(nil, testKeyring(t, 'b'), []byte{8, 1, 2}, []uint16{3}, false)
+		sealed, err := link.NewSealer(envelope.Config{}).SealPacket(nil, testKeyring(t, 'b'), []byte{8, 1, 2}, []uint16{3}, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -153,7 +154,7 @@ func TestEachPeerWithTheSameFaultIsLogged(t *testing.T) {
 func TestStreamsWithDifferentFaultsAreAllLogged(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.start(1, func(c *Config) { c.Keyring = testKeyring(t, 'a') })
-		sealed, err := newSealer(envelope.Config{}).SealStream(nil, testKeyring(t, 'b'), []byte{8, 1, 2}, true)
+		sealed, err := link.NewSealer(envelope.Config{}).SealStream(nil, testKeyring(t, 'b'), []byte{8, 1, 2}, true)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -204,7 +205,7 @@ func TestGarbagePacketsAreBoundedInTheLog(t *testing.T) {
 
 // capture returns valid packets of members.
 func capture(w *world) [][]byte {
-	sealer := newSealer(envelope.Config{Compression: true})
+	sealer := link.NewSealer(envelope.Config{Compression: true})
 	alive := func(i int) []byte {
 		return swim.AppendAlive(nil, &swim.AliveMessage{
 			Incarnation: 1, Node: []byte(name(i)), Addr: addr(i), Meta: bytes.Repeat([]byte("meta"), 50),
@@ -386,9 +387,9 @@ func TestIdleStreamsAreClosed(t *testing.T) {
 			t.Errorf("500 idle streams use %d bytes", grown)
 		}
 		w.checkWorks(a, 2) // with many idle streams
-		w.pass(a.streams.timeout)
+		w.pass(a.link.StreamTimeout())
 		if got := a.transport.Stats().StreamsOpen; got != 0 {
-			t.Errorf("%d streams are still open after %v", got, a.streams.timeout)
+			t.Errorf("%d streams are still open after %v", got, a.link.StreamTimeout())
 		}
 		for _, c := range conns {
 			if _, err := c.Read(make([]byte, 1)); err == nil {
@@ -400,72 +401,6 @@ func TestIdleStreamsAreClosed(t *testing.T) {
 			t.Errorf("streams_idle = %q, want 500", got)
 		}
 	})
-}
-
-func TestConcurrentPushPullsAreBounded(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		a := w.start(1)
-		a.streams.pushPulls.Store(pushPullsMax)
-		b := w.start(2)
-		if _, err := b.Join(t.Context(), []string{addr(1).String()}, false); err == nil {
-			t.Error("one push/pull too many was answered")
-		}
-		if got := a.Stats()["trouble"]["push_pulls_refused"]; got != "1" {
-			t.Errorf("push_pulls_refused = %q, want 1", got)
-		}
-		w.wantLine(a, "[ERR] memberlist: too many pending push/pull requests")
-		a.streams.pushPulls.Store(0)
-		w.checkWorks(a, 3)
-	})
-}
-
-func TestBytesOfAllStreamsAreBounded(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		a := w.start(1)
-		a.streams.received.Store(streamBytesMax)
-		b := w.start(2)
-		if _, err := b.Join(t.Context(), []string{addr(1).String()}, false); err == nil {
-			t.Error("a stream beyond the budget was answered")
-		}
-		w.wantLine(a, "bytes received on open streams")
-		if a.Stats()["trouble"]["streams_bad"] == "" {
-			t.Error("streams_bad was not counted")
-		}
-		if got := a.streams.received.Load(); got != streamBytesMax {
-			t.Errorf("the budget is off by %d", got-streamBytesMax)
-		}
-		a.streams.received.Store(0)
-		w.checkWorks(a, 3)
-	})
-}
-
-// The messages that do not fit into the inbox wait in the socket buffer, and none is lost.
-func TestFullInboxBlocksReader(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		a := w.start(1)
-		sub := a.Subscribe(eventbus.FilterTypes(eventbus.User), 1, eventbus.DropNewest)
-		defer sub.Close()
-		for a.inbox.put(addr(9), time.Now(), []byte{77}) {
-		}
-		m := eventbus.UserMessage{LTime: 1, Name: []byte("late")}
-		w.packet(w.endpoint(9), 1, append([]byte{byte(swim.TypeUser)}, eventbus.AppendUser(nil, &m)...))
-		if e, err := sub.Next(t.Context()); err != nil || e.Name != "late" {
-			t.Errorf("got %q, %v, want the event that found the inbox full", e.Name, err)
-		}
-		w.checkWorks(a, 2)
-	})
-}
-
-// The packet reader waits for free space in the inbox, and must stop nevertheless.
-func TestAgentStopsWithAFullInbox(t *testing.T) {
-	in := newInbox()
-	for in.put(addr(9), time.Time{}, []byte{77}) {
-	}
-	stopping := make(chan struct{})
-	close(stopping)
-	if in.putWait(stopping, addr(9), time.Time{}, []byte{77}) {
-		t.Error("there was room in a full inbox")
-	}
 }
 
 // failingEndpoint cannot send packets while failing is set. stall delays the next write.

@@ -93,7 +93,7 @@ func (a *Agent) join(ctx context.Context, addrs []string, replay bool) (n int, f
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(a.ctx, func() { cancel(ErrClosed) })()
-	n, failures, err = a.joiner.Join(ctx, addrs, a.labels.current.Load().SentLabel(), a.contact(replay))
+	n, failures, err = a.joiner.Join(ctx, addrs, a.link.Envelope().SentLabel(), a.contact(replay))
 	if n == 0 && a.ctx.Err() != nil {
 		return 0, nil, ErrClosed
 	}

@@ -1,79 +1,49 @@
 package agent
 
 import (
-	"bytes"
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"serf/agent/file"
 	"serf/agent/internal/force"
+	"serf/agent/internal/keystore"
+	"serf/agent/internal/logtext"
+	"serf/agent/internal/views"
 	"serf/agent/journal"
+	"serf/eventbus"
 	"serf/membership"
 	"serf/transport/envelope"
 )
 
-// keys holds the encryption keys of an agent.
-type keys struct {
-	ring  atomic.Pointer[envelope.Keyring]
-	file  file.Writer // Path is empty without a keyring file
-	usage keyUsage
-
-	initial    *Keyring      // a restart without a keyring file brings it back
-	generation atomic.Uint64 // of ring; stored after it
-
-	writes   chan keyWrite // finished writes of file, for the event loop
-	changing chan struct{} // holds a token while a key operation of this agent is in progress
+// Encryption describes how an agent encrypts its messages.
+type Encryption struct {
+	Cipher   string // "none" without a key
+	Keys     int    // in the keyring
+	Messages uint64 // encrypted with the primary key
 }
 
-// keyWrite is the result of writing the keyring file after a change.
-type keyWrite struct {
-	generation uint64 // of the change
-	err        error
-}
-
-// open prepares the keyring file. stopped is closed when the event loop has stopped.
-func (k *keys) open(cfg *Config, stopped <-chan struct{}) {
-	k.writes, k.changing = make(chan keyWrite), make(chan struct{}, 1)
-	k.file.Path, k.initial = cfg.KeyringFile, cfg.Keyring
-	logWrites(&k.file, cfg.Log, "the keyring file")
-	var written uint64 // the file has this generation or a later one
-	k.file.Content = func() []byte {
-		written = k.generation.Load()
-		return encodeKeys(k.ring.Load().Keys())
+// Encryption describes how the agent encrypts. It does not wait for the event loop.
+func (a *Agent) Encryption() Encryption {
+	ring := a.Keyring()
+	if ring.Len() == 0 {
+		return Encryption{Cipher: "none"}
 	}
-	logRepair := k.file.Repaired
-	k.file.Repaired = func() {
-		logRepair()
-		k.report(keyWrite{written, nil}, stopped)
-	}
-	k.usage.open(cfg)
-	k.set(cfg.Keyring)
-	k.usage.file.Flush()
+	return Encryption{Cipher: a.link.Envelope().Cipher.String(), Keys: ring.Len(), Messages: a.keys.Messages()}
 }
 
-// report passes w to the event loop.
-func (k *keys) report(w keyWrite, stopped <-chan struct{}) {
-	select {
-	case k.writes <- w:
-	case <-stopped:
-	}
-}
-
-// set replaces the keyring for all packets and streams from now on.
-func (k *keys) set(ring *envelope.Keyring) {
-	k.ring.Store(ring)
-	k.usage.setPrimary(ring)
-}
+// SetLabel changes Label and LabelMode of [Config.Envelope]. To introduce a label without
+// interrupting the cluster, complete each step on all members before the next one:
+// envelope.LabelAccept, envelope.LabelSend, envelope.LabelRequire. The reverse order removes it.
+func (a *Agent) SetLabel(label string, mode LabelMode) error { return a.link.SetLabel(label, mode) }
 
 // Keyring returns the current keys. It is empty without encryption.
-func (a *Agent) Keyring() *Keyring { return a.keys.ring.Load() }
+func (a *Agent) Keyring() *Keyring { return a.keys.Ring() }
 
 // SetKeyring replaces the keys of this member only, for programs that distribute keys themselves.
 // It returns when they are in use and in [Config.KeyringFile]. To replace a key without an
@@ -140,14 +110,14 @@ func (a *Agent) changeKeys(ctx context.Context, what, key string, check keyCheck
 		return nil, err
 	}
 	select {
-	case a.keys.changing <- struct{}{}:
+	case a.changingKeys <- struct{}{}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-a.stopped:
 		return nil, ErrClosed
 	}
 	if result, err := a.checkKeyChange(ctx, raw, check); err != nil {
-		<-a.keys.changing
+		<-a.changingKeys
 		a.log.Printf(journal.Warn, "agent", "%s not started: %v", what, err)
 		return result, err
 	}
@@ -156,13 +126,13 @@ func (a *Agent) changeKeys(ctx context.Context, what, key string, check keyCheck
 		return operation(l.cluster, now, tok, raw, 0)
 	}})
 	if err != nil {
-		<-a.keys.changing
+		<-a.changingKeys
 		return nil, err
 	}
 	finished := make(chan result, 1)
 	go func() {
 		r := a.await(context.Background(), reply)
-		<-a.keys.changing
+		<-a.changingKeys
 		finished <- r
 	}()
 	select {
@@ -173,46 +143,11 @@ func (a *Agent) changeKeys(ctx context.Context, what, key string, check keyCheck
 	}
 }
 
-// onKeys applies changed keys and writes them to the keyring file. The state machine confirms the
-// change to other members after the write.
-func (l *loop) onKeys(change membership.KeyChange) {
-	a := l.agent
-	ring, err := envelope.NewKeyring(change.Keys, change.Keys[0])
-	if err != nil {
-		l.keyWrites = append(l.keyWrites, keyWrite{change.Generation, err})
-		return
-	}
-	a.keys.set(ring)
-	a.keys.generation.Store(change.Generation)
-	if a.keys.file.Path != "" {
-		a.writeKeys(change.Generation)
-		return
-	}
-	if !slices.EqualFunc(change.Keys, a.keys.initial.Keys(), bytes.Equal) {
-		err = membership.ErrKeysInMemory
-		a.log.PrintfLimited("keys in memory", journal.Warn, "agent",
-			"encryption keys changed in memory only; set keyring_file to keep them after a restart")
-	}
-	l.keyWrites = append(l.keyWrites, keyWrite{change.Generation, err})
-}
-
-// writeKeys writes the keyring file in the background and then informs the event loop.
-func (a *Agent) writeKeys(generation uint64) {
-	w := a.keys.file.Update()
-	go func() {
-		<-w.Done()
-		err := w.Err()
-		if err != nil {
-			err = fmt.Errorf("failed to write the keyring file: %w; "+
-				"the change is in effect, and the agent keeps trying", err)
-		}
-		a.keys.report(keyWrite{generation, err}, a.stopped)
-	}()
-}
-
 // CreateKeyringFile creates a keyring file with keys, the primary key first. It fails if the file
 // exists.
-func CreateKeyringFile(path string, keys [][]byte) error { return file.Create(path, encodeKeys(keys)) }
+func CreateKeyringFile(path string, keys [][]byte) error {
+	return file.Create(path, keystore.Encode(keys))
+}
 
 // keyringFileBytesMax is the maximum size of a keyring file. It is far more than any keyring needs.
 const keyringFileBytesMax = 8 << 20
@@ -229,7 +164,7 @@ func ReadKeyringFile(path string) (*Keyring, error) {
 		//lint:ignore ST1005 scripts match on this text
 		return nil, fmt.Errorf("Failed to read keyring file: %w", err)
 	}
-	keys, err := decodeKeys(content)
+	keys, err := keystore.Decode(content)
 	if err != nil {
 		return nil, err
 	}
@@ -241,38 +176,121 @@ func ReadKeyringFile(path string) (*Keyring, error) {
 	return ring, nil
 }
 
-// decodeKeys returns the keys in the content of a keyring file. There is at least one. It does not
-// check their length.
-func decodeKeys(content []byte) ([][]byte, error) {
-	var texts []string
-	if err := file.UnmarshalText(content, &texts); err != nil {
-		//lint:ignore ST1005 scripts match on this text
-		return nil, fmt.Errorf("Failed to decode keyring file: %w", err)
+// A keyCheck returns why a member with this keyring would reject the change of key, with the text
+// that the member would send, or "". If only the other members made the change, they could no
+// longer communicate with it.
+type keyCheck func(ring eventbus.KeyResponse, key string) (objection string)
+
+// checkUse is the keyCheck for a new primary key. A list with a message is truncated, and does not
+// prove that a key is missing.
+func checkUse(ring eventbus.KeyResponse, key string) string {
+	if ring.Message == "" && !slices.Contains(ring.Keys, key) {
+		return "requested key is not in the keyring"
 	}
-	if len(texts) == 0 {
-		//lint:ignore ST1005 scripts match on this text
-		return nil, errors.New("Keyring file contains no keys")
-	}
-	keys := make([][]byte, len(texts))
-	for i, text := range texts {
-		var err error
-		if keys[i], err = base64.StdEncoding.DecodeString(text); err != nil {
-			//lint:ignore ST1005 scripts match on this text
-			return nil, fmt.Errorf("Failed to decode key from keyring: %w", err)
-		}
-	}
-	return keys, nil
+	return ""
 }
 
-// encodeKeys returns the content of a keyring file.
-func encodeKeys(keys [][]byte) []byte {
-	texts := make([]string, len(keys))
-	for i, k := range keys {
-		texts[i] = base64.StdEncoding.EncodeToString(k)
+// checkRemove is the keyCheck for the removal of a key.
+func checkRemove(ring eventbus.KeyResponse, key string) string {
+	if ring.PrimaryKey == key || ring.PrimaryKey == "" && slices.Index(ring.Keys, key) == 0 {
+		return "removing the primary key is not allowed"
 	}
-	b, err := json.MarshalIndent(texts, "", "  ")
+	return ""
+}
+
+// checkView returns a result and an error if the agent may not know all members. n is the argument
+// of RatedView.Doubt. Without encryption, the error of the operation itself says more.
+func (a *Agent) checkView(ctx context.Context, n int) (*KeyResult, error) {
+	view := a.RatedView()
+	doubt := view.Doubt(n)
+	if doubt == nil || force.Is(ctx) || a.Keyring().Len() == 0 {
+		return nil, nil
+	}
+	result := &KeyResult{Messages: make(map[string]string)}
+	for _, name := range view.Missing {
+		result.Messages[name] = "missing, but it may be alive"
+	}
+	return result, doubtfulViewError(doubt)
+}
+
+func doubtfulViewError(doubt error) error {
+	return &publicError{fmt.Errorf("this agent may not know all members: %w", doubt), ErrDoubtfulView}
+}
+
+// checkKeyChange returns a result and an error if only some members would make a change. The result
+// names the others. If all would reject it, the change is harmless, and they report their own
+// errors.
+func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) (*KeyResult, error) {
+	if result, err := a.checkView(ctx, 0); err != nil || check == nil || a.Keyring().Len() == 0 {
+		return result, err
+	}
+	rings, err := keystore.Collect(ctx, &a.views, a.askForKeyrings)
 	if err != nil {
-		panic(err) // cannot happen for strings
+		return nil, err
 	}
-	return b
+	members := a.Members()
+	if result, err := a.checkView(ctx, 0); err != nil { // silent members may have failed meanwhile
+		return result, err
+	}
+	result := &KeyResult{Messages: make(map[string]string)}
+	failed := a.lost.List()
+	for _, m := range members {
+		if m.Status == eventbus.StatusFailed {
+			failed = append(failed, m.Name)
+		}
+		if !views.IsPresent(m) {
+			continue
+		}
+		result.NumNodes++
+		ring, responded := rings[m.Name]
+		if !responded {
+			result.Messages[m.Name] = "no response, so its keys are not known"
+			continue
+		}
+		result.NumResp++
+		if objection := check(ring, base64.StdEncoding.EncodeToString(key)); objection != "" {
+			result.NumErr++
+			result.Messages[m.Name] = objection
+		}
+	}
+	switch {
+	case result.NumErr == result.NumNodes:
+		return nil, nil
+	case result.NumErr > 0:
+		return result, fmt.Errorf("%d/%d nodes reported failure; no key was changed, because members "+
+			"would be cut off", result.NumErr, result.NumNodes)
+	case result.NumResp < result.NumNodes && !force.Is(ctx):
+		return result, fmt.Errorf("%d/%d nodes reported success; no key was changed, because members "+
+			"that do not respond might be cut off", result.NumResp, result.NumNodes)
+	}
+	// Failed members do not prevent the change, as in HashiCorp Serf.
+	if len(failed) > 0 {
+		a.log.Printf(journal.Warn, "agent", "%d failed members miss this key change and may be locked out: %s",
+			len(failed), logtext.SomeNames(failed))
+	}
+	return nil, nil
+}
+
+// askForKeyrings sends the query of ListKeys, and adds the responses to rings.
+func (a *Agent) askForKeyrings(ctx context.Context, rings keystore.Rings) error {
+	q := &Query{agent: a, ready: make(chan struct{}, 1)}
+	defer q.Close()
+	_, err := ask(ctx, a, func(l *loop, now time.Time) (eventbus.QueryID, error) {
+		return l.startQuery(now, q, QueryParams{
+			Name: eventbus.QueryListKeys, MembersOnly: true,
+			Payload: eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: []byte{}}),
+		})
+	})
+	for err == nil {
+		var reply Reply
+		if reply, err = q.Next(ctx); err == nil {
+			if ring, invalid := eventbus.DecodeKeyResponse(reply.Payload); invalid == nil {
+				rings[reply.From] = ring
+			}
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }

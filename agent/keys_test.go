@@ -15,32 +15,6 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestKeyringFileVectors(t *testing.T) {
-	var vs []struct {
-		Name  string
-		Steps []struct {
-			Keys [][]byte
-			File *string
-		}
-	}
-	testutil.ReadVectors(t, "keyring.json", &vs)
-	ran := 0
-	for _, v := range vs {
-		for i, s := range v.Steps {
-			if s.File == nil {
-				continue // nothing was changed
-			}
-			ran++
-			if got := string(encodeKeys(s.Keys)); got != *s.File {
-				t.Errorf("%s: step %d: got %q, want %q", v.Name, i, got, *s.File)
-			}
-		}
-	}
-	if ran == 0 {
-		t.Error("no vector has a file")
-	}
-}
-
 func TestKeysAreRotatedUnderTraffic(t *testing.T) {
 	dir := t.TempDir()
 	withWorld(t, func(t *testing.T, w *world) {

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -54,27 +53,6 @@ func TestPacketSizeLimitAppliesToBursts(t *testing.T) {
 	})
 }
 
-func TestPacketsOfOneWriteAreBounded(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		r := &packetMeter{Endpoint: w.endpoint(1)}
-		a := w.start(1, func(c *Config) { c.Transport = r })
-		l := newLoop(a, nil, logtext.Self{})
-		ping := swim.AppendDead(nil, &swim.DeadMessage{Incarnation: 1, Node: []byte("n9"), From: []byte("n1")})
-		for range 3*outgoingMax + 1 {
-			e := swim.Effect{To: addr(2)}
-			e.Batch.Body = append(e.Batch.Body, ping...)
-			e.Batch.Sizes = append(e.Batch.Sizes, uint16(len(ping)))
-			l.onPacket(&e)
-			if len(l.outgoing) >= outgoingMax {
-				t.Fatalf("%d packets wait for a write", len(l.outgoing))
-			}
-		}
-		if got := r.most.Load(); got != outgoingMax || len(l.outgoing) != 1 {
-			t.Errorf("%d packets in one write, and %d left, want %d and 1", got, len(l.outgoing), outgoingMax)
-		}
-	})
-}
-
 func TestDialedStreamsAreBounded(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.start(1)
@@ -122,31 +100,6 @@ func TestDialedStreamsTimeOut(t *testing.T) {
 	})
 }
 
-func TestStreamMessagesAreBounded(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		a := w.start(1)
-		evil := w.endpoint(9)
-		for _, tooMuch := range []int{0, 1} {
-			message := swim.AppendUserStream(nil, nil)
-			message = swim.AppendUserStream(nil, make([]byte, messageBytesMax+tooMuch-len(message)-4))
-			if len(message) != messageBytesMax+tooMuch {
-				t.Fatalf("a message of %d bytes", len(message))
-			}
-			c := w.dial(evil, 1)
-			go func() { _, _ = c.Write(message) }()
-			w.pass(time.Second)
-			_ = c.Close()
-			if got, want := countLines(a.log, "is larger than limit"), tooMuch; got != want {
-				t.Errorf("a message of %d bytes: %d lines say that it is too large: %q", len(message), got, lines(a.log))
-			}
-		}
-		if a.Stats()["trouble"]["streams_bad"] == "" {
-			t.Error("streams_bad was not counted")
-		}
-		w.checkWorks(a, 2)
-	})
-}
-
 func TestEachEventIsLogged(t *testing.T) {
 	log := journal.New(journal.Options{})
 	a := &Agent{log: log}
@@ -156,30 +109,6 @@ func TestEachEventIsLogged(t *testing.T) {
 	if users, queries := countLines(log, "Received event: user-event: e"), countLines(log, "Received event: query: e"); users != 100 || queries != 100 {
 		t.Errorf("%d and %d lines about 100 events and 100 queries", users, queries)
 	}
-}
-
-func TestStatesAreDecodedOneAtATime(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		a, b := w.start(1), w.start(2)
-		for range decodingMax { // use all tokens
-			a.streams.decoding <- struct{}{}
-		}
-		joined := make(chan error, 1)
-		go func() {
-			_, err := b.Join(context.Background(), []string{addr(1).String()}, false)
-			joined <- err
-		}()
-		w.pass(2 * time.Second)
-		select {
-		case err := <-joined:
-			t.Fatalf("one more state was decoded: %v", err)
-		default:
-		}
-		<-a.streams.decoding
-		if err := <-joined; err != nil {
-			t.Errorf("a state that waited: %v", err)
-		}
-	})
 }
 
 // pushPull returns the beginning of a push/pull message.

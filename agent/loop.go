@@ -6,20 +6,18 @@ import (
 	"time"
 
 	"serf/agent/internal/health"
+	"serf/agent/internal/keystore"
+	"serf/agent/internal/link"
 	"serf/agent/internal/logtext"
+	"serf/agent/internal/systimer"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/membership"
 	"serf/swim"
 	"serf/transport"
-	"serf/transport/envelope"
 )
 
 const (
-	// outgoingMax is the maximum number of packets in one write.
-	outgoingMax = 64
-	// outgoingKeepBytes is the capacity of the packet buffer that is kept between iterations.
-	outgoingKeepBytes = 128 << 10
 	// reportRoundsMax is how often failures may cause further packets in one iteration. Later
 	// failures are reported in the next iteration.
 	reportRoundsMax = 8
@@ -50,18 +48,12 @@ type loop struct {
 	self    logtext.Self
 	limits  limitLog
 
-	timer         loopTimer
+	timer         systimer.Wakeup
 	armed         time.Time // deadline of timer, or zero
 	last          time.Time // latest time passed to the state machine
 	deferredUntil time.Time // end of the grace period after a process stall, or zero
 
-	batch messageBatch // the buffer that the inbox does not use at the moment
-
-	// Packets to send. probes has one element per packet, and sealed contains their bytes.
-	sealer   *envelope.Sealer
-	outgoing []transport.Outgoing
-	probes   []uint32
-	sealed   []byte
+	outbox *link.Outbox
 
 	accepted map[swim.Exchange]chan<- response
 	dialed   map[swim.Exchange]context.CancelFunc
@@ -83,7 +75,7 @@ type reports struct {
 	unsentProbes    []uint32           // probes whose packet could not be sent
 	rejectedDials   []swim.Exchange    // streams beyond dialsMax
 	canceledQueries []membership.Token // queries that were closed by the application
-	keyWrites       []keyWrite
+	keyWrites       []keystore.Write
 }
 
 func newLoop(a *Agent, c *membership.Cluster, self logtext.Self) *loop {
@@ -91,8 +83,8 @@ func newLoop(a *Agent, c *membership.Cluster, self logtext.Self) *loop {
 		agent:    a,
 		cluster:  c,
 		self:     self,
-		sealer:   newSealer(a.envelope),
-		timer:    newLoopTimer(),
+		outbox:   a.link.NewOutbox(),
+		timer:    systimer.NewWakeup(),
 		accepted: make(map[swim.Exchange]chan<- response),
 		dialed:   make(map[swim.Exchange]context.CancelFunc),
 		started:  make(map[membership.Token]chan<- result),
@@ -104,24 +96,24 @@ func newLoop(a *Agent, c *membership.Cluster, self logtext.Self) *loop {
 // run processes inputs until Shutdown.
 func (l *loop) run() {
 	defer close(l.agent.stopped)
-	defer l.timer.close()
+	defer l.timer.Close()
 	if _, sockets := l.agent.transport.(*transport.Net); sockets {
-		l.timer.useSystem()
+		l.timer.UseSystem()
 		l.armed = time.Time{} // the first deadline was set with the other timer
 		l.arm(l.monotonic(time.Now()))
 	}
 	for {
 		select {
-		case <-l.agent.inbox.ready:
+		case <-l.agent.link.Received():
 			l.onMessages()
 		case r := <-l.agent.exchanges:
 			now := l.monotonic(time.Now())
-			if r.state != nil || len(r.body) > 0 {
+			if r.State != nil || len(r.Body) > 0 {
 				l.agent.rater.NoteContact(now)
 			}
 			l.onExchangeResult(now, r)
-		case w := <-l.agent.keys.writes:
-			l.cluster.KeysStored(l.monotonic(time.Now()), w.generation, w.err)
+		case w := <-l.agent.keys.Writes():
+			l.cluster.KeysStored(l.monotonic(time.Now()), w.Generation, w.Err)
 		case c := <-l.agent.commands:
 			l.onCommand(l.monotonic(time.Now()), c)
 		case <-l.timer.C:
@@ -147,7 +139,7 @@ func (l *loop) onTimer(now time.Time) {
 		return // a signal of an earlier deadline; arm sets the timer again
 	}
 	select {
-	case <-l.agent.inbox.ready:
+	case <-l.agent.link.Received():
 		l.onMessages()
 	default:
 	}
@@ -173,15 +165,11 @@ func (l *loop) monotonic(now time.Time) time.Time {
 
 // onMessages passes all messages in the inbox to the state machine.
 func (l *loop) onMessages() {
-	l.batch = l.agent.inbox.swap(l.batch)
-	start := 0
-	for _, m := range l.batch.messages {
-		body := l.batch.body[start:m.end]
-		start = m.end
-		l.agent.rater.NoteContact(l.monotonic(m.at))
-		l.evidence.NotePacket(m.from, body)
-		if err := l.cluster.HandlePacket(l.monotonic(m.at), m.from, body); err != nil {
-			l.agent.onBadMessage(m.from, err)
+	for m := range l.agent.link.Messages {
+		l.agent.rater.NoteContact(l.monotonic(m.At))
+		l.evidence.NotePacket(m.From, m.Body)
+		if err := l.cluster.HandlePacket(l.monotonic(m.At), m.From, m.Body); err != nil {
+			l.onBadMessage(m.From, err)
 		}
 		l.drain()
 	}
@@ -192,7 +180,7 @@ func (l *loop) endIteration(now time.Time) {
 	l.drain()
 	l.sendDatagrams(now)
 	for range reportRoundsMax {
-		l.flush()
+		l.unsentProbes = l.outbox.Flush()
 		if !l.report(now) {
 			break
 		}
@@ -219,7 +207,7 @@ func (l *loop) report(now time.Time) bool {
 		l.drain()
 	}
 	for _, w := range r.keyWrites {
-		l.cluster.KeysStored(now, w.generation, w.err)
+		l.cluster.KeysStored(now, w.Generation, w.Err)
 		l.drain()
 	}
 	return len(r.unsentProbes)+len(r.rejectedDials)+len(r.canceledQueries)+len(r.keyWrites) > 0
@@ -242,7 +230,9 @@ func (l *loop) drain() {
 		case membership.EffectAnswer:
 			l.onReply(*e.Answer)
 		case membership.EffectKeys:
-			l.onKeys(*e.Keys)
+			if w, done := l.agent.keys.Apply(*e.Keys); done {
+				l.keyWrites = append(l.keyWrites, w)
+			}
 		case membership.EffectSnapshot:
 			l.agent.snapshot.Append(*e.Record)
 			l.agent.lost.Remove(e.Record.Name)
@@ -264,7 +254,7 @@ func (l *loop) onNotice(n *membership.Notice) {
 		l.agent.incidents.NoteTags(n.Type, n.Member)
 		l.agent.failures.Note(time.Now(), n, &l.evidence)
 		if n.Type == MemberJoin {
-			l.agent.noteReturn(n.Member)
+			l.agent.advertised.NoteReturn(n.Member)
 		}
 	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventConflict:
 		l.agent.incidents.NoteConflict(&n.Swim)
@@ -279,60 +269,13 @@ func (l *loop) onNotice(n *membership.Notice) {
 func (l *loop) onWire(e *swim.Effect) {
 	switch e.Kind {
 	case swim.EffectPacket:
-		l.onPacket(e)
+		l.outbox.Add(e)
 	case swim.EffectDial:
 		l.onDial(e)
 	case swim.EffectReply:
 		l.onResponse(e)
 	case swim.EffectClose:
 		l.closeExchange(e.Exchange)
-	}
-}
-
-// onPacket encrypts a packet and adds it to the next write.
-func (l *loop) onPacket(e *swim.Effect) {
-	label := l.agent.labels.current.Load().SentLabel()
-	if first, rest, ok := l.agent.labels.split(e, label); ok {
-		l.onPacket(first)
-		l.onPacket(rest)
-		return
-	}
-	l.sealer.SetLabel(label)
-	start := len(l.sealed)
-	sealed, err := l.sealer.SealPacket(l.sealed, l.agent.Keyring(), e.Batch.Body, e.Batch.Sizes, e.Checksum)
-	if err != nil {
-		l.agent.stats.errors.packetsNotEncrypted.Add(1)
-		l.agent.log.PrintfLimited("encrypt", journal.Err, "memberlist", "failed to encrypt packet: %v", err)
-		return
-	}
-	l.agent.countEncryption()
-	l.sealed = sealed
-	l.outgoing = append(l.outgoing, transport.Outgoing{To: e.To, Data: sealed[start:len(sealed):len(sealed)]})
-	l.probes = append(l.probes, e.Probe)
-	if len(l.outgoing) == outgoingMax {
-		l.flush()
-	}
-}
-
-// flush writes the outgoing packets.
-func (l *loop) flush() {
-	if len(l.outgoing) == 0 {
-		return
-	}
-	failed, err := l.agent.transport.WriteBatch(l.outgoing)
-	if failed > 0 {
-		l.agent.stats.errors.packetsNotSent.Add(uint64(failed))
-		l.agent.log.PrintfLimited("write", journal.Err, "memberlist", "failed to send a packet: %v", err)
-	}
-	for i := range l.outgoing {
-		if l.outgoing[i].Err != nil && l.probes[i] != 0 {
-			l.unsentProbes = append(l.unsentProbes, l.probes[i])
-		}
-		l.outgoing[i] = transport.Outgoing{}
-	}
-	l.outgoing, l.probes, l.sealed = l.outgoing[:0], l.probes[:0], l.sealed[:0]
-	if cap(l.sealed) > outgoingKeepBytes {
-		l.sealed = nil
 	}
 }
 
@@ -369,7 +312,7 @@ func (l *loop) arm(now time.Time) {
 		l.timer.Stop()
 		return
 	}
-	l.timer.set(at.Sub(now), later)
+	l.timer.Set(at.Sub(now), later)
 }
 
 // stop shuts down the state machine. Packets that were not sent yet are dropped.
@@ -383,7 +326,6 @@ func (l *loop) stop(now time.Time) {
 	l.publisher.LogUndelivered(now)
 	l.cluster.Shutdown(now)
 	l.drain()
-	l.outgoing, l.probes = nil, nil
 	for x := range l.accepted {
 		l.closeExchange(x)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/agent/internal/app"
+	"serf/agent/internal/link"
 	"serf/agent/internal/views"
 	"serf/agent/journal"
 	"serf/eventbus"
@@ -115,9 +116,9 @@ func (a *Agent) ignoresMessages(ctx context.Context, member string) bool {
 	}
 	// The ping requests a digest of no events.
 	ping := swim.AppendPing(nil, &swim.Ping{Node: []byte(member), Digest: []byte{0, 0}})
-	r := a.dial(ctx, dial{to: m.Addr, body: ping, wantReply: true, deadline: time.Now().Add(a.streams.timeout / 4)})
-	ack, err := swim.DecodeAck(r.body)
-	return r.err == nil && err == nil && len(ack.Digest) == 0
+	r := a.link.Dial(ctx, link.Dial{To: m.Addr, Body: ping, WantReply: true, Deadline: time.Now().Add(a.link.StreamTimeout() / 4)})
+	ack, err := swim.DecodeAck(r.Body)
+	return r.Err == nil && err == nil && len(ack.Digest) == 0
 }
 
 // onMessage passes a message to the application. A message over a stream is passed on by the

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"strconv"
 	"testing"
+
+	"serf/agent/internal/link"
 )
 
 // The test needs several loopback addresses. Linux has them without configuration.
@@ -19,7 +21,7 @@ func TestNonMembersLeaveStreamsToMembers(t *testing.T) {
 		return a
 	}
 	a, b := start("n1"), start("n2")
-	const streams = 8 + memberStreamsMax + 4
+	const streams = 8 + link.MemberStreamsMax + 4
 	for i := range streams { // from two addresses, because the limit of one is lower
 		outside := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(8+i%2))}}
 		c, err := outside.Dial("tcp", a.LocalAddr().String())

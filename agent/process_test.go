@@ -122,6 +122,7 @@ func randomBytes(n int) []byte {
 }
 
 func TestLargeStreamsLeaveCollectionsToTheProgram(t *testing.T) {
+	const largeBytes = 4 << 20
 	withWorld(t, func(t *testing.T, w *world) {
 		var before, after runtime.MemStats
 		var reported atomic.Int64

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/internal/link"
 	"serf/eventbus"
 	"serf/swim"
 )
@@ -132,7 +133,7 @@ func TestReplayedEventsAreDroppedAfterClusterRestart(t *testing.T) {
 		agents := w.cluster(3, withSnapshotIn(dir), keyed)
 		got := collectEvents(agents[2], eventbus.FilterTypes(eventbus.User), nil)
 		user := eventbus.AppendUser([]byte{byte(swim.TypeUser)}, &eventbus.UserMessage{LTime: 7, Name: []byte("recorded")})
-		packet, err := newSealer(agents[0].envelope).SealPacket(nil, agents[0].Keyring(), user, []uint16{uint16(len(user))}, false)
+		packet, err := link.NewSealer(*agents[0].link.Envelope()).SealPacket(nil, agents[0].Keyring(), user, []uint16{uint16(len(user))}, false)
 		if err != nil {
 			t.Fatal(err)
 		}

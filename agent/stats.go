@@ -23,53 +23,30 @@ type stats struct {
 	cluster    atomic.Pointer[membership.Stats] // last known stats of the state machine
 }
 
-// errorCounters count drops, rejections and errors outside the state machine.
+// errorCounters count drops, rejections and errors outside the state machine and the link.
 type errorCounters struct {
-	packetsWrongKey     atomic.Uint64 // no key decrypts the packet
-	packetsReplayed     atomic.Uint64
-	packetsMalformed    atomic.Uint64
-	packetsNotEncrypted atomic.Uint64
-	packetsNotSent      atomic.Uint64
-	messagesRejected    atomic.Uint64 // by the state machine
-	streamsFailed       atomic.Uint64 // malformed request, or the response could not be sent
-	streamsReplayed     atomic.Uint64
-	streamsIdle         atomic.Uint64 // no complete request within the timeout
-	nonMemberStreams    atomic.Uint64 // closed because of the limits for non-members
-	pushPullsRejected   atomic.Uint64
-	dialsRejected       atomic.Uint64
-	commandsRejected    atomic.Uint64
-	repliesDropped      atomic.Uint64 // to queries, because the application did not read them
-}
-
-// each calls yield for each counter. The names are part of the output of "serf info".
-func (c *errorCounters) each(yield func(name string, n uint64)) {
-	yield("packets_wrong_key", c.packetsWrongKey.Load())
-	yield("packets_replayed", c.packetsReplayed.Load())
-	yield("packets_bad", c.packetsMalformed.Load())
-	yield("packets_unsealed", c.packetsNotEncrypted.Load())
-	yield("packets_unsent", c.packetsNotSent.Load())
-	yield("messages_bad", c.messagesRejected.Load())
-	yield("streams_bad", c.streamsFailed.Load())
-	yield("streams_replayed", c.streamsReplayed.Load())
-	yield("streams_idle", c.streamsIdle.Load())
-	yield("streams_of_guests_refused", c.nonMemberStreams.Load())
-	yield("push_pulls_refused", c.pushPullsRejected.Load())
-	yield("dials_refused", c.dialsRejected.Load())
-	yield("commands_refused", c.commandsRejected.Load())
-	yield("answers_dropped", c.repliesDropped.Load())
+	messagesRejected atomic.Uint64 // by the state machine
+	dialsRejected    atomic.Uint64
+	commandsRejected atomic.Uint64
+	repliesDropped   atomic.Uint64 // to queries, because the application did not read them
 }
 
 // EachErrorCounter calls yield for each counter of errors and dropped messages in sockets, files
 // and queues. [Agent.Stats] has them in the group "trouble", together with those of the protocol.
 func (a *Agent) EachErrorCounter(yield func(name string, n uint64)) {
-	a.stats.errors.each(yield)
+	a.link.EachPacketError(yield)
+	yield("messages_bad", a.stats.errors.messagesRejected.Load())
+	a.link.EachStreamError(yield)
+	yield("dials_refused", a.stats.errors.dialsRejected.Load())
+	yield("commands_refused", a.stats.errors.commandsRejected.Load())
+	yield("answers_dropped", a.stats.errors.repliesDropped.Load())
 	t := a.transport.Stats()
 	yield("log_lines_lost", a.log.Lost())
 	messages, states := a.calls.Dropped()
 	yield("application_messages_dropped", messages)
 	yield("application_states_dropped", states)
 	yield("packets_dropped", t.PacketsDropped)
-	yield("run_requests_refused", a.runs.rejected.Load())
+	yield("run_requests_refused", a.runs.Rejected())
 	yield("streams_refused", t.StreamsRefused+t.StreamsRefusedSource)
 }
 
@@ -87,18 +64,18 @@ func (a *Agent) Stats() map[string]map[string]string {
 	if groups["tags"] == nil {
 		groups["tags"] = map[string]string{}
 	}
-	if ring := a.Keyring(); ring.Len() > 0 {
+	if e := a.Encryption(); e.Keys > 0 {
 		groups["encryption"] = map[string]string{
-			"cipher":          a.envelope.Cipher.String(),
-			"keys":            strconv.Itoa(ring.Len()),
-			"messages_sealed": strconv.FormatUint(a.keys.usage.count.Load(), 10),
+			"cipher":          e.Cipher,
+			"keys":            strconv.Itoa(e.Keys),
+			"messages_sealed": strconv.FormatUint(e.Messages, 10),
 		}
 	}
 	if lost := a.lost.List(); len(lost) > 0 {
 		// Key commands need all names.
 		groups["serf"]["lost_names"] = strings.Join(logtext.QuoteAll(lost), ", ")
 	}
-	a.labels.addStats(groups["agent"])
+	a.link.AddLabel(groups["agent"])
 	trouble := make(map[string]string)
 	add := func(name string, n uint64) {
 		if n > 0 {

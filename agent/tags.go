@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"serf/agent/file"
+	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/membership"
 )
@@ -49,7 +50,7 @@ type tags struct {
 func (t *tags) open(cfg *Config) (map[string]string, error) {
 	t.protocol = cfg.Cluster.ProtocolVersion
 	t.file.Path = cfg.TagsFile
-	logWrites(&t.file, cfg.Log, "the tags file")
+	logtext.Writes(&t.file, cfg.Log, "the tags file")
 	t.file.Content = func() []byte { return encodeTags(*t.stored.Load()) }
 	tags, err := readTags(cfg)
 	if err != nil {

@@ -28,12 +28,15 @@ func TestSignaturesNameNoOtherPackageOfModule(t *testing.T) {
 	}
 }
 
-// exportedSignatures returns the types of functions and methods, and all types except aliases.
+// exportedSignatures returns the types of functions and methods, and all types except aliases. It
+// omits the methods that are not for programs.
 func exportedSignatures(p *doc.Package) map[string]ast.Expr {
 	signatures := make(map[string]ast.Expr)
 	add := func(functions []*doc.Func) {
 		for _, f := range functions {
-			signatures[strings.TrimSpace(f.Recv+" "+f.Name)] = f.Decl.Type
+			if !strings.Contains(f.Doc, "for the packages of this module only") {
+				signatures[strings.TrimSpace(f.Recv+" "+f.Name)] = f.Decl.Type
+			}
 		}
 	}
 	add(p.Funcs)

@@ -78,12 +78,24 @@ var packages = map[string]struct {
 	"transport/envelope": {pure, "swim/msgpack"},
 	"transport/memnet":   {plain, "transport"},
 
-	"agent": {timed, `agent/file agent/internal/addrwatch agent/internal/diag
+	"agent": {timed, `agent/file agent/internal/diag
+		agent/internal/advertise agent/internal/inspect agent/internal/keystore agent/internal/link
 		agent/internal/force agent/internal/runlink agent/internal/snapfile
 		agent/internal/app agent/internal/joiner agent/internal/nss
 		agent/internal/health agent/internal/logtext agent/internal/netaddr agent/internal/views
 		agent/internal/systimer agent/internal/updates agent/journal eventbus
 		transport/sockerr membership/... swim transport transport/envelope`},
+
+	"agent/internal/advertise": {timed, `agent/internal/addrwatch agent/internal/health agent/internal/netaddr
+		agent/internal/views agent/journal eventbus swim transport`},
+	"agent/internal/inspect": {timed, `agent/internal/diag agent/internal/health agent/internal/keystore
+		agent/internal/link agent/internal/snapfile agent/internal/views swim transport/envelope`},
+	"agent/internal/keystore": {timed, `agent/file agent/internal/logtext agent/internal/views agent/journal eventbus
+		membership transport/envelope`},
+	"agent/internal/link": {timed, `agent/internal/diag agent/internal/health agent/internal/keystore
+		agent/internal/logtext agent/internal/netaddr agent/internal/views agent/journal eventbus membership swim
+		transport transport/envelope`},
+	"agent/internal/runlink": {timed, "agent/internal/link agent/internal/views agent/journal eventbus swim"},
 
 	"agent/internal/app": {timed, `agent/internal/logtext agent/internal/netaddr agent/internal/updates agent/journal
 		eventbus membership swim`},
@@ -92,7 +104,7 @@ var packages = map[string]struct {
 	"agent/internal/nss": {timed, "agent/file"},
 	"agent/internal/health": {timed, `agent/internal/diag agent/internal/netaddr agent/internal/views agent/journal
 		eventbus membership swim`},
-	"agent/internal/logtext": {timed, "agent/internal/netaddr agent/journal eventbus membership swim transport/envelope"},
+	"agent/internal/logtext": {timed, "agent/file agent/internal/netaddr agent/journal eventbus membership swim transport/envelope"},
 	"agent/internal/netaddr": {timed, ""},
 	"agent/internal/views":   {timed, "eventbus membership"},
 
@@ -118,7 +130,6 @@ var packages = map[string]struct {
 	"agent/internal/force":             {plain, ""},
 	"agent/internal/procgroup":         {plain, "agent/internal/reaper"},
 	"agent/internal/reaper":            {plain, ""},
-	"agent/internal/runlink":           {plain, ""},
 	"agent/internal/snapfile":          {plain, "agent/file agent/journal membership/snapshot"},
 	"agent/internal/sshsig":            {plain, "agent/file"},
 	"agent/internal/sshsig/sshsigtest": {plain, ""},

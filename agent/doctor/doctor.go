@@ -160,7 +160,7 @@ func (d *Doctor) Start(ctx context.Context, o Options) (<-chan Check, error) {
 	checks := make(chan Check)
 	run := &run{Config: d.cfg, options: o, caller: ctx, checks: checks, started: time.Now()}
 	if run.Agent != nil {
-		run.access = diag.Open(run.Agent)
+		run.access = run.Agent.ForDoctor()
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	run.ctx = ctx

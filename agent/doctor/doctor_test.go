@@ -128,7 +128,7 @@ func TestLargeClusterIsTestedInPart(t *testing.T) {
 
 func TestAgentsCallBackOnlyMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		access := diag.Open(start(t, 3, new(atomic.Value))[0])
+		access := start(t, 3, new(atomic.Value))[0].ForDoctor()
 		for _, c := range []struct {
 			request diag.Request
 			name    string

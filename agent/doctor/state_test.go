@@ -73,12 +73,12 @@ func TestFactsOfTheAgentBecomeFindings(t *testing.T) {
 func TestMissedEventsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agents := start(t, 2, new(atomic.Value))
-		a, access := agents[0], diag.Open(agents[0])
+		a, access := agents[0], agents[0].ForDoctor()
 		<-time.After(time.Minute)
 		checkState(t, a, access, "", "")
 		// No member has the events before this one, as after a crash of their sender.
 		event := eventbus.AppendUser([]byte{byte(swim.TypeUser)}, &eventbus.UserMessage{LTime: 5, Name: []byte("deploy")})
-		if err := diag.Open(agents[1]).Send(here, event); err != nil {
+		if err := agents[1].ForDoctor().Send(here, event); err != nil {
 			t.Fatal(err)
 		}
 		<-time.After(time.Minute)
@@ -101,14 +101,14 @@ func TestSnapshotErrorIsReportedUntilCorrected(t *testing.T) {
 		path := filepath.Join(dir, "snapshot")
 		must(os.Mkdir(dir, 0o755))
 		a := start(t, 1, new(atomic.Value), func(c *agent.Config) { c.SnapshotPath = path })[0]
-		checkState(t, a, diag.Open(a), path, "")
+		checkState(t, a, a.ForDoctor(), path, "")
 		must(os.RemoveAll(dir))
 		must(a.UserEvent(t.Context(), "deploy", nil, false))
 		<-time.After(2 * recentlyMax)
-		checkState(t, a, diag.Open(a), path, "fail files: the snapshot cannot be written: .*"+regexp.QuoteMeta(path)+".*")
+		checkState(t, a, a.ForDoctor(), path, "fail files: the snapshot cannot be written: .*"+regexp.QuoteMeta(path)+".*")
 		must(os.Mkdir(dir, 0o755))
 		<-time.After(2 * recentlyMax)
-		checkState(t, a, diag.Open(a), path, "")
+		checkState(t, a, a.ForDoctor(), path, "")
 	})
 }
 

@@ -36,7 +36,7 @@ const (
 // over, so that a missing reply is evidence in proportion to the number of attempts.
 type survey struct {
 	ctx     context.Context
-	access  diag.Access // nil without an agent: connections are only opened
+	access  diag.Network // nil without an agent: connections are only opened
 	local   *local
 	started time.Time
 	running sync.WaitGroup // streams
@@ -61,7 +61,7 @@ type target struct {
 	streamTests
 }
 
-func newSurvey(ctx context.Context, access diag.Access, l *local) *survey {
+func newSurvey(ctx context.Context, access diag.Network, l *local) *survey {
 	return &survey{ctx: ctx, access: access, local: l, started: time.Now(), packets: make(map[uint32]*packet), sequence: rand.Uint32()}
 }
 

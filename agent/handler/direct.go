@@ -20,9 +20,8 @@ import (
 // Options.Timeout. A run has none.
 const directDeadline = 24 * time.Hour
 
-func init() {
-	runlink.ScriptsOf = func(h any) runlink.Scripts { return direct{h.(*Handlers)} }
-}
+// ForRuns is for the packages of this module only. Its result may change in any release.
+func (h *Handlers) ForRuns() runlink.Scripts { return direct{h} }
 
 // direct implements runlink.Scripts.
 type direct struct{ h *Handlers }

@@ -21,7 +21,7 @@ type directResult struct {
 
 func (w *world) reserve(name, signer string) runlink.Slot {
 	s := runlink.Script{Name: name, ID: "7f", Payload: []byte("v1"), Signer: signer, Origin: runlink.Origin{Name: "ci", LTime: 9}}
-	return runlink.ScriptsOf(w.Handlers).Reserve(s)
+	return w.ForRuns().Reserve(s)
 }
 
 // startDirect starts a script as "serf run" does. The channel is nil if it was not started.
@@ -194,7 +194,7 @@ func TestStopEndsScriptsOfQueriesForOneHandler(t *testing.T) {
 		started, began := w.simulate(), time.Now()
 		w.sendQuery("a", "")
 		w.sendQuery("b", "")
-		ends := runlink.ScriptsOf(w.Handlers).Stop("a")
+		ends := w.ForRuns().Stop("a")
 		if len(ends) != 1 || len(started()) != len("a b") {
 			t.Fatalf("stopped %d of %q", len(ends), started())
 		}

@@ -23,7 +23,7 @@ const component = "agent"
 // has no goroutine while nothing runs. Its methods are safe for concurrent use.
 type Server struct {
 	agent       *agent.Agent
-	network     runlink.Network
+	network     *runlink.Streams
 	scripts     runlink.Scripts
 	checks      func() []check.Status
 	log         *journal.Journal
@@ -42,12 +42,12 @@ type Server struct {
 // Serve makes a reply to commands until it stops. checks returns the state of its service checks.
 // signersFile is the path of the allowed signers file; without one, no key is allowed.
 func Serve(a *agent.Agent, h *handler.Handlers, checks func() []check.Status, signersFile string, log *journal.Journal) *Server {
-	return serve(a, runlink.ScriptsOf(h), checks, signersFile, log)
+	return serve(a, h.ForRuns(), checks, signersFile, log)
 }
 
 func serve(a *agent.Agent, scripts runlink.Scripts, checks func() []check.Status, signersFile string, log *journal.Journal) *Server {
 	s := &Server{
-		agent: a, network: runlink.NetworkOf(a), scripts: scripts, checks: checks, log: log, issuer: newIssuer(),
+		agent: a, network: a.ForRuns(), scripts: scripts, checks: checks, log: log, issuer: newIssuer(),
 		counts: map[Outcome]uint64{OK: 0, Failed: 0, Unhealthy: 0, Denied: 0, NoHandler: 0, Busy: 0},
 	}
 	s.SetSignersFile(signersFile)

@@ -13,11 +13,8 @@ import (
 	"serf/eventbus"
 )
 
-// Open returns the Access to an *agent.Agent. Package agent sets it.
-var Open func(agent any) Access
-
-// Access is what a doctor needs of an agent besides its public methods.
-type Access interface {
+// Network sends and receives with the sockets, keys and label of an agent.
+type Network interface {
 	// Send sends a packet with one message, Facts.OverheadBytes longer than that.
 	Send(to netip.AddrPort, message []byte) error
 	// SendFromNewPort is like Send, but no firewall can take the packet for a reply. It fails if
@@ -28,6 +25,11 @@ type Access interface {
 	// Exchange sends a request over a new stream and waits for the reply. With closeWrite, the peer
 	// then reads the end of the stream, which makes most other servers respond or close.
 	Exchange(ctx context.Context, to netip.AddrPort, request []byte, closeWrite bool) Reply
+}
+
+// Access is what a doctor needs of an agent besides its public methods.
+type Access interface {
+	Network
 	// Keyrings returns the keys of the members that respond before ctx ends, by name.
 	Keyrings(ctx context.Context) map[string]eventbus.KeyResponse
 	Facts() Facts

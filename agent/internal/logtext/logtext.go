@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"serf/agent/file"
 	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
 	"serf/eventbus"
@@ -270,4 +271,12 @@ func Label(label string) string {
 		return "no cluster label"
 	}
 	return fmt.Sprintf("the cluster label %q", label)
+}
+
+// Writes makes w log its errors and their end. what names the file.
+func Writes(w *file.Writer, log *journal.Journal, what string) {
+	w.Failed = func(err error) {
+		log.PrintfLimited(what, journal.Err, "agent", "failed to write %s: %v", what, err)
+	}
+	w.Repaired = func() { log.Printf(journal.Info, "agent", "%s is up to date again", what) }
 }

@@ -1,6 +1,6 @@
 // Package runlink connects package run with the streams of an agent and with its event handlers.
-// Runs are not part of the Go API, so packages agent and handler register their parts here instead
-// of exporting them.
+// Its state is the streams that runs use, and the addresses that are silent. It does not know what
+// requests mean. They change nothing in the state machine, so they do not pass through it.
 package runlink
 
 import (
@@ -12,27 +12,8 @@ import (
 	"time"
 )
 
-var (
-	// NetworkOf returns the Network of an *agent.Agent. Package agent sets it.
-	NetworkOf func(agent any) Network
-	// ScriptsOf returns the Scripts of a *handler.Handlers. Package handler sets it.
-	ScriptsOf func(handlers any) Scripts
-)
-
 // ErrOverloaded is the error of a request for which the agent had no stream.
 var ErrOverloaded = errors.New("the agent of this command is overloaded by other runs")
-
-// Network exchanges requests and replies with single members.
-type Network interface {
-	// Exchange sends a request to an address over a stream, and returns the reply. The error is
-	// io.EOF if the peer closes the stream without a reply, as agents without runs do.
-	Exchange(ctx context.Context, to netip.AddrPort, body []byte) ([]byte, error)
-	// Serve makes reply answer all further requests. It is called concurrently, outside the event
-	// loop.
-	Serve(reply func(context.Context, Request) []byte)
-	// Record adds a run that this agent relays to its events.
-	Record(name, id string)
-}
 
 // Request is a received request.
 type Request struct {

@@ -1,4 +1,4 @@
-package agent
+package keystore
 
 import (
 	"crypto/sha256"
@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"serf/agent/file"
+	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/transport/envelope"
 )
@@ -58,7 +59,7 @@ type keyUsage struct {
 // keyUsagePath returns the path of the file next to the keyring file or snapshot, or "".
 func (c *Config) keyUsagePath() string {
 	switch {
-	case c.Keyring.Len() == 0:
+	case c.Ring.Len() == 0:
 		return ""
 	case c.KeyringFile != "":
 		return c.KeyringFile + keyUsageSuffix
@@ -70,9 +71,9 @@ func (c *Config) keyUsagePath() string {
 
 // open reads the file. If that fails, all counts start at 0.
 func (u *keyUsage) open(cfg *Config) {
-	u.log, u.limited = cfg.Log, cfg.Envelope.Cipher == envelope.AESGCM
+	u.log, u.limited = cfg.Log, cfg.Cipher == envelope.AESGCM
 	u.file.Path, u.file.Content = cfg.keyUsagePath(), u.encode
-	logWrites(&u.file, cfg.Log, "the encryption counter")
+	logtext.Writes(&u.file, cfg.Log, "the encryption counter")
 	u.counts = make(map[string]uint64)
 	if u.file.Path == "" {
 		return
@@ -199,16 +200,4 @@ func (u *keyUsage) add(members int) {
 		u.save(u.reserve())
 		u.mu.Unlock()
 	}
-}
-
-// countEncryption counts one encrypted message.
-func (a *Agent) countEncryption() {
-	if a.Keyring().Len() == 0 {
-		return
-	}
-	members := 1
-	if view := a.View(); view != nil { // nil before the first iteration of the event loop
-		members = len(view.Members)
-	}
-	a.keys.usage.add(members)
 }

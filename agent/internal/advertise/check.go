@@ -1,16 +1,19 @@
-package agent
+package advertise
 
 import (
+	"context"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"serf/agent/internal/health"
 	"serf/agent/internal/netaddr"
+	"serf/agent/internal/views"
 	"serf/agent/journal"
+	"serf/eventbus"
 	"serf/swim"
 	"serf/transport"
 )
@@ -35,28 +38,42 @@ const (
 	reachControlsMin = 3
 )
 
-// advertiseCheck holds the state of the tests. The zero value tests nothing.
-type advertiseCheck struct {
-	enabled    bool          // the transport has real sockets
-	configured bool          // the operator has chosen the address
-	timeout    time.Duration // of a ping
+// Config configures a Checker.
+type Config struct {
+	Enabled    bool // the transport has real sockets; otherwise no path is tested
+	Configured bool // the operator has chosen the address
+	Bound      netip.AddrPort
+
+	ProbeTimeout, StreamTimeout time.Duration
+
+	Views    *views.History
+	Failures *health.Failures
+	Log      *journal.Journal
+}
+
+// Checker holds the state of the tests.
+type Checker struct {
+	cfg Config
 
 	mu      sync.Mutex
 	started int
-	done    []joinPath // that work or were logged, without their peers
+	done    []Path // that work or were logged, without their peers
 }
 
-// joinPath is the path of a join, as this agent sees it.
-type joinPath struct {
+// NewChecker returns a Checker that has tested nothing.
+func NewChecker(cfg Config) *Checker { return &Checker{cfg: cfg} }
+
+// Path is the path of a join, as this agent sees it.
+type Path struct {
 	advertised netip.AddrPort
 	local      netip.Addr     // of the stream
 	peer       netip.AddrPort // where the peer receives packets; invalid if unknown
 }
 
-func (p joinPath) withoutPeer() joinPath { return joinPath{advertised: p.advertised, local: p.local} }
+func (p Path) withoutPeer() Path { return Path{advertised: p.advertised, local: p.local} }
 
 // begin reports whether p must be tested.
-func (c *advertiseCheck) begin(p joinPath) bool {
+func (c *Checker) begin(p Path) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.started == reachTestsMax || slices.Contains(c.done, p.withoutPeer()) {
@@ -67,7 +84,7 @@ func (c *advertiseCheck) begin(p joinPath) bool {
 }
 
 // finish reports whether p is the first result for its addresses.
-func (c *advertiseCheck) finish(p joinPath) bool {
+func (c *Checker) finish(p Path) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if slices.Contains(c.done, p.withoutPeer()) {
@@ -77,24 +94,23 @@ func (c *advertiseCheck) finish(p joinPath) bool {
 	return true
 }
 
-// checkAdvertised is called with the state that a peer has sent on conn. dialed reports that this
-// agent has opened the stream. It does not block.
-func (a *Agent) checkAdvertised(conn net.Conn, state *swim.State, dialed bool) {
-	local, isTCP := conn.LocalAddr().(*net.TCPAddr)
-	if !a.advertiseCheck.enabled || !isTCP || state == nil || !state.Join {
-		return
+// NoteState is called with the state that a peer has sent on a stream between local and peer, and
+// returns a path to Test. local is invalid without TCP. dialed reports that this agent has opened
+// the stream.
+func (c *Checker) NoteState(local netip.Addr, peer netip.AddrPort, state *swim.State, dialed bool) (p Path, mustTest bool) {
+	if !c.cfg.Enabled || !local.IsValid() || state == nil || !state.Join {
+		return p, false
 	}
-	p := joinPath{advertised: netaddr.Unmap(a.View().Local.Addr), local: local.AddrPort().Addr().Unmap(), peer: transport.RemoteAddr(conn)}
-	if only := state.Members; len(only) == 1 && only[0].Info.Name != a.name && swim.SameAddr(only[0].Info.Addr, p.advertised) {
-		a.warnSharedAddr(only[0].Info.Name)
+	self := c.cfg.Views.Latest().Local
+	p = Path{advertised: netaddr.Unmap(self.Addr), local: local, peer: peer}
+	if only := state.Members; len(only) == 1 && only[0].Info.Name != self.Name && swim.SameAddr(only[0].Info.Addr, p.advertised) {
+		c.warnSharedAddr(only[0].Info.Name)
 	}
 	if !dialed {
 		p.peer = gossipAddr(p.peer.Addr(), state.Members)
 	}
 	onThisHost := p.peer.Addr().IsLoopback() || p.peer.Addr() == p.local
-	if p.peer.IsValid() && !onThisHost && a.advertiseCheck.begin(p) {
-		a.wg.Go(func() { a.testAdvertised(p) })
-	}
+	return p, p.peer.IsValid() && !onThisHost && c.begin(p)
 }
 
 // gossipAddr returns where the member that has sent members from ip probably receives packets.
@@ -107,43 +123,38 @@ func gossipAddr(ip netip.Addr, members []swim.MemberState) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// testAdvertised logs a warning if the acks of the peer do not arrive at the advertised address.
-func (a *Agent) testAdvertised(p joinPath) {
-	arrives, controls := a.pingBothWays(p.peer)
+// Test logs a warning if the acks of the peer do not arrive at the advertised address. acked sends
+// a ping and reports whether its ack has arrived.
+func (c *Checker) Test(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
+	arrives, controls := c.pingBothWays(ctx, p.peer, acked)
 	if arrives {
-		a.advertiseCheck.finish(p)
+		c.finish(p)
 		return
 	}
 	responds := controls >= reachControlsMin
-	text := advertiseWarning(p, a.LocalAddr(), a.advertiseCheck.configured, responds)
-	if text != "" && (responds || a.acksOverStream(p.peer)) && a.ctx.Err() == nil && a.advertiseCheck.finish(p) {
-		a.log.Printf(journal.Warn, "agent", "%s", text)
+	text := advertiseWarning(p, c.cfg.Bound, c.cfg.Configured, responds)
+	isRunning := swim.PathTest{To: p.peer, Stream: true, Timeout: c.cfg.StreamTimeout}
+	if text != "" && (responds || acked(isRunning)) && ctx.Err() == nil && c.finish(p) {
+		c.cfg.Log.Printf(journal.Warn, "agent", "%s", text)
 	}
-}
-
-// acksOverStream reports whether peer is still running.
-func (a *Agent) acksOverStream(peer netip.AddrPort) bool {
-	_, err := a.TestPath(a.ctx, PathTest{To: peer, Stream: true, Timeout: a.streams.timeout})
-	return err == nil
 }
 
 // pingBothWays pings peer until an ack arrives at the advertised address. controls is the number of
 // pings in between whose acks were requested at their source address, and have arrived.
-func (a *Agent) pingBothWays(peer netip.AddrPort) (arrives bool, controls int32) {
+func (c *Checker) pingBothWays(ctx context.Context, peer netip.AddrPort, acked func(swim.PathTest) bool) (arrives bool, controls int32) {
 	var advertised, source atomic.Int32
 	var wg sync.WaitGroup
 	ping := func(acks *atomic.Int32) {
-		t := PathTest{To: peer, Timeout: a.advertiseCheck.timeout, ReplyToSource: acks == &source}
-		if _, err := a.TestPath(a.ctx, t); err == nil {
+		if acked(swim.PathTest{To: peer, Timeout: c.cfg.ProbeTimeout + reachSlack, ReplyToSource: acks == &source}) {
 			acks.Add(1)
 		}
 	}
 	for round, wait := 0, reachDelay; round < reachRounds; round, wait = round+1, reachInterval {
 		select {
 		case <-time.After(wait):
-		case <-a.ctx.Done():
+		case <-ctx.Done():
 		}
-		if a.ctx.Err() != nil || advertised.Load() > 0 {
+		if ctx.Err() != nil || advertised.Load() > 0 {
 			break
 		}
 		wg.Go(func() { ping(&advertised) })
@@ -158,7 +169,7 @@ func (a *Agent) pingBothWays(peer netip.AddrPort) (arrives bool, controls int32)
 // advertiseWarning returns the log line for a path on which no ack arrives at the advertised
 // address, or "" if nothing points to that address as the cause. responds reports that acks arrive
 // at the source address of packets.
-func advertiseWarning(p joinPath, bound netip.AddrPort, configured, responds bool) string {
+func advertiseWarning(p Path, bound netip.AddrPort, configured, responds bool) string {
 	usable := netip.AddrPortFrom(transport.PermanentAddr(p.local), bound.Port())
 	fault := fmt.Sprintf("advertised address %v is not reachable from %v", p.advertised, p.peer.Addr())
 	route := fmt.Sprintf("%s, which this host reaches over %v", fault, p.local)
@@ -180,19 +191,19 @@ func advertiseWarning(p joinPath, bound netip.AddrPort, configured, responds boo
 	return fmt.Sprintf("%s; restart this agent with -advertise=%v", route, usable)
 }
 
-// noteReturn warns if m has returned after a failure and has the address of this agent. A member
+// NoteReturn warns if m has returned after a failure and has the address of this agent. A member
 // with that address that stays failed is an earlier run of this agent with another name.
-func (a *Agent) noteReturn(m *Member) {
-	if v := a.View(); v == nil || m.Name == a.name || !swim.SameAddr(m.Addr, v.Local.Addr) {
+func (c *Checker) NoteReturn(m *eventbus.Member) {
+	if v := c.cfg.Views.Latest(); v == nil || m.Name == v.Local.Name || !swim.SameAddr(m.Addr, v.Local.Addr) {
 		return
 	}
-	if _, failed := a.LastFailure(m.Name); failed {
-		a.warnSharedAddr(m.Name)
+	if _, failed := c.cfg.Failures.Last(m.Name); failed {
+		c.warnSharedAddr(m.Name)
 	}
 }
 
-func (a *Agent) warnSharedAddr(member string) {
-	a.log.PrintfLimited("shared address", journal.Warn, "agent",
+func (c *Checker) warnSharedAddr(member string) {
+	c.cfg.Log.PrintfLimited("shared address", journal.Warn, "agent",
 		"advertised address %v is also announced by %s; set -advertise on each host to an address at which the others reach it",
-		netaddr.Unmap(a.View().Local.Addr), journal.QuoteUnprintable(member))
+		netaddr.Unmap(c.cfg.Views.Latest().Local.Addr), journal.QuoteUnprintable(member))
 }

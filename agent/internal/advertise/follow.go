@@ -1,4 +1,7 @@
-package agent
+// Package advertise watches the address that an agent announces. It follows changes of the host's
+// addresses, and warns if members cannot reach the address. Its state is the paths that were
+// tested. It sends nothing itself, and does not know the event loop.
+package advertise
 
 import (
 	"context"
@@ -27,15 +30,23 @@ type advertisedAddr interface {
 	Reselect() bool
 }
 
-var _ advertisedAddr = (*transport.AdvertisedAddr)(nil)
+// Follow calls announce with a new address when the host has lost the old one. It returns when ctx
+// ends.
+func Follow(ctx context.Context, current *transport.AdvertisedAddr, log *journal.Journal, announce func(netip.AddrPort)) {
+	var changed <-chan struct{}
+	if w, err := addrwatch.New(); err == nil {
+		defer w.Close()
+		changed = w.C
+	}
+	follow(ctx, current, changed, log, announce)
+}
 
-// watchAdvertisedAddr announces a new address to the cluster when the host has lost the old one. It
-// returns when ctx ends.
+// follow implements Follow.
 //
 // changed receives a value when the addresses of the host have changed. It is nil if the system
 // does not report changes. If a whole network is renumbered, each agent must announce its new
 // address before the other hosts change theirs. Otherwise the members lose each other.
-func (a *Agent) watchAdvertisedAddr(ctx context.Context, current advertisedAddr, changed <-chan struct{}) {
+func follow(ctx context.Context, current advertisedAddr, changed <-chan struct{}, log *journal.Journal, announce func(netip.AddrPort)) {
 	ticker := time.NewTicker(addrCheckInterval)
 	defer ticker.Stop()
 	for missing := false; ; {
@@ -53,35 +64,24 @@ func (a *Agent) watchAdvertisedAddr(ctx context.Context, current advertisedAddr,
 		old := current.Addr()
 		switch lost := current.Lost(); {
 		case !lost && missing:
-			a.log.Printf(journal.Info, "agent", "host address %v is available again", old.Addr())
+			log.Printf(journal.Info, "agent", "host address %v is available again", old.Addr())
 			missing = false
 		case lost && current.Reselect():
 			addr := current.Addr()
-			a.log.Printf(journal.Warn, "agent",
+			log.Printf(journal.Warn, "agent",
 				"host address changed to %v (was %v), announcing it to the cluster", addr.Addr(), old.Addr())
-			// This fails only if the agent is stopping.
-			_, _ = a.do(ctx, command{run: func(l *loop, now time.Time) error { return l.cluster.SetAddr(now, addr) }})
+			announce(addr)
 			missing = false
 		case lost && !missing:
-			a.log.Printf(journal.Warn, "agent", "host no longer has the advertised address %v", old.Addr())
+			log.Printf(journal.Warn, "agent", "host no longer has the advertised address %v", old.Addr())
 			missing = true
 		}
 	}
 }
 
-// followHostAddr updates the advertised address until the agent stops.
-func (a *Agent) followHostAddr(current advertisedAddr) {
-	var changed <-chan struct{}
-	if w, err := addrwatch.New(); err == nil {
-		defer w.Close()
-		changed = w.C
-	}
-	a.watchAdvertisedAddr(a.ctx, current, changed)
-}
-
-// warnPublic warns if hosts outside the local network may reach this agent. configured reports
+// WarnPublic warns if hosts outside the local network may reach this agent. configured reports
 // whether the operator has chosen the advertised address.
-func warnPublic(log *journal.Journal, bound, advertised netip.Addr, configured, encrypted bool) {
+func WarnPublic(log *journal.Journal, bound, advertised netip.Addr, configured, encrypted bool) {
 	if bound == netip.IPv4Unspecified() && !configured && isPublic(advertised) {
 		log.Printf(journal.Warn, "agent", "this host has only public addresses: members reach this agent at %v "+
 			"(-advertise or -bind chooses another address)", advertised)

@@ -1,4 +1,4 @@
-package agent
+package link
 
 import (
 	"context"
@@ -10,11 +10,11 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"serf/agent/internal/diag"
 	"serf/agent/internal/logtext"
 	"serf/agent/journal"
+	"serf/eventbus"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -36,7 +36,7 @@ const (
 	garbageBytes = 512 << 10
 	// messageBytesMax is the maximum length of a message other than a push/pull: that of an
 	// application with its header. Serf itself sends at most 64 KiB.
-	messageBytesMax = MessageBytesMax + 4<<10
+	messageBytesMax = eventbus.MessageBytesMax + 4<<10
 	// streamBytesMax is the maximum number of bytes received on all open streams. The largest
 	// encrypted message fits, besides many small ones.
 	streamBytesMax = 21 << 20
@@ -45,9 +45,6 @@ const (
 	firstReadBytes = 512
 	// readBytes is the size of the read buffer afterwards.
 	readBytes = 16 << 10
-	// packetReplayWindow is the minimum number of packets that are remembered to drop replays. They
-	// use about 2 MiB. An idle member receives as many in some hours.
-	packetReplayWindow = 96 << 10
 	// streamReplayWindow is the minimum number of stream requests that are remembered.
 	streamReplayWindow = 4 << 10
 )
@@ -57,11 +54,6 @@ var errBudget = fmt.Errorf("more than %d bytes received on open streams", stream
 
 // streams holds the limits and shared resources of all streams.
 type streams struct {
-	timeout       time.Duration // of streams opened by peers
-	nonMembersMax int64
-	onGarbage     func(bytes int)
-
-	accepted       atomic.Uint64 // number of the latest accepted exchange
 	pushPulls      atomic.Int64  // push/pulls of peers in progress
 	received       atomic.Int64  // bytes received on open streams
 	nonMembers     atomic.Int64  // open streams from non-members
@@ -71,125 +63,121 @@ type streams struct {
 	replays  streamReplays
 	decoding chan struct{} // holds a token per message that is being decoded
 	sealers  sync.Pool     // *envelope.Sealer
-	messages sync.Pool     // *[]byte; see reuseBuffer
+	messages sync.Pool     // *[]byte; see Reuse
 	buffers  sync.Pool     // *[readBytes]byte
 }
 
-func newStreams(cfg *Config) streams {
-	return streams{
-		timeout:        cfg.Cluster.Swim.StreamTimeout,
-		nonMembersMax:  int64(cfg.StreamsMax),
-		onGarbage:      cfg.OnGarbage,
-		decoding:       make(chan struct{}, decodingMax),
-		nonMemberLarge: make(chan struct{}, nonMemberLargeMax),
-	}
-}
-
 // noteGarbage reports a released buffer to the application if it is large.
-func (s *streams) noteGarbage(bytes int) {
-	if s.onGarbage != nil && bytes > garbageBytes {
-		s.onGarbage(bytes)
+func (l *Link) noteGarbage(bytes int) {
+	if l.cfg.OnGarbage != nil && bytes > garbageBytes {
+		l.cfg.OnGarbage(bytes)
 	}
 }
 
-// send encrypts and writes message. label is that of the request.
-func (a *Agent) send(conn net.Conn, label string, message []byte, initiator bool) error {
-	sealer, _ := a.streams.sealers.Get().(*envelope.Sealer)
+// takeSealer returns a sealer that the caller must put back into streams.sealers.
+func (l *Link) takeSealer(label string) *envelope.Sealer {
+	sealer, _ := l.streams.sealers.Get().(*envelope.Sealer)
 	if sealer == nil {
-		if sealer = newSealer(a.envelope); a.state != nil {
+		if sealer = NewSealer(l.cfg.Envelope); l.cfg.KeepsBuffers {
 			sealer.KeepBuffer()
 		}
 	}
-	defer a.streams.sealers.Put(sealer)
 	sealer.SetLabel(label)
-	buf := a.messageBuffer()
-	defer a.reuseBuffer(buf)
-	sealed, err := sealer.SealStream(*buf, a.Keyring(), message, initiator)
+	return sealer
+}
+
+// send encrypts and writes message. label is that of the request.
+func (l *Link) send(conn net.Conn, label string, message []byte, initiator bool) error {
+	sealer := l.takeSealer(label)
+	defer l.streams.sealers.Put(sealer)
+	buf := l.Buffer()
+	defer l.Reuse(buf)
+	sealed, err := sealer.SealStream(*buf, l.cfg.Keys.Ring(), message, initiator)
 	if *buf = sealed; err != nil {
 		return err
 	}
-	a.countEncryption()
+	l.countEncryption()
 	_, err = conn.Write(sealed)
 	return err
 }
 
-// newSealer returns a sealer for one goroutine. Its nonces start at a random value, so that they
+// NewSealer returns a sealer for one goroutine. Its nonces start at a random value, so that they
 // differ from those of other sealers.
-func newSealer(cfg envelope.Config) *envelope.Sealer {
+func NewSealer(cfg envelope.Config) *envelope.Sealer {
 	var seed [envelope.NonceSeedBytes]byte
 	_, _ = rand.Read(seed[:]) // never fails
 	return envelope.NewSealer(cfg, envelope.NewNonceCounter(seed))
 }
 
 // sendStateOr sends state, or body if state is nil. Otherwise it is like send.
-func (a *Agent) sendStateOr(conn net.Conn, label string, state *swim.State, body []byte, initiator bool) error {
+func (l *Link) sendStateOr(conn net.Conn, label string, state *swim.State, body []byte, initiator bool) error {
 	if state != nil {
-		buf := a.messageBuffer()
-		defer a.reuseBuffer(buf)
+		buf := l.Buffer()
+		defer l.Reuse(buf)
 		*buf = swim.AppendState(*buf, state)
 		body = *buf
 	}
-	return a.send(conn, label, body, initiator)
+	return l.send(conn, label, body, initiator)
 }
 
-// messageBuffer returns an empty buffer for an outgoing message.
-func (a *Agent) messageBuffer() *[]byte {
-	if buf, ok := a.streams.messages.Get().(*[]byte); ok {
+// Buffer returns an empty buffer for an outgoing message.
+func (l *Link) Buffer() *[]byte {
+	if buf, ok := l.streams.messages.Get().(*[]byte); ok {
 		return buf
 	}
 	return new([]byte)
 }
 
-// reuseBuffer keeps buf until the next collections if the application has a state. Its heap may be
-// so large that garbage is rarely reused, and new pages cost more time than the transfer.
-func (a *Agent) reuseBuffer(buf *[]byte) {
-	if a.state != nil {
+// Reuse keeps buf until the next collections if Config.KeepsBuffers is set.
+func (l *Link) Reuse(buf *[]byte) {
+	if l.cfg.KeepsBuffers {
 		*buf = (*buf)[:0]
-		a.streams.messages.Put(buf)
+		l.streams.messages.Put(buf)
 	}
 }
 
 // inboundStream is a received message with its share of the budgets. It must be released.
 type inboundStream struct {
-	message []byte      // starts with the type; nil for a push/pull
-	state   *swim.State // of a push/pull
+	Message []byte      // starts with the type; nil for a push/pull
+	State   *swim.State // of a push/pull
 	bytes   int64       // part of streams.received
 
+	link     *Link
 	peer     *nonMember // nil for members
 	decoding bool       // it holds a token of streams.decoding, because the message is large
 	large    int        // size of the decoded message in bytes if it exceeds largeBytes, or 0
 }
 
-// releaseMessage drops a large message, so that the next one can be decoded.
-func (in *inboundStream) releaseMessage(a *Agent) {
+// ReleaseMessage drops a large message, so that the next one can be decoded.
+func (in *inboundStream) ReleaseMessage() {
 	if !in.decoding {
 		return
 	}
-	in.decoding, in.state, in.message = false, nil, nil
-	a.streams.noteGarbage(in.large)
-	<-a.streams.decoding
+	in.decoding, in.State, in.Message = false, nil, nil
+	in.link.noteGarbage(in.large)
+	<-in.link.streams.decoding
 }
 
-// release is safe to call more than once.
-func (in *inboundStream) release(a *Agent) {
-	in.releaseMessage(a)
-	a.streams.noteGarbage(int(in.bytes))
-	a.streams.received.Add(-in.bytes)
+// Release also returns the share in the budgets. It is safe to call more than once.
+func (in *inboundStream) Release() {
+	in.ReleaseMessage()
+	in.link.noteGarbage(int(in.bytes))
+	in.link.streams.received.Add(-in.bytes)
 	in.bytes = 0
 	in.peer.release()
 }
 
 // receive reads and decodes the message of a stream. peer is nil for members. The error is io.EOF
 // if the peer closed the stream without sending anything.
-func (a *Agent) receive(conn net.Conn, s *envelope.Scanner, peer *nonMember) (in inboundStream, err error) {
-	in.peer = peer
-	if err := a.scan(conn, s, &in); err != nil {
+func (l *Link) receive(conn net.Conn, s *envelope.Scanner, peer *nonMember) (in inboundStream, err error) {
+	in.link, in.peer = l, peer
+	if err := l.scan(conn, s, &in); err != nil {
 		return in, err
 	}
 	select {
-	case a.streams.decoding <- struct{}{}:
-	case <-a.ctx.Done():
-		return in, ErrClosed
+	case l.streams.decoding <- struct{}{}:
+	case <-l.ctx.Done():
+		return in, l.cfg.ErrClosed
 	}
 	in.decoding = true
 	message, err := s.Message()
@@ -202,39 +190,39 @@ func (a *Agent) receive(conn net.Conn, s *envelope.Scanner, peer *nonMember) (in
 	switch {
 	case err != nil:
 	case swim.MessageType(message[0]) == swim.TypePushPull:
-		if in.state, err = swim.DecodeState(message); err == nil && len(in.state.Members) > largeMembers {
-			n := int64(len(in.state.Members)) * largeBytes / largeMembers
+		if in.State, err = swim.DecodeState(message); err == nil && len(in.State.Members) > largeMembers {
+			n := int64(len(in.State.Members)) * largeBytes / largeMembers
 			in.large = max(in.large, int(n))
 			in.bytes += n
-			a.streams.received.Add(n) // reduces the budget of other streams
+			l.streams.received.Add(n) // reduces the budget of other streams
 		}
 	case len(message) > messageBytesMax:
 		err = fmt.Errorf("message of %d bytes is %w", len(message), envelope.ErrTooLarge)
 	default:
-		in.message = message
+		in.Message = message
 	}
 	if err != nil {
-		in.releaseMessage(a)
+		in.ReleaseMessage()
 	} else if in.large == 0 {
 		in.decoding = false
-		<-a.streams.decoding
+		<-l.streams.decoding
 	}
 	return in, err
 }
 
 // scan reads until s has a complete message. It charges all bytes to the budgets.
-func (a *Agent) scan(conn net.Conn, s *envelope.Scanner, in *inboundStream) error {
+func (l *Link) scan(conn net.Conn, s *envelope.Scanner, in *inboundStream) error {
 	buf := make([]byte, firstReadBytes)
 	for {
 		n, err := conn.Read(buf)
 		in.bytes += int64(n)
-		if a.streams.received.Add(int64(n)) > streamBytesMax {
+		if l.streams.received.Add(int64(n)) > streamBytesMax {
 			return errBudget
 		}
 		size := s.Size()
 		done, scanErr := s.Feed(buf[:n])
 		if s.Size() > size {
-			a.streams.noteGarbage(size) // the previous buffer of the scanner
+			l.noteGarbage(size) // the previous buffer of the scanner
 		}
 		if scanErr != nil {
 			return scanErr
@@ -251,11 +239,11 @@ func (a *Agent) scan(conn net.Conn, s *envelope.Scanner, in *inboundStream) erro
 			return err
 		}
 		if len(buf) == firstReadBytes {
-			large, _ := a.streams.buffers.Get().(*[readBytes]byte)
+			large, _ := l.streams.buffers.Get().(*[readBytes]byte)
 			if large == nil {
 				large = new([readBytes]byte)
 			}
-			defer a.streams.buffers.Put(large)
+			defer l.streams.buffers.Put(large)
 			buf = large[:]
 		}
 	}
@@ -267,7 +255,7 @@ func closeWith(ctx context.Context, conn net.Conn) (stop func() bool) {
 }
 
 // onBadStream counts and logs a stream with invalid data.
-func (a *Agent) onBadStream(key string, from netip.AddrPort, err error) {
+func (l *Link) onBadStream(key string, from netip.AddrPort, err error) {
 	hint := ""
 	if errors.Is(err, envelope.ErrNoKey) {
 		hint = " (key mismatch?)"
@@ -277,10 +265,10 @@ func (a *Agent) onBadStream(key string, from netip.AddrPort, err error) {
 		hint = labelHint
 	}
 	if diag.IsWrongKey(err) {
-		a.incidents.NoteWrongKey(from)
+		l.cfg.Incidents.NoteWrongKey(from)
 	}
-	a.stats.errors.streamsFailed.Add(1)
-	a.log.PrintfLimitedFor(from.Addr().String(), key, journal.Err, "memberlist",
+	l.errors.streamsFailed.Add(1)
+	l.cfg.Log.PrintfLimitedFor(from.Addr().String(), key, journal.Err, "memberlist",
 		"failed to receive: %v from=%v%s", logtext.Reason(err), from, hint)
 }
 

@@ -1,38 +1,35 @@
-package agent
+package systimer
 
-import (
-	"time"
+import "time"
 
-	"serf/agent/internal/systimer"
-)
-
-// loopTimer wakes the event loop at the next deadline. It is a timer of package time, until
-// useSystem replaces it.
-type loopTimer struct {
+// Wakeup wakes a goroutine at its next deadline. It is a timer of package time, until
+// UseSystem replaces it.
+type Wakeup struct {
 	C       <-chan time.Time
 	runtime *time.Timer
-	system  *systimer.Timer
+	system  *Timer
 }
 
-func newLoopTimer() loopTimer {
+// NewWakeup returns a stopped Wakeup.
+func NewWakeup() Wakeup {
 	t := time.NewTimer(time.Hour)
 	t.Stop()
-	return loopTimer{C: t.C, runtime: t}
+	return Wakeup{C: t.C, runtime: t}
 }
 
-// useSystem switches to a timer of the system, which needs less processor time in an idle agent. It
+// UseSystem switches to a timer of the system, which needs less processor time in an idle agent. It
 // is only for agents with sockets, since others may run on virtual time. If the system has no such
 // timer, nothing changes.
-func (t *loopTimer) useSystem() {
-	if system, err := systimer.New(); err == nil {
+func (t *Wakeup) UseSystem() {
+	if system, err := New(); err == nil {
 		t.system, t.C = system, system.C
 	}
 }
 
-// set starts the timer again. later reports that it is running and would expire before d. A timer
+// Set starts the timer again. later reports that it is running and would expire before d. A timer
 // of package time is then replaced: after a Reset, the runtime would still wake the process at the
 // old time, which costs an idle agent a wake-up for each probe.
-func (t *loopTimer) set(d time.Duration, later bool) {
+func (t *Wakeup) Set(d time.Duration, later bool) {
 	switch {
 	case t.system != nil:
 		t.system.Reset(d)
@@ -46,14 +43,15 @@ func (t *loopTimer) set(d time.Duration, later bool) {
 }
 
 // Stop stops the timer. A timer of the system may still deliver an earlier signal.
-func (t *loopTimer) Stop() {
+func (t *Wakeup) Stop() {
 	t.runtime.Stop()
 	if t.system != nil {
 		t.system.Stop()
 	}
 }
 
-func (t *loopTimer) close() {
+// Close releases the timer.
+func (t *Wakeup) Close() {
 	t.Stop()
 	if t.system != nil {
 		t.system.Close()

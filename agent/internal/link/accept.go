@@ -1,0 +1,230 @@
+package link
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"serf/agent/internal/diag"
+	"serf/agent/journal"
+	"serf/membership"
+	"serf/swim"
+	"serf/transport"
+	"serf/transport/envelope"
+)
+
+// AcceptStreams calls respond with each valid request of a peer, in a goroutine of its own. It
+// returns when the transport is closed and all streams have ended. Non-members can open a limited
+// number of streams, so that members can always connect.
+func (l *Link) AcceptStreams(respond func(*Request)) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if n, ok := l.cfg.Transport.(*transport.Net); ok {
+		n.SetTrusted(l.isMemberAt)
+	}
+	for {
+		conn, err := l.cfg.Transport.Accept()
+		if err != nil {
+			return
+		}
+		from := transport.RemoteAddr(conn)
+		if l.isMemberAt(from.Addr()) {
+			wg.Go(func() { l.serve(conn, nil, respond) })
+			continue
+		}
+		if l.streams.nonMembers.Load() >= int64(l.cfg.NonMembersMax) {
+			l.errors.nonMemberStreams.Add(1)
+			l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "non-member streams", journal.Warn, "memberlist",
+				"closed stream: too many from non-members (%d) from=%v", l.cfg.NonMembersMax, from)
+			_ = conn.Close()
+			continue
+		}
+		l.streams.nonMembers.Add(1)
+		wg.Go(func() {
+			defer l.streams.nonMembers.Add(-1)
+			l.serve(conn, l.newNonMember(conn), respond)
+		})
+	}
+}
+
+// serve reads one request, passes it to respond and closes conn. peer is nil for members.
+func (l *Link) serve(conn net.Conn, peer *nonMember, respond func(*Request)) {
+	defer conn.Close()
+	defer closeWith(l.ctx, conn)()
+	from := transport.RemoteAddr(conn)
+	_ = conn.SetDeadline(time.Now().Add(l.cfg.StreamTimeout))
+	l.cfg.Log.Printf(journal.Debug, "memberlist", "Stream connection from=%v", from)
+	scanner := envelope.NewScanner(*l.Envelope(), l.cfg.Keys.Ring(), true)
+	in, err := l.receive(conn, scanner, peer)
+	defer in.Release()
+	if err != nil {
+		l.onBadRequest(conn, scanner, err)
+		return
+	}
+	if l.streams.replays.seen(scanner.Tag()) {
+		l.errors.streamsReplayed.Add(1)
+		l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "stream replay", journal.Warn, "memberlist",
+			"rejected replayed stream from=%v", from)
+		return
+	}
+	if in.State != nil {
+		defer l.streams.pushPulls.Add(-1)
+		if l.streams.pushPulls.Add(1) > pushPullsMax {
+			l.errors.pushPullsRejected.Add(1)
+			l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "push/pulls", journal.Err, "memberlist",
+				"too many pending push/pull requests, refused from=%v", from)
+			return
+		}
+	}
+	respond(&Request{Ends: endsOf(conn), inboundStream: &in, conn: conn, label: scanner.Label()})
+}
+
+// Request is the request on a stream that a peer has opened. It has a State or a Message.
+type Request struct {
+	Ends
+	*inboundStream
+	conn  net.Conn
+	label string
+}
+
+// TryReply sends state, or body if state is nil.
+func (r *Request) TryReply(state *swim.State, body []byte) error {
+	_ = r.conn.SetDeadline(time.Now().Add(r.link.cfg.StreamTimeout))
+	return r.link.sendStateOr(r.conn, r.label, state, body, false)
+}
+
+// Reply is like TryReply, but counts and logs the error.
+func (r *Request) Reply(state *swim.State, body []byte) {
+	if err := r.TryReply(state, body); err != nil && r.link.ctx.Err() == nil {
+		r.link.errors.streamsFailed.Add(1)
+		r.link.cfg.Log.PrintfLimitedFor(r.Peer.Addr().String(), "reply", journal.Err, "memberlist",
+			"failed to send reply: %v to=%v", err, r.Peer)
+	}
+}
+
+// onBadRequest counts and logs a request that could not be read. If the protocol requires it, the
+// peer gets an error message.
+func (l *Link) onBadRequest(conn net.Conn, s *envelope.Scanner, err error) {
+	from := transport.RemoteAddr(conn)
+	timeout, isNet := errors.AsType[net.Error](err)
+	switch {
+	case l.ctx.Err() != nil, errors.Is(err, io.EOF):
+		return
+	case errors.Is(err, errNonMember):
+		l.errors.nonMemberStreams.Add(1)
+		l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "non-member", journal.Warn, "memberlist",
+			"closed stream: %v from=%v", err, from)
+		return
+	case errors.Is(err, errBudget):
+		l.onBadStream("stream budget", from, err)
+		return
+	case isNet && timeout.Timeout():
+		l.errors.streamsIdle.Add(1)
+		l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "stream idle", journal.Warn, "memberlist",
+			"closed stream: no complete message within %v from=%v", l.cfg.StreamTimeout, from)
+		return
+	}
+	l.onBadStream("stream", from, err)
+	text, ok := s.ReplyError()
+	if errors.Is(err, envelope.ErrLabel) {
+		// Without a label the stream is closed silently, as by HashiCorp Serf.
+		text, ok = diag.LabelRejected, l.Envelope().Label != ""
+	}
+	if ok {
+		_ = l.send(conn, s.Label(), swim.AppendErrorMessage(nil, text), false)
+	}
+}
+
+const (
+	// nonMemberFrameBytesMax is the maximum length of an encrypted message that any number of
+	// non-members can send concurrently. A new member sends a few hundred bytes. With its read
+	// buffer, such a stream uses up to 64 KiB.
+	nonMemberFrameBytesMax = 48 << 10
+	// nonMemberLargeMax is the maximum number of concurrent longer messages. Members of another
+	// cluster send them when two clusters merge.
+	nonMemberLargeMax = 1
+	// nonMemberBytesMax is the maximum number of bytes received on all streams of non-members, so
+	// that half of streamBytesMax remains for members. The state of 65,536 members fits.
+	nonMemberBytesMax = 10 << 20
+	// MemberStreamsMax is the number of streams that are reserved for members. One address cannot
+	// open more.
+	MemberStreamsMax = transport.StreamsPerSourceMax
+)
+
+// errNonMember is the error of streams that are closed because of these limits.
+var errNonMember = fmt.Errorf(
+	"receive limit for non-members exceeded (%d bytes in total, one message above %d bytes)",
+	nonMemberBytesMax, nonMemberFrameBytesMax)
+
+// nonMember is the budget of a stream from an address that no member has. It applies until the peer
+// has proven that it has a key. That is known only when its whole message was received.
+type nonMember struct {
+	link  *Link
+	conn  net.Conn
+	bytes int64
+	large bool // it holds a token of streams.nonMemberLarge
+}
+
+// newNonMember returns the budget of conn, or nil if peers may send plaintext.
+func (l *Link) newNonMember(conn net.Conn) *nonMember {
+	if l.cfg.Keys.Ring().Len() == 0 || l.cfg.Envelope.AcceptPlaintext {
+		return nil
+	}
+	return &nonMember{link: l, conn: conn}
+}
+
+// isMemberAt reports whether a member in any status has the address ip.
+func (l *Link) isMemberAt(ip netip.Addr) bool {
+	return slices.ContainsFunc(l.cfg.Views.Latest().Members, func(m *membership.Member) bool {
+		return m.Addr.Addr().Unmap() == ip
+	})
+}
+
+// charge adds n bytes of the message that s scans. A large message waits for a token, at most for
+// the stream timeout. It then gets the same time again for the rest. charge returns errNonMember or
+// Config.ErrClosed if the stream must be closed.
+func (p *nonMember) charge(n int, s *envelope.Scanner) error {
+	if p == nil {
+		return nil
+	}
+	streams := &p.link.streams
+	p.bytes += int64(n)
+	if streams.nonMemberBytes.Add(int64(n)) > nonMemberBytesMax {
+		return errNonMember
+	}
+	if p.large || s.DeclaredSize() <= nonMemberFrameBytesMax {
+		return nil
+	}
+	if s.DeclaredSize() > nonMemberBytesMax {
+		return errNonMember
+	}
+	timeout := time.NewTimer(p.link.cfg.StreamTimeout)
+	defer timeout.Stop()
+	select {
+	case streams.nonMemberLarge <- struct{}{}:
+		p.large = true
+		return p.conn.SetDeadline(time.Now().Add(p.link.cfg.StreamTimeout))
+	case <-timeout.C:
+		return errNonMember
+	case <-p.link.ctx.Done():
+		return p.link.cfg.ErrClosed
+	}
+}
+
+// release ends the accounting when the peer has proven that it has a key, or its stream is closed.
+func (p *nonMember) release() {
+	if p == nil {
+		return
+	}
+	p.link.streams.nonMemberBytes.Add(-p.bytes)
+	p.bytes = 0
+	if p.large {
+		p.large = false
+		<-p.link.streams.nonMemberLarge
+	}
+}

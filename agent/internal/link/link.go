@@ -1,0 +1,158 @@
+// Package link sends and receives the packets and streams of an agent. It encrypts, compresses and
+// labels them, drops replays, and limits the memory that peers can use. Its state is the label, the
+// inbox, the budgets of open streams and counters. It does not know what messages mean, and never
+// calls the state machine.
+package link
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/internal/health"
+	"serf/agent/internal/keystore"
+	"serf/agent/internal/views"
+	"serf/agent/journal"
+	"serf/transport"
+	"serf/transport/envelope"
+)
+
+// PacketReplayWindow is the minimum number of packets that are remembered to drop replays. They use
+// about 2 MiB. An idle member receives as many in some hours.
+const PacketReplayWindow = 96 << 10
+
+// Config configures a Link. Only OnGarbage may be nil.
+type Config struct {
+	Transport transport.Transport
+	Keys      *keystore.Store
+	Views     *views.History
+	Incidents *health.Incidents
+	Log       *journal.Journal
+
+	Envelope       envelope.Config // of the start
+	PacketBytesMax int             // for the messages of a packet, with the label of the start
+	StreamTimeout  time.Duration   // of streams opened by peers
+	NonMembersMax  int             // open streams from non-members
+	// KeepsBuffers is for applications with a state. Their heap may be so large that garbage is
+	// rarely reused, and new pages cost more time than the transfer.
+	KeepsBuffers bool
+	OnGarbage    func(bytes int) // is told of large buffers that were released
+	ErrClosed    error           // of streams that wait when the link ends
+}
+
+// Link is the network side of an agent. Its methods are safe for concurrent use, unless they say
+// otherwise.
+type Link struct {
+	ctx      context.Context
+	cfg      Config
+	envelope atomic.Pointer[envelope.Config] // cfg.Envelope with the latest label
+	errors   errorCounters
+	streams  streams
+	taps     taps
+
+	opener *envelope.Opener
+	inbox  *inbox
+	taken  messageBatch // the buffer that the inbox does not use at the moment
+}
+
+// New returns a Link. The end of ctx closes all accepted streams.
+func New(ctx context.Context, cfg Config) *Link {
+	l := &Link{ctx: ctx, cfg: cfg, opener: envelope.NewOpener(cfg.Envelope), inbox: newInbox()}
+	l.streams.decoding, l.streams.nonMemberLarge = make(chan struct{}, decodingMax), make(chan struct{}, nonMemberLargeMax)
+	l.envelope.Store(&l.cfg.Envelope)
+	return l
+}
+
+// Envelope returns Config.Envelope with the latest label. The result must not be modified.
+func (l *Link) Envelope() *envelope.Config { return l.envelope.Load() }
+
+// StreamTimeout returns Config.StreamTimeout.
+func (l *Link) StreamTimeout() time.Duration { return l.cfg.StreamTimeout }
+
+// countEncryption counts one encrypted message.
+func (l *Link) countEncryption() {
+	if l.cfg.Keys.Ring().Len() == 0 {
+		return
+	}
+	members := 1
+	if view := l.cfg.Views.Latest(); view != nil { // nil before the first iteration of the event loop
+		members = len(view.Members)
+	}
+	l.cfg.Keys.CountMessage(members)
+}
+
+type errorCounters struct {
+	packetsWrongKey     atomic.Uint64 // no key decrypts the packet
+	packetsReplayed     atomic.Uint64
+	packetsMalformed    atomic.Uint64
+	packetsNotEncrypted atomic.Uint64
+	packetsNotSent      atomic.Uint64
+	streamsFailed       atomic.Uint64 // malformed request, or the response could not be sent
+	streamsReplayed     atomic.Uint64
+	streamsIdle         atomic.Uint64 // no complete request within the timeout
+	nonMemberStreams    atomic.Uint64 // closed because of the limits for non-members
+	pushPullsRejected   atomic.Uint64
+}
+
+// EachPacketError calls yield for each counter of packets, with its name in "serf info".
+func (l *Link) EachPacketError(yield func(name string, n uint64)) {
+	yield("packets_wrong_key", l.errors.packetsWrongKey.Load())
+	yield("packets_replayed", l.errors.packetsReplayed.Load())
+	yield("packets_bad", l.errors.packetsMalformed.Load())
+	yield("packets_unsealed", l.errors.packetsNotEncrypted.Load())
+	yield("packets_unsent", l.errors.packetsNotSent.Load())
+}
+
+// EachStreamError is like EachPacketError for the counters of streams.
+func (l *Link) EachStreamError(yield func(name string, n uint64)) {
+	yield("streams_bad", l.errors.streamsFailed.Load())
+	yield("streams_replayed", l.errors.streamsReplayed.Load())
+	yield("streams_idle", l.errors.streamsIdle.Load())
+	yield("streams_of_guests_refused", l.errors.nonMemberStreams.Load())
+	yield("push_pulls_refused", l.errors.pushPullsRejected.Load())
+}
+
+// labelHint follows log lines about a wrong label.
+const labelHint = " (another cluster? If not, compare cluster_label and cluster_label_mode)"
+
+// labelModes are the names of the modes in the configuration.
+var labelModes = [...]string{envelope.LabelRequire: "require", envelope.LabelSend: "send", envelope.LabelAccept: "accept"}
+
+// labelBytes returns the length of the header for label.
+func labelBytes(label string) int {
+	return envelope.Config{Label: label}.Overhead(nil) - envelope.Config{}.Overhead(nil)
+}
+
+// SetLabel changes the cluster label.
+func (l *Link) SetLabel(label string, mode envelope.LabelMode) error {
+	next := l.cfg.Envelope
+	next.Label, next.LabelMode = label, mode
+	if err := next.Validate(); err != nil {
+		return err
+	}
+	last := l.envelope.Swap(&next)
+	if last.Label == label && (last.LabelMode == mode || label == "") {
+		return nil
+	}
+	l.cfg.Log.Printf(journal.Info, "agent", "cluster label changed from %s to %s", describeStep(last), describeStep(&next))
+	if !last.AcceptsLabel(next.SentLabel()) || !next.AcceptsLabel(last.SentLabel()) {
+		l.cfg.Log.Printf(journal.Warn, "agent", "cluster label change skips a step: members with the previous setting are cut off; "+
+			"the order is no label, accept, send, require")
+	}
+	return nil
+}
+
+func describeStep(c *envelope.Config) string {
+	if c.Label == "" {
+		return "none"
+	}
+	return fmt.Sprintf("%q (%s)", c.Label, labelModes[c.LabelMode])
+}
+
+// AddLabel adds the label, if there is one, to a group of "serf info".
+func (l *Link) AddLabel(group map[string]string) {
+	if c := l.Envelope(); c.Label != "" {
+		group["cluster_label"], group["cluster_label_mode"] = c.Label, labelModes[c.LabelMode]
+	}
+}

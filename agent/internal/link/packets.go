@@ -1,0 +1,369 @@
+package link
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/internal/diag"
+	"serf/agent/internal/logtext"
+	"serf/agent/internal/netaddr"
+	"serf/agent/journal"
+	"serf/swim"
+	"serf/transport"
+	"serf/transport/envelope"
+)
+
+const (
+	// inboxMessagesMax is the maximum number of messages that wait for the event loop. Later
+	// packets wait in the socket buffer.
+	inboxMessagesMax = 4096
+	// inboxBytesMax is the maximum length of these messages.
+	inboxBytesMax = 2 << 20
+	// inboxKeepBytes is the capacity that an emptied buffer keeps. Memory for a burst is released.
+	inboxKeepBytes = 128 << 10
+)
+
+// ReadPackets reads, decrypts and decompresses packets until the transport is closed, and puts
+// their messages into the inbox.
+func (l *Link) ReadPackets() {
+	batch := transport.NewBatch(0)
+	for {
+		if err := l.cfg.Transport.ReadBatch(batch); err != nil {
+			return
+		}
+		for i := range batch.Packets {
+			l.OpenPacket(&batch.Packets[i])
+		}
+		notify(l.inbox.ready)
+	}
+}
+
+// OpenPacket puts the messages of p into the inbox. It is not safe for concurrent use.
+func (l *Link) OpenPacket(p *transport.Packet) {
+	wire := l.Envelope()
+	l.opener.SetLabel(wire.Label, wire.LabelMode)
+	messages, err := l.opener.OpenPacketFrom(l.cfg.Keys.Ring(), p.From, p.Data)
+	if err != nil {
+		l.onBadPacket(p.From, err)
+		return
+	}
+	if messages.Label() != wire.Label && wire.LabelMode == envelope.LabelSend {
+		l.cfg.Log.PrintfLimited("unlabeled", journal.Info, "memberlist", "accepted packet without cluster label from=%v", p.From)
+	}
+	for {
+		m, ok := messages.Next()
+		if !ok {
+			break
+		}
+		if l.taps.consume(p.From, p.At, m) {
+			continue
+		}
+		if !l.inbox.putWait(l.ctx.Done(), p.From, p.At, m) {
+			return
+		}
+	}
+	if n := messages.Truncated(); n > 0 {
+		l.errors.packetsMalformed.Add(1)
+		l.cfg.Log.PrintfLimitedFor(p.From.Addr().String(), "truncated", journal.Warn, "memberlist",
+			"Compound request had %d truncated messages from=%v", n, p.From)
+	}
+	if n := messages.Rejected(); n > 0 {
+		l.errors.packetsMalformed.Add(1)
+		l.cfg.Log.PrintfLimitedFor(p.From.Addr().String(), "rejected", journal.Warn, "memberlist",
+			"Compound request had %d malformed messages (%v) from=%v", n, messages.Err(), p.From)
+	}
+}
+
+// onBadPacket counts and logs a packet that could not be decoded. Replays are not logged, because
+// networks duplicate packets too.
+func (l *Link) onBadPacket(from netip.AddrPort, err error) {
+	if errors.Is(err, envelope.ErrReplay) {
+		l.errors.packetsReplayed.Add(1)
+		return
+	}
+	if errors.Is(err, envelope.ErrNoKey) {
+		l.errors.packetsWrongKey.Add(1)
+		l.cfg.Incidents.NoteWrongKey(from)
+		l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "packet key", journal.Err, "memberlist",
+			"Decrypt packet failed: %v from=%v (key mismatch?)", logtext.Reason(err), from)
+		return
+	}
+	l.errors.packetsMalformed.Add(1)
+	if errors.Is(err, envelope.ErrLabel) {
+		l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "packet label", journal.Warn, "memberlist",
+			"dropped packet: %v from=%v%s", logtext.Reason(err), from, labelHint)
+		return
+	}
+	l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "packet", journal.Warn, "memberlist",
+		"dropped packet: %v from=%v", err, from)
+}
+
+// Received has a token if the inbox has messages.
+func (l *Link) Received() <-chan struct{} { return l.inbox.ready }
+
+// Message is one message of a packet.
+type Message struct {
+	From netip.AddrPort
+	At   time.Time
+	Body []byte // valid until the next call of Link.Messages
+}
+
+// Messages empties the inbox and yields its messages. It is not safe for concurrent use.
+func (l *Link) Messages(yield func(Message) bool) {
+	l.taken = l.inbox.swap(l.taken)
+	start := 0
+	for _, m := range l.taken.messages {
+		if !yield(Message{m.from, m.at, l.taken.body[start:m.end]}) {
+			return
+		}
+		start = m.end
+	}
+}
+
+// inboundMessage is a Message in a messageBatch.
+type inboundMessage struct {
+	from netip.AddrPort
+	at   time.Time
+	end  int // in messageBatch.body; the message starts at the end of the previous one
+}
+
+// messageBatch is a list of messages with their bytes.
+type messageBatch struct {
+	messages []inboundMessage
+	body     []byte
+}
+
+// inbox is a bounded, double-buffered queue of decrypted messages between the packet reader and the
+// event loop. When it is full the reader blocks, so that bursts queue up in the socket buffer
+// instead of being dropped here.
+type inbox struct {
+	ready chan struct{} // holds a token if there are messages
+	room  chan struct{} // holds a token after the event loop has taken messages
+
+	mu      sync.Mutex
+	filling messageBatch
+}
+
+func newInbox() *inbox {
+	return &inbox{ready: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+}
+
+// putWait waits for room and adds a copy of message. It returns false if stopping is closed first.
+func (in *inbox) putWait(stopping <-chan struct{}, from netip.AddrPort, at time.Time, message []byte) bool {
+	for !in.put(from, at, message) {
+		notify(in.ready)
+		select {
+		case <-in.room:
+		case <-stopping:
+			return false
+		}
+	}
+	return true
+}
+
+// put adds a copy of message. It returns false if there is no room. An empty inbox has room for any
+// message.
+func (in *inbox) put(from netip.AddrPort, at time.Time, message []byte) bool {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	b := &in.filling
+	if len(b.messages) >= inboxMessagesMax || len(b.messages) > 0 && len(b.body)+len(message) > inboxBytesMax {
+		return false
+	}
+	b.body = append(b.body, message...)
+	b.messages = append(b.messages, inboundMessage{from: from, at: at, end: len(b.body)})
+	return true
+}
+
+// swap returns all messages. The inbox then reuses the memory of used.
+func (in *inbox) swap(used messageBatch) messageBatch {
+	if cap(used.body) > inboxKeepBytes {
+		used = messageBatch{}
+	}
+	used.messages, used.body = used.messages[:0], used.body[:0]
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	full := in.filling
+	in.filling = used
+	notify(in.room)
+	return full
+}
+
+// notify puts a token into c unless it holds one. c has a buffer of one.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+const (
+	// outgoingMax is the maximum number of packets in one write.
+	outgoingMax = 64
+	// outgoingKeepBytes is the capacity of the packet buffer that is kept between writes.
+	outgoingKeepBytes = 128 << 10
+)
+
+// Outbox collects the packets of one goroutine, and sends them together.
+type Outbox struct {
+	link     *Link
+	sealer   *envelope.Sealer
+	outgoing []transport.Outgoing
+	probes   []uint32 // one element per packet
+	sealed   []byte   // the bytes of the packets
+	unsent   []uint32 // probes whose packet could not be sent
+}
+
+// NewOutbox returns an empty Outbox.
+func (l *Link) NewOutbox() *Outbox { return &Outbox{link: l, sealer: NewSealer(l.cfg.Envelope)} }
+
+// Flush sends all packets. It returns the probes that could not be sent since the last call.
+func (o *Outbox) Flush() (unsent []uint32) {
+	o.write()
+	unsent, o.unsent = o.unsent, nil
+	return unsent
+}
+
+// Add encrypts a packet and adds it to the next write.
+func (o *Outbox) Add(e *swim.Effect) {
+	label := o.link.Envelope().SentLabel()
+	if first, rest, ok := o.split(e, label); ok {
+		o.Add(first)
+		o.Add(rest)
+		return
+	}
+	o.sealer.SetLabel(label)
+	start := len(o.sealed)
+	sealed, err := o.sealer.SealPacket(o.sealed, o.link.cfg.Keys.Ring(), e.Batch.Body, e.Batch.Sizes, e.Checksum)
+	if err != nil {
+		o.link.errors.packetsNotEncrypted.Add(1)
+		o.link.cfg.Log.PrintfLimited("encrypt", journal.Err, "memberlist", "failed to encrypt packet: %v", err)
+		return
+	}
+	o.link.countEncryption()
+	o.sealed = sealed
+	o.outgoing = append(o.outgoing, transport.Outgoing{To: e.To, Data: sealed[start:len(sealed):len(sealed)]})
+	o.probes = append(o.probes, e.Probe)
+	if len(o.outgoing) == outgoingMax {
+		o.write()
+	}
+}
+
+// write sends the outgoing packets.
+func (o *Outbox) write() {
+	if len(o.outgoing) == 0 {
+		return
+	}
+	failed, err := o.link.cfg.Transport.WriteBatch(o.outgoing)
+	if failed > 0 {
+		o.link.errors.packetsNotSent.Add(uint64(failed))
+		o.link.cfg.Log.PrintfLimited("write", journal.Err, "memberlist", "failed to send a packet: %v", err)
+	}
+	for i := range o.outgoing {
+		if o.outgoing[i].Err != nil && o.probes[i] != 0 {
+			o.unsent = append(o.unsent, o.probes[i])
+		}
+		o.outgoing[i] = transport.Outgoing{}
+	}
+	o.outgoing, o.probes, o.sealed = o.outgoing[:0], o.probes[:0], o.sealed[:0]
+	if cap(o.sealed) > outgoingKeepBytes {
+		o.sealed = nil
+	}
+}
+
+// split divides the messages of a packet between two if they do not fit with label. That happens
+// only if the label is longer than that of the start.
+func (o *Outbox) split(e *swim.Effect, label string) (first, rest *swim.Effect, ok bool) {
+	body, sizes := e.Batch.Body, e.Batch.Sizes
+	if len(sizes) < 2 || label == "" {
+		return nil, nil, false
+	}
+	extra, compound := labelBytes(label)-labelBytes(o.link.cfg.Envelope.Label), 2+2*len(sizes)
+	if extra <= 0 || compound+len(body)+extra <= o.link.cfg.PacketBytesMax {
+		return nil, nil, false
+	}
+	half, at := len(sizes)/2, 0
+	for _, n := range sizes[:half] {
+		at += int(n)
+	}
+	first, rest = new(*e), new(*e)
+	first.Batch.Body, first.Batch.Sizes = body[:at], sizes[:half]
+	rest.Batch.Body, rest.Batch.Sizes, rest.Probe = body[at:], sizes[half:], 0
+	return first, rest, true
+}
+
+// taps take messages from packets before they reach the inbox.
+type taps struct {
+	list atomic.Pointer[[]*diag.Tap] // nil while no doctor has run
+	mu   sync.Mutex                  // serialises changes of list
+}
+
+// consume passes a message to the running doctors, and reports whether it was meant for one.
+func (t *taps) consume(from netip.AddrPort, at time.Time, message []byte) bool {
+	taps := t.list.Load()
+	return taps != nil && slices.ContainsFunc(*taps, func(tap *diag.Tap) bool { return (*tap)(from, at, message) })
+}
+
+// set adds or removes a tap.
+func (t *taps) set(tap *diag.Tap, on bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var taps []*diag.Tap
+	if old := t.list.Load(); old != nil {
+		taps = slices.DeleteFunc(slices.Clone(*old), func(other *diag.Tap) bool { return other == tap })
+	}
+	if on {
+		taps = append(taps, tap)
+	}
+	t.list.Store(&taps)
+}
+
+// Tap implements diag.Network.
+func (l *Link) Tap(f diag.Tap) (stop func()) {
+	l.taps.set(&f, true)
+	return func() { l.taps.set(&f, false) }
+}
+
+// Send implements diag.Network.
+func (l *Link) Send(to netip.AddrPort, message []byte) error {
+	packet, err := l.seal(message)
+	if err == nil {
+		_, err = l.cfg.Transport.WriteBatch([]transport.Outgoing{{To: to, Data: packet}})
+	}
+	return err
+}
+
+// SendFromNewPort implements diag.Network.
+func (l *Link) SendFromNewPort(to netip.AddrPort, message []byte) error {
+	sockets, ok := l.cfg.Transport.(*transport.Net)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	packet, err := l.seal(message)
+	if err != nil {
+		return err
+	}
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(sockets.LocalAddr().Addr(), 0)))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	_, err = conn.WriteToUDPAddrPort(packet, netaddr.Unmap(to))
+	return err
+}
+
+// seal returns the packet with one message.
+func (l *Link) seal(message []byte) ([]byte, error) {
+	sealer := l.takeSealer(l.Envelope().SentLabel())
+	defer l.streams.sealers.Put(sealer)
+	packet, err := sealer.SealPacket(nil, l.cfg.Keys.Ring(), message, []uint16{uint16(len(message))}, false)
+	if err == nil {
+		l.countEncryption()
+	}
+	return packet, err
+}

@@ -1,0 +1,118 @@
+package agent
+
+import (
+	"context"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/internal/advertise"
+	"serf/agent/internal/diag"
+	"serf/agent/internal/inspect"
+	"serf/agent/internal/keystore"
+	"serf/agent/internal/link"
+	"serf/agent/internal/runlink"
+	"serf/eventbus"
+	"serf/membership"
+	"serf/swim"
+	"serf/transport"
+)
+
+// network holds the parts that talk to other members.
+type network struct {
+	keys       *keystore.Store
+	link       *link.Link
+	runs       *runlink.Streams
+	inspector  *inspect.Inspector
+	advertised *advertise.Checker
+
+	accepted     atomic.Uint64 // number of the latest accepted exchange
+	changingKeys chan struct{} // holds a token while a key operation of this agent is in progress
+}
+
+// openNetwork creates these parts. configured reports whether the operator has chosen the
+// advertised address.
+func (a *Agent) openNetwork(cfg *Config, configured bool) {
+	s := &cfg.Cluster.Swim
+	a.changingKeys = make(chan struct{}, 1)
+	a.keys = keystore.Open(keystore.Config{
+		Ring: cfg.Keyring, Cipher: cfg.Envelope.Cipher, KeyringFile: cfg.KeyringFile, SnapshotPath: cfg.SnapshotPath, Log: a.log,
+	}, a.stopped)
+	a.link = link.New(a.ctx, link.Config{
+		Transport: a.transport, Keys: a.keys, Views: &a.views, Incidents: &a.incidents, Log: a.log,
+		Envelope: cfg.Envelope, PacketBytesMax: s.PacketBytesMax, StreamTimeout: s.StreamTimeout, NonMembersMax: cfg.StreamsMax,
+		KeepsBuffers: cfg.State != nil, OnGarbage: cfg.OnGarbage, ErrClosed: ErrClosed,
+	})
+	a.runs = runlink.NewStreams(a.ctx, runlink.Config{
+		Link: a.link, Views: &a.views, Log: a.log, Publish: a.events.publish,
+		NewQuery: func(ctx context.Context) (eventbus.QueryMessage, error) {
+			return ask(ctx, a, func(l *loop, _ time.Time) (eventbus.QueryMessage, error) { return l.cluster.RunQuery(), nil })
+		},
+	})
+	a.inspector = inspect.New(a.link, inspect.Sources{
+		Keys: a.keys, Views: &a.views, Failures: &a.failures, Incidents: &a.incidents, Snapshot: a.snapshot,
+		AskForKeys: a.askForKeyrings,
+		Settings: diag.Settings{
+			ProbeInterval: s.ProbeInterval, ProbeTimeout: s.ProbeTimeout, RestartGrace: s.RestartGrace,
+			ToleratedPause: s.ToleratedPause, SuspicionMult: s.SuspicionMult,
+			PacketBytes: s.PacketBytesMax + cfg.Envelope.Overhead(cfg.Keyring),
+		},
+	})
+	a.advertised = advertise.NewChecker(advertise.Config{
+		Enabled: cfg.Transport == nil, Configured: configured, Bound: a.LocalAddr(),
+		ProbeTimeout: s.ProbeTimeout, StreamTimeout: s.StreamTimeout, Views: &a.views, Failures: &a.failures, Log: a.log,
+	})
+}
+
+// followHostAddr updates the advertised address until the agent stops.
+func (a *Agent) followHostAddr(current *transport.AdvertisedAddr) {
+	advertise.Follow(a.ctx, current, a.log, func(addr netip.AddrPort) {
+		// This fails only if the agent is stopping.
+		_, _ = a.do(a.ctx, command{run: func(l *loop, now time.Time) error { return l.cluster.SetAddr(now, addr) }})
+	})
+}
+
+// ForDoctor is for the packages of this module only. Its result may change in any release.
+func (a *Agent) ForDoctor() diag.Access { return a.inspector }
+
+// ForRuns is for the packages of this module only. Its result may change in any release.
+func (a *Agent) ForRuns() *runlink.Streams { return a.runs }
+
+// PathTest is a ping that tests the network path to an address: see [Agent.TestPath]. See
+// [swim.PathTest] for its fields; To and Timeout are required.
+type PathTest = swim.PathTest
+
+// PathResult is the result of a successful PathTest.
+type PathResult struct {
+	// From is the address that has sent the ack.
+	From netip.AddrPort
+	RTT  time.Duration
+}
+
+// Errors of TestPath, for use with errors.Is. Tests over a stream can also return errors of package
+// net.
+var (
+	// ErrNoAck means that no ack arrived before the timeout.
+	ErrNoAck = swim.ErrNoAck
+	// ErrUnsent means that the operating system did not send the packet. The log has the reason.
+	ErrUnsent = swim.ErrUnsent
+)
+
+// TestPath sends one ping, from the gossip socket of this agent, and waits for the ack. The result
+// does not affect the status of the member. Path tests do not count as probes.
+func (a *Agent) TestPath(ctx context.Context, t PathTest) (PathResult, error) {
+	done, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
+		return l.cluster.TestPath(now, tok, t)
+	}})
+	return PathResult{From: done.From, RTT: done.RTT}, err
+}
+
+// TestReturnPath asks a member to send a long packet back to this agent. It arrives as a response
+// of that member to q, which must have QueryParams.WaitFull. The error is membership.ErrNoRelay for
+// members that do not support this.
+func (q *Query) TestReturnPath(ctx context.Context, member string) error {
+	_, err := q.agent.do(ctx, command{run: func(l *loop, now time.Time) error {
+		return l.cluster.TestReturnPath(now, q.id, member)
+	}})
+	return err
+}
