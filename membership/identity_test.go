@@ -9,6 +9,7 @@ import (
 	"serf/swim"
 )
 
+// The address is not even contacted. TestNoContactMergesWithAnotherCluster covers those that are.
 func TestClusterAtAddressOfRemovedMemberIsNotJoined(t *testing.T) {
 	w := newWorld(t, 1, 5, withLAN, func(c *Config) { c.ReconnectTimeout = time.Minute })
 	ours, failed, other, newcomer := w.hosts[0], w.hosts[2], w.hosts[3], w.hosts[4]
@@ -17,12 +18,22 @@ func TestClusterAtAddressOfRemovedMemberIsNotJoined(t *testing.T) {
 	w.run(time.Minute)
 	failed.crash()
 	w.run(time.Hour)
+	if s := ours.status(failed); s != "" {
+		t.Fatalf("the member is %s, want it removed", s)
+	}
+	contacts := 0
+	w.cut = func(from, to *host) bool {
+		if to == newcomer && from != other {
+			contacts++
+		}
+		return false
+	}
 	newcomer.addr, failed.addr = failed.addr, newAddr(99)
 	newcomer.start(withLAN)
 	newcomer.join(other)
-	w.run(2 * time.Minute)
-	if ours.status(other) != "" {
-		t.Errorf("two clusters have merged:\n%s", w.state())
+	w.run(time.Hour)
+	if contacts > 0 || ours.status(other) != "" {
+		t.Errorf("%d contacts with the other cluster:\n%s", contacts, w.state())
 	}
 }
 
