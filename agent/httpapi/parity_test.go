@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/netip"
 	"path/filepath"
 	"strings"
@@ -182,5 +183,34 @@ func TestFailuresAreTheSameOverRPCAndHTTP(t *testing.T) {
 		if !ok {
 			t.Errorf("operation %d does not fail in this test", op)
 		}
+	}
+}
+
+func TestForceLeaveAcceptsMemberOfTheSnapshot(t *testing.T) {
+	cfg := agent.Default("a")
+	cfg.Bind, cfg.SnapshotPath = netip.MustParseAddrPort("127.0.0.1:0"), filepath.Join(t.TempDir(), "snapshot")
+	b := startMember(t, "b", "")
+	gone := listen(t, "127.0.0.1:0") // it never replies
+	defer gone.Close()
+	testutil.WriteFile(t, cfg.SnapshotPath, fmt.Sprintf("alive: b %v\nalive: db1 %v\n", b.View().Local.Addr, gone.Addr()))
+	a, err := agent.Start(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = a.Shutdown() })
+	if _, err := a.Join(t.Context(), []string{b.View().Local.Addr.String()}, false); err != nil {
+		t.Fatal(err)
+	}
+	if view, lost := a.RatedView(), a.Stats()["serf"]["lost_names"]; len(view.Missing) > 0 || lost != "db1" {
+		t.Fatalf("missing %q, lost %q", view.Missing, lost)
+	}
+	url := serveBoth(t, a, auth.Operator).url
+	for name, want := range map[string]int{"db": 404, "db1": 204} {
+		if response, text := request(t, "POST", url+"/v1/members/"+name+"/force-leave", "", asOperator); response.StatusCode != want {
+			t.Errorf("%s: got status %d, want %d: %s", name, response.StatusCode, want, text)
+		}
+	}
+	if lost := a.Stats()["serf"]["lost_names"]; lost != "" {
+		t.Errorf("still lost: %s", lost)
 	}
 }
