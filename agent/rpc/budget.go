@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 	"time"
@@ -40,7 +41,7 @@ var errNoMemory = fmt.Errorf("no memory for a large request: %w", control.ErrOve
 
 // budget limits the memory for the requests of all connections. Its channels are semaphores.
 type budget struct {
-	medium, large, login chan struct{}
+	medium, large, login *pool
 	// growing is for requests that turn out to be large, and keep a medium place while they wait.
 	growing  chan struct{}
 	tasks    chan struct{}
@@ -50,9 +51,35 @@ type budget struct {
 
 func newBudget() *budget {
 	return &budget{
-		medium: make(chan struct{}, mediumRequestsMax), large: make(chan struct{}, largeRequestsMax),
-		login: make(chan struct{}, loginRequestsMax), growing: make(chan struct{}, mediumRequestsMax/2),
-		tasks: make(chan struct{}, sharedTasksMax),
+		medium: newPool(mediumRequestsMax), large: newPool(largeRequestsMax), login: newPool(loginRequestsMax),
+		growing: make(chan struct{}, mediumRequestsMax/2), tasks: make(chan struct{}, sharedTasksMax),
+	}
+}
+
+// pool has the places for one kind of request.
+type pool struct {
+	places  chan struct{} // a semaphore
+	waiting atomic.Int64  // requests
+}
+
+func newPool(places int) *pool { return &pool{places: make(chan struct{}, places)} }
+
+// take waits for a place.
+func (p *pool) take(ctx context.Context, timeout time.Duration) error {
+	select {
+	case p.places <- struct{}{}:
+		return nil
+	default:
+	}
+	p.waiting.Add(1)
+	defer p.waiting.Add(-1)
+	select {
+	case p.places <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(timeout):
+		return errNoMemory
 	}
 }
 
@@ -68,9 +95,10 @@ func addUpTo(sum *atomic.Int64, n, limit int64) bool {
 	return true
 }
 
-// place is a token in a semaphore. The zero value is none.
+// place is a token in a pool. The zero value is none.
 type place struct {
-	in      chan struct{}
+	in      *pool
+	unwatch func() // ends watchPace
 	cost    uint64 // of the request, as far as it was read
 	collect func() // unless nil, it frees the garbage of the request
 }
@@ -81,13 +109,17 @@ func (p *place) release() {
 		p.collect()
 	}
 	if p.in != nil {
-		<-p.in
+		p.unwatch()
+		<-p.in.places
 	}
 	*p = place{}
 }
 
-// move returns the place for another owner.
+// move returns the place for another owner, which does not wait for the client.
 func (p *place) move() *place {
+	if p.in != nil {
+		p.unwatch()
+	}
 	moved := *p
 	*p = place{}
 	return &moved
@@ -97,7 +129,7 @@ func (p *place) move() *place {
 // stays in the socket meanwhile.
 func (c *conn) reserve(bytes, values uint64) error {
 	b, cfg, cost := c.server.budget, &c.server.cfg, bytes+values*valueCostBytes
-	want, wait := b.large, 2*cfg.RequestTimeout // longer than a slow client can keep its place
+	want, wait := b.large, 2*cfg.RequestTimeout
 	switch {
 	case values > requestValuesMax:
 		return fmt.Errorf("request with more than %d values is %w", requestValuesMax, ErrTooLarge)
@@ -119,15 +151,17 @@ func (c *conn) reserve(bytes, values uint64) error {
 			return errNoMemory
 		}
 	}
-	select {
-	case want <- struct{}{}:
-	case <-c.ctx.Done():
-		return c.ctx.Err()
-	case <-time.After(wait):
-		return errNoMemory
+	c.pace.awaited.Add(-1) // the client does not cause this wait
+	err := want.take(c.ctx, wait)
+	c.pace.awaited.Add(1)
+	if err != nil {
+		return err
 	}
 	c.place.release()
-	if c.place.in, c.place.cost = want, cost; want == b.large && cfg.OnGarbage != nil {
+	ctx, unwatch := context.WithCancel(c.ctx)
+	go c.watchPace(ctx, want)
+	c.place = place{in: want, unwatch: unwatch, cost: cost}
+	if want == b.large && cfg.OnGarbage != nil {
 		c.place.collect = func() { cfg.OnGarbage(requestBytesMax) }
 	}
 	if want != b.login { // the client has not caused the wait

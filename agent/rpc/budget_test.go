@@ -53,6 +53,70 @@ func TestSlowLargeRequestsDoNotDelaySmallerOnes(t *testing.T) {
 	}
 }
 
+func TestSlowClientsMakeRoomForOneThatWaits(t *testing.T) {
+	medium, large := largeJoin(2, 100_000), largeJoin(2, requestBytesMax)
+	for name, test := range map[string]struct {
+		clients int
+		request []byte
+		send    func(nc net.Conn, request []byte)
+	}{
+		"stalled":       {mediumRequestsMax, medium, sendSlowly(len(medium)-1, time.Hour)},
+		"stalled large": {largeRequestsMax, large, sendSlowly(len(large)-1, time.Hour)},
+		"trickling":     {mediumRequestsMax, medium, sendSlowly(500, 100*time.Millisecond)},
+		"not reading":   {mediumRequestsMax, medium, sendSlowly(len(medium), time.Hour)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, ServerConfig{}, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {
+				for i := range test.clients {
+					nc, _ := bubbleClient(t, ln, fmt.Sprint("10.0.0.1:", i+1))
+					go test.send(nc, test.request)
+				}
+				synctest.Wait()
+				start := time.Now()
+				nc, r := bubbleClient(t, ln, "10.0.0.2:1")
+				post(t, nc, test.request)
+				r.answers(t, 2)
+				if d := time.Since(start); d == 0 || d > time.Second {
+					t.Errorf("another client has waited for %v", d)
+				}
+				time.Sleep(3 * time.Hour) // until the senders have ended
+			})
+		})
+	}
+}
+
+func sendSlowly(partBytes int, interval time.Duration) func(net.Conn, []byte) {
+	return func(nc net.Conn, request []byte) {
+		for part := range slices.Chunk(request, partBytes) {
+			if _, err := nc.Write(part); err != nil {
+				return
+			}
+			time.Sleep(interval)
+		}
+	}
+}
+
+func TestSlowClientsAreClosedOnlyIfNecessary(t *testing.T) {
+	for clients, interval := range map[int]time.Duration{
+		largeRequestsMax:     3 * time.Second,        // no request waits
+		largeRequestsMax + 2: 600 * time.Millisecond, // fast enough
+	} {
+		bubble(t, ServerConfig{}, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {
+			var readers []*replyReader
+			for i := range clients {
+				nc, r := bubbleClient(t, ln, fmt.Sprint("10.0.0.1:", i+1))
+				go sendSlowly(100_000, interval)(nc, largeJoin(2, 500_000))
+				synctest.Wait()
+				readers = append(readers, r)
+			}
+			for _, r := range readers {
+				r.answers(t, 2)
+			}
+			time.Sleep(interval)
+		})
+	}
+}
+
 func TestLargeRequestsTakeTurns(t *testing.T) {
 	var collections atomic.Int64
 	bubble(t, ServerConfig{OnGarbage: func(int) { collections.Add(1) }}, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {

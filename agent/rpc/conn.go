@@ -27,9 +27,10 @@ const (
 type conn struct {
 	server          *Server
 	net             net.Conn
-	number          uint64 // order of acceptance
-	peer            string // for the log
-	origin          string // key of the client for limits
+	number          uint64    // order of acceptance
+	peer            string    // for the log
+	origin          string    // key of the client for limits
+	pace            pacedConn // shared; in and out use it
 	in              *bufio.Reader
 	out             output             // shared
 	ctx             context.Context    // shared; for operations of this client
@@ -51,8 +52,9 @@ type conn struct {
 }
 
 func newConn(s *Server, nc net.Conn, number uint64) *conn {
-	c := &conn{server: s, net: nc, number: number, in: bufio.NewReader(nc), background: newBackgroundRequests(), closed: make(chan struct{})}
-	c.out = output{net: nc, timeout: s.cfg.WriteTimeout, writeLock: make(chan struct{}, 1)}
+	c := &conn{server: s, net: nc, number: number, background: newBackgroundRequests(), closed: make(chan struct{})}
+	c.pace.Conn, c.in = nc, bufio.NewReader(&c.pace)
+	c.out = output{net: &c.pace, timeout: s.cfg.WriteTimeout, writeLock: make(chan struct{}, 1)}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.unauthenticated.Store(true)
 	c.peer, c.origin = nc.RemoteAddr().String(), Origin(nc.RemoteAddr())
@@ -176,6 +178,8 @@ func (c *conn) endRequest() {
 
 // readPart returns c.buf followed by the header or the body of a request.
 func (c *conn) readPart() ([]byte, error) {
+	c.pace.awaited.Add(1)
+	defer c.pace.awaited.Add(-1)
 	v := valueSize{due: 1, values: c.values, bytesMax: uint64(c.bytesMax() - len(c.buf))}
 	b, err := v.read(c.in, c.buf, func() error { return c.reserve(uint64(len(c.buf))+v.bytes+v.due, v.values+v.due) })
 	c.values = v.values

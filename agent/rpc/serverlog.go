@@ -65,7 +65,7 @@ func (c *conn) logClose(err error) {
 	case errors.As(err, new(tlsError)):
 		c.server.counters.tlsFailed.Add(1)
 		c.limited("tls", journal.Warn, "Closing client %s: TLS failed: %v", c.peer, err)
-	case errors.As(err, new(stalledError)):
+	case errors.As(err, new(stalledError)), err == errSlow:
 		c.server.counters.stalled.Add(1)
 		c.limited("stalled", journal.Warn, "Closing client %s: %v", c.peer, err)
 	case errors.Is(err, control.ErrRevoked):

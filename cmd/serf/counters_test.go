@@ -123,7 +123,7 @@ login_timeouts: clients that sent no token in time
 requests_bad: invalid or incomplete requests
 requests_overloaded: requests that waited too long for others
 requests_too_large: requests over the size limit
-stalled_clients: clients closed because they did not read
+stalled_clients: clients closed because they did not read, or were too slow with a large request
 tls_failures: failed TLS handshakes
 wrong_keys: wrong tokens`},
 	{"http", `

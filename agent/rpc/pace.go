@@ -1,0 +1,56 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"time"
+)
+
+// A client is slow if the server has waited for it at paceLooks looks in a row, and it has not
+// transferred paceBytesMin meanwhile. A process stall of the agent counts as only one look.
+const (
+	paceBytesMin = 64 << 10
+	paceLooks    = 4
+	paceInterval = 250 * time.Millisecond
+)
+
+// errSlow ends a connection whose place in the budget another request needs.
+var errSlow = errors.New("it is too slow with a large request, and other clients are waiting")
+
+// pacedConn measures how fast a client sends requests and reads replies.
+type pacedConn struct {
+	net.Conn
+	bytes   atomic.Int64 // in both directions
+	awaited atomic.Int64 // reads of a request and writes in progress
+}
+
+func (p *pacedConn) Read(b []byte) (int, error) {
+	n, err := p.Conn.Read(b)
+	p.bytes.Add(int64(n))
+	return n, err
+}
+
+func (p *pacedConn) Write(b []byte) (int, error) {
+	p.awaited.Add(1)
+	defer p.awaited.Add(-1)
+	n, err := p.Conn.Write(b)
+	p.bytes.Add(int64(n))
+	return n, err
+}
+
+// watchPace closes the connection if its client is slow while a request waits for a place in p.
+func (c *conn) watchPace(ctx context.Context, p *pool) {
+	looks, from := 0, c.pace.bytes.Load()
+	for await(ctx, nil, paceInterval) == nil {
+		looks++
+		if n := c.pace.bytes.Load(); n-from >= paceBytesMin || c.pace.awaited.Load() == 0 {
+			looks, from = 0, n
+		}
+		if looks >= paceLooks && p.waiting.Load() > 0 {
+			c.closeWith(errSlow)
+			return
+		}
+	}
+}
