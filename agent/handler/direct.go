@@ -37,18 +37,17 @@ func (d direct) Find(name string) runlink.Match {
 // find also returns the queue of a matching handler. Scripts of handlers that a reload has replaced
 // still count as running. The caller holds Handlers.mu.
 func (d direct) find(name string) (m runlink.Match, found *queue) {
-	running := 0
 	for i, q := range slices.Concat(d.h.queues, d.h.removedQueues) {
 		signed := q.handler.has(signedPrefix + name)
 		if !signed && !q.handler.has("query:"+name) {
 			continue
 		}
-		running += q.running
+		m.Running += q.running
 		if i < len(d.h.queues) {
 			m.Handlers, m.Signed, found = m.Handlers+1, m.Signed || signed, q
 		}
 	}
-	m.Busy = d.h.closed || running >= max(1, d.h.current().Concurrency)
+	m.Busy = d.h.closed || m.Running >= max(1, d.h.current().Concurrency)
 	return m, found
 }
 
@@ -58,7 +57,7 @@ func (d direct) Reserve(s runlink.Script) runlink.Slot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m, q := d.find(s.Name)
-	if m != (runlink.Match{Handlers: 1, Signed: s.Signer != ""}) || q.exclusive || s.Exclusive && q.running > 0 {
+	if m.Handlers != 1 || m.Busy || m.Signed != (s.Signer != "") || q.exclusive || s.Exclusive && q.running > 0 {
 		return nil
 	}
 	q.running++

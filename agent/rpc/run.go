@@ -8,8 +8,9 @@ import (
 )
 
 // relaysMax limits the requests of "serf run" that one connection has in progress. At the limit, no
-// further request is read until one of them has its reply.
-const relaysMax = 64
+// further request is read until one of them has its reply. There is room for 32 cancels, 48 other
+// requests, and as many that the command has abandoned.
+const relaysMax = 128
 
 type relayRequest struct {
 	Node    string

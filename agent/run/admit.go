@@ -52,13 +52,16 @@ func (s *Server) admit(in *incoming) *reply {
 	return &reply{State: statePrepared, NeedsSignature: true}
 }
 
-// findStoppable replaces m if runs have outlived their handler, which a reload has removed or
+// findStoppable replaces m if scripts have outlived their handler, which a reload has removed or
 // doubled. To stop them needs a signature if one of them had it, or if a start needs it now.
 func (s *Server) findStoppable(name string, m runlink.Match) runlink.Match {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if m.Running > 0 {
+		m.Handlers = 1
+	}
 	for _, r := range s.ledger.inProgress(name) {
-		m.Handlers, m.Signed = 1, m.Signed || r.reply.Signer != ""
+		m.Signed = m.Signed || r.reply.Signer != ""
 	}
 	return m
 }

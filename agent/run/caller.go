@@ -16,6 +16,9 @@ const (
 	attemptTimeout = 12 * time.Second
 	// holdMax is how long a member may delay its reply to a poll.
 	holdMax = 5 * time.Second
+	// cancelHoldMin is how long the first attempt of a cancel may take. That time doubles up to
+	// holdMax, so that silent members make room for the others, and distant ones are still reached.
+	cancelHoldMin = 200 * time.Millisecond
 	// The backoff between attempts, and between polls that are not delayed, doubles from backoffMin
 	// to backoffMax. With many members, it grows to backoffPerMember for each of them.
 	backoffMin       = 10 * time.Millisecond
@@ -27,10 +30,12 @@ const (
 )
 
 // The concurrent requests of a command fit into the streams that its agent has for runs. Starts
-// have their own share, so that slow members cannot make the challenges of others expire.
+// have their own share, so that slow members cannot make the challenges of others expire. Cancels
+// have their own too, because they must arrive before a drain ends.
 const (
-	startsMax = 16
-	othersMax = 32
+	startsMax  = 16
+	othersMax  = 32
+	cancelsMax = 32
 )
 
 // lane limits concurrent requests.
@@ -50,11 +55,11 @@ func (l lane) leave() { <-l }
 
 // caller sends requests through the agent, and repeats them until they have a reply.
 type caller struct {
-	relay          func(ctx context.Context, member string, request []byte) ([]byte, error)
-	abort          func()                      // ends the run after an error of relay
-	onSilence      func(member, reason string) // called after each poll without a reply
-	starts, others lane
-	backoffMax     time.Duration
+	relay                   func(ctx context.Context, member string, request []byte) ([]byte, error)
+	abort                   func()                      // ends the run after an error of relay
+	onSilence               func(member, reason string) // called after each poll without a reply
+	starts, others, cancels lane
+	backoffMax              time.Duration
 
 	mu  sync.Mutex
 	err error // the first error of relay
@@ -62,7 +67,7 @@ type caller struct {
 
 func newCaller(relay func(context.Context, string, []byte) ([]byte, error), abort func(), members int) *caller {
 	return &caller{
-		relay: relay, abort: abort, starts: make(lane, startsMax), others: make(lane, othersMax),
+		relay: relay, abort: abort, starts: make(lane, startsMax), others: make(lane, othersMax), cancels: make(lane, cancelsMax),
 		backoffMax: max(backoffMax, time.Duration(members)*backoffPerMember),
 	}
 }
@@ -94,27 +99,26 @@ type response struct {
 	repeated bool    // an attempt had no reply
 }
 
-// call sends q until it has a reply, the timeout has passed or ctx ends. Each attempt sends the
-// same bytes. A prepare or a question about health also ends if the member has failed, or does not
-// support runs. inLane means that the caller has entered a lane.
-func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, inLane bool) (r response) {
-	body := encode(q)
+// call sends q until it has a reply, the timeout has passed or ctx ends. A prepare or a question
+// about health also ends if the member has failed, or does not support runs. Each attempt takes a
+// place in l, which is nil if the caller already has one.
+func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l lane) (r response) {
 	var deadline time.Time
 	closed := 0
 	for backoff := backoffMin; ; backoff = min(2*backoff, c.backoffMax) {
-		if !inLane && !c.others.enter(ctx) {
+		if l != nil && !l.enter(ctx) {
 			return r
 		}
 		if deadline.IsZero() {
 			deadline = time.Now().Add(timeout)
 		}
 		previous := r.last
-		r.reply, r.last = c.attempt(ctx, q.Member, body, min(attemptTimeout, time.Until(deadline)))
+		r.reply, r.last = c.attempt(ctx, q.Member, encode(q), min(attemptTimeout, time.Until(deadline)))
 		if r.reply == nil && previous.isOverloaded() && !time.Now().Before(deadline) {
 			r.last = previous // the last attempt was cut short
 		}
-		if !inLane {
-			c.others.leave()
+		if l != nil {
+			l.leave()
 		}
 		if r.last.Closed {
 			closed++
@@ -124,6 +128,9 @@ func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, in
 		}
 		if (q.Step == stepWait || q.Step == stepCancel) && ctx.Err() == nil {
 			c.onSilence(q.Member, r.last.Error)
+		}
+		if q.Step == stepCancel {
+			q.Hold = min(2*q.Hold, holdMax)
 		}
 		r.repeated = true
 		if !pause(ctx, min(backoff, time.Until(deadline)), nil) || !time.Now().Before(deadline) {

@@ -4,9 +4,11 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"serf/agent/check"
+	"serf/agent/internal/runlink"
 )
 
 // interrupted runs c with a drain of 5 s. It closes Stop and ends the context after the given
@@ -45,6 +47,55 @@ func TestInterruptDuringDrainStartsNoScript(t *testing.T) {
 			w.deploy("v2").want("n1 ok", "n2 ok", "n3 ok")
 		})
 	}
+}
+
+func TestSilentMembersDoNotHoldUpCancels(t *testing.T) {
+	const reachable, silent = 8, 100
+	for _, cutAfter := range []time.Duration{time.Second, 1999 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, formedCluster(t, 1+silent+reachable))
+			for _, h := range w.hosts[1:] {
+				s := &service{status: check.Status{Name: "http"}}
+				s.install("v0")
+				s.attach(h)
+			}
+			c := w.deploy("v1")
+			c.Batch, c.WaitHealthy, c.HealthyFor = 0, 0, 0
+			c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
+				answer := make(chan []byte, 1) // an agent completes a request that its client has abandoned
+				go func() { answer <- w.relay(t.Context(), member, body) }()
+				select {
+				case b := <-answer:
+					return b, nil
+				case <-ctx.Done():
+					return nil, ctx.Err()
+				}
+			}
+			time.AfterFunc(cutAfter, func() {
+				for _, h := range w.hosts[1+reachable:] {
+					h.network.Serve(func(ctx context.Context, _ runlink.Request) []byte { <-ctx.Done(); return nil })
+				}
+			})
+			c.interrupted(2*time.Second, 8*time.Second)
+			for _, h := range w.hosts[1 : 1+reachable] {
+				if r := c.results[h.name]; r.Outcome != Skipped || c.finished[h.name] > 3*time.Second {
+					t.Errorf("cut after %v: %s is %s after %v: %s", cutAfter, h.name, r.Outcome, c.finished[h.name], r.Detail)
+				}
+			}
+		})
+	}
+}
+
+func TestCancelReachesDistantMember(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		h := w.hosts[1]
+		h.network.Serve(func(ctx context.Context, r runlink.Request) []byte {
+			defer pause(ctx, time.Second, nil)
+			return encode(h.reply(ctx, r))
+		})
+		c := w.deploy("v1")
+		c.interrupted(5*time.Second, 0).wantResults("n1" + cancelled)
+	})
 }
 
 func TestRelapseCancelsDrain(t *testing.T) {

@@ -27,7 +27,7 @@
 // challenge has expired.
 //
 // It starts within challengeLifetime or never, because the challenge is older than its signature.
-// A member is skipped only if no start was signed for it.
+// A member is skipped only if no start was signed for it, or if its run has ended during the drain.
 //
 // Replies are not signed.
 package run

@@ -88,7 +88,7 @@ func (w *world) stop(name string, members ...string) *trial {
 
 func TestStopEndsRunInEachState(t *testing.T) {
 	for after, want := range map[time.Duration]string{
-		time.Second:      "failed: stopped by alice before the script started",
+		time.Second:      "skipped: stopped by alice before the script started",
 		10 * time.Second: "failed: stopped by alice",
 		20 * time.Second: "failed: stopped by alice while waiting for checks; the script had succeeded",
 	} {
@@ -132,7 +132,7 @@ func TestStopEndsRunWhoseHandlerWasReplaced(t *testing.T) {
 			h := w.hosts[1]
 			h.duration = time.Hour
 			w.send("n1", w.withheldStart())
-			w.change(func() { h.handlers["deploy"] = runlink.Match{Handlers: handlers} })
+			w.change(func() { h.handlers["deploy"] = runlink.Match{Handlers: handlers, Running: 1} })
 			c := w.stop("deploy", "n1")
 			c.keys = nil
 			c.want("n1 denied: needs a signature")

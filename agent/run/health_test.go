@@ -207,7 +207,7 @@ func TestDrainLastsFromBeforeTheScriptToItsEnd(t *testing.T) {
 		h.SetDrain(func(string) (func(), error) { return nil, errors.New("busy") })
 		c = w.command("deploy", "n1")
 		c.Drain = time.Second
-		c.want("n1 failed: cannot drain: busy")
+		c.want("n1 skipped: cannot drain: busy")
 		w.wantStarts("n1 deploy v1")
 	})
 }

@@ -1,15 +1,18 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
 
+	"serf/agent/internal/runlink"
 	"serf/eventbus"
 )
 
@@ -30,8 +33,7 @@ func (s *Server) Relay(ctx context.Context, member string, request []byte) []byt
 		r.Error = "request is too large"
 		return encode(r)
 	}
-	s.recordStart(request)
-	reply, err := s.network.Exchange(ctx, m.Addr, request)
+	reply, err := s.exchange(ctx, m.Addr, request)
 	if err == nil {
 		r.Reply = reply
 		return encode(r)
@@ -43,13 +45,27 @@ func (s *Server) Relay(ctx context.Context, member string, request []byte) []byt
 	return encode(r)
 }
 
-// recordStart records the run of a request if that is its first start. The payload is omitted: it
-// is in the logs of the members, which need a higher role than events.
-func (s *Server) recordStart(body []byte) {
-	q, err := decode[request](body)
-	if err != nil || q.Step != stepStart || q.Run.Stop || !q.Run.isValid() {
-		return
+// exchange sends a request. A cancel waits for no other kind of request, and no longer than its
+// command wants.
+func (s *Server) exchange(ctx context.Context, to netip.AddrPort, body []byte) ([]byte, error) {
+	switch q, _ := decode[request](body); {
+	case q.Step == stepStart && !q.Run.Stop && q.Run.isValid():
+		s.recordStart(&q)
+	case q.Step == stepCancel:
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(runlink.Urgent(ctx), max(cancelHoldMin, q.Hold))
+		defer cancel()
 	}
+	reply, err := s.network.Exchange(ctx, to, body)
+	if err != nil {
+		err = cmp.Or(ctx.Err(), err)
+	}
+	return reply, err
+}
+
+// recordStart records the run of q if that is its first start. The payload is omitted: it is in the
+// logs of the members, which need a higher role than events.
+func (s *Server) recordStart(q *request) {
 	id := hex.EncodeToString(q.Run.ID)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"serf/agent/internal/runlink"
@@ -112,7 +113,7 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		r.slot.Release()
-		if result.State != Skipped {
+		if !result.hadNoScript() {
 			s.counts[result.State]++
 		}
 		s.finish(r, result)
@@ -153,18 +154,31 @@ func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 	return result
 }
 
+// Parts of the details of runs that end during their drain.
+const (
+	detailCannotDrain  = "cannot drain: "
+	detailBeforeScript = " before the script started"
+)
+
+// hadNoScript reports whether r is the outcome of a run that has ended during its drain. Its state
+// is failed unless it was cancelled, because older commands accept skipped only after a cancel.
+func (r *reply) hadNoScript() bool {
+	return (r.State == Failed || r.State == Skipped) && r.Elapsed == 0 &&
+		(strings.HasPrefix(r.Detail, detailCannotDrain) || strings.HasSuffix(r.Detail, detailBeforeScript))
+}
+
 // runScript runs the script of r. With a drain time, the services are announced as down from that
 // long before its start to its end.
 func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) (runlink.Exit, time.Duration) {
 	if drain > 0 {
 		release, err := (*s.drain.Load())(drainReasonPrefix + r.name)
 		if err != nil {
-			return runlink.Exit{Failure: "cannot drain: " + err.Error(), Status: -1}, 0
+			return runlink.Exit{Failure: detailCannotDrain + err.Error(), Status: -1}, 0
 		}
 		defer release()
 		if !pause(ctx, drain, s.agent.Done()) || !s.beginScript(ctx, r) {
 			why := cmp.Or(context.Cause(ctx), errors.New("the agent has exited"))
-			return runlink.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0
+			return runlink.Exit{Failure: why.Error() + detailBeforeScript, Status: -1}, 0
 		}
 	}
 	return r.slot.Run(ctx), time.Since(r.began)

@@ -59,8 +59,8 @@ func (t *target) newPrepare() *request {
 }
 
 // prepare sends q. The reply is a refusal, prepared, or skipped if ctx has ended.
-func (t *target) prepare(ctx context.Context, q *request, inLane bool) *reply {
-	r := t.runner.caller.call(ctx, q, contactTimeout, inLane)
+func (t *target) prepare(ctx context.Context, q *request, l lane) *reply {
+	r := t.runner.caller.call(ctx, q, contactTimeout, l)
 	switch {
 	case r.reply == nil && ctx.Err() != nil:
 		return &reply{State: Skipped}
@@ -90,7 +90,7 @@ func (t *target) survey() *reply {
 	q := t.newPrepare()
 	answer := whileBusy(r.preparing, func(last bool) *reply {
 		q.LastAttempt = last
-		answer := t.prepare(r.preparing, q, false)
+		answer := t.prepare(r.preparing, q, r.caller.others)
 		if !r.isStrict() {
 			return ignoreBusy(answer)
 		}
@@ -101,7 +101,7 @@ func (t *target) survey() *reply {
 	}
 	if q.Keys, q.Offer = r.signing.keys(); q.Offer {
 		q.LastAttempt = false
-		answer = ignoreBusy(t.prepare(r.preparing, q, false))
+		answer = ignoreBusy(t.prepare(r.preparing, q, r.caller.others))
 	}
 	if t.needsSignature = answer.State == statePrepared; t.needsSignature {
 		r.signing.vote(answer.Allowed)
@@ -111,7 +111,7 @@ func (t *target) survey() *reply {
 
 // confirm asks whether the member accepts the signature.
 func (t *target) confirm() *reply {
-	return ignoreBusy(t.prepare(t.runner.preparing, t.newPrepare(), false))
+	return ignoreBusy(t.prepare(t.runner.preparing, t.newPrepare(), t.runner.caller.others))
 }
 
 // ignoreBusy leaves it to its turn to wait for a busy member.
@@ -134,7 +134,7 @@ func whileBusy(ctx context.Context, try func(last bool) *reply) *reply {
 }
 
 // takeTurn starts the script and returns the outcome. It is skipped only if no start was signed, or
-// if the member has confirmed a cancel.
+// if the member reports that the run has ended during its drain.
 func (t *target) takeTurn() *reply {
 	r := whileBusy(t.runner.starting, t.tryStart)
 	switch {
@@ -165,7 +165,7 @@ func (t *target) tryStart(last bool) *reply {
 		}
 	}
 	timeout := t.replyTimeout(r.Timeout)
-	answer := r.caller.call(r.following, t.start, timeout, true)
+	answer := r.caller.call(r.following, t.start, timeout, nil)
 	t.uncertain = t.uncertain || answer.repeated
 	if answer.reply == nil {
 		return warnOfStart(t.withoutReply(timeout, answer.last), r.Drain > 0)
@@ -178,7 +178,7 @@ func (t *target) release(last bool) *reply {
 	r := t.runner
 	q := t.newPrepare()
 	q.LastAttempt, q.Offer = last, true // denied if a reload has made a signature necessary
-	answer := t.prepare(r.starting, q, true)
+	answer := t.prepare(r.starting, q, nil)
 	switch {
 	case answer.State != statePrepared:
 		return answer
@@ -221,21 +221,26 @@ func (t *target) follow(last *reply) *reply {
 		if timed && !time.Now().Before(deadline) {
 			return &reply{State: Unknown, Detail: "still running after " + runlink.FormatDuration(r.Timeout), Elapsed: last.Elapsed}
 		}
-		pause(r.following, time.Until(next), nil)
+		isDraining := last.State == stateDraining
+		if isDraining && !t.cancelled {
+			pause(r.starting, time.Until(next), nil)
+		} else {
+			pause(r.following, time.Until(next), nil)
+		}
 		timeout := contactTimeout
 		q.Hold, q.Seen = holdMax, &seen{State: last.State, Detail: last.Detail, Output: t.output.total}
 		if left := max(0, time.Until(deadline)); timed {
 			timeout, q.Hold = t.replyTimeout(left), min(holdMax, left)
 		}
 		next = time.Now().Add(min(backoff, q.Hold))
-		isDraining := last.State == stateDraining
 		answer := t.poll(q, timeout, isDraining)
 		if last = answer.reply; last == nil {
 			return warnOfStart(t.withoutReply(timeout, answer.last), isDraining)
 		}
 	}
 	switch {
-	case last.State == Skipped && t.cancelled:
+	case r.Drain > 0 && last.hadNoScript():
+		last.State = Skipped
 	case last.State.isRefusal() && t.cancelled:
 		return warnOfStart(&reply{State: Unknown, Detail: last.Detail}, true)
 	case !last.State.Started():
@@ -251,10 +256,10 @@ func (t *target) follow(last *reply) *reply {
 func (t *target) poll(q *request, timeout time.Duration, isDraining bool) response {
 	r := t.runner
 	if !isDraining {
-		return r.caller.call(r.following, q, timeout, false)
+		return r.caller.call(r.following, q, timeout, r.caller.others)
 	}
 	if r.starting.Err() == nil {
-		if answer := r.caller.call(r.starting, q, timeout, false); answer.reply != nil || r.starting.Err() == nil {
+		if answer := r.caller.call(r.starting, q, timeout, r.caller.others); answer.reply != nil || r.starting.Err() == nil {
 			return answer
 		}
 	}
@@ -262,7 +267,7 @@ func (t *target) poll(q *request, timeout time.Duration, isDraining bool) respon
 }
 
 // cancel sends the wait q as a cancel. It keeps trying briefly after the command has stopped
-// waiting for scripts, and uses the lane of starts, which polls cannot fill.
+// waiting for scripts.
 func (t *target) cancel(q request, timeout time.Duration) response {
 	r := t.runner
 	ctx, end := context.WithCancel(context.WithoutCancel(r.following))
@@ -271,13 +276,9 @@ func (t *target) cancel(q request, timeout time.Duration) response {
 		pause(ctx, lastPollTimeout, nil)
 		end()
 	})()
-	if !r.caller.starts.enter(ctx) {
-		return response{}
-	}
-	defer r.caller.starts.leave()
-	t.cancelled = true
+	t.cancelled, q.Hold = true, cancelHoldMin
 	q.Step, q.Proof = stepCancel, ed25519.Sign(r.key, cancelMessage(r.manifest.digest(), t.name))
-	return r.caller.call(ctx, &q, timeout, true)
+	return r.caller.call(ctx, &q, timeout, r.caller.cancels)
 }
 
 // warnOfStart returns the unknown outcome r of a member, with a warning if it may be draining.

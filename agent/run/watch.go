@@ -175,7 +175,7 @@ func (w *watch) ask(ctx context.Context, m okMember) *reply {
 	q.Challenge = m.start.Challenge
 	for deadline := time.Now().Add(contactTimeout); ; pause(ctx, w.runner.caller.backoffMax, nil) {
 		q.Age = time.Since(m.since)
-		switch answer := w.runner.caller.call(ctx, q, contactTimeout, false); {
+		switch answer := w.runner.caller.call(ctx, q, contactTimeout, w.runner.caller.others); {
 		case answer.reply == nil && answer.last.Gone:
 			return refusal(Unhealthy, "%s", answer.last.Error)
 		case answer.reply == nil:

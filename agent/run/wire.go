@@ -127,7 +127,7 @@ type request struct {
 
 	// Start, wait and health.
 	Challenge []byte
-	Hold      time.Duration // the longest time for which the reply may be delayed
+	Hold      time.Duration // limits the delay of the reply; in a cancel, the whole exchange
 
 	// Start.
 	Payload []byte

@@ -42,6 +42,13 @@ func WithoutDrain(ctx context.Context) context.Context {
 // MayDrain reports whether ctx lacks the mark of WithoutDrain.
 func MayDrain(ctx context.Context) bool { return ctx.Value(noDrainKey{}) == nil }
 
+type urgentKey struct{}
+
+// Urgent marks the context of a request that must not wait for others. It needs a short deadline.
+func Urgent(ctx context.Context) context.Context { return context.WithValue(ctx, urgentKey{}, true) }
+
+func isUrgent(ctx context.Context) bool { return ctx.Value(urgentKey{}) != nil }
+
 // Scripts runs the scripts of handlers with the filter run:NAME or query:NAME.
 type Scripts interface {
 	// Find describes the handlers for a name.
@@ -78,6 +85,7 @@ type Match struct {
 	Handlers int
 	Signed   bool // the filter is run:NAME
 	Busy     bool // no further script may start now
+	Running  int  // scripts, also of handlers that a reload has removed
 }
 
 // Script is one run of a handler.

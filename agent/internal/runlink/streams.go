@@ -17,11 +17,12 @@ import (
 	"serf/swim"
 )
 
-// Runs use at most 64 streams, so that push/pulls continue. Replies may be delayed on half of
-// them, so that waiting for scripts does not keep other scripts from starting.
+// Runs use a limited number of streams, so that push/pulls continue. Replies may be delayed on half
+// of them, so that waiting for scripts does not keep other scripts from starting.
 const (
-	dialsMax   = 48
-	acceptsMax = 16
+	urgentDialsMax = 32 // in addition to dialsMax
+	dialsMax       = 48
+	acceptsMax     = 16
 )
 
 const (
@@ -54,6 +55,7 @@ type Streams struct {
 	cfg      Config
 	reply    atomic.Pointer[func(context.Context, Request) []byte] // nil: no runs
 	dials    chan struct{}                                         // a token per stream
+	urgent   chan struct{}                                         // replaces dials for urgent requests
 	accepted atomic.Int64
 	silent   silentAddrs
 	rejected atomic.Uint64
@@ -61,7 +63,7 @@ type Streams struct {
 
 // NewStreams returns Streams that end with ctx.
 func NewStreams(ctx context.Context, cfg Config) *Streams {
-	r := &Streams{ctx: ctx, cfg: cfg, dials: make(chan struct{}, dialsMax)}
+	r := &Streams{ctx: ctx, cfg: cfg, dials: make(chan struct{}, dialsMax), urgent: make(chan struct{}, urgentDialsMax)}
 	r.silent.dials = make(chan struct{}, silentDialsMax)
 	return r
 }
@@ -145,26 +147,31 @@ func (r *Streams) Exchange(ctx context.Context, to netip.AddrPort, body []byte) 
 	if reply := r.reply.Load(); reply != nil && to == r.cfg.Views.Latest().Local.Addr {
 		return (*reply)(ctx, runRequest(&m, to, r.cfg.Link.StreamTimeout()/2)), nil
 	}
-	if r.silent.contains(to) {
+	dials := r.dials
+	if isUrgent(ctx) {
+		dials = r.urgent
+	} else if r.silent.contains(to) {
 		if !takeToken(ctx, r.silent.dials) {
 			return nil, os.ErrDeadlineExceeded // as its last stream
 		}
 		defer func() { <-r.silent.dials }()
 	}
-	if !takeToken(ctx, r.dials) {
+	if !takeToken(ctx, dials) {
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		r.reject("outgoing", dialsMax)
+		r.reject("outgoing", cap(dials))
 		return nil, ErrOverloaded
 	}
-	defer func() { <-r.dials }()
-	if len(r.dials) <= dialsMax/2 {
+	defer func() { <-dials }()
+	if isUrgent(ctx) || len(dials) <= dialsMax/2 {
 		m.Timeout = r.cfg.Link.StreamTimeout() / 2 // how long the member may delay its reply
 	}
 	deadline := time.Now().Add(r.cfg.Link.StreamTimeout())
 	result := r.cfg.Link.Dial(ctx, link.Dial{To: to, Body: swim.AppendUserStream(nil, eventbus.AppendQuery(nil, &m)), WantReply: true, Deadline: deadline})
-	r.silent.note(to, result.Err != nil && !time.Now().Before(deadline))
+	if ctx.Err() == nil { // otherwise the peer has not had all its time
+		r.silent.note(to, result.Err != nil && !time.Now().Before(deadline))
+	}
 	if result.Err != nil {
 		return nil, result.Err
 	}
