@@ -178,11 +178,7 @@ func (h *Handlers) Close(ctx context.Context) {
 	case <-ctx.Done():
 	}
 	h.kill()
-	timer := time.NewTimer(procgroup.EndTimeout)
-	defer timer.Stop()
-	select {
-	case <-done:
-	case <-timer.C:
+	if !ended(done, procgroup.EndTimeout) {
 		h.log.Printf(journal.Warn, "agent", "event handler scripts are still running, and cannot be killed")
 	}
 	h.shell.close()

@@ -34,13 +34,9 @@ func (p *pipes) connect(cmd *exec.Cmd, r runRequest, out *collector) error {
 	}
 	cmd.Stdout, cmd.Stderr = stdout, stdout
 	if r.split {
-		stderr, err := p.output(func(b []byte) { out.write(b, false) })
-		if err != nil {
-			return err
-		}
-		cmd.Stderr = stderr
+		cmd.Stderr, err = p.output(func(b []byte) { out.write(b, false) })
 	}
-	return nil
+	return err
 }
 
 // output creates a pipe to a sink and returns the end for the script.
@@ -94,16 +90,8 @@ func readToEnd(r *os.File, to sink) {
 	}
 }
 
-func (p *pipes) closeChildEnds() {
-	for _, f := range p.childEnds {
-		_ = f.Close()
-	}
-}
-
 func (p *pipes) closeOwnEnds() {
-	for _, f := range p.readers {
-		_ = f.Close()
-	}
+	closeAll(p.readers)
 	if p.stdin != nil {
 		_ = p.stdin.Close()
 	}

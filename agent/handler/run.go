@@ -53,7 +53,7 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	out.open(r.keep)
 	var p pipes
 	if err := p.connect(cmd, r, out); err != nil {
-		p.closeChildEnds()
+		closeAll(p.childEnds)
 		p.closeOwnEnds()
 		return runResult{err: err}
 	}
@@ -61,7 +61,7 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	read, written := p.start(r.stdin)
 	s.watch(p.readers, read)
 	err := procgroup.Start(ctx, cmd)
-	p.closeChildEnds()
+	closeAll(p.childEnds)
 	if err != nil {
 		p.closeOwnEnds()
 		s.forget(read)
@@ -76,7 +76,7 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 		_ = p.stdin.Close() // the script can no longer read
 	}
 	input := <-written
-	held := !ended(read)
+	held := !ended(read, outputWait)
 	if held {
 		s.linger(read)
 	} else {
@@ -87,19 +87,12 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	return o
 }
 
-// ended waits for done, for outputWait at most, and reports whether it was closed.
-func ended(done <-chan struct{}) bool {
+// ended waits for done, for timeout at most, and reports whether it was closed.
+func ended(done <-chan struct{}, timeout time.Duration) bool {
 	select {
 	case <-done:
 		return true
-	default:
-	}
-	timer := time.NewTimer(outputWait)
-	defer timer.Stop()
-	select {
-	case <-done:
-		return true
-	case <-timer.C:
+	case <-time.After(timeout):
 		return false
 	}
 }

@@ -168,12 +168,11 @@ func (h *Handlers) awaitEarlier(j *job) {
 	if j.event.Type == eventbus.Query {
 		limit = time.Until(j.event.Deadline) / 2
 	}
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
+	timeout := time.After(limit)
 	for _, done := range j.earlier {
 		select {
 		case <-done:
-		case <-timer.C:
+		case <-timeout:
 			return
 		case <-h.ctx.Done():
 			return

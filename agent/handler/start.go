@@ -28,11 +28,7 @@ func (h *Handlers) start(ctx context.Context, r runRequest) runResult {
 			return out
 		}
 		h.log.PrintfLimited("handler start", journal.Warn, component, "Script '%s' cannot be started, trying again: %v", r.script, out.err)
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
+		if ended(ctx.Done(), pause) {
 			return out
 		}
 	}
@@ -40,10 +36,6 @@ func (h *Handlers) start(ctx context.Context, r runRequest) runResult {
 
 // isShortage reports whether err means that the system temporarily lacks resources.
 func isShortage(err error) bool {
-	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.EAGAIN, syscall.ENOMEM} {
-		if errors.Is(err, errno) {
-			return true
-		}
-	}
-	return false
+	errno, _ := errors.AsType[syscall.Errno](err)
+	return errno == syscall.EMFILE || errno == syscall.ENFILE || errno == syscall.EAGAIN || errno == syscall.ENOMEM
 }

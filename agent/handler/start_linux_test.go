@@ -57,5 +57,5 @@ func TestLargeStandardInputFitsIntoPipe(t *testing.T) {
 	case <-time.After(patience):
 		t.Error("the pipe is too small")
 	}
-	p.closeChildEnds()
+	closeAll(p.childEnds)
 }

@@ -240,12 +240,7 @@ func (s *Server) rtt(w http.ResponseWriter, r *http.Request) error {
 	if from == "" && to == "" {
 		return badRequest("want from=NAME or to=NAME; the other one is this agent by default")
 	}
-	if from == "" {
-		from = s.cfg.Agent.Name()
-	}
-	if to == "" {
-		to = s.cfg.Agent.Name()
-	}
+	from, to = cmp.Or(from, s.cfg.Agent.Name()), cmp.Or(to, s.cfg.Agent.Name())
 	for _, name := range []string{from, to} {
 		if _, err := s.history.compare().find(name); err != nil {
 			return err

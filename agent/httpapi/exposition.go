@@ -31,11 +31,7 @@ var (
 // Sample adds a sample of the current metric. labels are names, each followed by its value.
 func (e *Exposition) Sample(value float64, labels ...string) *Exposition {
 	e.text = append(e.text, e.name...)
-	for i := 0; i+1 < len(labels); i += 2 {
-		separator := byte(',')
-		if i == 0 {
-			separator = '{'
-		}
+	for i, separator := 0, byte('{'); i+1 < len(labels); i, separator = i+2, ',' {
 		e.text = append(e.text, separator)
 		e.text = append(e.text, labels[i]+`="`+escapeLabel.Replace(strings.ToValidUTF8(labels[i+1], "\ufffd"))+`"`...)
 	}

@@ -1,10 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 )
@@ -15,7 +15,8 @@ const answerTimeout = time.Second
 // livez reports whether the event loop responds. It never looks at other members: otherwise a fault
 // of the network would make an orchestrator restart all agents at the same time.
 func (s *Server) livez(w http.ResponseWriter, r *http.Request) error {
-	return health(w, s.responds(r.Context()))
+	health(w, s.responds(r.Context()))
+	return nil
 }
 
 var errHung = errors.New("the event loop does not respond")
@@ -39,7 +40,7 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) error {
 	if err == nil {
 		err = s.cfg.Ready()
 	}
-	_ = health(w, err)
+	health(w, err)
 	if doubt := s.history.rated().Doubt(0); err == nil && doubt != nil {
 		_, _ = fmt.Fprintln(w, doubt)
 	}
@@ -47,13 +48,10 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) error {
 }
 
 // health sends "ok", or status 503 and the reason.
-func health(w http.ResponseWriter, reason error) error {
+func health(w http.ResponseWriter, reason error) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	if reason != nil {
 		w.WriteHeader(http.StatusServiceUnavailable)
-		_, _ = fmt.Fprintln(w, reason)
-		return nil
 	}
-	_, _ = io.WriteString(w, "ok\n")
-	return nil
+	_, _ = fmt.Fprintln(w, cmp.Or[any](reason, "ok"))
 }

@@ -2,8 +2,7 @@ package httpapi
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/hex"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -63,10 +62,8 @@ type follower interface {
 }
 
 func newHistory(a Agent, backend rpc.Backend) *history {
-	var id [4]byte
-	binary.BigEndian.PutUint32(id[:], rand.Uint32())
 	h := &history{
-		agent: a, backend: backend, instance: hex.EncodeToString(id[:]), next: 1, changed: make(chan struct{}), view: a.View(),
+		agent: a, backend: backend, instance: fmt.Sprintf("%08x", rand.Uint32()), next: 1, changed: make(chan struct{}), view: a.View(),
 	}
 	for _, m := range h.view.Members {
 		h.entries = append(h.entries, &entry{member: m, self: m.Name == a.Name(), failure: lastFailure(a, m.Name)})
@@ -291,13 +288,6 @@ func (h *history) all() (list []record, last uint64) {
 	return slices.Clone(h.records), h.next - 1
 }
 
-// last returns the number of the last record.
-func (h *history) last() uint64 {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.next - 1
-}
-
 // index returns the identifier of a record for clients.
 func (h *history) index(number uint64) string {
 	return h.instance + "." + strconv.FormatUint(number, 10)
@@ -398,20 +388,12 @@ func membersRecord(kind string, members []eventMember, now time.Time) record {
 }
 
 type eventMember struct {
-	Name     string            `json:"name"`
-	Address  string            `json:"address"`
-	Port     uint16            `json:"port"`
-	Status   string            `json:"status"`
-	Tags     map[string]string `json:"tags"`
-	Previous *previousJSON     `json:"previous,omitempty"`
-	Failure  *failureJSON      `json:"last_failure,omitempty"`
+	memberCore
+	Previous *previousJSON `json:"previous,omitempty"`
+	Failure  *failureJSON  `json:"last_failure,omitempty"`
 }
 
-func newEventMember(m *eventbus.Member) eventMember {
-	return eventMember{
-		Name: validUTF8(m.Name), Address: m.Addr.Addr().String(), Port: m.Addr.Port(), Status: m.Status.String(), Tags: validTags(m.Tags),
-	}
-}
+func newEventMember(m *eventbus.Member) eventMember { return eventMember{memberCore: coreOf(m)} }
 
 // change returns the member of e in an event. before is nil for a new member.
 func (e *entry) change(kind string, before *eventbus.Member) eventMember {

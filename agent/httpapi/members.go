@@ -17,13 +17,22 @@ import (
 	"serf/eventbus"
 )
 
-// memberJSON has the fields that event handlers get with handler_stdin=json, and some more.
+// memberCore has the fields that event handlers get with handler_stdin=json.
+type memberCore struct {
+	Name    string            `json:"name"`
+	Address string            `json:"address"`
+	Port    uint16            `json:"port"`
+	Status  string            `json:"status"`
+	Tags    map[string]string `json:"tags"`
+}
+
+func coreOf(m *eventbus.Member) memberCore {
+	return memberCore{validUTF8(m.Name), m.Addr.Addr().String(), m.Addr.Port(), m.Status.String(), validTags(m.Tags)}
+}
+
+// memberJSON is a member in a list.
 type memberJSON struct {
-	Name      string               `json:"name"`
-	Address   string               `json:"address"`
-	Port      uint16               `json:"port"`
-	Status    string               `json:"status"`
-	Tags      map[string]string    `json:"tags"`
+	memberCore
 	Self      bool                 `json:"self,omitempty"`
 	Since     *time.Time           `json:"since,omitempty"`      // start of this status, if known
 	DownSince map[string]time.Time `json:"down_since,omitempty"` // by service, if known
@@ -39,11 +48,7 @@ type protocolJSON struct {
 
 // newMemberJSON returns the fields that are equal on all agents.
 func newMemberJSON(m *eventbus.Member) memberJSON {
-	return memberJSON{
-		Name: validUTF8(m.Name), Address: m.Addr.Addr().String(), Port: m.Addr.Port(),
-		Status: m.Status.String(), Tags: validTags(m.Tags),
-		Protocol: protocolJSON{m.Versions[3], m.Versions[4], m.Versions[5]},
-	}
+	return memberJSON{memberCore: coreOf(m), Protocol: protocolJSON{m.Versions[3], m.Versions[4], m.Versions[5]}}
 }
 
 // validTags returns tags with invalid UTF-8 replaced, and an empty map instead of nil.

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -123,10 +124,7 @@ func New(cfg Config) *Server {
 	if s.cfg.Tags == nil {
 		s.cfg.Tags = func() map[string]string { return cfg.Agent.View().Local.Tags }
 	}
-	if s.cfg.Limiter == nil {
-		s.cfg.Limiter = new(auth.Limiter)
-	}
-	s.gate = control.Gate{OperatorToken: cfg.OperatorToken, Tokens: cfg.Tokens, Limiter: s.cfg.Limiter}
+	s.gate = control.Gate{OperatorToken: cfg.OperatorToken, Tokens: cfg.Tokens, Limiter: cmp.Or(cfg.Limiter, new(auth.Limiter))}
 	s.http = http.Server{
 		Handler:           s.handler(),
 		ReadHeaderTimeout: headerTimeout,

@@ -148,7 +148,7 @@ func (s *Server) follow(r *http.Request, out *eventWriter, match filter, positio
 		records, more, complete := s.history.after(position)
 		if !complete {
 			out.reset("behind")
-			position = s.history.last()
+			position = s.history.compare().last
 			out.position(s.history.index(position))
 			continue
 		}

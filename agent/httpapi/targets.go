@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"io"
+	"maps"
 	"net/http"
 	"net/netip"
 	"regexp"
@@ -94,12 +95,7 @@ func labelsOf(m *eventbus.Member, self bool) map[string]string {
 		"__meta_serf_name": m.Name, "__meta_serf_status": m.Status.String(), "__meta_serf_address": host,
 		"__meta_serf_port": strconv.Itoa(int(m.Addr.Port())), "__meta_serf_self": strconv.FormatBool(self),
 	}
-	keys := make([]string, 0, len(m.Tags))
-	for key := range m.Tags {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	for _, key := range keys {
+	for _, key := range slices.Sorted(maps.Keys(m.Tags)) {
 		label := "__meta_serf_tag_" + notLabel.ReplaceAllString(key, "_")
 		if _, taken := labels[label]; !taken {
 			labels[label] = m.Tags[key]

@@ -47,9 +47,6 @@ func newBackgroundRequests() backgroundRequests {
 	}
 }
 
-// wait returns when all background requests have their replies.
-func (a *backgroundRequests) wait() { a.running.Wait() }
-
 // execute runs a request, in the background if it waits for other members. A large request never
 // runs there, which limits the memory of those that wait.
 func (c *conn) execute(cmd command, h requestHeader, body []byte) error {
@@ -79,11 +76,9 @@ func (c *conn) execute(cmd command, h requestHeader, body []byte) error {
 // await waits until done is closed, but no longer than limit; a nil done is never closed. It fails
 // when ctx ends before.
 func await(ctx context.Context, done <-chan struct{}, limit time.Duration) error {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
 	select {
 	case <-done:
-	case <-timer.C:
+	case <-time.After(limit):
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -98,5 +93,5 @@ func (c *conn) awaitReplies(err error) {
 		errors.Is(err, context.Canceled) {
 		c.cancel()
 	}
-	c.background.wait()
+	c.background.running.Wait()
 }

@@ -66,11 +66,6 @@ func newPool(places int) *pool { return &pool{places: make(chan struct{}, places
 
 // take waits for a place.
 func (p *pool) take(ctx context.Context, timeout time.Duration) error {
-	select {
-	case p.places <- struct{}{}:
-		return nil
-	default:
-	}
 	p.waiting.Add(1)
 	defer p.waiting.Add(-1)
 	select {

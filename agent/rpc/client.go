@@ -75,9 +75,9 @@ type reply struct {
 // request describes a call.
 type request struct {
 	command string
-	body    []byte // nil: none
-	reply   bool   // the reply has a body
-	timeout time.Duration
+	body    []byte   // nil: none
+	reply   bool     // the reply has a body
+	long    bool     // it involves other members
 	records *records // receives the records after the reply, if any
 	ends    uint64   // see call
 	force   bool     // see requestHeader
@@ -122,12 +122,11 @@ func newClient(nc net.Conn, addr string, timeout time.Duration) *Client {
 }
 
 func (c *Client) login(ctx context.Context, key string) error {
-	body := encode(handshakeRequest{Version: protocolVersion})
-	if _, err := c.call(ctx, request{command: "handshake", body: body, timeout: c.timeout}); err != nil || key == "" {
+	err := c.do(ctx, request{command: "handshake", body: encode(handshakeRequest{Version: protocolVersion})})
+	if err != nil || key == "" {
 		return err
 	}
-	_, err := c.call(ctx, request{command: "auth", body: encode(authRequest{AuthKey: key}), timeout: c.timeout})
-	return err
+	return c.do(ctx, request{command: "auth", body: encode(authRequest{AuthKey: key})})
 }
 
 // Members returns all members in the agent's order.
@@ -151,50 +150,34 @@ func (c *Client) MembersStrict(ctx context.Context, tags map[string]string, stat
 }
 
 func (c *Client) members(ctx context.Context, q request) ([]Member, error) {
-	q.reply, q.timeout = true, c.timeout
-	body, err := c.call(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := decode[membersReply](body)
+	reply, err := fetch[membersReply](ctx, c, q)
 	dropEmptyTags(reply.Members)
-	return reply.Members, c.checkDecoded(err)
+	return reply.Members, err
 }
 
 // Join makes the agent contact addrs and returns how many responded. It returns an error if none
 // did.
 func (c *Client) Join(ctx context.Context, addrs []string, replay bool) (int, error) {
 	body := encode(joinRequest{Existing: append([]string{}, addrs...), Replay: replay})
-	body, err := c.call(ctx, request{command: "join", body: body, reply: true, timeout: longTimeoutFactor * c.timeout})
-	if err != nil {
-		return 0, err
-	}
-	reply, err := decode[joinReply](body)
-	return int(reply.Num), c.checkDecoded(err)
+	reply, err := fetch[joinReply](ctx, c, request{command: "join", body: body, long: true})
+	return int(reply.Num), err
 }
 
 // Leave makes the agent leave the cluster and exit. It returns when the leave is complete.
 func (c *Client) Leave(ctx context.Context) error {
-	_, err := c.call(ctx, request{command: "leave", timeout: longTimeoutFactor * c.timeout})
-	return err
+	return c.do(ctx, request{command: "leave", long: true})
 }
 
 // ForceLeave marks a failed member as left, or removes it if prune is set. An unknown member is not
 // an error.
 func (c *Client) ForceLeave(ctx context.Context, node string, prune bool) error {
 	body := encode(forceLeaveRequest{Node: node, Prune: prune})
-	_, err := c.call(ctx, request{command: "force-leave", body: body, timeout: longTimeoutFactor * c.timeout})
-	return err
+	return c.do(ctx, request{command: "force-leave", body: body, long: true})
 }
 
 // Stats returns the agent's statistics by group and name.
 func (c *Client) Stats(ctx context.Context) (map[string]map[string]string, error) {
-	body, err := c.call(ctx, request{command: "stats", reply: true, timeout: c.timeout})
-	if err != nil {
-		return nil, err
-	}
-	stats, err := decode[statsReply](body)
-	return stats, c.checkDecoded(err)
+	return fetch[statsReply](ctx, c, request{command: "stats"})
 }
 
 // Close ends the connection. Calls in progress return ErrClosed.
@@ -225,13 +208,38 @@ func withTimeout(ctx context.Context, d time.Duration) (context.Context, context
 	return context.WithTimeoutCause(ctx, d, timeoutError(d))
 }
 
-// call sends q and waits for the reply until ctx ends, or for q.timeout if ctx has no deadline.
-func (c *Client) call(ctx context.Context, q request) ([]byte, error) {
-	if _, ok := ctx.Deadline(); !ok {
-		var cancel context.CancelFunc
-		ctx, cancel = withTimeout(ctx, q.timeout)
-		defer cancel()
+// limit returns ctx with the timeout of a call, unless it has a deadline.
+func (c *Client) limit(ctx context.Context, long bool) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
 	}
+	if long {
+		return withTimeout(ctx, longTimeoutFactor*c.timeout)
+	}
+	return withTimeout(ctx, c.timeout)
+}
+
+// do is call for a reply without a body.
+func (c *Client) do(ctx context.Context, q request) error {
+	_, err := c.call(ctx, q)
+	return err
+}
+
+// fetch is call for a reply with the body T.
+func fetch[T any](ctx context.Context, c *Client, q request) (v T, err error) {
+	q.reply = true
+	body, err := c.call(ctx, q)
+	if err != nil {
+		return v, err
+	}
+	v, err = decode[T](body)
+	return v, c.checkDecoded(err)
+}
+
+// call sends q and waits for the reply, within the limit of ctx.
+func (c *Client) call(ctx context.Context, q request) ([]byte, error) {
+	ctx, cancel := c.limit(ctx, q.long)
+	defer cancel()
 	pending := &call{body: q.reply, reply: make(chan reply, 1), records: q.records, ends: q.ends}
 	if err := c.send(ctx, q, pending); err != nil {
 		return nil, err

@@ -11,22 +11,19 @@ import (
 // several events with this name.
 func (c *Client) UserEvent(ctx context.Context, name string, payload []byte, coalesce bool) error {
 	body := encode(eventRequest{Coalesce: coalesce, Name: name, Payload: payload})
-	_, err := c.call(ctx, request{command: "event", body: body, timeout: c.timeout})
-	return err
+	return c.do(ctx, request{command: "event", body: body})
 }
 
 // UpdateTags deletes the tags in remove from the agent's tags, then adds set.
 func (c *Client) UpdateTags(ctx context.Context, set map[string]string, remove []string) error {
 	body := encode(tagsRequest{DeleteTags: remove, Tags: emptyIfNil(set)})
-	_, err := c.call(ctx, request{command: "tags", body: body, timeout: longTimeoutFactor * c.timeout})
-	return err
+	return c.do(ctx, request{command: "tags", body: body, long: true})
 }
 
 // Respond responds to the query with the given Event.ID, which a stream of this client delivered.
 func (c *Client) Respond(ctx context.Context, id uint64, payload []byte) error {
 	body := encode(respondRequest{ID: id, Payload: payload})
-	_, err := c.call(ctx, request{command: "respond", body: body, timeout: c.timeout})
-	return err
+	return c.do(ctx, request{command: "respond", body: body})
 }
 
 // InstallKey installs an additional key, in base64, on all members. All key operations return a
@@ -52,9 +49,7 @@ func (c *Client) ListKeys(ctx context.Context) (KeyResult, error) {
 }
 
 func (c *Client) keys(ctx context.Context, command string, body []byte) (KeyResult, error) {
-	b, err := c.call(ctx, request{
-		command: command, body: body, reply: true, timeout: longTimeoutFactor * c.timeout, force: force.Is(ctx),
-	})
+	b, err := c.call(ctx, request{command: command, body: body, reply: true, long: true, force: force.Is(ctx)})
 	if b == nil {
 		return KeyResult{}, err
 	}
@@ -68,11 +63,6 @@ func (c *Client) keys(ctx context.Context, command string, body []byte) (KeyResu
 
 // Coordinate returns the network coordinate of a member, or false if the agent does not know it.
 func (c *Client) Coordinate(ctx context.Context, node string) (coordinate.Coordinate, bool, error) {
-	body := encode(coordinateRequest{node})
-	body, err := c.call(ctx, request{command: "get-coordinate", body: body, reply: true, timeout: c.timeout})
-	if err != nil {
-		return coordinate.Coordinate{}, false, err
-	}
-	p, err := decode[coordinateReply](body)
-	return p.coordinate(), p.Ok, c.checkDecoded(err)
+	p, err := fetch[coordinateReply](ctx, c, request{command: "get-coordinate", body: encode(coordinateRequest{node})})
+	return p.coordinate(), p.Ok, err
 }

@@ -17,10 +17,8 @@ type Stream struct {
 // Stream subscribes to the events that match filter. It has the syntax of event handlers without
 // scripts, for example "member-join,user:deploy". Empty means all events.
 func (c *Client) Stream(ctx context.Context, filter string) (*Stream, error) {
-	r := newRecords(recordsMax, nil)
-	err := c.begin(ctx, request{command: "stream", body: encode(streamRequest{filter}), records: r})
+	r, err := c.subscribe(ctx, "stream", streamRequest{filter})
 	if err != nil {
-		c.abandon(err, r)
 		return nil, err
 	}
 	return &Stream{c, r}, nil
@@ -28,8 +26,7 @@ func (c *Client) Stream(ctx context.Context, filter string) (*Stream, error) {
 
 // begin starts a subscription. After an error its records are discarded.
 func (c *Client) begin(ctx context.Context, q request) error {
-	q.timeout = c.timeout
-	_, err := c.call(ctx, q)
+	err := c.do(ctx, q)
 	if err != nil {
 		q.records.ignore()
 	}
@@ -39,14 +36,10 @@ func (c *Client) begin(ctx context.Context, q request) error {
 // Next waits for an event. It returns ErrClosed after Stop or when the connection has ended, and
 // the error of ctx.
 func (s *Stream) Next(ctx context.Context) (Event, error) {
-	rec, err := s.records.next(ctx, s.client.done)
-	if err != nil {
-		return Event{}, err
-	}
-	e, err := decode[Event](rec.body)
+	e, lost, err := nextRecord[Event](ctx, s.client, s.records)
 	dropEmptyTags(e.Members)
-	e.Dropped += rec.lost
-	return e, s.client.checkDecoded(err)
+	e.Dropped += lost
+	return e, err
 }
 
 // Stop ends the stream and discards unread events.
@@ -55,16 +48,28 @@ func (s *Stream) Stop(ctx context.Context) error { return s.client.stop(ctx, s.r
 // stop ends a stream or monitor.
 func (c *Client) stop(ctx context.Context, r *records) error {
 	r.ignore()
-	_, err := c.call(ctx, request{command: "stop", body: encode(stopRequest{r.seq}), timeout: c.timeout, ends: r.seq})
-	return err
+	return c.do(ctx, request{command: "stop", body: encode(stopRequest{r.seq}), ends: r.seq})
 }
 
-// abandon stops a stream or monitor if its request was sent, but the caller did not wait for the
-// reply. Otherwise it would run until the connection ends.
-func (c *Client) abandon(err error, r *records) {
-	if r.seq != 0 && !errors.As(err, new(*RemoteError)) {
+// subscribe starts a stream or monitor. It stops it again if the request was sent, but the caller
+// did not wait for the reply. Otherwise it would run until the connection ends.
+func (c *Client) subscribe(ctx context.Context, command string, body any) (*records, error) {
+	r := newRecords(recordsMax, nil)
+	err := c.begin(ctx, request{command: command, body: encode(body), records: r})
+	if err != nil && r.seq != 0 && !errors.As(err, new(*RemoteError)) {
 		go func() { _ = c.stop(context.Background(), r) }()
 	}
+	return r, err
+}
+
+// nextRecord waits for a record of r, and also returns how many were dropped before it.
+func nextRecord[T any](ctx context.Context, c *Client, r *records) (v T, lost uint64, err error) {
+	rec, err := r.next(ctx, c.done)
+	if err != nil {
+		return v, 0, err
+	}
+	v, err = decode[T](rec.body)
+	return v, rec.lost, c.checkDecoded(err)
 }
 
 // Monitor delivers the agent's log. One goroutine at a time may read it.
@@ -76,10 +81,8 @@ type Monitor struct {
 // Monitor subscribes to log lines at or above level. The buffered lines come first. A client can
 // have one monitor at a time.
 func (c *Client) Monitor(ctx context.Context, level string) (*Monitor, error) {
-	r := newRecords(recordsMax, nil)
-	err := c.begin(ctx, request{command: "monitor", body: encode(monitorRequest{level}), records: r})
+	r, err := c.subscribe(ctx, "monitor", monitorRequest{level})
 	if err != nil {
-		c.abandon(err, r)
 		return nil, err
 	}
 	return &Monitor{c, r}, nil
@@ -89,12 +92,8 @@ func (c *Client) Monitor(ctx context.Context, level string) (*Monitor, error) {
 // client dropped because it read too slowly. If the agent dropped lines, a marker line says so.
 // Next fails like Stream.Next.
 func (m *Monitor) Next(ctx context.Context) (line string, lost uint64, err error) {
-	rec, err := m.records.next(ctx, m.client.done)
-	if err != nil {
-		return "", 0, err
-	}
-	r, err := decode[logRecord](rec.body)
-	return r.Log, rec.lost, m.client.checkDecoded(err)
+	r, lost, err := nextRecord[logRecord](ctx, m.client, m.records)
+	return r.Log, lost, err
 }
 
 // Stop ends the monitor and discards unread lines.
@@ -130,15 +129,11 @@ func lastAnswer(body []byte) bool {
 // after Close or when the connection has ended, and the error of ctx.
 func (q *Query) Next(ctx context.Context) (Answer, error) {
 	for !q.over {
-		rec, err := q.records.next(ctx, q.client.done)
-		if err != nil {
-			return Answer{}, err
-		}
-		q.dropped += rec.lost
-		a, err := decode[answerRecord](rec.body)
+		a, lost, err := nextRecord[answerRecord](ctx, q.client, q.records)
+		q.dropped += lost
 		switch {
 		case err != nil:
-			return Answer{}, q.client.checkDecoded(err)
+			return Answer{}, err
 		case a.Type == answerDone:
 			q.over = true
 		case a.From == "": // HashiCorp Serf sends an empty record at the end of some queries

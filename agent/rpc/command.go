@@ -104,7 +104,7 @@ func (c *conn) runForceLeave(seq uint64, q forceLeaveRequest) error {
 // runLeave completes a leave even if the client disconnects, then ends the connection. Earlier
 // requests get their replies first.
 func (c *conn) runLeave(seq uint64) error {
-	c.background.wait()
+	c.background.running.Wait()
 	c.printf(journal.Info, "Graceful leave triggered")
 	ctx, cancel := context.WithCancel(c.server.ctx)
 	defer cancel()
@@ -112,7 +112,9 @@ func (c *conn) runLeave(seq uint64) error {
 	if err != nil {
 		c.printf(journal.Err, "leave failed: %v", err)
 	}
-	c.left = func() { c.server.notifyLeft(err) }
+	if left := c.server.cfg.Left; left != nil {
+		c.left = func() { left(err) }
+	}
 	if err := c.reply(seq, errorText(err)); err != nil {
 		return err
 	}

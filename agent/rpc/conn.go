@@ -3,6 +3,7 @@ package rpc
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -58,7 +59,7 @@ func newConn(s *Server, nc net.Conn, number uint64) *conn {
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.unauthenticated.Store(true)
 	c.peer, c.origin = nc.RemoteAddr().String(), Origin(nc.RemoteAddr())
-	c.grant = c.anonymous()
+	c.grant, c.subscriptions.streams = c.anonymous(), make(map[uint64]*subscription)
 	return c
 }
 
@@ -75,12 +76,12 @@ func (c *conn) serve() {
 	c.closeLogged.Do(func() { c.logClose(err) })
 	c.cancel()
 	_ = c.net.Close()
-	c.subscriptions.wait()
+	c.subscriptions.running.Wait()
 }
 
 // agreeTLS completes the TLS handshake, if the connection has TLS.
 func (c *conn) agreeTLS() error {
-	nc, ok := c.net.(handshaker)
+	nc, ok := c.net.(interface{ HandshakeContext(context.Context) error })
 	if !ok {
 		return nil
 	}
@@ -88,9 +89,9 @@ func (c *conn) agreeTLS() error {
 	if err == nil {
 		return nil
 	}
-	if plain := plainConn(err); plain != nil {
-		_, _ = plain.Write(appendReplyHeader(nil, replyHeader{Error: textTLSRequired, Seq: firstSeq}))
-		linger(plain, plain)
+	if plain, _ := errors.AsType[tls.RecordHeaderError](err); plain.Conn != nil { // the client uses no TLS
+		_, _ = plain.Conn.Write(appendReplyHeader(nil, replyHeader{Error: textTLSRequired, Seq: firstSeq}))
+		linger(plain.Conn, plain.Conn)
 	}
 	return tlsError{err}
 }
@@ -247,7 +248,7 @@ func (c *conn) demandAuth(seq uint64, cmd command) error {
 // refuse replies with an error and ends the connection.
 func (c *conn) refuse(seq uint64, text string) error {
 	c.endRequest()
-	c.background.wait()
+	c.background.running.Wait()
 	if err := c.reply(seq, text); err != nil {
 		return err
 	}

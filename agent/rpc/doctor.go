@@ -20,13 +20,9 @@ var _ Doctor = (*doctor.Doctor)(nil)
 func (c *conn) runDoctor(seq uint64, o doctor.Options) error {
 	ctx, cancel := context.WithCancel(c.ctx)
 	checks, err := c.server.cfg.Doctor.Start(ctx, o)
-	if err != nil {
+	if failed := c.reply(seq, errorText(err)); err != nil || failed != nil {
 		cancel()
-		return c.reply(seq, err.Error())
-	}
-	if err := c.reply(seq, ""); err != nil {
-		cancel()
-		return err
+		return failed
 	}
 	c.start(seq, control.RunDoctor, new(atomic.Int64), func(ctx context.Context) error {
 		defer cancel()
@@ -50,27 +46,17 @@ func (c *conn) sendCheck(seq uint64, check doctor.Check) error {
 // Doctor makes the agent look for the causes of trouble. It calls found with each finding as it
 // arrives.
 func (c *Client) Doctor(ctx context.Context, o doctor.Options, found func(doctor.Check)) error {
-	if _, ok := ctx.Deadline(); !ok {
-		var cancel context.CancelFunc
-		ctx, cancel = withTimeout(ctx, longTimeoutFactor*c.timeout)
-		defer cancel()
-	}
+	ctx, cancel := c.limit(ctx, true)
+	defer cancel()
 	r := newRecords(recordsMax, isLastCheck)
 	defer r.ignore()
 	if err := c.begin(ctx, request{command: "doctor", body: encode(o), records: r}); err != nil {
 		return err
 	}
 	for {
-		record, err := r.next(ctx, c.done)
-		if err != nil {
+		check, _, err := nextRecord[doctor.Check](ctx, c, r)
+		if err != nil || check == (doctor.Check{}) {
 			return err
-		}
-		check, err := decode[doctor.Check](record.body)
-		if err != nil {
-			return c.checkDecoded(err)
-		}
-		if check == (doctor.Check{}) {
-			return nil
 		}
 		found(check)
 	}

@@ -173,11 +173,7 @@ func (d *openQueries) find(now time.Time, number uint64) (eventbus.QueryID, bool
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	q, ok := d.open[number]
-	if ok && q.over(now) {
-		delete(d.open, number)
-		ok = false
-	}
-	return q.id, ok
+	return q.id, ok && !q.over(now)
 }
 
 func (q openQuery) over(now time.Time) bool { return !q.deadline.IsZero() && !now.Before(q.deadline) }

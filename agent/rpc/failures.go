@@ -40,14 +40,13 @@ func (c *conn) runFailures(seq uint64) error {
 // name. Some of these members may have returned since. It returns a *RemoteError if the agent does
 // not record failures; such an agent also closes the connection.
 func (c *Client) Failures(ctx context.Context) ([]agent.Failure, error) {
-	body, err := c.call(ctx, request{command: "failures", reply: true, timeout: c.timeout})
+	reply, err := fetch[failuresReply](ctx, c, request{command: "failures"})
 	if err != nil {
 		return nil, err
 	}
-	reply, err := decode[failuresReply](body)
 	list, now := make([]agent.Failure, len(reply.Failures)), time.Now()
 	for i, r := range reply.Failures {
 		list[i] = agent.Failure{Member: r.Member, Time: now.Add(-r.Age), Cause: r.Cause, Detail: r.Detail, Reporter: r.Reporter}
 	}
-	return list, c.checkDecoded(err)
+	return list, nil
 }

@@ -13,16 +13,13 @@ import (
 	"serf/eventbus"
 )
 
-// filter is a compiled filterRequest. A nil expression matches everything.
-type filter struct {
-	name   *regexp.Regexp
-	status *regexp.Regexp
-	tags   []tagFilter
-}
+// filter is a compiled filterRequest. A member must meet all of its conditions.
+type filter []condition
 
-type tagFilter struct {
-	key   string
-	value *regexp.Regexp
+// condition is an expression for one property of a member.
+type condition struct {
+	of func(*eventbus.Member) string
+	re *regexp.Regexp
 }
 
 const (
@@ -39,33 +36,22 @@ const (
 // then status, then name.
 func newFilter(q filterRequest) (f filter, err error) {
 	left := filterCostMax
-	for _, key := range slices.Sorted(maps.Keys(q.Tags)) {
-		value, err := compileWithin(&left, q.Tags[key])
-		if err != nil {
-			return filter{}, err
+	add := func(expr string, of func(*eventbus.Member) string) {
+		if err == nil {
+			re, cost, invalid := compileFilter(expr, left)
+			f, left, err = append(f, condition{of, re}), left-cost, invalid
 		}
-		f.tags = append(f.tags, tagFilter{key, value})
+	}
+	for _, key := range slices.Sorted(maps.Keys(q.Tags)) {
+		add(q.Tags[key], func(m *eventbus.Member) string { return m.Tags[key] })
 	}
 	if q.Status != "" {
-		if f.status, err = compileWithin(&left, q.Status); err != nil {
-			return filter{}, err
-		}
+		add(q.Status, func(m *eventbus.Member) string { return m.Status.String() })
 	}
 	if q.Name != "" {
-		if f.name, err = compileWithin(&left, q.Name); err != nil {
-			return filter{}, err
-		}
+		add(q.Name, func(m *eventbus.Member) string { return m.Name })
 	}
-	return f, nil
-}
-
-// compileWithin is like compileFilter, and subtracts the cost from left.
-func compileWithin(left *int, expr string) (*regexp.Regexp, error) {
-	re, cost, err := compileFilter(expr, *left)
-	if err == nil {
-		*left -= cost
-	}
-	return re, err
+	return f, err
 }
 
 // CompileFilter compiles an expression as the agent does for [Client.MembersFiltered]. Like
@@ -94,7 +80,7 @@ func compileFilter(expr string, costMax int) (re *regexp.Regexp, cost int, err e
 
 // pass returns the members that match. It fails if that takes more than filterTimeMax, as measured
 // with now, or when ctx ends.
-func (f *filter) pass(ctx context.Context, members []*eventbus.Member, now func() time.Time) (passed []*eventbus.Member, err error) {
+func (f filter) pass(ctx context.Context, members []*eventbus.Member, now func() time.Time) (passed []*eventbus.Member, err error) {
 	began := now()
 	for i, m := range members {
 		if f.match(m) {
@@ -111,19 +97,8 @@ func (f *filter) pass(ctx context.Context, members []*eventbus.Member, now func(
 }
 
 // match reports whether m matches. A missing tag counts as empty.
-func (f *filter) match(m *eventbus.Member) bool {
-	if f.name != nil && !f.name.MatchString(m.Name) {
-		return false
-	}
-	if f.status != nil && !f.status.MatchString(m.Status.String()) {
-		return false
-	}
-	for _, t := range f.tags {
-		if !t.value.MatchString(m.Tags[t.key]) {
-			return false
-		}
-	}
-	return true
+func (f filter) match(m *eventbus.Member) bool {
+	return !slices.ContainsFunc(f, func(c condition) bool { return !c.re.MatchString(c.of(m)) })
 }
 
 // MatchMembers returns the members that match the regular expressions name, status and tags, as in

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -37,10 +38,7 @@ func Listen(opts ListenOptions) (net.Listener, error) {
 	case err != nil:
 		return nil, err
 	case network == "unix":
-		if opts.SocketMode == 0 {
-			opts.SocketMode = socketModeDefault
-		}
-		return listenUnix(address, opts.SocketMode)
+		return listenUnix(address, cmp.Or(opts.SocketMode, socketModeDefault))
 	}
 	ln, err := net.Listen(network, address)
 	if err != nil || opts.TLS == nil {

@@ -29,7 +29,7 @@ func (c *conn) runMembersStrict(seq uint64, q filterRequest) error {
 func (c *conn) filterMembers(seq uint64, q filterRequest, current func() agent.RatedView) error {
 	members, failure := c.server.selectMembers(c.ctx, q, current)
 	if failure != "" {
-		return c.failMembers(seq, failure)
+		return c.replyBody(seq, failure, noMembers)
 	}
 	return c.replyMembers(seq, members)
 }
@@ -57,14 +57,10 @@ func (s *Server) selectMembers(ctx context.Context, q filterRequest, current fun
 func (c *conn) replyMembers(seq uint64, members []*eventbus.Member) error {
 	done, err := c.server.load.Send(c.ctx)
 	if err != nil {
-		return c.failMembers(seq, c.server.overloaded(err))
+		return c.replyBody(seq, c.server.overloaded(err), noMembers)
 	}
 	defer done()
 	return c.replyWith(seq, "", func(p *chunkWriter) { appendMemberList(p, members) })
-}
-
-func (c *conn) failMembers(seq uint64, text string) error {
-	return c.replyBody(seq, text, noMembers)
 }
 
 func appendMemberList(p *chunkWriter, members []*eventbus.Member) {

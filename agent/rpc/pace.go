@@ -48,7 +48,7 @@ func (c *conn) watchPace(ctx context.Context, p *pool) {
 		if n := c.pace.bytes.Load(); n-from >= paceBytesMin || c.pace.awaited.Load() == 0 {
 			looks, from = 0, n
 		}
-		if looks >= paceLooks && p.waiting.Load() > 0 {
+		if looks >= paceLooks && p.waiting.Load() > 0 && len(p.places) == cap(p.places) {
 			c.closeWith(errSlow)
 			return
 		}

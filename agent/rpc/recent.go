@@ -37,10 +37,6 @@ func (c *conn) runRecentEvents(seq uint64) error {
 // RecentEvents returns the latest user events and queries that the agent has delivered, oldest
 // first. It returns a *RemoteError if the agent does not keep them.
 func (c *Client) RecentEvents(ctx context.Context) ([]RecentEvent, error) {
-	body, err := c.call(ctx, request{command: "recent-events", reply: true, timeout: c.timeout})
-	if err != nil {
-		return nil, err
-	}
-	reply, err := decode[recentReply](body)
-	return reply.Events, c.checkDecoded(err)
+	reply, err := fetch[recentReply](ctx, c, request{command: "recent-events"})
+	return reply.Events, err
 }

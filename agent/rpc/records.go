@@ -22,7 +22,6 @@ type records struct {
 	mu      sync.Mutex
 	queue   []record
 	lost    uint64 // since the newest in queue
-	ended   bool   // the last record has arrived
 	ignored bool   // the caller has stopped reading
 	ready   chan struct{}
 }
@@ -52,7 +51,6 @@ func (r *records) put(body []byte) (last bool) {
 		r.queue = append(r.queue, record{body, r.lost})
 		r.lost = 0
 	}
-	r.ended = r.ended || last
 	select {
 	case r.ready <- struct{}{}:
 	default:

@@ -45,7 +45,7 @@ func TestClientsWithoutATokenHaveTheAnonymousRole(t *testing.T) {
 		check("members", err, test.members)
 		check("event", c.UserEvent(t.Context(), "deploy", nil, false), test.event)
 		if test.cfg.AuthKey == "" { // an empty token gives no further rights
-			_, err := c.call(t.Context(), request{command: "auth", body: encode(authRequest{}), timeout: c.timeout})
+			_, err := c.call(t.Context(), request{command: "auth", body: encode(authRequest{})})
 			if test.cfg.AuthRequired == (err == nil) {
 				t.Errorf("%+v: empty token: got error %v", test.cfg, err)
 			}
@@ -103,7 +103,7 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 		}
 		defer c.Close()
 		for _, name := range want[role] {
-			q := request{command: name, reply: commands[name].empty != nil, timeout: c.timeout}
+			q := request{command: name, reply: commands[name].empty != nil}
 			if commands[name].body {
 				q.body = []byte(emptyMap)
 			}

@@ -44,10 +44,6 @@ func (c *conn) runRelay(seq uint64, q relayRequest) error {
 // unsupported command and close the connection.
 func (c *Client) RelayRun(ctx context.Context, member string, message []byte) ([]byte, error) {
 	body := encode(relayRequest{Node: member, Request: message})
-	body, err := c.call(ctx, request{command: "relay-run", body: body, reply: true, timeout: c.timeout})
-	if err != nil {
-		return nil, err
-	}
-	reply, err := decode[relayReply](body)
-	return reply.Reply, c.checkDecoded(err)
+	reply, err := fetch[relayReply](ctx, c, request{command: "relay-run", body: body})
+	return reply.Reply, err
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -133,9 +134,7 @@ func (s *Server) EachErrorCounter(yield func(name string, n uint64)) { s.counter
 
 // NewServer returns a server for backend. It does nothing until Serve.
 func NewServer(backend Backend, cfg ServerConfig) *Server {
-	if cfg.Limiter == nil {
-		cfg.Limiter = new(auth.Limiter)
-	}
+	setDefault(&cfg.Limiter, new(auth.Limiter))
 	setDefault(&cfg.ConnsMax, 512)
 	setDefault(&cfg.StreamsMax, 64)
 	setDefault(&cfg.QueriesMax, 1024)
@@ -183,11 +182,7 @@ func (s *Server) overloaded(err error) string {
 	return err.Error()
 }
 
-func setDefault[T int | time.Duration](v *T, value T) {
-	if *v == 0 {
-		*v = value
-	}
-}
+func setDefault[T comparable](v *T, value T) { *v = cmp.Or(*v, value) }
 
 // Serve accepts clients of ln until Close, then returns nil. It closes ln. After a failed Accept it
 // tries again, with backoff; it returns an error only if ln was closed by other code.
@@ -318,12 +313,6 @@ func (s *Server) forget(c *conn) {
 	delete(s.conns, c)
 	s.mu.Unlock()
 	s.running.Done()
-}
-
-func (s *Server) notifyLeft(err error) {
-	if s.cfg.Left != nil {
-		s.cfg.Left(err)
-	}
 }
 
 // Close ends all connections and listeners, cancels their requests, and waits until all have ended,

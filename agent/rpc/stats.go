@@ -91,10 +91,8 @@ func (s *Server) Stats() map[string]map[string]string {
 			own[name] = strconv.FormatUint(n, 10)
 		}
 	})
-	all := maps.Clone(s.backend.Stats())
-	if all == nil {
-		all = make(map[string]map[string]string)
-	}
+	all := make(map[string]map[string]string)
+	maps.Copy(all, s.backend.Stats())
 	all["rpc"] = own
 	if s.cfg.RatedView != nil {
 		view := s.cfg.RatedView()

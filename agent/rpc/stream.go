@@ -33,9 +33,6 @@ func (c *conn) runStream(seq uint64, q streamRequest) error {
 		s.close()
 		return err
 	}
-	if c.subscriptions.streams == nil {
-		c.subscriptions.streams = make(map[uint64]*subscription)
-	}
 	c.subscriptions.streams[seq] = c.start(seq, control.ReadEvents, &c.stats.streams, s.run)
 	return nil
 }

@@ -27,12 +27,8 @@ type subscription struct {
 type subscriptions struct {
 	streams map[uint64]*subscription
 	monitor *subscription
-	running sync.WaitGroup
+	running sync.WaitGroup // also queries; all end shortly after the context of the connection
 }
-
-// wait returns when all subscriptions and queries have ended. They end shortly after the context of
-// the connection.
-func (f *subscriptions) wait() { f.running.Wait() }
 
 // firstRecordDelay is the minimum time between the reply that starts a subscription and its first
 // record. Some clients register the handler for records only after they have read the reply.
@@ -70,7 +66,7 @@ func (f *subscription) stop() {
 // endSubscriptions ends all subscriptions, so that no record follows the last reply.
 func (c *conn) endSubscriptions() {
 	c.cancel()
-	c.subscriptions.wait()
+	c.subscriptions.running.Wait()
 }
 
 // stalledError ends the connection of a client that does not read.

@@ -169,21 +169,6 @@ func startTLS(ctx context.Context, nc net.Conn, address string, cfg *tls.Config)
 	return tc, nil
 }
 
-// handshaker is implemented by TLS connections.
-type handshaker interface {
-	HandshakeContext(ctx context.Context) error
-}
-
-// plainConn returns the connection of a client that does not use TLS, which err reports; nil for
-// other errors.
-func plainConn(err error) net.Conn {
-	var e tls.RecordHeaderError
-	if errors.As(err, &e) {
-		return e.Conn
-	}
-	return nil
-}
-
 // abort closes nc immediately: the closing message of TLS would wait for a peer that does not read.
 func abort(nc net.Conn) {
 	if outer, ok := nc.(interface{ NetConn() net.Conn }); ok {

@@ -230,10 +230,8 @@ const detailRestarted = "the agent restarted"
 
 // pause waits for the duration d. It returns false if ctx ends or done is closed before.
 func pause(ctx context.Context, d time.Duration, done <-chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(d):
 		return true
 	case <-done:
 	case <-ctx.Done():
