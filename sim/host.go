@@ -195,7 +195,7 @@ func floor(r *snapshot.Recovered) Clocks {
 	if r == nil {
 		return Clocks{}
 	}
-	return Clocks{r.Clock, r.EventClock, r.QueryClock}
+	return Clocks{Member: r.Clock, Event: r.EventClock, Query: r.QueryClock}
 }
 
 // crash takes the host down. Peers that wait for a reply from it time out.

@@ -22,8 +22,8 @@ func forge(t *testing.T, w *World, i, from int, message []byte) {
 func TestForgedLamportTimesAreContained(t *testing.T) {
 	o := Options{Seed: 61, Hosts: 100, Network: lan, Direct: true}
 	w := newWorld(t, o)
-	events := newExactlyOnceEvents(w)
-	w.Check(newLamportMonotone(), events)
+	events := invariantOf(w, "exactly-once-events").(Settler)
+	w.Check(invariantOf(w, "lamport-monotone"), events)
 	form(t, w)
 	must(t, w.Event(7, "before", nil))
 	w.Run(10 * time.Second)

@@ -154,7 +154,8 @@ var packages = map[string]struct {
 	"cmd/serfsim": {plain, `agent/config agent/journal eventbus membership sim sim/chart sim/experiment swim
 		transport/envelope`},
 
-	"sim":                  {plain, "broadcast eventbus membership/... swim/... transport/envelope"},
+	"sim":                  {plain, "broadcast eventbus membership/... sim/internal/checker swim/... transport/envelope"},
+	"sim/internal/checker": {plain, "eventbus membership membership/lamport swim"},
 	"sim/chart":            {plain, ""},
 	"sim/experiment":       {plain, "eventbus membership sim sim/chart swim"},
 	"sim/mutants":          {plain, ""},

@@ -93,7 +93,7 @@ func known(m *swim.MemberState) Known {
 	if m == nil {
 		return Known{}
 	}
-	return Known{true, m.Status, m.Incarnation}
+	return Known{There: true, Status: m.Status, Incarnation: m.Incarnation}
 }
 
 // lookMembers reports whether the member table has changed.

@@ -1,4 +1,4 @@
-package sim
+package checker
 
 import "fmt"
 
@@ -24,9 +24,9 @@ func (c *verdictsHaveOrigins) See(s *Sight) error {
 		return nil
 	}
 	v := verdict{s.Member, s.Is.Incarnation}
-	if s.Cause.Kind == CauseMessage && s.Was.There && s.Member != s.Host && !c.known[v] {
+	if s.Message != nil && s.Was.There && s.Member != s.Host && !c.known[v] {
 		return fmt.Errorf("n%05d went from %v to %v on n%05d by a %v, and no other host had that state",
-			s.Member, s.Was, s.Is, s.Host, s.Cause)
+			s.Member, s.Was, s.Is, s.Host, s.Message)
 	}
 	c.known[v] = true
 	return nil

@@ -1,9 +1,10 @@
-package sim
+package checker
 
 import (
 	"errors"
 	"fmt"
 	"maps"
+	"time"
 
 	"serf/eventbus"
 )
@@ -39,15 +40,15 @@ func (c *informed) See(s *Sight) error {
 	return nil
 }
 
-func (c *informed) Settled(w *World) error {
-	for i := range w.hosts {
-		h := &w.hosts[i]
-		if !h.up || h.leaving || i >= len(c.last) {
+func (c *informed) Settled(cluster Cluster, _ time.Duration) error {
+	for i := range cluster.Hosts() {
+		h := cluster.Host(i)
+		if !h.stays() || i >= len(c.last) {
 			continue
 		}
-		for _, m := range h.cluster.View().Members {
+		for _, m := range cluster.Members(i) {
 			if err := c.last[i][m.Name].agrees(m); err != nil {
-				return fmt.Errorf("%s shows %s as %v at %v with tags %v, but %w", h.name, m.Name, m.Status, m.Addr, m.Tags, err)
+				return fmt.Errorf("%s shows %s as %v at %v with tags %v, but %w", h.Name, m.Name, m.Status, m.Addr, m.Tags, err)
 			}
 		}
 	}

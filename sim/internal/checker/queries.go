@@ -1,4 +1,4 @@
-package sim
+package checker
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/swim"
 )
 
 // queriesArrive checks that a query reaches each selected member that has a path from its sender,
@@ -14,12 +15,15 @@ import (
 // timeout and without a tag filter. Faults of the sender or the member excuse a miss,
 // but links that are down do not.
 type queriesArrive struct {
-	world   *World
+	cluster Cluster
 	calm    bool
 	repair  time.Duration         // for how long members may disagree after a fault
 	until   map[int]time.Duration // by host: the end of its last fault, or of its down time
 	running []*runningQuery
 }
+
+// forever is longer than any simulation.
+const forever = 1000 * time.Hour
 
 // runningQuery is a query whose timeout has not expired.
 type runningQuery struct {
@@ -30,8 +34,8 @@ type runningQuery struct {
 	missing []int // hosts that the sender lists as alive, and that have not received it
 }
 
-func newQueriesArrive(w *World) *queriesArrive {
-	return &queriesArrive{world: w, repair: 15 * w.Config().Swim.ProbeInterval, until: make(map[int]time.Duration)}
+func newQueriesArrive(c Cluster, cfg swim.Config) *queriesArrive {
+	return &queriesArrive{cluster: c, repair: 15 * cfg.ProbeInterval, until: make(map[int]time.Duration)}
 }
 
 func (*queriesArrive) Name() string { return "queries-arrive" }
@@ -43,18 +47,18 @@ func (c *queriesArrive) See(s *Sight) error {
 	case SawStart:
 		c.until[s.Host] = s.At
 	case SawCrash, SawLeave:
-		c.until[s.Host] = s.At + Forever
+		c.until[s.Host] = s.At + forever
 	case SawForge: // clocks are set back only after several peers have confirmed the difference
-		for i := range c.world.hosts {
+		for i := range c.cluster.Hosts() {
 			c.until[i] = max(c.until[i], s.At+3*c.repair)
 		}
 	case SawFault:
 		c.noteFault(s.At, s.Fault)
 	case SawQuery:
-		c.begin(s.At, s.Host, s.Query)
+		c.begin(s.At, s.Host, s.Query, s.Members)
 	case SawEvent:
 		for _, q := range c.running {
-			if s.Event.Type == eventbus.Query && s.Event.Name == q.name && c.world.Name(q.sender) == s.Event.From && s.At <= q.end {
+			if s.Event.Type == eventbus.Query && s.Event.Name == q.name && c.cluster.Host(q.sender).Name == s.Event.From && s.At <= q.end {
 				q.missing = slices.DeleteFunc(q.missing, func(i int) bool { return i == s.Host })
 			}
 		}
@@ -76,9 +80,9 @@ func (c *queriesArrive) end(now time.Duration) (err error) {
 }
 
 func (c *queriesArrive) noteFault(at time.Duration, f *Fault) {
-	lasts := f.Duration()
+	lasts := f.Lasts
 	switch f.Kind {
-	case FaultLink, FaultNoStreams, FaultTags, FaultEvents, FaultQuery, FaultBurst, FaultCoalesced:
+	case FaultPath, FaultLoad:
 		return
 	case FaultMove: // the old address must fail before members accept the new one
 		lasts += 8 * c.repair
@@ -88,14 +92,14 @@ func (c *queriesArrive) noteFault(at time.Duration, f *Fault) {
 	}
 }
 
-func (c *queriesArrive) begin(at time.Duration, sender int, p *membership.QueryParams) {
+func (c *queriesArrive) begin(at time.Duration, sender int, p *membership.QueryParams, members []*membership.Member) {
 	if !c.calm || p.Timeout == 0 || len(p.Tags) > 0 {
 		return
 	}
 	q := &runningQuery{name: p.Name, sender: sender, at: at, end: at + p.Timeout, named: len(p.Nodes) > 0}
-	for _, m := range c.world.hosts[sender].seen.view.Members {
+	for _, m := range members {
 		if m.Status == eventbus.StatusAlive && (!q.named || slices.Contains(p.Nodes, m.Name)) {
-			q.missing = append(q.missing, c.world.Index(m.Name))
+			q.missing = append(q.missing, c.cluster.Index(m.Name))
 		}
 	}
 	c.running = append(c.running, q)
@@ -104,21 +108,20 @@ func (c *queriesArrive) begin(at time.Duration, sender int, p *membership.QueryP
 // judge returns an error if a query that has ended has missed a member with a path. Gossip finds a
 // member only if the others agree about it. A named query needs no other member on a direct link.
 func (c *queriesArrive) judge(q *runningQuery) error {
-	settled := func(i int) bool { return c.world.Up(i) && c.until[i]+c.repair < q.at }
+	settled := func(i int) bool { return c.cluster.Host(i).Up && c.until[i]+c.repair < q.at }
 	if len(q.missing) == 0 || !settled(q.sender) {
 		return nil
 	}
-	n := &c.world.Network
 	reached := []int{q.sender}
 	for k := 0; k < len(reached); k++ {
-		for i := range c.world.hosts {
-			if settled(i) && n.reaches(reached[k], i) && !slices.Contains(reached, i) {
+		for i := range c.cluster.Hosts() {
+			if settled(i) && c.cluster.Reaches(reached[k], i) && !slices.Contains(reached, i) {
 				reached = append(reached, i)
 			}
 		}
 	}
 	for _, i := range q.missing {
-		if slices.Contains(reached, i) || q.named && c.until[i] < q.at && n.reaches(q.sender, i) {
+		if slices.Contains(reached, i) || q.named && c.until[i] < q.at && c.cluster.Reaches(q.sender, i) {
 			return fmt.Errorf("n%05d never received the query %q, which n%05d sent at %.3f s", i, q.name, q.sender, q.at.Seconds())
 		}
 	}

@@ -1,4 +1,4 @@
-package sim
+package checker
 
 import (
 	"cmp"
@@ -49,7 +49,7 @@ func (c *noFalseFailure) See(s *Sight) error {
 }
 
 func (c *noFalseFailure) noteFault(at time.Duration, f *Fault) {
-	lasts := f.Duration()
+	lasts := f.Lasts
 	switch f.Kind {
 	case FaultSuspend, FaultFreeze, FaultPartition:
 		if lasts <= c.tolerated {
@@ -57,7 +57,7 @@ func (c *noFalseFailure) noteFault(at time.Duration, f *Fault) {
 		}
 	case FaultMove: // the old address must fail before members accept the new one
 		lasts += 30 * c.tolerated
-	case FaultLink, FaultNoStreams:
+	case FaultPath:
 		return
 	}
 	for _, i := range f.Hosts {

@@ -1,18 +1,20 @@
-package sim
+package checker
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"serf/eventbus"
 	"serf/membership/lamport"
+	"serf/swim"
 )
 
 // ExactlyOnceEvents checks that no application receives a user event twice, in one run of its
 // member or in runs that continue from a snapshot, or an event that was not sent. Settled checks
 // for missing events: only an event that was sent later in virtual time may replace another one.
-// Events are identified by eventID, and the runs of a host by the number of its starts.
+// Events are identified by EventID, and the runs of a host by the number of its starts.
 type ExactlyOnceEvents struct {
 	sent     map[string]*sentEvent
 	order    []string            // IDs in the order of sending
@@ -39,6 +41,9 @@ type sentEvent struct {
 	forged  bool // see noteClock
 }
 
+// never is later than any time.
+const never = math.MaxInt64
+
 // memberRun is the start of a run: its time, and the Lamport time of the first event that the
 // member must receive.
 type memberRun struct {
@@ -50,8 +55,8 @@ type memberRun struct {
 	syncAt  int64 // see SawSync; never before that
 }
 
-// eventID returns the name of a user event, with its version if it is one of World.Deploy.
-func eventID(e *eventbus.Event) string {
+// EventID returns the name of a user event, with its version if it is one that may be coalesced.
+func EventID(e *eventbus.Event) string {
 	if e.Coalesce && len(e.Payload) > 0 {
 		return e.Name + " " + string(e.Payload)
 	}
@@ -64,9 +69,9 @@ type delivery struct {
 	host, run int
 }
 
-func newExactlyOnceEvents(w *World) *ExactlyOnceEvents {
+func newExactlyOnceEvents(cfg swim.Config) *ExactlyOnceEvents {
 	return &ExactlyOnceEvents{
-		versions: make(map[string][]string), delays: newDelays(w), clocks: make(map[int]uint64),
+		versions: make(map[string][]string), delays: newDelays(cfg), clocks: make(map[int]uint64),
 		sent: make(map[string]*sentEvent), received: make(map[delivery]int64), crashed: make(map[delivery]int64),
 		since: make(map[int]memberRun), first: make(map[int]memberRun), lost: make(map[delivery]int),
 	}
@@ -103,7 +108,7 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 		c.calm = int64(s.At)
 	case SawSend:
 		// A member that is alone cannot send events to any other one.
-		e, id, alone := s.Event, eventID(s.Event), len(c.since) < 2
+		e, id, alone := s.Event, EventID(s.Event), len(c.since) < 2
 		c.sent[id] = &sentEvent{name: e.Name, at: int64(s.At), host: s.Host, run: s.Life, ltime: e.LTime, arrived: alone}
 		c.order = append(c.order, id)
 		if e.Coalesce {
@@ -114,7 +119,7 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 		delete(c.first, s.Host)               // its snapshot is wrong
 	case SawEvent:
 		if s.Event.Type == eventbus.User {
-			return c.receive(delivery{eventID(s.Event), s.Host, s.Life}, int64(s.At))
+			return c.receive(delivery{EventID(s.Event), s.Host, s.Life}, int64(s.At))
 		}
 	}
 	return nil
@@ -166,20 +171,20 @@ func (c *ExactlyOnceEvents) has(d delivery) bool {
 
 // Settled returns an error if a member has not received an event that it must receive. Events of a
 // sender that has crashed or left since may be lost.
-func (c *ExactlyOnceEvents) Settled(w *World) error {
+func (c *ExactlyOnceEvents) Settled(cluster Cluster, due time.Duration) error {
 	for ; c.done < len(c.order); c.done++ {
 		event := c.order[c.done]
 		sent := c.sent[event]
-		if due := int64(w.watch.checkpoint); due > 0 && sent.at > due {
+		if due > 0 && sent.at > int64(due) {
 			break
 		}
 		if from, up := c.since[sent.host]; !up || from.at > sent.at || sent.forged {
 			continue
 		}
-		for i := range w.hosts {
+		for i := range cluster.Hosts() {
 			if c.misses(i, event, sent) {
 				return fmt.Errorf("%s never received %q, which n%05d sent at %.3f s, or a later event with its name",
-					w.hosts[i].name, event, sent.host, float64(sent.at)/1e9)
+					cluster.Host(i).Name, event, sent.host, float64(sent.at)/1e9)
 			}
 		}
 	}

@@ -1,10 +1,11 @@
-package sim
+package checker
 
 import (
 	"fmt"
 	"time"
 
 	"serf/eventbus"
+	"serf/swim"
 )
 
 // delays determines how new a user event can seem to the members. Gossip carries no age, so it
@@ -19,16 +20,15 @@ type delays struct {
 // pause is a time in which a host keeps packets without handling them.
 type pause struct{ from, to time.Duration }
 
-func newDelays(w *World) delays {
-	c := w.Config().Swim
+func newDelays(c swim.Config) delays {
 	return delays{gossip: 15 * c.GossipInterval, queued: 50 * c.GossipInterval, absent: c.GossipToTheDeadTime / 2}
 }
 
 // add notes a fault that begins.
 func (d *delays) add(at time.Duration, f *Fault) {
 	switch k := f.Kind; {
-	case k == FaultFreeze, k == FaultBlock, k == FaultSlow, k == FaultLate, k == FaultSuspend && f.For <= d.absent:
-		d.pauses = append(d.pauses, pause{at, at + f.For})
+	case k == FaultFreeze, k == FaultDelay, k == FaultSuspend && f.Lasts <= d.absent:
+		d.pauses = append(d.pauses, pause{at, at + f.Lasts})
 	}
 }
 
@@ -50,10 +50,10 @@ func (d *delays) latest(sent time.Duration) time.Duration {
 // An agent whose wall clock is behind that of a peer cannot tell whether its own clock has stopped.
 // It delivers events that are older than its start by up to that difference.
 type noOldEvents struct {
-	world  *World
-	delays delays
-	sent   map[string]*sending // by eventID
-	runs   map[int]*eventRun   // by host
+	cluster Cluster
+	delays  delays
+	sent    map[string]*sending // by EventID
+	runs    map[int]*eventRun   // by host
 }
 
 // sending describes when an event was sent.
@@ -78,8 +78,8 @@ type version struct {
 	ltime uint64
 }
 
-func newNoOldEvents(w *World) *noOldEvents {
-	return &noOldEvents{world: w, delays: newDelays(w), sent: make(map[string]*sending), runs: make(map[int]*eventRun)}
+func newNoOldEvents(c Cluster, cfg swim.Config) *noOldEvents {
+	return &noOldEvents{cluster: c, delays: newDelays(cfg), sent: make(map[string]*sending), runs: make(map[int]*eventRun)}
 }
 
 func (*noOldEvents) Name() string { return "no-old-events" }
@@ -91,10 +91,10 @@ func (c *noOldEvents) See(s *Sight) error {
 	case SawStart:
 		c.runs[s.Host] = &eventRun{newest: make(map[string]version)}
 		if s.OnlyNew {
-			c.runs[s.Host].since = s.At - c.world.behind(s.Host)
+			c.runs[s.Host].since = s.At - behind(c.cluster, s.Host)
 		}
 	case SawSend:
-		c.sent[eventID(s.Event)] = &sending{s.Host, s.At, s.At + c.delays.queued}
+		c.sent[EventID(s.Event)] = &sending{s.Host, s.At, s.At + c.delays.queued}
 	case SawEvent:
 		if s.Event.Type == eventbus.User {
 			return c.deliver(s.At, s.Host, s.Event)
@@ -104,15 +104,15 @@ func (c *noOldEvents) See(s *Sight) error {
 }
 
 // behind returns how far the clock of host i is behind that of any other host.
-func (w *World) behind(i int) (d time.Duration) {
-	for k := range w.hosts {
-		d = max(d, w.hosts[k].skew-w.hosts[i].skew)
+func behind(c Cluster, i int) (d time.Duration) {
+	for k := range c.Hosts() {
+		d = max(d, c.Host(k).Skew-c.Host(i).Skew)
 	}
 	return d
 }
 
 func (c *noOldEvents) deliver(now time.Duration, host int, e *eventbus.Event) error {
-	id, run := eventID(e), c.runs[host]
+	id, run := EventID(e), c.runs[host]
 	s := c.sent[id]
 	if s == nil { // forged
 		return nil
@@ -123,7 +123,7 @@ func (c *noOldEvents) deliver(now time.Duration, host int, e *eventbus.Event) er
 	sent, newest := s.at, run.newest[e.Name]
 	switch {
 	case c.delays.latest(sent) < run.since:
-		return fmt.Errorf("n%05d received %q, which was sent %v before its start", host, id, c.world.Since(host)-sent)
+		return fmt.Errorf("n%05d received %q, which was sent %v before its start", host, id, c.cluster.Host(host).Since-sent)
 	case c.delays.latest(s.left) < newest.sent && e.LTime < newest.ltime && !forgedApart(e.LTime, newest.ltime):
 		return fmt.Errorf("n%05d received %q after %q, which was sent %v later", host, id, newest.id, newest.sent-sent)
 	case e.Coalesce && sent >= newest.sent:

@@ -1,8 +1,9 @@
-package sim
+package checker
 
 import (
 	"fmt"
 	"math"
+	"time"
 
 	"serf/membership/lamport"
 )
@@ -64,16 +65,14 @@ func (clocksMeet) Name() string { return "clocks-meet" }
 
 func (clocksMeet) See(*Sight) error { return nil }
 
-func (clocksMeet) Settled(w *World) error {
+func (clocksMeet) Settled(cluster Cluster, _ time.Duration) error {
 	var least, most Clocks
 	first := true
-	for i := range w.hosts {
-		h := &w.hosts[i]
-		if !h.up || h.leaving {
+	for i := range cluster.Hosts() {
+		if !cluster.Host(i).stays() {
 			continue
 		}
-		var c Clocks
-		c.Member, c.Event, c.Query = h.cluster.LamportTimes()
+		c := cluster.Clocks(i)
 		if first {
 			least, most, first = c, c, false
 		}

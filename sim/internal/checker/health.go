@@ -1,6 +1,9 @@
-package sim
+package checker
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // healthRecovers checks that the health score of each member returns to 0 in a healthy network.
 type healthRecovers struct{ calm bool }
@@ -12,18 +15,18 @@ func (c *healthRecovers) See(s *Sight) error {
 	return nil
 }
 
-func (c *healthRecovers) Settled(w *World) error {
+func (c *healthRecovers) Settled(cluster Cluster, _ time.Duration) error {
 	if !c.calm {
 		return nil
 	}
-	for i := range w.hosts {
-		h := &w.hosts[i]
-		if !h.up || h.leaving {
+	for i := range cluster.Hosts() {
+		h := cluster.Host(i)
+		if !h.stays() {
 			continue
 		}
 		// A lone member has no peers to probe.
-		if s := h.cluster.Stats(); s.Health > 0 && s.Swim.Alive > 1 {
-			return fmt.Errorf("%s has a health score of %d", h.name, s.Health)
+		if s := cluster.Stats(i); s.Health > 0 && s.Swim.Alive > 1 {
+			return fmt.Errorf("%s has a health score of %d", h.Name, s.Health)
 		}
 	}
 	return nil

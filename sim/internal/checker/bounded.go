@@ -1,20 +1,23 @@
-package sim
+package checker
 
-import "fmt"
+import (
+	"fmt"
+
+	"serf/membership"
+)
 
 // bounded checks that no table or queue of a member exceeds its limit.
 type bounded struct {
-	hosts int
+	hosts, inbox int
 	// Limits of the members' configuration.
 	queue, intents, exchanges, served, broadcasts int
 }
 
 func (*bounded) Name() string { return "bounded" }
 
-func newBounded(w *World) *bounded {
-	c := w.Config()
+func newBounded(c membership.Config, limits Limits) *bounded {
 	return &bounded{
-		hosts: cap(w.hosts), queue: c.MaxQueueDepth, intents: c.IntentsMax,
+		hosts: limits.Hosts, inbox: limits.Inbox, queue: c.MaxQueueDepth, intents: c.IntentsMax,
 		exchanges: c.Swim.ExchangesMax, served: c.Swim.ServedMax, broadcasts: c.Swim.BroadcastsMax,
 	}
 }
@@ -39,7 +42,7 @@ func (c *bounded) See(s *Sight) error {
 		{"queued broadcasts", s.Stats.Swim.Queued, min(c.broadcasts, 2*c.hosts)},
 		{"open exchanges", s.Stats.Swim.Open, c.exchanges},
 		{"pings run for others", s.Stats.Swim.Serving, c.served},
-		{"waiting inputs", s.Inbox, inboxMax},
+		{"waiting inputs", s.Inbox, c.inbox},
 	} {
 		if held.n > held.most {
 			return fmt.Errorf("n%05d holds %d %s, the limit is %d", s.Host, held.n, held.what, held.most)

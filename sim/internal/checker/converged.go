@@ -1,0 +1,71 @@
+package checker
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+
+	"serf/eventbus"
+)
+
+// ErrDepartureDiffers means that a host that is down is failed in some tables and left in others.
+var ErrDepartureDiffers = errors.New("members disagree about a departure")
+
+// Converged returns the first difference between the member tables and the real state, or nil.
+// sim.World.Converged states the rules.
+func Converged(c Cluster) error {
+	hosts := make([]Host, c.Hosts())
+	for i := range hosts {
+		hosts[i] = c.Host(i)
+	}
+	gone := make([]eventbus.Status, len(hosts)) // of hosts that are down
+	for i, viewer := range hosts {
+		if !viewer.stays() {
+			continue
+		}
+		if err := agrees(viewer.Name, c.Members(i), hosts, gone); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func agrees(viewer string, members []*eventbus.Member, hosts []Host, gone []eventbus.Status) error {
+	for i := range hosts {
+		h := &hosts[i]
+		if !h.Started {
+			continue
+		}
+		for len(members) > 0 && members[0].Name < h.Name {
+			members = members[1:]
+		}
+		status, tags, addr := eventbus.StatusNone, map[string]string(nil), h.Addr
+		if len(members) > 0 && members[0].Name == h.Name {
+			status, tags, addr = members[0].Status, members[0].Tags, members[0].Addr
+		}
+		switch {
+		case h.stays():
+			if status != eventbus.StatusAlive {
+				return fmt.Errorf("%s sees %s as %v, it is up", viewer, h.Name, status)
+			}
+			if !maps.Equal(tags, h.Tags) {
+				return fmt.Errorf("%s sees %s with tags %v, not %v", viewer, h.Name, tags, h.Tags)
+			}
+			if addr != h.Addr {
+				return fmt.Errorf("%s sees %s at %v, not %v", viewer, h.Name, addr, h.Addr)
+			}
+		case h.Up:
+			if status != eventbus.StatusLeft && status != eventbus.StatusNone {
+				return fmt.Errorf("%s sees %s as %v, it has left", viewer, h.Name, status)
+			}
+		case status == eventbus.StatusNone:
+		case gone[i] != eventbus.StatusNone && gone[i] != status:
+			return fmt.Errorf("%w: %s sees %s as %v, others as %v", ErrDepartureDiffers, viewer, h.Name, status, gone[i])
+		case status == eventbus.StatusLeft && h.Left, status == eventbus.StatusFailed:
+			gone[i] = status
+		default:
+			return fmt.Errorf("%s sees %s as %v, it is down", viewer, h.Name, status)
+		}
+	}
+	return nil
+}

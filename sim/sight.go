@@ -1,0 +1,128 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"serf/eventbus"
+	"serf/membership"
+	"serf/sim/internal/checker"
+)
+
+// SightKind is the kind of a change. It determines which fields of Sight are set.
+type SightKind = checker.Kind
+
+const (
+	// SawStart: the host started. Clocks are its Lamport clocks, Floor those of its snapshot.
+	SawStart = checker.SawStart
+	// SawCrash: the host went down. Stats is set if it was leaving.
+	SawCrash = checker.SawCrash
+	// SawLeave: the host started to leave.
+	SawLeave = checker.SawLeave
+	// SawForce: the host forces Member to leave.
+	SawForce = checker.SawForce
+	// SawRecord: the state of Member in the host's failure detector changed from Was to Is.
+	SawRecord = checker.SawRecord
+	// SawStatus: the status of Member in the host's member table changed from StatusWas to
+	// StatusIs.
+	SawStatus = checker.SawStatus
+	// SawChanged: all changes of members by one input have been reported.
+	SawChanged = checker.SawChanged
+	// SawEvent: the host's application received Event.
+	SawEvent = checker.SawEvent
+	// SawSend: the host's application sent the user event Event.Name.
+	SawSend = checker.SawSend
+	// SawClocks: the host's Lamport clocks changed to Clocks.
+	SawClocks = checker.SawClocks
+	// SawStats: the stats of the host, once a second.
+	SawStats = checker.SawStats
+	// SawForge: the host receives forged messages, or its snapshot has forged clocks. Event.Name is
+	// the name of the forged user event, if any.
+	SawForge = checker.SawForge
+	// SawSuspend: the host is suspended, and receives nothing until SawResume.
+	SawSuspend = checker.SawSuspend
+	SawResume  = checker.SawResume
+	// SawCalm: all members agree, and the network is healthy from now on.
+	SawCalm = checker.SawCalm
+	// SawConflictLost: the member lost a name conflict.
+	SawConflictLost = checker.SawConflictLost
+	// SawFault: Fault begins. Host is not set.
+	SawFault = checker.SawFault
+	// SawSync: the host has merged the state of another one, for the first time in this run, or in
+	// a join that ignores old events and leads to an address that is not in its table.
+	SawSync = checker.SawSync
+	// SawQuery: the host's application sent Query.
+	SawQuery = checker.SawQuery
+)
+
+// Known is the state of a member in a failure detector: whether it is There, its Status and its
+// Incarnation. The zero value is an unknown member.
+type Known = checker.Known
+
+// Clocks are the three Lamport clocks of a member: Member, Event and Query.
+type Clocks = checker.Clocks
+
+// Sight is one change in a simulated cluster.
+type Sight struct {
+	Kind                SightKind
+	At                  time.Duration
+	Host                int
+	Life                int // the run of the host, counted from 1
+	Member              int // the host whose member changed
+	Was, Is             Known
+	StatusWas, StatusIs membership.Status
+	Event               *eventbus.Event
+	Query               *membership.QueryParams
+	Clocks, Floor       Clocks
+	Stats               *membership.Stats
+	Inbox               int  // SawStats: number of queued packets and new streams
+	Recovered           bool // SawStart: from a snapshot
+	OnlyNew             bool // SawStart: it must not deliver user events from before
+	Late                bool // SawRecord: caused by an input that had been queued
+	Fault               *Fault
+	Cause               Cause // the last input before the change
+}
+
+// String describes s in one line.
+func (s *Sight) String() string {
+	head := fmt.Sprintf("%12.6fs n%05d/%d ", s.At.Seconds(), s.Host, s.Life)
+	switch s.Kind {
+	case SawStart:
+		return head + "starts"
+	case SawCrash:
+		return head + "crashes"
+	case SawLeave:
+		return head + "leaves"
+	case SawForce:
+		return head + fmt.Sprintf("forces n%05d out", s.Member)
+	case SawRecord:
+		return head + fmt.Sprintf("n%05d %v -> %v", s.Member, s.Was, s.Is)
+	case SawStatus:
+		return head + fmt.Sprintf("n%05d %v -> %v", s.Member, s.StatusWas, s.StatusIs)
+	case SawEvent:
+		return head + fmt.Sprintf("receives %s %q ltime %d", s.Event.Type, checker.EventID(s.Event), s.Event.LTime)
+	case SawSend:
+		return head + fmt.Sprintf("sends %q", checker.EventID(s.Event))
+	case SawQuery:
+		return head + fmt.Sprintf("sends the query %q to %v", s.Query.Name, s.Query.Nodes)
+	case SawSync:
+		return head + "has joined"
+	case SawClocks:
+		return head + fmt.Sprintf("clocks %d %d %d", s.Clocks.Member, s.Clocks.Event, s.Clocks.Query)
+	case SawStats:
+		return head + fmt.Sprintf("holds %d members", s.Stats.Members)
+	case SawForge:
+		return head + "gets forged Lamport times"
+	case SawSuspend:
+		return head + "is suspended"
+	case SawResume:
+		return head + "resumes"
+	case SawCalm:
+		return fmt.Sprintf("%12.6fs all agree", s.At.Seconds())
+	case SawConflictLost:
+		return head + "gives up its name"
+	case SawFault:
+		return fmt.Sprintf("%12.6fs fault: %s", s.At.Seconds(), s.Fault.describe())
+	}
+	return head + "?"
+}
