@@ -131,7 +131,7 @@ RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirnam
 race: export CGO_ENABLED = 1
 race: ## run the tests of concurrent packages with the race detector
 	$(TEST) -tags $(TAGS) -race -short -p 4 -timeout 15m $(RACE)
-	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment ./cmd/serfsim
+	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment/... ./cmd/serfsim
 
 fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression selects)
 	@GO='$(GO)' TAGS='$(TAGS)' sim/proof/fuzz $(TIME) '$(FUZZ)' $(JOBS)
@@ -145,14 +145,14 @@ ifdef SEED
 else
 	$(GO) run ./cmd/serfsim swarm -seeds 1..200
 	$(TEST) -tags $(TAGS),invariants -timeout 20m -run '^($(LONG_TESTS))$$' $(sort $(dir $(LONG_FILES)))
-	$(TEST) -tags long -count=1 -timeout 8m -run 'CutForAnHour|RealKeyrings|FalseFailures|TenThousand|ThirtyChanges|LossOfAThird' ./sim ./sim/experiment
+	$(TEST) -tags long -count=1 -timeout 8m -run 'CutForAnHour|RealKeyrings|FalseFailures|TenThousand|ThirtyChanges|LossOfAThird' ./sim ./sim/experiment/...
 	$(TEST) -count=1 -run AllShortSequences ./membership -search.link
 	$(TEST) -count=1 -run AllShortSequences ./membership -search.depth=9 -search.random=1000
 	$(TEST) -count=1 -run AllShortSequences ./membership -search.depth=9 -search.random=500 -search.link
 endif
 
 sim-long: ## run the simulations that take 10 minutes: long partitions, key changes and trials
-	$(TEST) -tags long -count=1 -timeout 60m -run 'Cut|Long|Thousand|RealKeyrings' ./sim ./sim/experiment
+	$(TEST) -tags long -count=1 -timeout 60m -run 'Cut|Long|Thousand|RealKeyrings' ./sim ./sim/experiment/...
 
 sim-mutants: ## check that the random trials or a unit test find each planted bug
 	$(GO) run ./sim/mutants

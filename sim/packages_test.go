@@ -157,7 +157,16 @@ var packages = map[string]struct {
 	"sim":                  {plain, "broadcast eventbus membership/... sim/internal/checker swim/... transport/envelope"},
 	"sim/internal/checker": {plain, "eventbus membership membership/lamport swim"},
 	"sim/chart":            {plain, ""},
-	"sim/experiment":       {plain, "eventbus membership sim sim/chart swim"},
+	"sim/experiment":       {plain, "eventbus membership sim sim/chart sim/experiment/internal/... swim"},
+
+	"sim/experiment/internal/harness": {plain, "eventbus membership sim"},
+	"sim/experiment/internal/report":  {plain, "sim/chart"},
+	"sim/experiment/internal/setting": {plain, "membership"},
+	"sim/experiment/internal/study": {plain, `eventbus membership sim sim/chart sim/experiment/internal/harness
+		sim/experiment/internal/report sim/experiment/internal/setting swim`},
+	"sim/experiment/internal/sweep": {plain, `sim/chart sim/experiment/internal/report sim/experiment/internal/setting
+		sim/experiment/internal/study`},
+
 	"sim/mutants":          {plain, ""},
 	"sim/proof/cross":      {plain, ""},
 	"sim/proof/deprecated": {plain, ""},

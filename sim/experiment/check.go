@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"serf/sim/experiment/internal/setting"
 )
 
 // check returns an error if no cluster can be built from p.
@@ -29,7 +31,7 @@ func (p *Params) check() error {
 	if limit := c.UserEventSizeLimit - eventOverhead; p.EventBytes > 0 && p.EventBytes > limit {
 		return fmt.Errorf("events of %d bytes are too large: use at most %d, or raise user_event_size_limit with -set", p.EventBytes, max(0, limit))
 	}
-	return checkTogether(c)
+	return setting.CheckTogether(c)
 }
 
 // checkZones returns an error if a fault names a zone that the cluster does not have.

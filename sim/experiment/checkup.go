@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"serf/sim/experiment/internal/harness"
+
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim"
@@ -107,7 +109,7 @@ func newCheckup(kind checkupKind, seed uint64) (*checkup, error) {
 func (c *checkup) observeOrder(hosts int) func(host int, e *membership.Effect) {
 	latest := make([]uint64, hosts)
 	return func(host int, e *membership.Effect) {
-		if userEvent(e) == "" {
+		if harness.UserEvent(e) == "" {
 			return
 		}
 		if e.Event.LTime < latest[host] {

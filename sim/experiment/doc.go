@@ -15,6 +15,8 @@
 // different machines; MergeSweep joins their results. A Trial draws its hosts, network and faults
 // from one random seed and checks invariants. A Swarm runs many trials.
 //
+// Reports, settings, studies and sweeps are implemented in folders of those names below internal.
+//
 // # Time
 //
 // All times are virtual, except Figures with Clocked set and the estimates of Progress.

@@ -7,6 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+	"serf/sim/experiment/internal/setting"
+
 	"serf/sim"
 )
 
@@ -179,21 +182,21 @@ func (t *FaultSpec) set(key, value string) (err error) {
 	case key == "to-zone" && concernsLinks(t.Kind):
 		t.ToZone, err = parseZone(value)
 	case key == "at":
-		t.At, err = parseTime(value)
+		t.At, err = setting.ParseTime(value)
 	case key == "every":
-		if t.Every, err = parseTime(value); err == nil && t.Every < everyMin {
+		if t.Every, err = setting.ParseTime(value); err == nil && t.Every < everyMin {
 			err = fmt.Errorf("%q is less than %v", value, everyMin)
 		}
 	case key == "same" && value == "":
 		t.Same = true
 	case key == "for" && hasDuration(t.Kind):
-		t.For, err = parseTime(value)
+		t.For, err = setting.ParseTime(value)
 	case key == "share" && (t.Kind == sim.FaultLossy || t.Kind == sim.FaultOneWay || t.Kind == sim.FaultDeaf):
 		if t.Share, err = ParseShare(value); err == nil && t.Share == 0 && t.Kind != sim.FaultLossy {
 			err = fmt.Errorf("%q has no effect; omit share to drop everything", value)
 		}
 	case key == "delay" && t.delayed():
-		t.Delay, err = parseTime(value)
+		t.Delay, err = setting.ParseTime(value)
 	default:
 		err = fmt.Errorf("unknown option: %s", t.words())
 	}
@@ -244,7 +247,7 @@ func (t *FaultSpec) words() string {
 func (t *FaultSpec) String() string {
 	text := fmt.Sprintf("%v hosts=%d", t.Kind, t.Hosts)
 	if t.Portion > 0 {
-		text = fmt.Sprintf("%v hosts=%s%%", t.Kind, number(100*t.Portion))
+		text = fmt.Sprintf("%v hosts=%s%%", t.Kind, report.Number(100*t.Portion))
 	}
 	if t.Zone > 0 {
 		text += fmt.Sprintf(" zone=%d", t.Zone)
@@ -259,7 +262,7 @@ func (t *FaultSpec) String() string {
 		text += fmt.Sprintf(" for=%v", t.For)
 	}
 	if t.Share > 0 || t.Kind == sim.FaultLossy {
-		text += fmt.Sprintf(" share=%s", number(t.Share))
+		text += fmt.Sprintf(" share=%s", report.Number(t.Share))
 	}
 	if t.Delay > 0 || t.delayed() {
 		text += fmt.Sprintf(" delay=%v", t.Delay)

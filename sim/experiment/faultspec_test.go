@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/sim"
 	"serf/sim/testutil"
 )
@@ -73,10 +75,10 @@ func TestFaultsAreReproducible(t *testing.T) {
 		if again := runWithFaults(t, kind+" hosts=2 at=5s every=40s", Params{Seed: 1}); again.Hash != r.Hash {
 			t.Errorf("%s: two runs with the same seed differ", kind)
 		}
-		if r.value("that began") != 3 {
-			t.Errorf("%s was injected %v times, want 3: at 5, 45 and 85 s", kind, r.value("that began"))
+		if report.Find(r, "that began").Value != 3 {
+			t.Errorf("%s was injected %v times, want 3: at 5, 45 and 85 s", kind, report.Find(r, "that began").Value)
 		}
-		if r.value("do not agree") > 0 {
+		if report.Find(r, "do not agree").Value > 0 {
 			t.Errorf("%s: %v", kind, r.Notes)
 		}
 	}
@@ -84,10 +86,10 @@ func TestFaultsAreReproducible(t *testing.T) {
 
 func TestOnlyBlockedMembersFail(t *testing.T) {
 	r := runWithFaults(t, "block hosts=2 for=16s every=17s same", Params{Seed: 1})
-	if n := r.value("running member in trouble"); n < 20 {
+	if n := report.Find(r, "running member in trouble").Value; n < 20 {
 		t.Errorf("members that were repeatedly blocked for 16 s were reported as failed %v times, want at least 20", n)
 	}
-	if n := r.value("by healthy members"); n > 0 {
+	if n := report.Find(r, "by healthy members").Value; n > 0 {
 		t.Errorf("healthy members reported healthy ones as failed %v times", n)
 	}
 	if !strings.Contains(r.Setting, "faults: block hosts=2 for=16s every=17s same") {
@@ -190,13 +192,13 @@ func TestKeysTagsAndQueriesReachAll(t *testing.T) {
 		return r
 	}
 	keys := run(keysScenario)
-	if n := keys.value("keys replaced"); n < 6 || keys.value("want of a key") > 0 {
-		t.Errorf("%v keys were replaced in two minutes, want at least 6; %v packets could not be decrypted, want none", n, keys.value("want of a key"))
+	if n := report.Find(keys, "keys replaced").Value; n < 6 || report.Find(keys, "want of a key").Value > 0 {
+		t.Errorf("%v keys were replaced in two minutes, want at least 6; %v packets could not be decrypted, want none", n, report.Find(keys, "want of a key").Value)
 	}
-	if tags := run(tagsScenario); tags.Figures[3].Value != 8 || tags.value("did not hear") > 0 || tags.value("until all") <= tags.value("until half") {
+	if tags := run(tagsScenario); tags.Figures[3].Value != 8 || report.Find(tags, "did not hear").Value > 0 || report.Find(tags, "until all").Value <= report.Find(tags, "until half").Value {
 		t.Errorf("tags: %+v", tags.Figures)
 	}
-	if query := run(queryScenario); query.value("confirm") != 100 || query.value("answer it") != 100 || query.value("queries") != 4 {
+	if query := run(queryScenario); report.Find(query, "confirm").Value != 100 || report.Find(query, "answer it").Value != 100 || report.Find(query, "queries").Value != 4 {
 		t.Errorf("queries: %+v", query.Figures)
 	}
 }

@@ -3,6 +3,8 @@ package experiment
 import (
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/sim"
 )
 
@@ -15,9 +17,9 @@ type load struct {
 	world          *sim.World
 	members        int // without replacements
 	begin          time.Duration
-	before         sim.Counts // at the start
-	last           sim.Counts // at the end of the last part
-	packets, bytes sample     // per second, for each part
+	before         sim.Counts    // at the start
+	last           sim.Counts    // at the end of the last part
+	packets, bytes report.Sample // per second, for each part
 }
 
 // beginLoad starts to measure the load.
@@ -38,8 +40,8 @@ func beginSteadyLoad(w *sim.World, d time.Duration) *load {
 
 func (l *load) endPart(took time.Duration) {
 	now := l.world.Counts()
-	l.packets.add(float64(now.Packets-l.last.Packets) / took.Seconds())
-	l.bytes.add(float64(now.WireBytes-l.last.WireBytes) / took.Seconds())
+	l.packets.Add(float64(now.Packets-l.last.Packets) / took.Seconds())
+	l.bytes.Add(float64(now.WireBytes-l.last.WireBytes) / took.Seconds())
 	l.last = now
 }
 
@@ -47,9 +49,9 @@ func (l *load) endPart(took time.Duration) {
 // counters at that time.
 func (l *load) figures(until time.Duration, after sim.Counts) []Figure {
 	each := (until - l.begin).Seconds() * float64(l.members)
-	figure := func(s *sample, total uint64, name, unit string) Figure {
+	figure := func(s *report.Sample, total uint64, name, unit string) Figure {
 		f := Figure{Name: name, Value: float64(total) / each, Unit: unit}
-		if sure := s.figure("", ""); sure.bounded() {
+		if sure := s.Figure("", ""); sure.Bounded() {
 			half := (sure.High - sure.Low) / 2 / float64(l.members)
 			f.Low, f.High = max(0, f.Value-half), f.Value+half
 		}
@@ -57,13 +59,13 @@ func (l *load) figures(until time.Duration, after sim.Counts) []Figure {
 	}
 	return []Figure{
 		figure(&l.packets, after.Packets-l.before.Packets, "packets a member sends", "1/s").
-			as("packets", "packets sent by each member"),
+			As("packets", "packets sent by each member"),
 		figure(&l.bytes, after.WireBytes-l.before.WireBytes, "what it sends in packets, with IP and UDP headers", "B/s").
-			as("packet_bytes", "bytes sent in packets, with IP and UDP headers"),
+			As("packet_bytes", "bytes sent in packets, with IP and UDP headers"),
 	}
 }
 
 // streamFigure returns the traffic in streams of one member.
 func streamFigure(bytesPerSecond float64) Figure {
-	return Figure{Name: "what it sends in streams", Value: bytesPerSecond, Unit: "B/s"}.as("stream_bytes", "bytes sent in streams")
+	return Figure{Name: "what it sends in streams", Value: bytesPerSecond, Unit: "B/s"}.As("stream_bytes", "bytes sent in streams")
 }

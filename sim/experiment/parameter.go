@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"serf/sim/experiment/internal/setting"
+
 	"serf/membership"
 )
 
@@ -19,7 +21,6 @@ type Parameter struct {
 	// Set parses value and stores it in p. It returns an error if the value is invalid.
 	Set func(p *Params, value string) error
 
-	of   func(s *Sweep) *values
 	x    func(p *Params) float64 // the value on the x axis of a chart; nil if it is not a number
 	unit string                  // of x
 }
@@ -33,33 +34,33 @@ func Parameters() []Parameter { return slices.Clone(allParameters) }
 
 var allParameters = slices.Concat(basicParameters(), optionalParameters(), workloadParameters())
 
-func shareParameter(name, usage string, of func(*Sweep) *values, field func(*Params) *float64) Parameter {
+func shareParameter(name, usage string, field func(*Params) *float64) Parameter {
 	set := func(p *Params, value string) (err error) {
 		*field(p), err = ParseShare(value)
 		return err
 	}
-	return Parameter{name, usage, "0", set, of, func(p *Params) float64 { return 100 * *field(p) }, "%"}
+	return Parameter{name, usage, "0", set, func(p *Params) float64 { return 100 * *field(p) }, "%"}
 }
 
-func durationParameter(name, usage, fallback, unit string, of func(*Sweep) *values, field func(*Params) *time.Duration) Parameter {
+func durationParameter(name, usage, fallback, unit string, field func(*Params) *time.Duration) Parameter {
 	set := func(p *Params, value string) (err error) {
-		*field(p), err = parseTime(value)
+		*field(p), err = setting.ParseTime(value)
 		return err
 	}
 	each := map[string]time.Duration{"ms": time.Millisecond, "s": time.Second}[unit]
-	return Parameter{name, usage, fallback, set, of, func(p *Params) float64 { return float64(*field(p)) / float64(each) }, unit}
+	return Parameter{name, usage, fallback, set, func(p *Params) float64 { return float64(*field(p)) / float64(each) }, unit}
 }
 
 func basicParameters() []Parameter {
 	return []Parameter{
-		{"nodes", "number of members", strconv.Itoa(NodesDefault), setNodes, func(s *Sweep) *values { return &s.Nodes },
+		{"nodes", "number of members", strconv.Itoa(NodesDefault), setNodes,
 			func(p *Params) float64 { return float64(p.Nodes) }, ""},
-		{"profile", "timing profile (lan, wan or local)", "lan", setProfile, func(s *Sweep) *values { return &s.Profile }, nil, ""},
-		shareParameter("loss", "share of packets that are lost, for example 1%", func(s *Sweep) *values { return &s.Loss },
+		{"profile", "timing profile (lan, wan or local)", "lan", setProfile, nil, ""},
+		shareParameter("loss", "share of packets that are lost, for example 1%",
 			func(p *Params) *float64 { return &p.Loss }),
-		durationParameter("latency", "mean one-way latency", "1ms", "ms", func(s *Sweep) *values { return &s.Latency },
+		durationParameter("latency", "mean one-way latency", "1ms", "ms",
 			func(p *Params) *time.Duration { return &p.Latency }),
-		durationParameter("for", "simulated time to measure", "", "s", func(s *Sweep) *values { return &s.For }, func(p *Params) *time.Duration { return &p.For }),
+		durationParameter("for", "simulated time to measure", "", "s", func(p *Params) *time.Duration { return &p.For }),
 	}
 }
 
@@ -67,56 +68,45 @@ func basicParameters() []Parameter {
 // they are set.
 func optionalParameters() []Parameter {
 	return []Parameter{
-		durationParameter("latency-tail", "mean of a random delay without an upper limit, which is added to half of the latency", "0s", "ms",
-			func(s *Sweep) *values { return &s.LatencyTail }, func(p *Params) *time.Duration { return &p.LatencyTail }),
-		shareParameter("duplicate", "share of packets that arrive twice", func(s *Sweep) *values { return &s.Duplicate },
+		durationParameter("latency-tail", "mean of a random delay without an upper limit, which is added to half of the latency", "0s", "ms", func(p *Params) *time.Duration { return &p.LatencyTail }),
+		shareParameter("duplicate", "share of packets that arrive twice",
 			func(p *Params) *float64 { return &p.Duplicate }),
-		shareParameter("reorder", "share of packets that are delayed by up to 300ms, and overtaken by others", func(s *Sweep) *values { return &s.Reorder },
+		shareParameter("reorder", "share of packets that are delayed by up to 300ms, and overtaken by others",
 			func(p *Params) *float64 { return &p.Reorder }),
-		shareParameter("refuse", "share of streams that are refused", func(s *Sweep) *values { return &s.Refuse }, func(p *Params) *float64 { return &p.Refuse }),
-		{"packet-limit", "drop packets with more bytes than this; 0 means no limit", "0", setPacketLimit, func(s *Sweep) *values { return &s.PacketLimit },
+		shareParameter("refuse", "share of streams that are refused", func(p *Params) *float64 { return &p.Refuse }),
+		{"packet-limit", "drop packets with more bytes than this; 0 means no limit", "0", setPacketLimit,
 			func(p *Params) float64 { return float64(p.PacketBytesMax) }, "B"},
-		durationParameter("skew", "maximum clock error of members", "0s", "s",
-			func(s *Sweep) *values { return &s.Skew }, func(p *Params) *time.Duration { return &p.Skew }),
-		{"zones", "number of zones over which the members are spread", "0", setZones, func(s *Sweep) *values { return &s.Zones },
+		durationParameter("skew", "maximum clock error of members", "0s", "s", func(p *Params) *time.Duration { return &p.Skew }),
+		{"zones", "number of zones over which the members are spread", "0", setZones,
 			func(p *Params) float64 { return float64(p.Zones) }, ""},
-		durationParameter("zone-latency", "additional latency between zones", "20ms", "ms",
-			func(s *Sweep) *values { return &s.ZoneLatency }, func(p *Params) *time.Duration { return &p.ZoneLatency }),
-		{"faults", "faults to inject, for example \"block hosts=10% for=16s every=17s same; crash at=1m\"", "", setFaults,
-			func(s *Sweep) *values { return &s.Faults }, nil, ""},
-		{"set", "protocol parameters, for example probe_interval=2s,suspicion_mult=5", "", setSettings, func(s *Sweep) *values { return &s.Set }, nil, ""},
-		{"formed", "start with an established cluster instead of forming one", "", setFormed,
-			func(s *Sweep) *values { return &s.Formed }, nil, ""},
+		durationParameter("zone-latency", "additional latency between zones", "20ms", "ms", func(p *Params) *time.Duration { return &p.ZoneLatency }),
+		{"faults", "faults to inject, for example \"block hosts=10% for=16s every=17s same; crash at=1m\"", "", setFaults, nil, ""},
+		{"set", "protocol parameters, for example probe_interval=2s,suspicion_mult=5", "", setSettings, nil, ""},
+		{"formed", "start with an established cluster instead of forming one", "", setFormed, nil, ""},
 	}
 }
 
 // workloadParameters returns the optional parameters that describe the members and their load.
 func workloadParameters() []Parameter {
 	return []Parameter{
-		bytesParameter("name-bytes", "length of member names", nameBytesMin, membership.NodeNameBytesMax,
-			func(s *Sweep) *values { return &s.NameBytes }, func(p *Params) *int { return &p.NameBytes }),
-		bytesParameter("tag-bytes", "size of the keys and values of each member's tags", 0, tagBytesMax,
-			func(s *Sweep) *values { return &s.TagBytes }, func(p *Params) *int { return &p.TagBytes }),
-		{"event-rate", "user events that random members send per second, in all", "0", setEventRate,
-			func(s *Sweep) *values { return &s.EventRate }, func(p *Params) float64 { return p.EventRate }, "1/s"},
-		bytesParameter("event-bytes", "size of the payload of user events; 0 means a few bytes", 0, 1<<16,
-			func(s *Sweep) *values { return &s.EventBytes }, func(p *Params) *int { return &p.EventBytes }),
-		{"bandwidth", "what each host can send per second, for example 10Mbit; 0 means no limit", "0", setBandwidth,
-			func(s *Sweep) *values { return &s.Bandwidth }, func(p *Params) float64 { return p.Bandwidth / 1e6 }, "Mbit/s"},
-		{"hashicorp", "share of members with the rules of HashiCorp Serf, which ignore -set", "0", setHashiCorp,
-			func(s *Sweep) *values { return &s.HashiCorp }, func(p *Params) float64 { return 100 * p.HashiCorp }, "%"},
+		bytesParameter("name-bytes", "length of member names", nameBytesMin, membership.NodeNameBytesMax, func(p *Params) *int { return &p.NameBytes }),
+		bytesParameter("tag-bytes", "size of the keys and values of each member's tags", 0, tagBytesMax, func(p *Params) *int { return &p.TagBytes }),
+		{"event-rate", "user events that random members send per second, in all", "0", setEventRate, func(p *Params) float64 { return p.EventRate }, "1/s"},
+		bytesParameter("event-bytes", "size of the payload of user events; 0 means a few bytes", 0, 1<<16, func(p *Params) *int { return &p.EventBytes }),
+		{"bandwidth", "what each host can send per second, for example 10Mbit; 0 means no limit", "0", setBandwidth, func(p *Params) float64 { return p.Bandwidth / 1e6 }, "Mbit/s"},
+		{"hashicorp", "share of members with the rules of HashiCorp Serf, which ignore -set", "0", setHashiCorp, func(p *Params) float64 { return 100 * p.HashiCorp }, "%"},
 	}
 }
 
 // bytesParameter returns a parameter for a size whose default is its minimum.
-func bytesParameter(name, usage string, low, high int, of func(*Sweep) *values, field func(*Params) *int) Parameter {
+func bytesParameter(name, usage string, low, high int, field func(*Params) *int) Parameter {
 	set := func(p *Params, value string) (err error) {
 		if *field(p), err = strconv.Atoi(value); err != nil || *field(p) < low || *field(p) > high {
 			return fmt.Errorf("%q is not between %d and %d bytes", value, low, high)
 		}
 		return nil
 	}
-	return Parameter{name, usage, strconv.Itoa(low), set, of, func(p *Params) float64 { return float64(*field(p)) }, "B"}
+	return Parameter{name, usage, strconv.Itoa(low), set, func(p *Params) float64 { return float64(*field(p)) }, "B"}
 }
 
 // Limits of Params.EventRate, besides 0.
@@ -153,13 +143,6 @@ func setHashiCorp(p *Params, value string) (err error) {
 		return fmt.Errorf("%q is not a share from 0 to 100%%, such as 50%%", value)
 	}
 	return nil
-}
-
-func parameterNames() (names []string) {
-	for _, p := range allParameters {
-		names = append(names, p.Name)
-	}
-	return names
 }
 
 func setNodes(p *Params, value string) (err error) {
@@ -220,10 +203,15 @@ func setFormed(p *Params, value string) (err error) {
 	return nil
 }
 
-func parseTime(value string) (time.Duration, error) {
-	d, err := time.ParseDuration(value)
-	if err != nil || d < 0 {
-		return 0, fmt.Errorf("%q is not a duration, such as 10m or 500ms", value)
+// ParseShare parses a share below 1, such as "1%" or "0.01".
+func ParseShare(s string) (float64, error) {
+	text, percent := strings.CutSuffix(s, "%")
+	v, err := strconv.ParseFloat(text, 64)
+	if percent {
+		v /= 100
 	}
-	return d, nil
+	if err != nil || !(v >= 0 && v < 1) {
+		return 0, fmt.Errorf("%q is not a share below 1, such as 1%% or 0.01", s)
+	}
+	return v, nil
 }

@@ -7,6 +7,8 @@ import (
 	"math"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/sim"
 )
 
@@ -42,7 +44,7 @@ func Plan(ctx context.Context, p Params) (*Report, error) {
 	r.Distributions = append(crashes.distributions(), spread.distributions()...)
 	small.finish(r, t)
 	if small.Nodes < p.Nodes {
-		r.drawnOf(fmt.Sprintf("%d members", small.Nodes))
+		drawnOf(r, fmt.Sprintf("%d members", small.Nodes))
 	}
 	small.part(0.9, 1)
 	healed, partial := small.cuts(ctx, w)
@@ -64,28 +66,28 @@ func Plan(ctx context.Context, p Params) (*Report, error) {
 }
 
 // planTimes returns the figures about times, scaled from the cluster small to p.Nodes members.
-func (p *Params) planTimes(small *Params, crashes *crashes, spread *spreading, healed *sample) (list []Figure) {
+func (p *Params) planTimes(small *Params, crashes *crashes, spread *spreading, healed *report.Sample) (list []Figure) {
 	s := scale{small: float64(small.Nodes), large: float64(p.Nodes)}
 	_, detected := small.detection()
 	silent, more := p.detection()
 	more -= detected
 	first, last, half, most, all := &crashes.first, &crashes.last, &spread.half, &spread.most, &spread.last
 	add := func(f Figure, times, plus float64, key, text string) {
-		list = append(list, f.scaled(times, plus).as(key, text))
+		list = append(list, f.Scaled(times, plus).As(key, text))
 	}
-	add(first.figure("from a crash until the first member calls it failed, on average", "s"), 1, more,
+	add(first.Figure("from a crash until the first member calls it failed, on average", "s"), 1, more,
 		"first_report", "from a crash of an agent until the first member reports it")
-	add(first.nineInTen("the same for nine crashes in ten", "s"), 1, more, "first_report_p90", "the same for 90 % of crashes")
-	add(last.figure("until the last member does, on average", "s"), 1, more+(s.logs()-1)*all.mean(),
+	add(first.NineInTen("the same for nine crashes in ten", "s"), 1, more, "first_report_p90", "the same for 90 % of crashes")
+	add(last.Figure("until the last member does, on average", "s"), 1, more+(s.logs()-1)*all.Mean(),
 		"last_report", "until all members have reported it")
 	add(Figure{Name: "from the loss of a host until the first member calls it failed, calculated", Value: silent, Unit: "s"}, 1, 0,
 		"silent_report", "from a loss of power until the first report (calculated)")
-	add(half.figure("until half of the members have heard an event", "s"), s.logs(), 0, "event_half", "from a user event until half of the members have it")
+	add(half.Figure("until half of the members have heard an event", "s"), s.logs(), 0, "event_half", "from a user event until half of the members have it")
 	// The time from half to 99 % does not depend on the size.
-	add(most.figure("until 99 % have", "s"), 1, (s.logs()-1)*half.mean(), "event_p99", "until 99 % of the members have it")
-	add(Figure{Name: "members per event that gossip does not reach, and a push/pull does", Value: spread.missed.mean()}, s.ratio(), 0,
+	add(most.Figure("until 99 % have", "s"), 1, (s.logs()-1)*half.Mean(), "event_p99", "until 99 % of the members have it")
+	add(Figure{Name: "members per event that gossip does not reach, and a push/pull does", Value: spread.missed.Mean()}, s.ratio(), 0,
 		"event_missed", p.missedText())
-	add(healed.figure(fmt.Sprintf("from the end of a cut until all of %d agree, on average", small.Nodes), "s"), 1, 0,
+	add(healed.Figure(fmt.Sprintf("from the end of a cut until all of %d agree, on average", small.Nodes), "s"), 1, 0,
 		"partition_agreement", fmt.Sprintf("from the end of a partition until all of %d members agree", small.Nodes))
 	add(Figure{Name: "until everybody agrees after a cut, at most", Value: p.agreementTimeout().Seconds(), Unit: "s"}, 1, 0,
 		"partition_bound", "the same if all timers run to their end (not measured)")
@@ -94,7 +96,7 @@ func (p *Params) planTimes(small *Params, crashes *crashes, spread *spreading, h
 
 // drawnOf adds the cluster that was simulated to the titles of distributions and charts. Only
 // figures are scaled to the full size.
-func (r *Report) drawnOf(members string) {
+func drawnOf(r *Report, members string) {
 	for i := range r.Distributions {
 		r.Distributions[i].Name += ", " + members
 		r.Distributions[i].Text += ", " + members
@@ -114,7 +116,7 @@ const planCuts = 5
 // failed. It returns how many seconds the cluster took to agree after each partition, and stops if
 // the members do not agree within the allowed time. The partitions have different lengths, so that
 // they end at different points of the reconnect interval.
-func (p *Params) cuts(ctx context.Context, w *sim.World) (healed sample, partial string) {
+func (p *Params) cuts(ctx context.Context, w *sim.World) (healed report.Sample, partial string) {
 	c := w.Config()
 	p.expect(w, planCuts*2*p.crashPause())
 	for k := range planCuts {
@@ -130,7 +132,7 @@ func (p *Params) cuts(ctx context.Context, w *sim.World) (healed sample, partial
 		if w.Converged() != nil {
 			return healed, ""
 		}
-		healed.add((w.Now() - begin).Seconds())
+		healed.Add((w.Now() - begin).Seconds())
 	}
 	return healed, ""
 }

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/membership"
 	"serf/sim"
 )
@@ -62,8 +64,8 @@ func (p *Params) idleLoad(ctx context.Context) (*idleLoad, error) {
 	// One member detects a failure and gossips it, and then every member reports it.
 	failures := found.failed / (s.small - 1)
 	l := &idleLoad{
-		suspected: poissonRate("healthy members suspected, all together", found.suspected, days, "1/day").scaled(s.ratio(), 0),
-		failed:    poissonRate("healthy members called failed", failures, days, "1/day").scaled(s.ratio(), 0),
+		suspected: report.PoissonRate("healthy members suspected, all together", found.suspected, days, "1/day").Scaled(s.ratio(), 0),
+		failed:    report.PoissonRate("healthy members called failed", failures, days, "1/day").Scaled(s.ratio(), 0),
 		packets:   found.load, processor: found.processor / s.small, partial: found.partial,
 	}
 	if l.streams, err = small.streamLoad(ctx, &found, s); err != nil || found.suspected == 0 || small.Nodes == p.Nodes || l.partial != "" {
@@ -126,7 +128,7 @@ func (p *Params) addSuspicions(ctx context.Context, l *idleLoad, nodes int) erro
 	busy := *p
 	c := p.config()
 	limit := float64(c.Swim.RetransmitMult) * math.Ceil(math.Log10(float64(nodes+1))) / math.Ceil(math.Log10(float64(p.Nodes+1)))
-	busy.Settings = append(slices.Clone(p.Settings), Setting{"retransmit_mult", strconv.Itoa(int(math.Round(limit)))})
+	busy.Settings = append(slices.Clone(p.Settings), Setting{Name: "retransmit_mult", Value: strconv.Itoa(int(math.Round(limit)))})
 	busy.For = planBusyFor
 	w, err := busy.world(ctx)
 	if err != nil {
@@ -139,7 +141,7 @@ func (p *Params) addSuspicions(ctx context.Context, l *idleLoad, nodes int) erro
 	found := busy.measureIdle(ctx, w)
 	l.partial, l.processor = cmp.Or(l.partial, found.partial), found.processor/float64(p.Nodes)
 	for i := range found.load {
-		found.load[i] = found.load[i].unsure(l.packets[i].Value, &l.suspected)
+		found.load[i] = unsure(found.load[i], l.packets[i].Value, &l.suspected)
 	}
 	l.packets = found.load
 	return nil
@@ -162,7 +164,7 @@ func suspectOften(w *sim.World, seed uint64, rate float64) {
 
 // unsure widens the confidence interval of f, a load that exceeds base because of events with the
 // given rate, by the uncertainty of that rate.
-func (f Figure) unsure(base float64, rate *Figure) Figure {
+func unsure(f Figure, base float64, rate *Figure) Figure {
 	more := f.Value - base
 	f.Low = min(f.Low, base+more*rate.Low/rate.Value)
 	f.High = max(f.High, base+more*rate.High/rate.Value)
@@ -171,11 +173,11 @@ func (f Figure) unsure(base float64, rate *Figure) Figure {
 
 func (l *idleLoad) figures() []Figure {
 	return []Figure{
-		l.suspected.as("suspected", "healthy members suspected, in the whole cluster"),
-		l.failed.as("failed", "healthy members reported as failed"),
-		l.packets[1].renamed("what a member sends in packets, with headers").as("packet_bytes", "bytes that each member sends in packets, with headers"),
-		Figure{Name: "what it sends in streams", Value: l.streams, Unit: "B/s"}.as("stream_bytes", "bytes that it sends in streams"),
+		l.suspected.As("suspected", "healthy members suspected, in the whole cluster"),
+		l.failed.As("failed", "healthy members reported as failed"),
+		l.packets[1].Renamed("what a member sends in packets, with headers").As("packet_bytes", "bytes that each member sends in packets, with headers"),
+		Figure{Name: "what it sends in streams", Value: l.streams, Unit: "B/s"}.As("stream_bytes", "bytes that it sends in streams"),
 		Figure{Name: "processor time of a member's protocol on this machine, without system calls", Value: 1e6 * l.processor, Unit: "us/s", Clocked: true}.
-			as("processor", "processor time for its protocol on this machine"),
+			As("processor", "processor time for its protocol on this machine"),
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/sim/testutil"
 )
 
@@ -23,23 +25,24 @@ func TestPlanMatchesASimulationOfFullSize(t *testing.T) {
 		planned, found Figure
 		within         float64
 	}{
-		{plan.figure("half of the members"), event.figure("half of the members"), 0.1},
-		{plan.figure("99 %"), event.figure("99 %"), 0.15},
-		{plan.figure("in packets"), idle.figure("in packets"), 0.02},
-		{plan.figure("in streams"), idle.figure("in streams"), 0.5}, // about 12 push/pulls
+		{report.Find(plan, "half of the members"), report.Find(event, "half of the members"), 0.1},
+		{report.Find(plan, "99 %"), report.Find(event, "99 %"), 0.15},
+		{report.Find(plan, "in packets"), report.Find(idle, "in packets"), 0.02},
+		// About 12 push/pulls.
+		{report.Find(plan, "in streams"), report.Find(idle, "in streams"), 0.5},
 	} {
 		if off := c.planned.Value/c.found.Value - 1; !(math.Abs(off) <= c.within) {
 			t.Errorf("%s: %v planned, %v simulated", c.planned.Name, c.planned.Value, c.found.Value)
 		}
 	}
 	// The sides reconnect within a second, and gossip takes the rest. The plan has only a few cuts.
-	if f := plan.figure("end of a cut"); !(f.Low <= 2 && f.High >= 1 && f.Value <= 3) {
+	if f := report.Find(plan, "end of a cut"); !(f.Low <= 2 && f.High >= 1 && f.Value <= 3) {
 		t.Errorf("%s: %v s, from %v to %v, want about 1.5 s", f.Name, f.Value, f.Low, f.High)
 	}
 	// The plan has only three crashes, so their confidence interval counts.
 	for _, key := range []string{"first_report", "last_report"} {
-		planned, found := plan.figureByKey(key), crash.figureByKey(key)
-		if d, most := difference(&found, &planned), 0.1*found.Value; !(d.Low <= most && d.High >= -most) {
+		planned, found := figureByKey(plan, key), figureByKey(crash, key)
+		if d, most := report.Difference(&found, &planned), 0.1*found.Value; !(d.Low <= most && d.High >= -most) {
 			t.Errorf("%s: %v planned, %v simulated; the difference is %v to %v", key, planned.Value, found.Value, d.Low, d.High)
 		}
 	}
@@ -56,12 +59,12 @@ func TestPlanIncludesTheLoadOfFalseSuspicions(t *testing.T) {
 	testutil.Long(t)
 	p := Params{Nodes: 300, Seed: 1, For: 2 * time.Minute, Profile: "lan", Loss: 0.1, Latency: time.Millisecond, Formed: true}
 	plan, idle := runScenario(t, Plan, p), runScenario(t, runIdle, p)
-	load, found := plan.figureByKey("packet_bytes"), idle.figureByKey("packet_bytes").Value
+	load, found := figureByKey(plan, "packet_bytes"), figureByKey(idle, "packet_bytes").Value
 	if !(load.Low <= 1.1*found && 0.9*found <= load.High) || load.High > 4*load.Low {
 		t.Errorf("%v B/s planned (%v to %v), %v simulated", load.Value, load.Low, load.High, found)
 	}
-	if all := plan.figureByKey("suspected"); !(all.Low <= idle.figureByKey("suspected").High && idle.figureByKey("suspected").Low <= all.High) {
-		t.Errorf("%v suspicions per day planned (%v to %v), %v simulated", all.Value, all.Low, all.High, idle.figureByKey("suspected").Value)
+	if all := figureByKey(plan, "suspected"); !(all.Low <= figureByKey(idle, "suspected").High && figureByKey(idle, "suspected").Low <= all.High) {
+		t.Errorf("%v suspicions per day planned (%v to %v), %v simulated", all.Value, all.Low, all.High, figureByKey(idle, "suspected").Value)
 	}
 }
 
@@ -70,7 +73,7 @@ func TestPlanHasEnoughCrashesWithSlowProfile(t *testing.T) {
 	t.Parallel()
 	p := Params{Nodes: 5000, Seed: 1, Profile: "wan", Latency: time.Millisecond, Formed: true}
 	p.For = PlanFor(p)
-	if f := runScenario(t, Plan, p).figure("nine crashes in ten"); !f.measured() {
+	if f := report.Find(runScenario(t, Plan, p), "nine crashes in ten"); !f.Measured() {
 		t.Errorf("%v is too short for a 90th percentile", p.For)
 	}
 }

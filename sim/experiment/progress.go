@@ -5,14 +5,12 @@ import (
 	"time"
 
 	"serf/sim"
+	"serf/sim/experiment/internal/harness"
 )
 
-// Progress describes how much of a run is done.
-type Progress struct {
-	What string
-	// Done is the completed share, from 0 to 1. It is 0 if the share is unknown.
-	Done float64
-}
+// Progress describes What a run is doing, and the share that is Done: from 0 to 1, and 0 if it is
+// unknown.
+type Progress = harness.Progress
 
 // phase is one part of a run. It covers a period of virtual time and a share of the total progress.
 type phase struct {

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"serf/sim/experiment/internal/report"
 )
 
 // Ranges has the reference distribution of each value that checkups and small trials measure, by
@@ -39,22 +41,22 @@ type sampled map[string]*kindSample
 
 type kindSample struct {
 	runs   int
-	values map[string]*sample // without zeros
+	values map[string]*report.Sample // without zeros
 }
 
 // add adds the measured values of a run.
 func (s sampled) add(kind string, measured map[string]float64) {
 	k := s[kind]
 	if k == nil {
-		k = &kindSample{values: make(map[string]*sample)}
+		k = &kindSample{values: make(map[string]*report.Sample)}
 		s[kind] = k
 	}
 	k.runs++
 	for name, v := range measured { //order-free: each goes to its own sample
 		if k.values[name] == nil {
-			k.values[name] = new(sample)
+			k.values[name] = new(report.Sample)
 		}
-		k.values[name].add(v)
+		k.values[name].Add(v)
 	}
 }
 
@@ -64,9 +66,9 @@ func (s sampled) ranges() Ranges {
 	for kind, k := range s {
 		r[kind] = &kindRanges{runs: k.runs, values: make(map[string]reference)}
 		for name, values := range k.values {
-			all := sample{append(make([]float64, k.runs-len(values.values)), values.values...)}
-			ref := reference{low: all.quantile(limitShare), high: all.quantile(1 - limitShare)}
-			ref.mean, ref.deviation = ref.summary(values.values, k.runs)
+			all := report.Sample{Values: append(make([]float64, k.runs-len(values.Values)), values.Values...)}
+			ref := reference{low: all.Quantile(limitShare), high: all.Quantile(1 - limitShare)}
+			ref.mean, ref.deviation = ref.summary(values.Values, k.runs)
 			r[kind].values[name] = ref
 		}
 	}
@@ -101,7 +103,7 @@ type Deviation struct {
 // String describes the deviation in one line.
 func (d *Deviation) String() string {
 	return fmt.Sprintf("%s: %s is %s on average, expected %s; outside %s to %s in %d of %d runs",
-		d.Kind, d.Name, short(d.Mean), short(d.Expected), short(d.Low), short(d.High), d.Outside, d.Runs)
+		d.Kind, d.Name, report.Short(d.Mean), report.Short(d.Expected), report.Short(d.Low), report.Short(d.High), d.Outside, d.Runs)
 }
 
 // Limits for the comparison with the references. Each run compares about 2,000 values, and none may
@@ -144,7 +146,7 @@ func (s sampled) deviations(r Ranges) (list []Deviation) {
 func (k *kindSample) compare(name string, ref reference, runs int) (d Deviation, deviates bool) {
 	var values []float64
 	if s := k.values[name]; s != nil {
-		values = s.values
+		values = s.Values
 	}
 	d = Deviation{Name: name, Runs: k.runs, Expected: math.Expm1(ref.mean), Low: ref.low, High: ref.high}
 	wide := reference{low: 0, high: math.Inf(1)}

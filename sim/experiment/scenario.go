@@ -5,9 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"slices"
 	"time"
 
+	"serf/sim/experiment/internal/harness"
+	"serf/sim/experiment/internal/report"
+	"serf/sim/experiment/internal/study"
+
+	"serf/membership"
 	"serf/sim"
 )
 
@@ -77,7 +84,7 @@ const reorderMax = 300 * time.Millisecond
 const (
 	// NodesMax is the maximum number of members. The limit exists because each member stores all
 	// others.
-	NodesMax = 100_000
+	NodesMax = harness.NodesMax
 	// NodesDefault is the default number of members.
 	NodesDefault = 100
 )
@@ -131,18 +138,18 @@ func (p *Params) cluster() string {
 		text string
 	}{
 		{p.LatencyTail > 0, fmt.Sprintf("with a random delay of %v on average", p.LatencyTail)},
-		{p.Duplicate > 0, fmt.Sprintf("%s %% of packets duplicated", number(100*p.Duplicate))},
-		{p.Reorder > 0, fmt.Sprintf("%s %% reordered", number(100*p.Reorder))},
+		{p.Duplicate > 0, fmt.Sprintf("%s %% of packets duplicated", report.Number(100*p.Duplicate))},
+		{p.Reorder > 0, fmt.Sprintf("%s %% reordered", report.Number(100*p.Reorder))},
 		{p.PacketBytesMax > 0, fmt.Sprintf("packets up to %d bytes", p.PacketBytesMax)},
-		{p.Refuse > 0, fmt.Sprintf("%s %% of streams refused", number(100*p.Refuse))},
+		{p.Refuse > 0, fmt.Sprintf("%s %% of streams refused", report.Number(100*p.Refuse))},
 		{p.Skew > 0, fmt.Sprintf("clock errors up to %v", p.Skew)},
 		{p.Zones > 1, fmt.Sprintf("%d zones with %v more latency between them", p.Zones, p.ZoneLatency)},
 		{p.NameBytes > nameBytesMin, fmt.Sprintf("names of %d bytes", p.NameBytes)},
 		{p.TagBytes > 0, fmt.Sprintf("tags of %d bytes", p.TagBytes)},
-		{p.EventRate > 0, fmt.Sprintf("%s events per second", number(p.EventRate))},
+		{p.EventRate > 0, fmt.Sprintf("%s events per second", report.Number(p.EventRate))},
 		{p.EventBytes > 0, fmt.Sprintf("events of %d bytes", p.EventBytes)},
 		{p.Bandwidth > 0, "bandwidth " + bitRate(p.Bandwidth)},
-		{p.HashiCorp > 0, fmt.Sprintf("%s %% with the rules of HashiCorp Serf", short(100*p.HashiCorp))},
+		{p.HashiCorp > 0, fmt.Sprintf("%s %% with the rules of HashiCorp Serf", report.Short(100*p.HashiCorp))},
 		{!p.Formed, "newly formed"},
 		{len(p.Faults) > 0, "faults: " + p.describe()},
 	} {
@@ -156,9 +163,9 @@ func (p *Params) cluster() string {
 // bitRate returns bits per second with a unit of -bandwidth.
 func bitRate(v float64) string {
 	if v < 1e6 {
-		return number(v/1e3) + " kbit/s"
+		return report.Number(v/1e3) + " kbit/s"
 	}
-	return number(v/1e6) + " Mbit/s"
+	return report.Number(v/1e6) + " Mbit/s"
 }
 
 // build returns a simulated cluster without packet loss, in which no host is up yet.
@@ -177,7 +184,7 @@ func (p *Params) build() (*sim.World, error) {
 		Spares: p.spares(), Metered: true, NameOf: p.Name, TagsOf: p.Tags, ClusterOf: p.mixedConfigs(),
 	}
 	if p.encrypted {
-		o.Key = scenarioKey
+		o.Key = harness.Key
 	}
 	w, err := sim.NewWorld(o)
 	if err != nil {
@@ -304,7 +311,7 @@ func gossiping(w *sim.World) bool {
 // agree advances the simulation until all members agree, but at most for p.agreementTimeout(). It
 // calls report after each step. It returns false if ctx is cancelled first.
 func (p *Params) agree(ctx context.Context, w *sim.World, report func()) bool {
-	err := advanceUntil(ctx, w, p.agreementTimeout(), 100*time.Millisecond, func() bool {
+	err := harness.AdvanceUntil(ctx, w, p.agreementTimeout(), 100*time.Millisecond, func() bool {
 		report()
 		return w.Converged() == nil
 	})
@@ -320,7 +327,7 @@ func agreed(w *sim.World, name, text string, begin time.Duration) Figure {
 	if w.Converged() != nil {
 		name, text = noAgreement, "members still disagree after"
 	}
-	return Figure{Name: name, Value: (w.Now() - begin).Seconds(), Unit: "s"}.as("agreement", text)
+	return Figure{Name: name, Value: (w.Now() - begin).Seconds(), Unit: "s"}.As("agreement", text)
 }
 
 // run advances the simulation by d in steps of one second. It returns false if ctx is cancelled
@@ -334,4 +341,25 @@ func (p *Params) run(ctx context.Context, w *sim.World, d time.Duration, what st
 		w.Run(min(time.Second, end-w.Now()))
 	}
 	return true
+}
+
+// config returns the configuration of the members.
+func (p *Params) config() membership.Config {
+	c, _ := membership.DefaultConfig(p.Profile)
+	return p.Settings.Tuned(c)
+}
+
+// mixedConfigs returns sim.Options.ClusterOf for the share p.HashiCorp of random hosts.
+func (p *Params) mixedConfigs() func(host int) *membership.Config {
+	if p.HashiCorp == 0 {
+		return nil
+	}
+	theirs, n := study.HashiCorpConfig(p.Profile), max(1, int(math.Round(p.HashiCorp*float64(p.Nodes))))
+	rank := rand.New(rand.NewPCG(p.Seed, randomStream("mixed"))).Perm(p.Nodes)
+	return func(host int) *membership.Config {
+		if rank[host] < n {
+			return &theirs
+		}
+		return nil
+	}
 }

@@ -7,6 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"serf/sim/experiment/internal/harness"
+	"serf/sim/experiment/internal/report"
+	"serf/sim/experiment/internal/study"
+
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim"
@@ -39,18 +43,18 @@ func (p *Params) crashRounds() int { return max(1, int(p.For/p.crashPause())) }
 // crashes holds the times from a crash until other members marked the crashed member failed, in
 // seconds.
 type crashes struct {
-	first, last sample // one value per crash: first member, and last if all detected it
-	each        sample // one value per crash and member
-	of          int    // possible number of values in the field each
-	partial     string // progress when the run was interrupted
+	first, last report.Sample // one value per crash: first member, and last if all detected it
+	each        report.Sample // one value per crash and member
+	of          int           // possible number of values in the field each
+	partial     string        // progress when the run was interrupted
 }
 
 func (c *crashes) distributions() []Distribution {
-	n := len(c.first.values)
+	n := len(c.first.Values)
 	return []Distribution{
-		c.first.distribution("From a crash until the first member calls it failed", "s", n).as("first_report", "From a crash until the first member reports it"),
-		c.last.distribution("From a crash until the last member calls it failed", "s", n).as("last_report", "From a crash until all members have reported it"),
-		c.each.distribution("From a crash until each member calls it failed", "s", c.of).as("each_report", "From a crash until each member reports it"),
+		c.first.Distribution("From a crash until the first member calls it failed", "s", n).As("first_report", "From a crash until the first member reports it"),
+		c.last.Distribution("From a crash until the last member calls it failed", "s", n).As("last_report", "From a crash until all members have reported it"),
+		c.each.Distribution("From a crash until each member calls it failed", "s", c.of).As("each_report", "From a crash until each member reports it"),
 	}
 }
 
@@ -65,7 +69,7 @@ func (p *Params) crashes(ctx context.Context, w *sim.World, stop func(host int))
 	var victim int
 	var seen []float64
 	w.Observe = func(_ int, e *membership.Effect) {
-		if what, about := memberEvent(w, e); what == eventbus.MemberFailed && about == victim {
+		if what, about := harness.MemberEvent(w, e); what == eventbus.MemberFailed && about == victim {
 			seen = append(seen, (w.Now() - at).Seconds())
 		}
 	}
@@ -89,11 +93,11 @@ func (p *Params) crashes(ctx context.Context, w *sim.World, stop func(host int))
 			return found
 		}
 		found.of += others
-		found.each.values = append(found.each.values, seen...)
+		found.each.Values = append(found.each.Values, seen...)
 		if len(seen) > 0 {
-			found.first.add(seen[0])
+			found.first.Add(seen[0])
 		}
-		found.last.reach(seen, 1, others)
+		found.last.Reach(seen, 1, others)
 		p.schedule.Start(victim)
 		p.run(ctx, w, pause/2, "restart")
 	}
@@ -119,12 +123,12 @@ func runCrash(ctx context.Context, p Params) (*Report, error) {
 		source = silentSource
 	}
 	r.Figures = []Figure{
-		found.first.figure("until the first member calls it failed", "s").
-			as("first_report", "until the first member reports it").
-			expect(refusing, source),
-		found.first.nineInTen("of nine in ten crashes", "s").as("first_report_p90", "the same for 90 % of crashes"),
-		found.last.figure("until the last member does", "s").as("last_report", "until all members have reported it"),
-		Figure{Name: "crashes", Value: float64(len(found.first.values))}.as("crashes", ""),
+		found.first.Figure("until the first member calls it failed", "s").
+			As("first_report", "until the first member reports it").
+			Expect(refusing, source),
+		found.first.NineInTen("of nine in ten crashes", "s").As("first_report_p90", "the same for 90 % of crashes"),
+		found.last.Figure("until the last member does", "s").As("last_report", "until all members have reported it"),
+		Figure{Name: "crashes", Value: float64(len(found.first.Values))}.As("crashes", ""),
 	}
 	r.Distributions = found.distributions()
 	p.finish(r, t)
@@ -143,11 +147,11 @@ func runPowerOff(ctx context.Context, p Params) (*Report, error) {
 	r.Partial, r.Hash = found.partial, w.Hash()
 	silent, _ := p.detection()
 	r.Figures = []Figure{
-		found.first.figure("until the first member reports it", "s").as("first_report", "").
-			expect(silent, silentSource),
-		found.first.nineInTen("the same for 90 % of the hosts", "s").as("first_report_p90", ""),
-		found.last.figure("until all members have reported it", "s").as("last_report", ""),
-		{Key: "hosts", Name: "hosts that lost power", Value: float64(len(found.first.values))},
+		found.first.Figure("until the first member reports it", "s").As("first_report", "").
+			Expect(silent, silentSource),
+		found.first.NineInTen("the same for 90 % of the hosts", "s").As("first_report_p90", ""),
+		found.last.Figure("until all members have reported it", "s").As("last_report", ""),
+		{Key: "hosts", Name: "hosts that lost power", Value: float64(len(found.first.Values))},
 	}
 	for _, d := range found.distributions() {
 		d.Name, d.Text = strings.Replace(d.Text, "a crash", "a loss of power", 1), ""
@@ -167,7 +171,7 @@ func runPowerOff(ctx context.Context, p Params) (*Report, error) {
 func (p *Params) detection() (silent, refusing float64) {
 	c := p.config()
 	if p.HashiCorp == 1 {
-		c = hashiCorpConfig(p.Profile)
+		c = study.HashiCorpConfig(p.Profile)
 	}
 	s := &c.Swim
 	probe := s.ProbeInterval.Seconds()

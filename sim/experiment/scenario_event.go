@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"serf/sim/experiment/internal/harness"
+	"serf/sim/experiment/internal/report"
+
 	"serf/membership"
 	"serf/sim"
 )
@@ -37,15 +40,15 @@ func runEvent(ctx context.Context, p Params) (*Report, error) {
 	sent := float64(w.Counts().Packets - before)
 	r.Partial, r.Hash = found.partial, w.Hash()
 	r.Figures = []Figure{
-		found.half.figure("until half of the members have heard it", "s").as("event_half", "until half of the members have it"),
-		found.most.figure("until 99 % have, of those events that gossip brought to so many", "s").
-			as("event_p99", "until 99 % of the members have it, for events that reach so many"),
-		found.last.figure("until the last has, of those reached by gossip", "s").as("event_last", "until the last member that it reaches has it"),
-		Figure{Name: "members per event that gossip did not reach, and a push/pull has to", Value: found.missed.mean()}.
-			as("event_missed", p.missedText()),
-		Figure{Name: "packets that all members send from one event to the next, 15 s later", Value: sent / float64(len(found.missed.values))}.
-			as("event_packets", "packets sent by all members from one event to the next"),
-		Figure{Name: "events", Value: float64(len(found.missed.values))}.as("events", ""),
+		found.half.Figure("until half of the members have heard it", "s").As("event_half", "until half of the members have it"),
+		found.most.Figure("until 99 % have, of those events that gossip brought to so many", "s").
+			As("event_p99", "until 99 % of the members have it, for events that reach so many"),
+		found.last.Figure("until the last has, of those reached by gossip", "s").As("event_last", "until the last member that it reaches has it"),
+		Figure{Name: "members per event that gossip did not reach, and a push/pull has to", Value: found.missed.Mean()}.
+			As("event_missed", p.missedText()),
+		Figure{Name: "packets that all members send from one event to the next, 15 s later", Value: sent / float64(len(found.missed.Values))}.
+			As("event_packets", "packets sent by all members from one event to the next"),
+		Figure{Name: "events", Value: float64(len(found.missed.Values))}.As("events", ""),
 	}
 	r.Distributions = found.distributions()
 	p.finish(r, t)
@@ -54,17 +57,17 @@ func runEvent(ctx context.Context, p Params) (*Report, error) {
 
 // spreading holds the times from sending an event until members received it, in seconds.
 type spreading struct {
-	half, most sample // until 50 % and 99 % of the members had it; one value per event
-	last       sample // until the last member that gossip reached had it
-	missed     sample // members that gossip did not reach; one value per event
-	each       sample // one value per event and member
-	of         int    // possible number of values in the field each
-	partial    string // progress when the run was interrupted
+	half, most report.Sample // until 50 % and 99 % of the members had it; one value per event
+	last       report.Sample // until the last member that gossip reached had it
+	missed     report.Sample // members that gossip did not reach; one value per event
+	each       report.Sample // one value per event and member
+	of         int           // possible number of values in the field each
+	partial    string        // progress when the run was interrupted
 }
 
 func (s *spreading) distributions() []Distribution {
-	return []Distribution{s.each.distribution("From an event until each member has heard it", "s", s.of).
-		as("event_each", "From a user event until each member has it")}
+	return []Distribution{s.each.Distribution("From an event until each member has heard it", "s", s.of).
+		As("event_each", "From a user event until each member has it")}
 }
 
 // spread sends one event after the other.
@@ -73,7 +76,7 @@ func (p *Params) spread(ctx context.Context, w *sim.World) (found spreading) {
 	var name string
 	var received []float64 // seconds until each member received the last event
 	w.Observe = func(_ int, e *membership.Effect) {
-		if userEvent(e) == name {
+		if harness.UserEvent(e) == name {
 			received = append(received, (w.Now() - at).Seconds())
 		}
 	}
@@ -91,11 +94,11 @@ func (p *Params) spread(ctx context.Context, w *sim.World) (found spreading) {
 		if !sent {
 			continue // no member could send the event
 		}
-		found.half.reach(received, 0.5, up)
-		found.most.reach(received, 0.99, up)
-		found.last.reach(received, 1, min(up, len(received)))
-		found.missed.add(float64(max(0, up-len(received))))
-		found.each.values = append(found.each.values, received...)
+		found.half.Reach(received, 0.5, up)
+		found.most.Reach(received, 0.99, up)
+		found.last.Reach(received, 1, min(up, len(received)))
+		found.missed.Add(float64(max(0, up-len(received))))
+		found.each.Values = append(found.each.Values, received...)
 		found.of += up
 	}
 	return found

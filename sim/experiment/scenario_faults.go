@@ -5,6 +5,8 @@ import (
 	"math"
 	"time"
 
+	"serf/sim/experiment/internal/harness"
+
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim"
@@ -102,7 +104,7 @@ func (p *Params) heal(ctx context.Context, w *sim.World, found *failureReports) 
 // figure returns the time from the last fault until all members agreed.
 func (h *healing) figure() Figure {
 	f := Figure{Name: "from the last fault until all agree", Value: math.NaN(), Unit: "s"}
-	f = f.as("agreement", "from the end of the last fault until all members agree")
+	f = f.As("agreement", "from the end of the last fault until all members agree")
 	switch {
 	case h.partial:
 	case h.agreed:
@@ -172,7 +174,7 @@ func (p *Params) countFailures(w *sim.World) *failureReports {
 		if e.Kind == membership.EffectEvent && e.Event.Type == eventbus.MemberFailed {
 			found.handlers++
 		}
-		what, about := memberEvent(w, e)
+		what, about := harness.MemberEvent(w, e)
 		if what == eventbus.NoEvent {
 			return
 		}
@@ -238,12 +240,12 @@ func (b *failureReports) figures() []Figure {
 		}
 	}
 	count := func(name string, n int, key, text string) Figure {
-		return Figure{Name: name, Value: float64(n)}.as(key, text)
+		return Figure{Name: name, Value: float64(n)}.As(key, text)
 	}
 	return []Figure{
 		count("different running members that were called failed", len(b.hosts), "failed_members", "running members that were reported as failed"),
 		Figure{Name: "the longest time that one of them was called failed", Value: longest.Seconds(), Unit: "s"}.
-			as("failed_longest", "longest time that one of them was reported as failed"),
+			As("failed_longest", "longest time that one of them was reported as failed"),
 		count("different healthy members that this happened to", healthy, "failed_healthy_members", "healthy members among them"),
 		count("times that a running member in trouble was called failed, by each who did", b.affected, "reports_affected",
 			"reports of affected members as failed, one for each member that reports it"),

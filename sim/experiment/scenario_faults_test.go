@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/sim/testutil"
 )
 
@@ -12,7 +14,7 @@ func TestAgreementIsMeasuredFromTheEndOfTheLastFault(t *testing.T) {
 	var first float64
 	for _, measured := range []time.Duration{10 * time.Second, 15 * time.Second, 16 * time.Second, 3 * time.Minute} {
 		r := runWithFaults(t, "freeze hosts=30% for=15s", Params{Seed: 1, For: measured, Formed: true})
-		f := r.figure("from the last fault until all agree")
+		f := report.Find(r, "from the last fault until all agree")
 		if first == 0 {
 			first = f.Value
 		}
@@ -36,10 +38,10 @@ func TestFaultsCountTheHostsThatWereReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := runScenario(t, runFaults, p)
-		if affected, failed := r.figureByKey("affected"), r.figureByKey("failed_members"); affected.Value != c.want || failed.Value != c.want {
+		if affected, failed := figureByKey(r, "affected"), figureByKey(r, "failed_members"); affected.Value != c.want || failed.Value != c.want {
 			t.Errorf("%v of %d members are affected, %v of them reported as failed, want %v", affected.Value, c.nodes, failed.Value, c.want)
 		}
-		if longest, reports := r.figureByKey("failed_longest").Value, r.figureByKey("reports_affected").Value; !(longest > 1 && longest < 30) || reports < c.want*float64(c.nodes-1)/2 {
+		if longest, reports := figureByKey(r, "failed_longest").Value, figureByKey(r, "reports_affected").Value; !(longest > 1 && longest < 30) || reports < c.want*float64(c.nodes-1)/2 {
 			t.Errorf("of %d members, one is reported as failed for %v s, and there are %v reports", c.nodes, longest, reports)
 		}
 	}
@@ -48,7 +50,7 @@ func TestFaultsCountTheHostsThatWereReported(t *testing.T) {
 // Restarted members receive leave intents about members that they do not know yet.
 func TestRollingRestartOfSharedMembersEnds(t *testing.T) {
 	r := runWithOptions(t, faultsScenario, "nodes", "50", "for", "6s", "faults", "leave hosts=5 for=1s every=1s")
-	if f := r.figureByKey("agreement"); f.Name == noAgreement || f.Value > 15 {
+	if f := figureByKey(r, "agreement"); f.Name == noAgreement || f.Value > 15 {
 		t.Errorf("%s %v s; %q", f.Text, f.Value, r.Notes)
 	}
 }
@@ -56,13 +58,13 @@ func TestRollingRestartOfSharedMembersEnds(t *testing.T) {
 // Without reconnects, the sides of a partition never agree.
 func TestDisagreementIsMeasuredUntilTheEndOfTheRun(t *testing.T) {
 	r := runWithOptions(t, faultsScenario, "nodes", "4", "for", "1s", "set", "reconnect_interval=0s", "faults", "partition hosts=2 for=3m")
-	if f := r.figureByKey("agreement"); f.Name != noAgreement || f.Value < 60 {
+	if f := figureByKey(r, "agreement"); f.Name != noAgreement || f.Value < 60 {
 		t.Errorf("%s %v s, want a disagreement of minutes", f.Text, f.Value)
 	}
 }
 
 // figureByKey returns the figure with the given key, or an empty one.
-func (r *Report) figureByKey(key string) Figure {
+func figureByKey(r *Report, key string) Figure {
 	for _, f := range r.Figures {
 		if f.Key == key {
 			return f

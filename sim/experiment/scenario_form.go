@@ -64,8 +64,8 @@ func (p *Params) assemble(ctx context.Context, r *Report, within time.Duration) 
 	r.Hash = w.Hash()
 	r.Figures = []Figure{
 		agreed(w, "until all agree", "until all members agree", 0),
-		Figure{Name: "packets sent per member", Value: float64(c.Packets) / float64(p.Nodes)}.as("join_packets", "packets sent by each member until then"),
-		Figure{Name: "sent per member in packets", Value: float64(c.WireBytes) / float64(p.Nodes), Unit: "B"}.as("join_bytes", "bytes in these packets, with IP and UDP headers"),
+		Figure{Name: "packets sent per member", Value: float64(c.Packets) / float64(p.Nodes)}.As("join_packets", "packets sent by each member until then"),
+		Figure{Name: "sent per member in packets", Value: float64(c.WireBytes) / float64(p.Nodes), Unit: "B"}.As("join_bytes", "bytes in these packets, with IP and UDP headers"),
 	}
 	p.finish(r, t)
 	return r, nil

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/sim"
 )
 
@@ -28,12 +30,12 @@ func runIdle(ctx context.Context, p Params) (*Report, error) {
 	r.Figures = append(found.load,
 		streamFigure(found.streams),
 		Figure{Name: "time of this processor for a member's protocol, without system calls", Value: 1e6 * found.processor / float64(p.Nodes), Unit: "us/s", Clocked: true}.
-			as("processor", "processor time for the protocol of one member"),
-		poissonRate("healthy members suspected, all together", found.suspected, found.days(), "1/day").as("suspected", "healthy members suspected, in the whole cluster"),
-		poissonRate("healthy members called failed, by each who did", found.failed, found.days(), "1/day").
-			as("reports_healthy", "reports of healthy members as failed, one for each member that reports it"),
+			As("processor", "processor time for the protocol of one member"),
+		report.PoissonRate("healthy members suspected, all together", found.suspected, found.days(), "1/day").As("suspected", "healthy members suspected, in the whole cluster"),
+		report.PoissonRate("healthy members called failed, by each who did", found.failed, found.days(), "1/day").
+			As("reports_healthy", "reports of healthy members as failed, one for each member that reports it"),
 		Figure{Name: "virtual seconds per second of processor", Value: 1 / found.processor, Clocked: true}.
-			as("speed", "simulated seconds per second of processor time"))
+			As("speed", "simulated seconds per second of processor time"))
 	p.finish(r, t)
 	return r, nil
 }

@@ -3,8 +3,11 @@ package experiment
 import (
 	"context"
 	"math"
+	"strings"
 	"testing"
 	"time"
+
+	"serf/sim/experiment/internal/report"
 )
 
 // The figures do not include traffic from forming the cluster.
@@ -15,7 +18,7 @@ func TestLoadExcludesFormingTheCluster(t *testing.T) {
 	established := runScenario(t, runIdle, p)
 	// Only about three push/pulls take place.
 	for name, within := range map[string]float64{"in packets": 0.01, "in streams": 0.5} {
-		if a, b := formed.figure(name).Value, established.figure(name).Value; !(math.Abs(a/b-1) < within) {
+		if a, b := report.Find(formed, name).Value, report.Find(established, name).Value; !(math.Abs(a/b-1) < within) {
 			t.Errorf("%s: %v B/s in a newly formed cluster, %v in an established one", name, a, b)
 		}
 	}
@@ -25,13 +28,13 @@ func TestLoadExcludesFormingTheCluster(t *testing.T) {
 func TestStreamsAreMeasuredOverWholePushPullIntervals(t *testing.T) {
 	// The run takes one push/pull interval.
 	p := Params{Nodes: 40, Seed: 1, For: time.Minute, Profile: "lan", Latency: time.Millisecond, Formed: true}
-	round := runScenario(t, runIdle, p).figure("in streams")
+	round := report.Find(runScenario(t, runIdle, p), "in streams")
 	p.For = 100 * time.Second
-	if more := runScenario(t, runIdle, p).figure("in streams"); round.Value == 0 || more.Value != round.Value {
+	if more := report.Find(runScenario(t, runIdle, p), "in streams"); round.Value == 0 || more.Value != round.Value {
 		t.Errorf("%v B/s over one interval, %v over a longer time", round.Value, more.Value)
 	}
 	p.For = 50 * time.Second
-	if less := runScenario(t, runIdle, p).figure("in streams"); less.measured() {
+	if less := report.Find(runScenario(t, runIdle, p), "in streams"); less.Measured() {
 		t.Errorf("%v B/s over less than an interval, want no value", less.Value)
 	}
 }
@@ -40,7 +43,7 @@ func TestStreamsAreMeasuredOverWholePushPullIntervals(t *testing.T) {
 // must not count as another suspicion.
 func TestEachSuspicionIsCountedOnce(t *testing.T) {
 	r := runScenario(t, runIdle, Params{Nodes: 20, Seed: 1, For: 5 * time.Minute, Profile: "lan", Loss: 0.4, Latency: time.Millisecond})
-	if f := r.figure("suspected"); f.Value == 0 || f.Value > 20*24*3600 {
+	if f := report.Find(r, "suspected"); f.Value == 0 || f.Value > 20*24*3600 {
 		t.Errorf("%v suspicions per day", f.Value)
 	}
 }
@@ -54,7 +57,30 @@ func TestInterruptedIdleRunKeepsWholePushPullIntervals(t *testing.T) {
 		}
 	}
 	r, err := runIdle(ctx, p)
-	if err != nil || r.Partial == "" || !(r.figure("in streams").Value > 0) {
-		t.Errorf("%v, %q, %+v", err, r.Partial, r.figure("in streams"))
+	if err != nil || r.Partial == "" || !(report.Find(r, "in streams").Value > 0) {
+		t.Errorf("%v, %q, %+v", err, r.Partial, report.Find(r, "in streams"))
+	}
+}
+
+// A report of a run that was interrupted before the first event has no times and can still be
+// written.
+func TestInterruptedRunHasNoTimes(t *testing.T) {
+	ctx, stop := context.WithCancel(context.Background())
+	stop()
+	p := Params{Nodes: 8, Seed: 1, For: time.Minute, Profile: "lan", Latency: time.Millisecond, Formed: true}
+	for _, s := range append(Scenarios(), Scenario{Name: "plan", Run: Plan}) {
+		r, err := s.Run(ctx, p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var b strings.Builder
+		if err := WriteReports(&b, "json", r); err != nil || r.Partial == "" {
+			t.Errorf("%s: partial %q, %v", s.Name, r.Partial, err)
+		}
+		for _, f := range r.Figures {
+			if f.Measured() && f.Value > 0 && f.Unit == "s" && f.Name != noAgreement && f.Key != "partition_bound" && f.Key != "silent_report" {
+				t.Errorf("%s: %s: %v s", s.Name, f.Name, f.Value)
+			}
+		}
 	}
 }

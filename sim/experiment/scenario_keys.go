@@ -6,6 +6,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"serf/sim/experiment/internal/harness"
+	"serf/sim/experiment/internal/report"
+
 	"serf/sim"
 )
 
@@ -17,9 +20,6 @@ var keysScenario = Scenario{
 // keysPause is the time between two key rotations.
 const keysPause = 10 * time.Second
 
-// scenarioKey is the initial key of members that encrypt.
-var scenarioKey = []byte("0123456789abcdef")
-
 func runKeys(ctx context.Context, p Params) (*Report, error) {
 	p.encrypted = true
 	r := &Report{Name: "keys", Title: "Key rotation", Setting: p.setting(), Seed: p.seed()}
@@ -29,15 +29,15 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 	}
 	t := p.watch(w)
 	p.expect(w, p.For)
-	var took sample
+	var took report.Sample
 	var begun time.Duration
 	var rotation *sim.Rotation
 	next := func() {
 		begun = w.Now()
 		rotation.Begin()
 	}
-	rotation = sim.NewRotation(w, rand.New(rand.NewPCG(p.Seed, randomStream("key"))), scenarioKey, func() {
-		took.add((w.Now() - begun).Seconds())
+	rotation = sim.NewRotation(w, rand.New(rand.NewPCG(p.Seed, randomStream("key"))), harness.Key, func() {
+		took.Add((w.Now() - begun).Seconds())
 		w.At(keysPause, next)
 	})
 	begin, before := w.Now(), w.Counts()
@@ -47,16 +47,16 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 	}
 	r.Hash = w.Hash()
 	r.Figures = []Figure{
-		took.figure("until a key is installed, used and the old one removed everywhere", "s").
-			as("rotation", "until a key is installed and used, and the old one removed, on all members"),
-		took.nineInTen("of nine in ten", "s").as("rotation_p90", "the same for 90 % of rotations"),
-		Figure{Name: "keys replaced", Value: float64(rotation.Finished)}.as("rotations", "key rotations"),
+		took.Figure("until a key is installed, used and the old one removed everywhere", "s").
+			As("rotation", "until a key is installed and used, and the old one removed, on all members"),
+		took.NineInTen("of nine in ten", "s").As("rotation_p90", "the same for 90 % of rotations"),
+		Figure{Name: "keys replaced", Value: float64(rotation.Finished)}.As("rotations", "key rotations"),
 		Figure{Name: "steps that were repeated, since a member was missing or did not answer", Value: float64(rotation.Retries)}.
-			as("rotation_retries", "steps repeated because members did not respond"),
+			As("rotation_retries", "steps repeated because members did not respond"),
 		Figure{Name: "packets that could not be read for want of a key", Value: float64(w.Counts().Unreadable - before.Unreadable)}.
-			as("unreadable", "packets that could not be decrypted"),
+			As("unreadable", "packets that could not be decrypted"),
 	}
-	r.Distributions = []Distribution{took.distribution("Until a key is replaced", "s", len(took.values)).as("rotation", "Time of a key rotation")}
+	r.Distributions = []Distribution{took.Distribution("Until a key is replaced", "s", len(took.Values)).As("rotation", "Time of a key rotation")}
 	p.finish(r, t)
 	return r, nil
 }

@@ -31,7 +31,7 @@ func runPartition(ctx context.Context, p Params) (*Report, error) {
 	}
 	r.Hash = w.Hash()
 	r.Figures = []Figure{
-		Figure{Name: "cut", Value: p.For.Seconds(), Unit: "s"}.as("partition", "duration of the partition"),
+		Figure{Name: "cut", Value: p.For.Seconds(), Unit: "s"}.As("partition", "duration of the partition"),
 		agreed(w, "from its end until all agree", "from its end until all members agree", begin),
 	}
 	p.finish(r, t)

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/membership"
 )
 
@@ -27,8 +29,8 @@ func runQuery(ctx context.Context, p Params) (*Report, error) {
 	w.Respond = func(int, string) []byte { return []byte("payload") }
 	var at time.Duration
 	var sender int
-	var acks, answers, half sample // seconds
-	var acked, answered []float64  // values of the last query
+	var acks, answers, half report.Sample // seconds
+	var acked, answered []float64         // values of the last query
 	of, queries := 0, 0
 	w.Observe = func(host int, e *membership.Effect) {
 		if e.Kind != membership.EffectAnswer || host != sender {
@@ -56,21 +58,21 @@ func runQuery(ctx context.Context, p Params) (*Report, error) {
 			continue // no member could send the query
 		}
 		of, queries = of+up, queries+1
-		acks.values, answers.values = append(acks.values, acked...), append(answers.values, answered...)
-		half.reach(answered, 0.5, p.Nodes)
+		acks.Values, answers.Values = append(acks.Values, acked...), append(answers.Values, answered...)
+		half.Reach(answered, 0.5, p.Nodes)
 	}
 	r.Hash = w.Hash()
-	share := func(s *sample) float64 { return 100 * float64(len(s.values)) / float64(of) }
+	share := func(s *report.Sample) float64 { return 100 * float64(len(s.Values)) / float64(of) }
 	r.Figures = []Figure{
-		Figure{Name: "members that confirm a query", Value: share(&acks), Unit: "%"}.as("query_acks", "members whose ack arrives"),
-		Figure{Name: "members that answer it", Value: share(&answers), Unit: "%"}.as("query_responses", "members whose response arrives"),
-		half.figure("until half of the members have answered", "s").as("response_half", "until the responses of half of the members have arrived"),
-		answers.nineInTen("until nine in ten of the answers are there", "s").as("response_p90", "until 90 % of the responses have arrived"),
-		Figure{Name: "queries", Value: float64(queries)}.as("queries", ""),
+		Figure{Name: "members that confirm a query", Value: share(&acks), Unit: "%"}.As("query_acks", "members whose ack arrives"),
+		Figure{Name: "members that answer it", Value: share(&answers), Unit: "%"}.As("query_responses", "members whose response arrives"),
+		half.Figure("until half of the members have answered", "s").As("response_half", "until the responses of half of the members have arrived"),
+		answers.NineInTen("until nine in ten of the answers are there", "s").As("response_p90", "until 90 % of the responses have arrived"),
+		Figure{Name: "queries", Value: float64(queries)}.As("queries", ""),
 	}
 	r.Distributions = []Distribution{
-		acks.distribution("From a query until each member has confirmed it", "s", of).as("query_ack", "From a query until each ack arrives"),
-		answers.distribution("From a query until each member has answered it", "s", of).as("query_response", "From a query until each response arrives"),
+		acks.Distribution("From a query until each member has confirmed it", "s", of).As("query_ack", "From a query until each ack arrives"),
+		answers.Distribution("From a query until each member has answered it", "s", of).As("query_response", "From a query until each response arrives"),
 	}
 	p.finish(r, t)
 	return r, nil

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"serf/sim/experiment/internal/harness"
+	"serf/sim/experiment/internal/report"
+
 	"serf/eventbus"
 	"serf/membership"
 )
@@ -27,9 +30,9 @@ func runTags(ctx context.Context, p Params) (*Report, error) {
 	var at time.Duration
 	var origin, of, changes int
 	var received []float64 // seconds until each member received the last change
-	var half, last, each sample
+	var half, last, each report.Sample
 	w.Observe = func(host int, e *membership.Effect) {
-		if what, about := memberEvent(w, e); what == eventbus.MemberUpdate && about == origin && host != origin {
+		if what, about := harness.MemberEvent(w, e); what == eventbus.MemberUpdate && about == origin && host != origin {
 			received = append(received, (w.Now() - at).Seconds())
 		}
 	}
@@ -50,21 +53,21 @@ func runTags(ctx context.Context, p Params) (*Report, error) {
 			continue // no member could change its tags
 		}
 		of, changes = of+others, changes+1
-		each.values = append(each.values, received...)
-		half.reach(received, 0.5, others)
-		last.reach(received, 1, others)
+		each.Values = append(each.Values, received...)
+		half.Reach(received, 0.5, others)
+		last.Reach(received, 1, others)
 	}
 	r.Hash = w.Hash()
 	r.Figures = []Figure{
-		half.figure("until half of the others know", "s").as("tags_half", "until half of the other members have the change"),
-		last.figure("until all of them do, of those changes that all came to know of", "s").
-			as("tags_all", "until all have it, for changes that reached all within 15 s"),
-		Figure{Name: "members per change that did not hear of it within 15 s", Value: float64(of-len(each.values)) / float64(changes)}.
-			as("tags_missed", "members per change that do not have it after 15 s"),
-		Figure{Name: "changes", Value: float64(changes)}.as("changes", ""),
+		half.Figure("until half of the others know", "s").As("tags_half", "until half of the other members have the change"),
+		last.Figure("until all of them do, of those changes that all came to know of", "s").
+			As("tags_all", "until all have it, for changes that reached all within 15 s"),
+		Figure{Name: "members per change that did not hear of it within 15 s", Value: float64(of-len(each.Values)) / float64(changes)}.
+			As("tags_missed", "members per change that do not have it after 15 s"),
+		Figure{Name: "changes", Value: float64(changes)}.As("changes", ""),
 	}
-	r.Distributions = []Distribution{each.distribution("From a change of tags until each other member knows", "s", of).
-		as("tags_each", "From a change of tags until each other member has it")}
+	r.Distributions = []Distribution{each.Distribution("From a change of tags until each other member knows", "s", of).
+		As("tags_each", "From a change of tags until each other member has it")}
 	p.finish(r, t)
 	return r, nil
 }

@@ -10,6 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"serf/sim/experiment/internal/harness"
+	"serf/sim/experiment/internal/report"
+
 	"serf/sim"
 )
 
@@ -58,7 +61,7 @@ type SwarmResult struct {
 	SlowestCalm  time.Duration
 	ShareOfBound float64
 
-	calm sample // seconds from the last fault to agreement
+	calm report.Sample // seconds from the last fault to agreement
 }
 
 // swarmRun is a Swarm in progress.
@@ -81,7 +84,7 @@ func (s *Swarm) Run(ctx context.Context) (SwarmResult, error) {
 		}
 		r.runSmall(ctx)
 	}
-	inParallel(ctx, s.Workers, s.seeds(), func(i int) { r.trial(DrawTrial(s.From+uint64(i), s.Hosts)) })
+	harness.InParallel(ctx, s.Workers, s.seeds(), func(i int) { r.trial(DrawTrial(s.From+uint64(i), s.Hosts)) })
 	return r.SwarmResult, r.err
 }
 
@@ -116,8 +119,8 @@ func measureRanges(ctx context.Context, runs, workers int) (Ranges, []Outcome, e
 	s := &Swarm{From: first, To: first + uint64(runs), Workers: workers}
 	r := &swarmRun{Swarm: s, SwarmResult: SwarmResult{Faults: make(map[string]int)}, sampled: make(sampled)}
 	kinds := len(checkupKinds)
-	inParallel(ctx, workers, runs*kinds, func(i int) { r.checkupOf(checkupKinds[i%kinds], first+uint64(i/kinds)) })
-	inParallel(ctx, workers, 8*runs, func(i int) { r.trial(s.smallTrial(i)) })
+	harness.InParallel(ctx, workers, runs*kinds, func(i int) { r.checkupOf(checkupKinds[i%kinds], first+uint64(i/kinds)) })
+	harness.InParallel(ctx, workers, 8*runs, func(i int) { r.trial(s.smallTrial(i)) })
 	return r.sampled.ranges(), r.Failed, r.err
 }
 
@@ -130,7 +133,7 @@ func (r *swarmRun) compared(ctx context.Context, perSeed int, do func(i int)) {
 	total := perSeed * r.seeds()
 	for from, to := 0, comparedFirst; from < total && len(r.Deviations) == 0 && ctx.Err() == nil; from, to = to, 2*to {
 		to = min(to, total)
-		inParallel(ctx, r.Workers, to-from, func(i int) { do(from + i) })
+		harness.InParallel(ctx, r.Workers, to-from, func(i int) { do(from + i) })
 		if ctx.Err() != nil {
 			return
 		}
@@ -200,7 +203,7 @@ func (r *SwarmResult) add(o *Outcome) {
 	if o.Violation != nil {
 		return
 	}
-	r.calm.add(o.Calm.Seconds())
+	r.calm.Add(o.Calm.Seconds())
 	r.SlowestCalm = max(r.SlowestCalm, o.Calm)
 	r.ShareOfBound = max(r.ShareOfBound, float64(o.Calm)/float64(o.Bound))
 }

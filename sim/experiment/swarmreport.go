@@ -6,15 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/sim/chart"
 )
 
 // deviationsShown is the maximum number of deviations in a report. A single bug changes many
 // values.
 const deviationsShown = 12
-
-// replayPrefix precedes the command that repeats a trial, at the end of a note.
-const replayPrefix = "; replay: "
 
 // Report returns a report of the result of s. took is the time that the run needed.
 func (r *SwarmResult) Report(s *Swarm, took time.Duration) *Report {
@@ -23,7 +22,7 @@ func (r *SwarmResult) Report(s *Swarm, took time.Duration) *Report {
 		Setting: fmt.Sprintf("seeds %d to %d, took %v", s.From, s.To, took.Round(time.Second)),
 	}
 	add := func(name string, value float64, unit, key, text string) {
-		out.Figures = append(out.Figures, Figure{Name: name, Value: value, Unit: unit}.as(key, text))
+		out.Figures = append(out.Figures, Figure{Name: name, Value: value, Unit: unit}.As(key, text))
 	}
 	add("trials", float64(r.Trials), "", "trials", "")
 	add("checkups", float64(r.Checkups), "", "checkups", "")
@@ -54,10 +53,10 @@ func (r *SwarmResult) Report(s *Swarm, took time.Duration) *Report {
 	} {
 		add(n.name, float64(n.n), "", n.key, n.text)
 	}
-	out.Distributions = []Distribution{r.calm.distribution("From the last fault of a trial until all agree", "s", r.Trials).
-		as("from_the_last_fault_of_a_trial_until_all_agree", "From the last fault of a trial until all members agree")}
+	out.Distributions = []Distribution{r.calm.Distribution("From the last fault of a trial until all agree", "s", r.Trials).
+		As("from_the_last_fault_of_a_trial_until_all_agree", "From the last fault of a trial until all members agree")}
 	for _, f := range r.Failed {
-		out.Notes = append(out.Notes, fmt.Sprintf("seed %d: %v", f.Trial.Seed, f.Violation)+replayPrefix+f.replay())
+		out.Notes = append(out.Notes, fmt.Sprintf("seed %d: %v", f.Trial.Seed, f.Violation)+report.ReplayPrefix+f.replay())
 	}
 	for _, d := range r.Deviations[:min(len(r.Deviations), deviationsShown)] {
 		out.Notes = append(out.Notes, d.String())

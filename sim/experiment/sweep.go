@@ -1,277 +1,102 @@
 package experiment
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/json"
-	"errors"
-	"fmt"
+	"context"
 	"io"
-	"slices"
-	"strconv"
-	"strings"
+	"time"
+
+	"serf/sim/experiment/internal/sweep"
 )
 
-// Sweep runs a scenario with every combination of the given parameter values and random seeds.
-// Alternatively, it runs a study, with one point for each run of the study.
-//
-// ParseSweep guarantees that a Sweep has either a scenario or a study, that all values are valid,
-// and that no list contains a value twice. Fields without a meaning for studies are empty in a
-// study.
-type Sweep struct {
-	Scenario string `json:"scenario,omitempty"`
-	Study    string `json:"study,omitempty"`
-	Seeds    string `json:"seeds"` // in the format of ParseSeeds; one seed for a study
-	// Runs and Full are the fields of Setup for a study. Its cluster sizes are in Nodes.
-	Runs int  `json:"runs,omitempty"`
-	Full bool `json:"full,omitempty"`
+// Sweep runs a scenario with every combination of some parameter values and random seeds, or a
+// study in parts. For its fields and methods, see
+// "go doc -all serf/sim/experiment/internal/sweep".
+type Sweep = sweep.Sweep
 
-	Nodes       values `json:"nodes,omitempty"`
-	Profile     values `json:"profile,omitempty"`
-	Loss        values `json:"loss,omitempty"`
-	Latency     values `json:"latency,omitempty"`
-	For         values `json:"for,omitempty"`
-	LatencyTail values `json:"latency-tail,omitempty"`
-	Duplicate   values `json:"duplicate,omitempty"`
-	Reorder     values `json:"reorder,omitempty"`
-	Refuse      values `json:"refuse,omitempty"`
-	PacketLimit values `json:"packet-limit,omitempty"`
-	Skew        values `json:"skew,omitempty"`
-	Zones       values `json:"zones,omitempty"`
-	ZoneLatency values `json:"zone-latency,omitempty"`
-	Faults      values `json:"faults,omitempty"`
-	Set         values `json:"set,omitempty"`
-	Formed      values `json:"formed,omitempty"`
-	NameBytes   values `json:"name-bytes,omitempty"`
-	TagBytes    values `json:"tag-bytes,omitempty"`
-	EventRate   values `json:"event-rate,omitempty"`
-	EventBytes  values `json:"event-bytes,omitempty"`
-	Bandwidth   values `json:"bandwidth,omitempty"`
-	HashiCorp   values `json:"hashicorp,omitempty"`
-	// Charts stores the charts over time of each point, which takes about 50 kB per point.
-	Charts bool `json:"charts,omitempty"`
-
-	scenario Scenario
-	from, to uint64 // random seeds
-	study    *Study // nil for a scenario
-	setup    Setup
-	work     *work // runs of the study; set by Points
-}
-
-// Limits of a sweep.
-const (
-	sweepBytesMax = 1 << 20 // size of the sweep file
-	pointsMax     = 10_000_000
-	valuesMax     = 1000 // values of one parameter
+type (
+	// Shard is one of several equal parts of a sweep.
+	Shard = sweep.Shard
+	// SweepRun runs the points of a shard.
+	SweepRun = sweep.Runner
+	// SweepResult is the result of one point.
+	SweepResult = sweep.Result
+	// SweepFile contains the results of a shard for MergeSweep.
+	SweepFile = sweep.File
 )
-
-// values lists the values of a parameter. In JSON, it is a single value or an array, and each value
-// is a string, a number, true or false.
-type values []string
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (v *values) UnmarshalJSON(b []byte) error {
-	var list []json.RawMessage
-	if err := json.Unmarshal(b, &list); err != nil {
-		list = []json.RawMessage{b}
-	}
-	if len(list) > valuesMax {
-		return fmt.Errorf("%d values for one parameter are more than the limit of %d", len(list), valuesMax)
-	}
-	*v = nil
-	for _, item := range list {
-		var text string
-		var number json.Number
-		var yes bool
-		if json.Unmarshal(item, &text) != nil {
-			switch {
-			case json.Unmarshal(item, &yes) == nil:
-				text = strconv.FormatBool(yes)
-			case json.Unmarshal(item, &number) == nil:
-				text = number.String()
-			default:
-				return fmt.Errorf("%s is not a string, a number, true or false", item)
-			}
-		}
-		*v = append(*v, text)
-	}
-	return nil
-}
-
-// axis is a parameter of a sweep with its values.
-type axis struct {
-	Parameter
-	values *values
-}
-
-// axes returns all parameters in the order in which points are numbered. The last parameter varies
-// fastest, except for the random seed, which varies even faster.
-func (s *Sweep) axes() (list []axis) {
-	for _, p := range allParameters {
-		list = append(list, axis{p, p.of(s)})
-	}
-	return list
-}
-
-// list returns the values of the parameter, or its default if there are none.
-func (a *axis) list() values {
-	if len(*a.values) == 0 {
-		return values{a.Fallback}
-	}
-	return *a.values
-}
 
 // ParseSweep parses a sweep file. Missing parameters have the defaults of the scenario.
-func ParseSweep(r io.Reader) (*Sweep, error) {
-	b, err := io.ReadAll(io.LimitReader(r, sweepBytesMax+1))
-	if err != nil {
-		return nil, fmt.Errorf("experiment: sweep: %w", err)
-	}
-	if len(b) > sweepBytesMax {
-		return nil, fmt.Errorf("experiment: sweep: longer than %d bytes", sweepBytesMax)
-	}
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
-	var s Sweep
-	if err := d.Decode(&s); err != nil {
-		return nil, fmt.Errorf("experiment: sweep: %w; valid fields are scenario, study, seeds, charts, runs, full, %s", err, strings.Join(parameterNames(), ", "))
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("experiment: sweep: unexpected data after the JSON object")
-	}
-	if err := s.complete(); err != nil {
-		return nil, fmt.Errorf("experiment: sweep: %w", err)
-	}
-	return &s, nil
+func ParseSweep(r io.Reader) (*Sweep, error) { return sweep.Parse(r, sweepScenarios) }
+
+// MergeSweep joins the results of all shards to those of a single run of the whole sweep. After an
+// error, the data written to w is not valid.
+func MergeSweep(w io.Writer, files []SweepFile) (*Sweep, error) {
+	return sweep.Merge(w, files, sweepScenarios)
 }
 
-// complete sets defaults and validates the sweep. The error lists all invalid values.
-func (s *Sweep) complete() error {
-	s.Seeds = cmp.Or(s.Seeds, "1")
-	var err error
-	if s.from, s.to, err = ParseSeeds(s.Seeds); err != nil {
-		return fmt.Errorf("seeds: %w", err)
-	}
-	if s.Study != "" {
-		return s.completeStudy()
-	}
-	if s.Runs != 0 || s.Full {
-		return errors.New("runs and full are only for studies; use several seeds for a scenario")
-	}
-	var found bool
-	if s.scenario, found = FindScenario(s.Scenario); !found {
-		return fmt.Errorf("unknown scenario %q; see serfsim list", s.Scenario)
-	}
-	var problems []error
-	points := int64(s.to - s.from + 1)
-	for i, a := range s.axes() {
-		if len(*a.values) == 0 && i < baseParameters {
-			*a.values = values{cmp.Or(a.Fallback, s.scenario.For.String())}
-		}
-		problems = append(problems, a.problems()...)
-		if points *= int64(len(a.list())); points > pointsMax {
-			problems = append(problems, fmt.Errorf("more than %d points", pointsMax))
-			break
-		}
-	}
-	if len(problems) == 0 {
-		problems = append(problems, s.checkTogether())
-	}
-	return errors.Join(problems...)
+// Summarize reads the results of a sweep. It returns an overview, and a report for each combination
+// of parameter values. For a study, it returns only the study's report.
+func Summarize(r io.Reader) (overview *Report, reports []*Report, err error) {
+	return sweep.Summarize(r, sweepScenarios)
 }
 
-// checkedMax is the maximum number of combinations that are checked before a sweep starts. Points
-// of others report the error themselves.
-const checkedMax = 100
+// ParseSeeds parses one random seed, such as "3", or an inclusive range, such as "1..200".
+func ParseSeeds(s string) (from, to uint64, err error) { return sweep.ParseSeeds(s) }
 
-// checkTogether returns an error if a combination of values makes no sense.
-func (s *Sweep) checkTogether() error {
-	if len(s.Faults)+len(s.Zones)+len(s.Set)+len(s.EventBytes) == 0 {
-		return nil
-	}
-	for i := range min(checkedMax, s.combinations()) {
-		p := s.params(i * s.seeds())
-		if err := p.Check(); err != nil {
-			return err
-		}
-	}
-	return nil
+// ParseShard parses a shard in the form "2/8".
+func ParseShard(s string) (Shard, error) { return sweep.ParseShard(s) }
+
+// ShardFromEnvironment returns the shard for the current array job of a scheduler. of is the number
+// of shards; if it is 0, the scheduler must provide the number. lookup is os.LookupEnv.
+func ShardFromEnvironment(of int, lookup func(name string) (string, bool)) (Shard, error) {
+	return sweep.ShardFromEnvironment(of, lookup)
 }
 
-// problemsMax is the maximum number of invalid values reported for one parameter.
-const problemsMax = 10
-
-// problems returns an error for each invalid value, up to problemsMax.
-func (a *axis) problems() (found []error) {
-	var p Params
-	for k, v := range *a.values {
-		err := a.Set(&p, v)
-		if err == nil && slices.Contains((*a.values)[:k], v) {
-			err = fmt.Errorf("%q is listed twice", v)
-		}
-		if err == nil {
-			continue
-		}
-		if len(found) == problemsMax {
-			return append(found, fmt.Errorf("%s: more invalid values", a.Name))
-		}
-		found = append(found, fmt.Errorf("%s: %w", a.Name, err))
-	}
-	return found
+var sweepScenarios = &sweep.Scenarios{
+	Parameters: sweepParameters(),
+	Find: func(name string) (sweep.Scenario, bool) {
+		s, found := FindScenario(name)
+		return swept{s}, found
+	},
 }
 
-// Points returns the number of runs in the sweep. For a study, the first call plans the runs.
-func (s *Sweep) Points() int {
-	if s.study != nil {
-		if s.work == nil {
-			s.work = s.study.plan(s.setup)
+func sweepParameters() (list []sweep.Parameter) {
+	for i, p := range allParameters {
+		one := sweep.Parameter{Name: p.Name, Fallback: p.Fallback, Basic: i < baseParameters, Unit: p.unit}
+		one.Check = func(value string) error { return p.Set(new(Params), value) }
+		if p.x != nil {
+			one.X = func(value string) float64 {
+				var params Params
+				p.setValid(&params, value)
+				return p.x(&params)
+			}
 		}
-		return len(s.work.jobs)
-	}
-	return s.combinations() * s.seeds()
-}
-
-func (s *Sweep) seeds() int { return int(s.to - s.from + 1) }
-
-func (s *Sweep) combinations() int {
-	n := 1
-	for _, a := range s.axes() {
-		n *= len(a.list())
-	}
-	return n
-}
-
-// combination returns the values of combination i in the order of axes.
-func (s *Sweep) combination(i int) []string {
-	axes := s.axes()
-	list := make([]string, len(axes))
-	for k := len(axes) - 1; k >= 0; k-- {
-		v := axes[k].list()
-		list[k], i = v[i%len(v)], i/len(v)
+		list = append(list, one)
 	}
 	return list
 }
 
-// params returns the parameters of point i.
-func (s *Sweep) params(i int) Params {
-	p := Params{Seed: s.from + uint64(i%s.seeds()), Charts: s.Charts, Formed: !s.scenario.Forms}
-	list := s.combination(i / s.seeds())
-	for k, a := range s.axes() {
-		if err := a.Set(&p, list[k]); err != nil {
-			panic("experiment: sweep: " + err.Error()) // complete has validated the values
-		}
+// setValid sets a value that the sweep has checked.
+func (p *Parameter) setValid(params *Params, value string) {
+	if err := p.Set(params, value); err != nil {
+		panic("experiment: sweep: " + err.Error())
 	}
-	return p
 }
 
-// variant names combination i by those parameters that have several values.
-func (s *Sweep) variant(i int) string {
-	var words []string
-	list := s.combination(i)
-	for k, a := range s.axes() {
-		if len(a.list()) > 1 {
-			words = append(words, a.Name+" "+list[k])
-		}
+// swept is a scenario as a sweep.Scenario.
+type swept struct{ scenario Scenario }
+
+func (s swept) Duration() time.Duration       { return s.scenario.For }
+func (s swept) Check(p sweep.Point) error     { return s.params(p).Check() }
+func (s swept) Describe(p sweep.Point) string { return s.params(p).cluster() }
+
+func (s swept) Run(ctx context.Context, p sweep.Point) (*Report, error) {
+	return s.scenario.Run(ctx, *s.params(p))
+}
+
+func (s swept) params(point sweep.Point) *Params {
+	p := &Params{Seed: point.Seed, Charts: point.Charts, Formed: !s.scenario.Forms}
+	for i, value := range point.Values {
+		allParameters[i].setValid(p, value)
 	}
-	return strings.Join(words, ", ")
+	return p
 }

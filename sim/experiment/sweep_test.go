@@ -3,13 +3,13 @@ package experiment
 import (
 	"bytes"
 	"context"
-	"errors"
+	"encoding/json"
 	"fmt"
-	"math"
 	"strings"
 	"testing"
+	"time"
 
-	"go.uber.org/goleak"
+	"serf/sim/testutil"
 )
 
 const smallSweep = `{"scenario": "event", "seeds": "3..4", "nodes": [5, 8], "loss": ["0%", 0.05, "20%"], "for": "30s"}`
@@ -23,152 +23,15 @@ func parseSweep(t *testing.T, text string) *Sweep {
 	return s
 }
 
-// sweep runs one shard of the sweep in text from the beginning.
-func sweep(t *testing.T, text string, shard Shard, workers int) []byte {
+// runSweep returns the results of the sweep in text.
+func runSweep(t *testing.T, text string) []byte {
 	t.Helper()
-	s := parseSweep(t, text)
 	var b bytes.Buffer
-	run := SweepRun{Sweep: s, Shard: shard, Workers: workers}
+	run := SweepRun{Sweep: parseSweep(t, text), Workers: 2}
 	if done, err := run.Run(context.Background(), &b); err != nil || done != run.Points() {
 		t.Fatalf("%d points, %v", done, err)
 	}
 	return b.Bytes()
-}
-
-// parts runs all shards.
-func parts(t *testing.T, text string, of int) (files []SweepFile) {
-	t.Helper()
-	for i := range of {
-		shard := Shard{i + 1, of}
-		files = append(files, SweepFile{"part" + shard.String(), bytes.NewReader(sweep(t, text, shard, 2))})
-	}
-	return files
-}
-
-func TestMergedShardsHaveTheSameBytes(t *testing.T) {
-	defer goleak.VerifyNone(t)
-	whole := sweep(t, smallSweep, Shard{}, 1)
-	if n := bytes.Count(whole, []byte("\n")); n != 13 {
-		t.Fatalf("%d lines", n)
-	}
-	for _, of := range []int{1, 5, 20} { // with 20 shards, some have no points
-		files := parts(t, smallSweep, of)
-		files[0], files[of-1] = files[of-1], files[0]
-		var merged bytes.Buffer
-		if _, err := MergeSweep(&merged, files); err != nil {
-			t.Fatalf("%d shards: %v", of, err)
-		}
-		if !bytes.Equal(merged.Bytes(), whole) {
-			t.Errorf("%d shards: the merged results differ", of)
-		}
-	}
-}
-
-func TestMergeRejectsIncompleteSweeps(t *testing.T) {
-	read := func(shard string, text string) SweepFile {
-		s, err := ParseShard(shard)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return SweepFile{"f" + shard, bytes.NewReader(sweep(t, text, s, 1))}
-	}
-	torn := func(f SweepFile, keep func(b []byte) []byte) SweepFile {
-		var b bytes.Buffer
-		_, _ = b.ReadFrom(f.R) // reads from memory and cannot fail
-		return SweepFile{f.Name, bytes.NewReader(keep(b.Bytes()))}
-	}
-	other := strings.Replace(smallSweep, "3..4", "3..5", 1)
-	for _, test := range []struct {
-		want  string
-		files []SweepFile
-	}{
-		{"no files to merge", nil},
-		{"missing shard 1/3, 3/3: run the sweep with -shard 1/3", []SweepFile{read("2/3", smallSweep)}},
-		{"f1/2 and f1/2 are both shard 1/2", []SweepFile{read("1/2", smallSweep), read("1/2", smallSweep)}},
-		{"f1/2 is shard 1/2 and f2/3 is shard 2/3: they overlap", []SweepFile{read("1/2", smallSweep), read("2/3", smallSweep)}},
-		{"f1/2 and f2/2 belong to different sweeps", []SweepFile{read("1/2", smallSweep), read("2/2", other)}},
-		{"f2/2: shard 2/2 is incomplete, point 11 is missing", []SweepFile{
-			read("1/2", smallSweep), torn(read("2/2", smallSweep), func(b []byte) []byte { return b[:len(b)-5] })}},
-		{"f1/1: expected the result of point 0", []SweepFile{
-			torn(read("1/1", smallSweep), func(b []byte) []byte {
-				lines := bytes.SplitAfter(b, []byte("\n"))
-				return append(lines[0], lines[2]...)
-			})}},
-		{"f1/1: unexpected data", []SweepFile{torn(read("1/1", smallSweep), func(b []byte) []byte { return append(b, "x\n"...) })}},
-		{"not a file with sweep results", []SweepFile{{"x", strings.NewReader("hello\n")}}},
-	} {
-		if _, err := MergeSweep(&bytes.Buffer{}, test.files); err == nil || !strings.Contains(err.Error(), test.want) {
-			t.Errorf("got %v, want %q", err, test.want)
-		}
-	}
-}
-
-func TestSweepResumesAfterCompletedPoints(t *testing.T) {
-	s := parseSweep(t, smallSweep)
-	shard := Shard{2, 2}
-	whole := sweep(t, smallSweep, shard, 1)
-	head := bytes.IndexByte(whole, '\n') + 1
-	first := head + bytes.IndexByte(whole[head:], '\n') + 1
-	for _, keep := range []int{0, head - 1, head, first - 1, first, first + 3, len(whole) - 1, len(whole)} {
-		there := bytes.Clone(whole[:keep])
-		done, size, err := s.Done(bytes.NewReader(there), shard)
-		if err != nil {
-			t.Fatalf("with %d bytes: %v", keep, err)
-		}
-		b := bytes.NewBuffer(there[:size])
-		run := SweepRun{Sweep: s, Shard: shard, Skip: done}
-		if _, err := run.Run(context.Background(), b); err != nil {
-			t.Fatal(err)
-		}
-		if !bytes.Equal(b.Bytes(), whole) {
-			t.Fatalf("resumed after %d of %d bytes, the results differ", keep, len(whole))
-		}
-	}
-	if _, _, err := s.Done(strings.NewReader("a text file without a newline"), shard); err == nil {
-		t.Error("an unrelated file would be overwritten")
-	}
-	if _, _, err := s.Done(bytes.NewReader(whole), Shard{1, 2}); err == nil || !strings.Contains(err.Error(), "another sweep or shard") {
-		t.Errorf("results of another shard: %v", err)
-	}
-}
-
-// stopper cancels a context when the second line is written.
-type stopper struct {
-	bytes.Buffer
-	stop func()
-}
-
-func (s *stopper) Write(b []byte) (int, error) {
-	if s.Len() > 0 {
-		s.stop()
-	}
-	return s.Buffer.Write(b)
-}
-
-func TestInterruptedSweepKeepsWholeLines(t *testing.T) {
-	defer goleak.VerifyNone(t)
-	ctx, stop := context.WithCancel(context.Background())
-	w := &stopper{stop: stop}
-	run := SweepRun{Sweep: parseSweep(t, smallSweep), Workers: 3}
-	done, err := run.Run(ctx, w)
-	if err != nil || done < 1 || done == run.Points() {
-		t.Fatalf("%d of %d points, %v", done, run.Points(), err)
-	}
-	if n := bytes.Count(w.Bytes(), []byte("\n")); n != done+1 || !bytes.HasPrefix(sweep(t, smallSweep, Shard{}, 1), w.Bytes()) {
-		t.Errorf("%d lines after %d points, or not the first ones", n, done)
-	}
-}
-
-type full struct{}
-
-func (full) Write([]byte) (int, error) { return 0, errors.New("disk full") }
-
-func TestSweepEndsAfterWriteError(t *testing.T) {
-	defer goleak.VerifyNone(t)
-	run := SweepRun{Sweep: parseSweep(t, smallSweep), Skip: 1, Workers: 2}
-	if _, err := run.Run(context.Background(), full{}); err == nil || !strings.Contains(err.Error(), "disk full") {
-		t.Errorf("got %v", err)
-	}
 }
 
 func TestInvalidSweepFilesAreRejected(t *testing.T) {
@@ -196,7 +59,7 @@ func TestInvalidSweepFilesAreRejected(t *testing.T) {
 }
 
 func TestFailedPointsAreReported(t *testing.T) {
-	b := sweep(t, `{"scenario": "crash", "nodes": 4, "latency": "5m", "for": "1m", "formed": false}`, Shard{}, 1)
+	b := runSweep(t, `{"scenario": "crash", "nodes": 4, "latency": "5m", "for": "1m", "formed": false}`)
 	if !strings.Contains(string(b), `"error":"experiment: the cluster did not form`) {
 		t.Fatalf("%s", b)
 	}
@@ -207,7 +70,7 @@ func TestFailedPointsAreReported(t *testing.T) {
 }
 
 func TestSummaryHasTheMeanOfAllSeeds(t *testing.T) {
-	b := sweep(t, smallSweep, Shard{}, 2)
+	b := runSweep(t, smallSweep)
 	overview, reports, err := Summarize(bytes.NewReader(b))
 	if err != nil {
 		t.Fatal(err)
@@ -217,8 +80,7 @@ func TestSummaryHasTheMeanOfAllSeeds(t *testing.T) {
 	}
 	sum := 0.0
 	for seed := range uint64(2) {
-		p := parseSweep(t, smallSweep).params(10)
-		p.Seed = 3 + seed
+		p := Params{Seed: 3 + seed, Nodes: 8, Loss: 0.2, For: 30 * time.Second, Profile: "lan", Latency: time.Millisecond, Formed: true}
 		r, err := runEvent(context.Background(), p)
 		if err != nil {
 			t.Fatal(err)
@@ -237,12 +99,75 @@ func TestSummaryHasTheMeanOfAllSeeds(t *testing.T) {
 	}
 }
 
-func TestSummaryIgnoresUnmeasuredValues(t *testing.T) {
-	s := summary{figures: make(map[string]*sample)}
-	for _, v := range []float64{math.NaN(), 2, 4} {
-		s.add(&SweepResult{Found: &Report{Figures: []Figure{{Name: "n", Value: v}}}})
+func TestInvalidStudySweepsAreRejected(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"study": "none"}`:                           `unknown study "none"; see serfsim list`,
+		`{"study": "storm", "scenario": "crash"}`:     "a scenario or a study, not both",
+		`{"study": "storm", "seeds": "1..3"}`:         "a study takes one seed",
+		`{"study": "storm", "loss": "1%"}`:            "loss: not supported for studies",
+		`{"study": "storm", "nodes": [3]}`:            "cluster size 3 is not between 4 and 100000",
+		`{"study": "storm", "nodes": ["x"]}`:          `nodes: "x" is not a number`,
+		`{"study": "lifeguard", "runs": 101}`:         "101 runs are not between 0 and 100",
+		`{"study": "storm", "charts": true}`:          "charts: not supported for studies",
+		`{"scenario": "crash", "runs": 3}`:            "runs and full are only for studies",
+		`{"scenario": "crash", "faults": ["melt"]}`:   `faults: unknown fault "melt"`,
+		`{"scenario": "crash", "zones": [2, 1000]}`:   `zones: "1000" is not between 0 and 100`,
+		`{"scenario": "crash", "loss": 0, "wind": 1}`: "valid fields are scenario, study, seeds, charts, runs, full, nodes, profile",
+	} {
+		if _, err := ParseSweep(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
 	}
-	if f := s.figure(s.first.Figures[0]); f.Value != 3 {
-		t.Errorf("the mean is %v, want 3", f.Value)
+}
+
+func TestSweepsCanVaryFaultsAndNetworks(t *testing.T) {
+	text := `{"scenario": "faults", "nodes": 10, "for": "40s", "zones": [1, 2], "faults": ["slow hosts=30%", "freeze for=20s; late"]}`
+	_, reports, err := Summarize(bytes.NewReader(runSweep(t, text)))
+	if err != nil || len(reports) != 4 {
+		t.Fatalf("%d reports, %v", len(reports), err)
 	}
+	if got, want := reports[3].Variant, "zones 2, faults freeze for=20s; late"; got != want {
+		t.Errorf("variant %q, want %q", got, want)
+	}
+	if !strings.Contains(reports[3].Setting, "2 zones with 20ms more latency between them, faults: freeze hosts=1 for=20s; late hosts=1 for=30s delay=200ms") {
+		t.Errorf("setting %q", reports[3].Setting)
+	}
+}
+
+// FuzzParseSweep checks the parser of sweep files. Accepted sweeps have valid points and do not
+// change when they are formatted and parsed again. The memory limit allows for an error of about a
+// hundred bytes for each value of two bytes.
+func FuzzParseSweep(f *testing.F) {
+	for _, text := range []string{
+		`{"scenario":"crash","seeds":"1..3","nodes":[10,"20"],"loss":["1%",0.5],"latency":"2ms","for":"10m","profile":["lan","wan"],"charts":true}`,
+		`{"scenario":"crash","nodes":[` + strings.Repeat("1,", 2000) + `1]}`, `{"scenario":"crash","nodes":null,"loss":[null]}`, `{"scenario":"none"}`,
+		`{"scenario":"crash","nodes":[` + strings.Repeat("10,", 900) + `10]}`, `{"scenario":"crash","seeds":"0..4294967295","loss":[0,0.1]}`, `{} {}`, `[]`,
+		`{"study":"storm","nodes":[100,"1000"],"runs":3}`, `{"study":"lifeguard","full":true,"runs":2,"seeds":"7"}`, `{"study":"swim","loss":"1%"}`,
+	} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		var s *Sweep
+		var err error
+		testutil.CheckMemoryLimit(t, len(text), 256*len(text)+512<<10, func() { s, err = ParseSweep(strings.NewReader(text)) })
+		if err != nil {
+			return
+		}
+		// Planning a study can create several hundred thousand runs. TestStudiesFitInASweep covers
+		// it.
+		if s.Study == "" && (s.Points() < 1 || s.Points() > 10_000_000) {
+			t.Fatalf("%s: %d points", text, s.Points())
+		}
+		b, err := json.Marshal(s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		again, err := ParseSweep(bytes.NewReader(b))
+		if err != nil {
+			t.Fatalf("%s became %s: %v", text, b, err)
+		}
+		if twice, err := json.Marshal(again); err != nil || !bytes.Equal(twice, b) || s.Study == "" && again.Points() != s.Points() {
+			t.Fatalf("%s became %s, then %s, %v", text, b, twice, err)
+		}
+	})
 }

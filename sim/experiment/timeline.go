@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/eventbus"
 	"serf/sim"
 	"serf/sim/chart"
@@ -178,14 +180,12 @@ func (t *timeline) fill(r *Report) {
 	r.Bands = append(r.Bands, t.bands())
 }
 
-var timeAxis = chart.Axis{Label: "time", Unit: "s"}
-
 func (t *timeline) agreement() chart.Chart {
 	s := chart.Series{Name: "agreement"}
 	for _, l := range t.observations {
 		s.Points = append(s.Points, chart.Point{X: l.at.Seconds(), Y: 100 * l.agreed})
 	}
-	return chart.Chart{Key: "convergence", Title: "Convergence", X: timeAxis, Y: chart.Axis{Label: "correct entries in the member lists", Unit: "%", Free: true},
+	return chart.Chart{Key: "convergence", Title: "Convergence", X: report.TimeAxis, Y: chart.Axis{Label: "correct entries in the member lists", Unit: "%", Free: true},
 		Series: []chart.Series{s}, Note: fmt.Sprintf("An entry is correct if it shows a running member as alive, or another one as not alive. Observed every %v; shorter changes may be missing.", t.step)}
 }
 
@@ -202,7 +202,7 @@ func (t *timeline) traffic() chart.Chart {
 		packets.Points = append(packets.Points, chart.Point{X: x, Y: float64(b.counts.WireBytes-a.counts.WireBytes) / each})
 		streams.Points = append(streams.Points, chart.Point{X: x, Y: float64(b.counts.WireStreamBytes-a.counts.WireStreamBytes) / each})
 	}
-	return chart.Chart{Key: "bandwidth", Title: "Bandwidth", X: timeAxis, Y: chart.Axis{Label: "sent by each member", Unit: "B/s"},
+	return chart.Chart{Key: "bandwidth", Title: "Bandwidth", X: report.TimeAxis, Y: chart.Axis{Label: "sent by each member", Unit: "B/s"},
 		Series: []chart.Series{packets, streams}, Note: "Packets include IP and UDP headers, streams do not. Both are compressed and encrypted."}
 }
 
@@ -211,12 +211,12 @@ func (t *timeline) falsePositives() chart.Chart {
 	for _, l := range t.observations {
 		s.Points = append(s.Points, chart.Point{X: l.at.Seconds(), Y: float64(l.counts.Accused - t.observations[0].counts.Accused)})
 	}
-	return chart.Chart{Key: "false_positives", Title: "False positives", X: timeAxis, Y: chart.Axis{Label: "reports of running members as failed"}, Steps: true,
+	return chart.Chart{Key: "false_positives", Title: "False positives", X: report.TimeAxis, Y: chart.Axis{Label: "reports of running members as failed"}, Steps: true,
 		Series: []chart.Series{s}, Note: "Includes members that run but cannot be reached."}
 }
 
 func (t *timeline) bands() chart.Bands {
-	d := chart.Bands{Key: "members", Title: "Members over time", X: timeAxis, End: t.observations[len(t.observations)-1].at.Seconds(), Levels: aliveLevels, Mark: "down or affected by a fault",
+	d := chart.Bands{Key: "members", Title: "Members over time", X: report.TimeAxis, End: t.observations[len(t.observations)-1].at.Seconds(), Levels: aliveLevels, Mark: "down or affected by a fault",
 		Note: "One row for each member. The colour shows for how many of the other members it is alive."}
 	for k, i := range t.rows {
 		row := chart.Row{Name: t.world.Name(i)}

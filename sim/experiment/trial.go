@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"serf/sim/experiment/internal/harness"
+
 	"serf/membership"
 	"serf/sim"
 )
@@ -258,7 +260,7 @@ func (t *Trial) options() sim.Options {
 	o := sim.Options{Seed: t.Seed, Hosts: t.Hosts, Network: t.Network, Cluster: &c, Direct: t.Direct, Shared: t.Shared, Skew: t.Skew}
 	o.StartupOf = func(host int) sim.Startup { return t.Startups[host] }
 	if t.Encrypted {
-		o.Key = scenarioKey
+		o.Key = harness.Key
 	}
 	if slices.ContainsFunc(t.Startups, func(s sim.Startup) bool { return s.RetryJoin }) {
 		for i := range min(seedHosts, t.Hosts) {

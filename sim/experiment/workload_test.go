@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/experiment/internal/report"
+
 	"serf/sim"
 )
 
@@ -13,7 +15,7 @@ import (
 func withOptions(options ...string) (Params, error) {
 	p := Params{Nodes: 21, Seed: 1, For: time.Minute, Profile: "lan", Latency: time.Millisecond, Formed: true}
 	for pair := range slices.Chunk(options, 2) {
-		if err := allParameters[slices.Index(parameterNames(), pair[0])].Set(&p, pair[1]); err != nil {
+		if err := allParameters[slices.IndexFunc(allParameters, func(p Parameter) bool { return p.Name == pair[0] })].Set(&p, pair[1]); err != nil {
 			return p, err
 		}
 	}
@@ -46,8 +48,8 @@ func TestNamesTagsAndPayloadsHaveTheirSizes(t *testing.T) {
 func TestLargestSizesWork(t *testing.T) {
 	largest := []string{"name-bytes", "128", "tag-bytes", "400", "event-bytes", "448", "event-rate", "1", "faults", "return"}
 	for key, s := range map[string]Scenario{"changes": tagsScenario, "events": eventScenario} {
-		if r := runWithOptions(t, s, largest...); r.figureByKey(key).Value != 4 || len(r.Notes) > 0 {
-			t.Errorf("%s: %v, want 4; notes: %q", key, r.figureByKey(key).Value, r.Notes)
+		if r := runWithOptions(t, s, largest...); figureByKey(r, key).Value != 4 || len(r.Notes) > 0 {
+			t.Errorf("%s: %v, want 4; notes: %q", key, figureByKey(r, key).Value, r.Notes)
 		}
 	}
 }
@@ -76,7 +78,7 @@ func TestInvalidWorkloadsAndZonesAreRejected(t *testing.T) {
 
 func TestSilentHostsTakeLongerThanCrashes(t *testing.T) {
 	first := func(s Scenario, hashiCorp string) float64 {
-		return runWithOptions(t, s, "for", "5m", "hashicorp", hashiCorp).figureByKey("first_report").Value
+		return figureByKey(runWithOptions(t, s, "for", "5m", "hashicorp", hashiCorp), "first_report").Value
 	}
 	crash, silent, theirs := first(crashScenario, "0"), first(powerOffScenario, "0"), first(crashScenario, "100%")
 	if !(silent > crash+2 && theirs > crash+2) {
@@ -89,9 +91,9 @@ func TestStoppedMembersAreCounted(t *testing.T) {
 		"kill hosts=10%": 2, "power-off zone=2": 7, "crash zone=3 hosts=2": 2, "replace zone=1 for=5s every=25s": 21,
 	} {
 		r := runWithOptions(t, faultsScenario, "zones", "3", "faults", faults)
-		first, last := r.figureByKey("stopped_first_report").Value, r.figureByKey("stopped_last_report").Value
-		if r.figureByKey("affected").Value != want || r.figureByKey("stopped_members").Value != want ||
-			!(0 < first && first < last) || r.figure(noAgreement).Name != "" {
+		first, last := figureByKey(r, "stopped_first_report").Value, figureByKey(r, "stopped_last_report").Value
+		if figureByKey(r, "affected").Value != want || figureByKey(r, "stopped_members").Value != want ||
+			!(0 < first && first < last) || report.Find(r, noAgreement).Name != "" {
 			t.Errorf("%s: want %v members in %+v", faults, want, r.Figures)
 		}
 	}
@@ -106,10 +108,10 @@ func TestLinkBetweenTwoZonesSparesTheThird(t *testing.T) {
 	var fault string
 	p.Trace = func(c *sim.Change) { fault += c.Fault }
 	r := runScenario(t, runFaults, p)
-	if !strings.HasSuffix(fault, " to [7 8 9 10 11 12 13]") || r.figureByKey("failed_members").Value != 0 {
+	if !strings.HasSuffix(fault, " to [7 8 9 10 11 12 13]") || figureByKey(r, "failed_members").Value != 0 {
 		t.Errorf("fault %q, figures %+v", fault, r.Figures)
 	}
-	if r := runWithOptions(t, faultsScenario, "zones", "3", "faults", "partition zone=1"); r.figureByKey("failed_members").Value != 21 {
+	if r := runWithOptions(t, faultsScenario, "zones", "3", "faults", "partition zone=1"); figureByKey(r, "failed_members").Value != 21 {
 		t.Errorf("without to-zone: %+v", r.Figures)
 	}
 }
@@ -117,7 +119,7 @@ func TestLinkBetweenTwoZonesSparesTheThird(t *testing.T) {
 func TestBandwidthLimitsTraffic(t *testing.T) {
 	sent := func(bandwidth string) float64 {
 		r := runWithOptions(t, idleScenario, "for", "10s", "event-rate", "50", "event-bytes", "400", "bandwidth", bandwidth)
-		return r.figureByKey("packet_bytes").Value
+		return figureByKey(r, "packet_bytes").Value
 	}
 	if free, limited := sent("0"), sent("100kbit"); free < 25_000 || limited > 13_000 {
 		t.Errorf("%v B/s without a limit, %v B/s with 12,500 B/s", free, limited)

@@ -1,0 +1,217 @@
+package sweep
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"serf/sim/experiment/internal/report"
+
+	"serf/sim/chart"
+)
+
+// summary collects the results of one combination for all random seeds.
+type summary struct {
+	first         *report.Report  // of the first seed with a result
+	order         []report.Figure // the first figure of each name; seeds may have different figures
+	seeds, failed int
+	failure       string
+	figures       map[string]*report.Sample
+	distributions map[string]*pool
+}
+
+// pool collects the values of one distribution for all random seeds.
+type pool struct {
+	report.Sample
+	count, of int
+}
+
+// Summarize reads the results of a sweep. It returns a report for each combination of parameter
+// values, with the mean over all random seeds. The overview has charts of the figures by parameter.
+// Combinations without results are omitted. For a study, Summarize returns the study's report and
+// no overview.
+func Summarize(r io.Reader, known *Scenarios) (overview *report.Report, reports []*report.Report, err error) {
+	lines := newLineReader(r)
+	sweep, _, err := lines.readHeader(known)
+	if err != nil {
+		return nil, nil, fmt.Errorf("experiment: sweep: %w", err)
+	}
+	if sweep.study != nil {
+		r, err := sweep.summarizeStudy(lines)
+		if err != nil {
+			return nil, nil, err
+		}
+		return nil, []*report.Report{r}, nil
+	}
+	found := make([]*summary, sweep.combinations())
+	for {
+		result, err := lines.decode(sweep.Points())
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		i := result.Point / sweep.seeds()
+		if found[i] == nil {
+			found[i] = &summary{figures: make(map[string]*report.Sample), distributions: make(map[string]*pool)}
+		}
+		found[i].add(&result)
+	}
+	for i, s := range found {
+		if s != nil {
+			reports = append(reports, s.report(sweep, i))
+		}
+	}
+	return sweep.overview(found), reports, nil
+}
+
+func (s *summary) add(r *Result) {
+	s.seeds++
+	if r.Found == nil {
+		s.failed++
+		s.failure = fmt.Sprintf("seed %d: %s", r.Seed, r.Error)
+		return
+	}
+	if s.first == nil {
+		s.first = r.Found
+	}
+	for _, f := range r.Found.Figures {
+		if s.figures[f.Name] == nil {
+			s.figures[f.Name] = &report.Sample{}
+			s.order = append(s.order, f)
+		}
+		if f.Measured() {
+			s.figures[f.Name].Add(f.Value)
+		}
+	}
+	for _, d := range r.Found.Distributions {
+		p := s.distributions[d.Name]
+		if p == nil {
+			p = &pool{}
+			s.distributions[d.Name] = p
+		}
+		p.Values = append(p.Values, d.Values...)
+		p.count, p.of = p.count+d.Count, p.of+d.Of
+	}
+}
+
+// report returns the report for combination i.
+func (s *summary) report(sweep *Sweep, i int) *report.Report {
+	p := sweep.point(i * sweep.seeds())
+	out := &report.Report{Name: sweep.Scenario, Title: sweep.Scenario, Variant: sweep.variant(i),
+		Setting: fmt.Sprintf("%s, %d seeds of %s", sweep.scenario.Describe(p), s.seeds, sweep.Seeds)}
+	if s.failed > 0 {
+		out.Notes = append(out.Notes, fmt.Sprintf("%d of %d seeds failed; %s", s.failed, s.seeds, s.failure))
+	}
+	if s.first == nil {
+		return out
+	}
+	out.Title, out.Charts, out.Bands = s.first.Title, s.first.Charts, s.first.Bands
+	out.Notes = append(out.Notes, s.first.Notes...)
+	if len(out.Charts) > 0 {
+		out.Notes = append(out.Notes, fmt.Sprintf("Charts over time show the first seed. Figures are the mean of %d seeds.", s.seeds-s.failed))
+	}
+	for _, f := range s.order {
+		out.Figures = append(out.Figures, s.figure(f))
+	}
+	for _, d := range s.first.Distributions {
+		pool := s.distributions[d.Name]
+		all := pool.Distribution(d.Name, d.Unit, pool.of).As(d.Key, d.Text)
+		all.Count, all.Of = pool.count, pool.of
+		out.Distributions = append(out.Distributions, all)
+	}
+	return out
+}
+
+// figure returns the mean over all seeds that measured f. With a single seed, it returns f itself.
+func (s *summary) figure(f report.Figure) report.Figure {
+	if len(s.figures[f.Name].Values) < 2 && f.Measured() {
+		return f
+	}
+	return s.figures[f.Name].Figure(f.Name, f.Unit).As(f.Key, f.Text).Expect(f.Expected, f.Source)
+}
+
+// overview draws each figure by the parameter with the most values. Each combination of the other
+// parameters is a line.
+func (s *Sweep) overview(found []*summary) *report.Report {
+	out := &report.Report{Name: "sweep", Title: "Sweep of " + s.Scenario, Setting: fmt.Sprintf("%d combinations, seeds %s", s.combinations(), s.Seeds)}
+	along := -1
+	axes := s.axes()
+	for k, a := range axes {
+		if n := len(a.list()); a.X != nil && n > 1 && (along < 0 || n > len(axes[along].list())) {
+			along = k
+		}
+	}
+	if along < 0 {
+		return out
+	}
+	for i, sum := range found {
+		if sum == nil || sum.first == nil {
+			continue
+		}
+		x := axes[along].X(s.combination(i)[along])
+		for _, f := range sum.order {
+			if f := sum.figure(f); f.Measured() {
+				plot(out, axes[along].Parameter, s.others(i, along), x, f)
+			}
+		}
+	}
+	for i := range out.Charts {
+		out.Charts[i].X.Log = spansFactor(out.Charts[i].Series, 8)
+	}
+	return out
+}
+
+// others names the values of combination i, except for the parameter with index but.
+func (s *Sweep) others(i, but int) string {
+	name := ""
+	list := s.combination(i)
+	for k, a := range s.axes() {
+		if k != but && len(a.list()) > 1 {
+			name += ", " + a.Name + " " + list[k]
+		}
+	}
+	if name == "" {
+		return "mean"
+	}
+	return name[2:]
+}
+
+// plot adds a value to the chart of its figure.
+func plot(r *report.Report, along *Parameter, series string, x float64, f report.Figure) {
+	k := slices.IndexFunc(r.Charts, func(c chart.Chart) bool { return c.Title == f.Label() })
+	if k < 0 {
+		k = len(r.Charts)
+		r.Charts = append(r.Charts, chart.Chart{Key: f.Key, Title: f.Label(), X: chart.Axis{Label: along.Name, Unit: along.Unit}, Y: chart.Axis{Label: "mean", Unit: f.Unit}})
+	}
+	c := &r.Charts[k]
+	j := slices.IndexFunc(c.Series, func(s chart.Series) bool { return s.Name == series })
+	if j < 0 {
+		j = len(c.Series)
+		c.Series = append(c.Series, chart.Series{Name: series})
+	}
+	points := &c.Series[j].Points
+	at, _ := slices.BinarySearchFunc(*points, x, func(p chart.Point, x float64) int { return cmp.Compare(p.X, x) })
+	*points = slices.Insert(*points, at, chart.Point{X: x, Y: f.Value, Low: f.Low, High: f.High})
+}
+
+// spansFactor reports whether all X values are positive and the largest is at least factor times
+// the smallest.
+func spansFactor(list []chart.Series, factor float64) bool {
+	low, high := 0.0, 0.0
+	for _, s := range list {
+		for _, p := range s.Points {
+			if p.X <= 0 {
+				return false
+			}
+			if low == 0 || p.X < low {
+				low = p.X
+			}
+			high = max(high, p.X)
+		}
+	}
+	return low > 0 && high >= factor*low
+}

@@ -1,0 +1,64 @@
+package experiment
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+)
+
+func TestChartsShowACrashAndDoNotChangeTheRun(t *testing.T) {
+	p := Params{Nodes: 12, Seed: 5, For: 2 * time.Minute, Profile: "lan", Loss: 0.02, Latency: time.Millisecond}
+	plain, err := runCrash(context.Background(), p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.Charts = true
+	r, err := runCrash(context.Background(), p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Hash != plain.Hash {
+		t.Error("charts changed the run")
+	}
+	if len(plain.Charts)+len(plain.Bands) > 0 || len(r.Charts) != 3 || len(r.Bands) != 1 {
+		t.Fatalf("%d charts and %d bands, and %d and %d without Charts", len(r.Charts), len(r.Bands), len(plain.Charts), len(plain.Bands))
+	}
+	least := 100.0
+	for _, point := range r.Charts[0].Series[0].Points {
+		least = min(least, point.Y)
+	}
+	if least < 80 || least >= 100 {
+		t.Errorf("the minimum of correct entries is %v %%, want 80 to 100 %%", least)
+	}
+	victim := r.Bands[0].Rows[1]
+	if len(victim.Marks) == 0 {
+		t.Fatalf("the crash of %s is not marked", victim.Name)
+	}
+	down := victim.Marks[0]
+	for _, s := range victim.Spans {
+		if s.Level == 4 && s.From > down.From+2 && s.From < down.To {
+			return
+		}
+	}
+	t.Errorf("%s was down from %v to %v, but its spans are %v", victim.Name, down.From, down.To, victim.Spans)
+}
+
+func TestTimelineIsBounded(t *testing.T) {
+	testutil.Long(t)
+	p := Params{Nodes: 130, Seed: 5, For: 10 * time.Minute, Profile: "lan", Latency: time.Millisecond, Charts: true}
+	r, err := runIdle(context.Background(), p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := len(r.Charts[0].Series[0].Points); n > observationsMax+1 || n < observationsMax/2 {
+		t.Errorf("%d observations", n)
+	}
+	if n := len(r.Bands[0].Rows); n != rowsMax {
+		t.Errorf("%d rows", n)
+	}
+	if got := r.Bands[0].End; got != 600 {
+		t.Errorf("the chart ends after %v s, want 600", got)
+	}
+}
