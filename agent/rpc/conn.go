@@ -89,7 +89,8 @@ func (c *conn) agreeTLS() error {
 	if err == nil {
 		return nil
 	}
-	if plain, _ := errors.AsType[tls.RecordHeaderError](err); plain.Conn != nil { // the client uses no TLS
+	// Conn is set if the client does not use TLS.
+	if plain, _ := errors.AsType[tls.RecordHeaderError](err); plain.Conn != nil {
 		_, _ = plain.Conn.Write(appendReplyHeader(nil, replyHeader{Error: textTLSRequired, Seq: firstSeq}))
 		linger(plain.Conn, plain.Conn)
 	}

@@ -58,7 +58,7 @@
 // sent.
 //
 // Requests of more than 4 KiB share a memory budget with those of all other connections, and wait
-// for it. Smaller ones never do. While one waits, a slow client loses its share and is disconnected.
+// for it. Smaller ones never do. While one waits, a slow client with a share is disconnected.
 //
 // Records that a slow client misses are counted and marked: the next event has the field Dropped,
 // and a monitor gets a line. The log names the client. A client that reads no record for 5 s is

@@ -22,7 +22,7 @@ type counters struct {
 	bad                   atomic.Uint64 // invalid or incomplete requests
 	subscriptionsRejected atomic.Uint64 // streams, monitors and queries above their limits
 	overloaded            atomic.Uint64 // requests that have waited too long for others
-	stalled               atomic.Uint64 // clients closed because they did not read, or were too slow
+	stalled               atomic.Uint64 // clients closed because they were too slow
 	droppedEvents         atomic.Uint64 // events that slow clients missed
 	droppedLines          atomic.Uint64 // log lines that slow clients missed
 }

@@ -62,7 +62,8 @@ func TestSilentMembersDoNotHoldUpCancels(t *testing.T) {
 			c := w.deploy("v1")
 			c.Batch, c.WaitHealthy, c.HealthyFor = 0, 0, 0
 			c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
-				answer := make(chan []byte, 1) // an agent completes a request that its client has abandoned
+				// An agent completes a request that its client has abandoned.
+				answer := make(chan []byte, 1)
 				go func() { answer <- w.relay(t.Context(), member, body) }()
 				select {
 				case b := <-answer:

@@ -9,7 +9,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"serf/agent/internal/runlink"
@@ -113,7 +112,7 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		r.slot.Release()
-		if !result.hadNoScript() {
+		if result.State != Skipped {
 			s.counts[result.State]++
 		}
 		s.finish(r, result)
@@ -134,14 +133,14 @@ func (s *Server) logRun(r *record, format string, args ...any) {
 
 // perform takes a run to its outcome. The cause of ctx is why it was stopped.
 func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
-	exit, elapsed := s.runScript(ctx, r, q.Run.Drain)
+	exit, elapsed, started := s.runScript(ctx, r, q.Run.Drain)
 	result := &reply{State: OK, Detail: exit.Failure, Elapsed: elapsed}
 	if exit.Status >= 0 {
 		result.ExitStatus = &exit.Status
 	}
 	s.logRun(r, "ended after %.1fs: %s", elapsed.Seconds(), cmp.Or(exit.Failure, "exit status 0"))
 	switch {
-	case errors.Is(context.Cause(ctx), errCancelled):
+	case !started:
 		result.State = Skipped
 	case exit.Failure != "":
 		result.State = Failed
@@ -154,34 +153,21 @@ func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 	return result
 }
 
-// Parts of the details of runs that end during their drain.
-const (
-	detailCannotDrain  = "cannot drain: "
-	detailBeforeScript = " before the script started"
-)
-
-// hadNoScript reports whether r is the outcome of a run that has ended during its drain. Its state
-// is failed unless it was cancelled, because older commands accept skipped only after a cancel.
-func (r *reply) hadNoScript() bool {
-	return (r.State == Failed || r.State == Skipped) && r.Elapsed == 0 &&
-		(strings.HasPrefix(r.Detail, detailCannotDrain) || strings.HasSuffix(r.Detail, detailBeforeScript))
-}
-
 // runScript runs the script of r. With a drain time, the services are announced as down from that
 // long before its start to its end.
-func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) (runlink.Exit, time.Duration) {
+func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) (_ runlink.Exit, elapsed time.Duration, started bool) {
 	if drain > 0 {
 		release, err := (*s.drain.Load())(drainReasonPrefix + r.name)
 		if err != nil {
-			return runlink.Exit{Failure: detailCannotDrain + err.Error(), Status: -1}, 0
+			return runlink.Exit{Failure: "cannot drain: " + err.Error(), Status: -1}, 0, false
 		}
 		defer release()
 		if !pause(ctx, drain, s.agent.Done()) || !s.beginScript(ctx, r) {
 			why := cmp.Or(context.Cause(ctx), errors.New("the agent has exited"))
-			return runlink.Exit{Failure: why.Error() + detailBeforeScript, Status: -1}, 0
+			return runlink.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0, false
 		}
 	}
-	return r.slot.Run(ctx), time.Since(r.began)
+	return r.slot.Run(ctx), time.Since(r.began), true
 }
 
 // beginScript ends the state draining, after which r cannot be cancelled. It returns false if ctx

@@ -239,8 +239,7 @@ func (t *target) follow(last *reply) *reply {
 		}
 	}
 	switch {
-	case r.Drain > 0 && last.hadNoScript():
-		last.State = Skipped
+	case last.State == Skipped && r.Drain > 0:
 	case last.State.isRefusal() && t.cancelled:
 		return warnOfStart(&reply{State: Unknown, Detail: last.Detail}, true)
 	case !last.State.Started():

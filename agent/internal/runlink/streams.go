@@ -55,7 +55,7 @@ type Streams struct {
 	cfg      Config
 	reply    atomic.Pointer[func(context.Context, Request) []byte] // nil: no runs
 	dials    chan struct{}                                         // a token per stream
-	urgent   chan struct{}                                         // replaces dials for urgent requests
+	urgent   chan struct{}                                         // dials of urgent requests
 	accepted atomic.Int64
 	silent   silentAddrs
 	rejected atomic.Uint64
