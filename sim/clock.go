@@ -13,7 +13,7 @@ type event struct {
 	at   int64  // nanoseconds since the start of the simulation
 	seq  uint64 // order of scheduling, for events with equal times
 	run  func() // nil: wake the host
-	host int32  // the host concerned, if known
+	host int32  // the host to wake
 	next int32  // index of the next event in the slot; the last one links to the first
 }
 
@@ -120,17 +120,6 @@ func (c *clock) take(last *int32, behind int32) *event {
 	is.next, c.free = c.free, place
 	c.held--
 	return is
-}
-
-// peek returns the earliest event if it is due within the next 16 slots, or nil. The result is
-// read-only and valid until the next event is scheduled.
-func (c *clock) peek() *event {
-	for turn := c.turn; turn < c.turn+16; turn++ {
-		if last := c.wheel[turn&int64(len(c.wheel)-1)]; last != 0 {
-			return &c.list[c.list[last].next]
-		}
-	}
-	return nil
 }
 
 // next removes the earliest event that is due by until, and advances the time to it. It returns nil

@@ -15,7 +15,6 @@ func TestClockRunsEventsInOrder(t *testing.T) {
 		at int64
 		n  int
 	}
-	ran, far := 0, 0 // events, and those beyond the range of peek
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(1, seed))
 		c := newClock(int(seed) * 1000)
@@ -47,14 +46,9 @@ func TestClockRunsEventsInOrder(t *testing.T) {
 		}
 		for len(got) < len(want) {
 			until := c.now + rng.Int64N(1<<rng.Int64N(36))
-			for peeked, e := c.peek(), c.next(until); e != nil; peeked, e = c.peek(), c.next(until) {
+			for e := c.next(until); e != nil; e = c.next(until) {
 				if c.now > until || c.now != e.at {
 					t.Fatalf("seed %d: an event due at %d ran at %d; time may advance up to %d", seed, e.at, c.now, until)
-				}
-				if peeked == nil {
-					far++
-				} else if peeked != e {
-					t.Fatalf("seed %d: peek returned the event due at %d, next that at %d", seed, peeked.at, e.at)
 				}
 				e.run()
 			}
@@ -64,10 +58,6 @@ func TestClockRunsEventsInOrder(t *testing.T) {
 		if !slices.Equal(got, want) || len(got) == n {
 			t.Errorf("seed %d: %d of %d events ran, want %d in order", seed, len(got), n, len(want))
 		}
-		ran += len(got)
-	}
-	if far == 0 || far > ran/2 {
-		t.Errorf("peek returned nil before %d of %d events", far, ran)
 	}
 }
 

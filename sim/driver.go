@@ -137,9 +137,9 @@ func (h *host) sendPacket(e *swim.Effect) {
 	} else {
 		deliver = h.packet(e, to)
 	}
-	w.clock.add(event{at: w.clock.now + int64(f.delay), run: deliver, host: int32(i)})
+	w.clock.add(event{at: w.clock.now + int64(f.delay), run: deliver})
 	if f.twice {
-		w.clock.add(event{at: w.clock.now + int64(f.again), run: deliver, host: int32(i)})
+		w.clock.add(event{at: w.clock.now + int64(f.again), run: deliver})
 	}
 }
 

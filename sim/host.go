@@ -35,11 +35,6 @@ type host struct {
 // cacheLine is the size of a processor's cache line in bytes.
 const cacheLine = 64
 
-// hotLines is the number of cache lines at the start of a host that each packet needs.
-//
-//lint:ignore U1000 prefetch_amd64.s uses it
-const hotLines = 10
-
 // machine holds the state of a host.
 type machine struct {
 	// The fields that each packet needs come first, as in swim.Node. They fill the first two cache

@@ -35,7 +35,7 @@ func (h *host) buffer(read func()) bool {
 	case at == w.clock.now:
 		read()
 	default:
-		w.clock.add(event{at: at, run: read, host: int32(h.index)})
+		w.clock.add(event{at: at, run: read})
 	}
 	return true
 }

@@ -175,9 +175,6 @@ func (w *World) Run(d time.Duration) {
 			w.clock.now = until
 			break
 		}
-		if following := w.clock.peek(); following != nil && int(following.host) < len(w.hosts) {
-			prefetch(&w.hosts[following.host])
-		}
 		if run := e.run; run != nil {
 			e.run = nil // free the closure: this memory may be unused for a long time
 			run()
