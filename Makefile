@@ -225,7 +225,7 @@ lint: vet ## run go vet, gofmt and staticcheck on all code, and check the width 
 
 # One platform for each other system, and one with 32 bits.
 CROSS := windows_amd64 darwin_arm64 freebsd_amd64 linux_arm
-cross: $(CROSS:%=bin/%/serf) ## build the program, and check the types of all code, for Windows, macOS, FreeBSD and 32-bit ARM
+cross: $(CROSS:%=bin/%/serf) ## build the program, and check the types of all code and vet it, for Windows, macOS, FreeBSD and 32-bit ARM
 	$(GO) run ./sim/proof/cross -tags $(TAGS),invariants,long $(CROSS)
 
 clean: ## remove what was built

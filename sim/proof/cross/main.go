@@ -1,9 +1,10 @@
-// Command cross checks the types of all packages and their tests for other platforms:
+// Command cross checks all packages and their tests for other platforms:
 //
 //	go run ./sim/proof/cross -tags TAGS OS_ARCHITECTURE...
 //
-// It finds missing names, and constants that overflow an int of 32 bits. Unlike "go vet" it
-// compiles nothing, so it takes seconds instead of minutes for each platform.
+// It finds missing names, and constants that overflow an int of 32 bits, and runs the analyzers of
+// "go vet". Unlike that command it compiles nothing, so it takes seconds instead of minutes for
+// each platform.
 package main
 
 import (
@@ -17,6 +18,9 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/tools/go/analysis"
+	"golang.org/x/tools/go/analysis/checker"
+	"golang.org/x/tools/go/analysis/suite/vet"
 	"golang.org/x/tools/go/packages"
 )
 
@@ -44,7 +48,7 @@ func check(dir, platform, tags string) (problems []string, err error) {
 	}
 	goos, goarch, _ := strings.Cut(platform, "_")
 	loaded, err := packages.Load(&packages.Config{
-		Mode:       packages.NeedName | packages.NeedImports | packages.NeedDeps | packages.NeedTypes | packages.NeedTypesSizes,
+		Mode:       packages.LoadAllSyntax | packages.NeedModule,
 		Dir:        dir,
 		Env:        append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0"),
 		BuildFlags: []string{"-tags", tags},
@@ -63,16 +67,40 @@ func check(dir, platform, tags string) (problems []string, err error) {
 	if len(loaded) == 0 {
 		return nil, fmt.Errorf("no packages in %s", dir)
 	}
+	// The main packages of tests are generated, and so without bodies.
+	loaded = slices.DeleteFunc(loaded, func(p *packages.Package) bool { return strings.HasSuffix(p.ID, ".test") })
 	for _, p := range loaded {
-		if strings.HasSuffix(p.ID, ".test") { // generated, and so without bodies
-			continue
-		}
 		for _, e := range p.Errors {
 			problems = append(problems, e.Error())
 		}
 	}
+	if len(problems) == 0 {
+		problems, err = analyze(loaded)
+	}
 	slices.Sort(problems)
-	return slices.Compact(problems), nil
+	return slices.Compact(problems), err
+}
+
+// analyze returns the findings of "go vet" in packages without type errors.
+func analyze(loaded []*packages.Package) (problems []string, err error) {
+	for p := range packages.Postorder(loaded) {
+		p.IllTyped = false // the libraries only lack their bodies
+	}
+	// The library is ahead of the go command, whose vet does not have scannererr.
+	suite := slices.DeleteFunc(slices.Clone(vet.Suite), func(a *analysis.Analyzer) bool { return a.Name == "scannererr" })
+	graph, err := checker.Analyze(suite, loaded, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, action := range graph.Roots {
+		if action.Err != nil {
+			return nil, fmt.Errorf("%v: %w", action, action.Err)
+		}
+		for _, d := range action.Diagnostics {
+			problems = append(problems, fmt.Sprintf("%v: %s", action.Package.Fset.Position(d.Pos), d.Message))
+		}
+	}
+	return problems, nil
 }
 
 // removeBodies leaves only the declarations of a library, which is all that its users need.
