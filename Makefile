@@ -166,47 +166,49 @@ bench: ## run the benchmarks, and compare 60 agents with 60 of Debian's serf if 
 	$(REAL) -run '^$$' -bench . ./sim/real/run
 	$(REAL) -run '^$$' -bench LargestRequests ./sim/real/http
 	@$(MAKE) --no-print-directory build && wc -c bin/serf
-	@$(MAKE) --no-print-directory bench-side
-
-bench-side: build ## compare 60 agents with 60 of Debian's serf, about 5 min
-	$(REAL) -v -timeout 0 -run SideBySide ./sim/real/sidebyside $(OURS)
-
-calibrate: build ## compare times and traffic of real agents and simulated members, about 7 min (root)
-	$(REAL) -v -timeout 0 -run Compare ./sim/real/calibrate $(OURS)
-
-interop: ## run mixed clusters with Debian's serf, which must be installed (root)
-	$(REAL) -timeout 15m ./sim/real/interop
+	@$(MAKE) --no-print-directory suite SUITE=bench-side
 
 CUTS    ?= 20000
 crashes: ## test snapshots with full disks, killed writers and CUTS power cuts (root)
 	$(REAL) -run Tmpfs ./agent/internal/snapfile
 	$(TEST) -count=1 -timeout 10m -run "KilledSnapshotWriter|PowerCut" ./agent/internal/snapfile -snapshot.kills=200 -snapshot.cuts=$(CUTS)
 
-overload: ## overload one of three agents and check its limits
-	$(REAL) -timeout 10m -run HoldsItsBoundsUnderOverload -v ./sim/real/interop -overload.growth=64
-
-FOR     ?= 30m
-soak: build ## run five agents under load for FOR, and check for leaks and lost events (make soak FOR=2h)
-	$(REAL) -v -timeout 0 -run UnderLoad ./sim/real/soak $(OURS) -for $(FOR)
-
-http: ## test the HTTP and DNS listeners with Prometheus, nginx, HAProxy, Chromium, dig and resolvers
-	$(REAL) -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http
-
-CONFORM_DEBIAN = cd sim/real/conform && $(REAL) -timeout 5m -agent=/usr/bin/serf -known=debian
-conform: ## check our and Debian's serf against the specification
-	cd sim/real/conform && $(REAL) -timeout 5m
-	$(CONFORM_DEBIAN)
-
 # Number of scenarios that run at the same time. Those with thirty members need all processors.
 AT_ONCE ?= 1
+run_lab = $(REAL) -v -timeout 0 -parallel $(1) -run 'Scenarios/($(LAB))' $(2) ./sim/real/lab $(OURS) -out=$(CURDIR)/bin/lab.html
 lab: build ## inject faults into real agents and write bin/lab.html (root, about 45 min; LAB=expression selects)
-	$(REAL) -v -timeout 0 -parallel $(AT_ONCE) -run 'Scenarios/($(LAB))' $(LAB_FLAGS) ./sim/real/lab $(OURS) -out=$(CURDIR)/bin/lab.html
+	$(call run_lab,$(AT_ONCE),$(LAB_FLAGS))
 
-doctor: ## test serf doctor with real faults of hosts and networks (root)
-	$(REAL) -timeout 30m ./sim/real/doctor -runs 200
+FOR     ?= 30m
+CONFORM_DEBIAN = cd sim/real/conform && $(REAL) -timeout 5m -agent=/usr/bin/serf -known=debian
 
-lab-quick: ## run the shortest scenarios of make lab
-	@$(MAKE) --no-print-directory lab AT_ONCE=4 LAB_FLAGS=-short
+# A suite is a variable suite_NAME with its command. The comment above it is its line in the list of suites.
+# run mixed clusters with Debian's serf, which must be installed (root)
+suite_interop = $(REAL) -timeout 15m ./sim/real/interop
+# overload one of three agents and check its limits
+suite_overload = $(REAL) -timeout 10m -run HoldsItsBoundsUnderOverload -v ./sim/real/interop -overload.growth=64
+# test the HTTP and DNS listeners with Prometheus, nginx, HAProxy, Chromium, dig and resolvers
+suite_http = $(REAL) -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http
+# test serf doctor with real faults of hosts and networks (root)
+suite_doctor = $(REAL) -timeout 30m ./sim/real/doctor -runs 200
+# check our and Debian's serf against the specification
+suite_conform = (cd sim/real/conform && $(REAL) -timeout 5m) && $(CONFORM_DEBIAN)
+# run the shortest scenarios of make lab (root)
+suite_lab-quick = $(call run_lab,4,-short)
+# compare times and traffic of real agents and simulated members, about 7 min (root)
+suite_calibrate = $(REAL) -v -timeout 0 -run Compare ./sim/real/calibrate $(OURS)
+# compare 60 agents with 60 of Debian's serf, about 5 min
+suite_bench-side = $(REAL) -v -timeout 0 -run SideBySide ./sim/real/sidebyside $(OURS)
+# run five agents under load for 30 min (FOR=2h), and check for leaks and lost events
+suite_soak = $(REAL) -v -timeout 0 -run UnderLoad ./sim/real/soak $(OURS) -for $(FOR)
+
+suite: $(if $(findstring $(OURS),$(suite_$(SUITE))),build) ## run one suite with real programs (SUITE=interop; without SUITE, list them)
+ifdef suite_$(SUITE)
+	$(suite_$(SUITE))
+else
+	@echo '$(if $(SUITE),There is no suite "$(SUITE)". )Run "make suite SUITE=NAME" with one of these names:' >&2
+	@awk '/^suite_/ {printf "  %-14s %s\n", substr($$1, 7), substr(above, 3)} {above = $$0}' $(MAKEFILE_LIST) >&2; exit 1
+endif
 
 cover: ## print test coverage per package
 	$(GO) test -tags $(TAGS),invariants -cover ./...

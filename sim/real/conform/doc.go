@@ -10,7 +10,7 @@
 //	go test -tags real -agent=/usr/bin/serf -known=debian
 //	go test -tags real -run TestGossip/13       # one chapter
 //
-// Run make conform to test this project's agent and Debian's serf.
+// Run "make suite SUITE=conform" to test this project's agent and Debian's serf.
 //
 // # Checks
 //

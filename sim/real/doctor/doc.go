@@ -4,8 +4,8 @@
 // Each scenario creates a fault, requires that doctor reports it and nothing else, applies the
 // printed remedy, and requires that the findings are gone. A new finding needs a scenario.
 //
-// TestRandomFaultsGetNoFalseCause combines faults and packet loss by a seed. "make doctor" runs 200
-// combinations. To repeat one:
+// TestRandomFaultsGetNoFalseCause combines faults and packet loss by a seed.
+// "make suite SUITE=doctor" runs 200 combinations. To repeat one:
 //
 //	go test -tags real ./sim/real/doctor -v -runs 200 -run 'RandomFaults/seed-17$'
 package doctor

@@ -4,5 +4,6 @@
 // It also compares the commands of both. The output and exit status of each command line in
 // cross_cases_test.go must be equal, except for the differences in differences_test.go.
 //
-// The tests need root, the build tag real and Debian's package serf. Run them with make interop.
+// The tests need root, the build tag real and Debian's package serf. Run them with
+// "make suite SUITE=interop".
 package interop

@@ -40,7 +40,8 @@ const (
 	idleTimeout = 10 * time.Second
 )
 
-// overloadGrowth is 64 in make overload. On a busy machine the garbage collector runs later.
+// overloadGrowth is 64 in "make suite SUITE=overload". On a busy machine the garbage collector
+// runs later.
 var overloadGrowth = flag.Int("overload.growth", 96, "maximum growth of the agent's memory in MiB")
 
 // TestAgentHoldsItsBoundsUnderOverload overloads one of three members with packets, streams, events
