@@ -13,9 +13,12 @@ import (
 	"serf/agent/internal/advertise"
 	"serf/agent/internal/app"
 	"serf/agent/internal/health"
+	"serf/agent/internal/inspect"
 	"serf/agent/internal/joiner"
+	"serf/agent/internal/keystore"
 	"serf/agent/internal/link"
 	"serf/agent/internal/logtext"
+	"serf/agent/internal/runlink"
 	"serf/agent/internal/snapfile"
 	"serf/agent/internal/views"
 	"serf/agent/journal"
@@ -49,12 +52,21 @@ type Agent struct {
 	incidents health.Incidents
 	failures  health.Failures
 
+	// Parts that talk to other members: see openNetwork.
+	keys       *keystore.Store
+	link       *link.Link
+	runs       *runlink.Streams
+	inspector  *inspect.Inspector
+	advertised *advertise.Checker
+
+	accepted     atomic.Uint64 // number of the latest accepted exchange
+	changingKeys chan struct{} // holds a token while a key operation of this agent is in progress
+
 	// Inputs of the event loop.
 	commands  chan command
 	exchanges chan exchangeResult
 	inOnStart atomic.Bool // the event loop does not run yet
 
-	network
 	lifecycle
 }
 
@@ -106,8 +118,11 @@ func Start(cfg Config) (*Agent, error) {
 	a.wg.Go(a.link.ReadPackets)
 	a.wg.Go(func() { a.link.AcceptStreams(a.respond) })
 	if !configured && cfg.Transport == nil {
+		announce := func(addr netip.AddrPort) { // fails only if the agent is stopping
+			_, _ = a.do(a.ctx, command{run: func(l *loop, now time.Time) error { return l.cluster.SetAddr(now, addr) }})
+		}
 		if addr, err := transport.FindAdvertisedAddr(tr.LocalAddr(), advertised); err == nil {
-			a.wg.Go(func() { a.followHostAddr(addr) })
+			a.wg.Go(func() { advertise.Follow(a.ctx, addr, a.log, announce) })
 		}
 	}
 	if len(cfg.Seeds) > 0 {

@@ -122,7 +122,7 @@ func (l *loop) onCommand(now time.Time, c command) {
 		return
 	}
 	if len(l.started) >= startedMax {
-		l.agent.stats.errors.commandsRejected.Add(1)
+		l.agent.stats.commandsRejected.Add(1)
 		l.reply(c.reply, result{err: ErrBusy})
 		return
 	}

@@ -62,9 +62,7 @@ func (l *loop) onExchangeResult(now time.Time, r exchangeResult) {
 	default:
 		err = l.cluster.HandleReply(now, r.exchange, r.Body)
 	}
-	if err != nil {
-		l.onBadMessage(r.from, err)
-	}
+	l.noteRejection(r.from, err)
 }
 
 // onRequest passes a request to the state machine, which responds immediately or not at all.
@@ -76,9 +74,7 @@ func (l *loop) onRequest(now time.Time, r exchangeResult) {
 	} else {
 		err = l.cluster.HandleStream(now, r.exchange, r.from, r.Body)
 	}
-	if err != nil {
-		l.onBadMessage(r.from, err)
-	}
+	l.noteRejection(r.from, err)
 	l.drain()
 	l.closeExchange(r.exchange)
 }
@@ -108,7 +104,7 @@ func (l *loop) closeExchange(x swim.Exchange) {
 // onDial starts an exchange in its own goroutine.
 func (l *loop) onDial(e *swim.Effect) {
 	if len(l.dialed) >= dialsMax {
-		l.agent.stats.errors.dialsRejected.Add(1)
+		l.agent.stats.dialsRejected.Add(1)
 		l.rejectedDials = append(l.rejectedDials, e.Exchange)
 		return
 	}
@@ -120,7 +116,7 @@ func (l *loop) onDial(e *swim.Effect) {
 		planned, buf := time.Now(), a.link.Buffer()
 		defer a.link.Reuse(buf)
 		d.State = a.state.Request(ctx, d.State, a.View(), d.To, buf)
-		d.Deadline = d.Deadline.Add(time.Since(planned)) // the peer needs all of it for its own state
+		d.Deadline = d.Deadline.Add(time.Since(planned)) // the peer needs it all for its state
 		r := a.link.Dial(ctx, d)
 		a.checkAdvertised(r.Ends, r.State, true)
 		a.report(exchangeResult{Result: r, exchange: x, from: d.To})
@@ -163,21 +159,21 @@ func (a *Agent) respond(in *link.Request) {
 // checkAdvertised is called with the state that a peer has sent. dialed reports that this agent has
 // opened the stream. It does not block.
 func (a *Agent) checkAdvertised(stream link.Ends, state *swim.State, dialed bool) {
-	p, mustTest := a.advertised.NoteState(stream.Local, stream.Peer, state, dialed)
-	if !mustTest {
-		return
+	acked := func(t PathTest) bool {
+		_, err := a.TestPath(a.ctx, t)
+		return err == nil
 	}
-	a.wg.Go(func() {
-		a.advertised.Test(a.ctx, p, func(t PathTest) bool {
-			_, err := a.TestPath(a.ctx, t)
-			return err == nil
-		})
-	})
+	if p, mustTest := a.advertised.NoteState(stream.Local, stream.Peer, state, dialed); mustTest {
+		a.wg.Go(func() { a.advertised.Test(a.ctx, p, acked) })
+	}
 }
 
-// onBadMessage counts and logs a message that the state machine rejected.
-func (l *loop) onBadMessage(from netip.AddrPort, err error) {
-	l.agent.stats.errors.messagesRejected.Add(1)
+// noteRejection counts and logs the error, if any, with which the state machine rejected a message.
+func (l *loop) noteRejection(from netip.AddrPort, err error) {
+	if err == nil {
+		return
+	}
+	l.agent.stats.messagesRejected.Add(1)
 	l.agent.log.PrintfLimitedFor(from.Addr().String(), "message", journal.Warn, "memberlist",
 		"dropped message: %v from=%v", err, from)
 }

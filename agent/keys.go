@@ -86,7 +86,7 @@ func (a *Agent) RemoveKey(ctx context.Context, key string) (*KeyResult, error) {
 
 // ListKeys lists the keys of all members. It returns the same errors as [Agent.InstallKey].
 func (a *Agent) ListKeys(ctx context.Context) (*KeyResult, error) {
-	if result, err := a.checkView(ctx, 1); err != nil {
+	if result, err := checkView(ctx, a.RatedView(), 1, a.Keyring()); err != nil {
 		return result, err
 	}
 	done, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
@@ -198,12 +198,11 @@ func checkRemove(ring eventbus.KeyResponse, key string) string {
 	return ""
 }
 
-// checkView returns a result and an error if the agent may not know all members. n is the argument
-// of RatedView.Doubt. Without encryption, the error of the operation itself says more.
-func (a *Agent) checkView(ctx context.Context, n int) (*KeyResult, error) {
-	view := a.RatedView()
+// checkView returns a result and an error if view may lack members. n is the argument of
+// RatedView.Doubt. Without encryption, the error of the operation itself says more.
+func checkView(ctx context.Context, view RatedView, n int, ring *Keyring) (*KeyResult, error) {
 	doubt := view.Doubt(n)
-	if doubt == nil || force.Is(ctx) || a.Keyring().Len() == 0 {
+	if doubt == nil || force.Is(ctx) || ring.Len() == 0 {
 		return nil, nil
 	}
 	result := &KeyResult{Messages: make(map[string]string)}
@@ -221,15 +220,15 @@ func doubtfulViewError(doubt error) error {
 // names the others. If all would reject it, the change is harmless, and they report their own
 // errors.
 func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) (*KeyResult, error) {
-	if result, err := a.checkView(ctx, 0); err != nil || check == nil || a.Keyring().Len() == 0 {
+	if result, err := checkView(ctx, a.RatedView(), 0, a.Keyring()); err != nil || check == nil || a.Keyring().Len() == 0 {
 		return result, err
 	}
 	rings, err := keystore.Collect(ctx, &a.views, a.askForKeyrings)
 	if err != nil {
 		return nil, err
 	}
-	members := a.Members()
-	if result, err := a.checkView(ctx, 0); err != nil { // silent members may have failed meanwhile
+	members := a.Members() // silent members may have failed meanwhile
+	if result, err := checkView(ctx, a.RatedView(), 0, a.Keyring()); err != nil {
 		return result, err
 	}
 	result := &KeyResult{Messages: make(map[string]string)}

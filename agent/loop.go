@@ -168,9 +168,7 @@ func (l *loop) onMessages() {
 	for m := range l.agent.link.Messages {
 		l.agent.rater.NoteContact(l.monotonic(m.At))
 		l.evidence.NotePacket(m.From, m.Body)
-		if err := l.cluster.HandlePacket(l.monotonic(m.At), m.From, m.Body); err != nil {
-			l.onBadMessage(m.From, err)
-		}
+		l.noteRejection(m.From, l.cluster.HandlePacket(l.monotonic(m.At), m.From, m.Body))
 		l.drain()
 	}
 }

@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"net/netip"
-	"sync/atomic"
 	"time"
 
 	"serf/agent/internal/advertise"
@@ -15,23 +14,10 @@ import (
 	"serf/eventbus"
 	"serf/membership"
 	"serf/swim"
-	"serf/transport"
 )
 
-// network holds the parts that talk to other members.
-type network struct {
-	keys       *keystore.Store
-	link       *link.Link
-	runs       *runlink.Streams
-	inspector  *inspect.Inspector
-	advertised *advertise.Checker
-
-	accepted     atomic.Uint64 // number of the latest accepted exchange
-	changingKeys chan struct{} // holds a token while a key operation of this agent is in progress
-}
-
-// openNetwork creates these parts. configured reports whether the operator has chosen the
-// advertised address.
+// openNetwork creates the parts that talk to other members. configured reports whether the operator
+// has chosen the advertised address.
 func (a *Agent) openNetwork(cfg *Config, configured bool) {
 	s := &cfg.Cluster.Swim
 	a.changingKeys = make(chan struct{}, 1)
@@ -61,14 +47,6 @@ func (a *Agent) openNetwork(cfg *Config, configured bool) {
 	a.advertised = advertise.NewChecker(advertise.Config{
 		Enabled: cfg.Transport == nil, Configured: configured, Bound: a.LocalAddr(),
 		ProbeTimeout: s.ProbeTimeout, StreamTimeout: s.StreamTimeout, Views: &a.views, Failures: &a.failures, Log: a.log,
-	})
-}
-
-// followHostAddr updates the advertised address until the agent stops.
-func (a *Agent) followHostAddr(current *transport.AdvertisedAddr) {
-	advertise.Follow(a.ctx, current, a.log, func(addr netip.AddrPort) {
-		// This fails only if the agent is stopping.
-		_, _ = a.do(a.ctx, command{run: func(l *loop, now time.Time) error { return l.cluster.SetAddr(now, addr) }})
 	})
 }
 

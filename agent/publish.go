@@ -230,7 +230,7 @@ func (l *loop) onDatagram(m *membership.ApplicationMessage) {
 		err = l.publisher.HandleAck(l.last, m.From, m.Payload)
 	}
 	if err != nil {
-		l.agent.stats.errors.messagesRejected.Add(1)
+		l.agent.stats.messagesRejected.Add(1)
 		l.agent.log.PrintfLimited("datagram", journal.Warn, "agent",
 			"dropped message: %v from=%s", err, journal.QuoteUnprintable(m.From))
 	}

@@ -234,7 +234,7 @@ func (q *Query) put(r Reply) bool {
 		return false
 	case len(q.replies) >= repliesMax || q.bytes+len(r.Payload) > replyBytesMax:
 		q.dropped++
-		q.agent.stats.errors.repliesDropped.Add(1)
+		q.agent.stats.repliesDropped.Add(1)
 	default:
 		q.replies = append(q.replies, r)
 		q.bytes += len(r.Payload)

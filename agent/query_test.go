@@ -47,7 +47,7 @@ func TestRepliesBeyondLimitsAreDropped(t *testing.T) {
 	if got := q.Dropped(); got != 5 {
 		t.Errorf("%d dropped, want 5", got)
 	}
-	if got := q.agent.stats.errors.repliesDropped.Load(); got != 5 {
+	if got := q.agent.stats.repliesDropped.Load(); got != 5 {
 		t.Errorf("%d counted, want 5", got)
 	}
 	q = newTestQuery()

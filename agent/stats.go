@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,13 +19,10 @@ import (
 
 // stats holds the counters of an agent.
 type stats struct {
-	errors     errorCounters
 	iterations atomic.Uint64                    // of the event loop
 	cluster    atomic.Pointer[membership.Stats] // last known stats of the state machine
-}
 
-// errorCounters count drops, rejections and errors outside the state machine and the link.
-type errorCounters struct {
+	// Drops and rejections outside the state machine and the link.
 	messagesRejected atomic.Uint64 // by the state machine
 	dialsRejected    atomic.Uint64
 	commandsRejected atomic.Uint64
@@ -35,11 +33,11 @@ type errorCounters struct {
 // and queues. [Agent.Stats] has them in the group "trouble", together with those of the protocol.
 func (a *Agent) EachErrorCounter(yield func(name string, n uint64)) {
 	a.link.EachPacketError(yield)
-	yield("messages_bad", a.stats.errors.messagesRejected.Load())
+	yield("messages_bad", a.stats.messagesRejected.Load())
 	a.link.EachStreamError(yield)
-	yield("dials_refused", a.stats.errors.dialsRejected.Load())
-	yield("commands_refused", a.stats.errors.commandsRejected.Load())
-	yield("answers_dropped", a.stats.errors.repliesDropped.Load())
+	yield("dials_refused", a.stats.dialsRejected.Load())
+	yield("commands_refused", a.stats.commandsRejected.Load())
+	yield("answers_dropped", a.stats.repliesDropped.Load())
 	t := a.transport.Stats()
 	yield("log_lines_lost", a.log.Lost())
 	messages, states := a.calls.Dropped()
@@ -53,7 +51,12 @@ func (a *Agent) EachErrorCounter(yield func(name string, n uint64)) {
 // Stats returns the output of "serf info", by group. The group "encryption" exists only with a key,
 // and the group "trouble" only if one of its counters is not zero.
 func (a *Agent) Stats() map[string]map[string]string {
-	cluster := a.lastClusterStats()
+	if !a.inOnStart.Load() {
+		if s, err := a.clusterStats(context.Background()); err == nil {
+			a.stats.cluster.Store(s)
+		}
+	}
+	cluster := cmp.Or(a.stats.cluster.Load(), &membership.Stats{}) // or the last known ones
 	groups := map[string]map[string]string{
 		"agent":          {"name": a.name},
 		"runtime":        runtimeStats(),
@@ -99,21 +102,6 @@ func runtimeStats() map[string]string {
 		"goroutines": strconv.Itoa(runtime.NumGoroutine()),
 		"cpu_count":  strconv.Itoa(runtime.NumCPU()),
 	}
-}
-
-// lastClusterStats returns the stats of the state machine. If the event loop does not run, it
-// returns the last known ones.
-func (a *Agent) lastClusterStats() *membership.Stats {
-	if a.inOnStart.Load() {
-		return a.stats.cluster.Load()
-	}
-	if s, err := a.clusterStats(context.Background()); err == nil {
-		a.stats.cluster.Store(s)
-	}
-	if last := a.stats.cluster.Load(); last != nil {
-		return last
-	}
-	return &membership.Stats{}
 }
 
 func (a *Agent) clusterStats(ctx context.Context) (*membership.Stats, error) {

@@ -41,11 +41,9 @@ func Follow(ctx context.Context, current *transport.AdvertisedAddr, log *journal
 	follow(ctx, current, changed, log, announce)
 }
 
-// follow implements Follow.
-//
-// changed receives a value when the addresses of the host have changed. It is nil if the system
-// does not report changes. If a whole network is renumbered, each agent must announce its new
-// address before the other hosts change theirs. Otherwise the members lose each other.
+// follow implements Follow. changed receives a value when the addresses of the host have changed,
+// and is nil if the system does not report that. If a whole network is renumbered, each agent must
+// announce its new address before the other hosts change theirs, or the members lose each other.
 func follow(ctx context.Context, current advertisedAddr, changed <-chan struct{}, log *journal.Journal, announce func(netip.AddrPort)) {
 	ticker := time.NewTicker(addrCheckInterval)
 	defer ticker.Stop()

@@ -38,8 +38,7 @@ func (l *Link) AcceptStreams(respond func(*Request)) {
 			continue
 		}
 		if l.streams.nonMembers.Load() >= int64(l.cfg.NonMembersMax) {
-			l.errors.nonMemberStreams.Add(1)
-			l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "non-member streams", journal.Warn, "memberlist",
+			l.fault(&l.errors.nonMemberStreams, from, "non-member streams", journal.Warn,
 				"closed stream: too many from non-members (%d) from=%v", l.cfg.NonMembersMax, from)
 			_ = conn.Close()
 			continue
@@ -67,16 +66,13 @@ func (l *Link) serve(conn net.Conn, peer *nonMember, respond func(*Request)) {
 		return
 	}
 	if l.streams.replays.seen(scanner.Tag()) {
-		l.errors.streamsReplayed.Add(1)
-		l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "stream replay", journal.Warn, "memberlist",
-			"rejected replayed stream from=%v", from)
+		l.fault(&l.errors.streamsReplayed, from, "stream replay", journal.Warn, "rejected replayed stream from=%v", from)
 		return
 	}
 	if in.State != nil {
 		defer l.streams.pushPulls.Add(-1)
 		if l.streams.pushPulls.Add(1) > pushPullsMax {
-			l.errors.pushPullsRejected.Add(1)
-			l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "push/pulls", journal.Err, "memberlist",
+			l.fault(&l.errors.pushPullsRejected, from, "push/pulls", journal.Err,
 				"too many pending push/pull requests, refused from=%v", from)
 			return
 		}
@@ -101,9 +97,7 @@ func (r *Request) TryReply(state *swim.State, body []byte) error {
 // Reply is like TryReply, but counts and logs the error.
 func (r *Request) Reply(state *swim.State, body []byte) {
 	if err := r.TryReply(state, body); err != nil && r.link.ctx.Err() == nil {
-		r.link.errors.streamsFailed.Add(1)
-		r.link.cfg.Log.PrintfLimitedFor(r.Peer.Addr().String(), "reply", journal.Err, "memberlist",
-			"failed to send reply: %v to=%v", err, r.Peer)
+		r.link.fault(&r.link.errors.streamsFailed, r.Peer, "reply", journal.Err, "failed to send reply: %v to=%v", err, r.Peer)
 	}
 }
 
@@ -114,29 +108,23 @@ func (l *Link) onBadRequest(conn net.Conn, s *envelope.Scanner, err error) {
 	timeout, isNet := errors.AsType[net.Error](err)
 	switch {
 	case l.ctx.Err() != nil, errors.Is(err, io.EOF):
-		return
 	case errors.Is(err, errNonMember):
-		l.errors.nonMemberStreams.Add(1)
-		l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "non-member", journal.Warn, "memberlist",
-			"closed stream: %v from=%v", err, from)
-		return
+		l.fault(&l.errors.nonMemberStreams, from, "non-member", journal.Warn, "closed stream: %v from=%v", err, from)
 	case errors.Is(err, errBudget):
 		l.onBadStream("stream budget", from, err)
-		return
 	case isNet && timeout.Timeout():
-		l.errors.streamsIdle.Add(1)
-		l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "stream idle", journal.Warn, "memberlist",
+		l.fault(&l.errors.streamsIdle, from, "stream idle", journal.Warn,
 			"closed stream: no complete message within %v from=%v", l.cfg.StreamTimeout, from)
-		return
-	}
-	l.onBadStream("stream", from, err)
-	text, ok := s.ReplyError()
-	if errors.Is(err, envelope.ErrLabel) {
-		// Without a label the stream is closed silently, as by HashiCorp Serf.
-		text, ok = diag.LabelRejected, l.Envelope().Label != ""
-	}
-	if ok {
-		_ = l.send(conn, s.Label(), swim.AppendErrorMessage(nil, text), false)
+	default:
+		l.onBadStream("stream", from, err)
+		text, ok := s.ReplyError()
+		if errors.Is(err, envelope.ErrLabel) {
+			// Without a label the stream is closed silently, as by HashiCorp Serf.
+			text, ok = diag.LabelRejected, l.Envelope().Label != ""
+		}
+		if ok {
+			_ = l.send(conn, s.Label(), swim.AppendErrorMessage(nil, text), false)
+		}
 	}
 }
 

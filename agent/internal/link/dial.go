@@ -91,10 +91,10 @@ func (l *Link) Dial(ctx context.Context, d Dial) (result Result) {
 	if err != nil {
 		result.Err = &swim.StreamError{Failure: swim.FailureNoReply, Err: err}
 		result.Outcome = diag.StreamFailure(d.cause(err, start)).Outcome
-	} else if isErrorMessage(in.Message) {
+	} else if len(in.Message) > 0 && swim.MessageType(in.Message[0]) == swim.TypeError {
 		result.Outcome = diag.DecodeReply(in.Message).Outcome
+		l.checkCipher(d.To, in.Message)
 	}
-	l.checkCipher(d.To, in.Message)
 	return result
 }
 
@@ -109,14 +109,9 @@ func dialFailure(err error) swim.StreamFailure {
 	return swim.FailureLocal
 }
 
-func isErrorMessage(m []byte) bool { return len(m) > 0 && swim.MessageType(m[0]) == swim.TypeError }
-
 // checkCipher logs a hint if reply is the error that HashiCorp Serf sends for an unknown cipher.
 func (l *Link) checkCipher(peer netip.AddrPort, reply []byte) {
-	if l.cfg.Envelope.Cipher == envelope.AESGCM || !isErrorMessage(reply) {
-		return
-	}
-	if !strings.Contains(string(reply), "encryption version") {
+	if l.cfg.Envelope.Cipher == envelope.AESGCM || !strings.Contains(string(reply), "encryption version") {
 		return
 	}
 	name := peer.String()

@@ -7,6 +7,7 @@ package link
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -60,6 +61,15 @@ type Link struct {
 func New(ctx context.Context, cfg Config) *Link {
 	l := &Link{ctx: ctx, cfg: cfg, opener: envelope.NewOpener(cfg.Envelope), inbox: newInbox()}
 	l.streams.decoding, l.streams.nonMemberLarge = make(chan struct{}, decodingMax), make(chan struct{}, nonMemberLargeMax)
+	l.streams.messages.New = func() any { return new([]byte) }
+	l.streams.buffers.New = func() any { return new([readBytes]byte) }
+	l.streams.sealers.New = func() any {
+		sealer := NewSealer(cfg.Envelope)
+		if cfg.KeepsBuffers {
+			sealer.KeepBuffer()
+		}
+		return sealer
+	}
 	l.envelope.Store(&l.cfg.Envelope)
 	return l
 }
@@ -76,7 +86,7 @@ func (l *Link) countEncryption() {
 		return
 	}
 	members := 1
-	if view := l.cfg.Views.Latest(); view != nil { // nil before the first iteration of the event loop
+	if view := l.cfg.Views.Latest(); view != nil { // nil before the event loop has started
 		members = len(view.Members)
 	}
 	l.cfg.Keys.CountMessage(members)
@@ -93,6 +103,12 @@ type errorCounters struct {
 	streamsIdle         atomic.Uint64 // no complete request within the timeout
 	nonMemberStreams    atomic.Uint64 // closed because of the limits for non-members
 	pushPullsRejected   atomic.Uint64
+}
+
+// fault counts and logs an error of a peer. Lines with the same peer and key share a limit.
+func (l *Link) fault(counter *atomic.Uint64, peer netip.AddrPort, key string, level journal.Level, format string, args ...any) {
+	counter.Add(1)
+	l.cfg.Log.PrintfLimitedFor(peer.Addr().String(), key, level, "memberlist", format, args...)
 }
 
 // EachPacketError calls yield for each counter of packets, with its name in "serf info".

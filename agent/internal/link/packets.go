@@ -55,26 +55,17 @@ func (l *Link) OpenPacket(p *transport.Packet) {
 	if messages.Label() != wire.Label && wire.LabelMode == envelope.LabelSend {
 		l.cfg.Log.PrintfLimited("unlabeled", journal.Info, "memberlist", "accepted packet without cluster label from=%v", p.From)
 	}
-	for {
-		m, ok := messages.Next()
-		if !ok {
-			break
-		}
-		if l.taps.consume(p.From, p.At, m) {
-			continue
-		}
-		if !l.inbox.putWait(l.ctx.Done(), p.From, p.At, m) {
+	for m, ok := messages.Next(); ok; m, ok = messages.Next() {
+		if !l.taps.consume(p.From, p.At, m) && !l.inbox.putWait(l.ctx.Done(), p.From, p.At, m) {
 			return
 		}
 	}
 	if n := messages.Truncated(); n > 0 {
-		l.errors.packetsMalformed.Add(1)
-		l.cfg.Log.PrintfLimitedFor(p.From.Addr().String(), "truncated", journal.Warn, "memberlist",
+		l.fault(&l.errors.packetsMalformed, p.From, "truncated", journal.Warn,
 			"Compound request had %d truncated messages from=%v", n, p.From)
 	}
 	if n := messages.Rejected(); n > 0 {
-		l.errors.packetsMalformed.Add(1)
-		l.cfg.Log.PrintfLimitedFor(p.From.Addr().String(), "rejected", journal.Warn, "memberlist",
+		l.fault(&l.errors.packetsMalformed, p.From, "rejected", journal.Warn,
 			"Compound request had %d malformed messages (%v) from=%v", n, messages.Err(), p.From)
 	}
 }
@@ -82,25 +73,19 @@ func (l *Link) OpenPacket(p *transport.Packet) {
 // onBadPacket counts and logs a packet that could not be decoded. Replays are not logged, because
 // networks duplicate packets too.
 func (l *Link) onBadPacket(from netip.AddrPort, err error) {
-	if errors.Is(err, envelope.ErrReplay) {
+	switch {
+	case errors.Is(err, envelope.ErrReplay):
 		l.errors.packetsReplayed.Add(1)
-		return
-	}
-	if errors.Is(err, envelope.ErrNoKey) {
-		l.errors.packetsWrongKey.Add(1)
+	case errors.Is(err, envelope.ErrNoKey):
 		l.cfg.Incidents.NoteWrongKey(from)
-		l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "packet key", journal.Err, "memberlist",
+		l.fault(&l.errors.packetsWrongKey, from, "packet key", journal.Err,
 			"Decrypt packet failed: %v from=%v (key mismatch?)", logtext.Reason(err), from)
-		return
-	}
-	l.errors.packetsMalformed.Add(1)
-	if errors.Is(err, envelope.ErrLabel) {
-		l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "packet label", journal.Warn, "memberlist",
+	case errors.Is(err, envelope.ErrLabel):
+		l.fault(&l.errors.packetsMalformed, from, "packet label", journal.Warn,
 			"dropped packet: %v from=%v%s", logtext.Reason(err), from, labelHint)
-		return
+	default:
+		l.fault(&l.errors.packetsMalformed, from, "packet", journal.Warn, "dropped packet: %v from=%v", err, from)
 	}
-	l.cfg.Log.PrintfLimitedFor(from.Addr().String(), "packet", journal.Warn, "memberlist",
-		"dropped packet: %v from=%v", err, from)
 }
 
 // Received has a token if the inbox has messages.
@@ -111,6 +96,7 @@ type Message struct {
 	From netip.AddrPort
 	At   time.Time
 	Body []byte // valid until the next call of Link.Messages
+	end  int    // in messageBatch.body; the message starts at the end of the previous one
 }
 
 // Messages empties the inbox and yields its messages. It is not safe for concurrent use.
@@ -118,23 +104,16 @@ func (l *Link) Messages(yield func(Message) bool) {
 	l.taken = l.inbox.swap(l.taken)
 	start := 0
 	for _, m := range l.taken.messages {
-		if !yield(Message{m.from, m.at, l.taken.body[start:m.end]}) {
+		m.Body, start = l.taken.body[start:m.end], m.end
+		if !yield(m) {
 			return
 		}
-		start = m.end
 	}
-}
-
-// inboundMessage is a Message in a messageBatch.
-type inboundMessage struct {
-	from netip.AddrPort
-	at   time.Time
-	end  int // in messageBatch.body; the message starts at the end of the previous one
 }
 
 // messageBatch is a list of messages with their bytes.
 type messageBatch struct {
-	messages []inboundMessage
+	messages []Message // without Body
 	body     []byte
 }
 
@@ -176,7 +155,7 @@ func (in *inbox) put(from netip.AddrPort, at time.Time, message []byte) bool {
 		return false
 	}
 	b.body = append(b.body, message...)
-	b.messages = append(b.messages, inboundMessage{from: from, at: at, end: len(b.body)})
+	b.messages = append(b.messages, Message{From: from, At: at, end: len(b.body)})
 	return true
 }
 
@@ -359,8 +338,9 @@ func (l *Link) SendFromNewPort(to netip.AddrPort, message []byte) error {
 
 // seal returns the packet with one message.
 func (l *Link) seal(message []byte) ([]byte, error) {
-	sealer := l.takeSealer(l.Envelope().SentLabel())
+	sealer := l.streams.sealers.Get().(*envelope.Sealer)
 	defer l.streams.sealers.Put(sealer)
+	sealer.SetLabel(l.Envelope().SentLabel())
 	packet, err := sealer.SealPacket(nil, l.cfg.Keys.Ring(), message, []uint16{uint16(len(message))}, false)
 	if err == nil {
 		l.countEncryption()

@@ -32,8 +32,8 @@ func TestInboxKeepsOrderAndBounds(t *testing.T) {
 	for i, l := range m.messages {
 		b := m.body[start:l.end]
 		start = l.end
-		if int(b[0])|int(b[1])<<8 != i || l.at.Unix() != int64(i) || l.from != from {
-			t.Fatalf("message %d is %v from %v at %v", i, b, l.from, l.at)
+		if int(b[0])|int(b[1])<<8 != i || l.At.Unix() != int64(i) || l.From != from {
+			t.Fatalf("message %d is %v from %v at %v", i, b, l.From, l.At)
 		}
 	}
 	if len(m.messages) != put || start != len(m.body) {

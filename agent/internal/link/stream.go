@@ -74,22 +74,11 @@ func (l *Link) noteGarbage(bytes int) {
 	}
 }
 
-// takeSealer returns a sealer that the caller must put back into streams.sealers.
-func (l *Link) takeSealer(label string) *envelope.Sealer {
-	sealer, _ := l.streams.sealers.Get().(*envelope.Sealer)
-	if sealer == nil {
-		if sealer = NewSealer(l.cfg.Envelope); l.cfg.KeepsBuffers {
-			sealer.KeepBuffer()
-		}
-	}
-	sealer.SetLabel(label)
-	return sealer
-}
-
 // send encrypts and writes message. label is that of the request.
 func (l *Link) send(conn net.Conn, label string, message []byte, initiator bool) error {
-	sealer := l.takeSealer(label)
+	sealer := l.streams.sealers.Get().(*envelope.Sealer)
 	defer l.streams.sealers.Put(sealer)
+	sealer.SetLabel(label)
 	buf := l.Buffer()
 	defer l.Reuse(buf)
 	sealed, err := sealer.SealStream(*buf, l.cfg.Keys.Ring(), message, initiator)
@@ -121,12 +110,7 @@ func (l *Link) sendStateOr(conn net.Conn, label string, state *swim.State, body 
 }
 
 // Buffer returns an empty buffer for an outgoing message.
-func (l *Link) Buffer() *[]byte {
-	if buf, ok := l.streams.messages.Get().(*[]byte); ok {
-		return buf
-	}
-	return new([]byte)
-}
+func (l *Link) Buffer() *[]byte { return l.streams.messages.Get().(*[]byte) }
 
 // Reuse keeps buf until the next collections if Config.KeepsBuffers is set.
 func (l *Link) Reuse(buf *[]byte) {
@@ -239,10 +223,7 @@ func (l *Link) scan(conn net.Conn, s *envelope.Scanner, in *inboundStream) error
 			return err
 		}
 		if len(buf) == firstReadBytes {
-			large, _ := l.streams.buffers.Get().(*[readBytes]byte)
-			if large == nil {
-				large = new([readBytes]byte)
-			}
+			large := l.streams.buffers.Get().(*[readBytes]byte)
 			defer l.streams.buffers.Put(large)
 			buf = large[:]
 		}
@@ -267,9 +248,7 @@ func (l *Link) onBadStream(key string, from netip.AddrPort, err error) {
 	if diag.IsWrongKey(err) {
 		l.cfg.Incidents.NoteWrongKey(from)
 	}
-	l.errors.streamsFailed.Add(1)
-	l.cfg.Log.PrintfLimitedFor(from.Addr().String(), key, journal.Err, "memberlist",
-		"failed to receive: %v from=%v%s", logtext.Reason(err), from, hint)
+	l.fault(&l.errors.streamsFailed, from, key, journal.Err, "failed to receive: %v from=%v%s", logtext.Reason(err), from, hint)
 }
 
 // streamReplays remembers recent stream requests.

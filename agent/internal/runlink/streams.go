@@ -65,6 +65,7 @@ type Streams struct {
 func NewStreams(ctx context.Context, cfg Config) *Streams {
 	r := &Streams{ctx: ctx, cfg: cfg, dials: make(chan struct{}, dialsMax), urgent: make(chan struct{}, urgentDialsMax)}
 	r.silent.dials = make(chan struct{}, silentDialsMax)
+	r.silent.since = make(map[netip.AddrPort]time.Time)
 	return r
 }
 
@@ -93,9 +94,6 @@ func (s *silentAddrs) note(addr netip.AddrPort, isSilent bool) {
 		delete(s.since, addr)
 		return
 	}
-	if s.since == nil {
-		s.since = make(map[netip.AddrPort]time.Time)
-	}
 	maps.DeleteFunc(s.since, func(_ netip.AddrPort, t time.Time) bool { return time.Since(t) >= silenceTime })
 	s.since[addr] = time.Now()
 }
@@ -120,9 +118,7 @@ func (r *Streams) reject(direction string, limit int) {
 }
 
 // Serve makes reply answer all further requests. It is called concurrently, outside the event loop.
-func (r *Streams) Serve(reply func(context.Context, Request) []byte) {
-	r.reply.Store(&reply)
-}
+func (r *Streams) Serve(reply func(context.Context, Request) []byte) { r.reply.Store(&reply) }
 
 // Record adds a run that this agent relays to its events.
 func (r *Streams) Record(name, id string) {
