@@ -67,8 +67,8 @@ func (l *agentLine) warn(format string, args ...any) {
 func (l *agentLine) cutFlag(arg string) (f cli.Flag, name, value string, hasValue bool) {
 	rest, dashed := strings.CutPrefix(arg, "-")
 	name, value, hasValue = strings.Cut(strings.TrimPrefix(rest, "-"), "=")
-	if i := slices.IndexFunc(l.flags, func(f cli.Flag) bool { return f.Names()[0] == name }); i >= 0 && dashed {
-		f = l.flags[i]
+	if dashed {
+		f = flagNamed(l.flags, name)
 	}
 	return f, name, value, hasValue
 }

@@ -49,8 +49,7 @@ func (p *program) environmentHint(c *cli.Context) string {
 	var names []string
 	for _, f := range clientFlags() {
 		flag := f.Names()[0]
-		env := "SERF_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
-		if !c.IsSet(flag) && p.getenv(env) != "" {
+		if env := variableOf(flag); !c.IsSet(flag) && p.getenv(env) != "" {
 			names = append(names, env)
 		}
 	}
@@ -82,7 +81,7 @@ func (p *program) connect(c *cli.Context) (*rpc.Client, error) {
 
 // rpcOptions returns the connection settings from the flags or the environment.
 func (p *program) rpcOptions(c *cli.Context) (o rpc.Options, err error) {
-	o.Addr = p.setting(c, "rpc-addr", "SERF_RPC_ADDR", p.agentAddr())
+	o.Addr = p.setting(c, "rpc-addr", p.agentAddr())
 	network, address, err := rpc.ParseAddress(o.Addr)
 	if err != nil {
 		return o, err
@@ -106,11 +105,11 @@ func (p *program) rpcOptions(c *cli.Context) (o rpc.Options, err error) {
 // rpcTLS returns the TLS configuration, or nil if none of its settings is given. Incomplete
 // settings are an error: without TLS the token would be sent unencrypted.
 func (p *program) rpcTLS(c *cli.Context) (*tls.Config, error) {
-	serverName := p.setting(c, "rpc-tls-server-name", "SERF_RPC_TLS_SERVER_NAME", "")
+	serverName := p.setting(c, "rpc-tls-server-name", "")
 	files := rpc.TLSFiles{
-		CA:   p.setting(c, "rpc-tls-ca", "SERF_RPC_TLS_CA", ""),
-		Cert: p.setting(c, "rpc-tls-cert", "SERF_RPC_TLS_CERT", ""),
-		Key:  p.setting(c, "rpc-tls-key", "SERF_RPC_TLS_KEY", ""),
+		CA:   p.setting(c, "rpc-tls-ca", ""),
+		Cert: p.setting(c, "rpc-tls-cert", ""),
+		Key:  p.setting(c, "rpc-tls-key", ""),
 	}
 	switch {
 	case files.CA != "":
@@ -171,7 +170,7 @@ func (p *program) agentToken() string {
 
 // timeoutOfRPC returns the timeout for short requests. 0 means the default.
 func (p *program) timeoutOfRPC(c *cli.Context) (time.Duration, error) {
-	text := p.setting(c, "rpc-timeout", "SERF_RPC_TIMEOUT", "")
+	text := p.setting(c, "rpc-timeout", "")
 	if text == "" {
 		return p.rpcTimeout, nil
 	}
@@ -200,14 +199,15 @@ func (p *program) open(c *cli.Context) (*rpc.Client, error) {
 	return client, nil
 }
 
-// setting returns the value of a flag. If the flag is not set, it returns the value of the
-// environment variable env, and if that is empty, fallback.
-func (p *program) setting(c *cli.Context, flag, env, fallback string) string {
+// setting returns the value of a connection flag or, if it is not set, of its environment variable.
+func (p *program) setting(c *cli.Context, flag, fallback string) string {
 	if c.IsSet(flag) {
 		return c.String(flag)
 	}
-	if v := p.getenv(env); v != "" {
-		return v
-	}
-	return fallback
+	return cmp.Or(p.getenv(variableOf(flag)), fallback)
+}
+
+// variableOf returns the environment variable of a connection flag.
+func variableOf(flag string) string {
+	return "SERF_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
 }

@@ -171,8 +171,7 @@ func (p *program) execute(ctx context.Context, command *cli.Command, args []stri
 	p.args = args
 	p.hint(misplacedFlag(c, args))
 	err = command.Action(c)
-	var e exit
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[exit](err); ok {
 		e.json = c.Value("format") == "json" && !slices.Contains(textErrors, command.Name)
 		err = e
 	}
@@ -251,8 +250,8 @@ var bareNumber = regexp.MustCompile(`^invalid value "([\d.]+)" for flag -([\w-]+
 // unitHint returns a hint if err is about a duration without a unit, or "".
 func unitHint(command *cli.Command, err error) string {
 	m := bareNumber.FindStringSubmatch(err.Error())
-	for _, f := range command.Flags {
-		if _, isDuration := f.(*cli.DurationFlag); isDuration && m != nil && slices.Contains(f.Names(), m[2]) {
+	if m != nil {
+		if _, isDuration := flagNamed(command.Flags, m[2]).(*cli.DurationFlag); isDuration {
 			return fmt.Sprintf("add a unit, as in -%s=%ss; the units are ms, s, m and h", m[2], m[1])
 		}
 	}

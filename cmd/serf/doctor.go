@@ -30,12 +30,8 @@ func doctorFlags() []cli.Flag {
 
 func (p *program) doctorCommand() *cli.Command {
 	paths, flags := new(textList), doctorFlags()
-	own := make(map[string]bool)
-	for _, f := range flags {
-		own[f.Names()[0]] = true
-	}
 	for _, f := range agentFlags(paths) {
-		if name := f.Names()[0]; !own[name] {
+		if name := f.Names()[0]; flagNamed(flags, name) == nil {
 			flags = append(flags, hideUnless(name == "config-file" || name == "config-dir", f))
 		}
 	}
@@ -105,8 +101,7 @@ func (p *program) agentSettings(c *cli.Context, paths []string) agentcmd.Command
 	return agentcmd.Command{
 		ConfigPaths: paths,
 		Flag: func(name string) (any, bool) {
-			isConnection := slices.ContainsFunc(connection, func(f cli.Flag) bool { return f.Names()[0] == name })
-			return c.Value(name), c.IsSet(name) && (!isConnection || name == "rpc-addr")
+			return c.Value(name), c.IsSet(name) && (flagNamed(connection, name) == nil || name == "rpc-addr")
 		},
 		Stdout: p.stderr, Stderr: p.stderr, Hint: p.hint, Getenv: p.getenv, Environ: p.environ, Version: version,
 	}
@@ -206,7 +201,6 @@ func missingAgent() string {
 func describesAgent(c *cli.Context) bool {
 	return slices.ContainsFunc(c.Command.Flags, func(f cli.Flag) bool {
 		name := f.Names()[0]
-		isOwn := func(own cli.Flag) bool { return own.Names()[0] == name }
-		return c.IsSet(name) && !slices.ContainsFunc(doctorFlags(), isOwn)
+		return c.IsSet(name) && flagNamed(doctorFlags(), name) == nil
 	})
 }

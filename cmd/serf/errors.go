@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"strings"
 )
 
@@ -26,9 +27,7 @@ func (e exit) line() string {
 		return e.text
 	}
 	object := map[string]any{"error": strings.TrimSpace(e.text)}
-	for name, value := range e.fields {
-		object[name] = value
-	}
+	maps.Copy(object, e.fields)
 	b, err := json.Marshal(object)
 	if err != nil {
 		return e.text
@@ -52,7 +51,6 @@ func failure(format string, args ...any) error {
 func usageFailure(text string) error { return exit{status: exitFailure, text: text, help: true} }
 
 // usageError is an error of the flag parser.
-type usageError struct{ err error }
+type usageError struct{ error }
 
-func (e usageError) Error() string { return e.err.Error() }
-func (e usageError) Unwrap() error { return e.err }
+func (e usageError) Unwrap() error { return e.error }

@@ -35,6 +35,14 @@ func listFlag(name, placeholder, usage string) cli.Flag {
 	return &cli.GenericFlag{Name: name, Value: new(textList), DefaultText: placeholder, Usage: usage}
 }
 
+// flagNamed returns the flag called name, or nil.
+func flagNamed(flags []cli.Flag, name string) cli.Flag {
+	if i := slices.IndexFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == name }); i >= 0 {
+		return flags[i]
+	}
+	return nil
+}
+
 // repeatable reports whether f keeps all values that it is given, not only the last one.
 func repeatable(f cli.Flag) bool {
 	g, ok := f.(*cli.GenericFlag)

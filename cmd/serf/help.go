@@ -20,7 +20,7 @@ func (p *program) help(command *cli.Command) string {
 		return helpByTask(p.commands())
 	}
 	if command == nil {
-		return generalHelp(p.commands())
+		return generalUsage + synopses(visible(p.commands())) + "\n" // sorted by name, as in HashiCorp Serf
 	}
 	command = withoutHiddenFlags(command)
 	var b strings.Builder
@@ -60,11 +60,6 @@ func (p *program) connectionHelp() string {
 // generalUsage begins both lists of commands. Programs look for it, and for the indented lines
 // after it.
 const generalUsage = "Usage: serf [--version] [--help] <command> [<args>]\n\nAvailable commands are:\n"
-
-// generalHelp lists the commands with their synopses, sorted by name as in HashiCorp Serf.
-func generalHelp(commands []*cli.Command) string {
-	return generalUsage + synopses(visible(commands)) + "\n"
-}
 
 // tasks has each visible command once, in the order in which a new user needs them.
 var tasks = []struct {

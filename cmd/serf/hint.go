@@ -51,20 +51,20 @@ func (p *program) interactive() bool { return p.terminal || isTerminal(p.stderr)
 
 // remedy returns a hint about err, or "". addr is the address of the agent.
 func remedy(err error, addr string) string {
-	var rejection *rpc.RemoteError
-	var connecting connectError
+	rejection, isRejection := errors.AsType[*rpc.RemoteError](err)
+	_, connecting := errors.AsType[connectError](err)
 	switch {
-	case errors.Is(err, fs.ErrPermission) && errors.As(err, &connecting):
+	case errors.Is(err, fs.ErrPermission) && connecting:
 		return "run the command as the agent's user or root, or change rpc_socket_mode"
 	case sockerr.Refused(err), errors.Is(err, fs.ErrNotExist) && errors.As(err, new(*net.OpError)):
 		return fmt.Sprintf("check that an agent is running and listening on %s (-rpc-addr, SERF_RPC_ADDR)", addr)
-	case errors.As(err, &rejection):
+	case isRejection:
 		return rejectionRemedy(rejection.Text)
-	case errors.Is(err, rpc.ErrClosed) && errors.As(err, &connecting):
+	case errors.Is(err, rpc.ErrClosed) && connecting:
 		return fmt.Sprintf("the server at %s closed the connection%s", addr, portHint(addr))
 	case errors.Is(err, rpc.ErrClosed):
 		return "the agent closed the connection: it exited, or it is HashiCorp Serf and rejected a regular expression"
-	case (errors.Is(err, io.EOF) || sockerr.Reset(err)) && errors.As(err, &connecting):
+	case (errors.Is(err, io.EOF) || sockerr.Reset(err)) && connecting:
 		return fmt.Sprintf("the server at %s closed the connection during the TLS handshake; "+
 			"if the agent does not use TLS, omit -rpc-tls-ca and SERF_RPC_TLS_CA", addr)
 	case errors.Is(err, context.DeadlineExceeded), sockerr.Timeout(err):
@@ -92,16 +92,14 @@ func rejectionRemedy(text string) string {
 		return "valid filters for -event are member-join, member-leave, member-failed, member-update, " +
 			"member-reap, user, user:NAME, query and query:NAME, separated by commas without spaces"
 	}
-	if strings.HasPrefix(text, "Permission denied: ") {
+	switch {
+	case strings.HasPrefix(text, "Permission denied: "):
 		return "pass a token with this role (-rpc-auth-file), or run the command as root if rpc_other_users is set"
-	}
-	if strings.Contains(text, " is set by the check ") {
+	case strings.Contains(text, " is set by the check "):
 		return "to drain the service, use serf tags -set drain_NAME=REASON"
-	}
-	if strings.HasPrefix(text, tooManyClients) {
+	case strings.HasPrefix(text, tooManyClients):
 		return "find the program that does not close its connections to the agent: ss -txp, as root"
-	}
-	if strings.HasPrefix(text, "Unknown log level: ") {
+	case strings.HasPrefix(text, "Unknown log level: "):
 		return "valid levels for -log-level are trace, debug, info, warn and err"
 	}
 	return ""

@@ -42,14 +42,12 @@ func (k *keyRun) rotate(key string) error {
 			return err
 		}
 	}
-	if left, err := k.otherKeys(key); err != nil || len(left) > 0 {
-		if err == nil {
-			err = rotationFailure("%d old keys remain because a member joined during the rotation; "+
-				"run the command again", len(left))
-		}
+	if left, err := k.otherKeys(key); err != nil {
 		return err
+	} else if len(left) > 0 {
+		return rotationFailure("%d old keys remain because a member joined during the rotation; run the command again", len(left))
 	}
-	if err := k.findLeftMembers(); err != nil {
+	if k.left, err = k.membersIn("left"); err != nil { // they block no change: most never return
 		return rotationFailure("%v", err)
 	}
 	if err := k.checkNoFailedMember("failed members may still accept an old key"); err != nil {
@@ -74,15 +72,7 @@ func (k *keyRun) reportRotation(n int) error {
 	}
 	if k.json {
 		fields := map[string]any{"action": "rotate", "removed": n}
-		if len(k.missed) > 0 {
-			fields["failed"] = k.missed
-		}
-		if len(k.left) > 0 {
-			fields["left"] = k.left
-		}
-		if len(k.notStored) > 0 {
-			fields["not_stored"] = k.notStored
-		}
+		k.addOmitted(fields, k.notStored)
 		return writeJSON(k.program.stdout, fields)
 	}
 	who, limit := "All members", ""
@@ -118,11 +108,7 @@ func (k *keyRun) checkNoFailedMember(risk string) error {
 // failedMembers returns the sorted and printable names of the failed members, and of those that the
 // agent has not reached since its restart.
 func (k *keyRun) failedMembers() (names []string, err error) {
-	members, err := k.client.MembersFiltered(k.ctx, nil, "failed", "")
-	for _, m := range members {
-		names = append(names, printable(m.Name))
-	}
-	if err == nil {
+	if names, err = k.membersIn("failed"); err == nil {
 		var stats map[string]map[string]string
 		if stats, err = k.client.Stats(k.ctx); stats["serf"]["lost_names"] != "" {
 			names = append(names, strings.Split(printable(stats["serf"]["lost_names"]), ", ")...)

@@ -193,14 +193,14 @@ const failedMembersWarning = "warning: failed members miss this change and may b
 
 const leftMembersWarning = "warning: these members have left, and need the new key before they return: "
 
-// findLeftMembers notes the members that have left. They block no change: most never return.
-func (k *keyRun) findLeftMembers() error {
-	members, err := k.client.MembersFiltered(k.ctx, nil, "left", "")
+// membersIn returns the sorted and printable names of the members with a status.
+func (k *keyRun) membersIn(status string) (names []string, err error) {
+	members, err := k.client.MembersFiltered(k.ctx, nil, status, "")
 	for _, m := range members {
-		k.left = append(k.left, printable(m.Name))
+		names = append(names, printable(m.Name))
 	}
-	slices.Sort(k.left)
-	return err
+	slices.Sort(names)
+	return names, err
 }
 
 // warnOfFailedMembers names the members that a change does not reach, on a terminal or in the JSON
@@ -213,7 +213,7 @@ func (k *keyRun) warnOfFailedMembers() {
 	if len(k.missed) > 0 {
 		k.program.progress(failedMembersWarning + strings.Join(k.missed, ", "))
 	}
-	if _ = k.findLeftMembers(); len(k.left) > 0 {
+	if k.left, _ = k.membersIn("left"); len(k.left) > 0 {
 		k.program.progress(leftMembersWarning + strings.Join(k.left, ", "))
 	}
 }
@@ -313,19 +313,20 @@ func (k *keyRun) fields(action string, r rpc.KeyResult) map[string]any {
 	if action == "list" && r.Keys != nil {
 		fields["keys"] = r.Keys
 	}
-	if len(k.missed) > 0 {
-		fields["failed"] = k.missed
-	}
-	if len(k.left) > 0 {
-		fields["left"] = k.left
-	}
-	if len(r.NotStored) > 0 {
-		fields["not_stored"] = r.NotStored
-	}
+	k.addOmitted(fields, r.NotStored)
 	if len(r.PrimaryKeys) > 0 {
 		fields["primary_keys"] = r.PrimaryKeys
 	}
 	return fields
+}
+
+// addOmitted adds the JSON fields that name the members which miss or may lose a change.
+func (k *keyRun) addOmitted(fields map[string]any, notStored []string) {
+	for field, names := range map[string][]string{"failed": k.missed, "left": k.left, "not_stored": notStored} {
+		if len(names) > 0 {
+			fields[field] = names
+		}
+	}
 }
 
 // keyErrors returns the errors of members, sorted by name.

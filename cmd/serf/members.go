@@ -123,7 +123,7 @@ func (l memberList) text() string {
 func memberRows(members []rpc.Member) [][]string {
 	rows := make([][]string, len(members))
 	for i, m := range members {
-		rows[i] = []string{printable(m.Name), memberAddr(m), m.Status, tagText(m.Tags)}
+		rows[i] = []string{printable(m.Name), display.Address(m), m.Status, display.Tags(m.Tags)}
 	}
 	return rows
 }
@@ -154,14 +154,10 @@ func newMemberJSON(m rpc.Member) memberJSON {
 	}
 	return memberJSON{
 		Name:     m.Name,
-		Addr:     memberAddr(m),
+		Addr:     display.Address(m),
 		Port:     m.Port,
 		Tags:     tags,
 		Status:   m.Status,
 		Protocol: map[string]uint8{"min": m.DelegateMin, "max": m.DelegateMax, "version": m.DelegateCur},
 	}
 }
-
-func memberAddr(m rpc.Member) string { return display.Address(m) }
-
-func tagText(tags map[string]string) string { return display.Tags(tags) }

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"serf/agent/rpc"
+	"serf/cmd/serf/internal/display"
 )
 
 // memberCell returns the value of one column.
@@ -19,11 +21,11 @@ type memberColumn struct {
 // memberColumns are the columns that can be chosen, in the order of the help text.
 var memberColumns = []memberColumn{
 	{"name", func(m rpc.Member) string { return m.Name }},
-	{"addr", memberAddr},
+	{"addr", display.Address},
 	{"ip", func(m rpc.Member) string { return m.Addr.String() }},
 	{"port", func(m rpc.Member) string { return strconv.Itoa(int(m.Port)) }},
 	{"status", func(m rpc.Member) string { return m.Status }},
-	{"tags", func(m rpc.Member) string { return tagText(m.Tags) }},
+	{"tags", func(m rpc.Member) string { return display.Tags(m.Tags) }},
 	{"protocol", func(m rpc.Member) string { return strconv.Itoa(int(m.DelegateCur)) }},
 }
 
@@ -70,11 +72,7 @@ func (t memberTable) text() string {
 	rows := make([][]string, len(t.members))
 	for i, m := range t.members {
 		for _, cell := range t.cells {
-			text := printable(cell(m))
-			if text == "" {
-				text = emptyCell
-			}
-			rows[i] = append(rows[i], text)
+			rows[i] = append(rows[i], cmp.Or(printable(cell(m)), emptyCell))
 		}
 	}
 	return columns(rows)

@@ -50,7 +50,7 @@ func (p *program) monitor(c *cli.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c.Context = ctx
-	out := newMonitorPrinter(p.stdout, cancel, c.String("format"))
+	out := &monitorPrinter{w: p.stdout, stop: cancel, json: c.String("format") == "json"}
 	out.colour, out.textPayload, out.table = p.colours(p.stdout), c.Bool("text-payload"), isTerminal(p.stdout)
 	for {
 		err := follow(ctx, c, client, out)
@@ -78,14 +78,39 @@ func (p *program) monitor(c *cli.Context) error {
 var errMonitorEnded = failure("\nRemote side ended the monitor! The agent exited, or the\nconnection was lost.")
 
 // follow prints the log and events until the connection ends, and closes it.
-func follow(ctx context.Context, c *cli.Context, client *rpc.Client, out *monitorPrinter) error {
+func follow(ctx context.Context, c *cli.Context, client *rpc.Client, out *monitorPrinter) (err error) {
 	defer client.Close()
-	s, err := subscribe(ctx, c, client)
-	defer s.close(ctx)
-	if err != nil {
-		return err
+	var events *rpc.Stream
+	var lines *rpc.Monitor
+	if !c.Bool("no-events") {
+		if events, err = client.Stream(ctx, c.String("event")); err != nil {
+			return failure("Error starting stream: %v", err)
+		}
+		defer closeSubscription(ctx, events.Stop)
 	}
-	s.print(ctx, out)
+	if !c.Bool("no-log") {
+		if lines, err = client.Monitor(ctx, c.String("log-level")); err != nil {
+			return failure("Error starting monitor: %v", err)
+		}
+		defer closeSubscription(ctx, lines.Stop)
+	}
+
+	var wg sync.WaitGroup
+	if lines != nil {
+		wg.Go(func() {
+			for line, lost, err := lines.Next(ctx); err == nil; line, lost, err = lines.Next(ctx) {
+				out.line(line, lost)
+			}
+		})
+	}
+	if events != nil {
+		wg.Go(func() {
+			for e, err := events.Next(ctx); err == nil; e, err = events.Next(ctx) {
+				out.event(e)
+			}
+		})
+	}
+	wg.Wait()
 	return errMonitorEnded
 }
 
@@ -113,64 +138,6 @@ func (p *program) reconnect(ctx context.Context, c *cli.Context) (*rpc.Client, e
 func isRejected(err error) bool {
 	var e exit
 	return errors.As(err, &e) && errors.As(e.cause, new(*rpc.RemoteError))
-}
-
-// subscriptions are the event stream and the log of a monitor. Either may be nil.
-type subscriptions struct {
-	events *rpc.Stream
-	lines  *rpc.Monitor
-}
-
-// subscribe subscribes to the log and events. The result must be closed, even after an error.
-func subscribe(ctx context.Context, c *cli.Context, client *rpc.Client) (s subscriptions, err error) {
-	if !c.Bool("no-events") {
-		if s.events, err = client.Stream(ctx, c.String("event")); err != nil {
-			return s, failure("Error starting stream: %v", err)
-		}
-	}
-	if !c.Bool("no-log") {
-		if s.lines, err = client.Monitor(ctx, c.String("log-level")); err != nil {
-			return s, failure("Error starting monitor: %v", err)
-		}
-	}
-	return s, nil
-}
-
-// print prints log lines and events as they arrive, until both subscriptions or ctx end.
-func (s subscriptions) print(ctx context.Context, out *monitorPrinter) {
-	var wg sync.WaitGroup
-	if s.lines != nil {
-		wg.Go(func() {
-			for {
-				line, lost, err := s.lines.Next(ctx)
-				if err != nil {
-					return
-				}
-				out.line(line, lost)
-			}
-		})
-	}
-	if s.events != nil {
-		wg.Go(func() {
-			for {
-				e, err := s.events.Next(ctx)
-				if err != nil {
-					return
-				}
-				out.event(e)
-			}
-		})
-	}
-	wg.Wait()
-}
-
-func (s subscriptions) close(ctx context.Context) {
-	if s.lines != nil {
-		closeSubscription(ctx, s.lines.Stop)
-	}
-	if s.events != nil {
-		closeSubscription(ctx, s.events.Stop)
-	}
 }
 
 // stopTimeout is how long the agent may take to end a subscription.

@@ -27,10 +27,6 @@ type monitorPrinter struct {
 	table       bool // print the members of an event as a table
 }
 
-func newMonitorPrinter(w io.Writer, stop func(), format string) *monitorPrinter {
-	return &monitorPrinter{w: w, stop: stop, json: format == "json"}
-}
-
 // line prints a log line. lost lines are missing before it.
 func (o *monitorPrinter) line(line string, lost uint64) {
 	if !o.resume.isNew(line) {

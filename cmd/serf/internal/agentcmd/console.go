@@ -163,11 +163,9 @@ func (c *console) print(level journal.Level, prefix, text string) {
 		defer close(printed)
 		c.write(journal.NewLine(time.Now(), level, "agent", strings.TrimSpace(text)), prefix+text)
 	}()
-	timer := time.NewTimer(printTimeout)
-	defer timer.Stop()
 	select {
 	case <-printed:
-	case <-timer.C:
+	case <-time.After(printTimeout):
 	}
 }
 

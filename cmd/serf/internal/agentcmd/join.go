@@ -133,10 +133,8 @@ func (a *agentProcess) retryJoin(ctx context.Context) {
 
 // sleepContext waits for d. It returns false if ctx ended first.
 func sleepContext(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 		return true
 	case <-ctx.Done():
 		return false

@@ -237,12 +237,9 @@ func (a *agentProcess) logKeyring(keys [][]byte, isNew bool) {
 	path := a.config.KeyringFile
 	if isNew {
 		a.log.Printf(journal.Info, "agent", "Created keyring with %d keys in %s", len(keys), path)
-		return
+	} else if path != "" {
+		a.log.Printf(journal.Info, "agent", "Restored keyring with %d keys from %s", len(keys), path)
 	}
-	if path == "" {
-		return
-	}
-	a.log.Printf(journal.Info, "agent", "Restored keyring with %d keys from %s", len(keys), path)
 }
 
 // startDiscovery starts to search for other agents by multicast DNS if it is configured.

@@ -108,8 +108,7 @@ func prefixed(prefix string, err error) error {
 
 // wrapStartError adds the texts with which HashiCorp Serf reports that a member does not start.
 func wrapStartError(err error, bind netip.AddrPort) error {
-	var setup *agent.SetupError
-	if errors.As(err, &setup) {
+	if _, ok := errors.AsType[*agent.SetupError](err); ok {
 		return prefixed("Failed to setup the Serf agent: ", err)
 	}
 	return prefixed("Failed to start the Serf agent: Error creating Serf: ", bindError(err, bind))
