@@ -113,7 +113,7 @@ var packages = map[string]struct {
 	"agent/check":     {plain, "agent agent/internal/procgroup agent/journal"},
 	"agent/config": {plain, `agent agent/auth agent/check agent/file agent/handler agent/internal/addrlist
 		agent/internal/sshsig agent/journal agent/telemetry agent/typo transport/sockerr
-		membership transport transport/envelope`},
+		eventbus membership transport transport/envelope`},
 	"agent/discover": {plain, "agent/journal eventbus membership"},
 	"agent/dns":      {plain, "agent agent/internal/control agent/journal eventbus membership"},
 	"agent/doctor": {plain, `agent agent/file agent/internal/diag agent/journal eventbus transport/sockerr

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,9 +66,7 @@ func dial(ctx context.Context, addrs []netip.Addr, port uint16) (_ net.Conn, fir
 		if cause, ok := errors.AsType[*os.SyscallError](err); ok {
 			err = fmt.Errorf("%v: %w", to, cause.Err)
 		}
-		if first == nil {
-			first = err
-		}
+		first = cmp.Or(first, err)
 	}
 	return nil, first
 }

@@ -23,8 +23,7 @@ const lookUpTimeout = 5 * time.Minute
 // host name has several addresses, the first IPv4 address is used.
 func resolveAddr(text string) (netip.AddrPort, error) {
 	host, port, err := net.SplitHostPort(text)
-	var bad *net.AddrError
-	if errors.As(err, &bad) && bad.Err == "missing port in address" {
+	if bad, ok := errors.AsType[*net.AddrError](err); ok && bad.Err == "missing port in address" {
 		host, port, err = strings.Trim(text, "[]"), strconv.Itoa(agent.DefaultPort), nil
 		if strings.ContainsAny(host, "[]") {
 			err = &net.AddrError{Err: "unexpected bracket in address", Addr: text}

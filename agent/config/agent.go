@@ -7,12 +7,10 @@ import (
 
 	"serf/agent"
 	"serf/agent/journal"
+	"serf/eventbus"
 	"serf/membership"
 	"serf/transport/envelope"
 )
-
-// userEventBytesMax is the highest size limit of user events that HashiCorp Serf accepts.
-const userEventBytesMax = 9 * 1024
 
 // The range of packet_size_limit. A packet must have room for the longest name and tags of any
 // member, even encrypted. Other agents may not accept larger packets.
@@ -75,18 +73,17 @@ func keyring(keys [][]byte) (*envelope.Keyring, error) {
 
 // checkStart checks the settings that HashiCorp Serf checks when it creates its node.
 func (c Config) checkStart() error {
-	var errs []error
-	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	var errs problems
 	switch {
-	case c.Protocol < protocolMin:
-		fail("Protocol version '%d' too low. Must be in range: [%d, %d]", c.Protocol, protocolMin, protocolMax)
-	case c.Protocol > protocolMax:
-		fail("Protocol version '%d' too high. Must be in range: [%d, %d]", c.Protocol, protocolMin, protocolMax)
+	case c.Protocol < membership.ProtocolVersionMin:
+		errs.fail("Protocol version '%d' too low. Must be in range: [%d, %d]", c.Protocol, membership.ProtocolVersionMin, membership.ProtocolVersionMax)
+	case c.Protocol > membership.ProtocolVersionMax:
+		errs.fail("Protocol version '%d' too high. Must be in range: [%d, %d]", c.Protocol, membership.ProtocolVersionMin, membership.ProtocolVersionMax)
 	default:
 		errs = append(errs, c.CheckTags())
 	}
-	if c.UserEventSizeLimit > userEventBytesMax {
-		fail("user event size limit exceeds limit of %d bytes", userEventBytesMax)
+	if c.UserEventSizeLimit > eventbus.UserBytesMax {
+		errs.fail("user event size limit exceeds limit of %d bytes", eventbus.UserBytesMax)
 	}
 	return errors.Join(errs...)
 }

@@ -5,6 +5,7 @@ import (
 
 	"serf/agent/check"
 	"serf/agent/handler"
+	"serf/membership"
 	"serf/transport/envelope"
 )
 
@@ -139,17 +140,11 @@ type MDNS struct {
 // DefaultRPCAddr is the default address of an agent for RPC clients.
 const DefaultRPCAddr = "127.0.0.1:7373"
 
-// The Serf protocol versions that an agent can speak.
-const (
-	protocolMin = 2
-	protocolMax = 5
-)
-
 // Default returns the default configuration.
 func Default() Config {
 	return Config{
 		Bind:                   "0.0.0.0",
-		Protocol:               protocolMax,
+		Protocol:               membership.ProtocolVersionMax,
 		Profile:                "lan",
 		EncryptCipher:          envelope.AESGCM.String(),
 		ClusterLabelMode:       "require",

@@ -1,8 +1,6 @@
 package config
 
 import (
-	"fmt"
-
 	"serf/agent/handler"
 )
 
@@ -43,19 +41,18 @@ func (c Config) checkHandlers() []error {
 	if err == nil {
 		err = c.checkSigners()
 	}
-	errs := []error{err}
-	fail := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	errs := problems{err}
 	if c.HandlerTimeout < 0 {
-		fail("invalid handler_timeout %v: must not be negative", c.HandlerTimeout)
+		errs.fail("invalid handler_timeout %v: must not be negative", c.HandlerTimeout)
 	}
 	if c.HandlerWait < 0 {
-		fail("invalid handler_wait %v: must not be negative; 0 runs event handlers independently of each other", c.HandlerWait)
+		errs.fail("invalid handler_wait %v: must not be negative; 0 runs event handlers independently of each other", c.HandlerWait)
 	}
 	if c.HandlerConcurrency < 1 || c.HandlerConcurrency > handler.ConcurrencyMax {
-		fail("invalid handler_concurrency %d: must be between 1 and %d", c.HandlerConcurrency, handler.ConcurrencyMax)
+		errs.fail("invalid handler_concurrency %d: must be between 1 and %d", c.HandlerConcurrency, handler.ConcurrencyMax)
 	}
 	if c.HandlerStdin != "text" && c.HandlerStdin != "json" {
-		fail("invalid handler_stdin '%s': must be text or json", c.HandlerStdin)
+		errs.fail("invalid handler_stdin '%s': must be text or json", c.HandlerStdin)
 	}
 	return errs
 }

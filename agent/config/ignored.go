@@ -7,7 +7,6 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"unicode"
@@ -174,7 +173,7 @@ func (c Config) ignoredValues(files, overrides []Layer) (warnings []string) {
 				last = v
 			}
 		}
-		effective := reflect.ValueOf(k.field(&c)).Elem()
+		effective := k.in(&c)
 		inOverride := slices.ContainsFunc(overrides, func(l Layer) bool { return l[k.name] != nil })
 		switch {
 		case !k.isUnset(last):

@@ -1,6 +1,9 @@
 package config
 
-import "time"
+import (
+	"reflect"
+	"time"
+)
 
 // key describes one setting.
 type key struct {
@@ -29,6 +32,9 @@ func keyNamed(name string) key {
 	}
 	panic("config: no key " + name)
 }
+
+// in returns the field of k in c.
+func (k key) in(c *Config) reflect.Value { return reflect.ValueOf(k.field(c)).Elem() }
 
 // kind is the type of a key's values.
 type kind uint8

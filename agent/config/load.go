@@ -57,7 +57,6 @@ func filesOf(path string) ([]string, error) {
 	if err != nil {
 		return nil, readError(path, err)
 	}
-	slices.SortFunc(entries, func(a, b fs.DirEntry) int { return strings.Compare(a.Name(), b.Name()) })
 	var files []string
 	for _, e := range entries {
 		if file := filepath.Join(path, e.Name()); strings.HasSuffix(file, ".json") && !isDir(file) {
@@ -91,8 +90,7 @@ func readConfig(path string) (Layer, []string, error) {
 // readError returns the error for a path that cannot be read. It always looks like an error of
 // opening the file.
 func readError(path string, err error) error {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) && pathErr.Op == "stat" {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok && pathErr.Op == "stat" {
 		err = &fs.PathError{Op: "open", Path: path, Err: pathErr.Err}
 	}
 	//lint:ignore ST1005 scripts match on this text

@@ -45,22 +45,15 @@ func (k key) merge(field, v any) {
 		return
 	}
 	switch field := field.(type) {
-	case *string:
-		*field = v.(string)
-	case *int:
-		*field = v.(int)
-	case *bool:
-		*field = v.(bool)
-	case *time.Duration:
-		*field = v.(time.Duration)
 	case *[]string:
-		// The full slice expression keeps configurations from sharing an array.
-		*field = append((*field)[:len(*field):len(*field)], v.([]string)...)
+		*field = slices.Concat(*field, v.([]string)) // configurations must not share an array
 	case *map[string]string:
 		if *field == nil {
 			*field = make(map[string]string)
 		}
 		maps.Copy(*field, v.(map[string]string))
+	default:
+		reflect.ValueOf(field).Elem().Set(reflect.ValueOf(v))
 	}
 }
 
@@ -101,10 +94,10 @@ func switchedOff(files, overrides []Layer) []string {
 // the names of the other keys whose values differ.
 func (c *Config) ApplyReload(loaded Config) (restart []string) {
 	for _, k := range keys {
-		switch ours, theirs := k.field(c), k.field(&loaded); {
+		switch {
 		case k.reloadable:
-			reflect.ValueOf(ours).Elem().Set(reflect.ValueOf(theirs).Elem())
-		case !equal(ours, theirs):
+			k.in(c).Set(k.in(&loaded))
+		case !equal(k.field(c), k.field(&loaded)):
 			restart = append(restart, k.name)
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"reflect"
 	"slices"
 	"time"
 
@@ -92,10 +91,10 @@ func (c *Config) resetImpossible() {
 			continue
 		}
 		k := keyNamed(v.key)
-		value := reflect.ValueOf(k.field(c)).Elem()
+		value := k.in(c)
 		c.Ignored = append(slices.Clip(c.Ignored),
 			fmt.Sprintf("ignoring the value %q of %s, because %s", fmt.Sprint(value), k.displayName(), v.reason))
-		value.Set(reflect.ValueOf(k.field(&defaults)).Elem())
+		value.Set(k.in(&defaults))
 	}
 }
 

@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 )
@@ -39,12 +40,7 @@ func (c Config) MarshalJSONFile() (content []byte, omitted []string) {
 
 // inFile reports whether c names a file that contains the secret of k.
 func (c Config) inFile(k key) bool {
-	for _, f := range keys {
-		if f.secretOf == k.name && *f.field(&c).(*string) != "" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(keys, func(f key) bool { return f.secretOf == k.name && f.in(&c).String() != "" })
 }
 
 // jsonValue returns the value of k in c for JSON.
@@ -58,13 +54,6 @@ func (k key) jsonValue(c *Config) any {
 		if *v == nil {
 			return map[string]string{}
 		}
-		return *v
-	case *string:
-		return *v
-	case *int:
-		return *v
-	case *bool:
-		return *v
 	}
-	panic("config: key " + k.name + " has a field of an unknown type")
+	return k.in(c).Interface()
 }

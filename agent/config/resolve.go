@@ -14,6 +14,7 @@ import (
 	"serf/agent/auth"
 	"serf/agent/journal"
 	"serf/agent/telemetry"
+	"serf/membership"
 	"serf/transport/envelope"
 )
 
@@ -205,8 +206,7 @@ func (c Config) findInterface() (*net.Interface, error) {
 
 // checkProfile returns an error unless the profile is lan, wan or local.
 func (c Config) checkProfile() error {
-	switch c.Profile {
-	case "lan", "wan", "local":
+	if _, ok := membership.DefaultConfig(c.Profile); ok {
 		return nil
 	}
 	//lint:ignore ST1005 scripts match on this text
@@ -237,9 +237,8 @@ func (c Config) checkMDNS() error {
 // socketAccess returns the mode of the Unix socket of RPC, or 0 if it is not set, and the users
 // that may connect.
 func (c Config) socketAccess() (mode fs.FileMode, uids []int, err error) {
-	var errs []error
 	mode, err = parseMode("rpc_socket_mode", c.RPCSocketMode)
-	errs = append(errs, err)
+	errs := []error{err}
 	for _, text := range c.RPCSocketUIDs {
 		uid, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {

@@ -146,11 +146,7 @@ func (d *Discovery) run() {
 		if first && responded == 0 {
 			wait = secondPollDelay
 		}
-		timer := time.NewTimer(wait)
-		select {
-		case <-timer.C:
-		case <-d.ctx.Done():
-			timer.Stop()
+		if d.pause(wait); d.ctx.Err() != nil {
 			return
 		}
 	}

@@ -1,6 +1,9 @@
 package discover
 
-import "net/netip"
+import (
+	"maps"
+	"net/netip"
+)
 
 const (
 	// rememberedMax limits the stored addresses. Above it, the one with the oldest response is
@@ -29,11 +32,7 @@ type attempt struct {
 // tick starts a poll.
 func (m *joinHistory) tick() {
 	m.now++
-	for addr, t := range m.entries {
-		if m.now-t.lastAnswer > forgetAfter {
-			delete(m.entries, addr)
-		}
-	}
+	maps.DeleteFunc(m.entries, func(_ netip.AddrPort, t attempt) bool { return m.now-t.lastAnswer > forgetAfter })
 }
 
 // shouldTry records a response from addr and reports whether to join it now. It returns true once

@@ -130,10 +130,8 @@ func (d *Discovery) send(c *net.UDPConn, answer []byte, to netip.AddrPort) {
 }
 
 func (d *Discovery) pause(wait time.Duration) {
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(wait):
 	case <-d.ctx.Done():
 	}
 }

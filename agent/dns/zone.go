@@ -88,7 +88,9 @@ func (z *zone) answer(q dnsmessage.Question, rest string) answer {
 		a.exists = a.exists || z.portEnds[before]
 		return a
 	case kind == "tag" && before != "":
-		return z.tagged(q, before)
+		a := z.group(q, z.tags[before]) // VALUE.KEY
+		a.exists = a.exists || z.tagEnds[before]
+		return a
 	case kind == "tag", kind == "service":
 		return answer{exists: true}
 	case kind == "_tcp", kind == "_udp": // the last part of service names
@@ -113,11 +115,10 @@ func (z *zone) apex(q dnsmessage.Question) answer {
 
 // soa returns the record that also limits how long resolvers may cache negative answers.
 func (z *zone) soa() dnsmessage.Resource {
-	r := z.record(z.name(""), &dnsmessage.SOAResource{
+	return z.record(z.name(""), &dnsmessage.SOAResource{
 		NS: z.name("ns"), MBox: z.name("hostmaster"), Serial: z.serial,
 		Refresh: 3600, Retry: 600, Expire: 86400, MinTTL: negativeSeconds,
 	})
-	return r
 }
 
 // node answers questions for a member by its name, which can contain dots.
@@ -145,13 +146,6 @@ func tagTexts(tags map[string]string) []string {
 	}
 	slices.Sort(texts)
 	return texts
-}
-
-// tagged answers questions for the members with a tag, which is written as VALUE.KEY.
-func (z *zone) tagged(q dnsmessage.Question, text string) answer {
-	a := z.group(q, z.tags[text])
-	a.exists = a.exists || z.tagEnds[text]
-	return a
 }
 
 // group answers questions for the addresses of the members with a tag or service.
@@ -195,7 +189,7 @@ func (z *zone) srv(q dnsmessage.Question, service, base string) answer {
 		}
 		members = z.tags[text]
 		if service != "" {
-			members = filter(members, func(m *eventbus.Member) bool { return portOf(m, service) != 0 })
+			members = slices.DeleteFunc(slices.Clone(members), func(m *eventbus.Member) bool { return portOf(m, service) == 0 })
 		}
 	}
 	a := answer{exists: len(members) > 0}
@@ -226,8 +220,8 @@ func (z *zone) encodedAddress(q dnsmessage.Question, text string) answer {
 		return answer{}
 	}
 	a := answer{exists: true}
-	if r := z.address(q.Name, addr); matches(q.Type, r.Header.Type) {
-		a.records = append(a.records, r)
+	if matches(q.Type, typeOf(addr)) {
+		a.records = append(a.records, z.address(q.Name, addr))
 	}
 	return a
 }
@@ -278,17 +272,6 @@ func (z *zone) choose(members []*eventbus.Member, dataBytes func(*eventbus.Membe
 	}
 	rand.Shuffle(len(some), func(i, j int) { some[i], some[j] = some[j], some[i] })
 	return some, partial
-}
-
-// filter returns the members that meet a condition.
-func filter(members []*eventbus.Member, condition func(*eventbus.Member) bool) []*eventbus.Member {
-	var found []*eventbus.Member
-	for _, m := range members {
-		if condition(m) {
-			found = append(found, m)
-		}
-	}
-	return found
 }
 
 // portOf returns the port of a service, which is in the tag port_SERVICE, or 0.
@@ -355,23 +338,9 @@ func (z *zone) address(name dnsmessage.Name, addr netip.Addr) dnsmessage.Resourc
 	return z.record(name, &dnsmessage.AAAAResource{AAAA: addr.As16()})
 }
 
+// record returns a record without its type, which writer takes from the body.
 func (z *zone) record(name dnsmessage.Name, body dnsmessage.ResourceBody) dnsmessage.Resource {
-	h := dnsmessage.ResourceHeader{Name: name, Class: dnsmessage.ClassINET, TTL: z.ttl}
-	switch body.(type) {
-	case *dnsmessage.AResource:
-		h.Type = dnsmessage.TypeA
-	case *dnsmessage.AAAAResource:
-		h.Type = dnsmessage.TypeAAAA
-	case *dnsmessage.SRVResource:
-		h.Type = dnsmessage.TypeSRV
-	case *dnsmessage.TXTResource:
-		h.Type = dnsmessage.TypeTXT
-	case *dnsmessage.NSResource:
-		h.Type = dnsmessage.TypeNS
-	case *dnsmessage.SOAResource:
-		h.Type = dnsmessage.TypeSOA
-	}
-	return dnsmessage.Resource{Header: h, Body: body}
+	return dnsmessage.Resource{Header: dnsmessage.ResourceHeader{Name: name, Class: dnsmessage.ClassINET, TTL: z.ttl}, Body: body}
 }
 
 // cutProtocol splits a name at its first label _tcp or _udp, unless that is the only one. The name

@@ -18,10 +18,7 @@ func CheckCreate(path string) error {
 // CheckReplace returns an error if Replace cannot write the file at path. It changes nothing.
 func CheckReplace(path string) error {
 	err := CheckCreate(path)
-	if err == nil {
-		return nil
-	}
-	if canWrite(path) == nil {
+	if err != nil && canWrite(path) == nil {
 		return nil // Replace overwrites the file in place
 	}
 	return err

@@ -134,12 +134,10 @@ func (x *Write) Err() error { return x.err }
 
 // Wait waits for the end of the replacement. It returns its error, or ErrHangs after Patience.
 func (x *Write) Wait() error {
-	timer := time.NewTimer(Patience)
-	defer timer.Stop()
 	select {
 	case <-x.done:
 		return x.err
-	case <-timer.C:
+	case <-time.After(Patience):
 		return ErrHangs
 	}
 }

@@ -188,12 +188,11 @@ func (j *Journal) Flush(timeout time.Duration) {
 	j.mu.Lock()
 	sinks := slices.Clone(j.sinks)
 	j.mu.Unlock()
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
+	expired := time.After(timeout)
 	for _, s := range sinks {
 		select {
 		case <-s.idle():
-		case <-timer.C:
+		case <-expired:
 			return
 		}
 	}

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -33,10 +34,8 @@ func (l Level) String() string {
 // HashiCorp Serf.
 func ParseLevel(name string) (Level, error) {
 	upper := strings.ToUpper(name)
-	for l, n := range levelNames {
-		if n == upper {
-			return Level(l), nil
-		}
+	if l := slices.Index(levelNames[:], upper); l >= 0 {
+		return Level(l), nil
 	}
 	//lint:ignore ST1005 scripts match on this text
 	return 0, fmt.Errorf("Invalid log level: %s. Valid log levels are: %v", upper, levelNames)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -43,10 +44,8 @@ var errNoSyslog = errors.New("Unix syslog delivery error")
 // ParseFacility returns the number of a syslog facility, given its name in any case.
 func ParseFacility(name string) (int, error) {
 	upper := strings.ToUpper(name)
-	for number, n := range facilities {
-		if n == upper && n != "" {
-			return number, nil
-		}
+	if number := slices.Index(facilities, upper); number >= 0 && upper != "" {
+		return number, nil
 	}
 	return 0, fmt.Errorf("invalid syslog facility: %s", upper)
 }

@@ -122,14 +122,11 @@ func (s *sink) run(ctx context.Context) {
 			s.log.Printf(journal.Warn, "agent", "%s sink %s failed, retrying: %v", s.name, s.addr, err)
 			s.errorLogged = true
 		}
-		timer := time.NewTimer(s.backoff)
 		select {
-		case <-timer.C:
+		case <-time.After(s.backoff):
 		case <-s.ending:
-			timer.Stop()
 			return
 		case <-ctx.Done():
-			timer.Stop()
 			return
 		}
 		s.backoff = min(2*s.backoff, backoffMax)

@@ -115,16 +115,14 @@ func (t *Telemetry) run() {
 		if len(t.sinks) > 0 {
 			wait = min(rest, sendInterval)
 		}
-		timer := time.NewTimer(wait)
 		select {
-		case <-timer.C:
+		case <-time.After(wait):
 			if wait == rest {
 				t.rotate()
 			} else {
 				t.sendCounters()
 			}
 		case <-t.ctx.Done():
-			timer.Stop()
 			return
 		}
 	}
@@ -240,15 +238,14 @@ func (t *Telemetry) close() {
 		t.send()
 		t.mu.Unlock()
 	}
-	timeout := time.NewTimer(t.closeTimeout)
-	defer timeout.Stop()
+	timeout := time.After(t.closeTimeout)
 	for _, s := range t.sinks {
 		s.finish()
 	}
 	for _, s := range t.sinks {
 		select {
 		case <-s.ended:
-		case <-timeout.C:
+		case <-timeout:
 			t.cancel()
 		}
 	}

@@ -61,9 +61,6 @@ func Check(path string) error {
 
 // setupError adds the text of HashiCorp Serf to err.
 func setupError(err error) error {
-	if err == nil {
-		return nil
-	}
 	//lint:ignore ST1005 scripts match on this text
 	return fmt.Errorf("Failed to setup snapshot: failed to open snapshot: %w", err)
 }

@@ -1,6 +1,7 @@
 package snapfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -36,10 +37,9 @@ type writer struct {
 }
 
 // replaceError is an error that is avoided by rewriting the file in place.
-type replaceError struct{ err error }
+type replaceError struct{ error }
 
-func (e replaceError) Error() string { return e.err.Error() }
-func (e replaceError) Unwrap() error { return e.err }
+func (e replaceError) Unwrap() error { return e.error }
 
 // write updates the file. If it fails, nothing is lost, and the next attempt is delayed.
 func (f *File) write(now time.Time) error {
@@ -304,10 +304,7 @@ func (f *File) writeFinal() error {
 	if f.file == nil {
 		return err
 	}
-	if closeErr := f.file.Close(); err == nil {
-		err = closeErr
-	}
-	return err
+	return cmp.Or(err, f.file.Close())
 }
 
 // problemLog logs at most one problem per repairInterval.
