@@ -43,9 +43,7 @@ func (r *Ring) Push(e *Event) {
 		if r.policy == DropNewest {
 			return
 		}
-		r.buffer[r.head] = nil
-		r.head = (r.head + 1) % len(r.buffer)
-		r.len--
+		r.Next()
 	}
 	if r.len == len(r.buffer) {
 		r.grow()

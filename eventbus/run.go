@@ -6,11 +6,9 @@ const queryRun = "_serf_run"
 
 // RunQuery returns the query for a request of "serf run", without its payload and timeout.
 func (q *Queries) RunQuery() QueryMessage {
-	return QueryMessage{
-		LTime: q.clock.Time() - 1, // neither new nor too old for any member
-		Addr:  q.cfg.Source.Addr().AsSlice(), Port: q.cfg.Source.Port(), SourceNode: []byte(q.cfg.Name),
-		Filters: noMember, Flags: FlagNoBroadcast, Name: []byte(queryRun),
-	}
+	m := q.applicationMessage(nil, q.clock.Time()-1) // neither new nor too old for any member
+	m.Name, m.Flags = []byte(queryRun), FlagNoBroadcast
+	return m
 }
 
 // DecodeRunQuery decodes b if it is a query of RunQuery. The result refers to b.

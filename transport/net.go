@@ -223,10 +223,8 @@ func (b *backoff) next() time.Duration {
 
 // wait waits for the next delay, or until done is closed.
 func (b *backoff) wait(done <-chan struct{}) {
-	timer := time.NewTimer(b.next())
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(b.next()):
 	case <-done:
 	}
 }

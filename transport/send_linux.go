@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -64,10 +65,8 @@ func (s *sender) init(raw syscall.RawConn, conn net.Conn) error {
 func (s *sender) write(out []Outgoing) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(out) > 0 {
-		n := min(len(out), BatchLen)
-		s.writeSome(out[:n])
-		out = out[n:]
+	for some := range slices.Chunk(out, BatchLen) {
+		s.writeSome(some)
 	}
 }
 

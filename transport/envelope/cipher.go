@@ -10,6 +10,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"golang.org/x/crypto/chacha20poly1305"
 )
@@ -32,10 +33,8 @@ var ciphers = [...]string{AESGCM: "aes-gcm", XChaCha20: "xchacha20-poly1305"}
 
 // ParseCipher returns the Cipher with the given name, "aes-gcm" or "xchacha20-poly1305".
 func ParseCipher(name string) (Cipher, error) {
-	for c, n := range ciphers {
-		if n == name {
-			return Cipher(c), nil
-		}
+	if c := slices.Index(ciphers[:], name); c >= 0 {
+		return Cipher(c), nil
 	}
 	return 0, fmt.Errorf("unknown cipher %q: it must be %s or %s", name, ciphers[AESGCM], ciphers[XChaCha20])
 }

@@ -1,6 +1,7 @@
 package envelope
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 )
@@ -130,15 +131,10 @@ func (c Config) version() byte {
 // withDefaults returns c with default limits, and with AcceptVersion0 if Version0 implies it.
 func (c Config) withDefaults() Config {
 	c.AcceptVersion0 = c.AcceptVersion0 || c.Version0
-	fill := func(v *int, d int) {
-		if *v == 0 {
-			*v = d
-		}
-	}
-	fill(&c.CompressBytesMin, CompressBytesMin)
-	fill(&c.PacketInflatedBytesMax, PacketInflatedBytesMax)
-	fill(&c.StreamBytesMax, StreamBytesMax)
-	fill(&c.FrameBytesMax, FrameBytesMax)
+	c.CompressBytesMin = cmp.Or(c.CompressBytesMin, CompressBytesMin)
+	c.PacketInflatedBytesMax = cmp.Or(c.PacketInflatedBytesMax, PacketInflatedBytesMax)
+	c.StreamBytesMax = cmp.Or(c.StreamBytesMax, StreamBytesMax)
+	c.FrameBytesMax = cmp.Or(c.FrameBytesMax, FrameBytesMax)
 	return c
 }
 

@@ -53,13 +53,9 @@ func (s *intents) take(name string) (intent, bool) {
 
 // expire removes the intents received before the given time, and returns their number.
 func (s *intents) expire(before int64) (expired int) {
-	for name, i := range s.byName { //order-free: only deletes and counts
-		if i.at < before {
-			delete(s.byName, name)
-			expired++
-		}
-	}
-	return expired
+	n := len(s.byName)
+	maps.DeleteFunc(s.byName, func(_ string, i intent) bool { return i.at < before })
+	return n - len(s.byName)
 }
 
 // storeIntent stores an intent about an unknown member.

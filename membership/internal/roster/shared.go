@@ -12,11 +12,7 @@ import (
 	"serf/swim/paged"
 )
 
-// Shared stores data that the members of a simulation have in common: names, identities,
-// members and encoded push/pulls. It saves memory and time, and does not change the behaviour of a
-// member.
-//
-// It is not safe for concurrent use.
+// Shared is the part of membership.SharedState that belongs to the member tables.
 type Shared struct {
 	directory  *swim.Interner
 	names      *nameTable

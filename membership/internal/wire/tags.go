@@ -12,11 +12,7 @@ const tagsMagic = 0xff
 // roleTag is the only tag in protocol version 2.
 const roleTag = "role"
 
-// AppendTags appends tags encoded as the metadata of the gossip protocol. The keys are sorted:
-// setting equal tags again must not change the metadata. Below version 3 only the role is encoded.
-//
-//	[0xff] map of string to string     from version 3; a nil map is c0
-//	role                               version 2
+// AppendTags implements membership.AppendTags, which describes the format.
 func AppendTags(dst []byte, version uint8, tags map[string]string) []byte {
 	if version < 3 {
 		return append(dst, tags[roleTag]...)
@@ -24,8 +20,7 @@ func AppendTags(dst []byte, version uint8, tags map[string]string) []byte {
 	return eventbus.AppendTags(append(dst, tagsMagic), tags)
 }
 
-// DecodeTags decodes metadata. Metadata that does not start with tagsMagic is a role. An empty map
-// is nil. If there is an error, DecodeTags also returns the tags before it.
+// DecodeTags implements membership.DecodeTags.
 func DecodeTags(meta []byte) (map[string]string, error) {
 	if len(meta) == 0 || meta[0] != tagsMagic {
 		return map[string]string{roleTag: string(meta)}, nil
