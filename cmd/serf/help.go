@@ -20,7 +20,8 @@ func (p *program) help(command *cli.Command) string {
 		return helpByTask(p.commands())
 	}
 	if command == nil {
-		return generalUsage + synopses(visible(p.commands())) + "\n" // sorted by name, as in HashiCorp Serf
+		// The commands are sorted by name, as in HashiCorp Serf.
+		return generalUsage + synopses(visible(p.commands())) + "\n"
 	}
 	command = withoutHiddenFlags(command)
 	var b strings.Builder
