@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"serf/sim/experiment/internal/harness"
 	"serf/sim/experiment/internal/report"
-
 	"serf/sim/testutil"
 )
 
@@ -107,5 +107,22 @@ func TestProportionsOfSumsHaveIntervals(t *testing.T) {
 	}
 	if f := uneven.figure("x"); f.Value != 50 || f.Low < 5 || f.Low > 25 || f.High < 75 || f.High > 95 {
 		t.Errorf("unequal runs: %+v", f)
+	}
+}
+
+// A blocked member looks like a stalled one. Our reaction to a stall is not part of the paper, and
+// would multiply the false positives after long blocks.
+func TestLifeguardPreventsFalsePositivesOfLongBlocks(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	cell := lifeguardCell{blocked: 16, block: 16384 * time.Millisecond, gap: 256 * time.Millisecond}
+	var swim, lifeguard lifeguardRun
+	for r, v := range map[*lifeguardRun]variant{&swim: variants[0], &lifeguard: variants[len(variants)-1]} {
+		if err := r.run(t.Context(), 1, lifeguardNodes, v.config(flavourPaper), cell); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if 50*lifeguard.Total >= swim.Total {
+		t.Errorf("Lifeguard has %d false positives and SWIM %d, want less than 2 %%", lifeguard.Total, swim.Total)
 	}
 }

@@ -52,7 +52,7 @@ func (v variant) config(f flavour) membership.Config {
 	s.SuspicionMult, s.SuspicionMaxTimeoutMult = 5, 1
 	s.AwarenessMaxMultiplier = 1
 	s.Variant = swim.Variant{NoConfirmations: !v.lhaSuspicion, NoBuddy: !v.buddySystem, GossipTicks: true, StrangersEqual: true, RefutationsEqual: true,
-		PushPullsOnTime: true, PingsNotRepeated: true, SuspectsNotAsked: true}
+		PushPullsOnTime: true, PingsNotRepeated: true, SuspectsNotAsked: true, TrustLate: true}
 	healthMax := 9
 	if f == flavourReference {
 		s.SuspicionMult, healthMax = 4, 8
@@ -87,7 +87,6 @@ func HashiCorpConfig(profile string) membership.Config {
 	s := &c.Swim
 	s.ProbeStalest, s.VerifyDepartures, s.RestartGrace = false, false, 0
 	s.Variant = variants[len(variants)-1].config(flavourReference).Swim.Variant
-	s.Variant.TrustLate = true
 	c.EventHold, c.EventOrderWait = 0, 0
 	return c
 }
@@ -105,7 +104,7 @@ func swim2002() membership.Config {
 	s.GossipInterval, s.PushPullInterval, s.DisableStreamPings = 0, 0, true
 	s.SuspicionMult, s.SuspicionMaxTimeoutMult, s.AwarenessMaxMultiplier = 7, 1, 1
 	s.Variant = swim.Variant{NoConfirmations: true, NoBuddy: true, StrangersEqual: true, RefutationsEqual: true,
-		PushPullsOnTime: true, PingsNotRepeated: true, SuspectsNotAsked: true}
+		PushPullsOnTime: true, PingsNotRepeated: true, SuspectsNotAsked: true, TrustLate: true}
 	return c
 }
 

@@ -14,9 +14,9 @@ type rules struct {
 
 func TestVariantsFollowTheirPublications(t *testing.T) {
 	paper := swim.Variant{ScaleAll: true, BlameBoth: true, GossipTicks: true, StrangersEqual: true, RefutationsEqual: true,
-		PushPullsOnTime: true, PingsNotRepeated: true, SuspectsNotAsked: true}
+		PushPullsOnTime: true, PingsNotRepeated: true, SuspectsNotAsked: true, TrustLate: true}
 	reference := swim.Variant{WholeTicks: true, LateNacks: true, GossipTicks: true, StrangersEqual: true, RefutationsEqual: true,
-		PushPullsOnTime: true, PingsNotRepeated: true, SuspectsNotAsked: true}
+		PushPullsOnTime: true, PingsNotRepeated: true, SuspectsNotAsked: true, TrustLate: true}
 	with := func(v swim.Variant, alone, silent bool) swim.Variant {
 		v.NoConfirmations, v.NoBuddy = alone, silent
 		return v
