@@ -1,9 +1,11 @@
 package sim
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"maps"
 	"os"
@@ -229,6 +231,7 @@ func TestPackagesFollowTheirRules(t *testing.T) {
 	s := readSources(t, "..")
 	for name, check := range map[string]func(*testing.T, sources) []string{
 		"Listed": unlisted, "Imports": forbiddenImports, "WallClock": usesOfWallClock,
+		"Methods": largeTypes, "Files": largeFolders,
 		"Pure": func(t *testing.T, s sources) []string { return impurities(t, s, foldersOf(pure)) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -275,6 +278,51 @@ func allowed(from, to string) bool {
 	})
 }
 
+// Beyond these limits, a reader cannot tell what may change a field, or where a rule belongs.
+const (
+	methodsMax = 80
+	filesMax   = 25
+)
+
+// largeTypes reports types outside cmd and sim that have too many methods. A method that is written
+// for several systems counts once.
+func largeTypes(_ *testing.T, s sources) (found []string) {
+	methods := make(map[string]map[string]bool) // by type
+	for folder, files := range s.files {
+		if top, _, _ := strings.Cut(folder, "/"); top == "cmd" || top == "sim" {
+			continue
+		}
+		for _, f := range files {
+			for _, d := range f.Decls {
+				if m, ok := d.(*ast.FuncDecl); ok && m.Recv != nil {
+					receiver, _, _ := strings.Cut(types.ExprString(m.Recv.List[0].Type), "[")
+					name := folder + "." + strings.TrimPrefix(receiver, "*")
+					if methods[name] == nil {
+						methods[name] = make(map[string]bool)
+					}
+					methods[name][m.Name.Name] = true
+				}
+			}
+		}
+	}
+	for name, set := range methods {
+		if len(set) > methodsMax {
+			found = append(found, fmt.Sprintf("%s has %d methods, more than %d: give some to a part with its own state", name, len(set), methodsMax))
+		}
+	}
+	return found
+}
+
+// largeFolders reports the packages of the core that have too many source files.
+func largeFolders(_ *testing.T, s sources) (found []string) {
+	for _, folder := range []string{"swim", "membership", "agent"} {
+		if n := len(s.files[folder]); n > filesMax {
+			found = append(found, fmt.Sprintf("%s has %d source files, more than %d: move a part below %[1]s/internal", folder, n, filesMax))
+		}
+	}
+	return found
+}
+
 func TestAllowedImportsHaveNoCycle(t *testing.T) {
 	done := make(map[string]bool)
 	var visit func(from string, path []string)
@@ -307,7 +355,7 @@ func TestPurePackagesImportOnlyPureOnes(t *testing.T) {
 
 func TestEachBrokenRuleOfAPackageIsFound(t *testing.T) {
 	root := t.TempDir()
-	for path, source := range map[string]string{
+	files := map[string]string{
 		"a/new/p.go":     "package p",
 		"transport/p.go": `package p; import "serf/swim"; var _ = now.UnixNano()`,
 		"swim/p.go": `package p
@@ -322,24 +370,38 @@ func f(m map[int]int, c chan int) {
 	for range m { //order-free: counts only
 	}
 }`,
-	} {
+		"a/new/methods.go": "package p\n",
+	}
+	for i := range methodsMax {
+		files["a/new/methods.go"] += fmt.Sprintf("func (*Large[T]) m%d() {}\nfunc (Full) m%[1]d() {}\n", i)
+	}
+	files["a/new/more.go"] = "package p; func (Large[K]) more() {}; func (Full) m0() {}"
+	for i := range filesMax {
+		files[fmt.Sprintf("swim/%d.go", i)], files[fmt.Sprintf("membership/%d.go", i)] = "package p", "package p"
+	}
+	for path, source := range files {
 		path = filepath.Join(root, path)
 		must(t, os.MkdirAll(filepath.Dir(path), 0o700))
 		must(t, os.WriteFile(path, []byte(source), 0o600))
 	}
 	s := readSources(t, root)
-	found := slices.Concat(unlisted(t, s), forbiddenImports(t, s), usesOfWallClock(t, s), impurities(t, s, []string{"swim"}))
+	found := slices.Concat(unlisted(t, s), forbiddenImports(t, s), usesOfWallClock(t, s), impurities(t, s, []string{"swim"}),
+		largeTypes(t, s), largeFolders(t, s))
 	got := strings.Join(found, "\n")
 	for _, want := range []string{
 		"a/new is not listed", "agent does not exist", "transport must not import swim", "transport/p.go: now.UnixNano: new use",
 		"p.go:2:9: imports os", "p.go:5:6: uses time.Now", "p.go:6:6: uses math/rand/v2.IntN", "p.go:7:2: starts a goroutine",
 		"p.go:8:2: selects", "p.go:3:25: uses a channel type", "p.go:9:2: ranges over a map",
+		"a/new.Large has 81 methods", "swim has 26 source files",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("finding missing: want %q in\n%s", want, got)
 		}
 	}
-	if strings.Contains(got, "p.go:10") {
-		t.Errorf("a marked range over a map was reported:\n%s", got)
+	// A marked range over a map, and a type and a folder that are exactly at their limits.
+	for _, allowed := range []string{"p.go:10", "Full has", "membership has"} {
+		if strings.Contains(got, allowed) {
+			t.Errorf("%q was reported:\n%s", allowed, got)
+		}
 	}
 }
