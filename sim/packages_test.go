@@ -41,6 +41,7 @@ var packages = map[string]struct {
 	"swim/internal/pushpull":  {pure, "swim/internal/table"},
 	"swim/internal/table":     {pure, "broadcast swim/paged"},
 	"swim/internal/timer":     {pure, ""},
+	"swim/internal/wire":      {pure, "swim/internal/table swim/msgpack"},
 
 	"eventbus":              {pure, "broadcast membership/lamport swim/msgpack"},
 	"membership":            {pure, "broadcast eventbus membership/... swim/..."},

@@ -8,6 +8,7 @@ import (
 	"serf/swim/internal/peers"
 	"serf/swim/internal/table"
 	"serf/swim/internal/timer"
+	"serf/swim/internal/wire"
 )
 
 // check asks whether a member is alive. It is the only way in which a node does so: probes,
@@ -59,7 +60,7 @@ func (pg *pinger) askHelpers(c *check, wantNacks bool, report []byte) {
 	pg.scratch.members = pg.selector.Choose(pg.scratch.members[:0], pg.cfg.IndirectChecks, canHelp)
 	for _, member := range pg.scratch.members {
 		info := pg.table.InfoOf(member)
-		wantNack := wantNacks && info.Versions.ProtocolMax() >= nackProtocol
+		wantNack := wantNacks && info.Versions.ProtocolMax() >= wire.NackProtocol
 		c.helpers = append(c.helpers, helper{addr: info.Addr, member: member, wantNack: wantNack})
 		e := pg.out.packetTo(info)
 		e.Batch.Body = AppendIndirectPing(e.Batch.Body, &IndirectPing{
@@ -76,7 +77,7 @@ func (pg *pinger) askHelpers(c *check, wantNacks bool, report []byte) {
 // carry streams. It returns false if it has done so before, such pings are disabled, or too many
 // streams are open.
 func (pg *pinger) pingOverStream(c *check, digest []byte) bool {
-	if c.stream != 0 || pg.cfg.DisableStreamPings || c.info.Versions.ProtocolMax() < streamPingProtocol ||
+	if c.stream != 0 || pg.cfg.DisableStreamPings || c.info.Versions.ProtocolMax() < wire.StreamPingProtocol ||
 		pg.cfg.StreamPingDisabled != nil && pg.cfg.StreamPingDisabled(c.info.Name) {
 		return false
 	}

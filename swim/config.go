@@ -11,6 +11,7 @@ import (
 	"serf/swim/internal/lifeguard"
 	"serf/swim/internal/peers"
 	"serf/swim/internal/table"
+	"serf/swim/internal/wire"
 )
 
 // Limits that do not depend on the configuration.
@@ -353,23 +354,6 @@ func (c *Config) allowed(a netip.Addr) bool {
 		slices.ContainsFunc(c.CIDRsAllowed, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
 }
 
-// receivedPort returns a received address with its effective port. Protocol version 1 has no ports,
-// so a node that uses it replaces all received ones.
-func (c *Config) receivedPort(a netip.AddrPort) netip.AddrPort {
-	if c.ProtocolVersion == 1 {
-		return netip.AddrPortFrom(a.Addr(), c.PortDefault)
-	}
-	return c.withPort(a)
-}
-
-// withPort replaces port 0 by the default port.
-func (c *Config) withPort(a netip.AddrPort) netip.AddrPort {
-	if a.Port() == 0 {
-		return netip.AddrPortFrom(a.Addr(), c.PortDefault)
-	}
-	return a
-}
-
 // checksSuspects reports whether the node asks suspects itself. Only variants for studies do not.
 func (c *Config) checksSuspects() bool {
 	return !c.Variant.NoBuddy && !c.Variant.SuspectsNotAsked
@@ -400,4 +384,8 @@ func (c *Config) absenceLimits() peers.Limits {
 		l.Stall = math.MaxInt64
 	}
 	return l
+}
+
+func (c *Config) ports() wire.PortRule {
+	return wire.PortRule{Default: c.PortDefault, Ignored: c.ProtocolVersion == 1}
 }

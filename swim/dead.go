@@ -2,7 +2,6 @@ package swim
 
 import (
 	"bytes"
-	"errors"
 	"net/netip"
 	"time"
 
@@ -16,10 +15,6 @@ type departed struct {
 	since    map[uint32]int64
 	reapedAt int64 // time of the last reap
 }
-
-// ErrIncarnationJump means that the incarnation of a message is implausibly far above the known
-// one.
-var ErrIncarnationJump = errors.New("incarnation too far ahead")
 
 // onDead handles a dead message. A leave from the member itself needs no departure check.
 func (j *judge) onDead(from netip.AddrPort, b []byte) error {

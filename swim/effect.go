@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/broadcast"
+	"serf/swim/internal/wire"
 )
 
 // Exchange identifies a stream with one request and at most one reply. The node assigns even
@@ -221,7 +222,7 @@ func (e *Effect) reset(kind EffectKind) {
 // packet appends an empty packet to an address.
 func (o *outbox) packet(to netip.AddrPort) *Effect {
 	e := o.add(EffectPacket)
-	e.To = unmap(to)
+	e.To = wire.Unmap(to)
 	return e
 }
 
@@ -283,7 +284,7 @@ func (o *outbox) scribble() {
 // packetTo adds an empty packet for a member.
 func (o *outbox) packetTo(info *Info) *Effect {
 	e := o.packet(info.Addr)
-	e.Checksum = wantsChecksum(info)
+	e.Checksum = wire.WantsChecksum(info)
 	return e
 }
 

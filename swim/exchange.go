@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"strconv"
 	"time"
+
+	"serf/swim/internal/wire"
 )
 
 // exchanges is the role that keeps the open streams that this node started.
@@ -44,14 +46,6 @@ const (
 	stepFinal exchangeStep = iota
 	stepIdentify
 	stepInspect
-)
-
-// Errors that end an exchange.
-var (
-	// ErrRemote means that the peer replied with an error message. Its text follows.
-	ErrRemote = errors.New("remote error")
-	// ErrReply means that the reply does not match the request.
-	ErrReply = errors.New("unexpected reply")
 )
 
 // StreamFailure says why a dialled stream failed, and what that proves about the peer.
@@ -151,7 +145,7 @@ func (n *Node) SendUser(now time.Time, to netip.AddrPort, payload []byte) error 
 			ErrTooLarge, len(payload), PacketBytesLimit)
 	}
 	n.beginInput(now)
-	e := n.out.packet(n.cfg.withPort(to))
+	e := n.out.packet(n.cfg.ports().Complete(to))
 	e.Batch.Body = append(append(e.Batch.Body, byte(TypeUser)), payload...)
 	endMessage(&e.Batch)
 	n.stats.UserSent++
@@ -179,7 +173,7 @@ func (n *Node) sendUserStream(now time.Time, kind exchangeKind, to netip.AddrPor
 		return 0, fmt.Errorf("swim: user message: %w (%d > %d bytes)",
 			ErrTooLarge, len(payload), UserBytesMax)
 	}
-	to = n.cfg.withPort(to)
+	to = n.cfg.ports().Complete(to)
 	x, ok := n.exchanges.add(exchange{kind: kind, to: to})
 	if !ok {
 		return 0, fmt.Errorf("swim: user message: %w", ErrBusy)
@@ -196,7 +190,7 @@ func (n *Node) sendUserStream(now time.Time, kind exchangeKind, to netip.AddrPor
 // dial adds the effect that opens a stream. The caller adds the request.
 func (xs *exchanges) dial(x Exchange, to netip.AddrPort) *Effect {
 	e := xs.out.add(EffectDial)
-	e.Exchange, e.To, e.WantReply = x, unmap(to), true
+	e.Exchange, e.To, e.WantReply = x, wire.Unmap(to), true
 	e.Deadline = xs.clock.At(xs.now + int64(xs.cfg.StreamTimeout))
 	return e
 }
@@ -331,7 +325,7 @@ func (n *Node) complete(x Exchange, e exchange, ack *Ack, err error) {
 		if err != nil && !errors.Is(err, ErrLeaving) { // a leave only cancels it
 			n.stats.PushPullFailures++
 			known, _ := n.Lookup(e.name)
-			n.out.event(Event{Kind: EventPushPullFailed, Info: known.Info, From: unmap(e.to), Err: err})
+			n.out.event(Event{Kind: EventPushPullFailed, Info: known.Info, From: wire.Unmap(e.to), Err: err})
 		}
 	case exchangePing:
 		if !n.pings.streamPinged(e.sequence, err) {

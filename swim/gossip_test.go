@@ -9,6 +9,7 @@ import (
 
 	"serf/broadcast"
 	"serf/swim/internal/gossip"
+	"serf/swim/internal/wire"
 )
 
 // takePackets returns the packets that n sends.
@@ -107,7 +108,7 @@ func TestPacketsStayWithinTheBudget(t *testing.T) {
 		for _, e := range takePackets(n) {
 			size := len(e.Batch.Body)
 			if e.Batch.Len() > 1 {
-				size += compoundOverhead + gossip.PartOverhead*e.Batch.Len()
+				size += wire.CompoundOverhead + gossip.PartOverhead*e.Batch.Len()
 			}
 			if size > n.cfg.PacketBytesMax || e.Batch.Len() > broadcast.BatchLenMax {
 				t.Fatalf("packet of %d messages has %d bytes, want at most %d", e.Batch.Len(), size, n.cfg.PacketBytesMax)

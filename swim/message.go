@@ -1,133 +1,71 @@
 package swim
 
 import (
-	"net/netip"
-	"strconv"
+	"serf/swim/internal/wire"
+	"serf/swim/msgpack"
 )
 
-// MessageType is the first byte of a message.
-type MessageType uint8
+// The messages of the protocol. [serf/swim/internal/wire] describes them and their encoding.
+type (
+	MessageType    = wire.MessageType
+	State          = wire.State
+	Ping           = wire.Ping
+	IndirectPing   = wire.IndirectPing
+	Ack            = wire.Ack
+	Nack           = wire.Nack
+	SuspectMessage = wire.SuspectMessage
+	DeadMessage    = wire.DeadMessage
+	AliveMessage   = wire.AliveMessage
+	DecodeError    = msgpack.DecodeError[MessageType]
+)
 
-// Message types of the gossip protocol. Package transport/envelope handles the wrappers: compound
-// (7), compressed (9), encrypted (10), checksum (12) and label (244).
+// The types of messages, and the limits of their contents.
 const (
-	TypePing         MessageType = 0
-	TypeIndirectPing MessageType = 1
-	TypeAck          MessageType = 2
-	TypeSuspect      MessageType = 3
-	TypeAlive        MessageType = 4
-	TypeDead         MessageType = 5
-	TypePushPull     MessageType = 6
-	TypeUser         MessageType = 8
-	TypeNack         MessageType = 11
-	TypeError        MessageType = 13
+	TypePing         = wire.TypePing
+	TypeIndirectPing = wire.TypeIndirectPing
+	TypeAck          = wire.TypeAck
+	TypeSuspect      = wire.TypeSuspect
+	TypeAlive        = wire.TypeAlive
+	TypeDead         = wire.TypeDead
+	TypePushPull     = wire.TypePushPull
+	TypeUser         = wire.TypeUser
+	TypeNack         = wire.TypeNack
+	TypeError        = wire.TypeError
+	MetaBytesMax     = wire.MetaBytesMax
+	StateMembersMax  = wire.StateMembersMax
+	UserBytesMax     = wire.UserBytesMax
 )
 
-// Package implements msgpack.MessageKind.
-func (MessageType) Package() string { return "swim" }
+// These functions append a message, starting with its type byte, or a part of one.
 
-var messageNames = [...]string{
-	TypePing: "ping", TypeIndirectPing: "indirect ping", TypeAck: "ack", TypeNack: "nack",
-	TypeAlive: "alive", TypeSuspect: "suspect", TypeDead: "dead",
-	TypePushPull: "push/pull", TypeUser: "user", TypeError: "error",
+func AppendAlive(dst []byte, m *AliveMessage) []byte        { return wire.AppendAlive(dst, m) }
+func AppendSuspect(dst []byte, m *SuspectMessage) []byte    { return wire.AppendSuspect(dst, m) }
+func AppendDead(dst []byte, m *DeadMessage) []byte          { return wire.AppendDead(dst, m) }
+func AppendPing(dst []byte, m *Ping) []byte                 { return wire.AppendPing(dst, m) }
+func AppendIndirectPing(dst []byte, m *IndirectPing) []byte { return wire.AppendIndirectPing(dst, m) }
+func AppendAck(dst []byte, m *Ack) []byte                   { return wire.AppendAck(dst, m) }
+func AppendNack(dst []byte, m *Nack) []byte                 { return wire.AppendNack(dst, m) }
+func AppendState(dst []byte, s *State) []byte               { return wire.AppendState(dst, s) }
+func AppendStateHead(dst []byte, s *State) []byte           { return wire.AppendStateHead(dst, s) }
+func AppendStateMembers(dst []byte, members []MemberState) []byte {
+	return wire.AppendStateMembers(dst, members)
 }
+func AppendErrorMessage(dst []byte, text string) []byte { return wire.AppendErrorMessage(dst, text) }
+func AppendUserStream(dst, payload []byte) []byte       { return wire.AppendUserStream(dst, payload) }
 
-// String returns the name of the message, such as "indirect ping".
-func (t MessageType) String() string {
-	if int(t) < len(messageNames) && messageNames[t] != "" {
-		return messageNames[t]
-	}
-	return "type " + strconv.Itoa(int(t))
+// These functions decode what the ones above append. Errors are of type *DecodeError.
+
+func DecodeAlive(b []byte) (AliveMessage, error)        { return wire.DecodeAlive(b) }
+func DecodeSuspect(b []byte) (SuspectMessage, error)    { return wire.DecodeSuspect(b) }
+func DecodeDead(b []byte) (DeadMessage, error)          { return wire.DecodeDead(b) }
+func DecodePing(b []byte) (Ping, error)                 { return wire.DecodePing(b) }
+func DecodeIndirectPing(b []byte) (IndirectPing, error) { return wire.DecodeIndirectPing(b) }
+func DecodeAck(b []byte) (Ack, error)                   { return wire.DecodeAck(b) }
+func DecodeNack(b []byte) (Nack, error)                 { return wire.DecodeNack(b) }
+func DecodeState(b []byte) (*State, error)              { return wire.DecodeState(b) }
+func DecodeStateSharing(b []byte, known *View) (*State, error) {
+	return wire.DecodeStateSharing(b, known)
 }
-
-// ParseVersions returns the versions in b, which has six bytes on the wire. Further bytes are
-// ignored. If there are fewer, the result is zero, which means unknown.
-func ParseVersions(b []byte) Versions {
-	if len(b) < len(Versions{}) {
-		return Versions{}
-	}
-	return Versions(b[:len(Versions{})])
-}
-
-// MetaBytesMax is the maximum length of a member's metadata. memberlist has the same limit, and
-// terminates the process if its own metadata is longer.
-const MetaBytesMax = 512
-
-// State is the content of a push/pull in either direction. It is immutable after it was passed on.
-type State struct {
-	// Join is true on both sides if the exchange was started by Node.Join.
-	Join bool
-	// Members contains all members that the sender knows, including itself, in any order.
-	Members []MemberState
-	// User is the state of the application, or empty. The application sets it in Dial and Reply
-	// effects before it passes them to the driver.
-	User []byte
-}
-
-// The following types are the messages of packets. In a decoded message, byte slices are parts of
-// the input. Names are byte slices, so that lookups and encoding do not allocate. Addresses keep
-// the form (4 or 16 bytes) in which they were sent; the invalid netip.Addr means that there is
-// none.
-
-// Ping requests an Ack from Node.
-type Ping struct {
-	Sequence uint32
-	// Node is the name of the target. Members with another name ignore the ping. If it is empty,
-	// every receiver acks.
-	Node []byte
-	// Source is the address for the ack. Without address or port, the ack is sent to the source of
-	// the packet.
-	Source     netip.AddrPort
-	SourceNode []byte
-	// Digest requests a digest in the ack; see Digester. It is an extension.
-	Digest []byte
-}
-
-// IndirectPing requests that the receiver pings Node at Target and forwards the ack.
-type IndirectPing struct {
-	Sequence   uint32
-	Target     netip.AddrPort // port 0: that of the receiver
-	Node       []byte
-	WantNack   bool
-	Source     netip.AddrPort // as in Ping
-	SourceNode []byte
-}
-
-// Ack confirms the ping with the same Sequence.
-type Ack struct {
-	Sequence uint32
-	// Payload is application data. Nil and empty differ on the wire.
-	Payload []byte
-	// Digest describes the state of the sender; see Digester. It is an extension.
-	Digest []byte
-}
-
-// Nack reports that the target of an indirect ping has not acked in time.
-type Nack struct {
-	Sequence uint32
-}
-
-// SuspectMessage reports that From suspects Node.
-type SuspectMessage struct {
-	Incarnation uint32
-	Node        []byte
-	From        []byte
-}
-
-// DeadMessage reports that From declares Node dead. If both are the same, the member leaves.
-type DeadMessage struct {
-	Incarnation uint32
-	Node        []byte
-	From        []byte
-}
-
-// AliveMessage announces that Node is alive at Addr with Meta.
-type AliveMessage struct {
-	Incarnation uint32
-	Node        []byte
-	Addr        netip.AddrPort // port 0: that of the receiver
-	// Meta may be longer than MetaBytesMax in an invalid message. Nil and empty differ on the wire.
-	Meta []byte
-	// Versions has any length, or is nil; see ParseVersions.
-	Versions []byte
-}
+func DecodeErrorMessage(b []byte) (string, error) { return wire.DecodeErrorMessage(b) }
+func DecodeUserStream(b []byte) ([]byte, error)   { return wire.DecodeUserStream(b) }
+func ParseVersions(b []byte) Versions             { return wire.ParseVersions(b) }

@@ -3,8 +3,11 @@ package swim
 import (
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // fuzzNode returns a small busy node with low limits.
@@ -135,5 +138,18 @@ func randomInput(n *Node, rng *rand.Rand, now time.Time) {
 		n.Ping(now, name, bigAddr(i))
 	default:
 		n.HandleDeadline(now)
+	}
+}
+
+// addVectors adds the recorded messages of the given types, valid or not.
+func addVectors(f *testing.F, kinds ...MessageType) {
+	for _, name := range []string{"messages", "decode-tolerance", "streams", "stream-errors", "captures"} {
+		var vectors []struct{ Hex string }
+		testutil.ReadVectors(f, "../../internal/wire/testdata/vectors/"+name+".json", &vectors)
+		for _, v := range vectors {
+			if b := unhex(v.Hex); len(b) > 0 && slices.Contains(kinds, MessageType(b[0])) {
+				f.Add(b)
+			}
+		}
 	}
 }

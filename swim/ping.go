@@ -1,13 +1,13 @@
 package swim
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 	"time"
 
 	"serf/swim/internal/peers"
 	"serf/swim/internal/timer"
+	"serf/swim/internal/wire"
 	"serf/swim/msgpack"
 )
 
@@ -93,7 +93,7 @@ func (pg *pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.
 	isMember := false
 	if r.Known() {
 		info := pg.table.Info(r)
-		checksum = wantsChecksum(info)
+		checksum = wire.WantsChecksum(info)
 		isMember = SameAddr(info.Addr, source)
 		if isMember {
 			pg.noteContact(member)
@@ -119,7 +119,7 @@ func (pg *pinger) onIndirectPing(from netip.AddrPort, b []byte) error {
 		return pg.stats.malformed(err)
 	}
 	requester, _ := pg.replyAddr(from, m.Source, m.SourceNode)
-	m.Target = pg.cfg.receivedPort(m.Target)
+	m.Target = pg.cfg.ports().Received(m.Target)
 	member, r := pg.table.LookupBytes(m.Node)
 	switch {
 	case !r.Known() || !SameAddr(pg.table.Info(r).Addr, m.Target) || member == pg.table.Self():
@@ -205,7 +205,7 @@ func (n *Node) Ping(now time.Time, name string, to netip.AddrPort) error {
 		return fmt.Errorf("swim: ping: %w (%d)", ErrBusy, pingsMax)
 	}
 	n.beginInput(now)
-	info := &Info{Name: name, Addr: n.cfg.withPort(to)}
+	info := &Info{Name: name, Addr: n.cfg.ports().Complete(to)}
 	if known, ok := n.Lookup(name); ok && SameAddr(known.Info.Addr, info.Addr) {
 		info = known.Info
 	}
@@ -298,14 +298,6 @@ type PathTest struct {
 	Timeout       time.Duration
 }
 
-// Errors of a PathTest.
-var (
-	// ErrNoAck means that no ack arrived before the timeout.
-	ErrNoAck = errors.New("no ack")
-	// ErrUnsent means that the operating system did not send the packet.
-	ErrUnsent = errors.New("packet could not be sent")
-)
-
 // TestPath starts t. An EventExchange reports the result: Err is nil if an ack arrived, From is its
 // sender, and RTT the time that it took. TestPath fails with ErrBusy if too many pings or streams
 // are open, and with ErrAddress.
@@ -323,7 +315,7 @@ func (n *Node) TestPath(now time.Time, t PathTest) (Exchange, error) {
 }
 
 func (pg *pinger) testPath(t PathTest) Exchange {
-	info := &Info{Name: t.Name, Addr: pg.cfg.withPort(t.To)}
+	info := &Info{Name: t.Name, Addr: pg.cfg.ports().Complete(t.To)}
 	if t.Stream {
 		sequence := pg.newSequence()
 		x, _ := pg.exchanges.add(exchange{kind: exchangePathTest, to: info.Addr, sequence: sequence, start: pg.now})
@@ -375,6 +367,6 @@ func (pg *pinger) finishPathTest(sequence uint32, from netip.AddrPort, err error
 	ping := pg.own[sequence]
 	pg.endPing(sequence, ping)
 	pg.out.event(Event{
-		Kind: EventExchange, Exchange: ping.pathTest, From: unmap(from), RTT: time.Duration(pg.now - ping.start), Err: err,
+		Kind: EventExchange, Exchange: ping.pathTest, From: wire.Unmap(from), RTT: time.Duration(pg.now - ping.start), Err: err,
 	})
 }

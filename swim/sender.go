@@ -15,15 +15,6 @@ type sender struct {
 	digester Digester // nil: no digests
 }
 
-// Bytes that a packet needs in addition to its messages, and the protocol versions that introduced
-// features.
-const (
-	compoundOverhead   = 2 // type and count
-	checksumProtocol   = 5
-	nackProtocol       = 4
-	streamPingProtocol = 3
-)
-
 // endMessage ends the message that was appended to the body of b.
 func endMessage(b *broadcast.Batch) {
 	size := len(b.Body)
@@ -31,17 +22,6 @@ func endMessage(b *broadcast.Batch) {
 		size -= int(before)
 	}
 	b.Sizes = append(b.Sizes, uint16(size))
-}
-
-// wantsChecksum reports whether a member supports checksums.
-func wantsChecksum(info *Info) bool { return info.Versions.ProtocolMax() >= checksumProtocol }
-
-// unmap returns a with an IPv4 address in its 4-byte form, as sockets need it.
-func unmap(a netip.AddrPort) netip.AddrPort {
-	if !a.Addr().Is4In6() {
-		return a
-	}
-	return netip.AddrPortFrom(a.Addr().Unmap(), a.Port())
 }
 
 // sendPing adds a packet that contains a ping. More messages can be appended.

@@ -12,6 +12,7 @@ import (
 	"serf/sim/testutil"
 	"serf/swim/internal/lifeguard"
 	"serf/swim/internal/pushpull"
+	"serf/swim/internal/wire"
 )
 
 // transitionCase is a recorded sequence of state transitions of memberlist.
@@ -81,14 +82,14 @@ func (b *transitionBroadcast) text() string {
 	if b.Type != "alive" {
 		return fmt.Sprintf("%s %s@%d from %s", b.Type, f.Node, f.Incarnation, f.From)
 	}
-	return fmt.Sprintf("alive %s@%d %s meta %x versions %x", f.Node, f.Incarnation, unmap(f.addr()), f.meta(), f.versions())
+	return fmt.Sprintf("alive %s@%d %s meta %x versions %x", f.Node, f.Incarnation, wire.Unmap(f.addr()), f.meta(), f.versions())
 }
 
 func messageText(b []byte) string {
 	switch MessageType(b[0]) {
 	case TypeAlive:
 		m, _ := DecodeAlive(b)
-		return fmt.Sprintf("alive %s@%d %s meta %x versions %x", m.Node, m.Incarnation, unmap(m.Addr), m.Meta, m.Versions)
+		return fmt.Sprintf("alive %s@%d %s meta %x versions %x", m.Node, m.Incarnation, wire.Unmap(m.Addr), m.Meta, m.Versions)
 	case TypeSuspect:
 		m, _ := DecodeSuspect(b)
 		return fmt.Sprintf("suspect %s@%d from %s", m.Node, m.Incarnation, m.From)
@@ -323,4 +324,12 @@ func TestFormulaVectors(t *testing.T) {
 	if len(v.Suspicion) == 0 || len(v.Scale) == 0 || len(v.Remaining) == 0 {
 		t.Error("vectors are missing")
 	}
+}
+
+func unhex(s string) []byte {
+	b, err := hex.DecodeString(s)
+	if err != nil {
+		panic(err)
+	}
+	return b
 }

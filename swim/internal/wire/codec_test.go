@@ -1,4 +1,4 @@
-package swim
+package wire
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"serf/sim/testutil"
+	"serf/swim/internal/table"
 	"serf/swim/msgpack"
 )
 
@@ -25,11 +26,11 @@ func TestDecodeErrorsHavePositions(t *testing.T) {
 		want     string
 		is       error
 	}{
-		{"nothing", "", "swim: decode suspect at byte 0: input too short", ErrShort},
-		{"other type", "\x04\x80", "swim: decode suspect at byte 1: wrong type", ErrType},
-		{"body is a number", "\x03\x05", "swim: decode suspect at byte 2: wrong type", ErrType},
-		{"key is a number", "\x03\x82\xa4From\xa0\x01\x02", "swim: decode suspect at byte 9: wrong type", ErrType},
-		{"name is a number", "\x03\x81\xa4Node\x05", "swim: decode suspect: Node at byte 8: wrong type", ErrType},
+		{"nothing", "", "swim: decode suspect at byte 0: input too short", msgpack.ErrShort},
+		{"other type", "\x04\x80", "swim: decode suspect at byte 1: wrong type", msgpack.ErrType},
+		{"body is a number", "\x03\x05", "swim: decode suspect at byte 2: wrong type", msgpack.ErrType},
+		{"key is a number", "\x03\x82\xa4From\xa0\x01\x02", "swim: decode suspect at byte 9: wrong type", msgpack.ErrType},
+		{"name is a number", "\x03\x81\xa4Node\x05", "swim: decode suspect: Node at byte 8: wrong type", msgpack.ErrType},
 		{"too large", "\x03\x81\xabIncarnation\xcf\x00\x00\x00\x01\x00\x00\x00\x00", "swim: decode suspect: Incarnation at byte 23: value out of range", msgpack.ErrRange},
 		{"unknown field", "\x03\x81\xa2Zz\xc1", "swim: decode suspect at byte 6: reserved byte c1", msgpack.ErrReserved},
 	}
@@ -144,12 +145,24 @@ func BenchmarkDecodeState10000(b *testing.B) {
 
 func BenchmarkDecodeState10000Known(b *testing.B) {
 	s := bigState(10000)
-	buf, known := AppendState(nil, s), &View{Members: s.Members}
+	buf, known := AppendState(nil, s), &table.View{Members: s.Members}
 	b.SetBytes(int64(len(buf)))
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := DecodeStateSharing(buf, known); err != nil {
 			b.Fatal(err)
+		}
+	}
+}
+
+func TestPortRule(t *testing.T) {
+	for _, c := range []struct {
+		ignored                  bool
+		port, received, complete uint16
+	}{{false, 0, 7, 7}, {false, 9, 9, 9}, {true, 9, 7, 9}} {
+		p, a := PortRule{Default: 7, Ignored: c.ignored}, netip.AddrPortFrom(netip.IPv6Loopback(), c.port)
+		if p.Received(a).Port() != c.received || p.Complete(a).Port() != c.complete {
+			t.Errorf("%+v: got %s and %s", c, p.Received(a), p.Complete(a))
 		}
 	}
 }

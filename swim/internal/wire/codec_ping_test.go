@@ -1,4 +1,4 @@
-package swim
+package wire
 
 import (
 	"net/netip"
@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"serf/sim/testutil"
+	"serf/swim/msgpack"
 )
 
 var pingCase = testutil.CodecTest[Ping]{
@@ -22,7 +23,7 @@ var pingCase = testutil.CodecTest[Ping]{
 	},
 	Append: AppendPing,
 	Decode: DecodePing,
-	Short:  ErrShort,
+	Short:  msgpack.ErrShort,
 	Sizes: map[int]Ping{
 		15: {},
 		16: {Node: []byte("b")},
@@ -60,7 +61,7 @@ var indirectPingCase = testutil.CodecTest[IndirectPing]{
 	},
 	Append: AppendIndirectPing,
 	Decode: DecodeIndirectPing,
-	Short:  ErrShort,
+	Short:  msgpack.ErrShort,
 	Sizes: map[int]IndirectPing{
 		35: {},
 		42: {Target: netip.MustParseAddrPort("127.0.0.1:7946"), Node: []byte("c"), WantNack: true},
@@ -87,7 +88,7 @@ var ackCase = testutil.CodecTest[Ack]{
 	},
 	Append: AppendAck,
 	Decode: DecodeAck,
-	Short:  ErrShort,
+	Short:  msgpack.ErrShort,
 	Sizes: map[int]Ack{
 		18:      {},
 		18 + 4:  {Payload: []byte("1234")},
@@ -100,7 +101,7 @@ var nackCase = testutil.CodecTest[Nack]{
 	Draw:   func(t *rapid.T) Nack { return Nack{Sequence: rapid.Uint32().Draw(t, "sequence")} },
 	Append: AppendNack,
 	Decode: DecodeNack,
-	Short:  ErrShort,
+	Short:  msgpack.ErrShort,
 	Sizes:  map[int]Nack{9: {}, 10: {Sequence: 128}, 11: {Sequence: 256}, 13: {Sequence: 1 << 16}},
 }
 

@@ -1,4 +1,4 @@
-package swim
+package wire
 
 import (
 	"errors"
@@ -40,7 +40,7 @@ func (d *decoder) tail(n int64) []byte {
 	}
 	rest := d.R.Rest()
 	if n > int64(len(rest)) {
-		d.FailIn(-1, ErrShort)
+		d.FailIn(-1, msgpack.ErrShort)
 		return nil
 	}
 	return rest[:n:n]
@@ -69,17 +69,9 @@ func appendAddr(dst []byte, a netip.Addr) []byte {
 	return append(dst, 0xc0)
 }
 
-// Causes of a DecodeError, in addition to those of package msgpack. Compare them with errors.Is.
+// Package swim describes these errors.
 var (
-	// ErrShort means that the input ends within a value, or a declared length exceeds the remaining
-	// input.
-	ErrShort = msgpack.ErrShort
-	// ErrType means that a value has the wrong type for its field, or a message is not of the
-	// expected type.
-	ErrType = msgpack.ErrType
-	// ErrAddress means that an address has neither 4 nor 16 bytes.
-	ErrAddress = errors.New("address is neither 4 nor 16 bytes")
-	// ErrDeclaredSize means that a declared count or length is negative or above its limit.
+	ErrAddress      = errors.New("address is neither 4 nor 16 bytes")
 	ErrDeclaredSize = errors.New("declared size out of bounds")
 )
 

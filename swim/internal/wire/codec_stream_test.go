@@ -1,4 +1,4 @@
-package swim
+package wire
 
 import (
 	"errors"
@@ -14,12 +14,13 @@ import (
 	"pgregory.net/rapid"
 
 	"serf/sim/testutil"
+	"serf/swim/internal/table"
 	"serf/swim/msgpack"
 )
 
 var stateCase = testutil.CodecTest[*State]{
 	Draw: func(t *rapid.T) *State {
-		s := &State{Join: rapid.Bool().Draw(t, "join"), User: drawOptional(t, "user"), Members: []MemberState{}}
+		s := &State{Join: rapid.Bool().Draw(t, "join"), User: drawOptional(t, "user"), Members: []table.MemberState{}}
 		for range rapid.IntRange(0, 4).Draw(t, "members") {
 			s.Members = append(s.Members, drawMember(t))
 		}
@@ -27,24 +28,24 @@ var stateCase = testutil.CodecTest[*State]{
 	},
 	Append: func(dst []byte, s **State) []byte { return AppendState(dst, *s) },
 	Decode: DecodeState,
-	Short:  ErrShort,
+	Short:  msgpack.ErrShort,
 	Sizes: map[int]*State{
 		29:      {},
 		31:      {User: []byte("ab")},
-		29 + 56: {Members: []MemberState{{Info: &Info{}}}},
+		29 + 56: {Members: []table.MemberState{{Info: &table.Info{}}}},
 	},
 }
 
-func drawMember(t *rapid.T) MemberState {
-	return MemberState{
-		Info: &Info{
+func drawMember(t *rapid.T) table.MemberState {
+	return table.MemberState{
+		Info: &table.Info{
 			Name:     string(testutil.DrawName(t, "name")),
 			Addr:     testutil.DrawAddr(t, "addr"),
 			Meta:     testutil.DrawBytes(t, "meta"),
-			Versions: Versions(rapid.SliceOfN(rapid.Byte(), 6, 6).Draw(t, "versions")),
+			Versions: table.Versions(rapid.SliceOfN(rapid.Byte(), 6, 6).Draw(t, "versions")),
 		},
 		Incarnation: rapid.Uint32().Draw(t, "incarnation"),
-		Status:      Status(rapid.Byte().Draw(t, "status")),
+		Status:      table.Status(rapid.Byte().Draw(t, "status")),
 	}
 }
 
@@ -77,7 +78,7 @@ func TestStateKeepsNothingOfTheInput(t *testing.T) {
 }
 
 func TestStateReusesKnownInfos(t *testing.T) {
-	known := &View{Members: bigState(100).Members}
+	known := &table.View{Members: bigState(100).Members}
 	peer := bigState(103)
 	changed := *peer.Members[7].Info
 	changed.Meta = []byte{}
@@ -93,7 +94,7 @@ func TestStateReusesKnownInfos(t *testing.T) {
 	}
 	shared := 0
 	for _, m := range got.Members {
-		if slices.ContainsFunc(known.Members, func(k MemberState) bool { return k.Info == m.Info }) {
+		if slices.ContainsFunc(known.Members, func(k table.MemberState) bool { return k.Info == m.Info }) {
 			shared++
 		}
 	}
@@ -106,11 +107,11 @@ func TestStateReusesKnownInfos(t *testing.T) {
 func TestStateSharingChangesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := stateCase.Draw(t)
-		known := &View{Members: slices.Clone(want.Members)}
+		known := &table.View{Members: slices.Clone(want.Members)}
 		for range rapid.IntRange(0, 2).Draw(t, "others") {
 			known.Members = append(known.Members, drawMember(t))
 		}
-		slices.SortFunc(known.Members, func(a, b MemberState) int { return strings.Compare(a.Info.Name, b.Info.Name) })
+		slices.SortFunc(known.Members, func(a, b table.MemberState) int { return strings.Compare(a.Info.Name, b.Info.Name) })
 		got, err := DecodeStateSharing(AppendState(nil, want), known)
 		if err != nil {
 			t.Fatal(err)
@@ -125,15 +126,15 @@ func TestInvalidMembersDoNotRejectState(t *testing.T) {
 	header := "\x06\x83\xa4Join\xc2\xa5Nodes\x01\xacUserStateLen\x00"
 	tests := []struct {
 		name, body string
-		want       MemberState
+		want       table.MemberState
 	}{
-		{"nothing", "\xc0", MemberState{Info: &Info{}}},
-		{"address of 5 bytes", "\x81\xa4Addr\xa512345", MemberState{Info: &Info{}}},
-		{"address of 5 bytes with a port", "\x82\xa4Addr\xa512345\xa4Port\x07", MemberState{Info: &Info{Addr: netip.AddrPortFrom(netip.Addr{}, 7)}}},
-		{"5 version bytes", "\x81\xa3Vsn\xa5\x01\x05\x02\x02\x05", MemberState{Info: &Info{}}},
-		{"state 4", "\x81\xa5State\x04", MemberState{Info: &Info{}, Status: 4}},
-		{"state -1", "\x81\xa5State\xff", MemberState{Info: &Info{}, Status: math.MaxUint8}},
-		{"state 256", "\x81\xa5State\xd1\x01\x00", MemberState{Info: &Info{}, Status: math.MaxUint8}},
+		{"nothing", "\xc0", table.MemberState{Info: &table.Info{}}},
+		{"address of 5 bytes", "\x81\xa4Addr\xa512345", table.MemberState{Info: &table.Info{}}},
+		{"address of 5 bytes with a port", "\x82\xa4Addr\xa512345\xa4Port\x07", table.MemberState{Info: &table.Info{Addr: netip.AddrPortFrom(netip.Addr{}, 7)}}},
+		{"5 version bytes", "\x81\xa3Vsn\xa5\x01\x05\x02\x02\x05", table.MemberState{Info: &table.Info{}}},
+		{"state 4", "\x81\xa5State\x04", table.MemberState{Info: &table.Info{}, Status: 4}},
+		{"state -1", "\x81\xa5State\xff", table.MemberState{Info: &table.Info{}, Status: math.MaxUint8}},
+		{"state 256", "\x81\xa5State\xd1\x01\x00", table.MemberState{Info: &table.Info{}, Status: math.MaxUint8}},
 	}
 	for _, tt := range tests {
 		s, err := DecodeState([]byte(header + tt.body))
@@ -166,8 +167,8 @@ func TestDeclaredSizesAllocateNothing(t *testing.T) {
 	} {
 		b := []byte(header)
 		before := allocatedBytes(t, func() {
-			if _, err := DecodeState(b); !errors.Is(err, ErrShort) {
-				t.Errorf("%q: got %v, want %v", header, err, ErrShort)
+			if _, err := DecodeState(b); !errors.Is(err, msgpack.ErrShort) {
+				t.Errorf("%q: got %v, want %v", header, err, msgpack.ErrShort)
 			}
 		})
 		if limit := uint64(2048); before > limit {
@@ -211,15 +212,15 @@ func allocatedBytes(t *testing.T, f func()) uint64 {
 // bigState returns the state of a cluster of n members with names of 10 and metadata of 40 bytes,
 // sorted by name.
 func bigState(n int) *State {
-	s := &State{Members: make([]MemberState, n), User: make([]byte, 600)}
+	s := &State{Members: make([]table.MemberState, n), User: make([]byte, 600)}
 	for i := range s.Members {
 		meta := fmt.Appendf([]byte{0xff}, "%039d", i)
-		s.Members[i] = MemberState{
-			Info: &Info{
+		s.Members[i] = table.MemberState{
+			Info: &table.Info{
 				Name:     fmt.Sprintf("node-%05d", i),
 				Addr:     netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 1, byte(i >> 8), byte(i)}), 7946),
 				Meta:     meta,
-				Versions: Versions{1, 5, 2, 2, 5, 5},
+				Versions: table.Versions{1, 5, 2, 2, 5, 5},
 			},
 			Incarnation: uint32(i),
 		}
@@ -231,7 +232,7 @@ var errorCase = testutil.CodecTest[string]{
 	Draw:   func(t *rapid.T) string { return string(testutil.DrawName(t, "text")) },
 	Append: func(dst []byte, text *string) []byte { return AppendErrorMessage(dst, *text) },
 	Decode: DecodeErrorMessage,
-	Short:  ErrShort,
+	Short:  msgpack.ErrShort,
 	Sizes:  map[int]string{9: "", 13: "four", 9 + 2 + 35: "thirty-five bytes: the first raw 16"},
 }
 
@@ -239,7 +240,7 @@ var userStreamCase = testutil.CodecTest[[]byte]{
 	Draw:   func(t *rapid.T) []byte { return drawOptional(t, "payload") },
 	Append: func(dst []byte, payload *[]byte) []byte { return AppendUserStream(dst, *payload) },
 	Decode: DecodeUserStream,
-	Short:  ErrShort,
+	Short:  msgpack.ErrShort,
 	Sizes:  map[int][]byte{14: nil, 14 + 127: make([]byte, 127), 16 + 128: make([]byte, 128)},
 }
 

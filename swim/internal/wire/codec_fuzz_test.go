@@ -1,4 +1,4 @@
-package swim
+package wire
 
 import (
 	"reflect"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"serf/sim/testutil"
+	"serf/swim/internal/table"
 )
 
 // addVectors adds all vectors of the given type, valid or not.
@@ -77,7 +78,7 @@ func forgiveEmptyAddresses(message any) {
 // encoding, with and without a View, and memory must be proportional to the input.
 func FuzzDecodeStream(f *testing.F) {
 	addVectors(f, TypePushPull, TypeUser)
-	known := &View{Members: bigState(3).Members}
+	known := &table.View{Members: bigState(3).Members}
 	f.Add(AppendState(nil, bigState(4)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		checkUserStream(t, b)

@@ -1,4 +1,4 @@
-package swim
+package wire
 
 import (
 	"bytes"
@@ -166,6 +166,6 @@ func knownDifference(b []byte, err error) bool {
 		return false
 	}
 	at := decodeError.Offset - 1
-	isFloat := errors.Is(err, ErrType) && at >= 0 && at < len(b) && (b[at] == 0xca || b[at] == 0xcb)
+	isFloat := errors.Is(err, msgpack.ErrType) && at >= 0 && at < len(b) && (b[at] == 0xca || b[at] == 0xcb)
 	return isFloat || errors.Is(err, ErrAddress) || errors.Is(err, msgpack.ErrDepth)
 }

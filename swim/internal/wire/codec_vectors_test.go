@@ -1,4 +1,4 @@
-package swim
+package wire
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"serf/sim/testutil"
+	"serf/swim/internal/table"
+	"serf/swim/msgpack"
 )
 
 // vector is a recorded message of memberlist with its meaning.
@@ -61,16 +63,16 @@ func (f fields) addr(key, port string) netip.AddrPort {
 	return netip.AddrPortFrom(a, uint16(f.u32(port)))
 }
 
-func (f fields) member() MemberState {
-	return MemberState{
-		Info: &Info{
+func (f fields) member() table.MemberState {
+	return table.MemberState{
+		Info: &table.Info{
 			Name:     string(f.str("Name")),
 			Addr:     f.addr("Addr", "Port"),
 			Meta:     f.bytes("Meta"),
 			Versions: ParseVersions(f.bytes("Vsn")),
 		},
 		Incarnation: f.u32("Incarnation"),
-		Status:      Status(f.u32("State")),
+		Status:      table.Status(f.u32("State")),
 	}
 }
 
@@ -138,7 +140,7 @@ func encodeAny(t *testing.T, message any) []byte {
 
 func decodeAny(b []byte) (any, error) {
 	if len(b) == 0 {
-		return nil, ErrShort
+		return nil, msgpack.ErrShort
 	}
 	switch MessageType(b[0]) {
 	case TypePing:
@@ -168,7 +170,7 @@ func decodeAny(b []byte) (any, error) {
 	case TypePushPull:
 		return DecodeState(b)
 	}
-	return nil, ErrType
+	return nil, msgpack.ErrType
 }
 
 // normal makes the names of a message non-nil, since names have no nil.
@@ -229,7 +231,7 @@ func TestBodiesMatchMemberlist(t *testing.T) {
 				checkUserHeader(t, f, body)
 			default:
 				header := "\x06\x83\xa4Join\xc2\xa5Nodes\x01\xacUserStateLen\x00"
-				checkState(t, append([]byte(header), body...), &State{Members: []MemberState{f.member()}})
+				checkState(t, append([]byte(header), body...), &State{Members: []table.MemberState{f.member()}})
 			}
 		})
 	}
@@ -253,7 +255,7 @@ func checkStateHeader(t *testing.T, f fields, body []byte) {
 	t.Helper()
 	s := &State{Join: f["Join"].(bool), User: make([]byte, f.u32("UserStateLen"))}
 	for range f.u32("Nodes") {
-		s.Members = append(s.Members, MemberState{Info: &Info{}})
+		s.Members = append(s.Members, table.MemberState{Info: &table.Info{}})
 	}
 	b := AppendState(nil, s)
 	if want := append([]byte{byte(TypePushPull)}, body...); !bytes.HasPrefix(b, want) {
@@ -323,7 +325,7 @@ func TestStreamsMatchMemberlist(t *testing.T) {
 }
 
 func TestRejectedStreamsMatchMemberlist(t *testing.T) {
-	reasons := map[string]error{"eof": ErrShort, "size": ErrDeclaredSize, "decode": ErrType}
+	reasons := map[string]error{"eof": msgpack.ErrShort, "size": ErrDeclaredSize, "decode": msgpack.ErrType}
 	for _, v := range loadVectors(t, "stream-errors.json") {
 		b := unhex(v.Hex)
 		var err error

@@ -1,4 +1,4 @@
-package swim
+package wire
 
 import (
 	"errors"
@@ -8,6 +8,8 @@ import (
 	"pgregory.net/rapid"
 
 	"serf/sim/testutil"
+	"serf/swim/internal/table"
+	"serf/swim/msgpack"
 )
 
 var aliveCase = testutil.CodecTest[AliveMessage]{
@@ -22,7 +24,7 @@ var aliveCase = testutil.CodecTest[AliveMessage]{
 	},
 	Append: AppendAlive,
 	Decode: DecodeAlive,
-	Short:  ErrShort,
+	Short:  msgpack.ErrShort,
 	Sizes: map[int]AliveMessage{
 		44: {},
 		44 + 4 + 4 + 6 + 2 + 6: {Incarnation: 1, Node: []byte("node-a"), Addr: netip.MustParseAddrPort("127.0.0.1:7946"),
@@ -67,12 +69,12 @@ func TestEmptyAddressIsNone(t *testing.T) {
 func TestParseVersions(t *testing.T) {
 	tests := []struct {
 		raw  string
-		want Versions
+		want table.Versions
 	}{
-		{"", Versions{}},
-		{"\x01\x05\x02\x02\x05", Versions{}},
-		{"\x01\x05\x02\x02\x05\x04", Versions{1, 5, 2, 2, 5, 4}},
-		{"\x01\x05\x02\x02\x05\x04\x07", Versions{1, 5, 2, 2, 5, 4}},
+		{"", table.Versions{}},
+		{"\x01\x05\x02\x02\x05", table.Versions{}},
+		{"\x01\x05\x02\x02\x05\x04", table.Versions{1, 5, 2, 2, 5, 4}},
+		{"\x01\x05\x02\x02\x05\x04\x07", table.Versions{1, 5, 2, 2, 5, 4}},
 	}
 	for _, tt := range tests {
 		if got := ParseVersions([]byte(tt.raw)); got != tt.want {
@@ -91,7 +93,7 @@ var suspectCase = testutil.CodecTest[SuspectMessage]{
 	},
 	Append: AppendSuspect,
 	Decode: DecodeSuspect,
-	Short:  ErrShort,
+	Short:  msgpack.ErrShort,
 	Sizes: map[int]SuspectMessage{
 		27: {},
 		39: {Incarnation: 3, Node: []byte("node-b"), From: []byte("node-a")},
@@ -102,7 +104,7 @@ var deadCase = testutil.CodecTest[DeadMessage]{
 	Draw:   func(t *rapid.T) DeadMessage { return DeadMessage(suspectCase.Draw(t)) },
 	Append: AppendDead,
 	Decode: DecodeDead,
-	Short:  ErrShort,
+	Short:  msgpack.ErrShort,
 	Sizes:  map[int]DeadMessage{27: {}, 31: {Incarnation: 1 << 16}},
 }
 

@@ -1,4 +1,4 @@
-package swim
+package wire
 
 import (
 	"encoding/binary"

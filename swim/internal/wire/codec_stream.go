@@ -1,4 +1,4 @@
-package swim
+package wire
 
 import (
 	"bytes"
@@ -48,7 +48,7 @@ func AppendStateHead(dst []byte, s *State) []byte {
 }
 
 // AppendStateMembers appends the members as AppendState does.
-func AppendStateMembers(dst []byte, members []MemberState) []byte {
+func AppendStateMembers(dst []byte, members []table.MemberState) []byte {
 	for i := range members {
 		dst = appendMember(dst, &members[i])
 	}
@@ -63,7 +63,7 @@ func stateBytes(s *State) int {
 	return n
 }
 
-func appendMember(dst []byte, m *MemberState) []byte {
+func appendMember(dst []byte, m *table.MemberState) []byte {
 	dst = append(dst, "\x87\xa4Addr"...)
 	dst = appendAddr(dst, m.Info.Addr.Addr())
 	dst = append(dst, "\xabIncarnation"...)
@@ -93,7 +93,7 @@ func DecodeState(b []byte) (*State, error) { return DecodeStateSharing(b, nil) }
 
 // DecodeStateSharing is like DecodeState, but reuses the Info of each unchanged member in known.
 // known may be in use elsewhere.
-func DecodeStateSharing(b []byte, known *View) (*State, error) {
+func DecodeStateSharing(b []byte, known *table.View) (*State, error) {
 	d := openMessage(b, TypePushPull, stateFields)
 	var members, user int64
 	s := &State{}
@@ -111,7 +111,7 @@ func DecodeStateSharing(b []byte, known *View) (*State, error) {
 	d.limit(stateFields, "UserStateLen", user, UserBytesMax)
 	if d.Fault() == nil {
 		// Each member needs at least one byte, which limits the allocation.
-		s.Members = make([]MemberState, 0, min(int(members), len(d.R.Rest())))
+		s.Members = make([]table.MemberState, 0, min(int(members), len(d.R.Rest())))
 	}
 	share := infoReuser{known: known}
 	for ; members > 0 && d.Fault() == nil; members-- {
@@ -128,13 +128,13 @@ func DecodeStateSharing(b []byte, known *View) (*State, error) {
 type wireMember struct {
 	name, meta []byte
 	addr       netip.AddrPort
-	versions   Versions
+	versions   table.Versions
 }
 
 // member decodes one member.
-func (d *decoder) member(share *infoReuser) MemberState {
+func (d *decoder) member(share *infoReuser) table.MemberState {
 	var w wireMember
-	var m MemberState
+	var m table.MemberState
 	d.Begin(memberFields)
 	for d.More() {
 		switch d.Name() {
@@ -160,24 +160,24 @@ func (d *decoder) member(share *infoReuser) MemberState {
 }
 
 // statusOf returns n as a Status, or an unnamed Status if n does not fit.
-func statusOf(n int64) Status {
+func statusOf(n int64) table.Status {
 	if n < 0 || n > math.MaxUint8 {
 		return math.MaxUint8
 	}
-	return Status(n)
+	return table.Status(n)
 }
 
 // infoReuser finds existing Infos that equal decoded members.
 type infoReuser struct {
-	known *View
+	known *table.View
 	next  int // index of the next member, if the peer sends them sorted by name
 }
 
 // emptyInfo is shared by all empty members. An empty member needs one byte on the wire, so it must
 // not need a separate allocation.
-var emptyInfo = &Info{}
+var emptyInfo = &table.Info{}
 
-func (h *infoReuser) info(w *wireMember) *Info {
+func (h *infoReuser) info(w *wireMember) *table.Info {
 	if h.known != nil {
 		if info := h.find(w.name); info != nil && w.is(info) {
 			return info
@@ -186,13 +186,13 @@ func (h *infoReuser) info(w *wireMember) *Info {
 	if w.is(emptyInfo) {
 		return emptyInfo
 	}
-	return &Info{Name: string(w.name), Addr: w.addr, Meta: bytes.Clone(w.meta), Versions: w.versions}
+	return &table.Info{Name: string(w.name), Addr: w.addr, Meta: bytes.Clone(w.meta), Versions: w.versions}
 }
 
-func (h *infoReuser) find(name []byte) *Info {
+func (h *infoReuser) find(name []byte) *table.Info {
 	members := h.known.Members
 	if h.next >= len(members) || members[h.next].Info.Name != string(name) {
-		i, found := slices.BinarySearchFunc(members, name, func(m MemberState, name []byte) int {
+		i, found := slices.BinarySearchFunc(members, name, func(m table.MemberState, name []byte) int {
 			return strings.Compare(m.Info.Name, string(name))
 		})
 		if !found {
@@ -205,7 +205,7 @@ func (h *infoReuser) find(name []byte) *Info {
 }
 
 // is reports whether w equals info.
-func (w *wireMember) is(info *Info) bool {
+func (w *wireMember) is(info *table.Info) bool {
 	return info.Name == string(w.name) && info.Addr == w.addr && info.Versions == w.versions &&
 		table.SameBytes(info.Meta, w.meta)
 }

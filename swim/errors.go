@@ -1,0 +1,84 @@
+package swim
+
+import (
+	"errors"
+
+	"serf/broadcast"
+	"serf/swim/internal/wire"
+	"serf/swim/msgpack"
+)
+
+// Errors that inputs and commands return. Compare them with errors.Is.
+var (
+	// ErrUnknownType means that a message has an unknown type, or one that is not allowed here.
+	ErrUnknownType = errors.New("unknown message type")
+	// ErrEmpty means that a packet or stream contains no message.
+	ErrEmpty = errors.New("missing message type byte")
+	// ErrWrongNode means that a ping names another member.
+	ErrWrongNode = errors.New("ping for another node")
+	// ErrNotAllowed means that an address is outside Config.CIDRsAllowed.
+	ErrNotAllowed = errors.New("address not allowed")
+	// ErrLeaving means that the local member has left. It cannot return.
+	ErrLeaving = errors.New("node is leaving")
+	// ErrNameRequired means that Config.RequireNodeNames is set and the target has no name.
+	ErrNameRequired = errors.New("node name required")
+	// ErrBusy means that too many operations are in progress.
+	ErrBusy = errors.New("too many operations in progress")
+	// ErrTooLarge is the error of package broadcast.
+	ErrTooLarge = broadcast.ErrTooLarge
+)
+
+// Errors that end an exchange.
+var (
+	// ErrRemote means that the peer replied with an error message. Its text follows.
+	ErrRemote = errors.New("remote error")
+	// ErrReply means that the reply does not match the request.
+	ErrReply = errors.New("unexpected reply")
+)
+
+// Errors of a PathTest.
+var (
+	// ErrNoAck means that no ack arrived before the timeout.
+	ErrNoAck = errors.New("no ack")
+	// ErrUnsent means that the operating system did not send the packet.
+	ErrUnsent = errors.New("packet could not be sent")
+)
+
+// Reasons for which an alive message is rejected. EventRejected contains them.
+var (
+	// ErrVersions means that the protocol versions are missing or invalid.
+	ErrVersions = errors.New("no valid protocol versions")
+	// ErrTableFull means that the table contains Config.MembersMax members.
+	ErrTableFull = errors.New("member table is full")
+	// ErrName means that a member name is empty or longer than Config.NameBytesMax.
+	ErrName = errors.New("member name is empty or too long")
+	// ErrMeta means that the metadata is longer than MetaBytesMax.
+	ErrMeta = errors.New("metadata too long")
+	// ErrNotAdmitted means that Config.Admit or Config.AdmitMerge returned an error.
+	ErrNotAdmitted = errors.New("rejected by the application")
+)
+
+// ErrIncarnationJump means that the incarnation of a message is implausibly far above the known
+// one.
+var ErrIncarnationJump = errors.New("incarnation too far ahead")
+
+// ErrIncompatible means that a peer uses unsupported protocol versions.
+var ErrIncompatible = errors.New("incompatible protocol versions")
+
+// ErrOtherCluster means that the agent at an address is not the expected member, and knows no
+// member of this cluster.
+var ErrOtherCluster = errors.New("agent of another cluster")
+
+// Causes of a DecodeError, in addition to those of package msgpack. Compare them with errors.Is.
+var (
+	// ErrShort means that the input ends within a value, or a declared length exceeds the remaining
+	// input.
+	ErrShort = msgpack.ErrShort
+	// ErrType means that a value has the wrong type for its field, or a message is not of the
+	// expected type.
+	ErrType = msgpack.ErrType
+	// ErrAddress means that an address has neither 4 nor 16 bytes.
+	ErrAddress = wire.ErrAddress
+	// ErrDeclaredSize means that a declared count or length is negative or above its limit.
+	ErrDeclaredSize = wire.ErrDeclaredSize
+)
