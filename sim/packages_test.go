@@ -35,6 +35,7 @@ var packages = map[string]struct {
 	"swim/msgpack": {pure, ""},
 	"swim/paged":   {pure, ""},
 
+	"swim/internal/effect":    {pure, "broadcast swim/internal/table swim/internal/wire"},
 	"swim/internal/gossip":    {pure, "broadcast swim/internal/timer"},
 	"swim/internal/lifeguard": {pure, ""},
 	"swim/internal/peers":     {pure, "swim/internal/table swim/internal/timer"},

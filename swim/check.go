@@ -62,12 +62,12 @@ func (pg *pinger) askHelpers(c *check, wantNacks bool, report []byte) {
 		info := pg.table.InfoOf(member)
 		wantNack := wantNacks && info.Versions.ProtocolMax() >= wire.NackProtocol
 		c.helpers = append(c.helpers, helper{addr: info.Addr, member: member, wantNack: wantNack})
-		e := pg.out.packetTo(info)
+		e := pg.out.PacketTo(info)
 		e.Batch.Body = AppendIndirectPing(e.Batch.Body, &IndirectPing{
 			Sequence: c.sequence, Target: c.info.Addr, Node: []byte(c.info.Name), WantNack: wantNack,
 			Source: pg.local.addr, SourceNode: pg.local.name,
 		})
-		endMessage(&e.Batch)
+		e.EndMessage()
 		pg.send.addMessage(e, report)
 		pg.send.addBroadcasts(e)
 	}
@@ -185,12 +185,12 @@ func (pg *pinger) addCheck(member uint32, info *Info, p purpose, lasts int64) *o
 
 // pingWithReport sends the report before the ping, so that the ack can contain the refutation.
 func (pg *pinger) pingWithReport(q *openCheck) {
-	e := pg.out.packetTo(q.info)
+	e := pg.out.PacketTo(q.info)
 	if e.Batch.Body = q.purpose.appendReport(e.Batch.Body); len(e.Batch.Body) > 0 {
-		endMessage(&e.Batch)
+		e.EndMessage()
 	}
 	e.Batch.Body = pg.send.encodePing(e.Batch.Body, q.sequence, q.info.Name, nil)
-	endMessage(&e.Batch)
+	e.EndMessage()
 }
 
 func (pg *pinger) onCheckAck(q *openCheck, from netip.AddrPort) {

@@ -73,7 +73,7 @@ func (j *judge) markDeparted(member uint32, r table.Record, a failureReport) {
 	j.setStatus(member, status, a.incarnation)
 	j.shortenSuspicions()
 	j.stats.DeadApplied++
-	j.out.event(Event{Kind: EventLeave, Info: info, Left: status == Left, Verdict: verdict})
+	j.out.Event(Event{Kind: EventLeave, Info: info, Left: status == Left, Verdict: verdict})
 	if !isSelf {
 		j.checkRejected(info.Name, departure{incarnation: a.incarnation, left: status == Left})
 	}
@@ -123,21 +123,8 @@ func (j *judge) reap() {
 		j.contacts.Forget(member)
 		j.noteChange(member, j.table.Remove(member))
 		j.stats.Reaped++
-		j.out.event(Event{Kind: EventReaped, Info: info})
+		j.out.Event(Event{Kind: EventReaped, Info: info})
 	}
-}
-
-// Verdict says on what grounds a node has marked a member dead. It is immutable.
-type Verdict struct {
-	// Reporter is the member that sent a dead message about it. It is empty if there was none.
-	Reporter string
-	// Checked reports that pings of this node were unanswered. Otherwise it relies on Reporter.
-	Checked bool
-	// Refusing reports that the member refused streams while it was alive, so that a refusal does
-	// not show that its agent has stopped.
-	Refusing bool
-	// Since is the earliest start of the checks that belong to this failure.
-	Since time.Time
 }
 
 // verdict returns the grounds on which the report a makes a member dead.

@@ -1,295 +1,49 @@
 package swim
 
-import (
-	"fmt"
-	"net/netip"
-	"time"
+import "serf/swim/internal/effect"
 
-	"serf/broadcast"
-	"serf/swim/internal/wire"
+// The outputs of a node. [serf/swim/internal/effect] describes them.
+type (
+	Effect     = effect.Effect
+	EffectKind = effect.Kind
+	Event      = effect.Event
+	EventKind  = effect.EventKind
+	Exchange   = effect.Exchange
+	Verdict    = effect.Verdict
 )
 
-// Exchange identifies a stream with one request and at most one reply. The node assigns even
-// numbers to the exchanges that it starts. The driver assigns odd ones to accepted streams; see
-// Accepted.
-type Exchange uint64
+// The kinds of effects and events.
+const (
+	EffectPacket = effect.Packet
+	EffectDial   = effect.Dial
+	EffectReply  = effect.Reply
+	EffectClose  = effect.Close
+	EffectEvent  = effect.Deliver
+
+	EventJoin             = effect.EventJoin
+	EventLeave            = effect.EventLeave
+	EventUpdate           = effect.EventUpdate
+	EventConflict         = effect.EventConflict
+	EventUser             = effect.EventUser
+	EventPingAcked        = effect.EventPingAcked
+	EventExchange         = effect.EventExchange
+	EventLeft             = effect.EventLeft
+	EventMetaBroadcast    = effect.EventMetaBroadcast
+	EventProbeFailed      = effect.EventProbeFailed
+	EventProbeLate        = effect.EventProbeLate
+	EventSuspicionExpired = effect.EventSuspicionExpired
+	EventRefuted          = effect.EventRefuted
+	EventUDPFailed        = effect.EventUDPFailed
+	EventReclaimed        = effect.EventReclaimed
+	EventReaped           = effect.EventReaped
+	EventPushPull         = effect.EventPushPull
+	EventPushPullFailed   = effect.EventPushPullFailed
+	EventRejected         = effect.EventRejected
+	EventVersions         = effect.EventVersions
+	EventRefused          = effect.EventRefused
+	EventDigest           = effect.EventDigest
+	EventAbsent           = effect.EventAbsent
+)
 
 // Accepted returns the exchange number of the i-th accepted stream.
-func Accepted(i uint64) Exchange { return Exchange(i<<1 | 1) }
-
-// IsAccepted reports whether another member has opened the stream.
-func (x Exchange) IsAccepted() bool { return x&1 == 1 }
-
-// EffectKind is the action that an Effect requests. It determines which fields are set.
-type EffectKind uint8
-
-const (
-	// EffectPacket sends Batch to To in one packet. Checksum and Probe are set.
-	EffectPacket EffectKind = iota + 1
-	// EffectDial opens a stream to To and writes the request: State, or Body if State is nil. If
-	// WantReply is set, it then reads the reply. The exchange ends with HandleReply, HandleState or
-	// HandleFailure. Without WantReply, HandleReply is called with no bytes.
-	EffectDial
-	// EffectReply writes State, or Body if State is nil, to the accepted stream Exchange and closes
-	// it.
-	EffectReply
-	// EffectClose closes the accepted stream Exchange without a reply, or cancels the dialled one.
-	// No input follows.
-	EffectClose
-	// EffectEvent delivers Event to the application.
-	EffectEvent
-)
-
-// Effect is an action for the driver or the application. Its Batch, Body and Event are valid until
-// the next input. Its State is immutable and remains valid.
-type Effect struct {
-	Kind      EffectKind
-	Checksum  bool   // Packet: the receiver supports checksums
-	WantReply bool   // Dial
-	Probe     uint32 // Packet: argument for HandleUnsent if sending fails; 0: no call is needed
-	Exchange  Exchange
-	To        netip.AddrPort
-	Batch     broadcast.Batch
-	Body      []byte
-	State     *State
-	Deadline  time.Time // Dial: for the whole exchange
-	Event     *Event    // Event
-}
-
-// EventKind is the type of an Event. It determines which fields are set.
-type EventKind uint8
-
-const (
-	// EventJoin reports that Info is alive: a new member, or one that was dead or left. The first
-	// event of a node is that of the local member.
-	EventJoin EventKind = iota + 1
-	// EventLeave reports that Info is dead, or left if Left is set. It is also sent for the local
-	// member.
-	EventLeave
-	// EventUpdate reports that the metadata or address of an alive member has changed to Info.
-	EventUpdate
-	// EventConflict reports that Other has the same name as Info, but another address.
-	EventConflict
-	// EventUser delivers the user message Payload from From. If it arrived over a stream, that is
-	// Exchange. The application may reply to a SendUserRequest with AppendUserReply or
-	// AppendErrorMessage. Otherwise the stream is closed.
-	EventUser
-	// EventPingAcked reports that Info acked a direct ping after RTT with Payload.
-	EventPingAcked
-	// EventExchange reports the end of Exchange, which was started by Join, Rejoin,
-	// SendUserStream, SendUserRequest or TestPath. Err is nil on success.
-	EventExchange
-	// EventLeft reports that the leave of the local member has been broadcast, or that there are no
-	// other members.
-	EventLeft
-	// EventMetaBroadcast reports that the metadata of the last SetMeta has been broadcast, or that
-	// there are no other members.
-	EventMetaBroadcast
-
-	// The following events are only logged.
-
-	// EventProbeFailed reports that a probe of Info ended without an ack.
-	EventProbeFailed
-	// EventProbeLate reports that Info did not ack the direct ping within the probe timeout.
-	// Indirect pings follow.
-	EventProbeLate
-	// EventSuspicionExpired reports that Info is dead because it did not refute its suspicion,
-	// which had the given number of Confirmations.
-	EventSuspicionExpired
-	// EventRefuted reports that the node refuted a message of type Message (suspect, dead or alive)
-	// from FromName.
-	EventRefuted
-	// EventUDPFailed reports that Info responded over a stream, but not to packets.
-	EventUDPFailed
-	// EventReclaimed reports that Other takes the name of Info, which is left or dead.
-	EventReclaimed
-	// EventReaped reports that the dead or left member Info was removed.
-	EventReaped
-	// EventPushPull reports the start of a push/pull with Info at the address From. Info is nil if
-	// the member is unknown.
-	EventPushPull
-	// EventPushPullFailed reports that a periodic push/pull with From failed with Err.
-	EventPushPullFailed
-	// EventRejected reports that a message was rejected, for example because of its versions, a
-	// full table or Config.Admit. Err contains the reason.
-	EventRejected
-
-	// EventVersions reports that only the protocol versions of an alive member have changed, to
-	// those of Info. It is for the application; values of released events never change.
-	EventVersions
-	// EventRefused reports that Info is dead because it refused connections for RTT. The suspicion
-	// had the given number of Confirmations. It is only logged.
-	EventRefused
-	// EventDigest reports that Info has acked a probe with the digest Payload, which is empty if
-	// the member does not support digests. See SetDigester.
-	EventDigest
-	// EventAbsent reports that the node has been out of contact for so long that its queued
-	// broadcasts may be outdated.
-	EventAbsent
-)
-
-// Event reports a change in the cluster. Info and Other are immutable. Payload is valid until the
-// next input.
-type Event struct {
-	Kind          EventKind
-	Left          bool        // Leave
-	Status        Status      // Conflict: of the member that has the name
-	Message       MessageType // Refuted
-	Confirmations int         // SuspicionExpired, Refused
-	Info          *Info
-	Member        uint32         // PingAcked: identifies Info.Name while the member is known
-	Other         *Info          // Conflict, Reclaimed: the claimant
-	From          netip.AddrPort // User; PushPull and PushPullFailed: the peer
-	FromName      string         // Refuted; Exchange: the expected member
-	Payload       []byte         // User, PingAcked, Digest; Exchange: the reply to a request
-	RTT           time.Duration  // PingAcked; Exchange of TestPath; Refused: how long
-	Exchange      Exchange       // Exchange, User
-	Err           error          // Exchange, PushPullFailed, Rejected
-	Verdict       *Verdict       // Leave without Left
-}
-
-// outbox is the list of effects of the last input. The memory of effects and their bytes is reused.
-type outbox struct {
-	*effects           // nil between inputs if the memory is shared
-	head     int       // index of the next effect to return
-	pool     **effects // for nodes with a common Interner; nil: no sharing
-}
-
-// effects is the memory of a list of effects. Each has an Event at the same index, used or not.
-type effects struct {
-	list   []Effect
-	events []Event
-}
-
-// outboxKeep is the number of effects above which a node releases the memory after an input. More
-// than this are rare.
-const outboxKeep = 64
-
-// bodyKeepBytes is the capacity of Effect.Body above which its memory is released. Messages of
-// applications over streams can have a megabyte.
-const bodyKeepBytes = 64 << 10
-
-// begin starts a new list of effects, unless some have not been returned yet.
-func (o *outbox) begin() {
-	switch {
-	case o.effects == nil:
-		o.acquire()
-	case o.head < len(o.list):
-		return
-	}
-	if invariants {
-		o.scribble()
-	}
-	if cap(o.list) > outboxKeep && o.pool == nil {
-		*o.effects = effects{}
-	}
-	o.list, o.head = o.list[:0], 0
-}
-
-// acquire gets memory for the effects.
-func (o *outbox) acquire() {
-	if o.pool != nil {
-		o.effects, *o.pool = *o.pool, nil
-	}
-	if o.effects == nil {
-		o.effects = new(effects)
-	}
-}
-
-// add appends an effect. The pointer is valid until the next add.
-func (o *outbox) add(kind EffectKind) *Effect {
-	i := len(o.list)
-	if i == cap(o.list) {
-		o.list = append(o.list, Effect{})
-	} else {
-		o.list = o.list[:i+1]
-	}
-	e := &o.list[i]
-	e.reset(kind)
-	return e
-}
-
-// reset sets e to Effect{Kind: kind}, but keeps the memory of its bytes.
-func (e *Effect) reset(kind EffectKind) {
-	e.Kind, e.Checksum, e.WantReply, e.Probe, e.Exchange = kind, false, false, 0, 0
-	e.To, e.State, e.Deadline, e.Event = netip.AddrPort{}, nil, time.Time{}, nil
-	e.Batch.Reset()
-	if e.Body = e.Body[:0]; cap(e.Body) > bodyKeepBytes {
-		e.Body = nil
-	}
-}
-
-// packet appends an empty packet to an address.
-func (o *outbox) packet(to netip.AddrPort) *Effect {
-	e := o.add(EffectPacket)
-	e.To = wire.Unmap(to)
-	return e
-}
-
-// release returns the memory to the pool, if there is one.
-func (o *outbox) release() {
-	if o.pool != nil && o.effects != nil && o.head == len(o.list) {
-		*o.pool, o.effects, o.head = o.effects, nil, 0
-	}
-}
-
-// drop removes the last effect.
-func (o *outbox) drop() { o.list = o.list[:len(o.list)-1] }
-
-// event appends an event.
-func (o *outbox) event(ev Event) { *o.newEvent() = ev }
-
-// newEvent appends an event that still has the values of an earlier one. The pointer is valid until
-// the next input.
-func (o *outbox) newEvent() *Event {
-	e := o.add(EffectEvent)
-	if i := len(o.list); i > len(o.events) {
-		o.events = make([]Event, cap(o.list)) // earlier effects still refer to the old ones
-	}
-	e.Event = &o.events[len(o.list)-1]
-	return e.Event
-}
-
-// payload appends an event with a copy of b.
-func (o *outbox) payload(kind EventKind, b []byte) *Event {
-	is := o.newEvent()
-	e := &o.list[len(o.list)-1]
-	e.Body = append(e.Body, b...)
-	*is = Event{Kind: kind, Payload: e.Body}
-	return is
-}
-
-// next returns the next effect, or nil if there is none.
-func (o *outbox) next() *Effect {
-	if o.effects == nil || o.head == len(o.list) {
-		return nil
-	}
-	o.head++
-	return &o.list[o.head-1]
-}
-
-// scribble overwrites the bytes of returned effects, so that tests detect drivers that keep them.
-func (o *outbox) scribble() {
-	for i := range o.list {
-		e := &o.list[i]
-		for _, b := range [][]byte{e.Batch.Body[:cap(e.Batch.Body)], e.Body[:cap(e.Body)]} {
-			for k := range b {
-				b[k] = 0xdb
-			}
-		}
-	}
-	clear(o.events)
-}
-
-// packetTo adds an empty packet for a member.
-func (o *outbox) packetTo(info *Info) *Effect {
-	e := o.packet(info.Addr)
-	e.Checksum = wire.WantsChecksum(info)
-	return e
-}
-
-// reportRejected reports that a message about the named member was rejected.
-func (o *outbox) reportRejected(why error, message, name string) {
-	err := fmt.Errorf("swim: %s: %w (%q)", message, why, name)
-	o.event(Event{Kind: EventRejected, FromName: name, Err: err})
-}
+func Accepted(i uint64) Exchange { return effect.Accepted(i) }

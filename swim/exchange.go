@@ -108,7 +108,7 @@ func (xs *exchanges) update(x Exchange, e exchange) { xs.open[x] = e }
 func (xs *exchanges) cancel(x Exchange) {
 	if _, open := xs.open[x]; open {
 		delete(xs.open, x)
-		xs.out.add(EffectClose).Exchange = x
+		xs.out.Add(EffectClose).Exchange = x
 	}
 }
 
@@ -145,9 +145,9 @@ func (n *Node) SendUser(now time.Time, to netip.AddrPort, payload []byte) error 
 			ErrTooLarge, len(payload), PacketBytesLimit)
 	}
 	n.beginInput(now)
-	e := n.out.packet(n.cfg.ports().Complete(to))
+	e := n.out.Packet(n.cfg.ports().Complete(to))
 	e.Batch.Body = append(append(e.Batch.Body, byte(TypeUser)), payload...)
-	endMessage(&e.Batch)
+	e.EndMessage()
 	n.stats.UserSent++
 	n.endInput()
 	return nil
@@ -189,7 +189,7 @@ func (n *Node) sendUserStream(now time.Time, kind exchangeKind, to netip.AddrPor
 
 // dial adds the effect that opens a stream. The caller adds the request.
 func (xs *exchanges) dial(x Exchange, to netip.AddrPort) *Effect {
-	e := xs.out.add(EffectDial)
+	e := xs.out.Add(EffectDial)
 	e.Exchange, e.To, e.WantReply = x, wire.Unmap(to), true
 	e.Deadline = xs.clock.At(xs.now + int64(xs.cfg.StreamTimeout))
 	return e
@@ -219,7 +219,7 @@ func (n *Node) onStream(x Exchange, from netip.AddrPort, b []byte) error {
 		n.stats.UnknownType++
 		err = fmt.Errorf("swim: stream: %w (%d)", ErrUnknownType, b[0])
 	}
-	n.out.add(EffectClose).Exchange = x
+	n.out.Add(EffectClose).Exchange = x
 	return err
 }
 
@@ -319,19 +319,19 @@ func (n *Node) complete(x Exchange, e exchange, ack *Ack, err error) {
 		if err != nil && e.kind == exchangeJoin {
 			n.stats.PushPullFailures++
 		}
-		done := n.out.payload(EventExchange, ack.Payload)
+		done := n.out.Payload(EventExchange, ack.Payload)
 		done.Exchange, done.From, done.FromName, done.Err = x, e.to, e.name, err
 	case exchangePushPull:
 		if err != nil && !errors.Is(err, ErrLeaving) { // a leave only cancels it
 			n.stats.PushPullFailures++
 			known, _ := n.Lookup(e.name)
-			n.out.event(Event{Kind: EventPushPullFailed, Info: known.Info, From: wire.Unmap(e.to), Err: err})
+			n.out.Event(Event{Kind: EventPushPullFailed, Info: known.Info, From: wire.Unmap(e.to), Err: err})
 		}
 	case exchangePing:
 		if !n.pings.streamPinged(e.sequence, err) {
 			n.probes.onProbeStream(e.sequence, ack, err)
 		}
 	case exchangePathTest:
-		n.out.event(Event{Kind: EventExchange, Exchange: x, From: e.to, RTT: time.Duration(n.now - e.start), Err: err})
+		n.out.Event(Event{Kind: EventExchange, Exchange: x, From: e.to, RTT: time.Duration(n.now - e.start), Err: err})
 	}
 }

@@ -3,7 +3,11 @@ package swim
 import (
 	"errors"
 	"fmt"
+
+	"serf/swim/internal/effect"
 )
+
+const invariants = effect.Invariants
 
 // checkInvariants panics if an invariant of n is broken. It runs after each input if the build tag
 // invariants is set. The member table is only checked after changes.

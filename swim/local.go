@@ -51,7 +51,7 @@ func (an *announcer) join() {
 		an.send.broadcastAlive(self, 1, false)
 	}
 	an.stats.AliveApplied++
-	an.out.event(Event{Kind: EventJoin, Info: self})
+	an.out.Event(Event{Kind: EventJoin, Info: self})
 }
 
 // restartGossip replaces all queued broadcasts by one about the local member. After an absence,
@@ -159,7 +159,7 @@ func (an *announcer) updateLocal(meta []byte) broadcast.ID {
 	}
 	an.stats.AliveApplied++
 	if string(was.Meta) != string(is.Meta) || !SameAddr(was.Addr, is.Addr) {
-		an.out.event(Event{Kind: EventUpdate, Info: is})
+		an.out.Event(Event{Kind: EventUpdate, Info: is})
 	}
 	return id
 }
@@ -198,7 +198,7 @@ func (an *announcer) refute(incarnation uint32, message MessageType, accuser str
 	an.health.Adjust(1)
 	an.stats.Refutations++
 	an.send.broadcastAlive(an.table.InfoOf(an.table.Self()), an.table.Get(an.table.Self()).Incarnation(), false)
-	an.out.event(Event{Kind: EventRefuted, Info: an.table.InfoOf(an.table.Self()), Message: message, FromName: accuser})
+	an.out.Event(Event{Kind: EventRefuted, Info: an.table.InfoOf(an.table.Self()), Message: message, FromName: accuser})
 }
 
 // correct replies to a suspect or dead message about an earlier incarnation of the local member
@@ -206,7 +206,7 @@ func (an *announcer) refute(incarnation uint32, message MessageType, accuser str
 func (an *announcer) correct(sender netip.AddrPort, member, incarnation uint32) {
 	current := an.table.Get(an.table.Self()).Incarnation()
 	if member == an.table.Self() && incarnation < current && !an.local.leaving && !an.cfg.Variant.RefutationsEqual {
-		an.send.addMessage(an.out.packet(sender), an.send.encodeAlive(an.table.InfoOf(an.table.Self()), current))
+		an.send.addMessage(an.out.Packet(sender), an.send.encodeAlive(an.table.InfoOf(an.table.Self()), current))
 	}
 }
 
@@ -256,12 +256,12 @@ func (an *announcer) notifyBroadcasts() {
 
 func (an *announcer) notifyMetaBroadcast() {
 	an.metaID = 0
-	an.out.event(Event{Kind: EventMetaBroadcast, Info: an.table.InfoOf(an.table.Self())})
+	an.out.Event(Event{Kind: EventMetaBroadcast, Info: an.table.InfoOf(an.table.Self())})
 }
 
 func (an *announcer) notifyLeft() {
 	an.leaveID = 0
-	an.out.event(Event{Kind: EventLeft, Info: an.table.InfoOf(an.table.Self())})
+	an.out.Event(Event{Kind: EventLeft, Info: an.table.InfoOf(an.table.Self())})
 }
 
 // awaitLeave sends EventLeft when the given broadcast has finished.

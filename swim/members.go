@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"serf/swim/internal/effect"
 	"serf/swim/internal/table"
 )
 
@@ -33,8 +34,8 @@ func SameAddr(a, b netip.AddrPort) bool { return table.SameAddr(a, b) }
 // for concurrent use.
 type Interner struct {
 	names   *table.Interner
-	effects *effects // free memory for the effects of a node, or nil
-	digest  []byte   // memory for the digest that a node sends
+	effects effect.Pool
+	digest  []byte // memory for the digest that a node sends
 }
 
 // NewInterner returns an empty interner for several nodes.

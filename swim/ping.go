@@ -251,13 +251,13 @@ func (pg *pinger) firePing(sequence uint32) {
 	p := pg.own[sequence]
 	delete(pg.own, sequence)
 	if p.pathTest != 0 {
-		pg.out.event(Event{Kind: EventExchange, Exchange: p.pathTest, From: p.info.Addr, Err: ErrNoAck})
+		pg.out.Event(Event{Kind: EventExchange, Exchange: p.pathTest, From: p.info.Addr, Err: ErrNoAck})
 	}
 }
 
 // reportPingAcked delivers the round-trip time and payload of an ack to the application.
 func (pg *pinger) reportPingAcked(member uint32, info *Info, start int64, payload []byte) {
-	e := pg.out.payload(EventPingAcked, payload)
+	e := pg.out.Payload(EventPingAcked, payload)
 	e.Info, e.Member, e.RTT = info, member, time.Duration(pg.now-start)
 }
 
@@ -271,11 +271,11 @@ func (pg *pinger) onStreamPing(x Exchange, b []byte) error {
 		err = fmt.Errorf("swim: stream: %w (%q)", ErrWrongNode, m.Node)
 	}
 	if err != nil {
-		pg.out.add(EffectClose).Exchange = x
+		pg.out.Add(EffectClose).Exchange = x
 		return err
 	}
 	pg.stats.StreamsServed++
-	e := pg.out.add(EffectReply)
+	e := pg.out.Add(EffectReply)
 	e.Exchange = x
 	e.Body = AppendAck(e.Body, &Ack{Sequence: m.Sequence, Digest: pg.send.digestFor(m.Digest)})
 	return nil
@@ -326,10 +326,10 @@ func (pg *pinger) testPath(t PathTest) Exchange {
 	}
 	x := pg.exchanges.newNumber()
 	sequence := pg.startPing(info, x, int64(t.Timeout))
-	e := pg.out.packetTo(info)
+	e := pg.out.PacketTo(info)
 	e.Probe = sequence
 	e.Batch.Body = pg.appendTestPing(e.Batch.Body, sequence, &t)
-	endMessage(&e.Batch)
+	e.EndMessage()
 	return x
 }
 
@@ -366,7 +366,7 @@ func (pg *pinger) onUnsent(sequence uint32) {
 func (pg *pinger) finishPathTest(sequence uint32, from netip.AddrPort, err error) {
 	ping := pg.own[sequence]
 	pg.endPing(sequence, ping)
-	pg.out.event(Event{
+	pg.out.Event(Event{
 		Kind: EventExchange, Exchange: ping.pathTest, From: wire.Unmap(from), RTT: time.Duration(pg.now - ping.start), Err: err,
 	})
 }

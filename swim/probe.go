@@ -78,7 +78,7 @@ func (pr *prober) fireProbe() {
 	if r.Status() == Suspect && !pr.cfg.Variant.NoBuddy { // it can refute immediately
 		e.Batch.Body = AppendSuspect(e.Batch.Body,
 			&SuspectMessage{Incarnation: r.Incarnation(), Node: []byte(p.info.Name), From: pr.local.name})
-		endMessage(&e.Batch)
+		e.EndMessage()
 		return
 	}
 	pr.send.addBroadcasts(e)
@@ -147,7 +147,7 @@ func (pr *prober) fireProbeLate() {
 	next := pr.now + int64(pr.cfg.ProbeInterval)
 	if !p.late {
 		next = min(next, pr.now+(p.end-pr.now)/2)
-		pr.out.event(Event{Kind: EventProbeLate, Info: p.info})
+		pr.out.Event(Event{Kind: EventProbeLate, Info: p.info})
 		// Nacks only affect the health score, which is constant if its maximum is 0.
 		pr.pings.askHelpers(&p.check, pr.cfg.AwarenessMaxMultiplier > 1, nil)
 		if pr.pings.pingOverStream(&p.check, pr.send.digestRequest()) {
@@ -188,7 +188,7 @@ func (pr *prober) onProbeAck(from netip.AddrPort, m *Ack) {
 func (pr *prober) reportDigest(c *check, digest []byte) {
 	pr.schedule.NoteAck(pr.now, c.member, c.info, len(digest) > 0)
 	if pr.send.digester != nil {
-		pr.out.payload(EventDigest, digest).Info = c.info
+		pr.out.Payload(EventDigest, digest).Info = c.info
 	}
 }
 
@@ -262,7 +262,7 @@ func (pr *prober) fireProbeEnd() {
 	}
 	if p.streamed {
 		pr.stats.ProbeStreamAcks++
-		pr.out.event(Event{Kind: EventUDPFailed, Info: p.info})
+		pr.out.Event(Event{Kind: EventUDPFailed, Info: p.info})
 		pr.probeSucceeded()
 		return
 	}
@@ -273,7 +273,7 @@ func (pr *prober) fireProbeEnd() {
 	}
 	pr.stats.ProbeFailures++
 	pr.selector.NoteFailure(p.member)
-	pr.out.event(Event{Kind: EventProbeFailed, Info: p.info})
+	pr.out.Event(Event{Kind: EventProbeFailed, Info: p.info})
 	pr.health.Adjust(pr.healthPenalty())
 	pr.closeProbe()
 	a := failureReport{incarnation: p.incarnation, from: pr.local.name, local: true}

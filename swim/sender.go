@@ -15,20 +15,11 @@ type sender struct {
 	digester Digester // nil: no digests
 }
 
-// endMessage ends the message that was appended to the body of b.
-func endMessage(b *broadcast.Batch) {
-	size := len(b.Body)
-	for _, before := range b.Sizes {
-		size -= int(before)
-	}
-	b.Sizes = append(b.Sizes, uint16(size))
-}
-
 // sendPing adds a packet that contains a ping. More messages can be appended.
 func (sn *sender) sendPing(info *Info, sequence uint32, digest []byte) *Effect {
-	e := sn.out.packetTo(info)
+	e := sn.out.PacketTo(info)
 	e.Batch.Body = sn.encodePing(e.Batch.Body, sequence, info.Name, digest)
-	endMessage(&e.Batch)
+	e.EndMessage()
 	return e
 }
 
@@ -42,24 +33,24 @@ func (sn *sender) encodePing(dst []byte, sequence uint32, name string, digest []
 // sendAck adds a packet that contains an ack. When the local member has left, it adds the leave, so
 // that departure checks end immediately.
 func (sn *sender) sendAck(to netip.AddrPort, checksum bool, m *Ack) *Effect {
-	e := sn.out.packet(to)
+	e := sn.out.Packet(to)
 	e.Checksum = checksum
 	e.Batch.Body = AppendAck(e.Batch.Body, m)
-	endMessage(&e.Batch)
+	e.EndMessage()
 	if sn.local.leaving {
 		e.Batch.Body = AppendDead(e.Batch.Body, &DeadMessage{
 			Incarnation: sn.table.Get(sn.table.Self()).Incarnation(), Node: sn.local.name, From: sn.local.name,
 		})
-		endMessage(&e.Batch)
+		e.EndMessage()
 	}
 	return e
 }
 
 // sendNack reports to a requester that its target has not acked.
 func (sn *sender) sendNack(to netip.AddrPort, sequence uint32) {
-	e := sn.out.packet(to)
+	e := sn.out.Packet(to)
 	e.Batch.Body = AppendNack(e.Batch.Body, &Nack{Sequence: sequence})
-	endMessage(&e.Batch)
+	e.EndMessage()
 	sn.addBroadcasts(e)
 }
 
@@ -67,7 +58,7 @@ func (sn *sender) sendNack(to netip.AddrPort, sequence uint32) {
 func (sn *sender) addMessage(e *Effect, message []byte) {
 	if len(message) > 0 && len(message)+gossip.PartOverhead <= sn.gossip.Room(&e.Batch) {
 		e.Batch.Body = append(e.Batch.Body, message...)
-		endMessage(&e.Batch)
+		e.EndMessage()
 	}
 }
 
@@ -188,10 +179,10 @@ func (sn *sender) fireGossip() {
 func (sn *sender) sendRound() {
 	sn.scratch.members = sn.selector.ChooseGossipTargets(sn.scratch.members[:0], sn.cfg.GossipNodes, sn.isGossipTarget)
 	for _, member := range sn.scratch.members {
-		e := sn.out.packetTo(sn.table.InfoOf(member))
+		e := sn.out.PacketTo(sn.table.InfoOf(member))
 		sn.addBroadcasts(e)
 		if e.Batch.Len() == 0 {
-			sn.out.drop()
+			sn.out.Drop()
 			return
 		}
 		sn.stats.GossipPackets++
@@ -210,7 +201,7 @@ func (sn *sender) forward() {
 	}
 	var first broadcast.Batch
 	for i, member := range targets {
-		e := sn.out.packetTo(sn.table.InfoOf(member))
+		e := sn.out.PacketTo(sn.table.InfoOf(member))
 		if i == 0 {
 			sn.gossip.FillNew(&e.Batch, sn.table.Len(), max(1, copies))
 			first = e.Batch

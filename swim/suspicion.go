@@ -105,7 +105,7 @@ func (j *judge) isPlausible(member uint32, r table.Record, a *failureReport) boo
 	case isIncarnationJump(r.Incarnation(), a.incarnation),
 		member != j.table.Self() && a.incarnation-r.Incarnation() > incarnationJumpMax:
 		j.stats.AccusationFar++
-		j.out.reportRejected(ErrIncarnationJump, "accusation", j.table.Info(r).Name)
+		j.out.ReportRejected(ErrIncarnationJump, "accusation", j.table.Info(r).Name)
 	default:
 		return true
 	}
@@ -193,7 +193,7 @@ func (j *judge) fireSuspicion(member uint32) {
 	if s.Confirmations() < s.Wanted() {
 		j.stats.SuspicionsDegraded++
 	}
-	j.out.event(Event{
+	j.out.Event(Event{
 		Kind: EventSuspicionExpired, Info: j.table.Info(r), Confirmations: s.Confirmations(),
 	})
 	j.dead(member, failureReport{incarnation: r.Incarnation(), from: j.local.name, local: true, expired: s})
@@ -373,7 +373,7 @@ func (j *judge) judgeRefusals(q *suspectCheck, refused int64) {
 		return
 	}
 	j.stats.SuspectsRefused++
-	j.out.event(Event{Kind: EventRefused, Info: j.table.Info(r),
+	j.out.Event(Event{Kind: EventRefused, Info: j.table.Info(r),
 		Confirmations: q.suspicion.Confirmations(), RTT: time.Duration(refused)})
 	j.dead(q.member, a)
 }

@@ -1,0 +1,64 @@
+package effect
+
+import (
+	"net/netip"
+	"reflect"
+	"testing"
+	"time"
+
+	"serf/broadcast"
+	"serf/swim/internal/wire"
+)
+
+// A reused effect must keep nothing except its memory.
+func TestEffectsBeginEmpty(t *testing.T) {
+	used := Effect{
+		Kind: Deliver, Checksum: true, WantReply: true, Probe: 1, Exchange: 2, To: netip.MustParseAddrPort("10.0.0.1:1"),
+		Batch: broadcast.Batch{Body: []byte{1}, Sizes: []uint16{1}}, Body: []byte{1}, State: new(wire.State), Deadline: time.Unix(1, 0), Event: new(Event),
+	}
+	for i, v := 0, reflect.ValueOf(used); i < v.NumField(); i++ {
+		if v.Field(i).IsZero() {
+			t.Fatalf("the test does not set the field %s", v.Type().Field(i).Name)
+		}
+	}
+	used.reset(Packet)
+	if len(used.Body) > 0 || used.Batch.Len() > 0 {
+		t.Errorf("after reset, the effect has %d bytes and %d messages", len(used.Body), used.Batch.Len())
+	}
+	used.Body, used.Batch = nil, broadcast.Batch{}
+	if want := (Effect{Kind: Packet}); !reflect.DeepEqual(used, want) {
+		t.Errorf("got %+v, want %+v", used, want)
+	}
+}
+
+func TestEffectsRemainUntilTheyAreTaken(t *testing.T) {
+	var o Outbox
+	o.Begin()
+	o.Payload(EventUser, []byte("first"))
+	o.Begin()
+	o.Payload(EventUser, []byte("second"))
+	for _, want := range []string{"first", "second"} {
+		if e := o.Next(); e == nil || string(e.Event.Payload) != want {
+			t.Fatalf("got %+v, want the payload %q", e, want)
+		}
+	}
+	if o.Begin(); o.Next() != nil {
+		t.Error("an effect was returned twice")
+	}
+}
+
+func TestOutboxesShareMemoryOnlyAfterTheLastEffect(t *testing.T) {
+	var pool Pool
+	var a, b Outbox
+	a.Share(&pool)
+	b.Share(&pool)
+	a.Begin()
+	first := a.Add(Close)
+	if a.Release(); a.Next() != first {
+		t.Fatal("Release has dropped an effect")
+	}
+	a.Release()
+	if b.Begin(); b.Add(Reply) != first {
+		t.Error("the released memory was not reused")
+	}
+}
