@@ -36,10 +36,11 @@ var packages = map[string]struct {
 	"swim/paged":   {pure, ""},
 
 	"swim/internal/effect":    {pure, "broadcast swim/internal/table swim/internal/wire"},
+	"swim/internal/env":       {pure, "swim/internal/effect swim/internal/table swim/internal/timer"},
 	"swim/internal/gossip":    {pure, "broadcast swim/internal/timer"},
 	"swim/internal/lifeguard": {pure, ""},
 	"swim/internal/peers":     {pure, "swim/internal/table swim/internal/timer"},
-	"swim/internal/pushpull":  {pure, "swim/internal/table"},
+	"swim/internal/schedule":  {pure, "swim/internal/env swim/internal/table swim/internal/timer"},
 	"swim/internal/table":     {pure, "broadcast swim/paged"},
 	"swim/internal/timer":     {pure, ""},
 	"swim/internal/wire":      {pure, "swim/internal/table swim/msgpack"},

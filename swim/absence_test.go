@@ -1,8 +1,10 @@
 package swim
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
+	"unsafe"
 )
 
 // nameList returns the names of the members of a state, sorted.
@@ -34,23 +36,27 @@ func TestStateAfterAStallHasConfirmedMembersOnly(t *testing.T) {
 		for _, o := range []*actor{a, b} {
 			want(t, "alive members at "+o.name, o.Stats().Alive, 4)
 		}
-		want(t, "unconfirmed members later", a.absence.Unconfirmed(), 0)
+		want(t, "unconfirmed members later", a.peers.Absence.Unconfirmed(), 0)
 		want(t, "stalls", a.Stats().Stalls, 1)
 	}
 }
 
 // On Linux, the monotonic clock stops while a host is suspended, so that no timer is late.
 func TestSuspensionIsSeenInTheWallClock(t *testing.T) {
-	n := bigNode(t, 5)
 	now := time.Now()
-	n.clock = NewClockBase(now)
+	n, err := New(testConfig("m0", 1), now, rand.New(rand.NewPCG(3, 4)))
+	want(t, "error", err, nil)
+	want(t, "error", n.HandleState(now, Accepted(1), clusterState(5)), nil)
 	n.HandleDeadline(now)
 	want(t, "stalls of a host that was not suspended", n.Stats().Stalls, 0)
 	for !n.probes.current.open {
 		now = now.Add(10 * time.Millisecond)
 		n.HandleDeadline(now)
 	}
-	n.clock.unix -= int64(time.Hour) // as if the wall clock had advanced by an hour
+	// Package time has no way to advance the wall clock alone. Its seconds start at bit 30.
+	before := now
+	*(*uint64)(unsafe.Pointer(&now)) += 3600 << 30
+	want(t, "advance of the two clocks", [2]time.Duration{now.Round(0).Sub(before), now.Sub(before)}, [2]time.Duration{time.Hour, 0})
 	n.HandleDeadline(now.Add(time.Millisecond))
 	n.HandleDeadline(now.Add(time.Second))
 	want(t, "suspects, since the answer to the probe may be lost", n.Stats().Suspect, 0)

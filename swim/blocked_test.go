@@ -11,7 +11,7 @@ func newBlockedNode(t *testing.T) (*world, *actor) {
 	w := newWorld(t)
 	a := w.cluster(3, func(c *Config) { c.SuspicionMult = 60 })[0]
 	w.run(time.Minute)
-	w.lose = func(from, to *actor, _ bool) bool { return a.blocked.on && (from == a || to == a) }
+	w.lose = func(from, to *actor, _ bool) bool { return a.env.IsBlocked() && (from == a || to == a) }
 	a.SetBlocked(w.now, true)
 	w.drain(a)
 	if err := a.SetMeta(w.now, []byte("news")); err != nil {
@@ -75,8 +75,8 @@ func TestShortBlockKeepsProbeWindow(t *testing.T) {
 	}
 	w.run(100 * time.Millisecond)
 	a.SetBlocked(w.now, false)
-	want(t, "time for the direct ping", time.Duration(a.timers.At(TimerProbeLate)-a.now), a.cfg.ProbeTimeout)
-	want(t, "end of the window", a.timers.At(TimerProbeEnd), a.probes.current.start+int64(a.cfg.ProbeInterval))
+	want(t, "time for the direct ping", time.Duration(a.env.Timers.At(TimerProbeLate)-a.env.Now()), a.cfg.ProbeTimeout)
+	want(t, "end of the window", a.env.Timers.At(TimerProbeEnd), a.probes.current.start+int64(a.cfg.ProbeInterval))
 }
 
 func TestSuspicionsEndWhileBlocked(t *testing.T) {
@@ -86,7 +86,7 @@ func TestSuspicionsEndWhileBlocked(t *testing.T) {
 	m, _ := a.Lookup("b")
 	a.SetBlocked(w.now, true)
 	w.lose = func(from, to *actor, _ bool) bool { return from == a || to == a }
-	a.judge.suspect(memberOf(a.Node, "b"), failureReport{incarnation: m.Incarnation, from: a.Node.local.name, local: true})
+	a.judge.suspect(memberOf(a.Node, "b"), failureReport{incarnation: m.Incarnation, from: a.Node.env.NameBytes(), local: true})
 	w.run(time.Minute)
 	want(t, "b", a.status("b"), "dead")
 }

@@ -57,15 +57,15 @@ func (pg *pinger) askHelpers(c *check, wantNacks bool, report []byte) {
 	canHelp := func(member uint32, r table.Record) bool {
 		return r.Status() == Alive && member != pg.table.Self() && member != c.member
 	}
-	pg.scratch.members = pg.selector.Choose(pg.scratch.members[:0], pg.cfg.IndirectChecks, canHelp)
+	pg.scratch.members = pg.peers.Selector.Choose(pg.scratch.members[:0], pg.cfg.IndirectChecks, canHelp)
 	for _, member := range pg.scratch.members {
 		info := pg.table.InfoOf(member)
 		wantNack := wantNacks && info.Versions.ProtocolMax() >= wire.NackProtocol
 		c.helpers = append(c.helpers, helper{addr: info.Addr, member: member, wantNack: wantNack})
-		e := pg.out.PacketTo(info)
+		e := pg.env.Out.PacketTo(info)
 		e.Batch.Body = AppendIndirectPing(e.Batch.Body, &IndirectPing{
 			Sequence: c.sequence, Target: c.info.Addr, Node: []byte(c.info.Name), WantNack: wantNack,
-			Source: pg.local.addr, SourceNode: pg.local.name,
+			Source: pg.env.Addr(), SourceNode: pg.env.NameBytes(),
 		})
 		e.EndMessage()
 		pg.send.addMessage(e, report)
@@ -87,7 +87,7 @@ func (pg *pinger) pingOverStream(c *check, digest []byte) bool {
 	}
 	c.stream = x
 	e := pg.exchanges.dial(x, c.info.Addr)
-	e.Deadline = pg.clock.At(c.end)
+	e.Deadline = pg.env.Time(c.end)
 	e.Body = pg.send.encodePing(e.Body, c.sequence, c.info.Name, digest)
 	return true
 }
@@ -95,9 +95,9 @@ func (pg *pinger) pingOverStream(c *check, digest []byte) bool {
 // acceptAck stores an ack if it comes from the target of c or a helper. Another sender that knows
 // the sequence number may be the target with a second address.
 func (pg *pinger) acceptAck(c *check, from netip.AddrPort) bool {
-	direct := pg.contacts.IsSentBy(c.member, c.info, from)
+	direct := pg.peers.Contacts.IsSentBy(c.member, c.info, from)
 	if !direct && !c.isHelper(from) {
-		pg.stats.AckSource++
+		pg.env.Stats.AckSource++
 		c.otherAddr = from.Addr().Unmap().WithZone("")
 		return false
 	}
@@ -115,13 +115,13 @@ func (pg *pinger) closeCheck(c *check) {
 		switch {
 		case !pg.table.IsAt(c.member, c.info):
 		case c.streamed:
-			pg.ports.NoteAccepted(c.member)
+			pg.peers.Ports.NoteAccepted(c.member)
 		case c.refusedAt != 0 && c.acked:
-			pg.ports.NoteRefusing(c.member)
+			pg.peers.Ports.NoteRefusing(c.member)
 		}
 	}
 	if c.answered() && c.otherAddr.IsValid() {
-		pg.contacts.NoteAlias(c.member, c.info, c.otherAddr)
+		pg.peers.Contacts.NoteAlias(c.member, c.info, c.otherAddr)
 	}
 }
 
@@ -129,7 +129,7 @@ func (pg *pinger) closeCheck(c *check) {
 func (pg *pinger) streamPinged(sequence uint32, err error) bool {
 	q := pg.checks[sequence]
 	if q != nil {
-		q.noteStream(pg.now, err)
+		q.noteStream(pg.env.Now(), err)
 		pg.advanceCheck(q)
 	}
 	return q != nil
@@ -166,7 +166,7 @@ func (pg *pinger) hasRoomForPing() bool { return len(pg.own)+len(pg.checks) < pi
 // pinged over a stream immediately, to see whether its host refuses connections.
 func (pg *pinger) startCheck(member uint32, info *Info, p purpose, lasts int64, stream bool) *openCheck {
 	q := pg.addCheck(member, info, p, lasts)
-	pg.timers.Move(q.timer, pg.now+lasts/2)
+	pg.env.Timers.Move(q.timer, pg.env.Now()+lasts/2)
 	q.late = false
 	pg.pingWithReport(q)
 	if stream {
@@ -177,15 +177,15 @@ func (pg *pinger) startCheck(member uint32, info *Info, p purpose, lasts int64, 
 
 // addCheck adds a check that sends nothing, and only delays the next call of p.conclude.
 func (pg *pinger) addCheck(member uint32, info *Info, p purpose, lasts int64) *openCheck {
-	c := check{sequence: pg.newSequence(), member: member, info: info, start: pg.now, end: pg.now + lasts, late: true}
-	q := &openCheck{check: c, purpose: p, timer: pg.timers.Start(TimerPing, c.sequence, c.end)}
+	c := check{sequence: pg.newSequence(), member: member, info: info, start: pg.env.Now(), end: pg.env.Now() + lasts, late: true}
+	q := &openCheck{check: c, purpose: p, timer: pg.env.Timers.Start(TimerPing, c.sequence, c.end)}
 	put(&pg.checks, c.sequence, q)
 	return q
 }
 
 // pingWithReport sends the report before the ping, so that the ack can contain the refutation.
 func (pg *pinger) pingWithReport(q *openCheck) {
-	e := pg.out.PacketTo(q.info)
+	e := pg.env.Out.PacketTo(q.info)
 	if e.Batch.Body = q.purpose.appendReport(e.Batch.Body); len(e.Batch.Body) > 0 {
 		e.EndMessage()
 	}
@@ -202,22 +202,22 @@ func (pg *pinger) onCheckAck(q *openCheck, from netip.AddrPort) {
 // advanceCheck ends q earlier if its results allow that.
 func (pg *pinger) advanceCheck(q *openCheck) {
 	switch q.end = q.purpose.deadline(&q.check); {
-	case q.end <= pg.now:
-		pg.timers.Stop(q.timer)
+	case q.end <= pg.env.Now():
+		pg.env.Timers.Stop(q.timer)
 		pg.endCheck(q)
-	case q.end < pg.timers.Deadline(q.timer):
-		pg.timers.Move(q.timer, q.end)
+	case q.end < pg.env.Timers.Deadline(q.timer):
+		pg.env.Timers.Move(q.timer, q.end)
 	}
 }
 
 // fireCheck tries the other paths to a member that has not answered, or ends the check. Helpers
 // receive only suspect messages: HashiCorp Serf would apply a dead message.
 func (pg *pinger) fireCheck(q *openCheck) {
-	if pg.now >= q.end {
+	if pg.env.Now() >= q.end {
 		pg.endCheck(q)
 		return
 	}
-	q.timer = pg.timers.Start(TimerPing, q.sequence, q.end)
+	q.timer = pg.env.Timers.Start(TimerPing, q.sequence, q.end)
 	if q.late || q.answered() {
 		return
 	}
@@ -240,17 +240,11 @@ func (pg *pinger) endCheck(q *openCheck) {
 
 // showsSilence reports whether a check was unanswered although this node is healthy.
 func (pg *pinger) showsSilence(c *check) bool {
-	return !c.answered() && pg.health.Score() == 0 && pg.absence.StalledUntil() <= c.start
+	return !c.answered() && pg.health.Score() == 0 && pg.peers.Absence.StalledUntil() <= c.start
 }
 
 // hasManySuspects reports whether more than a tenth of the other members are suspect, and more than
 // one. A firewall may then separate parts of the cluster.
 func (pg *pinger) hasManySuspects() bool {
 	return pg.table.Count(Suspect) > max(1, pg.table.Others()/10)
-}
-
-// noteContact stores that a member itself has sent a packet.
-func (pg *pinger) noteContact(member uint32) {
-	pg.absence.Confirm(member)
-	pg.contacts.Note(member, pg.now)
 }

@@ -12,16 +12,17 @@ func TestLatestContactIsStored(t *testing.T) {
 	const contactsMax = 64
 	n := bigNode(t, 3)
 	n.beginInput(epoch.Add(time.Second))
+	wait := func(d int64) { n.beginInput(n.env.Time(n.env.Now() + d)) }
 	for i := range uint32(2 * contactsMax) {
-		n.now++
-		n.pings.noteContact(i)
+		wait(1)
+		n.peers.NoteContact(i, n.env.Now())
 	}
 	for i := range uint32(2 * contactsMax) {
 		want(t, fmt.Sprint("recent contact: ", i), n.judge.recentContact(i), i >= contactsMax)
 	}
-	n.now += int64(lifeguard.MinTimeout(n.cfg.SuspicionMult, n.table.Len(), n.cfg.ProbeInterval))
+	wait(int64(lifeguard.MinTimeout(n.cfg.SuspicionMult, n.table.Len(), n.cfg.ProbeInterval)))
 	want(t, "contact as long ago as a suspicion lasts", n.judge.recentContact(2*contactsMax-1), true)
-	n.now++
+	wait(1)
 	want(t, "older contact", n.judge.recentContact(2*contactsMax-1), false)
 }
 
@@ -93,7 +94,7 @@ func TestAllOfFewAreProbedOften(t *testing.T) {
 				}
 				for _, a := range actors {
 					for _, o := range actors {
-						if ago := time.Duration(a.now - probed[a.name+o.name]); a != o && ago > rounds {
+						if ago := time.Duration(a.env.Now() - probed[a.name+o.name]); a != o && ago > rounds {
 							t.Fatalf("seed %d: %s of %d has not probed %s for %v, want %v at most", seed, a.name, size, o.name, ago, rounds)
 						}
 					}
@@ -142,10 +143,10 @@ func TestSilentHelpersKeepLocalHealth(t *testing.T) {
 		n := w.cluster(5, nil)[0].Node
 		for i := range 3 {
 			m, _ := n.table.Find(string(rune('c' + i)))
-			n.contacts.Note(m, n.now)
+			n.peers.Contacts.Note(m, n.env.Now())
 			n.probes.current.helpers = append(n.probes.current.helpers, helper{member: m, wantNack: true, nacked: i > 0 && i <= c.nacks})
 		}
-		n.contacts.Note(n.probes.current.helpers[0].member, n.now-int64(c.silent))
+		n.peers.Contacts.Note(n.probes.current.helpers[0].member, n.env.Now()-int64(c.silent))
 		want(t, fmt.Sprintf("blame after %v and %d nacks", c.silent, c.nacks), n.probes.healthPenalty(), c.blame)
 	}
 }

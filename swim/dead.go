@@ -9,22 +9,15 @@ import (
 	"serf/swim/internal/table"
 )
 
-// departed stores when members became dead or left. Entries are deleted when a member returns or is
-// reaped.
-type departed struct {
-	since    map[uint32]int64
-	reapedAt int64 // time of the last reap
-}
-
 // onDead handles a dead message. A leave from the member itself needs no departure check.
 func (j *judge) onDead(from netip.AddrPort, b []byte) error {
 	m, err := DecodeDead(b)
 	if err != nil {
-		return j.stats.malformed(err)
+		return j.env.Malformed(err)
 	}
 	member, ok := j.table.FindBytes(m.Node)
 	if !ok {
-		j.stats.DeadUnknown++
+		j.env.Stats.DeadUnknown++
 		return nil
 	}
 	r := j.table.Get(member)
@@ -39,13 +32,13 @@ func (j *judge) dead(member uint32, a failureReport) {
 	r := j.table.Get(member)
 	switch {
 	case !r.Known():
-		j.stats.DeadUnknown++
+		j.env.Stats.DeadUnknown++
 	case a.incarnation < r.Incarnation():
-		j.stats.DeadOldIncarnation++
+		j.env.Stats.DeadOldIncarnation++
 	case !j.isPlausible(member, r, &a):
 	case r.Status() == Dead || r.Status() == Left:
-		j.stats.DeadRepeated++
-	case member == j.table.Self() && !j.local.leaving:
+		j.env.Stats.DeadRepeated++
+	case member == j.table.Self() && !j.env.IsLeaving():
 		j.announcer.refute(a.incarnation, TypeDead, string(a.from))
 	case j.needsDepartureCheck(member, r, a):
 	case j.toleratesPause(member, a):
@@ -69,11 +62,11 @@ func (j *judge) markDeparted(member uint32, r table.Record, a failureReport) {
 	if isSelf {
 		j.announcer.awaitLeave(id)
 	}
-	put(&j.departed.since, member, j.now)
+	j.peers.Departed.Note(member, j.env.Now())
 	j.setStatus(member, status, a.incarnation)
 	j.shortenSuspicions()
-	j.stats.DeadApplied++
-	j.out.Event(Event{Kind: EventLeave, Info: info, Left: status == Left, Verdict: verdict})
+	j.env.Stats.DeadApplied++
+	j.env.Out.Event(Event{Kind: EventLeave, Info: info, Left: status == Left, Verdict: verdict})
 	if !isSelf {
 		j.checkRejected(info.Name, departure{incarnation: a.incarnation, left: status == Left})
 	}
@@ -93,53 +86,53 @@ const reapPause = int64(time.Second)
 // armReap arms the timer that reaps departed members if there are no probes. Otherwise members are
 // reaped between probe rounds.
 func (j *judge) armReap() {
-	if j.timers.Armed(TimerReap) || j.table.Count(Dead)+j.table.Count(Left) == 0 ||
+	if j.env.Timers.Armed(TimerReap) || j.table.Count(Dead)+j.table.Count(Left) == 0 ||
 		j.cfg.ProbeInterval > 0 && j.table.Others() > 0 {
 		return
 	}
-	if len(j.departed.since) == 1 && j.local.leaving { // the local member is never reaped
+	if j.peers.Departed.Len() == 1 && j.env.IsLeaving() { // the local member is never reaped
 		return
 	}
-	j.timers.Arm(TimerReap, j.now+max(int64(j.cfg.GossipToTheDeadTime), reapPause))
+	j.env.Timers.Arm(TimerReap, j.env.Now()+max(int64(j.cfg.GossipToTheDeadTime), reapPause))
 }
 
 // reap removes members that have been dead or left for longer than Config.GossipToTheDeadTime. The
 // local member is never removed.
 func (j *judge) reap() {
-	j.departed.reapedAt = j.now
-	if len(j.departed.since) == 0 {
+	j.reapedAt = j.env.Now()
+	if j.peers.Departed.Len() == 0 {
 		return
 	}
 	for member := range j.table.Cap() {
 		r := j.table.Get(member)
 		if r.Status() < Dead || member == j.table.Self() ||
-			j.now-j.departed.since[member] <= int64(j.cfg.GossipToTheDeadTime) {
+			j.env.Now()-j.peers.Departed.Since(member) <= int64(j.cfg.GossipToTheDeadTime) {
 			continue
 		}
 		info := j.table.Info(r)
 		d := departure{incarnation: r.Incarnation(), left: r.Status() == Left}
 		j.checks.reaped.put(info.Name, d, departuresMax)
-		delete(j.departed.since, member)
-		j.contacts.Forget(member)
-		j.noteChange(member, j.table.Remove(member))
-		j.stats.Reaped++
-		j.out.Event(Event{Kind: EventReaped, Info: info})
+		j.peers.Departed.Forget(member)
+		j.peers.Contacts.Forget(member)
+		j.peers.NoteChange(member, j.table.Remove(member))
+		j.env.Stats.Reaped++
+		j.env.Out.Event(Event{Kind: EventReaped, Info: info})
 	}
 }
 
 // verdict returns the grounds on which the report a makes a member dead.
 func (j *judge) verdict(member uint32, a failureReport) *Verdict {
-	v := &Verdict{Checked: a.local || a.verified, Refusing: j.ports.IsRefusing(member)}
-	s, start := a.expired, j.now
+	v := &Verdict{Checked: a.local || a.verified, Refusing: j.peers.Ports.IsRefusing(member)}
+	s, start := a.expired, j.env.Now()
 	if s == nil {
 		s = j.suspicions.byMember[member]
 	}
 	if s != nil {
 		start, v.Reporter = s.Start(), s.reporter
 	}
-	if string(a.from) != j.cfg.Name {
+	if string(a.from) != j.env.Name() {
 		v.Reporter = string(a.from)
-	} else if v.Reporter == j.cfg.Name { // a message of an earlier run
+	} else if v.Reporter == j.env.Name() { // a message of an earlier run
 		v.Reporter = ""
 	}
 	if a.expired != nil {
@@ -147,7 +140,7 @@ func (j *judge) verdict(member uint32, a failureReport) *Verdict {
 	}
 	// A probe precedes a suspicion. Without one, there was a departure check at most.
 	probe := j.health.Scale(int64(j.cfg.ProbeInterval))
-	v.Since = j.clock.At(start - max(probe, int64(doubtChecks[doubtMissing])*int64(j.cfg.ProbeTimeout)))
+	v.Since = j.env.Time(start - max(probe, int64(doubtChecks[doubtMissing])*int64(j.cfg.ProbeTimeout)))
 	return v
 }
 
@@ -209,7 +202,7 @@ func (j *judge) needsDepartureCheck(member uint32, r table.Record, a failureRepo
 		return true
 	}
 	if !j.checkDeparture(member, why, a) {
-		j.stats.DeparturesUnverified++
+		j.env.Stats.DeparturesUnverified++
 		return false
 	}
 	return true
@@ -219,7 +212,7 @@ func (j *judge) needsDepartureCheck(member uint32, r table.Record, a failureRepo
 // false if there is no room.
 func (j *judge) checkDeparture(member uint32, why doubt, a failureReport) bool {
 	if d := j.checks.departures[member]; d != nil {
-		j.stats.DeparturesRepeated++
+		j.env.Stats.DeparturesRepeated++
 		if d.doubt >= doubtMissing && why < doubtMissing { // a message says more than a table
 			d.doubt, d.incarnation, d.from = why, a.incarnation, bytes.Clone(a.from)
 		}
@@ -233,7 +226,7 @@ func (j *judge) checkDeparture(member uint32, why doubt, a failureReport) bool {
 		judge: j, member: member, incarnation: a.incarnation, name: []byte(info.Name), from: bytes.Clone(a.from), doubt: why,
 	}
 	put(&j.checks.departures, member, d)
-	j.stats.DeparturesDoubted++
+	j.env.Stats.DeparturesDoubted++
 	d.start(info)
 	return true
 }
@@ -245,7 +238,7 @@ func (j *judge) doubtMember(member uint32, why doubt) bool {
 	if !j.cfg.VerifyDepartures || !r.Known() || r.Status() > Suspect || member == j.table.Self() {
 		return true
 	}
-	return j.checkDeparture(member, why, failureReport{incarnation: r.Incarnation(), from: j.local.name})
+	return j.checkDeparture(member, why, failureReport{incarnation: r.Incarnation(), from: j.env.NameBytes()})
 }
 
 // isEarlyDeath reports whether a death of a suspect was reported before the suspicion could have
@@ -253,7 +246,7 @@ func (j *judge) doubtMember(member uint32, why doubt) bool {
 // of its minimum earlier at other members.
 func (j *judge) isEarlyDeath(member uint32) bool {
 	s := j.suspicions.byMember[member]
-	return s != nil && j.cfg.RestartGrace > 0 && (j.now-s.Start() < s.Min()*7/8 || j.mayBePaused(s))
+	return s != nil && j.cfg.RestartGrace > 0 && (j.env.Now()-s.Start() < s.Min()*7/8 || j.mayBePaused(s))
 }
 
 // awaitsRefutation reports whether this node forwards the report of an early death without a check,
@@ -262,14 +255,14 @@ func (j *judge) isEarlyDeath(member uint32) bool {
 func (j *judge) awaitsRefutation(member uint32, a failureReport) bool {
 	s := j.suspicions.byMember[member]
 	if s.reported {
-		j.stats.DeparturesRepeated++
+		j.env.Stats.DeparturesRepeated++
 		return true
 	}
-	if others := j.table.Others(); others <= earlyCheckers || j.rng.IntN(others) < earlyCheckers {
+	if others := j.table.Others(); others <= earlyCheckers || j.env.Rand().IntN(others) < earlyCheckers {
 		return false
 	}
 	s.reported, s.reporter = true, string(a.from)
-	j.limitSuspicion(s, j.now+int64(j.cfg.ProbeInterval))
+	j.limitSuspicion(s, j.env.Now()+int64(j.cfg.ProbeInterval))
 	j.postponeDepartureCheck(member, s)
 	j.broadcastDead(member, a)
 	return true
@@ -278,7 +271,7 @@ func (j *judge) awaitsRefutation(member uint32, a failureReport) bool {
 // limitSuspicion lets a suspicion expire at the given time at the latest.
 func (j *judge) limitSuspicion(s *suspicion, end int64) {
 	s.Limit(end)
-	j.timers.Move(s.timer, max(j.now, s.End()))
+	j.env.Timers.Move(s.timer, max(j.env.Now(), s.End()))
 }
 
 func (d *departureCheck) start(info *Info) {
@@ -289,7 +282,7 @@ func (d *departureCheck) start(info *Info) {
 func (d *departureCheck) trustsRefusal() bool {
 	j := d.judge
 	reported := d.doubt == doubtDeath || d.doubt == doubtEarly
-	return j.cfg.RestartGrace > 0 && !j.ports.IsRefusing(d.member) &&
+	return j.cfg.RestartGrace > 0 && !j.peers.Ports.IsRefusing(d.member) &&
 		(reported || d.doubt == doubtMissing && j.hasProvenPort(d.member))
 }
 
@@ -307,7 +300,7 @@ func (d *departureCheck) appendReport(dst []byte) []byte {
 func (d *departureCheck) deadline(c *check) int64 {
 	switch {
 	case c.answered() && d.doubt != doubtLeave:
-		return d.judge.now
+		return d.judge.env.Now()
 	case c.refusedAt != 0 && d.trustsRefusal() && d.judge.table.Get(d.member).Status() == Suspect:
 		return min(c.end, 2*c.refusedAt-c.start+refusedAckSlack)
 	}
@@ -321,7 +314,7 @@ func (d *departureCheck) conclude(c *check) {
 	present := j.table.IsAt(d.member, c.info) && r.Status() <= Suspect
 	denied := c.answered() && d.doubt != doubtLeave || d.incarnation < r.Incarnation()
 	refused := c.refusedAt != 0 && d.trustsRefusal()
-	if d.silent++; j.absence.StalledUntil() > c.start { // the ack may be lost
+	if d.silent++; j.peers.Absence.StalledUntil() > c.start { // the ack may be lost
 		d.silent, refused = 0, false
 	}
 	if present && !denied && !refused && d.silent < doubtChecks[d.doubt] {
@@ -332,8 +325,8 @@ func (d *departureCheck) conclude(c *check) {
 	switch {
 	case !present:
 	case denied:
-		j.stats.DeparturesDenied++
-		j.absence.Confirm(d.member)
+		j.env.Stats.DeparturesDenied++
+		j.peers.Absence.Confirm(d.member)
 	default:
 		d.apply(refused)
 	}
@@ -364,12 +357,12 @@ func (d *departureCheck) apply(refused bool) {
 // delay the detection of real failures.
 func (j *judge) recentContact(member uint32) bool {
 	least := j.cfg.suspicionMin(j.table.Len())
-	return j.now-j.contacts.Last(member) <= int64(least)
+	return j.env.Now()-j.peers.Contacts.Last(member) <= int64(least)
 }
 
 // checkUnconfirmed checks the members that a push/pull has not confirmed, as far as there is room.
 func (j *judge) checkUnconfirmed() {
-	for member := range j.absence.Unchecked {
+	for member := range j.peers.Absence.Unchecked {
 		if !j.doubtMember(member, doubtMissing) {
 			return
 		}

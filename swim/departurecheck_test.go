@@ -58,7 +58,7 @@ func TestSuddenDeathIsVerified(t *testing.T) {
 	for _, alive := range []bool{true, false} {
 		w := newWorld(t)
 		a, b := w.cluster(3, nil)[0], w.actors[1]
-		a.contacts = peers.NewContacts(&a.table, a.cfg.ProbeInterval, true)
+		a.peers.Contacts = peers.NewContacts(&a.table.Table, a.cfg.ProbeInterval, true)
 		b.stopped = !alive
 		m, _ := a.Lookup("b")
 		w.inject(a, deadOf("b", m.Incarnation, "c"))
@@ -103,7 +103,7 @@ func TestDepartureChecksAreBounded(t *testing.T) {
 	n := bigNode(t, 3*departureChecksMax)
 	for i := 1; i < 3*departureChecksMax; i++ {
 		n.beginInput(epoch.Add(time.Duration(i)))
-		n.pings.noteContact(memberOf(n, fmt.Sprint("m", i)))
+		n.peers.NoteContact(memberOf(n, fmt.Sprint("m", i)), n.env.Now())
 		handleMessage(t, n, epoch.Add(time.Duration(i)), deadOf(fmt.Sprint("m", i), 1, "m0"))
 		handleMessage(t, n, epoch.Add(time.Duration(i)), deadOf(fmt.Sprint("m", i), 1, "m0"))
 	}

@@ -108,7 +108,7 @@ func (xs *exchanges) update(x Exchange, e exchange) { xs.open[x] = e }
 func (xs *exchanges) cancel(x Exchange) {
 	if _, open := xs.open[x]; open {
 		delete(xs.open, x)
-		xs.out.Add(EffectClose).Exchange = x
+		xs.env.Out.Add(EffectClose).Exchange = x
 	}
 }
 
@@ -116,7 +116,7 @@ func (xs *exchanges) cancel(x Exchange) {
 func (xs *exchanges) take(x Exchange) (exchange, bool) {
 	e, ok := xs.open[x]
 	if !ok {
-		xs.stats.UnexpectedExchange++
+		xs.env.Stats.UnexpectedExchange++
 	}
 	delete(xs.open, x)
 	return e, ok
@@ -125,7 +125,7 @@ func (xs *exchanges) take(x Exchange) (exchange, bool) {
 // mayDial returns why an exchange must not be started, or nil.
 func (xs *exchanges) mayDial(to netip.AddrPort, name string) error {
 	switch {
-	case xs.local.leaving:
+	case xs.env.IsLeaving():
 		return ErrLeaving
 	case !to.Addr().IsValid():
 		return ErrAddress
@@ -145,10 +145,10 @@ func (n *Node) SendUser(now time.Time, to netip.AddrPort, payload []byte) error 
 			ErrTooLarge, len(payload), PacketBytesLimit)
 	}
 	n.beginInput(now)
-	e := n.out.Packet(n.cfg.ports().Complete(to))
+	e := n.env.Out.Packet(n.cfg.ports().Complete(to))
 	e.Batch.Body = append(append(e.Batch.Body, byte(TypeUser)), payload...)
 	e.EndMessage()
-	n.stats.UserSent++
+	n.env.Stats.UserSent++
 	n.endInput()
 	return nil
 }
@@ -182,16 +182,16 @@ func (n *Node) sendUserStream(now time.Time, kind exchangeKind, to netip.AddrPor
 	e := n.exchanges.dial(x, to)
 	e.WantReply = kind == exchangeUserRequest
 	e.Body = AppendUserStream(e.Body, payload)
-	n.stats.UserSent++
+	n.env.Stats.UserSent++
 	n.endInput()
 	return x, nil
 }
 
 // dial adds the effect that opens a stream. The caller adds the request.
 func (xs *exchanges) dial(x Exchange, to netip.AddrPort) *Effect {
-	e := xs.out.Add(EffectDial)
+	e := xs.env.Out.Add(EffectDial)
 	e.Exchange, e.To, e.WantReply = x, wire.Unmap(to), true
-	e.Deadline = xs.clock.At(xs.now + int64(xs.cfg.StreamTimeout))
+	e.Deadline = xs.env.Time(xs.env.Now() + int64(xs.cfg.StreamTimeout))
 	return e
 }
 
@@ -210,25 +210,25 @@ func (n *Node) onStream(x Exchange, from netip.AddrPort, b []byte) error {
 	var err error
 	switch {
 	case len(b) == 0:
-		err = n.stats.malformed(fmt.Errorf("swim: stream: %w", ErrEmpty))
+		err = n.env.Malformed(fmt.Errorf("swim: stream: %w", ErrEmpty))
 	case MessageType(b[0]) == TypePing:
 		return n.pings.onStreamPing(x, b)
 	case MessageType(b[0]) == TypeUser:
 		err = n.onStreamUser(x, from, b)
 	default:
-		n.stats.UnknownType++
+		n.env.Stats.UnknownType++
 		err = fmt.Errorf("swim: stream: %w (%d)", ErrUnknownType, b[0])
 	}
-	n.out.Add(EffectClose).Exchange = x
+	n.env.Out.Add(EffectClose).Exchange = x
 	return err
 }
 
 func (n *Node) onStreamUser(x Exchange, from netip.AddrPort, b []byte) error {
 	payload, err := DecodeUserStream(b)
 	if err != nil {
-		return n.stats.malformed(err)
+		return n.env.Malformed(err)
 	}
-	n.stats.StreamsServed++
+	n.env.Stats.StreamsServed++
 	if len(payload) > 0 {
 		n.onUser(from, payload).Exchange = x
 	}
@@ -275,7 +275,7 @@ func (xs *exchanges) decodeReply(e exchange, b []byte) (m Ack, err error) {
 	case len(b) > 0 && MessageType(b[0]) == TypeError:
 		text, err := DecodeErrorMessage(b)
 		if err != nil {
-			return m, xs.stats.malformed(err)
+			return m, xs.env.Malformed(err)
 		}
 		return m, fmt.Errorf("%w: %s", ErrRemote, quoteUnprintable(text))
 	case wantsState || len(b) == 0:
@@ -283,7 +283,7 @@ func (xs *exchanges) decodeReply(e exchange, b []byte) (m Ack, err error) {
 	}
 	switch m, err = DecodeAck(b); {
 	case err != nil:
-		return Ack{}, xs.stats.malformed(err)
+		return Ack{}, xs.env.Malformed(err)
 	case m.Sequence != e.sequence:
 		return Ack{}, fmt.Errorf("swim: %w (ack %d, want %d)", ErrReply, m.Sequence, e.sequence)
 	}
@@ -294,7 +294,7 @@ func (xs *exchanges) decodeReply(e exchange, b []byte) (m Ack, err error) {
 // a StreamError, so that crashed members are detected early.
 func (n *Node) HandleFailure(now time.Time, x Exchange, cause error) {
 	n.beginInput(now)
-	n.stats.StreamFailures++
+	n.env.Stats.StreamFailures++
 	if isRefused(cause) {
 		n.noteTraffic()
 	}
@@ -317,21 +317,21 @@ func (n *Node) complete(x Exchange, e exchange, ack *Ack, err error) {
 	switch e.kind {
 	case exchangeJoin, exchangeUser, exchangeUserRequest:
 		if err != nil && e.kind == exchangeJoin {
-			n.stats.PushPullFailures++
+			n.env.Stats.PushPullFailures++
 		}
-		done := n.out.Payload(EventExchange, ack.Payload)
+		done := n.env.Out.Payload(EventExchange, ack.Payload)
 		done.Exchange, done.From, done.FromName, done.Err = x, e.to, e.name, err
 	case exchangePushPull:
 		if err != nil && !errors.Is(err, ErrLeaving) { // a leave only cancels it
-			n.stats.PushPullFailures++
+			n.env.Stats.PushPullFailures++
 			known, _ := n.Lookup(e.name)
-			n.out.Event(Event{Kind: EventPushPullFailed, Info: known.Info, From: wire.Unmap(e.to), Err: err})
+			n.env.Out.Event(Event{Kind: EventPushPullFailed, Info: known.Info, From: wire.Unmap(e.to), Err: err})
 		}
 	case exchangePing:
 		if !n.pings.streamPinged(e.sequence, err) {
 			n.probes.onProbeStream(e.sequence, ack, err)
 		}
 	case exchangePathTest:
-		n.out.Event(Event{Kind: EventExchange, Exchange: x, From: e.to, RTT: time.Duration(n.now - e.start), Err: err})
+		n.env.Out.Event(Event{Kind: EventExchange, Exchange: x, From: e.to, RTT: time.Duration(n.env.Now() - e.start), Err: err})
 	}
 }

@@ -296,7 +296,7 @@ func TestStalledNodeSuspectsNoMember(t *testing.T) {
 	want(t, "failures", s.ProbeFailures, failures)
 	want(t, "SuspicionsPutOff", s.SuspicionsPutOff, 1)
 	want(t, "status of b", c[0].status("b"), "suspect")
-	refutation := AppendAlive(nil, &AliveMessage{Incarnation: 5, Node: []byte("b"), Addr: c[1].addr, Versions: c[1].local.versions[:]})
+	refutation := AppendAlive(nil, &AliveMessage{Incarnation: 5, Node: []byte("b"), Addr: c[1].addr, Versions: c[1].table.InfoOf(c[1].table.Self()).Versions[:]})
 	handleMessage(t, c[0].Node, w.now, refutation)
 	want(t, "status of b after its late refutation", c[0].status("b"), "alive")
 }

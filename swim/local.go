@@ -27,37 +27,20 @@ type announcer struct {
 	updatedUntil int64
 }
 
-// localMember is what messages say about the member that this node runs.
-type localMember struct {
-	leaving    bool
-	ackPayload []byte
-	ackBuf     [ackBufBytes]byte // initial memory of ackPayload
-	name       []byte            // Config.Name
-	nameBuf    [nameBufBytes]byte
-	addr       netip.AddrPort
-	versions   Versions
-}
-
-// Longer names and payloads are allocated separately.
-const (
-	nameBufBytes = 40
-	ackBufBytes  = 88
-)
-
 // join announces the local member, unless the others know it from the start.
 func (an *announcer) join() {
 	self := an.table.InfoOf(an.table.Self())
 	if an.cfg.Population == nil {
 		an.send.broadcastAlive(self, 1, false)
 	}
-	an.stats.AliveApplied++
-	an.out.Event(Event{Kind: EventJoin, Info: self})
+	an.env.Stats.AliveApplied++
+	an.env.Out.Event(Event{Kind: EventJoin, Info: self})
 }
 
 // restartGossip replaces all queued broadcasts by one about the local member. After an absence,
 // they may be wrong.
 func (an *announcer) restartGossip() {
-	if an.local.leaving {
+	if an.env.IsLeaving() {
 		return
 	}
 	an.queue.Clear()
@@ -76,7 +59,7 @@ func (n *Node) SetMeta(now time.Time, meta []byte) error {
 	switch {
 	case len(meta) > MetaBytesMax:
 		return fmt.Errorf("swim: metadata: %w (%d > %d bytes)", ErrTooLarge, len(meta), MetaBytesMax)
-	case n.local.leaving:
+	case n.env.IsLeaving():
 		return fmt.Errorf("swim: metadata: %w", ErrLeaving)
 	}
 	n.beginInput(now)
@@ -99,7 +82,7 @@ func (n *Node) SetAddr(now time.Time, addr netip.AddrPort) error {
 	switch {
 	case !addr.Addr().IsValid():
 		return fmt.Errorf("swim: %w", ErrAddress)
-	case n.local.leaving:
+	case n.env.IsLeaving():
 		return fmt.Errorf("swim: address: %w", ErrLeaving)
 	}
 	n.beginInput(now)
@@ -109,11 +92,12 @@ func (n *Node) SetAddr(now time.Time, addr netip.AddrPort) error {
 }
 
 func (an *announcer) setAddr(addr netip.AddrPort) {
-	if an.local.addr.Addr().Is4In6() { // keep the form
+	if an.env.Addr().Addr().Is4In6() { // keep the form
 		addr = netip.AddrPortFrom(netip.AddrFrom16(addr.Addr().As16()), addr.Port())
 	}
 	copy(an.formerAddrs[1:], an.formerAddrs[:])
-	an.formerAddrs[0], an.local.addr = an.local.addr, addr
+	an.formerAddrs[0] = an.env.Addr()
+	an.env.SetAddr(addr)
 	an.repeatLocal()
 }
 
@@ -122,10 +106,11 @@ func (an *announcer) setAddr(addr netip.AddrPort) {
 // other form for a name conflict, and report the member as failed. The form changes only once, as
 // members may know different ones.
 func (an *announcer) keepForm(known netip.AddrPort) {
-	if an.formKept || an.local.leaving || known == an.local.addr || !SameAddr(known, an.local.addr) {
+	if an.formKept || an.env.IsLeaving() || known == an.env.Addr() || !SameAddr(known, an.env.Addr()) {
 		return
 	}
-	an.formKept, an.local.addr = true, known
+	an.formKept = true
+	an.env.SetAddr(known)
 	an.repeatLocal()
 }
 
@@ -144,22 +129,23 @@ func (an *announcer) updateLocal(meta []byte) broadcast.ID {
 	r := an.table.Get(an.table.Self())
 	was := an.table.Info(r)
 	incarnation := nextIncarnation(r.Incarnation())
-	an.store(&Info{Name: an.cfg.Name, Addr: an.local.addr, Meta: meta, Versions: an.local.versions}, Alive, incarnation)
+	info := Info{Name: an.env.Name(), Addr: an.env.Addr(), Meta: meta, Versions: an.env.Versions()}
+	an.peers.NoteChange(an.table.Put(&info, Alive, incarnation))
 	is := an.table.InfoOf(an.table.Self())
 	an.metaID = 0 // an earlier SetMeta is not reported
 	push := an.queue.Push
-	if an.now < an.updatedUntil && an.gossip.Forwards() && an.table.Others() > 0 {
+	if an.env.Now() < an.updatedUntil && an.gossip.Forwards() && an.table.Others() > 0 {
 		// All members forward each version that they get, so one in each round is enough.
 		push = an.queue.PushRepeated
 	}
-	an.updatedUntil = an.now + int64(an.cfg.GossipInterval)
+	an.updatedUntil = an.env.Now() + int64(an.cfg.GossipInterval)
 	id, err := push(is.Name, an.send.encodeAlive(is, incarnation), true)
 	if err != nil {
-		an.stats.BroadcastRefused++
+		an.env.Stats.BroadcastRefused++
 	}
-	an.stats.AliveApplied++
+	an.env.Stats.AliveApplied++
 	if string(was.Meta) != string(is.Meta) || !SameAddr(was.Addr, is.Addr) {
-		an.out.Event(Event{Kind: EventUpdate, Info: is})
+		an.env.Out.Event(Event{Kind: EventUpdate, Info: is})
 	}
 	return id
 }
@@ -172,10 +158,10 @@ func (an *announcer) isFormer(a netip.AddrPort) bool {
 }
 
 // SetAckPayload sets the payload of acks to direct pings. The node keeps b.
-func (n *Node) SetAckPayload(b []byte) { n.local.ackPayload = b }
+func (n *Node) SetAckPayload(b []byte) { n.pings.ackPayload = b }
 
 // AckPayload returns the payload set by SetAckPayload. Its memory may be reused for the next one.
-func (n *Node) AckPayload() []byte { return n.local.ackPayload }
+func (n *Node) AckPayload() []byte { return n.pings.ackPayload }
 
 // aliveSelf handles an alive message about the local member. It refutes the message unless it is
 // identical to the last announcement.
@@ -183,7 +169,7 @@ func (an *announcer) aliveSelf(r table.Record, c *aliveClaim) {
 	info := an.table.Info(r)
 	if c.incarnation == r.Incarnation() && SameAddr(c.addr, info.Addr) &&
 		bytes.Equal(c.meta, info.Meta) && c.versions == info.Versions {
-		an.stats.AliveSelfSame++
+		an.env.Stats.AliveSelfSame++
 		return
 	}
 	an.refute(c.incarnation, TypeAlive, c.name)
@@ -194,19 +180,19 @@ func (an *announcer) aliveSelf(r table.Record, c *aliveClaim) {
 // are rejected.
 func (an *announcer) refute(incarnation uint32, message MessageType, accuser string) {
 	r := an.table.Get(an.table.Self())
-	an.setStatus(an.table.Self(), Alive, nextIncarnation(max(r.Incarnation(), incarnation)))
+	an.peers.NoteChange(an.table.Self(), an.table.SetStatus(an.table.Self(), Alive, nextIncarnation(max(r.Incarnation(), incarnation))))
 	an.health.Adjust(1)
-	an.stats.Refutations++
+	an.env.Stats.Refutations++
 	an.send.broadcastAlive(an.table.InfoOf(an.table.Self()), an.table.Get(an.table.Self()).Incarnation(), false)
-	an.out.Event(Event{Kind: EventRefuted, Info: an.table.InfoOf(an.table.Self()), Message: message, FromName: accuser})
+	an.env.Out.Event(Event{Kind: EventRefuted, Info: an.table.InfoOf(an.table.Self()), Message: message, FromName: accuser})
 }
 
 // correct replies to a suspect or dead message about an earlier incarnation of the local member
 // with its alive message. The sender has missed the refutation, and may be checking this member.
 func (an *announcer) correct(sender netip.AddrPort, member, incarnation uint32) {
 	current := an.table.Get(an.table.Self()).Incarnation()
-	if member == an.table.Self() && incarnation < current && !an.local.leaving && !an.cfg.Variant.RefutationsEqual {
-		an.send.addMessage(an.out.Packet(sender), an.send.encodeAlive(an.table.InfoOf(an.table.Self()), current))
+	if member == an.table.Self() && incarnation < current && !an.env.IsLeaving() && !an.cfg.Variant.RefutationsEqual {
+		an.send.addMessage(an.env.Out.Packet(sender), an.send.encodeAlive(an.table.InfoOf(an.table.Self()), current))
 	}
 }
 
@@ -222,13 +208,13 @@ func nextIncarnation(i uint32) uint32 {
 // when this has been broadcast, or immediately if there are no other members. The node continues to
 // respond, probe and gossip until its driver stops. It cannot return. Further calls have no effect.
 func (n *Node) Leave(now time.Time) {
-	if n.local.leaving {
+	if n.env.IsLeaving() {
 		return
 	}
 	n.beginInput(now)
-	n.local.leaving = true
+	n.env.Leave()
 	r := n.table.Get(n.table.Self())
-	n.judge.dead(n.table.Self(), failureReport{incarnation: r.Incarnation(), from: n.local.name, local: true})
+	n.judge.dead(n.table.Self(), failureReport{incarnation: r.Incarnation(), from: n.env.NameBytes(), local: true})
 	n.endInput()
 }
 
@@ -246,22 +232,22 @@ func (an *announcer) notifyBroadcasts() {
 			an.notifyMetaBroadcast()
 		}
 	}
-	if an.leaveID != 0 && !an.HasGossipTarget() { // all other members have departed
+	if an.leaveID != 0 && !an.send.hasTarget() { // all other members have departed
 		an.notifyLeft()
 	}
-	if an.metaID != 0 && !an.HasGossipTarget() {
+	if an.metaID != 0 && !an.send.hasTarget() {
 		an.notifyMetaBroadcast()
 	}
 }
 
 func (an *announcer) notifyMetaBroadcast() {
 	an.metaID = 0
-	an.out.Event(Event{Kind: EventMetaBroadcast, Info: an.table.InfoOf(an.table.Self())})
+	an.env.Out.Event(Event{Kind: EventMetaBroadcast, Info: an.table.InfoOf(an.table.Self())})
 }
 
 func (an *announcer) notifyLeft() {
 	an.leaveID = 0
-	an.out.Event(Event{Kind: EventLeft, Info: an.table.InfoOf(an.table.Self())})
+	an.env.Out.Event(Event{Kind: EventLeft, Info: an.table.InfoOf(an.table.Self())})
 }
 
 // awaitLeave sends EventLeft when the given broadcast has finished.

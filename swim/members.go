@@ -56,7 +56,7 @@ func (n *Node) Generation() uint64 { return n.table.Generation() }
 
 // IsUnconfirmed reports whether a member may have departed while this node was out of contact.
 // Push/pulls do not contain it until another member or an ack confirms that it is alive.
-func (n *Node) IsUnconfirmed(name string) bool { return n.absence.IsUnconfirmed(name) }
+func (n *Node) IsUnconfirmed(name string) bool { return n.peers.Absence.IsUnconfirmed(name) }
 
 // Claimed returns the address of the last rejected claim to a name: that of another member, or of
 // the same one after it moved.
@@ -71,7 +71,7 @@ func (n *Node) Claimed(name string) (addr netip.AddrPort, ok bool) {
 // Sum returns a hash of the names, addresses, metadata and incarnations of all members that are
 // alive or suspect. It differs from that of all other nodes while the table may be outdated.
 func (n *Node) Sum() uint64 {
-	if n.absence.IsUnsynced() {
+	if n.peers.Absence.IsUnsynced() {
 		return n.table.Sum() + n.table.LocalSum()
 	}
 	return n.table.Sum()
@@ -83,7 +83,7 @@ func RangeOf(name string, ranges int) int { return table.RangeOf(name, ranges) }
 // CanRepairRanges reports whether the table is complete except for what digests show. After an
 // absence, the node needs whole push/pulls.
 func (n *Node) CanRepairRanges() bool {
-	return !n.absence.IsUnsynced() && n.absence.Unconfirmed() == 0 && !n.local.leaving
+	return !n.peers.Absence.IsUnsynced() && n.peers.Absence.Unconfirmed() == 0 && !n.env.IsLeaving()
 }
 
 // AddRangeSums adds the part of each member in Sum to the element of its range.
@@ -102,58 +102,10 @@ func (n *Node) MergeMembers(now time.Time, members []MemberState) {
 		if m := &members[i]; n.sync.isCompatible(m) {
 			n.sync.mergeMember(m, false)
 		} else {
-			n.stats.MergeSkipped++
+			n.env.Stats.MergeSkipped++
 		}
-	}
-}
-
-// store adds or replaces a member, and returns its index.
-func (sh *shared) store(info *Info, s Status, incarnation uint32) uint32 {
-	member, old := sh.table.Put(info, s, incarnation)
-	sh.noteChange(member, old)
-	return member
-}
-
-func (sh *shared) setStatus(member uint32, s Status, incarnation uint32) {
-	sh.noteChange(member, sh.table.SetStatus(member, s, incarnation))
-}
-
-// noteChange updates the observations about a member whose record was old.
-func (sh *shared) noteChange(member uint32, old table.Record) {
-	r := sh.table.Get(member)
-	sh.selector.NoteChange(member, old, r)
-	if r.Status() >= Dead {
-		sh.ports.NoteDeparture()
-	}
-	if r.Status() != Suspect {
-		sh.absence.Confirm(member)
 	}
 }
 
 // HasGossipTarget reports whether any member receives gossip: also one that has just failed.
-func (sh *shared) HasGossipTarget() bool {
-	if sh.table.Others() > 0 {
-		return true
-	}
-	if sh.table.Count(Dead) == 0 {
-		return false
-	}
-	for member := range sh.departed.since { //order-free: any target suffices
-		if sh.isGossipTarget(member, sh.table.Get(member)) {
-			return true
-		}
-	}
-	return false
-}
-
-// isGossipTarget reports whether a member receives gossip: other members that are alive, suspect,
-// or dead for less than Config.GossipToTheDeadTime, so that they can refute.
-func (sh *shared) isGossipTarget(member uint32, r table.Record) bool {
-	switch {
-	case member == sh.table.Self():
-		return false
-	case r.Status() == Dead:
-		return sh.now-sh.departed.since[member] <= int64(sh.cfg.GossipToTheDeadTime)
-	}
-	return r.Status() != Left
-}
+func (n *Node) HasGossipTarget() bool { return n.peers.Departed.HasGossipTarget(n.env.Now()) }

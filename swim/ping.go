@@ -18,6 +18,9 @@ type pinger struct {
 	send      *sender
 	exchanges *exchanges
 
+	ackPayload []byte
+	ackBuf     [88]byte // initial memory of ackPayload
+
 	reserved uint32 // sequence number of the open probe, or 0
 	own      map[uint32]*ownPing
 	checks   map[uint32]*openCheck
@@ -50,7 +53,7 @@ const pingsMax = 1024
 // only a host that received the ping can ack it.
 func (pg *pinger) newSequence() uint32 {
 	for {
-		s := pg.rng.Uint32()
+		s := pg.env.Rand().Uint32()
 		if s != 0 && s != pg.reserved && pg.proxied[s] == nil && pg.own[s] == nil &&
 			pg.checks[s] == nil {
 			return s
@@ -74,7 +77,7 @@ func (pg *pinger) acked(from netip.AddrPort, m *Ack) {
 	case pg.own[m.Sequence] != nil:
 		pg.onPingAck(from, m.Sequence, m.Payload)
 	default:
-		pg.stats.StaleAck++
+		pg.env.Stats.StaleAck++
 	}
 }
 
@@ -87,8 +90,8 @@ func (pg *pinger) acked(from netip.AddrPort, m *Ack) {
 func (pg *pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.AddrPort, checksum bool) {
 	member, r := pg.table.LookupBytes(node)
 	if len(node) > 0 && (!r.Known() || r.Status() == Dead) &&
-		!pg.cfg.Variant.PushPullsOnTime && pg.schedule.NoteUnknownSender(pg.now) {
-		pg.expediteNext()
+		!pg.cfg.Variant.PushPullsOnTime && pg.schedule.NoteUnknownSender(pg.env.Now()) {
+		pg.schedule.Expedite()
 	}
 	isMember := false
 	if r.Known() {
@@ -96,10 +99,10 @@ func (pg *pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.
 		checksum = wire.WantsChecksum(info)
 		isMember = SameAddr(info.Addr, source)
 		if isMember {
-			pg.noteContact(member)
+			pg.peers.NoteContact(member, pg.env.Now())
 		}
-		if isMember && !pg.contacts.IsSentBy(member, info, from) {
-			pg.contacts.NoteAlias(member, info, from.Addr().Unmap().WithZone(""))
+		if isMember && !pg.peers.Contacts.IsSentBy(member, info, from) {
+			pg.peers.Contacts.NoteAlias(member, info, from.Addr().Unmap().WithZone(""))
 		}
 	}
 	switch {
@@ -108,7 +111,7 @@ func (pg *pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.
 	case isMember || peers.SameHost(source.Addr(), from):
 		return source, checksum
 	}
-	pg.stats.RepliesReturned++
+	pg.env.Stats.RepliesReturned++
 	return from, checksum
 }
 
@@ -116,16 +119,16 @@ func (pg *pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.
 func (pg *pinger) onIndirectPing(from netip.AddrPort, b []byte) error {
 	m, err := DecodeIndirectPing(b)
 	if err != nil {
-		return pg.stats.malformed(err)
+		return pg.env.Malformed(err)
 	}
 	requester, _ := pg.replyAddr(from, m.Source, m.SourceNode)
 	m.Target = pg.cfg.ports().Received(m.Target)
 	member, r := pg.table.LookupBytes(m.Node)
 	switch {
 	case !r.Known() || !SameAddr(pg.table.Info(r).Addr, m.Target) || member == pg.table.Self():
-		pg.stats.ServedRefused++
+		pg.env.Stats.ServedRefused++
 	case len(pg.proxied) >= pg.cfg.ServedMax:
-		pg.stats.ServedFull++
+		pg.env.Stats.ServedFull++
 	default:
 		pg.proxyPing(member, pg.table.Info(r), requester, &m)
 		return nil
@@ -138,18 +141,18 @@ func (pg *pinger) onIndirectPing(from netip.AddrPort, b []byte) error {
 
 func (pg *pinger) proxyPing(member uint32, info *Info, requester netip.AddrPort, m *IndirectPing) {
 	sequence := pg.newSequence()
-	end := pg.now + int64(pg.cfg.ProbeTimeout)
+	end := pg.env.Now() + int64(pg.cfg.ProbeTimeout)
 	first := end
 	if m.WantNack {
-		if first = pg.now + pg.nackDelay(); pg.cfg.Variant.LateNacks {
+		if first = pg.env.Now() + pg.nackDelay(); pg.cfg.Variant.LateNacks {
 			first = end
 		}
 	}
 	put(&pg.proxied, sequence, &proxiedPing{
 		requester: requester, original: m.Sequence, member: member, info: info, wantNack: m.WantNack,
-		end: end, timer: pg.timers.Start(TimerProxied, sequence, first),
+		end: end, timer: pg.env.Timers.Start(TimerProxied, sequence, first),
 	})
-	pg.stats.Served++
+	pg.env.Stats.Served++
 	pg.send.addBroadcasts(pg.send.sendPing(info, sequence, nil))
 }
 
@@ -169,13 +172,13 @@ func (pg *pinger) nackDelay() int64 {
 // follows, because the requester cannot get a refutation from the target itself.
 func (pg *pinger) onProxiedAck(from netip.AddrPort, sequence uint32) {
 	s := pg.proxied[sequence]
-	if !pg.contacts.IsSentBy(s.member, s.info, from) {
-		pg.stats.AckSource++
+	if !pg.peers.Contacts.IsSentBy(s.member, s.info, from) {
+		pg.env.Stats.AckSource++
 		return
 	}
-	pg.timers.Stop(s.timer)
+	pg.env.Timers.Stop(s.timer)
 	delete(pg.proxied, sequence)
-	pg.stats.ServedAcks++
+	pg.env.Stats.ServedAcks++
 	e := pg.send.sendAck(s.requester, false, &Ack{Sequence: s.original})
 	if r := pg.table.Get(s.member); pg.table.IsAt(s.member, s.info) && r.Status() == Alive && r.Incarnation() > 1 && pg.cfg.checksSuspects() {
 		pg.send.addMessage(e, pg.send.encodeAlive(pg.table.InfoOf(s.member), r.Incarnation()))
@@ -191,8 +194,8 @@ func (pg *pinger) fireProxied(sequence uint32) {
 		return
 	}
 	s.wantNack = false
-	s.timer = pg.timers.Start(TimerProxied, sequence, s.end)
-	pg.stats.ServedNacks++
+	s.timer = pg.env.Timers.Start(TimerProxied, sequence, s.end)
+	pg.env.Stats.ServedNacks++
 	pg.send.sendNack(s.requester, s.original)
 }
 
@@ -201,7 +204,7 @@ func (pg *pinger) fireProxied(sequence uint32) {
 // member's status nor the local health. Ping fails with ErrBusy if too many pings are open.
 func (n *Node) Ping(now time.Time, name string, to netip.AddrPort) error {
 	if !n.pings.hasRoomForPing() {
-		n.stats.PingsRefused++
+		n.env.Stats.PingsRefused++
 		return fmt.Errorf("swim: ping: %w (%d)", ErrBusy, pingsMax)
 	}
 	n.beginInput(now)
@@ -217,8 +220,8 @@ func (n *Node) Ping(now time.Time, name string, to netip.AddrPort) error {
 // startPing registers a ping that ends with an ack or after the timeout.
 func (pg *pinger) startPing(info *Info, pathTest Exchange, timeout int64) (sequence uint32) {
 	sequence = pg.newSequence()
-	put(&pg.own, sequence, &ownPing{info: info, start: pg.now, pathTest: pathTest,
-		timer: pg.timers.Start(TimerPing, sequence, pg.now+timeout)})
+	put(&pg.own, sequence, &ownPing{info: info, start: pg.env.Now(), pathTest: pathTest,
+		timer: pg.env.Timers.Start(TimerPing, sequence, pg.env.Now()+timeout)})
 	return sequence
 }
 
@@ -229,8 +232,8 @@ func (pg *pinger) onPingAck(from netip.AddrPort, sequence uint32, payload []byte
 		return
 	}
 	member, ok := pg.table.Find(p.info.Name)
-	if !peers.SameHost(p.info.Addr.Addr(), from) && !(ok && pg.contacts.IsSentBy(member, p.info, from)) {
-		pg.stats.AckSource++
+	if !peers.SameHost(p.info.Addr.Addr(), from) && !(ok && pg.peers.Contacts.IsSentBy(member, p.info, from)) {
+		pg.env.Stats.AckSource++
 		return
 	}
 	pg.endPing(sequence, p)
@@ -238,7 +241,7 @@ func (pg *pinger) onPingAck(from netip.AddrPort, sequence uint32, payload []byte
 }
 
 func (pg *pinger) endPing(sequence uint32, p *ownPing) {
-	pg.timers.Stop(p.timer)
+	pg.env.Timers.Stop(p.timer)
 	delete(pg.own, sequence)
 }
 
@@ -251,31 +254,31 @@ func (pg *pinger) firePing(sequence uint32) {
 	p := pg.own[sequence]
 	delete(pg.own, sequence)
 	if p.pathTest != 0 {
-		pg.out.Event(Event{Kind: EventExchange, Exchange: p.pathTest, From: p.info.Addr, Err: ErrNoAck})
+		pg.env.Out.Event(Event{Kind: EventExchange, Exchange: p.pathTest, From: p.info.Addr, Err: ErrNoAck})
 	}
 }
 
 // reportPingAcked delivers the round-trip time and payload of an ack to the application.
 func (pg *pinger) reportPingAcked(member uint32, info *Info, start int64, payload []byte) {
-	e := pg.out.Payload(EventPingAcked, payload)
-	e.Info, e.Member, e.RTT = info, member, time.Duration(pg.now-start)
+	e := pg.env.Out.Payload(EventPingAcked, payload)
+	e.Info, e.Member, e.RTT = info, member, time.Duration(pg.env.Now()-start)
 }
 
 func (pg *pinger) onStreamPing(x Exchange, b []byte) error {
 	m, err := DecodePing(b)
 	switch {
 	case err != nil:
-		err = pg.stats.malformed(err)
-	case len(m.Node) > 0 && string(m.Node) != pg.cfg.Name:
-		pg.stats.PingsOtherNode++
+		err = pg.env.Malformed(err)
+	case len(m.Node) > 0 && string(m.Node) != pg.env.Name():
+		pg.env.Stats.PingsOtherNode++
 		err = fmt.Errorf("swim: stream: %w (%q)", ErrWrongNode, m.Node)
 	}
 	if err != nil {
-		pg.out.Add(EffectClose).Exchange = x
+		pg.env.Out.Add(EffectClose).Exchange = x
 		return err
 	}
-	pg.stats.StreamsServed++
-	e := pg.out.Add(EffectReply)
+	pg.env.Stats.StreamsServed++
+	e := pg.env.Out.Add(EffectReply)
 	e.Exchange = x
 	e.Body = AppendAck(e.Body, &Ack{Sequence: m.Sequence, Digest: pg.send.digestFor(m.Digest)})
 	return nil
@@ -306,7 +309,7 @@ func (n *Node) TestPath(now time.Time, t PathTest) (Exchange, error) {
 	case !t.To.Addr().IsValid():
 		return 0, fmt.Errorf("swim: test path: %w", ErrAddress)
 	case !n.pings.hasRoomForPing() || t.Stream && n.exchanges.isFull():
-		n.stats.PingsRefused++
+		n.env.Stats.PingsRefused++
 		return 0, fmt.Errorf("swim: test path: %w", ErrBusy)
 	}
 	n.beginInput(now)
@@ -318,15 +321,15 @@ func (pg *pinger) testPath(t PathTest) Exchange {
 	info := &Info{Name: t.Name, Addr: pg.cfg.ports().Complete(t.To)}
 	if t.Stream {
 		sequence := pg.newSequence()
-		x, _ := pg.exchanges.add(exchange{kind: exchangePathTest, to: info.Addr, sequence: sequence, start: pg.now})
+		x, _ := pg.exchanges.add(exchange{kind: exchangePathTest, to: info.Addr, sequence: sequence, start: pg.env.Now()})
 		e := pg.exchanges.dial(x, info.Addr)
-		e.Deadline = pg.clock.At(pg.now + int64(t.Timeout))
+		e.Deadline = pg.env.Time(pg.env.Now() + int64(t.Timeout))
 		e.Body = pg.appendTestPing(e.Body, sequence, &t)
 		return x
 	}
 	x := pg.exchanges.newNumber()
 	sequence := pg.startPing(info, x, int64(t.Timeout))
-	e := pg.out.PacketTo(info)
+	e := pg.env.Out.PacketTo(info)
 	e.Probe = sequence
 	e.Batch.Body = pg.appendTestPing(e.Batch.Body, sequence, &t)
 	e.EndMessage()
@@ -338,7 +341,7 @@ func (pg *pinger) testPath(t PathTest) Exchange {
 func (pg *pinger) appendTestPing(dst []byte, sequence uint32, t *PathTest) []byte {
 	m := Ping{Sequence: sequence, Node: []byte(t.Name)}
 	if !t.ReplyToSource {
-		m.Source, m.SourceNode = pg.local.addr, pg.local.name
+		m.Source, m.SourceNode = pg.env.Addr(), pg.env.NameBytes()
 	}
 	start := len(dst)
 	dst = AppendPing(dst, &m)
@@ -351,7 +354,7 @@ func (pg *pinger) appendTestPing(dst []byte, sequence uint32, t *PathTest) []byt
 	dst = msgpack.AppendRawBytes(dst, []byte("Padding"))
 	random := make([]byte, padding)
 	for i := range random {
-		random[i] = byte(pg.rng.Uint32())
+		random[i] = byte(pg.env.Rand().Uint32())
 	}
 	return msgpack.AppendRawBytes(dst, random)
 }
@@ -366,7 +369,7 @@ func (pg *pinger) onUnsent(sequence uint32) {
 func (pg *pinger) finishPathTest(sequence uint32, from netip.AddrPort, err error) {
 	ping := pg.own[sequence]
 	pg.endPing(sequence, ping)
-	pg.out.Event(Event{
-		Kind: EventExchange, Exchange: ping.pathTest, From: wire.Unmap(from), RTT: time.Duration(pg.now - ping.start), Err: err,
+	pg.env.Out.Event(Event{
+		Kind: EventExchange, Exchange: ping.pathTest, From: wire.Unmap(from), RTT: time.Duration(pg.env.Now() - ping.start), Err: err,
 	})
 }

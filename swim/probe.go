@@ -34,7 +34,7 @@ type probe struct {
 // first probe starts at a random time within the first interval, each later one an interval after
 // the last.
 func (pr *prober) armProbe() {
-	if pr.timers.Armed(TimerProbe) || pr.current.open || pr.cfg.ProbeInterval == 0 {
+	if pr.env.Timers.Armed(TimerProbe) || pr.current.open || pr.cfg.ProbeInterval == 0 {
 		return
 	}
 	if pr.table.Others() == 0 {
@@ -43,11 +43,11 @@ func (pr *prober) armProbe() {
 	}
 	at := pr.nextProbeAt()
 	if !pr.started {
-		at = pr.now + pr.rng.Int64N(int64(pr.cfg.ProbeInterval))
-		pr.absence.ExpectTraffic(pr.now)
+		at = pr.env.Now() + pr.env.Rand().Int64N(int64(pr.cfg.ProbeInterval))
+		pr.peers.Absence.ExpectTraffic(pr.env.Now())
 	}
 	pr.started = true
-	pr.timers.Arm(TimerProbe, max(at, pr.now))
+	pr.env.Timers.Arm(TimerProbe, max(at, pr.env.Now()))
 }
 
 // fireProbe starts the next probe.
@@ -56,28 +56,28 @@ func (pr *prober) fireProbe() {
 	if !ok {
 		return
 	}
-	member = pr.contacts.ChooseProbe(member, pr.now, pr.judge.suspectedAt)
-	pr.selector.NoteProbe(member)
+	member = pr.peers.Contacts.ChooseProbe(member, pr.env.Now(), pr.judge.suspectedAt)
+	pr.peers.Selector.NoteProbe(member)
 	r := pr.table.Get(member)
 	p := &pr.current
 	*p = probe{open: true, incarnation: r.Incarnation(), check: check{
 		sequence: pr.pings.reserveSequence(), member: member, info: pr.table.Info(r),
-		start: pr.now, end: pr.now + pr.health.Scale(int64(pr.cfg.ProbeInterval)),
+		start: pr.env.Now(), end: pr.env.Now() + pr.health.Scale(int64(pr.cfg.ProbeInterval)),
 		helpers: p.helpers[:0],
 	}}
-	pr.stats.Probes++
+	pr.env.Stats.Probes++
 	if pr.health.Score() > 0 {
-		pr.stats.ProbesDegraded++
+		pr.env.Stats.ProbesDegraded++
 	}
-	pr.timers.Arm(TimerProbeLate, p.start+pr.probeTimeout())
-	pr.timers.Arm(TimerProbeEnd, p.end)
+	pr.env.Timers.Arm(TimerProbeLate, p.start+pr.probeTimeout())
+	pr.env.Timers.Arm(TimerProbeEnd, p.end)
 	defer pr.testStream()
 	defer pr.watchSuccessor()
 	e := pr.send.sendPing(p.info, p.sequence, pr.send.digestRequest())
 	e.Probe = p.sequence
 	if r.Status() == Suspect && !pr.cfg.Variant.NoBuddy { // it can refute immediately
 		e.Batch.Body = AppendSuspect(e.Batch.Body,
-			&SuspectMessage{Incarnation: r.Incarnation(), Node: []byte(p.info.Name), From: pr.local.name})
+			&SuspectMessage{Incarnation: r.Incarnation(), Node: []byte(p.info.Name), From: pr.env.NameBytes()})
 		e.EndMessage()
 		return
 	}
@@ -95,14 +95,14 @@ func (pr *prober) nextTarget() (uint32, bool) {
 			if pr.mayReap() {
 				pr.judge.reap()
 			}
-			pr.order.Begin(pr.table.Cap(), pr.rng)
+			pr.order.Begin(pr.table.Cap(), pr.env.Rand())
 			continue
 		}
 		r := pr.table.Get(member)
 		switch {
 		case !r.Known() || r.Status() > Suspect || member == pr.table.Self():
-		case pr.selector.SkipsProbe(member):
-			pr.stats.ProbesPassedOver++
+		case pr.peers.Selector.SkipsProbe(member):
+			pr.env.Stats.ProbesPassedOver++
 		default:
 			return member, true
 		}
@@ -115,7 +115,7 @@ func (pr *prober) nextTarget() (uint32, bool) {
 // in a cluster of that size.
 func (pr *prober) mayReap() bool {
 	round := int64(pr.table.Len()) * int64(pr.cfg.ProbeInterval)
-	return !pr.selector.MostlyUnacked() || pr.now-pr.departed.reapedAt >= round
+	return !pr.peers.Selector.MostlyUnacked() || pr.env.Now()-pr.judge.reapedAt >= round
 }
 
 // HandleUnsent reports that the driver could not send the packet with this Effect.Probe number. The
@@ -133,8 +133,8 @@ func (n *Node) HandleUnsent(now time.Time, sequence uint32) {
 func (pr *prober) onProbeUnsent() {
 	if p := &pr.current; !p.late {
 		p.unsent = true
-		pr.stats.ProbesUnsent++
-		pr.timers.Disarm(TimerProbeLate)
+		pr.env.Stats.ProbesUnsent++
+		pr.env.Timers.Disarm(TimerProbeLate)
 		pr.fireProbeLate()
 	}
 }
@@ -144,22 +144,22 @@ func (pr *prober) onProbeUnsent() {
 // healthy member suspect, and a node would notice late that its network works again.
 func (pr *prober) fireProbeLate() {
 	p := &pr.current
-	next := pr.now + int64(pr.cfg.ProbeInterval)
+	next := pr.env.Now() + int64(pr.cfg.ProbeInterval)
 	if !p.late {
-		next = min(next, pr.now+(p.end-pr.now)/2)
-		pr.out.Event(Event{Kind: EventProbeLate, Info: p.info})
+		next = min(next, pr.env.Now()+(p.end-pr.env.Now())/2)
+		pr.env.Out.Event(Event{Kind: EventProbeLate, Info: p.info})
 		// Nacks only affect the health score, which is constant if its maximum is 0.
 		pr.pings.askHelpers(&p.check, pr.cfg.AwarenessMaxMultiplier > 1, nil)
 		if pr.pings.pingOverStream(&p.check, pr.send.digestRequest()) {
-			pr.stats.ProbeStreams++
+			pr.env.Stats.ProbeStreams++
 		}
 	}
 	if pr.cfg.Variant.PingsNotRepeated {
 		return
 	}
 	pr.send.addBroadcasts(pr.send.sendPing(p.info, p.sequence, pr.send.digestRequest()))
-	if pr.now < next && next < p.end {
-		pr.timers.Arm(TimerProbeLate, next)
+	if pr.env.Now() < next && next < p.end {
+		pr.env.Timers.Arm(TimerProbeLate, next)
 	}
 }
 
@@ -170,13 +170,13 @@ func (pr *prober) onProbeAck(from netip.AddrPort, m *Ack) {
 		return
 	}
 	if p.late {
-		pr.stats.ProbeLateAcks++
+		pr.env.Stats.ProbeLateAcks++
 	} else {
-		pr.stats.ProbeAcks++
+		pr.env.Stats.ProbeAcks++
 		pr.pings.reportPingAcked(p.member, p.info, p.start, m.Payload)
 	}
 	if p.direct {
-		pr.pings.noteContact(p.member)
+		pr.peers.NoteContact(p.member, pr.env.Now())
 	}
 	if p.direct && (!p.isHelper(from) || len(m.Digest) > 0) { // members may share an IP address
 		pr.reportDigest(&p.check, m.Digest)
@@ -186,9 +186,9 @@ func (pr *prober) onProbeAck(from netip.AddrPort, m *Ack) {
 
 // reportDigest handles an ack that the target of the probe c has sent itself.
 func (pr *prober) reportDigest(c *check, digest []byte) {
-	pr.schedule.NoteAck(pr.now, c.member, c.info, len(digest) > 0)
+	pr.schedule.NoteAck(pr.env.Now(), c.member, c.info, len(digest) > 0)
 	if pr.send.digester != nil {
-		pr.out.Payload(EventDigest, digest).Info = c.info
+		pr.env.Out.Payload(EventDigest, digest).Info = c.info
 	}
 }
 
@@ -199,11 +199,11 @@ func (pr *prober) onProbeStream(sequence uint32, ack *Ack, err error) {
 		return
 	}
 	if err != nil {
-		pr.stats.ProbeStreamErrors++
+		pr.env.Stats.ProbeStreamErrors++
 	} else {
 		pr.reportDigest(&pr.current.check, ack.Digest)
 	}
-	pr.current.noteStream(pr.now, err)
+	pr.current.noteStream(pr.env.Now(), err)
 }
 
 // isOpen reports whether the open probe has this sequence number.
@@ -213,7 +213,7 @@ func (pr *prober) isOpen(sequence uint32) bool {
 
 // probeSucceeded ends the probe of a live member.
 func (pr *prober) probeSucceeded() {
-	pr.selector.NoteAck(pr.current.member, pr.current.info)
+	pr.peers.Selector.NoteAck(pr.current.member, pr.current.info)
 	pr.gossip.NoteAck(pr.current.late)
 	if !pr.current.unsent {
 		pr.health.Adjust(-1)
@@ -224,29 +224,29 @@ func (pr *prober) probeSucceeded() {
 // closeProbe ends the probe without a result.
 func (pr *prober) closeProbe() {
 	pr.current.open = false
-	pr.timers.Disarm(TimerProbeLate)
-	pr.timers.Disarm(TimerProbeEnd)
+	pr.env.Timers.Disarm(TimerProbeLate)
+	pr.env.Timers.Disarm(TimerProbeEnd)
 	pr.pings.closeCheck(&pr.current.check)
 }
 
 func (pr *prober) onNack(from netip.AddrPort, b []byte) error {
 	m, err := DecodeNack(b)
 	if err != nil {
-		return pr.stats.malformed(err)
+		return pr.env.Malformed(err)
 	}
 	p := &pr.current
 	if !pr.isOpen(m.Sequence) {
-		pr.stats.StaleNack++
+		pr.env.Stats.StaleNack++
 		return nil
 	}
 	for i := range p.helpers {
 		if h := &p.helpers[i]; !h.nacked && peers.SameHost(h.addr.Addr(), from) {
 			h.nacked = true
-			pr.stats.ProbeNacks++
+			pr.env.Stats.ProbeNacks++
 			return nil
 		}
 	}
-	pr.stats.NackSource++
+	pr.env.Stats.NackSource++
 	return nil
 }
 
@@ -254,29 +254,29 @@ func (pr *prober) onNack(from netip.AddrPort, b []byte) error {
 // meanwhile, acks may have been lost, so the target is not suspected.
 func (pr *prober) fireProbeEnd() {
 	p := &pr.current
-	if pr.absence.StalledUntil() > p.start {
-		pr.stats.ProbesVoid++
+	if pr.peers.Absence.StalledUntil() > p.start {
+		pr.env.Stats.ProbesVoid++
 		pr.health.Adjust(1)
 		pr.closeProbe()
 		return
 	}
 	if p.streamed {
-		pr.stats.ProbeStreamAcks++
-		pr.out.Event(Event{Kind: EventUDPFailed, Info: p.info})
+		pr.env.Stats.ProbeStreamAcks++
+		pr.env.Out.Event(Event{Kind: EventUDPFailed, Info: p.info})
 		pr.probeSucceeded()
 		return
 	}
 	if !pr.table.IsAt(p.member, p.info) {
-		pr.stats.ProbesMoved++
+		pr.env.Stats.ProbesMoved++
 		pr.closeProbe()
 		return
 	}
-	pr.stats.ProbeFailures++
-	pr.selector.NoteFailure(p.member)
-	pr.out.Event(Event{Kind: EventProbeFailed, Info: p.info})
+	pr.env.Stats.ProbeFailures++
+	pr.peers.Selector.NoteFailure(p.member)
+	pr.env.Out.Event(Event{Kind: EventProbeFailed, Info: p.info})
 	pr.health.Adjust(pr.healthPenalty())
 	pr.closeProbe()
-	a := failureReport{incarnation: p.incarnation, from: pr.local.name, local: true}
+	a := failureReport{incarnation: p.incarnation, from: pr.env.NameBytes(), local: true}
 	if pr.cfg.Variant.NoSuspicion {
 		pr.judge.dead(p.member, a)
 		return
@@ -298,7 +298,7 @@ func (pr *prober) healthPenalty() int {
 		case !h.wantNack:
 		case h.nacked:
 			nacks++
-		case pr.contacts.IsOverdue(h.member, pr.now):
+		case pr.peers.Contacts.IsOverdue(h.member, pr.env.Now()):
 			down++
 		default:
 			missed++
@@ -328,7 +328,7 @@ func (pr *prober) nextProbeAt() int64 {
 	case pr.cfg.Variant.ScaleAll:
 		return pr.current.start + pr.health.Scale(interval)
 	case pr.cfg.Variant.WholeTicks:
-		ticks := max(1, (pr.now-pr.current.start+interval-1)/interval)
+		ticks := max(1, (pr.env.Now()-pr.current.start+interval-1)/interval)
 		return pr.current.start + ticks*interval
 	}
 	return pr.current.start + interval
@@ -336,14 +336,14 @@ func (pr *prober) nextProbeAt() int64 {
 
 // testStream tests the port of one witnessed member that is untested.
 func (pr *prober) testStream() {
-	if !pr.ports.MayHaveTest() || pr.cfg.RestartGrace == 0 || pr.cfg.DisableStreamPings || !pr.pings.hasRoomForPing() {
+	if !pr.peers.Ports.MayHaveTest() || pr.cfg.RestartGrace == 0 || pr.cfg.DisableStreamPings || !pr.pings.hasRoomForPing() {
 		return
 	}
-	member, ok := pr.ports.NextTest(pr.judge.witnessed())
+	member, ok := pr.peers.Ports.NextTest(pr.judge.witnessed())
 	if !ok {
 		return
 	}
-	pr.stats.StreamTests++
+	pr.env.Stats.StreamTests++
 	q := pr.pings.startCheck(member, pr.table.InfoOf(member), streamTest{pr}, int64(pr.cfg.ProbeInterval), true)
 	q.late = true // helpers cannot test the port
 }
@@ -355,7 +355,7 @@ func (streamTest) appendReport(dst []byte) []byte { return dst }
 
 func (q streamTest) deadline(c *check) int64 {
 	if c.streamed || c.acked && c.refusedAt != 0 {
-		return q.prober.now
+		return q.prober.env.Now()
 	}
 	return c.end
 }
@@ -366,9 +366,9 @@ func (q streamTest) conclude(c *check) {
 	switch {
 	case c.streamed || !pr.table.IsAt(c.member, c.info):
 	case c.refusedAt == 0:
-		pr.ports.NoteUnanswered(c.member)
+		pr.peers.Ports.NoteUnanswered(c.member)
 	case !c.acked:
-		pr.ports.Retest(c.member)
+		pr.peers.Ports.Retest(c.member)
 	}
 }
 
@@ -399,7 +399,7 @@ func (successorCheck) appendReport(dst []byte) []byte { return dst }
 
 func (q successorCheck) deadline(c *check) int64 {
 	if c.answered() {
-		return q.prober.now
+		return q.prober.env.Now()
 	}
 	return c.end
 }
@@ -407,6 +407,6 @@ func (q successorCheck) deadline(c *check) int64 {
 func (q successorCheck) conclude(c *check) {
 	pr := q.prober
 	if pr.pings.showsSilence(c) && pr.table.IsAt(c.member, c.info) {
-		pr.judge.suspect(c.member, failureReport{incarnation: q.incarnation, from: pr.local.name, local: true})
+		pr.judge.suspect(c.member, failureReport{incarnation: q.incarnation, from: pr.env.NameBytes(), local: true})
 	}
 }

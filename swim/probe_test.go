@@ -102,7 +102,7 @@ func TestRepeatedPingSavesTarget(t *testing.T) {
 			w := newWorld(t)
 			c := w.cluster(2, nil)
 			w.lose = func(from, to *actor, stream bool) bool {
-				return from == c[0] && (stream || time.Duration(c[0].now-c[0].probes.current.start) != at)
+				return from == c[0] && (stream || time.Duration(c[0].env.Now()-c[0].probes.current.start) != at)
 			}
 			w.run(5 * time.Second)
 			s := c[0].Stats()
@@ -239,7 +239,7 @@ func TestProbeTimerNeedsOtherMembers(t *testing.T) {
 	}
 	b := w.add("b", nil)
 	w.join(b, a)
-	want(t, "probe armed", a.timers.Armed(TimerProbe) || a.probes.current.open, true)
+	want(t, "probe armed", a.env.Timers.Armed(TimerProbe) || a.probes.current.open, true)
 }
 
 func TestIndirectPingOfUnknownTargetGetsNack(t *testing.T) {

@@ -17,7 +17,7 @@ type sender struct {
 
 // sendPing adds a packet that contains a ping. More messages can be appended.
 func (sn *sender) sendPing(info *Info, sequence uint32, digest []byte) *Effect {
-	e := sn.out.PacketTo(info)
+	e := sn.env.Out.PacketTo(info)
 	e.Batch.Body = sn.encodePing(e.Batch.Body, sequence, info.Name, digest)
 	e.EndMessage()
 	return e
@@ -26,20 +26,20 @@ func (sn *sender) sendPing(info *Info, sequence uint32, digest []byte) *Effect {
 // encodePing appends a ping for the named member.
 func (sn *sender) encodePing(dst []byte, sequence uint32, name string, digest []byte) []byte {
 	return AppendPing(dst, &Ping{
-		Sequence: sequence, Node: []byte(name), Source: sn.local.addr, SourceNode: sn.local.name, Digest: digest,
+		Sequence: sequence, Node: []byte(name), Source: sn.env.Addr(), SourceNode: sn.env.NameBytes(), Digest: digest,
 	})
 }
 
 // sendAck adds a packet that contains an ack. When the local member has left, it adds the leave, so
 // that departure checks end immediately.
 func (sn *sender) sendAck(to netip.AddrPort, checksum bool, m *Ack) *Effect {
-	e := sn.out.Packet(to)
+	e := sn.env.Out.Packet(to)
 	e.Checksum = checksum
 	e.Batch.Body = AppendAck(e.Batch.Body, m)
 	e.EndMessage()
-	if sn.local.leaving {
+	if sn.env.IsLeaving() {
 		e.Batch.Body = AppendDead(e.Batch.Body, &DeadMessage{
-			Incarnation: sn.table.Get(sn.table.Self()).Incarnation(), Node: sn.local.name, From: sn.local.name,
+			Incarnation: sn.table.Get(sn.table.Self()).Incarnation(), Node: sn.env.NameBytes(), From: sn.env.NameBytes(),
 		})
 		e.EndMessage()
 	}
@@ -48,7 +48,7 @@ func (sn *sender) sendAck(to netip.AddrPort, checksum bool, m *Ack) *Effect {
 
 // sendNack reports to a requester that its target has not acked.
 func (sn *sender) sendNack(to netip.AddrPort, sequence uint32) {
-	e := sn.out.Packet(to)
+	e := sn.env.Out.Packet(to)
 	e.Batch.Body = AppendNack(e.Batch.Body, &Nack{Sequence: sequence})
 	e.EndMessage()
 	sn.addBroadcasts(e)
@@ -124,7 +124,7 @@ func (n *Node) RelaysOnce(q *broadcast.Queue) bool { return n.gossip.RelaysOnce(
 func (sn *sender) push(name string, message []byte, notify bool) broadcast.ID {
 	id, err := sn.queue.Push(name, message, notify)
 	if err != nil {
-		sn.stats.BroadcastRefused++
+		sn.env.Stats.BroadcastRefused++
 	}
 	return id
 }
@@ -134,7 +134,7 @@ func (sn *sender) relayAlive(info *Info, incarnation uint32, isRefutation bool) 
 	if isRefutation || !sn.gossip.RelaysOnce(sn.queue) {
 		sn.broadcastAlive(info, incarnation, false)
 	} else if sn.queue.PushOnce(info.Name, sn.encodeAlive(info, incarnation)) != nil {
-		sn.stats.BroadcastRefused++
+		sn.env.Stats.BroadcastRefused++
 	}
 }
 
@@ -156,36 +156,36 @@ func (sn *sender) encodeAlive(info *Info, incarnation uint32) []byte {
 
 // armGossip arms the timer if there are broadcasts and targets.
 func (sn *sender) armGossip() {
-	if !sn.gossip.HasBroadcasts() || sn.blocked.gossip || !sn.HasGossipTarget() {
+	if !sn.gossip.HasBroadcasts() || sn.blocked.gossip || !sn.hasTarget() {
 		return
 	}
-	if at, ok := sn.gossip.Deadline(sn.now, sn.timers.Armed(TimerGossip), sn.rng); ok {
-		sn.timers.Arm(TimerGossip, at)
+	if at, ok := sn.gossip.Deadline(sn.env.Now(), sn.env.Timers.Armed(TimerGossip), sn.env.Rand()); ok {
+		sn.env.Timers.Arm(TimerGossip, at)
 	}
 }
 
 // fireGossip forwards new broadcasts and repeats earlier ones, as far as each is due.
 func (sn *sender) fireGossip() {
-	sn.stats.GossipRounds++
-	if sn.gossip.StartRound(sn.now) {
+	sn.env.Stats.GossipRounds++
+	if sn.gossip.StartRound(sn.env.Now()) {
 		sn.sendRound()
 	}
-	if sn.gossip.StartForward(sn.now) {
+	if sn.gossip.StartForward(sn.env.Now()) {
 		sn.forward()
 	}
 }
 
 // sendRound sends broadcasts to random members. Each packet is filled separately.
 func (sn *sender) sendRound() {
-	sn.scratch.members = sn.selector.ChooseGossipTargets(sn.scratch.members[:0], sn.cfg.GossipNodes, sn.isGossipTarget)
+	sn.scratch.members = sn.peers.Selector.ChooseGossipTargets(sn.scratch.members[:0], sn.cfg.GossipNodes, sn.isTarget)
 	for _, member := range sn.scratch.members {
-		e := sn.out.PacketTo(sn.table.InfoOf(member))
+		e := sn.env.Out.PacketTo(sn.table.InfoOf(member))
 		sn.addBroadcasts(e)
 		if e.Batch.Len() == 0 {
-			sn.out.Drop()
+			sn.env.Out.Drop()
 			return
 		}
-		sn.stats.GossipPackets++
+		sn.env.Stats.GossipPackets++
 	}
 }
 
@@ -201,22 +201,29 @@ func (sn *sender) forward() {
 	}
 	var first broadcast.Batch
 	for i, member := range targets {
-		e := sn.out.PacketTo(sn.table.InfoOf(member))
+		e := sn.env.Out.PacketTo(sn.table.InfoOf(member))
 		if i == 0 {
 			sn.gossip.FillNew(&e.Batch, sn.table.Len(), max(1, copies))
 			first = e.Batch
 		} else {
 			e.Batch.Body, e.Batch.Sizes = append(e.Batch.Body, first.Body...), append(e.Batch.Sizes, first.Sizes...)
 		}
-		sn.stats.GossipPackets++
+		sn.env.Stats.GossipPackets++
 	}
 }
 
 // forwardTargets returns the successors and random members. These include members that have just
 // failed: they may still receive, and most broadcasts are not repeated.
 func (sn *sender) forwardTargets() []uint32 {
-	next := sn.selector.Successors(sn.scratch.members[:0], gossip.Successors)
-	return sn.selector.ChooseGossipTargets(next, max(1, sn.cfg.GossipNodes-1), func(member uint32, r table.Record) bool {
-		return !slices.Contains(next, member) && sn.isGossipTarget(member, r)
+	next := sn.peers.Selector.Successors(sn.scratch.members[:0], gossip.Successors)
+	return sn.peers.Selector.ChooseGossipTargets(next, max(1, sn.cfg.GossipNodes-1), func(member uint32, r table.Record) bool {
+		return !slices.Contains(next, member) && sn.isTarget(member, r)
 	})
+}
+
+// hasTarget reports whether any member receives gossip.
+func (sn *sender) hasTarget() bool { return sn.peers.Departed.HasGossipTarget(sn.env.Now()) }
+
+func (sn *sender) isTarget(member uint32, r table.Record) bool {
+	return sn.peers.Departed.IsGossipTarget(sn.env.Now(), member, r)
 }

@@ -119,18 +119,12 @@ type Stats struct {
 
 // Stats returns the counters and the current state.
 func (n *Node) Stats() Stats {
-	s := n.stats
+	s := Stats(n.env.Stats)
 	count := n.table.Count
 	s.Alive, s.Suspect, s.Dead, s.Left = count(Alive), count(Suspect), count(Dead), count(Left)
-	s.Health, s.Strangers = n.health.Score(), n.selector.Unacked()
+	s.Health, s.Strangers = n.health.Score(), n.peers.Selector.Unacked()
 	s.Queued = n.queue.Len()
 	s.Suspicions, s.Serving = len(n.judge.suspicions.byMember), len(n.pings.proxied)
 	s.Open = len(n.exchanges.open)
 	return s
-}
-
-// malformed counts a message that could not be decoded.
-func (s *Stats) malformed(err error) error {
-	s.Malformed++
-	return err
 }

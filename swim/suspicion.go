@@ -54,11 +54,11 @@ func isIncarnationJump(known, incarnation uint32) bool {
 func (j *judge) onSuspect(from netip.AddrPort, b []byte) error {
 	m, err := DecodeSuspect(b)
 	if err != nil {
-		return j.stats.malformed(err)
+		return j.env.Malformed(err)
 	}
 	member, ok := j.table.FindBytes(m.Node)
 	if !ok {
-		j.stats.SuspectUnknown++
+		j.env.Stats.SuspectUnknown++
 		return nil
 	}
 	j.announcer.correct(from, member, m.Incarnation)
@@ -71,9 +71,9 @@ func (j *judge) suspect(member uint32, a failureReport) {
 	r := j.table.Get(member)
 	switch {
 	case !r.Known():
-		j.stats.SuspectUnknown++
+		j.env.Stats.SuspectUnknown++
 	case a.incarnation < r.Incarnation():
-		j.stats.SuspectOldIncarnation++
+		j.env.Stats.SuspectOldIncarnation++
 	case !j.isPlausible(member, r, &a):
 	case r.Status() == Suspect:
 		j.confirm(member, a)
@@ -81,12 +81,12 @@ func (j *judge) suspect(member uint32, a failureReport) {
 			j.startSuspectCheck(member, s, 0)
 		}
 	case r.Status() != Alive:
-		j.stats.SuspectNotAlive++
+		j.env.Stats.SuspectNotAlive++
 	case member == j.table.Self():
 		j.announcer.refute(a.incarnation, TypeSuspect, string(a.from))
 	default:
 		j.setStatus(member, Suspect, a.incarnation)
-		j.stats.SuspectApplied++
+		j.env.Stats.SuspectApplied++
 		j.broadcastSuspect(member, a)
 		j.startSuspicion(member, a)
 	}
@@ -101,11 +101,11 @@ func (j *judge) isPlausible(member uint32, r table.Record, a *failureReport) boo
 	case a.local:
 		return true
 	case len(a.from) > j.cfg.NameBytesMax:
-		j.stats.AccusationName++
+		j.env.Stats.AccusationName++
 	case isIncarnationJump(r.Incarnation(), a.incarnation),
 		member != j.table.Self() && a.incarnation-r.Incarnation() > incarnationJumpMax:
-		j.stats.AccusationFar++
-		j.out.ReportRejected(ErrIncarnationJump, "accusation", j.table.Info(r).Name)
+		j.env.Stats.AccusationFar++
+		j.env.Out.ReportRejected(ErrIncarnationJump, "accusation", j.table.Info(r).Name)
 	default:
 		return true
 	}
@@ -116,11 +116,11 @@ func (j *judge) isPlausible(member uint32, r table.Record, a *failureReport) boo
 func (j *judge) confirm(member uint32, a failureReport) {
 	s := j.suspicions.byMember[member]
 	if !s.Confirm(a.from) {
-		j.stats.SuspectRepeated++
+		j.env.Stats.SuspectRepeated++
 		return
 	}
-	j.stats.SuspectConfirmed++
-	j.timers.Move(s.timer, max(j.now, s.End()))
+	j.env.Stats.SuspectConfirmed++
+	j.env.Timers.Move(s.timer, max(j.env.Now(), s.End()))
 	j.broadcastSuspect(member, a)
 }
 
@@ -134,9 +134,9 @@ func (j *judge) broadcastSuspect(member uint32, a failureReport) {
 
 // startSuspicion starts the suspicion of a member that has just become suspect.
 func (j *judge) startSuspicion(member uint32, a failureReport) {
-	s := newSuspicion(&j.cfg, j.sizeWithoutLeft(), j.now, string(a.from))
+	s := newSuspicion(&j.cfg, j.sizeWithoutLeft(), j.env.Now(), string(a.from))
 	s.LimitConfirmers(j.table.Others() - 1)
-	s.timer = j.timers.Start(TimerSuspicion, member, s.End())
+	s.timer = j.env.Timers.Start(TimerSuspicion, member, s.End())
 	put(&j.suspicions.byMember, member, s)
 	if a.local || j.cfg.checksSuspects() && j.isWitnessOf(member) {
 		j.startSuspectCheck(member, s, 0)
@@ -156,7 +156,7 @@ func (j *judge) shortenSuspicions() {
 	for _, member := range slices.Sorted(maps.Keys(j.suspicions.byMember)) {
 		s := j.suspicions.byMember[member]
 		if s.LimitConfirmers(j.table.Others() - 1); s.Wanted() == 0 {
-			j.timers.Move(s.timer, max(j.now, s.End()))
+			j.env.Timers.Move(s.timer, max(j.env.Now(), s.End()))
 		}
 	}
 }
@@ -174,7 +174,7 @@ func newSuspicion(cfg *Config, members int, now int64, accuser string) *suspicio
 
 // cancelSuspicion stops the suspicion of a member.
 func (j *judge) cancelSuspicion(member uint32) {
-	j.timers.Stop(j.suspicions.byMember[member].timer)
+	j.env.Timers.Stop(j.suspicions.byMember[member].timer)
 	delete(j.suspicions.byMember, member)
 }
 
@@ -182,21 +182,21 @@ func (j *judge) cancelSuspicion(member uint32) {
 // stopped.
 func (j *judge) fireSuspicion(member uint32) {
 	s := j.suspicions.byMember[member]
-	if end := max(j.verdictAt(member, s), j.pauseEnd(s)); end > j.now {
-		j.stats.SuspicionsPutOff++
-		s.timer = j.timers.Start(TimerSuspicion, member, end)
+	if end := max(j.verdictAt(member, s), j.pauseEnd(s)); end > j.env.Now() {
+		j.env.Stats.SuspicionsPutOff++
+		s.timer = j.env.Timers.Start(TimerSuspicion, member, end)
 		return
 	}
 	delete(j.suspicions.byMember, member)
 	r := j.table.Get(member)
-	j.stats.SuspicionsExpired++
+	j.env.Stats.SuspicionsExpired++
 	if s.Confirmations() < s.Wanted() {
-		j.stats.SuspicionsDegraded++
+		j.env.Stats.SuspicionsDegraded++
 	}
-	j.out.Event(Event{
+	j.env.Out.Event(Event{
 		Kind: EventSuspicionExpired, Info: j.table.Info(r), Confirmations: s.Confirmations(),
 	})
-	j.dead(member, failureReport{incarnation: r.Incarnation(), from: j.local.name, local: true, expired: s})
+	j.dead(member, failureReport{incarnation: r.Incarnation(), from: j.env.NameBytes(), local: true, expired: s})
 }
 
 // suspectedAt returns the start of the suspicion of a member, or timer.Never.
@@ -214,7 +214,7 @@ const witnesses = 8
 // witnessed returns the members whose witness the local member is. The slice is valid until members
 // are chosen again.
 func (j *judge) witnessed() []uint32 {
-	j.scratch.members = j.selector.Successors(j.scratch.members[:0], witnesses)
+	j.scratch.members = j.peers.Selector.Successors(j.scratch.members[:0], witnesses)
 	return j.scratch.members
 }
 
@@ -223,7 +223,7 @@ func (j *judge) isWitnessOf(member uint32) bool { return slices.Contains(j.witne
 // hasProvenPort reports whether a member is known to accept streams. Only its witnesses keep this
 // knowledge current.
 func (j *judge) hasProvenPort(member uint32) bool {
-	return j.ports.IsProven(member) && j.isWitnessOf(member)
+	return j.peers.Ports.IsProven(member) && j.isWitnessOf(member)
 }
 
 const (
@@ -268,18 +268,18 @@ func (j *judge) startSuspectCheck(member uint32, s *suspicion, delay int64) {
 		return
 	}
 	if j.suspicions.checks >= suspectChecksMax || !j.pings.hasRoomForPing() {
-		j.stats.SuspectsUnasked++
+		j.env.Stats.SuspectsUnasked++
 		return
 	}
 	j.suspicions.checks++
 	s.check = &suspectCheck{
-		judge: j, member: member, suspicion: s, silentSince: j.now + delay,
-		refusedSince: j.now + delay - int64(j.cfg.ProbeInterval-j.cfg.ProbeTimeout),
+		judge: j, member: member, suspicion: s, silentSince: j.env.Now() + delay,
+		refusedSince: j.env.Now() + delay - int64(j.cfg.ProbeInterval-j.cfg.ProbeTimeout),
 	}
 	if s.check.silentSince > s.End() {
 		s.check.refusedSince = 0
 	}
-	j.pings.addCheck(member, j.table.InfoOf(member), s.check, delay+j.rng.Int64N(j.suspectCheckInterval()))
+	j.pings.addCheck(member, j.table.InfoOf(member), s.check, delay+j.env.Rand().Int64N(j.suspectCheckInterval()))
 }
 
 // suspectCheckInterval returns the time between two checks of a silent suspect. Each witness sends
@@ -306,20 +306,20 @@ func (q *suspectCheck) appendReport(dst []byte) []byte {
 func (q *suspectCheck) deadline(c *check) int64 {
 	j := q.judge
 	if c.answered() {
-		q.silentSince = j.now
+		q.silentSince = j.env.Now()
 	}
 	if !q.isRefused(c) {
 		return c.end
 	}
-	if q.refusedSince == 0 || q.refusedSince < j.absence.StalledUntil() {
-		q.refusedSince = j.now
+	if q.refusedSince == 0 || q.refusedSince < j.peers.Absence.StalledUntil() {
+		q.refusedSince = j.env.Now()
 	}
 	end := min(c.end, c.start+refusedInterval)
 	if grace := q.refusedSince + int64(j.cfg.RestartGrace); grace > c.start {
 		end = min(end, grace)
 	}
-	if j.now-q.refusedSince >= int64(j.cfg.RestartGrace) && j.trustsRefusals(q) { // the last check
-		end = min(end, 2*j.now-c.start+refusedAckSlack)
+	if j.env.Now()-q.refusedSince >= int64(j.cfg.RestartGrace) && j.trustsRefusals(q) { // the last check
+		end = min(end, 2*j.env.Now()-c.start+refusedAckSlack)
 	}
 	return end
 }
@@ -328,7 +328,7 @@ func (q *suspectCheck) deadline(c *check) int64 {
 func (q *suspectCheck) isRefused(c *check) bool {
 	j := q.judge
 	return c.refusedAt != 0 && !c.answered() && j.cfg.RestartGrace > 0 && !j.pings.hasManySuspects() &&
-		!j.ports.IsRefusing(q.member)
+		!j.peers.Ports.IsRefusing(q.member)
 }
 
 // conclude evaluates a check and starts the next one.
@@ -341,7 +341,7 @@ func (q *suspectCheck) conclude(c *check) {
 	default:
 		q.refusedSince = 0
 		if j.cfg.ToleratedPause > 0 && j.pings.showsSilence(c) {
-			j.confirm(q.member, failureReport{incarnation: j.table.Get(q.member).Incarnation(), from: j.local.name})
+			j.confirm(q.member, failureReport{incarnation: j.table.Get(q.member).Incarnation(), from: j.env.NameBytes()})
 		}
 	}
 	if !q.isCurrent() {
@@ -349,14 +349,14 @@ func (q *suspectCheck) conclude(c *check) {
 		return
 	}
 	if c.answered() {
-		j.requestPushPulls(1) // HashiCorp Serf does not repeat a refutation
+		j.schedule.Request(1) // HashiCorp Serf does not repeat a refutation
 	}
 	q.asked = true
-	if j.blocked.on {
+	if j.env.IsBlocked() {
 		j.pings.addCheck(q.member, c.info, q, j.suspectCheckInterval())
 		return
 	}
-	j.stats.SuspectsAsked++
+	j.env.Stats.SuspectsAsked++
 	j.pings.startCheck(q.member, c.info, q, j.suspectCheckInterval(), j.cfg.RestartGrace > 0 && !j.pings.hasManySuspects())
 }
 
@@ -364,7 +364,7 @@ func (q *suspectCheck) conclude(c *check) {
 // and declares it dead after the grace period.
 func (j *judge) judgeRefusals(q *suspectCheck, refused int64) {
 	r := j.table.Get(q.member)
-	a := failureReport{incarnation: r.Incarnation(), from: j.local.name, local: true, refused: true}
+	a := failureReport{incarnation: r.Incarnation(), from: j.env.NameBytes(), local: true, refused: true}
 	if refused >= refusedConfirm && !q.confirmed {
 		q.confirmed = true
 		j.confirm(q.member, a)
@@ -372,8 +372,8 @@ func (j *judge) judgeRefusals(q *suspectCheck, refused int64) {
 	if refused < max(int64(j.cfg.RestartGrace), refusedConfirm) || !j.trustsRefusals(q) {
 		return
 	}
-	j.stats.SuspectsRefused++
-	j.out.Event(Event{Kind: EventRefused, Info: j.table.Info(r),
+	j.env.Stats.SuspectsRefused++
+	j.env.Out.Event(Event{Kind: EventRefused, Info: j.table.Info(r),
 		Confirmations: q.suspicion.Confirmations(), RTT: time.Duration(refused)})
 	j.dead(q.member, a)
 }
@@ -386,7 +386,7 @@ func (j *judge) judgeRefusals(q *suspectCheck, refused int64) {
 // the suspect has probably moved: members that have its new address do not confirm the suspicion.
 func (j *judge) trustsRefusals(q *suspectCheck) bool {
 	proven := j.hasProvenPort(q.member) && q.suspicion.Confirmations() >= q.suspicion.Wanted()
-	return (q.suspicion.moved || proven) && j.health.Score() == 0 && j.contacts.Last(q.member) < q.refusedSince
+	return (q.suspicion.moved || proven) && j.health.Score() == 0 && j.peers.Contacts.Last(q.member) < q.refusedSince
 }
 
 // verdictAt returns the earliest time at which this node may declare a suspect dead whose suspicion
@@ -396,20 +396,20 @@ func (j *judge) trustsRefusals(q *suspectCheck) bool {
 // A node that is not a witness starts its checks now. It waits one probe interval first, in which
 // the dead message of a witness usually arrives.
 func (j *judge) verdictAt(member uint32, s *suspicion) int64 {
-	interval, a := int64(j.cfg.ProbeInterval), &j.absence
+	interval, a := int64(j.cfg.ProbeInterval), &j.peers.Absence
 	if !j.cfg.checksSuspects() || s.reported || interval == 0 {
 		return a.RecoveredAt()
 	}
 	if s.check == nil {
 		if j.startSuspectCheck(member, s, interval); s.check == nil {
-			return j.now + interval
+			return j.env.Now() + interval
 		}
 	}
 	at := max(s.check.silentSince, a.StalledUntil()) + min(silentIntervals*interval, s.Min())
 	// Otherwise all others may be dead.
-	if j.now < s.Start()+s.Max() && j.table.Count(Alive) > 1 {
-		if a.IsIsolated(j.now) {
-			return j.now + interval/2
+	if j.env.Now() < s.Start()+s.Max() && j.table.Count(Alive) > 1 {
+		if a.IsIsolated(j.env.Now()) {
+			return j.env.Now() + interval/2
 		}
 		if a.IsolatedUntil() > s.Start() { // the suspicion may have had no reason until then
 			return max(at, a.IsolatedUntil()+s.Min())
@@ -430,13 +430,13 @@ func (j *judge) verdictAt(member uint32, s *suspicion) int64 {
 // pauseEnd returns the earliest time at which silence ends a suspicion. During a stall of this
 // node, the suspect may have returned and begun another pause.
 func (j *judge) pauseEnd(s *suspicion) int64 {
-	return max(s.Start(), j.absence.StalledUntil()) + int64(j.cfg.ToleratedPause)
+	return max(s.Start(), j.peers.Absence.StalledUntil()) + int64(j.cfg.ToleratedPause)
 }
 
 // mayBePaused reports whether it is too early to believe another member that a silent suspect is
 // dead. The suspicion may have started half a probe interval earlier there.
 func (j *judge) mayBePaused(s *suspicion) bool {
-	return j.cfg.ToleratedPause > 0 && j.now < s.Start()+int64(j.cfg.ToleratedPause-j.cfg.ProbeInterval/2)
+	return j.cfg.ToleratedPause > 0 && j.env.Now() < s.Start()+int64(j.cfg.ToleratedPause-j.cfg.ProbeInterval/2)
 }
 
 // toleratesPause reports whether a member stays suspect despite a report of its death. The source
@@ -465,7 +465,7 @@ func (j *judge) postponeDepartureCheck(member uint32, s *suspicion) {
 	if !j.mayBePaused(s) || !j.pings.hasRoomForPing() {
 		return
 	}
-	delay := j.rng.Int64N(int64(j.cfg.ProbeInterval)*int64(j.table.Others())/earlyCheckers + 1)
+	delay := j.env.Rand().Int64N(int64(j.cfg.ProbeInterval)*int64(j.table.Others())/earlyCheckers + 1)
 	j.pings.addCheck(member, j.table.InfoOf(member), postponedCheck{j, s}, delay)
 }
 

@@ -222,7 +222,7 @@ func TestConfirmationsShortenSuspicion(t *testing.T) {
 func firstSuspicion(n *Node) time.Duration {
 	end := int64(timer.Never)
 	for _, s := range n.judge.suspicions.byMember {
-		end = min(end, n.timers.Deadline(s.timer))
+		end = min(end, n.env.Timers.Deadline(s.timer))
 	}
 	return time.Duration(end)
 }
@@ -402,7 +402,7 @@ func TestProtocolOneIgnoresPorts(t *testing.T) {
 func TestNewAddressRemovesSecondOne(t *testing.T) {
 	n := bigNode(t, 3)
 	handleMessage(t, n, epoch, AppendPing(nil, &Ping{Sequence: 1, Source: bigAddr(1), SourceNode: []byte("m1")}))
-	hasSecond := func() bool { return n.contacts.IsSentBy(1, n.table.InfoOf(1), nonMember) }
+	hasSecond := func() bool { return n.peers.Contacts.IsSentBy(1, n.table.InfoOf(1), nonMember) }
 	want(t, "second address", hasSecond(), true)
 	handleMessage(t, n, epoch, deadOf("m1", 1, "m1"))
 	n.HandleDeadline(epoch.Add(n.cfg.ProbeTimeout)) // the end of the departure check

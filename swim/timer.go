@@ -3,46 +3,32 @@ package swim
 import (
 	"time"
 
+	"serf/swim/internal/env"
 	"serf/swim/internal/timer"
 )
 
 // Timer is the purpose of a deadline.
-type Timer uint8
+type Timer = timer.Kind
 
-// Timers, in the order in which they fire if they are due at the same time. Those before
-// timer.Singles exist once; the others, from TimerProxied on, once for each key.
+// The kinds of timers. [serf/swim/internal/timer] describes them.
 const (
-	TimerNone      Timer = iota
-	TimerProbeLate       // the direct ping of the open probe was not acked in time
-	TimerProbeEnd        // the window of the open probe has ended
-	TimerProbe           // start the next probe
-	TimerGossip
-	TimerPushPull
-	TimerReap
-	TimerProxied   // a proxied ping was not acked in time
-	TimerPing      // an own ping was not acked in time
-	TimerSuspicion // a suspect did not refute in time
+	TimerNone      = timer.None
+	TimerProbeLate = timer.ProbeLate
+	TimerProbeEnd  = timer.ProbeEnd
+	TimerProbe     = timer.Probe
+	TimerGossip    = timer.Gossip
+	TimerPushPull  = timer.PushPull
+	TimerReap      = timer.Reap
+	TimerProxied   = timer.Proxied
+	TimerPing      = timer.Ping
+	TimerSuspicion = timer.Suspicion
 )
-
-var timerNames = [...]string{
-	TimerNone: "none", TimerProbeLate: "probe late", TimerProbeEnd: "probe end", TimerProbe: "probe",
-	TimerGossip: "gossip", TimerPushPull: "push/pull", TimerReap: "reap",
-	TimerProxied: "proxied ping", TimerPing: "ping", TimerSuspicion: "suspicion",
-}
-
-// String returns the name of t.
-func (t Timer) String() string {
-	if int(t) < len(timerNames) {
-		return timerNames[t]
-	}
-	return "unknown"
-}
 
 // HandleDeadline fires all timers that are due. Calls without a due timer have no effect.
 func (n *Node) HandleDeadline(now time.Time) {
 	t := n.beginInput(now)
-	for n.timers.Due() <= t {
-		n.fire(n.timers.Pop())
+	for n.env.Timers.Due() <= t {
+		n.fire(n.env.Timers.Pop())
 	}
 	n.endInput()
 }
@@ -75,23 +61,21 @@ func (n *Node) fire(kind Timer, key uint32) {
 // NextDeadline returns when HandleDeadline must be called next, and the timer that is due first. It
 // returns the zero time if no timer is armed.
 func (n *Node) NextDeadline() (at time.Time, why Timer) {
-	t, why := n.timers.Next()
+	t, why := n.env.Timers.Next()
 	if t == timer.Never {
 		return time.Time{}, TimerNone
 	}
-	return n.clock.At(t), why
+	return n.env.Time(t), why
 }
 
 // NextDeadlineOffset returns the next deadline as the time since New, or math.MaxInt64 if no timer
 // is armed. It is faster than NextDeadline.
-func (n *Node) NextDeadlineOffset() time.Duration { return time.Duration(n.timers.Due()) }
+func (n *Node) NextDeadlineOffset() time.Duration { return time.Duration(n.env.Timers.Due()) }
 
 // blockedSends is the progress of the node while its driver cannot send. Each activity waits for
 // its own write.
 type blockedSends struct {
-	on                      bool
-	probe, gossip, pushPull bool  // these activities are waiting
-	pushPullAt              int64 // deadline of the next push/pull
+	probe, gossip bool // these activities are waiting
 }
 
 // SetBlocked simulates a driver that cannot send, until it is called with false. The node then
@@ -102,76 +86,46 @@ type blockedSends struct {
 func (n *Node) SetBlocked(now time.Time, on bool) {
 	n.beginInput(now)
 	defer n.endInput()
-	if n.blocked.on == on {
+	if n.env.IsBlocked() == on {
 		return
 	}
 	was := n.blocked
-	n.blocked = blockedSends{on: on}
+	n.blocked = blockedSends{}
+	n.env.SetBlocked(on)
 	if was.gossip && n.cfg.Variant.GossipTicks && n.gossip.HasBroadcasts() && n.HasGossipTarget() {
-		n.timers.Disarm(TimerGossip)
+		n.env.Timers.Disarm(TimerGossip)
 		n.send.fireGossip()
 	}
-	if was.pushPull {
-		n.timers.Arm(TimerPushPull, max(n.now, was.pushPullAt))
-	}
+	n.schedule.Unblock()
 	if p := &n.probes.current; was.probe && p.open {
-		n.timers.Arm(TimerProbeEnd, max(n.now, p.end))
+		n.env.Timers.Arm(TimerProbeEnd, max(n.env.Now(), p.end))
 		if !p.late {
-			n.timers.Arm(TimerProbeLate, max(n.now, min(p.end, n.now+n.probes.probeTimeout())))
+			n.env.Timers.Arm(TimerProbeLate, max(n.env.Now(), min(p.end, n.env.Now()+n.probes.probeTimeout())))
 		}
 	}
 }
 
 // noteBlocked stops an activity after its timer has fired, if its messages cannot be sent.
 func (n *Node) noteBlocked(kind Timer) {
-	if !n.blocked.on {
+	if !n.env.IsBlocked() {
 		return
 	}
 	switch p := &n.probes.current; kind {
 	case TimerProbe, TimerProbeLate:
 		if p.open && (!p.late || len(p.helpers) > 0 || p.stream != 0) {
 			n.blocked.probe = true
-			n.timers.Disarm(TimerProbeLate)
-			n.timers.Disarm(TimerProbeEnd)
+			n.env.Timers.Disarm(TimerProbeLate)
+			n.env.Timers.Disarm(TimerProbeEnd)
 		}
 	case TimerGossip:
 		n.blocked.gossip = true
 	case TimerPushPull:
-		n.blocked.pushPull = true
-		n.blocked.pushPullAt = n.timers.At(TimerPushPull)
-		n.timers.Disarm(TimerPushPull)
+		n.schedule.Block()
 	}
 }
 
 // ClockBase converts times to nanoseconds since a start time.
-type ClockBase struct {
-	unix  int64 // start in Unix nanoseconds
-	wall  bool  // start has no monotonic clock reading
-	start time.Time
-}
+type ClockBase = env.ClockBase
 
 // NewClockBase returns a ClockBase that starts at start.
-func NewClockBase(start time.Time) ClockBase {
-	return ClockBase{start.UnixNano(), start == start.Round(0), start}
-}
-
-// Since returns the time since the start, like now.Sub. For the times of a simulation, which have
-// no monotonic clock reading, it is ten times as fast.
-func (e *ClockBase) Since(now time.Time) int64 {
-	if e.wall {
-		return now.UnixNano() - e.unix
-	}
-	return int64(now.Sub(e.start))
-}
-
-// Suspended returns by how much the wall clock has advanced more than the monotonic clock since the
-// start, because the host was suspended or its clock was set. It is 0 without a monotonic clock.
-func (e *ClockBase) Suspended(now time.Time) time.Duration {
-	if e.wall {
-		return 0
-	}
-	return time.Duration(now.UnixNano()-e.unix) - now.Sub(e.start)
-}
-
-// At returns the time t nanoseconds after the start.
-func (e *ClockBase) At(t int64) time.Time { return e.start.Add(time.Duration(t)) }
+func NewClockBase(start time.Time) ClockBase { return env.NewClockBase(start) }

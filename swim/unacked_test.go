@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"serf/swim/internal/table"
 )
 
 // announceFakes announces members that do not exist.
@@ -102,13 +104,15 @@ func TestGossipReachesAnAckedMember(t *testing.T) {
 	w.run(10 * time.Second)
 	w.announceFakes(c[0], 300)
 	w.probesOfFakes(c[0], 6)
-	if !c[0].selector.MostlyUnacked() {
+	if !c[0].peers.Selector.MostlyUnacked() {
 		t.Fatal("300 silent members cause no restrictions")
 	}
 	for range 20 {
 		var real int
-		for _, member := range c[0].selector.ChooseGossipTargets(nil, c[0].cfg.GossipNodes, c[0].isGossipTarget) {
-			if !c[0].selector.IsUnacked(member) {
+		for _, member := range c[0].peers.Selector.ChooseGossipTargets(nil, c[0].cfg.GossipNodes, func(member uint32, r table.Record) bool {
+			return c[0].peers.Departed.IsGossipTarget(c[0].env.Now(), member, r)
+		}) {
+			if !c[0].peers.Selector.IsUnacked(member) {
 				real++
 			}
 		}

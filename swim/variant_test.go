@@ -37,10 +37,10 @@ func TestScaleAllStretchesTheTimeout(t *testing.T) {
 func TestWholeTicksKeepTheirPhase(t *testing.T) {
 	w := newWorld(t)
 	a := w.cluster(2, func(c *Config) { c.Variant.WholeTicks = true })[0]
-	a.probes.current.start = a.now - int64(2300*time.Millisecond)
-	want(t, "next probe after one of 2.3 s", time.Duration(a.probes.nextProbeAt()-a.now), 700*time.Millisecond)
+	a.probes.current.start = a.env.Now() - int64(2300*time.Millisecond)
+	want(t, "next probe after one of 2.3 s", time.Duration(a.probes.nextProbeAt()-a.env.Now()), 700*time.Millisecond)
 	a.cfg.Variant.WholeTicks = false
-	want(t, "without ticks it is overdue", time.Duration(a.probes.nextProbeAt()-a.now), -1300*time.Millisecond)
+	want(t, "without ticks it is overdue", time.Duration(a.probes.nextProbeAt()-a.env.Now()), -1300*time.Millisecond)
 }
 
 func TestLateNacksTakeTheWholeTimeout(t *testing.T) {
@@ -85,7 +85,7 @@ func TestNoBuddyDoesNotInformSuspect(t *testing.T) {
 		c := w.cluster(2, func(c *Config) { c.Variant, c.GossipInterval, c.PushPullInterval = v, 0, 0 })
 		a, b := c[0], c[1]
 		m, _ := a.Lookup("b")
-		a.judge.suspect(memberOf(a.Node, "b"), failureReport{incarnation: m.Incarnation, from: a.Node.local.name, local: true})
+		a.judge.suspect(memberOf(a.Node, "b"), failureReport{incarnation: m.Incarnation, from: a.Node.env.NameBytes(), local: true})
 		a.queue.Prune(0) // so that only the ping informs the suspect
 		w.run(1500 * time.Millisecond)
 		return b.Stats().Refutations > 0

@@ -11,7 +11,7 @@ import (
 	"serf/broadcast"
 	"serf/sim/testutil"
 	"serf/swim/internal/lifeguard"
-	"serf/swim/internal/pushpull"
+	"serf/swim/internal/schedule"
 	"serf/swim/internal/wire"
 )
 
@@ -314,7 +314,7 @@ func TestFormulaVectors(t *testing.T) {
 		want(t, fmt.Sprintf("suspicion timeout %+v", c), int64(got), c.Timeout)
 	}
 	for _, c := range v.Scale {
-		want(t, fmt.Sprintf("push/pull scale %+v", c), c.IntervalMS*pushpull.Scale(c.N), c.Scaled)
+		want(t, fmt.Sprintf("push/pull scale %+v", c), c.IntervalMS*schedule.Scale(c.N), c.Scaled)
 	}
 	for _, c := range v.Remaining {
 		ms := time.Millisecond

@@ -1,8 +1,9 @@
 // Package peers keeps what a node has observed itself about other members, and chooses among them.
 //
 // Its state is who has sent packets (Contacts), acked probes (Selector) or accepted streams
-// (Ports), and when the node itself was out of contact (Absence). It only reads the member table.
-// It sends nothing, and never decides that a member is alive or dead.
+// (Ports), when members departed (Departed), and when the node itself was out of contact (Absence).
+// It only reads the member table. It sends nothing, and never decides that a member is alive or
+// dead.
 package peers
 
 import (

@@ -27,7 +27,9 @@ func info(i int) *table.Info {
 }
 
 // newTable returns a table of alive members. The local one has the index 0.
-func newTable(size int) *table.Table {
+func newTable(size int) *table.Table { return &newEditor(size).Table }
+
+func newEditor(size int) *table.Editor {
 	t := table.New(table.NewInterner(false), *info(0))
 	for i := 1; i < size; i++ {
 		t.Put(info(i), table.Alive, 1)
@@ -69,9 +71,10 @@ func neverSuspected(uint32) int64 { return timer.Never }
 // order.
 func TestStalestIsChosenUnlessTheTableIsLarge(t *testing.T) {
 	for capacity, probed := range map[int]uint32{5: 3, stalestCapMax: 3, stalestCapMax + 1: 1} {
-		members := newTable(capacity)
+		editor := newEditor(capacity)
+		members := &editor.Table
 		for member := 5; member < capacity; member++ {
-			members.Remove(uint32(member))
+			editor.Remove(uint32(member))
 		}
 		c := NewContacts(members, time.Second, true)
 		for _, member := range []uint32{1, 2, 4} {

@@ -36,7 +36,7 @@ func (d *Interner) NewPopulation(members []Info) *Population {
 
 // AddPopulation adds the members of p to a new table, and returns the indexes of all except the
 // local one, whose record is kept.
-func (t *Table) AddPopulation(p *Population) Set {
+func (t *Editor) AddPopulation(p *Population) Set {
 	self, from := t.Get(t.self), &p.table
 	t.records, t.len, t.cap, t.count, t.sum = from.records.Share(), from.len, from.cap, from.count, from.sum
 	t.otherVersions = t.len - p.versions[t.versions]

@@ -52,13 +52,16 @@ type Table struct {
 	views         views
 }
 
+// Editor is a Table whose records can be changed. Code that only reads them gets the Table.
+type Editor struct{ Table }
+
 // New returns a table that contains the local member, alive with incarnation 1.
-func New(names *Interner, local Info) Table {
+func New(names *Interner, local Info) Editor {
 	t := Table{names: names, versions: local.Versions}
 	member, info := names.intern(local.Name, local.Addr, local.Meta, local.Versions)
 	t.self = member
 	t.set(member, newRecord(info, 1, Alive))
-	return t
+	return Editor{t}
 }
 
 // Get returns the record with member index i, or zero.
@@ -153,7 +156,7 @@ func (t *Table) IsAt(member uint32, info *Info) bool {
 }
 
 // Put adds or replaces a member. It returns its index and the previous record. It copies new bytes.
-func (t *Table) Put(i *Info, s Status, incarnation uint32) (member uint32, old Record) {
+func (t *Editor) Put(i *Info, s Status, incarnation uint32) (member uint32, old Record) {
 	member, info := t.names.intern(i.Name, i.Addr, i.Meta, i.Versions)
 	if old = t.Get(member); info == old.info() {
 		t.names.release(info)
@@ -163,12 +166,12 @@ func (t *Table) Put(i *Info, s Status, incarnation uint32) (member uint32, old R
 }
 
 // SetStatus changes the status and incarnation of a known member, and returns the previous record.
-func (t *Table) SetStatus(member uint32, s Status, incarnation uint32) (old Record) {
+func (t *Editor) SetStatus(member uint32, s Status, incarnation uint32) (old Record) {
 	return t.set(member, newRecord(t.Get(member).info(), incarnation, s))
 }
 
 // Remove removes another member, and returns its record. Its index may be assigned again.
-func (t *Table) Remove(member uint32) (old Record) { return t.set(member, 0) }
+func (t *Editor) Remove(member uint32) (old Record) { return t.set(member, 0) }
 
 // set stores the record of a member and releases the identity of the old one. The new identity must
 // already be counted as used by the table.

@@ -26,7 +26,7 @@ func info(i int) *Info {
 }
 
 // newTable returns a table of alive members. The local one has the index 0.
-func newTable(size int) *Table {
+func newTable(size int) *Editor {
 	t := New(NewInterner(false), *info(0))
 	for i := 1; i < size; i++ {
 		t.Put(info(i), Alive, 1)

@@ -1,7 +1,7 @@
 // Package timer keeps the deadlines of a node, and says which one is next.
 //
-// Its state is the armed timers. It reads no clock, and does not know what a timer is for. Times
-// are nanoseconds since the start of the node.
+// Its state is the armed timers. It reads no clock, and does not know what happens when one fires.
+// Times are nanoseconds since the start of the node.
 package timer
 
 import "math"
@@ -13,9 +13,39 @@ const (
 	LongAgo = math.MinInt64 / 2
 )
 
-// Singles divides the kinds of timers. Those from 1 to Singles-1 exist once, the others once for
-// each key. Kind 0 means no timer.
-const Singles = 7
+// Kind is the purpose of a deadline.
+type Kind uint8
+
+// Kinds, in the order in which they fire if they are due at the same time. Those before
+// singles exist once; the others, from Proxied on, once for each key.
+const (
+	None      Kind = iota
+	ProbeLate      // the direct ping of the open probe was not acked in time
+	ProbeEnd       // the window of the open probe has ended
+	Probe          // start the next probe
+	Gossip
+	PushPull
+	Reap
+	Proxied   // a proxied ping was not acked in time
+	Ping      // an own ping was not acked in time
+	Suspicion // a suspect did not refute in time
+)
+
+var names = [...]string{
+	None: "none", ProbeLate: "probe late", ProbeEnd: "probe end", Probe: "probe",
+	Gossip: "gossip", PushPull: "push/pull", Reap: "reap",
+	Proxied: "proxied ping", Ping: "ping", Suspicion: "suspicion",
+}
+
+// String returns the name of k.
+func (k Kind) String() string {
+	if int(k) < len(names) {
+		return names[k]
+	}
+	return "unknown"
+}
+
+const singles = Proxied
 
 // Handle identifies an armed keyed timer. 0 is invalid.
 type Handle uint32
@@ -25,7 +55,7 @@ type keyedTimer struct {
 	at        int64
 	seq       uint64 // order in which timers were armed
 	key       uint32
-	kind      uint8
+	kind      Kind
 	heapIndex int32
 }
 
@@ -36,8 +66,8 @@ type keyedTimer struct {
 // Invariants, checked by the model test: heap[keyed[h].heapIndex] == h for each armed h; the heap
 // contains only armed timers; slot 0 contains the first deadline of the heap, so that Due only
 // reads slots.
-type Set[K ~uint8] struct {
-	single [Singles]int64
+type Set struct {
+	single [singles]int64
 	heap   []Handle
 	keyed  []keyedTimer // by Handle; 0 is unused
 	free   []Handle
@@ -45,8 +75,8 @@ type Set[K ~uint8] struct {
 }
 
 // NewSet returns a set in which no timer is armed.
-func NewSet[K ~uint8]() Set[K] {
-	t := Set[K]{keyed: make([]keyedTimer, 1)}
+func NewSet() Set {
+	t := Set{keyed: make([]keyedTimer, 1)}
 	for k := range t.single {
 		t.single[k] = Never
 	}
@@ -54,19 +84,19 @@ func NewSet[K ~uint8]() Set[K] {
 }
 
 // Arm sets the single timer k, which may already be armed.
-func (t *Set[K]) Arm(k K, at int64) { t.single[k] = at }
+func (t *Set) Arm(k Kind, at int64) { t.single[k] = at }
 
 // Disarm stops the single timer k.
-func (t *Set[K]) Disarm(k K) { t.single[k] = Never }
+func (t *Set) Disarm(k Kind) { t.single[k] = Never }
 
 // Armed reports whether the single timer k is armed.
-func (t *Set[K]) Armed(k K) bool { return t.single[k] != Never }
+func (t *Set) Armed(k Kind) bool { return t.single[k] != Never }
 
 // At returns the deadline of the single timer k, or Never.
-func (t *Set[K]) At(k K) int64 { return t.single[k] }
+func (t *Set) At(k Kind) int64 { return t.single[k] }
 
 // Start arms a keyed timer.
-func (t *Set[K]) Start(k K, key uint32, at int64) Handle {
+func (t *Set) Start(k Kind, key uint32, at int64) Handle {
 	var h Handle
 	if n := len(t.free); n > 0 {
 		h = t.free[n-1]
@@ -76,7 +106,7 @@ func (t *Set[K]) Start(k K, key uint32, at int64) Handle {
 		h = Handle(len(t.keyed) - 1)
 	}
 	t.seq++
-	t.keyed[h] = keyedTimer{at: at, seq: t.seq, key: key, kind: uint8(k), heapIndex: int32(len(t.heap))}
+	t.keyed[h] = keyedTimer{at: at, seq: t.seq, key: key, kind: k, heapIndex: int32(len(t.heap))}
 	t.heap = append(t.heap, h)
 	t.up(len(t.heap) - 1)
 	t.noteFirst()
@@ -84,7 +114,7 @@ func (t *Set[K]) Start(k K, key uint32, at int64) Handle {
 }
 
 // Move changes the deadline of an armed keyed timer.
-func (t *Set[K]) Move(h Handle, at int64) {
+func (t *Set) Move(h Handle, at int64) {
 	a := &t.keyed[h]
 	t.seq++
 	a.at, a.seq = at, t.seq
@@ -93,7 +123,7 @@ func (t *Set[K]) Move(h Handle, at int64) {
 }
 
 // Stop removes an armed keyed timer.
-func (t *Set[K]) Stop(h Handle) {
+func (t *Set) Stop(h Handle) {
 	place, last := int(t.keyed[h].heapIndex), len(t.heap)-1
 	t.swap(place, last)
 	t.heap = t.heap[:last]
@@ -105,13 +135,13 @@ func (t *Set[K]) Stop(h Handle) {
 }
 
 // Deadline returns the deadline of an armed keyed timer.
-func (t *Set[K]) Deadline(h Handle) int64 { return t.keyed[h].at }
+func (t *Set) Deadline(h Handle) int64 { return t.keyed[h].at }
 
 // Keyed returns the number of armed keyed timers.
-func (t *Set[K]) Keyed() int { return len(t.heap) }
+func (t *Set) Keyed() int { return len(t.heap) }
 
 // noteFirst copies the first deadline of the heap to slot 0.
-func (t *Set[K]) noteFirst() {
+func (t *Set) noteFirst() {
 	t.single[0] = Never
 	if len(t.heap) > 0 {
 		t.single[0] = t.keyed[t.heap[0]].at
@@ -119,28 +149,28 @@ func (t *Set[K]) noteFirst() {
 }
 
 // Due returns the earliest deadline, or Never.
-func (t *Set[K]) Due() int64 {
+func (t *Set) Due() int64 {
 	s := &t.single
 	return min(s[0], s[1], s[2], s[3], s[4], s[5], s[6])
 }
 
 // Next returns the earliest deadline, or Never, and its kind.
-func (t *Set[K]) Next() (at int64, k K) {
+func (t *Set) Next() (at int64, k Kind) {
 	at = Never
-	for i := 1; i < Singles; i++ {
+	for i := None + 1; i < singles; i++ {
 		if t.single[i] < at {
-			at, k = t.single[i], K(i)
+			at, k = t.single[i], i
 		}
 	}
 	if t.single[0] < at {
-		return t.single[0], K(t.keyed[t.heap[0]].kind)
+		return t.single[0], t.keyed[t.heap[0]].kind
 	}
 	return at, k
 }
 
 // Pop stops the earliest timer, and returns its kind and, for a keyed one, its key.
-func (t *Set[K]) Pop() (k K, key uint32) {
-	if _, k = t.Next(); k < Singles {
+func (t *Set) Pop() (k Kind, key uint32) {
+	if _, k = t.Next(); k < singles {
 		t.Disarm(k)
 		return k, 0
 	}
@@ -149,7 +179,7 @@ func (t *Set[K]) Pop() (k K, key uint32) {
 	return k, key
 }
 
-func (t *Set[K]) less(i, j int) bool {
+func (t *Set) less(i, j int) bool {
 	a, b := &t.keyed[t.heap[i]], &t.keyed[t.heap[j]]
 	switch {
 	case a.at != b.at:
@@ -160,18 +190,18 @@ func (t *Set[K]) less(i, j int) bool {
 	return a.seq < b.seq
 }
 
-func (t *Set[K]) swap(i, j int) {
+func (t *Set) swap(i, j int) {
 	t.heap[i], t.heap[j] = t.heap[j], t.heap[i]
 	t.keyed[t.heap[i]].heapIndex, t.keyed[t.heap[j]].heapIndex = int32(i), int32(j)
 }
 
-func (t *Set[K]) fix(i int) {
+func (t *Set) fix(i int) {
 	if !t.down(i) {
 		t.up(i)
 	}
 }
 
-func (t *Set[K]) up(i int) {
+func (t *Set) up(i int) {
 	for i > 0 {
 		parent := (i - 1) / 2
 		if !t.less(i, parent) {
@@ -183,7 +213,7 @@ func (t *Set[K]) up(i int) {
 }
 
 // down reports whether it moved anything.
-func (t *Set[K]) down(i int) bool {
+func (t *Set) down(i int) bool {
 	start := i
 	for {
 		child := 2*i + 1

@@ -11,7 +11,7 @@ import (
 // modelTimer is a timer of the model, which searches all of them.
 type modelTimer struct {
 	at    int64
-	kind  uint8
+	kind  Kind
 	order int
 	h     Handle
 	key   uint32
@@ -19,26 +19,26 @@ type modelTimer struct {
 
 func TestTimersAgreeWithModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		timers := NewSet[uint8]()
+		timers := NewSet()
 		var model []modelTimer
 		order := 0
 		t.Repeat(map[string]func(*rapid.T){
 			"arm": func(t *rapid.T) {
-				k := uint8(rapid.IntRange(1, Singles-1).Draw(t, "kind"))
+				k := Kind(rapid.IntRange(1, int(singles)-1).Draw(t, "kind"))
 				at := rapid.Int64Range(0, 20).Draw(t, "at")
 				timers.Arm(k, at)
 				model = slices.DeleteFunc(model, func(m modelTimer) bool { return m.kind == k })
 				model = append(model, modelTimer{at: at, kind: k})
 			},
 			"disarm": func(t *rapid.T) {
-				k := uint8(rapid.IntRange(1, Singles-1).Draw(t, "kind"))
+				k := Kind(rapid.IntRange(1, int(singles)-1).Draw(t, "kind"))
 				timers.Disarm(k)
 				model = slices.DeleteFunc(model, func(m modelTimer) bool { return m.kind == k })
 			},
 			"start": func(t *rapid.T) {
 				order++
 				m := modelTimer{at: rapid.Int64Range(0, 20).Draw(t, "at"), order: order, key: rapid.Uint32().Draw(t, "key"),
-					kind: uint8(rapid.IntRange(Singles, Singles+2).Draw(t, "kind"))}
+					kind: Kind(rapid.IntRange(int(singles), int(singles)+2).Draw(t, "kind"))}
 				m.h = timers.Start(m.kind, m.key, m.at)
 				model = append(model, m)
 			},
@@ -73,7 +73,7 @@ func drawKeyed(t *rapid.T, model []modelTimer) int {
 	return rapid.SampledFrom(keyed).Draw(t, "timer")
 }
 
-func checkNext(t *rapid.T, timers *Set[uint8], model []modelTimer) {
+func checkNext(t *rapid.T, timers *Set, model []modelTimer) {
 	for place, h := range timers.heap {
 		if int(timers.keyed[h].heapIndex) != place {
 			t.Fatalf("timer %d has the index %d, but is at %d", h, timers.keyed[h].heapIndex, place)
@@ -101,11 +101,19 @@ func checkNext(t *rapid.T, timers *Set[uint8], model []modelTimer) {
 }
 
 func TestTimersReuseTheirMemory(t *testing.T) {
-	timers := NewSet[uint8]()
+	timers := NewSet()
 	for range 1000 {
-		timers.Stop(timers.Start(Singles, 1, 5))
+		timers.Stop(timers.Start(singles, 1, 5))
 	}
 	if got := len(timers.keyed); got != 2 {
 		t.Errorf("got memory for %d timers, want 2", got)
+	}
+}
+
+func TestTimerNames(t *testing.T) {
+	for k := range Suspicion + 2 {
+		if name := k.String(); name == "unknown" != (k > Suspicion) {
+			t.Errorf("timer %d: got name %q", k, name)
+		}
 	}
 }

@@ -1,4 +1,4 @@
-package pushpull
+package schedule
 
 import (
 	"fmt"
@@ -28,13 +28,13 @@ func newTable(size int) *table.Table {
 	for i := 1; i < size; i++ {
 		t.Put(info(i), table.Alive, 1)
 	}
-	return &t
+	return &t.Table
 }
 
 const second = int64(time.Second)
 
-func newSchedule(members int) Schedule {
-	return NewSchedule(newTable(members), rand.New(rand.NewPCG(1, 2)), Config{Interval: 30 * second, Fresh: 2 * second})
+func newSchedule(members int) plan {
+	return newPlan(newTable(members), rand.New(rand.NewPCG(1, 2)), Config{Interval: 30 * second, Fresh: 2 * second})
 }
 
 func TestPeriodGrowsWithTheCluster(t *testing.T) {
@@ -46,13 +46,13 @@ func TestPeriodGrowsWithTheCluster(t *testing.T) {
 
 func TestRequestedPushPullsAreEarly(t *testing.T) {
 	s := newSchedule(5)
-	s.Request(2)
+	s.request(2)
 	for _, early := range []bool{true, true, false} {
-		want(t, "advanced", s.Advance(0, 30*second) < int64(earlyDelayMax), early)
+		want(t, "advanced", s.advance(0, 30*second) < int64(earlyDelayMax), early)
 		want(t, "early", s.Start(), early)
 	}
 	s.NoteAck(0, 1, info(1), true)
-	want(t, "request if peers send digests", s.Request(2), false)
+	want(t, "request if peers send digests", s.request(2), false)
 }
 
 func TestFreshAckSelectsOnePeer(t *testing.T) {

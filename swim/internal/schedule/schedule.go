@@ -1,9 +1,8 @@
-// Package pushpull decides when a node exchanges its whole member table with a peer.
+// Package schedule decides when a node exchanges its whole member table with a peer.
 //
 // Its state is the early push/pulls that are left, the end of initial sync, and the last ack. It
-// only reads the member table. It does not know streams or how states are merged, and it arms no
-// timer: it returns times.
-package pushpull
+// only reads the member table. It does not know streams or how states are merged.
+package schedule
 
 import (
 	"math/bits"
@@ -13,15 +12,15 @@ import (
 	"serf/swim/internal/table"
 )
 
-// Config is the configuration of a Schedule. Times are in nanoseconds.
+// Config is the configuration of a Timer. Times are in nanoseconds.
 type Config struct {
 	Interval    int64 // between push/pulls in a small cluster; 0: there are none
 	Fresh       int64 // for how long an ack shows who has an address
 	Established bool  // the node has known its members from the start
 }
 
-// Schedule decides when the next push/pull starts, and whether the peer is already known.
-type Schedule struct {
+// plan decides when the next push/pull starts, and whether the peer is already known.
+type plan struct {
 	table              *table.Table
 	rng                *rand.Rand
 	cfg                Config
@@ -31,9 +30,9 @@ type Schedule struct {
 	last               lastAck
 }
 
-// NewSchedule returns the schedule of a node that has had no push/pull yet.
-func NewSchedule(t *table.Table, rng *rand.Rand, cfg Config) Schedule {
-	return Schedule{table: t, rng: rng, cfg: cfg}
+// newPlan returns the schedule of a node that has had no push/pull yet.
+func newPlan(t *table.Table, rng *rand.Rand, cfg Config) plan {
+	return plan{table: t, rng: rng, cfg: cfg}
 }
 
 // unscaled is the cluster size up to which each member starts a push/pull per interval.
@@ -49,22 +48,22 @@ func Scale(members int) int {
 }
 
 // Period returns the time between two periodic push/pulls, or 0 if there are none.
-func (s *Schedule) Period() int64 {
+func (s *plan) Period() int64 {
 	return s.cfg.Interval * int64(Scale(s.table.Len()))
 }
 
-// FirstDelay returns the time until the first push/pull: a random time within one interval, or for
+// firstDelay returns the time until the first push/pull: a random time within one interval, or for
 // an established node within the scaled one.
-func (s *Schedule) FirstDelay() int64 {
+func (s *plan) firstDelay() int64 {
 	if s.cfg.Established {
 		return s.rng.Int64N(s.Period())
 	}
 	return s.rng.Int64N(s.cfg.Interval)
 }
 
-// NextDelay returns the time until the next periodic push/pull. Its peer is the target of the last
+// nextDelay returns the time until the next periodic push/pull. Its peer is the target of the last
 // probe, so a fixed period could always select the same members of a small cluster.
-func (s *Schedule) NextDelay() int64 {
+func (s *plan) nextDelay() int64 {
 	period := s.Period()
 	if !s.last.hasDigest {
 		return period
@@ -73,7 +72,7 @@ func (s *Schedule) NextDelay() int64 {
 }
 
 // Start notes that a push/pull is due, and reports whether it is an early one.
-func (s *Schedule) Start() (early bool) {
+func (s *plan) Start() (early bool) {
 	early, s.early = s.early > 0, max(0, s.early-1)
 	return early
 }
@@ -89,15 +88,15 @@ type lastAck struct {
 }
 
 // NoteAck stores an ack that the target of a probe has sent itself.
-func (s *Schedule) NoteAck(now int64, member uint32, info *table.Info, hasDigest bool) {
+func (s *plan) NoteAck(now int64, member uint32, info *table.Info, hasDigest bool) {
 	s.last = lastAck{member: member, info: info, at: now, hasDigest: hasDigest}
 }
 
 // NoteEqual stores that the digest of the last ack equals the local one.
-func (s *Schedule) NoteEqual() { s.last.equal = true }
+func (s *plan) NoteEqual() { s.last.equal = true }
 
 // Identified returns the member of the last ack if it was at its address a moment ago, or nil.
-func (s *Schedule) Identified(now int64) *table.Info {
+func (s *plan) Identified(now int64) *table.Info {
 	last := &s.last
 	if last.info == nil || now-last.at > s.cfg.Fresh || !s.table.IsAt(last.member, last.info) ||
 		s.table.Get(last.member).Status() != table.Alive {
@@ -112,7 +111,7 @@ const equalShare = 32
 
 // TakePeer returns the Identified member as the peer of a push/pull, once for each ack, or nil. If
 // its digest was equal, skip is nearly always set.
-func (s *Schedule) TakePeer(now int64) (peer *table.Info, skip bool) {
+func (s *plan) TakePeer(now int64) (peer *table.Info, skip bool) {
 	if peer = s.Identified(now); peer == nil || s.last.used || s.inInitialSync(now) {
 		return nil, false
 	}
@@ -151,25 +150,25 @@ const (
 
 // BeforeMerge starts initial sync with the first push/pull, or if there are no other members. An
 // established node has had its own long ago.
-func (s *Schedule) BeforeMerge(now int64) {
+func (s *plan) BeforeMerge(now int64) {
 	if s.initialSyncUntil == 0 && !s.cfg.Established || s.table.Others() == 0 {
 		s.initialSyncUntil = now + int64(initialSyncTime)
 	}
 }
 
 // inInitialSync reports whether initial sync is in progress.
-func (s *Schedule) inInitialSync(now int64) bool { return now < s.initialSyncUntil }
+func (s *plan) inInitialSync(now int64) bool { return now < s.initialSyncUntil }
 
 // IsQuiet reports whether the node is in initial sync, and that many members are too many to
 // broadcast.
-func (s *Schedule) IsQuiet(now int64, members int) bool {
+func (s *plan) IsQuiet(now int64, members int) bool {
 	return s.inInitialSync(now) && members > quietAbove
 }
 
 // AfterMerge requests early push/pulls if the last one added members here or, during initial sync,
 // at the peer. learned is the number added here, and members are those of the peer. The result is
-// like that of Request.
-func (s *Schedule) AfterMerge(now int64, learned int, members []table.MemberState) bool {
+// like that of request.
+func (s *plan) AfterMerge(now int64, learned int, members []table.MemberState) bool {
 	switch initial := s.inInitialSync(now); {
 	case initial && (learned+s.missingIn(members))*largeShare >= s.table.Len():
 		s.early = EarlyMax + 1
@@ -178,11 +177,11 @@ func (s *Schedule) AfterMerge(now int64, learned int, members []table.MemberStat
 		return false
 	}
 	s.initialSyncUntil, s.early = now, min(s.early, EarlyMax)
-	return s.Request(EarlyMax)
+	return s.request(EarlyMax)
 }
 
 // missingIn returns how many of the live members are not among those of a peer.
-func (s *Schedule) missingIn(members []table.MemberState) int {
+func (s *plan) missingIn(members []table.MemberState) int {
 	missing := s.table.Count(table.Alive) + s.table.Count(table.Suspect)
 	for i := range members {
 		if members[i].Status <= table.Suspect {
@@ -194,21 +193,21 @@ func (s *Schedule) missingIn(members []table.MemberState) int {
 
 // NoteUnknownSender requests an early push/pull, because a member that is not in the table sent a
 // packet: this node has missed its join. Names can be forged, so this happens at most once in a
-// period unless new members join. The result is like that of Request.
-func (s *Schedule) NoteUnknownSender(now int64) bool {
+// period unless new members join. The result is like that of request.
+func (s *plan) NoteUnknownSender(now int64) bool {
 	if now < s.unknownSenderUntil {
 		return false
 	}
 	s.unknownSenderUntil = now + s.Period()
-	return s.Request(1)
+	return s.request(1)
 }
 
 // NoteJoin notes that a member has joined. There may be more unknown ones.
-func (s *Schedule) NoteJoin(now int64) { s.unknownSenderUntil = now }
+func (s *plan) NoteJoin(now int64) { s.unknownSenderUntil = now }
 
-// Request asks for the given number of early push/pulls, and reports whether Advance is needed. It
+// request asks for the given number of early push/pulls, and reports whether advance is needed. It
 // has no effect if peers send digests, since these show all differences.
-func (s *Schedule) Request(pushPulls int) bool {
+func (s *plan) request(pushPulls int) bool {
 	if s.last.hasDigest {
 		return false
 	}
@@ -216,8 +215,8 @@ func (s *Schedule) Request(pushPulls int) bool {
 	return true
 }
 
-// Advance returns the time of the next push/pull: due, or an earlier one if it was requested.
-func (s *Schedule) Advance(now, due int64) int64 {
+// advance returns the time of the next push/pull: due, or an earlier one if it was requested.
+func (s *plan) advance(now, due int64) int64 {
 	delay := s.earlyDelay(now)
 	if s.early == 0 || delay >= s.cfg.Interval || due <= now+delay {
 		return due
@@ -226,7 +225,7 @@ func (s *Schedule) Advance(now, due int64) int64 {
 }
 
 // earlyDelay returns the longest delay of the next early push/pull.
-func (s *Schedule) earlyDelay(now int64) int64 {
+func (s *plan) earlyDelay(now int64) int64 {
 	if s.inInitialSync(now) && s.early > 1 {
 		return int64(initialSyncDelayMax) * int64(1+s.table.Len()/initialSyncUnscaled)
 	}
