@@ -35,9 +35,10 @@ var packages = map[string]struct {
 	"swim/msgpack": {pure, ""},
 	"swim/paged":   {pure, ""},
 
-	"swim/internal/effect":    {pure, "broadcast swim/internal/table swim/internal/wire"},
-	"swim/internal/env":       {pure, "swim/internal/effect swim/internal/table swim/internal/timer"},
-	"swim/internal/gossip":    {pure, "broadcast swim/internal/timer"},
+	"swim/internal/effect": {pure, "broadcast swim/internal/table swim/internal/wire"},
+	"swim/internal/env":    {pure, "swim/internal/effect swim/internal/table swim/internal/timer"},
+	"swim/internal/gossip": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/peers
+		swim/internal/table swim/internal/timer swim/internal/wire`},
 	"swim/internal/lifeguard": {pure, ""},
 	"swim/internal/peers":     {pure, "swim/internal/table swim/internal/timer"},
 	"swim/internal/schedule":  {pure, "swim/internal/env swim/internal/table swim/internal/timer"},

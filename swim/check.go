@@ -68,8 +68,8 @@ func (pg *pinger) askHelpers(c *check, wantNacks bool, report []byte) {
 			Source: pg.env.Addr(), SourceNode: pg.env.NameBytes(),
 		})
 		e.EndMessage()
-		pg.send.addMessage(e, report)
-		pg.send.addBroadcasts(e)
+		pg.send.AddMessage(e, report)
+		pg.send.AddBroadcasts(e)
 	}
 }
 
@@ -88,7 +88,7 @@ func (pg *pinger) pingOverStream(c *check, digest []byte) bool {
 	c.stream = x
 	e := pg.exchanges.dial(x, c.info.Addr)
 	e.Deadline = pg.env.Time(c.end)
-	e.Body = pg.send.encodePing(e.Body, c.sequence, c.info.Name, digest)
+	e.Body = pg.encodePing(e.Body, c.sequence, c.info.Name, digest)
 	return true
 }
 
@@ -189,7 +189,7 @@ func (pg *pinger) pingWithReport(q *openCheck) {
 	if e.Batch.Body = q.purpose.appendReport(e.Batch.Body); len(e.Batch.Body) > 0 {
 		e.EndMessage()
 	}
-	e.Batch.Body = pg.send.encodePing(e.Batch.Body, q.sequence, q.info.Name, nil)
+	e.Batch.Body = pg.encodePing(e.Batch.Body, q.sequence, q.info.Name, nil)
 	e.EndMessage()
 }
 

@@ -3,15 +3,12 @@ package swim
 import (
 	"errors"
 	"fmt"
-	"math"
 	"net/netip"
 	"slices"
 	"time"
 
 	"serf/swim/internal/lifeguard"
-	"serf/swim/internal/peers"
 	"serf/swim/internal/table"
-	"serf/swim/internal/wire"
 )
 
 // Limits that do not depend on the configuration.
@@ -354,11 +351,6 @@ func (c *Config) allowed(a netip.Addr) bool {
 		slices.ContainsFunc(c.CIDRsAllowed, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
 }
 
-// checksSuspects reports whether the node asks suspects itself. Only variants for studies do not.
-func (c *Config) checksSuspects() bool {
-	return !c.Variant.NoBuddy && !c.Variant.SuspectsNotAsked
-}
-
 // pauseIntervalsMin is the shortest Config.ToleratedPause in probe intervals. The first check of a
 // suspect may start one interval after the suspicion, and takes another one.
 const pauseIntervalsMin = 2
@@ -369,23 +361,4 @@ func (c *Config) suspicionMin(members int) time.Duration {
 		return c.ToleratedPause
 	}
 	return lifeguard.MinTimeout(c.SuspicionMult, members, c.ProbeInterval)
-}
-
-// contactGapMax returns how long a node with a working network receives nothing at most. It gets an
-// ack or a nack in each probe interval.
-func (c *Config) contactGapMax() int64 { return 2 * int64(c.ProbeInterval) }
-
-// absenceLimits returns from when on the node counts as absent.
-func (c *Config) absenceLimits() peers.Limits {
-	// Peers remember a departure for GossipToTheDeadTime. The other half of that time remains to
-	// learn about it.
-	l := peers.Limits{Stall: int64(max(c.ProbeInterval, time.Second)), Gap: c.contactGapMax(), Outdated: int64(c.GossipToTheDeadTime) / 2}
-	if c.Variant.TrustLate {
-		l.Stall = math.MaxInt64
-	}
-	return l
-}
-
-func (c *Config) ports() wire.PortRule {
-	return wire.PortRule{Default: c.PortDefault, Ignored: c.ProtocolVersion == 1}
 }

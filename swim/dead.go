@@ -77,7 +77,7 @@ func (j *judge) broadcastDead(member uint32, a failureReport) broadcast.ID {
 	name := j.table.Name(member)
 	m := DeadMessage{Incarnation: a.incarnation, Node: []byte(name), From: a.from}
 	j.scratch.message = AppendDead(j.scratch.message[:0], &m)
-	return j.send.push(name, j.scratch.message, member == j.table.Self())
+	return j.send.Push(name, j.scratch.message, member == j.table.Self())
 }
 
 // reapPause is the minimum time between two searches of a full table.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/broadcast"
+	"serf/swim/internal/gossip"
 	"serf/swim/internal/table"
 )
 
@@ -16,7 +17,7 @@ import (
 // false.
 type announcer struct {
 	*shared
-	send *sender
+	send *gossip.Sender
 
 	metaID   broadcast.ID // broadcast of the last SetMeta; 0: none is pending
 	leaveID  broadcast.ID // broadcast of the local leave; 0: none is pending
@@ -31,7 +32,7 @@ type announcer struct {
 func (an *announcer) join() {
 	self := an.table.InfoOf(an.table.Self())
 	if an.cfg.Population == nil {
-		an.send.broadcastAlive(self, 1, false)
+		an.send.BroadcastAlive(self, 1, false)
 	}
 	an.env.Stats.AliveApplied++
 	an.env.Out.Event(Event{Kind: EventJoin, Info: self})
@@ -45,7 +46,7 @@ func (an *announcer) restartGossip() {
 	}
 	an.queue.Clear()
 	self := an.table.State(an.table.Get(an.table.Self()))
-	id := an.send.broadcastAlive(self.Info, self.Incarnation, an.metaID != 0)
+	id := an.send.BroadcastAlive(self.Info, self.Incarnation, an.metaID != 0)
 	if an.metaID != 0 {
 		an.metaID = id
 	}
@@ -134,12 +135,12 @@ func (an *announcer) updateLocal(meta []byte) broadcast.ID {
 	is := an.table.InfoOf(an.table.Self())
 	an.metaID = 0 // an earlier SetMeta is not reported
 	push := an.queue.Push
-	if an.env.Now() < an.updatedUntil && an.gossip.Forwards() && an.table.Others() > 0 {
+	if an.env.Now() < an.updatedUntil && an.send.Forwards() && an.table.Others() > 0 {
 		// All members forward each version that they get, so one in each round is enough.
 		push = an.queue.PushRepeated
 	}
 	an.updatedUntil = an.env.Now() + int64(an.cfg.GossipInterval)
-	id, err := push(is.Name, an.send.encodeAlive(is, incarnation), true)
+	id, err := push(is.Name, an.send.EncodeAlive(is, incarnation), true)
 	if err != nil {
 		an.env.Stats.BroadcastRefused++
 	}
@@ -183,7 +184,7 @@ func (an *announcer) refute(incarnation uint32, message MessageType, accuser str
 	an.peers.NoteChange(an.table.Self(), an.table.SetStatus(an.table.Self(), Alive, nextIncarnation(max(r.Incarnation(), incarnation))))
 	an.health.Adjust(1)
 	an.env.Stats.Refutations++
-	an.send.broadcastAlive(an.table.InfoOf(an.table.Self()), an.table.Get(an.table.Self()).Incarnation(), false)
+	an.send.BroadcastAlive(an.table.InfoOf(an.table.Self()), an.table.Get(an.table.Self()).Incarnation(), false)
 	an.env.Out.Event(Event{Kind: EventRefuted, Info: an.table.InfoOf(an.table.Self()), Message: message, FromName: accuser})
 }
 
@@ -192,7 +193,7 @@ func (an *announcer) refute(incarnation uint32, message MessageType, accuser str
 func (an *announcer) correct(sender netip.AddrPort, member, incarnation uint32) {
 	current := an.table.Get(an.table.Self()).Incarnation()
 	if member == an.table.Self() && incarnation < current && !an.env.IsLeaving() && !an.cfg.Variant.RefutationsEqual {
-		an.send.addMessage(an.env.Out.Packet(sender), an.send.encodeAlive(an.table.InfoOf(an.table.Self()), current))
+		an.send.AddMessage(an.env.Out.Packet(sender), an.send.EncodeAlive(an.table.InfoOf(an.table.Self()), current))
 	}
 }
 
@@ -232,10 +233,10 @@ func (an *announcer) notifyBroadcasts() {
 			an.notifyMetaBroadcast()
 		}
 	}
-	if an.leaveID != 0 && !an.send.hasTarget() { // all other members have departed
+	if an.leaveID != 0 && !an.send.HasTarget() { // all other members have departed
 		an.notifyLeft()
 	}
-	if an.metaID != 0 && !an.send.hasTarget() {
+	if an.metaID != 0 && !an.send.HasTarget() {
 		an.notifyMetaBroadcast()
 	}
 }

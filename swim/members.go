@@ -108,4 +108,4 @@ func (n *Node) MergeMembers(now time.Time, members []MemberState) {
 }
 
 // HasGossipTarget reports whether any member receives gossip: also one that has just failed.
-func (n *Node) HasGossipTarget() bool { return n.peers.Departed.HasGossipTarget(n.env.Now()) }
+func (n *Node) HasGossipTarget() bool { return n.send.HasTarget() }

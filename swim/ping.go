@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"serf/swim/internal/gossip"
 	"serf/swim/internal/peers"
 	"serf/swim/internal/timer"
 	"serf/swim/internal/wire"
@@ -15,9 +16,10 @@ import (
 // sequence number, and draws no conclusions: the purpose of a check does.
 type pinger struct {
 	*shared
-	send      *sender
+	send      *gossip.Sender
 	exchanges *exchanges
 
+	digester   Digester // nil: no digests
 	ackPayload []byte
 	ackBuf     [88]byte // initial memory of ackPayload
 
@@ -134,7 +136,7 @@ func (pg *pinger) onIndirectPing(from netip.AddrPort, b []byte) error {
 		return nil
 	}
 	if m.WantNack {
-		pg.send.sendNack(requester, m.Sequence)
+		pg.sendNack(requester, m.Sequence)
 	}
 	return nil
 }
@@ -153,7 +155,7 @@ func (pg *pinger) proxyPing(member uint32, info *Info, requester netip.AddrPort,
 		end: end, timer: pg.env.Timers.Start(TimerProxied, sequence, first),
 	})
 	pg.env.Stats.Served++
-	pg.send.addBroadcasts(pg.send.sendPing(info, sequence, nil))
+	pg.send.AddBroadcasts(pg.sendPing(info, sequence, nil))
 }
 
 // nackDelay returns how long the node waits for an ack before it sends a nack. The nack must arrive
@@ -179,11 +181,11 @@ func (pg *pinger) onProxiedAck(from netip.AddrPort, sequence uint32) {
 	pg.env.Timers.Stop(s.timer)
 	delete(pg.proxied, sequence)
 	pg.env.Stats.ServedAcks++
-	e := pg.send.sendAck(s.requester, false, &Ack{Sequence: s.original})
+	e := pg.sendAck(s.requester, false, &Ack{Sequence: s.original})
 	if r := pg.table.Get(s.member); pg.table.IsAt(s.member, s.info) && r.Status() == Alive && r.Incarnation() > 1 && pg.cfg.checksSuspects() {
-		pg.send.addMessage(e, pg.send.encodeAlive(pg.table.InfoOf(s.member), r.Incarnation()))
+		pg.send.AddMessage(e, pg.send.EncodeAlive(pg.table.InfoOf(s.member), r.Incarnation()))
 	}
-	pg.send.addBroadcasts(e)
+	pg.send.AddBroadcasts(e)
 }
 
 // fireProxied sends a nack to the requester, or ends the proxied ping.
@@ -196,7 +198,7 @@ func (pg *pinger) fireProxied(sequence uint32) {
 	s.wantNack = false
 	s.timer = pg.env.Timers.Start(TimerProxied, sequence, s.end)
 	pg.env.Stats.ServedNacks++
-	pg.send.sendNack(s.requester, s.original)
+	pg.sendNack(s.requester, s.original)
 }
 
 // Ping sends one ping to the named member at the given address. EventPingAcked follows if an ack
@@ -212,7 +214,7 @@ func (n *Node) Ping(now time.Time, name string, to netip.AddrPort) error {
 	if known, ok := n.Lookup(name); ok && SameAddr(known.Info.Addr, info.Addr) {
 		info = known.Info
 	}
-	n.send.sendPing(info, n.pings.startPing(info, 0, int64(n.cfg.ProbeTimeout)), nil)
+	n.pings.sendPing(info, n.pings.startPing(info, 0, int64(n.cfg.ProbeTimeout)), nil)
 	n.endInput()
 	return nil
 }
@@ -280,7 +282,7 @@ func (pg *pinger) onStreamPing(x Exchange, b []byte) error {
 	pg.env.Stats.StreamsServed++
 	e := pg.env.Out.Add(EffectReply)
 	e.Exchange = x
-	e.Body = AppendAck(e.Body, &Ack{Sequence: m.Sequence, Digest: pg.send.digestFor(m.Digest)})
+	e.Body = AppendAck(e.Body, &Ack{Sequence: m.Sequence, Digest: pg.digestFor(m.Digest)})
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"serf/swim/internal/gossip"
 	"serf/swim/internal/peers"
 )
 
@@ -11,7 +12,7 @@ import (
 // do not answer to the judge.
 type prober struct {
 	*shared
-	send  *sender
+	send  *gossip.Sender
 	pings *pinger
 	judge *judge
 
@@ -73,7 +74,7 @@ func (pr *prober) fireProbe() {
 	pr.env.Timers.Arm(TimerProbeEnd, p.end)
 	defer pr.testStream()
 	defer pr.watchSuccessor()
-	e := pr.send.sendPing(p.info, p.sequence, pr.send.digestRequest())
+	e := pr.pings.sendPing(p.info, p.sequence, pr.pings.digestRequest())
 	e.Probe = p.sequence
 	if r.Status() == Suspect && !pr.cfg.Variant.NoBuddy { // it can refute immediately
 		e.Batch.Body = AppendSuspect(e.Batch.Body,
@@ -81,7 +82,7 @@ func (pr *prober) fireProbe() {
 		e.EndMessage()
 		return
 	}
-	pr.send.addBroadcasts(e)
+	pr.send.AddBroadcasts(e)
 }
 
 // nextTarget returns the next member to probe. Each round contains every member once, in random
@@ -150,14 +151,14 @@ func (pr *prober) fireProbeLate() {
 		pr.env.Out.Event(Event{Kind: EventProbeLate, Info: p.info})
 		// Nacks only affect the health score, which is constant if its maximum is 0.
 		pr.pings.askHelpers(&p.check, pr.cfg.AwarenessMaxMultiplier > 1, nil)
-		if pr.pings.pingOverStream(&p.check, pr.send.digestRequest()) {
+		if pr.pings.pingOverStream(&p.check, pr.pings.digestRequest()) {
 			pr.env.Stats.ProbeStreams++
 		}
 	}
 	if pr.cfg.Variant.PingsNotRepeated {
 		return
 	}
-	pr.send.addBroadcasts(pr.send.sendPing(p.info, p.sequence, pr.send.digestRequest()))
+	pr.send.AddBroadcasts(pr.pings.sendPing(p.info, p.sequence, pr.pings.digestRequest()))
 	if pr.env.Now() < next && next < p.end {
 		pr.env.Timers.Arm(TimerProbeLate, next)
 	}
@@ -187,7 +188,7 @@ func (pr *prober) onProbeAck(from netip.AddrPort, m *Ack) {
 // reportDigest handles an ack that the target of the probe c has sent itself.
 func (pr *prober) reportDigest(c *check, digest []byte) {
 	pr.schedule.NoteAck(pr.env.Now(), c.member, c.info, len(digest) > 0)
-	if pr.send.digester != nil {
+	if pr.pings.digester != nil {
 		pr.env.Out.Payload(EventDigest, digest).Info = c.info
 	}
 }
@@ -214,7 +215,7 @@ func (pr *prober) isOpen(sequence uint32) bool {
 // probeSucceeded ends the probe of a live member.
 func (pr *prober) probeSucceeded() {
 	pr.peers.Selector.NoteAck(pr.current.member, pr.current.info)
-	pr.gossip.NoteAck(pr.current.late)
+	pr.send.NoteAck(pr.current.late)
 	if !pr.current.unsent {
 		pr.health.Adjust(-1)
 	}

@@ -129,7 +129,7 @@ func (j *judge) broadcastSuspect(member uint32, a failureReport) {
 	name := j.table.Name(member)
 	m := SuspectMessage{Incarnation: a.incarnation, Node: []byte(name), From: a.from}
 	j.scratch.message = AppendSuspect(j.scratch.message[:0], &m)
-	j.send.push(name, j.scratch.message, false)
+	j.send.Push(name, j.scratch.message, false)
 }
 
 // startSuspicion starts the suspicion of a member that has just become suspect.

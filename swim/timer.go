@@ -43,7 +43,7 @@ func (n *Node) fire(kind Timer, key uint32) {
 	case TimerProbeEnd:
 		n.probes.fireProbeEnd()
 	case TimerGossip:
-		n.send.fireGossip()
+		n.send.Fire()
 	case TimerPushPull:
 		n.sync.firePushPull()
 	case TimerReap:
@@ -75,7 +75,7 @@ func (n *Node) NextDeadlineOffset() time.Duration { return time.Duration(n.env.T
 // blockedSends is the progress of the node while its driver cannot send. Each activity waits for
 // its own write.
 type blockedSends struct {
-	probe, gossip bool // these activities are waiting
+	probe bool // the probe is waiting
 }
 
 // SetBlocked simulates a driver that cannot send, until it is called with false. The node then
@@ -92,10 +92,7 @@ func (n *Node) SetBlocked(now time.Time, on bool) {
 	was := n.blocked
 	n.blocked = blockedSends{}
 	n.env.SetBlocked(on)
-	if was.gossip && n.cfg.Variant.GossipTicks && n.gossip.HasBroadcasts() && n.HasGossipTarget() {
-		n.env.Timers.Disarm(TimerGossip)
-		n.send.fireGossip()
-	}
+	n.send.Unblock()
 	n.schedule.Unblock()
 	if p := &n.probes.current; was.probe && p.open {
 		n.env.Timers.Arm(TimerProbeEnd, max(n.env.Now(), p.end))
@@ -118,7 +115,7 @@ func (n *Node) noteBlocked(kind Timer) {
 			n.env.Timers.Disarm(TimerProbeEnd)
 		}
 	case TimerGossip:
-		n.blocked.gossip = true
+		n.send.Block()
 	case TimerPushPull:
 		n.schedule.Block()
 	}

@@ -9,9 +9,9 @@ import "serf/broadcast"
 // member can only be missed together with the two before it. Gossip rounds then repeat the message
 // for members that were paused or lost packets, unless digests repair them: see SetRepaired.
 const (
-	// Successors is the number of members in the ring that receive a new broadcast. The second one
+	// successors is the number of members in the ring that receive a new broadcast. The second one
 	// closes gaps if a packet is lost or the first has failed.
-	Successors = 2
+	successors = 2
 	// forwardSpacing divides Config.Interval: the result is the time between two forwarded packets.
 	// Messages that arrive within this time share a packet. On a LAN, this limits a member to 9
 	// Mbit/s, or 2,000 events of 100 bytes per second.
@@ -51,11 +51,11 @@ func (l *forwardLimit) note(now, interval int64) {
 
 // Forwards reports whether new broadcasts are forwarded. Otherwise they wait for gossip rounds and
 // other packets.
-func (s *Scheduler) Forwards() bool { return s.cfg.Interval > 0 && !s.cfg.Ticks }
+func (s *scheduler) Forwards() bool { return s.cfg.Interval > 0 && !s.cfg.Ticks }
 
-// StartForward is called after StartRound. It reports whether a packet of new broadcasts is due,
+// startForward is called after startRound. It reports whether a packet of new broadcasts is due,
 // and counts it as sent.
-func (s *Scheduler) StartForward(now int64) bool {
+func (s *scheduler) startForward(now int64) bool {
 	if at, isNew := s.nextForward(); !isNew || now < at || !s.Forwards() {
 		return false
 	}
@@ -63,13 +63,13 @@ func (s *Scheduler) StartForward(now int64) bool {
 	return true
 }
 
-// FillNew adds new broadcasts to a packet that is sent in the given number of copies.
-func (s *Scheduler) FillNew(b *broadcast.Batch, members, copies int) {
-	s.fill(b, members, broadcast.Selection{Below: 1, Copies: copies})
+// fillNew adds new broadcasts to a packet that is sent in the given number of copies.
+func (s *scheduler) fillNew(b *broadcast.Batch, members, copies int) {
+	s.fillWith(b, members, broadcast.Selection{Below: 1, Copies: copies})
 }
 
 // unsent returns the number of broadcasts that were never sent, and their bytes in a packet.
-func (s *Scheduler) unsent() (messages, bytes int) {
+func (s *scheduler) unsent() (messages, bytes int) {
 	messages, bytes = s.queue.UnsentSize()
 	for _, q := range s.attached {
 		m, b := q.UnsentSize()
@@ -79,17 +79,17 @@ func (s *Scheduler) unsent() (messages, bytes int) {
 }
 
 // nextForward returns when new broadcasts are forwarded. ok is false if there are none.
-func (s *Scheduler) nextForward() (at int64, ok bool) {
+func (s *scheduler) nextForward() (at int64, ok bool) {
 	messages, bytes := s.unsent()
 	isFull := bytes >= s.cfg.Budget
 	return s.limit.nextAt(s.cfg.Interval, isFull), messages > 0
 }
 
 // SetRepaired stores whether all members repair what they have missed.
-func (s *Scheduler) SetRepaired(repaired bool) { s.repaired = repaired }
+func (s *scheduler) SetRepaired(repaired bool) { s.repaired = repaired }
 
 // Repaired reports whether a broadcast that digests cover is safe once a peer has it.
-func (s *Scheduler) Repaired() bool { return s.repaired && s.Forwards() }
+func (s *scheduler) Repaired() bool { return s.repaired && s.Forwards() }
 
 // lossProbes is the number of probes for which a late ack counts as a sign of packet loss. With
 // 20 % loss, 97 % of the members have seen one; with 0.1 %, 2 % have.
@@ -98,12 +98,12 @@ const lossProbes = 8
 // RelaysOnce reports whether a broadcast of another member that digests cover should be pushed to q
 // without repetitions. A repair takes about two probe intervals, so during packet loss broadcasts
 // are repeated anyway, as far as the gossip rounds have room.
-func (s *Scheduler) RelaysOnce(q *broadcast.Queue) bool {
+func (s *scheduler) RelaysOnce(q *broadcast.Queue) bool {
 	return s.Repaired() && (s.lossy == 0 || q.Len() >= queueDeep)
 }
 
 // NoteAck notes whether the target of a probe has acked in time.
-func (s *Scheduler) NoteAck(late bool) {
+func (s *scheduler) NoteAck(late bool) {
 	if s.lossy = max(s.lossy-1, 0); late {
 		s.lossy = lossProbes
 	}

@@ -1,8 +1,7 @@
-// Package gossip decides when broadcasts are sent, and which of them go into a packet.
+// Package gossip spreads broadcasts: it decides when they are sent, to whom, and in which packet.
 //
 // Its state is the time of the last round, the rate limit for new broadcasts, and whether packets
-// are being lost. It does not know what a broadcast says or which members receive it, and it sends
-// nothing itself.
+// are being lost. It does not know why a broadcast was queued, and changes no member.
 package gossip
 
 import (
@@ -17,15 +16,16 @@ import (
 // PartOverhead is the number of bytes that a message needs in a packet, for its length.
 const PartOverhead = 2
 
-// Config is the configuration of a Scheduler.
+// Config is the configuration of a Sender.
 type Config struct {
 	Interval int64 // between rounds, in nanoseconds; 0: broadcasts are only added to other packets
 	Budget   int   // bytes for the messages of a packet, including PartOverhead
+	Targets  int   // members that receive a round
 	Ticks    bool  // send only at multiples of Interval
 }
 
-// Scheduler decides when broadcasts are sent, and fills packets with them.
-type Scheduler struct {
+// scheduler decides when broadcasts are sent, and fills packets with them.
+type scheduler struct {
 	pending   int                // broadcasts in all queues
 	queue     *broadcast.Queue   // broadcasts about members
 	attached  []*broadcast.Queue // broadcasts of the application
@@ -38,14 +38,14 @@ type Scheduler struct {
 	tickPhase int64 // of Config.Ticks; 0 before the first tick
 }
 
-// Init initializes s with the queue of broadcasts about members. s must not be copied afterwards.
-func (s *Scheduler) Init(cfg Config, queue *broadcast.Queue) {
-	*s = Scheduler{cfg: cfg, queue: queue, lastAt: -cfg.Interval, limit: forwardLimit{spacedUntil: timer.LongAgo}}
+// init initializes s with the queue of broadcasts about members. s must not be copied afterwards.
+func (s *scheduler) init(cfg Config, queue *broadcast.Queue) {
+	*s = scheduler{cfg: cfg, queue: queue, lastAt: -cfg.Interval, limit: forwardLimit{spacedUntil: timer.LongAgo}}
 	queue.SumInto(&s.pending)
 }
 
 // Attach adds a queue of the application, after those attached before.
-func (s *Scheduler) Attach(q *broadcast.Queue) {
+func (s *scheduler) Attach(q *broadcast.Queue) {
 	q.SumInto(&s.pending)
 	s.attached = append(s.attached, q)
 }
@@ -61,11 +61,11 @@ const (
 	speedupMax = 20
 )
 
-// HasBroadcasts reports whether any queue contains a message.
-func (s *Scheduler) HasBroadcasts() bool { return s.pending > 0 }
+// hasBroadcasts reports whether any queue contains a message.
+func (s *scheduler) hasBroadcasts() bool { return s.pending > 0 }
 
-// Deadline returns when to send the queued broadcasts. ok is false if the timer stays as it is.
-func (s *Scheduler) Deadline(now int64, armed bool, rng *rand.Rand) (at int64, ok bool) {
+// deadline returns when to send the queued broadcasts. ok is false if the timer stays as it is.
+func (s *scheduler) deadline(now int64, armed bool, rng *rand.Rand) (at int64, ok bool) {
 	at, isNew := s.nextForward()
 	switch {
 	case s.cfg.Interval == 0 || armed && !(isNew && s.Forwards()):
@@ -80,8 +80,8 @@ func (s *Scheduler) Deadline(now int64, armed bool, rng *rand.Rand) (at int64, o
 	return max(now, at), true
 }
 
-// StartRound is called at the Deadline. It reports whether a round is due, and counts it as sent.
-func (s *Scheduler) StartRound(now int64) bool {
+// startRound is called at the deadline. It reports whether a round is due, and counts it as sent.
+func (s *scheduler) startRound(now int64) bool {
 	switch {
 	case !s.Forwards():
 	case !s.hasRepeats():
@@ -95,14 +95,14 @@ func (s *Scheduler) StartRound(now int64) bool {
 }
 
 // hasRepeats reports whether a broadcast waits for its repetition.
-func (s *Scheduler) hasRepeats() bool {
+func (s *scheduler) hasRepeats() bool {
 	messages, _ := s.unsent()
 	return s.pending > messages
 }
 
 // nextRound returns when the next round is due. That depends on the number of application
 // broadcasts to repeat.
-func (s *Scheduler) nextRound() int64 {
+func (s *scheduler) nextRound() int64 {
 	repeats := 0
 	for _, q := range s.attached {
 		unsent, _ := q.UnsentSize()
@@ -113,7 +113,7 @@ func (s *Scheduler) nextRound() int64 {
 }
 
 // nextTick returns the next round with Config.Ticks. The first tick is at a random time.
-func (s *Scheduler) nextTick(now int64, rng *rand.Rand) int64 {
+func (s *scheduler) nextTick(now int64, rng *rand.Rand) int64 {
 	interval := s.cfg.Interval
 	if s.tickPhase == 0 {
 		s.tickPhase = 1 + rng.Int64N(interval)
@@ -121,30 +121,30 @@ func (s *Scheduler) nextTick(now int64, rng *rand.Rand) int64 {
 	return now + interval - (now+interval-s.tickPhase)%interval
 }
 
-// Room returns the number of bytes that can be added to a packet.
-func (s *Scheduler) Room(b *broadcast.Batch) int {
+// room returns the number of bytes that can be added to a packet.
+func (s *scheduler) room(b *broadcast.Batch) int {
 	return s.cfg.Budget - len(b.Body) - PartOverhead*b.Len()
 }
 
-// Fill adds broadcasts to a packet in a cluster of the given size. New ones wait to be forwarded,
+// fill adds broadcasts to a packet in a cluster of the given size. New ones wait to be forwarded,
 // unless no other member is alive.
-func (s *Scheduler) Fill(b *broadcast.Batch, members int, alone bool) {
+func (s *scheduler) fill(b *broadcast.Batch, members int, alone bool) {
 	which := broadcast.Selection{Below: math.MaxInt, Copies: 1}
 	if s.Forwards() && !alone {
 		which.From = 1
 	}
-	s.fill(b, members, which)
+	s.fillWith(b, members, which)
 }
 
 // One of attachedFirstEvery packets is filled with application broadcasts first. They get a quarter
 // of the capacity even while there are many broadcasts about members.
 const attachedFirstEvery = 4
 
-// fill fills b with broadcasts up to Config.Budget. Broadcasts about members come first, except in
+// fillWith fills b with broadcasts up to Config.Budget. Broadcasts about members come first, except in
 // one of attachedFirstEvery packets. Each message needs two more bytes for its length. memberlist
 // does not count these and exceeds the limit.
-func (s *Scheduler) fill(b *broadcast.Batch, members int, which broadcast.Selection) {
-	budget := s.Room(b)
+func (s *scheduler) fillWith(b *broadcast.Batch, members int, which broadcast.Selection) {
+	budget := s.room(b)
 	take := func(q *broadcast.Queue) {
 		if q.Len() > 0 {
 			budget -= q.TakeSome(b, PartOverhead, budget, members, which)

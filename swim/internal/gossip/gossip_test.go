@@ -18,10 +18,10 @@ func want[T comparable](t *testing.T, what string, got, want T) {
 const interval = 4000
 
 // newScheduler returns a scheduler with its queue for members and one of the application.
-func newScheduler() (s *Scheduler, own, attached *broadcast.Queue) {
+func newScheduler() (s *scheduler, own, attached *broadcast.Queue) {
 	cfg := broadcast.Config{RetransmitMult: 100}
-	s, own, attached = new(Scheduler), broadcast.New(cfg), broadcast.New(cfg)
-	s.Init(Config{Interval: interval, Budget: 100}, own)
+	s, own, attached = new(scheduler), broadcast.New(cfg), broadcast.New(cfg)
+	s.init(Config{Interval: interval, Budget: 100}, own)
 	s.Attach(attached)
 	return s, own, attached
 }
@@ -36,28 +36,28 @@ func push(t *testing.T, q *broadcast.Queue, message string) {
 func TestBroadcastIsForwardedAndThenRepeated(t *testing.T) {
 	s, own, _ := newScheduler()
 	push(t, own, "news")
-	at, _ := s.Deadline(7, false, nil)
+	at, _ := s.deadline(7, false, nil)
 	want(t, "deadline of a new broadcast", at, 7)
 	var ack, forwarded broadcast.Batch
-	s.Fill(&ack, 10, false)
+	s.fill(&ack, 10, false)
 	want(t, "new broadcasts in other packets", ack.Len(), 0)
-	want(t, "round and forwarding", [2]bool{s.StartRound(at), s.StartForward(at)}, [2]bool{false, true})
-	s.FillNew(&forwarded, 10, 4)
+	want(t, "round and forwarding", [2]bool{s.startRound(at), s.startForward(at)}, [2]bool{false, true})
+	s.fillNew(&forwarded, 10, 4)
 	want(t, "forwarded", string(forwarded.Body), "news")
-	at, _ = s.Deadline(7, false, nil)
+	at, _ = s.deadline(7, false, nil)
 	want(t, "deadline of the repetition", at, 7+interval)
-	want(t, "round and forwarding then", [2]bool{s.StartRound(at), s.StartForward(at)}, [2]bool{true, false})
+	want(t, "round and forwarding then", [2]bool{s.startRound(at), s.startForward(at)}, [2]bool{true, false})
 }
 
 func TestQueuedEventsShortenTheInterval(t *testing.T) {
 	for queued, delay := range map[int]int64{1: interval, queueDeep: interval, 4 * queueDeep: interval / 4, 4000: interval / speedupMax} {
 		s, _, q := newScheduler()
-		s.StartRound(0)
+		s.startRound(0)
 		for range queued {
 			push(t, q, "x")
-			s.FillNew(new(broadcast.Batch), 10, 1)
+			s.fillNew(new(broadcast.Batch), 10, 1)
 		}
-		at, _ := s.Deadline(0, false, nil)
+		at, _ := s.deadline(0, false, nil)
 		want(t, fmt.Sprintf("interval with %d queued", queued), at, delay)
 	}
 }
@@ -69,9 +69,9 @@ func TestApplicationGetsItsShareOfPackets(t *testing.T) {
 	first := ""
 	for range 2 * attachedFirstEvery {
 		var b broadcast.Batch
-		s.Fill(&b, 10, true)
+		s.fill(&b, 10, true)
 		first += string(b.Body[:1])
-		want(t, "room", s.Room(&b), 100-60-PartOverhead)
+		want(t, "room", s.room(&b), 100-60-PartOverhead)
 	}
 	want(t, "packets", first, "mmmammma")
 }

@@ -1,0 +1,44 @@
+package swim
+
+import (
+	"math"
+	"time"
+
+	"serf/swim/internal/gossip"
+	"serf/swim/internal/peers"
+	"serf/swim/internal/wire"
+)
+
+// Each part gets only the settings that it needs.
+
+// checksSuspects reports whether the node asks suspects itself. Only variants for studies do not.
+func (c *Config) checksSuspects() bool {
+	return !c.Variant.NoBuddy && !c.Variant.SuspectsNotAsked
+}
+
+// contactGapMax returns how long a node with a working network receives nothing at most. It gets an
+// ack or a nack in each probe interval.
+func (c *Config) contactGapMax() int64 { return 2 * int64(c.ProbeInterval) }
+
+// absenceLimits returns from when on the node counts as absent.
+func (c *Config) absenceLimits() peers.Limits {
+	// Peers remember a departure for GossipToTheDeadTime. The other half of that time remains to
+	// learn about it.
+	l := peers.Limits{Stall: int64(max(c.ProbeInterval, time.Second)), Gap: c.contactGapMax(), Outdated: int64(c.GossipToTheDeadTime) / 2}
+	if c.Variant.TrustLate {
+		l.Stall = math.MaxInt64
+	}
+	return l
+}
+
+func (c *Config) ports() wire.PortRule {
+	return wire.PortRule{Default: c.PortDefault, Ignored: c.ProtocolVersion == 1}
+}
+
+func (c *Config) gossip() gossip.Config {
+	g := gossip.Config{Budget: c.PacketBytesMax - wire.CompoundOverhead, Targets: c.GossipNodes, Ticks: c.Variant.GossipTicks}
+	if c.GossipNodes > 0 {
+		g.Interval = int64(c.GossipInterval)
+	}
+	return g
+}
