@@ -42,6 +42,7 @@ var packages = map[string]struct {
 	"swim/internal/lifeguard": {pure, ""},
 	"swim/internal/peers":     {pure, "swim/internal/table swim/internal/timer"},
 	"swim/internal/schedule":  {pure, "swim/internal/env swim/internal/table swim/internal/timer"},
+	"swim/internal/stream":    {pure, "swim/internal/effect swim/internal/env swim/internal/wire"},
 	"swim/internal/table":     {pure, "broadcast swim/paged"},
 	"swim/internal/timer":     {pure, ""},
 	"swim/internal/wire":      {pure, "swim/internal/table swim/msgpack"},

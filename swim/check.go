@@ -5,7 +5,9 @@ import (
 	"net/netip"
 	"slices"
 
+	"serf/swim/internal/env"
 	"serf/swim/internal/peers"
+	"serf/swim/internal/stream"
 	"serf/swim/internal/table"
 	"serf/swim/internal/timer"
 	"serf/swim/internal/wire"
@@ -81,12 +83,12 @@ func (pg *pinger) pingOverStream(c *check, digest []byte) bool {
 		pg.cfg.StreamPingDisabled != nil && pg.cfg.StreamPingDisabled(c.info.Name) {
 		return false
 	}
-	x, ok := pg.exchanges.add(exchange{kind: exchangePing, sequence: c.sequence, to: c.info.Addr})
+	x, ok := pg.streams.Add(stream.Request{Kind: stream.Ping, Sequence: c.sequence, To: c.info.Addr})
 	if !ok {
 		return false
 	}
 	c.stream = x
-	e := pg.exchanges.dial(x, c.info.Addr)
+	e := pg.streams.Dial(x, c.info.Addr)
 	e.Deadline = pg.env.Time(c.end)
 	e.Body = pg.encodePing(e.Body, c.sequence, c.info.Name, digest)
 	return true
@@ -111,7 +113,7 @@ func (pg *pinger) closeCheck(c *check) {
 		pg.reserved = 0
 	}
 	if c.stream != 0 {
-		pg.exchanges.cancel(c.stream)
+		pg.streams.Cancel(c.stream)
 		switch {
 		case !pg.table.IsAt(c.member, c.info):
 		case c.streamed:
@@ -137,7 +139,7 @@ func (pg *pinger) streamPinged(sequence uint32, err error) bool {
 
 // noteStream stores the result of the ping over a stream.
 func (c *check) noteStream(now int64, err error) {
-	if c.streamed = err == nil; isRefused(err) {
+	if c.streamed = err == nil; stream.IsRefused(err) {
 		c.refusedAt = now
 	}
 }
@@ -179,7 +181,7 @@ func (pg *pinger) startCheck(member uint32, info *Info, p purpose, lasts int64, 
 func (pg *pinger) addCheck(member uint32, info *Info, p purpose, lasts int64) *openCheck {
 	c := check{sequence: pg.newSequence(), member: member, info: info, start: pg.env.Now(), end: pg.env.Now() + lasts, late: true}
 	q := &openCheck{check: c, purpose: p, timer: pg.env.Timers.Start(TimerPing, c.sequence, c.end)}
-	put(&pg.checks, c.sequence, q)
+	env.Put(&pg.checks, c.sequence, q)
 	return q
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/broadcast"
+	"serf/swim/internal/env"
 	"serf/swim/internal/table"
 )
 
@@ -225,7 +226,7 @@ func (j *judge) checkDeparture(member uint32, why doubt, a failureReport) bool {
 	d := &departureCheck{
 		judge: j, member: member, incarnation: a.incarnation, name: []byte(info.Name), from: bytes.Clone(a.from), doubt: why,
 	}
-	put(&j.checks.departures, member, d)
+	env.Put(&j.checks.departures, member, d)
 	j.env.Stats.DeparturesDoubted++
 	d.start(info)
 	return true

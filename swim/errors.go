@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"serf/broadcast"
+	"serf/swim/internal/stream"
 	"serf/swim/internal/wire"
 	"serf/swim/msgpack"
 )
@@ -19,11 +20,11 @@ var (
 	// ErrNotAllowed means that an address is outside Config.CIDRsAllowed.
 	ErrNotAllowed = errors.New("address not allowed")
 	// ErrLeaving means that the local member has left. It cannot return.
-	ErrLeaving = errors.New("node is leaving")
+	ErrLeaving = stream.ErrLeaving
 	// ErrNameRequired means that Config.RequireNodeNames is set and the target has no name.
-	ErrNameRequired = errors.New("node name required")
+	ErrNameRequired = stream.ErrNameRequired
 	// ErrBusy means that too many operations are in progress.
-	ErrBusy = errors.New("too many operations in progress")
+	ErrBusy = stream.ErrBusy
 	// ErrTooLarge is the error of package broadcast.
 	ErrTooLarge = broadcast.ErrTooLarge
 )
@@ -31,9 +32,9 @@ var (
 // Errors that end an exchange.
 var (
 	// ErrRemote means that the peer replied with an error message. Its text follows.
-	ErrRemote = errors.New("remote error")
+	ErrRemote = stream.ErrRemote
 	// ErrReply means that the reply does not match the request.
-	ErrReply = errors.New("unexpected reply")
+	ErrReply = stream.ErrReply
 )
 
 // Errors of a PathTest.
@@ -81,4 +82,18 @@ var (
 	ErrAddress = wire.ErrAddress
 	// ErrDeclaredSize means that a declared count or length is negative or above its limit.
 	ErrDeclaredSize = wire.ErrDeclaredSize
+)
+
+// Why a dialled stream failed, for HandleFailure. [serf/swim/internal/stream] describes the causes.
+type (
+	StreamError   = stream.Error
+	StreamFailure = stream.Failure
+)
+
+// The causes of a StreamError.
+const (
+	FailureLocal   = stream.FailureLocal
+	FailureRefused = stream.FailureRefused
+	FailureTimeout = stream.FailureTimeout
+	FailureNoReply = stream.FailureNoReply
 )

@@ -5,8 +5,10 @@ import (
 	"net/netip"
 	"time"
 
+	"serf/swim/internal/env"
 	"serf/swim/internal/gossip"
 	"serf/swim/internal/peers"
+	"serf/swim/internal/stream"
 	"serf/swim/internal/timer"
 	"serf/swim/internal/wire"
 	"serf/swim/msgpack"
@@ -16,8 +18,8 @@ import (
 // sequence number, and draws no conclusions: the purpose of a check does.
 type pinger struct {
 	*shared
-	send      *gossip.Sender
-	exchanges *exchanges
+	send    *gossip.Sender
+	streams *stream.Dialer
 
 	digester   Digester // nil: no digests
 	ackPayload []byte
@@ -150,7 +152,7 @@ func (pg *pinger) proxyPing(member uint32, info *Info, requester netip.AddrPort,
 			first = end
 		}
 	}
-	put(&pg.proxied, sequence, &proxiedPing{
+	env.Put(&pg.proxied, sequence, &proxiedPing{
 		requester: requester, original: m.Sequence, member: member, info: info, wantNack: m.WantNack,
 		end: end, timer: pg.env.Timers.Start(TimerProxied, sequence, first),
 	})
@@ -222,7 +224,7 @@ func (n *Node) Ping(now time.Time, name string, to netip.AddrPort) error {
 // startPing registers a ping that ends with an ack or after the timeout.
 func (pg *pinger) startPing(info *Info, pathTest Exchange, timeout int64) (sequence uint32) {
 	sequence = pg.newSequence()
-	put(&pg.own, sequence, &ownPing{info: info, start: pg.env.Now(), pathTest: pathTest,
+	env.Put(&pg.own, sequence, &ownPing{info: info, start: pg.env.Now(), pathTest: pathTest,
 		timer: pg.env.Timers.Start(TimerPing, sequence, pg.env.Now()+timeout)})
 	return sequence
 }
@@ -310,7 +312,7 @@ func (n *Node) TestPath(now time.Time, t PathTest) (Exchange, error) {
 	switch {
 	case !t.To.Addr().IsValid():
 		return 0, fmt.Errorf("swim: test path: %w", ErrAddress)
-	case !n.pings.hasRoomForPing() || t.Stream && n.exchanges.isFull():
+	case !n.pings.hasRoomForPing() || t.Stream && n.streams.IsFull():
 		n.env.Stats.PingsRefused++
 		return 0, fmt.Errorf("swim: test path: %w", ErrBusy)
 	}
@@ -323,13 +325,13 @@ func (pg *pinger) testPath(t PathTest) Exchange {
 	info := &Info{Name: t.Name, Addr: pg.cfg.ports().Complete(t.To)}
 	if t.Stream {
 		sequence := pg.newSequence()
-		x, _ := pg.exchanges.add(exchange{kind: exchangePathTest, to: info.Addr, sequence: sequence, start: pg.env.Now()})
-		e := pg.exchanges.dial(x, info.Addr)
+		x, _ := pg.streams.Add(stream.Request{Kind: stream.PathTest, To: info.Addr, Sequence: sequence, Start: pg.env.Now()})
+		e := pg.streams.Dial(x, info.Addr)
 		e.Deadline = pg.env.Time(pg.env.Now() + int64(t.Timeout))
 		e.Body = pg.appendTestPing(e.Body, sequence, &t)
 		return x
 	}
-	x := pg.exchanges.newNumber()
+	x := pg.streams.NewNumber()
 	sequence := pg.startPing(info, x, int64(t.Timeout))
 	e := pg.env.Out.PacketTo(info)
 	e.Probe = sequence

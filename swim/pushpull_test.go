@@ -12,15 +12,17 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"serf/swim/internal/stream"
 )
 
 func TestRemoteErrorIsQuoted(t *testing.T) {
 	for text, want := range map[string]string{
 		"encryption not configured": "encryption not configured",
 		"x\n[INFO] serf: \x1b[2J":   `"x\n[INFO] serf: \x1b[2J"`,
-		strings.Repeat("y", 1000):   strings.Repeat("y", remoteErrorBytesMax),
+		strings.Repeat("y", 1000):   strings.Repeat("y", 256),
 	} {
-		if got := quoteUnprintable(text); got != want {
+		if got := stream.Quote(text); got != want {
 			t.Errorf("%q is shown as %s, want %s", text, got, want)
 		}
 	}

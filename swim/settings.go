@@ -6,6 +6,7 @@ import (
 
 	"serf/swim/internal/gossip"
 	"serf/swim/internal/peers"
+	"serf/swim/internal/stream"
 	"serf/swim/internal/wire"
 )
 
@@ -41,4 +42,8 @@ func (c *Config) gossip() gossip.Config {
 		g.Interval = int64(c.GossipInterval)
 	}
 	return g
+}
+
+func (c *Config) stream() stream.Config {
+	return stream.Config{ExchangesMax: c.ExchangesMax, StreamTimeout: c.StreamTimeout, RequireNodeNames: c.RequireNodeNames}
 }

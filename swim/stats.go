@@ -125,6 +125,6 @@ func (n *Node) Stats() Stats {
 	s.Health, s.Strangers = n.health.Score(), n.peers.Selector.Unacked()
 	s.Queued = n.queue.Len()
 	s.Suspicions, s.Serving = len(n.judge.suspicions.byMember), len(n.pings.proxied)
-	s.Open = len(n.exchanges.open)
+	s.Open = n.streams.Len()
 	return s
 }

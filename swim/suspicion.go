@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"serf/swim/internal/env"
 	"serf/swim/internal/lifeguard"
 	"serf/swim/internal/table"
 	"serf/swim/internal/timer"
@@ -137,7 +138,7 @@ func (j *judge) startSuspicion(member uint32, a failureReport) {
 	s := newSuspicion(&j.cfg, j.sizeWithoutLeft(), j.env.Now(), string(a.from))
 	s.LimitConfirmers(j.table.Others() - 1)
 	s.timer = j.env.Timers.Start(TimerSuspicion, member, s.End())
-	put(&j.suspicions.byMember, member, s)
+	env.Put(&j.suspicions.byMember, member, s)
 	if a.local || j.cfg.checksSuspects() && j.isWitnessOf(member) {
 		j.startSuspectCheck(member, s, 0)
 	}

@@ -106,3 +106,12 @@ type Counters struct {
 	Malformed, UnknownType                                                           uint64
 	Alive, Suspect, Dead, Left, Health, Queued, Strangers, Suspicions, Serving, Open int
 }
+
+// Put stores v under k. Maps of a node are allocated with their first entry: most of them stay
+// empty, and a lookup in a nil map needs no memory access.
+func Put[K comparable, V any](m *map[K]V, k K, v V) {
+	if *m == nil {
+		*m = make(map[K]V)
+	}
+	(*m)[k] = v
+}
