@@ -41,11 +41,14 @@ var packages = map[string]struct {
 		swim/internal/table swim/internal/timer swim/internal/wire`},
 	"swim/internal/lifeguard": {pure, ""},
 	"swim/internal/peers":     {pure, "swim/internal/table swim/internal/timer"},
-	"swim/internal/schedule":  {pure, "swim/internal/env swim/internal/table swim/internal/timer"},
-	"swim/internal/stream":    {pure, "swim/internal/effect swim/internal/env swim/internal/wire"},
-	"swim/internal/table":     {pure, "broadcast swim/paged"},
-	"swim/internal/timer":     {pure, ""},
-	"swim/internal/wire":      {pure, "swim/internal/table swim/msgpack"},
+	"swim/internal/ping": {pure, `swim/internal/effect swim/internal/env swim/internal/gossip
+		swim/internal/peers swim/internal/schedule swim/internal/stream swim/internal/table swim/internal/timer
+		swim/internal/wire swim/msgpack`},
+	"swim/internal/schedule": {pure, "swim/internal/env swim/internal/table swim/internal/timer"},
+	"swim/internal/stream":   {pure, "swim/internal/effect swim/internal/env swim/internal/wire"},
+	"swim/internal/table":    {pure, "broadcast swim/paged"},
+	"swim/internal/timer":    {pure, ""},
+	"swim/internal/wire":     {pure, "swim/internal/table swim/msgpack"},
 
 	"eventbus":              {pure, "broadcast membership/lamport swim/msgpack"},
 	"membership":            {pure, "broadcast eventbus membership/... swim/..."},

@@ -50,7 +50,7 @@ func TestBlockedProbeDelaysIndirectPings(t *testing.T) {
 	for _, other := range c[1:] {
 		other.stopped = true
 	}
-	for !a.probes.current.open || a.probes.current.late {
+	for !a.probes.current.open || a.probes.current.Late() {
 		w.run(10 * time.Millisecond)
 	}
 	asked := a.Stats().ProbeStreams
@@ -76,7 +76,7 @@ func TestShortBlockKeepsProbeWindow(t *testing.T) {
 	w.run(100 * time.Millisecond)
 	a.SetBlocked(w.now, false)
 	want(t, "time for the direct ping", time.Duration(a.env.Timers.At(TimerProbeLate)-a.env.Now()), a.cfg.ProbeTimeout)
-	want(t, "end of the window", a.env.Timers.At(TimerProbeEnd), a.probes.current.start+int64(a.cfg.ProbeInterval))
+	want(t, "end of the window", a.env.Timers.At(TimerProbeEnd), a.probes.current.Start()+int64(a.cfg.ProbeInterval))
 }
 
 func TestSuspicionsEndWhileBlocked(t *testing.T) {

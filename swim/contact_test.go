@@ -66,7 +66,7 @@ func TestStalestProbesAllMembers(t *testing.T) {
 		for a.Stats().Probes == mark {
 			w.run(time.Millisecond)
 		}
-		probed[a.probes.current.info.Name]++
+		probed[a.probes.current.Info().Name]++
 	}
 	for _, o := range actors[1:] {
 		if n := probed[o.name]; n < 3 {
@@ -88,7 +88,7 @@ func TestAllOfFewAreProbedOften(t *testing.T) {
 				for end := w.now.Add(rounds); w.step(end); {
 					for _, a := range actors {
 						if p := &a.probes.current; p.open {
-							probed[a.name+p.info.Name] = p.start
+							probed[a.name+p.Info().Name] = p.Start()
 						}
 					}
 				}
@@ -119,7 +119,7 @@ func TestSuspectIsProbedOnceInARound(t *testing.T) {
 		again, probes := 0, a.Stats().Probes
 		for statusOfMember(a.Node, victim.name) == Suspect {
 			w.run(time.Millisecond)
-			if s := a.Stats().Probes; s != probes && a.probes.current.info.Name == victim.name {
+			if s := a.Stats().Probes; s != probes && a.probes.current.Info().Name == victim.name {
 				again++
 			}
 			probes = a.Stats().Probes
@@ -127,26 +127,5 @@ func TestSuspectIsProbedOnceInARound(t *testing.T) {
 		if again > 1 {
 			t.Errorf("seed %d: the suspect was probed %d times within a round of 4, want 1 at most", seed, again)
 		}
-	}
-}
-
-// A helper that was silent before may have failed. Its missing nack counts only if no helper sends
-// one.
-func TestSilentHelpersKeepLocalHealth(t *testing.T) {
-	usual := 2 * time.Second // 4 others, each with 2 packets in 4 probe intervals
-	for _, c := range []struct {
-		silent time.Duration
-		nacks  int
-		blame  int
-	}{{usual, 2, 0}, {usual - 1, 2, 1}, {usual, 1, 1}, {usual, 0, 3}} {
-		w := newWorld(t)
-		n := w.cluster(5, nil)[0].Node
-		for i := range 3 {
-			m, _ := n.table.Find(string(rune('c' + i)))
-			n.peers.Contacts.Note(m, n.env.Now())
-			n.probes.current.helpers = append(n.probes.current.helpers, helper{member: m, wantNack: true, nacked: i > 0 && i <= c.nacks})
-		}
-		n.peers.Contacts.Note(n.probes.current.helpers[0].member, n.env.Now()-int64(c.silent))
-		want(t, fmt.Sprintf("blame after %v and %d nacks", c.silent, c.nacks), n.probes.healthPenalty(), c.blame)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"serf/broadcast"
 	"serf/swim/internal/env"
+	"serf/swim/internal/ping"
 	"serf/swim/internal/table"
 )
 
@@ -219,7 +220,7 @@ func (j *judge) checkDeparture(member uint32, why doubt, a failureReport) bool {
 		}
 		return true
 	}
-	if len(j.checks.departures) >= departureChecksMax || !j.pings.hasRoomForPing() {
+	if len(j.checks.departures) >= departureChecksMax || !j.pings.HasRoom() {
 		return false
 	}
 	info := j.table.InfoOf(member)
@@ -276,7 +277,7 @@ func (j *judge) limitSuspicion(s *suspicion, end int64) {
 }
 
 func (d *departureCheck) start(info *Info) {
-	d.judge.pings.startCheck(d.member, info, d, int64(d.judge.cfg.ProbeTimeout), d.trustsRefusal())
+	d.judge.pings.Start(d.member, info, d, int64(d.judge.cfg.ProbeTimeout), d.trustsRefusal())
 }
 
 // trustsRefusal reports whether a refused connection confirms the report.
@@ -287,39 +288,39 @@ func (d *departureCheck) trustsRefusal() bool {
 		(reported || d.doubt == doubtMissing && j.hasProvenPort(d.member))
 }
 
-// appendReport appends the dead message, if there was one.
-func (d *departureCheck) appendReport(dst []byte) []byte {
+// AppendReport appends the dead message, if there was one.
+func (d *departureCheck) AppendReport(dst []byte) []byte {
 	if d.doubt >= doubtMissing {
 		return dst
 	}
 	return AppendDead(dst, &DeadMessage{Incarnation: d.incarnation, Node: d.name, From: d.from})
 }
 
-// deadline ends the check of a member that responds. A member that leaves also responds, but does
+// Deadline ends the check of a member that responds. A member that leaves also responds, but does
 // not refute; its leave is applied after the timeout. A suspect that refuses connections is dead
 // unless an ack follows soon. Without a suspicion, helpers are asked first.
-func (d *departureCheck) deadline(c *check) int64 {
+func (d *departureCheck) Deadline(c *ping.Check) int64 {
 	switch {
-	case c.answered() && d.doubt != doubtLeave:
+	case c.Answered() && d.doubt != doubtLeave:
 		return d.judge.env.Now()
-	case c.refusedAt != 0 && d.trustsRefusal() && d.judge.table.Get(d.member).Status() == Suspect:
-		return min(c.end, 2*c.refusedAt-c.start+refusedAckSlack)
+	case c.RefusedAt() != 0 && d.trustsRefusal() && d.judge.table.Get(d.member).Status() == Suspect:
+		return min(c.End(), 2*c.RefusedAt()-c.Start()+refusedAckSlack)
 	}
-	return c.end
+	return c.End()
 }
 
-// conclude applies a departure that was not refuted in time.
-func (d *departureCheck) conclude(c *check) {
+// Conclude applies a departure that was not refuted in time.
+func (d *departureCheck) Conclude(c *ping.Check) {
 	j := d.judge
 	r := j.table.Get(d.member)
-	present := j.table.IsAt(d.member, c.info) && r.Status() <= Suspect
-	denied := c.answered() && d.doubt != doubtLeave || d.incarnation < r.Incarnation()
-	refused := c.refusedAt != 0 && d.trustsRefusal()
-	if d.silent++; j.peers.Absence.StalledUntil() > c.start { // the ack may be lost
+	present := j.table.IsAt(d.member, c.Info()) && r.Status() <= Suspect
+	denied := c.Answered() && d.doubt != doubtLeave || d.incarnation < r.Incarnation()
+	refused := c.RefusedAt() != 0 && d.trustsRefusal()
+	if d.silent++; j.peers.Absence.StalledUntil() > c.Start() { // the ack may be lost
 		d.silent, refused = 0, false
 	}
 	if present && !denied && !refused && d.silent < doubtChecks[d.doubt] {
-		d.start(c.info)
+		d.start(c.Info())
 		return
 	}
 	delete(j.checks.departures, d.member)

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"serf/broadcast"
+	"serf/swim/internal/ping"
 	"serf/swim/internal/stream"
 	"serf/swim/internal/wire"
 	"serf/swim/msgpack"
@@ -16,7 +17,7 @@ var (
 	// ErrEmpty means that a packet or stream contains no message.
 	ErrEmpty = errors.New("missing message type byte")
 	// ErrWrongNode means that a ping names another member.
-	ErrWrongNode = errors.New("ping for another node")
+	ErrWrongNode = ping.ErrWrongNode
 	// ErrNotAllowed means that an address is outside Config.CIDRsAllowed.
 	ErrNotAllowed = errors.New("address not allowed")
 	// ErrLeaving means that the local member has left. It cannot return.
@@ -40,9 +41,9 @@ var (
 // Errors of a PathTest.
 var (
 	// ErrNoAck means that no ack arrived before the timeout.
-	ErrNoAck = errors.New("no ack")
+	ErrNoAck = ping.ErrNoAck
 	// ErrUnsent means that the operating system did not send the packet.
-	ErrUnsent = errors.New("packet could not be sent")
+	ErrUnsent = ping.ErrUnsent
 )
 
 // Reasons for which an alive message is rejected. EventRejected contains them.

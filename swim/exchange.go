@@ -77,7 +77,7 @@ func (n *Node) onStream(x Exchange, from netip.AddrPort, b []byte) error {
 	case len(b) == 0:
 		err = n.env.Malformed(fmt.Errorf("swim: stream: %w", ErrEmpty))
 	case MessageType(b[0]) == TypePing:
-		return n.pings.onStreamPing(x, b)
+		return n.pings.OnStreamPing(x, b)
 	case MessageType(b[0]) == TypeUser:
 		err = n.onStreamUser(x, from, b)
 	default:
@@ -156,7 +156,7 @@ func (n *Node) complete(x Exchange, e stream.Request, ack *Ack, err error) {
 			n.env.Out.Event(Event{Kind: EventPushPullFailed, Info: known.Info, From: wire.Unmap(e.To), Err: err})
 		}
 	case stream.Ping:
-		if !n.pings.streamPinged(e.Sequence, err) {
+		if !n.pings.OnStreamResult(e.Sequence, err) {
 			n.probes.onProbeStream(e.Sequence, ack, err)
 		}
 	case stream.PathTest:

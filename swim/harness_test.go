@@ -338,3 +338,8 @@ func bigAddr(i int) netip.AddrPort {
 
 // setHealth sets the local health score.
 func (n *Node) setHealth(score int) { n.health.Adjust(score - n.health.Score()) }
+
+func (n *Node) openPings() int {
+	own, _ := n.pings.Len()
+	return own
+}

@@ -12,7 +12,8 @@ const invariants = effect.Invariants
 // checkInvariants panics if an invariant of n is broken. It runs after each input if the build tag
 // invariants is set. The member table is only checked after changes.
 func (n *Node) checkInvariants() {
-	suspicions, own, proxied := len(n.judge.suspicions.byMember), len(n.pings.own)+len(n.pings.checks), len(n.pings.proxied)
+	suspicions := len(n.judge.suspicions.byMember)
+	own, proxied := n.pings.Len()
 	count := n.table.Count
 	assert(!n.probes.current.open || n.blocked.probe || n.env.Timers.Armed(TimerProbeEnd),
 		"an open probe has no timer")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/swim/internal/ping"
 	"serf/swim/internal/table"
 )
 
@@ -41,7 +42,7 @@ func TestUpperBoundsOfTheConfiguration(t *testing.T) {
 func TestOwnPingsAreBounded(t *testing.T) {
 	n := bigNode(t, 3)
 	to := netip.MustParseAddrPort("10.0.0.2:7946")
-	for i := range pingsMax {
+	for i := range ping.OpenMax {
 		if err := n.Ping(epoch, "m1", to); err != nil {
 			t.Fatalf("ping %d: %v", i, err)
 		}

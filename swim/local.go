@@ -159,10 +159,10 @@ func (an *announcer) isFormer(a netip.AddrPort) bool {
 }
 
 // SetAckPayload sets the payload of acks to direct pings. The node keeps b.
-func (n *Node) SetAckPayload(b []byte) { n.pings.ackPayload = b }
+func (n *Node) SetAckPayload(b []byte) { n.pings.SetAckPayload(b) }
 
 // AckPayload returns the payload set by SetAckPayload. Its memory may be reused for the next one.
-func (n *Node) AckPayload() []byte { return n.pings.ackPayload }
+func (n *Node) AckPayload() []byte { return n.pings.AckPayload() }
 
 // aliveSelf handles an alive message about the local member. It refutes the message unless it is
 // identical to the last announcement.

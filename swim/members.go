@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/swim/internal/effect"
+	"serf/swim/internal/ping"
 	"serf/swim/internal/table"
 )
 
@@ -35,7 +36,7 @@ func SameAddr(a, b netip.AddrPort) bool { return table.SameAddr(a, b) }
 type Interner struct {
 	names   *table.Interner
 	effects effect.Pool
-	digest  []byte // memory for the digest that a node sends
+	digest  ping.DigestBuffer
 }
 
 // NewInterner returns an empty interner for several nodes.

@@ -47,7 +47,7 @@ func TestPathTestReportsAcks(t *testing.T) {
 			if test.Bytes > 0 {
 				want(t, "length of the ping", len(c[0].packets[mark].Batch.Body), test.Bytes)
 			}
-			want(t, "open pings", len(c[0].pings.own), 0)
+			want(t, "open pings", c[0].openPings(), 0)
 		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"serf/swim/internal/gossip"
 	"serf/swim/internal/peers"
+	"serf/swim/internal/ping"
 )
 
 // prober is the role that probes all members in random order, one at a time, and reports those that
@@ -13,7 +14,7 @@ import (
 type prober struct {
 	*shared
 	send  *gossip.Sender
-	pings *pinger
+	pings *ping.Pinger
 	judge *judge
 
 	started bool // the timer was armed since there are other members
@@ -28,7 +29,7 @@ type probe struct {
 	open        bool
 	unsent      bool   // the driver could not send the direct ping
 	incarnation uint32 // of the target at the start
-	check
+	ping.Check
 }
 
 // armProbe arms the timer of the next probe if there are other members and no probe is open. The
@@ -61,24 +62,21 @@ func (pr *prober) fireProbe() {
 	pr.peers.Selector.NoteProbe(member)
 	r := pr.table.Get(member)
 	p := &pr.current
-	*p = probe{open: true, incarnation: r.Incarnation(), check: check{
-		sequence: pr.pings.reserveSequence(), member: member, info: pr.table.Info(r),
-		start: pr.env.Now(), end: pr.env.Now() + pr.health.Scale(int64(pr.cfg.ProbeInterval)),
-		helpers: p.helpers[:0],
-	}}
+	p.open, p.unsent, p.incarnation = true, false, r.Incarnation()
+	pr.pings.BeginProbe(&p.Check, member, pr.table.Info(r), pr.env.Now()+pr.health.Scale(int64(pr.cfg.ProbeInterval)))
 	pr.env.Stats.Probes++
 	if pr.health.Score() > 0 {
 		pr.env.Stats.ProbesDegraded++
 	}
-	pr.env.Timers.Arm(TimerProbeLate, p.start+pr.probeTimeout())
-	pr.env.Timers.Arm(TimerProbeEnd, p.end)
+	pr.env.Timers.Arm(TimerProbeLate, p.Start()+pr.probeTimeout())
+	pr.env.Timers.Arm(TimerProbeEnd, p.End())
 	defer pr.testStream()
 	defer pr.watchSuccessor()
-	e := pr.pings.sendPing(p.info, p.sequence, pr.pings.digestRequest())
-	e.Probe = p.sequence
+	e := pr.pings.SendPing(p.Info(), p.Sequence(), pr.pings.DigestRequest())
+	e.Probe = p.Sequence()
 	if r.Status() == Suspect && !pr.cfg.Variant.NoBuddy { // it can refute immediately
 		e.Batch.Body = AppendSuspect(e.Batch.Body,
-			&SuspectMessage{Incarnation: r.Incarnation(), Node: []byte(p.info.Name), From: pr.env.NameBytes()})
+			&SuspectMessage{Incarnation: r.Incarnation(), Node: []byte(p.Info().Name), From: pr.env.NameBytes()})
 		e.EndMessage()
 		return
 	}
@@ -126,13 +124,13 @@ func (n *Node) HandleUnsent(now time.Time, sequence uint32) {
 	if n.probes.isOpen(sequence) {
 		n.probes.onProbeUnsent()
 	} else {
-		n.pings.onUnsent(sequence)
+		n.pings.OnUnsent(sequence)
 	}
 	n.endInput()
 }
 
 func (pr *prober) onProbeUnsent() {
-	if p := &pr.current; !p.late {
+	if p := &pr.current; !p.Late() {
 		p.unsent = true
 		pr.env.Stats.ProbesUnsent++
 		pr.env.Timers.Disarm(TimerProbeLate)
@@ -146,20 +144,20 @@ func (pr *prober) onProbeUnsent() {
 func (pr *prober) fireProbeLate() {
 	p := &pr.current
 	next := pr.env.Now() + int64(pr.cfg.ProbeInterval)
-	if !p.late {
-		next = min(next, pr.env.Now()+(p.end-pr.env.Now())/2)
-		pr.env.Out.Event(Event{Kind: EventProbeLate, Info: p.info})
+	if !p.Late() {
+		next = min(next, pr.env.Now()+(p.End()-pr.env.Now())/2)
+		pr.env.Out.Event(Event{Kind: EventProbeLate, Info: p.Info()})
 		// Nacks only affect the health score, which is constant if its maximum is 0.
-		pr.pings.askHelpers(&p.check, pr.cfg.AwarenessMaxMultiplier > 1, nil)
-		if pr.pings.pingOverStream(&p.check, pr.pings.digestRequest()) {
+		pr.pings.AskHelpers(&p.Check, pr.cfg.AwarenessMaxMultiplier > 1, nil)
+		if pr.pings.PingOverStream(&p.Check, pr.pings.DigestRequest()) {
 			pr.env.Stats.ProbeStreams++
 		}
 	}
 	if pr.cfg.Variant.PingsNotRepeated {
 		return
 	}
-	pr.send.AddBroadcasts(pr.pings.sendPing(p.info, p.sequence, pr.pings.digestRequest()))
-	if pr.env.Now() < next && next < p.end {
+	pr.send.AddBroadcasts(pr.pings.SendPing(p.Info(), p.Sequence(), pr.pings.DigestRequest()))
+	if pr.env.Now() < next && next < p.End() {
 		pr.env.Timers.Arm(TimerProbeLate, next)
 	}
 }
@@ -167,29 +165,29 @@ func (pr *prober) fireProbeLate() {
 // onProbeAck ends the probe successfully if the ack comes from the target or a helper.
 func (pr *prober) onProbeAck(from netip.AddrPort, m *Ack) {
 	p := &pr.current
-	if !pr.pings.acceptAck(&p.check, from) {
+	if !pr.pings.AcceptAck(&p.Check, from) {
 		return
 	}
-	if p.late {
+	if p.Late() {
 		pr.env.Stats.ProbeLateAcks++
 	} else {
 		pr.env.Stats.ProbeAcks++
-		pr.pings.reportPingAcked(p.member, p.info, p.start, m.Payload)
+		pr.pings.ReportAcked(p.Member(), p.Info(), p.Start(), m.Payload)
 	}
-	if p.direct {
-		pr.peers.NoteContact(p.member, pr.env.Now())
+	if p.Direct() {
+		pr.peers.NoteContact(p.Member(), pr.env.Now())
 	}
-	if p.direct && (!p.isHelper(from) || len(m.Digest) > 0) { // members may share an IP address
-		pr.reportDigest(&p.check, m.Digest)
+	if p.Direct() && (!p.IsHelper(from) || len(m.Digest) > 0) { // members may share an IP address
+		pr.reportDigest(&p.Check, m.Digest)
 	}
 	pr.probeSucceeded()
 }
 
 // reportDigest handles an ack that the target of the probe c has sent itself.
-func (pr *prober) reportDigest(c *check, digest []byte) {
-	pr.schedule.NoteAck(pr.env.Now(), c.member, c.info, len(digest) > 0)
-	if pr.pings.digester != nil {
-		pr.env.Out.Payload(EventDigest, digest).Info = c.info
+func (pr *prober) reportDigest(c *ping.Check, digest []byte) {
+	pr.schedule.NoteAck(pr.env.Now(), c.Member(), c.Info(), len(digest) > 0)
+	if pr.pings.HasDigester() {
+		pr.env.Out.Payload(EventDigest, digest).Info = c.Info()
 	}
 }
 
@@ -202,20 +200,20 @@ func (pr *prober) onProbeStream(sequence uint32, ack *Ack, err error) {
 	if err != nil {
 		pr.env.Stats.ProbeStreamErrors++
 	} else {
-		pr.reportDigest(&pr.current.check, ack.Digest)
+		pr.reportDigest(&pr.current.Check, ack.Digest)
 	}
-	pr.current.noteStream(pr.env.Now(), err)
+	pr.current.NoteStream(pr.env.Now(), err)
 }
 
 // isOpen reports whether the open probe has this sequence number.
 func (pr *prober) isOpen(sequence uint32) bool {
-	return pr.current.open && pr.current.sequence == sequence
+	return pr.current.open && pr.current.Sequence() == sequence
 }
 
 // probeSucceeded ends the probe of a live member.
 func (pr *prober) probeSucceeded() {
-	pr.peers.Selector.NoteAck(pr.current.member, pr.current.info)
-	pr.send.NoteAck(pr.current.late)
+	pr.peers.Selector.NoteAck(pr.current.Member(), pr.current.Info())
+	pr.send.NoteAck(pr.current.Late())
 	if !pr.current.unsent {
 		pr.health.Adjust(-1)
 	}
@@ -227,7 +225,7 @@ func (pr *prober) closeProbe() {
 	pr.current.open = false
 	pr.env.Timers.Disarm(TimerProbeLate)
 	pr.env.Timers.Disarm(TimerProbeEnd)
-	pr.pings.closeCheck(&pr.current.check)
+	pr.pings.Close(&pr.current.Check)
 }
 
 func (pr *prober) onNack(from netip.AddrPort, b []byte) error {
@@ -235,19 +233,14 @@ func (pr *prober) onNack(from netip.AddrPort, b []byte) error {
 	if err != nil {
 		return pr.env.Malformed(err)
 	}
-	p := &pr.current
-	if !pr.isOpen(m.Sequence) {
+	switch {
+	case !pr.isOpen(m.Sequence):
 		pr.env.Stats.StaleNack++
-		return nil
+	case pr.current.NoteNack(from):
+		pr.env.Stats.ProbeNacks++
+	default:
+		pr.env.Stats.NackSource++
 	}
-	for i := range p.helpers {
-		if h := &p.helpers[i]; !h.nacked && peers.SameHost(h.addr.Addr(), from) {
-			h.nacked = true
-			pr.env.Stats.ProbeNacks++
-			return nil
-		}
-	}
-	pr.env.Stats.NackSource++
 	return nil
 }
 
@@ -255,34 +248,34 @@ func (pr *prober) onNack(from netip.AddrPort, b []byte) error {
 // meanwhile, acks may have been lost, so the target is not suspected.
 func (pr *prober) fireProbeEnd() {
 	p := &pr.current
-	if pr.peers.Absence.StalledUntil() > p.start {
+	if pr.peers.Absence.StalledUntil() > p.Start() {
 		pr.env.Stats.ProbesVoid++
 		pr.health.Adjust(1)
 		pr.closeProbe()
 		return
 	}
-	if p.streamed {
+	if p.Streamed() {
 		pr.env.Stats.ProbeStreamAcks++
-		pr.env.Out.Event(Event{Kind: EventUDPFailed, Info: p.info})
+		pr.env.Out.Event(Event{Kind: EventUDPFailed, Info: p.Info()})
 		pr.probeSucceeded()
 		return
 	}
-	if !pr.table.IsAt(p.member, p.info) {
+	if !pr.table.IsAt(p.Member(), p.Info()) {
 		pr.env.Stats.ProbesMoved++
 		pr.closeProbe()
 		return
 	}
 	pr.env.Stats.ProbeFailures++
-	pr.peers.Selector.NoteFailure(p.member)
-	pr.env.Out.Event(Event{Kind: EventProbeFailed, Info: p.info})
+	pr.peers.Selector.NoteFailure(p.Member())
+	pr.env.Out.Event(Event{Kind: EventProbeFailed, Info: p.Info()})
 	pr.health.Adjust(pr.healthPenalty())
 	pr.closeProbe()
 	a := failureReport{incarnation: p.incarnation, from: pr.env.NameBytes(), local: true}
 	if pr.cfg.Variant.NoSuspicion {
-		pr.judge.dead(p.member, a)
+		pr.judge.dead(p.Member(), a)
 		return
 	}
-	pr.judge.suspect(p.member, a)
+	pr.judge.suspect(p.Member(), a)
 }
 
 // healthPenalty returns how much a failed probe raises the local health score: by one for each
@@ -290,21 +283,10 @@ func (pr *prober) fireProbeEnd() {
 // helper that was overdue before may have failed itself and does not count. A refused
 // connection shows that the network of this node works.
 func (pr *prober) healthPenalty() int {
-	if pr.current.refusedAt != 0 && pr.cfg.RestartGrace > 0 {
+	if pr.current.RefusedAt() != 0 && pr.cfg.RestartGrace > 0 {
 		return 0
 	}
-	nacks, missed, down := 0, 0, 0
-	for _, h := range pr.current.helpers {
-		switch {
-		case !h.wantNack:
-		case h.nacked:
-			nacks++
-		case pr.peers.Contacts.IsOverdue(h.member, pr.env.Now()):
-			down++
-		default:
-			missed++
-		}
-	}
+	nacks, missed, down := pr.pings.CountNacks(&pr.current.Check)
 	if nacks == 0 {
 		missed += down
 	}
@@ -327,17 +309,17 @@ func (pr *prober) nextProbeAt() int64 {
 	interval := int64(pr.cfg.ProbeInterval)
 	switch {
 	case pr.cfg.Variant.ScaleAll:
-		return pr.current.start + pr.health.Scale(interval)
+		return pr.current.Start() + pr.health.Scale(interval)
 	case pr.cfg.Variant.WholeTicks:
-		ticks := max(1, (pr.env.Now()-pr.current.start+interval-1)/interval)
-		return pr.current.start + ticks*interval
+		ticks := max(1, (pr.env.Now()-pr.current.Start()+interval-1)/interval)
+		return pr.current.Start() + ticks*interval
 	}
-	return pr.current.start + interval
+	return pr.current.Start() + interval
 }
 
 // testStream tests the port of one witnessed member that is untested.
 func (pr *prober) testStream() {
-	if !pr.peers.Ports.MayHaveTest() || pr.cfg.RestartGrace == 0 || pr.cfg.DisableStreamPings || !pr.pings.hasRoomForPing() {
+	if !pr.peers.Ports.MayHaveTest() || pr.cfg.RestartGrace == 0 || pr.cfg.DisableStreamPings || !pr.pings.HasRoom() {
 		return
 	}
 	member, ok := pr.peers.Ports.NextTest(pr.judge.witnessed())
@@ -345,38 +327,37 @@ func (pr *prober) testStream() {
 		return
 	}
 	pr.env.Stats.StreamTests++
-	q := pr.pings.startCheck(member, pr.table.InfoOf(member), streamTest{pr}, int64(pr.cfg.ProbeInterval), true)
-	q.late = true // helpers cannot test the port
+	pr.pings.TestPort(member, pr.table.InfoOf(member), streamTest{pr}, int64(pr.cfg.ProbeInterval))
 }
 
 // streamTest is a check that only updates what is known about the port.
 type streamTest struct{ prober *prober }
 
-func (streamTest) appendReport(dst []byte) []byte { return dst }
+func (streamTest) AppendReport(dst []byte) []byte { return dst }
 
-func (q streamTest) deadline(c *check) int64 {
-	if c.streamed || c.acked && c.refusedAt != 0 {
+func (q streamTest) Deadline(c *ping.Check) int64 {
+	if c.Streamed() || c.Acked() && c.RefusedAt() != 0 {
 		return q.prober.env.Now()
 	}
-	return c.end
+	return c.End()
 }
 
-// conclude repeats a test without a clear result.
-func (q streamTest) conclude(c *check) {
+// Conclude repeats a test without a clear result.
+func (q streamTest) Conclude(c *ping.Check) {
 	pr := q.prober
 	switch {
-	case c.streamed || !pr.table.IsAt(c.member, c.info):
-	case c.refusedAt == 0:
-		pr.peers.Ports.NoteUnanswered(c.member)
-	case !c.acked:
-		pr.peers.Ports.Retest(c.member)
+	case c.Streamed() || !pr.table.IsAt(c.Member(), c.Info()):
+	case c.RefusedAt() == 0:
+		pr.peers.Ports.NoteUnanswered(c.Member())
+	case !c.Acked():
+		pr.peers.Ports.Retest(c.Member())
 	}
 }
 
 // watchSuccessor checks the next member in the ring, in addition to the current probe. If that is
 // suspect, the one after it is not watched, so all witnessed members are checked.
 func (pr *prober) watchSuccessor() {
-	if pr.cfg.ToleratedPause == 0 || !pr.pings.hasRoomForPing() {
+	if pr.cfg.ToleratedPause == 0 || !pr.pings.HasRoom() {
 		return
 	}
 	watched := pr.judge.witnessed()
@@ -384,8 +365,8 @@ func (pr *prober) watchSuccessor() {
 		watched = watched[:1]
 	}
 	for _, member := range watched {
-		if r := pr.table.Get(member); r.Status() == Alive && member != pr.current.member && pr.pings.hasRoomForPing() {
-			pr.pings.startCheck(member, pr.table.InfoOf(member), successorCheck{pr, r.Incarnation()}, int64(pr.cfg.ProbeInterval), false)
+		if r := pr.table.Get(member); r.Status() == Alive && member != pr.current.Member() && pr.pings.HasRoom() {
+			pr.pings.Start(member, pr.table.InfoOf(member), successorCheck{pr, r.Incarnation()}, int64(pr.cfg.ProbeInterval), false)
 		}
 	}
 }
@@ -396,18 +377,18 @@ type successorCheck struct {
 	incarnation uint32
 }
 
-func (successorCheck) appendReport(dst []byte) []byte { return dst }
+func (successorCheck) AppendReport(dst []byte) []byte { return dst }
 
-func (q successorCheck) deadline(c *check) int64 {
-	if c.answered() {
+func (q successorCheck) Deadline(c *ping.Check) int64 {
+	if c.Answered() {
 		return q.prober.env.Now()
 	}
-	return c.end
+	return c.End()
 }
 
-func (q successorCheck) conclude(c *check) {
+func (q successorCheck) Conclude(c *ping.Check) {
 	pr := q.prober
-	if pr.pings.showsSilence(c) && pr.table.IsAt(c.member, c.info) {
-		pr.judge.suspect(c.member, failureReport{incarnation: q.incarnation, from: pr.env.NameBytes(), local: true})
+	if pr.pings.ShowsSilence(c, pr.health.Score()) && pr.table.IsAt(c.Member(), c.Info()) {
+		pr.judge.suspect(c.Member(), failureReport{incarnation: q.incarnation, from: pr.env.NameBytes(), local: true})
 	}
 }

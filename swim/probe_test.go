@@ -102,7 +102,7 @@ func TestRepeatedPingSavesTarget(t *testing.T) {
 			w := newWorld(t)
 			c := w.cluster(2, nil)
 			w.lose = func(from, to *actor, stream bool) bool {
-				return from == c[0] && (stream || time.Duration(c[0].env.Now()-c[0].probes.current.start) != at)
+				return from == c[0] && (stream || time.Duration(c[0].env.Now()-c[0].probes.current.Start()) != at)
 			}
 			w.run(5 * time.Second)
 			s := c[0].Stats()
@@ -178,7 +178,7 @@ func TestAckFromOtherHostIsIgnored(t *testing.T) {
 	for !c[0].probes.current.open {
 		w.run(10 * time.Millisecond)
 	}
-	ack := AppendAck(nil, &Ack{Sequence: c[0].probes.current.sequence})
+	ack := AppendAck(nil, &Ack{Sequence: c[0].probes.current.Sequence()})
 	before := c[0].Stats()
 	if err := c[0].HandlePacket(w.now, netip.MustParseAddrPort("10.9.9.9:7946"), ack); err != nil {
 		t.Fatal(err)
@@ -215,7 +215,7 @@ func TestSequenceNumbersAreNotGuessable(t *testing.T) {
 	last, stride := uint32(0), map[uint32]int{}
 	for range 200 {
 		w.run(time.Second)
-		s := c[0].probes.current.sequence
+		s := c[0].probes.current.Sequence()
 		if seen[s] {
 			t.Fatalf("sequence %d twice", s)
 		}
@@ -280,14 +280,13 @@ func TestLateNackAndAckOfProxiedPingAreIgnored(t *testing.T) {
 	c[2].stopped = true
 	m := IndirectPing{Sequence: 77, Target: c[2].addr, Node: []byte("c"), WantNack: true, Source: c[1].addr, SourceNode: []byte("b")}
 	c[0].HandlePacket(w.now, c[1].addr, AppendIndirectPing(nil, &m))
-	var sequence uint32
-	for sequence = range c[0].pings.proxied { //order-free: there is one
-	}
 	w.drain(c[0])
+	proxied, err := DecodePing(c[0].packets[len(c[0].packets)-1].Batch.Body)
+	want(t, "error", err, nil)
 	w.run(time.Second)
 	want(t, "ServedNacks", c[0].Stats().ServedNacks, 1)
 	want(t, "StaleNack of the requester", c[1].Stats().StaleNack, 1)
-	c[0].HandlePacket(w.now, c[2].addr, AppendAck(nil, &Ack{Sequence: sequence}))
+	c[0].HandlePacket(w.now, c[2].addr, AppendAck(nil, &Ack{Sequence: proxied.Sequence}))
 	want(t, "StaleAck", c[0].Stats().StaleAck, 1)
 }
 
@@ -356,7 +355,7 @@ func TestPingCommandReportsAnswer(t *testing.T) {
 		t.Errorf("got %v, want one answer after %s", pinged, 2*latency)
 	}
 	want(t, "acks of an unknown member", len(c[0].eventsAbout(EventPingAcked, "unknown")), 0)
-	want(t, "open pings", len(c[0].pings.own), 0)
+	want(t, "open pings", c[0].openPings(), 0)
 }
 
 func TestEachPassProbesEveryMemberOnce(t *testing.T) {

@@ -1,20 +1,16 @@
 package swim
 
-import "serf/broadcast"
+import (
+	"serf/broadcast"
+	"serf/swim/internal/ping"
+)
 
-// Digester adds digests of the state to probes, so that members notice when they differ. The node
-// does not interpret the bytes. Both methods must not change any state, and are called during
-// inputs.
-type Digester interface {
-	// AppendRequest appends the field Digest of a probe's ping.
-	AppendRequest(dst []byte) []byte
-	// AppendDigest appends the field Digest of the ack for a ping with that request.
-	AppendDigest(dst, request []byte) []byte
-}
+// Digester adds digests of the state to probes; see [serf/swim/internal/ping.Digester].
+type Digester = ping.Digester
 
 // SetDigester makes probes request digests, and acks contain them. Each ack that the target of a
 // probe sends is then reported by EventDigest.
-func (n *Node) SetDigester(d Digester) { n.pings.digester = d }
+func (n *Node) SetDigester(d Digester) { n.pings.SetDigester(d) }
 
 // Attach adds the messages of q, each starting with TypeUser, to outgoing packets, after the node's
 // own broadcasts and those of queues attached before. After a Push to q, call HandleDeadline to

@@ -6,6 +6,7 @@ import (
 
 	"serf/swim/internal/gossip"
 	"serf/swim/internal/peers"
+	"serf/swim/internal/ping"
 	"serf/swim/internal/stream"
 	"serf/swim/internal/wire"
 )
@@ -46,4 +47,13 @@ func (c *Config) gossip() gossip.Config {
 
 func (c *Config) stream() stream.Config {
 	return stream.Config{ExchangesMax: c.ExchangesMax, StreamTimeout: c.StreamTimeout, RequireNodeNames: c.RequireNodeNames}
+}
+
+func (c *Config) ping() ping.Config {
+	return ping.Config{
+		ProbeInterval: c.ProbeInterval, ProbeTimeout: c.ProbeTimeout, IndirectChecks: c.IndirectChecks,
+		ServedMax: c.ServedMax, PacketBytesMax: c.PacketBytesMax, Ports: c.ports(), Digests: &c.Directory.digest,
+		DisableStreamPings: c.DisableStreamPings, StreamPingDisabled: c.StreamPingDisabled,
+		LateNacks: c.Variant.LateNacks, PushPullsOnTime: c.Variant.PushPullsOnTime, ChecksSuspects: c.checksSuspects(),
+	}
 }

@@ -124,7 +124,8 @@ func (n *Node) Stats() Stats {
 	s.Alive, s.Suspect, s.Dead, s.Left = count(Alive), count(Suspect), count(Dead), count(Left)
 	s.Health, s.Strangers = n.health.Score(), n.peers.Selector.Unacked()
 	s.Queued = n.queue.Len()
-	s.Suspicions, s.Serving = len(n.judge.suspicions.byMember), len(n.pings.proxied)
+	s.Suspicions = len(n.judge.suspicions.byMember)
+	_, s.Serving = n.pings.Len()
 	s.Open = n.streams.Len()
 	return s
 }

@@ -9,6 +9,7 @@ import (
 
 	"serf/swim/internal/env"
 	"serf/swim/internal/lifeguard"
+	"serf/swim/internal/ping"
 	"serf/swim/internal/table"
 	"serf/swim/internal/timer"
 )
@@ -268,7 +269,7 @@ func (j *judge) startSuspectCheck(member uint32, s *suspicion, delay int64) {
 	if !j.cfg.checksSuspects() {
 		return
 	}
-	if j.suspicions.checks >= suspectChecksMax || !j.pings.hasRoomForPing() {
+	if j.suspicions.checks >= suspectChecksMax || !j.pings.HasRoom() {
 		j.env.Stats.SuspectsUnasked++
 		return
 	}
@@ -280,7 +281,7 @@ func (j *judge) startSuspectCheck(member uint32, s *suspicion, delay int64) {
 	if s.check.silentSince > s.End() {
 		s.check.refusedSince = 0
 	}
-	j.pings.addCheck(member, j.table.InfoOf(member), s.check, delay+j.env.Rand().Int64N(j.suspectCheckInterval()))
+	j.pings.Delay(member, j.table.InfoOf(member), s.check, delay+j.env.Rand().Int64N(j.suspectCheckInterval()))
 }
 
 // suspectCheckInterval returns the time between two checks of a silent suspect. Each witness sends
@@ -292,7 +293,7 @@ func (j *judge) suspectCheckInterval() int64 {
 
 func (q *suspectCheck) isCurrent() bool { return q.judge.suspicions.byMember[q.member] == q.suspicion }
 
-func (q *suspectCheck) appendReport(dst []byte) []byte {
+func (q *suspectCheck) AppendReport(dst []byte) []byte {
 	if !q.isCurrent() {
 		return dst
 	}
@@ -302,46 +303,46 @@ func (q *suspectCheck) appendReport(dst []byte) []byte {
 	})
 }
 
-// deadline shortens a check that was refused: the next one follows after refusedInterval, or when
+// Deadline shortens a check that was refused: the next one follows after refusedInterval, or when
 // the grace period ends.
-func (q *suspectCheck) deadline(c *check) int64 {
+func (q *suspectCheck) Deadline(c *ping.Check) int64 {
 	j := q.judge
-	if c.answered() {
+	if c.Answered() {
 		q.silentSince = j.env.Now()
 	}
 	if !q.isRefused(c) {
-		return c.end
+		return c.End()
 	}
 	if q.refusedSince == 0 || q.refusedSince < j.peers.Absence.StalledUntil() {
 		q.refusedSince = j.env.Now()
 	}
-	end := min(c.end, c.start+refusedInterval)
-	if grace := q.refusedSince + int64(j.cfg.RestartGrace); grace > c.start {
+	end := min(c.End(), c.Start()+refusedInterval)
+	if grace := q.refusedSince + int64(j.cfg.RestartGrace); grace > c.Start() {
 		end = min(end, grace)
 	}
 	if j.env.Now()-q.refusedSince >= int64(j.cfg.RestartGrace) && j.trustsRefusals(q) { // the last check
-		end = min(end, 2*j.env.Now()-c.start+refusedAckSlack)
+		end = min(end, 2*j.env.Now()-c.Start()+refusedAckSlack)
 	}
 	return end
 }
 
 // isRefused reports whether c shows that no agent listens at the address of the suspect.
-func (q *suspectCheck) isRefused(c *check) bool {
+func (q *suspectCheck) isRefused(c *ping.Check) bool {
 	j := q.judge
-	return c.refusedAt != 0 && !c.answered() && j.cfg.RestartGrace > 0 && !j.pings.hasManySuspects() &&
+	return c.RefusedAt() != 0 && !c.Answered() && j.cfg.RestartGrace > 0 && !j.pings.HasManySuspects() &&
 		!j.peers.Ports.IsRefusing(q.member)
 }
 
-// conclude evaluates a check and starts the next one.
-func (q *suspectCheck) conclude(c *check) {
+// Conclude evaluates a check and starts the next one.
+func (q *suspectCheck) Conclude(c *ping.Check) {
 	j := q.judge
 	switch {
 	case !q.asked || !q.isCurrent():
 	case q.isRefused(c) && q.refusedSince != 0:
-		j.judgeRefusals(q, c.refusedAt-q.refusedSince)
+		j.judgeRefusals(q, c.RefusedAt()-q.refusedSince)
 	default:
 		q.refusedSince = 0
-		if j.cfg.ToleratedPause > 0 && j.pings.showsSilence(c) {
+		if j.cfg.ToleratedPause > 0 && j.pings.ShowsSilence(c, j.health.Score()) {
 			j.confirm(q.member, failureReport{incarnation: j.table.Get(q.member).Incarnation(), from: j.env.NameBytes()})
 		}
 	}
@@ -349,16 +350,16 @@ func (q *suspectCheck) conclude(c *check) {
 		j.suspicions.checks--
 		return
 	}
-	if c.answered() {
+	if c.Answered() {
 		j.schedule.Request(1) // HashiCorp Serf does not repeat a refutation
 	}
 	q.asked = true
 	if j.env.IsBlocked() {
-		j.pings.addCheck(q.member, c.info, q, j.suspectCheckInterval())
+		j.pings.Delay(q.member, c.Info(), q, j.suspectCheckInterval())
 		return
 	}
 	j.env.Stats.SuspectsAsked++
-	j.pings.startCheck(q.member, c.info, q, j.suspectCheckInterval(), j.cfg.RestartGrace > 0 && !j.pings.hasManySuspects())
+	j.pings.Start(q.member, c.Info(), q, j.suspectCheckInterval(), j.cfg.RestartGrace > 0 && !j.pings.HasManySuspects())
 }
 
 // judgeRefusals confirms the suspicion of a member that has refused connections for the given time,
@@ -463,11 +464,11 @@ func (j *judge) toleratesPause(member uint32, a failureReport) bool {
 // each probe interval. Only a check can tell a crash from a pause that the reporter does not
 // tolerate.
 func (j *judge) postponeDepartureCheck(member uint32, s *suspicion) {
-	if !j.mayBePaused(s) || !j.pings.hasRoomForPing() {
+	if !j.mayBePaused(s) || !j.pings.HasRoom() {
 		return
 	}
 	delay := j.env.Rand().Int64N(int64(j.cfg.ProbeInterval)*int64(j.table.Others())/earlyCheckers + 1)
-	j.pings.addCheck(member, j.table.InfoOf(member), postponedCheck{j, s}, delay)
+	j.pings.Delay(member, j.table.InfoOf(member), postponedCheck{j, s}, delay)
 }
 
 // postponedCheck starts a departure check if the suspicion has not ended meanwhile.
@@ -476,14 +477,14 @@ type postponedCheck struct {
 	suspicion *suspicion
 }
 
-func (postponedCheck) appendReport(dst []byte) []byte { return dst }
+func (postponedCheck) AppendReport(dst []byte) []byte { return dst }
 
-func (postponedCheck) deadline(c *check) int64 { return c.end }
+func (postponedCheck) Deadline(c *ping.Check) int64 { return c.End() }
 
-func (q postponedCheck) conclude(c *check) {
+func (q postponedCheck) Conclude(c *ping.Check) {
 	j := q.judge
-	if s := q.suspicion; j.suspicions.byMember[c.member] == s {
-		a := failureReport{incarnation: j.table.Get(c.member).Incarnation(), from: []byte(s.reporter)}
-		j.checkDeparture(c.member, doubtEarly, a)
+	if s := q.suspicion; j.suspicions.byMember[c.Member()] == s {
+		a := failureReport{incarnation: j.table.Get(c.Member()).Incarnation(), from: []byte(s.reporter)}
+		j.checkDeparture(c.Member(), doubtEarly, a)
 	}
 }

@@ -49,9 +49,9 @@ func (n *Node) fire(kind Timer, key uint32) {
 	case TimerReap:
 		n.judge.reap()
 	case TimerProxied:
-		n.pings.fireProxied(key)
+		n.pings.FireProxied(key)
 	case TimerPing:
-		n.pings.firePing(key)
+		n.pings.Fire(key)
 	case TimerSuspicion:
 		n.judge.fireSuspicion(key)
 	}
@@ -95,9 +95,9 @@ func (n *Node) SetBlocked(now time.Time, on bool) {
 	n.send.Unblock()
 	n.schedule.Unblock()
 	if p := &n.probes.current; was.probe && p.open {
-		n.env.Timers.Arm(TimerProbeEnd, max(n.env.Now(), p.end))
-		if !p.late {
-			n.env.Timers.Arm(TimerProbeLate, max(n.env.Now(), min(p.end, n.env.Now()+n.probes.probeTimeout())))
+		n.env.Timers.Arm(TimerProbeEnd, max(n.env.Now(), p.End()))
+		if !p.Late() {
+			n.env.Timers.Arm(TimerProbeLate, max(n.env.Now(), min(p.End(), n.env.Now()+n.probes.probeTimeout())))
 		}
 	}
 }
@@ -109,7 +109,7 @@ func (n *Node) noteBlocked(kind Timer) {
 	}
 	switch p := &n.probes.current; kind {
 	case TimerProbe, TimerProbeLate:
-		if p.open && (!p.late || len(p.helpers) > 0 || p.stream != 0) {
+		if p.open && (!p.Late() || p.HasOtherPaths()) {
 			n.blocked.probe = true
 			n.env.Timers.Disarm(TimerProbeLate)
 			n.env.Timers.Disarm(TimerProbeEnd)

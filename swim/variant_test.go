@@ -25,24 +25,6 @@ func TestScaleAllStretchesTheTimeBetweenProbes(t *testing.T) {
 	}
 }
 
-func TestScaleAllStretchesTheTimeout(t *testing.T) {
-	w := newWorld(t)
-	a := w.cluster(2, func(c *Config) { c.Variant.ScaleAll = true })[0]
-	a.setHealth(2)
-	want(t, "timeout", time.Duration(a.probes.probeTimeout()), 3*a.cfg.ProbeTimeout)
-	a.cfg.Variant.ScaleAll = false
-	want(t, "timeout", time.Duration(a.probes.probeTimeout()), a.cfg.ProbeTimeout)
-}
-
-func TestWholeTicksKeepTheirPhase(t *testing.T) {
-	w := newWorld(t)
-	a := w.cluster(2, func(c *Config) { c.Variant.WholeTicks = true })[0]
-	a.probes.current.start = a.env.Now() - int64(2300*time.Millisecond)
-	want(t, "next probe after one of 2.3 s", time.Duration(a.probes.nextProbeAt()-a.env.Now()), 700*time.Millisecond)
-	a.cfg.Variant.WholeTicks = false
-	want(t, "without ticks it is overdue", time.Duration(a.probes.nextProbeAt()-a.env.Now()), -1300*time.Millisecond)
-}
-
 func TestLateNacksTakeTheWholeTimeout(t *testing.T) {
 	for late, after := range map[bool]time.Duration{false: 400 * time.Millisecond, true: 500 * time.Millisecond} {
 		w := newWorld(t)
@@ -56,18 +38,6 @@ func TestLateNacksTakeTheWholeTimeout(t *testing.T) {
 		before := c[0].Stats().ServedNacks
 		w.run(2 * time.Millisecond)
 		want(t, "nacks before and after", [2]uint64{before, c[0].Stats().ServedNacks}, [2]uint64{0, 1})
-	}
-}
-
-func TestBlameBothCountsTheFailureItself(t *testing.T) {
-	for _, c := range []struct{ wanted, nacks, one, both int }{{0, 0, 1, 1}, {3, 3, 0, 1}, {3, 1, 2, 3}} {
-		n := newWorld(t).add("a", func(c *Config) { c.ProbeStalest = false }).Node
-		for i := range c.wanted {
-			n.probes.current.helpers = append(n.probes.current.helpers, helper{wantNack: true, nacked: i < c.nacks})
-		}
-		one := n.probes.healthPenalty()
-		n.cfg.Variant.BlameBoth = true
-		want(t, "blame", [2]int{one, n.probes.healthPenalty()}, [2]int{c.one, c.both})
 	}
 }
 

@@ -1,0 +1,316 @@
+package ping
+
+import (
+	"math"
+	"net/netip"
+	"slices"
+
+	"serf/swim/internal/effect"
+	"serf/swim/internal/env"
+	"serf/swim/internal/peers"
+	"serf/swim/internal/stream"
+	"serf/swim/internal/table"
+	"serf/swim/internal/timer"
+	"serf/swim/internal/wire"
+)
+
+// Check asks whether a member is alive. It is the only way in which a node does so: probes,
+// suspicions, reported departures and claims differ in when they ask and what they conclude.
+//
+// A check pings the member by name. If the ack is late, it repeats the ping, asks helpers to ping
+// the member, and pings it over a stream. An ack over any of these paths counts.
+type Check struct {
+	sequence   uint32
+	member     uint32 // NoMember if the table does not have it at this address
+	info       *table.Info
+	start, end int64
+	late       bool            // helpers were asked
+	helpers    []helper        // at most table.ChooseMax
+	stream     effect.Exchange // 0: none was opened
+
+	acked     bool       // by a packet of the member or of a helper
+	direct    bool       // by a packet of the member
+	streamed  bool       // over a stream
+	refusedAt int64      // when the host of the member refused the stream; 0: it did not
+	otherAddr netip.Addr // an ack came from this address, which is not known to be the member's
+}
+
+// NoMember is a member index that is never in use.
+const NoMember = math.MaxUint32
+
+// helper is a member that was asked to ping the target of a check.
+type helper struct {
+	addr     netip.AddrPort
+	member   uint32
+	wantNack bool
+	nacked   bool
+}
+
+// What a check asks, and what it has shown so far; see the fields.
+
+func (c *Check) Sequence() uint32  { return c.sequence }
+func (c *Check) Member() uint32    { return c.member }
+func (c *Check) Info() *table.Info { return c.info }
+func (c *Check) Start() int64      { return c.start }
+func (c *Check) End() int64        { return c.end }
+func (c *Check) Late() bool        { return c.late }
+func (c *Check) Acked() bool       { return c.acked }
+func (c *Check) Direct() bool      { return c.direct }
+func (c *Check) Streamed() bool    { return c.streamed }
+func (c *Check) RefusedAt() int64  { return c.refusedAt }
+func (c *Check) Answered() bool    { return c.acked || c.streamed }
+
+// HasOtherPaths reports whether a helper was asked or a stream was opened.
+func (c *Check) HasOtherPaths() bool { return len(c.helpers) > 0 || c.stream != 0 }
+
+// BeginProbe resets c for a probe, whose caller sends the pings and keeps the time. No other ping
+// gets its sequence number until Close.
+func (pg *Pinger) BeginProbe(c *Check, member uint32, info *table.Info, end int64) {
+	pg.reserved = pg.NewSequence()
+	*c = Check{sequence: pg.reserved, member: member, info: info, start: pg.env.Now(), end: end, helpers: c.helpers[:0]}
+}
+
+// NoteNack stores a nack, and returns false unless it is the first one of a helper.
+func (c *Check) NoteNack(from netip.AddrPort) bool {
+	for i := range c.helpers {
+		if h := &c.helpers[i]; !h.nacked && peers.SameHost(h.addr.Addr(), from) {
+			h.nacked = true
+			return true
+		}
+	}
+	return false
+}
+
+// CountNacks returns how many helpers of c have sent the nack that they were asked for. The others
+// are overdue if they were silent before, and missed if not.
+func (pg *Pinger) CountNacks(c *Check) (nacks, missed, overdue int) {
+	for _, h := range c.helpers {
+		switch {
+		case !h.wantNack:
+		case h.nacked:
+			nacks++
+		case pg.peers.Contacts.IsOverdue(h.member, pg.env.Now()):
+			overdue++
+		default:
+			missed++
+		}
+	}
+	return nacks, missed, overdue
+}
+
+// IsHelper reports whether a member that was asked to ping the target has this address.
+func (c *Check) IsHelper(from netip.AddrPort) bool {
+	return slices.ContainsFunc(c.helpers, func(h helper) bool { return peers.SameHost(h.addr.Addr(), from) })
+}
+
+// AskHelpers asks random members to ping the target of c. Unless report is nil, they receive this
+// message first.
+func (pg *Pinger) AskHelpers(c *Check, wantNacks bool, report []byte) {
+	c.late = true
+	canHelp := func(member uint32, r table.Record) bool {
+		return r.Status() == table.Alive && member != pg.table.Self() && member != c.member
+	}
+	pg.members = pg.peers.Selector.Choose(pg.members[:0], pg.cfg.IndirectChecks, canHelp)
+	for _, member := range pg.members {
+		info := pg.table.InfoOf(member)
+		wantNack := wantNacks && info.Versions.ProtocolMax() >= wire.NackProtocol
+		c.helpers = append(c.helpers, helper{addr: info.Addr, member: member, wantNack: wantNack})
+		e := pg.env.Out.PacketTo(info)
+		e.Batch.Body = wire.AppendIndirectPing(e.Batch.Body, &wire.IndirectPing{
+			Sequence: c.sequence, Target: c.info.Addr, Node: []byte(c.info.Name), WantNack: wantNack,
+			Source: pg.env.Addr(), SourceNode: pg.env.NameBytes(),
+		})
+		e.EndMessage()
+		pg.send.AddMessage(e, report)
+		pg.send.AddBroadcasts(e)
+	}
+}
+
+// PingOverStream also pings the target of c over a stream: a network that drops packets may still
+// carry streams. It returns false if it has done so before, such pings are disabled, or too many
+// streams are open.
+func (pg *Pinger) PingOverStream(c *Check, digest []byte) bool {
+	if c.stream != 0 || pg.cfg.DisableStreamPings || c.info.Versions.ProtocolMax() < wire.StreamPingProtocol ||
+		pg.cfg.StreamPingDisabled != nil && pg.cfg.StreamPingDisabled(c.info.Name) {
+		return false
+	}
+	x, ok := pg.streams.Add(stream.Request{Kind: stream.Ping, Sequence: c.sequence, To: c.info.Addr})
+	if !ok {
+		return false
+	}
+	c.stream = x
+	e := pg.streams.Dial(x, c.info.Addr)
+	e.Deadline = pg.env.Time(c.end)
+	e.Body = pg.EncodePing(e.Body, c.sequence, c.info.Name, digest)
+	return true
+}
+
+// AcceptAck stores an ack if it comes from the target of c or a helper. Another sender that knows
+// the sequence number may be the target with a second address.
+func (pg *Pinger) AcceptAck(c *Check, from netip.AddrPort) bool {
+	direct := pg.peers.Contacts.IsSentBy(c.member, c.info, from)
+	if !direct && !c.IsHelper(from) {
+		pg.env.Stats.AckSource++
+		c.otherAddr = from.Addr().Unmap().WithZone("")
+		return false
+	}
+	c.acked, c.direct = true, c.direct || direct
+	return true
+}
+
+// Close cancels the stream of c, and stores what c has shown about the paths to the member.
+func (pg *Pinger) Close(c *Check) {
+	if c.sequence == pg.reserved {
+		pg.reserved = 0
+	}
+	if c.stream != 0 {
+		pg.streams.Cancel(c.stream)
+		switch {
+		case !pg.table.IsAt(c.member, c.info):
+		case c.streamed:
+			pg.peers.Ports.NoteAccepted(c.member)
+		case c.refusedAt != 0 && c.acked:
+			pg.peers.Ports.NoteRefusing(c.member)
+		}
+	}
+	if c.Answered() && c.otherAddr.IsValid() {
+		pg.peers.Contacts.NoteAlias(c.member, c.info, c.otherAddr)
+	}
+}
+
+// OnStreamResult handles the result of a ping over a stream, and reports whether a check has sent it.
+func (pg *Pinger) OnStreamResult(sequence uint32, err error) bool {
+	q := pg.checks[sequence]
+	if q != nil {
+		q.NoteStream(pg.env.Now(), err)
+		pg.advanceCheck(q)
+	}
+	return q != nil
+}
+
+// NoteStream stores the result of the ping over a stream.
+func (c *Check) NoteStream(now int64, err error) {
+	if c.streamed = err == nil; stream.IsRefused(err) {
+		c.refusedAt = now
+	}
+}
+
+// Purpose is the reason for a check other than a probe. It belongs to the part that started it.
+type Purpose interface {
+	// AppendReport appends a message about the member that it can refute, or nothing.
+	AppendReport(dst []byte) []byte
+	// Deadline returns when c ends, given its results so far. This is c.end at the latest.
+	Deadline(c *Check) int64
+	// Conclude is called once, after c has ended. It may start another check.
+	Conclude(c *Check)
+}
+
+// openCheck is a check other than the probe. Helpers are asked after half of its time.
+type openCheck struct {
+	Check
+	purpose Purpose
+	timer   timer.Handle
+}
+
+// HasRoom reports whether another ping or check may be started.
+func (pg *Pinger) HasRoom() bool { return len(pg.own)+len(pg.checks) < OpenMax }
+
+// Start starts a check that lasts for the given time at most. With overStream, the member is
+// pinged over a stream immediately, to see whether its host refuses connections.
+func (pg *Pinger) Start(member uint32, info *table.Info, p Purpose, lasts int64, overStream bool) {
+	pg.start(member, info, p, lasts, overStream)
+}
+
+// TestPort is like Start with a stream, but asks no helpers: they cannot test the port.
+func (pg *Pinger) TestPort(member uint32, info *table.Info, p Purpose, lasts int64) {
+	pg.start(member, info, p, lasts, true).late = true
+}
+
+func (pg *Pinger) start(member uint32, info *table.Info, p Purpose, lasts int64, overStream bool) *openCheck {
+	q := pg.add(member, info, p, lasts)
+	pg.env.Timers.Move(q.timer, pg.env.Now()+lasts/2)
+	q.late = false
+	pg.pingWithReport(q)
+	if overStream {
+		pg.PingOverStream(&q.Check, nil)
+	}
+	return q
+}
+
+// Delay adds a check that sends nothing, and only delays the next call of p.Conclude.
+func (pg *Pinger) Delay(member uint32, info *table.Info, p Purpose, lasts int64) {
+	pg.add(member, info, p, lasts)
+}
+
+func (pg *Pinger) add(member uint32, info *table.Info, p Purpose, lasts int64) *openCheck {
+	c := Check{sequence: pg.NewSequence(), member: member, info: info, start: pg.env.Now(), end: pg.env.Now() + lasts, late: true}
+	q := &openCheck{Check: c, purpose: p, timer: pg.env.Timers.Start(timer.Ping, c.sequence, c.end)}
+	env.Put(&pg.checks, c.sequence, q)
+	return q
+}
+
+// pingWithReport sends the report before the ping, so that the ack can contain the refutation.
+func (pg *Pinger) pingWithReport(q *openCheck) {
+	e := pg.env.Out.PacketTo(q.info)
+	if e.Batch.Body = q.purpose.AppendReport(e.Batch.Body); len(e.Batch.Body) > 0 {
+		e.EndMessage()
+	}
+	e.Batch.Body = pg.EncodePing(e.Batch.Body, q.sequence, q.info.Name, nil)
+	e.EndMessage()
+}
+
+func (pg *Pinger) onCheckAck(q *openCheck, from netip.AddrPort) {
+	if pg.AcceptAck(&q.Check, from) {
+		pg.advanceCheck(q)
+	}
+}
+
+// advanceCheck ends q earlier if its results allow that.
+func (pg *Pinger) advanceCheck(q *openCheck) {
+	switch q.end = q.purpose.Deadline(&q.Check); {
+	case q.end <= pg.env.Now():
+		pg.env.Timers.Stop(q.timer)
+		pg.endCheck(q)
+	case q.end < pg.env.Timers.Deadline(q.timer):
+		pg.env.Timers.Move(q.timer, q.end)
+	}
+}
+
+// fireCheck tries the other paths to a member that has not answered, or ends the check. Helpers
+// receive only suspect messages: HashiCorp Serf would apply a dead message.
+func (pg *Pinger) fireCheck(q *openCheck) {
+	if pg.env.Now() >= q.end {
+		pg.endCheck(q)
+		return
+	}
+	q.timer = pg.env.Timers.Start(timer.Ping, q.sequence, q.end)
+	if q.late || q.Answered() {
+		return
+	}
+	report := q.purpose.AppendReport(pg.message[:0])
+	if pg.message = report; len(report) == 0 || wire.MessageType(report[0]) != wire.TypeSuspect {
+		report = nil
+	}
+	pg.AskHelpers(&q.Check, false, report)
+	pg.pingWithReport(q)
+	if !pg.HasManySuspects() || report == nil { // after a partition, hundreds of streams would hang
+		pg.PingOverStream(&q.Check, nil)
+	}
+}
+
+func (pg *Pinger) endCheck(q *openCheck) {
+	delete(pg.checks, q.sequence)
+	pg.Close(&q.Check)
+	q.purpose.Conclude(&q.Check)
+}
+
+// ShowsSilence reports whether a check was unanswered although the health score is 0.
+func (pg *Pinger) ShowsSilence(c *Check, health int) bool {
+	return !c.Answered() && health == 0 && pg.peers.Absence.StalledUntil() <= c.start
+}
+
+// HasManySuspects reports whether more than a tenth of the other members are suspect, and more than
+// one. A firewall may then separate parts of the cluster.
+func (pg *Pinger) HasManySuspects() bool {
+	return pg.table.Count(table.Suspect) > max(1, pg.table.Others()/10)
+}

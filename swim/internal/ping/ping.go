@@ -1,0 +1,338 @@
+// Package ping asks and answers whether a member is alive.
+//
+// Its state is the open pings: checks, single pings, path tests and those for other members. It
+// concludes nothing and changes no member: the Purpose of a check gets the result.
+package ping
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"serf/swim/internal/effect"
+	"serf/swim/internal/env"
+	"serf/swim/internal/gossip"
+	"serf/swim/internal/peers"
+	"serf/swim/internal/schedule"
+	"serf/swim/internal/stream"
+	"serf/swim/internal/table"
+	"serf/swim/internal/timer"
+	"serf/swim/internal/wire"
+)
+
+// Config is the configuration of a Pinger. swim.Config and swim.Variant describe the settings.
+type Config struct {
+	ProbeInterval, ProbeTimeout                    time.Duration
+	IndirectChecks, ServedMax, PacketBytesMax      int
+	DisableStreamPings, LateNacks, PushPullsOnTime bool
+	StreamPingDisabled                             func(name string) bool
+	ChecksSuspects                                 bool // requesters need the refutations of their targets
+	Ports                                          wire.PortRule
+	Digests                                        *DigestBuffer
+}
+
+// Pinger keeps the open pings by sequence number.
+type Pinger struct {
+	env      *env.Env
+	table    *table.Table
+	peers    *peers.Observations
+	send     *gossip.Sender
+	streams  *stream.Dialer
+	schedule *schedule.Timer
+
+	digester   Digester // nil: no digests
+	ackPayload []byte
+	ackBuf     [88]byte // initial memory of ackPayload
+
+	reserved uint32 // sequence number of the open probe, or 0
+	own      map[uint32]*ownPing
+	checks   map[uint32]*openCheck
+	proxied  map[uint32]*proxiedPing
+
+	cfg     Config
+	message []byte   // being encoded
+	members []uint32 // chosen at random
+}
+
+// Init initializes pg, which must not be copied afterwards.
+func (pg *Pinger) Init(
+	cfg Config, e *env.Env, t *table.Table, o *peers.Observations, send *gossip.Sender, streams *stream.Dialer, s *schedule.Timer,
+) {
+	*pg = Pinger{cfg: cfg, env: e, table: t, peers: o, send: send, streams: streams, schedule: s}
+	pg.ackPayload = pg.ackBuf[:0]
+}
+
+// Package swim describes these errors.
+var (
+	ErrWrongNode = errors.New("ping for another node")
+	ErrNoAck     = errors.New("no ack")
+	ErrUnsent    = errors.New("packet could not be sent")
+)
+
+// Len returns the number of open pings and checks besides the probe, and of proxied pings.
+func (pg *Pinger) Len() (own, proxied int) { return len(pg.own) + len(pg.checks), len(pg.proxied) }
+
+// ownPing is an open ping of the Ping command, or of a PathTest.
+type ownPing struct {
+	info     *table.Info
+	start    int64
+	timer    timer.Handle
+	pathTest effect.Exchange // 0 for the Ping command
+}
+
+// proxiedPing is a ping that this node runs for another member.
+type proxiedPing struct {
+	requester netip.AddrPort
+	original  uint32 // sequence number of the requester
+	member    uint32 // the target
+	info      *table.Info
+	wantNack  bool // a nack was requested and not sent yet
+	end       int64
+	timer     timer.Handle
+}
+
+// OpenMax limits the open pings and checks besides the probe.
+const OpenMax = 1024
+
+// NewSequence returns a random sequence number that no open ping uses. It cannot be guessed, so
+// only a host that received the ping can ack it.
+func (pg *Pinger) NewSequence() uint32 {
+	for {
+		s := pg.env.Rand().Uint32()
+		if s != 0 && s != pg.reserved && pg.proxied[s] == nil && pg.own[s] == nil &&
+			pg.checks[s] == nil {
+			return s
+		}
+	}
+}
+
+// OnPing acks a ping, unless it names another member. It returns where the ack was sent.
+func (pg *Pinger) OnPing(from netip.AddrPort, m *wire.Ping) (netip.AddrPort, error) {
+	if len(m.Node) > 0 && !bytes.Equal(m.Node, pg.env.NameBytes()) {
+		pg.env.Stats.PingsOtherNode++
+		return from, fmt.Errorf("swim: %w (%q)", ErrWrongNode, m.Node)
+	}
+	pg.env.Stats.PingsAnswered++
+	to, checksum := pg.replyAddr(from, m.Source, m.SourceNode)
+	pg.send.AddBroadcasts(pg.sendAck(to, checksum, &wire.Ack{
+		Sequence: m.Sequence, Payload: pg.ackPayload, Digest: pg.digestFor(m.Digest),
+	}))
+	return to, nil
+}
+
+// SetAckPayload sets the payload of acks to direct pings. It keeps b.
+func (pg *Pinger) SetAckPayload(b []byte) { pg.ackPayload = b }
+
+// AckPayload returns the payload of acks to direct pings.
+func (pg *Pinger) AckPayload() []byte { return pg.ackPayload }
+
+// OnAck handles an ack that is not for the probe.
+func (pg *Pinger) OnAck(from netip.AddrPort, m *wire.Ack) {
+	switch {
+	case pg.checks[m.Sequence] != nil:
+		pg.onCheckAck(pg.checks[m.Sequence], from)
+	case pg.proxied[m.Sequence] != nil:
+		pg.onProxiedAck(from, m.Sequence)
+	case pg.own[m.Sequence] != nil:
+		pg.onPingAck(from, m.Sequence, m.Payload)
+	default:
+		pg.env.Stats.StaleAck++
+	}
+}
+
+// replyAddr returns the address for an ack or nack. It is the source address in the message if that
+// is the sender's host or the address of the named member. Otherwise it is the address of the
+// packet, so that forged pings cannot direct traffic to a third host.
+//
+// It also reports whether the member supports checksums, and notes contact, second addresses and
+// unknown senders.
+func (pg *Pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.AddrPort, checksum bool) {
+	member, r := pg.table.LookupBytes(node)
+	if len(node) > 0 && (!r.Known() || r.Status() == table.Dead) &&
+		!pg.cfg.PushPullsOnTime && pg.schedule.NoteUnknownSender(pg.env.Now()) {
+		pg.schedule.Expedite()
+	}
+	isMember := false
+	if r.Known() {
+		info := pg.table.Info(r)
+		checksum = wire.WantsChecksum(info)
+		isMember = table.SameAddr(info.Addr, source)
+		if isMember {
+			pg.peers.NoteContact(member, pg.env.Now())
+		}
+		if isMember && !pg.peers.Contacts.IsSentBy(member, info, from) {
+			pg.peers.Contacts.NoteAlias(member, info, from.Addr().Unmap().WithZone(""))
+		}
+	}
+	switch {
+	case !source.Addr().IsValid() || source.Port() == 0:
+		return from, checksum
+	case isMember || peers.SameHost(source.Addr(), from):
+		return source, checksum
+	}
+	pg.env.Stats.RepliesReturned++
+	return from, checksum
+}
+
+// OnIndirectPing pings a member on behalf of another one. The target must be in the table.
+func (pg *Pinger) OnIndirectPing(from netip.AddrPort, b []byte) error {
+	m, err := wire.DecodeIndirectPing(b)
+	if err != nil {
+		return pg.env.Malformed(err)
+	}
+	requester, _ := pg.replyAddr(from, m.Source, m.SourceNode)
+	m.Target = pg.cfg.Ports.Received(m.Target)
+	member, r := pg.table.LookupBytes(m.Node)
+	switch {
+	case !r.Known() || !table.SameAddr(pg.table.Info(r).Addr, m.Target) || member == pg.table.Self():
+		pg.env.Stats.ServedRefused++
+	case len(pg.proxied) >= pg.cfg.ServedMax:
+		pg.env.Stats.ServedFull++
+	default:
+		pg.proxyPing(member, pg.table.Info(r), requester, &m)
+		return nil
+	}
+	if m.WantNack {
+		pg.sendNack(requester, m.Sequence)
+	}
+	return nil
+}
+
+func (pg *Pinger) proxyPing(member uint32, info *table.Info, requester netip.AddrPort, m *wire.IndirectPing) {
+	sequence := pg.NewSequence()
+	end := pg.env.Now() + int64(pg.cfg.ProbeTimeout)
+	first := end
+	if m.WantNack {
+		if first = pg.env.Now() + pg.nackDelay(); pg.cfg.LateNacks {
+			first = end
+		}
+	}
+	env.Put(&pg.proxied, sequence, &proxiedPing{
+		requester: requester, original: m.Sequence, member: member, info: info, wantNack: m.WantNack,
+		end: end, timer: pg.env.Timers.Start(timer.Proxied, sequence, first),
+	})
+	pg.env.Stats.Served++
+	pg.send.AddBroadcasts(pg.SendPing(info, sequence, nil))
+}
+
+// nackDelay returns how long the node waits for an ack before it sends a nack. The nack must arrive
+// within the probe window of the requester, of which one probe timeout has already passed.
+// Lifeguard (§IV-A) uses 80 % of the timeout. Later acks are still forwarded until the probe
+// timeout.
+func (pg *Pinger) nackDelay() int64 {
+	wait := int64(pg.cfg.ProbeTimeout)
+	if rest := int64(pg.cfg.ProbeInterval) - wait; rest > 0 {
+		wait = min(wait, rest)
+	}
+	return wait * 4 / 5
+}
+
+// onProxiedAck forwards the ack of a target to the requester. The alive message of the target
+// follows, because the requester cannot get a refutation from the target itself.
+func (pg *Pinger) onProxiedAck(from netip.AddrPort, sequence uint32) {
+	s := pg.proxied[sequence]
+	if !pg.peers.Contacts.IsSentBy(s.member, s.info, from) {
+		pg.env.Stats.AckSource++
+		return
+	}
+	pg.env.Timers.Stop(s.timer)
+	delete(pg.proxied, sequence)
+	pg.env.Stats.ServedAcks++
+	e := pg.sendAck(s.requester, false, &wire.Ack{Sequence: s.original})
+	if r := pg.table.Get(s.member); pg.table.IsAt(s.member, s.info) && r.Status() == table.Alive && r.Incarnation() > 1 && pg.cfg.ChecksSuspects {
+		pg.send.AddMessage(e, pg.send.EncodeAlive(pg.table.InfoOf(s.member), r.Incarnation()))
+	}
+	pg.send.AddBroadcasts(e)
+}
+
+// FireProxied sends a nack to the requester, or ends the proxied ping.
+func (pg *Pinger) FireProxied(sequence uint32) {
+	s := pg.proxied[sequence]
+	if !s.wantNack {
+		delete(pg.proxied, sequence)
+		return
+	}
+	s.wantNack = false
+	s.timer = pg.env.Timers.Start(timer.Proxied, sequence, s.end)
+	pg.env.Stats.ServedNacks++
+	pg.sendNack(s.requester, s.original)
+}
+
+// Ping sends a single ping, whose ack is only reported. The caller has checked HasRoom.
+func (pg *Pinger) Ping(name string, to netip.AddrPort) {
+	info := &table.Info{Name: name, Addr: pg.cfg.Ports.Complete(to)}
+	if known, ok := pg.table.Lookup(name); ok && table.SameAddr(known.Info.Addr, info.Addr) {
+		info = known.Info
+	}
+	pg.SendPing(info, pg.startPing(info, 0, int64(pg.cfg.ProbeTimeout)), nil)
+}
+
+// startPing registers a ping that ends with an ack or after the timeout.
+func (pg *Pinger) startPing(info *table.Info, pathTest effect.Exchange, timeout int64) (sequence uint32) {
+	sequence = pg.NewSequence()
+	env.Put(&pg.own, sequence, &ownPing{info: info, start: pg.env.Now(), pathTest: pathTest,
+		timer: pg.env.Timers.Start(timer.Ping, sequence, pg.env.Now()+timeout)})
+	return sequence
+}
+
+func (pg *Pinger) onPingAck(from netip.AddrPort, sequence uint32, payload []byte) {
+	p := pg.own[sequence]
+	if p.pathTest != 0 {
+		pg.finishPathTest(sequence, from, nil)
+		return
+	}
+	member, ok := pg.table.Find(p.info.Name)
+	if !peers.SameHost(p.info.Addr.Addr(), from) && !(ok && pg.peers.Contacts.IsSentBy(member, p.info, from)) {
+		pg.env.Stats.AckSource++
+		return
+	}
+	pg.endPing(sequence, p)
+	pg.ReportAcked(member, p.info, p.start, payload)
+}
+
+func (pg *Pinger) endPing(sequence uint32, p *ownPing) {
+	pg.env.Timers.Stop(p.timer)
+	delete(pg.own, sequence)
+}
+
+// Fire continues a check, or ends a ping without an ack.
+func (pg *Pinger) Fire(sequence uint32) {
+	if q := pg.checks[sequence]; q != nil {
+		pg.fireCheck(q)
+		return
+	}
+	p := pg.own[sequence]
+	delete(pg.own, sequence)
+	if p.pathTest != 0 {
+		pg.env.Out.Event(effect.Event{Kind: effect.EventExchange, Exchange: p.pathTest, From: p.info.Addr, Err: ErrNoAck})
+	}
+}
+
+// ReportAcked delivers the round-trip time and payload of an ack to the application.
+func (pg *Pinger) ReportAcked(member uint32, info *table.Info, start int64, payload []byte) {
+	e := pg.env.Out.Payload(effect.EventPingAcked, payload)
+	e.Info, e.Member, e.RTT = info, member, time.Duration(pg.env.Now()-start)
+}
+
+// OnStreamPing acks a ping on an accepted stream, or closes the stream.
+func (pg *Pinger) OnStreamPing(x effect.Exchange, b []byte) error {
+	m, err := wire.DecodePing(b)
+	switch {
+	case err != nil:
+		err = pg.env.Malformed(err)
+	case len(m.Node) > 0 && string(m.Node) != pg.env.Name():
+		pg.env.Stats.PingsOtherNode++
+		err = fmt.Errorf("swim: stream: %w (%q)", ErrWrongNode, m.Node)
+	}
+	if err != nil {
+		pg.env.Out.Add(effect.Close).Exchange = x
+		return err
+	}
+	pg.env.Stats.StreamsServed++
+	e := pg.env.Out.Add(effect.Reply)
+	e.Exchange = x
+	e.Body = wire.AppendAck(e.Body, &wire.Ack{Sequence: m.Sequence, Digest: pg.digestFor(m.Digest)})
+	return nil
+}
