@@ -40,7 +40,9 @@ var packages = map[string]struct {
 	"swim/internal/gossip": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/peers
 		swim/internal/table swim/internal/timer swim/internal/wire`},
 	"swim/internal/lifeguard": {pure, ""},
-	"swim/internal/peers":     {pure, "swim/internal/table swim/internal/timer"},
+	"swim/internal/local": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/gossip
+		swim/internal/lifeguard swim/internal/peers swim/internal/table swim/internal/wire`},
+	"swim/internal/peers": {pure, "swim/internal/table swim/internal/timer"},
 	"swim/internal/ping": {pure, `swim/internal/effect swim/internal/env swim/internal/gossip
 		swim/internal/peers swim/internal/schedule swim/internal/stream swim/internal/table swim/internal/timer
 		swim/internal/wire swim/msgpack`},

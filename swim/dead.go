@@ -24,7 +24,7 @@ func (j *judge) onDead(from netip.AddrPort, b []byte) error {
 	}
 	r := j.table.Get(member)
 	verified := r.Known() && bytes.Equal(m.From, m.Node) && SameAddr(j.table.Info(r).Addr, from)
-	j.announcer.correct(from, member, m.Incarnation)
+	j.announcer.Correct(from, member, m.Incarnation)
 	j.dead(member, failureReport{incarnation: m.Incarnation, from: m.From, verified: verified})
 	return nil
 }
@@ -41,7 +41,7 @@ func (j *judge) dead(member uint32, a failureReport) {
 	case r.Status() == Dead || r.Status() == Left:
 		j.env.Stats.DeadRepeated++
 	case member == j.table.Self() && !j.env.IsLeaving():
-		j.announcer.refute(a.incarnation, TypeDead, string(a.from))
+		j.announcer.Refute(a.incarnation, TypeDead, string(a.from))
 	case j.needsDepartureCheck(member, r, a):
 	case j.toleratesPause(member, a):
 	default:
@@ -62,7 +62,7 @@ func (j *judge) markDeparted(member uint32, r table.Record, a failureReport) {
 		j.cancelSuspicion(member)
 	}
 	if isSelf {
-		j.announcer.awaitLeave(id)
+		j.announcer.AwaitLeave(id)
 	}
 	j.peers.Departed.Note(member, j.env.Now())
 	j.setStatus(member, status, a.incarnation)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/swim/internal/gossip"
+	"serf/swim/internal/local"
 	"serf/swim/internal/peers"
 	"serf/swim/internal/ping"
 	"serf/swim/internal/stream"
@@ -56,4 +57,8 @@ func (c *Config) ping() ping.Config {
 		DisableStreamPings: c.DisableStreamPings, StreamPingDisabled: c.StreamPingDisabled,
 		LateNacks: c.Variant.LateNacks, PushPullsOnTime: c.Variant.PushPullsOnTime, ChecksSuspects: c.checksSuspects(),
 	}
+}
+
+func (c *Config) local() local.Config {
+	return local.Config{GossipInterval: c.GossipInterval, RefutationsEqual: c.Variant.RefutationsEqual}
 }

@@ -63,7 +63,7 @@ func (j *judge) onSuspect(from netip.AddrPort, b []byte) error {
 		j.env.Stats.SuspectUnknown++
 		return nil
 	}
-	j.announcer.correct(from, member, m.Incarnation)
+	j.announcer.Correct(from, member, m.Incarnation)
 	j.suspect(member, failureReport{incarnation: m.Incarnation, from: m.From})
 	return nil
 }
@@ -85,7 +85,7 @@ func (j *judge) suspect(member uint32, a failureReport) {
 	case r.Status() != Alive:
 		j.env.Stats.SuspectNotAlive++
 	case member == j.table.Self():
-		j.announcer.refute(a.incarnation, TypeSuspect, string(a.from))
+		j.announcer.Refute(a.incarnation, TypeSuspect, string(a.from))
 	default:
 		j.setStatus(member, Suspect, a.incarnation)
 		j.env.Stats.SuspectApplied++
