@@ -39,6 +39,9 @@ var packages = map[string]struct {
 	"swim/internal/env":    {pure, "swim/internal/effect swim/internal/table swim/internal/timer"},
 	"swim/internal/gossip": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/peers
 		swim/internal/table swim/internal/timer swim/internal/wire`},
+	"swim/internal/judge": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/gossip
+		swim/internal/lifeguard swim/internal/local swim/internal/peers swim/internal/ping
+		swim/internal/schedule swim/internal/table swim/internal/timer swim/internal/wire`},
 	"swim/internal/lifeguard": {pure, ""},
 	"swim/internal/local": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/gossip
 		swim/internal/lifeguard swim/internal/peers swim/internal/table swim/internal/wire`},

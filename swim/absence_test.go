@@ -70,13 +70,13 @@ func TestStallDoesNotConfirmADeparture(t *testing.T) {
 	a := w.cluster(5, nil)[0]
 	m, _ := a.Lookup("b")
 	w.inject(a, deadOf("b", m.Incarnation, "c"))
-	want(t, "departure checks", len(a.judge.checks.departures), 1)
+	want(t, "departure checks", a.judge.Load().DepartureChecks, 1)
 	w.deliveries = nil // the ping and its ack
 	w.now = w.now.Add(5 * time.Second)
 	w.run(5 * time.Second)
 	want(t, "status", a.status("b"), "alive")
 	want(t, "reported departures", len(a.eventsAbout(EventLeave, "b")), 0)
-	want(t, "departure checks later", len(a.judge.checks.departures), 0)
+	want(t, "departure checks later", a.judge.Load().DepartureChecks, 0)
 }
 
 func TestStallDoesNotRejectAClaim(t *testing.T) {
@@ -86,7 +86,7 @@ func TestStallDoesNotRejectAClaim(t *testing.T) {
 	a := w.actors[0]
 	w.inject(a, outdated)
 	for range claimCheckTries {
-		want(t, "claim checks", len(a.judge.checks.claims), 1)
+		want(t, "claim checks", a.judge.Load().ClaimChecks, 1)
 		w.deliveries = nil
 		w.now = w.now.Add(5 * time.Second)
 		a.HandleDeadline(w.now)

@@ -86,7 +86,7 @@ func TestSuspicionsEndWhileBlocked(t *testing.T) {
 	m, _ := a.Lookup("b")
 	a.SetBlocked(w.now, true)
 	w.lose = func(from, to *actor, _ bool) bool { return from == a || to == a }
-	a.judge.suspect(memberOf(a.Node, "b"), failureReport{incarnation: m.Incarnation, from: a.Node.env.NameBytes(), local: true})
+	a.judge.Suspect(memberOf(a.Node, "b"), m.Incarnation)
 	w.run(time.Minute)
 	want(t, "b", a.status("b"), "dead")
 }

@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"slices"
 	"time"
 
-	"serf/swim/internal/lifeguard"
 	"serf/swim/internal/table"
 )
 
@@ -345,20 +343,6 @@ type Variant struct {
 	TrustLate bool
 }
 
-// allowed reports whether members may have the address a.
-func (c *Config) allowed(a netip.Addr) bool {
-	return len(c.CIDRsAllowed) == 0 ||
-		slices.ContainsFunc(c.CIDRsAllowed, func(p netip.Prefix) bool { return p.Contains(a.Unmap()) })
-}
-
 // pauseIntervalsMin is the shortest Config.ToleratedPause in probe intervals. The first check of a
 // suspect may start one interval after the suspicion, and takes another one.
 const pauseIntervalsMin = 2
-
-// suspicionMin returns the minimum duration of a suspicion in a cluster of the given size.
-func (c *Config) suspicionMin(members int) time.Duration {
-	if c.ToleratedPause > 0 {
-		return c.ToleratedPause
-	}
-	return lifeguard.MinTimeout(c.SuspicionMult, members, c.ProbeInterval)
-}

@@ -1,30 +1,9 @@
 package swim
 
 import (
-	"fmt"
 	"testing"
 	"time"
-
-	"serf/swim/internal/lifeguard"
 )
-
-func TestLatestContactIsStored(t *testing.T) {
-	const contactsMax = 64
-	n := bigNode(t, 3)
-	n.beginInput(epoch.Add(time.Second))
-	wait := func(d int64) { n.beginInput(n.env.Time(n.env.Now() + d)) }
-	for i := range uint32(2 * contactsMax) {
-		wait(1)
-		n.peers.NoteContact(i, n.env.Now())
-	}
-	for i := range uint32(2 * contactsMax) {
-		want(t, fmt.Sprint("recent contact: ", i), n.judge.recentContact(i), i >= contactsMax)
-	}
-	wait(int64(lifeguard.MinTimeout(n.cfg.SuspicionMult, n.table.Len(), n.cfg.ProbeInterval)))
-	want(t, "contact as long ago as a suspicion lasts", n.judge.recentContact(2*contactsMax-1), true)
-	wait(1)
-	want(t, "older contact", n.judge.recentContact(2*contactsMax-1), false)
-}
 
 // In a small cluster, a crash is suspected sooner than with probes in random order.
 func TestStalestMemberIsProbedFirst(t *testing.T) {

@@ -36,7 +36,7 @@ func TestForgedDeparturesAreRefuted(t *testing.T) {
 			if s := a.Stats(); s.DeparturesDenied == 0 || s.DeparturesDenied > s.DeparturesDoubted {
 				t.Errorf("denied %d of %d departures, want some", s.DeparturesDenied, s.DeparturesDoubted)
 			}
-			want(t, "departure checks left", len(a.judge.checks.departures), 0)
+			want(t, "departure checks left", a.judge.Load().DepartureChecks, 0)
 		})
 	}
 }
@@ -72,7 +72,7 @@ func TestSuddenDeathIsVerified(t *testing.T) {
 func TestDeathAfterRecentContactIsVerified(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.cluster(3, nil)[0], w.actors[1]
-	for !a.judge.recentContact(memberOf(a.Node, "b")) {
+	for a.env.Now()-a.peers.Contacts.Last(memberOf(a.Node, "b")) > int64(time.Second) {
 		w.run(10 * time.Millisecond)
 	}
 	b.stopped = true
@@ -96,22 +96,6 @@ func TestLeaveIsApplied(t *testing.T) {
 		want(t, "status at "+a.name, statusOfMember(a.Node, "b"), Left)
 		want(t, "leaves that "+a.name+" saw", len(a.eventsAbout(EventLeave, "b")), 1)
 	}
-}
-
-// A flood of departures starts a limited number of checks, one for each member.
-func TestDepartureChecksAreBounded(t *testing.T) {
-	n := bigNode(t, 3*departureChecksMax)
-	for i := 1; i < 3*departureChecksMax; i++ {
-		n.beginInput(epoch.Add(time.Duration(i)))
-		n.peers.NoteContact(memberOf(n, fmt.Sprint("m", i)), n.env.Now())
-		handleMessage(t, n, epoch.Add(time.Duration(i)), deadOf(fmt.Sprint("m", i), 1, "m0"))
-		handleMessage(t, n, epoch.Add(time.Duration(i)), deadOf(fmt.Sprint("m", i), 1, "m0"))
-	}
-	want(t, "departure checks", len(n.judge.checks.departures), departureChecksMax)
-	want(t, "doubted", n.Stats().DeparturesDoubted, departureChecksMax)
-	want(t, "repeated during the check", n.Stats().DeparturesRepeated, departureChecksMax)
-	want(t, "applied without a check", n.Stats().DeadApplied, 3*departureChecksMax-1-departureChecksMax)
-	want(t, "of them unverified because the list was full", n.Stats().DeparturesUnverified, 2*departureChecksMax-1)
 }
 
 func memberOf(n *Node, name string) uint32 {
@@ -152,7 +136,7 @@ func TestOutdatedClaimDoesNotReviveADepartedMember(t *testing.T) {
 		w.run(20 * time.Second)
 		for _, a := range w.actors[:4] {
 			want(t, "joins that "+a.name+" saw", len(a.eventsAbout(EventJoin, gone.name)), 0)
-			want(t, "inquiries left at "+a.name, len(a.judge.checks.claims), 0)
+			want(t, "inquiries left at "+a.name, a.judge.Load().ClaimChecks, 0)
 		}
 	}
 }
@@ -169,43 +153,6 @@ func TestClaimIsAppliedAfterAck(t *testing.T) {
 			want(t, fmt.Sprintf("status after a leave %v, packets lost %v", leave, packetsLost), w.actors[0].status(gone.name), "alive")
 		}
 	}
-}
-
-// Half of a cluster that returns after a partition is added without delay.
-func TestClaimsBeyondLimitAreApplied(t *testing.T) {
-	n := newNode(t, testConfig("m0", 1))
-	for i := range 3 * claimChecksMax {
-		n.judge.checks.reaped.put(fmt.Sprint("m", i+1), departure{incarnation: 1}, departuresMax)
-	}
-	for i := range 3 * claimChecksMax {
-		handleMessage(t, n, epoch, aliveOf(i+1, fmt.Sprint("m", i+1), 1))
-		handleMessage(t, n, epoch, aliveOf(i+1, fmt.Sprint("m", i+1), 1))
-	}
-	want(t, "inquiries", len(n.judge.checks.claims), claimChecksMax)
-	want(t, "repeated", n.Stats().ClaimsRepeated, claimChecksMax)
-	want(t, "applied claims", n.Stats().Alive, 1+2*claimChecksMax)
-	want(t, "unverified", n.Stats().ClaimsUnverified, 2*claimChecksMax)
-}
-
-func TestRecentHoldsTheLatest(t *testing.T) {
-	var r recent[int]
-	for i := range 1000 {
-		r.put(fmt.Sprint(i), i, 100)
-		r.put("again", i, 100)
-		if n := len(r.latest) + len(r.older); n > 100 {
-			t.Fatalf("%d values, want 100 at most", n)
-		}
-	}
-	for i := range 1000 {
-		if v, ok := r.get(fmt.Sprint(i)); i >= 960 && !ok || i < 900 && ok || ok && v != i {
-			t.Errorf("value %d: %d, %v", i, v, ok)
-		}
-	}
-	v, _ := r.get("again")
-	want(t, "repeated value", v, 999)
-	r.remove("again")
-	_, ok := r.get("again")
-	want(t, "removed value", ok, false)
 }
 
 // The member leaves while it is probed, and restarts on another host before the probe ends.

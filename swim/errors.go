@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"serf/broadcast"
+	"serf/swim/internal/judge"
 	"serf/swim/internal/ping"
 	"serf/swim/internal/stream"
 	"serf/swim/internal/wire"
@@ -19,7 +20,7 @@ var (
 	// ErrWrongNode means that a ping names another member.
 	ErrWrongNode = ping.ErrWrongNode
 	// ErrNotAllowed means that an address is outside Config.CIDRsAllowed.
-	ErrNotAllowed = errors.New("address not allowed")
+	ErrNotAllowed = judge.ErrNotAllowed
 	// ErrLeaving means that the local member has left. It cannot return.
 	ErrLeaving = stream.ErrLeaving
 	// ErrNameRequired means that Config.RequireNodeNames is set and the target has no name.
@@ -49,20 +50,20 @@ var (
 // Reasons for which an alive message is rejected. EventRejected contains them.
 var (
 	// ErrVersions means that the protocol versions are missing or invalid.
-	ErrVersions = errors.New("no valid protocol versions")
+	ErrVersions = judge.ErrVersions
 	// ErrTableFull means that the table contains Config.MembersMax members.
-	ErrTableFull = errors.New("member table is full")
+	ErrTableFull = judge.ErrTableFull
 	// ErrName means that a member name is empty or longer than Config.NameBytesMax.
-	ErrName = errors.New("member name is empty or too long")
+	ErrName = judge.ErrName
 	// ErrMeta means that the metadata is longer than MetaBytesMax.
-	ErrMeta = errors.New("metadata too long")
+	ErrMeta = judge.ErrMeta
 	// ErrNotAdmitted means that Config.Admit or Config.AdmitMerge returned an error.
-	ErrNotAdmitted = errors.New("rejected by the application")
+	ErrNotAdmitted = judge.ErrNotAdmitted
 )
 
 // ErrIncarnationJump means that the incarnation of a message is implausibly far above the known
 // one.
-var ErrIncarnationJump = errors.New("incarnation too far ahead")
+var ErrIncarnationJump = judge.ErrIncarnationJump
 
 // ErrIncompatible means that a peer uses unsupported protocol versions.
 var ErrIncompatible = errors.New("incompatible protocol versions")

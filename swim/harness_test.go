@@ -343,3 +343,10 @@ func (n *Node) openPings() int {
 	own, _ := n.pings.Len()
 	return own
 }
+
+// The limits of package judge that tests expect.
+const (
+	claimCheckTries    = 3
+	earlyCheckers      = 1000
+	incarnationJumpMax = 1 << 20
+)

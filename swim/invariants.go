@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"serf/swim/internal/effect"
+	"serf/swim/internal/timer"
 )
 
 const invariants = effect.Invariants
@@ -12,7 +13,8 @@ const invariants = effect.Invariants
 // checkInvariants panics if an invariant of n is broken. It runs after each input if the build tag
 // invariants is set. The member table is only checked after changes.
 func (n *Node) checkInvariants() {
-	suspicions := len(n.judge.suspicions.byMember)
+	load := n.judge.Load()
+	suspicions := load.Suspicions
 	own, proxied := n.pings.Len()
 	count := n.table.Count
 	assert(!n.probes.current.open || n.blocked.probe || n.env.Timers.Armed(TimerProbeEnd),
@@ -20,9 +22,7 @@ func (n *Node) checkInvariants() {
 	assert(n.env.Timers.Keyed() == suspicions+own+proxied,
 		"%d keyed timers for %d suspicions, %d own and %d proxied pings",
 		n.env.Timers.Keyed(), suspicions, own, proxied)
-	assert(len(n.judge.checks.claims)+len(n.judge.checks.departures)+n.judge.suspicions.checks <= own,
-		"%d claim checks, %d departure checks and %d suspect checks, but %d pings",
-		len(n.judge.checks.claims), len(n.judge.checks.departures), n.judge.suspicions.checks, own)
+	assert(load.ClaimChecks+load.DepartureChecks+load.SuspectChecks <= own, "%+v, but %d pings", load, own)
 	assert(suspicions == count(Suspect), "%d suspicions of %d suspects", suspicions, count(Suspect))
 	assert(n.peers.Departed.Len() == count(Dead)+count(Left),
 		"%d departed members, %d dead and %d left", n.peers.Departed.Len(), count(Dead), count(Left))
@@ -50,7 +50,7 @@ func (n *Node) checkMembers() {
 			unconfirmed++
 		}
 		assert(info.Versions.Valid(), "%q has no versions", info.Name)
-		_, suspect := n.judge.suspicions.byMember[member]
+		suspect := n.judge.SuspectedAt(member) != timer.Never
 		assert(suspect == (r.Status() == Suspect), "%q is %s, suspicion: %v", info.Name, r.Status(), suspect)
 		departed := n.peers.Departed.Has(member)
 		assert(departed == (r.Status() >= Dead), "%q is %s, departed: %v", info.Name, r.Status(), departed)

@@ -55,6 +55,6 @@ func (n *Node) Leave(now time.Time) {
 	n.beginInput(now)
 	n.env.Leave()
 	r := n.table.Get(n.table.Self())
-	n.judge.dead(n.table.Self(), failureReport{incarnation: r.Incarnation(), from: n.env.NameBytes(), local: true})
+	n.judge.Depart(n.table.Self(), r.Incarnation())
 	n.endInput()
 }

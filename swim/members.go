@@ -62,11 +62,7 @@ func (n *Node) IsUnconfirmed(name string) bool { return n.peers.Absence.IsUnconf
 // Claimed returns the address of the last rejected claim to a name: that of another member, or of
 // the same one after it moved.
 func (n *Node) Claimed(name string) (addr netip.AddrPort, ok bool) {
-	r, ok := n.judge.checks.rejected.get(name)
-	if !ok {
-		return netip.AddrPort{}, false
-	}
-	return r.info.Addr, true
+	return n.judge.Claimed(name)
 }
 
 // Sum returns a hash of the names, addresses, metadata and incarnations of all members that are
@@ -101,7 +97,7 @@ func (n *Node) MergeMembers(now time.Time, members []MemberState) {
 	defer n.endInput()
 	for i := range members {
 		if m := &members[i]; n.sync.isCompatible(m) {
-			n.sync.mergeMember(m, false)
+			n.judge.Merge(m, false)
 		} else {
 			n.env.Stats.MergeSkipped++
 		}

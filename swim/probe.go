@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/swim/internal/gossip"
+	"serf/swim/internal/judge"
 	"serf/swim/internal/peers"
 	"serf/swim/internal/ping"
 )
@@ -15,7 +16,7 @@ type prober struct {
 	*shared
 	send  *gossip.Sender
 	pings *ping.Pinger
-	judge *judge
+	judge *judge.Judge
 
 	started bool // the timer was armed since there are other members
 	current probe
@@ -58,7 +59,7 @@ func (pr *prober) fireProbe() {
 	if !ok {
 		return
 	}
-	member = pr.peers.Contacts.ChooseProbe(member, pr.env.Now(), pr.judge.suspectedAt)
+	member = pr.peers.Contacts.ChooseProbe(member, pr.env.Now(), pr.judge.SuspectedAt)
 	pr.peers.Selector.NoteProbe(member)
 	r := pr.table.Get(member)
 	p := &pr.current
@@ -92,7 +93,7 @@ func (pr *prober) nextTarget() (uint32, bool) {
 		if !ok {
 			passes++
 			if pr.mayReap() {
-				pr.judge.reap()
+				pr.judge.Reap()
 			}
 			pr.order.Begin(pr.table.Cap(), pr.env.Rand())
 			continue
@@ -114,7 +115,7 @@ func (pr *prober) nextTarget() (uint32, bool) {
 // in a cluster of that size.
 func (pr *prober) mayReap() bool {
 	round := int64(pr.table.Len()) * int64(pr.cfg.ProbeInterval)
-	return !pr.peers.Selector.MostlyUnacked() || pr.env.Now()-pr.judge.reapedAt >= round
+	return !pr.peers.Selector.MostlyUnacked() || pr.env.Now()-pr.judge.ReapedAt() >= round
 }
 
 // HandleUnsent reports that the driver could not send the packet with this Effect.Probe number. The
@@ -270,12 +271,11 @@ func (pr *prober) fireProbeEnd() {
 	pr.env.Out.Event(Event{Kind: EventProbeFailed, Info: p.Info()})
 	pr.health.Adjust(pr.healthPenalty())
 	pr.closeProbe()
-	a := failureReport{incarnation: p.incarnation, from: pr.env.NameBytes(), local: true}
 	if pr.cfg.Variant.NoSuspicion {
-		pr.judge.dead(p.Member(), a)
+		pr.judge.Depart(p.Member(), p.incarnation)
 		return
 	}
-	pr.judge.suspect(p.Member(), a)
+	pr.judge.Suspect(p.Member(), p.incarnation)
 }
 
 // healthPenalty returns how much a failed probe raises the local health score: by one for each
@@ -322,7 +322,7 @@ func (pr *prober) testStream() {
 	if !pr.peers.Ports.MayHaveTest() || pr.cfg.RestartGrace == 0 || pr.cfg.DisableStreamPings || !pr.pings.HasRoom() {
 		return
 	}
-	member, ok := pr.peers.Ports.NextTest(pr.judge.witnessed())
+	member, ok := pr.peers.Ports.NextTest(pr.judge.Witnessed())
 	if !ok {
 		return
 	}
@@ -360,7 +360,7 @@ func (pr *prober) watchSuccessor() {
 	if pr.cfg.ToleratedPause == 0 || !pr.pings.HasRoom() {
 		return
 	}
-	watched := pr.judge.witnessed()
+	watched := pr.judge.Witnessed()
 	if len(watched) > 0 && pr.table.Get(watched[0]).Status() == Alive {
 		watched = watched[:1]
 	}
@@ -389,6 +389,6 @@ func (q successorCheck) Deadline(c *ping.Check) int64 {
 func (q successorCheck) Conclude(c *ping.Check) {
 	pr := q.prober
 	if pr.pings.ShowsSilence(c, pr.health.Score()) && pr.table.IsAt(c.Member(), c.Info()) {
-		pr.judge.suspect(c.Member(), failureReport{incarnation: q.incarnation, from: pr.env.NameBytes(), local: true})
+		pr.judge.Suspect(c.Member(), q.incarnation)
 	}
 }

@@ -153,7 +153,7 @@ func TestPingInformsSuspect(t *testing.T) {
 	})
 	b, _ := c[0].table.Find("b")
 	c[0].beginInput(w.now)
-	c[0].judge.suspect(b, failureReport{incarnation: 1, from: []byte("x"), local: true})
+	c[0].judge.Suspect(b, 1)
 	c[0].queue.Prune(0)
 	c[0].endInput()
 	mark := len(c[0].packets)

@@ -300,7 +300,7 @@ func TestViewFollowsTheTable(t *testing.T) {
 			case 3:
 				now = now.Add(time.Minute)
 				n.beginInput(now)
-				n.judge.reap()
+				n.judge.Reap()
 			case 4:
 				checkView(t, n)
 			}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/swim/internal/gossip"
+	"serf/swim/internal/judge"
 	"serf/swim/internal/local"
 	"serf/swim/internal/peers"
 	"serf/swim/internal/ping"
@@ -61,4 +62,14 @@ func (c *Config) ping() ping.Config {
 
 func (c *Config) local() local.Config {
 	return local.Config{GossipInterval: c.GossipInterval, RefutationsEqual: c.Variant.RefutationsEqual}
+}
+
+func (c *Config) judge() judge.Config {
+	return judge.Config{
+		ProbeInterval: c.ProbeInterval, ProbeTimeout: c.ProbeTimeout, ToleratedPause: c.ToleratedPause,
+		RestartGrace: c.RestartGrace, GossipToTheDeadTime: c.GossipToTheDeadTime, DeadNodeReclaimTime: c.DeadNodeReclaimTime,
+		SuspicionMult: c.SuspicionMult, SuspicionMaxTimeoutMult: c.SuspicionMaxTimeoutMult,
+		MembersMax: c.MembersMax, NameBytesMax: c.NameBytesMax, Ports: c.ports(), CIDRsAllowed: c.CIDRsAllowed, Admit: c.Admit,
+		VerifyDepartures: c.VerifyDepartures, ChecksSuspects: c.checksSuspects(), NoConfirmations: c.Variant.NoConfirmations,
+	}
 }

@@ -124,7 +124,7 @@ func (n *Node) Stats() Stats {
 	s.Alive, s.Suspect, s.Dead, s.Left = count(Alive), count(Suspect), count(Dead), count(Left)
 	s.Health, s.Strangers = n.health.Score(), n.peers.Selector.Unacked()
 	s.Queued = n.queue.Len()
-	s.Suspicions = len(n.judge.suspicions.byMember)
+	s.Suspicions = n.judge.Load().Suspicions
 	_, s.Serving = n.pings.Len()
 	s.Open = n.streams.Len()
 	return s

@@ -118,7 +118,7 @@ func TestShareOfLargeClusterChecksEarlyDeath(t *testing.T) {
 			handleMessage(t, n, epoch.Add(time.Second), deadOf(name, 1, "m999"))
 		}
 	}
-	checked := len(n.judge.checks.departures)
+	checked := n.judge.Load().DepartureChecks
 	if checked < deaths/8 || checked > deaths*2/5 {
 		t.Errorf("%d of %d deaths are checked, want about a quarter", checked, deaths)
 	}

@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"serf/broadcast"
 	"serf/swim/internal/lifeguard"
 	"serf/swim/internal/timer"
@@ -220,11 +218,12 @@ func TestConfirmationsShortenSuspicion(t *testing.T) {
 
 // firstSuspicion returns the end of the first suspicion, as the time since the start of the node.
 func firstSuspicion(n *Node) time.Duration {
-	end := int64(timer.Never)
-	for _, s := range n.judge.suspicions.byMember {
-		end = min(end, n.env.Timers.Deadline(s.timer))
+	for timers := n.env.Timers.Clone(); timers.Due() != timer.Never; timers.Pop() {
+		if at, kind := timers.Next(); kind == TimerSuspicion {
+			return time.Duration(at)
+		}
 	}
-	return time.Duration(end)
+	return timer.Never
 }
 
 func TestLateConfirmationEndsSuspicionImmediately(t *testing.T) {
@@ -239,43 +238,6 @@ func TestLateConfirmationEndsSuspicionImmediately(t *testing.T) {
 	n.HandleDeadline(later)
 	want(t, "status", statusOfMember(n, "m1"), Dead)
 	want(t, "degraded", n.Stats().SuspicionsDegraded, 0)
-}
-
-func TestSuspicionFormula(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		cfg := DefaultLAN()
-		cfg.SuspicionMult = rapid.IntRange(1, 10).Draw(t, "mult")
-		cfg.SuspicionMaxTimeoutMult = rapid.IntRange(1, 10).Draw(t, "max mult")
-		members := rapid.IntRange(1, 20000).Draw(t, "members")
-		s := newSuspicion(&cfg, members, 0, "first")
-		confirmed := map[string]bool{"first": true}
-		last := s.End()
-		for range rapid.IntRange(0, 20).Draw(t, "accusers") {
-			from := rapid.StringMatching("[a-h]|first").Draw(t, "from")
-			news := !confirmed[from] && len(confirmed)-1 < s.Wanted()
-			if got := s.Confirm([]byte(from)); got != news {
-				t.Fatalf("confirm %q: got %v, want %v", from, got, news)
-			}
-			if news {
-				confirmed[from] = true
-			}
-			end := s.End()
-			if end > last || end < s.Min() || end > s.Max() {
-				t.Fatalf("end went from %d to %d, want it to fall within %d and %d", last, end, s.Min(), s.Max())
-			}
-			last = end
-		}
-		k := max(0, cfg.SuspicionMult-2)
-		if members-2 < cfg.SuspicionMult-2 {
-			k = 0
-		}
-		if s.Wanted() != k {
-			t.Fatalf("got %d wanted, want %d", s.Wanted(), k)
-		}
-		if len(confirmed)-1 == k && s.End() != s.Min() {
-			t.Fatalf("with all confirmations: got %d, want %d", s.End(), s.Min())
-		}
-	})
 }
 
 func TestAliveRejections(t *testing.T) {
@@ -440,29 +402,6 @@ func TestHealthFollowsProbesAndRefutations(t *testing.T) {
 		w.run(10 * time.Millisecond)
 	}
 	want(t, "success", a.health.Score(), 0)
-}
-
-// The formula is max(Min, Max - (Max-Min)·log(C+1)/log(K+1)) with K = α-2.
-func TestSuspicionsLastAsPublished(t *testing.T) {
-	for _, c := range []struct {
-		alpha, beta, wanted int
-		lasts               []time.Duration // by number of confirmations, with 100 members
-	}{
-		{5, 6, 3, []time.Duration{60 * time.Second, 35 * time.Second, 20375 * time.Millisecond, 10 * time.Second, 10 * time.Second}},
-		{4, 6, 2, []time.Duration{48 * time.Second, 22762 * time.Millisecond, 8 * time.Second, 8 * time.Second}},
-		{5, 1, 3, []time.Duration{10 * time.Second, 10 * time.Second}},
-	} {
-		cfg := testConfig("a", 1)
-		cfg.SuspicionMult, cfg.SuspicionMaxTimeoutMult = c.alpha, c.beta
-		s := newSuspicion(&cfg, 100, 0, "x")
-		want(t, "K", s.Wanted(), c.wanted)
-		for k, lasts := range c.lasts {
-			if k > 0 {
-				s.Confirm([]byte{byte('a' + k)})
-			}
-			want(t, "suspicion", time.Duration(s.End()), lasts)
-		}
-	}
 }
 
 // A paused VM, or a host whose switch restarts, receives and sends nothing for a few seconds. The

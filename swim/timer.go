@@ -47,13 +47,13 @@ func (n *Node) fire(kind Timer, key uint32) {
 	case TimerPushPull:
 		n.sync.firePushPull()
 	case TimerReap:
-		n.judge.reap()
+		n.judge.Reap()
 	case TimerProxied:
 		n.pings.FireProxied(key)
 	case TimerPing:
 		n.pings.Fire(key)
 	case TimerSuspicion:
-		n.judge.fireSuspicion(key)
+		n.judge.Fire(key)
 	}
 	n.noteBlocked(kind)
 }

@@ -41,21 +41,13 @@ func TestLateNacksTakeTheWholeTimeout(t *testing.T) {
 	}
 }
 
-func TestNoConfirmationsLeavesSuspicionsAsTheyAre(t *testing.T) {
-	cfg := testConfig("a", 1)
-	cfg.Variant.NoConfirmations = true
-	s := newSuspicion(&cfg, 100, 0, "x")
-	want(t, "confirmation counts", s.Confirm([]byte("y")), false)
-	want(t, "end", s.End(), s.Min())
-}
-
 func TestNoBuddyDoesNotInformSuspect(t *testing.T) {
 	isInformed := func(v Variant) bool {
 		w := newWorld(t)
 		c := w.cluster(2, func(c *Config) { c.Variant, c.GossipInterval, c.PushPullInterval = v, 0, 0 })
 		a, b := c[0], c[1]
 		m, _ := a.Lookup("b")
-		a.judge.suspect(memberOf(a.Node, "b"), failureReport{incarnation: m.Incarnation, from: a.Node.env.NameBytes(), local: true})
+		a.judge.Suspect(memberOf(a.Node, "b"), m.Incarnation)
 		a.queue.Prune(0) // so that only the ping informs the suspect
 		w.run(1500 * time.Millisecond)
 		return b.Stats().Refutations > 0

@@ -12,6 +12,7 @@ import (
 	"serf/sim/testutil"
 	"serf/swim/internal/lifeguard"
 	"serf/swim/internal/schedule"
+	"serf/swim/internal/timer"
 	"serf/swim/internal/wire"
 )
 
@@ -188,7 +189,7 @@ func runTransitions(t *testing.T, c *transitionCase) transitionResult {
 	r.Known, r.State, r.Incarnation = true, m.Status.String(), m.Incarnation
 	r.Addr, r.Port = m.Info.Addr.Addr().Unmap().String(), m.Info.Addr.Port()
 	r.Meta, r.Vsn = hex.EncodeToString(m.Info.Meta), hex.EncodeToString(m.Info.Versions[:])
-	_, r.Suspicion = n.judge.suspicions.byMember[member]
+	r.Suspicion = n.judge.SuspectedAt(member) != timer.Never
 	return r
 }
 

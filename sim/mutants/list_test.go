@@ -21,8 +21,8 @@ func TestEachMutantMatchesTheSource(t *testing.T) {
 
 func TestMutantWithoutMatchIsReported(t *testing.T) {
 	for _, m := range []mutant{
-		{what: "missing", file: "swim/dead.go", old: "no such code", new: "x"},
-		{what: "not in a function", file: "swim/dead.go", old: "package swim", new: "package other"},
+		{what: "missing", file: "swim/node.go", old: "no such code", new: "x"},
+		{what: "not in a function", file: "swim/node.go", old: "package swim", new: "package other"},
 	} {
 		if _, err := plant("../..", t.TempDir(), []mutant{m}); err == nil {
 			t.Errorf("%s: no error", m.what)

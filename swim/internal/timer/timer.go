@@ -4,7 +4,10 @@
 // Times are nanoseconds since the start of the node.
 package timer
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 const (
 	// Never is the deadline of a timer that is not armed.
@@ -81,6 +84,11 @@ func NewSet() Set {
 		t.single[k] = Never
 	}
 	return t
+}
+
+// Clone returns a copy of t, from which timers can be popped to list them.
+func (t *Set) Clone() Set {
+	return Set{t.single, slices.Clone(t.heap), slices.Clone(t.keyed), slices.Clone(t.free), t.seq}
 }
 
 // Arm sets the single timer k, which may already be armed.

@@ -1,31 +1,17 @@
-package swim
+package judge
 
 import (
 	"bytes"
 	"fmt"
 	"net/netip"
 
+	"serf/swim/internal/effect"
 	"serf/swim/internal/env"
-	"serf/swim/internal/gossip"
-	"serf/swim/internal/local"
 	"serf/swim/internal/ping"
 	"serf/swim/internal/table"
 	"serf/swim/internal/timer"
 	"serf/swim/internal/wire"
 )
-
-// judge is the role that decides whether other members are alive, suspect, dead or left. It applies
-// the messages about them (alive.go, suspicion.go, dead.go), and has doubtful ones checked first.
-type judge struct {
-	*shared
-	send      *gossip.Sender
-	pings     *ping.Pinger
-	announcer *local.Announcer
-
-	checks     checks
-	suspicions suspicions
-	reapedAt   int64 // time of the last reap
-}
 
 // aliveClaim is the content of an alive message, or of an alive member in a push/pull. Its bytes
 // may be part of a packet.
@@ -34,13 +20,14 @@ type aliveClaim struct {
 	incarnation uint32
 	addr        netip.AddrPort
 	meta        []byte
-	versions    Versions
+	versions    table.Versions
 	quiet       bool // apply without a broadcast
 	verified    bool // the member was pinged, see claimCheck
 }
 
-func (j *judge) onAlive(from netip.AddrPort, b []byte) error {
-	m, err := DecodeAlive(b)
+// OnAlive handles an alive message.
+func (j *Judge) OnAlive(from netip.AddrPort, b []byte) error {
+	m, err := wire.DecodeAlive(b)
 	if err != nil {
 		return j.env.Malformed(err)
 	}
@@ -49,8 +36,8 @@ func (j *judge) onAlive(from netip.AddrPort, b []byte) error {
 		return fmt.Errorf("swim: alive: %w (%s from %s)", ErrNotAllowed, m.Addr.Addr(), from.Addr())
 	}
 	c := aliveClaim{
-		incarnation: m.Incarnation, addr: j.cfg.ports().Received(m.Addr), meta: m.Meta,
-		versions: ParseVersions(m.Versions),
+		incarnation: m.Incarnation, addr: j.cfg.Ports.Received(m.Addr), meta: m.Meta,
+		versions: wire.ParseVersions(m.Versions),
 	}
 	member, ok := j.table.FindBytes(m.Node)
 	if ok {
@@ -63,7 +50,7 @@ func (j *judge) onAlive(from netip.AddrPort, b []byte) error {
 }
 
 // alive applies c if it is new. member is the index of its name if ok is true.
-func (j *judge) alive(member uint32, ok bool, c *aliveClaim) {
+func (j *Judge) alive(member uint32, ok bool, c *aliveClaim) {
 	var r table.Record
 	if ok {
 		r = j.table.Get(member)
@@ -78,7 +65,7 @@ func (j *judge) alive(member uint32, ok bool, c *aliveClaim) {
 		j.env.Out.ReportRejected(ErrIncarnationJump, "alive", c.name)
 	case !r.Known():
 		j.aliveUnknown(c)
-	case !SameAddr(j.table.Info(r).Addr, c.addr) && !(isSelf && j.announcer.IsFormer(c.addr)):
+	case !table.SameAddr(j.table.Info(r).Addr, c.addr) && !(isSelf && j.announcer.IsFormer(c.addr)):
 		j.aliveOtherAddr(member, r, c)
 	case c.incarnation < r.Incarnation() || !isSelf && c.incarnation == r.Incarnation():
 		j.env.Stats.AliveOldIncarnation++
@@ -92,18 +79,18 @@ func (j *judge) alive(member uint32, ok bool, c *aliveClaim) {
 
 // aliveSelf handles an alive message about the local member. It refutes the message unless it is
 // identical to the last announcement.
-func (j *judge) aliveSelf(r table.Record, c *aliveClaim) {
+func (j *Judge) aliveSelf(r table.Record, c *aliveClaim) {
 	info := j.table.Info(r)
-	if c.incarnation == r.Incarnation() && SameAddr(c.addr, info.Addr) &&
+	if c.incarnation == r.Incarnation() && table.SameAddr(c.addr, info.Addr) &&
 		bytes.Equal(c.meta, info.Meta) && c.versions == info.Versions {
 		j.env.Stats.AliveSelfSame++
 		return
 	}
-	j.announcer.Refute(c.incarnation, TypeAlive, c.name)
+	j.announcer.Refute(c.incarnation, wire.TypeAlive, c.name)
 }
 
 // wellFormed rejects, counts and reports claims with invalid fields.
-func (j *judge) wellFormed(c *aliveClaim) bool {
+func (j *Judge) wellFormed(c *aliveClaim) bool {
 	switch {
 	case c.name == "" || len(c.name) > j.cfg.NameBytesMax:
 		j.env.Stats.AliveName++
@@ -111,12 +98,12 @@ func (j *judge) wellFormed(c *aliveClaim) bool {
 	case !c.versions.Valid():
 		j.env.Stats.AliveVersions++
 		j.env.Out.ReportRejected(ErrVersions, "alive", c.name)
-	case len(c.meta) > MetaBytesMax:
+	case len(c.meta) > wire.MetaBytesMax:
 		j.env.Stats.AliveMeta++
 		j.env.Out.ReportRejected(ErrMeta, "alive", c.name)
 	case !c.addr.Addr().IsValid():
 		j.env.Stats.AliveAddress++
-		j.env.Out.ReportRejected(ErrAddress, "alive", c.name)
+		j.env.Out.ReportRejected(wire.ErrAddress, "alive", c.name)
 	default:
 		return true
 	}
@@ -124,7 +111,7 @@ func (j *judge) wellFormed(c *aliveClaim) bool {
 }
 
 // admit asks the application whether it accepts the member.
-func (j *judge) admit(c *aliveClaim) bool {
+func (j *Judge) admit(c *aliveClaim) bool {
 	if j.cfg.Admit == nil {
 		return true
 	}
@@ -137,7 +124,7 @@ func (j *judge) admit(c *aliveClaim) bool {
 }
 
 // admitAddr is like admit, but also checks a new address.
-func (j *judge) admitAddr(c *aliveClaim) bool {
+func (j *Judge) admitAddr(c *aliveClaim) bool {
 	if !j.admit(c) {
 		return false
 	}
@@ -150,13 +137,13 @@ func (j *judge) admitAddr(c *aliveClaim) bool {
 }
 
 // info returns the claim as an Info with its own memory.
-func (c *aliveClaim) info() *Info {
-	return &Info{Name: c.name, Addr: c.addr, Meta: bytes.Clone(c.meta), Versions: c.versions}
+func (c *aliveClaim) info() *table.Info {
+	return &table.Info{Name: c.name, Addr: c.addr, Meta: bytes.Clone(c.meta), Versions: c.versions}
 }
 
 // aliveUnknown adds a new member to the table. Incarnation 0 is never alive: it leaves a dead
 // placeholder, as in memberlist.
-func (j *judge) aliveUnknown(c *aliveClaim) {
+func (j *Judge) aliveUnknown(c *aliveClaim) {
 	if !j.admitAddr(c) {
 		return
 	}
@@ -169,7 +156,7 @@ func (j *judge) aliveUnknown(c *aliveClaim) {
 		return
 	}
 	if c.incarnation == 0 {
-		j.peers.Departed.Note(j.store(c, Dead), timer.LongAgo)
+		j.peers.Departed.Note(j.store(c, table.Dead), timer.LongAgo)
 		j.env.Stats.AliveOldIncarnation++
 		return
 	}
@@ -177,24 +164,24 @@ func (j *judge) aliveUnknown(c *aliveClaim) {
 }
 
 // store adds or replaces the member of a claim, and returns its index.
-func (j *judge) store(c *aliveClaim, s Status) uint32 {
-	member, old := j.table.Put(&Info{Name: c.name, Addr: c.addr, Meta: c.meta, Versions: c.versions}, s, c.incarnation)
+func (j *Judge) store(c *aliveClaim, s table.Status) uint32 {
+	member, old := j.table.Put(&table.Info{Name: c.name, Addr: c.addr, Meta: c.meta, Versions: c.versions}, s, c.incarnation)
 	j.peers.NoteChange(member, old)
 	return member
 }
 
-func (j *judge) setStatus(member uint32, s Status, incarnation uint32) {
+func (j *Judge) setStatus(member uint32, s table.Status, incarnation uint32) {
 	j.peers.NoteChange(member, j.table.SetStatus(member, s, incarnation))
 }
 
 // makeRoom reports whether the table has room for another member. It reaps departed members of a
 // full table, but at most once per reapPause, so that a flood of names causes little work.
-func (j *judge) makeRoom() bool {
+func (j *Judge) makeRoom() bool {
 	if j.table.Len() < j.cfg.MembersMax {
 		return true
 	}
 	if j.peers.Departed.Len() > 0 && j.env.Now()-j.reapedAt > reapPause {
-		j.reap()
+		j.Reap()
 	}
 	return j.table.Len() < j.cfg.MembersMax
 }
@@ -202,7 +189,7 @@ func (j *judge) makeRoom() bool {
 // aliveOtherAddr handles a claim to a known name from another address. The name of a member that
 // left is free immediately, that of a dead one after Config.DeadNodeReclaimTime, for any
 // incarnation. Any other claim is a name conflict.
-func (j *judge) aliveOtherAddr(member uint32, r table.Record, c *aliveClaim) {
+func (j *Judge) aliveOtherAddr(member uint32, r table.Record, c *aliveClaim) {
 	if !j.admitAddr(c) {
 		return
 	}
@@ -211,23 +198,23 @@ func (j *judge) aliveOtherAddr(member uint32, r table.Record, c *aliveClaim) {
 		j.env.Stats.AliveConflict++
 		other := c.info()
 		j.checks.noteRejected(other, c.incarnation)
-		j.env.Out.Event(Event{Kind: EventConflict, Status: r.Status(), Info: existing, Other: other})
+		j.env.Out.Event(effect.Event{Kind: effect.EventConflict, Status: r.Status(), Info: existing, Other: other})
 		if s := j.suspicions.byMember[member]; s != nil {
 			s.moved = true
 		}
 		j.doubtMember(member, doubtMoved)
 		return
 	}
-	j.env.Out.Event(Event{Kind: EventReclaimed, Info: existing, Other: c.info()})
+	j.env.Out.Event(effect.Event{Kind: effect.EventReclaimed, Info: existing, Other: c.info()})
 	j.aliveKnown(member, r, c)
 }
 
 // reclaimable reports whether the name of a member may be taken by another address.
-func (j *judge) reclaimable(member uint32, r table.Record) bool {
+func (j *Judge) reclaimable(member uint32, r table.Record) bool {
 	switch r.Status() {
-	case Left:
+	case table.Left:
 		return true
-	case Dead:
+	case table.Dead:
 		reclaim := int64(j.cfg.DeadNodeReclaimTime)
 		return reclaim > 0 && j.env.Now()-j.peers.Departed.Since(member) > reclaim
 	}
@@ -235,8 +222,8 @@ func (j *judge) reclaimable(member uint32, r table.Record) bool {
 }
 
 // aliveKnown applies a claim about a known member.
-func (j *judge) aliveKnown(member uint32, r table.Record, c *aliveClaim) {
-	if r.Status() == Suspect {
+func (j *Judge) aliveKnown(member uint32, r table.Record, c *aliveClaim) {
+	if r.Status() == table.Suspect {
 		j.cancelSuspicion(member)
 	}
 	j.applyAlive(c, r)
@@ -244,41 +231,41 @@ func (j *judge) aliveKnown(member uint32, r table.Record, c *aliveClaim) {
 
 // applyAlive marks the member alive, broadcasts the claim and reports what has changed since r,
 // which is zero for a new member.
-func (j *judge) applyAlive(c *aliveClaim, r table.Record) {
-	var was *Info
+func (j *Judge) applyAlive(c *aliveClaim, r table.Record) {
+	var was *table.Info
 	if r.Known() {
 		was = j.table.Info(r)
 	}
-	member := j.store(c, Alive)
+	member := j.store(c, table.Alive)
 	j.peers.Departed.Forget(member)
 	j.checks.reaped.remove(c.name)
 	j.env.Stats.AliveApplied++
 	is := j.table.InfoOf(member)
-	if claim, ok := j.checks.rejected.get(is.Name); ok && SameAddr(claim.info.Addr, is.Addr) {
+	if claim, ok := j.checks.rejected.get(is.Name); ok && table.SameAddr(claim.info.Addr, is.Addr) {
 		j.checks.rejected.remove(is.Name)
 	}
-	if was != nil && !SameAddr(was.Addr, is.Addr) {
+	if was != nil && !table.SameAddr(was.Addr, is.Addr) {
 		j.peers.Contacts.Forget(member)
 		j.peers.Selector.Reset(member)
 	}
-	if was == nil || !SameAddr(was.Addr, is.Addr) {
+	if was == nil || !table.SameAddr(was.Addr, is.Addr) {
 		j.peers.Ports.Reset(member)
 	}
 	if c.quiet {
 		j.env.Stats.AliveHeld++
 	} else {
-		j.send.RelayAlive(is, c.incarnation, r.Status() == Suspect || r.Status() == Dead)
+		j.send.RelayAlive(is, c.incarnation, r.Status() == table.Suspect || r.Status() == table.Dead)
 	}
 	switch {
-	case was == nil || r.Status() >= Dead:
-		j.env.Out.Event(Event{Kind: EventJoin, Info: is})
+	case was == nil || r.Status() >= table.Dead:
+		j.env.Out.Event(effect.Event{Kind: effect.EventJoin, Info: is})
 		if !c.quiet {
 			j.schedule.NoteJoin(j.env.Now())
 		}
 	case !bytes.Equal(was.Meta, is.Meta):
-		j.env.Out.Event(Event{Kind: EventUpdate, Info: is})
+		j.env.Out.Event(effect.Event{Kind: effect.EventUpdate, Info: is})
 	case was.Versions != is.Versions:
-		j.env.Out.Event(Event{Kind: EventVersions, Info: is})
+		j.env.Out.Event(effect.Event{Kind: effect.EventVersions, Info: is})
 	}
 }
 
@@ -321,7 +308,7 @@ type departure struct {
 
 // rejectedClaim is a claim that was rejected because the member is alive at another address.
 type rejectedClaim struct {
-	info        *Info
+	info        *table.Info
 	incarnation uint32
 }
 
@@ -356,16 +343,16 @@ type claimant struct {
 
 // claimCheck verifies an alive message about a departed member.
 type claimCheck struct {
-	judge    *judge
+	judge    *Judge
 	claim    aliveClaim // has its own memory
-	info     *Info
+	info     *table.Info
 	departed departure
 	tries    int
 }
 
 // startClaimCheck verifies a claim to the name of a departed member. It returns false if that is
 // disabled or too many checks are open.
-func (j *judge) startClaimCheck(info *Info, incarnation uint32, quiet bool, d departure) bool {
+func (j *Judge) startClaimCheck(info *table.Info, incarnation uint32, quiet bool, d departure) bool {
 	who := claimant{info.Name, wire.Unmap(info.Addr)}
 	switch {
 	case !j.cfg.VerifyDepartures:
@@ -389,7 +376,7 @@ func (j *judge) startClaimCheck(info *Info, incarnation uint32, quiet bool, d de
 
 // needsClaimCheck reports whether c may be older than the departure of the member and is being
 // verified.
-func (j *judge) needsClaimCheck(c *aliveClaim, d departure) bool {
+func (j *Judge) needsClaimCheck(c *aliveClaim, d departure) bool {
 	return !c.verified && c.incarnation <= d.incarnation &&
 		j.startClaimCheck(c.info(), c.incarnation, c.quiet, d)
 }
@@ -400,7 +387,7 @@ func (q *claimCheck) start() {
 }
 
 func (q *claimCheck) AppendReport(dst []byte) []byte {
-	return AppendDead(dst, &DeadMessage{Incarnation: q.departed.incarnation, Node: []byte(q.info.Name), From: q.judge.env.NameBytes()})
+	return wire.AppendDead(dst, &wire.DeadMessage{Incarnation: q.departed.incarnation, Node: []byte(q.info.Name), From: q.judge.env.NameBytes()})
 }
 
 // isProven reports whether c shows that the claimant is alive. A member that left may still respond
@@ -422,7 +409,7 @@ func (q *claimCheck) Conclude(c *ping.Check) {
 		q.tries = 0
 	}
 	m, known := j.table.Lookup(q.info.Name)
-	if refuted := known && m.Status <= Suspect; !q.isProven(c) && !refuted && q.tries < claimCheckTries {
+	if refuted := known && m.Status <= table.Suspect; !q.isProven(c) && !refuted && q.tries < claimCheckTries {
 		q.start()
 		return
 	}
@@ -435,13 +422,13 @@ func (q *claimCheck) Conclude(c *ping.Check) {
 }
 
 // noteRejected stores a rejected claim until the member with that name departs.
-func (c *checks) noteRejected(info *Info, incarnation uint32) {
+func (c *checks) noteRejected(info *table.Info, incarnation uint32) {
 	c.rejected.put(info.Name, rejectedClaim{info, incarnation}, rejectedMax)
 }
 
 // checkRejected pings a member whose claim was rejected, because the member that had the name has
 // departed.
-func (j *judge) checkRejected(name string, d departure) {
+func (j *Judge) checkRejected(name string, d departure) {
 	if r, ok := j.checks.rejected.get(name); ok && (d.left || j.cfg.DeadNodeReclaimTime > 0) {
 		j.startClaimCheck(r.info, r.incarnation, false, d)
 	}

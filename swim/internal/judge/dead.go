@@ -1,4 +1,4 @@
-package swim
+package judge
 
 import (
 	"bytes"
@@ -6,14 +6,17 @@ import (
 	"time"
 
 	"serf/broadcast"
+	"serf/swim/internal/effect"
 	"serf/swim/internal/env"
 	"serf/swim/internal/ping"
 	"serf/swim/internal/table"
+	"serf/swim/internal/timer"
+	"serf/swim/internal/wire"
 )
 
-// onDead handles a dead message. A leave from the member itself needs no departure check.
-func (j *judge) onDead(from netip.AddrPort, b []byte) error {
-	m, err := DecodeDead(b)
+// OnDead handles a dead message. A leave from the member itself needs no departure check.
+func (j *Judge) OnDead(from netip.AddrPort, b []byte) error {
+	m, err := wire.DecodeDead(b)
 	if err != nil {
 		return j.env.Malformed(err)
 	}
@@ -23,14 +26,14 @@ func (j *judge) onDead(from netip.AddrPort, b []byte) error {
 		return nil
 	}
 	r := j.table.Get(member)
-	verified := r.Known() && bytes.Equal(m.From, m.Node) && SameAddr(j.table.Info(r).Addr, from)
+	verified := r.Known() && bytes.Equal(m.From, m.Node) && table.SameAddr(j.table.Info(r).Addr, from)
 	j.announcer.Correct(from, member, m.Incarnation)
 	j.dead(member, failureReport{incarnation: m.Incarnation, from: m.From, verified: verified})
 	return nil
 }
 
 // dead applies a dead message to a member. If the sender is the member itself, the member leaves.
-func (j *judge) dead(member uint32, a failureReport) {
+func (j *Judge) dead(member uint32, a failureReport) {
 	r := j.table.Get(member)
 	switch {
 	case !r.Known():
@@ -38,10 +41,10 @@ func (j *judge) dead(member uint32, a failureReport) {
 	case a.incarnation < r.Incarnation():
 		j.env.Stats.DeadOldIncarnation++
 	case !j.isPlausible(member, r, &a):
-	case r.Status() == Dead || r.Status() == Left:
+	case r.Status() == table.Dead || r.Status() == table.Left:
 		j.env.Stats.DeadRepeated++
 	case member == j.table.Self() && !j.env.IsLeaving():
-		j.announcer.Refute(a.incarnation, TypeDead, string(a.from))
+		j.announcer.Refute(a.incarnation, wire.TypeDead, string(a.from))
 	case j.needsDepartureCheck(member, r, a):
 	case j.toleratesPause(member, a):
 	default:
@@ -50,13 +53,13 @@ func (j *judge) dead(member uint32, a failureReport) {
 }
 
 // markDeparted marks an alive or suspect member dead or left and broadcasts this.
-func (j *judge) markDeparted(member uint32, r table.Record, a failureReport) {
+func (j *Judge) markDeparted(member uint32, r table.Record, a failureReport) {
 	info := j.table.Info(r)
 	isSelf := member == j.table.Self()
 	id := j.broadcastDead(member, a)
-	status, verdict := Left, (*Verdict)(nil)
+	status, verdict := table.Left, (*effect.Verdict)(nil)
 	if string(a.from) != info.Name {
-		status, verdict = Dead, j.verdict(member, a)
+		status, verdict = table.Dead, j.verdict(member, a)
 	}
 	if _, ok := j.suspicions.byMember[member]; ok {
 		j.cancelSuspicion(member)
@@ -68,63 +71,63 @@ func (j *judge) markDeparted(member uint32, r table.Record, a failureReport) {
 	j.setStatus(member, status, a.incarnation)
 	j.shortenSuspicions()
 	j.env.Stats.DeadApplied++
-	j.env.Out.Event(Event{Kind: EventLeave, Info: info, Left: status == Left, Verdict: verdict})
+	j.env.Out.Event(effect.Event{Kind: effect.EventLeave, Info: info, Left: status == table.Left, Verdict: verdict})
 	if !isSelf {
-		j.checkRejected(info.Name, departure{incarnation: a.incarnation, left: status == Left})
+		j.checkRejected(info.Name, departure{incarnation: a.incarnation, left: status == table.Left})
 	}
 }
 
 // broadcastDead forwards a dead message with its original sender.
-func (j *judge) broadcastDead(member uint32, a failureReport) broadcast.ID {
+func (j *Judge) broadcastDead(member uint32, a failureReport) broadcast.ID {
 	name := j.table.Name(member)
-	m := DeadMessage{Incarnation: a.incarnation, Node: []byte(name), From: a.from}
-	j.scratch.message = AppendDead(j.scratch.message[:0], &m)
-	return j.send.Push(name, j.scratch.message, member == j.table.Self())
+	m := wire.DeadMessage{Incarnation: a.incarnation, Node: []byte(name), From: a.from}
+	j.message = wire.AppendDead(j.message[:0], &m)
+	return j.send.Push(name, j.message, member == j.table.Self())
 }
 
 // reapPause is the minimum time between two searches of a full table.
 const reapPause = int64(time.Second)
 
-// armReap arms the timer that reaps departed members if there are no probes. Otherwise members are
+// ArmReap arms the timer that reaps departed members if there are no probes. Otherwise members are
 // reaped between probe rounds.
-func (j *judge) armReap() {
-	if j.env.Timers.Armed(TimerReap) || j.table.Count(Dead)+j.table.Count(Left) == 0 ||
+func (j *Judge) ArmReap() {
+	if j.env.Timers.Armed(timer.Reap) || j.table.Count(table.Dead)+j.table.Count(table.Left) == 0 ||
 		j.cfg.ProbeInterval > 0 && j.table.Others() > 0 {
 		return
 	}
 	if j.peers.Departed.Len() == 1 && j.env.IsLeaving() { // the local member is never reaped
 		return
 	}
-	j.env.Timers.Arm(TimerReap, j.env.Now()+max(int64(j.cfg.GossipToTheDeadTime), reapPause))
+	j.env.Timers.Arm(timer.Reap, j.env.Now()+max(int64(j.cfg.GossipToTheDeadTime), reapPause))
 }
 
-// reap removes members that have been dead or left for longer than Config.GossipToTheDeadTime. The
+// Reap removes members that have been dead or left for longer than Config.GossipToTheDeadTime. The
 // local member is never removed.
-func (j *judge) reap() {
+func (j *Judge) Reap() {
 	j.reapedAt = j.env.Now()
 	if j.peers.Departed.Len() == 0 {
 		return
 	}
 	for member := range j.table.Cap() {
 		r := j.table.Get(member)
-		if r.Status() < Dead || member == j.table.Self() ||
+		if r.Status() < table.Dead || member == j.table.Self() ||
 			j.env.Now()-j.peers.Departed.Since(member) <= int64(j.cfg.GossipToTheDeadTime) {
 			continue
 		}
 		info := j.table.Info(r)
-		d := departure{incarnation: r.Incarnation(), left: r.Status() == Left}
+		d := departure{incarnation: r.Incarnation(), left: r.Status() == table.Left}
 		j.checks.reaped.put(info.Name, d, departuresMax)
 		j.peers.Departed.Forget(member)
 		j.peers.Contacts.Forget(member)
 		j.peers.NoteChange(member, j.table.Remove(member))
 		j.env.Stats.Reaped++
-		j.env.Out.Event(Event{Kind: EventReaped, Info: info})
+		j.env.Out.Event(effect.Event{Kind: effect.EventReaped, Info: info})
 	}
 }
 
 // verdict returns the grounds on which the report a makes a member dead.
-func (j *judge) verdict(member uint32, a failureReport) *Verdict {
-	v := &Verdict{Checked: a.local || a.verified, Refusing: j.peers.Ports.IsRefusing(member)}
+func (j *Judge) verdict(member uint32, a failureReport) *effect.Verdict {
+	v := &effect.Verdict{Checked: a.local || a.verified, Refusing: j.peers.Ports.IsRefusing(member)}
 	s, start := a.expired, j.env.Now()
 	if s == nil {
 		s = j.suspicions.byMember[member]
@@ -173,7 +176,7 @@ var doubtChecks = [...]int{doubtLeave: 1, doubtDeath: 2, doubtEarly: 4, doubtMis
 
 // departureCheck verifies a sign that a member has departed.
 type departureCheck struct {
-	judge       *judge
+	judge       *Judge
 	member      uint32
 	incarnation uint32
 	name, from  []byte // of the dead message; from is a copy
@@ -185,8 +188,8 @@ type departureCheck struct {
 // case if the member was in contact with this node recently, or is reported dead early or without
 // having been suspect here. The sender may then be the only one that suspected it, for example
 // because its own network fails.
-func (j *judge) needsDepartureCheck(member uint32, r table.Record, a failureReport) bool {
-	if a.local || a.verified || !j.cfg.VerifyDepartures || member == j.table.Self() || r.Status() > Suspect {
+func (j *Judge) needsDepartureCheck(member uint32, r table.Record, a failureReport) bool {
+	if a.local || a.verified || !j.cfg.VerifyDepartures || member == j.table.Self() || r.Status() > table.Suspect {
 		return false
 	}
 	why := doubtDeath
@@ -196,7 +199,7 @@ func (j *judge) needsDepartureCheck(member uint32, r table.Record, a failureRepo
 	case j.isEarlyDeath(member):
 		why = doubtEarly
 	}
-	sudden := why == doubtDeath && r.Status() == Alive
+	sudden := why == doubtDeath && r.Status() == table.Alive
 	if why != doubtEarly && !sudden && !j.recentContact(member) {
 		return false
 	}
@@ -212,7 +215,7 @@ func (j *judge) needsDepartureCheck(member uint32, r table.Record, a failureRepo
 
 // checkDeparture starts a departure check, or adds the report to the one in progress. It returns
 // false if there is no room.
-func (j *judge) checkDeparture(member uint32, why doubt, a failureReport) bool {
+func (j *Judge) checkDeparture(member uint32, why doubt, a failureReport) bool {
 	if d := j.checks.departures[member]; d != nil {
 		j.env.Stats.DeparturesRepeated++
 		if d.doubt >= doubtMissing && why < doubtMissing { // a message says more than a table
@@ -235,9 +238,9 @@ func (j *judge) checkDeparture(member uint32, why doubt, a failureReport) bool {
 
 // doubtMember checks another member that is alive or suspect here, because of a sign other than a
 // dead message. It returns false if there is no room.
-func (j *judge) doubtMember(member uint32, why doubt) bool {
+func (j *Judge) doubtMember(member uint32, why doubt) bool {
 	r := j.table.Get(member)
-	if !j.cfg.VerifyDepartures || !r.Known() || r.Status() > Suspect || member == j.table.Self() {
+	if !j.cfg.VerifyDepartures || !r.Known() || r.Status() > table.Suspect || member == j.table.Self() {
 		return true
 	}
 	return j.checkDeparture(member, why, failureReport{incarnation: r.Incarnation(), from: j.env.NameBytes()})
@@ -246,7 +249,7 @@ func (j *judge) doubtMember(member uint32, why doubt) bool {
 // isEarlyDeath reports whether a death of a suspect was reported before the suspicion could have
 // ended anywhere, because the suspect refused connections. The suspicion may have started an eighth
 // of its minimum earlier at other members.
-func (j *judge) isEarlyDeath(member uint32) bool {
+func (j *Judge) isEarlyDeath(member uint32) bool {
 	s := j.suspicions.byMember[member]
 	return s != nil && j.cfg.RestartGrace > 0 && (j.env.Now()-s.Start() < s.Min()*7/8 || j.mayBePaused(s))
 }
@@ -254,7 +257,7 @@ func (j *judge) isEarlyDeath(member uint32) bool {
 // awaitsRefutation reports whether this node forwards the report of an early death without a check,
 // and waits one probe interval for a refutation. In a large cluster, only about earlyCheckers
 // random members check the death.
-func (j *judge) awaitsRefutation(member uint32, a failureReport) bool {
+func (j *Judge) awaitsRefutation(member uint32, a failureReport) bool {
 	s := j.suspicions.byMember[member]
 	if s.reported {
 		j.env.Stats.DeparturesRepeated++
@@ -271,12 +274,12 @@ func (j *judge) awaitsRefutation(member uint32, a failureReport) bool {
 }
 
 // limitSuspicion lets a suspicion expire at the given time at the latest.
-func (j *judge) limitSuspicion(s *suspicion, end int64) {
+func (j *Judge) limitSuspicion(s *suspicion, end int64) {
 	s.Limit(end)
 	j.env.Timers.Move(s.timer, max(j.env.Now(), s.End()))
 }
 
-func (d *departureCheck) start(info *Info) {
+func (d *departureCheck) start(info *table.Info) {
 	d.judge.pings.Start(d.member, info, d, int64(d.judge.cfg.ProbeTimeout), d.trustsRefusal())
 }
 
@@ -293,7 +296,7 @@ func (d *departureCheck) AppendReport(dst []byte) []byte {
 	if d.doubt >= doubtMissing {
 		return dst
 	}
-	return AppendDead(dst, &DeadMessage{Incarnation: d.incarnation, Node: d.name, From: d.from})
+	return wire.AppendDead(dst, &wire.DeadMessage{Incarnation: d.incarnation, Node: d.name, From: d.from})
 }
 
 // Deadline ends the check of a member that responds. A member that leaves also responds, but does
@@ -303,7 +306,7 @@ func (d *departureCheck) Deadline(c *ping.Check) int64 {
 	switch {
 	case c.Answered() && d.doubt != doubtLeave:
 		return d.judge.env.Now()
-	case c.RefusedAt() != 0 && d.trustsRefusal() && d.judge.table.Get(d.member).Status() == Suspect:
+	case c.RefusedAt() != 0 && d.trustsRefusal() && d.judge.table.Get(d.member).Status() == table.Suspect:
 		return min(c.End(), 2*c.RefusedAt()-c.Start()+refusedAckSlack)
 	}
 	return c.End()
@@ -313,7 +316,7 @@ func (d *departureCheck) Deadline(c *ping.Check) int64 {
 func (d *departureCheck) Conclude(c *ping.Check) {
 	j := d.judge
 	r := j.table.Get(d.member)
-	present := j.table.IsAt(d.member, c.Info()) && r.Status() <= Suspect
+	present := j.table.IsAt(d.member, c.Info()) && r.Status() <= table.Suspect
 	denied := c.Answered() && d.doubt != doubtLeave || d.incarnation < r.Incarnation()
 	refused := c.RefusedAt() != 0 && d.trustsRefusal()
 	if d.silent++; j.peers.Absence.StalledUntil() > c.Start() { // the ack may be lost
@@ -332,7 +335,7 @@ func (d *departureCheck) Conclude(c *ping.Check) {
 	default:
 		d.apply(refused)
 	}
-	j.checkUnconfirmed()
+	j.CheckUnconfirmed()
 }
 
 // apply handles a member that has not answered. Silence proves neither an early death nor a move.
@@ -357,13 +360,13 @@ func (d *departureCheck) apply(refused bool) {
 // recentContact reports whether a member sent a packet within the minimum suspicion timeout. Other
 // members cannot have suspected a failed member and declared it dead in that time, so checks do not
 // delay the detection of real failures.
-func (j *judge) recentContact(member uint32) bool {
+func (j *Judge) recentContact(member uint32) bool {
 	least := j.cfg.suspicionMin(j.table.Len())
 	return j.env.Now()-j.peers.Contacts.Last(member) <= int64(least)
 }
 
-// checkUnconfirmed checks the members that a push/pull has not confirmed, as far as there is room.
-func (j *judge) checkUnconfirmed() {
+// CheckUnconfirmed checks the members that a push/pull has not confirmed, as far as there is room.
+func (j *Judge) CheckUnconfirmed() {
 	for member := range j.peers.Absence.Unchecked {
 		if !j.doubtMember(member, doubtMissing) {
 			return

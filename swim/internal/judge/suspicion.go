@@ -1,4 +1,4 @@
-package swim
+package judge
 
 import (
 	"maps"
@@ -7,11 +7,13 @@ import (
 	"slices"
 	"time"
 
+	"serf/swim/internal/effect"
 	"serf/swim/internal/env"
 	"serf/swim/internal/lifeguard"
 	"serf/swim/internal/ping"
 	"serf/swim/internal/table"
 	"serf/swim/internal/timer"
+	"serf/swim/internal/wire"
 )
 
 // suspicions are the suspicions in progress.
@@ -53,8 +55,9 @@ func isIncarnationJump(known, incarnation uint32) bool {
 		uint64(incarnation) > uint64(max(known, 1<<31))+incarnationJumpMax
 }
 
-func (j *judge) onSuspect(from netip.AddrPort, b []byte) error {
-	m, err := DecodeSuspect(b)
+// OnSuspect handles a suspect message.
+func (j *Judge) OnSuspect(from netip.AddrPort, b []byte) error {
+	m, err := wire.DecodeSuspect(b)
 	if err != nil {
 		return j.env.Malformed(err)
 	}
@@ -69,7 +72,7 @@ func (j *judge) onSuspect(from netip.AddrPort, b []byte) error {
 }
 
 // suspect applies a suspect message to a member.
-func (j *judge) suspect(member uint32, a failureReport) {
+func (j *Judge) suspect(member uint32, a failureReport) {
 	r := j.table.Get(member)
 	switch {
 	case !r.Known():
@@ -77,17 +80,17 @@ func (j *judge) suspect(member uint32, a failureReport) {
 	case a.incarnation < r.Incarnation():
 		j.env.Stats.SuspectOldIncarnation++
 	case !j.isPlausible(member, r, &a):
-	case r.Status() == Suspect:
+	case r.Status() == table.Suspect:
 		j.confirm(member, a)
 		if s := j.suspicions.byMember[member]; a.local && s.check == nil {
 			j.startSuspectCheck(member, s, 0)
 		}
-	case r.Status() != Alive:
+	case r.Status() != table.Alive:
 		j.env.Stats.SuspectNotAlive++
 	case member == j.table.Self():
-		j.announcer.Refute(a.incarnation, TypeSuspect, string(a.from))
+		j.announcer.Refute(a.incarnation, wire.TypeSuspect, string(a.from))
 	default:
-		j.setStatus(member, Suspect, a.incarnation)
+		j.setStatus(member, table.Suspect, a.incarnation)
 		j.env.Stats.SuspectApplied++
 		j.broadcastSuspect(member, a)
 		j.startSuspicion(member, a)
@@ -98,7 +101,7 @@ func (j *judge) suspect(member uint32, a failureReport) {
 // messages from a sender whose name is too long, and those with the largest incarnation, which
 // cannot be refuted. It also rejects incarnations far above the known one, unless the message is
 // about the local member, which can refute it.
-func (j *judge) isPlausible(member uint32, r table.Record, a *failureReport) bool {
+func (j *Judge) isPlausible(member uint32, r table.Record, a *failureReport) bool {
 	switch {
 	case a.local:
 		return true
@@ -115,7 +118,7 @@ func (j *judge) isPlausible(member uint32, r table.Record, a *failureReport) boo
 }
 
 // confirm counts another member that suspects the same member.
-func (j *judge) confirm(member uint32, a failureReport) {
+func (j *Judge) confirm(member uint32, a failureReport) {
 	s := j.suspicions.byMember[member]
 	if !s.Confirm(a.from) {
 		j.env.Stats.SuspectRepeated++
@@ -127,31 +130,31 @@ func (j *judge) confirm(member uint32, a failureReport) {
 }
 
 // broadcastSuspect forwards a suspect message with its original sender.
-func (j *judge) broadcastSuspect(member uint32, a failureReport) {
+func (j *Judge) broadcastSuspect(member uint32, a failureReport) {
 	name := j.table.Name(member)
-	m := SuspectMessage{Incarnation: a.incarnation, Node: []byte(name), From: a.from}
-	j.scratch.message = AppendSuspect(j.scratch.message[:0], &m)
-	j.send.Push(name, j.scratch.message, false)
+	m := wire.SuspectMessage{Incarnation: a.incarnation, Node: []byte(name), From: a.from}
+	j.message = wire.AppendSuspect(j.message[:0], &m)
+	j.send.Push(name, j.message, false)
 }
 
 // startSuspicion starts the suspicion of a member that has just become suspect.
-func (j *judge) startSuspicion(member uint32, a failureReport) {
+func (j *Judge) startSuspicion(member uint32, a failureReport) {
 	s := newSuspicion(&j.cfg, j.sizeWithoutLeft(), j.env.Now(), string(a.from))
 	s.LimitConfirmers(j.table.Others() - 1)
-	s.timer = j.env.Timers.Start(TimerSuspicion, member, s.End())
+	s.timer = j.env.Timers.Start(timer.Suspicion, member, s.End())
 	env.Put(&j.suspicions.byMember, member, s)
-	if a.local || j.cfg.checksSuspects() && j.isWitnessOf(member) {
+	if a.local || j.cfg.ChecksSuspects && j.isWitnessOf(member) {
 		j.startSuspectCheck(member, s, 0)
 	}
 }
 
 // sizeWithoutLeft returns the cluster size for suspicion timeouts. Members that left receive no
 // gossip and so do not delay a refutation.
-func (j *judge) sizeWithoutLeft() int { return j.table.Len() - j.table.Count(Left) }
+func (j *Judge) sizeWithoutLeft() int { return j.table.Len() - j.table.Count(table.Left) }
 
 // shortenSuspicions ends the wait for confirmations if a departure leaves too few members to send
 // them.
-func (j *judge) shortenSuspicions() {
+func (j *Judge) shortenSuspicions() {
 	if len(j.suspicions.byMember) == 0 || j.table.Others()-1 >= j.cfg.SuspicionMult-2 {
 		return
 	}
@@ -165,7 +168,7 @@ func (j *judge) shortenSuspicions() {
 
 func newSuspicion(cfg *Config, members int, now int64, accuser string) *suspicion {
 	least, wanted := cfg.suspicionMin(members), max(cfg.SuspicionMult-2, 0)
-	if cfg.Variant.NoConfirmations {
+	if cfg.NoConfirmations {
 		wanted = 0
 	}
 	most := time.Duration(cfg.SuspicionMaxTimeoutMult) * least
@@ -175,18 +178,18 @@ func newSuspicion(cfg *Config, members int, now int64, accuser string) *suspicio
 }
 
 // cancelSuspicion stops the suspicion of a member.
-func (j *judge) cancelSuspicion(member uint32) {
+func (j *Judge) cancelSuspicion(member uint32) {
 	j.env.Timers.Stop(j.suspicions.byMember[member].timer)
 	delete(j.suspicions.byMember, member)
 }
 
-// fireSuspicion declares a member dead that did not refute or answer in time. Its timer is already
+// Fire declares a member dead that did not refute or answer in time. Its timer is already
 // stopped.
-func (j *judge) fireSuspicion(member uint32) {
+func (j *Judge) Fire(member uint32) {
 	s := j.suspicions.byMember[member]
 	if end := max(j.verdictAt(member, s), j.pauseEnd(s)); end > j.env.Now() {
 		j.env.Stats.SuspicionsPutOff++
-		s.timer = j.env.Timers.Start(TimerSuspicion, member, end)
+		s.timer = j.env.Timers.Start(timer.Suspicion, member, end)
 		return
 	}
 	delete(j.suspicions.byMember, member)
@@ -195,14 +198,14 @@ func (j *judge) fireSuspicion(member uint32) {
 	if s.Confirmations() < s.Wanted() {
 		j.env.Stats.SuspicionsDegraded++
 	}
-	j.env.Out.Event(Event{
-		Kind: EventSuspicionExpired, Info: j.table.Info(r), Confirmations: s.Confirmations(),
+	j.env.Out.Event(effect.Event{
+		Kind: effect.EventSuspicionExpired, Info: j.table.Info(r), Confirmations: s.Confirmations(),
 	})
 	j.dead(member, failureReport{incarnation: r.Incarnation(), from: j.env.NameBytes(), local: true, expired: s})
 }
 
-// suspectedAt returns the start of the suspicion of a member, or timer.Never.
-func (j *judge) suspectedAt(member uint32) int64 {
+// SuspectedAt returns the start of the suspicion of a member, or timer.Never.
+func (j *Judge) SuspectedAt(member uint32) int64 {
 	if s := j.suspicions.byMember[member]; s != nil {
 		return s.Start()
 	}
@@ -213,18 +216,18 @@ func (j *judge) suspectedAt(member uint32) int64 {
 // ring. In a large cluster, checks by all members would flood it.
 const witnesses = 8
 
-// witnessed returns the members whose witness the local member is. The slice is valid until members
-// are chosen again.
-func (j *judge) witnessed() []uint32 {
-	j.scratch.members = j.peers.Selector.Successors(j.scratch.members[:0], witnesses)
-	return j.scratch.members
+// Witnessed returns the members whose witness the local member is. The slice is valid until the
+// next call of j.
+func (j *Judge) Witnessed() []uint32 {
+	j.members = j.peers.Selector.Successors(j.members[:0], witnesses)
+	return j.members
 }
 
-func (j *judge) isWitnessOf(member uint32) bool { return slices.Contains(j.witnessed(), member) }
+func (j *Judge) isWitnessOf(member uint32) bool { return slices.Contains(j.Witnessed(), member) }
 
 // hasProvenPort reports whether a member is known to accept streams. Only its witnesses keep this
 // knowledge current.
-func (j *judge) hasProvenPort(member uint32) bool {
+func (j *Judge) hasProvenPort(member uint32) bool {
 	return j.peers.Ports.IsProven(member) && j.isWitnessOf(member)
 }
 
@@ -253,7 +256,7 @@ const (
 // lasts for Config.RestartGrace, the suspect is dead. Silence has many causes. It proves nothing,
 // and the suspicion takes its usual time.
 type suspectCheck struct {
-	judge       *judge
+	judge       *Judge
 	member      uint32
 	suspicion   *suspicion
 	silentSince int64 // no check has been answered since then
@@ -265,8 +268,8 @@ type suspectCheck struct {
 }
 
 // startSuspectCheck starts to check a suspect after a delay.
-func (j *judge) startSuspectCheck(member uint32, s *suspicion, delay int64) {
-	if !j.cfg.checksSuspects() {
+func (j *Judge) startSuspectCheck(member uint32, s *suspicion, delay int64) {
+	if !j.cfg.ChecksSuspects {
 		return
 	}
 	if j.suspicions.checks >= suspectChecksMax || !j.pings.HasRoom() {
@@ -286,7 +289,7 @@ func (j *judge) startSuspectCheck(member uint32, s *suspicion, delay int64) {
 
 // suspectCheckInterval returns the time between two checks of a silent suspect. Each witness sends
 // about one ping in a probe interval, or more if there are few.
-func (j *judge) suspectCheckInterval() int64 {
+func (j *Judge) suspectCheckInterval() int64 {
 	checkers := min(j.table.Others(), witnesses)
 	return max(int64(j.cfg.ProbeTimeout), int64(j.cfg.ProbeInterval)*int64(checkers)/witnesses)
 }
@@ -297,7 +300,7 @@ func (q *suspectCheck) AppendReport(dst []byte) []byte {
 	if !q.isCurrent() {
 		return dst
 	}
-	return AppendSuspect(dst, &SuspectMessage{
+	return wire.AppendSuspect(dst, &wire.SuspectMessage{
 		Incarnation: q.judge.table.Get(q.member).Incarnation(),
 		Node:        []byte(q.judge.table.Name(q.member)), From: []byte(q.suspicion.Accuser()),
 	})
@@ -364,7 +367,7 @@ func (q *suspectCheck) Conclude(c *ping.Check) {
 
 // judgeRefusals confirms the suspicion of a member that has refused connections for the given time,
 // and declares it dead after the grace period.
-func (j *judge) judgeRefusals(q *suspectCheck, refused int64) {
+func (j *Judge) judgeRefusals(q *suspectCheck, refused int64) {
 	r := j.table.Get(q.member)
 	a := failureReport{incarnation: r.Incarnation(), from: j.env.NameBytes(), local: true, refused: true}
 	if refused >= refusedConfirm && !q.confirmed {
@@ -375,7 +378,7 @@ func (j *judge) judgeRefusals(q *suspectCheck, refused int64) {
 		return
 	}
 	j.env.Stats.SuspectsRefused++
-	j.env.Out.Event(Event{Kind: EventRefused, Info: j.table.Info(r),
+	j.env.Out.Event(effect.Event{Kind: effect.EventRefused, Info: j.table.Info(r),
 		Confirmations: q.suspicion.Confirmations(), RTT: time.Duration(refused)})
 	j.dead(q.member, a)
 }
@@ -386,7 +389,7 @@ func (j *judge) judgeRefusals(q *suspectCheck, refused int64) {
 // The suspect must not have sent anything since then. It must have accepted streams before, and
 // enough other members must have confirmed the suspicion. These two conditions do not apply if
 // the suspect has probably moved: members that have its new address do not confirm the suspicion.
-func (j *judge) trustsRefusals(q *suspectCheck) bool {
+func (j *Judge) trustsRefusals(q *suspectCheck) bool {
 	proven := j.hasProvenPort(q.member) && q.suspicion.Confirmations() >= q.suspicion.Wanted()
 	return (q.suspicion.moved || proven) && j.health.Score() == 0 && j.peers.Contacts.Last(q.member) < q.refusedSince
 }
@@ -397,9 +400,9 @@ func (j *judge) trustsRefusals(q *suspectCheck) bool {
 //
 // A node that is not a witness starts its checks now. It waits one probe interval first, in which
 // the dead message of a witness usually arrives.
-func (j *judge) verdictAt(member uint32, s *suspicion) int64 {
+func (j *Judge) verdictAt(member uint32, s *suspicion) int64 {
 	interval, a := int64(j.cfg.ProbeInterval), &j.peers.Absence
-	if !j.cfg.checksSuspects() || s.reported || interval == 0 {
+	if !j.cfg.ChecksSuspects || s.reported || interval == 0 {
 		return a.RecoveredAt()
 	}
 	if s.check == nil {
@@ -409,7 +412,7 @@ func (j *judge) verdictAt(member uint32, s *suspicion) int64 {
 	}
 	at := max(s.check.silentSince, a.StalledUntil()) + min(silentIntervals*interval, s.Min())
 	// Otherwise all others may be dead.
-	if j.env.Now() < s.Start()+s.Max() && j.table.Count(Alive) > 1 {
+	if j.env.Now() < s.Start()+s.Max() && j.table.Count(table.Alive) > 1 {
 		if a.IsIsolated(j.env.Now()) {
 			return j.env.Now() + interval/2
 		}
@@ -431,24 +434,24 @@ func (j *judge) verdictAt(member uint32, s *suspicion) int64 {
 
 // pauseEnd returns the earliest time at which silence ends a suspicion. During a stall of this
 // node, the suspect may have returned and begun another pause.
-func (j *judge) pauseEnd(s *suspicion) int64 {
+func (j *Judge) pauseEnd(s *suspicion) int64 {
 	return max(s.Start(), j.peers.Absence.StalledUntil()) + int64(j.cfg.ToleratedPause)
 }
 
 // mayBePaused reports whether it is too early to believe another member that a silent suspect is
 // dead. The suspicion may have started half a probe interval earlier there.
-func (j *judge) mayBePaused(s *suspicion) bool {
+func (j *Judge) mayBePaused(s *suspicion) bool {
 	return j.cfg.ToleratedPause > 0 && j.env.Now() < s.Start()+int64(j.cfg.ToleratedPause-j.cfg.ProbeInterval/2)
 }
 
 // toleratesPause reports whether a member stays suspect despite a report of its death. The source
 // may be a member that tolerates less, or a few unanswered checks. An alive member becomes suspect.
-func (j *judge) toleratesPause(member uint32, a failureReport) bool {
+func (j *Judge) toleratesPause(member uint32, a failureReport) bool {
 	leaves := member == j.table.Self() || string(a.from) == j.table.Name(member)
 	if j.cfg.ToleratedPause == 0 || leaves || a.refused || a.expired != nil {
 		return false
 	}
-	if j.table.Get(member).Status() == Alive {
+	if j.table.Get(member).Status() == table.Alive {
 		j.suspect(member, failureReport{incarnation: a.incarnation, from: a.from, local: a.verified})
 	}
 	s := j.suspicions.byMember[member]
@@ -463,7 +466,7 @@ func (j *judge) toleratesPause(member uint32, a failureReport) bool {
 // postponeDepartureCheck checks an early death later, so that about earlyCheckers members do so in
 // each probe interval. Only a check can tell a crash from a pause that the reporter does not
 // tolerate.
-func (j *judge) postponeDepartureCheck(member uint32, s *suspicion) {
+func (j *Judge) postponeDepartureCheck(member uint32, s *suspicion) {
 	if !j.mayBePaused(s) || !j.pings.HasRoom() {
 		return
 	}
@@ -473,7 +476,7 @@ func (j *judge) postponeDepartureCheck(member uint32, s *suspicion) {
 
 // postponedCheck starts a departure check if the suspicion has not ended meanwhile.
 type postponedCheck struct {
-	judge     *judge
+	judge     *Judge
 	suspicion *suspicion
 }
 
