@@ -49,6 +49,9 @@ var packages = map[string]struct {
 	"swim/internal/ping": {pure, `swim/internal/effect swim/internal/env swim/internal/gossip
 		swim/internal/peers swim/internal/schedule swim/internal/stream swim/internal/table swim/internal/timer
 		swim/internal/wire swim/msgpack`},
+	"swim/internal/probe": {pure, `swim/internal/effect swim/internal/env swim/internal/gossip
+		swim/internal/judge swim/internal/lifeguard swim/internal/peers swim/internal/ping
+		swim/internal/schedule swim/internal/table swim/internal/timer swim/internal/wire`},
 	"swim/internal/schedule": {pure, "swim/internal/env swim/internal/table swim/internal/timer"},
 	"swim/internal/stream":   {pure, "swim/internal/effect swim/internal/env swim/internal/wire"},
 	"swim/internal/table":    {pure, "broadcast swim/paged"},

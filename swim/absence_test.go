@@ -49,7 +49,7 @@ func TestSuspensionIsSeenInTheWallClock(t *testing.T) {
 	want(t, "error", n.HandleState(now, Accepted(1), clusterState(5)), nil)
 	n.HandleDeadline(now)
 	want(t, "stalls of a host that was not suspended", n.Stats().Stalls, 0)
-	for !n.probes.current.open {
+	for !n.isProbing() {
 		now = now.Add(10 * time.Millisecond)
 		n.HandleDeadline(now)
 	}

@@ -50,7 +50,7 @@ func TestBlockedProbeDelaysIndirectPings(t *testing.T) {
 	for _, other := range c[1:] {
 		other.stopped = true
 	}
-	for !a.probes.current.open || a.probes.current.Late() {
+	for !a.isProbing() || a.lastProbe().Late() {
 		w.run(10 * time.Millisecond)
 	}
 	asked := a.Stats().ProbeStreams
@@ -70,13 +70,13 @@ func TestShortBlockKeepsProbeWindow(t *testing.T) {
 	a := w.cluster(3, nil)[0]
 	w.lose = func(from, to *actor, _ bool) bool { return from == a || to == a }
 	a.SetBlocked(w.now, true)
-	for !a.blocked.probe {
+	for !a.probes.IsBlocked() {
 		w.run(10 * time.Millisecond)
 	}
 	w.run(100 * time.Millisecond)
 	a.SetBlocked(w.now, false)
 	want(t, "time for the direct ping", time.Duration(a.env.Timers.At(TimerProbeLate)-a.env.Now()), a.cfg.ProbeTimeout)
-	want(t, "end of the window", a.env.Timers.At(TimerProbeEnd), a.probes.current.Start()+int64(a.cfg.ProbeInterval))
+	want(t, "end of the window", a.env.Timers.At(TimerProbeEnd), a.lastProbe().Start()+int64(a.cfg.ProbeInterval))
 }
 
 func TestSuspicionsEndWhileBlocked(t *testing.T) {

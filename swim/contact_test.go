@@ -45,7 +45,7 @@ func TestStalestProbesAllMembers(t *testing.T) {
 		for a.Stats().Probes == mark {
 			w.run(time.Millisecond)
 		}
-		probed[a.probes.current.Info().Name]++
+		probed[a.lastProbe().Info().Name]++
 	}
 	for _, o := range actors[1:] {
 		if n := probed[o.name]; n < 3 {
@@ -66,7 +66,7 @@ func TestAllOfFewAreProbedOften(t *testing.T) {
 			for range 20 {
 				for end := w.now.Add(rounds); w.step(end); {
 					for _, a := range actors {
-						if p := &a.probes.current; p.open {
+						if p, open := a.probes.Last(); open {
 							probed[a.name+p.Info().Name] = p.Start()
 						}
 					}
@@ -98,7 +98,7 @@ func TestSuspectIsProbedOnceInARound(t *testing.T) {
 		again, probes := 0, a.Stats().Probes
 		for statusOfMember(a.Node, victim.name) == Suspect {
 			w.run(time.Millisecond)
-			if s := a.Stats().Probes; s != probes && a.probes.current.Info().Name == victim.name {
+			if s := a.Stats().Probes; s != probes && a.lastProbe().Info().Name == victim.name {
 				again++
 			}
 			probes = a.Stats().Probes

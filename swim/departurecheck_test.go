@@ -160,7 +160,7 @@ func TestProbeOfAPreviousAddressSuspectsNoMember(t *testing.T) {
 	n := newNode(t, testConfig("a", 1))
 	handleMessage(t, n, epoch, aliveOf(2, "b", 5))
 	now := epoch
-	for !n.probes.current.open {
+	for !n.isProbing() {
 		now, _ = n.NextDeadline()
 		n.HandleDeadline(now)
 	}

@@ -157,7 +157,7 @@ func (n *Node) complete(x Exchange, e stream.Request, ack *Ack, err error) {
 		}
 	case stream.Ping:
 		if !n.pings.OnStreamResult(e.Sequence, err) {
-			n.probes.onProbeStream(e.Sequence, ack, err)
+			n.probes.OnStreamResult(e.Sequence, ack, err)
 		}
 	case stream.PathTest:
 		n.env.Out.Event(Event{Kind: EventExchange, Exchange: x, From: e.To, RTT: time.Duration(n.env.Now() - e.Start), Err: err})

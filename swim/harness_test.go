@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"serf/swim/internal/ping"
 )
 
 // epoch is the start time of all tests.
@@ -350,3 +352,13 @@ const (
 	earlyCheckers      = 1000
 	incarnationJumpMax = 1 << 20
 )
+
+func (n *Node) lastProbe() *ping.Check {
+	c, _ := n.probes.Last()
+	return c
+}
+
+func (n *Node) isProbing() bool {
+	_, open := n.probes.Last()
+	return open
+}

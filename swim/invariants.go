@@ -17,7 +17,8 @@ func (n *Node) checkInvariants() {
 	suspicions := load.Suspicions
 	own, proxied := n.pings.Len()
 	count := n.table.Count
-	assert(!n.probes.current.open || n.blocked.probe || n.env.Timers.Armed(TimerProbeEnd),
+	_, probing := n.probes.Last()
+	assert(!probing || n.probes.IsBlocked() || n.env.Timers.Armed(TimerProbeEnd),
 		"an open probe has no timer")
 	assert(n.env.Timers.Keyed() == suspicions+own+proxied,
 		"%d keyed timers for %d suspicions, %d own and %d proxied pings",

@@ -283,7 +283,7 @@ func TestStalledNodeSuspectsNoMember(t *testing.T) {
 	for c[0].status("b") == "alive" {
 		w.run(10 * time.Millisecond)
 	}
-	for !c[0].probes.current.open || c[0].probes.current.Info().Name == "b" {
+	for !c[0].isProbing() || c[0].lastProbe().Info().Name == "b" {
 		w.run(time.Millisecond)
 	}
 	failures := c[0].Stats().ProbeFailures

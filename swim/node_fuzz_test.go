@@ -118,18 +118,18 @@ func randomInput(n *Node, rng *rand.Rand, now time.Time) {
 	case 2:
 		n.HandlePacket(now, bigAddr(i), deadOf(name, inc, "m"+string(rune('0'+rng.IntN(10)))))
 	case 3:
-		n.HandlePacket(now, bigAddr(i), AppendAck(nil, &Ack{Sequence: n.probes.current.Sequence()}))
+		n.HandlePacket(now, bigAddr(i), AppendAck(nil, &Ack{Sequence: n.lastProbe().Sequence()}))
 	case 4:
-		n.HandlePacket(now, bigAddr(i), AppendNack(nil, &Nack{Sequence: n.probes.current.Sequence()}))
+		n.HandlePacket(now, bigAddr(i), AppendNack(nil, &Nack{Sequence: n.lastProbe().Sequence()}))
 	case 5:
 		n.HandlePacket(now, bigAddr(i), AppendIndirectPing(nil, &IndirectPing{Sequence: inc, Target: bigAddr(i), Node: []byte(name),
 			WantNack: i%2 == 0}))
 	case 6:
-		n.HandleUnsent(now, n.probes.current.Sequence())
+		n.HandleUnsent(now, n.lastProbe().Sequence())
 	case 7:
 		n.HandleState(now, Exchange(rng.Uint64N(40)), clusterState(i+1))
 	case 8:
-		n.HandleReply(now, Exchange(rng.Uint64N(40)), AppendAck(nil, &Ack{Sequence: n.probes.current.Sequence()}))
+		n.HandleReply(now, Exchange(rng.Uint64N(40)), AppendAck(nil, &Ack{Sequence: n.lastProbe().Sequence()}))
 	case 9:
 		n.HandleFailure(now, Exchange(rng.Uint64N(40)), errors.New("broken"))
 	case 10:

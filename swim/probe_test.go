@@ -5,8 +5,6 @@ import (
 	"reflect"
 	"testing"
 	"time"
-
-	"serf/swim/internal/peers"
 )
 
 func TestDirectAckEndsProbeAndReportsRoundTrip(t *testing.T) {
@@ -102,7 +100,7 @@ func TestRepeatedPingSavesTarget(t *testing.T) {
 			w := newWorld(t)
 			c := w.cluster(2, nil)
 			w.lose = func(from, to *actor, stream bool) bool {
-				return from == c[0] && (stream || time.Duration(c[0].env.Now()-c[0].probes.current.Start()) != at)
+				return from == c[0] && (stream || time.Duration(c[0].env.Now()-c[0].lastProbe().Start()) != at)
 			}
 			w.run(5 * time.Second)
 			s := c[0].Stats()
@@ -175,20 +173,20 @@ func TestAckFromOtherHostIsIgnored(t *testing.T) {
 	w := newWorld(t)
 	c := w.cluster(2, func(c *Config) { c.ProbeInterval = time.Second })
 	w.lose = func(from, to *actor, stream bool) bool { return from == c[1] || stream }
-	for !c[0].probes.current.open {
+	for !c[0].isProbing() {
 		w.run(10 * time.Millisecond)
 	}
-	ack := AppendAck(nil, &Ack{Sequence: c[0].probes.current.Sequence()})
+	ack := AppendAck(nil, &Ack{Sequence: c[0].lastProbe().Sequence()})
 	before := c[0].Stats()
 	if err := c[0].HandlePacket(w.now, netip.MustParseAddrPort("10.9.9.9:7946"), ack); err != nil {
 		t.Fatal(err)
 	}
 	want(t, "AckSource", c[0].Stats().AckSource-before.AckSource, 1)
-	want(t, "probe open", c[0].probes.current.open, true)
+	want(t, "probe open", c[0].isProbing(), true)
 	if err := c[0].HandlePacket(w.now, netip.MustParseAddrPort("[::ffff:10.0.0.2]:9999"), ack); err != nil {
 		t.Fatal(err)
 	}
-	want(t, "probe open after the target's ack", c[0].probes.current.open, false)
+	want(t, "probe open after the target's ack", c[0].isProbing(), false)
 	if err := c[0].HandlePacket(w.now, c[1].addr, ack); err != nil {
 		t.Fatal(err)
 	}
@@ -215,7 +213,7 @@ func TestSequenceNumbersAreNotGuessable(t *testing.T) {
 	last, stride := uint32(0), map[uint32]int{}
 	for range 200 {
 		w.run(time.Second)
-		s := c[0].probes.current.Sequence()
+		s := c[0].lastProbe().Sequence()
 		if seen[s] {
 			t.Fatalf("sequence %d twice", s)
 		}
@@ -239,7 +237,7 @@ func TestProbeTimerNeedsOtherMembers(t *testing.T) {
 	}
 	b := w.add("b", nil)
 	w.join(b, a)
-	want(t, "probe armed", a.env.Timers.Armed(TimerProbe) || a.probes.current.open, true)
+	want(t, "probe armed", a.env.Timers.Armed(TimerProbe) || a.isProbing(), true)
 }
 
 func TestIndirectPingOfUnknownTargetGetsNack(t *testing.T) {
@@ -356,26 +354,6 @@ func TestPingCommandReportsAnswer(t *testing.T) {
 	}
 	want(t, "acks of an unknown member", len(c[0].eventsAbout(EventPingAcked, "unknown")), 0)
 	want(t, "open pings", c[0].openPings(), 0)
-}
-
-func TestEachPassProbesEveryMemberOnce(t *testing.T) {
-	for _, size := range []int{2, 3, 7, 20, 200} {
-		n := bigNode(t, size)
-		n.probes.order = peers.Permutation{}
-		for pass := range 3 {
-			seen := map[uint32]int{}
-			for range size - 1 {
-				m, ok := n.probes.nextTarget()
-				if !ok {
-					t.Fatalf("size %d: no target", size)
-				}
-				seen[m]++
-			}
-			if len(seen) != size-1 {
-				t.Errorf("size %d, pass %d: got %d different targets, want %d", size, pass, len(seen), size-1)
-			}
-		}
-	}
 }
 
 // bigNode returns a node with the given number of members, including itself.

@@ -9,6 +9,7 @@ import (
 	"serf/swim/internal/local"
 	"serf/swim/internal/peers"
 	"serf/swim/internal/ping"
+	"serf/swim/internal/probe"
 	"serf/swim/internal/stream"
 	"serf/swim/internal/wire"
 )
@@ -71,5 +72,15 @@ func (c *Config) judge() judge.Config {
 		SuspicionMult: c.SuspicionMult, SuspicionMaxTimeoutMult: c.SuspicionMaxTimeoutMult,
 		MembersMax: c.MembersMax, NameBytesMax: c.NameBytesMax, Ports: c.ports(), CIDRsAllowed: c.CIDRsAllowed, Admit: c.Admit,
 		VerifyDepartures: c.VerifyDepartures, ChecksSuspects: c.checksSuspects(), NoConfirmations: c.Variant.NoConfirmations,
+	}
+}
+
+func (c *Config) probe() probe.Config {
+	v := &c.Variant
+	return probe.Config{
+		ProbeInterval: c.ProbeInterval, ProbeTimeout: c.ProbeTimeout, ToleratedPause: c.ToleratedPause,
+		RestartGrace: c.RestartGrace, AwarenessMaxMultiplier: c.AwarenessMaxMultiplier, DisableStreamPings: c.DisableStreamPings,
+		ScaleAll: v.ScaleAll, WholeTicks: v.WholeTicks, BlameBoth: v.BlameBoth, NoSuspicion: v.NoSuspicion, NoBuddy: v.NoBuddy,
+		PingsNotRepeated: v.PingsNotRepeated,
 	}
 }

@@ -37,11 +37,11 @@ func (n *Node) HandleDeadline(now time.Time) {
 func (n *Node) fire(kind Timer, key uint32) {
 	switch kind {
 	case TimerProbe:
-		n.probes.fireProbe()
+		n.probes.Fire()
 	case TimerProbeLate:
-		n.probes.fireProbeLate()
+		n.probes.FireLate()
 	case TimerProbeEnd:
-		n.probes.fireProbeEnd()
+		n.probes.FireEnd()
 	case TimerGossip:
 		n.send.Fire()
 	case TimerPushPull:
@@ -55,7 +55,9 @@ func (n *Node) fire(kind Timer, key uint32) {
 	case TimerSuspicion:
 		n.judge.Fire(key)
 	}
-	n.noteBlocked(kind)
+	if n.env.IsBlocked() {
+		n.block(kind)
+	}
 }
 
 // NextDeadline returns when HandleDeadline must be called next, and the timer that is due first. It
@@ -72,12 +74,6 @@ func (n *Node) NextDeadline() (at time.Time, why Timer) {
 // is armed. It is faster than NextDeadline.
 func (n *Node) NextDeadlineOffset() time.Duration { return time.Duration(n.env.Timers.Due()) }
 
-// blockedSends is the progress of the node while its driver cannot send. Each activity waits for
-// its own write.
-type blockedSends struct {
-	probe bool // the probe is waiting
-}
-
 // SetBlocked simulates a driver that cannot send, until it is called with false. The node then
 // behaves like a process in which each activity waits for its own write: a probe, a gossip round
 // and a push/pull stop at their first message, while other timers continue. The window of a waiting
@@ -86,34 +82,18 @@ type blockedSends struct {
 func (n *Node) SetBlocked(now time.Time, on bool) {
 	n.beginInput(now)
 	defer n.endInput()
-	if n.env.IsBlocked() == on {
-		return
-	}
-	was := n.blocked
-	n.blocked = blockedSends{}
-	n.env.SetBlocked(on)
-	n.send.Unblock()
-	n.schedule.Unblock()
-	if p := &n.probes.current; was.probe && p.open {
-		n.env.Timers.Arm(TimerProbeEnd, max(n.env.Now(), p.End()))
-		if !p.Late() {
-			n.env.Timers.Arm(TimerProbeLate, max(n.env.Now(), min(p.End(), n.env.Now()+n.probes.probeTimeout())))
-		}
+	if n.env.SetBlocked(on); !on {
+		n.send.Unblock()
+		n.schedule.Unblock()
+		n.probes.Unblock()
 	}
 }
 
-// noteBlocked stops an activity after its timer has fired, if its messages cannot be sent.
-func (n *Node) noteBlocked(kind Timer) {
-	if !n.env.IsBlocked() {
-		return
-	}
-	switch p := &n.probes.current; kind {
+// block stops an activity after its timer has fired, because its messages cannot be sent.
+func (n *Node) block(kind Timer) {
+	switch kind {
 	case TimerProbe, TimerProbeLate:
-		if p.open && (!p.Late() || p.HasOtherPaths()) {
-			n.blocked.probe = true
-			n.env.Timers.Disarm(TimerProbeLate)
-			n.env.Timers.Disarm(TimerProbeEnd)
-		}
+		n.probes.Block()
 	case TimerGossip:
 		n.send.Block()
 	case TimerPushPull:

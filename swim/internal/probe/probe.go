@@ -1,0 +1,445 @@
+// Package probe checks one member in each interval, and reports to the judge if it does not answer.
+//
+// Its state is the order of the members and the open probe. It changes the local health score, but
+// no member, and does not know how long a suspicion lasts.
+package probe
+
+import (
+	"net/netip"
+	"time"
+
+	"serf/swim/internal/effect"
+	"serf/swim/internal/env"
+	"serf/swim/internal/gossip"
+	"serf/swim/internal/judge"
+	"serf/swim/internal/lifeguard"
+	"serf/swim/internal/peers"
+	"serf/swim/internal/ping"
+	"serf/swim/internal/schedule"
+	"serf/swim/internal/table"
+	"serf/swim/internal/timer"
+	"serf/swim/internal/wire"
+)
+
+// Config is the configuration of a Prober. swim.Config and swim.Variant describe the settings.
+type Config struct {
+	ProbeInterval, ToleratedPause, ProbeTimeout, RestartGrace time.Duration
+	AwarenessMaxMultiplier                                    int
+	DisableStreamPings, PingsNotRepeated                      bool
+	ScaleAll, WholeTicks, BlameBoth, NoSuspicion, NoBuddy     bool
+}
+
+// Prober probes all members in random order, one at a time.
+type Prober struct {
+	env      *env.Env
+	table    *table.Table
+	peers    *peers.Observations
+	health   *lifeguard.Awareness
+	send     *gossip.Sender
+	pings    *ping.Pinger
+	judge    *judge.Judge
+	schedule *schedule.Timer
+	cfg      Config
+
+	blocked bool // see Block
+	started bool // the timer was armed since there are other members
+	current probe
+	order   peers.Permutation
+}
+
+// New returns a prober, which must not be copied once it is in use.
+func New(
+	cfg Config, e *env.Env, t *table.Table, o *peers.Observations, h *lifeguard.Awareness,
+	send *gossip.Sender, pings *ping.Pinger, j *judge.Judge, s *schedule.Timer,
+) Prober {
+	return Prober{cfg: cfg, env: e, table: t, peers: o, health: h, send: send, pings: pings, judge: j, schedule: s}
+}
+
+// probe is the periodic check that is in progress. It tries the other paths after the probe
+// timeout. The result is decided at the end of the probe window, which lasts ProbeInterval ×
+// (health score + 1). The next probe starts only then, so a node in bad health probes less often.
+type probe struct {
+	open        bool
+	unsent      bool   // the driver could not send the direct ping
+	incarnation uint32 // of the target at the start
+	ping.Check
+}
+
+// Arm arms the timer of the next probe if there are other members and no probe is open. The
+// first probe starts at a random time within the first interval, each later one an interval after
+// the last.
+func (pr *Prober) Arm() {
+	if pr.env.Timers.Armed(timer.Probe) || pr.current.open || pr.cfg.ProbeInterval == 0 {
+		return
+	}
+	if pr.table.Others() == 0 {
+		pr.started = false
+		return
+	}
+	at := pr.nextProbeAt()
+	if !pr.started {
+		at = pr.env.Now() + pr.env.Rand().Int64N(int64(pr.cfg.ProbeInterval))
+		pr.peers.Absence.ExpectTraffic(pr.env.Now())
+	}
+	pr.started = true
+	pr.env.Timers.Arm(timer.Probe, max(at, pr.env.Now()))
+}
+
+// Fire starts the next probe.
+func (pr *Prober) Fire() {
+	member, ok := pr.nextTarget()
+	if !ok {
+		return
+	}
+	member = pr.peers.Contacts.ChooseProbe(member, pr.env.Now(), pr.judge.SuspectedAt)
+	pr.peers.Selector.NoteProbe(member)
+	r := pr.table.Get(member)
+	p := &pr.current
+	p.open, p.unsent, p.incarnation = true, false, r.Incarnation()
+	pr.pings.BeginProbe(&p.Check, member, pr.table.Info(r), pr.env.Now()+pr.health.Scale(int64(pr.cfg.ProbeInterval)))
+	pr.env.Stats.Probes++
+	if pr.health.Score() > 0 {
+		pr.env.Stats.ProbesDegraded++
+	}
+	pr.env.Timers.Arm(timer.ProbeLate, p.Start()+pr.probeTimeout())
+	pr.env.Timers.Arm(timer.ProbeEnd, p.End())
+	defer pr.testStream()
+	defer pr.watchSuccessor()
+	e := pr.pings.SendPing(p.Info(), p.Sequence(), pr.pings.DigestRequest())
+	e.Probe = p.Sequence()
+	if r.Status() == table.Suspect && !pr.cfg.NoBuddy { // it can refute immediately
+		e.Batch.Body = wire.AppendSuspect(e.Batch.Body,
+			&wire.SuspectMessage{Incarnation: r.Incarnation(), Node: []byte(p.Info().Name), From: pr.env.NameBytes()})
+		e.EndMessage()
+		return
+	}
+	pr.send.AddBroadcasts(e)
+}
+
+// nextTarget returns the next member to probe. Each round contains every member once, in random
+// order. Departed members are reaped between rounds, so that a large cluster remembers them longer
+// than messages about them circulate.
+func (pr *Prober) nextTarget() (uint32, bool) {
+	for passes := 0; passes < 2; {
+		member, ok := pr.order.Next()
+		if !ok {
+			passes++
+			if pr.mayReap() {
+				pr.judge.Reap()
+			}
+			pr.order.Begin(pr.table.Cap(), pr.env.Rand())
+			continue
+		}
+		r := pr.table.Get(member)
+		switch {
+		case !r.Known() || r.Status() > table.Suspect || member == pr.table.Self():
+		case pr.peers.Selector.SkipsProbe(member):
+			pr.env.Stats.ProbesPassedOver++
+		default:
+			return member, true
+		}
+	}
+	return 0, false
+}
+
+// mayReap reports whether departed members may be reaped at the end of a probe round. While unacked
+// members are skipped, rounds are short, but messages about departed members circulate as long as
+// in a cluster of that size.
+func (pr *Prober) mayReap() bool {
+	round := int64(pr.table.Len()) * int64(pr.cfg.ProbeInterval)
+	return !pr.peers.Selector.MostlyUnacked() || pr.env.Now()-pr.judge.ReapedAt() >= round
+}
+
+// OnUnsent continues a probe whose ping could not be sent, as if its timeout had passed.
+func (pr *Prober) OnUnsent() {
+	if p := &pr.current; !p.Late() {
+		p.unsent = true
+		pr.env.Stats.ProbesUnsent++
+		pr.env.Timers.Disarm(timer.ProbeLate)
+		pr.FireLate()
+	}
+}
+
+// FireLate tries the other paths, because the direct ping was not acked in time. It also
+// repeats that ping, now and later in the window. Otherwise, a few lost packets would make a
+// healthy member suspect, and a node would notice late that its network works again.
+func (pr *Prober) FireLate() {
+	p := &pr.current
+	next := pr.env.Now() + int64(pr.cfg.ProbeInterval)
+	if !p.Late() {
+		next = min(next, pr.env.Now()+(p.End()-pr.env.Now())/2)
+		pr.env.Out.Event(effect.Event{Kind: effect.EventProbeLate, Info: p.Info()})
+		// Nacks only affect the health score, which is constant if its maximum is 0.
+		pr.pings.AskHelpers(&p.Check, pr.cfg.AwarenessMaxMultiplier > 1, nil)
+		if pr.pings.PingOverStream(&p.Check, pr.pings.DigestRequest()) {
+			pr.env.Stats.ProbeStreams++
+		}
+	}
+	if pr.cfg.PingsNotRepeated {
+		return
+	}
+	pr.send.AddBroadcasts(pr.pings.SendPing(p.Info(), p.Sequence(), pr.pings.DigestRequest()))
+	if pr.env.Now() < next && next < p.End() {
+		pr.env.Timers.Arm(timer.ProbeLate, next)
+	}
+}
+
+// OnAck ends the probe successfully if the ack comes from the target or a helper.
+func (pr *Prober) OnAck(from netip.AddrPort, m *wire.Ack) {
+	p := &pr.current
+	if !pr.pings.AcceptAck(&p.Check, from) {
+		return
+	}
+	if p.Late() {
+		pr.env.Stats.ProbeLateAcks++
+	} else {
+		pr.env.Stats.ProbeAcks++
+		pr.pings.ReportAcked(p.Member(), p.Info(), p.Start(), m.Payload)
+	}
+	if p.Direct() {
+		pr.peers.NoteContact(p.Member(), pr.env.Now())
+	}
+	if p.Direct() && (!p.IsHelper(from) || len(m.Digest) > 0) { // members may share an IP address
+		pr.reportDigest(&p.Check, m.Digest)
+	}
+	pr.probeSucceeded()
+}
+
+// reportDigest handles an ack that the target of the probe c has sent itself.
+func (pr *Prober) reportDigest(c *ping.Check, digest []byte) {
+	pr.schedule.NoteAck(pr.env.Now(), c.Member(), c.Info(), len(digest) > 0)
+	if pr.pings.HasDigester() {
+		pr.env.Out.Payload(effect.EventDigest, digest).Info = c.Info()
+	}
+}
+
+// OnStreamResult handles the result of a ping over a stream. The probe continues until the end of
+// its window, because an ack by packet would show that the network works normally.
+func (pr *Prober) OnStreamResult(sequence uint32, ack *wire.Ack, err error) {
+	if !pr.IsOpen(sequence) {
+		return
+	}
+	if err != nil {
+		pr.env.Stats.ProbeStreamErrors++
+	} else {
+		pr.reportDigest(&pr.current.Check, ack.Digest)
+	}
+	pr.current.NoteStream(pr.env.Now(), err)
+}
+
+// IsStarted reports whether probes are running, so that traffic is expected.
+func (pr *Prober) IsStarted() bool { return pr.started }
+
+// Last returns the latest probe, and whether it is open.
+func (pr *Prober) Last() (c *ping.Check, open bool) { return &pr.current.Check, pr.current.open }
+
+// Block stops the open probe if it has just emitted messages, until the driver can send them.
+func (pr *Prober) Block() {
+	if p := &pr.current; p.open && (!p.Late() || p.HasOtherPaths()) {
+		pr.blocked = true
+		pr.env.Timers.Disarm(timer.ProbeLate)
+		pr.env.Timers.Disarm(timer.ProbeEnd)
+	}
+}
+
+// IsBlocked reports whether Block has stopped a probe.
+func (pr *Prober) IsBlocked() bool { return pr.blocked }
+
+// Unblock continues a probe that Block has stopped. Its window has continued meanwhile.
+func (pr *Prober) Unblock() {
+	if p, now := &pr.current, pr.env.Now(); pr.blocked && p.open {
+		pr.env.Timers.Arm(timer.ProbeEnd, max(now, p.End()))
+		if !p.Late() {
+			pr.env.Timers.Arm(timer.ProbeLate, max(now, min(p.End(), now+pr.probeTimeout())))
+		}
+	}
+	pr.blocked = false
+}
+
+// IsOpen reports whether the open probe has this sequence number.
+func (pr *Prober) IsOpen(sequence uint32) bool {
+	return pr.current.open && pr.current.Sequence() == sequence
+}
+
+// probeSucceeded ends the probe of a live member.
+func (pr *Prober) probeSucceeded() {
+	pr.peers.Selector.NoteAck(pr.current.Member(), pr.current.Info())
+	pr.send.NoteAck(pr.current.Late())
+	if !pr.current.unsent {
+		pr.health.Adjust(-1)
+	}
+	pr.closeProbe()
+}
+
+// closeProbe ends the probe without a result.
+func (pr *Prober) closeProbe() {
+	pr.current.open = false
+	pr.env.Timers.Disarm(timer.ProbeLate)
+	pr.env.Timers.Disarm(timer.ProbeEnd)
+	pr.pings.Close(&pr.current.Check)
+}
+
+// OnNack handles the nack of a helper.
+func (pr *Prober) OnNack(from netip.AddrPort, b []byte) error {
+	m, err := wire.DecodeNack(b)
+	if err != nil {
+		return pr.env.Malformed(err)
+	}
+	switch {
+	case !pr.IsOpen(m.Sequence):
+		pr.env.Stats.StaleNack++
+	case pr.current.NoteNack(from):
+		pr.env.Stats.ProbeNacks++
+	default:
+		pr.env.Stats.NackSource++
+	}
+	return nil
+}
+
+// FireEnd ends the probe window: no ack has arrived by packet. If the process was stalled
+// meanwhile, acks may have been lost, so the target is not suspected.
+func (pr *Prober) FireEnd() {
+	p := &pr.current
+	if pr.peers.Absence.StalledUntil() > p.Start() {
+		pr.env.Stats.ProbesVoid++
+		pr.health.Adjust(1)
+		pr.closeProbe()
+		return
+	}
+	if p.Streamed() {
+		pr.env.Stats.ProbeStreamAcks++
+		pr.env.Out.Event(effect.Event{Kind: effect.EventUDPFailed, Info: p.Info()})
+		pr.probeSucceeded()
+		return
+	}
+	if !pr.table.IsAt(p.Member(), p.Info()) {
+		pr.env.Stats.ProbesMoved++
+		pr.closeProbe()
+		return
+	}
+	pr.env.Stats.ProbeFailures++
+	pr.peers.Selector.NoteFailure(p.Member())
+	pr.env.Out.Event(effect.Event{Kind: effect.EventProbeFailed, Info: p.Info()})
+	pr.health.Adjust(pr.healthPenalty())
+	pr.closeProbe()
+	if pr.cfg.NoSuspicion {
+		pr.judge.Depart(p.Member(), p.incarnation)
+		return
+	}
+	pr.judge.Suspect(p.Member(), p.incarnation)
+}
+
+// healthPenalty returns how much a failed probe raises the local health score: by one for each
+// missing nack, since these helpers could not be reached either. If other helpers sent nacks, a
+// helper that was overdue before may have failed itself and does not count. A refused
+// connection shows that the network of this node works.
+func (pr *Prober) healthPenalty() int {
+	if pr.current.RefusedAt() != 0 && pr.cfg.RestartGrace > 0 {
+		return 0
+	}
+	nacks, missed, down := pr.pings.CountNacks(&pr.current.Check)
+	if nacks == 0 {
+		missed += down
+	}
+	if nacks+missed+down == 0 || pr.cfg.BlameBoth {
+		missed++
+	}
+	return missed
+}
+
+// probeTimeout returns how long the direct ping of a new probe may take.
+func (pr *Prober) probeTimeout() int64 {
+	if pr.cfg.ScaleAll {
+		return pr.health.Scale(int64(pr.cfg.ProbeTimeout))
+	}
+	return int64(pr.cfg.ProbeTimeout)
+}
+
+// nextProbeAt returns the start of the next probe.
+func (pr *Prober) nextProbeAt() int64 {
+	interval := int64(pr.cfg.ProbeInterval)
+	switch {
+	case pr.cfg.ScaleAll:
+		return pr.current.Start() + pr.health.Scale(interval)
+	case pr.cfg.WholeTicks:
+		ticks := max(1, (pr.env.Now()-pr.current.Start()+interval-1)/interval)
+		return pr.current.Start() + ticks*interval
+	}
+	return pr.current.Start() + interval
+}
+
+// testStream tests the port of one witnessed member that is untested.
+func (pr *Prober) testStream() {
+	if !pr.peers.Ports.MayHaveTest() || pr.cfg.RestartGrace == 0 || pr.cfg.DisableStreamPings || !pr.pings.HasRoom() {
+		return
+	}
+	member, ok := pr.peers.Ports.NextTest(pr.judge.Witnessed())
+	if !ok {
+		return
+	}
+	pr.env.Stats.StreamTests++
+	pr.pings.TestPort(member, pr.table.InfoOf(member), streamTest{pr}, int64(pr.cfg.ProbeInterval))
+}
+
+// streamTest is a check that only updates what is known about the port.
+type streamTest struct{ prober *Prober }
+
+func (streamTest) AppendReport(dst []byte) []byte { return dst }
+
+func (q streamTest) Deadline(c *ping.Check) int64 {
+	if c.Streamed() || c.Acked() && c.RefusedAt() != 0 {
+		return q.prober.env.Now()
+	}
+	return c.End()
+}
+
+// Conclude repeats a test without a clear result.
+func (q streamTest) Conclude(c *ping.Check) {
+	pr := q.prober
+	switch {
+	case c.Streamed() || !pr.table.IsAt(c.Member(), c.Info()):
+	case c.RefusedAt() == 0:
+		pr.peers.Ports.NoteUnanswered(c.Member())
+	case !c.Acked():
+		pr.peers.Ports.Retest(c.Member())
+	}
+}
+
+// watchSuccessor checks the next member in the ring, in addition to the current probe. If that is
+// suspect, the one after it is not watched, so all witnessed members are checked.
+func (pr *Prober) watchSuccessor() {
+	if pr.cfg.ToleratedPause == 0 || !pr.pings.HasRoom() {
+		return
+	}
+	watched := pr.judge.Witnessed()
+	if len(watched) > 0 && pr.table.Get(watched[0]).Status() == table.Alive {
+		watched = watched[:1]
+	}
+	for _, member := range watched {
+		if r := pr.table.Get(member); r.Status() == table.Alive && member != pr.current.Member() && pr.pings.HasRoom() {
+			pr.pings.Start(member, pr.table.InfoOf(member), successorCheck{pr, r.Incarnation()}, int64(pr.cfg.ProbeInterval), false)
+		}
+	}
+}
+
+// successorCheck suspects a member that does not answer, like a probe.
+type successorCheck struct {
+	prober      *Prober
+	incarnation uint32
+}
+
+func (successorCheck) AppendReport(dst []byte) []byte { return dst }
+
+func (q successorCheck) Deadline(c *ping.Check) int64 {
+	if c.Answered() {
+		return q.prober.env.Now()
+	}
+	return c.End()
+}
+
+func (q successorCheck) Conclude(c *ping.Check) {
+	pr := q.prober
+	if pr.pings.ShowsSilence(c, pr.health.Score()) && pr.table.IsAt(c.Member(), c.Info()) {
+		pr.judge.Suspect(c.Member(), q.incarnation)
+	}
+}
