@@ -52,6 +52,9 @@ var packages = map[string]struct {
 	"swim/internal/probe": {pure, `swim/internal/effect swim/internal/env swim/internal/gossip
 		swim/internal/judge swim/internal/lifeguard swim/internal/peers swim/internal/ping
 		swim/internal/schedule swim/internal/table swim/internal/timer swim/internal/wire`},
+	"swim/internal/pushpull": {pure, `swim/internal/effect swim/internal/env swim/internal/judge
+		swim/internal/peers swim/internal/ping swim/internal/schedule swim/internal/stream swim/internal/table
+		swim/internal/wire`},
 	"swim/internal/schedule": {pure, "swim/internal/env swim/internal/table swim/internal/timer"},
 	"swim/internal/stream":   {pure, "swim/internal/effect swim/internal/env swim/internal/wire"},
 	"swim/internal/table":    {pure, "broadcast swim/paged"},

@@ -29,7 +29,7 @@ func TestStateAfterAStallHasConfirmedMembersOnly(t *testing.T) {
 		a.stopped, gone.stopped = true, true
 		w.run(c.stall)
 		a.HandleDeadline(w.now)
-		want(t, "after "+c.stall.String(), nameList(a.sync.localState(false)), c.lists)
+		want(t, "after "+c.stall.String(), nameList(a.sync.LocalState(false)), c.lists)
 		a.stopped = false
 		w.drain(a)
 		w.run(30 * time.Second)
@@ -61,7 +61,7 @@ func TestSuspensionIsSeenInTheWallClock(t *testing.T) {
 	n.HandleDeadline(now.Add(time.Second))
 	want(t, "suspects, since the answer to the probe may be lost", n.Stats().Suspect, 0)
 	want(t, "stalls", n.Stats().Stalls, 1)
-	want(t, "listed members", nameList(n.sync.localState(false)), "m0")
+	want(t, "listed members", nameList(n.sync.LocalState(false)), "m0")
 }
 
 // A ping that verifies a report is repeated after a stall, because its ack may be lost.

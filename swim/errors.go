@@ -6,6 +6,7 @@ import (
 	"serf/broadcast"
 	"serf/swim/internal/judge"
 	"serf/swim/internal/ping"
+	"serf/swim/internal/pushpull"
 	"serf/swim/internal/stream"
 	"serf/swim/internal/wire"
 	"serf/swim/msgpack"
@@ -66,11 +67,11 @@ var (
 var ErrIncarnationJump = judge.ErrIncarnationJump
 
 // ErrIncompatible means that a peer uses unsupported protocol versions.
-var ErrIncompatible = errors.New("incompatible protocol versions")
+var ErrIncompatible = pushpull.ErrIncompatible
 
 // ErrOtherCluster means that the agent at an address is not the expected member, and knows no
 // member of this cluster.
-var ErrOtherCluster = errors.New("agent of another cluster")
+var ErrOtherCluster = pushpull.ErrOtherCluster
 
 // Causes of a DecodeError, in addition to those of package msgpack. Compare them with errors.Is.
 var (

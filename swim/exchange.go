@@ -136,7 +136,7 @@ func (n *Node) HandleFailure(now time.Time, x Exchange, cause error) {
 
 // complete reports the result of an exchange, unless it has another step.
 func (n *Node) complete(x Exchange, e stream.Request, ack *Ack, err error) {
-	if n.sync.proceed(x, e, err) {
+	if n.sync.Proceed(x, e, err) {
 		return
 	}
 	if err == nil && e.Step != stream.Final {

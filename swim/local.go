@@ -39,12 +39,6 @@ func (n *Node) SetAddr(now time.Time, addr netip.AddrPort) error {
 	return nil
 }
 
-// SetAckPayload sets the payload of acks to direct pings. The node keeps b.
-func (n *Node) SetAckPayload(b []byte) { n.pings.SetAckPayload(b) }
-
-// AckPayload returns the payload set by SetAckPayload. Its memory may be reused for the next one.
-func (n *Node) AckPayload() []byte { return n.pings.AckPayload() }
-
 // Leave announces that the local member leaves and marks it left in the table. EventLeft follows
 // when this has been broadcast, or immediately if there are no other members. The node continues to
 // respond, probe and gossip until its driver stops. It cannot return. Further calls have no effect.

@@ -95,14 +95,5 @@ func (n *Node) RangeMembers(selected []bool) (members []MemberState) {
 func (n *Node) MergeMembers(now time.Time, members []MemberState) {
 	n.beginInput(now)
 	defer n.endInput()
-	for i := range members {
-		if m := &members[i]; n.sync.isCompatible(m) {
-			n.judge.Merge(m, false)
-		} else {
-			n.env.Stats.MergeSkipped++
-		}
-	}
+	n.sync.MergeMembers(members)
 }
-
-// HasGossipTarget reports whether any member receives gossip: also one that has just failed.
-func (n *Node) HasGossipTarget() bool { return n.send.HasTarget() }

@@ -54,3 +54,28 @@ func (n *Node) TestPath(now time.Time, t PathTest) (Exchange, error) {
 	defer n.endInput()
 	return n.pings.TestPath(ping.PathTest(t)), nil
 }
+
+// Digester adds digests of the state to probes; see [serf/swim/internal/ping.Digester].
+type Digester = ping.Digester
+
+// SetDigester makes probes request digests, and acks contain them. Each ack that the target of a
+// probe sends is then reported by EventDigest.
+func (n *Node) SetDigester(d Digester) { n.pings.SetDigester(d) }
+
+// HandleUnsent reports that the driver could not send the packet with this Effect.Probe number. The
+// probe continues immediately as if its timeout had passed. A path test ends.
+func (n *Node) HandleUnsent(now time.Time, sequence uint32) {
+	n.beginInput(now)
+	if n.probes.IsOpen(sequence) {
+		n.probes.OnUnsent()
+	} else {
+		n.pings.OnUnsent(sequence)
+	}
+	n.endInput()
+}
+
+// SetAckPayload sets the payload of acks to direct pings. The node keeps b.
+func (n *Node) SetAckPayload(b []byte) { n.pings.SetAckPayload(b) }
+
+// AckPayload returns the payload set by SetAckPayload. Its memory may be reused for the next one.
+func (n *Node) AckPayload() []byte { return n.pings.AckPayload() }

@@ -45,7 +45,7 @@ func (n *Node) fire(kind Timer, key uint32) {
 	case TimerGossip:
 		n.send.Fire()
 	case TimerPushPull:
-		n.sync.firePushPull()
+		n.sync.Fire()
 	case TimerReap:
 		n.judge.Reap()
 	case TimerProxied:

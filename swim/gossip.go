@@ -1,16 +1,6 @@
 package swim
 
-import (
-	"serf/broadcast"
-	"serf/swim/internal/ping"
-)
-
-// Digester adds digests of the state to probes; see [serf/swim/internal/ping.Digester].
-type Digester = ping.Digester
-
-// SetDigester makes probes request digests, and acks contain them. Each ack that the target of a
-// probe sends is then reported by EventDigest.
-func (n *Node) SetDigester(d Digester) { n.pings.SetDigester(d) }
+import "serf/broadcast"
 
 // Attach adds the messages of q, each starting with TypeUser, to outgoing packets, after the node's
 // own broadcasts and those of queues attached before. After a Push to q, call HandleDeadline to
@@ -28,3 +18,6 @@ func (n *Node) Repaired() bool { return n.send.Repaired() }
 // RelaysOnce reports whether a broadcast of another member that digests cover should be pushed to q
 // without repetitions. This is not the case during packet loss.
 func (n *Node) RelaysOnce(q *broadcast.Queue) bool { return n.send.RelaysOnce(q) }
+
+// HasGossipTarget reports whether any member receives gossip: also one that has just failed.
+func (n *Node) HasGossipTarget() bool { return n.send.HasTarget() }

@@ -2,19 +2,58 @@ package swim
 
 import (
 	"math"
+	"math/rand/v2"
 	"time"
 
+	"serf/broadcast"
 	"serf/swim/internal/gossip"
 	"serf/swim/internal/judge"
+	"serf/swim/internal/lifeguard"
 	"serf/swim/internal/local"
 	"serf/swim/internal/peers"
 	"serf/swim/internal/ping"
 	"serf/swim/internal/probe"
+	"serf/swim/internal/pushpull"
+	"serf/swim/internal/schedule"
 	"serf/swim/internal/stream"
+	"serf/swim/internal/table"
 	"serf/swim/internal/wire"
 )
 
-// Each part gets only the settings that it needs.
+// initParts gives each part the settings and the lower parts that it needs. Only the announcer and
+// the judge get the editor of the table.
+func (n *Node) initParts(now time.Time, rng *rand.Rand) {
+	c, e, t, o := &n.cfg, &n.env, &n.table.Table, &n.peers
+	self := c.Identity()
+	e.Init(&self, now, rng)
+	if n.table = table.New(c.Directory.names, self); t.IsShared() {
+		e.Out.Share(&c.Directory.effects)
+	}
+	var acked table.Set
+	if c.Population != nil {
+		acked = n.table.AddPopulation(c.Population)
+	}
+	n.peers = peers.Observations{
+		Absence:  peers.NewAbsence(t, c.absenceLimits()),
+		Selector: peers.NewSelector(t, rng, acked, c.Variant.StrangersEqual),
+		Contacts: peers.NewContacts(t, c.ProbeInterval, c.ProbeStalest),
+		Departed: peers.NewDeparted(t, c.GossipToTheDeadTime),
+	}
+	n.health = lifeguard.NewAwareness(c.AwarenessMaxMultiplier)
+	n.schedule = schedule.NewTimer(schedule.Config{
+		Interval: int64(c.PushPullInterval), Fresh: c.contactGapMax(), Established: c.Population != nil,
+	}, e, t)
+	n.queue = broadcast.New(broadcast.Config{
+		RetransmitMult: c.RetransmitMult, MessageBytesMax: c.gossip().Budget - gossip.PartOverhead, LenMax: c.BroadcastsMax,
+	})
+	n.send.Init(c.gossip(), e, t, o, n.queue)
+	n.streams = stream.NewDialer(c.stream(), e)
+	n.pings.Init(c.ping(), e, t, o, &n.send, &n.streams, &n.schedule)
+	n.announcer = local.NewAnnouncer(c.local(), e, &n.table, o, &n.health, n.queue, &n.send)
+	n.judge = judge.New(c.judge(), e, &n.table, o, &n.health, &n.send, &n.pings, &n.announcer, &n.schedule)
+	n.probes = probe.New(c.probe(), e, t, o, &n.health, &n.send, &n.pings, &n.judge, &n.schedule)
+	n.sync = pushpull.NewSyncer(c.pushPull(), e, t, o, &n.streams, &n.pings, &n.judge, &n.schedule)
+}
 
 // checksSuspects reports whether the node asks suspects itself. Only variants for studies do not.
 func (c *Config) checksSuspects() bool {
@@ -83,4 +122,8 @@ func (c *Config) probe() probe.Config {
 		ScaleAll: v.ScaleAll, WholeTicks: v.WholeTicks, BlameBoth: v.BlameBoth, NoSuspicion: v.NoSuspicion, NoBuddy: v.NoBuddy,
 		PingsNotRepeated: v.PingsNotRepeated,
 	}
+}
+
+func (c *Config) pushPull() pushpull.Config {
+	return pushpull.Config{AdmitMerge: c.AdmitMerge, PushPullsOnTime: c.Variant.PushPullsOnTime, RejoinPause: c.contactGapMax()}
 }
