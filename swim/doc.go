@@ -23,7 +23,7 @@
 //     leaves.
 //   - Suspect and dead members of a push/pull are treated as suspect.
 //
-// One check asks whether a member is alive: a ping, then helpers and a stream (check.go). It serves
+// One check asks whether a member is alive: a ping, then helpers and a stream. It serves
 // probes, suspicions, reported departures and claims. The target of an unanswered probe becomes
 // suspect, and is dead unless it refutes in time. Silence during an absence of the node is not
 // evidence. Probes carry the digests of a Digester, and a push/pull that the node starts on its own
@@ -31,9 +31,12 @@
 //
 // # Structure
 //
-// A Node passes each input to one of its roles, such as the prober or the judge; see its fields.
-// The roles handle messages and emit effects. What they remember and compute is in the packages
-// below the folder internal, which know neither.
+// Node checks commands, and passes packets, streams and timers to the packages below the folder
+// internal. Each of them owns its state and imports only those below it; the fields of Node have
+// them in that order. Messages, effects and members are declared there, and have aliases here.
+// Their comments name the package that shows their fields, as in
+//
+//	go doc serf/swim/internal/table.Info
 //
 // # Determinism
 //

@@ -2,34 +2,11 @@ package swim
 
 import (
 	"net/netip"
-	"time"
 
 	"serf/swim/internal/effect"
 	"serf/swim/internal/ping"
 	"serf/swim/internal/table"
 )
-
-// The types of the member table. "go doc serf/swim/internal/table" describes them.
-type (
-	Info        = table.Info
-	Versions    = table.Versions
-	Status      = table.Status
-	MemberState = table.MemberState
-	View        = table.View
-	Population  = table.Population
-	NameIndex   = table.NameIndex
-)
-
-// The values are those of push/pull messages.
-const (
-	Alive   = table.Alive
-	Suspect = table.Suspect
-	Dead    = table.Dead
-	Left    = table.Left
-)
-
-// SameAddr reports whether a and b are equal, with IPv4 addresses in either form.
-func SameAddr(a, b netip.AddrPort) bool { return table.SameAddr(a, b) }
 
 // Interner lets the nodes of a simulation store names, identities and buffers once. It is not safe
 // for concurrent use.
@@ -91,9 +68,5 @@ func (n *Node) RangeMembers(selected []bool) (members []MemberState) {
 	return n.table.RangeMembers(selected)
 }
 
-// MergeMembers applies the RangeMembers of a peer as a push/pull does.
-func (n *Node) MergeMembers(now time.Time, members []MemberState) {
-	n.beginInput(now)
-	defer n.endInput()
-	n.sync.MergeMembers(members)
-}
+// Health returns the local health score. 0 is healthy.
+func (n *Node) Health() int { return n.health.Score() }

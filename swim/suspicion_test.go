@@ -218,12 +218,20 @@ func TestConfirmationsShortenSuspicion(t *testing.T) {
 
 // firstSuspicion returns the end of the first suspicion, as the time since the start of the node.
 func firstSuspicion(n *Node) time.Duration {
-	for timers := n.env.Timers.Clone(); timers.Due() != timer.Never; timers.Pop() {
-		if at, kind := timers.Next(); kind == TimerSuspicion {
-			return time.Duration(at)
+	timers, end := &n.env.Timers, int64(timer.Never)
+	for timers.Due() != timer.Never {
+		at, _ := timers.Next()
+		kind, key := timers.Pop()
+		if kind == TimerSuspicion {
+			end = min(end, at)
+		}
+		if kind < TimerProxied {
+			defer timers.Arm(kind, at)
+		} else {
+			defer timers.Start(kind, key, at) // in reverse order, each gets its handle back
 		}
 	}
-	return timer.Never
+	return time.Duration(end)
 }
 
 func TestLateConfirmationEndsSuspicionImmediately(t *testing.T) {

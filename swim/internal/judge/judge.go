@@ -1,16 +1,19 @@
 // Package judge decides whether other members are alive, suspect, dead or left. No other part
 // changes their records.
 //
-// Its state is the suspicions, the reports that are being checked, and recent departures and claims.
-// It does not know which member is probed next, or how a push/pull runs.
+// Its state is the suspicions, the reports that are being checked, and recent departures and
+// claims. It does not know which member is probed next, or how a push/pull runs.
 package judge
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"time"
 
+	"serf/swim/internal/effect"
 	"serf/swim/internal/env"
 	"serf/swim/internal/gossip"
 	"serf/swim/internal/lifeguard"
@@ -19,6 +22,7 @@ import (
 	"serf/swim/internal/ping"
 	"serf/swim/internal/schedule"
 	"serf/swim/internal/table"
+	"serf/swim/internal/timer"
 	"serf/swim/internal/wire"
 )
 
@@ -47,8 +51,7 @@ func (c *Config) suspicionMin(members int) time.Duration {
 	return lifeguard.MinTimeout(c.SuspicionMult, members, c.ProbeInterval)
 }
 
-// Judge applies the messages about members (alive.go, suspicion.go, dead.go), and has doubtful ones
-// checked first.
+// Judge applies the messages about members, and has doubtful ones checked first.
 type Judge struct {
 	env       *env.Env
 	table     *table.Editor
@@ -155,4 +158,425 @@ type Load struct{ Suspicions, SuspectChecks, ClaimChecks, DepartureChecks int }
 // Load returns what is in progress.
 func (j *Judge) Load() Load {
 	return Load{len(j.suspicions.byMember), j.suspicions.checks, len(j.checks.claims), len(j.checks.departures)}
+}
+
+// aliveClaim is the content of an alive message, or of an alive member in a push/pull. Its bytes
+// may be part of a packet.
+type aliveClaim struct {
+	name        string
+	incarnation uint32
+	addr        netip.AddrPort
+	meta        []byte
+	versions    table.Versions
+	quiet       bool // apply without a broadcast
+	verified    bool // the member was pinged, see claimCheck
+}
+
+// OnAlive handles an alive message.
+func (j *Judge) OnAlive(from netip.AddrPort, b []byte) error {
+	m, err := wire.DecodeAlive(b)
+	if err != nil {
+		return j.env.Malformed(err)
+	}
+	if !j.cfg.allowed(from.Addr()) || !j.cfg.allowed(m.Addr.Addr()) {
+		j.env.Stats.AliveAddress++
+		return fmt.Errorf("swim: alive: %w (%s from %s)", ErrNotAllowed, m.Addr.Addr(), from.Addr())
+	}
+	c := aliveClaim{
+		incarnation: m.Incarnation, addr: j.cfg.Ports.Received(m.Addr), meta: m.Meta,
+		versions: wire.ParseVersions(m.Versions),
+	}
+	member, ok := j.table.FindBytes(m.Node)
+	if ok {
+		c.name = j.table.Name(member)
+	} else if len(m.Node) <= j.cfg.NameBytesMax {
+		c.name = string(m.Node)
+	}
+	j.alive(member, ok, &c)
+	return nil
+}
+
+// alive applies c if it is new. member is the index of its name if ok is true.
+func (j *Judge) alive(member uint32, ok bool, c *aliveClaim) {
+	var r table.Record
+	if ok {
+		r = j.table.Get(member)
+	}
+	isSelf := r.Known() && member == j.table.Self()
+	switch {
+	case isSelf && j.env.IsLeaving():
+		j.env.Stats.AliveSelfLeft++
+	case !j.wellFormed(c):
+	case isIncarnationJump(r.Incarnation(), c.incarnation):
+		j.env.Stats.AccusationFar++
+		j.env.Out.ReportRejected(ErrIncarnationJump, "alive", c.name)
+	case !r.Known():
+		j.aliveUnknown(c)
+	case !table.SameAddr(j.table.Info(r).Addr, c.addr) && !(isSelf && j.announcer.IsFormer(c.addr)):
+		j.aliveOtherAddr(member, r, c)
+	case c.incarnation < r.Incarnation() || !isSelf && c.incarnation == r.Incarnation():
+		j.env.Stats.AliveOldIncarnation++
+	case !j.admit(c):
+	case isSelf:
+		j.aliveSelf(r, c)
+	default:
+		j.aliveKnown(member, r, c)
+	}
+}
+
+// aliveSelf handles an alive message about the local member. It refutes the message unless it is
+// identical to the last announcement.
+func (j *Judge) aliveSelf(r table.Record, c *aliveClaim) {
+	info := j.table.Info(r)
+	if c.incarnation == r.Incarnation() && table.SameAddr(c.addr, info.Addr) &&
+		bytes.Equal(c.meta, info.Meta) && c.versions == info.Versions {
+		j.env.Stats.AliveSelfSame++
+		return
+	}
+	j.announcer.Refute(c.incarnation, wire.TypeAlive, c.name)
+}
+
+// wellFormed rejects, counts and reports claims with invalid fields.
+func (j *Judge) wellFormed(c *aliveClaim) bool {
+	switch {
+	case c.name == "" || len(c.name) > j.cfg.NameBytesMax:
+		j.env.Stats.AliveName++
+		j.env.Out.ReportRejected(ErrName, "alive", c.name)
+	case !c.versions.Valid():
+		j.env.Stats.AliveVersions++
+		j.env.Out.ReportRejected(ErrVersions, "alive", c.name)
+	case len(c.meta) > wire.MetaBytesMax:
+		j.env.Stats.AliveMeta++
+		j.env.Out.ReportRejected(ErrMeta, "alive", c.name)
+	case !c.addr.Addr().IsValid():
+		j.env.Stats.AliveAddress++
+		j.env.Out.ReportRejected(wire.ErrAddress, "alive", c.name)
+	default:
+		return true
+	}
+	return false
+}
+
+// admit asks the application whether it accepts the member.
+func (j *Judge) admit(c *aliveClaim) bool {
+	if j.cfg.Admit == nil {
+		return true
+	}
+	if err := j.cfg.Admit(c.info()); err != nil {
+		j.env.Stats.AliveRefused++
+		j.env.Out.ReportRejected(fmt.Errorf("%w: %w", ErrNotAdmitted, err), "alive", c.name)
+		return false
+	}
+	return true
+}
+
+// admitAddr is like admit, but also checks a new address.
+func (j *Judge) admitAddr(c *aliveClaim) bool {
+	if !j.admit(c) {
+		return false
+	}
+	if !j.cfg.allowed(c.addr.Addr()) {
+		j.env.Stats.AliveAddress++
+		j.env.Out.ReportRejected(ErrNotAllowed, "alive", c.name)
+		return false
+	}
+	return true
+}
+
+// info returns the claim as an Info with its own memory.
+func (c *aliveClaim) info() *table.Info {
+	return &table.Info{Name: c.name, Addr: c.addr, Meta: bytes.Clone(c.meta), Versions: c.versions}
+}
+
+// aliveUnknown adds a new member to the table. Incarnation 0 is never alive: it leaves a dead
+// placeholder, as in memberlist.
+func (j *Judge) aliveUnknown(c *aliveClaim) {
+	if !j.admitAddr(c) {
+		return
+	}
+	if d, departed := j.checks.reaped.get(c.name); departed && j.needsClaimCheck(c, d) {
+		return
+	}
+	if !j.makeRoom() {
+		j.env.Stats.AliveTableFull++
+		j.env.Out.ReportRejected(ErrTableFull, "alive", c.name)
+		return
+	}
+	if c.incarnation == 0 {
+		j.peers.Departed.Note(j.store(c, table.Dead), timer.LongAgo)
+		j.env.Stats.AliveOldIncarnation++
+		return
+	}
+	j.applyAlive(c, 0)
+}
+
+// store adds or replaces the member of a claim, and returns its index.
+func (j *Judge) store(c *aliveClaim, s table.Status) uint32 {
+	member, old := j.table.Put(&table.Info{Name: c.name, Addr: c.addr, Meta: c.meta, Versions: c.versions}, s, c.incarnation)
+	j.peers.NoteChange(member, old)
+	return member
+}
+
+func (j *Judge) setStatus(member uint32, s table.Status, incarnation uint32) {
+	j.peers.NoteChange(member, j.table.SetStatus(member, s, incarnation))
+}
+
+// makeRoom reports whether the table has room for another member. It reaps departed members of a
+// full table, but at most once per reapPause, so that a flood of names causes little work.
+func (j *Judge) makeRoom() bool {
+	if j.table.Len() < j.cfg.MembersMax {
+		return true
+	}
+	if j.peers.Departed.Len() > 0 && j.env.Now()-j.reapedAt > reapPause {
+		j.Reap()
+	}
+	return j.table.Len() < j.cfg.MembersMax
+}
+
+// aliveOtherAddr handles a claim to a known name from another address. The name of a member that
+// left is free immediately, that of a dead one after Config.DeadNodeReclaimTime, for any
+// incarnation. Any other claim is a name conflict.
+func (j *Judge) aliveOtherAddr(member uint32, r table.Record, c *aliveClaim) {
+	if !j.admitAddr(c) {
+		return
+	}
+	existing := j.table.Info(r)
+	if !j.reclaimable(member, r) {
+		j.env.Stats.AliveConflict++
+		other := c.info()
+		j.checks.noteRejected(other, c.incarnation)
+		j.env.Out.Event(effect.Event{Kind: effect.EventConflict, Status: r.Status(), Info: existing, Other: other})
+		if s := j.suspicions.byMember[member]; s != nil {
+			s.moved = true
+		}
+		j.doubtMember(member, doubtMoved)
+		return
+	}
+	j.env.Out.Event(effect.Event{Kind: effect.EventReclaimed, Info: existing, Other: c.info()})
+	j.aliveKnown(member, r, c)
+}
+
+// reclaimable reports whether the name of a member may be taken by another address.
+func (j *Judge) reclaimable(member uint32, r table.Record) bool {
+	switch r.Status() {
+	case table.Left:
+		return true
+	case table.Dead:
+		reclaim := int64(j.cfg.DeadNodeReclaimTime)
+		return reclaim > 0 && j.env.Now()-j.peers.Departed.Since(member) > reclaim
+	}
+	return false
+}
+
+// aliveKnown applies a claim about a known member.
+func (j *Judge) aliveKnown(member uint32, r table.Record, c *aliveClaim) {
+	if r.Status() == table.Suspect {
+		j.cancelSuspicion(member)
+	}
+	j.applyAlive(c, r)
+}
+
+// applyAlive marks the member alive, broadcasts the claim and reports what has changed since r,
+// which is zero for a new member.
+func (j *Judge) applyAlive(c *aliveClaim, r table.Record) {
+	var was *table.Info
+	if r.Known() {
+		was = j.table.Info(r)
+	}
+	member := j.store(c, table.Alive)
+	j.peers.Departed.Forget(member)
+	j.checks.reaped.remove(c.name)
+	j.env.Stats.AliveApplied++
+	is := j.table.InfoOf(member)
+	if claim, ok := j.checks.rejected.get(is.Name); ok && table.SameAddr(claim.info.Addr, is.Addr) {
+		j.checks.rejected.remove(is.Name)
+	}
+	if was != nil && !table.SameAddr(was.Addr, is.Addr) {
+		j.peers.Contacts.Forget(member)
+		j.peers.Selector.Reset(member)
+	}
+	if was == nil || !table.SameAddr(was.Addr, is.Addr) {
+		j.peers.Ports.Reset(member)
+	}
+	if c.quiet {
+		j.env.Stats.AliveHeld++
+	} else {
+		j.send.RelayAlive(is, c.incarnation, r.Status() == table.Suspect || r.Status() == table.Dead)
+	}
+	switch {
+	case was == nil || r.Status() >= table.Dead:
+		j.env.Out.Event(effect.Event{Kind: effect.EventJoin, Info: is})
+		if !c.quiet {
+			j.schedule.NoteJoin(j.env.Now())
+		}
+	case !bytes.Equal(was.Meta, is.Meta):
+		j.env.Out.Event(effect.Event{Kind: effect.EventUpdate, Info: is})
+	case was.Versions != is.Versions:
+		j.env.Out.Event(effect.Event{Kind: effect.EventVersions, Info: is})
+	}
+}
+
+// checks are the reports that are being verified, and the data to recognise reports that need it.
+type checks struct {
+	departures map[uint32]*departureCheck // by member
+	claims     map[claimant]*claimCheck
+	reaped     recent[departure]     // members that were removed after their departure
+	rejected   recent[rejectedClaim] // claims to names of members that were alive elsewhere
+}
+
+// A member table can be outdated, for example that of a host that was suspended, or on the other
+// side of a partition. Its alive messages must not bring back members that have departed. If such a
+// message is not newer than the departure, the member is pinged at the claimed address. A live
+// member refutes its departure, and all members accept the refutation.
+//
+// An alive message with the name of a member that is alive at another address is a name conflict.
+// The cause may disappear within seconds, when the old member turns out to have failed. The
+// claimant is then pinged, too.
+const (
+	// departuresMax is the number of stored members that were reaped. Claims about others are
+	// applied without a check.
+	departuresMax = 4096
+	// rejectedMax is the number of stored rejected claims, one for each name.
+	rejectedMax = 1024
+	// claimChecksMax limits the concurrent claim checks. More claims arrive when half of a large
+	// cluster returns after a partition. They are applied without a check, so that all members see
+	// each other soon. The limit must be high enough for the hundreds of members that may have
+	// departed while a peer was suspended.
+	claimChecksMax = ping.OpenMax / 2
+	// claimCheckTries is how often a claimant is checked.
+	claimCheckTries = 3
+)
+
+// departure is what is stored about a member that was reaped.
+type departure struct {
+	incarnation uint32
+	left        bool
+}
+
+// rejectedClaim is a claim that was rejected because the member is alive at another address.
+type rejectedClaim struct {
+	info        *table.Info
+	incarnation uint32
+}
+
+// recent stores the latest values by name: at least max/2, and at most max.
+type recent[V any] struct{ latest, older map[string]V }
+
+func (r *recent[V]) put(name string, v V, max int) {
+	if len(r.latest) >= max/2 {
+		r.older, r.latest = r.latest, nil
+	}
+	delete(r.older, name)
+	env.Put(&r.latest, name, v)
+}
+
+func (r *recent[V]) get(name string) (v V, ok bool) {
+	if v, ok = r.latest[name]; !ok {
+		v, ok = r.older[name]
+	}
+	return v, ok
+}
+
+func (r *recent[V]) remove(name string) {
+	delete(r.latest, name)
+	delete(r.older, name)
+}
+
+// claimant is a member name at an address.
+type claimant struct {
+	name string
+	addr netip.AddrPort
+}
+
+// claimCheck verifies an alive message about a departed member.
+type claimCheck struct {
+	judge    *Judge
+	claim    aliveClaim // has its own memory
+	info     *table.Info
+	departed departure
+	tries    int
+}
+
+// startClaimCheck verifies a claim to the name of a departed member. It returns false if that is
+// disabled or too many checks are open.
+func (j *Judge) startClaimCheck(info *table.Info, incarnation uint32, quiet bool, d departure) bool {
+	who := claimant{info.Name, wire.Unmap(info.Addr)}
+	switch {
+	case !j.cfg.VerifyDepartures:
+		return false
+	case j.checks.claims[who] != nil:
+		j.env.Stats.ClaimsRepeated++
+		return true
+	case len(j.checks.claims) >= claimChecksMax || !j.pings.HasRoom():
+		j.env.Stats.ClaimsUnverified++
+		return false
+	}
+	j.env.Stats.ClaimsVerified++
+	q := &claimCheck{judge: j, info: info, departed: d, claim: aliveClaim{
+		name: info.Name, incarnation: incarnation, addr: info.Addr, meta: info.Meta,
+		versions: info.Versions, quiet: quiet, verified: true,
+	}}
+	env.Put(&j.checks.claims, who, q)
+	q.start()
+	return true
+}
+
+// needsClaimCheck reports whether c may be older than the departure of the member and is being
+// verified.
+func (j *Judge) needsClaimCheck(c *aliveClaim, d departure) bool {
+	return !c.verified && c.incarnation <= d.incarnation &&
+		j.startClaimCheck(c.info(), c.incarnation, c.quiet, d)
+}
+
+func (q *claimCheck) start() {
+	q.tries++
+	q.judge.pings.Start(ping.NoMember, q.info, q, int64(q.judge.cfg.ProbeTimeout), false)
+}
+
+func (q *claimCheck) AppendReport(dst []byte) []byte {
+	return wire.AppendDead(dst, &wire.DeadMessage{Incarnation: q.departed.incarnation, Node: []byte(q.info.Name), From: q.judge.env.NameBytes()})
+}
+
+// isProven reports whether c shows that the claimant is alive. A member that left may still respond
+// for a while, so it must refute its departure. It cannot if its packets do not arrive directly.
+func (q *claimCheck) isProven(c *ping.Check) bool {
+	return c.Answered() && (!q.departed.left || !c.Direct())
+}
+
+func (q *claimCheck) Deadline(c *ping.Check) int64 {
+	if q.isProven(c) {
+		return q.judge.env.Now()
+	}
+	return c.End()
+}
+
+func (q *claimCheck) Conclude(c *ping.Check) {
+	j := q.judge
+	if j.peers.Absence.StalledUntil() > c.Start() { // the ack may be lost
+		q.tries = 0
+	}
+	m, known := j.table.Lookup(q.info.Name)
+	if refuted := known && m.Status <= table.Suspect; !q.isProven(c) && !refuted && q.tries < claimCheckTries {
+		q.start()
+		return
+	}
+	delete(j.checks.claims, claimant{q.info.Name, wire.Unmap(q.info.Addr)})
+	if q.isProven(c) {
+		j.env.Stats.ClaimsConfirmed++
+		member, ok := j.table.Find(q.info.Name)
+		j.alive(member, ok, &q.claim)
+	}
+}
+
+// noteRejected stores a rejected claim until the member with that name departs.
+func (c *checks) noteRejected(info *table.Info, incarnation uint32) {
+	c.rejected.put(info.Name, rejectedClaim{info, incarnation}, rejectedMax)
+}
+
+// checkRejected pings a member whose claim was rejected, because the member that had the name has
+// departed.
+func (j *Judge) checkRejected(name string, d departure) {
+	if r, ok := j.checks.rejected.get(name); ok && (d.left || j.cfg.DeadNodeReclaimTime > 0) {
+		j.startClaimCheck(r.info, r.incarnation, false, d)
+	}
 }

@@ -323,7 +323,8 @@ func (q *suspectCheck) Deadline(c *ping.Check) int64 {
 	if grace := q.refusedSince + int64(j.cfg.RestartGrace); grace > c.Start() {
 		end = min(end, grace)
 	}
-	if j.env.Now()-q.refusedSince >= int64(j.cfg.RestartGrace) && j.trustsRefusals(q) { // the last check
+	// the last check
+	if j.env.Now()-q.refusedSince >= int64(j.cfg.RestartGrace) && j.trustsRefusals(q) {
 		end = min(end, 2*j.env.Now()-c.Start()+refusedAckSlack)
 	}
 	return end

@@ -183,9 +183,12 @@ func nextIncarnation(i uint32) uint32 {
 // NotifyBroadcasts reports that the last leave or metadata update has been broadcast. A later
 // broadcast about the local member that replaced it contains the same information.
 func (an *Announcer) NotifyBroadcasts() {
-	if an.leaveID == 0 && an.metaID == 0 {
-		return
+	if an.leaveID != 0 || an.metaID != 0 { // inlined into each input
+		an.notify()
 	}
+}
+
+func (an *Announcer) notify() {
 	for f, ok := an.queue.NextFinished(); ok; f, ok = an.queue.NextFinished() {
 		switch f.ID {
 		case an.leaveID:

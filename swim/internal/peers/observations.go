@@ -20,7 +20,7 @@ func (o *Observations) NoteChange(member uint32, old table.Record) {
 	r := o.Departed.table.Get(member)
 	o.Selector.NoteChange(member, old, r)
 	if r.Status() >= table.Dead {
-		o.Ports.NoteDeparture()
+		o.Ports.noteDeparture()
 	}
 	if r.Status() != table.Suspect {
 		o.Absence.Confirm(member)

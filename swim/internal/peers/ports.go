@@ -57,8 +57,8 @@ func (p *Ports) NoteRefusing(member uint32) {
 // NoteUnanswered stores that the stream of a test was neither answered nor refused.
 func (p *Ports) NoteUnanswered(member uint32) { p.unproven.Add(member) }
 
-// NoteDeparture stores that a member has departed, so that the node may witness another one.
-func (p *Ports) NoteDeparture() { p.pending = true }
+// noteDeparture stores that a member has departed, so that the node may witness another one.
+func (p *Ports) noteDeparture() { p.pending = true }
 
 // Renew schedules the periodic tests among the witnessed members.
 func (p *Ports) Renew(witnessed []uint32) {

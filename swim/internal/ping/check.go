@@ -67,7 +67,9 @@ func (c *Check) HasOtherPaths() bool { return len(c.helpers) > 0 || c.stream != 
 // gets its sequence number until Close.
 func (pg *Pinger) BeginProbe(c *Check, member uint32, info *table.Info, end int64) {
 	pg.reserved = pg.NewSequence()
-	*c = Check{sequence: pg.reserved, member: member, info: info, start: pg.env.Now(), end: end, helpers: c.helpers[:0]}
+	helpers := c.helpers[:0]
+	*c = Check{} // a literal with values would be built elsewhere and copied
+	c.sequence, c.member, c.info, c.start, c.end, c.helpers = pg.reserved, member, info, pg.env.Now(), end, helpers
 }
 
 // NoteNack stores a nack, and returns false unless it is the first one of a helper.
@@ -178,7 +180,8 @@ func (pg *Pinger) Close(c *Check) {
 	}
 }
 
-// OnStreamResult handles the result of a ping over a stream, and reports whether a check has sent it.
+// OnStreamResult handles the result of a ping over a stream, and reports whether a check has sent
+// it.
 func (pg *Pinger) OnStreamResult(sequence uint32, err error) bool {
 	q := pg.checks[sequence]
 	if q != nil {

@@ -103,17 +103,17 @@ func (pr *Prober) Fire() {
 	}
 	pr.env.Timers.Arm(timer.ProbeLate, p.Start()+pr.probeTimeout())
 	pr.env.Timers.Arm(timer.ProbeEnd, p.End())
-	defer pr.testStream()
-	defer pr.watchSuccessor()
 	e := pr.pings.SendPing(p.Info(), p.Sequence(), pr.pings.DigestRequest())
 	e.Probe = p.Sequence()
 	if r.Status() == table.Suspect && !pr.cfg.NoBuddy { // it can refute immediately
 		e.Batch.Body = wire.AppendSuspect(e.Batch.Body,
 			&wire.SuspectMessage{Incarnation: r.Incarnation(), Node: []byte(p.Info().Name), From: pr.env.NameBytes()})
 		e.EndMessage()
-		return
+	} else {
+		pr.send.AddBroadcasts(e)
 	}
-	pr.send.AddBroadcasts(e)
+	pr.watchSuccessor()
+	pr.testStream()
 }
 
 // nextTarget returns the next member to probe. Each round contains every member once, in random

@@ -1,8 +1,8 @@
 // Package pushpull exchanges the whole member table with a peer: it identifies the peer, sends the
 // local table, and hands the entries of the peer to the judge.
 //
-// Its only state is the time of the last rejoin; package stream keeps the open exchanges. It changes
-// no member itself, and does not know who has asked for a push/pull.
+// Its only state is the time of the last rejoin; package stream keeps the open exchanges. It
+// changes no member itself, and does not know who has asked for a push/pull.
 package pushpull
 
 import (

@@ -4,10 +4,7 @@
 // Times are nanoseconds since the start of the node.
 package timer
 
-import (
-	"math"
-	"slices"
-)
+import "math"
 
 const (
 	// Never is the deadline of a timer that is not armed.
@@ -19,8 +16,8 @@ const (
 // Kind is the purpose of a deadline.
 type Kind uint8
 
-// Kinds, in the order in which they fire if they are due at the same time. Those before
-// singles exist once; the others, from Proxied on, once for each key.
+// Kinds, in the order in which they fire if they are due at the same time. Those before Proxied
+// exist once, the others once for each key.
 const (
 	None      Kind = iota
 	ProbeLate      // the direct ping of the open probe was not acked in time
@@ -48,6 +45,7 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
+// singles is the number of slots for the timers that exist once.
 const singles = Proxied
 
 // Handle identifies an armed keyed timer. 0 is invalid.
@@ -84,11 +82,6 @@ func NewSet() Set {
 		t.single[k] = Never
 	}
 	return t
-}
-
-// Clone returns a copy of t, from which timers can be popped to list them.
-func (t *Set) Clone() Set {
-	return Set{t.single, slices.Clone(t.heap), slices.Clone(t.keyed), slices.Clone(t.free), t.seq}
 }
 
 // Arm sets the single timer k, which may already be armed.

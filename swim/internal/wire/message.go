@@ -160,7 +160,7 @@ func Unmap(a netip.AddrPort) netip.AddrPort {
 // PortRule completes addresses that have no port.
 type PortRule struct {
 	Default uint16
-	Ignored bool // protocol version 1 has no ports, so a node that uses it replaces all received ones
+	Ignored bool // as in protocol version 1, which has no ports
 }
 
 // Received returns a received address with its effective port.

@@ -1,0 +1,364 @@
+package swim
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"time"
+
+	"serf/swim/internal/schedule"
+	"serf/swim/internal/stream"
+	"serf/swim/internal/timer"
+	"serf/swim/internal/wire"
+)
+
+// beginInput starts an input. It invalidates the bytes of earlier effects and advances the time,
+// which never runs backwards.
+func (n *Node) beginInput(now time.Time) int64 {
+	n.env.Out.Begin()
+	n.env.Advance(now)
+	t := n.env.Now()
+	stall, outdated := n.peers.Absence.Detect(t, n.env.Timers.Due(), n.env.Suspended(now), n.probes.IsStarted())
+	if stall {
+		n.env.Stats.Stalls++
+	}
+	if outdated {
+		n.env.Stats.Absences++
+		n.env.Out.Event(Event{Kind: EventAbsent})
+		n.announcer.RestartGossip()
+	}
+	return t
+}
+
+// endInput ends an input. It reports finished broadcasts and arms the timers that are needed.
+func (n *Node) endInput() {
+	n.announcer.NotifyBroadcasts()
+	n.probes.Arm()
+	n.send.Arm()
+	n.schedule.Arm()
+	n.judge.ArmReap()
+	n.table.Compact()
+	if invariants {
+		n.checkInvariants()
+	}
+}
+
+// noteTraffic notes that the network of the node works.
+func (n *Node) noteTraffic() {
+	if n.peers.Absence.NoteTraffic(n.env.Now()) {
+		n.schedule.Request(schedule.EarlyMax + 1) // the first peers may have departed
+	}
+}
+
+// HandlePacket handles one message of a packet, starting with its type byte. It does not keep b. An
+// error says why the message was rejected; then only a counter has changed.
+func (n *Node) HandlePacket(now time.Time, from netip.AddrPort, b []byte) error {
+	n.beginInput(now)
+	n.noteTraffic()
+	err := n.onPacket(from, b)
+	n.endInput()
+	return err
+}
+
+func (n *Node) onPacket(from netip.AddrPort, b []byte) error {
+	if len(b) == 0 {
+		n.env.Stats.Malformed++
+		return fmt.Errorf("swim: packet: %w", ErrEmpty)
+	}
+	switch MessageType(b[0]) {
+	case TypePing:
+		return n.onPing(from, b)
+	case TypeIndirectPing:
+		return n.pings.OnIndirectPing(from, b)
+	case TypeAck:
+		return n.onAck(from, b)
+	case TypeNack:
+		return n.probes.OnNack(from, b)
+	case TypeAlive:
+		return n.judge.OnAlive(from, b)
+	case TypeSuspect:
+		return n.judge.OnSuspect(from, b)
+	case TypeDead:
+		return n.judge.OnDead(from, b)
+	case TypeUser:
+		n.onUser(from, b[1:])
+		return nil
+	}
+	n.env.Stats.UnknownType++
+	return fmt.Errorf("swim: packet: %w (%d)", ErrUnknownType, b[0])
+}
+
+// onPing acks a ping, unless it names another member.
+func (n *Node) onPing(from netip.AddrPort, b []byte) error {
+	m, err := DecodePing(b)
+	if err != nil {
+		return n.env.Malformed(err)
+	}
+	to, err := n.pings.OnPing(from, &m)
+	if err == nil && n.table.Len() == 1 && len(m.Node) > 0 && len(m.SourceNode) > 0 {
+		n.sync.RejoinProber(to, string(m.SourceNode))
+	}
+	return err
+}
+
+func (n *Node) onAck(from netip.AddrPort, b []byte) error {
+	m, err := DecodeAck(b)
+	if err != nil {
+		return n.env.Malformed(err)
+	}
+	if n.probes.IsOpen(m.Sequence) {
+		n.probes.OnAck(from, &m)
+	} else {
+		n.pings.OnAck(from, &m)
+	}
+	return nil
+}
+
+// onUser delivers a user message to the application.
+func (n *Node) onUser(from netip.AddrPort, payload []byte) *Event {
+	n.env.Stats.UserReceived++
+	e := n.env.Out.Payload(EventUser, payload)
+	e.From = from
+	return e
+}
+
+// HandleUnsent reports that the driver could not send the packet with this Effect.Probe number. The
+// probe continues immediately as if its timeout had passed. A path test ends.
+func (n *Node) HandleUnsent(now time.Time, sequence uint32) {
+	n.beginInput(now)
+	if n.probes.IsOpen(sequence) {
+		n.probes.OnUnsent()
+	} else {
+		n.pings.OnUnsent(sequence)
+	}
+	n.endInput()
+}
+
+// HandleStream handles the message of an accepted stream, starting with its type byte, unless it is
+// a push/pull. Pings are acked and user messages are delivered. All others close the stream, and
+// the error says why.
+func (n *Node) HandleStream(now time.Time, x Exchange, from netip.AddrPort, b []byte) error {
+	n.beginInput(now)
+	n.noteTraffic()
+	err := n.onStream(x, from, b)
+	n.endInput()
+	return err
+}
+
+func (n *Node) onStream(x Exchange, from netip.AddrPort, b []byte) error {
+	var err error
+	switch {
+	case len(b) == 0:
+		err = n.env.Malformed(fmt.Errorf("swim: stream: %w", ErrEmpty))
+	case MessageType(b[0]) == TypePing:
+		return n.pings.OnStreamPing(x, b)
+	case MessageType(b[0]) == TypeUser:
+		err = n.onStreamUser(x, from, b)
+	default:
+		n.env.Stats.UnknownType++
+		err = fmt.Errorf("swim: stream: %w (%d)", ErrUnknownType, b[0])
+	}
+	n.env.Out.Add(EffectClose).Exchange = x
+	return err
+}
+
+func (n *Node) onStreamUser(x Exchange, from netip.AddrPort, b []byte) error {
+	payload, err := DecodeUserStream(b)
+	if err != nil {
+		return n.env.Malformed(err)
+	}
+	n.env.Stats.StreamsServed++
+	if len(payload) > 0 {
+		n.onUser(from, payload).Exchange = x
+	}
+	return nil
+}
+
+// HandleReply handles the reply on a dialled stream, unless it is a push/pull: an ack, an error
+// message, or no bytes if none was requested. The error describes an invalid reply. The exchange
+// ends in any case.
+func (n *Node) HandleReply(now time.Time, x Exchange, b []byte) error {
+	n.beginInput(now)
+	defer n.endInput()
+	e, ok := n.streams.Take(x)
+	if !ok {
+		return nil
+	}
+	ack, err := n.streams.DecodeReply(e, b)
+	if len(b) > 0 {
+		n.noteTraffic()
+	}
+	n.complete(x, e, &ack, err)
+	return err
+}
+
+// HandleState handles a push/pull: the request of an accepted stream or the reply on a dialled one.
+// A request is answered with the state before the merge. The peer's state is merged if its protocol
+// versions are supported and, for a join, Config.AdmitMerge accepts it. An error says why it was
+// rejected; then the table is unchanged. A dialled exchange ends in any case.
+func (n *Node) HandleState(now time.Time, x Exchange, s *State) error {
+	n.beginInput(now)
+	defer n.endInput()
+	n.noteTraffic()
+	if x.IsAccepted() {
+		n.env.Stats.PushPullsServed++
+		e := n.env.Out.Add(EffectReply)
+		e.Exchange, e.State = x, n.sync.LocalState(s.Join)
+		return n.sync.Merge(s, s.Join)
+	}
+	e, ok := n.streams.Take(x)
+	if !ok {
+		return nil
+	}
+	err := fmt.Errorf("swim: %w (push/pull)", ErrReply)
+	switch {
+	case e.Step == stream.Inspect:
+		n.complete(x, e, new(Ack), n.sync.CheckCluster(e, s))
+		return nil
+	case e.Step == stream.Final && (e.Kind == stream.Join || e.Kind == stream.PushPull):
+		err = n.sync.Merge(s, e.Kind == stream.Join)
+	}
+	n.complete(x, e, new(Ack), err)
+	return err
+}
+
+// Inspects reports whether the reply on x only identifies the peer, and is not merged.
+func (n *Node) Inspects(x Exchange) bool { return n.streams.Step(x) == stream.Inspect }
+
+// HandleFailure ends a dialled or accepted exchange that failed. For a dialled one, cause should be
+// a StreamError, so that crashed members are detected early.
+func (n *Node) HandleFailure(now time.Time, x Exchange, cause error) {
+	n.beginInput(now)
+	n.env.Stats.StreamFailures++
+	if stream.IsRefused(cause) {
+		n.noteTraffic()
+	}
+	if !x.IsAccepted() {
+		if e, ok := n.streams.Take(x); ok {
+			n.complete(x, e, new(Ack), cause)
+		}
+	}
+	n.endInput()
+}
+
+// complete reports the result of an exchange, unless it has another step.
+func (n *Node) complete(x Exchange, e stream.Request, ack *Ack, err error) {
+	if n.sync.Proceed(x, e, err) {
+		return
+	}
+	if err == nil && e.Step != stream.Final {
+		err = ErrLeaving
+	}
+	switch e.Kind {
+	case stream.Join, stream.User, stream.UserRequest:
+		if err != nil && e.Kind == stream.Join {
+			n.env.Stats.PushPullFailures++
+		}
+		done := n.env.Out.Payload(EventExchange, ack.Payload)
+		done.Exchange, done.From, done.FromName, done.Err = x, e.To, e.Name, err
+	case stream.PushPull:
+		if err != nil && !errors.Is(err, ErrLeaving) { // a leave only cancels it
+			n.env.Stats.PushPullFailures++
+			known, _ := n.Lookup(e.Name)
+			n.env.Out.Event(Event{Kind: EventPushPullFailed, Info: known.Info, From: wire.Unmap(e.To), Err: err})
+		}
+	case stream.Ping:
+		if !n.pings.OnStreamResult(e.Sequence, err) {
+			n.probes.OnStreamResult(e.Sequence, ack, err)
+		}
+	case stream.PathTest:
+		n.env.Out.Event(Event{Kind: EventExchange, Exchange: x, From: e.To, RTT: time.Duration(n.env.Now() - e.Start), Err: err})
+	}
+}
+
+// MergeMembers applies the RangeMembers of a peer as a push/pull does.
+func (n *Node) MergeMembers(now time.Time, members []MemberState) {
+	n.beginInput(now)
+	defer n.endInput()
+	n.sync.MergeMembers(members)
+}
+
+// HandleDeadline fires all timers that are due. Calls without a due timer have no effect.
+func (n *Node) HandleDeadline(now time.Time) {
+	t := n.beginInput(now)
+	for n.env.Timers.Due() <= t {
+		n.fire(n.env.Timers.Pop())
+	}
+	n.endInput()
+}
+
+// fire runs the action of a timer that is already stopped.
+func (n *Node) fire(kind Timer, key uint32) {
+	switch kind {
+	case TimerProbe:
+		n.probes.Fire()
+	case TimerProbeLate:
+		n.probes.FireLate()
+	case TimerProbeEnd:
+		n.probes.FireEnd()
+	case TimerGossip:
+		n.send.Fire()
+	case TimerPushPull:
+		n.sync.Fire()
+	case TimerReap:
+		n.judge.Reap()
+	case TimerProxied:
+		n.pings.FireProxied(key)
+	case TimerPing:
+		n.pings.Fire(key)
+	case TimerSuspicion:
+		n.judge.Fire(key)
+	}
+	if n.env.IsBlocked() {
+		n.block(kind)
+	}
+}
+
+// NextDeadline returns when HandleDeadline must be called next, and the timer that is due first. It
+// returns the zero time if no timer is armed.
+func (n *Node) NextDeadline() (at time.Time, why Timer) {
+	t, why := n.env.Timers.Next()
+	if t == timer.Never {
+		return time.Time{}, TimerNone
+	}
+	return n.env.Time(t), why
+}
+
+// NextDeadlineOffset returns the next deadline as the time since New, or math.MaxInt64 if no timer
+// is armed. It is faster than NextDeadline.
+func (n *Node) NextDeadlineOffset() time.Duration { return time.Duration(n.env.Timers.Due()) }
+
+// SetBlocked simulates a driver that cannot send, until it is called with false. The node then
+// behaves like a process in which each activity waits for its own write: a probe, a gossip round
+// and a push/pull stop at their first message, while other timers continue. The window of a waiting
+// probe also continues, and its result follows when sending is possible again. With
+// Variant.GossipTicks, the next gossip round starts immediately then, because its tick has passed.
+func (n *Node) SetBlocked(now time.Time, on bool) {
+	n.beginInput(now)
+	defer n.endInput()
+	if n.env.SetBlocked(on); !on {
+		n.send.Unblock()
+		n.schedule.Unblock()
+		n.probes.Unblock()
+	}
+}
+
+// block stops an activity after its timer has fired, because its messages cannot be sent.
+func (n *Node) block(kind Timer) {
+	switch kind {
+	case TimerProbe, TimerProbeLate:
+		n.probes.Block()
+	case TimerGossip:
+		n.send.Block()
+	case TimerPushPull:
+		n.schedule.Block()
+	}
+}
+
+// NextEffect returns the next effect, or nil if there is none. Call it until it returns nil after
+// every input. The effect is valid until the next input.
+func (n *Node) NextEffect() *Effect { return n.env.Out.Next() }
+
+// ReleaseEffects allows other nodes with the same Interner to reuse the memory of the effects. The
+// effects are invalid afterwards.
+func (n *Node) ReleaseEffects() { n.env.Out.Release() }
