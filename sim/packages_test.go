@@ -45,6 +45,9 @@ var packages = map[string]struct {
 	"swim/internal/lifeguard": {pure, ""},
 	"swim/internal/local": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/gossip
 		swim/internal/lifeguard swim/internal/peers swim/internal/table swim/internal/wire`},
+	"swim/internal/parttest": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/gossip
+		swim/internal/judge swim/internal/lifeguard swim/internal/local swim/internal/peers swim/internal/ping
+		swim/internal/schedule swim/internal/stream swim/internal/table`},
 	"swim/internal/peers": {pure, "swim/internal/table swim/internal/timer"},
 	"swim/internal/ping": {pure, `swim/internal/effect swim/internal/env swim/internal/gossip
 		swim/internal/peers swim/internal/schedule swim/internal/stream swim/internal/table swim/internal/timer

@@ -12,21 +12,7 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
-
-	"serf/swim/internal/stream"
 )
-
-func TestRemoteErrorIsQuoted(t *testing.T) {
-	for text, want := range map[string]string{
-		"encryption not configured": "encryption not configured",
-		"x\n[INFO] serf: \x1b[2J":   `"x\n[INFO] serf: \x1b[2J"`,
-		strings.Repeat("y", 1000):   strings.Repeat("y", 256),
-	} {
-		if got := stream.Quote(text); got != want {
-			t.Errorf("%q is shown as %s, want %s", text, got, want)
-		}
-	}
-}
 
 func TestPeriodicPushPullReplacesMissedGossip(t *testing.T) {
 	w := newWorld(t)

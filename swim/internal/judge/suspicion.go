@@ -323,7 +323,7 @@ func (q *suspectCheck) Deadline(c *ping.Check) int64 {
 	if grace := q.refusedSince + int64(j.cfg.RestartGrace); grace > c.Start() {
 		end = min(end, grace)
 	}
-	// the last check
+	// This is the last check.
 	if j.env.Now()-q.refusedSince >= int64(j.cfg.RestartGrace) && j.trustsRefusals(q) {
 		end = min(end, 2*j.env.Now()-c.Start()+refusedAckSlack)
 	}

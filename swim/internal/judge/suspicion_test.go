@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"serf/sim/testutil"
 )
 
 func TestSuspicionFormula(t *testing.T) {
@@ -58,12 +60,12 @@ func TestSuspicionsLastAsPublished(t *testing.T) {
 		cfg := Config{ProbeInterval: time.Second, SuspicionMult: 4, SuspicionMaxTimeoutMult: 6}
 		cfg.SuspicionMult, cfg.SuspicionMaxTimeoutMult = c.alpha, c.beta
 		s := newSuspicion(&cfg, 100, 0, "x")
-		want(t, "K", s.Wanted(), c.wanted)
+		testutil.Want(t, "K", s.Wanted(), c.wanted)
 		for k, lasts := range c.lasts {
 			if k > 0 {
 				s.Confirm([]byte{byte('a' + k)})
 			}
-			want(t, "suspicion", time.Duration(s.End()), lasts)
+			testutil.Want(t, "suspicion", time.Duration(s.End()), lasts)
 		}
 	}
 }
@@ -72,8 +74,8 @@ func TestNoConfirmationsLeavesSuspicionsAsTheyAre(t *testing.T) {
 	cfg := Config{ProbeInterval: time.Second, SuspicionMult: 4, SuspicionMaxTimeoutMult: 6}
 	cfg.NoConfirmations = true
 	s := newSuspicion(&cfg, 100, 0, "x")
-	want(t, "confirmation counts", s.Confirm([]byte("y")), false)
-	want(t, "end", s.End(), s.Min())
+	testutil.Want(t, "confirmation counts", s.Confirm([]byte("y")), false)
+	testutil.Want(t, "end", s.End(), s.Min())
 }
 
 func TestRecentHoldsTheLatest(t *testing.T) {
@@ -91,15 +93,8 @@ func TestRecentHoldsTheLatest(t *testing.T) {
 		}
 	}
 	v, _ := r.get("again")
-	want(t, "repeated value", v, 999)
+	testutil.Want(t, "repeated value", v, 999)
 	r.remove("again")
 	_, ok := r.get("again")
-	want(t, "removed value", ok, false)
-}
-
-func want[T comparable](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Errorf("%s: got %v, want %v", what, got, want)
-	}
+	testutil.Want(t, "removed value", ok, false)
 }
