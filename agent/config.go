@@ -35,8 +35,8 @@ type Config struct {
 	// ignored if Transport is set.
 	Bind netip.AddrPort
 	// Envelope configures labels, compression and encryption. Members ignore those with another
-	// Label, which keeps clusters apart: see [Agent.SetLabel]. Default of ReplayWindow: about
-	// 100,000 packets.
+	// Label, which keeps clusters apart: see [Agent.SetLabel]. A ReplayWindow of 0 means
+	// about 100,000 packets here.
 	Envelope EnvelopeConfig
 	// Keyring contains the encryption keys: see [NewKeyring]. Without keys, messages are not
 	// encrypted.

@@ -313,10 +313,10 @@ func (l *loop) onReply(x membership.Answer) {
 	}
 }
 
-// Respond sends a response to a received query, whose ID is the result of Event.QueryID. It may
-// have 64 KiB, including the name of this member and a header of 60 bytes. Each query accepts one
-// response. Errors are [ErrResponded], [ErrDeadline], [ErrQueryUnknown], and [ErrTooLarge], after
-// which a shorter response can be sent.
+// Respond sends a response to a received query, whose ID is the result of [eventbus.Event.QueryID].
+// It may have 64 KiB, including the name of this member and a header of 60 bytes. Each query
+// accepts one response. Errors are [ErrResponded], [ErrDeadline], [ErrQueryUnknown], and
+// [ErrTooLarge], after which a shorter response can be sent.
 func (a *Agent) Respond(ctx context.Context, id QueryID, payload []byte) error {
 	payload = bytes.Clone(payload)
 	_, err := a.do(ctx, command{run: func(l *loop, now time.Time) error {

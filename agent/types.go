@@ -20,7 +20,8 @@ type (
 	// View is a snapshot of the cluster: see [Agent.View]. It must not be modified. See
 	// [membership.View] for its fields.
 	View = membership.View
-	// LocalState is the state of this member in a [View], such as [StateAlive].
+	// LocalState is the state of this member in a [View]: [StateAlive], [StateLeaving], [StateLeft]
+	// or [StateShutdown].
 	LocalState = membership.LocalState
 	// Coordinate is the position of a member in the network: see [Agent.Coordinate]. Its method
 	// DistanceTo estimates the round-trip time to another one.

@@ -7,7 +7,8 @@ import (
 	"serf/swim"
 )
 
-// LocalState is the state of the local member.
+// LocalState is the state of the local member: [StateAlive], [StateLeaving], [StateLeft] or
+// [StateShutdown].
 type LocalState = env.State
 
 const (
