@@ -90,26 +90,20 @@ func (a *Agent) submit(ctx context.Context, c command) (<-chan result, error) {
 }
 
 // await returns the result of a submitted command. withPublicError describes its error.
-func (a *Agent) await(ctx context.Context, reply <-chan result) result {
-	r := a.awaitResult(ctx, reply)
+func (a *Agent) await(ctx context.Context, reply <-chan result) (r result) {
+	select {
+	case r = <-reply:
+	case <-ctx.Done():
+		r.err = ctx.Err()
+	case <-a.stopped:
+		select {
+		case r = <-reply: // sent when the event loop stopped
+		default:
+			r.err = ErrClosed
+		}
+	}
 	r.err = withPublicError(r.err)
 	return r
-}
-
-func (a *Agent) awaitResult(ctx context.Context, reply <-chan result) result {
-	select {
-	case r := <-reply:
-		return r
-	case <-ctx.Done():
-		return result{err: ctx.Err()}
-	case <-a.stopped:
-	}
-	select {
-	case r := <-reply: // sent when the event loop stopped
-		return r
-	default:
-		return result{err: ErrClosed}
-	}
 }
 
 func (l *loop) onCommand(now time.Time, c command) {
