@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -314,11 +315,12 @@ func largeTypes(_ *testing.T, s sources) (found []string) {
 		if top, _, _ := strings.Cut(folder, "/"); top == "cmd" || top == "sim" {
 			continue
 		}
+		aliases := aliasesIn(files)
 		for _, f := range files {
 			for _, d := range f.Decls {
 				if m, ok := d.(*ast.FuncDecl); ok && m.Recv != nil {
-					receiver, _, _ := strings.Cut(types.ExprString(m.Recv.List[0].Type), "[")
-					name := folder + "." + strings.TrimPrefix(receiver, "*")
+					receiver, _, _ := strings.Cut(strings.TrimPrefix(types.ExprString(m.Recv.List[0].Type), "*"), "[")
+					name := folder + "." + cmp.Or(aliases[receiver], receiver)
 					if methods[name] == nil {
 						methods[name] = make(map[string]bool)
 					}
@@ -333,6 +335,19 @@ func largeTypes(_ *testing.T, s sources) (found []string) {
 		}
 	}
 	return found
+}
+
+// aliasesIn returns the type that each alias in files stands for.
+func aliasesIn(files []*ast.File) map[string]string {
+	aliases := make(map[string]string)
+	for _, f := range files {
+		for n := range ast.Preorder(f) {
+			if spec, ok := n.(*ast.TypeSpec); ok && spec.Assign.IsValid() {
+				aliases[spec.Name.Name] = types.ExprString(spec.Type)
+			}
+		}
+	}
+	return aliases
 }
 
 // largeFolders reports the packages of the core that have too many source files.
@@ -381,7 +396,7 @@ func TestEachBrokenRuleOfAPackageIsFound(t *testing.T) {
 		"a/new/p.go":     "package p",
 		"transport/p.go": `package p; import "serf/swim"; var _ = now.UnixNano()`,
 		"swim/p.go": `package p
-import ("os"; "time"; "math/rand/v2")
+import ("os"; "time"; "math/rand/v2"; "maps"; "slices"; "serf/swim/internal/peers"; "serf/swim/internal/env")
 func f(m map[int]int, c chan int) {
 	_ = os.Args
 	_ = time.Now()
@@ -391,13 +406,20 @@ func f(m map[int]int, c chan int) {
 	for range m {}
 	for range m { //order-free: counts only
 	}
+	for range maps.Keys(m) { _ = rand.NormFloat64() }
+	_ = slices.Sorted(maps.Keys(m))
+}
+func g(o *peers.Observations, e *env.Env) {
+	o.Absence = peers.Absence{}
+	e.Stats = env.Counters{}
+	e.Stats.Probes++
 }`,
 		"a/new/methods.go": "package p\n",
 	}
 	for i := range methodsMax {
 		files["a/new/methods.go"] += fmt.Sprintf("func (*Large[T]) m%d() {}\nfunc (Full) m%[1]d() {}\n", i)
 	}
-	files["a/new/more.go"] = "package p; func (Large[K]) more() {}; func (Full) m0() {}"
+	files["a/new/more.go"] = "package p; type alias = Large; func (alias) more() {}; func (Full) m0() {}"
 	for i := range filesMax {
 		files[fmt.Sprintf("swim/%d.go", i)], files[fmt.Sprintf("membership/%d.go", i)] = "package p", "package p"
 	}
@@ -414,14 +436,16 @@ func f(m map[int]int, c chan int) {
 		"a/new is not listed", "agent does not exist", "transport must not import swim", "transport/p.go: now.UnixNano: new use",
 		"p.go:2:9: imports os", "p.go:5:6: uses time.Now", "p.go:6:6: uses math/rand/v2.IntN", "p.go:7:2: starts a goroutine",
 		"p.go:8:2: selects", "p.go:3:25: uses a channel type", "p.go:9:2: ranges over a map",
+		"uses maps.Keys", "uses math/rand/v2.NormFloat64", "writes o.Absence", "writes e.Stats:",
 		"a/new.Large has 81 methods", "swim has 26 source files",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("finding missing: want %q in\n%s", want, got)
 		}
 	}
-	// A marked range over a map, and a type and a folder that are exactly at their limits.
-	for _, allowed := range []string{"p.go:10", "Full has", "membership has"} {
+	// Ranges over a map that are marked or sorted, a counter, and a type and a folder that are
+	// exactly at their limits.
+	for _, allowed := range []string{"p.go:10", "p.go:13", "Stats.Probes", "Full has", "membership has"} {
 		if strings.Contains(got, allowed) {
 			t.Errorf("%q was reported:\n%s", allowed, got)
 		}

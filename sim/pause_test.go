@@ -109,21 +109,21 @@ func TestOverlappingLongPausesAreTolerated(t *testing.T) {
 	}
 }
 
+func TestPauseIsToleratedAmongMembersThatReportIt(t *testing.T) { pauseAmongReporters(t, 20) }
+
 // Above 1,000 members, most do not check a dead message immediately.
-func TestPauseIsToleratedAmongMembersThatReportIt(t *testing.T) {
-	for _, hosts := range []int{20, 1200} {
-		t.Run(fmt.Sprint(hosts, " members"), func(t *testing.T) {
-			if hosts > 1000 {
-				testutil.Long(t)
-			}
-			w := tolerant(t, hosts, 20*time.Second, func(host int) bool { return host%2 == 1 })
-			w.Suspend(4, 20*time.Second)
-			w.Run(25 * time.Second)
-			if n := reporters(w, 1); n != hosts/2 {
-				t.Fatalf("%d members reported the pause, want the %d with default settings", n, hosts/2)
-			}
-			w.Crash(8)
-			agree(t, w, "after a crash", 12*time.Second)
-		})
+func TestPauseIsToleratedAmongManyMembersThatReportIt(t *testing.T) {
+	testutil.Long(t)
+	pauseAmongReporters(t, 1200)
+}
+
+func pauseAmongReporters(t *testing.T, hosts int) {
+	w := tolerant(t, hosts, 20*time.Second, func(host int) bool { return host%2 == 1 })
+	w.Suspend(4, 20*time.Second)
+	w.Run(25 * time.Second)
+	if n := reporters(w, 1); n != hosts/2 {
+		t.Fatalf("%d members reported the pause, want the %d with default settings", n, hosts/2)
 	}
+	w.Crash(8)
+	agree(t, w, "after a crash", 12*time.Second)
 }

@@ -92,6 +92,9 @@ func run(ctx context.Context, args []string) error {
 		fmt.Printf("%5.1f s  %-60s %s\n", time.Since(start).Seconds(), m.what, found)
 	}
 	fmt.Printf("the trials found %d of %d planted bugs\n", byTrials, tried)
+	if tried == 0 {
+		return fmt.Errorf("no planted bug has %q in its description: see sim/mutants/list.go", args[0])
+	}
 	if missed > 0 {
 		return fmt.Errorf("%d of %d planted bugs were not found", missed, tried)
 	}
@@ -136,8 +139,20 @@ func (b *bugs) trials(ctx context.Context, number int) (found string, err error)
 	return "", fmt.Errorf("%w\n%s", err, out.String())
 }
 
-// unitTest runs the unit test of m with the planted bug. It returns its name if it fails.
+// unitTest returns the name of the unit test of m if it fails with the planted bug, and only then.
 func (b *bugs) unitTest(ctx context.Context, number int, m *mutant) (found string, err error) {
+	if found, err = b.runTest(ctx, 0, m); found != "" {
+		err = fmt.Errorf("%s also fails without the bug", found)
+	}
+	if err != nil {
+		return "", err
+	}
+	return b.runTest(ctx, number, m)
+}
+
+// runTest runs the unit test of m with the given bug, or none if that is 0. It returns the name of
+// the test if it fails.
+func (b *bugs) runTest(ctx context.Context, number int, m *mutant) (found string, err error) {
 	test := exec.CommandContext(ctx, "go", "test", "-vet=off", "-overlay", b.overlay, "-run", "^"+m.test+"$", "./"+m.testFolder())
 	test.Env = append(os.Environ(), fmt.Sprint(bugVariable, "=", number))
 	out, err := test.CombinedOutput()
