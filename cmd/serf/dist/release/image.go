@@ -42,12 +42,8 @@ func (s source) writeImage(licenses, output string, programs []string) error {
 			return err
 		}
 	}
-	files, err := i.files()
-	if err != nil {
-		return err
-	}
 	var packed bytes.Buffer
-	if err := writeTar(&packed, s.time, files); err != nil {
+	if err := writeTar(&packed, s.time, i.files()); err != nil {
 		return err
 	}
 	return os.WriteFile(output, packed.Bytes(), 0o644)
@@ -88,13 +84,10 @@ func (b *blobs) add(mediaType string, content []byte) object {
 	return object{"mediaType": mediaType, "digest": "sha256:" + name, "size": len(content)}
 }
 
-// addJSON is add for a value in JSON.
-func (b *blobs) addJSON(mediaType string, value object) (object, error) {
-	content, err := json.Marshal(value)
-	if err != nil {
-		return nil, err
-	}
-	return b.add(mediaType, content), nil
+// encode returns a value in JSON.
+func encode(value any) []byte {
+	content, _ := json.Marshal(value) // texts, numbers, lists and objects can always be encoded
+	return content
 }
 
 // image collects the parts of an image.
@@ -114,16 +107,10 @@ func (i *image) add(architecture string, layerFiles []file) error {
 	}
 	first := len(i.blobs)
 	layerBlob := i.blobs.add(layerType, layer.Bytes())
-	configBlob, err := i.blobs.addJSON(configType, i.imageConfig(architecture, layerBlob["digest"]))
-	if err != nil {
-		return err
-	}
-	manifestBlob, err := i.blobs.addJSON(manifestType, object{
+	configBlob := i.blobs.add(configType, encode(i.imageConfig(architecture, layerBlob["digest"])))
+	manifestBlob := i.blobs.add(manifestType, encode(object{
 		"schemaVersion": 2, "mediaType": manifestType, "config": configBlob, "layers": []object{layerBlob},
-	})
-	if err != nil {
-		return err
-	}
+	}))
 	manifestBlob["platform"] = object{"architecture": architecture, "os": "linux"}
 	i.manifests = append(i.manifests, manifestBlob)
 
@@ -138,11 +125,8 @@ func (i *image) add(architecture string, layerFiles []file) error {
 }
 
 // files completes the image and returns its files.
-func (i *image) files() ([]file, error) {
-	indexBlob, err := i.blobs.addJSON(indexType, object{"schemaVersion": 2, "mediaType": indexType, "manifests": i.manifests})
-	if err != nil {
-		return nil, err
-	}
+func (i *image) files() []file {
+	indexBlob := i.blobs.add(indexType, encode(object{"schemaVersion": 2, "mediaType": indexType, "manifests": i.manifests}))
 	indexBlob["annotations"] = object{
 		"org.opencontainers.image.ref.name": i.tag,
 		// Docker and containerd use this name after an import.
@@ -150,21 +134,10 @@ func (i *image) files() ([]file, error) {
 	}
 	files := []file{{name: "blobs/", mode: 0o755}, {name: "blobs/sha256/", mode: 0o755}}
 	files = append(files, i.blobs...)
-	for _, f := range []struct {
-		name  string
-		value any
-	}{
-		{"index.json", object{"schemaVersion": 2, "mediaType": indexType, "manifests": []object{indexBlob}}},
-		{"manifest.json", i.docker},
-		{"oci-layout", object{"imageLayoutVersion": "1.0.0"}},
-	} {
-		content, err := json.Marshal(f.value)
-		if err != nil {
-			return nil, err
-		}
-		files = append(files, file{name: f.name, mode: 0o644, content: content})
-	}
-	return files, nil
+	return append(files,
+		file{name: "index.json", mode: 0o644, content: encode(object{"schemaVersion": 2, "mediaType": indexType, "manifests": []object{indexBlob}})},
+		file{name: "manifest.json", mode: 0o644, content: encode(i.docker)},
+		file{name: "oci-layout", mode: 0o644, content: encode(object{"imageLayoutVersion": "1.0.0"})})
 }
 
 // imageConfig describes how to run the program.
