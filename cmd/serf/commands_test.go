@@ -262,8 +262,9 @@ func BenchmarkMembers(b *testing.B) {
 	for _, format := range []string{"text", "json"} {
 		b.Run(format, func(b *testing.B) {
 			b.ReportAllocs()
+			p, c := &program{stdout: io.Discard}, withFormat(b, format)
 			for b.Loop() {
-				if err := show(io.Discard, format, memberList{members: list}); err != nil {
+				if err := p.showMembers(c, list, nil); err != nil {
 					b.Fatal(err)
 				}
 			}

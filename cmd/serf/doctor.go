@@ -120,10 +120,9 @@ func (p *program) examine(ctx context.Context, c *cli.Context, host agentcmd.Com
 		err = client.Doctor(ctx, o, out.found)
 	}
 	only := doctor.Check{ID: "agent", Result: doctor.Fail}
-	cause := causeOf(err)
-	rejected, isRejection := errors.AsType[*rpc.RemoteError](cause)
-	isAbsent := sockerr.Refused(cause) || errors.Is(cause, fs.ErrNotExist)
-	switch _, connecting := errors.AsType[connectError](cause); {
+	rejected, isRejection := errors.AsType[*rpc.RemoteError](err)
+	isAbsent := sockerr.Refused(err) || errors.Is(err, fs.ErrNotExist)
+	switch _, connecting := errors.AsType[connectError](err); {
 	case err == nil:
 		return nil
 	case isRejection && rejected.Text == "Unsupported command":
@@ -136,15 +135,15 @@ func (p *program) examine(ctx context.Context, c *cli.Context, host agentcmd.Com
 		only.Text = fmt.Sprintf("the agent at %s runs, but rejects new clients: %s; only this host is checked", p.addr, rejected.Text)
 	case isRejection || !connecting:
 		return err
-	case errors.Is(cause, context.DeadlineExceeded) && strings.Contains(cause.Error(), "handshake"):
+	case errors.Is(err, context.DeadlineExceeded) && strings.Contains(err.Error(), "handshake"):
 		running, o.Quick = true, true
 		only.Text = fmt.Sprintf("%s accepts connections, but nothing replies: possibly the agent is frozen, overloaded or out of file descriptors, "+
 			"or another program has the port; only this host is checked", p.addr)
 		only.Remedy = "ss -lnp names the process; if ps shows it as stopped (T), resume it: kill -CONT PID; otherwise read its log"
 	default:
 		o.Quick = o.Quick || time.Since(out.started) > time.Second
-		only.Text = fmt.Sprintf("no agent responds at %s (%v): only this host is checked", p.addr, rootCause(cause))
-		if only.Remedy = remedy(cause, p.addr); isAbsent || only.Remedy == "" {
+		only.Text = fmt.Sprintf("no agent responds at %s (%v): only this host is checked", p.addr, rootCause(errors.Unwrap(err)))
+		if only.Remedy = remedy(err, p.addr); isAbsent || only.Remedy == "" {
 			only.Remedy = missingAgent()
 		}
 		if isAbsent && describesAgent(c) {
@@ -166,14 +165,6 @@ func (p *program) examine(ctx context.Context, c *cli.Context, host agentcmd.Com
 		out.found(check)
 	}
 	return nil
-}
-
-// causeOf returns the error that made a command exit.
-func causeOf(err error) error {
-	if e, ok := errors.AsType[exit](err); ok && e.cause != nil {
-		return e.cause
-	}
-	return err
 }
 
 // rootCause returns the reason of a network error without the addresses.

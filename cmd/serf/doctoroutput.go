@@ -8,6 +8,7 @@ import (
 	"unicode"
 
 	"serf/agent/doctor"
+	"serf/cmd/serf/internal/display"
 )
 
 // doctorOutput prints findings: into a pipe as they arrive, and otherwise at the end.
@@ -134,15 +135,8 @@ func (o *doctorOutput) verdict() string {
 // counts returns the last line of the output.
 func (o *doctorOutput) counts() string {
 	r := &o.report
-	var counts []string
-	for _, n := range []struct {
-		n    int
-		what string
-	}{{r.Fail, "failed"}, {r.Warn, plural(r.Warn, "warning")}, {r.OK, "ok"}, {r.Skip, "skipped"}} {
-		if n.n > 0 {
-			counts = append(counts, fmt.Sprintf("%d %s", n.n, n.what))
-		}
-	}
+	counts := []string{fmt.Sprint(r.Fail, " failed"), display.Count(r.Warn, "warning"), fmt.Sprint(r.OK, " ok"), fmt.Sprint(r.Skip, " skipped")}
+	counts = slices.DeleteFunc(counts, func(text string) bool { return strings.HasPrefix(text, "0 ") })
 	return fmt.Sprintf("%s in %.1f s", strings.Join(counts, ", "), r.Seconds)
 }
 
@@ -164,11 +158,4 @@ func (o *doctorOutput) finish() error {
 		return exit{status: exitFailure}
 	}
 	return nil
-}
-
-func plural(n int, noun string) string {
-	if n == 1 {
-		return noun
-	}
-	return noun + "s"
 }

@@ -20,6 +20,7 @@ type exit struct {
 }
 
 func (e exit) Error() string { return e.text }
+func (e exit) Unwrap() error { return e.cause }
 
 // line returns the text for standard output, or "".
 func (e exit) line() string {

@@ -30,29 +30,13 @@ func (p *program) info(c *cli.Context) error {
 	if err != nil {
 		return failure("Error querying agent: %v", err)
 	}
-	return show(p.stdout, c.String("format"), groups(stats))
-}
-
-// groups is the result of info: statistics by group and name.
-type groups map[string]map[string]string
-
-func (g groups) text() string {
 	var lines []string
-	for _, name := range slices.Sorted(maps.Keys(g)) {
-		lines = append(lines, printable(name)+":")
-		for _, key := range slices.Sorted(maps.Keys(g[name])) {
-			lines = append(lines, fmt.Sprintf("\t%s = %s", printable(key), printable(g[name][key])))
+	for _, group := range slices.Sorted(maps.Keys(stats)) {
+		stats[group] = emptyIfNil(stats[group])
+		lines = append(lines, printable(group)+":")
+		for _, key := range slices.Sorted(maps.Keys(stats[group])) {
+			lines = append(lines, fmt.Sprintf("\t%s = %s", printable(key), printable(stats[group][key])))
 		}
 	}
-	return strings.Join(lines, "\n")
-}
-
-func (g groups) json() any {
-	out := maps.Clone(map[string]map[string]string(g))
-	for name, stats := range out {
-		if stats == nil {
-			out[name] = map[string]string{}
-		}
-	}
-	return out
+	return p.show(c, strings.Join(lines, "\n"), stats)
 }

@@ -42,10 +42,8 @@ func (p *program) join(c *cli.Context) error {
 	if err != nil {
 		return failure("Error joining the cluster: %v", err)
 	}
-	err = show(p.stdout, c.String("format"), message{
-		fmt.Sprintf("Successfully joined cluster by contacting %d nodes.", n),
-		map[string]any{"contacted": n, "addresses": len(addrs)},
-	})
+	err = p.show(c, fmt.Sprintf("Successfully joined cluster by contacting %d nodes.", n),
+		map[string]any{"contacted": n, "addresses": len(addrs)})
 	if err == nil && p.interactive() {
 		p.hint(joinHint(c, client, n, addrs))
 	}

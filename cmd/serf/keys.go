@@ -305,10 +305,7 @@ func (k *keyRun) failed(a keyAction, result rpc.KeyResult, err error) error {
 // fields returns the JSON fields of a result.
 func (k *keyRun) fields(action string, r rpc.KeyResult) map[string]any {
 	fields := map[string]any{
-		"action": action, "nodes": r.NumNodes, "responses": r.NumResp, "failures": r.NumErr, "messages": r.Messages,
-	}
-	if r.Messages == nil {
-		fields["messages"] = map[string]string{}
+		"action": action, "nodes": r.NumNodes, "responses": r.NumResp, "failures": r.NumErr, "messages": emptyIfNil(r.Messages),
 	}
 	if action == "list" && r.Keys != nil {
 		fields["keys"] = r.Keys

@@ -31,7 +31,7 @@ func (p *program) leave(c *cli.Context) error {
 	if err := client.Leave(c.Context); err != nil {
 		return failure("Error leaving: %v", err)
 	}
-	return show(p.stdout, c.String("format"), message{"Graceful leave complete", map[string]any{"left": true}})
+	return p.show(c, "Graceful leave complete", map[string]any{"left": true})
 }
 
 // checkLeaveArgument returns an error if the first argument is the name of another member, which

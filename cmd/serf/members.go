@@ -82,11 +82,18 @@ func (p *program) members(c *cli.Context) error {
 		p.hint(alternativesHint(list, tags, c.String("name")))
 	}
 	slices.SortStableFunc(list, func(a, b rpc.Member) int { return strings.Compare(a.Name, b.Name) })
-	found := memberList{members: list, detailed: c.Bool("detailed")}
-	if cells != nil {
-		return show(p.stdout, c.String("format"), memberTable{found, cells})
+	return p.showMembers(c, list, cells)
+}
+
+// showMembers prints members. cells is nil unless columns were chosen.
+func (p *program) showMembers(c *cli.Context, members []rpc.Member, cells []memberCell) error {
+	switch {
+	case c.String("format") == "json":
+		return writeJSON(p.stdout, map[string]any{"members": membersJSON(members)})
+	case cells != nil:
+		return p.show(c, columns(chosenRows(members, cells)), nil)
 	}
-	return show(p.stdout, c.String("format"), found)
+	return p.show(c, columns(memberRows(members, c.Bool("detailed"))), nil)
 }
 
 // doubtHint returns a hint if the view of the agent is doubtful, or "".
@@ -102,40 +109,17 @@ func doubtHint(c *cli.Context, client *rpc.Client) string {
 	return fmt.Sprintf("run serf doctor: this agent is %s, so other members may be alive%s", printable(state), missing)
 }
 
-// memberList is the result of members.
-type memberList struct {
-	members  []rpc.Member
-	detailed bool
-}
-
-func (l memberList) text() string {
-	rows := memberRows(l.members)
-	if l.detailed {
-		for i, m := range l.members {
+// memberRows returns a row for each member. detailed adds the protocol versions.
+func memberRows(members []rpc.Member, detailed bool) [][]string {
+	rows := make([][]string, len(members))
+	for i, m := range members {
+		rows[i] = []string{printable(m.Name), display.Address(m), m.Status, display.Tags(m.Tags)}
+		if detailed {
 			rows[i] = append(rows[i], fmt.Sprintf("Protocol Version: %d", m.DelegateCur),
 				fmt.Sprintf("Available Protocol Range: [%d, %d]", m.DelegateMin, m.DelegateMax))
 		}
 	}
-	return columns(rows)
-}
-
-// memberRows returns a row for each member.
-func memberRows(members []rpc.Member) [][]string {
-	rows := make([][]string, len(members))
-	for i, m := range members {
-		rows[i] = []string{printable(m.Name), display.Address(m), m.Status, display.Tags(m.Tags)}
-	}
 	return rows
-}
-
-func (l memberList) json() any {
-	var out struct {
-		Members []memberJSON `json:"members"`
-	}
-	for _, m := range l.members {
-		out.Members = append(out.Members, newMemberJSON(m))
-	}
-	return out
 }
 
 type memberJSON struct {
@@ -147,17 +131,16 @@ type memberJSON struct {
 	Protocol map[string]uint8  `json:"protocol"`
 }
 
-func newMemberJSON(m rpc.Member) memberJSON {
-	tags := m.Tags
-	if tags == nil {
-		tags = map[string]string{}
+func membersJSON(members []rpc.Member) (list []memberJSON) {
+	for _, m := range members {
+		list = append(list, memberJSON{
+			Name:     m.Name,
+			Addr:     display.Address(m),
+			Port:     m.Port,
+			Tags:     emptyIfNil(m.Tags),
+			Status:   m.Status,
+			Protocol: map[string]uint8{"min": m.DelegateMin, "max": m.DelegateMax, "version": m.DelegateCur},
+		})
 	}
-	return memberJSON{
-		Name:     m.Name,
-		Addr:     display.Address(m),
-		Port:     m.Port,
-		Tags:     tags,
-		Status:   m.Status,
-		Protocol: map[string]uint8{"min": m.DelegateMin, "max": m.DelegateMax, "version": m.DelegateCur},
-	}
+	return list
 }

@@ -35,12 +35,6 @@ const tagColumn = "tag:"
 // emptyCell represents an empty value, so that each line has the same number of cells.
 const emptyCell = "-"
 
-// memberTable is a list of members with chosen columns.
-type memberTable struct {
-	memberList
-	cells []memberCell
-}
-
 // chosenColumns returns the cells for a comma-separated list of columns.
 func chosenColumns(names string) ([]memberCell, error) {
 	var cells []memberCell
@@ -68,12 +62,13 @@ func columnNames() string {
 	return b.String() + tagColumn + "<key>"
 }
 
-func (t memberTable) text() string {
-	rows := make([][]string, len(t.members))
-	for i, m := range t.members {
-		for _, cell := range t.cells {
+// chosenRows returns a row with cells for each member.
+func chosenRows(members []rpc.Member, cells []memberCell) [][]string {
+	rows := make([][]string, len(members))
+	for i, m := range members {
+		for _, cell := range cells {
 			rows[i] = append(rows[i], cmp.Or(printable(cell(m)), emptyCell))
 		}
 	}
-	return columns(rows)
+	return rows
 }

@@ -63,11 +63,8 @@ func (p *program) monitor(c *cli.Context) error {
 			return err
 		}
 		p.progress("connection to the agent lost, reconnecting every second")
-		if client, err = p.reconnect(ctx, c); err != nil {
-			return err
-		}
-		if client == nil {
-			return nil // interrupted
+		if client, err = p.reconnect(ctx, c); client == nil {
+			return err // nil after an interrupt
 		}
 		p.progress("reconnected")
 		out.resume.connected()
@@ -135,10 +132,7 @@ func (p *program) reconnect(ctx context.Context, c *cli.Context) (*rpc.Client, e
 }
 
 // isRejected reports whether err comes from the agent, so that a retry cannot succeed.
-func isRejected(err error) bool {
-	var e exit
-	return errors.As(err, &e) && errors.As(e.cause, new(*rpc.RemoteError))
-}
+func isRejected(err error) bool { return errors.As(err, new(*rpc.RemoteError)) }
 
 // stopTimeout is how long the agent may take to end a subscription.
 const stopTimeout = 2 * time.Second

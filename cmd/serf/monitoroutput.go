@@ -107,9 +107,7 @@ func newEventJSON(e rpc.Event) eventJSON {
 	case "query":
 		out.ID = &e.ID
 	default:
-		for _, m := range e.Members {
-			out.Members = append(out.Members, newMemberJSON(m))
-		}
+		out.Members = membersJSON(e.Members)
 	}
 	return out
 }
@@ -151,9 +149,11 @@ func (r *resume) isNew(line string) bool {
 func eventText(e rpc.Event, textPayload, table bool) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, "\n\t"+format, args...) }
-	payload := payloadBytes(e.Payload)
+	payload := fmt.Sprintf("%#v", e.Payload)
 	if textPayload {
 		payload = strconv.Quote(string(e.Payload))
+	} else if e.Payload == nil {
+		payload = "<nil>"
 	}
 	b.WriteString("Event Info:")
 	line("Event: %q", e.Type)
@@ -174,7 +174,7 @@ func eventText(e rpc.Event, textPayload, table bool) string {
 			break
 		}
 		line("Members:")
-		rows := memberRows(e.Members)
+		rows := memberRows(e.Members, false)
 		for row := range strings.SplitSeq(columns(rows), "\n") {
 			line("\t%s", row)
 		}
@@ -183,14 +183,6 @@ func eventText(e rpc.Event, textPayload, table bool) string {
 		line("Dropped events before this one: %d", e.Dropped)
 	}
 	return b.String()
-}
-
-// payloadBytes returns a payload as HashiCorp Serf prints it, which programs parse.
-func payloadBytes(payload []byte) string {
-	if payload == nil {
-		return "<nil>"
-	}
-	return fmt.Sprintf("%#v", payload)
 }
 
 // decodedMembers returns members as HashiCorp Serf decodes and prints them, without their types.

@@ -10,7 +10,9 @@ import (
 	"os"
 	"strings"
 	"sync"
-	"unicode/utf8"
+	"text/tabwriter"
+
+	"github.com/urfave/cli/v2"
 
 	"serf/cmd/serf/internal/display"
 )
@@ -67,22 +69,15 @@ func isTerminal(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// result is the result of a command.
-type result interface {
-	text() string
-	// json returns the value to encode.
-	json() any
-}
-
-// show writes r to w in the given format.
-func show(w io.Writer, format string, r result) error {
-	if err := checkFormat(format); err != nil {
+// show prints the result of a command as -format specifies: text, or object as JSON.
+func (p *program) show(c *cli.Context, text string, object any) error {
+	if err := checkFormat(c.String("format")); err != nil {
 		return err
 	}
-	if format == "json" {
-		return writeJSON(w, r.json())
+	if c.String("format") == "json" {
+		return writeJSON(p.stdout, object)
 	}
-	_, err := fmt.Fprintln(w, r.text())
+	_, err := fmt.Fprintln(p.stdout, text)
 	return err
 }
 
@@ -94,15 +89,6 @@ func checkFormat(format string) error {
 	return nil
 }
 
-// message is a result with one line of text, and an object as JSON.
-type message struct {
-	line   string
-	object any
-}
-
-func (m message) text() string { return m.line }
-func (m message) json() any    { return m.object }
-
 // writeJSON prints v.
 func writeJSON(w io.Writer, v any) error {
 	b, err := json.MarshalIndent(v, "", "  ")
@@ -113,28 +99,23 @@ func writeJSON(w io.Writer, v any) error {
 	return err
 }
 
+// emptyIfNil returns m, or an empty map if it is nil, which JSON would show as null.
+func emptyIfNil(m map[string]string) map[string]string {
+	if m == nil {
+		return map[string]string{}
+	}
+	return m
+}
+
 // columns aligns the cells of rows, with two spaces between columns. The last cell of a row is not
-// padded, and the text does not end in white space.
+// padded, and the text does not end in white space. Cells must be printable.
 func columns(rows [][]string) string {
-	var widths []int
-	for _, row := range rows {
-		for i, cell := range row {
-			if i == len(widths) {
-				widths = append(widths, 0)
-			}
-			widths[i] = max(widths[i], utf8.RuneCountInString(cell))
-		}
-	}
 	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
-		for i, cell := range row {
-			b.WriteString(cell)
-			if i < len(row)-1 {
-				b.WriteString(strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)+2))
-			}
-		}
-		b.WriteByte('\n')
+		fmt.Fprintln(w, strings.Join(row, "\t"))
 	}
+	_ = w.Flush() // b does not fail
 	return strings.TrimRight(b.String(), " \n")
 }
 

@@ -60,30 +60,30 @@ func (p *program) query(c *cli.Context) error {
 	if err != nil {
 		return failure("Error sending query: %v", err)
 	}
-	out.started(params.Name)
+	out.printf("Query '%s' dispatched\n", printable(params.Name))
 	responded := make(map[string]bool)
 	err = p.eachReply(ctx, params.Timeout, answers, func(a rpc.Answer) {
 		responded[a.From] = true
 		out.add(a)
 	})
+	out.printTotals()
 	switch dropped := answers.Dropped(); {
 	case err != nil && interrupted(ctx):
-		out.abort()
 		return failure("Query interrupted; results may be incomplete")
 	case err != nil:
-		out.abort()
 		return failure("Error receiving responses: %v", err)
 	case dropped > 0:
-		out.abort()
 		return failure("Error receiving responses: dropped %d responses because they arrived "+
 			"faster than they could be printed", dropped)
 	}
 	if p.interactive() {
-		for _, text := range silentHints(c, client, params, responded) {
-			p.hint(text)
-		}
+		p.hintAboutSilence(c, client, params, responded)
 	}
-	return out.finish()
+	if out.json == nil {
+		return nil
+	}
+	// Not after an error, so that a parser does not mistake some of the replies for all.
+	return writeJSON(p.stdout, out.json)
 }
 
 // queryParams returns the query that the command line describes.

@@ -22,15 +22,12 @@ var someAnswers = []rpc.Answer{
 
 func TestQueryTextKeepsBytes(t *testing.T) {
 	var out bytes.Buffer
-	sink := &queryText{w: &out, acks: true}
-	sink.started("up")
+	sink := &queryOutput{w: &out, acks: true}
 	for _, a := range someAnswers {
 		sink.add(a)
 	}
-	if err := sink.finish(); err != nil {
-		t.Fatal(err)
-	}
-	want := "Query 'up' dispatched\nAck from 'n1'\nResponse from 'n1': up\nnow\n\nAck from 'n2'\nResponse from 'n2': \xff<\n" +
+	sink.printTotals()
+	want := "Ack from 'n1'\nResponse from 'n1': up\nnow\n\nAck from 'n2'\nResponse from 'n2': \xff<\n" +
 		"Total Acks: 2\nTotal Responses: 2\n"
 	if got := out.String(); got != want {
 		t.Errorf("got\n%q\nwant\n%q", got, want)
@@ -48,12 +45,15 @@ func TestQueryJSON(t *testing.T) {
 			"  \"Base64\": {\n    \"n2\": \"/zw=\"\n  }\n}\n"},
 	} {
 		var out bytes.Buffer
-		sink := &queryJSON{w: &out, Responses: map[string]string{}}
-		sink.started("up")
+		sink, err := (&program{stdout: &out}).newQueryOutput(withFormat(t, "json"))
+		if err != nil {
+			t.Fatal(err)
+		}
 		for _, a := range tt.answers {
 			sink.add(a)
 		}
-		if err := sink.finish(); err != nil {
+		sink.printTotals()
+		if err := writeJSON(&out, sink.json); err != nil {
 			t.Fatal(err)
 		}
 		if got := out.String(); got != tt.want {

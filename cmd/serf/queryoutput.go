@@ -51,70 +51,61 @@ func (p *program) eachReply(ctx context.Context, timeout time.Duration, answers 
 	}
 }
 
-// queryOutput prints the replies to one query.
-type queryOutput interface {
-	started(name string)
-	add(a rpc.Answer)
-	finish() error
-	// abort takes the place of finish if replies are missing.
-	abort()
+// queryOutput prints the replies to one query: as text when they arrive, or as one JSON object at
+// the end.
+type queryOutput struct {
+	w                io.Writer
+	json             *queryJSON // nil for text
+	acks             bool       // were requested
+	acked, responded int
 }
 
-func (p *program) newQueryOutput(c *cli.Context) (queryOutput, error) {
+func (p *program) newQueryOutput(c *cli.Context) (*queryOutput, error) {
 	switch format := c.String("format"); format {
 	case "text":
-		return &queryText{w: p.stdout, acks: !c.Bool("no-ack")}, nil
+		return &queryOutput{w: p.stdout, acks: !c.Bool("no-ack")}, nil
 	case "json":
-		return &queryJSON{w: p.stdout, Responses: map[string]string{}}, nil
+		return &queryOutput{w: p.stdout, json: &queryJSON{Responses: map[string]string{}, Base64: map[string][]byte{}}}, nil
 	default:
 		return nil, failure("Invalid format: %s", format)
 	}
 }
 
-// queryText prints replies as they arrive. Responses are printed byte for byte, except for one
-// newline at the end.
-type queryText struct {
-	w                io.Writer
-	acks             bool // were requested
-	acked, responded int
-}
-
-func (t *queryText) printf(format string, args ...any) { fmt.Fprintf(t.w, format, args...) }
-
-func (t *queryText) started(name string) {
-	t.printf("Query '%s' dispatched\n", printable(name))
-}
-
-func (t *queryText) add(a rpc.Answer) {
-	if a.Kind == agent.ReplyAck {
-		t.acked++
-		t.printf("Ack from '%s'\n", printable(a.From))
-		return
+// printf prints text, unless the output is JSON.
+func (o *queryOutput) printf(format string, args ...any) {
+	if o.json == nil {
+		fmt.Fprintf(o.w, format, args...)
 	}
-	t.responded++
-	t.printf("Response from '%s': %s\n", printable(a.From), bytes.TrimSuffix(a.Payload, []byte("\n")))
 }
 
-func (t *queryText) finish() error {
-	if t.acks {
-		t.printf("Total Acks: %d\n", t.acked)
+// add prints responses byte for byte, except for one newline at the end.
+func (o *queryOutput) add(a rpc.Answer) {
+	switch {
+	case o.json != nil:
+		o.json.add(a)
+	case a.Kind == agent.ReplyAck:
+		o.acked++
+		o.printf("Ack from '%s'\n", printable(a.From))
+	default:
+		o.responded++
+		o.printf("Response from '%s': %s\n", printable(a.From), bytes.TrimSuffix(a.Payload, []byte("\n")))
 	}
-	t.printf("Total Responses: %d\n", t.responded)
-	return nil
 }
 
-func (t *queryText) abort() { _ = t.finish() }
+func (o *queryOutput) printTotals() {
+	if o.acks {
+		o.printf("Total Acks: %d\n", o.acked)
+	}
+	o.printf("Total Responses: %d\n", o.responded)
+}
 
-// queryJSON prints one object at the end. Acks and Responses are those of HashiCorp Serf, in which
-// bytes that are not valid UTF-8 are replaced. Base64 holds such responses unchanged.
+// queryJSON has all replies. Acks and Responses are those of HashiCorp Serf, in which bytes that
+// are not valid UTF-8 are replaced. Base64 holds such responses unchanged.
 type queryJSON struct {
-	w         io.Writer
 	Acks      []string
 	Responses map[string]string
 	Base64    map[string][]byte `json:",omitempty"`
 }
-
-func (*queryJSON) started(string) {}
 
 func (j *queryJSON) add(a rpc.Answer) {
 	if a.Kind == agent.ReplyAck {
@@ -122,16 +113,7 @@ func (j *queryJSON) add(a rpc.Answer) {
 		return
 	}
 	j.Responses[a.From] = string(a.Payload)
-	if utf8.Valid(a.Payload) {
-		return
+	if !utf8.Valid(a.Payload) {
+		j.Base64[a.From] = a.Payload
 	}
-	if j.Base64 == nil {
-		j.Base64 = make(map[string][]byte)
-	}
-	j.Base64[a.From] = a.Payload
 }
-
-func (j *queryJSON) finish() error { return writeJSON(j.w, j) }
-
-// abort prints nothing, so that a parser does not mistake some of the replies for all.
-func (j *queryJSON) abort() {}

@@ -51,6 +51,9 @@ func (p *program) reachability(c *cli.Context) error {
 	ctx, stop := p.interruptible(c.Context)
 	defer stop()
 	if err := p.collectAcks(ctx, client, t); err != nil {
+		if interrupted(ctx) {
+			return failure("Test interrupted")
+		}
 		return err
 	}
 	if t.verbose {
@@ -70,10 +73,7 @@ func (p *program) reachability(c *cli.Context) error {
 func (p *program) collectAcks(ctx context.Context, client *rpc.Client, t *reachabilityTest) error {
 	start := time.Now()
 	answers, err := client.Query(ctx, rpc.QueryParams{Name: eventbus.QueryPing, Ack: true})
-	switch {
-	case err != nil && interrupted(ctx):
-		return failure("Test interrupted")
-	case err != nil:
+	if err != nil {
 		return failure("Error sending query: %v", err)
 	}
 	err = p.eachReply(ctx, 0, answers, func(a rpc.Answer) {
@@ -81,10 +81,7 @@ func (p *program) collectAcks(ctx context.Context, client *rpc.Client, t *reacha
 		t.ack(a.From)
 	})
 	t.took = time.Since(start)
-	switch {
-	case err != nil && interrupted(ctx):
-		return failure("Test interrupted")
-	case err != nil:
+	if err != nil {
 		return failure("Error receiving responses: %v", err)
 	}
 	return nil
@@ -182,14 +179,7 @@ func (t *reachabilityTest) json() any {
 
 // difference returns the names in a that are not in b, sorted.
 func difference(a, b map[string]bool) []string {
-	var names []string
-	for name := range a {
-		if !b[name] {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(a)), func(name string) bool { return b[name] })
 }
 
 // nameList returns one indented line per name.

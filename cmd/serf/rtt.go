@@ -65,10 +65,8 @@ func (p *program) rttPair(c *cli.Context, client *rpc.Client, one, other string)
 		return err
 	}
 	ms := milliseconds(a.DistanceTo(&b))
-	return show(p.stdout, c.String("format"), message{
-		fmt.Sprintf("Estimated %s <-> %s rtt: %.3f ms", printable(one), printable(other), ms),
-		map[string]any{"node1": one, "node2": other, "rtt_ms": ms},
-	})
+	return p.show(c, fmt.Sprintf("Estimated %s <-> %s rtt: %.3f ms", printable(one), printable(other), ms),
+		map[string]any{"node1": one, "node2": other, "rtt_ms": ms})
 }
 
 // coordinateOf returns the coordinate of a node. A hint explains whether the node or its coordinate
@@ -102,7 +100,7 @@ func (p *program) rttAll(c *cli.Context, client *rpc.Client, from string) error 
 	if err != nil {
 		return failure("Error retrieving members: %v", err)
 	}
-	var list rttList
+	list := []rttEntry{}
 	missing := 0
 	for _, m := range members {
 		if m.Name == from {
@@ -124,25 +122,17 @@ func (p *program) rttAll(c *cli.Context, client *rpc.Client, from string) error 
 	slices.SortFunc(list, func(a, b rttEntry) int {
 		return cmp.Or(cmp.Compare(a.Milliseconds, b.Milliseconds), strings.Compare(a.Node, b.Node))
 	})
-	return show(p.stdout, c.String("format"), list)
+	rows := make([][]string, len(list))
+	for i, e := range list {
+		rows[i] = []string{printable(e.Node), fmt.Sprintf("%.3f ms", e.Milliseconds)}
+	}
+	return p.show(c, columns(rows), list)
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// rttList is the result of rtt -all.
-type rttList []rttEntry
-
+// rttEntry is a line of rtt -all.
 type rttEntry struct {
 	Node         string  `json:"node"`
 	Milliseconds float64 `json:"rtt_ms"`
 }
-
-func (l rttList) text() string {
-	rows := make([][]string, len(l))
-	for i, e := range l {
-		rows[i] = []string{printable(e.Node), fmt.Sprintf("%.3f ms", e.Milliseconds)}
-	}
-	return columns(rows)
-}
-
-func (l rttList) json() any { return append(rttList{}, l...) }

@@ -10,6 +10,7 @@ import (
 
 	"serf/agent/journal"
 	"serf/agent/run"
+	"serf/cmd/serf/internal/display"
 	"serf/cmd/serf/internal/sshkey"
 )
 
@@ -69,19 +70,14 @@ func isServiceFilter(tag string) bool {
 // stopCommand returns the command that ends the scripts on the members whose results satisfy
 // mayRun, or "" if there are none. It omits the token, which is a secret.
 func stopCommand(c *cli.Context, identity, handler string, results []run.Result, mayRun func(run.Result) bool) string {
-	var flags []string
+	flags := nodeFlags(results, mayRun)
+	if len(flags) == 0 {
+		return ""
+	}
 	add := func(name string, values ...string) {
 		for _, value := range values {
 			flags = append(flags, "-"+name+"="+journal.ShellWord(value))
 		}
-	}
-	for _, r := range results {
-		if mayRun(r) {
-			add("node", r.Member)
-		}
-	}
-	if slices.Sort(flags); len(flags) == 0 {
-		return ""
 	}
 	if len(flags) > hintedMembersMax && !c.IsSet("node") && !slices.ContainsFunc(texts(c, "tag"), isServiceFilter) {
 		flags = []string{"-all"}
@@ -121,20 +117,21 @@ func (p *program) hintAboutKeys(handler string, tried []sshkey.Key) {
 		printable(user), "serf:"+handler, tried[0].Public))
 }
 
-// selectHint returns how to change the command so that it selects the members whose results satisfy
-// is.
-func selectHint(c *cli.Context, results []run.Result, is func(run.Result) bool) string {
-	var flags []string
+// nodeFlags returns the sorted flags that select the members whose results satisfy is.
+func nodeFlags(results []run.Result, is func(run.Result) bool) (flags []string) {
 	for _, r := range results {
 		if is(r) {
 			flags = append(flags, "-node="+journal.ShellWord(r.Member))
 		}
 	}
 	slices.Sort(flags)
-	text := "select them with " + strings.Join(flags[:min(len(flags), hintedMembersMax)], " ")
-	if more := len(flags) - hintedMembersMax; more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
+	return flags
+}
+
+// selectHint returns how to change the command so that it selects the members whose results satisfy
+// is.
+func selectHint(c *cli.Context, results []run.Result, is func(run.Result) bool) string {
+	text := "select them with " + display.First(nodeFlags(results, is), hintedMembersMax, " ")
 	var obstacles []string
 	if c.IsSet("expect") {
 		obstacles = append(obstacles, "-expect")

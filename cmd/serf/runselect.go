@@ -13,6 +13,7 @@ import (
 
 	"serf/agent/rpc"
 	"serf/agent/run"
+	"serf/cmd/serf/internal/display"
 )
 
 // countedText is the value of a flag that counts how often it is given.
@@ -201,14 +202,7 @@ func describeLeft(names []string) string {
 }
 
 // joinNames returns the first names as text.
-func joinNames(names []string) string {
-	shown := names[:min(len(names), listedMembersMax)]
-	text := printable(strings.Join(shown, ", "))
-	if more := len(names) - len(shown); more > 0 {
-		text += fmt.Sprintf(" and %d more", more)
-	}
-	return text
-}
+func joinNames(names []string) string { return printable(display.First(names, listedMembersMax, ", ")) }
 
 // listedMembersMax limits the members that a message names.
 const listedMembersMax = 100

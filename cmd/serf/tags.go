@@ -56,10 +56,8 @@ func (p *program) tags(c *cli.Context) error {
 		return failure("Error setting tags: %v", err)
 	}
 	p.warnOfDrains(c, client, tags)
-	return show(p.stdout, c.String("format"), message{
-		"Successfully updated agent tags",
-		map[string]any{"set": tags, "deleted": append([]string{}, remove...)},
-	})
+	return p.show(c, "Successfully updated agent tags",
+		map[string]any{"set": tags, "deleted": append([]string{}, remove...)})
 }
 
 // warnOfDrains warns of each tag drain_NAME in tags that has not taken a service out.
@@ -80,27 +78,13 @@ func (p *program) listTags(c *cli.Context, client *rpc.Client) error {
 	if err != nil {
 		return failure("Error querying agent: %v", err)
 	}
-	tags := tagList(stats["tags"])
+	tags := emptyIfNil(stats["tags"])
 	if len(tags) == 0 && c.String("format") == "text" {
 		return nil // an empty line would look like a tag
 	}
-	return show(p.stdout, c.String("format"), tags)
-}
-
-// tagList is the result of tags -list.
-type tagList map[string]string
-
-func (l tagList) text() string {
 	var lines []string
-	for _, k := range slices.Sorted(maps.Keys(l)) {
-		lines = append(lines, printable(fmt.Sprintf("%s=%s", k, l[k])))
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		lines = append(lines, printable(key+"="+tags[key]))
 	}
-	return strings.Join(lines, "\n")
-}
-
-func (l tagList) json() any {
-	if l == nil {
-		return map[string]string{}
-	}
-	return map[string]string(l)
+	return p.show(c, strings.Join(lines, "\n"), tags)
 }

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/urfave/cli/v2"
+
 	"serf/agent/config"
 )
 
@@ -71,9 +73,18 @@ type fullDisk struct{}
 
 func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
+// withFormat returns the parsed command line of serf members with a format.
+func withFormat(t testing.TB, format string) *cli.Context {
+	c, err := parse(t.Context(), new(program).membersCommand(), []string{"-format=" + format})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
 func TestLostOutputIsAFailure(t *testing.T) {
 	for _, format := range []string{"text", "json"} {
-		if err := show(fullDisk{}, format, message{"done", map[string]any{"done": true}}); !errors.Is(err, syscall.ENOSPC) {
+		if err := (&program{stdout: fullDisk{}}).show(withFormat(t, format), "done", map[string]any{"done": true}); !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("%s: got %v, want %v", format, err, syscall.ENOSPC)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/rpc"
+	"serf/cmd/serf/internal/display"
 )
 
 // statuses lists all member statuses.
@@ -34,26 +35,25 @@ func matchesStatus(expr string) bool {
 	return err != nil || slices.ContainsFunc(statuses, re.MatchString)
 }
 
-// silentHints explains why members may not have responded to the query q. responded contains the
-// names of those that did.
-func silentHints(c *cli.Context, client *rpc.Client, q rpc.QueryParams, responded map[string]bool) (hints []string) {
+// hintAboutSilence explains why members may not have responded to the query q. responded contains
+// the names of those that did.
+func (p *program) hintAboutSilence(c *cli.Context, client *rpc.Client, q rpc.QueryParams, responded map[string]bool) {
 	for _, name := range q.Nodes {
 		if responded[name] {
 			continue
 		}
 		switch m, known, err := memberNamed(c, client, name); {
 		case err != nil: // the agent may have exited after the query
-			return hints
+			return
 		case !known:
-			hints = append(hints, unknownMember(name))
+			p.hint(unknownMember(name))
 		case m.Status != "alive":
-			hints = append(hints, fmt.Sprintf("%q cannot respond because it is %s", name, m.Status))
+			p.hint(fmt.Sprintf("%q cannot respond because it is %s", name, m.Status))
 		}
 	}
 	if len(responded) == 0 && len(q.Tags) > 0 && !anyTagged(c, client, q.Tags) {
-		hints = append(hints, "no live member has matching tags; see serf members")
+		p.hint("no live member has matching tags; see serf members")
 	}
-	return hints
 }
 
 // anyTagged reports whether a live member matches the tag filters of a query. It returns true if
@@ -82,8 +82,8 @@ func partialMatchWarning(c *cli.Context, client *rpc.Client, q rpc.QueryParams) 
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("warning: -tag matches only a part of the value on %d %s, such as %s; write ^VALUE$ to exclude them",
-		len(names), plural(len(names), "member"), strings.Join(names[:min(len(names), namesMax)], ", "))
+	return fmt.Sprintf("warning: -tag matches only a part of the value on %s, such as %s; write ^VALUE$ to exclude them",
+		display.Count(len(names), "member"), strings.Join(names[:min(len(names), namesMax)], ", "))
 }
 
 // alternativesHint names a member that serf members lists only because the agent puts ^ and $

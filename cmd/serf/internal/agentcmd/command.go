@@ -66,21 +66,6 @@ func (c Command) run(ctx context.Context) int {
 	return a.run(ctx)
 }
 
-// Validate checks the configuration and the files it refers to, and prints all errors.
-func (c Command) Validate() int {
-	a, err := c.process()
-	return a.validate(err)
-}
-
-// PrintConfig prints the configuration that results from files, environment and flags as JSON.
-func (c Command) PrintConfig() int {
-	a, err := c.process()
-	if err != nil {
-		return a.fail(err)
-	}
-	return a.printConfig()
-}
-
 // process returns an agent that is not running yet. It is valid even if a flag or an environment
 // variable has an invalid value.
 func (c Command) process() (*agentProcess, error) {

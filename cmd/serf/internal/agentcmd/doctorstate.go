@@ -14,6 +14,7 @@ import (
 	"serf/agent/doctor"
 	"serf/agent/handler"
 	"serf/agent/journal"
+	"serf/cmd/serf/internal/display"
 )
 
 // This file has the findings of serf doctor about the parts of the process around the member.
@@ -147,21 +148,15 @@ func otherServices(members []*agent.Member, self string) []doctor.Check {
 			}
 		}
 	}
-	shorten := func(items []string, separator string) string {
-		if more := len(items) - shownMax; more > 0 {
-			return fmt.Sprintf("%s and %d more", strings.Join(items[:shownMax], separator), more)
-		}
-		return strings.Join(items, separator)
-	}
 	var texts []string
 	for _, service := range slices.Sorted(maps.Keys(down)) {
-		texts = append(texts, journal.QuoteUnprintable(service)+" on "+shorten(down[service], ", "))
+		texts = append(texts, journal.QuoteUnprintable(service)+" on "+display.First(down[service], shownMax, ", "))
 	}
 	if len(texts) == 0 {
 		return nil
 	}
 	return []doctor.Check{{
-		ID: "service", Result: doctor.Warn, Text: "other members announce services as down: " + shorten(texts, "; "),
+		ID: "service", Result: doctor.Warn, Text: "other members announce services as down: " + display.First(texts, shownMax, "; "),
 		Remedy: "serf info on such a member shows the reason, under checks",
 	}}
 }

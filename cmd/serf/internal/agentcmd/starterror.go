@@ -71,10 +71,11 @@ func cutHints(text string) (reason string, hints []string) {
 	return strings.Join(lines, "\n"), hints
 }
 
-// parts returns the errors that err joins, at any depth.
+// parts returns the errors that err joins, at any depth. It does not split an error whose text is
+// more than the texts of its parts.
 func parts(err error) []error {
 	joined, ok := err.(interface{ Unwrap() []error })
-	if !ok || addsText(err, joined.Unwrap()) {
+	if !ok || err.Error() != fmt.Sprint(errors.Join(joined.Unwrap()...)) {
 		return []error{err}
 	}
 	var list []error
@@ -82,16 +83,6 @@ func parts(err error) []error {
 		list = append(list, parts(e)...)
 	}
 	return list
-}
-
-// addsText reports whether the text of err is more than the texts of its parts, so that err must
-// not be split.
-func addsText(err error, parts []error) bool {
-	texts := make([]string, len(parts))
-	for i, e := range parts {
-		texts[i] = e.Error()
-	}
-	return err.Error() != strings.Join(texts, "\n")
 }
 
 // prefixed adds prefix to each part of a joined error. It returns nil if err is nil.

@@ -12,11 +12,12 @@ import (
 	"serf/agent/config"
 )
 
-// validate checks the configuration without starting anything, and prints all errors. sourceErr is
-// the error of the command line and the environment. The checks are those of a start with the
-// permissions of this process. They change no files.
-func (a *agentProcess) validate(sourceErr error) int {
-	err := errors.Join(sourceErr, a.checkConfig())
+// Validate checks the configuration and the files it refers to, and prints all errors. The checks
+// are those of a start with the permissions of this process. They start nothing and change no
+// files.
+func (c Command) Validate() int {
+	a, err := c.process()
+	err = errors.Join(err, a.checkConfig())
 	if err == nil {
 		for _, line := range a.config.SignerRights() {
 			a.out.output(line)
@@ -81,16 +82,20 @@ func (a *agentProcess) checkListeners() error {
 	)
 }
 
-// printConfig prints the configuration that results from files, environment and flags.
-func (a *agentProcess) printConfig() int {
-	c, _, err := a.source.load()
+// PrintConfig prints the configuration that results from files, environment and flags as JSON.
+func (c Command) PrintConfig() int {
+	a, err := c.process()
+	if err != nil {
+		return a.fail(err)
+	}
+	loaded, _, err := a.source.load()
 	if err != nil {
 		a.out.problems(err)
 		return exitFailure
 	}
-	content, hidden := c.MarshalJSONFile()
+	content, hidden := loaded.MarshalJSONFile()
 	fmt.Fprint(a.command.Stdout, string(content))
-	for _, w := range a.source.inputWarnings(c) {
+	for _, w := range a.source.inputWarnings(loaded) {
 		a.command.Hint(w)
 	}
 	if len(hidden) > 0 {

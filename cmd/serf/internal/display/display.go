@@ -2,6 +2,7 @@
 package display
 
 import (
+	"fmt"
 	"maps"
 	"net"
 	"slices"
@@ -34,4 +35,20 @@ func Tags(tags map[string]string) string {
 		parts = append(parts, Printable(k+"="+tags[k]))
 	}
 	return strings.Join(parts, ",")
+}
+
+// First joins the first n items, and adds the number of the others.
+func First(items []string, n int, separator string) string {
+	if more := len(items) - n; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(items[:n], separator), more)
+	}
+	return strings.Join(items, separator)
+}
+
+// Count returns n with a noun in singular or plural.
+func Count[T int | uint64](n T, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }

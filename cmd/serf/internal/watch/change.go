@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -66,12 +65,4 @@ func (c *change) merge(name string) {
 	default:
 		c.names = append(c.names, name)
 	}
-}
-
-// plural returns a number with its noun.
-func plural(n uint64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }

@@ -175,7 +175,7 @@ func (s *state) addTransitions(at time.Time, kind string, list []*transition) {
 // event records a user event or a query.
 func (s *state) event(at time.Time, e rpc.Event) {
 	if e.Dropped > 0 {
-		s.add(record{at: at, kind: "dropped", name: plural(e.Dropped, "event")})
+		s.add(record{at: at, kind: "dropped", name: display.Count(e.Dropped, "event")})
 	}
 	payload := display.Printable(string(e.Payload))
 	s.add(record{at: at, kind: display.Printable(e.Type), name: e.Name, text: payload, fields: []string{payload}})
