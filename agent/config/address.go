@@ -194,8 +194,7 @@ func (c Config) AddressTimeout() time.Duration {
 func bindInterface(iface *net.Interface, bind netip.AddrPort) (_ netip.AddrPort, chosen bool, err error) {
 	list, err := iface.Addrs()
 	if err != nil {
-		//lint:ignore ST1005 scripts match on this text
-		return bind, false, fmt.Errorf("Failed to get interface addresses: %w", err)
+		return bind, false, scriptError("Failed to get interface addresses: %w", err)
 	}
 	if bind, chosen, err = chooseAddress(iface.Name, list, bind); chosen {
 		bind = netip.AddrPortFrom(transport.PermanentAddr(bind.Addr()), bind.Port())
@@ -206,11 +205,15 @@ func bindInterface(iface *net.Interface, bind netip.AddrPort) (_ netip.AddrPort,
 // chooseAddress is bindInterface for an interface with a name and a list of addresses.
 func chooseAddress(name string, list []net.Addr, bind netip.AddrPort) (_ netip.AddrPort, chosen bool, err error) {
 	if len(list) == 0 {
-		//lint:ignore ST1005 scripts match on this text
-		return bind, false, fmt.Errorf("Interface '%s' has no addresses", name)
+		return bind, false, scriptError("Interface '%s' has no addresses", name)
 	}
 	any4 := bind.Addr() == netip.IPv4Unspecified()
-	for _, a := range addrs(list) {
+	for _, entry := range list {
+		prefix, err := netip.ParsePrefix(entry.String())
+		if err != nil {
+			continue
+		}
+		a := prefix.Addr().Unmap()
 		if any4 && !a.IsLinkLocalUnicast() {
 			return netip.AddrPortFrom(a, bind.Port()), true, nil
 		}
@@ -219,20 +222,7 @@ func chooseAddress(name string, list []net.Addr, bind netip.AddrPort) (_ netip.A
 		}
 	}
 	if any4 {
-		//lint:ignore ST1005 scripts match on this text
-		return bind, false, fmt.Errorf("Failed to find usable address for interface '%s'", name)
+		return bind, false, scriptError("Failed to find usable address for interface '%s'", name)
 	}
-	//lint:ignore ST1005 scripts match on this text
-	return bind, false, fmt.Errorf("Interface '%s' has no '%s' address", name, bind.Addr())
-}
-
-// addrs returns the addresses in list without their masks.
-func addrs(list []net.Addr) []netip.Addr {
-	var out []netip.Addr
-	for _, a := range list {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			out = append(out, p.Addr().Unmap())
-		}
-	}
-	return out
+	return bind, false, scriptError("Interface '%s' has no '%s' address", name, bind.Addr())
 }

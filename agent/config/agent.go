@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"serf/agent"
@@ -65,8 +64,7 @@ func keyring(keys [][]byte) (*envelope.Keyring, error) {
 	}
 	ring, err := envelope.NewKeyring(keys, keys[0])
 	if err != nil {
-		//lint:ignore ST1005 scripts match on this text
-		return nil, fmt.Errorf("Failed to create memberlist: %w", err)
+		return nil, scriptError("Failed to create memberlist: %w", err)
 	}
 	return ring, nil
 }
@@ -91,8 +89,7 @@ func (c Config) checkStart() error {
 // CheckTags returns an error if the encoded tags are too long for the gossip about a member.
 func (c Config) CheckTags() error {
 	if len(membership.AppendTags(nil, uint8(c.Protocol), c.Tags)) > membership.TagsBytesMax {
-		//lint:ignore ST1005 scripts match on this text
-		return fmt.Errorf("Encoded length of tags exceeds limit of %d bytes", membership.TagsBytesMax)
+		return scriptError("Encoded length of tags exceeds limit of %d bytes", membership.TagsBytesMax)
 	}
 	return nil
 }

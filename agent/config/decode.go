@@ -80,7 +80,7 @@ func (d *decoder) object(prefix string, members map[string]any) {
 		if !ok || strings.Contains(name, ".") {
 			continue
 		}
-		if v, ok := popKey(left, name); ok && v != nil {
+		if v := popKey(left, name); v != nil {
 			d.value(k, v)
 		}
 	}
@@ -112,35 +112,29 @@ func (d *decoder) object(prefix string, members map[string]any) {
 
 // mdns removes the only nested object from members.
 func (d *decoder) mdns(members map[string]any) {
-	v, ok := popKey(members, "mdns")
-	if !ok || v == nil {
-		return
+	switch v := popKey(members, "mdns").(type) {
+	case nil:
+	case map[string]any:
+		d.object("mdns.", v)
+	default:
+		d.problem(`'mdns' expected a map or struct, got "%s"`, jsonType(v))
 	}
-	if object, ok := v.(map[string]any); ok {
-		d.object("mdns.", object)
-		return
-	}
-	d.problem(`'mdns' expected a map or struct, got "%s"`, jsonType(v))
 }
 
-// popKey removes a member and returns its value. The case of name does not matter. If several names
-// match and none exactly, the first in byte order is used.
-func popKey(members map[string]any, name string) (any, bool) {
-	if v, ok := members[name]; ok {
-		delete(members, name)
-		return v, true
-	}
-	first, found := "", false
-	for n := range members {
-		if strings.EqualFold(n, name) && (!found || n < first) {
-			first, found = n, true
+// popKey removes a member and returns its value, or nil. The case of name does not matter. If
+// several names match and none exactly, the first in byte order is used.
+func popKey(members map[string]any, name string) any {
+	found := name
+	if _, exact := members[name]; !exact {
+		for n := range members {
+			if strings.EqualFold(n, name) && (found == name || n < found) {
+				found = n
+			}
 		}
 	}
-	v := members[first]
-	if found {
-		delete(members, first)
-	}
-	return v, found
+	v := members[found]
+	delete(members, found)
+	return v
 }
 
 // value stores one value of k, or records a problem.

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -46,11 +45,7 @@ func TestDecodeErrors(t *testing.T) {
 		{`{"retry_interval":"x","broadcast_timeout":"5"}`, "time: invalid duration \"x\"\ntime: missing unit in duration \"5\""},
 	} {
 		_, err := decode([]byte(tt.content))
-		var hinted *hintedError
-		if errors.As(err, &hinted) {
-			err = hinted.err
-		}
-		if err == nil || err.Error() != tt.want {
+		if text, _, _ := strings.Cut(fmt.Sprint(err), "\nhint: "); text != tt.want {
 			t.Errorf("%s\ngot  %v\nwant %s", tt.content, err, tt.want)
 		}
 	}

@@ -69,10 +69,7 @@ func FromEnv(getenv func(name string) string) (Environment, error) {
 }
 
 func envError(name string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("invalid environment variable %s: %w", name, err)
+	return prefixed("invalid environment variable "+name, err)
 }
 
 // parse returns the value of k in the text of an environment variable.
@@ -113,7 +110,7 @@ func parseList(text string, handlers bool) ([]string, error) {
 		if strings.HasPrefix(start, `"`) || start == "]" {
 			var list []string
 			err := json.Unmarshal([]byte(text), &list)
-			return list, jsonError("array of strings", err)
+			return list, prefixed("want a JSON array of strings", err)
 		}
 	}
 	var list []string
@@ -138,7 +135,7 @@ func parseTags(text string) (map[string]string, error) {
 	if strings.HasPrefix(strings.TrimSpace(text), "{") {
 		var tags map[string]string
 		err := json.Unmarshal([]byte(text), &tags)
-		return tags, jsonError("object of strings", err)
+		return tags, prefixed("want a JSON object of strings", err)
 	}
 	list, err := parseList(text, false)
 	if err != nil {
@@ -149,13 +146,6 @@ func parseTags(text string) (map[string]string, error) {
 		return nil, fmt.Errorf(`%w; want key=value,key=value or {"key": "value"}`, err)
 	}
 	return tags, nil
-}
-
-func jsonError(want string, err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("want a JSON %s: %w", want, err)
 }
 
 // ofKubernetes matches the variables, without EnvPrefix, that Kubernetes creates in each container

@@ -63,8 +63,7 @@ func FromFlags(lookup func(name string) (any, bool)) (Layer, error) {
 		}
 		v, err := k.fromFlag(v)
 		if err != nil {
-			//lint:ignore ST1005 scripts match on this text
-			err = fmt.Errorf("Error: %w", err)
+			err = scriptError("Error: %w", err)
 			if k.kind() == kindDuration { // the error does not name the flag
 				err = fmt.Errorf("%w\nhint: "+durationHint, err, "-"+k.flag)
 			}
@@ -96,8 +95,7 @@ func ParseTags(texts []string) (map[string]string, error) {
 	for _, text := range texts {
 		name, value, found := strings.Cut(text, "=")
 		if !found || name == "" {
-			//lint:ignore ST1005 scripts match on this text
-			return nil, fmt.Errorf("Invalid tag: '%s'", text)
+			return nil, scriptError("Invalid tag: '%s'", text)
 		}
 		tags[name] = value
 	}

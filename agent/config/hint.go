@@ -8,49 +8,38 @@ import (
 	"serf/agent/typo"
 )
 
-// hintedError is an error followed by hints.
-type hintedError struct {
-	err   error
-	hints []string
-}
+// scriptError is fmt.Errorf for a text of HashiCorp Serf. Scripts match on it, so it must not
+// change, not even its capital letter.
+func scriptError(format string, args ...any) error { return fmt.Errorf(format, args...) }
 
-func (e *hintedError) Error() string {
-	return e.err.Error() + "\nhint: " + strings.Join(e.hints, "\nhint: ")
+// prefixed adds prefix to the text of err. It returns nil if err is nil.
+func prefixed(prefix string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", prefix, err)
 }
-
-func (e *hintedError) Unwrap() error { return e.err }
 
 // withHints returns err with the hints that are not empty.
 func withHints(err error, hints ...string) error {
-	var given []string
 	for _, h := range hints {
-		if h != "" {
-			given = append(given, h)
+		if err != nil && h != "" {
+			err = fmt.Errorf("%w\nhint: %s", err, h)
 		}
 	}
-	if err == nil || len(given) == 0 {
-		return err
-	}
-	return &hintedError{err, given}
+	return err
 }
 
 // typeHint returns how to write a value of k.
 func typeHint(k key) string {
-	var form string
-	switch k.kind() {
-	case kindText:
-		form = "a text in quotation marks"
-	case kindBool:
-		form = "true or false, without quotation marks"
-	case kindNumber:
-		form = "a number of up to 9 digits, without quotation marks"
-	case kindDuration:
-		form = `a text with a unit, such as "30s"`
-	case kindTags:
-		form = `an object whose values have quotation marks, such as {"port_http": "80"}`
-	case kindList:
-		form = "a list of texts, such as " + cmp.Or(listExamples[k.name], `["a", "b"]`)
-	}
+	form := map[kind]string{
+		kindText:     "a text in quotation marks",
+		kindBool:     "true or false, without quotation marks",
+		kindNumber:   "a number of up to 9 digits, without quotation marks",
+		kindDuration: `a text with a unit, such as "30s"`,
+		kindTags:     `an object whose values have quotation marks, such as {"port_http": "80"}`,
+		kindList:     "a list of texts, such as " + cmp.Or(listExamples[k.name], `["a", "b"]`),
+	}[k.kind()]
 	return fmt.Sprintf("write '%s' as %s", k.name, form)
 }
 

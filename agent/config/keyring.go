@@ -3,7 +3,6 @@ package config
 import (
 	"encoding/base64"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"strings"
@@ -30,8 +29,7 @@ func (c Config) LoadKeys(key []byte) (keys [][]byte, create bool, err error) {
 	case key != nil && !exists(c.KeyringFile):
 		return [][]byte{key}, true, nil
 	case key != nil && !c.EncryptKeySeeds:
-		//lint:ignore ST1005 scripts match on this text
-		return nil, false, errors.New("Encryption key not allowed while using a keyring")
+		return nil, false, scriptError("Encryption key not allowed while using a keyring")
 	}
 	ring, err := readKeyring(c.KeyringFile)
 	if err != nil {
@@ -51,32 +49,24 @@ func (c Config) CreateKeyring(keys [][]byte) error {
 	return keyringError(agent.CreateKeyringFile(c.KeyringFile, keys))
 }
 
-func keyringError(err error) error {
-	if err == nil {
-		return nil
-	}
-	return fmt.Errorf("failed to create keyring file: %w", err)
-}
+func keyringError(err error) error { return prefixed("failed to create keyring file", err) }
 
 // ErrTagsAndTagsFile reports that the configuration contains both tags and a tags file.
-//
-//lint:ignore ST1005 scripts match on this text
-var ErrTagsAndTagsFile = errors.New("Tags config not allowed while using tag files")
+var ErrTagsAndTagsFile = scriptError("Tags config not allowed while using tag files")
 
 // readKeyring calls agent.ReadKeyringFile. Its error has a hint if the file does not exist, or if
 // it contains a single key as printed by serf keygen.
 func readKeyring(path string) (*agent.Keyring, error) {
 	ring, err := agent.ReadKeyringFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w\nhint: this is the keyring file; if you also set an encryption key, "+
-			"for example with -encrypt-file, the agent creates it", err)
+		return nil, withHints(err, "this is the keyring file; if you also set an encryption key, "+
+			"for example with -encrypt-file, the agent creates it")
 	}
 	if err == nil {
 		return ring, nil
 	}
 	if text, readErr := file.ReadText(path, FileBytesMax); readErr == nil && isKey(strings.TrimSpace(string(text))) {
-		err = fmt.Errorf("%w\nhint: this file contains a key, not a keyring: "+
-			"name it with 'encrypt_key_file' (-encrypt-file)", err)
+		err = withHints(err, "this file contains a key, not a keyring: name it with 'encrypt_key_file' (-encrypt-file)")
 	}
 	return nil, err
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -81,8 +80,7 @@ func readConfig(path string) (Layer, []string, error) {
 	}
 	l, err := decode(content)
 	if err != nil {
-		//lint:ignore ST1005 scripts match on this text
-		return nil, nil, fmt.Errorf("Error decoding '%s': %w", path, err)
+		return nil, nil, scriptError("Error decoding '%s': %w", path, err)
 	}
 	return l, ignoredText(path, content), nil
 }
@@ -93,6 +91,5 @@ func readError(path string, err error) error {
 	if pathErr, ok := errors.AsType[*fs.PathError](err); ok && pathErr.Op == "stat" {
 		err = &fs.PathError{Op: "open", Path: path, Err: pathErr.Err}
 	}
-	//lint:ignore ST1005 scripts match on this text
-	return fmt.Errorf("Error reading '%s': %w", path, err)
+	return scriptError("Error reading '%s': %w", path, err)
 }

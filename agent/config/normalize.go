@@ -23,8 +23,7 @@ func (c *Config) setDefaultNodeName(hostname func() (string, error)) error {
 	}
 	name, err := hostname()
 	if err != nil {
-		//lint:ignore ST1005 scripts match on this text
-		return fmt.Errorf("Error determining hostname: %w", err)
+		return scriptError("Error determining hostname: %w", err)
 	}
 	c.NodeName = name
 	return nil

@@ -198,8 +198,7 @@ func (c Config) findInterface() (*net.Interface, error) {
 	}
 	iface, err := net.InterfaceByName(c.Interface)
 	if err != nil {
-		//lint:ignore ST1005 scripts match on this text
-		return nil, fmt.Errorf("Invalid network interface: %w", err)
+		return nil, scriptError("Invalid network interface: %w", err)
 	}
 	return iface, nil
 }
@@ -209,8 +208,7 @@ func (c Config) checkProfile() error {
 	if _, ok := membership.DefaultConfig(c.Profile); ok {
 		return nil
 	}
-	//lint:ignore ST1005 scripts match on this text
-	return fmt.Errorf("Unknown profile: %s", c.Profile)
+	return scriptError("Unknown profile: %s", c.Profile)
 }
 
 // checkMDNS checks the settings of discovery.
@@ -218,18 +216,15 @@ func (c Config) checkMDNS() error {
 	var errs []error
 	switch {
 	case c.Discover == "" && c.MDNS.Interface != "":
-		//lint:ignore ST1005 scripts match on this text
-		return errors.New("mDNS interface specified without enabling mDNS discovery")
+		return scriptError("mDNS interface specified without enabling mDNS discovery")
 	case c.Discover == "":
 		return nil
 	}
 	if _, err := net.InterfaceByName(c.MDNS.Interface); err != nil && c.MDNS.Interface != "" {
-		//lint:ignore ST1005 scripts match on this text
-		errs = append(errs, fmt.Errorf("Invalid mDNS network interface: %w", err))
+		errs = append(errs, scriptError("Invalid mDNS network interface: %w", err))
 	}
 	if c.MDNS.DisableIPv4 && c.MDNS.DisableIPv6 {
-		//lint:ignore ST1005 scripts match on this text
-		errs = append(errs, errors.New("Invalid mDNS configuration: both IPv4 and IPv6 are disabled"))
+		errs = append(errs, scriptError("Invalid mDNS configuration: both IPv4 and IPv6 are disabled"))
 	}
 	return errors.Join(errs...)
 }

@@ -183,7 +183,7 @@ func fileWarnings(path string) []string {
 func (c Config) SecretWarnings(paths []string, flags Layer) []string {
 	var warnings []string
 	for _, k := range keys {
-		if value, _ := flags[k.name].(string); value != "" && k.secret {
+		if flags.hasSecret(k) {
 			warnings = append(warnings, fmt.Sprintf("-%s is visible in the process list; use %s instead",
 				k.flag, k.alternatives()))
 		}
@@ -195,7 +195,7 @@ func (c Config) SecretWarnings(paths []string, flags Layer) []string {
 			if len(w) == 0 {
 				continue // perhaps a pipe, which cannot be read twice
 			}
-			if l, _, err := readConfig(file); err == nil && l.hasSecret() {
+			if l, _, err := readConfig(file); err == nil && slices.ContainsFunc(keys, l.hasSecret) {
 				warnings = append(warnings, w...)
 			}
 		}
@@ -233,14 +233,10 @@ func (k key) alternatives() string {
 	return strings.Join(append(places, "or a configuration file"), ", ")
 }
 
-// hasSecret reports whether a layer contains a secret.
-func (l Layer) hasSecret() bool {
-	for _, k := range keys {
-		if v, ok := l[k.name].(string); ok && k.secret && v != "" {
-			return true
-		}
-	}
-	return false
+// hasSecret reports whether k is a secret, and l contains it.
+func (l Layer) hasSecret(k key) bool {
+	value, _ := l[k.name].(string)
+	return k.secret && value != ""
 }
 
 // ReadSecret returns the content of a file with one secret, without surrounding white space. It
