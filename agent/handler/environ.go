@@ -46,7 +46,12 @@ func environment(self *eventbus.Member, e eventbus.Event, extra bool) (env, note
 		b.add("SERF_QUERY_LTIME", strconv.FormatUint(e.LTime, 10))
 	}
 	if extra {
-		b.addExtra(self, e)
+		b.addAddress(self)
+	}
+	if extra && e.Type == eventbus.Query {
+		b.add("SERF_QUERY_ID", strconv.FormatUint(uint64(e.ID), 10))
+		b.add("SERF_QUERY_FROM", e.From)
+		b.add("SERF_QUERY_DEADLINE", strconv.FormatInt(e.Deadline.Unix(), 10))
 	}
 	return b.env, b.notes
 }
@@ -104,15 +109,6 @@ func (b *environ) addTags(tags map[string]string) {
 func (b *environ) addAddress(self *eventbus.Member) {
 	b.add("SERF_SELF_ADDR", self.Addr.Addr().Unmap().String())
 	b.add("SERF_SELF_PORT", strconv.Itoa(int(self.Addr.Port())))
-}
-
-func (b *environ) addExtra(self *eventbus.Member, e eventbus.Event) {
-	b.addAddress(self)
-	if e.Type == eventbus.Query {
-		b.add("SERF_QUERY_ID", strconv.FormatUint(uint64(e.ID), 10))
-		b.add("SERF_QUERY_FROM", e.From)
-		b.add("SERF_QUERY_DEADLINE", strconv.FormatInt(e.Deadline.Unix(), 10))
-	}
 }
 
 // variable returns the name of the variable for a tag: in upper case, with "_" for each character

@@ -205,23 +205,20 @@ func downSince(before *entry, m *eventbus.Member, now time.Time) (times map[stri
 	return times
 }
 
+// statusKinds are the events of changes to a status.
+var statusKinds = map[eventbus.Status]string{
+	eventbus.StatusAlive: "member-join", eventbus.StatusLeaving: "member-leaving",
+	eventbus.StatusLeft: "member-leave", eventbus.StatusFailed: "member-failed",
+}
+
 // changeOf returns the event that turned before, nil if it was unknown, into after.
 func changeOf(before, after *eventbus.Member) string {
 	if before != nil && before.Status == after.Status && before.Addr == after.Addr &&
 		before.Versions == after.Versions && maps.Equal(before.Tags, after.Tags) {
 		return "" // for example, it has failed and returned since the last comparison
 	}
-	if before == nil || before.Status != after.Status {
-		switch after.Status {
-		case eventbus.StatusAlive:
-			return "member-join"
-		case eventbus.StatusLeaving:
-			return "member-leaving"
-		case eventbus.StatusLeft:
-			return "member-leave"
-		case eventbus.StatusFailed:
-			return "member-failed"
-		}
+	if kind := statusKinds[after.Status]; kind != "" && (before == nil || before.Status != after.Status) {
+		return kind
 	}
 	return "member-update"
 }

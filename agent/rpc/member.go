@@ -35,7 +35,7 @@ func dropEmptyTags(members []Member) {
 func appendMember(dst []byte, m *eventbus.Member) []byte {
 	v := &m.Versions
 	dst = msgpack.AppendStr8String(msgpack.AppendMap(dst, 11), "Addr")
-	dst = appendAddr(dst, m)
+	dst = msgpack.AppendBin(dst, m.Addr.Addr().AsSlice()) // nil if there is none
 	dst = msgpack.AppendUint(msgpack.AppendStr8String(dst, "DelegateCur"), uint64(v[5]))
 	dst = msgpack.AppendUint(msgpack.AppendStr8String(dst, "DelegateMax"), uint64(v[4]))
 	dst = msgpack.AppendUint(msgpack.AppendStr8String(dst, "DelegateMin"), uint64(v[3]))
@@ -46,20 +46,6 @@ func appendMember(dst []byte, m *eventbus.Member) []byte {
 	dst = msgpack.AppendUint(msgpack.AppendStr8String(dst, "ProtocolMin"), uint64(v[0]))
 	dst = msgpack.AppendStr8String(msgpack.AppendStr8String(dst, "Status"), m.Status.String())
 	return appendTextMap(msgpack.AppendStr8String(dst, "Tags"), m.Tags)
-}
-
-// appendAddr appends the IP address, or nil if there is none.
-func appendAddr(dst []byte, m *eventbus.Member) []byte {
-	addr := m.Addr.Addr()
-	switch {
-	case addr.Is4():
-		p := addr.As4()
-		return msgpack.AppendBin(dst, p[:])
-	case addr.Is6():
-		p := addr.As16()
-		return msgpack.AppendBin(dst, p[:])
-	}
-	return msgpack.AppendBin(dst, nil)
 }
 
 // appendTextMap appends m with sorted keys. nil is an empty map.

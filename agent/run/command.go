@@ -97,9 +97,13 @@ type Follower interface {
 // The error is that of Relay, List or Signer.Sign, or describes a request that is too large. If it
 // occurs before the first start, skipped members are not reported.
 func (c Command) Run(ctx context.Context) error {
-	r, err := newRunner(c)
+	m, key, err := newManifest(&c)
 	if err != nil {
 		return err
+	}
+	r := &runner{Command: c, manifest: m}
+	if !c.DryRun {
+		r.key = key
 	}
 	return r.run(ctx)
 }

@@ -39,18 +39,6 @@ type runner struct {
 	released bool // a start has been signed
 }
 
-func newRunner(c Command) (*runner, error) {
-	r := &runner{Command: c}
-	var err error
-	if r.manifest, r.key, err = newManifest(&c); err != nil {
-		return nil, err
-	}
-	if c.DryRun {
-		r.key = nil
-	}
-	return r, nil
-}
-
 // isStrict reports whether a problem on one member stops the others.
 func (r *runner) isStrict() bool { return r.Batch > 0 && !r.KeepGoing }
 
