@@ -110,37 +110,17 @@ type Counters struct {
 
 // Stats returns the current statistics.
 func (c *Cluster) Stats() Stats {
-	t, g, e, q := c.table.Stats(), c.gossip.Stats(), c.events.Stats(), c.queries.Stats()
-	r, j := c.repair.Stats(), c.reconnect.Stats()
+	t, g := &c.table, &c.gossip
 	s := Stats{
-		Members: c.table.Len(), Failed: c.table.Failed(), Left: t.Left, Intents: t.Intents, Lost: j.Lost,
-		IntentQueue: c.gossip.Len(spread.Intents), QueryQueue: c.gossip.Len(spread.Queries),
-		EventQueue: c.gossip.Len(spread.Events) + c.events.Pending(), EventsWaiting: c.events.Pending(),
-		Queued: g.Queued[spread.Intents], QueuedQuery: g.Queued[spread.Queries], QueuedEvent: g.Queued[spread.Events],
-		Health: c.node.Health(), Swim: c.node.Stats(), Events: e.Events, Queries: q.Queries,
+		Members: t.Len(), Failed: t.Failed(), Left: t.Len() - t.Present() - t.Failed(),
+		Intents: t.Intents(), Lost: c.reconnect.Lost(),
+		IntentQueue: g.Len(spread.Intents), QueryQueue: g.Len(spread.Queries),
+		EventQueue: g.Len(spread.Events) + c.events.Pending(), EventsWaiting: c.events.Pending(),
+		Queued: g.Stats(spread.Intents), QueuedQuery: g.Stats(spread.Queries), QueuedEvent: g.Stats(spread.Events),
+		Health: c.node.Health(), Swim: c.node.Stats(), Queries: c.queries.Stats(), Counters: Counters(c.env.Stats),
 		Encrypted: c.cfg.Encrypted || c.cfg.Keys != nil,
 	}
-	s.Counters = Counters{
-		Joins: t.Joins, Leaves: t.Leaves, Failures: t.Failures, Updates: t.Updates, Reaps: t.Reaps,
-		Forced: t.Forced, Flaps: t.Flaps, Refutes: t.Refutes, Reasserts: t.Reasserts,
-		LeaveStale: t.LeaveStale, JoinStale: t.JoinStale, LeftRepeated: t.LeftRepeated,
-		IntentStored: t.IntentStored, IntentStale: t.IntentStale, IntentFull: t.IntentFull,
-		IntentUsed: t.IntentUsed, IntentExpired: t.IntentExpired, TagsMalformed: t.TagsMalformed,
-		LeaveUnknown: t.LeaveUnknown, LeaveNotAlive: t.LeaveNotAlive, UpdateUnknown: t.UpdateUnknown,
-		PruneDeferred: t.PruneDeferred, PruneCancelled: t.PruneCancelled, PrunesRepeated: t.PrunesRepeated,
-		MembersEvicted: t.MembersEvicted, MembersFull: t.MembersFull,
-		MessageTooLarge: g.MessageTooLarge, QueuePruned: g.QueuePruned, QueueWarnings: g.QueueWarnings,
-		SendsDropped: g.SendsDropped, SendsFailed: g.SendsFailed,
-		StateEventNews: e.StateEventNews, StateEventFailed: e.StateEventFailed, Held: e.Held,
-		HeldDropped: e.HeldDropped, EventUnheard: e.EventUnheard, EventUnordered: e.EventUnordered,
-		EventRefused: e.EventRefused, EventLost: e.EventLost, EventsReplaced: e.EventsReplaced, EventsFetched: e.EventsFetched,
-		QueryUnknown: q.QueryUnknown, Conflicts: q.Conflicts, ConflictVotes: q.ConflictVotes, ConflictsLost: q.ConflictsLost,
-		Repairs: r.Repairs, Fetches: r.Fetches, FetchFailures: r.FetchFailures,
-		ClocksMoved: r.ClocksMoved, StateEmpty: r.StateEmpty, StateMalformed: r.StateMalformed,
-		Reconnects: j.Reconnects, ReconnectsSkipped: j.ReconnectsSkipped, Rejoins: j.Rejoins,
-		MessageEmpty: c.stats.MessageEmpty, MessageUnknown: c.stats.MessageUnknown, JoinHeld: c.stats.JoinHeld,
-		MessageMalformed: c.env.Malformed(), LTimeRefused: t.LTimeRefused + r.LTimeRefused + c.recorder.Refused(),
-	}
+	s.Events, s.EventUnordered = c.events.Stats()
 	s.MemberTime, s.EventTime, s.QueryTime = c.LamportTimes()
 	if c.coordinates != nil {
 		s.Coordinates, s.Coordinate = true, c.coordinates.Stats()

@@ -56,7 +56,7 @@ func TestStartupBufferBytesAreBounded(t *testing.T) {
 	if p.startup.bytes > bufferedBytesMax || len(p.startup.messages) > few+1 || few > bufferedMax/2 {
 		t.Errorf("%d events with %d bytes are buffered", len(p.startup.messages), p.startup.bytes)
 	}
-	if s := p.Stats(); s.Held+s.HeldDropped != uint64(few+10) || s.HeldDropped < 9 {
+	if s := p.env.Stats; s.Held+s.HeldDropped != uint64(few+10) || s.HeldDropped < 9 {
 		t.Errorf("buffered %d, dropped %d of %d", s.Held, s.HeldDropped, few+10)
 	}
 }

@@ -1,6 +1,6 @@
 // Package env holds what all parts of a member share: the name, address, tags and state of the
-// local member, the time base, the random source, and the effects that the driver has not taken
-// yet. It knows no other member, and no rule of the protocol.
+// local member, the time base, the random source, the counters, and the effects that the driver has
+// not taken yet. It knows no other member, and no rule of the protocol.
 package env
 
 import (
@@ -42,7 +42,22 @@ type Env struct {
 	addr        netip.AddrPort
 	tags        map[string]string
 	transitions uint64
-	malformed   uint64
+	Stats       Counters
+}
+
+// Counters is converted to membership.Counters, which describes the fields and has them in the same
+// order.
+type Counters struct {
+	Joins, Leaves, Failures, Updates, Reaps, Forced, Flaps uint64
+	MessageEmpty, MessageUnknown, MessageMalformed, StateEmpty, StateMalformed, StateEventNews,
+	StateEventFailed, Held, HeldDropped, HeldExpired, EventUnheard, EventUnordered, EventRefused,
+	EventLost, EventsReplaced, EventsFetched, Fetches, FetchFailures, Repairs, SendsDropped,
+	SendsFailed, QueryUnknown uint64
+	LTimeRefused, ClocksMoved, LeaveStale, JoinStale, JoinHeld, LeftRepeated, Refutes, Reasserts,
+	IntentStored, IntentStale, IntentFull, IntentUsed, IntentExpired, MessageTooLarge, LeaveUnknown,
+	LeaveNotAlive, UpdateUnknown, TagsMalformed, PruneDeferred, PruneCancelled, PrunesRepeated,
+	MembersEvicted, MembersFull, Conflicts, ConflictVotes, ConflictsLost, Reconnects, ReconnectsSkipped,
+	Rejoins, LostForgotten, QueueWarnings, QueuePruned uint64
 }
 
 // New returns the environment of a member that starts now. pool may be nil.

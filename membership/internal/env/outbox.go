@@ -49,13 +49,10 @@ func (e *Env) Reject(err error) {
 		return
 	}
 	if wire.IsMalformed(err) {
-		e.malformed++
+		e.Stats.MessageMalformed++
 	}
 	e.Drop(err)
 }
-
-// Malformed returns the number of rejected messages that could not be decoded.
-func (e *Env) Malformed() uint64 { return e.malformed }
 
 func (e *Env) openOutbox() *outbox {
 	if e.outbox == nil {

@@ -24,7 +24,6 @@ type Recorder struct {
 	clock, event, query uint64 // the latest times in the snapshot
 	eventsBefore        uint64 // all earlier user events are finished
 	due                 int64  // when to record the membership clock next
-	refused             uint64
 }
 
 // New returns a Recorder. Unless it is enabled, it emits no records.
@@ -49,13 +48,10 @@ func (w *Recorder) Restore(r *snapshot.Recovered, member, event, query func(ltim
 			*clock.recorded = clock.ltime
 			continue
 		}
-		w.refused++
+		w.env.Stats.LTimeRefused++
 		w.env.Drop(fmt.Errorf("membership: snapshot: %s: %w (%d)", clock.name, eventbus.ErrLTime, clock.ltime))
 	}
 }
-
-// Refused returns the number of times that Restore has rejected.
-func (w *Recorder) Refused() uint64 { return w.refused }
 
 // ResumeEvents notes that the previous run has finished the events before ltime.
 func (w *Recorder) ResumeEvents(ltime uint64) { w.eventsBefore = ltime }

@@ -88,7 +88,7 @@ func (v *votes) lost() bool { return v.answers >= votesMin && v.others >= v.answ
 
 // OnConflict handles a claim of a member's name by another address.
 func (qs *Service) OnConflict(now time.Time, e *swim.Event) {
-	qs.stats.Conflicts++
+	qs.env.Stats.Conflicts++
 	qs.env.Notice(effect.Notice{Kind: effect.NoticeSwim, Swim: *e})
 	n := &qs.conflict
 	if e.Info.Name != qs.env.Name() || !qs.cfg.EnableNameConflictResolution || qs.env.State() != env.Alive ||
@@ -116,7 +116,7 @@ func (qs *Service) StartVote(now time.Time, busy func() bool) {
 		qs.env.Drop(fmt.Errorf("membership: name conflict: %w", err))
 		return
 	}
-	qs.stats.ConflictVotes++
+	qs.env.Stats.ConflictVotes++
 	qs.conflict.running = true
 }
 
@@ -199,7 +199,7 @@ func (qs *Service) endNameConflict(now time.Time, lost bool, silent netip.AddrPo
 	})
 	if lost {
 		n.nameLost = true
-		qs.stats.ConflictsLost++
+		qs.env.Stats.ConflictsLost++
 		qs.env.Emit(effect.Effect{Kind: effect.KindNameLost})
 	}
 }

@@ -39,12 +39,6 @@ type Config struct {
 	HasPlainMembers func() bool
 }
 
-// Stats holds the fields of membership.Stats with these names.
-type Stats struct {
-	Queries                                               eventbus.QueryStats
-	QueryUnknown, Conflicts, ConflictVotes, ConflictsLost uint64
-}
-
 // Detector is the part of swim.Node that queries need.
 type Detector interface {
 	Lookup(name string) (swim.MemberState, bool)
@@ -67,7 +61,6 @@ type Service struct {
 	keys     keyring.Ring
 	conflict nameConflict
 	cfg      Config
-	stats    Stats
 }
 
 // purpose is what a running query is for.
@@ -277,7 +270,7 @@ func (qs *Service) onInternalQuery(now time.Time, e *eventbus.Event) {
 		qs.env.Notice(effect.Notice{Kind: effect.NoticeKeyQuery, Query: e.Name})
 		qs.onListQuery(now, e)
 	default:
-		qs.stats.QueryUnknown++
+		qs.env.Stats.QueryUnknown++
 	}
 }
 
@@ -361,9 +354,5 @@ func (qs *Service) FollowClock(peer uint64) lamport.Outcome {
 // OnAddrChange makes later queries use the new address of the local member.
 func (qs *Service) OnAddrChange() { qs.bus.SetSource(qs.env.Addr()) }
 
-// Stats returns the current statistics.
-func (qs *Service) Stats() Stats {
-	s := qs.stats
-	s.Queries = qs.bus.Stats()
-	return s
-}
+// Stats returns the counters of the queries.
+func (qs *Service) Stats() eventbus.QueryStats { return qs.bus.Stats() }

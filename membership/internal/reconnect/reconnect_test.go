@@ -34,7 +34,7 @@ func TestLostMemberIsFoundByNameOrAddress(t *testing.T) {
 	if want := []snapshot.JoinTarget{{Name: "d", Addr: membertest.Addr(4)}}; !slices.Equal(rc.lost.members, want) {
 		t.Errorf("lost %v, want %v", rc.lost.members, want)
 	}
-	if rc.AbandonLeft([]string{"d"}); rc.Stats().Lost != 0 {
+	if rc.AbandonLeft([]string{"d"}); rc.Lost() != 0 {
 		t.Errorf("a member that left counts as lost: %v", rc.lost.members)
 	}
 }

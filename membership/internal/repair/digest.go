@@ -87,7 +87,7 @@ func (rp *Repairer) followClocks(now time.Time, peer wire.Clocks, joining bool) 
 		case lamport.SetBack:
 			clock.onSetBack(now)
 		}
-		rp.stats.ClocksMoved++
+		rp.env.Stats.ClocksMoved++
 		rp.env.MarkChanged()
 		rp.env.Notice(effect.Notice{
 			Kind: effect.NoticeClock,
@@ -95,7 +95,7 @@ func (rp *Repairer) followClocks(now time.Time, peer wire.Clocks, joining bool) 
 		})
 	}
 	if rejected {
-		rp.stats.LTimeRefused++
+		rp.env.Stats.LTimeRefused++
 		rp.env.Drop(fmt.Errorf("membership: push/pull: %w", eventbus.ErrLTime))
 	}
 	if behind { // the next peer may show that the local clock is wrong

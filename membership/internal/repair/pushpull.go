@@ -30,12 +30,12 @@ func (rp *Repairer) WithUserState(now time.Time, s *swim.State) *swim.State {
 // peer joins this member. It returns the state for MergeEvents, or nil if b is empty or malformed.
 func (rp *Repairer) MergeStatuses(now time.Time, b []byte, joining bool) *roster.PushPull {
 	if len(b) == 0 {
-		rp.stats.StateEmpty++
+		rp.env.Stats.StateEmpty++
 		return nil
 	}
 	s, err := rp.syncer.Decode(b)
 	if err != nil {
-		rp.stats.StateMalformed++
+		rp.env.Stats.StateMalformed++
 		rp.env.Drop(err)
 		return nil
 	}

@@ -63,11 +63,11 @@ func (t *Table) storeIntent(name string, i intent) (relay bool, err error) {
 	stored, err := t.intents.put(name, i)
 	switch {
 	case err != nil:
-		t.stats.IntentFull++
+		t.env.Stats.IntentFull++
 	case stored:
-		t.stats.IntentStored++
+		t.env.Stats.IntentStored++
 	default:
-		t.stats.IntentStale++
+		t.env.Stats.IntentStale++
 	}
 	return stored, err
 }
@@ -82,7 +82,7 @@ func (t *Table) OnLeaveIntent(now int64, ltime uint64, name string, prune bool) 
 func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (relay bool, err error) {
 	ltime := i.ltime
 	if !t.clock.Witness(ltime) {
-		t.stats.LTimeRefused++
+		t.env.Stats.LTimeRefused++
 		return false, eventbus.ErrLTime
 	}
 	r := t.find(name)
@@ -92,12 +92,12 @@ func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (
 	if name == t.local && t.env.State() == env.Alive && ltime >= t.ltime(r) {
 		// Of two intents with equal times, each member keeps the first one that it receives. An
 		// equal time must therefore be refuted too.
-		t.stats.Refutes++
+		t.env.Stats.Refutes++
 		t.Announce(now)
 		return false, nil
 	}
 	if ltime <= t.ltime(r) {
-		t.stats.LeaveStale++
+		t.env.Stats.LeaveStale++
 		return false, nil
 	}
 	r = t.edit(r)
@@ -131,7 +131,7 @@ func (t *Table) OnJoinIntent(now int64, ltime uint64, name string) (relay bool, 
 // applyJoinIntent is OnJoinIntent for a member whose record, or nil, is already known.
 func (t *Table) applyJoinIntent(now int64, ltime uint64, name string, r *record) (relay bool, err error) {
 	if !t.clock.Witness(ltime) {
-		t.stats.LTimeRefused++
+		t.env.Stats.LTimeRefused++
 		return false, eventbus.ErrLTime
 	}
 	if r == nil {
@@ -139,7 +139,7 @@ func (t *Table) applyJoinIntent(now int64, ltime uint64, name string, r *record)
 	}
 	last := t.ltime(r)
 	if !isNewer(ltime, last, ltime == last && t.departures[r.id].inferred) {
-		t.stats.JoinStale++
+		t.env.Stats.JoinStale++
 		return false, nil
 	}
 	if r.member.Status == eventbus.StatusLeft && t.departures[r.id].leaveLTime == 0 {
@@ -159,7 +159,7 @@ func (t *Table) reassert(now int64, ltime uint64) error {
 	if _, err := t.OnJoinIntent(now, ltime, t.local); err != nil {
 		return err
 	}
-	t.stats.Reasserts++
+	t.env.Stats.Reasserts++
 	t.Announce(now)
 	return nil
 }
@@ -192,11 +192,11 @@ func (t *Table) mergeLeft(now int64, ltime uint64, name string) error {
 		return err
 	}
 	if ltime <= t.ltime(r) {
-		t.stats.LeftRepeated++
+		t.env.Stats.LeftRepeated++
 		return nil
 	}
 	if !t.clock.Witness(ltime) {
-		t.stats.LTimeRefused++
+		t.env.Stats.LTimeRefused++
 		return eventbus.ErrLTime
 	}
 	t.setLTime(r, ltime, true)

@@ -91,7 +91,7 @@ func (t *Table) prune(now int64, r *record) {
 // cancelPrune cancels the prune of a member that refuted its leave.
 func (t *Table) cancelPrune(r *record) {
 	if t.prunes.cancel(r.id) {
-		t.stats.PruneCancelled++
+		t.env.Stats.PruneCancelled++
 	}
 }
 
@@ -103,7 +103,7 @@ func (t *Table) firePrunes(now int64, isAlive func(name string) bool) {
 		r := t.at(t.prunes.queue[0].id)
 		if r.member.Status == eventbus.StatusLeaving && isAlive(r.member.Name) {
 			t.prunes.deadlines[r.id] = deferred
-			t.stats.PruneDeferred++
+			t.env.Stats.PruneDeferred++
 			continue
 		}
 		t.removePruned(now, r)

@@ -44,7 +44,7 @@ func TestLeftMemberDoesNotDriveClocks(t *testing.T) {
 	if got := a.table.LTime("x"); got != 30 {
 		t.Errorf("x left at %d, want 30", got)
 	}
-	if got := a.table.stats.LeftRepeated; got != 20 {
+	if got := a.table.env.Stats.LeftRepeated; got != 20 {
 		t.Errorf("LeftRepeated %d, want 20", got)
 	}
 }
@@ -64,8 +64,8 @@ func TestLeaveIntentWithEqualTimeIsRefuted(t *testing.T) {
 	if got := m.statuses()["self"]; got != (membertest.Status{Word: "alive", LTime: 13}) {
 		t.Errorf("self is %v, want alive since 13", got)
 	}
-	if m.table.stats.Refutes != 1 || m.table.stats.LeaveStale != 3 {
-		t.Errorf("denied %d, stale %d, want 1 and 3", m.table.stats.Refutes, m.table.stats.LeaveStale)
+	if m.table.env.Stats.Refutes != 1 || m.table.env.Stats.LeaveStale != 3 {
+		t.Errorf("denied %d, stale %d, want 1 and 3", m.table.env.Stats.Refutes, m.table.env.Stats.LeaveStale)
 	}
 }
 
@@ -76,8 +76,8 @@ func TestNewerIntentAboutLocalMemberIsAnswered(t *testing.T) {
 	for range 2 {
 		m.merge(state)
 	}
-	if got := m.statuses()["self"]; got != (membertest.Status{Word: "alive", LTime: 9}) || m.table.stats.Reasserts != 1 {
-		t.Errorf("self is %v after %d answers, want alive since 9 after one", got, m.table.stats.Reasserts)
+	if got := m.statuses()["self"]; got != (membertest.Status{Word: "alive", LTime: 9}) || m.table.env.Stats.Reasserts != 1 {
+		t.Errorf("self is %v after %d answers, want alive since 9 after one", got, m.table.env.Stats.Reasserts)
 	}
 }
 
@@ -95,7 +95,7 @@ func TestIntentIsUsedOnce(t *testing.T) {
 	if got := m.statuses()["a"]; got != (membertest.Status{Word: "alive", LTime: 0}) {
 		t.Errorf("a, back again, is %v, want alive since 0", got)
 	}
-	if got := m.table.stats.IntentUsed; got != 1 {
+	if got := m.table.env.Stats.IntentUsed; got != 1 {
 		t.Errorf("IntentUsed %d, want 1", got)
 	}
 }
@@ -114,7 +114,7 @@ func TestIntentsOfUnknownMembersAreBounded(t *testing.T) {
 	if relay, err := m.table.OnJoinIntent(0, 9, "n0"); !relay || err != nil {
 		t.Errorf("newer intent of a remembered name: relay %v, error %v, want it stored", relay, err)
 	}
-	if got := m.table.stats.IntentFull; got != 2 {
+	if got := m.table.env.Stats.IntentFull; got != 2 {
 		t.Errorf("IntentFull %d, want 2", got)
 	}
 	m.table.reap(int64(cfg.RecentIntentTimeout))
@@ -122,8 +122,8 @@ func TestIntentsOfUnknownMembersAreBounded(t *testing.T) {
 		t.Errorf("%d intents at the timeout, want 3", got)
 	}
 	m.table.reap(int64(cfg.RecentIntentTimeout) + 1)
-	if got := len(m.table.intents.byName); got != 0 || m.table.stats.IntentExpired != 3 {
-		t.Errorf("%d intents after the timeout, %d expired, want 0 and 3", got, m.table.stats.IntentExpired)
+	if got := len(m.table.intents.byName); got != 0 || m.table.env.Stats.IntentExpired != 3 {
+		t.Errorf("%d intents after the timeout, %d expired, want 0 and 3", got, m.table.env.Stats.IntentExpired)
 	}
 }
 
@@ -144,8 +144,8 @@ func TestRefutedPruneKeepsMember(t *testing.T) {
 			if got := m.statuses()["a"].Word; got != "alive" {
 				t.Errorf("a is %q, want alive", got)
 			}
-			if m.table.stats.PruneCancelled != 1 || m.table.prunes.nextDeadline() != env.Never {
-				t.Errorf("PruneCancelled %d, next prune at %d", m.table.stats.PruneCancelled, m.table.prunes.nextDeadline())
+			if m.table.env.Stats.PruneCancelled != 1 || m.table.prunes.nextDeadline() != env.Never {
+				t.Errorf("PruneCancelled %d, next prune at %d", m.table.env.Stats.PruneCancelled, m.table.prunes.nextDeadline())
 			}
 		})
 	}
@@ -161,8 +161,8 @@ func TestPruneWaitsForMemberToLeave(t *testing.T) {
 	present := func(string) bool { return here }
 	m.table.firePrunes(wait-1, present)
 	m.table.firePrunes(wait, present)
-	if m.table.find("a") == nil || m.table.stats.PruneDeferred != 1 || m.table.prunes.nextDeadline() != env.Never {
-		t.Fatalf("a member still there was pruned, or is looked at again: %+v", m.table.stats)
+	if m.table.find("a") == nil || m.table.env.Stats.PruneDeferred != 1 || m.table.prunes.nextDeadline() != env.Never {
+		t.Fatalf("a member still there was pruned, or is looked at again: %+v", m.table.env.Stats)
 	}
 	m.table.OnLeaveIntent(wait, 40, "a", false) // another force-leave does not cancel the prune
 	m.table.OnDeparture(wait, "a", false, nil)
@@ -249,8 +249,8 @@ func TestFullTableEvictsEarliestDeparture(t *testing.T) {
 	if got := fmt.Sprint(m.statuses()); got != fmt.Sprint(map[string]membertest.Status{"a": {Word: "failed", LTime: 0}, "c": {Word: "alive", LTime: 0}, "self": {Word: "alive", LTime: 0}}) {
 		t.Errorf("members %v, want a, c and self", got)
 	}
-	if m.table.stats.MembersEvicted != 1 || m.table.stats.MembersFull != 1 {
-		t.Errorf("evicted %d, full %d, want 1 and 1", m.table.stats.MembersEvicted, m.table.stats.MembersFull)
+	if m.table.env.Stats.MembersEvicted != 1 || m.table.env.Stats.MembersFull != 1 {
+		t.Errorf("evicted %d, full %d, want 1 and 1", m.table.env.Stats.MembersEvicted, m.table.env.Stats.MembersFull)
 	}
 	m.check(t)
 }
@@ -264,7 +264,7 @@ func TestFlapIsCounted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := m.table.stats.Flaps; got != 2 {
+	if got := m.table.env.Stats.Flaps; got != 2 {
 		t.Errorf("Flaps %d, want 2", got)
 	}
 }

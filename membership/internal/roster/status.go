@@ -30,7 +30,7 @@ func (t *Table) OnJoin(now int64, info *swim.Info) error {
 	}
 	old := r.member.Status
 	if old == eventbus.StatusFailed && now-t.departures[r.id].since < int64(t.cfg.FlapTimeout) {
-		t.stats.Flaps++
+		t.env.Stats.Flaps++
 	}
 	t.cancelPrune(r)
 	r = t.edit(r)
@@ -45,13 +45,13 @@ func (t *Table) OnJoin(now int64, info *swim.Info) error {
 // member, or returns ErrMembersFull if none has departed.
 func (t *Table) onNewMember(info *swim.Info) error {
 	if t.Len() >= t.cfg.MembersMax && !t.evict() {
-		t.stats.MembersFull++
+		t.env.Stats.MembersFull++
 		return ErrMembersFull
 	}
 	m := t.member(info, eventbus.StatusAlive)
 	i, known := t.intents.take(info.Name)
 	if known {
-		t.stats.IntentUsed++
+		t.env.Stats.IntentUsed++
 		if i.leave {
 			m = t.member(info, eventbus.StatusLeaving)
 		}
@@ -68,7 +68,7 @@ func (t *Table) onNewMember(info *swim.Info) error {
 func (t *Table) OnDeparture(now int64, name string, left bool, verdict *swim.Verdict) {
 	r := t.find(name)
 	if r == nil {
-		t.stats.LeaveUnknown++
+		t.env.Stats.LeaveUnknown++
 		return
 	}
 	switch r = t.edit(r); {
@@ -85,7 +85,7 @@ func (t *Table) OnDeparture(now int64, name string, left bool, verdict *swim.Ver
 		t.emit(eventbus.MemberFailed, r, false)
 		t.changes[len(t.changes)-1].Verdict = verdict
 	default:
-		t.stats.LeaveNotAlive++
+		t.env.Stats.LeaveNotAlive++
 	}
 }
 
@@ -95,7 +95,7 @@ func (t *Table) OnDeparture(now int64, name string, left bool, verdict *swim.Ver
 func (t *Table) OnUpdate(info *swim.Info, notify bool) {
 	r := t.find(info.Name)
 	if r == nil {
-		t.stats.UpdateUnknown++
+		t.env.Stats.UpdateUnknown++
 		return
 	}
 	r = t.edit(r)
@@ -122,7 +122,7 @@ func (t *Table) member(info *swim.Info, s eventbus.Status) *eventbus.Member {
 		Versions: eventbus.Versions(info.Versions),
 	}
 	if err != nil { // not shared, so that each table counts it
-		t.stats.TagsMalformed++
+		t.env.Stats.TagsMalformed++
 	} else if t.shared != nil {
 		t.shared.addMember(info, m)
 	}
@@ -155,7 +155,7 @@ func (t *Table) evict() bool {
 	if oldest == nil {
 		return false
 	}
-	t.stats.MembersEvicted++
+	t.env.Stats.MembersEvicted++
 	t.remove(oldest, false)
 	return true
 }
@@ -171,7 +171,7 @@ func (t *Table) reap(now int64) {
 	t.reapStatus(now, eventbus.StatusFailed, t.cfg.ReconnectTimeout)
 	t.reapStatus(now, eventbus.StatusLeft, t.cfg.TombstoneTimeout)
 	expired := t.intents.expire(now - int64(t.cfg.RecentIntentTimeout))
-	t.stats.IntentExpired += uint64(expired)
+	t.env.Stats.IntentExpired += uint64(expired)
 }
 
 func (t *Table) reapStatus(now int64, s eventbus.Status, timeout time.Duration) {

@@ -53,12 +53,12 @@ func TestIdenticalStateIsMergedLikeDecodedState(t *testing.T) {
 				m.merge(state)
 				m.takeChanges()
 			}
-			got := fmt.Sprint(caching.statuses(), caching.table.Time(), caching.table.stats)
-			if want := fmt.Sprint(decoding.statuses(), decoding.table.Time(), decoding.table.stats); got != want {
+			got := fmt.Sprint(caching.statuses(), caching.table.Time(), caching.table.env.Stats)
+			if want := fmt.Sprint(decoding.statuses(), decoding.table.Time(), decoding.table.env.Stats); got != want {
 				t.Errorf("got  %s\nwant %s", got, want)
 			}
-			if change.name == "nothing" && caching.table.stats.LeftRepeated != 2 {
-				t.Errorf("two members left, %d of them repeated", caching.table.stats.LeftRepeated)
+			if change.name == "nothing" && caching.table.env.Stats.LeftRepeated != 2 {
+				t.Errorf("two members left, %d of them repeated", caching.table.env.Stats.LeftRepeated)
 			}
 		})
 	}

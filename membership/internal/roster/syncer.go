@@ -105,14 +105,14 @@ func sameMemory(a, b []byte) bool { return len(a) == len(b) && len(a) > 0 && &a[
 func (y *Syncer) Merge(now int64, s *PushPull) (last error) {
 	// A clock that was set back may have changed the statuses since they were compared.
 	if s.Same && y.t.statuses != nil && slices.Equal(s.LeftMembers, y.t.statuses.left) {
-		y.t.stats.LeftRepeated += uint64(len(y.t.statuses.left))
-		y.t.stats.JoinStale += uint64(y.t.statuses.len - len(y.t.statuses.left))
+		y.t.env.Stats.LeftRepeated += uint64(len(y.t.statuses.left))
+		y.t.env.Stats.JoinStale += uint64(y.t.statuses.len - len(y.t.statuses.left))
 		return nil
 	}
 	if s.Same {
 		s.StatusLTimes = y.statusLTimes()
 	}
-	y.t.stats.JoinStale += uint64(s.Stale)
+	y.t.env.Stats.JoinStale += uint64(s.Stale)
 	left := make(map[string]uint64, len(s.LeftMembers))
 	for _, name := range s.LeftMembers {
 		left[name] = 0
@@ -227,7 +227,7 @@ func (y *Syncer) missedPrunes(now int64, state *PushPull, members []swim.MemberS
 		p.repeatAt = now + pruneRepeatInterval
 		y.t.prunes.done[m.Name] = p
 		missed = append(missed, wire.LeaveIntent{LTime: Later(Later(p.ltime)), Node: m.Name, Prune: true})
-		y.t.stats.PrunesRepeated++
+		y.t.env.Stats.PrunesRepeated++
 	}
 	return missed
 }

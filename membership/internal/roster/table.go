@@ -31,16 +31,6 @@ type Config struct {
 	LeaveTimeMax time.Duration
 }
 
-// Stats holds the fields of membership.Stats with these names.
-type Stats struct {
-	Left, Intents                                                              int
-	Joins, Leaves, Failures, Updates, Reaps, Forced, Flaps                     uint64
-	LTimeRefused, LeaveStale, JoinStale, LeftRepeated, Refutes, Reasserts      uint64
-	IntentStored, IntentStale, IntentFull, IntentUsed, IntentExpired           uint64
-	LeaveUnknown, LeaveNotAlive, UpdateUnknown, TagsMalformed                  uint64
-	PruneDeferred, PruneCancelled, PrunesRepeated, MembersEvicted, MembersFull uint64
-}
-
 // Table holds the members and the Lamport times of the last intents about them. The rules by which
 // statuses change are in status.go. All times are nanoseconds since the start of the member.
 //
@@ -76,7 +66,6 @@ type Table struct {
 	changes    []Change // not delivered yet
 	announced  []uint64 // Lamport times of join intents of the local member, not gossiped yet
 	reapAt     int64
-	stats      Stats
 }
 
 // record is the table entry of one member. The Lamport time of its last intent and the data of
@@ -189,19 +178,19 @@ func (t *Table) emit(typ eventbus.EventType, r *record, forced bool) {
 	r.last = uint32(typ)
 	switch typ {
 	case eventbus.MemberJoin:
-		t.stats.Joins++
+		t.env.Stats.Joins++
 	case eventbus.MemberLeave:
 		if forced {
-			t.stats.Forced++
+			t.env.Stats.Forced++
 		} else {
-			t.stats.Leaves++
+			t.env.Stats.Leaves++
 		}
 	case eventbus.MemberFailed:
-		t.stats.Failures++
+		t.env.Stats.Failures++
 	case eventbus.MemberUpdate:
-		t.stats.Updates++
+		t.env.Stats.Updates++
 	case eventbus.MemberReap:
-		t.stats.Reaps++
+		t.env.Stats.Reaps++
 	}
 }
 

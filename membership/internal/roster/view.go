@@ -139,9 +139,5 @@ func (t *Table) TakeChanges() (changes []Change, announced []uint64) {
 	return changes, announced
 }
 
-// Stats returns the current statistics.
-func (t *Table) Stats() Stats {
-	s := t.stats
-	s.Left, s.Intents = t.left, len(t.intents.byName)
-	return s
-}
+// Intents returns the number of stored intents about unknown members.
+func (t *Table) Intents() int { return len(t.intents.byName) }

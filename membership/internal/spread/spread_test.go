@@ -23,8 +23,8 @@ func TestUnicastsAreBounded(t *testing.T) {
 	for range 2 * unicastsMax {
 		g.Send(start, netip.AddrPort{}, []byte{1}, false)
 	}
-	if g.Flush(start); len(n.Packets) != unicastsMax || g.Stats().SendsDropped != unicastsMax {
-		t.Errorf("%d were sent and %d dropped, want %d each", len(n.Packets), g.Stats().SendsDropped, unicastsMax)
+	if g.Flush(start); len(n.Packets) != unicastsMax || g.env.Stats.SendsDropped != unicastsMax {
+		t.Errorf("%d were sent and %d dropped, want %d each", len(n.Packets), g.env.Stats.SendsDropped, unicastsMax)
 	}
 }
 

@@ -46,7 +46,7 @@ func (g *Sender) Ping(now time.Time, name string, to netip.AddrPort) {
 
 func (g *Sender) queueUnicast(now time.Time, u unicast, delay time.Duration) {
 	if len(g.unicasts) >= unicastsMax {
-		g.stats.SendsDropped++
+		g.env.Stats.SendsDropped++
 		return
 	}
 	u.at = g.env.At(now) + int64(delay)
@@ -88,7 +88,7 @@ func (g *Sender) flush(now time.Time) (held []byte) {
 			err = g.node.SendUser(now, u.to, u.message)
 		}
 		if err != nil {
-			g.stats.SendsFailed++
+			g.env.Stats.SendsFailed++
 		}
 	}
 	g.unicasts, g.flushed, g.waiting = slices.Delete(g.unicasts, g.waiting, len(g.unicasts)), 0, 0
