@@ -216,6 +216,6 @@ func TestReturnedMemberRefutesItsLeaveToAMemberThatMissedTheJoin(t *testing.T) {
 	if got := observer.status(returned); got != "leaving" {
 		t.Fatalf("after the leave intent, the member is %s", got)
 	}
-	limit := 2*observer.cfg.roster().LeaveTimeMax + time.Second
+	limit := 2*observer.cfg.settings().LeaveTimeMax + time.Second
 	w.waitFor(limit, "alive", func() bool { return observer.status(returned) == "alive" })
 }

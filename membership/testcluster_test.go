@@ -63,7 +63,7 @@ func newTestClusterOf(cfg Config) *testCluster {
 		panic(err)
 	}
 	n := new(membertest.Network)
-	once := cfg.spread()
+	once := cfg.settings()
 	once.RetransmitMult = 0 // each intent is sent once
 	c.gossip = spread.New(once, &c.env, n, &c.table)
 	c.events.ReleaseStartupBuffer(start)

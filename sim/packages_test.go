@@ -73,7 +73,7 @@ var packages = map[string]struct {
 
 	"membership/internal/wire":   {pure, "eventbus swim/msgpack"},
 	"membership/internal/effect": {pure, "eventbus membership/snapshot swim swim/msgpack"},
-	"membership/internal/env":    {pure, "membership/internal/effect membership/internal/wire swim"},
+	"membership/internal/env":    {pure, "eventbus membership/internal/effect membership/internal/wire membership/snapshot swim"},
 	"membership/internal/roster": {pure, `broadcast eventbus membership/internal/env membership/internal/wire
 		membership/lamport swim swim/msgpack swim/paged`},
 	"membership/internal/spread": {pure, "broadcast membership/internal/effect membership/internal/env swim"},

@@ -1,6 +1,9 @@
 package delivery
 
-import "serf/eventbus"
+import (
+	"serf/eventbus"
+	"serf/membership/internal/env"
+)
 
 // backlog decides which user events from before its start a member delivers:
 //
@@ -18,7 +21,7 @@ type backlog struct {
 	declined  bool // a Join has ignored them
 }
 
-func newBacklog(cfg *Config, user *eventbus.UserEvents) backlog {
+func newBacklog(cfg *env.Settings, user *eventbus.UserEvents) backlog {
 	r := cfg.Recovered
 	b := backlog{
 		resumed:   r != nil && (len(r.Alive) > 1 || len(r.Failed) > 0 || r.EventClock > 0 || r.EventsBefore > 0),

@@ -15,9 +15,9 @@ import (
 
 var start = membertest.Start
 
-func newPipeline(t *testing.T, cfg Config) (*Pipeline, *env.Env) {
+func newPipeline(t *testing.T, cfg *env.Settings) (*Pipeline, *env.Env) {
 	e := env.New("self", netip.AddrPort{}, start, nil, nil)
-	gossip, recorder := spread.New(spread.Config{MessageMax: 1400, MaxQueueDepth: 100}, &e, new(membertest.Network), nil), persist.New(&e, false)
+	gossip, recorder := spread.New(&env.Settings{MessageMax: 1400, MaxQueueDepth: 100}, &e, new(membertest.Network), nil), persist.New(&e, false)
 	cfg.User = eventbus.DefaultUser()
 	p, err := New(cfg, &e, &gossip, &recorder)
 	if err != nil {
@@ -32,7 +32,7 @@ func event(ltime, size int) []byte {
 }
 
 func TestEventsWaitForEarlierOnes(t *testing.T) {
-	p, e := newPipeline(t, Config{EventOrderWait: time.Second})
+	p, e := newPipeline(t, &env.Settings{EventOrderWait: time.Second})
 	for _, ltime := range []int{2, 1, 2, 3} {
 		if err := p.OnMessage(start, event(ltime, 0)); err != nil {
 			t.Fatal(err)
@@ -48,7 +48,7 @@ func TestEventsWaitForEarlierOnes(t *testing.T) {
 }
 
 func TestStartupBufferBytesAreBounded(t *testing.T) {
-	p, _ := newPipeline(t, Config{EventHold: time.Second})
+	p, _ := newPipeline(t, &env.Settings{EventHold: time.Second})
 	few := bufferedBytesMax / len(event(100, 8<<10)) // fewer than bufferedMax
 	for i := range few + 10 {
 		p.OnMessage(start, event(i+1, 8<<10))

@@ -1,6 +1,6 @@
 // Package env holds what all parts of a member share: the name, address, tags and state of the
-// local member, the time base, the random source, the counters, and the effects that the driver has
-// not taken yet. It knows no other member, and no rule of the protocol.
+// local member, the time base, the random source, the settings, the counters, and the effects that
+// the driver has not taken yet. It has no member table, and knows no rule of the protocol.
 package env
 
 import (

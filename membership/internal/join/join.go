@@ -23,13 +23,6 @@ const (
 	joinStepsMax = 8
 )
 
-// Config holds the fields of membership.Config and swim.Config with these names.
-type Config struct {
-	JoinDialsMax     int
-	StreamTimeout    time.Duration
-	ApplicationState bool
-}
-
 // Dialer is the part of swim.Node that starts push/pulls.
 type Dialer interface {
 	Join(now time.Time, to netip.AddrPort, name string) (swim.Exchange, error)
@@ -46,7 +39,7 @@ type Joiner struct {
 	node   Dialer
 	table  *roster.Table
 	events *delivery.Pipeline
-	cfg    Config
+	cfg    *env.Settings
 
 	running []*joinCommand
 	dials   []joinDial
@@ -83,7 +76,7 @@ type joinDial struct {
 }
 
 // New returns a Joiner without commands.
-func New(cfg Config, e *env.Env, node Dialer, table *roster.Table, events *delivery.Pipeline) Joiner {
+func New(cfg *env.Settings, e *env.Env, node Dialer, table *roster.Table, events *delivery.Pipeline) Joiner {
 	js := Joiner{cfg: cfg, env: e, node: node, table: table, events: events, dialAt: env.Never}
 	if cfg.ApplicationState {
 		js.sync = &stateSync{at: env.Never, receivedAt: -env.Never}

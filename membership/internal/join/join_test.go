@@ -34,16 +34,16 @@ func (*dialer) Lookup(name string) (swim.MemberState, bool) {
 	return swim.MemberState{}, name[0] == 'n'
 }
 
-func newJoiner(cfg Config) (*Joiner, *dialer) {
+func newJoiner(cfg *env.Settings) (*Joiner, *dialer) {
 	e := env.New("self", membertest.Addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
-	table := roster.New(roster.Config{MembersMax: 100}, &e, nil)
+	table := roster.New(&env.Settings{MembersMax: 100}, &e, nil)
 	d := new(dialer)
 	js := New(cfg, &e, d, &table, nil)
 	return &js, d
 }
 
 func TestSilentTargetsDelayOthersByOneStep(t *testing.T) {
-	js, d := newJoiner(Config{JoinDialsMax: 2})
+	js, d := newJoiner(&env.Settings{JoinDialsMax: 2})
 	js.Start(start, 7, make([]snapshot.JoinTarget, 3), false)
 	if d.last != 2 || js.Deadline() != int64(joinStep) {
 		t.Fatalf("%d dials and more at %d, want 2 and %d", d.last, js.Deadline(), joinStep)
@@ -60,7 +60,7 @@ func TestSilentTargetsDelayOthersByOneStep(t *testing.T) {
 }
 
 func TestStateSourcesAreBounded(t *testing.T) {
-	js, _ := newJoiner(Config{ApplicationState: true})
+	js, _ := newJoiner(&env.Settings{ApplicationState: true})
 	for i := range 10 {
 		js.DeliverState(start, 1, &effect.ApplicationState{From: fmt.Sprint("n", i)})
 		js.DeliverState(start, 1, &effect.ApplicationState{From: fmt.Sprint("unknown", i)})

@@ -26,9 +26,6 @@ const (
 	leavePropagating            // for LeavePropagateDelay, while others gossip it
 )
 
-// Config holds the fields of membership.Config with these names.
-type Config struct{ BroadcastTimeout, LeavePropagateDelay time.Duration }
-
 // Detector is the part of swim.Node that announces the departure.
 type Detector interface{ Leave(now time.Time) }
 
@@ -39,7 +36,7 @@ type Leaver struct {
 	table  *roster.Table
 	gossip *spread.Sender
 	events *delivery.Pipeline
-	cfg    Config
+	cfg    *env.Settings
 
 	step        leaveStep
 	token       effect.Token
@@ -61,7 +58,7 @@ var (
 )
 
 // New returns a Leaver for a member that is alive.
-func New(cfg Config, e *env.Env, node Detector, table *roster.Table, gossip *spread.Sender, events *delivery.Pipeline) Leaver {
+func New(cfg *env.Settings, e *env.Env, node Detector, table *roster.Table, gossip *spread.Sender, events *delivery.Pipeline) Leaver {
 	return Leaver{cfg: cfg, env: e, node: node, table: table, gossip: gossip, events: events, deadline: env.Never, lingeringAt: env.Never}
 }
 
@@ -173,18 +170,13 @@ func (l *Leaver) Stop() {
 // lingeringLeavesMax is the maximum number of messages that FireLingering sends at a time.
 const lingeringLeavesMax = 16
 
-// leaveTimeMax returns how long a leave takes at most, unless the cluster is overloaded.
-func (l *Leaver) leaveTimeMax() int64 {
-	return int64(l.cfg.BroadcastTimeout + l.cfg.LeavePropagateDelay)
-}
-
 // Arm starts or stops the timer of FireLingering.
 func (l *Leaver) Arm(at int64) {
 	switch {
 	case l.table.Leaving() == 0:
 		l.lingeringAt = env.Never
 	case l.lingeringAt == env.Never && l.env.State() == env.Alive:
-		l.lingeringAt = at + l.leaveTimeMax()
+		l.lingeringAt = at + int64(l.cfg.LeaveTimeMax)
 	}
 }
 
@@ -202,7 +194,7 @@ func (l *Leaver) FireLingering(now time.Time) {
 	if l.env.State() != env.Alive {
 		return
 	}
-	members := l.table.LeavingSince(l.env.At(now) - l.leaveTimeMax())
+	members := l.table.LeavingSince(l.env.At(now) - int64(l.cfg.LeaveTimeMax))
 	for _, m := range members[:min(len(members), lingeringLeavesMax)] {
 		l.gossip.Send(now, m.Addr, wire.AppendLeave(nil, wire.LeaveIntent{LTime: l.table.Time(), Node: m.Name}), false)
 	}

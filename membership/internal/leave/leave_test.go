@@ -18,10 +18,10 @@ var start = membertest.Start
 
 func newLeaver() (*Leaver, *membertest.Network) {
 	e := env.New("self", membertest.Addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
-	table := roster.New(roster.Config{MembersMax: 100}, &e, nil)
+	table := roster.New(&env.Settings{MembersMax: 100}, &e, nil)
 	n := new(membertest.Network)
-	gossip := spread.New(spread.Config{MessageMax: 1400, MaxQueueDepth: 1000}, &e, n, &table)
-	l := New(Config{BroadcastTimeout: 5 * time.Second}, &e, nil, &table, &gossip, nil)
+	gossip := spread.New(&env.Settings{MessageMax: 1400, MaxQueueDepth: 1000}, &e, n, &table)
+	l := New(&env.Settings{BroadcastTimeout: 5 * time.Second, LeaveTimeMax: 5 * time.Second}, &e, nil, &table, &gossip, nil)
 	return &l, n
 }
 

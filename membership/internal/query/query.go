@@ -27,18 +27,6 @@ import (
 // to them.
 const queryVersionMin = 4
 
-// Config holds the fields of membership.Config and swim.Config with these names.
-type Config struct {
-	Queries                      eventbus.QueryConfig // without the functions
-	ProtocolVersion              uint8
-	GossipInterval, ProbeTimeout time.Duration
-	QueryResponseSizeLimit       int
-	EnableNameConflictResolution bool
-	Keys                         [][]byte
-	// HasPlainMembers reports whether the cluster may have members without digests.
-	HasPlainMembers func() bool
-}
-
 // Detector is the part of swim.Node that queries need.
 type Detector interface {
 	Lookup(name string) (swim.MemberState, bool)
@@ -54,13 +42,14 @@ type Service struct {
 	events   *delivery.Pipeline
 	recorder *persist.Recorder
 
-	bus      *eventbus.Queries
-	running  map[eventbus.QueryID]*runningQuery
-	relays   []*eventbus.Member // buffer of sendReply
-	clockAt  int64              // the query clock is not gossiped again before this time
-	keys     keyring.Ring
-	conflict nameConflict
-	cfg      Config
+	bus             *eventbus.Queries
+	running         map[eventbus.QueryID]*runningQuery
+	relays          []*eventbus.Member // buffer of sendReply
+	clockAt         int64              // the query clock is not gossiped again before this time
+	keys            keyring.Ring
+	conflict        nameConflict
+	cfg             *env.Settings
+	hasPlainMembers func() bool
 }
 
 // purpose is what a running query is for.
@@ -80,18 +69,21 @@ type runningQuery struct {
 	votes   votes               // for purposeConflict
 }
 
-// New returns a Service without queries.
-func New(cfg Config, e *env.Env, node Detector, table *roster.Table, gossip *spread.Sender,
-	events *delivery.Pipeline, recorder *persist.Recorder,
+// New returns a Service without queries. hasPlainMembers reports whether the cluster may have
+// members without digests.
+func New(cfg *env.Settings, e *env.Env, node Detector, table *roster.Table, gossip *spread.Sender,
+	events *delivery.Pipeline, recorder *persist.Recorder, hasPlainMembers func() bool,
 ) (qs *Service, err error) {
 	qs = &Service{
 		cfg: cfg, env: e, node: node, table: table, gossip: gossip, events: events, recorder: recorder,
-		running:  make(map[eventbus.QueryID]*runningQuery),
-		keys:     keyring.New(cfg.Keys),
-		conflict: nameConflict{nextVoteAt: -env.Never, pingUntil: env.Never},
+		hasPlainMembers: hasPlainMembers,
+		running:         make(map[eventbus.QueryID]*runningQuery),
+		keys:            keyring.New(cfg.Keys),
+		conflict:        nameConflict{nextVoteAt: -env.Never, pingUntil: env.Never},
 	}
-	cfg.Queries.Known, cfg.Queries.Size, cfg.Queries.Present = qs.isMemberAt, table.Present, table.IsPresent
-	qs.bus, err = eventbus.NewQueries(cfg.Queries)
+	q := cfg.Queries
+	q.Known, q.Size, q.Present = qs.isMemberAt, table.Present, table.IsPresent
+	qs.bus, err = eventbus.NewQueries(q)
 	return qs, err
 }
 
@@ -134,7 +126,7 @@ func (qs *Service) startQuery(now time.Time, p *eventbus.QueryParams, q runningQ
 	}
 	// HashiCorp Serf does not relay a query that it has received directly, so that it could not
 	// help another named member whose direct path is down.
-	direct := len(p.Nodes) == 1 || len(p.Nodes) > 1 && !qs.cfg.HasPlainMembers()
+	direct := len(p.Nodes) == 1 || len(p.Nodes) > 1 && !qs.hasPlainMembers()
 	var s eventbus.SentQuery
 	var err error
 	if direct {
@@ -150,7 +142,7 @@ func (qs *Service) startQuery(now time.Time, p *eventbus.QueryParams, q runningQ
 	switch {
 	case s.Absent:
 		qs.OnLocalQuery(now, eventbus.WithBroadcast(s.Message, true))
-	case !direct && qs.cfg.HasPlainMembers() && !qs.gossip.MayRelay(qs.env.At(now)):
+	case !direct && qs.hasPlainMembers() && !qs.gossip.MayRelay(qs.env.At(now)):
 		qs.gossip.Hold(now, qs.seriesDelay(p), s.Message)
 	default:
 		qs.OnLocalQuery(now, s.Message)
@@ -184,7 +176,7 @@ const (
 // gossipQueryClock is called when a direct query has advanced the clock to ltime. Members without
 // digests learn that only by gossip.
 func (qs *Service) gossipQueryClock(now time.Time, ltime uint64) {
-	due := ltime%clockGossipEvery == 0 || qs.cfg.HasPlainMembers() && qs.env.At(now) >= qs.clockAt
+	due := ltime%clockGossipEvery == 0 || qs.hasPlainMembers() && qs.env.At(now) >= qs.clockAt
 	if due && qs.table.OthersAlive(true) {
 		qs.clockAt = qs.env.At(now) + clockGossipInterval
 		qs.gossipQuery(now, qs.bus.AppendClock(nil, qs.env.Rand()), 0)

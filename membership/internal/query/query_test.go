@@ -23,13 +23,13 @@ func (detector) ExpeditePushPulls(int) {}
 // newService returns the Service of the member self, which knows n1.
 func newService(t *testing.T) (*Service, *membertest.Network) {
 	e := env.New("self", membertest.Addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
-	table := roster.New(roster.Config{MembersMax: 100}, &e, nil)
+	table := roster.New(&env.Settings{MembersMax: 100}, &e, nil)
 	n := new(membertest.Network)
-	gossip := spread.New(spread.Config{MessageMax: 1400, PacketBytesMax: 1400, MaxQueueDepth: 1000}, &e, n, &table)
+	gossip := spread.New(&env.Settings{MessageMax: 1400, PacketBytesMax: 1400, MaxQueueDepth: 1000}, &e, n, &table)
 	table.OnJoin(0, &swim.Info{Name: "n1", Addr: membertest.Addr(2)})
-	cfg, recorder := Config{Queries: eventbus.DefaultQuery()}, persist.New(&e, false)
+	cfg, recorder := &env.Settings{Queries: eventbus.DefaultQuery()}, persist.New(&e, false)
 	cfg.Queries.Name, cfg.Queries.Source = e.Name(), e.Addr()
-	qs, err := New(cfg, &e, detector{}, &table, &gossip, nil, &recorder)
+	qs, err := New(cfg, &e, detector{}, &table, &gossip, nil, &recorder, func() bool { return false })
 	if err != nil {
 		t.Fatal(err)
 	}

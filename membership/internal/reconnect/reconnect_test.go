@@ -16,16 +16,16 @@ import (
 
 var start = membertest.Start
 
-func newReconnector(cfg Config) *Reconnector {
+func newReconnector(cfg *env.Settings) *Reconnector {
 	e := env.New("self", membertest.Addr(1), start, rand.New(rand.NewPCG(1, 2)), nil)
-	table := roster.New(roster.Config{MembersMax: 100}, &e, nil)
+	table := roster.New(&env.Settings{MembersMax: 100}, &e, nil)
 	recorder := persist.New(&e, false)
 	rc := New(cfg, &e, nil, &table, nil, &recorder)
 	return &rc
 }
 
 func TestLostMemberIsFoundByNameOrAddress(t *testing.T) {
-	rc := newReconnector(Config{Recovered: &snapshot.Recovered{Failed: []snapshot.JoinTarget{
+	rc := newReconnector(&env.Settings{Recovered: &snapshot.Recovered{Failed: []snapshot.JoinTarget{
 		{Name: "a", Addr: membertest.Addr(6)}, {Addr: membertest.Addr(2)}, {Name: "c", Addr: membertest.Addr(3)}, {Name: "d", Addr: membertest.Addr(4)}, {Name: "self", Addr: membertest.Addr(5)},
 	}}})
 	for name, i := range map[string]byte{"a": 9, "b": 2, "renamed": 3} {
@@ -44,7 +44,7 @@ func TestSeedsAreBounded(t *testing.T) {
 	for i := range 2 * SeedsMax {
 		many = append(many, snapshot.JoinTarget{Addr: netip.AddrPortFrom(membertest.Addr(9).Addr(), uint16(1000+i))})
 	}
-	rc := newReconnector(Config{})
+	rc := newReconnector(&env.Settings{})
 	if rc.ReplaceSeeds(nil, many); len(rc.seeds) != SeedsMax {
 		t.Errorf("%d seeds, want %d", len(rc.seeds), SeedsMax)
 	}

@@ -13,7 +13,7 @@ import (
 	"serf/swim"
 )
 
-var testConfig = Config{
+var testConfig = env.Settings{
 	MembersMax: 65536, IntentsMax: 16384, ReapInterval: 15 * time.Second, FlapTimeout: time.Minute, LeaveTimeMax: 6 * time.Second,
 	ReconnectTimeout: 24 * time.Hour, TombstoneTimeout: 24 * time.Hour, RecentIntentTimeout: 5 * time.Minute,
 }
@@ -34,9 +34,9 @@ func newFixture(local string) *fixture {
 	return newFixtureOf(local, cfg)
 }
 
-func newFixtureOf(local string, cfg Config) *fixture {
+func newFixtureOf(local string, cfg env.Settings) *fixture {
 	m := &fixture{env: env.New(local, netip.AddrPort{}, time.Unix(0, 0), nil, nil), used: make(map[string]bool)}
-	m.table = New(cfg, &m.env, nil)
+	m.table = New(&cfg, &m.env, nil)
 	m.syncer = NewSyncer(&m.table, func(string) bool { return false })
 	return m
 }

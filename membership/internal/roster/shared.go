@@ -101,7 +101,7 @@ func NewShared() *Shared {
 
 // Populate sets the members that clusters with Config.Populated know from the start. All are alive.
 func (s *Shared) Populate(members []swim.Info) {
-	t, known := New(Config{}, new(env.Env), s), s.directory.NewPopulation(members)
+	t, known := New(new(env.Settings), new(env.Env), s), s.directory.NewPopulation(members)
 	for _, m := range known.Members() {
 		t.insert(t.member(m.Info, eventbus.StatusAlive))
 	}

@@ -24,7 +24,7 @@ func TestSharedMembersAreBounded(t *testing.T) {
 // Two tables with the same member share one Member, unless its status differs.
 func TestMembersAreShared(t *testing.T) {
 	s := NewShared()
-	a, b := New(Config{}, new(env.Env), s), New(Config{}, new(env.Env), s)
+	a, b := New(new(env.Settings), new(env.Env), s), New(new(env.Settings), new(env.Env), s)
 	info := &swim.Info{Name: "n1"}
 	if a.member(info, 1) != b.member(info, 1) {
 		t.Error("the two tables have different Members")

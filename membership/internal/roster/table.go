@@ -6,7 +6,6 @@ package roster
 
 import (
 	"errors"
-	"time"
 
 	"serf/broadcast"
 	"serf/eventbus"
@@ -21,15 +20,6 @@ var (
 	ErrIntentsFull = errors.New("too many intents about unknown members")
 	ErrMembersFull = errors.New("too many members")
 )
-
-// Config holds the fields of membership.Config with these names.
-type Config struct {
-	MembersMax, IntentsMax                                                             int
-	ReapInterval, ReconnectTimeout, TombstoneTimeout, RecentIntentTimeout, FlapTimeout time.Duration
-
-	// LeaveTimeMax is how long a leave takes at most, unless the cluster is overloaded.
-	LeaveTimeMax time.Duration
-}
 
 // Table holds the members and the Lamport times of the last intents about them. The rules by which
 // statuses change are in status.go. All times are nanoseconds since the start of the member.
@@ -46,7 +36,7 @@ type Table struct {
 	count      int
 	ltimes     paged.Table[uint64]  // of the last intent about each member
 	departures map[uint32]departure // of members that have more than the zero value
-	cfg        Config
+	cfg        *env.Settings
 	clock      lamport.Clock
 	intents    intents
 	tags       tagCache
@@ -101,7 +91,7 @@ type Change struct {
 }
 
 // New returns an empty table. shared is nil outside simulations.
-func New(cfg Config, e *env.Env, shared *Shared) Table {
+func New(cfg *env.Settings, e *env.Env, shared *Shared) Table {
 	t := Table{
 		cfg: cfg, env: e, local: e.Name(), shared: shared,
 		prunes:  prunes{deadlines: make(map[uint32]int64)},

@@ -14,7 +14,7 @@ var start = membertest.Start
 
 func newSender() (*Sender, *membertest.Network) {
 	e, n := env.New("self", netip.AddrPort{}, start, nil, nil), new(membertest.Network)
-	g := New(Config{MessageMax: 100, MaxQueueDepth: 1}, &e, n, nil)
+	g := New(&env.Settings{MessageMax: 100, MaxQueueDepth: 1}, &e, n, nil)
 	return &g, n
 }
 

@@ -1,0 +1,45 @@
+package env
+
+import (
+	"time"
+
+	"serf/eventbus"
+	"serf/membership/snapshot"
+)
+
+// Settings are the fields of membership.Config and swim.Config that parts read; those types
+// describe them. They do not change while a member runs.
+type Settings struct {
+	// Of the failure detector.
+	GossipInterval, ProbeInterval, ProbeTimeout, PushPullInterval, StreamTimeout time.Duration
+	GossipNodes, PacketBytesMax, RetransmitMult                                  int
+
+	// Members, joins and leaves.
+	MembersMax, IntentsMax, JoinDialsMax                                    int
+	ReapInterval, ReconnectInterval, ReconnectTimeout, TombstoneTimeout     time.Duration
+	RecentIntentTimeout, FlapTimeout, BroadcastTimeout, LeavePropagateDelay time.Duration
+	// LeaveTimeMax is how long a leave takes at most, unless the cluster is overloaded.
+	LeaveTimeMax                time.Duration
+	Recovered                   *snapshot.Recovered
+	Seeds                       []snapshot.JoinTarget
+	Populated, ApplicationState bool
+
+	// Broadcasts.
+	MaxQueueDepth, MinQueueDepth, QueueDepthWarning int
+	QueueCheckInterval                              time.Duration
+	// MessageMax is the maximum length of a broadcast, including the type byte of user messages.
+	MessageMax int
+
+	// Events.
+	User                                                                     eventbus.UserConfig
+	CoalescePeriod, QuiescentPeriod, UserCoalescePeriod, UserQuiescentPeriod time.Duration
+	EventHold, EventOrderWait                                                time.Duration
+	IgnoreMissed, ReplayMissed                                               bool
+
+	// Queries.
+	Queries                      eventbus.QueryConfig // without the functions
+	ProtocolVersion              uint8
+	QueryResponseSizeLimit       int
+	EnableNameConflictResolution bool
+	Keys                         [][]byte
+}
