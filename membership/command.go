@@ -27,7 +27,6 @@ func (c *Cluster) Join(now time.Time, token Token, targets []JoinTarget, ignoreO
 		return ErrBusy
 	}
 	c.joins.Start(now, token, targets, ignoreOld)
-	c.drainSwim(now)
 	c.endInput(now)
 	return nil
 }
@@ -126,7 +125,6 @@ func (c *Cluster) SetAddr(now time.Time, addr netip.AddrPort) error {
 	c.env.SetAddr(c.cfg.source())
 	c.queries.OnAddrChange()
 	c.node.ExpeditePushPulls(query.UnresolvedPushPulls)
-	c.drainSwim(now)
 	c.endInput(now)
 	return nil
 }
@@ -155,7 +153,6 @@ func (c *Cluster) SetTags(now time.Time, token Token, tags map[string]string) er
 	c.env.SetTags(tags)
 	c.meta = meta
 	c.commands.AddWait(now, token, 0, ErrUpdateTimeout)
-	c.drainSwim(now)
 	c.endInput(now)
 	return nil
 }

@@ -3,6 +3,7 @@ package coordinate
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -120,17 +121,14 @@ func (c *Client) Update(number uint32, other *Coordinate, rtt time.Duration, u U
 // admit returns an error if Update must reject the sample. The order of the checks is that of
 // HashiCorp Serf.
 func (c *Client) admit(number uint32, other *Coordinate, rtt time.Duration) error {
-	err := other.Check()
-	if rtt < 0 || rtt > RTTMax {
-		err = ErrRTT
-	}
-	switch {
+	switch err := other.Check(); {
 	case err != nil && !other.finite():
 		return ErrNotFinite
+	case rtt < 0 || rtt > RTTMax:
+		return ErrRTT
 	case err != nil:
 		return err
-	}
-	if c.Len() >= c.peersMax && c.peers.lookup(number) == nil {
+	case c.Len() >= c.peersMax && c.peers.lookup(number) == nil:
 		return ErrPeersFull
 	}
 	return nil
@@ -159,11 +157,7 @@ func (c *Client) applySpring(rtt float64, other *Coordinate, u Uniform) {
 	length := magnitude(&apart)
 	distance := estimate(length+c.local.Height+other.Height, c.local.Adjustment, other.Adjustment).Seconds()
 	rtt = max(rtt, nearZero)
-	wrong := distance - rtt
-	if wrong < 0 {
-		wrong = -wrong
-	}
-	wrong /= rtt
+	wrong := math.Abs(distance-rtt) / rtt
 	weight := c.local.Error / max(c.local.Error+other.Error, nearZero)
 	share := float64(errorWeight * weight)
 	c.local.Error = min(float64(share*wrong)+float64(c.local.Error*(1-share)), ErrorMax)

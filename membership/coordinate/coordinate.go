@@ -146,7 +146,9 @@ func randomDirection(u Uniform) (v [Dimensions]float64) {
 	if m <= nearZero {
 		return [Dimensions]float64{1}
 	}
-	scale(&v, 1/m)
+	for i := range v {
+		v[i] *= 1 / m
+	}
 	return v
 }
 
@@ -155,10 +157,4 @@ func randomDirection(u Uniform) (v [Dimensions]float64) {
 func magnitude(v *[Dimensions]float64) float64 {
 	square := func(i int) float64 { return float64(v[i] * v[i]) }
 	return math.Sqrt(square(0) + square(1) + square(2) + square(3) + square(4) + square(5) + square(6) + square(7))
-}
-
-func scale(v *[Dimensions]float64, by float64) {
-	for i := range v {
-		v[i] *= by
-	}
 }

@@ -43,7 +43,7 @@ func decodeAny(b []byte) (c Coordinate, err error) {
 	for f.More() {
 		switch f.Name() {
 		case "Vec":
-			dimensions, err = decodeVec(&f.R, &c.Vec)
+			dimensions, err = decodeVec(&f, &c.Vec)
 		case "Error":
 			c.Error, err = f.R.Float()
 		case "Adjustment":
@@ -62,23 +62,12 @@ func decodeAny(b []byte) (c Coordinate, err error) {
 	return c, nil
 }
 
-// decodeVec decodes a list of numbers, and stores as many as v can hold. A map of n pairs counts as
-// a list of 2n numbers, as in HashiCorp Serf.
-func decodeVec(r *msgpack.Reader, v *[Dimensions]float64) (dimensions int, err error) {
-	n, isMap, err := r.Container()
-	if err != nil {
-		return 0, err
-	}
-	countMax := len(r.Rest()) // each number has at least one byte
-	if isMap {
-		n, countMax = 2*min(n, countMax+1), countMax&^1
-	}
-	if n > countMax {
-		return 0, msgpack.ErrShort
-	}
+// decodeVec decodes a list of numbers, and stores as many as v can hold.
+func decodeVec(f *msgpack.Fields, v *[Dimensions]float64) (dimensions int, err error) {
+	n := f.List()
 	*v = [Dimensions]float64{}
 	for i := range n {
-		x, err := r.Float()
+		x, err := f.R.Float()
 		if err != nil {
 			return 0, err
 		}

@@ -107,20 +107,6 @@ func parseEvent(text []byte) (e eventbus.EventKey, ok bool) {
 	return eventbus.EventKey{LTime: t, Hash: h}, ok && err == nil
 }
 
-func (s *State) recordEvent(dst []byte, e eventbus.EventKey) []byte {
-	if !s.events.add(e) {
-		return dst
-	}
-	return appendEvent(dst, e)
-}
-
-func (s *State) recordEventsBefore(dst []byte, ltime uint64) []byte {
-	if !s.events.finishBefore(ltime) {
-		return dst
-	}
-	return appendClock(dst, eventsBeforePrefix, ltime)
-}
-
 // applyEventComment applies a comment about finished events. isEvent is false for other comments.
 func (s *State) applyEventComment(line []byte, intact bool) (reason string, isEvent bool) {
 	if rest, ok := cut(line, eventPrefix); ok {

@@ -155,18 +155,10 @@ func (s *State) applyAlive(rest []byte) (reason string) {
 
 func (s *State) applyComment(line []byte, intact bool) (reason string) {
 	if rest, ok := cut(line, failedPrefix); ok {
-		name, addr, reason := splitComment(rest)
-		if reason != "" {
-			return reason
-		}
-		return s.setFailed(name, addr)
+		return applyMemberComment(rest, s.setFailed)
 	}
 	if rest, ok := cut(line, quotedAlivePrefix); ok {
-		name, addr, reason := splitComment(rest)
-		if reason != "" {
-			return reason
-		}
-		return s.setAlive(name, addr)
+		return applyMemberComment(rest, s.setAlive)
 	}
 	if rest, ok := cut(line, quotedNotAlivePrefix); ok {
 		name, ok := unquote(rest)
@@ -216,17 +208,17 @@ func (s *State) endFullState(count []byte) {
 	}
 }
 
-// splitComment splits "NAME IP:PORT", where NAME may be quoted.
-func splitComment(rest []byte) (name, addr []byte, reason string) {
+// applyMemberComment splits "NAME IP:PORT", where NAME may be quoted, and passes both to set.
+func applyMemberComment(rest []byte, set func(name, addr []byte) string) (reason string) {
 	i := bytes.LastIndexByte(rest, ' ')
 	if i < 0 {
-		return nil, nil, reasonSpace
+		return reasonSpace
 	}
 	name, ok := unquote(rest[:i])
 	if !ok {
-		return nil, nil, reasonName
+		return reasonName
 	}
-	return name, rest[i+1:], ""
+	return set(name, rest[i+1:])
 }
 
 // unquote returns the name that b stands for in a comment.
@@ -241,11 +233,8 @@ func unquote(b []byte) (name []byte, ok bool) {
 // setClock sets a clock to the time in text, which may be earlier: the last line counts.
 func setClock(clock *uint64, text []byte, intact bool) (reason string) {
 	t, ok := parseUint(text)
-	switch {
-	case !ok:
-		return reasonNumber
-	case !intact:
-		return reasonDamaged
+	if !ok || !intact {
+		return numberReason(ok)
 	}
 	*clock = t
 	return ""
@@ -277,8 +266,5 @@ func addrText(addr netip.AddrPort) (text string, ok bool) {
 }
 
 func cut(line []byte, prefix string) (rest []byte, ok bool) {
-	if len(line) < len(prefix) || string(line[:len(prefix)]) != prefix {
-		return nil, false
-	}
-	return line[len(prefix):], true
+	return bytes.CutPrefix(line, []byte(prefix))
 }

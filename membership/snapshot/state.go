@@ -90,9 +90,13 @@ func (s *State) AppendRecord(dst []byte, r Record) []byte {
 	case RecordLeave:
 		return s.recordLeave(dst)
 	case RecordEvent:
-		return s.recordEvent(dst, eventbus.EventKey{LTime: r.LTime, Hash: r.Hash})
+		if e := (eventbus.EventKey{LTime: r.LTime, Hash: r.Hash}); s.events.add(e) {
+			return appendEvent(dst, e)
+		}
 	case RecordEventsBefore:
-		return s.recordEventsBefore(dst, r.LTime)
+		if s.events.finishBefore(r.LTime) {
+			return appendClock(dst, eventsBeforePrefix, r.LTime)
+		}
 	case RecordNode:
 		if r.Name != s.node && len(r.Name) <= nameBytesMax {
 			s.node = r.Name

@@ -72,9 +72,7 @@ func (w *Recorder) Record(r snapshot.Record) {
 func (w *Recorder) RecordMember(change *eventbus.Change, clock lamport.Clock) {
 	m := change.Member
 	switch change.Type {
-	case eventbus.MemberJoin:
-		w.Record(snapshot.Record{Kind: snapshot.RecordAlive, Name: m.Name, Addr: m.Addr})
-	case eventbus.MemberUpdate:
+	case eventbus.MemberJoin, eventbus.MemberUpdate:
 		if m.Status == eventbus.StatusAlive || m.Status == eventbus.StatusLeaving {
 			w.Record(snapshot.Record{Kind: snapshot.RecordAlive, Name: m.Name, Addr: m.Addr})
 		}

@@ -56,8 +56,7 @@ func (qs *Service) Broadcast(now time.Time, payload []byte) error {
 	return err
 }
 
-// HasGossipRoom reports whether all members would relay a Broadcast now. If it could be sent to
-// each member instead, only broadcastBurst of the relay budget is used.
+// HasGossipRoom implements Cluster.HasGossipRoom.
 func (qs *Service) HasGossipRoom(now time.Time) bool {
 	at := qs.env.At(now)
 	if qs.table.Present() <= broadcastDirectMax {

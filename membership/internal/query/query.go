@@ -300,17 +300,14 @@ func (qs *Service) onReply(q *runningQuery, u *eventbus.QueryUpdate) {
 
 // onQueryEnd reports the result of a query. err is the reason if it was aborted.
 func (qs *Service) onQueryEnd(now time.Time, q *runningQuery, end eventbus.QueryEnd, err error) {
-	switch q.purpose {
-	case purposeKeys:
-		if err == nil {
-			err = keyError(q.keys)
-		}
-		qs.env.Done(effect.Done{Token: q.token, Query: end, Keys: q.keys, Err: err})
-	case purposeConflict:
+	switch {
+	case q.purpose == purposeConflict:
 		qs.onVoteResult(now, &q.votes)
-	default:
-		qs.env.Done(effect.Done{Token: q.token, Query: end, Err: err})
+		return
+	case q.purpose == purposeKeys && err == nil:
+		err = keyError(q.keys)
 	}
+	qs.env.Done(effect.Done{Token: q.token, Query: end, Keys: q.keys, Err: err})
 }
 
 // Stop aborts the commands of SetKeys, and all queries in the order of their tokens.

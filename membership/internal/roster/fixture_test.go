@@ -81,7 +81,7 @@ func (m *fixture) statuses() map[string]membertest.Status { return membertest.St
 func (m *fixture) check(t *testing.T) {
 	t.Helper()
 	membertest.CheckTable(t, &m.table)
-	for name := range m.table.intents.byName {
+	for name := range m.table.intents {
 		if m.table.find(name) != nil {
 			t.Errorf("an intent waits for the known member %s", name)
 		}

@@ -12,14 +12,11 @@ import (
 // This file applies join and leave intents. An intent only counts if its Lamport time is later than
 // that of the last one about the member.
 
-// intents stores intents about unknown members: an intent may arrive before the member's alive
-// message.
+// intents stores intents about unknown members by name: an intent may arrive before the member's
+// alive message.
 //
-// Invariants: len(byName) ≤ max; no name is that of a known member.
-type intents struct {
-	byName map[string]intent
-	max    int
-}
+// Invariants: there are at most IntentsMax; no name is that of a known member.
+type intents map[string]intent
 
 type intent struct {
 	leave    bool
@@ -28,48 +25,36 @@ type intent struct {
 	at       int64 // when it was received
 }
 
-// put stores i unless a newer intent is stored. It returns ErrIntentsFull if there is no capacity.
-func (s *intents) put(name string, i intent) (stored bool, err error) {
-	old, known := s.byName[name]
-	switch {
-	case known && !isNewer(i.ltime, old.ltime, old.inferred && !i.leave):
-		return false, nil
-	case !known && len(s.byName) >= s.max:
-		return false, ErrIntentsFull
-	}
-	if !known {
-		name = strings.Clone(name)
-	}
-	s.byName[name] = i
-	return true, nil
-}
-
 // take removes and returns the intent for name. It must not affect a later run of the member.
-func (s *intents) take(name string) (intent, bool) {
-	i, ok := s.byName[name]
-	delete(s.byName, name)
+func (s intents) take(name string) (intent, bool) {
+	i, ok := s[name]
+	delete(s, name)
 	return i, ok
 }
 
 // expire removes the intents received before the given time, and returns their number.
-func (s *intents) expire(before int64) (expired int) {
-	n := len(s.byName)
-	maps.DeleteFunc(s.byName, func(_ string, i intent) bool { return i.at < before })
-	return n - len(s.byName)
+func (s intents) expire(before int64) (expired int) {
+	n := len(s)
+	maps.DeleteFunc(s, func(_ string, i intent) bool { return i.at < before })
+	return n - len(s)
 }
 
-// storeIntent stores an intent about an unknown member.
+// storeIntent stores an intent about an unknown member, unless a newer one is stored. It returns
+// ErrIntentsFull if there is no capacity.
 func (t *Table) storeIntent(name string, i intent) (relay bool, err error) {
-	stored, err := t.intents.put(name, i)
-	switch {
-	case err != nil:
-		t.env.Stats.IntentFull++
-	case stored:
-		t.env.Stats.IntentStored++
-	default:
+	switch old, known := t.intents[name]; {
+	case known && !isNewer(i.ltime, old.ltime, old.inferred && !i.leave):
 		t.env.Stats.IntentStale++
+		return false, nil
+	case !known && len(t.intents) >= t.cfg.IntentsMax:
+		t.env.Stats.IntentFull++
+		return false, ErrIntentsFull
+	case !known:
+		name = strings.Clone(name)
 	}
-	return stored, err
+	t.intents[name] = i
+	t.env.Stats.IntentStored++
+	return true, nil
 }
 
 // OnLeaveIntent applies a leave intent. relay reports whether to gossip it further. It returns
@@ -230,5 +215,5 @@ func (t *Table) ForgetLTimes() {
 			t.setLeaveLTime(r, 0)
 		}
 	}
-	maps.DeleteFunc(t.intents.byName, func(_ string, i intent) bool { return i.ltime >= t.clock.Time() })
+	maps.DeleteFunc(t.intents, func(_ string, i intent) bool { return i.ltime >= t.clock.Time() })
 }

@@ -118,11 +118,11 @@ func TestIntentsOfUnknownMembersAreBounded(t *testing.T) {
 		t.Errorf("IntentFull %d, want 2", got)
 	}
 	m.table.reap(int64(cfg.RecentIntentTimeout))
-	if got := len(m.table.intents.byName); got != 3 {
+	if got := len(m.table.intents); got != 3 {
 		t.Errorf("%d intents at the timeout, want 3", got)
 	}
 	m.table.reap(int64(cfg.RecentIntentTimeout) + 1)
-	if got := len(m.table.intents.byName); got != 0 || m.table.env.Stats.IntentExpired != 3 {
+	if got := len(m.table.intents); got != 0 || m.table.env.Stats.IntentExpired != 3 {
 		t.Errorf("%d intents after the timeout, %d expired, want 0 and 3", got, m.table.env.Stats.IntentExpired)
 	}
 }

@@ -189,7 +189,7 @@ func (t *Table) reapStatus(now int64, s eventbus.Status, timeout time.Duration) 
 // Arm starts the timer of reap if that may have something to do in the future, or stops it.
 func (t *Table) Arm(now int64) {
 	switch {
-	case t.failed+t.left+len(t.intents.byName) == 0:
+	case t.failed+t.left+len(t.intents) == 0:
 		t.reapAt = env.Never
 	case t.reapAt == env.Never:
 		t.reapAt = now + int64(t.cfg.ReapInterval)

@@ -66,9 +66,6 @@ type record struct {
 	last   uint32           // type of the last event; 32 bits, so that there is no padding
 }
 
-// lastEvent returns the type of the member's last event.
-func (r *record) lastEvent() eventbus.EventType { return eventbus.EventType(r.last) }
-
 // hash combines the member and its last event.
 func (r *record) hash() uint64 { return uint64(r.id)<<32 | uint64(r.last) }
 
@@ -95,7 +92,7 @@ func New(cfg *env.Settings, e *env.Env, shared *Shared) Table {
 	t := Table{
 		cfg: cfg, env: e, local: e.Name(), shared: shared,
 		prunes:  prunes{deadlines: make(map[uint32]int64)},
-		intents: intents{byName: make(map[string]intent), max: cfg.IntentsMax},
+		intents: make(intents),
 		clock:   lamport.ClockAt(1),
 		reapAt:  env.Never,
 	}
@@ -163,7 +160,7 @@ func (t *Table) setDeparture(r *record, d departure) {
 
 // emit adds a member event of r, which must be the result of edit.
 func (t *Table) emit(typ eventbus.EventType, r *record, forced bool) {
-	change := eventbus.Change{Member: r.member, Type: typ, Last: r.lastEvent()}
+	change := eventbus.Change{Member: r.member, Type: typ, Last: eventbus.EventType(r.last)}
 	t.changes = append(t.changes, Change{Change: change, ID: r.id, Forced: forced})
 	r.last = uint32(typ)
 	switch typ {

@@ -44,7 +44,7 @@ func (m *fixture) do(t *testing.T, s *membertest.Op) (relay bool) {
 	at := int64(0)
 	switch s.Op {
 	case "notify_join":
-		if _, there := m.table.intents.byName[s.Node]; there {
+		if _, there := m.table.intents[s.Node]; there {
 			m.used[s.Node] = true
 		}
 		if err := m.table.OnJoin(at, roleInfo(s.Node, s.Role)); err != nil {
@@ -85,7 +85,7 @@ func (m *fixture) compare(t *testing.T, want *membertest.Result) {
 	membertest.Check(t, "queued", m.announced, want.Queued)
 
 	intents := make(map[string]membertest.Status)
-	for name, i := range m.table.intents.byName {
+	for name, i := range m.table.intents {
 		intents[name] = pairOf(i)
 	}
 	maps.DeleteFunc(want.RecentIntents, func(name string, _ membertest.Status) bool { return m.used[name] && m.table.find(name) != nil })
@@ -101,8 +101,8 @@ func (m *fixture) compare(t *testing.T, want *membertest.Result) {
 // compared.
 func (m *fixture) keepIntents(want *membertest.Result) {
 	for name, p := range want.RecentIntents {
-		if _, there := m.table.intents.byName[name]; !there {
-			m.table.intents.byName[name] = intent{leave: p.Word == "leave", ltime: p.LTime}
+		if _, there := m.table.intents[name]; !there {
+			m.table.intents[name] = intent{leave: p.Word == "leave", ltime: p.LTime}
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (t *Table) IsPresent(name string) bool {
 // OthersAlive reports whether there is an alive member besides the local one. With leaving, members
 // that are leaving count too.
 func (t *Table) OthersAlive(leaving bool) bool {
-	n, local := t.count-t.failed-t.left, t.find(t.local)
+	n, local := t.Present(), t.find(t.local)
 	if !leaving {
 		n -= t.leaving
 	}
@@ -140,4 +140,4 @@ func (t *Table) TakeChanges() (changes []Change, announced []uint64) {
 }
 
 // Intents returns the number of stored intents about unknown members.
-func (t *Table) Intents() int { return len(t.intents.byName) }
+func (t *Table) Intents() int { return len(t.intents) }

@@ -26,7 +26,7 @@ type unicast struct {
 
 // Send queues a copy of the Serf message m for one address, in a separate packet or over a stream.
 func (g *Sender) Send(now time.Time, to netip.AddrPort, m []byte, stream bool) {
-	g.queueUnicast(now, unicast{to: to, message: bytes.Clone(m), stream: stream}, 0)
+	g.SendAfter(now, 0, to, m, stream)
 }
 
 // SendAfter is Send with a delay.
