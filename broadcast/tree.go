@@ -118,7 +118,7 @@ func (t *tree) last() slot {
 func (t *tree) insert(x slot) {
 	e := &t.entries[x]
 	e.left, e.right = 0, 0
-	e.priority = hash(uint64(e.id))
+	e.priority = uint32(Mix(uint64(e.id)))
 	link := &t.root
 	for *link != 0 && t.entries[*link].priority >= e.priority {
 		link = t.child(*link, t.before(x, *link))
@@ -162,11 +162,4 @@ func (t *tree) child(at slot, left bool) *slot {
 		return &t.entries[at].left
 	}
 	return &t.entries[at].right
-}
-
-// hash is the finalizer of SplitMix64.
-func hash(x uint64) uint32 {
-	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
-	x = (x ^ x>>27) * 0x94d049bb133111eb
-	return uint32(x >> 32)
 }

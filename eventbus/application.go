@@ -1,7 +1,6 @@
 package eventbus
 
 import (
-	"bytes"
 	"errors"
 	"hash/crc32"
 	"math"
@@ -118,10 +117,4 @@ func (q *Queries) Broadcast(payload []byte, rng *rand.Rand) ([]byte, error) {
 		return nil, err
 	}
 	return q.queryBuffer, nil
-}
-
-// receiveApplication completes the result for a new message of an application.
-func (r *ReceivedQuery) receiveApplication(m *QueryMessage) {
-	r.Application = true
-	r.Event = Event{LTime: m.LTime, From: string(m.SourceNode), Payload: bytes.Clone(m.Payload)}
 }

@@ -3,6 +3,7 @@ package eventbus
 import (
 	"bytes"
 	"slices"
+	"sort"
 	"time"
 )
 
@@ -202,12 +203,7 @@ type runningQueries struct {
 func (r *runningQueries) len() int { return len(r.byDeadline) }
 
 func (r *runningQueries) add(c *collector) {
-	i, _ := slices.BinarySearchFunc(r.byDeadline, c, func(a, b *collector) int {
-		if a.deadline.After(b.deadline) {
-			return 1
-		}
-		return -1
-	})
+	i := sort.Search(len(r.byDeadline), func(i int) bool { return r.byDeadline[i].deadline.After(c.deadline) })
 	r.byDeadline = slices.Insert(r.byDeadline, i, c)
 	r.byID[c.id] = c
 }

@@ -1,6 +1,7 @@
 package eventbus
 
 import (
+	"cmp"
 	"net/netip"
 	"strconv"
 
@@ -25,27 +26,14 @@ const (
 // Package implements msgpack.MessageKind.
 func (MessageType) Package() string { return "eventbus" }
 
+var messageNames = map[MessageType]string{
+	TypeUser: "user event", TypeQuery: "query", TypeResponse: "query response", TypeVote: "conflict vote",
+	TypeKeyRequest: "key request", TypeKeyResponse: "key response", TypeRelay: "relay", TypeFetch: "fetch",
+}
+
 // String returns the name of the message type, for example "user event".
 func (t MessageType) String() string {
-	switch t {
-	case TypeUser:
-		return "user event"
-	case TypeQuery:
-		return "query"
-	case TypeResponse:
-		return "query response"
-	case TypeVote:
-		return "conflict vote"
-	case TypeKeyRequest:
-		return "key request"
-	case TypeKeyResponse:
-		return "key response"
-	case TypeRelay:
-		return "relay"
-	case TypeFetch:
-		return "fetch"
-	}
-	return "type " + strconv.Itoa(int(t))
+	return cmp.Or(messageNames[t], "type "+strconv.Itoa(int(t)))
 }
 
 // listMax is the maximum number of elements of a list or map in a message. It is more than fit into

@@ -2,6 +2,7 @@ package eventbus
 
 import (
 	"slices"
+	"sort"
 	"time"
 
 	"serf/broadcast"
@@ -55,12 +56,7 @@ func (r *ReorderBuffer) PushAfter(now time.Time, e Event, after Predecessor) {
 			w.after = Predecessor{}
 		}
 	}
-	at, _ := slices.BinarySearchFunc(r.waiting, e.LTime+1, func(w *waitingEvent, ltime uint64) int {
-		if w.LTime < ltime {
-			return -1
-		}
-		return 1
-	})
+	at := sort.Search(len(r.waiting), func(i int) bool { return r.waiting[i].LTime >= e.LTime+1 })
 	r.waiting = slices.Insert(r.waiting, at, &waitingEvent{e, after, now.Add(r.timeout)})
 	r.deliverReady()
 	if len(r.waiting) > ReorderMax {
