@@ -312,7 +312,7 @@ func (sn *Sender) forwardTargets() []uint32 {
 	})
 }
 
-// HasTarget reports whether any member receives
+// HasTarget reports whether any member receives gossip.
 func (sn *Sender) HasTarget() bool { return sn.peers.Departed.HasGossipTarget(sn.env.Now()) }
 
 func (sn *Sender) isTarget(member uint32, r table.Record) bool {

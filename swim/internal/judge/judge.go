@@ -344,7 +344,7 @@ func (j *Judge) aliveOtherAddr(member uint32, r table.Record, c *aliveClaim) {
 	if !j.reclaimable(member, r) {
 		j.env.Stats.AliveConflict++
 		other := c.info()
-		j.checks.noteRejected(other, c.incarnation)
+		j.checks.rejected.put(other.Name, rejectedClaim{other, c.incarnation}, rejectedMax)
 		j.env.Out.Event(effect.Event{Kind: effect.EventConflict, Status: r.Status(), Info: existing, Other: other})
 		if s := j.suspicions.byMember[member]; s != nil {
 			s.moved = true
@@ -566,11 +566,6 @@ func (q *claimCheck) Conclude(c *ping.Check) {
 		member, ok := j.table.Find(q.info.Name)
 		j.alive(member, ok, &q.claim)
 	}
-}
-
-// noteRejected stores a rejected claim until the member with that name departs.
-func (c *checks) noteRejected(info *table.Info, incarnation uint32) {
-	c.rejected.put(info.Name, rejectedClaim{info, incarnation}, rejectedMax)
 }
 
 // checkRejected pings a member whose claim was rejected, because the member that had the name has

@@ -63,9 +63,6 @@ func (d *Interner) find(name string) (member uint32, ok bool) {
 	return member, ok
 }
 
-// sortedMembers returns all member indexes in the order of names.
-func (d *Interner) sortedMembers() []uint32 { return d.index.All(d.name) }
-
 // ringKey returns the place of a member in the ring, followed by its index. The place is a hash of
 // the name, because hosts with neighbouring names tend to fail together.
 func ringKey(name string, member uint32) uint64 {

@@ -196,16 +196,12 @@ func (t *Table) setRecord(i uint32, r Record) {
 	if old == r {
 		return
 	}
-	switch {
-	case old == 0:
-		t.len++
-	case r == 0:
-		t.len--
-	}
 	if old != 0 {
+		t.len--
 		t.count[old.Status()]--
 	}
 	if r != 0 {
+		t.len++
 		t.count[r.Status()]++
 	}
 	t.cap = max(t.cap, i+1)

@@ -56,7 +56,7 @@ func (t *Table) Compact() {
 // refresh but needs no previous list. In large simulations this saves a list for each node.
 func (t *Table) gather() (members []MemberState, common bool) {
 	members = t.names.lists.buffer(t.Len())
-	for _, member := range t.names.sortedMembers() {
+	for _, member := range t.names.index.All(t.names.name) {
 		if r := t.Get(member); r.Known() {
 			members = append(members, t.State(r))
 		}

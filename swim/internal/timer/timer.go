@@ -4,7 +4,10 @@
 // Times are nanoseconds since the start of the node.
 package timer
 
-import "math"
+import (
+	"container/heap"
+	"math"
+)
 
 const (
 	// Never is the deadline of a timer that is not armed.
@@ -108,8 +111,7 @@ func (t *Set) Start(k Kind, key uint32, at int64) Handle {
 	}
 	t.seq++
 	t.keyed[h] = keyedTimer{at: at, seq: t.seq, key: key, kind: k, heapIndex: int32(len(t.heap))}
-	t.heap = append(t.heap, h)
-	t.up(len(t.heap) - 1)
+	heap.Push((*keyedHeap)(t), h)
 	t.noteFirst()
 	return h
 }
@@ -119,18 +121,13 @@ func (t *Set) Move(h Handle, at int64) {
 	a := &t.keyed[h]
 	t.seq++
 	a.at, a.seq = at, t.seq
-	t.fix(int(a.heapIndex))
+	heap.Fix((*keyedHeap)(t), int(a.heapIndex))
 	t.noteFirst()
 }
 
 // Stop removes an armed keyed timer.
 func (t *Set) Stop(h Handle) {
-	place, last := int(t.keyed[h].heapIndex), len(t.heap)-1
-	t.swap(place, last)
-	t.heap = t.heap[:last]
-	if place < last {
-		t.fix(place)
-	}
+	heap.Remove((*keyedHeap)(t), int(t.keyed[h].heapIndex))
 	t.free = append(t.free, h)
 	t.noteFirst()
 }
@@ -180,7 +177,12 @@ func (t *Set) Pop() (k Kind, key uint32) {
 	return k, key
 }
 
-func (t *Set) less(i, j int) bool {
+// keyedHeap implements heap.Interface for the keyed timers of a Set.
+type keyedHeap Set
+
+func (t *keyedHeap) Len() int { return len(t.heap) }
+
+func (t *keyedHeap) Less(i, j int) bool {
 	a, b := &t.keyed[t.heap[i]], &t.keyed[t.heap[j]]
 	switch {
 	case a.at != b.at:
@@ -191,44 +193,15 @@ func (t *Set) less(i, j int) bool {
 	return a.seq < b.seq
 }
 
-func (t *Set) swap(i, j int) {
+func (t *keyedHeap) Swap(i, j int) {
 	t.heap[i], t.heap[j] = t.heap[j], t.heap[i]
 	t.keyed[t.heap[i]].heapIndex, t.keyed[t.heap[j]].heapIndex = int32(i), int32(j)
 }
 
-func (t *Set) fix(i int) {
-	if !t.down(i) {
-		t.up(i)
-	}
-}
+func (t *keyedHeap) Push(h any) { t.heap = append(t.heap, h.(Handle)) }
 
-func (t *Set) up(i int) {
-	for i > 0 {
-		parent := (i - 1) / 2
-		if !t.less(i, parent) {
-			return
-		}
-		t.swap(i, parent)
-		i = parent
-	}
-}
-
-// down reports whether it moved anything.
-func (t *Set) down(i int) bool {
-	start := i
-	for {
-		child := 2*i + 1
-		if child >= len(t.heap) {
-			break
-		}
-		if child+1 < len(t.heap) && t.less(child+1, child) {
-			child++
-		}
-		if !t.less(child, i) {
-			break
-		}
-		t.swap(i, child)
-		i = child
-	}
-	return i > start
+// Pop returns nothing, because Stop already has the handle.
+func (t *keyedHeap) Pop() any {
+	t.heap = t.heap[:len(t.heap)-1]
+	return nil
 }
