@@ -86,7 +86,7 @@ func (r *receiver) read(b *Batch) error {
 	}
 	at := time.Now()
 	if r.errno != 0 {
-		return readError(r.errno)
+		return &net.OpError{Op: "read", Net: "udp", Err: os.NewSyscallError("recvmmsg", r.errno)}
 	}
 	r.deliver(b, at)
 	return nil
@@ -132,8 +132,4 @@ func (r *receiver) releaseUnused(large bool) {
 		_ = unix.Madvise(r.rest, unix.MADV_DONTNEED) // after an error, the memory stays in use
 	}
 	r.dirty = large
-}
-
-func readError(errno syscall.Errno) error {
-	return &net.OpError{Op: "read", Net: "udp", Err: os.NewSyscallError("recvmmsg", errno)}
 }

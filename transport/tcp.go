@@ -134,11 +134,10 @@ const (
 // rejectWaiting closes the connections in the accept queue when no file descriptor is left, so that
 // the peers do not wait until their timeout. It uses the reserved file descriptor to accept them.
 func (n *Net) rejectWaiting() {
+	defer n.reserve.open()
 	if !n.reserve.release() {
-		n.reserve.open()
 		return
 	}
-	defer n.reserve.open()
 	defer n.listener.SetDeadline(time.Time{})
 	for range rejectMax {
 		n.listener.SetDeadline(time.Now().Add(rejectTimeout))

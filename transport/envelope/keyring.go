@@ -24,10 +24,7 @@ func NewKeyring(keys [][]byte, primary []byte) (*Keyring, error) {
 		}
 		return r, nil
 	}
-	if err := r.append(primary); err != nil {
-		return nil, err
-	}
-	for _, key := range keys {
+	for _, key := range append([][]byte{primary}, keys...) {
 		if err := r.append(key); err != nil {
 			return nil, err
 		}

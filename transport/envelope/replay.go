@@ -44,7 +44,7 @@ func (m *ReplayMemory) Seen(tag []byte) bool {
 		return true
 	}
 	m.reserve()
-	insert(m.young, f)
+	*slotOf(m.young, f) = f
 	m.len++
 	return false
 }
@@ -59,7 +59,7 @@ func (m *ReplayMemory) reserve() {
 		grown := make([]uint64, 2*len(m.young))
 		for _, f := range m.young {
 			if f != 0 {
-				insert(grown, f)
+				*slotOf(grown, f) = f
 			}
 		}
 		m.young = grown
@@ -89,25 +89,14 @@ func hashTag(tag []byte) uint64 {
 	return max(h, 1)
 }
 
-func contains(table []uint64, f uint64) bool {
-	if table == nil {
-		return false
-	}
-	mask := uint64(len(table) - 1)
-	for i := f & mask; table[i] != 0; i = (i + 1) & mask {
-		if table[i] == f {
-			return true
-		}
-	}
-	return false
-}
+func contains(table []uint64, f uint64) bool { return table != nil && *slotOf(table, f) == f }
 
-// insert adds f to a table that has a free slot and does not contain f.
-func insert(table []uint64, f uint64) {
+// slotOf returns the slot that has f, or else the free one for it. table must have a free slot.
+func slotOf(table []uint64, f uint64) *uint64 {
 	mask := uint64(len(table) - 1)
 	i := f & mask
-	for table[i] != 0 {
+	for table[i] != 0 && table[i] != f {
 		i = (i + 1) & mask
 	}
-	table[i] = f
+	return &table[i]
 }

@@ -1,8 +1,9 @@
 package memnet
 
 import (
-	"container/heap"
 	"net/netip"
+	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -11,38 +12,17 @@ import (
 
 // packet is a packet in flight.
 type packet struct {
-	at       time.Time // time of arrival
-	sequence uint64    // in the order of sending
-	from     netip.AddrPort
-	data     []byte
-}
-
-// packetHeap implements heap.Interface. The first packet arrives next.
-type packetHeap []packet
-
-func (p packetHeap) Len() int      { return len(p) }
-func (p packetHeap) Swap(i, j int) { p[i], p[j] = p[j], p[i] }
-func (p packetHeap) Less(i, j int) bool {
-	if p[i].at.Equal(p[j].at) {
-		return p[i].sequence < p[j].sequence
-	}
-	return p[i].at.Before(p[j].at)
-}
-func (p *packetHeap) Push(x any) { *p = append(*p, x.(packet)) }
-func (p *packetHeap) Pop() any {
-	last := len(*p) - 1
-	x := (*p)[last]
-	(*p)[last] = packet{}
-	*p = (*p)[:last]
-	return x
+	at   time.Time // time of arrival
+	from netip.AddrPort
+	data []byte
 }
 
 // inbox holds the packets in flight to one endpoint.
 type inbox struct {
 	wake chan struct{} // has a value after put
 
-	mu   sync.Mutex
-	heap packetHeap
+	mu      sync.Mutex
+	packets []packet // sorted by arrival, then in the order of sending
 }
 
 func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }
@@ -51,10 +31,11 @@ func newInbox() *inbox { return &inbox{wake: make(chan struct{}, 1)} }
 func (in *inbox) put(p packet) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if len(in.heap) >= InboxMax {
+	if len(in.packets) >= InboxMax {
 		return false
 	}
-	heap.Push(&in.heap, p)
+	i := sort.Search(len(in.packets), func(i int) bool { return in.packets[i].at.After(p.at) })
+	in.packets = slices.Insert(in.packets, i, p)
 	notify(in.wake)
 	return true
 }
@@ -64,18 +45,19 @@ func (in *inbox) put(p packet) bool {
 func (in *inbox) take(now time.Time, b *transport.Batch) (next time.Duration) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for len(in.heap) > 0 && !in.heap[0].at.After(now) {
+	for len(in.packets) > 0 && !in.packets[0].at.After(now) {
 		if b.Full() {
 			notify(in.wake) // for another reader
 			return -1
 		}
-		p := heap.Pop(&in.heap).(packet)
+		p := in.packets[0]
+		in.packets[0], in.packets = packet{}, in.packets[1:]
 		b.Add(p.from, now, p.data)
 	}
-	if len(in.heap) == 0 {
+	if len(in.packets) == 0 {
 		return -1
 	}
-	return in.heap[0].at.Sub(now)
+	return in.packets[0].at.Sub(now)
 }
 
 // notify wakes one goroutine that waits for wake. If there is none, the next one does not wait.

@@ -57,7 +57,6 @@ type Network struct {
 
 	mu        sync.Mutex
 	endpoints map[netip.AddrPort]*Endpoint
-	sequence  uint64
 	stats     Stats
 }
 
@@ -92,7 +91,7 @@ func (n *Network) Stats() Stats {
 func (n *Network) Listen(addr netip.AddrPort) (*Endpoint, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
+	addr = unmap(addr)
 	if !addr.IsValid() {
 		return nil, fmt.Errorf("memnet: listen %v: missing address", addr)
 	}
@@ -142,10 +141,7 @@ func (n *Network) send(from, to netip.AddrPort, data []byte) {
 	case e == nil:
 		n.stats.Nowhere++
 	default:
-		n.sequence++
-		p := packet{
-			at: time.Now().Add(latency), sequence: n.sequence, from: from, data: bytes.Clone(data),
-		}
+		p := packet{at: time.Now().Add(latency), from: from, data: bytes.Clone(data)}
 		if e.inbox.put(p) {
 			n.stats.Delivered++
 		} else {
