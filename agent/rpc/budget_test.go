@@ -62,7 +62,7 @@ func TestSlowClientsMakeRoomForOneThatWaits(t *testing.T) {
 	}{
 		"stalled":       {mediumRequestsMax, medium, sendSlowly(len(medium)-1, time.Hour)},
 		"stalled large": {largeRequestsMax, large, sendSlowly(len(large)-1, time.Hour)},
-		"trickling":     {mediumRequestsMax, medium, sendSlowly(500, 100*time.Millisecond)},
+		"trickling":     {mediumRequestsMax, medium, sendSlowly(300, 100*time.Millisecond)},
 		"not reading":   {mediumRequestsMax, medium, sendSlowly(len(medium), time.Hour)},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -76,7 +76,7 @@ func TestSlowClientsMakeRoomForOneThatWaits(t *testing.T) {
 				nc, r := bubbleClient(t, ln, "10.0.0.2:1")
 				post(t, nc, test.request)
 				r.answers(t, 2)
-				if d := time.Since(start); d == 0 || d > time.Second {
+				if d := time.Since(start); d == 0 || d > (paceLooks+1)*paceInterval { // the first look may see the last bytes
 					t.Errorf("another client has waited for %v", d)
 				}
 				time.Sleep(3 * time.Hour) // until the senders have ended
@@ -97,22 +97,25 @@ func sendSlowly(partBytes int, interval time.Duration) func(net.Conn, []byte) {
 }
 
 func TestSlowClientsAreClosedOnlyIfNecessary(t *testing.T) {
-	for clients, interval := range map[int]time.Duration{
-		largeRequestsMax:     3 * time.Second,        // no request waits
-		largeRequestsMax + 2: 600 * time.Millisecond, // fast enough
+	for clients, c := range map[int]struct {
+		bytes    int
+		interval time.Duration
+	}{
+		largeRequestsMax:     {100_000, 3 * time.Second},     // no request waits
+		largeRequestsMax + 2: {2000, 100 * time.Millisecond}, // a slow link
 	} {
 		bubble(t, ServerConfig{}, &fakeBackend{}, func(t *testing.T, ln *pipeListener) {
 			var readers []*replyReader
 			for i := range clients {
 				nc, r := bubbleClient(t, ln, fmt.Sprint("10.0.0.1:", i+1))
-				go sendSlowly(100_000, interval)(nc, largeJoin(2, 500_000))
+				go sendSlowly(c.bytes, c.interval)(nc, largeJoin(2, 500_000))
 				synctest.Wait()
 				readers = append(readers, r)
 			}
 			for _, r := range readers {
 				r.answers(t, 2)
 			}
-			time.Sleep(interval)
+			time.Sleep(c.interval)
 		})
 	}
 }

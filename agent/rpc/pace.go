@@ -11,7 +11,7 @@ import (
 // A client is slow if the server has waited for it at paceLooks looks in a row, and it has not
 // transferred paceBytesMin meanwhile. A process stall of the agent counts as only one look.
 const (
-	paceBytesMin = 64 << 10
+	paceBytesMin = 4 << 10 // even a poor link is faster, and its client is only delaying others
 	paceLooks    = 4
 	paceInterval = 250 * time.Millisecond
 )
