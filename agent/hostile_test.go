@@ -435,6 +435,9 @@ func TestUnsentProbesCountAsFailed(t *testing.T) {
 		if got := a.Stats()["trouble"]["packets_unsent"]; got == "" {
 			t.Error("no unsent packet was counted")
 		}
+		if m, err := a.Metrics(t.Context()); err != nil || m.Cluster.Swim.ProbesUnsent == 0 {
+			t.Errorf("no unsent probe was counted: %v", err)
+		}
 		w.wantLine(a, "[ERR] memberlist: failed to send a packet: ")
 		d.failing.Store(false)
 		w.pass(time.Minute)

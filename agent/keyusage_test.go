@@ -23,7 +23,7 @@ func TestKeyUsageIsCountedOverRestarts(t *testing.T) {
 		a := w.start(1, with)
 		w.checkWorks(a, 2)
 		_ = a.Shutdown()
-		if got, want := w.start(1, with).Encryption().Messages, a.Encryption().Messages; got < want || want == 0 {
+		if got, want := w.start(1, with).Encryption().Messages, a.Encryption().Messages; got < want || got > want+1000 || want == 0 {
 			t.Errorf("got %d messages after a restart, and %d before", got, want)
 		}
 	})

@@ -280,7 +280,7 @@ func (s *SharedState) Await(ctx context.Context, m *MergeCall) error {
 		case <-timeout:
 			return fmt.Errorf("State.Merge was not called: %w", s.errBusy())
 		case <-ctx.Done():
-			return ctx.Err()
+			return context.Cause(ctx)
 		}
 	}
 }
