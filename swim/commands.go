@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/broadcast"
+	"serf/swim/internal/effect"
 	"serf/swim/internal/ping"
 	"serf/swim/internal/stream"
 )
@@ -128,7 +129,7 @@ func (n *Node) SendUser(now time.Time, to netip.AddrPort, payload []byte) error 
 	n.beginInput(now)
 	e := n.env.Out.Packet(n.cfg.ports().Complete(to))
 	e.Batch.Body = append(append(e.Batch.Body, byte(TypeUser)), payload...)
-	e.EndMessage()
+	effect.EndMessage(e)
 	n.env.Stats.UserSent++
 	n.endInput()
 	return nil

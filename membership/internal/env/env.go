@@ -34,6 +34,7 @@ type Env struct {
 	pool    *Pool // nil outside simulations
 	changed bool
 	synced  bool
+	plain   bool
 	state   State
 	rng     *rand.Rand
 	epoch   swim.ClockBase
@@ -114,6 +115,13 @@ func (e *Env) Synced() bool { return e.synced }
 
 // MarkSynced notes that a push/pull was merged.
 func (e *Env) MarkSynced() { e.synced = true }
+
+// HasPlainMembers reports whether the cluster may have members without digests: HashiCorp Serf, or
+// earlier releases.
+func (e *Env) HasPlainMembers() bool { return e.plain }
+
+// SetPlainMembers sets the result of HasPlainMembers.
+func (e *Env) SetPlainMembers(on bool) { e.plain = on }
 
 // Changed reports whether this input did more than send packets and finish probes.
 func (e *Env) Changed() bool { return e.changed }

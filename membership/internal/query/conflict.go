@@ -101,13 +101,13 @@ func (qs *Service) OnConflict(now time.Time, e *swim.Event) {
 // StartVote starts a vote on the local name if this input has reported a conflict. It runs at the
 // end of the input, since the push/pull with the conflict may contain more members. busy reports
 // whether too many commands are in progress.
-func (qs *Service) StartVote(now time.Time, busy func() bool) {
+func (qs *Service) StartVote(now time.Time, busy bool) {
 	if !qs.conflict.voteWanted {
 		return
 	}
 	qs.conflict.voteWanted = false
 	err := effect.ErrBusy
-	if !busy() {
+	if !busy {
 		_, err = qs.startQuery(now,
 			&eventbus.QueryParams{Name: eventbus.QueryConflict, Payload: []byte(qs.env.Name()), MembersOnly: true},
 			runningQuery{purpose: purposeConflict})

@@ -32,7 +32,7 @@ const (
 // Broadcast implements Cluster.Broadcast.
 func (qs *Service) Broadcast(now time.Time, payload []byte) error {
 	relayed := qs.HasGossipRoom(now)
-	direct := !relayed && qs.hasPlainMembers()
+	direct := !relayed && qs.env.HasPlainMembers()
 	switch {
 	case qs.gossip.InFlight(spread.Queries) >= broadcastsMax, qs.gossip.Len(spread.Queries) >= broadcastQueueMax,
 		direct && qs.table.Present() > broadcastDirectMax:

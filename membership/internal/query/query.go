@@ -42,14 +42,13 @@ type Service struct {
 	events   *delivery.Pipeline
 	recorder *persist.Recorder
 
-	bus             *eventbus.Queries
-	running         map[eventbus.QueryID]*runningQuery
-	relays          []*eventbus.Member // buffer of sendReply
-	clockAt         int64              // the query clock is not gossiped again before this time
-	keys            keyring.Ring
-	conflict        nameConflict
-	cfg             *env.Settings
-	hasPlainMembers func() bool
+	bus      *eventbus.Queries
+	running  map[eventbus.QueryID]*runningQuery
+	relays   []*eventbus.Member // buffer of sendReply
+	clockAt  int64              // the query clock is not gossiped again before this time
+	keys     keyring.Ring
+	conflict nameConflict
+	cfg      *env.Settings
 }
 
 // purpose is what a running query is for.
@@ -69,17 +68,15 @@ type runningQuery struct {
 	votes   votes               // for purposeConflict
 }
 
-// New returns a Service without queries. hasPlainMembers reports whether the cluster may have
-// members without digests.
+// New returns a Service without queries.
 func New(cfg *env.Settings, e *env.Env, node Detector, table *roster.Table, gossip *spread.Sender,
-	events *delivery.Pipeline, recorder *persist.Recorder, hasPlainMembers func() bool,
+	events *delivery.Pipeline, recorder *persist.Recorder,
 ) (qs *Service, err error) {
 	qs = &Service{
 		cfg: cfg, env: e, node: node, table: table, gossip: gossip, events: events, recorder: recorder,
-		hasPlainMembers: hasPlainMembers,
-		running:         make(map[eventbus.QueryID]*runningQuery),
-		keys:            keyring.New(cfg.Keys),
-		conflict:        nameConflict{nextVoteAt: -env.Never, pingUntil: env.Never},
+		running:  make(map[eventbus.QueryID]*runningQuery),
+		keys:     keyring.New(cfg.Keys),
+		conflict: nameConflict{nextVoteAt: -env.Never, pingUntil: env.Never},
 	}
 	q := cfg.Queries
 	q.Known, q.Size, q.Present = qs.isMemberAt, table.Present, table.IsPresent
@@ -126,7 +123,7 @@ func (qs *Service) startQuery(now time.Time, p *eventbus.QueryParams, q runningQ
 	}
 	// HashiCorp Serf does not relay a query that it has received directly, so that it could not
 	// help another named member whose direct path is down.
-	direct := len(p.Nodes) == 1 || len(p.Nodes) > 1 && !qs.hasPlainMembers()
+	direct := len(p.Nodes) == 1 || len(p.Nodes) > 1 && !qs.env.HasPlainMembers()
 	var s eventbus.SentQuery
 	var err error
 	if direct {
@@ -142,7 +139,7 @@ func (qs *Service) startQuery(now time.Time, p *eventbus.QueryParams, q runningQ
 	switch {
 	case s.Absent:
 		qs.OnLocalQuery(now, eventbus.WithBroadcast(s.Message, true))
-	case !direct && qs.hasPlainMembers() && !qs.gossip.MayRelay(qs.env.At(now)):
+	case !direct && qs.env.HasPlainMembers() && !qs.gossip.MayRelay(qs.env.At(now)):
 		qs.gossip.Hold(now, qs.seriesDelay(p), s.Message)
 	default:
 		qs.OnLocalQuery(now, s.Message)
@@ -176,7 +173,7 @@ const (
 // gossipQueryClock is called when a direct query has advanced the clock to ltime. Members without
 // digests learn that only by gossip.
 func (qs *Service) gossipQueryClock(now time.Time, ltime uint64) {
-	due := ltime%clockGossipEvery == 0 || qs.hasPlainMembers() && qs.env.At(now) >= qs.clockAt
+	due := ltime%clockGossipEvery == 0 || qs.env.HasPlainMembers() && qs.env.At(now) >= qs.clockAt
 	if due && qs.table.OthersAlive(true) {
 		qs.clockAt = qs.env.At(now) + clockGossipInterval
 		qs.gossipQuery(now, qs.bus.AppendClock(nil, qs.env.Rand()), 0)

@@ -318,8 +318,8 @@ func (o *Outbox) ReportRejected(why error, message, name string) {
 	o.Event(Event{Kind: EventRejected, FromName: name, Err: err})
 }
 
-// EndMessage ends the message that was appended to the body of a packet.
-func (e *Effect) EndMessage() {
+// EndMessage ends the message that was appended to the body of the packet e.
+func EndMessage(e *Effect) {
 	b := &e.Batch
 	size := len(b.Body)
 	for _, before := range b.Sizes {

@@ -193,7 +193,7 @@ func (sn *Sender) Init(cfg Config, e *env.Env, t *table.Table, o *peers.Observat
 func (sn *Sender) AddMessage(e *effect.Effect, message []byte) {
 	if len(message) > 0 && len(message)+PartOverhead <= sn.room(&e.Batch) {
 		e.Batch.Body = append(e.Batch.Body, message...)
-		e.EndMessage()
+		effect.EndMessage(e)
 	}
 }
 

@@ -122,7 +122,7 @@ func (pg *Pinger) AskHelpers(c *Check, wantNacks bool, report []byte) {
 			Sequence: c.sequence, Target: c.info.Addr, Node: []byte(c.info.Name), WantNack: wantNack,
 			Source: pg.env.Addr(), SourceNode: pg.env.NameBytes(),
 		})
-		e.EndMessage()
+		effect.EndMessage(e)
 		pg.send.AddMessage(e, report)
 		pg.send.AddBroadcasts(e)
 	}
@@ -256,10 +256,10 @@ func (pg *Pinger) add(member uint32, info *table.Info, p Purpose, lasts int64) *
 func (pg *Pinger) pingWithReport(q *openCheck) {
 	e := pg.env.Out.PacketTo(q.info)
 	if e.Batch.Body = q.purpose.AppendReport(e.Batch.Body); len(e.Batch.Body) > 0 {
-		e.EndMessage()
+		effect.EndMessage(e)
 	}
 	e.Batch.Body = pg.EncodePing(e.Batch.Body, q.sequence, q.info.Name, nil)
-	e.EndMessage()
+	effect.EndMessage(e)
 }
 
 func (pg *Pinger) onCheckAck(q *openCheck, from netip.AddrPort) {

@@ -342,7 +342,7 @@ func (pg *Pinger) OnStreamPing(x effect.Exchange, b []byte) error {
 func (pg *Pinger) SendPing(info *table.Info, sequence uint32, digest []byte) *effect.Effect {
 	e := pg.env.Out.PacketTo(info)
 	e.Batch.Body = pg.EncodePing(e.Batch.Body, sequence, info.Name, digest)
-	e.EndMessage()
+	effect.EndMessage(e)
 	return e
 }
 
@@ -359,12 +359,12 @@ func (pg *Pinger) sendAck(to netip.AddrPort, checksum bool, m *wire.Ack) *effect
 	e := pg.env.Out.Packet(to)
 	e.Checksum = checksum
 	e.Batch.Body = wire.AppendAck(e.Batch.Body, m)
-	e.EndMessage()
+	effect.EndMessage(e)
 	if pg.env.IsLeaving() {
 		e.Batch.Body = wire.AppendDead(e.Batch.Body, &wire.DeadMessage{
 			Incarnation: pg.table.Get(pg.table.Self()).Incarnation(), Node: pg.env.NameBytes(), From: pg.env.NameBytes(),
 		})
-		e.EndMessage()
+		effect.EndMessage(e)
 	}
 	return e
 }
@@ -373,7 +373,7 @@ func (pg *Pinger) sendAck(to netip.AddrPort, checksum bool, m *wire.Ack) *effect
 func (pg *Pinger) sendNack(to netip.AddrPort, sequence uint32) {
 	e := pg.env.Out.Packet(to)
 	e.Batch.Body = wire.AppendNack(e.Batch.Body, &wire.Nack{Sequence: sequence})
-	e.EndMessage()
+	effect.EndMessage(e)
 	pg.send.AddBroadcasts(e)
 }
 
@@ -440,7 +440,7 @@ func (pg *Pinger) TestPath(t PathTest) effect.Exchange {
 	e := pg.env.Out.PacketTo(info)
 	e.Probe = sequence
 	e.Batch.Body = pg.appendTestPing(e.Batch.Body, sequence, &t)
-	e.EndMessage()
+	effect.EndMessage(e)
 	return x
 }
 

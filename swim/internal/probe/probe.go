@@ -108,7 +108,7 @@ func (pr *Prober) Fire() {
 	if r.Status() == table.Suspect && !pr.cfg.NoBuddy { // it can refute immediately
 		e.Batch.Body = wire.AppendSuspect(e.Batch.Body,
 			&wire.SuspectMessage{Incarnation: r.Incarnation(), Node: []byte(p.Info().Name), From: pr.env.NameBytes()})
-		e.EndMessage()
+		effect.EndMessage(e)
 	} else {
 		pr.send.AddBroadcasts(e)
 	}
