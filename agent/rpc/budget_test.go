@@ -76,7 +76,8 @@ func TestSlowClientsMakeRoomForOneThatWaits(t *testing.T) {
 				nc, r := bubbleClient(t, ln, "10.0.0.2:1")
 				post(t, nc, test.request)
 				r.answers(t, 2)
-				if d := time.Since(start); d == 0 || d > (paceLooks+1)*paceInterval { // the first look may see the last bytes
+				// The first look may still see bytes of the slow clients.
+				if d := time.Since(start); d == 0 || d > (paceLooks+1)*paceInterval {
 					t.Errorf("another client has waited for %v", d)
 				}
 				time.Sleep(3 * time.Hour) // until the senders have ended
