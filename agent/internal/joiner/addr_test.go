@@ -54,6 +54,17 @@ func TestJoinAddressMayNameTheMember(t *testing.T) {
 	}
 }
 
+func TestHostMayHaveTheNameOfAKindOfList(t *testing.T) {
+	for _, host := range []string{"dns", "srv", "dnssrv", "file", "exec"} {
+		for _, text := range []string{host, host + ":7946", "n/" + host} {
+			got, err := Resolve(t.Context(), testutil.FixedNames{host: {netip.IPv6Loopback()}}, text, 7946)
+			if fmt.Sprint(got, err) != "[[::1]:7946] <nil>" {
+				t.Errorf("%s: got %v, %v", text, got, err)
+			}
+		}
+	}
+}
+
 func TestInvalidJoinAddressErrors(t *testing.T) {
 	for _, text := range []string{"", "/10.0.0.1", "n1/", "10.0.0.1:", "10.0.0.1:x", "10.0.0.1:70000", "10.0.0.1:0", "[::1", "[::1]99", "[::1]:", "[]", ":1"} {
 		_, err := parseJoinAddr(text, 7946)
@@ -103,13 +114,19 @@ func TestHostNameLookupsAreBounded(t *testing.T) {
 }
 
 func FuzzParseJoinAddr(f *testing.F) {
-	for _, s := range []string{"host", "host:1", "n/[::1]:2", "::1", "[", "]:", "a/b/c", "%", "a]", "[a[]:1", "n/[::1]"} {
+	for _, s := range []string{"host", "host:1", "n/[::1]:2", "::1", "[", "]:", "a/b/c", "%", "a]", "[a[]:1", "n/[::1]", "dns", "dns+", "dns+a:1", "srv+a", "file:", "exec:a b"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		var p joinAddr
 		var err error
 		testutil.CheckMemory(t, len(text), func() { p, err = parseJoinAddr(text, 7946) })
+		if list, listErr := parseJoinList(text); list != nil || listErr != nil {
+			if !strings.ContainsAny(text, "+:") || (Validate(text) == nil) != (list != nil) {
+				t.Fatalf("%q is taken for the list %+v, %v", text, list, listErr)
+			}
+			return
+		}
 		if wrong := Validate(text); (wrong == nil) != (err == nil) {
 			t.Fatalf("%q: got %v, Validate returns %v", text, err, wrong)
 		}

@@ -50,9 +50,8 @@ type listAnswer struct {
 
 // parseJoinList returns nil if text is an address of a single host.
 func parseJoinList(text string) (*joinList, error) {
-	kind, name, _ := strings.Cut(text, "+")
-	switch kind {
-	case "dns":
+	switch kind, name, hasKind := strings.Cut(text, "+"); {
+	case hasKind && kind == "dns":
 		addr, err := parseJoinAddr(name, DefaultPort)
 		if err == nil && addr.name != "" {
 			err = errors.New("a member name and dns+ cannot be combined")
@@ -62,7 +61,7 @@ func parseJoinList(text string) (*joinList, error) {
 			return nil, fmt.Errorf("invalid address %q: %s", text, reason)
 		}
 		return &joinList{text: text, dns: &addr}, nil
-	case "srv", "dnssrv":
+	case hasKind && (kind == "srv" || kind == "dnssrv"):
 		if name == "" || strings.ContainsAny(name, ":/[] ") {
 			return nil, fmt.Errorf("invalid address %q: want a name without a port, such as srv+_serf._tcp.example.com; "+
 				"SRV records contain the port", text)
