@@ -32,14 +32,14 @@ var defaultSize = size{80, 24}
 
 // Terminal is a terminal that Screen uses.
 type Terminal struct {
-	in, out *os.File
-	colour  bool
-	keys    chan byte
-	signals chan os.Signal
-	started sync.Once // the goroutines that fill keys and signals
-	hasKeys bool      // in is a terminal
-	window  size      // that shown belongs to
-	shown   []string  // lines on the screen
+	in, out           *os.File
+	colour            bool
+	keys              chan byte
+	signals           chan os.Signal
+	notified, reading sync.Once // the goroutines that fill keys and signals
+	hasKeys           bool      // in is a terminal
+	window            size      // that shown belongs to
+	shown             []string  // lines on the screen
 
 	mu      sync.Mutex // guards restore, because a panic may call leave anywhere
 	restore func()     // reverts the mode of in; nil while the screen is not in use
@@ -64,18 +64,20 @@ func NewTerminal(in io.Reader, out io.Writer, colour bool) *Terminal {
 func (t *Terminal) enter() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.notified.Do(func() { // before the terminal is changed: a signal must not leave it like that
+		signals := make(chan os.Signal, 8)
+		signal.Notify(signals, screenSignals...)
+		go t.readSignals(signals)
+	})
 	t.restore = func() {}
 	if t.in != nil {
 		if restore, err := keyMode(t.in); err == nil {
 			t.restore, t.hasKeys = restore, true
 		}
 	}
-	t.started.Do(func() {
-		go t.readSignals()
-		if t.hasKeys {
-			go t.readKeys()
-		}
-	})
+	if t.hasKeys {
+		t.reading.Do(func() { go t.readKeys() })
+	}
 	_, _ = io.WriteString(t.out, enterScreen)
 	t.forget()
 }
@@ -102,9 +104,7 @@ func (t *Terminal) quitKey() string {
 
 // readSignals passes on signals until the process exits, which it does even if the terminal accepts
 // no output.
-func (t *Terminal) readSignals() {
-	signals := make(chan os.Signal, 8)
-	signal.Notify(signals, screenSignals...)
+func (t *Terminal) readSignals(signals <-chan os.Signal) {
 	for s := range signals {
 		if s != resized && s != suspended {
 			time.AfterFunc(exitTimeout, t.abort)
