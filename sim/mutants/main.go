@@ -153,7 +153,8 @@ func (b *bugs) unitTest(ctx context.Context, number int, m *mutant) (found strin
 // runTest runs the unit test of m with the given bug, or none if that is 0. It returns the name of
 // the test if it fails.
 func (b *bugs) runTest(ctx context.Context, number int, m *mutant) (found string, err error) {
-	test := exec.CommandContext(ctx, "go", "test", "-vet=off", "-overlay", b.overlay, "-run", "^"+m.test+"$", "./"+m.testFolder())
+	// The cache of test results does not see variables that are read during initialization.
+	test := exec.CommandContext(ctx, "go", "test", "-vet=off", "-count=1", "-overlay", b.overlay, "-run", "^"+m.test+"$", "./"+m.testFolder())
 	test.Env = append(os.Environ(), fmt.Sprint(bugVariable, "=", number))
 	out, err := test.CombinedOutput()
 	switch {
