@@ -30,8 +30,12 @@ func doctorFlags() []cli.Flag {
 
 func (p *program) doctorCommand() *cli.Command {
 	paths, flags := new(textList), doctorFlags()
+	own := make(map[string]bool) // Names allocates, and this runs at the start of each agent
+	for _, f := range flags {
+		own[f.Names()[0]] = true
+	}
 	for _, f := range agentFlags(paths) {
-		if name := f.Names()[0]; flagNamed(flags, name) == nil {
+		if name := f.Names()[0]; !own[name] {
 			flags = append(flags, hideUnless(name == "config-file" || name == "config-dir", f))
 		}
 	}
