@@ -1,4 +1,5 @@
-// Package gossip spreads broadcasts: it decides when they are sent, to whom, and in which packet.
+// Package gossip spreads broadcasts: it decides when they are sent, to which members, and in which
+// packet.
 //
 // Its state is the time of the last round, the rate limit for new broadcasts, and whether packets
 // are being lost. It does not know why a broadcast was queued, and changes no member.

@@ -57,7 +57,7 @@ var (
 	ErrOtherCluster = errors.New("agent of another cluster")
 )
 
-// Join starts a push/pull with whoever has an address. The caller has checked MayDial.
+// Join starts a push/pull with the peer at an address. The caller has checked MayDial.
 func (sy *Syncer) Join(to netip.AddrPort, name string) effect.Exchange {
 	e := stream.Request{Kind: stream.Join, To: to, Name: name}
 	x, _ := sy.streams.Add(e)
