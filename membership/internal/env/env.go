@@ -34,7 +34,6 @@ type Env struct {
 	pool    *Pool // nil outside simulations
 	changed bool
 	synced  bool
-	plain   bool
 	state   State
 	rng     *rand.Rand
 	epoch   swim.ClockBase
@@ -43,6 +42,7 @@ type Env struct {
 	addr        netip.AddrPort
 	tags        map[string]string
 	transitions uint64
+	plainAcks   uint64
 	Stats       Counters
 }
 
@@ -118,10 +118,15 @@ func (e *Env) MarkSynced() { e.synced = true }
 
 // HasPlainMembers reports whether the cluster may have members without digests: HashiCorp Serf, or
 // earlier releases.
-func (e *Env) HasPlainMembers() bool { return e.plain }
+func (e *Env) HasPlainMembers() bool { return e.plainAcks > 0 }
 
-// SetPlainMembers sets the result of HasPlainMembers.
-func (e *Env) SetPlainMembers(on bool) { e.plain = on }
+// PlainAcks returns the number of acks for which the cluster still counts as having members that
+// cannot repair what they have missed: those without digests, and those whose streams fail. Digests
+// spread it, because in a large cluster each member probes such a one only rarely.
+func (e *Env) PlainAcks() uint64 { return e.plainAcks }
+
+// SetPlainAcks sets the result of PlainAcks.
+func (e *Env) SetPlainAcks(n uint64) { e.plainAcks = n }
 
 // Changed reports whether this input did more than send packets and finish probes.
 func (e *Env) Changed() bool { return e.changed }

@@ -31,7 +31,7 @@ func (rp *Repairer) AppendDigest(dst, request []byte) []byte {
 	_, failed := rp.table.Sums()
 	d := wire.Digest{
 		Members: rp.MemberSum(), Failed: failed, Events: rp.events.Sum(from, to), From: from, To: to,
-		Intent: rp.members.intent, Plain: rp.members.plain,
+		Intent: rp.members.intent, Plain: rp.env.PlainAcks(),
 	}
 	if rp.env.Synced() {
 		d.Clocks = rp.Clocks()
