@@ -28,6 +28,11 @@ type Trial struct {
 	Encrypted, Shared bool
 	// Startups has the settings of each host.
 	Startups []sim.Startup
+	// Snapshots and Seeds state whether all hosts write snapshots, and have seeds to rejoin. If you
+	// change one of them, it replaces that setting in Startups for every host. They also apply to
+	// hosts that Startups lacks. If only some hosts have a setting, its field is false already: set
+	// Startups to nil to remove the setting from these hosts.
+	Snapshots, Seeds bool
 	// Chaos is the period in which Faults occur.
 	Chaos  time.Duration
 	Faults []sim.Fault
@@ -37,6 +42,7 @@ type Trial struct {
 	// Direct passes messages between hosts without encoding them. It does not influence the result.
 	Direct bool
 
+	drawn    sim.Startup         // Snapshots and Seeds, as DrawTrial has set them
 	tolerant bool                // members have a tolerated pause
 	checkup  bool                // the trial stands for the checkup with the number Seed
 	only     []int               // the argument of Select, if it was called
@@ -104,6 +110,9 @@ func DrawTrial(seed uint64, hosts int) Trial {
 	drawBlocks(seed, t.Faults)
 	t.Faults = append(t.Faults, drawForced(seed, t.Hosts, t.Faults, t.Chaos)...)
 	t.Startups = drawStartups(seed, t.Hosts, t.Hosts < HostsMin && slices.ContainsFunc(t.Faults, needsSeeds))
+	t.Snapshots = !slices.ContainsFunc(t.Startups, func(s sim.Startup) bool { return !s.Snapshot })
+	t.Seeds = !slices.ContainsFunc(t.Startups, func(s sim.Startup) bool { return !s.RetryJoin })
+	t.drawn = sim.Startup{Snapshot: t.Snapshots, RetryJoin: t.Seeds}
 	t.Aftermath = drawAftermath(seed, t.Startups)
 	t.tolerant = rand.New(rand.NewPCG(seed, randomStream("tolerant"))).IntN(5) == 0
 	t.Skew = max(0, drawTime(rng, -time.Hour, time.Hour)) // zero in half of the trials
@@ -123,6 +132,21 @@ func needsSeeds(f sim.Fault) bool {
 	return f.Kind == sim.FaultKill || f.Kind == sim.FaultForce || f.Kind == sim.FaultPrune || f.Kind == sim.FaultLeave
 }
 
+// startups returns the settings with which each host runs.
+func (t *Trial) startups() []sim.Startup {
+	list := make([]sim.Startup, max(0, t.Hosts))
+	listed := copy(list, t.Startups)
+	for i := range list {
+		if i >= listed || t.Snapshots != t.drawn.Snapshot {
+			list[i].Snapshot = t.Snapshots
+		}
+		if i >= listed || t.Seeds != t.drawn.RetryJoin {
+			list[i].RetryJoin = t.Seeds
+		}
+	}
+	return list
+}
+
 func (t *Trial) String() string {
 	n, timing := &t.Network, t.Profile
 	if t.tolerant {
@@ -130,7 +154,7 @@ func (t *Trial) String() string {
 	}
 	return fmt.Sprintf("seed %d: %d hosts, %s, %s, loss %.3f, duplicate %.3f, reorder %.3f by %v, %sstreams refused %.3f, clocks within %v, encrypted %v, shared %v, "+
 		"%s, %d faults in %v", t.Seed, t.Hosts, timing, latencyText(n), n.Loss, n.Duplicate, n.Reorder, n.ReorderMax, limitText(n), n.Refuse,
-		t.Skew, t.Encrypted, t.Shared, startupText(t.Startups), len(t.Faults), t.Chaos)
+		t.Skew, t.Encrypted, t.Shared, startupText(t.startups()), len(t.Faults), t.Chaos)
 }
 
 func latencyText(n *sim.Network) string {
@@ -258,11 +282,12 @@ func (t *Trial) options() sim.Options {
 		c.Swim.ToleratedPause = time.Duration(c.Swim.SuspicionMult) * c.Swim.ProbeInterval
 	}
 	o := sim.Options{Seed: t.Seed, Hosts: t.Hosts, Network: t.Network, Cluster: &c, Direct: t.Direct, Shared: t.Shared, Skew: t.Skew}
-	o.StartupOf = func(host int) sim.Startup { return t.Startups[host] }
+	startups := t.startups()
+	o.StartupOf = func(host int) sim.Startup { return startups[host] }
 	if t.Encrypted {
 		o.Key = harness.Key
 	}
-	if slices.ContainsFunc(t.Startups, func(s sim.Startup) bool { return s.RetryJoin }) {
+	if slices.ContainsFunc(startups, func(s sim.Startup) bool { return s.RetryJoin }) {
 		for i := range min(seedHosts, t.Hosts) {
 			o.Seeds = append(o.Seeds, i)
 		}
