@@ -25,11 +25,17 @@ var updateAPI = flag.Bool("update", false, "add new names of packages for progra
 
 const apiFile = "testdata/api.txt"
 
-// TestImportingProgramsStillCompile compares the exported names of all packages outside sim, cmd
-// and internal with a recorded list. Each line is one name with its type, or one field or method. A
-// line must not disappear. A renamed type may keep its old name as an alias. In packages for
-// programs, new names must be added to the list, since they have to stay from then on. New names
-// of internal parts are not recorded, so that they can change.
+// internalPart is in the comment of each package that programs should not import.
+const internalPart = "This package is an internal part"
+
+// testTools matches the packages that only test this project. Their API may change.
+var testTools = regexp.MustCompile(`^serf/sim/(real|testutil|mutants|transcript|proof)(/|$)`)
+
+// TestImportingProgramsStillCompile compares the exported names of all packages outside cmd,
+// internal and testTools with a recorded list. Each line is one name with its type, or one field or
+// method. A line must not disappear. A renamed type may keep its old name as an alias. In packages
+// for programs, new names must be added to the list, since they have to stay from then on. New
+// names of internal parts are not recorded, so that they can change.
 func TestImportingProgramsStillCompile(t *testing.T) {
 	text, err := os.ReadFile(apiFile)
 	if err != nil && !*updateAPI {
@@ -88,17 +94,17 @@ func packageOf(line string) string {
 }
 
 // internalParts returns the packages that programs should not import, according to their comments.
-// Each package comment must state whether programs should import the package.
+// Outside the simulator, each package comment must state whether programs should import the package.
 func internalParts(t *testing.T, lines []string) map[string]bool {
 	t.Helper()
 	internal := make(map[string]bool)
 	for _, line := range lines {
 		folder := packageOf(line)
-		if _, known := internal[folder]; known {
+		if _, known := internal[folder]; known || folder == "sim" || strings.HasPrefix(folder, "sim/") {
 			continue
 		}
 		comment := packageComment(t, folder)
-		internal[folder] = strings.Contains(comment, "This package is an internal part")
+		internal[folder] = strings.Contains(comment, internalPart)
 		if !internal[folder] && !strings.Contains(comment, "Programs that embed a member") {
 			t.Errorf("the comment of package %s does not state whether programs should import it", folder)
 		}
@@ -108,19 +114,26 @@ func internalParts(t *testing.T, lines []string) map[string]bool {
 
 func packageComment(t *testing.T, folder string) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join("..", folder, "*.go"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	comment := ""
-	for _, path := range files {
-		f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.PackageClauseOnly|parser.ParseComments)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, f := range sourceFiles(t, folder) {
 		comment += f.Doc.Text()
 	}
 	return strings.ReplaceAll(comment, "\n", " ")
+}
+
+// sourceFiles parses the Go files of a folder, without its tests.
+func sourceFiles(t *testing.T, folder string) (files []*ast.File) {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join("..", folder, "*.go"))
+	must(t, err)
+	for _, path := range paths {
+		if !strings.HasSuffix(path, "_test.go") {
+			f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments)
+			must(t, err)
+			files = append(files, f)
+		}
+	}
+	return files
 }
 
 // api is the exported API of some packages.
@@ -177,16 +190,10 @@ func beforeVariadic(line string) (string, bool) {
 // exportedNames returns the API of the module in dir. It reads what the compiler has exported.
 func exportedNames(t *testing.T, dir string) api {
 	t.Helper()
-	var patterns []string
-	for _, top := range publicFolders(t, dir) {
-		patterns = append(patterns, "./"+top+"/...")
-	}
-	paths, load := compiled(t, dir, patterns)
+	paths := publicPackages(t, dir)
+	load := compiled(t, dir, paths)
 	var public []*types.Package
 	for _, path := range paths {
-		if !strings.HasPrefix(path, "serf/") || strings.Contains(path, "internal") {
-			continue
-		}
 		p, err := load.Import(path)
 		if err != nil {
 			t.Fatalf("%s: %v", path, err)
@@ -196,8 +203,8 @@ func exportedNames(t *testing.T, dir string) api {
 	return newAPI(public...)
 }
 
-// compiled returns the packages that match the patterns or that they import, and their importer.
-func compiled(t *testing.T, dir string, patterns []string) (paths []string, load types.Importer) {
+// compiled returns an importer for the packages that match the patterns or that they import.
+func compiled(t *testing.T, dir string, patterns []string) types.Importer {
 	t.Helper()
 	list := exec.Command("go", "list", "-export", "-deps", "-tags", "codec.notfastpath,invariants", "-f", "{{.ImportPath}} {{.Export}}")
 	list.Args = append(list.Args, patterns...)
@@ -211,9 +218,9 @@ func compiled(t *testing.T, dir string, patterns []string) (paths []string, load
 	files := make(map[string]string)
 	for line := range strings.Lines(string(out)) {
 		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		files[path], paths = file, append(paths, path)
+		files[path] = file
 	}
-	return paths, importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
+	return importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
 }
 
 // newAPI returns the API of public packages. A type of an internal package counts as declared by
@@ -233,18 +240,19 @@ func newAPI(public ...*types.Package) api {
 	return a
 }
 
-// publicFolders returns the folders of dir whose packages other programs can import.
-func publicFolders(t *testing.T, dir string) (folders []string) {
-	entries, err := os.ReadDir(dir)
+// publicPackages returns the sorted paths of the packages in dir that other programs can import,
+// without testTools.
+func publicPackages(t *testing.T, dir string) []string {
+	t.Helper()
+	list := exec.Command("go", "list", "-f", `{{if ne .Name "main"}}{{.ImportPath}}{{end}}`, "./...")
+	list.Dir = dir
+	out, err := list.Output()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("go list: %v", err)
 	}
-	for _, e := range entries {
-		if sources, _ := filepath.Glob(filepath.Join(dir, e.Name(), "*.go")); len(sources) > 0 && e.Name() != "sim" {
-			folders = append(folders, e.Name())
-		}
-	}
-	return folders
+	return slices.DeleteFunc(strings.Fields(string(out)), func(path string) bool {
+		return strings.HasPrefix(path, "serf/cmd/") || strings.Contains(path, "/internal/") || testTools.MatchString(path)
+	})
 }
 
 // qualifier names packages of this module by their folder, and others by their import path.
@@ -367,6 +375,66 @@ func tupleWithoutNames(vars *types.Tuple) *types.Tuple {
 		list = append(list, types.NewParam(token.NoPos, nil, "", withoutNames(v.Type())))
 	}
 	return types.NewTuple(list...)
+}
+
+// go doc does not follow an alias, so the comment of a type that is declared in an internal package
+// must name its fields and methods.
+func TestAliasesOfInternalTypesAreDocumented(t *testing.T) {
+	paths := publicPackages(t, "..")
+	load := compiled(t, "..", paths)
+	for _, path := range paths {
+		p, err := load.Import(path)
+		must(t, err)
+		if strings.Contains(packageComment(t, qualifier(p)), internalPart) {
+			continue
+		}
+		for name, comment := range aliasComments(t, qualifier(p)) {
+			target := types.Unalias(p.Scope().Lookup(name).Type())
+			if !isInternal(target) {
+				continue
+			}
+			for _, part := range declaredParts(target.(*types.Named)) {
+				if !regexp.MustCompile(`\b` + part + `\b`).MatchString(comment) {
+					t.Errorf("the comment of %s.%s does not name %s", path, name, part)
+				}
+			}
+		}
+	}
+}
+
+// aliasComments returns the comments of the exported aliases in a folder, by name.
+func aliasComments(t *testing.T, folder string) map[string]string {
+	comments := make(map[string]string)
+	for _, f := range sourceFiles(t, folder) {
+		var group *ast.GenDecl
+		for n := range ast.Preorder(f) {
+			switch n := n.(type) {
+			case *ast.GenDecl:
+				group = n
+			case *ast.TypeSpec:
+				if n.Assign.IsValid() && n.Name.IsExported() {
+					comments[n.Name.Name] = group.Doc.Text() + n.Doc.Text()
+				}
+			}
+		}
+	}
+	return comments
+}
+
+// declaredParts returns the names of the exported fields and methods of a type, except for methods
+// that only format or parse it.
+func declaredParts(named *types.Named) (names []string) {
+	if s, ok := named.Underlying().(*types.Struct); ok {
+		for f := range s.Fields() {
+			names = append(names, f.Name())
+		}
+	}
+	for m := range named.Methods() {
+		names = append(names, m.Name())
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		return !token.IsExported(name) || name == "String" || strings.HasSuffix(name, "arshalJSON")
+	})
 }
 
 func TestAPIChangesAreFound(t *testing.T) {

@@ -8,7 +8,11 @@ import (
 // Setting is the Name of a protocol parameter and its Value.
 type Setting = setting.Setting
 
-// Settings replace the protocol parameters of a profile. The last one of each name counts.
+// Settings replace the protocol parameters of a profile. The last one of each name counts. They
+// have these methods:
+//
+//	String() string                              // in the format of ParseSettings
+//	Tuned(c membership.Config) membership.Config // c with the settings
 type Settings = setting.Settings
 
 // ParseSettings parses a list such as "probe_interval=2s,suspicion_mult=5". It checks each value

@@ -9,20 +9,51 @@ import (
 )
 
 // Sweep runs a scenario with every combination of some parameter values and random seeds, or a
-// study in parts. For its fields and methods, see
-// "go doc -all serf/sim/experiment/internal/sweep".
+// study in parts. ParseSweep creates one. It has these fields and methods:
+//
+//	Scenario, Study string // one of them is set
+//	Seeds           string // in the format of ParseSeeds; one seed for a study
+//	Runs            int    // as in Setup, for a study
+//	Full            bool   // as in Setup, for a study
+//	Charts          bool   // stores the charts over time, about 50 kB for each point
+//
+//	Points() int
+//	Done(r io.Reader, shard Shard) (points int, size int64, err error) // of earlier results
+//
+// These fields list the values of a parameter as strings: Nodes, Profile, Loss, Latency, For,
+// LatencyTail, Duplicate, Reorder, Refuse, PacketLimit, Skew, Zones, ZoneLatency, Faults, Set,
+// Formed, NameBytes, TagBytes, EventRate, EventBytes, Bandwidth and HashiCorp.
 type Sweep = sweep.Sweep
 
-type (
-	// Shard is one of several equal parts of a sweep.
-	Shard = sweep.Shard
-	// SweepRun runs the points of a shard.
-	SweepRun = sweep.Runner
-	// SweepResult is the result of one point.
-	SweepResult = sweep.Result
-	// SweepFile contains the results of a shard for MergeSweep.
-	SweepFile = sweep.File
-)
+// Shard is one of several equal parts of a sweep. Index is its number, from 1 to Of. The zero value
+// is the whole sweep.
+type Shard = sweep.Shard
+
+// SweepRun runs the points of a shard. It has these fields and methods:
+//
+//	Sweep   *Sweep
+//	Shard   Shard
+//	Skip    int                // the number of points that are already done
+//	Workers int                // the number of concurrent points
+//	Done    func(done, of int) // called after each point; may be nil
+//
+//	Points() int
+//	Run(ctx context.Context, w io.Writer) (done int, err error)
+type SweepRun = sweep.Runner
+
+// SweepResult is the result of one point. It has these fields:
+//
+//	Point int
+//	Seed  uint64
+//	Found *Report
+//	Error string          // set if there is no report
+//	What  string          // names the run of a study
+//	Run   json.RawMessage // the result of that run
+type SweepResult = sweep.Result
+
+// SweepFile contains the results of a shard for MergeSweep. Name is the name of the file, and R is
+// an io.Reader for its content.
+type SweepFile = sweep.File
 
 // ParseSweep parses a sweep file. Missing parameters have the defaults of the scenario.
 func ParseSweep(r io.Reader) (*Sweep, error) { return sweep.Parse(r, sweepScenarios) }
