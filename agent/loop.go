@@ -90,6 +90,7 @@ func newLoop(a *Agent, c *membership.Cluster, self logtext.Self) *loop {
 		started:  make(map[membership.Token]chan<- result),
 		queries:  make(map[membership.Token]*Query),
 	}
+	l.startedAt = time.Now()
 	return l
 }
 

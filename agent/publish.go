@@ -44,10 +44,10 @@ var errPublishAfterLeave = fmt.Errorf("cannot publish after Leave: %w", ErrClose
 // A member that joins also gets the updates of the last 5 s. So does one that restarts, but only
 // with the next update if it has neither left nor failed.
 //
-// Members also miss updates while they are failed, or if UDP between the two is blocked. As soon as
-// the sender reaches such a member again, [Config.OnMissed] is called there, and the two exchange
-// their [State]. Both log the name of the other. If the sender stops first, only the regular
-// exchange of the State repairs the loss.
+// Members also miss updates while they are failed, while UDP between the two is blocked, and while
+// they run but the sender does not know them yet. As soon as the sender reaches such a member,
+// [Config.OnMissed] is called there, that member logs it, and the two exchange their [State]. If
+// the sender stops first, only the regular exchange of the State repairs the loss.
 //
 // HashiCorp Serf and releases without this method get no updates: see [Agent.Broadcast].
 func (a *Agent) Publish(ctx context.Context, key string, payload []byte) error {
@@ -140,6 +140,7 @@ func (a *Agent) SendDatagram(ctx context.Context, member string, payload []byte)
 type datagrams struct {
 	publisher *app.Publisher // nil before the first update
 	receiver  updates.Receiver
+	startedAt time.Time // updates since then count as missed
 	acks      []pendingAck
 	repairs   app.Repairs
 	leave     *pendingLeave // nil unless Leave waits for updates
@@ -248,7 +249,9 @@ func (l *loop) onBatch(m *membership.ApplicationMessage) error {
 		}
 	}
 	l.receiver.Prune(len(l.cluster.View().Members), l.cluster.Knows)
-	ack, err := l.receiver.Receive(m.From, m.Payload, deliver)
+	// Only the wall clock advances while the host is suspended.
+	uptime := max(l.last.Sub(l.startedAt), l.last.Round(0).Sub(l.startedAt))
+	ack, err := l.receiver.Receive(uptime, m.From, m.Payload, deliver)
 	if ack != nil {
 		l.acks = append(l.acks, pendingAck{m.From, ack})
 	}

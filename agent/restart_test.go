@@ -358,6 +358,74 @@ func TestReceiverLearnsOfMissedUpdates(t *testing.T) {
 	}
 }
 
+// The sender takes the receiver for a new member, or the receiver the sender.
+func TestUpdatesBeforeTheFirstContactAreMissed(t *testing.T) {
+	restartInPartition := func(w programs) {
+		w.Isolate(2)
+		w.Pass(time.Minute)
+		w.Crash(0)
+		w.Agents[0] = startUnjoined(w.t, w.World, 0, func(c *agent.Config) { c.SnapshotPath = "" })
+		_, err := w.Agents[0].Join(w.t.Context(), []string{w.Addr(1)}, false)
+		testutil.Require(w.t, err)
+	}
+	for name, apart := range map[string]func(w programs){
+		"the sender restarts in a partition": func(w programs) {
+			restartInPartition(w)
+			w.publish(0, 20, time.Second)
+		},
+		"both restart, the receiver after the first update": func(w programs) {
+			restartInPartition(w)
+			w.Crash(2)
+			w.publish(0, 10, time.Second)
+			w.restart(2)
+			w.publish(10, 20, time.Second)
+		},
+		"the sender has pruned the receiver": func(w programs) {
+			w.Isolate(2)
+			w.Pass(time.Minute)
+			testutil.Require(w.t, w.Agents[0].ForceLeave(w.t.Context(), "n2", true))
+			w.publish(0, 20, time.Second)
+		},
+		"the receiver restarts while packets are lost": func(w programs) {
+			w.publish(0, 1, time.Second)
+			w.Lose(1) // streams keep the members alive
+			w.Crash(2)
+			w.restart(2)
+			w.publish(1, 20, 0)
+			w.Pass(21 * time.Second)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPrograms(t, 3, noRegularExchange, func(t *testing.T, w programs) {
+				apart(w)
+				w.Pass(10 * time.Second)
+				w.Isolate()
+				w.Lose(0)
+				w.Pass(2 * time.Minute) // no further update reveals the gap
+				w.wantCalls(2, "missed n0")
+				w.publish(20, 21, time.Second)
+				w.wantCalls(2, "missed n0", "20")
+				if _, words, _ := w.of[2].got(); words != 21 {
+					t.Errorf("the state has %d words, want 21", words)
+				}
+			})
+		})
+	}
+}
+
+func TestUpdatesBeforeTheStartAreNotMissed(t *testing.T) {
+	withPrograms(t, 2, nil, func(t *testing.T, w programs) {
+		testutil.Require(t, w.Agents[1].Leave(t.Context()))
+		w.Crash(1)
+		w.publish(0, 3, time.Second)
+		_, err := w.restart(1).Join(t.Context(), []string{w.Addr(0)}, false)
+		testutil.Require(t, err)
+		w.Pass(time.Minute)
+		w.publish(3, 4, time.Second)
+		w.wantCalls(1, "3")
+	})
+}
+
 func TestLastUpdateIsNotMissedSilently(t *testing.T) {
 	for before := range 2 {
 		withPrograms(t, 2, noRegularExchange, func(t *testing.T, w programs) {

@@ -33,11 +33,21 @@ type batch struct {
 	from, to uint64
 	sentAt   time.Duration
 	last     bool // of its flight, which requests an ack
+	// lostAge is the age of the latest update before floor that the receiver did not get, or never.
+	// Only greetings have it.
+	lostAge time.Duration
 }
+
+// lostAgeOffset is added to the lostAge of a greeting, which is sent in place of last. Earlier
+// releases send only 0 and 1 there, and take all other values for 1.
+const lostAgeOffset = 2
 
 func (b *batch) append(dst []byte) []byte {
 	var last uint64
-	if b.last {
+	switch {
+	case b.last && b.from == b.to:
+		last = lostAgeOffset + uint64(b.lostAge)
+	case b.last:
 		last = 1
 	}
 	return appendVarints(append(dst, KindBatch), b.session, b.floor, b.from, b.to, uint64(b.sentAt), last)
@@ -56,6 +66,10 @@ func decodeBatch(packet []byte) (b batch, updates []update, err error) {
 		return b, nil, ErrMalformed
 	}
 	b.sentAt, b.last = time.Duration(sentAt), last != 0
+	b.lostAge = b.sentAt // no update is older than its Sender
+	if last >= lostAgeOffset {
+		b.lostAge = time.Duration(min(last-lostAgeOffset, uint64(never)))
+	}
 	for len(rest) > 0 {
 		var offset, length uint64
 		if rest, ok = cutVarints(rest, &offset, &length); !ok || offset >= b.to-b.from || length > uint64(len(rest)) {

@@ -45,6 +45,11 @@ type peer struct {
 	role   role
 	next   uint64 // number of the first update that it lacks
 
+	// A new member does not get older updates. It has missed them if it was already running, for
+	// example on the other side of a partition. Only the member knows that.
+	skippedAt time.Duration // when the latest of these updates was added, or never
+	unaware   bool          // it has not acked a greeting with their age
+
 	waitingSince time.Duration // since then it lacks updates and has accepted none; or never
 	behind       bool          // it was StallTimeout behind another receiver, and has not caught up
 	greetUntil   time.Duration // after a failure, it is greeted even if the queue is empty
@@ -62,6 +67,9 @@ type flight struct {
 	from, to         uint64
 	sentAt, deadline time.Duration
 }
+
+// isOwed reports whether the peer must get updates before released, or learn that it never will.
+func (p *peer) isOwed(released uint64) bool { return p.next < released || p.unaware }
 
 // isStalled reports whether the peer has accepted no update for so long that it is useless to
 // wait for it.
@@ -95,6 +103,9 @@ func (p *peer) onAck(now time.Duration, a *ack) {
 	}
 	if p.role != roleReceiver || a.next > p.flight.from {
 		p.waitingSince = never
+	}
+	if p.unaware && a.status != statusBusy {
+		p.unaware, p.waitingSince = false, never
 	}
 	p.next, p.unanswered = max(p.next, a.next), 0
 	switch a.status {

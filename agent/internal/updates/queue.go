@@ -14,6 +14,7 @@ type queue struct {
 	byKey   map[string]uint64 // number of the latest entry with the key
 	len     int               // number of entries that are not replaced
 	floor   uint64            // earlier entries were removed
+	floorAt time.Duration     // when the latest of them was added
 	acked   uint64            // at least one receiver has acked all earlier entries
 	next    uint64            // number of the next entry
 }
@@ -54,7 +55,7 @@ func (q *queue) add(now time.Duration, key string, payload []byte) {
 // removeFirst removes the oldest update.
 func (q *queue) removeFirst() {
 	delete(q.byKey, q.entries[0].key)
-	q.floor = q.entries[0].number + 1
+	q.floor, q.floorAt = q.entries[0].number+1, q.entries[0].at
 	q.entries[0] = entry{replaced: true}
 	q.len--
 	q.compact()
@@ -103,6 +104,20 @@ func (q *queue) firstSince(at time.Duration) uint64 {
 		return q.next
 	}
 	return q.entries[i].number
+}
+
+// latestBefore returns when the latest update before number was added, or never if there is none.
+// Replaced updates do not count. number must be at least q.floor.
+func (q *queue) latestBefore(number uint64) time.Duration {
+	for _, e := range slices.Backward(q.entries[:q.index(number)]) {
+		if !e.replaced {
+			return e.at
+		}
+	}
+	if q.floor == 0 {
+		return never
+	}
+	return q.floorAt
 }
 
 // encode appends the updates that start at from and fit into room bytes. It returns the number of

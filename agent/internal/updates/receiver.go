@@ -1,6 +1,9 @@
 package updates
 
-import "maps"
+import (
+	"maps"
+	"time"
+)
 
 // Receiver passes on the updates of other members, each once and in the order of its sender. The
 // zero value is ready to use.
@@ -21,8 +24,9 @@ type stream struct {
 type Deliver func(missed bool, payloads [][]byte) bool
 
 // Receive processes a datagram of KindBatch from the named member, and returns the ack for it, if
-// any. deliver is nil if there is no application.
-func (r *Receiver) Receive(from string, packet []byte, deliver Deliver) ([]byte, error) {
+// any. uptime is the time since the local member has started. deliver is nil if there is no
+// application.
+func (r *Receiver) Receive(uptime time.Duration, from string, packet []byte, deliver Deliver) ([]byte, error) {
 	b, updates, err := decodeBatch(packet)
 	if err != nil {
 		return nil, err
@@ -30,7 +34,7 @@ func (r *Receiver) Receive(from string, packet []byte, deliver Deliver) ([]byte,
 	reply := ack{session: b.session, sentAt: b.sentAt, status: statusAbsent}
 	if deliver != nil {
 		reply.status = statusNew
-		if s := r.stream(from, &b); s != nil {
+		if s := r.stream(uptime, from, &b); s != nil {
 			s.receive(&b, updates, deliver)
 			if reply.next, reply.status = s.next, statusReady; s.busy {
 				reply.status, s.busy = statusBusy, !b.last
@@ -45,7 +49,7 @@ func (r *Receiver) Receive(from string, packet []byte, deliver Deliver) ([]byte,
 
 // stream returns the stream to which b belongs, or nil if there is none. Only a greeting starts
 // one, unless it is a late packet of the sender's previous run.
-func (r *Receiver) stream(from string, b *batch) *stream {
+func (r *Receiver) stream(uptime time.Duration, from string, b *batch) *stream {
 	s := r.streams[from]
 	switch {
 	case s != nil && b.session == s.session:
@@ -54,6 +58,9 @@ func (r *Receiver) stream(from string, b *batch) *stream {
 		return nil
 	}
 	next := &stream{session: b.session, next: b.floor}
+	if b.floor > 0 && b.lostAge <= uptime {
+		next.next-- // the local member was running when that update was sent, and has missed it
+	}
 	if s != nil {
 		next.former = s.session
 	}

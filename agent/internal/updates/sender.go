@@ -76,14 +76,17 @@ func (s *Sender) SetMembers(now time.Duration, members []*eventbus.Member) {
 	for _, m := range members {
 		p := cmp.Or(former[m.Name], failed[m.Name])
 		if p == nil {
-			p = &peer{next: s.queue.firstSince(now - Linger), waitingSince: never, window: windowStart}
+			p = s.newPeer(now)
 		}
 		if m.Status == eventbus.StatusFailed {
 			s.failed[m.Name] = p
 			continue
 		}
-		if failed[m.Name] != nil {
-			*p = peer{next: p.next, waitingSince: never, window: windowStart, greetUntil: now + retention}
+		if failed[m.Name] != nil || former[m.Name] == nil && p.unaware {
+			*p = peer{
+				next: p.next, skippedAt: p.skippedAt, unaware: p.unaware,
+				waitingSince: never, window: windowStart, greetUntil: now + retention,
+			}
 			s.wake(now)
 		}
 		if former[m.Name] == nil {
@@ -99,6 +102,13 @@ func (s *Sender) SetMembers(now time.Duration, members []*eventbus.Member) {
 	}
 	isGone := func(p *peer) bool { return s.byName[p.member.Name] != p }
 	s.ready, s.flying = slices.DeleteFunc(s.ready, isGone), slices.DeleteFunc(s.flying, isGone)
+}
+
+// newPeer returns the state of a new member, which gets the updates of the last Linger.
+func (s *Sender) newPeer(now time.Duration) *peer {
+	next := s.queue.firstSince(now - Linger)
+	skippedAt := s.queue.latestBefore(next)
+	return &peer{next: next, skippedAt: skippedAt, unaware: skippedAt != never, waitingSince: never, window: windowStart}
 }
 
 // ReachesAll reports whether all members are known to support updates. If not, it asks the others.
@@ -232,7 +242,7 @@ func (s *Sender) endFlight(p *peer) {
 // lacks reports whether updates are due for p, or whether it must learn that it has missed some.
 func (s *Sender) lacks(now time.Duration, p *peer) bool {
 	if p.role == roleReceiver || now < p.greetUntil {
-		return p.next < s.released
+		return p.isOwed(s.released)
 	}
 	return max(p.next, s.queue.floor) < s.released
 }
@@ -300,7 +310,7 @@ func (s *Sender) tick(now time.Duration, send func(string, []byte)) {
 	switch s.tickAt = never; {
 	case s.queue.len > 0 || busy:
 		s.tickAt = now + Interval
-	case slices.ContainsFunc(s.peers, func(p *peer) bool { return p.role == roleUnknown && p.next < s.released }):
+	case slices.ContainsFunc(s.peers, func(p *peer) bool { return p.role == roleUnknown && p.isOwed(s.released) }):
 		// It must learn of its loss even if no update follows. The greetings become rare, because
 		// HashiCorp Serf never acks.
 		s.tickAt, s.greet = now+max(greetingDelayMax, (now-s.addedAt)/8), true
@@ -344,16 +354,29 @@ func (s *Sender) sendGreetings(now time.Duration, send func(string, []byte)) {
 		}
 		p.onGreeting(now)
 		sent++
-		b := batch{session: s.session, floor: p.next, from: p.next, to: p.next, sentAt: now, last: true}
+		b := s.emptyBatch(now, p, p.next)
+		b.last = true
 		s.packet = b.append(s.packet[:0])
 		send(p.member.Name, s.packet)
 	}
 	s.greet = false
 }
 
+// emptyBatch returns a batch for p that has no updates yet, and gives up those before floor.
+func (s *Sender) emptyBatch(now time.Duration, p *peer, floor uint64) batch {
+	b := batch{session: s.session, floor: floor, from: floor, to: floor, sentAt: now, lostAge: never}
+	switch {
+	case floor > p.next:
+		b.lostAge = now - s.queue.floorAt
+	case p.skippedAt != never:
+		b.lostAge = now - p.skippedAt
+	}
+	return b
+}
+
 func (s *Sender) sendFlight(now time.Duration, p *peer, send func(string, []byte)) {
 	floor := max(p.next, s.queue.floor)
-	b, packets := batch{session: s.session, floor: floor, to: floor, sentAt: now}, 0
+	b, packets := s.emptyBatch(now, p, floor), 0
 	for !b.last {
 		packets++
 		b.from = b.to

@@ -61,7 +61,7 @@ func (l *link) arrive(packet []byte) {
 	var err error
 	if packet[0] == KindAck {
 		err = l.sender.HandleAck(l.now, "0", packet)
-	} else if ack, err = l.receiver.Receive("sender", packet, l.deliver); ack != nil {
+	} else if ack, err = l.receiver.Receive(l.now, "sender", packet, l.deliver); ack != nil {
 		l.packets = append(l.packets, ack)
 	}
 	if err != nil {
@@ -144,7 +144,7 @@ func TestBurstsToManyMembersAreLimited(t *testing.T) {
 			if receivers[member] == nil {
 				receivers[member] = new(Receiver)
 			}
-			acks[member], _ = receivers[member].Receive("sender", packet, func(bool, [][]byte) bool { delivered++; return true })
+			acks[member], _ = receivers[member].Receive(0, "sender", packet, func(bool, [][]byte) bool { delivered++; return true })
 		})
 		if len(acks) > greetingsMax+inFlightMax {
 			t.Fatalf("%d packets in one burst", len(acks))
@@ -165,7 +165,7 @@ func TestLatePacketOfAPreviousRunIsIgnored(t *testing.T) {
 		greeting := (&batch{session: session}).append(nil)
 		update := append((&batch{session: session, to: 1}).append(nil), 0, 1, byte('0'+session))
 		for _, packet := range [][]byte{greeting, update} {
-			_, err := r.Receive("sender", packet, func(_ bool, p [][]byte) bool { got += string(p[0]); return true })
+			_, err := r.Receive(0, "sender", packet, func(_ bool, p [][]byte) bool { got += string(p[0]); return true })
 			testutil.Require(t, err)
 		}
 	}
@@ -177,6 +177,58 @@ func TestLatePacketOfAPreviousRunIsIgnored(t *testing.T) {
 	}
 }
 
+func TestNewMemberMissesOnlyUpdatesOfItsUptime(t *testing.T) {
+	const joinAt = time.Minute
+	for name, c := range map[string]struct {
+		addAt  []time.Duration // of updates with the same key
+		uptime time.Duration   // at joinAt
+		busy   int             // number of rejected batches
+		want   bool
+	}{
+		"started before the update":   {addAt: []time.Duration{0}, uptime: time.Hour, want: true},
+		"started between two updates": {addAt: []time.Duration{0, 30 * time.Second}, uptime: 31 * time.Second, want: true},
+		"started after the updates":   {addAt: []time.Duration{0, 30 * time.Second}, uptime: 29 * time.Second},
+		"busy at first":               {addAt: []time.Duration{0}, uptime: time.Hour, busy: 3, want: true},
+		"gets the replacement":        {addAt: []time.Duration{58 * time.Second, 59 * time.Second}, uptime: time.Hour},
+	} {
+		s, r, missed := NewSender(1, packetBytes), new(Receiver), 0
+		deliver := func(gap bool, _ [][]byte) bool {
+			if c.busy--; gap && c.busy < 0 {
+				missed++
+			}
+			return c.busy < 0
+		}
+		for now := time.Duration(0); now < 2*joinAt; now += Interval {
+			if slices.Contains(c.addAt, now) {
+				s.Add(now, "key", nil)
+			}
+			if now == joinAt {
+				s.SetMembers(now, members(1))
+			}
+			var ack []byte
+			s.Flush(now, func(_ string, packet []byte) { ack, _ = r.Receive(c.uptime+now-joinAt, "sender", packet, deliver) })
+			if ack != nil {
+				testutil.Require(t, s.HandleAck(now, "0", ack))
+			}
+		}
+		if _, active := s.NextDeadline(); missed != map[bool]int{true: 1}[c.want] || active {
+			t.Errorf("%s: %d gaps were reported; the sender is still active: %v", name, missed, active)
+		}
+	}
+}
+
+// The greetings of earlier releases have only the age of the sender.
+func TestGreetingOfAnEarlierReleaseShowsAGap(t *testing.T) {
+	greeting := appendVarints([]byte{KindBatch}, 1, 7, 7, 7, uint64(time.Minute), 1)
+	for uptime, want := range map[time.Duration]bool{time.Second: false, time.Hour: true} {
+		missed := false
+		_, err := new(Receiver).Receive(uptime, "sender", greeting, func(gap bool, _ [][]byte) bool { missed = gap; return true })
+		if err != nil || missed != want {
+			t.Errorf("after an uptime of %v: missed is %v; %v", uptime, missed, err)
+		}
+	}
+}
+
 func FuzzDatagrams(f *testing.F) {
 	f.Add(append((&batch{session: 1, to: 2, last: true}).append(nil), 0, 1, 'x')[1:])
 	f.Add((&ack{session: 1, next: 1}).append(nil)[1:])
@@ -185,7 +237,7 @@ func FuzzDatagrams(f *testing.F) {
 		testutil.CheckMemory(t, len(packet), func() {
 			var r Receiver
 			for _, p := range [][]byte{(&batch{session: 1}).append(nil), packet} {
-				_, _ = r.Receive("0", p, func(bool, [][]byte) bool { return true })
+				_, _ = r.Receive(0, "0", p, func(bool, [][]byte) bool { return true })
 			}
 		})
 		s := NewSender(1, packetBytes)
