@@ -135,7 +135,7 @@ var packages = map[string]struct {
 
 	"agent/agenttest": {plain, "agent transport/memnet"},
 	"agent/auth":      {plain, "agent/file"},
-	"agent/check":     {plain, "agent agent/internal/procgroup agent/journal"},
+	"agent/check":     {plain, "agent agent/internal/diag agent/internal/procgroup agent/internal/runlink agent/journal membership"},
 	"agent/config": {plain, `agent agent/auth agent/check agent/file agent/handler agent/internal/addrlist
 		agent/internal/sshsig agent/journal agent/telemetry agent/typo transport/sockerr
 		eventbus membership transport transport/envelope`},

@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +42,8 @@ type Monitor struct {
 	tags     map[string]string
 	interval time.Duration
 	services map[string]*service
-	drains   []string // the reasons of the calls of Drain that are not released
+	drains   []*drain // those that are not released, oldest first
+	watches  []*watch
 }
 
 var _ agent.TagFilter = (*Monitor)(nil)
@@ -86,8 +86,8 @@ func (m *Monitor) Set(checks []Check, interval time.Duration) {
 	}
 	m.interval = interval
 	m.resume()
-	if len(old) > 0 && m.isRunning() {
-		m.wg.Go(m.announce)
+	if len(old) > 0 {
+		m.announceLater()
 	}
 }
 
@@ -127,8 +127,8 @@ func (m *Monitor) untested() []*service {
 func (m *Monitor) Start(a *agent.Agent) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.agent = a; len(m.services) > 0 && m.isRunning() {
-		m.wg.Go(m.announce) // a result may have arrived since Open
+	if m.agent = a; len(m.services) > 0 {
+		m.announceLater() // a result may have arrived since Open
 	}
 }
 
@@ -144,15 +144,15 @@ func (m *Monitor) Validate(tags map[string]string) error {
 	return nil
 }
 
-// Apply implements [agent.TagFilter]. It renames the tags of services that are down, and pauses or
-// resumes the checks whose tag has changed.
+// Apply implements [agent.TagFilter]. It renames the tags of services that are down, adds those of
+// deploys, and pauses or resumes the checks whose tag has changed.
 func (m *Monitor) Apply(tags map[string]string) map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tags = tags
 	announced := maps.Clone(tags)
 	for name, s := range m.services {
-		if paused := s.follow(tags); paused || s.drain != m.drainOf(s) {
+		if paused := s.follow(tags); paused || s.drain != m.statusOf(s).Drain {
 			m.logStatus(s)
 		}
 		delete(announced, downPrefix+name) // from a time without this check
@@ -160,65 +160,15 @@ func (m *Monitor) Apply(tags map[string]string) map[string]string {
 			continue
 		}
 		delete(announced, upPrefix+name)
-		if s.held || m.drainOf(s) != "" {
+		if s.held != nil || m.statusOf(s).Drain != "" {
 			announced[downPrefix+name] = tags[upPrefix+name]
 		} else if s.prefix != "" {
 			announced[s.prefix+name] = tags[upPrefix+name]
 		}
 	}
+	m.addDeploys(announced)
 	m.resume()
 	return announced
-}
-
-// Drain announces all checked services as down, and returns when the agent has begun to gossip
-// that. reason appears in [Status.Drain]. The checks go on. After release, each service is tested
-// immediately, and is announced as up when an attempt has passed and its check is up.
-//
-// Drains can overlap. They exist only in memory, so a restart ends them. Call Drain after
-// [Monitor.Start]. It returns an error, and nothing stays drained, if the tags cannot be announced.
-func (m *Monitor) Drain(reason string) (release func(), err error) {
-	reason = cmp.Or(reason, noReason)
-	m.mu.Lock()
-	m.drains = append(m.drains, reason)
-	m.mu.Unlock()
-	release = sync.OnceFunc(func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		i := slices.Index(m.drains, reason)
-		m.drains = slices.Delete(m.drains, i, i+1)
-		for _, s := range m.services {
-			s.held = true
-			s.halt() // an attempt in progress may have tested the previous release
-		}
-		m.resume()
-	})
-	if err := m.agent.RefreshTags(m.ctx); err != nil {
-		release()
-		return nil, err
-	}
-	return release, nil
-}
-
-// noReason stands for an empty reason of a drain.
-const noReason = "no reason given"
-
-// drainOf returns the Status.Drain of s. The caller holds mu.
-func (m *Monitor) drainOf(s *service) string {
-	switch reason, isSet := m.tags[drainPrefix+s.check.name]; {
-	case s.port == 0:
-	case isSet:
-		return cmp.Or(reason, noReason)
-	case len(m.drains) > 0:
-		return m.drains[0]
-	}
-	return ""
-}
-
-// statusOf returns the complete status of s. The caller holds mu.
-func (m *Monitor) statusOf(s *service) Status {
-	status := s.status
-	status.Drain = m.drainOf(s)
-	return status
 }
 
 // Statuses returns the state of each check, sorted by name.
@@ -239,9 +189,10 @@ func (m *Monitor) Close() {
 	services := slices.Collect(maps.Values(m.services))
 	m.mu.Unlock()
 	m.wg.Wait()
-	deadline := time.Now().Add(procgroup.EndTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), procgroup.EndTimeout)
+	defer cancel()
 	for _, s := range services { // programs would survive the exit of this process
-		_ = s.within(context.Background(), time.Until(deadline), func(context.Context) error { return nil })
+		_ = s.within(ctx, procgroup.EndTimeout, func(context.Context) error { return nil })
 	}
 }
 
@@ -254,20 +205,21 @@ func (m *Monitor) resume() {
 		if m.isRunning() && s.port != 0 && s.stop == nil {
 			ctx, stop := context.WithCancel(m.ctx)
 			s.stop = stop
-			interval := m.interval
-			m.wg.Go(func() { m.run(ctx, s, interval) })
+			m.wg.Go(func() { m.run(ctx, s) })
 		}
 	}
 }
 
 // run tests s until ctx ends.
-func (m *Monitor) run(ctx context.Context, s *service, interval time.Duration) {
+func (m *Monitor) run(ctx context.Context, s *service) {
 	for delay := time.Duration(0); sleep(ctx, delay); {
 		start := time.Now()
 		if m.test(ctx, s) {
 			m.announce()
 		}
-		delay = interval - time.Since(start)
+		m.mu.Lock()
+		delay = m.intervalOf(s) - time.Since(start)
+		m.mu.Unlock()
 	}
 }
 
@@ -313,6 +265,13 @@ func (m *Monitor) logStatus(s *service) {
 		level = journal.Warn
 	}
 	m.log.Printf(level, "agent", "Check '%s' is %v", status.Name, status)
+}
+
+// announceLater calls announce in another goroutine. The caller holds mu.
+func (m *Monitor) announceLater() {
+	if m.isRunning() {
+		m.wg.Go(m.announce)
+	}
 }
 
 // announce makes the agent call Apply, or wakes Open. Errors other than ErrBusy mean that the

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"serf/agent/internal/procgroup"
 )
 
 // The number of results in a row that change the state of a service.
@@ -31,7 +33,16 @@ type Status struct {
 	// Drain is why the service is announced as down whatever its check finds: the value of the tag
 	// drain_NAME, or the reason given to [Monitor.Drain]. It is empty unless the service is
 	// drained. The check goes on, and the other fields have its results.
+	//
+	// To tell the kinds of drains apart, use Maintenance and Deploy.
 	Drain string
+	// Maintenance is the reason in the tag drain_NAME. It is empty only without that tag, or while
+	// the check is paused.
+	Maintenance string
+	// Deploy is the handler for which "serf run" has drained the service, and DeploySince is when.
+	// They stay set after the script, until the service is back or the run stops waiting for that.
+	Deploy      string
+	DeploySince time.Time
 }
 
 // noResult is the reason of a check whose first attempt has not ended.
@@ -68,9 +79,9 @@ type service struct {
 	// prefix is that of the announced tag. It is empty from the end of a pause to the first result,
 	// so that a service that returns is announced once, and only if it was tested.
 	prefix  string
-	settled bool // there was a result since the check or its port has changed
-	against int  // results in a row that contradict status.Up
-	held    bool // a drain has ended, and the service stays down until an attempt passes
+	settled bool   // there was a result since the check or its port has changed
+	against int    // results in a row that contradict status.Up
+	held    *drain // this drain has ended, and the service stays down until an attempt passes
 
 	// These are what was logged last.
 	drain      string
@@ -135,7 +146,7 @@ func (s *service) record(start time.Time, failure error) (changed bool) {
 		s.status.DownAt = time.Now()
 	}
 	if passed && s.status.Up {
-		s.status.Reason, s.held = "", false
+		s.status.Reason, s.held = "", nil
 	}
 	return changed
 }
@@ -145,20 +156,22 @@ type attemptFunc func(Check, context.Context, netip.AddrPort) error
 
 // within returns the result of attempt, or an error after the timeout. It does not wait for a
 // program that cannot be killed, as under sudo or on a hung file system, and starts no attempt
-// until that has exited.
+// until that has exited. The time that an earlier program has to exit is not part of the timeout.
 func (s *service) within(ctx context.Context, timeout time.Duration, attempt func(context.Context) error) error {
+	select {
+	case s.busy <- struct{}{}:
+	case <-time.After(max(timeout, procgroup.EndTimeout)):
+		return errors.New("an earlier attempt has processes that have not exited")
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	result := make(chan error, 1)
-	select {
-	case s.busy <- struct{}{}:
-		go func() {
-			result <- attempt(ctx)
-			<-s.busy
-		}()
-	case <-ctx.Done():
-		return errors.New("an earlier attempt has processes that have not exited")
-	}
+	go func() {
+		result <- attempt(ctx)
+		<-s.busy
+	}()
 	select {
 	case err := <-result:
 		if deadline, _ := ctx.Deadline(); err == nil || time.Now().Before(deadline) {

@@ -34,7 +34,7 @@ func (s *Server) admit(in *incoming) *reply {
 		return refusal(NoHandler, "%d handlers for query:%s; serf run needs one", m.Handlers, name)
 	case in.WaitHealthy > 0 && len(s.checks()) == 0:
 		return refusal(Unsupported, "no checks for -wait-healthy")
-	case in.Run.Drain > 0 && (len(s.checks()) == 0 || s.drain.Load() == nil):
+	case in.Run.Drain > 0 && (len(s.checks()) == 0 || s.services.Load() == nil):
 		return refusal(Unsupported, "no checks for -drain")
 	case !matchTags(in.Run.Tags, s.agent.View().Local.Tags):
 		return refusal(Denied, "its tags do not match")

@@ -142,8 +142,11 @@ func TestCancelThatDoesNotWorkIsReported(t *testing.T) {
 }
 
 func TestFailingCheckNamesMaintenance(t *testing.T) {
-	for drain, want := range map[string]bool{"disk": true, "": false, drainReasonPrefix + "sh": false} {
+	for drain, want := range map[string]bool{"disk": true, "": false, runlink.DrainReason("sh"): false} {
 		statuses := []check.Status{{Name: "http", Reason: "status 502", Drain: drain}}
+		if want {
+			statuses[0].Maintenance = drain
+		}
 		_, judged := newTrialPeriod(time.Now(), 0, 0).judge(statuses, time.Now())
 		for _, detail := range []string{judged, currentHealth(statuses, time.Now()).Detail} {
 			if strings.Contains(detail, "tag drain_http="+drain) != want {

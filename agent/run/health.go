@@ -2,7 +2,6 @@ package run
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"serf/agent/check"
@@ -92,14 +91,11 @@ func currentHealth(statuses []check.Status, since time.Time) *reply {
 	return state
 }
 
-// drainReasonPrefix begins the reason of each drain that a run has caused.
-const drainReasonPrefix = "serf run "
-
 // describeCheck returns why a check does not pass. Maintenance is a likely cause, so it is named.
 func describeCheck(c check.Status) string {
 	text := fmt.Sprintf("check %s: %s", c.Name, c.Reason)
-	if c.Drain != "" && !strings.HasPrefix(c.Drain, drainReasonPrefix) {
-		text += fmt.Sprintf(" (in maintenance: tag %s%s=%s)", diag.DrainPrefix, c.Name, c.Drain)
+	if c.Maintenance != "" {
+		text += fmt.Sprintf(" (in maintenance: tag %s%s=%s)", diag.DrainPrefix, c.Name, c.Maintenance)
 	}
 	return text
 }

@@ -9,8 +9,10 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"serf/agent/check"
 	"serf/agent/internal/runlink"
 	"serf/agent/journal"
 )
@@ -24,6 +26,8 @@ const (
 	lookInterval = 100 * time.Millisecond
 	// stopTimeout is how long a request to stop scripts waits for their end.
 	stopTimeout = 30 * time.Second
+	// returnTimeout is how long a drained service may take to come back without -wait-healthy.
+	returnTimeout = time.Minute
 )
 
 // start starts the script of a request. It returns nil if the run has started, now or earlier, and
@@ -133,7 +137,16 @@ func (s *Server) logRun(r *record, format string, args ...any) {
 
 // perform takes a run to its outcome. The cause of ctx is why it was stopped.
 func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
-	exit, elapsed, started := s.runScript(ctx, r, q.Run.Drain)
+	exit, elapsed, started, release := s.runScript(ctx, r, q.Run.Drain)
+	switch succeeded := started && exit.Failure == ""; { // before the release, so that a deploy has no gap
+	case succeeded && q.WaitHealthy > 0:
+		defer s.watchChecks(q.WaitHealthy)()
+	case succeeded && q.Run.Drain > 0:
+		go s.awaitReturn(returnTimeout, s.watchChecks(returnTimeout))
+	case q.Run.Drain > 0: // a service that works needs only one attempt
+		go s.awaitReturn(check.DefaultInterval, s.watchChecks(returnTimeout))
+	}
+	release()
 	result := &reply{State: OK, Detail: exit.Failure, Elapsed: elapsed}
 	if exit.Status >= 0 {
 		result.ExitStatus = &exit.Status
@@ -154,20 +167,37 @@ func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 }
 
 // runScript runs the script of r. With a drain time, the services are announced as down from that
-// long before its start to its end.
-func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) (_ runlink.Exit, elapsed time.Duration, started bool) {
+// long before its start until the caller calls release.
+func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) (_ runlink.Exit, elapsed time.Duration, started bool, release func()) {
+	release = func() {}
 	if drain > 0 {
-		release, err := (*s.drain.Load())(drainReasonPrefix + r.name)
+		end, err := (*s.services.Load()).Drain(r.name, "")
 		if err != nil {
-			return runlink.Exit{Failure: "cannot drain: " + err.Error(), Status: -1}, 0, false
+			return runlink.Exit{Failure: "cannot drain: " + err.Error(), Status: -1}, 0, false, release
 		}
-		defer release()
-		if !pause(ctx, drain, s.agent.Done()) || !s.beginScript(ctx, r) {
+		if release = end; !pause(ctx, drain, s.agent.Done()) || !s.beginScript(ctx, r) {
 			why := cmp.Or(context.Cause(ctx), errors.New("the agent has exited"))
-			return runlink.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0, false
+			return runlink.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0, false, release
 		}
 	}
-	return r.slot.Run(ctx), time.Since(r.began), true
+	return r.slot.Run(ctx), time.Since(r.began), true, release
+}
+
+// watchChecks repeats the checks so often that a service can come up within the timeout.
+func (s *Server) watchChecks(timeout time.Duration) (end func()) {
+	if services := s.services.Load(); services != nil {
+		return (*services).Watch("", min(check.DefaultInterval, timeout/4))
+	}
+	return func() {}
+}
+
+// awaitReturn calls end when the drained services are back, or after the timeout.
+func (s *Server) awaitReturn(timeout time.Duration, end func()) {
+	defer end()
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	for slices.ContainsFunc(s.checks(), func(c check.Status) bool { return c.Deploy != "" }) && pause(ctx, lookInterval, s.agent.Done()) {
+	}
 }
 
 // beginScript ends the state draining, after which r cannot be cancelled. It returns false if ctx

@@ -29,7 +29,7 @@ type Server struct {
 	log         *journal.Journal
 	issuer      *issuer
 	signersFile atomic.Pointer[string]
-	drain       atomic.Pointer[func(reason string) (release func(), err error)] // may be nil
+	services    atomic.Pointer[runlink.Services] // may be nil
 
 	mu      sync.Mutex
 	ledger  ledger
@@ -58,10 +58,21 @@ func serve(a *agent.Agent, scripts runlink.Scripts, checks func() []check.Status
 // SetSignersFile changes the path of the allowed signers file. The file is read for each request.
 func (s *Server) SetSignersFile(path string) { s.signersFile.Store(&path) }
 
-// SetDrain lets runs drain the services of the member. drain is [check.Monitor.Drain].
+// SetServices lets runs drain the services of the member, and repeat their checks quickly. services
+// is the result of [check.Monitor.ForRuns].
+func (s *Server) SetServices(services runlink.Services) { s.services.Store(&services) }
+
+// SetDrain is like SetServices with [check.Monitor.Drain] alone. Runs can then drain only all
+// services together, and other members do not see that as a deploy.
 func (s *Server) SetDrain(drain func(reason string) (release func(), err error)) {
-	s.drain.Store(&drain)
+	s.SetServices(drainFunc(drain))
 }
+
+// drainFunc is the argument of SetDrain. It implements runlink.Services.
+type drainFunc func(reason string) (release func(), err error)
+
+func (f drainFunc) Drain(handler, _ string) (func(), error) { return f(runlink.DrainReason(handler)) }
+func (drainFunc) Watch(string, time.Duration) func()        { return func() {} }
 
 // Counts returns the number of runs on this member by their outcome.
 func (s *Server) Counts() map[Outcome]uint64 {

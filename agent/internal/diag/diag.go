@@ -46,6 +46,9 @@ const FailuresAge = time.Hour
 // Prefixes of the tags that announce a service as down, and as drained.
 const DownPrefix, DrainPrefix = "down_", "drain_"
 
+// DeployPrefix begins the tag that announces a service as drained by a run. Its value is the handler.
+const DeployPrefix = "deploying_"
+
 // Tap reports whether it has consumed a message. It must not block or keep message.
 type Tap func(from netip.AddrPort, at time.Time, message []byte) bool
 

@@ -73,6 +73,18 @@ type Slot interface {
 	Release()
 }
 
+// Services controls the checked services of a member. The empty name stands for all of them.
+type Services interface {
+	// Drain announces a service as down, and as in a deploy with handler. After release, it stays
+	// down until an attempt passes. That counts as a part of the deploy only while it is watched.
+	Drain(handler, service string) (release func(), err error)
+	// Watch repeats the check of a service at least at the given interval, until end is called.
+	Watch(service string, interval time.Duration) (end func())
+}
+
+// DrainReason returns the reason of a drain for a handler.
+func DrainReason(handler string) string { return "serf run " + handler }
+
 // Stopped is the cause with which "serf run -stop" ends a script.
 type Stopped struct {
 	By string // the signer; may be empty

@@ -12,7 +12,7 @@ import (
 // serveRuns lets "serf run" start the event handlers.
 func (a *agentProcess) serveRuns() {
 	a.runs = run.Serve(a.agent, a.handlers, a.checks.Statuses, a.config.AllowedSignersFile, a.log)
-	a.runs.SetDrain(a.checks.Drain)
+	a.runs.SetServices(a.checks.ForRuns())
 }
 
 // addRunStats adds the group "runs" if there have been any.

@@ -1,0 +1,166 @@
+package check
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"serf/agent/internal/diag"
+	"serf/agent/internal/runlink"
+	"serf/agent/journal"
+	"serf/membership"
+)
+
+// This file has the drains that exist only in memory, and what else a run needs from the checks.
+
+// noReason stands for an empty reason of a drain.
+const noReason = "no reason given"
+
+// drain is a call of Monitor.Drain, or the drain of a run.
+type drain struct {
+	service string // empty: all
+	reason  string
+	handler string // of the run; empty for Monitor.Drain
+	since   time.Time
+}
+
+// watch is a run that waits for checks.
+type watch struct {
+	service  string // empty: all
+	interval time.Duration
+}
+
+// isIn reports whether s is the named service. The empty name stands for all services.
+func (s *service) isIn(name string) bool { return name == "" || name == s.check.name }
+
+// Drain announces all checked services as down, and returns when the agent has begun to gossip
+// that. reason appears in [Status.Drain]. The checks go on. After release, each service is tested
+// immediately, and is announced as up when an attempt has passed and its check is up.
+//
+// Drains can overlap. They exist only in memory, so a restart ends them. Call Drain after
+// [Monitor.Start]. It returns an error, and nothing stays drained, if the tags cannot be announced.
+func (m *Monitor) Drain(reason string) (release func(), err error) {
+	return m.drain(&drain{reason: cmp.Or(reason, noReason)})
+}
+
+func (m *Monitor) drain(d *drain) (release func(), err error) {
+	m.mu.Lock()
+	m.drains = append(m.drains, d)
+	m.mu.Unlock()
+	release = sync.OnceFunc(func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.drains = slices.DeleteFunc(m.drains, func(other *drain) bool { return other == d })
+		for _, s := range m.services {
+			if s.isIn(d.service) {
+				s.held = d
+				s.halt() // an attempt in progress may have tested the previous release
+			}
+		}
+		m.resume()
+		m.announceLater()
+	})
+	if err := m.agent.RefreshTags(m.ctx); err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
+}
+
+// ForRuns returns the argument of run.Server.SetServices. Its methods are for this module only.
+func (m *Monitor) ForRuns() runlink.Services { return forRuns{m} }
+
+type forRuns struct{ *Monitor }
+
+func (m forRuns) Drain(handler, service string) (release func(), err error) {
+	return m.drain(&drain{service: service, reason: runlink.DrainReason(handler), handler: handler, since: time.Now()})
+}
+
+func (m forRuns) Watch(service string, interval time.Duration) (end func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	w := &watch{service, max(interval, IntervalMin)}
+	for _, s := range m.services {
+		if s.isIn(service) && w.interval < m.intervalOf(s) {
+			s.halt() // its next attempt may be far away
+		}
+	}
+	m.watches = append(m.watches, w)
+	m.resume()
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.watches = slices.DeleteFunc(m.watches, func(other *watch) bool { return other == w })
+		for _, s := range m.services {
+			if s.held != nil && !m.isWatched(s) {
+				s.held = new(drain) // the service stays down, but that is no longer a deploy
+				m.announceLater()
+			}
+		}
+	}
+}
+
+// isWatched reports whether a run waits for s. The caller holds mu.
+func (m *Monitor) isWatched(s *service) bool {
+	return slices.ContainsFunc(m.watches, func(w *watch) bool { return s.isIn(w.service) })
+}
+
+// intervalOf returns the time between two attempts of s. The caller holds mu.
+func (m *Monitor) intervalOf(s *service) time.Duration {
+	interval := m.interval
+	for _, w := range m.watches {
+		if s.isIn(w.service) {
+			interval = min(interval, w.interval)
+		}
+	}
+	return interval
+}
+
+// statusOf returns the complete status of s. The caller holds mu.
+func (m *Monitor) statusOf(s *service) Status {
+	status := s.status
+	if s.port == 0 {
+		return status
+	}
+	if reason, isSet := m.tags[drainPrefix+s.check.name]; isSet {
+		status.Maintenance = cmp.Or(reason, noReason)
+	}
+	status.Drain = status.Maintenance
+	for _, d := range m.drains {
+		if s.isIn(d.service) {
+			status.Drain = cmp.Or(status.Drain, d.reason)
+			status.noteDeploy(d)
+		}
+	}
+	if s.held != nil && m.isWatched(s) {
+		status.noteDeploy(s.held)
+	}
+	return status
+}
+
+// noteDeploy notes d unless s has a deploy.
+func (s *Status) noteDeploy(d *drain) {
+	if s.Deploy == "" {
+		s.Deploy, s.DeploySince = d.handler, d.since
+	}
+}
+
+// addDeploys adds the tag deploying_NAME to announced for each service in a deploy. It replaces no
+// tag of the user. It omits a tag that does not fit, because the agent would reject all tags, and
+// so keep the service up. The caller holds mu.
+func (m *Monitor) addDeploys(announced map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(m.services)) {
+		key, handler := diag.DeployPrefix+name, m.statusOf(m.services[name]).Deploy
+		if _, isSet := announced[key]; isSet || handler == "" {
+			continue
+		}
+		announced[key] = handler
+		if len(membership.AppendTags(nil, membership.ProtocolVersionMax, announced)) > membership.TagsBytesMax {
+			delete(announced, key)
+			m.log.PrintfLimitedFor(key, "deploy tag", journal.Warn, "agent",
+				"No room for the tag %s, so other members see the deploy as an outage (limit of all tags: %d bytes)", key, membership.TagsBytesMax)
+		}
+	}
+}
