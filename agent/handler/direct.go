@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"serf/agent/internal/procgroup"
 	"serf/agent/internal/runlink"
 	"serf/eventbus"
 )
@@ -37,17 +38,22 @@ func (d direct) Find(name string) runlink.Match {
 // find also returns the queue of a matching handler. Scripts of handlers that a reload has replaced
 // still count as running. The caller holds Handlers.mu.
 func (d direct) find(name string) (m runlink.Match, found *queue) {
+	var remaining []int
 	for i, q := range slices.Concat(d.h.queues, d.h.removedQueues) {
 		signed := q.handler.has(signedPrefix + name)
 		if !signed && !q.handler.has("query:"+name) {
 			continue
 		}
 		m.Running += q.running
+		for _, j := range q.begun {
+			remaining = append(remaining, j.program.Load().Remaining()...)
+		}
 		if i < len(d.h.queues) {
 			m.Handlers, m.Signed, found = m.Handlers+1, m.Signed || signed, q
 		}
 	}
 	m.Busy = d.h.closed || m.Running >= max(1, d.h.current().Concurrency)
+	m.Remaining = procgroup.FormatIDs(remaining)
 	return m, found
 }
 
@@ -106,7 +112,7 @@ func (s *slot) Run(stop context.Context) runlink.Exit {
 	ctx, cancel := runContext(stoppable, o)
 	defer cancel()
 	kind, r := s.newRequest(script, s.script, o)
-	r.collector = &s.output
+	r.collector, r.program = &s.output, &j.program
 	out := h.run(ctx, r)
 	h.count(j, out, time.Since(j.begun))
 	h.logOutput(script, kind, out)

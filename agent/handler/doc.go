@@ -28,7 +28,7 @@
 // # A run
 //
 // The shell of the system runs the script with the event in its environment (environ.go) and on its
-// standard input (stdin.go), in a separate session. Its output is read until it ends. A
+// standard input (stdin.go), in a separate process group. Its output is read until it ends. A
 // background process of the script may keep the pipe open. It is then read without delaying
 // anything else. If the agent is process 1 of a container, it also reaps orphans.
 //

@@ -3,8 +3,10 @@ package handler
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"serf/agent/internal/procgroup"
 	"serf/eventbus"
 )
 
@@ -25,7 +27,8 @@ type job struct {
 	earlier      []<-chan struct{} // done of the jobs in before that were running at the start
 	done         chan struct{}     // closed when it has ended
 
-	stop context.CancelCauseFunc // ends its script; nil while it waits, and for "serf run"
+	stop    context.CancelCauseFunc           // ends its script; nil while it waits, and for "serf run"
+	program atomic.Pointer[procgroup.Program] // nil until its script has started
 }
 
 // queue holds the waiting events of one handler. Handlers.mu guards it.

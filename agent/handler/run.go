@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"serf/agent/internal/procgroup"
@@ -24,6 +25,8 @@ type runRequest struct {
 	split  bool // also keep standard output separately
 
 	collector *collector // lets the caller see the output while the script runs; may be nil
+	// program gets the program when it has started; may be nil.
+	program *atomic.Pointer[procgroup.Program]
 }
 
 // runResult is the result of a run.
@@ -38,8 +41,10 @@ type runResult struct {
 
 // runScript runs r, and logs if it cannot be killed.
 func (h *Handlers) runScript(ctx context.Context, r runRequest) runResult {
+	r.program = cmp.Or(r.program, new(atomic.Pointer[procgroup.Program]))
 	defer procgroup.IfStuck(ctx, func() {
-		h.log.Printf(journal.Warn, component, "Script '%s' has processes that cannot be killed; its handler is busy until they exit", r.script)
+		h.log.Printf(journal.Warn, component, "Script '%s' has processes that cannot be killed; its handler is busy until they exit%s",
+			r.script, procgroup.FormatIDs(r.program.Load().Remaining()))
 	})()
 	return h.shell.run(ctx, r)
 }
@@ -60,15 +65,18 @@ func (s *shell) run(ctx context.Context, r runRequest) runResult {
 	// The script may stop the agent as its first action, so detach must already know the pipes.
 	read, written := p.start(r.stdin)
 	s.watch(p.readers, read)
-	err := procgroup.Start(ctx, cmd)
+	program, err := procgroup.Start(ctx, cmd)
 	closeAll(p.childEnds)
 	if err != nil {
 		p.closeOwnEnds()
 		s.forget(read)
 		return runResult{err: err, cause: context.Cause(ctx)}
 	}
+	if r.program != nil {
+		r.program.Store(program)
+	}
 	var cause error
-	killed, err := procgroup.Wait(ctx, cmd)
+	killed, err := program.Wait(ctx)
 	if killed {
 		cause = context.Cause(ctx)
 	}

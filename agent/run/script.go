@@ -256,6 +256,7 @@ func (s *Server) awaitEnds(r *record, ends []<-chan struct{}) {
 	for _, end := range ends {
 		if pause(context.Background(), stopTimeout-time.Since(r.started), end) {
 			result.State, result.Detail = Failed, "a script is still running after "+runlink.FormatDuration(stopTimeout)
+			result.Detail += s.scripts.Find(r.name).Remaining
 			break
 		}
 	}

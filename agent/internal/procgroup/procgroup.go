@@ -1,9 +1,9 @@
 // Package procgroup runs and ends the programs of users: handlers, checks and lists of addresses.
 //
-// A program consists of all processes in the session that [Start] creates for it. That includes
-// those in a process group of their own, as under timeout, and the sessions in which su and sudo
-// run their commands. A daemon starts its own session, and is then no longer a part of the program.
-// Other systems than Linux know only the process group, or on Windows the tree of processes.
+// A program consists of the process that [Start] creates and its descendants. That includes those
+// in a process group of their own, as under timeout, and the sessions in which su and sudo run their
+// commands. A daemon starts its own session, and is then no longer a part of the program. Other
+// systems than Linux know only the process group, or on Windows a job object.
 //
 // To end a program, its processes get SIGTERM, which sudo passes on and traps can handle, and later
 // SIGKILL. The program has ended only when none of them is left. That can take forever, because
@@ -14,7 +14,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os/exec"
+	"strconv"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"serf/agent/internal/reaper"
@@ -30,29 +34,46 @@ const (
 	restDelay = 100 * time.Millisecond
 	// The backoff between two looks at the remaining processes doubles from pollMin to pollMax.
 	pollMin, pollMax = time.Millisecond, 200 * time.Millisecond
+	// namedMax limits the process IDs in a message.
+	namedMax = 10
 )
 
-// Start starts cmd unless ctx has ended. After a success, the caller must call [Wait].
-func Start(ctx context.Context, cmd *exec.Cmd) error {
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	isolate(cmd)
-	return reaper.Start(cmd)
+// Program is a program that has been started.
+type Program struct {
+	cmd       *exec.Cmd
+	members   *members
+	remaining atomic.Pointer[[]int] // at the last look of end
 }
 
-// Wait returns the result of the first process of cmd when that exits; background processes
-// continue. If ctx ends earlier, Wait ends the whole program, and returns when nothing of it is
-// left. killed is then true, and err is not nil.
-func Wait(ctx context.Context, cmd *exec.Cmd) (killed bool, err error) {
+// Start starts cmd unless ctx has ended. After a success, the caller must call [Program.Wait].
+func Start(ctx context.Context, cmd *exec.Cmd) (*Program, error) {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	m, err := start(cmd)
+	if err != nil {
+		return nil, err
+	}
+	return &Program{cmd: cmd, members: m}, nil
+}
+
+// Wait returns the result of the first process when that exits; background processes continue. If
+// ctx ends earlier, Wait ends the whole program, and returns when nothing of it is left. killed is
+// then true, and err is not nil.
+func (p *Program) Wait(ctx context.Context) (killed bool, err error) {
+	defer p.members.close()
+	return p.wait(ctx)
+}
+
+func (p *Program) wait(ctx context.Context) (killed bool, err error) {
 	ended := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		defer close(ended)
-		end(newProgram(cmd.Process), KillDelay)
+		p.end(KillDelay)
 	})
-	err = cmd.Wait()
+	err = p.cmd.Wait()
 	killed = !stop()
-	reaper.Waited(cmd)
+	reaper.Waited(p.cmd)
 	if killed {
 		<-ended
 		err = cmp.Or(err, context.Cause(ctx)) // a trap may exit with 0
@@ -60,16 +81,42 @@ func Wait(ctx context.Context, cmd *exec.Cmd) (killed bool, err error) {
 	return killed, err
 }
 
+// Remaining returns the IDs of the processes that are left while p is being ended. p may be nil.
+// Remaining may be called concurrently with Wait.
+func (p *Program) Remaining() []int {
+	if p == nil || p.remaining.Load() == nil {
+		return nil
+	}
+	return *p.remaining.Load()
+}
+
+// FormatIDs returns process IDs as an addition to a message, or "" if there are none.
+func FormatIDs(pids []int) string {
+	var words []string
+	for _, pid := range pids[:min(len(pids), namedMax)] {
+		words = append(words, strconv.Itoa(pid))
+	}
+	switch {
+	case len(pids) == 0:
+		return ""
+	case len(pids) > namedMax:
+		words = append(words, fmt.Sprintf("and %d more", len(pids)-namedMax))
+	}
+	return "; process IDs: " + strings.Join(words, " ")
+}
+
 // Run is Start and Wait for a program that runs again and again. It also ends the background
 // processes, which would otherwise add up. A caller that needs their output sets cmd.WaitDelay.
 func Run(ctx context.Context, cmd *exec.Cmd) error {
 	cmd.WaitDelay = cmp.Or(cmd.WaitDelay, restDelay)
-	if err := Start(ctx, cmd); err != nil {
+	p, err := Start(ctx, cmd)
+	if err != nil {
 		return err
 	}
-	killed, err := Wait(ctx, cmd)
-	if p := newProgram(cmd.Process); !killed && p.isLeft() {
-		end(p, restDelay)
+	defer p.members.close()
+	killed, err := p.wait(ctx)
+	if !killed && p.members.anyRecent() {
+		p.end(restDelay)
 	}
 	if errors.Is(err, exec.ErrWaitDelay) {
 		return nil
@@ -96,12 +143,17 @@ func IfStuck(ctx context.Context, f func()) (stop func()) {
 
 // end terminates p, and returns when no process of it is left. It kills those that it finds after
 // killDelay.
-func end(p *program, killDelay time.Duration) {
-	p.terminate()
-	start := time.Now()
-	for backoff := pollMin; p.isLeft(); backoff = min(2*backoff, pollMax) {
-		if time.Since(start) >= killDelay {
-			p.kill()
+func (p *Program) end(killDelay time.Duration) {
+	p.members.terminate()
+	began := time.Now()
+	for backoff := pollMin; ; backoff = min(2*backoff, pollMax) {
+		pids := p.members.running()
+		p.remaining.Store(&pids)
+		if len(pids) == 0 {
+			return
+		}
+		if time.Since(began) >= killDelay {
+			p.members.kill()
 		}
 		time.Sleep(backoff)
 	}

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -33,7 +35,16 @@ func shell(t *testing.T, script string) (cmd *exec.Cmd, printed func() int) {
 	}
 }
 
-func runs(pid int) bool { return syscall.Kill(pid, 0) == nil && !isZombie(pid) }
+func mustStart(ctx context.Context, t *testing.T, cmd *exec.Cmd) *Program {
+	p, err := Start(ctx, cmd)
+	testutil.Require(t, err)
+	return p
+}
+
+func runs(pid int) bool {
+	p, ok := readProcess(pid)
+	return ok && !p.exited
+}
 
 func TestEndedProgramLeavesNothing(t *testing.T) {
 	for script, want := range map[string]string{
@@ -41,6 +52,9 @@ func TestEndedProgramLeavesNothing(t *testing.T) {
 		child + " & wait":                 "signal: terminated",
 		"timeout 600 " + child + "; true": "signal: terminated",
 		"(trap '' TERM; timeout 600 env --ignore-signal=TERM " + child + ") & wait":                          "signal: terminated",
+		"env -i timeout 600 " + child + "; true":                                                             "signal: terminated",
+		"mkfifo pid; (timeout 600 " + child + " >pid &); head -n 1 pid; sleep 600":                           "signal: terminated",
+		"exec perl -e 'setpgrp(0, 0) or die; exec @ARGV' " + child:                                           "signal: terminated",
 		"trap '' TERM; " + child + "; true":                                                                  "signal: killed",
 		"trap 'exit 7' TERM; " + child + " & wait":                                                           "exit status 7",
 		"trap 'exit 0' TERM; " + child + " & wait":                                                           "context canceled",
@@ -50,10 +64,10 @@ func TestEndedProgramLeavesNothing(t *testing.T) {
 			t.Parallel()
 			cmd, printed := shell(t, script)
 			ctx, cancel := context.WithCancel(t.Context())
-			testutil.Require(t, Start(ctx, cmd))
+			p := mustStart(ctx, t, cmd)
 			pid := printed()
 			cancel()
-			if killed, err := Wait(ctx, cmd); !killed || err == nil || err.Error() != want || runs(pid) {
+			if killed, err := p.Wait(ctx); !killed || err == nil || err.Error() != want || runs(pid) {
 				t.Errorf("got killed %v and %v, want %s; the child runs: %v", killed, err, want, runs(pid))
 			}
 		})
@@ -65,10 +79,10 @@ func TestOnlySessionsUnderSuEndWithTheProgram(t *testing.T) {
 		// Like su, this parent waits for a command in a new session, but it needs no privileges.
 		cmd, printed := shell(t, `ln -s /bin/sh `+name+`; ./`+name+` -c 'setsid sh -c "sleep 600 & echo \$!; wait"; true'; true`)
 		ctx, cancel := context.WithCancel(t.Context())
-		testutil.Require(t, Start(ctx, cmd))
+		p := mustStart(ctx, t, cmd)
 		pid := printed()
 		cancel()
-		if killed, _ := Wait(ctx, cmd); !killed || runs(pid) != survives {
+		if killed, _ := p.Wait(ctx); !killed || runs(pid) != survives {
 			t.Errorf("%s: killed: %v; the inner process runs: %v", name, killed, runs(pid))
 		}
 		if runs(pid) {
@@ -79,8 +93,7 @@ func TestOnlySessionsUnderSuEndWithTheProgram(t *testing.T) {
 
 func TestOnlyRunEndsBackgroundProcesses(t *testing.T) {
 	wait := func(ctx context.Context, cmd *exec.Cmd) error {
-		testutil.Require(t, Start(ctx, cmd))
-		_, err := Wait(ctx, cmd)
+		_, err := mustStart(ctx, t, cmd).Wait(ctx)
 		return err
 	}
 	for _, c := range []struct {
@@ -114,5 +127,61 @@ func TestNothingStartsAfterTheEndOfTheContext(t *testing.T) {
 	cancel()
 	if cmd := exec.Command("true"); !errors.Is(Run(ctx, cmd), context.Canceled) || cmd.Process != nil {
 		t.Errorf("started %v", cmd.Process)
+	}
+}
+
+func TestProgramCanCreateItsProcessGroup(t *testing.T) {
+	testutil.Require(t, Run(t.Context(), exec.Command("perl", "-e", "setpgrp(0, 0) or die $!")))
+}
+
+func TestEndingAProgramSparesTheOthers(t *testing.T) {
+	script := "mkfifo pid; (timeout 600 " + child + " >pid &); head -n 1 pid; sleep 600"
+	var pids []int
+	var ends []func()
+	for range 2 {
+		cmd, printed := shell(t, script)
+		ctx, cancel := context.WithCancel(t.Context())
+		p := mustStart(ctx, t, cmd)
+		pids, ends = append(pids, printed()), append(ends, func() { cancel(); _, _ = p.Wait(ctx) })
+	}
+	defer ends[1]()
+	if ends[0](); runs(pids[0]) || !runs(pids[1]) {
+		t.Errorf("the ended program runs: %v; the other one runs: %v", runs(pids[0]), runs(pids[1]))
+	}
+}
+
+func TestRemainingProcessesAreNamed(t *testing.T) {
+	t.Parallel()
+	cmd, printed := shell(t, "(trap '' TERM; exec "+child+") & wait")
+	ctx, cancel := context.WithCancel(t.Context())
+	p := mustStart(ctx, t, cmd)
+	pid := printed()
+	before := p.Remaining()
+	cancel()
+	var wg sync.WaitGroup
+	wg.Go(func() { _, _ = p.Wait(ctx) })
+	testutil.Eventually(t, "only the child remains", func() bool { return slices.Equal(p.Remaining(), []int{pid}) })
+	_ = syscall.Kill(pid, syscall.SIGKILL)
+	wg.Wait()
+	if len(before)+len(p.Remaining()) > 0 {
+		t.Errorf("got %v before the end, and %v after it", before, p.Remaining())
+	}
+	if got := FormatIDs(make([]int, namedMax+2)); got != "; process IDs:"+strings.Repeat(" 0", namedMax)+" and 2 more" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestOnlyNewProcessesAreExaminedAfterARun(t *testing.T) {
+	for _, c := range []struct {
+		first, last int
+		want        []int // nil: all of /proc
+	}{{70, 72, []int{70, 71, 72}}, {70, 70, []int{70}}, {70, 69, nil}, {70, 0, nil}, {70, 71 + recentMax, nil}} {
+		got := between(c.first, c.last)
+		if !slices.Equal(got, c.want) && (c.want != nil || !slices.Contains(got, 1)) || len(got) == 0 {
+			t.Errorf("from %d to %d: got %v", c.first, c.last, got)
+		}
+	}
+	if lastID() == 0 {
+		t.Error("the last process ID is not known")
 	}
 }

@@ -3,52 +3,41 @@
 package procgroup
 
 import (
-	"os"
 	"os/exec"
-	"slices"
 	"syscall"
+
+	"serf/agent/internal/reaper"
 )
 
-func isolate(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} }
-
-// program holds the sessions of a program that is being ended.
-type program struct{ sessions []int }
-
-func newProgram(first *os.Process) *program { return &program{[]int{first.Pid}} }
+// start starts cmd in a new process group. A new session would make its members easier to find, but
+// the leader of a session may not call setpgid, which programs do to control their children.
+func start(cmd *exec.Cmd) (*members, error) {
+	m := newMembers(cmd)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := reaper.Start(cmd); err != nil {
+		return nil, err
+	}
+	m.first, m.groups = cmd.Process.Pid, []int{cmd.Process.Pid}
+	return m, nil
+}
 
 // terminate also sends SIGCONT, because a stopped process cannot handle SIGTERM.
-func (p *program) terminate() { p.signal(syscall.SIGTERM, syscall.SIGCONT) }
-
-func (p *program) kill() { p.signal(syscall.SIGKILL) }
-
-// isLeft forgets empty sessions, because other programs may get their IDs.
-func (p *program) isLeft() bool {
-	p.sessions = slices.DeleteFunc(p.sessions, func(session int) bool { return len(groups(session)) == 0 })
-	return len(p.sessions) > 0
+func (m *members) terminate() {
+	m.running() // finds the groups now, because a signal can end the process that links two of them
+	m.signal(syscall.SIGTERM, syscall.SIGCONT)
 }
 
-func (p *program) signal(signals ...syscall.Signal) {
-	// This comes first, because a signal can end the process that links two sessions.
-	for i := 0; i < len(p.sessions); i++ {
-		for _, inner := range innerSessions(p.sessions[i]) {
-			if !slices.Contains(p.sessions, inner) {
-				p.sessions = append(p.sessions, inner)
-			}
-		}
-	}
-	for _, session := range p.sessions {
-		for _, group := range groups(session) {
-			for _, s := range signals {
-				_ = syscall.Kill(-group, s) // isLeft reports those that the signal does not reach
-			}
+// kill kills the processes that the last call of running has found.
+func (m *members) kill() { m.signal(syscall.SIGKILL) }
+
+func (m *members) signal(signals ...syscall.Signal) {
+	for _, group := range m.groups {
+		for _, s := range signals {
+			_ = syscall.Kill(-group, s) // running reports those that the signal does not reach
 		}
 	}
 }
 
-// leadingGroup returns the process group of the leader of a session, unless it is empty.
-func leadingGroup(session int) []int {
-	if syscall.Kill(-session, 0) == syscall.ESRCH {
-		return nil
-	}
-	return []int{session}
-}
+func (*members) close() {}
+
+func isEmpty(group int) bool { return syscall.Kill(-group, 0) == syscall.ESRCH }

@@ -22,11 +22,25 @@ func Words(command string) (words []string) {
 // shellSyntax matches a plain word that was written for a shell.
 var shellSyntax = regexp.MustCompile(`^\d?[<>]|^[|&;]+$|;$|^\$[A-Za-z]|\$[({]`)
 
+// expansion matches what a shell replaces also in a quoted word.
+var expansion = regexp.MustCompile(`\$[A-Za-z({]`)
+
+// beforeScript matches the start of a command whose next word may be a script: that of a shell, or
+// an argument of a program in whose language $ has a meaning.
+var beforeScript = regexp.MustCompile(`(?i)(^|[\s/\\"'])(` +
+	`(\w*sh|su|runuser|flock|powershell|cmd)(\.exe)?["']?\s(.*\s)?(-[a-z]*c|-command|/c)\s+(--\s+)?|` +
+	`(ssh|[gm]?awk|jq|perl|php|ruby)(\.exe)?["']?\s.*)$`)
+
 // Mistake returns why a command probably does not do what was meant, as "problem; remedy", or "".
 func Mistake(command string) string {
-	for _, m := range word.FindAllStringSubmatch(command, -1) {
-		switch plain := m[3]; {
-		case shellSyntax.MatchString(plain) && !strings.Contains(plain, "{{"):
+	for _, at := range word.FindAllStringSubmatchIndex(command, -1) {
+		text, plain := command[at[0]:at[1]], ""
+		needsShell := expansion.MatchString(text) && !beforeScript.MatchString(command[:at[0]])
+		if isPlain := at[6] >= 0; isPlain {
+			plain, needsShell = text, shellSyntax.MatchString(text)
+		}
+		switch {
+		case needsShell && !strings.Contains(text, "{{"):
 			return `programs run without a shell, so variables and pipes are passed as arguments; use sh -c "COMMAND" or a script`
 		case strings.Count(plain, `"`)%2 == 1 || strings.Count(plain, "'")%2 == 1 || strings.IndexAny(plain, `"'`) == 0:
 			return `quotes that do not enclose a whole word are passed to the program; write "--name=a b", not --name="a b"`

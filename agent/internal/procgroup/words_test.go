@@ -28,3 +28,27 @@ func TestWordsCanBeQuoted(t *testing.T) {
 		}
 	}
 }
+
+func TestQuotedExpansionsNeedAShell(t *testing.T) {
+	for command, warns := range map[string]bool{
+		`test -n "$(pgrep nginx)"`:                     true,
+		`test "$(cat state)" != down`:                  true,
+		`test -e '${DIR}/up'`:                          true,
+		`curl "http://$HOST/a b"`:                      true,
+		`grep -c "$NAME" file`:                         true,
+		`sh check.sh "$NAME"`:                          true,
+		`sh -c 'test -n "$1"' - "$NAME"`:               true,
+		`sh -c 'test -n "$(pgrep nginx)"'`:             false,
+		`timeout 1 /bin/bash -o pipefail -ec "a $B"`:   false,
+		`su app -c "test -e $HOME/up"`:                 false,
+		`"C:\a b\pwsh.exe" -Command "exit $Code"`:      false,
+		`ssh db "test -e $HOME/up"`:                    false,
+		`awk '$NF > 3 { exit 1 }' file`:                false,
+		`grep -q "^up$" file`:                          false,
+		`docker inspect -f "{{range $a := .}}{{end}}"`: false,
+	} {
+		if got := Mistake(command); strings.HasPrefix(got, "programs run without a shell") != warns || !warns && got != "" {
+			t.Errorf("%s: got %q", command, got)
+		}
+	}
+}

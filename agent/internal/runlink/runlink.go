@@ -98,6 +98,8 @@ type Match struct {
 	Signed   bool // the filter is run:NAME
 	Busy     bool // no further script may start now
 	Running  int  // scripts, also of handlers that a reload has removed
+	// Remaining names the processes of scripts that are being ended, as an addition to a message.
+	Remaining string
 }
 
 // Script is one run of a handler.

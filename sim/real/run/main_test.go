@@ -21,6 +21,7 @@ func TestMain(m *testing.M) { process.Suite{Parallel: 4}.Main(m.Run) }
 
 // site is a cluster with a directory that is also the home of its user, who has the key alice.
 type site struct {
+	sudoers string // further rules for startWithSudo
 	*process.Cluster
 	t   testing.TB
 	dir string

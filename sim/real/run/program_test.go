@@ -7,11 +7,14 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // script writes a shell script that runs in the directory of s, and returns its path.
@@ -47,7 +50,7 @@ func newSudoSite(t *testing.T) *site {
 // startWithSudo starts an agent of an ordinary user who may run the scripts of s as root. That rule
 // exists only in the mount namespace of the agent.
 func (s *site) startWithSudo(args ...string) *process.Agent {
-	s.write("sudoers", "Defaults !fqdn, !syslog, !pam_session, !pam_acct_mgmt\nnobody ALL=(root) NOPASSWD: "+s.dir+"/\n")
+	s.write("sudoers", "Defaults !fqdn, !syslog, !pam_session, !pam_acct_mgmt\nnobody ALL=(root) NOPASSWD: "+s.dir+"/\n"+s.sudoers)
 	s.tool("install", process.Ours, "serf")
 	a := s.Add(s.path("serf"), args...)
 	a.Wrapper = []string{"unshare", "--mount", "sh", "-c",
@@ -77,6 +80,58 @@ func TestScriptUnderSudoHasEndedWhenItIsKilled(t *testing.T) {
 	if started, running := s.running("ignores.pids"); started != 1 || running != 0 {
 		t.Errorf("%d of %d scripts run after their outcome", running, started)
 	}
+}
+
+func TestStopUnderSudoEndsTheScriptOrNamesItsRest(t *testing.T) {
+	t.Parallel()
+	s := newSudoSite(t)
+	const deploy = "/usr/local/bin/deploy"
+	// The shell waits for a command, as each deploy script does.
+	waits := func(name, prefix string) string {
+		return s.script(name, prefix+"sh -c 'echo $$ >> "+name+".pids; "+untilReleased+"'; true")
+	}
+	plain, obeys, ignores := waits("plain", ""), waits("obeys", ""), waits("ignores", "trap '' TERM; ")
+	const manual = "../../../docs/reference/handlers.md"
+	page, err := os.ReadFile(manual)
+	must(t, err)
+	handler, rule := regexp.MustCompile(`query:deploy=sudo [^"]*`).Find(page), testutil.ManualExample(t, manual, "_serf ALL=")
+	flags := []string{"-event-handler=query:plain=sudo -n " + plain}
+	for _, script := range []string{obeys, ignores} {
+		r := strings.NewReplacer(deploy, script, "_serf", "nobody", ":deploy", ":"+filepath.Base(script))
+		s.sudoers += r.Replace(rule)
+		flags = append(flags, "-event-handler="+r.Replace(string(handler)))
+	}
+	a := s.startWithSudo(flags...)
+	start := func(name string) func(int, ...string) {
+		_, _, wait := s.background("-all", name)
+		s.await(name+" runs", func() bool { _, running := s.running(name + ".pids"); return running == 1 })
+		return wait
+	}
+
+	waitPlain := start("plain")
+	_, _, waitStop := s.background(args("-all -stop plain")...)
+	for _, name := range []string{"obeys", "ignores"} {
+		wait := start(name)
+		s.run(0, args("-all -stop "+name), `ok +n1 .* stopped 1 script`)
+		if _, running := s.running(name + ".pids"); running > 0 {
+			t.Errorf("the command of %s still runs", name)
+		}
+		wait(2, `failed +n1 .* stopped by serf run -stop`)
+	}
+	named := `; process IDs:( \d+)* ` + strings.TrimSpace(s.read("plain.pids")) + `( \d+)*`
+	waitStop(2, `failed +n1 .* a script is still running after 30s`+named)
+	s.wantLines(a.Log(), `.* has processes that cannot be killed; its handler is busy until they exit`+named)
+	s.release()
+	waitPlain(2, `failed +n1 .* stopped by serf run -stop`)
+}
+
+func TestProgramsCanCreateTheirProcessGroup(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	const program = `perl -e 'setpgrp(0, 0) or die $!'`
+	a := s.Start(1, process.Ours, "-event-handler=query:x=exec "+program, "-tag=port_x=1", "-check=x=exec:"+program)[0]
+	s.run(0, args("-all x"), `ok +n1 .*`)
+	s.awaitCheck(a, "x", "up")
 }
 
 func TestStopEndsTheCommandOfSu(t *testing.T) {
