@@ -221,7 +221,7 @@ func TestHAProxyKeepsItsServers(t *testing.T) {
 				return 0
 			}
 			defer conn.Close()
-			_, _ = io.WriteString(conn, "show servers state\n")
+			_, _ = io.WriteString(conn, "show servers state web\n")
 			text, _ := io.ReadAll(conn)
 			return len(regexp.MustCompile(` 127\.79\.\S+ 2 `).FindAll(text, -1)) // 2: running
 		}

@@ -99,16 +99,43 @@ func testUpstream(s *site) {
 		s.Errorf("the file or the workers of nginx have changed from\n%sto\n%s", before, after)
 	}
 
+	// Without a server, and after other faults, the script tries again.
+	lb.sh("serf tags -delete port_http")
+	awaitFailedTry := func(text string) { lb.await("flock /run/upstream.lock update-upstream once 2>&1", text) }
 	webs[0].setHealthy(false)
 	tr.awaitServers("web2")
 	webs[1].setHealthy(false)
-	lb.AwaitLog(s, "no server is up")
+	awaitFailedTry("no server is up")
 	tr.awaitServers("web2")
 	webs[0].setHealthy(true)
 	tr.awaitServers("web1")
 
-	lb.Host.Filter("in udp dport 7946 drop", "in tcp dport 7946 drop", "out udp dport 7946 drop", "out tcp dport 7946 drop")
+	lb.sh("cat /dev/zero >/var/tmp/large || true")
+	webs[1].setHealthy(true)
+	awaitFailedTry("I/O error|No space left")
+	lb.sh("rm /var/tmp/large")
+	tr.awaitServers("web1 web2")
+
+	lb.write("/etc/nginx/conf.d/broken.conf", "broken")
+	webs[1].setHealthy(false)
+	awaitFailedTry("failed")
+	lb.sh("rm /etc/nginx/conf.d/broken.conf")
+	tr.awaitServers("web1")
+	webs[1].setHealthy(true)
+	tr.awaitServers("web1 web2")
+
+	// A server without an agent stays while it works. When it stops, only cron can notice that.
+	job := s.cronJob(s.heading)
+	webs[1].Kill()
+	lb.await("serf members -status=failed -columns=name", "^web2\n$")
+	lb.sh(job)
+	tr.awaitServers("web1 web2")
+	webs[1].setHealthy(false)
+	lb.sh(job)
+	tr.awaitServers("web1")
+
+	lb.cutGossip(webs...)
 	lb.await("serf members -status=failed -columns=name", "^web1\nweb2\n$")
-	lb.expect("update-upstream", 1)
+	lb.sh(job)
 	tr.awaitServers("web1")
 }

@@ -14,25 +14,29 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestMain(m *testing.M) { process.Suite{Parallel: 8, Isolated: true}.Main(m.Run) }
+func TestMain(m *testing.M) { process.Suite{Parallel: 12, Isolated: true}.Main(m.Run) }
 
 // The headings of recipes that others build on.
 const (
 	announceRecipe = "Announce a web server"
 	haproxyRecipe  = "HAProxy by DNS"
+	upstreamRecipe = "An nginx upstream kept by a handler"
+	deployRecipe   = "Rolling deploy from CI"
 	commandRecipe  = "A command on all hosts"
+	monitorRecipe  = "Simple monitoring"
 )
 
 // tests has a test for each heading of the page.
 var tests = map[string]func(*site){
-	announceRecipe:                        testAnnounce,
-	haproxyRecipe:                         testHAProxy,
-	"An nginx upstream kept by a handler": testUpstream,
-	"Drain a host for maintenance":        testDrain,
-	"Rolling deploy from CI":              testDeploy,
-	commandRecipe:                         testCommand,
-	"Restart or upgrade the agents":       testRestart,
-	"Simple monitoring":                   testMonitoring,
+	announceRecipe:                  testAnnounce,
+	haproxyRecipe:                   testHAProxy,
+	upstreamRecipe:                  testUpstream,
+	"If serf fails":                 testSerfFails,
+	"Drain a host for maintenance":  testDrain,
+	deployRecipe:                    testDeploy,
+	commandRecipe:                   testCommand,
+	"Restart or upgrade the agents": testRestart,
+	monitorRecipe:                   testMonitoring,
 }
 
 func TestRecipes(t *testing.T) {
@@ -112,4 +116,21 @@ func (s *site) printed(heading, start string) string {
 		s.Fatalf("%d blocks of %q begin with %q, want 1", len(found), heading, start)
 	}
 	return found[0]
+}
+
+// cronJob returns a script that runs the job in a recipe's file for cron, in the environment that
+// cron provides.
+func (s *site) cronJob(heading string) string {
+	s.Helper()
+	i := slices.IndexFunc(s.blocks, func(b block) bool { return b.heading == heading && strings.HasPrefix(b.path, "/etc/cron.d/") })
+	if i < 0 {
+		s.Fatalf("%q has no file for cron", heading)
+	}
+	lines := strings.Split(strings.TrimSpace(s.blocks[i].text), "\n")
+	variables := strings.Join(lines[:len(lines)-1], " ")
+	_, job, _ := strings.Cut(lines[len(lines)-1], " root ")
+	if job == "" || strings.ContainsAny(job, "%'") {
+		s.Fatalf("the job %q must run as root, and have neither %%, at which cron ends it, nor '", job)
+	}
+	return "env -i HOME=/root PATH=/usr/bin:/bin " + variables + " sh -c '" + job + "'"
 }

@@ -134,10 +134,7 @@ func testMonitoring(s *site) {
 	webs, db, mail := s.newWebServers(1), s.newHost("db1"), s.newHost("mail1")
 	s.install(s.heading, s.hosts...)
 	s.start(webs)
-	_, job, _ := strings.Cut(s.printed(s.heading, "*/5"), " root ")
-	if strings.Contains(job, "%") {
-		s.Fatal("cron ends a command at %")
-	}
+	job := s.cronJob(s.heading)
 	db.expect(job, 0, "^$")
 
 	webs[0].setHealthy(false)

@@ -28,7 +28,8 @@ type site struct {
 // host is a machine with its own files, processes and address.
 type host struct {
 	*process.Agent
-	t *testing.T
+	t    *testing.T
+	init *process.Process
 }
 
 // newHost creates a host whose agent is configured as in the package, and is not running yet.
@@ -58,7 +59,7 @@ func (s *site) newHostWith(serf, name string) *host {
 		}
 		return strings.Contains(log.String(), "ready")
 	})
-	h := &host{machine.NewAgent("serf", name, "-rpc-addr=127.0.0.1:7373", "-config-dir=/etc/serf"), s.T}
+	h := &host{machine.NewAgent("serf", name, "-rpc-addr=127.0.0.1:7373", "-config-dir=/etc/serf"), s.T, p}
 	h.RPC = "127.0.0.1:7373"
 	// nsenter stays as the parent of a command, and is the process that a test kills.
 	h.Wrapper = strings.Fields(fmt.Sprintf("nsenter --target=%d --mount --net --pid=/proc/%[1]d/ns/pid_for_children "+
@@ -67,24 +68,30 @@ func (s *site) newHostWith(serf, name string) *host {
 	return h
 }
 
-// newWebServers creates the hosts web1 to webN with a running nginx. It serves the release v1.2.2.
-// Of the other releases, the one called broken lacks /healthz.
+// newWebServers creates the hosts web1 to webN.
 func (s *site) newWebServers(n int) (webs []*host) {
 	s.Helper()
 	for i := range n {
-		h := s.newHost(fmt.Sprintf("web%d", i+1))
-		h.write("/etc/nginx/sites-available/default", "server { listen 80; root /srv/current; }")
-		h.sh(`for v in v1.2.2 v1.2.3 broken late; do
-				mkdir -p /srv/releases/$v
-				printf '%s' "` + h.Node + ` $v" >/srv/releases/$v/index.html
-				[ $v = broken ] || touch /srv/releases/$v/healthz
-			done
-			ln -s releases/v1.2.2 /srv/current
-			service nginx start`)
-		webs = append(webs, h)
+		webs = append(webs, s.newWebServer(fmt.Sprintf("web%d", i+1)))
 	}
-	s.install(announceRecipe, webs...)
 	return webs
+}
+
+// newWebServer creates a host with a running nginx. It serves the release v1.2.2. Of the other
+// releases, the one called broken lacks /healthz.
+func (s *site) newWebServer(name string) *host {
+	s.Helper()
+	h := s.newHost(name)
+	h.write("/etc/nginx/sites-available/default", "server { listen 80; root /srv/current; }")
+	h.sh(`for v in v1.2.2 v1.2.3 broken late; do
+			mkdir -p /srv/releases/$v
+			printf '%s' "` + h.Node + ` $v" >/srv/releases/$v/index.html
+			[ $v = broken ] || touch /srv/releases/$v/healthz
+		done
+		ln -s releases/v1.2.2 /srv/current
+		service nginx start`)
+	s.install(announceRecipe, h)
+	return h
 }
 
 // start starts all agents, announces the web servers, and waits until all agents list them.
@@ -168,5 +175,23 @@ func (h *host) setHealthy(healthy bool) {
 		h.sh("touch /srv/current/healthz")
 	} else {
 		h.sh("rm /srv/current/healthz")
+	}
+}
+
+// destroy ends all processes of the host. Its peers get no response from then on.
+func (h *host) destroy() {
+	h.t.Helper()
+	h.Host.SetCarrier(false)
+	h.Kill()
+	h.init.Kill()
+}
+
+// cutGossip drops all that h exchanges with the others on the port of the agents.
+func (h *host) cutGossip(others ...*host) {
+	h.t.Helper()
+	for _, o := range others {
+		for _, port := range []string{"udp dport", "tcp dport"} {
+			h.Host.Filter("in ip saddr "+o.Host.Addr+" "+port+" 7946 drop", "out ip daddr "+o.Host.Addr+" "+port+" 7946 drop")
+		}
 	}
 }

@@ -24,9 +24,10 @@ const (
 	sampleResponses = 30
 )
 
-// traffic is a client that sends requests to a load balancer until the test ends.
+// traffic is a client that sends requests to a load balancer until it is stopped or the test ends.
 type traffic struct {
 	site *site
+	stop func() // ends the requests
 
 	mu        sync.Mutex
 	responses []string // "web1 v1.2.2", or an error
@@ -37,6 +38,21 @@ type traffic struct {
 // a request that fails also fails the test.
 func (s *site) startTraffic(h *host, servers string) *traffic {
 	s.Helper()
+	return s.startTrafficTo("http://"+h.Host.Addr, servers)
+}
+
+func (s *site) startTrafficTo(url, servers string) *traffic {
+	s.Helper()
+	// Until then, a request to a server that has vanished must not hold up the next ones.
+	early := s.sendRequests(url, time.Second)
+	early.awaitServers(servers)
+	early.stop()
+	tr := s.sendRequests(url, process.Timeout)
+	s.Cleanup(tr.report)
+	return tr
+}
+
+func (s *site) sendRequests(url string, timeout time.Duration) *traffic {
 	dial := func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
 		err = s.network.Switch.Do(func() (err error) {
 			conn, err = new(net.Dialer).DialContext(ctx, network, addr)
@@ -45,20 +61,16 @@ func (s *site) startTraffic(h *host, servers string) *traffic {
 		return conn, err
 	}
 	// On a connection that it has used before, the client would repeat a failed request.
-	client := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: process.Timeout}
-	tr := &traffic{site: s}
+	client := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: timeout}
+	ctx, cancel := context.WithCancel(s.Context())
 	var wg sync.WaitGroup
+	tr := &traffic{site: s, stop: func() { cancel(); wg.Wait() }}
 	wg.Go(func() {
-		for tick := time.Tick(requestInterval); s.Context().Err() == nil; <-tick {
-			tr.record(get(client, "http://"+h.Host.Addr))
+		for tick := time.Tick(requestInterval); ctx.Err() == nil; <-tick {
+			tr.record(get(client, url))
 		}
 	})
-	s.Cleanup(wg.Wait)
-	tr.awaitServers(servers)
-	tr.mu.Lock()
-	defer tr.mu.Unlock()
-	tr.responses, tr.failures = nil, nil
-	s.Cleanup(tr.report)
+	s.Cleanup(tr.stop)
 	return tr
 }
 
