@@ -98,11 +98,11 @@ func (d *Bands) table(b *strings.Builder) {
 			row = append(row, Number(sum))
 			moved = moved || level > 0 && sum > 0
 		}
-		if moved && len(rows) < rowsMax {
+		if moved {
 			rows = append(rows, row)
 		}
 	}
 	if len(rows) > 0 {
-		fold(b, head, rows)
+		fold(b, head, rows[:min(len(rows), rowsMax)], len(rows))
 	}
 }

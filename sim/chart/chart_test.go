@@ -135,6 +135,25 @@ func TestLongLinesHaveFewMarksAndShortTables(t *testing.T) {
 	}
 }
 
+func TestShortenedTablesCountTheirRows(t *testing.T) {
+	long, bands := Series{Name: "long"}, Bands{End: 1, Levels: []Level{{"up", Good}, {"down", Bad}}}
+	for i := range 100 {
+		long.Points = append(long.Points, Point{X: float64(i)})
+		bands.Rows = append(bands.Rows, Row{Spans: []Span{{To: 1, Level: 1}}})
+	}
+	short := Series{Name: "short", Points: long.Points[:2]}
+	for _, c := range []struct{ text, want string }{
+		{(&Chart{Series: []Series{short}}).HTML(), "Numbers<"},
+		{(&Chart{Series: []Series{long}}).HTML(), "Numbers (40 of 100 rows)"},
+		{(&Chart{Series: []Series{long, short}}).HTML(), "Numbers (42 of 102 rows)"},
+		{bands.HTML(), "Numbers (40 of 100 rows)"},
+	} {
+		if !strings.Contains(c.text, c.want) {
+			t.Errorf("%q is missing from\n%s", c.want, c.text)
+		}
+	}
+}
+
 func TestEmptyChartIsValid(t *testing.T) {
 	for _, c := range []Chart{{Title: "nothing"}, {Title: "one", Series: []Series{{Name: "a"}}}, {Title: "log", X: Axis{Log: true}}} {
 		if text := c.HTML(); strings.Contains(text, "NaN") || strings.Contains(text, "Inf") {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"html"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -84,10 +85,14 @@ func (c *Chart) SVG(origin []string) string {
 	var legend []legendEntry
 	if c.hasLegend() {
 		for i := range c.Series {
-			legend = append(legend, legendEntry{c.legendMark(i), c.Series[i].Name})
+			entry := legendEntry{text: c.Series[i].Name}
+			if len(c.Series[i].Points) > 0 {
+				entry.mark = c.legendMark(i)
+			}
+			legend = append(legend, entry)
 		}
 	}
-	return document(c.Title, origin, height, drawing.String(), legend)
+	return document(c.Title, withNote(origin, c.Note), height, drawing.String(), legend)
 }
 
 // SVG implements File.
@@ -101,7 +106,7 @@ func (d *Bands) SVG(origin []string) string {
 	if d.Mark != "" {
 		legend = append(legend, legendEntry{`<rect class="under" y="8" width="16" height="3"/>`, d.Mark})
 	}
-	return document(d.Title, origin, high, drawing.String(), legend)
+	return document(d.Title, withNote(origin, d.Note), high, drawing.String(), legend)
 }
 
 // CSV implements File.
@@ -116,7 +121,7 @@ func (c *Chart) CSV(origin []string) string {
 			rows = append(rows, row)
 		}
 	}
-	return table(append([]string{c.Title}, origin...), []string{"x: " + c.X.title(), "y: " + c.Y.title()}, rows)
+	return table(append([]string{c.Title}, withNote(origin, c.Note)...), []string{"x: " + c.X.title(), "y: " + c.Y.title()}, rows)
 }
 
 // CSV implements File.
@@ -130,7 +135,15 @@ func (d *Bands) CSV(origin []string) string {
 			rows = append(rows, []string{r.Name, exact(s.From), exact(s.To), d.Mark})
 		}
 	}
-	return table(append([]string{d.Title}, origin...), []string{"from, to: " + d.X.title()}, rows)
+	return table(append([]string{d.Title}, withNote(origin, d.Note)...), []string{"from, to: " + d.X.title()}, rows)
+}
+
+// withNote returns origin followed by the note of a chart, which states what the chart omits.
+func withNote(origin []string, note string) []string {
+	if note == "" {
+		return origin
+	}
+	return append(slices.Clone(origin), note)
 }
 
 // table returns rows as CSV after comment lines.

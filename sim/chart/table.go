@@ -47,19 +47,21 @@ func (c *Chart) wideTable(b *strings.Builder) {
 		}
 		rows = append(rows, row)
 	}
-	fold(b, head, rows)
+	fold(b, head, rows, len(c.Series[0].Points))
 }
 
 // longTable lists the lines one after the other.
 func (c *Chart) longTable(b *strings.Builder) {
 	var rows [][]string
+	all := 0
 	for i := range c.Series {
 		s := &c.Series[i]
+		all += len(s.Points)
 		for _, k := range selectRows(len(s.Points)) {
 			rows = append(rows, []string{s.Name, Number(s.Points[k].X), s.Points[k].text()})
 		}
 	}
-	fold(b, []string{"", c.X.title(), c.Y.title()}, rows)
+	fold(b, []string{"", c.X.title(), c.Y.title()}, rows, all)
 }
 
 // text formats the value with its confidence interval.
@@ -80,8 +82,13 @@ func selectRows(n int) []int {
 	return list
 }
 
-func fold(b *strings.Builder, head []string, rows [][]string) {
-	fmt.Fprintf(b, "<details><summary>Numbers</summary>\n%s</details>\n", Table(head, rows))
+// fold writes a collapsed table. all is the number of rows from which they were selected.
+func fold(b *strings.Builder, head []string, rows [][]string, all int) {
+	summary := "Numbers"
+	if len(rows) < all {
+		summary = fmt.Sprintf("Numbers (%d of %d rows)", len(rows), all)
+	}
+	fmt.Fprintf(b, "<details><summary>%s</summary>\n%s</details>\n", summary, Table(head, rows))
 }
 
 // Table returns an HTML table that scrolls horizontally if it is too wide. The first column has the

@@ -99,6 +99,23 @@ func TestSummaryHasTheMeanOfAllSeeds(t *testing.T) {
 	}
 }
 
+func TestChartFilesOfASweepNameTheirSeed(t *testing.T) {
+	results := runSweep(t, `{"scenario": "idle", "seeds": "1..2", "nodes": 4, "for": "10s", "charts": true}`)
+	_, reports, err := Summarize(bytes.NewReader(results))
+	if err != nil {
+		t.Fatal(err)
+	}
+	named := 0
+	for _, c := range Charts(reports...) {
+		if strings.Contains(c.CSV(c.Origin), "Only the first seed") {
+			named++
+		}
+	}
+	if want := len(reports[0].Charts) + len(reports[0].Bands); named != want || want == 0 {
+		t.Errorf("%d of %d charts over time state that they show one seed", named, want)
+	}
+}
+
 func TestInvalidStudySweepsAreRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"study": "none"}`:                           `unknown study "none"; see serfsim list`,

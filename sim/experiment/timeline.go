@@ -186,7 +186,8 @@ func (t *timeline) agreement() chart.Chart {
 		s.Points = append(s.Points, chart.Point{X: l.at.Seconds(), Y: 100 * l.agreed})
 	}
 	return chart.Chart{Key: "convergence", Title: "Convergence", X: report.TimeAxis, Y: chart.Axis{Label: "correct entries in the member lists", Unit: "%", Free: true},
-		Series: []chart.Series{s}, Note: fmt.Sprintf("An entry is correct if it shows a running member as alive, or another one as not alive. Observed every %v; shorter changes may be missing.", t.step)}
+		Series: []chart.Series{s}, Note: fmt.Sprintf("An entry is correct if it shows a running member as alive, or another one as not alive. "+
+			"The lists of up to %d members are observed every %v; shorter changes may be missing.", viewersMax, t.step)}
 }
 
 func (t *timeline) traffic() chart.Chart {
@@ -218,6 +219,9 @@ func (t *timeline) falsePositives() chart.Chart {
 func (t *timeline) bands() chart.Bands {
 	d := chart.Bands{Key: "members", Title: "Members over time", X: report.TimeAxis, End: t.observations[len(t.observations)-1].at.Seconds(), Levels: aliveLevels, Mark: "down or affected by a fault",
 		Note: "One row for each member. The colour shows for how many of the other members it is alive."}
+	if hosts := t.world.Hosts(); hosts > len(t.viewers) {
+		d.Note += fmt.Sprintf(" Of %d members, %d have a row, and the lists of %d are observed.", hosts, len(t.rows), len(t.viewers))
+	}
 	for k, i := range t.rows {
 		row := chart.Row{Name: t.world.Name(i)}
 		for j := range t.observations {

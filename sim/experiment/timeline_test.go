@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +58,9 @@ func TestTimelineIsBounded(t *testing.T) {
 	}
 	if n := len(r.Bands[0].Rows); n != rowsMax {
 		t.Errorf("%d rows", n)
+	}
+	if csv, want := r.Bands[0].CSV(nil), "Of 130 members, 100 have a row"; !strings.Contains(csv, want) {
+		t.Errorf("%q is missing from\n%.400s", want, csv)
 	}
 	if got := r.Bands[0].End; got != 600 {
 		t.Errorf("the chart ends after %v s, want 600", got)

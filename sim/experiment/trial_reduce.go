@@ -117,7 +117,10 @@ func (o *Outcome) history() (names, lines []string) {
 	if _, err := t.Run(); err != nil {
 		return nil, nil // the first run had no error
 	}
-	return names, lines[max(0, len(lines)-historyMax):]
+	if omitted := len(lines) - historyMax; omitted > 0 {
+		lines = append([]string{fmt.Sprintf("(%d earlier lines are omitted)", omitted)}, lines[omitted:]...)
+	}
+	return names, lines
 }
 
 func involves(c *sim.Change, names []string) bool {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"serf/sim"
 )
@@ -46,6 +47,19 @@ func TestFailedTrialIsReduced(t *testing.T) {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing from the explanation:\n%s", want, text)
 		}
+	}
+}
+
+func TestLongHistoryCountsOmittedLines(t *testing.T) {
+	trial := DrawTrial(7, 40)
+	trial.check = noRestart{}
+	trial.Faults = []sim.Fault{{Kind: sim.FaultCrash, For: 25 * time.Second, Hosts: []int{1}}}
+	failed, err := trial.Run()
+	if err != nil || failed.Violation == nil {
+		t.Fatalf("violation %v, error %v", failed.Violation, err)
+	}
+	if _, lines := failed.history(); len(lines) != 1+historyMax || !strings.HasSuffix(lines[0], "earlier lines are omitted)") {
+		t.Errorf("got %d lines:\n%s", len(lines), strings.Join(lines, "\n"))
 	}
 }
 

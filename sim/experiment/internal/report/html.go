@@ -34,39 +34,6 @@ func WriteHTML(w io.Writer, reports ...*Report) error {
 	return chart.Page(w, title, b.String())
 }
 
-// Charts returns all charts of a page with these reports.
-func Charts(reports ...*Report) (list []NamedChart) {
-	for _, group := range groups(reports) {
-		name, origin := group[0].Name, group[0].madeBy()
-		for _, r := range group {
-			if r.Variant == variantDifference {
-				continue
-			}
-			about := strings.TrimPrefix(r.Variant+": "+r.Setting, ": ")
-			if r.Hash != "" {
-				about += ", hash " + r.Hash
-			}
-			origin = append(origin, about)
-		}
-		group = group[:min(len(group), besideMax)]
-		charts := append(distributionCharts(group), mergedCharts(group)...)
-		for i := range charts {
-			list = append(list, NamedChart{name, origin, &charts[i]})
-		}
-		for _, d := range bands(group) {
-			list = append(list, NamedChart{name, origin, &d})
-		}
-	}
-	return list
-}
-
-// NamedChart is a chart of a report.
-type NamedChart struct {
-	Report string
-	Origin []string // how the chart was made, for its files
-	chart.File
-}
-
 // groups returns the reports grouped by name, in the order in which the names first appear.
 func groups(reports []*Report) (list [][]*Report) {
 	for _, r := range reports {
@@ -280,6 +247,9 @@ func distributionCharts(group []*Report) (list []chart.Chart) {
 				k = len(list)
 				list = append(list, chart.Chart{Key: d.Key, Title: title, Steps: true, X: chart.Axis{Label: "time", Unit: d.Unit, Free: true},
 					Y: chart.Axis{Label: "cumulative share", Unit: "%"}})
+			}
+			if len(d.Values) < d.Count {
+				list[k].Note = fmt.Sprintf("A line shows at most %d of the measured values, evenly spaced.", distributionMax)
 			}
 			list[k].Series = append(list[k].Series, d.steps(cmp.Or(r.Variant, "measured")))
 		}

@@ -98,6 +98,8 @@ func (s *summary) add(r *Result) {
 	}
 }
 
+const firstSeedOnly = " Only the first seed is shown."
+
 // report returns the report for combination i.
 func (s *summary) report(sweep *Sweep, i int) *report.Report {
 	p := sweep.point(i * sweep.seeds())
@@ -113,6 +115,14 @@ func (s *summary) report(sweep *Sweep, i int) *report.Report {
 	out.Notes = append(out.Notes, s.first.Notes...)
 	if len(out.Charts) > 0 {
 		out.Notes = append(out.Notes, fmt.Sprintf("Charts over time show the first seed. Figures are the mean of %d seeds.", s.seeds-s.failed))
+	}
+	if s.seeds > 1 { // the files of charts have only these notes
+		for i := range out.Charts {
+			out.Charts[i].Note += firstSeedOnly
+		}
+		for i := range out.Bands {
+			out.Bands[i].Note += firstSeedOnly
+		}
 	}
 	for _, f := range s.order {
 		out.Figures = append(out.Figures, s.figure(f))
