@@ -14,6 +14,7 @@ import (
 const (
 	detailNeedsSignature = "needs a signature"
 	detailKeyNotAllowed  = "key is not allowed"
+	detailTagsDiffer     = "its tags do not match"
 )
 
 // detailNoSigners is a denial that no line in the file would remedy.
@@ -22,22 +23,26 @@ const detailNoSigners = detailKeyNotAllowed + ": its allowed_signers_file is unu
 // admit decides whether this member would run a request, unless it is busy. It returns a refusal,
 // or a reply in the state prepared.
 func (s *Server) admit(in *incoming) *reply {
-	name := in.Run.Name
+	name, service := in.Run.Name, in.Run.service()
 	m := s.scripts.Find(name)
 	if in.Run.Stop && m.Handlers != 1 {
 		m = s.findStoppable(name, m)
+	}
+	checks, noChecks := s.checksOf(service), "no checks"
+	if service != "" {
+		noChecks = "no check of " + service
 	}
 	switch {
 	case m.Handlers == 0:
 		return refusal(NoHandler, "no handler for %s", name)
 	case m.Handlers > 1:
 		return refusal(NoHandler, "%d handlers for query:%s; serf run needs one", m.Handlers, name)
-	case in.WaitHealthy > 0 && len(s.checks()) == 0:
-		return refusal(Unsupported, "no checks for -wait-healthy")
-	case in.Run.Drain > 0 && (len(s.checks()) == 0 || s.services.Load() == nil):
-		return refusal(Unsupported, "no checks for -drain")
-	case !matchTags(in.Run.Tags, s.agent.View().Local.Tags):
-		return refusal(Denied, "its tags do not match")
+	case in.WaitHealthy > 0 && len(checks) == 0:
+		return refusal(Unsupported, "%s for -wait-healthy", noChecks)
+	case in.Run.Drain > 0 && (len(checks) == 0 || !s.canDrain(service)):
+		return refusal(Unsupported, "%s for -drain", noChecks)
+	case !in.Run.selects(s.agent.View().Local.Tags):
+		return refusal(Denied, detailTagsDiffer)
 	case in.Run.Drain > 0 && !m.Signed && !in.origin.MayDrain:
 		return refusal(Denied, "-drain needs a signed handler, or the role operator on an upgraded agent")
 	case !m.Signed:
@@ -50,6 +55,16 @@ func (s *Server) admit(in *incoming) *reply {
 		return s.chooseKeys(in)
 	}
 	return &reply{State: statePrepared, NeedsSignature: true}
+}
+
+// canDrain reports whether the member can drain a service alone, or all if service is empty.
+func (s *Server) canDrain(service string) bool {
+	services := s.services.Load()
+	if services == nil {
+		return false
+	}
+	_, drainsAll := (*services).(drainFunc)
+	return service == "" || !drainsAll
 }
 
 // findStoppable replaces m if scripts have outlived their handler, which a reload has removed or

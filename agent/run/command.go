@@ -17,6 +17,10 @@ type Command struct {
 	Members map[string]string
 	// Tags are the filters that the members must match: see CompileFilter. Each checks them itself.
 	Tags map[string]string
+	// Service, if set, must be offered by the members, and is all that Drain and WaitHealthy concern.
+	// A filter on its port then also matches while it is down. Older members check only Tags, and
+	// are unsupported unless List shows that this makes no difference.
+	Service string
 
 	// Batch limits the scripts that run concurrently; 0 means no limit. With a limit, no script
 	// starts after an outcome other than ok, unless KeepGoing is set.
@@ -115,7 +119,7 @@ const signatureBytesMax = 16 << 10
 func newManifest(c *Command) (manifest, ed25519.PrivateKey, error) {
 	public, private, err := ed25519.GenerateKey(nil)
 	hash := sha256.Sum256(c.Payload)
-	m := manifest{ID: make([]byte, idBytes), Name: c.Name, PayloadHash: hash[:], Tags: c.Tags, Key: public}
+	m := manifest{ID: make([]byte, idBytes), Name: c.Name, PayloadHash: hash[:], Tags: withService(c.Tags, c.Service), Key: public}
 	m.Drain, m.Stop = c.Drain, c.StopScripts
 	_, _ = rand.Read(m.ID) // never fails
 	switch {

@@ -15,7 +15,8 @@
 //  4. Wait. The command polls the state and the output.
 //
 // With Command.WaitHealthy, the member judges its checks after the script (health.go), and the
-// command keeps watching the members that were ok (watch.go).
+// command keeps watching the members that were ok (watch.go). Command.Service limits both to one
+// service (service.go).
 //
 // # Guarantees
 //

@@ -22,6 +22,7 @@ const (
 // record is a run that has started on this member.
 type record struct {
 	id, name string
+	service  string    // empty: all
 	expires  time.Time // of its challenge
 	started  time.Time
 	ended    time.Time     // zero until done is closed

@@ -52,12 +52,14 @@ func (r *runner) run(ctx context.Context) error {
 	if err != nil && r.preparing.Err() == nil {
 		return err
 	}
-	var down map[string]bool
 	if r.WaitHealthy > 0 && r.List != nil && !r.DryRun {
 		r.watch = newWatch(r)
-		down = r.watch.membersWithServiceDown()
 	}
-	r.orderTargets(self, down)
+	var list map[string]Member
+	if r.watch != nil || r.Service != "" && r.List != nil {
+		list = r.list()
+	}
+	r.orderTargets(self, list)
 
 	var wg sync.WaitGroup
 	r.prepareAll(&wg)
@@ -89,10 +91,26 @@ func (r *runner) openContexts(ctx context.Context) {
 	}()
 }
 
+// list returns the member list by name. After an error it is nil, and the run has ended.
+func (r *runner) list() map[string]Member {
+	members, err := r.List(r.following)
+	if err != nil {
+		if r.following.Err() == nil {
+			r.caller.fail(err)
+		}
+		return nil
+	}
+	byName := make(map[string]Member, len(members))
+	for _, m := range members {
+		byName[m.Name] = m
+	}
+	return byName
+}
+
 // orderTargets sorts the members by name. The member of the agent comes last, because its script
 // may restart the agent. Members whose service is down come first, because a bad release does no
 // harm there.
-func (r *runner) orderTargets(self string, down map[string]bool) {
+func (r *runner) orderTargets(self string, list map[string]Member) {
 	names := slices.Sorted(maps.Keys(r.Members))
 	if i := slices.Index(names, self); i >= 0 {
 		names = append(slices.Delete(names, i, i+1), self)
@@ -100,8 +118,8 @@ func (r *runner) orderTargets(self string, down map[string]bool) {
 	byName := make(map[string]*target, len(names))
 	for _, wantDown := range []bool{true, false} {
 		for _, name := range names {
-			if down[name] == wantDown {
-				byName[name] = &target{runner: r, name: name, surveyed: make(chan struct{}), prepared: make(chan struct{})}
+			if tags := list[name].Tags; wantDown == (len(servicesDown(tags, r.Service)) > 0) {
+				byName[name] = &target{runner: r, name: name, tags: tags, surveyed: make(chan struct{}), prepared: make(chan struct{})}
 				r.targets = append(r.targets, byName[name])
 			}
 		}

@@ -82,7 +82,7 @@ func (s *Server) cancel(in *incoming) *reply {
 func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 	now := time.Now()
 	r := &record{
-		id: hex.EncodeToString(in.Run.ID), name: in.Run.Name, expires: expires, started: now, began: now,
+		id: hex.EncodeToString(in.Run.ID), name: in.Run.Name, service: in.Run.service(), expires: expires, started: now, began: now,
 		done: make(chan struct{}), reply: &reply{State: stateRunning, Signer: signer}, judged: in.WaitHealthy > 0,
 	}
 	by := "without a signature"
@@ -140,11 +140,11 @@ func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 	exit, elapsed, started, release := s.runScript(ctx, r, q.Run.Drain)
 	switch succeeded := started && exit.Failure == ""; { // before the release, so that a deploy has no gap
 	case succeeded && q.WaitHealthy > 0:
-		defer s.watchChecks(q.WaitHealthy)()
+		defer s.watchChecks(r, q.WaitHealthy)()
 	case succeeded && q.Run.Drain > 0:
-		go s.awaitReturn(returnTimeout, s.watchChecks(returnTimeout))
+		go s.awaitReturn(r, returnTimeout, s.watchChecks(r, returnTimeout))
 	case q.Run.Drain > 0: // a service that works needs only one attempt
-		go s.awaitReturn(check.DefaultInterval, s.watchChecks(returnTimeout))
+		go s.awaitReturn(r, check.DefaultInterval, s.watchChecks(r, returnTimeout))
 	}
 	release()
 	result := &reply{State: OK, Detail: exit.Failure, Elapsed: elapsed}
@@ -171,7 +171,7 @@ func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) (_ runlink.Exit, elapsed time.Duration, started bool, release func()) {
 	release = func() {}
 	if drain > 0 {
-		end, err := (*s.services.Load()).Drain(r.name, "")
+		end, err := (*s.services.Load()).Drain(r.name, r.service)
 		if err != nil {
 			return runlink.Exit{Failure: "cannot drain: " + err.Error(), Status: -1}, 0, false, release
 		}
@@ -184,19 +184,19 @@ func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) 
 }
 
 // watchChecks repeats the checks so often that a service can come up within the timeout.
-func (s *Server) watchChecks(timeout time.Duration) (end func()) {
+func (s *Server) watchChecks(r *record, timeout time.Duration) (end func()) {
 	if services := s.services.Load(); services != nil {
-		return (*services).Watch("", min(check.DefaultInterval, timeout/4))
+		return (*services).Watch(r.service, min(check.DefaultInterval, timeout/4))
 	}
 	return func() {}
 }
 
 // awaitReturn calls end when the drained services are back, or after the timeout.
-func (s *Server) awaitReturn(timeout time.Duration, end func()) {
+func (s *Server) awaitReturn(r *record, timeout time.Duration, end func()) {
 	defer end()
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	for slices.ContainsFunc(s.checks(), func(c check.Status) bool { return c.Deploy != "" }) && pause(ctx, lookInterval, s.agent.Done()) {
+	for slices.ContainsFunc(s.checksOf(r.service), func(c check.Status) bool { return c.Deploy != "" }) && pause(ctx, lookInterval, s.agent.Done()) {
 	}
 }
 
@@ -215,7 +215,7 @@ func (s *Server) beginScript(ctx context.Context, r *record) bool {
 // awaitChecks returns the outcome of a run whose script has succeeded after elapsed.
 func (s *Server) awaitChecks(ctx context.Context, r *record, elapsed time.Duration, p *trialPeriod) (Outcome, string) {
 	for {
-		state, detail := p.judge(s.checks(), time.Now())
+		state, detail := p.judge(s.checksOf(r.service), time.Now())
 		if state != stateChecking {
 			return state, detail
 		}

@@ -118,7 +118,7 @@ func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 		if !s.issuer.isOwn(q.Challenge) {
 			return &reply{State: Unknown, Detail: detailRestarted}
 		}
-		return currentHealth(s.checks(), s.outcomeTime(in))
+		return currentHealth(s.checksOf(in.Run.service()), s.outcomeTime(in))
 	}
 	return refusal(Unsupported, "the member does not know the step of the request")
 }
@@ -155,13 +155,13 @@ func (s *Server) noteRefusal(in *incoming, r *reply) *reply {
 // prepare replies with a refusal or a challenge.
 func (s *Server) prepare(in *incoming) *reply {
 	r := s.admit(in)
-	if r.State != statePrepared {
+	if r.Version = wireVersion; r.State != statePrepared {
 		return r
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	r.Version, r.Challenge = wireVersion, s.issuer.issue(in.digest, now)
+	r.Challenge = s.issuer.issue(in.digest, now)
 	if s.isBusy(in, now) {
 		r.State, r.Detail = Busy, s.describeBusy(in.Run.Name, now)
 	}

@@ -25,6 +25,7 @@ const (
 type target struct {
 	runner *runner
 	name   string
+	tags   map[string]string // in the member list at the start; nil if that was not needed
 
 	surveyed, prepared chan struct{} // closed after survey, and after confirm if that is needed
 	needsSignature     bool
@@ -46,7 +47,7 @@ func (t *target) newRequest(s step) *request {
 	r := t.runner
 	q := &request{Version: firstVersion, Step: s, Member: t.name, Run: r.manifest}
 	if !r.manifest.isFirstVersion() || r.NeedsHealthyFor || s == stepHealth {
-		q.Version = wireVersion
+		q.Version = drainVersion
 	}
 	return q
 }
@@ -72,6 +73,9 @@ func (t *target) prepare(ctx context.Context, q *request, l lane) *reply {
 		return refusal(Unsupported, "unexpected reply")
 	case r.State == Unsupported && r.Detail == "the member supports only version 1 of serf run":
 		return refusal(Unsupported, "an older version without -drain, -healthy-for and -stop")
+	}
+	if refused := t.refuseOlder(r.reply); refused != nil {
+		return refused
 	}
 	t.challenged, t.version = time.Now(), r.Version
 	if len(q.Signature) > 0 {
@@ -244,7 +248,7 @@ func (t *target) follow(last *reply) *reply {
 		return warnOfStart(&reply{State: Unknown, Detail: last.Detail}, true)
 	case !last.State.Started():
 		return &reply{State: Unknown, Detail: "unexpected reply: " + last.Detail}
-	case last.State == OK && r.HealthyFor > 0 && t.version < wireVersion:
+	case last.State == OK && r.HealthyFor > 0 && t.version < drainVersion:
 		last.Detail = "an older version: its checks have passed once"
 	}
 	return last

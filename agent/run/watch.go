@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -92,41 +91,6 @@ func (w *watch) look() {
 	}
 }
 
-// list returns the member list by name. After an error it is nil, and the run has ended.
-func (w *watch) list() map[string]Member {
-	r := w.runner
-	members, err := r.List(r.following)
-	if err != nil {
-		if r.following.Err() == nil {
-			r.caller.fail(err)
-		}
-		return nil
-	}
-	byName := make(map[string]Member, len(members))
-	for _, m := range members {
-		byName[m.Name] = m
-	}
-	return byName
-}
-
-func (w *watch) membersWithServiceDown() map[string]bool {
-	down := make(map[string]bool)
-	for name, m := range w.list() {
-		down[name] = serviceDown(m) != ""
-	}
-	return down
-}
-
-// serviceDown returns the first service that m announces as down, or "".
-func serviceDown(m Member) string {
-	for _, key := range slices.Sorted(maps.Keys(m.Tags)) {
-		if name, ok := strings.CutPrefix(key, "down_"); ok {
-			return name
-		}
-	}
-	return ""
-}
-
 // examineAll reports the members that are no longer ok.
 func (w *watch) examineAll(isLast bool) {
 	r := w.runner
@@ -136,10 +100,10 @@ func (w *watch) examineAll(isLast bool) {
 	if len(members) == 0 {
 		return
 	}
-	list := w.list()
+	list := r.list()
 	var wg sync.WaitGroup
 	for _, m := range members {
-		if listed := list[m.name]; isLast || listed.Status != "alive" || serviceDown(listed) != "" {
+		if listed := list[m.name]; isLast || listed.Status != "alive" || len(servicesDown(listed.Tags, r.Service)) > 0 {
 			wg.Go(func() {
 				if state := w.examine(r.following, m, listed); r.following.Err() == nil && state.State != OK {
 					w.relapse(m, state)
@@ -153,20 +117,21 @@ func (w *watch) examineAll(isLast bool) {
 // examine returns the current state of m, which the list describes as listed. The result means
 // nothing if ctx has ended.
 func (w *watch) examine(ctx context.Context, m okMember, listed Member) *reply {
+	down := servicesDown(listed.Tags, w.runner.Service)
 	switch lag := gossipDelay - time.Since(m.since); {
 	case ctx.Err() != nil:
 		return nil
 	case listed.Status != "alive":
 		return refusal(Unhealthy, "%s", cmp.Or(goneDetail(listed.Status), "member is "+cmp.Or(listed.Status, "not known")))
-	case m.version >= wireVersion:
+	case m.version >= drainVersion:
 		return w.ask(ctx, m)
-	case serviceDown(listed) == "":
+	case len(down) == 0:
 		return &reply{State: OK}
 	case lag > 0:
 		pause(ctx, min(lag, w.runner.caller.backoffMax), nil)
-		return w.examine(ctx, m, w.list()[m.name])
+		return w.examine(ctx, m, w.runner.list()[m.name])
 	}
-	return refusal(Unhealthy, "%s is down", serviceDown(listed))
+	return refusal(Unhealthy, "%s is down", down[0])
 }
 
 // ask asks m for the state of its checks. While one is about to go down, it waits for the decision.

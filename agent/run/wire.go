@@ -17,9 +17,14 @@ import (
 )
 
 const (
-	// wireVersion is the latest version of requests. A request has firstVersion if a member may
-	// ignore the fields that this version lacks. Members refuse versions that they do not know.
-	firstVersion, wireVersion = 1, 2
+	// wireVersion is the latest version. A request has firstVersion if a member may ignore the
+	// fields that this version lacks. Members refuse versions that they do not know.
+	firstVersion, wireVersion = 1, 3
+	// drainVersion has added drains, stops and questions about health.
+	drainVersion = 2
+	// serviceVersion has added runs for one service. No request needs it: the command decides from
+	// the version in a reply.
+	serviceVersion = 3
 	// payloadBytesMax limits the payload of a run.
 	payloadBytesMax = 64 << 10
 	// outputBytesMax is how much of the end of its output a result has.
@@ -39,7 +44,7 @@ type manifest struct {
 	ID          []byte
 	Name        string
 	PayloadHash []byte            // SHA-256
-	Tags        map[string]string // filters that the tags of the member must match
+	Tags        map[string]string // filters that the tags of the member must match; see also servicePrefix
 	Key         []byte            // public part of the temporary Ed25519 key
 
 	// Version 2.

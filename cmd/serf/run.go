@@ -33,7 +33,7 @@ func (p *program) runCommand() *cli.Command {
 		UsageText: "serf run [options] name [payload]",
 		Description: "Run the handler with the filter query:NAME or run:NAME on the selected members, " +
 			"and print an outcome for each of them. A run:NAME handler needs the signature of an SSH " +
-			"key that the member allows. Select members with -tag, -name, -node or -all. Options can " +
+			"key that the member allows. Select members with -service, -tag, -name, -node or -all. Options can " +
 			"also follow the name; put -- before a payload that begins with a dash.\n\n" +
 			"The exit code is 0 if all members are ok. Otherwise it is 1 if no script was started, " +
 			"and 2 if one was or may have been. Ctrl-C starts no more scripts, and a second one stops " +
@@ -43,6 +43,8 @@ func (p *program) runCommand() *cli.Command {
 			listFlag("tag", "<key>=<regexp>", "Select members whose whole tag matches. Can be repeated with different keys."),
 			filterFlag("name", "<regexp>", "Select members whose whole name matches."),
 			listFlag("node", "<node>", "Select the member with this name, whatever its status. Can be repeated."),
+			filterFlag("service", "<name>", "Select members that offer this service, whether it is up, down or drained. "+
+				"-drain and -wait-healthy then concern only this service."),
 			boolFlag("all", "Select all members."),
 			filterFlag("status", "<regexp>", "Select only members whose status matches. Default: all but left."),
 			textFlag("expect", "<n>", "Start nothing unless at least this number of members is selected."),
@@ -88,6 +90,7 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 		return err
 	}
 	defer client.Close()
+	command.Tags = selection.signedFilters(command.Tags)
 	var left []string
 	if command.Members, left, err = p.selectMembers(c, client, selection); err != nil {
 		return err
@@ -100,7 +103,7 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 	command.Stop, out.batch = out.stopped, command.Batch
 	if command.Drain > 0 && p.interactive() {
 		list, _ := command.List(c.Context) // the run reports an error of the connection
-		if note := describeOutage(list, command.Members, command.Batch); note != "" {
+		if note := describeOutage(withOnly(command.Service, list), command.Members, command.Batch); note != "" {
 			out.progress.note(note)
 		}
 	}
@@ -128,7 +131,7 @@ func (p *program) runOptions(c *cli.Context) (command run.Command, err error) {
 		return command, err
 	}
 	command.KeepGoing, command.DryRun = c.Bool("keep-going"), c.Bool("dry-run")
-	command.Follow, command.StopScripts = c.Bool("follow"), c.Bool("stop")
+	command.Follow, command.StopScripts, command.Service = c.Bool("follow"), c.Bool("stop"), c.String("service")
 	if command.StopScripts && (c.IsSet("drain") || c.IsSet("wait-healthy") || len(command.Payload) > 0) {
 		return command, failure("-stop starts no script, so it takes no payload, -drain or -wait-healthy.")
 	}

@@ -64,7 +64,7 @@ func hasOutcome(o run.Outcome) func(run.Result) bool {
 // isServiceFilter reports whether a -tag filter is about a service. A drain or a check renames such
 // a tag, so that the filter may no longer match the same members.
 func isServiceFilter(tag string) bool {
-	return strings.HasPrefix(tag, "port_") || strings.HasPrefix(tag, "down_")
+	return strings.HasPrefix(tag, upPrefix) || strings.HasPrefix(tag, downPrefix)
 }
 
 // stopCommand returns the command that ends the scripts on the members whose results satisfy
@@ -79,7 +79,7 @@ func stopCommand(c *cli.Context, identity, handler string, results []run.Result,
 			flags = append(flags, "-"+name+"="+journal.ShellWord(value))
 		}
 	}
-	if len(flags) > hintedMembersMax && !c.IsSet("node") && !slices.ContainsFunc(texts(c, "tag"), isServiceFilter) {
+	if len(flags) > hintedMembersMax && !c.IsSet("node") && !c.IsSet("service") && !slices.ContainsFunc(texts(c, "tag"), isServiceFilter) {
 		flags = []string{"-all"}
 		add("tag", texts(c, "tag")...)
 		for _, name := range []string{"name", "status"} {

@@ -41,6 +41,9 @@ func filterFlag(name, placeholder, usage string) cli.Flag {
 // would run on members that the first one excludes.
 func checkRepeatedFilters(c *cli.Context) error {
 	const format = "-%s is given twice. To select either value, write one expression, as in 'a|b'."
+	if c.Count("service") > 1 {
+		return failure("-service is given twice. Start one run for each service.")
+	}
 	for _, name := range []string{"name", "status"} {
 		if c.Count(name) > 1 {
 			return failure(format, name)
@@ -61,14 +64,18 @@ func checkRepeatedFilters(c *cli.Context) error {
 // cannot add members.
 type selection struct {
 	nodes     []string
+	service   string // may be empty
 	filters   []func(rpc.Member) bool
 	omitsLeft bool // members that have left are not selected although they match
 	expected  int
 }
 
 func newSelection(c *cli.Context, tags map[string]string) (*selection, error) {
-	s := &selection{nodes: texts(c, "node")}
-	if len(s.nodes) == 0 && len(tags) == 0 && !c.IsSet("name") && !c.Bool("all") {
+	s := &selection{nodes: texts(c, "node"), service: c.String("service")}
+	if c.IsSet("service") && s.service == "" { // probably from an unset variable
+		return nil, failure("-service has no value. Write the NAME of a tag port_NAME, as in -service=http.")
+	}
+	if len(s.nodes) == 0 && s.service == "" && len(tags) == 0 && !c.IsSet("name") && !c.Bool("all") {
 		return nil, failure("Select members with -tag, -name or -node, or all of them with -all.")
 	}
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
@@ -107,8 +114,32 @@ func (s *selection) add(flag, expr string, value func(rpc.Member) string) error 
 	return nil
 }
 
+// The tag of a service is its name after one of these prefixes.
+const upPrefix, downPrefix = "port_", "down_"
+
+// asUp returns m with the tag port_NAME of a service that is down.
+func asUp(m rpc.Member, service string) rpc.Member {
+	if port := m.Tags[downPrefix+service]; service != "" && port != "" {
+		m.Tags = maps.Clone(m.Tags)
+		m.Tags[upPrefix+service] = port
+	}
+	return m
+}
+
+// signedFilters returns the tag filters for the members to check. Older ones ignore -service, so a
+// filter on its port keeps the agent from adding them to the run. -node already does that.
+func (s *selection) signedFilters(tags map[string]string) map[string]string {
+	if s.service == "" || len(s.nodes) > 0 || tags[downPrefix+s.service] != "" {
+		return tags
+	}
+	filters := map[string]string{upPrefix + s.service: ".+"}
+	maps.Copy(filters, tags)
+	return filters
+}
+
 func (s *selection) matches(m rpc.Member) bool {
-	return (len(s.nodes) == 0 || slices.Contains(s.nodes, m.Name)) &&
+	m = asUp(m, s.service)
+	return (len(s.nodes) == 0 || slices.Contains(s.nodes, m.Name)) && (s.service == "" || m.Tags[upPrefix+s.service] != "") &&
 		!slices.ContainsFunc(s.filters, func(passes func(rpc.Member) bool) bool { return !passes(m) })
 }
 
@@ -141,6 +172,8 @@ func (p *program) selectMembers(c *cli.Context, client *rpc.Client, s *selection
 	}
 	var problem string
 	switch {
+	case s.service != "" && !slices.ContainsFunc(list, (&selection{service: s.service}).matches):
+		problem = fmt.Sprintf("No member offers the service %q: none has the tag %s.", s.service, printable(upPrefix+s.service))
 	case len(selected) == 0:
 		p.hint(noMembersHint(c.String("status"), c.IsSet("name") || c.IsSet("tag")))
 		problem = "No member matches."
@@ -172,13 +205,21 @@ func (p *program) listToSelectFrom(c *cli.Context, client *rpc.Client, s *select
 	return nil, failure("Error retrieving members: %v", err)
 }
 
+// withOnly returns list without the tags of other services, unless service is empty.
+func withOnly(service string, list []run.Member) []run.Member {
+	for _, m := range list {
+		maps.DeleteFunc(m.Tags, func(tag, _ string) bool { return service != "" && tag != upPrefix+service })
+	}
+	return list
+}
+
 // describeOutage returns a note if the drains of a run can take out all working servers of a
 // service at the same time, and otherwise "".
 func describeOutage(list []run.Member, selected map[string]string, batch int) string {
 	servers := make(map[string][]string) // by service
 	for _, m := range list {
 		for tag := range m.Tags {
-			if service, ok := strings.CutPrefix(tag, "port_"); ok && m.Status == "alive" {
+			if service, ok := strings.CutPrefix(tag, upPrefix); ok && m.Status == "alive" {
 				servers[service] = append(servers[service], m.Name)
 			}
 		}

@@ -17,9 +17,7 @@ func newServers(t *testing.T, n int) *site {
 	s := newSite(t, process.NewCluster(t))
 	s.Add(process.Ours, "-node=ci")
 	for i := range n {
-		name := fmt.Sprint("web", i+1)
-		s.Add(process.Ours, s.signed("-node="+name, "-tag=role=web", "-tag=port_http=80", "-check-interval=1s",
-			"-check=http=exec:test ! -e "+s.path(name+".down"))...)
+		s.addServer(fmt.Sprint("web", i+1))
 	}
 	s.Join(s.Agents...)
 	s.AwaitAgreement()
