@@ -135,8 +135,8 @@ var packages = map[string]struct {
 
 	"agent/agenttest": {plain, "agent transport/memnet"},
 	"agent/auth":      {plain, "agent/file"},
-	"agent/check":     {plain, "agent agent/internal/diag agent/internal/procgroup agent/internal/runlink agent/journal membership"},
-	"agent/config": {plain, `agent agent/auth agent/check agent/file agent/handler agent/internal/addrlist
+	"agent/check":     {plain, "agent agent/internal/diag agent/internal/idledrain agent/internal/procgroup agent/internal/runlink agent/journal membership"},
+	"agent/config": {plain, `agent agent/auth agent/check agent/file agent/handler agent/internal/addrlist agent/internal/idledrain
 		agent/internal/sshsig agent/journal agent/telemetry agent/typo transport/sockerr
 		eventbus membership transport transport/envelope`},
 	"agent/discover": {plain, "agent/journal eventbus membership"},
@@ -153,6 +153,7 @@ var packages = map[string]struct {
 	"agent/internal/control":           {plain, "agent agent/auth agent/journal eventbus membership"},
 	"agent/internal/diag":              {plain, "agent/journal eventbus membership transport/sockerr swim/... transport transport/envelope"},
 	"agent/internal/force":             {plain, ""},
+	"agent/internal/idledrain":         {plain, "agent/journal"},
 	"agent/internal/procgroup":         {plain, "agent/internal/reaper"},
 	"agent/internal/reaper":            {plain, ""},
 	"agent/internal/snapfile":          {plain, "agent/file agent/journal membership/snapshot"},

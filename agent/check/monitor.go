@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/idledrain"
 	"serf/agent/internal/procgroup"
 	"serf/agent/journal"
 )
@@ -44,6 +45,7 @@ type Monitor struct {
 	services map[string]*service
 	drains   []*drain // those that are not released, oldest first
 	watches  []*watch
+	idle     []string // the warnings of warnOfIdleDrains that still apply
 }
 
 var _ agent.TagFilter = (*Monitor)(nil)
@@ -85,6 +87,7 @@ func (m *Monitor) Set(checks []Check, interval time.Duration) {
 		s.halt()
 	}
 	m.interval = interval
+	m.warnOfIdleDrains()
 	m.resume()
 	if len(old) > 0 {
 		m.announceLater()
@@ -150,6 +153,7 @@ func (m *Monitor) Apply(tags map[string]string) map[string]string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.tags = tags
+	m.warnOfIdleDrains()
 	announced := maps.Clone(tags)
 	for name, s := range m.services {
 		if paused := s.follow(tags); paused || s.drain != m.statusOf(s).Drain {
@@ -255,6 +259,17 @@ func (m *Monitor) warnOfRedirect(s *service, r redirect) {
 		s.redirected = true
 		m.log.Printf(journal.Warn, "agent", "Check '%s' passes with a %v, which it does not follow; to test the service, use %[1]s=URL",
 			s.check.name, r)
+	}
+}
+
+// warnOfIdleDrains logs each tag drain_NAME without a check once. The caller holds mu.
+func (m *Monitor) warnOfIdleDrains() {
+	logged := m.idle
+	m.idle = idledrain.Warnings(m.tags, slices.Collect(maps.Keys(m.services)))
+	for _, warning := range m.idle {
+		if !slices.Contains(logged, warning) {
+			m.log.Printf(journal.Warn, "agent", "%s", warning)
+		}
 	}
 }
 

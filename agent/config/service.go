@@ -2,8 +2,10 @@ package config
 
 import (
 	"fmt"
+	"strings"
 
 	"serf/agent/check"
+	"serf/agent/internal/idledrain"
 )
 
 // protocolWithTags is the first protocol version that announces other tags than the role.
@@ -26,7 +28,7 @@ func (c Config) serviceErrors() []error {
 }
 
 // ServiceWarnings returns warnings about service checks that cannot pass with the configured tags
-// and the programs of this host.
+// and the programs of this host, and about drains without a check.
 func (c Config) ServiceWarnings() (warnings []string) {
 	checks, _ := check.Parse(c.Checks) // Resolve reports the error
 	tags, _ := c.startTags()
@@ -36,5 +38,9 @@ func (c Config) ServiceWarnings() (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("%v; remove it from %s, where it has no effect", err, c.TagsFile))
 		}
 	}
-	return warnings
+	names := make([]string, len(c.Checks))
+	for i, text := range c.Checks {
+		names[i], _, _ = strings.Cut(text, "=")
+	}
+	return append(warnings, idledrain.Warnings(tags, names)...)
 }

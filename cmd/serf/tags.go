@@ -60,16 +60,29 @@ func (p *program) tags(c *cli.Context) error {
 		map[string]any{"set": tags, "deleted": append([]string{}, remove...)})
 }
 
-// warnOfDrains warns of each tag drain_NAME in tags that has not taken a service out.
+// warnOfDrains warns of each tag drain_NAME in tags that has not taken a service out. If all have
+// done so, it warns of the drains that a restart would end.
 func (p *program) warnOfDrains(c *cli.Context, client *rpc.Client, tags map[string]string) {
+	var names []string
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		name, isDrain := strings.CutPrefix(key, "drain_")
-		if !isDrain {
-			continue
+		if name, isDrain := strings.CutPrefix(key, "drain_"); isDrain {
+			names = append(names, name)
 		}
-		if stats, err := client.Stats(c.Context); err == nil && !strings.HasPrefix(stats["checks"][name], "drained") {
-			fmt.Fprintf(p.stderr, "warning: drain_%s drains nothing: it needs the tag port_%[1]s, a check %[1]s, and an agent that supports drains\n", printable(name))
-		}
+	}
+	if len(names) == 0 {
+		return
+	}
+	stats, err := client.Stats(c.Context)
+	if err != nil {
+		return // the tags have been set
+	}
+	idle := slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(stats["checks"][name], "drained") })
+	for _, name := range idle {
+		fmt.Fprintf(p.stderr, "warning: drain_%s drains nothing: it needs the tag port_%[1]s, a check %[1]s, and an agent that supports drains\n", printable(name))
+	}
+	if unsaved := stats["agent"]["unsaved_drains"]; unsaved != "" && len(idle) == 0 {
+		fmt.Fprintf(p.stderr, "warning: a restart of the agent ends the drain of %s; to keep it, "+
+			"add the tag to the configuration, or use tags_file\n", printable(unsaved))
 	}
 }
 

@@ -135,3 +135,18 @@ func TestDrainedServiceLeavesDNSWithoutAnAlert(t *testing.T) {
 	a.MustRun(t, "tags", "-delete=drain_web.eu")
 	want(true)
 }
+
+func TestHungDeployRaisesTheAlertOfItsService(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	free, err := process.FreeAddresses(process.LoopbackSubnet(t)+".1", 1)
+	must(t, err)
+	a := s.Start(1, process.Ours, "-http-addr="+free[0], "-tag=port_http=80", "-check-interval=1s",
+		"-check=http=exec:test ! -e "+s.path("stopped"),
+		"-event-handler=query:deploy="+s.script("deploy", "touch "+s.path("stopped")+"\n"+untilReleased))[0]
+	_, _, wait := s.background("-node=n1", "-drain=1ms", "deploy")
+	s.awaitCheck(a, "http", `.*\(down: exit status 1\)`)
+	s.wantLines(s.request(http.MethodGet, "http://"+free[0]+"/metrics"), `serf_check_up\{check="http"\} 0`)
+	s.release()
+	wait(0)
+}

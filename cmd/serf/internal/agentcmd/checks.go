@@ -22,12 +22,13 @@ func (a *agentProcess) addCheckStats(groups map[string]map[string]string) {
 	}
 }
 
-// collectCheckMetrics omits drained services and paused checks, so that they cause no alert.
+// collectCheckMetrics omits paused checks and services in maintenance, so that they cause no alert.
+// The drain of a run hides nothing, because its script may hang.
 func (a *agentProcess) collectCheckMetrics(e *httpapi.Exposition) {
-	e.Gauge("serf_check_up", "Whether the service of a check is up. Absent while it is drained or its check is paused.")
+	e.Gauge("serf_check_up", "Whether the service of a check is up. Absent during a drain for maintenance, or while the check is paused.")
 	for _, s := range a.checks.Statuses() {
 		switch {
-		case s.Drain != "":
+		case s.Maintenance != "":
 		case s.Up:
 			e.Sample(1, "check", s.Name)
 		case s.IsDown():

@@ -30,7 +30,7 @@ func (a *agentProcess) stateChecks(loaded *config.Config) (checks []doctor.Check
 		}
 	}
 	return slices.Concat(checks, handlerChecks(a.handlers.Status(), time.Now()), serviceChecks(a.checks.Statuses()),
-		otherServices(a.agent.Members(), a.agent.Name()))
+		otherServices(a.agent.Members(), a.agent.Name()), idleDrains(a.agent.Members()))
 }
 
 // changedConfig returns the findings about settings on disk that the agent does not use.

@@ -95,7 +95,8 @@ func (a *agentProcess) endReload(ctx context.Context, r reloaded) {
 // "serf tags" may have set. It returns an error if the tags are invalid; everything else is
 // applied.
 func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (tagsErr error) {
-	tagsChanged := !maps.Equal(a.config.Tags, loaded.Tags)
+	oldTags := a.config.Tags
+	tagsChanged := !maps.Equal(oldTags, loaded.Tags)
 	if tagsChanged {
 		tagsErr = a.checkTags(loaded)
 	}
@@ -114,7 +115,7 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 	case tagsErr != nil:
 		a.out.output(fmt.Sprintf("Failed to update tags: %v", tagsErr))
 	case tagsChanged:
-		a.setTags(ctx, a.config.Tags)
+		a.setTags(ctx, oldTags, a.config.Tags)
 	}
 	return tagsErr
 }
@@ -127,9 +128,10 @@ func (a *agentProcess) checkTags(loaded config.Config) error {
 	return loaded.CheckTags()
 }
 
-// setTags sets the tags of the member in a separate goroutine, because that can take the broadcast
-// timeout. It first cancels the previous call and waits for its end, so that the last tags win.
-func (a *agentProcess) setTags(ctx context.Context, tags map[string]string) {
+// setTags replaces the tags of the member, except for the operator's drains. old are the previously
+// configured tags. It works in a separate goroutine, because that can take the broadcast timeout.
+// It first cancels the previous call and waits for its end, so that the last tags win.
+func (a *agentProcess) setTags(ctx context.Context, old, tags map[string]string) {
 	if a.reload.cancelTags != nil {
 		a.reload.cancelTags()
 	}
@@ -142,7 +144,9 @@ func (a *agentProcess) setTags(ctx context.Context, tags map[string]string) {
 	a.wg.Go(func() {
 		defer close(done)
 		defer cancel()
-		if err := a.agent.SetTags(ctx, tags); err != nil && ctx.Err() == nil {
+		_ = a.agent.CheckHealth(ctx) // waits for a canceled change that the event loop has begun
+		remove := tagsToRemove(a.agent.Tags(), old, tags)
+		if err := a.agent.UpdateTags(ctx, tags, remove); err != nil && ctx.Err() == nil {
 			a.out.output(fmt.Sprintf("Failed to update tags: %v", err))
 		}
 	})

@@ -107,6 +107,7 @@ func (b rpcBackend) Stats() map[string]map[string]string {
 	groups := b.Backend.Stats()
 	groups["event_handlers"] = b.process.handlers.List()
 	b.process.addCheckStats(groups)
+	b.process.addDrainStats(groups)
 	b.process.addRunStats(groups)
 	if server := b.process.web.server.Load(); server != nil {
 		groups["http"] = server.Stats()
