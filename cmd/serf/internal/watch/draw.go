@@ -80,7 +80,7 @@ func memberRows(free, members, changes int) int {
 }
 
 // statuses are the conditions other than alive, the most urgent first.
-var statuses = []string{"failed", "down", "drained", "leaving", "left", "none"}
+var statuses = []string{"failed", "down", "deploying", "drained", "leaving", "left", "none"}
 
 var statusStyles = map[string]style{"failed": red, "down": yellow, "leaving": yellow}
 
@@ -100,7 +100,7 @@ func (s *state) header(width int) line {
 	for _, status := range statuses {
 		if n := count[status]; n > 0 {
 			text := fmt.Sprintf("%d %s", n, status)
-			if status == "down" || status == "drained" { // these members are also counted as alive
+			if slices.Contains(outageStates, status) { // these members are also counted as alive
 				text = fmt.Sprintf("%d with a service %s", n, status)
 			}
 			left = append(left, span{gap, plain}, span{text, statusStyles[status]})

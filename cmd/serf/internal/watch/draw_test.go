@@ -103,6 +103,13 @@ down     web2  10.0.0.6:7946  -  http is down      down_http=80
 drained  web4  10.0.0.6:7946  -  db drained: disk  down_db=1,drain_db=disk
 
 q quit · serf info on its host shows why a service is down`},
+		{"deploy", newState(newMember("web1", "alive", "down_http=80,deploying_http=deploy")), size{88, 6}, `
+1 alive  1 with a service deploying                           web1 · health 0 · 12:04:31
+deploying  web1  10.0.0.6:7946  -  http deploying  deploying_http=deploy,down_http=80
+
+
+
+q quit`},
 		{"one line", incident(), size{30, 1}, "\n2 alive  2 failed  1 left"},
 		{"one character", incident(), size{1, 1}, "\n…"},
 		{"no connection", lost, size{60, 4}, `

@@ -10,15 +10,19 @@ import (
 	"serf/cmd/serf/internal/display"
 )
 
-// This file reads services from tags. While the check of a service fails, or the tag drain_NAME is
-// set, its agent announces the tag port_NAME as down_NAME.
+// This file reads services from tags. While the check of a service fails, the tag drain_NAME is set
+// or a run drains it, its agent announces the tag port_NAME as down_NAME. A run adds the tag
+// deploying_NAME.
 
 // outage is a service that is announced as down.
 type outage struct {
-	name    string
-	drained bool
-	reason  string // of the drain
+	name   string
+	state  string // one of outageStates
+	reason string // of a drain for maintenance
 }
+
+// outageStates are the states of an outage, the most urgent first.
+var outageStates = []string{"down", "deploying", "drained"}
 
 // outages returns the services that are down on m, sorted by name. It has none unless it is alive.
 func outages(m rpc.Member) (list []outage) {
@@ -28,30 +32,39 @@ func outages(m rpc.Member) (list []outage) {
 			continue
 		}
 		if _, err := strconv.ParseUint(value, 10, 16); err == nil {
-			reason, drained := m.Tags["drain_"+name]
-			list = append(list, outage{name, drained, reason})
+			list = append(list, newOutage(name, m.Tags))
 		}
 	}
 	slices.SortFunc(list, func(a, b outage) int { return strings.Compare(a.name, b.name) })
 	return list
 }
 
-// text returns "http drained: disk", or the name of the service followed by verb.
+func newOutage(name string, tags map[string]string) outage {
+	if reason, isSet := tags["drain_"+name]; isSet {
+		return outage{name, "drained", reason}
+	}
+	if _, isSet := tags["deploying_"+name]; isSet {
+		return outage{name, "deploying", ""}
+	}
+	return outage{name, "down", ""}
+}
+
+// text returns "http drained: disk", "http deploying", or the name of the service followed by verb.
 func (o outage) text(verb string) string {
-	if o.drained {
-		verb = strings.TrimSuffix("drained: "+o.reason, ": ")
+	if o.state != "down" {
+		verb = strings.TrimSuffix(o.state+": "+o.reason, ": ")
 	}
 	return display.Printable(o.name + " " + verb)
 }
 
-// condition returns the status of m. If it is alive, it returns "down" if the check of a service
-// fails, or else "drained" if a service is drained.
+// condition returns the status of m. If it is alive, it returns the most urgent state of its
+// outages.
 func condition(m rpc.Member) string {
-	switch list := outages(m); {
-	case slices.ContainsFunc(list, func(o outage) bool { return !o.drained }):
-		return "down"
-	case len(list) > 0:
-		return "drained"
+	list := outages(m)
+	for _, state := range outageStates {
+		if slices.ContainsFunc(list, func(o outage) bool { return o.state == state }) {
+			return state
+		}
 	}
 	return m.Status
 }
@@ -71,7 +84,7 @@ func (t *transition) serviceChanges() (texts []string, before, after map[string]
 	before, after = maps.Clone(t.before.Tags), maps.Clone(t.after.Tags)
 	add := func(name, text string) {
 		texts = append(texts, text)
-		for _, prefix := range []string{"port_", "down_", "drain_"} {
+		for _, prefix := range []string{"port_", "down_", "drain_", "deploying_"} {
 			delete(before, prefix+name)
 			delete(after, prefix+name)
 		}

@@ -216,6 +216,11 @@ func TestChangesOfServicesAreSentences(t *testing.T) {
 		{"down_http=80,drain_http=,port_db=1", "http drained"},
 		{"down_http=80,port_db=1", "http went down"},
 		{"port_db=1", "-down_http"},
+		{"port_db=1,down_http=80,deploying_http=deploy", "http deploying"},
+		{"port_db=1,port_http=80,release=v2", "http came back release=v2"},
+		{"port_db=1,down_http=80,deploying_http=deploy", "http deploying -release"},
+		{"port_db=1,down_http=80", "http went down"},
+		{"port_db=1,down_http=80,deploying_http=deploy,drain_http=disk", "http drained: disk"},
 	} {
 		at := now.Add(time.Duration(i+1) * time.Minute)
 		s.update(snapshot{at: at, members: []rpc.Member{newMember("web", "alive", c[0])}})
