@@ -164,6 +164,7 @@ func (h *history) update(view *membership.View) {
 			if before = old[0].member; before.Status == m.Status {
 				entries[i].since, entries[i].downSince = old[0].since, downSince(old[0], m, now)
 			}
+			entries[i].forcedOut = m.Status == eventbus.StatusLeft && (before.Status == eventbus.StatusFailed || old[0].forcedOut)
 			old = old[1:]
 		}
 		if kind := changeOf(before, m); kind != "" {
@@ -189,10 +190,8 @@ func downSince(before *entry, m *eventbus.Member, now time.Time) (times map[stri
 		if !isDown {
 			continue
 		}
-		_, wasDown := before.member.Tags[key]
-		_, wasDrained := before.member.Tags["drain_"+name]
 		since := before.downSince[name]
-		if _, isDrained := m.Tags["drain_"+name]; !wasDown || isDrained != wasDrained {
+		if downTag(before.member, name) != downTag(m, name) {
 			since = now.UTC().Truncate(time.Second)
 		}
 		if !since.IsZero() {
@@ -203,6 +202,19 @@ func downSince(before *entry, m *eventbus.Member, now time.Time) (times map[stri
 		}
 	}
 	return times
+}
+
+// downTag returns the tag that explains why m announces a service as down, or "" if it does not.
+func downTag(m *eventbus.Member, service string) string {
+	if _, isDown := m.Tags["down_"+service]; !isDown {
+		return ""
+	}
+	for _, tag := range []string{"drain_" + service, "deploying_" + service} {
+		if _, isSet := m.Tags[tag]; isSet {
+			return tag
+		}
+	}
+	return "down_" + service
 }
 
 // statusKinds are the events of changes to a status.

@@ -37,6 +37,7 @@ type entry struct {
 	since     time.Time            // start of its status; zero if not known
 	downSince map[string]time.Time // when services went down or were drained, if known
 	failure   *failureJSON         // the latest one, or nil
+	forcedOut bool                 // it went from failed to left, as by serf force-leave
 
 	textOnce, labelsOnce sync.Once
 	text, labels         []byte

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"serf/agent"
 	"serf/eventbus"
@@ -192,5 +193,16 @@ func TestDrainedServiceIsNotATarget(t *testing.T) {
 	_, text := request(t, "GET", serve(t, newFake(drained, unchecked))+"/v1/targets?service=http", "")
 	if strings.Contains(text, `:81"]`) || !strings.Contains(text, `:82"]`) {
 		t.Errorf("got %s, want only web2", text)
+	}
+}
+
+func TestOutageAfterADeployHasItsOwnTime(t *testing.T) {
+	start, now := time.Unix(100, 0).UTC(), time.Unix(200, 0).UTC()
+	deploying := newMember("web1", eventbus.StatusAlive, "down_http", "80", "deploying_http", "deploy")
+	before := &entry{member: deploying, downSince: map[string]time.Time{"http": start}}
+	for m, want := range map[*eventbus.Member]time.Time{deploying: start, newMember("web1", eventbus.StatusAlive, "down_http", "80"): now} {
+		if got := downSince(before, m, now)["http"]; !got.Equal(want) {
+			t.Errorf("%v: got %v, want %v", m.Tags, got, want)
+		}
 	}
 }

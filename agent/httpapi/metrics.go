@@ -16,8 +16,6 @@ import (
 
 // metrics serves the metrics of the agent. If the event loop does not respond, serf_responding is
 // 0, and all metrics that need the event loop are omitted: old values would look healthy.
-//
-// No label has the name, address or tags of another member: N agents would produce N² series.
 func (s *Server) metrics(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), answerTimeout)
 	defer cancel()
@@ -36,6 +34,9 @@ func (s *Server) metrics(w http.ResponseWriter, r *http.Request) error {
 	viewMetrics(e, s.history.rated())
 	if err == nil {
 		s.memberMetrics(e, values)
+		now := s.history.compare()
+		departedMetrics(e, now.Local.Name, now.entries)
+		serviceMetrics(e, now.Local)
 		detectorMetrics(e, values)
 		networkMetrics(e, values)
 		eventMetrics(e, values)
@@ -141,8 +142,8 @@ func countNames(e *Exposition, label string, counts agent.NameCounts) {
 	}
 }
 
-// errorMetrics adds the error counters, which are zero in a healthy cluster. Those of the state
-// machine are omitted if it does not respond.
+// errorMetrics adds the error counters. Those of the state machine are omitted if it does not
+// respond.
 func (s *Server) errorMetrics(e *Exposition, values agent.Metrics) {
 	e.Counter("serf_trouble_total", "Items that were dropped, rejected or removed, as in serf info.")
 	add := func(name string, n uint64) { e.Count(n, "kind", name) }

@@ -37,6 +37,14 @@ groups:
     annotations:
       summary: "Failed members: {{ $value }}"
       description: "List them with serf members -status=failed. If a host will not return, remove it with serf force-leave NAME."
+  # To exempt hosts that come and go, add a matcher such as role!="worker" to serf_member_departed.
+  - alert: SerfMemberLeft
+    expr: max by (job, member, role) (serf_member_departed{job="serf",status="left"}) unless on (job, member) label_replace(serf_node_info{job="serf"}, "member", "$1", "node", "(.*)")
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.member }} has left the cluster and has not returned"
+      description: "Start the host and its agent. If it is retired, remove it with serf force-leave -prune NAME."
   - alert: SerfViewsDiffer
     expr: max by (job) (serf_members{job="serf",status="alive"}) != min by (job) (serf_members{job="serf",status="alive"})
     for: 10m
@@ -104,6 +112,14 @@ groups:
     annotations:
       summary: "Service {{ $labels.check }} on {{ $labels.instance }} is down"
       description: "On that host, serf info shows the reason in the section checks."
+  # Roles are compared separately, because different applications can share a service such as ssh.
+  - alert: SerfReleasesDiffer
+    expr: count by (job, service, role) (count by (job, service, role, release) (serf_service_info{job="serf"})) > 1
+    for: 30m
+    labels: {severity: warning}
+    annotations:
+      summary: "The servers of {{ $labels.service }} have {{ $value }} different releases"
+      description: "List them with serf members -status=alive -columns=name,tag:role,tag:release, and deploy to those that differ."
   - alert: SerfHandlerFailing
     expr: increase(serf_trouble_total{job="serf",kind="handler_runs_failed"}[15m]) > 0
     labels: {severity: warning}

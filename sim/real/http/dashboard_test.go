@@ -48,7 +48,7 @@ func checkDashboard(t *testing.T, p prometheus) {
 			switch {
 			case err != nil:
 				t.Errorf("%s: %v", title, err)
-			case strings.HasSuffix(title, "that are down"):
+			case strings.HasSuffix(title, "that are down"), title == "Releases": // without services
 				if len(r.Result) > 0 {
 					t.Errorf("%s: got %v, want nothing", title, r.Result)
 				}
@@ -78,6 +78,18 @@ func TestDashboardShowsIncidents(t *testing.T) {
 		// Prometheus finds d in minute 15, long after its events.
 		`serf_responding{instance="d"}`:                       "_x15 1x15",
 		`serf_user_events_total{instance="d",event="deploy"}`: "_x15 50x15",
+		// web3 is no longer a target. web1 has failed only in the list of d.
+		`serf_member_departed{instance="d",member="web3",status="failed"}`: "_x15 1x15",
+		`serf_member_departed{instance="d",member="web2",status="failed"}`: "_x20 1x10",
+		`serf_member_departed{instance="d",member="web1",status="failed"}`: "_x20 1x10",
+		`serf_member_departed{instance="a",member="web4",status="left"}`:   "1x30",
+		`serf_member_departed{instance="d",member="web4",status="left"}`:   "_x15 1x15",
+		// The second deploy fails at a.
+		`serf_runs_total{instance="a",outcome="ok"}`:                  "0x9 1x20",
+		`serf_runs_total{instance="a",outcome="unhealthy"}`:           "0x19 1x10",
+		`serf_service_info{instance="a",service="http",release="v2"}`: "1x30",
+		`serf_service_info{instance="d",service="http",release="v2"}`: "1x30",
+		`serf_service_info{instance="e",service="http",release="v1"}`: "1x30",
 	} {
 		series = append(series, object{"series": strings.Replace(name, "{", `{job="serf",`, 1), "values": values})
 	}
@@ -87,7 +99,12 @@ func TestDashboardShowsIncidents(t *testing.T) {
 		expression, at string
 		want           map[string]int
 	}{
-		{panels["Members that are down"][0], "30m", map[string]int{`{instance="b",node="web2"}`: 0, `{instance="c"}`: 0}},
+		{panels["Members that are down"][0], "30m", map[string]int{
+			`{instance="b",node="web2"}`: 0, `{instance="c"}`: 0, `{node="web3",status="failed"}`: 0, `{node="web4",status="left"}`: 0,
+		}},
+		{panels["Releases"][0], "30m", map[string]int{`{service="http",release="v1"}`: 1, `{service="http",release="v2"}`: 2}},
+		{"round(" + panels["Failed runs"][0] + ")", "11m", nil},
+		{"round(" + panels["Failed runs"][0] + ")", "21m", map[string]int{`{instance="a",node="web1",outcome="unhealthy"}`: 1}},
 		{panels["Services that are down"][0], "30m", map[string]int{`{instance="a",node="web1",check="http"}`: 0}},
 		{panels["Agents"][0], "30m", map[string]int{`{instance="a",node="web1"}`: 1, `{instance="b",node="web2"}`: 0}},
 		{panels["Agents"][5], "30m", map[string]int{`{instance="a"}`: 1, `{instance="b"}`: 0, `{instance="c"}`: 0}},

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -219,4 +220,44 @@ func TestManualLeadsToAnAlert(t *testing.T) {
 	if n := count(`up{job="serf"}`); n != 3 {
 		t.Errorf("%d targets remain, want 3", n)
 	}
+}
+
+// The dead member is named, and the one that was shut down raises an alert, although the agent that
+// Prometheus asks has forgotten both.
+func TestDepartedMembersOutliveTheirTargets(t *testing.T) {
+	t.Parallel()
+	network := process.LoopbackSubnet(t)
+	p, pids := monitor(t, network)
+	await := func(what, expression, label string, want ...string) {
+		t.Helper()
+		testutil.Eventually(t, what, func() bool {
+			r, err := p.query(t.Context(), expression)
+			var got []string
+			for _, series := range r.Result {
+				got = append(got, series.Metric[label])
+			}
+			slices.Sort(got)
+			return err == nil && slices.Equal(got, want)
+		})
+	}
+	down := dashboard(t)["Members that are down"][0]
+	const alerts = `ALERTS{alertname="SerfMemberLeft",alertstate="firing"}`
+	args := []string{"-profile=local", "-retry-join=" + network + ".2:7950", "-retry-interval=1s"}
+	web4 := startAgent(t, "web4", network+".4", args...)
+	await("all are scraped", "serf_node_info", "node", "web1", "web2", "web3", "web4")
+
+	web4.MustRun(t, "leave")
+	testutil.Require(t, syscall.Kill(pids[2], syscall.SIGKILL))
+	await("web3 has failed", `serf_member_departed{instance="`+network+`.2:7380",status="failed"}`, "member", "web3")
+	testutil.Require(t, syscall.Kill(pids[0], syscall.SIGKILL))
+	await("web1 is down", "serf_node_info", "node", "web2")
+	web1 := startAgent(t, "web1", network+".1", args...)
+	await("two targets remain", "up", "instance", network+".1:7380", network+".2:7380")
+	await("the dashboard names both", down, "node", "web3", "web4")
+	await("web4 raises an alert", alerts, "member", "web4")
+
+	web1.MustRun(t, "force-leave", "web3")
+	web1.MustRun(t, "force-leave", "-prune", "web4")
+	await("the dashboard names none", down, "node")
+	await("the alert has ended", alerts, "member")
 }

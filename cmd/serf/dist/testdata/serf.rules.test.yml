@@ -245,3 +245,41 @@ tests:
   - expr: count(ALERTS{alertname="SerfServiceDown",alertstate="firing"}) or vector(0)
     eval_time: 30m
     exp_samples: [{labels: '{}', value: 0}]
+- name: a member that has left raises one alert, while any agent lists it
+  interval: 1m
+  input_series:
+  - {series: 'serf_member_departed{job="serf",instance="a",member="web3",role="web",status="left"}', values: '1x15 stale'}
+  - {series: 'serf_member_departed{job="serf",instance="b",member="web3",role="web",status="left"}', values: '1x40 stale'}
+  - {series: 'serf_member_departed{job="serf",instance="b",member="rebooted",status="left"}', values: '_x15 1x8 stale'}
+  - {series: 'serf_member_departed{job="serf",instance="b",member="crashed",status="failed"}', values: '1x60'}
+  # Only b has missed that this one is back.
+  - {series: 'serf_member_departed{job="serf",instance="b",member="back",status="left"}', values: '1x60'}
+  - {series: 'serf_node_info{job="serf",instance="c",node="back"}', values: '1x60'}
+  alert_rule_test:
+  - {alertname: SerfMemberLeft, eval_time: 9m}
+  - alertname: SerfMemberLeft
+    eval_time: 23m
+    exp_alerts:
+    - exp_labels: {job: serf, member: web3, role: web, severity: warning}
+      exp_annotations:
+        summary: web3 has left the cluster and has not returned
+        description: Start the host and its agent. If it is retired, remove it with serf force-leave -prune NAME.
+  - {alertname: SerfMemberLeft, eval_time: 42m} # it has been pruned
+- name: releases that differ for 30 minutes raise an alert
+  interval: 1m
+  input_series:
+  - {series: 'serf_service_info{job="serf",instance="a",service="http",role="web",release="v2"}', values: '1x60'}
+  - {series: 'serf_service_info{job="serf",instance="b",service="http",role="web",release="v2"}', values: '1x60'}
+  - {series: 'serf_service_info{job="serf",instance="c",service="http",role="web",release="v1"}', values: '1x40 stale'}
+  - {series: 'serf_service_info{job="serf",instance="c",service="http",role="web",release="v2"}', values: '_x41 1x19'}
+  # A new server has no tag yet. Another application, and servers that never use the tag, are in order.
+  - {series: 'serf_service_info{job="serf",instance="d",service="api",release="v7"}', values: '1x60'}
+  - {series: 'serf_service_info{job="serf",instance="e",service="api"}', values: '_x20 1x40'}
+  - {series: 'serf_service_info{job="serf",instance="f",service="http",role="wiki",release="1.0"}', values: '1x60'}
+  - {series: 'serf_service_info{job="serf",instance="g",service="db"}', values: '1x60'}
+  - {series: 'serf_service_info{job="serf",instance="h",service="db"}', values: '1x60'}
+  promql_expr_test:
+  - expr: &releases count by (service) (ALERTS{alertname="SerfReleasesDiffer",alertstate="firing"})
+    eval_time: 29m
+  - {expr: *releases, eval_time: 31m, exp_samples: [{labels: '{service="http"}', value: 1}]}
+  - {expr: *releases, eval_time: 55m, exp_samples: [{labels: '{service="api"}', value: 1}]}
