@@ -6,8 +6,8 @@ type counter struct {
 }
 
 // ErrorCounters calls yield with each counter of messages and requests that were dropped, rejected
-// or ignored. All are 0 in a healthy cluster. The names are part of the statistics and metrics of
-// an agent.
+// or ignored. Some also grow in a healthy cluster, or when another member fails. The names are part
+// of the statistics and metrics of an agent.
 func (s *Stats) ErrorCounters(yield func(name string, n uint64)) {
 	s.Limits(yield)
 	e, q, w := &s.Events, &s.Queries, &s.Swim

@@ -199,13 +199,9 @@ func shoot(ctx context.Context, t *testing.T, state string) {
 
 func TestPageSpeaksOfServices(t *testing.T) {
 	with := func(tags ...string) []*eventbus.Member {
-		members := cluster(5)
-		for i, m := range members {
+		members := withTags(tags...)
+		for _, m := range members {
 			m.Tags["port_ssh"] = "22"
-			for tag := range strings.FieldsSeq(tags[i]) {
-				key, value, _ := strings.Cut(tag, "=")
-				m.Tags[key] = value
-			}
 		}
 		return members
 	}

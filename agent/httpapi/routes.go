@@ -37,6 +37,7 @@ var routes = []route{
 	{"GET", "/page.js", control.Open, false, nil, serveFile("page/page.js")},
 	{"GET", "/cluster.js", control.Open, false, nil, serveFile("page/cluster.js")},
 	{"GET", "/member.js", control.Open, false, nil, serveFile("page/member.js")},
+	{"GET", "/counters.js", control.Open, false, nil, serveFile("page/counters.js")},
 	{"GET", "/services.js", control.Open, false, nil, serveFile("page/services.js")},
 	{"GET", "/view.js", control.Open, false, nil, serveFile("page/view.js")},
 	{"GET", "/openapi.json", control.ReadMetrics, false, nil, serveFile("openapi.json")},

@@ -95,10 +95,11 @@ const buildStep = ([purpose, command]) =>
 
 // buildOutage leads to the reason of an outage, which only the member knows, or to its end.
 function buildOutage(m, s) {
-  const [purpose, command] =
-    s.state === 'drained'
-      ? ['Put it back', withName('serf tags -delete', `drain_${s.service}`)]
-      : ['Read the reason in the section “checks”', 'serf info'];
+  const [purpose, command] = {
+    down: ['Read the reason in the section “checks”', 'serf info'],
+    deploying: ['See the run and its checks', 'serf info'],
+    drained: ['Put it back', withName('serf tags -delete', `drain_${s.service}`)],
+  }[s.state];
   return h(
     'div',
     { class: `cause ${outageLook(s)}` },

@@ -1,8 +1,9 @@
 // This module draws the page.
 
 import { cluster, followMember, logIn, logOut, start } from './cluster.js';
+import { growingCounters } from './counters.js';
 import { buildAddress, buildDetails, buildTime, causeText, copy, drawMember, eventTexts } from './member.js';
-import { countServers, downText, drawServices, outageLook, outageText, outages } from './services.js';
+import { countServers, drawServices, needsAttention, outageLook, outageText, outages, stateText } from './services.js';
 import {
   ago, clock, count, duration, format, h, looks, name, nameList, othersRow, sentence, shorten, symbols, update, updateList, visible,
 } from './view.js';
@@ -28,16 +29,6 @@ const state = {
   open: null, // name of the member in the dialog
   expanded: false, // a large cluster is listed
   allProblems: false,
-};
-
-// troubles explains the error counters that users see most.
-const troubles = {
-  packets_dropped: 'packets dropped, because this agent reads them too slowly',
-  packets_unsent: 'packets not sent, because the network or its buffer is full',
-  packets_wrong_key: 'packets from a host with another encryption key',
-  name_conflicts: 'reports of a second agent with the name of a member',
-  event_queue_dropped: 'events dropped, because too many were sent',
-  streams_refused: 'connections rejected, because too many are open',
 };
 
 // --- Page ---
@@ -84,10 +75,11 @@ const doubts = {
 
 function drawVerdict(by) {
   const { alive, leaving, failed, servers, self } = by;
-  const down = downText(by);
+  const down = stateText(by, 'down'),
+    deploying = stateText(by, 'deploying');
   const total = alive.length + leaving.length + failed.length;
   const all = total === 2 ? 'Both members are alive' : `All ${format(total)} members are alive`;
-  const growing = [...cluster.growing].filter(([, time]) => Date.now() - time < minute).map(([n]) => n);
+  const errors = growingCounters(cluster.growing).filter((c) => c.isOwn);
   if (!cluster.connected) {
     setVerdict(
       'bad',
@@ -128,10 +120,10 @@ function drawVerdict(by) {
     setVerdict('warn', `${all}, but an event handler of this agent is failing.`);
   else if (cluster.slowSince && Date.now() - cluster.slowSince >= 10000)
     setVerdict('warn', `${all}, but this agent is slow.`);
-  else if (growing.length) {
-    const losing = growing.some((n) => n.startsWith('packets_'));
+  else if (errors.length) {
+    const losing = errors.some((c) => c.counter.startsWith('packets_'));
     setVerdict('warn', `${all}, but this agent ${losing ? 'is losing packets' : 'has a problem'}.`);
-  } else setVerdict('ok', `${all}.`);
+  } else setVerdict('ok', deploying ? `${all}, and ${deploying}.` : `${all}.`);
   const seen = ['Seen by ', name(shorten(self?.name ?? 'this agent', 60)), ` · ${clock(cluster.seen)}`];
   update($('seen'), [h('span', null, seen)]);
 }
@@ -186,10 +178,10 @@ function drawProblems({ alive, failed, down }) {
   const since = (m) => m.since ?? ''; // unknown if it is long ago
   const failedAt = (m) => Date.parse(m.last_failure.time);
   const returned = alive.filter((m) => m.last_failure && Date.now() - failedAt(m) < hour);
-  const growing = [...cluster.growing].filter(([, time]) => Date.now() - time < minute);
+  const growing = growingCounters(cluster.growing);
   const handlers = handlerFaults();
   const out = down
-    .flatMap((m) => outages(m).map((s) => [m.name, s]))
+    .flatMap((m) => outages(m).filter(needsAttention).map((s) => [m.name, s]))
     .toSorted(([, a], [, b]) => (a.state === 'drained') - (b.state === 'drained'));
   const total = failed.length + handlers.length + out.length + returned.length + growing.length;
   const most = state.allProblems ? problemsMax.all : problemsMax.first;
@@ -210,9 +202,7 @@ function drawProblems({ alive, failed, down }) {
       ...returned.slice(0, most).map((m) =>
         problem('warn', m.name, `came back (${causeText(m.last_failure)})`, `failed ${ago(failedAt(m))}`),
       ),
-      ...growing.map(([n]) =>
-        problem('warn', format(cluster.trouble.get(n)), troubles[n] ?? n.replaceAll('_', ' '), 'growing', name),
-      ),
+      ...growing.map(({ counter, text }) => problem('warn', format(cluster.trouble.get(counter)), text, 'growing', name)),
     ].slice(0, most),
   );
   $('more-problems').hidden = total <= problemsMax.first;
@@ -465,7 +455,7 @@ function drawAgent({ self }) {
 }
 
 // membersByStatus returns a list for each status, sorted by name, the alive members with a
-// service that is down or drained, the result of countServers, and this agent.
+// service that is not up, the result of countServers, and this agent.
 function membersByStatus() {
   const by = { alive: [], failed: [], leaving: [], left: [], self: null };
   for (const m of cluster.members.values()) {

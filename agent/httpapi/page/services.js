@@ -3,11 +3,14 @@
 import { count, format, h, name, othersRow, shorten, updateList, visible } from './view.js';
 
 const servicesMax = 12;
+const releasesMax = 4; // of one service
+const deployTimeMax = 600000; // a longer deploy of one server needs attention
 
-export const tagPrefixes = ['port_', 'down_', 'drain_'];
+export const tagPrefixes = ['port_', 'down_', 'drain_', 'deploying_'];
 
-// services returns the services in the tags of a member, each with the state up, down or drained.
-// While a check fails or the tag drain_NAME is set, the agent announces port_NAME as down_NAME.
+// services returns the services in the tags of a member, each with the state up, down, drained or
+// deploying. While a check fails, the tag drain_NAME is set or a run drains the service, the agent
+// announces port_NAME as down_NAME. A run adds the tag deploying_NAME.
 export function services({ tags, down_since: times }) {
   const list = [];
   for (const key in tags) {
@@ -18,20 +21,24 @@ export function services({ tags, down_since: times }) {
     if (isUp) list.push({ service, state: 'up' });
     else if (!(`port_${service}` in tags)) {
       const since = times && Object.hasOwn(times, service) ? times[service] : undefined;
-      list.push({ service, state: reason === undefined ? 'down' : 'drained', reason, since });
+      const state = reason !== undefined ? 'drained' : `deploying_${service}` in tags ? 'deploying' : 'down';
+      list.push({ service, state, reason, since });
     }
   }
   return list;
 }
 
-// outages returns the services that are down or drained on an alive member.
+// outages returns the services that are not up on an alive member.
 export const outages = (m) => (m.status === 'alive' ? services(m).filter((s) => s.state !== 'up') : []);
 
-// outageText returns "http drained: disk", or the name of the service followed by verb.
+// outageText returns "http drained: disk", "http deploying", or the name of the service followed by verb.
 export const outageText = ({ service, state, reason }, verb) =>
-  `${service} ${state === 'drained' ? `drained${reason && `: ${reason}`}` : verb}`;
+  `${service} ${state === 'up' || state === 'down' ? verb : state}${state === 'drained' && reason ? `: ${reason}` : ''}`;
 
-export const outageLook = ({ state }) => (state === 'drained' ? 'gone' : 'warn');
+// needsAttention returns whether an outage is anything but a deploy of the usual length.
+export const needsAttention = ({ state, since }) => state !== 'deploying' || Date.now() - Date.parse(since) > deployTimeMax;
+
+export const outageLook = (s) => (s.state !== 'drained' && needsAttention(s) ? 'warn' : serverLooks[s.state]);
 
 // downSince returns the field down_since of a member after a change of its tags at a time.
 export function downSince(before, after, time) {
@@ -40,29 +47,47 @@ export function downSince(before, after, time) {
   return Object.fromEntries(outages(after).map((s) => [s.service, since(s)]));
 }
 
-// downText describes the services that are down but not drained, or returns ''.
-export function downText({ down, servers }) {
-  const members = down.filter((m) => outages(m).some((s) => s.state === 'down'));
+// stateText describes the services in the state down or deploying, or returns ''.
+export function stateText({ down, servers }, state) {
+  const members = down.filter((m) => outages(m).some((s) => s.state === state));
   if (!members.length) return '';
-  const affected = [...servers].filter(([, n]) => n.down);
+  const affected = [...servers].filter(([, n]) => n[state]);
   const what = affected.length > 1 ? `${affected.length} services are` : `${visible(shorten(affected[0][0], 60))} is`;
-  return `${what} down on ${members.length > 1 ? count(members.length, 'member') : visible(shorten(members[0].name, 60))}`;
+  return `${what} ${state} on ${members.length > 1 ? count(members.length, 'member') : visible(shorten(members[0].name, 60))}`;
 }
 
-const serverLooks = { up: 'ok', down: 'warn', failed: 'bad', drained: 'gone' };
+const serverLooks = { up: 'ok', down: 'warn', failed: 'bad', deploying: 'busy', drained: 'gone' };
 
-// countServers returns for each service how many of its servers are in each state of serverLooks.
+// countServers returns for each service how many of its servers are in each state of serverLooks,
+// and how many of the alive ones have each value of the tag release.
 export function countServers(members) {
   const servers = new Map();
   for (const m of members) {
     for (const { service, state } of services(m)) {
-      if (!servers.has(service)) servers.set(service, { total: 0, up: 0, down: 0, failed: 0, drained: 0 });
+      if (!servers.has(service)) servers.set(service, { total: 0, up: 0, down: 0, failed: 0, deploying: 0, drained: 0, releases: new Map() });
       const n = servers.get(service);
       n.total++;
       n[m.status === 'failed' ? 'failed' : state]++;
+      const release = m.tags.release ?? '';
+      if (m.status === 'alive') n.releases.set(release, (n.releases.get(release) ?? 0) + 1);
     }
   }
   return servers;
+}
+
+// releaseTexts returns pairs such as "v2" and " on 3", the most common release first. It returns none
+// if no server has the tag.
+function releaseTexts(releases) {
+  if (![...releases.keys()].some(Boolean)) return [];
+  const texts = [...releases]
+    .toSorted(([x, a], [y, b]) => b - a || (x < y ? -1 : 1))
+    .map(([release, n]) => [shorten(release, 40) || 'no tag', ` on ${format(n)}`]);
+  return texts.length > releasesMax ? [...texts.slice(0, releasesMax - 1), ['and ', count(texts.length - releasesMax + 1, 'other')]] : texts;
+}
+
+function buildReleases(texts) {
+  const parts = texts.map(([release, number], i) => [i ? ', ' : '', name(release), number]);
+  return texts.length > 0 && h('p', { class: 'muted' }, texts.length > 1 ? 'releases: ' : 'release: ', parts);
 }
 
 export function drawServices({ servers }) {
@@ -71,7 +96,7 @@ export function drawServices({ servers }) {
   const sorted = [...servers].toSorted(([x, a], [y, b]) => a.up / a.total - b.up / b.total || (x < y ? -1 : 1));
   const rows = sorted.slice(0, servicesMax).map(([service, n]) => ({
     key: service,
-    version: Object.values(n),
+    version: [...Object.keys(serverLooks).map((s) => n[s]), JSON.stringify(releaseTexts(n.releases))],
     build: () => {
       const states = Object.keys(serverLooks).filter((s) => n[s]);
       return h(
@@ -89,6 +114,7 @@ export function drawServices({ servers }) {
           h('span', { class: !n.up && 'bad' }, `${format(n.up)} of ${format(n.total)} up`),
           states.filter((s) => s !== 'up').map((s) => [', ', h('span', { class: serverLooks[s] }, `${format(n[s])} ${s}`)]),
         ),
+        buildReleases(releaseTexts(n.releases)),
       );
     },
   }));

@@ -122,6 +122,7 @@ var exchanges = []exchange{
 	{"GET /", "/", nil, "<!doctype html>"},
 	{"GET /page.css", "/page.css", nil, "color-scheme"},
 	{"GET /page.js", "/page.js", nil, "textContent"},
+	{"GET /counters.js", "/counters.js", nil, "packets_dropped"},
 	{"GET /services.js", "/services.js", nil, "drained"},
 	{"GET /member.js", "/member.js", nil, "serf doctor"},
 	{"GET /view.js", "/view.js", nil, "updateList"},

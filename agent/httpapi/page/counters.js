@@ -1,0 +1,49 @@
+// This module says what a growing error counter means. A counter that is not named here, such as
+// streams_bad, has its cause on other hosts or in the network.
+
+const recently = 60000;
+
+// ownErrors count work that this agent has lost or rejected, because it or its host cannot keep up.
+const ownErrors = new Set([
+  'application_states_dropped',
+  'commands_refused',
+  'event_queue_dropped',
+  'events_held_dropped',
+  'events_refused',
+  'events_unsent',
+  'intent_queue_dropped',
+  'log_lines_lost',
+  'members_full',
+  'packets_dropped',
+  'packets_unsent',
+  'queries_forgotten',
+  'queries_refused',
+  'query_queue_dropped',
+  'streams_refused',
+]);
+
+// routine counters grow with ordinary failures of other members, or with work that loses nothing.
+const routine = new Set([
+  'departures_unverified',
+  'events_forgotten',
+  'events_replaced',
+  'pings_for_others_refused',
+  'run_requests_refused',
+  'strangers_passed_over',
+]);
+
+// texts explain the counters that users see most.
+const texts = {
+  packets_dropped: 'packets dropped, because this agent reads them too slowly',
+  packets_unsent: 'packets not sent, because the network or its buffer is full',
+  packets_wrong_key: 'packets from a host with another encryption key',
+  name_conflicts: 'reports of a second agent with the name of a member',
+  event_queue_dropped: 'events dropped, because too many were sent',
+  streams_refused: 'connections rejected, because too many are open',
+};
+
+// growingCounters returns the counters that need attention. times has when each counter grew last.
+export const growingCounters = (times) =>
+  [...times]
+    .filter(([counter, time]) => Date.now() - time < recently && !routine.has(counter))
+    .map(([counter]) => ({ counter, text: texts[counter] ?? counter.replaceAll('_', ' '), isOwn: ownErrors.has(counter) }));

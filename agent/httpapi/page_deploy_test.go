@@ -1,0 +1,90 @@
+//go:build real
+
+package httpapi
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"serf/eventbus"
+)
+
+// withTags returns a member for each list of tags, such as "port_http=80 release=v1".
+func withTags(tags ...string) []*eventbus.Member {
+	members := cluster(len(tags))
+	for i, m := range members {
+		for tag := range strings.FieldsSeq(tags[i]) {
+			key, value, _ := strings.Cut(tag, "=")
+			m.Tags[key] = value
+		}
+	}
+	return members
+}
+
+func TestPageShowsADeployAndItsReleases(t *testing.T) {
+	const v1, v2, deploying = "port_http=80 release=v1", "port_http=80 release=v2", "down_http=80 deploying_http=deploy release=v1"
+	f := newFake(withTags(v1, v1, v1)...)
+	url := serve(t, f)
+	ctx := openPage(t, url, 1440, 900)
+	waitForText(ctx, t, "#service-list", "http3 of 3 uprelease: v1 on 3")
+
+	f.set(withTags(deploying, v1, v1)...)
+	for range 2 { // from events, and after a reload from the list
+		waitForHeading(ctx, t, "All 3 members are alive, and http is deploying on host0001.")
+		waitForText(ctx, t, "#service-list", "2 of 3 up, 1 deploying")
+		waitFor(ctx, t, "no problem", "document.querySelector('#attention').hidden && document.querySelector('#banner').className === 'ok'")
+		if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.set(withTags(v2, deploying, v1)...)
+	waitForText(ctx, t, "#service-list", "releases: v1 on 2, v2 on 1")
+	waitForText(ctx, t, "#events", "http came backrelease: v1 → v2", "http deploying")
+	waitFor(ctx, t, "no outage", "!/went down|is down|deploying_/.test(document.querySelector('#events').textContent)")
+	shoot(ctx, t, "deploy")
+	checkReadable(ctx, t)
+
+	evaluate[any](ctx, t, "window.realNow = Date.now; Date.now = () => realNow() + 11 * 60000; 0")
+	waitForText(ctx, t, "#problems", "!host0002http deploying11 min ago")
+	evaluate[any](ctx, t, "Date.now = realNow; 0")
+	if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
+		t.Fatal(err)
+	}
+
+	f.set(withTags(v2, "down_http=80 release=<b>", "port_http=80")...)
+	waitForHeading(ctx, t, "All 3 members are alive, but http is down on host0002.")
+	waitForText(ctx, t, "#problems", "host0002http went down")
+	waitForText(ctx, t, "#service-list", "releases: no tag on 1, <b> on 1, v2 on 1")
+
+	var many []string
+	for i := range 5 {
+		many = append(many, fmt.Sprintf("port_http=80 release=%d%s", i, strings.Repeat("w", 100)))
+	}
+	f.set(withTags(many...)...)
+	waitForText(ctx, t, "#service-list", "… on 1, and 2 others")
+	checkReadable(ctx, t)
+}
+
+func TestPageBlamesTheAgentOnlyForItsOwnErrors(t *testing.T) {
+	url := serve(t, newFake(cluster(3)...))
+	ctx := openPage(t, url, 1440, 900)
+	for _, tt := range []struct{ counter, heading, problems string }{
+		{"strangers_passed_over", ".", ""},
+		{"events_replaced", ".", ""},
+		{"streams_bad", ".", "!7streams badgrowing"},
+		{"packets_wrong_key", ".", "!7packets from a host with another encryption keygrowing"},
+		{"log_lines_lost", ", but this agent has a problem.", "!7log lines lostgrowing"},
+		{"packets_dropped", ", but this agent is losing packets.", "!7packets dropped, because this agent reads them too slowlygrowing"},
+	} {
+		// The agent sends its counters only every 10 s. The click draws the page.
+		waitFor(ctx, t, "the effect of "+tt.counter, fmt.Sprintf(`import('./cluster.js').then((m) => { window.state = m.cluster; });
+			state.trouble.set(%[1]q, 7);
+			state.growing = new Map([[%[1]q, Date.now()]]);
+			document.querySelector('#show-members').click();
+			document.querySelector('h1').textContent === %[2]q && document.querySelector('#problems').textContent === %[3]q`,
+			tt.counter, "All 3 members are alive"+tt.heading, tt.problems))
+	}
+}
