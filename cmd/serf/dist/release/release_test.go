@@ -147,7 +147,7 @@ func TestVersionComesFromGit(t *testing.T) {
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=", "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CEILING_DIRECTORIES="+filepath.Dir(dir),
 			"GIT_AUTHOR_NAME=t", "GIT_AUTHOR_EMAIL=t@example.com", "GIT_COMMITTER_NAME=t", "GIT_COMMITTER_EMAIL=t@example.com",
-			"GIT_COMMITTER_DATE=2026-01-02T03:04:05Z")
+			"GIT_COMMITTER_DATE=2026-01-01T19:04:05-08:00", "TZ=JST-9") // neither zone must affect the order
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", script, err, out)
@@ -162,7 +162,7 @@ func TestVersionComesFromGit(t *testing.T) {
 		cp `+root+`/cmd/serf/dist/version cmd/serf/dist && git init -q && git add . && git commit -qm one`)
 	short := shell(checkout, "git log -1 --format=%h")
 	for _, tt := range []struct{ change, want string }{
-		{"true", "0.11.0-dev.20260102+g" + short},
+		{"true", "0.11.0-dev.20260102030405+g" + short},
 		{"git tag v1.2.0-rc.1", "1.2.0-rc.1"},
 		{"git tag other && git tag -d v1.2.0-rc.1 && git tag v1.2.0", "1.2.0"},
 		{"git commit -q --allow-empty -m two && git commit -q --allow-empty -m three", "1.2.0+2.g*"},
