@@ -144,7 +144,7 @@ var packages = map[string]struct {
 	"agent/doctor": {plain, `agent agent/file agent/internal/diag agent/journal eventbus transport/sockerr
 		membership swim transport transport/envelope`},
 	"agent/file": {plain, ""},
-	"agent/handler": {plain, `agent agent/internal/procgroup agent/internal/runlink
+	"agent/handler": {plain, `agent agent/internal/procgroup agent/internal/runlink agent/internal/views
 		agent/journal eventbus agent/internal/reaper`},
 	"agent/httpapi": {plain, `agent agent/auth agent/doctor agent/handler agent/internal/control agent/journal
 		agent/rpc agent/typo eventbus membership membership/coordinate transport/envelope`},

@@ -34,6 +34,9 @@
 //
 // The output of a script is the response to a query. The first handler with output responds.
 //
+// A failed run is not repeated, unless it was for a member event and a doubtful view may have
+// caused the failure (repeat.go).
+//
 // # Concurrency
 //
 // All methods of Handlers may be called concurrently. Handle and Set never wait for a script.

@@ -53,6 +53,9 @@ func (h *Handlers) handle(ctx context.Context, script string, j *job) {
 	case isQuery:
 		h.respondWithOutput(script, j, &out.output, o)
 	}
+	if j.event.Type.OfMember() {
+		h.planRepeat(j, out.err != nil)
+	}
 }
 
 // runContext returns the context whose end kills a script.

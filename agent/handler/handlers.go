@@ -36,12 +36,14 @@ type Handlers struct {
 	lastJob       uint64   // number of the last job
 	awaitedJobs   int      // running jobs for which other handlers wait
 	closed        bool
+	doubtTimer    *time.Timer // nil unless failed runs wait for the end of a doubt
 
 	ctx  context.Context // cancelled to kill the scripts
 	kill context.CancelFunc
 	runs sync.WaitGroup // running jobs
 
-	subscription *agent.Subscription // nil without an agent
+	subscription *agent.Subscription    // nil without an agent
+	view         func() agent.RatedView // nil without an agent
 	forwarding   sync.WaitGroup
 	counters     counters
 	runCounter   runCounter
@@ -58,6 +60,7 @@ func Start(a *agent.Agent, log *journal.Journal, handlers []Handler, o Options) 
 
 // subscribe starts to handle the events of a.
 func (h *Handlers) subscribe(a *agent.Agent) {
+	h.view = a.RatedView
 	h.subscription = a.Subscribe(eventbus.Filter{}, queueMax, eventbus.DropOldest)
 	h.forwarding.Go(h.forwardEvents)
 }
@@ -144,11 +147,7 @@ func (h *Handlers) Handle(e eventbus.Event) {
 	var before *job
 	for _, q := range h.queues {
 		for range q.handler.matches(e) {
-			h.lastJob++
-			before = &job{queue: q, event: e, number: h.lastJob, before: before, done: make(chan struct{})}
-			if dropped := q.put(before); dropped != nil {
-				h.onDropped(q.handler.Script, 1, q.dropped)
-			}
+			before = h.enqueue(q, e, before)
 			jobs = append(jobs, before)
 		}
 	}
@@ -156,6 +155,16 @@ func (h *Handlers) Handle(e eventbus.Event) {
 	if e.Type == eventbus.Query {
 		h.scheduleEarlyStart(jobs)
 	}
+}
+
+// enqueue adds a job for e to q. before is the job of the previous handler for e, or nil.
+func (h *Handlers) enqueue(q *queue, e eventbus.Event, before *job) *job {
+	h.lastJob++
+	j := &job{queue: q, event: e, number: h.lastJob, before: before, done: make(chan struct{})}
+	if dropped := q.put(j); dropped != nil {
+		h.onDropped(q.handler.Script, 1, q.dropped)
+	}
+	return j
 }
 
 // others returns members without the one called name.

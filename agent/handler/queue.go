@@ -26,6 +26,7 @@ type job struct {
 	overdueTimer *time.Timer       // lets other handlers continue; nil if none waits for this job
 	earlier      []<-chan struct{} // done of the jobs in before that were running at the start
 	done         chan struct{}     // closed when it has ended
+	refused      bool              // a strict list was refused while its script ran
 
 	stop    context.CancelCauseFunc           // ends its script; nil while it waits, and for "serf run"
 	program atomic.Pointer[procgroup.Program] // nil until its script has started
@@ -41,6 +42,7 @@ type queue struct {
 	overdue        bool // the last run took longer than Options.Wait, so others do not wait
 	dropped        uint64
 	begun          []*job // whose scripts are running, oldest first
+	postponed      postponed
 	results        Status // only the fields about finished runs
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -84,7 +85,8 @@ func TestDoubtfulListsAreErrorsOnRequest(t *testing.T) {
 		{agent.ViewIsolated, []*eventbus.Member{web1, web2}, 200, 503}, // the survivor of two
 	} {
 		f := newRatedFake(c.quality, c.members...)
-		url := serve(t, f.fakeAgent, f.use)
+		var refused atomic.Bool
+		url := serve(t, f.fakeAgent, f.use, func(c *Config) { c.OnRefusal = func() { refused.Store(true) } })
 		for path, want := range map[string]int{
 			"/v1/members?name=none": 200, "/v1/members/none": 404,
 			"/v1/members?strict": c.own, "/v1/members/web1?strict": c.own, "/v1/targets?port=1": c.own,
@@ -94,6 +96,9 @@ func TestDoubtfulListsAreErrorsOnRequest(t *testing.T) {
 			response, text := request(t, "GET", url+path, "")
 			if response.StatusCode != want || response.Header.Get(viewHeader) != c.quality.String() {
 				t.Errorf("%v: %s: got status %d, %v and %s, want %d", c.quality, path, response.StatusCode, response.Header, text, want)
+			}
+			if got := refused.Swap(false); got != (want == 503 && strings.Contains(path, "strict")) {
+				t.Errorf("%v: %s: call of OnRefusal: got %v", c.quality, path, got)
 			}
 		}
 		if _, text := request(t, "GET", url+"/metrics", ""); !strings.Contains(text, fmt.Sprintf("serf_view{state=%q} 1", c.quality)) {

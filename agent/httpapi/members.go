@@ -146,10 +146,18 @@ func (s *Server) listMembers(ctx context.Context, q listRequest) (snapshot, sele
 	now, found, err := s.selectMembers(ctx, q.filter)
 	if err == nil && q.strict {
 		if doubt := now.doubt(len(found.entries)); doubt != nil {
-			err = notReady(doubt)
+			err = s.refuse(doubt)
 		}
 	}
 	return now, found, err
+}
+
+// refuse reports that a strict request fails because of doubt, and returns its error.
+func (s *Server) refuse(doubt error) error {
+	if s.cfg.OnRefusal != nil {
+		s.cfg.OnRefusal()
+	}
+	return notReady(doubt)
 }
 
 // versions are the entity tags in If-None-Match.
@@ -226,7 +234,7 @@ func (s *Server) member(w http.ResponseWriter, r *http.Request) error {
 	now := s.history.compare()
 	e, err := now.find(r.PathValue("name"))
 	if doubt := now.doubt(int(oneIf(err == nil))); strict && doubt != nil {
-		return notReady(doubt)
+		return s.refuse(doubt)
 	}
 	if err != nil {
 		return err

@@ -57,6 +57,9 @@ type Config struct {
 	Tags func() map[string]string
 	// Handlers is handler.Handlers.Status; nil means that there are no event handlers.
 	Handlers func() []handler.Status
+	// OnRefusal is called before a strict request fails because the view is doubtful, usually
+	// handler.Handlers.NoteRefusal. Calls may be concurrent. It may be nil.
+	OnRefusal func()
 	// Version is that of the program.
 	Version string
 	// Doctor finds the causes of trouble.

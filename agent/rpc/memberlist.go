@@ -51,7 +51,11 @@ func (s *Server) selectMembers(ctx context.Context, q filterRequest, current fun
 	if members, err = f.pass(ctx, view.Members, time.Now); err != nil {
 		return nil, textFilterCostly + err.Error()
 	}
-	return members, errorText(control.Doubt(view, len(members)))
+	doubt := control.Doubt(view, len(members))
+	if doubt != nil && s.cfg.OnRefusal != nil {
+		s.cfg.OnRefusal()
+	}
+	return members, errorText(doubt)
 }
 
 func (c *conn) replyMembers(seq uint64, members []*eventbus.Member) error {

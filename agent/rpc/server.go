@@ -58,6 +58,9 @@ type ServerConfig struct {
 	// RatedView returns the view for the command members-strict and the group "view" of the stats,
 	// usually [agent.Agent.RatedView]; nil means that they are not supported.
 	RatedView func() agent.RatedView
+	// OnRefusal is called before members-strict fails because the view is doubtful, usually
+	// handler.Handlers.NoteRefusal. Calls may be concurrent. It may be nil.
+	OnRefusal func()
 	// RelayRun executes the command relay-run, which "serf run" uses; nil means that it is not
 	// supported. It is called concurrently.
 	RelayRun func(ctx context.Context, member string, request []byte) []byte

@@ -75,6 +75,7 @@ func (a *agentProcess) serveHTTP() error {
 		EachErrorCounter: a.eachErrorCounter, Collect: a.collectMetrics,
 		Tokens: a.tokens, Limiter: &a.limiter, OperatorToken: a.config.RPCAuth, Anonymous: anonymous,
 		Hosts: a.config.HTTPHosts, Handlers: a.handlers.Status, Tags: a.agent.Tags,
+		OnRefusal: a.handlers.NoteRefusal,
 	})
 	a.web.server.Store(server)
 	scheme, roles := "http", fmt.Sprintf("local=%v, remote=%v", anonymous.Local, anonymous.Remote)

@@ -60,6 +60,7 @@ func (a *agentProcess) serveRPC() error {
 		RelayRun:     a.runs.Relay,
 		OnGarbage:    collectGarbage,
 		RatedView:    a.agent.RatedView,
+		OnRefusal:    a.handlers.NoteRefusal,
 		RecentEvents: a.agent.RecentEvents,
 	})
 	a.wg.Go(func() { _ = a.server.Serve(listener) })
