@@ -18,6 +18,7 @@ import (
 	"serf/agent/internal/keystore"
 	"serf/agent/internal/link"
 	"serf/agent/internal/logtext"
+	"serf/agent/internal/netaddr"
 	"serf/agent/internal/runlink"
 	"serf/agent/internal/snapfile"
 	"serf/agent/internal/views"
@@ -198,7 +199,9 @@ func assemble(cfg Config, tr transport.Transport) (*Agent, *loop, error) {
 		return nil, nil, err
 	}
 	self := logtext.Self{Name: a.name, Resolution: cfg.Cluster.EnableNameConflictResolution}
-	return a, newLoop(a, cluster, self), nil
+	l := newLoop(a, cluster, self)
+	l.claim = newNameClaim(&cfg, a.snapshot)
+	return a, l, nil
 }
 
 // openSnapshot opens the snapshot file of cfg, if any, and adds its content to cfg.
@@ -206,7 +209,9 @@ func (a *Agent) openSnapshot(cfg *Config) error {
 	if cfg.SnapshotPath == "" {
 		return nil
 	}
-	s, recovered, err := snapfile.Open(cfg.SnapshotPath, a.name, cfg.RejoinAfterLeave, cfg.Log)
+	self := snapfile.Self{Name: a.name, Addr: netaddr.Unmap(cfg.Cluster.Swim.Advertise),
+		Seeds: joiner.Literals(cfg.Seeds, a.LocalAddr().Port())}
+	s, recovered, err := snapfile.Open(cfg.SnapshotPath, self, cfg.RejoinAfterLeave, cfg.Log)
 	if err != nil {
 		return err
 	}

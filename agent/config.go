@@ -92,8 +92,14 @@ type Config struct {
 	// limit can run the garbage collector in it. Calls may be concurrent. Default: none.
 	OnGarbage func(bytes int)
 	// SnapshotPath is the file that stores known members and delivered events over restarts. If it
-	// is empty, there is none. A file that was written under another name of the member is ignored.
+	// is empty, there is none. A file that was written under another name of the member is ignored,
+	// unless the advertised address and Seeds were the same.
 	SnapshotPath string
+	// OnReplaced is called before the agent stops with [ErrNameConflict], if it has had the name in
+	// its cluster, in this run or according to its snapshot. Such an agent must not be restarted
+	// automatically: it would take the name when the winner restarts. OnReplaced must neither block
+	// nor call the agent. Default: none.
+	OnReplaced func()
 	// RejoinAfterLeave makes the agent rejoin the members in the snapshot even after a graceful
 	// leave.
 	RejoinAfterLeave bool

@@ -2,9 +2,12 @@ package agent
 
 import (
 	"errors"
+	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"serf/agent/internal/views"
 	"serf/eventbus"
 )
 
@@ -30,6 +33,113 @@ func TestLostNameConflictStopsAgent(t *testing.T) {
 		if got := status(agents[0], "n2"); got != eventbus.StatusAlive {
 			t.Errorf("n2 is %v", got)
 		}
+	})
+}
+
+// claimant is a host at the i-th address whose agent is called n2. It has its own snapshot.
+type claimant struct {
+	*Agent
+	w        *world
+	i        int
+	path     string
+	replaced atomic.Bool
+}
+
+func newClaimant(w *world, dir string, i int) *claimant {
+	c := &claimant{w: w, i: i, path: filepath.Join(dir, name(i))}
+	c.start()
+	w.join(c.Agent, addr(1).String())
+	return c
+}
+
+// start starts the agent without a join address.
+func (c *claimant) start() {
+	c.replaced.Store(false)
+	c.Agent = c.w.start(c.i, func(cfg *Config) {
+		cfg.Cluster.Swim.Name, cfg.SnapshotPath = "n2", c.path
+		cfg.OnReplaced = func() { c.replaced.Store(true) }
+	})
+}
+
+func (c *claimant) wantLoss(replaced bool) {
+	c.w.t.Helper()
+	c.w.until("the loss of the name", 2*time.Minute, func() bool { return isDone(c.Agent) })
+	if c.Err() != ErrNameConflict || c.replaced.Load() != replaced {
+		c.w.t.Fatalf("got %v, replaced: %v; want a name conflict, replaced: %v", c.Err(), c.replaced.Load(), replaced)
+	}
+}
+
+// awaitName waits until observer lists c as n2.
+func (c *claimant) awaitName(observer *Agent) {
+	c.w.t.Helper()
+	c.w.until("the takeover", 2*time.Minute, func() bool {
+		m := views.Find(observer.View(), "n2")
+		return views.IsPresent(m) && m.Addr == addr(c.i)
+	})
+}
+
+// withClaimant runs test with a cluster of three, in which old is called n2.
+func withClaimant(t *testing.T, test func(w *world, dir string, n1 *Agent, old *claimant)) {
+	dir := t.TempDir()
+	withWorld(t, func(t *testing.T, w *world) {
+		n1 := w.start(1)
+		w.join(w.start(3), addr(1).String())
+		old := newClaimant(w, dir, 2)
+		w.pass(5 * time.Second)
+		test(w, dir, n1, old)
+	})
+}
+
+func TestReplacedHostIsReportedAfterEachReturn(t *testing.T) {
+	withClaimant(t, func(w *world, dir string, n1 *Agent, old *claimant) {
+		_ = old.Shutdown()
+		w.pass(time.Minute)
+		newClaimant(w, dir, 5).awaitName(n1)
+		for range 2 {
+			w.pass(time.Minute)
+			old.start()
+			old.wantLoss(true)
+		}
+	})
+}
+
+func TestEarlyReplacementIsNotReportedAsReplaced(t *testing.T) {
+	withClaimant(t, func(w *world, dir string, n1 *Agent, old *claimant) {
+		early := newClaimant(w, dir, 5)
+		w.pass(time.Second)
+		_ = early.Shutdown() // during the vote
+		early.start()
+		early.wantLoss(false)
+
+		w.isolate(5, true) // a run without any contact
+		early.start()
+		w.pass(2 * uncontestedTime)
+		_ = early.Shutdown()
+		w.isolate(5, false)
+		early.start()
+		early.wantLoss(false)
+
+		mustSucceed(w.t, old.Leave(w.t.Context()))
+		_ = old.Shutdown()
+		early.start()
+		early.awaitName(n1)
+	})
+}
+
+// A replacement that has got the name after a conflict can later be replaced itself.
+func TestHostIsReportedAsReplacedAfterPartition(t *testing.T) {
+	withClaimant(t, func(w *world, dir string, n1 *Agent, old *claimant) {
+		second := newClaimant(w, dir, 5)
+		_ = old.Shutdown()
+		second.awaitName(n1)
+		w.pass(uncontestedTime + time.Minute)
+		w.isolate(5, true)
+		w.pass(time.Minute)
+		newClaimant(w, dir, 6).awaitName(n1)
+		w.isolate(5, false)
+		second.wantLoss(true)
+		second.start()
+		second.wantLoss(true)
 	})
 }
 

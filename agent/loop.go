@@ -47,6 +47,7 @@ type loop struct {
 	cluster *membership.Cluster
 	self    logtext.Self
 	limits  limitLog
+	claim   nameClaim
 
 	timer         systimer.Wakeup
 	armed         time.Time // deadline of timer, or zero
@@ -233,7 +234,7 @@ func (l *loop) drain() {
 				l.keyWrites = append(l.keyWrites, w)
 			}
 		case membership.EffectSnapshot:
-			l.agent.snapshot.Append(*e.Record)
+			l.claim.record(*e.Record)
 			l.agent.lost.Remove(e.Record.Name)
 		case membership.EffectMessage:
 			l.onMessage(e.Message)
@@ -242,6 +243,7 @@ func (l *loop) drain() {
 		case membership.EffectState:
 			l.onState(e.State)
 		case membership.EffectNameLost:
+			l.claim.noteLost()
 			l.agent.fail(ErrNameConflict)
 		}
 	}
@@ -257,6 +259,7 @@ func (l *loop) onNotice(n *membership.Notice) {
 		}
 	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventConflict:
 		l.agent.incidents.NoteConflict(&n.Swim)
+		l.claim.noteConflict(l.last, n.Swim.Info.Name)
 	case n.Kind == membership.NoticeSwim && n.Swim.Kind == swim.EventPingAcked:
 		l.agent.calls.ReportProbe(&n.Swim)
 	case n.Kind == membership.NoticeEventsMissed:
@@ -283,6 +286,7 @@ func (l *loop) onWire(e *swim.Effect) {
 func (l *loop) publish() {
 	view := l.cluster.View()
 	l.agent.rater.Rate(l.last, view)
+	l.claim.noteView(l.last, view)
 	l.agent.views.Publish(view)
 	for _, e := range l.events {
 		l.agent.events.publish(e)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -109,6 +111,84 @@ func TestSnapshotOfAnotherNameIsNotUsed(t *testing.T) {
 			t.Errorf("the file has not got its name: %s", content)
 		}
 	})
+}
+
+// rebootAs stops a, the first member, and starts an agent called "renamed" with its snapshot. edit
+// changes the file in between.
+func rebootAs(w *world, a *Agent, path string, edit func(string) string, change ...func(*Config)) *Agent {
+	w.t.Helper()
+	_ = a.Shutdown()
+	content, err := os.ReadFile(path)
+	mustSucceed(w.t, err)
+	mustSucceed(w.t, os.WriteFile(path, []byte(edit(string(content))), 0o600))
+	w.pass(time.Minute)
+	return w.start(1, append(change, func(c *Config) { c.Cluster.Swim.Name, c.SnapshotPath = "renamed", path })...)
+}
+
+func TestRenamedHostRejoinsAndCloneDoesNot(t *testing.T) {
+	// The format of 5eaf799 lacks the line "# seeds:". The checksums would no longer match.
+	newLines := regexp.MustCompile(`(?m)^# (seeds|crc): .*\n`)
+	formats := map[bool]func(string) string{
+		false: func(s string) string { return s },
+		true:  func(s string) string { return newLines.ReplaceAllString(s, "") },
+	}
+	own, peer, other := addr(1).Addr().String(), addr(2).String(), addr(9).String()
+	for _, tt := range []struct {
+		name          string
+		before, after []string // join addresses
+		crash, old    bool
+		rejoins       bool
+	}{
+		{name: "seed", before: []string{own}, after: []string{own}, rejoins: true},
+		{name: "seed after a crash", before: []string{own}, after: []string{own}, crash: true, rejoins: true},
+		{name: "no join address", rejoins: true},
+		{name: "other order", before: []string{own, other}, after: []string{other, own, own}, rejoins: true},
+		{name: "clone for another cluster", before: []string{peer}, after: []string{other}},
+		{name: "clone as its own seed", before: []string{peer}, after: []string{own}},
+		{name: "clone without join address", before: []string{peer}},
+		{name: "old file of a seed", before: []string{own}, after: []string{own}, old: true, rejoins: true},
+		{name: "old file without join address", old: true, rejoins: true},
+		{name: "old file of a clone", before: []string{own}, after: []string{own, other}, old: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			dir := t.TempDir()
+			withWorld(t, func(t *testing.T, w *world) {
+				seeds := func(list []string) func(*Config) {
+					return func(c *Config) { c.Seeds, c.RejoinAfterLeave = list, true }
+				}
+				agents := w.cluster(3, withSnapshotIn(dir), seeds(tt.before))
+				mustSucceed(t, agents[1].UserEvent(t.Context(), "deploy", nil, false))
+				w.pass(5 * time.Second)
+				if !tt.crash {
+					mustSucceed(t, agents[0].Leave(t.Context()))
+				}
+				path := filepath.Join(dir, name(1))
+				a := rebootAs(w, agents[0], path, formats[tt.old], seeds(tt.after))
+				events := collectEvents(a, eventbus.FilterTypes(eventbus.User), nil)
+				if !tt.rejoins {
+					w.pass(2 * time.Minute)
+					if len(a.Members()) != 1 || status(agents[1], "renamed") != eventbus.StatusNone {
+						t.Errorf("the clone knows %v", a.Members())
+					}
+					return
+				}
+				w.wantLine(a, `snapshot: this agent was called "n1" in its previous run`)
+				if v := a.RatedView(); v.Quality != ViewJoining || !slices.Equal(v.Missing, []string{"n2", "n3"}) {
+					t.Errorf("the view is %v and misses %v, want it to wait for n2 and n3", v.Quality, v.Missing)
+				}
+				w.until("the rejoin", 5*time.Second, func() bool { return status(agents[2], "renamed") == eventbus.StatusAlive })
+				w.pass(time.Minute)
+				if got := events.all(); len(got) > 0 {
+					t.Errorf("got %v again", got)
+				}
+				a = rebootAs(w, a, path, formats[false], seeds(tt.after))
+				w.until("the next rejoin", 5*time.Second, func() bool { return status(a, "n2") == eventbus.StatusAlive })
+				if n := countLines(a.log, "snapshot: this agent was called"); n > 0 {
+					t.Error("the snapshot still has the old name")
+				}
+			})
+		})
+	}
 }
 
 func TestUnusableSnapshotPreventsStart(t *testing.T) {

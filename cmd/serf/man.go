@@ -121,7 +121,8 @@ func manClientEnvironment(commands []*cli.Command) string {
 }
 
 const (
-	manStatus = ".SH EXIT STATUS\n0: success. 1: failure. 2: serf run has failed, but may have started a script.\n127: missing or unknown command.\n"
+	manStatus = ".SH EXIT STATUS\n0: success. 1: failure. 2: serf run has failed, but may have started a script.\n" +
+		"78: under systemd, another host has taken the name of the agent.\n127: missing or unknown command.\n"
 
 	// manFiles lists the files of the Debian package and of "make install".
 	manFiles = `.SH FILES

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // serviceManager receives the messages of an agent, like systemd.
@@ -131,5 +133,40 @@ func TestServiceManagerWaitsForLongLeave(t *testing.T) {
 			m.awaitMessage(want)
 		}
 		a.checkExit(t, 0)
+	}
+}
+
+func TestOnlyReplacedHostHasItsOwnExitStatus(t *testing.T) {
+	t.Parallel()
+	first := startAgent(program{}, "n1")
+	defer first.stop()
+	addr := first.awaitOutput(t, banner)[1]
+	for _, name := range []string{"n2", "n3", "n4"} {
+		a := startAgent(program{}, name, "-join="+addr)
+		defer a.stop()
+		a.awaitOutput(t, "Join completed")
+	}
+	want := make(map[*runningCommand]int)
+	for _, tt := range []struct {
+		name             string
+		managed, hadName bool
+		status           int
+	}{{"n2", true, true, 78}, {"n3", true, false, 1}, {"n4", false, true, 1}} {
+		dir, env := t.TempDir(), make(map[string]string)
+		if tt.managed {
+			env["NOTIFY_SOCKET"] = filepath.Join(dir, "notify")
+			listenManager(t, env["NOTIFY_SOCKET"])
+		}
+		snapshot := filepath.Join(dir, "snapshot")
+		if tt.hadName {
+			testutil.WriteFile(t, snapshot, "alive: n1 "+addr+"\nalive: "+tt.name+" 127.0.0.1:1\n")
+		}
+		a := startAgent(program{getenv: func(name string) string { return env[name] }}, tt.name, "-join="+addr, "-snapshot="+snapshot)
+		defer a.stop()
+		want[a] = tt.status
+	}
+	for a, status := range want {
+		a.awaitOutput(t, "won the vote")
+		a.checkExit(t, status)
 	}
 }

@@ -9,6 +9,7 @@ import (
 // Image is an immutable copy of a State. Another goroutine can encode it while the state changes.
 type Image struct {
 	node         string
+	seeds        uint64
 	members      []member
 	clock, query uint64
 	events       finishedEvents
@@ -19,6 +20,7 @@ type Image struct {
 func (s *State) Image() Image {
 	m := Image{
 		node:    s.node,
+		seeds:   s.seeds,
 		members: slices.Clone(s.members),
 		clock:   s.clock,
 		query:   s.query,
@@ -67,11 +69,14 @@ func (m *Image) appendMembers(dst []byte) (lines []byte, n int) {
 	return dst, n
 }
 
-// appendRest appends the local name, the clocks, the finished events and the leave. Each has its
-// own checksum, so that damage to one does not affect the others.
+// appendRest appends the local name, the seeds, the clocks, the finished events and the leave. Each
+// has its own checksum, so that damage to one does not affect the others.
 func (m *Image) appendRest(dst []byte) []byte {
 	if m.node != "" {
 		dst = AppendChecksummed(dst, appendNode(nil, m.node))
+	}
+	if m.seeds != 0 {
+		dst = AppendChecksummed(dst, appendClock(nil, seedsPrefix, m.seeds))
 	}
 	dst = AppendChecksummed(dst, appendClock(nil, clockPrefix, m.clock))
 	dst = m.events.appendTo(dst)

@@ -22,6 +22,7 @@ import (
 //
 //	# crc: N XXXXXXXX             hexadecimal CRC-32C of the N bytes before this line
 //	# node: "NAME"                the member that writes the file, quoted as in Go
+//	# seeds: N                    a hash of its join addresses, decimal
 //	# failed: NAME IP:PORT        the member failed; its next not-alive line keeps it failed
 //	# alive: "NAME" IP:PORT       a name that contains a newline, quoted as in Go
 //	# not-alive: "NAME"
@@ -43,6 +44,7 @@ const (
 
 	checksumPrefix       = "# crc: "
 	nodePrefix           = "# node: "
+	seedsPrefix          = "# seeds: "
 	failedPrefix         = "# failed: "
 	quotedAlivePrefix    = "# alive: "
 	quotedNotAlivePrefix = "# not-alive: "
@@ -174,6 +176,9 @@ func (s *State) applyComment(line []byte, intact bool) (reason string) {
 			return reasonName
 		}
 		s.node = name
+	}
+	if rest, ok := cut(line, seedsPrefix); ok {
+		return setClock(&s.seeds, rest, intact)
 	}
 	if reason, isEvent := s.applyEventComment(line, intact); isEvent {
 		return reason

@@ -35,6 +35,7 @@ const (
 // member. Names are at most nameBytesMax long, and addresses are valid.
 type State struct {
 	node    string // name of the local member, or empty
+	seeds   uint64 // see RecordSeeds
 	rejoin  bool
 	left    bool // the latest record is a leave
 	leaving bool // the running member has recorded its leave
@@ -101,6 +102,11 @@ func (s *State) AppendRecord(dst []byte, r Record) []byte {
 		if r.Name != s.node && len(r.Name) <= nameBytesMax {
 			s.node = r.Name
 			return appendNode(dst, r.Name)
+		}
+	case RecordSeeds:
+		if r.Hash != s.seeds {
+			s.seeds = r.Hash
+			return appendClock(dst, seedsPrefix, r.Hash)
 		}
 	}
 	return dst
@@ -188,7 +194,7 @@ func (s *State) cleared() bool { return s.leaving && !s.rejoin }
 
 // Recovered returns the state as a restarted member needs it.
 func (s *State) Recovered() Recovered {
-	r := Recovered{Node: s.node, Clock: s.clock, EventClock: s.events.latest, QueryClock: s.query, Left: s.left}
+	r := Recovered{Node: s.node, Seeds: s.seeds, Clock: s.clock, EventClock: s.events.latest, QueryClock: s.query, Left: s.left}
 	if !s.events.allUpToLatest() {
 		r.EventsBefore, r.Events = s.events.before, append(r.Events, s.events.list...)
 	}

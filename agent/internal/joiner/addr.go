@@ -67,6 +67,19 @@ func parseJoinAddr(text string, defaultPort uint16) (joinAddr, error) {
 	return a, nil
 }
 
+// Literals maps each join address to its IP address and port, or to zero if it is a host name, a
+// list or invalid.
+func Literals(addrs []string, defaultPort uint16) map[string]netip.AddrPort {
+	literals := make(map[string]netip.AddrPort, len(addrs))
+	for _, text := range addrs {
+		literals[text] = netip.AddrPort{}
+		if a, err := parseJoinAddr(text, defaultPort); err == nil && a.literal() != nil {
+			literals[text] = a.literal()[0].Addr
+		}
+	}
+	return literals
+}
+
 // splitPort returns the host without brackets, and the port if there is one.
 func splitPort(s string) (host, port string, err error) {
 	if strings.HasPrefix(s, "[") {

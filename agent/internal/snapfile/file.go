@@ -31,7 +31,7 @@ const (
 // replays to state.
 type File struct {
 	path            string
-	node            string // name of the local member
+	self            Self
 	disk            disk
 	compactBytesMin int64
 

@@ -432,7 +432,7 @@ func TestFileOnRealDisk(t *testing.T) {
 	if err := os.Symlink("snap", link); err != nil {
 		t.Fatal(err)
 	}
-	s, recovered, err := Open(link, "", false, nil)
+	s, recovered, err := Open(link, Self{}, false, nil)
 	if err != nil || len(recovered.Alive) != 1 {
 		t.Fatalf("got %+v, %v", recovered, err)
 	}
@@ -468,7 +468,7 @@ func fillOnDisk(t *testing.T, s *File, path string) []byte {
 func TestFileOnRealDiskIsRewrittenInPlace(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "snap")
 	log := journal.New(journal.Options{})
-	s, _, err := Open(path, "", false, log)
+	s, _, err := Open(path, Self{}, false, log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -496,7 +496,7 @@ func TestFileChangedByAnotherProcessIsRewritten(t *testing.T) {
 				t.Fatal(err)
 			}
 			log := journal.New(journal.Options{})
-			s, _, err := Open(path, "", false, log)
+			s, _, err := Open(path, Self{}, false, log)
 			if err := errors.Join(err, touch(path)); err != nil {
 				t.Fatal(err)
 			}
@@ -531,7 +531,7 @@ func TestOpenErrorsContainThePath(t *testing.T) {
 		{"/dev/null", ": not a regular file"},
 		{"/dev/null/snap", ": not a directory"},
 	} {
-		_, _, err := Open(c.path, "", false, nil)
+		_, _, err := Open(c.path, Self{}, false, nil)
 		if checked := Check(c.path); checked == nil || err == nil || checked.Error() != err.Error() {
 			t.Errorf("Check: %v, Open: %v", checked, err)
 		}
@@ -542,7 +542,7 @@ func TestOpenErrorsContainThePath(t *testing.T) {
 }
 
 func BenchmarkAppend(b *testing.B) {
-	s, _, err := Open(filepath.Join(b.TempDir(), "snap"), "", false, nil)
+	s, _, err := Open(filepath.Join(b.TempDir(), "snap"), Self{}, false, nil)
 	if err != nil {
 		b.Fatal(err)
 	}

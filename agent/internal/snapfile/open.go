@@ -20,16 +20,16 @@ const defaultMode = 0o644
 var errNotRegular = errors.New("not a regular file")
 
 // Open opens or creates the snapshot file at path, reads it, and starts its writer. Damaged lines
-// are logged and skipped. If rejoin is true, the members survive an earlier graceful leave. node is
-// the name of the local member: the file of another one is replaced. A file that cannot be written
-// is only read, until that changes.
-func Open(path, node string, rejoin bool, log *journal.Journal) (*File, snapshot.Recovered, error) {
+// are logged and skipped. If rejoin is true, the members survive an earlier graceful leave. The file
+// of another member than self is replaced. A file that cannot be written is only read, until that
+// changes.
+func Open(path string, self Self, rejoin bool, log *journal.Journal) (*File, snapshot.Recovered, error) {
 	target, err := file.Target(path) // a compaction must not replace a symbolic link
 	if err != nil {
 		return nil, snapshot.Recovered{}, setupError(err)
 	}
 	f := newFile(osDisk{}, target, log, snapshot.CompactBytesMin)
-	f.node = node
+	f.self = self
 	recovered, err := f.open(rejoin)
 	if err != nil {
 		return nil, snapshot.Recovered{}, setupError(err)
@@ -125,12 +125,25 @@ func (f *File) read(content io.Reader, rejoin bool) (snapshot.Recovered, snapsho
 	state, report := snapshot.Replay(content, rejoin)
 	recovered := state.Recovered()
 	f.logReport(report, rejoin)
-	if recovered.Node != "" && recovered.Node != f.node {
-		f.log.Printf(journal.Warn, "serf", "snapshot: ignoring %s, which belongs to node %q", f.path, recovered.Node)
-		state, recovered, f.needsRewrite = snapshot.New(rejoin), snapshot.Recovered{}, true
-	}
 	f.state, f.size = state, report.Clean
-	f.Append(snapshot.Record{Kind: snapshot.RecordNode, Name: f.node})
+	switch former := recovered.Node; {
+	case former == "" || former == f.self.Name:
+	case f.self.isRenamed(&recovered):
+		f.log.Printf(journal.Warn, "serf", "snapshot: this agent was called %q in its previous run", former)
+		// In this order, the file belongs to this agent wherever a crash truncates it.
+		f.Append(snapshot.Record{Kind: snapshot.RecordAlive, Name: f.self.Name, Addr: f.self.Addr},
+			snapshot.Record{Kind: snapshot.RecordNode, Name: f.self.Name},
+			snapshot.Record{Kind: snapshot.RecordGone, Name: former})
+		renamed := state.Recovered()
+		recovered.Alive, recovered.Failed = renamed.Alive, renamed.Failed
+	default:
+		f.log.Printf(journal.Warn, "serf", "snapshot: ignoring %s, which belongs to node %q", f.path, former)
+		f.state, recovered, f.needsRewrite = snapshot.New(rejoin), snapshot.Recovered{}, true
+	}
+	if f.self.Name != "" {
+		f.Append(snapshot.Record{Kind: snapshot.RecordNode, Name: f.self.Name},
+			snapshot.Record{Kind: snapshot.RecordSeeds, Hash: f.self.seedsHash()})
+	}
 	if f.needsRewrite = f.needsRewrite || report.Err != nil || report.Unfinished; f.needsRewrite {
 		f.wakeWriter()
 	}

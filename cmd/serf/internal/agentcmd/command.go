@@ -22,6 +22,10 @@ import (
 // exitFailure is the exit status unless the agent leaves gracefully or the configuration is valid.
 const exitFailure = 1
 
+// exitReplaced is the exit status under a service manager if another host has taken over the name
+// of the agent. The packaged unit does not restart the agent then. It is EX_CONFIG of sysexits.h.
+const exitReplaced = 78
+
 // Command is one call of "serf agent". Each method returns the exit status.
 type Command struct {
 	// ConfigPaths are the configuration files and directories, in the order of the command line.

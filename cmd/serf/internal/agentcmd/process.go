@@ -64,6 +64,7 @@ type agentProcess struct {
 	signals   <-chan os.Signal
 	pending   []os.Signal // received during the start or the first join, and not handled yet
 	forceExit bool        // a second signal was received while leaving
+	replaced  atomic.Bool // see agent.Config.OnReplaced
 	exhausted chan error  // receives the last error of -retry-join after retry_max_attempts
 
 	cancel context.CancelFunc // cancels background work
@@ -114,6 +115,9 @@ func (a *agentProcess) run(ctx context.Context) int {
 		return 0
 	case errors.Is(err, errStopped):
 		return exitFailure
+	case a.replaced.Load() && a.notifier != nil:
+		a.fail(err)
+		return exitReplaced
 	}
 	return a.fail(err)
 }
@@ -216,6 +220,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	a.logKeyring(keys, isNew)
 	cfg.ExpectPeers = a.config.Discover != ""
 	cfg.OnGarbage = collectGarbage
+	cfg.OnReplaced = func() { a.replaced.Store(true) }
 	a.checks = check.New(a.log)
 	a.setChecks()
 	cfg.TagFilter = a.checks
