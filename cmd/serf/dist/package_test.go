@@ -48,6 +48,7 @@ func (h *host) configure(settings string) {
 func runsWithTheExample(h *host) {
 	h.run("cp /etc/serf/serf.json.example /etc/serf/serf.json; systemctl start serf")
 	h.wants(h.run("ps -o user= -p $(systemctl show --property=MainPID --value serf)"), "_serf")
+	h.wants(h.run("systemctl show --property=OOMPolicy serf"), "OOMPolicy=continue")
 	h.wants(h.run("serf members -format=json"), `"tags": {}`, `"addr": "10.0.0.1:7946"`)
 
 	// The unit stops the agent by a graceful leave. It joins again when it starts.
@@ -186,6 +187,53 @@ func runsWithRestrictions(h *host) {
 	h.waitFor("grep other /var/lib/serf/snapshot")
 	h.run("systemctl restart serf")
 	h.waitFor("serf members -status=alive | grep other")
+}
+
+// The packaged agent is first the replacement of a host that still runs, and is then replaced.
+func TestUnitRestartsReplacementButNotReplacedHost(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	h.run("dpkg --purge serf; " + install)
+	start := func(unit, name, ip string) {
+		h.run("systemd-run --quiet --unit=" + unit + " --service-type=notify --property=KillSignal=SIGINT serf agent -profile=local" +
+			" -node=" + name + " -bind=" + ip + ":7946 -rpc-addr=" + ip + " -join=127.0.0.2:7946")
+	}
+	awaitWeb := func(ip string) {
+		for _, observer := range []string{"127.0.0.2", "127.0.0.3"} {
+			h.waitFor("serf members -rpc-addr=" + observer + " -name=web -status=alive | grep " + ip)
+		}
+	}
+	start("a", "a", "127.0.0.2")
+	start("b", "b", "127.0.0.3")
+	start("first", "web", "127.0.0.4")
+	awaitWeb("127.0.0.4")
+
+	h.configure(`{"node_name": "web", "profile": "local", "bind": "127.0.0.5", "retry_join": ["127.0.0.2"]}`)
+	h.waitFor("test $(systemctl show --property=NRestarts --value serf) -ge 2")
+	h.run("systemctl stop first")
+	awaitWeb("127.0.0.5")
+	h.run("systemctl restart serf") // a start without a conflict
+	h.waitFor("serf members | grep 127.0.0.2")
+	awaitWeb("127.0.0.5")
+
+	h.run("systemctl stop serf")
+	start("third", "web", "127.0.0.6")
+	awaitWeb("127.0.0.6")
+	h.run("systemctl start serf")
+	h.waitFor("systemctl is-failed serf")
+	h.wants(h.run("systemctl show --property=ExecMainStatus,NRestarts serf"), "ExecMainStatus=78", "NRestarts=0")
+	h.run("systemctl restart third")
+	awaitWeb("127.0.0.6")
+}
+
+// Both of these packages have only the day in their version.
+func TestPackageIsNewerThanEarlierReleases(t *testing.T) {
+	for _, earlier := range []string{"0.11.0~dev.20261226+gd4241bfd", "0.11.0~dev.20261226+g5eaf7993"} {
+		const compare = `v=$(dpkg-deb --field "$0" Version); echo "$v"; dpkg --compare-versions "$v" gt "$1"`
+		if out, err := exec.Command("sh", "-ec", compare, packageFile(t), earlier).CombinedOutput(); err != nil {
+			t.Errorf("got version %s (%v), want one above %s", out, err, earlier)
+		}
+	}
 }
 
 func TestFirstInstallationRespectsStatoverride(t *testing.T) {

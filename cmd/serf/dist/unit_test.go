@@ -25,3 +25,14 @@ func TestUnitRestartsTheAgentWithinItsGracePeriod(t *testing.T) {
 		t.Errorf("RestartSec=%d leaves less than half of restart_grace, %v, to start the agent", seconds, grace)
 	}
 }
+
+// Scripts share the control group of the agent, and systemd's default is to stop all of it.
+func TestUnitSurvivesScriptKilledForLackOfMemory(t *testing.T) {
+	unit, err := os.ReadFile("serf.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !regexp.MustCompile(`(?m)^OOMPolicy=continue$`).Match(unit) {
+		t.Error("serf.service lacks OOMPolicy=continue")
+	}
+}
