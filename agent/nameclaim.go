@@ -25,7 +25,7 @@ type nameClaim struct {
 	onReplaced func()         // may be nil
 
 	accepted   bool
-	contested  bool      // not accepted, and another agent had the name in this run or an earlier one
+	contested  bool      // not accepted, and another agent had the name, maybe in an earlier run
 	quietSince time.Time // without a conflict and with a peer; zero before a conflict in this run
 }
 

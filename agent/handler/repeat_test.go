@@ -103,7 +103,7 @@ func TestOnlyRefusedAndFailedRunsAreRepeated(t *testing.T) {
 		refused, fails bool
 		want           []string
 	}{
-		{eventbus.MemberJoin, true, true, []string{"member-join a"}}, // once, although it fails again
+		{eventbus.MemberJoin, true, true, []string{"member-join a"}}, // although it fails again
 		{eventbus.MemberJoin, true, false, nil},
 		{eventbus.MemberJoin, false, true, nil},
 		{eventbus.User, true, true, nil},

@@ -20,9 +20,9 @@ const defaultMode = 0o644
 var errNotRegular = errors.New("not a regular file")
 
 // Open opens or creates the snapshot file at path, reads it, and starts its writer. Damaged lines
-// are logged and skipped. If rejoin is true, the members survive an earlier graceful leave. The file
-// of another member than self is replaced. A file that cannot be written is only read, until that
-// changes.
+// are logged and skipped. If rejoin is true, the members survive an earlier graceful leave. The
+// file of another member than self is replaced. A file that cannot be written is only read, until
+// that changes.
 func Open(path string, self Self, rejoin bool, log *journal.Journal) (*File, snapshot.Recovered, error) {
 	target, err := file.Target(path) // a compaction must not replace a symbolic link
 	if err != nil {

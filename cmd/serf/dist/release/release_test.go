@@ -147,7 +147,7 @@ func TestVersionComesFromGit(t *testing.T) {
 		cmd.Dir = dir
 		cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=", "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CEILING_DIRECTORIES="+filepath.Dir(dir),
 			"GIT_AUTHOR_NAME=t", "GIT_AUTHOR_EMAIL=t@example.com", "GIT_COMMITTER_NAME=t", "GIT_COMMITTER_EMAIL=t@example.com",
-			"GIT_COMMITTER_DATE=2026-01-01T19:04:05-08:00", "TZ=JST-9") // neither zone must affect the order
+			"GIT_COMMITTER_DATE=2026-01-01T19:04:05-08:00", "TZ=JST-9") // the version has UTC
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", script, err, out)
