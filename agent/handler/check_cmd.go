@@ -15,7 +15,7 @@ const cmdSyntax = `"&<>()@^|`
 // checkForCmd is Handler.Check for the shell of Windows. It checks only paths, because a plain name
 // can be built into cmd.
 func checkForCmd(script string) error {
-	script = strings.TrimSpace(script)
+	script = strings.TrimSpace(withoutOuterQuotes(script))
 	if strings.ContainsFunc(script, unicode.IsControl) {
 		return fmt.Errorf(`event handler %q cannot be run: it contains a control character; in JSON, write \\ for each \`, script)
 	}
@@ -33,6 +33,22 @@ func checkForCmd(script string) error {
 		return fmt.Errorf("event handler '%s' cannot be run: the file does not exist; put a path with spaces in quotation marks", program)
 	}
 	return fmt.Errorf("event handler '%s' cannot be run: the file does not exist", program)
+}
+
+// withoutOuterQuotes removes a pair of quotation marks around a whole command line, as "cmd /C"
+// does. It keeps those that only enclose the path of the program.
+func withoutOuterQuotes(script string) string {
+	inner, opens := strings.CutPrefix(strings.TrimSpace(script), `"`)
+	inner, closes := strings.CutSuffix(inner, `"`)
+	if !opens || !closes {
+		return script
+	}
+	quoted, _, _ := strings.Cut(inner, `"`)
+	program, _, hasArguments := strings.Cut(quoted, " ")
+	if quoted == "" || hasArguments && !cmdFinds(quoted) && (!strings.Contains(program, `\`) || cmdFinds(program)) {
+		return inner
+	}
+	return script
 }
 
 // cmdFinds reports whether path names a file, possibly without its extension.

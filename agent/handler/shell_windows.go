@@ -15,7 +15,7 @@ const errorNoData = syscall.Errno(232)
 // them. So a path with spaces works without marks, and so does each line that works at the prompt.
 func command(script string) *exec.Cmd {
 	cmd := exec.Command("cmd")
-	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd /C "` + script + `"`}
+	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd /C "` + withoutOuterQuotes(script) + `"`}
 	return cmd
 }
 

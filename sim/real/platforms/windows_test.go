@@ -132,6 +132,8 @@ func (w windows) isFullMember(t *testing.T) {
 		{`"` + script + `"`, "script []"},
 		{`"` + script + `" plain`, "script [plain]"},
 		{`"` + script + `" "a b"`, "script [a b]"},
+		{`""` + script + `" "a b""`, "script [a b]"}, // as for cmd /C
+		{`"echo whole line"`, "whole line"},
 		{`here.bat`, "here"},
 		{`echo "a b"`, `"a b"`},
 		{`echo %SERF_SELF_NAME%&& echo two`, "win"},
