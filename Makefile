@@ -89,8 +89,6 @@ dist: build $(PLATFORMS:%=bin/%/serf) bin/release bin/LICENSE ## build release a
 MODULE ?= $(error Name the new path of the module: make module MODULE=example.com/serf VERSION=v1.2.3)
 module: bin/release ## tag a release for "go install", and write it to bin/module (MODULE=example.com/serf VERSION=v1.2.3)
 	bin/release -version=v$(VERSION:v%=%) -time=$$($(DIST)/version time) module $(MODULE) bin/module
-	@echo 'Publish it with: git push origin v$(VERSION:v%=%) source/v$(VERSION:v%=%)'
-	@echo 'Or serve bin/module at https://$(firstword $(subst /, ,$(MODULE))). Then: go install $(MODULE)/cmd/serf@latest'
 
 bin/release: always
 	@$(GO) build -o $@ ./$(DIST)/release

@@ -41,7 +41,7 @@ func (s source) run(args []string) error {
 	case command == "archive" && len(args) == 3:
 		return s.writeArchive(args[1], args[2])
 	case command == "module" && len(args) == 3:
-		return s.releaseModule(args[1], args[2])
+		return s.releaseModule(os.Stdout, args[1], args[2])
 	}
 	return fmt.Errorf("wrong arguments %q\n%s", args, usage)
 }

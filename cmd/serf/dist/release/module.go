@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -16,8 +17,9 @@ import (
 )
 
 // releaseModule makes version s.version of a module with another path from the commit HEAD. It tags
-// the result in the repository, and writes it to output.
-func (s source) releaseModule(path, output string) error {
+// the result in the repository, writes it to output, and prints how to publish it to w. If HEAD
+// already has the tag of the version, it creates no tags.
+func (s source) releaseModule(w io.Writer, path, output string) error {
 	err := module.Check(path, s.version)
 	if err == nil && module.CanonicalVersion(s.version) != s.version {
 		err = fmt.Errorf("version %q has a part that modules cannot have", s.version)
@@ -34,10 +36,18 @@ func (s source) releaseModule(path, output string) error {
 	if err := renameModule(c.files(), path); err != nil {
 		return err
 	}
-	if err := c.tag(path, s.version); err != nil {
+	next := fmt.Sprintf("Publish it with: git push origin %s %s%[1]s\nOr serve", s.version, sourceTagPrefix)
+	if c.headHasTag(s.version) {
+		next = fmt.Sprintf("No tags were created, because HEAD has the tag %s. So git cannot publish this release.\nServe", s.version)
+	} else if err := c.tag(path, s.version); err != nil {
 		return err
 	}
-	return s.writeModule(path, c.files(), output)
+	if err := s.writeModule(path, c.files(), output); err != nil {
+		return err
+	}
+	host, _, _ := strings.Cut(path, "/")
+	_, err = fmt.Fprintf(w, "%s %s at https://%s. Then: go install %s/cmd/serf@latest\n", next, output, host, path)
+	return err
 }
 
 // writeModule adds the module in a directory to output. If a web server for the host in path serves

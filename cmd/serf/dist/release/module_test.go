@@ -36,6 +36,26 @@ func checkoutPath(t *testing.T) string {
 	return path
 }
 
+func TestModuleIsWrittenIfHeadHasItsTag(t *testing.T) {
+	for tag, want := range map[string]struct{ output, tags string }{
+		"v1.2.3":           {"No tags were created", "v1.2.3\n"},
+		"-m signed v1.2.3": {"No tags were created", "v1.2.3\n"},
+		"v1.2.2":           {"git push origin v1.2.3 source/v1.2.3\n", "source/v1.2.3\nv1.2.2\nv1.2.3\n"},
+	} {
+		t.Chdir(t.TempDir())
+		run(t, exec.Command("sh", "-ec", `git init -q; git config user.name a; git config user.email a@example.com
+			echo 'module serf' >go.mod; git add .; git commit -qm first; git tag `+tag))
+		var output strings.Builder
+		testutil.Require(t, source{version: "v1.2.3"}.releaseModule(&output, "example.com/serf", "module"))
+		if tags := run(t, exec.Command("git", "tag")); tags != want.tags || !strings.Contains(output.String(), want.output) {
+			t.Errorf("after git tag %s: got the tags %q and the output %q, want %q", tag, tags, &output, want)
+		}
+		if goMod, err := os.ReadFile("module/example.com/serf/@v/v1.2.3.mod"); string(goMod) != "module example.com/serf\n" {
+			t.Errorf("after git tag %s: got go.mod %q, %v", tag, goMod, err)
+		}
+	}
+}
+
 // TestModuleCanBeFetched uses the module as other projects do, without a network.
 func TestModuleCanBeFetched(t *testing.T) {
 	const path = "git.example.com/serf.git" // as in the manual, so that it is compiled only once

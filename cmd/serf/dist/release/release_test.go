@@ -215,7 +215,7 @@ func TestTagHasThePublicPathOrIsNotMade(t *testing.T) {
 				echo module serf >go.mod; echo 'import "serf/swim"' >agent/a.go; git add .; git commit -qm one; ` + tt.change)
 			const state = "git rev-parse HEAD; git status --porcelain; git diff; git diff --cached"
 			before := shell(state)
-			err := source{version: "v1.2.3"}.releaseModule(path, t.TempDir())
+			err := source{version: "v1.2.3"}.releaseModule(io.Discard, path, t.TempDir())
 			if after := shell(state); after != before {
 				t.Errorf("got the repository\n%swant it as it was:\n%s", after, before)
 			}

@@ -72,6 +72,12 @@ func (c checkout) commit(message string) (string, error) {
 	return c.git(strings.Split(identity, "\n"), "commit-tree", "-p", "HEAD", "-m", message, tree)
 }
 
+// headHasTag reports whether the tag names the commit HEAD.
+func (c checkout) headHasTag(tag string) bool {
+	found, err := c.git(nil, "tag", "--list", "--points-at=HEAD", tag)
+	return err == nil && found == tag
+}
+
 // tag commits the files as a version of the module at path, and tags that commit and HEAD. It moves
 // no tag, because others may have fetched it.
 func (c checkout) tag(path, version string) error {
