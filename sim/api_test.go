@@ -94,7 +94,7 @@ func packageOf(line string) string {
 }
 
 // internalParts returns the packages that programs should not import, according to their comments.
-// Outside the simulator, each package comment must state whether programs should import the package.
+// Outside the simulator, each package comment must state whether programs should import it.
 func internalParts(t *testing.T, lines []string) map[string]bool {
 	t.Helper()
 	internal := make(map[string]bool)
