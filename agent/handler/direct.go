@@ -63,13 +63,23 @@ func (d direct) Reserve(s runlink.Script) runlink.Slot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m, q := d.find(s.Name)
-	if m.Handlers != 1 || m.Busy || m.Signed != (s.Signer != "") || q.exclusive || s.Exclusive && q.running > 0 {
+	if m.Handlers != 1 || m.Busy || m.Signed != (s.Signer != "") || h.isExcluded(q) || s.Exclusive && m.Running > 0 {
 		return nil
 	}
 	q.running++
-	q.exclusive = s.Exclusive
+	if s.Exclusive {
+		q.exclusive = s.Name
+	}
 	q.runningQueries++ // keeps a query for the same handler from starting early
 	return &slot{direct: d, queue: q, script: s, options: h.current()}
+}
+
+// isExcluded reports whether an exclusive run keeps q from starting scripts. That run may belong to
+// a handler that a reload has replaced. The caller holds mu.
+func (h *Handlers) isExcluded(q *queue) bool {
+	return q.exclusive != "" || slices.ContainsFunc(h.removedQueues, func(old *queue) bool {
+		return old.exclusive != "" && q.handler.has("query:"+old.exclusive)
+	})
 }
 
 // Stop implements runlink.Scripts.
@@ -153,7 +163,7 @@ func (s *slot) Release() {
 	s.h.mu.Lock()
 	defer s.h.mu.Unlock()
 	s.queue.running--
-	s.queue.exclusive = false
+	s.queue.exclusive = ""
 	s.queue.runningQueries--
 	s.h.dispatch()
 }

@@ -161,6 +161,23 @@ func TestExclusiveRunOverlapsWithNoQuery(t *testing.T) {
 	})
 }
 
+func TestExclusiveRunOutlastsAReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, Options{}, "query:a=old")
+		started := w.simulate()
+		slot := direct{w.Handlers}.Reserve(runlink.Script{Name: "a", Exclusive: true})
+		w.set(Options{}, "query:a=new")
+		w.sendQuery("a", "")
+		if time.Sleep(time.Hour); started() != "" {
+			t.Errorf("started %q next to the run", started())
+		}
+		slot.Release()
+		if synctest.Wait(); started() != "new" {
+			t.Errorf("started %q after the run", started())
+		}
+	})
+}
+
 func TestReservedHandlerIsBusyWithoutScript(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := start(t, Options{}, "query:a=a")

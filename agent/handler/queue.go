@@ -37,9 +37,9 @@ type queue struct {
 	handler        Handler
 	waiting        []*job // oldest first, at most queueMax
 	running        int
-	exclusive      bool // see runlink.Script.Exclusive
-	runningQueries int  // running jobs that are for queries
-	overdue        bool // the last run took longer than Options.Wait, so others do not wait
+	exclusive      string // the name of a run with runlink.Script.Exclusive, or empty
+	runningQueries int    // running jobs that are for queries
+	overdue        bool   // the last run took longer than Options.Wait, so others do not wait
 	dropped        uint64
 	begun          []*job // whose scripts are running, oldest first
 	postponed      postponed

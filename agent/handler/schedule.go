@@ -29,7 +29,7 @@ func (h *Handlers) next() *job {
 	var first *job
 	for _, queues := range [][]*queue{h.removedQueues, h.queues} {
 		for _, q := range queues {
-			if len(q.waiting) == 0 || q.exclusive || q.running >= max(1, o.Concurrency) {
+			if len(q.waiting) == 0 || h.isExcluded(q) || q.running >= max(1, o.Concurrency) {
 				continue
 			}
 			if o.wait() > 0 && h.awaitedJobs > 0 && !q.overdue {
@@ -135,7 +135,7 @@ func (h *Handlers) startEarly(jobs []*job) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, j := range jobs {
-		if slices.Contains(j.queue.waiting, j) && j.queue.runningQueries == 0 {
+		if slices.Contains(j.queue.waiting, j) && j.queue.runningQueries == 0 && !h.isExcluded(j.queue) {
 			h.begin(j)
 		}
 	}

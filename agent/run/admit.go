@@ -1,10 +1,12 @@
 package run
 
 import (
+	"slices"
 	"time"
 
 	"golang.org/x/crypto/ssh"
 
+	"serf/agent/check"
 	"serf/agent/internal/runlink"
 	"serf/agent/internal/sshsig"
 	"serf/agent/journal"
@@ -32,6 +34,7 @@ func (s *Server) admit(in *incoming) *reply {
 	if service != "" {
 		noChecks = "no check of " + service
 	}
+	paused := slices.IndexFunc(checks, func(c check.Status) bool { return c.Paused })
 	switch {
 	case m.Handlers == 0:
 		return refusal(NoHandler, "no handler for %s", name)
@@ -39,6 +42,8 @@ func (s *Server) admit(in *incoming) *reply {
 		return refusal(NoHandler, "%d handlers for query:%s; serf run needs one", m.Handlers, name)
 	case in.WaitHealthy > 0 && len(checks) == 0:
 		return refusal(Unsupported, "%s for -wait-healthy", noChecks)
+	case paused >= 0 && (in.WaitHealthy > 0 || in.Run.Drain > 0 && service != ""):
+		return refusal(Unsupported, "%s", describeCheck(checks[paused]))
 	case in.Run.Drain > 0 && (len(checks) == 0 || !s.canDrain(service)):
 		return refusal(Unsupported, "%s for -drain", noChecks)
 	case !in.Run.selects(s.agent.View().Local.Tags):

@@ -100,8 +100,9 @@ type response struct {
 }
 
 // call sends q until it has a reply, the timeout has passed or ctx ends. A prepare or a question
-// about health also ends if the member has failed, or does not support runs. Each attempt takes a
-// place in l, which is nil if the caller already has one.
+// about health also ends if the member has failed, or does not support runs. A poll of a draining
+// member ends if that has left. Each attempt takes a place in l, which is nil if the caller already
+// has one.
 func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l lane) (r response) {
 	var deadline time.Time
 	closed := 0
@@ -124,6 +125,9 @@ func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l 
 			closed++
 		}
 		if r.reply != nil || (q.Step == stepPrepare || q.Step == stepHealth) && (r.last.Gone || closed == closedMax) {
+			return r
+		}
+		if q.Seen != nil && q.Seen.State == stateDraining && r.last.Error == detailLeft {
 			return r
 		}
 		if (q.Step == stepWait || q.Step == stepCancel) && ctx.Err() == nil {

@@ -36,7 +36,8 @@ type Command struct {
 	// watch them. They are unsupported with NeedsHealthyFor, and otherwise ok after one pass.
 	HealthyFor      time.Duration
 	NeedsHealthyFor bool
-	// Drain is how long a member announces its services as down before its script starts.
+	// Drain is how long a member announces its services as down before its script starts. With
+	// Batch, the next member waits until they are back.
 	Drain time.Duration
 	// StopScripts ends the running scripts of the handler instead of starting one.
 	StopScripts bool
@@ -92,6 +93,7 @@ type Follower interface {
 	// Output is called with new output of a script. omitted bytes were lost before it.
 	Output(member string, omitted int64, output []byte)
 	// Relapsed is called at most once, after Finished, with the new result of a member that was ok.
+	// It can be ok again, with a detail.
 	Relapsed(Result)
 }
 

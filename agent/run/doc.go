@@ -16,7 +16,8 @@
 //
 // With Command.WaitHealthy, the member judges its checks after the script (health.go), and the
 // command keeps watching the members that were ok (watch.go). Command.Service limits both to one
-// service (service.go).
+// service (service.go). A member is not ok if something else may have made its checks pass
+// (credit.go). Without WaitHealthy, a batch still waits for drained members to return (gate.go).
 //
 // # Guarantees
 //

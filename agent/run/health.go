@@ -72,7 +72,7 @@ func (p *trialPeriod) problem(statuses []check.Status) (problem string) {
 
 // currentHealth returns the state of a member that was ok at the given time: OK, Unhealthy if a
 // service has been down since then, or stateChecking if one may be about to go down, is paused or
-// has no result.
+// has no result. The detail of OK names a check that has had failed attempts.
 func currentHealth(statuses []check.Status, since time.Time) *reply {
 	if len(statuses) == 0 {
 		return refusal(Unhealthy, detailNoChecks)
@@ -86,6 +86,8 @@ func currentHealth(statuses []check.Status, since time.Time) *reply {
 			return refusal(Unhealthy, "check %s: was down for a while", c.Name)
 		case c.Reason != "":
 			state = refusal(stateChecking, "%s", describeCheck(c))
+		case c.FailedAt.After(since) && state.State == OK:
+			state.Detail = fmt.Sprintf("check %s: an attempt has failed, but the service has stayed up", c.Name)
 		}
 	}
 	return state

@@ -17,6 +17,8 @@ const (
 	resultsMax = 64
 	// resultLifetime is how long a result is kept.
 	resultLifetime = 10 * time.Minute
+	// abandonTimeout is longer than the time between two polls, and shorter than busyTimeout.
+	abandonTimeout = holdMax + 2*time.Second
 )
 
 // record is a run that has started on this member.
@@ -32,8 +34,14 @@ type record struct {
 	// Until done is closed. A request to stop scripts has none of these.
 	slot   runlink.Slot
 	stop   context.CancelCauseFunc
-	judged bool      // checks decide the outcome
+	credit *credit   // nil unless checks decide the outcome
 	began  time.Time // of the script, if it is running
+	polled time.Time // when the last request of its command arrived
+}
+
+// isAbandoned reports whether r only waits for checks, and its command no longer asks about that.
+func (r *record) isAbandoned(now time.Time) bool {
+	return r.reply.State == stateChecking && now.Sub(r.polled) >= abandonTimeout
 }
 
 // ledger remembers the runs that have started on this member. The zero value is ready for use.
@@ -59,7 +67,7 @@ func (l *ledger) isFull(now time.Time) bool {
 
 // finish stores the result of r.
 func (l *ledger) finish(r *record, result *reply, now time.Time) {
-	r.reply, r.ended, r.slot, r.stop = result, now, nil, nil
+	r.reply, r.ended, r.slot, r.stop, r.credit = result, now, nil, nil, nil
 	close(r.done)
 	l.results = append(l.results, r)
 	l.sweep(now)
@@ -83,5 +91,26 @@ func (l *ledger) inProgress(name string) (runs []*record) {
 		}
 	}
 	slices.SortFunc(runs, func(a, b *record) int { return a.started.Compare(b.started) })
+	return runs
+}
+
+// abandoned returns the run that keeps a handler busy if that is abandoned, or nil. A run that
+// waits for checks shares its handler with no other.
+func (l *ledger) abandoned(name string, now time.Time) *record {
+	if runs := l.inProgress(name); len(runs) == 1 && runs[0].isAbandoned(now) {
+		return runs[0]
+	}
+	return nil
+}
+
+// judgedBeside returns the other runs whose script has begun, and whose checks have yet to decide.
+// It omits those for another service than r.
+func (l *ledger) judgedBeside(r *record) (runs []*record) {
+	for _, other := range l.records {
+		if other != r && other.credit != nil && other.reply.State != stateDraining &&
+			(r.service == "" || other.service == "" || r.service == other.service) {
+			runs = append(runs, other)
+		}
+	}
 	return runs
 }

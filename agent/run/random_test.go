@@ -6,10 +6,13 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"serf/agent/internal/runlink"
 )
 
 var seedsFlag = flag.Int("seeds", 50, "number of histories in TestRandomDeploys")
@@ -19,16 +22,17 @@ const randomServers = 5
 // history is a site with random deploys and faults.
 type history struct {
 	*world
-	rand     *rand.Rand
-	services []*service          // by the number of the host
-	outages  map[int][]time.Time // when each host has died or rebooted
+	rand               *rand.Rand
+	services           []services          // by the number of the host
+	outages            map[int][]time.Time // when each host has died or rebooted
+	rollbacks, reloads bool                // these happen
 }
 
 func TestRandomDeploys(t *testing.T) {
 	statuses := make(map[int]int)
 	for seed := range *seedsFlag {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			inSite(t, randomServers, func(w *world) {
+			inSiteWith(t, randomServers, 2, func(w *world) {
 				h := &history{world: w, rand: rand.New(rand.NewPCG(uint64(seed), 0)), outages: map[int][]time.Time{}}
 				for _, c := range h.play() {
 					statuses[h.check(c)]++
@@ -44,27 +48,39 @@ func TestRandomDeploys(t *testing.T) {
 
 func (h *history) upTo(d time.Duration) time.Duration { return time.Duration(h.rand.Int64N(int64(d))) }
 
-// play runs one to three deploys during faults, and returns them when all have ended.
+// play runs one to three deploys during faults, rollbacks and reloads, and returns them when all
+// have ended.
 func (h *history) play() (deploys []*trial) {
 	for _, host := range h.hosts {
-		h.services, host.duration = append(h.services, host.service), h.upTo(4*time.Second)
+		h.services, host.duration = append(h.services, host.offered), h.upTo(4*time.Second)
 	}
 	var wg sync.WaitGroup
+	h.rollbacks, h.reloads = h.rand.IntN(3) == 0, h.rand.IntN(3) == 0
 	for i := range 1 + h.rand.IntN(3) {
 		c := h.deploy(fmt.Sprint("v", i+1))
+		if c.Service = []string{"", "http", "api"}[h.rand.IntN(3)]; c.Service == "api" {
+			c.Name, c.Payload = "deploy-api", fmt.Append(nil, "api-v", i+1)
+		}
 		c.Batch, c.Drain = 1+h.rand.IntN(3), time.Duration(h.rand.IntN(2))*5*time.Second
 		if limit := []time.Duration{0, 0, 0, 1, c.HealthyFor, time.Minute}[h.rand.IntN(6)]; limit > 0 {
 			c.Payload = fmt.Appendf(c.Payload, "/%v", h.upTo(limit))
 		}
 		delay := h.upTo([]time.Duration{time.Millisecond, time.Minute}[h.rand.IntN(2)])
 		deploys = append(deploys, c)
-		wg.Go(func() {
-			time.Sleep(delay)
-			c.began = time.Now()
-			if err := c.Run(h.t.Context()); err != nil {
-				h.t.Error(err)
+		wg.Go(func() { h.runAfter(delay, c) })
+		if h.rollbacks {
+			back := h.command("sh", slices.Collect(maps.Keys(c.Members))...)
+			back.Payload, back.Service = []byte("v0"), []string{"", c.Service}[h.rand.IntN(2)]
+			if c.Service == "api" {
+				back.Payload = []byte("api-v0")
 			}
-		})
+			delay := delay + h.upTo(30*time.Second)
+			wg.Go(func() { h.runAfter(delay, back) })
+		}
+		if h.reloads {
+			i, delay, duration := 1+h.rand.IntN(c.Batch), delay+h.upTo(30*time.Second), h.upTo(time.Minute)
+			wg.Go(func() { h.reloadAfter(delay, duration, i, c) })
+		}
 	}
 	for range h.rand.IntN(3) {
 		time.Sleep(h.upTo(time.Minute))
@@ -73,6 +89,24 @@ func (h *history) play() (deploys []*trial) {
 	wg.Wait()
 	time.Sleep(time.Minute) // for starts that are still on their way
 	return deploys
+}
+
+func (h *history) runAfter(delay time.Duration, c *trial) {
+	time.Sleep(delay)
+	c.began = time.Now()
+	if err := c.Run(h.t.Context()); err != nil {
+		h.t.Error(err)
+	}
+}
+
+// reloadAfter replaces the handler of c on host i, and removes the check of its release for a while.
+func (h *history) reloadAfter(delay, duration time.Duration, i int, c *trial) {
+	time.Sleep(delay)
+	h.change(func() { h.hosts[i].handlers[c.Name] = runlink.Match{Handlers: 1, Signed: true} })
+	s := h.services[i].of(string(c.Payload))
+	s.reload(false)
+	time.Sleep(duration)
+	s.reload(true)
 }
 
 func (h *history) causeFault() {
@@ -96,9 +130,15 @@ func (h *history) check(c *trial) (status int) {
 	name, started, succeeded := string(c.Payload), false, true
 	for _, r := range c.results {
 		started, succeeded = started || r.Outcome.Started(), succeeded && r.Outcome.Succeeded()
+		if c.Service != "" && strings.Contains(r.Detail, map[string]string{"http": "check api", "api": "check http"}[c.Service]) {
+			h.t.Errorf("%s for %s depends on another service: %+v", name, c.Service, r)
+		}
+		if i, _ := strconv.Atoi(r.Member[1:]); r.Outcome == OK && h.hasFailedAlone(i, name, c.HealthyFor) {
+			h.t.Errorf("%s is ok on %s, although its check has failed", name, r.Member)
+		}
 	}
 	reached := len(slices.DeleteFunc(slices.Clone(h.starts), func(s string) bool { return !strings.HasSuffix(s, " "+name) }))
-	if len(c.results) != randomServers || lifetime(name) <= c.HealthyFor && reached > c.Batch {
+	if len(c.results) != randomServers || lifetime(name) <= c.HealthyFor && reached > c.Batch && !h.rollbacks && !h.reloads {
 		h.t.Errorf("%s has reached %d servers with a batch of %d: %+v", name, reached, c.Batch, c.results)
 	}
 	switch {
@@ -118,10 +158,23 @@ func (h *history) check(c *trial) (status int) {
 	return 1
 }
 
+// hasFailedAlone reports whether the check of a release on host i has failed within healthyFor, and
+// before the script of the next release had started. Such a release never works again.
+func (h *history) hasFailedAlone(i int, name string, healthyFor time.Duration) bool {
+	s := h.services[i].of(name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	j := slices.IndexFunc(s.releases, func(r release) bool { return r.name == name })
+	if j < 0 || s.releases[j].failed.IsZero() || s.releases[j].failed.Sub(s.releases[j].installed) >= healthyFor {
+		return false
+	}
+	return j+1 == len(s.releases) || s.releases[j+1].installed.Add(-h.hosts[i].duration).After(s.releases[j].failed)
+}
+
 // problem returns why host i has not installed a release and then stayed healthy until the end, or
 // "". A check needs three attempts to notice a fault.
 func (h *history) problem(i int, name string, healthyFor time.Duration, end time.Time) string {
-	s := h.services[i]
+	s := h.services[i].of(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	first := slices.IndexFunc(s.releases, func(r release) bool { return r.name == name })
@@ -138,7 +191,8 @@ func (h *history) problem(i int, name string, healthyFor time.Duration, end time
 			until = s.releases[next].installed
 		}
 		switch {
-		case j == 0 && min(until.Sub(since), r.broken.Sub(since)) < healthyFor:
+		case h.reloads: // a service without a check can break unnoticed
+		case j == 0 && !h.rollbacks && min(until.Sub(since), r.broken.Sub(since)) < healthyFor:
 			return "has not served it for long enough"
 		case until.Sub(r.broken) > 3*checkInterval:
 			return "was down with " + r.name

@@ -86,13 +86,15 @@ func (s *Server) findMember(name string) *eventbus.Member {
 	return members[i]
 }
 
+const detailLeft = "member has left"
+
 // goneDetail describes a member that has failed or left. It returns "" for other statuses.
 func goneDetail(status string) string {
 	switch status {
 	case eventbus.StatusFailed.String():
 		return "member is failed"
 	case eventbus.StatusLeft.String():
-		return "member has left"
+		return detailLeft
 	}
 	return ""
 }

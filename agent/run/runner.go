@@ -27,6 +27,7 @@ type runner struct {
 	signing  *signing
 	targets  []*target // in the order of their turns
 	watch    *watch    // nil unless the health of members matters after their outcomes
+	gate     gate
 
 	// Each of these contexts also ends with the one before it.
 	following context.Context // ends when the command no longer waits for scripts
@@ -182,15 +183,19 @@ func (r *runner) takeTurns(wg *sync.WaitGroup) {
 	if r.Batch > 0 {
 		room = make(chan struct{}, min(r.Batch, len(r.targets)))
 	}
-	for _, t := range r.targets {
-		room <- struct{}{}
+	r.gate.runner = r
+	r.gate.waiting.Store(int64(len(r.targets) - cap(room)))
+	for i, t := range r.targets {
+		if room <- struct{}{}; i >= cap(room) {
+			r.gate.waiting.Add(-1)
+		}
 		wg.Go(func() {
 			defer func() { <-room }()
 			if <-t.prepared; t.finished || r.starting.Err() != nil {
 				return
 			}
 			r.watch.look()
-			if result := t.takeTurn(); result.State != Skipped || t.start != nil {
+			if result := r.gate.await(t, t.takeTurn()); result.State != Skipped || t.start != nil {
 				r.finish(t, result)
 			}
 		})

@@ -45,6 +45,9 @@ func (s *Server) start(in *incoming) *reply {
 		return refusal(Denied, "invalid challenge")
 	}
 	admitted := s.admit(in) // it reads a file, so the time is checked afterwards
+	if admitted.State == statePrepared && !in.Run.Stop && !valid.expired(time.Now()) {
+		s.replaceAbandoned(in)
+	}
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,6 +63,22 @@ func (s *Server) start(in *incoming) *reply {
 		return refusal(Busy, "%s", s.describeBusy(in.Run.Name, now))
 	}
 	return nil
+}
+
+// errReplaced is why an abandoned run ends.
+var errReplaced = errors.New("another run has started after the command had stopped asking")
+
+// replaceAbandoned ends the abandoned run that keeps the handler of a request busy, if there is one.
+func (s *Server) replaceAbandoned(in *incoming) {
+	s.mu.Lock()
+	r := s.ledger.abandoned(in.Run.Name, time.Now())
+	if r == nil || s.ledger.records[in.digest] != nil {
+		s.mu.Unlock()
+		return
+	}
+	r.stop(errReplaced)
+	s.mu.Unlock()
+	<-r.done
 }
 
 // errCancelled is why a run ends whose command has taken its start back.
@@ -83,7 +102,7 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 	now := time.Now()
 	r := &record{
 		id: hex.EncodeToString(in.Run.ID), name: in.Run.Name, service: in.Run.service(), expires: expires, started: now, began: now,
-		done: make(chan struct{}), reply: &reply{State: stateRunning, Signer: signer}, judged: in.WaitHealthy > 0,
+		done: make(chan struct{}), reply: &reply{State: stateRunning, Signer: signer}, polled: now,
 	}
 	by := "without a signature"
 	if signer != "" {
@@ -103,8 +122,13 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 	}
 	s.ledger.add(in.digest, r)
 	s.logRun(r, "started %s from %v: %s", by, in.origin.Addr, quotePayload(in.Payload))
+	if in.WaitHealthy > 0 {
+		r.credit = new(credit)
+	}
 	if in.Run.Drain > 0 {
 		r.reply.State = stateDraining
+	} else {
+		s.noteStart(r)
 	}
 	ctx, stop := context.WithCancelCause(context.Background())
 	r.stop = stop
@@ -140,11 +164,11 @@ func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 	exit, elapsed, started, release := s.runScript(ctx, r, q.Run.Drain)
 	switch succeeded := started && exit.Failure == ""; { // before the release, so that a deploy has no gap
 	case succeeded && q.WaitHealthy > 0:
-		defer s.watchChecks(r, q.WaitHealthy)()
+		defer s.watchChecks(r.service, q.WaitHealthy)()
 	case succeeded && q.Run.Drain > 0:
-		go s.awaitReturn(r, returnTimeout, s.watchChecks(r, returnTimeout))
+		go s.awaitReturn(r, returnTimeout, s.watchChecks(r.service, returnTimeout))
 	case q.Run.Drain > 0: // a service that works needs only one attempt
-		go s.awaitReturn(r, check.DefaultInterval, s.watchChecks(r, returnTimeout))
+		go s.awaitReturn(r, check.DefaultInterval, s.watchChecks(r.service, returnTimeout))
 	}
 	release()
 	result := &reply{State: OK, Detail: exit.Failure, Elapsed: elapsed}
@@ -180,13 +204,14 @@ func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) 
 			return runlink.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0, false, release
 		}
 	}
+	defer s.noteEnd(r)
 	return r.slot.Run(ctx), time.Since(r.began), true, release
 }
 
 // watchChecks repeats the checks so often that a service can come up within the timeout.
-func (s *Server) watchChecks(r *record, timeout time.Duration) (end func()) {
+func (s *Server) watchChecks(service string, timeout time.Duration) (end func()) {
 	if services := s.services.Load(); services != nil {
-		return (*services).Watch(r.service, min(check.DefaultInterval, timeout/4))
+		return (*services).Watch(service, min(check.DefaultInterval, timeout/4))
 	}
 	return func() {}
 }
@@ -209,27 +234,42 @@ func (s *Server) beginScript(ctx context.Context, r *record) bool {
 		return false
 	}
 	r.began, r.reply.State = time.Now(), stateRunning
+	s.noteStart(r)
 	return true
 }
 
 // awaitChecks returns the outcome of a run whose script has succeeded after elapsed.
 func (s *Server) awaitChecks(ctx context.Context, r *record, elapsed time.Duration, p *trialPeriod) (Outcome, string) {
 	for {
-		state, detail := p.judge(s.checksOf(r.service), time.Now())
-		if state != stateChecking {
+		if state, detail := s.lookAtChecks(r, elapsed, p); state != stateChecking {
 			return state, detail
 		}
-		s.mu.Lock()
-		r.reply.State, r.reply.Detail, r.reply.Elapsed = state, detail, elapsed
-		s.mu.Unlock()
 		switch {
 		case pause(ctx, lookInterval, s.agent.Done()):
+		case errors.Is(context.Cause(ctx), errReplaced):
+			return Unknown, errReplaced.Error()
 		case ctx.Err() != nil:
 			return Failed, context.Cause(ctx).Error() + " while waiting for checks; the script had succeeded"
 		default:
 			return Unknown, "the agent has exited"
 		}
 	}
+}
+
+// lookAtChecks returns the outcome of r. Or it returns stateChecking, and makes that its state.
+func (s *Server) lookAtChecks(r *record, elapsed time.Duration, p *trialPeriod) (Outcome, string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	statuses := s.checksOf(r.service)
+	r.credit.look(statuses)
+	state, detail := p.judge(statuses, time.Now())
+	switch {
+	case r.credit.doubt != "" && !p.passing.IsZero():
+		return Unknown, detailPassedAfter + r.credit.doubt
+	case state == stateChecking:
+		r.reply.State, r.reply.Detail, r.reply.Elapsed = state, detail, elapsed
+	}
+	return state, detail
 }
 
 // stopScripts ends the runs and scripts of a handler, and returns a channel for the end of each.

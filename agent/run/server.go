@@ -115,12 +115,23 @@ func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 	case stepWait:
 		return s.wait(ctx, in, min(q.Hold, r.Hold))
 	case stepHealth:
-		if !s.issuer.isOwn(q.Challenge) {
-			return &reply{State: Unknown, Detail: detailRestarted}
-		}
-		return currentHealth(s.checksOf(in.Run.service()), s.outcomeTime(in))
+		return s.health(in)
 	}
 	return refusal(Unsupported, "the member does not know the step of the request")
+}
+
+// health returns the state of a member whose run was ok.
+func (s *Server) health(in *incoming) *reply {
+	service := in.Run.service()
+	state := &reply{State: Unknown, Detail: detailRestarted}
+	if s.issuer.isOwn(in.Challenge) {
+		state = currentHealth(s.checksOf(service), s.outcomeTime(in))
+	}
+	if state.State == stateChecking { // the command asks again until the checks have decided
+		time.AfterFunc(holdMax, s.watchChecks(service, contactTimeout))
+	}
+	state.Down = s.describeOut(service)
+	return state
 }
 
 // outcomeTime returns when a run had its outcome. The command may have learned of that much later,
@@ -162,7 +173,7 @@ func (s *Server) prepare(in *incoming) *reply {
 	defer s.mu.Unlock()
 	now := time.Now()
 	r.Challenge = s.issuer.issue(in.digest, now)
-	if s.isBusy(in, now) {
+	if s.isBusy(in, now) && s.ledger.abandoned(in.Run.Name, now) == nil {
 		r.State, r.Detail = Busy, s.describeBusy(in.Run.Name, now)
 	}
 	return r
@@ -174,7 +185,7 @@ func (s *Server) isBusy(in *incoming, now time.Time) bool {
 		return true
 	}
 	// Whatever the concurrency of the handler, checks could not tell the effects of two runs apart.
-	conflicts := func(r *record) bool { return r.judged || in.WaitHealthy > 0 }
+	conflicts := func(r *record) bool { return r.credit != nil || in.WaitHealthy > 0 }
 	return !in.Run.Stop && (s.scripts.Find(in.Run.Name).Busy || slices.ContainsFunc(s.ledger.inProgress(in.Run.Name), conflicts))
 }
 
@@ -201,6 +212,7 @@ func (s *Server) describeBusy(name string, now time.Time) string {
 // wait returns the state of a run. It waits for the outcome or for something that the command has
 // not seen, but no longer than hold.
 func (s *Server) wait(ctx context.Context, in *incoming, hold time.Duration) *reply {
+	s.notePoll(in)
 	deadline := time.Now().Add(hold)
 	for {
 		state, done := s.state(in)
@@ -210,6 +222,14 @@ func (s *Server) wait(ctx context.Context, in *incoming, hold time.Duration) *re
 			return state
 		}
 		pause(ctx, min(left, lookInterval), done)
+	}
+}
+
+func (s *Server) notePoll(in *incoming) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.ledger.records[in.digest]; r != nil {
+		r.polled = time.Now()
 	}
 }
 

@@ -13,20 +13,22 @@ import (
 
 const checkInterval = 2 * time.Second
 
-// service simulates the service http of a host, and its check. The payload of a script is its
-// next release. It outlives the agents of its host.
+// service simulates a service of a host, and its check. The payload of a script is its next
+// release. It outlives the agents of its host.
 type service struct {
-	mu       sync.Mutex
-	releases []release // the last one is installed
-	status   check.Status
-	against  int // results in a row that contradict status.Up
-	drains   int
+	mu        sync.Mutex
+	releases  []release // the last one is installed
+	status    check.Status
+	against   int // results in a row that contradict status.Up
+	drains    int
+	unchecked bool // a reload removes the check in place of its next attempt
 }
 
 // release is what a script has installed.
 type release struct {
 	name              string
 	installed, broken time.Time
+	failed            time.Time // the first attempt that has failed; zero without one
 }
 
 // lifetime returns how long a release such as "v1/5s" works. Without a duration it does not break.
@@ -41,15 +43,23 @@ func lifetime(name string) time.Duration {
 func (s *service) install(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.releases = append(s.releases, release{name, time.Now(), time.Now().Add(lifetime(name))})
+	s.releases = append(s.releases, release{name: name, installed: time.Now(), broken: time.Now().Add(lifetime(name))})
 }
 
-// attempt runs the check, and returns the tags to announce.
-func (s *service) attempt(isFirst bool) map[string]string {
+// attempt runs the check, and returns the key of the tag to announce.
+func (s *service) attempt(isFirst bool) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now, c := time.Now(), &s.status
-	passed := now.Before(s.releases[len(s.releases)-1].broken)
+	if s.unchecked {
+		*c, s.against = check.Status{Name: c.Name}, 0
+		return "port_" + c.Name
+	}
+	current := &s.releases[len(s.releases)-1]
+	passed, isFirst := now.Before(current.broken), isFirst || !s.hasResult()
+	if !passed && current.failed.IsZero() {
+		current.failed = now
+	}
 	if s.against++; passed == c.Up {
 		s.against = 0
 	}
@@ -65,9 +75,19 @@ func (s *service) attempt(isFirst bool) map[string]string {
 		c.DownAt = now
 	}
 	if !c.Up || s.drains > 0 {
-		return map[string]string{"role": "web", "down_http": "80"}
+		return "down_" + c.Name
 	}
-	return map[string]string{"role": "web", "port_http": "80"}
+	return "port_" + c.Name
+}
+
+// hasResult reports whether the service has a check. The caller holds s.mu.
+func (s *service) hasResult() bool { return !s.status.PassedAt.IsZero() || !s.status.FailedAt.IsZero() }
+
+// reload removes the check, or adds it again.
+func (s *service) reload(isChecked bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unchecked = !isChecked
 }
 
 func (s *service) drain(string) (release func(), _ error) {
@@ -86,19 +106,76 @@ func (s *service) isDrained() bool {
 	return s.drains > 0
 }
 
-// attach makes h check s until its agent exits.
-func (s *service) attach(h *host) {
-	h.w.change(func() { h.service, h.onEnd = s, s.install })
-	h.statuses = func() []check.Status {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		return []check.Status{s.status}
+// attach makes h check s, and no other service, until its agent exits.
+func (s *service) attach(h *host) { services{s}.attach(h) }
+
+// services are those of one host. A payload such as "api-v1" is a release of the service api, and
+// any other one of the first service. It implements runlink.Services.
+type services []*service
+
+func newService(name string) *service {
+	s := &service{status: check.Status{Name: name}}
+	s.install("v0")
+	return s
+}
+
+// of returns the service that a release is for.
+func (all services) of(release string) *service {
+	if strings.HasPrefix(release, "api-") {
+		return all[1]
 	}
-	h.SetDrain(s.drain)
-	first := s.attempt(true)
+	return all[0]
+}
+
+func (all services) Drain(_, name string) (release func(), _ error) {
+	var releases []func()
+	for i, s := range all {
+		if name == "" || name == serviceNames[i] {
+			release, _ := s.drain("")
+			releases = append(releases, release)
+		}
+	}
+	return func() {
+		for _, release := range releases {
+			release()
+		}
+	}, nil
+}
+
+func (services) Watch(string, time.Duration) (end func()) { return func() {} }
+
+func (all services) statuses() (statuses []check.Status) {
+	for _, s := range all {
+		s.mu.Lock()
+		if s.hasResult() {
+			statuses = append(statuses, s.status)
+		}
+		s.mu.Unlock()
+	}
+	return statuses
+}
+
+// attempt runs the checks, and returns the tags to announce.
+func (all services) attempt(isFirst bool) map[string]string {
+	tags := map[string]string{"role": "web"}
+	for _, s := range all {
+		tags[s.attempt(isFirst)] = "80"
+	}
+	return tags
+}
+
+// attach makes h check the services until its agent exits.
+func (all services) attach(h *host) {
+	h.w.change(func() {
+		h.service, h.offered, h.onEnd = all[0], all, func(release string) { all.of(release).install(release) }
+		h.handlers["deploy-api"] = h.handlers["sh"]
+	})
+	h.statuses = all.statuses
+	h.SetServices(all)
+	first := all.attempt(true)
 	go func() {
 		var announced map[string]string
-		for tags := first; ; tags = s.attempt(false) {
+		for tags := first; ; tags = all.attempt(false) {
 			if !maps.Equal(tags, announced) {
 				announced = tags
 				go h.agent.SetTags(context.Background(), tags)
@@ -113,11 +190,21 @@ func (s *service) attach(h *host) {
 // inSite runs test in a world in which all members except n0 have a working service.
 func inSite(t *testing.T, servers int, test func(w *world)) {
 	t.Helper()
+	inSiteWith(t, servers, 1, test)
+}
+
+var serviceNames = []string{"http", "api"}
+
+// inSiteWith is inSite with the first n of serviceNames.
+func inSiteWith(t *testing.T, servers, n int, test func(w *world)) {
+	t.Helper()
 	inWorld(t, servers+1, func(w *world) {
 		for _, h := range w.hosts[1:] {
-			s := &service{status: check.Status{Name: "http"}}
-			s.install("v0")
-			s.attach(h)
+			var all services
+			for _, name := range serviceNames[:n] {
+				all = append(all, newService(name))
+			}
+			all.attach(h)
 		}
 		w.Pass(time.Second)
 		test(w)

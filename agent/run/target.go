@@ -172,7 +172,7 @@ func (t *target) tryStart(last bool) *reply {
 	answer := r.caller.call(r.following, t.start, timeout, nil)
 	t.uncertain = t.uncertain || answer.repeated
 	if answer.reply == nil {
-		return warnOfStart(t.withoutReply(timeout, answer.last), r.Drain > 0)
+		return warnOfStart(t.withoutReply(timeout, answer.last), r.Drain > 0 && answer.last.Error != detailLeft)
 	}
 	return answer.reply
 }
@@ -238,6 +238,9 @@ func (t *target) follow(last *reply) *reply {
 		}
 		next = time.Now().Add(min(backoff, q.Hold))
 		answer := t.poll(q, timeout, isDraining)
+		if answer.reply == nil && isDraining && answer.last.Error == detailLeft {
+			return &reply{State: Unknown, Detail: detailLeft} // the script may have started since the last poll
+		}
 		if last = answer.reply; last == nil {
 			return warnOfStart(t.withoutReply(timeout, answer.last), isDraining)
 		}

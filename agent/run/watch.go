@@ -105,7 +105,7 @@ func (w *watch) examineAll(isLast bool) {
 	for _, m := range members {
 		if listed := list[m.name]; isLast || listed.Status != "alive" || len(servicesDown(listed.Tags, r.Service)) > 0 {
 			wg.Go(func() {
-				if state := w.examine(r.following, m, listed); r.following.Err() == nil && state.State != OK {
+				if state := w.examine(r.following, m, listed); r.following.Err() == nil && (state.State != OK || isLast && state.Detail != "") {
 					w.relapse(m, state)
 				}
 			})
@@ -122,7 +122,7 @@ func (w *watch) examine(ctx context.Context, m okMember, listed Member) *reply {
 	case ctx.Err() != nil:
 		return nil
 	case listed.Status != "alive":
-		return refusal(Unhealthy, "%s", cmp.Or(goneDetail(listed.Status), "member is "+cmp.Or(listed.Status, "not known")))
+		return refusal(Unhealthy, "%s", describeStatus(listed.Status))
 	case m.version >= drainVersion:
 		return w.ask(ctx, m)
 	case len(down) == 0:
@@ -132,6 +132,11 @@ func (w *watch) examine(ctx context.Context, m okMember, listed Member) *reply {
 		return w.examine(ctx, m, w.runner.list()[m.name])
 	}
 	return refusal(Unhealthy, "%s is down", down[0])
+}
+
+// describeStatus describes a member that is not alive. status is empty if it is not in the list.
+func describeStatus(status string) string {
+	return cmp.Or(goneDetail(status), "member is "+cmp.Or(status, "not known"))
 }
 
 // ask asks m for the state of its checks. While one is about to go down, it waits for the decision.
@@ -153,15 +158,17 @@ func (w *watch) ask(ctx context.Context, m okMember) *reply {
 	}
 }
 
-// relapse reports the state of m and stops the run.
+// relapse reports the state of m. Unless that is ok, it stops the run.
 func (w *watch) relapse(m okMember, state *reply) {
 	r := w.runner
-	if !r.KeepGoing {
-		r.halt()
+	if state.State != OK {
+		if !r.KeepGoing {
+			r.halt()
+		}
+		r.mu.Lock()
+		delete(w.healthy, m.name)
+		r.mu.Unlock()
 	}
-	r.mu.Lock()
-	delete(w.healthy, m.name)
-	r.mu.Unlock()
 	m.result.Outcome, m.result.Detail = state.State, "was ok, but then: "+state.Detail
 	r.tell(func(f Follower) { f.Relapsed(m.result) })
 }

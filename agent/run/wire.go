@@ -185,6 +185,9 @@ type reply struct {
 	ExitStatus *int
 	Output     []byte
 	Omitted    int64 // bytes before Output
+
+	// After a question about health, from serviceVersion on.
+	Down string // describes a service that is announced as down, except for maintenance
 }
 
 // relayed is a message from its agent to the command.

@@ -47,9 +47,10 @@ type host struct {
 	handlers map[string]runlink.Match
 	duration time.Duration
 	exit     runlink.Exit
-	output   []byte               // written at the start of each script
-	omitted  int64                // bytes before output
-	service  *service             // nil without one
+	output   []byte   // written at the start of each script
+	omitted  int64    // bytes before output
+	service  *service // the first of offered; nil without one
+	offered  services
 	onEnd    func(payload string) // called when a script ends by itself; may be nil
 	statuses func() []check.Status
 }

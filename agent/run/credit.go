@@ -1,0 +1,86 @@
+package run
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"serf/agent/check"
+)
+
+// This file keeps the verdict of the checks with the run that has earned it. Checks belong to the
+// member, so another run or a reload can also make them pass.
+
+// detailPassedAfter begins the detail of a run whose checks have passed for another reason.
+const detailPassedAfter = "its checks passed only after "
+
+// credit notes what, besides the script of a run, may have made its checks pass.
+type credit struct {
+	ended   time.Time // of the script; zero before that
+	doubt   string    // completes detailPassedAfter; empty if there is none
+	early   string    // the doubt if the checks turn out to have been failing
+	failing []string  // at the last look
+}
+
+// isFailing reports whether the last attempt of a check has failed.
+func isFailing(c check.Status) bool { return c.FailedAt.After(c.PassedAt) }
+
+// hasPassed reports whether all checks have passed since the script ended.
+func (c *credit) hasPassed(statuses []check.Status) bool {
+	return !slices.ContainsFunc(statuses, func(s check.Status) bool { return !s.PassedAt.After(c.ended) })
+}
+
+// noteRun notes that another run starts its script. That matters only while a check fails. Directly
+// after the end of the first script, that is not known until the next attempt.
+func (c *credit) noteRun(handler string, statuses []check.Status) {
+	switch doubt := fmt.Sprintf("a run of %s had started", handler); {
+	case slices.ContainsFunc(statuses, isFailing):
+		c.doubt = cmp.Or(c.doubt, doubt)
+	case !c.ended.IsZero() && !c.hasPassed(statuses):
+		c.early = cmp.Or(c.early, doubt)
+	}
+}
+
+// look follows the checks after the script.
+func (c *credit) look(statuses []check.Status) {
+	for _, name := range c.failing {
+		// A check that has changed begins without results.
+		if !slices.ContainsFunc(statuses, func(s check.Status) bool { return s.Name == name && !s.FailedAt.IsZero() }) {
+			c.doubt = cmp.Or(c.doubt, fmt.Sprintf("the failing check %s was removed or changed", name))
+		}
+	}
+	c.failing = nil
+	for _, s := range statuses {
+		if isFailing(s) && s.FailedAt.After(c.ended) {
+			c.failing, c.doubt = append(c.failing, s.Name), cmp.Or(c.doubt, c.early)
+		}
+	}
+	if c.hasPassed(statuses) {
+		c.early = ""
+	}
+}
+
+// noteStart notes the start of the script of r in the runs that it may disturb. The caller holds
+// s.mu.
+func (s *Server) noteStart(r *record) {
+	for _, other := range s.ledger.judgedBeside(r) {
+		other.credit.noteRun(r.name, s.checksOf(other.service))
+	}
+}
+
+// noteEnd notes the end of the script of r. For a run that has begun in the meantime, that counts
+// like a start if a check has not passed since r began.
+func (s *Server) noteEnd(r *record) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.credit != nil {
+		r.credit.ended = time.Now()
+	}
+	for _, other := range s.ledger.judgedBeside(r) {
+		failsThroughout := func(c check.Status) bool { return isFailing(c) && c.PassedAt.Before(r.began) }
+		if statuses := s.checksOf(other.service); !other.began.Before(r.began) && slices.ContainsFunc(statuses, failsThroughout) {
+			other.credit.noteRun(r.name, statuses)
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package run
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"serf/agent/check"
+)
+
+// after calls f in the background after a delay. wait returns when f has.
+func after(delay time.Duration, f func()) (wait func()) {
+	done := make(chan struct{})
+	time.AfterFunc(delay, func() {
+		defer close(done)
+		f()
+	})
+	return func() { <-done }
+}
+
+// sh returns a command that installs a release on n1 with the handler sh.
+func (w *world) sh(release string) *trial {
+	c := w.command("sh", "n1")
+	c.Payload = []byte(release)
+	return c
+}
+
+const afterSh = "n1 unknown: its checks passed only after a run of sh had started"
+
+func TestRollbackDoesNotMakeADeployOK(t *testing.T) {
+	// The script ends after 1.5 s, and attempts are at odd seconds. So at 2 s none has failed yet.
+	for _, delay := range []time.Duration{2 * time.Second, 4 * time.Second, 20 * time.Second} {
+		inSite(t, 2, func(w *world) {
+			w.hosts[1].duration = 1500 * time.Millisecond
+			defer after(delay, func() { w.sh("v0").want("n1 ok") })()
+			w.deploy("v1/0s").want(afterSh, "n2 skipped")
+		})
+	}
+}
+
+func TestSlowRollbackDoesNotMakeALaterDeployOK(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		h := w.hosts[1]
+		h.service.install("v0/0s")
+		w.Pass(10 * time.Second)
+		h.duration = 10 * time.Second
+		defer after(0, func() { w.sh("v0").want("n1 ok") })()
+		w.Pass(time.Second)
+		w.change(func() { h.duration = time.Second })
+		w.deploy("v1/0s").want(afterSh)
+	})
+}
+
+func TestRunWhileChecksPassDisturbsNothing(t *testing.T) {
+	for _, delay := range []time.Duration{time.Second, 2 * time.Second, 6 * time.Second} {
+		inSite(t, 1, func(w *world) {
+			h := w.hosts[1]
+			h.duration = 1500 * time.Millisecond
+			defer after(delay, func() { w.sh("v1").want("n1 ok") })()
+			defer after(10*time.Second, func() { // a late restart
+				h.service.install("v1/0s")
+				time.Sleep(checkInterval)
+				h.service.install("v1")
+			})()
+			w.deploy("v1").want("n1 ok")
+		})
+	}
+}
+
+func TestRunForAnotherServiceDisturbsNothing(t *testing.T) {
+	for service, want := range map[string]string{"api": "n1 ok", "http": afterSh, "": afterSh} {
+		inSiteWith(t, 1, 2, func(w *world) {
+			defer after(10*time.Second, func() {
+				other := w.sh("api-v1")
+				other.Service = service
+				other.want("n1 ok")
+				w.hosts[1].service.install("v1")
+			})()
+			c := w.deploy("v1/0s")
+			c.Service = "http"
+			c.want(want)
+		})
+	}
+}
+
+func TestRemovalOfAFailingCheckIsNotAPass(t *testing.T) {
+	inSiteWith(t, 1, 2, func(w *world) {
+		time.AfterFunc(10*time.Second, func() { w.hosts[1].service.reload(false) })
+		w.deploy("v1/0s").want("n1 unknown: its checks passed only after the failing check http was removed or changed")
+	})
+	inSiteWith(t, 1, 2, func(w *world) {
+		time.AfterFunc(5*time.Second, func() { w.hosts[1].offered[1].reload(false) })
+		w.deploy("v1").want("n1 ok")
+	})
+}
+
+func TestRollbackReplacesAnAbandonedRun(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second)
+		defer cancel()
+		c := w.deploy("v1/0s")
+		c.WaitHealthy = time.Hour
+		_ = c.Run(ctx)
+		dry := w.deploy("v0")
+		dry.DryRun = true
+		if dry.want("n1 ready: signed by alice"); w.hosts[1].Counts()[Unknown] > 0 {
+			w.t.Error("a dry run has ended the wait")
+		}
+		w.deploy("v0").want("n1 ok")
+	})
+}
+
+func TestPausedCheckStartsNothing(t *testing.T) {
+	inSite(t, 2, func(w *world) {
+		h := w.hosts[2]
+		h.statuses = func() []check.Status {
+			return append(h.offered.statuses(), check.Status{Name: "db", Paused: true, Reason: "paused"})
+		}
+		w.deploy("v1").want("n1 skipped", "n2 unsupported: check db: paused")
+		w.wantStarts()
+		c := w.deploy("v1")
+		c.Service = "http"
+		c.want("n1 ok", "n2 ok")
+		w.drainOnly("v2").want("n1 ok", "n2 ok")
+	})
+}
+
+// drainOnly is deploy with a drain, and without a wait for health.
+func (w *world) drainOnly(release string) *trial {
+	c := w.deploy(release)
+	c.Drain, c.WaitHealthy, c.HealthyFor = 5*time.Second, 0, 0
+	return c
+}
+
+func TestNextDrainWaitsForTheLastMember(t *testing.T) {
+	for version, problem := range map[int]string{wireVersion: "check http: status 404", drainVersion: "http is down"} {
+		inSite(t, 3, func(w *world) {
+			w.hosts[1].service.install("v0/0s") // as the real monitor, it then stays down after its drain
+			c := w.drainOnly("v1/0s").asVersion(version)
+			c.want("n1 unhealthy: not back after 1m: "+problem, "n2 skipped", "n3 skipped")
+
+			defer after(30*time.Second, func() {
+				w.wantStarts("n1 deploy v1/0s", "n1 deploy v2/0s")
+				w.hosts[1].service.install("v2")
+				w.hosts[2].onEnd = nil
+			})()
+			w.drainOnly("v2/0s").asVersion(version).want("n1 ok", "n2 ok", "n3 ok")
+		})
+	}
+}
+
+func TestMemberThatLeavesDuringItsDrainIsNotAwaited(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		defer after(time.Second, func() {
+			_ = w.Agents[1].Leave(w.t.Context())
+			w.Crash(1)
+		})()
+		c := w.deploy("v1")
+		c.Drain = time.Hour
+		if c.want("n1 unknown: member has left"); c.finished["n1"] >= contactTimeout {
+			w.t.Errorf("the outcome took %v", c.finished["n1"])
+		}
+	})
+}
+
+func TestBriefFailureAfterTheOutcomeIsReported(t *testing.T) {
+	inSite(t, 2, func(w *world) {
+		defer after(16*time.Second, func() {
+			w.hosts[1].service.install("v1/0s")
+			time.Sleep(checkInterval)
+			w.hosts[1].service.install("v1")
+		})()
+		w.deploy("v1").want("n1 ok: was ok, but then: check http: an attempt has failed, but the service has stayed up", "n2 ok")
+	})
+}
