@@ -91,12 +91,12 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 	}
 	defer client.Close()
 	command.Tags = selection.signedFilters(command.Tags)
-	var left []string
+	var left leftOut
 	if command.Members, left, err = p.selectMembers(c, client, selection); err != nil {
 		return err
 	}
 	out := p.newRunOutput(c, command.Members)
-	command.List, out.left = memberLister(client), left
+	command.List = memberLister(client)
 	signer := p.newSigner(identity)
 	command.Batch, command.Relay = batch(len(command.Members)), client.RelayRun
 	command.Signer, command.Observer = quietSigner{signer, out.progress}, out
@@ -110,7 +110,8 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 	if err = p.runUntilSignals(c.Context, command, out); errors.Is(err, errNotRead) {
 		return exit{status: exitStarted} // out is still in use, and a message would block, too
 	}
-	out.finish()
+	left.addLate(c.Context, client, selection, command.Members)
+	out.finish(left.lines())
 	p.hintAfterRun(c, identity, command.Name, out.results, signer.Tried)
 	return p.runExit(out, err)
 }

@@ -35,7 +35,7 @@ func (p *program) hintAfterRun(c *cli.Context, identity, handler string, results
 		p.hint("check the result on the host: an agent that has restarted does not log it, and the script may still run")
 	}
 	unsettled := func(r run.Result) bool {
-		return r.Outcome == run.Unknown && !strings.HasSuffix(r.Detail, "the agent restarted")
+		return r.Outcome == run.Unknown && !strings.HasSuffix(r.Detail, "the agent restarted") && !isOvertaken(r)
 	}
 	if has(unsettled) {
 		p.hint(fmt.Sprintf("before you repeat the run on an unknown member, search its log for %s", results[0].Run))
@@ -45,16 +45,55 @@ func (p *program) hintAfterRun(c *cli.Context, identity, handler string, results
 			p.hint("wait until the handler has ended on the busy members, and try again; another deploy may be in progress")
 			p.hint("only if it hangs, abort it: " + stop)
 		}
-		if stop := stopCommand(c, identity, handler, results, unsettled); stop != "" {
+		if stop := stopCommand(c, identity, handler, results, func(r run.Result) bool { return unsettled(r) && !hasLeft(r) }); stop != "" {
 			p.hint("to end the scripts that still run: " + stop)
 		}
 	}
-	if has(hasOutcome(run.Unhealthy)) {
-		p.hint("to roll the unhealthy members back, deploy the previous release: " + selectHint(c, results, hasOutcome(run.Unhealthy)))
+	if has(func(r run.Result) bool {
+		return r.Outcome == run.Unsupported && strings.Contains(r.Detail, ": paused until")
+	}) {
+		p.hint("a paused check cannot pass; set its tag on that member with serf tags -set port_NAME=PORT")
 	}
-	if isOther := func(r run.Result) bool { return r.Outcome != run.OK }; has(hasOutcome(run.OK)) && has(isOther) {
-		p.hint("to repeat the others, " + selectHint(c, results, isOther))
+	p.hintAboutRelease(c, results)
+}
+
+// hintAboutRelease adds the hints to go back and to go on. No member is in both.
+func (p *program) hintAboutRelease(c *cli.Context, results []run.Result) {
+	has := func(is func(run.Result) bool) bool { return slices.ContainsFunc(results, is) }
+	if has(func(r run.Result) bool { return r.Outcome == run.Unhealthy && hasFailed(r) }) {
+		p.hint("a member has failed after its script; find out on that host whether the release is the cause")
 	}
+	if has(isOvertaken) {
+		p.hint("the checks could not judge this release on the unknown members; find out which release they have")
+	}
+	// After a late break, ok says nothing about the other members with this release.
+	text, isSuspect := "to roll the unhealthy members back", hasOutcome(run.Unhealthy)
+	if has(brokeLate) {
+		text, isSuspect = "to roll back all members whose script ran", func(r run.Result) bool { return r.Outcome.Started() }
+	}
+	if back := nodeFlags(results, func(r run.Result) bool { return isSuspect(r) && !hasLeft(r) && !hasFailed(r) }); len(back) > 0 {
+		p.hint(text + ", deploy the previous release: " + selectHint(c, back, len(back)))
+	}
+	wasOK := func(r run.Result) bool { return r.Outcome == run.OK || r.Outcome == run.Unhealthy && hasLeft(r) }
+	isOther := func(r run.Result) bool { return r.Outcome != run.OK && r.Outcome != run.Unhealthy && !hasLeft(r) }
+	if has(wasOK) && has(isOther) && !has(brokeLate) && !has(isOvertaken) {
+		p.hint("to repeat the others, " + selectHint(c, nodeFlags(results, isOther), hintedMembersMax))
+	}
+}
+
+// brokeLate reports whether a member has become unhealthy after its checks had passed.
+func brokeLate(r run.Result) bool {
+	return r.Outcome == run.Unhealthy && !hasLeft(r) &&
+		(strings.HasPrefix(r.Detail, "was ok, but then") || strings.HasSuffix(r.Detail, "after it had passed"))
+}
+
+func hasLeft(r run.Result) bool   { return strings.HasSuffix(r.Detail, "member has left") }
+func hasFailed(r run.Result) bool { return strings.HasSuffix(r.Detail, "member is failed") }
+
+// isOvertaken reports whether another run or a reload has kept the checks from judging a script.
+func isOvertaken(r run.Result) bool {
+	return r.Outcome == run.Unknown &&
+		(strings.HasPrefix(r.Detail, "its checks passed only after") || strings.HasPrefix(r.Detail, "another run has started"))
 }
 
 func hasOutcome(o run.Outcome) func(run.Result) bool {
@@ -128,10 +167,10 @@ func nodeFlags(results []run.Result, is func(run.Result) bool) (flags []string) 
 	return flags
 }
 
-// selectHint returns how to change the command so that it selects the members whose results satisfy
-// is.
-func selectHint(c *cli.Context, results []run.Result, is func(run.Result) bool) string {
-	text := "select them with " + display.First(nodeFlags(results, is), hintedMembersMax, " ")
+// selectHint returns how to change the command so that it selects the members in flags. It names at
+// most limit of them.
+func selectHint(c *cli.Context, flags []string, limit int) string {
+	text := "select them with " + display.First(flags, limit, " ")
 	var obstacles []string
 	if c.IsSet("expect") {
 		obstacles = append(obstacles, "-expect")

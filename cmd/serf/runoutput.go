@@ -35,7 +35,6 @@ type runOutput struct {
 	started      time.Time
 	progress     *runProgress
 	results      []run.Result // without their output
-	left         []string     // matching members that have left
 	follower     *runFollower // nil without -follow
 	lost         bool         // a write has failed
 
@@ -233,13 +232,16 @@ func (o *runOutput) count(is func(run.Outcome) bool) (n int) {
 	return n
 }
 
-// finish removes the progress line. It prints the summary if all members have an outcome.
-func (o *runOutput) finish() {
+// finish removes the progress line, and prints the lines about members that were left out. It prints
+// the summary if all members have an outcome.
+func (o *runOutput) finish(leftOut []string) {
 	o.progress.close()
-	if line := describeLeft(o.left); line != "" && o.json {
-		o.progress.note(line)
-	} else if line != "" {
-		o.print(line + "\n")
+	for _, line := range leftOut {
+		if o.json {
+			o.progress.note(line)
+		} else {
+			o.print(line + "\n")
+		}
 	}
 	if o.json || len(o.results) < o.members {
 		return

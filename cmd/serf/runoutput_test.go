@@ -135,6 +135,16 @@ func TestRepeatHintNamesTenMembers(t *testing.T) {
 	}
 }
 
+func TestRollbackHintNamesEveryMember(t *testing.T) {
+	results := []run.Result{{Member: "a", Outcome: run.Unhealthy, Detail: "was ok, but then: http is down"}}
+	for i := range 2 * hintedMembersMax {
+		results = append(results, run.Result{Member: fmt.Sprint("n", i), Outcome: run.OK})
+	}
+	if got := hintsAfter(t, "-all", results...); strings.Count(got, "-node=") != len(results) {
+		t.Error(got)
+	}
+}
+
 func TestStopHintSelectsDrainedMembersByName(t *testing.T) {
 	var results []run.Result
 	for i := range hintedMembersMax + 1 {
@@ -164,7 +174,8 @@ func hintsAfter(t *testing.T, flags string, results ...run.Result) string {
 }
 
 func TestHintsFitTheCommand(t *testing.T) {
-	ok := run.Result{Member: "web1", Outcome: run.OK}
+	ok, skipped := run.Result{Member: "web1", Outcome: run.OK}, run.Result{Member: "web3", Outcome: run.Skipped}
+	const rollBackAll = "to roll back all members whose script ran, deploy the previous release: select them with "
 	web2 := func(o run.Outcome, detail string) run.Result {
 		return run.Result{Member: "web2", Outcome: o, Detail: detail}
 	}
@@ -182,6 +193,15 @@ func TestHintsFitTheCommand(t *testing.T) {
 			"deploy the previous release: omit -tag port_http=80, and select them with -node=web2"},
 		{"-all -expect=2", []run.Result{web2(run.Unreachable, "member is failed")},
 			"add -status=alive, or remove it with serf force-leave; in both cases, lower -expect"},
+		{"-all", []run.Result{ok, web2(run.Unhealthy, "was ok, but then: check http: status 502"), skipped}, rollBackAll + "-node=web1 -node=web2"},
+		{"-all", []run.Result{ok, web2(run.Unhealthy, "check http: status 502, after it had passed"), skipped}, rollBackAll + "-node=web1 -node=web2"},
+		{"-all", []run.Result{ok, web2(run.Unhealthy, "was ok, but then: member is failed"), skipped},
+			"a member has failed after its script; find out on that host whether the release is the cause\n" + rollBackAll + "-node=web1"},
+		{"-all", []run.Result{web2(run.Unhealthy, "was ok, but then: member has left"), skipped}, "to repeat the others, select them with -node=web3"},
+		{"-all", []run.Result{ok, web2(run.Unhealthy, "check http: status 502"), skipped}, "to roll the unhealthy members back, " +
+			"deploy the previous release: select them with -node=web2\nto repeat the others, select them with -node=web3"},
+		{"-all", []run.Result{ok, web2(run.Unknown, "its checks passed only after a run of sh had started"), skipped},
+			"the checks could not judge this release on the unknown members; find out which release they have"},
 	} {
 		if got := hintsAfter(t, c.flags, c.results...); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.flags, got, c.want)

@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/agent/run"
 	"serf/cmd/serf/internal/display"
@@ -64,7 +66,8 @@ func checkRepeatedFilters(c *cli.Context) error {
 // cannot add members.
 type selection struct {
 	nodes     []string
-	service   string // may be empty
+	service   string   // may be empty
+	ports     []string // services for which there is a filter on port_NAME
 	filters   []func(rpc.Member) bool
 	omitsLeft bool // members that have left are not selected although they match
 	expected  int
@@ -81,6 +84,9 @@ func newSelection(c *cli.Context, tags map[string]string) (*selection, error) {
 	for _, key := range slices.Sorted(maps.Keys(tags)) {
 		if tags[key] == "" { // probably from an unset variable
 			return nil, failure("-tag %s has no value. To select members without this tag, write '%[1]s=^$'.", printable(key))
+		}
+		if service, ok := strings.CutPrefix(key, upPrefix); ok {
+			s.ports = append(s.ports, service)
 		}
 		if err := s.add("tag", tags[key], func(m rpc.Member) string { return m.Tags[key] }); err != nil {
 			return nil, err
@@ -143,31 +149,82 @@ func (s *selection) matches(m rpc.Member) bool {
 		!slices.ContainsFunc(s.filters, func(passes func(rpc.Member) bool) bool { return !passes(m) })
 }
 
-// selectMembers returns the status of each selected member by its name, and the sorted names of
-// matching members that are omitted because they have left.
-func (p *program) selectMembers(c *cli.Context, client *rpc.Client, s *selection) (selected map[string]string, left []string, err error) {
+// matchesIfUp reports whether m would match if the services in the filters were up there.
+func (s *selection) matchesIfUp(m rpc.Member) bool {
+	for _, service := range s.ports {
+		m = asUp(m, service)
+	}
+	return s.matches(m)
+}
+
+// leftOut has the members that a user may expect in a run, but that are not selected.
+type leftOut struct {
+	left []string // they have left
+	down []string // a filter on port_NAME misses them
+	late []string // they match only at the end of the run
+}
+
+// lines returns a line for each reason.
+func (l *leftOut) lines() (lines []string) {
+	add := func(reason string, names []string) {
+		if len(names) > 0 {
+			lines = append(lines, fmt.Sprintf("Not selected because %s: %s", reason, joinNames(slices.Sorted(slices.Values(names)))))
+		}
+	}
+	add("they have left", l.left)
+	add("their service is down or drained", l.down)
+	add("they joined or changed during the run", l.late)
+	return lines
+}
+
+// lastListTimeout limits the wait for the member list after a run.
+const lastListTimeout = 2 * time.Second
+
+// addLate adds the members that match now, and are neither selected nor already named. Without a
+// list it adds none, because a script may restart the agent.
+func (l *leftOut) addLate(ctx context.Context, client *rpc.Client, s *selection, selected map[string]string) {
+	if len(s.nodes) > 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lastListTimeout)
+	defer cancel()
+	list, _ := client.Members(ctx)
+	for _, m := range list {
+		if selected[m.Name] == "" && m.Status == "alive" && (s.matches(m) || s.matchesIfUp(m)) &&
+			!slices.Contains(l.left, m.Name) && !slices.Contains(l.down, m.Name) {
+			l.late = append(l.late, m.Name)
+		}
+	}
+}
+
+// selectMembers returns the status of each selected member by its name, and those left out.
+func (p *program) selectMembers(c *cli.Context, client *rpc.Client, s *selection) (selected map[string]string, out leftOut, err error) {
 	list, err := p.listToSelectFrom(c, client, s)
 	if err != nil {
-		return nil, nil, err
+		return nil, out, err
 	}
 	selected = make(map[string]string)
 	for _, m := range list {
-		switch {
-		case !s.matches(m):
+		switch matches := s.matches(m); {
+		case !matches && !s.matchesIfUp(m):
 		case s.omitsLeft && m.Status == "left":
-			left = append(left, m.Name)
+			out.left = append(out.left, m.Name)
+		case !matches:
+			out.down = append(out.down, m.Name)
 		default:
 			selected[m.Name] = m.Status
 		}
 	}
-	slices.Sort(left)
+	if len(out.down) > 0 && len(s.ports) == 1 && s.service == "" {
+		p.hint("to select a service also where it is down or drained, add -service=" + journal.ShellWord(s.ports[0]))
+	}
 	for _, name := range s.nodes {
 		if !slices.ContainsFunc(list, func(m rpc.Member) bool { return m.Name == name }) {
 			p.hint(doubtHint(c, client))
-			return nil, nil, failure("Unknown member %q.", name)
+			return nil, out, failure("Unknown member %q.", name)
 		}
 		if _, ok := selected[name]; !ok {
-			return nil, nil, failure("Member %q does not match the other filters.", name)
+			return nil, out, failure("Member %q does not match the other filters.", name)
 		}
 	}
 	var problem string
@@ -180,9 +237,9 @@ func (p *program) selectMembers(c *cli.Context, client *rpc.Client, s *selection
 	case len(selected) < s.expected:
 		problem = fmt.Sprintf("Expected at least %d members, but found %d: %s", s.expected, len(selected), joinNames(slices.Sorted(maps.Keys(selected))))
 	default:
-		return selected, left, nil
+		return selected, out, nil
 	}
-	return nil, nil, failure("%s", strings.TrimSpace(problem+"\n"+describeLeft(left)))
+	return nil, out, failure("%s", strings.Join(append([]string{problem}, out.lines()...), "\n"))
 }
 
 // listToSelectFrom returns the member list. It rejects a doubtful one unless s names its members.
@@ -232,14 +289,6 @@ func describeOutage(list []run.Member, selected map[string]string, batch int) st
 		}
 	}
 	return ""
-}
-
-// describeLeft returns the line about matching members that have left, or "" if there are none.
-func describeLeft(names []string) string {
-	if len(names) == 0 {
-		return ""
-	}
-	return "Not selected because they have left: " + joinNames(names)
 }
 
 // joinNames returns the first names as text.
