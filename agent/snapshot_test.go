@@ -181,6 +181,9 @@ func TestRenamedHostRejoinsAndCloneDoesNot(t *testing.T) {
 				if got := events.all(); len(got) > 0 {
 					t.Errorf("got %v again", got)
 				}
+				if status(agents[1], "n1") == eventbus.StatusAlive {
+					t.Error("the old name is still alive")
+				}
 				a = rebootAs(w, a, path, formats[false], seeds(tt.after))
 				w.until("the next rejoin", 5*time.Second, func() bool { return status(a, "n2") == eventbus.StatusAlive })
 				if n := countLines(a.log, "snapshot: this agent was called"); n > 0 {

@@ -141,10 +141,16 @@ func TestOnlyReplacedHostHasItsOwnExitStatus(t *testing.T) {
 	first := startAgent(program{}, "n1")
 	defer first.stop()
 	addr := first.awaitOutput(t, banner)[1]
-	for _, name := range []string{"n2", "n3", "n4"} {
+	voters, names := []*runningCommand{first}, []string{"n2", "n3", "n4"}
+	for _, name := range names {
 		a := startAgent(program{}, name, "-join="+addr)
 		defer a.stop()
-		a.awaitOutput(t, "Join completed")
+		voters = append(voters, a)
+	}
+	for _, a := range voters {
+		for _, name := range names {
+			a.awaitOutput(t, "EventMemberJoin: "+name)
+		}
 	}
 	want := make(map[*runningCommand]int)
 	for _, tt := range []struct {
