@@ -135,12 +135,14 @@ func (c Config) ignoredFiles(dir string, paths []string) (warnings []string) {
 	if len(entries) == 0 {
 		return nil
 	}
+	isOwn := func(path string) bool { return c.ownFiles().keyOf(path, "") != "" }
 	read, _ := filesOf(dir)
+	read = slices.DeleteFunc(read, isOwn)
 	settings, _ := c.MarshalJSONFile()
 	for _, e := range entries {
 		name, path := e.Name(), filepath.Join(dir, e.Name())
 		isPath := func(p string) bool { return sameFile(p, path) }
-		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, ".example") || slices.Contains(read, path) ||
+		if strings.HasPrefix(name, ".") || strings.HasSuffix(name, ".example") || slices.Contains(read, path) || isOwn(path) ||
 			slices.ContainsFunc(paths, isPath) || bytes.Contains(settings, []byte("/"+name)) || bytes.Contains(settings, []byte(`"`+name)) {
 			continue
 		}
@@ -148,7 +150,7 @@ func (c Config) ignoredFiles(dir string, paths []string) (warnings []string) {
 		if !isDir(path) && (looksLikeConfig || len(read) == 0) {
 			warnings = append(warnings, fmt.Sprintf("ignoring %s, because only *.json files of a directory are read; "+
 				"if it is a configuration, write it in JSON and rename it", journal.QuoteUnprintable(path)))
-		} else if inner, _ := filesOf(path); isDir(path) && len(inner) > 0 {
+		} else if inner, _ := filesOf(path); isDir(path) && len(slices.DeleteFunc(inner, isOwn)) > 0 {
 			warnings = append(warnings, fmt.Sprintf("ignoring the *.json files in %s, because subdirectories are not read; "+
 				"if they are configurations, add a -config-dir for them", journal.QuoteUnprintable(path)))
 		}

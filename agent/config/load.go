@@ -17,30 +17,60 @@ const FileBytesMax = 8 << 20
 
 // Load merges the files and directories at paths, in this order, and then overrides, such as those
 // of the environment and the command line, onto Default. In a directory, it reads the files whose
-// names end in ".json", in the byte order of their names, and no subdirectories. The error has a
-// part for each file that cannot be read or decoded.
+// names end in ".json", in the byte order of their names, and no subdirectories. It skips the
+// keyring file, the tags file and the snapshot there. The error has a part for each file that cannot
+// be read or decoded, or that the agent would overwrite.
 func Load(paths []string, overrides ...Layer) (Config, error) {
-	var layers []Layer
+	inputs, ignored := withoutOwnFiles(readConfigs(paths), overrides)
 	var errs []error
-	var ignored []string
-	for _, path := range paths {
-		files, err := filesOf(path)
-		errs = append(errs, err)
-		for _, file := range files {
-			l, warnings, err := readConfig(file)
-			layers, ignored, errs = append(layers, l), append(ignored, warnings...), append(errs, err)
-		}
+	for _, f := range inputs {
+		ignored, errs = append(ignored, f.warnings...), append(errs, f.err)
 	}
 	if err := errors.Join(errs...); err != nil {
 		return Config{}, err
 	}
+	layers := layersOf(inputs)
 	c := Default().Merge(slices.Concat(layers, overrides)...)
+	if err := c.checkOwnFiles(inputs); err != nil {
+		return Config{}, err
+	}
 	c.SwitchedOff = switchedOff(layers, overrides)
 	for _, path := range paths {
 		ignored = append(ignored, c.ignoredFiles(path, paths)...)
 	}
 	c.Ignored = append(ignored, c.ignoredValues(layers, overrides)...)
 	return c, nil
+}
+
+// configFile is the result of reading a file as a configuration.
+type configFile struct {
+	path     string
+	inDir    bool // only its directory was named
+	layer    Layer
+	warnings []string
+	err      error
+}
+
+// readConfigs reads the files and directories at paths.
+func readConfigs(paths []string) (inputs []configFile) {
+	for _, path := range paths {
+		files, err := filesOf(path)
+		if err != nil {
+			inputs = append(inputs, configFile{path: path, err: err})
+		}
+		for _, file := range files {
+			l, warnings, err := readConfig(file)
+			inputs = append(inputs, configFile{file, file != path, l, warnings, err})
+		}
+	}
+	return inputs
+}
+
+func layersOf(inputs []configFile) (layers []Layer) {
+	for _, f := range inputs {
+		layers = append(layers, f.layer)
+	}
+	return layers
 }
 
 // filesOf returns path, or the sorted configuration files if path is a directory.

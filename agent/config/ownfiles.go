@@ -1,0 +1,108 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"serf/agent/file"
+	"serf/agent/journal"
+)
+
+// This file keeps the files that the agent writes apart from those that it reads. Otherwise the
+// first start would succeed, and the next one would fail.
+
+// ownKeys name the files that the agent writes.
+var ownKeys = []string{"keyring_file", "tags_file", "snapshot_path"}
+
+// ownSuffixes lead from the name of such a file to its temporary forms and its message counts.
+var ownSuffixes = []string{"", ".tmp", ".compact", ".sealed", ".sealed.tmp"}
+
+// ownFiles holds paths that the agent writes, by the name of their key.
+type ownFiles Layer
+
+func (c Config) ownFiles() ownFiles {
+	return ownFiles{"keyring_file": c.KeyringFile, "tags_file": c.TagsFile, "snapshot_path": c.SnapshotPath}
+}
+
+// keyOf returns the key that makes the agent write the file at path, or "". It ignores the key
+// called except.
+func (o ownFiles) keyOf(path, except string) string {
+	for _, name := range ownKeys {
+		own, _ := o[name].(string)
+		if own == "" || name == except {
+			continue
+		}
+		if slices.ContainsFunc(ownSuffixes, func(suffix string) bool { return samePlace(own+suffix, path) }) {
+			return name
+		}
+	}
+	return ""
+}
+
+// samePlace reports whether two paths lead to one regular file, or will when it has been created.
+func samePlace(a, b string) bool {
+	if info, err := os.Stat(a); err == nil && !info.Mode().IsRegular() {
+		return false // such as /dev/null
+	}
+	a, errA := file.Target(a)
+	b, errB := file.Target(b)
+	dirA, nameA := filepath.Split(a)
+	dirB, nameB := filepath.Split(b)
+	return errA == nil && errB == nil && (sameFile(a, b) || nameA == nameB && sameFile(dirA+".", dirB+"."))
+}
+
+// withoutOwnFiles returns inputs without the files of directories that the agent has written.
+// warnings names those of them that look like a configuration.
+func withoutOwnFiles(inputs []configFile, overrides []Layer) (rest []configFile, warnings []string) {
+	keyIn := func(layers []Layer, f configFile) string {
+		for _, l := range layers {
+			if name := ownFiles(l).keyOf(f.path, ""); name != "" {
+				return name
+			}
+		}
+		return ""
+	}
+	// Tags can have the names of keys, so a file that may be the tags file excludes no other.
+	all, trusted := slices.Concat(layersOf(inputs), overrides), slices.Clone(overrides)
+	for _, f := range inputs {
+		if keyIn(all, f) == "" {
+			trusted = append(trusted, f.layer)
+		}
+	}
+	for _, f := range inputs {
+		_, hasRole := f.layer["role"] // the usual tag
+		isConfig := len(f.layer) > 1 || len(f.layer) == 1 && !hasRole
+		switch name := keyIn(trusted, f); {
+		case !f.inDir || name == "" || isConfig && name != "tags_file":
+			rest = append(rest, f)
+		case isConfig:
+			warnings = append(warnings, fmt.Sprintf("%s is not read as a configuration, because it is the tags file; "+
+				"if it is a configuration, give %s another path", journal.QuoteUnprintable(f.path), keyNamed(name).displayName()))
+		}
+	}
+	return rest, warnings
+}
+
+// checkOwnFiles returns an error if the agent would write to one of inputs, or to the file of
+// another key.
+func (c Config) checkOwnFiles(inputs []configFile) error {
+	var errs []error
+	check := func(path, key, what string) {
+		if name := c.ownFiles().keyOf(path, key); name != "" {
+			errs = append(errs, withHints(fmt.Errorf("%s would overwrite %q, which is %s", keyNamed(name).displayName(), path, what),
+				"give '"+name+"' a file of its own"))
+		}
+	}
+	for _, f := range inputs {
+		check(f.path, "", "a configuration file")
+	}
+	for _, k := range keys {
+		if path, ok := k.field(&c).(*string); ok && k.value == "path" && *path != "" && len(errs) == 0 {
+			check(*path, k.name, "the file of "+k.displayName())
+		}
+	}
+	return errors.Join(errs...)
+}
