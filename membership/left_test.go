@@ -25,6 +25,17 @@ func TestLeaveDuringAJoinIsSeenAsLeft(t *testing.T) {
 	}
 }
 
+// A seed has its own address among its join addresses.
+func TestLeaveDuringAJoinOfItselfDoesNotWait(t *testing.T) {
+	w := newWorld(t, 901, 1)
+	x, start := w.hosts[0], w.now
+	x.do(func(c *Cluster, now time.Time) error { return c.Join(now, 1, []JoinTarget{{Addr: x.addr}}, false) })
+	x.do(func(c *Cluster, now time.Time) error { return c.Leave(now, 2) })
+	if x.wait(2); w.now.Sub(start) > 2*time.Second {
+		t.Errorf("the leave took %v without any other member", w.now.Sub(start))
+	}
+}
+
 // The member is absent when the force-leave is gossiped, and its alive message arrives before any
 // push/pull.
 func TestLeaveAfterAForceLeaveIsSeenAsLeft(t *testing.T) {

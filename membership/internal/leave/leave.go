@@ -93,7 +93,7 @@ func (l *Leaver) InProgress() bool { return l.step != leaveNot }
 
 // OnJoined gossips the leave to members that a Join found after Leave was called.
 func (l *Leaver) OnJoined(now time.Time) {
-	if l.env.State() != env.Leaving || l.id != 0 {
+	if l.env.State() != env.Leaving || l.id != 0 || !l.table.OthersAlive(false) {
 		return
 	}
 	// The clock is now later than all intents from a previous run that these members have stored.
