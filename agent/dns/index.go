@@ -38,9 +38,12 @@ type index struct {
 // the time: an index is used for at least 20 times as long as it took to build.
 const rebuildFactor = 20
 
+// reuseMax limits that time, because a process stall also makes a build take long.
+const reuseMax = time.Second
+
 // isDue reports whether the index must be built again for the given view.
 func (x *index) isDue(now time.Time, generation uint64) bool {
-	return x == nil || generation > x.generation && now.Sub(x.builtAt) >= rebuildFactor*x.took
+	return x == nil || generation > x.generation && now.Sub(x.builtAt) >= min(rebuildFactor*x.took, reuseMax)
 }
 
 // indexOf returns the index of a view. seed determines the order of its lists. An answer that is

@@ -338,6 +338,15 @@ func TestIndexIsReusedWhileMembersChange(t *testing.T) {
 	}
 }
 
+func TestStallDuringABuildDoesNotKeepTheIndex(t *testing.T) {
+	start := time.Unix(1, 0)
+	for _, took := range []time.Duration{200 * time.Millisecond, 3 * time.Second, time.Hour} {
+		if x := (&index{generation: 1, builtAt: start, took: took}); !x.isDue(start.Add(took+time.Second), 2) {
+			t.Errorf("an index that took %v is still used a second later", took)
+		}
+	}
+}
+
 func FuzzRequest(f *testing.F) {
 	f.Add(message(f, "web1.node.serf.internal.", dnsmessage.TypeA, nil))
 	f.Add(message(f, "_http._tcp.web.role.tag.serf.internal.", dnsmessage.TypeSRV, nil))

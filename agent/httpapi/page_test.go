@@ -429,6 +429,18 @@ func TestPageNoticesThatTheAgentIsSilent(t *testing.T) {
 	waitForHeading(ctx, t, "No connection to this agent since ")
 }
 
+func TestPageFollowsChangesAfterTheClockIsSetBack(t *testing.T) {
+	f := newFake(cluster(5)...)
+	ctx := openPage(t, serve(t, f), 1440, 900)
+	waitForHeading(ctx, t, "All 5 members are alive.")
+	const earlier = "{ const now = Date.now; Date.now = () => now() - 3600000; } 0"
+	if _, err := chromedp.Run(ctx, chromedp.Evaluate[int](earlier)); err != nil {
+		t.Fatal(err)
+	}
+	f.set(cluster(4)...)
+	waitForHeading(ctx, t, "All 4 members are alive.")
+}
+
 func TestPageShowsWhyItCannotLoad(t *testing.T) {
 	var works atomic.Bool
 	front := startProxy(t, serve(t, newFake(web1)), rejecting(func(path string) bool {

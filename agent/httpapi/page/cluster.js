@@ -128,7 +128,7 @@ function load() {
   loading = loading
     .catch(() => {})
     .then(async () => {
-      loadedAt = Date.now();
+      loadedAt = performance.now(); // the time of day can be set back
       waiting = [];
       let index = null;
       try {
@@ -160,7 +160,7 @@ function load() {
 async function reload() {
   if (reloads) return;
   reloads = true;
-  await sleep(Math.max(0, loadedAt + 2000 - Date.now()));
+  await sleep(Math.max(0, loadedAt + 2000 - performance.now()));
   reloads = false;
   await load().catch(() => {}); // run notices a broken connection
   changed();

@@ -477,9 +477,9 @@ let next = 0, // time when the page may be drawn again
 function render() {
   scheduled ??= setTimeout(() => {
     scheduled = null;
-    if (Date.now() < next) render();
+    if (performance.now() < next) render();
     else draw();
-  }, Math.max(0, next - Date.now()));
+  }, Math.max(0, next - performance.now()));
 }
 
 function draw() {
@@ -489,7 +489,7 @@ function draw() {
     update($('seen'), [h('span', null, sentence(cluster.reason))]);
     return;
   }
-  const start = Date.now();
+  const start = performance.now(); // the time of day can be set back
   const by = membersByStatus();
   $('content').hidden = $('toolbar').hidden = false;
   drawVerdict(by);
@@ -504,7 +504,7 @@ function draw() {
   writeURL();
   next = start + 250;
   afterPaint(() => {
-    const now = Date.now();
+    const now = performance.now();
     next = Math.max(next, now + Math.min(3 * (now - start), 500));
   });
 }

@@ -18,6 +18,8 @@ const (
 	windowLossy = 4
 	// ackDelay is the time that an ack may take besides two round trips.
 	ackDelay = 30 * time.Millisecond
+	// rttMax limits a measured round trip, which includes any process stall of either member.
+	rttMax = time.Second
 	// quickRetries is the number of consecutive lost flights that are repeated without a delay.
 	quickRetries = 8
 	// retryDelay is the time between later attempts.
@@ -96,7 +98,7 @@ func (p *peer) onLoss(now time.Duration) {
 
 // onAck applies any ack, also a late one.
 func (p *peer) onAck(now time.Duration, a *ack) {
-	if sample := now - a.sentAt; p.rtt == 0 {
+	if sample := min(now-a.sentAt, rttMax); p.rtt == 0 {
 		p.rtt = sample
 	} else {
 		p.rtt += (sample - p.rtt) / 4

@@ -16,6 +16,8 @@ const (
 	// loadFactor limits the load of a large cluster: the interval is at least so many times as long
 	// as the agent takes to list its members.
 	loadFactor = 20
+	// loadWaitMax limits that, because a process stall on either side also makes a list take long.
+	loadWaitMax = 10 * time.Second
 )
 
 // feed reads members and events from an agent, and connects again when the connection is lost.
@@ -144,8 +146,13 @@ func (f *feed) follow(ctx context.Context, s *session) error {
 		if next, err = s.load(ctx); err != nil {
 			return err
 		}
-		wait = max(f.Interval, loadFactor*time.Since(began))
+		wait = waitAfter(time.Since(began), f.Interval)
 	}
+}
+
+// waitAfter returns the time until the next list of members, after one that took the given time.
+func waitAfter(took, interval time.Duration) time.Duration {
+	return max(interval, min(loadFactor*took, loadWaitMax))
 }
 
 // followLog sends the changes before the start, which the log of the agent contains.
