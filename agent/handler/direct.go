@@ -122,7 +122,7 @@ func (s *slot) Run(stop context.Context) runlink.Exit {
 	ctx, cancel := runContext(stoppable, o)
 	defer cancel()
 	kind, r := s.newRequest(script, s.script, o)
-	r.collector, r.program = &s.output, &j.program
+	r.collector, r.program, r.stuck = &s.output, &j.program, &j.stuck
 	out := h.run(ctx, r)
 	h.count(j, out, time.Since(j.begun))
 	h.logOutput(script, kind, out)
@@ -140,7 +140,7 @@ func (s *slot) begin() *job {
 	if s.h.closed {
 		return nil
 	}
-	j := &job{queue: s.queue, begun: time.Now()}
+	j := &job{queue: s.queue, begun: time.Now(), forRun: true}
 	s.queue.begun = append(s.queue.begun, j)
 	s.h.runs.Add(1)
 	return j

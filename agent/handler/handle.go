@@ -35,7 +35,7 @@ func (h *Handlers) handle(ctx context.Context, script string, j *job) {
 	ctx, cancel := runContext(ctx, o)
 	defer cancel()
 	r := h.newRequest(script, j.event, o)
-	r.program = &j.program
+	r.program, r.stuck = &j.program, &j.stuck
 	slow := time.AfterFunc(slowAfter, func() {
 		h.log.Printf(journal.Warn, component, "Script '%s' slow, execution exceeding %v", script, slowAfter)
 	})

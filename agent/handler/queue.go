@@ -21,6 +21,7 @@ type job struct {
 	number uint64 // jobs run in the order of their numbers
 	before *job   // job of the previous handler for the same event, or nil
 
+	queued       time.Time
 	earlyStart   *earlyStart       // nil unless the job is for a query and waits
 	begun        time.Time         // zero while it waits
 	overdueTimer *time.Timer       // lets other handlers continue; nil if none waits for this job
@@ -28,8 +29,11 @@ type job struct {
 	done         chan struct{}     // closed when it has ended
 	refused      bool              // a strict list was refused while its script ran
 
-	stop    context.CancelCauseFunc           // ends its script; nil while it waits, and for "serf run"
+	// stop ends its script.
+	stop    context.CancelCauseFunc           // nil while it waits, and for "serf run"
 	program atomic.Pointer[procgroup.Program] // nil until its script has started
+	stuck   atomic.Bool                       // see Status.Stuck
+	forRun  bool                              // it belongs to "serf run"
 }
 
 // queue holds the waiting events of one handler. Handlers.mu guards it.
@@ -53,6 +57,7 @@ func (q *queue) put(j *job) (dropped *job) {
 		q.remove(dropped)
 		q.dropped++
 	}
+	j.queued = time.Now()
 	q.waiting = append(q.waiting, j)
 	return dropped
 }

@@ -27,6 +27,8 @@ type runRequest struct {
 	collector *collector // lets the caller see the output while the script runs; may be nil
 	// program gets the program when it has started; may be nil.
 	program *atomic.Pointer[procgroup.Program]
+	// stuck is set if the program cannot be killed; may be nil.
+	stuck *atomic.Bool
 }
 
 // runResult is the result of a run.
@@ -43,6 +45,9 @@ type runResult struct {
 func (h *Handlers) runScript(ctx context.Context, r runRequest) runResult {
 	r.program = cmp.Or(r.program, new(atomic.Pointer[procgroup.Program]))
 	defer procgroup.IfStuck(ctx, func() {
+		if r.stuck != nil {
+			r.stuck.Store(true)
+		}
 		h.log.Printf(journal.Warn, component, "Script '%s' has processes that cannot be killed; its handler is busy until they exit%s",
 			r.script, procgroup.FormatIDs(r.program.Load().Remaining()))
 	})()

@@ -23,6 +23,12 @@ type Status struct {
 	RunningSince time.Time
 	Queued       int    // events that wait
 	Dropped      uint64 // events that were dropped because the queue was full
+	// WaitingSince is when the oldest event that waits has arrived, or zero.
+	WaitingSince time.Time
+	// ForRun reports that "serf run" has started the run of RunningSince.
+	ForRun bool
+	// Stuck reports that a script should have ended, but has processes that cannot be killed.
+	Stuck bool
 }
 
 // Status returns the state of each handler, in the order of the configuration.
@@ -34,7 +40,11 @@ func (h *Handlers) Status() []Status {
 		s := q.results
 		s.Filters, s.Script, s.Queued, s.Dropped = q.handler.filters(), q.handler.Script, len(q.waiting), q.dropped
 		if len(q.begun) > 0 {
-			s.RunningSince = q.begun[0].begun
+			s.RunningSince, s.ForRun = q.begun[0].begun, q.begun[0].forRun
+			s.Stuck = slices.ContainsFunc(q.begun, func(j *job) bool { return j.stuck.Load() })
+		}
+		if len(q.waiting) > 0 {
+			s.WaitingSince = q.waiting[0].queued
 		}
 		list[i] = s
 	}

@@ -4,6 +4,7 @@ package handler
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -24,10 +25,24 @@ func TestStatusShowsFailedRuns(t *testing.T) {
 	}
 }
 
+func TestStatusTellsRunsFromEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := start(t, Options{}, "query:deploy=deploy", "user=purge")
+		started := w.simulate()
+		result := w.startDirect("deploy", "")
+		w.sendUserEvents("a")
+		if got, status := started(), w.Status(); !status[0].ForRun || status[1].ForRun || status[1].RunningSince.IsZero() {
+			t.Errorf("got %+v while %q run", status, got)
+		}
+		<-result
+		w.closeAndWait()
+	})
+}
+
 func TestStatusShowsHungRuns(t *testing.T) {
 	w := start(t, Options{}, "sleep 1000")
 	w.sendUserEvents("a", "b", "c")
-	if got := w.Status()[0]; got.RunningSince.IsZero() || got.Queued != 2 {
+	if got := w.Status()[0]; got.RunningSince.IsZero() || got.Queued != 2 || got.WaitingSince.IsZero() {
 		t.Errorf("got %+v, want one run and two waiting events", got)
 	}
 	w = start(t, Options{Timeout: time.Millisecond}, "sleep 1000")
