@@ -26,7 +26,8 @@ func (c Config) checkSigners() error {
 	return nil
 }
 
-// signersWarnings describes the parts of the allowed signers file that allow nothing.
+// signersWarnings describes the parts of the allowed signers file that allow nothing, and the
+// handlers that no key may start.
 func (c Config) signersWarnings() []string {
 	signers, err := sshsig.ReadSigners(c.AllowedSignersFile)
 	switch {
@@ -35,7 +36,24 @@ func (c Config) signersWarnings() []string {
 	case err != nil: // there is no file, or checkSigners reports the error
 		return nil
 	}
-	return signers.Problems
+	warnings := signers.Problems
+	for _, name := range c.signedHandlers() {
+		if !signers.Allows(name, time.Now()) {
+			warnings = append(warnings, fmt.Sprintf("no key in %s may start the handler %q; see the manual: run.md#signed-handlers",
+				c.AllowedSignersFile, name))
+		}
+	}
+	return unique(warnings)
+}
+
+// signedHandlers returns the names of the handlers that need a signature.
+func (c Config) signedHandlers() (names []string) {
+	for _, text := range c.EventHandlers {
+		if filters, _, found := strings.Cut(text, "="); found && strings.HasPrefix(filters, "run:") {
+			names = append(names, strings.Split(strings.ReplaceAll(filters, "run:", ""), ",")...)
+		}
+	}
+	return names
 }
 
 // SignerRights describes which signed handlers each line of the allowed signers file allows now,
@@ -45,13 +63,7 @@ func (c Config) SignerRights() []string {
 	if err != nil {
 		return nil
 	}
-	var names []string
-	for _, text := range c.EventHandlers {
-		if filters, _, found := strings.Cut(text, "="); found && strings.HasPrefix(filters, "run:") {
-			names = append(names, strings.Split(strings.ReplaceAll(filters, "run:", ""), ",")...)
-		}
-	}
-	rights := signers.Rights(names, time.Now())
+	rights := signers.Rights(c.signedHandlers(), time.Now())
 	if editors := sshsig.OtherEditors(c.AllowedSignersFile); editors != "" {
 		rights = append(rights, fmt.Sprintf("%s can be changed by %s", c.AllowedSignersFile, editors))
 	}

@@ -41,6 +41,16 @@ func (s *Signers) Rights(handlers []string, now time.Time) (texts []string) {
 	return texts
 }
 
+// Allows reports whether any key may start the handler now.
+func (s *Signers) Allows(handler string, now time.Time) bool {
+	for _, line := range s.lines {
+		if line.obstacle("serf:"+handler, now) == "" {
+			return true
+		}
+	}
+	return false
+}
+
 // OtherEditors describes the users besides root and the user of this process who can replace the
 // file at path, and so allow any key. It returns "" if it finds none.
 func OtherEditors(path string) string {
