@@ -35,18 +35,32 @@ type Access interface {
 	Facts() Facts
 	// Failures returns how often a member has failed within FailuresAge.
 	Failures(member string) int
-	// TaggedSince returns when a member got a tag with DownPrefix or DrainPrefix, or the zero time
-	// if this agent has not seen that.
+	// TaggedSince returns when a member got a tag with DownPrefix, DrainPrefix or DeployPrefix,
+	// or the zero time if this agent has not seen that.
 	TaggedSince(member, tag string) time.Time
+	// Outages returns how often each service of a member has gone down within OutagesAge. Drains
+	// do not count.
+	Outages(member string) map[string]int
 }
 
 // FailuresAge is how long the failures of a member are counted.
 const FailuresAge = time.Hour
 
+// OutagesAge is how long the outages of a service are counted.
+const OutagesAge = 5 * time.Minute
+
 // Prefixes of the tags that announce a service as down, and as drained.
 const DownPrefix, DrainPrefix = "down_", "drain_"
 
-// DeployPrefix begins the tag that announces a service as drained by a run. Its value is the handler.
+// IsDrained reports whether a member with these tags has drained a service, for any reason.
+func IsDrained(tags map[string]string, service string) bool {
+	_, maintained := tags[DrainPrefix+service]
+	_, deploying := tags[DeployPrefix+service]
+	return maintained || deploying
+}
+
+// DeployPrefix begins the tag that announces a service as drained by a run. Its value is the
+// handler.
 const DeployPrefix = "deploying_"
 
 // Tap reports whether it has consumed a message. It must not block or keep message.
@@ -60,6 +74,9 @@ type Facts struct {
 	Settings
 	OverheadBytes int // of the envelope of a packet
 	SendsLabel    bool
+	// WrongLabels has the latest sources of packets that were dropped because of their label, and
+	// the time of the last one.
+	WrongLabels map[netip.AddrPort]time.Time
 	// EventsMissedAt is when the agent last gave up fetching user events.
 	EventsMissedAt time.Time
 	// Stalled is the duration of the last process stall above LongStall, and StalledAt its end.

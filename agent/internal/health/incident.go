@@ -1,6 +1,7 @@
 package health
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -14,8 +15,15 @@ import (
 	"serf/swim"
 )
 
-// conflictsMax is the number of name conflicts that are stored.
-const conflictsMax = 8
+const (
+	// conflictsMax is the number of name conflicts that are stored.
+	conflictsMax = 8
+	// wrongLabelsMax is the number of sources of packets with a wrong label that are stored. It is
+	// more than the members that a doctor tests.
+	wrongLabelsMax = 256
+	// outagesMax is the number of outages that are stored for each member.
+	outagesMax = 32
+)
 
 // Conflict is a member name that two addresses claim.
 type Conflict struct {
@@ -30,6 +38,7 @@ type Incidents struct {
 	mu           sync.Mutex
 	wrongKeyFrom netip.AddrPort
 	wrongKeyAt   time.Time
+	wrongLabels  map[netip.AddrPort]time.Time
 	conflicts    []Conflict // the latest last
 	limits       []string
 	limitsAt     time.Time
@@ -44,6 +53,13 @@ type Incidents struct {
 	// serviceTags holds, by member and tag, since when a member announces a service as down or
 	// drained. The time is zero if the member had the tag when it joined.
 	serviceTags map[string]map[string]time.Time
+	outages     map[string][]outage // by member, the latest last
+}
+
+// outage is the moment at which a service went down without a drain.
+type outage struct {
+	service string
+	at      time.Time
 }
 
 // NoteStart keeps the warnings that log has got since the start began. Service checks already run
@@ -78,15 +94,19 @@ func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 	old := i.serviceTags[m.Name]
 	delete(i.serviceTags, m.Name)
 	if change != eventbus.MemberJoin && change != eventbus.MemberUpdate {
+		delete(i.outages, m.Name)
 		return
 	}
 	for tag := range m.Tags {
-		if !strings.HasPrefix(tag, diag.DownPrefix) && !strings.HasPrefix(tag, diag.DrainPrefix) {
+		service, isDown := strings.CutPrefix(tag, diag.DownPrefix)
+		if !isDown && !strings.HasPrefix(tag, diag.DrainPrefix) && !strings.HasPrefix(tag, diag.DeployPrefix) {
 			continue
 		}
 		since, known := old[tag]
 		if !known && change == eventbus.MemberUpdate {
-			since = time.Now()
+			if since = time.Now(); isDown && !diag.IsDrained(m.Tags, service) {
+				i.noteOutage(m.Name, outage{service, since})
+			}
 		}
 		if i.serviceTags == nil {
 			i.serviceTags = make(map[string]map[string]time.Time)
@@ -98,11 +118,47 @@ func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 	}
 }
 
+// noteOutage adds an outage of a member. The caller holds mu.
+func (i *Incidents) noteOutage(member string, o outage) {
+	if i.outages == nil {
+		i.outages = make(map[string][]outage)
+	}
+	list := slices.DeleteFunc(i.outages[member], func(old outage) bool { return o.at.Sub(old.at) > diag.OutagesAge })
+	if len(list) == outagesMax {
+		list = slices.Delete(list, 0, 1)
+	}
+	i.outages[member] = append(list, o)
+}
+
+// Outages returns how often each service of a member has gone down within diag.OutagesAge.
+func (i *Incidents) Outages(member string) map[string]int {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	counts := make(map[string]int)
+	for _, o := range i.outages[member] {
+		if time.Since(o.at) <= diag.OutagesAge {
+			counts[o.service]++
+		}
+	}
+	return counts
+}
+
 // NoteWrongKey notes a message whose encryption differs.
 func (i *Incidents) NoteWrongKey(from netip.AddrPort) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.wrongKeyFrom, i.wrongKeyAt = from, time.Now()
+}
+
+// NoteWrongLabel notes a packet that was dropped because of its label.
+func (i *Incidents) NoteWrongLabel(from netip.AddrPort) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	from = netaddr.Unmap(from)
+	if _, known := i.wrongLabels[from]; i.wrongLabels == nil || !known && len(i.wrongLabels) == wrongLabelsMax {
+		i.wrongLabels = make(map[netip.AddrPort]time.Time)
+	}
+	i.wrongLabels[from] = time.Now()
 }
 
 // NoteConflict notes a swim.EventConflict.
@@ -175,5 +231,6 @@ func (i *Incidents) AddTo(f *diag.Facts) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	f.EventsMissedAt, f.Stalled, f.StalledAt = i.eventsMissedAt, i.stalled, i.stalledAt
+	f.WrongLabels = maps.Clone(i.wrongLabels)
 	f.Uptime, f.StartWarnings, f.JoinErr = time.Since(i.began), i.startWarnings, i.joinErr
 }

@@ -99,6 +99,9 @@ func (x *Inspector) TaggedSince(member, tag string) time.Time {
 	return x.from.Incidents.TaggedSince(member, tag)
 }
 
+// Outages implements diag.Access.
+func (x *Inspector) Outages(member string) map[string]int { return x.from.Incidents.Outages(member) }
+
 // Keyrings implements diag.Access.
 func (x *Inspector) Keyrings(ctx context.Context) keystore.Rings {
 	rings, _ := keystore.Collect(ctx, x.from.Views, func(ctx context.Context, rings keystore.Rings) error {

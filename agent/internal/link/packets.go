@@ -81,6 +81,7 @@ func (l *Link) onBadPacket(from netip.AddrPort, err error) {
 		l.fault(&l.errors.packetsWrongKey, from, "packet key", journal.Err,
 			"Decrypt packet failed: %v from=%v (key mismatch?)", logtext.Reason(err), from)
 	case errors.Is(err, envelope.ErrLabel):
+		l.cfg.Incidents.NoteWrongLabel(from)
 		l.fault(&l.errors.packetsMalformed, from, "packet label", journal.Warn,
 			"dropped packet: %v from=%v%s", logtext.Reason(err), from, labelHint)
 	default:
