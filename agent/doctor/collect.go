@@ -48,9 +48,25 @@ func (r *run) collect() *evidence {
 	dropped, filtered := r.packetsDropped(), reversePathDrops()
 	s.run()
 	s.finish(e)
+	r.noteLabels(slices.Concat(e.members, e.untested))
 	e.local.dropped, e.local.filtered = max(r.packetsDropped(), dropped)-dropped, max(reversePathDrops(), filtered)-filtered
 	background.Wait()
 	return e
+}
+
+// labelDropAgeMax is the maximum age of a dropped packet that shows a wrong label. An agent gets a
+// ping about once in each probe interval.
+const labelDropAgeMax = 10 * time.Second
+
+// noteLabels marks the members whose packets were dropped during the run, or just before it.
+func (r *run) noteLabels(members []*peer) {
+	if len(members) == 0 {
+		return
+	}
+	dropped := r.access.Facts().WrongLabels
+	for _, p := range members {
+		p.labelDropped = r.isRecent(dropped[p.addr], labelDropAgeMax)
+	}
 }
 
 func (r *run) isRecent(at time.Time, age time.Duration) bool {

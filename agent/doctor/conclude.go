@@ -12,6 +12,9 @@ import (
 // A finding says what was seen. It names a cause only if the evidence excludes the others,
 // including random loss; otherwise its remedy tells the candidates apart. A step that cannot be
 // undone begins with its condition. A check is ok only if it was tested.
+//
+// A step that changes something must be safe for every cause of the symptom, and needs a test that
+// follows it. Otherwise the remedy refers to the manual. See sim/real/doctor.
 func conclude(e *evidence) []Check {
 	c := &conclusion{evidence: e}
 	c.earlierFailures()
@@ -22,6 +25,7 @@ func conclude(e *evidence) []Check {
 	if !e.local.running {
 		return c.checks
 	}
+	c.labels()
 	c.nameConflicts()
 	c.peers()
 	c.inbound()
@@ -33,13 +37,28 @@ func conclude(e *evidence) []Check {
 	c.keys()
 	c.foreignGossip()
 	c.reversePath()
-	return c.checks
+	return append(c.checks, c.repeats...)
 }
+
+// Steps that refer to the manual.
+const (
+	seeAddress   = "see the manual: reference/doctor.md#addresses"
+	seeClock     = "see the manual: reference/doctor.md#clocks"
+	seeEvents    = "see the manual: reference/doctor.md#events-and-handlers"
+	seeLabels    = "see the manual: joining.md#add-a-label-to-a-running-cluster"
+	seeNames     = "see the manual: reference/doctor.md#names"
+	seeNetwork   = "see the manual: reference/doctor.md#routes-and-packet-sizes"
+	seeResources = "see the manual: reference/doctor.md#resources"
+	seeRotation  = "see the manual: keys.md#replacing-the-key"
+)
 
 // conclusion holds the findings of conclude so far.
 type conclusion struct {
 	*evidence
 	checks []Check
+	// repeats are the entries for the further members of shared findings. They come last, because
+	// RPC clients of earlier releases drop what exceeds their queue.
+	repeats []Check
 	// badAddress is set if other members cannot reach the advertised address. That explains most
 	// other observations.
 	badAddress bool
@@ -52,6 +71,20 @@ func (c *conclusion) add(result Result, id, remedy, format string, args ...any) 
 
 func (c *conclusion) ok(id, format string, args ...any)   { c.add(OK, id, "", format, args...) }
 func (c *conclusion) skip(id, format string, args ...any) { c.add(Skip, id, "", format, args...) }
+
+// addFor adds check once for each of the members.
+func (c *conclusion) addFor(peers []*peer, check Check) {
+	for i, p := range peers {
+		if check.Member, check.Address = p.name, ""; p.addr.IsValid() {
+			check.Address = p.addr.String()
+		}
+		if i == 0 {
+			c.checks = append(c.checks, check)
+		} else {
+			c.repeats = append(c.repeats, check)
+		}
+	}
+}
 
 // where returns the tested members for which f is true.
 func (e *evidence) where(f func(*peer) bool) []*peer { return filter(e.members, f) }
@@ -92,19 +125,19 @@ func (c *conclusion) addFindings(findings []finding, total int) {
 // addShared adds one finding about one or more of total members.
 func (c *conclusion) addShared(peers []*peer, f finding, total int) {
 	check := Check{ID: f.id, Result: cmp.Or(f.result, Fail), Remedy: f.remedy, Text: listMembers(peers) + ": " + f.text}
-	if p := peers[0]; len(peers) == 1 {
-		check.Text, check.Member, check.Address = p.label()+": "+f.text, p.name, p.addr.String()
+	if len(peers) == 1 {
+		check.Text = peers[0].label() + ": " + f.text
 	} else if len(peers) == total && !f.remote {
 		check.Remedy = fmt.Sprintf("all paths are affected, so begin with this host (%v); %s", c.local.advertised.Addr(), f.remedy)
 	}
 	check.Text += c.shared(peers)
 	if i := slices.IndexFunc(peers, c.isNamed); i >= 0 && f.id != "failures" {
-		check.Text, check.Member, check.Address = check.Text+peers[i].history(), peers[i].name, peers[i].addr.String()
+		check.Text += peers[i].history()
 	}
 	if f.id == "peer" && c.isSerious(peers) {
 		check.Result = Fail
 	}
-	c.checks = append(c.checks, check)
+	c.addFor(peers, check)
 }
 
 func (e *evidence) isNamed(p *peer) bool { return p.name == e.local.named }

@@ -50,7 +50,7 @@ func (c *conclusion) impossibleAddress() (id, text, remedy string) {
 	l := &c.local
 	switch ip := l.advertised.Addr(); {
 	case !ip.IsValid():
-		return "address", "this host has no address that other members can reach", "connect the host to the network, or set -bind=ADDRESS"
+		return "address", "this host has no address that other members can reach", "check its interfaces: ip address; " + seeAddress
 	case ip.IsLoopback() && c.expectsOtherHosts(), ip.IsLinkLocalUnicast() && !slices.ContainsFunc(c.members, c.reachesUs), ip.IsUnspecified():
 		text = fmt.Sprintf("this agent announces the address %s, which other hosts cannot reach", ip)
 		if ip == netip.AddrFrom4([4]byte{127, 0, 1, 1}) {
@@ -120,7 +120,7 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 		return "nat", text + fmt.Sprintf(": a NAT device changes its address to %v", p.seenAs), fmt.Sprintf("%s; set -advertise=%v", forward, seen)
 	case p.source.acked > 0:
 		return "nat", text + ", although replies to the source of its packets arrive: a NAT device is in between",
-			forward + "; set -advertise to the address and port of the device"
+			forward + "; " + seeAddress
 	}
 	return "", "", "" // the address is right: see inbound
 }
@@ -149,7 +149,7 @@ func (o outcomes) failsRepeatedly() bool {
 // inbound judges whether members can open streams and start flows of packets to this agent. A
 // firewall that admits only replies passes all other tests.
 func (c *conclusion) inbound() {
-	responding := c.where((*peer).responds)
+	responding := c.where(func(p *peer) bool { return p.responds() && !p.hasOtherLabel() })
 	if c.badAddress || c.nameTaken || len(responding) == 0 {
 		return
 	}

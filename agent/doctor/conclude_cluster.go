@@ -29,23 +29,25 @@ func (c *conclusion) loss() {
 		}
 	}
 	const places = "look for a congested or faulty link: ip -s link; look for a firewall that limits the rate or has a full connection table; " +
-		"look for two hosts with one address: ip monitor neigh on a third host then shows two hardware addresses"
-	text := "packet loss on the way to members and back: " + shorten(shares) + c.shared(lossy)
+		"look on a third host for one address with two hardware addresses: ip monitor neigh"
+	check := Check{ID: "loss", Result: Warn, Text: "packet loss on the way to members and back: " + shorten(shares) + c.shared(lossy)}
 	switch {
 	case len(measured) == 0:
 	case len(lossy) == 0:
 		c.ok("loss", "%d of %d pings were acked", total.acked, total.sent)
 	case c.local.dropped > 0:
-		c.add(Warn, "loss", "find out what floods this agent, or give this host more CPU",
-			"%s; the receive buffer of this agent has overflowed during the test", text)
+		check.Text, check.Remedy = check.Text+"; the receive buffer of this agent has overflowed during the test", floodRemedy
+		c.addFor(lossy, check)
 	case len(lossy) == 1 && lossy[0].silentTail >= samplesMin && lossy[0].silentTail+lostMin > lossy[0].small.lost():
 		c.addShared(lossy, finding{result: Warn, id: "loss", remedy: "run serf doctor again",
 			text: "its acks ended during the test: the member or the path has just failed, or a firewall limits the number of packets"}, 0)
 	case len(lossy) == len(measured) && len(lossy) > 1:
-		c.add(Warn, "loss", "all paths lose packets, so begin with this host and its network; "+places, "%s", text)
+		check.Remedy = "all paths lose packets, so begin with this host and its network; " + places
+		c.addFor(lossy, check)
 	default:
-		c.add(Warn, "loss", fmt.Sprintf("run serf doctor on %s: if it loses packets to all members, begin with that host, otherwise with the path; %s",
-			lossy[0].inRemedy(), places), "%s", text)
+		check.Remedy = fmt.Sprintf("run serf doctor on %s: if it loses packets to all members, begin with that host, otherwise with the path; %s",
+			lossy[0].inRemedy(), places)
+		c.addFor(lossy, check)
 	}
 }
 
@@ -70,7 +72,10 @@ func (p *peer) exceeds(rtt, limit time.Duration, l *local) bool {
 // wanProbeTimeout is the probe timeout of the profile wan.
 const wanProbeTimeout = 3 * time.Second
 
-const stallRemedy = "give this host more CPU or memory, or raise the CPU limit of the agent"
+const (
+	stallRemedy = "check the CPU and memory of this host, and the CPU limit of the agent; " + seeResources
+	floodRemedy = "find out what floods this agent, and check the CPU of this host; " + seeResources
+)
 
 // isStarved reports whether this process has missed so much of the test that silence proves
 // nothing.
@@ -82,7 +87,7 @@ func (c *conclusion) delay() {
 	first := ""
 	if l.stalled > l.ProbeTimeout && (l.stalls > 1 || l.stalled > diag.LongStall) {
 		c.add(Warn, "delay", stallRemedy, "this agent did not run for %v during the test, so that it acks pings too late", rounded(l.stalled))
-		first = "the stalls of this agent can be the cause, so end them first; "
+		first = "the stalls of this agent can be the cause, so begin with them; "
 	}
 	byRTT := func(a, b *peer) int { return cmp.Compare(a.medianRTT(), b.medianRTT()) }
 	if late := c.where(func(p *peer) bool { return p.isLate(l) }); len(late) > 0 {
@@ -200,9 +205,10 @@ const clockOffsetMax = 10 * time.Second
 func (c *conclusion) clocks() {
 	off := c.where(func(p *peer) bool { return p.clockOffset.Abs() > clockOffsetMax })
 	if len(off) > 0 {
-		c.add(Warn, "clock", "timedatectl set-ntp true on the hosts whose date is wrong",
-			"%s: the clock differs from that of this host by %v; gossip is not affected, but logs and certificates are",
-			listMembers(off), off[0].clockOffset.Abs().Round(time.Second))
+		c.addFor(off, Check{ID: "clock", Result: Warn, Remedy: "find the hosts whose date is wrong: date -u; " + seeClock,
+			Text: fmt.Sprintf("%s: the clock differs from that of this host by %v; "+
+				"a host that is behind can run old events after its start, and logs and certificates are affected",
+				listMembers(off), off[0].clockOffset.Abs().Round(time.Second))})
 	}
 }
 
@@ -219,27 +225,40 @@ func (c *conclusion) keys() {
 		}
 	}
 	fewest := slices.Min(slices.Collect(maps.Values(holders)))
-	var lacking, otherPrimary []string
+	var lacking, otherPrimary []string // names
 	for _, name := range slices.Sorted(maps.Keys(c.keyrings)) {
 		ring := c.keyrings[name]
 		// A list with a message is truncated, and does not prove that a key is missing.
 		if ring.Message == "" && len(ring.Keys) > 0 && len(ring.Keys) < len(holders) {
-			lacking = append(lacking, quote(name))
+			lacking = append(lacking, name)
 		}
 		if ring.PrimaryKey != "" && ring.PrimaryKey != own.PrimaryKey {
-			otherPrimary = append(otherPrimary, quote(name))
+			otherPrimary = append(otherPrimary, name)
 		}
 	}
 	if len(lacking) > 0 {
-		c.add(Warn, "key", "serf keys -list shows the key that not all members have; "+
-			"if it is a new one: serf keys -install=KEY; if it is an old one that no member uses: serf keys -remove=KEY",
-			"a key is installed on only %d of %d members; using it would lock out: %s", fewest, len(c.keyrings), shorten(lacking))
+		c.addUnfinished(lacking, fmt.Sprintf("a key is installed on only %d of %d members; using it would lock out", fewest, len(c.keyrings)))
 	}
 	if len(otherPrimary) > 0 {
-		c.add(Warn, "key", "serf keys -list shows the keys; when all members have the new one, finish the change: serf keys -use=KEY",
-			"members encrypt with another primary key than this agent: %s", shorten(otherPrimary))
+		c.addUnfinished(otherPrimary, "members encrypt with another primary key than this agent")
 	}
 	if len(lacking)+len(otherPrimary) == 0 {
 		c.ok("key", "the %d members that have responded have the same keys", len(c.keyrings))
 	}
+}
+
+// addUnfinished reports members that a change of keys has left in another state. A missed install
+// looks like a missed removal, so the remedy names only the newest key.
+func (c *conclusion) addUnfinished(names []string, text string) {
+	known := map[string]*peer{c.local.name: {name: c.local.name, addr: c.local.advertised}}
+	for _, p := range slices.Concat(c.members, c.untested) {
+		known[p.name] = p
+	}
+	peers, quoted := make([]*peer, len(names)), make([]string, len(names))
+	for i, name := range names { // a member may have joined during the run
+		peers[i], quoted[i] = cmp.Or(known[name], &peer{name: name}), quote(name)
+	}
+	c.addFor(peers, Check{ID: "key", Result: Warn, Text: text + ": " + shorten(quoted),
+		Remedy: "serf keys -list shows the keys; find the key file with the newest key of the cluster; " +
+			"unless a change of keys is in progress, finish the last one with that file: serf keys -rotate=- -key-file=FILE"})
 }

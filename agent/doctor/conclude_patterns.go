@@ -43,10 +43,20 @@ func (p *peer) downFor() time.Duration {
 }
 
 // isSerious reports whether the absence of members is a Fail. A cluster tolerates some members that
-// are gone, but not the loss of a quarter.
+// are gone, but not the loss of a quarter, whatever the causes are.
 func (e *evidence) isSerious(absent []*peer) bool {
-	return slices.ContainsFunc(absent, func(p *peer) bool { return p.isAlive() || e.isNamed(p) }) ||
-		len(absent) > 1 && 4*len(absent) > len(e.members)+len(e.untested)
+	all := slices.Concat(e.members, e.untested)
+	failed := len(filter(all, func(p *peer) bool { return p.isFailed() && !p.responds() }))
+	return slices.ContainsFunc(absent, func(p *peer) bool { return p.isAlive() || e.isNamed(p) }) || failed > 1 && 4*failed > len(all)
+}
+
+// lastFailures returns the time between the first and the last failure of members, and the age of
+// the last one.
+func lastFailures(group []*peer) (span, age time.Duration) {
+	byAge := func(a, b *peer) int { return cmp.Compare(a.failedFor, b.failedFor) }
+	age = slices.MinFunc(group, byAge).failedFor
+	span = slices.MaxFunc(group, byAge).failedFor - age
+	return span.Truncate(time.Second) + time.Second, age.Round(time.Second)
 }
 
 // subnetBits are the usual lengths of prefixes in IPv4 and IPv6, the most telling first.
@@ -80,7 +90,8 @@ func (e *evidence) shared(group []*peer) (text string) {
 		text = "; they share " + shorten(traits)
 	}
 	if failed := filter(group, (*peer).isFailed); len(failed) > 1 && len(e.together(failed, (*peer).downFor)) == 1 {
-		text += fmt.Sprintf("; %d of them failed together, %v ago", len(failed), failed[0].failedFor.Round(time.Second))
+		span, age := lastFailures(failed)
+		text += fmt.Sprintf("; %d of them failed within %v, the last %v ago", len(failed), span, age)
 	}
 	return text
 }
@@ -153,8 +164,11 @@ func (c *conclusion) addFailures(group []*peer, result Result, total int, remedy
 	p := slices.MaxFunc(group, func(a, b *peer) int { return cmp.Compare(a.failures, b.failures) })
 	text := fmt.Sprintf("failed %s in the last hour", count(p.failures, "time"))
 	if len(group) > 1 {
-		how := map[bool]string{true: "together "}[len(c.together(group, (*peer).sinceFailure)) == 1]
-		text = fmt.Sprintf("failed %sin the last hour, for example %s %s", how, quote(p.name), count(p.failures, "time"))
+		how := ""
+		if span, _ := lastFailures(group); len(c.together(group, (*peer).sinceFailure)) == 1 {
+			how = fmt.Sprintf(", within %v of each other", span)
+		}
+		text = fmt.Sprintf("failed in the last hour%s, for example %s %s", how, quote(p.name), count(p.failures, "time"))
 	}
 	text += fmt.Sprintf(", last %v ago (%v)", p.failedFor.Round(time.Second), p.failure)
 	c.addShared(group, finding{id: "failures", result: result, text: text, remedy: strings.Replace(remedy, "%s", p.inRemedy(), 1)}, total)

@@ -27,7 +27,7 @@ func (c *conclusion) peers() {
 		switch {
 		case p.stream.mismatch():
 			absent = append(absent, c.mismatch(p))
-		case c.badAddress:
+		case c.badAddress, p.hasOtherLabel():
 		case !p.responds() && p.stream.unanswered() && c.local.isStarved():
 			unclear = append(unclear, p)
 		case c.isSilent(p):
@@ -78,6 +78,21 @@ func (c *conclusion) peers() {
 	}
 }
 
+// hasOtherLabel reports whether this agent drops the packets of p because of their label, and the
+// streams do not show a mismatch.
+func (p *peer) hasOtherLabel() bool {
+	return p.labelDropped && p.small.acked == 0 && !p.stream.mismatch()
+}
+
+// labels reports members whose packets this agent drops because of their label. That looks like a
+// firewall to the other tests.
+func (c *conclusion) labels() {
+	if others := filter(slices.Concat(c.members, c.untested), (*peer).hasOtherLabel); len(others) > 0 {
+		c.addShared(others, finding{id: "label", remedy: compareLabels + "; " + seeLabels,
+			text: "this agent drops packets from there because of their cluster label: possibly one side has missed a step of changing the label"}, 0)
+	}
+}
+
 // hasPassed reports whether each test of the path to p has succeeded, if it was possible.
 func (p *peer) hasPassed(l *local) bool {
 	return p.small.acked > 0 && p.stream.replied() && p.long[l.PacketBytes].acked > 0 && (p.newFlow.acked > 0 || p.newFlow.sent == 0)
@@ -87,8 +102,9 @@ func (p *peer) hasPassed(l *local) bool {
 func (c *conclusion) namedMember(healthy []*peer) {
 	name := c.local.named
 	check := Check{ID: "peer", Member: name}
+	isFinding := func(c Check) bool { return c.Member == name && c.ID != "failures" }
 	switch i := slices.IndexFunc(c.members, c.isNamed); {
-	case name == "", c.local.quick, slices.ContainsFunc(c.checks, func(c Check) bool { return c.Member == name && c.ID != "failures" }):
+	case name == "", c.local.quick, slices.ContainsFunc(slices.Concat(c.checks, c.repeats), isFinding):
 		return
 	case name == c.local.name:
 		check.Result, check.Text = OK, quote(name)+" is this agent"
@@ -132,6 +148,10 @@ func (c *conclusion) absence(p *peer) finding {
 	f, owner := c.unreachable(p), c.sharesAddress(p)
 	switch {
 	case c.lacksFamily(p):
+	case c.local.SendsLabel && p.stream.best() == diag.Closed && (len(witnesses) > 0 || swim.SameAddr(p.heardFrom, p.addr)):
+		f = finding{remote: true, remedy: fmt.Sprintf("%s; run serf doctor on %s; %s", compareLabels, p.inRemedy(), seeLabels),
+			text: "its agent runs, but closes connections without a reply: possibly it lacks the cluster label that this agent sends, " +
+				"or it is out of connections or file descriptors"}
 	case len(witnesses) > 0:
 		f = c.brokenPath(p, "its agent runs, and other members reach it, but this agent does not: ")
 		if !p.lacksRoute() && p.sendErr == nil && p.stream.best() != diag.HostDown {
@@ -149,7 +169,7 @@ func (c *conclusion) absence(p *peer) finding {
 		}
 	case owner != "", p.anyone.replied():
 		f = finding{result: Warn, remote: true, text: c.successor(p, owner),
-			remedy: "if the member runs, give it an address that no other host has, with -bind or -advertise"}
+			remedy: "if the member runs, run serf doctor on its host; " + seeAddress}
 	case p.heardFrom.IsValid():
 		f = c.brokenPath(p, "its agent runs and its packets arrive here, but it does not respond: ")
 	case p.hasStopped() && (p.stream.best() == diag.NoAnswer || p.stream.best() == diag.HostDown):
@@ -171,7 +191,7 @@ func (c *conclusion) absence(p *peer) finding {
 func forceLeave(name string) string {
 	switch {
 	case name == "-v" || name == "--version": // the program takes them for flags, even after --
-		return "POST /v1/members/" + name + "/force-leave"
+		return seeNames
 	case strings.HasPrefix(name, "-"):
 		return "serf force-leave -- " + journal.ShellWord(name)
 	}
@@ -269,7 +289,7 @@ func (c *conclusion) otherFamily(p *peer) finding {
 		text = fmt.Sprintf("the address is %s, that of this agent is %s, and the agent there cannot send to this %[2]s address", theirs, own)
 	}
 	return finding{id: "address", remote: true, text: text,
-		remedy: c.routes(p) + "; set -bind on all agents to addresses of a family that all hosts have, or give all hosts both families"}
+		remedy: c.routes(p) + "; " + seeAddress}
 }
 
 // brokenPath explains what happens to the traffic towards a member that is known to run.
@@ -350,7 +370,7 @@ func (c *conclusion) packetProblem(p *peer) finding {
 	switch {
 	case p.small.blocked(p.source) && p.seenAs.IsValid() && !c.local.hasAddr(p.seenAs):
 		return finding{id: "nat", text: fmt.Sprintf("replies to %v do not arrive, and a NAT device changes the address of this host to %v", c.local.advertised, p.seenAs),
-			remedy: "let the router in between pass gossip in both directions without NAT, or forward the port and set -advertise"}
+			remedy: seeAddress}
 	case p.small.blocked(p.source):
 		return finding{id: "udp", text: fmt.Sprintf("acks arrive if they go to the source of a ping, but not if they go to %v", c.local.advertised),
 			remedy: c.routes(p) + "; on both hosts, look for a firewall or NAT rule: nft list ruleset"}
@@ -431,7 +451,6 @@ func (c *conclusion) lengthProblem(p *peer) finding {
 func (c *conclusion) mtuProblem(p *peer) finding {
 	f := finding{id: "mtu"}
 	blocksStreams := p.stream.replied() && p.longStream.best() == diag.Silent && p.longStream.blocked(p.small, p.medianRTT(), streamTimeout)
-	const probing = "sysctl net.ipv4.tcp_mtu_probing=1 on both hosts"
 	fitting, tooLong := fittingSize(p.long, p.small)
 	switch fittingBack, tooLongBack := fittingSize(p.back, p.small); {
 	case tooLong > 0:
@@ -441,7 +460,7 @@ func (c *conclusion) mtuProblem(p *peer) finding {
 		fitting, tooLong = fittingBack, tooLongBack
 	case blocksStreams:
 		f.text = "long TCP segments do not arrive there, so that joins and full updates hang"
-		f.remedy = "compare the MTU of both hosts and of the links in between: ip link; until it is corrected, try " + probing
+		f.remedy = "compare the MTU of both hosts and of the links in between: ip link; " + seeNetwork
 		return f
 	default:
 		return finding{}
@@ -457,7 +476,7 @@ func (c *conclusion) mtuProblem(p *peer) finding {
 		f.remedy = fmt.Sprintf("set -packet-size-limit=%d (packet_size_limit) on all agents and restart them", c.fittingSizeOfAll())
 	}
 	if blocksStreams {
-		f.remedy += "; long TCP segments are lost too: " + probing
+		f.remedy += "; long TCP segments are lost too, so " + seeNetwork
 	}
 	return f
 }
@@ -500,7 +519,7 @@ func (c *conclusion) disagreement(p *peer) finding {
 	case listed && entry.alive && !swim.SameAddr(entry.addr, l.advertised):
 		return finding{id: "views",
 			text:   fmt.Sprintf("lists the name of this agent at %v: another agent has the name, or this one has just moved", entry.addr),
-			remedy: fmt.Sprintf("if an agent runs at %v, set a unique -node on one of them; otherwise wait until that member has failed", entry.addr)}
+			remedy: fmt.Sprintf("if no agent runs at %v, wait until that member has failed; otherwise %s", entry.addr, seeNames)}
 	case !p.isAlive():
 		return finding{id: "views", result: Warn, text: fmt.Sprintf("there is a response, although this agent lists it as %v", p.status),
 			remedy: join}
@@ -515,6 +534,13 @@ func (c *conclusion) disagreement(p *peer) finding {
 	return finding{}
 }
 
+const (
+	compareKeys = "compare primary_keys on both hosts: serf keys -list -force -format=json; find the key file with the newest key of the cluster"
+	replaceKey  = "if both agents belong to one cluster, on each host with another primary key, " +
+		"copy the key file of the cluster, rename the keyring file if there is one, " +
+		"and restart the agent with that file as encrypt_key_file, and without encrypt_key"
+)
+
 // mismatch explains the reply of an agent that cannot exchange gossip with this one.
 func (c *conclusion) mismatch(p *peer) finding {
 	f := finding{peer: p, id: "key"}
@@ -523,14 +549,12 @@ func (c *conclusion) mismatch(p *peer) finding {
 		f.id, f.text = "peer", "an agent replies, but did not get the request as it was sent: possibly a proxy in between adds to it"
 		f.remedy = "use the address of the agent itself, or turn off the PROXY protocol (send-proxy) of the proxy"
 	case outcome == diag.LacksKey:
-		f.text = "the primary key of this agent is not installed there"
-		f.remedy = fmt.Sprintf("serf keys -list -force shows the keys; if that agent belongs to this cluster, on %s: "+
-			"serf keys -force -install=KEY, with the primary key of this agent; when it is alive again: serf keys -use=KEY; "+
-			"or, if the previous key has not leaked, return to it: serf keys -force -use=OLD", p.inRemedy())
+		// Either side can be behind, and a command for all members could bring back a leaked key.
+		f.text, f.remote = "the primary key of this agent is not installed there: one side has missed a change of keys", true
+		f.remedy = compareKeys + "; " + replaceKey
 	case outcome == diag.OtherKey:
 		f.text = "another encryption key than that of this agent"
-		f.remedy = "compare the key files and keyring files of both hosts; if both agents belong to one cluster, on the host with the wrong key, " +
-			"copy the key file of the cluster, rename the keyring file if there is one, and restart the agent"
+		f.remedy = compareKeys + "; " + replaceKey
 		if c.local.SendsLabel {
 			f.text, f.remedy = f.text+", or it has no cluster label", compareLabels+"; "+f.remedy
 		}
@@ -571,7 +595,7 @@ const reversePathMin = 10
 func (c *conclusion) reversePath() {
 	if c.local.filtered >= reversePathMin && slices.ContainsFunc(c.checks, func(check Check) bool { return check.Result == Fail }) {
 		c.add(Fail, "route", "ip route get ADDRESS must show the interface on which the packets of that member arrive; "+
-			"correct the routes, or set the sysctl net.ipv4.conf.all.rp_filter=2",
+			"correct the routes; if they are intended, "+seeNetwork,
 			"during the test, this host dropped %d packets because its route to their source uses another interface (rp_filter)", c.local.filtered)
 	}
 }

@@ -123,10 +123,13 @@ func failedBefore(n int, cause agent.Cause) change {
 	return func(_ *evidence, p *peer) { p.failures, p.failure.Cause, p.failedFor = n, cause, 11*time.Second }
 }
 
+// lines describes the findings with these results. Members that share a finding share a line.
 func lines(checks []Check, results ...Result) (lines []string) {
 	for _, c := range checks {
 		if slices.Contains(results, c.Result) {
-			lines = append(lines, fmt.Sprintf("%s %s: %s => %s", c.Result, c.ID, c.Text, c.Remedy))
+			if line := fmt.Sprintf("%s %s: %s => %s", c.Result, c.ID, c.Text, c.Remedy); !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
 		}
 	}
 	return lines
@@ -188,7 +191,15 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 
 		{"other key", gone(diag.OtherKey), "^fail key: n2 .* => compare .* rename the keyring file"},
 		{"other key everywhere", everywhere(gone(diag.OtherKey)), "^fail key: 3 members .*begin with this host"},
-		{"missed install", gone(diag.LacksKey), "on n2: serf keys -force -install=KEY"},
+		{"missed install", gone(diag.LacksKey), "one side has missed a change of keys => compare primary_keys .*the newest key"},
+		{"packets with another label", everywhere(func(e *evidence, p *peer) {
+			noUDP(e, p)
+			p.labelDropped, p.callback = true, streams(diag.Closed, 3)
+		}), "^fail label: 3 members .*drops packets from there because of their cluster label"},
+		{"label has been corrected", func(_ *evidence, p *peer) { p.labelDropped = true }, ""},
+		{"label of both kinds of traffic", gone(diag.OtherLabel, func(_ *evidence, p *peer) { p.labelDropped = true }), "rejects the cluster label"},
+		{"no label there", gone(diag.Closed, heard(address(2)), func(e *evidence, _ *peer) { e.local.SendsLabel = true }),
+			"^fail peer: n2 .*possibly it lacks the cluster label.* => compare cluster_label"},
 		{"other label", gone(diag.OtherLabel), "^fail label: "},
 		{"foreign gossip", func(e *evidence, _ *peer) { e.foreignKey = address(9).Addr() },
 			"10.0.0.9 .* => find out what runs on [^ ]+ if .* run serf doctor there$"},
@@ -218,7 +229,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"tiny MTU", func(_ *evidence, p *peer) { p.long = map[int]tally{1400: none, 500: once} }, "ping -M do -s 1400 10.0.0.2"},
 		{"small MTU back", func(_ *evidence, p *peer) { p.back = map[int]tally{1400: none, 1332: once} }, "do not reach this agent.*=1332 "},
 		{"no relay", func(_ *evidence, p *peer) { p.back = map[int]tally{1400: none, 500: none} }, ""},
-		{"long segments", func(_ *evidence, p *peer) { p.longStream = streams(diag.Silent, 20) }, "^fail mtu: .*tcp_mtu_probing"},
+		{"long segments", func(_ *evidence, p *peer) { p.longStream = streams(diag.Silent, 20) }, "^fail mtu: .*long TCP segments.* => compare the MTU"},
 
 		{"loss", func(_ *evidence, p *peer) { p.small.acked = 90 }, "^warn loss: .*n2 25 % => run serf doctor on n2"},
 		{"loss to all", everywhere(func(_ *evidence, p *peer) { p.small.acked = 90 }), "begin with this host"},
@@ -249,7 +260,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"other pause", func(_ *evidence, p *peer) { p.settings.ToleratedPause = time.Minute }, "tolerated_pause 1m0s"},
 		{"other probes", func(_ *evidence, p *peer) { p.settings.SuspicionMult = 9 }, "probe_timeout 500ms, suspicion_mult 9"},
 		{"other timing", func(_ *evidence, p *peer) { p.settings.RestartGrace = 0 }, "n2 .*: profile lan, restart_grace 0s, but this agent has"},
-		{"other clock", func(_ *evidence, p *peer) { p.clockOffset = -time.Hour }, "^warn clock: n2: .*1h0m0s"},
+		{"other clock", func(_ *evidence, p *peer) { p.clockOffset = -time.Hour }, "^warn clock: n2: .*1h0m0s; .*can run old events"},
 		{"unknown name", func(e *evidence, _ *peer) { e.local.named = "n9" }, "^fail peer: .*no member with the name n9"},
 
 		{"container", unreached("10.0.0.1:7946", eth0, "10.9.9.9"), "^fail nat: .*-advertise=10.9.9.9:7946"},
@@ -286,7 +297,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"this agent is in a crash loop", func(_ *evidence, p *peer) { p.failuresSeen = 5 }, "^fail failures: this agent has failed 5 times"},
 		{"one reboot", failedBefore(1, agent.CauseNoResponse), ""},
 		{"flapping link", failedBefore(3, agent.CauseNoResponse), "^warn failures: n2 .*3 times.*no response.* => run serf doctor on n2"},
-		{"healed partition", everywhere(failedBefore(1, agent.CauseNoResponse)), "^warn failures: 3 members .*failed together.*begin with this host"},
+		{"healed partition", everywhere(failedBefore(1, agent.CauseNoResponse)), "^warn failures: 3 members .*within 1s of each other.*begin with this host"},
 		{"this agent flaps", func(e *evidence, p *peer) { e.local.Uptime, p.failuresSeen = time.Hour, 5 },
 			"^warn failures: this agent has failed 5 times .*seen by n2"},
 
@@ -316,7 +327,7 @@ func TestMembersThatFailTogetherAreOneFinding(t *testing.T) {
 		want  string
 	}{
 		"partition": {6, []lost{{14, "10.0.2", "west", time.Minute}}, "^fail peer: 14 members .*14 of the 23 other members; " +
-			"they share the subnet 10.0.2.0/24, the tag dc=west; 14 of them failed together, 1m0s ago => check the path to them[^\n]*$"},
+			"they share the subnet 10.0.2.0/24, the tag dc=west; 14 of them failed within 14s, the last 1m0s ago => check the path to them[^\n]*$"},
 		"rack":           {40, []lost{{3, "10.0.0", "west", time.Minute}}, "^warn peer: 3 members .*; they share the tag dc=west; 3 of[^\n]*$"},
 		"nothing shared": {40, []lost{{3, "10.0.0", "east", time.Minute}}, "^warn peer: 3 members .*other members; 3 of[^\n]*$"},
 		"two incidents": {40, []lost{{2, "10.0.2", "east", time.Minute}, {3, "10.0.3", "east", time.Hour}},
@@ -343,6 +354,60 @@ func TestMembersThatFailTogetherAreOneFinding(t *testing.T) {
 		got := strings.Join(lines(conclude(e), Warn, Fail), "\n")
 		if !regexp.MustCompile(c.want).MatchString(got) || strings.Contains(got, "force-leave") || strings.Contains(got, "neigh") {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestFailuresInAChainAreGivenWithTheirSpan(t *testing.T) {
+	e := healthyEvidence()
+	for i, p := range e.members {
+		gone(diag.Refused)(e, p)
+		p.failedFor = time.Duration(3-i)*18*time.Second - time.Duration(2-i)*time.Millisecond
+	}
+	if got := lines(conclude(e), Fail); len(got) != 1 || !strings.Contains(got[0], "; 3 of them failed within 36s, the last 18s ago =>") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestFailedMembersCountAsAWhole(t *testing.T) {
+	for members, want := range map[int]Result{4: Fail, 6: Fail, 8: Fail, 9: Warn} {
+		e := healthyEvidence()
+		for i := 5; i <= members; i++ {
+			e.untested = append(e.untested, &peer{name: fmt.Sprint("n", i), addr: address(i), status: eventbus.StatusAlive})
+		}
+		gone(diag.Refused)(e, e.members[0])
+		gone(diag.HostDown)(e, e.members[1])
+		if checks := conclude(e); len(lines(checks, want)) != 2 || len(lines(checks, Warn, Fail)) != 2 {
+			t.Errorf("2 of %d members: got %q, want %s for both", members, lines(checks, Warn, Fail), want)
+		}
+	}
+}
+
+func TestEachAffectedMemberHasAnEntry(t *testing.T) {
+	for id, fault := range map[string]change{
+		"peer":     gone(diag.NoAnswer),
+		"udp":      noUDP,
+		"failures": failedBefore(3, agent.CauseNoResponse),
+		"loss":     func(_ *evidence, p *peer) { p.small.acked = 90 },
+		"clock":    func(_ *evidence, p *peer) { p.clockOffset = time.Hour },
+		"key": func(e *evidence, p *peer) {
+			if e.keyrings == nil {
+				e.keyrings = map[string]eventbus.KeyResponse{"n1": {Keys: []string{"A", "B"}}}
+			}
+			e.keyrings[p.name] = eventbus.KeyResponse{Keys: []string{"A"}}
+		},
+	} {
+		e := healthyEvidence()
+		fault(e, e.members[0])
+		fault(e, e.members[2])
+		var got []string
+		for _, c := range conclude(e) {
+			if c.Result == Warn || c.Result == Fail {
+				got = append(got, c.ID, c.Member, c.Address)
+			}
+		}
+		if want := []string{id, "n2", "10.0.0.2:7946", id, "n4", "10.0.0.4:7946"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -2,10 +2,10 @@
 //
 // Programs that embed a member can use this package together with package agent.
 //
-// Start with Doctor.Start. A run begins with what the agent knows (state.go), and checks this host,
-// even if no agent is running (host*.go, limits.go). For the network it has two
-// steps. It first collects evidence with messages of the gossip protocol (collect.go, survey*.go).
-// A pure function then turns the evidence into findings (conclude*.go).
+// Start with Doctor.Start. A run begins with what the agent knows (state*.go), and checks this
+// host, even if no agent is running (host*.go, limits.go). For the network it has two steps. It
+// first collects evidence with messages of the gossip protocol (collect.go, survey*.go). A pure
+// function then turns the evidence into findings (conclude*.go).
 //
 // A run changes nothing and needs no special rights. It contacts only members and join addresses.
 package doctor
@@ -41,7 +41,9 @@ type Check struct {
 	Text   string `json:"text"`
 	// Remedy consists of commands or instructions, separated by "; ".
 	Remedy string `json:"remedy,omitempty" codec:"remedy"`
-	// Member and Address are set if the finding is about one member or address.
+	// Member and Address are set if the finding is about a member or address. Members that share a
+	// finding get one Check each. These differ only in Member and Address, and need not be
+	// adjacent.
 	Member  string `json:"member,omitempty" codec:"member"`
 	Address string `json:"address,omitempty" codec:"address"`
 }

@@ -100,6 +100,8 @@ type peer struct {
 	sendErr error // why this host sent none of the packets
 	// heardFrom is the source of a packet that the member has sent on its own during the run.
 	heardFrom netip.AddrPort
+	// labelDropped is set if this agent has just dropped a packet from addr because of its label.
+	labelDropped bool
 	// silentTail is the number of small pings after the last one that was acked.
 	silentTail int
 	// pingsSinceReply is the number of small pings that were sent after the peer had replied over

@@ -136,7 +136,7 @@ func (r *run) reportPort(l listener, err error) {
 		r.add(Fail, "address", fmt.Sprintf("set %s to an address of this host: ip address", l.other),
 			"no interface of this host has the address %s", host)
 	default:
-		r.add(Fail, "ports", "set "+l.other+" to an address that the user of the agent may use", "%s cannot be used: %v", l, err)
+		r.add(Fail, "ports", "check "+l.other+"; "+seeAddress, "%s cannot be used: %v", l, err)
 	}
 }
 

@@ -37,15 +37,14 @@ func (r *run) checkBuffer() {
 		r.skip("buffer", "the agent does not respond: %v", err)
 		return
 	}
+	const remedy = floodRemedy + "; a restart of the agent resets the count"
 	switch buffer, dropped := m.Transport.ReceiveBufferBytes, m.Transport.PacketsDropped; {
 	case dropped == 0:
 		r.ok("buffer", "no packets were dropped")
 	case buffer >= transport.ReceiveBufferBytes:
-		r.add(Warn, "buffer", "give this host more CPU, or stop what floods the agent; a restart of the agent resets the count",
-			"%d packets were dropped because the agent did not read them in time", dropped)
+		r.add(Warn, "buffer", remedy, "%d packets were dropped because the agent did not read them in time", dropped)
 	default:
-		r.add(Warn, "buffer", "sysctl net.core.rmem_max=4194304, then restart the agent",
-			"%d packets were dropped because the receive buffer of %d KiB was full", dropped, buffer>>10)
+		r.add(Warn, "buffer", remedy, "%d packets were dropped because the receive buffer of %d KiB was full", dropped, buffer>>10)
 	}
 }
 
@@ -103,7 +102,7 @@ func (r *run) checkTables() {
 		switch limit, ok := readNumber("/sys/" + strings.ReplaceAll(setting, ".", "/")); {
 		case !ok:
 		case n*100 > limit*fullPercent:
-			r.add(Fail, id, fmt.Sprintf("sysctl %s=%d", setting, 2*limit), "the %s has %d of at most %d entries", table, n, limit)
+			r.add(Fail, id, "the limit is the sysctl "+setting+"; "+seeResources, "the %s has %d of at most %d entries", table, n, limit)
 		default:
 			r.ok(id, "the %s has %d of at most %d entries", table, n, limit)
 		}
@@ -144,8 +143,7 @@ func (r *run) checkCPU() {
 	switch periods, throttled := stat["nr_periods"], stat["nr_throttled"]; {
 	case periods < periodsMin: // there is no limit
 	case throttled*100 > periods*throttledPercentMax:
-		r.add(Warn, "cpu", "raise or remove the CPU limit of the agent: CPUQuota= of its service, or resources.limits.cpu of its pod",
-			"the CPU limit has stopped this agent in %d of %d periods, so that it acks pings too late", throttled, periods)
+		r.add(Warn, "cpu", seeResources, "the CPU limit has stopped this agent in %d of %d periods, so that it acks pings too late", throttled, periods)
 	default:
 		r.ok("cpu", "the CPU limit rarely stops this agent")
 	}
@@ -178,8 +176,8 @@ func (r *run) checkClock() {
 	case !ok:
 		r.skip("clock", "this system does not report whether its clock is synchronised")
 	case !synchronised:
-		r.add(Warn, "clock", "timedatectl set-ntp true",
-			"the clock of this host is not synchronised: certificates may be rejected, and log times may be wrong")
+		r.add(Warn, "clock", seeClock,
+			"the clock of this host is not synchronised: old events can run after a start, certificates may be rejected, and log times may be wrong")
 	default:
 		r.ok("clock", "synchronised")
 	}

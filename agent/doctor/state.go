@@ -2,8 +2,6 @@ package doctor
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -62,28 +60,6 @@ func (r *run) ago(prefix string, at time.Time) string {
 	return fmt.Sprintf("%s%v ago", prefix, max(r.started.Sub(at), 0).Round(time.Second))
 }
 
-// checkServices reports the services that are down or drained on the member of Options.Member.
-func (r *run) checkServices() {
-	members := r.Agent.Members()
-	i := slices.IndexFunc(members, func(m *agent.Member) bool { return m.Name == r.options.Member && m.Status == agent.StatusAlive })
-	if i < 0 {
-		return
-	}
-	m := members[i]
-	for _, tag := range slices.Sorted(maps.Keys(m.Tags)) {
-		c, since := Check{ID: "service", Member: m.Name, Address: m.Addr.String()}, r.access.TaggedSince(m.Name, tag)
-		service, isDown := strings.CutPrefix(tag, diag.DownPrefix)
-		if drained, ok := strings.CutPrefix(tag, diag.DrainPrefix); ok {
-			c.Result, c.Text = OK, fmt.Sprintf("%s: %s is drained: %s%s", quote(m.Name), quote(drained), quote(m.Tags[tag]), r.ago(", set ", since))
-			r.report(c)
-		} else if _, isDrained := m.Tags[diag.DrainPrefix+service]; isDown && !isDrained {
-			c.Result, c.Text = Warn, fmt.Sprintf("%s: %s went down%s", quote(m.Name), quote(service), r.ago(" ", since))
-			c.Remedy = fmt.Sprintf("serf info on %s shows the reason, under checks", (&peer{name: m.Name, addr: m.Addr}).inRemedy())
-			r.report(c)
-		}
-	}
-}
-
 const (
 	// keyMessagesMax is the number of messages after which an AES-GCM key should be replaced. All
 	// members together may encrypt four times as many.
@@ -95,11 +71,10 @@ const (
 // checkIncidents reports limits that the agent has reached, and messages that it has missed.
 func (r *run) checkIncidents() {
 	if e := r.Agent.Encryption(); e.Cipher == envelope.AESGCM.String() && e.Messages > keyMessagesMax {
-		r.add(Warn, "key-worn", "serf keygen >new.key && serf keys -rotate=- -key-file=new.key",
-			"this agent has encrypted %d messages with the current key", e.Messages)
+		r.add(Warn, "key-worn", seeRotation, "this agent has encrypted %d messages with the current key, which should be replaced", e.Messages)
 	}
 	if limits := r.Agent.ReachedLimits(); r.isRecent(limits.At, recentlyMax) {
-		r.add(Warn, "trouble", "send fewer events and queries, or find their sender: serf monitor",
+		r.add(Warn, "trouble", "find the sender of the events and queries: serf monitor; "+seeEvents,
 			"limits were reached in the last minute: %s", strings.Join(limits.Names, ", "))
 	}
 	facts := r.access.Facts()
@@ -108,7 +83,7 @@ func (r *run) checkIncidents() {
 			"this agent did not run for %v in the last minute, so that others may have suspected it", rounded(facts.Stalled))
 	}
 	if at := facts.EventsMissedAt; r.isRecent(at, missedEventsAgeMax) {
-		r.add(Warn, "events", "send the events again if they matter; serf info counts them as events_missed",
+		r.add(Warn, "events", seeEvents+"; serf info counts them as events_missed",
 			"%s, this agent found that it has missed user events that no member could send again", r.ago("", at))
 	}
 }

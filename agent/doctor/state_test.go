@@ -16,6 +16,7 @@ import (
 	"serf/agent/internal/diag"
 	"serf/eventbus"
 	"serf/swim"
+	"serf/transport/envelope"
 )
 
 // withFacts is the access to an agent that knows the given facts.
@@ -55,7 +56,7 @@ func TestFactsOfTheAgentBecomeFindings(t *testing.T) {
 			path, want string
 		}{
 			{diag.Facts{}, "snapshot", ""},
-			{diag.Facts{EventsMissedAt: ago(time.Minute)}, "snapshot", "warn events: 1m0s ago, .* => send the events again.*"},
+			{diag.Facts{EventsMissedAt: ago(time.Minute)}, "snapshot", "warn events: 1m0s ago, .* => see the manual.*"},
 			{diag.Facts{EventsMissedAt: ago(2 * missedEventsAgeMax)}, "snapshot", ""},
 			{diag.Facts{Stalled: 8 * time.Second, StalledAt: ago(time.Second)}, "snapshot", "warn delay: this agent did not run for 8s .*CPU.*"},
 			{diag.Facts{Stalled: 8 * time.Second, StalledAt: ago(time.Hour)}, "snapshot", ""},
@@ -179,7 +180,7 @@ func TestRepeatedFailuresAreReportedForAnHour(t *testing.T) {
 func TestServicesOfANamedMemberAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agents := start(t, 2, new(atomic.Value), func(c *agent.Config) { c.Cluster.Tags = map[string]string{"down_db": "5432"} })
-		tags := map[string]string{"down_db": "5432", "down_http": "80", "down_smtp": "25", "drain_smtp": "disk", "port_dns": "53"}
+		tags := map[string]string{"down_db": "5432", "down_http": "80", "down_smtp": "25", "drain_smtp": "disk", "port_dns": "53", "drain_dns": "idle"}
 		for _, role := range []string{"old", "new"} { // other changes keep the times
 			tags["role"] = role
 			if err := agents[1].SetTags(t.Context(), tags); err != nil {
@@ -190,6 +191,94 @@ func TestServicesOfANamedMemberAreReported(t *testing.T) {
 		wantFindings(t, agents[0], Options{}, "service", "")
 		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "warn service: n2: db went down => serf info on n2 .*\n"+
 			`warn service: n2: http went down 2m\ds ago => .*`+"\n"+`ok service: n2: smtp is drained: disk, set 2m\ds ago => `)
+	})
+}
+
+// announce sets the tags of agents, given as "KEY=VALUE ...", and waits until the others know them.
+func announce(t *testing.T, text string, agents ...*agent.Agent) {
+	t.Helper()
+	tags := make(map[string]string)
+	for tag := range strings.FieldsSeq(text) {
+		key, value, _ := strings.Cut(tag, "=")
+		tags[key] = value
+	}
+	for _, a := range agents {
+		if err := a.SetTags(t.Context(), tags); err != nil {
+			t.Fatal(err)
+		}
+	}
+	<-time.After(8 * time.Second)
+}
+
+const offered, maintained, deploying = "port_http=80", "down_http=80 drain_http=disk", "down_http=80 deploying_http=deploy"
+
+func TestServiceThatGoesDownRepeatedlyIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agents, quick := start(t, 2, new(atomic.Value)), Options{Quick: true}
+		for _, tags := range []string{maintained, deploying, maintained, deploying, "down_http=80", "down_http=80"} {
+			announce(t, tags, agents[0])
+			announce(t, offered, agents[0])
+		}
+		wantFindings(t, agents[0], quick, "service", "")
+		announce(t, "down_http=80", agents[0])
+		announce(t, offered, agents[0])
+		const want = "warn service: n1: http has gone down 3 times in the last 5m0s => the log of n1 .*"
+		wantFindings(t, agents[0], quick, "service", want)
+		wantFindings(t, agents[1], Options{Member: "n1"}, "service", want)
+		<-time.After(diag.OutagesAge)
+		wantFindings(t, agents[0], quick, "service", "")
+	})
+}
+
+func TestServiceThatNoMemberOffersIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agents, quick := start(t, 3, new(atomic.Value)), Options{Quick: true}
+		announce(t, maintained, agents[:2]...)
+		for _, tags := range []string{offered, deploying} {
+			announce(t, tags, agents[2])
+			wantFindings(t, agents[0], quick, "service", "")
+		}
+		announce(t, maintained, agents[2])
+		wantFindings(t, agents[0], quick, "service", "warn service: no alive member offers http: it is drained on n1, n2, n3 => .*")
+	})
+}
+
+func TestDrainOfARunIsReportedOnlyIfItIsLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agents, quick := start(t, 2, new(atomic.Value)), Options{Quick: true}
+		announce(t, deploying, agents...)
+		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "ok service: n2: http is drained by a run of deploy, begun .* ago => ")
+		announce(t, offered+" deploying_http=mine", agents[0])
+		<-time.After(runDrainMax)
+		for _, a := range agents {
+			wantFindings(t, a, quick, "service", "warn service: n2: a run of deploy has kept the services drained for more than 5m0s => .*")
+		}
+		announce(t, offered, agents[1])
+		wantFindings(t, agents[0], quick, "service", "")
+	})
+}
+
+func TestMissedStepOfALabelIsNamedOnBothSides(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agents := start(t, 4, new(atomic.Value))
+		step := func(mode envelope.LabelMode, agents ...*agent.Agent) {
+			for _, a := range agents {
+				if err := a.SetLabel("prod", mode); err != nil {
+					t.Fatal(err)
+				}
+			}
+			<-time.After(5 * time.Second)
+		}
+		step(envelope.LabelAccept, agents[1:]...)
+		wantFindings(t, agents[0], Options{}, "label", "")
+		step(envelope.LabelSend, agents[1:]...)
+		wantFindings(t, agents[0], Options{}, "label", "fail label: 3 members .*because of their cluster label.*")
+		for _, id := range []string{"udp", "inbound"} {
+			wantFindings(t, agents[0], Options{}, id, "")
+		}
+		wantFindings(t, agents[1], Options{}, "peer", "(?s).*fail peer: n1 [^=]*label.*")
+		step(envelope.LabelAccept, agents[0])
+		wantFindings(t, agents[0], Options{}, "label", "")
 	})
 }
 

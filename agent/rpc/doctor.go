@@ -48,7 +48,7 @@ func (c *conn) sendCheck(seq uint64, check doctor.Check) error {
 func (c *Client) Doctor(ctx context.Context, o doctor.Options, found func(doctor.Check)) error {
 	ctx, cancel := c.limit(ctx, true)
 	defer cancel()
-	r := newRecords(recordsMax, isLastCheck)
+	r := newRecords(answersMax, isLastCheck) // each member can have findings
 	defer r.ignore()
 	if err := c.begin(ctx, request{command: "doctor", body: encode(o), records: r}); err != nil {
 		return err

@@ -149,6 +149,9 @@ func (p *program) examine(ctx context.Context, c *cli.Context, host agentcmd.Com
 		only.Text = fmt.Sprintf("no agent responds at %s (%v): only this host is checked", p.addr, rootCause(errors.Unwrap(err)))
 		if only.Remedy = remedy(err, p.addr); isAbsent || only.Remedy == "" {
 			only.Remedy = missingAgent()
+		} else if errors.Is(err, fs.ErrPermission) {
+			// The usual hint would also open the socket to others.
+			only.Remedy = "run serf doctor as root, or as the user of the agent"
 		}
 		if isAbsent && describesAgent(c) {
 			only.Result, only.Remedy = doctor.Skip, ""

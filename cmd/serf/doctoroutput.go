@@ -2,13 +2,16 @@ package main
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"serf/agent/doctor"
 	"serf/cmd/serf/internal/display"
+	"serf/cmd/serf/internal/watch"
 )
 
 // doctorOutput prints findings: into a pipe as they arrive, and otherwise at the end.
@@ -16,18 +19,30 @@ type doctorOutput struct {
 	program                *program
 	started                time.Time
 	json, terminal, colour bool
+	unbroken               *regexp.Regexp
+	columns                int // of the terminal; 0: lines are not wrapped
 	report                 doctor.Report
+	// seen has the findings so far without their members. In text, members share a line.
+	seen map[doctor.Check]bool
 }
 
 func (p *program) newDoctorOutput(json bool) *doctorOutput {
-	o := &doctorOutput{program: p, started: time.Now(), json: json, colour: p.colours(p.stdout)}
+	o := &doctorOutput{program: p, started: time.Now(), json: json, colour: p.colours(p.stdout), seen: make(map[doctor.Check]bool)}
 	if o.terminal = !json && (p.terminal || isTerminal(p.stdout)); o.terminal {
+		o.columns, o.unbroken = watch.Columns(p.stdout), regexp.MustCompile(commandExpr+"|"+wordExpr)
 		p.progress("Testing for up to 10 seconds ...")
 	}
 	return o
 }
 
 func (o *doctorOutput) found(c doctor.Check) {
+	if !o.json && c.Member != "" {
+		shared := c
+		if shared.Member, shared.Address = "", ""; o.seen[shared] {
+			return
+		}
+		o.seen[shared] = true
+	}
 	o.report.Add(c)
 	if !o.json && !o.terminal {
 		o.print(c)
@@ -35,7 +50,7 @@ func (o *doctorOutput) found(c doctor.Check) {
 }
 
 func (o *doctorOutput) print(c doctor.Check) {
-	fmt.Fprintf(o.program.stdout, "%s  %-13s  %s\n", o.label(c.Result), c.ID, printable(c.Text))
+	o.printWrapped(fmt.Sprintf("%s  %-13s  ", o.label(c.Result), c.ID), textIndent, printable(c.Text))
 	if c.Remedy == "" {
 		return
 	}
@@ -45,9 +60,37 @@ func (o *doctorOutput) print(c doctor.Check) {
 	}
 	heading := "remedy:"
 	for _, step := range steps {
-		fmt.Fprintf(o.program.stdout, "      %-13s  %s\n", heading, printable(step))
+		o.printWrapped(fmt.Sprintf("      %-13s  ", heading), textIndent, printable(step))
 		heading = ""
 	}
+}
+
+// The columns before the ID of a finding, and before its text.
+const idIndent, textIndent = len("warn  "), len("warn  interface-mtu  ")
+
+// Expressions for the parts of a text that stay in one line. A word can have spaces within single
+// quotes. A command ends before a comma or a semicolon: half of it, if pasted, can do something
+// else.
+const (
+	wordExpr    = `(?:\B'[^']*'|\S)+`
+	commandExpr = `(?:serf (?:force-leave |join |\S+ -)|(?:ip|ss|ping -[cM]|nft|conntrack|kill|df|journalctl|systemctl) )(?:\\.|'[^']*'|,\S|[^,;])*[,;]?`
+)
+
+// printWrapped prints head, which takes indent columns, and text. On a terminal, it breaks the text
+// at spaces. Further lines are indented a little more, so that they differ from the next step.
+func (o *doctorOutput) printWrapped(head string, indent int, text string) {
+	line, from := head, 0 // from is where the current line begins in text
+	if o.columns > 0 {
+		room, last := o.columns-indent, 0
+		for _, part := range o.unbroken.FindAllStringIndex(text, -1) {
+			if last > from && utf8.RuneCountInString(text[from:part[1]]) > room {
+				fmt.Fprintln(o.program.stdout, line+text[from:last])
+				line, from, room = strings.Repeat(" ", indent+2), part[0], o.columns-indent-2
+			}
+			last = part[1]
+		}
+	}
+	fmt.Fprintln(o.program.stdout, line+text[from:])
 }
 
 // remedySteps splits a remedy at each "; " that is not part of a quoted word.
@@ -108,7 +151,7 @@ func (o *doctorOutput) printSorted() {
 		})
 	})
 	if len(passed) > 0 {
-		fmt.Fprintf(o.program.stdout, "%s  %s\n", o.label(doctor.OK), strings.Join(passed, ", "))
+		o.printWrapped(o.label(doctor.OK)+"  ", idIndent, strings.Join(passed, ", "))
 	}
 	for _, result := range []doctor.Result{doctor.OK, doctor.Skip, doctor.Fail, doctor.Warn} {
 		for _, c := range rest {
@@ -150,7 +193,7 @@ func (o *doctorOutput) finish() error {
 		}
 	case o.terminal:
 		o.printSorted()
-		fmt.Fprintf(o.program.stdout, "%s (%s).\n", o.verdict(), o.counts())
+		o.printWrapped("", 0, fmt.Sprintf("%s (%s).", o.verdict(), o.counts()))
 	default:
 		fmt.Fprintln(o.program.stdout, o.counts())
 	}

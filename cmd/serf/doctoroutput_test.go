@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"serf/agent/doctor"
@@ -52,6 +53,44 @@ ok    loss           none
 		if got := regexp.MustCompile(` in [\d.]+ s`).ReplaceAllString(out.String(), ""); got != want || err == nil {
 			t.Errorf("terminal %v: got error %v and\n%swant\n%s", terminal, err, got, want)
 		}
+	}
+}
+
+func TestDoctorSharesLinesButNotEntriesOfJSON(t *testing.T) {
+	for json, want := range map[bool]int{false: 1, true: 3} {
+		var out bytes.Buffer
+		o := (&program{stdout: &out, getenv: func(string) string { return "" }}).newDoctorOutput(json)
+		for _, name := range []string{"a", "b", "c"} {
+			o.found(doctor.Check{ID: "udp", Result: doctor.Warn, Text: "3 members", Member: name, Address: name + ":7946"})
+			o.found(doctor.Check{ID: "peer", Result: doctor.OK, Text: name + " responds", Member: name})
+		}
+		if err := o.finish(); err != nil || strings.Count(out.String(), "3 members") != want || o.report.Warn != want || o.report.OK != 3 {
+			t.Errorf("JSON %v: got error %v and\n%s", json, err, &out)
+		}
+	}
+}
+
+func TestDoctorWrapsAtSpacesButNotInCommands(t *testing.T) {
+	var out bytes.Buffer
+	o := (&program{stdout: &out, stderr: new(bytes.Buffer), terminal: true, getenv: func(string) string { return "" }}).newDoctorOutput(false)
+	o.columns = 60
+	o.found(doctor.Check{ID: "nat", Result: doctor.Warn, Text: "the agent's packets do not arrive at 10.9.0.13:7946, and the router's do not either",
+		Remedy: "clear its old entries: conntrack -D -p udp --dport 7946; if it is gone for good: serf force-leave 'a, b  c'; " +
+			"find the limit: ping -M do -s 1400 10.9.0.13, with smaller numbers"})
+	_ = o.finish()
+	const want = `warn  nat            the agent's packets do not arrive at
+                       10.9.0.13:7946, and the router's do
+                       not either
+      remedy:        clear its old entries:
+                       conntrack -D -p udp --dport 7946
+                     if it is gone for good:
+                       serf force-leave 'a, b  c'
+                     find the limit:
+                       ping -M do -s 1400 10.9.0.13, with
+                       smaller numbers
+No test has failed, but read the warnings (1 warning in`
+	if !strings.HasPrefix(out.String(), want) {
+		t.Errorf("got\n%swant\n%s", &out, want)
 	}
 }
 

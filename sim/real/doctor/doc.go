@@ -4,6 +4,9 @@
 // Each scenario creates a fault, requires that doctor reports it and nothing else, applies the
 // printed remedy, and requires that the findings are gone. A new finding needs a scenario.
 //
+// testdata/remedies.txt lists each step that doctor can print, and the scenario that follows it.
+// TestEachStepOfARemedyIsListed compares the list with the sources, and needs no build tag.
+//
 // TestRandomFaultsGetNoFalseCause combines faults and packet loss by a seed.
 // "make suite SUITE=doctor" runs 200 combinations. To repeat one:
 //

@@ -3,6 +3,9 @@
 package doctor
 
 import (
+	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -34,6 +37,26 @@ func TestHealthyClustersGetNoWarning(t *testing.T) {
 			w.healthy(w.start(3, w.keyFlag(key1), "-cluster-label=prod", "-bind=0.0.0.0")[:2],
 				"ok address: packets of 2 members", "ok peer: 2 of 2", "ok loss", "ok delay", "ok paths", "ok timing", "ok key",
 				"ok inbound: 2 members reached this agent over TCP", "ok inbound: 2 members reached this agent over UDP")
+		},
+		"deploy-and-maintenance": func(w *world) {
+			done := filepath.Join(w.TempDir(), "done")
+			m := w.start(3, "-tag=port_http=80", "-check=http=exec:true", "-event-handler=query:deploy=until [ -e "+done+" ]; do sleep 0.2; done")
+			m[2].MustRun(w, "tags", "-set", "drain_http=disk")
+			deploy, err := process.Start(m[0].Command(w.Context(), "run", "-all", "-drain=1s", "-wait-healthy=1m", "-healthy-for=0", "deploy"))
+			w.must(err)
+			defer deploy.Kill()
+			process.Eventually(w, "all members are drained", func() error {
+				if list := m[0].MustRun(w, "members"); strings.Count(list, "deploying_http") < len(m) {
+					return errors.New(list)
+				}
+				return nil
+			})
+			w.healthy(m[:1])
+			w.must(os.WriteFile(done, nil, 0o600))
+			if status, err := deploy.Wait(process.Timeout); status != 0 || err != nil {
+				w.Fatalf("the deploy ended with status %d and the error %v", status, err)
+			}
+			w.healthy(m[2:])
 		},
 		"mixed":           func(w *world) { mixed(w, nil, nil) },
 		"mixed-encrypted": func(w *world) { mixed(w, []string{w.keyFlag(key1)}, []string{"-encrypt=" + key1}) },

@@ -54,11 +54,21 @@ func TestStateOfTheAgent(t *testing.T) {
 			w.must(os.WriteFile(running, nil, 0o600))
 			w.cured(a)
 		},
+		"idle-drain": func(w *world) {
+			a := w.start(2, "-tag=port_web=80")[0]
+			a.MustRun(w, "tags", "-set", "drain_web=disk")
+			w.match(w.examine(a, "-quick"), "^warn service: tags that drain nothing")
+			a.MustRun(w, "tags", "-delete", "drain_web")
+			w.cured(a, "-quick")
+			w.restart([]agent{a}, "-check=web=exec:true")
+			a.MustRun(w, "tags", "-set", "drain_web=disk")
+			w.cured(a, "-quick")
+		},
 		"changed-config": func(w *world) {
 			path := w.file(`{"tags": {"role": "web"}}`)
 			a := w.start(2, "-config-file="+path)[0]
 			w.must(os.WriteFile(path, []byte(`{"tags": {"role": "db"}, "profile": "wan", "encrypt_key": "`+key1+`"}`), 0))
-			restart := []string{"config: .*: profile => restart", "key: the configuration now has an encryption key"}
+			restart := []string{"config: .*: profile => begin with the other findings", "key: the configuration now has an encryption key"}
 			w.diagnose(a, append(restart, "config: .*: tags.* => reload.*SIGHUP")...)
 			w.must(a.Signal(syscall.SIGHUP))
 			a.AwaitLog(w, "need a restart")
@@ -134,9 +144,11 @@ func TestHosts(t *testing.T) {
 		},
 		"port-in-use": func(w *world) {
 			a := w.Add(process.Ours)
-			w.serveHTTP(a)
+			stop := w.serveHTTP(a)
 			remedy := w.match(w.examine(a, "-bind="+a.Bind), fmt.Sprintf(`^fail ports: 7946/TCP is in use by .* \(pid %d\)`, os.Getpid()))
 			w.cured(a, w.flag(remedy, "-bind"))
+			stop()
+			w.cured(a, "-bind="+a.Bind)
 		},
 		"crashed": func(w *world) {
 			a := w.start(1)[0]
@@ -245,6 +257,49 @@ func TestJoinAddresses(t *testing.T) {
 			w.paste(a, strings.Replace(w.part(w.diagnose(a, "^warn seeds: "), "serf join ADDRESS"), "ADDRESS", other.Bind, 1))
 			w.cured(a)
 		},
+		"first-member": func(w *world) {
+			a, other := w.Add(process.Ours), w.Add(process.Ours)
+			a.MustStart(w, "-retry-join="+other.Bind)
+			remedy := w.match(w.examine(a, "-quick"), "^fail cluster: this agent has not joined", "^fail seeds: ")
+			other.MustStart(w)
+			w.paste(a, strings.Replace(w.part(remedy, "serf join ADDRESS"), "ADDRESS", other.Bind, 1))
+			w.cured(a, "-quick")
+		},
+		"name-of-this-host": func(w *world) {
+			seed, a := w.start(1)[0], w.Add(process.Ours, "-retry-join=web1")
+			w.withFile(a, "/etc/hosts", "127.0.0.1 localhost\n127.0.1.1 web1\n")
+			a.MustStart(w)
+			w.diagnose(a, "^fail seeds: .* => if /etc/hosts maps the name to 127.0.1.1")
+			a.Kill()
+			a.MustStart(w, "-retry-join="+seed.Bind)
+			w.must(a.AwaitMembers(w.Context(), 2, process.Timeout))
+			a.Kill()
+			w.withFile(a, "/etc/hosts", "127.0.0.1 localhost\n"+seed.Host.Addr+" web1\n")
+			a.MustStart(w)
+			w.cured(a, "-quick")
+		},
+		"missing-list": func(w *world) {
+			list := filepath.Join(w.TempDir(), "list")
+			seed, a := w.start(1)[0], w.Add(process.Ours, "-retry-join=file:"+list, "-retry-interval=1s")
+			a.MustStart(w)
+			w.match(w.examine(a, "-quick"), "^fail seeds: .* => correct the address: the file", "maybe config: ")
+			w.must(os.WriteFile(list, []byte(seed.Bind+"\n"), 0o600))
+			w.cured(a, "-quick")
+		},
+		// The same symptom as in split-list, but the clusters must stay apart.
+		"other-cluster": func(w *world) {
+			seed, apart := w.start(1)[0], w.network.NewHost().NewAgent(process.Ours, "apart")
+			list := w.file(seed.Bind + "\n")
+			a := w.Add(process.Ours, "-retry-join=file:"+list)
+			a.MustStart(w)
+			w.AwaitAgreement()
+			apart.MustStart(w)
+			w.must(os.WriteFile(list, []byte(seed.Bind+"\n"+apart.Bind+"\n"), 0))
+			w.diagnose(a, "^warn seeds: .* => if that agent belongs to this cluster: .*; otherwise remove it")
+			w.must(os.WriteFile(list, []byte(seed.Bind+"\n"), 0))
+			w.cured(a)
+			w.must(apart.AwaitMembers(w.Context(), 1, process.Timeout))
+		},
 		"discovery-blocked": func(w *world) {
 			w.Add(process.Ours, "-discover=prod").MustStart(w)
 			a := w.Add(process.Ours, "-discover=prod")
@@ -256,12 +311,20 @@ func TestJoinAddresses(t *testing.T) {
 			seed, a := w.start(1)[0], w.Add(process.Ours, "-bind=0.0.0.0:7947")
 			a.MustStart(w, "-retry-join="+seed.Host.Addr)
 			w.diagnose(a, `^fail seeds: 10.91.0.1 \(10.91.0.1:7947\).* => .*without a port.*add :7946`, "^fail cluster: .*last error: .*:7947")
+			a.Kill()
+			a.MustStart(w, "-retry-join="+seed.Host.Addr+":7946")
+			w.cured(a, "-quick")
 		},
 		"proxy-protocol": func(w *world) {
 			seed, a := w.start(1, w.keyFlag(key1))[0], w.Add(process.Ours, w.keyFlag(key1))
 			proxy := w.haproxy(seed.Bind + " send-proxy")
 			a.MustStart(w, "-retry-join="+proxy)
 			w.diagnose(a, "^fail seeds: .*possibly a proxy in between.* => .*send-proxy", "^fail cluster: ")
+			for _, addr := range []string{w.haproxy(seed.Bind), seed.Bind} {
+				a.Kill()
+				a.MustStart(w, "-retry-join="+addr)
+				w.cured(a, "-quick")
+			}
 		},
 		"split-list": func(w *world) {
 			m := w.start(2)

@@ -5,7 +5,6 @@ package doctor
 import (
 	"errors"
 	"net/netip"
-	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -28,13 +27,54 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.paste(m[0], w.part(remedy, "serf force-leave .*"))
 			w.cured(m[0])
 		},
+		"name-like-a-flag": func(w *world) {
+			m := append(w.start(2), w.start(1, "-node=-x")...)
+			m[2].Kill()
+			w.awaitFailure(m[0], m[2])
+			w.paste(m[0], w.part(w.diagnose(m[0], "^warn peer: -x "), "serf force-leave .*"))
+			w.cured(m[0])
+		},
+		"two-causes": func(w *world) {
+			m := w.start(4)
+			m[2].Kill()
+			w.awaitFailure(m[0], m[2])
+			m[3].Host.SetCarrier(false)
+			w.awaitFailure(m[0], m[3])
+			w.diagnose(m[0], "^fail peer: n3 ", "^fail peer: n4 ")
+		},
+		"shut-down": func(w *world) {
+			m := w.start(3)
+			m[2].Kill()
+			w.awaitFailure(m[0], m[2])
+			m[2].Host.SetCarrier(false)
+			w.diagnose(m[0], "^warn peer: n3 .*as after a shutdown")
+			m[2].Host.SetCarrier(true)
+			w.Join(m[2])
+			w.cured(m[0])
+		},
+		"others-gone-for-good": func(w *world) {
+			m := w.start(4)
+			for _, a := range m[1:] {
+				a.Host.SetCarrier(false)
+				a.Kill()
+			}
+			for _, a := range m[1:] {
+				w.awaitFailure(m[0], a)
+			}
+			remedy := w.match(w.examine(m[0], "-quick"), "^fail cluster: this agent is isolated", "^fail peer: ")
+			for _, a := range m[1:] {
+				w.paste(m[0], strings.Replace(w.part(remedy, "serf force-leave NAME"), "NAME", a.Node, 1))
+			}
+			w.start(1)
+			w.cured(m[0])
+		},
 		"all-others-killed": func(w *world) {
 			m := w.start(3)
 			m[1].Kill()
 			m[2].Kill()
 			w.awaitFailure(m[0], m[1])
 			w.awaitFailure(m[0], m[2])
-			w.diagnose(m[0], "^fail peer: 2 members .*the agent has stopped.*2 of them failed together.* => .*start it")
+			w.diagnose(m[0], "^fail peer: 2 members .*the agent has stopped.*2 of them failed within.* => .*start it")
 			w.Join(m[1:]...)
 			w.cured(m[0])
 		},
@@ -60,7 +100,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			if pid != m[2].PID() {
 				w.Fatalf("the remedy names the process %d, want %d", pid, m[2].PID())
 			}
-			w.must(m[2].Signal(syscall.SIGCONT))
+			w.paste(m[2], strings.Replace(w.part(remedy, "kill -CONT PID"), "PID", strconv.Itoa(pid), 1))
 			m[2].AwaitLog(w, "process stalled for ")
 			if text := describe(w.examine(m[2], "-quick").Checks...); !strings.Contains(text, "warn delay: this agent did not run for") {
 				w.Errorf("no warning of the stall in\n%s", text)
@@ -77,6 +117,13 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.diagnose(m[0], "peer: n3 .*finds no host at its address")
 			m[2].Host.SetCarrier(true)
 			w.cured(m[0])
+		},
+		"link-down": func(w *world) {
+			m := w.start(2)
+			m[1].Host.IP("link set eth0 down")
+			remedy := w.match(w.examine(m[1], "-quick"), "^fail address: eth0.* is not connected", "maybe peer: ")
+			w.paste(m[1], w.part(remedy, `ip link set \S+ up`))
+			w.cured(m[1])
 		},
 		// Packets wait in the send buffer of the gossip socket while their neighbour is looked up.
 		"many-unplugged": func(w *world) {
@@ -151,66 +198,4 @@ func notAdmitted(w *world) {
 	admits.Store(true)
 	w.paste(guest, w.part(remedy, `serf join [^;]+`))
 	w.cured(guest)
-}
-
-func TestKeysAndLabels(t *testing.T) {
-	play(t, map[string]func(w *world){
-		"missed-install": func(w *world) {
-			both, old := `["`+key1+`","`+key2+`"]`, `["`+key1+`"]`
-			a, b := w.start(1, "-keyring-file="+w.file(both))[0], w.start(1, "-keyring-file="+w.file(both))[0]
-			c := w.start(1, "-keyring-file="+w.file(old))[0]
-			w.diagnose(a, "^warn key: a key is installed on only 2 of 3 members; using it would lock out: n3 ")
-			c.Kill()
-			w.awaitFailure(a, c)
-			a.MustRun(w, "keys", "-use="+key2)
-			w.Join(c)
-			w.diagnose(c, "^fail key: .*another encryption key", "maybe key: in the last minute, "+b.Host.Addr)
-			w.diagnose(a, "^fail key: n3 .*primary key of this agent is not installed there => .*on n3: serf keys -force -install=KEY")
-			c.Run(w, "keys", "-force", "-install="+key2)
-			w.AwaitAgreement()
-			a.MustRun(w, "keys", "-use="+key2)
-			w.cured(a)
-		},
-		"other-key": func(w *world) { joinsWithKey(w, "another encryption key", w.keyFlag(key2)) },
-		"no-key":    func(w *world) { joinsWithKey(w, "this agent has none") },
-		"other-label": func(w *world) {
-			m := w.start(3, "-cluster-label=prod")
-			w.restart(m[2:], "-cluster-label=test")
-			w.diagnose(m[0], "^fail label: n3 .*rejects the cluster label")
-			w.diagnose(m[2], "^fail seeds: .*rejects the cluster label")
-			w.restart(m[2:], "-cluster-label=prod")
-			w.cured(m[0])
-		},
-		"stray-client": func(w *world) {
-			m := w.start(2, w.keyFlag(key1))
-			w.sendHTTP(w.network.NewHost(), m[0].Bind)
-			m[0].AwaitLog(w, "failed to receive")
-			mistaken := *m[0]
-			mistaken.Wrapper = w.network.NewHost().Wrapper()
-			w.paste(&mistaken, "! serf members -rpc-addr="+m[0].Bind)
-			w.diagnose(m[0])
-		},
-		"lost-at-restart": func(w *world) {
-			path := w.file(key1)
-			m := w.start(2, "-encrypt-file="+path)
-			m[0].MustRun(w, "keys", "-install="+key2)
-			w.diagnose(m[0], "key: a restart would lose an installed encryption key")
-			m[0].MustRun(w, "keys", "-use="+key2)
-			m[0].MustRun(w, "keys", "-remove="+key1)
-			w.diagnose(m[0], "key: a restart would lock this agent out.* => write the primary key .* to the key file")
-			w.must(os.WriteFile(path, []byte(key2), 0o600))
-			w.cured(m[0])
-		},
-	})
-}
-
-// joinsWithKey starts an agent whose key differs from that of the cluster.
-func joinsWithKey(w *world, problem string, flags ...string) {
-	m := w.start(2, w.keyFlag(key1))
-	other := w.Add(process.Ours, flags...)
-	w.Join(other)
-	w.diagnose(other, "^fail key: .*"+problem+".* => .*copy the key file")
-	w.diagnose(m[0], "^warn key: in the last minute, "+other.Host.Addr+".* => find out what runs on [^ ]+ if it is an agent that should be a member, run serf doctor there$")
-	w.restart([]agent{other}, w.keyFlag(key1))
-	w.cured(m[0])
 }

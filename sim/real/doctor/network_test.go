@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -81,7 +82,7 @@ func TestRoutes(t *testing.T) {
 			for _, a := range west[:2] {
 				w.awaitFailure(east[0], a)
 			}
-			w.diagnose(east[0], "^fail peer: 4 members .*share the subnet 10.92.0.0/24, the tag dc=west; . of them failed together.* => check the path")
+			w.diagnose(east[0], "^fail peer: 4 members .*share the subnet 10.92.0.0/24, the tag dc=west; . of them failed within.* => check the path")
 		},
 		"reverse-path": func(w *world) {
 			east, west, _ := w.twoSites(2, 2)
@@ -89,7 +90,8 @@ func TestRoutes(t *testing.T) {
 			h.Sysctl("net.ipv4.conf.all.rp_filter", "1")
 			w.other.Plug(h, "eth1", "10.92.0.99/24")
 			remedy := w.diagnose(east[0], "^fail route: .*rp_filter", "maybe ^fail (udp|inbound|peer|tcp): [^=]*("+west[0].Node+"|"+west[1].Node+")")
-			h.Sysctl(w.part(remedy, `sysctl ([^=]+)=2`), "2")
+			w.part(w.paste(east[0], strings.Replace(w.part(remedy, "ip route get ADDRESS"), "ADDRESS", west[0].Host.Addr, 1)), "dev eth1")
+			h.IP("route del 10.92.0.0/24 dev eth1")
 			w.cured(east[0])
 		},
 		"only-ipv4": func(w *world) {
@@ -164,6 +166,15 @@ func TestPoorPaths(t *testing.T) {
 			w.restart(m, w.flag(w.diagnose(m[0], "^fail mtu: 2 members .*its long packets do not reach this agent"), "-packet-size-limit"))
 			w.cured(m[0])
 		},
+		"tiny-packets": func(w *world) {
+			m := w.start(2)
+			m[1].Host.Filter("in meta l4proto udp meta length > 900 drop")
+			remedy := w.diagnose(m[0], "^fail mtu: n2 ")
+			const udpHeaderBytes = 8
+			size, _ := strconv.Atoi(w.part(remedy, `allow UDP packets of (\d+) bytes`))
+			m[1].Host.Nft(fmt.Sprintf("insert rule inet faults in udp length <= %d accept", size+udpHeaderBytes))
+			w.cured(m[0])
+		},
 		"far-away":    func(w *world) { farAway(w, 700*time.Millisecond, `^warn delay: far .*round trips take [7-9]\d\dms`) },
 		"probes-fail": func(w *world) { farAway(w, 1600*time.Millisecond, `^fail delay: far .*round trips take [\d.]+s`) },
 	})
@@ -195,8 +206,12 @@ func tunnel(w *world, bind string) {
 	}
 	w.AwaitAgreement()
 	a := w.Agents[0]
-	w.match(w.examine(a, "-quick"), "interface-mtu: .* => .*set -packet-size-limit=12[35]2")
-	w.restart(w.Agents, w.flag(w.diagnose(a, "^fail mtu: n2 "), "-packet-size-limit"))
+	quick := w.match(w.examine(a, "-quick"), "interface-mtu: .* => .*set -packet-size-limit=12[35]2")
+	remedy := w.diagnose(a, "^fail mtu: n2 ")
+	if !strings.HasPrefix(bind, "[") { // each family follows one of the two
+		remedy = quick
+	}
+	w.restart(w.Agents, w.flag(remedy, "-packet-size-limit"))
 	w.cured(a)
 	w.cured(a, "-quick")
 }
@@ -275,6 +290,31 @@ func TestAdvertisedAddresses(t *testing.T) {
 		"separate-local": func(w *world) { wrongInterface(w, "eth1", "172.19.%d.2/29", "^fail address: .* on eth1") },
 		"taken-for-all":  func(w *world) { takenAddress(w, 2, "^fail peer: 2 members .*no contact") },
 		"taken-for-one":  func(w *world) { takenAddress(w, 1, "^fail peer: n1 .*other members reach it") },
+		"wrong-port": func(w *world) {
+			w.start(2)
+			a := w.Add(process.Ours)
+			setFlags(a, "-advertise="+a.Host.Addr+":7999")
+			w.Join(a)
+			w.restart([]agent{a}, w.flag(w.diagnose(a, "^fail nat: .*it listens on port 7946"), "-advertise"))
+			w.cured(a)
+		},
+		"address-lost": func(w *world) {
+			w.start(1)
+			a := w.Add(process.Ours, "-rpc-addr=127.0.0.1:7373")
+			a.RPC = "127.0.0.1:7373"
+			w.Join(a)
+			w.AwaitAgreement()
+			old := a.Host.Addr
+			lose := func() (remedy string) {
+				a.Host.Readdress("10.91.9.9")
+				return w.match(w.examine(a, "-quick"), "^fail address: this host no longer has the address", "maybe peer: ")
+			}
+			lose()
+			a.Host.Readdress(old)
+			w.cured(a, "-quick")
+			w.restart([]agent{a}, w.flag(lose(), "-bind"))
+			w.cured(a)
+		},
 		"typo": func(w *world) {
 			w.start(2)
 			a := w.Add(process.Ours, "-advertise=10.91.9.9")

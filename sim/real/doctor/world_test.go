@@ -39,6 +39,9 @@ type world struct {
 	network *process.Network
 	router  *process.Host    // of behindNAT
 	other   *process.Network // of twoSites
+
+	advice   string // all remedies that doctor has printed
+	followed string // those before the last cure
 }
 
 // play runs scenarios concurrently.
@@ -47,8 +50,20 @@ func play(t *testing.T, scenarios map[string]func(w *world)) {
 	for name, scenario := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			scenario(newWorld(t))
+			w := newWorld(t)
+			scenario(w)
+			w.requireListedSteps()
 		})
+	}
+}
+
+// requireListedSteps requires that doctor has printed the steps that the list of remedies has for
+// this scenario, and that the cluster was healthy afterwards.
+func (w *world) requireListedSteps() {
+	for _, step := range listedSteps(w.T)[w.Name()] {
+		if !regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(step), varies, ".*")).MatchString(w.followed) {
+			w.Errorf("%s: no cure has followed the step: %s", listPath, step)
+		}
 	}
 }
 
@@ -85,6 +100,9 @@ func (w *world) examine(a agent, args ...string) (report doctor.Report) {
 	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil {
 		w.Fatalf("serf doctor on %s: %v in %s%s", a.Node, err, r.Stdout, r.Stderr)
 	}
+	for _, c := range report.Checks {
+		w.advice += c.Remedy + "\n"
+	}
 	late := report.Seconds > 10 && !stalls.MatchString(describe(report.Checks...))
 	if late || (r.Status == 1) != (report.Fail > 0) {
 		w.Errorf("serf doctor on %s: status %d after %.1f s with %d failures", a.Node, r.Status, report.Seconds, report.Fail)
@@ -110,7 +128,7 @@ func describe(checks ...doctor.Check) string {
 	for _, c := range checks {
 		lines = append(lines, strings.TrimSuffix(fmt.Sprintf("%s %s: %s => %s", c.Result, c.ID, c.Text, c.Remedy), " => "))
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(slices.Compact(lines), "\n")
 }
 
 // diagnose runs serf doctor, and requires problems as match does.
@@ -161,12 +179,20 @@ func (w *world) awaitFinding(a agent, text string) (r doctor.Report) {
 // isHistory reports whether c is about the past, which no remedy changes.
 func isHistory(c doctor.Check) bool { return c.ID == "failures" || c.ID == "start" }
 
-// cured waits until serf doctor reports no problem, except those of the past.
+// cured waits until a lists all agents that run, and serf doctor reports no problem, except those
+// of the past. Its problems include open listeners and secrets that others can read.
 func (w *world) cured(a agent, args ...string) {
 	w.Helper()
+	w.followed = w.advice
 	process.Eventually(w, "the remedy works", func() error {
 		if left := slices.DeleteFunc(problems(w.examine(a, args...)), isHistory); len(left) > 0 {
 			return fmt.Errorf("%s", describe(left...))
+		}
+		if a.Process == nil { // only the host was examined
+			return nil
+		}
+		if alive := a.MustRun(w, "members", "-status=alive"); strings.Count(alive, "\n") < len(w.Running()) {
+			return fmt.Errorf("%d agents run, and the members are\n%s", len(w.Running()), alive)
 		}
 		return nil
 	})

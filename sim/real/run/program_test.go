@@ -74,6 +74,7 @@ func TestScriptUnderSudoHasEndedWhenItIsKilled(t *testing.T) {
 	}
 
 	a.AwaitLog(t, "has processes that cannot be killed")
+	s.wantLines(a.Run(t, "doctor", "-quick").Stdout, `warn +handlers +the handler for query:ignores .* cannot be killed.*`)
 	s.run(1, args("-node=n1 ignores"), `busy +n1 .*`)
 	s.release()
 	wait(2, `failed +n1 .* killed after handler_timeout of 2s`)

@@ -2,14 +2,18 @@ package agentcmd
 
 import (
 	"bytes"
+	"net"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
 	"serf/agent"
 	"serf/agent/check"
+	"serf/agent/config"
 	"serf/agent/doctor"
 	"serf/agent/handler"
+	"serf/transport/envelope"
 )
 
 // checkFinding requires one finding that contains want, or none if want is empty.
@@ -48,6 +52,12 @@ func TestDoctorReportsHandlers(t *testing.T) {
 		{handler.Status{RunningSince: now.Add(-10 * time.Second)}, ""},
 		{handler.Status{RunningSince: now.Add(-10 * time.Second), Queued: 2}, "running for 10s"},
 		{handler.Status{RunningSince: now.Add(-time.Hour)}, "running for 1h"},
+		{handler.Status{RunningSince: now, Queued: 5, WaitingSince: now.Add(-10 * time.Second)}, ""},
+		{handler.Status{RunningSince: now, Queued: 134, WaitingSince: now.Add(-4 * time.Minute)}, "is 4m0s behind; events that wait: 134"},
+		{handler.Status{RunningSince: now.Add(-time.Hour), Queued: 1, WaitingSince: now.Add(-time.Hour)}, "running for 1h"},
+		{handler.Status{RunningSince: now.Add(-2 * time.Minute), ForRun: true}, ""},
+		{handler.Status{RunningSince: now.Add(-time.Hour), ForRun: true}, "running for 1h"},
+		{handler.Status{RunningSince: now.Add(-5 * time.Second), ForRun: true, Stuck: true}, "cannot be killed"},
 		{handler.Status{Dropped: 3}, "3 of its events were dropped"},
 	} {
 		checkFinding(t, handlerChecks([]handler.Status{c.status}, now), c.want)
@@ -77,6 +87,7 @@ func TestDoctorReportsServicesOfOtherMembersInOneLine(t *testing.T) {
 		{Name: "self", Status: agent.StatusAlive, Tags: down},
 		{Name: "gone", Status: agent.StatusLeft, Tags: down},
 		{Name: "drained", Status: agent.StatusAlive, Tags: map[string]string{"down_http": "80", "drain_http": "disk"}},
+		{Name: "deploying", Status: agent.StatusAlive, Tags: map[string]string{"down_http": "80", "deploying_http": "deploy"}},
 		{Name: "up", Status: agent.StatusAlive, Tags: map[string]string{"port_http": "80"}},
 	}
 	checkFinding(t, otherServices(members, "self"), "")
@@ -84,5 +95,52 @@ func TestDoctorReportsServicesOfOtherMembersInOneLine(t *testing.T) {
 	for _, name := range "abcdefg" {
 		members = append(members, &agent.Member{Name: string(name), Status: agent.StatusAlive, Tags: down})
 	}
-	checkFinding(t, otherServices(members, "self"), "down: db on db1; http on a, b, c, d, e and 2 more")
+	affected := ""
+	for _, c := range otherServices(members, "self") {
+		checkFinding(t, []doctor.Check{c}, "down: db on db1; http on a, b, c, d, e and 2 more")
+		affected += c.Member
+	}
+	if affected != "db1abcdefg" {
+		t.Errorf("got entries for %q", affected)
+	}
+}
+
+func TestDoctorTriesChangedAddresses(t *testing.T) {
+	listen := func() listener {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = ln.Close() })
+		return listener{"http_addr", "tcp", netip.MustParseAddrPort(ln.Addr().String())}
+	}
+	own, other := listen(), listen()
+	rpc, wildcard := listener{"rpc_addr", "tcp", own.addr}, own
+	wildcard.addr = netip.AddrPortFrom(netip.IPv4Unspecified(), own.addr.Port())
+	for _, c := range []struct {
+		current listener
+		next    []listener
+		want    string
+	}{
+		{own, []listener{own}, ""},
+		{own, []listener{rpc}, ""},
+		{wildcard, []listener{own}, ""},
+		{own, []listener{{"bind", "udp", netip.MustParseAddrPort("127.0.0.1:0")}}, ""},
+		{own, []listener{other}, "would fail because of http_addr: listen tcp " + other.addr.String()},
+		{own, []listener{rpc, own}, "http_addr: rpc_addr has the same port"},
+	} {
+		checkFinding(t, unusableAddresses([]listener{c.current}, c.next), c.want)
+	}
+}
+
+func TestDoctorFindsEachSkippedStepOfALabel(t *testing.T) {
+	labels := []string{"", "prod", "prod", "prod"}
+	modes := []envelope.LabelMode{envelope.LabelRequire, envelope.LabelAccept, envelope.LabelSend, envelope.LabelRequire}
+	for from := range labels {
+		for to := range labels {
+			checkFinding(t, labelChange(config.Config{ClusterLabel: labels[from]}, config.Config{ClusterLabel: labels[to]},
+				config.Resolved{LabelMode: modes[from]}, config.Resolved{LabelMode: modes[to]}),
+				map[bool]string{true: "skips a step"}[max(from-to, to-from) > 1])
+		}
+	}
 }

@@ -48,24 +48,23 @@ func (a *agentProcess) addDrainStats(groups map[string]map[string]string) {
 	}
 }
 
-// idleDrains returns one finding for the services that are announced as up although they have a
-// drain tag.
-func idleDrains(members []*agent.Member) []doctor.Check {
+// idleDrains returns the finding about services that are announced as up although they have a
+// drain tag, once for each of their members.
+func idleDrains(members []*agent.Member) (checks []doctor.Check) {
 	const shownMax = 5
 	var texts []string
 	for _, m := range members {
+		before := len(texts)
 		for _, key := range slices.Sorted(maps.Keys(m.Tags)) {
 			name, isDrain := strings.CutPrefix(key, drainPrefix)
 			if _, isUp := m.Tags["port_"+name]; isDrain && isUp && m.Status == agent.StatusAlive {
 				texts = append(texts, fmt.Sprintf("%s on %s", journal.QuoteUnprintable(key), journal.QuoteUnprintable(m.Name)))
 			}
 		}
+		if len(texts) > before {
+			checks = append(checks, doctor.Check{ID: "service", Result: doctor.Warn, Member: m.Name, Address: m.Addr.String(),
+				Remedy: "give the service a check and an agent that supports drains, or delete the tag"})
+		}
 	}
-	if len(texts) == 0 {
-		return nil
-	}
-	return []doctor.Check{{
-		ID: "service", Result: doctor.Warn, Text: "tags that drain nothing: " + display.First(texts, shownMax, ", "),
-		Remedy: "give the service a check and an agent that supports drains, or delete the tag",
-	}}
+	return withText(checks, "tags that drain nothing: "+display.First(texts, shownMax, ", "))
 }

@@ -42,8 +42,8 @@ func (a *agentProcess) ignoredKey() string {
 	if err != nil || a.config.KeyringFile == "" || a.config.EncryptKey == "" || slices.ContainsFunc(keys, isConfigured) {
 		return ""
 	}
-	return fmt.Sprintf("ignoring the configured encryption key: it is not in %s; after a key rotation, write the new key to the key file; "+
-		"only if the configured key is that of the cluster, rename the keyring file", a.config.KeyringFile)
+	return fmt.Sprintf("ignoring the configured encryption key: it is not in %s; write the newest key of the cluster to the key file; "+
+		"only if the keyring file lacks that key, rename the keyring file and restart the agent", a.config.KeyringFile)
 }
 
 // openRPC warns if other hosts can control the agent without a token or certificate.

@@ -143,6 +143,13 @@ func (t *Terminal) size() size {
 	return window
 }
 
+// Columns returns the width of the terminal that out is, or 0 if that is not known.
+func Columns(out io.Writer) int {
+	f, _ := out.(*os.File)
+	window, _ := windowSize(f) // zero after an error, as for a nil file
+	return window.width
+}
+
 // forget makes the next draw write all lines.
 func (t *Terminal) forget() { t.window = size{} }
 

@@ -1,0 +1,179 @@
+package agentcmd
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"serf/agent/config"
+	"serf/agent/doctor"
+	"serf/transport/envelope"
+	"serf/transport/sockerr"
+)
+
+// This file has the findings of serf doctor about what a reload or a restart would do.
+
+// changeChecks compares the running agent with loaded, the valid configuration on disk. It advises
+// a reload or a restart only if it knows of no harm.
+func (a *agentProcess) changeChecks(loaded config.Config) []doctor.Check {
+	applied := *a.applied.Load()
+	before, _ := applied.Resolve() // only the label is needed, which has been checked
+	after, _ := loaded.Resolve()   // examine has checked it
+	label := labelChange(applied, loaded, before, after)
+	harms := slices.Concat(label, unusableAddresses(listeners(applied, a.resolved), listeners(loaded, after)))
+	if keys, _, err := loaded.LoadKeys(after.Key); err == nil {
+		harms = append(harms, keysAfterRestart(a.agent.Keyring().Keys(), keys, loaded.KeyringFile)...)
+	}
+	return append(harms, changedConfig(applied, loaded, len(label) == 0, len(harms) == 0)...)
+}
+
+// reachKeys are the keys that decide whether other members can reach an agent and read its gossip.
+var reachKeys = []string{"bind", "advertise", "interface", "encrypt_cipher"}
+
+// changedConfig returns the findings about settings on disk that the agent does not use.
+func changedConfig(applied, loaded config.Config, mayReload, mayRestart bool) (checks []doctor.Check) {
+	loaded.EncryptKey = applied.EncryptKey // see keysAfterRestart
+	reload, restart := applied.Changes(loaded)
+	add := func(keys []string, isSafe bool, remedy string) {
+		if !isSafe {
+			remedy = "begin with the other findings about the configuration and the keys, and run serf doctor again"
+		}
+		if len(keys) > 0 {
+			checks = append(checks, doctor.Check{ID: "config", Result: doctor.Warn, Remedy: remedy,
+				Text: "the configuration has changed, but the agent still uses the old values of: " + strings.Join(keys, ", ")})
+		}
+	}
+	reloadRemedy, restartRemedy := "reload the agent: systemctl reload serf, or send it SIGHUP", "restart the agent, or undo the change"
+	if slices.Contains(reload, "cluster_label") || slices.Contains(reload, "cluster_label_mode") {
+		reloadRemedy = "whether a reload is safe depends on the cluster_label_mode of all other members; " + seeLabels
+		restartRemedy = reloadRemedy
+	}
+	if slices.ContainsFunc(restart, func(key string) bool { return slices.Contains(reachKeys, key) }) {
+		restartRemedy = "whether the members can talk to this agent after a restart was not tested; see the manual: reference/doctor.md#addresses"
+	}
+	add(reload, mayReload, reloadRemedy)
+	add(restart, mayRestart, restartRemedy)
+	return checks
+}
+
+const seeLabels = "see the manual: joining.md#add-a-label-to-a-running-cluster"
+
+// labelChange returns a finding if members with the applied label could not talk to an agent with
+// the loaded one.
+func labelChange(applied, loaded config.Config, before, after config.Resolved) []doctor.Check {
+	last := envelope.Config{Label: applied.ClusterLabel, LabelMode: before.LabelMode}
+	next := envelope.Config{Label: loaded.ClusterLabel, LabelMode: after.LabelMode}
+	if last.AcceptsLabel(next.SentLabel()) && next.AcceptsLabel(last.SentLabel()) {
+		return nil
+	}
+	return []doctor.Check{{ID: "config", Result: doctor.Warn,
+		Text:   "the change of the cluster label skips a step: a reload or restart cuts this agent off from members with its current setting",
+		Remedy: "compare cluster_label and cluster_label_mode with serf info on another member; " + seeLabels}}
+}
+
+// listener is a socket of an agent.
+type listener struct {
+	key, network string
+	addr         netip.AddrPort
+}
+
+// listeners returns the sockets that c has at IP addresses.
+func listeners(c config.Config, r config.Resolved) (list []listener) {
+	cfg := doctorConfig(c, r)
+	add := func(key, address string, networks ...string) {
+		addr, err := net.ResolveTCPAddr("tcp", address)
+		if address == "" || err != nil { // none, or a Unix socket
+			return
+		}
+		ip := netip.IPv6Unspecified()
+		if addr.IP != nil {
+			ip = addr.AddrPort().Addr().Unmap()
+		}
+		for _, network := range networks {
+			list = append(list, listener{key, network, netip.AddrPortFrom(ip, uint16(addr.Port))})
+		}
+	}
+	add("bind", cfg.Bind.String(), "udp", "tcp")
+	add("rpc_addr", cfg.RPCAddr, "tcp")
+	add("http_addr", cfg.HTTPAddr, "tcp")
+	add("dns_addr", cfg.DNSAddr, "udp", "tcp")
+	return list
+}
+
+// overlaps reports whether the two sockets cannot be open together.
+func (l listener) overlaps(other listener) bool {
+	a, b := l.addr.Addr(), other.addr.Addr()
+	return l.network == other.network && l.addr.Port() == other.addr.Port() && l.addr.Port() != 0 &&
+		(a == b || a.IsUnspecified() || b.IsUnspecified())
+}
+
+// try opens the socket and closes it immediately.
+func (l listener) try() (err error) {
+	var socket io.Closer
+	if l.network == "udp" {
+		socket, err = net.ListenPacket(l.network, l.addr.String())
+	} else {
+		socket, err = net.Listen(l.network, l.addr.String())
+	}
+	if err != nil {
+		return err
+	}
+	return socket.Close()
+}
+
+// unusableAddresses returns a finding for each key whose new address an agent could not open after
+// it has closed the current ones.
+func unusableAddresses(current, next []listener) (checks []doctor.Check) {
+	failed := ""
+	for i, l := range next {
+		if l.key == failed {
+			continue
+		}
+		var err error
+		if j := slices.IndexFunc(next[:i], l.overlaps); j >= 0 {
+			err = fmt.Errorf("%s has the same port", next[j].key)
+		} else if !slices.Contains(current, l) {
+			err = l.try()
+		}
+		if err != nil && (!sockerr.InUse(err) || !slices.ContainsFunc(current, l.overlaps)) {
+			failed = l.key
+			checks = append(checks, doctor.Check{ID: "config", Result: doctor.Fail,
+				Text:   fmt.Sprintf("the next start would fail because of %s: %v", l.key, err),
+				Remedy: "undo the change, or write a free address of this host; run serf doctor again before a restart"})
+		}
+	}
+	return checks
+}
+
+// keysAfterRestart compares the keys in use with those that the agent would load at its next start.
+// Both have the primary key first. Either of them can be the newer ones.
+func keysAfterRestart(current, stored [][]byte, keyringFile string) []doctor.Check {
+	lacks := func(keys [][]byte) func([]byte) bool {
+		return func(key []byte) bool {
+			return !slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) })
+		}
+	}
+	c := doctor.Check{ID: "key", Result: doctor.Warn, Remedy: "see the manual: reference/doctor.md#keys-that-a-restart-would-change"}
+	switch {
+	case len(current) == 0 && len(stored) == 0:
+		return nil
+	case len(current) == 0:
+		c.Text = "the configuration now has an encryption key: after a restart, this agent cannot reach members without it"
+		c.Remedy = "give all agents the key and restart them together"
+	case len(stored) == 0 || lacks(stored)(current[0]) || lacks(current)(stored[0]):
+		c.Text = "a restart would lock this agent out, unless it has missed a rotation: it would not start with the encryption key that it uses now"
+		if keyringFile == "" && len(stored) > 0 {
+			c.Remedy = "on a member that has missed no rotation, look up primary_keys: serf keys -list -format=json; " +
+				"write the primary key of that member to the key file; to keep later changes, " + c.Remedy
+		}
+	case slices.ContainsFunc(current, lacks(stored)):
+		c.Text = "a restart would lose an installed encryption key"
+	default:
+		return nil
+	}
+	return []doctor.Check{c}
+}

@@ -1,0 +1,255 @@
+package doctor
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+const (
+	root     = "../../../"
+	listPath = "testdata/remedies.txt"
+	// varies stands for the parts of a step that are not constant.
+	varies = "…"
+	// harmless is the heading of the steps that need no scenario.
+	harmless = "no change"
+)
+
+// sources are the files with the findings of doctor, for each package.
+var sources = []string{"agent/doctor/*.go", "cmd/serf/doctor*.go", "cmd/serf/internal/agentcmd/*.go"}
+
+// pointer matches a step that only refers to the manual.
+var pointer = regexp.MustCompile(`^see the manual: (\S+)$`)
+
+func TestEachStepOfARemedyIsListed(t *testing.T) {
+	printed, listed := stepsInSources(t), make(map[string]bool)
+	tests := readFiles(t, "*_test.go")
+	for heading, steps := range listedSteps(t) {
+		test, scenario, _ := strings.Cut(heading, "/")
+		if heading != harmless && (!strings.Contains(tests, "func "+test+"(") || !strings.Contains(tests, strconv.Quote(scenario)+":")) {
+			t.Errorf("%s: there is no scenario %s", listPath, heading)
+		}
+		for _, step := range steps {
+			if listed[step] = true; !printed[step] {
+				t.Errorf("%s: doctor no longer prints: %s", listPath, step)
+			}
+		}
+	}
+	links := ""
+	for _, step := range slices.Sorted(maps.Keys(printed)) {
+		if m := pointer.FindStringSubmatch(step); m != nil {
+			links += "[step](docs/" + m[1] + ")\n"
+		} else if !listed[step] {
+			t.Errorf("%s must name the scenario that follows the step: %s", listPath, step)
+		}
+	}
+	dir := t.TempDir()
+	testutil.Require(t, os.CopyFS(filepath.Join(dir, "docs"), os.DirFS(root+"docs")))
+	testutil.WriteFile(t, filepath.Join(dir, "remedies.md"), links)
+	testutil.CheckLinks(t, filepath.Join(dir, "remedies.md"))
+}
+
+// readFiles returns the content of the files that match pattern.
+func readFiles(t *testing.T, pattern string) (text string) {
+	paths, err := filepath.Glob(pattern)
+	testutil.Require(t, err)
+	for _, path := range paths {
+		content, err := os.ReadFile(path)
+		testutil.Require(t, err)
+		text += string(content)
+	}
+	return text
+}
+
+// listedSteps returns the steps of the list by their heading.
+func listedSteps(t *testing.T) map[string][]string {
+	steps, heading := make(map[string][]string), ""
+	for line := range strings.Lines(readFiles(t, listPath)) {
+		if line = strings.TrimSpace(line); strings.HasPrefix(line, "[") {
+			heading = strings.Trim(line, "[]")
+		} else if line != "" && line[0] != '#' {
+			steps[heading] = append(steps[heading], line)
+		}
+	}
+	return steps
+}
+
+// stepsInSources returns the texts that can reach a variable, field or parameter whose name ends in
+// "remedy", split into steps.
+func stepsInSources(t *testing.T) map[string]bool {
+	steps := make(map[string]bool)
+	for _, pattern := range sources {
+		f := &flow{values: make(map[name][]value), funcs: make(map[string][]*ast.FuncDecl), seen: make(map[name]bool), steps: steps}
+		var decls []ast.Decl
+		paths, _ := filepath.Glob(root + pattern) // the pattern is valid
+		for _, path := range slices.DeleteFunc(paths, func(p string) bool { return strings.HasSuffix(p, "_test.go") }) {
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+			testutil.Require(t, err)
+			decls = append(decls, file.Decls...)
+		}
+		for _, d := range decls {
+			if fn, ok := d.(*ast.FuncDecl); ok {
+				f.funcs[fn.Name.Name] = append(f.funcs[fn.Name.Name], fn)
+			}
+		}
+		for _, d := range decls {
+			f.index(d)
+		}
+		for n := range f.values {
+			if strings.HasSuffix(strings.ToLower(n.text), "remedy") {
+				f.follow(n)
+			}
+		}
+	}
+	return steps
+}
+
+// name is an identifier in a function, or in the package if fn is nil.
+type name struct {
+	fn   *ast.FuncDecl
+	text string
+}
+
+// value is an expression in a function.
+type value struct {
+	fn   *ast.FuncDecl
+	expr ast.Expr
+}
+
+// flow follows texts through the assignments, calls and results of one package, by their names.
+type flow struct {
+	values map[name][]value
+	funcs  map[string][]*ast.FuncDecl
+	seen   map[name]bool
+	steps  map[string]bool
+}
+
+// lastName returns the identifier with which e ends, or "".
+func lastName(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.Ident:
+		return e.Name
+	case *ast.SelectorExpr:
+		return e.Sel.Name
+	}
+	return ""
+}
+
+// fieldNames returns the names of parameters or results. A result without one is named "".
+func fieldNames(list *ast.FieldList) (names []string) {
+	for _, field := range list.List {
+		if len(field.Names) == 0 {
+			names = append(names, "")
+		}
+		for _, n := range field.Names {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// index notes the values that d gives to names.
+func (f *flow) index(d ast.Decl) {
+	fn, _ := d.(*ast.FuncDecl)
+	closures := make(map[string]*ast.FuncType)
+	set := func(names []string, exprs []ast.Expr) {
+		for i, e := range exprs[:min(len(names), len(exprs))] {
+			if lit, ok := e.(*ast.FuncLit); ok {
+				closures[names[i]] = lit.Type
+			}
+			f.values[name{fn, names[i]}] = append(f.values[name{fn, names[i]}], value{fn, e})
+		}
+	}
+	// Only parameters for remedies are followed. Others would bring in the texts of findings.
+	pass := func(to *ast.FuncType, args []ast.Expr) {
+		if i := slices.Index(fieldNames(to.Params), "remedy"); i >= 0 && i < len(args) {
+			set([]string{"remedy"}, args[i:])
+		}
+	}
+	ast.Inspect(d, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.AssignStmt:
+			for i, e := range n.Lhs[:len(n.Rhs)] {
+				set([]string{lastName(e)}, n.Rhs[i:])
+			}
+		case *ast.ValueSpec:
+			set(fieldNames(&ast.FieldList{List: []*ast.Field{{Names: n.Names}}}), n.Values)
+		case *ast.KeyValueExpr:
+			if strings.EqualFold(lastName(n.Key), "remedy") {
+				set([]string{"remedy"}, []ast.Expr{n.Value})
+			}
+		case *ast.ReturnStmt:
+			if fn != nil && fn.Type.Results != nil && lastName(fn.Type.Results.List[0].Type) == "string" {
+				set(fieldNames(fn.Type.Results), n.Results)
+			}
+		case *ast.CallExpr:
+			for _, callee := range f.funcs[lastName(n.Fun)] {
+				pass(callee.Type, n.Args)
+			}
+			if closure := closures[lastName(n.Fun)]; closure != nil {
+				pass(closure, n.Args)
+			}
+		}
+		return true
+	})
+}
+
+var verb = regexp.MustCompile(`%(\[\d\])?[a-z]`)
+
+// follow adds the steps in the values of n.
+func (f *flow) follow(n name) {
+	if f.seen[n] {
+		return
+	}
+	f.seen[n] = true
+	for _, v := range f.values[n] {
+		f.add(v)
+	}
+}
+
+// add adds the steps of v. A single word is not a step.
+func (f *flow) add(v value) {
+	for step := range strings.SplitSeq(verb.ReplaceAllString(f.text(v), varies), ";") {
+		if step = strings.Trim(step, varies+" :,"); strings.Contains(step, " ") {
+			f.steps[step] = true
+		}
+	}
+}
+
+// text returns the constant parts of v, and adds the steps of the others.
+func (f *flow) text(v value) string {
+	switch e := v.expr.(type) {
+	case *ast.BasicLit:
+		text, _ := strconv.Unquote(e.Value) // empty for a number
+		return text
+	case *ast.BinaryExpr:
+		return f.text(value{v.fn, e.X}) + f.text(value{v.fn, e.Y})
+	case *ast.Ident, *ast.SelectorExpr:
+		if !ast.IsExported(lastName(e)) { // such as the Text of an error
+			f.follow(name{v.fn, lastName(e)})
+			f.follow(name{nil, lastName(e)})
+		}
+	case *ast.CompositeLit:
+		for _, element := range e.Elts {
+			f.add(value{v.fn, element})
+		}
+	case *ast.CallExpr:
+		for _, callee := range f.funcs[lastName(e.Fun)] {
+			f.follow(name{callee, ""})
+		}
+		for _, arg := range e.Args {
+			f.add(value{v.fn, arg})
+		}
+	}
+	return varies
+}
