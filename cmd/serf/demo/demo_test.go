@@ -69,9 +69,11 @@ func TestTourWorksAsPrinted(t *testing.T) {
 	}{
 		{0, `(?s)(alive.*){5}`, ``},
 		{0, `web3 .* deployed v2\n3 ok`, ``},
-		{2, `(?s)unhealthy +web1 .*status 500.*skipped +web2\nskipped +web3`, `DNS: web2 web3\n`},
+		{2, `(?s)unhealthy +web1 .*status 500.*skipped +web2\nskipped +web3`, `web3 v2\n(?s:.*)DNS: web2 web3\n`},
 		{0, `^$`, `web3 exited: signal: killed\n(?s:.*)DNS: web2\n`},
 		{-1, `web3`, ``}, // the status depends on this host
+		{0, `web1 .* deployed v3\n.*web2 .* deployed v3\n2 ok`, `releases: web1 v3, web2 v3, web3 v2\n`},
+		{0, `^$`, `started the agent of web3\n(?s:.*)releases: web1 v3, web2 v3, web3 v3\n(?s:.*)DNS: web1 web2 web3\n`},
 	}
 	if len(commands) != 1+len(steps) {
 		t.Fatalf("got the commands %q, want an export and %d more", commands, len(steps))
@@ -89,8 +91,8 @@ func TestTourWorksAsPrinted(t *testing.T) {
 		t.Errorf("status %d, want 0", got)
 	}
 	stopped := regexp.MustCompile(`\w \((\d+)\)`).FindAllStringSubmatch(expect(t, out, `\nStopped (.*)\.\n`)[1], -1)
-	if len(stopped) != 4 {
-		t.Errorf("stopped %v, want 4 processes", stopped)
+	if len(stopped) != 5 {
+		t.Errorf("stopped %v, want 5 processes", stopped)
 	}
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
 		t.Errorf("%s: got %v, want that it is removed", dir, err)

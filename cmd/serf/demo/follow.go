@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -18,11 +19,19 @@ const (
 	pollInterval = 200 * time.Millisecond
 )
 
-// follow prints each change of the web servers in DNS, and each agent that exits. It returns when
-// ctx ends, or when the parent process or the agent with DNS has exited.
+// follow prints each change of the releases and of the web servers in DNS, and each agent that
+// exits. It starts these again on request. It returns when ctx ends, or when the parent process or
+// the agent with DNS has exited.
 func follow(ctx context.Context, s *site, out io.Writer) error {
 	say := func(text string) { fmt.Fprintf(out, "%s  %s\n", time.Now().Format(time.TimeOnly), text) }
-	parent, running, last := os.Getppid(), slices.Clone(s.hosts), ""
+	parent, running := os.Getppid(), slices.Clone(s.hosts)
+	last := make(map[string]string)
+	sayChange := func(title, text string) {
+		if text != last[title] {
+			say(title + ": " + text)
+			last[title] = text
+		}
+	}
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
@@ -44,11 +53,34 @@ func follow(ctx context.Context, s *site, out io.Writer) error {
 		if !s.balancer().Running() {
 			return fmt.Errorf("the demo needs the agent of %s", s.balancer().Node)
 		}
-		if names, err := webServers(ctx, s); err == nil && names != last {
-			say("web servers in DNS: " + names)
-			last = names
+		if os.Remove(filepath.Join(s.dir, restartFile)) == nil {
+			for _, h := range s.hosts {
+				if slices.Contains(running, h) {
+					continue
+				}
+				if err := h.Start(); err != nil {
+					return err
+				}
+				say("started the agent of " + h.Node)
+			}
+			running = slices.Clone(s.hosts)
+		}
+		sayChange("releases", releases(s))
+		if names, err := webServers(ctx, s); err == nil {
+			sayChange("web servers in DNS", names)
 		}
 	}
+}
+
+// releases returns the release of each web server, as in "web1 v2, web2 v1".
+func releases(s *site) string {
+	var texts []string
+	for _, h := range s.hosts {
+		if h.role == "web" {
+			texts = append(texts, h.Node+" "+s.release(h))
+		}
+	}
+	return strings.Join(texts, ", ")
 }
 
 // webServers returns the names of the hosts whose addresses the balancer's DNS has for the service.

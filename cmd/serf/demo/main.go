@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -68,31 +69,38 @@ func show(ctx context.Context, s *site, out io.Writer) error {
 		return err
 	}
 	lb, web := s.balancer(), s.lastWebServer()
-	const deploy = "serf run -tag role=web -batch=1 -wait-healthy=10s -healthy-for=2s deploy "
-	fmt.Fprintf(out, tour, lb.addr(pagePort), shellQuote(filepath.Dir(s.binary)), lb.RPC,
-		deploy+"v2", deploy+brokenRelease, web.Node, web.PID(), dnsPort, lb.ip, serviceName, s.dir)
+	fmt.Fprint(out, strings.NewReplacer(
+		"{page}", lb.addr(pagePort), "{bin}", shellQuote(filepath.Dir(s.binary)), "{rpc}", lb.RPC, "{dir}", s.dir, "{quoted dir}", shellQuote(s.dir),
+		"{lb}", lb.Node, "{lb ip}", lb.ip, "{web}", web.Node, "{web pid}", strconv.Itoa(web.PID()),
+	).Replace(tour))
 	return follow(ctx, s, out)
 }
 
+const deploy = "serf run -status=alive " + runFlags + " deploy "
+
 // tour says what to try. Lines with four spaces are commands.
 const tour = `
-Open http://%s in a browser, and paste these commands into another terminal.
+Open http://{page} in a browser, and paste these commands into another terminal.
 
-    export PATH=%s:"$PATH" SERF_RPC_ADDR=%s
+    export PATH={bin}:"$PATH" SERF_RPC_ADDR={rpc} DEMO={quoted dir}
 
 1. List the members and their tags:
     serf members
-2. Deploy a release to one web server after another:
-    %s
-3. Deploy a broken one. It stops at the first server, which leaves DNS. Step 2 repairs it.
-    %s
-4. Crash the agent of %s, and watch here how it leaves DNS:
-    kill -9 %d
+2. Deploy a release to one web server after another. If that succeeds, record it as wanted:
+    ` + deploy + `v2 && echo v2 >"$DEMO/` + wantedFile + `"
+3. Deploy a broken one. It stops at the first server, which leaves DNS until step 6.
+    ` + deploy + brokenRelease + `
+4. Crash the agent of {web}, and watch here how it leaves DNS:
+    kill -9 {web pid}
 5. Ask what is wrong:
     serf doctor
+6. Deploy a good release to the servers that are alive. That repairs the first one:
+    ` + deploy + `v3 && echo v3 >"$DEMO/` + wantedFile + `"
+7. Bring {web} back. It has missed that deploy, so a handler on {lb} deploys the wanted release to it:
+    touch "$DEMO/` + restartFile + `"
 
-To ask DNS yourself: dig +short -p %s @%s %s
-The logs are in %s. Ctrl-C stops and removes everything.
+To ask DNS yourself: dig +short -p ` + dnsPort + ` @{lb ip} ` + serviceName + `
+The logs are in {dir}. Ctrl-C stops and removes everything.
 
 `
 

@@ -28,23 +28,44 @@ const (
 	webPort    = "8080"
 )
 
-// brokenRelease is the release whose health check fails.
-const brokenRelease = "broken"
+const (
+	firstRelease  = "v1"
+	brokenRelease = "broken" // its health check fails
+)
 
-// deployScript is the handler of the web servers. It writes the file that serveRelease reads.
+// deployScript is the handler of the web servers. It writes the file that site.release reads.
 const deployScript = `read -r release
 case $release in
   '' | *[!A-Za-z0-9.]*) echo "name a release, such as v2"; exit 1 ;;
 esac
-echo "$release" >"$SERF_SELF_NAME.release"
+echo "$release" >"$SERF_SELF_NAME.new"
+mv "$SERF_SELF_NAME.new" "$SERF_SELF_NAME.release"
 "$SERF" tags -set release="$release" >/dev/null
 echo "deployed $release"
 `
 
+// convergeScript is the handler of the balancer for member-join. It deploys the wanted release to
+// the servers that have another one. The recipe in the manual also has a lock, and runs from cron.
+const convergeScript = `[ -s ` + wantedFile + ` ] || exit 0
+read -r wanted <` + wantedFile + `
+nodes=$("$SERF" members -status=alive -tag role=web -columns=name,tag:release |
+  awk -v wanted="$wanted" 'NF && $2 "" != wanted { print "-node=" $1 }')
+[ -z "$nodes" ] || "$SERF" run ` + runFlags + ` $nodes deploy "$wanted"
+`
+
+// runFlags are those of each deploy.
+const runFlags = "-service=http -batch=1 -drain=1s -wait-healthy=10s -healthy-for=1s"
+
+// The user writes these files in the directory of the site.
+const (
+	wantedFile  = "wanted"  // the release of the last deploy that has succeeded
+	restartFile = "restart" // starts the agents that have exited
+)
+
 // site is the set of hosts that the demo starts and stops.
 type site struct {
 	binary string // absolute path of serf
-	dir    string // for logs, releases and the handler; empty before start
+	dir    string // for logs, releases and handlers; empty before start
 	hosts  []*host
 }
 
@@ -61,13 +82,13 @@ func newSite(binary, network string) *site {
 	for i, name := range []string{"lb1", "web1", "web2", "web3", "db1"} {
 		h := &host{ip: fmt.Sprintf("%s.%d", network, i+1), role: name[:len(name)-1]}
 		h.Agent = &process.Agent{Path: binary, Node: name, RPC: h.addr(rpcPort)}
-		h.Args = []string{"agent", "-node=" + name, "-bind=" + h.ip, "-rpc-addr=" + h.RPC, "-tag=role=" + h.role}
+		h.Args = []string{"agent", "-node=" + name, "-bind=" + h.ip, "-rpc-addr=" + h.RPC, "-tags-file=" + name + ".tags"}
 		switch h.role {
 		case "lb":
-			h.Args = append(h.Args, "-http-addr="+h.addr(pagePort), "-dns-addr="+h.addr(dnsPort))
+			h.Args = append(h.Args, "-http-addr="+h.addr(pagePort), "-dns-addr="+h.addr(dnsPort),
+				"-event-handler=member-join=sh converge")
 		case "web":
-			h.Args = append(h.Args, "-tag=release=v1", "-tag=port_http="+webPort, "-check=http=/healthz",
-				"-check-interval=1s", "-event-handler=query:deploy=sh deploy")
+			h.Args = append(h.Args, "-check=http=/healthz", "-check-interval=1s", "-event-handler=query:deploy=sh deploy")
 		}
 		if i > 0 {
 			h.Args = append(h.Args, "-join="+s.balancer().ip)
@@ -78,6 +99,14 @@ func newSite(binary, network string) *site {
 }
 
 func (h *host) addr(port string) string { return net.JoinHostPort(h.ip, port) }
+
+// firstTags returns the content of the tags file at the first start.
+func (h *host) firstTags() string {
+	if h.role == "web" {
+		return `{"role": "web", "release": "` + firstRelease + `", "port_http": "` + webPort + `"}`
+	}
+	return `{"role": "` + h.role + `"}`
+}
 
 // balancer returns the host with DNS and the web page, which the others join.
 func (s *site) balancer() *host { return s.hosts[0] }
@@ -111,8 +140,14 @@ func (s *site) start(ctx context.Context) (err error) {
 	if s.dir, err = os.MkdirTemp("", "serf-demo-"); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(s.dir, "deploy"), []byte(deployScript), 0o600); err != nil {
-		return err
+	files := map[string]string{"deploy": deployScript, "converge": convergeScript}
+	for _, h := range s.hosts {
+		files[h.Node+".tags"] = h.firstTags()
+	}
+	for name, content := range files {
+		if err := os.WriteFile(filepath.Join(s.dir, name), []byte(content), 0o600); err != nil {
+			return err
+		}
 	}
 	for _, h := range s.hosts {
 		if err := s.startHost(ctx, h); err != nil {
@@ -128,7 +163,7 @@ func (s *site) startHost(ctx context.Context, h *host) (err error) {
 		if err != nil {
 			return err
 		}
-		h.server = &http.Server{Handler: serveRelease(h.Node, filepath.Join(s.dir, h.Node+".release"))}
+		h.server = &http.Server{Handler: s.serveRelease(h)}
 		go func() { _ = h.server.Serve(l) }() // ends with Close
 	}
 	if h.log, err = os.Create(filepath.Join(s.dir, h.Node+".log")); err != nil {
@@ -145,18 +180,24 @@ func (s *site) startHost(ctx context.Context, h *host) (err error) {
 	return h.AwaitReady(ctx)
 }
 
-// serveRelease returns a web server that names the release in the file at path.
-func serveRelease(node, path string) http.HandlerFunc {
+// release returns the release that was deployed to h last.
+func (s *site) release(h *host) string {
+	text, err := os.ReadFile(filepath.Join(s.dir, h.Node+".release"))
+	if err != nil {
+		return firstRelease
+	}
+	return strings.TrimSpace(string(text))
+}
+
+// serveRelease returns a web server that names the release of h.
+func (s *site) serveRelease(h *host) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		release := "v1"
-		if text, err := os.ReadFile(path); err == nil {
-			release = strings.TrimSpace(string(text))
-		}
+		release := s.release(h)
 		w.Header().Set("Content-Type", "text/plain")
 		if release == brokenRelease {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
-		fmt.Fprintf(w, "%s serves release %s\n", node, release)
+		fmt.Fprintf(w, "%s serves release %s\n", h.Node, release)
 	}
 }
 
