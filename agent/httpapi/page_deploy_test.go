@@ -47,9 +47,8 @@ func TestPageShowsADeployAndItsReleases(t *testing.T) {
 	shoot(ctx, t, "deploy")
 	checkReadable(ctx, t)
 
-	evaluate[any](ctx, t, "window.realNow = Date.now; Date.now = () => realNow() + 11 * 60000; 0")
+	evaluate[any](ctx, t, "{ const now = Date.now; Date.now = () => now() + 11 * 60000; } 0")
 	waitForText(ctx, t, "#problems", "!host0002http deploying11 min ago")
-	evaluate[any](ctx, t, "Date.now = realNow; 0")
 	if err := chromedp.Do(ctx, chromedp.Navigate(url)); err != nil {
 		t.Fatal(err)
 	}
