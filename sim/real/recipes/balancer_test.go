@@ -82,6 +82,9 @@ func testDrain(s *site) {
 	tr.awaitServers("web1 web2 web3")
 }
 
+// countUpstream prints the number of servers in the list of nginx.
+const countUpstream = "grep -c server /etc/nginx/conf.d/upstream.conf"
+
 func testUpstream(s *site) {
 	webs, lb := s.newWebServers(2), s.newHost("lb")
 	s.install(s.heading, lb)
@@ -101,7 +104,11 @@ func testUpstream(s *site) {
 
 	// Without a server, and after other faults, the script tries again.
 	lb.sh("serf tags -delete port_http")
-	awaitFailedTry := func(text string) { lb.await("flock /run/upstream.lock update-upstream once 2>&1", text) }
+	awaitFailedTry := func(text string) {
+		s.Helper()
+		lb.await("pgrep -x sleep -P $(pgrep -d, -x update-upstream)", `\d`) // the handler, between two tries
+		lb.await("flock /run/upstream.lock update-upstream once 2>&1", text)
+	}
 	webs[0].setHealthy(false)
 	tr.awaitServers("web2")
 	webs[1].setHealthy(false)
@@ -129,7 +136,7 @@ func testUpstream(s *site) {
 	webs[1].Kill()
 	lb.await("serf members -status=failed -columns=name", "^web2\n$")
 	lb.sh(job)
-	tr.awaitServers("web1 web2")
+	lb.expect(countUpstream, 0, "^2\n")
 	webs[1].setHealthy(false)
 	lb.sh(job)
 	tr.awaitServers("web1")

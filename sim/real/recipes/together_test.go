@@ -146,7 +146,7 @@ func testSerfFails(s *site) {
 	}
 	start := time.Now()
 	w.startClients("web4 web5")
-	w.balancers[1].await("grep -c server /etc/nginx/conf.d/upstream.conf", "^2\n")
+	w.balancers[1].await(countUpstream, "^2\n")
 	took := time.Since(start)
 	s.Logf("the load balancers have used exactly the new servers after %v", took)
 	if took > limit {
