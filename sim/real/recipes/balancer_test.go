@@ -3,6 +3,8 @@
 package recipes
 
 import (
+	"regexp"
+	"strings"
 	"time"
 
 	"serf/sim/real/process"
@@ -145,4 +147,49 @@ func testUpstream(s *site) {
 	lb.await("serf members -status=failed -columns=name", "^web1\nweb2\n$")
 	lb.sh(job)
 	tr.awaitServers("web1")
+}
+
+// Traefik is not a Debian package, so this tests only the file.
+func testTraefikFile(s *site) {
+	webs, lb := s.newWebServers(2), s.newHost("lb")
+	s.install(upstreamRecipe, lb)
+	script := strings.Replace(s.printed(upstreamRecipe, "#!/bin/sh"), "  service nginx reload\n", "", 1)
+	for line := range strings.Lines(s.printed(s.heading, "file=")) {
+		variable, _, _ := strings.Cut(line, "=")
+		script = regexp.MustCompile("(?m)^"+variable+"=.*\n").ReplaceAllLiteralString(script, line)
+	}
+	lb.write("/usr/local/bin/update-upstream", script)
+	lb.sh("mkdir -p /etc/traefik/dynamic")
+	s.start(webs)
+	entry := func(h *host) string {
+		return regexp.QuoteMeta("[[http.services.web.loadBalancer.servers]]\nurl = \"http://" + h.Host.Addr + ":80\"\n")
+	}
+	const file = "cat /etc/traefik/dynamic/web.toml"
+	lb.await(file, "^"+entry(webs[0])+entry(webs[1])+"$")
+
+	webs[1].Kill()
+	lb.await("serf members -status=failed", "web2")
+	lb.expect("update-upstream; "+file, 0, "^"+entry(webs[0])+entry(webs[1])+"$")
+	webs[0].setHealthy(false)
+	lb.await(file, "^"+entry(webs[1])+"$")
+}
+
+func testCaddy(s *site) {
+	webs, lb := s.newWebServers(2), s.newHost("lb")
+	s.install(deployRecipe, webs...)
+	allow(lb, s.printed(deployRecipe, "ssh-keygen"), webs...)
+	lb.write("/etc/serf/dns.json", s.printed(haproxyRecipe, `{"dns_addr"`))
+	s.install(s.heading, lb)
+	s.start(webs)
+	lb.sh("caddy run --config /etc/caddy/Caddyfile >caddy.log 2>&1 &")
+	tr := s.startTraffic(lb, "web1 web2")
+
+	webs[0].sh("serf tags -set drain_http=disk")
+	if took := tr.awaitServers("web2"); took > 10*time.Second {
+		s.Errorf("Caddy has used a drained server for %v", took)
+	}
+	webs[0].sh("serf tags -delete drain_http")
+	tr.awaitServers("web1 web2")
+	lb.expect(s.printed(deployRecipe, "serf run -identity=ci.key -service=http -node"), 0, "1 ok")
+	tr.awaitServers("web1 web2")
 }

@@ -14,7 +14,7 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestMain(m *testing.M) { process.Suite{Parallel: 12, Isolated: true}.Main(m.Run) }
+func TestMain(m *testing.M) { process.Suite{Parallel: 6, Isolated: true}.Main(m.Run) }
 
 // The headings of recipes that others build on.
 const (
@@ -22,20 +22,26 @@ const (
 	haproxyRecipe  = "HAProxy by DNS"
 	upstreamRecipe = "An nginx upstream kept by a handler"
 	deployRecipe   = "Rolling deploy from CI"
+	convergeRecipe = "One release on all servers"
 	commandRecipe  = "A command on all hosts"
 	monitorRecipe  = "Simple monitoring"
 )
 
-// tests has a test for each heading of the page.
+// tests has a test for each heading of the page, and some for several recipes together.
 var tests = map[string]func(*site){
 	announceRecipe:                  testAnnounce,
 	haproxyRecipe:                   testHAProxy,
 	upstreamRecipe:                  testUpstream,
+	"Caddy by DNS":                  testCaddy,
+	"Traefik by a file":             testTraefikFile,
 	"If serf fails":                 testSerfFails,
 	"Drain a host for maintenance":  testDrain,
 	deployRecipe:                    testDeploy,
+	convergeRecipe:                  testConverge,
 	commandRecipe:                   testCommand,
 	"Restart or upgrade the agents": testRestart,
+	"replacements":                  testReplacements,
+	"two services":                  testTwoServices,
 	monitorRecipe:                   testMonitoring,
 }
 

@@ -20,7 +20,7 @@ func testDeploy(s *site) {
 	s.install(s.heading, webs...)
 	allow(ci, s.printed(s.heading, "ssh-keygen"), webs...)
 	_, tr := s.startHAProxy(webs)
-	deploy := s.printed(s.heading, "serf run -identity=ci.key -tag")
+	deploy := s.printed(s.heading, "serf run -identity=ci.key -service=http -expect")
 	withRelease := func(version string) string {
 		return strings.NewReplacer("v1.2.3", version, "-wait-healthy=1m", "-wait-healthy=6s").Replace(deploy)
 	}
@@ -32,18 +32,20 @@ func testDeploy(s *site) {
 	}
 
 	ci.expect(strings.Replace(withRelease("../releases"), "-drain=5s", "", 1), 2, `failed +web1`, "invalid version")
+	ci.expect(strings.Replace(withRelease("missing"), "-drain=5s", "", 1), 2, `failed +web1`, "curl: ")
 	ci.expect(withRelease("broken"), 2, `unhealthy +web1 .*check http: status 404`, `skipped +web2`, `skipped +web3`)
 	wantReleases("broken", "v1.2.2", "v1.2.2")
 	webs[0].sh("(until readlink /srv/current | grep -q late; do sleep 0.1; done; sleep 5; rm /srv/current/healthz) >/dev/null 2>&1 &")
 	ci.expect(withRelease("late"), 2, `unhealthy +web1 .*check http: status 404`, `2 skipped`)
 	wantReleases("late", "v1.2.2", "v1.2.2")
-	ci.expect(s.printed(s.heading, "serf run -identity=ci.key -node"), 0, `ok +web1 .*deployed v1.2.2`)
+	ci.expect(s.printed(s.heading, "serf run -identity=ci.key -service=http -node"), 0, `ok +web1 .*deployed v1.2.2`)
 	tr.awaitServers("web1 web2 web3")
 
 	const nginxPID = "cat /run/nginx.pid"
 	before := webs[2].sh(nginxPID)
 	ci.expect(deploy, 0, "3 ok")
 	wantReleases("v1.2.3", "v1.2.3", "v1.2.3")
+	ci.await("serf members -tag release=v1.2.3 -columns=name", "^web1\nweb2\nweb3\n$")
 	if webs[2].sh(nginxPID) == before {
 		s.Error("nginx was not restarted")
 	}

@@ -16,6 +16,9 @@ import (
 	"serf/sim/testutil"
 )
 
+// releaseServer is the name from which the deploy recipe fetches releases.
+const releaseServer = "releases.example.com"
+
 // site is the network and the hosts of the test of one recipe.
 type site struct {
 	*testing.T
@@ -90,6 +93,7 @@ func (s *site) newWebServer(name string) *host {
 		done
 		ln -s releases/v1.2.2 /srv/current
 		service nginx start`)
+	h.write("/etc/hosts", "127.0.0.1 localhost\n127.0.0.2 "+releaseServer+"\n") // refuses connections
 	s.install(announceRecipe, h)
 	return h
 }

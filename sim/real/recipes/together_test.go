@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// allServers are the web servers with which a wholeSite starts.
+const allServers = "web1 web2 web3"
+
 // wholeSite has all recipes together: three web servers, a load balancer with HAProxy, one with
 // nginx, and a CI host. A client sends requests to each load balancer all the time.
 type wholeSite struct {
@@ -14,6 +17,7 @@ type wholeSite struct {
 	webs, balancers []*host
 	ci              *host
 	signer          string // the line of CI in allowed_signers
+	certificate     string // of releaseServer
 	clients         []*traffic
 }
 
@@ -25,12 +29,29 @@ func (s *site) startWholeSite() *wholeSite {
 	s.install(upstreamRecipe, nginx)
 	s.install(monitorRecipe, s.hosts...)
 	w.signer = w.ci.sh(s.printed(deployRecipe, "ssh-keygen"))
+	s.install(convergeRecipe, w.ci)
+	w.publishReleases()
 	w.webs = []*host{w.newServer("web1"), w.newServer("web2"), w.newServer("web3")}
 	s.start(w.webs)
 	haproxy.sh(s.printed(haproxyRecipe, "service"))
 	nginx.sh(s.printed(upstreamRecipe, "update-upstream"))
-	w.startClients("web1 web2 web3")
+	w.startClients(allServers)
 	return w
+}
+
+// publishReleases makes the CI host serve the releases v2, v3 and broken as releaseServer.
+func (w *wholeSite) publishReleases() {
+	w.Helper()
+	w.ci.write("/etc/nginx/sites-available/default",
+		"server { listen 443 ssl; ssl_certificate /root/tls.crt; ssl_certificate_key /root/tls.key; root /srv; }")
+	w.certificate = w.ci.sh(`openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=` + releaseServer + ` -keyout tls.key -out tls.crt
+		for v in v2 v3 broken; do
+			mkdir $v
+			[ $v = broken ] || touch $v/healthz
+			tar -czf /srv/$v.tar.gz -C $v .
+		done
+		service nginx start >&2
+		cat tls.crt`)
 }
 
 // newServer creates a web server with all its recipes. Its agent is not running yet.
@@ -40,6 +61,12 @@ func (w *wholeSite) newServer(name string) *host {
 	w.install(deployRecipe, h)
 	w.install(monitorRecipe, h)
 	h.write("/etc/serf/allowed_signers", w.signer)
+	h.write("/etc/hosts", w.ci.Host.Addr+" "+releaseServer+"\n")
+	h.write("/etc/ssl/certs/ca-certificates.crt", w.certificate)
+	// A published release is the same on all hosts, so nginx adds the name.
+	h.write("/etc/nginx/sites-available/default", `server { listen 80; root /srv/current;
+		location = / { if (!-f /srv/current/healthz) { return 500; } return 200 "`+name+` v:$realpath_root"; } }`)
+	h.sh("rm -r /srv/releases/broken; service nginx reload")
 	return h
 }
 
@@ -82,7 +109,6 @@ func (w *wholeSite) awaitStatus(status, names string) {
 }
 
 func testSerfFails(s *site) {
-	const all = "web1 web2 web3"
 	w := s.startWholeSite()
 	repair := s.cronJob(upstreamRecipe)
 
@@ -90,48 +116,48 @@ func testSerfFails(s *site) {
 	for _, lb := range w.balancers {
 		lb.cutGossip(append([]*host{w.ci}, w.webs...)...)
 	}
-	w.awaitStatus("failed", all)
+	w.awaitStatus("failed", allServers)
 	w.balancers[0].expect("serf info", 0, "state = joined")
 	time.Sleep(35 * time.Second) // by default, HAProxy believes NXDOMAIN only after 30 s
 	w.balancers[1].sh(repair)
-	w.awaitServers(all)
+	w.awaitServers(allServers)
 	for _, lb := range w.balancers {
 		lb.Host.Heal()
 	}
-	w.awaitStatus("alive", all)
+	w.awaitStatus("alive", allServers)
 
 	// All agents are killed, one after another. Those of the load balancers return first.
-	for i, failed := range []string{"web1", "web1 web2", all} {
+	for i, failed := range []string{"web1", "web1 web2", allServers} {
 		w.webs[i].Kill()
 		w.awaitStatus("failed", failed)
 	}
-	w.awaitServers(all)
+	w.awaitServers(allServers)
 	for _, h := range slices.Concat(w.balancers, []*host{w.ci}) {
 		h.Kill()
 	}
 	w.balancers[1].sh(repair)
-	w.awaitServers(all)
+	w.awaitServers(allServers)
 	for _, h := range w.balancers {
 		h.MustStart(s)
 	}
 	w.balancers[1].await("serf members -status=alive -columns=name | xargs", "^lb1 lb2\n$")
 	w.balancers[1].sh(repair)
-	w.awaitServers(all)
+	w.awaitServers(allServers)
 	for _, h := range append([]*host{w.ci}, w.webs...) {
 		h.MustStart(s)
 	}
-	w.awaitStatus("alive", all)
+	w.awaitStatus("alive", allServers)
 
 	// This is the price: servers that are all drained still get requests.
 	for _, h := range w.webs {
 		h.sh("serf tags -set drain_http=all")
 	}
 	w.balancers[0].await("dig -p 7353 @127.0.0.1 _http._tcp.serf.internal SRV", "NXDOMAIN")
-	w.clients[0].awaitServers(all)
+	w.clients[0].awaitServers(allServers)
 	for _, h := range w.webs {
 		h.sh("serf tags -delete drain_http")
 	}
-	w.awaitServers(all)
+	w.awaitServers(allServers)
 
 	// Servers that are really gone are not kept.
 	const limit = 15 * time.Second
@@ -140,7 +166,7 @@ func testSerfFails(s *site) {
 	for _, h := range w.webs {
 		h.destroy()
 	}
-	w.awaitStatus("failed", all)
+	w.awaitStatus("failed", allServers)
 	for _, h := range replacements {
 		w.add(h)
 	}

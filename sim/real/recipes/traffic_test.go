@@ -117,17 +117,24 @@ func (tr *traffic) received() []string {
 // It returns how long that took, including the sample.
 func (tr *traffic) awaitServers(want string) time.Duration {
 	tr.site.Helper()
-	start, old := time.Now(), len(tr.received())
-	process.Eventually(tr.site, "responses from "+want, func() error {
+	start := time.Now()
+	tr.await("responses from "+want, func(servers []string) bool { return strings.Join(servers, " ") == want })
+	return time.Since(start)
+}
+
+// await waits until the sorted servers of a new sample of responses meet a condition.
+func (tr *traffic) await(what string, isRight func(servers []string) bool) {
+	tr.site.Helper()
+	old := len(tr.received())
+	process.Eventually(tr.site, what, func() error {
 		responses, servers := tr.received()[old:], make(map[string]bool)
 		for _, r := range responses[max(len(responses)-sampleResponses, 0):] {
 			name, _, _ := strings.Cut(r, " v")
 			servers[name] = true
 		}
-		if got := strings.Join(slices.Sorted(maps.Keys(servers)), " "); got != want || len(responses) < sampleResponses {
+		if got := slices.Sorted(maps.Keys(servers)); !isRight(got) || len(responses) < sampleResponses {
 			return fmt.Errorf("got %q", got)
 		}
 		return nil
 	})
-	return time.Since(start)
 }
