@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"time"
@@ -59,7 +60,8 @@ func (a *Agent) SetKeyring(ctx context.Context, ring *Keyring) error {
 
 // ForceKeys returns a context with which operations on the keys of all members proceed although the
 // view is doubtful or members do not respond, for example to remove a leaked key. Members that miss
-// the change may be locked out. The clients of package rpc pass it on to their agent.
+// the change may be locked out. The clients of package rpc pass it on to their agent. It also allows
+// a ping of all members with a doubtful view.
 func ForceKeys(ctx context.Context) context.Context { return force.With(ctx) }
 
 // InstallKey adds a key of 16, 24 or 32 bytes, in base64, to the keyring of all members. To replace
@@ -67,21 +69,23 @@ func ForceKeys(ctx context.Context) context.Context { return force.With(ctx) }
 // respond, it returns both a result and an error. So it does with [ErrDoubtfulView]; the result
 // then names the missing members.
 func (a *Agent) InstallKey(ctx context.Context, key string) (*KeyResult, error) {
-	return a.changeKeys(ctx, "key installation", key, nil, (*membership.Cluster).InstallKey)
+	return a.changeKeys(ctx, "key installation", key, "", (*membership.Cluster).InstallKey)
 }
 
 // UseKey makes an installed key the primary key of all members, which encrypts messages. It returns
 // the same errors as [Agent.InstallKey]. It changes nothing if an alive member lacks the key or
-// does not respond; the result then names these members.
+// does not respond; the result then names these members. It also changes nothing while another
+// member removes the key.
 func (a *Agent) UseKey(ctx context.Context, key string) (*KeyResult, error) {
-	return a.changeKeys(ctx, "primary key change", key, checkUse, (*membership.Cluster).UseKey)
+	return a.changeKeys(ctx, "primary key change", key, eventbus.QueryUseKey, (*membership.Cluster).UseKey)
 }
 
 // RemoveKey removes a key that is not the primary key from the keyring of all members. It returns
 // the same errors as [Agent.InstallKey]. It changes nothing if an alive member encrypts with the
-// key or does not respond; the result then names these members.
+// key or does not respond; the result then names these members. It also changes nothing while
+// another member makes it the primary key.
 func (a *Agent) RemoveKey(ctx context.Context, key string) (*KeyResult, error) {
-	return a.changeKeys(ctx, "key removal", key, checkRemove, (*membership.Cluster).RemoveKey)
+	return a.changeKeys(ctx, "key removal", key, eventbus.QueryRemoveKey, (*membership.Cluster).RemoveKey)
 }
 
 // ListKeys lists the keys of all members. It returns the same errors as [Agent.InstallKey].
@@ -99,10 +103,10 @@ func (a *Agent) ListKeys(ctx context.Context) (*KeyResult, error) {
 // keyOperation is a method of membership.Cluster that starts a key operation.
 type keyOperation func(c *membership.Cluster, now time.Time, tok membership.Token, key []byte, relay uint8) error
 
-// changeKeys runs a key operation on all members if they pass check, which can be nil. what names
-// the operation in log lines. Operations run one at a time, even if the caller gives up: members
-// might otherwise apply them in the wrong order.
-func (a *Agent) changeKeys(ctx context.Context, what, key string, check keyCheck, operation keyOperation) (
+// changeKeys runs a key operation on all members if they pass the check for plan, which can be "".
+// what names the operation in log lines. Operations run one at a time, even if the caller gives up:
+// members might otherwise apply them in the wrong order.
+func (a *Agent) changeKeys(ctx context.Context, what, key, plan string, operation keyOperation) (
 	*KeyResult, error,
 ) {
 	raw, err := base64.StdEncoding.DecodeString(key)
@@ -116,7 +120,7 @@ func (a *Agent) changeKeys(ctx context.Context, what, key string, check keyCheck
 	case <-a.stopped:
 		return nil, ErrClosed
 	}
-	if result, err := a.checkKeyChange(ctx, raw, check); err != nil {
+	if result, err := a.checkKeyChange(ctx, eventbus.KeyRequest{Key: raw, Plan: plan}); err != nil {
 		<-a.changingKeys
 		a.log.Printf(journal.Warn, "agent", "%s not started: %v", what, err)
 		return result, err
@@ -181,6 +185,9 @@ func ReadKeyringFile(path string) (*Keyring, error) {
 // longer communicate with it.
 type keyCheck func(ring eventbus.KeyResponse, key string) (objection string)
 
+// keyChecks are the checks by the plans that need them.
+var keyChecks = map[string]keyCheck{eventbus.QueryUseKey: checkUse, eventbus.QueryRemoveKey: checkRemove}
+
 // checkUse is the keyCheck for a new primary key. A list with a message is truncated, and does not
 // prove that a key is missing.
 func checkUse(ring eventbus.KeyResponse, key string) string {
@@ -216,23 +223,36 @@ func doubtfulViewError(doubt error) error {
 	return &publicError{fmt.Errorf("this agent may not know all members: %w", doubt), ErrDoubtfulView}
 }
 
-// checkKeyChange returns a result and an error if only some members would make a change. The result
-// names the others. If all would reject it, the change is harmless, and they report their own
-// errors.
-func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) (*KeyResult, error) {
-	if result, err := checkView(ctx, a.RatedView(), 0, a.Keyring()); err != nil || check == nil || a.Keyring().Len() == 0 {
+// checkKeyChange announces the plan of r to all members. It returns a result and an error unless
+// all of them would make the change.
+func (a *Agent) checkKeyChange(ctx context.Context, r eventbus.KeyRequest) (*KeyResult, error) {
+	if result, err := checkView(ctx, a.RatedView(), 0, a.Keyring()); err != nil || r.Plan == "" || a.Keyring().Len() == 0 {
 		return result, err
 	}
-	rings, err := keystore.Collect(ctx, &a.views, a.askForKeyrings)
+	rings, err := keystore.Collect(ctx, &a.views, func(ctx context.Context, rings keystore.Rings) error {
+		return askForKeys(ctx, a, r, rings, math.MaxInt)
+	})
 	if err != nil {
 		return nil, err
 	}
+	result, err := judgeKeyChange(ctx, a, r, rings)
+	if err != nil {
+		// The plan blocks the opposite change. If this query fails, the plan expires.
+		none := eventbus.KeyRequest{Key: r.Key, Plan: eventbus.KeyPlanNone}
+		_ = askForKeys(ctx, a, none, make(keystore.Rings), len(rings))
+	}
+	return result, err
+}
+
+// judgeKeyChange returns a result and an error if the responses in rings prevent the change r. The
+// result names the members that would not make it.
+func judgeKeyChange(ctx context.Context, a *Agent, r eventbus.KeyRequest, rings keystore.Rings) (*KeyResult, error) {
 	members := a.Members() // silent members may have failed meanwhile
 	if result, err := checkView(ctx, a.RatedView(), 0, a.Keyring()); err != nil {
 		return result, err
 	}
 	result := &KeyResult{Messages: make(map[string]string)}
-	failed := a.lost.List()
+	failed, rival := a.lost.List(), ""
 	for _, m := range members {
 		if m.Status == eventbus.StatusFailed {
 			failed = append(failed, m.Name)
@@ -247,14 +267,19 @@ func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) 
 			continue
 		}
 		result.NumResp++
-		if objection := check(ring, base64.StdEncoding.EncodeToString(key)); objection != "" {
+		rival = max(rival, ring.Rival)
+		if objection := keyChecks[r.Plan](ring, base64.StdEncoding.EncodeToString(r.Key)); objection != "" {
 			result.NumErr++
 			result.Messages[m.Name] = objection
 		}
 	}
 	switch {
+	case rival != "":
+		return result, fmt.Errorf("no key was changed, because a command on %s is changing the same key",
+			journal.QuoteUnprintable(rival))
 	case result.NumErr == result.NumNodes:
-		return nil, nil
+		// The change is not sent: after a concurrent one, some members might accept it.
+		return result, fmt.Errorf("%d/%d nodes reported failure", result.NumErr, result.NumNodes)
 	case result.NumErr > 0:
 		return result, fmt.Errorf("%d/%d nodes reported failure; no key was changed, because members "+
 			"would be cut off", result.NumErr, result.NumNodes)
@@ -272,15 +297,20 @@ func (a *Agent) checkKeyChange(ctx context.Context, key []byte, check keyCheck) 
 
 // askForKeyrings sends the query of ListKeys, and adds the responses to rings.
 func (a *Agent) askForKeyrings(ctx context.Context, rings keystore.Rings) error {
+	return askForKeys(ctx, a, eventbus.KeyRequest{Key: []byte{}}, rings, math.MaxInt)
+}
+
+// askForKeys is askForKeyrings for the request r. It returns early when rings has enough responses.
+func askForKeys(ctx context.Context, a *Agent, r eventbus.KeyRequest, rings keystore.Rings, enough int) error {
 	q := &Query{agent: a, ready: make(chan struct{}, 1)}
 	defer q.Close()
 	_, err := ask(ctx, a, func(l *loop, now time.Time) (eventbus.QueryID, error) {
 		return l.startQuery(now, q, QueryParams{
 			Name: eventbus.QueryListKeys, MembersOnly: true,
-			Payload: eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: []byte{}}),
+			Payload: eventbus.AppendKeyRequest(nil, &r),
 		})
 	})
-	for err == nil {
+	for err == nil && len(rings) < enough {
 		var reply Reply
 		if reply, err = q.Next(ctx); err == nil {
 			if ring, invalid := eventbus.DecodeKeyResponse(reply.Payload); invalid == nil {

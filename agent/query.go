@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"serf/agent/internal/force"
 	"serf/agent/internal/logtext"
 	"serf/agent/journal"
 	"serf/eventbus"
@@ -98,8 +99,8 @@ func (a *Agent) query(ctx context.Context, p QueryParams) (*Query, error) {
 	if eventbus.IsInternal(p.Name) && (p.Name != eventbus.QueryPing || p.Payload != nil) {
 		return nil, ErrReservedQueryName
 	}
-	// "serf reachability" would report that it has reached all members.
-	if p.Name == eventbus.QueryPing && len(p.Nodes) == 0 {
+	// The acks would suggest that all members were reached.
+	if p.Name == eventbus.QueryPing && len(p.Nodes) == 0 && !force.Is(ctx) {
 		if doubt := a.RatedView().Doubt(1); doubt != nil {
 			return nil, doubtfulViewError(doubt)
 		}

@@ -2,24 +2,37 @@ package eventbus
 
 import (
 	"fmt"
+	"math"
 
 	"serf/swim/msgpack"
 )
 
 // KeyRequest is the payload of the queries that change or list encryption keys. Key is empty in a
-// QueryListKeys.
+// QueryListKeys without a Plan.
 type KeyRequest struct {
 	Key []byte
+	// Plan is set in a QueryListKeys that is the check before a change of Key. It is QueryUseKey,
+	// QueryRemoveKey or KeyPlanNone. HashiCorp Serf and earlier releases neither send nor read it.
+	Plan string
 }
 
-var keyRequestFields = []string{"Key"}
+// KeyPlanNone is the KeyRequest.Plan that withdraws the sender's plan.
+const KeyPlanNone = "none"
+
+var keyRequestFields = []string{"Key", "Plan"}
 
 // AppendKeyRequest appends m with its type byte:
 //
 //	07  map of 1  "Key" bytes
+//
+// A second field, "Plan" str, is present only if it is set.
 func AppendKeyRequest(dst []byte, m *KeyRequest) []byte {
-	dst = append(dst, byte(TypeKeyRequest))
-	dst = append(dst, "\x81\xa3Key"...)
+	if dst = append(dst, byte(TypeKeyRequest)); m.Plan != "" {
+		dst = msgpack.AppendRawString(append(dst, "\x82\xa4Plan"...), m.Plan)
+	} else {
+		dst = append(dst, 0x81)
+	}
+	dst = append(dst, "\xa3Key"...)
 	return msgpack.AppendBytes(dst, m.Key)
 }
 
@@ -34,7 +47,11 @@ func DecodeKeyRequest(b []byte) (KeyRequest, error) {
 	d := open(b, kind, keyRequestFields)
 	d.Kind = TypeKeyRequest
 	for d.More() {
-		m.Key = d.Bytes()
+		if d.Name() == "Plan" {
+			m.Plan = d.Text()
+		} else {
+			m.Key = d.Bytes()
+		}
 	}
 	return m, d.Err()
 }
@@ -47,32 +64,57 @@ type KeyResponse struct {
 	// response to a QueryListKeys.
 	Keys       []string
 	PrimaryKey string
-	// NotStored reports that a restart would undo a change of the member's keys. HashiCorp Serf and
-	// earlier releases neither send nor read it.
+
+	// HashiCorp Serf neither sends nor reads the following fields.
+
+	// NotStored reports that a restart would undo a change of the member's keys.
 	NotStored bool
+	// Rival is a member whose plan is the opposite of KeyRequest.Plan.
+	Rival string
+	// Absent is the number of members that the sender knows as failed or left. Failed and Left name
+	// some of them.
+	Absent       int
+	Failed, Left []string
 }
 
-var keyResponseFields = []string{"Result", "Message", "Keys", "PrimaryKey", "NotStored"}
+var keyResponseFields = []string{
+	"Result", "Message", "Keys", "PrimaryKey", "NotStored", "Rival", "Absent", "Failed", "Left",
+}
 
 // AppendKeyResponse appends m with its type byte:
 //
 //	08  map of 4  "Keys" list of str  "Message" str  "PrimaryKey" str  "Result" bool
 //
-// A fifth field, "NotStored" true, is present only if it is set.
+// These fields are present only if they are set:
+//
+//	"NotStored" true  "Rival" str  "Absent" uint  "Failed" list of str  "Left" list of str
 func AppendKeyResponse(dst []byte, m *KeyResponse) []byte {
-	if dst = append(dst, byte(TypeKeyResponse)); m.NotStored {
-		dst = msgpack.AppendBool(append(dst, "\x85\xa9NotStored"...), true)
-	} else {
-		dst = append(dst, 0x84)
+	dst = append(dst, byte(TypeKeyResponse), 0x84)
+	header := len(dst) - 1
+	field := func(name string) []byte {
+		dst[header]++
+		return msgpack.AppendRawString(dst, name)
+	}
+	if m.NotStored {
+		dst = msgpack.AppendBool(field("NotStored"), true)
+	}
+	if m.Rival != "" {
+		dst = msgpack.AppendRawString(field("Rival"), m.Rival)
+	}
+	if m.Absent > 0 {
+		dst = msgpack.AppendUint(field("Absent"), uint64(m.Absent))
+	}
+	if len(m.Failed) > 0 {
+		dst = appendTexts(field("Failed"), m.Failed)
+	}
+	if len(m.Left) > 0 {
+		dst = appendTexts(field("Left"), m.Left)
 	}
 	dst = append(dst, "\xa4Keys"...)
 	if m.Keys == nil {
 		dst = msgpack.AppendNil(dst)
 	} else {
-		dst = msgpack.AppendArray(dst, len(m.Keys))
-		for _, key := range m.Keys {
-			dst = msgpack.AppendRawString(dst, key)
-		}
+		dst = appendTexts(dst, m.Keys)
 	}
 	dst = append(dst, "\xa7Message"...)
 	dst = msgpack.AppendRawString(dst, m.Message)
@@ -80,6 +122,14 @@ func AppendKeyResponse(dst []byte, m *KeyResponse) []byte {
 	dst = msgpack.AppendRawString(dst, m.PrimaryKey)
 	dst = append(dst, "\xa6Result"...)
 	return msgpack.AppendBool(dst, m.Result)
+}
+
+func appendTexts(dst []byte, texts []string) []byte {
+	dst = msgpack.AppendArray(dst, len(texts))
+	for _, text := range texts {
+		dst = msgpack.AppendRawString(dst, text)
+	}
+	return dst
 }
 
 // DecodeKeyResponse decodes b, which begins with the type byte. Errors are of type *DecodeError.
@@ -98,6 +148,14 @@ func DecodeKeyResponse(b []byte) (KeyResponse, error) {
 			m.PrimaryKey = d.Text()
 		case "NotStored":
 			m.NotStored = d.Bool()
+		case "Rival":
+			m.Rival = d.Text()
+		case "Absent":
+			m.Absent = int(d.Uint(math.MaxInt32))
+		case "Failed":
+			m.Failed = msgpack.ListOf(&d.Fields, d.list(), d.Text)
+		case "Left":
+			m.Left = msgpack.ListOf(&d.Fields, d.list(), d.Text)
 		}
 	}
 	return m, d.Err()
@@ -115,15 +173,17 @@ func TruncateKeyList(head ResponseMessage, keys []string, limit int) (payload []
 	return KeyResponse{Keys: keys}.TruncatedList(head, limit)
 }
 
-// TruncatedList is like TruncateKeyList for m.Keys, and includes m.NotStored.
+// TruncatedList is like TruncateKeyList for m.Keys, and includes the other fields of m. Absent
+// members never take the room of a key.
 func (m KeyResponse) TruncatedList(head ResponseMessage, limit int) (payload []byte) {
 	keys := m.Keys
 	if m.Result = true; len(keys) > 0 {
 		m.PrimaryKey = keys[0]
 	}
-	if payload = AppendKeyResponse(nil, &m); responseSize(head, payload) <= limit {
+	if payload = m.TruncatedNames(head, limit); responseSize(head, payload) <= limit {
 		return payload
 	}
+	m.Absent, m.Failed, m.Left = 0, nil, nil
 	for n := min(limit/keyBytesMin, len(keys)); n > 0; n-- {
 		m.Keys = keys[:n]
 		m.Message = fmt.Sprintf("truncated key list response, showing first %d of %d keys", n, len(keys))
@@ -132,6 +192,25 @@ func (m KeyResponse) TruncatedList(head ResponseMessage, limit int) (payload []b
 		}
 	}
 	return nil
+}
+
+// TruncatedNames returns m as a payload, with as many absent members as fit into a response of
+// limit bytes with the fields of head. Failed members have priority. Other fields stay complete.
+func (m KeyResponse) TruncatedNames(head ResponseMessage, limit int) (payload []byte) {
+	payload = AppendKeyResponse(nil, &m)
+	for _, names := range []*[]string{&m.Left, &m.Failed} {
+		for excess := responseSize(head, payload) - limit; excess > 0 && len(*names) > 0; {
+			last := len(*names) - 1
+			excess -= 1 + len((*names)[last]) // its header has at least one byte
+			*names = (*names)[:last]
+		}
+		payload = AppendKeyResponse(payload[:0], &m)
+	}
+	if responseSize(head, payload) > limit {
+		m.Absent = 0
+		payload = AppendKeyResponse(payload[:0], &m)
+	}
+	return payload
 }
 
 func responseSize(head ResponseMessage, payload []byte) int {
@@ -153,4 +232,9 @@ type KeyResult struct {
 	// NotStored are the sorted names of members whose changed keys a restart would undo. HashiCorp
 	// Serf and earlier releases do not report this.
 	NotStored []string
+	// Failed and Left are the sorted names of members that were not asked, because they have failed
+	// or left. They include those that only other members know, unless these run HashiCorp Serf or
+	// an earlier release. At least Unnamed more did not fit into the responses.
+	Failed, Left []string
+	Unnamed      int
 }

@@ -97,7 +97,9 @@ func TestRelayCodec(t *testing.T) {
 
 func TestKeyRequestCodec(t *testing.T) {
 	testutil.CodecTest[KeyRequest]{
-		Draw:   func(t *rapid.T) KeyRequest { return KeyRequest{Key: testutil.DrawBytes(t, "key")} },
+		Draw: func(t *rapid.T) KeyRequest {
+			return KeyRequest{Key: testutil.DrawBytes(t, "key"), Plan: rapid.SampledFrom([]string{"", QueryUseKey}).Draw(t, "plan")}
+		},
 		Append: AppendKeyRequest, Decode: DecodeKeyRequest,
 		Short: msgpack.ErrShort,
 		Sizes: map[int]KeyRequest{7: {}, 41: {Key: make([]byte, 32)}},
@@ -118,6 +120,11 @@ func TestKeyResponseCodec(t *testing.T) {
 		Draw: func(t *rapid.T) KeyResponse {
 			m := KeyResponse{
 				Result: rapid.Bool().Draw(t, "result"), Message: string(testutil.DrawName(t, "message")), PrimaryKey: string(testutil.DrawName(t, "primary key")),
+			}
+			if rapid.Bool().Draw(t, "extended") {
+				names := rapid.SliceOfN(rapid.String(), 1, 20)
+				m.NotStored, m.Rival, m.Absent = true, rapid.String().Draw(t, "rival"), rapid.IntRange(0, 1<<20).Draw(t, "absent")
+				m.Failed, m.Left = names.Draw(t, "failed"), names.Draw(t, "left")
 			}
 			if n := rapid.IntRange(-1, 20).Draw(t, "keys"); n >= 0 {
 				m.Keys = make([]string, n)

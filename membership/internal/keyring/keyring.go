@@ -92,6 +92,12 @@ func (k *Ring) OnQuery(id eventbus.QueryID, name string, key []byte) (*effect.Ke
 	return k.change(keys, Request{Query: id}), nil
 }
 
+// Check returns why the named key operation would fail, or nil.
+func (k *Ring) Check(name string, key []byte) error {
+	_, err := k.apply(name, key)
+	return err
+}
+
 // apply returns the keys after the named key operation, or the reason why it fails.
 func (k *Ring) apply(name string, key []byte) ([][]byte, error) {
 	if k.list == nil {

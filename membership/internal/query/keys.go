@@ -1,6 +1,7 @@
 package query
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -31,6 +32,9 @@ func (qs *Service) onKeyQuery(now time.Time, e *eventbus.Event) {
 	if err != nil {
 		qs.respondKeyOperation(now, e.QueryID(), "", false, errors.New(""))
 		return
+	}
+	if e.Name != eventbus.QueryInstallKey { // from now on, the keyring shows the result of the plan
+		qs.notePlan(now, e, eventbus.KeyRequest{Plan: eventbus.KeyPlanNone})
 	}
 	change, err := qs.keys.OnQuery(e.QueryID(), e.Name, m.Key)
 	if err != nil {
@@ -73,7 +77,12 @@ func (qs *Service) respondKeyOperation(now time.Time, id eventbus.QueryID, name 
 		}
 		qs.env.Notice(effect.Notice{Kind: effect.NoticeKeyRefused, Query: name, Err: err})
 	}
-	qs.respondInternal(now, id, eventbus.AppendKeyResponse(nil, &response))
+	qs.nameAbsent(&response)
+	qs.respondInternal(now, id, response.TruncatedNames(qs.responseHead(id), qs.cfg.QueryResponseSizeLimit))
+}
+
+func (qs *Service) responseHead(id eventbus.QueryID) eventbus.ResponseMessage {
+	return eventbus.ResponseMessage{LTime: id.LTime, ID: id.ID, From: []byte(qs.env.Name())}
 }
 
 // onListQuery responds with the keys, truncated to the maximum length of a response.
@@ -83,8 +92,12 @@ func (qs *Service) onListQuery(now time.Time, e *eventbus.Event) {
 		qs.respondKeyOperation(now, e.QueryID(), "", false, err)
 		return
 	}
-	head := eventbus.ResponseMessage{LTime: e.LTime, ID: e.ID, From: []byte(qs.env.Name())}
-	payload := list.TruncatedList(head, qs.cfg.QueryResponseSizeLimit)
+	if m, err := eventbus.DecodeKeyRequest(e.Payload); err == nil && m.Plan != "" {
+		qs.checkPlan(now, e, m, &list)
+	} else {
+		qs.nameAbsent(&list)
+	}
+	payload := list.TruncatedList(qs.responseHead(e.QueryID()), qs.cfg.QueryResponseSizeLimit)
 	if payload == nil {
 		qs.env.Drop(fmt.Errorf("membership: key list: %w", eventbus.ErrTooLarge))
 		return
@@ -92,8 +105,41 @@ func (qs *Service) onListQuery(now time.Time, e *eventbus.Event) {
 	qs.respondInternal(now, e.QueryID(), payload)
 }
 
+const (
+	// planTimeouts is the number of query timeouts after which a plan expires: two for the attempts
+	// of the check, and one for the change.
+	planTimeouts = 3
+	// rivalBytesMax is the length to which the name of a rival is truncated, so that the response
+	// to a check always fits.
+	rivalBytesMax = 128
+)
+
+// checkPlan adapts list to the check before the change m. It keeps only the primary key and that of
+// m, because a truncated list would not show whether the member has this key.
+func (qs *Service) checkPlan(now time.Time, e *eventbus.Event, m eventbus.KeyRequest, list *eventbus.KeyResponse) {
+	rival := qs.notePlan(now, e, m)
+	list.Rival = rival[:min(len(rival), rivalBytesMax)]
+	primary, planned := list.Keys[0], base64.StdEncoding.EncodeToString(m.Key)
+	list.Keys = slices.DeleteFunc(list.Keys, func(key string) bool { return key != primary && key != planned })
+	if m.Plan != eventbus.QueryUseKey && m.Plan != eventbus.QueryRemoveKey {
+		return
+	}
+	if err := qs.keys.Check(m.Plan, m.Key); err != nil {
+		qs.env.Notice(effect.Notice{Kind: effect.NoticeKeyRefused, Query: m.Plan, Err: err})
+	}
+}
+
+// notePlan is keyring.Plans.Note for the sender of e.
+func (qs *Service) notePlan(now time.Time, e *eventbus.Event, m eventbus.KeyRequest) (rival string) {
+	return qs.plans.Note(now, keyring.Plan{
+		KeyRequest: m, Member: e.From, IsLocal: e.From == qs.env.Name(), LTime: e.LTime,
+		Expires: now.Add(planTimeouts * e.Deadline.Sub(now)),
+	})
+}
+
 // addKeyResponse counts one response to a key operation.
-func addKeyResponse(r *eventbus.KeyResult, from string, response []byte) {
+func (q *runningQuery) addKeyResponse(from string, response []byte) {
+	r := q.keys
 	r.NumResp++
 	m, err := eventbus.DecodeKeyResponse(response)
 	if err != nil {
@@ -108,9 +154,9 @@ func addKeyResponse(r *eventbus.KeyResult, from string, response []byte) {
 		r.Messages[from] = m.Message
 	}
 	if m.NotStored {
-		i, _ := slices.BinarySearch(r.NotStored, from)
-		r.NotStored = slices.Insert(r.NotStored, i, from)
+		r.NotStored = insert(r.NotStored, from)
 	}
+	r.Failed, r.Left, q.absent = insert(r.Failed, m.Failed...), insert(r.Left, m.Left...), max(q.absent, m.Absent)
 	for _, key := range m.Keys {
 		r.Keys[key]++
 	}

@@ -33,6 +33,11 @@ type Detector interface {
 	ExpeditePushPulls(n int)
 }
 
+// Lost knows the members that are only in the snapshot of the previous run.
+type Lost interface {
+	LostNames() []string
+}
+
 // Service holds received and running queries.
 type Service struct {
 	env      *env.Env
@@ -41,12 +46,14 @@ type Service struct {
 	gossip   *spread.Sender
 	events   *delivery.Pipeline
 	recorder *persist.Recorder
+	lost     Lost
 
 	bus      *eventbus.Queries
 	running  map[eventbus.QueryID]*runningQuery
 	relays   []*eventbus.Member // buffer of sendReply
 	clockAt  int64              // the query clock is not gossiped again before this time
 	keys     keyring.Ring
+	plans    keyring.Plans
 	conflict nameConflict
 	cfg      *env.Settings
 }
@@ -65,15 +72,16 @@ type runningQuery struct {
 	purpose purpose
 	token   effect.Token
 	keys    *eventbus.KeyResult // for purposeKeys
+	absent  int                 // for purposeKeys: the highest KeyResponse.Absent
 	votes   votes               // for purposeConflict
 }
 
 // New returns a Service without queries.
 func New(cfg *env.Settings, e *env.Env, node Detector, table *roster.Table, gossip *spread.Sender,
-	events *delivery.Pipeline, recorder *persist.Recorder,
+	events *delivery.Pipeline, recorder *persist.Recorder, lost Lost,
 ) (qs *Service, err error) {
 	qs = &Service{
-		cfg: cfg, env: e, node: node, table: table, gossip: gossip, events: events, recorder: recorder,
+		cfg: cfg, env: e, node: node, table: table, gossip: gossip, events: events, recorder: recorder, lost: lost,
 		running:  make(map[eventbus.QueryID]*runningQuery),
 		keys:     keyring.New(cfg.Keys),
 		conflict: nameConflict{nextVoteAt: -env.Never, pingUntil: env.Never},
@@ -289,7 +297,7 @@ func (qs *Service) onReply(q *runningQuery, u *eventbus.QueryUpdate) {
 		}})
 	case tooLarge: // internal responses are truncated instead
 	case q.purpose == purposeKeys:
-		addKeyResponse(q.keys, u.From, u.Payload)
+		q.addKeyResponse(u.From, u.Payload)
 	case q.purpose == purposeConflict:
 		q.votes.add(u.Payload, qs.env.Addr())
 	}
@@ -302,6 +310,7 @@ func (qs *Service) onQueryEnd(now time.Time, q *runningQuery, end eventbus.Query
 		qs.onVoteResult(now, &q.votes)
 		return
 	case q.purpose == purposeKeys && err == nil:
+		qs.mergeAbsent(q.keys, q.absent)
 		err = keyError(q.keys)
 	}
 	qs.env.Done(effect.Done{Token: q.token, Query: end, Keys: q.keys, Err: err})

@@ -1,0 +1,85 @@
+package query
+
+import (
+	"slices"
+
+	"serf/eventbus"
+)
+
+// This file finds the members that miss a key operation. A join does not pass on members that have
+// failed or left, so the list of one member is not enough: each response names those of its sender.
+
+// absentRepeats is the number of responses that name each absent member, if all members know it and
+// the names fit. If all responses named all, those of a large cluster would be ten times as long.
+const absentRepeats = 8
+
+// absent returns the sorted names of the members that have failed or are lost, and of those that
+// have left.
+func (qs *Service) absent() (failed, left []string) {
+	failed = qs.lost.LostNames()
+	if qs.table.Present() < qs.table.Len() {
+		for m := range qs.table.All {
+			switch m.Status {
+			case eventbus.StatusFailed:
+				failed = append(failed, m.Name)
+			case eventbus.StatusLeft:
+				left = append(left, m.Name)
+			}
+		}
+	}
+	slices.Sort(failed)
+	return failed, left
+}
+
+// nameAbsent adds the local member's share of the absent members to a response.
+func (qs *Service) nameAbsent(r *eventbus.KeyResponse) {
+	failed, left := qs.absent()
+	if r.Absent = len(failed) + len(left); r.Absent == 0 {
+		return
+	}
+	rank := 0
+	for m := range qs.table.All {
+		if m.Name < qs.env.Name() && qs.table.IsPresent(m.Name) {
+			rank++
+		}
+	}
+	present := max(qs.table.Present(), 1)
+	r.Failed, r.Left = share(failed, rank, present), share(left, rank, present)
+}
+
+// share returns the names that are reported by the member with the given rank among n members.
+// Each begins at another name, so that truncated responses complement each other.
+func share(names []string, rank, n int) []string {
+	first := rank * len(names) / n
+	count := min(len(names), absentRepeats+absentRepeats*len(names)/n)
+	return slices.Concat(names[first:], names[:first])[:count]
+}
+
+// mergeAbsent completes the names that the responses to a key operation have reported. The local
+// table decides about the members in it, because the operation was sent according to that table.
+func (qs *Service) mergeAbsent(r *eventbus.KeyResult, absentMax int) {
+	failed, left := qs.absent()
+	r.Unnamed = max(0, absentMax-len(union(r.Failed, r.Left, failed, left)))
+	isKnown := func(name string) bool { return qs.table.Member(name) != nil }
+	r.Left = union(slices.DeleteFunc(r.Left, isKnown), left)
+	// A member that one list has as failed and another as left was removed with a forced leave.
+	r.Failed = slices.DeleteFunc(union(slices.DeleteFunc(r.Failed, isKnown), failed), func(name string) bool {
+		_, hasLeft := slices.BinarySearch(r.Left, name)
+		return hasLeft
+	})
+}
+
+// union returns the sorted names that are in any of the lists.
+func union(lists ...[]string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
+}
+
+// insert adds names to a sorted list without duplicates.
+func insert(list []string, names ...string) []string {
+	for _, name := range names {
+		if i, found := slices.BinarySearch(list, name); !found {
+			list = slices.Insert(list, i, name)
+		}
+	}
+	return list
+}
