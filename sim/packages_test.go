@@ -202,6 +202,7 @@ var packages = map[string]struct {
 	"sim/real/doctor":      {plain, ""},
 	"sim/real/http":        {plain, ""},
 	"sim/real/interop":     {plain, ""},
+	"sim/real/keys":        {plain, ""},
 	"sim/real/lab":         {plain, ""},
 	"sim/real/platforms":   {plain, ""},
 	"sim/real/process":     {plain, ""},

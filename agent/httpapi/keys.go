@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"serf/agent"
+	"serf/agent/internal/control"
 	"serf/agent/rpc"
 	"serf/eventbus"
 )
@@ -21,8 +22,12 @@ type keyReport struct {
 	Responses int               `json:"responses"`
 	Errors    map[string]string `json:"errors"`
 	Keys      []keyJSON         `json:"keys,omitzero"`
-	// Failed are the members that were not asked, because they have failed.
-	Failed []string `json:"failed,omitempty"`
+	// Failed and Left are the members that were not asked. There are at least Unnamed more.
+	Failed  []string `json:"failed,omitempty"`
+	Left    []string `json:"left,omitempty"`
+	Unnamed int      `json:"unnamed,omitempty"`
+	// Doubt is why a list of keys may lack members.
+	Doubt string `json:"doubt,omitempty"`
 	// NotStored are the members that would have other keys after a restart.
 	NotStored []string `json:"not_stored,omitempty"`
 }
@@ -31,6 +36,15 @@ type keyJSON struct {
 	Fingerprint string `json:"fingerprint"`
 	Members     int    `json:"members"`
 	Primary     int    `json:"primary"`
+}
+
+// validNames returns the sorted names without duplicates, as valid UTF-8.
+func validNames(names []string) (valid []string) {
+	for _, name := range names {
+		valid = append(valid, validUTF8(name))
+	}
+	slices.Sort(valid)
+	return slices.Compact(valid)
 }
 
 // fingerprint identifies a key without revealing it.
@@ -73,14 +87,19 @@ func (s *Server) keys(w http.ResponseWriter, r *http.Request) error {
 
 // reportKeys sends the result of a key operation that has returned err.
 func (s *Server) reportKeys(w http.ResponseWriter, result *agent.KeyResult, keys []keyJSON, err error) error {
-	report := &keyReport{Members: result.NumNodes, Responses: result.NumResp, Errors: validTags(result.Messages), Keys: keys}
-	for _, m := range s.cfg.Agent.View().Members {
+	failed := slices.Clone(result.Failed)
+	for _, m := range s.cfg.Agent.View().Members { // a rejected change has no names
 		if m.Status == eventbus.StatusFailed {
-			report.Failed = append(report.Failed, validUTF8(m.Name))
+			failed = append(failed, m.Name)
 		}
 	}
-	for _, name := range result.NotStored {
-		report.NotStored = append(report.NotStored, validUTF8(name))
+	report := &keyReport{
+		Members: result.NumNodes, Responses: result.NumResp, Errors: validTags(result.Messages), Keys: keys,
+		Failed: validNames(failed), Left: validNames(result.Left), Unnamed: result.Unnamed,
+		NotStored: validNames(result.NotStored),
+	}
+	if doubt := control.Doubt(s.history.rated(), 0); doubt != nil && keys != nil {
+		report.Doubt = validUTF8(doubt.Error())
 	}
 	if err == nil {
 		return writeJSON(w, report)
@@ -88,7 +107,7 @@ func (s *Server) reportKeys(w http.ResponseWriter, result *agent.KeyResult, keys
 	p := fail(http.StatusBadGateway, "keys_failed", "%v", err)
 	if errors.Is(err, agent.ErrDoubtfulView) {
 		p = notReady(err)
-		p.Hint = "add ?force to proceed without the missing members"
+		p.Hint = "add ?force only if the missing members are gone for good; otherwise use another agent"
 	}
 	p.keyReport = report
 	return p

@@ -66,7 +66,8 @@ type Answers interface {
 	Close()
 }
 
-// ForAgent returns a as a Backend.
+// ForAgent returns a as a Backend. Its list of keys and its pings also work with a doubtful view,
+// which the servers report to their clients.
 func ForAgent(a *agent.Agent) Backend { return agentBackend{a} }
 
 // agentBackend adapts the types of subscriptions and queries.
@@ -76,8 +77,12 @@ func (b agentBackend) Subscribe(filter eventbus.Filter, capacity int, policy eve
 	return b.Agent.Subscribe(filter, capacity, policy)
 }
 
+func (b agentBackend) ListKeys(ctx context.Context) (*agent.KeyResult, error) {
+	return b.Agent.ListKeys(agent.ForceKeys(ctx))
+}
+
 func (b agentBackend) Query(ctx context.Context, p eventbus.QueryParams) (Answers, error) {
-	q, err := b.Agent.Query(ctx, p)
+	q, err := b.Agent.Query(agent.ForceKeys(ctx), p)
 	if err != nil {
 		return nil, err
 	}

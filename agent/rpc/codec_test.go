@@ -125,7 +125,7 @@ func messages() map[string]sample {
 		"stats":        replySample(statsReply{"serf": tags, "agent": {}}, "\x82\xa5agent\x80\xa4serf"+tagBytes),
 		"log":          replySample(logRecord{"l"}, "\x81\xa3Log\xa1l"),
 		"answer":       replySample(answerRecord{"a", p, "response"}, "\x83\xa4From\xa1a\xa7Payload\xc4\x01p\xa4Type\xa8response"),
-		"keys": replySample(KeyResult{map[string]int{"k": 1}, tags, 1, 2, 3, map[string]int{"k": 2}, nil},
+		"keys": replySample(KeyResult{Keys: map[string]int{"k": 1}, Messages: tags, NumErr: 1, NumNodes: 2, NumResp: 3, PrimaryKeys: map[string]int{"k": 2}},
 			"\x86\xa4Keys\x81\xa1k\x01\xa8Messages"+tagBytes+"\xa6NumErr\x01\xa8NumNodes\x02\xa7NumResp\x03\xabPrimaryKeys\x81\xa1k\x02"),
 		"coordinates": replySample(newCoordinateReply(at, true),
 			"\x82\xa5Coord\x84\xaaAdjustment"+zero+"\xa5Error"+zero+"\xa6Height"+two+"\xa3Vec\x98"+two+strings.Repeat(zero, 7)+"\xa2Ok\xc3"),

@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"serf/agent"
+	"serf/agent/internal/control"
 )
 
 // changeKey returns the handler of install-key, use-key or remove-key.
@@ -46,11 +47,17 @@ func (c *conn) replyKeys(seq uint64, result *agent.KeyResult, err error, list bo
 		NumErr:    result.NumErr,
 		NumResp:   result.NumResp,
 		NotStored: result.NotStored,
+		Failed:    result.Failed,
+		Left:      result.Left,
+		Unnamed:   result.Unnamed,
 	}
 	if list {
 		reply.Keys = emptyIfNil(result.Keys)
 		reply.PrimaryKeys = maps.Clone(result.PrimaryKeys)
 		delete(reply.PrimaryKeys, "") // members that do not report it
+		if rated := c.server.cfg.RatedView; rated != nil {
+			reply.Doubt = errorText(control.Doubt(rated(), 0))
+		}
 	}
 	return c.replyBody(seq, errorText(err), reply)
 }

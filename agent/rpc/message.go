@@ -163,6 +163,12 @@ type KeyResult struct {
 	PrimaryKeys map[string]int `codec:",omitempty"`
 	// NotStored are the members that report that they would have other keys after a restart.
 	NotStored []string `codec:",omitempty"`
+	// Failed and Left are the members that were not asked, because they have failed or left in the
+	// list of some member. There are at least Unnamed more.
+	Failed, Left []string `codec:",omitempty"`
+	Unnamed      int      `codec:",omitempty"`
+	// Doubt is why a list of keys may lack members, or "": see [agent.RatedView.Doubt].
+	Doubt string `codec:",omitempty"`
 }
 
 type coordinateRequest struct{ Node string }

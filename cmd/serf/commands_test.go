@@ -55,7 +55,7 @@ func TestSuccessfulCommandsPrintNothingOnStandardError(t *testing.T) {
 	lines := append(slices.Clone(successes), "leave -format=json")
 	for _, line := range lines {
 		var out, errs bytes.Buffer
-		if status := run(line, &out, &errs); status != 0 || errs.Len() > 0 {
+		if status := run(line, &out, &errs); status != 0 || exceptAlone(&errs) != "" {
 			t.Errorf("serf %s: exit status %d, printed %q and %q", line, status, out.String(), errs.String())
 		}
 		if strings.Contains(line, "-format=json") && !strings.HasPrefix(line, "monitor") && !json.Valid(out.Bytes()) {
@@ -70,6 +70,11 @@ func TestSuccessfulCommandsPrintNothingOnStandardError(t *testing.T) {
 			}
 		}
 	}
+}
+
+// exceptAlone returns standard error without the warning of "serf keys" that the agent is alone.
+func exceptAlone(errs *bytes.Buffer) string {
+	return strings.TrimPrefix(errs.String(), aloneWarning+"\n")
 }
 
 func usesFlag(lines []string, command, name string) bool {
@@ -98,7 +103,7 @@ func TestCommandsFailIfOutputCannotBeWritten(t *testing.T) {
 		if strings.Contains(line, "-drain") && status == exitFailure {
 			wantStatus = exitFailure
 		}
-		if status != wantStatus || !strings.HasPrefix(errs.String(), want) {
+		if status != wantStatus || !strings.HasPrefix(exceptAlone(&errs), want) {
 			t.Errorf("serf %s: exit status %d and %q, want %d and %q", line, status, errs.String(), wantStatus, want)
 		}
 	}

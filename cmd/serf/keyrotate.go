@@ -15,64 +15,80 @@ const rotateRepeats = 2
 // key, it could not read the messages of the others. After a failure, the command can be repeated.
 func (k *keyRun) rotate(key string) error {
 	k.repeats = rotateRepeats
+	// Other members may know failed ones that this agent does not. Errors and doubts are left to
+	// the installation.
+	first, _ := k.client.ListKeys(k.ctx)
+	first.Doubt = ""
+	k.note(keyList, first)
 	if err := k.checkNoFailedMember(lockedOut); err != nil {
 		return err
 	}
 	if _, err := k.do(keyInstall, key); err != nil {
 		return err
 	}
-	if _, err := k.otherKeys(key); err != nil {
+	if _, _, err := k.otherKeys(key); err != nil {
 		return err
 	}
 	if err := k.checkNoFailedMember(lockedOut); err != nil { // before the installation
 		return err
 	}
+	k.locksOut = true
 	if _, err := k.do(keyUse, key); err != nil {
 		return err
 	}
 	if err := k.checkNoFailedMember(lockedOut); err != nil { // in the meantime
 		return err
 	}
-	others, err := k.otherKeys(key)
+	removed, err := k.removeOtherKeys(key)
 	if err != nil {
 		return err
-	}
-	for _, other := range others {
-		if _, err := k.do(keyRemove, other); err != nil {
-			return err
-		}
-	}
-	if left, err := k.otherKeys(key); err != nil {
-		return err
-	} else if len(left) > 0 {
-		return rotationFailure("%d old keys remain because a member joined during the rotation; run the command again", len(left))
-	}
-	if k.left, err = k.membersIn("left"); err != nil { // they block no change: most never return
-		return rotationFailure("%v", err)
 	}
 	if err := k.checkNoFailedMember("failed members may still accept an old key"); err != nil {
 		return err
 	}
-	return k.reportRotation(len(others))
+	return k.reportRotation(removed)
 }
+
+// removeOtherKeys removes all keys except key, and returns their number.
+func (k *keyRun) removeOtherKeys(key string) (int, error) {
+	removed := make(map[string]bool)
+	for unseen := true; ; {
+		others, truncated, err := k.otherKeys(key)
+		switch {
+		case err != nil:
+			return 0, err
+		case len(others) == 0:
+			return len(removed), nil
+		case !unseen || slices.ContainsFunc(others, func(other string) bool { return removed[other] }):
+			return 0, rotationFailure("%d old keys remain because a member joined during the rotation, "+
+				"or another command installed them; run the command again", len(others))
+		}
+		for _, other := range others {
+			if _, err := k.do(keyRemove, other); err != nil {
+				return 0, err
+			}
+			removed[other] = true
+		}
+		unseen = truncated
+	}
+}
+
+// replaceKeyFile is the remedy for a host that has missed a rotation.
+const replaceKeyFile = "replace the key file, delete the keyring file and restart the agent"
 
 // reportRotation prints the result of a rotation that has removed n keys.
 func (k *keyRun) reportRotation(n int) error {
-	if len(k.missed) > 0 && !k.json {
-		fmt.Fprintln(k.program.stderr, failedMembersWarning+strings.Join(k.missed, ", "))
-	}
-	if len(k.left) > 0 && !k.json {
-		fmt.Fprintln(k.program.stderr, leftMembersWarning+strings.Join(k.left, ", "))
-		k.program.hint("on each of them that is to return, replace the key file and delete the keyring file")
+	if len(k.missed)+len(k.left) > 0 && !k.json {
+		k.program.hint("on each of them that is to return, " + replaceKeyFile)
 	}
 	if k.partial {
-		k.program.hint("run serf members to find them; they need the new key and a restart")
+		k.program.hint("run serf members to find them; on each, " + replaceKeyFile)
 		return rotationFailure("the members that responded use the new key, and have removed %d old keys; "+
 			"the others may be locked out", n)
 	}
 	if k.json {
 		fields := map[string]any{"action": "rotate", "removed": n}
-		k.addOmitted(fields, k.notStored)
+		k.addWarnings(fields)
 		return writeJSON(k.program.stdout, fields)
 	}
 	who, limit := "All members", ""
@@ -94,42 +110,30 @@ const lockedOut = "failed members would be locked out"
 // checkNoFailedMember returns an error if a member is failed. risk says what that means for it. A
 // forced rotation only notes them.
 func (k *keyRun) checkNoFailedMember(risk string) error {
-	names, err := k.failedMembers()
-	if err != nil {
+	if err := k.readMemberList(); err != nil {
 		return rotationFailure("%v", err)
 	}
-	if k.missed = names; len(names) == 0 || k.force {
+	if len(k.missed) == 0 || k.force {
 		return nil
 	}
 	k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
-	return rotationFailure("%s: %s", risk, strings.Join(names, ", "))
+	return rotationFailure("%s: %s", risk, strings.Join(k.missed, ", "))
 }
 
-// failedMembers returns the sorted and printable names of the failed members, and of those that the
-// agent has not reached since its restart.
-func (k *keyRun) failedMembers() (names []string, err error) {
-	if names, err = k.membersIn("failed"); err == nil {
-		var stats map[string]map[string]string
-		if stats, err = k.client.Stats(k.ctx); stats["serf"]["lost_names"] != "" {
-			names = append(names, strings.Split(printable(stats["serf"]["lost_names"]), ", ")...)
-		}
-	}
-	slices.Sort(names)
-	return names, err
-}
-
-// otherKeys returns all keys except key, sorted. It returns an error unless every member has key.
-func (k *keyRun) otherKeys(key string) ([]string, error) {
+// otherKeys returns the listed keys except key, sorted, and whether a member has more keys than fit
+// into its response. It returns an error if a member lacks key.
+func (k *keyRun) otherKeys(key string) (others []string, truncated bool, err error) {
 	result, err := k.ask(keyList, "")
 	if err != nil {
-		return nil, k.failed(keyList, result, err)
+		return nil, false, k.failed(keyList, result, err)
 	}
-	if have := result.Keys[key]; have != result.NumResp {
-		return nil, rotationFailure("only %d of %d members have the new key; no key was removed, "+
-			"run the command again", have, result.NumNodes)
+	// After a success, only truncated lists have a message. The installation has confirmed these.
+	if have := result.Keys[key]; have+len(result.Messages) < result.NumResp {
+		return nil, false, rotationFailure("only %d of %d members have the new key; a member has joined, or "+
+			"another command has removed it; run the command again", have, result.NumNodes)
 	}
 	delete(result.Keys, key)
-	return slices.Sorted(maps.Keys(result.Keys)), nil
+	return slices.Sorted(maps.Keys(result.Keys)), len(result.Messages) > 0, nil
 }
 
 func rotationFailure(format string, args ...any) error {

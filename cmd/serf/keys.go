@@ -33,7 +33,7 @@ func (p *program) keysCommand() *cli.Command {
 				"or if one does not respond."),
 			textFlag("rotate", "<key>", "Replace all keys with this one. Installs it, makes it "+
 				"the primary key and removes the others, verifying each step. Not possible while "+
-				"a member is failed, because it would be locked out."),
+				"a member is failed in any member's list, because it would be locked out."),
 			textFlag("key-file", "<path>", "File to read the key from when the key is given as -."),
 			boolFlag("list", "List all keys and how many members have each."),
 			boolFlag("force", "Proceed although this agent has lost contact with its cluster, or members have failed "+
@@ -82,12 +82,14 @@ func (p *program) keys(c *cli.Context) error {
 	if k.force {
 		k.ctx = agent.ForceKeys(k.ctx)
 	}
-	defer k.warnOfNotStored()
+	defer k.warn()
 	if action == nil {
 		return k.rotate(key)
 	}
-	if action.flag == "use" || action.flag == "remove" {
-		k.warnOfFailedMembers()
+	k.locksOut = action.flag == "use" || action.flag == "remove"
+	// Otherwise the command sends only the requests that the one of HashiCorp Serf sends.
+	if k.locksOut && (p.interactive() || k.json) {
+		_ = k.readMemberList() // the change reports an error of the connection
 	}
 	result, err := k.do(*action, key)
 	if err != nil {
@@ -166,56 +168,9 @@ type keyRun struct {
 	ctx     context.Context
 	json    bool
 	force   bool
-	repeats int      // how often an operation is repeated if members do not respond
-	missed  []string // failed members, which are not asked
-	left    []string // members that have left, which are not asked either
-
-	notStored []string // members that would have other keys after a restart, by the latest result
-	partial   bool     // a forced rotation has continued without the response of a member
-}
-
-// warnOfNotStored names the members whose restart would undo a change. Unlike other warnings it is
-// also for the logs of scripts, because nothing else shows the fault before the restart.
-func (k *keyRun) warnOfNotStored() {
-	if len(k.notStored) == 0 || k.json {
-		return
-	}
-	names := make([]string, len(k.notStored))
-	for i, name := range k.notStored {
-		names[i] = printable(name)
-	}
-	fmt.Fprintf(k.program.stderr, "warning: these members have not stored their keys, and lose the change "+
-		"when they restart: %s\n", strings.Join(names, ", "))
-	k.program.hint("give them a keyring_file that they can write, or replace their configured key before they restart")
-}
-
-const failedMembersWarning = "warning: failed members miss this change and may be locked out: "
-
-const leftMembersWarning = "warning: these members have left, and need the new key before they return: "
-
-// membersIn returns the sorted and printable names of the members with a status.
-func (k *keyRun) membersIn(status string) (names []string, err error) {
-	members, err := k.client.MembersFiltered(k.ctx, nil, status, "")
-	for _, m := range members {
-		names = append(names, printable(m.Name))
-	}
-	slices.Sort(names)
-	return names, err
-}
-
-// warnOfFailedMembers names the members that a change does not reach, on a terminal or in the JSON
-// result. Otherwise the command sends only the requests that the one of HashiCorp Serf sends.
-func (k *keyRun) warnOfFailedMembers() {
-	if !k.program.interactive() && !k.json {
-		return
-	}
-	k.missed, _ = k.failedMembers() // the change reports an error of the connection
-	if len(k.missed) > 0 {
-		k.program.progress(failedMembersWarning + strings.Join(k.missed, ", "))
-	}
-	if k.left, _ = k.membersIn("left"); len(k.left) > 0 {
-		k.program.progress(leftMembersWarning + strings.Join(k.left, ", "))
-	}
+	repeats int  // how often an operation is repeated if members do not respond
+	partial bool // a forced rotation has continued without the response of a member
+	keyWarnings
 }
 
 // announce prints a line of progress.
@@ -244,9 +199,7 @@ func (k *keyRun) do(a keyAction, key string) (rpc.KeyResult, error) {
 func (k *keyRun) ask(a keyAction, key string) (result rpc.KeyResult, err error) {
 	for again := 0; ; again++ {
 		result, err = a.run(k.client, k.ctx, key)
-		if result.NumResp > 0 {
-			k.notStored = result.NotStored
-		}
+		k.note(a, result)
 		silent, isRotation := result.NumNodes-result.NumResp, k.repeats > 0
 		// A full disk must not keep a leaked key in use.
 		if isRotation && k.force && onlyStoringFailed(result) {
@@ -286,16 +239,19 @@ func (k *keyRun) failed(a keyAction, result rpc.KeyResult, err error) error {
 		fmt.Fprintln(k.program.stdout, columns(rows))
 	}
 	if notEncrypted(result) {
-		k.program.hint("the cluster is not encrypted; start the agents with -encrypt-file or " +
-			"-keyring-file first")
+		k.program.hint("the cluster is not encrypted; restart all agents with the same key in -encrypt-file, " +
+			"and with a -keyring-file")
 	}
 	if silent := result.NumNodes - result.NumResp; silent > 0 {
 		k.program.hint(fmt.Sprintf("no response from %d of %d members; run serf reachability to list them",
 			silent, result.NumNodes))
 	}
-	if text := err.Error(); !k.force && (strings.Contains(text, "may not know all members") ||
-		strings.Contains(text, "might be cut off")) {
-		k.program.hint("add -force to proceed without the members that this agent cannot reach")
+	switch text := err.Error(); {
+	case strings.Contains(text, "is changing the same key"):
+		k.program.hint("wait until the other command has ended, then run only one of the two again")
+	case !k.force && (strings.Contains(text, "may not know all members") || strings.Contains(text, "might be cut off")):
+		k.program.hint("add -force only if the members that this agent cannot reach are gone for good; " +
+			"otherwise run the command again when it reaches them")
 	}
 	e := failure("\n%s: %v", a.failed, err).(exit)
 	e.fields = k.fields(a.flag, result)
@@ -310,20 +266,11 @@ func (k *keyRun) fields(action string, r rpc.KeyResult) map[string]any {
 	if action == "list" && r.Keys != nil {
 		fields["keys"] = r.Keys
 	}
-	k.addOmitted(fields, r.NotStored)
+	k.addWarnings(fields)
 	if len(r.PrimaryKeys) > 0 {
 		fields["primary_keys"] = r.PrimaryKeys
 	}
 	return fields
-}
-
-// addOmitted adds the JSON fields that name the members which miss or may lose a change.
-func (k *keyRun) addOmitted(fields map[string]any, notStored []string) {
-	for field, names := range map[string][]string{"failed": k.missed, "left": k.left, "not_stored": notStored} {
-		if len(names) > 0 {
-			fields[field] = names
-		}
-	}
 }
 
 // keyErrors returns the errors of members, sorted by name.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent"
 	"serf/agent/rpc"
 	"serf/eventbus"
 )
@@ -56,6 +57,14 @@ func (p *program) reachability(c *cli.Context) error {
 		}
 		return err
 	}
+	// An agent with a doubtful view is alone or lists a member as failed. Otherwise the command
+	// sends only the requests that the one of HashiCorp Serf sends.
+	if len(t.live) < max(t.members, 2) {
+		t.readDoubt(c.Context, client)
+	}
+	if t.doubt != "" && (c.String("format") == "text" || p.interactive()) {
+		fmt.Fprintln(p.stderr, doubtWarning+t.doubt)
+	}
 	if t.verbose {
 		t.printf("Query time: %.2f sec, time to last response: %.2f sec\n",
 			t.took.Seconds(), t.last.Seconds())
@@ -96,6 +105,19 @@ type reachabilityTest struct {
 	live, acked map[string]bool
 	duplicates  map[string]bool // sent more than one ack
 	took, last  time.Duration   // of the query, and until the last ack
+	doubt       string          // why the agent may not know all members, or ""
+	unasked     string          // the printable names of members that the view misses, or ""
+}
+
+// readDoubt asks the agent how far its member list can be trusted.
+func (t *reachabilityTest) readDoubt(ctx context.Context, client *rpc.Client) {
+	stats, _ := client.Stats(ctx) // the test was complete without it
+	if state := stats["view"]["state"]; state != "" && state != agent.ViewJoined.String() {
+		t.doubt, t.unasked = printable(state)+"; run serf doctor", printable(stats["view"]["missing_names"])
+	}
+	if t.unasked != "" {
+		t.doubt += "; missing: " + t.unasked
+	}
 }
 
 func newReachabilityTest(members []rpc.Member) *reachabilityTest {
@@ -155,6 +177,9 @@ func (t *reachabilityTest) verdict() error {
 			nameList(unexpected), unexpectedExplanation)
 	case len(t.duplicates) > 0:
 		return exit{status: exitFailure}
+	case t.unasked != "":
+		t.printf("Successfully contacted all live nodes that this agent knows, but not: %s\n", t.unasked)
+		return nil
 	default:
 		t.printf("Successfully contacted all live nodes\n")
 		return nil
@@ -164,17 +189,21 @@ func (t *reachabilityTest) verdict() error {
 
 // json returns the result as one object.
 func (t *reachabilityTest) json() any {
-	return map[string]any{
+	fields := map[string]any{
 		"members":          t.members,
 		"live":             len(t.live),
 		"acks":             append([]string{}, slices.Sorted(maps.Keys(t.acked))...),
 		"missing":          append([]string{}, difference(t.live, t.acked)...),
 		"unexpected":       append([]string{}, difference(t.acked, t.live)...),
 		"duplicates":       append([]string{}, slices.Sorted(maps.Keys(t.duplicates))...),
-		"reachable":        t.ok(),
+		"reachable":        t.ok() && t.unasked == "",
 		"query_seconds":    t.took.Seconds(),
 		"last_ack_seconds": t.last.Seconds(),
 	}
+	if t.doubt != "" {
+		fields["doubt"] = t.doubt
+	}
+	return fields
 }
 
 // difference returns the names in a that are not in b, sorted.

@@ -5,6 +5,7 @@
 //   - conform tests any serf binary against the protocol specification.
 //   - http tests the HTTP and DNS listeners with the programs that use them.
 //   - run tests "serf run" with OpenSSH.
+//   - keys tests "serf keys", and follows its hints.
 //   - recipes runs the recipes of the manual with nginx and HAProxy.
 //   - platforms runs the programs for ARM and Windows under qemu-user and Wine.
 //   - lab injects faults into agents in network namespaces.

@@ -1,0 +1,35 @@
+package httpapi
+
+import (
+	"bytes"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"serf/agent"
+	"serf/agent/auth"
+	"serf/transport/envelope"
+)
+
+func TestKeysAreListedWithADoubtfulView(t *testing.T) {
+	other := startMember(t, "b", "b") // it has another key, so it cannot be joined
+	cfg := agent.Default("a")
+	cfg.Bind, cfg.Seeds = netip.MustParseAddrPort("127.0.0.1:0"), []string{other.LocalAddr().String()}
+	key := bytes.Repeat([]byte("a"), 16)
+	cfg.Keyring, _ = envelope.NewKeyring([][]byte{key}, key)
+	a, err := agent.Start(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Shutdown()
+	url := serveBoth(t, a, auth.Operator).url
+	response, text := request(t, "GET", url+"/v1/keys", "", asOperator)
+	if response.StatusCode != http.StatusOK || !strings.Contains(text, fingerprint(keyA)) || !strings.Contains(text, `"doubt"`) {
+		t.Errorf("list: got status %d and %s", response.StatusCode, text)
+	}
+	response, text = request(t, "POST", url+"/v1/keys/install", `{"key":"`+keyB+`"}`, asOperator, "Content-Type: application/json")
+	if response.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("installation: got status %d and %s", response.StatusCode, text)
+	}
+}

@@ -1,0 +1,114 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"serf/agent/rpc"
+)
+
+const (
+	failedMembersWarning = "warning: failed members miss this change and may be locked out: "
+	leftMembersWarning   = "warning: these members have left, and need the new key before they return: "
+	doubtWarning         = "warning: this agent may not know all members: "
+	aloneWarning         = "warning: this agent is alone; any other member misses this change and may be locked out"
+)
+
+// keyWarnings holds what the success of a key command does not cover.
+type keyWarnings struct {
+	locksOut bool // the command makes a change that can lock out the members that miss it
+	alone    bool // only the agent itself has made it
+
+	missed  []string // printable names of failed members, which are not asked
+	left    []string // printable names of members that have left, which are not asked either
+	unnamed int      // at least so many more have failed or left
+
+	notStored []string // members that would have other keys after a restart, by the latest result
+	doubt     string   // why a list of keys may lack members
+}
+
+// note takes the warnings from the result of a.
+func (w *keyWarnings) note(a keyAction, r rpc.KeyResult) {
+	if r.NumResp == 0 {
+		return
+	}
+	if a.flag == "install" { // a member that has returned by now misses nothing
+		w.missed, w.left = nil, nil
+	}
+	w.missed, w.left = withNames(w.missed, r.Failed...), withNames(w.left, r.Left...)
+	w.alone = r.NumNodes == 1 && r.NumErr == 0
+	w.unnamed, w.notStored, w.doubt = r.Unnamed, r.NotStored, printable(r.Doubt)
+}
+
+// withNames adds the printable form of names to a sorted list without duplicates.
+func withNames(list []string, names ...string) []string {
+	for _, name := range names {
+		list = append(list, printable(name))
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+// readMemberList adds the members that the agent lists as failed or left, and those that it has not
+// reached since its restart. The results of HashiCorp Serf and earlier releases do not name them.
+func (k *keyRun) readMemberList() error {
+	members, err := k.client.MembersFiltered(k.ctx, nil, "(failed|left)", "")
+	if err != nil {
+		return err
+	}
+	byStatus := make(map[string][]string)
+	for _, m := range members {
+		byStatus[m.Status] = append(byStatus[m.Status], m.Name)
+	}
+	stats, err := k.client.Stats(k.ctx)
+	if lost := stats["serf"]["lost_names"]; lost != "" {
+		byStatus["failed"] = append(byStatus["failed"], strings.Split(lost, ", ")...)
+	}
+	k.missed, k.left = withNames(k.missed, byStatus["failed"]...), withNames(k.left, byStatus["left"]...)
+	return err
+}
+
+// warn prints the warnings. Unlike hints they are also for the logs of scripts, because nothing
+// else shows the fault before a member is locked out. A JSON result has them as fields.
+func (k *keyRun) warn() {
+	if k.json && !k.program.interactive() {
+		return
+	}
+	warnIf := func(is bool, text string) {
+		if is {
+			fmt.Fprintln(k.program.stderr, text)
+		}
+	}
+	if k.locksOut {
+		warnIf(len(k.missed) > 0, failedMembersWarning+strings.Join(k.missed, ", "))
+		warnIf(len(k.left) > 0, leftMembersWarning+strings.Join(k.left, ", "))
+		warnIf(k.unnamed > 0, fmt.Sprintf("warning: at least %d more members have failed or left; "+
+			"serf members on other hosts lists them", k.unnamed))
+		warnIf(k.alone, aloneWarning)
+	}
+	warnIf(k.doubt != "", doubtWarning+k.doubt)
+	if len(k.notStored) > 0 && !k.json {
+		fmt.Fprintf(k.program.stderr, "warning: these members have not stored their keys, and lose the change "+
+			"when they restart: %s\n", strings.Join(withNames(nil, k.notStored...), ", "))
+		k.program.hint("before they restart, make their keyring_file writable; if they have none, " +
+			"replace their configured key with the primary key")
+	}
+}
+
+// addWarnings adds the warnings to the fields of a JSON result.
+func (w *keyWarnings) addWarnings(fields map[string]any) {
+	addIf := func(is bool, field string, value any) {
+		if is {
+			fields[field] = value
+		}
+	}
+	if w.locksOut {
+		addIf(len(w.missed) > 0, "failed", w.missed)
+		addIf(len(w.left) > 0, "left", w.left)
+		addIf(w.unnamed > 0, "unnamed", w.unnamed)
+		addIf(w.alone, "alone", true)
+	}
+	addIf(w.doubt != "", "doubt", w.doubt)
+	addIf(len(w.notStored) > 0, "not_stored", w.notStored)
+}

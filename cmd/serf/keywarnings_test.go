@@ -1,0 +1,118 @@
+package main
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"serf/agent"
+	"serf/agent/rpc"
+	"serf/eventbus"
+)
+
+// keyResults is an agent with only one key, whose key operations all have the same result.
+type keyResults struct {
+	fakeBackend
+	result agent.KeyResult
+}
+
+func (*keyResults) Members() []*eventbus.Member { return nil }
+
+func (b *keyResults) ListKeys(context.Context) (*agent.KeyResult, error) {
+	r := b.result
+	r.NumResp, r.Keys = r.NumNodes, map[string]int{keyForAll: r.NumNodes}
+	return &r, nil
+}
+
+func (b *keyResults) InstallKey(ctx context.Context, _ string) (*agent.KeyResult, error) {
+	return b.ListKeys(ctx)
+}
+
+func (b *keyResults) UseKey(ctx context.Context, _ string) (*agent.KeyResult, error) {
+	return b.ListKeys(ctx)
+}
+
+func (b *keyResults) RemoveKey(ctx context.Context, _ string) (*agent.KeyResult, error) {
+	return b.ListKeys(ctx)
+}
+
+func serveBackend(t *testing.T, b rpc.Backend, cfg rpc.ServerConfig) string {
+	t.Helper()
+	addr, stop, err := startBackend(b, cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := stop(); err != nil {
+			t.Error(err)
+		}
+	})
+	return addr
+}
+
+func withoutSpace(text string) string { return strings.Join(strings.Fields(text), "") }
+
+func TestKeyChangesWarnInAPipe(t *testing.T) {
+	for _, tt := range []struct {
+		result         agent.KeyResult
+		warning, field string
+	}{
+		{agent.KeyResult{NumNodes: 2}, "", `"action"`},
+		{agent.KeyResult{NumNodes: 1}, aloneWarning + "\n", `"alone":true`},
+		{agent.KeyResult{NumNodes: 2, Failed: []string{"a", "b"}}, failedMembersWarning + "a, b\n", `"failed":["a","b"]`},
+		{agent.KeyResult{NumNodes: 2, Left: []string{"a\n"}}, leftMembersWarning + printable("a\n") + "\n", `"left":["`},
+		{agent.KeyResult{NumNodes: 2, Unnamed: 3}, "warning: at least 3 more members have failed or left; " +
+			"serf members on other hosts lists them\n", `"unnamed":3`},
+	} {
+		addr := serveBackend(t, &keyResults{result: tt.result}, rpc.ServerConfig{})
+		for _, action := range []string{"-rotate=", "-use=", "-remove="} {
+			if _, got, status := runOn(addr, false, "keys", "-force", action+keyForAll); status != 0 || got != tt.warning {
+				t.Errorf("%s: got exit status %d and %q, want %q", action, status, got, tt.warning)
+			}
+			out, warnings, _ := runOn(addr, false, "keys", "-force", "-format=json", action+keyForAll)
+			if !strings.Contains(withoutSpace(out), tt.field) || warnings != "" {
+				t.Errorf("%s: got %q and %q, want %s", action, out, warnings, tt.field)
+			}
+		}
+	}
+}
+
+func TestRotationExplainsHowAbsentMembersReturn(t *testing.T) {
+	for _, result := range []agent.KeyResult{{NumNodes: 2, Left: []string{"a"}}, {NumNodes: 2, Failed: []string{"a"}}} {
+		addr := serveBackend(t, &keyResults{result: result}, rpc.ServerConfig{})
+		if _, got, _ := runOn(addr, true, "keys", "-force", "-rotate="+keyForAll); !strings.HasSuffix(got, replaceKeyFile+"\n") {
+			t.Errorf("%+v: got %q", result, got)
+		}
+	}
+}
+
+// cutOff is an agent whose two live members reply, and that lists a third one as failed.
+type cutOff struct{ fakeBackend }
+
+func (*cutOff) Members() []*eventbus.Member {
+	return []*eventbus.Member{
+		{Name: "db", Status: eventbus.StatusAlive}, {Name: "web1", Status: eventbus.StatusAlive},
+		{Name: "web2", Status: eventbus.StatusFailed},
+	}
+}
+
+func TestReadingCommandsWarnOfADoubtfulView(t *testing.T) {
+	addr := serveBackend(t, &cutOff{}, rpc.ServerConfig{RatedView: func() agent.RatedView {
+		return agent.RatedView{View: new(agent.View), Quality: agent.ViewIsolated, Missing: []string{"web2", "web3"}}
+	}})
+	for _, tt := range []struct{ command, text, field string }{
+		{"keys -list", "]\n", `"keys":{`},
+		{"reachability", "all live nodes that this agent knows, but not: web2, web3\n", `"reachable":false`},
+	} {
+		out, warnings, status := runOn(addr, false, strings.Fields(tt.command)...)
+		if status != 0 || !strings.HasSuffix(out, tt.text) ||
+			!strings.HasPrefix(warnings, doubtWarning+"isolated") || !strings.HasSuffix(warnings, "missing: web2, web3\n") {
+			t.Errorf("%s: exit status %d, printed %q and %q", tt.command, status, out, warnings)
+		}
+		out, warnings, status = runOn(addr, false, strings.Fields(tt.command+" -format=json")...)
+		if out = withoutSpace(out); status != 0 || warnings != "" ||
+			!strings.Contains(out, tt.field) || !strings.Contains(out, `"doubt":"isolated`) {
+			t.Errorf("%s as JSON: exit status %d, printed %q and %q", tt.command, status, out, warnings)
+		}
+	}
+}

@@ -1,0 +1,89 @@
+//go:build real
+
+package keys
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+var (
+	pairs    = flag.Int("pairs", 10, "number of pairs of concurrent commands")
+	releases = flag.String("releases", "", "paths of the programs of earlier releases, separated by commas")
+)
+
+func TestConcurrentCommandsDoNotSplitTheCluster(t *testing.T) {
+	s := newSite(t, 4)
+	for i := range *pairs {
+		key := newKey()
+		args := []string{"-rotate=" + key, "-rotate=" + newKey()}
+		if i%2 == 1 {
+			s.keys(s.Agents[0], "-install="+key, 0)
+			args = []string{"-use=" + key, "-remove=" + key}
+		}
+		var both sync.WaitGroup
+		for j, arg := range args {
+			both.Go(func() {
+				if _, err := process.Run(s.Agents[j].Command(t.Context(), "keys", arg)); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		both.Wait()
+		// Every error advises running one of the commands again. That fails in a split cluster.
+		s.keys(s.Agents[i/2%2], "-rotate="+key, 0, "All members use the new key")
+		s.wantOnly(key, 4)
+	}
+}
+
+func TestRotationRemovesMoreKeysThanFitIntoAList(t *testing.T) {
+	s := newSite(t, 2)
+	for range 30 {
+		s.keys(s.Agents[0], "-install="+newKey(), 0)
+	}
+	key := newKey()
+	s.keys(s.Agents[0], "-rotate="+key, 0, "removed 31 old keys")
+	s.wantOnly(key, 2)
+}
+
+// The responses of this program name a member that has left, and its checks have a plan. Other
+// programs must ignore both.
+func TestCommandsWorkOnEveryHostOfAMixedCluster(t *testing.T) {
+	s := newSite(t, 2)
+	gone := s.Agents[1]
+	for _, path := range append(strings.FieldsFunc(*releases, func(r rune) bool { return r == ',' }), process.Theirs) {
+		a := s.Add(path)
+		testutil.WriteFile(t, s.keyringFile(a), fmt.Sprintf("[%q]", s.key))
+		a.Args = append(a.Args, "-keyring-file="+s.keyringFile(a))
+		s.Join(a)
+	}
+	s.AwaitAgreement()
+	gone.MustRun(t, "leave")
+	_, err := gone.Wait(process.Timeout)
+	testutil.Require(t, err)
+	s.awaitStatus(gone, "left")
+	old := s.key
+	for _, a := range s.Running() {
+		key := newKey()
+		for _, step := range []string{"-install=" + key, "-use=" + key, "-list", "-remove=" + old} {
+			s.keys(a, step, 0)
+		}
+		s.keys(a, "-remove="+key, 1, "primary key is not allowed")
+		old = newKey()
+		r, err := process.Run(a.ClientCommand(t.Context(), process.Ours, "keys", "-rotate="+old))
+		testutil.Require(t, err)
+		s.check(r, 0, "need the new key before they return: n2\n")
+		for _, member := range s.Running() {
+			if got := s.keyring(member); !slices.Equal(got, []string{old}) {
+				t.Fatalf("after the commands on %s, %s has stored %v", a.Node, member.Node, got)
+			}
+		}
+	}
+}

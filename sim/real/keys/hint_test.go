@@ -1,0 +1,194 @@
+//go:build real
+
+package keys
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+const (
+	failedHint  = "hint: restart these members or remove them with serf force-leave, then run the command again\n"
+	forceHint   = "hint: add -force only if the members that this agent cannot reach are gone for good; otherwise run the command again when it reaches them\n"
+	missedSteps = "replace the key file, delete the keyring file and restart the agent\n"
+)
+
+// withFailedMember returns a site in which n3 has failed before n4 has joined.
+func withFailedMember(t *testing.T) (s *site, n3, n4 *process.Agent) {
+	s = newSite(t, 3)
+	n3, n4 = s.Agents[2], s.add()
+	n3.Kill()
+	s.awaitStatus(n3, "failed")
+	s.Join(n4)
+	s.AwaitAgreement()
+	return s, n3, n4
+}
+
+func TestRotationRefusesOnEveryHostUntilARestart(t *testing.T) {
+	s, n3, n4 := withFailedMember(t)
+	key := newKey()
+	for _, a := range s.Running() {
+		s.keys(a, "-rotate="+key, 1, "failed members would be locked out: n3\n", failedHint)
+	}
+	s.wantOnly(s.key, 3)
+	s.restart(n3)
+	s.AwaitAgreement()
+	s.keys(n4, "-rotate="+key, 0, "All members use the new key")
+	s.wantOnly(key, 4)
+}
+
+func TestForceLeaveWorksOnAHostThatLacksTheMember(t *testing.T) {
+	s, n3, n4 := withFailedMember(t)
+	key := newKey()
+	s.keys(n4, "-rotate="+key, 1, failedHint)
+	n4.MustRun(t, "force-leave", "n3")
+	s.awaitStatus(n3, "left")
+	s.keys(n4, "-rotate="+key, 0, "All members that have not left use", "before they return: n3\n")
+	s.wantOnly(key, 3)
+}
+
+func TestUseAndRemovalWarnInAPipe(t *testing.T) {
+	s, n3, n4 := withFailedMember(t)
+	key := newKey()
+	s.keys(n4, "-install="+key, 0)
+	const warning = "warning: failed members miss this change and may be locked out: n3\n"
+	s.keys(n4, "-use="+key, 0, warning)
+	s.keys(s.Agents[0], "-remove="+s.key, 0, warning)
+	s.replaceKeyFile(n3, key)
+	s.wantOnly(key, 4)
+}
+
+func TestMemberThatHasLeftIsNamedAfterARestart(t *testing.T) {
+	s := newSite(t, 3)
+	n1, n3, key := s.Agents[0], s.Agents[2], newKey()
+	_, err := n3.Stop(os.Interrupt, process.Timeout)
+	testutil.Require(t, err)
+	s.awaitStatus(n3, "left")
+	s.restart(n1)
+	s.AwaitAgreement()
+	s.keys(n1, "-rotate="+key, 0, "need the new key before they return: n3\n")
+	s.replaceKeyFile(n3, key)
+	s.wantOnly(key, 3)
+}
+
+func TestAgentThatWasAloneReturnsWithTheOldKey(t *testing.T) {
+	s := newSite(t, 1)
+	n2, key := s.add(), newKey()
+	n2.MustStart(t, "-retry-join="+n2.Bind)
+	process.Eventually(t, "n2 has joined itself", func() error {
+		if r := n2.Run(t, "members", "-strict"); r.Status != 0 {
+			return errors.New(r.Stdout)
+		}
+		return nil
+	})
+	s.keys(n2, "-rotate="+key, 0, "warning: this agent is alone")
+	s.replaceKeyFile(n2, s.key)
+	s.AwaitAgreement()
+	s.keys(n2, "-rotate="+key, 0)
+	s.wantOnly(key, 2)
+}
+
+// withJoiningAgent returns a site in which n1 has restarted while n2 is down.
+func withJoiningAgent(t *testing.T) (s *site, n1, n2 *process.Agent) {
+	s = newSite(t, 2)
+	n1, n2 = s.Agents[0], s.Agents[1]
+	n1.Kill()
+	n2.Kill()
+	n1.MustStart(t, "-retry-join="+n2.Bind, "-retry-interval=1s")
+	return s, n1, n2
+}
+
+func TestDoubtfulAgentRotatesOnceItReachesTheOthers(t *testing.T) {
+	s, n1, n2 := withJoiningAgent(t)
+	key := newKey()
+	s.keys(n1, "-rotate="+key, 1, forceHint)
+	s.restart(n2)
+	s.AwaitAgreement()
+	s.keys(n1, "-rotate="+key, 0)
+	s.wantOnly(key, 2)
+}
+
+func TestDoubtfulAgentIsForcedIfTheOthersAreGone(t *testing.T) {
+	s, n1, _ := withJoiningAgent(t)
+	key := newKey()
+	s.keys(n1, "-rotate="+key, 1, forceHint)
+	s.keys(n1, "-force -rotate="+key, 0, "warning: this agent is alone")
+	s.wantOnly(key, 1)
+}
+
+// withRareProbes returns a site in which a frozen member counts as alive for minutes.
+func withRareProbes(t *testing.T) (s *site, n1, n3 *process.Agent) {
+	config := filepath.Join(t.TempDir(), "config.json")
+	testutil.WriteFile(t, config, `{"probe_interval": "1m", "gossip_interval": "100ms"}`)
+	s = newSite(t, 3, "-config-file="+config)
+	return s, s.Agents[0], s.Agents[2]
+}
+
+func TestChangeSucceedsOnceASilentMemberResponds(t *testing.T) {
+	s, n1, n3 := withRareProbes(t)
+	key := newKey()
+	s.keys(n1, "-install="+key, 0)
+	testutil.Require(t, n3.Signal(syscall.SIGSTOP))
+	s.keys(n1, "-use="+key, 1, forceHint)
+	testutil.Require(t, n3.Signal(syscall.SIGCONT))
+	s.keys(n1, "-use="+key, 0)
+	s.keys(n1, "-remove="+s.key, 0)
+	s.wantOnly(key, 3)
+}
+
+func TestSilentMemberReturnsAfterAForcedRotation(t *testing.T) {
+	s, n1, n3 := withRareProbes(t)
+	key := newKey()
+	testutil.Require(t, n3.Signal(syscall.SIGSTOP))
+	s.keys(n1, "-force -rotate="+key, 1, "the others may be locked out", missedSteps)
+	s.replaceKeyFile(n3, key)
+	s.wantOnly(key, 3)
+}
+
+func TestMemberWithoutKeyringFileSurvivesARestart(t *testing.T) {
+	s := newSite(t, 2)
+	n3, key := s.add(), newKey()
+	n3.Args = slices.DeleteFunc(n3.Args, func(arg string) bool { return strings.HasPrefix(arg, "-keyring-file=") })
+	s.Join(n3)
+	s.AwaitAgreement()
+	s.keys(s.Agents[0], "-rotate="+key, 0, "lose the change when they restart: n3\n")
+	testutil.WriteFile(t, s.keyFile(n3), key)
+	s.restart(n3)
+	s.wantOnly(key, 3)
+}
+
+func TestKeysAreStoredOnceTheFileIsWritable(t *testing.T) {
+	s := newSite(t, 2)
+	n1, n2, key := s.Agents[0], s.Agents[1], newKey()
+	testutil.Require(t, os.Remove(s.keyringFile(n2)))
+	testutil.Require(t, os.Mkdir(s.keyringFile(n2), 0o700))
+	s.keys(n1, "-rotate="+key, 1, "hint: before they restart, make their keyring_file writable; "+
+		"if they have none, replace their configured key with the primary key\n")
+	testutil.Require(t, os.Remove(s.keyringFile(n2)))
+	s.keys(n1, "-rotate="+key, 0)
+	s.restart(n2)
+	s.wantOnly(key, 2)
+}
+
+func TestPlainClusterIsEncryptedByRestarts(t *testing.T) {
+	s := newSite(t, 0)
+	key := newKey()
+	s.Start(2, process.Ours)
+	s.keys(s.Agents[0], "-rotate="+key, 1,
+		"hint: the cluster is not encrypted; restart all agents with the same key in -encrypt-file, and with a -keyring-file\n")
+	for _, a := range s.Agents {
+		s.encrypt(a)
+		s.restart(a)
+	}
+	s.wantOnly(s.key, 2)
+	s.keys(s.Agents[0], "-rotate="+key, 0)
+	s.wantOnly(key, 2)
+}
