@@ -21,7 +21,7 @@ func readProcFile(pid int, name string) []byte {
 	return content
 }
 
-// readProcess returns false if the process does not exist or is hidden.
+// readProcess returns false if the process does not exist, is hidden, or cannot be a member.
 func readProcess(pid int) (p process, ok bool) {
 	const state, parent, group, session, threads = 0, 1, 2, 3, 17 // the fields after the name
 	stat := string(readProcFile(pid, "stat"))
@@ -37,7 +37,7 @@ func readProcess(pid int) (p process, ok bool) {
 	return process{
 		id: pid, parent: number(parent), group: number(group), session: number(session), name: stat[open+1 : end],
 		exited: fields[state] == "Z" && number(threads) <= 1, // the state is that of the main thread
-	}, number(group) > 0 // not so while it is being removed
+	}, number(group) > 1 // to kill, the groups 0 and 1 mean that of the agent, and all processes
 }
 
 func readProcesses(pids []int) (list []process) {
