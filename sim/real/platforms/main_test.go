@@ -3,6 +3,7 @@
 package platforms
 
 import (
+	"encoding/json"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 const (
@@ -54,7 +56,22 @@ func wants(t *testing.T, output string, texts ...string) {
 // awaitMember waits until a lists a member that matches the flags of "serf members".
 func awaitMember(t *testing.T, a *process.Agent, filters ...string) {
 	t.Helper()
-	if !process.Poll(process.Timeout, pollInterval, func() bool { return a.MustRun(t, "members", filters...) != "" }) {
+	if !process.Poll(process.Timeout, pollInterval, func() bool { return countMembers(t, a, filters...) > 0 }) {
 		t.Fatalf("%s has no member with %q:\n%s", a.Node, filters, a.MustRun(t, "members"))
+	}
+}
+
+func countMembers(t *testing.T, a *process.Agent, filters ...string) int {
+	t.Helper()
+	var list struct{ Members []struct{} }
+	testutil.Require(t, json.Unmarshal([]byte(a.MustRun(t, "members", append(filters, "-format=json")...)), &list))
+	return len(list.Members)
+}
+
+// The other tests would pass whatever happens if each filter matched.
+func TestOnlyMatchingMembersAreCounted(t *testing.T) {
+	a := process.NewCluster(t).Start(1, process.Ours)[0]
+	if alive, left := countMembers(t, a, "-status=alive"), countMembers(t, a, "-status=left"); alive != 1 || left != 0 {
+		t.Errorf("got %d alive members and %d that have left, want 1 and 0", alive, left)
 	}
 }

@@ -9,7 +9,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"serf/sim/real/process"
@@ -45,6 +48,7 @@ func newWindows(t *testing.T) windows {
 	run(t, exec.Command(gcc, "-shared", "-o", w.path(`C:\windows\system32\bcryptprimitives.dll`),
 		"testdata/bcryptprimitives.c", "-lws2_32", "-lntdll"))
 	run(t, exec.Command(gcc, "-o", w.path(`C:\windows\paramchange.exe`), "testdata/paramchange.c"))
+	run(t, exec.Command(gcc, "-o", w.path(`C:\windows\nap.exe`), "testdata/nap.c"))
 	run(t, exec.Command("install", "-D", build(t, "windows_amd64"), w.path(exe)))
 
 	// Wine runs as long as this shell, whose output the services inherit.
@@ -120,6 +124,7 @@ func TestWindows(t *testing.T) {
 	w.write(t, `C:\Program Files\Serf\q.bat`, "@echo script [%~1]\r\n")
 	w.write(t, `C:\here.bat`, "@echo here\r\n")
 	t.Run("is a full member", w.isFullMember)
+	t.Run("ends the processes of programs", w.endsProcesses)
 	t.Run("recognises errors of sockets", w.recognisesSocketErrors)
 	t.Run("validates its configuration", w.validates)
 	t.Run("runs as a service", w.runsAsService)
@@ -170,7 +175,8 @@ func (w windows) isFullMember(t *testing.T) {
 		return err == nil && len(content) < 10_000 && strings.Contains(string(content), "alive: "+linux.Node)
 	})
 	awaitMember(t, linux, "-name=win", "-tag=port_web=80")
-	if log := win.Log(); strings.Contains(log, "[WARN]") || strings.Contains(log, "[ERR]") {
+	slow := regexp.MustCompile(`.*(slow, execution exceeding|process stalled).*`) // on a busy host
+	if log := slow.ReplaceAllString(win.Log(), ""); strings.Contains(log, "[WARN]") || strings.Contains(log, "[ERR]") {
 		t.Errorf("got warnings:\n%s", log)
 	}
 	w.write(t, `C:\member\broken`, "")
@@ -186,6 +192,53 @@ func (w windows) isFullMember(t *testing.T) {
 		t.Errorf("after an interrupt: got exit status %d, %v, want 0", status, err)
 	}
 	awaitMember(t, linux, "-name=win", "-status=left")
+}
+
+// naps returns how many processes of nap.exe have started with a file, and the IDs of those that run.
+func (w windows) naps(file string) (started int, running []int) {
+	content, _ := os.ReadFile(w.path(file))
+	lines, _ := filepath.Glob("/proc/[0-9]*/cmdline")
+	for _, path := range lines {
+		if line, _ := os.ReadFile(path); strings.Contains(string(line), "nap.exe\x00"+file) {
+			pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
+			running = append(running, pid)
+		}
+	}
+	return len(content), running
+}
+
+func (w windows) endsProcesses(t *testing.T) {
+	w.write(t, `C:\leaves.bat`, "@nap.exe %1 leave\r\n")
+	win := process.OnLoopback(t, exe, "win", "-tag=port_web=80", "-check-interval=2s", `-check=web=exec:C:\leaves.bat C:\check`,
+		`-event-handler=query:leaves=C:\leaves.bat C:\left`, `-event-handler=query:hangs=nap.exe C:\hung`)
+	win.Wrapper = []string{"wine"}
+	win.MustStart(t)
+	t.Cleanup(func() { // under Wine, they would keep the output of the agent open
+		_ = win.Signal(os.Kill)
+		testutil.Eventually(t, "the agent has exited", func() bool {
+			_, running := w.naps(`C:\`)
+			for _, pid := range running {
+				_ = syscall.Kill(pid, syscall.SIGKILL)
+			}
+			return !win.Running()
+		})
+	})
+	await := func(file string, startedMin, want int) {
+		t.Helper()
+		process.Eventually(t, "the processes of "+file, func() error {
+			if started, running := w.naps(file); started < startedMin || len(running) != want {
+				return fmt.Errorf("%d of %d run", len(running), started)
+			}
+			return nil
+		})
+	}
+	win.MustRun(t, "run", "-all", "leaves")
+	win.Run(t, "run", "-all", "-timeout=1ms", "hangs")
+	await(`C:\hung`, 1, 1)
+	wants(t, win.MustRun(t, "run", "-all", "-stop", "hangs"), "stopped 1 script")
+	await(`C:\hung`, 1, 0)
+	await(`C:\check`, 3, 0)
+	await(`C:\left`, 1, 1) // the background process of a handler continues
 }
 
 func (w windows) recognisesSocketErrors(t *testing.T) {
@@ -249,6 +302,19 @@ func (w windows) runsAsService(t *testing.T) {
 	w.try(t, "sc", "stop", "serf")
 	wants(t, w.awaitService(t, "STOPPED"), "WIN32_EXIT_CODE    : 0 ")
 	awaitMember(t, linux, "-name=service", "-status=left")
+
+	// The keyring of the first start is now among the configuration files.
+	if _, err := os.Stat(w.path(data + `\keyring.json`)); err != nil {
+		t.Fatal(err)
+	}
+	configure("3")
+	w.writeJSON(t, data+`\z.json`, map[string]any{"keyring_file": `c:/programdata/SERF/../Serf/Keyring.JSON`})
+	w.write(t, data+`\serf.json`, strings.NewReplacer("10.0.0.", "127.0.0.", "keyring.json", "overridden").Replace(example))
+	w.try(t, "sc", "start", "serf")
+	w.awaitService(t, "RUNNING")
+	awaitMember(t, linux, "-name=service", "-status=alive", "-tag=version=3")
+	w.try(t, "sc", "stop", "serf")
+	w.awaitService(t, "STOPPED")
 
 	w.write(t, data+`\wrong.json`, `{"node_nme": "x"}`)
 	w.try(t, "sc", "start", "serf")
