@@ -200,6 +200,7 @@ var packages = map[string]struct {
 	"sim/real/calibrate":   {plain, ""},
 	"sim/real/conform":     {plain, ""},
 	"sim/real/doctor":      {plain, ""},
+	"sim/real/examples":    {plain, ""},
 	"sim/real/http":        {plain, ""},
 	"sim/real/interop":     {plain, ""},
 	"sim/real/keys":        {plain, ""},

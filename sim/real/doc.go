@@ -7,6 +7,7 @@
 //   - run tests "serf run" with OpenSSH.
 //   - keys tests "serf keys", and follows its hints.
 //   - recipes runs the recipes of the manual with nginx and HAProxy.
+//   - examples starts, reloads and restarts an agent with each configuration of the manual.
 //   - platforms runs the programs for ARM and Windows under qemu-user and Wine.
 //   - lab injects faults into agents in network namespaces.
 //   - doctor tests that serf doctor explains such faults.
