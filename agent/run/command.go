@@ -17,9 +17,9 @@ type Command struct {
 	Members map[string]string
 	// Tags are the filters that the members must match: see CompileFilter. Each checks them itself.
 	Tags map[string]string
-	// Service, if set, must be offered by the members, and is all that Drain and WaitHealthy concern.
-	// A filter on its port then also matches while it is down. Older members check only Tags, and
-	// are unsupported unless List shows that this makes no difference.
+	// Service, if set, must be offered by the members. Drain and WaitHealthy concern no other, and
+	// a filter on its port also matches while it is down. Older members check only Tags, and are
+	// unsupported unless List shows that this makes no difference.
 	Service string
 
 	// Batch limits the scripts that run concurrently; 0 means no limit. With a limit, no script

@@ -32,10 +32,14 @@ func (c *credit) hasPassed(statuses []check.Status) bool {
 }
 
 // noteRun notes that another run starts its script. That matters only while a check fails. Directly
-// after the end of the first script, that is not known until the next attempt.
-func (c *credit) noteRun(handler string, statuses []check.Status) {
+// after the end of the first script, that is not known until the next attempt. With onlyReads, only
+// failures after that script count, because it may have restarted the service.
+func (c *credit) noteRun(handler string, statuses []check.Status, onlyReads bool) {
+	counts := func(s check.Status) bool {
+		return isFailing(s) && (!onlyReads || !c.ended.IsZero() && s.FailedAt.After(c.ended))
+	}
 	switch doubt := fmt.Sprintf("a run of %s had started", handler); {
-	case slices.ContainsFunc(statuses, isFailing):
+	case slices.ContainsFunc(statuses, counts):
 		c.doubt = cmp.Or(c.doubt, doubt)
 	case !c.ended.IsZero() && !c.hasPassed(statuses):
 		c.early = cmp.Or(c.early, doubt)
@@ -61,26 +65,32 @@ func (c *credit) look(statuses []check.Status) {
 	}
 }
 
+// seemsToRead reports whether r is probably a monitoring job: it needs no signature on a member
+// where the judged run does.
+func seemsToRead(r, judged *record) bool { return r.reply.Signer == "" && judged.reply.Signer != "" }
+
 // noteStart notes the start of the script of r in the runs that it may disturb. The caller holds
 // s.mu.
 func (s *Server) noteStart(r *record) {
 	for _, other := range s.ledger.judgedBeside(r) {
-		other.credit.noteRun(r.name, s.checksOf(other.service))
+		other.credit.noteRun(r.name, s.checksOf(other.service), seemsToRead(r, other))
 	}
 }
 
-// noteEnd notes the end of the script of r. For a run that has begun in the meantime, that counts
-// like a start if a check has not passed since r began.
+// noteEnd notes the end of the script of r. Where its start was too early to count, this counts
+// instead if a check has not passed since then.
 func (s *Server) noteEnd(r *record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.credit != nil {
 		r.credit.ended = time.Now()
 	}
+	failsThroughout := func(c check.Status) bool { return isFailing(c) && c.PassedAt.Before(r.began) }
 	for _, other := range s.ledger.judgedBeside(r) {
-		failsThroughout := func(c check.Status) bool { return isFailing(c) && c.PassedAt.Before(r.began) }
-		if statuses := s.checksOf(other.service); !other.began.Before(r.began) && slices.ContainsFunc(statuses, failsThroughout) {
-			other.credit.noteRun(r.name, statuses)
+		onlyReads, statuses := seemsToRead(r, other), s.checksOf(other.service)
+		wasEarly := !other.began.Before(r.began) || onlyReads && r.began.Before(other.credit.ended)
+		if wasEarly && slices.ContainsFunc(statuses, failsThroughout) {
+			other.credit.noteRun(r.name, statuses, onlyReads)
 		}
 	}
 }

@@ -99,7 +99,7 @@ func (h *history) runAfter(delay time.Duration, c *trial) {
 	}
 }
 
-// reloadAfter replaces the handler of c on host i, and removes the check of its release for a while.
+// reloadAfter replaces the handler of c on host i, and removes its check for a while.
 func (h *history) reloadAfter(delay, duration time.Duration, i int, c *trial) {
 	time.Sleep(delay)
 	h.change(func() { h.hosts[i].handlers[c.Name] = runlink.Match{Handlers: 1, Signed: true} })

@@ -68,7 +68,7 @@ func (s *Server) start(in *incoming) *reply {
 // errReplaced is why an abandoned run ends.
 var errReplaced = errors.New("another run has started after the command had stopped asking")
 
-// replaceAbandoned ends the abandoned run that keeps the handler of a request busy, if there is one.
+// replaceAbandoned ends the abandoned run that keeps the handler of a request busy, if any.
 func (s *Server) replaceAbandoned(in *incoming) {
 	s.mu.Lock()
 	r := s.ledger.abandoned(in.Run.Name, time.Now())
@@ -162,7 +162,8 @@ func (s *Server) logRun(r *record, format string, args ...any) {
 // perform takes a run to its outcome. The cause of ctx is why it was stopped.
 func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 	exit, elapsed, started, release := s.runScript(ctx, r, q.Run.Drain)
-	switch succeeded := started && exit.Failure == ""; { // before the release, so that a deploy has no gap
+	// The watch begins before the release, so that other members see no outage in between.
+	switch succeeded := started && exit.Failure == ""; {
 	case succeeded && q.WaitHealthy > 0:
 		defer s.watchChecks(r.service, q.WaitHealthy)()
 	case succeeded && q.Run.Drain > 0:

@@ -239,7 +239,7 @@ func (t *target) follow(last *reply) *reply {
 		next = time.Now().Add(min(backoff, q.Hold))
 		answer := t.poll(q, timeout, isDraining)
 		if answer.reply == nil && isDraining && answer.last.Error == detailLeft {
-			return &reply{State: Unknown, Detail: detailLeft} // the script may have started since the last poll
+			return &reply{State: Unknown, Detail: detailLeft} // the script may just have started
 		}
 		if last = answer.reply; last == nil {
 			return warnOfStart(t.withoutReply(timeout, answer.last), isDraining)

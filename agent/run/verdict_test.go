@@ -67,6 +67,33 @@ func TestRunWhileChecksPassDisturbsNothing(t *testing.T) {
 	}
 }
 
+func TestMonitoringJobDuringARestartDisturbsNothing(t *testing.T) {
+	const afterUptime = "n1 unknown: its checks passed only after a run of uptime had started"
+	for _, c := range []struct {
+		handler               string
+		start, duration, back time.Duration // the script of the deploy ends after 9.5 s
+		want                  string
+	}{
+		{"uptime", 5 * time.Second, time.Millisecond, 9400 * time.Millisecond, "n1 ok"},
+		{"uptime", 9700 * time.Millisecond, time.Millisecond, 9400 * time.Millisecond, "n1 ok"},
+		{"sh", 5 * time.Second, time.Millisecond, 9400 * time.Millisecond, afterSh},
+		{"uptime", 5 * time.Second, 9 * time.Second, 14 * time.Second, afterUptime},
+		{"uptime", 14 * time.Second, time.Millisecond, 14500 * time.Millisecond, afterUptime},
+	} {
+		inSite(t, 1, func(w *world) {
+			h := w.hosts[1]
+			h.duration, h.onEnd = 9500*time.Millisecond, nil
+			h.service.install("v1/0s")
+			defer after(c.start, func() {
+				w.change(func() { h.duration = c.duration })
+				w.command(c.handler, "n1").want("n1 ok")
+			})()
+			defer after(c.back, func() { h.service.install("v1") })()
+			w.deploy("v1").want(c.want)
+		})
+	}
+}
+
 func TestRunForAnotherServiceDisturbsNothing(t *testing.T) {
 	for service, want := range map[string]string{"api": "n1 ok", "http": afterSh, "": afterSh} {
 		inSiteWith(t, 1, 2, func(w *world) {
@@ -135,7 +162,7 @@ func (w *world) drainOnly(release string) *trial {
 func TestNextDrainWaitsForTheLastMember(t *testing.T) {
 	for version, problem := range map[int]string{wireVersion: "check http: status 404", drainVersion: "http is down"} {
 		inSite(t, 3, func(w *world) {
-			w.hosts[1].service.install("v0/0s") // as the real monitor, it then stays down after its drain
+			w.hosts[1].service.install("v0/0s") // so that it stays down after its drain
 			c := w.drainOnly("v1/0s").asVersion(version)
 			c.want("n1 unhealthy: not back after 1m: "+problem, "n2 skipped", "n3 skipped")
 

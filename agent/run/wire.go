@@ -44,7 +44,7 @@ type manifest struct {
 	ID          []byte
 	Name        string
 	PayloadHash []byte            // SHA-256
-	Tags        map[string]string // filters that the tags of the member must match; see also servicePrefix
+	Tags        map[string]string // filters that the member must match; see servicePrefix
 	Key         []byte            // public part of the temporary Ed25519 key
 
 	// Version 2.

@@ -232,8 +232,8 @@ func (o *runOutput) count(is func(run.Outcome) bool) (n int) {
 	return n
 }
 
-// finish removes the progress line, and prints the lines about members that were left out. It prints
-// the summary if all members have an outcome.
+// finish removes the progress line, and prints the lines about members that were left out. It
+// prints the summary if all members have an outcome.
 func (o *runOutput) finish(leftOut []string) {
 	o.progress.close()
 	for _, line := range leftOut {

@@ -44,6 +44,18 @@ func TestRollbackDoesNotMakeADeployOK(t *testing.T) {
 	wait(0)
 }
 
+func TestMonitoringJobDuringARestartDisturbsNothing(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	a := s.addServer("web1", "-event-handler=query:health=true")
+	s.Join(a)
+	_, _, wait := s.background(args("-service=http -drain=1ms -wait-healthy=1m -healthy-for=0 sh", breaks+"; "+untilReleased+"; "+repairs)...)
+	s.awaitCheck(a, "http", `.*\(down: exit status 1\)`)
+	s.run(0, args("-all health"))
+	s.release()
+	wait(0)
+}
+
 func TestReloadDoesNotMakeADeployOK(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, process.NewCluster(t))
