@@ -98,6 +98,19 @@ func TestChangedConfiguration(t *testing.T) {
 			w.Join(a)
 			w.cured(a, "-quick")
 		},
+		"open-to-others": func(w *world) {
+			w.start(1, w.keyFlag(key2))
+			path := w.file(key2)
+			w.must(os.Chmod(path, 0o644))
+			a := w.start(1, "-encrypt-file="+path, "-http-addr=127.0.0.1:8080", "-http-anonymous=operator")[0]
+			all := describe(w.examine(a, "-quick").Checks...)
+			w.paste(a, w.part(all, `run (chmod .*)`))
+			socket := strings.Replace(w.part(all, `use -rpc-addr=(\S+)`), "/path", filepath.Join(w.TempDir(), "rpc"), 1)
+			a.RPC = socket
+			w.restart([]agent{a}, "-rpc-addr="+socket, "-http-anonymous="+w.part(all, `set http_anonymous to (\w+)`))
+			w.secure(a)
+			w.part(describe(w.examine(a, "-quick").Checks...), "ok config: no problems found")
+		},
 		"container-id": func(w *world) {
 			w.start(1)
 			a := w.start(1, "-node=0123456789ab", "-snapshot="+filepath.Join(w.TempDir(), "snapshot"))[0]
