@@ -29,7 +29,7 @@ type doctorOutput struct {
 func (p *program) newDoctorOutput(json bool) *doctorOutput {
 	o := &doctorOutput{program: p, started: time.Now(), json: json, colour: p.colours(p.stdout), seen: make(map[doctor.Check]bool)}
 	if o.terminal = !json && (p.terminal || isTerminal(p.stdout)); o.terminal {
-		o.columns, o.unbroken = watch.Columns(p.stdout), regexp.MustCompile(commandExpr+"|"+wordExpr)
+		o.columns, o.unbroken = watch.Columns(unchecked(p.stdout)), regexp.MustCompile(commandExpr+"|"+wordExpr)
 		p.progress("Testing for up to 10 seconds ...")
 	}
 	return o

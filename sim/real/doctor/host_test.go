@@ -155,6 +155,15 @@ func TestHosts(t *testing.T) {
 			a.Kill()
 			w.diagnose(a, "^fail agent: no agent responds.* => if the agent has exited")
 		},
+		"terminal": func(w *world) {
+			out := w.paste(w.Add(process.Ours), fmt.Sprintf("NO_COLOR=1 script -qc 'stty cols 80; %s doctor' /dev/null", process.Ours))
+			w.part(out, `(?m)^ {23}\S`)
+			for line := range strings.Lines(out) {
+				if len(strings.TrimRight(line, "\r\n")) > 80 {
+					w.Errorf("a line is wider than the terminal: %s", line)
+				}
+			}
+		},
 		"other-rpc-address": func(w *world) {
 			a := w.start(1)[0]
 			mistaken := *a
