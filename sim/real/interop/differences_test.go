@@ -37,6 +37,10 @@ var intendedDifferences = map[string]difference{
 		us.stderr = notStoredLine.ReplaceAllString(us.stderr, "")
 		return them, us
 	}},
+	"failed-members": {"this program warns of failed members that miss a change of keys", func(them, us outcome) (outcome, outcome) {
+		us.stderr = strings.TrimPrefix(us.stderr, "warning: failed members miss this change and may be locked out: gone\n")
+		return them, us
+	}},
 	"role": {"HashiCorp Serf prints the warning about -role even before JSON, which makes it invalid",
 		inStdout(func(s string) string {
 			return strings.TrimPrefix(s, "Deprecation warning: 'Role' has been replaced with 'Tags'\n")
