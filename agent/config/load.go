@@ -18,8 +18,8 @@ const FileBytesMax = 8 << 20
 // Load merges the files and directories at paths, in this order, and then overrides, such as those
 // of the environment and the command line, onto Default. In a directory, it reads the files whose
 // names end in ".json", in the byte order of their names, and no subdirectories. It skips the
-// keyring file, the tags file and the snapshot there. The error has a part for each file that cannot
-// be read or decoded, or that the agent would overwrite.
+// keyring file, the tags file and the snapshot there. The error has a part for each file that
+// cannot be read or decoded, or that the agent would overwrite.
 func Load(paths []string, overrides ...Layer) (Config, error) {
 	inputs, ignored := withoutOwnFiles(readConfigs(paths), overrides)
 	var errs []error

@@ -8,7 +8,7 @@ import (
 	"serf/sim/testutil"
 )
 
-// inSite writes files into a new working directory, which has the directory d and the link alias to it.
+// inSite writes files into a new working directory, with the directory d and its link alias.
 func inSite(t *testing.T, content map[string]string) {
 	t.Chdir(t.TempDir())
 	testutil.Require(t, os.Mkdir("d", 0o700))
@@ -47,8 +47,9 @@ func TestOwnFilesInADirectoryAreSkipped(t *testing.T) {
 func TestLinkToAMissingOwnFileIsSkipped(t *testing.T) {
 	inSite(t, nil)
 	testutil.Require(t, os.Symlink("../tags", "d/tags.json"))
-	_, err := Load([]string{"d"}, Layer{"tags_file": "tags"})
-	testutil.Require(t, err)
+	if _, err := Load([]string{"d"}, Layer{"tags_file": "tags"}); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestTagsAreNeverSettings(t *testing.T) {

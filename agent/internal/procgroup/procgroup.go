@@ -1,9 +1,9 @@
 // Package procgroup runs and ends the programs of users: handlers, checks and lists of addresses.
 //
 // A program consists of the process that [Start] creates and its descendants. That includes those
-// in a process group of their own, as under timeout, and the sessions in which su and sudo run their
-// commands. A daemon starts its own session, and is then no longer a part of the program. Other
-// systems than Linux know only the process group, or on Windows a job object.
+// in a process group of their own, as under timeout, and the sessions in which su and sudo run
+// their commands. A daemon starts its own session, and is then no longer a part of the program.
+// Other systems than Linux know only the process group, or on Windows a job object.
 //
 // To end a program, its processes get SIGTERM, which sudo passes on and traps can handle, and later
 // SIGKILL. The program has ended only when none of them is left. That can take forever, because

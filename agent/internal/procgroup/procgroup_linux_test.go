@@ -30,14 +30,18 @@ func shell(t *testing.T, script string) (cmd *exec.Cmd, printed func() int) {
 	return cmd, func() int {
 		line, _ := bufio.NewReader(r).ReadString('\n')
 		pid, err := strconv.Atoi(strings.TrimSpace(line))
-		testutil.Require(t, err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		return pid
 	}
 }
 
 func mustStart(ctx context.Context, t *testing.T, cmd *exec.Cmd) *Program {
 	p, err := Start(ctx, cmd)
-	testutil.Require(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	return p
 }
 
@@ -102,7 +106,9 @@ func TestOnlyRunEndsBackgroundProcesses(t *testing.T) {
 		survives bool
 	}{{wait, "", true}, {Run, "", false}, {Run, "timeout 600", false}, {Run, "trap '' TERM;", false}, {Run, "setsid", true}} {
 		cmd, printed := shell(t, "mkfifo pid; "+c.prefix+" "+child+" >pid & head -n 1 pid")
-		testutil.Require(t, c.run(t.Context(), cmd))
+		if err := c.run(t.Context(), cmd); err != nil {
+			t.Fatal(err)
+		}
 		pid := printed()
 		if runs(pid) != c.survives {
 			t.Errorf("%q: the background process runs: %v", c.prefix, runs(pid))
@@ -131,7 +137,9 @@ func TestNothingStartsAfterTheEndOfTheContext(t *testing.T) {
 }
 
 func TestProgramCanCreateItsProcessGroup(t *testing.T) {
-	testutil.Require(t, Run(t.Context(), exec.Command("perl", "-e", "setpgrp(0, 0) or die $!")))
+	if err := Run(t.Context(), exec.Command("perl", "-e", "setpgrp(0, 0) or die $!")); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestEndingAProgramSparesTheOthers(t *testing.T) {

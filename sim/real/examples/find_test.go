@@ -12,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"serf/sim/testutil"
 )
 
 const root = "../../../"
@@ -31,13 +29,13 @@ const serviceCommand = "serf agent -config-dir=/etc/serf"
 // findExamples searches all that users read or install.
 func findExamples(t *testing.T) (examples []example) {
 	reference, err := os.ReadFile(root + "docs/reference/configuration.md")
-	testutil.Require(t, err)
+	must(t, err)
 	var keys []string
 	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z_]+)[^`]*` \\|").FindAllSubmatch(reference, -1) {
 		keys = append(keys, string(m[1]))
 	}
 	for _, top := range []string{"README.md", "docs", "cmd/serf/dist"} {
-		testutil.Require(t, filepath.WalkDir(root+top, func(path string, entry fs.DirEntry, err error) error {
+		must(t, filepath.WalkDir(root+top, func(path string, entry fs.DirEntry, err error) error {
 			switch {
 			case err != nil:
 				return err
@@ -95,7 +93,7 @@ func configsIn(t *testing.T, page, text string, keys []string) (configs []string
 }
 
 var (
-	// agentCommand matches a command on a line of its own, in a sentence, or in the file of a service.
+	// agentCommand matches a command on a line of its own, in a sentence, or in a service file.
 	agentCommand = regexp.MustCompile("(?m)(?:^\\s*(?:\\$ )?|`|ExecStart=|<string>|command_args=.* )((?:SERF_\\w+=\\S+ )*)" +
 		"(?:[./\\w]*serf|\\$procname) agent((?: +-[^`\n]*?)?)(?: >\\S+)?(?: &|`|</string>|\"$|$)")
 	// variable matches a variable in the file of a container.

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"serf/sim/real/process"
-	"serf/sim/testutil"
 )
 
 const (
@@ -64,7 +63,9 @@ func awaitMember(t *testing.T, a *process.Agent, filters ...string) {
 func countMembers(t *testing.T, a *process.Agent, filters ...string) int {
 	t.Helper()
 	var list struct{ Members []struct{} }
-	testutil.Require(t, json.Unmarshal([]byte(a.MustRun(t, "members", append(filters, "-format=json")...)), &list))
+	if err := json.Unmarshal([]byte(a.MustRun(t, "members", append(filters, "-format=json")...)), &list); err != nil {
+		t.Fatal(err)
+	}
 	return len(list.Members)
 }
 

@@ -194,7 +194,7 @@ func (w windows) isFullMember(t *testing.T) {
 	awaitMember(t, linux, "-name=win", "-status=left")
 }
 
-// naps returns how many processes of nap.exe have started with a file, and the IDs of those that run.
+// naps returns how many nap.exe have started with a file, and the IDs of those that run.
 func (w windows) naps(file string) (started int, running []int) {
 	content, _ := os.ReadFile(w.path(file))
 	lines, _ := filepath.Glob("/proc/[0-9]*/cmdline")
