@@ -148,6 +148,11 @@ func testMonitoring(s *site) {
 
 	webs[0].sh("serf tags -set drain_http=disk")
 	db.expect(job, 0, `ok +web1`)
+	webs[0].write("/usr/local/bin/deploy", "#!/bin/sh\nsleep infinity\n")
+	webs[0].sh("deploy >/dev/null 2>&1 &")
+	db.expect(job, 0, `ok +web1`)
+	webs[0].sh("sed -i 's/--older 600/--older 1/' /usr/local/bin/health")
+	db.await(job, `(?s)failed +web1.*a deploy has run for`)
 	db.sh("serf force-leave -prune mail1")
 	db.await(job, "Expected at least 3 members, but found 2: db1, web1")
 }
