@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"serf/sim/real/process"
-	"serf/sim/testutil"
 )
 
 // jobTimeout limits the wait for deploys to several servers.
@@ -58,8 +57,9 @@ func (w *wholeSite) startJob(command string) (wait func(status int)) {
 func (w *wholeSite) shutDown(h *host) {
 	w.Helper()
 	h.sh("serf leave")
-	_, err := h.Wait(process.Timeout)
-	testutil.Require(w, err)
+	if _, err := h.Wait(process.Timeout); err != nil {
+		w.Fatal(err)
+	}
 	for _, c := range w.clients {
 		c.await("no responses from "+h.Node, func(servers []string) bool { return !slices.Contains(servers, h.Node) })
 	}
