@@ -38,13 +38,24 @@ func (c *credit) noteRun(handler string, statuses []check.Status, onlyReads bool
 	counts := func(s check.Status) bool {
 		return isFailing(s) && (!onlyReads || !c.ended.IsZero() && s.FailedAt.After(c.ended))
 	}
-	switch doubt := fmt.Sprintf("a run of %s had started", handler); {
+	switch doubt := describeStart(handler); {
 	case slices.ContainsFunc(statuses, counts):
 		c.doubt = cmp.Or(c.doubt, doubt)
 	case !c.ended.IsZero() && !c.hasPassed(statuses):
 		c.early = cmp.Or(c.early, doubt)
 	}
 }
+
+// noteEnd notes that the script of another run has ended. It may have begun while the checks passed,
+// as a rollback does that waits for a lock.
+func (c *credit) noteEnd(handler string, statuses []check.Status) {
+	isBroken := func(s check.Status) bool { return s.Reason != "" && s.FailedAt.After(c.ended) }
+	if !c.ended.IsZero() && slices.ContainsFunc(statuses, isBroken) {
+		c.doubt = cmp.Or(c.doubt, describeStart(handler))
+	}
+}
+
+func describeStart(handler string) string { return fmt.Sprintf("a run of %s had started", handler) }
 
 // look follows the checks after the script.
 func (c *credit) look(statuses []check.Status) {
@@ -77,8 +88,8 @@ func (s *Server) noteStart(r *record) {
 	}
 }
 
-// noteEnd notes the end of the script of r. Where its start was too early to count, this counts
-// instead if a check has not passed since then.
+// noteEnd notes the end of the script of r, whose start may have been too early to count. The end
+// counts if a check has not passed since that start, or has yet to recover from the other script.
 func (s *Server) noteEnd(r *record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -92,5 +103,6 @@ func (s *Server) noteEnd(r *record) {
 		if wasEarly && slices.ContainsFunc(statuses, failsThroughout) {
 			other.credit.noteRun(r.name, statuses, onlyReads)
 		}
+		other.credit.noteEnd(r.name, statuses)
 	}
 }

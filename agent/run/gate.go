@@ -3,6 +3,7 @@ package run
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -80,10 +81,12 @@ func (g *gate) recentList() map[string]Member {
 	return g.list
 }
 
-// serviceOut returns the first of servicesDown that is not in maintenance, or "".
+// serviceOut returns the first of servicesDown that is not in maintenance, or "". It ignores a tag
+// such as down_reason, which has no port and so never comes back.
 func serviceOut(tags map[string]string, service string) string {
 	for _, name := range servicesDown(tags, service) {
-		if _, inMaintenance := tags[diag.DrainPrefix+name]; !inMaintenance {
+		_, err := strconv.ParseUint(tags[diag.DownPrefix+name], 10, 16)
+		if _, inMaintenance := tags[diag.DrainPrefix+name]; err == nil && !inMaintenance {
 			return name
 		}
 	}

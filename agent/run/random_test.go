@@ -168,7 +168,7 @@ func (h *history) hasFailedAlone(i int, name string, healthyFor time.Duration) b
 	if j < 0 || s.releases[j].failed.IsZero() || s.releases[j].failed.Sub(s.releases[j].installed) >= healthyFor {
 		return false
 	}
-	return j+1 == len(s.releases) || s.releases[j+1].installed.Add(-h.hosts[i].duration).After(s.releases[j].failed)
+	return j+1 == len(s.releases) || s.releases[j+1].installed.After(s.releases[j].failed)
 }
 
 // problem returns why host i has not installed a release and then stayed healthy until the end, or

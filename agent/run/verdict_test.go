@@ -51,6 +51,21 @@ func TestSlowRollbackDoesNotMakeALaterDeployOK(t *testing.T) {
 	})
 }
 
+// The rollback starts while the checks still pass, and waits for a lock that the deploy holds.
+func TestQueuedRollbackDoesNotMakeADeployOK(t *testing.T) {
+	for _, duration := range []time.Duration{4 * time.Second, 15 * time.Second} {
+		inSite(t, 2, func(w *world) {
+			h := w.hosts[1]
+			h.duration = 1500 * time.Millisecond
+			defer after(time.Second, func() {
+				w.change(func() { h.duration = duration })
+				w.sh("v0").want("n1 ok")
+			})()
+			w.deploy("v1/0s").want(afterSh, "n2 skipped")
+		})
+	}
+}
+
 func TestRunWhileChecksPassDisturbsNothing(t *testing.T) {
 	for _, delay := range []time.Duration{time.Second, 2 * time.Second, 6 * time.Second} {
 		inSite(t, 1, func(w *world) {
@@ -174,6 +189,17 @@ func TestNextDrainWaitsForTheLastMember(t *testing.T) {
 			w.drainOnly("v2/0s").asVersion(version).want("n1 ok", "n2 ok", "n3 ok")
 		})
 	}
+}
+
+func TestNextDrainIgnoresTagsThatAreNotServices(t *testing.T) {
+	inSite(t, 2, func(w *world) {
+		h := w.hosts[1]
+		h.onEnd = func(string) {
+			_ = h.agent.SetTags(w.t.Context(), map[string]string{"port_http": "80", "down_reason": "none"})
+		}
+		h.SetDrain(func(string) (func(), error) { return func() {}, nil })
+		w.drainOnly("v1").want("n1 ok", "n2 ok")
+	})
 }
 
 func TestMemberThatLeavesDuringItsDrainIsNotAwaited(t *testing.T) {
