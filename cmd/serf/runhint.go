@@ -87,7 +87,10 @@ func brokeLate(r run.Result) bool {
 		(strings.HasPrefix(r.Detail, "was ok, but then") || strings.HasSuffix(r.Detail, "after it had passed"))
 }
 
-func hasLeft(r run.Result) bool   { return strings.HasSuffix(r.Detail, "member has left") }
+func hasLeft(r run.Result) bool {
+	return strings.HasSuffix(r.Detail, "member has left") || strings.HasSuffix(r.Detail, "member is leaving")
+}
+
 func hasFailed(r run.Result) bool { return strings.HasSuffix(r.Detail, "member is failed") }
 
 // isOvertaken reports whether another run or a reload has kept the checks from judging a script.

@@ -198,6 +198,7 @@ func TestHintsFitTheCommand(t *testing.T) {
 		{"-all", []run.Result{ok, web2(run.Unhealthy, "was ok, but then: member is failed"), skipped},
 			"a member has failed after its script; find out on that host whether the release is the cause\n" + rollBackAll + "-node=web1"},
 		{"-all", []run.Result{web2(run.Unhealthy, "was ok, but then: member has left"), skipped}, "to repeat the others, select them with -node=web3"},
+		{"-all", []run.Result{ok, web2(run.Unhealthy, "was ok, but then: member is leaving"), skipped}, "to repeat the others, select them with -node=web3"},
 		{"-all", []run.Result{ok, web2(run.Unhealthy, "check http: status 502"), skipped}, "to roll the unhealthy members back, " +
 			"deploy the previous release: select them with -node=web2\nto repeat the others, select them with -node=web3"},
 		{"-all", []run.Result{ok, web2(run.Unknown, "its checks passed only after a run of sh had started"), skipped},
