@@ -109,6 +109,11 @@ func testConverge(s *site) {
 	w.awaitRelease("v1.2.3", allServers)
 	w.ci.expect(cron, 0, "^$")
 
+	// A host with the role but without the service is not a server, and keeps none from catching up.
+	w.balancers[0].sh("serf tags -set role=web")
+	w.ci.await("serf members -name=lb1", "role=web")
+	w.ci.expect(cron, 0, "^$")
+
 	// A server is down for a whole deploy, and catches up without cron when it joins.
 	w.shutDown(web3)
 	w.startJob("release v2")(0)
