@@ -46,7 +46,7 @@ func (c *credit) noteRun(handler string, statuses []check.Status, onlyReads bool
 	}
 }
 
-// noteEnd notes that the script of another run has ended. It may have begun while the checks passed,
+// noteEnd notes the end of the script of another run. It may have begun while the checks passed,
 // as a rollback does that waits for a lock.
 func (c *credit) noteEnd(handler string, statuses []check.Status) {
 	isBroken := func(s check.Status) bool { return s.Reason != "" && s.FailedAt.After(c.ended) }

@@ -109,7 +109,7 @@ func testConverge(s *site) {
 	w.awaitRelease("v1.2.3", allServers)
 	w.ci.expect(cron, 0, "^$")
 
-	// A host with the role but without the service is not a server, and keeps none from catching up.
+	// A host that has the role but not the service keeps no server from catching up.
 	w.balancers[0].sh("serf tags -set role=web")
 	w.ci.await("serf members -name=lb1", "role=web")
 	w.ci.expect(cron, 0, "^$")
