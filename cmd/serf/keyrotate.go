@@ -78,6 +78,7 @@ const replaceKeyFile = "replace the key file, delete the keyring file and restar
 
 // reportRotation prints the result of a rotation that has removed n keys.
 func (k *keyRun) reportRotation(n int) error {
+	k.warn()
 	if len(k.missed)+len(k.left) > 0 && !k.json {
 		k.program.hint("on each of them that is to return, " + replaceKeyFile)
 	}

@@ -190,6 +190,9 @@ func (k *keyRun) do(a keyAction, key string) (rpc.KeyResult, error) {
 	if result.NumResp < result.NumNodes {
 		a.succeeded = fmt.Sprintf("Continuing without %d of %d members", result.NumNodes-result.NumResp, result.NumNodes)
 	}
+	if k.repeats == 0 { // a rotation has further steps
+		k.warn()
+	}
 	k.announce(a.succeeded)
 	return result, nil
 }

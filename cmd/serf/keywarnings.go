@@ -19,6 +19,7 @@ const (
 type keyWarnings struct {
 	locksOut bool // the command makes a change that can lock out the members that miss it
 	alone    bool // only the agent itself has made it
+	warned   bool // the warnings have been printed
 
 	missed  []string // printable names of failed members, which are not asked
 	left    []string // printable names of members that have left, which are not asked either
@@ -69,12 +70,14 @@ func (k *keyRun) readMemberList() error {
 	return err
 }
 
-// warn prints the warnings. Unlike hints they are also for the logs of scripts, because nothing
-// else shows the fault before a member is locked out. A JSON result has them as fields.
+// warn prints the warnings once. Unlike hints they are also for the logs of scripts, because
+// nothing else shows the fault before a member is locked out. They come before the last line, which
+// scripts match. A JSON result has them as fields.
 func (k *keyRun) warn() {
-	if k.json && !k.program.interactive() {
+	if k.warned || k.json && !k.program.interactive() {
 		return
 	}
+	k.warned = true
 	warnIf := func(is bool, text string) {
 		if is {
 			fmt.Fprintln(k.program.stderr, text)

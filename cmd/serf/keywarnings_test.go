@@ -77,6 +77,21 @@ func TestKeyChangesWarnInAPipe(t *testing.T) {
 	}
 }
 
+// Scripts read the last line, also if they have merged the two outputs.
+func TestKeyWarningsComeBeforeTheLastLine(t *testing.T) {
+	result := agent.KeyResult{NumNodes: 2, Left: []string{"a"}, NotStored: []string{"b"}}
+	addr := serveBackend(t, &keyResults{result: result}, rpc.ServerConfig{})
+	for action, last := range map[string]string{"-rotate=": "All members", "-use=": "Successfully", "-remove=": "Successfully"} {
+		var out strings.Builder
+		p := &program{stdout: &out, stderr: &out, getenv: func(string) string { return "" }}
+		p.run(t.Context(), []string{"keys", "-rpc-addr=" + addr, action + keyForAll})
+		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
+		if !strings.HasPrefix(lines[len(lines)-1], "==> "+last) || strings.Count(out.String(), "warning: ") != 2 {
+			t.Errorf("%s printed\n%s", action, &out)
+		}
+	}
+}
+
 func TestRotationExplainsHowAbsentMembersReturn(t *testing.T) {
 	for _, result := range []agent.KeyResult{{NumNodes: 2, Left: []string{"a"}}, {NumNodes: 2, Failed: []string{"a"}}} {
 		addr := serveBackend(t, &keyResults{result: result}, rpc.ServerConfig{})
