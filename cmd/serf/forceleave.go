@@ -70,7 +70,8 @@ func missingCount(c *cli.Context, client *rpc.Client) string {
 func forceLeaveHint(node string, before rpc.Member, known, prune bool) string {
 	switch {
 	case !known:
-		return unknownMember(node)
+		// It may have failed before this agent joined, and "serf keys" may have named it.
+		return fmt.Sprintf("unknown member %q on this agent; the command affects only members that know this name", node)
 	case before.Status == "alive":
 		return fmt.Sprintf("%q is alive and will rejoin; to remove it, run serf leave on its host", node)
 	case before.Status == "left" && !prune:

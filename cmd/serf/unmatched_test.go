@@ -49,7 +49,7 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		{"join db/10.0.0.5:7946 10.0.0.6", "hint: db/10.0.0.5:7946" + itself},
 		{"join 10.0.0.5:7947 [::1]", ""},
 
-		{"force-leave wbe1", unknown},
+		{"force-leave wbe1", unknown + " on this agent; the command affects only members that know this name"},
 		{"force-leave web1", `hint: "web1" is alive and will rejoin`},
 		{"force-leave old", `hint: "old" has already left`},
 		{"force-leave -prune old", ""},
