@@ -168,13 +168,19 @@ func (s *Secrets) read(path string) (string, error) {
 
 // fileWarnings returns a warning if all users of the host can read the file, which contains a
 // secret. On Windows, the mode of a file says nothing about that.
-func fileWarnings(path string) []string {
+func fileWarnings(path string) []string { return fileWarningsFor(os.Geteuid(), path) }
+
+// fileWarningsFor is fileWarnings for a process of the given user.
+func fileWarningsFor(user int, path string) []string {
 	info, err := os.Stat(path)
 	if err != nil || runtime.GOOS == "windows" || !info.Mode().IsRegular() || info.Mode().Perm()&0o004 == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s contains a secret and is readable by all users (mode %#o); run chmod o-rwx %s",
-		path, info.Mode().Perm(), journal.ShellWord(path))}
+	remedy := "run chmod o-rwx " + journal.ShellWord(path)
+	if user != 0 && user != owner(info) { // the agent itself may be one of the others
+		remedy = fmt.Sprintf("run chgrp GROUP %s && chmod 0640 %[1]s, with the group of the agent", journal.ShellWord(path))
+	}
+	return []string{fmt.Sprintf("%s contains a secret and is readable by all users (mode %#o); %s", path, info.Mode().Perm(), remedy)}
 }
 
 // SecretWarnings returns warnings about secrets that others can read: on the command line, in the

@@ -1,0 +1,27 @@
+//go:build unix
+
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+// The packaged agent does not run as root, which usually owns its files.
+func TestRemedyForAnOpenSecretKeepsTheAccessOfTheAgent(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "key")
+	testutil.WriteFile(t, path, "secret")
+	testutil.Require(t, os.Chmod(path, 0o644))
+	for user, want := range map[int]string{
+		os.Geteuid():     "; run chmod o-rwx " + path,
+		os.Geteuid() + 1: "; run chgrp GROUP " + path + " && chmod 0640 " + path + ", with the group of the agent",
+	} {
+		if got := fileWarningsFor(user, path); len(got) != 1 || !strings.HasSuffix(got[0], want) {
+			t.Errorf("user %d: got %q, want %q", user, got, want)
+		}
+	}
+}
