@@ -37,7 +37,7 @@ func conclude(e *evidence) []Check {
 	c.keys()
 	c.foreignGossip()
 	c.reversePath()
-	return append(c.checks, c.repeats...)
+	return c.checks
 }
 
 // Steps that refer to the manual.
@@ -56,9 +56,6 @@ const (
 type conclusion struct {
 	*evidence
 	checks []Check
-	// repeats are the entries for the further members of shared findings. They come last, because
-	// RPC clients of earlier releases drop what exceeds their queue.
-	repeats []Check
 	// badAddress is set if other members cannot reach the advertised address. That explains most
 	// other observations.
 	badAddress bool
@@ -74,15 +71,11 @@ func (c *conclusion) skip(id, format string, args ...any) { c.add(Skip, id, "", 
 
 // addFor adds check once for each of the members.
 func (c *conclusion) addFor(peers []*peer, check Check) {
-	for i, p := range peers {
+	for _, p := range peers {
 		if check.Member, check.Address = p.name, ""; p.addr.IsValid() {
 			check.Address = p.addr.String()
 		}
-		if i == 0 {
-			c.checks = append(c.checks, check)
-		} else {
-			c.repeats = append(c.repeats, check)
-		}
+		c.checks = append(c.checks, check)
 	}
 }
 

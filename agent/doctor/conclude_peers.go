@@ -104,7 +104,7 @@ func (c *conclusion) namedMember(healthy []*peer) {
 	check := Check{ID: "peer", Member: name}
 	isFinding := func(c Check) bool { return c.Member == name && c.ID != "failures" }
 	switch i := slices.IndexFunc(c.members, c.isNamed); {
-	case name == "", c.local.quick, slices.ContainsFunc(slices.Concat(c.checks, c.repeats), isFinding):
+	case name == "", c.local.quick, slices.ContainsFunc(c.checks, isFinding):
 		return
 	case name == c.local.name:
 		check.Result, check.Text = OK, quote(name)+" is this agent"

@@ -192,15 +192,31 @@ func (r *run) all() {
 	r.findAgent()
 	collected := make(chan *evidence, 1)
 	go func() { collected <- r.collect() }()
-	r.checkHost()
+	// The entries for the further members of shared findings come last, because RPC clients of
+	// earlier releases drop what exceeds their queue.
+	var repeats []Check
+	seen := make(map[Check]bool)
+	report := func(c Check) {
+		shared := c
+		if shared.Member, shared.Address = "", ""; c.Member != "" && seen[shared] {
+			repeats = append(repeats, c)
+			return
+		}
+		seen[shared] = true
+		r.report(c)
+	}
+	r.checkHost(report)
 	for _, c := range conclude(<-collected) {
+		report(c)
+	}
+	for _, c := range repeats {
 		r.report(c)
 	}
 }
 
 // checkHost does the checks without tests of the network. It abandons them when the time is over,
 // because a disk can hang.
-func (r *run) checkHost() {
+func (r *run) checkHost(report func(Check)) {
 	found := make(chan Check, hostFindingsMax)
 	host, checks := *r, hostChecks
 	if host.checks, host.caller = found, r.ctx; r.Agent != nil {
@@ -218,7 +234,7 @@ func (r *run) checkHost() {
 			if !more {
 				return
 			}
-			r.report(c)
+			report(c)
 		case <-r.ctx.Done():
 		}
 	}
