@@ -29,8 +29,8 @@ func (a *agentProcess) setupWarnings() (warnings []warning) {
 	add("agent.ipc", certificateWarning(a.config.RPCTLSCert, a.listen.TLS, time.Now()))
 	add("agent.http", certificateWarning(a.config.HTTPTLSCert, a.web.listen.TLS, time.Now()))
 	if role := a.anonymousRoles().Remote; a.config.HTTPAddr != "" && role > auth.Read {
-		add("agent.http", fmt.Sprintf("HTTP clients without a token have the role %v; "+
-			"set http_anonymous to read and give tokens to those who need more (auth_tokens_file)", role))
+		const remedy = "set http_anonymous to read and give tokens to those who need more (auth_tokens_file)"
+		add("agent.http", fmt.Sprintf("HTTP clients without a token have the role %v; %s", role, remedy))
 	}
 	return warnings
 }
@@ -42,8 +42,9 @@ func (a *agentProcess) ignoredKey() string {
 	if err != nil || a.config.KeyringFile == "" || a.config.EncryptKey == "" || slices.ContainsFunc(keys, isConfigured) {
 		return ""
 	}
-	return fmt.Sprintf("ignoring the configured encryption key: it is not in %s; write the newest key of the cluster to the key file; "+
-		"only if the keyring file lacks that key, rename the keyring file and restart the agent", a.config.KeyringFile)
+	const remedy = "write the newest key of the cluster to the key file; " +
+		"only if the keyring file lacks that key, rename the keyring file and restart the agent"
+	return fmt.Sprintf("ignoring the configured encryption key: it is not in %s; %s", a.config.KeyringFile, remedy)
 }
 
 // openRPC warns if other hosts can control the agent without a token or certificate.
@@ -56,8 +57,8 @@ func (a *agentProcess) openRPC() string {
 	if tcp, err := net.ResolveTCPAddr(network, address); err != nil || tcp.IP.IsLoopback() {
 		return ""
 	}
-	return fmt.Sprintf("RPC address %s accepts commands without authentication; "+
-		"set rpc_auth_file or rpc_tls_client_ca, or use -rpc-addr=unix:///path", address)
+	const remedy = "set rpc_auth_file or rpc_tls_client_ca, or use -rpc-addr=unix:///path"
+	return fmt.Sprintf("RPC address %s accepts commands without authentication; %s", address, remedy)
 }
 
 // A certificate expires soon in the last expiryShare of its life, but at most expiryWarning before
