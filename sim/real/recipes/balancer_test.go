@@ -133,18 +133,32 @@ func testUpstream(s *site) {
 	webs[1].setHealthy(true)
 	tr.awaitServers("web1 web2")
 
-	// A server without an agent stays while it works. When it stops, only cron can notice that.
+	// A server without an agent stays while it works.
 	job := s.cronJob(s.heading)
 	webs[1].Kill()
 	lb.await("serf members -status=failed -columns=name", "^web2\n$")
 	lb.sh(job)
 	lb.expect(countUpstream, 0, "^2\n")
+
+	// A new member at its address can drain it, although the failed one still announces the port.
+	webs[1].MustStart(s, "-node=renamed", "-join="+lb.Bind)
+	webs[1].sh("serf tags -set drain_http=disk")
+	lb.await("serf members -tag drain_http=disk -tag down_http=80 -columns=name", "^renamed\n$")
+	lb.sh(job)
+	lb.expect(countUpstream, 0, "^1\n")
+	webs[1].sh("serf tags -delete drain_http")
+	lb.sh("serf force-leave -prune web2")
+	tr.awaitServers("web1 web2")
+
+	// When a server without an agent stops, only cron can notice that.
+	webs[1].Kill()
+	lb.await("serf members -status=failed -columns=name", "^renamed\n$")
 	webs[1].setHealthy(false)
 	lb.sh(job)
 	tr.awaitServers("web1")
 
 	lb.cutGossip(webs...)
-	lb.await("serf members -status=failed -columns=name", "^web1\nweb2\n$")
+	lb.await("serf members -status=failed -columns=name", "^renamed\nweb1\n$")
 	lb.sh(job)
 	tr.awaitServers("web1")
 }
