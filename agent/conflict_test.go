@@ -126,6 +126,24 @@ func TestEarlyReplacementIsNotReportedAsReplaced(t *testing.T) {
 	})
 }
 
+// The host is prepared under another name, which the cluster accepts.
+func TestRenamedReplacementIsNotReportedAsReplaced(t *testing.T) {
+	withClaimant(t, func(w *world, dir string, n1 *Agent, old *claimant) {
+		early := &claimant{w: w, i: 5, path: filepath.Join(dir, name(5))}
+		prepared := w.start(5, func(cfg *Config) { cfg.SnapshotPath = early.path })
+		w.join(prepared, addr(1).String())
+		mustSucceed(w.t, prepared.Shutdown())
+		for range 2 {
+			early.start()
+			early.wantLoss(false)
+		}
+		mustSucceed(w.t, old.Leave(w.t.Context()))
+		_ = old.Shutdown()
+		early.start()
+		early.awaitName(n1)
+	})
+}
+
 // A replacement that has got the name after a conflict can later be replaced itself.
 func TestHostIsReportedAsReplacedAfterPartition(t *testing.T) {
 	withClaimant(t, func(w *world, dir string, n1 *Agent, old *claimant) {

@@ -13,6 +13,10 @@ import (
 // over. It recurs with each push/pull, and these are 9 minutes apart with 5,000 members on a WAN.
 const uncontestedTime = 10 * time.Minute
 
+// provisionalTime is how long after the acceptance a conflict still shows that the name was taken.
+// Gossip for an earlier member at this address can bring a peer before the first push/pull does.
+const provisionalTime = 10 * time.Second
+
 // nameClaim tracks whether the cluster has accepted this agent under its name. That distinguishes
 // the two losers of a name conflict: a host that was replaced, and a replacement that has started
 // before the old agent stopped. Only the event loop uses it.
@@ -25,6 +29,7 @@ type nameClaim struct {
 	onReplaced func()         // may be nil
 
 	accepted   bool
+	acceptedAt time.Time // zero if that was in an earlier run
 	contested  bool      // not accepted, and another agent had the name, maybe in an earlier run
 	quietSince time.Time // without a conflict and with a peer; zero before a conflict in this run
 }
@@ -33,7 +38,8 @@ func newNameClaim(cfg *Config, file *snapfile.File) nameClaim {
 	c := nameClaim{name: cfg.Cluster.Swim.Name, file: file, onReplaced: cfg.OnReplaced}
 	if r := cfg.Cluster.Recovered; r != nil {
 		isLocal := func(m snapshot.JoinTarget) bool { return m.Name == c.name }
-		known, hasLocal := len(r.Alive)+len(r.Failed), slices.ContainsFunc(r.Alive, isLocal)
+		isRenamed := r.Node != "" && r.Node != c.name // the cluster has accepted only the former name
+		known, hasLocal := len(r.Alive)+len(r.Failed), !isRenamed && slices.ContainsFunc(r.Alive, isLocal)
 		c.accepted, c.contested = hasLocal && known > 1, !hasLocal && known > 0
 	}
 	return c
@@ -48,14 +54,14 @@ func (c *nameClaim) record(r snapshot.Record) {
 
 // noteConflict is called when two addresses claim the member called name.
 func (c *nameClaim) noteConflict(now time.Time, name string) {
-	if name == c.name && !c.accepted {
-		c.contested, c.quietSince = true, now
+	if name == c.name && (!c.accepted || now.Sub(c.acceptedAt) < provisionalTime) {
+		c.accepted, c.contested, c.quietSince = false, true, now
 		c.record(snapshot.Record{Kind: snapshot.RecordGone, Name: c.name})
 	}
 }
 
-// noteView is called after each iteration. The push/pull that brings the first peer also shows a
-// conflict, if there is one.
+// noteView is called after each iteration. It accepts the name with the first peer, unless there
+// was a conflict.
 func (c *nameClaim) noteView(now time.Time, view *View) {
 	if c.accepted {
 		return
@@ -65,7 +71,7 @@ func (c *nameClaim) noteView(now time.Time, view *View) {
 	case !hasPeer && hadConflict:
 		c.quietSince = now
 	case hasPeer && (!hadConflict || now.Sub(c.quietSince) >= uncontestedTime):
-		c.accepted, c.contested = true, false
+		c.accepted, c.acceptedAt, c.contested = true, now, false
 		c.record(snapshot.Record{Kind: snapshot.RecordAlive, Name: c.name, Addr: view.Local.Addr})
 	}
 }
