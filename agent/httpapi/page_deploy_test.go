@@ -76,6 +76,8 @@ func TestPageBlamesTheAgentOnlyForItsOwnErrors(t *testing.T) {
 		{"streams_bad", ".", "!7streams badgrowing"},
 		{"packets_wrong_key", ".", "!7packets from a host with another encryption keygrowing"},
 		{"log_lines_lost", ", but this agent has a problem.", "!7log lines lostgrowing"},
+		{"handler_events_dropped", ", but this agent has a problem.", "!7handler events droppedgrowing"},
+		{"dials_refused", ", but this agent has a problem.", "!7dials refusedgrowing"},
 		{"packets_dropped", ", but this agent is losing packets.", "!7packets dropped, because this agent reads them too slowlygrowing"},
 	} {
 		// The agent sends its counters only every 10 s. The click draws the page.

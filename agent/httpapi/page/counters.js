@@ -7,10 +7,12 @@ const recently = 60000;
 const ownErrors = new Set([
   'application_states_dropped',
   'commands_refused',
+  'dials_refused',
   'event_queue_dropped',
   'events_held_dropped',
   'events_refused',
   'events_unsent',
+  'handler_events_dropped',
   'intent_queue_dropped',
   'log_lines_lost',
   'members_full',
