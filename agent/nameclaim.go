@@ -38,7 +38,8 @@ func newNameClaim(cfg *Config, file *snapfile.File) nameClaim {
 	c := nameClaim{name: cfg.Cluster.Swim.Name, file: file, onReplaced: cfg.OnReplaced}
 	if r := cfg.Cluster.Recovered; r != nil {
 		isLocal := func(m snapshot.JoinTarget) bool { return m.Name == c.name }
-		isRenamed := r.Node != "" && r.Node != c.name // the cluster has accepted only the former name
+		// After a rename, the cluster has accepted only the former name.
+		isRenamed := r.Node != "" && r.Node != c.name
 		known, hasLocal := len(r.Alive)+len(r.Failed), !isRenamed && slices.ContainsFunc(r.Alive, isLocal)
 		c.accepted, c.contested = hasLocal && known > 1, !hasLocal && known > 0
 	}

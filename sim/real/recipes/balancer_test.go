@@ -108,7 +108,8 @@ func testUpstream(s *site) {
 	lb.sh("serf tags -delete port_http")
 	awaitFailedTry := func(text string) {
 		s.Helper()
-		lb.await("pgrep -x sleep -P $(pgrep -d, -x update-upstream)", `\d`) // the handler, between two tries
+		// The handler sleeps between two tries.
+		lb.await("pgrep -x sleep -P $(pgrep -d, -x update-upstream)", `\d`)
 		lb.await("flock /run/upstream.lock update-upstream once 2>&1", text)
 	}
 	webs[0].setHealthy(false)
