@@ -18,7 +18,7 @@ func (k *keyRun) rotate(key string) error {
 	// Other members may know failed ones that this agent does not. Errors and doubts are left to
 	// the installation.
 	first, _ := k.client.ListKeys(k.ctx)
-	first.Doubt = ""
+	k.doubtful, first.Doubt = first.Doubt != "", ""
 	k.note(keyList, first)
 	if err := k.checkNoFailedMember(lockedOut); err != nil {
 		return err
@@ -117,7 +117,11 @@ func (k *keyRun) checkNoFailedMember(risk string) error {
 	if len(k.missed) == 0 || k.force {
 		return nil
 	}
-	k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
+	if k.doubtful {
+		k.program.hint(unreachedHint)
+	} else {
+		k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
+	}
 	return rotationFailure("%s: %s", risk, strings.Join(k.missed, ", "))
 }
 

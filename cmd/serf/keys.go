@@ -170,6 +170,8 @@ type keyRun struct {
 	force   bool
 	repeats int  // how often an operation is repeated if members do not respond
 	partial bool // a forced rotation has continued without the response of a member
+	// doubtful is set if a rotation has begun with a doubtful view: failed members may be alive.
+	doubtful bool
 	keyWarnings
 }
 
@@ -236,6 +238,10 @@ func onlyStoringFailed(r rpc.KeyResult) bool {
 	return n > 0 && n == r.NumErr
 }
 
+// unreachedHint is the remedy for members that may be alive, and cut off only from this agent.
+const unreachedHint = "add -force only if the members that this agent cannot reach are gone for good; " +
+	"otherwise run the command again when it reaches them"
+
 // failed prints the errors of members and returns the exit.
 func (k *keyRun) failed(a keyAction, result rpc.KeyResult, err error) error {
 	if rows := keyErrors(result); len(rows) > 0 && !k.json {
@@ -253,8 +259,7 @@ func (k *keyRun) failed(a keyAction, result rpc.KeyResult, err error) error {
 	case strings.Contains(text, "is changing the same key"):
 		k.program.hint("wait until the other command has ended, then run only one of the two again")
 	case !k.force && (strings.Contains(text, "may not know all members") || strings.Contains(text, "might be cut off")):
-		k.program.hint("add -force only if the members that this agent cannot reach are gone for good; " +
-			"otherwise run the command again when it reaches them")
+		k.program.hint(unreachedHint)
 	}
 	e := failure("\n%s: %v", a.failed, err).(exit)
 	e.fields = k.fields(a.flag, result)

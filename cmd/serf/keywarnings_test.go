@@ -111,6 +111,17 @@ func (*cutOff) Members() []*eventbus.Member {
 	}
 }
 
+// If the others are alive, a rotation after serf force-leave would split the cluster.
+func TestRotationOnAnAgentThatIsCutOffAdvisesWaiting(t *testing.T) {
+	addr := serveBackend(t, &cutOff{}, rpc.ServerConfig{RatedView: func() agent.RatedView {
+		return agent.RatedView{View: new(agent.View), Quality: agent.ViewIsolated, Missing: []string{"web2"}}
+	}})
+	out, hints, status := runOn(addr, false, "keys", "-rotate="+keyForAll)
+	if status != 1 || !strings.HasSuffix(out, lockedOut+": web2\n") || hints != "hint: "+unreachedHint+"\n" {
+		t.Errorf("exit status %d, printed %q and %q", status, out, hints)
+	}
+}
+
 func TestReadingCommandsWarnOfADoubtfulView(t *testing.T) {
 	addr := serveBackend(t, &cutOff{}, rpc.ServerConfig{RatedView: func() agent.RatedView {
 		return agent.RatedView{View: new(agent.View), Quality: agent.ViewIsolated, Missing: []string{"web2", "web3"}}
