@@ -44,7 +44,7 @@ var successes = []string{
 	"rtt n1", "rtt -all", "rtt -format=json n1 n1",
 	"run -all -batch=1 -keep-going -timeout=1m -payload-file=- ok",
 	"run -dry-run -node=n1 -name=n1 -status=alive -tag port_ok=1 -identity=DIR -wait-healthy=1m -format=json ok",
-	"run -all -expect=1 -drain=1ms -wait-healthy=1m -healthy-for=0 -follow ok", "run -all -stop ok",
+	"run -service=ok -expect=1 -drain=1ms -wait-healthy=1m -healthy-for=0 -follow ok", "run -all -stop ok",
 	"tags -set a=b -delete c", "tags -list", "tags -format=json -list",
 	"version", "version -format=json",
 	"watch -interval=1h -tag role=web",

@@ -36,7 +36,7 @@ func readProcess(pid int) (p process, ok bool) {
 	}
 	return process{
 		id: pid, parent: number(parent), group: number(group), session: number(session), name: stat[open+1 : end],
-		exited: fields[state] == "Z" && number(threads) <= 1, // the state is that of the main thread
+		exited: fields[state] == "Z" && number(threads) <= 1, // state of the main thread
 	}, number(group) > 1 // to kill, 0 means the group of the agent, and 1 all processes
 }
 

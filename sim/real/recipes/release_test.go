@@ -120,7 +120,7 @@ func testConverge(s *site) {
 	w.boot(web3)
 	w.awaitRelease("v2", allServers)
 
-	// A server is shut down before its turn. The job fails, and the others return to the wanted release.
+	// A server is shut down before its turn. The job fails, and the others are rolled back.
 	wait := w.startJob("release v3")
 	w.awaitDeploy()
 	w.shutDown(web3)
@@ -163,6 +163,18 @@ func testReplacements(s *site) {
 	w.ci.await("serf members -name=web1", "port_http=80.*release=v2")
 	w.ci.expect(cron, 0, `ok +web1 .*deployed v3`)
 	w.awaitRelease("v3", allServers)
+
+	// A server in maintenance whose script fails stops neither a rollback nor a deploy.
+	web3.sh("serf tags -set drain_http=disk")
+	web3.write("/usr/local/bin/deploy", "#!/bin/sh\nexit 1\n")
+	w.awaitServers("web1 web2")
+	w.stopClients()
+	w.ci.sh("sed -i 's/-drain=5s/-drain=1ms/' /usr/local/bin/release /usr/local/bin/converge")
+	const releases = "serf members -name='web[12]' -columns=tag:release | xargs"
+	w.startJob("converge v2")(2)
+	w.ci.await(releases, "^v2 v2\n$")
+	w.startJob("release v1.2.2")(0)
+	w.ci.await(releases, "^v1.2.2 v1.2.2\n$")
 }
 
 // A deploy of the web server concerns neither the API on the same hosts, nor the job of cron.

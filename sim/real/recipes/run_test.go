@@ -154,5 +154,5 @@ func testMonitoring(s *site) {
 	webs[0].sh("sed -i 's/--older 600/--older 1/' /usr/local/bin/health")
 	db.await(job, `(?s)failed +web1.*a deploy has run for`)
 	db.sh("serf force-leave -prune mail1")
-	db.await(job, "Expected at least 3 members, but found 2: db1, web1")
+	db.await(job, `(?s)/var is 9\d% full.*Expected at least 3 members, but found 2: db1, web1`)
 }

@@ -93,7 +93,7 @@ func (s *site) newWebServer(name string) *host {
 		done
 		ln -s releases/v1.2.2 /srv/current
 		service nginx start`)
-	h.write("/etc/hosts", "127.0.0.1 localhost\n127.0.0.2 "+releaseServer+"\n") // refuses connections
+	h.write("/etc/hosts", "127.0.0.1 localhost\n127.0.0.2 "+releaseServer+"\n")
 	s.install(announceRecipe, h)
 	return h
 }
