@@ -14,7 +14,7 @@ const rotateRepeats = 2
 // is not used, and no other is removed, while a member is failed: if it rejoined without the new
 // key, it could not read the messages of the others. After a failure, the command can be repeated.
 func (k *keyRun) rotate(key string) error {
-	k.repeats = rotateRepeats
+	k.repeats, k.rotating = rotateRepeats, true
 	// Other members may know failed ones that this agent does not. Errors and doubts are left to
 	// the installation.
 	first, _ := k.client.ListKeys(k.ctx)
@@ -46,6 +46,7 @@ func (k *keyRun) rotate(key string) error {
 	if err := k.checkNoFailedMember("failed members may still accept an old key"); err != nil {
 		return err
 	}
+	k.rotating = false
 	return k.reportRotation(removed)
 }
 
@@ -60,8 +61,9 @@ func (k *keyRun) removeOtherKeys(key string) (int, error) {
 		case len(others) == 0:
 			return len(removed), nil
 		case !unseen || slices.ContainsFunc(others, func(other string) bool { return removed[other] }):
+			k.program.hint(rivalHint)
 			return 0, rotationFailure("%d old keys remain because a member joined during the rotation, "+
-				"or another command installed them; run the command again", len(others))
+				"or another command installed them", len(others))
 		}
 		for _, other := range others {
 			if _, err := k.do(keyRemove, other); err != nil {
@@ -74,7 +76,8 @@ func (k *keyRun) removeOtherKeys(key string) (int, error) {
 }
 
 // replaceKeyFile is the remedy for a host that has missed a rotation.
-const replaceKeyFile = "replace the key file, delete the keyring file and restart the agent"
+const replaceKeyFile = "replace the key file, delete the keyring file and restart the agent; " +
+	"for HashiCorp Serf, write the key to the keyring file instead"
 
 // reportRotation prints the result of a rotation that has removed n keys.
 func (k *keyRun) reportRotation(n int) error {
@@ -83,9 +86,13 @@ func (k *keyRun) reportRotation(n int) error {
 		k.program.hint("on each of them that is to return, " + replaceKeyFile)
 	}
 	if k.partial {
-		k.program.hint("run serf members to find them; on each, " + replaceKeyFile)
+		find, names := "run serf reachability to find them; on each, ", ""
+		if len(k.silent) > 0 {
+			find, names = "on each of them that does not rejoin, ", ": "+strings.Join(k.silent, ", ")
+		}
+		k.program.hint(find + replaceKeyFile)
 		return rotationFailure("the members that responded use the new key, and have removed %d old keys; "+
-			"the others may be locked out", n)
+			"the others may be locked out%s", n, names)
 	}
 	if k.json {
 		fields := map[string]any{"action": "rotate", "removed": n}
@@ -106,22 +113,35 @@ func (k *keyRun) reportRotation(n int) error {
 	return nil
 }
 
-const lockedOut = "failed members would be locked out"
+const (
+	lockedOut      = "failed members would be locked out"
+	uncheckedDoubt = "it runs HashiCorp Serf or an early release, and cannot check whether it is cut off, " +
+		"or whether other agents know failed members"
+)
 
 // checkNoFailedMember returns an error if a member is failed. risk says what that means for it. A
-// forced rotation only notes them.
+// forced rotation only notes them, and the members that do not respond.
 func (k *keyRun) checkNoFailedMember(risk string) error {
-	if err := k.readMemberList(); err != nil {
+	view, err := k.readMemberList()
+	if err != nil {
 		return rotationFailure("%v", err)
+	}
+	if view == nil {
+		k.doubt = uncheckedDoubt
+	}
+	if k.partial {
+		k.silent = withNames(k.silent, k.silentMembers()...)
 	}
 	if len(k.missed) == 0 || k.force {
 		return nil
 	}
-	if k.doubtful {
+	// These members may be healthy. Without them, a rotation would split the cluster.
+	if doubt, _ := viewDoubt(view); doubt != "" {
 		k.program.hint(unreachedHint)
-	} else {
-		k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
+		return rotationFailure("this agent may not know all members: %s", doubt)
 	}
+	k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
+	k.program.hint("remove only members that are gone for good: one that is merely cut off keeps the old key")
 	return rotationFailure("%s: %s", risk, strings.Join(k.missed, ", "))
 }
 
@@ -134,8 +154,9 @@ func (k *keyRun) otherKeys(key string) (others []string, truncated bool, err err
 	}
 	// After a success, only truncated lists have a message. The installation has confirmed these.
 	if have := result.Keys[key]; have+len(result.Messages) < result.NumResp {
+		k.program.hint(rivalHint)
 		return nil, false, rotationFailure("only %d of %d members have the new key; a member has joined, or "+
-			"another command has removed it; run the command again", have, result.NumNodes)
+			"another command has removed it", have, result.NumNodes)
 	}
 	delete(result.Keys, key)
 	return slices.Sorted(maps.Keys(result.Keys)), len(result.Messages) > 0, nil

@@ -89,7 +89,7 @@ func (p *program) keys(c *cli.Context) error {
 	k.locksOut = action.flag == "use" || action.flag == "remove"
 	// Otherwise the command sends only the requests that the one of HashiCorp Serf sends.
 	if k.locksOut && (p.interactive() || k.json) {
-		_ = k.readMemberList() // the change reports an error of the connection
+		_, _ = k.readMemberList() // the change reports an error of the connection
 	}
 	result, err := k.do(*action, key)
 	if err != nil {
@@ -238,12 +238,22 @@ func onlyStoringFailed(r rpc.KeyResult) bool {
 	return n > 0 && n == r.NumErr
 }
 
-// unreachedHint is the remedy for members that may be alive, and cut off only from this agent.
-const unreachedHint = "add -force only if the members that this agent cannot reach are gone for good; " +
-	"otherwise run the command again when it reaches them"
+const (
+	unreachedHint = "add -force only if the members that this agent cannot reach are gone for good; " +
+		"otherwise run the command again when it reaches them"
+	rivalHint = "if another rotation has run at the same time, wait for its result, and keep its key " +
+		"if it has succeeded; otherwise run the command again"
+)
 
 // failed prints the errors of members and returns the exit.
 func (k *keyRun) failed(a keyAction, result rpc.KeyResult, err error) error {
+	silent := result.NumNodes - result.NumResp
+	if k.rotating && silent > 0 && len(result.Messages) == 0 {
+		result.Messages = make(map[string]string)
+		for _, name := range k.silentMembers() {
+			result.Messages[name] = "no response"
+		}
+	}
 	if rows := keyErrors(result); len(rows) > 0 && !k.json {
 		fmt.Fprintln(k.program.stdout, columns(rows))
 	}
@@ -251,15 +261,20 @@ func (k *keyRun) failed(a keyAction, result rpc.KeyResult, err error) error {
 		k.program.hint("the cluster is not encrypted; restart all agents with the same key in -encrypt-file, " +
 			"and with a -keyring-file")
 	}
-	if silent := result.NumNodes - result.NumResp; silent > 0 {
+	if silent > 0 {
 		k.program.hint(fmt.Sprintf("no response from %d of %d members; run serf reachability to list them",
 			silent, result.NumNodes))
 	}
 	switch text := err.Error(); {
 	case strings.Contains(text, "is changing the same key"):
-		k.program.hint("wait until the other command has ended, then run only one of the two again")
+		k.program.hint("wait until the other command has ended; only if it has failed too, run one of the two again")
 	case !k.force && (strings.Contains(text, "may not know all members") || strings.Contains(text, "might be cut off")):
 		k.program.hint(unreachedHint)
+	case k.rotating && onlyStoringFailed(result):
+		k.program.hint("the rotation is not complete; on the members with this error, make the keyring_file " +
+			"writable, then run the command again")
+	case k.rotating && result.NumErr > 0 && (a.flag == "use" || a.flag == "remove"):
+		k.program.hint(rivalHint) // the previous step was verified
 	}
 	e := failure("\n%s: %v", a.failed, err).(exit)
 	e.fields = k.fields(a.flag, result)

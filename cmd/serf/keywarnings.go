@@ -19,11 +19,13 @@ const (
 type keyWarnings struct {
 	locksOut bool // the command makes a change that can lock out the members that miss it
 	alone    bool // only the agent itself has made it
+	rotating bool // a rotation has begun, and has steps left
 	warned   bool // the warnings have been printed
 
 	missed  []string // printable names of failed members, which are not asked
 	left    []string // printable names of members that have left, which are not asked either
 	unnamed int      // at least so many more have failed or left
+	silent  []string // printable names of alive members without which a rotation has continued
 
 	notStored []string // members that would have other keys after a restart, by the latest result
 	doubt     string   // why a list of keys may lack members
@@ -39,7 +41,11 @@ func (w *keyWarnings) note(a keyAction, r rpc.KeyResult) {
 	}
 	w.missed, w.left = withNames(w.missed, r.Failed...), withNames(w.left, r.Left...)
 	w.alone = r.NumNodes == 1 && r.NumErr == 0
-	w.unnamed, w.notStored, w.doubt = r.Unnamed, r.NotStored, printable(r.Doubt)
+	w.unnamed, w.doubt = r.Unnamed, printable(r.Doubt)
+	// A list also names the members that are just storing the change of another command.
+	if a.flag != "list" || !w.rotating {
+		w.notStored = r.NotStored
+	}
 }
 
 // withNames adds the printable form of names to a sorted list without duplicates.
@@ -53,10 +59,11 @@ func withNames(list []string, names ...string) []string {
 
 // readMemberList adds the members that the agent lists as failed or left, and those that it has not
 // reached since its restart. The results of HashiCorp Serf and earlier releases do not name them.
-func (k *keyRun) readMemberList() error {
+// It returns the group "view" of the stats, which HashiCorp Serf lacks.
+func (k *keyRun) readMemberList() (view map[string]string, err error) {
 	members, err := k.client.MembersFiltered(k.ctx, nil, "(failed|left)", "")
 	if err != nil {
-		return err
+		return nil, err
 	}
 	byStatus := make(map[string][]string)
 	for _, m := range members {
@@ -67,7 +74,18 @@ func (k *keyRun) readMemberList() error {
 		byStatus["failed"] = append(byStatus["failed"], strings.Split(lost, ", ")...)
 	}
 	k.missed, k.left = withNames(k.missed, byStatus["failed"]...), withNames(k.left, byStatus["left"]...)
-	return err
+	return stats["view"], err
+}
+
+// silentMembers returns the alive members that do not ack a ping. The result of a key operation
+// only counts the members that have not responded.
+func (k *keyRun) silentMembers() []string {
+	members, err := k.client.Members(k.ctx)
+	t := newReachabilityTest(members)
+	if err != nil || k.program.collectAcks(k.ctx, k.client, t) != nil {
+		return nil // the command still reports their number
+	}
+	return difference(t.live, t.acked)
 }
 
 // warn prints the warnings once. Unlike hints they are also for the logs of scripts, because
@@ -94,8 +112,10 @@ func (k *keyRun) warn() {
 	if len(k.notStored) > 0 && !k.json {
 		fmt.Fprintf(k.program.stderr, "warning: these members have not stored their keys, and lose the change "+
 			"when they restart: %s\n", strings.Join(withNames(nil, k.notStored...), ", "))
-		k.program.hint("before they restart, make their keyring_file writable; if they have none, " +
-			"replace their configured key with the primary key")
+		if !k.rotating { // otherwise the primary key may still be the old one
+			k.program.hint("before they restart, make their keyring_file writable; if they have none, " +
+				"replace their configured key with the primary key")
+		}
 	}
 }
 

@@ -64,7 +64,7 @@ func TestKeyChangesWarnInAPipe(t *testing.T) {
 		{agent.KeyResult{NumNodes: 2, Unnamed: 3}, "warning: at least 3 more members have failed or left; " +
 			"serf members on other hosts lists them\n", `"unnamed":3`},
 	} {
-		addr := serveBackend(t, &keyResults{result: tt.result}, rpc.ServerConfig{})
+		addr := serveBackend(t, &keyResults{result: tt.result}, withView(agent.ViewJoined))
 		for _, action := range []string{"-rotate=", "-use=", "-remove="} {
 			if _, got, status := runOn(addr, false, "keys", "-force", action+keyForAll); status != 0 || got != tt.warning {
 				t.Errorf("%s: got exit status %d and %q, want %q", action, status, got, tt.warning)
@@ -80,7 +80,7 @@ func TestKeyChangesWarnInAPipe(t *testing.T) {
 // Scripts read the last line, also if they have merged the two outputs.
 func TestKeyWarningsComeBeforeTheLastLine(t *testing.T) {
 	result := agent.KeyResult{NumNodes: 2, Left: []string{"a"}, NotStored: []string{"b"}}
-	addr := serveBackend(t, &keyResults{result: result}, rpc.ServerConfig{})
+	addr := serveBackend(t, &keyResults{result: result}, withView(agent.ViewJoined))
 	for action, last := range map[string]string{"-rotate=": "All members", "-use=": "Successfully", "-remove=": "Successfully"} {
 		var out strings.Builder
 		p := &program{stdout: &out, stderr: &out, getenv: func(string) string { return "" }}
@@ -94,7 +94,7 @@ func TestKeyWarningsComeBeforeTheLastLine(t *testing.T) {
 
 func TestRotationExplainsHowAbsentMembersReturn(t *testing.T) {
 	for _, result := range []agent.KeyResult{{NumNodes: 2, Left: []string{"a"}}, {NumNodes: 2, Failed: []string{"a"}}} {
-		addr := serveBackend(t, &keyResults{result: result}, rpc.ServerConfig{})
+		addr := serveBackend(t, &keyResults{result: result}, withView(agent.ViewJoined))
 		if _, got, _ := runOn(addr, true, "keys", "-force", "-rotate="+keyForAll); !strings.HasSuffix(got, replaceKeyFile+"\n") {
 			t.Errorf("%+v: got %q", result, got)
 		}

@@ -112,12 +112,19 @@ type reachabilityTest struct {
 // readDoubt asks the agent how far its member list can be trusted.
 func (t *reachabilityTest) readDoubt(ctx context.Context, client *rpc.Client) {
 	stats, _ := client.Stats(ctx) // the test was complete without it
-	if state := stats["view"]["state"]; state != "" && state != agent.ViewJoined.String() {
-		t.doubt, t.unasked = printable(state)+"; run serf doctor", printable(stats["view"]["missing_names"])
+	t.doubt, t.unasked = viewDoubt(stats["view"])
+}
+
+// viewDoubt returns why an agent with this group of stats may not know all members, and the
+// printable names of those that it misses. Both can be "".
+func viewDoubt(view map[string]string) (doubt, missing string) {
+	if state := view["state"]; state != "" && state != agent.ViewJoined.String() {
+		doubt, missing = printable(state)+"; run serf doctor", printable(view["missing_names"])
 	}
-	if t.unasked != "" {
-		t.doubt += "; missing: " + t.unasked
+	if missing != "" {
+		doubt += "; missing: " + missing
 	}
+	return doubt, missing
 }
 
 func newReachabilityTest(members []rpc.Member) *reachabilityTest {

@@ -18,7 +18,7 @@ import (
 const (
 	failedHint  = "hint: restart these members or remove them with serf force-leave, then run the command again\n"
 	forceHint   = "hint: add -force only if the members that this agent cannot reach are gone for good; otherwise run the command again when it reaches them\n"
-	missedSteps = "replace the key file, delete the keyring file and restart the agent\n"
+	missedSteps = "replace the key file, delete the keyring file and restart the agent;"
 )
 
 // withFailedMember returns a site in which n3 has failed before n4 has joined.
@@ -124,6 +124,46 @@ func TestDoubtfulAgentIsForcedIfTheOthersAreGone(t *testing.T) {
 	s.wantOnly(key, 1)
 }
 
+func TestRejectedAgentRefusesUntilItHasTheKey(t *testing.T) {
+	s := newSite(t, 2)
+	n3, key := s.add(), newKey()
+	n3.Args = append(n3.Args, "-snapshot="+filepath.Join(s.dir, "snapshot"))
+	s.Join(n3)
+	s.AwaitAgreement()
+	process.Eventually(t, "the snapshot has n1", func() error {
+		if text, _ := os.ReadFile(filepath.Join(s.dir, "snapshot")); !strings.Contains(string(text), "alive: n1") {
+			return errors.New(string(text))
+		}
+		return nil
+	})
+	n3.Kill()
+	s.awaitStatus(n3, "failed")
+	s.keys(s.Agents[0], "-force -rotate="+key, 0)
+	testutil.WriteFile(t, s.keyringFile(n3), `["`+newKey()+`"]`) // a removed key is still accepted briefly
+	n3.MustStart(t)
+	s.keys(n3, "-rotate="+newKey(), 1, "this agent may not know all members", forceHint)
+	s.replaceKeyFile(n3, key)
+	s.wantOnly(key, 3)
+}
+
+func TestHashiCorpAgentReturnsWithANewKeyringFile(t *testing.T) {
+	s := newSite(t, 2)
+	n3, key := s.Add(process.Theirs), newKey()
+	testutil.WriteFile(t, s.keyringFile(n3), `["`+s.key+`"]`)
+	n3.Args = append(n3.Args, "-keyring-file="+s.keyringFile(n3))
+	s.Join(n3)
+	s.AwaitAgreement()
+	r, err := process.Run(n3.ClientCommand(t.Context(), process.Ours, "keys", "-rotate="+s.key))
+	testutil.Require(t, err)
+	s.check(r, 0, "warning: this agent may not know all members: it runs HashiCorp Serf")
+	n3.Kill()
+	s.awaitStatus(n3, "failed")
+	s.keys(s.Agents[0], "-force -rotate="+key, 0)
+	testutil.WriteFile(t, s.keyringFile(n3), `["`+key+`"]`)
+	s.restart(n3)
+	s.wantOnly(key, 3)
+}
+
 // withRareProbes returns a site in which a frozen member counts as alive for minutes.
 func withRareProbes(t *testing.T) (s *site, n1, n3 *process.Agent) {
 	config := filepath.Join(t.TempDir(), "config.json")
@@ -148,7 +188,7 @@ func TestSilentMemberReturnsAfterAForcedRotation(t *testing.T) {
 	s, n1, n3 := withRareProbes(t)
 	key := newKey()
 	testutil.Require(t, n3.Signal(syscall.SIGSTOP))
-	s.keys(n1, "-force -rotate="+key, 1, "the others may be locked out", missedSteps)
+	s.keys(n1, "-force -rotate="+key, 1, "the others may be locked out: n3\n", missedSteps)
 	s.replaceKeyFile(n3, key)
 	s.wantOnly(key, 3)
 }
@@ -170,8 +210,7 @@ func TestKeysAreStoredOnceTheFileIsWritable(t *testing.T) {
 	n1, n2, key := s.Agents[0], s.Agents[1], newKey()
 	testutil.Require(t, os.Remove(s.keyringFile(n2)))
 	testutil.Require(t, os.Mkdir(s.keyringFile(n2), 0o700))
-	s.keys(n1, "-rotate="+key, 1, "hint: before they restart, make their keyring_file writable; "+
-		"if they have none, replace their configured key with the primary key\n")
+	s.keys(n1, "-rotate="+key, 1, "make the keyring_file writable, then run the command again\n")
 	testutil.Require(t, os.Remove(s.keyringFile(n2)))
 	s.keys(n1, "-rotate="+key, 0)
 	s.restart(n2)
