@@ -37,7 +37,7 @@ func (a *Agent) openNetwork(cfg *Config, configured bool) {
 	})
 	a.inspector = inspect.New(a.link, inspect.Sources{
 		Keys: a.keys, Views: &a.views, Failures: &a.failures, Incidents: &a.incidents, Snapshot: a.snapshot,
-		AskForKeys: a.askForKeyrings,
+		Lost: a.lost, AskForKeys: a.askForKeyrings,
 		Settings: diag.Settings{
 			ProbeInterval: s.ProbeInterval, ProbeTimeout: s.ProbeTimeout, RestartGrace: s.RestartGrace,
 			ToleratedPause: s.ToleratedPause, SuspicionMult: s.SuspicionMult,

@@ -127,6 +127,9 @@ func (c *conclusion) outages(silent []*peer) (single []*peer) {
 // are a crash loop for crashLoopPause after the last one, which is the longest delay of Kubernetes.
 const flapsMin, crashLoopPause = 3, 5 * time.Minute
 
+// onlyHistory is a step for failures that may be over.
+const onlyHistory = "if the cause has been repaired, do nothing: failures are listed for an hour"
+
 // earlierFailures reports the failures of the last hour, which the tests cannot see. Restarts are
 // harmless unless they repeat, and so is a single failure of a single member.
 func (c *conclusion) earlierFailures() {
@@ -147,10 +150,10 @@ func (c *conclusion) earlierFailures() {
 	}
 	c.addFailures(crashing, looping[slices.ContainsFunc(crashing, func(p *peer) bool { return p.failedFor < crashLoopPause })], 0,
 		"unless these were planned restarts, find out on %s why the agent exits: journalctl -u serf, or its log")
-	c.addFailures(flapping, Warn, len(all), "run serf doctor on %s; look for stalls and lost links at that time, in the logs of agents, hosts and routers")
+	c.addFailures(flapping, Warn, len(all), "run serf doctor on %s; look for stalls and lost links at that time, in the logs of agents, hosts and routers; "+onlyHistory)
 	c.addFailures(harmless, OK, 0, "")
 	if seen := c.where(func(p *peer) bool { return p.failuresSeen >= flapsMin }); len(seen) > 0 {
-		c.add(looping[c.local.Uptime < crashLoopPause], "failures", fmt.Sprintf("serf doctor NAME on %s, with the name of this agent, shows "+
+		c.add(looping[c.local.Uptime < crashLoopPause], "failures", onlyHistory+"; "+fmt.Sprintf("serf doctor NAME on %s, with the name of this agent, shows "+
 			"the cause that it has recorded; unless these were planned restarts, read the logs of this agent and its host", seen[0].inRemedy()),
 			"this agent has failed %d times in the last hour, as seen by %s", seen[0].failuresSeen, quote(seen[0].name))
 	}

@@ -59,6 +59,7 @@ func (c *conclusion) peers() {
 	if len(failed) > 0 {
 		c.addShared(failed, finding{id: "peer", result: Warn, text: "listed as failed, and not tested", remedy: "to test one: serf doctor NAME"}, 0)
 	}
+	c.lostMembers()
 	c.namedMember(healthy)
 	if untested := filter(healthy, func(p *peer) bool { return p.newFlow.sent == 0 }); len(untested) > 0 {
 		c.skip("udp", "%s: not tested whether a firewall admits UDP only as replies", listMembers(untested))
@@ -76,6 +77,30 @@ func (c *conclusion) peers() {
 	case len(c.untested) > 0:
 		c.skip("peer", "%s not tested; to test one: serf doctor NAME", count(len(c.untested), "other member"))
 	}
+}
+
+// lostMembers reports the members that only the snapshot knows. With a doubtful view, checkView
+// names them.
+func (c *conclusion) lostMembers() {
+	var lost []*peer
+	for _, name := range c.local.Lost {
+		lost = append(lost, &peer{name: name})
+	}
+	if lost = filter(lost, func(p *peer) bool { return !c.local.doubtful || c.isNamed(p) }); len(lost) == 0 {
+		return
+	}
+	check := Check{ID: "peer", Result: Warn,
+		Text:   listMembers(lost) + ": in the snapshot of this agent, but not reached since its start; that blocks a rotation of keys",
+		Remedy: "check that the host is up and connected, and start the agent there; "}
+	if len(lost) == 1 {
+		check.Remedy += "if the member is gone for good: " + forceLeave(lost[0].name)
+	} else {
+		check.Remedy += "serf info lists them as lost_names; only for those that are gone for good: serf force-leave NAME"
+	}
+	if slices.ContainsFunc(lost, c.isNamed) {
+		check.Result = Fail
+	}
+	c.addFor(lost, check)
 }
 
 // hasOtherLabel reports whether this agent drops the packets of p because of their label, and the
@@ -535,10 +560,11 @@ func (c *conclusion) disagreement(p *peer) finding {
 }
 
 const (
-	compareKeys = "compare primary_keys on both hosts: serf keys -list -force -format=json; find the key file with the newest key of the cluster"
+	compareKeys = "compare primary_keys on both hosts: serf keys -list -format=json; find the key file with the newest key of the cluster"
 	replaceKey  = "if both agents belong to one cluster, on each host with another primary key, " +
 		"copy the key file of the cluster, rename the keyring file if there is one, " +
-		"and restart the agent with that file as encrypt_key_file, and without encrypt_key"
+		"and restart the agent with that file as encrypt_key_file, and without encrypt_key; " +
+		"an agent of HashiCorp Serf needs its keyring file, and other steps; " + seeRotation
 )
 
 // mismatch explains the reply of an agent that cannot exchange gossip with this one.

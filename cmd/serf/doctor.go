@@ -155,6 +155,9 @@ func (p *program) examine(ctx context.Context, c *cli.Context, host agentcmd.Com
 		}
 		if isAbsent && describesAgent(c) {
 			only.Result, only.Remedy = doctor.Skip, ""
+			if os.Geteuid() == 0 {
+				only.Remedy = "root can use files that other users cannot: if the agent runs as another user, run serf doctor as that user"
+			}
 		}
 	}
 	checks, err := host.Doctor(running).Start(ctx, o)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -106,5 +107,12 @@ func TestRemedyIsNotSplitInsideQuotes(t *testing.T) {
 		if got := remedySteps(remedy); !slices.Equal(got, want) {
 			t.Errorf("%s: got %q, want %q", remedy, got, want)
 		}
+	}
+}
+
+func TestDoctorSaysThatRootIsNotTheAgent(t *testing.T) {
+	out, _, _ := runOn("unix://"+t.TempDir()+"/none", false, "doctor", "-bind=127.0.0.1:0")
+	if strings.Contains(out, "run serf doctor as that user") != (os.Geteuid() == 0) {
+		t.Errorf("as user %d, printed\n%s", os.Geteuid(), out)
 	}
 }

@@ -66,7 +66,7 @@ function nextSteps(m) {
   return [
     [cause === 'stopped' ? 'If it does not return when its agent is started' : 'Find out what is wrong now', doctor],
     cause === 'key-mismatch'
-      ? ['Compare the keys here and on its host', 'serf keys -list -force']
+      ? ['Compare the keys here and on its host', 'serf keys -list']
       : ['If it is gone for good', withName('serf force-leave', m.name)],
   ].filter(([, command]) => command);
 }

@@ -31,6 +31,7 @@ type Sources struct {
 	Views     *views.History
 	Failures  *health.Failures
 	Incidents *health.Incidents
+	Lost      *health.Lost
 	Snapshot  *snapfile.File // may be nil
 	// AskForKeys adds the keys of the members that respond to one query.
 	AskForKeys func(context.Context, keystore.Rings) error
@@ -80,7 +81,7 @@ func (x *Inspector) callBack(ctx context.Context, r diag.Request, ping *swim.Pin
 // Facts implements diag.Access.
 func (x *Inspector) Facts() diag.Facts {
 	wire := *x.Envelope()
-	f := diag.Facts{Settings: x.from.Settings, SendsLabel: wire.SentLabel() != ""}
+	f := diag.Facts{Settings: x.from.Settings, SendsLabel: wire.SentLabel() != "", Lost: x.from.Lost.List()}
 	wire.Label = wire.SentLabel()
 	checksumBytes := envelope.Config{}.Overhead(nil) // Send adds none
 	f.OverheadBytes = wire.Overhead(x.from.Keys.Ring()) - checksumBytes

@@ -84,7 +84,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} receives packets that no key can decrypt"
-      description: "A host may have missed a key rotation. The log names it; compare serf keys -list -force."
+      description: "A host may have missed a key rotation. The log names it; compare serf keys -list."
   - alert: SerfNameConflict
     expr: increase(serf_trouble_total{job="serf",kind="name_conflicts"}[10m]) > 0
     for: 5m

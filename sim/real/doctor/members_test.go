@@ -27,6 +27,15 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.paste(m[0], w.part(remedy, "serf force-leave .*"))
 			w.cured(m[0])
 		},
+		"only-in-the-snapshot": func(w *world) {
+			seed := w.start(1)[0]
+			a := w.start(1, "-snapshot="+w.file("alive: gone "+w.network.NewHost().Addr+":7946\n"))[0]
+			w.AwaitAgreement()
+			w.diagnose(seed)
+			w.match(w.examine(a, "gone"), "^fail peer: gone: in the snapshot")
+			w.paste(a, w.part(w.diagnose(a, "^warn peer: gone: in the snapshot"), "serf force-leave .*"))
+			w.cured(a)
+		},
 		"name-like-a-flag": func(w *world) {
 			m := append(w.start(2), w.start(1, "-node=-x")...)
 			m[2].Kill()
