@@ -18,7 +18,7 @@ func (k *keyRun) rotate(key string) error {
 	// Other members may know failed ones that this agent does not. Errors and doubts are left to
 	// the installation.
 	first, _ := k.client.ListKeys(k.ctx)
-	k.doubtful, first.Doubt = first.Doubt != "", ""
+	first.Doubt = ""
 	k.note(keyList, first)
 	if err := k.checkNoFailedMember(lockedOut); err != nil {
 		return err

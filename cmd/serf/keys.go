@@ -170,8 +170,6 @@ type keyRun struct {
 	force   bool
 	repeats int  // how often an operation is repeated if members do not respond
 	partial bool // a forced rotation has continued without the response of a member
-	// doubtful is set if a rotation has begun with a doubtful view: failed members may be alive.
-	doubtful bool
 	keyWarnings
 }
 

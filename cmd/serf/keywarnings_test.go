@@ -117,7 +117,7 @@ func TestRotationOnAnAgentThatIsCutOffAdvisesWaiting(t *testing.T) {
 		return agent.RatedView{View: new(agent.View), Quality: agent.ViewIsolated, Missing: []string{"web2"}}
 	}})
 	out, hints, status := runOn(addr, false, "keys", "-rotate="+keyForAll)
-	if status != 1 || !strings.HasSuffix(out, lockedOut+": web2\n") || hints != "hint: "+unreachedHint+"\n" {
+	if status != 1 || !strings.HasSuffix(out, "missing: web2\n") || hints != "hint: "+unreachedHint+"\n" {
 		t.Errorf("exit status %d, printed %q and %q", status, out, hints)
 	}
 }
