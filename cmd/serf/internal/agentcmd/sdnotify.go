@@ -14,6 +14,8 @@ import (
 const (
 	// notifyTimeout limits how long a message to the service manager can block the agent.
 	notifyTimeout = 100 * time.Millisecond
+	// notifyAttempts is the number of writes that share notifyTimeout.
+	notifyAttempts = 4
 	// notifyPathMax is the maximum length of a Unix socket address in bytes.
 	notifyPathMax = 107
 	// statusBytesMax limits status texts: systemd ignores messages above 4096 bytes.
@@ -116,8 +118,13 @@ func (n *notifier) send(text string) {
 	if n == nil {
 		return
 	}
-	_ = n.conn.SetWriteDeadline(time.Now().Add(notifyTimeout))
-	_, _ = n.conn.Write([]byte(text))
+	// On a busy host, the deadline can pass before the write begins.
+	for range notifyAttempts {
+		_ = n.conn.SetWriteDeadline(time.Now().Add(notifyTimeout / notifyAttempts))
+		if _, err := n.conn.Write([]byte(text)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return
+		}
+	}
 }
 
 // sendWatchdog sends a watchdog message twice per timeout until ctx ends, as long as responds
