@@ -98,6 +98,7 @@ func testConverge(s *site) {
 	w := s.startWholeSite()
 	w.shortenDeploys()
 	web1, web3, cron := w.webs[0], w.webs[2], s.cronJob(convergeRecipe)
+	w.ci.expect("converge --help", 1, "invalid version")
 	w.ci.expect(cron, 0, "^$") // no version is wanted yet
 
 	// A maintenance lasts for a whole deploy.
