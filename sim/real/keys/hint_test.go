@@ -139,7 +139,8 @@ func TestRejectedAgentRefusesUntilItHasTheKey(t *testing.T) {
 	n3.Kill()
 	s.awaitStatus(n3, "failed")
 	s.keys(s.Agents[0], "-force -rotate="+key, 0)
-	testutil.WriteFile(t, s.keyringFile(n3), `["`+newKey()+`"]`) // a removed key is still accepted briefly
+	// a removed key is still accepted briefly
+	testutil.WriteFile(t, s.keyringFile(n3), `["`+newKey()+`"]`)
 	n3.MustStart(t)
 	s.keys(n3, "-rotate="+newKey(), 1, "this agent may not know all members", forceHint)
 	s.replaceKeyFile(n3, key)
