@@ -184,7 +184,7 @@ func TestNextDrainWaitsForTheLastMember(t *testing.T) {
 			defer after(30*time.Second, func() {
 				w.wantStarts("n1 deploy v1/0s", "n1 deploy v2/0s")
 				w.hosts[1].service.install("v2")
-				w.hosts[2].onEnd = nil
+				w.change(func() { w.hosts[2].onEnd = nil })
 			})()
 			w.drainOnly("v2/0s").asVersion(version).want("n1 ok", "n2 ok", "n3 ok")
 		})

@@ -142,12 +142,16 @@ func (s *slot) Run(ctx context.Context) runlink.Exit {
 		w.runningMax = max(w.runningMax, w.running)
 	})
 	ended := pause(ctx, duration, s.agent.Done())
-	w.change(func() { w.running-- })
+	var onEnd func(string)
+	w.change(func() {
+		w.running--
+		onEnd = s.onEnd
+	})
 	if !ended {
 		return runlink.Exit{Failure: fmt.Sprint(context.Cause(ctx)), Status: -1}
 	}
-	if s.onEnd != nil {
-		s.onEnd(string(s.script.Payload))
+	if onEnd != nil {
+		onEnd(string(s.script.Payload))
 	}
 	return s.exit
 }
