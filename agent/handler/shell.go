@@ -78,7 +78,12 @@ func (s *shell) detach() {
 func (s *shell) handOver(readers []*os.File) {
 	for _, r := range readers {
 		cmd := drain(r)
-		if cmd == nil || reaper.Start(cmd) != nil {
+		raw, err := r.SyscallConn()
+		if cmd == nil || err != nil {
+			continue
+		}
+		// The reader closes r when the script ends. Control keeps it open until the process has it.
+		if raw.Control(func(uintptr) { err = reaper.Start(cmd) }) != nil || err != nil {
 			continue
 		}
 		go func() {
