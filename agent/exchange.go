@@ -21,6 +21,7 @@ type exchangeResult struct {
 	link.Result // a request has only State or Body
 	exchange    swim.Exchange
 	from        netip.AddrPort
+	opened      time.Time       // when the stream was dialled or accepted
 	reply       chan<- response // for the response to a request; with a buffer of one
 }
 
@@ -58,7 +59,7 @@ func (l *loop) onExchangeResult(now time.Time, r exchangeResult) {
 	case r.Err != nil:
 		l.cluster.HandleFailure(now, r.exchange, r.Err)
 	case r.State != nil:
-		err = l.cluster.HandleState(now, r.exchange, r.State)
+		err = l.cluster.HandleStateAfter(now, r.exchange, r.State, now.Sub(r.opened))
 	default:
 		err = l.cluster.HandleReply(now, r.exchange, r.Body)
 	}
@@ -70,7 +71,7 @@ func (l *loop) onRequest(now time.Time, r exchangeResult) {
 	l.accepted[r.exchange] = r.reply
 	var err error
 	if r.State != nil {
-		err = l.cluster.HandleState(now, r.exchange, r.State)
+		err = l.cluster.HandleStateAfter(now, r.exchange, r.State, now.Sub(r.opened))
 	} else {
 		err = l.cluster.HandleStream(now, r.exchange, r.from, r.Body)
 	}
@@ -117,9 +118,10 @@ func (l *loop) onDial(e *swim.Effect) {
 		defer a.link.Reuse(buf)
 		d.State = a.state.Request(ctx, d.State, a.View(), d.To, buf)
 		d.Deadline = d.Deadline.Add(time.Since(planned)) // the peer needs it all for its state
+		opened := time.Now()
 		r := a.link.Dial(ctx, d)
 		a.checkAdvertised(r.Ends, r.State, true)
-		a.report(exchangeResult{Result: r, exchange: x, from: d.To})
+		a.report(exchangeResult{Result: r, exchange: x, from: d.To, opened: opened})
 	})
 }
 
@@ -133,7 +135,9 @@ func (a *Agent) respond(in *link.Request) {
 	x := swim.Accepted(a.accepted.Add(1))
 	wantsState := membership.StateRequest(in.State)
 	request, ping := diag.DecodeRequest(in.Message), in.Message
-	if !a.report(exchangeResult{Result: link.Result{State: in.State, Body: in.Message}, exchange: x, from: in.Peer, reply: reply}) {
+	if !a.report(exchangeResult{
+		Result: link.Result{State: in.State, Body: in.Message}, exchange: x, from: in.Peer, opened: in.Opened, reply: reply,
+	}) {
 		return
 	}
 	// The event loop responds to or closes each request that it has received, even when it stops.

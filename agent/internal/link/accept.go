@@ -55,8 +55,8 @@ func (l *Link) AcceptStreams(respond func(*Request)) {
 func (l *Link) serve(conn net.Conn, peer *nonMember, respond func(*Request)) {
 	defer conn.Close()
 	defer closeWith(l.ctx, conn)()
-	from := transport.RemoteAddr(conn)
-	_ = conn.SetDeadline(time.Now().Add(l.cfg.StreamTimeout))
+	from, opened := transport.RemoteAddr(conn), time.Now()
+	_ = conn.SetDeadline(opened.Add(l.cfg.StreamTimeout))
 	l.cfg.Log.Printf(journal.Debug, "memberlist", "Stream connection from=%v", from)
 	scanner := envelope.NewScanner(*l.Envelope(), l.cfg.Keys.Ring(), true)
 	in, err := l.receive(conn, scanner, peer)
@@ -77,15 +77,16 @@ func (l *Link) serve(conn net.Conn, peer *nonMember, respond func(*Request)) {
 			return
 		}
 	}
-	respond(&Request{Ends: endsOf(conn), inboundStream: &in, conn: conn, label: scanner.Label()})
+	respond(&Request{Ends: endsOf(conn), inboundStream: &in, Opened: opened, conn: conn, label: scanner.Label()})
 }
 
 // Request is the request on a stream that a peer has opened. It has a State or a Message.
 type Request struct {
 	Ends
 	*inboundStream
-	conn  net.Conn
-	label string
+	Opened time.Time // when the stream was accepted
+	conn   net.Conn
+	label  string
 }
 
 // TryReply sends state, or body if state is nil.
