@@ -123,6 +123,7 @@ func (h *host) sendPacket(e *swim.Effect) {
 		w.counts.TooLarge++
 	}
 	h.meterPacket(w.meter.packet(&e.Batch, e.Checksum, size), &f)
+	w.throttlePacket(h.index, i, size, &f)
 	w.counts.packet(&f, size)
 	if f.lost {
 		return

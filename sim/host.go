@@ -78,6 +78,8 @@ type machine struct {
 	tokens  membership.Token
 	pending map[membership.Token]func(*membership.Done) // callbacks of commands in progress
 
+	stepped time.Duration // sum of the steps of its wall clock in this run
+
 	stopped  int64 // virtual time at which it last went down
 	offUntil int64 // it has no power before this time; never if it was replaced
 }
@@ -93,6 +95,7 @@ type caller struct {
 	host     *host
 	life     int
 	exchange swim.Exchange
+	opened   int64 // when it has dialled
 }
 
 func newHost(w *World, i int) host {
@@ -134,7 +137,7 @@ func (h *host) start() error {
 	var nonce [envelope.NonceSeedBytes]byte
 	binary.BigEndian.PutUint32(nonce[:], uint32(h.index)<<8|uint32(h.lives))
 	h.up, h.streams, h.born, h.offUntil, h.uplink = true, 0, h.world.clock.now, 0, uplink{}
-	h.inbox, h.outbox, h.seen, h.leaving, h.tags = inbox{}, nil, seen{}, false, cfg.Tags
+	h.inbox, h.outbox, h.seen, h.leaving, h.tags, h.stepped = inbox{}, nil, seen{}, false, cfg.Tags, 0
 	h.callers, h.dialled = make(map[swim.Exchange]caller), make(map[swim.Exchange]bool)
 	h.pending = make(map[membership.Token]func(*membership.Done))
 	if !h.world.options.Direct {

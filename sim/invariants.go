@@ -2,7 +2,9 @@ package sim
 
 import (
 	"fmt"
+	"time"
 
+	"serf/eventbus"
 	"serf/membership"
 	"serf/sim/internal/checker"
 )
@@ -77,7 +79,7 @@ func (w *World) plain(s *Sight) *checker.Sight {
 	*p = checker.Sight{
 		Kind: s.Kind, At: s.At, Host: s.Host, Life: s.Life, Member: s.Member, Was: s.Was, Is: s.Is, StatusIs: s.StatusIs,
 		Event: s.Event, Query: s.Query, Clocks: s.Clocks, Floor: s.Floor, Stats: s.Stats, Inbox: s.Inbox,
-		Recovered: s.Recovered, OnlyNew: s.OnlyNew, Late: s.Late,
+		Recovered: s.Recovered, OnlyNew: s.OnlyNew, Late: s.Late, Step: s.Step,
 	}
 	if s.Cause.Kind == CauseMessage {
 		p.Message = &s.Cause
@@ -115,10 +117,15 @@ func (r readOnly) Clocks(i int) (c Clocks) {
 	return c
 }
 
+func (r readOnly) EventAge(i int, e *eventbus.Event) (least, most time.Duration) {
+	h := &r.w.hosts[i]
+	return h.cluster.EventAge(h.now(), e)
+}
+
 func (r readOnly) Host(i int) checker.Host {
 	h := &r.w.hosts[i]
 	return checker.Host{
-		Name: h.name, Addr: h.addr(), Tags: h.tags, Since: r.w.Since(i), Skew: h.skew,
+		Name: h.name, Addr: h.addr(), Tags: h.tags, Since: r.w.Since(i), Skew: h.skew + h.stepped,
 		Started: h.lives > 0, Up: h.up, Leaving: h.leaving, Left: h.left,
 	}
 }

@@ -53,6 +53,8 @@ const (
 	SawSync = checker.SawSync
 	// SawQuery: the host's application sent Query.
 	SawQuery = checker.SawQuery
+	// SawStep: the wall clock of the host has moved by Step.
+	SawStep = checker.SawStep
 )
 
 // Known is the state of a member in a failure detector: whether it is There, its Status and its
@@ -80,6 +82,7 @@ type Sight struct {
 	OnlyNew             bool // SawStart: it must not deliver user events from before
 	Late                bool // SawRecord: caused by an input that had been queued
 	Fault               *Fault
+	Step                time.Duration
 	Cause               Cause // the last input before the change
 }
 
@@ -105,6 +108,8 @@ func (s *Sight) String() string {
 		return head + fmt.Sprintf("sends %q", checker.EventID(s.Event))
 	case SawQuery:
 		return head + fmt.Sprintf("sends the query %q to %v", s.Query.Name, s.Query.Nodes)
+	case SawStep:
+		return head + fmt.Sprintf("steps its clock by %v", s.Step)
 	case SawSync:
 		return head + "has joined"
 	case SawClocks:

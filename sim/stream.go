@@ -16,7 +16,9 @@ type letter struct {
 	key    []byte // encryption key, or nil
 	sealed []byte // encoded message; unused with Direct
 
+	bytes  int           // before compression
 	queued time.Duration // until the link of the sender has sent it
+	opened int64         // when the stream of a request was accepted
 }
 
 // pack encodes the message of e. It copies the bytes, which belong to the member.
@@ -28,7 +30,7 @@ func (h *host) pack(e *swim.Effect, initiator bool) letter {
 		w.scratch = swim.AppendStateHead(w.scratch[:0], l.state)
 		size := len(w.scratch) + d.of(l.state.Members).bytes + len(l.state.User)
 		w.counts.StreamBytes += uint64(size)
-		l.queued = h.meterStream(size, func() []byte { return swim.AppendState(w.scratch[:0], l.state) })
+		l.bytes, l.queued = size, h.meterStream(size, func() []byte { return swim.AppendState(w.scratch[:0], l.state) })
 		return l
 	}
 	if l.state != nil {
@@ -36,7 +38,7 @@ func (h *host) pack(e *swim.Effect, initiator bool) letter {
 		message = w.scratch
 	}
 	w.counts.StreamBytes += uint64(len(message))
-	l.queued = h.meterStream(len(message), func() []byte { return message })
+	l.bytes, l.queued = len(message), h.meterStream(len(message), func() []byte { return message })
 	if w.options.Direct {
 		return l
 	}
@@ -77,7 +79,7 @@ func (h *host) unpack(l letter, initiator bool) (letter, bool) {
 
 // dial opens a stream and delivers the request. The exchange times out at its deadline.
 func (h *host) dial(e *swim.Effect) {
-	w, from, deadline := h.world, caller{h, h.lives, e.Exchange}, h.global(e.Deadline)
+	w, from, deadline := h.world, caller{h, h.lives, e.Exchange, h.world.clock.now}, h.global(e.Deadline)
 	h.dialled[e.Exchange] = true
 	late := errTimeout
 	w.clock.schedule(deadline, func() { from.fail(late) })
@@ -115,20 +117,27 @@ func (h *host) dial(e *swim.Effect) {
 			w.At(f.delay, func() { from.fail(errReset) })
 			return
 		}
-		late = errSilent
-		request := func() { to.request(from, l, wantReply, f.delay) }
+		late, l.opened = errSilent, w.clock.now
+		life := to.lives
+		request := func() {
+			w.throttleStream(h.index, i, l.bytes, from, func(whole bool) {
+				switch {
+				case !to.up || to.lives != life:
+					if !to.off() {
+						w.At(f.delay, func() { from.fail(errReset) })
+					}
+				case whole:
+					to.request(from, l, wantReply, f.delay)
+				default:
+					to.open.release(h.index)
+				}
+			})
+		}
 		if sending == 0 { // the request arrives with the last segment of the handshake
 			request()
 			return
 		}
-		life := to.lives
-		w.At(sending, func() {
-			if to.up && to.lives == life {
-				request()
-			} else if !to.off() {
-				w.At(f.delay, func() { from.fail(errReset) })
-			}
-		})
+		w.At(sending, request)
 	})
 }
 
@@ -149,11 +158,16 @@ func (c caller) fail(err error) {
 	c.finish(func(now time.Time) { c.host.cluster.HandleFailure(now, c.exchange, err) })
 }
 
+// isWaiting reports whether the exchange is still in progress.
+func (c caller) isWaiting() bool {
+	return c.host.up && c.host.lives == c.life && c.host.dialled[c.exchange]
+}
+
 // finish ends the exchange and calls input, if the exchange is still in progress and the host has
 // not restarted.
 func (c caller) finish(input func(now time.Time)) {
 	h := c.host
-	if !h.up || h.lives != c.life || !h.dialled[c.exchange] {
+	if !c.isWaiting() {
 		return
 	}
 	h.turn(func() {
@@ -184,7 +198,7 @@ func (h *host) serve(from caller, l letter) {
 	x := swim.Accepted(h.streams)
 	h.callers[x] = from
 	if l.state != nil {
-		h.receiveState(from.host.index, x, l.state)
+		h.receiveState(from.host.index, x, l.state, max(l.opened, h.inbox.frozen)) // a frozen agent accepts nothing
 	} else {
 		h.world.because(Cause{Kind: CauseStream, From: from.host.index})
 		_ = h.cluster.HandleStream(h.now(), x, from.host.addr(), l.body)
@@ -192,13 +206,15 @@ func (h *host) serve(from caller, l letter) {
 	h.drain()
 }
 
-// receiveState passes the state of a push/pull to the member.
-func (h *host) receiveState(from int, x swim.Exchange, s *swim.State) {
+// receiveState passes the state of a push/pull to the member. opened is when the host has dialled
+// or accepted the stream.
+func (h *host) receiveState(from int, x swim.Exchange, s *swim.State, opened int64) {
 	h.world.because(Cause{Kind: CausePushPull, From: from})
 	if t := h.world.watch.tracer; t != nil {
 		t.state(h.index, sourceOf(h.world.watch.cause), s)
 	}
-	if err := h.cluster.HandleState(h.now(), x, s); err == nil && from != h.index && !h.seen.synced {
+	transit := time.Duration(max(0, h.world.clock.now-opened))
+	if err := h.cluster.HandleStateAfter(h.now(), x, s, transit); err == nil && from != h.index && !h.seen.synced {
 		h.seen.synced = true
 		h.world.see(Sight{Kind: SawSync, Host: h.index, Life: h.lives})
 	}
@@ -218,20 +234,26 @@ func (h *host) answer(e *swim.Effect) {
 	}
 	l := h.pack(e, false)
 	w.At(f.delay+l.queued+w.Network.sending(&w.dice, h.index, c.host.index), func() {
-		c.finish(func(now time.Time) {
-			l, ok := c.host.unpack(l, false)
-			switch {
-			case !ok:
-				c.host.cluster.HandleFailure(now, c.exchange, envelope.ErrNoKey)
-			case l.state != nil:
-				c.host.receiveState(h.index, c.exchange, l.state)
-			default:
-				if t := w.watch.tracer; t != nil {
-					t.reply(c.host.index, h.index, l.body)
-				}
-				_ = c.host.cluster.HandleReply(now, c.exchange, l.body)
+		w.throttleStream(h.index, c.host.index, l.bytes, c, func(bool) { c.receiveReply(h.index, l) })
+	})
+}
+
+// receiveReply ends the exchange with the reply of a host, if it is still in progress.
+func (c caller) receiveReply(from int, l letter) {
+	h := c.host
+	c.finish(func(now time.Time) {
+		l, ok := h.unpack(l, false)
+		switch {
+		case !ok:
+			h.cluster.HandleFailure(now, c.exchange, envelope.ErrNoKey)
+		case l.state != nil:
+			h.receiveState(from, c.exchange, l.state, c.opened)
+		default:
+			if t := h.world.watch.tracer; t != nil {
+				t.reply(h.index, from, l.body)
 			}
-		})
+			_ = h.cluster.HandleReply(now, c.exchange, l.body)
+		}
 	})
 }
 

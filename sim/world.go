@@ -9,6 +9,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/internal/checker"
 	"serf/transport/envelope"
 )
 
@@ -96,6 +97,7 @@ type World struct {
 	successors map[int]int // by place: its latest host, if that was added by Replace
 	byName     map[string]int
 	leases     map[int]uint8           // by host: the number of its address, if that has changed
+	slowLinks  map[int]*slowLink       // by host; see Throttle
 	known      *membership.SharedState // nil unless Shared
 	populating bool                    // hosts start with all others in their member tables
 	tried      bool                    // Freeze, Slow, Block or Pace was called
@@ -210,6 +212,16 @@ func (w *World) Calm() { w.see(Sight{Kind: SawCalm}) }
 // connections from then on.
 func (w *World) Crash(i int) { w.hosts[i].crash() }
 
+// StepClock moves the wall clock of host i by d, until its next start. That affects only the ages
+// of user events.
+func (w *World) StepClock(i int, d time.Duration) {
+	if h := &w.hosts[i]; h.up {
+		h.stepped += d
+		h.cluster.StepWallClock(d)
+		w.see(Sight{Kind: SawStep, Host: i, Life: h.lives, Step: d})
+	}
+}
+
 // Join makes host i join the given hosts. It ignores old user events if the host's Startup does.
 func (w *World) Join(i int, others ...int) error { return w.JoinThen(i, others, nil) }
 
@@ -282,6 +294,16 @@ func (w *World) Event(i int, name string, payload []byte) error {
 // Deploy sends a user event that may be coalesced. Use a new version for each one with the name.
 func (w *World) Deploy(i int, name, version string) error {
 	return w.send(i, name, []byte(version), true)
+}
+
+// EqualEvent sends a user event that always has the same name and payload. The checkers tell these
+// apart by their Lamport times. It returns an error if that time is not known yet, because the event
+// would have to wait for others.
+func (w *World) EqualEvent(i int) error {
+	if s, up := w.Stats(i); up && s.EventsWaiting+s.EventQueue >= eventbus.InFlightMax {
+		return fmt.Errorf("sim: %s has too many events to send", w.Name(i))
+	}
+	return w.send(i, checker.EqualName, nil, false)
 }
 
 func (w *World) send(i int, name string, payload []byte, coalesce bool) error {

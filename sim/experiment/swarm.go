@@ -171,7 +171,7 @@ func (r *swarmRun) trial(t Trial) {
 	defer r.mu.Unlock()
 	r.fail(err, t.Seed)
 	r.add(&out)
-	if out.Violation == nil && t.Hosts <= hostsSmallMax {
+	if out.Violation == nil && t.Hosts <= hostsSmallMax && !t.hardships.addsTraffic() {
 		r.sampled.add("small-trial", out.measured)
 	}
 	r.finish(&out)

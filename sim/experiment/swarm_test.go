@@ -29,6 +29,25 @@ func TestSwarmKeepsAllInvariants(t *testing.T) {
 	}
 }
 
+// Each of these trials has once violated an invariant.
+func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
+	for _, failed := range []struct {
+		seed  uint64
+		hosts int
+		why   string
+	}{
+		{5812, 10, "an event from the startup buffer counted as new"},
+		{7247002, 7, "an event from the startup buffer counted as new"},
+		{7008005, 8, "a sender that had not joined yet gossiped an earlier event"},
+		{7067007, 11, "forged query clocks were just close enough to count as equal"},
+	} {
+		trial := DrawTrial(failed.seed, failed.hosts)
+		if out, err := trial.Run(); err != nil || out.Violation != nil {
+			t.Errorf("%v\nviolation %v, error %v\nearlier cause: %s", &trial, out.Violation, err, failed.why)
+		}
+	}
+}
+
 func TestSwarmAcceptsTheLastSeed(t *testing.T) {
 	s := Swarm{From: math.MaxUint64, To: math.MaxUint64, Hosts: 4, Workers: 1}
 	r, err := s.Run(t.Context())

@@ -42,12 +42,13 @@ type Trial struct {
 	// Direct passes messages between hosts without encoding them. It does not influence the result.
 	Direct bool
 
-	drawn    sim.Startup         // Snapshots and Seeds, as DrawTrial has set them
-	tolerant bool                // members have a tolerated pause
-	checkup  bool                // the trial stands for the checkup with the number Seed
-	only     []int               // the argument of Select, if it was called
-	trace    func(c *sim.Change) // see sim.World.Trace
-	check    sim.Checker         // an additional invariant, for tests
+	drawn     sim.Startup // Snapshots and Seeds, as DrawTrial has set them
+	tolerant  bool        // members have a tolerated pause
+	hardships hardships
+	checkup   bool                // the trial stands for the checkup with the number Seed
+	only      []int               // the argument of Select, if it was called
+	trace     func(c *sim.Change) // see sim.World.Trace
+	check     sim.Checker         // an additional invariant, for tests
 }
 
 // HostsMin and HostsMax are the limits for the number of hosts in a large trial.
@@ -114,6 +115,7 @@ func DrawTrial(seed uint64, hosts int) Trial {
 	t.Seeds = !slices.ContainsFunc(t.Startups, func(s sim.Startup) bool { return !s.RetryJoin })
 	t.drawn = sim.Startup{Snapshot: t.Snapshots, RetryJoin: t.Seeds}
 	t.Aftermath = drawAftermath(seed, t.Startups)
+	t.hardships = drawHardships(seed)
 	t.tolerant = rand.New(rand.NewPCG(seed, randomStream("tolerant"))).IntN(5) == 0
 	t.Skew = max(0, drawTime(rng, -time.Hour, time.Hour)) // zero in half of the trials
 	t.Network.LatencyTail = max(0, drawTime(rng, -20*time.Millisecond, 20*time.Millisecond))
@@ -153,8 +155,8 @@ func (t *Trial) String() string {
 		timing += " with tolerated_pause"
 	}
 	return fmt.Sprintf("seed %d: %d hosts, %s, %s, loss %.3f, duplicate %.3f, reorder %.3f by %v, %sstreams refused %.3f, clocks within %v, encrypted %v, shared %v, "+
-		"%s, %d faults in %v", t.Seed, t.Hosts, timing, latencyText(n), n.Loss, n.Duplicate, n.Reorder, n.ReorderMax, limitText(n), n.Refuse,
-		t.Skew, t.Encrypted, t.Shared, startupText(t.startups()), len(t.Faults), t.Chaos)
+		"%s%v, %d faults in %v", t.Seed, t.Hosts, timing, latencyText(n), n.Loss, n.Duplicate, n.Reorder, n.ReorderMax, limitText(n), n.Refuse,
+		t.Skew, t.Encrypted, t.Shared, startupText(t.startups()), &t.hardships, len(t.Faults), t.Chaos)
 }
 
 func latencyText(n *sim.Network) string {
@@ -262,11 +264,13 @@ func (t *Trial) Run() (Outcome, error) {
 	if err := r.form(); err != nil {
 		return Outcome{}, err
 	}
+	endHardships := t.hardships.begin(w, t.Seed)
 	r.load = trialLoad{world: w, rng: rand.New(rand.NewPCG(t.Seed, randomStream("load")))}
 	r.load.step()
 	r.chaos()
 	out := Outcome{Trial: *t, Bound: promisedAgreement(t.Profile, t.Hosts)}
 	out.Calm = r.calm(out.Bound)
+	endHardships()
 	w.Calm()
 	begin := w.Now()
 	r.aftermath(out.Bound)

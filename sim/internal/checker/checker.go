@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"serf/eventbus"
 	"serf/membership"
 )
 
@@ -36,10 +37,11 @@ type Cluster interface {
 	// Reaches reports whether the network has a direct path.
 	Reaches(from, to int) bool
 
-	// Members, Stats and Clocks describe the member of a host that is up.
+	// Members, Stats, Clocks and EventAge describe the member of a host that is up.
 	Members(i int) []*membership.Member
 	Stats(i int) membership.Stats
 	Clocks(i int) Clocks
+	EventAge(i int, e *eventbus.Event) (least, most time.Duration)
 }
 
 // Host is the real state of a host.
@@ -70,6 +72,6 @@ func All(c Cluster, cfg membership.Config, limits Limits) []Checker {
 		incarnationMonotone{}, newNoResurrection(), legalTransition{}, newSelfOnlyRaises(), newBounded(cfg, limits),
 		newLamportMonotone(), newExactlyOnceEvents(cfg.Swim), newNoFalseLeave(), newInformed(), clocksMeet{}, keptNames{},
 		new(healthRecovers), newVerdictsHaveOrigins(), newNoFalseFailure(cfg.Swim), newNoOldEvents(c, cfg.Swim),
-		newQueriesArrive(c, cfg.Swim),
+		newQueriesArrive(c, cfg.Swim), newTimeInSpan(c, cfg.Swim),
 	}
 }

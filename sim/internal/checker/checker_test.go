@@ -8,6 +8,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/membership/lamport"
 	"serf/swim"
 )
 
@@ -28,6 +29,26 @@ func running(n int) hosts { return hosts{list: slices.Repeat([]Host{{Started: tr
 func state(s swim.Status, incarnation uint32) Known { return Known{true, s, incarnation} }
 
 func user(name string) *eventbus.Event { return &eventbus.Event{Type: eventbus.User, Name: name} }
+
+func equal(ltime uint64) *eventbus.Event {
+	return &eventbus.Event{Type: eventbus.User, Name: EqualName, LTime: ltime}
+}
+
+// aged is a Cluster whose members have the same limits for the age of each event.
+type aged struct {
+	Cluster
+	least, most time.Duration
+}
+
+func (a aged) EventAge(int, *eventbus.Event) (least, most time.Duration) { return a.least, a.most }
+
+// clocked is a Cluster whose hosts have these query clocks.
+type clocked struct {
+	hosts
+	query []uint64
+}
+
+func (c clocked) Clocks(i int) Clocks { return Clocks{Query: c.query[i]} }
 
 // deploy returns an event that may be coalesced.
 func deploy(version string, ltime uint64) *eventbus.Event {
@@ -142,6 +163,8 @@ func TestCheckersFindViolations(t *testing.T) {
 		}},
 		{"an event from before the start is received", newNoOldEvents(running(3), lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("old")},
+			{Kind: SawStart, Host: 2},
+			{Kind: SawEvent, Host: 2, Event: user("old")},
 			at(10*time.Second, Sight{Kind: SawSend, Event: user("waited")}),
 			at(11*time.Second, Sight{Kind: SawFault, Fault: &Fault{Kind: FaultFreeze, Lasts: 10 * time.Second}}),
 			at(20*time.Second, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
@@ -149,6 +172,40 @@ func TestCheckersFindViolations(t *testing.T) {
 			at(21*time.Second, Sight{Kind: SawEvent, Host: 2, Event: user("old")}),
 			at(21*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("waited")}),
 			at(21*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
+		}},
+		{"a sender gossips an event for too long", newNoOldEvents(running(3), lan.Swim), []Sight{
+			{Kind: SawSend, Event: user("old")},
+			at(10*time.Second, Sight{Kind: SawSend, Event: user("queued")}),
+			at(15*time.Second, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
+			at(16*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("queued")}),
+			at(16*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
+		}},
+		{"an event is older than a step of a clock explains", newNoOldEvents(running(3), lan.Swim), []Sight{
+			{Kind: SawSend, Event: user("old")},
+			at(30*time.Second, Sight{Kind: SawSend, Event: user("in doubt")}),
+			at(60*time.Second, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
+			at(61*time.Second, Sight{Kind: SawStep, Host: 1, Step: 30 * time.Second}),
+			at(62*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("in doubt")}),
+			at(62*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
+		}},
+		{"an event is newer than its span", newTimeInSpan(aged{least: 20 * time.Second, most: 30 * time.Second}, lan.Swim), []Sight{
+			{Kind: SawSend, Event: user("a")},
+			at(10*time.Second, Sight{Kind: SawSend, Event: user("b")}),
+			at(25*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("a")}),
+			at(25*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("b")}),
+		}},
+		{"an event is older than its span", newTimeInSpan(aged{least: 20 * time.Second, most: 30 * time.Second}, lan.Swim), []Sight{
+			{Kind: SawSend, Event: user("a")},
+			at(30*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("a")}),
+			at(50*time.Second, Sight{Kind: SawEvent, Host: 2, Event: user("a")}),
+		}},
+		{"an equal event is received twice", newExactlyOnceEvents(lan.Swim), []Sight{
+			{Kind: SawSend, Event: equal(1)},
+			{Kind: SawSend, Event: equal(2)},
+			{Kind: SawSend, Host: 2, Event: equal(2)},
+			{Kind: SawEvent, Host: 1, Event: equal(1)},
+			{Kind: SawEvent, Host: 1, Event: equal(2)},
+			{Kind: SawEvent, Host: 1, Event: equal(2)},
 		}},
 		{"an event is received after a later one with its name", newNoOldEvents(running(3), lan.Swim), []Sight{
 			{Kind: SawStart, Host: 1},
@@ -197,6 +254,14 @@ func TestCheckersFindViolations(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestClocksAtTheLimitOfAcceptanceHaveNotMet(t *testing.T) {
+	for ahead, met := range map[uint64]bool{3: true, lamport.AheadMax: false} {
+		if err := (clocksMeet{}).Settled(clocked{running(2), []uint64{7, 7 + ahead}}, 0); (err == nil) != met {
+			t.Errorf("%d ahead: error %v", ahead, err)
+		}
 	}
 }
 

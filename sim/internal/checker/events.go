@@ -39,6 +39,7 @@ type sentEvent struct {
 	ltime   uint64
 	arrived bool // at another host, or there was none
 	forged  bool // see noteClock
+	merged  bool // an equal one has the same Lamport time
 }
 
 // never is later than any time.
@@ -55,8 +56,15 @@ type memberRun struct {
 	syncAt  int64 // see SawSync; never before that
 }
 
+// EqualName is the name of the user events that differ only in their Lamport times. Those with the
+// same time count as one.
+const EqualName = "equal"
+
 // EventID returns the name of a user event, with its version if it is one that may be coalesced.
 func EventID(e *eventbus.Event) string {
+	if e.Name == EqualName {
+		return fmt.Sprint(e.Name, "@", e.LTime)
+	}
 	if e.Coalesce && len(e.Payload) > 0 {
 		return e.Name + " " + string(e.Payload)
 	}
@@ -109,6 +117,10 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 	case SawSend:
 		// A member that is alone cannot send events to any other one.
 		e, id, alone := s.Event, EventID(s.Event), len(c.since) < 2
+		if first := c.sent[id]; first != nil && e.Name == EqualName {
+			first.merged = true
+			break
+		}
 		c.sent[id] = &sentEvent{name: e.Name, at: int64(s.At), host: s.Host, run: s.Life, ltime: e.LTime, arrived: alone}
 		c.order = append(c.order, id)
 		if e.Coalesce {
@@ -178,7 +190,7 @@ func (c *ExactlyOnceEvents) Settled(cluster Cluster, due time.Duration) error {
 		if due > 0 && sent.at > int64(due) {
 			break
 		}
-		if from, up := c.since[sent.host]; !up || from.at > sent.at || sent.forged {
+		if from, up := c.since[sent.host]; !up || from.at > sent.at || sent.forged || sent.merged {
 			continue
 		}
 		for i := range cluster.Hosts() {

@@ -58,7 +58,8 @@ func (c *lamportMonotone) See(s *Sight) error {
 }
 
 // clocksMeet checks that the Lamport clocks of all members are close enough for each member to
-// accept the messages of all others.
+// accept the messages of all others. Clocks that forged times have moved apart can come just within
+// lamport.AheadMax by chance, while the queries of one side are still far too old for the other.
 type clocksMeet struct{}
 
 func (clocksMeet) Name() string { return "clocks-meet" }
@@ -79,7 +80,7 @@ func (clocksMeet) Settled(cluster Cluster, _ time.Duration) error {
 		least = Clocks{min(least.Member, c.Member), min(least.Event, c.Event), min(least.Query, c.Query)}
 		most = Clocks{max(most.Member, c.Member), max(most.Event, c.Event), max(most.Query, c.Query)}
 	}
-	if max(most.Member-least.Member, most.Event-least.Event, most.Query-least.Query) > lamport.AheadMax {
+	if forgedApart(most.Member, least.Member) || forgedApart(most.Event, least.Event) || forgedApart(most.Query, least.Query) {
 		return fmt.Errorf("the clocks are between %+v and %+v", least, most)
 	}
 	return nil

@@ -33,6 +33,7 @@ const (
 	SawFault
 	SawSync
 	SawQuery
+	SawStep
 )
 
 // Sight is what a checker needs to know of a sim.Sight.
@@ -54,6 +55,7 @@ type Sight struct {
 	OnlyNew       bool // SawStart: it must not deliver user events from before
 	Late          bool // SawRecord: caused by an input that had been queued
 	Fault         *Fault
+	Step          time.Duration
 	Message       fmt.Stringer // names the message that caused the change; nil for other inputs
 }
 

@@ -1,0 +1,123 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"serf/eventbus"
+	"serf/membership"
+)
+
+// services returns a checked cluster of agents with retry_join and without snapshots. The first
+// hosts are the seeds, and host 0 has sent history events of 240 bytes.
+func services(t *testing.T, o Options, seeds, history int) *World {
+	t.Helper()
+	o.Network, o.Direct = lan, true
+	o.StartupOf = func(int) Startup { return Startup{RetryJoin: true} }
+	for i := range seeds {
+		o.Seeds = append(o.Seeds, i)
+	}
+	w := newWorld(t, o)
+	w.Check(Invariants(w)...)
+	t.Cleanup(func() {
+		if v := w.Violation(); v != nil {
+			t.Error(v)
+		}
+	})
+	form(t, w)
+	for k := range history {
+		must(t, w.Event(0, fmt.Sprint("history-", k), make([]byte, 240)))
+		w.Run(10 * time.Millisecond)
+	}
+	w.Run(15 * time.Second)
+	return w
+}
+
+// deploys returns the versions of the event "deploy" that each host receives from now on.
+func deploys(w *World) [][]string {
+	got := make([][]string, w.Hosts())
+	w.Observe = func(host int, e *membership.Effect) {
+		if e.Kind == membership.EffectEvent && e.Event.Type == eventbus.User && e.Event.Name == "deploy" {
+			got[host] = append(got[host], string(e.Event.Payload))
+		}
+	}
+	return got
+}
+
+// One push/pull takes 2 s. Either side may start the first one, and the clocks may be wrong.
+func TestRestartBehindASlowLinkRunsNoEventAgain(t *testing.T) {
+	for seed := range uint64(8) {
+		w := services(t, Options{Seed: seed, Hosts: 2, Skew: time.Duration(seed/4) * time.Hour}, 1, 200)
+		w.Throttle(1, 256e3)
+		for k := range 5 {
+			must(t, w.Event(0, fmt.Sprint("recent-", k), nil))
+			w.Run(500 * time.Millisecond)
+		}
+		w.Crash(1)
+		must(t, w.Start(1))
+		dials := int(seed % 2)
+		must(t, w.Join(dials, 1-dials))
+		w.Run(time.Minute)
+		agree(t, w, "after the restart", time.Minute)
+		for k := range 5 {
+			receivedByAll(t, w, fmt.Sprint("recent-", k))
+		}
+	}
+}
+
+func TestClockStepOfACutOffSenderRollsNothingBack(t *testing.T) {
+	for _, step := range []time.Duration{2 * time.Second, time.Hour, -time.Hour} {
+		w := services(t, Options{Seed: 1, Hosts: 3}, 1, 0)
+		got := deploys(w)
+		w.Partition(2)
+		must(t, w.Deploy(2, "deploy", "old"))
+		for _, version := range []string{"v1", "v2", "v3"} {
+			w.Run(7 * time.Second)
+			must(t, w.Deploy(0, "deploy", version))
+		}
+		w.StepClock(2, step)
+		w.Run(5 * time.Second)
+		w.Heal()
+		w.Run(time.Minute)
+		for i := range got {
+			if last := got[i][len(got[i])-1]; last != "v3" {
+				t.Errorf("step of %v: host %d has run %v", step, i, got[i])
+			}
+		}
+	}
+}
+
+// v1 has the higher Lamport time, and host 1 reads it only after v2 was sent.
+func TestEventFromTheSocketOfAPausedHostReplacesNoNewerOne(t *testing.T) {
+	w := services(t, Options{Seed: 1, Hosts: 3}, 1, 0)
+	got := deploys(w)
+	w.Partition(2)
+	w.Freeze(1, 10*time.Second)
+	must(t, w.Event(0, "other", nil))
+	must(t, w.Deploy(0, "deploy", "v1"))
+	w.Run(5 * time.Second)
+	must(t, w.Deploy(2, "deploy", "v2"))
+	w.Run(15 * time.Second)
+	w.Heal()
+	if w.Run(time.Minute); !slices.Equal(got[1], []string{"v1", "v2"}) {
+		t.Errorf("the paused host has run %v", got[1])
+	}
+}
+
+// The restarted host cannot join, and keeps the gossip of v1 in its startup buffer.
+func TestEventFromTheStartupBufferKeepsItsAge(t *testing.T) {
+	w := services(t, Options{Seed: 1, Hosts: 2}, 1, 0)
+	got := deploys(w)
+	w.AddRule(&Rule{From: []int{1}, Cut: true})
+	w.Crash(1)
+	must(t, w.Start(1))
+	w.Run(time.Second)
+	must(t, w.Deploy(0, "deploy", "v1"))
+	w.Run(7 * time.Second)
+	must(t, w.Deploy(1, "deploy", "v2"))
+	if w.Run(10 * time.Second); !slices.Equal(got[1], []string{"v2"}) {
+		t.Errorf("the restarted host has run %v", got[1])
+	}
+}
