@@ -3,7 +3,8 @@ package sim
 import "time"
 
 const (
-	// slowQueueMax is the longest time that a packet waits for a slow link. Further packets are lost.
+	// slowQueueMax is the longest time that a packet waits for a slow link. Further packets are
+	// lost.
 	slowQueueMax = int64(400 * time.Millisecond)
 	// slowWindowBytes is how much of its message each stream keeps in the queue of a slow link.
 	slowWindowBytes = 2 * segmentBytes

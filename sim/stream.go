@@ -198,7 +198,8 @@ func (h *host) serve(from caller, l letter) {
 	x := swim.Accepted(h.streams)
 	h.callers[x] = from
 	if l.state != nil {
-		h.receiveState(from.host.index, x, l.state, max(l.opened, h.inbox.frozen)) // a frozen agent accepts nothing
+		// A frozen agent accepts nothing.
+		h.receiveState(from.host.index, x, l.state, max(l.opened, h.inbox.frozen))
 	} else {
 		h.world.because(Cause{Kind: CauseStream, From: from.host.index})
 		_ = h.cluster.HandleStream(h.now(), x, from.host.addr(), l.body)

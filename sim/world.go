@@ -297,8 +297,8 @@ func (w *World) Deploy(i int, name, version string) error {
 }
 
 // EqualEvent sends a user event that always has the same name and payload. The checkers tell these
-// apart by their Lamport times. It returns an error if that time is not known yet, because the event
-// would have to wait for others.
+// apart by their Lamport times. It returns an error if that time is not known yet, because the
+// event would have to wait for others.
 func (w *World) EqualEvent(i int) error {
 	if s, up := w.Stats(i); up && s.EventsWaiting+s.EventQueue >= eventbus.InFlightMax {
 		return fmt.Errorf("sim: %s has too many events to send", w.Name(i))

@@ -9,14 +9,16 @@ import (
 )
 
 // hardships are conditions that a minority of the trials have during their faults, and until the
-// members agree again. They use separate random sources, so that the faults of a seed do not change.
+// members agree again. They use separate random sources, so that the faults of a seed do not
+// change.
 type hardships struct {
 	stepping bool // wall clocks step forward and back
 	equal    bool // hosts send events with the same name and payload
 }
 
 const (
-	// stepGap and equalGap are the mean times between two steps or equal events, in probe intervals.
+	// stepGap and equalGap are the mean times between two steps or equal events, in probe
+	// intervals.
 	stepGap  = 20
 	equalGap = 4
 	// stepMin and stepMax are the limits for the size of a step.
@@ -64,7 +66,7 @@ func (h *hardships) begin(w *sim.World, seed uint64) (end func()) {
 		})
 	}
 	if h.equal {
-		repeat(equalGap, func(host int) { _ = w.EqualEvent(host) }) // fails if the host is down or busy
+		repeat(equalGap, func(host int) { _ = w.EqualEvent(host) }) // it may be down or busy
 	}
 	return func() {
 		ended = true
