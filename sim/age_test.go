@@ -10,12 +10,12 @@ import (
 	"serf/membership"
 )
 
-// services returns a checked cluster of agents with retry_join and without snapshots. The first
-// hosts are the seeds, and host 0 has sent history events of 240 bytes.
+// services returns a checked cluster of agents with retry_join. The first hosts are the seeds, and
+// host 0 has sent history events of 240 bytes.
 func services(t *testing.T, o Options, seeds, history int) *World {
 	t.Helper()
 	o.Network, o.Direct = lan, true
-	o.StartupOf = func(int) Startup { return Startup{RetryJoin: true} }
+	o.StartupOf = func(int) Startup { return Startup{RetryJoin: true, Snapshot: o.Snapshots} }
 	for i := range seeds {
 		o.Seeds = append(o.Seeds, i)
 	}

@@ -63,7 +63,7 @@ type machine struct {
 	opener  *envelope.Opener
 	streams uint64                   // accepted in this run
 	callers map[swim.Exchange]caller // accepted streams without a reply so far
-	dialled map[swim.Exchange]bool   // dialled streams in progress
+	dialled map[swim.Exchange]int64  // dialled streams in progress, and since when
 	open    openStreams              // accepted streams, for their limits
 	heard   map[string]int           // received user events, by name
 	answers map[answer]int           // replies to queries of this host
@@ -138,7 +138,7 @@ func (h *host) start() error {
 	binary.BigEndian.PutUint32(nonce[:], uint32(h.index)<<8|uint32(h.lives))
 	h.up, h.streams, h.born, h.offUntil, h.uplink = true, 0, h.world.clock.now, 0, uplink{}
 	h.inbox, h.outbox, h.seen, h.leaving, h.tags, h.stepped = inbox{}, nil, seen{}, false, cfg.Tags, 0
-	h.callers, h.dialled = make(map[swim.Exchange]caller), make(map[swim.Exchange]bool)
+	h.callers, h.dialled = make(map[swim.Exchange]caller), make(map[swim.Exchange]int64)
 	h.pending = make(map[membership.Token]func(*membership.Done))
 	if !h.world.options.Direct {
 		h.sealer = envelope.NewSealer(h.world.envelope(), envelope.NewNonceCounter(nonce))

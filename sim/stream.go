@@ -80,7 +80,7 @@ func (h *host) unpack(l letter, initiator bool) (letter, bool) {
 // dial opens a stream and delivers the request. The exchange times out at its deadline.
 func (h *host) dial(e *swim.Effect) {
 	w, from, deadline := h.world, caller{h, h.lives, e.Exchange, h.world.clock.now}, h.global(e.Deadline)
-	h.dialled[e.Exchange] = true
+	h.dialled[e.Exchange] = from.opened
 	late := errTimeout
 	w.clock.schedule(deadline, func() { from.fail(late) })
 	i := w.hostAt(e.To)
@@ -158,9 +158,10 @@ func (c caller) fail(err error) {
 	c.finish(func(now time.Time) { c.host.cluster.HandleFailure(now, c.exchange, err) })
 }
 
-// isWaiting reports whether the exchange is still in progress.
+// isWaiting reports whether the stream is still in progress. Its exchange may have a later one.
 func (c caller) isWaiting() bool {
-	return c.host.up && c.host.lives == c.life && c.host.dialled[c.exchange]
+	opened, dialled := c.host.dialled[c.exchange]
+	return dialled && opened == c.opened && c.host.lives == c.life
 }
 
 // finish ends the exchange and calls input, if the exchange is still in progress and the host has
@@ -171,7 +172,7 @@ func (c caller) finish(input func(now time.Time)) {
 		return
 	}
 	h.turn(func() {
-		if !h.dialled[c.exchange] {
+		if !c.isWaiting() {
 			return
 		}
 		delete(h.dialled, c.exchange)

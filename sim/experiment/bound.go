@@ -17,6 +17,10 @@ const reconnectRounds = 14
 // ones may need as long again.
 const pushPullRounds = 8
 
+// departureRounds is the number of push/pull intervals after which members agree whether a stopped
+// one has left or failed. If the first ones miss the member that knows, only one in 32 takes place.
+const departureRounds = 512
+
 // promisedAgreement returns the time within which n members agree after any faults, according to
 // docs/guarantees.md: a probe in bad local health, the longest suspicion, two reconnects and a
 // repair.

@@ -40,6 +40,10 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{7247002, 7, "an event from the startup buffer counted as new"},
 		{7008005, 8, "a sender that had not joined yet gossiped an earlier event"},
 		{7067007, 11, "forged query clocks were just close enough to count as equal"},
+		{7047002, 3, "a sender that was cut off gossiped an earlier event"},
+		{7053002, 6, "the periodic push/pulls missed the only member that knew of a force-leave"},
+		{7072000, 7, "a lone member contacted only one that refuses streams"},
+		{7048006, 12, "the push/pulls of a restarted member blocked its slow link"},
 	} {
 		trial := DrawTrial(failed.seed, failed.hosts)
 		if out, err := trial.Run(); err != nil || out.Violation != nil {

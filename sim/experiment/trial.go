@@ -115,7 +115,7 @@ func DrawTrial(seed uint64, hosts int) Trial {
 	t.Seeds = !slices.ContainsFunc(t.Startups, func(s sim.Startup) bool { return !s.RetryJoin })
 	t.drawn = sim.Startup{Snapshot: t.Snapshots, RetryJoin: t.Seeds}
 	t.Aftermath = drawAftermath(seed, t.Startups)
-	t.hardships = drawHardships(seed)
+	t.hardships = drawHardships(seed, t.Hosts, t.Faults)
 	t.tolerant = rand.New(rand.NewPCG(seed, randomStream("tolerant"))).IntN(5) == 0
 	t.Skew = max(0, drawTime(rng, -time.Hour, time.Hour)) // zero in half of the trials
 	t.Network.LatencyTail = max(0, drawTime(rng, -20*time.Millisecond, 20*time.Millisecond))
@@ -353,7 +353,7 @@ func (t *trial) settle(bound time.Duration, since string) time.Duration {
 	settled := func() bool { invariant, err = w.Settled(); return err == nil }
 	if !w.RunUntil(bound, time.Second, settled) && errors.Is(err, sim.ErrDepartureDiffers) {
 		// Only periodic push/pulls repair this.
-		more := pushPullRounds * w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
+		more := departureRounds * w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
 		w.RunUntil(more, time.Second, func() bool { return settled() || !errors.Is(err, sim.ErrDepartureDiffers) })
 	}
 	if err != nil {

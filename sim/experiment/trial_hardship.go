@@ -1,8 +1,10 @@
 package experiment
 
 import (
+	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"serf/sim"
@@ -14,6 +16,11 @@ import (
 type hardships struct {
 	stepping bool // wall clocks step forward and back
 	equal    bool // hosts send events with the same name and payload
+	// history, unless 0, is the number of events that are sent before the faults. One host then has
+	// a slow link, on which its state needs slowShare of the stream timeout.
+	history   int
+	slowHost  int
+	slowShare float64
 }
 
 const (
@@ -24,17 +31,40 @@ const (
 	// stepMin and stepMax are the limits for the size of a step.
 	stepMin = 500 * time.Millisecond
 	stepMax = time.Hour
+
+	historyEventsMin  = 100
+	historyEventsMax  = 400
+	historyEventBytes = 240
+	historyEventGap   = 10 * time.Millisecond
+	// storedEventBytes is the size of such an event in a push/pull.
+	storedEventBytes = historyEventBytes + 60
+	// slowShareMax leaves room for a state in each direction, and for other traffic.
+	slowShareMax = 0.3
+	// slowRateMin is the least number of bits per second, at which gossip still fits.
+	slowRateMin = 128e3
 )
 
-// drawHardships draws the hardships of a trial.
-func drawHardships(seed uint64) hardships {
+// drawHardships draws the hardships of a trial. The slow link is that of a host that restarts, if
+// there is one.
+func drawHardships(seed uint64, hosts int, faults []sim.Fault) hardships {
 	rng := rand.New(rand.NewPCG(seed, randomStream("hardship")))
 	h := hardships{stepping: rng.IntN(4) == 0, equal: rng.IntN(8) == 0}
+	if rng.IntN(8) > 0 || hosts > hostsSmallMax {
+		return h
+	}
+	h.history = historyEventsMin + rng.IntN(historyEventsMax-historyEventsMin)
+	h.slowShare, h.slowHost = slowShareMax*(1+rng.Float64())/2, rng.IntN(hosts)
+	restarts := func(f sim.Fault) bool {
+		return f.Kind == sim.FaultCrash || f.Kind == sim.FaultWipe || f.Kind == sim.FaultLeave
+	}
+	if i := slices.IndexFunc(faults, restarts); i >= 0 {
+		h.slowHost = faults[i].Hosts[0]
+	}
 	return h
 }
 
 // addsTraffic reports whether the values of the trial cannot be compared with Ranges.
-func (h *hardships) addsTraffic() bool { return h.equal }
+func (h *hardships) addsTraffic() bool { return h.equal || h.history > 0 }
 
 // String describes each hardship after a comma.
 func (h *hardships) String() (s string) {
@@ -43,6 +73,9 @@ func (h *hardships) String() (s string) {
 	}
 	if h.equal {
 		s += ", equal events"
+	}
+	if h.history > 0 {
+		s += fmt.Sprintf(", slow link at host %d with %d events", h.slowHost, h.history)
 	}
 	return s
 }
@@ -59,6 +92,14 @@ func (h *hardships) begin(w *sim.World, seed uint64) (end func()) {
 			}
 		})
 	}
+	if h.history > 0 {
+		for k := range h.history {
+			_ = w.Event(k%w.Hosts(), fmt.Sprint("history-", k), make([]byte, historyEventBytes))
+			w.Run(historyEventGap)
+		}
+		bits := float64(8 * h.history * storedEventBytes)
+		w.Throttle(h.slowHost, max(slowRateMin, bits/(h.slowShare*cfg.StreamTimeout.Seconds())))
+	}
 	if h.stepping {
 		repeat(stepGap, func(host int) {
 			size := float64(stepMin) * math.Pow(float64(stepMax/stepMin), rng.Float64()*rng.Float64())
@@ -70,5 +111,6 @@ func (h *hardships) begin(w *sim.World, seed uint64) (end func()) {
 	}
 	return func() {
 		ended = true
+		w.Throttle(h.slowHost, 0)
 	}
 }

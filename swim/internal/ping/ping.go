@@ -317,8 +317,8 @@ func (pg *Pinger) ReportAcked(member uint32, info *table.Info, start int64, payl
 	e.Info, e.Member, e.RTT = info, member, time.Duration(pg.env.Now()-start)
 }
 
-// OnStreamPing acks a ping on an accepted stream, or closes the stream.
-func (pg *Pinger) OnStreamPing(x effect.Exchange, b []byte) error {
+// OnStreamPing acks a ping on an accepted stream, or closes the stream. busy is wire.Ack.Busy.
+func (pg *Pinger) OnStreamPing(x effect.Exchange, b []byte, busy bool) error {
 	m, err := wire.DecodePing(b)
 	switch {
 	case err != nil:
@@ -334,7 +334,7 @@ func (pg *Pinger) OnStreamPing(x effect.Exchange, b []byte) error {
 	pg.env.Stats.StreamsServed++
 	e := pg.env.Out.Add(effect.Reply)
 	e.Exchange = x
-	e.Body = wire.AppendAck(e.Body, &wire.Ack{Sequence: m.Sequence, Digest: pg.digestFor(m.Digest)})
+	e.Body = wire.AppendAck(e.Body, &wire.Ack{Sequence: m.Sequence, Digest: pg.digestFor(m.Digest), Busy: busy})
 	return nil
 }
 

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"net/netip"
+	"slices"
 
 	"serf/swim/msgpack"
 )
@@ -168,15 +169,20 @@ func appendSource(dst []byte, addr netip.AddrPort, node []byte) []byte {
 }
 
 var (
-	ackFields  = []string{"SeqNo", "Payload", "", "Digest"}
+	ackFields  = []string{"SeqNo", "Payload", "", "Digest", "Busy"}
 	nackFields = []string{"SeqNo"}
 )
 
 // AppendAck appends m, starting with its type byte:
 //
-//	02  map  ["Digest" bytes]  "Payload" bytes  "SeqNo" u32
+//	02  map  ["Busy" true]  ["Digest" bytes]  "Payload" bytes  "SeqNo" u32
 func AppendAck(dst []byte, m *Ack) []byte {
+	header := len(dst) + 1
 	dst = appendHead(append(dst, byte(TypeAck)), 2, m.Digest)
+	if m.Busy {
+		dst[header]++
+		dst = slices.Insert(dst, header+1, []byte("\xa4Busy\xc3")...)
+	}
 	dst = append(dst, "\xa7Payload"...)
 	dst = msgpack.AppendBytes(dst, m.Payload)
 	dst = append(dst, "\xa5SeqNo"...)
@@ -200,6 +206,8 @@ func decodeAnyAck(b []byte) (Ack, error) {
 			m.Sequence = d.Uint32()
 		case "Payload":
 			m.Payload = d.Bytes()
+		case "Busy":
+			m.Busy = d.Bool()
 		case "Digest":
 			m.Digest = d.Bytes()
 		}

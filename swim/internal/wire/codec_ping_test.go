@@ -107,6 +107,15 @@ var nackCase = testutil.CodecTest[Nack]{
 
 func TestAckCodec(t *testing.T) { ackCase.Run(t) }
 
+func TestBusyAckKeepsItsOtherFields(t *testing.T) {
+	for _, digest := range [][]byte{nil, []byte("digest")} {
+		got, err := DecodeAck(AppendAck([]byte("before"), &Ack{Sequence: 1 << 20, Digest: digest, Busy: true})[len("before"):])
+		if err != nil || !got.Busy || got.Sequence != 1<<20 || string(got.Digest) != string(digest) {
+			t.Errorf("digest %q: got %+v, %v", digest, got, err)
+		}
+	}
+}
+
 func TestNackCodec(t *testing.T) { nackCase.Run(t) }
 
 func TestAckAndNackDoNotAllocate(t *testing.T) {

@@ -1,0 +1,57 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// The state of 500 events has about 1.15 Mbit, and the stream timeout is 10 s.
+func TestRestartedAgentJoinsBehindASlowLink(t *testing.T) {
+	for _, test := range []struct {
+		seeds         int
+		bitsPerSecond float64
+		within        time.Duration
+	}{
+		{1, 384e3, 5 * time.Second},
+		{1, 160e3, 10 * time.Second},
+		{5, 384e3, 8 * time.Second},
+		{5, 160e3, 25 * time.Second}, // the first two transfers share the link, and time out
+	} {
+		t.Run(fmt.Sprint(test.seeds, " seeds, ", test.bitsPerSecond, " bit/s"), func(t *testing.T) {
+			slow := test.seeds
+			w := services(t, Options{Seed: 1, Hosts: slow + 1, Snapshots: true}, test.seeds, 500)
+			w.Throttle(slow, test.bitsPerSecond)
+			for restart := range 4 {
+				w.Crash(slow)
+				w.Run(time.Duration(restart) * 4 * time.Second)
+				must(t, w.Start(slow))
+				must(t, w.Join(slow, w.options.Seeds...))
+				agree(t, w, fmt.Sprint("restart ", restart), test.within)
+				w.Run(2 * time.Minute)
+			}
+		})
+	}
+}
+
+func TestStreamsShareASlowLinkWithPackets(t *testing.T) {
+	w := newWorld(t, Options{Hosts: 2})
+	must(t, w.Start(0))
+	w.hosts[0].dialled[2] = 0
+	w.Throttle(1, 8e3*segmentBytes/10) // a segment in 10 ms
+	const streams, segments = 30, 100
+	var ends []time.Duration
+	for range streams {
+		w.throttleStream(0, 1, segments*segmentBytes, caller{&w.hosts[0], 1, 2, 0}, func(bool) { ends = append(ends, w.Now()) })
+	}
+	var in, out fate
+	w.throttlePacket(0, 1, 100, &in)
+	w.throttlePacket(1, 0, 100, &out)
+	if !in.lost || out.lost {
+		t.Errorf("lost in the direction of the streams: %v, in the other one: %v", in.lost, out.lost)
+	}
+	w.Run(time.Minute)
+	if all := streams * segments * 10 * time.Millisecond; len(ends) != streams || ends[0] < all*9/10 || ends[streams-1] > all*11/10 {
+		t.Errorf("the streams have ended at %v, want about %v", ends, all)
+	}
+}
