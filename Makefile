@@ -195,7 +195,7 @@ suite_conform = (cd sim/real/conform && $(REAL) -timeout 5m) && $(CONFORM_DEBIAN
 suite_lab-quick = $(call run_lab,4,-short)
 # compare times and traffic of real agents and simulated members, about 7 min (root)
 suite_calibrate = $(REAL) -v -timeout 0 -run Compare ./sim/real/calibrate $(OURS)
-# compare 60 agents with 60 of Debian's serf, about 5 min
+# compare 60 agents with 60 of Debian's serf, and one among 5,000 or behind a slow link, about 10 min
 suite_bench-side = $(REAL) -v -timeout 0 -run SideBySide ./sim/real/sidebyside $(OURS)
 # run five agents under load for 30 min (FOR=2h), and check for leaks and lost events
 suite_soak = $(REAL) -v -timeout 0 -run UnderLoad ./sim/real/soak $(OURS) -for $(FOR)

@@ -32,6 +32,8 @@ func TestMain(m *testing.M) { process.Suite{}.Main(m.Run) }
 // plan holds the size of the measurements.
 type plan struct {
 	agents, events, leaves, crashes int
+	mocks, tagChanges               int // of measureLarge
+	history, restarts               int // of measureSlowLink
 	// settle is the delay before the first measurement, so that it does not include joins.
 	settle, idle, flood time.Duration
 }
@@ -40,7 +42,10 @@ type plan struct {
 func newPlan(agents int, idle time.Duration) plan {
 	spare := agents - remainingMin
 	leaves := min(5, spare/2)
-	return plan{agents: agents, events: 21, leaves: leaves, crashes: min(7, spare-leaves), settle: 20 * time.Second, idle: idle, flood: 5 * time.Second}
+	return plan{
+		agents: agents, events: 21, leaves: leaves, crashes: min(7, spare-leaves), mocks: 5000, tagChanges: 500, history: 500, restarts: 5,
+		settle: 20 * time.Second, idle: idle, flood: 5 * time.Second,
+	}
 }
 
 func TestEveryClusterSizeHasAPlan(t *testing.T) {
@@ -66,10 +71,26 @@ func TestSideBySide(t *testing.T) {
 	}
 	p := newPlan(*agentCount, *idleTime)
 	if testing.Short() {
-		p = plan{agents: agentsMin, events: 1, leaves: 1, crashes: 1, idle: time.Second, flood: 100 * time.Millisecond}
+		p = plan{
+			agents: agentsMin, events: 1, leaves: 1, crashes: 1, mocks: 100, tagChanges: 5, history: 10, restarts: 1,
+			idle: time.Second, flood: 100 * time.Millisecond,
+		}
 	}
-	theirs, ours := measure(t, p, process.Theirs), measure(t, p, process.Ours)
-	theirs, ours = append(theirs, measureRate(t, p, process.Theirs)...), append(ours, measureRate(t, p, process.Ours)...)
+	var ours, theirs []row
+	compare := func(name string, measure func(*testing.T, plan, string) []row) {
+		t.Run(name, func(t *testing.T) {
+			a, b := measure(t, p, process.Theirs), measure(t, p, process.Ours)
+			theirs, ours = append(theirs, a...), append(ours, b...)
+		})
+	}
+	compare("cluster", measure)
+	compare("rate", measureRate)
+	compare("large", measureLarge)
+	if os.Geteuid() == 0 {
+		compare("slow-link", measureSlowLink)
+	} else {
+		fmt.Println("the restart behind a slow link is not measured: it needs root")
+	}
 	fmt.Printf("side by side: %d agents each\n", p.agents)
 	must(t, printTable(os.Stdout, ours, theirs))
 }
