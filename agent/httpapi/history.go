@@ -144,39 +144,60 @@ func (h *history) nextView(current *membership.View) *membership.View {
 	return current
 }
 
+// memberChange is a member of an event. before is nil for one that is new or was removed.
+type memberChange struct {
+	entry  *entry
+	before *eventbus.Member
+}
+
 // update adds records for the differences between h.view and view.
 func (h *history) update(view *membership.View) {
-	old := h.entries
-	entries := make([]*entry, len(view.Members))
-	changes := make(map[string][]eventMember)
+	// was has the members of old. Comparing these pointers reads no entry, and most are equal.
+	old, was := h.entries, h.view.Members
+	entries := make([]*entry, 0, len(view.Members))
+	changes := make(map[string][]memberChange)
 	now := time.Now()
-	for i, m := range view.Members { // both lists are sorted by name
-		for len(old) > 0 && old[0].member != m && old[0].member.Name < m.Name {
-			changes["member-reap"], old = append(changes["member-reap"], newEventMember(old[0].member)), old[1:]
+	for rest := view.Members; len(rest) > 0 || len(old) > 0; { // both lists are sorted by name
+		same := 0
+		for same < len(rest) && same < len(was) && rest[same] == was[same] {
+			same++
 		}
-		if len(old) > 0 && old[0].member == m {
-			entries[i], old = old[0], old[1:]
+		switch {
+		case same > 0:
+			entries, rest, old, was = append(entries, old[:same]...), rest[same:], old[same:], was[same:]
+			continue
+		case len(old) > 0 && (len(rest) == 0 || was[0].Name < rest[0].Name):
+			changes["member-reap"], old, was = append(changes["member-reap"], memberChange{entry: old[0]}), old[1:], was[1:]
 			continue
 		}
+		m := rest[0]
+		e := &entry{member: m, self: m.Name == view.Local.Name, since: now, failure: lastFailure(h.agent, m.Name)}
 		var before *eventbus.Member
-		entries[i] = &entry{member: m, self: m.Name == view.Local.Name, since: now, failure: lastFailure(h.agent, m.Name)}
-		if len(old) > 0 && old[0].member.Name == m.Name {
-			if before = old[0].member; before.Status == m.Status {
-				entries[i].since, entries[i].downSince = old[0].since, downSince(old[0], m, now)
+		if len(old) > 0 && was[0].Name == m.Name {
+			if before = was[0]; before.Status == m.Status {
+				e.since, e.downSince = old[0].since, downSince(old[0], m, now)
 			}
-			entries[i].forcedOut = m.Status == eventbus.StatusLeft && (before.Status == eventbus.StatusFailed || old[0].forcedOut)
-			old = old[1:]
+			e.forcedOut = m.Status == eventbus.StatusLeft && (before.Status == eventbus.StatusFailed || old[0].forcedOut)
+			old, was = old[1:], was[1:]
 		}
 		if kind := changeOf(before, m); kind != "" {
-			changes[kind] = append(changes[kind], entries[i].change(kind, before))
+			changes[kind] = append(changes[kind], memberChange{e, before})
 		}
-	}
-	for _, e := range old {
-		changes["member-reap"] = append(changes["member-reap"], newEventMember(e.member))
+		entries, rest = append(entries, e), rest[1:]
 	}
 	h.view, h.entries = view, entries
+	h.addChanges(changes, now)
+}
+
+// addChanges adds records for the changes of members, which are given by their kind.
+func (h *history) addChanges(changes map[string][]memberChange, now time.Time) {
+	var members []eventMember
 	for _, kind := range []string{"member-join", "member-update", "member-leaving", "member-leave", "member-failed", "member-reap"} {
-		for members := range slices.Chunk(changes[kind], recordMembers) {
+		for chunk := range slices.Chunk(changes[kind], recordMembers) {
+			members = members[:0]
+			for _, c := range chunk {
+				members = append(members, c.entry.change(kind, c.before))
+			}
 			h.append(membersRecord(kind, members, now))
 		}
 	}

@@ -31,7 +31,7 @@ func (e *Env) Emit(x effect.Effect) {
 func (e *Env) Notice(n effect.Notice) {
 	o := e.openOutbox()
 	if len(o.notices) == cap(o.notices) {
-		o.notices = make([]effect.Notice, 0, max(1, 2*cap(o.notices)))
+		o.notices = make([]effect.Notice, 0, min(max(1, 2*cap(o.notices)), keptEffectsMax))
 	}
 	o.notices = append(o.notices, n)
 	e.Emit(effect.Effect{Kind: effect.KindNotice, Notice: &o.notices[len(o.notices)-1]})

@@ -7,6 +7,7 @@ package effect
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"time"
 
 	"serf/broadcast"
@@ -179,11 +180,15 @@ type Pool struct{ free *effects }
 // Share lets o take its memory from p, until Release.
 func (o *Outbox) Share(p *Pool) { o.pool = p }
 
-// effects is the memory of a list of effects. Each has an Event at the same index, used or not.
+// effects is the memory of a list of effects.
 type effects struct {
 	list   []Effect
-	events []Event
+	events []Event // effects may still refer to an earlier array
 }
+
+// eventsMax is the length of the longest array of events. A join adds one for each member, and most
+// of an array that doubles would stay unused.
+const eventsMax = 256
 
 // keepMax is the number of effects above which a node releases the memory after an input. More
 // than this are rare.
@@ -207,7 +212,7 @@ func (o *Outbox) Begin() {
 	if cap(o.list) > keepMax && o.pool == nil {
 		*o.effects = effects{}
 	}
-	o.list, o.head = o.list[:0], 0
+	o.list, o.events, o.head = o.list[:0], o.events[:0], 0
 }
 
 // acquire gets memory for the effects.
@@ -232,6 +237,10 @@ func (o *Outbox) Add(kind Kind) *Effect {
 	e.reset(kind)
 	return e
 }
+
+// Reserve makes room for n more effects. A list that grows to thousands leaves four times its size
+// as garbage.
+func (o *Outbox) Reserve(n int) { o.list = slices.Grow(o.list, n) }
 
 // reset sets e to Effect{Kind: kind}, but keeps the memory of its bytes.
 func (e *Effect) reset(kind Kind) {
@@ -267,10 +276,11 @@ func (o *Outbox) Event(ev Event) { *o.newEvent() = ev }
 // the next input.
 func (o *Outbox) newEvent() *Event {
 	e := o.Add(Deliver)
-	if i := len(o.list); i > len(o.events) {
-		o.events = make([]Event, cap(o.list)) // earlier effects still refer to the old ones
+	if len(o.events) == cap(o.events) {
+		o.events = make([]Event, 0, min(max(1, 2*cap(o.events)), eventsMax))
 	}
-	e.Event = &o.events[len(o.list)-1]
+	o.events = o.events[:len(o.events)+1]
+	e.Event = &o.events[len(o.events)-1]
 	return e.Event
 }
 

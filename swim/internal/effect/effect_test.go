@@ -62,3 +62,18 @@ func TestOutboxesShareMemoryOnlyAfterTheLastEffect(t *testing.T) {
 		t.Error("the released memory was not reused")
 	}
 }
+
+func TestEventsOfABurstStayApart(t *testing.T) {
+	var o Outbox
+	for _, events := range []int{10, 20, 3 * eventsMax, 10} { // some reuse the memory
+		o.Begin()
+		for i := range events {
+			o.Event(Event{Confirmations: i})
+		}
+		for i := range events {
+			if got := o.Next().Event.Confirmations; got != i {
+				t.Fatalf("effect %d of %d has the event %d", i, events, got)
+			}
+		}
+	}
+}

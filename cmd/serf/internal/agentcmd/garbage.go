@@ -1,8 +1,10 @@
 package agentcmd
 
 import (
+	"os"
 	"runtime"
 	"runtime/debug"
+	"time"
 )
 
 // returnedBytesMin is the size of a buffer from which its memory is returned to the system.
@@ -17,4 +19,22 @@ func collectGarbage(bytes int) {
 		return
 	}
 	runtime.GC()
+}
+
+const (
+	// startGCPercent replaces defaultGCPercent for startTime. That covers a join and the push/pulls
+	// that follow it.
+	startGCPercent   = 40
+	defaultGCPercent = 100
+	startTime        = 15 * time.Second
+)
+
+// collectOftenAtStart lowers the peak memory of a join. While thousands of members are added, twice
+// the usual memory is in use, and the heap would then grow to twice that. The variable GOGC of the
+// operator has precedence.
+func collectOftenAtStart() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(startGCPercent)
+		time.AfterFunc(startTime, func() { debug.SetGCPercent(defaultGCPercent) })
+	}
 }

@@ -220,6 +220,7 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	a.logKeyring(keys, isNew)
 	cfg.ExpectPeers = a.config.Discover != ""
 	cfg.OnGarbage = collectGarbage
+	collectOftenAtStart()
 	cfg.OnReplaced = func() { a.replaced.Store(true) }
 	a.checks = check.New(a.log)
 	a.setChecks()

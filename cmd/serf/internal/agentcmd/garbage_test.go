@@ -1,0 +1,34 @@
+package agentcmd
+
+import (
+	"runtime/debug"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func gcPercent() int {
+	percent := debug.SetGCPercent(defaultGCPercent)
+	debug.SetGCPercent(percent)
+	return percent
+}
+
+func TestGarbageIsCollectedOftenOnlyAtTheStart(t *testing.T) {
+	defer debug.SetGCPercent(gcPercent())
+	for _, test := range []struct {
+		variable       string
+		atStart, later int
+	}{{"", startGCPercent, defaultGCPercent}, {"300", 300, 300}} {
+		t.Setenv("GOGC", test.variable)
+		synctest.Test(t, func(t *testing.T) {
+			debug.SetGCPercent(300)
+			collectOftenAtStart()
+			atStart := gcPercent()
+			time.Sleep(startTime)
+			synctest.Wait()
+			if later := gcPercent(); atStart != test.atStart || later != test.later {
+				t.Errorf("GOGC=%s: %d at the start and %d later, want %d and %d", test.variable, atStart, later, test.atStart, test.later)
+			}
+		})
+	}
+}
