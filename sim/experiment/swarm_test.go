@@ -44,6 +44,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{7053002, 6, "the periodic push/pulls missed the only member that knew of a force-leave"},
 		{7072000, 7, "a lone member contacted only one that refuses streams"},
 		{7048006, 12, "the push/pulls of a restarted member blocked its slow link"},
+		{113001, 4, "the burst before the faults was still being gossiped"},
 	} {
 		trial := DrawTrial(failed.seed, failed.hosts)
 		if out, err := trial.Run(); err != nil || out.Violation != nil {

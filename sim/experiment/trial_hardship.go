@@ -36,6 +36,9 @@ const (
 	historyEventsMax  = 400
 	historyEventBytes = 240
 	historyEventGap   = 10 * time.Millisecond
+	// historyRounds is the number of gossip intervals after which no event of such a burst is
+	// queued. Until then, gossip can make them newer than the checkers allow.
+	historyRounds = 50
 	// storedEventBytes is the size of such an event in a push/pull.
 	storedEventBytes = historyEventBytes + 60
 	// slowShareMax leaves room for a state in each direction, and for other traffic.
@@ -97,6 +100,7 @@ func (h *hardships) begin(w *sim.World, seed uint64) (end func()) {
 			_ = w.Event(k%w.Hosts(), fmt.Sprint("history-", k), make([]byte, historyEventBytes))
 			w.Run(historyEventGap)
 		}
+		w.Run(historyRounds * cfg.GossipInterval)
 		bits := float64(8 * h.history * storedEventBytes)
 		w.Throttle(h.slowHost, max(slowRateMin, bits/(h.slowShare*cfg.StreamTimeout.Seconds())))
 	}
