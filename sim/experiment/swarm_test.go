@@ -45,6 +45,8 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{7072000, 7, "a lone member contacted only one that refuses streams"},
 		{7048006, 12, "the push/pulls of a restarted member blocked its slow link"},
 		{113001, 4, "the burst before the faults was still being gossiped"},
+		{1048772003, 3, "the burst before the faults was still being gossiped"},
+		{1048793006, 3, "a push/pull waited in the socket of a paused host that had not joined"},
 	} {
 		trial := DrawTrial(failed.seed, failed.hosts)
 		if out, err := trial.Run(); err != nil || out.Violation != nil {

@@ -188,6 +188,16 @@ func TestCheckersFindViolations(t *testing.T) {
 			at(62*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("in doubt")}),
 			at(62*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
 		}},
+		{"an event is older than a pause before the join explains", newNoOldEvents(running(3), lan.Swim), []Sight{
+			{Kind: SawSend, Event: user("old")},
+			at(30*time.Second, Sight{Kind: SawSend, Event: user("waited")}),
+			at(60*time.Second, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
+			at(61*time.Second, Sight{Kind: SawFault, Fault: &Fault{FaultFreeze, []int{1}, 30 * time.Second}}),
+			at(91*time.Second, Sight{Kind: SawSync, Host: 1}),
+			at(91*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("waited")}),
+			at(92*time.Second, Sight{Kind: SawFault, Fault: &Fault{FaultFreeze, []int{1}, 30 * time.Second}}),
+			at(122*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
+		}},
 		{"an event is newer than its span", newTimeInSpan(aged{least: 20 * time.Second, most: 30 * time.Second}, lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("a")},
 			at(10*time.Second, Sight{Kind: SawSend, Event: user("b")}),
