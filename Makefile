@@ -155,6 +155,10 @@ sim-long: ## run the simulations that take 10 minutes: long partitions, key chan
 sim-mutants: ## check that the random trials or a unit test find each planted bug
 	$(GO) run ./sim/mutants
 
+mutate: ## print the mutations of a random sample that no test finds (SEED=1 COUNT=100; ONLY=expression selects)
+	@$(GO) run ./sim/mutants/sample -tags $(TAGS),invariants -seed $(or $(SEED),1) -count $(or $(COUNT),100) \
+	  -only '$(value ONLY)' -tests '$(value TESTS)' $(BUDGET:%=-budget %) $(if $(UNREACHED),-unreached)
+
 sim-ranges: ## measure the reference ranges of the random trials again, after a change of the protocol
 	$(TEST) -count=1 -timeout 60m -run RangesHaveTheValues ./sim/experiment -rewrite
 

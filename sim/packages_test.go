@@ -194,6 +194,7 @@ var packages = map[string]struct {
 		sim/experiment/internal/study`},
 
 	"sim/mutants":          {plain, ""},
+	"sim/mutants/sample":   {plain, ""},
 	"sim/proof/cross":      {plain, ""},
 	"sim/proof/deprecated": {plain, ""},
 	"sim/real":             {plain, ""},

@@ -1,0 +1,158 @@
+//go:build unix
+
+// Command sample measures the tests. It draws mutations of the code at random, runs the tests that
+// reach each, and prints those that survive. Run it with "make mutate".
+//
+// All mutations are compiled into each test program, and one is switched on for a run. A first run
+// of each test records the mutations that would make a difference to it. Only these tests run
+// later. The sources stay as they are.
+//
+// A mutation counts as found only if a test fails with it twice, and passes without it in between.
+// Long tests, tests with real programs and tests beyond the budget do not run, so the score is a
+// lower limit.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// An area is a set of packages to mutate, and the packages whose tests use them, the nearest first.
+type area struct{ packages, users string }
+
+var areas = []area{
+	{"broadcast swim/...", "swim sim/transcript eventbus membership sim sim/experiment agent"},
+	{"eventbus membership/...", "membership agent/internal/snapfile sim sim/experiment agent"},
+	{"transport/envelope", "agent/internal/keystore agent/internal/link sim agent"},
+	{"agent/auth agent/internal/control", "agent/rpc agent/httpapi agent/dns agent/config cmd/serf"},
+	{"agent/run agent/internal/runlink agent/internal/sshsig", "agent/run agent/config agent/rpc cmd/serf"},
+	{"agent/check agent/internal/idledrain", "agent/config agent/run cmd/serf"},
+	{"agent/internal/health agent/internal/keystore", "agent agent/doctor cmd/serf"},
+}
+
+type options struct {
+	tags      string
+	seed      uint64
+	count     int
+	only      *regexp.Regexp // names of mutations
+	tests     *regexp.Regexp // folder:name of tests
+	budget    time.Duration
+	unreached bool
+}
+
+func main() {
+	var o options
+	flag.StringVar(&o.tags, "tags", "", "build tags")
+	flag.Uint64Var(&o.seed, "seed", 1, "random seed")
+	flag.IntVar(&o.count, "count", 100, "number of mutations to draw")
+	flag.DurationVar(&o.budget, "budget", 20*time.Second, "processor time for the tests of one mutation")
+	flag.BoolVar(&o.unreached, "unreached", false, "list all mutations that no test reaches, and draw none")
+	only := flag.String("only", "", "expression for the names of the mutations")
+	tests := flag.String("tests", "", "expression for the tests, which are named like swim:TestProbe")
+	flag.Parse()
+
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	var errOnly, errTests error
+	o.only, errOnly = regexp.Compile(*only)
+	o.tests, errTests = regexp.Compile(*tests)
+	err := errors.Join(errOnly, errTests)
+	if err == nil {
+		err = run(ctx, os.Stdout, areas, o)
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "error:", err)
+		os.Exit(1)
+	}
+}
+
+// run works on the module in the current directory.
+func run(ctx context.Context, out io.Writer, areas []area, o options) error {
+	dir, err := os.MkdirTemp("", "mutate-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	all, overlay, err := plant(ctx, dir, o.tags, areas)
+	if err != nil {
+		return err
+	}
+	all = slices.DeleteFunc(all, func(m mutation) bool { return !o.only.MatchString(m.name) })
+	if len(all) == 0 {
+		return fmt.Errorf("no mutation matches %q: want a part of a name like swim/node.go:12:3:guard", o.only)
+	}
+	r := &runner{options: o, out: out, dir: dir, overlay: overlay, suites: make(map[string][]*test)}
+	if o.unreached {
+		return listUnreached(ctx, r, all)
+	}
+	return score(ctx, r, all)
+}
+
+// draw returns count mutations, or all if there are fewer. Each has the same chance.
+func draw(all []mutation, seed uint64, count int) (sample []mutation) {
+	order := rand.New(rand.NewPCG(seed, 0)).Perm(len(all))
+	for _, i := range order[:max(0, min(count, len(all)))] {
+		sample = append(sample, all[i])
+	}
+	return sample
+}
+
+func score(ctx context.Context, r *runner, all []mutation) error {
+	sample := draw(all, r.seed, r.count)
+	fmt.Fprintf(r.out, "seed %d: %d of %d mutations\n", r.seed, len(sample), len(all))
+	var survivors []mutation
+	for i, m := range sample {
+		found, detail, err := r.try(ctx, m)
+		if err != nil {
+			return err
+		}
+		verdict := "found"
+		if !found {
+			verdict, survivors = "SURVIVED", append(survivors, m)
+		}
+		fmt.Fprintf(r.out, "%3d %-8s %v (%s)\n", i+1, verdict, m, detail)
+	}
+	for _, m := range survivors {
+		fmt.Fprintln(r.out, "survivor:", m)
+	}
+	fmt.Fprintf(r.out, "the tests found %d of %d mutations\n", len(sample)-len(survivors), len(sample))
+	return nil
+}
+
+func listUnreached(ctx context.Context, r *runner, all []mutation) error {
+	count := 0
+	for _, m := range all {
+		reached, err := r.isReached(ctx, m)
+		if err != nil {
+			return err
+		}
+		if !reached {
+			count++
+			fmt.Fprintln(r.out, m)
+		}
+	}
+	fmt.Fprintf(r.out, "no test reaches %d of %d mutations\n", count, len(all))
+	return nil
+}
+
+// suitesOf returns the folders whose tests should notice a mutation in folder.
+func (a area) suitesOf(folder string) []string {
+	suites := []string{folder}
+	for _, user := range strings.Fields(a.users) {
+		if !slices.Contains(suites, user) {
+			suites = append(suites, user)
+		}
+	}
+	return suites
+}

@@ -1,0 +1,71 @@
+//go:build unix
+
+package main
+
+import (
+	"go/parser"
+	"go/token"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestEachKindOfMutationIsPlanted(t *testing.T) {
+	const source = `package p
+func f(a, b int) int {
+	const c = min(1, 2)
+	if a < 0 { panic("negative") }
+	if a > 1 && b > 2 || a == b { return 0 }
+	if b > 3 { a = max(a, b) }
+	for i := 0; i < b; i++ { d := i; a += d }
+	return a
+}`
+	mutations, planted, err := mutate("p.go", []byte(source), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, m := range mutations {
+		got = append(got, m.String())
+	}
+	want := []string{
+		"p.go:5:5:guard never `a > 1 && b > 2 || a == b`",
+		"p.go:5:5:or never `a > 1 && b > 2`",
+		"p.go:5:23:or never `a == b`",
+		"p.go:5:5:and always `a > 1`",
+		"p.go:5:14:and always `b > 2`",
+		"p.go:6:5:guard always `b > 3`",
+		"p.go:6:13:statement drop `a = max(a, b)`",
+		"p.go:6:17:swap exchange min and max in `max(a, b)`",
+		"p.go:6:21:bound drop the argument `a`",
+		"p.go:6:24:bound drop the argument `b`",
+		"p.go:7:35:statement drop `a += d`",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("mutations:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+	const line = "if ((b > 3) || planted.On(6)) { if !planted.On(7) { a = planted.Bound_max(8, a, b) } }"
+	if _, err := parser.ParseFile(token.NewFileSet(), "", planted, 0); err != nil || !strings.Contains(string(planted), line) {
+		t.Errorf("error %v, want %q in\n%s", err, line, planted)
+	}
+}
+
+func TestDrawIsUniformAndRepeatable(t *testing.T) {
+	all := make([]mutation, 10)
+	for i := range all {
+		all[i].id = i
+	}
+	var drawn [10]int
+	for seed := range uint64(1000) {
+		again := draw(all, seed, 3)
+		for i, m := range draw(all, seed, 3) {
+			drawn[m.id]++
+			if again[i].id != m.id {
+				t.Fatalf("seed %d draws different samples", seed)
+			}
+		}
+	}
+	if slices.Min(drawn[:]) < 250 || slices.Max(drawn[:]) > 350 {
+		t.Errorf("drawn %v times, want about 300 each", drawn)
+	}
+}

@@ -1,0 +1,117 @@
+//go:build unix
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+)
+
+// A runner decides which tests run for a mutation, and whether they have found it.
+type runner struct {
+	options
+	out          io.Writer
+	dir, overlay string
+	suites       map[string][]*test // by folder; the cheapest test comes first
+}
+
+// try runs the tests that reach m, until one finds it or the budget is spent.
+func (r *runner) try(ctx context.Context, m mutation) (found bool, detail string, err error) {
+	var spent time.Duration
+	ran, reaching := 0, 0
+	for _, folder := range m.suites {
+		tests, err := r.reaching(ctx, folder, m)
+		if err != nil {
+			return false, "", err
+		}
+		reaching += len(tests)
+		// One package must not use up the time of those that follow.
+		limit := spent + (r.budget-spent)*2/3
+		for _, t := range tests {
+			if spent+t.CPU > limit {
+				break
+			}
+			spent += t.CPU
+			ran++
+			if found, err := finds(ctx, t, m); found || err != nil {
+				return found, t.String(), err
+			}
+		}
+	}
+	return false, fmt.Sprintf("%d tests reach it, %d ran", reaching, ran), nil
+}
+
+// finds reports whether t fails because of m, rather than by chance or on a busy machine.
+func finds(ctx context.Context, t *test, m mutation) (bool, error) {
+	timeout := 10*time.Second + 10*t.Elapsed
+	if mutated, err := t.run(ctx, m.id, timeout); err != nil || mutated.Passed {
+		return false, err
+	}
+	control, err := t.run(ctx, 0, timeout)
+	if err != nil || !control.Passed {
+		return false, err
+	}
+	mutated, err := t.run(ctx, m.id, 10*time.Second+10*control.Elapsed)
+	return err == nil && !mutated.Passed, err
+}
+
+func (r *runner) isReached(ctx context.Context, m mutation) (bool, error) {
+	for _, folder := range m.suites {
+		if tests, err := r.reaching(ctx, folder, m); len(tests) > 0 || err != nil {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// reaching returns the tests in folder to which m makes a difference, the cheapest first.
+func (r *runner) reaching(ctx context.Context, folder string, m mutation) (reaching []*test, err error) {
+	tests, ok := r.suites[folder]
+	if !ok {
+		if tests, err = r.load(ctx, folder); err != nil {
+			return nil, err
+		}
+		r.suites[folder] = tests
+	}
+	for _, t := range tests {
+		if _, ok := slices.BinarySearch(t.Reached, m.id); ok && t.Passed {
+			reaching = append(reaching, t)
+		}
+	}
+	return reaching, nil
+}
+
+// load builds and measures the selected tests in folder.
+func (r *runner) load(ctx context.Context, folder string) ([]*test, error) {
+	names, err := testNames(folder)
+	if err != nil {
+		return nil, err
+	}
+	var tests []*test
+	for _, name := range names {
+		if t := (&test{folder: folder, name: name}); r.tests.MatchString(t.String()) {
+			tests = append(tests, t)
+		}
+	}
+	if len(tests) == 0 {
+		return nil, nil
+	}
+	program := fmt.Sprintf("%s/%d.test", r.dir, len(r.suites))
+	if _, err := goCommand(ctx, "test", "-c", "-vet=off", "-ldflags=-s -w", "-tags", r.tags, "-overlay", r.overlay, "-o", program, "./"+folder); err != nil {
+		return nil, err
+	}
+	if err := measure(ctx, program, tests); err != nil {
+		return nil, err
+	}
+	for _, t := range tests {
+		if !t.Passed {
+			fmt.Fprintf(r.out, "not used: %v fails without a mutation\n", t)
+		}
+	}
+	slices.SortStableFunc(tests, func(a, b *test) int { return cmp.Compare(a.CPU, b.CPU) })
+	return tests, nil
+}
