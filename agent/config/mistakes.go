@@ -39,7 +39,6 @@ func (c Config) unusedKeys() (warnings []string) {
 		{[]string{"http_tls_", "http_hosts", "http_anonymous"}, c.HTTPAddr != "", "'http_addr'"},
 		{[]string{"dns_"}, c.DNSAddr != "", "'dns_addr'"},
 		{[]string{"retry_"}, len(c.RetryJoin) > 0, "'retry_join'"},
-		{[]string{"replay_on_join"}, len(c.StartJoin)+len(c.RetryJoin) > 0 || c.Discover != "", "'start_join', 'retry_join' or 'discover'"},
 		{[]string{"syslog_"}, c.EnableSyslog, "'enable_syslog'"},
 		{[]string{"handler_"}, len(c.EventHandlers) > 0, "'event_handlers'"},
 		{[]string{"check_"}, len(c.Checks) > 0, "'checks'"},

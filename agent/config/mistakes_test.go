@@ -87,6 +87,7 @@ func TestValuesWithoutEffectCauseWarnings(t *testing.T) {
 		input{files: map[string]string{"d/a.json": `{"retry_join": ["a"]}`, "d/b.json": `{"retry_join": []}`}, want: "lists are appended"},
 		inFile(`{"role": "db", "tags": {"role": "web"}}`, `ignoring the tag role="web"`),
 		inFile(`{"dns_ttl": "1s"}`, "'dns_ttl' (-dns-ttl) has no effect without 'dns_addr'"),
+		inFile(`{"replay_on_join": true}`, ""), // it also applies when a member joins this agent
 		inFile(`{"event_handlers": ["user:deploy="]}`, `has "user:deploy=", which names no script`),
 		inFile(`{"http_tls_client_ca": "ca"}`, "without 'http_addr'"),
 		inFile(`{"rpc_socket_uids": ["0"]}`, "without a unix:// address"),
