@@ -96,7 +96,12 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 				w.Join(m[2])
 				w.AwaitAgreement()
 			}
-			w.diagnose(m[0], "^fail failures: n3 .*failed 3 times in the last hour")
+			// Only an agent that has checked the last failure itself knows that n3 had stopped.
+			witness := m[0]
+			if strings.Contains(describe(problems(w.examine(witness, "-quick"))...), "(reported by n2)") {
+				witness = m[1]
+			}
+			w.diagnose(witness, "^fail failures: n3 .*failed 3 times in the last hour")
 			w.diagnose(m[2], "^fail failures: this agent has failed 3 times")
 		},
 		"frozen": func(w *world) {

@@ -150,10 +150,11 @@ func testReplacements(s *site) {
 	w.ci.sh(cron)
 	w.awaitRelease("v3", allServers)
 
-	// A server is replaced between deploys.
+	// A server is replaced between deploys. It announces its port with the first result of its
+	// check, which can be later than its role.
 	web3 = w.newReplacement(web3)
 	w.add(web3)
-	w.ci.await("serf members -name=web3", "alive .*role=web")
+	w.ci.await("serf members -name=web3", "alive .*down_http=80")
 	w.ci.sh(cron)
 	w.awaitRelease("v3", allServers)
 
