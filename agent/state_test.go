@@ -298,17 +298,22 @@ func TestMembersThatJoinTogetherGetTheLatestState(t *testing.T) {
 	}
 }
 
+// Join asks four members per second, for 10 s. The member with the state may be the last, and its
+// response must arrive within that time.
 func TestJoinWaitsForTheStateOfAnotherMember(t *testing.T) {
-	withWorld(t, func(t *testing.T, w *world) {
-		w.cluster(38)
-		w.join(w.start(39, withState(slowState{newSharedMap("a", 10), 2 * time.Second})), addr(1).String())
-		fresh := newSharedMap("", 0)
-		fresh.merging = func() { <-time.After(time.Second) }
-		w.join(w.start(40, withState(fresh)), addr(1).String())
-		if got := fresh.len(); got != 10 {
-			t.Errorf("%d entries when Join returns, want 10", got)
-		}
-	})
+	for members, delay := range map[int]time.Duration{36: 0, 12: 2 * time.Second} {
+		withWorld(t, func(t *testing.T, w *world) {
+			w.cluster(members)
+			w.join(w.start(39, withState(slowState{newSharedMap("a", 10), delay})), addr(1).String())
+			fresh := newSharedMap("", 0)
+			fresh.merging = func() { <-time.After(time.Second) }
+			start := time.Now()
+			w.join(w.start(40, withState(fresh)), addr(1).String())
+			if got := fresh.len(); got != 10 {
+				t.Errorf("%d members: %d entries when Join returns after %v, want 10", members, got, time.Since(start))
+			}
+		})
+	}
 }
 
 // faultyState is a State with a fault until it is repaired.
