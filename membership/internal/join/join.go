@@ -156,11 +156,23 @@ func (js *Joiner) OnExchange(now time.Time, e *swim.Event) bool {
 	d.join.pending--
 	if d.join.errs[d.target] = e.Err; e.Err == nil {
 		d.join.joined++
+		if d.ignoreOld {
+			js.noteOwnCluster()
+		}
 	}
 	if d.join.next < len(d.join.targets) {
 		js.dialAt = js.env.At(now)
 	}
 	return true
+}
+
+// noteOwnCluster follows a push/pull that has ignored the old events of a cluster. Those with its
+// other members may end much later, and then contain events that this member is owed.
+func (js *Joiner) noteOwnCluster() {
+	for i := range js.dials {
+		d := &js.dials[i]
+		d.ignoreOld = d.ignoreOld && !js.table.HasAddr(d.join.targets[d.target].Addr)
+	}
 }
 
 // Finish ends the commands without remaining targets.
