@@ -55,7 +55,10 @@ func (s turns) join(member uint32) effect.Exchange { return s.Join(parttest.Info
 
 func list(x ...effect.Exchange) []effect.Exchange { return x }
 
-var errHung = &stream.Error{Failure: stream.FailureNoReply, Err: errors.New("timeout")}
+var (
+	errHung = &stream.Error{Failure: stream.FailureNoReply, Err: errors.New("timeout")}
+	errDead = &stream.Error{Failure: stream.FailureTimeout, Err: errors.New("timeout")}
+)
 
 func TestOneStateIsTransferredAtATime(t *testing.T) {
 	s := newTurns(t)
@@ -75,14 +78,21 @@ func TestOneStateIsTransferredAtATime(t *testing.T) {
 
 func TestPeerThatAcksAndHangsFailsNoOtherJoin(t *testing.T) {
 	s := newTurns(t)
-	dead, hangs, good, silent := s.join(6), s.join(7), s.join(8), s.join(9)
-	s.want("at the start", list(dead), list(hangs, good, silent))
-	s.reply(nil, hangs, good)
+	dead, hangs, hangsToo, good, silent := s.join(5), s.join(6), s.join(7), s.join(8), s.join(9)
+	s.want("at the start", list(dead), list(hangs, hangsToo, good, silent))
+	s.reply(nil, hangs, hangsToo, good)
 	s.want("after the acks", list(hangs), nil)
 	s.Wait(streamTimeout)
-	s.reply(errHung, dead, silent, hangs)
-	s.want("after the timeout", nil, list(good))
-	s.reply(nil, good)
+	s.reply(errDead, dead)
+	s.reply(errHung, silent, hangs)
+	s.want("after one timeout", list(hangsToo), nil)
+	later, last := s.join(10), s.join(11)
+	s.reply(nil, later, last)
+	s.Take(effect.Dial)
+	s.Wait(streamTimeout)
+	s.reply(errHung, hangsToo)
+	s.want("after two timeouts", list(later), list(good))
+	s.reply(nil, good, later)
 	s.want("after the second ack", list(good), nil)
 }
 
@@ -91,7 +101,7 @@ func TestWaitingRejoinEndsIfItsMemberIsBack(t *testing.T) {
 	at := parttest.Info(1).Addr // of an alive member
 	first := s.JoinSeed(parttest.Info(8).Addr, "")
 	s.reply(nil, first)
-	rejoin, seed, commanded := s.Rejoin(at, "m1"), s.JoinSeed(at, ""), s.Join(at, "")
+	rejoin, seed, commanded := s.Rejoin(at, "m1"), s.JoinSeed(parttest.Info(2).Addr, ""), s.Join(at, "")
 	s.reply(nil, rejoin, seed, commanded)
 	s.Take(effect.Dial)
 	s.reply(nil, first)
@@ -114,9 +124,14 @@ func TestWaitingPushPullsAreBounded(t *testing.T) {
 	}
 	testutil.Want(t, "open after three push/pulls with one member", s.Streams.Len(), 2)
 
-	at := parttest.Info(9).Addr
-	for s.MayStart(at, "") == nil {
-		s.reply(nil, s.JoinSeed(at, ""))
+	for range 3 {
+		s.reply(nil, s.JoinSeed(parttest.Info(8).Addr, ""))
+	}
+	testutil.Want(t, "open after three more contacts with one seed", s.Streams.Len(), 3)
+	clear(s.ended)
+
+	for i := uint32(9); s.MayStart(parttest.Info(i).Addr, "") == nil; i++ {
+		s.reply(nil, s.JoinSeed(parttest.Info(i).Addr, ""))
 	}
 	testutil.Want(t, "room for other streams", s.Streams.IsFull(), false)
 
