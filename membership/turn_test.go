@@ -32,7 +32,7 @@ func TestLaterTransfersOfAJoinIgnoreNoNewEvent(t *testing.T) {
 		}
 		h := w.addHost()
 		h.start(undelayed)
-		for i, each := 0, len(seeds)/commands; i < commands; i++ { // a list has one for each address
+		for i, each := 0, len(seeds)/commands; i < commands; i++ { // as for a list
 			h.do(func(c *Cluster, now time.Time) error {
 				return c.Join(now, Token(1+i), targetsOf(seeds[i*each:][:each]...), true)
 			})
