@@ -44,6 +44,8 @@ func (a *Agent) EachErrorCounter(yield func(name string, n uint64)) {
 	yield("application_messages_dropped", messages)
 	yield("application_states_dropped", states)
 	yield("packets_dropped", t.PacketsDropped)
+	yield("packets_empty", t.PacketsEmpty)
+	yield("socket_errors", t.ReadErrors+t.AcceptErrors)
 	yield("run_requests_refused", a.runs.Rejected())
 	yield("streams_refused", t.StreamsRefused+t.StreamsRefusedSource)
 }

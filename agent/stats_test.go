@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"net/netip"
 	"strconv"
 	"testing"
 	"time"
@@ -58,6 +59,21 @@ func TestReachedLimitsAreLoggedOncePerInterval(t *testing.T) {
 		w.pass(time.Minute)
 		if n := countLines(a.log, line); n != before {
 			t.Errorf("%d more lines although no limit was reached", n-before)
+		}
+	})
+}
+
+func TestMalformedTagsAreLoggedAndCounted(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		a, peer := w.cluster(1)[0], w.endpoint(9)
+		w.packet(peer, 1, swim.AppendAlive(nil, &swim.AliveMessage{Incarnation: 1, Node: []byte("odd\n"),
+			Addr: netip.MustParseAddrPort("10.0.0.9:7946"), Meta: []byte{0xff, 0x85, 0x01}, Versions: []byte{1, 5, 2, 2, 5, 4}}))
+		w.pass(100 * time.Millisecond)
+		if got := a.Stats()["trouble"]["tags_malformed"]; got != "1" || len(a.Members()) != 2 {
+			t.Errorf("tags_malformed = %q with %d members, want 1 with 2", got, len(a.Members()))
+		}
+		if n := countLines(a.log, `[WARN] serf: ignored message: tags of member "odd\n": `); n != 1 {
+			t.Errorf("%d log lines name the member, want 1", n)
 		}
 	})
 }

@@ -12,7 +12,7 @@ func (s *Stats) ErrorCounters(yield func(name string, n uint64)) {
 	s.Limits(yield)
 	e, q, w := &s.Events, &s.Queries, &s.Swim
 	for _, c := range []counter{
-		{"messages_malformed", s.MessageMalformed + s.StateMalformed + w.Malformed},
+		{"messages_malformed", s.MessageEmpty + s.MessageMalformed + s.StateMalformed + w.Malformed},
 		{"messages_unknown", s.MessageUnknown + w.UnknownType},
 		{"lamport_times_refused", s.LTimeRefused + e.LTimeRefused + q.LTimeRefused},
 		{"lamport_clocks_moved", s.ClocksMoved},
@@ -25,6 +25,17 @@ func (s *Stats) ErrorCounters(yield func(name string, n uint64)) {
 		{"members_refused", w.AliveVersions + w.AliveName + w.AliveMeta + w.AliveAddress + w.AliveRefused},
 		{"accusations_refused", w.AccusationFar + w.AccusationName},
 		{"name_conflicts", s.Conflicts},
+		{"tags_malformed", s.TagsMalformed},
+		{"coordinates_malformed", s.Coordinate.PayloadMalformed + s.Coordinate.PayloadVersion},
+		{"queries_unknown", s.QueryUnknown},
+		{"fetches_failed", s.FetchFailures},
+		{"merges_refused", w.MergeIncompatible + w.MergeRefused},
+		{"members_incompatible", w.MergeSkipped},
+		{"acks_wrong_source", w.AckSource + w.NackSource},
+		{"pings_for_others_unknown", w.ServedRefused},
+		// These two are not in Limits, because a failure of many members is enough to reach them.
+		{"suspects_unverified", w.SuspectsUnasked},
+		{"claims_unverified", w.ClaimsUnverified},
 	} {
 		yield(c.name, c.n)
 	}
@@ -55,7 +66,7 @@ func (s *Stats) Limits(yield func(name string, n uint64)) {
 		{"pings_refused", w.PingsRefused},
 		{"pings_for_others_refused", w.ServedFull},
 		{"departures_unverified", w.DeparturesUnverified},
-		{"messages_too_large", s.MessageTooLarge + e.TooLarge},
+		{"messages_too_large", s.MessageTooLarge + e.TooLarge + w.BroadcastRefused},
 	} {
 		yield(c.name, c.n)
 	}

@@ -47,11 +47,14 @@ keys: installed keys
 messages_sealed: messages that this agent has encrypted with the primary key`},
 	{"trouble", `
 accusations_refused: suspicions and failure reports with implausible content
+acks_wrong_source: acks and nacks from a host that was not asked, such as the second address of a member
 answers_dropped: replies to queries that the client did not read in time
 answers_unsent: replies and other direct messages that could not be sent
 application_messages_dropped: messages for an embedding program that was too slow, or updates for a stalled member
 application_states_dropped: states for an embedding program that was too slow
+claims_unverified: claims to the name of a departed member, accepted without a check, because too many checks were running
 commands_refused: joins, queries and other commands, because too many were running
+coordinates_malformed: network coordinates in acks that could not be decoded
 departures_unverified: failures and leaves accepted without a check, because too many checks were running
 dials_refused: outgoing streams, because too many were open
 event_queue_dropped: user events dropped from the full gossip queue
@@ -64,6 +67,7 @@ events_replaced: coalesced user events dropped for a later one with the same nam
 events_same_time_dropped: user events dropped because too many had one Lamport time
 events_too_old: user events older than the history
 events_unsent: own user events still waiting when the agent stopped, or too far behind the cluster to be delivered
+fetches_failed: requests for missed user events that got no reply
 handler_answers_failed: responses of query handlers that could not be sent
 handler_events_dropped: events for which a handler did not run, because its queue was full or the agent exited
 handler_outputs_cut: handler runs with more output than is kept
@@ -79,7 +83,9 @@ log_lines_lost: log lines dropped because the output was blocked
 lost_members_forgotten: always 0; it remains for existing alerts
 members_evicted: departed members removed early because the member list was full
 members_full: members not added because the member list was full
+members_incompatible: members in exchanges of the member list, skipped because of their protocol version or state
 members_refused: members with an invalid name, address, version or tags
+merges_refused: member lists of peers with an incompatible version, or rejected by an embedding program
 messages_bad: packets and streams with a message that the protocol rejected
 messages_malformed: messages that could not be decoded
 messages_too_large: messages that exceed a size limit
@@ -88,18 +94,22 @@ name_conflicts: claims of a member's name from another address
 other_clusters: agents of another cluster at the address of a former member
 packets_bad: packets that are damaged or not gossip
 packets_dropped: packets that Linux dropped because the socket buffer was full
+packets_empty: packets without data
 packets_replayed: encrypted packets that had been received before
 packets_unsealed: unencrypted packets, while this agent requires encryption
 packets_unsent: packets that the system refused to send
 packets_wrong_key: packets that no installed key decrypts
 pings_for_others_refused: indirect pings, because too many were running
+pings_for_others_unknown: indirect pings, because this agent does not know the target at that address
 pings_refused: pings for diagnosis, because too many were running
 push_pulls_refused: exchanges of the member list, because too many were running
 queries_forgotten: received queries that could no longer be answered, because too many were open
 queries_refused: own queries rejected because too many were running
 queries_same_time_dropped: queries dropped because too many had one Lamport time
 queries_too_old: queries older than the history
+queries_unknown: built-in queries that this agent does not know
 query_queue_dropped: queries dropped from the full gossip queue
+socket_errors: failures to read a gossip packet or to accept a stream
 strangers_passed_over: probes skipped of members that have never acked
 strangers_refused: queries, replies and relay requests of hosts that are not members
 run_requests_refused: requests of serf run, because too many were in progress; the command repeats them
@@ -107,7 +117,9 @@ streams_bad: incoming streams that were malformed or could not be answered
 streams_idle: incoming streams without a complete request in time
 streams_of_guests_refused: streams over the limits for hosts that are not members
 streams_refused: incoming streams, because too many were open
-streams_replayed: encrypted streams that had been received before`},
+streams_replayed: encrypted streams that had been received before
+suspects_unverified: suspects that this agent did not ping itself, because too many checks were running
+tags_malformed: joins and updates of members whose tags could not be decoded; the log names the member`},
 	{"rpc", `
 clients: connected clients
 streams: open event streams

@@ -1,6 +1,7 @@
 package roster
 
 import (
+	"fmt"
 	"net/netip"
 	"time"
 
@@ -123,6 +124,7 @@ func (t *Table) member(info *swim.Info, s eventbus.Status) *eventbus.Member {
 	}
 	if err != nil { // not shared, so that each table counts it
 		t.env.Stats.TagsMalformed++
+		t.env.Drop(fmt.Errorf("tags of member %q: %w", info.Name, err))
 	} else if t.shared != nil {
 		t.shared.addMember(info, m)
 	}

@@ -57,6 +57,7 @@ func (a *agentProcess) readMetrics(ctx context.Context, r *telemetry.Collector) 
 		r.Count("agent.mdns.tried", s.Found)
 		r.Count("agent.mdns.joined", s.Joined)
 		r.Count("agent.mdns.answered", s.Answered)
+		r.Count("agent.mdns.answers_unsent", s.AnswersLost)
 		r.Count("agent.mdns.ignored", s.Ignored())
 	}
 }
