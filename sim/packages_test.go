@@ -150,7 +150,7 @@ var packages = map[string]struct {
 		agent/rpc agent/typo eventbus membership membership/coordinate transport/envelope`},
 	"agent/internal/addrlist":          {plain, "agent/file agent/internal/procgroup agent/journal"},
 	"agent/internal/addrwatch":         {plain, ""},
-	"agent/internal/control":           {plain, "agent agent/auth agent/journal eventbus membership"},
+	"agent/internal/control":           {plain, "agent agent/auth agent/internal/runlink agent/journal eventbus membership"},
 	"agent/internal/diag":              {plain, "agent/journal eventbus membership transport/sockerr swim/... transport transport/envelope"},
 	"agent/internal/force":             {plain, ""},
 	"agent/internal/idledrain":         {plain, "agent/journal"},
@@ -163,7 +163,7 @@ var packages = map[string]struct {
 	"agent/internal/updates":           {pure, "eventbus"},
 	"agent/journal":                    {plain, ""},
 	"agent/rpc": {plain, `agent agent/auth agent/doctor agent/file agent/internal/control agent/internal/force
-		agent/internal/runlink agent/journal eventbus transport/sockerr membership/coordinate swim/msgpack`},
+		agent/journal eventbus transport/sockerr membership/coordinate swim/msgpack`},
 	"agent/run": {plain, `agent agent/check agent/handler agent/internal/diag agent/internal/runlink
 		agent/internal/sshsig agent/journal eventbus swim/msgpack`},
 	"agent/telemetry": {plain, "agent agent/journal"},
@@ -311,8 +311,8 @@ const (
 	filesMax   = 25
 )
 
-// largeTypes reports types outside cmd and sim that have too many methods. A method that is written
-// for several systems counts once.
+// largeTypes reports types outside cmd and sim that have too many unexported methods. Exported ones
+// are the API, which cannot shrink. A method that is written for several systems counts once.
 func largeTypes(_ *testing.T, s sources) (found []string) {
 	methods := make(map[string]map[string]bool) // by type
 	for folder, files := range s.files {
@@ -322,7 +322,7 @@ func largeTypes(_ *testing.T, s sources) (found []string) {
 		aliases := aliasesIn(files)
 		for _, f := range files {
 			for _, d := range f.Decls {
-				if m, ok := d.(*ast.FuncDecl); ok && m.Recv != nil {
+				if m, ok := d.(*ast.FuncDecl); ok && m.Recv != nil && !m.Name.IsExported() {
 					receiver, _, _ := strings.Cut(strings.TrimPrefix(types.ExprString(m.Recv.List[0].Type), "*"), "[")
 					name := folder + "." + cmp.Or(aliases[receiver], receiver)
 					if methods[name] == nil {
@@ -335,7 +335,7 @@ func largeTypes(_ *testing.T, s sources) (found []string) {
 	}
 	for name, set := range methods {
 		if len(set) > methodsMax {
-			found = append(found, fmt.Sprintf("%s has %d methods, more than %d: give some to a part with its own state", name, len(set), methodsMax))
+			found = append(found, fmt.Sprintf("%s has %d unexported methods, more than %d: give some to a part with its own state", name, len(set), methodsMax))
 		}
 	}
 	return found
@@ -423,7 +423,7 @@ func g(o *peers.Observations, e *env.Env) {
 	for i := range methodsMax {
 		files["a/new/methods.go"] += fmt.Sprintf("func (*Large[T]) m%d() {}\nfunc (Full) m%[1]d() {}\n", i)
 	}
-	files["a/new/more.go"] = "package p; type alias = Large; func (alias) more() {}; func (Full) m0() {}"
+	files["a/new/more.go"] = "package p; type alias = Large; func (alias) more() {}; func (Full) m0() {}; func (Full) Exported() {}"
 	for i := range filesMax {
 		files[fmt.Sprintf("swim/%d.go", i)], files[fmt.Sprintf("membership/%d.go", i)] = "package p", "package p"
 	}
@@ -441,7 +441,7 @@ func g(o *peers.Observations, e *env.Env) {
 		"p.go:2:9: imports os", "p.go:5:6: uses time.Now", "p.go:6:6: uses math/rand/v2.IntN", "p.go:7:2: starts a goroutine",
 		"p.go:8:2: selects", "p.go:3:25: uses a channel type", "p.go:9:2: ranges over a map",
 		"uses maps.Keys", "uses math/rand/v2.NormFloat64", "writes o.Absence", "writes e.Stats:",
-		"a/new.Large has 81 methods", "swim has 26 source files",
+		"a/new.Large has 81 unexported methods", "swim has 26 source files",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("finding missing: want %q in\n%s", want, got)

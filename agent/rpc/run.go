@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"serf/agent/internal/control"
-	"serf/agent/internal/runlink"
 )
 
 // relaysMax limits the requests of "serf run" that one connection has in progress. At the limit, no
@@ -26,9 +25,6 @@ func (c *conn) runRelay(seq uint64, q relayRequest) error {
 	return c.startTask(c.background.relays, func() {
 		ctx, stop := grant.While(c.ctx, control.RelayRun)
 		defer stop()
-		if !grant.Allows(control.ChangeTags) {
-			ctx = runlink.WithoutDrain(ctx)
-		}
 		reply := c.server.cfg.RelayRun(ctx, q.Node, q.Request)
 		err := context.Cause(ctx)
 		if err == nil {

@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+
+	"serf/agent/auth"
+	"serf/agent/internal/control"
+	"serf/agent/internal/runlink"
 )
 
 // dialRelay returns a client of a server with the given RelayRun.
@@ -43,5 +47,22 @@ func TestRelayIsUnsupportedByDefault(t *testing.T) {
 	_, err := dialRelay(t, nil).RelayRun(t.Context(), "n1", nil)
 	if e, ok := errors.AsType[*RemoteError](err); !ok || e.Text != textUnsupportedCommand {
 		t.Errorf("got error %v", err)
+	}
+}
+
+func TestOnlyAnOperatorRelaysTheRightToDrain(t *testing.T) {
+	for role, want := range map[auth.Role]string{control.RelayRun.Role(): "false", auth.Operator: "true"} {
+		_, addr := startServer(t, &fakeBackend{}, ServerConfig{
+			Tokens:   tokenWithRole(t, role),
+			RelayRun: func(ctx context.Context, _ string, _ []byte) []byte { return fmt.Append(nil, runlink.MayDrain(ctx)) },
+		})
+		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if got, err := c.RelayRun(t.Context(), "n1", nil); string(got) != want {
+			t.Errorf("role %v: may drain = %q, %v; want %s", role, got, err, want)
+		}
 	}
 }

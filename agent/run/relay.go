@@ -22,7 +22,11 @@ const recordedMax = 64
 // Relay sends a request of a Command to a member, and returns the reply or the reason why there is
 // none. It contacts only addresses in the member list, but also those of failed members: a script
 // may run during a partition.
+//
+// With a context of the RPC server, the request has the rights of that client. With any other, it
+// is a request of the embedding program, which may drain.
 func (s *Server) Relay(ctx context.Context, member string, request []byte) []byte {
+	ctx = runlink.WithDrainRight(ctx, true)
 	r := relayed{Agent: s.agent.Name()}
 	m := s.findMember(member)
 	switch {

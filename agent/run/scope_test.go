@@ -2,9 +2,12 @@ package run
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
+
+	"serf/agent/internal/runlink"
 )
 
 func TestServiceLimitsDrainHealthAndOrder(t *testing.T) {
@@ -101,5 +104,27 @@ func TestSetDrainCannotDrainOneService(t *testing.T) {
 		c.Service = "http"
 		c.want("n1 unsupported: no check of http for -drain")
 		w.drainOnly("v1").want("n1 ok")
+	})
+}
+
+func TestUnsignedDrainNeedsTheRightOfTheClient(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		w.hosts[1].handlers["deploy"] = runlink.Match{Handlers: 1}
+		w.drainOnly("v1").want("n1 ok") // the embedding program calls Relay
+		c := w.drainOnly("v1")
+		c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
+			return c.relay(runlink.WithDrainRight(ctx, false), member, body)
+		}
+		c.want("n1 denied: -drain needs a signed handler, or the role operator on an upgraded agent")
+	})
+}
+
+func TestStreamsGiveNoRightToDrainByDefault(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		h := w.hosts[1]
+		h.network.Serve(func(_ context.Context, r runlink.Request) []byte { return fmt.Append(nil, r.MayDrain) })
+		if got, err := w.hosts[0].network.Exchange(w.t.Context(), h.agent.View().Local.Addr, nil); string(got) != "false" {
+			w.t.Errorf("may drain = %q, %v; want false", got, err)
+		}
 	})
 }

@@ -32,15 +32,19 @@ type Origin struct {
 	MayDrain bool
 }
 
-type noDrainKey struct{}
+type drainKey struct{}
 
-// WithoutDrain marks the context of a request whose client may not change tags.
-func WithoutDrain(ctx context.Context) context.Context {
-	return context.WithValue(ctx, noDrainKey{}, true)
+// WithDrainRight states whether the client of a request may change tags, and thus drain. The first
+// statement stays in force, so code that passes a request on cannot add the right.
+func WithDrainRight(ctx context.Context, allowed bool) context.Context {
+	if ctx.Value(drainKey{}) != nil {
+		return ctx
+	}
+	return context.WithValue(ctx, drainKey{}, allowed)
 }
 
-// MayDrain reports whether ctx lacks the mark of WithoutDrain.
-func MayDrain(ctx context.Context) bool { return ctx.Value(noDrainKey{}) == nil }
+// MayDrain reports whether WithDrainRight has given ctx the right to drain.
+func MayDrain(ctx context.Context) bool { return ctx.Value(drainKey{}) == true }
 
 type urgentKey struct{}
 
