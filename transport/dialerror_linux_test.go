@@ -71,7 +71,7 @@ func TestFirewallIsNotTakenForRefusal(t *testing.T) {
 		}
 		setup <- err
 	}()
-	testutil.Require(t, <-setup)
+	testutil.SkipIfHostLacks(t, <-setup)
 }
 
 func checkFirewall(t *testing.T, n *Net) {

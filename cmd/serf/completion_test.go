@@ -78,7 +78,7 @@ func TestBashCompletes(t *testing.T) {
 // TestFishCompletes asks fish for its suggestions, which have one line each.
 func TestFishCompletes(t *testing.T) {
 	_, err := exec.LookPath("fish")
-	testutil.Require(t, err)
+	testutil.SkipIfHostLacks(t, err)
 	script, _, _ := runOn("", false, "completion", "fish")
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "my conf.json"), nil, 0o600); err != nil {
@@ -119,7 +119,7 @@ zpty -d shell
 func TestZshCompletes(t *testing.T) {
 	t.Parallel() // it takes seconds, but little processor time
 	_, err := exec.LookPath("zsh")
-	testutil.Require(t, err)
+	testutil.SkipIfHostLacks(t, err)
 	script, _, _ := runOn("", false, "completion", "zsh")
 	dir := t.TempDir()
 	for name, content := range map[string]string{"_serf": script, "my conf.json": ""} {

@@ -94,7 +94,7 @@ func TestOtherOutputsGetNoPriorities(t *testing.T) {
 func TestLogOnATerminalIsPlainText(t *testing.T) {
 	t.Parallel()
 	terminal, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
-	testutil.Require(t, err)
+	testutil.SkipIfHostLacks(t, err)
 	defer terminal.Close()
 	number, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPTN)
 	if err == nil {

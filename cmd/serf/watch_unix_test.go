@@ -25,7 +25,7 @@ type terminal struct {
 func newTerminal(t *testing.T, width, height int, env ...string) *terminal {
 	t.Helper()
 	_, err := exec.LookPath("tmux")
-	testutil.Require(t, err)
+	testutil.SkipIfHostLacks(t, err)
 	dir, err := os.MkdirTemp("", "tmux") // t.TempDir can be too long for a socket
 	if err != nil {
 		t.Fatal(err)

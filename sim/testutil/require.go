@@ -5,9 +5,17 @@ import (
 	"testing"
 )
 
-// Require skips the test if err, which says that this host lacks a program or a right, is not nil.
-// With the environment variable REQUIRE_TEST_TOOLS, the test fails instead.
+// Require ends the test as failed if err is not nil.
 func Require(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// SkipIfHostLacks skips the test if err, which says that this host lacks a program or a right, is not
+// nil. With the environment variable REQUIRE_TEST_TOOLS, the test fails instead.
+func SkipIfHostLacks(t testing.TB, err error) {
 	t.Helper()
 	switch {
 	case err == nil:

@@ -99,7 +99,7 @@ func TestFormsOfLines(t *testing.T) {
 
 func TestOpenSSHAgreesOnFormsOfLines(t *testing.T) {
 	_, err := exec.LookPath("ssh-keygen")
-	testutil.Require(t, err)
+	testutil.SkipIfHostLacks(t, err)
 	key, dir := sshsigtest.NewKey(), t.TempDir()
 	testutil.WriteFile(t, filepath.Join(dir, "sig"), string(key.SignFile("serf:deploy", []byte("message"))))
 	for _, tt := range lineForms {

@@ -67,7 +67,7 @@ func TestSideBySide(t *testing.T) {
 		t.Fatalf("-agents=%d -for=%v: want %d to %d agents and a positive duration", *agentCount, *idleTime, agentsMin, process.AgentsMax)
 	}
 	if _, err := exec.LookPath(process.Theirs); err != nil {
-		testutil.Require(t, fmt.Errorf("HashiCorp Serf is not installed (apt-get install -y serf): %w", err))
+		testutil.SkipIfHostLacks(t, fmt.Errorf("HashiCorp Serf is not installed (apt-get install -y serf): %w", err))
 	}
 	p := newPlan(*agentCount, *idleTime)
 	if testing.Short() {
