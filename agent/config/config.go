@@ -126,7 +126,7 @@ type Config struct {
 	// SwitchedOff names the booleans that one file enables and a later one disables. HashiCorp Serf
 	// ignores the later value.
 	SwitchedOff []string
-	// Ignored has warnings about the text that Load has skipped. InputWarnings includes them.
+	// Ignored has the warnings of Load, such as about skipped text. InputWarnings includes them.
 	Ignored []string
 }
 

@@ -19,7 +19,7 @@ const FileBytesMax = 8 << 20
 // of the environment and the command line, onto Default. In a directory, it reads the files whose
 // names end in ".json", in the byte order of their names, and no subdirectories. It skips the
 // keyring file, the tags file and the snapshot there. The error has a part for each file that
-// cannot be read or decoded, or that the agent would overwrite.
+// cannot be read or decoded.
 func Load(paths []string, overrides ...Layer) (Config, error) {
 	inputs, ignored := withoutOwnFiles(readConfigs(paths), overrides)
 	var errs []error
@@ -31,9 +31,7 @@ func Load(paths []string, overrides ...Layer) (Config, error) {
 	}
 	layers := layersOf(inputs)
 	c := Default().Merge(slices.Concat(layers, overrides)...)
-	if err := c.checkOwnFiles(inputs); err != nil {
-		return Config{}, err
-	}
+	ignored = append(ignored, c.overwrittenFiles(inputs)...)
 	c.SwitchedOff = switchedOff(layers, overrides)
 	for _, path := range paths {
 		ignored = append(ignored, c.ignoredFiles(path, paths)...)

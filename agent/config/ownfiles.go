@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,7 +17,11 @@ import (
 var ownKeys = []string{"keyring_file", "tags_file", "snapshot_path"}
 
 // ownSuffixes lead from the name of such a file to its temporary forms and its message counts.
-var ownSuffixes = []string{"", ".tmp", ".compact", ".sealed", ".sealed.tmp"}
+var ownSuffixes = map[string][]string{
+	"keyring_file":  {"", ".tmp", ".sealed", ".sealed.tmp"},
+	"tags_file":     {"", ".tmp"},
+	"snapshot_path": {"", ".compact", ".sealed", ".sealed.tmp"},
+}
 
 // ownFiles holds paths that the agent writes, by the name of their key.
 type ownFiles Layer
@@ -35,7 +38,7 @@ func (o ownFiles) keyOf(path, except string) string {
 		if own == "" || name == except {
 			continue
 		}
-		if slices.ContainsFunc(ownSuffixes, func(suffix string) bool { return samePlace(own+suffix, path) }) {
+		if slices.ContainsFunc(ownSuffixes[name], func(suffix string) bool { return samePlace(own+suffix, path) }) {
 			return name
 		}
 	}
@@ -86,23 +89,22 @@ func withoutOwnFiles(inputs []configFile, overrides []Layer) (rest []configFile,
 	return rest, warnings
 }
 
-// checkOwnFiles returns an error if the agent would write to one of inputs, or to the file of
-// another key.
-func (c Config) checkOwnFiles(inputs []configFile) error {
-	var errs []error
+// overwrittenFiles returns warnings if the agent writes to one of inputs, or to the file of another
+// key. They are not errors, because such an agent runs for as long as it starts with new files.
+func (c Config) overwrittenFiles(inputs []configFile) (warnings []string) {
 	check := func(path, key, what string) {
 		if name := c.ownFiles().keyOf(path, key); name != "" {
-			errs = append(errs, withHints(fmt.Errorf("%s would overwrite %q, which is %s", keyNamed(name).displayName(), path, what),
-				"give '"+name+"' a file of its own"))
+			warnings = append(warnings, fmt.Sprintf("%s overwrites %q, which is %s, so the next start may fail; give '%s' a file of its own",
+				keyNamed(name).displayName(), path, what, name))
 		}
 	}
 	for _, f := range inputs {
 		check(f.path, "", "a configuration file")
 	}
 	for _, k := range keys {
-		if path, ok := k.field(&c).(*string); ok && k.value == "path" && *path != "" && len(errs) == 0 {
+		if path, ok := k.field(&c).(*string); ok && k.value == "path" && *path != "" && len(warnings) == 0 {
 			check(*path, k.name, "the file of "+k.displayName())
 		}
 	}
-	return errors.Join(errs...)
+	return warnings
 }

@@ -26,7 +26,10 @@ func TestOwnFilesInADirectoryAreSkipped(t *testing.T) {
 		key, content := c[0], c[1]
 		for _, path := range []string{"d/own.json", "./d/../d//own.json", "alias/own.json", "symbolic", "hard"} {
 			for _, config := range []string{"d/a.json", "d/z.json", "flag"} {
-				inSite(t, map[string]string{"d/own.json": content, "d/own.json.sealed": "{}", "d/own.json.tmp": ""})
+				inSite(t, nil)
+				for _, suffix := range ownSuffixes[key] {
+					testutil.WriteFile(t, "d/own.json"+suffix, content)
+				}
 				testutil.Require(t, os.Symlink("d/own.json", "symbolic"))
 				testutil.Require(t, os.Link("d/own.json", "hard"))
 				flags := Layer{key: path}
@@ -34,7 +37,7 @@ func TestOwnFilesInADirectoryAreSkipped(t *testing.T) {
 					flags = nil
 					testutil.WriteFile(t, config, `{"`+key+`": "`+path+`"}`)
 				} else if !strings.HasSuffix(path, ".json") {
-					continue // the other two files are next to the link
+					continue // the other files are next to the link
 				}
 				if got, err := Load([]string{"d"}, flags); err != nil || got.Role != "" || len(got.Ignored) > 0 {
 					t.Errorf("%s is %s in %s: got %v, the role %q and %q", key, path, config, err, got.Role, got.Ignored)
@@ -61,23 +64,27 @@ func TestTagsAreNeverSettings(t *testing.T) {
 	}
 }
 
-func TestAgentOverwritesNoInput(t *testing.T) {
+// Earlier releases and HashiCorp Serf start with these, in a container even each time.
+func TestSharedFilesCauseOnlyAWarning(t *testing.T) {
 	for _, c := range []struct {
 		config, path string
 		flags        Layer
 		want         string
 	}{
-		{`{"snapshot_path": "alias/a.json"}`, "d", nil, `'snapshot_path' (-snapshot) would overwrite "d/a.json", which is a configuration file`},
+		{`{"snapshot_path": "alias/a.json"}`, "d", nil, `'snapshot_path' (-snapshot) overwrites "d/a.json", which is a configuration file`},
 		{`{"bind": "x"}`, "d", Layer{"snapshot_path": "d/a.json"}, "which is a configuration file"},
 		{`{}`, "d/a.json", Layer{"tags_file": "d/a.json"}, "which is a configuration file"},
 		{`{"tags_file": "d/x"}`, "d", Layer{"snapshot_path": "alias/x"}, "which is the file of 'snapshot_path'"},
 		{`{"keyring_file": "x"}`, "d", Layer{"tags_file": "x.sealed"}, "which is the file of 'tags_file'"},
 		{`{"encrypt_key_file": "x"}`, "d", Layer{"snapshot_path": "x"}, "which is the file of 'encrypt_key_file'"},
 		{`{"tags_file": "/dev/null"}`, "d", Layer{"snapshot_path": "/dev/null"}, ""},
+		{`{"tags_file": "x"}`, "d", Layer{"snapshot_path": "x.compact", "encrypt_key_file": "x.sealed"}, ""},
+		{`{"tags_file": "x.tmp"}`, "d", Layer{"snapshot_path": "x"}, ""},
 	} {
 		inSite(t, map[string]string{"d/a.json": c.config})
-		if _, err := Load([]string{c.path}, c.flags); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s and %v: got %v, want %s", c.config, c.flags, err, c.want)
+		got, err := Load([]string{c.path}, c.flags)
+		if err != nil || len(got.Ignored) != min(len(c.want), 1) || !strings.Contains(strings.Join(got.Ignored, ""), c.want) {
+			t.Errorf("%s and %v: got %v and %q, want %s", c.config, c.flags, err, got.Ignored, c.want)
 		}
 	}
 }
