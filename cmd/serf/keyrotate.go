@@ -77,7 +77,7 @@ func (k *keyRun) removeOtherKeys(key string) (int, error) {
 
 // replaceKeyFile is the remedy for a host that has missed a rotation.
 const replaceKeyFile = "replace the key file, delete the keyring file and restart the agent; " +
-	"for HashiCorp Serf, write the key to the keyring file instead"
+	`if it has only a keyring file, as with HashiCorp Serf, write ["KEY"] to that file instead of deleting it`
 
 // reportRotation prints the result of a rotation that has removed n keys.
 func (k *keyRun) reportRotation(n int) error {

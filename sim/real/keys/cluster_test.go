@@ -77,9 +77,7 @@ func TestCommandsWorkOnEveryHostOfAMixedCluster(t *testing.T) {
 		}
 		s.keys(a, "-remove="+key, 1, "primary key is not allowed")
 		old = newKey()
-		r, err := process.Run(a.ClientCommand(t.Context(), process.Ours, "keys", "-rotate="+old))
-		testutil.Require(t, err)
-		s.check(r, 0, "need the new key before they return: n2\n")
+		s.keysWith(process.Ours, a, "-rotate="+old, 0, "need the new key before they return: n2\n")
 		for _, member := range s.Running() {
 			if got := s.keyring(member); !slices.Equal(got, []string{old}) {
 				t.Fatalf("after the commands on %s, %s has stored %v", a.Node, member.Node, got)

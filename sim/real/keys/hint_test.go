@@ -154,9 +154,7 @@ func TestHashiCorpAgentReturnsWithANewKeyringFile(t *testing.T) {
 	n3.Args = append(n3.Args, "-keyring-file="+s.keyringFile(n3))
 	s.Join(n3)
 	s.AwaitAgreement()
-	r, err := process.Run(n3.ClientCommand(t.Context(), process.Ours, "keys", "-rotate="+s.key))
-	testutil.Require(t, err)
-	s.check(r, 0, "warning: this agent may not know all members: it runs HashiCorp Serf")
+	s.keysWith(process.Ours, n3, "-rotate="+s.key, 0, "warning: this agent may not know all members: it runs HashiCorp Serf")
 	n3.Kill()
 	s.awaitStatus(n3, "failed")
 	s.keys(s.Agents[0], "-force -rotate="+key, 0)
@@ -185,12 +183,15 @@ func TestChangeSucceedsOnceASilentMemberResponds(t *testing.T) {
 	s.wantOnly(key, 3)
 }
 
-func TestSilentMemberReturnsAfterAForcedRotation(t *testing.T) {
+func TestSilentMembersReturnAfterAForcedRotation(t *testing.T) {
 	s, n1, n3 := withRareProbes(t)
-	key := newKey()
-	testutil.Require(t, n3.Signal(syscall.SIGSTOP))
-	s.keys(n1, "-force -rotate="+key, 1, "the others may be locked out: n3\n", missedSteps)
+	n2, key := s.Agents[1], newKey()
+	testutil.Require(t, errors.Join(n2.Signal(syscall.SIGSTOP), n3.Signal(syscall.SIGSTOP)))
+	s.keys(n1, "-force -rotate="+key, 1, "the others may be locked out: n2, n3\n", missedSteps, `only a keyring file`, `write ["KEY"] to`)
 	s.replaceKeyFile(n3, key)
+	n2.Args = slices.DeleteFunc(n2.Args, func(arg string) bool { return strings.HasPrefix(arg, "-encrypt-file=") })
+	testutil.WriteFile(t, s.keyringFile(n2), `["`+key+`"]`)
+	s.restart(n2)
 	s.wantOnly(key, 3)
 }
 

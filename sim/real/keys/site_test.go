@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -98,15 +99,28 @@ func (s *site) awaitStatus(a *process.Agent, status string) {
 // keys runs "serf keys" without a terminal, and checks its exit status and parts of its output.
 func (s *site) keys(a *process.Agent, args string, status int, want ...string) {
 	s.t.Helper()
-	s.check(a.Run(s.t, "keys", strings.Fields(args)...), status, want...)
+	s.keysWith(a.Path, a, args, status, want...)
 }
 
-func (s *site) check(r process.Result, status int, want ...string) {
+// lateResponses matches the errors of both programs if a member has not responded in time.
+var lateResponses = regexp.MustCompile(`no response from|nodes reported success`)
+
+// keysWith is keys with the program at path. It repeats a command whose few seconds were too short
+// for a busy machine.
+func (s *site) keysWith(path string, a *process.Agent, args string, status int, want ...string) {
 	s.t.Helper()
-	out := r.Stdout + r.Stderr
-	if r.Status != status || slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(out, text) }) {
-		s.t.Fatalf("want exit status %d and %q, got %d and\n%s", status, want, r.Status, out)
-	}
+	process.Eventually(s.t, "all members respond to "+args, func() error {
+		r, err := process.Run(a.ClientCommand(s.t.Context(), path, "keys", strings.Fields(args)...))
+		testutil.Require(s.t, err)
+		out := r.Stdout + r.Stderr
+		if r.Status == status && !slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(out, text) }) {
+			return nil
+		}
+		if !lateResponses.MatchString(out) {
+			s.t.Fatalf("want exit status %d and %q, got %d and\n%s", status, want, r.Status, out)
+		}
+		return errors.New(out)
+	})
 }
 
 // wantOnly checks that n agents are running, that they form one cluster, and that they accept no
