@@ -236,7 +236,7 @@ func (c *conclusion) unreachable(p *peer) finding {
 		return finding{text: "the firewall of this host does not let packets out to it", remedy: c.allowOut(p, both)}
 	case outcome == diag.Local:
 		return finding{text: fmt.Sprintf("this host cannot open connections to it: %v", cause(p.stream.err[outcome])),
-			remedy: "correct that error, and run serf doctor again"}
+			remedy: "look for the cause of that error on this host"}
 	case outcome == diag.Rejected:
 		return finding{text: "a firewall rejects connections to it", remedy: c.open(p, both)}
 	case outcome == diag.OtherProtocol:
@@ -469,7 +469,7 @@ func (c *conclusion) lengthProblem(p *peer) finding {
 	}
 	return finding{id: f.id, result: Warn,
 		text:   "long packets do not get through, and short ones are lost or late: possibly a link is congested, or the MTU of the path is too small as well",
-		remedy: "correct the loss or delay first, and run serf doctor again; if only long packets are still lost: " + f.remedy}
+		remedy: "begin with the findings about loss and delay, and run serf doctor again; if only long packets are still lost: " + f.remedy}
 }
 
 // mtuProblem explains the loss of long packets or segments by a limit of the length.

@@ -46,7 +46,7 @@ func (r *run) checkView() {
 func (r *run) checkStart() {
 	for _, line := range r.access.Facts().StartWarnings {
 		if line.Component != "serf" || r.isRecent(line.At, diag.FailuresAge) {
-			r.add(Warn, "start", "if that is not intended, correct it; the agent checks it again at its next start",
+			r.add(Warn, "start", "the agent checks it again at its next start; see the manual: reference/messages.md",
 				"at its start%s, the agent warned: %s", r.ago(", ", line.At), line.Body())
 		}
 	}

@@ -20,7 +20,7 @@ import (
 const fileBytesMax = 1 << 20
 
 // ErrWritable is the error of a file that other users can change.
-var ErrWritable = errors.New("the group or others can write it, so it allows no key; run chmod go-w")
+var ErrWritable = errors.New("the group or others can write it, so it allows no key; check that it has only your keys, and run chmod go-w")
 
 // Signers is the content of an allowed signers file.
 type Signers struct {

@@ -45,14 +45,15 @@ func TestChangedConfiguration(t *testing.T) {
 		"needs-restart": func(w *world) {
 			a, set := w.startConfigured()
 			set(`"http_addr": "127.0.0.1:8080"`)
-			w.match(w.examine(a, "-quick"), "^warn config: .*: http_addr => restart the agent, or undo the change")
+			w.diagnoseQuickly(a, "^warn config: .*: http_addr => restart the agent, or undo the change")
+			w.follow("restart the agent, or undo the change")
 			set("")
 			w.cured(a, "-quick")
 			set(`"http_addr": "127.0.0.1:8080"`)
 			w.restart([]agent{a})
 			// The agent itself has the port.
 			set(`"http_addr": "0.0.0.0:8080"`)
-			w.match(w.examine(a, "-quick"), "^warn config: .*: http_addr => restart the agent")
+			w.diagnoseQuickly(a, "^warn config: .*: http_addr => restart the agent")
 			w.restart([]agent{a})
 			w.cured(a, "-quick")
 		},
@@ -63,8 +64,9 @@ func TestChangedConfiguration(t *testing.T) {
 			defer ln.Close()
 			for key, value := range map[string]string{"bind": "10.91.9.99", "http_addr": "127.0.0.1:8080", "dns_addr": "127.0.0.1:8080"} {
 				set(fmt.Sprintf("%q: %q", key, value))
-				w.match(w.examine(a, "-quick"), "^fail config: the next start would fail because of "+key, withheld)
+				w.diagnoseQuickly(a, "^fail config: the next start would fail because of "+key, withheld)
 			}
+			w.follow("undo the change, or write a free address")
 			set("")
 			w.cured(a, "-quick")
 			set(`"http_addr": "127.0.0.1:8081"`)
@@ -74,10 +76,10 @@ func TestChangedConfiguration(t *testing.T) {
 		"no-advice-that-isolates": func(w *world) {
 			a, set := w.startConfigured()
 			set(`"cluster_label": "prod", "profile": "wan"`)
-			w.match(w.examine(a, "-quick"), "^warn config: the change of the cluster label skips a step", withheld)
+			w.diagnoseQuickly(a, "^warn config: the change of the cluster label skips a step", withheld)
 			for _, keys := range []string{`"cluster_label": "prod", "cluster_label_mode": "accept"`, `"advertise": "10.91.9.99"`} {
 				set(keys)
-				w.match(w.examine(a, "-quick"), "^warn config: the configuration has changed.* => whether [^;]+; see the manual")
+				w.diagnoseQuickly(a, "^warn config: the configuration has changed.* => whether [^;]+; see the manual")
 			}
 		},
 		"key-and-keyring": func(w *world) {
@@ -85,6 +87,7 @@ func TestChangedConfiguration(t *testing.T) {
 			w.start(1, keyring)
 			a := w.Add(process.Ours, keyring, "-config-file="+w.file(`{"encrypt_key": "`+key1+`"}`))
 			w.match(w.examine(a, a.Args[1:]...), "^fail config: .* => .*remove encrypt_key", "maybe config: ignoring the configured")
+			w.follow("correct this now", "remove encrypt_key")
 			w.configure(a, "{}")
 			w.Join(a)
 			w.secure(a)
@@ -114,7 +117,7 @@ func TestChangedConfiguration(t *testing.T) {
 		"container-id": func(w *world) {
 			w.start(1)
 			a := w.start(1, "-node=0123456789ab", "-snapshot="+filepath.Join(w.TempDir(), "snapshot"))[0]
-			remedy := w.match(w.examine(a, "-quick"), "^warn name: .*ID of a container")
+			remedy := w.diagnoseQuickly(a, "^warn name: .*ID of a container")
 			a.MustRun(w, "leave")
 			w.restart([]agent{a}, "-node="+w.part(remedy, `for example (\S+)`))
 			w.cured(a)
@@ -123,10 +126,10 @@ func TestChangedConfiguration(t *testing.T) {
 			signers := w.file("")
 			w.start(1)
 			a := w.start(1, "-allowed-signers-file="+signers, "-event-handler=run:deploy=true")[0]
-			const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl\n"
+			const key = signer + "\n"
 			for _, line := range []string{"", `bob valid-before="20200101Z" ` + key, `bob namespaces="serf:other" ` + key} {
 				w.must(os.WriteFile(signers, []byte(line), 0))
-				w.match(w.examine(a, "-quick"), `^warn config: no key in .* may start the handler "deploy"`, "maybe config: .*"+signers+":1")
+				w.diagnoseQuickly(a, `^warn config: no key in .* may start the handler "deploy"`, "maybe config: .*"+signers+":1")
 			}
 			w.must(os.WriteFile(signers, []byte("alice "+key), 0))
 			w.cured(a, "-quick")

@@ -5,7 +5,8 @@
 // printed remedy, and requires that the findings are gone. A new finding needs a scenario.
 //
 // testdata/remedies.txt lists each step that doctor can print, and the scenario that follows it.
-// TestEachStepOfARemedyIsListed compares the list with the sources, and needs no build tag.
+// testdata/warnings.txt has the steps for mistakes in a configuration, each with its test.
+// TestEachStepOfARemedyIsListed compares the lists with the sources, and needs no build tag.
 //
 // TestRandomFaultsGetNoFalseCause combines faults and packet loss by a seed.
 // "make suite SUITE=doctor" runs 200 combinations. To repeat one:

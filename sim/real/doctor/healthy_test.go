@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,13 +17,17 @@ import (
 func (w *world) healthy(agents []agent, want ...string) {
 	w.Helper()
 	for _, a := range agents {
-		r := w.examine(a)
-		w.match(r)
-		for _, line := range want {
-			if !strings.Contains("\n"+describe(r.Checks...), "\n"+line) {
-				w.Errorf("%s: no line begins with %q in\n%s", a.Node, line, describe(r.Checks...))
+		// On a busy machine, a run can skip tests.
+		process.Eventually(w, a.Node+" passes all tests", func() error {
+			r := w.settle(a, nil)
+			w.match(r)
+			for _, line := range want {
+				if !strings.Contains("\n"+describe(r.Checks...), "\n"+line) {
+					return fmt.Errorf("no line begins with %q in\n%s", line, describe(r.Checks...))
+				}
 			}
-		}
+			return nil
+		})
 	}
 }
 

@@ -51,13 +51,15 @@ func TestStateOfTheAgent(t *testing.T) {
 			a := w.start(2, "-tag=port_web=80", "-check=web=exec:test -e "+running)[0]
 			w.diagnose(a, "^warn service: web is announced as down: .* => repair the service",
 				"^warn service: other members announce services as down: web on n2 => serf info")
+			w.follow("repair the service")
 			w.must(os.WriteFile(running, nil, 0o600))
 			w.cured(a)
 		},
 		"idle-drain": func(w *world) {
 			a := w.start(2, "-tag=port_web=80")[0]
 			a.MustRun(w, "tags", "-set", "drain_web=disk")
-			w.match(w.examine(a, "-quick"), "^warn service: tags that drain nothing")
+			w.diagnoseQuickly(a, "^warn service: tags that drain nothing")
+			w.follow("or delete the tag")
 			a.MustRun(w, "tags", "-delete", "drain_web")
 			w.cured(a, "-quick")
 			w.restart([]agent{a}, "-check=web=exec:true")
@@ -70,27 +72,44 @@ func TestStateOfTheAgent(t *testing.T) {
 			w.must(os.WriteFile(path, []byte(`{"tags": {"role": "db"}, "profile": "wan", "encrypt_key": "`+key1+`"}`), 0))
 			restart := []string{"config: .*: profile => begin with the other findings", "key: the configuration now has an encryption key"}
 			w.diagnose(a, append(restart, "config: .*: tags.* => reload.*SIGHUP")...)
+			w.follow("or send it SIGHUP")
 			w.must(a.Signal(syscall.SIGHUP))
 			a.AwaitLog(w, "need a restart")
 			w.diagnose(a, restart...)
+			w.follow("give all agents the key")
 			w.restart(w.Agents)
 			w.cured(a)
 		},
 		"other-timing": func(w *world) {
 			m := slices.Concat(w.start(1), w.start(1, "-profile=wan"), w.start(1, "-profile=local", "-restart-grace=30s"))
 			w.diagnose(m[0], "^warn timing: n2 .*profile wan.* this agent has profile lan, restart_grace 3s", "^warn timing: n3 .*profile local, restart_grace 30s")
+			w.follow("give these keys the same values")
 			w.restart(m[1:], "-profile=lan", "-restart-grace=3s")
 			w.cured(m[0])
 		},
 		"shared-snapshot": func(w *world) {
 			path := filepath.Join(w.TempDir(), "snapshot")
 			m := w.start(2, "-snapshot="+path)
-			// The other agent is not found while it replaces the file.
-			w.match(w.awaitFinding(m[0], "also writes"), fmt.Sprintf(`^fail files: .*\(pid %d\) also writes the snapshot.* => give each agent its own -snapshot`, m[1].PID()))
+			w.diagnoseQuickly(m[0], fmt.Sprintf(`^fail files: .*\(pid %d\) also writes the snapshot.* => give each agent its own -snapshot`, m[1].PID()))
+			w.follow("give each agent its own -snapshot")
 			w.Stop()
 			w.restart(m[:1])
 			w.restart(m[1:], "-snapshot="+path+"2")
 			w.cured(m[0])
+		},
+		"unwritable-snapshot": func(w *world) {
+			path := filepath.Join(w.TempDir(), "missing", "snapshot")
+			w.must(os.Mkdir(filepath.Dir(path), 0o700))
+			w.start(1)
+			a := w.start(1, "-snapshot="+path)[0]
+			w.must(os.RemoveAll(filepath.Dir(path)))
+			w.start(1) // is written to the snapshot
+			w.awaitFinding(a, "the snapshot cannot be written")
+			w.follow("must be able to write the file and its directory")
+			w.must(os.Mkdir(filepath.Dir(path), 0o700))
+			process.Eventually(w, "the snapshot is written", func() error { _, err := os.Stat(path); return err })
+			w.restart([]agent{a}) // otherwise its removal is reported for a minute
+			w.cured(a, "-quick")
 		},
 		"no-inodes": func(w *world) {
 			dir := w.mount("nr_inodes=8")
@@ -113,7 +132,8 @@ func hungHandler(w *world) {
 	a := w.start(1, "-event-handler=user=sh "+script)[0]
 	a.MustRun(w, "event", "hang")
 	a.MustRun(w, "event", "next")
-	w.match(w.awaitFinding(a, "has been running"), "^warn handlers: .*has been running for .*that wait: 1 => .*end its process, and set handler_timeout")
+	w.diagnoseQuickly(a, "^warn handlers: .*has been running for .*that wait: 1 => .*end its process, and set handler_timeout")
+	w.follow("if it hangs, end its process")
 	w.paste(a, "kill $(cat "+pidFile+")")
 	w.cured(a)
 
@@ -132,8 +152,9 @@ func TestHosts(t *testing.T) {
 			poor.Wrapper = append(poor.Wrapper, "prlimit", "--nofile=512")
 			w.Join(poor)
 			w.AwaitAgreement()
-			r := w.examine(poor)
-			w.match(r, "files: .* => free some space: df /", "name: .* => set -node=", "descriptors: .*LimitNOFILE")
+			want := []string{"files: .* => free some space: df /", "name: .* => set -node=", "descriptors: .*LimitNOFILE"}
+			r := w.settle(poor, nil, want...)
+			w.match(r, want...)
 			remedies := describe(problems(r)...)
 			w.paste(poor, w.part(remedies, "df /.*"))
 			w.must(os.Remove(dir + "/junk"))
@@ -170,6 +191,11 @@ func TestHosts(t *testing.T) {
 			mistaken.RPC = "127.0.0.1:7373"
 			remedy := w.diagnose(&mistaken, fmt.Sprintf(`^warn agent: an agent runs as serf \(pid %d\).*another RPC address`, a.PID()))
 			w.part(w.paste(a, w.part(remedy, `ss -lnp \S+ grep \S+`)), a.RPC)
+			w.follow("a second agent on this host needs another -bind")
+			second := a.Host.NewAgent(process.Ours, "second", "-bind="+a.Host.Addr+":7947", "-rpc-addr="+mistaken.RPC)
+			second.RPC, w.Agents = mistaken.RPC, append(w.Agents, second)
+			w.Join(second)
+			w.cured(second, "-quick")
 		},
 		"too-many-clients": tooManyClients,
 		"open-rpc-port": func(w *world) {
@@ -191,6 +217,7 @@ func TestHosts(t *testing.T) {
 			w.must(m[0].Signal(syscall.SIGCONT))
 			w.AwaitAgreement()
 			w.diagnose(m[0], "buffer: .*packets were dropped.* => .*restart", "maybe trouble: .*packets_dropped")
+			w.follow("a restart of the agent resets the count")
 			w.restart(m[:1])
 			w.cured(m[0])
 		},
@@ -269,7 +296,8 @@ func TestJoinAddresses(t *testing.T) {
 		"first-member": func(w *world) {
 			a, other := w.Add(process.Ours), w.Add(process.Ours)
 			a.MustStart(w, "-retry-join="+other.Bind)
-			remedy := w.match(w.examine(a, "-quick"), "^fail cluster: this agent has not joined", "^fail seeds: ")
+			remedy := w.diagnoseQuickly(a, "^fail cluster: this agent has not joined", "^fail seeds: ")
+			w.follow("if this is the first member")
 			other.MustStart(w)
 			w.paste(a, strings.Replace(w.part(remedy, "serf join ADDRESS"), "ADDRESS", other.Bind, 1))
 			w.cured(a, "-quick")
@@ -279,10 +307,12 @@ func TestJoinAddresses(t *testing.T) {
 			w.withFile(a, "/etc/hosts", "127.0.0.1 localhost\n127.0.1.1 web1\n")
 			a.MustStart(w)
 			w.diagnose(a, "^fail seeds: .* => if /etc/hosts maps the name to 127.0.1.1")
+			w.follow("add the address of another agent")
 			a.Kill()
 			a.MustStart(w, "-retry-join="+seed.Bind)
 			w.must(a.AwaitMembers(w.Context(), 2, process.Timeout))
 			a.Kill()
+			w.follow("use the address of that host there")
 			w.withFile(a, "/etc/hosts", "127.0.0.1 localhost\n"+seed.Host.Addr+" web1\n")
 			a.MustStart(w)
 			w.cured(a, "-quick")
@@ -291,7 +321,8 @@ func TestJoinAddresses(t *testing.T) {
 			list := filepath.Join(w.TempDir(), "list")
 			seed, a := w.start(1)[0], w.Add(process.Ours, "-retry-join=file:"+list, "-retry-interval=1s")
 			a.MustStart(w)
-			w.match(w.examine(a, "-quick"), "^fail seeds: .* => correct the address: the file", "maybe config: ")
+			w.diagnoseQuickly(a, "^fail seeds: .* => correct the address: the file", "maybe config: ")
+			w.follow("the file must be readable")
 			w.must(os.WriteFile(list, []byte(seed.Bind+"\n"), 0o600))
 			w.cured(a, "-quick")
 		},
@@ -305,6 +336,7 @@ func TestJoinAddresses(t *testing.T) {
 			apart.MustStart(w)
 			w.must(os.WriteFile(list, []byte(seed.Bind+"\n"+apart.Bind+"\n"), 0))
 			w.diagnose(a, "^warn seeds: .* => if that agent belongs to this cluster: .*; otherwise remove it")
+			w.follow("otherwise remove it")
 			w.must(os.WriteFile(list, []byte(seed.Bind+"\n"), 0))
 			w.cured(a)
 			w.must(apart.AwaitMembers(w.Context(), 1, process.Timeout))
@@ -320,6 +352,7 @@ func TestJoinAddresses(t *testing.T) {
 			seed, a := w.start(1)[0], w.Add(process.Ours, "-bind=0.0.0.0:7947")
 			a.MustStart(w, "-retry-join="+seed.Host.Addr)
 			w.diagnose(a, `^fail seeds: 10.91.0.1 \(10.91.0.1:7947\).* => .*without a port.*add :7946`, "^fail cluster: .*last error: .*:7947")
+			w.follow("correct what the other findings report", "add :7946")
 			a.Kill()
 			a.MustStart(w, "-retry-join="+seed.Host.Addr+":7946")
 			w.cured(a, "-quick")
@@ -329,6 +362,7 @@ func TestJoinAddresses(t *testing.T) {
 			proxy := w.haproxy(seed.Bind + " send-proxy")
 			a.MustStart(w, "-retry-join="+proxy)
 			w.diagnose(a, "^fail seeds: .*possibly a proxy in between.* => .*send-proxy", "^fail cluster: ")
+			w.follow("turn off the PROXY protocol")
 			for _, addr := range []string{w.haproxy(seed.Bind), seed.Bind} {
 				a.Kill()
 				a.MustStart(w, "-retry-join="+addr)
@@ -351,13 +385,16 @@ func TestJoinAddresses(t *testing.T) {
 	for name, c := range map[string]struct{ seed, want string }{
 		"wrong-port":   {"10.91.0.1:7999", "refuses connections.* usually 7946"},
 		"rpc-port":     {"10.91.0.1:7373", "not the gossip port of an agent.* usually 7946"},
-		"unknown-name": {"no-such-host.invalid", "correct the address"},
+		"unknown-name": {"no-such-host.invalid", "if they do, correct the address"},
+		"no-such-name": {"no-such-host.onion", "correct the address, or the name"}, // is never looked up
 		"missing-host": {"10.91.255.253", "finds no host.* => check the power"},
 	} {
 		scenarios[name] = func(w *world) {
 			seed, a := w.start(1)[0], w.Add(process.Ours, "-retry-join="+c.seed)
 			a.MustStart(w)
-			w.diagnose(a, "^fail seeds: .*"+c.want)
+			if remedy := w.diagnose(a, "^fail seeds: .*"+c.want); strings.HasSuffix(name, "-name") {
+				w.part(remedy, c.want)
+			}
 			a.Kill()
 			setFlags(a, "-retry-join="+seed.Bind)
 			a.MustStart(w)

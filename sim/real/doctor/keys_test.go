@@ -40,8 +40,9 @@ func TestKeysAndLabels(t *testing.T) {
 			w.missRotation(m)
 			w.replaceKeys(w.diagnose(m[2], "^fail key: .*primary key of this agent is not installed there", "maybe key: in the last minute"))
 			w.AwaitAgreement()
-			w.match(w.examine(m[0], "-quick"), "^warn config: ignoring the configured encryption key.* => write the newest key of the cluster to the key file",
+			w.diagnoseQuickly(m[0], "^warn config: ignoring the configured encryption key.* => write the newest key of the cluster to the key file",
 				"maybe key: in the last minute")
+			w.follow("write the newest key of the cluster")
 			for _, a := range m[:2] {
 				w.must(os.WriteFile(flagOf(a, "-encrypt-file"), []byte(key2), 0))
 			}
@@ -66,7 +67,8 @@ func TestKeysAndLabels(t *testing.T) {
 			for _, a := range m {
 				w.must(os.WriteFile(flagOf(a, "-encrypt-file"), []byte(key2), 0))
 			}
-			w.match(w.examine(m[1], "-quick"), "^warn config: ignoring the configured encryption key.* => .*rename the keyring file and restart", "maybe ^fail key: ")
+			w.diagnoseQuickly(m[1], "^warn config: ignoring the configured encryption key.* => .*rename the keyring file and restart", "maybe ^fail key: ")
+			w.follow("only if the keyring file lacks that key")
 			w.renameKeyring(m[1])
 			w.restart(m[1:])
 			w.secure(m[0])
@@ -87,6 +89,7 @@ func TestKeysAndLabels(t *testing.T) {
 			m[2].Args = m[2].Args[:len(m[2].Args)-1]
 			w.restart(m[2:])
 			w.diagnose(m[0], "^fail key: n3 .*no encryption key there")
+			w.follow("copy the key file to its host")
 			w.restart(m[2:], w.keyFlag(key2))
 			w.secure(m[0])
 		},
@@ -136,7 +139,7 @@ func joinsWithKey(w *world, problem string, flags ...string) {
 	m := w.start(2, w.keyFlag(key2))
 	other := w.Add(process.Ours, flags...)
 	w.Join(other)
-	w.diagnose(other, "^fail key: .*"+problem+".* => .*copy the key file")
+	w.part(w.diagnose(other, "^fail key: .*"+problem), "copy the key file")
 	w.diagnose(m[0], "^warn key: in the last minute, "+other.Host.Addr+".* => find out what runs on [^ ]+ if it is an agent that should be a member, run serf doctor there$")
 	w.restart([]agent{other}, w.keyFlag(key2))
 	w.secure(m[0])

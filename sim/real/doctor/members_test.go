@@ -21,18 +21,17 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 		"killed": func(w *world) {
 			m := append(w.start(2), w.start(1, "-node=it's $(gone)")...)
 			m[2].Kill()
-			m[0].AwaitLog(w, "EventMemberFailed")
-			remedy := w.match(w.examine(m[0], m[2].Node),
-				"^fail peer: it's.*host refuses connections: the agent has stopped.*; last failure .*agent stopped")
-			w.paste(m[0], w.part(remedy, "serf force-leave .*"))
-			w.cured(m[0])
+			a := w.witness(m[2], m[:2]...)
+			const want = "^fail peer: it's.*host refuses connections: the agent has stopped.*; last failure .*agent stopped"
+			w.paste(a, w.part(w.match(w.settle(a, []string{m[2].Node}, want), want), "serf force-leave .*"))
+			w.cured(a)
 		},
 		"only-in-the-snapshot": func(w *world) {
 			seed := w.start(1)[0]
 			a := w.start(1, "-snapshot="+w.file("alive: gone "+w.network.NewHost().Addr+":7946\n"))[0]
 			w.AwaitAgreement()
 			w.diagnose(seed)
-			w.match(w.examine(a, "gone"), "^fail peer: gone: in the snapshot")
+			w.match(w.examine(a, "-quick", "gone"), "^fail peer: gone: in the snapshot")
 			w.paste(a, w.part(w.diagnose(a, "^warn peer: gone: in the snapshot"), "serf force-leave .*"))
 			w.cured(a)
 		},
@@ -54,12 +53,13 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 		"shut-down": func(w *world) {
 			m := w.start(3)
 			m[2].Kill()
-			w.awaitFailure(m[0], m[2])
+			a := w.witness(m[2], m[:2]...)
 			m[2].Host.SetCarrier(false)
-			w.diagnose(m[0], "^warn peer: n3 .*as after a shutdown")
+			w.diagnose(a, "^warn peer: n3 .*as after a shutdown")
+			w.follow("check that the host is up and connected")
 			m[2].Host.SetCarrier(true)
 			w.Join(m[2])
-			w.cured(m[0])
+			w.cured(a)
 		},
 		"others-gone-for-good": func(w *world) {
 			m := w.start(4)
@@ -70,7 +70,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			for _, a := range m[1:] {
 				w.awaitFailure(m[0], a)
 			}
-			remedy := w.match(w.examine(m[0], "-quick"), "^fail cluster: this agent is isolated", "^fail peer: ")
+			remedy := w.diagnoseQuickly(m[0], "^fail cluster: this agent is isolated", "^fail peer: ")
 			for _, a := range m[1:] {
 				w.paste(m[0], strings.Replace(w.part(remedy, "serf force-leave NAME"), "NAME", a.Node, 1))
 			}
@@ -84,6 +84,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.awaitFailure(m[0], m[1])
 			w.awaitFailure(m[0], m[2])
 			w.diagnose(m[0], "^fail peer: 2 members .*the agent has stopped.*2 of them failed within.* => .*start it")
+			w.follow("if no agent runs there")
 			w.Join(m[1:]...)
 			w.cured(m[0])
 		},
@@ -116,9 +117,12 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			}
 			w.paste(m[2], strings.Replace(w.part(remedy, "kill -CONT PID"), "PID", strconv.Itoa(pid), 1))
 			m[2].AwaitLog(w, "process stalled for ")
-			if text := describe(w.examine(m[2], "-quick").Checks...); !strings.Contains(text, "warn delay: this agent did not run for") {
-				w.Errorf("no warning of the stall in\n%s", text)
-			}
+			process.Eventually(w, "doctor warns of the stall", func() error {
+				if text := describe(w.examine(m[2], "-quick").Checks...); !strings.Contains(text, "warn delay: this agent did not run for") {
+					return errors.New(text)
+				}
+				return nil
+			})
 			w.cured(m[0])
 		},
 		"unplugged": func(w *world) {
@@ -135,7 +139,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 		"link-down": func(w *world) {
 			m := w.start(2)
 			m[1].Host.IP("link set eth0 down")
-			remedy := w.match(w.examine(m[1], "-quick"), "^fail address: eth0.* is not connected", "maybe peer: ")
+			remedy := w.diagnoseQuickly(m[1], "^fail address: eth0.* is not connected", "maybe peer: ")
 			w.paste(m[1], w.part(remedy, `ip link set \S+ up`))
 			w.cured(m[1])
 		},
@@ -175,6 +179,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			same.MustStart(w, "-join="+m[0].Bind)
 			w.diagnose(same, "conflict: .*set a unique -node")
 			w.diagnose(m[0], "conflict: .*set a unique -node")
+			w.follow("set a unique -node")
 			w.restart([]agent{same}, "-node=unique")
 			w.cured(same)
 		},
@@ -185,6 +190,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			clone.AwaitLog(w, "minority in name conflict resolution, quiting")
 			clone.Kill()
 			w.diagnose(m[0], "^warn conflict: .*a second agent with this name has exited.*set a unique -node")
+			w.follow("set a unique -node")
 			w.restart([]agent{clone}, "-node=unique")
 			w.cured(m[0])
 		},

@@ -91,6 +91,7 @@ func TestRoutes(t *testing.T) {
 			w.other.Plug(h, "eth1", "10.92.0.99/24")
 			remedy := w.diagnose(east[0], "^fail route: .*rp_filter", "maybe ^fail (udp|inbound|peer|tcp): [^=]*("+west[0].Node+"|"+west[1].Node+")")
 			w.part(w.paste(east[0], strings.Replace(w.part(remedy, "ip route get ADDRESS"), "ADDRESS", west[0].Host.Addr, 1)), "dev eth1")
+			w.follow("correct the routes")
 			h.IP("route del 10.92.0.0/24 dev eth1")
 			w.cured(east[0])
 		},
@@ -206,7 +207,7 @@ func tunnel(w *world, bind string) {
 	}
 	w.AwaitAgreement()
 	a := w.Agents[0]
-	quick := w.match(w.examine(a, "-quick"), "interface-mtu: .* => .*set -packet-size-limit=12[35]2")
+	quick := w.diagnoseQuickly(a, "interface-mtu: .* => .*set -packet-size-limit=12[35]2")
 	remedy := w.diagnose(a, "^fail mtu: n2 ")
 	if !strings.HasPrefix(bind, "[") { // each family follows one of the two
 		remedy = quick
@@ -266,8 +267,9 @@ func TestAdvertisedAddresses(t *testing.T) {
 			m := w.start(2)
 			hidden := w.behindNAT("masquerade")
 			hidden.MustStart(w, "-join="+m[0].Bind)
-			r := w.examine(hidden)
-			remedy := w.match(r, "^fail nat: .*a NAT device changes its address")
+			const want = "^fail nat: .*a NAT device changes its address"
+			r := w.settle(hidden, nil, want)
+			remedy := w.match(r, want)
 			if all := describe(r.Checks...); strings.Contains(all, "ok address") || strings.Contains(all, "ok inbound") {
 				w.Errorf("false comfort in\n%s", all)
 			}
@@ -286,6 +288,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 			w.cured(hidden)
 		},
 		"overlay":        func(w *world) { wrongInterface(w, "eth1", "172.18.0.%d/16", "^fail address: .* on eth1") },
+		"overlay-down":   overlayDown,
 		"docker0":        func(w *world) { wrongInterface(w, "docker0", "172.17.0.1/16", "^fail bridge: ") },
 		"separate-local": func(w *world) { wrongInterface(w, "eth1", "172.19.%d.2/29", "^fail address: .* on eth1") },
 		"taken-for-all":  func(w *world) { takenAddress(w, 2, "^fail peer: 2 members .*no contact") },
@@ -307,7 +310,7 @@ func TestAdvertisedAddresses(t *testing.T) {
 			old := a.Host.Addr
 			lose := func() (remedy string) {
 				a.Host.Readdress("10.91.9.9")
-				return w.match(w.examine(a, "-quick"), "^fail address: this host no longer has the address", "maybe peer: ")
+				return w.diagnoseQuickly(a, "^fail address: this host no longer has the address", "maybe peer: ")
 			}
 			lose()
 			a.Host.Readdress(old)
@@ -363,9 +366,9 @@ func (w *world) hardwareAddr(h *process.Host) string {
 	return eth0.HardwareAddr.String()
 }
 
-// wrongInterface starts agents without -bind on hosts whose default route uses an interface that
-// the other hosts do not reach. %d in addr is the number of the host.
-func wrongInterface(w *world, device, addr, want string) {
+// startOnWrongInterface starts agents without -bind on hosts whose default route uses an interface
+// that the other hosts do not reach. %d in addr is the number of the host. It returns the last one.
+func (w *world) startOnWrongInterface(device, addr string) agent {
 	for i := 1; i <= 2; i++ {
 		a := w.Add(process.Ours, "-bind=0.0.0.0")
 		prefix := strings.Replace(addr, "%d", fmt.Sprint(i), 1)
@@ -373,8 +376,25 @@ func wrongInterface(w *world, device, addr, want string) {
 			"route add default dev "+device)
 		w.Join(a)
 	}
-	a := w.Agents[1]
-	a.AwaitLog(w, "EventMemberJoin: n1")
+	w.Agents[1].AwaitLog(w, "EventMemberJoin: n1")
+	return w.Agents[1]
+}
+
+// overlayDown has the symptom of wrongInterface, but the members should use that network.
+func overlayDown(w *world) {
+	a := w.startOnWrongInterface("eth1", "172.18.0.%d/16")
+	w.part(w.diagnose(a, "^fail address: .* on eth1"), "repair that network")
+	overlay := process.NewNetwork(w)
+	for i, member := range w.Agents {
+		member.Host.IP("link del eth1")
+		overlay.Plug(member.Host, "eth1", fmt.Sprintf("172.18.0.%d/16", i+1))
+		member.Host.IP("route add default dev eth1")
+	}
+	w.cured(a)
+}
+
+func wrongInterface(w *world, device, addr, want string) {
+	a := w.startOnWrongInterface(device, addr)
 	remedy := w.diagnose(a, want)
 	w.Stop()
 	setFlags(w.Agents[0], "-bind="+w.Agents[0].Bind)

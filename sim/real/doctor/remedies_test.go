@@ -19,6 +19,8 @@ import (
 const (
 	root     = "../../../"
 	listPath = "testdata/remedies.txt"
+	// warningsPath has the steps of the warnings about a configuration as its headings.
+	warningsPath = "testdata/warnings.txt"
 	// varies stands for the parts of a step that are not constant.
 	varies = "…"
 	// harmless is the heading of the steps that need no scenario.
@@ -26,15 +28,28 @@ const (
 )
 
 // sources are the files with the findings of doctor, for each package.
-var sources = []string{"agent/doctor/*.go", "cmd/serf/doctor*.go", "cmd/serf/internal/agentcmd/*.go"}
+var sources = []string{"agent/doctor/*.go", "cmd/serf/doctor*.go", "cmd/serf/internal/agentcmd/*.go", "agent/config/*.go"}
+
+// warningSources are the files with the warnings of a start, which doctor repeats. These have the
+// form "problem; remedy".
+var warningSources = []string{
+	"agent/config/*.go", "agent/check/check.go", "agent/handler/check.go", "agent/internal/addrlist/mistake.go",
+	"agent/internal/idledrain/*.go", "agent/internal/procgroup/words.go", "agent/internal/sshsig/signers.go",
+	"cmd/serf/internal/agentcmd/warnings.go",
+}
 
 // pointer matches a step that only refers to the manual.
 var pointer = regexp.MustCompile(`^see the manual: (\S+)$`)
 
+// changes matches a step with a verb that needs a scenario.
+var changes = regexp.MustCompile(`(^|[,:] |otherwise )(add|allow|clear|copy|correct|delete|free|give|open|reload|remove|rename|` +
+	`repair|replace|restart|restore|set|start|stop|undo|use|write) `)
+
 func TestEachStepOfARemedyIsListed(t *testing.T) {
 	printed, listed := stepsInSources(t), make(map[string]bool)
-	tests := readFiles(t, "*_test.go")
-	for heading, steps := range listedSteps(t) {
+	tests, list := readFiles(t, "*_test.go"), sections(t, listPath)
+	list["TestWarningsOfTheStart/input"] = slices.Collect(maps.Keys(sections(t, warningsPath)))
+	for heading, steps := range list {
 		test, scenario, _ := strings.Cut(heading, "/")
 		if heading != harmless && (!strings.Contains(tests, "func "+test+"(") || !strings.Contains(tests, strconv.Quote(scenario)+":")) {
 			t.Errorf("%s: there is no scenario %s", listPath, heading)
@@ -42,6 +57,9 @@ func TestEachStepOfARemedyIsListed(t *testing.T) {
 		for _, step := range steps {
 			if listed[step] = true; !printed[step] {
 				t.Errorf("%s: doctor no longer prints: %s", listPath, step)
+			}
+			if heading == harmless && changes.MatchString(step) {
+				t.Errorf("%s: this step changes something: %s", listPath, step)
 			}
 		}
 	}
@@ -71,12 +89,12 @@ func readFiles(t *testing.T, pattern string) (text string) {
 	return text
 }
 
-// listedSteps returns the steps of the list by their heading.
-func listedSteps(t *testing.T) map[string][]string {
+// sections returns the lines of a list by their heading.
+func sections(t *testing.T, path string) map[string][]string {
 	steps, heading := make(map[string][]string), ""
-	for line := range strings.Lines(readFiles(t, listPath)) {
+	for line := range strings.Lines(readFiles(t, path)) {
 		if line = strings.TrimSpace(line); strings.HasPrefix(line, "[") {
-			heading = strings.Trim(line, "[]")
+			heading = line[1 : len(line)-1]
 		} else if line != "" && line[0] != '#' {
 			steps[heading] = append(steps[heading], line)
 		}
@@ -85,18 +103,12 @@ func listedSteps(t *testing.T) map[string][]string {
 }
 
 // stepsInSources returns the texts that can reach a variable, field or parameter whose name ends in
-// "remedy", split into steps.
+// "remedy", and the remedies of warnings, split into steps.
 func stepsInSources(t *testing.T) map[string]bool {
 	steps := make(map[string]bool)
 	for _, pattern := range sources {
 		f := &flow{values: make(map[name][]value), funcs: make(map[string][]*ast.FuncDecl), seen: make(map[name]bool), steps: steps}
-		var decls []ast.Decl
-		paths, _ := filepath.Glob(root + pattern) // the pattern is valid
-		for _, path := range slices.DeleteFunc(paths, func(p string) bool { return strings.HasSuffix(p, "_test.go") }) {
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-			testutil.Require(t, err)
-			decls = append(decls, file.Decls...)
-		}
+		decls := declarations(t, pattern)
 		for _, d := range decls {
 			if fn, ok := d.(*ast.FuncDecl); ok {
 				f.funcs[fn.Name.Name] = append(f.funcs[fn.Name.Name], fn)
@@ -111,7 +123,49 @@ func stepsInSources(t *testing.T) map[string]bool {
 			}
 		}
 	}
+	for _, pattern := range warningSources {
+		f := &flow{steps: steps}
+		for _, d := range declarations(t, pattern) {
+			ast.Inspect(d, f.addWarning)
+		}
+	}
 	return steps
+}
+
+// declarations parses the files that match pattern, except tests.
+func declarations(t *testing.T, pattern string) (decls []ast.Decl) {
+	paths, _ := filepath.Glob(root + pattern) // the pattern is valid
+	for _, path := range slices.DeleteFunc(paths, func(p string) bool { return strings.HasSuffix(p, "_test.go") }) {
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		testutil.Require(t, err)
+		decls = append(decls, file.Decls...)
+	}
+	if len(decls) == 0 {
+		t.Errorf("no source matches %s", pattern)
+	}
+	return decls
+}
+
+// constantText returns the literal parts of a text.
+func constantText(n ast.Node) string {
+	switch n := n.(type) {
+	case *ast.BasicLit:
+		text, _ := strconv.Unquote(n.Value) // empty for a number
+		return text
+	case *ast.BinaryExpr:
+		return constantText(n.X) + constantText(n.Y)
+	}
+	return varies
+}
+
+// addWarning adds the remedy of n if that is a text with one, and otherwise asks for its parts.
+func (f *flow) addWarning(n ast.Node) bool {
+	if field, ok := n.(*ast.KeyValueExpr); ok && lastName(field.Key) == "help" {
+		return false
+	}
+	_, remedy, found := strings.Cut(constantText(n), "; ")
+	f.addSteps(remedy)
+	return !found
 }
 
 // name is an identifier in a function, or in the package if fn is nil.
@@ -217,9 +271,11 @@ func (f *flow) follow(n name) {
 	}
 }
 
-// add adds the steps of v. A single word is not a step.
-func (f *flow) add(v value) {
-	for step := range strings.SplitSeq(verb.ReplaceAllString(f.text(v), varies), ";") {
+func (f *flow) add(v value) { f.addSteps(f.text(v)) }
+
+// addSteps adds the steps of a remedy. A single word is not a step.
+func (f *flow) addSteps(remedy string) {
+	for step := range strings.SplitSeq(verb.ReplaceAllString(remedy, varies), ";") {
 		if step = strings.Trim(step, varies+" :,"); strings.Contains(step, " ") {
 			f.steps[step] = true
 		}
@@ -230,8 +286,7 @@ func (f *flow) add(v value) {
 func (f *flow) text(v value) string {
 	switch e := v.expr.(type) {
 	case *ast.BasicLit:
-		text, _ := strconv.Unquote(e.Value) // empty for a number
-		return text
+		return constantText(e)
 	case *ast.BinaryExpr:
 		return f.text(value{v.fn, e.X}) + f.text(value{v.fn, e.Y})
 	case *ast.Ident, *ast.SelectorExpr:

@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -41,6 +42,7 @@ type world struct {
 	other   *process.Network // of twoSites
 
 	advice   string // all remedies that doctor has printed
+	taken    string // the steps that the scenario has taken from them
 	followed string // those before the last cure
 }
 
@@ -57,14 +59,19 @@ func play(t *testing.T, scenarios map[string]func(w *world)) {
 	}
 }
 
-// requireListedSteps requires that doctor has printed the steps that the list of remedies has for
-// this scenario, and that the cluster was healthy afterwards.
+// requireListedSteps requires that this scenario has taken the steps that the list of remedies has
+// for it, and that the cluster was healthy afterwards.
 func (w *world) requireListedSteps() {
-	for _, step := range listedSteps(w.T)[w.Name()] {
-		if !regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(step), varies, ".*")).MatchString(w.followed) {
-			w.Errorf("%s: no cure has followed the step: %s", listPath, step)
+	for _, step := range sections(w.T, listPath)[w.Name()] {
+		if !stepExpr(step).MatchString(w.followed) {
+			w.Errorf("%s: the step was not taken, or no cure has followed: %s", listPath, step)
 		}
 	}
+}
+
+// stepExpr returns the regular expression for a step of a list.
+func stepExpr(step string) *regexp.Regexp {
+	return regexp.MustCompile(strings.ReplaceAll(regexp.QuoteMeta(step), varies, ".*"))
 }
 
 func newWorld(t *testing.T) *world {
@@ -92,6 +99,10 @@ func (w *world) file(content string) string {
 
 func (w *world) keyFlag(key string) string { return "-encrypt-file=" + w.file(key) }
 
+// hung is far more than a run takes on a busy machine. Package doctor tests the limit in virtual
+// time.
+const hung = 30 * time.Second
+
 // examine runs serf doctor on the host of a.
 func (w *world) examine(a agent, args ...string) (report doctor.Report) {
 	w.Helper()
@@ -103,23 +114,26 @@ func (w *world) examine(a agent, args ...string) (report doctor.Report) {
 	for _, c := range report.Checks {
 		w.advice += c.Remedy + "\n"
 	}
-	late := report.Seconds > 10 && !stalls.MatchString(describe(report.Checks...))
-	if late || (r.Status == 1) != (report.Fail > 0) {
+	if report.Seconds > hung.Seconds() || (r.Status == 1) != (report.Fail > 0) {
 		w.Errorf("serf doctor on %s: status %d after %.1f s with %d failures", a.Node, r.Status, report.Seconds, report.Fail)
 	}
 	return report
 }
 
 // stalls matches the findings that a busy machine makes true.
-var stalls = regexp.MustCompile("this agent did not run for|that agent stalls")
+var stalls = regexp.MustCompile("this agent did not run for|that agent stalls|the CPU limit has stopped")
 
 // openRPC is the warning about the RPC address that all agents of these tests have.
 const openRPC = "accepts commands without authentication"
 
-// problems returns the warnings and failures, except stalls and openRPC.
+// noTimeServer is the warning about the clock of the machine that runs these tests.
+const noTimeServer = "the clock of this host is not synchronised"
+
+// problems returns the warnings and failures, except stalls, openRPC and noTimeServer.
 func problems(r doctor.Report) []doctor.Check {
 	return slices.DeleteFunc(slices.Clone(r.Checks), func(c doctor.Check) bool {
-		return c.Result != doctor.Warn && c.Result != doctor.Fail || stalls.MatchString(c.Text) || strings.Contains(c.Text, openRPC)
+		return c.Result != doctor.Warn && c.Result != doctor.Fail || stalls.MatchString(c.Text) ||
+			strings.Contains(c.Text, openRPC) || strings.Contains(c.Text, noTimeServer)
 	})
 }
 
@@ -134,7 +148,37 @@ func describe(checks ...doctor.Check) string {
 // diagnose runs serf doctor, and requires problems as match does.
 func (w *world) diagnose(a agent, want ...string) (remedy string) {
 	w.Helper()
-	return w.match(w.examine(a), want...)
+	return w.match(w.settle(a, nil, want...), want...)
+}
+
+// diagnoseQuickly is diagnose with a quick run.
+func (w *world) diagnoseQuickly(a agent, want ...string) (remedy string) {
+	w.Helper()
+	return w.match(w.settle(a, []string{"-quick"}, want...), want...)
+}
+
+// settleTimeout is enough for three runs, and less than the minute for which incidents are listed.
+const settleTimeout = 20 * time.Second
+
+// settle runs serf doctor until its problems are those that match wants, and returns the last
+// report. A fault may not have reached the agent yet, and a busy machine can spoil one run. If no
+// problem is wanted, only such a run is repeated.
+func (w *world) settle(a agent, args []string, want ...string) (r doctor.Report) {
+	w.Helper()
+	process.Poll(settleTimeout, time.Second, func() bool {
+		r = w.examine(a, args...)
+		_, err := compare(r, want)
+		if err != nil {
+			w.Logf("serf doctor on %s: %v", a.Node, err)
+		}
+		return err == nil || len(want) == 0 && !wasBusy(r)
+	})
+	return r
+}
+
+// wasBusy reports whether late replies can explain all problems of r.
+func wasBusy(r doctor.Report) bool {
+	return !slices.ContainsFunc(problems(r), func(c doctor.Check) bool { return c.ID != "loss" && c.ID != "delay" })
 }
 
 // match requires that each regular expression matches a problem, as printed by describe, and that
@@ -143,13 +187,20 @@ func (w *world) diagnose(a agent, want ...string) (remedy string) {
 func (w *world) match(r doctor.Report, want ...string) (remedy string) {
 	w.Helper()
 	w.Logf("serf doctor:\n%s", describe(problems(r)...))
+	remedy, err := compare(r, want)
+	w.must(err)
+	return remedy
+}
+
+// compare is match with an error instead of a failure.
+func compare(r doctor.Report, want []string) (remedy string, err error) {
 	rest := problems(r)
 	for n, expr := range want {
 		expr, optional := strings.CutPrefix(expr, "maybe ")
 		matches := func(c doctor.Check) bool { return regexp.MustCompile(expr).MatchString(describe(c)) }
 		i := slices.IndexFunc(rest, matches)
 		if i < 0 && !optional {
-			w.Fatalf("no problem matches %q in\n%s", expr, describe(r.Checks...))
+			return "", fmt.Errorf("no problem matches %q in\n%s", expr, describe(r.Checks...))
 		}
 		if n == 0 && i >= 0 {
 			remedy = rest[i].Remedy
@@ -160,9 +211,9 @@ func (w *world) match(r doctor.Report, want ...string) (remedy string) {
 		rest = slices.DeleteFunc(rest, func(c doctor.Check) bool { return c.ID == "cluster" || isHistory(c) })
 	}
 	if len(rest) > 0 {
-		w.Fatalf("unexpected problems:\n%s", describe(rest...))
+		return "", fmt.Errorf("unexpected problems:\n%s", describe(rest...))
 	}
-	return remedy
+	return remedy, nil
 }
 
 // awaitFinding runs serf doctor until a problem contains text or the time is over, and returns the
@@ -183,7 +234,7 @@ func isHistory(c doctor.Check) bool { return c.ID == "failures" || c.ID == "star
 // of the past. Its problems include open listeners and secrets that others can read.
 func (w *world) cured(a agent, args ...string) {
 	w.Helper()
-	w.followed = w.advice
+	w.followed = w.taken
 	process.Eventually(w, "the remedy works", func() error {
 		if left := slices.DeleteFunc(problems(w.examine(a, args...)), isHistory); len(left) > 0 {
 			return fmt.Errorf("%s", describe(left...))
@@ -199,13 +250,24 @@ func (w *world) cured(a agent, args ...string) {
 }
 
 // part returns the first match of a regular expression in a remedy, or its group if it has one.
+// The step with the match counts as taken.
 func (w *world) part(remedy, expr string) string {
 	w.Helper()
 	match := regexp.MustCompile(expr).FindStringSubmatch(remedy)
 	if match == nil {
 		w.Fatalf("the remedy %q does not contain %s", remedy, expr)
 	}
+	w.taken += regexp.MustCompile(`[^;\n]*(?:`+expr+`)[^;\n]*`).FindString(remedy) + "\n"
 	return match[len(match)-1]
+}
+
+// follow takes steps that are not commands, which the caller then does by hand. Doctor must have
+// printed them.
+func (w *world) follow(steps ...string) {
+	w.Helper()
+	for _, step := range steps {
+		w.part(w.advice, regexp.QuoteMeta(step))
+	}
 }
 
 // flag returns a flag with its value from a remedy.
@@ -229,6 +291,7 @@ func (w *world) paste(a agent, command string) string {
 // open opens the ports that a remedy names, in the firewalls of the hosts that it names.
 func (w *world) open(remedy string) {
 	w.Helper()
+	w.part(remedy, `(?:open|allow outgoing packets to) \d+/`)
 	for _, a := range w.Agents {
 		if !regexp.MustCompile(regexp.QuoteMeta(a.Host.Addr) + `\b`).MatchString(remedy) {
 			continue
@@ -263,6 +326,24 @@ func setFlags(a agent, flags ...string) {
 func (w *world) awaitFailure(a, victim agent) {
 	w.Helper()
 	a.AwaitLog(w, "EventMemberFailed: "+victim.Node+" ")
+}
+
+// witness waits until victim has failed, and returns one of the others that has checked that
+// itself. An agent that has only got a report does not know the cause.
+func (w *world) witness(victim agent, others ...agent) (found agent) {
+	w.Helper()
+	for _, a := range others {
+		w.awaitFailure(a, victim)
+	}
+	process.Eventually(w, "an agent knows the cause", func() error {
+		for _, found = range others {
+			if strings.Contains(describe(w.examine(found, "-quick", victim.Node).Checks...), "agent stopped") {
+				return nil
+			}
+		}
+		return errors.New("all have only got a report")
+	})
+	return found
 }
 
 // serveHTTP runs a web server on the gossip port of a.

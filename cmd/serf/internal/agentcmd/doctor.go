@@ -3,6 +3,7 @@ package agentcmd
 import (
 	"cmp"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 
@@ -18,6 +19,12 @@ func (c Command) Doctor(running bool) *doctor.Doctor {
 	checked, problems := a.source.examine(c)
 	if sourceErr != nil {
 		problems = append(errorChecks(sourceErr), problems...)
+	}
+	for i, p := range problems {
+		// The agent may be one of the others, and could then no longer read its secret.
+		if path, ok := strings.CutPrefix(p.Remedy, "run chmod o-rwx "); ok && os.Geteuid() == 0 {
+			problems[i].Remedy = "if the agent does not run as root, first run chgrp GROUP " + path + ", with its group; " + p.Remedy
+		}
 	}
 	resolved, _ := checked.Resolve() // examine has reported the error
 	cfg := doctorConfig(checked, resolved)
