@@ -1,14 +1,36 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
+
+	"serf/agent/rpc"
 )
 
 // rotateRepeats is how often a rotation repeats each step if members do not respond.
 const rotateRepeats = 2
+
+// rotateToTheEnd is rotate, except that it never stops silently between two steps, which would leave
+// the old key valid.
+func (k *keyRun) rotateToTheEnd(key string) error {
+	if k.program.signals == nil {
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // as from "| head"
+		var stop func()
+		k.ctx, stop = signal.NotifyContext(k.ctx, os.Interrupt)
+		defer stop()
+	}
+	err := k.rotate(key)
+	if e, _ := errors.AsType[exit](err); err != nil && (k.ctx.Err() != nil || errors.Is(e.cause, rpc.ErrClosed)) {
+		k.program.hint("the rotation may not be complete; run the command again")
+	}
+	return err
+}
 
 // rotate makes key the only key of all members. Each step is verified before the next. The new key
 // is not used, and no other is removed, while a member is failed: if it rejoined without the new
@@ -82,7 +104,7 @@ const replaceKeyFile = "replace the key file, delete the keyring file and restar
 // reportRotation prints the result of a rotation that has removed n keys.
 func (k *keyRun) reportRotation(n int) error {
 	k.warn()
-	if len(k.missed)+len(k.left) > 0 && !k.json {
+	if len(k.missed)+len(k.left) > 0 && !k.json && !k.partial {
 		k.program.hint("on each of them that is to return, " + replaceKeyFile)
 	}
 	if k.partial {
@@ -142,6 +164,7 @@ func (k *keyRun) checkNoFailedMember(risk string) error {
 	}
 	k.program.hint("restart these members or remove them with serf force-leave, then run the command again")
 	k.program.hint("remove only members that are gone for good: one that is merely cut off keeps the old key")
+	k.program.hint("if they are running, one side may have missed a rotation; run serf doctor on both")
 	return rotationFailure("%s: %s", risk, strings.Join(k.missed, ", "))
 }
 

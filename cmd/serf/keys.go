@@ -84,7 +84,7 @@ func (p *program) keys(c *cli.Context) error {
 	}
 	defer k.warn()
 	if action == nil {
-		return k.rotate(key)
+		return k.rotateToTheEnd(key)
 	}
 	k.locksOut = action.flag == "use" || action.flag == "remove"
 	// Otherwise the command sends only the requests that the one of HashiCorp Serf sends.
@@ -100,6 +100,10 @@ func (p *program) keys(c *cli.Context) error {
 	}
 	if action.flag == "list" {
 		fmt.Fprintf(p.stdout, "\n%s\n", columns(keyRows(result)))
+		if len(result.Messages) > 0 { // after a success, only truncated lists have one
+			fmt.Fprintf(p.stderr, "warning: these members have more keys than this list shows: %s\n",
+				strings.Join(withNames(nil, slices.Collect(maps.Keys(result.Messages))...), ", "))
+		}
 		p.hintPrimary(result)
 	}
 	return nil

@@ -48,6 +48,7 @@ func TestRotationRemovesMoreKeysThanFitIntoAList(t *testing.T) {
 	for range 30 {
 		s.keys(s.Agents[0], "-install="+newKey(), 0)
 	}
+	s.keys(s.Agents[0], "-list", 0, "warning: these members have more keys than this list shows: n1, n2\n")
 	key := newKey()
 	s.keys(s.Agents[0], "-rotate="+key, 0, "removed 31 old keys")
 	s.wantOnly(key, 2)

@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	failedHint  = "hint: restart these members or remove them with serf force-leave, then run the command again\n"
-	forceHint   = "hint: add -force only if the members that this agent cannot reach are gone for good; otherwise run the command again when it reaches them\n"
-	missedSteps = "replace the key file, delete the keyring file and restart the agent;"
+	failedHint     = "hint: restart these members or remove them with serf force-leave, then run the command again\n"
+	forceHint      = "hint: add -force only if the members that this agent cannot reach are gone for good; otherwise run the command again when it reaches them\n"
+	incompleteHint = "hint: the rotation may not be complete; run the command again\n"
+	missedSteps    = "replace the key file, delete the keyring file and restart the agent;"
 )
 
 // withFailedMember returns a site in which n3 has failed before n4 has joined.
@@ -217,6 +218,51 @@ func TestKeysAreStoredOnceTheFileIsWritable(t *testing.T) {
 	s.keys(n1, "-rotate="+key, 0)
 	s.restart(n2)
 	s.wantOnly(key, 2)
+}
+
+func TestRotationOutlivesTheReaderOfItsOutput(t *testing.T) {
+	s, key := newSite(t, 2), newKey()
+	reader, writer, err := os.Pipe()
+	testutil.Require(t, err)
+	defer writer.Close()
+	testutil.Require(t, reader.Close())
+	rotation := s.Agents[0].Command(t.Context(), "keys", "-rotate="+key)
+	rotation.Stdout = writer
+	if err := rotation.Run(); err == nil {
+		t.Error("the lost output is not reported")
+	}
+	s.wantOnly(key, 2)
+}
+
+func TestInterruptedRotationIsRepeated(t *testing.T) {
+	s, n1, n3 := withRareProbes(t)
+	key := newKey()
+	testutil.Require(t, n3.Signal(syscall.SIGSTOP)) // each step now takes seconds
+	var hints strings.Builder
+	rotation := n1.Command(t.Context(), "keys", "-rotate="+key)
+	rotation.Stderr = &hints
+	p, err := process.Start(rotation)
+	testutil.Require(t, err)
+	defer p.Kill()
+	n1.AwaitLog(t, "Initiating key listing")
+	if status, err := p.Stop(os.Interrupt, process.Timeout); status != 1 || !strings.Contains(hints.String(), incompleteHint) {
+		t.Fatalf("exit status %d, error %v, printed %q", status, err, &hints)
+	}
+	testutil.Require(t, n3.Signal(syscall.SIGCONT))
+	s.keys(n1, "-rotate="+key, 0)
+	s.wantOnly(key, 3)
+}
+
+func TestRefusalLeadsToAMemberWithAnOldKey(t *testing.T) {
+	s := newSite(t, 3)
+	n1, n3, key := s.Agents[0], s.Agents[2], newKey()
+	n3.Kill()
+	s.awaitStatus(n3, "failed")
+	s.keys(n1, "-force -rotate="+key, 0)
+	n3.MustStart(t)
+	s.keys(n1, "-rotate="+key, 1, "hint: if they are running, one side may have missed a rotation; run serf doctor on both\n")
+	s.replaceKeyFile(n3, key)
+	s.wantOnly(key, 3)
 }
 
 func TestPlainClusterIsEncryptedByRestarts(t *testing.T) {
