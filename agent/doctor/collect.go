@@ -16,6 +16,10 @@ import (
 // join every 30 s.
 const recentlyMax = time.Minute
 
+// comparedKeysMax is the number of keys that fit into the response of a member with a long name.
+// HashiCorp Serf 0.9 can crash if it has to truncate its list.
+const comparedKeysMax = 12
+
 // collect runs all tests that use the network, and returns what they have observed.
 func (r *run) collect() *evidence {
 	e := &evidence{local: r.local()}
@@ -40,7 +44,9 @@ func (r *run) collect() *evidence {
 	}
 	if r.Agent != nil && !r.options.Quick {
 		background.Go(func() { e.conflicts = r.testConflicts() })
-		if e.local.hasKey && !e.local.alone {
+		if n := r.Agent.Keyring().Len(); n > comparedKeysMax {
+			r.skip("key", "the keys of the members were not compared, because this agent has %d", n)
+		} else if e.local.hasKey && !e.local.alone {
 			background.Go(func() { e.keyrings = r.access.Keyrings(r.ctx) })
 		}
 	}

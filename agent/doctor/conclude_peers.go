@@ -90,8 +90,9 @@ func (c *conclusion) lostMembers() {
 		return
 	}
 	check := Check{ID: "peer", Result: Warn,
-		Text:   listMembers(lost) + ": in the snapshot of this agent, but not reached since its start; that blocks a rotation of keys",
-		Remedy: "check that the host is up and connected, and start the agent there; "}
+		Text: listMembers(lost) + ": in the snapshot of this agent, but not reached since its start; that blocks a rotation of keys",
+		Remedy: "check that the host is up and connected, and start the agent there; " +
+			"if it runs, one side may have missed a rotation: run serf doctor there, and " + comparePrimary + "; "}
 	if len(lost) == 1 {
 		check.Remedy += "if the member is gone for good: " + forceLeave(lost[0].name)
 	} else {
@@ -560,8 +561,9 @@ func (c *conclusion) disagreement(p *peer) finding {
 }
 
 const (
-	compareKeys = "compare primary_keys on both hosts: serf keys -list -format=json; find the key file with the newest key of the cluster"
-	replaceKey  = "if both agents belong to one cluster, on each host with another primary key, " +
+	comparePrimary = "compare primary_keys on both hosts: serf keys -list -format=json"
+	compareKeys    = comparePrimary + "; find the key file with the newest key of the cluster"
+	replaceKey     = "if both agents belong to one cluster, on each host with another primary key, " +
 		"copy the key file of the cluster, rename the keyring file if there is one, " +
 		"and restart the agent with that file as encrypt_key_file, and without encrypt_key; " +
 		"an agent of HashiCorp Serf needs its keyring file, and other steps; " + seeRotation

@@ -176,7 +176,7 @@ var containerID = regexp.MustCompile(`^[0-9a-f]{12}$`)
 var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
 
 func (r *run) checkName() {
-	if r.Running {
+	if r.Running || r.Agent == nil && r.Node == "" { // the configuration could not be read
 		return
 	}
 	name := r.Node

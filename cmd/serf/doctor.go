@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -139,6 +140,9 @@ func (p *program) examine(ctx context.Context, c *cli.Context, host agentcmd.Com
 		only.Text = fmt.Sprintf("the agent at %s runs, but rejects new clients: %s; only this host is checked", p.addr, rejected.Text)
 	case isRejection || !connecting:
 		return err
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		running, only.Remedy = true, "see the manual: reference/doctor.md#certificates"
+		only.Text = fmt.Sprintf("a server responds at %s, but its certificate is not accepted (%v): only this host is checked", p.addr, errors.Unwrap(err))
 	case errors.Is(err, context.DeadlineExceeded) && strings.Contains(err.Error(), "handshake"):
 		running, o.Quick = true, true
 		only.Text = fmt.Sprintf("%s accepts connections, but nothing replies: possibly the agent is frozen, overloaded or out of file descriptors, "+

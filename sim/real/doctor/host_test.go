@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -196,6 +197,17 @@ func TestHosts(t *testing.T) {
 			second.RPC, w.Agents = mistaken.RPC, append(w.Agents, second)
 			w.Join(second)
 			w.cured(second, "-quick")
+		},
+		"expired-certificate": func(w *world) {
+			path := filepath.Join(w.TempDir(), "certificate")
+			w.writeCertificate(path, -2*time.Hour, -time.Hour)
+			a := w.Add(process.Ours, "-rpc-tls-cert="+path, "-rpc-tls-key="+path+".key")
+			a.MustStart(w)
+			w.match(w.examine(a, "-quick", "-rpc-tls-ca="+path), "^fail agent: .*its certificate is not accepted.* => .*see the manual")
+		},
+		"undecodable-config": func(w *world) {
+			r := w.examine(w.Add(process.Ours), "-config-file="+w.file(`{"unknown": 1}`))
+			w.match(r, "^fail config: [^\n]*invalid keys")
 		},
 		"too-many-clients": tooManyClients,
 		"open-rpc-port": func(w *world) {

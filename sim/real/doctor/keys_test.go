@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -59,6 +60,70 @@ func TestKeysAndLabels(t *testing.T) {
 			w.start(1, "-keyring-file="+w.file(`["`+key2+`","`+key1+`"]`))
 			w.finishRotation(a, w.diagnose(a, "^warn key: members encrypt with another primary key"))
 			w.secure(a)
+		},
+		// The key files were replaced, although the rotation has stopped after its first step.
+		"stopped-rotation": func(w *world) {
+			m := w.startWithKeyrings(2)
+			m[0].MustRun(w, "keys", "-install="+key2)
+			for _, a := range m {
+				w.must(os.WriteFile(flagOf(a, "-encrypt-file"), []byte(key2), 0))
+			}
+			w.finishRotation(m[0], w.diagnoseQuickly(m[0], "^warn key: the key of the key file is installed, but"))
+			w.secure(m[0])
+		},
+		// The same symptom, but the key file has the older key.
+		"missing-removal": func(w *world) {
+			m := w.startWithKeyrings(2)
+			m[0].MustRun(w, "keys", "-install="+key2)
+			m[0].MustRun(w, "keys", "-use="+key2)
+			w.finishRotation(m[0], w.diagnoseQuickly(m[0], "^warn key: the key of the key file is installed, but"))
+			w.diagnoseQuickly(m[0], "^warn config: ignoring the configured encryption key")
+			for _, a := range m {
+				w.must(os.WriteFile(flagOf(a, "-encrypt-file"), []byte(key2), 0))
+			}
+			w.secure(m[0])
+		},
+		"full-disk": func(w *world) {
+			w.start(1, w.keyFlag(key2))
+			dir := w.mount("size=17m")
+			if os.WriteFile(dir+"/junk", make([]byte, 18<<20), 0o600) == nil {
+				w.Fatal("the disk is not full")
+			}
+			a := w.start(1, w.keyFlag(key2), "-keyring-file="+dir+"/keyring")[0]
+			a.AwaitLog(w, "no space left on device")
+			w.must(os.Remove(dir + "/junk"))
+			w.restart([]agent{a})
+			w.secure(a)
+		},
+		// Debian's serf panics if it is asked for about 20 keys.
+		"many-keys": func(w *world) {
+			keys := []string{key2}
+			for i := range 23 {
+				keys = append(keys, base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%32d", i)))
+			}
+			keyring := "-keyring-file=" + w.file(`["`+strings.Join(keys, `","`)+`"]`)
+			w.Start(1, process.Theirs, keyring)
+			w.healthy(w.start(1, keyring), "ok peer: 1 of 1", "skip key")
+		},
+		"key-in-the-configuration": func(w *world) {
+			seed := w.startWithKeyrings(1)[0]
+			a := w.start(1, "-config-file="+w.file(`{"encrypt_key": "`+key1+`"}`))[0]
+			seed.MustRun(w, "keys", "-rotate="+key2)
+			w.part(w.diagnoseQuickly(a, "^warn key: a restart would lock this agent out"), "or to encrypt_key if that is set")
+			w.configure(a, `{"encrypt_key": "`+key2+`"}`)
+			w.secure(a)
+		},
+		"label-undone": func(w *world) {
+			w.start(1)
+			a := w.start(1, "-config-file="+w.file("{}"))[0]
+			w.configure(a, `{"cluster_label": "prod"}`)
+			w.must(a.Signal(syscall.SIGHUP))
+			a.AwaitLog(w, `to "prod"`)
+			w.configure(a, "{}")
+			w.awaitFinding(a, "skips a step")
+			w.follow("only if the members have the new values, reload")
+			w.must(a.Signal(syscall.SIGHUP))
+			w.cured(a)
 		},
 		// The key file was replaced on all hosts after a rotation that one of them has missed.
 		"old-keyring": func(w *world) {

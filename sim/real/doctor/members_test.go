@@ -32,7 +32,7 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 			w.AwaitAgreement()
 			w.diagnose(seed)
 			w.match(w.examine(a, "-quick", "gone"), "^fail peer: gone: in the snapshot")
-			w.paste(a, w.part(w.diagnose(a, "^warn peer: gone: in the snapshot"), "serf force-leave .*"))
+			w.paste(a, w.part(w.diagnose(a, "^warn peer: gone: in the snapshot.* => .*missed a rotation"), "serf force-leave .*"))
 			w.cured(a)
 		},
 		"name-like-a-flag": func(w *world) {

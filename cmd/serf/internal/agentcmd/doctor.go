@@ -138,7 +138,7 @@ func errorChecks(err error) []doctor.Check {
 			p.hints = append(p.hints, "remove encrypt_key (-encrypt), because the keyring file has the keys")
 		}
 		checks = append(checks, doctor.Check{
-			ID: "config", Result: doctor.Fail, Text: p.reason,
+			ID: "config", Result: doctor.Fail, Text: strings.NewReplacer("\n\n", " ", "\n", " ").Replace(p.reason),
 			Remedy: strings.Join(slices.Concat([]string{"correct this now, because the next start would fail"}, p.hints, []string{validateRemedy}), "; "),
 		})
 	}

@@ -28,7 +28,20 @@ func (a *agentProcess) changeChecks(loaded config.Config) []doctor.Check {
 	if keys, _, err := loaded.LoadKeys(after.Key); err == nil {
 		harms = append(harms, keysAfterRestart(a.agent.Keyring().Keys(), keys, loaded.KeyringFile)...)
 	}
-	return append(harms, changedConfig(applied, loaded, len(label) == 0, len(harms) == 0)...)
+	return slices.Concat(harms, unusedKeyFile(a.agent.Keyring().Keys(), after.Key, loaded.KeyringFile),
+		changedConfig(applied, loaded, len(label) == 0, len(harms) == 0))
+}
+
+// unusedKeyFile returns a finding if the configured key is one of the current keys, but not the
+// primary one. Either of the two can be the newer one.
+func unusedKeyFile(current [][]byte, configured []byte, keyringFile string) []doctor.Check {
+	if keyringFile == "" || slices.IndexFunc(current, func(k []byte) bool { return bytes.Equal(k, configured) }) < 1 {
+		return nil
+	}
+	return []doctor.Check{{ID: "key", Result: doctor.Warn,
+		Text: "the key of the key file is installed, but is not the primary key: a change of keys is not complete",
+		Remedy: "find the key file with the newest key of the cluster; " +
+			"unless a change of keys is in progress, finish the last one with that file: serf keys -rotate=- -key-file=FILE"}}
 }
 
 // reachKeys are the keys that decide whether other members can reach an agent and read its gossip.
@@ -71,8 +84,9 @@ func labelChange(applied, loaded config.Config, before, after config.Resolved) [
 		return nil
 	}
 	return []doctor.Check{{ID: "config", Result: doctor.Warn,
-		Text:   "the change of the cluster label skips a step: a reload or restart cuts this agent off from members with its current setting",
-		Remedy: "compare cluster_label and cluster_label_mode with serf info on another member; " + seeLabels}}
+		Text: "the change of the cluster label skips a step: a reload or restart cuts this agent off from members with its current setting",
+		Remedy: "compare cluster_label and cluster_label_mode with serf info on another member; " +
+			"only if the members have the new values, reload the agent; otherwise " + seeLabels}}
 }
 
 // listener is a socket of an agent.
@@ -168,7 +182,7 @@ func keysAfterRestart(current, stored [][]byte, keyringFile string) []doctor.Che
 		c.Text = "a restart would lock this agent out, unless it has missed a rotation: it would not start with the encryption key that it uses now"
 		if keyringFile == "" && len(stored) > 0 {
 			c.Remedy = "on a member that has missed no rotation, look up primary_keys: serf keys -list -format=json; " +
-				"write the primary key of that member to the key file; to keep later changes, " + c.Remedy
+				"write the primary key of that member to the key file, or to encrypt_key if that is set; to keep later changes, " + c.Remedy
 		}
 	case slices.ContainsFunc(current, lacks(stored)):
 		c.Text = "a restart would lose an installed encryption key"

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"serf/agent"
@@ -213,11 +214,16 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 		return prefixed("Failed to start the Serf agent: Error creating Serf: ", err)
 	}
 	if isNew {
-		if err := a.config.CreateKeyring(keys); err != nil {
-			return fmt.Errorf("Failed to setup the Serf agent: %w", err)
-		}
+		err = a.config.CreateKeyring(keys)
 	}
-	a.logKeyring(keys, isNew)
+	switch {
+	case errors.Is(err, syscall.ENOSPC): // the next change of keys, or the next start, creates it
+		a.log.Printf(journal.Warn, "agent", "%v", err)
+	case err != nil:
+		return fmt.Errorf("Failed to setup the Serf agent: %w", err)
+	default:
+		a.logKeyring(keys, isNew)
+	}
 	cfg.ExpectPeers = a.config.Discover != ""
 	cfg.OnGarbage = collectGarbage
 	collectOftenAtStart()
