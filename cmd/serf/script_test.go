@@ -44,15 +44,15 @@ func TestScripts(t *testing.T) {
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"status":      statusCommand,
-			"until":       untilCommand,
+			"status":      notNegated(statusCommand),
+			"until":       notNegated(untilCommand),
 			"fakeagent":   fakeAgentCommand,
 			"agent":       agentCommand,
-			"logged":      loggedCommand,
+			"logged":      notNegated(loggedCommand),
 			"transcript":  transcriptCommand,
-			"wrote":       wroteCommand,
+			"wrote":       notNegated(wroteCommand),
 			"signal":      signalCommand,
-			"exited":      exitedCommand,
+			"exited":      notNegated(exitedCommand),
 			"holdport":    holdPortCommand,
 			"addresses":   addressesCommand,
 			"syslogd":     syslogdCommand,
@@ -60,6 +60,16 @@ func TestScripts(t *testing.T) {
 		},
 		RequireUniqueNames: true,
 	})
+}
+
+// notNegated rejects "!" before a command that would check the same with and without it.
+func notNegated(command func(*testscript.TestScript, bool, []string)) func(*testscript.TestScript, bool, []string) {
+	return func(ts *testscript.TestScript, neg bool, args []string) {
+		if neg {
+			ts.Fatalf("this command cannot be negated")
+		}
+		command(ts, neg, args)
+	}
 }
 
 // statusCommand runs a command and checks its exit status: status N COMMAND ARG...

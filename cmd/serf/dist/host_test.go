@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -61,10 +62,17 @@ func newHost(t *testing.T) *host {
 	return h
 }
 
+// ignoredNegation matches a negated command that is not the last one. Its failure does not end
+// "sh -e".
+var ignoredNegation = regexp.MustCompile(`(^|[;\n])\s*! [^;\n]*[;\n]\s*\S`)
+
 // try runs a shell script as root and returns its output and status. input is a file to read, if
 // any.
 func (h *host) try(script string, input ...string) (output string, status int) {
 	h.t.Helper()
+	if ignoredNegation.MatchString(script) {
+		h.t.Fatalf("%s: the shell would ignore the result of the command after \"!\"; run it separately", script)
+	}
 	cmd := exec.Command("nsenter", "--target", h.pid, "--all", "--root", "--wd", "env", "-i",
 		"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root", "sh", "-ec", script)
 	cmd.WaitDelay = time.Second // for a background process that keeps the output open

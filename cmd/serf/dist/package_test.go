@@ -161,7 +161,8 @@ func keepsLocalChanges(h *host) {
 	if after := h.run(state); after != before {
 		h.t.Errorf("after the upgrade: got %s, want %s", after, before)
 	}
-	h.run("! systemctl is-active serf; systemctl enable serf")
+	h.run("! systemctl is-active serf")
+	h.run("systemctl enable serf")
 	h.run("dpkg --remove serf; " + install + "; serf members | grep web1")
 }
 

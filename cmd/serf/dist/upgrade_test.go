@@ -47,7 +47,7 @@ func TestUpgradeFromDebianKeepsTheNodeInTheCluster(t *testing.T) {
 	// The other agent runs as root.
 	h.run(`test "$(ps -o user= -C serf | sort -u | xargs)" = "_serf root"`)
 	h.run(install)
-	h.run("! test -e /etc/systemd/system/serf.service.d/00-debian.conf; systemctl is-active serf")
+	h.run("test ! -e /etc/systemd/system/serf.service.d/00-debian.conf; systemctl is-active serf")
 }
 
 // An agent without a configuration runs with Debian's package, and commands join it.

@@ -247,6 +247,9 @@ func TestEveryOperationFitsItsDescription(t *testing.T) {
 func checkMessages(t *testing.T, d *testutil.Description, operation, body string) {
 	t.Helper()
 	schema := map[string]string{"GET /v1/stream": "Event", "GET /v1/log": "LogLine"}[operation]
+	if schema != "" && !strings.Contains("\n"+body, "\ndata: ") {
+		t.Errorf("%s: no message in %q", operation, body)
+	}
 	for line := range strings.Lines(body) {
 		if data, ok := strings.CutPrefix(line, "data: "); ok && schema != "" {
 			if err := d.CheckSchema(schema, data); err != nil {

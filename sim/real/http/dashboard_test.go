@@ -36,6 +36,9 @@ func dashboard(t *testing.T) map[string][]string {
 			panels[panel.Title] = append(panels[panel.Title], variables.Replace(target.Expr))
 		}
 	}
+	if len(panels) == 0 {
+		t.Fatal("the dashboard has no expressions")
+	}
 	return panels
 }
 

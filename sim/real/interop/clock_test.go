@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -291,6 +292,9 @@ func (a *clocked) isStored(t *testing.T) {
 	a.sealed = sealed
 }
 
+// longStall matches a process stall of at least a minute. A busy machine causes shorter ones.
+var longStall = regexp.MustCompile(`process stalled for \d+[hm]\d`)
+
 // logIsCalm checks that the log of a is short, has no false positives, and shows the changes of its
 // clock.
 func (a *clocked) logIsCalm(t *testing.T, jumped bool) {
@@ -303,7 +307,7 @@ func (a *clocked) logIsCalm(t *testing.T, jumped bool) {
 				past, future = past || time.Since(at) > 23*time.Hour, future || time.Until(at) > 23*time.Hour
 			}
 		}
-		if strings.Contains(line, "[ERR]") && !strings.Contains(line, unreadable) || strings.Contains(line, "Suspect") || strings.Contains(line, "stood still") {
+		if strings.Contains(line, "[ERR]") && !strings.Contains(line, unreadable) || strings.Contains(line, "Suspect") || longStall.MatchString(line) {
 			t.Errorf("%s logged: %s", a.Node, line)
 		}
 	}

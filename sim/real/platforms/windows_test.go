@@ -141,7 +141,7 @@ func (w windows) isFullMember(t *testing.T) {
 		{`"echo whole line"`, "whole line"},
 		{`here.bat`, "here"},
 		{`echo "a b"`, `"a b"`},
-		{`echo %SERF_SELF_NAME%&& echo two`, "win"},
+		{`echo [%SERF_SELF_NAME%]&& echo two`, "[win]"},
 	}
 	var handlers []string
 	for i, f := range forms {

@@ -54,6 +54,15 @@ func TestAgentStartsAgainAndListsMembers(t *testing.T) {
 	}
 }
 
+func TestEmptyListHasNoMembers(t *testing.T) {
+	a := newFakeAgent(t)
+	a.MustStart(t)
+	a.RPC = "empty"
+	if err := a.AwaitMembers(t.Context(), 0, testTimeout); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestFailedStartQuotesOutput(t *testing.T) {
 	a := newFakeAgent(t)
 	if err := a.Start("-broken"); err != nil {

@@ -34,6 +34,9 @@ func TestMain(m *testing.M) {
 // members.
 func fakeSerf(args []string) int {
 	switch {
+	case args[0] == "members" && args[1] == "-rpc-addr=empty":
+		fmt.Println()
+		return 0
 	case args[0] == "members":
 		fmt.Println("n1\nn2")
 		return 0

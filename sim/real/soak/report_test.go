@@ -34,6 +34,9 @@ func (c *cluster) reportSteps(w io.Writer) error {
 	if c.failed > 0 {
 		err = fmt.Errorf("%d steps failed", c.failed)
 	}
+	if required == 0 {
+		err = errors.Join(err, errors.New("no delivery of an event was checked"))
+	}
 	if len(wrong) > 0 {
 		err = errors.Join(err, fmt.Errorf("%d deliveries of events were lost or duplicate", len(wrong)))
 	}
