@@ -48,10 +48,10 @@ var changes = regexp.MustCompile(`(^|[,:] |otherwise )(add|allow|clear|copy|corr
 func TestEachStepOfARemedyIsListed(t *testing.T) {
 	printed, listed := stepsInSources(t), make(map[string]bool)
 	tests, list := readFiles(t, "*_test.go"), sections(t, listPath)
-	list["TestWarningsOfTheStart/input"] = slices.Collect(maps.Keys(sections(t, warningsPath)))
+	list[warningsPath] = slices.Collect(maps.Keys(sections(t, warningsPath)))
 	for heading, steps := range list {
 		test, scenario, _ := strings.Cut(heading, "/")
-		if heading != harmless && (!strings.Contains(tests, "func "+test+"(") || !strings.Contains(tests, strconv.Quote(scenario)+":")) {
+		if heading != harmless && heading != warningsPath && (!strings.Contains(tests, "func "+test+"(") || !strings.Contains(tests, strconv.Quote(scenario)+":")) {
 			t.Errorf("%s: there is no scenario %s", listPath, heading)
 		}
 		for _, step := range steps {

@@ -26,12 +26,17 @@ import (
 const signer = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
 
 func TestWarningsOfTheStart(t *testing.T) {
-	play(t, map[string]func(w *world){
-		"input":       correctInput,
+	scenarios := map[string]func(w *world){
 		"certificate": renewCertificate,
 		"secrets":     hideSecrets,
 		"other-user":  otherUser,
-	})
+	}
+	const stepsPerScenario = 12 // more would delay the end of the suite
+	mistakes := sections(t, warningsPath)
+	for steps := range slices.Chunk(slices.Sorted(maps.Keys(mistakes)), stepsPerScenario) {
+		scenarios[fmt.Sprint("input-", len(scenarios))] = func(w *world) { correctInput(w, steps, mistakes) }
+	}
+	play(t, scenarios)
 }
 
 // shellFunctions are those that warningsPath describes.
@@ -62,16 +67,16 @@ func (w *world) configProblems(a agent) string {
 		func(c doctor.Check) bool { return c.ID != "config" })...)
 }
 
-// correctInput follows the steps of warningsPath. After each, the agent must join without a
+// correctInput follows steps of warningsPath. After each, the agent must join without a
 // warning.
-func correctInput(w *world) {
+func correctInput(w *world, steps []string, commands map[string][]string) {
 	seed := w.start(1)[0]
-	a, steps := w.Add(process.Ours, "-config-dir=d"), sections(w.T, warningsPath)
-	for _, step := range slices.Sorted(maps.Keys(steps)) {
-		if len(steps[step]) == 0 || len(steps[step])%2 == 1 {
+	a := w.Add(process.Ours, "-config-dir=d")
+	for _, step := range steps {
+		if len(commands[step]) == 0 || len(commands[step])%2 == 1 {
 			w.Fatalf("%s: want pairs of commands below the step: %s", warningsPath, step)
 		}
-		for pair := range slices.Chunk(steps[step], 2) {
+		for pair := range slices.Chunk(commands[step], 2) {
 			run := w.inDirectory(a)
 			run(pair[0])
 			if found := w.configProblems(a); !stepExpr(step).MatchString(found) {

@@ -103,8 +103,21 @@ func (w *world) keyFlag(key string) string { return "-encrypt-file=" + w.file(ke
 // time.
 const hung = 30 * time.Second
 
-// examine runs serf doctor on the host of a.
+// examine runs serf doctor on the host of a. It repeats a run whose time was too short for the
+// checks of the host.
 func (w *world) examine(a agent, args ...string) (report doctor.Report) {
+	w.Helper()
+	process.Eventually(w, "doctor checks the host", func() error {
+		report = w.examineOnce(a, args...)
+		if slices.ContainsFunc(report.Checks, func(c doctor.Check) bool { return c.ID == "host" }) {
+			return errors.New(describe(report.Checks...))
+		}
+		return nil
+	})
+	return report
+}
+
+func (w *world) examineOnce(a agent, args ...string) (report doctor.Report) {
 	w.Helper()
 	r, err := process.Run(a.ClientCommand(w.Context(), process.Ours, "doctor", append([]string{"-format=json"}, args...)...))
 	w.must(err)
@@ -161,25 +174,24 @@ func (w *world) diagnoseQuickly(a agent, want ...string) (remedy string) {
 const settleTimeout = 20 * time.Second
 
 // settle runs serf doctor until its problems are those that match wants, and returns the last
-// report. A fault may not have reached the agent yet, and a busy machine can spoil one run. If no
-// problem is wanted, only such a run is repeated.
+// report. A fault gets settleTimeout to reach the agent. Otherwise only runs with late replies are
+// repeated, because a busy machine spoils them.
 func (w *world) settle(a agent, args []string, want ...string) (r doctor.Report) {
 	w.Helper()
-	process.Poll(settleTimeout, time.Second, func() bool {
+	began := time.Now()
+	process.Poll(2*process.Timeout, time.Second, func() bool {
 		r = w.examine(a, args...)
 		_, err := compare(r, want)
 		if err != nil {
 			w.Logf("serf doctor on %s: %v", a.Node, err)
 		}
-		return err == nil || len(want) == 0 && !wasBusy(r)
+		return err == nil || !slices.ContainsFunc(r.Checks, isLate) && (len(want) == 0 || time.Since(began) > settleTimeout)
 	})
 	return r
 }
 
-// wasBusy reports whether late replies can explain all problems of r.
-func wasBusy(r doctor.Report) bool {
-	return !slices.ContainsFunc(problems(r), func(c doctor.Check) bool { return c.ID != "loss" && c.ID != "delay" })
-}
+// isLate reports whether c is about replies that were late or missing.
+func isLate(c doctor.Check) bool { return (c.ID == "loss" || c.ID == "delay") && c.Result != doctor.OK }
 
 // match requires that each regular expression matches a problem, as printed by describe, and that
 // there are no others. An expression that begins with "maybe " is optional. match returns the
