@@ -18,10 +18,13 @@ var lan = membership.DefaultLAN()
 type hosts struct {
 	Cluster
 	list []Host
+	deaf []int // no other host reaches these
 }
 
 func (h hosts) Hosts() int      { return len(h.list) }
 func (h hosts) Host(i int) Host { return h.list[i] }
+
+func (h hosts) Reaches(from, to int) bool { return !slices.Contains(h.deaf, to) }
 
 func running(n int) hosts { return hosts{list: slices.Repeat([]Host{{Started: true, Up: true}}, n)} }
 
@@ -36,7 +39,7 @@ func equal(ltime uint64) *eventbus.Event {
 
 // aged is a Cluster whose members have the same limits for the age of each event.
 type aged struct {
-	Cluster
+	hosts
 	least, most time.Duration
 }
 
@@ -198,16 +201,22 @@ func TestCheckersFindViolations(t *testing.T) {
 			at(92*time.Second, Sight{Kind: SawFault, Fault: &Fault{FaultFreeze, []int{1}, 30 * time.Second}}),
 			at(122*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
 		}},
-		{"an event is newer than its span", newTimeInSpan(aged{least: 20 * time.Second, most: 30 * time.Second}, lan.Swim), []Sight{
+		{"an event is newer than its span", newTimeInSpan(aged{running(3), 20 * time.Second, 30 * time.Second}, lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("a")},
 			at(10*time.Second, Sight{Kind: SawSend, Event: user("b")}),
 			at(25*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("a")}),
 			at(25*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("b")}),
 		}},
-		{"an event is older than its span", newTimeInSpan(aged{least: 20 * time.Second, most: 30 * time.Second}, lan.Swim), []Sight{
+		{"an event is older than its span", newTimeInSpan(aged{running(3), 20 * time.Second, 30 * time.Second}, lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("a")},
 			at(30*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("a")}),
 			at(50*time.Second, Sight{Kind: SawEvent, Host: 2, Event: user("a")}),
+		}},
+		{"an event is gossiped for too long after a cut-off host got it", newTimeInSpan(aged{hosts: hosts{list: running(4).list, deaf: []int{1}}}, lan.Swim), []Sight{
+			{Kind: SawSend, Event: user("a")},
+			{Kind: SawEvent, Host: 1, Event: user("a")},
+			at(10*time.Second, Sight{Kind: SawEvent, Host: 2, Event: user("a")}),
+			at(15*time.Second, Sight{Kind: SawEvent, Host: 3, Event: user("a")}),
 		}},
 		{"an equal event is received twice", newExactlyOnceEvents(lan.Swim), []Sight{
 			{Kind: SawSend, Event: equal(1)},

@@ -13,12 +13,9 @@ const ageRounding = 10 * time.Millisecond
 // timeInSpan checks that a member that delivers a user event knows a span that contains the time at
 // which it was sent, whatever the wall clocks show. The event is never newer than that span. It may
 // be older only by the time for which it was gossiped, because gossip carries no age.
-type timeInSpan struct {
-	cluster Cluster
-	sendings
-}
+type timeInSpan struct{ sendings }
 
-func newTimeInSpan(c Cluster, cfg swim.Config) *timeInSpan { return &timeInSpan{c, newSendings(cfg)} }
+func newTimeInSpan(c Cluster, cfg swim.Config) *timeInSpan { return &timeInSpan{newSendings(c, cfg)} }
 
 func (*timeInSpan) Name() string { return "time-in-span" }
 
@@ -28,7 +25,7 @@ func (c *timeInSpan) See(s *Sight) error {
 		return nil
 	}
 	least, most := c.cluster.EventAge(s.Host, s.Event)
-	if age := s.At - sent.at; age+ageRounding < least || s.At-most > c.delays.latest(sent.left) {
+	if age := s.At - sent.at; age+ageRounding < least || s.At-most > c.latest(sent) {
 		return fmt.Errorf("n%05d takes %q for %v to %v old, but it was sent %v ago", s.Host, EventID(s.Event), least, most, age)
 	}
 	return nil
