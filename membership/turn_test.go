@@ -52,6 +52,23 @@ func TestLaterTransfersOfAJoinIgnoreNoNewEvent(t *testing.T) {
 	}
 }
 
+func TestJoinIgnoresNoEventAfterAPeerHasJoined(t *testing.T) {
+	w := newCluster(t, 1, 2, undelayed)
+	seed, peer, h := w.hosts[0], w.hosts[1], w.addHost()
+	seed.stateDelay = 2 * time.Second
+	h.start(undelayed)
+	h.do(func(c *Cluster, now time.Time) error { return c.Join(now, 2, targetsOf(seed), true) })
+	peer.join(h)
+	w.loss = 1 // so that only the reply of the seed has the event
+	seed.do(func(c *Cluster, now time.Time) error { return c.UserEvent(now, "new", nil, false) })
+	w.cut = func(a, b *host) bool { return a == peer || b == peer }
+	h.wait(2)
+	w.loss, w.cut = 0, noCut
+	if w.run(time.Minute); h.deliveredWith("new") != 1 {
+		t.Errorf("delivered: %v", h.delivered)
+	}
+}
+
 func TestSeedsThatAckAndHangDelayAnotherOneOnce(t *testing.T) {
 	const hanging = 3
 	for seed := range uint64(10) {

@@ -47,11 +47,23 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{113001, 4, "the burst before the faults was still being gossiped"},
 		{1048772003, 3, "the burst before the faults was still being gossiped"},
 		{1048793006, 3, "a push/pull waited in the socket of a paused host that had not joined"},
+		{31000329005, 8, "the late reply to a join ignored events, although a peer had joined meanwhile"},
+		{31000356002, 5, "a receiver that was cut off gossiped an earlier event"},
 	} {
 		trial := DrawTrial(failed.seed, failed.hosts)
 		if out, err := trial.Run(); err != nil || out.Violation != nil {
 			t.Errorf("%v\nviolation %v, error %v\nearlier cause: %s", &trial, out.Violation, err, failed.why)
 		}
+	}
+}
+
+// A member that had changed its tags in an outage was still listed as failed after it.
+func TestLargeTrialThatFailedKeepsAllInvariants(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	trial := DrawTrial(31000242, 118)
+	if out, err := trial.Run(); err != nil || out.Violation != nil {
+		t.Errorf("%v\nviolation %v, error %v", &trial, out.Violation, err)
 	}
 }
 

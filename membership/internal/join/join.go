@@ -156,9 +156,6 @@ func (js *Joiner) OnExchange(now time.Time, e *swim.Event) bool {
 	d.join.pending--
 	if d.join.errs[d.target] = e.Err; e.Err == nil {
 		d.join.joined++
-		if d.ignoreOld {
-			js.noteOwnCluster()
-		}
 	}
 	if d.join.next < len(d.join.targets) {
 		js.dialAt = js.env.At(now)
@@ -166,12 +163,15 @@ func (js *Joiner) OnExchange(now time.Time, e *swim.Event) bool {
 	return true
 }
 
-// noteOwnCluster follows a push/pull that has ignored the old events of a cluster. Those with its
-// other members may end much later, and then contain events that this member is owed.
-func (js *Joiner) noteOwnCluster() {
+// OnMerged follows each push/pull, whichever side has started it. The targets that it lists belong
+// to the own cluster from now on. Their transfers may end much later, and then contain events that
+// this member is owed.
+func (js *Joiner) OnMerged(members []swim.MemberState) {
 	for i := range js.dials {
 		d := &js.dials[i]
-		d.ignoreOld = d.ignoreOld && !js.table.HasAddr(d.join.targets[d.target].Addr)
+		d.ignoreOld = d.ignoreOld && !slices.ContainsFunc(members, func(m swim.MemberState) bool {
+			return m.Status <= swim.Suspect && swim.SameAddr(m.Info.Addr, d.join.targets[d.target].Addr)
+		})
 	}
 }
 
