@@ -48,7 +48,7 @@ var packages = map[string]struct {
 		swim/internal/lifeguard swim/internal/peers swim/internal/table swim/internal/wire`},
 	"swim/internal/parttest": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/gossip
 		swim/internal/judge swim/internal/lifeguard swim/internal/local swim/internal/peers swim/internal/ping
-		swim/internal/schedule swim/internal/stream swim/internal/table`},
+		swim/internal/schedule swim/internal/stream swim/internal/table swim/internal/timer swim/internal/wire`},
 	"swim/internal/peers": {pure, "swim/internal/table swim/internal/timer"},
 	"swim/internal/ping": {pure, `swim/internal/effect swim/internal/env swim/internal/gossip
 		swim/internal/peers swim/internal/schedule swim/internal/stream swim/internal/table swim/internal/timer
@@ -91,6 +91,9 @@ var packages = map[string]struct {
 		membership/internal/env membership/internal/roster membership/snapshot swim`},
 	"membership/internal/leave": {pure, `broadcast membership/internal/delivery membership/internal/effect
 		membership/internal/env membership/internal/roster membership/internal/spread membership/internal/wire`},
+	"membership/internal/parttest": {pure, `broadcast eventbus membership/internal/delivery membership/internal/effect
+		membership/internal/env membership/internal/persist membership/internal/roster membership/internal/spread
+		membership/snapshot swim`},
 	"membership/internal/query": {pure, `eventbus membership/internal/delivery membership/internal/effect
 		membership/internal/env membership/internal/keyring membership/internal/persist
 		membership/internal/roster membership/internal/spread membership/lamport membership/snapshot swim`},

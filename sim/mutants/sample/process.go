@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"sync"
@@ -100,7 +101,7 @@ func measure(ctx context.Context, program string, tests []*test) error {
 		return err
 	}
 	errs := make([]error, len(tests))
-	slots := make(chan struct{}, 3) // many tests mostly wait
+	slots := make(chan struct{}, runtime.GOMAXPROCS(0))
 	var group sync.WaitGroup
 	for i, t := range tests {
 		t.program = program

@@ -1,5 +1,5 @@
-// Package parttest connects the lower parts of a node, for the tests of parts. It passes no input
-// and fires no timer: a test calls the part itself.
+// Package parttest connects the lower parts of a node, for the tests of parts. A test calls the
+// part itself. Run fires the timers, and lets the other members reply.
 package parttest
 
 import (
@@ -34,6 +34,16 @@ type Parts struct {
 	Pings     ping.Pinger
 	Announcer local.Announcer
 	Judge     judge.Judge
+	Queue     *broadcast.Queue
+
+	// The following fields are for Run.
+	Hosts    map[uint32]Host // by member; the others are silent
+	Prober   Prober          // may be nil
+	Sequence uint32          // of the last ping in a packet
+	Verdict  effect.Verdict  // of the last death
+	replies  []reply
+	log      []line
+	counted  env.Counters
 }
 
 // Info returns the member with the index i.
@@ -42,29 +52,49 @@ func Info(i uint32) *table.Info {
 	return &table.Info{Name: fmt.Sprint("m", i), Addr: addr, Versions: table.Versions{1, 5, 2}}
 }
 
-// New returns parts that know the given number of alive members.
-func New(members uint32) *Parts {
-	p, queue := new(Parts), broadcast.New(broadcast.Config{RetransmitMult: 4})
+// Config holds the settings of the parts.
+type Config struct {
+	Absence  peers.Limits
+	Schedule schedule.Config
+	Gossip   gossip.Config
+	Ping     ping.Config
+	Local    local.Config
+	Judge    judge.Config
+}
+
+// New returns parts that know the given number of alive members. changes may alter the settings.
+func New(members uint32, changes ...func(*Config)) *Parts {
+	c := Config{
+		Absence:  peers.Limits{Gap: int64(time.Hour)},
+		Schedule: schedule.Config{Interval: int64(time.Minute)},
+		Gossip:   gossip.Config{Interval: int64(time.Second / 5), Budget: 1400, Targets: 3},
+		Ping:     ping.Config{ProbeTimeout: time.Second / 2, IndirectChecks: 3, ServedMax: 1},
+		Judge: judge.Config{
+			ProbeInterval: time.Second, ProbeTimeout: time.Second / 2, SuspicionMult: 4, SuspicionMaxTimeoutMult: 6,
+			MembersMax: 1 << 16, NameBytesMax: 255, VerifyDepartures: true,
+		},
+	}
+	for _, change := range changes {
+		change(&c)
+	}
+	p := &Parts{Queue: broadcast.New(broadcast.Config{RetransmitMult: 4}), Hosts: make(map[uint32]Host)}
 	e, t, o := &p.Env, &p.Table.Table, &p.Peers
 	e.Init(Info(0), time.Time{}, rand.New(rand.NewPCG(1, 2)))
 	e.Out.Begin()
 	p.Table, p.Health = table.New(table.NewInterner(false), *Info(0)), lifeguard.NewAwareness(8)
 	*o = peers.Observations{
-		Absence: peers.NewAbsence(t, peers.Limits{Gap: int64(time.Hour)}), Selector: peers.NewSelector(t, e.Rand(), nil, true),
+		Absence: peers.NewAbsence(t, c.Absence), Selector: peers.NewSelector(t, e.Rand(), nil, true),
 		Contacts: peers.NewContacts(t, time.Second, true), Departed: peers.NewDeparted(t, time.Minute),
 	}
 	for i := range members - 1 {
 		o.NoteChange(p.Table.Put(Info(i+1), table.Alive, 1))
 	}
-	p.Schedule = schedule.NewTimer(schedule.Config{Interval: int64(time.Minute)}, e, t)
-	p.Send.Init(gossip.Config{Interval: int64(time.Second / 5), Budget: 1400, Targets: 3}, e, t, o, queue)
+	p.Schedule = schedule.NewTimer(c.Schedule, e, t)
+	p.Send.Init(c.Gossip, e, t, o, p.Queue)
 	p.Streams = stream.NewDialer(stream.Config{ExchangesMax: 4, StreamTimeout: time.Second}, e)
-	p.Pings.Init(ping.Config{ProbeTimeout: time.Second / 2, IndirectChecks: 3, ServedMax: 1}, e, t, o, &p.Send, &p.Streams, &p.Schedule)
-	p.Announcer = local.NewAnnouncer(local.Config{}, e, &p.Table, o, &p.Health, queue, &p.Send)
-	p.Judge = judge.New(judge.Config{
-		ProbeInterval: time.Second, ProbeTimeout: time.Second / 2, SuspicionMult: 4, SuspicionMaxTimeoutMult: 6,
-		MembersMax: 1 << 16, NameBytesMax: 255, VerifyDepartures: true,
-	}, e, &p.Table, o, &p.Health, &p.Send, &p.Pings, &p.Announcer, &p.Schedule)
+	p.Pings.Init(c.Ping, e, t, o, &p.Send, &p.Streams, &p.Schedule)
+	p.Announcer = local.NewAnnouncer(c.Local, e, &p.Table, o, &p.Health, p.Queue, &p.Send)
+	p.Judge = judge.New(c.Judge, e, &p.Table, o, &p.Health, &p.Send, &p.Pings, &p.Announcer, &p.Schedule)
 	return p
 }
 
