@@ -1,0 +1,161 @@
+package delivery_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/eventbus"
+	"serf/membership/internal/delivery"
+	"serf/membership/internal/env"
+	"serf/membership/internal/parttest"
+	"serf/membership/internal/spread"
+	"serf/membership/internal/wire"
+	"serf/membership/snapshot"
+	"serf/sim/testutil"
+)
+
+func message(ltime uint64, name string, coalesce bool) []byte {
+	return eventbus.AppendUser(nil, &eventbus.UserMessage{LTime: ltime, Name: []byte(name), Coalesce: coalesce})
+}
+
+func send(p *parttest.Parts, count int) {
+	for range count {
+		p.Events.Accept(eventbus.PendingEvent{Name: "own"})
+	}
+	p.Events.SendPending(p.Now)
+}
+
+// merge passes a push/pull of HashiCorp Serf with two events, one of them more than 512 times old.
+func merge(p *parttest.Parts, o delivery.MergeOptions) {
+	p.Events.Merge(p.Now, []*wire.EventSlot{
+		{LTime: 999, Events: []wire.SlotEvent{{Name: "recent"}}}, {LTime: 100, Events: []wire.SlotEvent{{Name: "old"}}},
+	}, 1000, o)
+	p.Env.MarkSynced()
+}
+
+func TestBacklogDependsOnTheStartAndTheJoin(t *testing.T) {
+	found, replay, ignore := delivery.MergeOptions{}, delivery.MergeOptions{Replay: true}, delivery.MergeOptions{IgnoreOld: true}
+	two := []snapshot.JoinTarget{{Name: "m0"}, {Name: "m1"}}
+	const both = "old recent"
+	for _, tt := range []struct {
+		what           string
+		recovered      *snapshot.Recovered
+		ignore, replay bool
+		after          time.Duration
+		merges         []delivery.MergeOptions
+		want           string
+	}{
+		{what: "found", merges: []delivery.MergeOptions{found}},
+		{what: "found late", after: time.Minute, merges: []delivery.MergeOptions{found}, want: "recent"},
+		{what: "join with replay", merges: []delivery.MergeOptions{replay}, want: "recent"},
+		{what: "found, then a join with replay", merges: []delivery.MergeOptions{found, replay, replay}, want: "recent"},
+		{what: "join without, then with replay", merges: []delivery.MergeOptions{ignore, replay}},
+		{what: "replay is announced", replay: true, merges: []delivery.MergeOptions{found}, want: "recent"},
+		{what: "ignoring is announced", ignore: true, replay: true, after: time.Minute, merges: []delivery.MergeOptions{found, replay}},
+		{what: "ignoring is announced, but the join replays", ignore: true, merges: []delivery.MergeOptions{replay}, want: "recent"},
+		{what: "snapshot with a member", recovered: &snapshot.Recovered{Alive: two}, merges: []delivery.MergeOptions{found}, want: both},
+		{what: "snapshot with a failed member", recovered: &snapshot.Recovered{Failed: two[1:]}, merges: []delivery.MergeOptions{found}, want: both},
+		{what: "snapshot with a clock", recovered: &snapshot.Recovered{EventClock: 5}, merges: []delivery.MergeOptions{found}, want: both},
+		{what: "snapshot with finished events", recovered: &snapshot.Recovered{EventsBefore: 5}, merges: []delivery.MergeOptions{found}, want: both},
+		{what: "snapshot of a lone member", recovered: &snapshot.Recovered{Alive: two[:1]}, merges: []delivery.MergeOptions{found}},
+		{what: "snapshot, ignoring is announced", recovered: &snapshot.Recovered{Alive: two}, ignore: true, merges: []delivery.MergeOptions{found}},
+	} {
+		p := parttest.New(2, func(c *env.Settings) {
+			c.Recovered, c.IgnoreMissed, c.ReplayMissed, c.EventHold = tt.recovered, tt.ignore, tt.replay, 10*time.Second
+		})
+		p.Wait(tt.after)
+		p.Events.FollowClock(1000)
+		for _, o := range tt.merges {
+			merge(p, o)
+		}
+		var got []string
+		for line := range strings.SplitSeq(p.Did(), ", ") {
+			if name, ok := strings.CutPrefix(line, "user "); ok {
+				got = append(got, name)
+			}
+		}
+		testutil.Want(t, tt.what, strings.Join(got, " "), tt.want)
+	}
+}
+
+func TestEventsOfAPushPullAreCounted(t *testing.T) {
+	p := parttest.New(2)
+	p.Env.MarkSynced()
+	events := []wire.SlotEvent{{Name: "a"}, {Name: "a"}, {Payload: make([]byte, eventbus.UserBytesMax+1)}}
+	p.Events.Merge(p.Now, []*wire.EventSlot{{LTime: 1, Events: events}}, 2, delivery.MergeOptions{})
+	p.Events.MergeFetched(p.Now, []byte{1}, 0)
+	testutil.Want(t, "result", p.Counted()+"; "+p.Did(), "MessageMalformed StateEventNews StateEventFailed; user a, log dropped")
+}
+
+func TestStartupBufferEndsAtItsDeadline(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) { c.EventHold = time.Second })
+	testutil.Want(t, "deadline while empty", p.Events.Deadline(), env.Never)
+	b := message(5, "a", false)
+	p.Events.OnMessage(p.Now, b, 0)
+	clear(b)
+	p.Events.OnMessage(p.Now, []byte{3}, 0)
+	testutil.Want(t, "buffered", fmt.Sprint(p.Counted(), p.Did(), " ", p.Events.Time(), p.Events.Deadline()), "Held×2 6 1000000000")
+	p.Wait(time.Second)
+	p.Events.OnMessage(p.Now, message(6, "b", false), 0)
+	testutil.Want(t, "at the deadline", p.Counted()+"; "+p.Did(), "MessageMalformed; user a, log dropped, user b")
+}
+
+func TestLocalEventsAreReportedIfNoPeerMayHaveThem(t *testing.T) {
+	for _, tt := range []struct {
+		what  string
+		after func(p *parttest.Parts, sent []byte)
+		want  string
+	}{
+		{"no sign", func(*parttest.Parts, []byte) {}, "EventLost×2; log dropped"},
+		{"ack", func(p *parttest.Parts, _ []byte) { p.Events.OnAck() }, "; "},
+		{"echo", func(p *parttest.Parts, sent []byte) { p.Events.OnMessage(p.Now, sent, 0) }, "; "},
+		{"ack, far behind", func(p *parttest.Parts, _ []byte) { p.Events.FollowClock(20000); p.Events.OnAck() }, "EventLost×2; log dropped"},
+		{"unsent", func(p *parttest.Parts, _ []byte) { p.Events.DropUnsent(); p.Events.DropUnsent() }, "EventLost×2; log unsent"},
+	} {
+		p := parttest.New(2)
+		send(p, 2)
+		p.Forget()
+		tt.after(p, message(1, "own", false))
+		p.Events.CountUnheard("")
+		p.Events.CountUnheard("")
+		testutil.Want(t, tt.what, p.Counted()+"; "+p.Did(), tt.want)
+	}
+}
+
+func TestLoneMemberQueuesFewEventsForItsJoin(t *testing.T) {
+	for synced, want := range map[bool]int{false: eventbus.InFlightMax, true: 0} {
+		p := parttest.New(1)
+		if synced {
+			p.Env.MarkSynced()
+		}
+		send(p, 400)
+		testutil.Want(t, "queued", fmt.Sprint(p.Gossip.Len(spread.Events), p.Events.Pending(), p.Counted()), fmt.Sprint(want, " 0EventUnheard×400"))
+	}
+}
+
+func TestFullPacerRejectsAndCountsEvents(t *testing.T) {
+	p := parttest.New(2)
+	for p.Events.Accept(eventbus.PendingEvent{Payload: make([]byte, 450)}) == nil {
+	}
+	testutil.Want(t, "counters", p.Counted(), "EventRefused")
+}
+
+func TestEventsAreRecordedBeforeTheyAreDeliveredOrReplaced(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) {
+		c.Recovered, c.UserCoalescePeriod, c.UserQuiescentPeriod, c.EventOrderWait = new(snapshot.Recovered), 1, 1, time.Minute
+	})
+	p.Events.OnMessage(p.Now, message(1, "a", true), 0)
+	p.Events.OnMessage(p.Now, message(2, "a", true), 0)
+	testutil.Want(t, "replaced in the window", p.Did(), "record event 1, record event clock 1")
+	p.Wait(1)
+	p.Events.FireCoalescers(p.Now)
+	p.Events.Deliver(eventbus.Event{Type: eventbus.Query, Name: "q"})
+	testutil.Want(t, "before a query", p.Did(), "record event 2, record event 2, record event clock 2, user a, query q")
+	p.Events.OnMessage(p.Now, eventbus.AppendUser(nil, &eventbus.UserMessage{LTime: 1, Name: []byte("a"), Payload: []byte("x"), Coalesce: true}), 0)
+	testutil.Want(t, "replaced later", p.Counted()+"; "+p.Did(), "EventsReplaced; record event 1, log dropped")
+	p.Events.OnMessage(p.Now, message(9, "b", true), 0)
+	p.Events.Stop(p.Now)
+	testutil.Want(t, "at the stop", p.Did(), "record event 9, record event 9, record event clock 9, user b")
+}

@@ -1,0 +1,54 @@
+package wire
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"testing"
+
+	"serf/eventbus"
+	"serf/sim/testutil"
+	"serf/swim/msgpack"
+)
+
+func TestErrorsNameTheMessageAndTheField(t *testing.T) {
+	for message, want := range map[string]string{
+		"":                       "membership: join: empty message at byte 0; true",
+		"\x00":                   "membership: join: unexpected message type at byte 0; false",
+		"\x01\x81\xa5LTime\xa1x": "membership: join: LTime: wrong type at byte 9; true",
+	} {
+		_, err := DecodeJoin([]byte(message))
+		testutil.Want(t, "error", fmt.Sprint(err, "; ", IsMalformed(err)), want)
+	}
+	testutil.Want(t, "other error is malformed", IsMalformed(eventbus.ErrLTime), false)
+}
+
+func TestComparisonSurvivesEncoding(t *testing.T) {
+	q := CompareRequest{From: "a", Node: "b", Intent: 7, Sums: []byte("12345678")}
+	if got, err := DecodeCompare(AppendCompare(nil, &q)); err != nil || !reflect.DeepEqual(got, q) {
+		t.Errorf("got %+v and %v, want %+v", got, err, q)
+	}
+	got, err := DecodeCompare([]byte("\x41\x81\xa4Node\x92\xcc\x61\xcc\x62"))
+	testutil.Want(t, "name as a list of numbers", fmt.Sprint(got.Node, err), "ab<nil>")
+}
+
+func TestElementsOfAMessageAreBounded(t *testing.T) {
+	d := NewDecoder("test", 1, append([]byte{1, 0x80}, make([]byte, elementsMax)...), nil)
+	d.Reserve(elementsMax)
+	testutil.Want(t, "error at the limit", d.Err(), nil)
+	d.Reserve(1)
+	testutil.Want(t, "too many", errors.Is(d.Err(), eventbus.ErrElements), true)
+	d = NewDecoder("test", 1, []byte{1, 0x80, 0}, nil)
+	d.Reserve(2)
+	testutil.Want(t, "too short", errors.Is(d.Err(), msgpack.ErrShort), true)
+}
+
+func TestOnlySlotsWithContentAreKept(t *testing.T) {
+	const slots = "\x96\xc0\x80\x81\xa5LTime\x01\x81\xa4Time\x09\x81\xa4Time\x03" +
+		"\x81\xa6Events\x91\x84\xa2CC\xc3\xa3Age\x01\xa6MinAge\x02\xa6MaxAge\x03"
+	d := NewDecoder("test", 1, []byte("\x01\x80"+slots), nil)
+	got := d.Slots()
+	testutil.Want(t, "slots", fmt.Sprint(len(got), PeerTime(got), got[3].Events, d.Err()), "4 9 [{ [] true 1 2 3}] <nil>")
+	d = NewDecoder("test", 1, []byte("\x01\x80"+slots[:len(slots)-1]), nil)
+	testutil.Want(t, "truncated slots", len(d.Slots()), 0)
+}
