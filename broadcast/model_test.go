@@ -16,6 +16,7 @@ type model struct {
 	items    []modelItem
 	lastID   ID
 	finished []Finished
+	stats    Stats
 }
 
 type modelItem struct {
@@ -26,6 +27,7 @@ type modelItem struct {
 	notify    bool
 	boosted   bool
 	once      bool
+	until     int64
 }
 
 func (m *model) sort() {
@@ -42,22 +44,30 @@ func (m *model) drop(i int, why Reason) {
 		m.finished = append(m.finished, Finished{it.id, why})
 	}
 	m.items = slices.Delete(m.items, i, i+1)
+	switch why {
+	case Sent:
+		m.stats.Sent++
+	case Replaced:
+		m.stats.Replaced++
+	}
 }
 
 func (m *model) push(name, message string, notify bool) {
 	if i := slices.IndexFunc(m.items, func(it modelItem) bool { return name != "" && it.name == name }); i >= 0 {
 		m.drop(i, Replaced)
 	}
-	m.prune(m.cfg.LenMax - 1)
+	m.stats.Dropped += m.prune(m.cfg.LenMax - 1)
+	m.stats.Pushed++
 	m.lastID++
 	m.items = append(m.items, modelItem{name: name, message: message, id: m.lastID, notify: notify})
 }
 
-func (m *model) prune(max int) {
+func (m *model) prune(max int) (dropped uint64) {
 	m.sort()
-	for len(m.items) > max {
+	for ; len(m.items) > max; dropped++ {
 		m.drop(len(m.items)-1, Dropped)
 	}
+	return dropped
 }
 
 // take searches from the start of the order for each message.
@@ -91,7 +101,9 @@ func (m *model) take(overhead, budget, members int, s Selection) (messages []str
 	for _, it := range taken {
 		it.transmits += s.Copies
 		m.items = append(m.items, it)
-		limit := TransmitLimit(m.cfg.RetransmitMult, members)
+		m.stats.Transmits += uint64(s.Copies)
+		m.stats.TransmitBytes += uint64(s.Copies * len(it.message))
+		limit := max(TransmitLimit(m.cfg.RetransmitMult, members), m.cfg.TransmitMin)
 		if it.boosted {
 			limit *= 2
 		}
@@ -106,11 +118,27 @@ func TestQueueBehavesLikeASortedSlice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := Config{
 			RetransmitMult: rapid.IntRange(0, 4).Draw(t, "mult"),
+			TransmitMin:    rapid.SampledFrom([]int{0, 0, 3}).Draw(t, "min"),
 			OldestFirst:    rapid.Bool().Draw(t, "oldestFirst"),
 			LenMax:         rapid.SampledFrom([]int{1, 2, 5, 50, 1000}).Draw(t, "lenMax"),
 		}
 		q, m := New(cfg), &model{cfg: cfg}
+		var sum int
+		q.SumInto(&sum)
 		compare := func() {
+			var unsent, bytes, awaited int
+			for _, it := range m.items {
+				if it.transmits == 0 {
+					unsent, bytes = unsent+1, bytes+len(it.message)
+				}
+				if it.transmits == 0 && it.notify {
+					awaited++
+				}
+			}
+			if n, size := q.UnsentSize(); n != unsent || size != bytes || q.Unsent() != awaited || q.Stats() != m.stats || sum != q.Len() {
+				t.Fatalf("got %d unsent of %d bytes, %d awaited, sum %d and %+v, want %d, %d, %d and %+v",
+					n, size, q.Unsent(), sum, q.Stats(), unsent, bytes, awaited, m.stats)
+			}
 			if q.Len() != len(m.items) {
 				t.Fatalf("got %d queued, want %d", q.Len(), len(m.items))
 			}
@@ -140,6 +168,30 @@ func TestQueueBehavesLikeASortedSlice(t *testing.T) {
 				m.items[len(m.items)-1].once = true
 				if err := q.PushOnce("", []byte(message)); err != nil {
 					t.Fatal(err)
+				}
+			},
+			"push repeated": func(t *rapid.T) {
+				name := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "name")
+				unsent := slices.ContainsFunc(m.items, func(it modelItem) bool { return it.name == name && it.transmits == 0 })
+				if m.push(name, "repeated", false); !unsent {
+					m.items[len(m.items)-1].transmits = 1
+				}
+				m.items[len(m.items)-1].until = rapid.Int64Range(1, 9).Draw(t, "until")
+				if _, err := q.PushRepeated(name, []byte("repeated"), false); err != nil {
+					t.Fatal(err)
+				}
+				q.LimitLast(m.items[len(m.items)-1].until)
+			},
+			"expire": func(t *rapid.T) {
+				now, next := rapid.Int64Range(0, 9).Draw(t, "now"), int64(math.MaxInt64)
+				m.items = slices.DeleteFunc(m.items, func(it modelItem) bool {
+					if it.until > now {
+						next = min(next, it.until)
+					}
+					return it.until != 0 && it.until <= now
+				})
+				if got := q.Expire(now); got != next {
+					t.Fatalf("next expiry at %d, want %d", got, next)
 				}
 			},
 			"finish": func(t *rapid.T) {
@@ -183,7 +235,7 @@ func TestQueueBehavesLikeASortedSlice(t *testing.T) {
 			"prune": func(t *rapid.T) {
 				max := rapid.IntRange(0, 60).Draw(t, "max")
 				q.Prune(max)
-				m.prune(max)
+				m.stats.Pruned += m.prune(max)
 			},
 			"": func(*rapid.T) { compare() },
 		})

@@ -400,3 +400,27 @@ func TestExpireRemovesOnlyMessagesWhoseTimeHasCome(t *testing.T) {
 		t.Errorf("%d messages are left, the next until %d", q.Len(), next)
 	}
 }
+
+func TestBoostDoublesTheTransmits(t *testing.T) {
+	q := New(Config{RetransmitMult: 3})
+	q.Push("a", []byte("a"), false)
+	q.Boost("a")
+	for range 10 {
+		q.Take(new(Batch), 0, 100, 1)
+	}
+	if got := q.Stats().Transmits; got != 6 {
+		t.Errorf("%d transmits, want 6", got)
+	}
+}
+
+func TestRejectedMessageDoesNotChangeThePreviousOne(t *testing.T) {
+	q := New(Config{RetransmitMult: 3, MessageBytesMax: 1 << 20})
+	q.Push("a", []byte("a"), false)
+	long := make([]byte, DefaultMessageBytesMax+1)
+	if _, err := q.PushRepeated("b", long, false); err == nil || q.PushOnce("b", long) == nil || !q.HasUnsent() {
+		t.Fatalf("got error %v and unsent %v, want both", err, q.HasUnsent())
+	}
+	if q.Take(new(Batch), 0, 100, 1); q.Len() != 1 {
+		t.Error("the previous message was sent only once")
+	}
+}

@@ -602,3 +602,111 @@ func TestUnconfirmedMembersAreCheckedInTurn(t *testing.T) {
 	testutil.Want(t, "counters", s.Counted(), "DeadApplied DeparturesDoubted×100 DeparturesDenied×99")
 	testutil.Want(t, "unconfirmed members", s.Peers.Absence.Unconfirmed(), 0)
 }
+
+func TestFailureReportFromAnEarlierRunNamesNoReporter(t *testing.T) {
+	s := newScene(t, 5)
+	s.suspect(1, 1, 2)
+	s.dead(1, 1, 0, 2)
+	s.Run(5 * time.Second)
+	testutil.Want(t, "status and reporter", s.Table.Get(1).Status().String()+s.Verdict.Reporter, "dead")
+}
+
+func TestSuspectThatAcksCausesAnEarlyPushPull(t *testing.T) {
+	for host, want := range map[parttest.Host]bool{0: false, parttest.Acks: true} {
+		s := newScene(t, 5)
+		s.Hosts[1] = host
+		s.suspect(1, 1, 2)
+		s.Run(time.Second)
+		testutil.Want(t, "early", s.Schedule.Start(), want)
+	}
+}
+
+func TestSuspectIsNotFlooded(t *testing.T) {
+	for _, tt := range []struct {
+		what           string
+		members        uint32
+		option         option
+		before         func(scene)
+		pings, streams int // in 2 s
+	}{
+		{"few witnesses", 3, nil, func(scene) {}, 8, 4},
+		{"accused again", 3, nil, func(s scene) { s.Judge.Suspect(1, 1) }, 8, 4},
+		{"refuses", 9, nil, func(s scene) { s.Hosts[1] = parttest.Refuses }, 5, 5},
+		{"many suspects", 3, nil, func(s scene) { s.suspect(2, 1, 1) }, 8, 0},
+		{"blocked", 3, nil, func(s scene) { s.Env.SetBlocked(true) }, 0, 0},
+		{"refuted", 3, nil, func(s scene) { s.alive(1, 2, 1) }, 0, 0},
+	} {
+		s := newScene(t, tt.members, tt.option)
+		s.suspect(1, 1, 2)
+		tt.before(s)
+		s.Run(time.Second)
+		s.Did()
+		s.Run(2 * time.Second)
+		pings, streams := len(s.Times("ping to m1", 0)), len(s.Times("stream to m1", 0))
+		if pings > tt.pings || pings < tt.pings-1 || streams > tt.streams || streams < tt.streams-1 {
+			t.Errorf("%s: %d pings and %d streams, want %d and %d", tt.what, pings, streams, tt.pings, tt.streams)
+		}
+	}
+}
+
+func TestRefusalsConfirmASuspicionAfterASecond(t *testing.T) {
+	s := newScene(t, 5)
+	s.suspect(1, 1, 2)
+	s.Run(time.Second)
+	s.Hosts[1] = parttest.Refuses
+	s.Run(900 * ms)
+	testutil.Want(t, "early confirmations", s.Env.Stats.SuspectConfirmed, 0)
+	s.Run(5 * time.Second)
+	testutil.Want(t, "confirmations and repetitions", fmt.Sprint(s.Env.Stats.SuspectConfirmed, s.Env.Stats.SuspectRepeated), "1 0")
+}
+
+func TestDeadNameIsFreeAfterTheReclaimTime(t *testing.T) {
+	s := newScene(t, 3, unverified, reclaims)
+	s.Peers.Contacts.NoteAlias(1, s.Table.InfoOf(1), parttest.Info(8).Addr.Addr())
+	s.dead(1, 1, 2, 2)
+	for _, want := range []table.Status{table.Dead, table.Dead, table.Alive} {
+		s.alive(1, 1, 9)
+		testutil.Want(t, "status", s.Table.Get(1).Status(), want)
+		s.Wait(time.Second)
+	}
+	testutil.Want(t, "second address is kept", s.Peers.Contacts.IsSentBy(1, s.Table.InfoOf(1), parttest.Info(8).Addr), false)
+}
+
+func TestOnlyOwnEntriesThatHaveNotLeftChangeTheAddressForm(t *testing.T) {
+	for _, tt := range []struct {
+		member  uint32
+		status  table.Status
+		changes bool
+	}{{0, table.Dead, true}, {0, table.Left, false}, {1, table.Dead, false}, {7, table.Dead, false}} {
+		s, info := newScene(t, 2), parttest.Info(tt.member)
+		info.Addr = netip.MustParseAddrPort("[::ffff:10.0.0.0]:1")
+		s.Judge.Merge(&table.MemberState{Info: info, Status: tt.status}, false)
+		testutil.Want(t, fmt.Sprint(tt), s.Table.InfoOf(0).Addr == info.Addr, tt.changes)
+	}
+}
+
+func TestRefutationsAreRepeatedEvenWithDigests(t *testing.T) {
+	for status, want := range map[table.Status]int{table.Alive: 0, table.Suspect: 1, table.Dead: 1} {
+		s := newScene(t, 3, unverified)
+		s.Send.SetRepaired(true)
+		s.merge(1, 1, min(status, table.Suspect))
+		if status == table.Dead {
+			s.dead(1, 1, 2, 2)
+		}
+		s.alive(1, 2, 1)
+		s.Send.Fire()
+		testutil.Want(t, "queued after a member was "+status.String(), s.Queue.Len(), want)
+	}
+}
+
+func TestCheckOfAClaimIsRepeatedAfterAStall(t *testing.T) {
+	s := newScene(t, 3)
+	s.dead(1, 1, 1, 1)
+	s.Wait(time.Minute)
+	s.Judge.Reap()
+	s.alive(1, 1, 1)
+	s.Run(1100 * ms)
+	s.Stall(2 * time.Second)
+	s.Run(time.Minute)
+	testutil.Want(t, "pings", len(s.Times("ping to m1", 0)), 12)
+}

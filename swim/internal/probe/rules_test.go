@@ -216,3 +216,31 @@ func TestProbesStartAtRandomAfterATimeAlone(t *testing.T) {
 	pr.Arm()
 	testutil.Want(t, "started while alone", pr.IsStarted() || p.Env.Timers.Armed(timer.Probe), false)
 }
+
+func TestBlockedProbeContinuesWithinItsWindow(t *testing.T) {
+	for blocked, want := range map[time.Duration]string{
+		300 * time.Millisecond: "[800ms] [2s]", 1800 * time.Millisecond: "[2s] [2s]", 3 * time.Second: "[3s] [3s]",
+	} {
+		p, pr := startProbe(probe.Config{}, 0)
+		pr.Block()
+		p.Run(blocked)
+		pr.Unblock()
+		testutil.Want(t, "overdue timers", p.Env.Timers.Due() < p.Env.Now(), false)
+		p.Run(time.Second / 4)
+		pr.Unblock()
+		p.Run(3 * time.Second)
+		testutil.Want(t, fmt.Sprint("late and failed after ", blocked), fmt.Sprint(p.Times("late m1", 0), p.Times("failed m1", 0)), want)
+		pr.Block()
+		testutil.Want(t, "blocked without a probe", pr.IsBlocked(), false)
+	}
+}
+
+func TestLateAckCountsAsPacketLoss(t *testing.T) {
+	for host, want := range map[parttest.Host]bool{parttest.Acks: true, parttest.Relayed: false} {
+		p, _ := startProbe(probe.Config{}, host)
+		p.Send.SetRepaired(true)
+		p.Run(time.Second)
+		testutil.Want(t, "broadcasts are relayed once", p.Send.RelaysOnce(p.Queue), want)
+		testutil.Want(t, "peer of the next push/pull", p.Schedule.Identified(int64(parttest.Latency)) != nil, want)
+	}
+}
