@@ -433,7 +433,8 @@ func TestQueryIsRelayedOnceIfAReceiverIsPresent(t *testing.T) {
 func TestDirectQueryGoesToItsNamedMembers(t *testing.T) {
 	members := cluster(6)
 	members[4].Status, members[5].Status = StatusFailed, StatusLeft
-	for nodes, want := range map[string]string{ // first receivers, whether it must be gossiped, and the receivers of each retry
+	// The first receivers, whether it must be gossiped, and the receivers of each retry.
+	for nodes, want := range map[string]string{
 		"n00000":               "[] false",
 		"n00001 n00001 n00003": "[n00001 n00003] false [n00003]! [n00003] [n00003]",
 		"n00001":               "[n00001] false",

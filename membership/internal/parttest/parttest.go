@@ -7,7 +7,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/netip"
-	"reflect"
 	"strings"
 	"time"
 
@@ -63,7 +62,7 @@ func Target(i int) snapshot.JoinTarget { return snapshot.JoinTarget{Name: Name(i
 
 // New returns parts that know the given number of alive members. changes may alter the settings.
 func New(members int, changes ...func(*env.Settings)) *Parts {
-	p := &Parts{Now: time.Unix(1e9, 0), Settings: env.Settings{
+	p := &Parts{Now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), Settings: env.Settings{
 		GossipInterval: time.Second / 5, ProbeInterval: time.Second, ProbeTimeout: time.Second / 2,
 		PushPullInterval: 30 * time.Second, StreamTimeout: 10 * time.Second, GossipNodes: 3, PacketBytesMax: 1400,
 		RetransmitMult: 4, MembersMax: 1 << 16, IntentsMax: 16, JoinDialsMax: 2, ReapInterval: 15 * time.Second,
@@ -229,10 +228,13 @@ func (p *Parts) Times(text string) (times []time.Duration) {
 // Counted names the counters that have grown since the last call: "Fetches Repairs×2".
 func (p *Parts) Counted() string {
 	var names []string
-	before, now := reflect.ValueOf(p.counted), reflect.ValueOf(p.Env.Stats)
-	for i := range now.NumField() {
-		if n := now.Field(i).Uint() - before.Field(i).Uint(); n > 0 {
-			names = append(names, strings.TrimSuffix(fmt.Sprint(now.Type().Field(i).Name, "×", n), "×1"))
+	before := strings.Fields(strings.Trim(fmt.Sprint(p.counted), "{}"))
+	for i, field := range strings.Fields(strings.Trim(fmt.Sprintf("%+v", p.Env.Stats), "{}")) {
+		name, value, _ := strings.Cut(field, ":")
+		var was, is int
+		fmt.Sscan(before[i]+" "+value, &was, &is)
+		if is > was {
+			names = append(names, strings.TrimSuffix(fmt.Sprint(name, "×", is-was), "×1"))
 		}
 	}
 	p.counted = p.Env.Stats

@@ -332,7 +332,7 @@ func TestBroadcastBeyondTheBudgetGoesToEachMemberOfAMixedCluster(t *testing.T) {
 	for _, tt := range []struct {
 		members, plain int
 		spent          bool
-		want           string // error, packets, gossiped messages, and whether all members relay them
+		want           string // error, packets, gossiped messages, and whether all relay them
 	}{
 		{4, 1, false, "false 0 1 true"}, {4, 0, true, "false 0 1 false"}, {4, 1, true, "false 2 1 false"},
 		{70, 1, true, "true 0 0 false"}, {70, 0, true, "false 0 1 false"}, {2, 0, false, "false 0 0 false"},

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -228,13 +227,13 @@ func (p *Parts) Times(text string, since time.Duration) (times []time.Duration) 
 // Counted names the counters that have grown since the last call: "Probes ProbeAcks×2".
 func (p *Parts) Counted() string {
 	var names []string
-	before, now := reflect.ValueOf(p.counted), reflect.ValueOf(p.Env.Stats)
-	for i := range now.NumField() {
-		if !now.Field(i).CanUint() {
-			continue
-		}
-		if n := now.Field(i).Uint() - before.Field(i).Uint(); n > 0 {
-			names = append(names, strings.TrimSuffix(fmt.Sprint(now.Type().Field(i).Name, "×", n), "×1"))
+	before := strings.Fields(strings.Trim(fmt.Sprint(p.counted), "{}"))
+	for i, field := range strings.Fields(strings.Trim(fmt.Sprintf("%+v", p.Env.Stats), "{}")) {
+		name, value, _ := strings.Cut(field, ":")
+		var was, is int
+		fmt.Sscan(before[i]+" "+value, &was, &is)
+		if is > was {
+			names = append(names, strings.TrimSuffix(fmt.Sprint(name, "×", is-was), "×1"))
 		}
 	}
 	p.counted = p.Env.Stats
