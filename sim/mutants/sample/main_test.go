@@ -5,6 +5,8 @@ package main
 import (
 	"go/parser"
 	"go/token"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -67,5 +69,24 @@ func TestDrawIsUniformAndRepeatable(t *testing.T) {
 	}
 	if slices.Min(drawn[:]) < 250 || slices.Max(drawn[:]) > 350 {
 		t.Errorf("drawn %v times, want about 300 each", drawn)
+	}
+}
+
+func TestOnlyARepeatedFailureCountsAsFound(t *testing.T) {
+	for script, want := range map[string]bool{
+		`test "$(cat "$TMPDIR/mutation")" = 0`: true,
+		`true`:                                 false,
+		`false`:                                false, // it also fails without the mutation
+		`test -e ran || { : >ran; false; }`:    false, // it fails once
+	} {
+		dir := t.TempDir()
+		program := filepath.Join(dir, "test")
+		if err := os.WriteFile(program, []byte("#!/bin/sh\n"+script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		found, err := finds(t.Context(), &test{folder: dir, program: program}, mutation{id: 7})
+		if found != want || err != nil {
+			t.Errorf("%s: found is %v with error %v, want %v", script, found, err, want)
+		}
 	}
 }
