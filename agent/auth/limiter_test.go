@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 // try presents a token, of which only "right" is accepted, and returns the result and its delay.
@@ -146,4 +148,59 @@ func TestNetworksAndThisHostAreOneSource(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", text, got, want)
 		}
 	}
+}
+
+// guess presents n different wrong tokens without waiting for the responses.
+func guess(l *Limiter, source string, n int) {
+	ended, end := context.WithCancel(context.Background())
+	end()
+	for i := range n {
+		_, _ = l.Check(ended, source, fmt.Sprint("guess", i), func() bool { return false })
+	}
+}
+
+func TestBacklogPostponesOnlyNewTokens(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Limiter
+		guess(&l, "10.0.0.1", 20)
+		ended, end := context.WithCancel(t.Context())
+		end()
+		isRight := func() bool { return true }
+		if ok, err := l.Check(ended, "10.0.0.1", "new", isRight); ok || err != context.Canceled {
+			t.Errorf("a new token of a client that gives up: got %v, %v", ok, err)
+		}
+		if ok, err := l.Check(ended, "10.0.0.1", "guess0", isRight); !ok || err != nil {
+			t.Errorf("a known token that has become right: got %v, %v", ok, err)
+		}
+	})
+}
+
+func TestBacklogAddsATenthToTheDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Limiter
+		guess(&l, "10.0.0.1", 8)
+		_, took := try(t, &l, "10.0.0.1", "wrong")
+		testutil.Want(t, "delay", took, delayMax+delayMax/10)
+		time.Sleep(forgetAfter)
+		_, took = try(t, &l, "10.0.0.1", "wrong")
+		testutil.Want(t, "delay after a quiet minute", took, 0)
+	})
+}
+
+func TestManySourcesDoNotChangeTheDelayOfAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Limiter
+		for i := range sourcesMax {
+			guess(&l, fmt.Sprint(i), 1)
+		}
+		_, took := try(t, &l, "0", "wrong")
+		testutil.Want(t, "second guess of a known source", took, delayMin)
+		time.Sleep(forgetAfter)
+		for _, source := range []string{"a", "b"} {
+			_, took = try(t, &l, source, "wrong")
+			testutil.Want(t, "first guess of "+source, took, 0)
+		}
+		_, took = try(t, &l, "a", "wrong")
+		testutil.Want(t, "second guess of a", took, delayMin)
+	})
 }

@@ -7,7 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 const token = "Zr0mF3n9cX5pQk7vB2sLhT8y"
@@ -48,7 +51,13 @@ func TestInvalidTokensFilesAreRejected(t *testing.T) {
 		"event ci/1 " + token:     "line 1: invalid name",
 		token + " ci event":       "line 1: invalid role",
 		"event " + token + "= ci": "line 1: invalid name",
-		fmt.Sprintf("event ci sha256:%x", sha256.Sum256(nil)): "empty token",
+		fmt.Sprintf("event ci sha256:%x", sha256.Sum256(nil)):           "empty token",
+		fmt.Sprintf("event ci sha256:%x", sha256.Sum256([]byte("\n"))):  "empty token",
+		fmt.Sprintf("event ci sha256:%xzz", sha256.Sum256([]byte("a"))): "line 1: invalid hash",
+		"event ci sha256:abcd":                     "line 1: invalid hash",
+		"event ci " + strings.Repeat("a", 257):     "line 1: a token has 257 characters",
+		"event ci \x1b" + token:                    "line 1: a token contains characters",
+		"event":                                    path + ": line 1: 1 fields",
 		"event ci short":                           "line 1: a token has 5 characters",
 		"event ci sha256:abc":                      "line 1: invalid hash",
 		"event ci K\u00f6ln" + token:               "line 1: a token contains characters",
@@ -97,4 +106,69 @@ func TestChangedFileIsReadAgain(t *testing.T) {
 	if got := role(); got != Event {
 		t.Errorf("after a correction: got role %v, want event", got)
 	}
+}
+
+func TestEachSignOfAChangeRevokesAToken(t *testing.T) {
+	const same, longer = "event bobby 0123456789abcdef01234567", "event bobby 0123456789abcdef012345678"
+	rewrite := func(path, text string, modified time.Time) {
+		write(t, path, text)
+		testutil.Require(t, os.Chtimes(path, modified, modified))
+	}
+	then := time.Unix(1000, 0)
+	for name, change := range map[string]func(path string){
+		"time":     func(path string) { rewrite(path, same, then.Add(time.Hour)) },
+		"size":     func(path string) { rewrite(path, longer, then) },
+		"deletion": func(path string) { testutil.Require(t, os.Remove(path)) },
+		"other file": func(path string) {
+			rewrite(path+".new", same, then)
+			testutil.Require(t, os.Rename(path+".new", path))
+		},
+	} {
+		path := filepath.Join(t.TempDir(), "tokens")
+		rewrite(path, "event alice "+token, then)
+		synctest.Test(t, func(t *testing.T) {
+			tokens, err := Load(path, nil)
+			testutil.Require(t, err)
+			isValid := func() bool { _, ok := tokens.Find(token); return ok }
+			time.Sleep(checkInterval)
+			isValid()
+			change(path)
+			testutil.Want(t, name+": valid until the next look at the file", isValid(), true)
+			time.Sleep(checkInterval)
+			testutil.Want(t, name+": valid afterwards", isValid(), false)
+		})
+	}
+}
+
+func TestFaultOfTheFileIsReportedEachTimeItAppears(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "tokens")
+	write(t, path, "")
+	synctest.Test(t, func(t *testing.T) {
+		reports := 0
+		tokens, err := Load(path, func(error) { reports++ })
+		testutil.Require(t, err)
+		for _, text := range []string{"broken", "broken", "", "broken"} {
+			write(t, path, text)
+			time.Sleep(checkInterval)
+			tokens.Find(token)
+		}
+		testutil.Want(t, "reports", reports, 2)
+	})
+}
+
+// A change of permissions shows neither in the size nor in the time of a file.
+func TestFileWithAFaultIsReadUntilItWorks(t *testing.T) {
+	path, then := filepath.Join(t.TempDir(), "tokens"), time.Unix(1000, 0)
+	write(t, path, "")
+	synctest.Test(t, func(t *testing.T) {
+		tokens, err := Load(path, nil)
+		testutil.Require(t, err)
+		for _, role := range []string{"evnet", "event"} {
+			write(t, path, role+" alice "+token)
+			testutil.Require(t, os.Chtimes(path, then, then))
+			time.Sleep(checkInterval)
+			_, ok := tokens.Find(token)
+			testutil.Want(t, role, ok, role == "event")
+		}
+	})
 }

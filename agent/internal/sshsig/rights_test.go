@@ -48,3 +48,20 @@ func TestWritableDirectoryHasOtherEditors(t *testing.T) {
 		}
 	}
 }
+
+func TestHandlerNeedsOneLineThatAllowsIt(t *testing.T) {
+	s := parseSigners("f", []byte(`ci namespaces="serf:deploy" `+sshsigtest.NewKey().Line()))
+	testutil.Want(t, "deploy", s.Allows("deploy", time.Now()), true)
+	testutil.Want(t, "sh", s.Allows("sh", time.Now()), false)
+	testutil.Want(t, "no handler", s.Rights(nil, time.Now())[0], "f:1: ci may run nothing: there is no run: handler")
+}
+
+func TestOwnerOfTheFileIsAnotherEditor(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "allowed")
+	testutil.Want(t, "missing file", OtherEditors(path), "")
+	testutil.WriteFile(t, path, "")
+	if os.Getuid() == 0 { // only root can change the owner of a file
+		testutil.Require(t, os.Chown(path, 12, -1))
+		testutil.Want(t, "editors", OtherEditors(path), "the user with the ID 12, who owns "+path)
+	}
+}

@@ -3,6 +3,7 @@ package sshsig
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -80,6 +81,22 @@ var lineForms = []struct {
 	{line: `alice namespaces="serf:*,!dep*" KEY`, problem: "is serf:NAME", differs: true},
 	{line: `alice namespaces="serf:*,!*sh,!s?rf:x" KEY`, allows: true},
 	{line: `alice namespaces="*,!git" KEY`, allows: true},
+	{line: `alice namespaces="serf:*,!serf" KEY`, problem: "is serf:NAME", differs: true},
+	{line: `alice namespaces="serf:deploy**" KEY`, allows: true},
+	{line: "alice\tKEY", allows: true},
+	{line: `@cert-authority KEY`, problem: "begin it with #"},
+	{line: `"" KEY`, problem: "must begin with a name"},
+	{line: "al\x1bice KEY", problem: "must begin with a name"},
+	{line: `alice namespaces=*"" KEY`, problem: "double quotes"},
+	{line: `alice namespaces="*""" KEY`, problem: "double quotes"},
+	{line: `alice namespaces="*"x KEY`, problem: "double quotes"},
+	{line: `alice restrict,namespaces="*" KEY`, problem: "not supported"},
+	{line: `alice valid-after="20990101",valid-before="20200101",restrict KEY`, problem: "not supported"},
+	{line: `alice valid-before="2099010112" KEY`, problem: "invalid time"},
+	{line: `alice valid-before="209901011200000" KEY`, problem: "invalid time"},
+	{line: `alice ecdsa-sha2-nistp256 AAAA`, problem: "invalid key"},
+	{line: `alice sk-ssh-ed25519@openssh.com AAAA`, problem: "invalid key"},
+	{line: `alice ssh-rsa KEY`, problem: "invalid key"},
 }
 
 func TestFormsOfLines(t *testing.T) {
@@ -139,8 +156,8 @@ func TestUnusableFilesAreErrors(t *testing.T) {
 	if _, err := ReadSigners(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("missing file: %v", err)
 	}
-	if _, err := ReadSigners(filepath.Dir(path)); err == nil {
-		t.Error("a directory was read")
+	if _, err := ReadSigners(filepath.Dir(path)); !strings.HasSuffix(fmt.Sprint(err), " is not a regular file") {
+		t.Errorf("directory: %v", err)
 	}
 	testutil.WriteFile(t, path, strings.Repeat("\n", fileBytesMax+1))
 	if _, err := ReadSigners(path); err == nil {
@@ -170,4 +187,20 @@ func FuzzSigners(f *testing.F) {
 			t.Errorf("%q allows the key as %q", content, name)
 		}
 	})
+}
+
+func TestKeyMustHaveItsDeclaredType(t *testing.T) {
+	line := "alice " + sshsigtest.NewKey().Line()
+	for _, text := range []string{strings.Replace(line, "ssh-ed25519", "ssh-rsa", 1), line + "!"} {
+		if s := parseSigners("f", []byte(text)); len(s.Problems) != 1 || s.Allows("deploy", time.Now()) {
+			t.Errorf("%s: problems %q", text, s.Problems)
+		}
+	}
+}
+
+func TestFilesCanBeConcatenated(t *testing.T) {
+	file := "\uFEFF# keys\nalice " + strings.Replace(sshsigtest.NewKey().Line(), " ", "\t", 1) + "\n"
+	if s := parseSigners("f", []byte(file+file)); s.Problems != nil || len(s.Rights(nil, time.Now())) != 2 {
+		t.Errorf("problems %q", s.Problems)
+	}
 }

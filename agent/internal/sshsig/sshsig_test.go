@@ -1,6 +1,7 @@
 package sshsig
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/ed25519"
 	"crypto/elliptic"
@@ -8,6 +9,7 @@ import (
 	"crypto/rsa"
 	"crypto/sha256"
 	"encoding/pem"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -16,6 +18,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"serf/agent/internal/sshsig/sshsigtest"
+	"serf/sim/testutil"
 )
 
 func must[T any](v T, err error) T {
@@ -113,4 +116,41 @@ func FuzzSignature(f *testing.F) {
 			t.Errorf("forged %s", armored)
 		}
 	})
+}
+
+func TestEachFieldOfASignatureFileIsChecked(t *testing.T) {
+	const invalid = "not an SSH signature"
+	key := sshsigtest.Key{Signer: securityKey{sshsigtest.NewKey(), ssh.KeyAlgoSKED25519, userPresent}}
+	signed := key.SignFile("serf:a", []byte("message"))
+	block, _ := pem.Decode(signed)
+	armor := func(body []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: body}) }
+	with := func(change func(e *envelope)) []byte {
+		var e envelope
+		testutil.Require(t, ssh.Unmarshal(block.Bytes, &e))
+		change(&e)
+		return armor(ssh.Marshal(e))
+	}
+	withSHA256 := func(message string) []byte {
+		digest := sha256.Sum256([]byte(message))
+		data := ssh.Marshal(struct{ Namespace, Reserved, Hash, Digest string }{"serf:a", "", "sha256", string(digest[:])})
+		signature := must(key.Sign(rand.Reader, append([]byte("SSHSIG"), data...)))
+		return with(func(e *envelope) { e.Hash, e.Signature = "sha256", ssh.Marshal(signature) })
+	}
+	for name, tt := range map[string]struct {
+		file []byte
+		want string
+	}{
+		"sha256":    {withSHA256("message"), "<nil>"},
+		"empty":     {nil, invalid},
+		"type":      {bytes.ReplaceAll(signed, []byte("SSH SIG"), []byte("PGP SIG")), invalid},
+		"appendix":  {armor(append(slices.Clone(block.Bytes), 0)), invalid},
+		"magic":     {with(func(e *envelope) { e.Magic[0]++ }), invalid},
+		"version":   {with(func(e *envelope) { e.Version++ }), invalid},
+		"key":       {with(func(e *envelope) { e.Key = nil }), "invalid key"},
+		"hash":      {with(func(e *envelope) { e.Hash = "md5" }), "unknown hash function"},
+		"signature": {with(func(e *envelope) { e.Signature = nil }), invalid},
+		"no flags":  {with(func(e *envelope) { e.Signature = e.Signature[:len(e.Signature)-5] }), "the security key was not touched"},
+	} {
+		testutil.Want(t, name, fmt.Sprint(verify(tt.file, "serf:a", "message")), tt.want)
+	}
 }
