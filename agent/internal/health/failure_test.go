@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/eventbus"
+	"serf/membership"
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
@@ -69,4 +72,25 @@ func TestFailuresAndEvidenceAreBounded(t *testing.T) {
 	if _, kept := e.byAddr[netip.AddrPortFrom(netip.IPv6Loopback(), evidenceMax)]; !kept || len(e.byAddr) != evidenceMax {
 		t.Errorf("got evidence of %d addresses, want the latest %d", len(e.byAddr), evidenceMax)
 	}
+}
+
+func TestOnlyFailuresThatAreOverAreDropped(t *testing.T) {
+	var s Failures
+	note := func(name string, changes ...eventbus.EventType) {
+		for _, change := range changes {
+			s.Note(time.Time{}, &membership.Notice{Type: change, Member: &membership.Member{Name: name}}, new(Evidence))
+		}
+	}
+	isKept := func(name string) bool { _, ok := s.Last(name); return ok }
+	note("again", eventbus.MemberFailed, eventbus.MemberJoin, eventbus.MemberFailed)
+	note("back", eventbus.MemberFailed, eventbus.MemberJoin)
+	for i := range formerFailuresMax {
+		note(strconv.Itoa(i), eventbus.MemberJoin)
+	}
+	testutil.Want(t, "kept after joins of others", isKept("back"), true)
+	for i := range formerFailuresMax {
+		note(strconv.Itoa(i), eventbus.MemberFailed, eventbus.MemberReap)
+	}
+	testutil.Want(t, "kept after failures of others", isKept("back"), false)
+	testutil.Want(t, "kept while the member is failed", isKept("again"), true)
 }

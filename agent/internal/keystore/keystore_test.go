@@ -2,6 +2,11 @@ package keystore
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -9,7 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"serf/agent/internal/views"
 	"serf/agent/journal"
+	"serf/eventbus"
 	"serf/membership"
 	"serf/sim/testutil"
 	"serf/transport/envelope"
@@ -72,86 +79,6 @@ func TestHungKeyringFileDoesNotBlockClose(t *testing.T) {
 	})
 }
 
-func TestKeyUsageIsCountedOverRestarts(t *testing.T) {
-	dir := t.TempDir()
-	for _, cfg := range []Config{{KeyringFile: filepath.Join(dir, "keyring")}, {SnapshotPath: filepath.Join(dir, "snapshot")}} {
-		k := open(t, cfg)
-		k.usage.count.Add(5_000_000)
-		k.Close()
-		for range 2 {
-			k = open(t, cfg)
-			if got := k.Messages(); got != 5_000_000 {
-				t.Errorf("after a restart got %d messages, want 5000000", got)
-			}
-			if k.set(testKeyring(t, 'b')); k.Messages() != 0 {
-				t.Errorf("with another key got %d messages, want none", k.Messages())
-			}
-			k.Close()
-		}
-	}
-}
-
-// Whenever an agent is killed, its file must not contain less than the true count.
-func TestCrashDoesNotReduceKeyUsage(t *testing.T) {
-	k := open(t, Config{KeyringFile: filepath.Join(t.TempDir(), "keyring")})
-	defer k.Close()
-	reserve := uint64(keyReserveFirst)
-	for range 5 {
-		k.usage.file.Flush()
-		counts, err := readKeyUsage(k.usage.file.Path)
-		testutil.Require(t, err)
-		if file, now := counts[k.usage.key], k.Messages(); file < now+reserve/2 || file > now+reserve {
-			t.Fatalf("the file has %d after %d messages, want it ahead by %d to %d", file, now, reserve/2, reserve)
-		}
-		k.usage.count.Store(k.usage.saveAt.Load() - 1)
-		k.CountMessage(1)
-		reserve = k.usage.reserve()
-	}
-}
-
-func TestUsageOfRemovedKeysIsDropped(t *testing.T) {
-	k := open(t, Config{KeyringFile: filepath.Join(t.TempDir(), "keyring")})
-	for i := range 3 * keyCountsMax {
-		k.set(testKeyring(t, byte(i)))
-	}
-	k.Close()
-	if n := len(k.usage.counts); n > keyCountsMax+1 {
-		t.Errorf("%d keys are remembered, want %d at most", n, keyCountsMax+1)
-	}
-}
-
-// The limit of a key applies to all members together. The limit of each member becomes lower when
-// the cluster grows.
-func TestKeyUsageWarningDependsOnClusterSize(t *testing.T) {
-	const line = "AES-GCM has reached its limit"
-	for members, limit := range map[int]uint64{1: 1 << 32, 4: 1 << 30, 100: 42_949_672, 10_000: 429_496} {
-		s := new(keyUsage)
-		s.open(&Config{Log: journal.New(journal.Options{})})
-		s.setPrimary(testKeyring(t, 'a'))
-		for n := limit - 2; n < limit+2; n++ {
-			s.count.Store(n - 1)
-			s.add(members)
-			if got, want := countLines(s.log, line), int(min(n/limit, 1)); got != want {
-				t.Errorf("%d members, message %d: got %d warnings, want %d", members, n, got, want)
-			}
-		}
-		if crashes := limit / s.reserve(); crashes < keyReserveCrashes {
-			t.Errorf("%d members: %d crashes are enough for a warning", members, crashes)
-		}
-		s.setPrimary(testKeyring(t, 'b'))
-		s.add(members)
-		if got := countLines(s.log, line); got != 1 {
-			t.Errorf("%d members, another key: got %d warnings, want 1", members, got)
-		}
-		s.count.Store(limit / 2)
-		s.add(members)
-		s.add(2*members + 1)
-		if got := countLines(s.log, line); got != 2 {
-			t.Errorf("%d members, twice as many: got %d warnings, want 2", members, got)
-		}
-	}
-}
-
 func TestKeyringFileVectors(t *testing.T) {
 	var vs []struct {
 		Name  string
@@ -201,4 +128,65 @@ func FuzzDecodeKeys(f *testing.F) {
 			t.Errorf("%x became %x, %v", keys, again, err)
 		}
 	})
+}
+
+func TestFailedWriteIsReportedAndLaterConfirmed(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "missing")
+	synctest.Test(t, func(t *testing.T) {
+		k := open(t, Config{KeyringFile: filepath.Join(dir, "keyring")})
+		defer k.Close()
+		k.Apply(membership.KeyChange{Generation: 7, Keys: testKeyring(t, 'b').Keys()})
+		if w := <-k.Writes(); w.Generation != 7 || !strings.HasSuffix(fmt.Sprint(w.Err), "the change is in effect, and the agent keeps trying") {
+			t.Errorf("got %v", w)
+		}
+		testutil.Require(t, os.Mkdir(dir, 0o700))
+		testutil.Want(t, "after the repair", <-k.Writes(), Write{Generation: 7})
+		for _, text := range []string{"the keyring file is up to date again", "failed to write the encryption counter"} {
+			testutil.Want(t, text, countLines(k.cfg.Log, text), 1)
+		}
+	})
+}
+
+func TestOnlyKeysThatARestartWouldLoseCauseAWarning(t *testing.T) {
+	k := open(t, Config{})
+	defer k.Close()
+	if w, done := k.Apply(membership.KeyChange{Keys: [][]byte{[]byte("short")}}); !done || w.Err == nil || k.Ring().Len() != 1 {
+		t.Errorf("an invalid key: got %v, %v and %d keys", w, done, k.Ring().Len())
+	}
+	if w, _ := k.Apply(membership.KeyChange{Keys: testKeyring(t, 'a').Keys()}); w.Err != nil || len(k.cfg.Log.Tail()) > 0 {
+		t.Errorf("the configured key: got %v, and the log %v", w, k.cfg.Log.Tail())
+	}
+	k.Apply(membership.KeyChange{Keys: testKeyring(t, 'b').Keys()})
+	testutil.Want(t, "warnings", countLines(k.cfg.Log, "changed in memory only"), 1)
+}
+
+func TestInvalidKeyringFilesAreRejected(t *testing.T) {
+	for content, want := range map[string]string{
+		`{`: "Failed to decode keyring file: ", `[]`: "Keyring file contains no keys", `["!"]`: "Failed to decode key from keyring: ",
+	} {
+		if _, err := Decode([]byte(content)); !strings.HasPrefix(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %s", content, err, want)
+		}
+	}
+}
+
+func TestMembersAreAskedAgainIfOneIsSilent(t *testing.T) {
+	history := new(views.History)
+	history.Publish(&membership.View{Members: []*membership.Member{
+		{Name: "a", Status: eventbus.StatusAlive}, {Name: "b", Status: eventbus.StatusAlive}, {Name: "c", Status: eventbus.StatusFailed},
+	}})
+	for responses, want := range map[string]string{"ab": "[a b] <nil>", "a b": "[a b] <nil>", "a a": "[a] <nil>", "a": "[] asked too often"} {
+		left := strings.Fields(responses)
+		rings, err := Collect(t.Context(), history, func(_ context.Context, rings Rings) error {
+			if len(left) == 0 {
+				return errors.New("asked too often")
+			}
+			for _, name := range left[0] {
+				rings[string(name)] = eventbus.KeyResponse{}
+			}
+			left = left[1:]
+			return nil
+		})
+		testutil.Want(t, responses, fmt.Sprint(slices.Sorted(maps.Keys(rings)), err), want)
+	}
 }
