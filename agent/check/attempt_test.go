@@ -2,14 +2,21 @@ package check
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"serf/sim/testutil"
 )
 
 // wantReason checks the start of the reason. An empty one means that the attempt has passed.
@@ -70,6 +77,8 @@ func TestURLIsTestedOnThisHost(t *testing.T) {
 		switch {
 		case r.URL.Path == "/moved":
 			http.Redirect(w, r, "/login?token=secret", http.StatusFound)
+		case r.URL.Path == "/busy":
+			http.Redirect(w, r, "/other", http.StatusServiceUnavailable)
 		case r.URL.Path == "/same":
 			w.WriteHeader(http.StatusNotModified)
 		case name != r.URL.Path[1:] || r.TLS != nil && r.TLS.ServerName != name:
@@ -88,13 +97,69 @@ func TestURLIsTestedOnThisHost(t *testing.T) {
 		{"127.0.0.1", "http://www.invalid:PLAIN/other", "status 421"},
 		{"127.0.0.1", "http://www.invalid:PLAIN/moved", "status 302, redirect to /login"},
 		{"127.0.0.1", "http://www.invalid:PLAIN/same", "status 304"},
+		{"127.0.0.1", "http://www.invalid:PLAIN/busy", "status 503"},
 		{"127.0.0.1", "https://www.invalid:PLAIN/", "no TLS handshake: "},
 	} {
 		err := mustParse(t, "a="+ports.Replace(c[1]))[0].attempt(t.Context(), netip.MustParseAddrPort(c[0]+":1"))
-		if wantReason(t, c[1], err, c[2]); strings.Contains(fmt.Sprint(err), "secret") {
-			t.Errorf("%s: the reason has the query: %v", c[1], err)
+		if wantReason(t, c[1], err, c[2]); strings.HasPrefix(c[2], "status") && fmt.Sprint(err) != c[2] {
+			t.Errorf("%s: the reason has more than %q: %v", c[1], c[2], err)
 		}
 	}
 }
 
 func portOf(s *httptest.Server) string { return s.URL[strings.LastIndexByte(s.URL, ':')+1:] }
+
+func TestAttemptClosesItsConnection(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	testutil.Require(t, err)
+	defer l.Close()
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would close it too
+	testutil.Require(t, Check{}.attempt(t.Context(), netip.MustParseAddrPort(l.Addr().String())))
+	conn, err := l.Accept()
+	testutil.Require(t, err)
+	defer conn.Close()
+	_, err = conn.Read(make([]byte, 1))
+	testutil.Want(t, "end of the connection", err, io.EOF)
+}
+
+func TestRestOfAResponseIsReadBriefly(t *testing.T) {
+	for _, tt := range []struct {
+		head, body string
+		took       time.Duration
+	}{
+		{"200 OK\r\nContent-Length: 2", "ok", 0},
+		{"200 OK\r\nContent-Length: 3", "ok", restWait},
+		{"101 Switching Protocols", "", 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			client, server := net.Pipe()
+			written := make(chan error, 1)
+			go func() {
+				_, _ = server.Read(make([]byte, 1000))
+				_, err := io.WriteString(server, "HTTP/1.1 "+tt.head+"\r\n\r\n")
+				if tt.body != "" {
+					_, err = io.WriteString(server, tt.body)
+				}
+				written <- err
+			}()
+			start := time.Now()
+			_, err := get(client, "a", "/")
+			client.Close()
+			if err := errors.Join(err, <-written); err != nil || time.Since(start) != tt.took {
+				t.Errorf("%q: got %v after %v", tt.head, err, time.Since(start))
+			}
+			_, err = get(client, "a", "/")
+			testutil.Want(t, "on a closed connection", err, io.ErrClosedPipe)
+		})
+	}
+}
+
+func TestFirstLineMayArriveInPieces(t *testing.T) {
+	var f firstLine
+	for _, piece := range []string{"\n", "disk", " full", "\nmore", strings.Repeat("x", 10*quotedBytesMax)} {
+		_, _ = f.Write([]byte(piece))
+	}
+	if f.String() != "disk full" || len(f.text) > quotedBytesMax {
+		t.Errorf("got %q, with %d bytes kept", &f, len(f.text))
+	}
+}

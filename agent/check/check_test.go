@@ -20,9 +20,10 @@ func mustParse(t *testing.T, texts ...string) []Check {
 
 func TestAllFormsAreParsed(t *testing.T) {
 	got := mustParse(t, "db=tcp", "http=/healthz?a=b,c", "my.job-1=exec:test -e a=b", "db=tcp",
-		"a=https://example.com", "b=http://[::1]:81/a%20b?c#d")
+		"a=https://example.com", "b=http://[::1]:81/a%20b?c#d", "C=http://example.com")
 	want := []Check{{name: "db"}, {name: "http", path: "/healthz?a=b,c"}, {name: "my.job-1", command: "test -e a=b"},
-		{name: "a", host: "example.com", urlPort: 443, tls: true, path: "/"}, {name: "b", host: "[::1]:81", urlPort: 81, path: "/a%20b?c"}}
+		{name: "a", host: "example.com", urlPort: 443, tls: true, path: "/"}, {name: "b", host: "[::1]:81", urlPort: 81, path: "/a%20b?c"},
+		{name: "C", host: "example.com", urlPort: 80, path: "/"}}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent"
 	"serf/agent/internal/procgroup"
 	"serf/sim/testutil"
 )
@@ -100,6 +101,9 @@ func TestLongestTagsCanBeDrained(t *testing.T) {
 		if tags["down_http"] = "80"; !maps.Equal(f.Agents[0].Members()[1].Tags, tags) {
 			f.t.Errorf("got %v", f.Agents[0].Members()[1].Tags)
 		}
+		if log := takeLog(f.monitor); !strings.Contains(log, "WARN No room for the tag deploying_http") {
+			f.t.Errorf("log:\n%s", log)
+		}
 	})
 }
 
@@ -130,5 +134,73 @@ func TestSlowExitOfAProgramIsOneFailure(t *testing.T) {
 		f.monitor.Set(mustParse(f.t, "http=tcp"), IntervalMin)
 		f.Pass(time.Minute)
 		f.want("up", "port_http=80")
+	})
+}
+
+func (m *bare) start() *agent.Agent {
+	a := m.newAgent()
+	m.Start(a)
+	return a
+}
+
+func TestReleaseTestsOnlyItsServiceImmediately(t *testing.T) {
+	slow := func(ctx context.Context) error { sleep(ctx, time.Second/2); return nil }
+	withBare(t, time.Hour, slow, func(m *bare) {
+		a := m.start()
+		release, err := m.ForRuns().Drain("deploy", "a")
+		testutil.Require(t, err)
+		m.during(time.Second / 2)
+		release()
+		testutil.Want(t, "attempts", m.during(0), "a@1s")
+		testutil.Want(t, "during the attempt", text(a.View().Local.Tags), "down_a=1 port_b=2")
+		m.during(time.Second)
+		testutil.Want(t, "after it", text(a.View().Local.Tags), "port_a=1 port_b=2")
+	})
+}
+
+func TestFailedDrainLeavesNothingDrained(t *testing.T) {
+	withBare(t, time.Hour, pass, func(m *bare) {
+		m.start().Shutdown()
+		if _, err := m.Drain("backup"); err == nil || m.Statuses()[0].Drain != "" {
+			t.Errorf("got %v and %v", err, m.Statuses())
+		}
+	})
+}
+
+func TestWatchOnlyShortensTheIntervalOfItsService(t *testing.T) {
+	withBare(t, 4*time.Second, pass, func(m *bare) {
+		m.open()
+		m.during(time.Second)
+		end := m.ForRuns().Watch("", time.Hour)
+		testutil.Want(t, "long interval", m.during(8*time.Second), "a@4s a@8s b@4s b@8s")
+		end()
+		defer m.ForRuns().Watch("a", time.Millisecond)()
+		testutil.Want(t, "short interval", m.during(4*time.Second), "a@10s a@11s a@12s a@13s a@9s b@12s")
+	})
+}
+
+func TestDeployLastsWhileAnyRunWaitsForIt(t *testing.T) {
+	withBare(t, time.Hour, fail, func(m *bare) {
+		a, runs := m.start(), m.ForRuns()
+		first, err := runs.Drain("deploy", "a")
+		testutil.Require(t, err)
+		second, err := runs.Drain("sh", "a")
+		testutil.Require(t, err)
+		testutil.Want(t, "with two drains", m.Statuses()[0].Deploy, "deploy")
+		second()
+		end, other := runs.Watch("a", time.Second), runs.Watch("", time.Second)
+		first()
+		other()
+		m.during(time.Second)
+		testutil.Want(t, "with one run", text(a.View().Local.Tags), "deploying_a=deploy down_a=1 down_b=2")
+		end()
+	})
+}
+
+func TestEndOfAWatchTakesNoServiceOut(t *testing.T) {
+	withBare(t, time.Hour, pass, func(m *bare) {
+		m.open()
+		m.ForRuns().Watch("", time.Hour)()
+		testutil.Want(t, "tags", text(m.Apply(m.tags)), "port_a=1 port_b=2")
 	})
 }

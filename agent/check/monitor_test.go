@@ -18,6 +18,8 @@ import (
 
 	"serf/agent"
 	"serf/agent/agenttest"
+	"serf/agent/internal/procgroup"
+	"serf/agent/journal"
 	"serf/sim/testutil"
 )
 
@@ -56,7 +58,7 @@ func (f *fixture) configure(i int, cfg *agent.Config) {
 	if i != 1 {
 		return
 	}
-	f.monitor = New(nil)
+	f.monitor = New(journal.New(journal.Options{}))
 	f.monitor.attempt = func(_ Check, ctx context.Context, addr netip.AddrPort) error {
 		f.mu.Lock()
 		f.attempts = append(f.attempts, addr)
@@ -380,5 +382,184 @@ func TestDrainTagLastsUntilItIsDeleted(t *testing.T) {
 		f.want("drained: no reason given (up)", "down_http=80 drain_http=")
 		testutil.Require(f.t, f.update(nil, "drain_http"))
 		f.want("up", "port_http=80")
+	})
+}
+
+// takeLog returns the lines of the monitor, and starts a new log.
+func takeLog(m *Monitor) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	var lines []string
+	for _, line := range m.log.Tail() {
+		lines = append(lines, fmt.Sprint(map[bool]string{true: "WARN "}[line.Level == journal.Warn], strings.TrimPrefix(line.Body(), "Check 'http' ")))
+	}
+	m.log = journal.New(journal.Options{})
+	return strings.Join(lines, "\n")
+}
+
+func TestEachChangeIsLoggedOnce(t *testing.T) {
+	const idle = `WARN the tag drain_http drains nothing, because there is no check "http"; add the check, or delete the tag`
+	moved := func(context.Context) error { return redirect("/login") }
+	withFixture(t, hang, func(f *fixture) {
+		want := func(lines ...string) {
+			t.Helper()
+			testutil.Require(t, f.Agents[1].RefreshTags(f.t.Context()))
+			testutil.Want(t, "log", takeLog(f.monitor), strings.Join(lines, "\n"))
+		}
+		f.attempt(hang)
+		want("WARN is down: no result after 1s", "WARN is down: no result after 2s")
+		f.attempt(moved, moved, moved, moved)
+		want("WARN passes with a redirect to /login, which it does not follow; to test the service, use http=URL", "is up")
+		testutil.Require(t, f.update(map[string]string{"drain_http": "disk"}))
+		want("is drained: disk (up)")
+		f.attempt(fail, fail, fail, fail)
+		want("is drained: disk (down: status 503)")
+		testutil.Require(t, f.update(nil, "port_http"))
+		want("is paused until the tag port_http is set")
+		testutil.Require(t, f.update(map[string]string{"port_http": "x"}, "drain_http"))
+		want()
+		testutil.Want(t, "tags", text(f.Agents[1].View().Local.Tags), "port_http=x")
+		testutil.Require(t, f.update(map[string]string{"port_http": "80"}))
+		want("WARN is down: status 503")
+		testutil.Require(t, f.update(nil, "port_http"))
+		want("is paused until the tag port_http is set")
+
+		f.monitor.Set(nil, DefaultInterval)
+		testutil.Require(t, f.update(map[string]string{"port_http": "80", "drain_http": "disk"}))
+		want(idle)
+	})
+}
+
+// bare is a monitor that needs no cluster. Its services a and b have the ports 1 and 2.
+type bare struct {
+	*Monitor
+	t     *testing.T
+	began time.Time
+	tags  map[string]string
+
+	mu       sync.Mutex
+	attempts []string // "NAME[PATH]@TIME"
+}
+
+func withBare(t *testing.T, interval time.Duration, result func(context.Context) error, test func(m *bare)) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &bare{Monitor: New(journal.New(journal.Options{})), t: t, began: time.Now(), tags: map[string]string{"port_a": "1", "port_b": "2"}}
+		defer m.Close()
+		m.attempt = func(c Check, ctx context.Context, _ netip.AddrPort) error {
+			m.mu.Lock()
+			m.attempts = append(m.attempts, fmt.Sprint(c.name, c.path, "@", time.Since(m.began)))
+			m.mu.Unlock()
+			return result(ctx)
+		}
+		m.Set(mustParse(t, "a=tcp", "b=tcp"), interval)
+		test(m)
+	})
+}
+
+func (m *bare) open() { m.Open(netip.IPv6Loopback(), m.tags) }
+
+// newAgent starts an agent whose filter is m.
+func (m *bare) newAgent() *agent.Agent {
+	return agenttest.Cluster(m.t, 0, func(_ int, cfg *agent.Config) { cfg.Cluster.Tags, cfg.TagFilter = m.tags, m.Monitor }).Start(0)
+}
+
+// during returns the sorted attempts since the last call, after a time.
+func (m *bare) during(d time.Duration) string {
+	time.Sleep(d)
+	synctest.Wait()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	defer func() { m.attempts = nil }()
+	return strings.Join(slices.Sorted(slices.Values(m.attempts)), " ")
+}
+
+func TestReloadRestartsOnlyWhatHasChanged(t *testing.T) {
+	withBare(t, time.Minute, pass, func(m *bare) {
+		testutil.Want(t, "before the start", fmt.Sprint(m.Statuses()), "[no result yet no result yet]")
+		m.Apply(m.tags)
+		testutil.Want(t, "before the start", m.during(time.Second), "")
+		m.open()
+		testutil.Want(t, "start", m.during(time.Second), "a@1s b@1s")
+		m.Set(mustParse(t, "a=tcp", "b=/new"), time.Minute)
+		testutil.Want(t, "other path", m.during(time.Second), "b/new@2s")
+		m.Set(mustParse(t, "a=tcp"), time.Millisecond)
+		testutil.Want(t, "shortest interval", m.during(2*time.Second), "a@3s a@4s a@5s")
+		m.Apply(map[string]string{"port_a": "1", "drain_a": "disk"})
+		takeLog(m.Monitor)
+		m.Set(nil, time.Minute)
+		testutil.Want(t, "warning", strings.HasPrefix(takeLog(m.Monitor), "WARN the tag drain_a drains nothing"), true)
+	})
+}
+
+func TestPausedCheckDoesNotDelayTheStart(t *testing.T) {
+	withBare(t, time.Minute, pass, func(m *bare) {
+		delete(m.tags, "port_b")
+		m.open()
+		testutil.Want(t, "delay", time.Since(m.began), 0)
+		testutil.Want(t, "down", m.Statuses()[0].IsDown() || m.Statuses()[1].IsDown(), false)
+		m.tags["port_b"] = "2"
+		testutil.Want(t, "before the first result", text(m.Apply(m.tags)), "port_a=1")
+	})
+}
+
+func TestStatusHasTheTimesOfFailures(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		for _, step := range []struct {
+			result       func(context.Context) error
+			failed, down bool
+		}{{pass, false, false}, {fail, true, false}, {fail, true, false}, {fail, true, true}, {pass, false, true}, {pass, false, false}} {
+			before := time.Now()
+			f.attempt(step.result)
+			if s := f.monitor.Statuses()[0]; s.FailedAt.After(before) != step.failed || s.DownAt.After(before) != step.down {
+				t.Errorf("got %#v, want failed %v and down %v", s, step.failed, step.down)
+			}
+		}
+	})
+}
+
+func TestAttemptOfAReplacedCheckDoesNotCount(t *testing.T) {
+	withBare(t, time.Minute, hang, func(m *bare) {
+		m.open()
+		m.Set(mustParse(t, "a=/new"), time.Minute)
+		m.during(time.Second)
+		testutil.Want(t, "status", fmt.Sprint(m.Statuses()), "[no result yet]")
+	})
+}
+
+func TestCloseWaitsForProgramsToExit(t *testing.T) {
+	slowExit := func(ctx context.Context) error {
+		<-ctx.Done()
+		time.Sleep(procgroup.KillDelay)
+		return nil
+	}
+	withBare(t, time.Minute, slowExit, func(m *bare) {
+		m.open()
+		start := time.Now()
+		m.Close()
+		testutil.Want(t, "delay", time.Since(start), procgroup.KillDelay)
+	})
+}
+
+func TestEarlierProgramMayExitWithinTheInterval(t *testing.T) {
+	slowExit := func(ctx context.Context) error {
+		time.Sleep(90 * time.Second)
+		return nil
+	}
+	withBare(t, time.Minute, slowExit, func(m *bare) {
+		m.open()
+		m.during(88 * time.Second)
+		testutil.Want(t, "status", m.Statuses()[0].Reason, "no result after 1m0s")
+		m.Close()
+		time.Sleep(time.Hour)
+	})
+}
+
+func TestResultBeforeStartIsAnnounced(t *testing.T) {
+	withBare(t, time.Hour, func(context.Context) error { time.Sleep(2 * openWait); return nil }, func(m *bare) {
+		a := m.newAgent()
+		m.during(time.Minute)
+		m.Start(a)
+		m.during(time.Second)
+		testutil.Want(t, "tags", text(a.View().Local.Tags), "port_a=1 port_b=2")
 	})
 }
