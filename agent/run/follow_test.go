@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"serf/agent/internal/runlink"
 	"serf/agent/internal/sshsig/sshsigtest"
+	"serf/sim/testutil"
 )
 
 func TestUnknownOutcomeHasOutputSoFar(t *testing.T) {
@@ -186,4 +188,15 @@ func TestOverloadedAgentIsNotBlamedOnTheMember(t *testing.T) {
 		}
 		c.want(fmt.Sprint("n1 unknown: ", runlink.ErrOverloaded))
 	})
+}
+
+func TestOutputAtAnImpossibleOffsetIsIgnored(t *testing.T) {
+	var o outputTail
+	o.add([]byte("abc"), 0)
+	for offset, piece := range map[int64]string{-1: "12345", math.MaxInt64: "1", 0: "ab"} {
+		if missing, added := o.add([]byte(piece), offset); missing != 0 || added != nil {
+			t.Errorf("at %d: got %q after %d missing bytes", offset, added, missing)
+		}
+	}
+	testutil.Want(t, "output", fmt.Sprint(string(o.end), o.omitted()), "abc0")
 }

@@ -262,3 +262,19 @@ func TestOlderMemberWorksOrIsUnsupported(t *testing.T) {
 		}
 	})
 }
+
+func TestWorstCheckDescribesTheHealth(t *testing.T) {
+	since := time.Now()
+	later := since.Add(time.Second)
+	flapping, failed := check.Status{Name: "a", Up: true, Reason: "slow"}, check.Status{Name: "b", Up: true, FailedAt: later}
+	if got := currentHealth([]check.Status{flapping, failed}, since); got.State != stateChecking || got.Detail != "check a: slow" {
+		t.Errorf("got %+v", got)
+	}
+	for want, statuses := range map[string][]check.Status{
+		detailNoChecks: nil, "check a: has not passed since the script ended": {{Name: "a", PassedAt: later}},
+	} {
+		if state, detail := newTrialPeriod(since, 0, 0).judge(statuses, later); state != Unhealthy || detail != want {
+			t.Errorf("got %s: %s, want %s", state, detail, want)
+		}
+	}
+}

@@ -53,6 +53,7 @@ type host struct {
 	offered  services
 	onEnd    func(payload string) // called when a script ends by itself; may be nil
 	statuses func() []check.Status
+	others   []<-chan struct{} // the ends of the scripts for events and queries
 }
 
 // inWorld runs test in a cluster of n members.
@@ -123,7 +124,7 @@ func (h *host) Reserve(s runlink.Script) runlink.Slot {
 	return &slot{host: h, script: s}
 }
 
-func (h *host) Stop(string) []<-chan struct{} { return nil }
+func (h *host) Stop(string) []<-chan struct{} { return h.others }
 
 // slot is a simulated script. It implements runlink.Slot.
 type slot struct {
@@ -230,6 +231,7 @@ type trial struct {
 	results  map[string]Result
 	finished map[string]time.Duration
 	began    time.Time
+	observed []string // "signed NAME FINGERPRINT" and "started MEMBER"
 	followed []string // "MEMBER > PROGRESS" and "MEMBER OMITTED OUTPUT"
 }
 
@@ -281,8 +283,8 @@ func (c *trial) Sign(_ context.Context, fingerprint, namespace string, message [
 	return key.SignFile(namespace, message), c.signErr
 }
 
-func (c *trial) Signed(string, string) {}
-func (c *trial) Started(string)        {}
+func (c *trial) Signed(name, key string) { c.observed = append(c.observed, "signed "+name+" "+key) }
+func (c *trial) Started(member string)   { c.observed = append(c.observed, "started "+member) }
 
 func (c *trial) Progress(member, text string) { c.followed = append(c.followed, member+" > "+text) }
 

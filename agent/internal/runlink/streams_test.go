@@ -2,7 +2,11 @@ package runlink
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"io"
 	"net/netip"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,6 +19,7 @@ import (
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim/testutil"
+	"serf/swim"
 	"serf/transport/memnet"
 )
 
@@ -60,5 +65,177 @@ func TestRequestsBeyondTheLimitAreRejected(t *testing.T) {
 		}
 		close(release)
 		synctest.Wait()
+	})
+}
+
+// pair is two members. The server replies with the body of a request, after the delay that the
+// body names.
+type pair struct {
+	t              *testing.T
+	net            *memnet.Network
+	client, server *Streams
+}
+
+func withPair(t *testing.T, test func(p *pair)) {
+	synctest.Test(t, func(t *testing.T) {
+		p := &pair{t: t, net: memnet.New(memnet.Config{})}
+		p.client, p.server = startStreams(t, p.net, here), startStreams(t, p.net, there)
+		p.server.Serve(func(ctx context.Context, r Request) []byte {
+			delay, _ := time.ParseDuration(string(r.Body))
+			select {
+			case <-time.After(delay):
+			case <-ctx.Done():
+			}
+			return fmt.Append(nil, r.Hold, r.MayDrain)
+		})
+		test(p)
+	})
+}
+
+// ask returns the reply or the error, and the time that it took.
+func (p *pair) ask(ctx context.Context, to netip.AddrPort, body string) string {
+	start := time.Now()
+	reply, err := p.client.Exchange(ctx, to, []byte(body))
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		reply = []byte("timeout")
+	} else if err != nil {
+		reply = []byte(err.Error())
+	}
+	return fmt.Sprintf("%s after %v", reply, time.Since(start).Round(time.Second))
+}
+
+// occupy starts n requests in the background.
+func (p *pair) occupy(ctx context.Context, n int, to netip.AddrPort) {
+	for range n {
+		go p.ask(ctx, to, "1h")
+	}
+	synctest.Wait()
+}
+
+// hung returns an address that accepts streams and never replies.
+func (p *pair) hung() netip.AddrPort {
+	addr := netip.MustParseAddrPort("10.0.0.3:7946")
+	e, err := p.net.Listen(addr)
+	testutil.Require(p.t, err)
+	p.t.Cleanup(func() { _ = e.Close() })
+	return addr
+}
+
+func TestRepliesAreNotDelayedWhileStreamsAreScarce(t *testing.T) {
+	withPair(t, func(p *pair) {
+		ctx := p.t.Context()
+		for range 2 * dialsMax {
+			testutil.Want(t, "idle", p.ask(WithDrainRight(ctx, true), there, ""), "5s true after 0s")
+			synctest.Wait()
+		}
+		p.occupy(ctx, dialsMax/2, p.hung())
+		testutil.Want(t, "busy client", p.ask(ctx, there, ""), "0s false after 0s")
+		p.occupy(Urgent(ctx), acceptsMax/2, there)
+		testutil.Want(t, "busy server", p.ask(Urgent(ctx), there, ""), "0s false after 0s")
+	})
+}
+
+func TestUrgentRequestsHaveTheirOwnStreams(t *testing.T) {
+	withPair(t, func(p *pair) {
+		ctx, hung := p.t.Context(), p.hung()
+		p.occupy(ctx, dialsMax, hung)
+		testutil.Want(t, "ordinary", p.ask(ctx, there, ""), ErrOverloaded.Error()+" after 1s")
+		ended, end := context.WithCancel(ctx)
+		end()
+		testutil.Want(t, "given up", p.ask(ended, there, ""), "context canceled after 0s")
+		p.occupy(Urgent(ctx), urgentDialsMax-1, hung)
+		testutil.Want(t, "urgent", p.ask(Urgent(ctx), there, ""), "5s false after 0s")
+		testutil.Want(t, "rejected", p.client.Rejected(), 1)
+		if log := p.client.cfg.Log.Tail(); len(log) != 1 || !strings.HasPrefix(log[0].Body(), "Too many outgoing requests") {
+			t.Errorf("log %v", log)
+		}
+	})
+}
+
+func TestSilentAddressesShareAFewStreams(t *testing.T) {
+	timeOut := func(p *pair) { p.ask(p.t.Context(), there, "1h") }
+	for name, c := range map[string]struct {
+		before   func(p *pair)
+		isSilent bool
+	}{
+		"timeout":         {timeOut, true},
+		"earlier timeout": {func(p *pair) { timeOut(p); time.Sleep(silenceTime) }, false},
+		"reply after a timeout": {func(p *pair) {
+			timeOut(p)
+			for range 2 * silentDialsMax {
+				testutil.Want(t, "reply", p.ask(p.t.Context(), there, ""), "5s false after 0s")
+				synctest.Wait()
+			}
+		}, false},
+		"giving up after a timeout": {func(p *pair) {
+			timeOut(p)
+			ctx, cancel := context.WithTimeout(p.t.Context(), time.Second)
+			defer cancel()
+			p.ask(ctx, there, "1h")
+		}, true},
+		"closed stream": {func(p *pair) {
+			defer p.server.reply.Store(p.server.reply.Swap(nil))
+			p.ask(p.t.Context(), there, "")
+		}, false},
+	} {
+		withPair(t, func(p *pair) {
+			ctx, hung := p.t.Context(), p.hung()
+			c.before(p)
+			p.ask(ctx, hung, "")
+			p.occupy(ctx, silentDialsMax, hung)
+			testutil.Want(t, name, p.ask(ctx, there, ""), map[bool]string{true: "timeout after 1s", false: "5s false after 0s"}[c.isSilent])
+		})
+	}
+}
+
+func TestRequestToThisMemberNeedsNoStream(t *testing.T) {
+	withPair(t, func(p *pair) {
+		if got, err := p.client.Exchange(p.t.Context(), here, nil); err == nil {
+			t.Errorf("a member without runs has replied %q", got)
+		}
+		p.client = p.server
+		p.occupy(p.t.Context(), dialsMax, p.hung())
+		testutil.Want(t, "reply", p.ask(p.t.Context(), there, ""), "5s false after 0s")
+	})
+}
+
+func TestRequestsEndWithTheAgent(t *testing.T) {
+	withPair(t, func(p *pair) {
+		ctx, stop := context.WithTimeout(p.t.Context(), 2*time.Second)
+		defer stop()
+		cfg := p.client.cfg
+		p.client = NewStreams(ctx, cfg)
+		if got := p.ask(p.t.Context(), there, "1h"); !strings.HasSuffix(got, "after 2s") {
+			t.Errorf("got %s", got)
+		}
+		cfg.NewQuery = func(context.Context) (eventbus.QueryMessage, error) {
+			return eventbus.QueryMessage{}, errors.New("stopped")
+		}
+		p.client = NewStreams(p.t.Context(), cfg)
+		testutil.Want(t, "without a query", p.ask(p.t.Context(), there, ""), "stopped after 0s")
+	})
+}
+
+func TestOtherStreamsAreLeftToTheAgent(t *testing.T) {
+	withPair(t, func(p *pair) {
+		query := swim.AppendUserStream(nil, eventbus.AppendQuery(nil, &eventbus.QueryMessage{Name: []byte("load")}))
+		for _, message := range [][]byte{swim.AppendPing(nil, new(swim.Ping)), query} {
+			result := p.client.cfg.Link.Dial(p.t.Context(), link.Dial{To: there, Body: message, WantReply: true, Deadline: time.Now().Add(time.Second)})
+			if !errors.Is(result.Err, io.EOF) {
+				t.Errorf("%q has the reply %q, %v", message, result.Body, result.Err)
+			}
+		}
+	})
+}
+
+func TestClientCannotProlongTheDelayOfAReply(t *testing.T) {
+	withPair(t, func(p *pair) {
+		cfg := p.client.cfg
+		cfg.NewQuery = func(context.Context) (eventbus.QueryMessage, error) {
+			return eventbus.QueryMessage{Name: []byte("_serf_run"), Timeout: time.Hour}, nil
+		}
+		p.client = NewStreams(p.t.Context(), cfg)
+		p.occupy(p.t.Context(), dialsMax/2, p.hung())
+		testutil.Want(t, "reply", p.ask(p.t.Context(), there, ""), "5s false after 0s")
 	})
 }

@@ -1,0 +1,84 @@
+package run
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+)
+
+var stillDown = says(reply{State: OK, Down: "http is down"})
+
+func TestMemberIsAwaitedOnlyBeforeAnotherDrain(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(c *stub)
+		want   string
+	}{
+		"no drain":     {func(c *stub) { c.Drain = 0 }, "n1 ok, n2 ok"},
+		"wait-healthy": {func(c *stub) { c.WaitHealthy = time.Minute }, "n1 ok, n2 ok"},
+		"no batches":   {func(c *stub) { c.Batch = 0 }, "n1 ok, n2 ok"},
+		"one batch":    {func(c *stub) { c.Batch = 3 }, "n1 ok, n2 ok"},
+		"failure":      {func(c *stub) { c.plan["n1 wait"] = []answer{is(Failed)} }, "n1 failed, n2 skipped"},
+		"stop": {func(c *stub) {
+			c.plan["n1 wait"] = []answer{is(OK).after(2 * time.Millisecond)}
+			time.AfterFunc(time.Millisecond, c.stop)
+		}, "n1 ok, n2 skipped"},
+	} {
+		withStub(t, 2, plan{"health": {stillDown}}, func(c *stub) {
+			c.Batch, c.Drain = 1, time.Second
+			tt.change(c)
+			c.want(0, strings.Split(tt.want, ", ")...)
+			testutil.Want(t, name+": questions about health", len(c.sent(stepHealth)), 0)
+		})
+	}
+}
+
+func TestMemberIsBackWhenItAndTheListSaySo(t *testing.T) {
+	const second, notBack = time.Second, "n1 unhealthy: not back after 1m: "
+	for _, tt := range []struct {
+		health answer
+		list   []string // for 10 s each
+		took   time.Duration
+		want   string
+	}{
+		{is(OK), nil, 0, "n1 ok"},
+		{is(OK), []string{"down_http", "port_http"}, 10 * second, "n1 ok"},
+		{is(OK), []string{"down_http drain_http"}, 0, "n1 ok"},
+		{is(OK), []string{"failed"}, time.Minute, notBack + "member is failed"},
+		{is(OK), []string{"leaving"}, time.Minute, notBack + "member is leaving"},
+		{refused, nil, time.Minute, notBack + "connection refused"},
+		{left, nil, time.Minute, notBack + "member has left"},
+		{stillDown, []string{"alive"}, time.Minute, notBack + "http is down"},
+	} {
+		withStub(t, 2, plan{"n1 health": {tt.health}, "n2 health": {stillDown}}, func(c *stub) {
+			if c.Batch, c.KeepGoing, c.Drain = 1, true, second; tt.list != nil {
+				c.lists(10*second, tt.list...)
+			}
+			c.want(tt.took, tt.want, "n2 ok")
+		})
+	}
+}
+
+func TestLongWaitForAMemberIsShownAndCanBeStopped(t *testing.T) {
+	for stopped, want := range map[time.Duration]string{4 * time.Second: "", 6 * time.Second: "n1 > waiting for its services: http is down"} {
+		withStub(t, 2, plan{"prepare": {says(reply{State: statePrepared, Version: wireVersion, Challenge: []byte("c")})}, "health": {stillDown}}, func(c *stub) {
+			c.Batch, c.Drain = 1, time.Second
+			time.AfterFunc(stopped, c.stop)
+			c.want(stopped, "n1 ok", "n2 skipped")
+			testutil.Want(t, "progress", strings.Join(c.followed, ", "), want)
+			testutil.Want(t, "questions", c.gaps(stepHealth, 8), doubling)
+			testutil.Want(t, "challenge", string(c.sent(stepHealth)[0].Challenge), "c")
+		})
+	}
+}
+
+func TestMembersOfABatchShareTheList(t *testing.T) {
+	withStub(t, 9, plan{"prepare": {says(reply{State: statePrepared, Version: drainVersion})}, "wait": {is(OK).after(time.Second)}}, func(c *stub) {
+		c.Batch, c.Drain = 8, time.Second
+		calls := c.lists(time.Hour, "alive")
+		testutil.Require(t, c.Run(c.ctx))
+		testutil.Want(t, "calls", calls.Load(), 1)
+		testutil.Want(t, "questions to older members", len(c.sent(stepHealth)), 0)
+	})
+}
