@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -126,5 +127,26 @@ func TestAssembledHostsHaveConverged(t *testing.T) {
 		}
 		w.Crash(7)
 		agree(t, w, "after a crash", time.Minute)
+	}
+}
+
+// Gossip misses one member, a later intent hides that from the digests, and the first push/pulls fail.
+func TestMissedForceLeaveIsRepairedWithinMinutes(t *testing.T) {
+	const missing, gone = 3, 4
+	for seed := range uint64(4) {
+		w := newWorld(t, Options{Seed: seed, Hosts: gone + 1, Network: lan, Direct: true})
+		form(t, w)
+		w.Crash(gone)
+		w.Run(10 * time.Minute)
+		w.Partition(missing)
+		must(t, w.ForceLeave(0, gone, false))
+		w.Run(1500 * time.Millisecond)
+		must(t, w.Join(1, 2))
+		w.Heal()
+		w.Run(100 * time.Millisecond)
+		w.Network.Refuse = 1
+		w.Run(3 * time.Minute)
+		w.Network.Refuse = 0
+		agree(t, w, fmt.Sprint("seed ", seed), 3*time.Minute)
 	}
 }

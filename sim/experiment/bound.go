@@ -18,8 +18,8 @@ const reconnectRounds = 14
 const pushPullRounds = 8
 
 // departureRounds is the number of push/pull intervals after which members agree whether a stopped
-// one has left or failed. If the first ones miss the member that knows, only one in 32 takes place.
-const departureRounds = 512
+// one has left or failed. Each of them misses the last member that differs with a probability of 1/e.
+const departureRounds = 16
 
 // promisedAgreement returns the time within which n members agree after any faults, according to
 // docs/guarantees.md: a probe in bad local health, the longest suspicion, two reconnects and a
