@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"serf/membership"
 )
 
 // The state of 500 events has about 1.15 Mbit, and the stream timeout is 10 s.
@@ -16,7 +18,7 @@ func TestRestartedAgentJoinsBehindASlowLink(t *testing.T) {
 		{1, 384e3, 5 * time.Second},
 		{1, 160e3, 10 * time.Second},
 		{5, 384e3, 8 * time.Second},
-		{5, 160e3, 25 * time.Second}, // the first two transfers share the link, and time out
+		{5, 160e3, 10 * time.Second},
 	} {
 		t.Run(fmt.Sprint(test.seeds, " seeds, ", test.bitsPerSecond, " bit/s"), func(t *testing.T) {
 			slow := test.seeds
@@ -31,6 +33,42 @@ func TestRestartedAgentJoinsBehindASlowLink(t *testing.T) {
 				w.Run(2 * time.Minute)
 			}
 		})
+	}
+}
+
+// The link carries one state in 7.6 s, so that two concurrent transfers would time out.
+func TestJoinOfSeveralSeedsSucceedsBehindASlowLink(t *testing.T) {
+	for _, commands := range [][][]int{{{0, 1}}, {{0, 1, 2}}, {{0}, {1}, {2}}} {
+		const slow = 3
+		w := services(t, Options{Seed: 1, Hosts: slow + 1}, slow, 500)
+		w.Network.LatencyMin, w.Network.LatencyMax = 10*time.Millisecond, 15*time.Millisecond
+		w.Throttle(slow, 160e3)
+		w.Crash(slow)
+		w.Run(time.Minute)
+		must(t, w.Start(slow))
+		joined := 0
+		for _, seeds := range commands {
+			must(t, w.JoinThen(slow, seeds, func(d *membership.Done) { joined += d.Joined }))
+		}
+		agree(t, w, fmt.Sprint(commands), 9*time.Second)
+		if !w.RunUntil(30*time.Second, time.Second, func() bool { return joined > 0 }) {
+			t.Errorf("%v: the join has failed", commands)
+		}
+	}
+}
+
+// A periodic push/pull with the target of the last probe would share the link with the join.
+func TestPeersSendNoStateToAJoiningMember(t *testing.T) {
+	const slow = 2
+	w := services(t, Options{Seed: 1, Hosts: slow + 1}, slow, 500)
+	w.Throttle(slow, 160e3)
+	for restart := range 8 {
+		w.Crash(slow)
+		w.Run(time.Minute + time.Duration(restart)*4*time.Second)
+		must(t, w.Start(slow))
+		must(t, w.Join(slow, 0))
+		agree(t, w, fmt.Sprint("restart ", restart), 9*time.Second)
+		w.Run(time.Minute)
 	}
 }
 

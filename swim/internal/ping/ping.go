@@ -109,8 +109,9 @@ func (pg *Pinger) NewSequence() uint32 {
 	}
 }
 
-// OnPing acks a ping, unless it names another member. It returns where the ack was sent.
-func (pg *Pinger) OnPing(from netip.AddrPort, m *wire.Ping) (netip.AddrPort, error) {
+// OnPing acks a ping, unless it names another member. It returns where the ack was sent. busy is
+// wire.Ack.Busy.
+func (pg *Pinger) OnPing(from netip.AddrPort, m *wire.Ping, busy bool) (netip.AddrPort, error) {
 	if len(m.Node) > 0 && !bytes.Equal(m.Node, pg.env.NameBytes()) {
 		pg.env.Stats.PingsOtherNode++
 		return from, fmt.Errorf("swim: %w (%q)", ErrWrongNode, m.Node)
@@ -118,7 +119,7 @@ func (pg *Pinger) OnPing(from netip.AddrPort, m *wire.Ping) (netip.AddrPort, err
 	pg.env.Stats.PingsAnswered++
 	to, checksum := pg.replyAddr(from, m.Source, m.SourceNode)
 	pg.send.AddBroadcasts(pg.sendAck(to, checksum, &wire.Ack{
-		Sequence: m.Sequence, Payload: pg.ackPayload, Digest: pg.digestFor(m.Digest),
+		Sequence: m.Sequence, Payload: pg.ackPayload, Digest: pg.digestFor(m.Digest), Busy: busy,
 	}))
 	return to, nil
 }

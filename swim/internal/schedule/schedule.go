@@ -82,7 +82,7 @@ func (s *plan) Start() (early bool) {
 // lastAck is the last ack that the target of a probe has sent itself.
 type lastAck struct {
 	member    uint32
-	info      *table.Info // nil before the first ack
+	info      *table.Info // nil before the first ack, and after ForgetAck
 	at        int64
 	hasDigest bool
 	equal     bool // see NoteEqual
@@ -93,6 +93,9 @@ type lastAck struct {
 func (s *plan) NoteAck(now int64, member uint32, info *table.Info, hasDigest bool) {
 	s.last = lastAck{member: member, info: info, at: now, hasDigest: hasDigest}
 }
+
+// ForgetAck makes the next push/pull ping its peer, which may then be too busy for it.
+func (s *plan) ForgetAck() { s.last.info = nil }
 
 // NoteEqual stores that the digest of the last ack equals the local one.
 func (s *plan) NoteEqual() { s.last.equal = true }

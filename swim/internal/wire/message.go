@@ -105,7 +105,7 @@ type Ack struct {
 	Payload []byte
 	// Digest describes the state of the sender; see Digester. It is an extension.
 	Digest []byte
-	// Busy asks the receiver of an ack on a stream to start no push/pull now. It is an extension.
+	// Busy asks the receiver of an ack to start no push/pull now. It is an extension.
 	Busy bool
 }
 
