@@ -55,8 +55,8 @@ var countersForTests = map[string]string{
 		PacketsUnsent # shown as packets_unsent`,
 }
 
-// counterHolders returns the packages that declare or show counters. The parts of swim and membership
-// count in copies of the types of these two packages.
+// counterHolders returns the packages that declare or show counters. The parts of swim and
+// membership count in copies of the types of these two packages.
 func counterHolders(s sources) []string {
 	folders := strings.Fields(`broadcast cmd/serf/internal/agentcmd eventbus membership membership/coordinate
 		swim transport`)
@@ -102,7 +102,7 @@ func TestEachCounterIsShownOrListedForTests(t *testing.T) {
 	}
 }
 
-// readCounters returns the counters of counterHolders, and whether one of these packages reads them.
+// readCounters returns the counters of counterHolders, and whether these packages read them.
 func readCounters(t *testing.T, s sources) map[string]bool {
 	folders := counterHolders(s)
 	var paths []string

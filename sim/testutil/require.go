@@ -13,8 +13,8 @@ func Require(t testing.TB, err error) {
 	}
 }
 
-// SkipIfHostLacks skips the test if err, which says that this host lacks a program or a right, is not
-// nil. With the environment variable REQUIRE_TEST_TOOLS, the test fails instead.
+// SkipIfHostLacks skips the test if err, which says that this host lacks a program or a right, is
+// not nil. With the environment variable REQUIRE_TEST_TOOLS, the test fails instead.
 func SkipIfHostLacks(t testing.TB, err error) {
 	t.Helper()
 	switch {

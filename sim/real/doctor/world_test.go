@@ -228,13 +228,15 @@ func compare(r doctor.Report, want []string) (remedy string, err error) {
 	return remedy, nil
 }
 
-// awaitFinding runs serf doctor until a problem contains text or the time is over, and returns the
-// last report.
+// awaitFinding runs serf doctor until a problem contains text, and returns that report.
 func (w *world) awaitFinding(a agent, text string) (r doctor.Report) {
 	w.Helper()
-	process.Poll(process.Timeout, time.Second, func() bool {
+	process.Await(w, process.Timeout, time.Second, "a problem with "+text, func() error {
 		r = w.examine(a)
-		return strings.Contains(describe(problems(r)...), text)
+		if found := describe(problems(r)...); !strings.Contains(found, text) {
+			return fmt.Errorf("got %q", found)
+		}
+		return nil
 	})
 	return r
 }

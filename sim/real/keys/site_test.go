@@ -83,13 +83,15 @@ func (s *site) replaceKeyFile(a *process.Agent, key string) {
 	s.restart(a)
 }
 
-// awaitStatus waits until each running agent lists a with the status, or not at all.
+// awaitStatus waits until each running agent lists a with the status. Only agents other than the
+// first one may not list it at all.
 func (s *site) awaitStatus(a *process.Agent, status string) {
 	s.t.Helper()
-	for _, observer := range s.Running() {
+	for i, observer := range s.Running() {
 		process.Eventually(s.t, a.Node+" is "+status, func() error {
-			if out := observer.MustRun(s.t, "members", "-name="+a.Node); strings.TrimSpace(out) != "" && !strings.Contains(out, status) {
-				return fmt.Errorf("%s lists %s", observer.Node, out)
+			out := strings.TrimSpace(observer.MustRun(s.t, "members", "-name="+a.Node))
+			if (i == 0 || out != "") && !strings.Contains(out, status) {
+				return fmt.Errorf("%s lists %q", observer.Node, out)
 			}
 			return nil
 		})

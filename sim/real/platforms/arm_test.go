@@ -22,7 +22,10 @@ func unpackPackage(t *testing.T, architecture string) string {
 }
 
 func TestARMAgentsAreFullMembers(t *testing.T) {
-	for _, tt := range []struct{ debian, goarch, emulator string }{{"arm64", "arm64", "qemu-aarch64"}, {"armhf", "arm", "qemu-arm"}} {
+	for _, tt := range []struct{ debian, goarch, emulator string }{
+		{"arm64", "arm64", "qemu-aarch64"},
+		{"armhf", "arm", "qemu-arm -cpu arm1176"}, // ARMv6, the oldest that the manual names
+	} {
 		t.Run(tt.debian, func(t *testing.T) {
 			key := "-encrypt=" + strings.TrimSpace(run(t, exec.Command(process.Ours, "keygen")))
 			c := process.NewCluster(t)
@@ -30,7 +33,7 @@ func TestARMAgentsAreFullMembers(t *testing.T) {
 			c.Start(1, process.Theirs, key)
 			arm := c.Add(unpackPackage(t, tt.debian), key, "-node=arm", "-snapshot="+t.TempDir()+"/snapshot",
 				"-event-handler=query:hello=echo emulated", "-tag=port_web=80", "-check=web=exec:/bin/true")
-			arm.Wrapper = []string{tt.emulator}
+			arm.Wrapper = strings.Fields(tt.emulator)
 			c.Join(arm)
 			c.AwaitAgreement()
 

@@ -136,7 +136,8 @@ func (a *Agent) AwaitMembers(ctx context.Context, n int, timeout time.Duration) 
 	defer cancel()
 	for {
 		r, err := Run(a.Command(ctx, "members", "-status=alive"))
-		alive := strings.Count(strings.TrimLeft(r.Stdout, "\n"), "\n") // an empty list is one newline
+		// An empty list is one newline.
+		alive := strings.Count(strings.TrimLeft(r.Stdout, "\n"), "\n")
 		if err == nil && r.Status == 0 && alive == n {
 			return nil
 		}
