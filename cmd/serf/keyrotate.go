@@ -16,8 +16,8 @@ import (
 // rotateRepeats is how often a rotation repeats each step if members do not respond.
 const rotateRepeats = 2
 
-// rotateToTheEnd is rotate, except that it never stops silently between two steps, which would leave
-// the old key valid.
+// rotateToTheEnd is rotate, except that it never stops silently between two steps, which would
+// leave the old key valid.
 func (k *keyRun) rotateToTheEnd(key string) error {
 	if k.program.signals == nil {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // as from "| head"

@@ -329,6 +329,12 @@ func TestJoinAddresses(t *testing.T) {
 			a.MustStart(w)
 			w.cured(a, "-quick")
 		},
+		// All hosts have the same list, so the own address is not the problem.
+		"own-and-another": func(w *world) {
+			seed, a := w.start(1, w.keyFlag(key2))[0], w.Add(process.Ours, w.keyFlag(key1))
+			a.MustStart(w, "-retry-join="+seed.Bind, "-retry-join="+a.Bind)
+			w.diagnoseQuickly(a, "^fail key: .*another encryption key")
+		},
 		"missing-list": func(w *world) {
 			list := filepath.Join(w.TempDir(), "list")
 			seed, a := w.start(1)[0], w.Add(process.Ours, "-retry-join=file:"+list, "-retry-interval=1s")
@@ -398,7 +404,8 @@ func TestJoinAddresses(t *testing.T) {
 		"wrong-port":   {"10.91.0.1:7999", "refuses connections.* usually 7946"},
 		"rpc-port":     {"10.91.0.1:7373", "not the gossip port of an agent.* usually 7946"},
 		"unknown-name": {"no-such-host.invalid", "if they do, correct the address"},
-		"no-such-name": {"no-such-host.onion", "correct the address, or the name"}, // is never looked up
+		// The resolver asks no server for this domain.
+		"no-such-name": {"no-such-host.onion", "correct the address, or the name"},
 		"missing-host": {"10.91.255.253", "finds no host.* => check the power"},
 	} {
 		scenarios[name] = func(w *world) {

@@ -125,7 +125,8 @@ func renewCertificate(w *world) {
 	w.cured(a, "-quick")
 	process.Eventually(w, "clients get the new certificate", func() error {
 		return a.Host.Do(func() error {
-			conn, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true}) // only its date matters
+			// Only the date of the certificate matters.
+			conn, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true})
 			if err != nil {
 				return err
 			}

@@ -103,6 +103,9 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 	if tagsErr != nil {
 		loaded.Tags, loaded.Role = a.config.Tags, a.config.Role
 	}
+	if loaded.EncryptKeySeeds && loaded.KeyringFile != "" { // a restart reads the keyring file
+		loaded.EncryptKey = a.config.EncryptKey
+	}
 	if names := a.config.ApplyReload(loaded); len(names) > 0 {
 		a.out.output(fmt.Sprintf("Warning: these changes need a restart: %s", strings.Join(names, ", ")))
 	}
