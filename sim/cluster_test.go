@@ -130,7 +130,8 @@ func TestAssembledHostsHaveConverged(t *testing.T) {
 	}
 }
 
-// Gossip misses one member, a later intent hides that from the digests, and the first push/pulls fail.
+// Gossip misses one member, and a later intent hides that from the digests. The first push/pulls
+// fail.
 func TestMissedForceLeaveIsRepairedWithinMinutes(t *testing.T) {
 	const missing, gone = 3, 4
 	for seed := range uint64(4) {

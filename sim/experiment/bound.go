@@ -18,7 +18,8 @@ const reconnectRounds = 14
 const pushPullRounds = 8
 
 // departureRounds is the number of push/pull intervals after which members agree whether a stopped
-// one has left or failed. Each of them misses the last member that differs with a probability of 1/e.
+// one has left or failed. In each of them, the last member that differs is missed with a
+// probability of 1/e.
 const departureRounds = 16
 
 // promisedAgreement returns the time within which n members agree after any faults, according to
