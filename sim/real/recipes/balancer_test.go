@@ -174,7 +174,8 @@ func testTraefikFile(s *site) {
 		script = regexp.MustCompile("(?m)^"+variable+"=.*\n").ReplaceAllLiteralString(script, line)
 	}
 	lb.write("/usr/local/bin/update-upstream", script)
-	lb.sh("mkdir -p /etc/traefik/dynamic")
+	s.install(s.heading, lb)
+	lb.expect("setpriv --reuid=65534 update-upstream", 1, "must run as root")
 	s.start(webs)
 	entry := func(h *host) string {
 		return regexp.QuoteMeta("[[http.services.web.loadBalancer.servers]]\nurl = \"http://" + h.Host.Addr + ":80\"\n")
