@@ -17,7 +17,7 @@ import (
 // libraryTexts are parts of messages that come from the system or the Go library, or are put
 // together from several texts.
 var libraryTexts = []string{
-	"Refuting a suspect message", "address already in use", "permission denied",
+	"Refuting a suspect message", "Refuting a dead message", "address already in use", "permission denied",
 	"connect: connection refused", "dial tcp", "listen tcp", "EOF",
 }
 
