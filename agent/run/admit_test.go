@@ -46,6 +46,7 @@ func TestMemberChoosesAmongTheOfferedKeys(t *testing.T) {
 			q.Signature, q.Offer, q.Keys = nil, true, []string{"other", w.alice.Fingerprint()}
 		})
 		testutil.Want(t, "allowed", strings.Join(r.Allowed, " "), w.alice.Fingerprint())
+		s.want(stepPrepare, "denied: "+detailKeyNotAllowed, func(q *request) { q.Signature, q.Offer, q.Keys = nil, true, []string{"other"} })
 	})
 }
 

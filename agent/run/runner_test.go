@@ -160,6 +160,14 @@ func TestLateFailureToSignSkipsTheRest(t *testing.T) {
 	})
 }
 
+func TestNoScriptStartsDuringThePromptForAPassphrase(t *testing.T) {
+	withStub(t, 2, plan{"n2 prepare": {wantsKey}}, func(c *stub) {
+		c.Signer = prompt{c}
+		time.AfterFunc(time.Minute, c.stop)
+		c.want(time.Minute, "n1 skipped", "n2 skipped")
+	})
+}
+
 func TestKeyIsRejectedOnlyIfAnotherCouldHelp(t *testing.T) {
 	for r, want := range map[*reply]bool{
 		refusal(Denied, detailKeyNotAllowed+": expired"): true, refusal(Denied, detailNeedsSignature): true,

@@ -102,7 +102,7 @@ func TestOnlyScriptsThatRanHaveAStatusAndCount(t *testing.T) {
 		testutil.Want(t, "counts", fmt.Sprint(h.Counts()), "map[busy:0 denied:0 failed:0 no-handler:0 ok:1 unhealthy:0]")
 		testutil.Want(t, "a line about health", strings.Contains(h.logText(), " is ok"), false)
 		w.session(Command{Name: "uptime"}).send(stepStart)
-		w.wantLog(` started without a signature from invalid IP: ""` + "\n")
+		w.wantLog(` started without a signature from ::1: ""` + "\n")
 	})
 }
 

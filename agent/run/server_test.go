@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -41,16 +42,19 @@ func (s *session) send(step step, changes ...func(*request)) *reply {
 	for _, change := range changes {
 		change(&q)
 	}
-	return s.w.hosts[0].reply(s.w.t.Context(), runlink.Request{Body: encode(q), Hold: 5 * time.Second})
+	return s.w.hosts[0].reply(s.w.t.Context(), runlink.Request{Origin: runlink.Origin{Addr: netip.IPv6Loopback(), MayDrain: true}, Body: encode(q), Hold: 5 * time.Second})
 }
 
 // want sends a step and checks the reply, "STATE[: DETAIL][ after DELAY]".
 func (s *session) want(step step, want string, changes ...func(*request)) *reply {
 	s.w.t.Helper()
 	began, r := time.Now(), s.send(step, changes...)
-	got := strings.TrimSuffix(fmt.Sprintf("%s: %s", r.State, r.Detail), ": ")
-	testutil.Want(s.w.t, string(step), strings.TrimSuffix(fmt.Sprint(got, " after ", time.Since(began)), " after 0s"), want)
+	testutil.Want(s.w.t, string(step), strings.TrimSuffix(fmt.Sprint(describe(r), " after ", time.Since(began)), " after 0s"), want)
 	return r
+}
+
+func describe(r *reply) string {
+	return strings.TrimSuffix(fmt.Sprintf("%s: %s", r.State, r.Detail), ": ")
 }
 
 func hold(d time.Duration) func(*request) { return func(q *request) { q.Hold = d } }
@@ -213,7 +217,8 @@ func TestBusyMemberNamesTheOldestRun(t *testing.T) {
 		}
 		s.want(stepStart, "busy: running for 8 s")
 		s.want(stepPrepare, "busy: running for 8 s", func(q *request) { q.LastAttempt = true })
-		testutil.Want(t, "counted", h.Counts()[Busy], 1)
+		w.session(Command{Name: "sh"}).want(stepPrepare, "prepared", func(q *request) { q.LastAttempt = true })
+		testutil.Want(t, "counts", fmt.Sprint(h.Counts()), "map[busy:1 denied:0 failed:0 no-handler:0 ok:0 unhealthy:0]")
 		testutil.Want(t, "logged as denied", strings.Contains(h.logText(), "denied"), false)
 		w.fill(0, recordsMax)
 		w.session(Command{Name: "sh"}).want(stepPrepare, "busy: more than 4096 runs within 30s")

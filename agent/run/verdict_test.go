@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"serf/agent/check"
+	"serf/agent/internal/runlink"
+	"serf/sim/testutil"
 )
 
 // after calls f in the background after a delay. wait returns when f has.
@@ -225,4 +227,98 @@ func TestBriefFailureAfterTheOutcomeIsReported(t *testing.T) {
 		})()
 		w.deploy("v1").want("n1 ok: was ok, but then: check http: an attempt has failed, but the service has stayed up", "n2 ok")
 	})
+}
+
+// attempts returns a check that has an attempt in the middle of each second from now on: p passes,
+// f fails, and c is a reload that changes the check. After them, all attempts pass.
+func attempts(results string) func() []check.Status {
+	first := time.Now().Add(time.Second / 2)
+	return func() []check.Status {
+		c, rest := check.Status{Name: "http"}, results
+		for at := first; !at.After(time.Now()); at, rest = at.Add(time.Second), rest[min(1, len(rest)):] {
+			switch (rest + "p")[0] {
+			case 'p':
+				c.Up, c.Reason, c.PassedAt = true, "", at
+			case 'f':
+				c.Up, c.Reason, c.FailedAt = false, "status 503", at
+			case 'c':
+				c = check.Status{Name: "http", Reason: "no result yet"}
+			}
+		}
+		return []check.Status{c}
+	}
+}
+
+// The judged script runs from 2 s to 6 s, after a drain from 1 s. Times are in tenths of a second.
+func TestOtherRunCountsOnlyIfItMayHaveRepairedTheService(t *testing.T) {
+	const tenth = time.Second / 10
+	for name, tt := range map[string]struct {
+		judged, other, results string
+		start, end             time.Duration
+		doubt                  string
+	}{
+		"in the drain":                {"deploy", "sh", "ffffff", 12, 18, ""},
+		"from the drain, failing":     {"deploy", "sh", "ffffff", 12, 50, "a run of sh had started"},
+		"from the drain, passing":     {"deploy", "sh", "ffpfff", 12, 50, ""},
+		"before the restart":          {"deploy", "sh", "pppfff", 30, 50, ""},
+		"in the restart":              {"deploy", "sh", "pppfff", 40, 50, "a run of sh had started"},
+		"job in the restart":          {"deploy", "job", "pppfff", 40, 50, ""},
+		"job beside an unsigned run":  {"uptime", "job", "pppfff", 40, 50, "a run of job had started"},
+		"job beyond the script":       {"deploy", "job", "pppffff", 30, 62, "a run of job had started"},
+		"job beyond it, then a pass":  {"deploy", "job", "pppfff", 30, 62, ""},
+		"job before the next attempt": {"deploy", "job", "pppffff", 61, 62, "a run of job had started"},
+		"job, passing and failing":    {"deploy", "job", "ppppppppf", 61, 62, ""},
+		"job between two failures":    {"deploy", "job", "ppppppppf", 70, 72, ""},
+		"changed while failing":       {"deploy", "job", "pppffffc", 1, 2, "the failing check http was removed or changed"},
+		"changed after a recovery":    {"deploy", "job", "pppffffpc", 1, 2, ""},
+		"changed before an attempt":   {"deploy", "job", "pppfffc", 1, 2, ""},
+	} {
+		inWorld(t, 1, func(w *world) {
+			h := w.hosts[0]
+			h.statuses, h.handlers["job"] = attempts(tt.results), runlink.Match{Handlers: 1}
+			h.SetServices(services{})
+			defer after(tt.start*tenth, func() {
+				w.change(func() { h.duration = (tt.end - tt.start) * tenth })
+				w.session(Command{Name: tt.other}).send(stepStart)
+			})()
+			time.Sleep(time.Second)
+			s := w.session(Command{Name: tt.judged, Drain: time.Second, WaitHealthy: time.Minute, HealthyFor: 5 * time.Second})
+			s.send(stepStart)
+			time.Sleep(9 * tenth)
+			w.change(func() { h.duration = 4 * time.Second })
+			time.Sleep(20 * time.Second)
+			want := "ok"
+			if tt.doubt != "" {
+				want = "unknown: " + detailPassedAfter + tt.doubt
+			}
+			testutil.Want(t, name, describe(s.send(stepWait)), want)
+		})
+	}
+}
+
+func TestOtherRunDoesNotHideThatChecksNeverPassed(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.hosts[0].statuses = failing
+		s := w.session(Command{Name: "deploy", WaitHealthy: 3 * time.Second})
+		s.send(stepStart)
+		w.session(Command{Name: "sh"}).send(stepStart)
+		s.want(stepWait, "unhealthy: check http: status 503 after 4s", hold(time.Hour))
+	})
+}
+
+func TestOtherRunCountsFromTheEndOfItsDrain(t *testing.T) {
+	for drain, want := range map[time.Duration]string{2 * time.Second: afterSh[len("n1 "):], 6 * time.Second: "ok"} {
+		inWorld(t, 1, func(w *world) {
+			h := w.hosts[0]
+			h.statuses = attempts("ffff")
+			h.SetServices(services{})
+			s := w.session(Command{Name: "deploy", WaitHealthy: time.Minute, HealthyFor: 5 * time.Second})
+			s.send(stepStart)
+			w.Pass(time.Millisecond)
+			w.change(func() { h.duration = time.Hour })
+			w.session(Command{Name: "sh", Drain: drain}).send(stepStart)
+			w.Pass(20 * time.Second)
+			s.want(stepWait, want)
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -86,4 +87,25 @@ func TestInterruptIsAnErrorOnlyIfAllSeemOK(t *testing.T) {
 		c.want(1500*time.Millisecond, "n1 ok", "n2 unknown: the command was interrupted")
 		testutil.Want(t, "progress", len(c.followed), 0)
 	})
+}
+
+func TestMembersThatStartTogetherShareASlowList(t *testing.T) {
+	for _, interrupt := range []bool{false, true} {
+		withStub(t, 12, plan{"wait": {is(OK).after(100 * time.Millisecond)}}, func(c *stub) {
+			c.Batch, c.WaitHealthy = 6, time.Minute
+			c.lists(time.Hour, "alive")
+			list := c.List
+			c.List = func(ctx context.Context) ([]Member, error) {
+				time.Sleep(time.Second)
+				return list(ctx)
+			}
+			if interrupt {
+				time.AfterFunc(1500*time.Millisecond, c.interrupt)
+			}
+			testutil.Require(t, c.Run(c.ctx))
+			if starts := c.sent(stepStart); starts[len(starts)-1].at > 3500*time.Millisecond {
+				t.Errorf("the last of %d starts is at %v", len(starts), starts[len(starts)-1].at)
+			}
+		})
+	}
 }

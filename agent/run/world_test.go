@@ -293,8 +293,8 @@ func (c *trial) Output(member string, omitted int64, output []byte) {
 }
 
 func (c *trial) Relapsed(r Result) {
-	if c.results[r.Member].Outcome != OK {
-		c.w.t.Errorf("%s has relapsed after %+v", r.Member, c.results[r.Member])
+	if before := c.results[r.Member]; before.Outcome != OK || strings.HasPrefix(before.Detail, "was ok") {
+		c.w.t.Errorf("%s has relapsed after %+v", r.Member, before)
 	}
 	c.results[r.Member] = r
 }

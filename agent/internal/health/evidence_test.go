@@ -84,19 +84,25 @@ func TestSimultaneousAnswersGiveAStableCause(t *testing.T) {
 	}
 }
 
-func TestAddressThatStillFailsKeepsItsEvidence(t *testing.T) {
+func TestAddressesThatStillFailKeepTheirEvidence(t *testing.T) {
 	var e Evidence
 	now := time.Unix(100, 0)
-	for i := range evidenceMax + 20 {
-		now = now.Add(time.Second)
-		if i == 0 {
-			e.NoteStream(now, peerAddr, diag.Refused)
+	addr := func(i int) netip.AddrPort { return netip.AddrPortFrom(netip.IPv6Loopback(), uint16(i)) }
+	note := func(from, to int, o diag.Outcome) {
+		for i := from; i < to; i++ {
+			now = now.Add(time.Second)
+			e.NoteStream(now, addr(i), o)
 		}
-		e.NoteStream(now, netip.AddrPortFrom(netip.IPv6Loopback(), uint16(i)), diag.Silent)
-		e.NoteStream(now, peerAddr, diag.NoAnswer)
 	}
+	const retried = evidenceMax - 20
+	note(0, evidenceMax, diag.Refused)
+	note(0, retried, diag.NoAnswer)
+	note(evidenceMax, evidenceMax+20, diag.Refused)
 	var s Failures
-	s.Note(now, &membership.Notice{Type: eventbus.MemberFailed, Member: &membership.Member{Addr: peerAddr}, Verdict: new(swim.Verdict)}, &e)
-	f, _ := s.Last("")
-	testutil.Want(t, "cause", f.Cause, Stopped)
+	for i := range evidenceMax {
+		s.Note(now, &membership.Notice{Type: eventbus.MemberFailed, Member: &membership.Member{Addr: addr(i)}, Verdict: new(swim.Verdict)}, &e)
+		if f, _ := s.Last(""); (f.Cause == Stopped) != (i < retried) {
+			t.Fatalf("address %d: got %+v", i, f)
+		}
+	}
 }

@@ -24,6 +24,7 @@ func TestLatestConflictOfEachNameIsKept(t *testing.T) {
 	for i := range 3 * conflictsMax {
 		info := &swim.Info{Name: strconv.Itoa(i / 2)}
 		s.NoteConflict(&swim.Event{Info: info, Other: info})
+		testutil.Want(t, "conflicts", len(s.Conflicts()), min(i/2+1, conflictsMax))
 	}
 	got := s.Conflicts()
 	if len(got) != conflictsMax || got[0].Name != strconv.Itoa(conflictsMax/2) {

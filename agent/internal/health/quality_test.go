@@ -63,7 +63,10 @@ func TestFailureInSilenceStartsAnIsolation(t *testing.T) {
 
 func TestViewIsJoiningWhileThereIsSomethingToWaitFor(t *testing.T) {
 	cfg, seeds := membership.DefaultLAN(), []string{"self", "other"}
-	checkRating(t, "nothing configured", NewRater(&cfg, nil, false, nil), Joined)
+	first := NewRater(&cfg, nil, false, nil)
+	checkRating(t, "nothing configured", first, Joined)
+	first.Rate(time.Time{}, viewOf(eventbus.StatusFailed))
+	checkRating(t, "a member that was never seen alive", first, Joined)
 	checkRating(t, "peers expected", NewRater(&cfg, nil, true, nil), Joining)
 
 	r := NewRater(&cfg, seeds, false, nil)
@@ -89,7 +92,7 @@ func TestMembersOfTheSnapshotAreMissingUntilTheyAreGone(t *testing.T) {
 	cfg.Recovered = &snapshot.Recovered{Alive: []snapshot.JoinTarget{{Name: "c"}, {Name: "a"}, {}}, Failed: []snapshot.JoinTarget{{Name: "b"}, {Name: "c"}}}
 	r := NewRater(&cfg, nil, false, nil)
 	r.Rate(time.Time{}, viewOf())
-	r.NoteGone("a")
+	r.NoteGone("x")
 	checkRating(t, "after the start", r, Joining, "b", "c")
 	r.NoteGone("b")
 	checkRating(t, "one is gone", r, Joining, "c")

@@ -153,7 +153,7 @@ func TestUrgentRequestsHaveTheirOwnStreams(t *testing.T) {
 }
 
 func TestSilentAddressesShareAFewStreams(t *testing.T) {
-	timeOut := func(p *pair) { p.ask(p.t.Context(), there, "1h") }
+	timeOut := func(p *pair) { testutil.Want(t, "slow reply", p.ask(p.t.Context(), there, "1h"), "timeout after 10s") }
 	for name, c := range map[string]struct {
 		before   func(p *pair)
 		isSilent bool
@@ -184,6 +184,8 @@ func TestSilentAddressesShareAFewStreams(t *testing.T) {
 			p.ask(ctx, hung, "")
 			p.occupy(ctx, silentDialsMax, hung)
 			testutil.Want(t, name, p.ask(ctx, there, ""), map[bool]string{true: "timeout after 1s", false: "5s false after 0s"}[c.isSilent])
+			time.Sleep(10 * time.Second)
+			testutil.Want(t, name+", later", p.ask(ctx, there, ""), "5s false after 0s")
 		})
 	}
 }
@@ -194,6 +196,7 @@ func TestRequestToThisMemberNeedsNoStream(t *testing.T) {
 			t.Errorf("a member without runs has replied %q", got)
 		}
 		p.client = p.server
+		testutil.Want(t, "to a member without runs", p.ask(p.t.Context(), here, ""), "EOF after 0s")
 		p.occupy(p.t.Context(), dialsMax, p.hung())
 		testutil.Want(t, "reply", p.ask(p.t.Context(), there, ""), "5s false after 0s")
 	})
