@@ -110,6 +110,20 @@ func TestMembersFindEachOtherAfterRenumbering(t *testing.T) {
 	}
 }
 
+// Any member may be the only one that has not moved yet.
+func TestNewAddressReachesMembersThatMoveNext(t *testing.T) {
+	for seed := range uint64(5) {
+		w := newCluster(t, seed, 12, withLAN)
+		w.hosts[0].changeAddr(100)
+		w.run(50 * time.Millisecond)
+		for _, h := range w.hosts[1:] {
+			if addr, _ := h.node.Claimed("n0"); addr != w.hosts[0].addr {
+				t.Fatalf("seed %d: %s has not received the new address", seed, h.name)
+			}
+		}
+	}
+}
+
 // replaceAfter starts a crashed member again at another address. All members must list it there
 // within 9 s. what describes the case.
 func (h *host) replaceAfter(down time.Duration, what string) {

@@ -49,6 +49,8 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{1048793006, 3, "a push/pull waited in the socket of a paused host that had not joined"},
 		{31000329005, 8, "the late reply to a join ignored events, although a peer had joined meanwhile"},
 		{31000356002, 5, "a receiver that was cut off gossiped an earlier event"},
+		{31001040007, 9, "the gossip of a new address went only to members that had moved, too"},
+		{31001078001, 5, "a step of its clock made the event of a cut-off sender seem older than a start"},
 	} {
 		trial := DrawTrial(failed.seed, failed.hosts)
 		if out, err := trial.Run(); err != nil || out.Violation != nil {

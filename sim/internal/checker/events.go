@@ -40,6 +40,7 @@ type sentEvent struct {
 	arrived bool // at another host, or there was none
 	forged  bool // see noteClock
 	merged  bool // an equal one has the same Lamport time
+	behind  bool // another host had already passed that time
 }
 
 // never is later than any time.
@@ -91,6 +92,10 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 	switch s.Kind {
 	case SawFault:
 		c.delays.add(s.At, s.Fault)
+	case SawStep:
+		if s.Step > 0 {
+			c.delays.steps = append(c.delays.steps, step{s.At, s.Step})
+		}
 	case SawClocks:
 		c.noteClock(s.Host, s.Clocks.Event)
 	case SawSync:
@@ -122,6 +127,9 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 			break
 		}
 		c.sent[id] = &sentEvent{name: e.Name, at: int64(s.At), host: s.Host, run: s.Life, ltime: e.LTime, arrived: alone}
+		for host, clock := range c.clocks { //order-free: any of them decides
+			c.sent[id].behind = c.sent[id].behind || host != s.Host && clock > e.LTime
+		}
 		c.order = append(c.order, id)
 		if e.Coalesce {
 			c.versions[e.Name] = append(c.versions[e.Name], id)
@@ -231,6 +239,8 @@ func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool
 	switch {
 	case !up:
 		return false
+	case from.syncAt < sent.at && sent.behind && int64(c.delays.earliest(time.Duration(sent.at))) < from.syncAt:
+		return false // a step looks like a suspension, so the event may be from before the start
 	case from.syncAt < sent.at:
 		first = from
 	case from.onlyNew:

@@ -84,7 +84,11 @@ func (an *Announcer) SetMeta(meta []byte) { an.metaID = an.updateLocal(meta) }
 // three addresses within seconds.
 const formerAddrsMax = 4
 
-// SetAddr announces a new address.
+// addrReceiversMax is the number of members to which a new address is sent directly.
+const addrReceiversMax = 32
+
+// SetAddr announces a new address. Gossip alone would reach only a few members, because they do not
+// forward the address while the old one counts as alive. These few may have moved, too.
 func (an *Announcer) SetAddr(addr netip.AddrPort) {
 	if an.env.Addr().Addr().Is4In6() { // keep the form
 		addr = netip.AddrPortFrom(netip.AddrFrom16(addr.Addr().As16()), addr.Port())
@@ -93,6 +97,12 @@ func (an *Announcer) SetAddr(addr netip.AddrPort) {
 	an.formerAddrs[0] = an.env.Addr()
 	an.env.SetAddr(addr)
 	an.repeatLocal()
+	self := an.table.State(an.table.Get(an.table.Self()))
+	for _, member := range an.peers.Selector.Choose(nil, addrReceiversMax, func(member uint32, r table.Record) bool {
+		return r.Status() <= table.Suspect && member != an.table.Self()
+	}) {
+		an.send.AddMessage(an.env.Out.PacketTo(an.table.InfoOf(member)), an.send.EncodeAlive(self.Info, self.Incarnation))
+	}
 }
 
 // KeepForm announces the local IPv4 address with as many bytes as in known, the address under which

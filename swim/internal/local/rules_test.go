@@ -30,7 +30,7 @@ func TestFormOfTheAddressChangesOnce(t *testing.T) {
 	testutil.Want(t, "events", p.Did(), "")
 	p.Announcer.SetAddr(next)
 	testutil.Want(t, "next address", p.Table.InfoOf(0).Addr, mapped(next))
-	testutil.Want(t, "events", p.Counted()+"; "+p.Did(), "AliveApplied×2; update m0")
+	testutil.Want(t, "events", p.Counted()+"; "+p.Did(), "AliveApplied×2; alive to m1, update m0")
 
 	p = parttest.New(2)
 	p.Env.Leave()
