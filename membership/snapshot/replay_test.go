@@ -342,6 +342,7 @@ func (e *endless) Read(b []byte) (int, error) {
 }
 
 func TestReplayLimitsMembers(t *testing.T) {
+	testutil.Long(t)
 	s, report := Replay(&endless{members: membersMax + 3}, false)
 	if s.Len() != membersMax || report.Skipped != 3 || len(report.Examples) != 3 {
 		t.Errorf("%d members, %d lines skipped, want %d and 3", s.Len(), report.Skipped, membersMax)

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"serf/sim/testutil"
 )
 
@@ -45,4 +47,84 @@ func TestDamagedListOfEventsFinishesAllEarlierOnes(t *testing.T) {
 		r := recovered(before+lines, false)
 		testutil.Want(t, lines, fmt.Sprint(r.EventsBefore, r.Events, r.EventClock), "0 [] 5")
 	}
+}
+
+// wantSameAsCompacted compares s, with the size that it claims, to the replay of its compacted file.
+func wantSameAsCompacted(t interface{ Fatalf(string, ...any) }, s *State) {
+	image := s.Image()
+	fresh, _ := Replay(strings.NewReader(string(image.AppendCompacted(nil))), s.rejoin)
+	describe := func(s *State) string {
+		r := s.Recovered()
+		return fmt.Sprint(s.Len(), s.CompactAbove(0), r.Alive, r.Failed)
+	}
+	if got, want := describe(s), describe(fresh); got != want {
+		t.Fatalf("got %.300s, want %.300s", got, want)
+	}
+}
+
+func TestSizeOfTheStateDoesNotDependOnItsHistory(t *testing.T) {
+	lines := []string{"leave", "# state: begin", "# state: end 1", "# state: end 2", "alive: a nowhere", "# failed: a nowhere", "# failed: a"}
+	for _, name := range []string{"a", "b", "c"} {
+		lines = append(lines, "alive: "+name+" 10.0.0.1:1", "# failed: "+name+" 10.0.0.2:1", "not-alive: "+name, "not-alive: "+name)
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		text := strings.Join(rapid.SliceOfN(rapid.SampledFrom(lines), 5, 25).Draw(t, "lines"), "\n") + "\n"
+		s, _ := Replay(strings.NewReader(text), rapid.Bool().Draw(t, "rejoin"))
+		wantSameAsCompacted(t, s)
+	})
+}
+
+func TestEarliestFailuresAreRemovedFirst(t *testing.T) {
+	s, _ := writeAll(false, aliveRecord("alive", 1), aliveRecord("0", 1), aliveRecord("last", 1))
+	for i := range failedMax {
+		s.AppendRecord(nil, failedRecord(fmt.Sprint(i), 1))
+	}
+	s.AppendRecord(nil, failedRecord("last", 1))
+	r := s.Recovered()
+	testutil.Want(t, "members", fmt.Sprint(s.Len(), len(r.Alive), r.Failed[0].Name, " ", r.Failed[len(r.Failed)-1].Name), "15361 1last 1025")
+	testutil.Want(t, "size", s.CompactAbove(0), 15361*lineCostBytes)
+}
+
+func TestOnlyChangesAreWritten(t *testing.T) {
+	long := strings.Repeat("n", nameBytesMax+1)
+	for _, tt := range []struct {
+		before []Record
+		record Record
+		want   string
+	}{
+		{nil, Record{Kind: RecordAlive, Name: "a"}, ""},
+		{nil, Record{Kind: RecordFailed, Name: "a"}, ""},
+		{nil, aliveRecord(long, 1), ""},
+		{nil, failedRecord(long, 1), ""},
+		{[]Record{aliveRecord("a", 1)}, Record{Kind: RecordFailed, Name: "a"}, fmt.Sprintf("# failed: a %v\nnot-alive: a\n", snapAddr(1))},
+		{[]Record{failedRecord("a", 1)}, failedRecord("a", 1), ""},
+		{[]Record{failedRecord("a", 1)}, failedRecord("a", 2), fmt.Sprintf("# failed: a %v\n", snapAddr(2))},
+		{[]Record{failedRecord("a", 1)}, aliveRecord("a", 1), fmt.Sprintf("alive: a %v\n", snapAddr(1))},
+		{[]Record{clockRecord(5)}, Record{Kind: RecordClock, LTime: 2, SetBack: true}, "clock: 2\n"},
+		{[]Record{{Kind: RecordLeave}}, Record{Kind: RecordQueryClock, LTime: 2}, "query-clock: 2\n"},
+		{[]Record{{Kind: RecordEventsBefore, LTime: 5}}, Record{Kind: RecordEvent, LTime: 4}, ""},
+	} {
+		s, _ := writeAll(false, tt.before...)
+		testutil.Want(t, fmt.Sprintf("%.60v", tt.record), string(s.AppendRecord(nil, tt.record)), tt.want)
+	}
+}
+
+func TestImageIsNotChangedByLaterEvents(t *testing.T) {
+	s := New(false)
+	for _, ltime := range []uint64{5, 6, 7} {
+		s.AppendRecord(nil, Record{Kind: RecordEvent, LTime: ltime})
+	}
+	image := s.Image()
+	s.AppendRecord(nil, Record{Kind: RecordEvent, LTime: 2})
+	testutil.Want(t, "events", fmt.Sprint(recovered(string(image.AppendCompacted(nil)), false).Events), "[{5 0} {6 0} {7 0}]")
+}
+
+func TestReportCountsMalformedChecksumsAndLeaves(t *testing.T) {
+	const line = "clock: 5\n"
+	for _, checksum := range []string{"9", "x 00000000", "0 00000000", "9 0000000", "9 0000000g", "10 00000000", "8 00000000"} {
+		s, report := Replay(strings.NewReader(line+"# crc: "+checksum+"\n"), false)
+		testutil.Want(t, checksum, fmt.Sprint(report.Damaged, s.Recovered().Clock), "1 5")
+	}
+	s, report := Replay(strings.NewReader("leave\nleave\ncoordinate: x\nalive: a# crc: 10.0.0.1:1\n"), false)
+	testutil.Want(t, "report", fmt.Sprint(report.Leaves, report.Skipped, report.Damaged, s.Len(), s.Recovered().Left), "2 0 0 1 false")
 }

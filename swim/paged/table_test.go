@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"serf/sim/testutil"
 )
 
 // TestTablesMatchModels changes tables with shared pages, and compares them with their models and
@@ -83,6 +85,7 @@ func pageOf(v uint32) *page[uint32] { return &page[uint32]{v} }
 func hashOf(v *uint32) uint64 { return uint64(*v) }
 
 func TestPoolIsBounded(t *testing.T) {
+	testutil.Long(t)
 	var p Pool[uint32]
 	often := p.share(pageOf(1<<31), hashOf)
 	for i := range uint32(3 * poolMax) {

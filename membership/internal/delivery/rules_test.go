@@ -159,3 +159,98 @@ func TestEventsAreRecordedBeforeTheyAreDeliveredOrReplaced(t *testing.T) {
 	p.Events.Stop(p.Now)
 	testutil.Want(t, "at the stop", p.Did(), "record event 9, record event 9, record event clock 9, user b")
 }
+
+func TestOnlyTheAnnouncedJoinKeepsEventsSinceTheStart(t *testing.T) {
+	for _, tt := range []struct{ announced, found, joined, delivered bool }{
+		{true, false, false, true}, {true, true, false, true}, {true, false, true, true}, {true, true, true, false}, {false, false, false, false},
+	} {
+		p := parttest.New(2, func(c *env.Settings) { c.IgnoreMissed = tt.announced })
+		if tt.found {
+			p.Env.MarkSynced()
+		}
+		if tt.joined {
+			p.Events.OnJoined()
+		}
+		p.Wait(time.Minute)
+		slots := []*wire.EventSlot{{LTime: 1, Events: []wire.SlotEvent{{Name: "a", Age: 30_000}}}}
+		p.Events.Merge(p.Now, slots, 2, delivery.MergeOptions{IgnoreOld: true})
+		testutil.Want(t, fmt.Sprintf("%+v", tt), p.Did() == "user a", tt.delivered)
+	}
+}
+
+func TestAgeOfAnEventIncludesItsTimeInTransit(t *testing.T) {
+	peer := parttest.New(2)
+	peer.Events.OnMessage(peer.Now, message(1, "a", false), 0)
+	for want, arrive := range map[string]func(*parttest.Parts){
+		"2s 3s": func(p *parttest.Parts) {
+			p.Events.OnMessage(p.Now, message(1, "a", false), time.Second)
+			p.Wait(2 * time.Second)
+			p.Events.ReleaseStartupBuffer(p.Now)
+		},
+		"0s 4s": func(p *parttest.Parts) {
+			slots := []*wire.EventSlot{{LTime: 1, Events: []wire.SlotEvent{{Name: "a", Age: 1}}}}
+			p.Events.Merge(p.Now, slots, 2, delivery.MergeOptions{Transit: 4 * time.Second})
+		},
+		"0s 5s": func(p *parttest.Parts) {
+			p.Events.FollowClock(2)
+			reply, _, _ := peer.Events.FetchReply(peer.Now, p.Events.FetchRequest(eventbus.FetchRequest{}))
+			p.Events.MergeFetched(p.Now, reply, 5*time.Second)
+		},
+	} {
+		p := parttest.New(2, func(c *env.Settings) { c.EventHold = time.Minute })
+		arrive(p)
+		testutil.Want(t, "age", fmt.Sprint(p.Events.Age(p.Now, &eventbus.Event{LTime: 1, Name: "a"})), want)
+	}
+}
+
+func TestSetBackClockReleasesAndReplacesNothing(t *testing.T) {
+	const far = 1 << 40
+	p := parttest.New(2, func(c *env.Settings) { c.Recovered, c.EventOrderWait = new(snapshot.Recovered), time.Minute })
+	p.Events.FollowClock(far)
+	p.Events.OnMessage(p.Now, message(far, "a", true), 0)
+	p.Events.EndReorderWait(p.Now.Add(time.Minute))
+	p.Events.OnMessage(p.Now, message(far+2, "b", false), 0)
+	p.Forget()
+	p.Events.FollowClock(5)
+	p.Events.FollowClock(5)
+	p.Events.OnMessage(p.Now, message(6, "c", false), 0)
+	p.Events.OnMessage(p.Now, message(5, "a", true), 0)
+	testutil.Want(t, "effects", p.Did(), "record event clock 0, user b, record event 5, record event 5, record event clock 5, user a, "+
+		"record event 6, record event clock 6, user c")
+}
+
+func TestEventDoesNotWaitForTimesThatCannotArrive(t *testing.T) {
+	for what, before := range map[string]func(*parttest.Parts){
+		"new member": func(p *parttest.Parts) { p.Events.Merge(p.Now, nil, 100, delivery.MergeOptions{Replay: true}) },
+		"ignored": func(p *parttest.Parts) {
+			p.Env.MarkSynced()
+			p.Events.Merge(p.Now, nil, 100, delivery.MergeOptions{IgnoreOld: true})
+		},
+		"window": func(*parttest.Parts) {},
+	} {
+		p := parttest.New(2, func(c *env.Settings) {
+			if c.EventOrderWait = time.Minute; what == "window" {
+				c.User.Window = 1
+			}
+		})
+		p.Events.FollowClock(100)
+		before(p)
+		p.Events.OnMessage(p.Now, message(100, "a", false), 0)
+		p.Events.ReportMissed(100)
+		testutil.Want(t, what, strings.TrimSuffix(p.Did(), map[bool]string{true: ", log missed"}[what == "window"]), "user a")
+	}
+}
+
+func TestWindowsOfBothCoalescersEnd(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) {
+		c.CoalescePeriod, c.QuiescentPeriod, c.UserCoalescePeriod, c.UserQuiescentPeriod = time.Second, time.Second, time.Minute, time.Minute
+	})
+	p.Events.PushMember(p.Now, eventbus.Change{Type: eventbus.MemberUpdate, Member: p.Table.Member("m1")})
+	p.Events.OnMessage(p.Now, message(1, "a", true), 0)
+	p.Run(time.Hour, func() int64 {
+		p.Events.FireCoalescers(p.Now)
+		p.Events.DeliverCoalesced()
+		return p.Events.Deadline()
+	})
+	testutil.Want(t, "deliveries", fmt.Sprint(p.Times("member-update"), p.Times("user a")), "[1s] [1m0s]")
+}

@@ -111,7 +111,9 @@ func (p *Parts) Join(member, host int) {
 // Depart makes a member left or failed.
 func (p *Parts) Depart(member int, left bool) {
 	m := p.Node.Members[Name(member)]
-	m.Status = swim.Dead
+	if m.Status = swim.Dead; left {
+		m.Status = swim.Left
+	}
 	p.Node.Members[Name(member)] = m
 	p.Table.OnDeparture(p.At(), Name(member), left, nil)
 }

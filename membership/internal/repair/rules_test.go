@@ -104,7 +104,7 @@ func TestOnlyAWhollyEqualDigestReplacesAPushPull(t *testing.T) {
 		testutil.Want(t, "equal", s.Did(), "equal")
 		s.ack(1, change)
 		testutil.Want(t, what+" differ", len(s.Times("equal")), 0)
-		s.Wait(4 * s.Settings.PushPullInterval)
+		s.Wait(time.Hour)
 		s.ack(1, change)
 		testutil.Want(t, what+" differ for long", len(s.Times("equal")) == 1, what == "failed members")
 	}
@@ -238,7 +238,8 @@ func TestComparisonIsAnsweredWithTheRangesThatDiffer(t *testing.T) {
 		{"mutual", 3, nil, request("m1", "m0", 8), "3; reply, request @1"},
 		{"in turn", 3, nil, request("", "m0", 8), "3; reply"},
 		{"from itself", 3, nil, request("m0", "m0", 8), "3; reply"},
-		{"from a failed member", 3, func(s scene) { s.Depart(1, false) }, request("m1", "m0", 8), "3; reply"},
+		{"from a failed member", 3, func(s scene) { s.Depart(1, false) }, request("m1", "m0", 8), "3; reply, request @1"},
+		{"from a left member", 3, func(s scene) { s.Depart(1, true) }, request("m1", "m0", 8), "3; reply"},
 		{"equal", 3, nil, wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Sums: make([]byte, 8)}), "0; reply"},
 		{"later leave", 3, func(s scene) { s.Depart(1, true); s.Table.OnLeaveIntent(0, 5, "m1", false) },
 			wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Intent: 4, Sums: make([]byte, 8)}), "3; reply"},
@@ -398,4 +399,71 @@ func TestInvalidUserStatesAreCounted(t *testing.T) {
 	s.rp.MergeEvents(s.Now, state, delivery.MergeOptions{})
 	testutil.Want(t, "in sync", s.Env.Synced(), true)
 	testutil.Want(t, "digest for a malformed request", len(s.rp.AppendDigest(nil, []byte{0x80})), 0)
+}
+
+func TestDigestCoversOnlyEventsThatBothSidesStore(t *testing.T) {
+	s := newScene(2, func(c *env.Settings) { c.User.Window = 10 })
+	s.receive(99)
+	for request, want := range map[[2]uint64]string{{0, 100}: "90 100", {95, 100}: "95 100", {0, 50}: "90 90"} {
+		d, _ := wire.DecodeDigest(s.rp.AppendDigest(nil, wire.AppendDigestRequest(nil, request[0], request[1])))
+		testutil.Want(t, fmt.Sprint("range for ", request), fmt.Sprint(d.From, d.To), want)
+	}
+	testutil.Want(t, "request before an ack", fmt.Sprint(wire.DecodeDigestRequest(s.rp.AppendRequest(nil))), "90 90 true")
+	s.ack(1, otherEvents, func(d *wire.Digest) { d.From = 0 })
+	testutil.Want(t, "fetches for an earlier range", len(s.Times("request")), 0)
+	testutil.Want(t, "request after an ack", fmt.Sprint(wire.DecodeDigestRequest(s.rp.AppendRequest(nil))), "90 100 true")
+}
+
+func TestMemberWithoutAPushPullDiffersAndHasNoClocks(t *testing.T) {
+	s := newUnsynced(2)
+	d, _ := wire.DecodeDigest(s.rp.AppendDigest(nil, s.rp.AppendRequest(nil)))
+	testutil.Want(t, "digest", fmt.Sprint(d.Clocks, d.Members != newScene(2).rp.MemberSum()), "{0 0 0} true")
+	for range 2 {
+		s.ack(1, otherMembers, func(d *wire.Digest) { d.Clocks.Member = 9 })
+	}
+	testutil.Want(t, "repair and clock", fmt.Sprint(s.Did(), s.Table.Time()), "push/pull m11")
+}
+
+func TestJoiningPeerDoesNotSetAClockBack(t *testing.T) {
+	for joining, want := range map[bool]uint64{true: 1 << 40, false: 1} {
+		s, state := newScene(2), newScene(2).rp.WithUserState(time.Time{}, &swim.State{Members: make([]swim.MemberState, 1)})
+		s.Table.FollowClock(1 << 40)
+		s.rp.MergeStatuses(s.Now, state.User, joining)
+		s.rp.MergeStatuses(s.Now, state.User, joining)
+		testutil.Want(t, "clock is near that of the peer", s.Table.Time()-want < 3, true)
+	}
+}
+
+func TestFourEqualDigestsInARowEndTheBackoff(t *testing.T) {
+	for digests, want := range map[string]int{"===!=": 0, "====": 1} {
+		s := newScene(2)
+		s.Node.Absent = true
+		s.ack(1, otherMembers)
+		s.ack(1, otherMembers)
+		s.Did()
+		for _, c := range digests + "!!" {
+			s.ack(1, func(d *wire.Digest) { d.Members += uint64('=' - c) })
+		}
+		testutil.Want(t, "repairs after "+digests, len(s.Times("push/pull")), want)
+	}
+}
+
+func TestOnlyFailuresInARowMakeTheClusterMixed(t *testing.T) {
+	s := newScene(2)
+	for range 5 {
+		s.rp.OnPushPullFailed(errRefused)
+		s.rp.OnCompared(false)
+	}
+	testutil.Want(t, "mixed", s.Env.HasPlainMembers(), false)
+}
+
+func TestFetchAsksBackAndRepeatsAfterAFailure(t *testing.T) {
+	s, peer := newScene(2), newScene(2)
+	s.receive(1)
+	s.ack(1, otherEvents)
+	_, back, _ := peer.Events.FetchReply(peer.Now, s.Node.Sent)
+	testutil.Want(t, "member to ask in turn", back, "m0")
+	s.finish(nil, errRefused)
+	s.ack(1, otherEvents)
+	testutil.Want(t, "fetches", len(s.Times("request")), 2)
 }

@@ -32,8 +32,10 @@ import (
 type area struct{ packages, users string }
 
 var areas = []area{
-	{"broadcast swim/...", "swim sim/transcript eventbus membership sim sim/experiment agent"},
-	{"eventbus membership/...", "membership agent/internal/snapfile sim sim/experiment agent"},
+	{"broadcast swim/...", `swim/internal/judge swim/internal/ping swim/internal/probe swim/internal/pushpull
+		swim swim/internal/wire sim/transcript eventbus membership sim sim/experiment agent`},
+	{"eventbus membership/...", `membership/internal/delivery membership/internal/query membership/internal/repair
+		membership/internal/roster membership agent/internal/snapfile sim sim/experiment agent`},
 	{"transport/envelope", "agent/internal/keystore agent/internal/link sim agent"},
 	{"agent/auth agent/internal/control", "agent/rpc agent/httpapi agent/dns agent/config cmd/serf"},
 	{"agent/run agent/internal/runlink agent/internal/sshsig", "agent/run agent/config agent/rpc cmd/serf"},

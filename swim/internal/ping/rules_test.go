@@ -21,7 +21,7 @@ func addr(i uint32) netip.AddrPort { return parttest.Info(i).Addr }
 
 // pingFrom passes a ping of the member, which names source and comes from the host.
 func pingFrom(p *parttest.Parts, member uint32, source netip.AddrPort, host uint32) {
-	p.Pings.OnPing(addr(host), &wire.Ping{Sequence: 5, Source: source, SourceNode: []byte(parttest.Info(member).Name)})
+	p.Pings.OnPing(addr(host), &wire.Ping{Sequence: 5, Source: source, SourceNode: []byte(parttest.Info(member).Name)}, false)
 }
 
 // askForHelp passes a request of m2 to ping the member at the address of host.
@@ -76,7 +76,7 @@ func TestUnknownOrDeadSenderExpeditesAPushPull(t *testing.T) {
 			p := parttest.New(3, func(c *parttest.Config) { c.Ping.PushPullsOnTime = onTime })
 			p.Table.SetStatus(2, table.Dead, 1)
 			p.Schedule.ArmNext()
-			p.Pings.OnPing(addr(8), &wire.Ping{SourceNode: []byte(sender)})
+			p.Pings.OnPing(addr(8), &wire.Ping{SourceNode: []byte(sender)}, false)
 			testutil.Want(t, "early after a ping of "+sender, p.Env.Timers.At(timer.PushPull) <= int64(2*time.Second), want && !onTime)
 		}
 	}
