@@ -553,3 +553,158 @@ func TestRelayDestinationNeedsAValidAddress(t *testing.T) {
 	r, _ := newQueries(t).HandleRelay(AppendRelayTo(nil, netip.AddrPortFrom(addrOf(0).Addr(), 1), "n00000", AppendResponse(nil, new(ResponseMessage))))
 	testutil.Want(t, "local name at another port is the local member", r.Self, false)
 }
+
+func TestSpanOfAnEventIsPassedOn(t *testing.T) {
+	for _, tt := range []struct {
+		sent UserMessage
+		want string // Age, MinAge and MaxAge, 10 s later
+	}{
+		{UserMessage{Age: 1001}, "11001 0 0"}, {UserMessage{MinAge: 1001, MaxAge: 1401}, "11001 0 0"},
+		{UserMessage{MinAge: 1001, MaxAge: 5001}, "0 11001 15001"}, {UserMessage{MinAge: 1001}, "0 11001 0"},
+	} {
+		a := newAged().at(100)
+		tt.sent.LTime = 1
+		a.MergeMessage(&tt.sent)
+		least, _ := a.Age(time.Unix(1e9+110, 0), 110*time.Second, &Event{LTime: 1})
+		testutil.Want(t, "least age", least, 11*time.Second)
+		empty := newAged()
+		empty.FollowPeer(2)
+		reply, _, _ := a.at(110).AppendFetchReply(nil, empty.AppendFetch(nil, FetchRequest{}))
+		fetched, _ := decodeFetch(reply)
+		m, _ := DecodeUser(fetched.events[0])
+		testutil.Want(t, "ages in a fetch", fmt.Sprint(m.Age, m.MinAge, m.MaxAge), tt.want)
+		replay := string(a.AppendReplay(nil))
+		got := fmt.Sprint(strings.Contains(replay, "\xa3Age"), strings.Contains(replay, "MinAge"), strings.Contains(replay, "MaxAge"), strings.Contains(replay, "\xa4Time"))
+		testutil.Want(t, "fields in a push/pull", got, fmt.Sprint(m.Age != 0, m.MinAge != 0, m.MaxAge != 0, true))
+	}
+}
+
+func TestIgnoredEventsAreReplayedOnce(t *testing.T) {
+	for _, clock := range []uint64{5, 1000} {
+		a := newAged().at(100)
+		a.IgnoreSoFar(clock)
+		for _, ltime := range []uint64{1, clock - 1, clock} {
+			a.MergeMessage(&UserMessage{LTime: ltime, Age: 5000})
+		}
+		testutil.Want(t, "received", a.Stats().Received, 1)
+		replayed := len(a.ReplayIgnored())
+		testutil.Want(t, "replayed", replayed, map[uint64]int{5: 2, 1000: 1}[clock])
+		testutil.Want(t, "afterwards", fmt.Sprint(len(a.ReplayIgnored()), a.Stats().Received, a.MinTime(), a.IgnoredBefore()),
+			fmt.Sprint(0, 1+replayed, clock+1-min(clock+1, ReplaySlots), clock))
+	}
+}
+
+func TestEventWaitsForItsPredecessorAlthoughItsTimeHasArrived(t *testing.T) {
+	first := Event{Type: User, LTime: 1, Name: "first"}
+	after := predecessorOf(&UserMessage{LTime: 2, After: first.Key().reference(2)})
+	names := func(r *ReorderBuffer) (list []string) {
+		for e, ok := r.Next(); ok; e, ok = r.Next() {
+			list = append(list, e.Name)
+		}
+		return list
+	}
+	for want, end := range map[string]func(*ReorderBuffer){
+		"[first second third]": func(r *ReorderBuffer) { r.Push(start, first) },
+		"[second third]":       func(r *ReorderBuffer) { r.Advance(3) },
+		"[second third late]": func(r *ReorderBuffer) {
+			r.HandleDeadline(start.Add(time.Second))
+			r.Push(start, Event{LTime: 4, Name: "late"})
+		},
+	} {
+		r := NewReorderBuffer(time.Second)
+		r.Advance(1)
+		r.Push(start, Event{LTime: 1, Name: "other"})
+		r.PushAfter(start, Event{LTime: 2, Name: "second"}, after)
+		r.Push(start.Add(1), Event{LTime: 3, Name: "third"})
+		testutil.Want(t, "at first", fmt.Sprint(names(r)), "[other]")
+		end(r)
+		testutil.Want(t, "later", fmt.Sprint(names(r)), want)
+	}
+	r := NewReorderBuffer(time.Second)
+	r.Push(start, Event{LTime: 5, Name: "a"})
+	r.Advance(5)
+	testutil.Want(t, "after its time was reached", fmt.Sprint(names(r)), "[a]")
+
+	u := newUser(t)
+	arrive(u, 1, "first")
+	a, _ := u.Arrive(AppendUser(nil, &UserMessage{LTime: 2, After: first.Key().reference(2)}))
+	testutil.Want(t, "predecessor that has arrived", a.After, Predecessor{})
+}
+
+func TestOwnEventReplacesOlderOnesUntilAPeerHasIt(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		a := newAged().at(100)
+		_, own, _ := a.Send(PendingEvent{Name: "a", Coalesce: true})
+		a.coalescer.Push(start, own)
+		if shared {
+			a.coalescer.SetShared(2)
+			a.coalescer.SetShared(1)
+		}
+		e, _, _ := a.MergeMessage(&UserMessage{LTime: 7, Name: []byte("a"), Coalesce: true, Age: 5000})
+		testutil.Want(t, "replaced", len(a.coalescer.Add(start, e)) == 1, !shared)
+	}
+}
+
+func TestBroadcastIsDeliveredOnceToOtherApplications(t *testing.T) {
+	sender := newQueries(t)
+	b, _ := sender.Broadcast([]byte("x"), random())
+	for _, relayed := range []bool{false, true} {
+		m := WithBroadcast(WithBroadcast(b, false), relayed)
+		r, _ := newQueries(t).Receive(start, m, nil)
+		got := fmt.Sprintf("%v %v %v %v %s %s", r.Application, r.Deliver, r.Named, r.Rebroadcast, r.Event.From, r.Event.Payload)
+		testutil.Want(t, "received", got, fmt.Sprintf("true false false %v n00000 x", relayed))
+		r, _ = sender.Receive(start, m, nil)
+		testutil.Want(t, "delivered to its sender", r.Application, false)
+	}
+	_, err := sender.Broadcast(make([]byte, BroadcastBytesMax+1), random())
+	wantError(t, "long broadcast", err, ErrTooLarge)
+	_, err = sender.AppendDirect(nil, make([]byte, MessageBytesMax+1))
+	wantError(t, "long message", err, ErrTooLarge)
+}
+
+func TestEachNegativeSettingIsRejected(t *testing.T) {
+	for _, cfg := range []interface{ Validate() error }{new(DefaultUser()), new(DefaultQuery())} {
+		v := reflect.ValueOf(cfg).Elem()
+		for i := range v.NumField() {
+			if f, name := v.Field(i), v.Type().Field(i).Name; f.CanInt() && name != "HeldMax" {
+				valid := f.Int()
+				f.SetInt(-1)
+				testutil.Want(t, name+" is rejected", cfg.Validate() != nil, true)
+				f.SetInt(valid)
+			}
+		}
+	}
+}
+
+func TestManyQueriesOfOneTimeStayDuplicates(t *testing.T) {
+	q := newQueries(t)
+	for round := range 2 {
+		for id := range uint32(2 * indexMin) {
+			testutil.Want(t, fmt.Sprint("query ", id, " is new"), receive(t, q, QueryMessage{LTime: 1, ID: id}).Deliver, round == 0)
+		}
+		q.FollowPeer(1)
+	}
+}
+
+func TestReturnAtAnotherAddressIsAnUpdate(t *testing.T) {
+	c, before, after := NewCoalescer(time.Second, time.Second), cluster(1)[0], cluster(1)[0]
+	after.Addr = addrOf(9)
+	c.Push(start, Change{Member: before, Type: MemberFailed, Last: MemberJoin})
+	c.Push(start, Change{Member: after, Type: MemberJoin, Last: MemberFailed, Before: before})
+	c.Flush()
+	e, _ := c.Next()
+	testutil.Want(t, "event", e.Type, MemberUpdate)
+	c.Push(start, Change{Member: before, Type: MemberJoin, Last: MemberFailed, Before: after})
+	c.Flush()
+	e, _ = c.Next()
+	testutil.Want(t, "event after a reported failure", fmt.Sprint(e.Type, e.Members), "member-join [n00000]")
+}
+
+func TestPacerKeepsACopyOfThePayload(t *testing.T) {
+	var p Pacer
+	payload := []byte("x")
+	p.Push(PendingEvent{Payload: payload})
+	clear(payload)
+	e, _ := p.Next(0)
+	testutil.Want(t, "payload", string(e.Payload), "x")
+}

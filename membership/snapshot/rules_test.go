@@ -49,7 +49,7 @@ func TestDamagedListOfEventsFinishesAllEarlierOnes(t *testing.T) {
 	}
 }
 
-// wantSameAsCompacted compares s, with the size that it claims, to the replay of its compacted file.
+// wantSameAsCompacted compares s and its size to the replay of its compacted file.
 func wantSameAsCompacted(t interface{ Fatalf(string, ...any) }, s *State) {
 	image := s.Image()
 	fresh, _ := Replay(strings.NewReader(string(image.AppendCompacted(nil))), s.rejoin)

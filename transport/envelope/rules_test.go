@@ -2,8 +2,10 @@ package envelope
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"strings"
 	"testing"
@@ -122,4 +124,50 @@ func TestCompressedPartInACompressedPacketIsRejected(t *testing.T) {
 	packet, _ := NewSealer(cfg, nil).SealPacket(nil, nil, body, []uint16{uint16(len(part)), 501}, false)
 	r := openAll(cfg, nil, packet)
 	testutil.Want(t, "messages and rejected parts", fmt.Sprint(len(r.messages), r.rejected), "1 1")
+}
+
+func TestLimitOfDecompressionAppliesToEachPacket(t *testing.T) {
+	cfg := Config{Compression: true, PacketInflatedBytesMax: 1000}
+	o, packet := NewOpener(cfg), sealOne(t, cfg, nil, "\x08"+strings.Repeat("x", 900))
+	for range 10 {
+		_, err := o.OpenPacket(nil, packet)
+		testutil.Want(t, "error", err, nil)
+	}
+}
+
+func TestMeasuredLengthIsTheDecompressedOne(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	text := make([]byte, 60000) // fills the table several times
+	for i := range text {
+		text[i] = byte(rng.IntN(8))
+	}
+	packed := make([]byte, len(text))
+	n, _ := new(deflater).deflate(packed, text)
+	for limit, want := range map[int]string{len(text): "60000 <nil>", len(text) - 1: "0 larger than limit"} {
+		testutil.Want(t, "measured", fmt.Sprint(new(inflater).measure(packed[:n], limit)), want)
+	}
+}
+
+func TestStepsOfNoncesDependOnTheSeed(t *testing.T) {
+	steps := func(seed byte) (list [4]uint64) {
+		c, nonce, last := NewNonceCounter([NonceSeedBytes]byte{seed}), make([]byte, NonceBytes), uint64(0)
+		for i := range 1 + len(list) {
+			c.NextNonce(nonce)
+			next := binary.BigEndian.Uint64(nonce[NonceBytes-8:])
+			list[max(0, i-1)], last = next-last, next
+		}
+		return list
+	}
+	testutil.Want(t, "equal steps", steps(1) == steps(2), false)
+}
+
+func TestDataAfterTheMessageUsesNoMemory(t *testing.T) {
+	s := NewScanner(Config{}, nil, true)
+	s.Feed([]byte(pingMessage))
+	done, err := s.Feed(make([]byte, 1000))
+	testutil.Want(t, "result", fmt.Sprint(done, err, s.Size() < 1000), "true <nil> true")
+	s = NewScanner(Config{}, nil, false)
+	s.Feed([]byte{typeEncrypt})
+	_, replies := s.ReplyError()
+	testutil.Want(t, "initiator replies with an error", replies, false)
 }
