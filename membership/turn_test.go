@@ -1,7 +1,9 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
+	"net/netip"
 	"testing"
 	"time"
 )
@@ -12,14 +14,17 @@ const hung = 24 * time.Hour
 
 func targetsOf(hosts ...*host) (targets []JoinTarget) {
 	for _, h := range hosts {
-		targets = append(targets, JoinTarget{Addr: h.addr})
+		targets = append(targets, JoinTarget{Addr: cmp.Or(h.alias, h.addr)})
 	}
 	return targets
 }
 
 // The transfers of a join end one after another, so that the later ones contain new events.
 func TestLaterTransfersOfAJoinIgnoreNoNewEvent(t *testing.T) {
-	for _, commands := range []int{1, 4} {
+	for _, test := range []struct {
+		commands int
+		aliases  bool
+	}{{1, false}, {4, false}, {1, true}} {
 		w := newCluster(t, 1, 4, undelayed)
 		seeds, sender := w.hosts, w.hosts[0]
 		send := func(name string) {
@@ -27,12 +32,14 @@ func TestLaterTransfersOfAJoinIgnoreNoNewEvent(t *testing.T) {
 		}
 		send("old")
 		w.run(5 * time.Second)
-		for _, s := range seeds {
-			s.stateDelay = time.Second
+		for i, s := range seeds {
+			if s.stateDelay = time.Second; test.aliases {
+				s.alias = netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(1 + i)}), s.addr.Port())
+			}
 		}
 		h := w.addHost()
 		h.start(undelayed)
-		for i, each := 0, len(seeds)/commands; i < commands; i++ { // as for a list
+		for i, each := 0, len(seeds)/test.commands; i < test.commands; i++ { // as for a list
 			h.do(func(c *Cluster, now time.Time) error {
 				return c.Join(now, Token(1+i), targetsOf(seeds[i*each:][:each]...), true)
 			})
@@ -47,7 +54,7 @@ func TestLaterTransfersOfAJoinIgnoreNoNewEvent(t *testing.T) {
 		w.loss = 0
 		w.run(time.Minute)
 		if old, later := h.deliveredWith("old"), h.deliveredWith("new"); old != 0 || later != events {
-			t.Errorf("%d commands: %d old and %d new events were delivered, want 0 and %d", commands, old, later, events)
+			t.Errorf("%+v: %d old and %d new events were delivered, want 0 and %d", test, old, later, events)
 		}
 	}
 }

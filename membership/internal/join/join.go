@@ -140,9 +140,25 @@ func (js *Joiner) OptionsOf(x swim.Exchange, s *swim.State) delivery.MergeOption
 	o := delivery.MergeOptions{Joining: s.Join && x.IsAccepted()}
 	if i := slices.IndexFunc(js.dials, func(d joinDial) bool { return d.exchange == x }); i >= 0 && s.Join {
 		d := &js.dials[i]
-		o.IgnoreOld, o.Replay = d.ignoreOld || d.join.ignoreOld && !js.env.Synced(), !d.join.ignoreOld
+		foreign := d.ignoreOld && !js.isOwnByAlias(d.join.targets[d.target], s.Members)
+		o.IgnoreOld, o.Replay = foreign || d.join.ignoreOld && !js.env.Synced(), !d.join.ignoreOld
 	}
 	return o
+}
+
+// isOwnByAlias reports whether t, which has sent members, belongs to the own cluster although no
+// member advertises its address. That happens behind NAT or a load balancer.
+func (js *Joiner) isOwnByAlias(t snapshot.JoinTarget, members []swim.MemberState) (own bool) {
+	for _, m := range members {
+		if swim.SameAddr(m.Info.Addr, t.Addr) {
+			return false
+		}
+		if !own && m.Status <= swim.Suspect && m.Info.Name != js.env.Name() {
+			known, ok := js.node.Lookup(m.Info.Name)
+			own = ok && known.Status <= swim.Suspect && swim.SameAddr(known.Info.Addr, m.Info.Addr)
+		}
+	}
+	return own
 }
 
 // OnExchange notes the result of a target. It returns false if e belongs to another exchange.
