@@ -208,7 +208,8 @@ func TestBusyMemberNamesTheOldestRun(t *testing.T) {
 		h := w.hosts[0]
 		h.duration = time.Hour
 		for range 8 {
-			w.change(func() { h.handlers["uptime"] = runlink.Match{Handlers: 1} }) // it allows several scripts
+			// It allows several scripts.
+			w.change(func() { h.handlers["uptime"] = runlink.Match{Handlers: 1} })
 			w.session(Command{Name: "uptime"}).want(stepStart, "running after 1s", hold(time.Second))
 		}
 		s := w.session(Command{Name: "uptime"})
