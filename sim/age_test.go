@@ -121,3 +121,54 @@ func TestEventFromTheStartupBufferKeepsItsAge(t *testing.T) {
 		t.Errorf("the restarted host has run %v", got[1])
 	}
 }
+
+// The events have low Lamport times, and the push/pull that brings them takes longer than the time
+// between the start of host 1 and their sending.
+func TestEventsOfACutOffSenderArriveOverASlowLink(t *testing.T) {
+	for seed := range uint64(4) {
+		w := services(t, Options{Seed: seed, Hosts: 3, Snapshots: seed%2 == 0}, 1, 200)
+		w.Throttle(2, 128e3)
+		w.Partition(2)
+		for k := range 10 {
+			must(t, w.Event(0, fmt.Sprint("before-", k), nil))
+		}
+		w.Run(time.Minute)
+		w.Crash(1)
+		must(t, w.Start(1))
+		must(t, w.Join(1, 0))
+		for k := range 5 {
+			w.Run(200 * time.Millisecond)
+			must(t, w.Event(2, fmt.Sprint("after-", k), nil))
+		}
+		w.Run(15 * time.Second)
+		w.Heal()
+		w.Run(2 * time.Minute)
+		for k := range 5 {
+			receivedByAll(t, w, fmt.Sprint("after-", k))
+		}
+	}
+}
+
+// Only the last 512 events come with the first push/pull. The others are fetched after the step.
+func TestStepOfTheClockAfterAJoinRunsNoOldEvent(t *testing.T) {
+	for seed := range uint64(2) {
+		w := services(t, Options{Seed: seed, Hosts: 2, Snapshots: seed == 0}, 1, 600)
+		w.Throttle(1, 1e6)
+		w.Crash(1)
+		must(t, w.Start(1))
+		old := 0
+		w.Observe = func(_ int, e *membership.Effect) {
+			if e.Kind == membership.EffectEvent && e.Event.Type == eventbus.User {
+				old++
+			}
+		}
+		must(t, w.Join(1, 0))
+		for len(w.View(1).Members) < 2 {
+			w.Run(10 * time.Millisecond)
+		}
+		w.StepClock(1, 24*time.Hour)
+		if w.Run(time.Minute); old > 0 {
+			t.Errorf("seed %d: %d old events have run", seed, old)
+		}
+	}
+}

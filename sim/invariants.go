@@ -86,7 +86,8 @@ func (w *World) plain(s *Sight) *checker.Sight {
 	}
 	switch s.Kind {
 	case SawFault:
-		p.Fault = &checker.Fault{Kind: faultGroups[s.Fault.Kind], Hosts: s.Fault.Hosts, Lasts: s.Fault.Duration()}
+		f := s.Fault
+		p.Fault = &checker.Fault{Kind: faultGroups[f.Kind], Hosts: f.Hosts, Lasts: f.Duration(), Delay: f.Delay}
 	case SawQuery:
 		p.Members = w.hosts[s.Host].seen.view.Members
 	}

@@ -51,6 +51,11 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{31000356002, 5, "a receiver that was cut off gossiped an earlier event"},
 		{31001040007, 9, "the gossip of a new address went only to members that had moved, too"},
 		{31001078001, 5, "a step of its clock made the event of a cut-off sender seem older than a start"},
+		{31002251006, 4, "the order of two events was in doubt after a pause"},
+		{31002920005, 9, "the request of a push/pull was delayed by the network"},
+		{31003519004, 9, "an event from the startup buffer was forwarded as new"},
+		{31002206, 91, "an event from the startup buffer was forwarded as new"},
+		{31003666004, 3, "a clock before 1970 counted as behind that of a peer that sent none"},
 	} {
 		trial := DrawTrial(failed.seed, failed.hosts)
 		if out, err := trial.Run(); err != nil || out.Violation != nil {

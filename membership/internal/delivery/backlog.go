@@ -67,6 +67,7 @@ func (b *backlog) onFirstContact(user *eventbus.UserEvents, clock uint64, certai
 	case b.announced && !b.replayed:
 		b.decline(user, clock, true)
 	case b.resumed: // the snapshot says which events are finished
+		user.IgnoreBefore(user.MinTime()) // this peer sends those that it has now
 	case certain && !b.replayed:
 		user.IgnoreBefore(clock)
 	default:

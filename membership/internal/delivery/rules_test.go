@@ -102,6 +102,16 @@ func TestStartupBufferEndsAtItsDeadline(t *testing.T) {
 	testutil.Want(t, "at the deadline", p.Counted()+"; "+p.Did(), "MessageMalformed; user a, log dropped, user b")
 }
 
+func TestStartupBufferForwardsOnlyRecentEvents(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) { c.EventHold = time.Minute })
+	p.Events.OnMessage(p.Now, message(1, "old", false), 0)
+	p.Wait(2 * time.Second)
+	p.Events.OnMessage(p.Now, message(2, "new", false), 0)
+	p.Events.ReleaseStartupBuffer(p.Now)
+	testutil.Want(t, "delivered", p.Did(), "user old, user new")
+	testutil.Want(t, "forwarded", p.Gossip.Len(spread.Events), 1)
+}
+
 func TestLocalEventsAreReportedIfNoPeerMayHaveThem(t *testing.T) {
 	for _, tt := range []struct {
 		what  string

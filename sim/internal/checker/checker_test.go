@@ -164,7 +164,7 @@ func TestCheckersFindViolations(t *testing.T) {
 			{Kind: SawEvent, Host: 1, Life: 2, Event: user("deploy")},
 			{Kind: SawEvent, Host: 1, Life: 1, Event: user("deploy")},
 		}},
-		{"an event from before the start is received", newNoOldEvents(running(3), lan.Swim), []Sight{
+		{"an event from before the start is received", newNoOldEvents(aged{running(3), time.Hour, time.Hour}, lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("old")},
 			{Kind: SawStart, Host: 2},
 			{Kind: SawEvent, Host: 2, Event: user("old")},
@@ -191,14 +191,23 @@ func TestCheckersFindViolations(t *testing.T) {
 			at(62*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("in doubt")}),
 			at(62*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
 		}},
-		{"an event is older than a pause before the join explains", newNoOldEvents(running(3), lan.Swim), []Sight{
+		{"an event is older than the doubt after a pause explains", newNoOldEvents(aged{running(3), 0, time.Hour}, lan.Swim), []Sight{
+			{Kind: SawSend, Event: user("old")},
+			at(30*time.Second, Sight{Kind: SawSend, Event: user("in doubt")}),
+			at(60*time.Second, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
+			at(60*time.Second, Sight{Kind: SawSync, Host: 1}),
+			at(61*time.Second, Sight{Kind: SawFault, Fault: &Fault{Kind: FaultFreeze, Hosts: []int{1}, Lasts: 30 * time.Second}}),
+			at(91*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("in doubt")}),
+			at(91*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
+		}},
+		{"an event is older than a pause before the join explains", newNoOldEvents(aged{running(3), time.Hour, time.Hour}, lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("old")},
 			at(30*time.Second, Sight{Kind: SawSend, Event: user("waited")}),
 			at(60*time.Second, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
-			at(61*time.Second, Sight{Kind: SawFault, Fault: &Fault{FaultFreeze, []int{1}, 30 * time.Second}}),
+			at(61*time.Second, Sight{Kind: SawFault, Fault: &Fault{Kind: FaultFreeze, Hosts: []int{1}, Lasts: 30 * time.Second}}),
 			at(91*time.Second, Sight{Kind: SawSync, Host: 1}),
 			at(91*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("waited")}),
-			at(92*time.Second, Sight{Kind: SawFault, Fault: &Fault{FaultFreeze, []int{1}, 30 * time.Second}}),
+			at(92*time.Second, Sight{Kind: SawFault, Fault: &Fault{Kind: FaultFreeze, Hosts: []int{1}, Lasts: 30 * time.Second}}),
 			at(122*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
 		}},
 		{"an event is newer than its span", newTimeInSpan(aged{running(3), 20 * time.Second, 30 * time.Second}, lan.Swim), []Sight{
@@ -259,8 +268,8 @@ func TestCheckersFindViolations(t *testing.T) {
 		}},
 		{"a short pause is reported as a failure", newNoFalseFailure(lan.Swim), []Sight{
 			{Kind: SawCalm},
-			at(time.Minute, Sight{Kind: SawFault, Fault: &Fault{FaultFreeze, []int{1}, time.Minute}}),
-			at(time.Minute, Sight{Kind: SawFault, Fault: &Fault{FaultFreeze, []int{2}, time.Second}}),
+			at(time.Minute, Sight{Kind: SawFault, Fault: &Fault{Kind: FaultFreeze, Hosts: []int{1}, Lasts: time.Minute}}),
+			at(time.Minute, Sight{Kind: SawFault, Fault: &Fault{Kind: FaultFreeze, Hosts: []int{2}, Lasts: time.Second}}),
 			at(61*time.Second, Sight{Kind: SawStatus, Member: 1, StatusIs: eventbus.StatusFailed}),
 			at(61*time.Second, Sight{Kind: SawStatus, Member: 2, StatusIs: eventbus.StatusFailed}),
 		}},

@@ -82,6 +82,7 @@ type Fault struct {
 	Kind  FaultKind
 	Hosts []int
 	Lasts time.Duration // until its hosts and the network work again
+	Delay time.Duration // of each message, if the fault has one
 }
 
 // FaultKind groups the faults that excuse the same.
