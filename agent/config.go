@@ -29,7 +29,7 @@ type Config struct {
 	//
 	// Start sets Encrypted, Keys, ApplicationState and ReportProbes. Swim.PacketBytesMax includes
 	// the overhead of encryption and other wrappers. Swim.StreamTimeout also applies to streams
-	// opened by peers.
+	// opened by peers. A join may take three times as long while its reply keeps arriving.
 	Cluster ClusterConfig
 	// Bind is the address for packets and streams. With port 0 the system selects a port. Bind is
 	// ignored if Transport is set.

@@ -77,7 +77,10 @@ func (l *Link) serve(conn net.Conn, peer *nonMember, respond func(*Request)) {
 			return
 		}
 	}
-	respond(&Request{Ends: endsOf(conn), inboundStream: &in, Opened: opened, conn: conn, label: scanner.Label()})
+	respond(&Request{
+		Ends: endsOf(conn), inboundStream: &in, Opened: opened, conn: conn, label: scanner.Label(),
+		isJoin: in.State != nil && in.State.Join,
+	})
 }
 
 // Request is the request on a stream that a peer has opened. It has a State or a Message.
@@ -87,11 +90,16 @@ type Request struct {
 	Opened time.Time // when the stream was accepted
 	conn   net.Conn
 	label  string
+	isJoin bool // outlasts ReleaseMessage
 }
 
 // TryReply sends state, or body if state is nil.
 func (r *Request) TryReply(state *swim.State, body []byte) error {
-	_ = r.conn.SetDeadline(time.Now().Add(r.link.cfg.StreamTimeout))
+	timeout := r.link.cfg.StreamTimeout
+	if r.isJoin {
+		timeout *= joinTimeouts
+	}
+	_ = r.conn.SetDeadline(time.Now().Add(timeout))
 	return r.link.sendStateOr(r.conn, r.label, state, body, false)
 }
 

@@ -81,10 +81,14 @@ func (l *Link) Dial(ctx context.Context, d Dial) (result Result) {
 		return result
 	}
 	scanner := envelope.NewScanner(*wire, l.cfg.Keys.Ring(), false)
-	if l.cfg.KeepsBuffers && d.State != nil && d.State.Join {
-		scanner.TrustLength() // avoids garbage, like Reuse
+	reply := conn
+	if d.State != nil && d.State.Join {
+		reply = joinReply{conn, l.cfg.StreamTimeout, d.Deadline.Add((joinTimeouts - 1) * l.cfg.StreamTimeout)}
+		if l.cfg.KeepsBuffers {
+			scanner.TrustLength() // avoids garbage, like Reuse
+		}
 	}
-	in, err := l.receive(conn, scanner, nil)
+	in, err := l.receive(reply, scanner, nil)
 	defer in.Release()
 	result.Ends, result.State, result.Body = endsOf(conn), in.State, in.Message
 	result.Outcome = diag.Replied
@@ -96,6 +100,26 @@ func (l *Link) Dial(ctx context.Context, d Dial) (result Result) {
 		l.checkCipher(d.To, in.Message)
 	}
 	return result
+}
+
+// joinTimeouts is the number of stream timeouts that a join may take while its reply keeps
+// arriving. A state that fits into one can share a slow link with a second transfer, and with the
+// gossip and probes of the members that have learned of the join.
+const joinTimeouts = 3
+
+// joinReply is the stream of a join. Data that arrives restarts its timeout, up to limit.
+type joinReply struct {
+	net.Conn
+	timeout time.Duration
+	limit   time.Time
+}
+
+func (c joinReply) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		_ = c.SetDeadline(time.Now().Add(min(c.timeout, time.Until(c.limit))))
+	}
+	return n, err
 }
 
 // dialFailure returns what an error of Dial proves about the peer.

@@ -33,7 +33,7 @@ type Config struct {
 
 	Envelope       envelope.Config // of the start
 	PacketBytesMax int             // for the messages of a packet, with the label of the start
-	StreamTimeout  time.Duration   // of streams opened by peers
+	StreamTimeout  time.Duration   // of streams opened by peers; see also joinTimeouts
 	NonMembersMax  int             // open streams from non-members
 	// KeepsBuffers is for applications with a state. Their heap may be so large that garbage is
 	// rarely reused, and new pages cost more time than the transfer.
