@@ -117,7 +117,7 @@ func TestChangedConfiguration(t *testing.T) {
 		"container-id": func(w *world) {
 			w.start(1)
 			a := w.start(1, "-node=0123456789ab", "-snapshot="+filepath.Join(w.TempDir(), "snapshot"))[0]
-			remedy := w.diagnoseQuickly(a, "^warn name: .*ID of a container")
+			remedy := w.diagnose(a, "^warn name: .*ID of a container")
 			a.MustRun(w, "leave")
 			w.restart([]agent{a}, "-node="+w.part(remedy, `for example (\S+)`))
 			w.cured(a)

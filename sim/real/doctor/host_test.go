@@ -91,7 +91,7 @@ func TestStateOfTheAgent(t *testing.T) {
 		"shared-snapshot": func(w *world) {
 			path := filepath.Join(w.TempDir(), "snapshot")
 			m := w.start(2, "-snapshot="+path)
-			w.diagnoseQuickly(m[0], fmt.Sprintf(`^fail files: .*\(pid %d\) also writes the snapshot.* => give each agent its own -snapshot`, m[1].PID()))
+			w.diagnose(m[0], fmt.Sprintf(`^fail files: .*\(pid %d\) also writes the snapshot.* => give each agent its own -snapshot`, m[1].PID()))
 			w.follow("give each agent its own -snapshot")
 			w.Stop()
 			w.restart(m[:1])
@@ -110,7 +110,7 @@ func TestStateOfTheAgent(t *testing.T) {
 			w.must(os.Mkdir(filepath.Dir(path), 0o700))
 			process.Eventually(w, "the snapshot is written", func() error { _, err := os.Stat(path); return err })
 			w.restart([]agent{a}) // otherwise its removal is reported for a minute
-			w.cured(a, "-quick")
+			w.cured(a)
 		},
 		"no-inodes": func(w *world) {
 			dir := w.mount("nr_inodes=8")

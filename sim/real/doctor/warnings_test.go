@@ -3,12 +3,12 @@
 package doctor
 
 import (
-	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -51,20 +51,28 @@ func (w *world) inDirectory(a agent) (run func(command string)) {
 	dir := w.TempDir()
 	a.Wrapper = slices.Concat(a.Host.Wrapper(), []string{"sh", "-c", `cd "$0" && . ./env && exec "$@"`, dir})
 	w.must(os.WriteFile(filepath.Join(dir, "env"), nil, 0o600))
-	run = func(command string) {
+	w.must(os.Mkdir(filepath.Join(dir, "d"), 0o700))
+	w.must(os.WriteFile(filepath.Join(dir, "d", "a.json"), []byte("{}"), 0o600))
+	return func(command string) {
 		w.Helper()
-		w.paste(a, fmt.Sprintf("set -e; umask 077; SEED=%s SIGNER=%q; %s%s", w.Agents[0].Host.Addr, signer, shellFunctions, command))
+		w.paste(new(process.Agent), fmt.Sprintf("set -e; cd %q; umask 077; SEED=%s SIGNER=%q; %s%s",
+			dir, w.Agents[0].Host.Addr, signer, shellFunctions, command))
 	}
-	run("mkdir d; conf ''")
-	return run
 }
 
 // configProblems returns what doctor finds in the configuration of a. If a does not run, doctor
 // gets its options.
 func (w *world) configProblems(a agent) string {
 	w.Helper()
-	return describe(slices.DeleteFunc(problems(w.examine(a, append([]string{"-quick"}, a.Args[1:]...)...)),
-		func(c doctor.Check) bool { return c.ID != "config" })...)
+	var r doctor.Report
+	process.Eventually(w, "doctor checks the configuration", func() error {
+		r = w.examineOnce(a, append([]string{"-quick"}, a.Args[1:]...)...)
+		if r.Checks = slices.DeleteFunc(r.Checks, func(c doctor.Check) bool { return c.ID != "config" }); len(r.Checks) == 0 {
+			return errors.New("its time was over before")
+		}
+		return nil
+	})
+	return describe(problems(r)...)
 }
 
 // correctInput follows steps of warningsPath. After each, the agent must join without a
@@ -83,14 +91,15 @@ func correctInput(w *world, steps []string, commands map[string][]string) {
 				w.Errorf("after %s: want the step %q, got\n%s", pair[0], step, found)
 			}
 			run(pair[1])
-			join := []string{"-retry-join=" + seed.Bind}
+			join := []string{"-retry-join=" + seed.Bind, "-retry-interval=1s"}
 			if strings.Contains(pair[1], "$SEED") {
 				join = nil
 			}
 			a.Launch(w, join...)
-			if err := cmp.Or(a.AwaitReady(w.Context()), a.AwaitMembers(w.Context(), 2, process.Timeout)); err != nil {
+			if err := a.AwaitReady(w.Context()); err != nil {
 				w.Fatalf("after %s: %v", pair[1], err)
 			}
+			a.AwaitLog(w, "EventMemberJoin: n1 ")
 			if found := w.configProblems(a); found != "" {
 				w.Errorf("after %s: got\n%s", pair[1], found)
 			}

@@ -164,7 +164,8 @@ func (w *world) diagnose(a agent, want ...string) (remedy string) {
 	return w.match(w.settle(a, nil, want...), want...)
 }
 
-// diagnoseQuickly is diagnose with a quick run.
+// diagnoseQuickly is diagnose with a quick run. That can be too short for an agent with a snapshot,
+// which searches the open files of all tests for another writer.
 func (w *world) diagnoseQuickly(a agent, want ...string) (remedy string) {
 	w.Helper()
 	return w.match(w.settle(a, []string{"-quick"}, want...), want...)
