@@ -193,6 +193,14 @@ func (k *Ring) Waiting() (tokens []effect.Token) {
 	return tokens
 }
 
+// Bytes returns the total length of the keys.
+func (k *Ring) Bytes() (n int) {
+	for _, key := range k.list {
+		n += len(key)
+	}
+	return n
+}
+
 // List returns the response to a request for all keys.
 func (k *Ring) List() (eventbus.KeyResponse, error) {
 	if k.list == nil {

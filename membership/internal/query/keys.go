@@ -147,6 +147,9 @@ func (q *runningQuery) addKeyResponse(from string, response []byte) {
 		r.Messages[from] = err.Error()
 		return
 	}
+	if q.wrapped && !m.Result { // like a list that is truncated to no key
+		m.Result, m.Message = true, notListed
+	}
 	if !m.Result {
 		r.NumErr++
 	}

@@ -73,6 +73,7 @@ type runningQuery struct {
 	token   effect.Token
 	keys    *eventbus.KeyResult // for purposeKeys
 	absent  int                 // for purposeKeys: the highest KeyResponse.Absent
+	wrapped bool                // see wrapList
 	votes   votes               // for purposeConflict
 }
 
@@ -129,6 +130,7 @@ func (qs *Service) startQuery(now time.Time, p *eventbus.QueryParams, q runningQ
 	if qs.cfg.ProtocolVersion < queryVersionMin {
 		return eventbus.QueryID{}, effect.ErrQueryVersion
 	}
+	p, q.wrapped = qs.wrapList(p)
 	// HashiCorp Serf does not relay a query that it has received directly, so that it could not
 	// help another named member whose direct path is down.
 	direct := len(p.Nodes) == 1 || len(p.Nodes) > 1 && !qs.env.HasPlainMembers()
@@ -256,7 +258,7 @@ func (qs *Service) OnMessage(now time.Time, b []byte) error {
 
 // onInternalQuery responds to a query that applications do not receive.
 func (qs *Service) onInternalQuery(now time.Time, e *eventbus.Event) {
-	switch e.Name {
+	switch e = unwrapList(e); e.Name {
 	case eventbus.QueryPing: // the ack is sufficient
 	case eventbus.QueryConflict:
 		qs.onConflictQuery(now, e)

@@ -3,6 +3,7 @@
 package keys
 
 import (
+	"encoding/base64"
 	"flag"
 	"fmt"
 	"slices"
@@ -52,6 +53,29 @@ func TestRotationRemovesMoreKeysThanFitIntoAList(t *testing.T) {
 	key := newKey()
 	s.keys(s.Agents[0], "-rotate="+key, 0, "removed 31 old keys")
 	s.wantOnly(key, 2)
+}
+
+// Debian's serf panics if it is asked for about 20 keys.
+func TestManyKeysDoNotCrashHashiCorpSerf(t *testing.T) {
+	s, key := newSite(t, 0), newKey()
+	keys := []string{s.key}
+	for i := range 23 {
+		keys = append(keys, base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%32d", i)))
+	}
+	for _, path := range []string{process.Ours, process.Ours, process.Theirs} {
+		a := s.Add(path)
+		testutil.WriteFile(t, s.keyringFile(a), `["`+strings.Join(keys, `","`)+`"]`)
+		a.Args = append(a.Args, "-keyring-file="+s.keyringFile(a))
+		s.Join(a)
+	}
+	s.AwaitAgreement()
+	n1 := s.Agents[0]
+	s.keys(n1, "-list", 0, s.key+"  ", "[2/3]", "more keys than this list shows: n1, n2, n3\n")
+	s.keys(n1, "-use="+keys[23], 0)
+	s.keys(n1, "-remove="+keys[23], 1, "no key was changed")
+	s.keys(n1, "-remove="+s.key, 0)
+	s.keys(n1, "-rotate="+key, 0, "All members use the new key")
+	s.wantOnly(key, 3)
 }
 
 // The responses of this program name a member that has left, and its checks have a plan. Other
