@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"os/signal"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -22,7 +23,7 @@ func (k *keyRun) rotateToTheEnd(key string) error {
 	if k.program.signals == nil {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // as from "| head"
 		var stop func()
-		k.ctx, stop = signal.NotifyContext(k.ctx, os.Interrupt)
+		k.ctx, stop = signal.NotifyContext(k.ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()
 	}
 	err := k.rotate(key)
@@ -139,17 +140,25 @@ const (
 	lockedOut      = "failed members would be locked out"
 	uncheckedDoubt = "it runs HashiCorp Serf or an early release, and cannot check whether it is cut off, " +
 		"or whether other agents know failed members"
+	earlierDoubt = "it runs an earlier release, and cannot check whether other agents know failed members"
 )
+
+// earlierRelease matches the versions of the agents that do not ask other members which ones have
+// failed. Nothing else in their replies shows that. Later versions have a time after the date.
+var earlierRelease = regexp.MustCompile(`^0\.11\.0-dev(\.\d{8}\+g\w+)?$`)
 
 // checkNoFailedMember returns an error if a member is failed. risk says what that means for it. A
 // forced rotation only notes them, and the members that do not respond.
 func (k *keyRun) checkNoFailedMember(risk string) error {
-	view, err := k.readMemberList()
+	stats, err := k.readMemberList()
 	if err != nil {
 		return rotationFailure("%v", err)
 	}
-	if view == nil {
+	view := stats["view"] // HashiCorp Serf lacks it
+	if build := stats["rpc"]["build"]; view == nil {
 		k.doubt = uncheckedDoubt
+	} else if build != version && earlierRelease.MatchString(build) {
+		k.doubt = earlierDoubt
 	}
 	if k.partial {
 		k.silent = withNames(k.silent, k.silentMembers()...)

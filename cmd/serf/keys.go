@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -206,8 +207,11 @@ func (k *keyRun) do(a keyAction, key string) (rpc.KeyResult, error) {
 func (k *keyRun) ask(a keyAction, key string) (result rpc.KeyResult, err error) {
 	for again := 0; ; again++ {
 		result, err = a.run(k.client, k.ctx, key)
-		k.note(a, result)
 		silent, isRotation := result.NumNodes-result.NumResp, k.repeats > 0
+		if older := olderNotStored(result); isRotation && len(older) > 0 {
+			result.NotStored, k.needsRepeat = slices.Concat(result.NotStored, older), true
+		}
+		k.note(a, result)
 		// A full disk must not keep a leaked key in use.
 		if isRotation && k.force && onlyStoringFailed(result) {
 			if result.NumErr, result.Messages = 0, nil; silent <= 0 {
@@ -226,6 +230,17 @@ func (k *keyRun) ask(a keyAction, key string) (result rpc.KeyResult, err error) 
 		}
 		k.program.progress(fmt.Sprintf("no response from %d of %d members, retrying", silent, result.NumNodes))
 	}
+}
+
+// writeFailed matches the error of a member that has made a change, but could not store it.
+var writeFailed = regexp.MustCompile(`^[Ff]ailed to write (the )?keyring file: `)
+
+// olderNotStored returns the sorted members that r.NotStored lacks, because they run HashiCorp Serf
+// or an early release.
+func olderNotStored(r rpc.KeyResult) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.Messages)), func(name string) bool {
+		return !writeFailed.MatchString(r.Messages[name]) || slices.Contains(r.NotStored, name)
+	})
 }
 
 // onlyStoringFailed reports whether there are errors, and all are of members that have made the

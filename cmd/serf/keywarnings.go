@@ -27,8 +27,9 @@ type keyWarnings struct {
 	unnamed int      // at least so many more have failed or left
 	silent  []string // printable names of alive members without which a rotation has continued
 
-	notStored []string // members that would have other keys after a restart, by the latest result
-	doubt     string   // why a list of keys may lack members
+	notStored   []string // members that would have other keys after a restart, by the latest result
+	needsRepeat bool     // some of them do not try to store their keys again
+	doubt       string   // why a list of keys may lack members
 }
 
 // note takes the warnings from the result of a.
@@ -59,8 +60,8 @@ func withNames(list []string, names ...string) []string {
 
 // readMemberList adds the members that the agent lists as failed or left, and those that it has not
 // reached since its restart. The results of HashiCorp Serf and earlier releases do not name them.
-// It returns the group "view" of the stats, which HashiCorp Serf lacks.
-func (k *keyRun) readMemberList() (view map[string]string, err error) {
+// It returns the stats of the agent.
+func (k *keyRun) readMemberList() (map[string]map[string]string, error) {
 	members, err := k.client.MembersFiltered(k.ctx, nil, "(failed|left)", "")
 	if err != nil {
 		return nil, err
@@ -74,7 +75,7 @@ func (k *keyRun) readMemberList() (view map[string]string, err error) {
 		byStatus["failed"] = append(byStatus["failed"], strings.Split(lost, ", ")...)
 	}
 	k.missed, k.left = withNames(k.missed, byStatus["failed"]...), withNames(k.left, byStatus["left"]...)
-	return stats["view"], err
+	return stats, err
 }
 
 // silentMembers returns the alive members that do not ack a ping. The result of a key operation
@@ -115,6 +116,9 @@ func (k *keyRun) warn() {
 		if !k.rotating { // otherwise the primary key may still be the old one
 			k.program.hint("before they restart, make their keyring_file writable; if they have none, " +
 				"replace their configured key with the primary key")
+			if k.needsRepeat {
+				k.program.hint("then run the command again, because older members write the file only at a change")
+			}
 		}
 	}
 }

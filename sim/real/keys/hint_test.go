@@ -220,6 +220,24 @@ func TestKeysAreStoredOnceTheFileIsWritable(t *testing.T) {
 	s.wantOnly(key, 2)
 }
 
+func TestForcePassesTheUnwritableKeyringOfHashiCorpSerf(t *testing.T) {
+	s := newSite(t, 1)
+	n1, n2, key := s.Agents[0], s.Add(process.Theirs), newKey()
+	testutil.WriteFile(t, s.keyringFile(n2), `["`+s.key+`"]`)
+	n2.Args = append(n2.Args, "-keyring-file="+s.keyringFile(n2))
+	s.Join(n2)
+	s.AwaitAgreement()
+	testutil.Require(t, os.Remove(s.keyringFile(n2)))
+	testutil.Require(t, os.Mkdir(s.keyringFile(n2), 0o700))
+	s.keys(n1, "-rotate="+key, 1, "make the keyring_file writable, then run the command again\n")
+	s.keys(n1, "-force -rotate="+key, 0, "lose the change when they restart: n2\n")
+	s.wantOnly(key, 2)
+	testutil.Require(t, os.Remove(s.keyringFile(n2)))
+	s.keys(n1, "-rotate="+key, 0)
+	s.restart(n2)
+	s.wantOnly(key, 2)
+}
+
 func TestRotationOutlivesTheReaderOfItsOutput(t *testing.T) {
 	s, key := newSite(t, 2), newKey()
 	reader, writer, err := os.Pipe()
@@ -245,7 +263,7 @@ func TestInterruptedRotationIsRepeated(t *testing.T) {
 	testutil.Require(t, err)
 	defer p.Kill()
 	n1.AwaitLog(t, "Initiating key listing")
-	if status, err := p.Stop(os.Interrupt, process.Timeout); status != 1 || !strings.Contains(hints.String(), incompleteHint) {
+	if status, err := p.Stop(syscall.SIGTERM, process.Timeout); status != 1 || !strings.Contains(hints.String(), incompleteHint) {
 		t.Fatalf("exit status %d, error %v, printed %q", status, err, &hints)
 	}
 	testutil.Require(t, n3.Signal(syscall.SIGCONT))
