@@ -8,8 +8,8 @@
 // later. The sources stay as they are.
 //
 // A mutation counts as found only if a test fails with it twice, and passes without it in between.
-// Long tests, tests with real programs and tests beyond the budget do not run, so the score is a
-// lower limit.
+// Long tests, tests with real programs and tests beyond the budget do not run, so they may find a
+// survivor. The score says nothing about other kinds of bugs, such as a wrong value or a race.
 package main
 
 import (
@@ -113,22 +113,20 @@ func draw(all []mutation, seed uint64, count int) (sample []mutation) {
 func score(ctx context.Context, r *runner, all []mutation) error {
 	sample := draw(all, r.seed, r.count)
 	fmt.Fprintf(r.out, "seed %d: %d of %d mutations\n", r.seed, len(sample), len(all))
-	var survivors []mutation
+	byVerdict := make(map[verdict][]mutation)
 	for i, m := range sample {
-		found, detail, err := r.try(ctx, m)
+		v, detail, err := r.try(ctx, m)
 		if err != nil {
 			return err
 		}
-		verdict := "found"
-		if !found {
-			verdict, survivors = "SURVIVED", append(survivors, m)
-		}
-		fmt.Fprintf(r.out, "%3d %-8s %v (%s)\n", i+1, verdict, m, detail)
+		byVerdict[v] = append(byVerdict[v], m)
+		fmt.Fprintf(r.out, "%3d %-8s %v (%s)\n", i+1, v, m, detail)
 	}
-	for _, m := range survivors {
+	for _, m := range byVerdict[survived] {
 		fmt.Fprintln(r.out, "survivor:", m)
 	}
-	fmt.Fprintf(r.out, "the tests found %d of %d mutations\n", len(sample)-len(survivors), len(sample))
+	fmt.Fprintf(r.out, "the tests found %d of %d mutations, %d of them by a panic or a timeout\n",
+		len(sample)-len(byVerdict[survived]), len(sample), len(byVerdict[crashed]))
 	return nil
 }
 

@@ -20,6 +20,10 @@ func f(a, b int) int {
 	if a > 1 && b > 2 || a == b { return 0 }
 	if b > 3 { a = max(a, b) }
 	for i := 0; i < b; i++ { d := i; a += d }
+	mu.Lock(); defer mu.Unlock()
+	if a > 4 { return 1 } else if a > 5 { return 2 }
+	switch { case a > 6, b > 7: return 3; default: }
+	switch a { case 8: return 4 }
 	return a
 }`
 	mutations, planted, err := mutate("p.go", []byte(source), 1)
@@ -42,6 +46,10 @@ func f(a, b int) int {
 		"p.go:6:21:bound drop the argument `a`",
 		"p.go:6:24:bound drop the argument `b`",
 		"p.go:7:35:statement drop `a += d`",
+		"p.go:9:5:branch never `a > 4`",
+		"p.go:9:32:guard never `a > 5`",
+		"p.go:10:16:branch never `a > 6`",
+		"p.go:10:23:branch never `b > 7`",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("mutations:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
@@ -73,20 +81,21 @@ func TestDrawIsUniformAndRepeatable(t *testing.T) {
 }
 
 func TestOnlyARepeatedFailureCountsAsFound(t *testing.T) {
-	for script, want := range map[string]bool{
-		`test "$(cat "$TMPDIR/mutation")" = 0`: true,
-		`true`:                                 false,
-		`false`:                                false, // it also fails without the mutation
-		`test -e ran || { : >ran; false; }`:    false, // it fails once
+	for script, want := range map[string]verdict{
+		`test "$(cat "$TMPDIR/mutation")" = 0`:           found,
+		`test "$(cat "$TMPDIR/mutation")" = 0 || exit 2`: crashed,
+		`true`:                              survived,
+		`false`:                             survived, // it also fails without the mutation
+		`test -e ran || { : >ran; false; }`: survived, // it fails once
 	} {
 		dir := t.TempDir()
 		program := filepath.Join(dir, "test")
 		if err := os.WriteFile(program, []byte("#!/bin/sh\n"+script), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		found, err := finds(t.Context(), &test{folder: dir, program: program}, mutation{id: 7})
-		if found != want || err != nil {
-			t.Errorf("%s: found is %v with error %v, want %v", script, found, err, want)
+		got, err := judge(t.Context(), &test{folder: dir, program: program}, mutation{id: 7})
+		if got != want || err != nil {
+			t.Errorf("%s: got %v with error %v, want %v", script, got, err, want)
 		}
 	}
 }

@@ -69,6 +69,8 @@ func (m *mutator) visit(n ast.Node, parents []ast.Node) bool {
 			return false
 		}
 		m.guard(n)
+	case *ast.SwitchStmt:
+		m.cases(n)
 	case *ast.BinaryExpr:
 		m.operands(n)
 	case *ast.CallExpr:
@@ -81,10 +83,11 @@ func (m *mutator) visit(n ast.Node, parents []ast.Node) bool {
 	return true
 }
 
-// guard drops the condition of an if without else: an early exit is never taken, and any other
-// body always runs.
+// guard drops the condition of an if: an early exit is never taken, and any other body always runs.
+// With an else, the first branch is never taken.
 func (m *mutator) guard(n *ast.IfStmt) {
 	if n.Else != nil || len(n.Body.List) == 0 {
+		m.force(n.Cond, "branch", false)
 		return
 	}
 	switch n.Body.List[len(n.Body.List)-1].(type) {
@@ -92,6 +95,18 @@ func (m *mutator) guard(n *ast.IfStmt) {
 		m.force(n.Cond, "guard", false)
 	default:
 		m.force(n.Cond, "guard", true)
+	}
+}
+
+// cases drops each condition of a switch without a tag.
+func (m *mutator) cases(n *ast.SwitchStmt) {
+	if n.Tag != nil {
+		return
+	}
+	for _, clause := range n.Body.List {
+		for _, condition := range clause.(*ast.CaseClause).List {
+			m.force(condition, "branch", false)
+		}
 	}
 }
 
@@ -163,11 +178,24 @@ func isDroppable(s ast.Stmt) bool {
 	case *ast.AssignStmt:
 		return s.Tok != token.DEFINE
 	case *ast.ExprStmt:
-		return !isCall(s.X, "panic")
-	case *ast.IncDecStmt, *ast.SendStmt, *ast.DeferStmt, *ast.GoStmt:
+		return !isCall(s.X, "panic") && !isLockCall(s.X)
+	case *ast.DeferStmt:
+		return !isLockCall(s.Call)
+	case *ast.IncDecStmt, *ast.SendStmt, *ast.GoStmt:
 		return true
 	}
 	return false
+}
+
+// isLockCall reports whether e takes or releases a mutex. Without one half of such a pair any test
+// panics or hangs, which says nothing about the test.
+func isLockCall(e ast.Expr) bool {
+	call, ok := e.(*ast.CallExpr)
+	if !ok {
+		return false
+	}
+	method, ok := call.Fun.(*ast.SelectorExpr)
+	return ok && slices.Contains([]string{"Lock", "Unlock", "RLock", "RUnlock"}, method.Sel.Name)
 }
 
 // isAssertion reports whether n only panics or checks invariants. Such code is a test itself.

@@ -30,6 +30,7 @@ type test struct {
 
 type outcome struct {
 	Passed       bool
+	Crashed      bool // it ended in a panic or at the timeout, and not with a failed assertion
 	CPU, Elapsed time.Duration
 	Reached      []int // sorted IDs of mutations
 }
@@ -83,6 +84,7 @@ func (t *test) run(ctx context.Context, id int, timeout time.Duration) (outcome,
 		return outcome{}, err
 	}
 	o := outcome{Passed: cmd.Wait() == nil, Elapsed: time.Since(start)}
+	o.Crashed = !o.Passed && cmd.ProcessState.ExitCode() != 1
 	o.CPU = cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // a failed test may leave processes behind
 	reached, err := os.ReadFile(dir + "/reached")

@@ -19,14 +19,23 @@ type runner struct {
 	suites       map[string][]*test // by folder; the cheapest test comes first
 }
 
+// A verdict says whether and how the tests have found a mutation.
+type verdict string
+
+const (
+	survived verdict = "SURVIVED"
+	found    verdict = "found"   // by an assertion
+	crashed  verdict = "crashed" // by a panic or a timeout, which needs no assertion
+)
+
 // try runs the tests that reach m, until one finds it or the budget is spent.
-func (r *runner) try(ctx context.Context, m mutation) (found bool, detail string, err error) {
+func (r *runner) try(ctx context.Context, m mutation) (v verdict, detail string, err error) {
 	var spent time.Duration
 	ran, reaching := 0, 0
 	for _, folder := range m.suites {
 		tests, err := r.reaching(ctx, folder, m)
 		if err != nil {
-			return false, "", err
+			return survived, "", err
 		}
 		reaching += len(tests)
 		// One package must not use up the time of those that follow.
@@ -37,26 +46,32 @@ func (r *runner) try(ctx context.Context, m mutation) (found bool, detail string
 			}
 			spent += t.CPU
 			ran++
-			if found, err := finds(ctx, t, m); found || err != nil {
-				return found, t.String(), err
+			if v, err := judge(ctx, t, m); v != survived || err != nil {
+				return v, t.String(), err
 			}
 		}
 	}
-	return false, fmt.Sprintf("%d tests reach it, %d ran", reaching, ran), nil
+	return survived, fmt.Sprintf("%d tests reach it, %d ran", reaching, ran), nil
 }
 
-// finds reports whether t fails because of m, rather than by chance or on a busy machine.
-func finds(ctx context.Context, t *test, m mutation) (bool, error) {
+// judge returns survived unless t fails because of m, rather than by chance or on a busy machine.
+func judge(ctx context.Context, t *test, m mutation) (verdict, error) {
 	timeout := 10*time.Second + 10*t.Elapsed
 	if mutated, err := t.run(ctx, m.id, timeout); err != nil || mutated.Passed {
-		return false, err
+		return survived, err
 	}
 	control, err := t.run(ctx, 0, timeout)
 	if err != nil || !control.Passed {
-		return false, err
+		return survived, err
 	}
 	mutated, err := t.run(ctx, m.id, 10*time.Second+10*control.Elapsed)
-	return err == nil && !mutated.Passed, err
+	switch {
+	case err != nil || mutated.Passed:
+		return survived, err
+	case mutated.Crashed:
+		return crashed, nil
+	}
+	return found, nil
 }
 
 func (r *runner) isReached(ctx context.Context, m mutation) (bool, error) {
