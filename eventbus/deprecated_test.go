@@ -18,3 +18,19 @@ func TestWitnessPeerRejectsForgedClocks(t *testing.T) {
 		t.Errorf("got the clock %d, want 7", u.Time())
 	}
 }
+
+func TestStartAtIgnoresEarlierEvents(t *testing.T) {
+	u := newUser(t)
+	u.StartAt(5)
+	if u.MinTime() != 5 || !arrive(u, 5, "new").Deliver {
+		t.Errorf("got the minimum %d, want 5 and the event of that time", u.MinTime())
+	}
+}
+
+func TestLostEndsTheWaitForAMember(t *testing.T) {
+	q, members := newQueries(t), cluster(2)
+	id, _ := ask(t, q, QueryParams{Name: "q"}, members)
+	handleReply(t, q, 0, id, members[0].Name, []byte("x"))
+	q.Lost(members[1].Name)
+	wantUpdates(t, q, "n00000: x", "end complete expected=2 acks=0 responses=1")
+}

@@ -523,6 +523,29 @@ func TestQueriesAreNewAgainAfterTheClockIsSetBack(t *testing.T) {
 	testutil.Want(t, "delivered", fmt.Sprint(receive(t, q, received()).Deliver, receive(t, q, QueryMessage{LTime: 2}).Deliver), "true false")
 }
 
+func TestFullHistoryFirstForgetsQueriesFromBeforeAJump(t *testing.T) {
+	const far = 1 << 40
+	for what, tt := range map[string]struct{ before, peers []uint64 }{
+		"forward": {before: []uint64{1, 2, 3}},
+		"back":    {before: []uint64{far + 1, far + 2, far + 3}, peers: []uint64{100, 100}},
+	} {
+		q := newQueries(t, func(c *QueryConfig) { c.Window = 8 })
+		q.bytesMax = 3 * queryNumber(0).size()
+		if tt.peers != nil {
+			q.FollowPeer(far)
+		}
+		for _, ltime := range tt.before {
+			receive(t, q, QueryMessage{LTime: ltime})
+		}
+		for _, clock := range tt.peers {
+			q.FollowPeer(clock)
+		}
+		for id, ltime := range []uint64{100, 101, 100} {
+			testutil.Want(t, fmt.Sprint(what, ": query ", id, " is delivered"), receive(t, q, QueryMessage{LTime: ltime, ID: uint32(id)}).Deliver, true)
+		}
+	}
+}
+
 func TestMessagesForOneMemberAreNotQueries(t *testing.T) {
 	q := newQueries(t)
 	for to, want := range map[uint32]error{0: nil, ReceiverID("n00000"): nil, ReceiverID(""): ErrOtherReceiver} {
@@ -576,6 +599,32 @@ func TestSpanOfAnEventIsPassedOn(t *testing.T) {
 		replay := string(a.AppendReplay(nil))
 		got := fmt.Sprint(strings.Contains(replay, "\xa3Age"), strings.Contains(replay, "MinAge"), strings.Contains(replay, "MaxAge"), strings.Contains(replay, "\xa4Time"))
 		testutil.Want(t, "fields in a push/pull", got, fmt.Sprint(m.Age != 0, m.MinAge != 0, m.MaxAge != 0, true))
+	}
+}
+
+func TestOnlyASlowTransferExcusesAnEventBelowTheMinimum(t *testing.T) {
+	soFar := func(a *aged) { a.IgnoreSoFar(10) }
+	sinceStart := func(a *aged) { a.IgnoreBefore(10) }
+	for _, tt := range []struct {
+		what         string
+		join         func(*aged) // at 100 s
+		arrival, age int         // in seconds
+		transit      time.Duration
+		delivered    bool
+	}{
+		{"after the join", soFar, 110, 5, time.Second, true},
+		{"before the join", soFar, 110, 15, time.Second, false},
+		{"in doubt", soFar, 110, 5, 20 * time.Second, true},
+		{"in doubt for longer than a transfer", soFar, 110, 5, time.Minute, false},
+		{"near the start", sinceStart, 110, 105, 20 * time.Second, true},
+		{"near the start, in the transfer of the join", sinceStart, 100, 95, 20 * time.Second, false},
+		{"near the start, finished in the previous run", func(a *aged) { a.Resume(10, nil) }, 110, 105, 20 * time.Second, false},
+	} {
+		a := newAged().at(100)
+		tt.join(a)
+		a.at(tt.arrival).SetTransit(0, tt.transit)
+		_, delivered, _ := a.MergeMessage(&UserMessage{LTime: 5, Age: 1 + 1000*uint64(tt.age)})
+		testutil.Want(t, tt.what, delivered, tt.delivered)
 	}
 }
 

@@ -52,6 +52,16 @@ func TestKeyringIsBounded(t *testing.T) {
 	}
 }
 
+func TestEmptyKeyringAndUnknownProtocolAreRejected(t *testing.T) {
+	cfg := DefaultLocal()
+	cfg.Keys, cfg.ProtocolVersion = [][]byte{}, ProtocolVersionMax+1
+	for _, want := range []string{"0 keys are not within", "protocol version 6 is not within 2 to 5"} {
+		if err := cfg.Validate(); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
 func TestForgedAliveMessageDoesNotFreezeTags(t *testing.T) {
 	w := newWorld(t, 907, 4)
 	w.joinAll()

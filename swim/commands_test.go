@@ -148,3 +148,11 @@ func TestStatsShowWhatIsInProgress(t *testing.T) {
 	s := n.Stats()
 	want(t, "state", fmt.Sprint(s.Alive, s.Suspect, s.Health, s.Strangers, s.Queued, s.Suspicions, s.Serving), "1 1 1 1 2 1 1")
 }
+
+func TestAddressOfALeavingMemberStays(t *testing.T) {
+	n := newNode(t, testConfig("a", 1))
+	n.Leave(epoch)
+	want(t, "rejected", errors.Is(n.SetAddr(epoch, bigAddr(9)), ErrLeaving), true)
+	local, _ := n.Lookup("a")
+	want(t, "status", local.Status, Left)
+}

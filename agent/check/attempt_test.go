@@ -49,6 +49,7 @@ func TestAttemptsOverTheNetwork(t *testing.T) {
 		conn.Close()
 	})
 	ctx, cancel := context.WithCancel(t.Context())
+	mux.HandleFunc("/unchanged", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotModified) })
 	mux.HandleFunc("/hung", func(_ http.ResponseWriter, r *http.Request) {
 		cancel()
 		<-r.Context().Done()
@@ -58,7 +59,7 @@ func TestAttemptsOverTheNetwork(t *testing.T) {
 	addr := netip.MustParseAddrPort(server.Listener.Addr().String())
 	for path, want := range map[string]string{
 		"": "", "/status/200": "", "/status/204?a=b": "", "/status/302": "redirect to /status/500", "/endless": "",
-		"/status/400": "status 400", "/status/503": "status 503", "/hints": "status 502", "/other": "no HTTP response: ",
+		"/unchanged": "", "/status/400": "status 400", "/status/503": "status 503", "/hints": "status 502", "/other": "no HTTP response: ",
 	} {
 		err := Check{path: path}.attempt(t.Context(), addr)
 		wantReason(t, path, err, want)

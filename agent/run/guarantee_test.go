@@ -77,6 +77,12 @@ func TestChangedStartRunsNothing(t *testing.T) {
 		"temporary key and payload": {func(w *world, q *request) { setPayload(q, "v2"); w.releaseAgain(q, nil) }, mismatch},
 		"temporary key and name": {func(w *world, q *request) { q.Run.Name = "sh"; w.releaseAgain(q, nil) },
 			"invalid signature: made for another namespace"},
+		"challenge of another run": {func(w *world, q *request) {
+			public, private, _ := ed25519.GenerateKey(nil)
+			q.Run.Key = public
+			q.Signature = w.alice.SignFile(q.Run.namespace(), q.Run.message())
+			q.Proof = ed25519.Sign(private, startMessage(q.Run.digest(), q.Member, q.Challenge))
+		}, "invalid challenge"},
 		"both keys":   {func(w *world, q *request) { w.releaseAgain(q, new(sshsigtest.NewKey())) }, detailKeyNotAllowed},
 		"key removed": {func(w *world, _ *request) { w.allow() }, detailKeyNotAllowed},
 		"key expired": {func(w *world, _ *request) {

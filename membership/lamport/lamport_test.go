@@ -109,6 +109,7 @@ func TestUnconfirmedClockFollowsPeers(t *testing.T) {
 		{"joins a cluster far ahead", 1, []uint64{far}, far, []Outcome{Jumped}},
 		{"joins a cluster at the end", 1, []uint64{RestoreMax + 1, math.MaxUint64}, 1, []Outcome{Ahead, Ahead}},
 		{"damaged snapshot", far, []uint64{4, 5}, 5, []Outcome{Behind, SetBack}},
+		{"peers without a clock", far, []uint64{0, 0}, far, []Outcome{Agreed, Agreed}},
 		{"the peer has just started", far, []uint64{1, far}, far, []Outcome{Behind, Agreed}},
 		{"the first peer was wrong", 1, []uint64{far, 4, 5, 6}, 6, []Outcome{Jumped, Behind, SetBack, Agreed}},
 		{"a few peers are behind a confirmed clock", far, []uint64{far, 4, 4, 4, 4, 4, 4, 4, far, 4}, far,

@@ -253,6 +253,24 @@ func TestEndlessStreamIsBoundedByDefault(t *testing.T) {
 	}
 }
 
+func TestLargeBufferOfASealerIsKeptOnlyOnRequest(t *testing.T) {
+	message, dst := make([]byte, 2*DatagramBytesMax), make([]byte, 0, 3*DatagramBytesMax)
+	for _, keeps := range []bool{false, true} {
+		s := NewSealer(Config{Compression: true}, new(NonceCounter))
+		if keeps {
+			s.KeepBuffer()
+		}
+		allocations := testing.AllocsPerRun(5, func() {
+			if _, err := s.SealStream(dst, nil, message, true); err != nil {
+				t.Fatal(err)
+			}
+		})
+		if (allocations == 0) != keeps {
+			t.Errorf("with KeepBuffer %v: %v allocations for each stream", keeps, allocations)
+		}
+	}
+}
+
 func TestTrustedLengthIsAllocatedOnce(t *testing.T) {
 	const size = 1 << 20
 	message := append([]byte("\x08\x81\xaaUserMsgLen\xce\x00\x10\x00\x00"), make([]byte, size)...)

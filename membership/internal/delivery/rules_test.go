@@ -251,6 +251,18 @@ func TestEventDoesNotWaitForTimesThatCannotArrive(t *testing.T) {
 	}
 }
 
+func TestFetchedEventsDoNotWaitForThoseThatThePeerHasRemoved(t *testing.T) {
+	peer := parttest.New(2, func(c *env.Settings) { c.User.Window = 2 })
+	for ltime, name := range []string{"a", "b", "c", "d"} {
+		peer.Events.OnMessage(peer.Now, message(1+uint64(ltime), name, false), 0)
+	}
+	p := parttest.New(2, func(c *env.Settings) { c.EventOrderWait = time.Minute })
+	p.Events.FollowClock(peer.Events.Time())
+	reply, _, _ := peer.Events.FetchReply(peer.Now, p.Events.FetchRequest(eventbus.FetchRequest{}))
+	p.Events.MergeFetched(p.Now, reply, 0)
+	testutil.Want(t, "delivered", p.Did(), "user c, user d")
+}
+
 func TestWindowsOfBothCoalescersEnd(t *testing.T) {
 	p := parttest.New(2, func(c *env.Settings) {
 		c.CoalescePeriod, c.QuiescentPeriod, c.UserCoalescePeriod, c.UserQuiescentPeriod = time.Second, time.Second, time.Minute, time.Minute

@@ -2,10 +2,12 @@ package keyring
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"serf/eventbus"
+	"serf/membership/internal/effect"
 	"serf/sim/testutil"
 )
 
@@ -37,6 +39,30 @@ func TestKeysCountAsStoredAfterTheLatestGeneration(t *testing.T) {
 		_, waited := k.OnStored(step.generation, step.stored)
 		list, _ := k.List()
 		testutil.Want(t, fmt.Sprint(step), fmt.Sprint(waited, list.NotStored), step.want)
+	}
+}
+
+func TestRejectedSetChangesNoKey(t *testing.T) {
+	one := [][]byte{key(1)}
+	for _, tt := range []struct {
+		before, keys [][]byte
+		pending      int
+		want         error
+	}{
+		{nil, one, 0, ErrDisabled},
+		{one, nil, 0, errKeysNone},
+		{one, slices.Repeat([][]byte{key(2)}, KeysMax+1), 0, errKeysFull},
+		{one, [][]byte{key(2), []byte("short")}, 0, errKeySize},
+		{one, [][]byte{key(2)}, keyChangesMax, effect.ErrBusy},
+	} {
+		k := New(tt.before)
+		for range tt.pending {
+			k.Set(1, tt.before)
+		}
+		before := fmt.Sprint(k.List())
+		_, err := k.Set(1, tt.keys)
+		testutil.Want(t, "error", err, tt.want)
+		testutil.Want(t, fmt.Sprint("keys after ", err), fmt.Sprint(k.List()), before)
 	}
 }
 

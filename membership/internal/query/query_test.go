@@ -55,6 +55,7 @@ func TestVoteNeedsMajorityForOtherAddress(t *testing.T) {
 		{"ignorance", [][]byte{unknown, unknown, unknown}, false},
 		{"one against, two ignorant", [][]byte{vote(2), unknown, unknown}, false},
 		{"garbage", [][]byte{{}, {6}, {5, 0xc0}, {6, 0xc1}}, false},
+		{"two against, and garbage", [][]byte{vote(2), vote(2), {}, {6}}, true},
 	} {
 		var v votes
 		for _, payload := range tt.answers {

@@ -304,6 +304,18 @@ func TestQueryWaitsOnlyForTheRelayBudgetOfAMixedCluster(t *testing.T) {
 	}
 }
 
+func TestQueriesOfOthersUseUpTheRelayBudget(t *testing.T) {
+	s := newScene(t, 3)
+	s.Env.SetPlainAcks(1)
+	for ltime := range uint64(20) {
+		m := eventbus.QueryMessage{LTime: 1 + ltime, Name: []byte("q"), Payload: make([]byte, 900), Timeout: time.Second}
+		testutil.Want(t, "error", s.qs.OnMessage(s.Now, eventbus.AppendQuery(nil, &m)), nil)
+	}
+	s.qs.Start(s.Now, 1, &eventbus.QueryParams{})
+	s.run(time.Second)
+	testutil.Want(t, "delay of the local query", fmt.Sprint(s.Times("release")), "[200ms]")
+}
+
 func TestDirectQueryIsGossipedOnceIfItsAckIsMissing(t *testing.T) {
 	s := newScene(t, 3)
 	_, err := s.qs.Start(s.Now, 1, &eventbus.QueryParams{Name: "\x00"})

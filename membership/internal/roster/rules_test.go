@@ -12,6 +12,7 @@ import (
 	"serf/membership/internal/env"
 	"serf/membership/internal/wire"
 	"serf/sim/testutil/membertest"
+	"serf/swim"
 )
 
 // In HashiCorp Serf, each exchange between two members increases the Lamport time of a left member,
@@ -427,4 +428,17 @@ func leavingToBePruned(t *testing.T) *fixture {
 		t.Fatalf("leave intent: relay %v, error %v", relay, err)
 	}
 	return m
+}
+
+// A member may have failed at a new address while its old one was being contacted.
+func TestOnlyTheAddressOfAFailedMemberCanBeReassigned(t *testing.T) {
+	m, own, other := newFixture("self"), membertest.Addr(1), membertest.Addr(2)
+	m.table.OnJoin(0, &swim.Info{Name: "x", Addr: own})
+	m.table.OnDeparture(0, "x", false, nil)
+	if m.table.MarkReassigned("x", other); m.table.IsReassigned("x", own) {
+		t.Error("an agent at another address stops the reconnects")
+	}
+	if m.table.MarkReassigned("x", own); !m.table.IsReassigned("x", own) || m.table.IsReassigned("x", other) {
+		t.Error("want only the address of the member to be reassigned")
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"runtime"
+	"strings"
 	"testing"
 
 	"serf/eventbus"
@@ -51,4 +53,20 @@ func TestOnlySlotsWithContentAreKept(t *testing.T) {
 	testutil.Want(t, "slots", fmt.Sprint(len(got), PeerTime(got), got[3].Events, d.Err()), "4 9 [{ [] true 1 2 3}] <nil>")
 	d = NewDecoder("test", 1, []byte("\x01\x80"+slots[:len(slots)-1]), nil)
 	testutil.Want(t, "truncated slots", len(d.Slots()), 0)
+}
+
+// The tags of thousands of members stay in memory.
+func TestLongTagNeedsLittleMoreMemoryThanItsText(t *testing.T) {
+	const members = 1000
+	meta := eventbus.AppendTags([]byte{tagsMagic}, map[string]string{"a": strings.Repeat("x", 500)})
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range members {
+		tags, _ := DecodeTags(meta)
+		testutil.Want(t, "length of the value", len(tags["a"]), 500)
+	}
+	runtime.ReadMemStats(&after)
+	if got := (after.TotalAlloc - before.TotalAlloc) / members; got > 4000 {
+		t.Errorf("got %d bytes for each member, want at most 4000", got)
+	}
 }

@@ -51,6 +51,23 @@ func TestForwardingIsLimitedByFullAndByPartlyFilledPackets(t *testing.T) {
 	}
 }
 
+func TestRoundsDoNotLiftTheLimitOfForwarding(t *testing.T) {
+	p, q := attach(0)
+	repeated := broadcast.New(broadcast.Config{RetransmitMult: 1000})
+	p.Send.Attach(repeated)
+	for range 400 { // for 100 rounds per second
+		repeated.PushRepeated("", userMessage(1398), false)
+	}
+	for range 1000 {
+		q.Push("", userMessage(1), false)
+		p.Send.Arm()
+		p.Run(time.Millisecond)
+	}
+	if got := strings.Count(p.Did(), "user+user to m1"); got < 45 || got > 55 {
+		t.Errorf("%d packets with new broadcasts in a second, want about 50", got)
+	}
+}
+
 func TestRoundsSpeedUpWithTheQueueUpToALimit(t *testing.T) {
 	for queued, want := range map[int]int{10: 5, 40: 10, 1000: 100} {
 		p, q := attach(1000)

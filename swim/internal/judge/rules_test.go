@@ -224,6 +224,12 @@ func TestOnlyAdmittedMembersAndAddressesAreApplied(t *testing.T) {
 	}
 }
 
+func TestUpdateOfAKnownMemberMustBeAdmitted(t *testing.T) {
+	s := newScene(t, 3, func(c *parttest.Config) { c.Judge.Admit = func(*table.Info) error { return errors.New("no") } })
+	s.alive(1, 2, 1, func(m *wire.AliveMessage) { m.Meta = []byte("x") })
+	testutil.Want(t, "result", s.Counted()+"; "+s.Did()+"; "+s.Broadcasts(), "AliveRefused; rejected; ")
+}
+
 func TestReportedDepartureIsAppliedAfterItsChecks(t *testing.T) {
 	const never = -1
 	died := func(s scene) { s.dead(1, 1, 2, 2) }
@@ -270,6 +276,8 @@ func TestReportedDepartureIsAppliedAfterItsChecks(t *testing.T) {
 		{"listed as dead, acked", nil, parttest.Acks, listed, never, ""},
 		{"listed as dead, unverified", unverified, 0, listed, never, ""},
 		{"listed as dead, then reported", nil, 0, func(s scene) { listed(s); died(s) }, 4 * time.Second, "m2 true"},
+		{"listed as dead, then moved", nil, 0, func(s scene) { listed(s); moved(s) }, 2 * time.Second, " true"},
+		{"moved, then listed as dead", nil, 0, func(s scene) { moved(s); s.Run(100 * ms); listed(s) }, 4100 * ms, " true"},
 		{"reported, then listed as dead", nil, 0, func(s scene) { died(s); listed(s) }, time.Second, "m2 true"},
 		{"listed as dead before an update", nil, 0, func(s scene) { s.alive(1, 2, 1); listed(s) }, never, ""},
 		{"listed as suspect", nil, 0, func(s scene) { s.merge(1, 1, table.Suspect) }, never, ""},
@@ -473,6 +481,17 @@ func TestFewCheckEarlyDeathsInALargeCluster(t *testing.T) {
 	}
 }
 
+func TestPostponedCheckOfADeathEndsWithTheRefutation(t *testing.T) {
+	s := newScene(t, 4001, noChecks, tolerant)
+	for member := uint32(1); member <= 10; member++ {
+		s.suspect(member, 1, 100)
+		s.dead(member, 1, 101, 101)
+		s.alive(member, 2, member)
+	}
+	s.Run(time.Minute)
+	testutil.Want(t, "alive members", s.Table.Count(table.Alive), 4001)
+}
+
 func TestClaimOfAReapedMemberNeedsAnAck(t *testing.T) {
 	for _, tt := range []struct {
 		what        string
@@ -505,6 +524,25 @@ func TestClaimOfAReapedMemberNeedsAnAck(t *testing.T) {
 		}
 		s.wantIdle()
 	}
+}
+
+func TestClaimOfAReapedMemberIsAppliedWithoutVerification(t *testing.T) {
+	s := newScene(t, 3, unverified)
+	s.dead(1, 1, 2, 2)
+	s.Wait(time.Minute)
+	s.Judge.Reap()
+	s.forget()
+	s.alive(1, 1, 1)
+	testutil.Want(t, "effects", s.Did(), "join m1")
+}
+
+func TestCheckOfADepartureDoesNotHitTheNextOwnerOfTheName(t *testing.T) {
+	s := newScene(t, 5)
+	s.dead(1, 1, 2, 2)
+	s.dead(1, 1, 1, 1)
+	s.alive(1, 1, 9)
+	s.Run(time.Minute)
+	testutil.Want(t, "status", s.Table.Get(1).Status(), table.Alive)
 }
 
 func TestRejectedClaimantIsCheckedOnceTheNameIsFree(t *testing.T) {

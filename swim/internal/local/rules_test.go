@@ -38,6 +38,15 @@ func TestFormOfTheAddressChangesOnce(t *testing.T) {
 	testutil.Want(t, "broadcasts after the leave", p.Broadcasts(), "")
 }
 
+func TestNewAddressIsNotSentToDepartedMembers(t *testing.T) {
+	p := parttest.New(5)
+	p.Judge.Suspect(2, 1)
+	p.Table.SetStatus(3, table.Dead, 1)
+	p.Table.SetStatus(4, table.Left, 1)
+	p.Announcer.SetAddr(parttest.Info(9).Addr)
+	testutil.Want(t, "effects", p.Did(), "alive to m1, alive to m2, update m0")
+}
+
 func TestPendingMetadataIsReportedAfterItsReplacement(t *testing.T) {
 	for what, replace := range map[string]func(*parttest.Parts){
 		"address": func(p *parttest.Parts) { p.Announcer.SetAddr(parttest.Info(9).Addr) },

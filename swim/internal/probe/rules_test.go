@@ -165,6 +165,7 @@ func TestSuccessorIsWatchedWithAToleratedPause(t *testing.T) {
 		{"acks", parttest.Acks, func(*parttest.Parts, uint32) {}, 1, 0},
 		{"unhealthy", 0, func(p *parttest.Parts, _ uint32) { p.Health.Adjust(3) }, 1, 0},
 		{"suspect", 0, func(p *parttest.Parts, next uint32) { p.Judge.Suspect(next, 1) }, 2, 1},
+		{"replaced", 0, func(*parttest.Parts, uint32) {}, 1, 0},
 		{"probed", parttest.Acks, func(p *parttest.Parts, next uint32) { p.Peers.NoteContact(next, -int64(time.Hour)) }, 0, 0},
 	} {
 		p, pr := newProber(5, probe.Config{ToleratedPause: time.Minute})
@@ -181,6 +182,11 @@ func TestSuccessorIsWatchedWithAToleratedPause(t *testing.T) {
 		p.Run(time.Second / 10)
 		own, _ = p.Pings.Len()
 		testutil.Want(t, tt.what+": checks after the acks", own == 0, tt.host != 0 || tt.checks == 2)
+		if tt.what == "replaced" {
+			moved := *parttest.Info(ring[0])
+			moved.Addr = parttest.Info(9).Addr
+			p.Table.Put(&moved, table.Alive, 1)
+		}
 		p.Run(time.Second)
 		testutil.Want(t, tt.what+": suspects", p.Table.Count(table.Suspect), tt.suspects)
 	}

@@ -98,6 +98,15 @@ func TestPeriodicPushPullChoosesAnAliveMember(t *testing.T) {
 	}
 }
 
+func TestPeriodicPushPullGoesToTheMemberThatHasJustAcked(t *testing.T) {
+	for member := uint32(1); member < 4; member++ {
+		p, sy := newSyncer(4)
+		p.Schedule.NoteAck(0, member, p.Table.InfoOf(member), true)
+		sy.Fire()
+		testutil.Want(t, "effects", p.Did(), fmt.Sprintf("push/pull m%d, stream to m%[1]d", member))
+	}
+}
+
 func TestEarlyPushPullsFollowEachOtherWithoutPortTests(t *testing.T) {
 	p, sy := newSyncer(3)
 	p.Schedule.Request(2)

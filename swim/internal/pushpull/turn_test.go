@@ -141,3 +141,22 @@ func TestWaitingPushPullsAreBounded(t *testing.T) {
 	testutil.Want(t, "ended by a leave", len(s.ended), waiting)
 	testutil.Want(t, "open after that", s.Streams.Len(), 0)
 }
+
+func TestLeaveDuringThePingPreventsTheTransfer(t *testing.T) {
+	s := newTurns(t)
+	x := s.Rejoin(parttest.Info(1).Addr, "m1")
+	s.want("at the start", nil, list(x))
+	s.Env.Leave()
+	s.reply(nil, x)
+	s.want("after the ack", nil, nil)
+}
+
+func TestPeriodicPushPullDoesNotAddToAFullQueue(t *testing.T) {
+	s := newTurns(t)
+	for member := uint32(10); !s.IsFull(); member++ {
+		s.reply(nil, s.JoinSeed(parttest.Info(member).Addr, ""))
+	}
+	s.Take(effect.Dial)
+	s.Fire()
+	s.want("when it is due", nil, nil)
+}

@@ -77,6 +77,14 @@ func TestInitialSyncEndsWithFewChangesInALargeCluster(t *testing.T) {
 	testutil.Want(t, "quiet afterwards", p.Schedule.IsQuiet(0, 600), false)
 }
 
+func TestEachMergeWithNewMembersRenewsTheEarlyPushPulls(t *testing.T) {
+	p := parttest.New(4, func(c *parttest.Config) { c.Schedule.Established = true })
+	p.Schedule.AfterMerge(0, 1, nil)
+	p.Schedule.Start()
+	p.Schedule.AfterMerge(0, 1, nil)
+	testutil.Want(t, "early push/pulls", earlyPushPulls(p), "[2 2]")
+}
+
 func TestRequestsDoNotAddUpOrDelayAPushPull(t *testing.T) {
 	p := parttest.New(4)
 	p.Schedule.Request(3)

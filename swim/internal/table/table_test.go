@@ -163,3 +163,16 @@ func TestPopulationIsNotChangedByItsTables(t *testing.T) {
 	want(t, "status at b", b.Get(2).Status(), Alive)
 	want(t, "check", errors.Join(a.Check(), b.Check()), nil)
 }
+
+// Members remove a departed one at different times, and must not take that for a missed update.
+func TestSumIgnoresDepartedMembers(t *testing.T) {
+	for _, status := range []Status{Dead, Left} {
+		table, without := newTable(3), newTable(2)
+		table.SetStatus(2, status, 1)
+		want(t, fmt.Sprint("sum with a member that is ", status), table.Sum(), without.Sum())
+		var sums, sumsWithout [4]uint64
+		table.AddRangeSums(sums[:])
+		without.AddRangeSums(sumsWithout[:])
+		want(t, "sums of the ranges", sums, sumsWithout)
+	}
+}
