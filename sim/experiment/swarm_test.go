@@ -56,6 +56,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{31003519004, 9, "an event from the startup buffer was forwarded as new"},
 		{31002206, 91, "an event from the startup buffer was forwarded as new"},
 		{31003666004, 3, "a clock before 1970 counted as behind that of a peer that sent none"},
+		{32000248003, 4, "a receiver whose last peer was leaving gossiped an earlier event"},
 	} {
 		trial := DrawTrial(failed.seed, failed.hosts)
 		if out, err := trial.Run(); err != nil || out.Violation != nil {
