@@ -386,6 +386,24 @@ func TestChallengeExpiresByEitherClock(t *testing.T) {
 	}
 }
 
+func TestChallengeIsValidOnlyUnchangedAndAtItsIssuer(t *testing.T) {
+	i, other := newIssuer(), newIssuer()
+	challenge := i.issue(digest{}, time.Now())
+	if _, ok := i.open(challenge, digest{1}); ok {
+		t.Error("it is valid for another run")
+	}
+	if _, ok := other.open(challenge, digest{}); ok || other.isOwn(challenge) {
+		t.Error("another process accepts it")
+	}
+	for at := range challenge {
+		challenge[at]++
+		if _, ok := i.open(challenge, digest{}); ok {
+			t.Errorf("it is valid with another byte %d", at)
+		}
+		challenge[at]--
+	}
+}
+
 func TestNothingIsSignedForSkippedMembers(t *testing.T) {
 	inWorld(t, 4, func(w *world) {
 		w.hosts[1].exit = runlink.Exit{Failure: "exit status 1", Status: 1}

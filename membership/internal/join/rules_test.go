@@ -123,6 +123,39 @@ func TestOldEventsAreIgnoredOnlyInANewCluster(t *testing.T) {
 	testutil.Want(t, "with replay", s.js.OptionsOf(2, joining), delivery.MergeOptions{Replay: true})
 }
 
+func TestTargetBelongsToTheClusterThatItsStateShows(t *testing.T) {
+	at := func(member, host int, status swim.Status) swim.MemberState {
+		return swim.MemberState{Info: &swim.Info{Name: parttest.Name(member), Addr: parttest.Addr(host)}, Status: status}
+	}
+	type members = []swim.MemberState
+	// The target is the host 9. m1 is alive here, and m2 has failed.
+	for _, tt := range []struct {
+		what           string
+		earlier, state members // of another push/pull, and of the target
+		own            bool
+	}{
+		{"alias", nil, members{at(6, 6, swim.Alive), at(1, 1, swim.Suspect), at(7, 7, swim.Alive)}, true},
+		{"advertised address", nil, members{at(1, 1, swim.Alive), at(9, 9, swim.Alive)}, false},
+		{"only this member", nil, members{at(0, 0, swim.Alive)}, false},
+		{"same name", nil, members{at(1, 8, swim.Alive)}, false},
+		{"dead there", nil, members{at(1, 1, swim.Dead)}, false},
+		{"dead here", nil, members{at(2, 2, swim.Alive)}, false},
+		{"listed by another peer", members{at(9, 9, swim.Suspect)}, nil, true},
+		{"listed as dead", members{at(9, 9, swim.Dead)}, nil, false},
+		{"not listed", members{at(8, 8, swim.Alive)}, nil, false},
+	} {
+		s := newScene(3)
+		s.Depart(2, false)
+		s.Env.MarkSynced()
+		s.start(9, 9, true)
+		s.js.OnMerged(tt.earlier)
+		s.js.OnMerged(nil)
+		testutil.Want(t, tt.what+": old events are ignored", s.js.OptionsOf(2, &swim.State{Join: true, Members: tt.state}).IgnoreOld, !tt.own)
+		s.end(2, nil)
+		testutil.Want(t, "is dialing afterwards", s.js.IsDialing(), false)
+	}
+}
+
 func TestSearchAsksEachAliveMemberOnce(t *testing.T) {
 	s := newScene(6, withState)
 	s.Depart(5, false)

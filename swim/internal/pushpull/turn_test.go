@@ -3,6 +3,7 @@ package pushpull_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"serf/sim/testutil"
@@ -10,6 +11,7 @@ import (
 	"serf/swim/internal/parttest"
 	"serf/swim/internal/pushpull"
 	"serf/swim/internal/stream"
+	"serf/swim/internal/table"
 )
 
 // turns drives a Syncer as swim.Node does.
@@ -20,8 +22,10 @@ type turns struct {
 	ended map[effect.Exchange]error // without a transfer
 }
 
-func newTurns(t *testing.T) turns {
-	p, sy := newSyncer(3)
+func newTurns(t *testing.T) turns { return newTurnsOf(t, 3) }
+
+func newTurnsOf(t *testing.T, members uint32) turns {
+	p, sy := newSyncer(members)
 	p.Streams = stream.NewDialer(stream.Config{ExchangesMax: 256, StreamTimeout: streamTimeout}, &p.Env)
 	return turns{p, sy, t, make(map[effect.Exchange]error)}
 }
@@ -106,10 +110,115 @@ func TestWaitingRejoinEndsIfItsMemberIsBack(t *testing.T) {
 	s.Take(effect.Dial)
 	s.reply(nil, first)
 	s.want("after the first transfer", list(commanded), nil)
+	testutil.Want(t, "open exchanges", s.Streams.Len(), 1)
 	for _, x := range list(rejoin, seed) {
 		if err, ended := s.ended[x]; !ended || err != nil {
 			t.Errorf("exchange %d: ended %v, error %v", x, ended, err)
 		}
+	}
+}
+
+func TestWaitingPushPullStaysUnlessItsMemberIsBack(t *testing.T) {
+	rejoin := func(s turns) effect.Exchange { return s.Rejoin(parttest.Info(1).Addr, "m1") }
+	for _, tt := range []struct {
+		what  string
+		start func(turns) effect.Exchange
+		err   error // of the transfer before it
+	}{
+		{"failed transfer", rejoin, errHung},
+		{"suspect", func(s turns) effect.Exchange { s.Table.SetStatus(1, table.Suspect, 1); return rejoin(s) }, nil},
+		{"other address", func(s turns) effect.Exchange { s.Table.Remove(1); return rejoin(s) }, nil},
+		{"periodic", func(s turns) effect.Exchange { s.Start(parttest.Info(1)); return s.Take(effect.Dial)[0].Exchange }, nil},
+	} {
+		s := newTurns(t)
+		first := s.JoinSeed(parttest.Info(8).Addr, "")
+		s.reply(nil, first)
+		s.Take(effect.Dial)
+		x := tt.start(s)
+		s.reply(nil, x)
+		s.Take(effect.Dial)
+		s.reply(tt.err, first)
+		s.want(tt.what, list(x), nil)
+	}
+}
+
+func TestOnlyAWaitingPushPullOfTheSameKindIsRepeated(t *testing.T) {
+	s, old := newTurns(t), parttest.Info(1)
+	old.Versions = table.Versions{1, 2, 2} // it gets no ping
+	s.reply(nil, s.JoinSeed(parttest.Info(8).Addr, ""))
+	s.reply(nil, s.Rejoin(old.Addr, old.Name))
+	s.Start(old)
+	s.Start(old)
+	testutil.Want(t, "open exchanges", s.Streams.Len(), 3)
+}
+
+func TestWaitingPushPullThatHasEndedGetsNoTurn(t *testing.T) {
+	s := newTurns(t)
+	first, ended := s.JoinSeed(parttest.Info(7).Addr, ""), s.JoinSeed(parttest.Info(8).Addr, "")
+	last := s.Rejoin(parttest.Info(9).Addr, "m9")
+	s.reply(nil, first, ended, last)
+	s.reply(errDead, ended)
+	s.Take(effect.Dial)
+	s.reply(nil, first)
+	dials := s.Take(effect.Dial)
+	if len(dials) != 1 || dials[0].Exchange != last || len(dials[0].State.Members) != 3 {
+		t.Errorf("got %+v, want the whole state for the exchange %d", dials, last)
+	}
+}
+
+func TestUnpingedJoinGetsTheTurnWithItsAck(t *testing.T) {
+	for _, tt := range []struct {
+		what   string
+		before func(s turns, first effect.Exchange) // between the ping and its ack
+		offset uint32                               // of the sequence number
+		waits  bool
+	}{
+		{"acked", func(turns, effect.Exchange) {}, 0, true},
+		{"ack of another ping", func(turns, effect.Exchange) {}, 1, false},
+		{"ack after its end", func(s turns, first effect.Exchange) { s.reply(nil, first); s.join(6) }, 0, false},
+	} {
+		s := newTurns(t)
+		first, second := s.join(7), s.join(8)
+		s.join(9)
+		testutil.Want(t, "pings in packets", strings.Count(s.Did(), "ping to m7"), 1)
+		tt.before(s, first)
+		testutil.Want(t, tt.what+": ack is used", s.OnAck(s.Sequence+tt.offset), tt.offset == 0)
+		s.Take(effect.Dial)
+		s.reply(nil, second)
+		if tt.waits {
+			s.want(tt.what, nil, nil)
+			s.reply(nil, first)
+		}
+		s.want(tt.what, list(second), nil)
+	}
+}
+
+func TestLateAckTakesNoTurnAway(t *testing.T) {
+	s := newTurns(t)
+	first, second, third := s.join(7), s.join(8), s.join(9)
+	s.Did()
+	s.reply(nil, second, third)
+	s.OnAck(s.Sequence)
+	s.reply(nil, first)
+	s.want("after the end of the first transfer", list(second), nil)
+	s.reply(nil, second)
+	s.want("after the end of the second", list(third), nil)
+}
+
+func TestLoneMemberPingsFirstAfterASilentAddress(t *testing.T) {
+	refused := &stream.Error{Failure: stream.FailureRefused, Err: errors.New("refused")}
+	for _, tt := range []struct {
+		what    string
+		members uint32
+		err     error
+		pings   bool
+	}{{"timeout", 1, errDead, true}, {"refusal", 1, refused, false}, {"success", 1, nil, false}, {"not alone", 2, errDead, false}} {
+		s := newTurnsOf(t, tt.members)
+		s.reply(tt.err, s.join(7))
+		s.Take(effect.Dial)
+		s.join(7)
+		testutil.Want(t, tt.what+": pings", s.Take(effect.Dial)[0].State == nil, tt.pings)
+		testutil.Want(t, tt.what+": is joining", s.IsJoining(), !tt.pings && tt.members == 1)
 	}
 }
 
