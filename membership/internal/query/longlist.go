@@ -2,9 +2,9 @@ package query
 
 import "serf/eventbus"
 
-// HashiCorp Serf 0.9 can crash if its keys do not fit into the response to a list query. A member
-// with many keys therefore wraps that query in a change to a primary key that no member has.
-// HashiCorp Serf and earlier releases reject the change, and so respond without their keys.
+// HashiCorp Serf 0.9 can crash if its keys do not fit into the response to a list query. In a mixed
+// cluster, a member with many keys therefore wraps that query in a change to a primary key that no
+// member has. HashiCorp Serf and earlier releases reject the change, and so respond without keys.
 
 // plainListBytesMax is the total length of the keys that fit into a response with any name.
 const plainListBytesMax = 16 * 32
@@ -14,7 +14,7 @@ const notListed = "not asked for its keys, because so many can crash HashiCorp S
 
 // wrapList returns the query that is sent instead of p, and whether it is another one.
 func (qs *Service) wrapList(p *eventbus.QueryParams) (*eventbus.QueryParams, bool) {
-	if p.Name != eventbus.QueryListKeys || qs.keys.Bytes() <= plainListBytesMax {
+	if p.Name != eventbus.QueryListKeys || qs.keys.Bytes() <= plainListBytesMax || !qs.env.HasPlainMembers() {
 		return p, false
 	}
 	wrapped := *p

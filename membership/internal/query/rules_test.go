@@ -202,6 +202,25 @@ func TestFailedKeyOperationIsLoggedAndAnswered(t *testing.T) {
 	testutil.Want(t, "unknown query", s.Counted()+s.Did(), "QueryUnknown")
 }
 
+func TestOlderMembersAreAskedForManyKeysUnlessOneMayCrash(t *testing.T) {
+	for _, tt := range []struct {
+		keys      int
+		plainAcks uint64
+		errors    int
+	}{{16, 1, 1}, {17, 0, 1}, {17, 1, 0}} {
+		s := newScene(t, 2, withKeys, func(c *env.Settings) {
+			for c.Keys = nil; len(c.Keys) < tt.keys; {
+				c.Keys = append(c.Keys, fmt.Appendf(nil, "%32d", len(c.Keys)))
+			}
+		})
+		s.Env.SetPlainAcks(tt.plainAcks)
+		testutil.Want(t, "error", s.qs.StartKeyOperation(s.Now, 7, eventbus.QueryListKeys, nil, 0), nil)
+		s.respond(eventbus.AppendKeyResponse(nil, &eventbus.KeyResponse{Message: "rejected"}))
+		s.Did()
+		testutil.Want(t, fmt.Sprint(tt), s.Done.Keys.NumErr, tt.errors)
+	}
+}
+
 func TestCheckOfAPlanShowsItsKeyAndItsRival(t *testing.T) {
 	s, long := newScene(t, 3, withKeys), strings.Repeat("n", 200)
 	s.Table.OnJoin(0, &swim.Info{Name: long, Addr: parttest.Addr(3)})

@@ -70,6 +70,12 @@ func TestManyKeysDoNotCrashHashiCorpSerf(t *testing.T) {
 	}
 	s.AwaitAgreement()
 	n1 := s.Agents[0]
+	process.Eventually(t, "n1 has probed n3", func() error {
+		if out, err := n1.Command(t.Context(), "rtt", "n3").CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	})
 	s.keys(n1, "-list", 0, s.key+"  ", "[2/3]", "more keys than this list shows: n1, n2, n3\n")
 	s.keys(n1, "-use="+keys[23], 0)
 	s.keys(n1, "-remove="+keys[23], 1, "no key was changed")
