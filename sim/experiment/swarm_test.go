@@ -57,6 +57,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{31002206, 91, "an event from the startup buffer was forwarded as new"},
 		{31003666004, 3, "a clock before 1970 counted as behind that of a peer that sent none"},
 		{32000248003, 4, "a receiver whose last peer was leaving gossiped an earlier event"},
+		{32100360002, 8, "the late reply of a join address that counted as failed ignored a new event"},
 	} {
 		trial := DrawTrial(failed.seed, failed.hosts)
 		if out, err := trial.Run(); err != nil || out.Violation != nil {

@@ -180,13 +180,13 @@ func (js *Joiner) OnExchange(now time.Time, e *swim.Event) bool {
 }
 
 // OnMerged follows each push/pull, whichever side has started it. The targets that it lists belong
-// to the own cluster from now on. Their transfers may end much later, and then contain events that
-// this member is owed.
+// to the own cluster from now on, even if they have failed. Their transfers may end much later, and
+// then contain events that this member is owed.
 func (js *Joiner) OnMerged(members []swim.MemberState) {
 	for i := range js.dials {
 		d := &js.dials[i]
 		d.ignoreOld = d.ignoreOld && !slices.ContainsFunc(members, func(m swim.MemberState) bool {
-			return m.Status <= swim.Suspect && swim.SameAddr(m.Info.Addr, d.join.targets[d.target].Addr)
+			return swim.SameAddr(m.Info.Addr, d.join.targets[d.target].Addr)
 		})
 	}
 }

@@ -141,7 +141,7 @@ func TestTargetBelongsToTheClusterThatItsStateShows(t *testing.T) {
 		{"dead there", nil, members{at(1, 1, swim.Dead)}, false},
 		{"dead here", nil, members{at(2, 2, swim.Alive)}, false},
 		{"listed by another peer", members{at(9, 9, swim.Suspect)}, nil, true},
-		{"listed as dead", members{at(9, 9, swim.Dead)}, nil, false},
+		{"listed as dead", members{at(9, 9, swim.Dead)}, nil, true},
 		{"not listed", members{at(8, 8, swim.Alive)}, nil, false},
 	} {
 		s := newScene(3)
