@@ -75,7 +75,8 @@ func (a *Agent) InstallKey(ctx context.Context, key string) (*KeyResult, error) 
 // UseKey makes an installed key the primary key of all members, which encrypts messages. It returns
 // the same errors as [Agent.InstallKey]. It changes nothing if an alive member lacks the key or
 // does not respond; the result then names these members. It also changes nothing while another
-// member removes the key.
+// member removes the key. It first installs the key on older members that cannot be asked for
+// their keys.
 func (a *Agent) UseKey(ctx context.Context, key string) (*KeyResult, error) {
 	return a.changeKeys(ctx, "primary key change", key, eventbus.QueryUseKey, (*membership.Cluster).UseKey)
 }
@@ -236,6 +237,9 @@ func (a *Agent) checkKeyChange(ctx context.Context, r eventbus.KeyRequest) (*Key
 		return nil, err
 	}
 	result, err := judgeKeyChange(ctx, a, r, rings)
+	if err == nil && r.Plan == eventbus.QueryUseKey {
+		result, err = installIfUnchecked(ctx, a, r.Key, rings)
+	}
 	if err != nil {
 		// The plan blocks the opposite change. If this query fails, the plan expires.
 		none := eventbus.KeyRequest{Key: r.Key, Plan: eventbus.KeyPlanNone}
@@ -293,6 +297,30 @@ func judgeKeyChange(ctx context.Context, a *Agent, r eventbus.KeyRequest, rings 
 			len(failed), logtext.SomeNames(failed))
 	}
 	return nil, nil
+}
+
+// installIfUnchecked installs the next primary key if a member has responded without its keys, as
+// older ones do when a long list could crash them. All others have the key already. It returns a
+// result and an error if a member does not respond.
+func installIfUnchecked(ctx context.Context, a *Agent, key []byte, rings keystore.Rings) (*KeyResult, error) {
+	unchecked := false
+	for _, ring := range rings {
+		unchecked = unchecked || !ring.Result
+	}
+	if !unchecked {
+		return nil, nil
+	}
+	done, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
+		return l.cluster.InstallKey(now, tok, key, 0)
+	}})
+	switch r := done.Keys; {
+	case r == nil:
+		return nil, err
+	case r.NumResp < r.NumNodes && !force.Is(ctx):
+		return r, fmt.Errorf("%d/%d nodes reported success; the primary key was not changed, because members "+
+			"that do not respond might be cut off", r.NumResp, r.NumNodes)
+	}
+	return nil, nil // the change itself reports a keyring file that cannot be written
 }
 
 // askForKeyrings sends the query of ListKeys, and adds the responses to rings.

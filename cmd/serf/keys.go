@@ -101,13 +101,25 @@ func (p *program) keys(c *cli.Context) error {
 	}
 	if action.flag == "list" {
 		fmt.Fprintf(p.stdout, "\n%s\n", columns(keyRows(result)))
-		if len(result.Messages) > 0 { // after a success, only truncated lists have one
-			fmt.Fprintf(p.stderr, "warning: these members have more keys than this list shows: %s\n",
-				strings.Join(withNames(nil, slices.Collect(maps.Keys(result.Messages))...), ", "))
-		}
+		p.warnUnlisted(result)
 		p.hintPrimary(result)
 	}
 	return nil
+}
+
+// warnUnlisted names the members whose keys a list lacks. After a success, only they have messages.
+func (p *program) warnUnlisted(r rpc.KeyResult) {
+	byReason := make(map[string][]string)
+	for name, message := range r.Messages {
+		reason := "have more keys than this list shows"
+		if strings.HasPrefix(message, "not asked") {
+			reason = "were not asked, because so many keys can crash HashiCorp Serf"
+		}
+		byReason[reason] = append(byReason[reason], name)
+	}
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		fmt.Fprintf(p.stderr, "warning: these members %s: %s\n", reason, strings.Join(withNames(nil, byReason[reason]...), ", "))
+	}
 }
 
 // hintPrimary names the primary keys, which the list, whose format scripts parse, does not mark.

@@ -9,7 +9,8 @@ import "serf/eventbus"
 // plainListBytesMax is the total length of the keys that fit into a response with any name.
 const plainListBytesMax = 16 * 32
 
-// notListed is the message of a member that has rejected a wrapped list query.
+// notListed is the message of a member that has rejected a wrapped list query. The command
+// "serf keys" recognises its first two words.
 const notListed = "not asked for its keys, because so many can crash HashiCorp Serf"
 
 // wrapList returns the query that is sent instead of p, and whether it is another one.

@@ -63,8 +63,11 @@ func TestManyKeysDoNotCrashHashiCorpSerf(t *testing.T) {
 		keys = append(keys, base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%32d", i)))
 	}
 	for _, path := range []string{process.Ours, process.Ours, process.Theirs} {
-		a := s.Add(path)
-		testutil.WriteFile(t, s.keyringFile(a), `["`+strings.Join(keys, `","`)+`"]`)
+		a, held := s.Add(path), keys
+		if path == process.Theirs { // it has missed the installation of the next primary key
+			held = keys[:23]
+		}
+		testutil.WriteFile(t, s.keyringFile(a), `["`+strings.Join(held, `","`)+`"]`)
 		a.Args = append(a.Args, "-keyring-file="+s.keyringFile(a))
 		s.Join(a)
 	}
@@ -76,7 +79,8 @@ func TestManyKeysDoNotCrashHashiCorpSerf(t *testing.T) {
 		}
 		return nil
 	})
-	s.keys(n1, "-list", 0, s.key+"  ", "[2/3]", "more keys than this list shows: n1, n2, n3\n")
+	s.keys(n1, "-list", 0, s.key+"  ", "[2/3]", "more keys than this list shows: n1, n2\n",
+		"were not asked, because so many keys can crash HashiCorp Serf: n3\n")
 	s.keys(n1, "-use="+keys[23], 0)
 	s.keys(n1, "-remove="+keys[23], 1, "no key was changed")
 	s.keys(n1, "-remove="+s.key, 0)
