@@ -29,13 +29,24 @@ func TestSwarmKeepsAllInvariants(t *testing.T) {
 	}
 }
 
-// Each of these trials has once violated an invariant.
+// failedTrial has once violated an invariant.
+type failedTrial struct {
+	seed  uint64
+	hosts int
+	why   string
+}
+
+func repeatTrials(t *testing.T, trials []failedTrial) {
+	for _, failed := range trials {
+		trial := DrawTrial(failed.seed, failed.hosts)
+		if out, err := trial.Run(); err != nil || out.Violation != nil {
+			t.Errorf("%v\nviolation %v, error %v\nearlier cause: %s", &trial, out.Violation, err, failed.why)
+		}
+	}
+}
+
 func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
-	for _, failed := range []struct {
-		seed  uint64
-		hosts int
-		why   string
-	}{
+	repeatTrials(t, []failedTrial{
 		{5812, 10, "an event from the startup buffer counted as new"},
 		{7247002, 7, "an event from the startup buffer counted as new"},
 		{7008005, 8, "a sender that had not joined yet gossiped an earlier event"},
@@ -54,26 +65,21 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{31002251006, 4, "the order of two events was in doubt after a pause"},
 		{31002920005, 9, "the request of a push/pull was delayed by the network"},
 		{31003519004, 9, "an event from the startup buffer was forwarded as new"},
-		{31002206, 91, "an event from the startup buffer was forwarded as new"},
 		{31003666004, 3, "a clock before 1970 counted as behind that of a peer that sent none"},
 		{32000248003, 4, "a receiver whose last peer was leaving gossiped an earlier event"},
 		{32100360002, 8, "the late reply of a join address that counted as failed ignored a new event"},
-	} {
-		trial := DrawTrial(failed.seed, failed.hosts)
-		if out, err := trial.Run(); err != nil || out.Violation != nil {
-			t.Errorf("%v\nviolation %v, error %v\nearlier cause: %s", &trial, out.Violation, err, failed.why)
-		}
-	}
+		{33000167002, 8, "a pause had widened the span of the later of two events"},
+	})
 }
 
-// A member that had changed its tags in an outage was still listed as failed after it.
-func TestLargeTrialThatFailedKeepsAllInvariants(t *testing.T) {
+func TestLargeTrialsThatFailedKeepAllInvariants(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
-	trial := DrawTrial(31000242, 118)
-	if out, err := trial.Run(); err != nil || out.Violation != nil {
-		t.Errorf("%v\nviolation %v, error %v", &trial, out.Violation, err)
-	}
+	repeatTrials(t, []failedTrial{
+		{31000242, 118, "a member that had changed its tags in an outage was still listed as failed"},
+		{31002206, 91, "an event from the startup buffer was forwarded as new"},
+		{33001023, 93, "a change of tags hid a force-leave that only push/pulls spread"},
+	})
 }
 
 func TestSwarmAcceptsTheLastSeed(t *testing.T) {

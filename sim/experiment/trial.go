@@ -350,11 +350,17 @@ func (t *trial) settle(bound time.Duration, since string) time.Duration {
 	w.Checkpoint()
 	var invariant string
 	var err error
-	settled := func() bool { invariant, err = w.Settled(); return err == nil }
-	if !w.RunUntil(bound, time.Second, settled) && errors.Is(err, sim.ErrDepartureDiffers) {
+	var departureUntil time.Duration // a change of the load can hide that difference for a moment
+	settled := func() bool {
+		if invariant, err = w.Settled(); errors.Is(err, sim.ErrDepartureDiffers) {
+			departureUntil = w.Now() + 5*time.Second
+		}
+		return err == nil
+	}
+	if !w.RunUntil(bound, time.Second, settled) && w.Now() < departureUntil {
 		// Only periodic push/pulls repair this.
 		more := departureRounds * w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
-		w.RunUntil(more, time.Second, func() bool { return settled() || !errors.Is(err, sim.ErrDepartureDiffers) })
+		w.RunUntil(more, time.Second, func() bool { return settled() || w.Now() >= departureUntil })
 	}
 	if err != nil {
 		w.Break(invariant, fmt.Errorf("not within %v %s: %w", w.Now()-begin, since, err))
