@@ -69,6 +69,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{32000248003, 4, "a receiver whose last peer was leaving gossiped an earlier event"},
 		{32100360002, 8, "the late reply of a join address that counted as failed ignored a new event"},
 		{33000167002, 8, "a pause had widened the span of the later of two events"},
+		{33001244004, 6, "a sender that had not joined yet gossiped an earlier event, which replaced one"},
 	})
 }
 
@@ -79,6 +80,7 @@ func TestLargeTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{31000242, 118, "a member that had changed its tags in an outage was still listed as failed"},
 		{31002206, 91, "an event from the startup buffer was forwarded as new"},
 		{33001023, 93, "a change of tags hid a force-leave that only push/pulls spread"},
+		{33001146, 54, "a change of tags hid a force-leave that only push/pulls spread"},
 	})
 }
 

@@ -34,6 +34,7 @@ type ExactlyOnceEvents struct {
 type sentEvent struct {
 	name    string
 	at      int64
+	left    time.Duration // see sending
 	host    int
 	run     int
 	ltime   uint64
@@ -127,6 +128,7 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 			break
 		}
 		c.sent[id] = &sentEvent{name: e.Name, at: int64(s.At), host: s.Host, run: s.Life, ltime: e.LTime, arrived: alone}
+		c.sent[id].left = s.At + c.delays.queued
 		for host, clock := range c.clocks { //order-free: any of them decides
 			c.sent[id].behind = c.sent[id].behind || host != s.Host && clock > e.LTime
 		}
@@ -176,7 +178,9 @@ func (c *ExactlyOnceEvents) receive(d delivery, at int64) error {
 		}
 	}
 	c.received[d] = at
-	sent.arrived = sent.arrived || d.host != sent.host
+	if d.host != sent.host {
+		sent.arrived, sent.left = true, min(sent.left, time.Duration(at))
+	}
 	return nil
 }
 
@@ -263,6 +267,6 @@ func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool
 // hasLater reports whether a host has received an event that may replace sent.
 func (c *ExactlyOnceEvents) hasLater(host, run int, sent *sentEvent) bool {
 	return slices.ContainsFunc(c.versions[sent.name], func(id string) bool {
-		return c.has(delivery{id, host, run}) && c.delays.latest(time.Duration(c.sent[id].at)) >= time.Duration(sent.at)
+		return c.has(delivery{id, host, run}) && c.delays.latest(c.sent[id].left) >= time.Duration(sent.at)
 	})
 }
