@@ -70,6 +70,8 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{32100360002, 8, "the late reply of a join address that counted as failed ignored a new event"},
 		{33000167002, 8, "a pause had widened the span of the later of two events"},
 		{33001244004, 6, "a sender that had not joined yet gossiped an earlier event, which replaced one"},
+		{33001499004, 6, "a sender that had not joined yet gossiped an earlier event, which replaced one"},
+		{33000475007, 4, "a sender went on gossiping an event until its slow join had ended"},
 	})
 }
 
