@@ -267,6 +267,11 @@ func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool
 // hasLater reports whether a host has received an event that may replace sent.
 func (c *ExactlyOnceEvents) hasLater(host, run int, sent *sentEvent) bool {
 	return slices.ContainsFunc(c.versions[sent.name], func(id string) bool {
-		return c.has(delivery{id, host, run}) && c.delays.latest(c.sent[id].left) >= time.Duration(sent.at)
+		other := c.sent[id]
+		seems := other.left
+		if other.host == host && other.run == run {
+			seems = time.Duration(other.at)
+		}
+		return c.has(delivery{id, host, run}) && c.delays.latest(seems) >= time.Duration(sent.at)
 	})
 }
