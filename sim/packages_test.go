@@ -219,6 +219,7 @@ var packages = map[string]struct {
 	"sim/transcript":       {plain, "swim"},
 
 	"sim/testutil/membertest": {plain, "broadcast eventbus sim/testutil swim"},
+	"sim/testutil/openapi":    {plain, ""},
 }
 
 // sources are the files of the module without its tests, for all systems and build tags.

@@ -19,6 +19,7 @@ import (
 	"serf/eventbus"
 	"serf/membership"
 	"serf/sim/testutil"
+	"serf/sim/testutil/openapi"
 )
 
 var (
@@ -166,7 +167,7 @@ func TestResponsesFitTheirDescription(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := testutil.ParseDescription(string(content))
+	d, err := openapi.Parse(string(content))
 	if err != nil {
 		t.Fatal(err)
 	}

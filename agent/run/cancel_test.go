@@ -55,9 +55,7 @@ func TestSilentMembersDoNotHoldUpCancels(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, formedCluster(t, 1+silent+reachable))
 			for _, h := range w.hosts[1:] {
-				s := &service{status: check.Status{Name: "http"}}
-				s.install("v0")
-				s.attach(h)
+				services{newService("http")}.offer(h) // gossip of their tags takes seconds
 			}
 			c := w.deploy("v1")
 			c.Batch, c.WaitHealthy, c.HealthyFor = 0, 0, 0

@@ -164,15 +164,20 @@ func (all services) attempt(isFirst bool) map[string]string {
 	return tags
 }
 
-// attach makes h check the services until its agent exits.
-func (all services) attach(h *host) {
+// offer gives h the services, runs their checks once, and returns the tags to announce.
+func (all services) offer(h *host) map[string]string {
 	h.w.change(func() {
 		h.service, h.offered, h.onEnd = all[0], all, func(release string) { all.of(release).install(release) }
 		h.handlers["deploy-api"] = h.handlers["sh"]
 	})
 	h.statuses = all.statuses
 	h.SetServices(all)
-	first := all.attempt(true)
+	return all.attempt(true)
+}
+
+// attach makes h check the services until its agent exits.
+func (all services) attach(h *host) {
+	first := all.offer(h)
 	go func() {
 		var announced map[string]string
 		for tags := first; ; tags = all.attempt(false) {

@@ -229,9 +229,11 @@ func wroteCommand(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 // untilCommand repeats a command until its standard output matches: until REGEXP COMMAND ARG...
+// Each attempt starts a process, so the interval grows.
 func untilCommand(ts *testscript.TestScript, _ bool, args []string) {
 	re := regexp.MustCompile("(?m)" + args[0])
-	for deadline := time.Now().Add(testTimeout); ; time.Sleep(50 * time.Millisecond) {
+	deadline := time.Now().Add(testTimeout)
+	for backoff := 50 * time.Millisecond; ; backoff = min(2*backoff, 250*time.Millisecond) {
 		_ = ts.Exec(args[1], args[2:]...)
 		out := ts.ReadFile("stdout")
 		if re.MatchString(out) {
@@ -240,6 +242,7 @@ func untilCommand(ts *testscript.TestScript, _ bool, args []string) {
 		if time.Now().After(deadline) {
 			ts.Fatalf("no %q in the output:\n%s", args[0], out)
 		}
+		time.Sleep(backoff)
 	}
 }
 

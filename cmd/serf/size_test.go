@@ -11,7 +11,7 @@ import (
 // that the linker must keep all exported methods if any reachable code executes one.
 func TestTemplatesAreNotLinked(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "serf")
-	if out, err := exec.Command("go", "build", "-tags", "codec.notfastpath", "-o", path, ".").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-tags", "codec.notfastpath", "-ldflags=-w", "-o", path, ".").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	symbols, err := exec.Command("go", "tool", "nm", path).Output()

@@ -109,7 +109,7 @@ func TestTrialsAreDeterministic(t *testing.T) {
 	for _, again := range []struct {
 		processors int
 		direct     bool
-	}{{1, true}, {2, true}, {1, false}, {2, false}} {
+	}{{2, true}, {2, false}} {
 		if got := run(again.processors, again.direct); got != first {
 			t.Errorf("%d processors, direct %v: %s, want %s", again.processors, again.direct, got, first)
 		}

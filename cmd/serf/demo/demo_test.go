@@ -51,7 +51,7 @@ func TestMissingBinaryIsReported(t *testing.T) {
 
 func TestTourWorksAsPrinted(t *testing.T) {
 	binary := filepath.Join(t.TempDir(), "serf")
-	if out, err := exec.Command("go", "build", "-tags", "codec.notfastpath", "-o", binary, "serf/cmd/serf").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-tags", "codec.notfastpath", "-ldflags=-s -w", "-o", binary, "serf/cmd/serf").CombinedOutput(); err != nil {
 		t.Fatalf("building serf: %v\n%s", err, out)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -110,7 +110,7 @@ func expect(t *testing.T, out *process.Output, expr string) []string {
 	t.Helper()
 	re := regexp.MustCompile(expr)
 	var match []string
-	if !process.Poll(testTimeout, 10*time.Millisecond, func() bool {
+	if !process.Poll(testTimeout, 50*time.Millisecond, func() bool {
 		match = re.FindStringSubmatch(out.String())
 		return match != nil
 	}) {

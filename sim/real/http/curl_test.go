@@ -18,6 +18,7 @@ import (
 
 	"serf/sim/real/process"
 	"serf/sim/testutil"
+	"serf/sim/testutil/openapi"
 )
 
 // TestCurlWaitsForChanges runs a client that consists of one curl command. It waits until the list
@@ -204,7 +205,7 @@ func TestEveryOperationFitsItsDescription(t *testing.T) {
 	if err := first.AwaitMembers(t.Context(), 2, time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	d, err := testutil.ParseDescription(run(t, "curl", "-sSf", "http://"+ip+":7380/openapi.json"))
+	d, err := openapi.Parse(run(t, "curl", "-sSf", "http://"+ip+":7380/openapi.json"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +245,7 @@ func TestEveryOperationFitsItsDescription(t *testing.T) {
 }
 
 // checkMessages compares the messages of an event stream with their schema.
-func checkMessages(t *testing.T, d *testutil.Description, operation, body string) {
+func checkMessages(t *testing.T, d *openapi.Description, operation, body string) {
 	t.Helper()
 	schema := map[string]string{"GET /v1/stream": "Event", "GET /v1/log": "LogLine"}[operation]
 	if schema != "" && !strings.Contains("\n"+body, "\ndata: ") {

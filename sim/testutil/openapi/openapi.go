@@ -1,4 +1,6 @@
-package testutil
+// Package openapi checks HTTP responses against their description. It is not part of testutil,
+// because its library needs 8 ms at each start of a test program.
+package openapi
 
 import (
 	"fmt"
@@ -17,8 +19,8 @@ type Description struct {
 	compiler   *jsonschema.Compiler
 }
 
-// ParseDescription parses an OpenAPI description.
-func ParseDescription(text string) (*Description, error) {
+// Parse parses an OpenAPI description.
+func Parse(text string) (*Description, error) {
 	d := &Description{compiler: jsonschema.NewCompiler()}
 	doc, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
 	if err != nil {
