@@ -135,7 +135,7 @@ func delay(n int) time.Duration {
 	case n > 7: // 100 ms << 6 exceeds the maximum
 		return delayMax
 	}
-	return min(delayMin<<(n-2), delayMax)
+	return delayMin << (n - 2)
 }
 
 func (l *Limiter) init() {

@@ -72,7 +72,7 @@ func Classify(err error) Outcome {
 	switch {
 	case err == nil:
 		return Succeeded
-	case errors.As(err, new(*eventbus.SizeError)), is(eventbus.ErrTooLarge, membership.ErrTagsTooLong):
+	case is(eventbus.ErrTooLarge, membership.ErrTagsTooLong):
 		return TooLarge
 	case is(eventbus.ErrName, eventbus.ErrPattern, agent.ErrReservedQueryName, agent.ErrReservedTag):
 		return Invalid

@@ -107,6 +107,15 @@ func TestOnlyASuccessfulJoinAnnouncesTheMember(t *testing.T) {
 	}
 }
 
+func TestJoinEndsWithItsLastTarget(t *testing.T) {
+	s := newScene(1)
+	s.start(1, 2, false)
+	s.end(2, errRefused)
+	testutil.Want(t, "results after the first target", len(s.Times("done 7")), 0)
+	s.end(4, nil)
+	testutil.Want(t, "result", fmt.Sprint(s.Done.Err, s.Done.Joined, len(s.Done.Failures)), "<nil> 1 1")
+}
+
 func TestOldEventsAreIgnoredOnlyInANewCluster(t *testing.T) {
 	joining := &swim.State{Join: true}
 	s := newScene(2)

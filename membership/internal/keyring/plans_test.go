@@ -35,6 +35,7 @@ func TestOppositePlanHasARival(t *testing.T) {
 		"after its end":     {[]Plan{plan("a", none, "k", 2), plan("a", use, "k", 1)}, 0, ""},
 		"after an old end":  {[]Plan{plan("a", use, "k", 2), plan("a", none, "k", 1)}, 0, "a"},
 		"rejected":          {[]Plan{plan("c", remove, "k", 1), plan("a", use, "k", 1)}, 0, ""},
+		"late, among many":  {append(many[:len(many):len(many)], plan("0", use, "k", 2)), 0, "0"},
 		"local, among many": {append(many, plan("local", use, "k", 1)), 0, "local"},
 	} {
 		var plans Plans

@@ -23,6 +23,13 @@ func TestEarlierUseFailsOnlyForAnotherKey(t *testing.T) {
 	}
 }
 
+func TestEarlierInstallSucceedsAfterALaterUse(t *testing.T) {
+	k := New([][]byte{key(1), key(2)})
+	k.OnQuery(eventbus.QueryID{LTime: 5}, eventbus.QueryUseKey, key(2))
+	_, err := k.OnQuery(eventbus.QueryID{LTime: 4}, eventbus.QueryInstallKey, key(3))
+	testutil.Want(t, "error", err, nil)
+}
+
 func TestKeysCountAsStoredAfterTheLatestGeneration(t *testing.T) {
 	keys := [][]byte{key(1)}
 	k := New(keys)

@@ -233,6 +233,7 @@ func TestCheckOfAPlanShowsItsKeyAndItsRival(t *testing.T) {
 		}
 		return fmt.Sprint(r.Keys, len(r.Rival), refused)
 	}
+	testutil.Want(t, "no plan", check("m1", 1, "", 1), "[1 2 3] 0 false")
 	testutil.Want(t, "missing key", check("m1", 1, eventbus.QueryUseKey, 7), "[1] 0 true")
 	testutil.Want(t, "primary key", check("m1", 1, eventbus.QueryRemoveKey, 1), "[1] 0 true")
 	testutil.Want(t, "withdrawal", check("m1", 1, eventbus.KeyPlanNone, 1), "[1] 0 false")
@@ -275,6 +276,30 @@ func TestKeyResultCombinesAllResponses(t *testing.T) {
 	testutil.Want(t, "result", s.Did(), "log key query, done 7: 2/5 nodes reported failure")
 	r := s.Done.Keys
 	testutil.Want(t, "members", fmt.Sprint(r.Failed, r.Left, r.Unnamed, r.NotStored, r.NumResp, len(r.Messages)), "[m5 x] [m6 y] 4 [m1] 5 3")
+	testutil.Want(t, "invalid response has a message", r.Messages["m4"] != "", true)
+}
+
+func TestKeyListCountsKeysAndFailsIfAMemberIsSilent(t *testing.T) {
+	s := newScene(t, 4, withKeys)
+	testutil.Want(t, "error", s.qs.StartKeyOperation(s.Now, 7, eventbus.QueryListKeys, nil, 0), nil)
+	response := eventbus.AppendKeyResponse(nil, &eventbus.KeyResponse{Result: true, Keys: []string{"a", "b"}, PrimaryKey: "a"})
+	s.respond(response, response)
+	s.run(time.Minute)
+	testutil.Want(t, "result", s.Did(), "log key query, done 7: 3/4 nodes reported success")
+	r := s.Done.Keys
+	testutil.Want(t, "members with each key", fmt.Sprint(r.Keys["a"], r.Keys["b"], r.PrimaryKeys["a"], r.PrimaryKeys["b"]), "2 2 2 0")
+}
+
+func TestKeyChangeIsAnsweredOnceItIsStored(t *testing.T) {
+	for _, err := range []error{nil, errors.New("full")} {
+		s := newScene(t, 2, withKeys)
+		s.receive("m1", 1, eventbus.QueryInstallKey, eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: key(4)}))
+		testutil.Want(t, "before", s.Did(), "log key query, keys")
+		s.qs.OnKeysStored(s.Now, 1, err == nil, err)
+		s.Did()
+		r := s.keyResponse()
+		testutil.Want(t, fmt.Sprint("response after ", err), fmt.Sprint(r.Result, r.NotStored), fmt.Sprint(err == nil, err != nil))
+	}
 }
 
 func TestEachCommandEndsAtTheStop(t *testing.T) {

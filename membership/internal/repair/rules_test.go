@@ -3,6 +3,7 @@ package repair_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -326,6 +327,40 @@ func TestLargeFetchContinuesAfterADelay(t *testing.T) {
 	testutil.Want(t, "requests and events", fmt.Sprint(s.Times("request"), s.Env.Stats.EventsFetched), "[0s 100ms 250ms] 2100")
 }
 
+func TestNoEventIsMissedDuringALargeFetch(t *testing.T) {
+	s, peer := newScene(2), newScene(2)
+	for ltime := range 2100 {
+		peer.receive(1 + ltime)
+	}
+	s.receive(2100)
+	s.ack(1, otherEvents)
+	s.finish(peer.replyTo(s), nil)
+	for range 40 {
+		s.Wait(time.Second)
+		s.ack(1)
+	}
+	testutil.Want(t, "reports", len(s.Times("log missed")), 0)
+}
+
+func TestEarliestOfSeveralFetchesSetsTheDeadline(t *testing.T) {
+	s, peer := newScene(3), newScene(3)
+	for ltime := range 2100 {
+		peer.receive(1 + ltime)
+	}
+	var ends []*swim.Event
+	for member := range 2 {
+		s.ack(1+member, otherEvents, func(d *wire.Digest) { d.Clocks.Event = 2101 })
+		ends = append(ends, &swim.Event{Exchange: s.Node.Exchange, Payload: slices.Clone(peer.replyTo(s))})
+		s.Wait(time.Second)
+	}
+	for _, e := range ends {
+		s.rp.FinishFetch(s.Now, e)
+		s.Wait(10 * time.Millisecond)
+	}
+	s.run(time.Second)
+	testutil.Want(t, "requests", fmt.Sprint(s.Times("request")), "[0s 1s 2.1s 2.11s]")
+}
+
 func TestPeerIsAskedInTurnIfItHasOtherEvents(t *testing.T) {
 	for from, want := range map[string]string{"m1": "reply, request @1", "m0": "reply", "m9": "reply"} {
 		s, peer := newScene(2), newScene(2)
@@ -353,6 +388,20 @@ func TestEventWaitsForTheFetchOfAnEarlierOne(t *testing.T) {
 		s.run(time.Minute)
 		testutil.Want(t, what, fmt.Sprint(s.Times("user e2"), s.Times("expedite 1")), want)
 	}
+}
+
+func TestEachGapIsFetchedBeforeLaterEventsAreDelivered(t *testing.T) {
+	s, peer := newScene(2, func(c *env.Settings) { c.EventOrderWait = time.Second }), newScene(2)
+	s.ack(1)
+	for _, ltime := range []int{2, 4} {
+		s.receive(ltime)
+		s.run(1500 * time.Millisecond)
+		_, back, _ := peer.Events.FetchReply(peer.Now, s.Node.Sent)
+		testutil.Want(t, "member to ask in turn", back, "")
+		s.finish(peer.replyTo(s), nil) // the peer lacks the earlier event, too
+		s.run(8500 * time.Millisecond)
+	}
+	testutil.Want(t, "requests and events", fmt.Sprint(s.Times("request"), s.Times("user")), "[1s 11s] [1.5s 11.5s]")
 }
 
 func TestGapCountsAsMissedAfterSixteenAcks(t *testing.T) {

@@ -269,3 +269,25 @@ func TestPeriodicPushPullDoesNotAddToAFullQueue(t *testing.T) {
 	s.Fire()
 	s.want("when it is due", nil, nil)
 }
+
+func TestWaitingPushPullThatEndsMakesRoom(t *testing.T) {
+	s := newTurns(t)
+	var last effect.Exchange
+	for member := uint32(10); !s.IsFull(); member++ {
+		last = s.JoinSeed(parttest.Info(member).Addr, "")
+		s.reply(nil, last)
+	}
+	s.reply(errDead, last)
+	testutil.Want(t, "error of a further one", s.MayStart(parttest.Info(9).Addr, ""), nil)
+}
+
+func TestSlowAckIsValidFromItsArrival(t *testing.T) {
+	s := newTurns(t)
+	first, second := s.JoinSeed(parttest.Info(7).Addr, ""), s.JoinSeed(parttest.Info(8).Addr, "")
+	s.Wait(streamTimeout)
+	s.reply(nil, first, second)
+	s.Take(effect.Dial)
+	s.Wait(streamTimeout)
+	s.reply(errHung, first)
+	s.want("after the timeout", list(second), nil)
+}
