@@ -80,6 +80,15 @@ func TestBacklogDependsOnTheStartAndTheJoin(t *testing.T) {
 	}
 }
 
+func TestRestartedMemberGetsAllMissedEventsOfAnyAge(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) { c.Recovered = &snapshot.Recovered{EventClock: 5} })
+	p.Events.FollowClock(1000)
+	p.Events.Merge(p.Now, []*wire.EventSlot{
+		{LTime: 100, Events: []wire.SlotEvent{{Name: "old", Age: 1e6}}}, {LTime: 999, Events: []wire.SlotEvent{{Name: "recent", Age: 1e6}}},
+	}, 1000, delivery.MergeOptions{})
+	testutil.Want(t, "deliveries", strings.Count(p.Did(), "user "), 2)
+}
+
 func TestEventsOfAPushPullAreCounted(t *testing.T) {
 	p := parttest.New(2)
 	p.Env.MarkSynced()
