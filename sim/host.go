@@ -96,6 +96,7 @@ type caller struct {
 	life     int
 	exchange swim.Exchange
 	opened   int64 // when it has dialled
+	timeout  *streamTimeout
 }
 
 func newHost(w *World, i int) host {

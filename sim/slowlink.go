@@ -80,6 +80,9 @@ func (w *World) throttleStream(from, to, bytes int, c caller, done func(whole bo
 			done(false)
 			return
 		}
+		if to == c.host.index {
+			c.timeout.restart(w.clock.now)
+		}
 		w.throttleStream(from, to, bytes-part, c, done)
 	})
 }

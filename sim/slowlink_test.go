@@ -36,6 +36,23 @@ func TestRestartedAgentJoinsBehindASlowLink(t *testing.T) {
 	}
 }
 
+// The state takes 15 s on the first link, and 38 s on the second.
+func TestJoinMayTakeThreeStreamTimeouts(t *testing.T) {
+	for bitsPerSecond, want := range map[float64]int{80e3: 1, 32e3: 0} {
+		const slow = 1
+		w := services(t, Options{Seed: 1, Hosts: slow + 1}, slow, 500)
+		w.Throttle(slow, bitsPerSecond)
+		w.Crash(slow)
+		w.Run(time.Minute)
+		must(t, w.Start(slow))
+		joined := -1
+		must(t, w.JoinThen(slow, []int{0}, func(d *membership.Done) { joined = d.Joined }))
+		if w.Run(31 * time.Second); joined != want {
+			t.Errorf("%v bit/s: joined %d members, want %d", bitsPerSecond, joined, want)
+		}
+	}
+}
+
 // The link carries one state in 7.6 s, so that two concurrent transfers would time out.
 func TestJoinOfSeveralSeedsSucceedsBehindASlowLink(t *testing.T) {
 	for _, commands := range [][][]int{{{0, 1}}, {{0, 1, 2}}, {{0}, {1}, {2}}} {
@@ -80,7 +97,7 @@ func TestStreamsShareASlowLinkWithPackets(t *testing.T) {
 	const streams, segments = 30, 100
 	var ends []time.Duration
 	for range streams {
-		w.throttleStream(0, 1, segments*segmentBytes, caller{&w.hosts[0], 1, 2, 0}, func(bool) { ends = append(ends, w.Now()) })
+		w.throttleStream(0, 1, segments*segmentBytes, caller{&w.hosts[0], 1, 2, 0, nil}, func(bool) { ends = append(ends, w.Now()) })
 	}
 	var in, out fate
 	w.throttlePacket(0, 1, 100, &in)

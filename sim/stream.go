@@ -77,12 +77,44 @@ func (h *host) unpack(l letter, initiator bool) (letter, bool) {
 	return l, true
 }
 
-// dial opens a stream and delivers the request. The exchange times out at its deadline.
+// joinTimeouts is the number of stream timeouts that the agent allows for a join while its reply
+// keeps arriving.
+const joinTimeouts = 3
+
+// streamTimeout is when a dialled stream times out. Each part of the reply moves at to period
+// later, up to limit.
+type streamTimeout struct{ at, period, limit int64 }
+
+func (t *streamTimeout) restart(now int64) { t.at = max(t.at, min(now+t.period, t.limit)) }
+
+// timeoutOf returns the timeout of the stream that e opens.
+func (h *host) timeoutOf(e *swim.Effect) *streamTimeout {
+	at := h.global(e.Deadline)
+	if e.State == nil || !e.State.Join {
+		return &streamTimeout{at: at}
+	}
+	period := int64(h.world.Config().Swim.StreamTimeout)
+	return &streamTimeout{at, period, at + (joinTimeouts-1)*period}
+}
+
+// onTimeout calls f when the stream has timed out.
+func (c caller) onTimeout(f func()) {
+	at := c.timeout.at
+	c.host.world.clock.schedule(at, func() {
+		if c.timeout.at > at {
+			c.onTimeout(f)
+			return
+		}
+		f()
+	})
+}
+
+// dial opens a stream and delivers the request.
 func (h *host) dial(e *swim.Effect) {
-	w, from, deadline := h.world, caller{h, h.lives, e.Exchange, h.world.clock.now}, h.global(e.Deadline)
+	w, from := h.world, caller{h, h.lives, e.Exchange, h.world.clock.now, h.timeoutOf(e)}
 	h.dialled[e.Exchange] = from.opened
 	late := errTimeout
-	w.clock.schedule(deadline, func() { from.fail(late) })
+	from.onTimeout(func() { from.fail(late) })
 	i := w.hostAt(e.To)
 	if i < 0 {
 		return
