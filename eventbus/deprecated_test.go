@@ -34,3 +34,30 @@ func TestLostEndsTheWaitForAMember(t *testing.T) {
 	q.Lost(members[1].Name)
 	wantUpdates(t, q, "n00000: x", "end complete expected=2 acks=0 responses=1")
 }
+
+// A forged message advanced the clock of a new member. It is gossiped for a while after peers have
+// set the clock back.
+func TestEventIsNotRepeatedAfterClockIsSetBack(t *testing.T) {
+	const far = lamport.AheadMax + 5
+	u := newUser(t)
+	receive := func(ltime uint64, wantNew bool) {
+		t.Helper()
+		m := UserMessage{LTime: ltime, Name: []byte("deploy")}
+		if _, isNew, err := u.Receive(AppendUser(nil, &m)); err != nil || isNew != wantNew {
+			t.Errorf("event of time %d: new %v, error %v, want %v", ltime, isNew, err, wantNew)
+		}
+	}
+	setBack := func() {
+		t.Helper()
+		u.FollowPeer(5)
+		if outcome := u.FollowPeer(5); outcome != lamport.SetBack || u.Time() != 5 {
+			t.Fatalf("outcome %v, clock %d, want the clock to be set back to 5", outcome, u.Time())
+		}
+	}
+	receive(5, true)
+	receive(far, true)
+	setBack()
+	receive(far, false)
+	setBack()
+	receive(5, true) // another event with the same content
+}

@@ -103,7 +103,7 @@ func TestReplayHasTheLatestEvents(t *testing.T) {
 		if err != nil || slots != ReplaySlots {
 			t.Fatalf("%d slots, %v", slots, err)
 		}
-		newcomer.FollowPeer(u.Time())
+		newcomer.FollowClock(u.Time())
 		for _, e := range events {
 			got, isNew, err := newcomer.Merge(e.ltime, e.name, e.payload, e.coalesce)
 			if !isNew || err != nil || received[e.name] != e.ltime || got.Coalesce != e.coalesce || got.Coalesce != even(e.name) {

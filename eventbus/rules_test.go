@@ -94,11 +94,11 @@ func TestPredecessorIsNamedOnlyIfItFits(t *testing.T) {
 		{"far", 0, 1 << 16, true, false}, {"before the window", 0, 20000, true, false}, {"full packet", 67, 0, true, false},
 	} {
 		sender, receiver := newUser(t, func(c *UserConfig) { c.GossipBytesMax = 100 }), newUser(t)
-		sender.FollowPeer(5)
+		sender.FollowClock(5)
 		first, _, _ := sender.SendAfter(PendingEvent{Name: "a"}, true)
 		m, _ := DecodeUser(first)
 		testutil.Want(t, "predecessor of the first event", m.After, 0)
-		sender.FollowPeer(6 + tt.jump)
+		sender.FollowClock(6 + tt.jump)
 		b, _, _ := sender.SendAfter(PendingEvent{Name: "b", Payload: make([]byte, tt.payload)}, tt.follows)
 		m, _ = DecodeUser(b)
 		testutil.Want(t, tt.what+": named", m.After != 0, tt.waits || tt.jump == 20000)
@@ -115,14 +115,14 @@ func TestSetBackClockAcceptsTheEventsOfItsCluster(t *testing.T) {
 	const far = 1 << 40
 	for _, clock := range []uint64{100, 1000} {
 		u := newUser(t, func(c *UserConfig) { c.RememberedBytesMax = 2 * (eventBytes + 1) })
-		testutil.Want(t, "outcome", u.FollowPeer(far), lamport.Jumped)
+		testutil.Want(t, "outcome", u.FollowClock(far), lamport.Jumped)
 		u.IgnoreBefore(far)
 		for i := range uint64(3) {
 			arrive(u, far+i, "a")
 		}
 		testutil.Want(t, "missed by the jump", u.CountMissed(math.MaxUint64), 0)
-		u.FollowPeer(clock)
-		testutil.Want(t, "outcome", u.FollowPeer(clock), lamport.SetBack)
+		u.FollowClock(clock)
+		testutil.Want(t, "outcome", u.FollowClock(clock), lamport.SetBack)
 		from := clock - min(clock, ReplaySlots)
 		testutil.Want(t, "earliest times", fmt.Sprint(u.MinTime(), u.Floor(), u.IgnoredBefore()), fmt.Sprint(from, from, from))
 		testutil.Want(t, "new event and its repetition", fmt.Sprint(arrive(u, clock, "b").Deliver, arrive(u, clock, "b").Deliver), "true false")
@@ -180,7 +180,7 @@ func TestReplyToAFetchIsBoundedInBytes(t *testing.T) {
 	for ltime := uint64(1); ltime <= 40; ltime++ {
 		arrive(peer, ltime, strings.Repeat("n", 8192))
 	}
-	u.FollowPeer(peer.Time())
+	u.FollowClock(peer.Time())
 	var after EventKey
 	for _, want := range []int{32, 8} {
 		reply, _, _ := peer.AppendFetchReply(nil, u.AppendFetch(nil, FetchRequest{After: after}))
@@ -512,7 +512,7 @@ func TestFirstArrivedQueryIsForgottenFirst(t *testing.T) {
 	}
 }
 
-func TestQueriesAreNewAgainAfterTheClockIsSetBack(t *testing.T) {
+func TestOnlyNewQueriesAreDeliveredAfterTheClockIsSetBack(t *testing.T) {
 	q := newQueries(t)
 	receive(t, q, received())
 	receive(t, q, QueryMessage{LTime: 2})
@@ -520,7 +520,7 @@ func TestQueriesAreNewAgainAfterTheClockIsSetBack(t *testing.T) {
 	q.IgnoreBefore(1 << 40)
 	q.FollowPeer(5)
 	q.FollowPeer(5)
-	testutil.Want(t, "delivered", fmt.Sprint(receive(t, q, received()).Deliver, receive(t, q, QueryMessage{LTime: 2}).Deliver), "true false")
+	testutil.Want(t, "delivered", fmt.Sprint(receive(t, q, received()).Deliver, receive(t, q, QueryMessage{LTime: 3}).Deliver), "false true")
 }
 
 func TestFullHistoryFirstForgetsQueriesFromBeforeAJump(t *testing.T) {
@@ -591,7 +591,7 @@ func TestSpanOfAnEventIsPassedOn(t *testing.T) {
 		least, _ := a.Age(time.Unix(1e9+110, 0), 110*time.Second, &Event{LTime: 1})
 		testutil.Want(t, "least age", least, 11*time.Second)
 		empty := newAged()
-		empty.FollowPeer(2)
+		empty.FollowClock(2)
 		reply, _, _ := a.at(110).AppendFetchReply(nil, empty.AppendFetch(nil, FetchRequest{}))
 		fetched, _ := decodeFetch(reply)
 		m, _ := DecodeUser(fetched.events[0])

@@ -33,7 +33,7 @@ func TestUserEventDedupVectors(t *testing.T) {
 	testutil.ReadVectors(t, "user_event_dedup.json", &vs)
 	for _, v := range vs {
 		u := newUser(t, func(c *UserConfig) { c.Window = v.EventBuffer })
-		u.FollowPeer(v.StartEventClock)
+		u.FollowClock(v.StartEventClock)
 		u.min = v.EventMinTime // the vectors have values above the clock
 		for i, s := range v.Steps {
 			m := UserMessage{LTime: s.In.LTime, Name: []byte(s.In.Name), Payload: []byte(s.In.Payload)}
@@ -359,7 +359,7 @@ func TestClockJumpLeavesMemoryForNewEvents(t *testing.T) {
 			u.Merge(at, string(rune('a'+from)), payload, false)
 		}
 	}
-	u.FollowPeer(u.Time() + 9_000) // the other partition sent more events
+	u.FollowClock(u.Time() + 9_000) // the other partition sent more events
 	lost, first := 0, u.Time()
 	for at := first; at < first+400; at += 16 {
 		for back := range uint64(16) { // out of order, as gossip delivers them
@@ -373,31 +373,32 @@ func TestClockJumpLeavesMemoryForNewEvents(t *testing.T) {
 	}
 }
 
-// A forged message advanced the clock of a new member. It is gossiped for a while after peers have
-// set the clock back.
-func TestEventIsNotRepeatedAfterClockIsSetBack(t *testing.T) {
-	const far = lamport.AheadMax + 5
+// The peer whose clock is taken may have just started, or have missed the latest events.
+func TestClockIsNotSetBackBeforeItsEvents(t *testing.T) {
+	for _, peer := range []uint64{1, 19, 20, 21} {
+		u := newUser(t, func(c *UserConfig) { c.Window = 8 })
+		for _, ltime := range []uint64{17, 19, 20, 20 + lamport.AheadMax, 20 + 2*lamport.AheadMax} {
+			arrive(u, ltime, "deploy")
+		}
+		u.FollowClock(peer)
+		testutil.Want(t, "outcome", u.FollowClock(peer), lamport.SetBack)
+		testutil.Want(t, fmt.Sprint("clock after a peer at ", peer), u.Time(), 21)
+		for ltime, want := range map[uint64]bool{17: false, 18: true, 19: false, 20: false, 21: true} {
+			testutil.Want(t, fmt.Sprint("peer ", peer, ": delivered ", ltime), arrive(u, ltime, "deploy").Deliver, want)
+		}
+	}
+}
+
+func TestEventsOfThePreviousRunAreNotRepeatedAfterClockIsSetBack(t *testing.T) {
 	u := newUser(t)
-	receive := func(ltime uint64, wantNew bool) {
-		t.Helper()
-		m := UserMessage{LTime: ltime, Name: []byte("deploy")}
-		if _, isNew, err := u.Receive(AppendUser(nil, &m)); err != nil || isNew != wantNew {
-			t.Errorf("event of time %d: new %v, error %v, want %v", ltime, isNew, err, wantNew)
-		}
+	u.Restore(3 * lamport.AheadMax)
+	u.Resume(3, []EventKey{keyOf(4, []byte("deploy"), nil)})
+	u.FollowClock(5)
+	testutil.Want(t, "outcome", u.FollowClock(5), lamport.SetBack)
+	for name, want := range map[string]bool{"deploy": false, "restart": true} {
+		_, isNew, err := u.Merge(4, name, nil, false)
+		testutil.Want(t, name+" is delivered", isNew && err == nil, want)
 	}
-	setBack := func() {
-		t.Helper()
-		u.FollowPeer(5)
-		if outcome := u.FollowPeer(5); outcome != lamport.SetBack || u.Time() != 5 {
-			t.Fatalf("outcome %v, clock %d, want the clock to be set back to 5", outcome, u.Time())
-		}
-	}
-	receive(5, true)
-	receive(far, true)
-	setBack()
-	receive(far, false)
-	setBack()
-	receive(5, true) // another event with the same content
 }
 
 // A restarted member has a wrong clock, and all peers have the event that it has missed.
@@ -407,7 +408,7 @@ func TestMissedEventIsDeliveredOnceWhenClockIsSetBack(t *testing.T) {
 	u.Resume(3, nil)
 	deliveries := 0
 	for i, outcome := range []lamport.Outcome{lamport.Behind, lamport.SetBack, lamport.Agreed} {
-		if got := u.FollowPeer(5); got != outcome {
+		if got := u.FollowClock(5); got != outcome {
 			t.Fatalf("peer %d: outcome %v, want %v", i, got, outcome)
 		}
 		_, isNew, err := u.Merge(4, "deploy", nil, false)
@@ -427,7 +428,7 @@ func TestMissedEventIsDeliveredOnceWhenClockIsSetBack(t *testing.T) {
 // later. They still have the events from before.
 func TestEventsFromBeforeAForgedTimeAreNotRepeated(t *testing.T) {
 	u := newUser(t)
-	u.FollowPeer(1)
+	u.FollowClock(1)
 	deliveries := 0
 	merge := func(ltime uint64) {
 		if _, isNew, err := u.Merge(ltime, "deploy", nil, false); err != nil {
@@ -443,7 +444,7 @@ func TestEventsFromBeforeAForgedTimeAreNotRepeated(t *testing.T) {
 	merge(2 * lamport.AheadMax)
 	outcome := lamport.Behind
 	for range 100 {
-		if outcome = u.FollowPeer(6); outcome == lamport.SetBack {
+		if outcome = u.FollowClock(6); outcome == lamport.SetBack {
 			break
 		}
 	}

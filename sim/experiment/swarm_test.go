@@ -72,6 +72,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{33001244004, 6, "a sender that had not joined yet gossiped an earlier event, which replaced one"},
 		{33001499004, 6, "a sender that had not joined yet gossiped an earlier event, which replaced one"},
 		{33000475007, 4, "a sender went on gossiping an event until its slow join had ended"},
+		{33001953004, 12, "a forged clock was set back to that of a new member, which removed stored events"},
 	})
 }
 

@@ -58,21 +58,22 @@ func (rp *Repairer) Clocks() wire.Clocks {
 // cluster's that one side would reject all messages of the other, it is set to the cluster's: see
 // lamport.Clock. A peer that is joining is usually far behind, and adopts the local clocks.
 func (rp *Repairer) followClocks(now time.Time, peer wire.Clocks, joining bool) {
-	own, rejected, behind := rp.Clocks(), false, false
-	if peer.Member > own.Member {
+	rejected, behind := false, false
+	if peer.Member > rp.table.Time() {
 		rp.env.MarkChanged() // for the snapshot
 	}
 	for _, clock := range [...]struct {
 		name      string
-		own, peer uint64
+		own       func() uint64
+		peer      uint64
 		follow    func(peer uint64) lamport.Outcome
 		onSetBack func(now time.Time)
 	}{
-		{"member", own.Member, peer.Member, rp.table.FollowClock, rp.onMemberClockSetBack},
-		{"event", own.Event, peer.Event, rp.events.FollowClock, rp.onEventClockSetBack},
-		{"query", own.Query, peer.Query, rp.queries.FollowClock, func(time.Time) {}},
+		{"member", rp.table.Time, peer.Member, rp.table.FollowClock, rp.onMemberClockSetBack},
+		{"event", rp.events.Time, peer.Event, rp.events.FollowClock, rp.onEventClockSetBack},
+		{"query", rp.queries.Time, peer.Query, rp.queries.FollowClock, func(time.Time) {}},
 	} {
-		if joining && clock.peer < clock.own && clock.own-clock.peer > lamport.AheadMax {
+		if own := clock.own(); joining && clock.peer < own && own-clock.peer > lamport.AheadMax {
 			continue
 		}
 		switch clock.follow(clock.peer) {
@@ -91,7 +92,7 @@ func (rp *Repairer) followClocks(now time.Time, peer wire.Clocks, joining bool) 
 		rp.env.MarkChanged()
 		rp.env.Notice(effect.Notice{
 			Kind: effect.NoticeClock,
-			Err:  fmt.Errorf("%s clock was far from the cluster's, set to %d", clock.name, clock.peer),
+			Err:  fmt.Errorf("%s clock was far from the cluster's, set to %d", clock.name, clock.own()),
 		})
 	}
 	if rejected {
