@@ -205,6 +205,7 @@ func (h *host) crash() {
 	h.world.counts.Crashes++
 	sight := Sight{Kind: SawCrash, Host: h.index, Life: h.lives}
 	if h.leaving {
+		h.cluster.Shutdown(h.now()) // as after leave_timeout; only its counters are used
 		stats := h.cluster.Stats()
 		sight.Stats = &stats
 	}

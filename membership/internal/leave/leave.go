@@ -138,13 +138,18 @@ func (l *Leaver) Fire(now time.Time) {
 		l.beginLeavePropagation(now)
 	case leavePropagating:
 		l.step, l.deadline = leaveNot, env.Never
-		l.events.DropUnsent()
-		if l.table.Failed() > 0 || l.table.OthersAlive(true) {
-			l.events.CountUnheard("may be lost")
-		}
+		l.reportLostEvents()
 		l.env.SetState(env.Left)
 		l.events.Flush() // the agent exits now
 		l.env.Done(effect.Done{Token: l.token})
+	}
+}
+
+// reportLostEvents counts and logs the local events that other members may lack.
+func (l *Leaver) reportLostEvents() {
+	l.events.DropUnsent()
+	if l.table.Failed() > 0 || l.table.OthersAlive(true) {
+		l.events.CountUnheard("may be lost")
 	}
 }
 
@@ -162,6 +167,7 @@ func (l *Leaver) beginLeavePropagation(now time.Time) {
 // Stop aborts the leave.
 func (l *Leaver) Stop() {
 	if l.InProgress() {
+		l.reportLostEvents()
 		l.env.Done(effect.Done{Token: l.token, Err: effect.ErrStopped})
 	}
 	l.step, l.deadline = leaveNot, env.Never

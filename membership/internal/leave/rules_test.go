@@ -119,6 +119,22 @@ func TestLeaveReportsEventsThatOthersMayLack(t *testing.T) {
 	}
 }
 
+// The agent stops when its leave has taken too long.
+func TestAbortedLeaveReportsEventsThatOthersMayLack(t *testing.T) {
+	for leaving, want := range map[bool]string{true: "EventLost", false: ""} {
+		s := newScene(2)
+		s.sendEvent()
+		s.Gossiped(spread.Events)
+		s.Gossip.NextSent()
+		s.Forget()
+		if leaving {
+			s.l.Start(s.Now, 7, false)
+		}
+		s.l.Stop()
+		testutil.Want(t, "counted", s.Counted(), want)
+	}
+}
+
 func TestMembersThatStayLeavingAreReminded(t *testing.T) {
 	s := newScene(21)
 	s.Table.OnLeaveIntent(0, 5, "m1", false)
