@@ -127,6 +127,6 @@ func (r readOnly) Host(i int) checker.Host {
 	h := &r.w.hosts[i]
 	return checker.Host{
 		Name: h.name, Addr: h.addr(), Tags: h.tags, Since: r.w.Since(i), Skew: h.skew + h.stepped,
-		Started: h.lives > 0, Up: h.up, Leaving: h.leaving, Left: h.left,
+		Started: h.lives > 0, Up: h.up, Leaving: h.leaving, Left: h.left, Slow: r.w.slowLinks[i] != nil,
 	}
 }

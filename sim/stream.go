@@ -250,7 +250,9 @@ func (h *host) receiveState(from int, x swim.Exchange, s *swim.State, opened int
 	transit := time.Duration(max(0, h.world.clock.now-opened))
 	if err := h.cluster.HandleStateAfter(h.now(), x, s, transit); err == nil && from != h.index && !h.seen.synced {
 		h.seen.synced = true
-		h.world.see(Sight{Kind: SawSync, Host: h.index, Life: h.lives})
+		var c Clocks
+		c.Member, c.Event, c.Query = h.cluster.LamportTimes()
+		h.world.see(Sight{Kind: SawSync, Host: h.index, Life: h.lives, Clocks: c})
 	}
 }
 

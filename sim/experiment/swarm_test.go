@@ -73,6 +73,9 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{33001499004, 6, "a sender that had not joined yet gossiped an earlier event, which replaced one"},
 		{33000475007, 4, "a sender went on gossiping an event until its slow join had ended"},
 		{33001953004, 12, "a forged clock was set back to that of a new member, which removed stored events"},
+		{34001177006, 8, "a cut-off sender used a Lamport time from before the first join of a restarted member"},
+		{34001650, 3, "a leave that was cut short did not report an event that no other member had"},
+		{34001850006, 4, "a slow transfer left the order of two events in doubt"},
 	})
 }
 

@@ -54,6 +54,7 @@ type Host struct {
 	Started bool          // at any time
 	Up      bool
 	Leaving bool // has been asked to leave since its last start
+	Slow    bool // has a slow link
 	Left    bool // was ever asked or forced to leave
 }
 

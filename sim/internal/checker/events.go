@@ -104,6 +104,11 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 			r.syncAt = int64(s.At)
 			c.since[s.Host] = r
 		}
+		// The snapshot of a new member says that the events of its first peer are finished.
+		if first := c.first[s.Host]; first.run == s.Life {
+			first.ltime = max(first.ltime, s.Clocks.Event)
+			c.first[s.Host] = first
+		}
 	case SawStart:
 		c.clocks[s.Host] = s.Clocks.Event
 		c.since[s.Host] = memberRun{int64(s.At), s.Clocks.Event, s.Life, s.OnlyNew, never}
