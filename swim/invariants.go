@@ -50,11 +50,12 @@ func (n *Node) checkMembers() {
 		if n.peers.Absence.IsUnconfirmed(info.Name) {
 			unconfirmed++
 		}
-		assert(info.Versions.Valid(), "%q has no versions", info.Name)
-		suspect := n.judge.SuspectedAt(member) != timer.Never
-		assert(suspect == (r.Status() == Suspect), "%q is %s, suspicion: %v", info.Name, r.Status(), suspect)
-		departed := n.peers.Departed.Has(member)
-		assert(departed == (r.Status() >= Dead), "%q is %s, departed: %v", info.Name, r.Status(), departed)
+		// The arguments of assert would be allocated for each member.
+		suspect, departed := n.judge.SuspectedAt(member) != timer.Never, n.peers.Departed.Has(member)
+		if !info.Versions.Valid() || suspect != (r.Status() == Suspect) || departed != (r.Status() >= Dead) {
+			assert(false, "%q is %s, suspicion: %v, departed: %v, versions: %v",
+				info.Name, r.Status(), suspect, departed, info.Versions)
+		}
 	}
 	assert(unacked == n.peers.Selector.Unacked(), "%d unacked members, counted as %d", unacked, n.peers.Selector.Unacked())
 	assert(unconfirmed == n.peers.Absence.Unconfirmed(), "%d unconfirmed members, counted as %d", unconfirmed, n.peers.Absence.Unconfirmed())

@@ -307,8 +307,8 @@ func (o *Outbox) scribble() {
 	for i := range o.list {
 		e := &o.list[i]
 		for _, b := range [][]byte{e.Batch.Body[:cap(e.Batch.Body)], e.Body[:cap(e.Body)]} {
-			for k := range b {
-				b[k] = 0xdb
+			for n := copy(b, "\xdb"); n < len(b); n *= 2 { // much faster than a loop over the bytes
+				copy(b[n:], b[:n])
 			}
 		}
 	}
