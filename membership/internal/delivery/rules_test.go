@@ -127,10 +127,10 @@ func TestLocalEventsAreReportedIfNoPeerMayHaveThem(t *testing.T) {
 		after func(p *parttest.Parts, sent []byte)
 		want  string
 	}{
-		{"no sign", func(*parttest.Parts, []byte) {}, "EventLost×2; log dropped"},
+		{"no sign", func(*parttest.Parts, []byte) {}, "EventLost×2; log unsent"},
 		{"ack", func(p *parttest.Parts, _ []byte) { p.Events.OnAck() }, "; "},
 		{"echo", func(p *parttest.Parts, sent []byte) { p.Events.OnMessage(p.Now, sent, 0) }, "; "},
-		{"ack, far behind", func(p *parttest.Parts, _ []byte) { p.Events.FollowClock(20000); p.Events.OnAck() }, "EventLost×2; log dropped"},
+		{"ack, far behind", func(p *parttest.Parts, _ []byte) { p.Events.FollowClock(20000); p.Events.OnAck() }, "EventLost×2; log unsent"},
 		{"unsent", func(p *parttest.Parts, _ []byte) { p.Events.DropUnsent(); p.Events.DropUnsent() }, "EventLost×2; log unsent"},
 	} {
 		p := parttest.New(2)

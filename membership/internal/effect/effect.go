@@ -149,8 +149,8 @@ const (
 	NoticeBadPattern
 	// NoticeClock: a Lamport clock was far from the cluster's and set to it, as described by Err.
 	NoticeClock
-	// NoticeEventsUnsent: Depth local user events were accepted, but not sent before this member
-	// left or stopped. Err describes it.
+	// NoticeEventsUnsent: Depth local user events were accepted, but other members may not get
+	// them. Err describes it.
 	NoticeEventsUnsent
 	// NoticeEventsMissed: user events of other members cannot be delivered, as described by Err.
 	NoticeEventsMissed
