@@ -81,6 +81,9 @@ func main() {
 
 // run works on the module in the current directory.
 func run(ctx context.Context, out io.Writer, areas []area, o options) error {
+	if o.count < 1 {
+		return fmt.Errorf("invalid count %d: want at least 1", o.count)
+	}
 	dir, err := os.MkdirTemp("", "mutate-")
 	if err != nil {
 		return err
@@ -92,7 +95,15 @@ func run(ctx context.Context, out io.Writer, areas []area, o options) error {
 	}
 	all = slices.DeleteFunc(all, func(m mutation) bool { return !o.only.MatchString(m.name) })
 	if len(all) == 0 {
-		return fmt.Errorf("no mutation matches %q: want a part of a name like swim/node.go:12:3:guard", o.only)
+		var packages []string
+		for _, a := range areas {
+			packages = append(packages, a.packages)
+		}
+		return fmt.Errorf("no mutation matches %q: want a part of a name like swim/node.go:12:3:guard, in %s",
+			o.only, strings.Join(packages, " "))
+	}
+	if err := checkTests(all, o.tests); err != nil {
+		return err
 	}
 	r := &runner{options: o, out: out, dir: dir, overlay: overlay, suites: make(map[string][]*test)}
 	if o.unreached {
@@ -101,10 +112,26 @@ func run(ctx context.Context, out io.Writer, areas []area, o options) error {
 	return score(ctx, r, all)
 }
 
+// checkTests returns an error if pattern selects no test that could run for one of the mutations.
+func checkTests(all []mutation, pattern *regexp.Regexp) error {
+	var folders []string
+	for _, m := range all {
+		folders = append(folders, m.suites...)
+	}
+	slices.Sort(folders)
+	folders = slices.Compact(folders)
+	for _, folder := range folders {
+		if tests, err := selectTests(folder, pattern); len(tests) > 0 || err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("no test matches %q: want a part of a name like swim:TestProbe, in %s", pattern, strings.Join(folders, " "))
+}
+
 // draw returns count mutations, or all if there are fewer. Each has the same chance.
 func draw(all []mutation, seed uint64, count int) (sample []mutation) {
 	order := rand.New(rand.NewPCG(seed, 0)).Perm(len(all))
-	for _, i := range order[:max(0, min(count, len(all)))] {
+	for _, i := range order[:min(count, len(all))] {
 		sample = append(sample, all[i])
 	}
 	return sample
@@ -127,6 +154,7 @@ func score(ctx context.Context, r *runner, all []mutation) error {
 	}
 	fmt.Fprintf(r.out, "the tests found %d of %d mutations, %d of them by a panic or a timeout\n",
 		len(sample)-len(byVerdict[survived]), len(sample), len(byVerdict[crashed]))
+	r.printGaps()
 	return nil
 }
 
@@ -143,6 +171,7 @@ func listUnreached(ctx context.Context, r *runner, all []mutation) error {
 		}
 	}
 	fmt.Fprintf(r.out, "no test reaches %d of %d mutations\n", count, len(all))
+	r.printGaps()
 	return nil
 }
 

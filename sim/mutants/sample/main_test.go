@@ -3,13 +3,17 @@
 package main
 
 import (
+	"context"
 	"go/parser"
 	"go/token"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
+	"time"
 )
 
 func TestEachKindOfMutationIsPlanted(t *testing.T) {
@@ -96,6 +100,58 @@ func TestOnlyARepeatedFailureCountsAsFound(t *testing.T) {
 		got, err := judge(t.Context(), &test{folder: dir, program: program}, mutation{id: 7})
 		if got != want || err != nil {
 			t.Errorf("%s: got %v with error %v, want %v", script, got, err, want)
+		}
+	}
+}
+
+func TestEmptySelectionGivesNoResult(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.CopyFS(".", fstest.MapFS{
+		"go.mod":      {Data: []byte("module serf\n")},
+		"p/p.go":      {Data: []byte("package p\nfunc f(a int) int { return max(a, 0) }\n")},
+		"q/q_test.go": {Data: []byte("package q\nfunc TestQ(t *testing.T) {}\n")},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		only, tests string
+		count       int
+		unreached   bool
+		want        string
+	}{
+		{"q/", "", 1, false, `no mutation matches "q/": want a part of a name like swim/node.go:12:3:guard, in p`},
+		{"", "^q:", 1, false, `no test matches "^q:": want a part of a name like swim:TestProbe, in p user`},
+		{"", "^q:", 1, true, `no test matches "^q:"`},
+		{"", "", 0, false, "invalid count 0: want at least 1"},
+	} {
+		var out strings.Builder
+		o := options{only: regexp.MustCompile(c.only), tests: regexp.MustCompile(c.tests), count: c.count, unreached: c.unreached}
+		err := run(t.Context(), &out, []area{{"p", "user"}}, o)
+		if err == nil || !strings.HasPrefix(err.Error(), c.want) || out.Len() > 0 {
+			t.Errorf("got error %v and output %q, want only the error %q", err, &out, c.want)
+		}
+	}
+}
+
+func TestResultNamesWhatWasNotTried(t *testing.T) {
+	failing, slow := outcome{Reached: []int{7}}, outcome{Passed: true, CPU: time.Hour, Reached: []int{7}}
+	const fails = "incomplete result: p:TestP failed without a mutation; repair that first\n"
+	for name, c := range map[string]struct {
+		report func(context.Context, *runner, []mutation) error
+		test   outcome
+		end    string
+	}{
+		"failing test":           {score, failing, fails},
+		"failing test, the list": {listUnreached, failing, fails},
+		"slow test":              {score, slow, "incomplete result: the budget left out tests for 1 of the survivors; raise BUDGET\n"},
+		"unreached":              {score, outcome{Passed: true}, "found 0 of 1 mutations, 0 of them by a panic or a timeout\n"},
+	} {
+		var out strings.Builder
+		r := &runner{options: options{count: 1, budget: time.Second}, out: &out,
+			suites: map[string][]*test{"p": {{folder: "p", name: "TestP", outcome: c.test}}}}
+		err := c.report(t.Context(), r, []mutation{{id: 7, suites: []string{"p"}}})
+		if err != nil || !strings.HasSuffix(out.String(), c.end) {
+			t.Errorf("%s: got error %v and\n%swant the end\n%s", name, err, &out, c.end)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"regexp"
 	"slices"
 	"time"
 )
@@ -17,6 +19,7 @@ type runner struct {
 	out          io.Writer
 	dir, overlay string
 	suites       map[string][]*test // by folder; the cheapest test comes first
+	cutShort     int                // survivors for which the budget left out tests
 }
 
 // A verdict says whether and how the tests have found a mutation.
@@ -50,6 +53,9 @@ func (r *runner) try(ctx context.Context, m mutation) (v verdict, detail string,
 				return v, t.String(), err
 			}
 		}
+	}
+	if ran < reaching {
+		r.cutShort++
 	}
 	return survived, fmt.Sprintf("%d tests reach it, %d ran", reaching, ran), nil
 }
@@ -102,18 +108,9 @@ func (r *runner) reaching(ctx context.Context, folder string, m mutation) (reach
 
 // load builds and measures the selected tests in folder.
 func (r *runner) load(ctx context.Context, folder string) ([]*test, error) {
-	names, err := testNames(folder)
-	if err != nil {
+	tests, err := selectTests(folder, r.tests)
+	if err != nil || len(tests) == 0 {
 		return nil, err
-	}
-	var tests []*test
-	for _, name := range names {
-		if t := (&test{folder: folder, name: name}); r.tests.MatchString(t.String()) {
-			tests = append(tests, t)
-		}
-	}
-	if len(tests) == 0 {
-		return nil, nil
 	}
 	program := fmt.Sprintf("%s/%d.test", r.dir, len(r.suites))
 	if _, err := goCommand(ctx, "test", "-c", "-vet=off", "-ldflags=-s -w", "-tags", r.tags, "-overlay", r.overlay, "-o", program, "./"+folder); err != nil {
@@ -129,4 +126,29 @@ func (r *runner) load(ctx context.Context, folder string) ([]*test, error) {
 	}
 	slices.SortStableFunc(tests, func(a, b *test) int { return cmp.Compare(a.CPU, b.CPU) })
 	return tests, nil
+}
+
+// selectTests returns the tests in folder that match pattern.
+func selectTests(folder string, pattern *regexp.Regexp) (tests []*test, err error) {
+	names, err := testNames(folder)
+	for _, name := range names {
+		if t := (&test{folder: folder, name: name}); pattern.MatchString(t.String()) {
+			tests = append(tests, t)
+		}
+	}
+	return tests, err
+}
+
+// printGaps prints why the selected tests may find more than the result says.
+func (r *runner) printGaps() {
+	for _, folder := range slices.Sorted(maps.Keys(r.suites)) {
+		for _, t := range r.suites[folder] {
+			if !t.Passed {
+				fmt.Fprintf(r.out, "incomplete result: %v failed without a mutation; repair that first\n", t)
+			}
+		}
+	}
+	if r.cutShort > 0 {
+		fmt.Fprintf(r.out, "incomplete result: the budget left out tests for %d of the survivors; raise BUDGET\n", r.cutShort)
+	}
 }
