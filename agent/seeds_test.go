@@ -67,12 +67,10 @@ func withSeed(t *testing.T, test func(t *testing.T, w *world, seed string)) {
 
 func TestInvalidSeedsAreLogged(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
-		a := w.start(1, func(c *Config) {
-			c.Seeds = []string{addr(2).String(), "10.0.0.3:99999"}
-			c.Cluster.ReconnectTimeout = 10 * time.Minute
-		})
+		forget := func(c *Config) { c.Cluster.ReconnectTimeout = 10 * time.Minute }
+		a := w.start(1, forget, func(c *Config) { c.Seeds = []string{addr(2).String(), "10.0.0.3:99999"} })
 		w.wantLine(a, `[WARN] agent: ignored seed: invalid address "10.0.0.3:99999": port "99999" is not a number`)
-		w.start(2)
+		w.start(2, forget)
 		w.join(a, addr(2).String())
 		w.isolate(2, true)
 		w.pass(30 * time.Minute) // only the seed remains
