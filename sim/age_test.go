@@ -172,3 +172,28 @@ func TestStepOfTheClockAfterAJoinRunsNoOldEvent(t *testing.T) {
 		}
 	}
 }
+
+// The sender has not joined yet, so its event has a Lamport time from before the first join of host 1.
+func TestReplayCatchesUpWithTheEventOfANewSender(t *testing.T) {
+	w, err := NewWorld(Options{Seed: 1, Hosts: 3, Network: lan, Snapshots: true})
+	must(t, err)
+	w.Check(Invariants(w)...)
+	must(t, w.Start(0))
+	for _, name := range []string{"a", "b", "c"} {
+		must(t, w.Event(0, name, nil))
+	}
+	must(t, w.Start(1))
+	must(t, w.Join(1, 0))
+	w.Run(time.Minute)
+	w.Crash(1)
+	must(t, w.Start(2))
+	must(t, w.Event(2, "new", nil))
+	must(t, w.Join(2, 0))
+	w.Run(time.Minute)
+	must(t, w.Start(1))
+	must(t, w.Join(1, 0))
+	w.Run(2 * time.Minute)
+	if _, err := w.Settled(); err != nil || w.Violation() != nil || w.Heard(1, "new") != 1 {
+		t.Errorf("delivered %d times; error %v, violation %v", w.Heard(1, "new"), err, w.Violation())
+	}
+}

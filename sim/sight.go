@@ -49,7 +49,8 @@ const (
 	// SawFault: Fault begins. Host is not set.
 	SawFault = checker.SawFault
 	// SawSync: the host has merged the state of another one, for the first time in this run, or in
-	// a join that ignores old events and leads to an address that is not in its table.
+	// a join that ignores old events and leads to an address that is not in its table. In the
+	// first case, a snapshot of this run marks the user events before Clocks.Event as finished.
 	SawSync = checker.SawSync
 	// SawQuery: the host's application sent Query.
 	SawQuery = checker.SawQuery

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"serf/eventbus"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -252,6 +253,9 @@ func (h *host) receiveState(from int, x swim.Exchange, s *swim.State, opened int
 		h.seen.synced = true
 		var c Clocks
 		c.Member, c.Event, c.Query = h.cluster.LamportTimes()
+		if h.startup().Replay { // the latest events are not finished
+			c.Event -= min(c.Event, eventbus.ReplaySlots)
+		}
 		h.world.see(Sight{Kind: SawSync, Host: h.index, Life: h.lives, Clocks: c})
 	}
 }
