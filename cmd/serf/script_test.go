@@ -46,23 +46,23 @@ func TestScripts(t *testing.T) {
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"status":      notNegated(statusCommand),
 			"until":       notNegated(untilCommand),
-			"fakeagent":   fakeAgentCommand,
+			"fakeagent":   notNegated(fakeAgentCommand),
 			"agent":       agentCommand,
 			"logged":      notNegated(loggedCommand),
-			"transcript":  transcriptCommand,
+			"transcript":  notNegated(transcriptCommand),
 			"wrote":       notNegated(wroteCommand),
-			"signal":      signalCommand,
+			"signal":      notNegated(signalCommand),
 			"exited":      notNegated(exitedCommand),
-			"holdport":    holdPortCommand,
-			"addresses":   addressesCommand,
-			"syslogd":     syslogdCommand,
-			"certificate": certificateCommand,
+			"holdport":    notNegated(holdPortCommand),
+			"addresses":   notNegated(addressesCommand),
+			"syslogd":     notNegated(syslogdCommand),
+			"certificate": notNegated(certificateCommand),
 		},
 		RequireUniqueNames: true,
 	})
 }
 
-// notNegated rejects "!" before a command that would check the same with and without it.
+// notNegated rejects "!" before a command that would do the same with and without it.
 func notNegated(command func(*testscript.TestScript, bool, []string)) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, neg bool, args []string) {
 		if neg {
@@ -157,6 +157,9 @@ func loggedCommand(ts *testscript.TestScript, _ bool, args []string) {
 func signalCommand(ts *testscript.TestScript, _ bool, args []string) {
 	signals := map[string]os.Signal{"INT": os.Interrupt, "TERM": syscall.SIGTERM, "HUP": syscall.SIGHUP}
 	for _, s := range args[1:] {
+		if signals[s] == nil {
+			ts.Fatalf("unknown signal %s: want INT, TERM or HUP", s)
+		}
 		scriptAgent(ts, args[0]).signals <- signals[s]
 	}
 }
