@@ -216,6 +216,7 @@ func notAdmitted(w *world) {
 	guest.MustStart(w, "-join="+server.LocalAddr().String())
 	remedy := w.diagnose(guest, "^fail views: server .*responds, but does not list this agent")
 	admits.Store(true)
-	w.paste(guest, w.part(remedy, `serf join [^;]+`))
+	// The next push/pull would also cure this, so the command must report a join.
+	w.part(w.paste(guest, w.part(remedy, `serf join [^;]+`)), "Successfully joined")
 	w.cured(guest)
 }

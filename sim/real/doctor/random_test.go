@@ -222,4 +222,10 @@ func randomRun(w *world, rng *rand.Rand) {
 	if len(found) == 0 && slices.ContainsFunc(t.faults, isFault) && t.loss == 0 {
 		w.Error("no fault was found")
 	}
+	// Loss can hide a filter, but not that a member is gone.
+	for _, a := range m[1:] {
+		if t.of(a)&(notRunning|unplugged) != 0 && t.of(t.observer)&unplugged == 0 && !strings.Contains(describe(found...), a.Node) {
+			w.awaitFinding(t.observer, a.Node)
+		}
+	}
 }
