@@ -42,8 +42,11 @@ func TestCurlWaitsForChanges(t *testing.T) {
 			t.Fatalf("got %s, want no members", got)
 		}
 	}
-	changed := make(chan string)
-	go func() { changed <- request("60s") }()
+	changed := make(chan string, 1)
+	go func() {
+		defer close(changed) // also if the request fails the test
+		changed <- request("60s")
+	}()
 	run(t, process.Ours, "tags", "-rpc-addr="+a.RPC, "-set", "role=web")
 	if got := <-changed; !strings.Contains(got, `"name":"one"`) {
 		t.Errorf("after a change of tags: got %s, want the member", got)

@@ -21,6 +21,7 @@ import (
 	"serf/agent/rpc"
 	"serf/membership"
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 	"serf/swim"
 	"serf/transport/envelope"
 )
@@ -223,6 +224,17 @@ func TestManyClientsNeedLittleMemory(t *testing.T) {
 		if _, _, memory := c.run(t, load.path, time.Second); memory > memoryMax {
 			t.Errorf("%s: the agent has used %d MB", load.name, memory/1e6)
 		}
+	}
+	// An agent that rejects everything needs little memory, too.
+	for _, load := range loads {
+		if slices.Contains([]string{"waiting", "costly", "rpc"}, load.name) {
+			continue
+		}
+		var served atomic.Int64
+		testutil.Eventually(t, load.name+": a single client is served", func() bool {
+			testutil.Require(t, c.get(t.Context(), strings.ReplaceAll(load.path, "{N}", "0"), &served))
+			return served.Load() > 0
+		})
 	}
 }
 

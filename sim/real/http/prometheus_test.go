@@ -69,16 +69,17 @@ func TestMetricsPassPromtool(t *testing.T) {
 	for _, name := range names {
 		run(t, process.Ours, "event", "-rpc-addr="+a.RPC, name)
 	}
+	var text string
+	testutil.Eventually(t, "the metrics count the events", func() bool {
+		text = run(t, "curl", "-sSf", "http://"+ip+":7380/metrics")
+		return strings.Contains(text, `event="plain"`)
+	})
 	metrics := filepath.Join(t.TempDir(), "metrics")
-	run(t, "curl", "-sSfo", metrics, "http://"+ip+":7380/metrics")
+	testutil.WriteFile(t, metrics, text)
 	if out := run(t, "sh", "-c", "promtool check metrics <"+metrics); out != "" {
 		t.Errorf("promtool: %s", out)
 	}
-	text, err := os.ReadFile(metrics)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if series := strings.Count("\n"+string(text), "\nserf_"); series > 600 || len(text) > 64<<10 {
+	if series := strings.Count("\n"+text, "\nserf_"); series > 600 || len(text) > 64<<10 {
 		t.Errorf("%d series and %d bytes, want 600 and 64 KiB at most", series, len(text))
 	}
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/ugorji/go/codec"
 
 	"serf/agent/rpc"
+	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 // greedyClients and one more are all connections that an agent accepts.
@@ -54,22 +56,37 @@ func largeRequests() []largeRequest {
 	}
 }
 
-// send logs in and sends q until ctx ends, or until the agent closes the connection.
-func (q largeRequest) send(ctx context.Context, t testing.TB, addr string) {
-	conn, err := net.Dial("tcp", addr)
-	if err != nil {
-		t.Error(err)
-		return
+// connectGreedy returns the connections of all greedy clients after the agent has responded to
+// their handshakes. On a busy machine, that can take longer than the load lasts.
+func connectGreedy(t testing.TB, addr string) (conns []net.Conn) {
+	t.Helper()
+	for range greedyClients {
+		conn, err := net.Dial("tcp", addr)
+		testutil.Require(t, err)
+		t.Cleanup(func() { _ = conn.Close() })
+		_ = conn.(*net.TCPConn).SetWriteBuffer(64 << 10) // or the test fills gigabytes of buffers
+		_, err = conn.Write(rpcRequest("handshake", object{"Version": 1}))
+		testutil.Require(t, err)
+		conns = append(conns, conn)
 	}
-	_ = conn.(*net.TCPConn).SetWriteBuffer(64 << 10) // or the test fills gigabytes of buffers
+	for _, conn := range conns {
+		_ = conn.SetReadDeadline(time.Now().Add(process.Timeout))
+		_, err := conn.Read(make([]byte, 1))
+		testutil.Require(t, err)
+		_ = conn.SetReadDeadline(time.Time{})
+	}
+	return conns
+}
+
+// send sends q until ctx ends, or until the agent closes the connection.
+func (q largeRequest) send(ctx context.Context, conn net.Conn) {
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
 	go func() { _, _ = io.Copy(io.Discard, conn) }()
-	_, err = conn.Write(rpcRequest("handshake", object{"Version": 1}))
 	if q.slow {
 		_, _ = conn.Write(q.bytes[:len(q.bytes)-1])
 		return
 	}
-	for err == nil {
+	for err := error(nil); err == nil; {
 		_, err = conn.Write(q.bytes)
 	}
 }
@@ -88,11 +105,12 @@ func (q largeRequest) measure(t testing.TB, d time.Duration) (slowest time.Durat
 		t.Fatal(err)
 	}
 	defer other.Close()
+	conns := connectGreedy(t, c.RPC)
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
 	var wg sync.WaitGroup
-	for range greedyClients {
-		wg.Go(func() { q.send(ctx, t, c.RPC) })
+	for _, conn := range conns {
+		wg.Go(func() { q.send(ctx, conn) })
 	}
 	var times []time.Duration
 	for ; ctx.Err() == nil || len(times) == 0; <-time.After(50 * time.Millisecond) {
