@@ -51,7 +51,9 @@ func TestEachStepOfARemedyIsListed(t *testing.T) {
 	list[warningsPath] = slices.Collect(maps.Keys(sections(t, warningsPath)))
 	for heading, steps := range list {
 		test, scenario, _ := strings.Cut(heading, "/")
-		if heading != harmless && heading != warningsPath && (!strings.Contains(tests, "func "+test+"(") || !strings.Contains(tests, strconv.Quote(scenario)+":")) {
+		_, body, _ := strings.Cut(tests, "func "+test+"(")
+		body, _, _ = strings.Cut(body, "\n}\n")
+		if heading != harmless && heading != warningsPath && !strings.Contains(body, strconv.Quote(scenario)+":") {
 			t.Errorf("%s: there is no scenario %s", listPath, heading)
 		}
 		for _, step := range steps {
