@@ -4,9 +4,7 @@ package conform
 
 import (
 	"bufio"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"reflect"
 	"slices"
@@ -170,12 +168,12 @@ func (c *rpcConn) record(seq uint64, expected string, fits func(fields) bool) fi
 	}
 }
 
-// quietFor checks that no data arrives for a time.
+// quietFor checks that no data arrives for a time, and that the connection stays open.
 func (c *rpcConn) quietFor(d time.Duration) {
 	c.t.must(c.conn.SetReadDeadline(time.Now().Add(d)), "set a deadline")
 	var v any
 	err := c.dec.Decode(&v)
-	c.t.expect(isTimeout(err) || errors.Is(err, io.EOF), "nothing more from the agent", v)
+	c.t.expect(isTimeout(err), "nothing more on an open connection", fmt.Sprint(v, " ", err))
 }
 
 // bytesOf converts a decoded string or byte slice.
