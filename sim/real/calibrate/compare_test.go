@@ -4,6 +4,7 @@ package calibrate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -45,14 +46,14 @@ func simulated(ctx context.Context, scenario, distribution string, p experiment.
 	return nil, nil, fmt.Errorf("scenario %s has no distribution %q", scenario, distribution)
 }
 
-// figure returns the value with this key from a report, or 0.
-func figure(r *experiment.Report, key string) float64 {
+// figure returns the value with this key from a report.
+func figure(r *experiment.Report, key string) (float64, error) {
 	for _, f := range r.Figures {
 		if f.Key == key {
-			return f.Value
+			return f.Value, nil
 		}
 	}
-	return 0
+	return 0, fmt.Errorf("the report has no figure %q", key)
 }
 
 // packetsPerEvent returns the number of packets for an event, without those of an idle cluster.
@@ -66,8 +67,9 @@ func packetsPerEvent(ctx context.Context, agents int) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	all := figure(busy, "event_packets")
-	return all - figure(idle, "packets")*float64(agents)*eventInterval.Seconds(), nil
+	all, errAll := figure(busy, "event_packets")
+	perSecond, errIdle := figure(idle, "packets")
+	return all - perSecond*float64(agents)*eventInterval.Seconds(), errors.Join(errAll, errIdle)
 }
 
 // model is a simulation of this host.

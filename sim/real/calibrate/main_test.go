@@ -57,12 +57,20 @@ func TestCompareSimulationWithAgents(t *testing.T) {
 	m := newMachine(runtime.NumCPU(), before, idle, c.usage(), p.events)
 	detected := c.detect()
 	c.Stop() // so that the simulations have all processors
-	if len(spread) == 0 || len(detected) == 0 {
-		t.Fatalf("agents logged %d deliveries and %d crashes, want some of each", len(spread), len(detected))
-	}
 	if err := compare(t.Context(), os.Stdout, p.agents, p.events, &m, spread, detected); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// delays is Delays for a text that all n agents must log. To omit the slowest ones would distort
+// the distributions.
+func (c *cluster) delays(text string, n int, act func()) []time.Duration {
+	c.t.Helper()
+	list := c.Delays(text, n, process.Timeout, act)
+	if len(list) < n {
+		c.t.Fatalf("%d of %d agents logged %q within %v", len(list), n, text, process.Timeout)
+	}
+	return list
 }
 
 // spread sends events and returns the seconds until each agent received each of them. It leaves out
@@ -70,8 +78,8 @@ func TestCompareSimulationWithAgents(t *testing.T) {
 func (c *cluster) spread() (list []float64) {
 	for i := range c.events {
 		name, sender := fmt.Sprintf("calibrate-%d", i), c.Agents[(i*13)%c.agents]
-		delays := c.Delays("user-event: "+name, c.agents, 10*time.Second, func() { sender.MustRun(c.t, "event", name) })
-		for _, d := range delays[min(1, len(delays)):] {
+		delays := c.delays("user-event: "+name, c.agents, func() { sender.MustRun(c.t, "event", name) })
+		for _, d := range delays[1:] {
 			list = append(list, (d - delays[0]).Seconds())
 		}
 		// The agents' CPU time is being measured, and requests for their queues would add to it.
@@ -85,9 +93,8 @@ func (c *cluster) spread() (list []float64) {
 func (c *cluster) detect() (list []float64) {
 	for i := range c.crashes {
 		victim := c.Agents[1+(i*7)%(c.agents-1)]
-		if delays := c.Delays("EventMemberFailed: "+victim.Node, c.agents-1, time.Minute, victim.Kill); len(delays) > 0 {
-			list = append(list, delays[0].Seconds())
-		}
+		delays := c.delays("EventMemberFailed: "+victim.Node, c.agents-1, victim.Kill)
+		list = append(list, delays[0].Seconds())
 		c.Join(victim)
 		c.AwaitAgreement()
 		awaitEmptyQueues(c.t, c.Running())

@@ -22,10 +22,13 @@ type usage struct {
 	reading    time.Duration // CPU time of this program, which reads the logs
 }
 
-// usage returns the usage of the running agents and of this program.
+// usage returns the usage of the agents and of this program.
 func (c *cluster) usage() usage {
 	u := usage{at: time.Now()}
-	for _, a := range c.Running() {
+	for _, a := range c.Agents {
+		if !a.Running() {
+			c.t.Fatalf("%s has exited (%s)", a.Node, a.State())
+		}
 		// Glob fails only if the pattern is malformed.
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", a.PID()))
 		for _, file := range threads {
