@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// joinTimeout is the time after which the measurements begin even without agreement.
+	// joinTimeout is the time in which all agents must list each other.
 	joinTimeout = 5 * time.Minute
 	// rejoinInterval is the time between two joins of an agent that lacks members.
 	rejoinInterval = 2 * time.Second
@@ -46,23 +46,23 @@ func (c *cluster) completeLists() {
 			if err == nil {
 				break
 			}
-			if !a.Running() {
-				c.t.Fatal(err)
-			}
-			if time.Now().After(deadline) {
-				c.t.Logf("measuring %s without agreement: %v", a.Path, err)
-				return
+			if !a.Running() || time.Now().After(deadline) {
+				c.t.Fatalf("%s: %v", a.Path, err)
 			}
 			a.Run(c.t, "join", c.Agents[0].Bind)
 		}
 	}
 }
 
+// isOurs reports whether the agents are those of this project. They must not miss anything,
+// whereas the losses of HashiCorp Serf are part of the results.
+func (c *cluster) isOurs() bool { return c.Agents[0].Path == process.Ours }
+
 // delays is Delays with the timeout as the value of each agent that has not logged text.
 func (c *cluster) delays(text string, n int, timeout time.Duration, act func()) []time.Duration {
 	list := c.Delays(text, n, timeout, act)
-	if len(list) == 0 {
-		c.t.Errorf("no agent logged %q within %v", text, timeout)
+	if len(list) == 0 || c.isOurs() && len(list) < n {
+		c.t.Errorf("%d of %d agents logged %q within %v", len(list), n, text, timeout)
 	}
 	for len(list) < n {
 		list = append(list, timeout)

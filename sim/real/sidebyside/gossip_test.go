@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"serf/agent"
 	"serf/agent/rpc"
 	"serf/sim/real/process"
 )
@@ -61,39 +62,47 @@ func (c *cluster) spreadEvent(from *process.Agent, name string) []time.Duration 
 // measureQueries measures queries that are each sent after the end of the previous one.
 func (c *cluster) measureQueries() []row {
 	return []row{
-		{"ten queries in a row to one member, ms", milliseconds(c.queriesInARow(c.Agents[1].Node))},
-		{"ten queries in a row to all, ms", milliseconds(c.queriesInARow())},
+		{"ten queries in a row to one member, ms", milliseconds(c.queriesInARow(1, c.Agents[1].Node))},
+		{"ten queries in a row to all, ms", milliseconds(c.queriesInARow(c.agents))},
 	}
 }
 
 // queriesInARow returns how long the first agent needs for queryCount queries to the given members,
-// or to all.
-func (c *cluster) queriesInARow(nodes ...string) (took time.Duration) {
+// or to all. members is the number of acks that a complete query has.
+func (c *cluster) queriesInARow(members int, nodes ...string) (took time.Duration) {
+	most := 0
 	c.call(c.Agents[0], func(client *rpc.Client) error {
 		start := time.Now()
 		for n := 1; n <= queryCount && time.Since(start) < queriesMax; n++ {
-			if err := ping(c.t.Context(), client, nodes); err != nil {
+			acks, err := ping(c.t.Context(), client, nodes)
+			if err != nil {
 				return err
 			}
-			took = time.Since(start) * queryCount / time.Duration(n)
+			most, took = max(most, acks), time.Since(start)*queryCount/time.Duration(n)
 		}
 		return nil
 	})
+	if most == 0 || c.isOurs() && most < members {
+		c.t.Errorf("no query had more than %d of %d acks", most, members)
+	}
 	return took
 }
 
 // ping sends a query that is acked by each member, and waits until it has ended.
-func ping(ctx context.Context, client *rpc.Client, nodes []string) error {
+func ping(ctx context.Context, client *rpc.Client, nodes []string) (acks int, err error) {
 	q, err := client.Query(ctx, rpc.QueryParams{Name: "_serf_ping", Nodes: nodes, Ack: true})
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer q.Close()
 	for {
-		if _, err := q.Next(ctx); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
+		switch reply, err := q.Next(ctx); {
+		case errors.Is(err, io.EOF):
+			return acks, nil
+		case err != nil:
+			return acks, err
+		case reply.Kind == agent.ReplyAck:
+			acks++
 		}
 	}
 }

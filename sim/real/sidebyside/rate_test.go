@@ -42,6 +42,9 @@ func measureRate(t *testing.T, p plan, path string) []row {
 	for _, list := range delays {
 		all = append(all, list...)
 	}
+	if len(all) <= events { // the sender delivers each event itself
+		t.Errorf("%s: %d deliveries of %d events to %d agents", path, len(all), events, p.agents)
+	}
 	missing := events*p.agents - len(all)
 	for range missing {
 		all = append(all, rateTimeout)

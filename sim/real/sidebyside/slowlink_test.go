@@ -45,9 +45,15 @@ func measureSlowLink(t *testing.T, p plan, path string) []row {
 		slow.Kill()
 		start := time.Now()
 		c.Join(slow)
-		process.Poll(rejoinTimeout, 50*time.Millisecond, func() bool {
+		joined := process.Poll(rejoinTimeout, 50*time.Millisecond, func() bool {
 			return strings.Contains(slow.Log(), "EventMemberJoin: "+seed.Node)
 		})
+		if !joined {
+			if c.isOurs() {
+				t.Fatalf("%s has not joined within %v", slow.Node, rejoinTimeout)
+			}
+			t.Logf("%s has not joined within %v, which counts as its time", path, rejoinTimeout)
+		}
 		times = append(times, time.Since(start))
 		time.Sleep(p.settle / 4)
 	}
