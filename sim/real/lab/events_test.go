@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"testing"
 	"time"
 
 	"serf/agent/rpc"
@@ -37,7 +38,11 @@ func (l *lab) count(event string) map[string]int {
 	return maps.Clone(l.events[event])
 }
 
+// duplicateDelay is longer than an event is gossiped.
+const duplicateDelay = 2 * time.Second
+
 // exactlyOnce checks that each event is delivered to each member exactly once, within the limit.
+// With -short, it sees only the duplicates that arrive before the last delivery.
 func (l *lab) exactlyOnce(what string, members []*member, events []string, limit time.Duration) {
 	var lost, twice []string
 	ok := func() error {
@@ -57,6 +62,10 @@ func (l *lab) exactlyOnce(what string, members []*member, events []string, limit
 	}
 	for deadline := time.Now().Add(limit); ok() != nil && time.Now().Before(deadline); {
 		l.wait(pollInterval)
+	}
+	if len(lost) == 0 && !testing.Short() {
+		l.wait(duplicateDelay)
+		_ = ok() // counts again
 	}
 	measured := fmt.Sprintf("%d events, each once", len(events))
 	if len(lost)+len(twice) > 0 {

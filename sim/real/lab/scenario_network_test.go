@@ -30,6 +30,15 @@ func partition(l *lab, left, right int, length time.Duration) {
 	mark := l.mark()
 	cut(a, b)
 	l.wait(length)
+	l.eventually("each side reports a failure", time.Minute, func() error {
+		failed := failures(l.since(mark))
+		for _, side := range [][]string{names(a), names(b)} {
+			if !slices.ContainsFunc(failed, func(o observation) bool { return slices.Contains(side, o.observer) }) {
+				return fmt.Errorf("none is reported by %v", side)
+			}
+		}
+		return nil
+	})
 	for _, side := range [][]*member{a, b} {
 		l.none(fmt.Sprintf("failures reported within the side of %d", len(side)), failuresAmong(l.since(mark), side))
 	}
@@ -171,6 +180,8 @@ func rotateInPartition(l *lab) {
 	l.check("make the new key the primary one", "no error", fmt.Sprint(err), err == nil)
 	_, err = keys(b[1], func(c *rpc.Client, ctx context.Context) (rpc.KeyResult, error) { return c.RemoveKey(ctx, first) })
 	l.check("remove the old key", "no error", fmt.Sprint(err), err == nil)
+	got, err = keys(a[0], (*rpc.Client).ListKeys)
+	l.check("keys of the members", "only the new one, on all", fmt.Sprint(got.Keys, " ", err), err == nil && len(got.Keys) == 1 && got.Keys[second] == 5)
 	l.within("agreement with only the new key", 5*time.Second, l.agree(members, time.Minute))
 }
 

@@ -141,7 +141,7 @@ func descriptors(l *lab) {
 	l.none("healthy members reported as failed", l.falseFailures(mark))
 	lines := victim.logged("too many open files")
 	limit := len(members) + 1 // one for each push/pull partner, and one for accepted streams
-	l.check("log lines about the problem in 10 s", fmt.Sprintf("at most %d", limit), fmt.Sprint(lines), lines <= limit)
+	l.check("log lines about the problem in 10 s", fmt.Sprintf("1 to %d", limit), fmt.Sprint(lines), lines >= 1 && lines <= limit)
 	for _, c := range open {
 		_ = c.Close()
 	}
