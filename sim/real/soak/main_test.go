@@ -51,8 +51,10 @@ func TestAgentsUnderLoad(t *testing.T) {
 
 // load runs all kinds of work for d, or until ctx ends.
 func (c *cluster) load(ctx context.Context, d time.Duration) {
-	ctx, stop := context.WithTimeout(ctx, d)
+	// With a deadline, a dial could time out before ctx has ended, and count as a failure.
+	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	defer time.AfterFunc(d, stop).Stop()
 	var all sync.WaitGroup
 	for _, work := range []func(context.Context){c.churn, c.sendEvents, c.sendQueries, c.connectClients, c.takeSamples} {
 		all.Go(func() { work(ctx) })

@@ -4,7 +4,9 @@ package soak
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -17,19 +19,20 @@ import (
 )
 
 // churn stops and restarts agents other than the permanent ones, and rotates keys while all are
-// running.
+// running. It completes the last step after ctx has ended, so that a hung step is a failure.
 func (c *cluster) churn(ctx context.Context) {
+	step := context.WithoutCancel(ctx)
 	actions := []struct {
 		kind string
 		do   func(*agent) error
 	}{
 		{"restart", func(a *agent) error { return a.stop(syscall.SIGTERM) }},
 		{"kill", func(a *agent) error { return a.stop(syscall.SIGKILL) }},
-		{"leave", func(a *agent) error { return c.leave(ctx, a) }},
+		{"leave", func(a *agent) error { return c.leave(step, a) }},
 	}
 	for i := 0; sleepContext(ctx, time.Duration(10+rand.IntN(15))*time.Second); i++ {
 		if i%4 == 3 {
-			c.record("rotation", ignoreEnd(ctx, c.rotate(ctx)))
+			c.record("rotation", c.rotate(step))
 			continue
 		}
 		a, action := c.agents[permanentCount+rand.IntN(agentsCount-permanentCount)], actions[rand.IntN(len(actions))]
@@ -38,10 +41,10 @@ func (c *cluster) churn(ctx context.Context) {
 		a.unwatch()
 		if err == nil && sleepContext(ctx, time.Duration(rand.IntN(10))*time.Second) {
 			if err = a.Start(); err == nil {
-				err = c.awaitJoined(ctx, a)
+				err = c.awaitJoined(step, a)
 			}
 		}
-		c.record(action.kind, ignoreEnd(ctx, err))
+		c.record(action.kind, err)
 	}
 }
 
@@ -54,6 +57,8 @@ func (c *cluster) leave(ctx context.Context, a *agent) error {
 }
 
 func (c *cluster) rotate(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, stateTimeout)
+	defer cancel()
 	cmd := c.agents[0].Command(ctx, "keys", "-rotate=-")
 	cmd.Stdin = strings.NewReader(newKey() + "\n")
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -91,6 +96,8 @@ func (c *cluster) sendEvents(ctx context.Context) {
 func (c *cluster) sendQueries(ctx context.Context) {
 	for i := 0; sleepContext(ctx, 5*time.Second); i++ {
 		err := c.agents[i%permanentCount].withClient(ctx, func(client *rpc.Client) error {
+			ctx, cancel := context.WithTimeout(ctx, stateTimeout)
+			defer cancel()
 			q, err := client.Query(ctx, rpc.QueryParams{Name: "soak", Ack: true, Timeout: 3 * time.Second})
 			if err != nil {
 				return err
@@ -98,8 +105,11 @@ func (c *cluster) sendQueries(ctx context.Context) {
 			acks := 0
 			for {
 				r, err := q.Next(ctx)
+				if errors.Is(err, io.EOF) {
+					break
+				}
 				if err != nil {
-					break // the end of the query
+					return err
 				}
 				if r.Kind == serfagent.ReplyAck {
 					acks++
