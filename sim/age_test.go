@@ -173,7 +173,7 @@ func TestStepOfTheClockAfterAJoinRunsNoOldEvent(t *testing.T) {
 	}
 }
 
-// The sender has not joined yet, so its event has a Lamport time from before the first join of host 1.
+// The sender has not joined yet, so its Lamport time is from before the first join of host 1.
 func TestReplayCatchesUpWithTheEventOfANewSender(t *testing.T) {
 	w, err := NewWorld(Options{Seed: 1, Hosts: 3, Network: lan, Snapshots: true})
 	must(t, err)
