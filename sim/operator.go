@@ -183,13 +183,9 @@ func (p *Operator) join(i, k int) {
 		if o == i || !w.hosts[o].up || w.hosts[o].leaving {
 			continue
 		}
-		m := w.member(i, o)
-		known := m != nil && m.Addr == w.hosts[o].addr()
-		err := w.JoinThen(i, []int{o}, func(d *membership.Done) {
+		err := w.join(i, []int{o}, true, func(d *membership.Done) {
 			if d.Err != nil {
 				w.At(joinRetry, func() { p.again(i, life, k+1) })
-			} else if !known && w.hosts[i].startup().onlyNew() {
-				w.see(Sight{Kind: SawSync, Host: i, Life: life})
 			}
 		})
 		if err != nil { // frozen

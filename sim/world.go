@@ -228,11 +228,31 @@ func (w *World) Join(i int, others ...int) error { return w.JoinThen(i, others, 
 // JoinThen is like Join and calls done, unless nil, with the result. It does not call done if host
 // i goes down first.
 func (w *World) JoinThen(i int, others []int, done func(*membership.Done)) error {
+	return w.join(i, others, !w.hosts[i].startup().RetryJoin, done)
+}
+
+// join implements JoinThen. A join by hand that leads to an unknown member ignores all events until
+// it ends, whereas that of the join addresses belongs to the start.
+func (w *World) join(i int, others []int, byHand bool, then func(*membership.Done)) error {
+	h, done := &w.hosts[i], then
 	var targets []membership.JoinTarget
 	for _, o := range others {
 		targets = append(targets, membership.JoinTarget{Addr: w.hosts[o].addr()})
 	}
-	h := &w.hosts[i]
+	isUnknown := func(o int) bool {
+		m := w.member(i, o)
+		return m == nil || m.Addr != w.hosts[o].addr()
+	}
+	if byHand && h.startup().onlyNew() && slices.ContainsFunc(others, isUnknown) {
+		done = func(d *membership.Done) {
+			if d.Err == nil {
+				w.see(Sight{Kind: SawSync, Host: i, Life: h.lives})
+			}
+			if then != nil {
+				then(d)
+			}
+		}
+	}
 	return h.command(func(c *membership.Cluster, now time.Time) error {
 		return c.Join(now, h.token(done), targets, h.startup().onlyNew())
 	})

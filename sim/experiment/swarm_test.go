@@ -76,6 +76,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{34001177006, 8, "a cut-off sender used a Lamport time from before the first join of a restarted member"},
 		{34001650, 3, "a leave that was cut short did not report an event that no other member had"},
 		{34001850006, 4, "a slow transfer left the order of two events in doubt"},
+		{35000840006, 11, "an event was sent before the late reply to a join by hand"},
 	})
 }
 
