@@ -61,7 +61,7 @@ func refusesToReload(h *host) {
 	h.configure(`{"tags": {"version": "1"}}`)
 	for _, tt := range []struct{ name, file, reason string }{
 		{"wrong key", `echo '{"node_nme": "x"}' >/etc/serf/x.json`, "node_nme"},
-		{"incomplete file", `echo '{"tags": {"version": "2"}' >/etc/serf/x.json`, "x.json"},
+		{"incomplete file", `echo '{"tags": {"version": "2"}' >/etc/serf/x.json`, "x.json.*unexpected EOF"},
 		{"unreadable file", `echo '{"tags": {"version": "2"}}' >/etc/serf/x.json; chmod 600 /etc/serf/x.json`, "permission denied"},
 	} {
 		h.run(tt.file)
@@ -183,6 +183,8 @@ func runsWithRestrictions(h *host) {
 		systemd-run --quiet --unit=encrypted serf agent -node=other -bind=127.0.0.2:7947 -rpc-addr=127.0.0.2 \
 			-encrypt-file=/etc/serf/gossip.key -keyring-file=/run/keyring.json`)
 	h.configure(`{"encrypt_key_file": "/etc/serf/gossip.key", "keyring_file": "/var/lib/serf/keyring.json"}`)
+	h.wants(h.run("grep -e NoNewPrivs -e CapBnd /proc/$(systemctl show --property=MainPID --value serf)/status"),
+		"NoNewPrivs:\t1\n", "CapBnd:\t0000000000000000\n")
 	h.waitFor("serf join 127.0.0.2:7947")
 	h.run("serf keys -rotate=$(serf keygen)")
 	h.waitFor("grep other /var/lib/serf/snapshot")

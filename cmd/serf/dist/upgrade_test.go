@@ -7,6 +7,21 @@ import (
 	"testing"
 )
 
+// runsNewProgram succeeds if a process of the unit runs the installed program. The link to a
+// replaced program ends in "(deleted)".
+const runsNewProgram = `for pid in $(cat /sys/fs/cgroup/system.slice/serf.service/cgroup.procs); do
+		readlink /proc/$pid/exe
+	done | grep -x /usr/bin/serf`
+
+// upgrade installs the new package, waits until the unit runs its program, and returns the output
+// of dpkg.
+func (h *host) upgrade() string {
+	h.t.Helper()
+	output := h.run(install)
+	h.waitFor(runsNewProgram)
+	return output
+}
+
 // Debian's unit runs the agent as root. All its files may belong to root, and handlers may need
 // root.
 func TestUpgradeFromDebianKeepsTheNodeInTheCluster(t *testing.T) {
@@ -28,8 +43,7 @@ func TestUpgradeFromDebianKeepsTheNodeInTheCluster(t *testing.T) {
 	h.run("systemctl enable --now serf")
 	h.waitFor("serf members -status=alive | grep other")
 
-	output := h.run(install)
-	h.wants(output, "still runs as with Debian's package", "00-debian.conf")
+	h.wants(h.upgrade(), "still runs as with Debian's package", "00-debian.conf")
 	h.waitFor("serf members -rpc-addr=127.0.0.2:7373 -status=alive | grep web1.*dc=one")
 	h.run("serf keys -install=$(serf keygen)")
 	h.run("serf tags -set dc=two && grep two /opt/state/tags.json")
@@ -46,7 +60,7 @@ func TestUpgradeFromDebianKeepsTheNodeInTheCluster(t *testing.T) {
 	h.waitFor("serf members -rpc-addr=127.0.0.2:7373 -status=alive | grep web1.*dc=two")
 	// The other agent runs as root.
 	h.run(`test "$(ps -o user= -C serf | sort -u | xargs)" = "_serf root"`)
-	h.run(install)
+	h.upgrade()
 	h.run("test ! -e /etc/systemd/system/serf.service.d/00-debian.conf; systemctl is-active serf")
 }
 
@@ -59,7 +73,7 @@ func TestUpgradeFromDebianKeepsAnAgentThatWasJoinedByHand(t *testing.T) {
 	h.run("systemctl enable --now serf")
 	h.waitFor("SERF_RPC_AUTH=secret serf join 127.0.0.2")
 	for range 2 { // also over this package
-		h.run(install)
+		h.upgrade()
 		h.waitFor("serf members -rpc-addr=127.0.0.2:7373 -status=alive | grep web1")
 	}
 }
@@ -77,6 +91,7 @@ func TestHandlerUpgradesItsAgent(t *testing.T) {
 		h.waitFor("serf members | grep web1")
 		h.run("rm -f /var/log/upgrade; serf event -coalesce=false upgrade")
 		h.waitFor("grep 'status 0' /var/log/upgrade && serf members | grep web1")
+		h.waitFor(runsNewProgram)
 	}
 	h.run("serf version | grep '^Serf v' && dpkg --audit")
 }
@@ -97,7 +112,7 @@ func TestUpgradeFromDebianKeepsAChangedUnit(t *testing.T) {
 		END
 		systemctl daemon-reload; systemctl enable --now serf`)
 	h.waitFor("serf members | grep web1")
-	h.run(install)
+	h.upgrade()
 	h.run(`serf members | grep web1
 		test "$(ps -o user= -p "$(systemctl show --property=MainPID --value serf)")" = alice
 		systemctl reload serf`)
@@ -131,7 +146,7 @@ func TestUpgradeFromDebianKeepsHowTheAgentIsStarted(t *testing.T) {
 				systemctl daemon-reload; systemctl enable --now serf`)
 			h.waitFor("serf members | grep '" + tt.member + "'")
 			user := h.run("ps -o user= -C serf | sort -u")
-			h.run(install)
+			h.upgrade()
 			h.waitFor("serf members | grep '" + tt.member + "'")
 			if now := h.run("ps -o user= -C serf | sort -u"); now != user {
 				t.Errorf("user after the upgrade: got %q, want %q", now, user)
@@ -168,6 +183,7 @@ func TestRefusedConfigurationFailsTheUpgradeAndKeepsTheAgent(t *testing.T) {
 		t.Errorf("agent after the failed upgrade: got %q, want %q", now, pid)
 	}
 	h.run("rm /etc/serf/wrong.json; dpkg --configure serf; serf members | grep web1")
+	h.waitFor(runsNewProgram)
 }
 
 // The package has no script for sysvinit.
@@ -191,9 +207,9 @@ func TestPurgeLeavesNoFiles(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.run("systemctl enable --now serf")
-	h.run(install)
-	h.run("! ls /etc/rc?.d/*serf /etc/init.d/serf")
-	h.run("dpkg --purge serf")
+	h.upgrade()
+	h.run("test ! -e /etc/init.d/serf; ! ls /etc/rc?.d/*serf")
+	h.run("dpkg --purge serf; ! ps -C serf")
 	left := h.run(`find /etc /usr /var -name 'serf' -o -name 'serf[.-]*' -o -name '_serf' -o -name '[SK][0-9][0-9]serf'`)
 	if left != "" {
 		t.Errorf("files after the purge: got %s, want none", left)
