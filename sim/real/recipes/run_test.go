@@ -127,7 +127,7 @@ func testRestart(s *site) {
 	}
 
 	first.write("/etc/serf/broken.json", "{")
-	own.expect(strings.Replace(command, "60", "5", 1), 1, "db1 has not come back")
+	own.expect(strings.Replace(command, "60", "5", 1), 1, `db1 has not come back.*\n$`)
 	own.expect("cat restarts", 0, "^restart\n$")
 	last.expect("cat restarts", 0, "^restart\n$")
 }
