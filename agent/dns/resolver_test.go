@@ -36,6 +36,9 @@ func dig(t *testing.T, server string, args ...string) string {
 	return r.Stdout
 }
 
+// expectedWarning matches the warnings of dig that do not indicate a malformed response.
+var expectedWarning = regexp.MustCompile(`WARNING: (recursion requested but not available|EDNS query returned status NOTIMP)`)
+
 func TestDigReadsAllResponses(t *testing.T) {
 	s := start(t, "127.0.0.1", viewOf(0, testMembers...))
 	for _, option := range []string{"+edns", "+noedns", "+bufsize=4096", "+tcp", "+cookie"} {
@@ -54,7 +57,7 @@ func TestDigReadsAllResponses(t *testing.T) {
 			if !regexp.MustCompile(want).MatchString(output) {
 				t.Errorf("dig %s %s: got %s, want %s", option, question, output, want)
 			}
-			if strings.Contains(output, "WARNING") && !strings.Contains(output, "recursion requested but not available") {
+			if strings.Contains(strings.ToLower(expectedWarning.ReplaceAllString(output, "")), "warning") {
 				t.Errorf("dig %s %s: got %s, want no warning", option, question, output)
 			}
 		}
