@@ -85,18 +85,30 @@ func TestApplicationsShareStateBesideDebiansSerf(t *testing.T) {
 		t.Errorf("to Debian's serf: %v, want %v", err, embedded.ErrNoReceiver)
 	}
 	for range 21 {
-		<-received
+		nextMessage(t, received)
 	}
 
 	checkUpdatesBypass(t, old, a, received)
 
 	// It has received everything when it has seen a later event.
-	old.must(t, theirs, "event", "last")
+	old.must(t, theirs, "event", "-coalesce=false", "last")
+	old.AwaitLog(t, "user-event: last\n")
 	for line := range strings.Lines(old.Log()) {
 		if strings.Contains(line, "[WARN]") || strings.Contains(line, "[ERR]") {
 			t.Errorf("Debian's serf logs %q", line)
 		}
 	}
+}
+
+// nextMessage waits for a message to the application.
+func nextMessage(t *testing.T, received <-chan embedded.Message) (m embedded.Message) {
+	t.Helper()
+	select {
+	case m = <-received:
+	case <-time.After(convergeTimeout):
+		t.Fatalf("the application has received no further message within %v", convergeTimeout)
+	}
+	return m
 }
 
 // checkUpdatesBypass publishes more updates than gossip could carry. They must all be received, and
@@ -112,7 +124,7 @@ func checkUpdatesBypass(t *testing.T, old *agent, sender *embedded.Agent, receiv
 		t.Error(err)
 	}
 	for i := range updates {
-		if got := string((<-received).Payload); got != fmt.Sprintf("%0100d", i) {
+		if got := string(nextMessage(t, received).Payload); got != fmt.Sprintf("%0100d", i) {
 			t.Fatalf("got %q as update %d", got, i)
 		}
 	}

@@ -100,7 +100,12 @@ func runBrokenClients(t *testing.T, a *agent, c *rpc.Client) {
 	})
 	wg.Wait()
 	eventually(t, "stalled clients are closed", func() error {
-		if got := figure(t, c, "rpc", "stalled_clients"); got < stalledClients {
+		stats, err := c.Stats(context.Background())
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The counter is missing until the first client is closed.
+		if got, _ := strconv.Atoi(stats["rpc"]["stalled_clients"]); got < stalledClients {
 			_ = c.UserEvent(context.Background(), "flood", make([]byte, 400), false)
 			return fmt.Errorf("%d of %d", got, stalledClients)
 		}
@@ -221,11 +226,13 @@ func probe(t *testing.T, pause time.Duration, ask func() error) (times *[]time.D
 			}
 		}
 	}()
-	return times, func() *[]time.Duration {
+	stop = func() *[]time.Duration {
 		cancel()
 		<-done
 		return times
 	}
+	t.Cleanup(func() { stop() }) // an error after the end of a failed test would panic
+	return times, stop
 }
 
 // requestMembers opens a connection for a single request.
@@ -238,14 +245,17 @@ func (a *agent) requestMembers() error {
 	return errors.Join(err, c.Close())
 }
 
-// figure returns a value of serf info, or 0 if it is missing.
+// figure returns a value of serf info. It fails the test if the value is missing.
 func figure(t *testing.T, c *rpc.Client, group, name string) int {
 	t.Helper()
 	stats, err := c.Stats(context.Background())
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, _ := strconv.Atoi(stats[group][name])
+	n, err := strconv.Atoi(stats[group][name])
+	if err != nil {
+		t.Fatalf("serf info has no number %s in the group %s: %v", name, group, stats[group])
+	}
 	return n
 }
 

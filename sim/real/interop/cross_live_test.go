@@ -97,10 +97,10 @@ type monitor struct {
 	out     *process.Output
 }
 
-func follow(t *testing.T, s side, a *agent) *monitor {
+func follow(t *testing.T, s side, a *agent, args ...string) *monitor {
 	t.Helper()
 	m := &monitor{side: s, out: &process.Output{}}
-	cmd := a.ClientCommand(t.Context(), s.path, "monitor")
+	cmd := a.ClientCommand(t.Context(), s.path, "monitor", args...)
 	cmd.Stdout, cmd.Stderr = m.out, m.out
 	var err error
 	if m.process, err = process.Start(cmd); err != nil {

@@ -4,6 +4,7 @@ package interop
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -36,6 +37,7 @@ func (s side) command(t *testing.T, env []string, args ...string) outcome {
 	return runProgram(t, env, s.path, args...)
 }
 
+// runProgram fails the test if the program hangs or is killed.
 func runProgram(t *testing.T, env []string, path string, args ...string) outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), convergeTimeout)
@@ -45,8 +47,8 @@ func runProgram(t *testing.T, env []string, path string, args ...string) outcome
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
-	if _, exited := err.(*exec.ExitError); err != nil && !exited {
-		t.Fatalf("%s %v: %v", path, args, err)
+	if cmd.ProcessState.ExitCode() < 0 {
+		t.Fatalf("%s %v: %v\n%s%s", path, args, cmp.Or(ctx.Err(), err), &stdout, &stderr)
 	}
 	return outcome{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }

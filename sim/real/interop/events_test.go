@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // startSix starts a cluster with three agents of each side. All have a handler that responds to the
@@ -241,7 +243,10 @@ func TestSidesReadEachOthersSnapshots(t *testing.T) {
 	t.Parallel()
 	for _, sides := range [][2]side{{ours, theirs}, {theirs, ours}} {
 		t.Run(sides[0].name+" writes", func(t *testing.T) {
-			seed := start(t, theirs, "seed-"+sides[0].name)
+			// The seed must not reconnect: that would work without a snapshot.
+			config := filepath.Join(t.TempDir(), "seed.json")
+			testutil.WriteFile(t, config, `{"reconnect_interval": "1h"}`)
+			seed := start(t, theirs, "seed-"+sides[0].name, "-config-file="+config)
 			path := filepath.Join(t.TempDir(), "snapshot")
 			a := start(t, sides[0], "restarted-"+sides[0].name, "-snapshot="+path)
 			checkJoined(t, a.must(t, a.side, "join", seed.Bind))
@@ -258,11 +263,14 @@ func TestSidesReadEachOthersSnapshots(t *testing.T) {
 				}
 				return err
 			})
+			seed.AwaitLog(t, "user-event: before-0\n")
 			a.Kill()
 			awaitMembers(t, []*agent{seed}, statuses(both, a, "failed"))
-			a.side = sides[1]
+			a.side, a.Path = sides[1], sides[1].path
 			a.MustStart(t)
 			awaitMembers(t, both, statuses(both, nil, ""))
+			a.must(t, a.side, "event", "-coalesce=false", "after")
+			a.AwaitLog(t, "user-event: after\n")
 			if strings.Contains(a.Log(), "user-event: before-0\n") {
 				t.Errorf("the first event of %d was delivered again, although the snapshot has an event clock", sent)
 			}

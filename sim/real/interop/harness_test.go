@@ -4,6 +4,7 @@ package interop
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -101,15 +102,15 @@ func (a *agent) waitExit(t *testing.T) int {
 	return status
 }
 
-// cli runs a client command of s against a.
+// cli runs a client command of s against a. It fails the test if the command hangs or is killed.
 func (a *agent) cli(t *testing.T, s side, command string, args ...string) (string, int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), convergeTimeout)
 	defer cancel()
 	cmd := a.ClientCommand(ctx, s.path, command, args...)
 	out, err := cmd.CombinedOutput()
-	if _, exited := err.(*exec.ExitError); err != nil && !exited {
-		t.Fatalf("%s %s against %s: %v", s.name, command, a.Node, err)
+	if cmd.ProcessState.ExitCode() < 0 {
+		t.Fatalf("%s %s against %s: %v\n%s", s.name, command, a.Node, cmp.Or(ctx.Err(), err), out)
 	}
 	return string(out), cmd.ProcessState.ExitCode()
 }

@@ -291,6 +291,12 @@ func TestDiscoverySurvivesAFlood(t *testing.T) {
 	})
 	n2 := startOn(t, ours, h2, "n2", 7946, "-discover=x", "-iface=eth0")
 	awaitMembers(t, []*agent{n1, n2}, map[string]string{"n1": "alive", "n2": "alive"})
+	eventually(t, "the joins are logged", func() error {
+		if len(joins(n1.Log()+n2.Log())) == 0 {
+			return errors.New("neither log has one")
+		}
+		return nil
+	})
 	for _, a := range []*agent{n1, n2} {
 		log := a.Log()
 		tried := joins(log)

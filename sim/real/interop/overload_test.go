@@ -207,18 +207,14 @@ func (o *overload) check() {
 
 // clients connects idle clients, clients that do not read, and a monitor that is suspended.
 func (o *overload) clients(t *testing.T) {
+	monitor := follow(t, ours, o.agent, "-log-level=debug")
+	defer monitor.process.Kill()
+	monitor.awaitOutput(t, "[INFO] agent: ")
+	mustSucceed(t, monitor.process.Signal(syscall.SIGSTOP))
 	for range idleClients {
 		_, _ = o.agent.dial(t).Write(shake()[:5])
 	}
 	o.agent.stall(t)
-	monitor, err := process.Start(o.agent.Command(context.Background(), "monitor", "-log-level=debug"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer monitor.Kill()
-	if err := monitor.Signal(syscall.SIGSTOP); err != nil {
-		t.Error(err)
-	}
 	for range overloadFlood {
 		if err := o.client.UserEvent(t.Context(), "flood", make([]byte, 400), false); err != nil {
 			t.Error(err)
