@@ -321,6 +321,10 @@ func TestDockerfileOfManualRunsHandlers(t *testing.T) {
 	if got := run(t, a.Command(t.Context(), "query", "-timeout=30s", "up")); !strings.Contains(got, ": yes") {
 		t.Errorf("query: got %q, want the output of the handler", got)
 	}
+	// The agent also runs if it cannot write this file.
+	if _, err := os.Stat(c.root + "/var/lib/serf/snapshot"); err != nil {
+		t.Errorf("got %v, want a snapshot", err)
+	}
 }
 
 // Each line of the manual that starts an agent runs on a host of its own, after the lines that
