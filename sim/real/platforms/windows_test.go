@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"serf/sim/real/process"
 	"serf/sim/testutil"
@@ -23,6 +24,9 @@ const (
 	exe     = `C:\Program Files\Serf\serf.exe`
 	data    = `C:\ProgramData\Serf`
 	install = root + "/docs/install.md"
+	// outputTimeout limits the wait for the output of a killed agent. Under Wine, a check that
+	// outlives the agent keeps it open.
+	outputTimeout = 5 * time.Second
 )
 
 // windows is an installation of Wine with serf.exe.
@@ -161,7 +165,10 @@ func (w windows) isFullMember(t *testing.T) {
 	win := c.Add(exe, "-node=win", `-config-file=C:\member\serf.json`,
 		"-tag=port_web=80", `-check=web=exec:"C:\Program Files\Serf\check.bat"`)
 	win.Wrapper = []string{"wine"}
-	win.Prepare = func(cmd *exec.Cmd) { cmd.Dir = w.path(`C:\`) }
+	win.Prepare = func(cmd *exec.Cmd) {
+		cmd.Dir = w.path(`C:\`)
+		cmd.WaitDelay = outputTimeout
+	}
 	c.Join(win)
 	c.AwaitAgreement()
 
@@ -212,6 +219,7 @@ func (w windows) endsProcesses(t *testing.T) {
 	win := process.OnLoopback(t, exe, "win", "-tag=port_web=80", "-check-interval=2s", `-check=web=exec:C:\leaves.bat C:\check`,
 		`-event-handler=query:leaves=C:\leaves.bat C:\left`, `-event-handler=query:hangs=nap.exe C:\hung`)
 	win.Wrapper = []string{"wine"}
+	win.Prepare = func(cmd *exec.Cmd) { cmd.WaitDelay = outputTimeout }
 	win.MustStart(t)
 	t.Cleanup(func() { // under Wine, they would keep the output of the agent open
 		_ = win.Signal(os.Kill)
