@@ -106,9 +106,6 @@ func (s *service) isDrained() bool {
 	return s.drains > 0
 }
 
-// attach makes h check s, and no other service, until its agent exits.
-func (s *service) attach(h *host) { services{s}.attach(h) }
-
 // services are those of one host. A payload such as "api-v1" is a release of the service api, and
 // any other one of the first service. It implements runlink.Services.
 type services []*service
