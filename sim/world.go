@@ -234,28 +234,33 @@ func (w *World) JoinThen(i int, others []int, done func(*membership.Done)) error
 // join implements JoinThen. A join by hand that leads to an unknown member ignores all events until
 // it ends, whereas that of the join addresses belongs to the start.
 func (w *World) join(i int, others []int, byHand bool, then func(*membership.Done)) error {
-	h, done := &w.hosts[i], then
+	h := &w.hosts[i]
 	var targets []membership.JoinTarget
 	for _, o := range others {
 		targets = append(targets, membership.JoinTarget{Addr: w.hosts[o].addr()})
 	}
-	isUnknown := func(o int) bool {
-		m := w.member(i, o)
-		return m == nil || m.Addr != w.hosts[o].addr()
-	}
-	if byHand && h.startup().onlyNew() && slices.ContainsFunc(others, isUnknown) {
-		done = func(d *membership.Done) {
-			if d.Err == nil {
-				w.see(Sight{Kind: SawSync, Host: i, Life: h.lives})
-			}
-			if then != nil {
-				then(d)
-			}
+	ignores := byHand && h.startup().onlyNew() && slices.ContainsFunc(others, h.lacks)
+	done := func(d *membership.Done) {
+		if h.seen.joins--; ignores && d.Err == nil {
+			w.see(Sight{Kind: SawSync, Host: i, Life: h.lives})
+		}
+		if then != nil {
+			then(d)
 		}
 	}
 	return h.command(func(c *membership.Cluster, now time.Time) error {
-		return c.Join(now, h.token(done), targets, h.startup().onlyNew())
+		err := c.Join(now, h.token(done), targets, h.startup().onlyNew())
+		if err == nil {
+			h.seen.joins++
+		}
+		return err
 	})
+}
+
+// lacks reports whether h has no member with the name and address of host o.
+func (h *host) lacks(o int) bool {
+	m := h.world.member(h.index, o)
+	return m == nil || m.Addr != h.world.hosts[o].addr()
 }
 
 // Leave makes host i leave gracefully. The host stays up until Crash.

@@ -77,6 +77,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{34001650, 3, "a leave that was cut short did not report an event that no other member had"},
 		{34001850006, 4, "a slow transfer left the order of two events in doubt"},
 		{35000840006, 11, "an event was sent before the late reply to a join by hand"},
+		{35001668004, 4, "a join address that was cut off replied late, with an event from after the start"},
 	})
 }
 
