@@ -64,6 +64,7 @@ func TestValidateReportsEachProblem(t *testing.T) {
 		"gossip to the dead":   func(c *Config) { c.GossipToTheDeadTime = -1 },
 		"reclaim":              func(c *Config) { c.DeadNodeReclaimTime = -1 },
 		"indirect checks":      func(c *Config) { c.IndirectChecks = 17 },
+		"-1 indirect checks":   func(c *Config) { c.IndirectChecks = -1 },
 		"gossip nodes":         func(c *Config) { c.GossipNodes = -1 },
 		"retransmit":           func(c *Config) { c.RetransmitMult = -1 },
 		"suspicion multiplier": func(c *Config) { c.SuspicionMult = 0 },

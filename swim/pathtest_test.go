@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"testing"
 	"time"
+
+	"serf/swim/internal/ping"
 )
 
 // testPath runs a path test from a and returns its result.
@@ -67,4 +69,17 @@ func TestPathTestReportsFailures(t *testing.T) {
 		t.Errorf("packet that cannot be sent: got %v, want %v", e.Err, ErrUnsent)
 	}
 	want(t, "status of b", c[0].status("b"), "alive")
+}
+
+func TestOpenPathTestsAreLimited(t *testing.T) {
+	n := newNode(t, testConfig("a", 1))
+	test := PathTest{To: netip.MustParseAddrPort("10.0.9.9:1"), Timeout: time.Second}
+	for range ping.OpenMax - 1 {
+		n.pings.Ping("b", test.To)
+	}
+	for _, busy := range []bool{false, true} {
+		_, err := n.TestPath(epoch, test)
+		want(t, "busy", errors.Is(err, ErrBusy), busy)
+	}
+	want(t, "PingsRefused", n.Stats().PingsRefused, 1)
 }

@@ -66,3 +66,26 @@ func TestExtensionsNeedTheirName(t *testing.T) {
 		}
 	}
 }
+
+func TestHeadNeedsTheWholeLengthField(t *testing.T) {
+	for input, want := range map[string]error{"\xd9": ErrShort, "\xdb\x00\x00\x00": ErrShort, "\xd9\x01": nil} {
+		if _, _, err := Head([]byte(input)); !errors.Is(err, want) {
+			t.Errorf("%x: got error %v, want %v", input, err, want)
+		}
+	}
+}
+
+func TestNilAndEmptyBinDiffer(t *testing.T) {
+	if got := fmt.Sprintf("%x %x", AppendBin(nil, nil), AppendBin(nil, []byte{})); got != "c0 c400" {
+		t.Errorf("got %s, want c0 c400", got)
+	}
+}
+
+func TestWalkRejectsAValueBeyondItsLimit(t *testing.T) {
+	for limit, want := range map[int]error{101: ErrShort, 102: nil} {
+		w := Walk{Due: 1}
+		if _, err := w.Over([]byte{0xd9, 100}, new(int), limit); !errors.Is(err, want) {
+			t.Errorf("limit %d: got error %v, want %v", limit, err, want)
+		}
+	}
+}

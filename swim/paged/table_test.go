@@ -112,3 +112,20 @@ func TestPoolDistinguishesPagesWithEqualHash(t *testing.T) {
 		t.Error("another page was returned")
 	}
 }
+
+func TestLoopOverChangesCanEndEarly(t *testing.T) {
+	var now, then Table[int]
+	*now.Edit(1), *now.Edit(2) = 1, 1
+	var got []uint32
+	now.Changes(&then)(func(i uint32) bool { got = append(got, i); return false })
+	if !slices.Equal(got, []uint32{1}) {
+		t.Errorf("got the changes %v, want only the first", got)
+	}
+}
+
+func TestPoolFindsAPageOfTheOlderGeneration(t *testing.T) {
+	var p Pool[uint32]
+	first := p.share(pageOf(1), hashOf)
+	p.young, p.old = nil, p.young // as after poolMax other pages
+	testutil.Want(t, "page", p.share(pageOf(1), hashOf), first)
+}

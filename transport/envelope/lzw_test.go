@@ -118,6 +118,9 @@ func TestInflateOfAFullTable(t *testing.T) {
 		if i > 4500 {
 			code = codeEnd + 1 + i%(codeMax-codeEnd)
 		}
+		if i > 5900 {
+			code = 700 // an entry that would have changed if the table wrapped around
+		}
 		w.put(code, width)
 		if next++; next>>width != 0 && width < codeBitsMax {
 			width++
@@ -132,6 +135,9 @@ func TestInflateOfAFullTable(t *testing.T) {
 	got, err := new(inflater).inflate(nil, w.out, len(want))
 	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("got %d bytes and error %v, want %d", len(got), err, len(want))
+	}
+	if n, err := new(inflater).measure(w.out, len(want)); err != nil || n != len(want) {
+		t.Errorf("measured %d bytes with error %v, want %d", n, err, len(want))
 	}
 }
 

@@ -171,3 +171,14 @@ func TestDataAfterTheMessageUsesNoMemory(t *testing.T) {
 	_, replies := s.ReplyError()
 	testutil.Want(t, "initiator replies with an error", replies, false)
 }
+
+func TestMemoryOfDecompressionFollowsTheResult(t *testing.T) {
+	packed := referenceDeflate(make([]byte, 100))
+	out, err := new(inflater).inflate(nil, packed, 1<<20)
+	testutil.Want(t, "length, error and small buffer", fmt.Sprint(len(out), err, cap(out) < 1<<16), "100 <nil> true")
+}
+
+func TestEmptyTextHasNoValidPadding(t *testing.T) {
+	_, err := cutPadding(nil)
+	testutil.Want(t, "error", err, ErrPadding)
+}

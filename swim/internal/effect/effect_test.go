@@ -77,3 +77,13 @@ func TestEventsOfABurstStayApart(t *testing.T) {
 		}
 	}
 }
+
+func TestOutboxWithoutAPoolCanBeReleased(t *testing.T) {
+	var o Outbox
+	o.Begin()
+	o.Release()
+	o.Begin()
+	if o.Add(Close); o.Next() == nil {
+		t.Error("the effect after the release is missing")
+	}
+}

@@ -138,3 +138,21 @@ func TestTickThatPassedWhileBlockedStartsARound(t *testing.T) {
 		testutil.Want(t, "counts a round", p.Counted() != "", tt.want != "")
 	}
 }
+
+func TestOversizedBroadcastIsCounted(t *testing.T) {
+	for _, once := range []bool{false, true} {
+		p, info := parttest.New(3), parttest.Info(1)
+		info.Meta = make([]byte, broadcast.DefaultMessageBytesMax)
+		p.Send.SetRepaired(once)
+		p.Send.RelayAlive(info, 2, false)
+		testutil.Want(t, "counters and broadcasts", p.Counted()+"; "+p.Broadcasts(), "BroadcastRefused; ")
+	}
+}
+
+func TestUnblockStartsNoRoundWithoutATarget(t *testing.T) {
+	p := parttest.New(1, func(c *parttest.Config) { c.Gossip.Ticks = true })
+	p.Send.Push("", userMessage(1), false)
+	p.Send.Block()
+	p.Send.Unblock()
+	testutil.Want(t, "counters", p.Counted(), "")
+}

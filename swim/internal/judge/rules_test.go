@@ -748,3 +748,56 @@ func TestCheckOfAClaimIsRepeatedAfterAStall(t *testing.T) {
 	s.Run(time.Minute)
 	testutil.Want(t, "pings", len(s.Times("ping to m1", 0)), 12)
 }
+
+func TestSuspectThatAcksOutlivesTheEndOfAnIsolation(t *testing.T) {
+	s := newScene(t, 5, func(c *parttest.Config) { c.Absence.Gap = int64(2 * time.Second) })
+	s.Hosts[1] = parttest.Acks
+	s.confirmed()
+	s.Run(20 * time.Second)
+	s.wantDeparture(-1, -1)
+}
+
+func TestRefusalsDoNotCountWhileThePortAlwaysRefuses(t *testing.T) {
+	s := newScene(t, 5)
+	s.Hosts[1] = parttest.Refuses
+	s.Peers.Ports.NoteRefusing(1)
+	s.confirmed()
+	s.Run(1500 * ms)
+	s.Peers.Ports.NoteAccepted(1)
+	s.Run(10 * time.Second)
+	s.wantDeparture(4*time.Second, 4*time.Second)
+}
+
+func TestVerdictWithoutProbesWaitsForTheEndOfAStall(t *testing.T) {
+	s := newScene(t, 5, func(c *parttest.Config) { c.Judge.ProbeInterval = 0 })
+	s.confirmed()
+	s.Stall(2 * time.Second)
+	s.Run(10 * time.Second)
+	s.wantDeparture(time.Second, time.Second)
+}
+
+func TestPostponedChecksNeedRoom(t *testing.T) {
+	s := newScene(t, 4001, noChecks, tolerant)
+	s.fillPings()
+	for member := uint32(1); member <= 10; member++ {
+		s.suspect(member, 1, 100)
+		s.dead(member, 1, 101, 101)
+	}
+	own, _ := s.Pings.Len()
+	testutil.Want(t, "open pings", own, ping.OpenMax)
+}
+
+func TestLeavingMemberDoesNotCheckItsOwnDeath(t *testing.T) {
+	s := newScene(t, 3)
+	s.Env.Leave()
+	s.dead(0, 1, 2, 2)
+	testutil.Want(t, "effects", s.Did(), "leave m0")
+}
+
+func TestDeathOfAMemberOfAnotherNodeIsNotChecked(t *testing.T) {
+	s, names := newScene(t, 1), table.NewInterner(true)
+	s.Table = table.New(names, *parttest.Info(0))
+	table.New(names, *parttest.Info(1))
+	s.merge(1, 0, table.Dead)
+	s.wantIdle()
+}

@@ -46,3 +46,11 @@ func TestLimitsShortenASuspicion(t *testing.T) {
 	s.Limit(200)
 	want(t, "end with a limit", s.End(), 200)
 }
+
+func TestLimitDoesNotProlongASuspicion(t *testing.T) {
+	for limit, end := range map[int64]int64{5: 5, 20: 10} {
+		s := NewSuspicion(0, "a", 10, 60, 0)
+		s.Limit(limit)
+		want(t, "end", s.End(), end)
+	}
+}

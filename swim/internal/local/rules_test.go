@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/broadcast"
 	"serf/sim/testutil"
 	"serf/swim/internal/parttest"
 	"serf/swim/internal/table"
@@ -105,5 +106,19 @@ func TestIncarnationNeverFalls(t *testing.T) {
 		p.Table.SetStatus(0, table.Alive, own)
 		p.Announcer.Refute(3, wire.TypeSuspect, "m1")
 		testutil.Want(t, "incarnation", p.Table.Get(0).Incarnation(), max(own, own+1))
+	}
+}
+
+func TestOversizedUpdateIsCounted(t *testing.T) {
+	p := parttest.New(2)
+	p.Announcer.SetMeta(make([]byte, broadcast.DefaultMessageBytesMax))
+	testutil.Want(t, "counters and broadcasts", p.Counted()+"; "+p.Broadcasts(), "AliveApplied BroadcastRefused; ")
+}
+
+func TestOldAccusationIsNotCorrectedWithEqualRefutations(t *testing.T) {
+	for equal, want := range map[bool]string{false: "alive to m1", true: ""} {
+		p := parttest.New(2, func(c *parttest.Config) { c.Local.RefutationsEqual = equal })
+		p.Announcer.Correct(parttest.Info(1).Addr, 0, 0)
+		testutil.Want(t, "reply", p.Did(), want)
 	}
 }

@@ -147,3 +147,48 @@ func TestMembersThatNoPeerListsAreCheckedOnce(t *testing.T) {
 	want(t, "after it", fmt.Sprint(slices.Collect(a.Unchecked)), "[1 3]")
 	want(t, "later", len(slices.Collect(a.Unchecked)), 0)
 }
+
+func TestLoneMemberHasNoOutdatedTable(t *testing.T) {
+	a := NewAbsence(newTable(1), Limits{})
+	stall, outdated := a.Detect(100, 1, 0, false)
+	want(t, "stall, outdated and unsynced", fmt.Sprint(stall, outdated, a.IsUnsynced()), "true false false")
+}
+
+func TestUnknownNameIsNotUnconfirmed(t *testing.T) {
+	names := table.NewInterner(true)
+	table.New(names, *info(0)) // another node takes the index 0
+	members := table.New(names, *info(1))
+	members.Put(info(0), table.Alive, 1)
+	a := NewAbsence(&members.Table, Limits{})
+	a.Detect(100, 1, 0, false)
+	want(t, "m0 and m7", [2]bool{a.IsUnconfirmed("m0"), a.IsUnconfirmed("m7")}, [2]bool{true, false})
+}
+
+func TestOnlyOtherKnownMembersHaveASecondAddress(t *testing.T) {
+	members := newEditor(2)
+	c := NewContacts(&members.Table, time.Second, false)
+	for member, has := range []bool{false, true, false} {
+		c.NoteAlias(uint32(member), info(member), info(9).Addr.Addr())
+		want(t, fmt.Sprint("member ", member), c.IsSentBy(uint32(member), info(member), info(9).Addr), has)
+	}
+	members.Remove(1)
+	want(t, "valid after the removal", c.Check() == nil, false)
+	c.Forget(1)
+	want(t, "error after Forget", c.Check(), nil)
+}
+
+func TestAckFromAFormerAddressDoesNotCount(t *testing.T) {
+	s := NewSelector(newTable(3), nil, nil, false)
+	s.NoteAck(1, &table.Info{Name: "m1", Addr: info(9).Addr})
+	want(t, "unacked members", s.Unacked(), 2)
+}
+
+func TestUnrestrictedSelectorSkipsNoProbe(t *testing.T) {
+	for _, unrestricted := range []bool{false, true} {
+		s := NewSelector(newTable(5), nil, nil, unrestricted)
+		s.NoteAck(1, info(1))
+		s.NoteProbe(2)
+		s.NoteFailure(2)
+		want(t, "skipped", s.SkipsProbe(3), !unrestricted)
+	}
+}

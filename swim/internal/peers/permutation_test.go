@@ -65,3 +65,11 @@ func TestPermutationsDiffer(t *testing.T) {
 		t.Errorf("got %d different beginnings of 100 passes", len(seen))
 	}
 }
+
+func TestRoundOverNoNumbersEnds(t *testing.T) {
+	var o Permutation
+	o.Begin(0, rand.New(rand.NewPCG(1, 2)))
+	_, first := o.Next()
+	_, second := o.Next()
+	want(t, "numbers", [2]bool{first, second}, [2]bool{true, false})
+}

@@ -3,6 +3,7 @@ package ping_test
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"testing"
 	"time"
@@ -320,4 +321,26 @@ func TestPathTestIsPaddedUpToAPacket(t *testing.T) {
 	p := parttest.New(2)
 	p.Pings.TestPath(ping.PathTest{To: addr(1), Stream: true, Timeout: time.Minute})
 	testutil.Want(t, "deadline of a stream", p.Take(effect.Dial)[0].Deadline, p.Env.Time(int64(time.Minute)))
+}
+
+// counting is a random source whose Uint32 values are 0, 1, 2 and so on.
+type counting uint64
+
+func (c *counting) Uint64() uint64 { *c++; return uint64(*c-1) << 32 }
+
+func TestSequenceIsNotZeroOrThatOfAnOpenPing(t *testing.T) {
+	p, source := parttest.New(3), new(counting)
+	*p.Env.Rand() = *rand.New(source)
+	for i, open := range []func(){
+		func() {},
+		func() { p.Pings.BeginProbe(new(ping.Check), 1, parttest.Info(1), 1) },
+		func() { askForHelp(t, p, 1, 1, false) },
+		func() { p.Pings.Ping("m1", addr(1)) },
+		func() { p.Pings.Delay(1, parttest.Info(1), nil, 1) },
+	} {
+		*source = 0
+		open()
+		*source = 0
+		testutil.Want(t, "first free number", p.Pings.NewSequence(), uint32(i+1))
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"serf/swim/internal/parttest"
 	"serf/swim/internal/ping"
 	"serf/swim/internal/probe"
+	"serf/swim/internal/stream"
 	"serf/swim/internal/table"
 	"serf/swim/internal/timer"
 	"serf/swim/internal/wire"
@@ -249,4 +250,29 @@ func TestLateAckCountsAsPacketLoss(t *testing.T) {
 		testutil.Want(t, "broadcasts are relayed once", p.Send.RelaysOnce(p.Queue), want)
 		testutil.Want(t, "peer of the next push/pull", p.Schedule.Identified(int64(parttest.Latency)) != nil, want)
 	}
+}
+
+func TestLateProbeIsBlockedOnlyIfItUsesOtherPaths(t *testing.T) {
+	for _, tt := range []struct {
+		members          uint32
+		streams, blocked bool
+	}{{2, false, false}, {2, true, true}, {3, false, true}} {
+		p, pr := newProber(tt.members, probe.Config{})
+		for !tt.streams && !p.Streams.IsFull() {
+			p.Streams.Add(stream.Request{Kind: stream.User})
+		}
+		pr.Fire()
+		pr.FireLate()
+		pr.Block()
+		testutil.Want(t, fmt.Sprint(tt), pr.IsBlocked(), tt.blocked)
+	}
+}
+
+func TestProbeThatWasAckedWhileBlockedDoesNotFail(t *testing.T) {
+	p, pr := startProbe(probe.Config{}, parttest.Acks)
+	pr.Block()
+	p.Run(time.Second)
+	pr.Unblock()
+	p.Run(3 * time.Second)
+	testutil.Want(t, "counters", p.Counted(), "Probes ProbeAcks ProbesDegraded")
 }

@@ -3,6 +3,8 @@ package pushpull_test
 import (
 	"errors"
 	"fmt"
+	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -127,4 +129,42 @@ func TestProberIsRejoinedOncePerPause(t *testing.T) {
 	p.Env.Leave()
 	sy.RejoinProber(parttest.Info(1).Addr, "m1")
 	testutil.Want(t, "after the leave", p.Did(), "")
+}
+
+func TestProberIsNotRejoinedIfPushPullsAreOnTime(t *testing.T) {
+	p := parttest.New(1)
+	sy := pushpull.NewSyncer(pushpull.Config{PushPullsOnTime: true}, &p.Env, &p.Table.Table, &p.Peers, &p.Streams, &p.Pings, &p.Judge, &p.Schedule)
+	sy.RejoinProber(parttest.Info(1).Addr, "m1")
+	testutil.Want(t, "effects", p.Did(), "")
+}
+
+func TestOnlyAVeryOldPeerMayCloseTheStreamOfAPing(t *testing.T) {
+	for _, old := range []bool{false, true} {
+		p, sy := newSyncer(3)
+		e := stream.Request{Kind: stream.PushPull, To: parttest.Info(1).Addr, Name: "m1", Step: stream.Identify, AnyPeer: old}
+		x, _ := p.Streams.Add(e)
+		testutil.Want(t, "proceeds", sy.Proceed(x, e, stream.ErrReply), old)
+	}
+}
+
+func TestIncompatibleMemberIsSkippedInASharedList(t *testing.T) {
+	p, sy := newSyncer(1)
+	p.Table = table.New(table.NewInterner(true), *parttest.Info(0))
+	newer := parttest.Info(1)
+	newer.Versions = table.Versions{6, 9, 9}
+	p.Peers.NoteChange(p.Table.Put(newer, table.Alive, 1))
+	testutil.Want(t, "error", sy.Merge(sy.LocalState(false), false), nil)
+	testutil.Want(t, "counters", p.Counted(), "AliveSelfSame MergeSkipped")
+}
+
+func TestRejectedMembersClaimLittleMemory(t *testing.T) {
+	_, sy := newSyncer(1)
+	s := &wire.State{Members: slices.Repeat([]table.MemberState{{Info: new(table.Info), Status: table.Left}}, 100_000)}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	testutil.Want(t, "error", sy.Merge(s, false), nil)
+	runtime.ReadMemStats(&after)
+	if got := after.TotalAlloc - before.TotalAlloc; got > 10<<20 {
+		t.Errorf("the merge allocates %d bytes, want at most 10 MiB", got)
+	}
 }

@@ -291,3 +291,17 @@ func TestSlowAckIsValidFromItsArrival(t *testing.T) {
 	s.reply(errHung, first)
 	s.want("after the timeout", list(second), nil)
 }
+
+func TestOnlyAJoinThatDelaysNoOtherGetsAPingInAPacket(t *testing.T) {
+	s := newTurns(t)
+	s.join(7)
+	s.join(7)
+	testutil.Want(t, "same address", s.Did(), "push/pull, stream to m7, stream to m7")
+	testutil.Want(t, "ack without a ping is used", s.OnAck(0), false)
+
+	s = newTurns(t)
+	s.Schedule.NoteAck(0, 1, s.Table.InfoOf(1), true)
+	s.Fire()
+	s.join(7)
+	testutil.Want(t, "periodic push/pull", s.Did(), "push/pull m1, stream to m1, stream to m7")
+}

@@ -111,3 +111,11 @@ func TestNameIndexMatchesSorting(t *testing.T) {
 		})
 	})
 }
+
+func TestNameIndexIgnoresTheRemovalOfAnAbsentNumber(t *testing.T) {
+	var index NameIndex
+	name := func(i uint32) string { return info(int(i)).Name }
+	index.Add(2)
+	index.Remove(1, name)
+	want(t, "numbers", len(index.All(name)), 1)
+}

@@ -176,3 +176,60 @@ func TestSumIgnoresDepartedMembers(t *testing.T) {
 		want(t, "sums of the ranges", sums, sumsWithout)
 	}
 }
+
+func TestAddressAloneDoesNotIdentifyAMember(t *testing.T) {
+	table := newTable(2)
+	want(t, "same name", table.IsAt(1, info(1)), true)
+	want(t, "other name", table.IsAt(1, &Info{Name: "x", Addr: info(1).Addr}), false)
+}
+
+func TestPopulationKeepsTheLocalRecord(t *testing.T) {
+	names, local := NewInterner(true), info(1)
+	local.Meta = []byte("new")
+	New(names, *info(7)) // the population has no member with the index 0
+	table := New(names, *local)
+	table.AddPopulation(names.NewPopulation([]Info{*info(1), *info(2)}))
+	want(t, "local metadata", string(table.InfoOf(table.Self()).Meta), "new")
+	want(t, "error", table.Check(), nil)
+}
+
+func TestOnlyAListWithEqualVersionsIsIdentical(t *testing.T) {
+	for other, identical := range []bool{false, false, false, true} {
+		members := []Info{*info(0), *info(1), *info(2), *info(3)}
+		members[other].Versions = Versions{1, 5, 2}
+		names := NewInterner(true)
+		table := New(names, members[0])
+		table.AddPopulation(names.NewPopulation(members[:3]))
+		_, _, ok := table.Identical(table.View().Members)
+		want(t, fmt.Sprint("with other versions of member ", other), ok, identical)
+	}
+}
+
+func TestWalkUsesOnlyTheCurrentView(t *testing.T) {
+	table := New(NewInterner(true), *info(0))
+	member, _ := table.Put(info(1), Alive, 1)
+	state := table.State(table.Get(member))
+	unchanged := func() bool { w := table.Walk(); return w.Unchanged(&state) }
+	want(t, "without a view", unchanged(), false)
+	table.View()
+	want(t, "with a view", unchanged(), true)
+	table.Remove(member)
+	want(t, "after the removal", unchanged(), false)
+}
+
+func TestCheckFindsEachKindOfDamage(t *testing.T) {
+	for what, damage := range map[string]func(*Editor){
+		"name of the local member": func(t *Editor) { delete(t.names.members, "m0") },
+		"no local member":          func(t *Editor) { t.Remove(0) },
+		"index":                    func(t *Editor) { t.names.members["m1"] = 2 },
+		"length":                   func(t *Editor) { t.len++ },
+		"sum":                      func(t *Editor) { t.sum++ },
+		"versions":                 func(t *Editor) { t.otherVersions++ },
+		"retired identities":       func(t *Editor) { t.retired = make([]uint32, retiredMax+1) },
+		"unused name":              func(t *Editor) { t.names.intern("x", info(9).Addr, nil, Versions{}) },
+	} {
+		table := newTable(3)
+		damage(table)
+		want(t, what+" is accepted", table.Check() == nil, false)
+	}
+}

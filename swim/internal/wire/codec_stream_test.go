@@ -256,3 +256,13 @@ func TestUserStreamDeclaresItsLengthWithinBounds(t *testing.T) {
 		}
 	}
 }
+
+func TestKnownMemberWithNewVersionsIsNotReused(t *testing.T) {
+	known, peer := &table.View{Members: bigState(1).Members}, bigState(1)
+	peer.Members[0].Info.Versions[2]++
+	got, err := DecodeStateSharing(AppendState(nil, peer), known)
+	if err != nil {
+		t.Fatal(err)
+	}
+	testutil.Want(t, "versions", got.Members[0].Info.Versions, peer.Members[0].Info.Versions)
+}

@@ -166,3 +166,9 @@ func TestPortRule(t *testing.T) {
 		}
 	}
 }
+
+func TestUnknownMessageTypeIsNamedByItsNumber(t *testing.T) {
+	for kind, want := range map[MessageType]string{TypeNack: "nack", 7: "type 7", 200: "type 200"} {
+		testutil.Want(t, "name", kind.String(), want)
+	}
+}
