@@ -556,6 +556,19 @@ func TestInvalidConfigurationIsRejected(t *testing.T) {
 	if err := cfg.Validate(); err == nil || !strings.Contains(err.Error(), "(607 > 512 bytes)") {
 		t.Errorf("Validate: %v, want the length of the tags", err)
 	}
+	for _, tt := range []struct {
+		cfg  Config
+		want string
+	}{
+		{Config{ProtocolVersion: 6}, "protocol version 6 is not within"},
+		{Config{Populated: true}, "without a population"},
+		{Config{Populated: true, Shared: NewSharedState()}, "without a population"},
+		{Config{Keys: [][]byte{}}, "0 keys"},
+	} {
+		if err := tt.cfg.Validate(); err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("Validate: %v, want it to name %q", err, tt.want)
+		}
+	}
 	for _, profile := range []string{"lan", "wan", "local"} {
 		cfg, ok := DefaultConfig(profile)
 		cfg.Swim.Name, cfg.Swim.Advertise = "n", newWorld(t, 0, 1).hosts[0].addr

@@ -65,3 +65,14 @@ func TestReturnPathTestSendsLongResponse(t *testing.T) {
 		t.Errorf("unknown member: got %v, want %v", err, ErrNoRelay)
 	}
 }
+
+func TestReturnPathTestNeedsAMemberThatRelays(t *testing.T) {
+	for version, want := range map[uint8]error{4: ErrNoRelay, 5: nil} {
+		m := newTestCluster("self")
+		long := strings.Repeat("n", 1400) // leaves no room for a payload
+		m.table.OnJoin(0, &swim.Info{Name: long, Addr: newAddr(2), Versions: swim.Versions{1, version, 2}})
+		if err := m.TestReturnPath(m.now, eventbus.QueryID{}, long); !errors.Is(err, want) {
+			t.Errorf("protocol version %d: got %v, want %v", version, err, want)
+		}
+	}
+}

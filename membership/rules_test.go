@@ -11,6 +11,7 @@ import (
 	"serf/membership/internal/roster"
 	"serf/membership/lamport"
 	"serf/sim/testutil/membertest"
+	"serf/swim"
 )
 
 func TestFarLamportTimeIsRejected(t *testing.T) {
@@ -65,6 +66,33 @@ func TestIgnoredMessagesAreCounted(t *testing.T) {
 	}
 	if notices != 6 {
 		t.Errorf("%d notices, want 6", notices)
+	}
+}
+
+func TestMalformedRequestClosesItsStream(t *testing.T) {
+	w := newWorld(t, 1, 1)
+	h, x := w.hosts[0], swim.Accepted(1)
+	if err := h.HandleStream(w.now, x, newAddr(2), swim.AppendUserStream(nil, []byte{byte(eventbus.TypeFetch)})); err != nil {
+		t.Fatal(err)
+	}
+	for e := h.NextEffect(); e != nil; e = h.NextEffect() {
+		if e.Kind == EffectSwim && e.Wire.Kind == swim.EffectClose && e.Wire.Exchange == x {
+			return
+		}
+	}
+	t.Error("the stream stays open")
+}
+
+func TestMemberIsReapedWithoutCoordinates(t *testing.T) {
+	cfg := DefaultLAN()
+	cfg.Swim.Name, cfg.DisableCoordinates = "self", true
+	m := newTestClusterOf(cfg)
+	m.join("self", "a")
+	m.table.OnDeparture(0, "a", true, nil)
+	m.table.OnLeaveIntent(0, 5, "a", true)
+	m.endInputWithoutNode()
+	if got, want := m.events[len(m.events)-1], "member-reap a=left"; got != want {
+		t.Errorf("last event %q, want %q", got, want)
 	}
 }
 

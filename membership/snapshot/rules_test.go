@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -85,6 +86,26 @@ func TestEarliestFailuresAreRemovedFirst(t *testing.T) {
 	testutil.Want(t, "size", s.CompactAbove(0), 15361*lineCostBytes)
 }
 
+// A crash between the two lines of a failure leaves a member both alive and failed.
+func TestAliveMemberRemainsWhenItsFailureIsRemoved(t *testing.T) {
+	s, _ := Replay(strings.NewReader("alive: a 10.0.0.1:1\n# failed: a 10.0.0.1:1\n"), false)
+	for i := range failedMax {
+		s.AppendRecord(nil, failedRecord(fmt.Sprint(i), 1))
+	}
+	r := s.Recovered()
+	testutil.Want(t, "all, alive and failed members", fmt.Sprint(s.Len(), len(r.Alive), len(r.Failed)), "15361 1 15360")
+}
+
+func TestHalfWrittenFailureIsWithdrawnWhenTheMemberIsAlive(t *testing.T) {
+	s, _ := Replay(strings.NewReader(fmt.Sprintf("alive: a %v\n# failed: a %[1]v\n", snapAddr(1))), false)
+	testutil.Want(t, "lines", string(s.AppendRecord(nil, aliveRecord("a", 1))), fmt.Sprintf("alive: a %v\n", snapAddr(1)))
+}
+
+func TestRepeatedDepartureRemovesOneMember(t *testing.T) {
+	s, _ := Replay(strings.NewReader("alive: a 10.0.0.1:1\nalive: b 10.0.0.2:1\nnot-alive: a\nnot-alive: a\n"), false)
+	testutil.Want(t, "members", s.Len(), 1)
+}
+
 func TestOnlyChangesAreWritten(t *testing.T) {
 	long := strings.Repeat("n", nameBytesMax+1)
 	for _, tt := range []struct {
@@ -97,6 +118,8 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 		{nil, aliveRecord(long, 1), ""},
 		{nil, failedRecord(long, 1), ""},
 		{[]Record{aliveRecord("a", 1)}, Record{Kind: RecordFailed, Name: "a"}, fmt.Sprintf("# failed: a %v\nnot-alive: a\n", snapAddr(1))},
+		{[]Record{aliveRecord("a", 1)}, Record{Kind: RecordFailed, Name: "a", Addr: netip.AddrPortFrom(netip.Addr{}, 1)},
+			fmt.Sprintf("# failed: a %v\nnot-alive: a\n", snapAddr(1))},
 		{[]Record{failedRecord("a", 1)}, failedRecord("a", 1), ""},
 		{[]Record{failedRecord("a", 1)}, failedRecord("a", 2), fmt.Sprintf("# failed: a %v\n", snapAddr(2))},
 		{[]Record{failedRecord("a", 1)}, aliveRecord("a", 1), fmt.Sprintf("alive: a %v\n", snapAddr(1))},

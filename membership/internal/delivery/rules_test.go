@@ -285,3 +285,35 @@ func TestWindowsOfBothCoalescersEnd(t *testing.T) {
 	})
 	testutil.Want(t, "deliveries", fmt.Sprint(p.Times("member-update"), p.Times("user a")), "[1s] [1m0s]")
 }
+
+// Otherwise the next run would deliver them as missed events.
+func TestIgnoredEventsAreRecordedAsFinished(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) { c.Recovered = new(snapshot.Recovered) })
+	p.Events.FollowClock(1000)
+	merge(p, delivery.MergeOptions{IgnoreOld: true})
+	testutil.Want(t, "push/pull", p.Did(), "record before 1000")
+}
+
+func TestJoinThatIgnoresOldEventsEndsTheReplay(t *testing.T) {
+	for ignore, want := range map[bool]string{false: "user old", true: ""} {
+		p := parttest.New(2, func(c *env.Settings) { c.ReplayMissed = true })
+		p.Events.Merge(p.Now, nil, 1, delivery.MergeOptions{IgnoreOld: ignore})
+		p.Env.MarkSynced()
+		slots := []*wire.EventSlot{{LTime: 1, Events: []wire.SlotEvent{{Name: "old", Age: 1e6}}}}
+		p.Events.Merge(p.Now, slots, 2, delivery.MergeOptions{})
+		testutil.Want(t, fmt.Sprint("ignoring ", ignore), p.Did(), want)
+	}
+}
+
+// A member that was cut off sends new events with low Lamport times. After a slow transfer, their
+// age may reach back before the restart.
+func TestRestartedMemberDeliversDoubtfulEventsThatTheFirstPeerLacked(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) { c.Recovered = &snapshot.Recovered{EventClock: 5} })
+	for _, name := range []string{"first", "later"} {
+		p.Wait(5 * time.Second)
+		slots := []*wire.EventSlot{{LTime: 3, Events: []wire.SlotEvent{{Name: name, Age: 1}}}}
+		p.Events.Merge(p.Now, slots, 6, delivery.MergeOptions{Transit: 20 * time.Second})
+		p.Env.MarkSynced()
+	}
+	testutil.Want(t, "deliveries", fmt.Sprint(p.Times("user first"), p.Times("user later")), "[] [10s]")
+}

@@ -13,6 +13,7 @@ import (
 	"serf/membership/internal/env"
 	"serf/membership/internal/join"
 	"serf/membership/internal/parttest"
+	"serf/membership/internal/wire"
 	"serf/membership/snapshot"
 	"serf/sim/testutil"
 	"serf/swim"
@@ -116,6 +117,31 @@ func TestJoinEndsWithItsLastTarget(t *testing.T) {
 	testutil.Want(t, "result", fmt.Sprint(s.Done.Err, s.Done.Joined, len(s.Done.Failures)), "<nil> 1 1")
 }
 
+func TestJoinWaitsForTargetsThatWereNotDialledYet(t *testing.T) {
+	s := newScene(1)
+	s.start(1, 3, false)
+	for _, x := range []swim.Exchange{2, 4} {
+		s.js.OnExchange(s.Now, &swim.Event{Exchange: x, Err: errRefused})
+		s.js.Finish(s.Now)
+	}
+	s.run(0)
+	testutil.Want(t, "effects", s.Did(), "join m1, join m2, join m3")
+}
+
+// The first Join that succeeds is the one that Config.IgnoreMissed announces.
+func TestLaterJoinAlsoIgnoresEventsSinceTheStart(t *testing.T) {
+	for first, want := range map[error]int{errRefused: 1, nil: 0} {
+		s := newScene(2, func(c *env.Settings) { c.IgnoreMissed = true })
+		s.Env.MarkSynced()
+		s.start(1, 1, true)
+		s.end(2, first)
+		s.Wait(time.Minute)
+		slots := []*wire.EventSlot{{LTime: 1, Events: []wire.SlotEvent{{Name: "a", Age: 30_000}}}}
+		s.Events.Merge(s.Now, slots, 2, delivery.MergeOptions{IgnoreOld: true})
+		testutil.Want(t, fmt.Sprint("deliveries after the result ", first), len(s.Times("user a")), want)
+	}
+}
+
 func TestOldEventsAreIgnoredOnlyInANewCluster(t *testing.T) {
 	joining := &swim.State{Join: true}
 	s := newScene(2)
@@ -181,6 +207,16 @@ func TestSearchAsksEachAliveMemberOnce(t *testing.T) {
 	_, announced := s.Table.TakeChanges()
 	testutil.Want(t, "announcements", len(announced), 1)
 	testutil.Want(t, "requests afterwards", s.searching(), false)
+}
+
+func TestFurtherJoinDoesNotDelayTheSearch(t *testing.T) {
+	s := newScene(3, withState)
+	for _, x := range []swim.Exchange{2, 4} {
+		s.start(1, 1, false)
+		s.end(x, nil)
+		s.run(200 * time.Millisecond)
+	}
+	testutil.Want(t, "push/pulls", fmt.Sprint(s.Times("push/pull")), "[250ms]")
 }
 
 func TestSearchInALargeClusterIsSlowerAndBounded(t *testing.T) {

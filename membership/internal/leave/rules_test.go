@@ -91,6 +91,19 @@ func TestEachStepOfALeaveEndsByItselfOrAfterItsTimeout(t *testing.T) {
 	}
 }
 
+func TestLeaveDoesNotWaitForAnIntentThatIsTooLong(t *testing.T) {
+	for members, want := range map[int]string{2: "[0s]", 1: "[100ms]"} {
+		s := newScene(members, func(c *env.Settings) { c.MessageMax = 8 })
+		s.l.Start(s.Now, 7, true)
+		if members == 1 {
+			s.Join(1, 1)
+			s.l.OnJoined(s.Now)
+		}
+		s.run(time.Minute)
+		testutil.Want(t, fmt.Sprint("departure with ", members, " members"), fmt.Sprint(s.Times("leave")), want)
+	}
+}
+
 func TestOnlyALeavingMemberAnnouncesItsLeaveAfterAJoin(t *testing.T) {
 	s := newScene(2)
 	s.l.OnJoined(s.Now)

@@ -208,16 +208,18 @@ func TestOlderMembersAreAskedForManyKeysUnlessOneMayCrash(t *testing.T) {
 		plainAcks uint64
 		errors    int
 	}{{16, 1, 1}, {17, 0, 1}, {17, 1, 0}} {
-		s := newScene(t, 2, withKeys, func(c *env.Settings) {
+		s := newScene(t, 3, withKeys, func(c *env.Settings) {
 			for c.Keys = nil; len(c.Keys) < tt.keys; {
 				c.Keys = append(c.Keys, fmt.Appendf(nil, "%32d", len(c.Keys)))
 			}
 		})
 		s.Env.SetPlainAcks(tt.plainAcks)
 		testutil.Want(t, "error", s.qs.StartKeyOperation(s.Now, 7, eventbus.QueryListKeys, nil, 0), nil)
-		s.respond(eventbus.AppendKeyResponse(nil, &eventbus.KeyResponse{Message: "rejected"}))
+		s.respond(eventbus.AppendKeyResponse(nil, &eventbus.KeyResponse{Message: "rejected"}),
+			eventbus.AppendKeyResponse(nil, &eventbus.KeyResponse{Result: true}))
 		s.Did()
 		testutil.Want(t, fmt.Sprint(tt), s.Done.Keys.NumErr, tt.errors)
+		testutil.Want(t, "message of the member that has succeeded", s.Done.Keys.Messages["m2"], "")
 	}
 }
 
@@ -243,6 +245,27 @@ func TestCheckOfAPlanShowsItsKeyAndItsRival(t *testing.T) {
 	testutil.Want(t, "removal after another operation", check("m2", 2, eventbus.QueryRemoveKey, 3), "[1 3] 128 false")
 	s.receive(long, 3, eventbus.QueryUseKey, eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: key(3)}))
 	testutil.Want(t, "removal after the use", check("m2", 2, eventbus.QueryRemoveKey, 3), "[3] 0 true")
+}
+
+func TestMalformedPlanGetsTheWholeList(t *testing.T) {
+	s := newScene(t, 2, withKeys)
+	request := eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: key(1), Plan: eventbus.QueryUseKey})
+	request[1]++ // the map lacks its last field
+	s.receive("m1", 1, eventbus.QueryListKeys, request)
+	s.Did()
+	testutil.Want(t, "keys", len(s.keyResponse().Keys), 3)
+}
+
+func TestLastMemberNamesAbsentOnesAfterItHasLeft(t *testing.T) {
+	s := newScene(t, 2, withKeys)
+	s.Depart(1, false)
+	s.Env.SetState(env.Leaving)
+	s.Table.OnLeaveIntent(0, 5, "m0", false)
+	s.Depart(0, true)
+	s.receive("m1", 1, eventbus.QueryListKeys, nil)
+	s.Did()
+	r := s.keyResponse()
+	testutil.Want(t, "failed and left", fmt.Sprint(r.Failed, r.Left), "[m1] [m0]")
 }
 
 func TestResponsesShareTheNamesOfAbsentMembers(t *testing.T) {

@@ -516,3 +516,101 @@ func TestFetchAsksBackAndRepeatsAfterAFailure(t *testing.T) {
 	s.ack(1, otherEvents)
 	testutil.Want(t, "fetches", len(s.Times("request")), 2)
 }
+
+func TestLocalChangesDoNotHideALastingDifference(t *testing.T) {
+	s := newScene(2)
+	s.ack(1, otherMembers)
+	s.Table.OnJoinIntent(s.At(), s.Table.Time(), "m1")
+	s.rp.Observe()
+	s.ack(1, otherMembers)
+	testutil.Want(t, "repair", s.Did(), "request @1")
+}
+
+func TestRemovedMemberIsNotComparedInTurn(t *testing.T) {
+	s := newScene(2)
+	s.rp.OnRequest(s.Now, 1, wire.AppendCompare(nil, &wire.CompareRequest{From: "m1", Node: "m0", Sums: make([]byte, 8)}))
+	delete(s.Node.Members, "m1")
+	s.run(time.Second)
+	testutil.Want(t, "effects", s.Did(), "reply")
+}
+
+func TestLeavingMemberStaysLeavingWhenItsClockIsSetBack(t *testing.T) {
+	s := newScene(2)
+	s.Table.FollowClock(1 << 40)
+	s.Env.SetState(env.Leaving)
+	s.Table.OnLeaveIntent(0, s.Table.Time(), "m0", false)
+	for range 2 {
+		s.ack(1, func(d *wire.Digest) { d.Clocks.Member = 5 })
+	}
+	_, announced := s.Table.TakeChanges()
+	testutil.Want(t, "clock, status and join intents", fmt.Sprint(s.Table.Time(), s.Table.Member("m0").Status, announced), "5 leaving []")
+}
+
+func TestLocalEventsAreNotLostAfterAnAck(t *testing.T) {
+	s := newScene(2)
+	s.Events.Accept(eventbus.PendingEvent{Name: "own"})
+	s.Events.SendPending(s.Now)
+	s.ack(1)
+	s.Events.CountUnheard("")
+	testutil.Want(t, "lost events", s.Env.Stats.EventLost, 0)
+}
+
+func TestFetchesArePacedWithoutPushPulls(t *testing.T) {
+	s := newScene(2, func(c *env.Settings) { c.PushPullInterval = 0 })
+	for range 5 {
+		s.ack(1, otherEvents)
+		if s.rp.IsFetch(s.Node.Exchange) {
+			s.finish(s.partUpTo(eventbus.EventKey{}), nil)
+		}
+		s.Wait(time.Second / 4)
+	}
+	testutil.Want(t, "fetches", fmt.Sprint(s.Times("request")), "[0s 500ms 1s]")
+}
+
+// partUpTo returns a reply without events that announces more after last. Requests and replies
+// have the same format.
+func (s scene) partUpTo(last eventbus.EventKey) []byte {
+	return s.Events.FetchRequest(eventbus.FetchRequest{After: last})
+}
+
+func TestFetchEndsIfAReplyDoesNotAdvance(t *testing.T) {
+	for _, last := range []eventbus.EventKey{{LTime: 5, Hash: 5}, {LTime: 5, Hash: 4}, {LTime: 4, Hash: 6}} {
+		s := newScene(2)
+		s.ack(1, otherEvents)
+		for _, key := range []eventbus.EventKey{{LTime: 5, Hash: 5}, last} {
+			s.finish(s.partUpTo(key), nil)
+			s.run(time.Second)
+		}
+		testutil.Want(t, fmt.Sprint("requests after ", last), len(s.Times("request")), 2)
+	}
+}
+
+func TestEachPartOfAFetchExtendsTheWaitOfLaterEvents(t *testing.T) {
+	s := newScene(2, func(c *env.Settings) { c.EventOrderWait = time.Second })
+	s.ack(1)
+	s.receive(9)
+	s.run(2500 * time.Millisecond)
+	s.finish(s.partUpTo(eventbus.EventKey{LTime: 5}), nil)
+	s.run(time.Minute)
+	testutil.Want(t, "delivery", fmt.Sprint(s.Times("user e9")), "[4.5s]")
+}
+
+func TestUnknownMemberDoesNotDelayTheNextFetch(t *testing.T) {
+	s, peer := newScene(2), newScene(2)
+	peer.receive(1)
+	for _, from := range []string{"m9", "m1"} {
+		s.rp.OnRequest(s.Now, 1, peer.Events.FetchRequest(eventbus.FetchRequest{Node: from}))
+		s.run(0)
+	}
+	testutil.Want(t, "effects", s.Did(), "reply, reply, request @1")
+}
+
+func TestMemberWithoutAPushPullNeitherFetchesNorWaitsForAFetch(t *testing.T) {
+	s, peer := newUnsynced(2, func(c *env.Settings) { c.EventOrderWait = time.Second }), newScene(2)
+	peer.receive(1)
+	s.rp.OnRequest(s.Now, 1, peer.Events.FetchRequest(eventbus.FetchRequest{Node: "m1"}))
+	s.ack(1)
+	s.receive(2)
+	s.run(time.Minute)
+	testutil.Want(t, "requests and delivery", fmt.Sprint(s.Times("request"), s.Times("user e2")), "[] [1s]")
+}

@@ -321,6 +321,34 @@ func TestDonePrunesAreBoundedAndRepeated(t *testing.T) {
 	}
 }
 
+// The order of a map must not decide, or a simulation could not be repeated.
+func TestPrunesWithEqualTimesAreForgottenByName(t *testing.T) {
+	const extra = 3
+	m := newFixture("self")
+	for i := range donePrunesMax + extra {
+		name := fmt.Sprintf("m%04d", i)
+		m.join(name)
+		m.table.OnDeparture(0, name, false, nil)
+		m.table.OnLeaveIntent(0, 5, name, true)
+	}
+	for i := range extra + 1 {
+		peer := &PushPull{StatusLTimes: []StatusLTime{{Name: fmt.Sprintf("m%04d", i)}}}
+		if repeated := m.syncer.missedPrunes(pruneRepeatInterval, peer, nil) != nil; repeated != (i == extra) {
+			t.Errorf("prune %d is repeated: %v", i, repeated)
+		}
+	}
+}
+
+func TestEmptyNameIsUnknownAfterARemoval(t *testing.T) {
+	m := newFixture("self")
+	m.join("self", "a")
+	m.table.OnDeparture(0, "a", false, nil)
+	m.table.OnLeaveIntent(0, 5, "a", true)
+	if got := m.table.Member(""); got != nil {
+		t.Errorf("the empty name is the member %s", got.Name)
+	}
+}
+
 // A member that left with time 6 restarts and joins with time 7. That is also the time which a
 // push/pull infers for its leave. The member must be alive, whatever the order of the messages.
 func TestJoinReplacesLeaveWithInferredTime(t *testing.T) {

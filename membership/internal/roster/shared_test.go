@@ -3,9 +3,12 @@ package roster
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"serf/eventbus"
 	"serf/membership/internal/env"
+	"serf/sim/testutil"
+	"serf/sim/testutil/membertest"
 	"serf/swim"
 )
 
@@ -51,5 +54,62 @@ func TestSharedListsOfStatusesAreBounded(t *testing.T) {
 	}
 	if share(0) == kept[0] {
 		t.Errorf("%d lists are kept, want %d", sharedMax+1, sharedMax)
+	}
+}
+
+// newSharedFixture returns a fixture without members. s may be nil.
+func newSharedFixture(local string, s *Shared) *fixture {
+	m, cfg := newFixture(local), testConfig
+	m.table = New(&cfg, &m.env, s)
+	return m
+}
+
+func TestPopulationDoesNotChangeTheLocalMember(t *testing.T) {
+	listed := swim.Info{Name: "self", Addr: membertest.Addr(1)}
+	for what, tt := range map[string]struct {
+		local swim.Info
+		ltime uint64
+	}{
+		"address":      {swim.Info{Name: "self", Addr: membertest.Addr(2)}, 0},
+		"versions":     {swim.Info{Name: "self", Addr: listed.Addr, Versions: swim.Versions{1, 5, 2}}, 0},
+		"Lamport time": {listed, 7},
+	} {
+		s := NewShared()
+		s.Populate([]swim.Info{listed, {Name: "x"}})
+		m := newSharedFixture("self", s)
+		m.table.OnJoin(0, &tt.local)
+		m.table.OnJoinIntent(0, tt.ltime, "self")
+		describe := func() string { return fmt.Sprint(*m.table.Member("self"), m.table.LTime("self")) }
+		before := describe()
+		m.table.Populate()
+		testutil.Want(t, "with another "+what, describe(), before)
+		testutil.Want(t, "members", m.table.Len(), 2)
+	}
+}
+
+func TestMemberOfAnotherTableIsUnknown(t *testing.T) {
+	s := NewShared()
+	a, b := newSharedFixture("a", s), newSharedFixture("b", s)
+	a.join("a", "failed")
+	a.table.OnDeparture(0, "failed", false, nil)
+	b.join("b")
+	_, _, _, known := a.table.Probed(0, "b")
+	testutil.Want(t, "known", known, false)
+}
+
+// Both members list x with the time 15, but one has only inferred that time from a leave.
+func TestEqualStatusesConfirmAnInferredTime(t *testing.T) {
+	for _, s := range []*Shared{nil, NewShared()} {
+		m, peer := newSharedFixture("a", s), newSharedFixture("b", s)
+		m.join("a", "b", "x")
+		m.merge(encodePushPull(&PushPull{LTime: 15, LeftMembers: []string{"x"}, StatusLTimes: []StatusLTime{{Name: "x", LTime: 14}}}))
+		m.join("x")
+		peer.join("a", "b", "x")
+		peer.table.OnJoinIntent(0, 15, "x")
+		state := peer.encode(time.Hour)
+		m.encode(time.Hour)
+		m.merge(state)
+		relay, _ := m.table.OnJoinIntent(0, 15, "x")
+		testutil.Want(t, fmt.Sprint("the join intent is news, shared ", s != nil), relay, false)
 	}
 }

@@ -70,3 +70,14 @@ func TestLongTagNeedsLittleMoreMemoryThanItsText(t *testing.T) {
 		t.Errorf("got %d bytes for each member, want at most 4000", got)
 	}
 }
+
+func TestClaimedNumberOfTagsReservesNoMemory(t *testing.T) {
+	meta := append([]byte{tagsMagic}, "\xde\xff\xff\xa1a\xa1b"...) // one of 65,535 tags
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	tags, err := DecodeTags(meta)
+	runtime.ReadMemStats(&after)
+	if got := after.TotalAlloc - before.TotalAlloc; err == nil || tags["a"] != "b" || got > 1<<20 {
+		t.Errorf("got %v and the error %v with %d bytes, want the first tag, an error and little memory", tags, err, got)
+	}
+}
