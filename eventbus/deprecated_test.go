@@ -14,7 +14,7 @@ func TestWitnessPeerRejectsForgedClocks(t *testing.T) {
 			t.Errorf("%d was accepted: the clocks are %d and %d", ltime, u.Time(), q.Time())
 		}
 	}
-	if !u.WitnessPeer(7) || u.Time() != 7 {
+	if !u.WitnessPeer(7) || !u.WitnessPeer(0) || u.Time() != 7 {
 		t.Errorf("got the clock %d, want 7", u.Time())
 	}
 }
@@ -60,4 +60,19 @@ func TestEventIsNotRepeatedAfterClockIsSetBack(t *testing.T) {
 	receive(far, false)
 	setBack()
 	receive(5, true) // another event with the same content
+}
+
+func TestFollowPeerKeepsTheSumOfTheOtherEvents(t *testing.T) {
+	const far = lamport.AheadMax + 5
+	u, want := newUser(t), newUser(t)
+	for _, ltime := range []uint64{4, 5, far} {
+		arrive(u, ltime, "a")
+	}
+	u.FollowPeer(5)
+	u.FollowPeer(5)
+	arrive(want, 4, "a")
+	arrive(want, far, "a")
+	if u.Sum(0, far+1) != want.Sum(0, far+1) {
+		t.Error("the sum differs from that of a member without the removed event")
+	}
 }

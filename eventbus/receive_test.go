@@ -328,8 +328,9 @@ func TestRelaysAreAliveAndSupportRelaying(t *testing.T) {
 	for i, change := range map[int]func(*Member){
 		2: func(m *Member) { m.Status = StatusFailed },
 		3: func(m *Member) { m.Versions[1] = 4 },
-		// The destination with a different name.
+		// The destination with a different name, and at a different address.
 		4: func(m *Member) { m.Addr, m.Name = addrOf(1), "n00004" },
+		1: func(m *Member) { m.Addr = addrOf(9) },
 	} {
 		m := *members[i]
 		change(&m)

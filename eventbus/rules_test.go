@@ -1,10 +1,12 @@
 package eventbus
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"net/netip"
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -599,6 +601,8 @@ func TestSpanOfAnEventIsPassedOn(t *testing.T) {
 		replay := string(a.AppendReplay(nil))
 		got := fmt.Sprint(strings.Contains(replay, "\xa3Age"), strings.Contains(replay, "MinAge"), strings.Contains(replay, "MaxAge"), strings.Contains(replay, "\xa4Time"))
 		testutil.Want(t, "fields in a push/pull", got, fmt.Sprint(m.Age != 0, m.MinAge != 0, m.MaxAge != 0, true))
+		_, event, _ := strings.Cut(replay, "\xa6Events\x91")
+		testutil.Want(t, "head of the event", event[0], byte(0x83+min(m.MaxAge, 1)))
 	}
 }
 
@@ -756,4 +760,344 @@ func TestPacerKeepsACopyOfThePayload(t *testing.T) {
 	clear(payload)
 	e, _ := p.Next(0)
 	testutil.Want(t, "payload", string(e.Payload), "x")
+}
+
+func TestOnlyAVoteOmitsTheMemberInItsPayload(t *testing.T) {
+	for name, want := range map[string]string{"restart": "[n00000 n00001]", QueryConflict: "[n00000]"} {
+		q := newQueries(t)
+		id, _ := ask(t, q, QueryParams{Name: name, Payload: []byte("n00001")}, cluster(2))
+		testutil.Want(t, name, fmt.Sprint(q.Outstanding(id)), want)
+	}
+}
+
+func TestResponseMayFollowTheReportOfALongerOne(t *testing.T) {
+	q := newQueries(t)
+	id, _ := ask(t, q, QueryParams{}, cluster(1))
+	report := ResponseMessage{LTime: id.LTime, ID: id.ID, From: []byte("n00000"), Flags: FlagTooLarge, Payload: []byte("why")}
+	testutil.Require(t, q.HandleResponse(start, AppendResponse(nil, &report)))
+	u, _ := q.Next()
+	testutil.Want(t, "report", u.Kind == UpdateTooLarge && string(u.Payload) == "why", true)
+	handleReply(t, q, 0, id, "n00000", []byte("x"))
+	wantUpdates(t, q, "n00000: x", "end complete expected=1 acks=0 responses=1")
+}
+
+func TestQueriesBeforeAJoinStayIgnoredAfterAPushPull(t *testing.T) {
+	q := newQueries(t)
+	q.IgnoreBefore(5)
+	q.FollowPeer(6)
+	testutil.Want(t, "delivered", receive(t, q, QueryMessage{LTime: 3}).Deliver, false)
+}
+
+func TestQueriesThatLeaveTheWindowFreeTheirMemory(t *testing.T) {
+	q := newQueries(t, func(c *QueryConfig) { c.Window = 4 })
+	q.bytesMax = 5 * queryNumber(0).size()
+	for ltime := range uint64(20) {
+		receive(t, q, QueryMessage{LTime: 1 + ltime})
+	}
+	testutil.Want(t, "late query is delivered", receive(t, q, QueryMessage{LTime: 17, ID: 1}).Deliver, true)
+}
+
+func TestFullTimeRejectsQueriesAndRelaysNoDuplicate(t *testing.T) {
+	q := newQueries(t)
+	q.bytesMax = queryNumber(0).size()
+	receive(t, q, QueryMessage{LTime: 1, Flags: FlagNoBroadcast})
+	testutil.Want(t, "duplicate is relayed", receive(t, q, QueryMessage{LTime: 1}).Rebroadcast, false)
+	_, err := q.Receive(start, AppendQuery(nil, &QueryMessage{LTime: 1, ID: 1}), nil)
+	wantError(t, "another query", err, ErrLTimeFull)
+	testutil.Want(t, "counter", q.Stats().MomentFull, 1)
+}
+
+func TestOnlyAQueryWithNamesIsNamed(t *testing.T) {
+	m := received()
+	testutil.Want(t, "for all", receive(t, newQueries(t), m).Named, false)
+	m.Filters = [][]byte{appendNodeFilter(nil, []string{"n00000"})}
+	testutil.Want(t, "for one", receive(t, newQueries(t), m).Named, true)
+}
+
+func TestAnotherNameAtTheLocalAddressGetsNoReply(t *testing.T) {
+	q, m := newQueries(t, func(c *QueryConfig) { c.HeldMax, c.Known = 0, func(string, netip.AddrPort) bool { return false } }), received()
+	m.Addr = addrOf(0).Addr().AsSlice()
+	r, _ := q.Respond(start, receive(t, q, m).Event.QueryID(), nil)
+	testutil.Want(t, "length of the reply", len(r.Message), 0)
+}
+
+func TestRetriesNeedAPeerAndAnInterval(t *testing.T) {
+	for node, interval := range map[string]time.Duration{"n00000": time.Millisecond, "n00001": 0} {
+		q := newQueries(t, func(c *QueryConfig) { c.GossipInterval = interval })
+		q.Send(start, &QueryParams{Nodes: []string{node}, Timeout: time.Second}, cluster(2), random())
+		testutil.Want(t, "deadline", q.NextDeadline(), start.Add(time.Second))
+	}
+}
+
+func TestFinishedEventsAreNotRepeatedAfterAnEviction(t *testing.T) {
+	for _, before := range []uint64{0, 1} {
+		u := newUser(t, func(c *UserConfig) { c.RememberedBytesMax = 2 * (eventBytes + 1) })
+		u.Resume(before, []EventKey{keyOf(9, "z", nil)})
+		for ltime := range uint64(4) {
+			arrive(u, 1+ltime, "a")
+		}
+		testutil.Want(t, "delivered again", arrive(u, 9, "z").Deliver, false)
+	}
+}
+
+func TestEventsThatLeaveTheWindowAreRemovedButNotEvicted(t *testing.T) {
+	u := newUser(t, func(c *UserConfig) { c.Window = 4 })
+	for ltime := range uint64(20) {
+		arrive(u, 1+ltime, "a")
+	}
+	testutil.Want(t, "sum of the old events, and evictions", fmt.Sprint(u.Sum(0, 17), u.Stats().Evicted), "0 0")
+	testutil.Want(t, "head of a push/pull with 4 slots", u.AppendReplay(nil)[0], 0x94)
+	m, _ := decodeFetch(u.AppendFetch(nil, FetchRequest{}))
+	testutil.Want(t, "start of a fetch", m.from, 17)
+}
+
+func TestSetBackClockRepeatsNoEvictedOrIgnoredEvent(t *testing.T) {
+	setBack := func(u *UserEvents) {
+		u.FollowClock(1 << 40)
+		u.FollowClock(20)
+		testutil.Want(t, "outcome", u.FollowClock(20), lamport.SetBack)
+	}
+	u := newUser(t, func(c *UserConfig) { c.RememberedBytesMax = 2 * (eventBytes + 1) })
+	for ltime := range uint64(4) {
+		arrive(u, 1+ltime, "a")
+	}
+	setBack(u)
+	testutil.Want(t, "evicted event is delivered", arrive(u, 1, "a").Deliver, false)
+	u = newUser(t)
+	u.IgnoreBefore(10)
+	setBack(u)
+	testutil.Want(t, "ignored event is delivered", arrive(u, 9, "a").Deliver, false)
+}
+
+func TestEventWithoutCoalesceIsNotCollected(t *testing.T) {
+	c := NewUserCoalescer(time.Second, time.Second)
+	c.Push(start, Event{Type: User, LTime: 1})
+	_, delivered := c.Next()
+	testutil.Want(t, "delivered", delivered, true)
+}
+
+func TestOwnEventIsNotSharedAfterTheClockIsSetBack(t *testing.T) {
+	a := newAged().at(100)
+	a.coalescer.SetShared(1 << 40)
+	a.coalescer.SetBack(1)
+	a.deploy("new")
+	e, _, _ := a.MergeMessage(&UserMessage{LTime: 7, Name: []byte("deploy"), Coalesce: true, Age: 5000})
+	testutil.Want(t, "replaced events", len(a.coalescer.Add(start, e)), 1)
+}
+
+func TestOnlyItsPredecessorOrADeadlineReleasesAnEvent(t *testing.T) {
+	r := NewReorderBuffer(time.Second)
+	r.Advance(2)
+	r.PushAfter(start, Event{LTime: 2}, predecessorOf(&UserMessage{LTime: 2, After: 1 << 16}))
+	r.Push(start.Add(1), Event{LTime: 3})
+	_, delivered := r.Next()
+	testutil.Want(t, "delivered after another event", delivered, false)
+	r.HandleDeadline(start.Add(time.Second))
+	testutil.Want(t, "the next event still waits", r.NextDeadline().IsZero(), true)
+}
+
+func TestTruncatedMessagesAreErrors(t *testing.T) {
+	direct, _ := newQueries(t).AppendDirect(nil, []byte("payload"))
+	_, _, err := DecodeDirect(direct[:len(direct)-1])
+	testutil.Want(t, "direct message", errors.As(err, new(*DecodeError)), true)
+	u := newUser(t)
+	reply := appendFetch(nil, &fetchMessage{events: [][]byte{AppendUser(nil, userAt(1, "a"))}})
+	f, err := u.MergeFetched(reply[:len(reply)-1])
+	testutil.Want(t, "fetched events", fmt.Sprint(len(f.Events), errors.As(err, new(*DecodeError))), "0 true")
+}
+
+func TestNegativeNumbersAreNoStatusAndNoPort(t *testing.T) {
+	m, _ := DecodeVote([]byte("\x06\x82\xa6Status\x01\xa6Status\xff"))
+	testutil.Want(t, "status", m.Status, StatusNone)
+	relay, _ := decodeRelay(appendRelay(nil, &relayMessage{IP: addrOf(1).Addr().AsSlice(), Port: -1}))
+	testutil.Want(t, "destination", relay.Dest(), netip.AddrPort{})
+}
+
+func TestOpenRepetitionsAndClassesHaveACost(t *testing.T) {
+	for _, pattern := range []string{"a{500,}", `\pL`} {
+		_, _, err := CompilePattern(pattern, 500)
+		testutil.Want(t, pattern+" is rejected", err != nil, true)
+	}
+}
+
+func TestIgnoredEventsMayArriveInAnyOrder(t *testing.T) {
+	a := newAged()
+	a.MergeMessage(&UserMessage{LTime: 9, Age: 5000})
+	a.MergeMessage(&UserMessage{LTime: 5, Age: 5000})
+	testutil.Want(t, "end of the ignored times", a.IgnoredBefore(), 10)
+}
+
+func TestFullHistoryForgetsOnlyItsOldestQueries(t *testing.T) {
+	const far = 1 << 40
+	q := newQueries(t)
+	q.bytesMax = 3 * queryNumber(0).size()
+	q.FollowPeer(far)
+	delivered := func(ltime uint64, id uint32) bool {
+		return receive(t, q, QueryMessage{LTime: far + ltime, ID: id}).Deliver
+	}
+	for ltime := range uint64(4) {
+		delivered(ltime, 0)
+	}
+	testutil.Want(t, "at a forgotten time", delivered(0, 1), false)
+	testutil.Want(t, "duplicate", delivered(3, 0), false)
+	testutil.Want(t, "late", delivered(2, 1), true)
+}
+
+func TestMemberThatFailsAgainIsNotUpdated(t *testing.T) {
+	c, before, after := NewCoalescer(time.Second, time.Second), cluster(1)[0], cluster(1)[0]
+	after.Addr = addrOf(9)
+	c.Push(start, Change{Member: after, Type: MemberJoin, Last: MemberFailed, Before: before})
+	c.Push(start, Change{Member: after, Type: MemberFailed, Last: MemberJoin})
+	c.Flush()
+	if e, ok := c.Next(); ok {
+		t.Errorf("got the event %v, want none", e.Type)
+	}
+}
+
+func TestNewestEventStillReplacesOthersAfterAnOlderOne(t *testing.T) {
+	for _, uptime := range []int{0, 100} {
+		a := newAged().at(uptime)
+		a.SetReplay(ReplayAll)
+		for _, m := range []UserMessage{{LTime: 1, Age: 1000}, {LTime: 9, Age: 20_000}, {LTime: 1, Age: 10_000}} {
+			m.Coalesce, m.Payload = true, fmt.Append(nil, m.Age)
+			e, _, _ := a.MergeMessage(&m)
+			a.deliver(e)
+		}
+		testutil.Want(t, "delivered ages", fmt.Sprint(a.got), "[1000 20000]")
+	}
+}
+
+func TestCoalescerReportsWhatItDrops(t *testing.T) {
+	c := NewUserCoalescer(time.Second, time.Second)
+	var dropped []uint64
+	for _, ltime := range []uint64{2, 3, 1} {
+		for _, e := range c.Add(start, Event{Type: User, Coalesce: true, LTime: ltime}) {
+			dropped = append(dropped, e.LTime)
+		}
+	}
+	testutil.Want(t, "dropped", fmt.Sprint(dropped), "[2 1]")
+}
+
+func TestRetryWaitsForItsIntervalAndIsCounted(t *testing.T) {
+	q := newQueries(t)
+	q.Send(start, &QueryParams{Nodes: []string{"n00001"}}, cluster(2), random())
+	_, _, early := q.NextRetry(q.NextDeadline().Add(-1))
+	_, _, due := q.NextRetry(q.NextDeadline())
+	testutil.Want(t, "retries and their counter", fmt.Sprint(early, due, q.Stats().Repeated), "false true 1")
+}
+
+func TestGossipedQueryRequestsAcksOnlyIfAsked(t *testing.T) {
+	for _, ack := range []bool{false, true} {
+		_, b := ask(t, newQueries(t), QueryParams{Ack: ack}, cluster(2))
+		m, _ := DecodeQuery(b)
+		testutil.Want(t, "flag", m.Flags&FlagAck != 0, ack)
+	}
+}
+
+func TestReplyWithoutAnAddressIsNotHeld(t *testing.T) {
+	q, m := newQueries(t, func(c *QueryConfig) { c.HeldMax = 1 }), received()
+	m.Addr = nil
+	_, err := q.Respond(start, receive(t, q, m).Event.QueryID(), nil)
+	wantError(t, "response", err, ErrNotMember)
+}
+
+func TestMissingPayloadStaysNil(t *testing.T) {
+	testutil.Want(t, "is nil", arrive(newUser(t), 1, "a").Event.Payload == nil, true)
+}
+
+func TestPushPullHasEachPayloadAndOneTime(t *testing.T) {
+	a := newAged()
+	a.deploy("v1")
+	a.deploy("v2")
+	for _, text := range []string{"\xa7Payload\xa2v1", "\xa7Payload\xa2v2", "\xa4Time"} {
+		testutil.Want(t, strconv.Quote(text), strings.Count(string(a.AppendReplay(nil)), text), 1)
+	}
+}
+
+func TestEventDoesNotWaitForAnIgnoredPredecessor(t *testing.T) {
+	u := newUser(t)
+	u.IgnoreBefore(5)
+	a, _ := u.Arrive(AppendUser(nil, &UserMessage{LTime: 5, After: 1 << 16}))
+	testutil.Want(t, "predecessor", a.After, Predecessor{})
+}
+
+func TestReorderBufferWaitsUntilItsFirstDeadlineOrASetBack(t *testing.T) {
+	r := NewReorderBuffer(time.Second)
+	r.Push(start, Event{LTime: 20})
+	r.Push(start.Add(1), Event{LTime: 10})
+	testutil.Want(t, "deadline", r.NextDeadline(), start.Add(time.Second))
+	r.SetBack(2)
+	r.Push(start, Event{LTime: 3})
+	var delivered []uint64
+	for e, ok := r.Next(); ok; e, ok = r.Next() {
+		delivered = append(delivered, e.LTime)
+	}
+	testutil.Want(t, "delivered", fmt.Sprint(delivered), "[10 20]")
+
+	r = NewReorderBuffer(0)
+	r.Push(start, Event{LTime: 20})
+	_, ok := r.Next()
+	testutil.Want(t, "delivered without a timeout", ok, true)
+}
+
+func TestClockAtItsMaximumRejectsWhatItCannotTellApart(t *testing.T) {
+	u := newUser(t, func(c *UserConfig) { c.RememberedBytesMax = eventBytes + 1 })
+	u.clock = lamport.ClockAt(math.MaxUint64)
+	for i, name := range []string{"a", "a", "b"} {
+		_, _, err := u.Send(PendingEvent{Name: name})
+		testutil.Want(t, fmt.Sprint("event ", i, " is rejected"), errors.Is(err, ErrLTimeFull), i > 0)
+	}
+}
+
+func TestMessagesOfAnotherKindAreErrors(t *testing.T) {
+	_, _, err := DecodeDirect(AppendQuery(nil, new(received())))
+	wantError(t, "query as a direct message", err, ErrNotApplication)
+	_, err = DecodeVote([]byte{byte(TypeUser), 0xc0})
+	testutil.Want(t, "event as a vote", errors.As(err, new(*DecodeError)), true)
+}
+
+func TestTruncatedListOfNamesMatchesNoMember(t *testing.T) {
+	filter := appendNodeFilter(nil, []string{"a", "other"})
+	testutil.Want(t, "matches", matches(new(matcher), [][]byte{filter[:len(filter)-1]}, "a", nil), false)
+}
+
+func TestNumberOfAbsentMembersIsOmittedIfItDoesNotFit(t *testing.T) {
+	plain := AppendKeyResponse(nil, &KeyResponse{Result: true})
+	got := KeyResponse{Result: true, Absent: 1, Failed: []string{"a"}}.TruncatedNames(ResponseMessage{}, responseSize(ResponseMessage{}, plain))
+	testutil.Want(t, "payload", string(got), string(plain))
+}
+
+func TestClearedPacerSendsNothing(t *testing.T) {
+	var p Pacer
+	p.Push(PendingEvent{Name: "a"})
+	cleared := p.Clear()
+	_, sent := p.Next(0)
+	testutil.Want(t, "cleared and sent", fmt.Sprint(cleared, sent), "1 false")
+}
+
+func TestFlushEndsTheWindowOfUserEvents(t *testing.T) {
+	c := NewUserCoalescer(time.Second, time.Second)
+	c.Push(start, Event{Type: User, Coalesce: true})
+	c.Flush()
+	testutil.Want(t, "deadline", c.NextDeadline(), time.Time{})
+}
+
+func TestReplyToAFetchIsBoundedInEvents(t *testing.T) {
+	u, peer := newUser(t), newUser(t)
+	for ltime := range uint64(fetchEventsMax + 1) {
+		arrive(peer, 1+ltime, "a")
+	}
+	u.FollowClock(peer.Time())
+	reply, _, _ := peer.AppendFetchReply(nil, u.AppendFetch(nil, FetchRequest{}))
+	f, _ := u.MergeFetched(reply)
+	testutil.Want(t, "events", len(f.Events), fetchEventsMax)
+}
+
+func TestFailedMembersDoNotProlongAQuery(t *testing.T) {
+	q, members := newQueries(t), cluster(20)
+	for _, m := range members[2:] {
+		m.Status = StatusFailed
+	}
+	ask(t, q, QueryParams{}, members)
+	testutil.Want(t, "timeout", q.NextDeadline().Sub(start), 3200*time.Millisecond)
 }
