@@ -317,3 +317,111 @@ func TestRestartedMemberDeliversDoubtfulEventsThatTheFirstPeerLacked(t *testing.
 	}
 	testutil.Want(t, "deliveries", fmt.Sprint(p.Times("user first"), p.Times("user later")), "[] [10s]")
 }
+
+func TestFetchedEventFromBeforeTheStartIsRecordedAsFinished(t *testing.T) {
+	p, peer := parttest.New(2, func(c *env.Settings) { c.Recovered = new(snapshot.Recovered) }), parttest.New(2)
+	peer.Events.Merge(peer.Now, []*wire.EventSlot{{LTime: 1, Events: []wire.SlotEvent{{Name: "old", Age: 1e6}}}}, 2, delivery.MergeOptions{Replay: true})
+	p.Events.FollowClock(2)
+	reply, _, _ := peer.Events.FetchReply(peer.Now, p.Events.FetchRequest(eventbus.FetchRequest{}))
+	p.Events.MergeFetched(p.Now, reply, 0)
+	testutil.Want(t, "effects", p.Did(), "record before 2")
+}
+
+func TestRestartedMemberDeliversOnlyUnfinishedEvents(t *testing.T) {
+	done := &eventbus.Event{LTime: 5, Name: "a", Coalesce: true}
+	p := parttest.New(2, func(c *env.Settings) {
+		c.Recovered = &snapshot.Recovered{EventClock: 5, EventsBefore: 3, Events: []eventbus.EventKey{done.Key(), eventbus.NameKey(done)}}
+	})
+	p.Events.Merge(p.Now, nil, 6, delivery.MergeOptions{})
+	testutil.Want(t, "records that the snapshot already has", p.Did(), "")
+	for _, m := range [][]byte{message(2, "early", false), message(5, "a", true), message(4, "a", true), message(4, "b", false)} {
+		p.Events.OnMessage(p.Now, m, 0)
+	}
+	testutil.Want(t, "all deliveries, and those of b", fmt.Sprint(len(p.Times("user")), len(p.Times("user b"))), "1 1")
+}
+
+func TestOnlyANewMemberHasMissedNoEarlierEvents(t *testing.T) {
+	for what, want := range map[string]int{"new": 0, "in the cluster": 1, "restarted": 1} {
+		p := parttest.New(2, func(c *env.Settings) {
+			if what == "restarted" {
+				c.Recovered = &snapshot.Recovered{EventClock: 5}
+			}
+		})
+		if what == "in the cluster" {
+			p.Env.MarkSynced()
+		}
+		p.Events.FollowClock(100)
+		p.Events.Merge(p.Now, nil, 100, delivery.MergeOptions{})
+		p.Events.ReportMissed(100)
+		testutil.Want(t, what+": reports", len(p.Times("log missed")), want)
+	}
+}
+
+func TestFirstPushPullReleasesEventsThatWaitForOldOnes(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) { c.EventOrderWait = time.Minute })
+	p.Events.OnMessage(p.Now, message(100, "a", false), 0)
+	testutil.Want(t, "before", p.Did(), "")
+	p.Events.Merge(p.Now, nil, 100, delivery.MergeOptions{})
+	testutil.Want(t, "afterwards", p.Did(), "user a")
+}
+
+func TestFetchedEventWaitsForOneThatThePeerLacks(t *testing.T) {
+	p, peer := parttest.New(2, func(c *env.Settings) { c.EventOrderWait = time.Minute }), parttest.New(2)
+	peer.Events.OnMessage(peer.Now, message(2, "b", false), 0)
+	p.Events.FollowClock(3)
+	reply, _, _ := peer.Events.FetchReply(peer.Now, p.Events.FetchRequest(eventbus.FetchRequest{}))
+	p.Events.MergeFetched(p.Now, reply, 0)
+	p.Events.OnMessage(p.Now, message(1, "a", false), 0)
+	testutil.Want(t, "delivered", p.Did(), "user a, user b")
+}
+
+func TestStepOfTheWallClockWidensOnlyEarlierAges(t *testing.T) {
+	p := parttest.New(2)
+	p.Events.OnMessage(p.Now, message(1, "a", false), 0)
+	p.Events.StepWallClock(time.Hour)
+	p.Events.OnMessage(p.Now, message(2, "a", false), 0)
+	for ltime, want := range map[uint64]string{1: "0s 1h0m0s", 2: "0s 0s"} {
+		testutil.Want(t, fmt.Sprint("age of event ", ltime), fmt.Sprint(p.Events.Age(p.Now, &eventbus.Event{LTime: ltime, Name: "a"})), want)
+	}
+}
+
+func TestLocalEventNamesItsPredecessorOnlyWhileThatMayBeOnItsWay(t *testing.T) {
+	for pause, want := range map[time.Duration]bool{time.Second - 1: true, time.Second: false} {
+		p := parttest.New(2, func(c *env.Settings) { c.EventOrderWait = time.Second })
+		send(p, 1)
+		p.Gossiped(spread.Events)
+		p.Wait(pause)
+		send(p, 1)
+		m, _ := eventbus.DecodeUser(p.Gossiped(spread.Events)[0])
+		testutil.Want(t, fmt.Sprint("named after ", pause), m.After != 0, want)
+		testutil.Want(t, "local deliveries", p.Did(), "user own, user own")
+	}
+}
+
+func TestLeavingMemberExpectsNoSignOfItsEvents(t *testing.T) {
+	p := parttest.New(2)
+	p.Env.SetState(env.Leaving)
+	send(p, 1)
+	p.Events.CountUnheard("")
+	testutil.Want(t, "counters", p.Counted(), "")
+}
+
+func TestStopReportsUnsentEventsAndDeliversMemberEvents(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) { c.CoalescePeriod, c.QuiescentPeriod = time.Hour, time.Hour })
+	p.Events.PushMember(p.Now, eventbus.Change{Type: eventbus.MemberUpdate, Member: p.Table.Member("m1")})
+	p.Events.Accept(eventbus.PendingEvent{Name: "own"})
+	p.Events.Stop(p.Now)
+	testutil.Want(t, "result", p.Counted()+"; "+p.Did(), "EventLost; log unsent, member-update")
+}
+
+func TestStartupBufferIsBoundedAndEndsWithItsRelease(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) { c.EventHold = time.Minute })
+	m := message(1, "a", false)
+	for range 8193 {
+		p.Events.OnMessage(p.Now, m, 0)
+	}
+	testutil.Want(t, "full", p.Counted()+"; "+p.Did(), "Held×8192 HeldDropped; log dropped")
+	p.Events.ReleaseStartupBuffer(p.Now)
+	p.Events.OnMessage(p.Now, message(2, "b", false), 0)
+	testutil.Want(t, "released", p.Did(), "user a, user b")
+}

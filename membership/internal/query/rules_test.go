@@ -268,6 +268,21 @@ func TestLastMemberNamesAbsentOnesAfterItHasLeft(t *testing.T) {
 	testutil.Want(t, "failed and left", fmt.Sprint(r.Failed, r.Left), "[m1] [m0]")
 }
 
+func TestReportOfALongResponseIsNoResultOfAKeyOperation(t *testing.T) {
+	s := newScene(t, 2, withKeys)
+	testutil.Want(t, "error", s.qs.StartKeyOperation(s.Now, 7, eventbus.QueryListKeys, nil, 0), nil)
+	q, _ := eventbus.DecodeQuery(s.Gossiped(spread.Queries)[0])
+	for _, m := range []eventbus.ResponseMessage{
+		{Flags: eventbus.FlagTooLarge, Payload: []byte("too large")},
+		{Payload: eventbus.AppendKeyResponse(nil, &eventbus.KeyResponse{Result: true})},
+	} {
+		m.LTime, m.ID, m.From = q.LTime, q.ID, []byte("m1")
+		testutil.Want(t, "error", s.qs.OnResponse(s.Now, eventbus.AppendResponse(nil, &m)), nil)
+	}
+	s.run(time.Minute)
+	testutil.Want(t, "responses and errors", fmt.Sprint(s.Done.Keys.NumResp, s.Done.Keys.NumErr), "2 0")
+}
+
 func TestResponsesShareTheNamesOfAbsentMembers(t *testing.T) {
 	s := newScene(t, 19, withKeys)
 	for _, name := range []string{"a", "b"} { // they precede m0

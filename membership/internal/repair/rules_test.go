@@ -614,3 +614,81 @@ func TestMemberWithoutAPushPullNeitherFetchesNorWaitsForAFetch(t *testing.T) {
 	s.run(time.Minute)
 	testutil.Want(t, "requests and delivery", fmt.Sprint(s.Times("request"), s.Times("user e2")), "[] [1s]")
 }
+
+func TestPeerThatStaysBehindIsRepaired(t *testing.T) {
+	s, old := newScene(2), uint64(0)
+	for range 2 {
+		old = s.rp.MemberSum()
+		s.Table.OnJoinIntent(s.At(), s.Table.Time(), "m1")
+		s.rp.Observe()
+	}
+	for _, want := range []string{"", "", "request @1"} {
+		s.ack(1, func(d *wire.Digest) { d.Members = old })
+		testutil.Want(t, "effects", s.Did(), want)
+	}
+}
+
+func TestComparisonInTurnFindsAMissedIntent(t *testing.T) {
+	s, peer := newScene(2), newScene(2)
+	peer.Table.OnJoinIntent(0, 5, "m1")
+	s.rp.OnRequest(s.Now, 1, wire.AppendCompare(nil, &wire.CompareRequest{From: "m1", Node: "m0", Sums: make([]byte, 8)}))
+	s.run(time.Second)
+	q, _ := wire.DecodeCompare(s.Node.Sent)
+	q.Node = "m0" // the name of the peer in its own scene
+	s.Node.Sent = wire.AppendCompare(nil, &q)
+	e := &swim.Event{Exchange: s.Node.Exchange + 2, Payload: peer.replyTo(s)}
+	testutil.Want(t, "another exchange is accepted", s.rp.FinishComparison(s.Now, e), false)
+	e.Exchange = s.Node.Exchange
+	s.rp.FinishComparison(s.Now, e)
+	state := s.rp.Fire(s.Now)
+	testutil.Want(t, "the reply has both members", state != nil && len(state.Members) == 2, true)
+}
+
+func TestAcksOfPlainMembersAlsoRevealMissedEvents(t *testing.T) {
+	s := newScene(2)
+	s.receive(3)
+	for range 16 {
+		s.rp.OnDigest(s.Now, &swim.Event{Info: &swim.Info{Name: "m1"}})
+	}
+	testutil.Want(t, "reports", len(s.Times("log missed")), 1)
+}
+
+func TestRangeOfDigestsFollowsAnEventClockThatIsSetBack(t *testing.T) {
+	s := newScene(2)
+	s.Events.FollowClock(1 << 40)
+	state := newScene(2).rp.WithUserState(s.Now, &swim.State{Members: make([]swim.MemberState, 1)})
+	s.rp.OnDigest(s.Now, &swim.Event{Info: &swim.Info{Name: "m1"}})
+	for range 2 {
+		s.rp.MergeStatuses(s.Now, state.User, false)
+	}
+	_, to, _ := wire.DecodeDigestRequest(s.rp.AppendRequest(nil))
+	testutil.Want(t, "clock is set back, and the range with it", s.Events.Time() == 1 && to <= 1, true)
+}
+
+func TestJoiningPeerAdvancesTheClockAndEndsTheStartupBuffer(t *testing.T) {
+	s, peer := newUnsynced(2, func(c *env.Settings) { c.EventHold = time.Minute }), newScene(2)
+	s.receive(9)
+	members := &swim.State{Members: make([]swim.MemberState, 1)}
+	peer.rp.WithUserState(s.Now, members)
+	peer.rp.Observe()
+	peer.Table.FollowClock(50)
+	s.rp.MergeEvents(s.Now, s.rp.MergeStatuses(s.Now, peer.rp.WithUserState(s.Now, members).User, true), delivery.MergeOptions{})
+	testutil.Want(t, "clock and effects", fmt.Sprint(s.Table.Time(), " ", s.Did()), "50 user e9")
+}
+
+func TestOnlyTheLatestChangesExplainADifference(t *testing.T) {
+	for changes, want := range map[int]int{1: 0, 20: 1} {
+		s := newScene(2)
+		old := s.rp.MemberSum()
+		for i := range 20 {
+			if i < changes {
+				s.Table.OnJoinIntent(s.At(), s.Table.Time(), "m1")
+			}
+			s.rp.Observe()
+		}
+		for range 2 {
+			s.ack(1, func(d *wire.Digest) { d.Members = old })
+		}
+		testutil.Want(t, fmt.Sprint("repairs after ", changes, " changes"), len(s.Times("request")), want)
+	}
+}
