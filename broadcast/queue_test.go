@@ -424,3 +424,13 @@ func TestRejectedMessageDoesNotChangeThePreviousOne(t *testing.T) {
 		t.Error("the previous message was sent only once")
 	}
 }
+
+func TestCountersFollowAMessageUntilItIsSent(t *testing.T) {
+	q, sum := New(Config{RetransmitMult: 2}), 0
+	push(t, q, "a", labelled("a", 4), true)
+	q.SumInto(&sum)
+	for _, want := range []string{"1 1 0", "1 0 0", "0 0 1"} {
+		testutil.Want(t, "queued, unsent and sent", fmt.Sprint(sum, q.Unsent(), q.Stats().Sent), want)
+		q.Take(new(Batch), 0, 100, 1)
+	}
+}

@@ -87,3 +87,47 @@ func TestOutboxWithoutAPoolCanBeReleased(t *testing.T) {
 		t.Error("the effect after the release is missing")
 	}
 }
+
+func TestOnlySmallOrSharedMemoryIsKept(t *testing.T) {
+	for _, tt := range []struct {
+		effects, bytes int
+		pool           *Pool
+		kept           bool
+	}{{1, 10, nil, true}, {1, 2 * bodyKeepBytes, nil, false}, {2 * keepMax, 10, nil, false}, {2 * keepMax, 10, new(Pool), true}} {
+		var o Outbox
+		o.Share(tt.pool)
+		o.Begin()
+		for range tt.effects {
+			o.Add(Reply).Body = make([]byte, tt.bytes)
+			o.Next()
+		}
+		o.Begin()
+		if e := o.Add(Close); e.Kind != Close || len(e.Body) > 0 || (cap(e.Body) > 0) != tt.kept {
+			t.Errorf("%+v: the next effect has %d of %d bytes", tt, len(e.Body), cap(e.Body))
+		}
+	}
+}
+
+func TestReleasedOutboxIsEmpty(t *testing.T) {
+	var o Outbox
+	o.Share(new(Pool))
+	o.Begin()
+	o.Release()
+	if o.Release(); o.Next() != nil {
+		t.Error("got an effect")
+	}
+}
+
+func TestBurstOfEventsNeedsFewAllocations(t *testing.T) {
+	allocations := testing.AllocsPerRun(1, func() {
+		var o Outbox
+		o.Begin()
+		o.Reserve(eventsMax)
+		for range eventsMax {
+			o.Event(Event{})
+		}
+	})
+	if allocations > 15 {
+		t.Errorf("got %v allocations, want at most 15", allocations)
+	}
+}

@@ -117,3 +117,28 @@ func TestTimerNames(t *testing.T) {
 		}
 	}
 }
+
+func TestEqualDeadlinesFireByKindAndThenInOrder(t *testing.T) {
+	s := NewSet()
+	s.Start(Suspicion, 6, 10)
+	moved := s.Start(Ping, 4, 5)
+	for key := range uint32(4) {
+		s.Start(Ping, key, 10)
+	}
+	s.Move(moved, 10)
+	s.Start(Ping, 5, 10)
+	for want := range uint32(7) {
+		if _, key := s.Pop(); key != want {
+			t.Errorf("got the key %d, want %d", key, want)
+		}
+	}
+}
+
+func TestEachSingleTimerCanBeDue(t *testing.T) {
+	for k := None + 1; k < singles; k++ {
+		s := NewSet()
+		if s.Arm(k, 1); s.Due() != 1 {
+			t.Errorf("%s is not due", k)
+		}
+	}
+}
