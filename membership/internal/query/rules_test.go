@@ -465,3 +465,41 @@ func TestMessagesOfApplicationsAreToldApart(t *testing.T) {
 	s.receive("m1", 1, "q", nil)
 	testutil.Want(t, "recorded before the delivery", s.Did(), "record query clock 2, message, record query clock 3, query q")
 }
+
+func TestCancelEndsOnlyItsQuery(t *testing.T) {
+	s := newScene(t, 2)
+	s.qs.Start(s.Now, 7, &eventbus.QueryParams{Name: "a"})
+	s.qs.Start(s.Now, 8, &eventbus.QueryParams{Name: "b"})
+	s.qs.Cancel(8)
+	s.run(0)
+	testutil.Want(t, "results and running queries", fmt.Sprint(s.Times("done 7"), s.Times("done 8"), s.qs.Running()), "[] [0s] 1")
+}
+
+func TestOnlyAQueryClockThatIsSetBackIsRecordedAsSuch(t *testing.T) {
+	s := newScene(t, 2, func(c *env.Settings) { c.Recovered = new(snapshot.Recovered) })
+	for _, peer := range []uint64{1 << 40, 5, 5} {
+		s.qs.FollowClock(peer)
+	}
+	testutil.Want(t, "records", s.Did(), "record query clock 0")
+}
+
+func TestResponsesToNonMembersAreLimitedInEachInterval(t *testing.T) {
+	s := newScene(t, 3)
+	for range 3 {
+		for range 20 {
+			s.receive("x", 9, eventbus.QueryConflict, []byte("m1")) // does not claim the name
+			s.receive("m1", 9, eventbus.QueryConflict, []byte("m1"))
+		}
+		testutil.Want(t, "responses", strings.Count(s.Did(), "packet @9"), 8)
+		s.Wait(30 * time.Second)
+	}
+}
+
+func TestNumberOfUnnamedMembersIsNotNegative(t *testing.T) {
+	s := newScene(t, 3, withKeys)
+	testutil.Want(t, "error", s.qs.StartKeyOperation(s.Now, 7, eventbus.QueryListKeys, nil, 0), nil)
+	response := eventbus.AppendKeyResponse(nil, &eventbus.KeyResponse{Result: true, Failed: []string{"x"}})
+	s.respond(response, response)
+	s.run(time.Minute)
+	testutil.Want(t, "failed and unnamed members", fmt.Sprint(s.Done.Keys.Failed, s.Done.Keys.Unnamed), "[x] 0")
+}

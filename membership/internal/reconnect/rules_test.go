@@ -271,3 +271,29 @@ func TestSeedOfAPresentMemberIsNotContacted(t *testing.T) {
 	s.run(time.Hour)
 	testutil.Want(t, "contacts", s.Did()+s.Counted(), "")
 }
+
+func TestLostMemberIsAbandonedOnlyOnce(t *testing.T) {
+	s := newScene(1, lost(targets(1, 2)...))
+	for range 2 {
+		s.rc.AbandonLost("m1")
+	}
+	testutil.Want(t, "records and lost members", fmt.Sprint(s.Did(), s.rc.LostNames()), "record gone m1[m2]")
+}
+
+func TestLostMemberAtTheAddressOfAnAliveOneIsAbandoned(t *testing.T) {
+	s := newScene(2, lost(snapshot.JoinTarget{Name: "former", Addr: parttest.Addr(1)}))
+	s.run(20 * s.Settings.ReconnectInterval)
+	testutil.Want(t, "effects", s.Did(), "record gone former")
+}
+
+func TestTimersStopWhenNoMemberIsMissing(t *testing.T) {
+	for what, s := range map[string]scene{"failed": newScene(2), "lost": newScene(1, lost(parttest.Target(1)))} {
+		if what == "failed" {
+			s.Depart(1, false)
+		}
+		s.run(0)
+		s.Join(1, 1)
+		s.run(0)
+		testutil.Want(t, "deadline after the return of a "+what+" member", s.rc.Deadline(), env.Never)
+	}
+}

@@ -99,3 +99,23 @@ func TestEchoEndsTheRepetitionOnlyWithDigests(t *testing.T) {
 		testutil.Want(t, "relayed once", p.Gossip.Len(spread.Intents) == 0, repaired)
 	}
 }
+
+func TestEarliestMessageSetsTheDeadline(t *testing.T) {
+	later := func(p *parttest.Parts, delay time.Duration) {
+		p.Gossip.SendAfter(p.Now, delay, parttest.Addr(1), []byte{1}, false)
+	}
+	for what, tt := range map[string]struct {
+		queue func(*parttest.Parts)
+		want  int64
+	}{
+		"unicasts":  {func(p *parttest.Parts) { later(p, 2); later(p, 1); later(p, 3) }, 1},
+		"own":       {func(p *parttest.Parts) { p.Gossip.Track(p.Now, spread.Intents, nil) }, 0},
+		"forwarded": {func(p *parttest.Parts) { p.Gossip.PushOnce(p.Now, spread.Intents, nil) }, 0},
+		"overdue":   {func(p *parttest.Parts) { later(p, 1); p.Wait(5); p.Gossip.Push(p.Now, spread.Intents, nil) }, 1},
+	} {
+		p := parttest.New(2)
+		p.Node.IsRepaired = true
+		tt.queue(p)
+		testutil.Want(t, what, p.Gossip.Deadline(), tt.want)
+	}
+}
