@@ -61,3 +61,18 @@ func TestAgentRemembersTheLatestRelayedStarts(t *testing.T) {
 		testutil.Want(t, "an old run", isRecorded(runs[0]), true)
 	})
 }
+
+func TestMemberMayBePrunedDuringARequest(t *testing.T) {
+	inWorld(t, 2, func(w *world) {
+		w.hosts[1].network.Serve(func(ctx context.Context, _ runlink.Request) []byte {
+			if err := errors.Join(w.Agents[1].Leave(ctx), w.Agents[0].ForceLeave(ctx, "n1", true)); err != nil {
+				t.Error(err)
+			}
+			<-ctx.Done()
+			return nil
+		})
+		r, _ := decode[relayed](w.relay(w.t.Context(), "n1", encode(request{Step: stepWait})))
+		testutil.Want(t, "members", len(w.Agents[0].Members()), 1)
+		testutil.Want(t, "reason", r.Error, "timeout")
+	})
+}

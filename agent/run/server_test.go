@@ -225,3 +225,12 @@ func TestBusyMemberNamesTheOldestRun(t *testing.T) {
 		w.session(Command{Name: "sh"}).want(stepPrepare, "busy: more than 4096 runs within 30s")
 	})
 }
+
+func TestRefusalHasNoChallengeAndOutranksBusy(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.session(Command{Name: "deploy"}).want(stepStart, "running")
+		r := w.session(Command{Name: "deploy"}).want(stepPrepare, "denied: needs a signature", func(q *request) { q.Signature, q.Offer = nil, true })
+		testutil.Want(t, "length of the challenge", len(r.Challenge), 0)
+		testutil.Want(t, "version", r.Version, wireVersion)
+	})
+}

@@ -44,6 +44,7 @@ func TestOutcomeFollowsFromTheReplies(t *testing.T) {
 		"denied at its turn":  {plan{"prepare": {is(statePrepared), denied}}, nil, 0, "denied: no"},
 
 		"busy at the start":     {plan{"start": {is(Busy), is(OK)}}, nil, busyInterval, "ok"},
+		"restart":               {plan{"start": {restarted}}, nil, 0, "unreachable: the agent restarted"},
 		"lost start, restart":   {plan{"start": {refused, restarted}}, nil, 0, "unknown: the agent restarted"},
 		"lost start, then busy": {plan{"start": {refused, is(Busy), denied}}, nil, busyInterval, "unknown: no reply to the start, and then: no"},
 		"closed start":          {plan{"start": {closed, closed, closed, left, is(OK)}}, nil, 150 * time.Millisecond, "ok"},
@@ -212,4 +213,22 @@ func TestOlderMemberIsRefusedOnlyForTheService(t *testing.T) {
 			c.want(0, "n1 "+tt.want)
 		})
 	}
+}
+
+// With it, a member without the result can tell whether it has restarted.
+func TestPollHasTheChallengeOfTheStart(t *testing.T) {
+	withStub(t, 1, plan{"prepare": {says(reply{State: statePrepared, Challenge: []byte("c")})}}, func(c *stub) {
+		c.want(0, "n1 ok")
+		testutil.Want(t, "challenge", string(c.sent(stepWait)[0].Challenge), "c")
+	})
+}
+
+func TestLastPollHasItsFullTimeAfterALongBackoff(t *testing.T) {
+	nearlyOver := says(reply{State: stateRunning, Elapsed: time.Minute - time.Millisecond})
+	polls := append(slices.Repeat([]answer{is(stateDraining)}, 8), nearlyOver, is(OK).after(lastPollTimeout-time.Millisecond))
+	withStub(t, 1, plan{"start": {is(stateDraining)}, "wait": polls}, func(c *stub) {
+		c.Drain, c.Timeout = time.Second, time.Minute
+		testutil.Require(t, c.Run(c.ctx))
+		c.wantResults("n1 ok")
+	})
 }

@@ -109,3 +109,16 @@ func TestMembersThatStartTogetherShareASlowList(t *testing.T) {
 		})
 	}
 }
+
+func TestLagOfTheListCountsFromTheOutcome(t *testing.T) {
+	p := plan{
+		"n1 prepare": {says(reply{State: statePrepared})},
+		"n1 wait":    {is(OK).after(time.Millisecond)}, // n2 has started by then
+		"n2 wait":    {is(OK).after(450 * time.Millisecond)},
+	}
+	withStub(t, 2, p, func(c *stub) {
+		c.WaitHealthy = time.Minute
+		c.lists(time.Hour, "down_http")
+		c.want(gossipDelay, "n1 unhealthy: was ok, but then: http is down", "n2 ok")
+	})
+}
