@@ -167,7 +167,9 @@ func TestOnlyReplacedHostHasItsOwnExitStatus(t *testing.T) {
 		if tt.hadName {
 			testutil.WriteFile(t, snapshot, "alive: n1 "+addr+"\nalive: "+tt.name+" 127.0.0.1:1\n")
 		}
-		a := startAgent(program{getenv: func(name string) string { return env[name] }}, tt.name, "-join="+addr, "-snapshot="+snapshot)
+		// If the ack of the other agent were late, the next vote would follow only after 30 s.
+		a := startAgent(program{getenv: func(name string) string { return env[name] }}, tt.name, "-join="+addr, "-snapshot="+snapshot,
+			"-probe-interval=20s", "-probe-timeout=15s")
 		defer a.stop()
 		want[a] = tt.status
 	}
