@@ -262,7 +262,7 @@ func TestPackagesFollowTheirRules(t *testing.T) {
 	s := readSources(t, "..")
 	for name, check := range map[string]func(*testing.T, sources) []string{
 		"Listed": unlisted, "Imports": forbiddenImports, "WallClock": usesOfWallClock,
-		"Methods": largeTypes, "Files": largeFolders,
+		"Methods": largeTypes, "Files": largeFolders, "JoinTimeouts": differentJoinTimeouts,
 		"Pure": func(t *testing.T, s sources) []string { return impurities(t, s, foldersOf(pure)) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -307,6 +307,30 @@ func allowed(from, to string) bool {
 		root, tree := strings.CutSuffix(entry, "/...")
 		return to == root || tree && strings.HasPrefix(to, root+"/")
 	})
+}
+
+// differentJoinTimeouts compares the copies of a constant whose packages share no internal folder.
+func differentJoinTimeouts(_ *testing.T, s sources) (found []string) {
+	const name, home = "joinTimeouts", "agent/internal/link"
+	want := constantIn(s.files[home], name)
+	for _, folder := range []string{"sim", "sim/internal/checker", "swim/internal/pushpull"} {
+		if got := constantIn(s.files[folder], name); got != want || got == "" {
+			found = append(found, fmt.Sprintf("%s is %q in %s, but %q in %s", name, got, folder, want, home))
+		}
+	}
+	return found
+}
+
+// constantIn returns the source of the value of a constant, or "" if there is none.
+func constantIn(files []*ast.File, name string) string {
+	for _, f := range files {
+		for n := range ast.Preorder(f) {
+			if v, ok := n.(*ast.ValueSpec); ok && v.Names[0].Name == name && len(v.Values) > 0 {
+				return types.ExprString(v.Values[0])
+			}
+		}
+	}
+	return ""
 }
 
 // Beyond these limits, a reader cannot tell what may change a field, or where a rule belongs.
