@@ -124,11 +124,12 @@ update: ## rewrite the generated files: tables and output in docs, transcripts, 
 	@GO='$(GO)' TAGS='$(TAGS),long,real' sim/proof/update
 
 # The folders whose code starts goroutines; sim only has one in the text of a test. Of the packages that mostly simulate, the tests
-# that run simulations in parallel are enough.
+# that run simulations in parallel are enough. The first command has -cpu 1 because the race detector of Go 1.26 can crash when two threads
+# run timers of one synctest bubble. The detector also finds races between goroutines that share a thread.
 RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
 race: export CGO_ENABLED = 1
 race: ## run the tests of concurrent packages with the race detector
-	$(TEST) -tags $(TAGS) -race -short -p 4 -timeout 15m $(RACE)
+	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 15m $(RACE)
 	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment/... ./cmd/serfsim
 
 fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression selects)
