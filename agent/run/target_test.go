@@ -109,6 +109,14 @@ func TestRepeatedRequestsBackOff(t *testing.T) {
 	}
 }
 
+func TestPollsStillBackOffAfterAStop(t *testing.T) {
+	withStub(t, 1, plan{"wait": append(slices.Repeat([]answer{is(stateRunning)}, 9), is(OK))}, func(c *stub) {
+		time.AfterFunc(time.Millisecond, c.stop)
+		testutil.Require(t, c.Run(c.ctx))
+		testutil.Want(t, "polls", c.gaps(stepWait, 8), doubling)
+	})
+}
+
 func TestManyMembersAreAskedLessOften(t *testing.T) {
 	withStub(t, 500, plan{"n1 wait": {refused}}, func(c *stub) {
 		for name := range c.Members {

@@ -79,6 +79,16 @@ func TestListMayLagBehindAnOlderMember(t *testing.T) {
 	}
 }
 
+func TestInterruptEndsTheWaitForALaggingList(t *testing.T) {
+	withStub(t, 1, plan{"prepare": {says(reply{State: statePrepared})}}, func(c *stub) {
+		c.WaitHealthy = time.Minute
+		c.lists(time.Hour, "down_http")
+		time.AfterFunc(time.Second, c.interrupt)
+		testutil.Want(t, "fails", c.Run(c.ctx) != nil, true)
+		testutil.Want(t, "duration", time.Since(c.began), time.Second)
+	})
+}
+
 func TestInterruptIsAnErrorOnlyIfAllSeemOK(t *testing.T) {
 	withStub(t, 2, plan{"n2 wait": {hangs}}, func(c *stub) {
 		c.WaitHealthy = time.Minute

@@ -470,3 +470,22 @@ func TestOnlyTheAddressOfAFailedMemberCanBeReassigned(t *testing.T) {
 		t.Error("want only the address of the member to be reassigned")
 	}
 }
+
+func TestStateOfARangeHasOnlyItsMembers(t *testing.T) {
+	m, names := newFixture("self"), []string{"self", "a", "b", "c", "d", "e", "f", "g"}
+	m.join(names...)
+	want := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return swim.RangeOf(name, 2) != 0 })
+	encoded, members := m.syncer.EncodeRanges(0, wire.Clocks{}, []bool{true, false})
+	state, err := newFixture("peer").syncer.Decode(encoded)
+	if err != nil || members != len(want) || len(state.StatusLTimes) != len(want) || len(want) == len(names) {
+		t.Errorf("got %d members, the state %+v and the error %v; want %v", members, state, err, want)
+	}
+}
+
+func TestAckOfAnUnknownMemberIsNotTakenForAnother(t *testing.T) {
+	m := newFixture("self")
+	m.join("self", "a")
+	if _, _, local, known := m.table.Probed(0, "stranger"); local || known {
+		t.Errorf("got local %v and known %v, want neither", local, known)
+	}
+}
