@@ -176,6 +176,12 @@ func TestCheckersFindViolations(t *testing.T) {
 			at(21*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("waited")}),
 			at(21*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
 		}},
+		{"an event is older than a late network explains", newNoOldEvents(aged{running(3), time.Hour, time.Hour}, lan.Swim), []Sight{
+			{Kind: SawFault, Fault: &Fault{Kind: FaultDelay, Lasts: 100 * time.Second, Delay: time.Millisecond}},
+			at(time.Second, Sight{Kind: SawSend, Event: user("old")}),
+			at(90*time.Second, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
+			at(91*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
+		}},
 		{"a sender gossips an event for too long", newNoOldEvents(running(3), lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("old")},
 			at(10*time.Second, Sight{Kind: SawSend, Event: user("queued")}),
@@ -293,6 +299,46 @@ func TestClocksAtTheLimitOfAcceptanceHaveNotMet(t *testing.T) {
 	}
 }
 
+func TestExcusesForLostEventsAreNarrow(t *testing.T) {
+	const s = time.Second
+	sends := func(d time.Duration, host int, e *eventbus.Event) Sight {
+		return Sight{At: d, Kind: SawSend, Host: host, Event: e}
+	}
+	runs := func(d time.Duration, host int, e *eventbus.Event) Sight {
+		return Sight{At: d, Kind: SawEvent, Host: host, Event: e}
+	}
+	crash := Sight{At: 100 * s, Kind: SawCrash}
+	block := Sight{At: 200 * s, Kind: SawFault, Fault: &Fault{Kind: FaultDelay, Lasts: 15 * s}}
+	v1, v2 := deploy("v1", 1), deploy("v2", 2)
+	ranV1 := []Sight{sends(s, 0, v1), runs(s, 0, v1), runs(s, 1, v1), runs(s, 2, v1)}
+	for _, test := range []struct {
+		name    string
+		sights  []Sight
+		excused bool
+	}{
+		{"only the crashed sender had it", []Sight{sends(s, 0, user("a")), runs(s, 0, user("a")), crash}, true},
+		{"a second member has it", []Sight{sends(s, 0, user("a")), runs(s, 1, user("a")), crash}, false},
+		{"none of two equal events runs", []Sight{sends(s, 0, equal(1)), sends(s, 1, equal(1))}, false},
+		{"a simultaneous event has run", slices.Concat(ranV1, []Sight{sends(s+s/2, 0, v2)}), true},
+		{"an earlier event has run", slices.Concat(ranV1, []Sight{sends(3*s, 0, v2)}), false},
+		{"a fault comes later", slices.Concat(ranV1, []Sight{sends(16*s, 0, v2), block}), false},
+	} {
+		var sights []Sight
+		for host := range 3 {
+			sights = append(sights, Sight{Kind: SawStart, Host: host, OnlyNew: true}, Sight{Kind: SawSync, Host: host})
+		}
+		c := newExactlyOnceEvents(lan.Swim)
+		for _, sight := range append(sights, test.sights...) {
+			if err := c.See(&sight); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := c.Settled(running(3), 0); (err == nil) != test.excused {
+			t.Errorf("%s: error %v", test.name, err)
+		}
+	}
+}
+
 func TestOnlyALaterEventMayReplaceAnother(t *testing.T) {
 	for received, ok := range map[string]bool{"v1": false, "v2": true} {
 		c := newExactlyOnceEvents(lan.Swim)
@@ -300,7 +346,7 @@ func TestOnlyALaterEventMayReplaceAnother(t *testing.T) {
 			{Kind: SawStart, OnlyNew: true}, {Kind: SawSync},
 			at(time.Second, Sight{Kind: SawSend, Event: deploy("v1", 9)}),
 			at(10*time.Second, Sight{Kind: SawSend, Event: deploy("v2", 1)}),
-			{Kind: SawEvent, Event: deploy(received, 0)},
+			at(11*time.Second, Sight{Kind: SawEvent, Event: deploy(received, 0)}),
 		} {
 			if err := c.See(&s); err != nil {
 				t.Fatal(err)

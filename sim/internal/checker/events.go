@@ -40,7 +40,6 @@ type sentEvent struct {
 	ltime   uint64
 	arrived bool // at another host, or there was none
 	forged  bool // see noteClock
-	merged  bool // an equal one has the same Lamport time
 	behind  bool // another host had already passed that time
 }
 
@@ -128,9 +127,8 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 	case SawSend:
 		// A member that is alone cannot send events to any other one.
 		e, id, alone := s.Event, EventID(s.Event), len(c.since) < 2
-		if first := c.sent[id]; first != nil && e.Name == EqualName {
-			first.merged = true
-			break
+		if c.sent[id] != nil && e.Name == EqualName {
+			break // the two count as one
 		}
 		c.sent[id] = &sentEvent{name: e.Name, at: int64(s.At), host: s.Host, run: s.Life, ltime: e.LTime, arrived: alone}
 		c.sent[id].left = s.At + c.delays.queued
@@ -198,8 +196,7 @@ func (c *ExactlyOnceEvents) has(d delivery) bool {
 	return ok
 }
 
-// Settled returns an error if a member has not received an event that it must receive. Events of a
-// sender that has crashed or left since may be lost.
+// Settled returns an error if a member has not received an event that it must receive.
 func (c *ExactlyOnceEvents) Settled(cluster Cluster, due time.Duration) error {
 	for ; c.done < len(c.order); c.done++ {
 		event := c.order[c.done]
@@ -207,7 +204,7 @@ func (c *ExactlyOnceEvents) Settled(cluster Cluster, due time.Duration) error {
 		if due > 0 && sent.at > int64(due) {
 			break
 		}
-		if from, up := c.since[sent.host]; !up || from.at > sent.at || sent.forged || sent.merged {
+		if sent.forged || !c.isHeld(event, sent) {
 			continue
 		}
 		for i := range cluster.Hosts() {
@@ -218,6 +215,17 @@ func (c *ExactlyOnceEvents) Settled(cluster Cluster, due time.Duration) error {
 		}
 	}
 	return c.accounted()
+}
+
+// isHeld reports whether a running member has an event in memory. If all that had it have crashed
+// or left since, it may be lost.
+func (c *ExactlyOnceEvents) isHeld(event string, sent *sentEvent) bool {
+	for host, r := range c.since { //order-free: any of them decides
+		if host == sent.host && r.at <= sent.at || c.has(delivery{event, host, r.run}) {
+			return true
+		}
+	}
+	return false
 }
 
 // accounted returns an error if a member that left a healthy cluster reported too few unsent
@@ -269,7 +277,11 @@ func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool
 	return true
 }
 
-// hasLater reports whether a host has received an event that may replace sent.
+// simultaneous is the distance up to which the order of two events is not known, in nanoseconds.
+const simultaneous = int64(500*time.Millisecond + ageRounding)
+
+// hasLater reports whether a host has received an event that may replace sent. An earlier one can
+// seem later, but not later than its delivery.
 func (c *ExactlyOnceEvents) hasLater(host, run int, sent *sentEvent) bool {
 	return slices.ContainsFunc(c.versions[sent.name], func(id string) bool {
 		other := c.sent[id]
@@ -277,6 +289,7 @@ func (c *ExactlyOnceEvents) hasLater(host, run int, sent *sentEvent) bool {
 		if other.host == host && other.run == run {
 			seems = time.Duration(other.at)
 		}
-		return c.has(delivery{id, host, run}) && c.delays.latest(seems) >= time.Duration(sent.at)
+		at, received := c.received[delivery{id, host, run}]
+		return received && at+simultaneous >= sent.at && c.delays.latest(seems) >= time.Duration(sent.at)
 	})
 }
