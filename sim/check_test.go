@@ -56,6 +56,25 @@ func TestMissedQueryIsReportedIfThereIsAPath(t *testing.T) {
 	}
 }
 
+func TestMissedQueryIsExcusedOnlyByManyFaultsInALargeCluster(t *testing.T) {
+	for _, test := range []struct {
+		hosts    int
+		paused   []int
+		reported bool
+	}{{13, []int{1, 2}, true}, {14, []int{1}, true}, {14, []int{1, 2}, false}} {
+		w := newWorld(t, Options{Seed: 1, Hosts: test.hosts, Network: lan, Direct: true})
+		w.Check(blindTo{invariantOf(w, "queries-arrive"), 3})
+		form(t, w)
+		w.Calm()
+		w.Run(20 * time.Second)
+		(&Fault{Kind: FaultSuspend, For: time.Second, Hosts: test.paused}).Apply(&Operator{World: w})
+		must(t, w.Query(0, membership.QueryParams{Name: "uptime", Timeout: 2 * time.Second}))
+		if w.Run(5 * time.Second); (w.Violation() != nil) != test.reported {
+			t.Errorf("%+v: violation %v", test, w.Violation())
+		}
+	}
+}
+
 // blindTo hides the events that a host receives from a checker.
 type blindTo struct {
 	Checker

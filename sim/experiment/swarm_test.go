@@ -90,6 +90,7 @@ func TestLargeTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{31002206, 91, "an event from the startup buffer was forwarded as new"},
 		{33001023, 93, "a change of tags hid a force-leave that only push/pulls spread"},
 		{33001146, 54, "a change of tags hid a force-leave that only push/pulls spread"},
+		{36100012, 107, "gossip missed a new member while 30 others changed their addresses"},
 	})
 }
 

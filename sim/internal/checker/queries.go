@@ -13,7 +13,7 @@ import (
 // queriesArrive checks that a query reaches each selected member that has a path from its sender,
 // directly or through other members. It covers the queries that are sent after SawCalm, with a
 // timeout and without a tag filter. Faults of the sender or the member excuse a miss,
-// but links that are down do not.
+// and so do those of many other members of a large cluster, but links that are down do not.
 type queriesArrive struct {
 	cluster Cluster
 	calm    bool
@@ -31,8 +31,12 @@ type runningQuery struct {
 	sender  int
 	at, end time.Duration
 	named   bool
-	missing []int // hosts that the sender lists as alive, and that have not received it
+	listed  []int // hosts that the sender lists as alive
+	missing []int // those of them that are selected, and have not received it
 }
+
+// gossipCopies is the number of packets in which a member passes a query on.
+const gossipCopies = 12
 
 func newQueriesArrive(c Cluster, cfg swim.Config) *queriesArrive {
 	return &queriesArrive{cluster: c, repair: 15 * cfg.ProbeInterval, until: make(map[int]time.Duration)}
@@ -98,8 +102,12 @@ func (c *queriesArrive) begin(at time.Duration, sender int, p *membership.QueryP
 	}
 	q := &runningQuery{name: p.Name, sender: sender, at: at, end: at + p.Timeout, named: len(p.Nodes) > 0}
 	for _, m := range members {
-		if m.Status == eventbus.StatusAlive && (!q.named || slices.Contains(p.Nodes, m.Name)) {
-			q.missing = append(q.missing, c.cluster.Index(m.Name))
+		if m.Status != eventbus.StatusAlive {
+			continue
+		}
+		host := c.cluster.Index(m.Name)
+		if q.listed = append(q.listed, host); !q.named || slices.Contains(p.Nodes, m.Name) {
+			q.missing = append(q.missing, host)
 		}
 	}
 	c.running = append(c.running, q)
@@ -120,8 +128,10 @@ func (c *queriesArrive) judge(q *runningQuery) error {
 			}
 		}
 	}
+	disturbed := len(slices.DeleteFunc(slices.Clone(q.listed), settled))
+	gossipArrives := len(q.listed) <= 1+gossipCopies || 10*disturbed <= len(q.listed)
 	for _, i := range q.missing {
-		if slices.Contains(reached, i) || q.named && c.until[i] < q.at && c.cluster.Reaches(q.sender, i) {
+		if gossipArrives && slices.Contains(reached, i) || q.named && c.until[i] < q.at && c.cluster.Reaches(q.sender, i) {
 			return fmt.Errorf("n%05d never received the query %q, which n%05d sent at %.3f s", i, q.name, q.sender, q.at.Seconds())
 		}
 	}
