@@ -65,11 +65,12 @@ var fileChecks = []check{
 	}},
 	{"7", "keyring-file-keeps-its-mode", "an existing file keeps its mode", func(t *trial) {
 		file := t.keyringFile(key1)
+		t.must(os.Chmod(file, 0o640), "change the mode") // a new file has 0600
 		a := t.agent("-keyring-file=" + file)
 		t.equal("status of keys", a.cli("keys", "-install="+keyText(key2)).status, 0)
 		info, err := os.Stat(file)
 		t.must(err, "stat")
-		t.equal("mode", info.Mode().Perm(), os.FileMode(0o600))
+		t.equal("mode", info.Mode().Perm(), os.FileMode(0o640))
 	}},
 }
 

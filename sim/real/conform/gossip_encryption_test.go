@@ -111,7 +111,7 @@ var cipherChecks = []check{
 	{"8.3", "tampered-box-is-dropped", "the ciphertext is authenticated", func(t *trial) {
 		a, p := t.encrypted(key1)
 		b := seal(1, key1, p.ping(a, 1), nil)
-		b[20] ^= 1
+		b[len(b)-1] ^= 1 // in the tag, so that the ping stays valid
 		p.raw(a, b)
 		p.fence(a, 2)
 		p.never("no ack to a tampered packet", isAck(1))

@@ -53,7 +53,7 @@ var failureReportChecks = []check{
 		p.expectRefutation(a, typeSuspect, 2, 3)
 		p.expectRefutation(a, typeSuspect, 3, 4)
 		score := a.stats()["serf"]["health_score"]
-		t.expect(score != "0", "a health score above 0", score)
+		t.expect(score != "0" && score != "", "a health score above 0", score)
 	}},
 	{"12.3", "suspicion-is-gossiped-unchanged", "the suspect message is queued, From unchanged", func(t *trial) {
 		a, p := t.cluster()
@@ -81,7 +81,7 @@ var failureReportChecks = []check{
 		a.awaitStatus("x", "alive")
 		p.send(a, message(typeSuspect, failureReport{4, "x", "reporter"}))
 		p.send(a, message(typeAlive, p.silentMember("y", 1)))
-		a.awaitStatus("y", "alive")
+		p.await("alive about y", isAbout(typeAlive, "y"))
 		p.never("no suspicion of x by the reporter", func(m received) bool {
 			return isAbout(typeSuspect, "x")(m) && decodeAs[failureReport](m.body).From == "reporter"
 		})

@@ -43,8 +43,8 @@ var probeChecks = []check{
 		})
 	}},
 	{"13.1", "probes-do-not-overlap", "one at a time, an interval apart", func(t *trial) {
+		start := time.Now() // before the first probe
 		_, p := t.cluster()
-		start := time.Now()
 		seen := map[uint32]bool{}
 		p.await("four pings", func(m received) bool {
 			if m.kind == typePing {
@@ -311,8 +311,9 @@ var disseminationChecks = []check{
 	{"14.1", "the-dead-are-gossiped-to", "a member dead for less than GossipToTheDeadTime still gets gossip", func(t *trial) {
 		a, p := t.cluster()
 		p.setSilent(true, true)
-		p.await("its own death", func(m received) bool { return isAbout(typeDead, p.name)(m) })
-		_ = a
+		p.await("its own death", isAbout(typeDead, p.name))
+		a.client().ok("event", fields{"Name": "deploy"})
+		p.await("a later event", isSerf(serfUserEvent))
 	}},
 	{"10.3", "acks-carry-broadcasts", "broadcasts that fit ride on pings and acks", func(t *trial) {
 		a, p := t.cluster()

@@ -3,10 +3,13 @@
 package conform
 
 import (
-	"bytes"
 	"strings"
 	"time"
 )
+
+// longStreamTimeout makes an agent wait for a stream longer than replyTimeout, so that a check does
+// not take the timeout for a refusal.
+const longStreamTimeout = "-profile=wan"
 
 var streamChecks = []check{
 	{"11.3", "stream-ping-is-acknowledged", "a ping over a stream is answered with an ack that echoes SeqNo", func(t *trial) {
@@ -61,7 +64,7 @@ var streamChecks = []check{
 		p.expectErrorReply(a, compress(nil))
 	}},
 	{"4.9", "user-message-over-a-stream-is-delivered", "type 8, a map with UserMsgLen, then the bytes", func(t *trial) {
-		a, p := t.agent(), t.peer("p1")
+		a, p := t.cluster()
 		m := message(serfUserEvent, userEvent{LTime: 5, Name: "by-stream"})
 		conn := t.dial(a.gossip())
 		_, err := conn.Write(append(message(typeUser, userHeader{len(m)}), m...))
@@ -152,12 +155,12 @@ var streamChecks = []check{
 		p.fence(a, 1)
 	}},
 	{"11.5", "huge-node-count-is-closed", "Nodes above 1048576: close without reply", func(t *trial) {
-		a, p := t.agent(), t.peer("p1")
+		a, p := t.agent(longStreamTimeout), t.peer("p1")
 		p.expectClose(a, message(typePushPull, pushPullHeader{Nodes: 1048577, Join: true}))
 		p.fence(a, 1)
 	}},
 	{"11.5", "huge-user-state-is-closed", "UserStateLen above 20971520: close without reply", func(t *trial) {
-		a, p := t.agent(), t.peer("p1")
+		a, p := t.agent(longStreamTimeout), t.peer("p1")
 		p.expectClose(a, append(message(typePushPull, pushPullHeader{UserStateLen: 20971521, Join: true}), 0))
 		p.fence(a, 1)
 	}},
@@ -237,8 +240,8 @@ var streamChecks = []check{
 	}},
 	{"18", "stream-bomb-is-refused", "more than 40 MiB inflated is an error", func(t *trial) {
 		a, p := t.agent(), t.peer("p1")
-		r, err := p.exchange(a, compress(bytes.Repeat([]byte{typeUser}, 41<<20)))
-		t.expect(err != nil || r.kind == typeErr, "an error or the end", answerText(r, err))
+		r, err := p.exchange(a, compress(append(message(typePing, ping{SeqNo: 2}), make([]byte, 41<<20)...)))
+		t.expect(!isTimeout(err) && (err != nil || r.kind == typeErr), "an error or the end", answerText(r, err))
 		p.fence(a, 1)
 	}},
 }

@@ -73,7 +73,8 @@ func toleranceChecks() []check {
 			a, p := t.sharedAgent(), t.peer("p1")
 			p.raw(a, append([]byte{typePing}, unhex(c.hex)...))
 			p.fence(a, 78)
-			p.never("no ack to a malformed ping", isAck(77))
+			// A lenient decoder may also lose the sequence number.
+			p.never("no ack to a malformed ping", func(m received) bool { return m.kind == typeAck && !isAck(78)(m) })
 		}})
 	}
 	return append(checks, check{"3.2", "takes-nil-and-empty-bodies", "a body that is nil or an empty map is all zero", func(t *trial) {

@@ -7,6 +7,7 @@ const (
 	capitalError = "the text begins with a capital letter"
 	oldDecoder   = "begins the list of problems with N error(s) decoding:"
 	endRecords   = "sometimes sends acks and responses without a member when a query ends"
+	noLimit      = "has no such limit"
 	oldCodec     = "its MessagePack library is older and stricter"
 )
 
@@ -28,6 +29,9 @@ var debian = map[string]difference{
 	"TestGossip/11.2/plain-stream-to-an-encrypted-agent-is-refused": {why: capitalError},
 	"TestGossip/11.2/stream-under-another-key-is-refused":           {why: capitalError},
 	"TestGossip/11.3/negative-node-count-is-closed":                 {why: "crashes"},
+	"TestGossip/11.5/huge-node-count-is-closed":                     {why: noLimit},
+	"TestGossip/11.5/huge-user-state-is-closed":                     {why: noLimit},
+	"TestGossip/18/stream-bomb-is-refused":                          {why: noLimit, timing: true},
 	"TestGossip/18/stream-that-inflates-to-nothing-is-refused":      {why: emptyCrash},
 	"TestRPC/1/strings-may-be-binary":                               {why: oldCodec},
 	"TestRPC/2/no-second-error-for-a-refused-body":                  {why: "takes the body of a refused command for the next header"},

@@ -206,11 +206,12 @@ var rpcQueryChecks = []check{
 		c.record(seq, "an ack", func(f fields) bool { return f["Type"] == "ack" })
 	}},
 	{"4", "queries-share-a-connection", "several queries can run concurrently on one connection", func(t *trial) {
-		c := t.agent().client()
-		first := c.request("query", fields{"Name": "a", "RequestAck": true, "Timeout": int64(time.Second)})
+		a, _ := t.cluster() // the peer keeps the first query open
+		c := a.client()
+		first := c.request("query", fields{"Name": "a", "RequestAck": true, "Timeout": int64(2 * replyTimeout)})
 		second := c.request("query", fields{"Name": "b", "RequestAck": true, "Timeout": int64(time.Second)})
 		done := map[uint64]int{}
-		for done[first] < 3 || done[second] < 3 { // header, ack, done
+		for done[first] < 2 || done[second] < 3 { // header, ack, and done of the second
 			var h replyHeader
 			c.read(&h)
 			done[h.Seq]++

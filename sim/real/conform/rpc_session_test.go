@@ -4,6 +4,7 @@ package conform
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 )
@@ -168,9 +169,16 @@ var sessionChecks = []check{
 		}
 	}},
 	{"2", "connections-are-independent", "other connections are independent of a slow command", func(t *trial) {
-		a := t.agent()
+		a := t.agent(longStreamTimeout)
 		slow, fast := a.client(), a.client()
-		slow.request("query", fields{"Name": "_serf_ping", "RequestAck": true, "Timeout": int64(1e9)})
+		hung, err := net.ListenTCP("tcp", &net.TCPAddr{IP: netIP(freeAddress(t))})
+		t.must(err, "listen")
+		defer hung.Close()
+		t.must(hung.SetDeadline(timeout()), "set a deadline")
+		slow.request("join", fields{"Existing": []string{hung.Addr().String()}})
+		conn, err := hung.Accept()
+		t.must(err, "accept the agent's connection")
+		defer conn.Close()
 		fast.open()
 	}},
 	{"2", "header-and-body-in-pieces", "objects are self-delimiting, whatever the segments", func(t *trial) {

@@ -5,6 +5,7 @@ package conform
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -308,11 +309,13 @@ var relayChecks = []check{
 		t.equal("inner message", m.body[1+n:], message(serfResponse, response{LTime: 5, ID: 1, From: "n1", Flags: flagAck}))
 	}},
 	{"10.7", "no-relay-without-enough-members", "members < k + 1: do nothing", func(t *trial) {
-		a, p := t.cluster()
+		a, p, other := t.relayCluster()
 		q := p.query(5, 1, "up")
 		q.RelayFactor = 5
 		p.ask(a, q, "an ack", isAckOf)
 		p.awaitHandled(a, 6, 2)
+		other.fence(a, 1)
+		other.never("no relay", isSerf(serfRelay))
 		p.never("no relay", isSerf(serfRelay))
 	}},
 }
@@ -358,6 +361,9 @@ func malformedChecks() []check {
 			p.addMember(a, "y", tags(nil))
 			m, _ := a.member("x")
 			t.equal("status of x", m.Status, "alive")
+			// The clock moves even if the name was lost.
+			clock, err := strconv.Atoi(a.stats()["serf"]["member_time"])
+			t.expect(err == nil && clock < 10, "a clock below the time of the intent", clock)
 		}})
 	}
 	for _, kind := range []byte{serfPushPull, serfConflict, serfKeyRequest, serfKeyResponse, 10, 200, 255} {
