@@ -47,8 +47,12 @@ func TestRecreatedInterfaceCarriesLinkLocalTraffic(t *testing.T) {
 			return err
 		})
 		b := transport.NewBatch(0)
-		if err := to.ReadBatch(b); err != nil || !bytes.Equal(b.Packets[0].Data, text) {
-			t.Fatalf("got %q, %v, want %q", b.Packets[0].Data, err, text)
+		defer time.AfterFunc(convergeTimeout, func() { _ = to.Close() }).Stop()
+		if err := to.ReadBatch(b); err != nil {
+			t.Fatalf("%s has not arrived within %v: %v", text, convergeTimeout, err)
+		}
+		if !bytes.Equal(b.Packets[0].Data, text) {
+			t.Fatalf("got %q, want %q", b.Packets[0].Data, text)
 		}
 		if got := b.Packets[0].From.Addr().String(); got != "fe80::1%v0" {
 			t.Errorf("packet %d came from %s, want fe80::1%%v0", i, got)
@@ -103,16 +107,16 @@ func TestOneIPv6NetworkCannotUseAllStreams(t *testing.T) {
 		}
 		return err
 	}))
-	for range transport.StreamsPerSourceMax {
-		<-accepted
-	}
-	select {
-	case conn := <-accepted:
-		if got := transport.RemoteAddr(conn).Addr().String(); got != "fd00:0:0:1::1" {
-			t.Errorf("one more stream from %s was accepted", got)
+	var last net.Conn
+	for i := range transport.StreamsPerSourceMax + 1 {
+		select {
+		case last = <-accepted:
+		case <-time.After(convergeTimeout):
+			t.Fatalf("only %d streams were accepted: %+v", i, n.Stats())
 		}
-	case <-time.After(10 * time.Second):
-		t.Errorf("the stream from another network was not accepted: %+v", n.Stats())
+	}
+	if got := transport.RemoteAddr(last).Addr().String(); got != "fd00:0:0:1::1" {
+		t.Errorf("one more stream from %s was accepted", got)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -60,6 +61,11 @@ func TestForgedPacketsRemoveNoMember(t *testing.T) {
 	end := time.AfterFunc(convergeTimeout, cancel)
 	defer end.Stop()
 	watching.Wait()
+	for _, a := range receivers { // streams coalesce a failure with its refutation
+		if log := a.Log(); strings.Contains(log, "EventMemberFailed") || strings.Contains(log, "EventMemberLeave") {
+			t.Errorf("%s has logged a failure or a leave", a.Node)
+		}
+	}
 	o.check()
 }
 
