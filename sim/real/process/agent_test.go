@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 )
 
 // newFakeAgent returns an agent whose binary is this test binary.
@@ -44,10 +43,10 @@ func TestAgentStartsAgainAndListsMembers(t *testing.T) {
 		if err := a.AwaitMembers(t.Context(), 2, testTimeout); err != nil {
 			t.Error(err)
 		}
-		if err := a.AwaitMembers(t.Context(), 3, time.Millisecond); err == nil {
+		a.Kill() // this ends the next wait after its first list
+		if err := a.AwaitMembers(t.Context(), 3, testTimeout); err == nil {
 			t.Error("two members count as three")
 		}
-		a.Kill()
 	}
 	if n := strings.Count(out.String(), readyText); n != 2 {
 		t.Errorf("output has %d starts, want 2:\n%s", n, out)
@@ -104,7 +103,7 @@ func TestGivenFlagsReplaceDefaults(t *testing.T) {
 func TestLogKeepsTheNewestLines(t *testing.T) {
 	a := &Agent{log: newAgentLog(nil)}
 	_, _ = a.log.Write([]byte("first\n" + strings.Repeat("x\n", linesMax) + "last\n"))
-	if log := a.Log(); len(a.Lines()) > linesMax || strings.HasPrefix(log, "first") || !strings.HasSuffix(log, "x\nlast\n") {
-		t.Errorf("%d lines, ending with %q", len(a.Lines()), a.Tail())
+	if log := a.Log(); len(a.log.lines) > linesMax || strings.HasPrefix(log, "first") || !strings.HasSuffix(log, "x\nlast\n") {
+		t.Errorf("%d lines, ending with %q", len(a.log.lines), a.Tail())
 	}
 }

@@ -112,6 +112,7 @@ func listZip(t *testing.T, path string) (files []string) {
 
 func TestWrongArgumentsAreReported(t *testing.T) {
 	const remedy = "make module MODULE=example.com/serf VERSION=v1.2.3"
+	t.Chdir(t.TempDir()) // an accepted argument must not tag this repository
 	for _, tt := range []struct {
 		version string
 		args    []string
