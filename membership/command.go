@@ -66,6 +66,9 @@ func (c *Cluster) Leave(now time.Time, token Token) error {
 		return nil
 	}
 	c.recorder.Record(snapshot.Record{Kind: snapshot.RecordLeave})
+	if c.joins.IsDialing() || c.reconnect.HasCandidates() {
+		c.leave.ExpectPeers()
+	}
 	c.repair.NoteIntent(c.leave.Start(now, token, c.joins.IsDialing()))
 	c.endInput(now)
 	return nil

@@ -45,6 +45,8 @@ type Leaver struct {
 	intentErr   error        // why the leave intent was not gossiped
 	eventsUntil int64        // when to stop waiting for pending user events
 	lingeringAt int64        // next FireLingering
+
+	expectsPeers bool
 }
 
 // pendingEventsInterval is how often a leaving member checks whether its user events have been
@@ -148,10 +150,18 @@ func (l *Leaver) Fire(now time.Time) {
 // reportLostEvents counts and logs the local events that other members may lack.
 func (l *Leaver) reportLostEvents() {
 	l.events.DropUnsent()
-	if l.table.Failed() > 0 || l.table.OthersAlive(true) {
+	if l.table.Failed() > 0 || l.table.OthersAlive(true) || l.awaitsJoin() {
 		l.events.CountUnheard("may be lost")
 	}
 }
+
+// awaitsJoin reports whether the member was meant to join a cluster, and has not done so yet.
+func (l *Leaver) awaitsJoin() bool {
+	return !l.env.Synced() && (l.expectsPeers || l.cfg.IgnoreMissed || l.cfg.ReplayMissed)
+}
+
+// ExpectPeers notes that the member has addresses of others to join.
+func (l *Leaver) ExpectPeers() { l.expectsPeers = true }
 
 // OnLeft continues the leave when the failure detector has gossiped the departure.
 func (l *Leaver) OnLeft(now time.Time) {
