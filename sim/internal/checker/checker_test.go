@@ -26,6 +26,11 @@ func (h hosts) Host(i int) Host { return h.list[i] }
 
 func (h hosts) Reaches(from, to int) bool { return !slices.Contains(h.deaf, to) }
 
+// Members lists another member as alive.
+func (hosts) Members(int) []*membership.Member {
+	return []*membership.Member{{Name: "other", Status: eventbus.StatusAlive}}
+}
+
 func running(n int) hosts { return hosts{list: slices.Repeat([]Host{{Started: true, Up: true}}, n)} }
 
 // state returns the state of a member that is in the table.
