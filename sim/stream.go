@@ -248,11 +248,6 @@ func (h *host) receiveState(from int, x swim.Exchange, s *swim.State, opened int
 	if t := h.world.watch.tracer; t != nil {
 		t.state(h.index, sourceOf(h.world.watch.cause), s)
 	}
-	// The slow reply of a join address that no other member knew leaves in doubt whether its events
-	// were sent after the start.
-	if h.seen.synced && h.seen.joins > 0 && s.Join && !x.IsAccepted() && h.startup().onlyNew() && h.lacks(from) {
-		h.world.see(Sight{Kind: SawSync, Host: h.index, Life: h.lives})
-	}
 	transit := time.Duration(max(0, h.world.clock.now-opened))
 	if err := h.cluster.HandleStateAfter(h.now(), x, s, transit); err == nil && from != h.index && !h.seen.synced {
 		h.seen.synced = true

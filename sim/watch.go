@@ -17,7 +17,6 @@ type seen struct {
 	detector *swim.View
 	clocks   Clocks
 	synced   bool // see SawSync
-	joins    int  // commands in progress
 	// If there is only a tracer, these replace detector.
 	generation uint64
 	known      []Known // by host

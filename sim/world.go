@@ -241,7 +241,7 @@ func (w *World) join(i int, others []int, byHand bool, then func(*membership.Don
 	}
 	ignores := byHand && h.startup().onlyNew() && slices.ContainsFunc(others, h.lacks)
 	done := func(d *membership.Done) {
-		if h.seen.joins--; ignores && d.Err == nil {
+		if ignores && d.Err == nil {
 			w.see(Sight{Kind: SawSync, Host: i, Life: h.lives})
 		}
 		if then != nil {
@@ -249,11 +249,7 @@ func (w *World) join(i int, others []int, byHand bool, then func(*membership.Don
 		}
 	}
 	return h.command(func(c *membership.Cluster, now time.Time) error {
-		err := c.Join(now, h.token(done), targets, h.startup().onlyNew())
-		if err == nil {
-			h.seen.joins++
-		}
-		return err
+		return c.Join(now, h.token(done), targets, h.startup().onlyNew())
 	})
 }
 

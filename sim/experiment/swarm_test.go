@@ -80,6 +80,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{35001668004, 4, "a join address that was cut off replied late, with an event from after the start"},
 		{35002036001, 7, "the request of a push/pull waited until its sender could send again"},
 		{36300199000, 3, "a member that had lost all others did not notice its pause"},
+		{36300317001, 5, "the late reply of a second join address dropped a new event in doubt"},
 	})
 }
 
