@@ -88,6 +88,9 @@ func (w *World) plain(s *Sight) *checker.Sight {
 	case SawFault:
 		f := s.Fault
 		p.Fault = &checker.Fault{Kind: faultGroups[f.Kind], Hosts: f.Hosts, Lasts: f.Duration(), Delay: f.Delay}
+		if f.Kind == FaultSlow {
+			p.Fault.Waits = min(f.For, time.Duration(len(f.Hosts))*inboxMax*f.Delay)
+		}
 	case SawQuery:
 		p.Members = w.hosts[s.Host].seen.view.Members
 	}

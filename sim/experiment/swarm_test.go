@@ -81,6 +81,8 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{35002036001, 7, "the request of a push/pull waited until its sender could send again"},
 		{36300199000, 3, "a member that had lost all others did not notice its pause"},
 		{36300317001, 5, "the late reply of a second join address dropped a new event in doubt"},
+		{36400161003, 3, "gossip waited in the socket of a host that was slow after a pause"},
+		{36400458005, 7, "gossip waited in the socket of a slow host"},
 	})
 }
 

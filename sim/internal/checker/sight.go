@@ -83,6 +83,7 @@ type Fault struct {
 	Hosts []int
 	Lasts time.Duration // until its hosts and the network work again
 	Delay time.Duration // of each message, if the fault has one
+	Waits time.Duration // in the sockets of slow hosts, at most
 }
 
 // FaultKind groups the faults that excuse the same.
