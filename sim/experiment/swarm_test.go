@@ -83,6 +83,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{36300317001, 5, "the late reply of a second join address dropped a new event in doubt"},
 		{36400161003, 3, "gossip waited in the socket of a host that was slow after a pause"},
 		{36400458005, 7, "gossip waited in the socket of a slow host"},
+		{36500778003, 9, "the first peer was new itself, and the slow reply of the next left an event in doubt"},
 	})
 }
 

@@ -187,6 +187,14 @@ func TestCheckersFindViolations(t *testing.T) {
 			at(90*time.Second, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
 			at(91*time.Second, Sight{Kind: SawEvent, Host: 1, Event: user("old")}),
 		}},
+		{"a slow link brings an old event that the first peer had", newNoOldEvents(aged{hosts{list: []Host{{}, {Slow: true}}}, 0, time.Minute}, lan.Swim), []Sight{
+			{Kind: SawSend, Event: deploy("v1", 4)},
+			{Kind: SawSend, Event: deploy("v2", 5)},
+			at(20*time.Second, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
+			at(21*time.Second, Sight{Kind: SawSync, Host: 1, Clocks: Clocks{Event: 5}}),
+			at(30*time.Second, Sight{Kind: SawEvent, Host: 1, Event: deploy("v2", 5)}),
+			at(30*time.Second, Sight{Kind: SawEvent, Host: 1, Event: deploy("v1", 4)}),
+		}},
 		{"a sender gossips an event for too long", newNoOldEvents(running(3), lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("old")},
 			at(10*time.Second, Sight{Kind: SawSend, Event: user("queued")}),
