@@ -4,6 +4,7 @@ package interop
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"net/netip"
@@ -28,12 +29,19 @@ const (
 // that the third one failed or left, and must continue to deliver events.
 func TestForgedPacketsRemoveNoMember(t *testing.T) {
 	t.Parallel()
-	o := newOverload(t, false, nil)
+	o := newOverload(t, false, nil, "-suspicion-mult=20")
 	victim, receivers := o.peers[0], []*agent{o.agent, o.peers[1]}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var watching sync.WaitGroup
 	for _, a := range receivers {
+		// An agent checks a leave only if the member has answered within the suspicion timeout.
+		eventually(t, a.Node+" has probed the victim", func() error {
+			if out, code := a.cli(t, ours, "rtt", victim.Node); code != 0 {
+				return errors.New(out)
+			}
+			return nil
+		})
 		stream, err := dialAgent(t, a).Stream(ctx, "member-failed,member-leave,member-reap,user:after")
 		if err != nil {
 			t.Fatal(err)

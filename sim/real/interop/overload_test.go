@@ -82,9 +82,8 @@ type overload struct {
 	key    []byte // nil: not encrypted
 }
 
-func newOverload(t *testing.T, encrypted bool, key []byte) *overload {
+func newOverload(t *testing.T, encrypted bool, key []byte, args ...string) *overload {
 	o := &overload{t: t}
-	var args []string
 	if encrypted {
 		o.key = key
 		file := t.TempDir() + "/key"
