@@ -71,6 +71,9 @@ func toleranceChecks() []check {
 	for _, c := range refused {
 		checks = append(checks, check{"3.2", "refuses-" + c.name, c.statement, func(t *trial) {
 			a, p := t.sharedAgent(), t.peer("p1")
+			if c.name == "length-above-the-data" {
+				a = t.agent() // Debian's serf allocates the 4 GiB, which can stall other checks
+			}
 			p.raw(a, append([]byte{typePing}, unhex(c.hex)...))
 			p.fence(a, 78)
 			// A lenient decoder may also lose the sequence number.
