@@ -181,7 +181,7 @@ func (i *Incidents) NoteLimits(names []string, now time.Time) {
 	i.limits, i.limitsAt = names, now
 }
 
-// NoteEventsMissed notes that user events will never arrive.
+// NoteEventsMissed notes that user events could not be fetched.
 func (i *Incidents) NoteEventsMissed() {
 	i.mu.Lock()
 	defer i.mu.Unlock()
