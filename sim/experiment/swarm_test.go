@@ -84,6 +84,7 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 		{36400161003, 3, "gossip waited in the socket of a host that was slow after a pause"},
 		{36400458005, 7, "gossip waited in the socket of a slow host"},
 		{36500778003, 9, "the first peer was new itself, and the slow reply of the next left an event in doubt"},
+		{36501297001, 8, "the health score was still falling when the members agreed"},
 	})
 }
 

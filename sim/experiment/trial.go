@@ -362,6 +362,10 @@ func (t *trial) settle(bound time.Duration, since string) time.Duration {
 		more := departureRounds * w.Config().Swim.PushPullInterval * time.Duration(pushPullFactor(float64(t.Hosts)))
 		w.RunUntil(more, time.Second, func() bool { return settled() || w.Now() >= departureUntil })
 	}
+	if c := w.Config().Swim; invariant == "health-recovers" {
+		// The members agree. Each successful probe since then lowers the score by only one.
+		w.RunUntil(time.Duration(c.AwarenessMaxMultiplier)*c.ProbeInterval, time.Second, settled)
+	}
 	if err != nil {
 		w.Break(invariant, fmt.Errorf("not within %v %s: %w", w.Now()-begin, since, err))
 	}
