@@ -1,6 +1,8 @@
 package check
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"testing"
@@ -15,4 +17,11 @@ func TestServiceIsLookedForOnThisHostOnly(t *testing.T) {
 	} {
 		testutil.Want(t, name, fmt.Sprint(hostAddrs(name, netip.MustParseAddr("127.0.0.2"))), want)
 	}
+}
+
+func TestCancelledDialReportsTheCancel(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err := dial(ctx, loopbacks[:1], 1)
+	testutil.Want(t, fmt.Sprint(err), errors.Is(err, context.Canceled), true)
 }

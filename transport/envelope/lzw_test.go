@@ -75,7 +75,10 @@ func TestDeflateMatchesHashiCorpSerf(t *testing.T) {
 // and the clear code.
 func TestDeflateEndMatchesHashiCorpSerf(t *testing.T) {
 	d, noise := new(deflater), inputs()["noise"]
-	for n := range 4000 {
+	for n := range 8000 {
+		if n > 4000 && n < 7700 { // only the second clear code shows the width of the end code
+			continue
+		}
 		got, ok := deflated(d, noise[:n])
 		if want := referenceDeflate(noise[:n]); !ok || !bytes.Equal(got, want) {
 			t.Errorf("%d bytes: got %d bytes, ok %v, want %d, or contents differ", n, len(got), ok, len(want))

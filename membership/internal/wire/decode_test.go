@@ -81,3 +81,11 @@ func TestClaimedNumberOfTagsReservesNoMemory(t *testing.T) {
 		t.Errorf("got %v and the error %v with %d bytes, want the first tag, an error and little memory", tags, err, got)
 	}
 }
+
+func TestNilListDoesNotRaiseTheBoundOfElements(t *testing.T) {
+	d := NewDecoder("test", 1, append([]byte{1, 0x80, 0xc0}, make([]byte, elementsMax+1)...), nil)
+	d.ListLen()
+	testutil.Want(t, "error of the list", d.Err(), nil)
+	d.Reserve(elementsMax + 1)
+	testutil.Want(t, "too many", errors.Is(d.Err(), eventbus.ErrElements), true)
+}

@@ -54,3 +54,8 @@ func TestLimitDoesNotProlongASuspicion(t *testing.T) {
 		want(t, "end", s.End(), end)
 	}
 }
+
+func TestTimeoutIsNotRoundedBelowItsMinimum(t *testing.T) {
+	const least = 1500 * time.Microsecond
+	want(t, "with all confirmations", Timeout(2, 2, least, time.Second), least)
+}
