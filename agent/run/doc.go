@@ -14,10 +14,11 @@
 //  3. Start. The temporary key signs the manifest, the member's name and a new challenge.
 //  4. Wait. The command polls the state and the output.
 //
-// With Command.WaitHealthy, the member judges its checks after the script (health.go), and the
-// command keeps watching the members that were ok (watch.go). Command.Service limits both to one
-// service (service.go). A member is not ok if something else may have made its checks pass
-// (credit.go). Without WaitHealthy, a batch still waits for drained members to return (gate.go).
+// With Command.WaitHealthy, the member judges its checks after the script (member_health.go), and
+// the command keeps watching the members that were ok (command_watch.go). Command.Service limits
+// both to one service (service.go). A member is not ok if something else may have made its checks
+// pass (member_credit.go). Without WaitHealthy, a batch still waits for drained members to return
+// (command_gate.go).
 //
 // # Guarantees
 //

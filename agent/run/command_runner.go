@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// This file decides when each member takes its steps. target.go has the steps.
+// This file decides when each member takes its steps. command_target.go has the steps.
 
 // surveyTimeout is how long independent members wait for the first replies of the others, which
 // help to choose a key.
