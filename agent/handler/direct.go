@@ -66,12 +66,17 @@ func (d direct) Reserve(s runlink.Script) runlink.Slot {
 	if m.Handlers != 1 || m.Busy || m.Signed != (s.Signer != "") || h.isExcluded(q) || s.Exclusive && m.Running > 0 {
 		return nil
 	}
-	q.running++
 	if s.Exclusive {
 		q.exclusive = s.Name
 	}
+	return d.newSlot(q, s)
+}
+
+// newSlot counts s as a running script of q. The caller holds Handlers.mu.
+func (d direct) newSlot(q *queue, s runlink.Script) *slot {
+	q.running++
 	q.runningQueries++ // keeps a query for the same handler from starting early
-	return &slot{direct: d, queue: q, script: s, options: h.current()}
+	return &slot{direct: d, queue: q, script: s, options: d.h.current()}
 }
 
 // isExcluded reports whether an exclusive run keeps q from starting scripts. That run may belong to
@@ -121,7 +126,7 @@ func (s *slot) Run(stop context.Context) runlink.Exit {
 	defer context.AfterFunc(stop, func() { end(context.Cause(stop)) })()
 	ctx, cancel := runContext(stoppable, o)
 	defer cancel()
-	kind, r := s.newRequest(script, s.script, o)
+	kind, r := s.newRequest(s.queue.handler, s.script, o)
 	r.collector, r.program, r.stuck = &s.output, &j.program, &j.stuck
 	out := h.run(ctx, r)
 	h.count(j, out, time.Since(j.begun))
@@ -168,24 +173,30 @@ func (s *slot) Release() {
 	s.h.dispatch()
 }
 
-// newRequest returns the request to run script for s, and the value of SERF_EVENT.
-func (d direct) newRequest(script string, s runlink.Script, o *Options) (kind string, r runRequest) {
+// newRequest returns the request to run handler for s, and the value of SERF_EVENT.
+func (d direct) newRequest(handler Handler, s runlink.Script, o *Options) (kind string, r runRequest) {
 	e := eventbus.Event{Type: eventbus.Query, Name: s.Name, Payload: s.Payload}
-	if s.Signer == "" {
+	script := handler.Script
+	switch {
+	case handler.service != "":
+		kind = releaseKind
+	case s.Signer != "":
+		kind = signedKind
+	default:
 		e.LTime, e.From, e.ID = s.Origin.LTime, s.Origin.Name, crc32.ChecksumIEEE([]byte(s.ID))
 		e.Deadline = time.Now().Add(cmp.Or(o.Timeout, directDeadline))
 		return e.Type.String(), d.h.newRequest(script, e, o)
 	}
 	self := d.h.member.Self()
-	env, notes := signedEnvironment(self, s, o.ExtraEnvironment)
-	d.h.logReplaced(signedKind, notes)
+	env, notes := signedEnvironment(kind, self, s, o.ExtraEnvironment)
+	d.h.logReplaced(kind, notes)
 	r = runRequest{script: script, env: env, stdin: appendText(nil, e), keep: responseBytesMax, split: o.AnswerStdoutOnly}
-	if o.JSON {
+	if o.JSON && kind == signedKind {
 		v := eventJSON{Event: signedKind, Self: toJSON(self)}
 		v.setMessage(s.Name, s.Payload)
 		r.stdin = v.appendTo(nil)
 	}
-	return signedKind, r
+	return kind, r
 }
 
 // describeFailure returns why a script has failed, and its exit status or -1.

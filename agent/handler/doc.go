@@ -23,7 +23,8 @@
 // to one query then still have the order of the configuration.
 //
 // The command "serf run" starts the script of a handler with the filter query:NAME or run:NAME
-// immediately, or not at all (direct.go). The filter run:NAME matches no event.
+// immediately, or not at all (direct.go). The filter run:NAME matches no event. Nor does
+// release:SERVICE, whose script installs a version for "serf release" (release.go).
 //
 // # A run
 //

@@ -56,15 +56,15 @@ func environment(self *eventbus.Member, e eventbus.Event, extra bool) (env, note
 	return b.env, b.notes
 }
 
-// signedEnvironment is like environment for a handler with the filter run:NAME. Instead of the
-// variables of a query, the script gets
+// signedEnvironment is like environment for a handler with the filter run:NAME or release:SERVICE.
+// Instead of the variables of a query, the script gets
 //
 //	SERF_RUN_NAME      name of the handler
 //	SERF_RUN_ID        identifies the run on all members
 //	SERF_RUN_SIGNER    first field of the line that allows the key
-func signedEnvironment(self *eventbus.Member, s runlink.Script, extra bool) (env, notes []string) {
+func signedEnvironment(kind string, self *eventbus.Member, s runlink.Script, extra bool) (env, notes []string) {
 	var b environ
-	b.addCommon(signedKind, self)
+	b.addCommon(kind, self)
 	b.add("SERF_RUN_NAME", s.Name)
 	b.add("SERF_RUN_ID", s.ID)
 	b.add("SERF_RUN_SIGNER", s.Signer)

@@ -48,6 +48,8 @@ type queue struct {
 	begun          []*job // whose scripts are running, oldest first
 	postponed      postponed
 	results        Status // only the fields about finished runs
+	// failedCatchUps counts the catch-ups of a release handler since the last one that succeeded.
+	failedCatchUps uint64
 }
 
 // put adds j and returns the oldest job if it had to be dropped because the queue is full.

@@ -34,8 +34,7 @@ func firstSigned(filters string) string {
 	return ""
 }
 
-// parseSigned parses a handler with at least one filter for signed runs. Names have no characters
-// that are special in the namespace patterns of OpenSSH.
+// parseSigned parses a handler with at least one filter for signed runs.
 func parseSigned(filters, script string) (Handler, error) {
 	h := Handler{Script: script}
 	for element := range strings.SplitSeq(filters, ",") {
@@ -43,15 +42,21 @@ func parseSigned(filters, script string) (Handler, error) {
 			return Handler{}, fmt.Errorf("%s cannot share a handler with filters that need no signature", firstSigned(filters))
 		}
 		_, name, _ := strings.Cut(element, ":")
-		invalid := func(r rune) bool {
-			return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune(".-_", r))
-		}
-		if name == "" || len(name) > signedNameBytesMax || strings.ContainsFunc(name, invalid) {
+		if !isSignedName(name) {
 			return Handler{}, fmt.Errorf("%w, not %q", errSignedName, name)
 		}
 		h.entries = append(h.entries, entry{text: element, signed: true})
 	}
 	return h, nil
+}
+
+// isSignedName reports whether a signed handler may have this name. Names have no characters that
+// are special in the namespace patterns of OpenSSH.
+func isSignedName(name string) bool {
+	invalid := func(r rune) bool {
+		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune(".-_", r))
+	}
+	return name != "" && len(name) <= signedNameBytesMax && !strings.ContainsFunc(name, invalid)
 }
 
 // checkSignedNames returns an error for each name of a signed handler that another filter has, too.
@@ -60,6 +65,9 @@ func checkSignedNames(handlers []Handler) error {
 	uses := make(map[string]int)
 	var signed []string
 	for _, h := range handlers {
+		if h.service != "" {
+			continue // names a service, not an action
+		}
 		for _, e := range h.entries {
 			_, name, _ := strings.Cut(e.text, ":")
 			uses[name]++

@@ -13,13 +13,14 @@ import (
 type Handler struct {
 	Script  string
 	entries []entry // at least one
+	service string  // of the filter release:SERVICE; otherwise empty
 }
 
 // entry is one filter of a handler.
 type entry struct {
 	text   string // as configured; "*" if empty
 	filter eventbus.Filter
-	signed bool // run:NAME, which matches no event
+	signed bool // run:NAME or release:SERVICE, which match no event
 }
 
 // errHint follows the errors of ParseAll.
@@ -40,7 +41,7 @@ func ParseAll(texts []string) ([]Handler, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, errors.Join(err, errHint)
 	}
-	if err := checkSignedNames(handlers); err != nil {
+	if err := errors.Join(checkSignedNames(handlers), checkReleaseServices(handlers)); err != nil {
 		return nil, err
 	}
 	return handlers, nil
@@ -58,6 +59,9 @@ func parse(text string) (Handler, error) {
 		return Handler{}, fmt.Errorf("event handler %q holds a NUL character, which no command line can", text)
 	}
 	filters, script, found := strings.Cut(text, "=")
+	if found && !isScript(filters) && slices.ContainsFunc(strings.Split(filters, ","), isReleaseFilter) {
+		return parseRelease(filters, script)
+	}
 	if found && firstSigned(filters) != "" {
 		return parseSigned(filters, script)
 	}

@@ -1,0 +1,112 @@
+package handler
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"serf/agent/internal/runlink"
+)
+
+// This file has the filter release:SERVICE, whose scripts install a version for "serf release".
+
+const (
+	releaseKind   = "release"
+	releasePrefix = releaseKind + ":"
+)
+
+var _ runlink.ReleaseScripts = direct{}
+
+// isReleaseFilter reports whether element is meant as a filter for releases.
+func isReleaseFilter(element string) bool {
+	return element == releaseKind || strings.HasPrefix(element, releasePrefix)
+}
+
+// parseRelease parses a handler with a filter for releases. That must be its only filter: any
+// other would start the script without a turn, or mix the failures of two services.
+func parseRelease(filters, script string) (Handler, error) {
+	if strings.Contains(filters, ",") {
+		return Handler{}, fmt.Errorf("invalid filters %q: release:SERVICE must be the only filter of its handler", filters)
+	}
+	_, service, _ := strings.Cut(filters, ":")
+	if !isSignedName(service) {
+		return Handler{}, fmt.Errorf("release: needs the name of a service, as in release:http, not %q", service)
+	}
+	if strings.TrimSpace(script) == "" {
+		// An empty script would succeed, and so report a version that is not installed.
+		return Handler{}, fmt.Errorf("%s needs a script", filters)
+	}
+	return Handler{Script: script, entries: []entry{{text: filters, signed: true}}, service: service}, nil
+}
+
+// checkReleaseServices returns an error for each further handler of one service.
+func checkReleaseServices(handlers []Handler) error {
+	var errs []error
+	seen := make(map[string]bool)
+	for _, h := range handlers {
+		if h.service != "" && seen[h.service] {
+			errs = append(errs, fmt.Errorf("%s has more than one handler", h.filters()))
+		}
+		seen[h.service] = true
+	}
+	return errors.Join(errs...)
+}
+
+// ReleaseServices implements runlink.ReleaseScripts.
+func (d direct) ReleaseServices() (services []string) {
+	d.h.mu.Lock()
+	defer d.h.mu.Unlock()
+	for _, q := range d.h.queues {
+		if q.handler.service != "" {
+			services = append(services, q.handler.service)
+		}
+	}
+	slices.Sort(services)
+	return services
+}
+
+// findRelease returns the queue of the handler for service, or nil. The caller holds Handlers.mu.
+func (d direct) findRelease(service string) *queue {
+	for _, q := range d.h.queues {
+		if q.handler.has(releasePrefix + service) {
+			return q
+		}
+	}
+	return nil
+}
+
+// ReserveRelease implements runlink.ReleaseScripts.
+func (d direct) ReserveRelease(s runlink.Script) runlink.Slot {
+	d.h.mu.Lock()
+	defer d.h.mu.Unlock()
+	q := d.findRelease(s.Name)
+	if q == nil || d.h.closed {
+		return nil
+	}
+	return d.newSlot(q, s)
+}
+
+// NoteCatchUp implements runlink.ReleaseScripts.
+func (d direct) NoteCatchUp(service, failure string) {
+	d.h.mu.Lock()
+	defer d.h.mu.Unlock()
+	q := d.findRelease(service)
+	if q == nil {
+		return
+	}
+	s := &q.results
+	if failure == "" {
+		q.failedCatchUps, s.FailedInRow = 0, 0
+		return
+	}
+	d.h.counters.failed.Add(1)
+	q.failedCatchUps++
+	// A failed script has been counted already. A script that has succeeded before its check failed
+	// has reset FailedInRow.
+	s.FailedInRow = max(s.FailedInRow, q.failedCatchUps)
+	s.Failed = max(s.Failed, s.FailedInRow)
+	s.Runs = max(s.Runs, s.Failed)
+	s.LastError, s.LastFailure = failure, time.Now()
+}

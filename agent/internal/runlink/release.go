@@ -1,0 +1,15 @@
+package runlink
+
+// ReleaseScripts runs the scripts of handlers with the filter release:SERVICE. The Scripts of
+// package handler implement it. The methods of Scripts never match these handlers.
+type ReleaseScripts interface {
+	// ReleaseServices returns the sorted services that have a handler now. A reload changes them.
+	ReleaseServices() []string
+	// ReserveRelease is like Scripts.Reserve. s.Name is the service, and s.Payload the version. It
+	// returns nil if there is no such handler, or the agent exits. It does not limit concurrent
+	// scripts: the caller runs one for each service at a time.
+	ReserveRelease(s Script) Slot
+	// NoteCatchUp counts a failed catch-up as a failure of the handler, whether or not a script has
+	// run. failure is empty after a success.
+	NoteCatchUp(service, failure string)
+}
