@@ -159,12 +159,15 @@ var packages = map[string]struct {
 	"agent/internal/idledrain":         {plain, "agent/journal"},
 	"agent/internal/procgroup":         {plain, "agent/internal/reaper"},
 	"agent/internal/reaper":            {plain, ""},
+	"agent/internal/serverlist":        {pure, ""},
 	"agent/internal/snapfile":          {plain, "agent/file agent/journal membership/snapshot"},
 	"agent/internal/sshsig":            {plain, "agent/file"},
 	"agent/internal/sshsig/sshsigtest": {plain, ""},
 	"agent/internal/systimer":          {timed, ""},
 	"agent/internal/updates":           {pure, "eventbus"},
 	"agent/journal":                    {plain, ""},
+	"agent/render": {plain, `agent agent/check agent/file agent/internal/procgroup agent/internal/serverlist
+		agent/journal agent/rpc`},
 	"agent/rpc": {plain, `agent agent/auth agent/doctor agent/file agent/internal/control agent/internal/force
 		agent/journal eventbus transport/sockerr membership/coordinate swim/msgpack`},
 	"agent/run": {plain, `agent agent/check agent/handler agent/internal/diag agent/internal/runlink

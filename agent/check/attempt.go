@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -39,7 +40,25 @@ func (c Check) attempt(ctx context.Context, addr netip.AddrPort) error {
 	if c.command != "" {
 		return runProgram(ctx, procgroup.Words(c.command))
 	}
-	raw, err := dial(ctx, hostAddrs(c.hostName(), addr.Addr()), cmp.Or(c.urlPort, addr.Port()))
+	return c.connect(ctx, hostAddrs(c.hostName(), addr.Addr()), addr)
+}
+
+// AttemptAt tests the server at addr once, which may be on another host. It returns the reason if
+// that fails. A check with a URL uses the port of the URL. A check with exec: always fails.
+func (c Check) AttemptAt(ctx context.Context, addr netip.AddrPort) error {
+	if c.command != "" {
+		return errors.New("a program cannot test another host")
+	}
+	err := c.connect(ctx, []netip.Addr{addr.Addr()}, addr)
+	if _, isRedirect := errors.AsType[redirect](err); isRedirect {
+		return nil
+	}
+	return err
+}
+
+// connect is attempt for a check without a program. It uses the first of hosts that accepts.
+func (c Check) connect(ctx context.Context, hosts []netip.Addr, addr netip.AddrPort) error {
+	raw, err := dial(ctx, hosts, cmp.Or(c.urlPort, addr.Port()))
 	if err != nil {
 		return err
 	}
@@ -50,7 +69,7 @@ func (c Check) attempt(ctx context.Context, addr netip.AddrPort) error {
 	defer context.AfterFunc(ctx, func() { _ = raw.Close() })()
 	conn := raw
 	if c.tls {
-		// The peer is this host. A certificate that expires would take all servers out together.
+		// No secret is sent. A certificate that expires would take all servers out together.
 		secure := tls.Client(raw, &tls.Config{ServerName: c.hostName(), InsecureSkipVerify: true})
 		defer secure.Close()
 		if err := secure.Handshake(); err != nil {

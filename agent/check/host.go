@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// This file connects to this host, and to no other.
+// This file finds the addresses of this host. An agent checks no other.
 
 var loopbacks = []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
 

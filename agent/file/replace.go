@@ -21,10 +21,31 @@ func Replace(path string, content []byte) error {
 	if err != nil {
 		return err
 	}
-	sibling := path + ".tmp"
-	err = os.Remove(sibling) // left by a crash
+	return replace(path, path+".tmp", content, privateMode)
+}
+
+// ReplaceWithMode is Replace for a file that other programs read. A new file gets mode, whatever
+// the umask is. The temporary file is hidden, because a program may read all files of a directory.
+func ReplaceWithMode(path string, content []byte, mode fs.FileMode) error {
+	path, err := Target(path)
+	if err != nil {
+		return err
+	}
+	dir, name := filepath.Split(path)
+	return replace(path, dir+"."+name+".tmp", content, mode)
+}
+
+// privateMode is the mode with which files are created.
+const privateMode = 0o600
+
+// replace replaces path by way of the temporary file sibling.
+func replace(path, sibling string, content []byte, mode fs.FileMode) error {
+	err := os.Remove(sibling) // left by a crash
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = writeSynced(sibling, os.O_EXCL, content)
+	}
+	if err == nil && mode != privateMode {
+		err = os.Chmod(sibling, mode)
 	}
 	if err == nil {
 		err = inherit(sibling, path)
@@ -83,7 +104,7 @@ func writable(path string) bool {
 
 // writeSynced writes a new file and waits until it is on the disk.
 func writeSynced(path string, flag int, content []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|flag, 0o600)
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|flag, privateMode)
 	if err != nil {
 		return err
 	}
@@ -94,7 +115,7 @@ func writeSynced(path string, flag int, content []byte) error {
 // overwrite writes a file in place and waits until it is on the disk. If the disk is full, the old
 // content stays: the file first gets its new length, and only then its new content.
 func overwrite(path string, content []byte) error {
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, privateMode)
 	if err != nil {
 		return err
 	}

@@ -151,6 +151,7 @@ func (p *program) commands() []*cli.Command {
 		p.monitorCommand(),
 		p.queryCommand(),
 		p.reachabilityCommand(),
+		p.renderCommand(),
 		p.rttCommand(),
 		p.runCommand(),
 		p.tagsCommand(),

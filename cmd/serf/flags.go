@@ -56,8 +56,8 @@ func repeatable(f cli.Flag) bool {
 // texts returns the values of a flag that can be repeated.
 func texts(c *cli.Context, name string) []string { return c.Value(name).([]string) }
 
-// parse parses the flags of command. It replaces cli.App, which would make the program much larger:
-// cli.App uses text/template, and then the linker cannot remove unused exported methods.
+// parse parses the flags of command. It replaces cli.App, whose help and errors differ from those
+// of HashiCorp Serf.
 func parse(ctx context.Context, command *cli.Command, args []string) (*cli.Context, error) {
 	set, err := newFlagSet(command)
 	if err != nil {

@@ -56,6 +56,13 @@ func newNotifier(getenv func(string) string) (*notifier, error) {
 	return n, err
 }
 
+// ServiceStatus connects another command than the agent to its service manager, if it has one.
+// report says that the command is ready, and sets its status. Both functions work after an error.
+func ServiceStatus(getenv func(string) string) (report func(status string), disconnect func(), _ error) {
+	n, err := newNotifier(getenv)
+	return n.ready, n.close, err
+}
+
 // dialManager connects to the socket of a service manager: a path or, with a leading @, an abstract
 // address.
 func dialManager(path string) (*net.UnixConn, error) {

@@ -1,0 +1,107 @@
+package serverlist
+
+import (
+	"net/netip"
+	"strconv"
+	"time"
+)
+
+// The number of results in a row that change the verdict about a server, as in the agent.
+const failuresToDown, passesToUp = 3, 2
+
+// claim is what the tags of a member say about a service.
+type claim string
+
+const (
+	up        claim = "announced"
+	down      claim = "announced as down"
+	drained   claim = "drained"
+	deploying claim = "drained by a deploy"
+)
+
+// claimOf returns the claim of m and the address of its service. The port is 0 if m has none.
+func claimOf(m Member, service string) (claim, netip.AddrPort) {
+	addr := func(prefix string) netip.AddrPort {
+		port, err := strconv.ParseUint(m.Tags[prefix+service], 10, 16)
+		if err != nil {
+			port = 0
+		}
+		return netip.AddrPortFrom(m.Addr.Addr(), uint16(port))
+	}
+	_, isUp := m.Tags["port_"+service]
+	_, isDrained := m.Tags["drain_"+service]
+	_, isDeploying := m.Tags["deploying_"+service]
+	switch {
+	case isUp:
+		return up, addr("port_")
+	case isDrained:
+		return drained, addr("down_")
+	case isDeploying:
+		return deploying, addr("down_")
+	}
+	return down, addr("down_")
+}
+
+// entry is a server that a trusted view has shown alive.
+type entry struct {
+	Server
+	Gossip netip.AddrPort
+	Claim  claim     // the latest
+	Left   bool      // or was pruned
+	Seen   time.Time // when a trusted view last showed the member alive
+	Needed time.Time // when it was last listed or seen
+	Passes bool      // the verdict of the checks; before their first result, that of its own agent
+
+	connection int    // of the last view that had the member
+	doubt      string // why Claim may be outdated; empty if it is current
+	settled    bool   // a check has had a result
+	against    int    // results in a row that contradict Passes
+	failure    string // of the check that made Passes false
+}
+
+// believe takes c as the truth, until a check has a result.
+func (e *entry) believe(c claim) {
+	e.Claim, e.Passes = c, c == up
+	e.settled, e.against, e.failure = false, 0, ""
+}
+
+// record applies the result of a check, and reports whether it has given a new verdict.
+func (e *entry) record(failure error) bool {
+	passed, needed := failure == nil, failuresToDown
+	if passed {
+		needed = passesToUp
+	}
+	e.against++
+	if passed == e.Passes {
+		e.against = 0
+	}
+	if e.settled && e.against < needed {
+		return false
+	}
+	e.Passes, e.settled, e.against, e.failure = passed, true, 0, ""
+	if !passed {
+		e.failure = failure.Error()
+	}
+	return true
+}
+
+// needsCheck reports whether only a check can tell that the server works. A deploy ends its drain
+// by itself, and a load balancer that is cut off would never see that.
+func (e *entry) needsCheck() bool {
+	return e.doubt != "" && (e.Claim == up || e.Claim == deploying && !e.Left)
+}
+
+func (e *entry) isReserve(now time.Time) bool {
+	return e.Left || now.Sub(e.Seen) >= ReserveAfter
+}
+
+// verdict describes the results of the checks.
+func (e *entry) verdict() string {
+	switch {
+	case !e.settled:
+		return "the check has no result yet"
+	case e.Passes:
+		return "it passes the check"
+	}
+	return "it fails the check: " + e.failure
+}

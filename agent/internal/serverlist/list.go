@@ -1,0 +1,249 @@
+package serverlist
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// List has the servers of one service. Set Service before its first use.
+type List struct {
+	Service string `json:"-"`
+	// Unchecked reports that the servers must not be probed.
+	Unchecked bool `json:"-"`
+
+	// Ready reports that there has been a trusted view. Until then, an empty list means nothing.
+	Ready bool
+	// Last is the latest list that was not empty, which is what a load balancer uses.
+	Last  []Server
+	Known map[string]*entry
+
+	reported map[string]Change
+}
+
+// Valid reports whether a decoded list can be used.
+func (l *List) Valid() bool {
+	for name, e := range l.Known { //order-free: only tests
+		if e == nil || e.Name != name || !isUsable(e.Addr) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(l.Last, func(s Server) bool { return !isUsable(s.Addr) })
+}
+
+// Record notes the result of a check of a server in [Result.Check]; failure is nil for a pass. It
+// reports whether the next Update can have another result.
+func (l *List) Record(name string, addr netip.AddrPort, failure error) bool {
+	e := l.Known[name]
+	if e == nil || e.Addr != addr || !e.needsCheck() {
+		return false
+	}
+	return e.record(failure)
+}
+
+// Update applies the rule to a view. It may be called again with the same view.
+func (l *List) Update(now time.Time, v View) Result {
+	l.Ready = l.Ready || v.Trusted
+	ignored := l.observe(now, v)
+	result, decisions := l.decide(now)
+	if len(result.Listed) > 0 {
+		l.Last = result.Listed
+	}
+	result.Changes = l.changes(append(decisions, ignored...))
+	return result
+}
+
+// observe brings the entries up to date. It returns the servers that have no entry, with reasons.
+func (l *List) observe(now time.Time, v View) (ignored []Change) {
+	if l.Known == nil {
+		l.Known = map[string]*entry{}
+	}
+	status := make(map[string]string, len(v.Members))
+	occupied := make(map[netip.AddrPort]bool, len(v.Members))
+	for _, m := range v.Members {
+		status[m.Name] = m.Status
+		if m.isAlive() {
+			occupied[m.Addr] = true
+		}
+		server, reason := l.observeMember(now, v, m)
+		if reason != "" {
+			delete(l.Known, m.Name)
+			ignored = append(ignored, Change{Server: server, Reason: reason})
+		}
+	}
+	for name, e := range l.Known { //order-free: the changes are sorted later
+		if status[name] == "" {
+			l.observeAbsence(now, v, e)
+		}
+		if status[name] != "alive" && occupied[e.Gossip] {
+			delete(l.Known, name)
+			ignored = append(ignored, Change{Server: e.Server, Reason: "another member has its address"})
+		}
+	}
+	return ignored
+}
+
+// observeMember updates the entry of m, or returns the reason why this server must have none.
+func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason string) {
+	c, addr := claimOf(m, l.Service)
+	e, server := l.Known[m.Name], Server{m.Name, addr, m.Tags}
+	isCurrent := m.isAlive() && v.Trusted
+	hasService := c == up || addr.Port() != 0
+	switch {
+	case e == nil && !hasService:
+		return server, ""
+	case !hasService:
+		return e.Server, "it no longer has the tag port_" + l.Service
+	case m.Excluded:
+		return server, "it does not match -tag"
+	case !isUsable(addr):
+		return server, "its address or its tag port_" + l.Service + " is invalid"
+	case e == nil && !isCurrent:
+		return server, doubtAbout(m) + ", and it was not announced recently"
+	case e == nil:
+		e = new(entry)
+		l.Known[m.Name] = e
+	case e.Gossip != m.Addr && !isCurrent:
+		return e.Server, "the member has a new address"
+	}
+
+	if isCurrent || c != e.Claim || addr != e.Addr {
+		e.believe(c)
+	}
+	e.Server, e.Gossip, e.connection = server, m.Addr, v.Connection
+	e.Left = m.hasLeft() || e.Left && !m.isAlive()
+	e.doubt = doubtAbout(m)
+	isLocalOutage := m.Name == v.Self && m.isAlive() && c != up
+	if isCurrent || isLocalOutage {
+		e.doubt, e.Seen, e.Needed = "", now, now
+	}
+	if l.Unchecked && (v.Trusted || m.isAlive()) {
+		e.Passes = m.isAlive() && c == up
+	}
+	return server, ""
+}
+
+// doubtAbout returns the reason for a member that is not alive in a trusted view.
+func doubtAbout(m Member) string {
+	switch {
+	case m.isAlive():
+		return "the view is doubtful"
+	case m.hasLeft():
+		return "the member has left"
+	}
+	return "the member has failed"
+}
+
+// observeAbsence updates an entry whose member is not in the view.
+func (l *List) observeAbsence(now time.Time, v View, e *entry) {
+	wasPruned := v.Connection != 0 && e.connection == v.Connection
+	switch {
+	case e.Left || wasPruned:
+		e.Left, e.doubt = true, "the member has left or was pruned"
+	case len(v.Members) == 0:
+		e.doubt = "the agent does not respond"
+	default:
+		e.doubt = "the agent does not know the member"
+	}
+	if l.Unchecked && v.Trusted && !v.mayBeJoining(now, e.Seen) {
+		e.Passes = false
+	}
+}
+
+// decide returns the list, and the decision about each entry. It removes the entries that have not
+// been needed for ForgetAfter.
+func (l *List) decide(now time.Time) (result Result, decisions []Change) {
+	useReserves := l.reservesOutnumber(now)
+	isListed := make(map[netip.AddrPort]bool, len(l.Known))
+	decisions = make([]Change, 0, len(l.Known))
+	for _, name := range slices.Sorted(maps.Keys(l.Known)) {
+		e := l.Known[name]
+		listed, reason := l.judge(now, e, useReserves)
+		if listed {
+			e.Needed = now
+		}
+		if listed && isListed[e.Addr] {
+			listed, reason = false, "another member has the same address and port"
+		}
+		if listed {
+			isListed[e.Addr] = true
+			result.Listed = append(result.Listed, e.Server)
+		}
+		if listed && e.doubt == "" && result.Sample == nil && !l.Unchecked {
+			result.Sample = new(e.Server)
+		}
+		decisions = append(decisions, Change{e.Server, listed, reason})
+	}
+	for i, d := range decisions {
+		e := l.Known[d.Name]
+		// After a long outage of all servers, each must have time to return, not only the first.
+		if len(result.Listed) == 0 && e.needsCheck() {
+			e.Needed = now
+		}
+		switch {
+		case now.Sub(e.Needed) >= ForgetAfter:
+			delete(l.Known, d.Name)
+			decisions[i].Reason = "forgotten until it is announced again"
+		case e.needsCheck() && !l.Unchecked:
+			result.Check = append(result.Check, e.Server)
+		}
+	}
+	return result, decisions
+}
+
+// reservesOutnumber reports whether most working servers are reserves. Then their agents were
+// probably stopped by mistake, and the few others could not carry the load. Drained servers count
+// among the others, because a deploy must not bring a retired server back.
+func (l *List) reservesOutnumber(now time.Time) bool {
+	reserves, others := 0, 0
+	for _, e := range l.Known { //order-free: only counts
+		switch isReserve := e.isReserve(now); {
+		case isReserve && e.needsCheck() && e.Passes:
+			reserves++
+		case !isReserve && (e.Passes || e.Claim == drained || e.Claim == deploying):
+			others++
+		}
+	}
+	return reserves > others
+}
+
+// judge reports whether e belongs in the list, and why.
+func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, reason string) {
+	switch {
+	case !e.needsCheck():
+		return e.Claim == up, string(e.Claim)
+	case l.Unchecked:
+		return e.Passes && !e.Left, e.doubt + ", and the service has no check"
+	case !e.isReserve(now) || !e.Passes:
+		return e.Passes, e.doubt + ", and " + e.verdict()
+	}
+	reason = e.doubt
+	if !e.Left {
+		reason = "it has not been announced for a day"
+	}
+	if !useReserves {
+		return false, reason + ", so it is a reserve"
+	}
+	return true, reason + ", but such reserves outnumber the other servers, and " + e.verdict()
+}
+
+// changes returns the decisions that differ from those of the last call, sorted by name.
+func (l *List) changes(decisions []Change) (changes []Change) {
+	for _, d := range decisions {
+		old := l.reported[d.Name]
+		if old.Listed != d.Listed || old.Reason != d.Reason || old.Addr != d.Addr {
+			changes = append(changes, d)
+		}
+	}
+	if len(changes) == 0 && len(decisions) == len(l.reported) {
+		return nil
+	}
+	l.reported = make(map[string]Change, len(decisions))
+	for _, d := range decisions {
+		l.reported[d.Name] = d
+	}
+	slices.SortFunc(changes, func(a, b Change) int { return strings.Compare(a.Name, b.Name) })
+	return changes
+}

@@ -1,0 +1,83 @@
+// Package serverlist decides which servers belong in the list of a load balancer. It is the rule of
+// "serf render": a pure function of an agent's views, the results of checks, and the time.
+//
+// Start with [List]. Pass each view to [List.Update], check the servers in [Result.Check], and pass
+// the results to [List.Record]. [Hosts] is the simpler rule for members without a service.
+//
+// Both types can be stored as JSON. Their unexported fields are valid only within one process.
+package serverlist
+
+import (
+	"net/netip"
+	"time"
+)
+
+const (
+	// ReserveAfter is how long a server can be unannounced before it counts as retired.
+	ReserveAfter = 24 * time.Hour
+	// ForgetAfter is how long an unlisted server is checked. Its address may be reused later.
+	ForgetAfter = 10 * time.Minute
+)
+
+// View is what the local agent reports. The zero View means that the agent does not respond.
+type View struct {
+	Members []Member
+	// Trusted reports that the view is not doubtful.
+	Trusted bool
+	// Self is the name of the local member, whose tags are current even in a doubtful view.
+	Self string
+	// Connection is a positive number that changes when the agent may have restarted. A member that
+	// disappears during one connection was pruned. Otherwise the agent may never have known it.
+	Connection int
+}
+
+// Member is a member of a View.
+type Member struct {
+	Name string
+	Addr netip.AddrPort // for gossip
+	// Status is "alive", "leaving", "left" or "failed".
+	Status string
+	// Tags must not change later, because lists keep the map.
+	Tags map[string]string
+	// Excluded reports that the user has not selected the member. It still occupies its address.
+	Excluded bool
+}
+
+func (m Member) isAlive() bool { return m.Status == "alive" }
+func (m Member) hasLeft() bool { return m.Status == "left" || m.Status == "leaving" }
+
+// mayBeJoining reports whether the agent may lack a member that was seen at the given time only
+// because it has not rejoined yet. HashiCorp Serf does not call that view doubtful.
+func (v View) mayBeJoining(now, seen time.Time) bool {
+	return len(v.Members) <= 1 && now.Sub(seen) < ForgetAfter
+}
+
+// Server is an entry of a list.
+type Server struct {
+	Name string         // of the member
+	Addr netip.AddrPort // of the service; in Hosts, for gossip
+	Tags map[string]string
+}
+
+func isUsable(addr netip.AddrPort) bool {
+	ip := addr.Addr()
+	return ip.IsValid() && !ip.IsUnspecified() && ip.Zone() == "" && addr.Port() != 0
+}
+
+// Change reports that a server has entered or left a list, or that the reason has changed.
+type Change struct {
+	Server
+	Listed bool
+	Reason string
+}
+
+// Result is the outcome of an update.
+type Result struct {
+	// Listed are the servers that the rule lists, sorted by name. There may be none: see List.Last.
+	Listed []Server
+	// Check are the servers that depend on their checks now.
+	Check []Server
+	// Sample is the first announced server, or nil. A check that fails there is probably wrong.
+	Sample  *Server
+	Changes []Change
+}

@@ -1,0 +1,154 @@
+package render
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"strings"
+	"sync"
+	"time"
+
+	"serf/agent/check"
+)
+
+// attemptsMax limits the concurrent checks, and so the open files.
+const attemptsMax = 256
+
+// checks has the check of each service. It is nil for a service that must not be probed.
+type checks map[string]*check.Check
+
+func parseChecks(texts []string) (checks, error) {
+	parsed, given := checks{}, map[string]string{}
+	for _, text := range texts {
+		name, how, _ := strings.Cut(text, "=")
+		if other, isGiven := given[name]; isGiven && other != how {
+			return nil, fmt.Errorf("invalid check %q: the service %q has another check; want one for each", text, name)
+		}
+		given[name] = how
+		isHTTP := strings.HasPrefix(how, "/") || strings.HasPrefix(how, "http://") || strings.HasPrefix(how, "https://")
+		switch {
+		case how == "none":
+			if _, err := check.Parse([]string{name + "=tcp"}); err != nil {
+				return nil, fmt.Errorf("invalid check %q: want the NAME of a tag port_NAME before =none", text)
+			}
+			parsed[name] = nil
+		case how == "tcp" || isHTTP:
+			list, err := check.Parse([]string{text})
+			if err != nil {
+				return nil, err
+			}
+			parsed[name] = &list[0]
+		default:
+			return nil, fmt.Errorf("invalid check %q: want NAME=tcp, NAME=/PATH, NAME=http[s]://HOST[:PORT]/PATH or NAME=none", text)
+		}
+	}
+	return parsed, nil
+}
+
+// target is a server to check.
+type target struct {
+	service, member string
+	addr            netip.AddrPort
+	isSample        bool // the server is announced, and the attempts only test the check itself
+}
+
+// series is the repeated check of one target.
+type series struct {
+	target
+	stop     context.CancelFunc
+	results  int
+	failures int // in a row
+}
+
+// outcome is the result of one attempt.
+type outcome struct {
+	*series
+	failure error
+}
+
+// checker checks a changing set of servers. Its owner passes each value of outcomes to accept.
+type checker struct {
+	checks   checks
+	timing   timing
+	outcomes chan outcome
+	slots    chan struct{} // holds a value for each attempt in progress
+	running  map[target]*series
+	group    sync.WaitGroup
+}
+
+func newChecker(c checks, t timing) *checker {
+	return &checker{checks: c, timing: t, outcomes: make(chan outcome), slots: make(chan struct{}, attemptsMax)}
+}
+
+// follow starts to check the new targets immediately, and stops the checks of all other servers.
+func (c *checker) follow(ctx context.Context, targets []target) {
+	next := make(map[target]*series, len(targets))
+	for _, t := range targets {
+		next[t] = c.running[t]
+		if next[t] == nil {
+			ctx, stop := context.WithCancel(ctx)
+			s := &series{target: t, stop: stop}
+			next[t] = s
+			c.group.Go(func() { c.repeat(ctx, s) })
+		}
+	}
+	for t, s := range c.running {
+		if next[t] == nil {
+			s.stop()
+		}
+	}
+	c.running = next
+}
+
+// accept counts o, and reports whether its series is still running.
+func (c *checker) accept(o outcome) bool {
+	o.results++
+	o.failures++
+	if o.failure == nil {
+		o.failures = 0
+	}
+	return c.running[o.target] == o.series
+}
+
+// isSettled reports whether all servers that depend on their checks have a result.
+func (c *checker) isSettled() bool {
+	for _, s := range c.running {
+		if s.results == 0 && !s.isSample {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *checker) repeat(ctx context.Context, s *series) {
+	interval := c.timing.check
+	if s.isSample {
+		interval = c.timing.sample
+	}
+	for ctx.Err() == nil {
+		began := time.Now()
+		failure := c.attempt(ctx, s.target)
+		if ctx.Err() == nil {
+			send(ctx, c.outcomes, outcome{s, failure})
+		}
+		sleep(ctx, interval-time.Since(began))
+	}
+}
+
+// attempt checks t once. The wait for a slot is not a part of the timeout.
+func (c *checker) attempt(ctx context.Context, t target) error {
+	select {
+	case c.slots <- struct{}{}:
+		defer func() { <-c.slots }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	deadline := time.Now().Add(c.timing.checkTimeout)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	failure := c.checks[t.service].AttemptAt(ctx, t.addr)
+	if failure != nil && !time.Now().Before(deadline) {
+		return fmt.Errorf("no result after %v", c.timing.checkTimeout)
+	}
+	return failure
+}

@@ -1,0 +1,111 @@
+package render
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"serf/agent/internal/serverlist"
+)
+
+// This file has all that a template can learn about a member. None of it can contain a space, a
+// quotation mark or a line break.
+
+// fieldNames are the fields and methods of a server.
+var fieldNames = []string{"Node", "Address", "Port", "HostPort", "Tag", "Number"}
+
+// member is an element of the template function "members".
+type member struct {
+	Node, Address string
+	// tag returns the value of a tag if it is valid, or "". It is a function, because printf would
+	// show the raw text in a map.
+	tag func(key string, isValid func(string) bool) string
+}
+
+// server is an element of the template function "service".
+type server struct {
+	member
+	Port     int
+	HostPort string
+}
+
+func (m member) String() string { return m.Address }
+func (s server) String() string { return s.HostPort }
+
+// Tag returns the value of a tag if it is a plain word, and otherwise fallback.
+func (m member) Tag(key, fallback string) string { return cmp.Or(m.tag(key, isWord), fallback) }
+
+// Number returns the value of a tag if it is a positive integer, and otherwise fallback.
+func (m member) Number(key string, fallback int) int {
+	text := m.tag(key, func(text string) bool { return positive(text) != 0 })
+	return cmp.Or(positive(text), fallback)
+}
+
+// positive returns the number in text, or 0. The limit is the same on hosts with 32 bits.
+func positive(text string) int {
+	n, err := strconv.ParseUint(text, 10, 31)
+	if err != nil {
+		return 0
+	}
+	return int(n)
+}
+
+func isWord(text string) bool { return toWord(text) == text }
+
+// toWord replaces all but letters, digits, dots and dashes with underscores.
+func toWord(text string) string {
+	return strings.Map(func(r rune) rune {
+		isLetter := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
+		if isLetter || '0' <= r && r <= '9' || r == '.' || r == '-' {
+			return r
+		}
+		return '_'
+	}, cmp.Or(text, "_"))
+}
+
+// badTag is a value that was replaced by its default.
+type badTag struct{ member, key, value string }
+
+// present returns list as a template sees it. Invalid tags are added to bad when they are used.
+func present(list []serverlist.Server, bad map[badTag]bool) []server {
+	servers := make([]server, len(list))
+	for i, node := range nodeNames(list) {
+		s := list[i]
+		tag := func(key string, isValid func(string) bool) string {
+			value, isSet := s.Tags[key]
+			if isSet && !isValid(value) {
+				bad[badTag{s.Name, key, value}] = true
+				return ""
+			}
+			return value
+		}
+		servers[i] = server{member{node, s.Addr.Addr().String(), tag}, int(s.Addr.Port()), s.Addr.String()}
+	}
+	return servers
+}
+
+// nodeNames returns a different word for each server. A name that is a word never changes, so
+// "db 1" cannot take the place of "db_1" in a hosts file.
+func nodeNames(list []serverlist.Server) []string {
+	names, isTaken := make([]string, len(list)), make(map[string]bool, len(list))
+	for i, s := range list {
+		if isWord(s.Name) && !isTaken[s.Name] {
+			names[i], isTaken[s.Name] = s.Name, true
+		}
+	}
+	repeats := map[string]int{}
+	for i, s := range list {
+		if names[i] != "" {
+			continue
+		}
+		word := toWord(s.Name)
+		name := word
+		for isTaken[name] {
+			repeats[word]++
+			name = fmt.Sprintf("%s_%d", word, repeats[word]+1)
+		}
+		names[i], isTaken[name] = name, true
+	}
+	return names
+}

@@ -1,0 +1,107 @@
+// Package render implements "serf render", which keeps a file with a list of servers current.
+// Programs should not import it, but run that command.
+//
+// Start with [Run]. The rule that selects the servers is in agent/internal/serverlist.
+//
+// # Concurrency
+//
+// One goroutine owns the lists and writes the files. Requests to the agent, checks and the reload
+// command have their own goroutines, so that none of them delays the removal of a server.
+package render
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"serf/agent/check"
+	"serf/agent/file"
+	"serf/agent/rpc"
+)
+
+// Options configures Run.
+type Options struct {
+	// Template, Out, Reload and PIDFile are the values of the flags with these names.
+	Template, Out, Reload, PIDFile string
+	// Checks are the values of -check.
+	Checks []string
+	// Tags has the regular expressions that the tags of members must match.
+	Tags map[string]string
+	// Connect connects to the agent. Calls do not overlap.
+	Connect func(context.Context) (*rpc.Client, error)
+	// Reread makes Run read the template again. It may be nil.
+	Reread <-chan os.Signal
+	// Status is called with a summary when the start has succeeded, and whenever the summary
+	// changes. It may be nil.
+	Status func(string)
+	// Stdout gets the text if Out is empty. Stderr gets the log.
+	Stdout, Stderr io.Writer
+}
+
+// timing has all durations of the command. Tests shorten them.
+type timing struct {
+	tick                   time.Duration // the precision of the others
+	poll                   time.Duration // events are coalesced for too long to follow a drain
+	viewAge                time.Duration // after which the agent counts as hung
+	check, checkTimeout    time.Duration
+	sample                 time.Duration // longer than an agent takes to announce an outage
+	removal, addition      time.Duration // from one write to the next
+	reloadTimeout          time.Duration
+	childTimeout           time.Duration
+	backoffMin, backoffMax time.Duration // after a failed reload
+	remind                 time.Duration // between log lines about a lasting problem
+	store                  time.Duration // between writes of a state in which only times change
+}
+
+var defaultTiming = timing{
+	tick: 250 * time.Millisecond, poll: time.Second, viewAge: 3 * time.Second,
+	check: check.DefaultInterval, checkTimeout: check.DefaultInterval, sample: 10 * time.Second,
+	removal: 2 * time.Second, addition: 10 * time.Second,
+	reloadTimeout: 30 * time.Second, childTimeout: 10 * time.Second,
+	backoffMin: 2 * time.Second, backoffMax: 10 * time.Second,
+	remind: time.Minute, store: 5 * time.Minute,
+}
+
+// validate checks the paths, and the flags that depend on each other.
+func (o Options) validate() error {
+	switch {
+	case o.Template == "":
+		return errors.New("-template is required")
+	case o.PIDFile != "" && o.Reload == "":
+		return errors.New("-pid-file requires -reload")
+	case o.Out == "":
+		return nil // a user tries the arguments of a unit without -out
+	}
+	if out, err := os.Stat(o.Out); err == nil {
+		if !out.Mode().IsRegular() {
+			return fmt.Errorf("invalid -out %q: want a regular file; omit -out to print the text", o.Out)
+		}
+		if template, err := os.Stat(o.Template); err == nil && os.SameFile(out, template) {
+			return fmt.Errorf("invalid -out %q: want another file than -template", o.Out)
+		}
+	}
+	if err := file.CheckCreate(o.Out); err != nil {
+		return fmt.Errorf("invalid -out: %w; want a file in a directory that this user can write", err)
+	}
+	return validateReload(o.Reload, o.PIDFile)
+}
+
+// sleep waits for d, and reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// send sends value unless ctx ends first.
+func send[T any](ctx context.Context, to chan<- T, value T) {
+	select {
+	case to <- value:
+	case <-ctx.Done():
+	}
+}

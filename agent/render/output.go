@@ -1,0 +1,73 @@
+package render
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"time"
+
+	"serf/agent/file"
+)
+
+// output is the rendered file. It delays writes, so that a server that flaps does not cause a
+// reload each time.
+type output struct {
+	path   string
+	timing timing
+
+	current    *page     // what the file has; nil at the start, and after a new template
+	writtenAt  time.Time // of the last attempt
+	comparedAt time.Time
+	err        error // of the last attempt, unless the file is current
+}
+
+// update writes p if that is due, and reports whether the file has changed.
+func (o *output) update(now time.Time, p *page) (changed bool) {
+	if !o.isDue(now, p) {
+		return false
+	}
+	o.comparedAt, o.err = now, nil
+	if !o.contains(p.text) {
+		o.writtenAt = now
+		o.err = file.ReplaceWithMode(o.path, p.text, 0o644)
+		// An error can follow the replacement, when the directory is synced.
+		changed = o.err == nil || o.contains(p.text)
+	}
+	if o.err == nil {
+		o.current = p
+	}
+	return changed
+}
+
+func (o *output) isDue(now time.Time, p *page) bool {
+	age := now.Sub(o.writtenAt)
+	switch {
+	case age < o.timing.removal:
+		return false
+	case o.current == nil || o.err != nil:
+		return true
+	case p == o.current:
+		// Another program may have changed or removed the file.
+		return now.Sub(o.comparedAt) >= o.timing.addition
+	}
+	return age >= o.timing.addition || p.removes(o.current)
+}
+
+func (o *output) contains(text []byte) bool {
+	content, err := file.Read(o.path, textBytesMax)
+	return err == nil && bytes.Equal(content, text)
+}
+
+// lock keeps a second command away from the file. Both would use the same temporary file, and one
+// could install what the other has half written.
+func (o *output) lock() (unlock func(), _ error) {
+	f, err := os.OpenFile(hiddenPath(o.path, ".lock"), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return func() {}, nil // a full disk must not prevent the start, and the writes report it
+	}
+	if !tryLock(f) {
+		_ = f.Close()
+		return nil, fmt.Errorf("another serf render writes %q; want one process for each file", o.path)
+	}
+	return func() { _ = f.Close() }, nil
+}

@@ -1,0 +1,124 @@
+package render
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"strings"
+	"time"
+
+	"serf/agent"
+	"serf/agent/internal/serverlist"
+	"serf/agent/journal"
+	"serf/agent/rpc"
+)
+
+// source reads the views of the agent. It selects members itself, because a member that is not
+// selected can still take over the address of a server.
+type source struct {
+	connect     func(context.Context) (*rpc.Client, error)
+	filters     map[string]*regexp.Regexp // by tag
+	client      *rpc.Client               // nil: not connected
+	connections int
+}
+
+// reading is the result of one poll.
+type reading struct {
+	view serverlist.View
+	at   time.Time
+	err  error // why the view is not trusted
+}
+
+func newSource(o Options) (*source, error) {
+	s := &source{connect: o.Connect, filters: map[string]*regexp.Regexp{}}
+	for key, expr := range o.Tags {
+		re, err := rpc.CompileFilter(expr)
+		if err != nil {
+			return nil, fmt.Errorf("invalid -tag %q: %w", key+"="+expr, err)
+		}
+		s.filters[key] = re
+	}
+	return s, nil
+}
+
+// follow polls until ctx ends.
+func (s *source) follow(ctx context.Context, interval time.Duration, readings chan<- reading) {
+	for last := time.Now(); sleep(ctx, interval-time.Since(last)); {
+		last = time.Now()
+		send(ctx, readings, s.poll(ctx))
+	}
+}
+
+func (s *source) poll(ctx context.Context) reading {
+	r, err := s.read(ctx)
+	if err != nil {
+		s.close()
+		r = reading{err: fmt.Errorf("cannot get the members from the agent: %w", err)}
+	}
+	r.at = time.Now()
+	return r
+}
+
+func (s *source) read(ctx context.Context) (r reading, err error) {
+	if s.client == nil {
+		s.client, err = s.connect(ctx)
+		if err != nil {
+			return r, err
+		}
+		s.connections++
+	}
+	// The agent can join or lose its cluster between two requests, so the view is rated twice.
+	before, err := s.client.Stats(ctx)
+	if err != nil {
+		return r, err
+	}
+	members, err := s.client.Members(ctx)
+	if err != nil {
+		return r, err
+	}
+	after, err := s.client.Stats(ctx)
+	if err != nil {
+		return r, err
+	}
+	for _, state := range []string{before["view"]["state"], after["view"]["state"]} {
+		if state != "" && state != agent.ViewJoined.String() { // HashiCorp Serf has no state
+			r.err = fmt.Errorf("the view of the agent is doubtful (%s); run serf doctor", journal.QuoteUnprintable(state))
+		}
+	}
+	r.view = serverlist.View{Trusted: r.err == nil, Self: after["agent"]["name"], Connection: s.connections}
+	r.view.Members = make([]serverlist.Member, len(members))
+	for i, m := range members {
+		ip, _ := netip.AddrFromSlice(m.Addr) // the rule ignores an invalid address
+		r.view.Members[i] = serverlist.Member{
+			Name: m.Name, Addr: netip.AddrPortFrom(ip.Unmap(), m.Port), Status: m.Status,
+			Tags: m.Tags, Excluded: !s.selects(m.Tags),
+		}
+	}
+	return r, nil
+}
+
+func (s *source) selects(tags map[string]string) bool {
+	for key, re := range s.filters {
+		if !re.MatchString(tags[key]) {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *source) close() {
+	if s.client != nil {
+		_ = s.client.Close()
+		s.client = nil
+	}
+}
+
+// isRejection reports whether err means that the connection flags do not fit the agent.
+func isRejection(err error) bool {
+	remote, isRemote := errors.AsType[*rpc.RemoteError](err)
+	_, isWrongCertificate := errors.AsType[*tls.CertificateVerificationError](err)
+	return isWrongCertificate || isRemote && !strings.HasPrefix(remote.Text, "Too many clients")
+}

@@ -1,0 +1,91 @@
+package render
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+
+	"serf/agent/file"
+	"serf/agent/internal/serverlist"
+)
+
+const (
+	// stateVersion changes when an older program would misread the file.
+	stateVersion = 1
+	// stateBytesMax is enough for ten services on 5,000 members with the largest tags.
+	stateBytesMax = 128 << 20
+)
+
+// state is what the command knows about the cluster. It is stored, because a load balancer may
+// reboot while its agent is cut off.
+type state struct {
+	Version  int
+	Tags     map[string]string // the filters that selected the servers
+	Services map[string]*serverlist.List
+	Hosts    serverlist.Hosts
+}
+
+// hiddenPath returns the path of a file in the directory of out. Programs that read all files of
+// a directory skip those with a leading dot or an unknown extension.
+func hiddenPath(out, extension string) string {
+	return filepath.Join(filepath.Dir(out), "."+filepath.Base(out)+extension)
+}
+
+func statePath(out string) string { return hiddenPath(out, ".serf") }
+
+func newState(c checks, tags map[string]string) *state {
+	s := &state{Version: stateVersion, Tags: tags, Services: map[string]*serverlist.List{}}
+	for name, check := range c {
+		s.Services[name] = &serverlist.List{Service: name, Unchecked: check == nil}
+	}
+	return s
+}
+
+// load takes the servers from the file, if that exists. After an error, s is unchanged.
+func (s *state) load(path string) error {
+	content, err := file.Read(path, stateBytesMax)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return s.decode(content)
+}
+
+func (s *state) decode(content []byte) error {
+	var stored state
+	if err := json.Unmarshal(content, &stored); err != nil {
+		return err
+	}
+	isValid := stored.Hosts.Valid()
+	for _, l := range stored.Services {
+		isValid = isValid && l != nil && l.Valid()
+	}
+	switch {
+	case stored.Version != stateVersion:
+		return fmt.Errorf("unknown version %d", stored.Version)
+	case !isValid:
+		return errors.New("a server is invalid")
+	case !maps.Equal(stored.Tags, s.Tags):
+		return errors.New("they were selected with another -tag")
+	}
+	s.Hosts = stored.Hosts
+	for name, l := range s.Services {
+		if old := stored.Services[name]; old != nil {
+			l.Ready, l.Last, l.Known = old.Ready, old.Last, old.Known
+		}
+	}
+	return nil
+}
+
+func (s *state) save(path string) error {
+	content, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return file.Replace(path, content)
+}
