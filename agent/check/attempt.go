@@ -92,6 +92,8 @@ func (c Check) judge(response *http.Response) error {
 	case class == 2, class == 3 && c.host == "" && target == "":
 		return nil
 	case class == 3 && c.host == "":
+		// A check with only a path cannot name the host or scheme that the server wants, so a
+		// redirect passes. A check with a URL can, so there a redirect fails.
 		return redirect(quote(target))
 	case class == 3 && target != "":
 		return fmt.Errorf("status %d, %v", response.StatusCode, redirect(quote(target)))

@@ -102,7 +102,8 @@ func TestURLIsTestedOnThisHost(t *testing.T) {
 		{"127.0.0.1", "https://www.invalid:PLAIN/", "no TLS handshake: "},
 	} {
 		err := mustParse(t, "a="+ports.Replace(c[1]))[0].attempt(t.Context(), netip.MustParseAddrPort(c[0]+":1"))
-		if wantReason(t, c[1], err, c[2]); strings.HasPrefix(c[2], "status") && fmt.Sprint(err) != c[2] {
+		wantReason(t, c[1], err, c[2])
+		if strings.HasPrefix(c[2], "status") && fmt.Sprint(err) != c[2] {
 			t.Errorf("%s: the reason has more than %q: %v", c[1], c[2], err)
 		}
 	}

@@ -93,7 +93,8 @@ func (c *Check) setURL(text string) error {
 		c.urlPort = 443
 	}
 	if u.Port() != "" {
-		if c.urlPort = parsePort(u.Port()); c.urlPort == 0 {
+		c.urlPort = parsePort(u.Port())
+		if c.urlPort == 0 {
 			return errors.New("want a port from 1 to 65535")
 		}
 	}

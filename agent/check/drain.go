@@ -55,6 +55,8 @@ func (m *Monitor) drain(d *drain) (release func(), err error) {
 		m.drains = slices.DeleteFunc(m.drains, func(other *drain) bool { return other == d })
 		for _, s := range m.services {
 			if s.isIn(d.service) {
+				// The script may have broken the service, and the check needs several failures to
+				// go down. Clients must not return before an attempt has passed.
 				s.held = d
 				s.halt() // an attempt in progress may have tested the previous release
 			}
@@ -84,7 +86,8 @@ func (m forRuns) Watch(service string, interval time.Duration) (end func()) {
 	w := &watch{service, max(interval, IntervalMin)}
 	for _, s := range m.services {
 		if s.isIn(service) && w.interval < m.intervalOf(s) {
-			s.halt() // its next attempt may be far away
+			// With a check_interval of 1h, the next attempt would come after the run has given up.
+			s.halt()
 		}
 	}
 	m.watches = append(m.watches, w)
@@ -95,7 +98,8 @@ func (m forRuns) Watch(service string, interval time.Duration) (end func()) {
 		m.watches = slices.DeleteFunc(m.watches, func(other *watch) bool { return other == w })
 		for _, s := range m.services {
 			if s.held != nil && !m.isWatched(s) {
-				s.held = new(drain) // the service stays down, but that is no longer a deploy
+				// The run has given up. The service stays down, and alerts must now see an outage.
+				s.held = new(drain)
 				m.announceLater()
 			}
 		}
@@ -140,7 +144,7 @@ func (m *Monitor) statusOf(s *service) Status {
 	return status
 }
 
-// noteDeploy notes d unless s has a deploy.
+// noteDeploy notes d unless s has a deploy. Of two runs that overlap, the older one is shown.
 func (s *Status) noteDeploy(d *drain) {
 	if s.Deploy == "" {
 		s.Deploy, s.DeploySince = d.handler, d.since

@@ -98,7 +98,8 @@ func TestLongestTagsCanBeDrained(t *testing.T) {
 			tags["a"] = tags["a"][1:]
 		}
 		f.deploy("")
-		if tags["down_http"] = "80"; !maps.Equal(f.Agents[0].Members()[1].Tags, tags) {
+		tags["down_http"] = "80"
+		if !maps.Equal(f.Agents[0].Members()[1].Tags, tags) {
 			f.t.Errorf("got %v", f.Agents[0].Members()[1].Tags)
 		}
 		if log := takeLog(f.monitor); !strings.Contains(log, "WARN No room for the tag deploying_http") {

@@ -72,9 +72,12 @@ func (m *Monitor) Set(checks []Check, interval time.Duration) {
 		case s == nil:
 			s = newService(c)
 		case s.check != c:
+			// The results of the previous check say nothing about the new check.
 			s.check = c
 			s.reset()
 		case interval != m.interval:
+			// After a reload from 1h to 2s, the next attempt must not wait for the rest of the
+			// hour.
 			s.halt()
 		}
 		if m.opened {
@@ -90,6 +93,7 @@ func (m *Monitor) Set(checks []Check, interval time.Duration) {
 	m.warnOfIdleDrains()
 	m.resume()
 	if len(old) > 0 {
+		// A service that was down has no check left that could announce it as up.
 		m.announceLater()
 	}
 }
@@ -130,7 +134,8 @@ func (m *Monitor) untested() []*service {
 func (m *Monitor) Start(a *agent.Agent) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.agent = a; len(m.services) > 0 {
+	m.agent = a
+	if len(m.services) > 0 {
 		m.announceLater() // a result may have arrived since Open
 	}
 }
@@ -156,7 +161,8 @@ func (m *Monitor) Apply(tags map[string]string) map[string]string {
 	m.warnOfIdleDrains()
 	announced := maps.Clone(tags)
 	for name, s := range m.services {
-		if paused := s.follow(tags); paused || s.drain != m.statusOf(s).Drain {
+		paused := s.follow(tags)
+		if paused || s.drain != m.statusOf(s).Drain {
 			m.logStatus(s)
 		}
 		delete(announced, downPrefix+name) // from a time without this check
@@ -218,7 +224,8 @@ func (m *Monitor) resume() {
 func (m *Monitor) run(ctx context.Context, s *service) {
 	for delay := time.Duration(0); sleep(ctx, delay); {
 		start := time.Now()
-		if m.test(ctx, s) {
+		changed := m.test(ctx, s)
+		if changed {
 			m.announce()
 		}
 		m.mu.Lock()
@@ -231,6 +238,7 @@ func (m *Monitor) run(ctx context.Context, s *service) {
 func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 	m.mu.Lock()
 	if m.agent != nil {
+		// The advertised address can change, as after a new DHCP lease.
 		m.host = m.agent.View().Local.Addr.Addr()
 	}
 	c, addr, timeout := s.check, netip.AddrPortFrom(m.host.Unmap(), s.port), m.interval
@@ -239,15 +247,18 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 	failure := s.within(ctx, timeout, func(ctx context.Context) error { return m.attempt(c, ctx, addr) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if ctx.Err() != nil { // the result of a halted check is stale
+	if ctx.Err() != nil {
+		// The attempt was aborted, or has tested a previous port, check or release.
 		return false
 	}
 	if r, ok := errors.AsType[redirect](failure); ok {
+		// A proxy that redirects to HTTPS passes even while the application is down.
 		failure = nil
 		m.warnOfRedirect(s, r)
 	}
 	wasHeld := s.held
-	if changed = s.record(start, failure); changed {
+	changed = s.record(start, failure)
+	if changed {
 		m.logStatus(s)
 	}
 	return changed || s.held != wasHeld
@@ -276,7 +287,9 @@ func (m *Monitor) warnOfIdleDrains() {
 // logStatus logs the current state of s. The caller holds mu.
 func (m *Monitor) logStatus(s *service) {
 	status, level := m.statusOf(s), journal.Info
-	if s.drain = status.Drain; status.IsDown() && status.Drain == "" {
+	s.drain = status.Drain
+	if status.IsDown() && status.Drain == "" {
+		// A drained service is often stopped on purpose, and gets no warning.
 		level = journal.Warn
 	}
 	m.log.Printf(level, "agent", "Check '%s' is %v", status.Name, status)

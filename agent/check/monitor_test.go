@@ -269,7 +269,8 @@ func TestLongestTagsCanGoDown(t *testing.T) {
 			tags["a"] = tags["a"][1:]
 		}
 		f.attempt(fail, fail, fail, fail)
-		if tags["down_http"] = "80"; !maps.Equal(f.Agents[0].Members()[1].Tags, tags) {
+		tags["down_http"] = "80"
+		if !maps.Equal(f.Agents[0].Members()[1].Tags, tags) {
 			f.t.Errorf("got %v", f.Agents[0].Members()[1].Tags)
 		}
 	})
@@ -322,7 +323,8 @@ func TestMonitorWithoutChecksHasNoGoroutine(t *testing.T) {
 		}
 		before := runs()
 		f.monitor.Set(nil, DefaultInterval)
-		if synctest.Wait(); !before || runs() {
+		synctest.Wait()
+		if !before || runs() {
 			f.t.Errorf("goroutines with a check: %v; without: %v", before, runs())
 		}
 	})

@@ -9,13 +9,9 @@ import (
 )
 
 const (
-	// contactTimeout is how long a request is repeated without a reply.
-	contactTimeout = time.Minute
 	// attemptTimeout is how long one attempt may take. A start that was lost is repeated while its
 	// challenge is valid.
 	attemptTimeout = 12 * time.Second
-	// holdMax is how long a member may delay its reply to a poll.
-	holdMax = 5 * time.Second
 	// cancelHoldMin is how long the first attempt of a cancel may take. That time doubles up to
 	// holdMax, so that silent members make room for the others, and distant ones are still reached.
 	cancelHoldMin = 200 * time.Millisecond
@@ -111,12 +107,15 @@ func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l 
 			return r
 		}
 		if deadline.IsZero() {
+			// In a large run, the wait for a place in the lane must not count against the member.
 			deadline = time.Now().Add(timeout)
 		}
 		previous := r.last
 		r.reply, r.last = c.attempt(ctx, q.Member, encode(q), min(attemptTimeout, time.Until(deadline)))
 		if r.reply == nil && previous.isOverloaded() && !time.Now().Before(deadline) {
-			r.last = previous // the last attempt was cut short
+			// The deadline has cut the last attempt short. Its "timeout" would blame the member,
+			// although the agent was too busy to send the request.
+			r.last = previous
 		}
 		if l != nil {
 			l.leave()
@@ -124,10 +123,14 @@ func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l 
 		if r.last.Closed {
 			closed++
 		}
-		if r.reply != nil || (q.Step == stepPrepare || q.Step == stepHealth) && (r.last.Gone || closed == closedMax) {
+		// A script goes on during a partition, so starts and polls also wait for a failed member.
+		isQuestion := q.Step == stepPrepare || q.Step == stepHealth
+		isFutile := r.last.Gone || closed == closedMax
+		if r.reply != nil || isQuestion && isFutile {
 			return r
 		}
 		if q.Seen != nil && q.Seen.State == stateDraining && r.last.Error == detailLeft {
+			// The drain has ended with the agent, so no outcome will follow.
 			return r
 		}
 		if (q.Step == stepWait || q.Step == stepCancel) && ctx.Err() == nil {

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,8 +12,8 @@ import (
 	"serf/agent/internal/runlink"
 )
 
-// gate keeps a run with batches from draining a member while the one before it is still down. With
-// Command.WaitHealthy, the outcome of that member already says so.
+// gate keeps a run with batches from draining a member while the previous member is still down.
+// Otherwise a service that needs 20 s to start would soon be down on all servers.
 type gate struct {
 	runner  *runner
 	waiting atomic.Int64 // members for which the batch has no room yet
@@ -26,28 +24,62 @@ type gate struct {
 	listed time.Time
 }
 
-// takeTurn runs the script of a member, and returns its outcome when the next one may be drained.
-// Without Command.Service, that depends on the services that were up before the drain. If none was,
-// it depends on all of them.
+// isNeeded reports whether members have to wait for the drains of other members. With
+// Command.WaitHealthy, the outcome of a member already shows that its services are back.
+func (g *gate) isNeeded() bool {
+	r := g.runner
+	hasSeveralBatches := r.Batch > 0 && r.Batch < len(r.targets)
+	return hasSeveralBatches && r.Drain > 0 && r.WaitHealthy == 0
+}
+
+// takeTurn runs the script of a member, and returns its outcome when the next member may be drained.
 func (g *gate) takeTurn(t *target) *reply {
 	r := g.runner
-	if r.Drain == 0 || r.WaitHealthy > 0 || r.Batch == 0 || r.Batch >= len(r.targets) {
+	if !g.isNeeded() {
 		return t.takeTurn()
 	}
 	var before map[string]string
 	if r.Service == "" && r.List != nil {
-		before = g.recentList()[t.name].Tags
+		before = g.recentList(time.Time{})[t.name].Tags
 	}
-	awaited, result := servicesUp(before), t.takeTurn()
-	isLast := g.waiting.Load() == 0
-	if result.State != OK || r.starting.Err() != nil || isLast && (!g.excused.Load() || len(awaited) == 0) {
+	result := t.takeTurn()
+	if result.State != OK || r.starting.Err() != nil {
+		// A wait would not improve a failure, and a run that has stopped drains no further member.
 		return result
 	}
-	if name := serviceOut(before, ""); name != "" && len(awaited) > 0 {
+	awaited, excused := chooseAwaited(before, t.working)
+	// No drain follows the last members. But if a service was excused on an earlier member, only
+	// the last members may be able to show that the release breaks this service.
+	isLast, mustProve := g.waiting.Load() == 0, g.excused.Load() && len(awaited) > 0
+	if isLast && !mustProve {
+		return result
+	}
+	if excused != "" {
 		g.excused.Store(true)
-		result.Detail = name + " was already down, and was not awaited"
+		result.Detail = excused + " was already down, and was not awaited"
 	}
 	return g.await(t, result, awaited)
+}
+
+// chooseAwaited returns the services that must come back after a drain, and the first service that
+// need not. An API that has been down for days must not stop the deploy of the web server. listed
+// has the tags of the member before its drain, and working is its reply.Working.
+//
+// If no service was up, the run is probably a repair. awaited is then empty, which means all.
+func chooseAwaited(listed map[string]string, working []string) (awaited []string, excused string) {
+	awaited = servicesUp(listed)
+	others := maps.Clone(listed)
+	for _, name := range servicesDown(listed, "") {
+		if slices.Contains(working, name) {
+			// Directly after another deploy, the list still shows a working service as drained.
+			awaited = append(awaited, name)
+			delete(others, diag.DownPrefix+name)
+		}
+	}
+	if len(awaited) == 0 {
+		return nil, ""
+	}
+	return awaited, serviceOut(others, "")
 }
 
 // await returns the outcome of a member whose script has succeeded with the given result.
@@ -55,17 +87,20 @@ func (g *gate) await(t *target, result *reply, awaited []string) *reply {
 	r := g.runner
 	began, seen := time.Now(), ""
 	for backoff := backoffMin; ; backoff = min(2*backoff, r.caller.backoffMax) {
-		problem := g.problem(t, awaited)
+		problem := g.problem(t, awaited, began)
 		switch {
 		case problem == "":
 			return result
-		case r.preparing.Err() != nil: // that may also be the cause of this problem
+		case r.preparing.Err() != nil:
+			// After Ctrl-C, the service may come back or stay down. The interruption may itself have
+			// caused the latest problem, so the previous problem is reported.
 			result.State, result.Detail = Unknown, "the run ended before it was back: "+cmp.Or(seen, problem)
 			return result
 		case time.Since(began) >= returnTimeout:
 			result.State, result.Detail = Unhealthy, "not back after "+runlink.FormatDuration(returnTimeout)+": "+problem
 			return result
 		case time.Since(began) >= gossipDelay:
+			// A shorter wait is normal while gossip spreads, and is not worth a line of output.
 			r.noteProgress(t, "waiting for its services: "+problem)
 		}
 		seen = problem
@@ -74,8 +109,9 @@ func (g *gate) await(t *target, result *reply, awaited []string) *reply {
 }
 
 // problem returns why a member is not back, or "". After a short drain, only the member may know
-// that it is down. The list then shows when other members see it again.
-func (g *gate) problem(t *target, awaited []string) string {
+// that it is down. The list then shows when other members see it again. ended is when the
+// command learned of the end of the script.
+func (g *gate) problem(t *target, awaited []string, ended time.Time) string {
 	r := g.runner
 	if t.version >= serviceVersion {
 		q := t.newRequest(stepHealth)
@@ -83,6 +119,9 @@ func (g *gate) problem(t *target, awaited []string) string {
 		switch answer := r.caller.call(r.preparing, q, attemptTimeout, r.caller.others); {
 		case answer.reply == nil:
 			return cmp.Or(answer.last.Error, "no contact")
+		case answer.State.isRefusal():
+			// Another agent may have taken the address. Its reply says nothing about the services.
+			return cmp.Or(answer.Detail, "unexpected reply")
 		case answer.Down != "":
 			return answer.Down
 		}
@@ -90,7 +129,12 @@ func (g *gate) problem(t *target, awaited []string) string {
 	if r.List == nil {
 		return ""
 	}
-	m := g.recentList()[t.name]
+	var notBefore time.Time
+	if t.version < serviceVersion {
+		// The list is the only evidence, and a copy from before the drain shows the services as up.
+		notBefore = ended
+	}
+	m := g.recentList(notBefore)[t.name]
 	if m.Status != "alive" {
 		return describeStatus(m.Status)
 	}
@@ -100,57 +144,13 @@ func (g *gate) problem(t *target, awaited []string) string {
 	return ""
 }
 
-// recentList returns the member list. The members of a batch share it, because it can be long.
-func (g *gate) recentList() map[string]Member {
+// recentList returns a member list that was read at notBefore or later. The members of a batch
+// share the list, because it can be long.
+func (g *gate) recentList(notBefore time.Time) map[string]Member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if time.Since(g.listed) >= g.runner.caller.backoffMax/4 {
+	if g.listed.Before(notBefore) || time.Since(g.listed) >= g.runner.caller.backoffMax/4 {
 		g.list, g.listed = g.runner.list(), time.Now()
 	}
 	return g.list
-}
-
-// serviceOut returns the first of servicesDown that is not in maintenance, or "". It ignores a tag
-// such as down_reason, which has no port and so never comes back.
-func serviceOut(tags map[string]string, service string) string {
-	for _, name := range servicesDown(tags, service) {
-		_, err := strconv.ParseUint(tags[diag.DownPrefix+name], 10, 16)
-		if _, inMaintenance := tags[diag.DrainPrefix+name]; err == nil && !inMaintenance {
-			return name
-		}
-	}
-	return ""
-}
-
-// servicesUp returns the sorted services that tags announce as up.
-func servicesUp(tags map[string]string) (names []string) {
-	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		if name, ok := strings.CutPrefix(key, upPrefix); ok {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-// onlyAwaited returns tags without those that announce other services as down. If awaited is empty,
-// it omits nothing.
-func onlyAwaited(tags map[string]string, awaited []string) map[string]string {
-	tags = maps.Clone(tags)
-	maps.DeleteFunc(tags, func(key, _ string) bool {
-		name, isDown := strings.CutPrefix(key, diag.DownPrefix)
-		return isDown && len(awaited) > 0 && !slices.Contains(awaited, name)
-	})
-	return tags
-}
-
-// describeOut returns reply.Down of this member.
-func (s *Server) describeOut(service string, awaited []string) string {
-	name := serviceOut(onlyAwaited(s.agent.View().Local.Tags, awaited), service)
-	if name == "" {
-		return ""
-	}
-	if checks := s.checksOf(name); slices.ContainsFunc(checks, isFailing) {
-		return describeCheck(checks[0])
-	}
-	return name + " is down"
 }

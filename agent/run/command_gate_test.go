@@ -52,7 +52,8 @@ func TestMemberIsBackWhenItAndTheListSaySo(t *testing.T) {
 		{stillDown, []string{"alive"}, time.Minute, notBack + "http is down"},
 	} {
 		withStub(t, 2, plan{"n1 health": {tt.health}, "n2 health": {stillDown}}, func(c *stub) {
-			if c.Batch, c.KeepGoing, c.Drain = 1, true, second; tt.list != nil {
+			c.Batch, c.KeepGoing, c.Drain = 1, true, second
+			if tt.list != nil {
 				c.lists(10*second, tt.list...)
 			}
 			c.want(tt.took, tt.want, "n2 ok")

@@ -70,6 +70,7 @@ func (r *runner) run(ctx context.Context) error {
 	err = endWatch()
 
 	err = cmp.Or(r.caller.failure(), r.signing.failure(), err)
+	// After an early error, such as a wrong passphrase, a list of skipped members is only noise.
 	if err == nil || r.released {
 		for _, t := range r.targets {
 			r.finish(t, &reply{State: Skipped})
@@ -144,12 +145,19 @@ func (r *runner) prepareAll(wg *sync.WaitGroup) {
 	for _, t := range r.targets {
 		wg.Go(func() {
 			defer close(t.prepared)
-			if <-t.surveyed; t.needsSignature && r.starting.Err() == nil && r.sign() {
+			<-t.surveyed
+			if !t.needsSignature || r.starting.Err() != nil {
+				return
+			}
+			// A slow member may be the first to need the signature.
+			signed := r.sign()
+			if signed {
 				r.finishIfRefused(t, t.confirm())
 			}
 		})
 	}
 	if r.isStrict() {
+		// If the last member rejects the key, the first must not have the new release already.
 		wg.Wait()
 	}
 }
@@ -157,6 +165,7 @@ func (r *runner) prepareAll(wg *sync.WaitGroup) {
 func (r *runner) awaitSurveys() {
 	var timeout <-chan time.Time
 	if !r.isStrict() {
+		// One silent member must not delay all other scripts by contactTimeout.
 		timeout = time.After(surveyTimeout)
 	}
 	for _, t := range r.targets {
@@ -170,11 +179,11 @@ func (r *runner) awaitSurveys() {
 
 // sign reports whether the run is signed. It halts the run if that is not possible.
 func (r *runner) sign() bool {
-	if !r.signing.sign() {
+	signed := r.signing.sign()
+	if !signed {
 		r.halt()
-		return false
 	}
-	return true
+	return signed
 }
 
 // takeTurns gives each member its turn as soon as the batch has room.
@@ -186,16 +195,21 @@ func (r *runner) takeTurns(wg *sync.WaitGroup) {
 	r.gate.runner = r
 	r.gate.waiting.Store(int64(len(r.targets) - cap(room)))
 	for i, t := range r.targets {
-		if room <- struct{}{}; i >= cap(room) {
+		room <- struct{}{}
+		if i >= cap(room) {
 			r.gate.waiting.Add(-1)
 		}
 		wg.Go(func() {
 			defer func() { <-room }()
-			if <-t.prepared; t.finished || r.starting.Err() != nil {
+			<-t.prepared
+			if t.finished || r.starting.Err() != nil {
 				return
 			}
+			// If the release has crashed on an earlier member, this look halts the run.
 			r.watch.look()
-			if result := r.gate.takeTurn(t); result.State != Skipped || t.start != nil {
+			result := r.gate.takeTurn(t)
+			// Members that were never started are reported as skipped at the end of the run.
+			if result.State != Skipped || t.start != nil {
 				r.finish(t, result)
 			}
 		})

@@ -79,7 +79,8 @@ func TestListIsOptionalAndReadOnlyIfNeeded(t *testing.T) {
 	})
 	for _, dryRun := range []bool{false, true} {
 		withStub(t, 1, nil, func(c *stub) {
-			if c.DryRun = dryRun; dryRun {
+			c.DryRun = dryRun
+			if dryRun {
 				c.WaitHealthy = time.Minute
 			}
 			calls := c.lists(time.Hour, "alive")

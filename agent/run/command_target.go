@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"strings"
 	"time"
 
+	"serf/agent/internal/diag"
 	"serf/agent/internal/runlink"
 )
 
@@ -36,6 +38,7 @@ type target struct {
 	uncertain          bool      // start was sent without a reply, so it may still arrive
 	cancelled          bool      // a cancel was signed
 	version            int       // the latest that the member supports
+	working            []string  // reply.Working of the last prepare
 	output             outputTail
 
 	// Guarded by runner.mu.
@@ -47,6 +50,7 @@ func (t *target) newRequest(s step) *request {
 	r := t.runner
 	q := &request{Version: firstVersion, Step: s, Member: t.name, Run: r.manifest}
 	if !r.manifest.isFirstVersion() || r.NeedsHealthyFor || s == stepHealth {
+		// An older member must refuse. If it ignored the new fields, a stop would start the script.
 		q.Version = drainVersion
 	}
 	return q
@@ -78,6 +82,7 @@ func (t *target) prepare(ctx context.Context, q *request, l lane) *reply {
 		return refused
 	}
 	t.challenged, t.version = time.Now(), r.Version
+	t.working = r.Working
 	if len(q.Signature) > 0 {
 		t.signer = r.Signer
 		t.runner.noteSigner(r.Signer)
@@ -103,11 +108,13 @@ func (t *target) survey() *reply {
 	if answer.State != statePrepared || !answer.NeedsSignature {
 		return answer
 	}
-	if q.Keys, q.Offer = r.signing.keys(); q.Offer {
+	q.Keys, q.Offer = r.signing.keys()
+	if q.Offer {
 		q.LastAttempt = false
 		answer = ignoreBusy(t.prepare(r.preparing, q, r.caller.others))
 	}
-	if t.needsSignature = answer.State == statePrepared; t.needsSignature {
+	t.needsSignature = answer.State == statePrepared
+	if t.needsSignature {
 		r.signing.vote(answer.Allowed)
 	}
 	return answer
@@ -118,7 +125,7 @@ func (t *target) confirm() *reply {
 	return ignoreBusy(t.prepare(t.runner.preparing, t.newPrepare(), t.runner.caller.others))
 }
 
-// ignoreBusy leaves it to its turn to wait for a busy member.
+// ignoreBusy treats a busy member as prepared, because its handler may be free when its turn comes.
 func ignoreBusy(r *reply) *reply {
 	if r.State == Busy {
 		r.State = statePrepared
@@ -143,6 +150,8 @@ func (t *target) takeTurn() *reply {
 	r := whileBusy(t.runner.starting, t.tryStart)
 	switch {
 	case t.uncertain && r.State == Unreachable:
+		// A start without a reply may have run the script, for example before the agent restarted.
+		// A refusal would tell the user that repeating the run is safe.
 		return &reply{State: Unknown, Detail: r.Detail}
 	case t.uncertain && r.State.isRefusal():
 		return &reply{State: Unknown, Detail: "no reply to the start, and then: " + r.Detail}
@@ -157,6 +166,7 @@ func (t *target) tryStart(last bool) *reply {
 	r := t.runner
 	ctx := r.starting
 	if t.start != nil {
+		// A signed start may already have arrived, so its outcome is needed even after Ctrl-C.
 		ctx = r.following
 	}
 	if !r.caller.starts.enter(ctx) {
@@ -164,7 +174,8 @@ func (t *target) tryStart(last bool) *reply {
 	}
 	defer r.caller.starts.leave()
 	if t.start == nil {
-		if answer := t.release(last); t.start == nil {
+		answer := t.release(last)
+		if t.start == nil {
 			return answer
 		}
 	}
@@ -193,6 +204,7 @@ func (t *target) release(last bool) *reply {
 	}
 	proof, stale := r.release(t, answer.Challenge)
 	if stale {
+		// The output was blocked, as by a pager, and the challenge might expire on its way.
 		return t.release(last)
 	}
 	if proof == nil {
@@ -211,7 +223,8 @@ func (t *target) follow(last *reply) *reply {
 	q.Challenge = t.start.Challenge
 	var deadline, next time.Time
 	for backoff := backoffMin; ; backoff = min(2*backoff, r.caller.backoffMax) {
-		if t.takeOutput(last) && r.Follow {
+		hasOutput := t.takeOutput(last)
+		if hasOutput && r.Follow {
 			backoff = backoffMin
 		}
 		if !last.State.inProgress() {
@@ -219,6 +232,8 @@ func (t *target) follow(last *reply) *reply {
 		}
 		r.noteProgress(t, describeProgress(last))
 		if deadline.IsZero() && last.State == stateRunning {
+			// Command.Timeout limits only the script, and neither the drain nor the wait for
+			// checks.
 			deadline = time.Now().Add(r.Timeout - max(0, last.Elapsed))
 		}
 		timed := r.Timeout > 0 && last.State == stateRunning
@@ -227,6 +242,7 @@ func (t *target) follow(last *reply) *reply {
 		}
 		isDraining := last.State == stateDraining
 		if isDraining && !t.cancelled {
+			// If the run stops, the cancel must go out before the drain ends.
 			pause(r.starting, time.Until(next), nil)
 		} else {
 			pause(r.following, time.Until(next), nil)
@@ -241,13 +257,15 @@ func (t *target) follow(last *reply) *reply {
 		if answer.reply == nil && isDraining && answer.last.Error == detailLeft {
 			return &reply{State: Unknown, Detail: detailLeft} // the script may just have started
 		}
-		if last = answer.reply; last == nil {
+		last = answer.reply
+		if last == nil {
 			return warnOfStart(t.withoutReply(timeout, answer.last), isDraining)
 		}
 	}
 	switch {
 	case last.State == Skipped && r.Drain > 0:
 	case last.State.isRefusal() && t.cancelled:
+		// The member has rejected the cancel, so its drain goes on.
 		return warnOfStart(&reply{State: Unknown, Detail: last.Detail}, true)
 	case !last.State.Started():
 		return &reply{State: Unknown, Detail: "unexpected reply: " + last.Detail}
@@ -337,4 +355,34 @@ func (t *target) withoutReply(timeout time.Duration, last relayed) *reply {
 		return &reply{State: Unknown, Detail: last.Error}
 	}
 	return &reply{State: Unknown, Detail: "no contact for " + runlink.FormatDuration(timeout.Round(time.Second))}
+}
+
+// refuseOlder returns the refusal of a member that does not know Command.Service, or nil if that
+// makes no difference. answer is its reply to a prepare.
+func (t *target) refuseOlder(answer *reply) *reply {
+	r := t.runner
+	wouldRun := answer.State == statePrepared || answer.State == Busy
+	usesChecks := r.Drain > 0 || r.WaitHealthy > 0
+	switch {
+	case r.Service == "" || answer.Version >= serviceVersion:
+	case answer.Detail == detailTagsDiffer && len(servicesDown(t.tags, r.Service)) > 0:
+		return refusal(Unsupported, "an older version: while %s is down there, -service needs -node", r.Service)
+	case wouldRun && usesChecks && !offersOnly(t.tags, r.Service):
+		return refusal(Unsupported, "an older version: -drain and -wait-healthy would concern its other services too")
+	}
+	return nil
+}
+
+// offersOnly reports whether tags announce the service, and no other.
+func offersOnly(tags map[string]string, service string) bool {
+	found := false
+	for key := range tags {
+		switch {
+		case key == upPrefix+service, key == diag.DownPrefix+service:
+			found = true
+		case strings.HasPrefix(key, upPrefix), strings.HasPrefix(key, diag.DownPrefix):
+			return false
+		}
+	}
+	return found
 }

@@ -48,7 +48,8 @@ func TestEachMemberHasItsOwnOutcome(t *testing.T) {
 		}
 		for i, outcome := range []Outcome{OK, Failed, NoHandler, NoHandler, Busy, Denied} {
 			counts := w.hosts[i].Counts()
-			if maps.DeleteFunc(counts, func(_ Outcome, n uint64) bool { return n == 0 }); len(counts) != 1 || counts[outcome] != 1 {
+			maps.DeleteFunc(counts, func(_ Outcome, n uint64) bool { return n == 0 })
+			if len(counts) != 1 || counts[outcome] != 1 {
 				w.t.Errorf("n%d has counted %v, want one %s", i, counts, outcome)
 			}
 		}
@@ -296,7 +297,8 @@ func TestLargestPayloadAndOutputFit(t *testing.T) {
 		if n := len(c.results["n1"].Output); n != 64<<10 {
 			w.t.Errorf("%d bytes of output", n)
 		}
-		if c.Payload = append(c.Payload, 0); c.Run(w.t.Context()) == nil {
+		c.Payload = append(c.Payload, 0)
+		if c.Run(w.t.Context()) == nil {
 			w.t.Error("a larger payload is not an error")
 		}
 	})
@@ -327,14 +329,16 @@ func TestWaitingCommandsLeaveStreamsForOthers(t *testing.T) {
 				w.relay(w.t.Context(), "n1", encode(start))
 			}()
 		}
-		if w.Pass(time.Second); waiting.Load() == 0 || waiting.Load() > 8 {
+		w.Pass(time.Second)
+		if waiting.Load() == 0 || waiting.Load() > 8 {
 			w.t.Errorf("%d replies are delayed", waiting.Load())
 		}
 		c := w.command("uptime", "n1")
 		c.DryRun = true
 		c.want("n1 ready: needs no signature")
 		c.wantFinished("n1", 0)
-		if w.Pass(agent.Default("").Cluster.Swim.StreamTimeout / 2); waiting.Load() > 0 {
+		w.Pass(agent.Default("").Cluster.Swim.StreamTimeout / 2)
+		if waiting.Load() > 0 {
 			w.t.Errorf("%d replies are delayed for more than half of the stream timeout", waiting.Load())
 		}
 	})

@@ -12,18 +12,25 @@ import (
 	"serf/agent/check"
 )
 
-// This file watches the members that were ok for the rest of a run.
+// A release passes its checks on web1, and crashes there while web2 installs it. The run must stop,
+// and must not exit with 0. So this file watches the members that were ok for the rest of a run.
 //
-// To ask each of them before each start would take quadratic time, so only those with a problem in
-// the member list are asked. The list cannot decide alone: it lags, and it also shows drained
-// services as down. The first of them is always asked: it has had the release longest, and with a
-// long check_interval the list lags by minutes. At the end of the run, all of them are asked.
+// To ask each member before each start would take quadratic time. So the watch asks:
+//
+//   - members with a problem in the member list. The list cannot decide alone: it lags, and it also
+//     shows drained services as down.
+//   - the first member that was ok, which has had the release longest. With a long check_interval,
+//     the list would show its crash only after the release had reached all servers.
+//   - all members, at the end of the run.
 
 const (
 	// watchBackoffs is the time between two looks at the list, in units of caller.backoffMax.
 	watchBackoffs = 2
 	// gossipDelay is how long the list may still show a service as down after it has passed.
 	gossipDelay = 5 * time.Second
+	// passAgeMax is how long before a question about health a pass may have begun. With the default
+	// check_interval, a healthy member can reply without another attempt.
+	passAgeMax = check.DefaultInterval
 )
 
 // watch finds members that fail or go down after the outcome ok. A nil watch does nothing.
@@ -52,7 +59,8 @@ func newWatch(r *runner) *watch {
 func (w *watch) add(t *target, result Result) {
 	if w != nil {
 		result.Output, result.Omitted = nil, 0
-		w.healthy[t.name], w.first = okMember{t, result, time.Now()}, cmp.Or(w.first, t.name)
+		w.healthy[t.name] = okMember{t, result, time.Now()}
+		w.first = cmp.Or(w.first, t.name)
 	}
 }
 
@@ -72,7 +80,9 @@ func (w *watch) start() (end func() error) {
 	return func() error {
 		close(done)
 		wg.Wait()
-		if w.examineAll(true); w.runner.following.Err() != nil && len(w.healthy) == len(w.runner.targets) {
+		w.examineAll(true)
+		allSeemOK := len(w.healthy) == len(w.runner.targets)
+		if allSeemOK && w.runner.following.Err() != nil {
 			return errors.New("interrupted before the members had confirmed that they are still healthy")
 		}
 		return nil
@@ -107,19 +117,28 @@ func (w *watch) examineAll(isLast bool) {
 	list := r.list()
 	var wg sync.WaitGroup
 	for _, m := range members {
-		if listed := list[m.name]; isLast || m.name == first || listed.Status != "alive" || len(servicesDown(listed.Tags, r.Service)) > 0 {
-			wg.Go(func() {
-				if state := w.examine(r.following, m, listed); r.following.Err() == nil && (state.State != OK || isLast && state.Detail != "") {
-					w.relapse(m, state)
-				}
-			})
+		listed := list[m.name]
+		hasProblem := listed.Status != "alive" || len(servicesDown(listed.Tags, r.Service)) > 0
+		if !isLast && !hasProblem && m.name != first {
+			continue
 		}
+		wg.Go(func() {
+			state := w.examine(r.following, m, listed)
+			if state == nil {
+				return
+			}
+			// A member relapses only once, so a mere warning waits for the end of the run.
+			hasWarning := isLast && state.Detail != ""
+			if state.State != OK || hasWarning {
+				w.relapse(m, state)
+			}
+		})
 	}
 	wg.Wait()
 }
 
-// examine returns the current state of m, which the list describes as listed. The result means
-// nothing if ctx has ended.
+// examine returns the current state of m, which the list describes as listed. It returns nil if
+// ctx ends before there is a sign of a problem.
 func (w *watch) examine(ctx context.Context, m okMember, listed Member) *reply {
 	down := servicesDown(listed.Tags, w.runner.Service)
 	switch lag := gossipDelay - time.Since(m.since); {
@@ -130,8 +149,10 @@ func (w *watch) examine(ctx context.Context, m okMember, listed Member) *reply {
 	case m.version >= drainVersion:
 		return w.ask(ctx, m)
 	case len(down) == 0:
+		// A member of the first version cannot be asked, so the list decides.
 		return &reply{State: OK}
 	case lag > 0:
+		// The script may just have repaired the service, and that update is still on its way.
 		pause(ctx, min(lag, w.runner.caller.backoffMax), nil)
 		return w.examine(ctx, m, w.runner.list()[m.name])
 	}
@@ -143,30 +164,55 @@ func describeStatus(status string) string {
 	return cmp.Or(goneDetail(status), "member is "+cmp.Or(status, "not known"))
 }
 
-// ask asks m for the state of its checks. While one is about to go down, it waits for the decision.
+// ask asks m for the state of its checks. It waits while a check is about to go down, or has no
+// recent pass. It returns nil if ctx ends before there is a sign of a problem.
 func (w *watch) ask(ctx context.Context, m okMember) *reply {
+	c := w.runner.caller
 	q := m.newRequest(stepHealth)
 	q.Challenge = m.start.Challenge
 	began := time.Now()
-	for deadline := began.Add(max(contactTimeout, w.runner.WaitHealthy)); ; pause(ctx, w.runner.caller.backoffMax, nil) {
-		q.Age, q.PassAgeMax = time.Since(m.since), time.Since(began)+check.DefaultInterval
-		switch answer := w.runner.caller.call(ctx, q, contactTimeout, w.runner.caller.others); {
+	var ifInterrupted *reply
+	for {
+		// The limit grows with the wait. Otherwise a check that takes 4 s would never be recent.
+		q.PassAgeMax = passAgeMax + time.Since(began)
+		q.Age = time.Since(m.since)
+		answer := c.call(ctx, q, contactTimeout, c.others)
+		waited := time.Since(began)
+		switch {
+		case ctx.Err() != nil:
+			return ifInterrupted
 		case answer.reply == nil && answer.last.Gone:
 			return refusal(Unhealthy, "%s", answer.last.Error)
 		case answer.reply == nil:
 			return m.withoutReply(contactTimeout, answer.last)
 		case answer.State == OK || answer.State == Unknown:
 			return answer.reply
-		case answer.State != stateChecking || !time.Now().Before(deadline):
+		case answer.State != stateChecking || waited >= w.decisionTimeout(answer.reply):
 			return refusal(Unhealthy, "%s", answer.Detail)
+		case !answer.Stale || waited > passAgeMax:
+			// An attempt has failed or seems to hang. Ctrl-C must not leave this member ok.
+			ifInterrupted = refusal(Unknown, "the run ended before its checks had decided: %s", answer.Detail)
 		}
+		pause(ctx, c.backoffMax, nil)
 	}
+}
+
+// decisionTimeout returns how long a member may keep giving a reply in the state checking.
+func (w *watch) decisionTimeout(checking *reply) time.Duration {
+	if checking.Stale {
+		// A healthy check may take almost as long as WaitHealthy. The attempt in progress may have
+		// begun too early to count, so there must be time for two attempts.
+		return max(contactTimeout, 2*w.runner.WaitHealthy)
+	}
+	return contactTimeout
 }
 
 // relapse reports the state of m. Unless that is ok, it stops the run.
 func (w *watch) relapse(m okMember, state *reply) {
 	r := w.runner
-	if state.State != OK {
+	// After an interruption, the member stays in w.healthy, so that Run returns an error. An observer
+	// that is not a Follower would otherwise see a success.
+	if state.State != OK && r.following.Err() == nil {
 		if !r.KeepGoing {
 			r.halt()
 		}

@@ -6,6 +6,9 @@
 //
 // # Model
 //
+// The name of a file says where its code runs: command*.go in the command, relay.go in the agent of
+// the command, and member*.go in the agent of each selected member. The other files are shared.
+//
 // The command sends each request to its agent, which relays it to one member (relay.go). That agent
 // is not trusted. A run has four steps (wire.go):
 //

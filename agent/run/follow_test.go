@@ -31,7 +31,8 @@ func TestUnknownOutcomeHasOutputSoFar(t *testing.T) {
 			c := w.command("deploy", "n1")
 			end(w, c, cancel)
 			_ = c.Run(ctx)
-			if c.wantResults("n1 unknown: " + want); string(c.results["n1"].Output) != "step1\n" {
+			c.wantResults("n1 unknown: " + want)
+			if string(c.results["n1"].Output) != "step1\n" {
 				w.t.Errorf("%s: output %q", want, c.results["n1"].Output)
 			}
 			if want == "no contact for 1m" && !slices.Contains(c.followed, "n1 > no contact: member is failed") {
@@ -75,7 +76,8 @@ func TestOutputTailIsTheEndOfTheOutput(t *testing.T) {
 				piece, offset = outputAfter(o.total, piece, offset)
 			}
 			missing, added := o.add(piece, offset)
-			if reported += missing + int64(len(added)); reported != int64(written) || o.omitted() != int64(start) || !bytes.Equal(o.end, all[start:written]) {
+			reported += missing + int64(len(added))
+			if reported != int64(written) || o.omitted() != int64(start) || !bytes.Equal(o.end, all[start:written]) {
 				t.Fatalf("of %d bytes, %d are reported, %d omitted and %d kept", written, reported, o.omitted(), len(o.end))
 			}
 		}
@@ -105,7 +107,8 @@ func TestStopEndsRunInEachState(t *testing.T) {
 			c := w.deploy("v1")
 			c.Drain = 5 * time.Second
 			c.want("n1 " + want)
-			if wg.Wait(); w.hosts[1].service.isDrained() || w.hosts[1].Counts()[OK] > 0 {
+			wg.Wait()
+			if w.hosts[1].service.isDrained() || w.hosts[1].Counts()[OK] > 0 {
 				w.t.Errorf("drained: %v; counts %v", w.hosts[1].service.isDrained(), w.hosts[1].Counts())
 			}
 			w.command("deploy", "n1").want("n1 ok")

@@ -206,7 +206,8 @@ func TestDryRunReleasesNothing(t *testing.T) {
 		c.DryRun = true
 		var last *request
 		c.intercept = func(q *request, pass func(*request) *reply) *reply {
-			if last = q; q.Step != stepPrepare || q.Proof != nil {
+			last = q
+			if q.Step != stepPrepare || q.Proof != nil {
 				w.t.Errorf("request %+v", q)
 			}
 			return pass(q)
@@ -346,7 +347,8 @@ func TestLostStartOrReplyRunsOnce(t *testing.T) {
 		inWorld(t, 2, func(w *world) {
 			attempts := 0
 			w.command("deploy", "n1").onStart(func(q *request, pass func(*request) *reply) *reply {
-				if attempts++; attempts > 1 {
+				attempts++
+				if attempts > 1 {
 					return pass(q)
 				}
 				if arrives {

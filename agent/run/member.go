@@ -97,6 +97,7 @@ func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 	case err != nil || !q.Run.isValid() || len(q.Keys) > offeredMax || len(q.Payload) > payloadBytesMax:
 		return refusal(Unsupported, "the member cannot read the request")
 	case q.Member != s.agent.Name():
+		// A new host has taken the address of a member that is still in the list.
 		return refusal(Unreachable, "another member has its address")
 	}
 	in := &incoming{request: q, digest: q.Run.digest(), origin: r.Origin}
@@ -121,46 +122,13 @@ func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 	return refusal(Unsupported, "the member does not know the step of the request")
 }
 
-// health returns the state of a member whose run was ok.
-func (s *Server) health(in *incoming) *reply {
-	service := in.Run.service()
-	state := &reply{State: Unknown, Detail: detailRestarted}
-	if s.issuer.isOwn(in.Challenge) {
-		checks := s.checksOf(service)
-		state = currentHealth(checks, s.outcomeTime(in))
-		isStale := func(c check.Status) bool { return in.PassAgeMax > 0 && time.Since(c.PassedAt) > in.PassAgeMax }
-		if i := slices.IndexFunc(checks, isStale); i >= 0 && state.State == OK {
-			state = refusal(stateChecking, "check %s: has not passed again", checks[i].Name)
-		}
-	}
-	if state.State == stateChecking { // the command asks again until the checks have decided
-		time.AfterFunc(holdMax, s.watchChecks(service, contactTimeout))
-	}
-	state.Down = s.describeOut(service, in.Awaited)
-	return state
-}
-
-// outcomeTime returns when a run had its outcome. The command may have learned of that much later,
-// so its estimate counts only if the run is forgotten.
-func (s *Server) outcomeTime(in *incoming) time.Time {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r := s.ledger.records[in.digest]; r != nil {
-		return r.ended
-	}
-	return time.Now().Add(-in.Age)
-}
-
-func refusal(o Outcome, format string, args ...any) *reply {
-	return &reply{State: o, Detail: fmt.Sprintf(format, args...)}
-}
-
 // noteRefusal counts r if it ends the run on this member, and logs a denial. It returns r.
 func (s *Server) noteRefusal(in *incoming, r *reply) *reply {
 	if r.State == Denied {
 		s.log.PrintfLimitedFor(in.origin.Addr.String()+r.Detail, "run denied", journal.Warn, component,
 			"Run '%s' %x denied from %v: %s", journal.QuoteUnprintable(in.Run.Name), in.Run.ID, in.origin.Addr, r.Detail)
 	}
+	// A command asks a busy member many times, but the run counts once.
 	if r.State == Denied || r.State == NoHandler || r.State == Busy && in.LastAttempt {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -172,13 +140,18 @@ func (s *Server) noteRefusal(in *incoming, r *reply) *reply {
 // prepare replies with a refusal or a challenge.
 func (s *Server) prepare(in *incoming) *reply {
 	r := s.admit(in)
-	if r.Version = wireVersion; r.State != statePrepared {
+	r.Version = wireVersion
+	if r.State != statePrepared {
 		return r
+	}
+	if in.Run.Drain > 0 {
+		r.Working = s.workingServices()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
 	r.Challenge = s.issuer.issue(in.digest, now)
+	// An abandoned run ends only at the start of the next run, so that a dry run changes nothing.
 	if s.isBusy(in, now) && s.ledger.abandoned(in.Run.Name, now) == nil {
 		r.State, r.Detail = Busy, s.describeBusy(in.Run.Name, now)
 	}
@@ -190,9 +163,13 @@ func (s *Server) isBusy(in *incoming, now time.Time) bool {
 	if s.ledger.isFull(now) {
 		return true
 	}
+	if in.Run.Stop {
+		// A stop is meant for a handler that is busy.
+		return false
+	}
 	// Whatever the concurrency of the handler, checks could not tell the effects of two runs apart.
 	conflicts := func(r *record) bool { return r.credit != nil || in.WaitHealthy > 0 }
-	return !in.Run.Stop && (s.scripts.Find(in.Run.Name).Busy || slices.ContainsFunc(s.ledger.inProgress(in.Run.Name), conflicts))
+	return s.scripts.Find(in.Run.Name).Busy || slices.ContainsFunc(s.ledger.inProgress(in.Run.Name), conflicts)
 }
 
 // describeBusy returns why a handler cannot start now. The caller holds s.mu.
@@ -264,14 +241,3 @@ func (s *Server) state(in *incoming) (*reply, <-chan struct{}) {
 }
 
 const detailRestarted = "the agent restarted"
-
-// pause waits for the duration d. It returns false if ctx ends or done is closed before.
-func pause(ctx context.Context, d time.Duration, done <-chan struct{}) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-done:
-	case <-ctx.Done():
-	}
-	return false
-}

@@ -12,16 +12,6 @@ import (
 	"serf/agent/journal"
 )
 
-// Details of denials that the command recognizes.
-const (
-	detailNeedsSignature = "needs a signature"
-	detailKeyNotAllowed  = "key is not allowed"
-	detailTagsDiffer     = "its tags do not match"
-)
-
-// detailNoSigners is a denial that no line in the file would remedy.
-const detailNoSigners = detailKeyNotAllowed + ": its allowed_signers_file is unusable; see its log"
-
 // admit decides whether this member would run a request, unless it is busy. It returns a refusal,
 // or a reply in the state prepared.
 func (s *Server) admit(in *incoming) *reply {
@@ -39,8 +29,10 @@ func (s *Server) admit(in *incoming) *reply {
 	case m.Handlers == 0:
 		return refusal(NoHandler, "no handler for %s", name)
 	case m.Handlers > 1:
+		// A member has one outcome, which cannot describe several scripts.
 		return refusal(NoHandler, "%d handlers for query:%s; serf run needs one", m.Handlers, name)
 	case in.WaitHealthy > 0 && len(checks) == 0:
+		// Without a check, a broken release would count as healthy.
 		return refusal(Unsupported, "%s for -wait-healthy", noChecks)
 	case paused >= 0 && service != "" && (in.WaitHealthy > 0 || in.Run.Drain > 0):
 		// Without a service, the script of a first deploy may set the tag of a paused check.
@@ -48,8 +40,11 @@ func (s *Server) admit(in *incoming) *reply {
 	case in.Run.Drain > 0 && (len(checks) == 0 || !s.canDrain(service)):
 		return refusal(Unsupported, "%s for -drain", noChecks)
 	case !in.Run.selects(s.agent.View().Local.Tags):
+		// The list of the command may be stale or forged. A run that was signed for role=web must
+		// not start on a database.
 		return refusal(Denied, detailTagsDiffer)
 	case in.Run.Drain > 0 && !m.Signed && !in.origin.MayDrain:
+		// A client that may only send events must not be able to take servers out of service.
 		return refusal(Denied, "-drain needs a signed handler, or the role operator on an upgraded agent")
 	case !m.Signed:
 		return &reply{State: statePrepared}
@@ -149,13 +144,4 @@ func (s *Server) readSigners() *sshsig.Signers {
 		s.log.PrintfLimitedFor(problem, "signers line", journal.Warn, component, "%s", problem)
 	}
 	return signers
-}
-
-// fingerprintOf returns the fingerprint of the key in a signature, or "" if it is malformed.
-func fingerprintOf(signature []byte) string {
-	parsed, err := sshsig.Parse(signature)
-	if err != nil {
-		return ""
-	}
-	return ssh.FingerprintSHA256(parsed.Key)
 }

@@ -10,18 +10,22 @@ import (
 	"serf/agent/check"
 )
 
-// This file keeps the verdict of the checks with the run that has earned it. Checks belong to the
-// member, so another run or a reload can also make them pass.
+// A deploy breaks a service and waits for the checks. An operator then rolls back with a second
+// run, and the checks pass. The deploy must not be reported as ok, or its batch would install the
+// broken release on the next member. This file notices such other causes, which are another run and
+// a reload that changes a failing check. The outcome is then Unknown.
 
 // detailPassedAfter begins the detail of a run whose checks have passed for another reason.
 const detailPassedAfter = "its checks passed only after "
 
 // credit notes what, besides the script of a run, may have made its checks pass.
 type credit struct {
-	ended   time.Time // of the script; zero before that
-	doubt   string    // completes detailPassedAfter; empty if there is none
-	early   string    // the doubt if the checks turn out to have been failing
-	failing []string  // at the last look
+	ended      time.Time // of the script; zero before that
+	otherCause string    // completes detailPassedAfter; empty if there is none
+	// possibleCause is a run that started after the script, before the checks had a new result. It
+	// becomes otherCause if a check then fails, and is cleared if all checks pass.
+	possibleCause string
+	failing       []string // names of the checks that were failing at the last look
 }
 
 // isFailing reports whether the last attempt of a check has failed.
@@ -32,18 +36,25 @@ func (c *credit) hasPassed(statuses []check.Status) bool {
 	return !slices.ContainsFunc(statuses, func(s check.Status) bool { return !s.PassedAt.After(c.ended) })
 }
 
-// noteRun notes that another run starts its script. That matters only while a check fails. Directly
-// after the end of the first script, that is not known until the next attempt. With onlyReads, only
-// failures after that script count, because it may have restarted the service.
+// noteRun notes that another run, of handler, starts its script. onlyReads means that the other run
+// is probably a monitoring job.
 func (c *credit) noteRun(handler string, statuses []check.Status, onlyReads bool) {
-	counts := func(s check.Status) bool {
-		return isFailing(s) && (!onlyReads || !c.ended.IsZero() && s.FailedAt.After(c.ended))
+	scriptEnded := !c.ended.IsZero()
+	mayRepair := func(s check.Status) bool {
+		if onlyReads {
+			// Checks often fail while a deploy restarts its service. A monitoring job at that
+			// moment must not make the deploy Unknown, so only later failures count.
+			return isFailing(s) && scriptEnded && s.FailedAt.After(c.ended)
+		}
+		return isFailing(s)
 	}
-	switch doubt := describeStart(handler); {
-	case slices.ContainsFunc(statuses, counts):
-		c.doubt = cmp.Or(c.doubt, doubt)
-	case !c.ended.IsZero() && !c.hasPassed(statuses):
-		c.early = cmp.Or(c.early, doubt)
+	cause := describeStart(handler)
+	switch {
+	case slices.ContainsFunc(statuses, mayRepair):
+		c.otherCause = cmp.Or(c.otherCause, cause)
+	case scriptEnded && !c.hasPassed(statuses):
+		// The script may have broken the service, but no attempt has shown that yet. look decides.
+		c.possibleCause = cmp.Or(c.possibleCause, cause)
 	}
 }
 
@@ -52,7 +63,7 @@ func (c *credit) noteRun(handler string, statuses []check.Status, onlyReads bool
 func (c *credit) noteEnd(handler string, statuses []check.Status) {
 	isBroken := func(s check.Status) bool { return s.Reason != "" && s.FailedAt.After(c.ended) }
 	if !c.ended.IsZero() && slices.ContainsFunc(statuses, isBroken) {
-		c.doubt = cmp.Or(c.doubt, describeStart(handler))
+		c.otherCause = cmp.Or(c.otherCause, describeStart(handler))
 	}
 }
 
@@ -61,28 +72,35 @@ func describeStart(handler string) string { return fmt.Sprintf("a run of %s had 
 // look follows the checks after the script.
 func (c *credit) look(statuses []check.Status) {
 	for _, name := range c.failing {
-		// A check that has changed begins without results.
+		// A reload that removes or weakens a failing check has not repaired the service. A changed
+		// check begins without results.
 		if !slices.ContainsFunc(statuses, func(s check.Status) bool { return s.Name == name && !s.FailedAt.IsZero() }) {
-			c.doubt = cmp.Or(c.doubt, fmt.Sprintf("the failing check %s was removed or changed", name))
+			c.otherCause = cmp.Or(c.otherCause, fmt.Sprintf("the failing check %s was removed or changed", name))
 		}
 	}
 	c.failing = nil
 	for _, s := range statuses {
 		if isFailing(s) && s.FailedAt.After(c.ended) {
-			c.failing, c.doubt = append(c.failing, s.Name), cmp.Or(c.doubt, c.early)
+			c.failing = append(c.failing, s.Name)
+			c.otherCause = cmp.Or(c.otherCause, c.possibleCause)
 		}
 	}
 	if c.hasPassed(statuses) {
-		c.early = ""
+		c.possibleCause = ""
 	}
 }
 
 // seemsToRead reports whether r is probably a monitoring job: it needs no signature on a member
-// where the judged run does.
+// where the judged run does. An unsigned rollback of a signed deploy looks the same, so the manual
+// advises a signed one.
 func seemsToRead(r, judged *record) bool { return r.reply.Signer == "" && judged.reply.Signer != "" }
 
-// A job is routine if it has started routineStarts times within routineWindow while all was well.
-// A rollback is rarer than that.
+// Cron starts "serf run -all health" every minute, also while a deployed service is still starting.
+// That job must not make each deploy Unknown. So a job is routine, and is ignored, if it has started
+// routineStarts times within routineWindow while no check was failing. A rollback is rarer.
+//
+// This is a guess: a rarer job still causes Unknown, and a routine job that repairs the service
+// makes a broken release ok.
 const routineStarts, routineWindow = 3, time.Hour
 
 // routines has, by handler, the latest starts without a signature and payload while all checks passed.
@@ -101,14 +119,15 @@ func (jobs routines) note(handler string, statuses []check.Status, now time.Time
 // noteStart notes the start of the script of r in the runs that it may disturb. The caller holds
 // s.mu.
 func (s *Server) noteStart(r *record) {
-	r.isRoutine = r.isPlain && s.routines.note(r.name, s.checks(), time.Now())
+	if r.isPlain {
+		r.isRoutine = s.routines.note(r.name, s.checks(), time.Now())
+	}
 	for _, other := range s.ledger.judgedBeside(r) {
 		other.credit.noteRun(r.name, s.checksOf(other.service), seemsToRead(r, other))
 	}
 }
 
-// noteEnd notes the end of the script of r, whose start may have been too early to count. The end
-// counts if a check has not passed since that start, or has yet to recover from the other script.
+// noteEnd notes the end of the script of r in the runs that it may disturb.
 func (s *Server) noteEnd(r *record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,8 +137,12 @@ func (s *Server) noteEnd(r *record) {
 	failsThroughout := func(c check.Status) bool { return isFailing(c) && c.PassedAt.Before(r.began) }
 	for _, other := range s.ledger.judgedBeside(r) {
 		onlyReads, statuses := seemsToRead(r, other), s.checksOf(other.service)
-		wasEarly := !other.began.Before(r.began) || onlyReads && r.began.Before(other.credit.ended)
-		if wasEarly && slices.ContainsFunc(statuses, failsThroughout) {
+		// A slow rollback began before the deploy, so noteStart had no deploy to mark.
+		beganFirst := !other.began.Before(r.began)
+		// A job was excused during the script of the deploy, but has outlasted that script.
+		wasExcused := onlyReads && r.began.Before(other.credit.ended)
+		// Either may be the repair of a check that has not passed since r began.
+		if (beganFirst || wasExcused) && slices.ContainsFunc(statuses, failsThroughout) {
 			other.credit.noteRun(r.name, statuses, onlyReads)
 		}
 		other.credit.noteEnd(r.name, statuses)

@@ -2,6 +2,7 @@ package run
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"serf/agent/check"
@@ -32,7 +33,8 @@ func newTrialPeriod(ended time.Time, timeout, duration time.Duration) *trialPeri
 func (p *trialPeriod) judge(statuses []check.Status, now time.Time) (Outcome, string) {
 	problem := p.problem(statuses)
 	if problem != "" {
-		p.hasLapsed, p.passing = p.hasLapsed || !p.passing.IsZero(), time.Time{}
+		p.hasLapsed = p.hasLapsed || !p.passing.IsZero()
+		p.passing = time.Time{}
 		switch {
 		case now.Before(p.deadline):
 			return stateChecking, problem
@@ -44,7 +46,9 @@ func (p *trialPeriod) judge(statuses []check.Status, now time.Time) (Outcome, st
 	if p.passing.IsZero() {
 		p.passing = now
 	}
-	for _, c := range statuses { // only a later attempt proves that the service has lasted
+	for _, c := range statuses {
+		// A hung service has no failure until its attempt times out. Only a pass that began after
+		// the period proves that the service has lasted.
 		if p.duration > 0 && c.PassedAt.Before(p.passing.Add(p.duration)) {
 			return stateChecking, "its checks to keep passing for " + runlink.FormatDuration(p.duration)
 		}
@@ -62,8 +66,10 @@ func (p *trialPeriod) problem(statuses []check.Status) (problem string) {
 		case c.Reason != "":
 			return describeCheck(c)
 		case !c.Up || !c.PassedAt.After(p.ended):
+			// A pass from before the end of the script has tested the previous release.
 			problem = fmt.Sprintf("check %s: has not passed since the script ended", c.Name)
-		case !p.passing.IsZero() && c.FailedAt.After(p.passing): // between two looks
+		case !p.passing.IsZero() && c.FailedAt.After(p.passing):
+			// An attempt has timed out, and the next has passed before this look.
 			problem = fmt.Sprintf("check %s: an attempt has failed", c.Name)
 		}
 	}
@@ -83,8 +89,10 @@ func currentHealth(statuses []check.Status, since time.Time) *reply {
 		case c.IsDown():
 			return refusal(Unhealthy, "%s", describeCheck(c))
 		case c.DownAt.After(since):
+			// A release that crashes and is restarted in a loop may be up at this moment.
 			return refusal(Unhealthy, "check %s: was down for a while", c.Name)
 		case c.Reason != "":
+			// One slow response must not fail a deploy. The next attempts decide.
 			state = refusal(stateChecking, "%s", describeCheck(c))
 		case c.FailedAt.After(since) && state.State == OK:
 			state.Detail = fmt.Sprintf("check %s: an attempt has failed, but the service has stayed up", c.Name)
@@ -100,4 +108,76 @@ func describeCheck(c check.Status) string {
 		text += fmt.Sprintf(" (in maintenance: tag %s%s=%s)", diag.DrainPrefix, c.Name, c.Maintenance)
 	}
 	return text
+}
+
+// health returns the state of a member whose run was ok.
+func (s *Server) health(in *incoming) *reply {
+	service := in.Run.service()
+	state := &reply{State: Unknown, Detail: detailRestarted}
+	if s.issuer.isOwn(in.Challenge) {
+		checks := s.checksOf(service)
+		state = currentHealth(checks, s.outcomeTime(in))
+		if name := staleCheck(checks, in.PassAgeMax); name != "" && state.State == OK {
+			// With a check_interval of 30 s, the service may have died long after its last pass.
+			state = refusal(stateChecking, "check %s: has not passed again", name)
+			state.Stale = true
+		}
+	}
+	if state.State == stateChecking {
+		// The command asks again until the checks have decided. In a large run its questions are
+		// far apart, and each new watch would abort a slow attempt. So the watch grows with the wait.
+		duration := min(max(holdMax, in.PassAgeMax), contactTimeout)
+		time.AfterFunc(duration, s.watchChecks(service, contactTimeout))
+	}
+	state.Down = s.describeOut(service, in.Awaited)
+	return state
+}
+
+// staleCheck returns the name of a check whose last pass began more than ageMax ago, or "". An
+// ageMax of 0 means no limit.
+func staleCheck(statuses []check.Status, ageMax time.Duration) string {
+	for _, c := range statuses {
+		if ageMax > 0 && time.Since(c.PassedAt) > ageMax {
+			return c.Name
+		}
+	}
+	return ""
+}
+
+// outcomeTime returns when a run had its outcome. The command may have learned of that much later,
+// so its estimate counts only if the run is forgotten.
+func (s *Server) outcomeTime(in *incoming) time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r := s.ledger.records[in.digest]; r != nil {
+		return r.ended
+	}
+	return time.Now().Add(-in.Age)
+}
+
+// describeOut returns reply.Down of this member.
+func (s *Server) describeOut(service string, awaited []string) string {
+	name := serviceOut(onlyAwaited(s.agent.View().Local.Tags, awaited), service)
+	if name == "" {
+		return ""
+	}
+	if checks := s.checksOf(name); slices.ContainsFunc(checks, isFailing) {
+		return describeCheck(checks[0])
+	}
+	return name + " is down"
+}
+
+// checksOf returns the state of the check of a service, or of all checks if service is empty.
+func (s *Server) checksOf(service string) []check.Status {
+	return slices.DeleteFunc(slices.Clone(s.checks()), func(c check.Status) bool { return service != "" && c.Name != service })
+}
+
+// workingServices returns reply.Working of this member.
+func (s *Server) workingServices() (names []string) {
+	for _, c := range s.checks() {
+		if c.Up {
+			names = append(names, c.Name)
+		}
+	}
+	return names
 }

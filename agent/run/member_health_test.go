@@ -195,7 +195,8 @@ func TestDrainLastsFromBeforeTheScriptToItsEnd(t *testing.T) {
 		h.exit.Failure = "exit status 1"
 		time.AfterFunc(4900*time.Millisecond, func() { w.wantStarts() })
 		time.AfterFunc(5900*time.Millisecond, func() {
-			if w.wantStarts("n1 deploy v1"); !h.service.isDrained() {
+			w.wantStarts("n1 deploy v1")
+			if !h.service.isDrained() {
 				w.t.Error("not drained during the script")
 			}
 		})
@@ -235,7 +236,8 @@ func (c *trial) asFirstVersion(member string) *trial {
 		}
 		q.HealthyFor, q.Seen = 0, nil
 		r := pass(q)
-		if r.Version = 0; r.State.inProgress() {
+		r.Version = 0
+		if r.State.inProgress() {
 			r.Detail = ""
 		}
 		return r

@@ -43,6 +43,8 @@ type record struct {
 }
 
 // isAbandoned reports whether r only waits for checks, and its command no longer asks about that.
+// An operator has interrupted a deploy with -wait-healthy=1h. The rollback must not find the
+// handler busy for that hour.
 func (r *record) isAbandoned(now time.Time) bool {
 	return r.reply.State == stateChecking && now.Sub(r.polled) >= abandonTimeout
 }
@@ -109,9 +111,13 @@ func (l *ledger) abandoned(name string, now time.Time) *record {
 // judgedBeside returns the other runs whose script has begun, and whose checks have yet to decide.
 // It omits those for another service than r, and all if r is routine.
 func (l *ledger) judgedBeside(r *record) (runs []*record) {
+	if r.isRoutine {
+		return nil
+	}
 	for _, other := range l.records {
-		if other != r && !r.isRoutine && other.credit != nil && other.reply.State != stateDraining &&
-			(r.service == "" || other.service == "" || r.service == other.service) {
+		isJudged := other.credit != nil && other.reply.State != stateDraining
+		sharesService := r.service == "" || other.service == "" || r.service == other.service
+		if other != r && isJudged && sharesService {
 			runs = append(runs, other)
 		}
 	}

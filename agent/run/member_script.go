@@ -26,8 +26,6 @@ const (
 	lookInterval = 100 * time.Millisecond
 	// stopTimeout is how long a request to stop scripts waits for their end.
 	stopTimeout = 30 * time.Second
-	// returnTimeout is how long a drained service may take to come back without -wait-healthy.
-	returnTimeout = time.Minute
 )
 
 // start starts the script of a request. It returns nil if the run has started, now or earlier, and
@@ -40,6 +38,7 @@ func (s *Server) start(in *incoming) *reply {
 	case !bytes.Equal(hash[:], in.Run.PayloadHash):
 		return refusal(Denied, "the payload was changed")
 	case !s.issuer.isOwn(in.Challenge):
+		// The previous process may have run the script already, and its ledger is lost.
 		return refusal(Unreachable, detailRestarted)
 	case !isOwn:
 		return refusal(Denied, "invalid challenge")
@@ -54,15 +53,21 @@ func (s *Server) start(in *incoming) *reply {
 	now := time.Now()
 	switch {
 	case s.ledger.records[in.digest] != nil:
+		// The reply to the first start was lost. The script must not run twice.
 		return nil
 	case valid.expired(now):
+		// A start that was held up must not install an old release after a newer one.
 		return refusal(Denied, "the start arrived after more than %s", runlink.FormatDuration(challengeLifetime))
 	case admitted.State != statePrepared:
 		return admitted
-	case s.isBusy(in, now) || !s.launch(in, admitted.Signer, valid.expires):
-		return refusal(Busy, "%s", s.describeBusy(in.Run.Name, now))
+	case !s.isBusy(in, now):
+		// An event or a query can still take the handler first.
+		launched := s.launch(in, admitted.Signer, valid.expires)
+		if launched {
+			return nil
+		}
 	}
-	return nil
+	return refusal(Busy, "%s", s.describeBusy(in.Run.Name, now))
 }
 
 // errReplaced is why an abandoned run ends.
@@ -164,10 +169,12 @@ func (s *Server) logRun(r *record, format string, args ...any) {
 func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 	exit, elapsed, started, release := s.runScript(ctx, r, q.Run.Drain)
 	// The watch begins before the release, so that other members see no outage in between.
-	switch succeeded := started && exit.Failure == ""; {
+	succeeded := started && exit.Failure == ""
+	switch {
 	case succeeded && q.WaitHealthy > 0:
 		defer s.watchChecks(r.service, q.WaitHealthy)()
 	case succeeded && q.Run.Drain > 0:
+		// With a long check_interval, a service that starts slowly would stay drained for minutes.
 		go s.awaitReturn(r, returnTimeout, s.watchChecks(r.service, returnTimeout))
 	case q.Run.Drain > 0: // a service that works needs only one attempt
 		go s.awaitReturn(r, check.DefaultInterval, s.watchChecks(r.service, returnTimeout))
@@ -201,7 +208,11 @@ func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) 
 		if err != nil {
 			return runlink.Exit{Failure: "cannot drain: " + err.Error(), Status: -1}, 0, false, release
 		}
-		if release = end; !pause(ctx, drain, s.agent.Done()) || !s.beginScript(ctx, r) {
+		release = end
+		if pause(ctx, drain, s.agent.Done()) {
+			started = s.beginScript(ctx, r)
+		}
+		if !started {
 			why := cmp.Or(context.Cause(ctx), errors.New("the agent has exited"))
 			return runlink.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0, false, release
 		}
@@ -223,7 +234,11 @@ func (s *Server) awaitReturn(r *record, timeout time.Duration, end func()) {
 	defer end()
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	for slices.ContainsFunc(s.checksOf(r.service), func(c check.Status) bool { return c.Deploy != "" }) && pause(ctx, lookInterval, s.agent.Done()) {
+	isInDeploy := func(c check.Status) bool { return c.Deploy != "" }
+	for slices.ContainsFunc(s.checksOf(r.service), isInDeploy) {
+		if !pause(ctx, lookInterval, s.agent.Done()) {
+			return
+		}
 	}
 }
 
@@ -266,8 +281,9 @@ func (s *Server) lookAtChecks(r *record, elapsed time.Duration, p *trialPeriod) 
 	r.credit.look(statuses)
 	state, detail := p.judge(statuses, time.Now())
 	switch {
-	case r.credit.doubt != "" && !p.passing.IsZero():
-		return Unknown, detailPassedAfter + r.credit.doubt
+	case r.credit.otherCause != "" && !p.passing.IsZero():
+		// While the checks still fail, the other cause is irrelevant: the run may yet be Unhealthy.
+		return Unknown, detailPassedAfter + r.credit.otherCause
 	case state == stateChecking:
 		r.reply.State, r.reply.Detail, r.reply.Elapsed = state, detail, elapsed
 	}

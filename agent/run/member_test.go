@@ -36,7 +36,8 @@ func (w *world) session(c Command) *session {
 // send sends a step, whose reply the stream may delay for 5 s.
 func (s *session) send(step step, changes ...func(*request)) *reply {
 	q := s.start
-	if q.Step = step; step == stepCancel {
+	q.Step = step
+	if step == stepCancel {
 		q.Proof = ed25519.Sign(s.key, cancelMessage(q.Run.digest(), "n0"))
 	}
 	for _, change := range changes {

@@ -22,12 +22,16 @@ type outputTail struct {
 // number of bytes that are missing before that.
 func (o *outputTail) add(piece []byte, offset int64) (missing int64, added []byte) {
 	if offset < 0 || offset > math.MaxInt64/2 {
+		// The offset comes from another host, and must not make the total overflow.
 		return 0, nil
 	}
-	if added, offset = outputAfter(o.total, piece, offset); len(added) == 0 {
+	added, offset = outputAfter(o.total, piece, offset)
+	if len(added) == 0 {
 		return 0, nil
 	}
-	if missing = offset - o.total; missing > 0 {
+	missing = offset - o.total
+	if missing > 0 {
+		// The script wrote faster than the command polled. Joining the pieces would hide the gap.
 		o.end = nil
 	}
 	o.end, o.total = append(o.end, added...), offset+int64(len(added))

@@ -58,7 +58,8 @@ func (h *history) play() (deploys []*trial) {
 	h.rollbacks, h.reloads = h.rand.IntN(3) == 0, h.rand.IntN(3) == 0
 	for i := range 1 + h.rand.IntN(3) {
 		c := h.deploy(fmt.Sprint("v", i+1))
-		if c.Service = []string{"", "http", "api"}[h.rand.IntN(3)]; c.Service == "api" {
+		c.Service = []string{"", "http", "api"}[h.rand.IntN(3)]
+		if c.Service == "api" {
 			c.Name, c.Payload = "deploy-api", fmt.Append(nil, "api-v", i+1)
 		}
 		c.Batch, c.Drain = 1+h.rand.IntN(3), time.Duration(h.rand.IntN(2))*5*time.Second
@@ -118,7 +119,8 @@ func (h *history) causeFault() {
 		return
 	}
 	h.outages[i] = append(h.outages[i], time.Now())
-	if h.Crash(i); kind == 3 {
+	h.Crash(i)
+	if kind == 3 {
 		time.Sleep(h.upTo(20 * time.Second))
 		host := h.newHost(h.Start(i), h.services[i].attach)
 		h.change(func() { h.hosts[i] = host })

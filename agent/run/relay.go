@@ -43,7 +43,9 @@ func (s *Server) Relay(ctx context.Context, member string, request []byte) []byt
 		return encode(r)
 	}
 	r.Error, r.Closed = describeError(err), errors.Is(err, io.EOF)
-	if m = s.findMember(member); m != nil && goneDetail(m.Status.String()) != "" {
+	// The member may have failed during the exchange, which explains more than "timeout" does.
+	m = s.findMember(member)
+	if m != nil && goneDetail(m.Status.String()) != "" {
 		r.Error, r.Gone = goneDetail(m.Status.String()), true
 	}
 	return encode(r)

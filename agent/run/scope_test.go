@@ -22,7 +22,8 @@ func TestServiceLimitsDrainHealthAndOrder(t *testing.T) {
 		})()
 		c := w.deploy("v1")
 		c.Service, c.Drain, c.Tags = "http", 5*time.Second, map[string]string{"port_http": "80"}
-		if c.want("n1 ok", "n2 ok"); !slices.Equal(w.starts, []string{"n2 deploy v1", "n1 deploy v1"}) {
+		c.want("n1 ok", "n2 ok")
+		if !slices.Equal(w.starts, []string{"n2 deploy v1", "n1 deploy v1"}) {
 			w.t.Errorf("started %q", w.starts)
 		}
 	})
@@ -58,7 +59,8 @@ func (c *trial) asVersion(version int) *trial {
 			return b, err
 		}
 		q, _ := decode[request](body)
-		if r.Version, r.Down = version, ""; q.Step == stepPrepare && !matchTags(q.Run.Tags, c.listed(member).Tags) {
+		r.Version, r.Down = version, ""
+		if q.Step == stepPrepare && !matchTags(q.Run.Tags, c.listed(member).Tags) {
 			r = *refusal(Denied, detailTagsDiffer)
 		}
 		return encode(relayed{Reply: encode(r)}), nil

@@ -3,9 +3,9 @@ package run
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
-	"serf/agent/check"
 	"serf/agent/internal/diag"
 )
 
@@ -49,11 +49,6 @@ func (m *manifest) selects(tags map[string]string) bool {
 	return (service == "" || tags[upPrefix+service] != "") && matchTags(m.Tags, tags)
 }
 
-// checksOf returns the state of the check of a service, or of all checks if service is empty.
-func (s *Server) checksOf(service string) []check.Status {
-	return slices.DeleteFunc(slices.Clone(s.checks()), func(c check.Status) bool { return service != "" && c.Name != service })
-}
-
 // servicesDown returns the sorted services that tags announce as down. Unless service is empty, it
 // ignores all others.
 func servicesDown(tags map[string]string, service string) (names []string) {
@@ -65,30 +60,35 @@ func servicesDown(tags map[string]string, service string) (names []string) {
 	return names
 }
 
-// offersOnly reports whether tags announce the service, and no other.
-func offersOnly(tags map[string]string, service string) bool {
-	found := false
-	for key := range tags {
-		switch {
-		case key == upPrefix+service, key == diag.DownPrefix+service:
-			found = true
-		case strings.HasPrefix(key, upPrefix), strings.HasPrefix(key, diag.DownPrefix):
-			return false
+// serviceOut returns the first of servicesDown that is not in maintenance, or "". It ignores a tag
+// such as down_reason, which has no port and so never comes back.
+func serviceOut(tags map[string]string, service string) string {
+	for _, name := range servicesDown(tags, service) {
+		_, err := strconv.ParseUint(tags[diag.DownPrefix+name], 10, 16)
+		if _, inMaintenance := tags[diag.DrainPrefix+name]; err == nil && !inMaintenance {
+			return name
 		}
 	}
-	return found
+	return ""
 }
 
-// refuseOlder returns the refusal of a member that does not know Command.Service, or nil if that
-// makes no difference. answer is its reply to a prepare.
-func (t *target) refuseOlder(answer *reply) *reply {
-	r := t.runner
-	switch {
-	case r.Service == "" || answer.Version >= serviceVersion:
-	case answer.Detail == detailTagsDiffer && len(servicesDown(t.tags, r.Service)) > 0:
-		return refusal(Unsupported, "an older version: while %s is down there, -service needs -node", r.Service)
-	case (answer.State == statePrepared || answer.State == Busy) && (r.Drain > 0 || r.WaitHealthy > 0) && !offersOnly(t.tags, r.Service):
-		return refusal(Unsupported, "an older version: -drain and -wait-healthy would concern its other services too")
+// servicesUp returns the sorted services that tags announce as up.
+func servicesUp(tags map[string]string) (names []string) {
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		if name, ok := strings.CutPrefix(key, upPrefix); ok {
+			names = append(names, name)
+		}
 	}
-	return nil
+	return names
+}
+
+// onlyAwaited returns tags without those that announce other services as down. If awaited is empty,
+// it omits nothing.
+func onlyAwaited(tags map[string]string, awaited []string) map[string]string {
+	tags = maps.Clone(tags)
+	maps.DeleteFunc(tags, func(key, _ string) bool {
+		name, isDown := strings.CutPrefix(key, diag.DownPrefix)
+		return isDown && len(awaited) > 0 && !slices.Contains(awaited, name)
+	})
+	return tags
 }

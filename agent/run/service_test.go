@@ -60,7 +60,8 @@ func (s *service) attempt(isFirst bool) string {
 	if !passed && current.failed.IsZero() {
 		current.failed = now
 	}
-	if s.against++; passed == c.Up {
+	s.against++
+	if passed == c.Up {
 		s.against = 0
 	}
 	if isFirst || passed && s.against == 2 || s.against == 3 {

@@ -107,7 +107,8 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 			out.progress.note(note)
 		}
 	}
-	if err = p.runUntilSignals(c.Context, command, out); errors.Is(err, errNotRead) {
+	err = p.runUntilSignals(c.Context, command, out)
+	if errors.Is(err, errNotRead) {
 		return exit{status: exitStarted} // out is still in use, and a message would block, too
 	}
 	left.addLate(c.Context, client, selection, command.Members)

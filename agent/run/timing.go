@@ -1,0 +1,27 @@
+package run
+
+import (
+	"context"
+	"time"
+)
+
+// The command and the member both rely on these durations.
+const (
+	// contactTimeout is how long a request is repeated without a reply.
+	contactTimeout = time.Minute
+	// holdMax is how long a member may delay its reply to a poll.
+	holdMax = 5 * time.Second
+	// returnTimeout is how long a drained service may take to come back without -wait-healthy.
+	returnTimeout = time.Minute
+)
+
+// pause waits for the duration d. It returns false if ctx ends or done is closed before.
+func pause(ctx context.Context, d time.Duration, done <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-done:
+	case <-ctx.Done():
+	}
+	return false
+}
