@@ -1,5 +1,6 @@
 // Package render implements "serf render", which keeps a file with a list of servers current.
-// Programs should not import it, but run that command.
+//
+// This package is an internal part of the serf command, and may change.
 //
 // Start with [Run]. The rule that selects the servers is in agent/internal/serverlist.
 //
