@@ -138,7 +138,7 @@ var packages = map[string]struct {
 
 	"agent/agenttest": {plain, "agent transport/memnet"},
 	"agent/auth":      {plain, "agent/file"},
-	"agent/check":     {plain, "agent agent/internal/diag agent/internal/idledrain agent/internal/procgroup agent/internal/runlink agent/journal membership"},
+	"agent/check":     {plain, "agent agent/internal/diag agent/internal/idledrain agent/internal/procgroup agent/internal/release agent/internal/runlink agent/journal membership"},
 	"agent/config": {plain, `agent agent/auth agent/check agent/file agent/handler agent/internal/addrlist agent/internal/idledrain
 		agent/internal/sshsig agent/journal agent/telemetry agent/typo transport/sockerr
 		eventbus membership transport transport/envelope`},
@@ -159,6 +159,7 @@ var packages = map[string]struct {
 	"agent/internal/idledrain":         {plain, "agent/journal"},
 	"agent/internal/procgroup":         {plain, "agent/internal/reaper"},
 	"agent/internal/reaper":            {plain, ""},
+	"agent/internal/release":           {pure, ""},
 	"agent/internal/serverlist":        {pure, ""},
 	"agent/internal/snapfile":          {plain, "agent/file agent/journal membership/snapshot"},
 	"agent/internal/sshsig":            {plain, "agent/file"},
@@ -171,7 +172,7 @@ var packages = map[string]struct {
 	"agent/rpc": {plain, `agent agent/auth agent/doctor agent/file agent/internal/control agent/internal/force
 		agent/journal eventbus transport/sockerr membership/coordinate swim/msgpack`},
 	"agent/run": {plain, `agent agent/check agent/handler agent/internal/diag agent/internal/runlink
-		agent/internal/sshsig agent/journal eventbus swim/msgpack`},
+		agent/file agent/internal/release agent/internal/sshsig agent/journal eventbus membership swim/msgpack`},
 	"agent/telemetry": {plain, "agent agent/journal"},
 	"agent/typo":      {plain, ""},
 

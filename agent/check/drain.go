@@ -113,6 +113,9 @@ func (m *Monitor) isWatched(s *service) bool {
 
 // intervalOf returns the time between two attempts of s. The caller holds mu.
 func (m *Monitor) intervalOf(s *service) time.Duration {
+	if m.releases[s.check.name].Watched {
+		return IntervalMin
+	}
 	interval := m.interval
 	for _, w := range m.watches {
 		if s.isIn(w.service) {
@@ -141,6 +144,7 @@ func (m *Monitor) statusOf(s *service) Status {
 	if s.held != nil && m.isWatched(s) {
 		status.noteDeploy(s.held)
 	}
+	status.noteRelease(m.releases[s.check.name], s.held != nil)
 	return status
 }
 
@@ -151,20 +155,24 @@ func (s *Status) noteDeploy(d *drain) {
 	}
 }
 
-// addDeploys adds the tag deploying_NAME to announced for each service in a deploy. It replaces no
-// tag of the user. It omits a tag that does not fit, because the agent would reject all tags, and
-// so keep the service up. The caller holds mu.
+// addDeploys adds the tag deploying_NAME to announced for each service in a deploy. The caller
+// holds mu.
 func (m *Monitor) addDeploys(announced map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(m.services)) {
-		key, handler := diag.DeployPrefix+name, m.statusOf(m.services[name]).Deploy
-		if _, isSet := announced[key]; isSet || handler == "" {
-			continue
-		}
-		announced[key] = handler
-		if len(membership.AppendTags(nil, membership.ProtocolVersionMax, announced)) > membership.TagsBytesMax {
-			delete(announced, key)
-			m.log.PrintfLimitedFor(key, "deploy tag", journal.Warn, "agent",
-				"No room for the tag %s, so other members see the deploy as an outage (limit of all tags: %d bytes)", key, membership.TagsBytesMax)
-		}
+		m.addTag(announced, diag.DeployPrefix+name, m.statusOf(m.services[name]).Deploy, "other members see the deploy as an outage")
+	}
+}
+
+// addTag adds a tag to announced unless value is empty. It replaces no tag of the user. It omits a
+// tag that does not fit, because the agent would reject all tags, and so keep a drained service up.
+func (m *Monitor) addTag(announced map[string]string, key, value, consequence string) {
+	if _, isSet := announced[key]; isSet || value == "" {
+		return
+	}
+	announced[key] = value
+	if len(membership.AppendTags(nil, membership.ProtocolVersionMax, announced)) > membership.TagsBytesMax {
+		delete(announced, key)
+		m.log.PrintfLimitedFor(key, "deploy tag", journal.Warn, "agent",
+			"No room for the tag %s, so %s (limit of all tags: %d bytes)", key, consequence, membership.TagsBytesMax)
 	}
 }

@@ -45,14 +45,15 @@ type Monitor struct {
 	services map[string]*service
 	drains   []*drain // those that are not released, oldest first
 	watches  []*watch
-	idle     []string // the warnings of warnOfIdleDrains that still apply
+	releases map[string]releasing // by service
+	idle     []string             // the warnings of warnOfIdleDrains that still apply
 }
 
 var _ agent.TagFilter = (*Monitor)(nil)
 
 // New returns a monitor without checks. It logs each change of a service unless log is nil.
 func New(log *journal.Journal) *Monitor {
-	m := &Monitor{log: log, attempt: Check.attempt, results: make(chan struct{}, 1)}
+	m := &Monitor{log: log, attempt: Check.attempt, results: make(chan struct{}, 1), releases: make(map[string]releasing)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
 }
@@ -177,6 +178,7 @@ func (m *Monitor) Apply(tags map[string]string) map[string]string {
 		}
 	}
 	m.addDeploys(announced)
+	m.addVersions(announced)
 	m.resume()
 	return announced
 }

@@ -236,7 +236,7 @@ func (r *runner) release(t *target, challenge []byte) (proof []byte, stale bool)
 		return nil, true
 	}
 	r.released = true
-	return ed25519.Sign(r.key, startMessage(r.manifest.digest(), t.name, challenge)), false
+	return ed25519.Sign(r.key, proofMessage(t.startStep(), r.manifest.digest(), t.name, challenge)), false
 }
 
 // noteSigner reports the first name that a member has for the key.
@@ -290,10 +290,15 @@ func (r *runner) finish(t *target, last *reply) {
 		result.Signer = t.signer
 		result.ExitStatus, result.Duration, result.Output, result.Omitted = last.ExitStatus, last.Elapsed, t.output.end, t.output.omitted()
 	}
-	result.KeyRejected = last.State == Denied && last.Detail != detailNoSigners &&
-		(strings.HasPrefix(last.Detail, detailKeyNotAllowed) || last.Detail == detailNeedsSignature)
+	result.KeyRejected = last.rejectsKey()
 	if last.State == OK {
 		r.watch.add(t, result)
 	}
 	r.Observer.Finished(result)
+}
+
+// rejectsKey reports whether the member has denied the run because it allows none of the keys.
+func (r *reply) rejectsKey() bool {
+	isAboutKey := strings.HasPrefix(r.Detail, detailKeyNotAllowed) || r.Detail == detailNeedsSignature
+	return r.State == Denied && isAboutKey && r.Detail != detailNoSigners
 }

@@ -22,12 +22,16 @@ const (
 	challengeAgeMax = 2 * time.Second
 )
 
+// detailNoReply describes a member that closes each stream.
+const detailNoReply = "no reply: HashiCorp Serf or an older version"
+
 // target is the command's side of a run on one member. Its steps take place one after another.
 // Replies are not trusted: each step accepts only the states that can follow it.
 type target struct {
 	runner *runner
 	name   string
 	tags   map[string]string // in the member list at the start; nil if that was not needed
+	isUndo bool              // its start reverts a release
 
 	surveyed, prepared chan struct{} // closed after survey, and after confirm if that is needed
 	needsSignature     bool
@@ -53,7 +57,17 @@ func (t *target) newRequest(s step) *request {
 		// An older member must refuse. If it ignored the new fields, a stop would start the script.
 		q.Version = drainVersion
 	}
+	if r.manifest.Release != nil {
+		q.Version = releaseVersion
+	}
 	return q
+}
+
+func (t *target) startStep() step {
+	if t.isUndo {
+		return stepUndo
+	}
+	return stepStart
 }
 
 // newPrepare returns a prepare with the signature, if there is one yet.
@@ -70,11 +84,13 @@ func (t *target) prepare(ctx context.Context, q *request, l lane) *reply {
 	case r.reply == nil && ctx.Err() != nil:
 		return &reply{State: Skipped}
 	case r.reply == nil && r.last.Closed && !r.last.Gone:
-		return refusal(Unsupported, "no reply: HashiCorp Serf or an older version")
+		return refusal(Unsupported, detailNoReply)
 	case r.reply == nil:
 		return refusal(Unreachable, "%s", r.last.Error)
 	case r.State != statePrepared && !r.State.isRefusal():
 		return refusal(Unsupported, "unexpected reply")
+	case q.Version == releaseVersion && r.rejectsVersion():
+		return refusal(Unsupported, detailNoReleases)
 	case r.State == Unsupported && r.Detail == "the member supports only version 1 of serf run":
 		return refusal(Unsupported, "an older version without -drain, -healthy-for and -stop")
 	}
@@ -210,7 +226,7 @@ func (t *target) release(last bool) *reply {
 	if proof == nil {
 		return &reply{State: Skipped}
 	}
-	t.start = t.newRequest(stepStart)
+	t.start = t.newRequest(t.startStep())
 	t.start.Signature, t.start.WaitHealthy, t.start.HealthyFor = q.Signature, q.WaitHealthy, q.HealthyFor
 	t.start.Challenge, t.start.Payload, t.start.Proof = answer.Challenge, r.Payload, proof
 	return nil
@@ -326,6 +342,9 @@ func (t *target) takeOutput(r *reply) bool {
 func describeProgress(r *reply) string {
 	switch r.State {
 	case stateDraining:
+		if r.Detail != "" { // an install before its drain
+			return "waiting for " + r.Detail
+		}
 		return "draining"
 	case stateChecking:
 		return "waiting for " + cmp.Or(r.Detail, "its checks")

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -30,6 +31,7 @@ type Server struct {
 	issuer      *issuer
 	signersFile atomic.Pointer[string]
 	services    atomic.Pointer[runlink.Services] // may be nil
+	releases    atomic.Pointer[Releases]         // may be nil
 
 	mu       sync.Mutex
 	ledger   ledger
@@ -89,12 +91,22 @@ type incoming struct {
 	origin runlink.Origin
 }
 
+// key identifies the run in the ledger. A release starts several times on one member, each time
+// with a new challenge: until the member has a turn, and for an undo.
+func (in *incoming) key() digest {
+	if in.Run.Release == nil {
+		return in.digest
+	}
+	return sha256.Sum256(slices.Concat(in.digest[:], in.Challenge))
+}
+
 func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 	q, err := decode[request](r.Body)
+	isQuestion := q.Step == stepStatus || q.Step == stepCommit
 	switch {
 	case err == nil && (q.Version < firstVersion || q.Version > wireVersion):
 		return refusal(Unsupported, "the member supports only versions %d to %d of serf run", firstVersion, wireVersion)
-	case err != nil || !q.Run.isValid() || len(q.Keys) > offeredMax || len(q.Payload) > payloadBytesMax:
+	case err != nil || !isQuestion && !q.Run.isValid() || len(q.Keys) > offeredMax || len(q.Payload) > payloadBytesMax:
 		return refusal(Unsupported, "the member cannot read the request")
 	case q.Member != s.agent.Name():
 		// A new host has taken the address of a member that is still in the list.
@@ -104,7 +116,7 @@ func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 	switch q.Step {
 	case stepPrepare:
 		return s.noteRefusal(in, s.prepare(in))
-	case stepStart:
+	case stepStart, stepUndo:
 		if refused := s.start(in); refused != nil {
 			return s.noteRefusal(in, refused)
 		}
@@ -118,6 +130,8 @@ func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 		return s.wait(ctx, in, min(q.Hold, r.Hold))
 	case stepHealth:
 		return s.health(in)
+	case stepStatus, stepCommit:
+		return s.releases.Load().answer(&q)
 	}
 	return refusal(Unsupported, "the member does not know the step of the request")
 }
@@ -163,8 +177,8 @@ func (s *Server) isBusy(in *incoming, now time.Time) bool {
 	if s.ledger.isFull(now) {
 		return true
 	}
-	if in.Run.Stop {
-		// A stop is meant for a handler that is busy.
+	if in.Run.Stop || in.Run.Release != nil {
+		// A stop is meant for a handler that is busy. A release asks for its turn after its start.
 		return false
 	}
 	// Whatever the concurrency of the handler, checks could not tell the effects of two runs apart.
@@ -211,7 +225,7 @@ func (s *Server) wait(ctx context.Context, in *incoming, hold time.Duration) *re
 func (s *Server) notePoll(in *incoming) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.ledger.records[in.digest]; r != nil {
+	if r := s.ledger.records[in.key()]; r != nil {
 		r.polled = time.Now()
 	}
 }
@@ -220,7 +234,7 @@ func (s *Server) notePoll(in *incoming) {
 func (s *Server) state(in *incoming) (*reply, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := s.ledger.records[in.digest]
+	r := s.ledger.records[in.key()]
 	if r == nil || r.reply == nil {
 		if !s.issuer.isOwn(in.Challenge) {
 			return &reply{State: Unknown, Detail: detailRestarted}, nil

@@ -15,6 +15,9 @@ import (
 // admit decides whether this member would run a request, unless it is busy. It returns a refusal,
 // or a reply in the state prepared.
 func (s *Server) admit(in *incoming) *reply {
+	if in.Run.Release != nil {
+		return s.admitRelease(in)
+	}
 	name, service := in.Run.Name, in.Run.service()
 	m := s.scripts.Find(name)
 	if in.Run.Stop && m.Handlers != 1 {
@@ -26,6 +29,8 @@ func (s *Server) admit(in *incoming) *reply {
 	}
 	paused := slices.IndexFunc(checks, func(c check.Status) bool { return c.Paused })
 	switch {
+	case in.Step == stepUndo:
+		return refusal(Unsupported, "a run cannot be undone")
 	case m.Handlers == 0:
 		return refusal(NoHandler, "no handler for %s", name)
 	case m.Handlers > 1:
@@ -48,9 +53,16 @@ func (s *Server) admit(in *incoming) *reply {
 		return refusal(Denied, "-drain needs a signed handler, or the role operator on an upgraded agent")
 	case !m.Signed:
 		return &reply{State: statePrepared}
+	}
+	return s.authorize(in)
+}
+
+// authorize is the part of admit that concerns the signature.
+func (s *Server) authorize(in *incoming) *reply {
+	switch {
 	case len(in.Signature) > 0:
 		return s.verify(in)
-	case in.Step == stepStart, in.Offer && len(in.Keys) == 0:
+	case in.Step != stepPrepare, in.Offer && len(in.Keys) == 0:
 		return refusal(Denied, detailNeedsSignature)
 	case in.Offer:
 		return s.chooseKeys(in)

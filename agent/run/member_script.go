@@ -33,7 +33,7 @@ const (
 func (s *Server) start(in *incoming) *reply {
 	valid, isOwn := s.issuer.open(in.Challenge, in.digest)
 	switch hash := sha256.Sum256(in.Payload); {
-	case !ed25519.Verify(in.Run.Key, startMessage(in.digest, s.agent.Name(), in.Challenge), in.Proof):
+	case !ed25519.Verify(in.Run.Key, proofMessage(in.Step, in.digest, s.agent.Name(), in.Challenge), in.Proof):
 		return refusal(Denied, "the command has not released this member")
 	case !bytes.Equal(hash[:], in.Run.PayloadHash):
 		return refusal(Denied, "the payload was changed")
@@ -52,7 +52,7 @@ func (s *Server) start(in *incoming) *reply {
 	defer s.mu.Unlock()
 	now := time.Now()
 	switch {
-	case s.ledger.records[in.digest] != nil:
+	case s.ledger.records[in.key()] != nil:
 		// The reply to the first start was lost. The script must not run twice.
 		return nil
 	case valid.expired(now):
@@ -77,7 +77,7 @@ var errReplaced = errors.New("another run has started after the command had stop
 func (s *Server) replaceAbandoned(in *incoming) {
 	s.mu.Lock()
 	r := s.ledger.abandoned(in.Run.Name, time.Now())
-	if r == nil || s.ledger.records[in.digest] != nil {
+	if r == nil || s.ledger.records[in.key()] != nil {
 		s.mu.Unlock()
 		return
 	}
@@ -96,7 +96,7 @@ func (s *Server) cancel(in *incoming) *reply {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.ledger.records[in.digest]; r != nil && r.stop != nil && r.reply.State == stateDraining {
+	if r := s.ledger.records[in.key()]; r != nil && r.stop != nil && r.reply.State == stateDraining {
 		r.stop(errCancelled)
 	}
 	return nil
@@ -115,9 +115,18 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 		by = fmt.Sprintf("by %s (%s)", journal.QuoteUnprintable(signer), fingerprintOf(in.Signature))
 	}
 	if in.Run.Stop {
-		s.ledger.add(in.digest, r)
+		s.ledger.add(in.key(), r)
 		s.logRun(r, "stops the scripts of the handler, requested %s from %v", by, in.origin.Addr)
-		go s.awaitEnds(r, s.stopScripts(r.name, signer))
+		if in.Run.Release != nil {
+			go s.awaitEnds(r, s.releases.Load().find(r.service).stop(runlink.Stopped{By: signer}))
+		} else {
+			go s.awaitEnds(r, s.stopScripts(r.name, signer))
+		}
+		return true
+	}
+	if in.Run.Release != nil {
+		s.ledger.add(in.key(), r)
+		s.launchInstall(r, in, by)
 		return true
 	}
 	r.slot = s.scripts.Reserve(runlink.Script{
@@ -126,7 +135,7 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 	if r.slot == nil {
 		return false
 	}
-	s.ledger.add(in.digest, r)
+	s.ledger.add(in.key(), r)
 	s.logRun(r, "started %s from %v: %s", by, in.origin.Addr, quotePayload(in.Payload))
 	if in.WaitHealthy > 0 {
 		r.credit = new(credit)

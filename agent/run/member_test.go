@@ -94,7 +94,7 @@ func TestMalformedRequestsAreUnsupported(t *testing.T) {
 			s.want(stepStart, "unsupported: the member cannot read the request", change)
 		}
 		for _, version := range []int{firstVersion - 1, wireVersion + 1} {
-			s.want(stepStart, "unsupported: the member supports only versions 1 to 3 of serf run", func(q *request) { q.Version = version })
+			s.want(stepStart, "unsupported: the member supports only versions 1 to 4 of serf run", func(q *request) { q.Version = version })
 		}
 		s.want("restart", "unsupported: the member does not know the step of the request")
 		_, err := decode[request](encode(map[string]string{"Version": "one"}))

@@ -166,7 +166,7 @@ func (h *history) hasFailedAlone(i int, name string, healthyFor time.Duration) b
 	s := h.services[i].of(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	j := slices.IndexFunc(s.releases, func(r release) bool { return r.name == name })
+	j := slices.IndexFunc(s.releases, func(r deployed) bool { return r.name == name })
 	if j < 0 || s.releases[j].failed.IsZero() || s.releases[j].failed.Sub(s.releases[j].installed) >= healthyFor {
 		return false
 	}
@@ -179,7 +179,7 @@ func (h *history) problem(i int, name string, healthyFor time.Duration, end time
 	s := h.services[i].of(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	first := slices.IndexFunc(s.releases, func(r release) bool { return r.name == name })
+	first := slices.IndexFunc(s.releases, func(r deployed) bool { return r.name == name })
 	if first < 0 {
 		return "has not installed it"
 	}

@@ -17,15 +17,15 @@ const checkInterval = 2 * time.Second
 // release. It outlives the agents of its host.
 type service struct {
 	mu        sync.Mutex
-	releases  []release // the last one is installed
+	releases  []deployed // the last one is installed
 	status    check.Status
 	against   int // results in a row that contradict status.Up
 	drains    int
 	unchecked bool // a reload removes the check in place of its next attempt
 }
 
-// release is what a script has installed.
-type release struct {
+// deployed is what a script has installed.
+type deployed struct {
 	name              string
 	installed, broken time.Time
 	failed            time.Time // the first attempt that has failed; zero without one
@@ -43,7 +43,7 @@ func lifetime(name string) time.Duration {
 func (s *service) install(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.releases = append(s.releases, release{name: name, installed: time.Now(), broken: time.Now().Add(lifetime(name))})
+	s.releases = append(s.releases, deployed{name: name, installed: time.Now(), broken: time.Now().Add(lifetime(name))})
 }
 
 // attempt runs the check, and returns the key of the tag to announce.

@@ -40,6 +40,7 @@ var areas = []area{
 	{"agent/auth agent/internal/control", "agent/rpc agent/httpapi agent/dns agent/config cmd/serf"},
 	{"agent/run agent/internal/runlink agent/internal/sshsig", "agent/run agent/config agent/rpc cmd/serf"},
 	{"agent/check agent/internal/idledrain", "agent/config agent/run cmd/serf"},
+	{"agent/internal/release", "agent/run"},
 	{"agent/internal/health agent/internal/keystore", "agent agent/doctor cmd/serf"},
 }
 

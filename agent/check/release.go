@@ -1,0 +1,72 @@
+package check
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"serf/agent/internal/release"
+)
+
+// This file announces the drains and versions of "serf release".
+
+const (
+	// versionPrefix begins the tag with the installed version of a service.
+	versionPrefix = "release_"
+	// releaseHandler is the value of the tag deploying_NAME during an install.
+	releaseHandler = "release"
+)
+
+// releasing is what "serf release" currently asks of a service.
+type releasing struct {
+	release.Announcement
+	since time.Time // of Deploying
+}
+
+// Announce applies a to a service, without waiting for the agent. It may be called before the agent
+// starts, so that a held service is never announced as up.
+func (m forRuns) Announce(service string, a release.Announcement) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	old := m.releases[service]
+	if a == old.Announcement {
+		return
+	}
+	if s := m.services[service]; s != nil {
+		if old.Drained && !a.Drained {
+			s.held = new(drain)
+			s.halt() // an attempt in progress may have tested the previous version
+		}
+		if a.Watched && m.intervalOf(s) > IntervalMin {
+			s.halt() // its next attempt may be far away
+		}
+	}
+	since := time.Now()
+	if old.Deploying {
+		since = old.since
+	}
+	m.releases[service] = releasing{a, since}
+	m.resume()
+	m.announceLater()
+}
+
+// noteRelease adds r to s. isReturning reports that the service has not passed since a drain.
+func (s *Status) noteRelease(r releasing, isReturning bool) {
+	switch {
+	case r.Drained && r.Deploying:
+		s.Drain = cmp.Or(s.Drain, release.DrainReason)
+	case r.Drained:
+		s.Drain = cmp.Or(s.Drain, release.HoldReason)
+	}
+	if r.Deploying && (r.Drained || isReturning) {
+		s.noteDeploy(&drain{handler: releaseHandler, since: r.since})
+	}
+}
+
+// addVersions adds the tag release_NAME to announced for each service. The caller holds mu.
+func (m *Monitor) addVersions(announced map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
+		m.addTag(announced, versionPrefix+name, m.releases[name].Version, "only serf release -list shows the version")
+	}
+}

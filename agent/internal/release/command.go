@@ -1,0 +1,200 @@
+package release
+
+import (
+	"cmp"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// Options holds the flags of a command.
+type Options struct {
+	Plan
+	// Canaries are the only servers that install, if there are any. Nothing is committed then.
+	Canaries []string
+	// Timeout limits the wait for one server; 0 means no limit.
+	Timeout time.Duration
+	DryRun  bool
+}
+
+// CommandEffects is the work for the driver of a Command.
+type CommandEffects struct {
+	Ask  []Question
+	Sign *Proposal // the driver calls Signed afterwards
+	// Cancel takes back the starts in progress whose script has not begun. It precedes Start.
+	Cancel  bool
+	Start   []Start // the driver calls Finished for each
+	Reports []Report
+	// Done is set when the command has ended.
+	Done *Summary
+}
+
+// Proposal asks the driver to sign the release, and to ask the servers whether they accept it.
+type Proposal struct {
+	Millis  int64 // of the stamp
+	Servers []string
+}
+
+// Start asks the driver to start an install or an undo, and to follow it.
+type Start struct {
+	Server  string
+	IsUndo  bool
+	Timeout time.Duration // what is left of Options.Timeout; 0 means no limit
+}
+
+// Report is the entry of a server in the output. It replaces any earlier one.
+type Report struct {
+	Server  string
+	Outcome Outcome
+	Detail  string
+}
+
+// stage is a step of a command.
+type stage uint8
+
+const (
+	stageSurvey stage = iota
+	stageSign
+	stageInstall
+	stageUndo
+	stageCommit
+	stageDone
+)
+
+// Command is the state machine of one call of "serf release".
+type Command struct {
+	options Options
+	random  *rand.Rand
+	members map[string]Member
+	targets map[string]*target
+	stamp   Stamp
+
+	stage   stage
+	round   *round // the questions of the stage; nil between two looks, and in an undo
+	rollout *rollout
+	watch   watch
+
+	summary     Summary
+	hasStarted  bool // a script has started, or may have
+	isAbandoned bool // the command ends without undo or commit
+
+	effects CommandEffects
+}
+
+// target is what the command knows about one server.
+type target struct {
+	status     *Status // the last one; may be nil
+	isDown     bool    // by the last status or the last change in the list
+	passedOver *Result // why it does not install: it is unreachable or in maintenance
+	mayHave    bool    // it has the release, or may have
+	needsUndo  bool    // if the release fails
+	report     *Report // the last one
+}
+
+// NewCommand returns a command. members must come from a view that is not doubtful.
+func NewCommand(now time.Time, o Options, members []Member, random *rand.Rand) *Command {
+	c := &Command{options: o, random: random, targets: make(map[string]*target)}
+	c.SetMembers(members)
+	c.round = newRound(now, c.aliveServers())
+	return c
+}
+
+// SetMembers passes the current member list, with the members that are not servers.
+func (c *Command) SetMembers(members []Member) {
+	old := c.members
+	c.members = make(map[string]Member, len(members))
+	for _, m := range members {
+		c.members[m.Name] = m
+		if m.Presence != NotAServer && m != old[m.Name] {
+			c.target(m.Name).isDown = !m.Up
+		}
+	}
+}
+
+func (c *Command) target(name string) *target {
+	if c.targets[name] == nil {
+		c.targets[name] = new(target)
+	}
+	return c.targets[name]
+}
+
+// names returns the sorted servers for which keep returns true.
+func (c *Command) names(keep func(Member, *target) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.targets)), func(name string) bool { return !keep(c.members[name], c.targets[name]) })
+}
+
+func (c *Command) aliveServers() []string {
+	return c.names(func(m Member, _ *target) bool { return m.Presence == Alive })
+}
+
+// Replied passes the reply to one of CommandEffects.Ask.
+func (c *Command) Replied(now time.Time, q Question, r Reply) {
+	if q.round != c.round {
+		return
+	}
+	if t := c.target(q.Server); r.Status != nil {
+		t.status = r.Status
+		t.isDown = r.Status.Health != Serving && (r.Status.Health != Checking || t.isDown)
+	}
+	isFinal := true
+	switch c.stage {
+	case stageSurvey:
+		isFinal = isSurveyed(r) || now.Sub(q.round.began) >= patienceMin
+	case stageInstall:
+		isFinal = c.examine(now, q.Server, r)
+	case stageCommit:
+		isFinal = c.hasAnsweredCommit(now, q.Server, r)
+	}
+	q.round.note(now, q.Server, r, isFinal)
+}
+
+// Interrupt starts no more scripts. The command waits for those that have begun, and then ends
+// without undo or commit. A commit that has begun is sent once to each server.
+func (c *Command) Interrupt() { c.abandon("the command was interrupted") }
+
+// abandon is like halt, but nothing is undone.
+func (c *Command) abandon(problem string) {
+	c.isAbandoned = true
+	c.halt(problem)
+}
+
+// halt starts no more scripts in the current stage.
+func (c *Command) halt(problem string) {
+	c.summary.Problem = cmp.Or(c.summary.Problem, problem)
+	c.effects.Cancel = true
+	if c.rollout != nil {
+		c.rollout.halt()
+	}
+}
+
+// Tick applies the rules, and returns the effects since the last call.
+func (c *Command) Tick(now time.Time) CommandEffects {
+	switch c.stage {
+	case stageSurvey:
+		c.survey(now)
+	case stageInstall:
+		c.install(now)
+	case stageUndo:
+		c.undo(now)
+	case stageCommit:
+		if c.round.isComplete() {
+			c.concludeCommit()
+		}
+	}
+	e := c.effects
+	c.effects = CommandEffects{}
+	if c.round != nil {
+		e.Ask = c.round.questions(now, Question{Commit: c.stage == stageCommit})
+	}
+	return e
+}
+
+func (c *Command) report(server string, outcome Outcome, detail string) {
+	if outcome == InMaintenance || outcome == Superseded {
+		outcome = Skipped
+	}
+	r := Report{server, outcome, detail}
+	c.target(server).report = &r
+	c.effects.Reports = append(c.effects.Reports, r)
+}

@@ -1,0 +1,118 @@
+package release
+
+import (
+	"cmp"
+	"time"
+)
+
+// This file takes the servers through their installs, and through the undo after a failure.
+
+func (c *Command) install(now time.Time) {
+	if !c.rollout.isHalted && !c.look(now) {
+		return
+	}
+	switch {
+	case !c.rollout.isDone():
+		c.effects.Start = c.rollout.next(now, c.targets)
+	case c.isAbandoned:
+		c.conclude()
+	case c.rollout.isHalted:
+		servers := c.names(func(_ Member, t *target) bool { return t.needsUndo })
+		c.stage, c.round, c.rollout = stageUndo, nil, newRollout(servers, c.options)
+	case !c.watch.isConfirmed:
+	case len(c.watch.changed) == 0:
+		c.halt("no server was available")
+	case len(c.options.Canaries) > 0:
+		c.conclude()
+	default:
+		c.stage, c.round = stageCommit, newRound(now, c.aliveServers())
+	}
+}
+
+func (c *Command) undo(now time.Time) {
+	if c.rollout.isDone() {
+		c.conclude()
+		return
+	}
+	for _, start := range c.rollout.next(now, c.targets) {
+		start.IsUndo = true
+		c.effects.Start = append(c.effects.Start, start)
+	}
+}
+
+// Finished passes the result of one of CommandEffects.Start.
+func (c *Command) Finished(now time.Time, server string, r Result) {
+	switch {
+	case r.Outcome != Busy:
+	case c.rollout.isHalted:
+		r.Outcome = Skipped
+	case c.rollout.retry(now, server, c.random):
+		return
+	default:
+		r.Detail = "no turn within -timeout: " + r.Detail
+	}
+	c.rollout.remove(now, server)
+	if r.Outcome == Superseded {
+		// The later release may be an urgent rollback. An undo would compete with it for turns.
+		c.abandon(detailSuperseded)
+	}
+	if c.stage == stageUndo {
+		c.noteUndo(server, r)
+		return
+	}
+	c.noteInstall(server, r)
+}
+
+func (c *Command) noteInstall(server string, r Result) {
+	t := c.target(server)
+	c.watch.nextAt = time.Time{}
+	isAway := r.Outcome == Unreachable || r.Outcome == InMaintenance
+	if isAway && len(c.options.Canaries) == 0 {
+		t.passedOver = &r // it catches up after the commit
+		return
+	}
+	c.hasStarted = c.hasStarted || r.Outcome.Started()
+	t.mayHave = r.Outcome.Started() && r.Revert != OK
+	// The release has repaired a server that was down before. An undo would take it down again.
+	t.needsUndo = r.Outcome == OK && !r.WasDown || r.Outcome == Unknown
+	c.report(server, r.Outcome, r.Detail)
+	switch {
+	case r.Outcome == OK:
+		c.watch.changed = append(c.watch.changed, server)
+	case r.Revert != "" && r.Revert != OK:
+		// The previous version may no longer start. An undo would break the servers that work.
+		c.abandon(server + " has failed, and so has its revert")
+	case r.Outcome == Unknown:
+		c.halt("the outcome on " + server + " is unknown")
+	case r.Outcome.Started():
+		c.halt("the install has failed on " + server)
+	default:
+		c.halt("the install has not started on " + server)
+	}
+}
+
+func (c *Command) noteUndo(server string, r Result) {
+	t := c.target(server)
+	var outcome Outcome
+	var detail string
+	switch {
+	case r.Outcome == NotInstalled:
+		return
+	case r.Outcome == OK:
+		t.mayHave = false
+		outcome, detail = Failed, "undone: "+r.Detail
+	case r.Outcome.Started():
+		// The previous version may no longer start, so the other servers keep the new one.
+		c.halt("")
+		outcome, detail = r.Outcome, "the undo has not succeeded: "+r.Detail
+	default:
+		if r.Outcome == Busy {
+			c.halt("") // each of the other servers would wait as long for a turn
+		}
+		outcome, detail = Failed, "not undone: "+cmp.Or(r.Detail, string(r.Outcome))
+	}
+	if earlier := t.report; earlier.Outcome != OK {
+		outcome, detail = earlier.Outcome, earlier.Detail+"; "+detail
+	}
+	c.report(server, outcome, detail)
+}

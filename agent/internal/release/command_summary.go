@@ -1,0 +1,230 @@
+package release
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// This file ends a command: it accounts for every server, and chooses the exit status.
+
+// The exit statuses of a command.
+const (
+	ExitOK           = 0
+	ExitNotStarted   = 1
+	ExitNotCommitted = 2
+	ExitIncomplete   = 3
+)
+
+const (
+	detailFailed   = "member is failed"
+	detailLeft     = "member has left"
+	detailReplaced = "it no longer has this release"
+	detailRelapse  = "was ok, but then: "
+)
+
+// Summary describes the end of a command. See run.ReleaseSummary, which has the same fields.
+type Summary struct {
+	ExitStatus int
+	Committed  bool
+	Problem    string
+	TooFew     bool
+	Servers    int
+	Installed  []string
+	Lacking    []string
+}
+
+// hasAnsweredCommit returns false while the server is still writing, or may be restarting.
+func (c *Command) hasAnsweredCommit(now time.Time, server string, r Reply) bool {
+	switch {
+	case c.isAbandoned, now.Sub(c.round.began) >= patienceMin:
+		return true
+	case r.Status == nil:
+		return r.Refusal.Outcome != Unreachable || c.members[server].Presence != Alive
+	}
+	return r.Status.Stored || r.Status.StoreError != ""
+}
+
+// Unlisted returns the failed and departed servers that statuses name, and that are not among the
+// listed members. An agent that has restarted knows none of them, but load balancers may use them.
+func Unlisted(listed map[string]Member, statuses []*Status) map[string]Member {
+	found := make(map[string]Member)
+	for _, status := range statuses {
+		for _, name := range status.Reserves {
+			found[name] = cmp.Or(found[name], Member{Name: name, Presence: HasLeft, Up: true})
+		}
+		for _, name := range status.Failed {
+			found[name] = Member{Name: name, Presence: HasFailed}
+		}
+	}
+	for name := range listed {
+		delete(found, name)
+	}
+	return found
+}
+
+// allServers returns the sorted servers that the command must account for.
+func (c *Command) allServers() (servers []Member) {
+	var statuses []*Status
+	for _, t := range c.targets {
+		if t.status != nil {
+			statuses = append(statuses, t.status)
+		}
+	}
+	all := Unlisted(c.members, statuses)
+	for name := range c.targets {
+		all[name] = cmp.Or(c.members[name], all[name], Member{Name: name})
+	}
+	for _, name := range c.options.Canaries {
+		all[name] = cmp.Or(all[name], Member{Name: name})
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if c.isSelected(name) {
+			servers = append(servers, all[name])
+		}
+	}
+	return servers
+}
+
+// absence returns why m has not installed the release.
+func (c *Command) absence(m Member) Result {
+	switch passedOver := c.target(m.Name).passedOver; {
+	case m.Presence == HasFailed:
+		return Result{Outcome: Unreachable, Detail: detailFailed}
+	case m.Presence == HasLeft:
+		return Result{Outcome: Skipped, Detail: detailLeft}
+	case m.Presence == NotAServer:
+		return Result{Outcome: Skipped, Detail: "it does not offer the service"}
+	case passedOver != nil:
+		return *passedOver
+	}
+	return Result{Outcome: Skipped}
+}
+
+// conclude ends a command that has not committed.
+func (c *Command) conclude() {
+	for _, m := range c.allServers() {
+		t := c.target(m.Name)
+		if t.report == nil {
+			why := c.absence(m)
+			c.report(m.Name, why.Outcome, why.Detail)
+		}
+		if t.mayHave {
+			c.summary.Installed = append(c.summary.Installed, m.Name)
+		}
+		if t.mayHave || !isExcused(m) {
+			c.summary.Servers++
+		}
+	}
+	switch {
+	case c.summary.Problem == "":
+		c.finish(ExitOK)
+	case c.hasStarted:
+		c.finish(ExitNotCommitted)
+	default:
+		c.finish(ExitNotStarted)
+	}
+}
+
+// concludeDryRun succeeds only if the release itself could end with ExitOK.
+func (c *Command) concludeDryRun(ready []string) {
+	for _, name := range ready {
+		c.report(name, Ready, "")
+	}
+	servers := c.allServers()
+	reservesCount := reservesOutnumber(servers)
+	for _, m := range servers {
+		outcome := c.absence(m).Outcome
+		if outcome != Skipped && outcome != InMaintenance || m.isReserve() && reservesCount {
+			c.halt(m.Name + " would not get the release")
+		}
+	}
+	c.conclude()
+}
+
+// reservesOutnumber reports whether "serf render" may list the servers that have left. It does so
+// when a bad configuration has stopped most agents, but not their services.
+func reservesOutnumber(servers []Member) bool {
+	balance := 0
+	for _, m := range servers {
+		switch {
+		case m.isReserve():
+			balance++
+		case m.Presence == Alive:
+			balance--
+		}
+	}
+	return balance > 0
+}
+
+// concludeCommit ends the command after the commit. Nothing is undone even without a confirmation,
+// because a server may have the record all the same, and would pass it on.
+func (c *Command) concludeCommit() {
+	for _, r := range c.round.replies {
+		c.summary.Committed = c.summary.Committed || r.Status != nil && r.Status.Wanted == c.stamp
+	}
+	if !c.summary.Committed {
+		c.summary.Problem = "no server has confirmed the commit"
+		c.conclude()
+		return
+	}
+	c.summary.Problem = "" // an interruption has come too late
+	servers := c.allServers()
+	reservesCount := reservesOutnumber(servers)
+	for _, m := range servers {
+		verdict, lacks := c.judgeCommit(m, reservesCount)
+		switch {
+		case lacks:
+			c.summary.Lacking = append(c.summary.Lacking, m.Name)
+		case verdict.Outcome == OK:
+			c.summary.Installed = append(c.summary.Installed, m.Name)
+		}
+		switch {
+		case c.target(m.Name).report == nil:
+			c.report(m.Name, verdict.Outcome, verdict.Detail)
+		case lacks:
+			c.report(m.Name, Unknown, detailRelapse+verdict.Detail)
+		}
+	}
+	c.summary.Servers = len(c.summary.Installed) + len(c.summary.Lacking)
+	if len(c.summary.Lacking) > 0 {
+		c.finish(ExitIncomplete)
+		return
+	}
+	c.finish(ExitOK)
+}
+
+// judgeCommit returns the state of m after the commit. lacks reports that it could get requests
+// with another version, now or after a restart.
+func (c *Command) judgeCommit(m Member, reservesCount bool) (verdict Result, lacks bool) {
+	reply, wasAsked := c.round.replies[m.Name]
+	t, status := c.target(m.Name), reply.Status
+	switch {
+	case m.isReserve() && reservesCount && !t.mayHave:
+		return Result{Outcome: Unreachable, Detail: detailLeft + " undrained, like most servers, so it may still get requests"}, true
+	case status == nil && m.Presence != Alive:
+		return c.absence(m), m.Presence == HasFailed
+	case status == nil && wasAsked:
+		return reply.Refusal, true
+	case status == nil:
+		return Result{Outcome: Skipped, Detail: "it has joined during the commit"}, true
+	case status.Wanted != c.stamp || status.Highest.After(c.stamp):
+		return Result{Outcome: Superseded, Detail: detailSuperseded}, true
+	case !status.Stored:
+		return Result{Outcome: Skipped, Detail: cmp.Or(status.StoreError, "it has not stored the record yet")}, true
+	case status.Installed == c.stamp:
+		return Result{Outcome: OK}, false
+	case status.Health == Maintenance:
+		return Result{Outcome: InMaintenance, Detail: detailMaintenance + "; it installs before it serves again"}, false
+	case t.mayHave:
+		return Result{Outcome: Unknown, Detail: detailReplaced}, true
+	}
+	return Result{Outcome: Skipped, Detail: "it has joined or returned meanwhile, and has yet to catch up"}, true
+}
+
+func (c *Command) finish(exitStatus int) {
+	c.stage, c.round = stageDone, nil
+	c.summary.ExitStatus = exitStatus
+	c.effects.Done = &c.summary
+}

@@ -1,0 +1,109 @@
+package release
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// This file decides whether a release starts at all, and with which stamp.
+
+// isSurveyed reports whether asking the server again would add nothing. Its agent may be
+// restarting, or its service may have died since the last attempt of a rare check.
+func isSurveyed(r Reply) bool {
+	if r.Status == nil {
+		return r.Refusal.Outcome != Unreachable
+	}
+	return r.Status.Health != Checking
+}
+
+func (c *Command) survey(now time.Time) {
+	if c.isAbandoned {
+		c.conclude()
+		return
+	}
+	if !c.round.isComplete() {
+		return
+	}
+	var top Stamp
+	for _, name := range slices.Sorted(maps.Keys(c.round.replies)) {
+		r := c.round.replies[name]
+		if r.Status == nil {
+			c.noteRefusal(name, r.Refusal)
+			continue
+		}
+		top = highest(now, top, r.Status.Highest)
+		if r.Status.Health == Maintenance {
+			c.target(name).passedOver = &Result{Outcome: InMaintenance, Detail: detailMaintenance}
+		}
+	}
+	c.round = nil
+	if !c.checkServers() {
+		return
+	}
+	// The clock alone fails after a release from a host whose clock was ahead. A counter alone
+	// fails if the servers with the latest stamp are away: their release would win on their return.
+	c.stage = stageSign
+	c.effects.Sign = &Proposal{Millis: max(now.UnixMilli(), top.Millis+1), Servers: c.available()}
+}
+
+// noteRefusal handles a server that would not install. A server that is reachable would keep
+// getting requests with the old version, so nothing starts unless it is in maintenance.
+func (c *Command) noteRefusal(server string, refusal Result) {
+	if refusal.Outcome == Unreachable || c.members[server].Maintenance {
+		c.target(server).passedOver = &refusal
+		return
+	}
+	c.report(server, refusal.Outcome, refusal.Detail)
+	c.halt(server + " has rejected the release")
+}
+
+// available returns the servers that have replied, and are not in maintenance.
+func (c *Command) available() []string {
+	return c.names(func(_ Member, t *target) bool { return t.status != nil && t.passedOver == nil })
+}
+
+// checkServers ends the command and returns false if the release must not start.
+func (c *Command) checkServers() bool {
+	available := c.available()
+	for _, name := range c.options.Canaries {
+		if !slices.Contains(available, name) {
+			c.halt("the canary " + name + " is not available")
+		}
+	}
+	// Servers that are down count, because they go first. Otherwise neither the first release nor
+	// a rollback during an outage could start.
+	if c.summary.Problem == "" && len(available) <= c.options.MinUp {
+		c.summary.TooFew = true
+		c.halt(fmt.Sprintf("too few servers are reachable and outside maintenance (%d; -min-up=%d needs %d)",
+			len(available), c.options.MinUp, c.options.MinUp+1))
+	}
+	if c.summary.Problem != "" {
+		c.conclude()
+		return false
+	}
+	return true
+}
+
+// Signed passes the stamp of the signed release, and the refusals of the servers by name. If
+// signing has failed, the driver calls Interrupt first.
+func (c *Command) Signed(stamp Stamp, refusals map[string]Result) {
+	c.stamp = stamp
+	for _, name := range slices.Sorted(maps.Keys(refusals)) {
+		c.noteRefusal(name, refusals[name])
+	}
+	if !c.checkServers() {
+		return
+	}
+	servers := slices.DeleteFunc(c.available(), func(name string) bool { return !c.isSelected(name) })
+	if c.options.DryRun {
+		c.concludeDryRun(servers)
+		return
+	}
+	c.stage, c.rollout = stageInstall, newRollout(servers, c.options)
+}
+
+func (c *Command) isSelected(server string) bool {
+	return len(c.options.Canaries) == 0 || slices.Contains(c.options.Canaries, server)
+}

@@ -1,0 +1,109 @@
+package release
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// A version can pass its check, and die a minute later. So the command keeps looking at the servers
+// that it has changed, and starts the next one only right after a look.
+
+const (
+	// lookInterval is the time between two looks.
+	lookInterval = 500 * time.Millisecond
+	// contactTimeout is how long a changed server may be silent, as when its agent restarts.
+	contactTimeout = time.Minute
+	// lastLooksMax limits how often the last look is taken because one server has delayed it.
+	lastLooksMax = 3
+)
+
+// watch is the state of the looks.
+type watch struct {
+	changed     []string // the servers that were ok, in that order
+	nextAt      time.Time
+	lastLooks   int  // looks that have begun after the last install
+	isConfirmed bool // the last look is complete
+}
+
+// look continues the look in progress, or begins one. It reports whether a look has just ended.
+func (c *Command) look(now time.Time) bool {
+	w := &c.watch
+	if c.round == nil {
+		if now.Before(w.nextAt) {
+			return false
+		}
+		if c.rollout.isDone() {
+			w.lastLooks++
+		}
+		c.round, w.nextAt = newRound(now, c.serversToExamine()), now.Add(lookInterval)
+	}
+	if !c.round.isComplete() {
+		return false
+	}
+	// While one server took a minute to reply, the service of another may have died.
+	isStale := slices.ContainsFunc(w.changed, func(name string) bool {
+		reply, wasAsked := c.round.replies[name]
+		return wasAsked && now.Sub(reply.at) > Freshness
+	})
+	w.isConfirmed = w.lastLooks > 0 && !isStale || w.lastLooks == lastLooksMax
+	c.round = nil
+	return true
+}
+
+// serversToExamine returns the changed servers that have a problem in the list. It adds the first
+// changed server, which has had the version longest: with a long check_interval, the list lags by
+// minutes. The last look asks all servers, because any of them may know a higher stamp.
+func (c *Command) serversToExamine() (servers []string) {
+	for _, name := range c.watch.changed {
+		m := c.members[name]
+		if !isExcused(m) && (len(servers) == 0 || m.Presence != Alive || !m.Up) {
+			servers = append(servers, name)
+		}
+	}
+	if c.rollout.isDone() {
+		servers = slices.Compact(slices.Sorted(slices.Values(append(servers, c.aliveServers()...))))
+	}
+	return servers
+}
+
+// isExcused reports whether an operator has taken m out. That says nothing about the release.
+func isExcused(m Member) bool {
+	return m.Presence == HasLeft || m.Presence == NotAServer || m.Maintenance
+}
+
+// examine handles a reply during a look. It returns false if the server must be asked again.
+func (c *Command) examine(now time.Time, server string, r Reply) (isFinal bool) {
+	m, status := c.members[server], r.Status
+	isOverdue := now.Sub(c.round.began) >= max(contactTimeout, c.options.WaitHealthy)
+	switch {
+	case status != nil && highest(now, status.Highest).After(c.stamp):
+		c.abandon(detailSuperseded)
+	case !slices.Contains(c.watch.changed, server):
+	case status == nil && isExcused(m):
+	case status == nil && m.Presence == HasFailed:
+		c.relapse(server, Unhealthy, detailFailed)
+	case status == nil && isOverdue:
+		c.relapse(server, Unknown, r.Refusal.Detail)
+	case status == nil:
+		return false
+	case status.Health == Maintenance:
+	case status.Installed != c.stamp:
+		c.relapse(server, Unknown, detailReplaced)
+	case status.Health == Down:
+		c.relapse(server, Unhealthy, status.Problem)
+	case status.Health == Serving && status.Lapsed:
+		c.relapse(server, Unhealthy, "its service was down for a while")
+	case status.Health == Serving:
+	case isOverdue:
+		c.relapse(server, Unhealthy, cmp.Or(status.Problem, "it is "+string(status.Health)))
+	default:
+		return false
+	}
+	return true
+}
+
+func (c *Command) relapse(server string, outcome Outcome, detail string) {
+	c.report(server, outcome, detailRelapse+detail)
+	c.halt(server + " no longer serves the release")
+}

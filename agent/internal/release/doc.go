@@ -1,0 +1,23 @@
+// Package release has the rules of "serf release" as two deterministic state machines. Package run
+// drives them with streams, signatures, scripts and a file. A random test drives them on virtual
+// time.
+//
+// Start with [Server], which runs in the agent of each server, and then read [Command].
+//
+// # Model
+//
+// A command installs a version on the servers of a service, a batch at a time. If that works, the
+// command commits: all servers store a signed [Record] of the wanted version. Otherwise it has the
+// changed servers revert to their record.
+//
+// A server protects the site without the command, which can be killed at any time. It installs only
+// in its turn (server_turn.go), reverts after a failure (server_install.go), and catches up with
+// the highest record that any server has (server_catchup.go).
+//
+// The driver verifies signatures. Releases and records that reach this package are authentic.
+//
+// # Time
+//
+// Inputs only change state. The driver calls Tick after each input and at short intervals, and
+// carries out the effects that it returns. Only stamps depend on the time of day.
+package release

@@ -1,0 +1,259 @@
+package release
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"time"
+)
+
+const (
+	// watchTime is how long the check repeats quickly after a fresh result was needed.
+	watchTime = 5 * time.Second
+	// namesMax limits each list of names in a Status, so that it fits into a reply.
+	namesMax = 200
+)
+
+// Host is what the agent knows about the local server.
+type Host struct {
+	Check Check
+	// Announced reports that the member announces the service as up.
+	Announced   bool
+	Maintenance bool
+	// Obstacle is another reason why no script may start, such as a drain by "serf run".
+	Obstacle string
+}
+
+// Announcement is what the agent must make of the service.
+type Announcement struct {
+	Version string // for the tag release_NAME; may be empty
+	// Drained announces the service as down. Afterwards it stays down until an attempt passes.
+	Drained bool
+	// Deploying explains a service that is down with the tag deploying_NAME.
+	Deploying bool
+	// Watched repeats the check quickly.
+	Watched bool
+}
+
+// The reasons of the drain of an install, and of a hold.
+const DrainReason, HoldReason = "serf release", "serf release: held until an install succeeds"
+
+// ServerEffects is the work for the driver of a Server. The Announcement must be applied first.
+type ServerEffects struct {
+	Announcement
+	Store  *State // the driver calls Stored afterwards
+	Ask    []Question
+	Script *Script // the driver calls ScriptEnded afterwards
+	// Finished is the end of the install or undo that a command has started.
+	Finished *Result
+	// CaughtUp is the end of an attempt to catch up.
+	CaughtUp *Result
+	Log      []Line
+}
+
+// Script asks the driver to run the handler.
+type Script struct {
+	Version string
+	// Record is the record that allows the script, or nil if the start of a command does.
+	Record *Record
+}
+
+// Line is a line for the log.
+type Line struct {
+	IsWarning bool
+	Text      string
+}
+
+// Server is the state machine of one service in one agent.
+type Server struct {
+	random  *rand.Rand
+	host    Host
+	state   State
+	storage storage
+	peers   peers
+	catchUp catchUp
+	job     *job // nil unless an install is in progress
+
+	highestStart Stamp     // of the starts that commands have sent
+	settledAt    time.Time // of the start, or the end of the last install or maintenance
+	announcedAt  time.Time // when the service was last seen announced as up
+	watchUntil   time.Time
+	lastError    string
+
+	effects ServerEffects
+}
+
+// NewServer returns the server of an agent that has found stored in its file.
+func NewServer(now time.Time, stored State, random *rand.Rand) *Server {
+	s := &Server{random: random, state: stored, storage: storage{attempted: stored}, settledAt: now, announcedAt: now}
+	s.peers.nextPoll = now.Add(pollInterval)
+	if stored.Held {
+		s.warn("stays drained until an install succeeds")
+	}
+	return s
+}
+
+// Observe passes the current state of the host. The driver calls it before each other input.
+func (s *Server) Observe(now time.Time, h Host) {
+	// The drain counts from the first observation that no longer shows the service as up.
+	if h.Announced || s.host.Announced {
+		s.announcedAt = now
+	}
+	s.host = h
+	if h.Maintenance {
+		// The operator may stop the service, and repair what has made installs fail.
+		s.settledAt = now
+		s.catchUp.reset()
+	}
+	s.holdInMaintenance()
+}
+
+// holdInMaintenance drains a server that has missed a release during its maintenance. The hold
+// begins before the maintenance ends, so that the old version is not announced even for a moment.
+func (s *Server) holdInMaintenance() {
+	if s.host.Maintenance && s.state.isBehind() && !s.state.Held {
+		s.state.Held = true
+		s.log("stays drained after its maintenance until %s is installed", s.state.Record.Version)
+	}
+}
+
+// SetMembers passes the other members, sorted by name, whenever the member list has changed.
+func (s *Server) SetMembers(members []Member) { s.peers.set(members) }
+
+// Record returns the highest record, or nil.
+func (s *Server) Record() *Record { return s.state.Record }
+
+// Learn passes the record of a commit, or of another server. Only a higher record counts, so a
+// restored host or a replayed commit cannot bring an old version back.
+func (s *Server) Learn(now time.Time, r *Record) {
+	if !r.Stamp.IsPlausible(now) || !r.Stamp.After(s.state.Record.stamp()) {
+		return
+	}
+	s.state.Record = r
+	s.catchUp.noteRecord(r.Stamp)
+	s.log("wants %s, released by %s at %s", r.Version, r.Signer, time.UnixMilli(r.Released).UTC().Format(time.RFC3339))
+	s.holdInMaintenance()
+}
+
+// Verified passes the result of verifying r again: a problem such as a removed key, or "".
+func (s *Server) Verified(r *Record, problem string) {
+	if r != s.state.Record || problem == s.catchUp.recordError {
+		return
+	}
+	s.catchUp.recordError = problem
+	if problem != "" {
+		s.warn("cannot catch up or revert: %s", problem)
+		return
+	}
+	s.catchUp.reset()
+}
+
+// Replied passes the reply to one of ServerEffects.Ask.
+func (s *Server) Replied(now time.Time, q Question, r Reply) {
+	if r.Record != nil {
+		s.Learn(now, r.Record)
+	}
+	if r.Status != nil && highest(now, r.Status.Wanted).After(s.state.Record.stamp()) {
+		s.catchUp.noteRejected(now, q.Server, r)
+	}
+	if q.round == nil {
+		s.peers.waiting--
+		return
+	}
+	q.round.note(now, q.Server, r, r.Status == nil || r.Status.Health != Checking)
+}
+
+// Stored passes the result of ServerEffects.Store: an error, or "".
+func (s *Server) Stored(now time.Time, failure string) {
+	if failure != "" && s.storage.failure == "" {
+		s.warn("%s", failure)
+	}
+	s.storage.finish(now, failure)
+}
+
+// Status returns the reply to a question. Unless passAgeMax is 0, older results of the check do not
+// count, and the check is repeated.
+func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
+	var since time.Time
+	if passAgeMax > 0 {
+		since, s.watchUntil = now.Add(-passAgeMax), now.Add(watchTime)
+	}
+	status := Status{
+		Wanted: s.state.Record.stamp(), Installed: s.state.Installed, Highest: s.highest(now), Version: s.state.Version,
+		Health: s.health(since), Problem: s.host.Check.Problem, Lapsed: s.host.Check.DownAt.After(s.settledAt),
+		Marked: s.state.KeepsTurn || s.job != nil && s.job.isMarked, Behind: s.needsCatchUp(now),
+		RecordError: s.catchUp.obstacle(now), LastError: s.lastError,
+		Failed: s.peers.failed[:min(len(s.peers.failed), namesMax)], Reserves: s.peers.reserves[:min(len(s.peers.reserves), namesMax)],
+	}
+	if s.storage.hasTried(s.stateToStore()) {
+		status.Stored, status.StoreError = s.storage.failure == "", s.storage.failure
+	}
+	if status.Behind {
+		status.LastError = cmp.Or(s.catchUp.waitsFor, s.lastError)
+	}
+	return status
+}
+
+func (s *Server) highest(now time.Time) Stamp {
+	return highest(now, s.state.Record.stamp(), s.state.Installed, s.highestStart)
+}
+
+// health judges the service by the results of its check since the given time.
+func (s *Server) health(since time.Time) Health {
+	switch {
+	case s.host.Maintenance:
+		return Maintenance
+	case s.job != nil && s.job.phase != asking:
+		return Installing
+	case s.state.Held:
+		return Held
+	case s.host.Obstacle != "":
+		return Drained
+	case s.host.Check.failsSince(since):
+		return Down
+	case s.host.Check.passesSince(since) && s.host.Announced:
+		return Serving
+	}
+	return Checking
+}
+
+// IsActive reports whether an install is in progress.
+func (s *Server) IsActive() bool { return s.job != nil }
+
+// Tick applies the rules, and returns the effects since the last call.
+func (s *Server) Tick(now time.Time) ServerEffects {
+	s.state.dropImplausible(now)
+	if s.job == nil {
+		s.returnTurn()
+		s.startCatchUp(now)
+	}
+	if s.job != nil {
+		s.advance(now)
+	}
+	e := s.effects
+	s.effects = ServerEffects{}
+	e.Announcement = s.Announcement(now)
+	e.Store = s.storage.next(now, s.stateToStore())
+	e.Ask = append(e.Ask, s.peers.questions(now, s.random, s.state.Record.stamp())...)
+	return e
+}
+
+// Announcement returns what the agent must announce now.
+func (s *Server) Announcement(now time.Time) Announcement {
+	a := Announcement{Version: s.state.Version, Drained: s.state.Held, Watched: now.Before(s.watchUntil)}
+	if j := s.job; j != nil {
+		a.Drained = a.Drained || j.phase == draining || j.phase == storing || j.phase == running
+		// A balancer that loses contact lists a deploying server as soon as it passes the check.
+		// A held server would pass with its old version.
+		a.Deploying = j.phase != asking && !s.state.Held
+	}
+	return a
+}
+
+func (s *Server) log(format string, args ...any) {
+	s.effects.Log = append(s.effects.Log, Line{Text: fmt.Sprintf(format, args...)})
+}
+
+func (s *Server) warn(format string, args ...any) {
+	s.effects.Log = append(s.effects.Log, Line{IsWarning: true, Text: fmt.Sprintf(format, args...)})
+}

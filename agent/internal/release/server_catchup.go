@@ -1,0 +1,107 @@
+package release
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+const (
+	// The pause after a failed catch-up doubles from retryMin to retryMax. There is no last
+	// attempt, because downloads can fail for hours.
+	retryMin = 30 * time.Second
+	retryMax = 10 * time.Minute
+	// The pause between two attempts to get a turn grows to turnBackoffMax, plus
+	// turnBackoffPerServer for each server, because each attempt asks all of them.
+	turnBackoffMax       = 5 * time.Second
+	turnBackoffPerServer = 100 * time.Millisecond
+	// rejectedLifetime is how long an unusable record counts after a server last reported it. That
+	// server may have been retired since.
+	rejectedLifetime = 4 * pollInterval
+)
+
+// catchUp decides when a server that is behind tries to install its record.
+type catchUp struct {
+	nextAt   time.Time
+	pause    time.Duration // after the last failure
+	attempts int           // in a row that got no turn
+	waitsFor string        // why the last attempt got no turn
+
+	recordError string // why the server's own record cannot be verified
+	rejected    rejectedRecord
+}
+
+// rejectedRecord is a higher record of another server that could not be verified.
+type rejectedRecord struct {
+	stamp   Stamp
+	why     string
+	expires time.Time
+}
+
+// reset allows the next attempt immediately, because the cause of the failures may be gone.
+func (c *catchUp) reset() { *c = catchUp{recordError: c.recordError, rejected: c.rejected} }
+
+func (c *catchUp) noteRecord(stamp Stamp) {
+	c.reset()
+	c.recordError = ""
+	if !c.rejected.stamp.After(stamp) {
+		c.rejected = rejectedRecord{}
+	}
+}
+
+func (c *catchUp) noteRejected(now time.Time, server string, r Reply) {
+	why := fmt.Sprintf("%s has a later release: %s", server, cmp.Or(r.RecordError, "its record is missing"))
+	c.rejected = rejectedRecord{r.Status.Wanted, why, now.Add(rejectedLifetime)}
+}
+
+func (c *catchUp) noteFailure(now time.Time) {
+	c.pause = min(max(retryMin, 2*c.pause), retryMax)
+	c.nextAt, c.attempts, c.waitsFor = now.Add(c.pause), 0, ""
+}
+
+// obstacle returns why the record must not be installed, or "". A new host whose image lacks the
+// current key would otherwise install the old record of a returning server.
+func (c *catchUp) obstacle(now time.Time) string {
+	if now.Before(c.rejected.expires) {
+		return c.rejected.why
+	}
+	return c.recordError
+}
+
+// needsCatchUp reports whether the server is behind its record, or behind one that it has rejected.
+func (s *Server) needsCatchUp(now time.Time) bool {
+	rejected := s.catchUp.rejected
+	return s.state.isBehind() || now.Before(rejected.expires) && rejected.stamp.After(s.state.Installed)
+}
+
+func (s *Server) startCatchUp(now time.Time) {
+	if !s.needsCatchUp(now) || s.host.Maintenance || now.Before(s.catchUp.nextAt) {
+		return
+	}
+	if obstacle := s.catchUp.obstacle(now); obstacle != "" {
+		s.endCatchUp(now, Result{Outcome: Skipped, Detail: obstacle})
+		return
+	}
+	s.askForTurn(now, &job{kind: catchingUp, release: s.state.Record.Release})
+}
+
+func (s *Server) endCatchUp(now time.Time, r Result) {
+	c := &s.catchUp
+	switch r.Outcome {
+	case InMaintenance:
+	case OK:
+		s.effects.CaughtUp = &r
+	case Busy:
+		c.waitsFor = "waits for its turn: " + r.Detail
+		if c.attempts == 0 {
+			s.log("is behind, and %s", c.waitsFor)
+		}
+		c.attempts++
+		limit := turnBackoffMax + time.Duration(len(s.peers.alive))*turnBackoffPerServer
+		c.nextAt = now.Add(turnBackoff(s.random, c.attempts, limit))
+	default:
+		c.noteFailure(now)
+		s.lastError, s.effects.CaughtUp = r.Detail, &r
+		s.warn("failed to catch up, next attempt in %v: %s", c.pause, r.Detail)
+	}
+}

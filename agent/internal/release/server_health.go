@@ -1,0 +1,55 @@
+package release
+
+import (
+	"cmp"
+	"time"
+)
+
+// Check is the state of the check of a service, as in check.Status.
+type Check struct {
+	// Up and Down are both false before the first result.
+	Up, Down bool
+	// Problem is why the service is not up, or why the last attempt has failed.
+	Problem string
+	// PassedAt is the start of the last attempt that passed. FailedAt is the end of the last
+	// attempt that failed, and DownAt the end of the last one that left the service down.
+	PassedAt, FailedAt, DownAt time.Time
+}
+
+func (c Check) passesSince(t time.Time) bool { return c.Up && c.Problem == "" && !c.PassedAt.Before(t) }
+
+// failsSince is false for a service that has passed once, and needs another pass to be up.
+func (c Check) failsSince(t time.Time) bool {
+	return c.Down && c.FailedAt.After(c.PassedAt) && !c.FailedAt.Before(t)
+}
+
+// trial judges a service after its script. The check must begin to pass within Plan.WaitHealthy,
+// and then keep passing for Plan.HealthyFor.
+type trial struct {
+	began     time.Time
+	passing   time.Time // since when the check has been passing; zero if it is not
+	hasLapsed bool
+}
+
+// judge returns OK, Unhealthy with the reason, or "" with what the trial waits for.
+func (t *trial) judge(now time.Time, c Check, p Plan) (Outcome, string) {
+	hasFailedUnseen := !t.passing.IsZero() && c.FailedAt.After(t.passing)
+	if c.passesSince(t.began) && !hasFailedUnseen {
+		t.passing = cmp.Or(t.passing, now)
+		// Only an attempt after the period proves that the service has lasted.
+		if p.HealthyFor > 0 && c.PassedAt.Before(t.passing.Add(p.HealthyFor)) {
+			return "", "its check to keep passing"
+		}
+		return OK, ""
+	}
+	// The period begins again, because the first passes may have reached the old process.
+	t.hasLapsed = t.hasLapsed || !t.passing.IsZero()
+	t.passing = time.Time{}
+	switch {
+	case now.Sub(t.began) < p.WaitHealthy:
+		return "", cmp.Or(c.Problem, "its check")
+	case t.hasLapsed:
+		return Unhealthy, cmp.Or(c.Problem, "its check has failed") + ", after it had passed"
+	}
+	return Unhealthy, cmp.Or(c.Problem, "its check has not passed since the script ended")
+}

@@ -1,0 +1,305 @@
+package release
+
+import (
+	"cmp"
+	"time"
+)
+
+// storeTimeout is how long an install waits for a hung disk. The service may be drained meanwhile.
+const storeTimeout = 30 * time.Second
+
+// kind is why a server installs.
+type kind uint8
+
+const (
+	releasing kind = iota
+	undoing
+	catchingUp
+)
+
+// phase is a step of an install. A revert goes back to draining.
+type phase uint8
+
+const (
+	asking     phase = iota // for a turn
+	draining                // until load balancers have taken the server out
+	storing                 // Unfinished, before the script changes anything
+	running                 // the script
+	checking                // the service
+	concluding              // storing the result
+)
+
+// job is an install in progress.
+type job struct {
+	kind    kind
+	release Release // of the command; in a catch-up, of the record at its start
+	phase   phase
+	since   time.Time // start of the phase
+
+	round             *round
+	isMarked, wasDown bool
+
+	hasRun      bool    // a script has begun
+	isReverting bool    // the release of the command has failed
+	target      Release // of the last script
+	trial       trial
+	waitsFor    string // in the phase checking
+	result      Result
+}
+
+func (j *job) enter(now time.Time, p phase) { j.phase, j.since = p, now }
+
+// installsRecord reports whether the next script installs the record, and not a command's release.
+func (j *job) installsRecord() bool { return j.kind != releasing || j.isReverting }
+
+// turnPlan returns the conditions of the turn. A catch-up needs only one other server: after
+// -min-up=5, a site that has shrunk to four servers could otherwise never catch up.
+func (j *job) turnPlan() Plan {
+	plan := j.release.Plan
+	if j.kind == catchingUp {
+		plan.MinUp = min(plan.MinUp, 1)
+	}
+	return plan
+}
+
+// Start begins to install the release of a command. It returns nil if ServerEffects.Finished will
+// have the result.
+func (s *Server) Start(now time.Time, r Release) *Result {
+	// Even a busy server notes the stamp, so that the command of an earlier release makes way.
+	s.highestStart = highest(now, s.highestStart, r.Stamp)
+	return s.begin(now, &job{kind: releasing, release: r})
+}
+
+// Undo is like Start, but installs the record if the server still has the release r.
+func (s *Server) Undo(now time.Time, r Release) *Result {
+	return s.begin(now, &job{kind: undoing, release: r})
+}
+
+func (s *Server) begin(now time.Time, j *job) *Result {
+	switch {
+	case !j.release.Stamp.IsPlausible(now):
+		return &Result{Outcome: Skipped, Detail: "the release is 100 years ahead of its clock"}
+	case s.highest(now).After(j.release.Stamp):
+		return &Result{Outcome: Superseded, Detail: detailSuperseded}
+	case s.job != nil:
+		return &Result{Outcome: Busy, Detail: "another install is in progress"}
+	}
+	s.askForTurn(now, j)
+	return nil
+}
+
+// Cancel ends the install of a command, unless its script has begun.
+func (s *Server) Cancel(now time.Time) {
+	if j := s.job; j != nil && j.kind != catchingUp && !j.hasRun {
+		s.giveUp(now, Result{Outcome: Skipped, Detail: "cancelled before the script started"})
+	}
+}
+
+// Stop makes the install in progress fail. The driver ends a running script itself.
+func (s *Server) Stop(now time.Time, why string) {
+	switch j := s.job; {
+	case j == nil:
+	case j.phase < running:
+		s.giveUp(now, Result{Outcome: Skipped, Detail: why + " before the script started"})
+	case j.phase == checking:
+		s.fail(now, Result{Outcome: Failed, Detail: why + " while waiting for its check"})
+	}
+}
+
+// ScriptEnded passes the result of ServerEffects.Script: why it has failed, or "".
+func (s *Server) ScriptEnded(now time.Time, failure string) {
+	if failure != "" {
+		s.fail(now, Result{Outcome: Failed, Detail: failure})
+		return
+	}
+	s.job.trial = trial{began: now}
+	s.job.enter(now, checking)
+}
+
+// WaitsForTurn is the result of Progress before the drain.
+const WaitsForTurn = "its turn"
+
+// Progress describes the install in progress. waitsFor is empty in its first drain and script.
+func (s *Server) Progress() (hasRun bool, waitsFor string) {
+	switch j := s.job; {
+	case j == nil:
+		return false, ""
+	case j.phase == asking:
+		return false, WaitsForTurn
+	case j.isReverting:
+		return true, "its revert, after: " + j.result.Detail
+	case j.phase > running:
+		return true, cmp.Or(j.waitsFor, "its check")
+	default:
+		return j.hasRun, ""
+	}
+}
+
+// advance takes the job at most one phase further, so that the driver applies a drain before the
+// next phase relies on it.
+func (s *Server) advance(now time.Time) {
+	j := s.job
+	s.watchUntil = now.Add(watchTime)
+	if j.phase < running {
+		if refusal := s.reconsider(now); refusal != nil {
+			s.giveUp(now, *refusal)
+			return
+		}
+	}
+	hasStored, isDiskHung := s.storage.hasTried(s.stateToStore()), now.Sub(j.since) >= storeTimeout
+	switch j.phase {
+	case asking:
+		s.awaitTurn(now)
+	case draining:
+		if now.Sub(s.announcedAt) >= j.release.Drain {
+			j.enter(now, storing)
+		}
+	case storing:
+		switch {
+		case hasStored && s.storage.failure == "":
+			s.runScript(now)
+		case hasStored, isDiskHung:
+			// After a crash, the file would name a version that the script has replaced.
+			s.giveUp(now, Result{Outcome: Skipped, Detail: cmp.Or(s.storage.failure, "cannot write release_file: timeout")})
+		}
+	case checking:
+		s.awaitCheck(now)
+	case concluding:
+		// The command must not hear of a success that a restart of the agent would revert.
+		if hasStored || isDiskHung {
+			s.end(now)
+		}
+	}
+}
+
+// reconsider returns why the next script of the job must not start, or nil. It is called until the
+// last moment, because a maintenance or a later release can begin during the turn or the drain.
+func (s *Server) reconsider(now time.Time) *Result {
+	j := s.job
+	switch {
+	case j.kind == undoing && s.state.Installed != j.release.Stamp:
+		return &Result{Outcome: NotInstalled}
+	case s.host.Maintenance:
+		return &Result{Outcome: InMaintenance, Detail: detailMaintenance}
+	case s.host.Obstacle != "":
+		return &Result{Outcome: Busy, Detail: s.host.Obstacle}
+	case j.kind != catchingUp && !j.isReverting && s.highest(now).After(j.release.Stamp):
+		return &Result{Outcome: Superseded, Detail: detailSuperseded}
+	case j.kind == catchingUp && s.catchUp.obstacle(now) != "":
+		return &Result{Outcome: Skipped, Detail: s.catchUp.obstacle(now)}
+	case !j.installsRecord():
+	case s.state.Record == nil && (j.phase != asking || j.round.hasAskedAll()):
+		return &Result{Outcome: Skipped, Detail: "no earlier release was committed"}
+	case s.catchUp.recordError != "":
+		return &Result{Outcome: Skipped, Detail: s.catchUp.recordError}
+	}
+	return nil
+}
+
+// runScript chooses the version only now. A returning server begins to catch up with its old
+// record, and learns the current one when it asks for its turn.
+func (s *Server) runScript(now time.Time) {
+	j := s.job
+	script := new(Script)
+	j.target = j.release
+	if j.installsRecord() {
+		script.Record, j.target = s.state.Record, s.state.Record.Release
+	}
+	script.Version = j.target.Version
+	s.effects.Script = script
+	s.state.Version, s.state.Installed = Unfinished, Stamp{}
+	s.state.KeepsTurn = s.state.KeepsTurn || j.isMarked
+	j.hasRun = true
+	j.enter(now, running)
+	switch {
+	case j.kind == catchingUp:
+		s.log("catches up with %s", script.Version)
+	case j.installsRecord():
+		s.log("reverts to %s", script.Version)
+	default:
+		s.log("installs %s", script.Version)
+	}
+}
+
+func (s *Server) awaitCheck(now time.Time) {
+	j := s.job
+	switch outcome, detail := j.trial.judge(now, s.host.Check, j.target.Plan); outcome {
+	case OK:
+		s.succeed(now)
+	case Unhealthy:
+		s.fail(now, Result{Outcome: outcome, Detail: detail})
+	default:
+		j.waitsFor = detail
+	}
+}
+
+func (s *Server) succeed(now time.Time) {
+	j := s.job
+	s.state.Version, s.state.Installed, s.state.KeepsTurn = j.target.Version, j.target.Stamp, false
+	// A held server must not serve if the next release was committed during its install.
+	s.state.Held = s.state.Held && s.state.isBehind()
+	s.catchUp.reset()
+	s.log("has installed %s", j.target.Version)
+	switch {
+	case j.isReverting:
+		j.result.Revert = OK
+		j.result.Detail += "; reverted to " + j.target.Version
+	case j.kind == undoing:
+		j.result = Result{Outcome: OK, Detail: "reverted to " + j.target.Version}
+	default:
+		j.result, s.lastError = Result{Outcome: OK}, ""
+	}
+	j.enter(now, concluding)
+}
+
+// fail handles a script or a check that has failed. The server reverts by itself and in the same
+// turn, because the command may have been killed.
+func (s *Server) fail(now time.Time, failure Result) {
+	j := s.job
+	s.lastError = j.target.Version + ": " + failure.Detail
+	s.warn("failed to install %s", s.lastError)
+	switch {
+	case j.isReverting:
+		j.result.Revert = failure.Outcome
+		j.result.Detail += "; failed to revert to " + s.lastError
+	case j.kind == releasing:
+		j.result, j.isReverting = failure, true
+		j.enter(now, draining)
+		return
+	default:
+		j.result = Result{Outcome: failure.Outcome, Detail: s.lastError}
+	}
+	j.enter(now, concluding)
+}
+
+// giveUp ends the job before its next script.
+func (s *Server) giveUp(now time.Time, why Result) {
+	j := s.job
+	if j.isReverting {
+		s.warn("has not reverted: %s", why.Detail)
+		j.result.Detail += "; not reverted: " + why.Detail
+		j.enter(now, concluding)
+		return
+	}
+	j.result = why
+	s.end(now)
+}
+
+// end reports the result of the job.
+func (s *Server) end(now time.Time) {
+	j := s.job
+	s.job = nil
+	if j.hasRun {
+		s.settledAt = now
+	}
+	if j.kind == catchingUp {
+		s.endCatchUp(now, j.result)
+		return
+	}
+	if j.hasRun && s.state.Version == Unfinished {
+		// The server is behind now, but its catch-up would repeat the revert that has just failed.
+		s.catchUp.noteFailure(now)
+	}
+	j.result.WasDown = j.wasDown
+	s.effects.Finished = &j.result
+}

@@ -1,0 +1,68 @@
+package release
+
+import "time"
+
+// storeInterval is the time between two attempts to store the same state, as on a full disk.
+const storeInterval = 5 * time.Second
+
+// State is what a server remembers across restarts of its agent.
+type State struct {
+	Record *Record // nil before the first commit
+	// Version is the installed version, Unfinished, or empty before the first script.
+	Version   string
+	Installed Stamp // zero unless the last install has succeeded
+	// Held keeps the service drained until an install succeeds.
+	Held bool
+	// KeepsTurn reports that the service has not worked since a script began in a turn.
+	KeepsTurn bool
+}
+
+// isBehind reports whether the record has yet to be installed. A canary has a higher stamp than its
+// record, and is not behind.
+func (s State) isBehind() bool { return s.Record.stamp().After(s.Installed) }
+
+// dropImplausible forgets the stamps from a time when the clock was centuries ahead. They would
+// keep the server from accepting any later record.
+func (s *State) dropImplausible(now time.Time) {
+	if !s.Record.stamp().IsPlausible(now) {
+		s.Record = nil
+	}
+	s.Installed = highest(now, s.Installed)
+}
+
+// stateToStore returns the state with which the agent must start if it crashes now.
+func (s *Server) stateToStore() State {
+	state, j := s.state, s.job
+	if j == nil || j.phase == concluding || !j.hasRun && j.phase != storing {
+		return state
+	}
+	// The script may outlive the agent, or leave a version that no check has confirmed. The next
+	// agent must not announce that. The hold is not stored after a failure that the agent has seen
+	// to its end: a server whose downloads fail keeps serving, also after an upgrade of its agent.
+	return State{Record: state.Record, Version: Unfinished, Held: true, KeepsTurn: state.KeepsTurn || j.isMarked}
+}
+
+// storage decides when the file is written. One write is in progress at a time.
+type storage struct {
+	attempted State // of the last write
+	isWriting bool
+	failure   string // of the last write
+	retryAt   time.Time
+}
+
+// next returns wanted if it must be written now, and otherwise nil.
+func (s *storage) next(now time.Time, wanted State) *State {
+	isRetryDue := s.failure != "" && !now.Before(s.retryAt)
+	if s.isWriting || wanted == s.attempted && !isRetryDue {
+		return nil
+	}
+	s.attempted, s.isWriting = wanted, true
+	return new(wanted)
+}
+
+func (s *storage) finish(now time.Time, failure string) {
+	s.isWriting, s.failure, s.retryAt = false, failure, now.Add(storeInterval)
+}
+
+// hasTried reports whether s.failure is the result of writing wanted.
+func (s *storage) hasTried(wanted State) bool { return !s.isWriting && s.attempted == wanted }

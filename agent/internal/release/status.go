@@ -1,0 +1,89 @@
+package release
+
+import "time"
+
+// Presence is the status of a member in a member list.
+type Presence uint8
+
+// The zero Presence is that of a member that is not in the list, or does not offer the service.
+const (
+	NotAServer Presence = iota
+	Alive
+	HasFailed
+	HasLeft
+)
+
+// Member is an entry of a member list, as far as it concerns one service.
+type Member struct {
+	Name     string
+	Presence Presence
+	// These are the tags port_NAME, drain_NAME and deploying_NAME.
+	Up, Maintenance, Deploying bool
+}
+
+// isReserve reports whether m has left in a state in which "serf render" may list it again.
+func (m Member) isReserve() bool {
+	return m.Presence == HasLeft && (m.Up || m.Deploying && !m.Maintenance)
+}
+
+// Health says whether a server serves.
+type Health string
+
+// The values of Health are also the states in "serf release -list".
+const (
+	Serving     Health = "serving"
+	Down        Health = "down"
+	Checking    Health = "checking" // the check has no fresh result, or is about to change
+	Installing  Health = "installing"
+	Held        Health = "held" // drained until an install succeeds
+	Drained     Health = "drained"
+	Maintenance Health = "maintenance"
+)
+
+// Status is what a server replies to a Question. The names of its fields are on the wire.
+type Status struct {
+	_struct struct{} `codec:",omitempty"` //lint:ignore U1000 options of the encoder
+
+	Wanted    Stamp // of its record
+	Installed Stamp // zero if Version is Unfinished or empty
+	Highest   Stamp // of all releases that it has heard of
+	Version   string
+
+	Health  Health
+	Problem string // why the check does not pass
+	Lapsed  bool   // the service has been down since the last install
+	Marked  bool   // it has a turn, or asks for one
+	Behind  bool
+
+	Stored      bool   // the file is up to date
+	StoreError  string // why it is not
+	RecordError string // why its record, or a higher one, cannot be used
+	LastError   string
+
+	// Failed names the failed servers in its member list, and Reserves those that left undrained.
+	Failed, Reserves []string
+}
+
+// Question asks a server for its status. The driver passes exactly one Reply back, within seconds.
+type Question struct {
+	Server string
+	// PassAgeMax is the age up to which a result of the check counts. If it is 0, the asker only
+	// needs the record.
+	PassAgeMax time.Duration
+	// Have is the stamp of the asker's record. A server that has a higher record sends it.
+	Have Stamp
+	// Commit asks the server to store the record of the command first.
+	Commit bool
+
+	round *round
+}
+
+// Reply is the result of a Question.
+type Reply struct {
+	Status *Status
+	// Refusal says why Status is nil. Its outcome is Unreachable if the server is silent.
+	Refusal Result
+	// Record is the verified record that the server has sent. RecordError is why it was rejected.
+	Record      *Record
+	RecordError string
+}

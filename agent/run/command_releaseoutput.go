@@ -1,0 +1,107 @@
+package run
+
+import (
+	"encoding/hex"
+	"strings"
+	"sync"
+
+	"serf/agent/internal/release"
+)
+
+const progressTurn = "waiting for " + release.WaitsForTurn
+
+// releaseOutput joins the many runs of a release into one for its observer. It implements Follower,
+// and is safe for concurrent use.
+type releaseOutput struct {
+	id string
+
+	mu       sync.Mutex
+	observer Follower
+	progress map[string]string  // the last text of each server that has started and has no result
+	details  map[string]Result  // of the last script of each server
+	outcomes map[string]Outcome // that were reported
+}
+
+func newReleaseOutput(observer Follower, id []byte) *releaseOutput {
+	return &releaseOutput{
+		id: hex.EncodeToString(id), observer: observer,
+		progress: make(map[string]string), details: make(map[string]Result), outcomes: make(map[string]Outcome),
+	}
+}
+
+func (o *releaseOutput) Signed(name, fingerprint string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.observer.Signed(name, fingerprint)
+}
+
+// Started omits the repeated starts of a server that waits for its turn.
+func (o *releaseOutput) Started(member string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if _, hasStarted := o.progress[member]; !hasStarted {
+		o.progress[member] = progressTurn
+		o.observer.Started(member)
+	}
+}
+
+// Progress keeps showing why a server had no turn while it asks again.
+func (o *releaseOutput) Progress(member, text string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if last := o.progress[member]; text != last && (text != progressTurn || !strings.HasPrefix(last, text)) {
+		o.progress[member] = text
+		o.observer.Progress(member, text)
+	}
+}
+
+func (o *releaseOutput) Output(member string, omitted int64, output []byte) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.observer.Output(member, omitted, output)
+}
+
+// Finished passes the first result of a server on as such, and later ones as relapses.
+func (o *releaseOutput) Finished(r Result) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	_, hasOutcome := o.outcomes[r.Member]
+	o.outcomes[r.Member] = r.Outcome
+	delete(o.progress, r.Member)
+	if hasOutcome {
+		o.observer.Relapsed(r)
+		return
+	}
+	o.observer.Finished(r)
+}
+
+func (o *releaseOutput) Relapsed(r Result) { o.Finished(r) }
+
+// noteDetails keeps the signer, the duration and the output for the next report of a server.
+func (o *releaseOutput) noteDetails(server string, details Result) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.details[server] = details
+}
+
+func (o *releaseOutput) report(report release.Report) {
+	o.mu.Lock()
+	r := o.details[report.Server]
+	o.details[report.Server] = Result{Signer: r.Signer, ExitStatus: r.ExitStatus, Duration: r.Duration}
+	o.mu.Unlock()
+	r.Run, r.Member, r.Outcome, r.Detail = o.id, report.Server, Outcome(report.Outcome), report.Detail
+	r.KeyRejected = (&reply{State: r.Outcome, Detail: r.Detail}).rejectsKey()
+	o.Finished(r)
+}
+
+// count returns the number of servers whose outcome matches.
+func (o *releaseOutput) count(matches func(Outcome) bool) (n int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, outcome := range o.outcomes {
+		if matches(outcome) {
+			n++
+		}
+	}
+	return n
+}
