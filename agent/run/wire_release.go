@@ -143,7 +143,7 @@ func (m Member) asServer(service string) release.Member {
 		_, isSet := m.Tags[prefix+service]
 		return isSet
 	}
-	server := release.Member{Name: m.Name, Up: has(upPrefix), Maintenance: has(diag.DrainPrefix), Deploying: has(diag.DeployPrefix)}
+	server := release.Member{Name: m.Name, Up: has(upPrefix), Maintenance: has(diag.DrainPrefix)}
 	// The tag drains nothing on a member without a check, such as HashiCorp Serf.
 	server.Maintenance = server.Maintenance && !server.Up
 	switch {

@@ -150,7 +150,7 @@ func (c *Command) Replied(now time.Time, q Question, r Reply) {
 }
 
 // Interrupt starts no more scripts. The command waits for those that have begun, and then ends
-// without undo or commit. A commit that has begun is sent once to each server.
+// without undo or commit. A commit that has begun goes on, but not for silent servers.
 func (c *Command) Interrupt() { c.abandon("the command was interrupted") }
 
 // abandon is like halt, but nothing is undone.

@@ -97,7 +97,8 @@ func (c *Command) noteUndo(server string, r Result) {
 	var detail string
 	switch {
 	case r.Outcome == NotInstalled:
-		return
+		t.mayHave = false
+		outcome, detail = Failed, "it does not have the release"
 	case r.Outcome == OK:
 		t.mayHave = false
 		outcome, detail = Failed, "undone: "+r.Detail

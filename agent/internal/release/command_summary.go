@@ -38,10 +38,10 @@ type Summary struct {
 // hasAnsweredCommit returns false while the server is still writing, or may be restarting.
 func (c *Command) hasAnsweredCommit(now time.Time, server string, r Reply) bool {
 	switch {
-	case c.isAbandoned, now.Sub(c.round.began) >= patienceMin:
+	case now.Sub(c.round.began) >= patienceMin:
 		return true
 	case r.Status == nil:
-		return r.Refusal.Outcome != Unreachable || c.members[server].Presence != Alive
+		return r.Refusal.Outcome != Unreachable || c.members[server].Presence != Alive || c.isAbandoned
 	}
 	return r.Status.Stored || r.Status.StoreError != ""
 }

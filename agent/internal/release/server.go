@@ -224,11 +224,13 @@ func (s *Server) IsActive() bool { return s.job != nil }
 func (s *Server) Tick(now time.Time) ServerEffects {
 	s.state.dropImplausible(now)
 	if s.job == nil {
-		s.returnTurn()
 		s.startCatchUp(now)
 	}
+	// A server that restarts during an install reverts first, and keeps its turn for that.
 	if s.job != nil {
 		s.advance(now)
+	} else {
+		s.returnTurn()
 	}
 	e := s.effects
 	s.effects = ServerEffects{}

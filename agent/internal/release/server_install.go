@@ -177,6 +177,8 @@ func (s *Server) advance(now time.Time) {
 func (s *Server) reconsider(now time.Time) *Result {
 	j := s.job
 	switch {
+	case j.kind == undoing && s.state.Version == Unfinished:
+		return &Result{Outcome: Skipped, Detail: "its last install is unfinished"}
 	case j.kind == undoing && s.state.Installed != j.release.Stamp:
 		return &Result{Outcome: NotInstalled}
 	case s.host.Maintenance:

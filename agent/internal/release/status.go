@@ -17,14 +17,12 @@ const (
 type Member struct {
 	Name     string
 	Presence Presence
-	// These are the tags port_NAME, drain_NAME and deploying_NAME.
-	Up, Maintenance, Deploying bool
+	// These are the tags port_NAME and drain_NAME.
+	Up, Maintenance bool
 }
 
 // isReserve reports whether m has left in a state in which "serf render" may list it again.
-func (m Member) isReserve() bool {
-	return m.Presence == HasLeft && (m.Up || m.Deploying && !m.Maintenance)
-}
+func (m Member) isReserve() bool { return m.Presence == HasLeft && m.Up }
 
 // Health says whether a server serves.
 type Health string

@@ -1,0 +1,169 @@
+package release
+
+import (
+	"testing"
+	"time"
+)
+
+func TestInstallTakesItsSteps(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.wantProgress(false, "")
+	b.Start(b.now, releaseOf(2))
+	b.run(tick)
+	b.wantProgress(false, WaitsForTurn)
+	want(t, "while asking", b.shown, Announcement{Version: "v1", Watched: true})
+	want(t, "health while asking", b.status().Health, Serving)
+	b.run(tick)
+	b.wantProgress(false, "")
+	want(t, "while draining", b.shown, Announcement{"v1", true, true, true})
+	want(t, "the file while draining", b.file, installedState(1))
+	want(t, "the drain", b.awaitScript(), 3*sec+2*tick)
+	b.wantProgress(true, "")
+	want(t, "the file", b.file, State{Record: recordOf(1), Version: Unfinished, Held: true, KeepsTurn: true})
+	b.ScriptEnded(b.now, "")
+	b.run(tick)
+	b.wantProgress(true, "its check to keep passing")
+	want(t, "while checking", b.shown, Announcement{Unfinished, false, true, true})
+	want(t, "health while checking", b.status().Health, Installing)
+	want(t, "the trial", b.wantResult(Result{Outcome: OK}), 4*sec+tick)
+	want(t, "the file", b.file, State{Record: recordOf(1), Version: "v2", Installed: releaseOf(2).Stamp})
+	want(t, "the log", b.lines, []Line{{false, "installs v2"}, {false, "has installed v2"}})
+}
+
+func TestFailedInstallReverts(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.Start(b.now, releaseOf(2))
+	b.playScript("exit status 1")
+	b.wantProgress(true, "its revert, after: exit status 1")
+	b.Cancel(b.now)
+	want(t, "a later start", b.Start(b.now, releaseOf(3)).Outcome, Busy)
+	b.playScript("")
+	b.wantResult(Result{Outcome: Failed, Detail: "exit status 1; reverted to v1", Revert: OK})
+	want(t, "the file", b.file, installedState(1))
+	want(t, "LastError", b.status().LastError, "v2: exit status 1")
+	want(t, "the log", b.lines[1:3], []Line{{true, "failed to install v2: exit status 1"}, {false, "reverts to v1"}})
+	want(t, "an earlier start", b.Start(b.now, releaseOf(2)).Outcome, Superseded)
+	b.Learn(b.now, recordOf(3))
+	b.playScript("")
+	b.run(time.Minute)
+	want(t, "LastError after a success", b.status().LastError, "")
+}
+
+func TestFailedRevertKeepsTheTurn(t *testing.T) {
+	for name, end := range map[string]func(*bench){
+		"recovery": func(b *bench) { b.isBroken = false }, "maintenance": func(b *bench) { b.host.Maintenance = true },
+	} {
+		b := newBench(t, installedState(1))
+		b.Start(b.now, releaseOf(2))
+		b.playScript("")
+		b.isBroken = true
+		b.playScript("")
+		b.wantResult(Result{Outcome: Unhealthy, Detail: "status 503; failed to revert to v1: status 503", Revert: Unhealthy})
+		b.playScript("exit status 1") // a catch-up, which needs no turn
+		want(t, "the stored turn", b.file.KeepsTurn, true)
+		b.run(sec)
+		want(t, "Marked", b.status().Marked, true)
+		end(b)
+		b.run(sec)
+		want(t, "Marked after "+name, b.status().Marked, false)
+	}
+}
+
+func TestFirstReleaseHasNothingToRevertTo(t *testing.T) {
+	b := newBench(t, State{})
+	b.Start(b.now, releaseOf(1))
+	b.playScript("exit status 1")
+	b.wantResult(Result{Outcome: Failed, Detail: "exit status 1; not reverted: no earlier release was committed"})
+	want(t, "the log", b.lines[2], Line{true, "has not reverted: no earlier release was committed"})
+	b.run(sec)
+	want(t, "the file", b.file, State{Version: Unfinished})
+	b.Undo(b.now, releaseOf(1))
+	b.wantResult(Result{Outcome: Skipped, Detail: "its last install is unfinished"})
+	want(t, "drained after a restart", newBench(t, b.file).shown.Drained, false)
+}
+
+func TestUndoNeedsTheReleaseAndARecord(t *testing.T) {
+	b := newBench(t, State{Version: "v2", Installed: releaseOf(2).Stamp})
+	b.Undo(b.now, releaseOf(3))
+	b.wantResult(Result{Outcome: NotInstalled})
+	b.Undo(b.now, releaseOf(2))
+	b.until(func() bool { return b.shown.Drained || !b.IsActive() })
+	want(t, "Drained", b.shown.Drained, false)
+	b.wantResult(Result{Outcome: Skipped, Detail: "no earlier release was committed"})
+	b.peers["a"] = Reply{Status: &Status{Wanted: releaseOf(1).Stamp}, Record: recordOf(1)}
+	b.Undo(b.now, releaseOf(2))
+	b.playScript("")
+	b.wantResult(Result{Outcome: OK, Detail: "reverted to v1"})
+}
+
+func TestInstallEndsDuringItsDrain(t *testing.T) {
+	for _, c := range []struct {
+		during func(*bench)
+		want   Result
+	}{
+		{func(b *bench) { b.Cancel(b.now) }, Result{Outcome: Skipped, Detail: "cancelled before the script started"}},
+		{func(b *bench) { b.Stop(b.now, "stopped") }, Result{Outcome: Skipped, Detail: "stopped before the script started"}},
+		{func(b *bench) { b.host.Maintenance = true }, Result{Outcome: InMaintenance, Detail: detailMaintenance}},
+		{func(b *bench) { b.host.Obstacle = "leaving" }, Result{Outcome: Busy, Detail: "leaving"}},
+		{func(b *bench) { b.Start(b.now, releaseOf(3)) }, Result{Outcome: Superseded, Detail: detailSuperseded}},
+		{func(b *bench) { b.diskError = "no space" }, Result{Outcome: Skipped, Detail: "no space"}},
+		{func(b *bench) { b.isDiskHung = true }, Result{Outcome: Skipped, Detail: "cannot write release_file: timeout"}},
+	} {
+		b := newBench(t, installedState(1))
+		b.Start(b.now, releaseOf(2))
+		b.run(sec)
+		c.during(b)
+		b.wantResult(c.want)
+		b.Cancel(b.now)
+		b.Stop(b.now, "again")
+		want(t, "the scripts", b.scripts, nil)
+		want(t, "the announcement", b.shown, Announcement{Version: "v1", Watched: true})
+	}
+}
+
+func TestStopDuringTheCheckReverts(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.Start(b.now, releaseOf(2))
+	b.playScript("")
+	b.Stop(b.now, "stopped")
+	b.playScript("")
+	b.isDiskHung = true
+	b.wantResult(Result{Outcome: Failed, Detail: "stopped while waiting for its check; reverted to v1", Revert: OK})
+}
+
+func TestTrialBeginsAgainAfterAFailure(t *testing.T) {
+	at := func(s time.Duration) time.Time { return epoch.Add(s * sec) }
+	type look struct {
+		now     time.Duration
+		check   Check
+		outcome Outcome
+		detail  string
+	}
+	const lasting = "its check to keep passing"
+	for name, looks := range map[string][]look{
+		"old pass": {
+			{1, Check{Up: true, PassedAt: at(-1)}, "", "its check"},
+			{10, Check{Up: true, PassedAt: at(-1)}, Unhealthy, "its check has not passed since the script ended"},
+		},
+		"failure between two looks": {
+			{1, Check{Up: true, PassedAt: at(1), FailedAt: at(0)}, "", lasting},
+			{5, Check{Up: true, PassedAt: at(5), FailedAt: at(3)}, "", "its check"},
+			{8, Check{Up: true, PassedAt: at(8), FailedAt: at(3)}, "", lasting},
+			{12, Check{Up: true, PassedAt: at(11), FailedAt: at(3)}, "", lasting},
+			{13, Check{Up: true, PassedAt: at(12), FailedAt: at(3)}, OK, ""},
+		},
+		"death": {
+			{1, Check{Up: true, PassedAt: at(1)}, "", lasting},
+			{2, Check{Problem: "x"}, "", "x"},
+			{10, Check{Problem: "x"}, Unhealthy, "x, after it had passed"},
+		},
+	} {
+		p := trial{began: epoch}
+		for _, l := range looks {
+			outcome, detail := p.judge(at(l.now), l.check, defaultOptions().Plan)
+			want(t, name, Result{Outcome: outcome, Detail: detail}, Result{Outcome: l.outcome, Detail: l.detail})
+		}
+	}
+	outcome, _ := (&trial{began: epoch}).judge(at(2), Check{Up: true, PassedAt: at(1)}, Plan{})
+	want(t, "without -healthy-for", outcome, OK)
+}

@@ -1,0 +1,102 @@
+package release
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+func TestTurnDependsOnTheOtherServers(t *testing.T) {
+	serving, marked := &Status{Health: Serving}, &Status{Health: Serving, Marked: true}
+	tooFew := func(have, want int) Result {
+		return Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers serve (%d; want %d)", have, want)}
+	}
+	for name, c := range map[string]struct {
+		a, b         *Status
+		batch, minUp int
+		isDown       bool
+		waitHealthy  time.Duration
+		want         Result
+		took         time.Duration
+	}{
+		"one is silent":         {a: serving, batch: 1, minUp: 1, want: Result{Outcome: OK}},
+		"one is undecided":      {a: serving, b: &Status{Health: Checking}, batch: 1, minUp: 1, want: Result{Outcome: OK}},
+		"alone":                 {batch: 1, minUp: 1, want: tooFew(0, 1)},
+		"alone, and allowed":    {batch: 1, want: Result{Outcome: OK}},
+		"batch is full":         {a: marked, b: marked, batch: 2, want: Result{Outcome: Busy, Detail: "a has the turn"}},
+		"batch has room":        {a: marked, b: serving, batch: 2, minUp: 1, want: Result{Outcome: OK}},
+		"marked does not count": {a: marked, b: serving, batch: 2, minUp: 2, want: tooFew(1, 2)},
+		"hung check":            {a: &Status{Health: Checking}, batch: 1, minUp: 1, want: tooFew(0, 1), took: patienceMin},
+		"slow check":            {a: &Status{Health: Checking}, batch: 1, minUp: 1, waitHealthy: time.Minute, want: tooFew(0, 1), took: time.Minute},
+		"down needs no turn":    {a: marked, batch: 1, minUp: 1, isDown: true, want: Result{Outcome: OK, WasDown: true}},
+		"later release":         {a: &Status{Highest: releaseOf(3).Stamp}, batch: 1, want: Result{Outcome: Superseded, Detail: detailSuperseded}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, installedState(1))
+			b.peers, b.isBroken = map[string]Reply{"a": {Status: c.a}, "b": {Status: c.b}}, c.isDown
+			b.run(tick)
+			r := releaseOf(2)
+			r.Batch, r.MinUp, r.WaitHealthy = c.batch, c.minUp, c.waitHealthy
+			b.Start(b.now, r)
+			want(t, "Marked", b.status().Marked, !c.isDown)
+			want(t, "the time for the turn", b.until(func() bool { return b.shown.Drained || !b.IsActive() }).Truncate(sec), c.took)
+			if c.want.Outcome == OK {
+				b.playScript("")
+				b.isBroken = false
+			}
+			b.wantResult(c.want)
+		})
+	}
+}
+
+func TestOldReplyGivesNoTurn(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.Start(b.now, releaseOf(2))
+	b.run(tick)
+	b.now = b.now.Add(replyAgeMax)
+	b.wantResult(Result{Outcome: Busy, Detail: "too few other servers serve (0; want 1)"})
+}
+
+func TestOldFailureDoesNotWaiveTheTurn(t *testing.T) {
+	for isHung, took := range map[bool]time.Duration{false: 0, true: patienceMin - sec} {
+		b := newBench(t, installedState(1))
+		b.isBroken = true
+		b.run(tick)
+		b.isBroken, b.isCheckHung = false, true
+		b.run(time.Minute)
+		b.Start(b.now, releaseOf(2))
+		b.run(sec)
+		b.isCheckHung = isHung
+		want(t, "the wait", b.wantResult(Result{Outcome: Busy, Detail: "its service may have recovered"}).Truncate(sec), took)
+	}
+}
+
+func TestManyServersAreAskedAFewAtATime(t *testing.T) {
+	b := newBench(t, installedState(1))
+	var members []Member
+	for i := range 100 {
+		members = append(members, Member{Name: fmt.Sprint(100 + i), Presence: Alive})
+	}
+	b.asked = nil
+	b.SetMembers(members)
+	b.Start(b.now, releaseOf(2))
+	b.run(pollInterval)
+	want(t, "the questions in progress", len(b.asked), 2*questionsMax)
+	b.SetMembers(members)
+	for _, m := range members {
+		b.peers[m.Name] = b.peers["a"]
+	}
+	for _, q := range b.asked {
+		b.Replied(b.now, q, b.peers["a"])
+	}
+	b.awaitScript()
+	want(t, "the questions for records, for the turn, and of one poll", len(b.asked), 201)
+}
+
+func TestRoundPausesBeforeItAsksAgain(t *testing.T) {
+	r := newRound(epoch, []string{"a"})
+	r.questions(epoch, Question{})
+	r.note(epoch, "a", Reply{}, false)
+	want(t, "immediately", r.questions(epoch, Question{}), nil)
+	want(t, "later", r.questions(epoch.Add(sec), Question{}), []Question{{Server: "a", PassAgeMax: sec + Freshness, round: r}})
+}

@@ -1,0 +1,319 @@
+package release
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// This file judges a site from outside: by the scripts that run, the services that work, what the
+// load balancer lists and what commands print. Each excuse is a limit that the manual states.
+
+// noticeTime is how long gossip and checks need to notice a fault.
+const noticeTime = detectionTime + 4*time.Second
+
+type judge struct {
+	*site
+	violations []string
+	seen       map[string]int // how often each promise was put to the test
+
+	// faultAt is when a server was last lost, added or taken out, or the network has changed.
+	faultAt time.Time
+}
+
+// hostHistory is what the judge remembers about a host.
+type hostHistory struct {
+	startedAt time.Time // of the service
+	questions int
+
+	// The install in progress.
+	isActive   bool
+	beganAt    time.Time
+	scripts    []Script
+	hadRecord  bool
+	peerRecord Stamp // the highest that a reachable server had at its start
+
+	takenOutAt time.Time // by an install, after which it has not worked; or zero
+	installed  Stamp     // of the last success
+	failedAt   time.Time // of the last script for failed
+	failed     *Record
+	owed       Stamp // what it must install before it serves again
+	wasSafe    bool  // it was serving and idle when its agent ended
+	calmSince  time.Time
+}
+
+// callHistory is what the judge remembers about a call.
+type callHistory struct {
+	surveyed       int64   // the highest record that it saw before it signed
+	touched        []*host // whose script has begun
+	hasFailedAt    time.Time
+	revertFailedAt time.Time
+	endedAt        time.Time
+}
+
+// expect counts a test of a promise, and notes a violation unless it holds.
+func (j *judge) expect(promise string, holds bool, about string) {
+	j.seen[promise]++
+	if !holds {
+		j.logf("VIOLATED: %s (%s)", promise, about)
+		j.violations = append(j.violations, fmt.Sprintf("%s (%s at %v)", promise, about, j.now.Sub(epoch)))
+	}
+}
+
+func (j *judge) noteFault()                   { j.faultAt = j.now }
+func (j *judge) isCalmSince(t time.Time) bool { return j.faultAt.Before(t.Add(-noticeTime)) }
+
+func (j *judge) count(matches func(*host) bool) (n int) {
+	for _, h := range j.hosts {
+		if matches(h) {
+			n++
+		}
+	}
+	return n
+}
+
+// isWhole reports whether there is no partition.
+func (j *judge) isWhole() bool {
+	return j.balancer.side == j.ci.side && j.count(func(h *host) bool { return h.side != j.ci.side }) == 0
+}
+
+func (j *judge) agentEnds(h *host) {
+	j.noteFault()
+	p := &h.history
+	p.wasSafe = h.serves() && j.now.Sub(p.calmSince) > 2*storeInterval
+	p.isActive, p.failed, p.scripts = false, nil, nil
+}
+
+func (j *judge) agentStarted(h *host) {
+	j.noteFault()
+	if h.history.wasSafe {
+		j.expect("a restart of an idle agent drains nothing", !h.announcement.Drained, h.name)
+	}
+	h.history.installed = h.file.Installed
+}
+
+// examine is called on each tick of a host with an agent.
+func (j *judge) examine(h *host) {
+	p := &h.history
+	if p.isActive || h.isDiskFull {
+		p.calmSince = j.now
+	}
+	if h.maintenance || h.lacksKey {
+		p.failed, p.hadRecord = nil, false
+	}
+	if h.maintenance || h.works() && !p.isActive {
+		p.takenOutAt = time.Time{}
+	}
+	if p.owed.After(p.installed) {
+		tags := h.tags()
+		j.expect("a server catches up before it serves after a maintenance", !tags.Up && (!tags.Deploying || tags.Maintenance), h.name)
+	} else {
+		p.owed = Stamp{}
+	}
+	if j.now.Before(h.lockedTill) && !h.works() && h.boots == 0 {
+		j.expect("a server is drained while a script restarts it", !h.isAnnounced(), h.name)
+	}
+}
+
+// stepped is called with the effects of a server, before they are carried out.
+func (j *judge) stepped(h *host, e *ServerEffects) {
+	p := &h.history
+	if h.machine.IsActive() && !p.isActive {
+		p.beganAt, p.scripts, p.hadRecord, p.peerRecord = j.now, nil, h.machine.Record() != nil, Stamp{}
+		for _, other := range j.hosts {
+			if h.reaches(other) && h.members[other.name].Presence == Alive {
+				p.peerRecord = highest(j.now, p.peerRecord, other.machine.Record().stamp())
+			}
+		}
+	}
+	if e.Script != nil {
+		j.scriptStarts(h, *e.Script)
+		p.scripts, p.installed = append(p.scripts, *e.Script), Stamp{}
+	}
+	if last := len(p.scripts) - 1; last >= 0 && e.Version != Unfinished && p.installed == (Stamp{}) {
+		p.installed, p.takenOutAt = p.scripts[last].Record.stamp(), time.Time{}
+		if p.scripts[last].Record == nil {
+			p.installed = h.caller.release.Stamp
+		}
+		j.expect("an installed version is on the disk, and has lasted", e.Version == h.version && j.isViable(h), h.name)
+	}
+	if p.isActive && !h.machine.IsActive() && len(p.scripts) > 0 {
+		j.installEnded(h, e)
+	}
+	p.isActive = h.machine.IsActive()
+	j.noteCommits(h)
+}
+
+// isViable reports whether the service has survived -healthy-for.
+func (j *judge) isViable(h *host) bool {
+	return h.worksUntil.Sub(h.history.startedAt) >= defaultOptions().HealthyFor
+}
+
+func (j *judge) noteCommits(h *host) {
+	record := h.machine.Record()
+	for _, c := range j.calls {
+		if record != nil && c.record == record && c.committedAt.IsZero() {
+			c.committedAt = j.now
+		}
+	}
+}
+
+func (j *judge) scriptStarts(h *host, script Script) {
+	p := &h.history
+	j.expect("no script starts in maintenance", !h.maintenance, h.name)
+	j.expect("the file says that a script may have run", h.file.Version == Unfinished && h.file.Held, h.name)
+	if len(p.scripts) == 0 {
+		j.takesOut(h)
+	}
+	if script.Record == nil {
+		j.installsRelease(h, h.caller)
+		return
+	}
+	j.expect("no record is installed without an allowed key", !h.lacksKey, h.name)
+	if h.caller != nil {
+		if at := h.caller.history.revertFailedAt; len(p.scripts) == 0 && !at.IsZero() && j.isCalmSince(at) && j.isWhole() {
+			j.expect("no undo follows a failed revert", p.beganAt.Before(at.Add(time.Second)), h.name)
+		}
+		return
+	}
+	j.expect("a catch-up does not go back", script.Record.Stamp.After(p.installed), h.name)
+	if j.faultAt.Before(p.beganAt) {
+		j.expect("a catch-up installs the latest record", !p.peerRecord.After(script.Record.Stamp), h.name)
+	}
+	if p.failed == script.Record {
+		j.expect("a failed install is not repeated without a pause", j.now.Sub(p.failedAt) >= 30*time.Second, h.name)
+	}
+}
+
+// takesOut judges the first script of an install.
+func (j *judge) takesOut(h *host) {
+	p := &h.history
+	asked := p.beganAt.Add(-Freshness - time.Second)
+	wasServing := h.works() && h.announcement.Deploying && p.startedAt.Before(asked)
+	if !wasServing {
+		return
+	}
+	p.takenOutAt = j.now
+	// The remaining servers can crash during a turn.
+	hasDied := func(o *host) bool {
+		return !o.works() && o.worksUntil.After(asked) && len(o.history.scripts) == 0
+	}
+	if j.faultAt.After(asked) || j.count(hasDied) > 0 {
+		return
+	}
+	j.expect("another server works", j.count((*host).serves) > 0, h.name)
+	if !j.isCalmSince(p.beganAt) || !j.isWhole() {
+		return
+	}
+	isUsed := func(o *host) bool { return o.works() && j.balancer.lists(o) }
+	j.expect("the balancer uses other servers", !isUsed(h) && j.count(isUsed) > 0, h.name)
+	batch := 1
+	for _, c := range j.calls {
+		batch = max(batch, c.options.Batch)
+	}
+	isOut := func(o *host) bool { return o.machine != nil && !o.history.takenOutAt.IsZero() }
+	j.expect("at most a batch is out", j.count(isOut) <= batch, h.name)
+}
+
+func (j *judge) installsRelease(h *host, c *call) {
+	p := &c.history
+	p.touched = append(p.touched, h)
+	j.expect("an earlier release does not replace a later one", !highest(j.now, h.history.installed, h.file.Record.stamp()).After(c.release.Stamp), h.name)
+	if !p.hasFailedAt.IsZero() && j.isCalmSince(p.hasFailedAt) && j.isWhole() && !c.hasEnded() {
+		j.expect("a release stops at its first failure", j.now.Sub(p.hasFailedAt) < time.Second, h.name)
+	}
+	first := p.touched[0]
+	if j.isCalmSince(c.began) && j.isWhole() && !c.hasEnded() && c.options.Batch == 1 && first.history.installed == c.release.Stamp {
+		j.expect("a release stops when its first server dies", j.now.Sub(first.worksUntil) < 6*time.Second, h.name)
+	}
+}
+
+func (j *judge) installEnded(h *host, e *ServerEffects) {
+	p := &h.history
+	last, hasFailed := p.scripts[len(p.scripts)-1], e.Version == Unfinished
+	p.failed = nil
+	if hasFailed {
+		p.failed, p.failedAt = last.Record, j.now
+	}
+	if c := h.caller; c != nil {
+		if p.scripts[0].Record == nil && (hasFailed || len(p.scripts) > 1) {
+			c.history.hasFailedAt = j.now
+			isExcused := !p.hadRecord || h.maintenance || h.lacksKey || h.file.Record != h.machine.Record() || h.isDiskFull
+			j.expect("a server reverts by itself", len(p.scripts) == 2 || isExcused, h.name)
+		}
+		if hasFailed && last.Record != nil {
+			c.history.revertFailedAt = j.now
+		}
+		if e.Finished.Outcome == OK && !h.isDiskFull {
+			j.expect("a success is stored", h.file.Version == e.Version, h.name)
+		}
+	}
+	p.scripts = nil
+}
+
+func (j *judge) commitSigned(c *call) {
+	j.expect("a canary is not committed", len(c.options.Canaries) == 0, c.release.Version)
+	for _, earlier := range j.calls {
+		if earlier.committedAt.IsZero() || earlier.committedAt.After(c.began) {
+			continue
+		}
+		// A command with a wrong clock must reach a server with the latest stamp.
+		stamp := earlier.release.Stamp.Millis
+		clocksAgree := !slices.ContainsFunc(j.calls, func(other *call) bool { return other.skew != 0 })
+		if clocksAgree || c.history.surveyed >= stamp {
+			j.expect("a later release wins", c.release.Stamp.Millis > stamp, c.release.Version)
+		}
+	}
+	for _, h := range c.history.touched {
+		if j.isCalmSince(j.now.Add(-silenceTime)) && j.ci.reaches(h) && !h.maintenance {
+			j.expect("a committed version works", j.now.Sub(h.worksUntil) < 2*Freshness+time.Second, h.name)
+		}
+	}
+}
+
+func (j *judge) callEnded(c *call) {
+	status := c.summary.ExitStatus
+	if status == ExitNotStarted {
+		j.expect("status 1 means that no script has started", len(c.history.touched) == 0, c.release.Version)
+	}
+	if c.summary.Committed {
+		j.expect("a commit is true", !c.committedAt.IsZero(), c.release.Version)
+	}
+	if len(c.options.Canaries) > 0 || c.options.DryRun {
+		return
+	}
+	isAlone := !slices.ContainsFunc(j.calls, func(o *call) bool { return o != c && (!o.hasEnded() || o.history.endedAt.After(c.began)) })
+	for _, h := range j.hosts {
+		report, isNamed := c.reports[h.name]
+		if j.ci.members[h.name].Presence != NotAServer {
+			j.expect("every server is named", isNamed, h.name)
+		}
+		if status == ExitOK && j.isCalmSince(j.now) {
+			j.confirmSuccess(c, h)
+		}
+		if status == ExitNotCommitted && h.history.installed == c.release.Stamp {
+			j.expect("a server that keeps a failed release is named", slices.Contains(c.summary.Installed, h.name), h.name)
+		}
+		if status == ExitOK && isAlone && report.Outcome == OK && j.isCalmSince(c.began) {
+			j.expect("ok is true", h.version == c.release.Version, h.name)
+		}
+	}
+}
+
+// confirmSuccess checks the exit status 0 for one host.
+func (j *judge) confirmSuccess(c *call, h *host) {
+	if h.maintenance && h.machine != nil && j.ci.reaches(h) {
+		h.history.owed = c.release.Stamp
+	}
+	// No agent that the command reaches may know of the server, or of its return.
+	isKnown := j.ci.members[h.name].Presence != NotAServer ||
+		j.count(func(o *host) bool { return j.ci.reaches(o) && o.members[h.name].Presence == HasFailed }) > 0
+	hasLeftUnseen := j.ci.members[h.name].Presence == HasLeft && j.balancer.members[h.name] != j.ci.members[h.name]
+	isSuperseded := slices.ContainsFunc(j.calls, func(o *call) bool {
+		return o.release.Stamp.After(c.release.Stamp) && slices.Contains(o.history.touched, h)
+	})
+	// A balancer that is cut off cannot see a drain.
+	if isKnown && !hasLeftUnseen && !isSuperseded && j.balancer.side == j.ci.side && j.balancer.lists(h) && h.works() {
+		j.expect("status 0 is true", h.version == c.release.Version, h.name)
+	}
+}
