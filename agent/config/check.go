@@ -54,6 +54,7 @@ func (c Config) ReadOnlyFiles() []string {
 	for _, f := range []struct{ key, path, effect string }{
 		{"keyring_file", c.KeyringFile, "changes of keys (serf keys) will fail on this host"},
 		{"tags_file", c.TagsFile, "changes of tags (serf tags) will be lost at the next start"},
+		{"release_file", c.ReleaseFile, "releases (serf release) will fail on this host"},
 	} {
 		if f.path == "" || !exists(f.path) && f.key == "keyring_file" {
 			continue

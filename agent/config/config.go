@@ -114,6 +114,7 @@ type Config struct {
 	SnapshotPath     string
 	RejoinAfterLeave bool
 	TagsFile         string
+	ReleaseFile      string // state of release:SERVICE handlers
 
 	Discover string // mDNS cluster name; empty: no discovery
 	MDNS     MDNS

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"errors"
+
 	"serf/agent/handler"
 )
 
@@ -39,7 +41,7 @@ func (c Config) HandlerWarnings() []string {
 func (c Config) checkHandlers() []error {
 	_, _, err := c.Handlers()
 	if err == nil {
-		err = c.checkSigners()
+		err = errors.Join(append(c.releaseErrors(), c.checkSigners())...)
 	}
 	errs := problems{err}
 	if c.HandlerTimeout < 0 {

@@ -224,10 +224,10 @@ var keys = []key{
 		field: func(c *Config) any { return &c.EventHandlers },
 		help: "Script to run for matching events. Can be repeated. Filters are member-join, member-leave, member-failed, " +
 			"member-update, member-reap, user, user:NAME, query, query:NAME, run:NAME (only for signed requests of " +
-			"serf run) and *."},
+			"serf run), release:SERVICE (only for serf release) and *."},
 	{name: "allowed_signers_file", flag: "allowed-signers-file", value: "path", reloadable: true,
 		field: func(c *Config) any { return &c.AllowedSignersFile },
-		help:  "File with the SSH keys that may start run:NAME handlers, in the format of ssh-keygen. Changes apply immediately."},
+		help:  "File with the SSH keys that may start run:NAME and release:SERVICE handlers, in the format of ssh-keygen. Changes apply immediately."},
 	{name: "handler_timeout", flag: "handler-timeout", value: "0s", zero: true, reloadable: true,
 		field: func(c *Config) any { return &c.HandlerTimeout },
 		help:  "End an event handler and its child processes after this time, with SIGTERM and later SIGKILL. 0 means no limit."},
@@ -280,6 +280,9 @@ var keys = []key{
 	{name: "tags_file", flag: "tags-file", value: "path",
 		field: func(c *Config) any { return &c.TagsFile },
 		help:  "File that stores tags set with serf tags. Cannot be combined with -tag."},
+	{name: "release_file", flag: "release-file", value: "path",
+		field: func(c *Config) any { return &c.ReleaseFile },
+		help:  "File that stores the wanted and the installed versions of serf release. A release:SERVICE handler needs it."},
 	{name: "discover", flag: "discover", value: "cluster",
 		field: func(c *Config) any { return &c.Discover },
 		help:  "Discover and join agents with the same cluster name on the local network, using multicast DNS."},

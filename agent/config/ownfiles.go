@@ -14,12 +14,13 @@ import (
 // first start would succeed, and the next one would fail.
 
 // ownKeys name the files that the agent writes.
-var ownKeys = []string{"keyring_file", "tags_file", "snapshot_path"}
+var ownKeys = []string{"keyring_file", "tags_file", "release_file", "snapshot_path"}
 
 // ownSuffixes lead from the name of such a file to its temporary forms and its message counts.
 var ownSuffixes = map[string][]string{
 	"keyring_file":  {"", ".tmp", ".sealed", ".sealed.tmp"},
 	"tags_file":     {"", ".tmp"},
+	"release_file":  {"", ".tmp"},
 	"snapshot_path": {"", ".compact", ".sealed", ".sealed.tmp"},
 }
 
@@ -27,7 +28,7 @@ var ownSuffixes = map[string][]string{
 type ownFiles Layer
 
 func (c Config) ownFiles() ownFiles {
-	return ownFiles{"keyring_file": c.KeyringFile, "tags_file": c.TagsFile, "snapshot_path": c.SnapshotPath}
+	return ownFiles{"keyring_file": c.KeyringFile, "tags_file": c.TagsFile, "release_file": c.ReleaseFile, "snapshot_path": c.SnapshotPath}
 }
 
 // keyOf returns the key that makes the agent write the file at path, or "". It ignores the key

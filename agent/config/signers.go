@@ -53,6 +53,9 @@ func (c Config) signedHandlers() (names []string) {
 			names = append(names, strings.Split(strings.ReplaceAll(filters, "run:", ""), ",")...)
 		}
 	}
+	for _, service := range c.ReleaseServices() {
+		names = append(names, releasePrefix+service)
+	}
 	return names
 }
 

@@ -83,6 +83,7 @@ func doctorConfig(c config.Config, r config.Resolved) doctor.Config {
 	}
 	for _, f := range []doctor.File{
 		{Key: "snapshot_path", Path: c.SnapshotPath}, {Key: "keyring_file", Path: c.KeyringFile}, {Key: "tags_file", Path: c.TagsFile},
+		{Key: "release_file", Path: c.ReleaseFile},
 	} {
 		if f.Path != "" {
 			cfg.Files = append(cfg.Files, f)
