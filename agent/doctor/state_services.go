@@ -33,6 +33,7 @@ func (r *run) checkServices() {
 		}
 	}
 	r.checkRunDrains(alive)
+	r.checkInstalls(alive)
 	r.checkMaintenance(alive)
 }
 
@@ -62,7 +63,11 @@ func (r *run) checkNamedServices(m *agent.Member) {
 		if service, ok := strings.CutPrefix(tag, diag.DrainPrefix); ok && m.Tags[upPrefix+service] == "" {
 			r.reportFor(OK, "", fmt.Sprintf("%s: %s is drained: %s%s", name, quote(service), value, r.ago(", set ", since)), m)
 		} else if service, ok := deployedService(m, tag); ok && !r.isLongDrain(m, tag) {
-			r.reportFor(OK, "", fmt.Sprintf("%s: %s is drained by a run of %s%s", name, quote(service), value, r.ago(", begun ", since)), m)
+			cause := "a run of " + value
+			if isInstall(m, tag) {
+				cause = "a release"
+			}
+			r.reportFor(OK, "", fmt.Sprintf("%s: %s is drained by %s%s", name, quote(service), cause, r.ago(", begun ", since)), m)
 		} else if service, ok := strings.CutPrefix(tag, diag.DownPrefix); ok && !diag.IsDrained(m.Tags, service) {
 			r.reportFor(Warn, fmt.Sprintf("serf info on %s shows the reason, under checks", inRemedy(m)),
 				fmt.Sprintf("%s: %s went down%s", name, quote(service), r.ago(" ", since)), m)
@@ -104,7 +109,7 @@ func (r *run) checkRunDrains(alive []*agent.Member) {
 	byHandler := make(map[string][]*agent.Member)
 	for _, m := range alive {
 		for tag, handler := range m.Tags {
-			if r.isLongDrain(m, tag) {
+			if r.isLongDrain(m, tag) && !isInstall(m, tag) {
 				byHandler[handler] = append(byHandler[handler], m)
 				break // a run drains all services
 			}
@@ -114,6 +119,30 @@ func (r *run) checkRunDrains(alive []*agent.Member) {
 		members := byHandler[handler]
 		r.reportFor(Warn, fmt.Sprintf("check on %s whether the script hangs; see the manual: run.md#following-and-stopping-scripts", inRemedy(members[0])),
 			fmt.Sprintf("%s: a run of %s has kept the services drained for more than %v", memberNames(members), quote(handler), runDrainMax), members...)
+	}
+}
+
+// isInstall reports whether tag shows that m installs a version for "serf release". A handler of
+// "serf run" can be called release, too, but does not announce a version.
+func isInstall(m *agent.Member, tag string) bool {
+	service, ok := deployedService(m, tag)
+	return ok && m.Tags[tag] == "release" && m.Tags["release_"+service] != ""
+}
+
+// checkInstalls reports members that a release has kept drained for long, as when its script hangs.
+func (r *run) checkInstalls(alive []*agent.Member) {
+	byService := make(map[string][]*agent.Member)
+	for _, m := range alive {
+		for tag := range m.Tags {
+			if service, _ := deployedService(m, tag); isInstall(m, tag) && r.isLongDrain(m, tag) {
+				byService[service] = append(byService[service], m)
+			}
+		}
+	}
+	for _, service := range slices.Sorted(maps.Keys(byService)) {
+		members := byService[service]
+		r.reportFor(Warn, fmt.Sprintf("check on %s whether the script hangs; see the manual: reference/release.md#what-happens-if", inRemedy(members[0])),
+			fmt.Sprintf("%s: a release has kept %s drained for more than %v", memberNames(members), quote(service), runDrainMax), members...)
 	}
 }
 

@@ -258,6 +258,17 @@ func TestDrainOfARunIsReportedOnlyIfItIsLong(t *testing.T) {
 	})
 }
 
+func TestInstallOfAReleaseIsReportedOnlyIfItIsLong(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		agents, quick := start(t, 2, new(atomic.Value)), Options{Quick: true}
+		announce(t, "down_http=80 deploying_http=release release_http=unfinished", agents[1])
+		wantFindings(t, agents[0], quick, "service", "")
+		wantFindings(t, agents[0], Options{Member: "n2"}, "service", "ok service: n2: http is drained by a release, begun .* ago => ")
+		<-time.After(runDrainMax)
+		wantFindings(t, agents[0], quick, "service", "warn service: n2: a release has kept http drained for more than 5m0s => .*")
+	})
+}
+
 func TestMissedStepOfALabelIsNamedOnBothSides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		agents := start(t, 4, new(atomic.Value))

@@ -62,11 +62,11 @@ func pick(members []*eventbus.Member, n int, self string) []*eventbus.Member {
 // serviceMetrics adds the services of the local member with its release. It omits those in
 // maintenance, so that they cause no alert.
 func serviceMetrics(e *Exposition, local *eventbus.Member) {
-	e.Gauge("serf_service_info", "Services of this member, with its tags role and release. Always 1. Absent during a drain for maintenance.")
+	e.Gauge("serf_service_info", "Services of this member, with its tags role and release (or release_SERVICE). Always 1. Absent during a drain for maintenance.")
 	services := servicesOf(local)
 	for _, name := range slices.Sorted(maps.Keys(services)) {
 		if isDrained := services[name]; !isDrained {
-			e.Sample(1, "service", name, "role", local.Tags["role"], "release", local.Tags["release"])
+			e.Sample(1, "service", name, "role", local.Tags["role"], "release", cmp.Or(local.Tags["release_"+name], local.Tags["release"]))
 		}
 	}
 }

@@ -93,3 +93,12 @@ func TestMetricsHaveTheReleaseOfEachService(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestMetricsPreferTheReleaseOfTheService(t *testing.T) {
+	self := newMember("a", eventbus.StatusAlive, "release", "v1", "release_http", "v2", "port_http", "80", "port_api", "81")
+	_, text := request(t, "GET", serve(t, newFake(self))+"/metrics", "")
+	want := []string{`service="api",role="",release="v1"`, `service="http",role="",release="v2"`}
+	if got := samples(text, "serf_service_info"); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -67,6 +67,17 @@ func TestPageShowsADeployAndItsReleases(t *testing.T) {
 	checkReadable(ctx, t)
 }
 
+func TestPagePrefersTheReleaseOfTheService(t *testing.T) {
+	const others = "port_api=81 release=v7 "
+	const v1, v2 = others + "port_http=80 release_http=v1", others + "port_http=80 release_http=v2"
+	f := newFake(withTags(v1, v1, v1)...)
+	ctx := openPage(t, serve(t, f), 1440, 900)
+	waitForText(ctx, t, "#service-list", "api3 of 3 uprelease: v7 on 3", "http3 of 3 uprelease: v1 on 3")
+	f.set(withTags(v2, others+"down_http=80 deploying_http=release release_http=unfinished", v1)...)
+	waitForText(ctx, t, "#service-list", "1 deployingreleases: unfinished on 1, v1 on 1, v2 on 1")
+	shoot(ctx, t, "release")
+}
+
 func TestPageBlamesTheAgentOnlyForItsOwnErrors(t *testing.T) {
 	url := serve(t, newFake(cluster(3)...))
 	ctx := openPage(t, url, 1440, 900)

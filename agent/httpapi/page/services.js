@@ -59,7 +59,7 @@ export function stateText({ down, servers }, state) {
 const serverLooks = { up: 'ok', down: 'warn', failed: 'bad', deploying: 'busy', drained: 'gone' };
 
 // countServers returns for each service how many of its servers are in each state of serverLooks,
-// and how many of the alive ones have each value of the tag release.
+// and how many of the alive ones have each value of the tag release_NAME, or else release.
 export function countServers(members) {
   const servers = new Map();
   for (const m of members) {
@@ -68,7 +68,7 @@ export function countServers(members) {
       const n = servers.get(service);
       n.total++;
       n[m.status === 'failed' ? 'failed' : state]++;
-      const release = m.tags.release ?? '';
+      const release = m.tags[`release_${service}`] || m.tags.release || '';
       if (m.status === 'alive') n.releases.set(release, (n.releases.get(release) ?? 0) + 1);
     }
   }

@@ -119,7 +119,15 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "The servers of {{ $labels.service }} have {{ $value }} different releases"
-      description: "List them with serf members -status=alive -columns=name,tag:role,tag:release, and deploy to those that differ."
+      description: "List them with serf members -status=alive -columns=name,tag:role,tag:release, and deploy to those that differ. If you use serf release, run serf release -list -service={{ $labels.service }} instead, and release one version."
+  # serf_service_info is absent during maintenance, in which a server installs nothing.
+  - alert: SerfReleaseBehind
+    expr: serf_release_behind{job="serf"} == 1 and on (job, instance, service) serf_service_info{job="serf"}
+    for: 20m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.instance }} has not installed the wanted version of {{ $labels.service }}"
+      description: "See why with serf release -list -service={{ $labels.service }}"
   - alert: SerfHandlerFailing
     expr: increase(serf_trouble_total{job="serf",kind="handler_runs_failed"}[15m]) > 0
     labels: {severity: warning}

@@ -283,3 +283,17 @@ tests:
     eval_time: 29m
   - {expr: *releases, eval_time: 31m, exp_samples: [{labels: '{service="http"}', value: 1}]}
   - {expr: *releases, eval_time: 55m, exp_samples: [{labels: '{service="api"}', value: 1}]}
+- name: a server that stays behind outside maintenance raises an alert
+  interval: 1m
+  input_series:
+  - {series: 'serf_release_behind{job="serf",instance="stuck",service="http"}', values: '1x60'}
+  - {series: 'serf_service_info{job="serf",instance="stuck",service="http",release="v1"}', values: '1x10 stale'}
+  - {series: 'serf_service_info{job="serf",instance="stuck",service="http",release="unfinished"}', values: '_x11 1x49'}
+  - {series: 'serf_release_behind{job="serf",instance="returned",service="http"}', values: '1x5 0x55'}
+  - {series: 'serf_service_info{job="serf",instance="returned",service="http"}', values: '1x60'}
+  - {series: 'serf_release_behind{job="serf",instance="maintenance",service="http"}', values: '1x60'}
+  - {series: 'serf_service_info{job="serf",instance="maintenance",service="ssh"}', values: '1x60'}
+  promql_expr_test:
+  - expr: &behind count by (instance) (ALERTS{alertname="SerfReleaseBehind",alertstate="firing"})
+    eval_time: 19m
+  - {expr: *behind, eval_time: 21m, exp_samples: [{labels: '{instance="stuck"}', value: 1}]}
