@@ -35,7 +35,7 @@ func TestBashCompletes(t *testing.T) {
 		want  string // separated by "|"
 	}{
 		{"serf|mem", "members"},
-		{"serf|r", "reachability|render|rtt|run"},
+		{"serf|r", "reachability|release|render|rtt|run"},
 		{"serf|--", "--help|--version"},
 		{"serf|members|-de", "-detailed"},
 		{"serf|members|--for", "--format"},

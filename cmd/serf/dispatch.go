@@ -36,20 +36,20 @@ func (p *program) run(ctx context.Context, args []string) int {
 // dispatch handles requests for the version and help, then executes the subcommand. The first rule
 // that applies is used:
 //
-//  1. -v or --version anywhere, even after "--": the version. Not so for run, whose status 0
-//     must mean that the handler has run.
+//  1. -v or --version anywhere, even after "--": the version. Not so for run and release,
+//     whose status 0 must mean that the handler has run.
 //  2. -h, -help or --help before "--": help for the subcommand if there is one. Not so for run with
-//     the name of a handler, as in "serf run -all sh df -h".
+//     the name of a handler, as in "serf run -all sh df -h", or for release with a version.
 //  3. No subcommand, or an unknown one other than help: help, status 127.
 //  4. Flags before the subcommand: an error.
 func (p *program) dispatch(ctx context.Context, args []string) int {
 	name, rest, flags := split(args)
-	if slices.ContainsFunc(args, isVersion) && name != "run" {
+	if slices.ContainsFunc(args, isVersion) && !startsScripts(name) {
 		p.printVersion()
 		return 0
 	}
 	command := find(p.commands(), name)
-	help := wantsHelp(args) && !(name == "run" && namesHandler(command, rest))
+	help := wantsHelp(args) && !(startsScripts(name) && namesHandler(command, rest))
 	switch {
 	case help && (command != nil || name == ""):
 		fmt.Fprint(p.helpOutput(), p.help(command))
@@ -75,6 +75,9 @@ func (p *program) helpOutput() io.Writer {
 	}
 	return p.stderr
 }
+
+// startsScripts reports whether the status 0 of a command tells a CI job that it has deployed.
+func startsScripts(command string) bool { return command == "run" || command == "release" }
 
 func isVersion(arg string) bool { return arg == "-v" || arg == "--version" }
 
@@ -152,6 +155,7 @@ func (p *program) commands() []*cli.Command {
 		p.queryCommand(),
 		p.reachabilityCommand(),
 		p.renderCommand(),
+		p.releaseCommand(),
 		p.rttCommand(),
 		p.runCommand(),
 		p.tagsCommand(),

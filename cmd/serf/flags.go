@@ -66,7 +66,7 @@ func parse(ctx context.Context, command *cli.Command, args []string) (*cli.Conte
 	if command.SkipFlagParsing {
 		args = slices.Concat([]string{"--"}, args)
 	}
-	if command.Name == "run" { // a flag after its name must never become the payload
+	if startsScripts(command.Name) { // a flag after its name must never become the payload
 		args = flagsFirst(set, args)
 	}
 	if err := set.Parse(args); err != nil {

@@ -62,14 +62,18 @@ func (p *program) runCommand() *cli.Command {
 				Usage: "Announce the checked services of a member as down, and wait this long before its script."},
 			boolFlag("follow", "Print each start, and the output of scripts as it comes."),
 			boolFlag("stop", "End the running scripts of the handler instead of starting one."),
-			&cli.StringFlag{Name: "identity", DefaultText: "<path>", Destination: identity,
-				Usage: "SSH key to sign with, also written -i. Default: SERF_IDENTITY, or else a key of ssh-agent or ~/.ssh."},
+			identityFlag(identity),
 			&cli.StringFlag{Name: "i", Hidden: true, Destination: identity},
 			payloadFileFlag(),
 			formatFlag(),
 		),
 		Action: func(c *cli.Context) error { return p.runHandler(c, *identity) },
 	}
+}
+
+func identityFlag(identity *string) cli.Flag {
+	return &cli.StringFlag{Name: "identity", DefaultText: "<path>", Destination: identity,
+		Usage: "SSH key to sign with, also written -i. Default: SERF_IDENTITY, or else a key of ssh-agent or ~/.ssh."}
 }
 
 func (p *program) runHandler(c *cli.Context, identity string) error {
@@ -220,9 +224,12 @@ const reportTimeout = 10 * time.Second
 // errNotRead is the error of a run that is still printing after reportTimeout.
 var errNotRead = errors.New("the output is not being read")
 
+// runnable is a run or a release.
+type runnable interface{ Run(context.Context) error }
+
 // runUntilSignals runs command. The first interrupt starts no more scripts. A second one, SIGTERM
 // or SIGHUP stops waiting for them.
-func (p *program) runUntilSignals(ctx context.Context, command run.Command, out *runOutput) error {
+func (p *program) runUntilSignals(ctx context.Context, command runnable, out *runOutput) error {
 	signals := p.signals
 	if signals == nil {
 		c := make(chan os.Signal, 2)

@@ -19,14 +19,14 @@ const (
 // runProgress is the line on a terminal that shows how far a run has come. It is safe for
 // concurrent use.
 type runProgress struct {
-	w     io.Writer
-	total int
+	w io.Writer
 
 	mu        sync.Mutex
 	timer     *time.Timer // nil without a terminal, and after close
 	visible   bool
 	suspended int
 	done      int
+	total     int
 	running   []runningScript // oldest first
 }
 
@@ -121,9 +121,17 @@ func (p *runProgress) setState(member, state string) {
 }
 
 func (p *runProgress) finish(member string) {
+	p.remove(member)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.done++
+	p.total = max(p.total, p.done) // a release also reports servers that this agent did not list
+}
+
+// remove stops showing the script of a member.
+func (p *runProgress) remove(member string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.running = slices.DeleteFunc(p.running, func(s runningScript) bool { return s.member == member })
 }
 

@@ -230,7 +230,7 @@ func (p *program) selectMembers(c *cli.Context, client *rpc.Client, s *selection
 	var problem string
 	switch {
 	case s.service != "" && !slices.ContainsFunc(list, (&selection{service: s.service}).matches):
-		problem = fmt.Sprintf("No member offers the service %q: none has the tag %s.", s.service, printable(upPrefix+s.service))
+		problem = describeNoServer(s.service)
 	case len(selected) == 0:
 		p.hint(noMembersHint(c.String("status"), c.IsSet("name") || c.IsSet("tag")))
 		problem = "No member matches."

@@ -168,6 +168,7 @@ func (a *agentProcess) collectMetrics(e *httpapi.Exposition) {
 	e.Gauge("serf_handler_events_queued", "Events waiting for event handlers.").Sample(float64(a.handlers.Queued()))
 	a.collectCheckMetrics(e)
 	a.collectRunMetrics(e)
+	collectReleaseMetrics(e, a.releases.Statuses())
 	e.Gauge("serf_rpc_clients", "Connected RPC clients.").Sample(float64(a.server.Clients()))
 	accepted, commands := a.server.Counts()
 	e.Counter("serf_rpc_connections_total", "RPC connections accepted.").Count(accepted)

@@ -48,6 +48,7 @@ type agentProcess struct {
 	handlers  *handler.Handlers
 	checks    *check.Monitor
 	runs      *run.Server
+	releases  *run.Releases
 	discovery *discover.Discovery // nil: disabled
 	dns       *dns.Server         // nil: disabled
 	listen    rpc.ListenOptions
@@ -230,6 +231,8 @@ func (a *agentProcess) startMember(keys [][]byte, isNew bool) error {
 	cfg.OnReplaced = func() { a.replaced.Store(true) }
 	a.checks = check.New(a.log)
 	a.setChecks()
+	// The file comes first, because a server that it holds must not be announced as up.
+	a.releases = run.OpenReleases(a.config.ReleaseFile, a.config.NodeName, a.config.ReleaseServices(), a.checks, a.log)
 	cfg.TagFilter = a.checks
 	cfg.OnStart = func(member *agent.Agent) { // before the members of a snapshot are contacted
 		a.agent = member

@@ -114,6 +114,7 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 	a.runs.SetSignersFile(a.config.AllowedSignersFile)
 	a.handlers.Set(handlers, options)
 	a.setChecks()
+	a.releases.Reload()
 	switch {
 	case tagsErr != nil:
 		a.out.output(fmt.Sprintf("Failed to update tags: %v", tagsErr))

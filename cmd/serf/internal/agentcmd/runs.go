@@ -9,10 +9,11 @@ import (
 	"serf/agent/run"
 )
 
-// serveRuns lets "serf run" start the event handlers.
+// serveRuns lets "serf run" and "serf release" start the event handlers.
 func (a *agentProcess) serveRuns() {
 	a.runs = run.Serve(a.agent, a.handlers, a.checks.Statuses, a.config.AllowedSignersFile, a.log)
 	a.runs.SetServices(a.checks.ForRuns())
+	a.releases.Serve(a.runs)
 }
 
 // addRunStats adds the group "runs" if there have been any.

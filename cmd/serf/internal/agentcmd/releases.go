@@ -1,0 +1,75 @@
+package agentcmd
+
+import (
+	"cmp"
+	"fmt"
+
+	"serf/agent/doctor"
+	"serf/agent/httpapi"
+	"serf/agent/journal"
+	"serf/agent/run"
+)
+
+// This file shows the state of "serf release" on this member in the metrics and in serf doctor.
+
+func collectReleaseMetrics(e *httpapi.Exposition, statuses []run.ReleaseStatus) {
+	e.Gauge("serf_release_wanted_info", "Version of the latest committed release that this server knows. Always 1.")
+	for _, s := range statuses {
+		if s.Wanted != "" {
+			e.Sample(1, "service", s.Service, "version", s.Wanted)
+		}
+	}
+	e.Gauge("serf_release_behind", "Whether this server has yet to install the wanted version, also during maintenance.")
+	for _, s := range statuses {
+		behind := 0.0
+		if s.Behind {
+			behind = 1
+		}
+		e.Sample(behind, "service", s.Service)
+	}
+}
+
+// releaseChecks returns the findings about the services that have a release handler.
+func releaseChecks(statuses []run.ReleaseStatus) (checks []doctor.Check) {
+	for _, s := range statuses {
+		add := func(result doctor.Result, text, remedy string) {
+			checks = append(checks, doctor.Check{ID: "release", Result: result, Text: s.Service + ": " + text, Remedy: remedy})
+		}
+		if s.FileError != "" {
+			add(doctor.Warn, journal.QuoteUnprintable(s.FileError), "see the manual: reference/release.md#the-file")
+		}
+		if s.RecordError != "" {
+			add(doctor.Warn, "this server cannot catch up or revert: "+journal.QuoteUnprintable(s.RecordError),
+				"release again with a key that all servers allow for serf:release:"+s.Service)
+		}
+		add(judgeVersion(s))
+	}
+	return checks
+}
+
+// judgeVersion returns the finding about the installed version. The finding "handlers" reports an
+// install that takes too long.
+func judgeVersion(s run.ReleaseStatus) (result doctor.Result, text, remedy string) {
+	const seeManual = "see the manual: reference/release.md#what-happens-if"
+	wanted, why := cmp.Or(s.Wanted, "the wanted version"), ""
+	if s.Error != "" && s.Error != s.RecordError {
+		why = ": " + journal.QuoteUnprintable(s.Error)
+	}
+	switch {
+	case s.State == "installing":
+		return doctor.OK, "an install is in progress", ""
+	case s.State == "held":
+		return doctor.Warn, "this server stays drained until an install succeeds" + why, seeManual
+	case s.Behind && s.State == "maintenance":
+		return doctor.OK, fmt.Sprintf("this server installs %s after its maintenance", wanted), ""
+	case s.Behind:
+		return doctor.Warn, "this server has not installed the latest release" + why, seeManual
+	case s.Version == "unfinished":
+		return doctor.Warn, "the last install has not succeeded, and there is no release to revert to" + why, "release a version that works"
+	case s.Wanted == "":
+		return doctor.OK, "this server knows no committed release", ""
+	case s.Version != s.Wanted:
+		return doctor.OK, fmt.Sprintf("%s is installed but not committed, as on a canary; the wanted version is %s", s.Version, wanted), ""
+	}
+	return doctor.OK, fmt.Sprintf("the wanted version %s is installed", wanted), ""
+}

@@ -1,0 +1,246 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/rpc"
+	"serf/agent/run"
+)
+
+// exitIncomplete is the exit status of a release that is committed, but that a server lacks.
+const exitIncomplete = 3
+
+func (p *program) releaseCommand() *cli.Command {
+	identity := new(string)
+	return &cli.Command{
+		Name:      "release",
+		Usage:     "Install one version on all servers of a service",
+		UsageText: "serf release -service=<name> [options] version",
+		Description: "Install a version with the handler release:SERVICE on all members that offer the service. " +
+			"The servers take turns: each drains, runs its script, and waits for its check. If one fails, the " +
+			"servers return to the previous version. Otherwise the release is committed, and servers that are " +
+			"away or new install it by themselves. To roll back, release the older version. The servers must " +
+			"allow your SSH key for serf:release:SERVICE.\n\n" +
+			"The exit code is 0 if all servers have the version, 1 if no script was started, 2 if scripts may " +
+			"have run without a commit, and 3 if the release is committed but a server lacks it. Ctrl-C starts no " +
+			"more scripts and undoes nothing. A second one stops waiting.\n\n" +
+			"Example: serf release -service=http v1.2.3",
+		Flags: clientFlags(
+			filterFlag("service", "<name>", "Service whose servers install the version. Required."),
+			boolFlag("list", "Print the wanted version and the state of each server, instead of releasing one."),
+			listFlag("node", "<node>", "Install only on this server, as a canary, and commit nothing. Can be repeated."),
+			textFlag("expect", "<n>", "Start nothing unless the service has at least this number of servers."),
+			textFlag("batch", "1", "Number or percentage of servers that install at a time."),
+			textFlag("min-up", "1", "Number of other servers that must keep serving while one installs."),
+			&cli.DurationFlag{Name: "drain", Value: 5 * time.Second, DefaultText: "5s",
+				Usage: "How long a server announces the service as down before its script."},
+			&cli.DurationFlag{Name: "wait-healthy", Value: time.Minute, DefaultText: "1m",
+				Usage: "After a script, wait up to this time for the check to pass."},
+			&cli.DurationFlag{Name: "healthy-for", DefaultText: "10s", Usage: "How long the check must then keep passing."},
+			&cli.DurationFlag{Name: "timeout", Value: 15 * time.Minute, DefaultText: "15m",
+				Usage: "Stop waiting for a server after this time, which ends no script. 0 means no limit."},
+			boolFlag("dry-run", "Check the servers and sign, but start no script."),
+			boolFlag("follow", "Print each start, and the output of scripts as it comes."),
+			boolFlag("stop", "Make the installs in progress fail, instead of releasing a version."),
+			identityFlag(identity),
+			&cli.StringFlag{Name: "i", Hidden: true, Destination: identity},
+			formatFlag(),
+		),
+		Action: func(c *cli.Context) error {
+			if err := checkReleaseArguments(c); err != nil {
+				return err
+			}
+			if c.Bool("list") {
+				return p.listRelease(c)
+			}
+			return p.release(c, *identity)
+		},
+	}
+}
+
+// checkReleaseArguments rejects a command line that is incomplete, or of which a part would have no
+// effect.
+func checkReleaseArguments(c *cli.Context) error {
+	installFlags := []string{"batch", "min-up", "drain", "wait-healthy", "healthy-for"}
+	switch {
+	case c.String("service") == "":
+		return failure("A service must be specified, as in -service=http.")
+	case c.Count("service") > 1:
+		return failure("-service is given twice. Start one release for each service.")
+	case c.Bool("list"):
+		return rejectWith(c, "list", append(installFlags, "node", "expect", "timeout", "dry-run", "follow", "stop"))
+	case c.Bool("stop"):
+		return rejectWith(c, "stop", installFlags)
+	case c.NArg() > 1:
+		return failure("Too many arguments: want one version, but got %q.", c.Args().Slice())
+	case c.Args().First() == "":
+		return failure("A version must be specified. To see the current one, use -list.")
+	}
+	return nil
+}
+
+// rejectWith returns an error if a version or one of flags is given with the flag called mode.
+func rejectWith(c *cli.Context, mode string, flags []string) error {
+	if c.NArg() > 0 {
+		return failure("-%s takes no version.", mode)
+	}
+	if i := slices.IndexFunc(flags, c.IsSet); i >= 0 {
+		return failure("-%s cannot be combined with -%s.", mode, flags[i])
+	}
+	return nil
+}
+
+// releaseOptions returns the release that the command line describes, without its batch size.
+func releaseOptions(c *cli.Context) (r run.Release, err error) {
+	r.Service, r.Payload = c.String("service"), []byte(c.Args().First())
+	r.DryRun, r.Follow, r.StopScripts = c.Bool("dry-run"), c.Bool("follow"), c.Bool("stop")
+	r.Canaries = slices.Compact(slices.Sorted(slices.Values(texts(c, "node"))))
+	r.MinUp = 1
+	if c.IsSet("min-up") {
+		r.MinUp, err = strconv.Atoi(c.String("min-up"))
+	}
+	if err != nil || r.MinUp < 0 {
+		return r, failure("Invalid -min-up %q: want 0 or a positive number.", c.String("min-up"))
+	}
+	err = setRunTimes(c, &r.Command)
+	return r, err
+}
+
+func (p *program) release(c *cli.Context, identity string) error {
+	r, err := releaseOptions(c)
+	if err != nil {
+		return err
+	}
+	selection, err := newSelection(c, nil)
+	if err != nil {
+		return err
+	}
+	batch, err := parseBatch(c)
+	if err != nil {
+		return err
+	}
+	client, err := p.open(c)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	servers, err := p.findServers(c, client, selection)
+	if err != nil {
+		return err
+	}
+	out, signer := p.newReleaseOutput(c, servers, r.Canaries), p.newSigner(identity)
+	r.Batch, r.Relay, r.List = max(1, batch(len(servers.present()))), client.RelayRun, memberLister(client)
+	r.Signer, r.Observer, r.Stop = quietSigner{signer, out.progress}, out, out.stopped
+	call := &releaseCall{request: r}
+	err = p.runUntilSignals(c.Context, call, out.runOutput)
+	if errors.Is(err, errNotRead) {
+		return exit{status: exitStarted} // out is still in use, and a message would block, too
+	}
+	out.progress.close()
+	if err != nil {
+		text, cause := p.describeReleaseError(err)
+		if len(out.results) == 0 {
+			return exit{status: max(call.summary.ExitStatus, exitFailure), text: text, cause: cause}
+		}
+		out.printLine(text)
+		p.hint(remedy(cause, p.addr))
+	}
+	out.conclude(call)
+	p.hintAfterRelease(c, call, servers, out.results, signer.Tried)
+	return exit{status: call.exitStatus(out.lost)}
+}
+
+// releaseCall is a release, and its summary once it has run.
+type releaseCall struct {
+	request run.Release
+	summary run.ReleaseSummary
+}
+
+func (c *releaseCall) Run(ctx context.Context) (err error) {
+	c.summary, err = c.request.Run(ctx)
+	return err
+}
+
+// exitStatus returns the exit status of the command. Lost output is a failure of any command, but
+// the usual status 1 would claim that nothing has started.
+func (c *releaseCall) exitStatus(isOutputLost bool) int {
+	switch {
+	case !isOutputLost || c.summary.ExitStatus != 0 || c.request.DryRun:
+		return c.summary.ExitStatus
+	case c.summary.Committed:
+		return exitIncomplete
+	}
+	return exitStarted
+}
+
+// describeReleaseError is like describeRunError.
+func (p *program) describeReleaseError(err error) (text string, cause error) {
+	if isUnsupportedCommand(err) {
+		p.hint("upgrade it, or choose another agent with -rpc-addr")
+		return "The agent does not support serf release.", nil
+	}
+	return p.describeRunError(err)
+}
+
+// releaseFailure returns the end of a command that err has kept from starting anything.
+func (p *program) releaseFailure(err error) error {
+	text, cause := p.describeReleaseError(err)
+	return exit{status: exitFailure, text: text, cause: cause}
+}
+
+// serverList has the members that offer a service, by name.
+type serverList map[string]rpc.Member
+
+// present returns the sorted names of the servers that have not left.
+func (l serverList) present() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(l)), func(name string) bool { return l[name].Status == "left" })
+}
+
+// findServers returns all servers of the service, and checks -node and -expect against them. Even
+// a canary needs a view that is not doubtful, because its stamp depends on all servers.
+func (p *program) findServers(c *cli.Context, client *rpc.Client, s *selection) (serverList, error) {
+	var list []rpc.Member
+	var err error
+	if c.Bool("stop") && len(s.nodes) > 0 {
+		list, err = client.Members(c.Context)
+	} else {
+		list, err = client.MembersStrict(c.Context, nil, "", "")
+	}
+	if err != nil {
+		if !isUnsupportedCommand(err) && doubtHint(c, client) != "" {
+			p.hint("this agent may not know all servers; use another one, or run serf doctor to see why")
+		}
+		return nil, p.releaseFailure(err)
+	}
+	servers, offers := make(serverList), (&selection{service: s.service}).matches
+	for _, m := range list {
+		if offers(m) {
+			servers[m.Name] = m
+		}
+	}
+	if len(servers) == 0 {
+		return nil, failure("%s", describeNoServer(s.service))
+	}
+	present := servers.present()
+	for _, name := range s.nodes {
+		if _, isServer := servers[name]; !isServer {
+			return nil, failure("%q is not among the servers of %s: %s", name, printable(s.service), joinNames(present))
+		}
+	}
+	if len(present) < s.expected {
+		return nil, failure("Expected at least %d servers, but found %d: %s", s.expected, len(present), joinNames(present))
+	}
+	return servers, nil
+}
+
+func describeNoServer(service string) string {
+	return fmt.Sprintf("No member offers the service %q: none has the tag %s.", service, printable(upPrefix+service))
+}

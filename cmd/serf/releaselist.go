@@ -1,0 +1,95 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/run"
+)
+
+// releaseList is the output of "serf release -list".
+type releaseList struct {
+	Service string         `json:"service"`
+	Wanted  *wantedRelease `json:"wanted"` // nil if no server has reported a record
+	Servers []listedServer `json:"servers"`
+}
+
+type wantedRelease struct {
+	Version  string `json:"version"`
+	Signer   string `json:"signer"`
+	Released string `json:"released"`
+	Stamp    int64  `json:"stamp"`
+}
+
+type listedServer struct {
+	Member  string `json:"member"`
+	Version string `json:"version"`
+	State   string `json:"state"`
+	Behind  *bool  `json:"behind"` // nil without a reply
+	Error   string `json:"error"`
+}
+
+// listRelease works with a doubtful view too, because it is needed most during an outage.
+func (p *program) listRelease(c *cli.Context) error {
+	client, err := p.open(c)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	r := run.Release{Command: run.Command{Service: c.String("service"), Relay: client.RelayRun, List: memberLister(client)}}
+	statuses, err := r.Servers(c.Context)
+	if err != nil {
+		return p.releaseFailure(err)
+	}
+	if doubt := doubtHint(c, client); doubt != "" {
+		fmt.Fprintln(p.stderr, "warning: the list may be incomplete; "+doubt)
+	}
+	if len(statuses) == 0 {
+		return failure("%s", describeNoServer(r.Service))
+	}
+	list := newReleaseList(r.Service, statuses)
+	return p.show(c, list.text(), list)
+}
+
+// newReleaseList returns the list for at least one status.
+func newReleaseList(service string, statuses []run.ReleaseStatus) releaseList {
+	list := releaseList{Service: service}
+	latest := slices.MaxFunc(statuses, func(a, b run.ReleaseStatus) int { return cmp.Compare(a.Stamp, b.Stamp) })
+	if latest.Wanted != "" {
+		list.Wanted = &wantedRelease{latest.Wanted, latest.Signer, latest.Released.UTC().Format(time.RFC3339), latest.Stamp}
+	}
+	for _, s := range statuses {
+		errs := slices.DeleteFunc([]string{s.RecordError, s.Error, s.FileError}, func(text string) bool { return text == "" })
+		server := listedServer{Member: s.Member, Version: s.Version, State: s.State, Error: strings.Join(slices.Compact(errs), "; ")}
+		if !slices.Contains([]string{"left", "unreachable", "unsupported"}, s.State) {
+			// A server that has yet to get the latest record does not know that it is behind.
+			server.Behind = new(s.Behind || s.Stamp < latest.Stamp && s.Version != latest.Wanted)
+		}
+		list.Servers = append(list.Servers, server)
+	}
+	return list
+}
+
+func (l releaseList) text() string {
+	heading := "No server reports a committed release of " + l.Service
+	if w := l.Wanted; w != nil {
+		heading = fmt.Sprintf("Wanted: %s, released by %s at %s (stamp %d)", w.Version, w.Signer, w.Released, w.Stamp)
+	}
+	var rows [][]string
+	for _, s := range l.Servers {
+		if s.Behind != nil && *s.Behind {
+			s.State += ", behind"
+		}
+		rows = append(rows, []string{printable(s.Member), printable(cmp.Or(s.Version, "-")), printable(s.State), printable(s.Error)})
+	}
+	lines := []string{printable(heading)}
+	for line := range strings.Lines(columns(rows)) {
+		lines = append(lines, strings.TrimRight(line, " \n"))
+	}
+	return strings.Join(lines, "\n")
+}

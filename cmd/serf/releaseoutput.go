@@ -1,0 +1,58 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/run"
+)
+
+// releaseOutput prints the entries of a release like those of a run.
+type releaseOutput struct{ *runOutput }
+
+func (p *program) newReleaseOutput(c *cli.Context, servers serverList, canaries []string) releaseOutput {
+	selected, s := make(map[string]string), selection{nodes: canaries}
+	for name, m := range servers {
+		if s.matches(m) {
+			selected[name] = m.Status
+		}
+	}
+	return releaseOutput{p.newRunOutput(c, selected)}
+}
+
+// Relapsed also ends the script of an undo, which a run does not have.
+func (o releaseOutput) Relapsed(r run.Result) {
+	o.progress.remove(r.Member)
+	o.follower.flush(r.Member)
+	o.runOutput.Relapsed(r)
+}
+
+// conclude prints the last line.
+func (o releaseOutput) conclude(c *releaseCall) {
+	if c.request.StopScripts {
+		o.finish(nil)
+		return
+	}
+	o.printLine(describeRelease(c.request, c.summary))
+}
+
+// describeRelease returns what has become of a release.
+func describeRelease(r run.Release, s run.ReleaseSummary) string {
+	version, problem := printable(string(r.Payload)), printable(s.Problem)
+	switch {
+	case s.Committed && s.Servers == 1:
+		return fmt.Sprintf("Released %s on %d of 1 server", version, len(s.Installed))
+	case s.Committed:
+		return fmt.Sprintf("Released %s on %d of %d servers", version, len(s.Installed), s.Servers)
+	case s.ExitStatus == exitFailure:
+		return "Nothing was started: " + problem
+	case s.ExitStatus != 0 && len(s.Installed) > 0:
+		return fmt.Sprintf("Failed to release %s: %s\n%[1]s may remain on %[3]s", version, problem, joinNames(s.Installed))
+	case s.ExitStatus != 0:
+		return fmt.Sprintf("Failed to release %s: %s", version, problem)
+	case r.DryRun:
+		return fmt.Sprintf("Ready to install %s; nothing was started", version)
+	}
+	return fmt.Sprintf("Installed %s on %s; the wanted version has not changed", version, joinNames(s.Installed))
+}
