@@ -130,7 +130,7 @@ func (a releaseAdvice) isSuperseded() bool {
 
 func (a releaseAdvice) hung() string {
 	flags := nodeFlags(a.results, func(r run.Result) bool {
-		return r.Outcome == run.Unknown && strings.Contains(r.Detail, "still running")
+		return r.Outcome == run.Unknown && strings.Contains(r.Detail, "the install may go on")
 	})
 	if len(flags) == 0 || a.isSuperseded() {
 		return ""

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/agent/run"
+	"serf/sim/testutil"
+)
+
+func TestDefaultsOfARelease(t *testing.T) {
+	c, err := parse(t.Context(), new(program).releaseCommand(), []string{"-service=http", "v1"})
+	testutil.Require(t, err)
+	r, err := releaseOptions(c)
+	testutil.Require(t, err)
+	testutil.Want(t, "-min-up", r.MinUp, 1)
+	testutil.Want(t, "-drain", r.Drain, 5*time.Second)
+	testutil.Want(t, "-wait-healthy", r.WaitHealthy, time.Minute)
+	testutil.Want(t, "-healthy-for", r.HealthyFor, 10*time.Second)
+	testutil.Want(t, "-timeout", r.Timeout, 15*time.Minute)
+}
+
+func TestHintsOfAReleaseAreSafe(t *testing.T) {
+	type summary = run.ReleaseSummary
+	up := map[string]string{"port_http": "80"}
+	before := serverList{"up": {Status: "alive", Tags: up}, "down": {Status: "alive"}}
+	failed, tooFew := summary{ExitStatus: exitStarted}, summary{ExitStatus: exitFailure, TooFew: true}
+	for name, tt := range map[string]struct {
+		flags   string
+		summary summary
+		member  string
+		outcome run.Outcome
+		detail  string
+		want    []string // the end of each hint
+	}{
+		"broken version":           {"", failed, "up", run.Unhealthy, "status 500", nil},
+		"broken host":              {"", failed, "down", run.Unhealthy, "status 500", []string{"serf tags -set drain_http=repair"}},
+		"repaired by its revert":   {"", failed, "down", run.Unhealthy, "status 500; reverted to v1", nil},
+		"last server, full disk":   {"", failed, "up", run.Skipped, "cannot write release_file", nil},
+		"failed after its script":  {"", failed, "up", run.Unhealthy, "member is failed", nil},
+		"silent, but alive":        {"", failed, "up", run.Unreachable, "timeout", nil},
+		"name for a shell":         {"-rpc-auth=secret", failed, "-a;b", run.Unreachable, "member is failed", []string{"serf force-leave -prune -- '-a;b'"}},
+		"all are in maintenance":   {"", tooFew, "down", run.Skipped, "in maintenance", []string{"end its maintenance"}},
+		"a lower -min-up may work": {"-min-up=2", tooFew, "up", run.Skipped, "", []string{"if fewer can carry the load"}},
+		"hung script": {"-i=key -rpc-addr=127.0.0.2:1", failed, "up", run.Unknown, "the install may go on",
+			[]string{"serf release -rpc-addr=127.0.0.2:1 -stop -service=http -node=up -identity=key"}},
+		"two versions": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}}, "up", run.OK, "",
+			[]string{"may differ until then; see what they have with serf release -list -service=http"}},
+		"later release": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}, Problem: "a later release has begun"},
+			"up", run.Unknown, "the install may go on", []string{"see its result with serf release -list -service=http"}},
+	} {
+		p := new(program)
+		c, err := parse(t.Context(), p.releaseCommand(), strings.Fields(tt.flags+" -service=http v2"))
+		testutil.Require(t, err)
+		r, err := releaseOptions(c)
+		testutil.Require(t, err)
+		p.hintAfterRelease(c, &releaseCall{r, tt.summary}, before, []run.Result{{Member: tt.member, Outcome: tt.outcome, Detail: tt.detail}}, nil)
+		if !slices.EqualFunc(p.hints, tt.want, strings.HasSuffix) {
+			t.Errorf("%s: got %q, want %q", name, p.hints, tt.want)
+		}
+	}
+}
+
+func TestLostOutputDoesNotHideThatAReleaseStarted(t *testing.T) {
+	testutil.Want(t, "canary", new(releaseCall).exitStatus(true), exitStarted)
+	testutil.Want(t, "commit", (&releaseCall{summary: run.ReleaseSummary{Committed: true}}).exitStatus(true), exitIncomplete)
+	testutil.Want(t, "no start", (&releaseCall{summary: run.ReleaseSummary{ExitStatus: exitFailure}}).exitStatus(true), exitFailure)
+}
+
+func TestReleaseListHasTheHighestRecord(t *testing.T) {
+	list := newReleaseList("http", []run.ReleaseStatus{
+		{Member: "a", Version: "v9", State: "serving", Wanted: "v9", Stamp: 1, Error: "full", FileError: "full"},
+		{Member: "b", Version: "v2", State: "serving", Wanted: "v2", Stamp: 2, Signer: "ci\x1b", Released: time.Unix(60, 0)},
+		{Member: "c\n", State: "left"},
+	})
+	testutil.Want(t, "text", list.text(), `Wanted: v2, released by ci\x1b at 1970-01-01T00:01:00Z (stamp 2)
+a    v9  serving, behind  full
+b    v2  serving
+c\n  -   left`)
+}

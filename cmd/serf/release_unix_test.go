@@ -1,0 +1,84 @@
+//go:build unix
+
+package main
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+// startReleaseServer starts the only server of a service, whose script hangs for the version
+// "hangs". It returns a function that starts a release there.
+func startReleaseServer(t *testing.T) (agent *runningCommand, release func(args ...string) *runningCommand) {
+	t.Helper()
+	dir := t.TempDir()
+	key, allowed := filepath.Join(dir, "key"), filepath.Join(dir, "allowed")
+	testutil.SkipIfHostLacks(t, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key).Run())
+	public, err := os.ReadFile(key + ".pub")
+	testutil.Require(t, err)
+	testutil.Require(t, os.WriteFile(allowed, append([]byte("ci "), public...), 0o600))
+	agent = startAgent(program{}, "n1", "-tag=port_db=1", "-check=db=exec:true", "-http-addr=127.0.0.1:0",
+		"-allowed-signers-file="+allowed, "-release-file="+filepath.Join(dir, "releases"),
+		"-event-handler=release:db=if grep hangs; then exec sleep 600; fi")
+	t.Cleanup(func() {
+		agent.stop()
+		<-agent.exited
+	})
+	addr := agent.awaitOutput(t, banner)[2]
+	return agent, func(args ...string) *runningCommand {
+		return startCommand(append([]string{"release", "-rpc-addr=" + addr, "-service=db", "-i", key, "-follow"}, args...)...)
+	}
+}
+
+func TestSignalsEndAReleaseWithATrueStatus(t *testing.T) {
+	t.Parallel()
+	_, release := startReleaseServer(t)
+	for _, s := range []os.Signal{os.Interrupt, syscall.SIGTERM} {
+		c := release("-min-up=0", "-drain=1h", "v1")
+		c.awaitOutput(t, "n1 > draining")
+		c.signals <- s
+		c.awaitOutput(t, "Nothing was started: the command was interrupted")
+		c.checkExit(t, exitFailure)
+	}
+	c := release("-min-up=0", "-drain=1ms", "hangs")
+	c.awaitOutput(t, `n1 \| hangs`)
+	c.signals <- syscall.SIGTERM
+	c.awaitOutput(t, "hangs may remain on n1")
+	c.checkExit(t, exitStarted)
+	release("-stop").checkExit(t, 0)
+}
+
+func TestMetricsShowAServerThatIsBehind(t *testing.T) {
+	t.Parallel()
+	agent, release := startReleaseServer(t)
+	url := "http://" + agent.awaitOutput(t, `HTTP.*?(127\.0\.0\.1:\d+)`)[1] + "/metrics"
+	wantMetrics := func(lines ...string) {
+		t.Helper()
+		response, err := http.Get(url)
+		testutil.Require(t, err)
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		testutil.Require(t, err)
+		for _, line := range lines {
+			if !strings.Contains(string(text), line+"\n") {
+				t.Errorf("no %s in:\n%s", line, text)
+			}
+		}
+	}
+	const wanted = `serf_release_wanted_info{service="db",version="v1"} 1`
+	release("-min-up=0", "-drain=1ms", "-healthy-for=0", "v1").checkExit(t, 0)
+	wantMetrics(wanted, `serf_release_behind{service="db"} 0`)
+	c := release("-min-up=0", "-drain=1ms", "hangs")
+	c.awaitOutput(t, `n1 \| hangs`)
+	wantMetrics(wanted, `serf_release_behind{service="db"} 1`)
+	release("-stop").checkExit(t, 0)
+	c.checkExit(t, exitStarted)
+}
