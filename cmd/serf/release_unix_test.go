@@ -59,7 +59,7 @@ func TestSignalsEndAReleaseWithATrueStatus(t *testing.T) {
 func TestMetricsShowAServerThatIsBehind(t *testing.T) {
 	t.Parallel()
 	agent, release := startReleaseServer(t)
-	url := "http://" + agent.awaitOutput(t, `HTTP.*?(127\.0\.0\.1:\d+)`)[1] + "/metrics"
+	url := agent.awaitOutput(t, `Listening on (http://\S+) `)[1] + "/metrics"
 	wantMetrics := func(lines ...string) {
 		t.Helper()
 		response, err := http.Get(url)

@@ -30,7 +30,7 @@ func (p *program) hintAfterRelease(c *cli.Context, call *releaseCall, before ser
 	if call.request.StopScripts {
 		return
 	}
-	a := releaseAdvice{call, before, results, connectionFlags(c), c.String("identity")}
+	a := releaseAdvice{call, before, results, sameAgentFlags(c), c.String("identity")}
 	for _, text := range []string{a.unsupported(), a.tooFew(), a.prune(), a.maintenance(), a.hung(), a.nextStep()} {
 		p.hint(text)
 	}
