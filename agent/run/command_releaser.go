@@ -12,7 +12,8 @@ import (
 	"serf/agent/internal/runlink"
 )
 
-// The member list is read every listInterval. A long list gets listIntervalPerMember for each entry.
+// The member list is read every listInterval. A long list gets listIntervalPerMember for each
+// entry.
 const listInterval, listIntervalPerMember = 500 * time.Millisecond, 400 * time.Microsecond
 
 // releaser drives the state machine of a Release. Each start is a run on one member, with the steps

@@ -23,6 +23,11 @@
 // pass (member_credit.go). Without WaitHealthy, a batch still waits for drained members to return
 // (command_gate.go).
 //
+// # Releases
+//
+// The package also drives the state machines of "serf release", which are in the internal package
+// release. Start with Release.Run for the command, and with OpenReleases for the agent.
+//
 // # Guarantees
 //
 // A signed handler runs only as the manifest says, because the SSH signature covers all of it. It

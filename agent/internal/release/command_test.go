@@ -35,7 +35,6 @@ func (y *story) await(condition func() bool) {
 func (y *story) installs(h *host) func() bool { return func() bool { return h.version == "v2" } }
 func (y *story) drains(h *host) func() bool   { return func() bool { return h.announcement.Drained } }
 func (y *story) commits() bool                { return y.call.record != nil }
-func (y *story) interrupt()                   { y.call.step(y.call.machine.Interrupt) }
 
 // commandCase is a story with its end. If play starts no command, that happens after gossip.
 type commandCase struct {
@@ -139,7 +138,7 @@ func TestCommandStartsNothingInDoubt(t *testing.T) {
 			play: func(y *story) {
 				y.web3.crash()
 				y.start()
-				y.interrupt()
+				y.call.interrupt()
 			},
 			summary: refused(interrupted, 3), results: []Result{skipped, skipped, skipped}, tookMax: sec,
 		},
@@ -284,7 +283,7 @@ func TestCommitAccountsForEveryServer(t *testing.T) {
 				y.startUntil(y.commits)
 				y.addHost(true)
 				y.gossip()
-				y.interrupt()
+				y.call.interrupt()
 			},
 			summary: committed("123", "4"), results: []Result{ok, ok, ok, is(Skipped, "it has joined during the commit")},
 		},
@@ -412,7 +411,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 		"interruption": {
 			play: func(y *story) {
 				y.startUntil(y.drains(y.web2))
-				y.interrupt()
+				y.call.interrupt()
 			},
 			summary: failed(interrupted, "1"), results: []Result{ok, cancelled, skipped}, versions: []string{"v2", "v1", "v1"},
 		},

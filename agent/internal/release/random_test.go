@@ -161,7 +161,7 @@ func (y *history) faults() map[string]func(*host) {
 		"version rots":        func(h *host) { y.lifetimes[h.version] = 0 },
 		"replay a commit":     y.replay,
 		"kill the command":    withCall((*call).kill),
-		"interrupt":           withCall(func(c *call) { c.step(func() { c.machine.Interrupt() }) }),
+		"interrupt":           withCall((*call).interrupt),
 		"second command":      withCall(func(c *call) { y.startCall(c.release.Version, c.options) }),
 		"restart agent of CI": y.restartCI,
 	}
@@ -232,7 +232,8 @@ func (y *history) recover() {
 	y.judge.expect("a good release succeeds", last.hasEnded() && last.summary.ExitStatus == ExitOK && y.judge.count(serves) == len(y.hosts), "all")
 }
 
-// hasCaughtUp reports whether all servers have the latest record, and have installed it if they can.
+// hasCaughtUp reports whether all servers have the latest record, and have installed it if they
+// can.
 func (y *history) hasCaughtUp() bool {
 	var wanted *Record
 	for _, h := range y.hosts {

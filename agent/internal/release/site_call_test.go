@@ -42,6 +42,11 @@ func (c *call) kill() {
 	}
 }
 
+func (c *call) interrupt() {
+	c.history.isInterrupted = true
+	c.step(c.machine.Interrupt)
+}
+
 func (c *call) step(input func()) {
 	if c.hasEnded() {
 		return

@@ -46,6 +46,8 @@ type hostHistory struct {
 type callHistory struct {
 	surveyed       int64   // the highest record that it saw before it signed
 	touched        []*host // whose script has begun
+	served         []*host // those of touched that had been serving
+	isInterrupted  bool
 	hasFailedAt    time.Time
 	revertFailedAt time.Time
 	endedAt        time.Time
@@ -218,6 +220,9 @@ func (j *judge) takesOut(h *host) {
 func (j *judge) installsRelease(h *host, c *call) {
 	p := &c.history
 	p.touched = append(p.touched, h)
+	if h.history.takenOutAt.Equal(j.now) {
+		p.served = append(p.served, h)
+	}
 	j.expect("an earlier release does not replace a later one", !highest(j.now, h.history.installed, h.file.Record.stamp()).After(c.release.Stamp), h.name)
 	if !p.hasFailedAt.IsZero() && j.isCalmSince(p.hasFailedAt) && j.isWhole() && !c.hasEnded() {
 		j.expect("a release stops at its first failure", j.now.Sub(p.hasFailedAt) < time.Second, h.name)
@@ -283,6 +288,13 @@ func (j *judge) callEnded(c *call) {
 		return
 	}
 	isAlone := !slices.ContainsFunc(j.calls, func(o *call) bool { return o != c && (!o.hasEnded() || o.history.endedAt.After(c.began)) })
+	p := &c.history
+	wasUndisturbed := isAlone && !p.isInterrupted && j.isCalmSince(c.began) && j.now.Sub(c.began) < c.options.Timeout/2
+	for _, h := range p.served {
+		if wasUndisturbed && !p.hasFailedAt.IsZero() && p.revertFailedAt.IsZero() {
+			j.expect("a failed release is undone", c.reports[h.name].Outcome != OK, h.name)
+		}
+	}
 	for _, h := range j.hosts {
 		report, isNamed := c.reports[h.name]
 		if j.ci.members[h.name].Presence != NotAServer {
