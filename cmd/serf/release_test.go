@@ -40,6 +40,7 @@ func TestHintsOfAReleaseAreSafe(t *testing.T) {
 		"repaired by its revert":   {"", failed, "down", run.Unhealthy, "status 500; reverted to v1", nil},
 		"last server, full disk":   {"", failed, "up", run.Skipped, "cannot write release_file", nil},
 		"failed after its script":  {"", failed, "up", run.Unhealthy, "member is failed", nil},
+		"slow, and undone":         {"", failed, "up", run.Unknown, "the install may go on; undone: reverted to v1", nil},
 		"silent, but alive":        {"", failed, "up", run.Unreachable, "timeout", nil},
 		"name for a shell":         {"-rpc-auth=secret", failed, "-a;b", run.Unreachable, "member is failed", []string{"serf force-leave -prune -- '-a;b'"}},
 		"all are in maintenance":   {"", tooFew, "down", run.Skipped, "in maintenance", []string{"end its maintenance"}},

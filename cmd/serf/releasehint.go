@@ -66,7 +66,7 @@ func (a releaseAdvice) unsupported() string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("on %s, run this version of serf with a handler release:%s; see the manual: reference/release.md#the-handler",
+	return fmt.Sprintf("on %s, start this version of serf with release_file and a handler release:%s; see the manual: reference/release.md#the-handler",
 		hintedNames(names), printable(a.request.Service))
 }
 
@@ -109,8 +109,7 @@ func (a releaseAdvice) maintenance() string {
 	}
 	names := a.servers(func(r run.Result) bool {
 		hasFailedAgain := (r.Outcome == run.Failed || r.Outcome == run.Unhealthy) && !wasUp(r.Member)
-		isWorking := strings.Contains(r.Detail, "reverted to ")
-		return hasFailedAgain && !isWorking || r.Outcome == run.Skipped && strings.Contains(r.Detail, "release_file")
+		return hasFailedAgain && !hasReverted(r) || r.Outcome == run.Skipped && strings.Contains(r.Detail, "release_file")
 	})
 	remainsUp := func(name string) bool { return wasUp(name) && !slices.Contains(names, name) }
 	if len(names) == 0 || a.summary.Committed || !slices.ContainsFunc(a.before.present(), remainsUp) {
@@ -119,6 +118,9 @@ func (a releaseAdvice) maintenance() string {
 	return fmt.Sprintf("if the fault is on %s and not in the version, repair it, or run this there and release again: serf tags -set %s",
 		hintedNames(names), journal.ShellWord("drain_"+a.request.Service+"=repair"))
 }
+
+// hasReverted reports whether a server works again, with the wanted version.
+func hasReverted(r run.Result) bool { return strings.Contains(r.Detail, "reverted to ") }
 
 // isSuperseded reports whether another release has begun. A hint must not lead to stopping or
 // replacing it, because it may be an urgent rollback.
@@ -130,7 +132,7 @@ func (a releaseAdvice) isSuperseded() bool {
 
 func (a releaseAdvice) hung() string {
 	flags := nodeFlags(a.results, func(r run.Result) bool {
-		return r.Outcome == run.Unknown && strings.Contains(r.Detail, "the install may go on")
+		return r.Outcome == run.Unknown && strings.Contains(r.Detail, "the install may go on") && !hasReverted(r)
 	})
 	if len(flags) == 0 || a.isSuperseded() {
 		return ""
