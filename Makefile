@@ -166,7 +166,7 @@ sim-ranges: ## measure the reference ranges of the random trials again, after a 
 bench: ## run the benchmarks, and compare 60 agents with 60 of Debian's serf if it is installed
 	$(GO) test -tags $(TAGS) -run '^$$' -bench . -benchmem ./...
 	$(GO) test -tags $(TAGS) -v -run ManyMembers ./agent/run -members=1000
-	$(REAL) -run '^$$' -bench . ./sim/real/run
+	$(REAL) -run '^$$' -p 1 -bench . ./sim/real/run ./sim/real/render
 	$(REAL) -run '^$$' -bench LargestRequests ./sim/real/http
 	@$(MAKE) --no-print-directory build && wc -c bin/serf
 	@$(MAKE) --no-print-directory suite SUITE=bench-side

@@ -216,6 +216,7 @@ var packages = map[string]struct {
 	"sim/real/platforms":   {plain, ""},
 	"sim/real/process":     {plain, ""},
 	"sim/real/recipes":     {plain, ""},
+	"sim/real/render":      {plain, ""},
 	"sim/real/run":         {plain, ""},
 	"sim/real/sidebyside":  {plain, ""},
 	"sim/real/soak":        {plain, ""},

@@ -102,7 +102,7 @@ func (k *keeper) record(o outcome) {
 func (k *keeper) reread() {
 	l, err := readLayout(k.options.Template, k.checks)
 	if err != nil {
-		delete(k.log.problems, "template") // each attempt of the user gets its own line
+		k.log.drop("template") // each attempt of the user gets its own line
 	}
 	k.log.set("template", levelErr, wrap(err, "the previous template stays in use"))
 	if err == nil {

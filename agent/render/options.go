@@ -1,6 +1,5 @@
 // Package render implements "serf render", which keeps a file with a list of servers current.
-//
-// This package is an internal part of the serf command, and may change.
+// Programs that embed a member do not need this package, and should call the command instead.
 //
 // Start with [Run]. The rule that selects the servers is in agent/internal/serverlist.
 //

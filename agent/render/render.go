@@ -36,6 +36,9 @@ func run(ctx context.Context, o Options, t timing) error {
 	if first.err != nil {
 		return first.err
 	}
+	if o.Reload != "" {
+		r.log.printf(levelWarn, "-reload is not run without -out")
+	}
 	samples, _ := r.update(time.Now(), first.view)
 	for _, sample := range samples {
 		r.reportSample(sample, newChecker(r.checks, t).attempt(ctx, sample))
@@ -95,6 +98,8 @@ func (r *renderer) update(now time.Time, v serverlist.View) (targets []target, c
 		}
 		if s := result.Sample; s != nil {
 			targets = append(targets, target{name, s.Name, s.Addr, true})
+		} else {
+			r.log.drop("check " + name)
 		}
 	}
 	if r.layout.usesMembers {

@@ -60,6 +60,9 @@ func (r *reporter) set(subject, level string, err error) {
 	}
 }
 
+// drop removes the problem of a subject without calling it resolved.
+func (r *reporter) drop(subject string) { delete(r.problems, subject) }
+
 // repeat logs the problems again that have lasted for another interval.
 func (r *reporter) repeat(now time.Time) {
 	for _, p := range r.sorted() {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// templateBytesMax and textBytesMax stop a wrong path or a runaway loop from filling the memory.
+	// templateBytesMax and textBytesMax keep a wrong path or a long loop from filling the memory.
 	templateBytesMax = 1 << 20
 	textBytesMax     = 32 << 20
 	// sampleServers is the length of the lists in a trial. A template may index the first few.
@@ -57,8 +57,14 @@ func readLayout(path string, c checks) (*layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = l.fill(sampleLists(c))
-	return l, err
+	trial, err := l.fill(sampleLists(c))
+	if err != nil {
+		return nil, err
+	}
+	if len(trial.used) == 0 && len(bytes.TrimSpace(trial.text)) == 0 {
+		return nil, fmt.Errorf("the template %q produces no text", path)
+	}
+	return l, nil
 }
 
 func sampleLists(c checks) lists {

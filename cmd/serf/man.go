@@ -134,6 +134,13 @@ starts. The files are read in alphabetical order. See
 .I serf.json.example
 there.
 .TP
+.I /etc/serf/render/NAME.conf
+Sets ARGS, the options of serf render in the unit
+.IR serf\-render@NAME .
+.TP
+.I /usr/share/serf/render
+Example templates for serf render.
+.TP
 .I /usr/lib/serf/defaults.json
 Settings of the packaged agent that your configuration can override.
 .TP

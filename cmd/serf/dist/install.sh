@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs the program from this directory, with its manual, completions, and the file for systemd, launchd or rc.d.
+# Installs the program from this directory, with its manual, completions, templates, and the files for systemd, launchd or rc.d.
 #
 #   ./install.sh            install below PREFIX (/usr/local), with the configuration in SYSCONFDIR (/etc)
 #   ./install.sh uninstall  remove these files; the configuration, the state and the user stay
@@ -38,7 +38,8 @@ put() {
 # put_text FILE TARGET [SED-SCRIPT] copies a text, and corrects the paths of installed files in it.
 put_text() {
 	put "$1" "$2"
-	sed "s,/usr/lib/serf,$prefix/lib/serf,g; s,/usr/share/doc/serf,$prefix/share/doc/serf,g; ${3:-}" "$1" >"$2"
+	sed "s,/usr/lib/serf,$prefix/lib/serf,g; s,/usr/share/doc/serf,$prefix/share/doc/serf,g
+		s,/usr/share/serf,$prefix/share/serf,g; ${3:-}" "$1" >"$2"
 }
 
 install_files() {
@@ -52,7 +53,12 @@ install_files() {
 		chmod 0755 "$rc"
 	else
 		put_text "$here/service/serf.service" "$lib/systemd/system/serf.service" "$paths"
+		put_text "$here/service/serf-render@.service" "$lib/systemd/system/serf-render@.service" "$paths"
 	fi
+	mkdir -p "$etc/render"
+	for template in "$here"/render/*; do
+		put "$template" "$share/serf/${template#"$here"/}"
+	done
 	put "$here/service/defaults.json" "$lib/serf/defaults.json"
 	put "$here/service/serf.json.example" "$etc/serf.json.example"
 	put "$here/completions/serf.bash" "$share/bash-completion/completions/serf"
@@ -86,13 +92,16 @@ reload_systemd() {
 }
 
 remove_files() {
-	rm -f "$bin/serf" "$lib/systemd/system/serf.service" "$rc" "$etc/serf.json.example" \
+	rm -f "$bin/serf" "$lib/systemd/system/serf.service" "$lib/systemd/system/serf-render@.service" \
+		"$rc" "$etc/serf.json.example" \
 		"$share/man/man1/serf.1" "$share"/man/man1/serf-*.1 "$share/man/man7/serf-handlers.7" \
 		"$share/bash-completion/completions/serf" "$zsh/_serf" "$share/fish/vendor_completions.d/serf.fish"
-	rm -rf "$lib/serf" "$share/doc/serf"
-	if [ -d "$etc" ] && [ -z "$(ls -A "$etc")" ]; then
-		rmdir "$etc"
-	fi
+	rm -rf "$lib/serf" "$share/doc/serf" "$share/serf/render"
+	for dir in "$share/serf" "$etc/render" "$etc"; do
+		if [ -d "$dir" ] && [ -z "$(ls -A "$dir")" ]; then
+			rmdir "$dir"
+		fi
+	done
 }
 
 case ${1:-} in

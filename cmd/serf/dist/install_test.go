@@ -47,9 +47,14 @@ func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 			h.waitFor(path + "serf members -status=alive | grep other")
 			h.wants(h.run(path+"serf run -all uptime"), "load average", "2 ok")
 
+			h.run(path + `serf tags -set port_http=80
+				echo ARGS=-template=` + tt.prefix + `/share/serf/render/nginx.tmpl -check=http=none -out=/root/list >/etc/serf/render/web.conf
+				systemctl enable --now serf-render@web`)
+			h.waitFor("grep 10.0.0.1:80 /root/list")
+
 			// The files that the unit and the manual name exist, except the one for macOS.
 			h.run(strings.ReplaceAll(`
-				grep -ohE '/usr(/local)?/(lib|share/doc)/serf/[a-z./-]*[a-z]' PREFIX/share/doc/serf/*.md \
+				grep -ohE '/usr(/local)?/(lib|share|share/doc)/serf/[a-z./-]*[a-z]' PREFIX/share/doc/serf/*.md \
 					PREFIX/lib/systemd/system/serf.service | grep -v serf.plist >/root/named
 				xargs ls </root/named`, "PREFIX", tt.prefix))
 		})

@@ -1,0 +1,27 @@
+package serverlist
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestHosts(t *testing.T) {
+	for name, steps := range map[string][]step{
+		"sick hosts stay":  {{view: "a,failed b,down c,untagged d,failed", want: "a b c d"}},
+		"departures":       {{view: "a,left b,excluded d", want: "d"}},
+		"all pruned":       {{view: "", want: ""}},
+		"doubts only add":  {{view: "doubtful a,left d", want: "a b c d"}, {view: "away", after: ReserveAfter, want: "a b c d"}},
+		"not rejoined yet": {{view: "restarted", want: "a b c"}, {view: "restarted a b", want: "a b"}},
+		"alone for good":   {{view: "restarted", after: ForgetAfter, want: ""}},
+	} {
+		var h Hosts
+		h.Update(start, parseView("c b a"))
+		for _, s := range steps {
+			got := namesOf(h.Update(start.Add(s.after), parseView(s.view)).Listed)
+			if !slices.Equal(got, strings.Fields(s.want)) {
+				t.Errorf("%s: %+v: got %q", name, s, got)
+			}
+		}
+	}
+}

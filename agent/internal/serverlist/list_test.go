@@ -1,0 +1,224 @@
+package serverlist
+
+import (
+	"encoding/json"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+)
+
+var (
+	start   = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	errSick = errors.New("status 503")
+
+	tagsOf = map[string]map[string]string{
+		"up":        {"port_http": "80"},
+		"down":      {"down_http": "80"},
+		"drained":   {"down_http": "80", "drain_http": "disk"},
+		"deploying": {"down_http": "80", "deploying_http": "deploy"},
+		"both":      {"down_http": "80", "deploying_http": "deploy", "drain_http": "disk"},
+		"badport":   {"port_http": "80; evil"},
+		"bigport":   {"port_http": "65536"},
+		"untagged":  {},
+	}
+)
+
+func addrOf(name string) netip.AddrPort {
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, name[0]}), 7946)
+}
+
+// parseView reads a text such as "doubtful a b,failed,drained c,@a". A member is alive and up
+// unless a word says otherwise; @a gives it the address of a. The agent has a member of its own.
+func parseView(text string) View {
+	if text == "away" {
+		return View{}
+	}
+	v := View{Trusted: true, Connection: 1, Members: []Member{{Name: "lb", Addr: addrOf("lb"), Status: "alive", Excluded: true}}}
+	for word := range strings.FieldsSeq(text) {
+		switch word {
+		case "doubtful":
+			v.Trusted = false
+			continue
+		case "restarted":
+			v.Connection++
+			continue
+		}
+		parts := strings.Split(word, ",")
+		m := Member{Name: parts[0], Addr: addrOf(word), Status: "alive", Tags: tagsOf["up"]}
+		for _, part := range parts[1:] {
+			switch {
+			case tagsOf[part] != nil:
+				m.Tags = tagsOf[part]
+			case part[0] == '@':
+				m.Addr = addrOf(part[1:])
+			case part == "excluded":
+				m.Excluded = true
+			case part == "self":
+				v.Self = m.Name
+			default:
+				m.Status = part
+			}
+		}
+		v.Members = append(v.Members, m)
+	}
+	return v
+}
+
+func namesOf(servers []Server) (names []string) {
+	for _, s := range servers {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// step is a view, followed by one round of checks.
+type step struct {
+	view, sick, want string
+	after            time.Duration
+}
+
+func play(t *testing.T, l *List, steps []step) {
+	t.Helper()
+	now := start
+	for i, s := range append([]step{{view: "c b a", want: "a b c"}}, steps...) {
+		now = now.Add(s.after + time.Second)
+		v, want := parseView(s.view), strings.Fields(s.want)
+		before := namesOf(l.Last)
+		for _, server := range l.Update(now, v).Check {
+			if l.Unchecked {
+				t.Errorf("step %d: %s is checked", i, server.Name)
+			}
+			var failure error
+			if strings.Contains(s.sick, server.Name) {
+				failure = errSick
+			}
+			l.Record(server.Name, server.Addr, failure)
+		}
+		for _, name := range want {
+			if slices.Contains(before, name) && !slices.Contains(namesOf(l.Last), name) {
+				t.Errorf("step %d: %s is missing until its check has a result", i, name)
+			}
+		}
+		l.Update(now, v)
+		if got := namesOf(l.Last); !slices.Equal(got, want) {
+			t.Fatalf("step %d, %+v: got %q", i, s, got)
+		}
+	}
+}
+
+func TestRule(t *testing.T) {
+	const cut = "doubtful a,failed b,failed c,failed"
+	for name, steps := range map[string][]step{
+		"announced and sick":     {{view: "a b c", sick: "a", want: "a b c"}},
+		"down and back":          {{view: "a,down b c", want: "b c"}, {view: "a b c", want: "a b c"}},
+		"drains":                 {{view: "a,drained b,deploying c", want: "c"}},
+		"drain during a doubt":   {{view: "doubtful a,drained b c", want: "b c"}, {view: "doubtful a b c", want: "a b c"}},
+		"drain outlasts a cut":   {{view: "a,drained b,both c", want: "c"}, {view: "away", want: "c"}},
+		"no port":                {{view: "a,untagged b c", want: "b c"}, {view: "away", want: "b c"}},
+		"invalid ports":          {{view: "a,badport b,bigport c", want: "c"}},
+		"no longer selected":     {{view: "a,excluded b,excluded c", want: "c"}},
+		"same address and port":  {{view: "a b c d,@a", want: "a b c"}},
+		"moved":                  {{view: "a,@x b c", want: "a b c"}},
+		"moved during a doubt":   {{view: "doubtful a,@x b c", want: "b c"}},
+		"address reused":         {{view: "a,failed b c d,@a,untagged,excluded", want: "b c"}, {view: "a,failed b c", want: "b c"}},
+		"failed":                 {{view: "a,failed b,failed c", sick: "b", want: "a c"}},
+		"failed while down":      {{view: "a,failed,down b c", want: "b c"}},
+		"never announced":        {{view: "a b c d,failed", want: "a b c"}, {view: "doubtful a b c e", want: "a b c"}},
+		"cut off":                {{view: cut, sick: "c", want: "a b"}},
+		"agent away":             {{view: "away", sick: "a", want: "b c"}},
+		"agent has forgotten":    {{view: "restarted b c", want: "a b c"}},
+		"deploy ends unseen":     {{view: "a,deploying b,deploying c", want: "c"}, {view: "away", sick: "b", want: "a c"}},
+		"failed in a deploy":     {{view: "a,deploying b c", want: "b c"}, {view: "a,deploying,failed b c", want: "a b c"}},
+		"local deploy is seen":   {{view: "doubtful a,deploying,self b,failed c,failed", want: "b c"}},
+		"one leaves":             {{view: "a,leaving b c", want: "b c"}, {view: "restarted b c", want: "b c"}},
+		"one is pruned":          {{view: "b c", want: "b c"}, {view: "away", want: "b c"}},
+		"most leave":             {{view: "a,left b c", want: "b c"}, {view: "a,left b,left c", want: "a b c"}},
+		"most leave together":    {{view: "a,left b,left c", want: "a b c"}},
+		"most leave and stop":    {{view: "a,left b,left c", sick: "a", want: "c"}},
+		"drained before leaving": {{view: "a,left,drained b,left,deploying c", want: "c"}},
+		"left drains are gone":   {{view: "a b c d", want: "a b c d"}, {view: "a,left,drained b,left c,left d", want: "b c d"}},
+		"drain and reserve":      {{view: "a,left b c", want: "b c"}, {view: "a,left b,drained c,deploying", want: "b c"}},
+		"outage and reserve":     {{view: "a,left b,down c,down", want: "a"}},
+		"left and back":          {{view: "a,left b c", want: "b c"}, {view: "a b c", want: "a b c"}, {view: "away", want: "a b c"}},
+		"last server":            {{view: "a,drained b,down c", want: "c"}, {view: "a,drained b,down c,drained", want: "c"}},
+		"all away for a week":    {{view: "away", after: 7 * ReserveAfter, sick: "c", want: "a b"}},
+		"failed for a day": {
+			{view: "a,failed b c", after: 23 * time.Hour, want: "a b c"}, {view: "a,failed b c", after: time.Hour, want: "b c"},
+		},
+		"three failures and two passes": {
+			{view: cut, want: "a b c"}, {view: cut, sick: "a", want: "a b c"}, {view: cut, want: "a b c"},
+			{view: cut, sick: "a", want: "a b c"}, {view: cut, sick: "a", want: "a b c"}, {view: cut, sick: "a", want: "b c"},
+			{view: cut, want: "b c"}, {view: cut, want: "a b c"},
+			{view: "a b c", want: "a b c"}, {view: cut, sick: "a", want: "b c"},
+		},
+		"forgotten": {
+			{view: cut, sick: "a b", want: "c"}, {view: cut, sick: "a", after: 9 * time.Minute, want: "c"},
+			{view: cut, sick: "a", want: "b c"}, {view: cut, after: time.Minute, want: "b c"}, {view: cut, want: "b c"},
+		},
+		"not forgotten without servers": {
+			{view: cut, sick: "a b c", want: "a b c"}, {view: cut, sick: "a b", after: time.Hour, want: "a b c"},
+			{view: cut, sick: "a b", want: "c"}, {view: cut, want: "c"}, {view: cut, want: "a b c"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) { play(t, &List{Service: "http"}, steps) })
+	}
+}
+
+func TestRuleWithoutCheck(t *testing.T) {
+	for name, steps := range map[string][]step{
+		"failed":    {{view: "a,failed b c", want: "b c"}, {view: "doubtful a,failed b,failed c,failed", want: "b c"}},
+		"cut off":   {{view: "doubtful a,failed b,failed c", want: "a b c"}, {view: "away", after: ReserveAfter, want: "a b c"}},
+		"left":      {{view: "doubtful a,left b,left c", want: "c"}},
+		"deploy":    {{view: "a,deploying b c", want: "b c"}, {view: "away", want: "b c"}},
+		"forgotten": {{view: "restarted", want: "a b c"}, {view: "restarted b c", want: "b c"}},
+	} {
+		t.Run(name, func(t *testing.T) { play(t, &List{Service: "http", Unchecked: true}, steps) })
+	}
+}
+
+func TestEachChangeIsReportedOnceWithItsReason(t *testing.T) {
+	l := &List{Service: "http"}
+	l.Update(start, parseView("a b c"))
+	for _, tt := range []struct {
+		view, reason string
+		listed       bool
+	}{
+		{"a,drained b c", "drained", false},
+		{"a b c", "announced", true},
+		{"a,failed b c", "the member has failed, and the check has no result yet", true},
+		{"a,left b c", "the member has left, so it is a reserve", false},
+		{"a,excluded b c", "it does not match -tag", false},
+	} {
+		changes := l.Update(start, parseView(tt.view)).Changes
+		if len(changes) != 1 || changes[0].Name != "a" || changes[0].Reason != tt.reason || changes[0].Listed != tt.listed {
+			t.Errorf("%+v: got %+v", tt, changes)
+		}
+		testutil.Want(t, "repeated changes", len(l.Update(start, parseView(tt.view)).Changes), 0)
+	}
+}
+
+// restore returns l as a new process reads it.
+func restore(t *testing.T, l *List) *List {
+	t.Helper()
+	stored, err := json.Marshal(l)
+	testutil.Require(t, err)
+	next := &List{Service: l.Service}
+	testutil.Require(t, json.Unmarshal(stored, next))
+	testutil.Want(t, "valid", next.Valid(), true)
+	return next
+}
+
+func TestStoredServersAge(t *testing.T) {
+	l := &List{Service: "http"}
+	l.Update(start, parseView("a b"))
+	for age, want := range map[time.Duration][]string{time.Hour: {"a", "b"}, ReserveAfter: {"b"}} {
+		if got := namesOf(restore(t, l).Update(start.Add(age), parseView("b")).Listed); !slices.Equal(got, want) {
+			t.Errorf("after %v: got %q, want %q", age, got, want)
+		}
+	}
+}

@@ -1,0 +1,138 @@
+package render
+
+import (
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func TestFileFollowsDrains(t *testing.T) {
+	s := newSite(t)
+	s.start()
+	s.awaitFile("out", "a b c ")
+	s.awaitStatus("(http: 3)")
+	s.a.isDrained.Store(true)
+	s.b.isDrained.Store(true)
+	s.awaitFile("out", "c ")
+	s.awaitLog("http: a (127.0.0.1:" + s.a.port + ") is not listed: drained")
+	s.c.isDrained.Store(true)
+	s.awaitStatus("keeps its previous list")
+	wantFile(t, s.options.Out, "c ")
+	s.a.isDrained.Store(false)
+	s.awaitFile("out", "a ")
+	s.awaitStatus("(http: 1)")
+}
+
+func TestChecksReplaceALostAgent(t *testing.T) {
+	for status, fault := range map[string]func(*site){
+		"cannot get the members": func(s *site) { s.agent.Close() },
+		"doubtful (isolated)":    func(s *site) { s.state.Store("isolated") },
+		"has not responded": func(s *site) {
+			s.hang.Lock()
+			s.t.Cleanup(s.hang.Unlock)
+		},
+	} {
+		t.Run(status, func(t *testing.T) {
+			s := newSite(t)
+			s.timing.viewAge = 20 * moment
+			s.start()
+			s.awaitFile("out", "a b c ")
+			fault(s)
+			s.awaitStatus(status)
+			s.b.isSick.Store(true)
+			s.awaitFile("out", "a c ")
+			s.awaitLog("it fails the check: status 503")
+			s.b.isSick.Store(false)
+			s.awaitFile("out", "a b c ")
+			s.awaitLog(" (for ")
+		})
+	}
+}
+
+func TestServersSurviveARestartWithoutAgent(t *testing.T) {
+	s := newSite(t)
+	testutil.WriteFile(t, s.options.Template, nodes+`{{range members}}{{.Tag "zone" "-"}}{{end}}`)
+	s.c.isDrained.Store(true)
+	stop := s.start()
+	s.awaitFile("out", "a b ab-")
+	stop()
+	s.agent.Close()
+	s.a.isSick.Store(true)
+	testutil.Require(t, os.Remove(s.options.Out))
+	s.start()
+	s.awaitStatus("cannot get the members")
+	s.awaitLog("http: 1)")
+	wantFile(t, s.options.Out, "b ab-")
+	testutil.Want(t, "writes", strings.Count(s.log.String(), "wrote"), 2)
+}
+
+func TestDoubtfulViewWithoutStateWritesNothing(t *testing.T) {
+	for _, template := range []string{`{{len (service "http")}}`, `{{len (service "http" "optional")}}`, `{{len members}}`} {
+		s := newSite(t)
+		s.state.Store("joining")
+		testutil.WriteFile(t, s.options.Template, template)
+		testutil.WriteFile(t, s.options.Out, "old")
+		testutil.WriteFile(t, statePath(s.options.Out), `{"Version":`)
+		s.start()
+		s.awaitLog("ignoring the stored servers")
+		s.awaitStatus(string(errNoView))
+		wantFile(t, s.options.Out, "old")
+		s.state.Store("joined")
+		s.awaitFile("out", "3")
+	}
+}
+
+func TestWrongCheckIsFoundAtOneServer(t *testing.T) {
+	s := newSite(t)
+	s.a.isSick.Store(true)
+	s.start()
+	s.awaitStatus("-check fails for the announced server a")
+	wantFile(t, s.options.Out, "a b c ")
+	s.a.isSick.Store(false)
+	s.awaitStatus("(http: 3)")
+	testutil.Want(t, "requests to other servers", s.b.requests.Load()+s.c.requests.Load(), 0)
+}
+
+func TestBadTemplateLeavesTheOldOneInUse(t *testing.T) {
+	s := newSite(t)
+	s.start()
+	s.awaitFile("out", "a b c ")
+	testutil.WriteFile(t, s.options.Template, "{{range")
+	s.reread <- syscall.SIGHUP
+	s.awaitStatus("the previous template stays in use")
+	s.a.isDrained.Store(true)
+	s.awaitFile("out", "b c ")
+	testutil.WriteFile(t, s.options.Template, "{{len members}}")
+	s.reread <- syscall.SIGHUP
+	s.awaitFile("out", "3")
+	s.awaitStatus("(members: 3)")
+}
+
+func TestSecondCommandForAFileIsRejected(t *testing.T) {
+	s := newSite(t)
+	s.start()
+	s.awaitFile("out", "a b c ")
+	wantError(t, Run(t.Context(), s.options), "another serf render writes")
+}
+
+func TestRejectedTokenEndsTheStart(t *testing.T) {
+	for token, want := range map[string]string{"": "Authentication required", "wrong": "Invalid authentication token"} {
+		s := newSite(t)
+		s.token = token
+		wantError(t, Run(t.Context(), s.options), want)
+	}
+}
+
+func TestSinglePrintNeedsATrustedView(t *testing.T) {
+	s := newSite(t)
+	var text strings.Builder
+	s.options.Out, s.options.Stdout, s.options.Tags = "", &text, map[string]string{"zone": "(a|c)"}
+	testutil.Require(t, Run(t.Context(), s.options))
+	s.awaitLog("is not listed: it does not match -tag")
+	s.state.Store("isolated")
+	wantError(t, Run(t.Context(), s.options), "doubtful")
+	testutil.Want(t, "text", text.String(), "a c ")
+}

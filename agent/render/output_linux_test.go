@@ -1,0 +1,41 @@
+package render
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+)
+
+// The suite sim/real/render fills a real disk.
+func TestFailedWritesAreRepeated(t *testing.T) {
+	s := newSite(t)
+	testutil.WriteFile(t, s.options.Out, "old")
+	obstacles := []string{s.path(".out.tmp"), s.path(".out.serf.tmp")}
+	for _, path := range obstacles {
+		testutil.Require(t, os.MkdirAll(filepath.Join(path, "x"), 0o700))
+	}
+	s.start()
+	s.awaitStatus("cannot write")
+	wantFile(t, s.options.Out, "old")
+	testutil.Require(t, os.Remove(filepath.Join(obstacles[0], "x")))
+	s.awaitFile("out", "a b c ")
+	s.awaitStatus("cannot store")
+	testutil.Require(t, os.Remove(filepath.Join(obstacles[1], "x")))
+	s.awaitStatus("(http: 3)")
+}
+
+func TestOnlyNewFilesGetTheDefaultMode(t *testing.T) {
+	defer syscall.Umask(syscall.Umask(0o077))
+	path := filepath.Join(t.TempDir(), "out")
+	for _, want := range []os.FileMode{0o644, 0o640} {
+		(&output{path: path}).update(time.Now(), &page{text: []byte(want.String())})
+		info, err := os.Stat(path)
+		testutil.Require(t, err)
+		testutil.Want(t, "mode", info.Mode(), want)
+		testutil.Require(t, os.Chmod(path, 0o640))
+	}
+}

@@ -1,0 +1,46 @@
+package render
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+)
+
+// pageOf returns a page with a server for each letter.
+func pageOf(letters string) *page {
+	p := &page{text: []byte(letters), used: map[string][]server{}}
+	for _, letter := range letters {
+		p.used["http"] = append(p.used["http"], server{HostPort: string(letter)})
+	}
+	return p
+}
+
+func TestWritesArePaced(t *testing.T) {
+	o, start := output{path: filepath.Join(t.TempDir(), "out"), timing: defaultTiming}, time.Now()
+	for _, tt := range []struct {
+		second     time.Duration
+		list, want string
+	}{
+		{0, "abc", "abc"},
+		{1, "bc", "abc"}, {2, "bc", "bc"}, // a removal
+		{11, "abc", "bc"}, {12, "abc", "abc"}, // an addition
+		{14, "bcd", "bcd"},                   // both
+		{60, "bcd", "bcd"}, {60, "cd", "cd"}, // after a quiet period
+	} {
+		old, _ := os.ReadFile(o.path)
+		changed := o.update(start.Add(tt.second*time.Second), pageOf(tt.list))
+		wantFile(t, o.path, tt.want)
+		testutil.Want(t, "changed", changed, string(old) != tt.want)
+	}
+}
+
+func TestOverwrittenFileIsRestored(t *testing.T) {
+	o, p := output{path: filepath.Join(t.TempDir(), "out"), timing: defaultTiming}, pageOf("ab")
+	o.update(time.Now(), p)
+	testutil.WriteFile(t, o.path, "other")
+	testutil.Want(t, "changed", o.update(time.Now().Add(defaultTiming.addition), p), true)
+	wantFile(t, o.path, "ab")
+}

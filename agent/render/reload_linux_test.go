@@ -1,0 +1,84 @@
+package render
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func (s *site) setReload(script string) { s.options.Reload = "cd '" + s.path("") + "'; " + script }
+
+func TestEachStartReloadsOnce(t *testing.T) {
+	s := newSite(t)
+	s.setReload("cat out >>loaded")
+	for n := 1; n <= 2; n++ {
+		stop := s.start()
+		s.awaitFile("loaded", strings.Repeat("a b c ", n))
+		before := s.a.requests.Load()
+		testutil.Eventually(t, "time passes", func() bool { return s.a.requests.Load() > before+5 })
+		stop()
+		wantFile(t, s.path("loaded"), strings.Repeat("a b c ", n))
+	}
+}
+
+func TestFailedReloadIsRepeated(t *testing.T) {
+	s := newSite(t)
+	s.setReload("test -e mended || { seq 100000; echo port in use >&2; exit 3; }; cp out loaded")
+	s.start()
+	s.awaitStatus("exit status 3")
+	s.awaitLog("100000 port in use (for ")
+	testutil.WriteFile(t, s.path("mended"), "")
+	s.awaitFile("loaded", "a b c ")
+	s.awaitStatus("(http: 3)")
+}
+
+func TestHungReloadIsEndedAndRepeated(t *testing.T) {
+	s := newSite(t)
+	s.timing.reloadTimeout = 30 * moment
+	s.setReload("test -e mended || sleep 1000; cp out loaded")
+	s.start()
+	s.awaitStatus("the command was ended after")
+	testutil.WriteFile(t, s.path("mended"), "")
+	s.awaitFile("loaded", "a b c ")
+}
+
+func TestChangeDuringAReloadGetsAnother(t *testing.T) {
+	s := newSite(t)
+	s.setReload("cp out loaded; until test -e go; do sleep 0.02; done")
+	s.start()
+	s.awaitFile("loaded", "a b c ")
+	s.a.isDrained.Store(true)
+	s.awaitFile("out", "b c ")
+	wantFile(t, s.path("loaded"), "a b c ")
+	testutil.WriteFile(t, s.path("go"), "")
+	s.awaitFile("loaded", "b c ")
+}
+
+func TestReloadCountsOnlyWithANewChild(t *testing.T) {
+	s := newSite(t)
+	s.timing.childTimeout = 20 * moment
+	s.options.PIDFile = s.path("pid")
+	s.setReload("test ! -e mended || echo start >orders")
+	s.start()
+	s.awaitStatus("-pid-file: open")
+
+	// The master starts a worker for each order. The workers exit with its standard input.
+	master := exec.Command("sh", "-c", `mkfifo orders; exec 3<&0 4<>orders; while read x <&4; do cat <&3 & done & echo $! >pid; cat; kill $!`)
+	master.Dir = s.path("")
+	stdin, err := master.StdinPipe()
+	testutil.Require(t, err)
+	testutil.Require(t, master.Start())
+	defer master.Wait()
+	defer stdin.Close()
+	s.awaitStatus("has no new child")
+	testutil.WriteFile(t, s.path("mended"), "")
+	s.awaitStatus("(http: 3)")
+
+	// The old workers do not count.
+	testutil.Require(t, os.Remove(s.path("mended")))
+	s.a.isDrained.Store(true)
+	s.awaitStatus("has no new child")
+}

@@ -1,0 +1,169 @@
+package render
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"serf/agent/rpc"
+	"serf/eventbus"
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+const (
+	moment = 10 * time.Millisecond
+	// nodes is a template that gives "a b ".
+	nodes = `{{range service "http"}}{{.Node}} {{end}}`
+)
+
+// fastTiming has short intervals, and timeouts that a busy machine does not reach.
+var fastTiming = timing{
+	tick: moment, poll: moment, check: moment, sample: moment, removal: moment, addition: 2 * moment,
+	backoffMin: moment, backoffMax: 2 * moment, remind: 10 * moment, store: time.Hour,
+	viewAge: time.Hour, checkTimeout: time.Hour, reloadTimeout: time.Hour, childTimeout: time.Hour,
+}
+
+// web is a member with a web server.
+type web struct {
+	member    eventbus.Member
+	port      string
+	isSick    atomic.Bool
+	isDrained atomic.Bool
+	requests  atomic.Int64
+}
+
+// site is a mock agent with the servers a, b and c, and the settings of a command.
+type site struct {
+	rpc.Backend
+	t       *testing.T
+	a, b, c web
+	agent   *rpc.Server
+	state   atomic.Value // of the view
+	hang    sync.Mutex   // the agent does not respond while it is held
+
+	options Options
+	timing  timing
+	token   string
+	reread  chan os.Signal
+	log     process.Output
+	status  atomic.Value
+}
+
+func newSite(t *testing.T) *site {
+	s := &site{t: t, timing: fastTiming, token: "secret", reread: make(chan os.Signal, 1)}
+	s.state.Store("joined")
+	for name, w := range map[string]*web{"a": &s.a, "b": &s.b, "c": &s.c} {
+		server := httptest.NewServer(http.HandlerFunc(func(reply http.ResponseWriter, _ *http.Request) {
+			w.requests.Add(1)
+			if w.isSick.Load() {
+				reply.WriteHeader(http.StatusServiceUnavailable)
+			}
+		}))
+		t.Cleanup(server.Close)
+		addr := netip.MustParseAddrPort(server.Listener.Addr().String())
+		w.member, w.port = eventbus.Member{Name: name, Addr: addr, Status: eventbus.StatusAlive}, fmt.Sprint(addr.Port())
+	}
+	listener, err := net.Listen("tcp", process.LoopbackSubnet(t)+".1:0")
+	testutil.Require(t, err)
+	s.agent = rpc.NewServer(s, rpc.ServerConfig{AuthKey: s.token})
+	go s.agent.Serve(listener)
+	t.Cleanup(func() { s.agent.Close() })
+
+	dir := t.TempDir()
+	s.options = Options{
+		Template: filepath.Join(dir, "template"), Out: filepath.Join(dir, "out"), Checks: []string{"http=/healthz"},
+		Reread: s.reread, Stderr: &s.log, Status: func(text string) { s.status.Store(text) },
+		Connect: func(ctx context.Context) (*rpc.Client, error) {
+			return rpc.Dial(ctx, rpc.Options{Addr: listener.Addr().String(), AuthKey: s.token, Timeout: time.Hour})
+		},
+	}
+	testutil.WriteFile(t, s.options.Template, nodes)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(s.log.String())
+		}
+	})
+	return s
+}
+
+func (s *site) Members() (members []*eventbus.Member) {
+	s.hang.Lock()
+	defer s.hang.Unlock()
+	for _, w := range []*web{&s.c, &s.a, &s.b} {
+		m := w.member
+		m.Tags = map[string]string{"port_http": w.port, "zone": m.Name}
+		if w.isDrained.Load() {
+			m.Tags = map[string]string{"down_http": w.port, "drain_http": "test"}
+		}
+		members = append(members, &m)
+	}
+	return members
+}
+
+func (s *site) Stats() map[string]map[string]string {
+	return map[string]map[string]string{"view": {"state": s.state.Load().(string)}}
+}
+
+// start runs the command until stop is called or the test ends.
+func (s *site) start() (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	result := make(chan error, 1)
+	s.status.Store("")
+	go func() { result <- run(ctx, s.options, s.timing) }()
+	stop = sync.OnceFunc(func() {
+		cancel()
+		testutil.Require(s.t, <-result)
+	})
+	s.t.Cleanup(stop)
+	return stop
+}
+
+// path returns the path of a file in the directory of the output.
+func (s *site) path(name string) string { return filepath.Join(filepath.Dir(s.options.Out), name) }
+
+func (s *site) awaitFile(name, want string) {
+	s.t.Helper()
+	testutil.Eventually(s.t, fmt.Sprintf("%s contains %q", name, want), func() bool {
+		content, err := os.ReadFile(s.path(name))
+		return err == nil && string(content) == want
+	})
+}
+
+func (s *site) awaitLog(text string) {
+	s.t.Helper()
+	testutil.Eventually(s.t, "the log has "+text, func() bool { return strings.Contains(s.log.String(), text) })
+}
+
+func (s *site) awaitStatus(text string) {
+	s.t.Helper()
+	testutil.Eventually(s.t, "the status has "+text, func() bool { return strings.Contains(s.status.Load().(string), text) })
+}
+
+func wantError(t *testing.T, err error, text string) {
+	t.Helper()
+	if err == nil || !strings.Contains(err.Error(), text) {
+		t.Errorf("got the error %v, want one with %q", err, text)
+	}
+}
+
+func wantFile(t *testing.T, path, want string) {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	testutil.Require(t, err)
+	testutil.Want(t, path, string(content), want)
+}
