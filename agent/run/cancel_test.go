@@ -153,3 +153,18 @@ func TestFailingCheckNamesMaintenance(t *testing.T) {
 		}
 	}
 }
+
+func TestMemberThatLeavesDuringItsDrainIsNotAwaited(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		defer after(time.Second, func() {
+			_ = w.Agents[1].Leave(w.t.Context())
+			w.Crash(1)
+		})()
+		c := w.deploy("v1")
+		c.Drain = time.Hour
+		c.want("n1 unknown: member has left")
+		if c.finished["n1"] >= contactTimeout {
+			w.t.Errorf("the outcome took %v", c.finished["n1"])
+		}
+	})
+}

@@ -48,6 +48,7 @@ func TestMemberIsBackWhenItAndTheListSaySo(t *testing.T) {
 		{is(OK), []string{"failed"}, time.Minute, notBack + "member is failed"},
 		{is(OK), []string{"leaving"}, time.Minute, notBack + "member is leaving"},
 		{refused, nil, time.Minute, notBack + "connection refused"},
+		{says(*refusal(Unreachable, "another member")), []string{"alive"}, time.Minute, notBack + "another member"},
 		{left, nil, time.Minute, notBack + "member has left"},
 		{stillDown, []string{"alive"}, time.Minute, notBack + "http is down"},
 	} {
@@ -101,5 +102,60 @@ func TestMembersOfABatchShareTheList(t *testing.T) {
 		testutil.Require(t, c.Run(c.ctx))
 		testutil.Want(t, "calls", calls.Load(), 2) // before and after the scripts
 		testutil.Want(t, "questions to older members", len(c.sent(stepHealth)), 0)
+	})
+}
+
+func TestListFromBeforeTheDrainDoesNotCount(t *testing.T) {
+	older := says(reply{State: statePrepared, Version: drainVersion})
+	withStub(t, 2, plan{"prepare": {older}, "wait": {is(OK).after(50 * time.Millisecond)}}, func(c *stub) {
+		c.Batch, c.Drain = 1, time.Millisecond
+		c.lists(10*time.Millisecond, "port_http", "down_http")
+		c.want(time.Minute, "n1 unhealthy: not back after 1m: http is down", "n2 skipped")
+	})
+}
+
+func TestWorkingServiceIsAwaitedAfterAnotherDrain(t *testing.T) {
+	inSiteWith(t, 2, 2, func(w *world) {
+		release, _ := w.hosts[1].service.drain("")
+		w.Pass(5 * time.Second)
+		time.AfterFunc(time.Second, release)
+		w.drainOnly("v1/0s").want("n1 unhealthy: not back after 1m: check http: status 404", "n2 skipped")
+	})
+}
+
+func TestLastMemberIsAwaitedAfterAnExcusedService(t *testing.T) {
+	inSiteWith(t, 2, 2, func(w *world) {
+		w.hosts[1].service.kill(false)
+		w.Pass(10 * time.Second)
+		w.drainOnly("v1/0s").want("n1 ok: http was already down, and was not awaited",
+			"n2 unhealthy: not back after 1m: check http: status 404")
+	})
+}
+
+func TestNextDrainWaitsForTheLastMember(t *testing.T) {
+	for version, problem := range map[int]string{wireVersion: "check http: status 404", drainVersion: "http is down"} {
+		inSite(t, 3, func(w *world) {
+			w.hosts[1].service.install("v0/0s") // so that it stays down after its drain
+			c := w.drainOnly("v1/0s").asVersion(version)
+			c.want("n1 unhealthy: not back after 1m: "+problem, "n2 skipped", "n3 skipped")
+
+			defer after(30*time.Second, func() {
+				w.wantStarts("n1 deploy v1/0s", "n1 deploy v2/0s")
+				w.hosts[1].service.install("v2")
+				w.change(func() { w.hosts[2].onEnd = nil })
+			})()
+			w.drainOnly("v2/0s").asVersion(version).want("n1 ok", "n2 ok", "n3 ok")
+		})
+	}
+}
+
+func TestNextDrainIgnoresTagsThatAreNotServices(t *testing.T) {
+	inSite(t, 2, func(w *world) {
+		h := w.hosts[1]
+		h.onEnd = func(string) {
+			_ = h.agent.SetTags(w.t.Context(), map[string]string{"port_http": "80", "down_reason": "none"})
+		}
+		h.SetDrain(func(string) (func(), error) { return func() {}, nil })
+		w.drainOnly("v1").want("n1 ok", "n2 ok")
 	})
 }

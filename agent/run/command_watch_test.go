@@ -2,10 +2,11 @@ package run
 
 import (
 	"context"
-	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"serf/agent/check"
 	"serf/sim/testutil"
 )
 
@@ -38,7 +39,9 @@ func TestMemberThatWasOKIsJudgedByItsLastAnswer(t *testing.T) {
 
 // The first member that is ok, here n3, is the exception.
 func TestOnlyMembersWithAProblemInTheListAreAskedEarly(t *testing.T) {
-	for listed, want := range map[string]string{"alive": "[10s]", "down_db": "[10s]", "down_http": "[3s 10s]"} {
+	for listed, want := range map[string][]time.Duration{
+		"alive": {10 * time.Second}, "down_db": {10 * time.Second}, "down_http": {3 * time.Second, 10 * time.Second},
+	} {
 		withStub(t, 3, plan{
 			"n1 health": {says(reply{State: OK, Detail: "slow"})}, "n1 wait": {is(OK).after(time.Millisecond)}, "n2 wait": {is(OK).after(10 * time.Second)},
 		}, func(c *stub) {
@@ -51,7 +54,9 @@ func TestOnlyMembersWithAProblemInTheListAreAskedEarly(t *testing.T) {
 					ages = append(ages, q.Age.Round(time.Second))
 				}
 			}
-			testutil.Want(t, listed, fmt.Sprint(ages), want)
+			if !slices.Equal(ages, want) {
+				t.Errorf("%s: asked after %v, want %v", listed, ages, want)
+			}
 			testutil.Want(t, "n3 is asked each second", len(c.sent(stepHealth))-len(ages) > 10, true)
 		})
 	}
@@ -134,5 +139,146 @@ func TestLagOfTheListCountsFromTheOutcome(t *testing.T) {
 		c.WaitHealthy = time.Minute
 		c.lists(time.Hour, "down_http")
 		c.want(gossipDelay, "n1 unhealthy: was ok, but then: http is down", "n2 ok")
+	})
+}
+
+func TestOldPassDoesNotHideADeath(t *testing.T) {
+	for _, hangs := range []bool{false, true} {
+		inSite(t, 3, func(w *world) {
+			w.setCheckInterval(50 * time.Second)
+			w.hosts[3].onEnd = func(string) { time.AfterFunc(5*time.Second, func() { w.hosts[2].service.kill(hangs) }) }
+			w.deploy("v1").want("n1 ok", "n2 unhealthy: was ok, but then: check http: status 404", "n3 ok")
+		})
+	}
+}
+
+func TestLateDeathStopsARunWithRareChecks(t *testing.T) {
+	inSite(t, 3, func(w *world) {
+		w.setCheckInterval(time.Minute)
+		w.hosts[2].onEnd = nil
+		w.deploy("v1/15s").want("n1 unhealthy: was ok, but then: check http: status 404", "n2 ok", "n3 skipped")
+	})
+}
+
+func TestSlowCheckHasTimeForAFreshPass(t *testing.T) {
+	const attempt = 40 * time.Second
+	inSite(t, 2, func(w *world) {
+		began := time.Now().Add(2 * time.Second) // after the script
+		w.hosts[1].statuses = func() []check.Status {
+			return []check.Status{{Name: "http", Up: true, PassedAt: began.Add(time.Since(began).Truncate(attempt) - attempt)}}
+		}
+		// The first question comes 5 s after an attempt has begun.
+		c := w.deploy("v1")
+		c.WaitHealthy, c.HealthyFor = time.Minute, 0
+		c.intercept = func(q *request, pass func(*request) *reply) *reply {
+			r := pass(q)
+			if q.Step == stepWait && r.State == OK {
+				time.Sleep(5 * time.Second)
+			}
+			return r
+		}
+		c.want("n1 ok", "n2 ok")
+	})
+}
+
+func TestInterruptedWaitForADecisionIsUnknown(t *testing.T) {
+	const unknown = "n1 unknown: was ok, but then: the run ended before its checks had decided: why"
+	for _, tt := range []struct {
+		stale bool
+		after time.Duration
+		want  string
+	}{
+		{false, time.Second, unknown},
+		{true, time.Second, "n1 ok"}, // normal between two attempts
+		{true, 5 * time.Second, unknown},
+	} {
+		withStub(t, 1, plan{"health": {says(reply{State: stateChecking, Detail: "why", Stale: tt.stale})}}, func(c *stub) {
+			c.WaitHealthy = time.Minute
+			c.lists(time.Hour, "alive")
+			time.AfterFunc(tt.after, c.interrupt)
+			testutil.Want(t, "fails", c.Run(c.ctx) != nil, true)
+			c.wantResults(tt.want)
+		})
+	}
+}
+
+func TestWaitForADecisionIsLimited(t *testing.T) {
+	for stale, took := range map[bool]time.Duration{false: time.Minute, true: 4 * time.Minute} {
+		withStub(t, 1, plan{"health": {says(reply{State: stateChecking, Detail: "why", Stale: stale})}}, func(c *stub) {
+			c.WaitHealthy = 2 * time.Minute
+			c.lists(time.Hour, "alive")
+			c.want(took, "n1 unhealthy: was ok, but then: why")
+		})
+	}
+}
+
+func TestBriefFailureAfterTheOutcomeIsReported(t *testing.T) {
+	inSite(t, 2, func(w *world) {
+		defer after(16*time.Second, func() {
+			w.hosts[1].service.install("v1/0s")
+			time.Sleep(checkInterval)
+			w.hosts[1].service.install("v1")
+		})()
+		w.deploy("v1").want("n1 ok: was ok, but then: check http: an attempt has failed, but the service has stayed up", "n2 ok")
+	})
+}
+
+func TestRelapseStopsTheRun(t *testing.T) {
+	for want, fault := range map[string]func(w *world){
+		"check http: status 404": func(w *world) { w.hosts[1].service.install("v0/0s") },
+		"member is failed":       func(w *world) { w.Crash(1) },
+		"member has left":        func(w *world) { _ = w.Agents[1].Leave(w.t.Context()) },
+	} {
+		for _, keepGoing := range []bool{false, true} {
+			inSite(t, 3, func(w *world) {
+				w.hosts[2].duration = 20 * time.Second
+				time.AfterFunc(20*time.Second, func() { fault(w) })
+				c := w.deploy("v1")
+				c.KeepGoing = keepGoing
+				c.want("n1 unhealthy: was ok, but then: "+want, "n2 ok", map[bool]string{false: "n3 skipped", true: "n3 ok"}[keepGoing])
+			})
+		}
+	}
+}
+
+// The member list shows none of these faults. They are on n2, because the first member is asked
+// all the time.
+func TestMembersAreAskedAtTheEnd(t *testing.T) {
+	for want, fault := range map[string]func(w *world){
+		"unhealthy: was ok, but then: check http: status 404": func(w *world) { w.hosts[2].service.install("v0/0s") },
+		"unknown: was ok, but then: the agent restarted":      func(w *world) { w.restart(2) },
+		"unhealthy: was ok, but then: check http: was down for a while": func(w *world) {
+			w.hosts[2].service.install("v0/0s")
+			time.Sleep(3 * checkInterval)
+			w.hosts[2].service.install("v0")
+		},
+	} {
+		inSite(t, 3, func(w *world) {
+			list, _ := w.list(w.t.Context())
+			c := w.deploy("v1")
+			c.List = func(context.Context) ([]Member, error) { return list, nil }
+			w.hosts[3].duration = 20 * time.Second
+			time.AfterFunc(40*time.Second, func() { fault(w) })
+			c.want("n1 ok", "n2 "+want, "n3 ok")
+		})
+	}
+}
+
+func TestInterruptedLastLookIsAnError(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		ctx, cancel := context.WithCancel(w.t.Context())
+		defer cancel()
+		c := w.deploy("v1")
+		c.intercept = func(q *request, pass func(*request) *reply) *reply {
+			if q.Step == stepHealth {
+				cancel()
+				return nil
+			}
+			return pass(q)
+		}
+		if err := c.Run(ctx); err == nil {
+			w.t.Error("no error")
+		}
+		c.wantResults("n1 ok")
 	})
 }

@@ -61,47 +61,6 @@ func TestServersThatAreDownGoFirst(t *testing.T) {
 	})
 }
 
-func TestRelapseStopsTheRun(t *testing.T) {
-	for want, fault := range map[string]func(w *world){
-		"check http: status 404": func(w *world) { w.hosts[1].service.install("v0/0s") },
-		"member is failed":       func(w *world) { w.Crash(1) },
-		"member has left":        func(w *world) { _ = w.Agents[1].Leave(w.t.Context()) },
-	} {
-		for _, keepGoing := range []bool{false, true} {
-			inSite(t, 3, func(w *world) {
-				w.hosts[2].duration = 20 * time.Second
-				time.AfterFunc(20*time.Second, func() { fault(w) })
-				c := w.deploy("v1")
-				c.KeepGoing = keepGoing
-				c.want("n1 unhealthy: was ok, but then: "+want, "n2 ok", map[bool]string{false: "n3 skipped", true: "n3 ok"}[keepGoing])
-			})
-		}
-	}
-}
-
-// The member list shows none of these faults. They are on n2, because the first member is asked
-// all the time.
-func TestMembersAreAskedAtTheEnd(t *testing.T) {
-	for want, fault := range map[string]func(w *world){
-		"unhealthy: was ok, but then: check http: status 404": func(w *world) { w.hosts[2].service.install("v0/0s") },
-		"unknown: was ok, but then: the agent restarted":      func(w *world) { w.restart(2) },
-		"unhealthy: was ok, but then: check http: was down for a while": func(w *world) {
-			w.hosts[2].service.install("v0/0s")
-			time.Sleep(3 * checkInterval)
-			w.hosts[2].service.install("v0")
-		},
-	} {
-		inSite(t, 3, func(w *world) {
-			list, _ := w.list(w.t.Context())
-			c := w.deploy("v1")
-			c.List = func(context.Context) ([]Member, error) { return list, nil }
-			w.hosts[3].duration = 20 * time.Second
-			time.AfterFunc(40*time.Second, func() { fault(w) })
-			c.want("n1 ok", "n2 "+want, "n3 ok")
-		})
-	}
-}
-
 func TestMemberThatIsNoLongerCheckedIsNotOK(t *testing.T) {
 	for want, statuses := range map[string][]check.Status{
 		"check http: paused":        {{Name: "http", Paused: true, Reason: "paused"}},
@@ -154,25 +113,6 @@ func TestRunWithChecksSharesItsHandlerWithNoOther(t *testing.T) {
 			first.want("n1 ok")
 		})
 	}
-}
-
-func TestInterruptedLastLookIsAnError(t *testing.T) {
-	inSite(t, 1, func(w *world) {
-		ctx, cancel := context.WithCancel(w.t.Context())
-		defer cancel()
-		c := w.deploy("v1")
-		c.intercept = func(q *request, pass func(*request) *reply) *reply {
-			if q.Step == stepHealth {
-				cancel()
-				return nil
-			}
-			return pass(q)
-		}
-		if err := c.Run(ctx); err == nil {
-			w.t.Error("no error")
-		}
-		c.wantResults("n1 ok")
-	})
 }
 
 func TestHandlerIsBusyUntilChecksHaveDecided(t *testing.T) {
@@ -280,4 +220,56 @@ func TestWorstCheckDescribesTheHealth(t *testing.T) {
 			t.Errorf("got %s: %s, want %s", state, detail, want)
 		}
 	}
+}
+
+func TestChecksStayFastBetweenRareQuestions(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		w.setCheckInterval(time.Hour)
+		c := w.deploy("v1")
+		var question request
+		c.intercept = func(q *request, pass func(*request) *reply) *reply {
+			question = *q
+			return pass(q)
+		}
+		c.want("n1 ok")
+		w.Pass(30 * time.Second)
+		question.PassAgeMax = 12 * time.Second // the second question in a run with 5,000 members
+		asked := time.Now()
+		w.send("n1", &question)
+		w.Pass(20 * time.Second)
+		if last := w.hosts[1].statuses()[0].PassedAt.Sub(asked); last < 10*time.Second || last > 12*time.Second {
+			w.t.Errorf("the last attempt began %v after the question, want 10s to 12s", last)
+		}
+	})
+}
+
+func TestPausedCheckIsJudgedAfterTheScript(t *testing.T) {
+	inSite(t, 2, func(w *world) {
+		h := w.hosts[2]
+		h.statuses = func() []check.Status {
+			return append(h.offered.statuses(), check.Status{Name: "db", Paused: true, Reason: "paused"})
+		}
+		w.deploy("v1").want("n1 ok", "n2 unhealthy: check db: paused") // the script might have set the tag
+		c := w.deploy("v1")
+		c.Service = "http"
+		c.want("n1 ok", "n2 ok")
+		w.drainOnly("v2").want("n1 ok", "n2 ok")
+	})
+}
+
+func TestRollbackReplacesAnAbandonedRun(t *testing.T) {
+	inSite(t, 1, func(w *world) {
+		ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second)
+		defer cancel()
+		c := w.deploy("v1/0s")
+		c.WaitHealthy = time.Hour
+		_ = c.Run(ctx)
+		dry := w.deploy("v0")
+		dry.DryRun = true
+		dry.want("n1 ready: signed by alice")
+		if w.hosts[1].Counts()[Unknown] > 0 {
+			w.t.Error("a dry run has ended the wait")
+		}
+		w.deploy("v0").want("n1 ok")
+	})
 }

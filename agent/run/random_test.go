@@ -1,6 +1,8 @@
 package run
 
 import (
+	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -26,21 +28,57 @@ type history struct {
 	services           []services          // by the number of the host
 	outages            map[int][]time.Time // when each host has died or rebooted
 	rollbacks, reloads bool                // these happen
+	interval           time.Duration       // check_interval
+}
+
+// rollout is a run in a history.
+type rollout struct {
+	*trial
+	interruption interruption
+	interrupted  bool
+	awaited      sync.Map // has the names of the members that were asked about their health
+	ended        time.Time
+	err          error
+}
+
+// interruption ends a run when it first sends a request of a phase to a member. The zero value
+// does nothing.
+type interruption struct{ kind, phase, member string }
+
+var (
+	interruptionKinds = []string{"Ctrl-C", "SIGTERM", "lost agent"}
+	phases            = []string{"prepare", "start", "draining", "running", "checking", "health"}
+)
+
+// phaseOf returns the entry of phases to which a request belongs.
+func phaseOf(q request) string {
+	if q.Seen != nil {
+		return string(q.Seen.State)
+	}
+	return string(q.Step)
 }
 
 func TestRandomDeploys(t *testing.T) {
-	statuses := make(map[int]int)
+	statuses, interrupted := make(map[int]int), make(map[string]int)
 	for seed := range *seedsFlag {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inSiteWith(t, randomServers, 2, func(w *world) {
 				h := &history{world: w, rand: rand.New(rand.NewPCG(uint64(seed), 0)), outages: map[int][]time.Time{}}
-				for _, c := range h.play() {
+				play := h.play
+				if seed%2 == 1 {
+					play = h.playAlone
+				}
+				h.setUp()
+				for _, c := range play() {
 					statuses[h.check(c)]++
+					if c.interrupted {
+						interrupted[c.interruption.phase]++
+					}
 				}
 			})
 		})
 	}
-	t.Logf("runs by exit status: %v", statuses)
+	t.Logf("runs by exit status: %v; interruptions by phase: %v", statuses, interrupted)
 	if len(statuses) < 3 && *seedsFlag >= 50 && !t.Failed() {
 		t.Error("the histories lack an exit status")
 	}
@@ -48,16 +86,60 @@ func TestRandomDeploys(t *testing.T) {
 
 func (h *history) upTo(d time.Duration) time.Duration { return time.Duration(h.rand.Int64N(int64(d))) }
 
+// setUp draws the durations of the scripts, and the check_interval.
+func (h *history) setUp() {
+	for _, host := range h.hosts {
+		h.services = append(h.services, host.offered)
+		host.duration = h.upTo(4 * time.Second)
+	}
+	h.interval = checkInterval
+	if h.rand.IntN(3) > 0 {
+		h.interval += h.upTo(time.Minute).Truncate(checkInterval)
+	}
+	h.setCheckInterval(h.interval)
+}
+
+func (h *history) drawInterruption() interruption {
+	return interruption{
+		kind:   interruptionKinds[h.rand.IntN(len(interruptionKinds))],
+		phase:  phases[h.rand.IntN(len(phases))],
+		member: fmt.Sprint("n", 1+h.rand.IntN(randomServers)),
+	}
+}
+
+// playAlone runs one deploy, during which a service may die or hang, and which may be interrupted.
+// Among the many faults of play, another fault would usually hide a false success.
+func (h *history) playAlone() []*rollout {
+	c := &rollout{trial: h.deploy("v1")}
+	c.Batch, c.Drain = 1+h.rand.IntN(3), 5*time.Second
+	victim, delay, hangs := 1+h.rand.IntN(randomServers), c.HealthyFor+h.upTo(30*time.Second), h.rand.IntN(2) == 0
+	if h.rand.IntN(2) == 0 {
+		c.interruption = h.drawInterruption()
+	}
+	if h.rand.IntN(4) == 0 { // the run only waits for drained members, and one does not come back
+		c.WaitHealthy, c.HealthyFor, delay = 0, 0, 0
+		c.interruption.phase, c.interruption.member = "health", fmt.Sprint("n", victim)
+	}
+	s := h.hosts[victim].service
+	h.hosts[victim].onEnd = func(release string) {
+		s.install(release)
+		time.AfterFunc(delay, func() { s.kill(hangs) })
+	}
+	h.runAfter(h.upTo(h.interval), c)
+	time.Sleep(c.Drain) // for starts that were not cancelled
+	return []*rollout{c}
+}
+
 // play runs one to three deploys during faults, rollbacks and reloads, and returns them when all
 // have ended.
-func (h *history) play() (deploys []*trial) {
-	for _, host := range h.hosts {
-		h.services, host.duration = append(h.services, host.offered), h.upTo(4*time.Second)
-	}
+func (h *history) play() (deploys []*rollout) {
 	var wg sync.WaitGroup
 	h.rollbacks, h.reloads = h.rand.IntN(3) == 0, h.rand.IntN(3) == 0
 	for i := range 1 + h.rand.IntN(3) {
-		c := h.deploy(fmt.Sprint("v", i+1))
+		c := &rollout{trial: h.deploy(fmt.Sprint("v", i+1))}
+		if h.rand.IntN(4) == 0 {
+			c.interruption = h.drawInterruption()
+		}
 		c.Service = []string{"", "http", "api"}[h.rand.IntN(3)]
 		if c.Service == "api" {
 			c.Name, c.Payload = "deploy-api", fmt.Append(nil, "api-v", i+1)
@@ -76,11 +158,11 @@ func (h *history) play() (deploys []*trial) {
 				back.Payload = []byte("api-v0")
 			}
 			delay := delay + h.upTo(30*time.Second)
-			wg.Go(func() { h.runAfter(delay, back) })
+			wg.Go(func() { h.runAfter(delay, &rollout{trial: back}) })
 		}
 		if h.reloads {
 			i, delay, duration := 1+h.rand.IntN(c.Batch), delay+h.upTo(30*time.Second), h.upTo(time.Minute)
-			wg.Go(func() { h.reloadAfter(delay, duration, i, c) })
+			wg.Go(func() { h.reloadAfter(delay, duration, i, c.trial) })
 		}
 	}
 	for range h.rand.IntN(3) {
@@ -92,11 +174,41 @@ func (h *history) play() (deploys []*trial) {
 	return deploys
 }
 
-func (h *history) runAfter(delay time.Duration, c *trial) {
+func (h *history) runAfter(delay time.Duration, c *rollout) {
 	time.Sleep(delay)
+	ctx, terminate := context.WithCancel(h.t.Context())
+	defer terminate()
+	stop := make(chan struct{})
+	interrupt := sync.OnceValue(func() error {
+		c.interrupted = true
+		switch c.interruption.kind {
+		case "Ctrl-C":
+			close(stop)
+		case "SIGTERM":
+			terminate()
+		default:
+			return errors.New("lost the agent")
+		}
+		return nil
+	})
+	c.Stop = stop
+	c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
+		q, _ := decode[request](body)
+		if q.Step == stepHealth {
+			c.awaited.Store(member, true)
+		}
+		if at := c.interruption; at.kind != "" && at.member == member && at.phase == phaseOf(q) {
+			if err := interrupt(); err != nil {
+				return nil, err
+			}
+		}
+		return c.relay(ctx, member, body)
+	}
 	c.began = time.Now()
-	if err := c.Run(h.t.Context()); err != nil {
-		h.t.Error(err)
+	c.err = c.Run(ctx)
+	c.ended = time.Now()
+	if c.err != nil && !c.interrupted {
+		h.t.Error(c.err)
 	}
 }
 
@@ -111,7 +223,11 @@ func (h *history) reloadAfter(delay, duration time.Duration, i int, c *trial) {
 }
 
 func (h *history) causeFault() {
-	i, kind := 1+h.rand.IntN(randomServers), h.rand.IntN(4)
+	i, kind := 1+h.rand.IntN(randomServers), h.rand.IntN(6)
+	if kind >= 4 {
+		h.services[i][h.rand.IntN(2)].kill(kind == 5)
+		return
+	}
 	if kind < 2 {
 		h.Isolate(i * kind) // the host of the commands, or a server
 		time.Sleep(h.upTo(90 * time.Second))
@@ -128,25 +244,36 @@ func (h *history) causeFault() {
 }
 
 // check checks the promises of a deploy that has ended, and returns its exit status.
-func (h *history) check(c *trial) (status int) {
-	name, started, succeeded := string(c.Payload), false, true
+func (h *history) check(c *rollout) (status int) {
+	name, started, succeeded := string(c.Payload), false, c.err == nil
 	for _, r := range c.results {
 		started, succeeded = started || r.Outcome.Started(), succeeded && r.Outcome.Succeeded()
 		if c.Service != "" && strings.Contains(r.Detail, map[string]string{"http": "check api", "api": "check http"}[c.Service]) {
 			h.t.Errorf("%s for %s depends on another service: %+v", name, c.Service, r)
 		}
-		if i, _ := strconv.Atoi(r.Member[1:]); r.Outcome == OK && h.hasFailedAlone(i, name, c.HealthyFor) {
+		i, _ := strconv.Atoi(r.Member[1:])
+		_, wasAwaited := c.awaited.Load(r.Member)
+		if r.Outcome == OK && wasAwaited && c.WaitHealthy == 0 && !h.hasWorked(i, name, c.began.Add(c.finished[r.Member]), c.ended) {
+			h.t.Errorf("%s is ok on %s, which has not come back", name, r.Member)
+		}
+		if r.Outcome == OK && h.hasFailedAlone(i, name, c.HealthyFor) {
 			h.t.Errorf("%s is ok on %s, although its check has failed", name, r.Member)
 		}
 	}
 	reached := len(slices.DeleteFunc(slices.Clone(h.starts), func(s string) bool { return !strings.HasSuffix(s, " "+name) }))
-	if len(c.results) != randomServers || lifetime(name) <= c.HealthyFor && reached > c.Batch && !h.rollbacks && !h.reloads {
+	isComplete := len(c.results) == randomServers || c.err != nil && reached == 0
+	if !isComplete || lifetime(name) <= c.HealthyFor && reached > c.Batch && !h.rollbacks && !h.reloads {
 		h.t.Errorf("%s has reached %d servers with a batch of %d: %+v", name, reached, c.Batch, c.results)
 	}
 	switch {
+	case succeeded && c.WaitHealthy == 0: // the last members are not awaited
+		return 0
 	case succeeded:
 		last := c.began.Add(slices.Max(slices.Collect(maps.Values(c.finished))))
 		for i := 1; i <= randomServers; i++ {
+			if !h.reloads && !h.hasWorked(i, name, last.Add(-blindSpot), c.ended) {
+				h.t.Errorf("%s has succeeded, but n%d was dead at the end, with checks every %v", name, i, h.interval)
+			}
 			if problem := h.problem(i, name, c.HealthyFor, last); problem != "" {
 				h.t.Errorf("%s has succeeded, but n%d %s", name, i, problem)
 			}
@@ -158,6 +285,23 @@ func (h *history) check(c *trial) (status int) {
 		h.t.Errorf("%s has started on %d servers, but reports %+v", name, reached, c.results)
 	}
 	return 1
+}
+
+// blindSpot is the time before the last outcome in which the manual allows a death to be missed.
+const blindSpot = 2 * time.Second
+
+// hasWorked reports whether the service of a release on host i has worked at any time in a period.
+func (h *history) hasWorked(i int, name string, from, to time.Time) bool {
+	s := h.services[i].of(name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for j, r := range s.releases {
+		wasReplaced := j+1 < len(s.releases) && s.releases[j+1].installed.Before(from)
+		if !wasReplaced && !r.installed.After(to) && r.broken.After(from) && r.broken.After(r.installed) {
+			return true
+		}
+	}
+	return false
 }
 
 // hasFailedAlone reports whether the check of a release on host i has failed within healthyFor, and
@@ -192,11 +336,15 @@ func (h *history) problem(i int, name string, healthyFor time.Duration, end time
 		if next := first + j + 1; next < len(s.releases) && s.releases[next].installed.Before(end) {
 			until = s.releases[next].installed
 		}
+		noticedAfter := 3 * h.interval
+		if r.hangs {
+			noticedAfter += h.interval // the timeout of the last attempt
+		}
 		switch {
 		case h.reloads: // a service without a check can break unnoticed
 		case j == 0 && !h.rollbacks && min(until.Sub(since), r.broken.Sub(since)) < healthyFor:
 			return "has not served it for long enough"
-		case until.Sub(r.broken) > 3*checkInterval:
+		case until.Sub(r.broken) > noticedAfter:
 			return "was down with " + r.name
 		}
 	}

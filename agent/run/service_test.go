@@ -22,6 +22,12 @@ type service struct {
 	against   int // results in a row that contradict status.Up
 	drains    int
 	unchecked bool // a reload removes the check in place of its next attempt
+
+	interval  time.Duration // check_interval; attempts begin only at multiples of checkInterval
+	attempted time.Time     // start of the last attempt
+	isHung    bool          // the last attempt has yet to time out
+	isHeld    bool          // a drain has ended, and no attempt has passed since
+	watches   int
 }
 
 // deployed is what a script has installed.
@@ -29,6 +35,7 @@ type deployed struct {
 	name              string
 	installed, broken time.Time
 	failed            time.Time // the first attempt that has failed; zero without one
+	hangs             bool      // when it is broken, attempts time out instead of failing
 }
 
 // lifetime returns how long a release such as "v1/5s" works. Without a duration it does not break.
@@ -46,7 +53,16 @@ func (s *service) install(name string) {
 	s.releases = append(s.releases, deployed{name: name, installed: time.Now(), broken: time.Now().Add(lifetime(name))})
 }
 
-// attempt runs the check, and returns the key of the tag to announce.
+// kill breaks the installed release, unless it is broken already.
+func (s *service) kill(hangs bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if current := &s.releases[len(s.releases)-1]; time.Now().Before(current.broken) {
+		current.broken, current.hangs = time.Now(), hangs
+	}
+}
+
+// attempt runs the check if that is due, and returns the key of the tag to announce.
 func (s *service) attempt(isFirst bool) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,11 +71,31 @@ func (s *service) attempt(isFirst bool) string {
 		*c, s.against = check.Status{Name: c.Name}, 0
 		return "port_" + c.Name
 	}
-	current := &s.releases[len(s.releases)-1]
-	passed, isFirst := now.Before(current.broken), isFirst || !s.hasResult()
-	if !passed && current.failed.IsZero() {
-		current.failed = now
+	isFirst = isFirst || !s.hasResult()
+	isDue := isFirst || now.Sub(s.attempted) >= s.interval
+	if isDue && s.isHung {
+		s.record(false, false)
 	}
+	if isDue || s.watches > 0 && !s.isHung {
+		current := &s.releases[len(s.releases)-1]
+		passed := now.Before(current.broken)
+		s.attempted, s.isHung = now, !passed && current.hangs && !isFirst
+		if !passed && !s.isHung && current.failed.IsZero() {
+			current.failed = now
+		}
+		if !s.isHung {
+			s.record(passed, isFirst)
+		}
+	}
+	if !c.Up || s.drains > 0 || s.isHeld {
+		return "down_" + c.Name
+	}
+	return "port_" + c.Name
+}
+
+// record applies the result of an attempt. The caller holds s.mu.
+func (s *service) record(passed, isFirst bool) {
+	now, c := time.Now(), &s.status
 	s.against++
 	if passed == c.Up {
 		s.against = 0
@@ -67,18 +103,17 @@ func (s *service) attempt(isFirst bool) string {
 	if isFirst || passed && s.against == 2 || s.against == 3 {
 		c.Up, s.against = passed, 0
 	}
-	if !passed {
+	if passed {
+		c.PassedAt = now
+	} else {
 		c.FailedAt, c.Reason = now, "status 404"
-	} else if c.PassedAt = now; c.Up {
-		c.Reason = ""
+	}
+	if passed && c.Up {
+		c.Reason, s.isHeld = "", false
 	}
 	if !c.Up {
 		c.DownAt = now
 	}
-	if !c.Up || s.drains > 0 {
-		return "down_" + c.Name
-	}
-	return "port_" + c.Name
 }
 
 // hasResult reports whether the service has a check. The caller holds s.mu.
@@ -96,6 +131,9 @@ func (s *service) drain(string) (release func(), _ error) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.drains += n
+		if n < 0 {
+			s.isHeld, s.isHung, s.attempted = true, false, time.Time{}
+		}
 	}
 	add(1)
 	return func() { add(-1) }, nil
@@ -140,7 +178,30 @@ func (all services) Drain(_, name string) (release func(), _ error) {
 	}, nil
 }
 
-func (services) Watch(string, time.Duration) (end func()) { return func() {} }
+func (all services) Watch(name string, _ time.Duration) (end func()) {
+	add := func(n int) {
+		for i, s := range all {
+			if name == "" || name == serviceNames[i] {
+				s.mu.Lock()
+				s.watches += n
+				s.mu.Unlock()
+			}
+		}
+	}
+	add(1)
+	return func() { add(-1) }
+}
+
+// setCheckInterval sets the check_interval of all servers.
+func (w *world) setCheckInterval(interval time.Duration) {
+	for _, h := range w.hosts {
+		for _, s := range h.offered {
+			s.mu.Lock()
+			s.interval = interval
+			s.mu.Unlock()
+		}
+	}
+}
 
 func (all services) statuses() (statuses []check.Status) {
 	for _, s := range all {
@@ -219,5 +280,12 @@ func (w *world) deploy(release string) *trial {
 	c := w.command("deploy")
 	delete(c.Members, "n0")
 	c.Payload, c.Batch, c.WaitHealthy, c.HealthyFor = []byte(release), 1, 30*time.Second, 10*time.Second
+	return c
+}
+
+// drainOnly is deploy with a drain, and without a wait for health.
+func (w *world) drainOnly(release string) *trial {
+	c := w.deploy(release)
+	c.Drain, c.WaitHealthy, c.HealthyFor = 5*time.Second, 0, 0
 	return c
 }

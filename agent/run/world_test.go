@@ -335,3 +335,13 @@ func (c *trial) wantFinished(member string, d time.Duration) {
 		c.w.t.Errorf("%s had its outcome after %v, want %v", member, got, d)
 	}
 }
+
+// after calls f in the background after a delay. wait returns when f has.
+func after(delay time.Duration, f func()) (wait func()) {
+	done := make(chan struct{})
+	time.AfterFunc(delay, func() {
+		defer close(done)
+		f()
+	})
+	return func() { <-done }
+}

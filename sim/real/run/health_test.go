@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
 	"serf/sim/real/process"
@@ -13,11 +14,11 @@ import (
 
 // newServers returns a site with the member ci and the servers web1 to webN. The service of a
 // server is down while the file NAME.down exists.
-func newServers(t *testing.T, n int) *site {
+func newServers(t *testing.T, n int, flags ...string) *site {
 	s := newSite(t, process.NewCluster(t))
 	s.Add(process.Ours, "-node=ci")
 	for i := range n {
-		s.addServer(fmt.Sprint("web", i+1))
+		s.addServer(fmt.Sprint("web", i+1), flags...)
 	}
 	s.Join(s.Agents...)
 	s.AwaitAgreement()
@@ -117,4 +118,60 @@ func TestDrainNeedsASignatureOrTheRightToChangeTags(t *testing.T) {
 	s.run(0, args("-all open"), `2 ok in .*`)
 	s.run(0, args("-all -drain=1ms sh"), `2 ok in .*`)
 	s.wantLines(s.Agents[1].MustRun(t, "run", "-all", "-drain=1ms", "open"), `2 ok in .*`)
+}
+
+func TestOldPassDoesNotHideADeadService(t *testing.T) {
+	t.Parallel()
+	s := newServers(t, 2, "-check-interval=1h")
+	// The sleep puts the death before the last 2 s of the run.
+	const killsWeb1 = "[ $SERF_SELF_NAME = web1 ] || { sleep 3; touch web1.down; sleep 3; }"
+	s.run(2, args(rolling+"-wait-healthy=1m -healthy-for=0 sh", killsWeb1), `unhealthy +web1 .* was ok, but then: check http: exit status 1`)
+}
+
+func TestHungServiceIsNotOKAfterAnInterruption(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	s.addServer("web2")
+	check := s.script("check", "[ ! -e hangs ] || { sleep 6; touch hung; sleep 600; }")
+	s.Add(process.Ours, s.signed("-node=web1", "-tag=role=web", "-tag=port_http=80", "-check-interval=1h", "-check=http=exec:"+check)...)
+	s.Join(s.Agents...)
+	s.AwaitAgreement()
+	s.awaitTags("web2", "port_http=80")
+	const hangsWeb1 = "[ $SERF_SELF_NAME = web1 ] || { touch hangs; until [ -e hung -o ! -e starts ]; do sleep 0.05; done; sleep 3; }"
+	p, out, wait := s.background(args(rolling+"-wait-healthy=1m -healthy-for=0 sh", hangsWeb1)...)
+	s.awaitText(out, "ok           web2")
+	must(t, p.Signal(syscall.SIGTERM))
+	wait(2, `unknown +web1 +was ok, but then: the run ended before .*: check http: has not passed again`)
+}
+
+func TestInterruptedWaitForADrainedMemberIsUnknown(t *testing.T) {
+	t.Parallel()
+	for name, interrupt := range map[string]func(*site, *process.Process){
+		"SIGINT":     func(s *site, p *process.Process) { must(s.t, p.Signal(syscall.SIGINT)) },
+		"SIGTERM":    func(s *site, p *process.Process) { must(s.t, p.Signal(syscall.SIGTERM)) },
+		"lost agent": func(s *site, _ *process.Process) { s.Agents[0].Kill() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newServers(t, 2)
+			p, out, wait := s.background(args(rolling+"-drain=1ms sh", breaks)...)
+			s.awaitText(out, "web1 > waiting for its services")
+			interrupt(s, p)
+			wait(2, `unknown +web1 +the run ended before it was back: .*`, `skipped +web2`, `hint: .* its service may be down; .*`)
+		})
+	}
+}
+
+func TestFirstDeployMaySetThePortOfItsCheck(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, process.NewCluster(t))
+	a := s.Start(1, process.Ours, s.signed("-check=http=exec:true")...)[0]
+	setsPort := strings.Join(a.Command(t.Context(), "tags", "-set=port_http=80").Args, " ")
+	s.run(0, args("-all -wait-healthy=1m -healthy-for=0 sh", setsPort), `1 ok in .*`)
+}
+
+func TestServiceThatWasDownDoesNotStopADrainedRun(t *testing.T) {
+	t.Parallel()
+	s := newServers(t, 2, "-tag=port_api=81", "-check=api=exec:false")
+	s.run(0, args(rolling+"-drain=1ms sh"), `ok +web1 .* api was already down, and was not awaited`, `2 ok in .*`)
 }

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -9,16 +8,6 @@ import (
 	"serf/agent/internal/runlink"
 	"serf/sim/testutil"
 )
-
-// after calls f in the background after a delay. wait returns when f has.
-func after(delay time.Duration, f func()) (wait func()) {
-	done := make(chan struct{})
-	time.AfterFunc(delay, func() {
-		defer close(done)
-		f()
-	})
-	return func() { <-done }
-}
 
 // sh returns a command that installs a release on n1 with the handler sh.
 func (w *world) sh(release string) *trial {
@@ -138,98 +127,6 @@ func TestRemovalOfAFailingCheckIsNotAPass(t *testing.T) {
 	})
 }
 
-func TestRollbackReplacesAnAbandonedRun(t *testing.T) {
-	inSite(t, 1, func(w *world) {
-		ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second)
-		defer cancel()
-		c := w.deploy("v1/0s")
-		c.WaitHealthy = time.Hour
-		_ = c.Run(ctx)
-		dry := w.deploy("v0")
-		dry.DryRun = true
-		dry.want("n1 ready: signed by alice")
-		if w.hosts[1].Counts()[Unknown] > 0 {
-			w.t.Error("a dry run has ended the wait")
-		}
-		w.deploy("v0").want("n1 ok")
-	})
-}
-
-func TestPausedCheckIsJudgedAfterTheScript(t *testing.T) {
-	inSite(t, 2, func(w *world) {
-		h := w.hosts[2]
-		h.statuses = func() []check.Status {
-			return append(h.offered.statuses(), check.Status{Name: "db", Paused: true, Reason: "paused"})
-		}
-		w.deploy("v1").want("n1 ok", "n2 unhealthy: check db: paused") // the script might have set the tag
-		c := w.deploy("v1")
-		c.Service = "http"
-		c.want("n1 ok", "n2 ok")
-		w.drainOnly("v2").want("n1 ok", "n2 ok")
-	})
-}
-
-// drainOnly is deploy with a drain, and without a wait for health.
-func (w *world) drainOnly(release string) *trial {
-	c := w.deploy(release)
-	c.Drain, c.WaitHealthy, c.HealthyFor = 5*time.Second, 0, 0
-	return c
-}
-
-func TestNextDrainWaitsForTheLastMember(t *testing.T) {
-	for version, problem := range map[int]string{wireVersion: "check http: status 404", drainVersion: "http is down"} {
-		inSite(t, 3, func(w *world) {
-			w.hosts[1].service.install("v0/0s") // so that it stays down after its drain
-			c := w.drainOnly("v1/0s").asVersion(version)
-			c.want("n1 unhealthy: not back after 1m: "+problem, "n2 skipped", "n3 skipped")
-
-			defer after(30*time.Second, func() {
-				w.wantStarts("n1 deploy v1/0s", "n1 deploy v2/0s")
-				w.hosts[1].service.install("v2")
-				w.change(func() { w.hosts[2].onEnd = nil })
-			})()
-			w.drainOnly("v2/0s").asVersion(version).want("n1 ok", "n2 ok", "n3 ok")
-		})
-	}
-}
-
-func TestNextDrainIgnoresTagsThatAreNotServices(t *testing.T) {
-	inSite(t, 2, func(w *world) {
-		h := w.hosts[1]
-		h.onEnd = func(string) {
-			_ = h.agent.SetTags(w.t.Context(), map[string]string{"port_http": "80", "down_reason": "none"})
-		}
-		h.SetDrain(func(string) (func(), error) { return func() {}, nil })
-		w.drainOnly("v1").want("n1 ok", "n2 ok")
-	})
-}
-
-func TestMemberThatLeavesDuringItsDrainIsNotAwaited(t *testing.T) {
-	inSite(t, 1, func(w *world) {
-		defer after(time.Second, func() {
-			_ = w.Agents[1].Leave(w.t.Context())
-			w.Crash(1)
-		})()
-		c := w.deploy("v1")
-		c.Drain = time.Hour
-		c.want("n1 unknown: member has left")
-		if c.finished["n1"] >= contactTimeout {
-			w.t.Errorf("the outcome took %v", c.finished["n1"])
-		}
-	})
-}
-
-func TestBriefFailureAfterTheOutcomeIsReported(t *testing.T) {
-	inSite(t, 2, func(w *world) {
-		defer after(16*time.Second, func() {
-			w.hosts[1].service.install("v1/0s")
-			time.Sleep(checkInterval)
-			w.hosts[1].service.install("v1")
-		})()
-		w.deploy("v1").want("n1 ok: was ok, but then: check http: an attempt has failed, but the service has stayed up", "n2 ok")
-	})
-}
-
 // attempts returns a check that has an attempt in the middle of each second from now on: p passes,
 // f fails, and c is a reload that changes the check. After them, all attempts pass.
 func attempts(results string) func() []check.Status {
@@ -321,5 +218,57 @@ func TestOtherRunCountsFromTheEndOfItsDrain(t *testing.T) {
 			w.Pass(20 * time.Second)
 			s.want(stepWait, want)
 		})
+	}
+}
+
+func TestOnlyARoutineJobIsIgnoredDuringASlowStart(t *testing.T) {
+	const afterUptime = "n1 unknown: its checks passed only after a run of uptime had started"
+	for _, tt := range []struct {
+		handler, payload string
+		earlierStarts    int
+		want             string
+	}{
+		{"uptime", "", 3, "n1 ok"},
+		{"uptime", "", 2, afterUptime},
+		{"uptime", "v0", 3, afterUptime},
+		{"sh", "", 3, afterSh}, // signed
+	} {
+		inSite(t, 1, func(w *world) {
+			h := w.hosts[1]
+			h.onEnd = nil
+			job := func() {
+				c := w.command(tt.handler, "n1")
+				c.Payload = []byte(tt.payload)
+				c.want("n1 ok")
+			}
+			for range tt.earlierStarts {
+				job()
+			}
+			h.service.kill(false)
+			defer after(5*time.Second, func() {
+				job()
+				h.service.install("v1")
+			})()
+			w.deploy("v1").want(tt.want)
+		})
+	}
+}
+
+func TestRoutineNeedsRecentStartsWhileChecksPass(t *testing.T) {
+	for name, tt := range map[string]struct {
+		interval time.Duration
+		statuses []check.Status
+		want     bool
+	}{
+		"frequent":        {20 * time.Minute, nil, true},
+		"rare":            {21 * time.Minute, nil, false},
+		"repeated repair": {time.Minute, []check.Status{{FailedAt: time.Now()}}, false},
+	} {
+		jobs, now := routines{}, time.Now()
+		for range 5 {
+			jobs.note("job", tt.statuses, now)
+			now = now.Add(tt.interval)
+		}
+		testutil.Want(t, name, jobs.note("job", tt.statuses, now), tt.want)
 	}
 }
