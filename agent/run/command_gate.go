@@ -17,7 +17,7 @@ import (
 type gate struct {
 	runner  *runner
 	waiting atomic.Int64 // members for which the batch has no room yet
-	excused atomic.Bool  // a service was not awaited, so the last members must show that the release works
+	excused atomic.Bool  // a service was already down, and was not awaited
 
 	mu     sync.Mutex
 	list   map[string]Member

@@ -233,7 +233,7 @@ func TestChecksStayFastBetweenRareQuestions(t *testing.T) {
 		}
 		c.want("n1 ok")
 		w.Pass(30 * time.Second)
-		question.PassAgeMax = 12 * time.Second // the second question in a run with 5,000 members
+		question.PassAgeMax = 12 * time.Second // as with 5,000 members
 		asked := time.Now()
 		w.send("n1", &question)
 		w.Pass(20 * time.Second)
