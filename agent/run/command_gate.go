@@ -32,7 +32,8 @@ func (g *gate) isNeeded() bool {
 	return hasSeveralBatches && r.Drain > 0 && r.WaitHealthy == 0
 }
 
-// takeTurn runs the script of a member, and returns its outcome when the next member may be drained.
+// takeTurn runs the script of a member, and returns its outcome when the next member may be
+// drained.
 func (g *gate) takeTurn(t *target) *reply {
 	r := g.runner
 	if !g.isNeeded() {
@@ -92,8 +93,8 @@ func (g *gate) await(t *target, result *reply, awaited []string) *reply {
 		case problem == "":
 			return result
 		case r.preparing.Err() != nil:
-			// After Ctrl-C, the service may come back or stay down. The interruption may itself have
-			// caused the latest problem, so the previous problem is reported.
+			// After Ctrl-C, the service may come back or stay down. The interruption may itself
+			// have caused the latest problem, so the previous problem is reported.
 			result.State, result.Detail = Unknown, "the run ended before it was back: "+cmp.Or(seen, problem)
 			return result
 		case time.Since(began) >= returnTimeout:

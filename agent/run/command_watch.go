@@ -210,8 +210,8 @@ func (w *watch) decisionTimeout(checking *reply) time.Duration {
 // relapse reports the state of m. Unless that is ok, it stops the run.
 func (w *watch) relapse(m okMember, state *reply) {
 	r := w.runner
-	// After an interruption, the member stays in w.healthy, so that Run returns an error. An observer
-	// that is not a Follower would otherwise see a success.
+	// After an interruption, the member stays in w.healthy, so that Run returns an error. An
+	// observer that is not a Follower would otherwise see a success.
 	if state.State != OK && r.following.Err() == nil {
 		if !r.KeepGoing {
 			r.halt()

@@ -96,14 +96,15 @@ func (c *credit) look(statuses []check.Status) {
 func seemsToRead(r, judged *record) bool { return r.reply.Signer == "" && judged.reply.Signer != "" }
 
 // Cron starts "serf run -all health" every minute, also while a deployed service is still starting.
-// That job must not make each deploy Unknown. So a job is routine, and is ignored, if it has started
-// routineStarts times within routineWindow while no check was failing. A rollback is rarer.
+// That job must not make each deploy Unknown. So a job is routine, and is ignored, if it has
+// started routineStarts times within routineWindow while no check was failing. A rollback is rarer.
 //
 // This is a guess: a rarer job still causes Unknown, and a routine job that repairs the service
 // makes a broken release ok.
 const routineStarts, routineWindow = 3, time.Hour
 
-// routines has, by handler, the latest starts without a signature and payload while all checks passed.
+// routines has, by handler, the latest starts without a signature and payload while all checks
+// passed.
 type routines map[string][]time.Time
 
 // note reports whether a job that starts now is routine. It remembers the start if all is well.

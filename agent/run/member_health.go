@@ -125,7 +125,8 @@ func (s *Server) health(in *incoming) *reply {
 	}
 	if state.State == stateChecking {
 		// The command asks again until the checks have decided. In a large run its questions are
-		// far apart, and each new watch would abort a slow attempt. So the watch grows with the wait.
+		// far apart, and each new watch would abort a slow attempt. So the watch grows with the
+		// wait.
 		duration := min(max(holdMax, in.PassAgeMax), contactTimeout)
 		time.AfterFunc(duration, s.watchChecks(service, contactTimeout))
 	}

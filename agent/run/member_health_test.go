@@ -249,7 +249,8 @@ func TestPausedCheckIsJudgedAfterTheScript(t *testing.T) {
 		h.statuses = func() []check.Status {
 			return append(h.offered.statuses(), check.Status{Name: "db", Paused: true, Reason: "paused"})
 		}
-		w.deploy("v1").want("n1 ok", "n2 unhealthy: check db: paused") // the script might have set the tag
+		// The script might have set the tag.
+		w.deploy("v1").want("n1 ok", "n2 unhealthy: check db: paused")
 		c := w.deploy("v1")
 		c.Service = "http"
 		c.want("n1 ok", "n2 ok")
