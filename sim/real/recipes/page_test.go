@@ -19,8 +19,9 @@ func TestMain(m *testing.M) { process.Suite{Parallel: 6, Isolated: true}.Main(m.
 // The headings of recipes that others build on.
 const (
 	announceRecipe = "Announce a web server"
-	haproxyRecipe  = "HAProxy by DNS"
-	upstreamRecipe = "An nginx upstream kept by a handler"
+	nginxRecipe    = "nginx"
+	haproxyRecipe  = "HAProxy"
+	caddyRecipe    = "Caddy"
 	deployRecipe   = "Rolling deploy from CI"
 	convergeRecipe = "One release on all servers"
 	commandRecipe  = "A command on all hosts"
@@ -30,11 +31,17 @@ const (
 // tests has a test for each heading of the page, and some for several recipes together.
 var tests = map[string]func(*site){
 	announceRecipe:                  testAnnounce,
-	haproxyRecipe:                   testHAProxy,
-	upstreamRecipe:                  testUpstream,
-	"Caddy by DNS":                  testCaddy,
-	"Traefik by a file":             testTraefikFile,
-	"If serf fails":                 testSerfFails,
+	"Keep a list of servers":        testPreview,
+	nginxRecipe:                     testNginx,
+	haproxyRecipe:                   testBalancer,
+	caddyRecipe:                     testBalancer,
+	"Traefik":                       testTraefikFile,
+	"Other lists":                   testOtherLists,
+	"HAProxy by DNS":                testHAProxyByDNS,
+	"earlier nginx script":          testEarlierScript,
+	"If serf fails":                 testGossipIsCut,
+	"all agents exit":               testAllAgentsExit,
+	"all servers are replaced":      testAllServersAreReplaced,
 	"Drain a host for maintenance":  testDrain,
 	deployRecipe:                    testDeploy,
 	convergeRecipe:                  testConverge,
@@ -122,6 +129,17 @@ func (s *site) printed(heading, start string) string {
 		s.Fatalf("%d blocks of %q begin with %q, want 1", len(found), heading, start)
 	}
 	return found[0]
+}
+
+// commands returns all blocks of a recipe that are not files.
+func (s *site) commands(heading string) (script string) {
+	for i, b := range s.blocks {
+		if b.heading == heading && b.path == "" {
+			script += b.text
+			s.blocks[i].used = true
+		}
+	}
+	return script
 }
 
 // cronJob returns a script that runs the job in a recipe's file for cron, in the environment that

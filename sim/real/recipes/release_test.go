@@ -14,7 +14,7 @@ import (
 // jobTimeout limits the wait for deploys to several servers.
 const jobTimeout = 3 * time.Minute
 
-// awaitRelease waits until both load balancers use exactly these servers, and all of them serve and
+// awaitRelease waits until all load balancers use exactly these servers, and all of them serve and
 // announce the version.
 func (w *wholeSite) awaitRelease(version, servers string) {
 	w.Helper()
@@ -56,10 +56,7 @@ func (w *wholeSite) startJob(command string) (wait func(status int)) {
 // shutDown stops a web server in the order that loses no request.
 func (w *wholeSite) shutDown(h *host) {
 	w.Helper()
-	h.sh("serf leave")
-	if _, err := h.Wait(process.Timeout); err != nil {
-		w.Fatal(err)
-	}
+	h.leave()
 	for _, c := range w.clients {
 		c.await("no responses from "+h.Node, func(servers []string) bool { return !slices.Contains(servers, h.Node) })
 	}
@@ -191,18 +188,17 @@ func testTwoServices(s *site) {
 		h.await("serf info", "api = up")
 	}
 	haproxy := w.balancers[0]
-	haproxy.appendTo("/etc/haproxy/haproxy.cfg", `backend api
-  server-template api 50 _api._tcp.serf.internal resolvers serf init-addr none check
-frontend api
+	haproxy.appendTo("/etc/serf/render/haproxy.tmpl", `listen api
   bind :8080
-  default_backend api
+{{- range service "api"}}
+  server {{.Node}} {{.HostPort}}
+{{- end}}
 `)
-	w.stopClients()
-	haproxy.sh(s.printed(haproxyRecipe, "service"))
-	w.startClients(allServers)
+	haproxy.await("serf members | grep -c port_api", "^3\n$")
+	haproxy.sh("sed -i 's|-check=|-check=api=/healthz &|' /etc/serf/render/haproxy.conf; systemctl restart " + haproxy.unit)
 	api := s.startTrafficTo("http://"+haproxy.Host.Addr+":8080", allServers)
 	w.ci.sh("serf watch >changes 2>&1 &")
-	monitor := strings.Replace(s.cronJob(monitorRecipe), "-expect=3", "-expect=6", 1)
+	monitor := strings.Replace(s.cronJob(monitorRecipe), "-expect=3", "-expect=7", 1)
 	w.ci.sh("(while :; do " + monitor + " >>mail; echo >>jobs; sleep 1; done) >/dev/null 2>&1 &")
 
 	w.startJob("release v2")(0)

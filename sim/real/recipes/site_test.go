@@ -19,6 +19,9 @@ import (
 // releaseServer is the name from which the deploy recipe fetches releases.
 const releaseServer = "releases.example.com"
 
+// distDir has the files of the package.
+const distDir = "../../../cmd/serf/dist/"
+
 // site is the network and the hosts of the test of one recipe.
 type site struct {
 	*testing.T
@@ -39,9 +42,8 @@ type host struct {
 func (s *site) newHost(name string) *host {
 	s.Helper()
 	h := s.newHostWith(process.Ours, name)
-	defaults, err := os.ReadFile("../../../cmd/serf/dist/defaults.json")
-	testutil.Require(s, err)
-	h.write("/etc/serf/00-defaults.json", string(defaults))
+	h.copy(distDir+"defaults.json", "/etc/serf/00-defaults.json")
+	h.copy("testdata/systemctl", "/usr/local/bin/systemctl")
 	return h
 }
 
@@ -155,6 +157,12 @@ func (h *host) await(script, pattern string) {
 	})
 }
 
+// read returns the content of a file, or "" if it cannot be read. It starts no process.
+func (h *host) read(path string) string {
+	content, _ := os.ReadFile(fmt.Sprintf("/proc/%d/root%s", h.init.PID(), path))
+	return string(content)
+}
+
 // write replaces a file, and makes it executable if it is a script.
 func (h *host) write(path, content string) {
 	h.t.Helper()
@@ -163,6 +171,14 @@ func (h *host) write(path, content string) {
 	if strings.HasPrefix(content, "#!") {
 		h.sh("chmod +x " + path)
 	}
+}
+
+// copy writes a file of the repository to a path of the host.
+func (h *host) copy(source, path string) {
+	h.t.Helper()
+	content, err := os.ReadFile(source)
+	testutil.Require(h.t, err)
+	h.write(path, string(content))
 }
 
 func (h *host) appendTo(path, content string) {
@@ -180,6 +196,14 @@ func (h *host) setHealthy(healthy bool) {
 	} else {
 		h.sh("rm /srv/current/healthz")
 	}
+}
+
+// leave lets the agent leave gracefully, and waits until it has exited.
+func (h *host) leave() {
+	h.t.Helper()
+	h.sh("serf leave")
+	_, err := h.Wait(process.Timeout)
+	testutil.Require(h.t, err)
 }
 
 // destroy ends all processes of the host. Its peers get no response from then on.

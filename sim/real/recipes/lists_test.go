@@ -1,0 +1,91 @@
+//go:build real
+
+package recipes
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func TestPackagedTemplatesAreThoseOfThePage(t *testing.T) {
+	printed, packaged := map[string]string{}, map[string]string{}
+	for _, b := range readPage(t) {
+		if filepath.Ext(b.path) == ".tmpl" {
+			printed[filepath.Base(b.path)] = b.text
+		}
+	}
+	files, err := os.ReadDir(distDir + "render")
+	testutil.Require(t, err)
+	for _, f := range files {
+		text, err := os.ReadFile(distDir + "render/" + f.Name())
+		testutil.Require(t, err)
+		packaged[f.Name()] = string(text)
+	}
+	if !maps.Equal(printed, packaged) {
+		t.Errorf("the page has\n%q\nand the package has\n%q", printed, packaged)
+	}
+}
+
+// exactly returns a pattern that matches only the formatted text.
+func exactly(format string, args ...any) string {
+	return "^" + regexp.QuoteMeta(fmt.Sprintf(format, args...)) + "$"
+}
+
+func testPreview(s *site) {
+	webs, lb := s.newWebServers(1), s.newHost("lb")
+	lb.copy(distDir+"render/nginx.tmpl", "/usr/share/serf/render/nginx.tmpl")
+	s.start(webs)
+	lb.expect(s.printed(s.heading, "serf render"), 0, exactly("upstream web {\n  server %s:80;\n}\n", webs[0].Host.Addr))
+}
+
+// Traefik is not a Debian package, so this tests only the file.
+func testTraefikFile(s *site) {
+	const (
+		file  = "cat /etc/traefik/dynamic/web.toml"
+		entry = "[[http.services.web.loadBalancer.servers]]\nurl = \"http://%s:80\"\n"
+	)
+	webs, lb := s.newWebServers(2), s.newHost("lb")
+	s.install(s.heading, lb)
+	s.start(webs)
+	lb.sh(s.printed(s.heading, "systemctl"))
+	lb.await(file, exactly(entry+entry, webs[0].Host.Addr, webs[1].Host.Addr))
+	webs[0].sh("serf tags -set drain_http=disk")
+	lb.await(file, exactly(entry, webs[1].Host.Addr))
+}
+
+func testOtherLists(s *site) {
+	const (
+		caches = "cat /etc/memcached.servers"
+		lookUp = "dig +short @127.0.0.1 web2.cluster.internal"
+		nodes  = "cat /etc/munin/munin-conf.d/serf.conf"
+		node   = "[%s]\n  address %s\n  use_node_name yes\n"
+	)
+	webs, app := s.newWebServers(2), s.newHost("app")
+	first, second := webs[0].Host.Addr, webs[1].Host.Addr
+	s.install(s.heading, app)
+	s.start(webs)
+	for _, h := range webs {
+		h.sh("serf tags -set port_memcached=80") // for a TCP check, nginx is as good
+	}
+	app.await("serf members | grep -c port_memcached", "^2\n$")
+	app.write("/etc/dnsmasq.conf", "no-resolv\naddn-hosts=/etc/hosts.serf\n")
+	app.sh("mkdir -p /etc/munin/munin-conf.d; systemctl start dnsmasq")
+	app.sh(s.printed(s.heading, "systemctl"))
+	app.await(caches, exactly("%s:80\n%s:80\n", first, second))
+
+	// A host that has died is no longer a cache, but keeps its name and its graphs.
+	webs[1].destroy()
+	app.await(caches, exactly("%s:80\n", first))
+	app.await(lookUp, exactly("%s\n", second))
+	app.await(nodes, exactly(node+node+node, "other;app", app.Host.Addr, "web;web1", first, "web;web2", second))
+
+	app.sh("serf force-leave web2")
+	app.await(lookUp, "^$")
+	app.await(nodes, exactly(node+node, "other;app", app.Host.Addr, "web;web1", first))
+}
