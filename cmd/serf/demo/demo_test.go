@@ -61,6 +61,7 @@ func TestTourWorksAsPrinted(t *testing.T) {
 	defer cancel()
 
 	expect(t, out, `DNS: web1 web2 web3\n`)
+	expect(t, out, `list: web1 web2 web3\n`)
 	dir := expect(t, out, `The logs are in (.*)\. Ctrl-C`)[1]
 	commands := regexp.MustCompile(`(?m)^    (.*)`).FindAllStringSubmatch(out.String(), -1)
 	steps := []struct {
@@ -68,9 +69,12 @@ func TestTourWorksAsPrinted(t *testing.T) {
 		output, here string // expressions for the output of the command and of the demo
 	}{
 		{0, `(?s)(alive.*){5}`, ``},
+		{0, `updated`, `list: web1 web2 web3\n(?s:.*)list: web1 web2\n`},
+		{0, `updated`, `DNS: web1 web2 web3\n(?s:.*)DNS: web1 web2 web3\n`},
 		{0, `web3 .* deployed v2\n3 ok`, ``},
 		{2, `(?s)unhealthy +web1 .*status 500.*skipped +web2\nskipped +web3`, `web3 v2\n(?s:.*)DNS: web2 web3\n`},
 		{0, `^$`, `web3 exited: signal: killed\n(?s:.*)DNS: web2\n`},
+		{0, `^$`, `list: web2 web3\n(?s:.*)web3 has crashed\n(?s:.*)list: web2\n`},
 		{-1, `web3`, ``}, // the status depends on this host
 		{0, `web1 .* deployed v3\n.*web2 .* deployed v3\n2 ok`, `releases: web1 v3, web2 v3, web3 v2\n`},
 		{0, `^$`, `started the agent of web3\n(?s:.*)releases: web1 v3, web2 v3, web3 v3\n(?s:.*)DNS: web1 web2 web3\n`},

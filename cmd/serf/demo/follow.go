@@ -19,9 +19,9 @@ const (
 	pollInterval = 200 * time.Millisecond
 )
 
-// follow prints each change of the releases and of the web servers in DNS, and each agent that
-// exits. It starts these again on request. It returns when ctx ends, or when the parent process or
-// the agent with DNS has exited.
+// follow prints each change of the releases, of DNS and of the balancer's list, and each agent that
+// exits. It crashes and restarts on request. It returns when ctx ends, or when the parent process
+// or a program of the balancer has exited.
 func follow(ctx context.Context, s *site, out io.Writer) error {
 	say := func(text string) { fmt.Fprintf(out, "%s  %s\n", time.Now().Format(time.TimeOnly), text) }
 	parent, running := os.Getppid(), slices.Clone(s.hosts)
@@ -53,8 +53,20 @@ func follow(ctx context.Context, s *site, out io.Writer) error {
 		if !s.balancer().Running() {
 			return fmt.Errorf("the demo needs the agent of %s", s.balancer().Node)
 		}
-		if os.Remove(filepath.Join(s.dir, restartFile)) == nil {
+		if !s.renderer.Running() {
+			return fmt.Errorf("serf render has exited: %s", s.renderer.State())
+		}
+		wantsCrash := os.Remove(filepath.Join(s.dir, crashFile)) == nil
+		if wantsCrash {
+			s.lastWebServer().closeWebServer()
+			say("the web server of " + s.lastWebServer().Node + " has crashed")
+		}
+		wantsRestart := os.Remove(filepath.Join(s.dir, restartFile)) == nil
+		if wantsRestart {
 			for _, h := range s.hosts {
+				if err := s.startWebServer(h); err != nil {
+					return err
+				}
 				if slices.Contains(running, h) {
 					continue
 				}
@@ -68,6 +80,9 @@ func follow(ctx context.Context, s *site, out io.Writer) error {
 		sayChange("releases", releases(s))
 		if names, err := webServers(ctx, s); err == nil {
 			sayChange("web servers in DNS", names)
+		}
+		if names, err := s.listed(); err == nil {
+			sayChange("the load balancer's list", names)
 		}
 	}
 }

@@ -71,7 +71,7 @@ func show(ctx context.Context, s *site, out io.Writer) error {
 	lb, web := s.balancer(), s.lastWebServer()
 	fmt.Fprint(out, strings.NewReplacer(
 		"{page}", lb.addr(pagePort), "{bin}", shellQuote(filepath.Dir(s.binary)), "{rpc}", lb.RPC, "{dir}", s.dir, "{quoted dir}", shellQuote(s.dir),
-		"{lb}", lb.Node, "{lb ip}", lb.ip, "{web}", web.Node, "{web pid}", strconv.Itoa(web.PID()),
+		"{lb}", lb.Node, "{lb ip}", lb.ip, "{web}", web.Node, "{web rpc}", web.RPC, "{web pid}", strconv.Itoa(web.PID()),
 	).Replace(tour))
 	return follow(ctx, s, out)
 }
@@ -86,19 +86,26 @@ Open http://{page} in a browser, and paste these commands into another terminal.
 
 1. List the members and their tags:
     serf members
-2. Deploy a release to one web server after another. If that succeeds, record it as wanted:
+2. Drain {web}, and watch here how "serf render" takes it out of the load balancer's list:
+    serf tags -rpc-addr={web rpc} -set drain_http=disk
+3. End the drain:
+    serf tags -rpc-addr={web rpc} -delete drain_http
+4. Deploy a release to one web server after another. If that succeeds, record it as wanted:
     ` + deploy + `v2 && echo v2 >"$DEMO/` + wantedFile + `"
-3. Deploy a broken one. It stops at the first server, which leaves DNS until step 6.
+5. Deploy a broken one. It stops at the first server, which leaves the list until step 9.
     ` + deploy + brokenRelease + `
-4. Crash the agent of {web}, and watch here how it leaves DNS:
+6. Crash the agent of {web}. It leaves DNS, but stays in the list, because its web server works:
     kill -9 {web pid}
-5. Ask what is wrong:
+7. Crash that web server, too. Now it leaves the list:
+    touch "$DEMO/` + crashFile + `"
+8. Ask what is wrong:
     serf doctor
-6. Deploy a good release to the servers that are alive. That repairs the first one:
+9. Deploy a good release to the servers that are alive. That repairs the first one:
     ` + deploy + `v3 && echo v3 >"$DEMO/` + wantedFile + `"
-7. Bring {web} back. It has missed that deploy, so a handler on {lb} deploys the wanted release to it:
+10. Bring {web} back. It has missed that deploy, so a handler on {lb} deploys the wanted release to it:
     touch "$DEMO/` + restartFile + `"
 
+To read the list: cat "$DEMO/` + listFile + `"
 To ask DNS yourself: dig +short -p ` + dnsPort + ` @{lb ip} ` + serviceName + `
 The logs are in {dir}. Ctrl-C stops and removes everything.
 

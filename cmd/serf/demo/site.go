@@ -59,14 +59,16 @@ const runFlags = "-service=http -batch=1 -drain=1s -wait-healthy=10s -healthy-fo
 // The user writes these files in the directory of the site.
 const (
 	wantedFile  = "wanted"  // the release of the last deploy that has succeeded
-	restartFile = "restart" // starts the agents that have exited
+	restartFile = "restart" // starts the agents and web servers that have exited
+	crashFile   = "crash"   // closes the last web server
 )
 
 // site is the set of hosts that the demo starts and stops.
 type site struct {
-	binary string // absolute path of serf
-	dir    string // for logs, releases and handlers; empty before start
-	hosts  []*host
+	binary   string // absolute path of serf
+	dir      string // for logs, releases and handlers; empty before start
+	hosts    []*host
+	renderer *process.Process
 }
 
 // host is an agent on a loopback address, and for the role web also a web server.
@@ -74,7 +76,7 @@ type host struct {
 	*process.Agent
 	ip, role string
 	log      *os.File
-	server   *http.Server
+	server   *http.Server // nil unless it is running
 }
 
 func newSite(binary, network string) *site {
@@ -140,7 +142,7 @@ func (s *site) start(ctx context.Context) (err error) {
 	if s.dir, err = os.MkdirTemp("", "serf-demo-"); err != nil {
 		return err
 	}
-	files := map[string]string{"deploy": deployScript, "converge": convergeScript}
+	files := map[string]string{templateFile: listTemplate, "deploy": deployScript, "converge": convergeScript}
 	for _, h := range s.hosts {
 		files[h.Node+".tags"] = h.firstTags()
 	}
@@ -154,17 +156,37 @@ func (s *site) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return s.balancer().AwaitMembers(ctx, len(s.hosts), joinTimeout)
+	if err := s.balancer().AwaitMembers(ctx, len(s.hosts), joinTimeout); err != nil {
+		return err
+	}
+	return s.startRenderer()
+}
+
+// startWebServer starts the web server of h, if it has one that is not running.
+func (s *site) startWebServer(h *host) error {
+	if h.role != "web" || h.server != nil {
+		return nil
+	}
+	l, err := net.Listen("tcp", h.addr(webPort))
+	if err != nil {
+		return err
+	}
+	server := &http.Server{Handler: s.serveRelease(h)}
+	go func() { _ = server.Serve(l) }() // ends with Close
+	h.server = server
+	return nil
+}
+
+func (h *host) closeWebServer() {
+	if h.server != nil {
+		_ = h.server.Close()
+		h.server = nil
+	}
 }
 
 func (s *site) startHost(ctx context.Context, h *host) (err error) {
-	if h.role == "web" {
-		l, err := net.Listen("tcp", h.addr(webPort))
-		if err != nil {
-			return err
-		}
-		h.server = &http.Server{Handler: s.serveRelease(h)}
-		go func() { _ = h.server.Serve(l) }() // ends with Close
+	if err := s.startWebServer(h); err != nil {
+		return err
 	}
 	if h.log, err = os.Create(filepath.Join(s.dir, h.Node+".log")); err != nil {
 		return err
@@ -203,6 +225,7 @@ func (s *site) serveRelease(h *host) http.HandlerFunc {
 
 // stop stops all hosts, removes their files, and returns the agents that were still running.
 func (s *site) stop() (stopped []string) {
+	s.renderer.Kill()
 	var all sync.WaitGroup
 	for _, h := range s.hosts {
 		if h.Running() {
@@ -212,9 +235,7 @@ func (s *site) stop() (stopped []string) {
 	}
 	all.Wait()
 	for _, h := range s.hosts {
-		if h.server != nil {
-			_ = h.server.Close()
-		}
+		h.closeWebServer()
 		if h.log != nil {
 			_ = h.log.Close()
 		}
