@@ -129,7 +129,7 @@ func (r readOnly) EventAge(i int, e *eventbus.Event) (least, most time.Duration)
 func (r readOnly) Host(i int) checker.Host {
 	h := &r.w.hosts[i]
 	return checker.Host{
-		Name: h.name, Addr: h.addr(), Tags: h.tags, Since: r.w.Since(i), Skew: h.skew + h.stepped,
+		Name: h.name, Addr: h.addr(), Tags: h.tags, Since: r.w.Since(i), Behind: h.seen.behind,
 		Started: h.lives > 0, Up: h.up, Leaving: h.leaving, Left: h.left, Slow: r.w.slowLinks[i] != nil,
 	}
 }

@@ -248,6 +248,7 @@ func (h *host) receiveState(from int, x swim.Exchange, s *swim.State, opened int
 	if t := h.world.watch.tracer; t != nil {
 		t.state(h.index, sourceOf(h.world.watch.cause), s)
 	}
+	h.compareWallClock(from)
 	transit := time.Duration(max(0, h.world.clock.now-opened))
 	if err := h.cluster.HandleStateAfter(h.now(), x, s, transit); err == nil && from != h.index && !h.seen.synced {
 		h.seen.synced = true
@@ -292,6 +293,7 @@ func (c caller) receiveReply(from int, l letter) {
 			if t := h.world.watch.tracer; t != nil {
 				t.reply(h.index, from, l.body)
 			}
+			h.compareWallClock(from)
 			_ = h.cluster.HandleReply(now, c.exchange, l.body)
 		}
 	})

@@ -16,10 +16,17 @@ type seen struct {
 	view     *membership.View
 	detector *swim.View
 	clocks   Clocks
-	synced   bool // see SawSync
+	synced   bool          // see SawSync
+	behind   time.Duration // see checker.Host.Behind
 	// If there is only a tracer, these replace detector.
 	generation uint64
 	known      []Known // by host
+}
+
+// compareWallClock notes that a push/pull or a reply from the host peer may carry its time of day.
+func (h *host) compareWallClock(peer int) {
+	p := &h.world.hosts[peer]
+	h.seen.behind = max(h.seen.behind, p.skew+p.stepped-h.skew-h.stepped)
 }
 
 // look passes the changes of the last input to the checkers.

@@ -48,6 +48,7 @@ func repeatTrials(t *testing.T, trials []failedTrial) {
 func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 	repeatTrials(t, []failedTrial{
 		{5812, 10, "an event from the startup buffer counted as new"},
+		{6610001005, 12, "a receiver that had not joined yet gossiped an earlier event"},
 		{7247002, 7, "an event from the startup buffer counted as new"},
 		{7008005, 8, "a sender that had not joined yet gossiped an earlier event"},
 		{7067007, 11, "forged query clocks were just close enough to count as equal"},

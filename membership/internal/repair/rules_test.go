@@ -342,7 +342,7 @@ func TestNoEventIsMissedDuringALargeFetch(t *testing.T) {
 	testutil.Want(t, "reports", len(s.Times("log missed")), 0)
 }
 
-func TestEarliestOfSeveralFetchesSetsTheDeadline(t *testing.T) {
+func TestOnlyTheFastestOfSeveralFetchesContinues(t *testing.T) {
 	s, peer := newScene(3), newScene(3)
 	for ltime := range 2100 {
 		peer.receive(1 + ltime)
@@ -358,7 +358,7 @@ func TestEarliestOfSeveralFetchesSetsTheDeadline(t *testing.T) {
 		s.Wait(10 * time.Millisecond)
 	}
 	s.run(time.Second)
-	testutil.Want(t, "requests", fmt.Sprint(s.Times("request")), "[0s 1s 2.1s 2.11s]")
+	testutil.Want(t, "requests", fmt.Sprint(s.Times("request")), "[0s 1s 2.1s]")
 }
 
 func TestPeerIsAskedInTurnIfItHasOtherEvents(t *testing.T) {

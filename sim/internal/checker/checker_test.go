@@ -172,6 +172,7 @@ func TestCheckersFindViolations(t *testing.T) {
 		{"an event from before the start is received", newNoOldEvents(aged{running(3), time.Hour, time.Hour}, lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("old")},
 			{Kind: SawStart, Host: 2},
+			{Kind: SawSync, Host: 2},
 			{Kind: SawEvent, Host: 2, Event: user("old")},
 			at(10*time.Second, Sight{Kind: SawSend, Event: user("waited")}),
 			at(11*time.Second, Sight{Kind: SawFault, Fault: &Fault{Kind: FaultFreeze, Lasts: 10 * time.Second}}),
@@ -194,6 +195,14 @@ func TestCheckersFindViolations(t *testing.T) {
 			at(21*time.Second, Sight{Kind: SawSync, Host: 1, Clocks: Clocks{Event: 5}}),
 			at(30*time.Second, Sight{Kind: SawEvent, Host: 1, Event: deploy("v2", 5)}),
 			at(30*time.Second, Sight{Kind: SawEvent, Host: 1, Event: deploy("v1", 4)}),
+		}},
+		{"a clock that is behind runs an old event that the first peer had", newNoOldEvents(hosts{list: []Host{{}, {Behind: time.Hour}}}, lan.Swim), []Sight{
+			{Kind: SawSend, Event: deploy("v1", 4)},
+			{Kind: SawSend, Event: deploy("v2", 5)},
+			at(time.Minute, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
+			at(time.Minute, Sight{Kind: SawSync, Host: 1, Clocks: Clocks{Event: 5}}),
+			at(time.Minute, Sight{Kind: SawEvent, Host: 1, Event: deploy("v2", 5)}),
+			at(time.Minute, Sight{Kind: SawEvent, Host: 1, Event: deploy("v1", 4)}),
 		}},
 		{"a sender gossips an event for too long", newNoOldEvents(running(3), lan.Swim), []Sight{
 			{Kind: SawSend, Event: user("old")},
@@ -256,6 +265,7 @@ func TestCheckersFindViolations(t *testing.T) {
 		}},
 		{"an event is received after a later one with its name", newNoOldEvents(running(3), lan.Swim), []Sight{
 			{Kind: SawStart, Host: 1},
+			{Kind: SawSync, Host: 1},
 			{Kind: SawSend, Event: deploy("v1", 1)},
 			{Kind: SawSend, Event: deploy("v2", 9)},
 			at(10*time.Second, Sight{Kind: SawSend, Event: deploy("v3", 5)}),

@@ -1,0 +1,121 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"serf/eventbus"
+	"serf/membership"
+)
+
+// sendBurst makes host 0 send more events than a push/pull holds, and more than the pacer releases.
+func sendBurst(t *testing.T, w *World) (events int) {
+	t.Helper()
+	for ; events < 1300; events++ {
+		must(t, w.Event(0, fmt.Sprint("burst-", events), make([]byte, 100)))
+		w.Run(time.Millisecond)
+	}
+	return events
+}
+
+// countUserEvents returns the number of user events that each host receives from now on.
+func countUserEvents(w *World) []int {
+	counts := make([]int, w.Hosts())
+	w.Observe = func(host int, e *membership.Effect) {
+		if e.Kind == membership.EffectEvent && e.Event.Type == eventbus.User {
+			counts[host]++
+		}
+	}
+	return counts
+}
+
+func TestStartAfterABurstRunsNoOldEvent(t *testing.T) {
+	for _, test := range []struct {
+		name          string
+		leaves        bool
+		before, after time.Duration // from the departure to the burst, and from that to the start
+	}{
+		{"leave", true, 40 * time.Second, time.Second},
+		{"crash", false, 10 * time.Second, time.Second},
+		{"crash and late start", false, 10 * time.Second, 14 * time.Second},
+		{"crash that is noticed after the burst", false, 0, 14 * time.Second},
+	} {
+		for seed, bitsPerSecond := range []float64{256e3, 256e3, 100e6} {
+			t.Run(fmt.Sprint(test.name, ", ", bitsPerSecond), func(t *testing.T) {
+				w := services(t, Options{Seed: uint64(seed), Hosts: 2, Snapshots: seed != 1}, 1, 0)
+				w.Throttle(1, bitsPerSecond)
+				if test.leaves {
+					must(t, w.Leave(1))
+					w.Run(5 * time.Second)
+				}
+				w.Crash(1)
+				w.Run(test.before)
+				sendBurst(t, w)
+				w.Run(test.after)
+				received := countUserEvents(w)
+				must(t, w.Start(1))
+				must(t, w.Join(1, 0))
+				w.Run(time.Minute)
+				if received[1] != 0 {
+					t.Errorf("%d old events have run", received[1])
+				}
+				agree(t, w, "after the start", time.Second)
+			})
+		}
+	}
+}
+
+func TestMemberThatWasCutOffFetchesABurst(t *testing.T) {
+	w := services(t, Options{Seed: 1, Hosts: 2}, 1, 0)
+	received := countUserEvents(w)
+	w.Partition(1)
+	w.Run(12 * time.Second)
+	sent := sendBurst(t, w)
+	if received[0] != sent {
+		t.Errorf("the sender has run %d of its %d events", received[0], sent)
+	}
+	w.Heal()
+	w.Run(time.Minute)
+	if received[1] != sent {
+		t.Errorf("%d of %d events have arrived", received[1], sent)
+	}
+}
+
+// Host 0 receives nothing, so it lists host 1 as failed. Its own packets still arrive.
+func TestSingleEventIsGossipedToFailedMembers(t *testing.T) {
+	w := services(t, Options{Seed: 1, Hosts: 2}, 1, 0)
+	w.AddRule(&Rule{From: []int{1}, Cut: true})
+	hasFailed := func() bool {
+		s, _ := w.Stats(0)
+		return s.Failed == 1
+	}
+	if !w.RunUntil(time.Minute, time.Second, hasFailed) {
+		t.Fatal("host 1 is not listed as failed")
+	}
+	must(t, w.Event(0, "alarm", nil))
+	w.Run(time.Second)
+	receivedByAll(t, w, "alarm")
+}
+
+// The first part can be requested from several members, and the traffic includes push/pulls.
+func TestStartingAgentDownloadsTheHistoryOnce(t *testing.T) {
+	const starts = 4
+	w := services(t, Options{Seed: 1, Hosts: starts + 1}, 1, 6000)
+	download := func(bitsPerSecond float64) float64 {
+		w.Crash(starts)
+		w.Throttle(starts, bitsPerSecond)
+		w.Run(time.Minute)
+		before := w.Counts().StreamBytes
+		must(t, w.Start(starts))
+		must(t, w.Join(starts, 0))
+		w.Run(3 * time.Minute)
+		return float64(w.Counts().StreamBytes - before)
+	}
+	once := download(1e9)
+	for _, bitsPerSecond := range []float64{2e6, 1e6, 1e6} {
+		if copies := download(bitsPerSecond) / once; copies > 1.5 {
+			t.Errorf("%v bit/s: %.2f copies of %.0f bytes", bitsPerSecond, copies, once)
+		}
+	}
+}
