@@ -116,7 +116,7 @@ func (a *agentProc) reload() {
 	a.signal(syscall.SIGHUP)
 	again := time.Now().Add(time.Second)
 	a.t.eventually(a.Node+" receives SIGHUP", func() (any, bool) {
-		if *knownList != "" && time.Now().After(again) {
+		if *knownList != "ours" && time.Now().After(again) {
 			a.signal(syscall.SIGHUP)
 			again = again.Add(time.Second)
 		}

@@ -13,29 +13,35 @@ import (
 	"serf/sim/real/process"
 )
 
-// check tests one statement of the specification.
+// check tests one statement about the behaviour of HashiCorp Serf.
 type check struct {
-	at        string // section, "4.3"
-	name      string // stable, lower case, unique within the section: "ack-repeats-seq"
-	statement string // of the specification
+	at        string // number of the subject, and of a group within it: "4.3"
+	name      string // stable, lower case, unique within the group: "ack-repeats-seq"
+	statement string
 	run       func(t *trial)
 }
 
-// family has the checks of one part of the specification.
+// family has the checks of one interface of the program.
 type family struct {
-	name   string // test function without the prefix Test
-	spec   string // document of the specification
-	checks []check
+	name     string            // test function without the prefix Test
+	subjects map[string]string // by number
+	checks   []check
 }
 
 func (f family) checkName(c check) string { return "Test" + f.name + "/" + c.at + "/" + c.name }
+
+// subject returns the number and the name of the subject of c.
+func (f family) subject(c check) (number, name string) {
+	number, _, _ = strings.Cut(c.at, ".")
+	return number, f.subjects[number]
+}
 
 // outcome is the result of a check.
 type outcome int
 
 const (
 	passed   outcome = iota
-	failed           // the binary violates the specification
+	failed           // the binary violates the statement
 	known            // it does, and the difference is listed as known
 	fixed            // the check passes although a difference is listed
 	outcomes         // number of outcomes
@@ -44,7 +50,7 @@ const (
 // results collects outcomes for the summary.
 var results struct {
 	sync.Mutex
-	count map[string]*[outcomes]int // by document and section
+	count map[string]*[outcomes]int // by family and subject
 	names [outcomes][]string
 }
 
@@ -73,7 +79,7 @@ func runCheck(t *testing.T, name string, c check) *trial {
 		tr := newTrial(name, t.TempDir())
 		tr.attempt(c.run)
 		expected := difference.timing || listed == (tr.failure != "")
-		if expected || *knownList == "" || attempt == referenceAttempts {
+		if expected || *knownList != "debian" || attempt == referenceAttempts {
 			return tr
 		}
 		fmt.Printf("repeating %s after an unexpected result\n%s\n", name, tr.failure)
@@ -84,7 +90,8 @@ func runCheck(t *testing.T, name string, c check) *trial {
 // report reports the result of a check to the test runner and returns the outcome.
 func report(t *testing.T, f family, c check, tr *trial) outcome {
 	t.Helper()
-	statement := fmt.Sprintf("%s §%s: %s", f.spec, c.at, c.statement)
+	_, subject := f.subject(c)
+	statement := subject + ": " + c.statement
 	difference, listed := knownLists[*knownList][tr.name]
 	switch {
 	case tr.failure == "" && !listed:
@@ -109,8 +116,12 @@ func record(f family, c check, o outcome) {
 	if results.count == nil {
 		results.count = map[string]*[outcomes]int{}
 	}
-	chapter, _, _ := strings.Cut(c.at, ".")
-	key := fmt.Sprintf("%-8s §%2s", f.name, chapter)
+	if *knownList == "" { // immediately, because a program that hangs makes the whole run slow
+		verdict := map[outcome]string{passed: "passed", failed: "failed"}[o]
+		fmt.Printf("%s\t%s\t%s\n", verdict, f.checkName(c), c.statement)
+	}
+	number, subject := f.subject(c)
+	key := fmt.Sprintf("%-8s %2s %s", f.name, number, subject)
 	if results.count[key] == nil {
 		results.count[key] = new([outcomes]int)
 	}
@@ -118,21 +129,21 @@ func record(f family, c check, o outcome) {
 	results.names[o] = append(results.names[o], f.checkName(c))
 }
 
-// summary returns a table of outcomes by section, and the names of failed checks.
+// summary returns a table of outcomes by subject, and the names of failed checks.
 func summary() string {
 	results.Lock()
 	defer results.Unlock()
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nconformance of %s\n%-14s %7s %7s %7s %7s\n", process.Ours, "section", "passed", "failed", "known", "fixed")
+	fmt.Fprintf(&b, "\nconformance of %s\n%-36s %7s %7s %7s %7s\n", process.Ours, "subject", "passed", "failed", "known", "fixed")
 	var total [outcomes]int
 	for _, key := range sortedKeys(results.count) {
 		n := results.count[key]
-		fmt.Fprintf(&b, "%-14s %7d %7d %7d %7d\n", key, n[passed], n[failed], n[known], n[fixed])
+		fmt.Fprintf(&b, "%-36s %7d %7d %7d %7d\n", key, n[passed], n[failed], n[known], n[fixed])
 		for o := range total {
 			total[o] += n[o]
 		}
 	}
-	fmt.Fprintf(&b, "%-14s %7d %7d %7d %7d\n", "all", total[passed], total[failed], total[known], total[fixed])
+	fmt.Fprintf(&b, "%-36s %7d %7d %7d %7d\n", "all", total[passed], total[failed], total[known], total[fixed])
 	for _, name := range slices.Sorted(slices.Values(results.names[failed])) {
 		fmt.Fprintf(&b, "failed: %s\n", name)
 	}
@@ -142,12 +153,13 @@ func summary() string {
 	return b.String()
 }
 
-// checkList returns a line for each check: name, section and statement, separated by tabs.
+// checkList returns a line for each check: name, subject and statement, separated by tabs.
 func checkList() string {
 	var lines []string
 	for _, f := range families {
 		for _, c := range f.checks {
-			lines = append(lines, fmt.Sprintf("%s\t%s §%s\t%s\n", f.checkName(c), f.spec, c.at, c.statement))
+			_, subject := f.subject(c)
+			lines = append(lines, fmt.Sprintf("%s\t%s\t%s\n", f.checkName(c), subject, c.statement))
 		}
 	}
 	return strings.Join(lines, "")
@@ -180,6 +192,9 @@ func TestCheckNamesAreValid(t *testing.T) {
 			}
 			if strings.ContainsAny(name, " \t") || c.statement == "" {
 				t.Errorf("%s: the name has blanks or the statement is empty", name)
+			}
+			if _, subject := f.subject(c); subject == "" || strings.ContainsAny(c.statement, "\t\n") {
+				t.Errorf("%s: the subject has no name, or the statement has a tab or a newline", name)
 			}
 			seen[name] = true
 		}

@@ -148,7 +148,7 @@ func usageChecks() []check {
 		{"keys-with-two", []string{"keys", "-list", "-install=x"}, "Only one of -install, -use, -remove, or -list allowed\n"},
 		{"tags-without-flags", []string{"tags"}, "Usage: serf tags"},
 	} {
-		checks = append(checks, check{"4", "complaint-" + c.name, strings.TrimSpace(c.want), func(t *trial) {
+		checks = append(checks, check{"4", "complaint-" + c.name, fmt.Sprintf("exits with 1 and prints %q", c.want), func(t *trial) {
 			r := t.run(append([]string{c.args[0], "-rpc-addr=127.0.0.1:1"}, c.args[1:]...)...)
 			t.equal("status", r.status, 1)
 			t.contains("stdout", r.stdout, c.want)

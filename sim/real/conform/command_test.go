@@ -59,7 +59,7 @@ var shared struct {
 func (t *trial) sharedAgent() *agentProc {
 	shared.Lock()
 	defer shared.Unlock()
-	if shared.trial == nil || shared.agent.exited() {
+	if shared.trial == nil || shared.trial.failure == "" && shared.agent.exited() {
 		endShared()
 		shared.trial = newTrial("shared", "")
 		shared.trial.attempt(func(s *trial) {

@@ -1,4 +1,4 @@
-// Package conform tests any serf binary against the protocol specification, from outside. It starts
+// Package conform tests from outside whether a serf binary behaves like HashiCorp Serf. It starts
 // the binary on loopback addresses and acts as its peers, RPC clients, command line and event
 // handlers.
 //
@@ -6,18 +6,18 @@
 //
 //	cd sim/real/conform
 //	go test -tags real                          # builds and tests this project's agent
-//	go test -tags real -agent=/path/to/serf     # tests another binary
+//	go test -tags real -agent=/path/to/serf -timeout=0
 //	go test -tags real -agent=/usr/bin/serf -known=debian
-//	go test -tags real -run TestGossip/13       # one chapter
+//	go test -tags real -run TestGossip/13       # one subject
 //
 // Run "make suite SUITE=conform" to test this project's agent and Debian's serf.
 //
 // # Checks
 //
-// Each check tests one statement of the specification. Its name contains the section: chapter 5 of
-// the gossip protocol has TestGossip/5/compound-of-none-is-a-no-op. checks.txt lists all checks. A
-// failing check prints the statement, the expected and actual result, and the output of all
-// processes and peers.
+// Each check tests one statement, and checks.txt lists them all. The number in a name such as
+// TestGossip/5/compound-of-none-is-a-no-op groups the checks of one subject. With -agent, each check
+// prints a line with "passed" or "failed", its name and its statement. A failing check also prints
+// the expected and actual result, and the output of all processes and peers.
 //
 // # Independence
 //
@@ -27,10 +27,10 @@
 //
 // # Known differences
 //
-// The flag -known selects a list of checks that a binary fails, with reasons
-// (known_debian_test.go). A listed check that passes is an error too. In this way HashiCorp Serf
-// validates the checks. It has races, so with -known an unexpected result is printed, and the check
-// runs up to three times.
+// The flag -known selects a list of checks that a binary fails, with reasons: debian or ours. No
+// list applies to the binary of -agent by default. A listed check that passes is an error too. In
+// this way HashiCorp Serf validates the checks. It has races, so with -known=debian an unexpected
+// result is printed, and the check runs up to three times.
 //
 // # Writing a check
 //

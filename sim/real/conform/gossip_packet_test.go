@@ -98,7 +98,7 @@ var packetChecks = []check{
 		answer := t.overSocket(conn, message(typePing, ping{SeqNo: 13, Node: a.Node, SourceAddr: p.addr()}))
 		t.equal("sequence number", decodeAs[ack](answer[1:]).SeqNo, uint32(13))
 	}},
-	{"4.3", "ack-bytes", "an ack is the map {Payload, SeqNo} in the profile of section 3", func(t *trial) {
+	{"4.3", "ack-bytes", "an ack is the map {Payload, SeqNo} with sorted keys and the shortest MessagePack forms", func(t *trial) {
 		a, p := t.sharedAgent(), t.peer("p1")
 		p.send(a, p.ping(a, 70000))
 		m := p.awaitAck(70000)

@@ -11,7 +11,7 @@ const (
 	oldCodec     = "its MessagePack library is older and stricter"
 )
 
-// debian lists the differences of Debian's serf 0.9.4 from the specification, which describes newer
+// debian lists the differences of Debian's serf 0.9.4 from the checks, which describe newer
 // releases.
 var debian = map[string]difference{
 	"TestGossip/3.1/signed-fields-use-signed-forms":                 {why: "positive values take the unsigned forms"},

@@ -11,7 +11,8 @@ type difference struct {
 // knownLists holds the known differences by value of the flag -known. A check on the list that
 // passes is an error, so that the list stays correct.
 var knownLists = map[string]map[string]difference{
-	"":       ours,
+	"":       nil,
+	"ours":   ours,
 	"debian": debian,
 }
 

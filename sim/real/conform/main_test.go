@@ -16,19 +16,22 @@ import (
 )
 
 var (
-	knownList  = flag.String("known", "", "list of known differences: debian, or empty for none")
-	listChecks = flag.Bool("list-checks", false, "print name, section and statement of every check, tab separated, and exit")
+	knownList  = flag.String("known", "", "list of known differences: debian or ours; default: none with -agent, otherwise ours")
+	listChecks = flag.Bool("list-checks", false, "print name, subject and statement of every check, tab separated, and exit")
 	update     = flag.Bool("update", false, "rewrite checks.txt")
 )
 
+// otherProgram reports whether -agent names the binary.
+var otherProgram bool
+
 // families are the groups of checks, one test function each.
 var families = []family{
-	{"Gossip", "gossip", gossipChecks()},
-	{"Serf", "serf", serfChecks()},
-	{"RPC", "rpc", rpcChecks()},
-	{"CLI", "cli", cliChecks()},
-	{"Agent", "agent", agentChecks()},
-	{"Handler", "agent", handlerChecks()},
+	{"Gossip", gossipSubjects, gossipChecks()},
+	{"Serf", serfSubjects, serfChecks()},
+	{"RPC", rpcSubjects, rpcChecks()},
+	{"CLI", cliSubjects, cliChecks()},
+	{"Agent", agentSubjects, agentChecks()},
+	{"Handler", agentSubjects, handlerChecks()},
 }
 
 func TestGossip(t *testing.T)  { runFamily(t, families[0]) }
@@ -39,7 +42,10 @@ func TestAgent(t *testing.T)   { runFamily(t, families[4]) }
 func TestHandler(t *testing.T) { runFamily(t, families[5]) }
 
 func TestMain(m *testing.M) {
-	flag.StringVar(&process.Ours, "agent", "", "serf binary to test; empty builds this project's")
+	flag.Func("agent", "serf binary to test; empty builds this project's", func(path string) error {
+		process.Ours, otherProgram = path, path != ""
+		return nil
+	})
 	process.Suite{Parallel: 24}.Main(func() int { return run(m) })
 }
 
@@ -48,11 +54,14 @@ func run(m *testing.M) int {
 		fmt.Print(checkList())
 		return 0
 	}
+	if *knownList == "" && !otherProgram {
+		*knownList = "ours"
+	}
 	if _, ok := knownLists[*knownList]; !ok {
-		fmt.Fprintf(os.Stderr, "unknown list of known differences %q; want debian\n", *knownList)
+		fmt.Fprintf(os.Stderr, "unknown list of known differences %q; want debian or ours\n", *knownList)
 		return 1
 	}
-	if *knownList != "" {
+	if *knownList != "ours" {
 		// Agents inherit this until they handle the signal; see agentProc.reload.
 		signal.Ignore(syscall.SIGHUP)
 	}

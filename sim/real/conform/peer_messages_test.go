@@ -35,7 +35,7 @@ const (
 	stateLeft
 )
 
-// Message bodies, as in the tables of the specification. They are independent of the codec of the
+// Message bodies, with the field names of the protocol. They are independent of the codec of the
 // agent. The encoder sorts the keys.
 type (
 	ping struct {

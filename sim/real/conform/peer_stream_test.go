@@ -63,6 +63,9 @@ func parseState(b []byte) (state, error) {
 		}
 		s.nodes = append(s.nodes, node)
 	}
+	if s.header.UserStateLen < 0 {
+		return s, errors.New("negative UserStateLen")
+	}
 	if len(b)-n < s.header.UserStateLen {
 		return s, errIncomplete
 	}
@@ -82,6 +85,9 @@ func (w wrapping) parseStream(whole []byte) (streamRequest, error) {
 	if len(b) > 0 && b[0] == typeEncrypt {
 		if len(b) < 5 || len(b)-5 < int(binary.BigEndian.Uint32(b[1:])) {
 			return streamRequest{}, errIncomplete
+		}
+		if w.key == nil {
+			return streamRequest{}, errors.New("unexpected encryption")
 		}
 		plain, err := open(w.key, b[5:], append(slices.Clone(b[:5]), w.label...))
 		if err != nil {

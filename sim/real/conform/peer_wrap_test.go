@@ -93,7 +93,11 @@ func open(key, b, authenticated []byte) ([]byte, error) {
 	if err != nil || b[0] == 1 || len(plain) == 0 {
 		return plain, err
 	}
-	return plain[:len(plain)-int(plain[len(plain)-1])], nil
+	padding := int(plain[len(plain)-1])
+	if padding > len(plain) {
+		return nil, errors.New("wrong padding")
+	}
+	return plain[:len(plain)-padding], nil
 }
 
 // packet encodes messages with the wrappers of this peer.
@@ -133,6 +137,9 @@ type received struct {
 func (w wrapping) unwrap(datagram []byte) ([]received, error) {
 	b, layers := datagram, ""
 	if len(b) > 1 && b[0] == typeLabel {
+		if len(b) < 2+int(b[1]) {
+			return nil, errors.New("truncated label")
+		}
 		b, layers = b[2+int(b[1]):], "label "
 	}
 	if w.key != nil {
@@ -165,11 +172,17 @@ func split(b []byte, layers string, datagram []byte) ([]received, error) {
 	if b[0] != typeCompound {
 		return []received{{kind: b[0], body: b[1:], layers: layers, packet: datagram, parts: 1}}, nil
 	}
+	if len(b) < 2 || len(b) < 2+2*int(b[1]) {
+		return nil, errors.New("truncated compound")
+	}
 	n := int(b[1])
 	lengths, rest := b[2:], b[2+2*n:]
 	messages := make([]received, 0, n)
 	for i := range n {
 		length := int(binary.BigEndian.Uint16(lengths[2*i:]))
+		if length == 0 || length > len(rest) {
+			return nil, errors.New("empty or truncated part of a compound")
+		}
 		m := rest[:length]
 		rest = rest[length:]
 		messages = append(messages, received{kind: m[0], body: m[1:], layers: layers + "compound ", packet: datagram, parts: n})
