@@ -53,6 +53,28 @@ func TestSVGIsWellFormed(t *testing.T) {
 	}
 }
 
+func TestExportedChartShowsItsTitle(t *testing.T) {
+	long := example
+	long.Title = "Time from a crash until all members have reported it, with 1,000 members"
+	for file, want := range map[File][]string{
+		&example: {example.Title},
+		&bands:   {bands.Title},
+		&long:    {"Time from a crash until all members have reported", "it, with 1,000 members"},
+	} {
+		var svg struct {
+			Texts []string `xml:"text"`
+		}
+		if err := xml.Unmarshal([]byte(file.SVG(nil)), &svg); err != nil {
+			t.Fatal(err)
+		}
+		for _, line := range want {
+			if !slices.Contains(svg.Texts, line) {
+				t.Errorf("%q is not among the texts %q", line, svg.Texts)
+			}
+		}
+	}
+}
+
 func TestTableRepeatsAllValues(t *testing.T) {
 	text := example.HTML()
 	for _, want := range []string{

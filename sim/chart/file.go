@@ -9,14 +9,15 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // File is a chart that can be written to files of its own, for papers and other programs.
 type File interface {
 	// FileKey returns the key of the chart. It is part of the file name.
 	FileKey() string
-	// SVG returns the chart as a document of its own in light colours, with a legend. The origin
-	// describes in some lines how it was made.
+	// SVG returns the chart as a document of its own in light colours, with title and legend. The
+	// origin describes in some lines how it was made.
 	SVG(origin []string) string
 	// CSV returns all values, after a comment with the origin and the axes.
 	CSV(origin []string) string
@@ -25,24 +26,46 @@ type File interface {
 const (
 	legendLine = 16 // height in pixels
 	legendMark = 30 // width in pixels
+	titleLine  = 16 // height in pixels
+	titleRunes = 52 // that fit into a line
 )
 
 // legendEntry is one line of a legend: the drawing in front of the text, and the text.
 type legendEntry struct{ mark, text string }
 
-// document returns an SVG document with a drawing and a legend below it.
+// document returns an SVG document with a title, a drawing and a legend below it.
 func document(title string, origin []string, high float64, drawing string, legend []legendEntry) string {
 	var b strings.Builder
-	total := int(high) + legendLine*len(legend) + 8
-	fmt.Fprintf(&b, "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 %d %d\" width=\"%[1]d\" height=\"%d\">\n", width, total, total)
+	// Viewers show the element title only as a tooltip, so the text is also drawn, above y = 0.
+	heading := wrapTitle(title)
+	above := titleLine*len(heading) + 4
+	total := above + int(high) + legendLine*len(legend) + 8
+	fmt.Fprintf(&b, "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 %d %d %d\" width=\"%[2]d\" height=\"%d\">\n", -above, width, total)
 	fmt.Fprintf(&b, "<title>%s</title>\n<desc>%s</desc>\n<style>%s</style>\n%s\n",
 		html.EscapeString(title), html.EscapeString(strings.Join(origin, "\n")), lightStyle(), drawing)
+	for i, line := range heading {
+		fmt.Fprintf(&b, "<text class=\"axis\" x=\"%d\" y=\"%d\" text-anchor=\"middle\">%s</text>\n",
+			width/2, titleLine*(i+1)-above, html.EscapeString(line))
+	}
 	for i, e := range legend {
 		y := int(high) + legendLine*i
 		fmt.Fprintf(&b, "<g transform=\"translate(%d %d)\">%s</g><text x=\"%d\" y=\"%d\">%s</text>\n",
 			marginLeft, y, e.mark, marginLeft+legendMark, y+10, html.EscapeString(e.text))
 	}
 	return b.String() + "</svg>\n"
+}
+
+// wrapTitle breaks a title into lines at its spaces.
+func wrapTitle(title string) (lines []string) {
+	for _, word := range strings.Fields(title) {
+		last := len(lines) - 1
+		if last >= 0 && utf8.RuneCountInString(lines[last]+word) < titleRunes {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return lines
 }
 
 var (
