@@ -54,12 +54,24 @@ func (s *sink) drain(done chan struct{}) {
 		if len(lines) == 0 && lost == 0 {
 			return
 		}
-		for _, l := range lines {
-			s.w.WriteLine(l)
-		}
+		s.write(lines)
 		if lost > 0 {
 			s.w.WriteLine(lostLine(s.journal.now(), lost, "the reader is too slow"))
 		}
+	}
+}
+
+// batchWriter is a LineWriter that saves system calls if it gets all waiting lines together. One
+// packet can cause a dozen lines.
+type batchWriter interface{ WriteLines([]Line) }
+
+func (s *sink) write(lines []Line) {
+	if w, ok := s.w.(batchWriter); ok {
+		w.WriteLines(lines)
+		return
+	}
+	for _, l := range lines {
+		s.w.WriteLine(l)
 	}
 }
 

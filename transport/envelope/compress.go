@@ -1,6 +1,7 @@
 package envelope
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -27,16 +28,27 @@ func (s *Sealer) compress(dst []byte, at int) []byte {
 	if limit <= 0 {
 		return dst
 	}
-	s.packed = slices.Grow(s.packed[:0], limit+bitSlack)[:limit+bitSlack]
-	n, ok := s.deflater.deflate(s.packed, text)
-	if !ok {
-		return dst
+	// A new broadcast goes to several members in equal packets, which are compressed only once.
+	if !bytes.Equal(text, s.packedOf) {
+		s.pack(text, limit)
 	}
-	dst = appendCompress(dst[:at], s.packed[:n])
+	if len(s.packed) > 0 {
+		dst = appendCompress(dst[:at], s.packed)
+	}
 	if cap(s.packed) > DatagramBytesMax+bitSlack && !s.keepsBuffer {
-		s.packed = nil // do not keep the large buffer of a stream
+		s.packed, s.packedOf = nil, nil // do not keep the large buffer of a stream
 	}
 	return dst
+}
+
+// pack compresses text to s.packed, which is empty if the result has more than limit bytes.
+func (s *Sealer) pack(text []byte, limit int) {
+	out := slices.Grow(s.packed[:0], limit+bitSlack)[:limit+bitSlack]
+	n, _ := s.deflater.deflate(out, text)
+	s.packed, s.packedOf = out[:n], s.packedOf[:0]
+	if len(text) <= smallInputBytes {
+		s.packedOf = append(s.packedOf, text...)
+	}
 }
 
 // KeepBuffer makes s keep its buffer for compression, even if a stream has made it large.

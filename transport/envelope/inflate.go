@@ -17,38 +17,21 @@ const copyBytes = 8
 
 // bitReader reads codes from in.
 type bitReader struct {
-	in   []byte
-	at   int
-	bits uint64
-	n    uint
+	in []byte
+	at uint // in bits
 }
 
-// next returns the next code. It returns false at the end of the input.
+// next returns the next code. It returns false at the end of the input. It is short enough to be
+// inlined.
 func (r *bitReader) next(width uint) (code uint32, ok bool) {
-	if r.n < width && !r.fill(width) {
+	first, last := r.at/8, (r.at+width-1)/8
+	if last >= uint(len(r.in)) {
 		return 0, false
 	}
-	code = uint32(r.bits) & (1<<width - 1)
-	r.bits >>= width
-	r.n -= width
-	return code, true
-}
-
-func (r *bitReader) fill(width uint) bool {
-	if r.at+8 <= len(r.in) {
-		r.bits |= binary.LittleEndian.Uint64(r.in[r.at:]) << r.n
-		taken := (63 - r.n) >> 3
-		r.at += int(taken)
-		r.n += taken << 3
-		r.bits &= 1<<r.n - 1
-		return true
-	}
-	for r.at < len(r.in) && r.n <= 56 {
-		r.bits |= uint64(r.in[r.at]) << r.n
-		r.at++
-		r.n += 8
-	}
-	return r.n >= width
+	// A code spans two or three bytes. With two, the mask removes the second copy of the last one.
+	code = (uint32(r.in[first]) | uint32(r.in[first+1])<<8 | uint32(r.in[last])<<16) >> (r.at % 8)
+	r.at += width
+	return code & (1<<width - 1), true
 }
 
 // inflate decompresses src and appends the result to dst. It ignores data after the end code.

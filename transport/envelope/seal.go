@@ -16,6 +16,7 @@ type Sealer struct {
 	deflater deflater
 
 	packed    []byte // buffer for compressed data
+	packedOf  []byte // the packet whose compressed data is in packed, or empty
 	data      []byte // authenticated data of packets: versionXChaCha and the label
 	frameData []byte // authenticated data of the last frame; see appendFrameData
 }

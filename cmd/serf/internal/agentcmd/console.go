@@ -107,7 +107,31 @@ func (c *console) attach(log *journal.Journal, level journal.Level) {
 }
 
 // WriteLine prints a line of the log.
-func (c *console) WriteLine(l journal.Line) {
+func (c *console) WriteLine(l journal.Line) { c.write(l, c.logText(l)) }
+
+// batchBytesMax is the longest write that Linux never mixes with those of other processes to a pipe.
+const batchBytesMax = 4096
+
+// WriteLines is like WriteLine for each line, with fewer writes.
+func (c *console) WriteLines(lines []journal.Line) {
+	_, recordsLevels := c.w.(levelWriter)
+	batch, size := make([]string, 0, 16), 0
+	var level journal.Level
+	for _, l := range lines {
+		text := c.format(l, c.logText(l))
+		if size > 0 && (recordsLevels || size+len(text) >= batchBytesMax) {
+			c.emit(level, strings.Join(batch, "\n"))
+			batch, size = batch[:0], 0
+		}
+		batch, size, level = append(batch, text), size+len(text)+1, l.Level
+	}
+	if size > 0 {
+		c.emit(level, strings.Join(batch, "\n"))
+	}
+}
+
+// logText returns the text of a line of the log.
+func (c *console) logText(l journal.Line) string {
 	text := "    " + l.Text
 	if c.journald { // it records the time itself
 		text = l.Message()
@@ -115,11 +139,14 @@ func (c *console) WriteLine(l journal.Line) {
 			text = "[" + level + "] " + text
 		}
 	}
-	c.write(l, text)
+	return text
 }
 
 // write prints text, or l if the output is JSON.
-func (c *console) write(l journal.Line, text string) {
+func (c *console) write(l journal.Line, text string) { c.emit(l.Level, c.format(l, text)) }
+
+// format returns what write prints.
+func (c *console) format(l journal.Line, text string) string {
 	if c.json {
 		var object bytes.Buffer
 		journal.JSONWriter{W: &object}.WriteLine(l)
@@ -128,6 +155,11 @@ func (c *console) write(l journal.Line, text string) {
 	if c.journald {
 		text = addPriority(l.Level, text)
 	}
+	return text
+}
+
+// emit prints text and a newline with one write.
+func (c *console) emit(level journal.Level, text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -135,7 +167,7 @@ func (c *console) write(l journal.Line, text string) {
 	}
 	// Errors are ignored, because the agent does not need a reader.
 	if w, ok := c.w.(levelWriter); ok {
-		_ = w.writeLevel(l.Level, text)
+		_ = w.writeLevel(level, text)
 	} else {
 		_, _ = io.WriteString(c.w, text+"\n")
 	}
