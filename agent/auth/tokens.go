@@ -119,7 +119,9 @@ func readEntries(path string) ([]entry, error) {
 	return entries, err
 }
 
-var clientName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+var clientName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+})
 
 // parseEntries reads lines of role, name and token. It returns the valid ones and the first error.
 // Errors contain no field, because the token may be in any of them.
@@ -151,7 +153,7 @@ func parseEntry(fields []string) (e entry, err error) {
 	if e.Role, err = ParseRole(fields[0]); err != nil {
 		return e, errors.New("invalid role in the first field: want none, metrics, read, event or operator")
 	}
-	if e.Name = fields[1]; !clientName.MatchString(e.Name) {
+	if e.Name = fields[1]; !clientName().MatchString(e.Name) {
 		return e, errors.New("invalid name in the second field: want 1 to 64 letters, digits, dots, dashes and underscores")
 	}
 	if text, isHash := strings.CutPrefix(fields[2], hashPrefix); isHash {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"serf/agent/internal/addrlist"
 )
@@ -150,9 +151,11 @@ func parseTags(text string) (map[string]string, error) {
 
 // ofKubernetes matches the variables, without EnvPrefix, that Kubernetes creates in each container
 // for a Service whose name is serf-agent or starts with it.
-var ofKubernetes = regexp.MustCompile(`^(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?)=` +
-	`|^(\w+_)?PORT_\d+_[A-Z]+(_PROTO|_PORT|_ADDR)?=` +
-	`|^(\w+_)?PORT=[a-z]+://`)
+var ofKubernetes = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?)=` +
+		`|^(\w+_)?PORT_\d+_[A-Z]+(_PROTO|_PORT|_ADDR)?=` +
+		`|^(\w+_)?PORT=[a-z]+://`)
+})
 
 // UnknownVariables returns warnings about the variables in environ, a list of "NAME=VALUE", that
 // look like settings of an agent but are none.
@@ -162,7 +165,7 @@ func UnknownVariables(environ []string) []string {
 	for _, v := range environ {
 		name, value, _ := strings.Cut(v, "=")
 		rest, found := strings.CutPrefix(v, EnvPrefix)
-		if !found || value == "" || slices.Contains(known, name) || ofKubernetes.MatchString(rest) {
+		if !found || value == "" || slices.Contains(known, name) || ofKubernetes().MatchString(rest) {
 			continue
 		}
 		w := fmt.Sprintf("ignoring unknown environment variable %q", name)

@@ -57,7 +57,7 @@ func TestVariablesDoNotCollide(t *testing.T) {
 		}
 		seen[name] = true
 		for _, value := range []string{"10.96.0.7", "7946", "tcp://10.96.0.7:7946"} {
-			if ofKubernetes.MatchString(strings.TrimPrefix(name, EnvPrefix) + "=" + value) {
+			if ofKubernetes().MatchString(strings.TrimPrefix(name, EnvPrefix) + "=" + value) {
 				t.Errorf("Kubernetes can set %s; rename the key", name)
 			}
 		}

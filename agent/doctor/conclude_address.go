@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
 
 	"serf/agent/internal/diag"
@@ -14,7 +15,9 @@ import (
 )
 
 // bridges matches interfaces that connect containers or virtual machines on this host.
-var bridges = regexp.MustCompile(`^(docker0|br-[0-9a-f]{12}|cni0|cbr0|podman\d+|virbr\d+|lxcbr\d+|lxdbr\d+)$`)
+var bridges = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(docker0|br-[0-9a-f]{12}|cni0|cbr0|podman\d+|virbr\d+|lxcbr\d+|lxdbr\d+)$`)
+})
 
 // address judges the advertised address.
 func (c *conclusion) address() {
@@ -90,7 +93,7 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 	p := c.missesUs()
 	isOnLink := func(p *peer) bool { return l.link.network.Contains(p.addr.Addr()) && p.addr != l.advertised }
 	switch {
-	case bridges.MatchString(l.link.name) && (p != nil || len(c.where(isOnLink)) == 0 && (l.alone || !l.quick)):
+	case bridges().MatchString(l.link.name) && (p != nil || len(c.where(isOnLink)) == 0 && (l.alone || !l.quick)):
 		remedy = "if the members are on other hosts, set -bind to the address of another interface"
 		if p != nil && p.seenAs.IsValid() && p.seenAs != ip {
 			remedy += fmt.Sprintf(": restart the agent with %s=%v", l.addressFlag(), netip.AddrPortFrom(p.seenAs, port))

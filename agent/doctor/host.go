@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"serf/transport"
 	"serf/transport/sockerr"
@@ -170,10 +171,14 @@ func hostLinks() map[netip.Addr]link {
 }
 
 // containerID matches the host names that container engines choose.
-var containerID = regexp.MustCompile(`^[0-9a-f]{12}$`)
+var containerID = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[0-9a-f]{12}$`)
+})
 
 // hostName matches names that DNS clients accept.
-var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
+var hostName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
+})
 
 func (r *run) checkName() {
 	if r.Running || r.Agent == nil && r.Node == "" { // the configuration could not be read
@@ -185,10 +190,10 @@ func (r *run) checkName() {
 	switch {
 	case name == "", name == "localhost", strings.HasPrefix(name, "localhost."):
 		r.add(Warn, "name", remedy, "the name of this member is %q, which other hosts also use", name)
-	case containerID.MatchString(name) && slices.ContainsFunc(r.Files, func(f File) bool { return f.Key == snapshotKey }):
+	case containerID().MatchString(name) && slices.ContainsFunc(r.Files, func(f File) bool { return f.Key == snapshotKey }):
 		r.add(Warn, "name", "set -node to a name that stays the same, for example "+unique,
 			"the name %s is the ID of a container: each new container becomes a new member, and the old one fails", name)
-	case r.DNSAddr != "" && !hostName.MatchString(name):
+	case r.DNSAddr != "" && !hostName().MatchString(name):
 		r.add(Warn, "name", remedy, "the name %s is not a valid host name, so that DNS clients cannot look it up", quote(name))
 	case r.Agent == nil:
 		r.ok("name", "%s is valid; whether another agent has this name was not tested", quote(name))

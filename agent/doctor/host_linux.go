@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 
 	"golang.org/x/sys/unix"
 )
@@ -76,7 +77,9 @@ func otherWriter(path string) process {
 }
 
 // agentCommand matches the command line of serf agent.
-var agentCommand = regexp.MustCompile(`^[^\x00]*serf[^\x00/]*\x00agent\x00`)
+var agentCommand = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[^\x00]*serf[^\x00/]*\x00agent\x00`)
+})
 
 // findProcess returns a process with an open file for which match is true.
 func findProcess(match func(link, target string) bool) process {
@@ -89,7 +92,7 @@ func findProcess(match func(link, target string) bool) process {
 		pid := strings.Split(link, "/")[2]
 		name, _ := os.ReadFile("/proc/" + pid + "/comm")
 		command, _ := os.ReadFile("/proc/" + pid + "/cmdline")
-		return process{strings.TrimSpace(string(name)), pid, agentCommand.Match(command)}
+		return process{strings.TrimSpace(string(name)), pid, agentCommand().Match(command)}
 	}
 	return process{}
 }

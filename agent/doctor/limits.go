@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"serf/agent/file"
 	"serf/agent/journal"
@@ -150,13 +151,15 @@ func (r *run) checkCPU() {
 }
 
 // cpuGroup matches the controllers and the path of a control group that can limit the CPU.
-var cpuGroup = regexp.MustCompile(`(?m)^\d+:(|(?:\w+,)*cpu(?:,\w+)*):(.*)$`)
+var cpuGroup = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^\d+:(|(?:\w+,)*cpu(?:,\w+)*):(.*)$`)
+})
 
 // cpuStat returns the counters of the control group of this process that limits the CPU.
 func cpuStat() map[string]uint64 {
 	groups, _ := os.ReadFile(procDir + "/self/cgroup")
 	stat := make(map[string]uint64)
-	for _, group := range cpuGroup.FindAllStringSubmatch(string(groups), -1) {
+	for _, group := range cpuGroup().FindAllStringSubmatch(string(groups), -1) {
 		text, _ := os.ReadFile(filepath.Join(cgroupDir, group[1], group[2], "cpu.stat"))
 		for line := range strings.Lines(string(text)) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -17,14 +18,18 @@ var files embed.FS
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
-// serveFile returns a handler for an embedded file.
+// serveFile returns a handler for an embedded file. The first request reads it: every call of the
+// command line would otherwise pay for that.
 func serveFile(name string) func(*Server, http.ResponseWriter, *http.Request) error {
-	content, err := files.ReadFile(name)
-	if err != nil {
-		panic(err) // a file that is not embedded
-	}
-	version := etag(content)
+	load := sync.OnceValues(func() ([]byte, string) {
+		content, err := files.ReadFile(name)
+		if err != nil {
+			panic(err) // a file that is not embedded
+		}
+		return content, etag(content)
+	})
 	return func(_ *Server, w http.ResponseWriter, r *http.Request) error {
+		content, version := load()
 		h := w.Header()
 		h.Set("ETag", version)
 		h.Set("Cache-Control", "no-cache")

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"serf/agent"
@@ -87,7 +88,9 @@ func targetPort(r *http.Request) (func(*eventbus.Member) uint16, error) {
 	}, nil
 }
 
-var notLabel = regexp.MustCompile(`[^a-zA-Z0-9_]`)
+var notLabel = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`[^a-zA-Z0-9_]`)
+})
 
 func labelsOf(m *eventbus.Member, self bool) map[string]string {
 	host := m.Addr.Addr().String()
@@ -96,7 +99,7 @@ func labelsOf(m *eventbus.Member, self bool) map[string]string {
 		"__meta_serf_port": strconv.Itoa(int(m.Addr.Port())), "__meta_serf_self": strconv.FormatBool(self),
 	}
 	for _, key := range slices.Sorted(maps.Keys(m.Tags)) {
-		label := "__meta_serf_tag_" + notLabel.ReplaceAllString(key, "_")
+		label := "__meta_serf_tag_" + notLabel().ReplaceAllString(key, "_")
 		if _, taken := labels[label]; !taken {
 			labels[label] = m.Tags[key]
 		}

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/urfave/cli/v2"
 )
@@ -250,11 +251,13 @@ func (p *program) printUsageError(command *cli.Command, err usageError) {
 }
 
 // bareNumber matches the error of the flag parser about a number as the value of a flag.
-var bareNumber = regexp.MustCompile(`^invalid value "([\d.]+)" for flag -([\w-]+): parse error`)
+var bareNumber = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^invalid value "([\d.]+)" for flag -([\w-]+): parse error`)
+})
 
 // unitHint returns a hint if err is about a duration without a unit, or "".
 func unitHint(command *cli.Command, err error) string {
-	m := bareNumber.FindStringSubmatch(err.Error())
+	m := bareNumber().FindStringSubmatch(err.Error())
 	if m != nil {
 		if _, isDuration := flagNamed(command.Flags, m[2]).(*cli.DurationFlag); isDuration {
 			return fmt.Sprintf("add a unit, as in -%s=%ss; the units are ms, s, m and h", m[2], m[1])

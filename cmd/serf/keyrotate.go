@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 
 	"serf/agent/rpc"
@@ -145,7 +146,9 @@ const (
 
 // earlierRelease matches the versions of the agents that do not ask other members which ones have
 // failed. Nothing else in their replies shows that. Later versions have a time after the date.
-var earlierRelease = regexp.MustCompile(`^0\.11\.0-dev(\.\d{8}\+g\w+)?$`)
+var earlierRelease = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^0\.11\.0-dev(\.\d{8}\+g\w+)?$`)
+})
 
 // checkNoFailedMember returns an error if a member is failed. risk says what that means for it. A
 // forced rotation only notes them, and the members that do not respond.
@@ -157,7 +160,7 @@ func (k *keyRun) checkNoFailedMember(risk string) error {
 	view := stats["view"] // HashiCorp Serf lacks it
 	if build := stats["rpc"]["build"]; view == nil {
 		k.doubt = uncheckedDoubt
-	} else if build != version && earlierRelease.MatchString(build) {
+	} else if build != version && earlierRelease().MatchString(build) {
 		k.doubt = earlierDoubt
 	}
 	if k.partial {

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/urfave/cli/v2"
 
@@ -245,13 +246,15 @@ func (k *keyRun) ask(a keyAction, key string) (result rpc.KeyResult, err error) 
 }
 
 // writeFailed matches the error of a member that has made a change, but could not store it.
-var writeFailed = regexp.MustCompile(`^[Ff]ailed to write (the )?keyring file: `)
+var writeFailed = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[Ff]ailed to write (the )?keyring file: `)
+})
 
 // olderNotStored returns the sorted members that r.NotStored lacks, because they run HashiCorp Serf
 // or an early release.
 func olderNotStored(r rpc.KeyResult) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.Messages)), func(name string) bool {
-		return !writeFailed.MatchString(r.Messages[name]) || slices.Contains(r.NotStored, name)
+		return !writeFailed().MatchString(r.Messages[name]) || slices.Contains(r.NotStored, name)
 	})
 }
 

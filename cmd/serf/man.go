@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -98,7 +99,9 @@ func manOverview(commands []*cli.Command, date string) string {
 }
 
 // variable matches the environment variables that descriptions of flags name.
-var variable = regexp.MustCompile(`SERF_[A-Z_]+`)
+var variable = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`SERF_[A-Z_]+`)
+})
 
 // manClientEnvironment lists the variables that set defaults of flags, and NO_COLOR.
 func manClientEnvironment(commands []*cli.Command) string {
@@ -107,7 +110,7 @@ func manClientEnvironment(commands []*cli.Command) string {
 	listed := make(map[string]bool)
 	for _, c := range commands {
 		for _, f := range c.Flags {
-			for _, name := range variable.FindAllString(f.(cli.DocGenerationFlag).GetUsage(), -1) {
+			for _, name := range variable().FindAllString(f.(cli.DocGenerationFlag).GetUsage(), -1) {
 				if !listed[name] {
 					listed[name] = true
 					fmt.Fprintf(&b, ".TP\n.B %s\nDefault for \\fB\\-%s\\fR.\n", name, roff(f.Names()[0]))

@@ -145,7 +145,7 @@ func (r *replay) applyBlock(lines, checksum []byte) {
 		return
 	}
 	r.apply(lines[:start], true)
-	intact := crc32.Checksum(lines[start:], castagnoli) == sum
+	intact := crc32.Checksum(lines[start:], castagnoli()) == sum
 	if !intact {
 		r.report.Damaged++
 	}

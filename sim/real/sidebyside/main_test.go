@@ -32,6 +32,7 @@ func TestMain(m *testing.M) { process.Suite{}.Main(m.Run) }
 // plan holds the size of the measurements.
 type plan struct {
 	agents, events, leaves, crashes int
+	calls                           int // of measureCommand
 	mocks, tagChanges               int // of measureLarge
 	history, restarts               int // of measureSlowLink
 	// settle is the delay before the first measurement, so that it does not include joins.
@@ -44,7 +45,7 @@ func newPlan(agents int, idle time.Duration) plan {
 	leaves := min(5, spare/2)
 	return plan{
 		agents: agents, events: 21, leaves: leaves, crashes: min(7, spare-leaves), mocks: 5000, tagChanges: 500, history: 500, restarts: 5,
-		settle: 20 * time.Second, idle: idle, flood: 5 * time.Second,
+		calls: 301, settle: 20 * time.Second, idle: idle, flood: 5 * time.Second,
 	}
 }
 
@@ -73,7 +74,7 @@ func TestSideBySide(t *testing.T) {
 	if testing.Short() {
 		p = plan{
 			agents: agentsMin, events: 1, leaves: 1, crashes: 1, mocks: 100, tagChanges: 5, history: 10, restarts: 1,
-			idle: time.Second, flood: 100 * time.Millisecond,
+			calls: 3, idle: time.Second, flood: 100 * time.Millisecond,
 		}
 	}
 	var ours, theirs []row
@@ -84,6 +85,7 @@ func TestSideBySide(t *testing.T) {
 		})
 	}
 	compare("cluster", measure)
+	compare("command", measureCommand)
 	compare("rate", measureRate)
 	compare("large", measureLarge)
 	if os.Geteuid() == 0 {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"serf/agent"
@@ -86,7 +87,7 @@ func (a *agentProcess) onJoined(n int, addrs []string) {
 // port. An address without a port means the port of the agent that joins.
 func withoutPort(addrs []string) (addr, other string) {
 	for _, addr := range addrs {
-		if listPattern.MatchString(addr) {
+		if listPattern().MatchString(addr) {
 			continue
 		}
 		host := addr[strings.LastIndex(addr, "/")+1:] // without the name of the member
@@ -98,7 +99,9 @@ func withoutPort(addrs []string) (addr, other string) {
 }
 
 // listPattern matches join addresses that stand for several members. They never lead to this agent.
-var listPattern = regexp.MustCompile(`^(\w+\+|file:|exec:)`)
+var listPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(\w+\+|file:|exec:)`)
+})
 
 // retryJoin contacts the members of -retry-join in the background until one responds or the agent
 // leaves.

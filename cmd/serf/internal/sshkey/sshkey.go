@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -156,7 +157,7 @@ func explain(path string, failure error) string {
 	isPrivate := bytes.Contains(content, []byte("OPENSSH PRIVATE KEY-----"))
 	block, _ := pem.Decode(content)
 	switch {
-	case err != nil || !unreadableKey.MatchString(text):
+	case err != nil || !unreadableKey().MatchString(text):
 		return text
 	case !isPrivate && block != nil && strings.HasSuffix(block.Type, "PRIVATE KEY") && strings.Contains(text, "No such file"):
 		return fmt.Sprintf("a key in PEM format needs its public key; create it with: ssh-keygen -y -f %s > %[1]s.pub", word)
@@ -171,7 +172,9 @@ func explain(path string, failure error) string {
 	return "the file is not a key that OpenSSH can read; check that it is complete and has kept its line breaks"
 }
 
-var unreadableKey = regexp.MustCompile("No such file|invalid format|error in libcrypto")
+var unreadableKey = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile("No such file|invalid format|error in libcrypto")
+})
 
 // parsePublic parses the line of a public key. Its comment becomes the name. Agents do not accept
 // certificates.
