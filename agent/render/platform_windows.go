@@ -11,7 +11,8 @@ import (
 
 func shellCommand(command string) *exec.Cmd {
 	cmd := exec.Command("cmd")
-	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd /S /C "` + command + `"`} // cmd has its own quoting
+	// cmd does not understand the quoting of package exec.
+	cmd.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd /S /C "` + command + `"`}
 	return cmd
 }
 
