@@ -196,6 +196,8 @@ suite_http = $(REAL) -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http
 suite_doctor = $(REAL) -timeout 30m ./sim/real/doctor -runs 200
 # check our and Debian's serf against the specification
 suite_conform = (cd sim/real/conform && $(REAL) -timeout 5m) && $(CONFORM_DEBIAN)
+# check that what worked with the last release still works; needs the git history
+suite_compat = $(REAL) -timeout 15m ./sim/real/compat
 # run the shortest scenarios of make lab (root)
 suite_lab-quick = $(call run_lab,4,-short)
 # compare times and traffic of real agents and simulated members, about 7 min (root)

@@ -206,6 +206,7 @@ var packages = map[string]struct {
 	"sim/proof/deprecated": {plain, ""},
 	"sim/real":             {plain, ""},
 	"sim/real/calibrate":   {plain, ""},
+	"sim/real/compat":      {plain, ""},
 	"sim/real/conform":     {plain, ""},
 	"sim/real/doctor":      {plain, ""},
 	"sim/real/examples":    {plain, ""},

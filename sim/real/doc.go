@@ -2,6 +2,7 @@
 //
 //   - process is the harness of the others: it starts agents, clusters and networks.
 //   - interop tests mixed clusters with Debian's serf.
+//   - compat compares the working tree with the last release.
 //   - conform tests any serf binary against the protocol specification.
 //   - http tests the HTTP and DNS listeners with the programs that use them.
 //   - run tests "serf run" with OpenSSH.

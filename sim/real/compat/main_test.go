@@ -1,0 +1,66 @@
+//go:build real && linux
+
+package compat
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+const root = "../../.."
+
+var (
+	releaseCommit = flag.String("release", lastRelease, "commit to compare with")
+	// released is the path of the program of releaseCommit.
+	released string
+)
+
+func TestMain(m *testing.M) {
+	process.Suite{Parallel: 24}.Main(func() int {
+		dir, err := os.MkdirTemp("", "serf-release-")
+		if err == nil {
+			defer os.RemoveAll(dir)
+			released, err = build(*releaseCommit, dir)
+		}
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+		return m.Run()
+	})
+}
+
+// build builds a commit in dir with its own Makefile, and returns the path of the program.
+func build(commit, dir string) (string, error) {
+	source := filepath.Join(dir, "source.tar")
+	out, err := exec.Command("git", "-C", root, "archive", "--output="+source, commit).CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("read commit %q: %w\n%shint: use a clone with the whole history (git fetch --unshallow)", commit, err, out)
+	}
+	// The variables of an outer make, such as VERSION, are not meant for this build.
+	cmd := exec.Command("sh", "-c", "tar -xf source.tar && MAKEFLAGS= make build")
+	cmd.Dir = dir
+	out, err = cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("build commit %q: %w\n%s", commit, err, out)
+	}
+	return filepath.Join(dir, "bin", "serf"), nil
+}
+
+func TestLastReleaseIsThatOfTheManual(t *testing.T) {
+	page, err := os.ReadFile(root + "/docs/releases.md")
+	testutil.Require(t, err)
+	newest := regexp.MustCompile("\\| `([0-9a-f]{7,})` \\|").FindSubmatch(page)
+	if newest == nil {
+		t.Fatal("docs/releases.md has no table of commits")
+	}
+	testutil.Want(t, "lastRelease", lastRelease, string(newest[1]))
+}
