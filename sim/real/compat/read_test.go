@@ -138,7 +138,7 @@ func (o observer) awaitView(t *testing.T, view string) {
 		if info := o.MustRun(t, "info"); !strings.Contains(info, "state = "+view) {
 			return fmt.Errorf("serf info prints:\n%s", info)
 		}
-		// An agent that is joining becomes ready after 30 s. Both programs must be past that moment.
+		// A joining agent becomes ready after 30 s. Both programs must be past that moment.
 		if view == "joining" && o.get(t, "/readyz").Status != http.StatusOK {
 			return errors.New("not ready")
 		}
