@@ -62,6 +62,7 @@ func TestSuccessfulCommandsPrintNothingOnStandardError(t *testing.T) {
 			t.Errorf("serf %s: invalid JSON: %s", line, out.String())
 		}
 	}
+	lines = append(lines, releaseSuccesses...)
 	for _, c := range visible((&program{}).commands()) {
 		for _, f := range c.Flags {
 			connects := f.(cli.CategorizableFlag).GetCategory() == connectionFlags

@@ -10,6 +10,15 @@ import (
 	"serf/sim/testutil"
 )
 
+// releaseSuccesses are like successes. They have their own test, because they need ssh-keygen.
+var releaseSuccesses = []string{
+	"release -service=db -identity=KEY -min-up=0 -dry-run -expect=1 -batch=50% -format=json v1",
+	"release -service=db -identity=KEY -min-up=0 -drain=1ms -healthy-for=0 -node=n1 -follow v1",
+	"release -service=db -identity=KEY -min-up=0 -drain=1ms -healthy-for=0 -wait-healthy=2m -timeout=0 -format=json v1",
+	"release -service=db -identity=KEY -stop",
+	"release -service=db -list -format=json",
+}
+
 func TestDefaultsOfARelease(t *testing.T) {
 	c, err := parse(t.Context(), new(program).releaseCommand(), []string{"-service=http", "v1"})
 	testutil.Require(t, err)

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"encoding/json"
 	"io"
 	"net/http"
 	"os"
@@ -15,9 +16,13 @@ import (
 	"serf/sim/testutil"
 )
 
-// startReleaseServer starts the only server of a service, whose script hangs for the version
-// "hangs". It returns a function that starts a release there.
-func startReleaseServer(t *testing.T) (agent *runningCommand, release func(args ...string) *runningCommand) {
+// releaseServer is the only server of the service db. Its script hangs for the version "hangs".
+type releaseServer struct {
+	agent     *runningCommand
+	addr, key string
+}
+
+func startReleaseServer(t *testing.T) releaseServer {
 	t.Helper()
 	dir := t.TempDir()
 	key, allowed := filepath.Join(dir, "key"), filepath.Join(dir, "allowed")
@@ -25,22 +30,34 @@ func startReleaseServer(t *testing.T) (agent *runningCommand, release func(args 
 	public, err := os.ReadFile(key + ".pub")
 	testutil.Require(t, err)
 	testutil.Require(t, os.WriteFile(allowed, append([]byte("ci "), public...), 0o600))
-	agent = startAgent(program{}, "n1", "-tag=port_db=1", "-check=db=exec:true", "-http-addr=127.0.0.1:0",
+	agent := startAgent(program{}, "n1", "-tag=port_db=1", "-check=db=exec:true", "-http-addr=127.0.0.1:0",
 		"-allowed-signers-file="+allowed, "-release-file="+filepath.Join(dir, "releases"),
 		"-event-handler=release:db=if grep hangs; then exec sleep 600; fi")
 	t.Cleanup(func() {
 		agent.stop()
 		<-agent.exited
 	})
-	addr := agent.awaitOutput(t, banner)[2]
-	return agent, func(args ...string) *runningCommand {
-		return startCommand(append([]string{"release", "-rpc-addr=" + addr, "-service=db", "-i", key, "-follow"}, args...)...)
+	return releaseServer{agent, agent.awaitOutput(t, banner)[2], key}
+}
+
+func (s releaseServer) release(args ...string) *runningCommand {
+	return startCommand(append([]string{"release", "-rpc-addr=" + s.addr, "-service=db", "-i", s.key, "-follow"}, args...)...)
+}
+
+func TestSuccessfulReleasesPrintNothingOnStandardError(t *testing.T) {
+	t.Parallel()
+	s := startReleaseServer(t)
+	for _, line := range releaseSuccesses {
+		out, errs, status := runOn(s.addr, false, strings.Fields(strings.ReplaceAll(line, "KEY", s.key))...)
+		if status != 0 || errs != "" || json.Valid([]byte(out)) != strings.Contains(line, "-format=json") {
+			t.Errorf("serf %s: exit status %d, printed %q and %q", line, status, out, errs)
+		}
 	}
 }
 
 func TestSignalsEndAReleaseWithATrueStatus(t *testing.T) {
 	t.Parallel()
-	_, release := startReleaseServer(t)
+	release := startReleaseServer(t).release
 	for _, s := range []os.Signal{os.Interrupt, syscall.SIGTERM} {
 		c := release("-min-up=0", "-drain=1h", "v1")
 		c.awaitOutput(t, "n1 > draining")
@@ -54,12 +71,16 @@ func TestSignalsEndAReleaseWithATrueStatus(t *testing.T) {
 	c.awaitOutput(t, "hangs may remain on n1")
 	c.checkExit(t, exitStarted)
 	release("-stop").checkExit(t, 0)
+	c = release("-min-up=0", "-drain=1ms", "-healthy-for=0", "-node=n1", "v1")
+	c.awaitOutput(t, "Installed v1 on n1; the wanted version has not changed")
+	c.checkExit(t, 0)
 }
 
 func TestMetricsShowAServerThatIsBehind(t *testing.T) {
 	t.Parallel()
-	agent, release := startReleaseServer(t)
-	url := agent.awaitOutput(t, `Listening on (http://\S+) `)[1] + "/metrics"
+	s := startReleaseServer(t)
+	release := s.release
+	url := s.agent.awaitOutput(t, `Listening on (http://\S+) `)[1] + "/metrics"
 	wantMetrics := func(lines ...string) {
 		t.Helper()
 		response, err := http.Get(url)

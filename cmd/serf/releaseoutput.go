@@ -30,11 +30,14 @@ func (o releaseOutput) Relapsed(r run.Result) {
 
 // conclude prints the last line.
 func (o releaseOutput) conclude(c *releaseCall) {
-	if c.request.StopScripts {
+	switch {
+	case c.request.StopScripts:
 		o.finish(nil)
-		return
+	case o.json && c.summary.ExitStatus == 0:
+		// The line would go to standard error, where a cron job takes it for a failure.
+	default:
+		o.printLine(describeRelease(c.request, c.summary))
 	}
-	o.printLine(describeRelease(c.request, c.summary))
 }
 
 // describeRelease returns what has become of a release.
