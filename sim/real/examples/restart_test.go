@@ -27,6 +27,9 @@ func must(t *testing.T, err error) {
 // hostAddr is the address that the manual gives the host of its reader.
 const hostAddr = "10.0.0.5"
 
+// peerAddr is the address of the member that this host joins in the manual.
+const peerAddr = "10.0.0.2"
+
 // createInputs creates the files that the manual tells users to create. A new one belongs here.
 const createInputs = `
 umask 077
@@ -139,6 +142,10 @@ func TestExamplesSurviveReloadAndRestart(t *testing.T) {
 			}
 			if strings.Contains(e.command, " -join=127.") {
 				h.start("serf agent")
+			}
+			if strings.Contains(e.command, " -join="+peerAddr) {
+				h.IP("addr add " + peerAddr + "/24 dev eth0")
+				h.start("serf agent -node=peer -rpc-addr=127.0.0.2 -bind=" + peerAddr)
 			}
 			first := h.start(e.command)
 			if strings.Contains(e.config, "tags_file") { // only a change creates it
