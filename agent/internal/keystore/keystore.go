@@ -39,6 +39,7 @@ type Store struct {
 	usage keyUsage
 
 	generation atomic.Uint64 // of ring; stored after it
+	term       atomic.Uint64
 	writes     chan Write
 	stopped    <-chan struct{}
 }
@@ -79,6 +80,9 @@ func (k *Store) Close() {
 // Ring returns the current keys.
 func (k *Store) Ring() *envelope.Keyring { return k.ring.Load() }
 
+// Term returns how often another key has become the primary key.
+func (k *Store) Term() uint64 { return k.term.Load() }
+
 // CountMessage counts one encrypted message in a cluster with the given number of members.
 func (k *Store) CountMessage(members int) { k.usage.add(members) }
 
@@ -107,7 +111,11 @@ func (k *Store) Apply(change membership.KeyChange) (w Write, done bool) {
 	if err != nil {
 		return Write{change.Generation, err}, true
 	}
+	isNewPrimary := !bytes.Equal(k.Ring().Primary(), ring.Primary())
 	k.set(ring)
+	if isNewPrimary {
+		k.term.Add(1)
+	}
 	k.generation.Store(change.Generation)
 	if k.file.Path != "" {
 		go k.await(k.file.Update(), change.Generation)
