@@ -30,6 +30,8 @@ var (
 // bound. If bound is unspecified, this is the best address of all interfaces that are up, with the
 // port of bound: private addresses are preferred to public ones, then those on the interface of the
 // default route, then IPv4, then permanent IPv6 addresses, then those in the largest network.
+// An address of a loopback interface comes last, unless the default route has it as its source and
+// leads over an interface without an address.
 //
 // If there is no address, the error is ErrNoAdvertise for 0.0.0.0, and ErrNoAdvertiseIPv6 for ::,
 // which needs an IPv6 address.
@@ -59,6 +61,8 @@ type candidate struct {
 	bits         int  // prefix length of its network
 	defaultRoute bool // its interface has a default route
 	lifetime     lifetime
+	onLoopback   bool // its interface is a loopback interface
+	lastResort   bool // other hosts may have it too; see rankLoopback
 }
 
 func (c candidate) private() bool { return IsPrivate(c.addr) }
@@ -83,6 +87,7 @@ func choose(unspecified netip.Addr, candidates []candidate) (netip.Addr, error) 
 	}
 	best := slices.MinFunc(list, func(a, b candidate) int {
 		return cmp.Or(
+			before(!a.lastResort, !b.lastResort),
 			before(a.private(), b.private()),
 			before(a.defaultRoute, b.defaultRoute),
 			before(a.addr.Is4(), b.addr.Is4()),
@@ -113,16 +118,26 @@ func interfaceAddrs() ([]candidate, error) {
 		return nil, err
 	}
 	outbound := []netip.Addr{outboundAddr("198.51.100.1:9"), outboundAddr("[2001:db8::1]:9")}
-	var list []candidate
+	var list, loopback []candidate
 	for _, ifi := range interfaces {
-		if ifi.Flags&net.FlagUp == 0 || ifi.Flags&net.FlagLoopback != 0 {
+		if ifi.Flags&net.FlagUp == 0 {
 			continue
 		}
 		addrs, err := ifi.Addrs()
 		if err != nil {
 			continue // the interface was removed
 		}
-		list = append(list, candidatesOf(ifi.Name, addrs, outbound)...)
+		if ifi.Flags&net.FlagLoopback == 0 {
+			list = append(list, candidatesOf(ifi.Name, addrs, outbound)...)
+			continue
+		}
+		for _, addr := range addrs { // the route of one address says nothing about the others
+			loopback = append(loopback, candidatesOf(ifi.Name, []net.Addr{addr}, outbound)...)
+		}
+	}
+	if len(loopback) > 0 {
+		rankLoopback(loopback, list, uplinks())
+		list = append(list, loopback...)
 	}
 	found := lifetimes()
 	for i := range list {
@@ -187,7 +202,7 @@ func FindAdvertisedAddr(bound, addr netip.AddrPort) (*AdvertisedAddr, error) {
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(candidates, func(c candidate) bool { return c.addr == addr.Addr().Unmap() })
+	i := slices.IndexFunc(candidates, func(c candidate) bool { return c.addr == addr.Addr().Unmap() && !c.onLoopback })
 	if i < 0 {
 		return nil, ErrNoAdvertise
 	}
@@ -220,6 +235,7 @@ func (a *AdvertisedAddr) Lost() bool {
 // The new address must have the same family, and be on the same interface or, after some seconds,
 // on one with a default route. Otherwise, between two DHCP leases, the agent might announce an
 // internal network of this host. A private address is not replaced by a public IPv4 address.
+// Addresses of loopback interfaces are never selected, because other hosts may have them too.
 func (a *AdvertisedAddr) Reselect() bool {
 	if !a.bound.Addr().IsUnspecified() {
 		return false
@@ -242,6 +258,6 @@ func (a *AdvertisedAddr) replacements(candidates []candidate) []candidate {
 	waiting := !a.lostAt.IsZero() && time.Since(a.lostAt) < otherInterfaceDelay
 	return slices.DeleteFunc(slices.Clone(candidates), func(c candidate) bool {
 		exposed := c.addr.Is4() && IsPrivate(a.addr.Addr()) && !c.private()
-		return exposed || c.addr.Is4() != a.addr.Addr().Is4() || c.iface != a.iface && (waiting || !c.defaultRoute)
+		return exposed || c.onLoopback || c.addr.Is4() != a.addr.Addr().Is4() || c.iface != a.iface && (waiting || !c.defaultRoute)
 	})
 }
