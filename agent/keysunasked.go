@@ -63,7 +63,7 @@ func judgeInstallation(r *KeyResult) (*KeyResult, error) {
 	return nil, nil
 }
 
-// confirmationLifetime is how long a keyConfirmation counts after the last change that relied on it.
+// confirmationLifetime is how long a keyConfirmation counts after its last use.
 const confirmationLifetime = 5 * time.Minute
 
 // keyConfirmation records that members have confirmed the primary key of this agent, in response to

@@ -14,7 +14,8 @@ import (
 // undone begins with its condition. A check is ok only if it was tested.
 //
 // A step that changes something must be safe for every cause of the symptom, and needs a test that
-// follows it. Otherwise the remedy refers to the manual. See sim/real/doctor.
+// follows it. Otherwise the remedy refers to the manual. See sim/real/doctor. A step that needs a
+// restart ends with a mark; see restart.go.
 func conclude(e *evidence) []Check {
 	c := &conclusion{evidence: e}
 	c.earlierFailures()
@@ -49,6 +50,7 @@ const (
 	seeNames     = "see the manual: reference/doctor.md#names"
 	seeNetwork   = "see the manual: reference/doctor.md#routes-and-packet-sizes"
 	seeResources = "see the manual: reference/doctor.md#resources"
+	seeRestarts  = "see the manual: reference/doctor.md#restarts"
 	seeRotation  = "see the manual: keys.md#replacing-the-key"
 )
 

@@ -22,9 +22,15 @@ var bridges = sync.OnceValue(func() *regexp.Regexp {
 // address judges the advertised address.
 func (c *conclusion) address() {
 	l := &c.local
+	if l.linksErr != nil {
+		c.skip("address", "the addresses of this host cannot be read: %v", l.linksErr)
+		if !l.advertised.IsValid() {
+			return
+		}
+	}
 	reached := c.where(c.reachesUs)
 	id, text, remedy := c.impossibleAddress()
-	if text == "" && len(reached) == 0 {
+	if text == "" && len(reached) == 0 && l.linksErr == nil {
 		id, text, remedy = c.unreachedAddress()
 	}
 	switch {
@@ -59,13 +65,13 @@ func (c *conclusion) impossibleAddress() (id, text, remedy string) {
 		if ip == netip.AddrFrom4([4]byte{127, 0, 1, 1}) {
 			text += "; /etc/hosts probably maps the name of this host to it"
 		}
-		return "address", text, fmt.Sprintf("set %s=%s and restart the agent", l.addressFlag(), l.usable)
+		return "address", text, fmt.Sprintf("set %s=%s and restart the agent", l.addressFlag(), l.usable) + restartsHere
 	case l.link != link{} && !l.link.up:
 		return "address", fmt.Sprintf("%s, which has the address %s, is not connected", l.link.name, ip),
 			fmt.Sprintf("ip link set %s up, or check its cable", journal.ShellWord(l.link.name))
-	case l.running && !l.configured && !ip.IsLoopback() && l.link == link{}:
+	case l.running && !l.configured && !ip.IsLoopback() && l.link == link{} && l.linksErr == nil:
 		return "address", fmt.Sprintf("this host no longer has the address %s, which this agent announces", ip),
-			"restore the address, or restart the agent with -bind=" + l.usable
+			"restore the address, or restart the agent with -bind=" + l.usable + restartsHere
 	}
 	return "", "", ""
 }
@@ -94,9 +100,9 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 	isOnLink := func(p *peer) bool { return l.link.network.Contains(p.addr.Addr()) && p.addr != l.advertised }
 	switch {
 	case bridges().MatchString(l.link.name) && (p != nil || len(c.where(isOnLink)) == 0 && (l.alone || !l.quick)):
-		remedy = "if the members are on other hosts, set -bind to the address of another interface"
+		remedy = "if the members are on other hosts, set -bind to the address of another interface" + restartsHere
 		if p != nil && p.seenAs.IsValid() && p.seenAs != ip {
-			remedy += fmt.Sprintf(": restart the agent with %s=%v", l.addressFlag(), netip.AddrPortFrom(p.seenAs, port))
+			remedy += fmt.Sprintf(": restart the agent with %s=%v", l.addressFlag(), netip.AddrPortFrom(p.seenAs, port)) + restartsHere
 		}
 		return "bridge", fmt.Sprintf("this agent announces %s, the address of %s, which other hosts cannot reach: "+
 			"it connects only containers on this host", ip, l.link.name), remedy
@@ -109,18 +115,18 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 		"clear its old entries for this port: conntrack -D -p udp --dport %[1]d", port)
 	switch isDirect := l.hasAddr(p.seenAs); {
 	case l.link != link{} && l.advertised.Port() != port && isDirect:
-		return "nat", text + fmt.Sprintf(": it listens on port %d", port), fmt.Sprintf("set -advertise=%v and restart the agent", seen)
+		return "nat", text + fmt.Sprintf(": it listens on port %d", port), fmt.Sprintf("set -advertise=%v and restart the agent", seen) + restartsHere
 	case l.link != link{} && isDirect && p.seenAs != ip:
 		return "address", text + fmt.Sprintf(" on %s: its connections to the cluster leave from %v", l.link.name, p.seenAs),
 			fmt.Sprintf("if the members should use %s, repair that network: ip route get %v; otherwise set %s=%v and restart the agent",
-				l.link.name, p.addr.Addr(), l.addressFlag(), seen)
+				l.link.name, p.addr.Addr(), l.addressFlag(), seen) + restartsHere
 	case l.link == link{} && isDirect:
 		return "nat", text + ", which is not an address of this host: it is wrong, or a NAT device does not forward it",
-			fmt.Sprintf("unless this host is behind NAT, set -advertise=%v and restart the agent; behind NAT, %s", seen, forward)
+			fmt.Sprintf("unless this host is behind NAT, set -advertise=%v and restart the agent; behind NAT, %s", seen, forward) + restartsHere
 	case p.seenAs == ip && !isDirect:
 		return "nat", text + ": that is a NAT device, which does not forward the port, or a firewall blocks it", forward
 	case p.seenAs.IsValid() && !isDirect:
-		return "nat", text + fmt.Sprintf(": a NAT device changes its address to %v", p.seenAs), fmt.Sprintf("%s; set -advertise=%v", forward, seen)
+		return "nat", text + fmt.Sprintf(": a NAT device changes its address to %v", p.seenAs), fmt.Sprintf("%s; set -advertise=%v", forward, seen) + restartsHere
 	case p.source.acked > 0:
 		return "nat", text + ", although replies to the source of its packets arrive: a NAT device is in between",
 			forward + "; " + seeAddress
@@ -212,7 +218,7 @@ func (c *conclusion) nameConflicts() {
 	for _, conflict := range c.conflicts {
 		name := quote(conflict.Name)
 		check := Check{ID: "conflict", Result: Fail, Member: conflict.Name, Address: conflict.Claimant.String(),
-			Remedy: "set a unique -node on one of them and restart it"}
+			Remedy: "set a unique -node on one of them and restart it" + restartsAnywhere}
 		switch {
 		case conflict.current && conflict.Name == c.local.name:
 			c.nameTaken = true

@@ -74,7 +74,7 @@ const wanProbeTimeout = 3 * time.Second
 
 const (
 	stallRemedy = "check the CPU and memory of this host, and the CPU limit of the agent; " + seeResources
-	floodRemedy = "find out what floods this agent, and check the CPU of this host; " + seeResources
+	floodRemedy = "find out what floods this agent, and check the CPU of this host; " + seeResources + restartsHere
 )
 
 // isStarved reports whether this process has missed so much of the test that silence proves
@@ -98,7 +98,7 @@ func (c *conclusion) delay() {
 		if p.rtts[0] <= l.ProbeTimeout/2 {
 			f.text += ": possibly that agent stalls, or a link is congested"
 		} else if l.ProbeTimeout < wanProbeTimeout {
-			f.remedy += "; if the member is that far away, set -profile=wan on all agents and restart them"
+			f.remedy += "; if the member is that far away, set -profile=wan on all agents and restart them" + restartsAnywhere
 		}
 		if p.exceeds(p.medianRTT(), l.ProbeInterval, l) { // less only causes indirect pings
 			f.result = Fail
@@ -171,7 +171,7 @@ func (c *conclusion) timing() {
 		if text := describeTiming(*p.settings); text != own {
 			others = append(others, finding{peer: p, id: "timing", result: Warn,
 				text:   fmt.Sprintf("%s, but this agent has %s, so that one can mark the other as failed too early", text, own),
-				remedy: "give these keys the same values on all agents, and restart those that change"})
+				remedy: "give these keys the same values on all agents, and restart those that change" + restartsAnywhere})
 		}
 	}
 	if c.addFindings(others, len(reporting)); len(others) == 0 && len(reporting) > 0 {

@@ -394,7 +394,7 @@ const pingsSure = 50
 
 func (c *conclusion) packetProblem(p *peer) finding {
 	switch {
-	case p.small.blocked(p.source) && p.seenAs.IsValid() && !c.local.hasAddr(p.seenAs):
+	case p.small.blocked(p.source) && p.seenAs.IsValid() && c.local.lacksAddr(p.seenAs):
 		return finding{id: "nat", text: fmt.Sprintf("replies to %v do not arrive, and a NAT device changes the address of this host to %v", c.local.advertised, p.seenAs),
 			remedy: seeAddress}
 	case p.small.blocked(p.source):
@@ -499,7 +499,7 @@ func (c *conclusion) mtuProblem(p *peer) finding {
 		f.remedy = fmt.Sprintf("allow UDP packets of %d bytes; to find the limit: ping -M do -s %d %s, with smaller numbers until it works",
 			tooLong, tooLong, p.addr.Addr())
 	} else {
-		f.remedy = fmt.Sprintf("set -packet-size-limit=%d (packet_size_limit) on all agents and restart them", c.fittingSizeOfAll())
+		f.remedy = fmt.Sprintf("set -packet-size-limit=%d (packet_size_limit) on all agents and restart them", c.fittingSizeOfAll()) + restartsAnywhere
 	}
 	if blocksStreams {
 		f.remedy += "; long TCP segments are lost too, so " + seeNetwork
@@ -565,8 +565,8 @@ const (
 	compareKeys    = comparePrimary + "; find the key file with the newest key of the cluster"
 	replaceKey     = "if both agents belong to one cluster, on each host with another primary key, " +
 		"copy the key file of the cluster, rename the keyring file if there is one, " +
-		"and restart the agent with that file as encrypt_key_file, and without encrypt_key; " +
-		"an agent of HashiCorp Serf needs its keyring file, and other steps; " + seeRotation
+		"and restart the agent with that file as encrypt_key_file, and without encrypt_key" + restartsAnywhere +
+		"; an agent of HashiCorp Serf needs its keyring file, and other steps; " + seeRotation
 )
 
 // mismatch explains the reply of an agent that cannot exchange gossip with this one.
@@ -588,17 +588,17 @@ func (c *conclusion) mismatch(p *peer) finding {
 		}
 	case outcome == diag.Encrypted:
 		f.text = "an encryption key is required, and this agent has none"
-		f.remedy = "if this agent belongs to that cluster, copy the key file of the cluster to this host, set encrypt_key_file and restart the agent"
+		f.remedy = "if this agent belongs to that cluster, copy the key file of the cluster to this host, set encrypt_key_file and restart the agent" + restartsHere
 	case outcome == diag.Unencrypted:
 		f.text = "no encryption key there, but this agent has one"
-		f.remedy = "if that agent belongs to this cluster, copy the key file to its host, set encrypt_key_file there and restart it"
+		f.remedy = "if that agent belongs to this cluster, copy the key file to its host, set encrypt_key_file there and restart it" + restartsThere
 	case outcome == diag.OtherLabel:
 		f.id, f.text, f.remedy = "label", "rejects the cluster label of this agent", compareLabels
 	default:
 		reply := fmt.Sprint(p.stream.err[outcome])
 		f.id, f.text, f.remedy = "peer", "replies with an error: "+quote(reply), "read the log of that agent"
 		if strings.Contains(reply, "encryption version") {
-			f.id, f.remedy = "key", "if it is HashiCorp Serf, which has only one cipher, set encrypt_cipher to aes-gcm on this agent"
+			f.id, f.remedy = "key", "if it is HashiCorp Serf, which has only one cipher, set encrypt_cipher to aes-gcm on this agent"+restartsHere
 		}
 	}
 	return f

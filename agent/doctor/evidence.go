@@ -57,6 +57,7 @@ type local struct {
 	usable     string              // the address that the agent would choose without settings
 	link       link                // that has the advertised address
 	links      map[netip.Addr]link // all of this host
+	linksErr   error               // why link and links are not known
 	alone      bool                // no other member is alive
 	hasRemote  bool                // a member has an address that is not a loopback address
 	dropped    uint64              // packets that overflowed the receive buffer during the run
@@ -66,6 +67,9 @@ type local struct {
 }
 
 func (l *local) hasAddr(ip netip.Addr) bool { return l.links[ip] != link{} }
+
+// lacksAddr reports whether ip is known not to be an address of this host.
+func (l *local) lacksAddr(ip netip.Addr) bool { return l.linksErr == nil && !l.hasAddr(ip) }
 
 // link is a network interface. The zero value means that there is none.
 type link struct {

@@ -155,11 +155,17 @@ func (r *run) advertised() netip.AddrPort {
 }
 
 // hostLinks returns the network interfaces of this host by their addresses.
-func hostLinks() map[netip.Addr]link {
+func hostLinks() (map[netip.Addr]link, error) {
 	links := make(map[netip.Addr]link)
-	interfaces, _ := net.Interfaces() // without them, no address is judged by its interface
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, err
+	}
 	for _, i := range interfaces {
-		addrs, _ := i.Addrs()
+		addrs, err := i.Addrs()
+		if err != nil {
+			return nil, err
+		}
 		for _, a := range addrs {
 			if p, err := netip.ParsePrefix(a.String()); err == nil {
 				links[p.Addr().Unmap()] = link{name: i.Name, up: i.Flags&net.FlagRunning != 0, mtu: i.MTU, network: p,
@@ -167,7 +173,7 @@ func hostLinks() map[netip.Addr]link {
 			}
 		}
 	}
-	return links
+	return links, nil
 }
 
 // containerID matches the host names that container engines choose.
@@ -186,12 +192,12 @@ func (r *run) checkName() {
 	}
 	name := r.Node
 	unique := "node-" + strings.NewReplacer(".", "-", ":", "-").Replace(r.advertised().Addr().String())
-	remedy := fmt.Sprintf("set -node=%s, or another unique name", unique)
+	remedy := fmt.Sprintf("set -node=%s, or another unique name", unique) + restartsHere
 	switch {
 	case name == "", name == "localhost", strings.HasPrefix(name, "localhost."):
 		r.add(Warn, "name", remedy, "the name of this member is %q, which other hosts also use", name)
 	case containerID().MatchString(name) && slices.ContainsFunc(r.Files, func(f File) bool { return f.Key == snapshotKey }):
-		r.add(Warn, "name", "set -node to a name that stays the same, for example "+unique,
+		r.add(Warn, "name", "set -node to a name that stays the same, for example "+unique+restartsHere,
 			"the name %s is the ID of a container: each new container becomes a new member, and the old one fails", name)
 	case r.DNSAddr != "" && !hostName().MatchString(name):
 		r.add(Warn, "name", remedy, "the name %s is not a valid host name, so that DNS clients cannot look it up", quote(name))

@@ -38,7 +38,7 @@ func (r *run) checkBuffer() {
 		r.skip("buffer", "the agent does not respond: %v", err)
 		return
 	}
-	const remedy = floodRemedy + "; a restart of the agent resets the count"
+	const remedy = floodRemedy + "; a restart of the agent resets the count" + restartsHere
 	switch buffer, dropped := m.Transport.ReceiveBufferBytes, m.Transport.PacketsDropped; {
 	case dropped == 0:
 		r.ok("buffer", "no packets were dropped")
@@ -57,7 +57,7 @@ const (
 )
 
 func (r *run) checkDescriptors() {
-	const remedy = "set LimitNOFILE=16384 in the service, or ulimit -n 16384, and restart the agent"
+	const remedy = "set LimitNOFILE=16384 in the service, or ulimit -n 16384, and restart the agent" + restartsHere
 	switch used, limit, ok := descriptors(); {
 	case !ok, r.Running: // the limit is that of another process
 	case limit < descriptorsMin:
@@ -76,7 +76,8 @@ const packetBytesDefault = 1400
 // tests between members show whether they arrive nevertheless, so it runs only without these.
 func (r *run) checkMTU() {
 	ip := r.advertised().Addr()
-	l, ok := hostLinks()[ip]
+	links, _ := hostLinks() // conclusion.address reports the error
+	l, ok := links[ip]
 	if !ok || r.Running || r.Agent != nil && !r.options.Quick {
 		return
 	}
@@ -234,7 +235,7 @@ func diskProblem(f File, d disk) Check {
 const snapshotKey = "snapshot_path"
 
 func (r *run) snapshotProblem(path string) Check {
-	const own = "give each agent its own -snapshot, and restart them"
+	const own = "give each agent its own -snapshot, and restart them" + restartsHere
 	facts := r.access.Facts()
 	if facts.SnapshotErr != nil {
 		return Check{Result: Fail, Text: fmt.Sprintf("the snapshot cannot be written: %v", facts.SnapshotErr),

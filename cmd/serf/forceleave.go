@@ -26,7 +26,7 @@ func (p *program) forceLeaveCommand() *cli.Command {
 	}
 }
 
-// forceLeave prints nothing after a success, like HashiCorp Serf.
+// forceLeave prints nothing after a success, like HashiCorp Serf, unless it prunes an alive member.
 func (p *program) forceLeave(c *cli.Context) error {
 	if c.NArg() != 1 {
 		return usageFailure("A node name must be specified to force leave.")
@@ -48,7 +48,11 @@ func (p *program) forceLeave(c *cli.Context) error {
 	if err := client.ForceLeave(c.Context, node, prune); err != nil {
 		return failure("Error force leaving: %v", err)
 	}
-	if missing == "" || missing == missingCount(c, client) { // otherwise it was missing
+	if prune && before.Status == "alive" {
+		// Scripts that shrink a cluster prune a member first and stop it afterwards.
+		fmt.Fprintf(p.stderr, "warning: %q was alive, and stays a member if its agent still runs; "+
+			"run serf leave on its host, or stop the agent, then run this command again\n", node)
+	} else if missing == "" || missing == missingCount(c, client) { // otherwise it was missing
 		p.hint(forceLeaveHint(node, before, known, prune))
 	}
 	if c.String("format") == "text" {

@@ -101,7 +101,11 @@ func (k *keyRun) removeOtherKeys(key string) (int, error) {
 
 // replaceKeyFile is the remedy for a host that has missed a rotation.
 const replaceKeyFile = "replace the key file, delete the keyring file and restart the agent; " +
-	`if it has only a keyring file, as with HashiCorp Serf, write ["KEY"] to that file instead of deleting it`
+	`if it has only a keyring file, as with HashiCorp Serf, write ["KEY"] to that file instead of deleting it; ` + doctorFirstHint
+
+// doctorFirstHint follows each hint that restarts running agents. A restart can end a drain, or
+// fail.
+const doctorFirstHint = "run serf doctor on each host between the change and the restart"
 
 // reportRotation prints the result of a rotation that has removed n keys.
 func (k *keyRun) reportRotation(n int) error {

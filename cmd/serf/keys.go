@@ -292,6 +292,7 @@ func (k *keyRun) failed(a keyAction, result rpc.KeyResult, err error) error {
 	if notEncrypted(result) {
 		k.program.hint("the cluster is not encrypted; restart all agents with the same key in -encrypt-file, " +
 			"and with a -keyring-file")
+		k.program.hint(doctorFirstHint)
 	}
 	if silent > 0 {
 		k.program.hint(fmt.Sprintf("no response from %d of %d members; run serf reachability to list them",

@@ -172,7 +172,7 @@ func (c *Checker) pingBothWays(ctx context.Context, peer netip.AddrPort, acked f
 func advertiseWarning(p Path, bound netip.AddrPort, configured, responds bool) string {
 	usable := netip.AddrPortFrom(transport.PermanentAddr(p.local), bound.Port())
 	fault := fmt.Sprintf("advertised address %v is not reachable from %v", p.advertised, p.peer.Addr())
-	route := fmt.Sprintf("%s, which this host reaches over %v", fault, p.local)
+	route := fmt.Sprintf("%s, which this host reaches over %v; run serf doctor before a restart", fault, p.local)
 	switch ip := bound.Addr().Unmap(); {
 	case !ip.IsUnspecified() && ip != p.local && !responds:
 		return fmt.Sprintf("%s; restart this agent with -bind=%v, unless a firewall drops UDP", route, usable)

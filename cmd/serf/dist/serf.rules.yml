@@ -15,7 +15,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "The event loop of {{ $labels.instance }} does not respond"
-      description: "Check CPU and disk of that host, then restart the agent."
+      description: "Check CPU and disk of that host. Run serf doctor there before you restart the agent."
   - alert: SerfNoTargets
     expr: absent(up{job="serf"})
     for: 10m

@@ -29,9 +29,11 @@ func (w *world) mount(options string) string {
 }
 
 // withFile makes a see another content in a file of the system.
-func (w *world) withFile(a agent, path, content string) {
+func (w *world) withFile(a agent, path, content string) (source string) {
+	source = w.file(content)
 	a.Wrapper = slices.Concat(a.Host.Wrapper(), []string{"unshare", "-m", "sh", "-c",
-		"mount --bind " + w.file(content) + " " + path + ` && exec "$@"`, "sh"})
+		"mount --bind " + source + " " + path + ` && exec "$@"`, "sh"})
+	return source
 }
 
 func TestStateOfTheAgent(t *testing.T) {

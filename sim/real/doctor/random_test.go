@@ -211,7 +211,7 @@ func randomRun(w *world, rng *rand.Rand) {
 	age := time.Duration(rng.IntN(15)) * time.Second
 	w.Logf("%d %% loss on %d hosts, for %v", t.loss, len(lossy), age)
 	<-time.After(age)
-	found := problems(w.examine(t.observer))
+	found := withoutRestartRisks(problems(w.examine(t.observer)))
 	w.Logf("serf doctor on %s:\n%s", t.observer.Node, describe(found...))
 	for _, c := range found {
 		if !t.justifies(c, m) {

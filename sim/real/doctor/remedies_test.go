@@ -79,6 +79,26 @@ func TestEachStepOfARemedyIsListed(t *testing.T) {
 	testutil.CheckLinks(t, filepath.Join(dir, "remedies.md"))
 }
 
+// restarts matches a step that advises a restart, and restartMark the names of its marks.
+var (
+	restarts    = regexp.MustCompile(`(^|[,:;] |and |, or |then )restart `)
+	restartMark = regexp.MustCompile(`^(restarts(Here|There|Anywhere)|doctorFirst)$`)
+)
+
+func TestEachRestartIsMarked(t *testing.T) {
+	for _, pattern := range slices.Concat(sources, warningSources) {
+		for _, d := range declarations(t, pattern) {
+			ast.Inspect(d, func(n ast.Node) bool {
+				if literal, ok := n.(*ast.BasicLit); ok && restarts.MatchString(constantText(literal)) {
+					t.Errorf("%s: add a mark from agent/doctor/restart.go to %s", pattern, literal.Value)
+				}
+				sum, isSum := n.(*ast.BinaryExpr)
+				return !isSum || !restartMark.MatchString(lastName(sum.Y))
+			})
+		}
+	}
+}
+
 // readFiles returns the content of the files that match pattern.
 func readFiles(t *testing.T, pattern string) (text string) {
 	paths, err := filepath.Glob(pattern)

@@ -126,6 +126,9 @@ func (w *world) examineOnce(a agent, args ...string) (report doctor.Report) {
 	}
 	for _, c := range report.Checks {
 		w.advice += c.Remedy + "\n"
+		if strings.ContainsRune(c.ID+c.Remedy, 0) {
+			w.Errorf("serf doctor on %s prints the mark of a restart: %q", a.Node, describe(c))
+		}
 	}
 	if report.Seconds > hung.Seconds() || (r.Status == 1) != (report.Fail > 0) {
 		w.Errorf("serf doctor on %s: status %d after %.1f s with %d failures", a.Node, r.Status, report.Seconds, report.Fail)
@@ -207,7 +210,7 @@ func (w *world) match(r doctor.Report, want ...string) (remedy string) {
 
 // compare is match with an error instead of a failure.
 func compare(r doctor.Report, want []string) (remedy string, err error) {
-	rest := problems(r)
+	rest := withoutRestartRisks(problems(r))
 	for n, expr := range want {
 		expr, optional := strings.CutPrefix(expr, "maybe ")
 		matches := func(c doctor.Check) bool { return regexp.MustCompile(expr).MatchString(describe(c)) }
@@ -227,6 +230,20 @@ func compare(r doctor.Report, want []string) (remedy string, err error) {
 		return "", fmt.Errorf("unexpected problems:\n%s", describe(rest...))
 	}
 	return remedy, nil
+}
+
+// riskyRestart begins a remedy whose restart has risks.
+const riskyRestart = `a restart of this agent may do harm: first follow the findings "restart"; `
+
+// withoutRestartRisks removes the risks that a remedy points to. Most scenarios have one, because
+// their first agent has no join address. TestRisksOfARestart is about them.
+func withoutRestartRisks(checks []doctor.Check) []doctor.Check {
+	isRisky := false
+	for i, c := range checks {
+		isRisky = isRisky || strings.HasPrefix(c.Remedy, riskyRestart)
+		checks[i].Remedy = strings.TrimPrefix(c.Remedy, riskyRestart)
+	}
+	return slices.DeleteFunc(checks, func(c doctor.Check) bool { return isRisky && c.ID == "restart" })
 }
 
 // awaitFinding runs serf doctor until a problem contains text, and returns that report.

@@ -114,7 +114,7 @@ func (a *agentProcess) printIgnored() {
 const addressInterval = 200 * time.Millisecond
 
 // awaitAddress waits until this host has the address that c binds to. After the timeout it returns
-// all the same, and the start fails with the reason.
+// all the same, and the start takes an address of the loopback interface or fails with the reason.
 func (a *agentProcess) awaitAddress(c config.Config, timeout time.Duration) {
 	missing := c.MissingAddress()
 	if missing == nil {

@@ -115,7 +115,7 @@ func (s *configSource) examine(command Command) (config.Config, []doctor.Check) 
 		a.resolved, _ = c.Resolve() // Check returns its error
 		checked = errors.Join(checked, c.Check(), a.checkListeners())
 		for _, w := range a.setupWarnings() {
-			warnings = append(warnings, w.text)
+			warnings = append(warnings, strings.Replace(w.text, doctorFirst, restartsHere, 1))
 		}
 	}
 	checks := errorChecks(checked)

@@ -25,7 +25,7 @@ type reload struct {
 // reloaded is a configuration that was read again.
 type reloaded struct {
 	config   config.Config
-	resolved config.Resolved
+	resolved config.Resolved // without the addresses
 	notes    []string
 	levelErr error // invalid log level; everything else is valid
 	err      error // nothing can be used
@@ -40,27 +40,48 @@ func (a *agentProcess) beginReload() {
 	}
 	a.out.output("Reloading configuration...")
 	a.notifier.reloading()
-	result, level := make(chan reloaded, 1), a.config.LogLevel
+	result, applied := make(chan reloaded, 1), a.config
 	a.reload.result = result
-	go func() { result <- a.source.reload(level) }()
+	go func() {
+		r := a.source.reload(applied)
+		for _, c := range a.tagsFileChecks() {
+			r.notes = append(r.notes, fmt.Sprintf("Warning: %s; %s", c.Text, c.Remedy))
+		}
+		result <- r
+	}()
 }
 
-// reload reads and checks the configuration. An invalid log level is replaced by level.
-func (s *configSource) reload(level string) (r reloaded) {
+// reload reads and checks the configuration. An invalid log level is replaced by that of applied.
+func (s *configSource) reload(applied config.Config) (r reloaded) {
 	r.config, _, r.err = s.load()
 	if r.err != nil {
 		return r
 	}
 	r.notes = r.config.Normalize()
 	if _, r.levelErr = journal.ParseLevel(r.config.LogLevel); r.levelErr != nil {
-		r.config.LogLevel = level
+		r.config.LogLevel = applied.LogLevel
 	}
-	r.resolved, r.err = r.config.Resolve()
+	r.resolved, r.err = withoutAddressesInUse(r.config, applied).Resolve()
 	for _, w := range slices.Concat(r.config.InputWarnings(), r.config.HandlerWarnings(),
 		r.config.ServiceWarnings(), r.config.JoinWarnings()) {
 		r.notes = append(r.notes, "Warning: "+w)
 	}
 	return r
+}
+
+// withoutAddressesInUse returns loaded without the addresses and interfaces that have not changed.
+// A reload does not use them, so it must not fail or wait because a name server is down.
+func withoutAddressesInUse(loaded, applied config.Config) config.Config {
+	if loaded.Bind == applied.Bind && loaded.Interface == applied.Interface {
+		loaded.Bind, loaded.Interface = "0.0.0.0", ""
+	}
+	if loaded.Advertise == applied.Advertise {
+		loaded.Advertise = ""
+	}
+	if loaded.MDNS.Interface == applied.MDNS.Interface && loaded.Discover != "" {
+		loaded.MDNS.Interface = ""
+	}
+	return loaded
 }
 
 // endReload applies the settings that can change at run time: the log level, the cluster label,
@@ -108,6 +129,7 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 	}
 	if names := a.config.ApplyReload(loaded); len(names) > 0 {
 		a.out.output(fmt.Sprintf("Warning: these changes need a restart: %s", strings.Join(names, ", ")))
+		a.out.info("Run serf doctor first: it names what a restart would lose")
 	}
 	a.applied.Store(new(a.config))
 	handlers, options, _ := a.config.Handlers() // loaded has been checked

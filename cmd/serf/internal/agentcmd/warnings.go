@@ -43,7 +43,7 @@ func (a *agentProcess) ignoredKey() string {
 		return ""
 	}
 	const remedy = "write the newest key of the cluster to the key file; " +
-		"only if the keyring file lacks that key, rename the keyring file and restart the agent"
+		"only if the keyring file lacks that key, rename the keyring file and restart the agent" + doctorFirst
 	return fmt.Sprintf("ignoring the configured encryption key: it is not in %s; %s", a.config.KeyringFile, remedy)
 }
 

@@ -1,0 +1,107 @@
+//go:build real
+
+package doctor
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"serf/sim/real/process"
+)
+
+// noNetlink as the first argument makes this program run the further ones without netlink sockets,
+// as systemd does with RestrictAddressFamilies.
+const noNetlink = "no-netlink"
+
+func init() {
+	if len(os.Args) > 2 && os.Args[1] == noNetlink {
+		fmt.Fprintln(os.Stderr, execWithoutNetlink(os.Args[2:]))
+		os.Exit(1)
+	}
+}
+
+// execWithoutNetlink must stay on one thread, as init does.
+func execWithoutNetlink(args []string) error {
+	const (
+		load, equals   = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ
+		call, argument = 0, 16 // offsets in seccomp_data
+	)
+	filter := []unix.SockFilter{
+		{Code: load, K: call}, {Code: equals, K: unix.SYS_SOCKET, Jf: 3},
+		{Code: load, K: argument}, {Code: equals, K: unix.AF_NETLINK, Jf: 1},
+		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EAFNOSUPPORT)},
+		{Code: unix.BPF_RET, K: unix.SECCOMP_RET_ALLOW},
+	}
+	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
+	if _, _, errno := unix.Syscall(unix.SYS_PRCTL, unix.PR_SET_SECCOMP, unix.SECCOMP_MODE_FILTER, uintptr(unsafe.Pointer(&program))); errno != 0 {
+		return errno
+	}
+	return unix.Exec(args[0], args, os.Environ())
+}
+
+// addUnbound adds an agent that chooses its address. Its host has a shared address on lo.
+func (w *world) addUnbound() agent {
+	a := w.Add(process.Ours)
+	a.RPC = "127.0.0.1:7373"
+	setFlags(a, "-bind=0.0.0.0", "-rpc-addr="+a.RPC)
+	a.Host.IP("addr add 10.1.0.1/16 dev lo")
+	return a
+}
+
+func (w *world) announcesItsOwnAddress(a agent) {
+	w.Helper()
+	if out := a.MustRun(w, "members", "-name="+a.Node); !strings.Contains(out, a.Bind) {
+		w.Errorf("got %s, want the address %s", out, a.Bind)
+	}
+}
+
+func TestInterfaces(t *testing.T) {
+	play(t, map[string]func(w *world){
+		"address-on-lo": func(w *world) {
+			w.start(1)
+			a := w.addUnbound()
+			a.Host.IP("-4 addr flush dev eth0", "addr add "+a.Host.Addr+"/32 dev lo", "route add default dev eth0 src "+a.Host.Addr)
+			w.Join(a)
+			w.announcesItsOwnAddress(a)
+			w.cured(a, "-quick")
+			process.NewNetwork(w).Plug(a.Host, "docker0", "172.17.0.1/16")
+			w.restart([]agent{a})
+			w.announcesItsOwnAddress(a)
+		},
+		"uplink-with-an-address": func(w *world) {
+			a := w.addUnbound()
+			w.Join(a)
+			w.announcesItsOwnAddress(a)
+			a.Host.IP("route add default dev eth0 src 10.1.0.1")
+			w.restart([]agent{a})
+			w.announcesItsOwnAddress(a)
+		},
+		"late-lease": func(w *world) {
+			a := w.addUnbound()
+			a.Host.IP("-4 addr flush dev eth0")
+			a.Launch(w)
+			a.AwaitLog(w, "only the loopback interface has an address")
+			a.Host.IP("addr add " + a.Host.Addr + "/16 dev eth0")
+			w.must(a.AwaitReady(w.Context()))
+			w.announcesItsOwnAddress(a)
+		},
+		"unreadable": func(w *world) {
+			w.start(1)
+			self, err := os.Executable()
+			w.must(err)
+			a := w.Add(process.Ours)
+			a.Wrapper = append(a.Wrapper, self, noNetlink)
+			w.Join(a)
+			w.AwaitAgreement()
+			r := w.settle(a, nil)
+			w.match(r)
+			w.part(describe(r.Checks...), "skip address: the addresses of this host cannot be read")
+			w.part(describe(r.Checks...), "ok inbound: 1 member reached this agent")
+		},
+	})
+}

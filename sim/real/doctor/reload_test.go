@@ -1,0 +1,47 @@
+//go:build real
+
+package doctor
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"serf/sim/real/process"
+	"serf/sim/testutil"
+)
+
+func TestReload(t *testing.T) {
+	play(t, map[string]func(w *world){
+		"edited-tags-file": func(w *world) {
+			w.start(1)
+			path := w.file(`{"role": "web"}`)
+			a := w.start(1, "-tags-file="+path)[0]
+			testutil.WriteFile(w, path, `{"role": "db"}`)
+			w.must(a.Signal(syscall.SIGHUP))
+			a.AwaitLog(w, "differs from the tags in use: role")
+			w.diagnoseQuickly(a, "^warn config: the tags file .*: role =>")
+			w.follow("make the same changes with serf tags")
+			a.MustRun(w, "tags", "-set", "role=db")
+			w.cured(a, "-quick")
+		},
+		"name-no-longer-resolves": func(w *world) {
+			a := w.Add(process.Ours, "-config-file="+w.file(`{"tags": {"v": "1"}}`))
+			hosts := w.withFile(a, "/etc/hosts", a.Host.Addr+" web1.invalid\n")
+			setFlags(a, "-bind=web1.invalid", "-advertise=web1.invalid")
+			w.Join(a)
+			w.must(os.WriteFile(hosts, []byte("127.0.0.1 localhost\n"), 0))
+			process.Eventually(w, "the agent no longer has the name in its cache", func() error {
+				if all := describe(w.examine(a, "-quick").Checks...); !strings.Contains(all, "Invalid bind address") {
+					return fmt.Errorf("got %s", all)
+				}
+				return nil
+			})
+			w.configure(a, `{"tags": {"v": "2"}}`)
+			w.must(a.Signal(syscall.SIGHUP))
+			w.awaitTag(a, "v=2")
+		},
+	})
+}
