@@ -144,10 +144,16 @@ func (c *Clock) Follow(peer uint64) Outcome {
 	return Agreed
 }
 
+// followAhead handles a peer whose clock is more than AheadMax ahead.
+//
+// One peer with a damaged snapshot must not move the clocks of the cluster. But a forged message
+// may have moved the whole cluster there, and a clock that stayed behind would reject all messages.
+// A confirmed clock therefore follows only after several such peers.
 func (c *Clock) followAhead(peer uint64) Outcome {
 	if peer > RestoreMax {
 		return Ahead
 	}
+	// The peer counts as evidence even if its time is rejected now.
 	if c.evidence += evidenceWeight; c.confirmed && c.evidence < evidenceMax {
 		return Ahead
 	}
@@ -155,6 +161,11 @@ func (c *Clock) followAhead(peer uint64) Outcome {
 	return Jumped
 }
 
+// followBack handles a peer whose clock is more than AheadMax behind.
+//
+// If the local snapshot was damaged, this clock is far ahead, and all peers reject the messages of
+// this member until the clock is set back. A single peer proves nothing, because it may have just
+// started.
 func (c *Clock) followBack(peer uint64) Outcome {
 	limit := uint8(behindMax)
 	if c.confirmed {

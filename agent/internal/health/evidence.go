@@ -25,17 +25,24 @@ const (
 
 // isSending reports whether the agent runs although its address refuses streams. Pings from the
 // same port count only if they follow a refusal after since: earlier ones show a restart.
+//
+// A firewall or NAT router can refuse connections for a running agent. Its failure must then not be
+// explained as "stopped", which would send the operator to restart it.
 func (s observations) isSending(since time.Time) bool {
 	return s[pinged].After(since) || !s[pingedElsewhere].IsZero()
 }
 
 // best returns the latest outcome after since other than ignored, or "". Silence counts only if
 // there is nothing else: a lost packet does not disprove an earlier answer.
+//
+// The latest answer wins, because an agent may stop and then restart with a wrong key.
 func (s observations) best(since time.Time, ignored diag.Outcome) (best diag.Outcome) {
 	latest := since
 	for o, at := range s {
 		isAnswer := o != ignored && o != diag.NoAnswer && o != pinged && o != pingedElsewhere
-		if isAnswer && (at.After(latest) || at.Equal(latest) && o < best) {
+		// Clocks can be coarse. The order of the map must not decide between equal times.
+		isLater := at.After(latest) || at.Equal(latest) && o < best
+		if isAnswer && isLater {
 			best, latest = o, at
 		}
 	}
@@ -66,6 +73,7 @@ func (e *Evidence) NoteStream(now time.Time, to netip.AddrPort, o diag.Outcome) 
 	switch {
 	case o == "", o == diag.Local: // shows nothing about the peer
 	case o == diag.Replied:
+		// The agent works, so earlier refusals must not explain a later failure.
 		delete(e.byAddr, to)
 	case e.byAddr[to] != nil:
 		e.byAddr[to][o] = now
@@ -80,6 +88,9 @@ func (e *Evidence) NoteStream(now time.Time, to netip.AddrPort, o diag.Outcome) 
 }
 
 // NotePacket notes a ping of a member whose address has refused a stream.
+//
+// The ping shows that the agent runs, and that a firewall or router may have caused the refusal:
+// see isSending.
 func (e *Evidence) NotePacket(from netip.AddrPort, message []byte) {
 	if len(e.byAddr) == 0 || len(message) == 0 || swim.MessageType(message[0]) != swim.TypePing {
 		return

@@ -85,6 +85,9 @@ func (s *Failures) Count(member string, now time.Time) (n int) {
 }
 
 // end notes that a member is not failed, or not any more.
+//
+// The failure is kept for a while, because an operator often asks for the cause after the member
+// has returned.
 func (s *Failures) end(member string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,6 +104,9 @@ func (s *Failures) end(member string) {
 
 // newFailure concludes why a member has failed. v is nil if only the table of a peer shows the
 // failure.
+//
+// Operators and scripts act on the cause, so it names only what this agent has observed. Without a
+// check or a stream of its own, the cause is Reported.
 func newFailure(now time.Time, v *swim.Verdict, seen observations) Failure {
 	f := Failure{Time: now, Cause: Reported}
 	if v == nil {
@@ -108,6 +114,7 @@ func newFailure(now time.Time, v *swim.Verdict, seen observations) Failure {
 	}
 	var ignored diag.Outcome
 	if v.Refusing || seen.isSending(v.Since) {
+		// The member was running despite refusals, so they come from a firewall or router.
 		ignored = diag.Refused
 	}
 	f.Reporter = v.Reporter

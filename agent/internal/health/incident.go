@@ -76,6 +76,8 @@ func (i *Incidents) NoteStart(began time.Time, log *journal.Journal) {
 }
 
 // NoteJoin keeps the most telling of the failures of a join.
+//
+// If one seed is down and another seed rejects the key, the operator needs to see the rejection.
 func (i *Incidents) NoteJoin(failures []error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -88,6 +90,8 @@ func (i *Incidents) NoteJoin(failures []error) {
 }
 
 // NoteTags notes which services m announces as down or drained after a change.
+//
+// The doctor uses this to find forgotten drains, and services that go down again and again.
 func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -103,8 +107,11 @@ func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 			continue
 		}
 		since, known := old[tag]
+		// A tag that a member already has when it joins is of unknown age.
 		if !known && change == eventbus.MemberUpdate {
-			if since = time.Now(); isDown && !diag.IsDrained(m.Tags, service) {
+			since = time.Now()
+			// A drained service is expected to go down, for example during a deploy.
+			if isDown && !diag.IsDrained(m.Tags, service) {
 				i.noteOutage(m.Name, outage{service, since})
 			}
 		}
@@ -155,7 +162,9 @@ func (i *Incidents) NoteWrongLabel(from netip.AddrPort) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	from = netaddr.Unmap(from)
-	if _, known := i.wrongLabels[from]; i.wrongLabels == nil || !known && len(i.wrongLabels) == wrongLabelsMax {
+	_, known := i.wrongLabels[from]
+	isFull := !known && len(i.wrongLabels) == wrongLabelsMax
+	if i.wrongLabels == nil || isFull {
 		i.wrongLabels = make(map[netip.AddrPort]time.Time)
 	}
 	i.wrongLabels[from] = time.Now()

@@ -38,6 +38,10 @@ type Rating struct {
 }
 
 // Rater derives the quality of views from contacts, joins and failures.
+//
+// An agent whose cable is pulled lists all other members as failed, and an agent that has just
+// started lists none. A load balancer that believed either list would drop all its servers. Such a
+// view is doubtful, and has another quality than Joined.
 type Rater struct {
 	latest        atomic.Pointer[Rating]
 	probeInterval time.Duration
@@ -54,6 +58,9 @@ type Rater struct {
 
 // NewRater returns a rater that waits for the members of the snapshot in cfg, for seeds, and with
 // expectPeers for any member.
+//
+// Until then, the list of a restarted agent contains only that agent, and must not pass for the
+// whole cluster.
 func NewRater(cfg *membership.Config, seeds []string, expectPeers bool, failures *Failures) *Rater {
 	r := &Rater{probeInterval: cfg.Swim.ProbeInterval, failures: failures, seeds: slices.Clone(seeds), expected: expectPeers}
 	var missing []string
@@ -73,18 +80,27 @@ func NewRater(cfg *membership.Config, seeds []string, expectPeers bool, failures
 func (r *Rater) Latest() Rating { return *r.latest.Load() }
 
 // store publishes v. A doubt ends when nothing is left to wait for.
+//
+// The first agent of a new cluster has no seeds and no snapshot. Its list is complete, and must not
+// stay doubtful forever.
 func (r *Rater) store(v Rating) {
-	if len(v.Missing) == 0 && (v.Quality == Isolated || len(r.seeds) == 0 && !r.expected) {
+	awaitsPeers := len(r.seeds) > 0 || r.expected
+	if len(v.Missing) == 0 && (v.Quality == Isolated || !awaitsPeers) {
 		v.Quality = Joined
 	}
 	r.latest.Store(&v)
 }
 
+// isSilent reports whether no peer has sent anything for silenceProbes. Members that fail during
+// such a silence may be healthy, because the local network may be what has failed.
 func (r *Rater) isSilent(now time.Time) bool {
 	return now.Sub(r.lastContact) >= silenceProbes*r.probeInterval
 }
 
 // NoteContact is called for each message that a peer has sent.
+//
+// The first packet after an outage does not make the view right yet, so it only starts the time
+// that Rate waits for refutations.
 func (r *Rater) NoteContact(now time.Time) {
 	if r.isSilent(now) {
 		r.returned = now
@@ -103,6 +119,8 @@ func (r *Rater) Rate(now time.Time, view *membership.View) {
 	}
 	settled := r.lastContact.Sub(r.returned) >= settleProbes*r.probeInterval
 	if v.Quality == Isolated && settled && !r.isSilent(now) && views.HasPeer(view) {
+		// The network has worked for long enough, so the members that are still failed are really
+		// down. Otherwise one crash during an outage would keep the view doubtful forever.
 		v.Missing = nil
 	} else if view == old.View {
 		return
@@ -111,6 +129,10 @@ func (r *Rater) Rate(now time.Time, view *membership.View) {
 }
 
 // afterChange returns the rating of view, which follows old.
+//
+// A member that fails while other peers still send packets is believed to be down. If it fails in
+// silence, or was the last peer, the local agent may be the one that is cut off. The member is then
+// missing, and the view is doubtful.
 func (r *Rater) afterChange(now time.Time, old Rating, view *membership.View) (uint8, []string) {
 	alone := !views.HasPeer(view)
 	if old.Quality == Joining || old.Quality == Rejected {
@@ -125,7 +147,9 @@ func (r *Rater) afterChange(now time.Time, old Rating, view *membership.View) (u
 		return m != nil && m.Status != eventbus.StatusFailed
 	})
 	if !alone && len(missing) == 1 && len(old.Missing) == 1 && !views.HasPeer(old.View) {
-		missing = nil // the survivor of two has a new peer
+		// The survivor of a cluster of two could not tell which side had failed. Now it has a new
+		// peer, so its own network works.
+		missing = nil
 	}
 	if alone || r.isSilent(now) {
 		missing = append(missing, slices.DeleteFunc(newlyFailed(old.View, view), r.hasStopped)...)
@@ -135,6 +159,9 @@ func (r *Rater) afterChange(now time.Time, old Rating, view *membership.View) (u
 }
 
 // hasStopped reports whether the host of a failed member has shown that no agent runs there.
+//
+// That refusal has crossed the network, so the failure is real. If one of two agents crashes, the
+// view of the other agent must not become doubtful.
 func (r *Rater) hasStopped(member string) bool {
 	f, _ := r.failures.Last(member)
 	return f.Cause == Stopped
@@ -142,23 +169,30 @@ func (r *Rater) hasStopped(member string) bool {
 
 // NoteJoin is called with the failures of each join. Seeds that were joined without a failure, and
 // without finding a peer, lead only to this agent.
+//
+// All hosts often share one configuration, so the first server has itself as its only seed. It must
+// not wait for that seed forever.
 func (r *Rater) NoteJoin(addrs []string, failures []error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := *r.latest.Load()
 	if v.Quality != Joining && v.Quality != Rejected {
+		// A failed join by hand says nothing about the cluster that the agent already belongs to.
 		return
 	}
 	if len(failures) == 0 {
 		r.seeds = slices.DeleteFunc(r.seeds, func(seed string) bool { return slices.Contains(addrs, seed) })
 	}
 	if slices.ContainsFunc(failures, diag.IsRejection) {
+		// An agent has responded, but with another key, for example. Waiting will not help.
 		v.Quality = Rejected
 	}
 	r.store(v)
 }
 
 // NoteGone is called when the operator has declared that a member is gone.
+//
+// If the only peer was scrapped, no packet will ever end the doubt. A forced leave does.
 func (r *Rater) NoteGone(name string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

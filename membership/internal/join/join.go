@@ -113,6 +113,9 @@ func (js *Joiner) Fire(now time.Time) {
 }
 
 // dialJoins dials the next targets of all Join commands.
+//
+// In a long list of addresses, the first ones may be dead and take a whole timeout each. The number
+// of concurrent dials therefore grows with each joinStep.
 func (js *Joiner) dialJoins(now time.Time) {
 	js.dialAt = env.Never
 	for _, j := range js.running {
@@ -136,18 +139,26 @@ func (js *Joiner) dialJoins(now time.Time) {
 
 // OptionsOf returns how to merge the push/pull s of the exchange x. A Join does not affect other
 // exchanges that take place at the same time.
+//
+// A member that joins a new cluster must not run the old deploys of that cluster, unless the
+// operator asks for a replay. But "serf join" with a member of the own cluster, as after a
+// partition, must ignore nothing: the events were meant for this member.
 func (js *Joiner) OptionsOf(x swim.Exchange, s *swim.State) delivery.MergeOptions {
 	o := delivery.MergeOptions{Joining: s.Join && x.IsAccepted()}
 	if i := slices.IndexFunc(js.dials, func(d joinDial) bool { return d.exchange == x }); i >= 0 && s.Join {
 		d := &js.dials[i]
 		foreign := d.ignoreOld && !js.isOwnByAlias(d.join.targets[d.target], s.Members)
-		o.IgnoreOld, o.Replay = foreign || d.join.ignoreOld && !js.env.Synced(), !d.join.ignoreOld
+		o.IgnoreOld = foreign || d.join.ignoreOld && !js.env.Synced()
+		o.Replay = !d.join.ignoreOld
 	}
 	return o
 }
 
 // isOwnByAlias reports whether t, which has sent members, belongs to the own cluster although no
 // member advertises its address. That happens behind NAT or a load balancer.
+//
+// Such a join would otherwise count as one with a new cluster, and events that this member has
+// missed would be ignored.
 func (js *Joiner) isOwnByAlias(t snapshot.JoinTarget, members []swim.MemberState) (own bool) {
 	for _, m := range members {
 		if swim.SameAddr(m.Info.Addr, t.Addr) {
@@ -207,6 +218,9 @@ func (js *Joiner) Finish(now time.Time) {
 
 // onContacted announces the local member after a successful Join, with a join intent that is later
 // than everything it has received.
+//
+// The peers may still have the leave intent of the previous run, and would list the member as
+// leaving.
 func (js *Joiner) onContacted(now time.Time, j *joinCommand) {
 	j.contacted = true
 	if j.joined > 0 && js.env.State() == env.Alive {

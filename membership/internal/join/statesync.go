@@ -47,6 +47,9 @@ func (s *stateSync) nextDeadline() int64 {
 }
 
 // SearchState starts a search after a successful join, unless the join has brought a state.
+//
+// If the seed is a plain agent without an application, the new member would otherwise run without
+// the shared state until a periodic push/pull happens to meet a member that has it.
 func (js *Joiner) SearchState(now time.Time) {
 	s, at := js.sync, js.env.At(now)
 	if s != nil && s.asked == nil && at >= s.receivedAt+int64(js.cfg.StreamTimeout) {
@@ -72,6 +75,8 @@ func (js *Joiner) searchStateFor(now time.Time, j *joinCommand) {
 
 // awaitsSearch reports whether the Join j must wait for the result of a search.
 func (js *Joiner) awaitsSearch(now time.Time, j *joinCommand) bool {
+	// An application expects to have the shared state when Join returns. The wait is limited,
+	// because the cluster may have no state at all.
 	return js.env.At(now) < j.searchUntil && !j.gotState && (js.sync.asked != nil || js.node.HasOpenPushPulls())
 }
 
@@ -88,7 +93,8 @@ func (js *Joiner) DeliverState(now time.Time, x swim.Exchange, state *effect.App
 		}
 	}
 	js.onStateReceived(now, x, state)
-	if len(state.State) > 0 || state.Error != "" && !x.IsAccepted() {
+	failedToFetch := state.Error != "" && !x.IsAccepted()
+	if len(state.State) > 0 || failedToFetch {
 		js.env.Emit(effect.Effect{Kind: effect.KindState, State: state})
 	}
 }
@@ -104,13 +110,16 @@ func (js *Joiner) onStateReceived(now time.Time, x swim.Exchange, state *effect.
 		s.addSource(state.From)
 	}
 	switch {
-	case len(state.State) > 0, state.Sum != 0 && !x.IsAccepted(): // the latter is known here
+	case len(state.State) > 0, state.Sum != 0 && !x.IsAccepted():
+		// A reply has only the sum if the local member already has that state.
 		s.asked, s.receivedAt = nil, js.env.At(now)
 	case state.Sum != 0, state.Error != "": // the peer has a state that must still be requested
 		if s.at != env.Never {
 			return
 		}
-	case !x.IsAccepted(): // a request is empty while its sender is searching
+	case !x.IsAccepted():
+		// Several empty replies show that the cluster has no state yet. An empty request shows
+		// nothing, because its sender may be searching, too.
 		if s.empty++; s.empty >= stateEmptyMax {
 			s.asked = nil
 		}
@@ -139,6 +148,8 @@ func (js *Joiner) armStateSync(now time.Time) {
 
 // FireStateSync starts a push/pull with a member that has application state or, in a search, may
 // have it. It does nothing before that is due.
+//
+// If three of 500 members run the application, their random push/pulls would hardly ever meet.
 func (js *Joiner) FireStateSync(now time.Time) {
 	s := js.sync
 	if s.nextDeadline() > js.env.At(now) {

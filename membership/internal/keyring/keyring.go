@@ -116,8 +116,10 @@ func (k *Ring) apply(name string, key []byte) ([][]byte, error) {
 	}
 	switch {
 	case i == 0:
+		// The member encrypts with this key, and would be left without a primary key.
 		return nil, errKeyPrimary
 	case i < 0:
+		// A removal can be repeated after some members have missed it.
 		return k.list, nil
 	}
 	return slices.Delete(slices.Clone(k.list), i, i+1), nil
@@ -138,6 +140,8 @@ func (k *Ring) install(key []byte, known bool) ([][]byte, error) {
 // overtaken reports whether a later query than id has already set another primary key. If two
 // members start such queries at the same time, the others receive them in different orders. All of
 // them keep the key of the query with the later Lamport time, or with the higher ID.
+//
+// Otherwise the cluster would end up with two primary keys, and neither could be removed.
 func (k *Ring) overtaken(id eventbus.QueryID, key []byte) bool {
 	later := cmp.Or(cmp.Compare(k.lastUse.LTime, id.LTime), cmp.Compare(k.lastUse.ID, id.ID)) > 0
 	return later && !bytes.Equal(k.list[0], key)
@@ -171,6 +175,7 @@ func (k *Ring) change(keys [][]byte, r Request) *effect.KeyChange {
 // OnStored notes whether a generation survives a restart, and returns the request that has waited
 // for this, if any.
 func (k *Ring) OnStored(generation uint64, stored bool) (Request, bool) {
+	// An earlier change may finish while a later change is not on the disk yet.
 	if generation == k.generation {
 		k.notStored = !stored
 	}

@@ -29,6 +29,9 @@ type Plans struct {
 
 // Note replaces the plan of p.Member, unless another member has the opposite plan for the same key.
 // It returns the name of that member, or "".
+//
+// One operator makes a key primary while another operator removes it. If both changes went ahead,
+// some members would encrypt with a key that other members no longer have.
 func (ps *Plans) Note(now time.Time, p Plan) (rival string) {
 	maps.DeleteFunc(ps.byMember, func(_ string, old Plan) bool { return !now.Before(old.Expires) })
 	previous, known := ps.byMember[p.Member]
@@ -41,7 +44,8 @@ func (ps *Plans) Note(now time.Time, p Plan) (rival string) {
 		}
 	}
 	// Without room the exclusion still holds: each of the two members keeps its own plan.
-	if rival != "" || !known && !p.IsLocal && len(ps.byMember) >= plansMax {
+	isFull := !known && !p.IsLocal && len(ps.byMember) >= plansMax
+	if rival != "" || isFull {
 		return rival
 	}
 	if ps.byMember == nil {

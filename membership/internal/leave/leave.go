@@ -66,6 +66,9 @@ func New(cfg *env.Settings, e *env.Env, node Detector, table *roster.Table, goss
 
 // Start starts the leave of a member that is alive, and returns the Lamport time of its intent.
 // joining reports that a Join may still succeed: see OnJoined.
+//
+// The leave intent is gossiped before the departure, so that peers report the member as left, and
+// not as failed. A lone member has no peer to tell, and does not wait.
 func (l *Leaver) Start(now time.Time, token effect.Token, joining bool) uint64 {
 	l.env.SetState(env.Leaving)
 	at, timeout := l.env.At(now), int64(l.cfg.BroadcastTimeout)
@@ -78,6 +81,8 @@ func (l *Leaver) Start(now time.Time, token effect.Token, joining bool) uint64 {
 			l.intentErr = errIntentTimeout
 		}
 	case joining:
+		// A peer may already have the join request, and list this member. Wait briefly for its
+		// reply.
 		l.deadline += int64(pendingEventsInterval)
 	}
 	return m.LTime
@@ -94,6 +99,9 @@ func (l *Leaver) applyIntent(at int64) wire.LeaveIntent {
 func (l *Leaver) InProgress() bool { return l.step != leaveNot }
 
 // OnJoined gossips the leave to members that a Join found after Leave was called.
+//
+// An agent is stopped just after its start, while it is joining. It was alone at Start and gossiped
+// no intent, but the seed has added it, and must not report it as failed.
 func (l *Leaver) OnJoined(now time.Time) {
 	if l.env.State() != env.Leaving || l.id != 0 || !l.table.OthersAlive(false) {
 		return
@@ -119,6 +127,8 @@ func (l *Leaver) OnIntentSent(now time.Time, id broadcast.ID, err error) bool {
 func (l *Leaver) Deadline() int64 { return min(l.deadline, l.lingeringAt) }
 
 // Fire ends the current step of the leave if that is due, and starts the next one.
+//
+// Each step has a timeout, because a member must get out even if nothing that it sends is gossiped.
 func (l *Leaver) Fire(now time.Time) {
 	at := l.env.At(now)
 	if l.deadline > at {
@@ -127,6 +137,7 @@ func (l *Leaver) Fire(now time.Time) {
 	switch l.step {
 	case leaveIntentQueued:
 		if l.events.Pending()+l.gossip.InFlight(spread.Events) > 0 && at < l.eventsUntil {
+			// A script sends an event and then stops the agent. The event must get out first.
 			l.deadline = min(l.eventsUntil, at+int64(pendingEventsInterval))
 			return
 		}
@@ -148,6 +159,10 @@ func (l *Leaver) Fire(now time.Time) {
 }
 
 // reportLostEvents counts and logs the local events that other members may lack.
+//
+// An agent that is cut off accepts an event, and is then stopped. The event must not vanish
+// silently. There is no such warning if all other members have left, because then no member misses
+// the event.
 func (l *Leaver) reportLostEvents() {
 	l.events.DropUnsent()
 	if l.table.Failed() > 0 || l.table.OthersAlive(true) || l.awaitsJoin() {
@@ -156,6 +171,8 @@ func (l *Leaver) reportLostEvents() {
 }
 
 // awaitsJoin reports whether the member was meant to join a cluster, and has not done so yet.
+//
+// The events of such a member were meant for that cluster, and are lost if it leaves now.
 func (l *Leaver) awaitsJoin() bool {
 	return !l.env.Synced() && (l.expectsPeers || l.cfg.IgnoreMissed || l.cfg.ReplayMissed)
 }
@@ -202,6 +219,8 @@ func (l *Leaver) Arm(at int64) {
 //
 // The intent has the present time, not that of the leave: the member may have sent a later join
 // intent that has not arrived here. It would ignore an older leave intent.
+//
+// Without the reminder, a restarted member whose join intent was lost would stay leaving here.
 func (l *Leaver) FireLingering(now time.Time) {
 	if l.lingeringAt > l.env.At(now) {
 		return

@@ -61,6 +61,9 @@ func (w *Recorder) ResumeEvents(ltime uint64) { w.eventsBefore = ltime }
 func (w *Recorder) recording() bool { return w.enabled && !w.env.Stopped() }
 
 // Record writes r to the snapshot.
+//
+// Once the local member is leaving, members are no longer recorded. The next run would otherwise
+// rejoin the cluster that it has left.
 func (w *Recorder) Record(r snapshot.Record) {
 	if w.recording() && (w.env.State() == env.Alive || r.LTime > 0) {
 		kept := r
@@ -69,6 +72,9 @@ func (w *Recorder) Record(r snapshot.Record) {
 }
 
 // RecordMember writes the change of a member's status or address.
+//
+// The next run rejoins through these addresses. Failed members are kept, too: an agent that
+// restarts during an outage lists all its peers as failed.
 func (w *Recorder) RecordMember(change *eventbus.Change, clock lamport.Clock) {
 	m := change.Member
 	switch change.Type {
@@ -85,6 +91,8 @@ func (w *Recorder) RecordMember(change *eventbus.Change, clock lamport.Clock) {
 }
 
 // RecordClock writes the membership clock if it has advanced.
+//
+// A restarted member with a lower clock would send intents that its peers ignore as stale.
 func (w *Recorder) RecordClock(clock lamport.Clock) {
 	if r := snapshot.ClockRecord(snapshot.RecordClock, clock); w.recording() && r.LTime > w.clock {
 		w.clock = r.LTime
@@ -95,6 +103,9 @@ func (w *Recorder) RecordClock(clock lamport.Clock) {
 // RecordEvent writes that a user event is finished: it is about to be delivered, or a later event
 // has replaced it. With replaces, earlier events with its name must not follow it in the next run
 // either. It ignores events from before the event clock was set back.
+//
+// After a restart, peers offer their recent events again. Without the record, a deploy would run
+// twice.
 func (w *Recorder) RecordEvent(e *eventbus.Event, replaces bool, clock uint64) {
 	if !w.recording() || e.LTime < w.eventsBefore || e.LTime >= clock {
 		return
@@ -125,11 +136,15 @@ func (w *Recorder) recordLTime(kind snapshot.RecordKind, ltime uint64, last *uin
 }
 
 // RecordQuery writes the time of a query before it is delivered.
+//
+// A restarted agent would otherwise run a query again that is still being gossiped.
 func (w *Recorder) RecordQuery(ltime uint64) {
 	w.recordLTime(snapshot.RecordQueryClock, ltime, &w.query)
 }
 
 // SetBack writes that the clock of the given kind was set back.
+//
+// The snapshot keeps the highest time otherwise, so the next run would restore the wrong clock.
 func (w *Recorder) SetBack(kind snapshot.RecordKind) {
 	w.Record(snapshot.Record{Kind: kind, SetBack: true})
 	switch kind {

@@ -32,6 +32,10 @@ func (qs *Service) absent() (failed, left []string) {
 }
 
 // nameAbsent adds the local member's share of the absent members to a response.
+//
+// A member that is down during a key rotation cannot return afterwards, so the operator must be
+// warned. The agent that runs the command may have joined after that member failed, and not know
+// it.
 func (qs *Service) nameAbsent(r *eventbus.KeyResponse) {
 	failed, left := qs.absent()
 	if r.Absent = len(failed) + len(left); r.Absent == 0 {

@@ -84,15 +84,22 @@ func (v *votes) add(response []byte, source netip.AddrPort) {
 }
 
 // lost reports whether most of the members that responded have another address for the local name.
+//
+// A lost vote can stop the agent, so one response, which may be wrong or forged, is not enough.
 func (v *votes) lost() bool { return v.answers >= votesMin && v.others >= v.answers/2+1 }
 
 // OnConflict handles a claim of a member's name by another address.
+//
+// A cloned virtual machine starts a second agent with the same name. Only these two agents start a
+// vote. All other members just log the conflict.
 func (qs *Service) OnConflict(now time.Time, e *swim.Event) {
 	qs.env.Stats.Conflicts++
 	qs.env.Notice(effect.Notice{Kind: effect.NoticeSwim, Swim: *e})
 	n := &qs.conflict
-	if e.Info.Name != qs.env.Name() || !qs.cfg.EnableNameConflictResolution || qs.env.State() != env.Alive ||
-		n.running || n.nameLost || qs.env.At(now) < n.nextVoteAt {
+	mayVote := e.Info.Name == qs.env.Name() && qs.cfg.EnableNameConflictResolution && qs.env.State() == env.Alive
+	// Each alive message of the claimant reports the conflict again.
+	hasVoted := n.running || n.nameLost || qs.env.At(now) < n.nextVoteAt
+	if !mayVote || hasVoted {
 		return
 	}
 	n.voteWanted, n.claimant = true, e.Other.Addr
@@ -146,11 +153,17 @@ func (qs *Service) onConflictQuery(now time.Time, e *eventbus.Event) {
 
 // onVoteResult handles the end of a vote. If it is lost, the claimant is pinged first: it may be
 // the previous run of this agent on another host, which has stopped a moment ago.
+//
+// Without the ping, a container that restarts at a new address would lose its name to its own dead
+// predecessor, and exit.
 func (qs *Service) onVoteResult(now time.Time, v *votes) {
 	n := &qs.conflict
 	n.votes = *v
 	at := qs.env.At(now)
-	if v.lost() && !(n.isSilent(at) && at-n.silentSince >= int64(silentVotesTime)) {
+	// If the peers keep voting for a claimant that never acks, they can reach it, and only this
+	// member cannot.
+	longSilent := n.isSilent(at) && at-n.silentSince >= int64(silentVotesTime)
+	if v.lost() && !longSilent {
 		n.pingUntil = at + int64(qs.cfg.ProbeTimeout)
 		qs.gossip.Ping(now, qs.env.Name(), n.claimant)
 		return
@@ -159,11 +172,17 @@ func (qs *Service) onVoteResult(now time.Time, v *votes) {
 }
 
 // isSilent reports whether the present claimant has recently won a vote without responding.
+//
+// Only an unbroken series of votes for one claimant counts towards silentVotesTime. Two unrelated
+// restarts, an hour apart, must not add up and cost the member its name.
 func (n *nameConflict) isSilent(at int64) bool {
 	return swim.SameAddr(n.silentClaimant, n.claimant) && at-n.silentAt <= int64(silentClaimantTime)
 }
 
 // OnClaimantAck handles an ack for the local name from the given address.
+//
+// After a lost vote, the ack proves that a second agent runs with the name, so the local member
+// gives it up.
 func (qs *Service) OnClaimantAck(now time.Time, from netip.AddrPort) {
 	if n := &qs.conflict; n.pingUntil != env.Never && swim.SameAddr(from, n.claimant) {
 		n.pingUntil = env.Never
@@ -172,8 +191,10 @@ func (qs *Service) OnClaimantAck(now time.Time, from netip.AddrPort) {
 	}
 }
 
-// FireVote handles a claimant that did not respond. The other members will notice this
-// too, and early push/pulls give them the local address. Otherwise the next vote decides.
+// FireVote handles a claimant that has won a vote, but did not ack the ping.
+//
+// The claimant is probably the previous run of this agent, so the local member keeps its name. The
+// peers will find the old address dead, too, and early push/pulls then give them the new address.
 func (qs *Service) FireVote(now time.Time) {
 	n, at := &qs.conflict, qs.env.At(now)
 	if n.pingUntil > at {

@@ -27,6 +27,9 @@ func (qs *Service) StartKeyOperation(now time.Time, token effect.Token, name str
 
 // onKeyQuery changes the keyring. The response follows once the driver has stored the keys, or
 // immediately if the operation fails.
+//
+// With an earlier response, the operator would continue the rotation while a full disk has lost the
+// key. After a restart, the member could not decrypt anything.
 func (qs *Service) onKeyQuery(now time.Time, e *eventbus.Event) {
 	m, err := eventbus.DecodeKeyRequest(e.Payload)
 	if err != nil {
@@ -147,7 +150,9 @@ func (q *runningQuery) addKeyResponse(from string, response []byte) {
 		r.Messages[from] = err.Error()
 		return
 	}
-	if q.wrapped && !m.Result { // like a list that is truncated to no key
+	if q.wrapped && !m.Result {
+		// An older member has rejected the wrapped query, as wrapList intends. That is not an
+		// error, and counts like a list that is truncated to no key.
 		m.Result, m.Message = true, notListed
 	}
 	if !m.Result {
@@ -167,6 +172,9 @@ func (q *runningQuery) addKeyResponse(from string, response []byte) {
 }
 
 // keyError returns an error unless all members have succeeded.
+//
+// A silent member counts as an error, too. It may lack the new key, and would be cut off by the
+// next step of the rotation.
 func keyError(r *eventbus.KeyResult) error {
 	switch {
 	case r.NumErr != 0:

@@ -30,12 +30,17 @@ const (
 )
 
 // Broadcast implements Cluster.Broadcast.
+//
+// HashiCorp Serf relays queries before user events, so a busy application could starve the events
+// of a mixed cluster. Beyond the relay budget, a broadcast therefore gets the flag that forbids
+// HashiCorp Serf to relay it. It is then also sent to each member, because gossip alone may leave
+// gaps.
 func (qs *Service) Broadcast(now time.Time, payload []byte) error {
 	relayed := qs.HasGossipRoom(now)
 	direct := !relayed && qs.env.HasPlainMembers()
-	switch {
-	case qs.gossip.InFlight(spread.Queries) >= broadcastsMax, qs.gossip.Len(spread.Queries) >= broadcastQueueMax,
-		direct && qs.table.Present() > broadcastDirectMax:
+	queueFull := qs.gossip.InFlight(spread.Queries) >= broadcastsMax || qs.gossip.Len(spread.Queries) >= broadcastQueueMax
+	tooManyReceivers := direct && qs.table.Present() > broadcastDirectMax
+	if queueFull || tooManyReceivers {
 		return fmt.Errorf("membership: %w", eventbus.ErrQueueFull)
 	}
 	m, err := qs.bus.Broadcast(payload, qs.env.Rand())
@@ -60,6 +65,7 @@ func (qs *Service) Broadcast(now time.Time, payload []byte) error {
 func (qs *Service) HasGossipRoom(now time.Time) bool {
 	at := qs.env.At(now)
 	if qs.table.Present() <= broadcastDirectMax {
+		// A small cluster can fall back on direct packets, so broadcasts get a smaller burst there.
 		at -= int64(spread.RelayBurst - broadcastBurst)
 	}
 	return qs.gossip.MayRelay(at)

@@ -126,6 +126,9 @@ func (qs *Service) respondInternal(now time.Time, id eventbus.QueryID, payload [
 }
 
 // startQuery starts a query. The local member processes it like a received one.
+//
+// A query for named members is sent directly to them. If it were gossiped, a script that asks one
+// member in a loop would load the whole cluster.
 func (qs *Service) startQuery(now time.Time, p *eventbus.QueryParams, q runningQuery) (eventbus.QueryID, error) {
 	if qs.cfg.ProtocolVersion < queryVersionMin {
 		return eventbus.QueryID{}, effect.ErrQueryVersion
@@ -148,8 +151,10 @@ func (qs *Service) startQuery(now time.Time, p *eventbus.QueryParams, q runningQ
 	qs.sendToAll(now, s.To, s.Message)
 	switch {
 	case s.Absent:
+		// A named member is unknown or departed here, but other members may be able to reach it.
 		qs.OnLocalQuery(now, eventbus.WithBroadcast(s.Message, true))
 	case !direct && qs.env.HasPlainMembers() && !qs.gossip.MayRelay(qs.env.At(now)):
+		// A fast series of queries would fill the queues of HashiCorp Serf, and delay user events.
 		qs.gossip.Hold(now, qs.seriesDelay(p), s.Message)
 	default:
 		qs.OnLocalQuery(now, s.Message)
@@ -182,6 +187,8 @@ const (
 
 // gossipQueryClock is called when a direct query has advanced the clock to ltime. Members without
 // digests learn that only by gossip.
+//
+// Their clocks would otherwise fall far behind, and their next query would be dropped as too old.
 func (qs *Service) gossipQueryClock(now time.Time, ltime uint64) {
 	due := ltime%clockGossipEvery == 0 || qs.env.HasPlainMembers() && qs.env.At(now) >= qs.clockAt
 	if due && qs.table.OthersAlive(true) {
@@ -232,7 +239,8 @@ func (qs *Service) OnMessage(now time.Time, b []byte) error {
 		qs.env.Notice(effect.Notice{Kind: effect.NoticeBadPattern, Query: r.BadPattern.Pattern, Err: r.BadPattern.Err})
 	}
 	// A lone member's query for all ends immediately, so members that join later must not get it.
-	if (r.Rebroadcast || r.Application) && (r.Named || qs.gossip.HasTarget()) {
+	spreads := r.Rebroadcast || r.Application
+	if spreads && (r.Named || qs.gossip.HasTarget()) {
 		if r.Rebroadcast {
 			qs.gossipQuery(now, b, r.Timeout)
 		} else {
@@ -246,6 +254,7 @@ func (qs *Service) OnMessage(now time.Time, b []byte) error {
 	if !r.Deliver {
 		return nil
 	}
+	// The record comes first, so that a restarted agent does not run the query again.
 	qs.recorder.RecordQuery(r.Event.LTime)
 	qs.sendReply(now, &r.Ack)
 	if eventbus.IsInternal(r.Event.Name) {

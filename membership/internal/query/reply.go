@@ -41,6 +41,9 @@ func (qs *Service) OnResponse(now time.Time, b []byte) error { return qs.bus.Han
 
 // OnMemberChange stops waiting for a member that has departed, or sends the replies that have
 // waited for it to join.
+//
+// A query would otherwise wait until its timeout for a member that has crashed. And the query of a
+// new member can overtake its alive message, so the replies to it have been kept.
 func (qs *Service) OnMemberChange(now time.Time, change *eventbus.Change) {
 	switch change.Type {
 	case eventbus.MemberLeave, eventbus.MemberFailed, eventbus.MemberReap:
@@ -54,6 +57,9 @@ func (qs *Service) OnMemberChange(now time.Time, change *eventbus.Change) {
 
 // isMemberAt reports whether the named member has this address. Replies are sent to members only.
 // Old versions do not send their name, so that any member at the address counts.
+//
+// A query names the address for its replies. Without this check, one forged query would make all
+// members send packets to any host.
 func (qs *Service) isMemberAt(name string, addr netip.AddrPort) bool {
 	if name == "" {
 		return qs.table.HasAddr(addr)

@@ -41,6 +41,9 @@ func (s intents) expire(before int64) (expired int) {
 
 // storeIntent stores an intent about an unknown member, unless a newer one is stored. It returns
 // ErrIntentsFull if there is no capacity.
+//
+// Gossip has no order, so the leave intent of a member can overtake its alive message. Without the
+// stored intent, the member would be added as alive, and its departure could count as a failure.
 func (t *Table) storeIntent(name string, i intent) (relay bool, err error) {
 	switch old, known := t.intents[name]; {
 	case known && !isNewer(i.ltime, old.ltime, old.inferred && !i.leave):
@@ -75,13 +78,15 @@ func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (
 		return t.storeIntent(name, i)
 	}
 	if name == t.local && t.env.State() == env.Alive && ltime >= t.ltime(r) {
-		// Of two intents with equal times, each member keeps the first one that it receives. An
-		// equal time must therefore be refuted too.
+		// An operator has forced the local member to leave, although it is running. Without a newer
+		// join intent, all peers would list it as leaving. An equal time is refuted, too: of two
+		// intents with equal times, each peer keeps the first that it receives.
 		t.env.Stats.Refutes++
 		t.Announce(now)
 		return false, nil
 	}
 	if ltime <= t.ltime(r) {
+		// A late copy of an old leave must not affect a member that has joined again since.
 		t.env.Stats.LeaveStale++
 		return false, nil
 	}
@@ -96,9 +101,12 @@ func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (
 func (t *Table) applyLeave(now int64, r *record, prune bool) {
 	switch r.member.Status {
 	case eventbus.StatusAlive:
+		// The member still responds. It has left only when the failure detector reports its
+		// departure.
 		t.noteDeparture(r, now)
 		t.setStatus(r, eventbus.StatusLeaving)
 	case eventbus.StatusFailed:
+		// An operator has forced a crashed member to leave, which ends the reconnects to it.
 		t.setStatus(r, eventbus.StatusLeft)
 		t.emit(eventbus.MemberLeave, r, true)
 	}
@@ -108,7 +116,8 @@ func (t *Table) applyLeave(now int64, r *record, prune bool) {
 }
 
 // OnJoinIntent applies a join intent, with the results of OnLeaveIntent. It never changes a failed
-// or left member to alive: only the failure detector does.
+// or left member to alive, because the member may have crashed since it sent the intent. Only the
+// failure detector does that.
 func (t *Table) OnJoinIntent(now int64, ltime uint64, name string) (relay bool, err error) {
 	return t.applyJoinIntent(now, ltime, name, t.find(name))
 }
@@ -128,6 +137,8 @@ func (t *Table) applyJoinIntent(now int64, ltime uint64, name string, r *record)
 		return false, nil
 	}
 	if r.member.Status == eventbus.StatusLeft && t.departures[r.id].leaveLTime == 0 {
+		// The member has restarted, and its intent has overtaken its alive message. Until that
+		// arrives, push/pulls must carry the time of the leave: see advertisedLTime.
 		t.setLeaveLTime(r, min(last, ltime-1))
 	}
 	t.setLTime(r, ltime, false)
@@ -140,6 +151,10 @@ func (t *Table) applyJoinIntent(now int64, ltime uint64, name string, r *record)
 
 // reassert handles a push/pull with a later intent about the local member than any that was
 // received. It may be a leave intent, so the member announces itself again.
+//
+// An operator forces a member to leave while it is cut off, so the member misses the intent.
+// Push/pulls carry only the time of that intent. Without an announcement, the peers would keep
+// listing the member as leaving.
 func (t *Table) reassert(now int64, ltime uint64) error {
 	if _, err := t.OnJoinIntent(now, ltime, t.local); err != nil {
 		return err
@@ -156,9 +171,11 @@ func (t *Table) Announce(now int64) {
 	t.announced = append(t.announced, ltime)
 }
 
-// isNewer reports whether an intent with time ltime replaces one with the time last. A join intent
-// also replaces a leave with the same time if that time was inferred: the member's next run may
-// start with this time, after the leave.
+// isNewer reports whether an intent with the time ltime replaces an intent with the time last.
+//
+// A member leaves at time 6, and a push/pull infers the time 7 for that leave. The member restarts,
+// and its join intent also has the time 7. The join must win against an inferred time, or the
+// running member would stay leaving.
 func isNewer(ltime, last uint64, inferred bool) bool {
 	return ltime > last || inferred && ltime == last
 }
@@ -208,6 +225,9 @@ func (t *Table) RestoreClock(ltime uint64) bool { return t.clock.Restore(ltime) 
 func (t *Table) FollowClock(peer uint64) lamport.Outcome { return t.clock.Follow(peer) }
 
 // ForgetLTimes removes all Lamport times that are not before the clock.
+//
+// After a wrong clock was set back, the stored times would otherwise make every new intent look
+// stale.
 func (t *Table) ForgetLTimes() {
 	for r := range t.each {
 		if t.ltime(r) >= t.clock.Time() {

@@ -65,7 +65,9 @@ func (p *prunes) remember(name string, d donePrune) {
 	if len(p.done) >= donePrunesMax {
 		oldest := ""
 		for name, d := range p.done { //order-free: the name decides between equal times
-			if was := p.done[oldest]; oldest == "" || d.ltime < was.ltime || d.ltime == was.ltime && name < oldest {
+			was := p.done[oldest]
+			isOlder := d.ltime < was.ltime || d.ltime == was.ltime && name < oldest
+			if oldest == "" || isOlder {
 				oldest = name
 			}
 		}
@@ -76,6 +78,9 @@ func (p *prunes) remember(name string, d donePrune) {
 
 // prune removes the member of r: immediately if it has left, otherwise after the time that it needs
 // to depart or to refute the leave. The local member is never removed.
+//
+// An operator may prune a running member by mistake. If it were removed immediately, it would be
+// missing from all lists although it refutes the leave.
 func (t *Table) prune(now int64, r *record) {
 	switch {
 	case r.member.Name == t.local:
@@ -111,6 +116,9 @@ func (t *Table) firePrunes(now int64, isAlive func(name string) bool) {
 }
 
 // removePruned removes r and remembers the prune.
+//
+// A peer that was cut off during the prune still lists the member. missedPrunes needs the entry to
+// repeat the prune for that peer.
 func (t *Table) removePruned(now int64, r *record) {
 	t.prunes.remember(r.member.Name, donePrune{t.ltime(r), now + pruneRepeatInterval})
 	t.remove(r, true)
@@ -118,6 +126,8 @@ func (t *Table) removePruned(now int64, r *record) {
 
 // notePruneSeen records that a leave intent was received. If the member was pruned here, another
 // member repeats the prune, and this one need not do so for a while.
+//
+// Otherwise every member would gossip the same prune again after a partition.
 func (t *Table) notePruneSeen(now int64, name string, ltime uint64) {
 	if p, pruned := t.prunes.done[name]; pruned && ltime > p.ltime {
 		t.prunes.done[name] = donePrune{ltime, now + pruneRepeatInterval}

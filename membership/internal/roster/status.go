@@ -31,8 +31,10 @@ func (t *Table) OnJoin(now int64, info *swim.Info) error {
 	}
 	old := r.member.Status
 	if old == eventbus.StatusFailed && now-t.departures[r.id].since < int64(t.cfg.FlapTimeout) {
+		// A quick return suggests an unstable network or host rather than a crash.
 		t.env.Stats.Flaps++
 	}
+	// A prune of the previous run must not remove the member that has returned.
 	t.cancelPrune(r)
 	r = t.edit(r)
 	t.setDeparture(r, departure{inferred: t.departures[r.id].inferred})
@@ -54,6 +56,7 @@ func (t *Table) onNewMember(info *swim.Info) error {
 	if known {
 		t.env.Stats.IntentUsed++
 		if i.leave {
+			// The leave intent has overtaken the alive message.
 			m = t.member(info, eventbus.StatusLeaving)
 		}
 	}
@@ -66,6 +69,9 @@ func (t *Table) onNewMember(info *swim.Info) error {
 // OnDeparture handles a member that departed according to the failure detector. left reports that
 // the member announced it. This counts as a leave intent, which members that have just joined do
 // not receive, and which is not sent if no other member remains.
+//
+// A member that is shut down during a rolling restart must not be reported as failed. Only a
+// departure without any announcement is a failure.
 func (t *Table) OnDeparture(now int64, name string, left bool, verdict *swim.Verdict) {
 	r := t.find(name)
 	if r == nil {
@@ -78,6 +84,7 @@ func (t *Table) OnDeparture(now int64, name string, left bool, verdict *swim.Ver
 		t.setStatus(r, eventbus.StatusLeft)
 		t.emit(eventbus.MemberLeave, r, false)
 		if t.prunes.deadlines[r.id] == deferred {
+			// The prune was due while the member was still running: see firePrunes.
 			t.removePruned(now, r)
 		}
 	case r.member.Status == eventbus.StatusAlive:
@@ -147,6 +154,9 @@ func (t *Table) setLeaveLTime(r *record, ltime uint64) {
 }
 
 // evict removes the member that departed first, and reports whether there was one.
+//
+// Where containers come and go under new names, departed members fill the table long before they
+// are reaped. They must not keep a running member out.
 func (t *Table) evict() bool {
 	var oldest *record
 	for r := range t.each {
@@ -169,6 +179,9 @@ func (t *Table) removable(r *record) bool {
 }
 
 // reap removes members that departed too long ago, and old intents about unknown members.
+//
+// Failed members are kept for ReconnectTimeout, so that the sides of a partition find each other.
+// Left members are kept for TombstoneTimeout, so that push/pulls tell peers that missed the leave.
 func (t *Table) reap(now int64) {
 	t.reapStatus(now, eventbus.StatusFailed, t.cfg.ReconnectTimeout)
 	t.reapStatus(now, eventbus.StatusLeft, t.cfg.TombstoneTimeout)
@@ -212,6 +225,9 @@ func (t *Table) Fire(now int64, isAlive func(name string) bool) {
 
 // MarkReassigned notes that an agent of another cluster is at addr, if the named member has failed
 // there.
+//
+// The address was given to a new host, so reconnects to it stop. If the member has meanwhile failed
+// at another address, that address is still worth contacting.
 func (t *Table) MarkReassigned(name string, addr netip.AddrPort) {
 	if r := t.find(name); r != nil && r.member.Status == eventbus.StatusFailed && swim.SameAddr(r.member.Addr, addr) {
 		d := t.departures[r.id]

@@ -85,6 +85,9 @@ func (y *Syncer) isAdvertised(r *record, omit func(r *record) bool) bool {
 // advertisedLTime returns the Lamport time of r in push/pulls. For a left member it is the time of
 // the leave, even after a later join intent: peers would otherwise consider the leave the later of
 // the two.
+//
+// A member leaves at time 14, restarts, and joins at time 17. Until its alive message arrives, it
+// is still left here. Sending "left at 17" would make peers mark the running member as leaving.
 func (y *Syncer) advertisedLTime(r *record) uint64 {
 	if len(y.t.departures) > 0 {
 		if left := y.t.departures[r.id].leaveLTime; left > 0 {

@@ -66,6 +66,9 @@ func (y *Syncer) AddRangeSums(sums []uint64) {
 }
 
 // SelectDeparted selects the ranges with a member that is not alive, and has an intent after ltime.
+//
+// The sums do not cover members that have left. A peer that has missed a forced leave would
+// otherwise not get it from a comparison.
 func (y *Syncer) SelectDeparted(selected []bool, ltime uint64) {
 	for r := range y.t.each {
 		if y.advertisedLTime(r) > ltime && r.member.Status != eventbus.StatusAlive {
@@ -133,7 +136,8 @@ func (y *Syncer) Merge(now int64, s *PushPull) (last error) {
 		}
 		var err error
 		r := y.recordOf(&m)
-		if r != nil && m.Name == y.t.local && y.t.env.State() == env.Alive && m.LTime > y.t.ltime(r) {
+		missedOwnIntent := r != nil && m.Name == y.t.local && m.LTime > y.t.ltime(r)
+		if missedOwnIntent && y.t.env.State() == env.Alive {
 			err = y.t.reassert(now, m.LTime)
 		} else {
 			_, err = y.t.applyJoinIntent(now, m.LTime, m.Name, r)
@@ -160,9 +164,11 @@ func (y *Syncer) Correct(now int64, s *PushPull, members []swim.MemberState) []w
 }
 
 // failMissedReturns changes left members to failed if they returned and failed without any notice
-// here. A peer's push/pull shows this: it has a join intent from after the leave, the member is not
-// left there, and it is not alive. state is the merged Serf part of the push/pull, members the
-// other one.
+// here. state is the merged Serf part of the push/pull, and members is the peer's member table.
+//
+// During a partition, a member leaves, returns and crashes. This side has seen only the leave, and
+// would list it as left while the other side lists it as failed. The peer's push/pull shows the
+// case: it has a join intent from after the leave, and the member is neither left nor alive there.
 func (y *Syncer) failMissedReturns(state *PushPull, members []swim.MemberState) {
 	if state.Same || y.t.left == 0 {
 		return
@@ -202,10 +208,12 @@ func leftOrAlive(state *PushPull, members []swim.MemberState) map[string]bool {
 	return names
 }
 
-// missedPrunes returns leave intents that repeat the prunes which a peer has missed, according to
-// its push/pull: state is the Serf part, members the other one. Their Lamport times are later than
-// those that the peer has. A member that is alive, or has joined again after the prune, is not
-// included.
+// missedPrunes returns leave intents that repeat the prunes which a peer has missed. state is the
+// Serf part of the peer's push/pull, and members is its member table. The Lamport times of the
+// intents are later than those that the peer has.
+//
+// An operator prunes a crashed member while the peer is cut off. Without a repetition, that peer
+// would list the member as failed until it is reaped, a day later by default.
 func (y *Syncer) missedPrunes(now int64, state *PushPull, members []swim.MemberState) (missed []wire.LeaveIntent) {
 	if len(y.t.prunes.done) == 0 || state.Same {
 		return nil
@@ -222,6 +230,7 @@ func (y *Syncer) missedPrunes(now int64, state *PushPull, members []swim.MemberS
 		}
 		alive := func(s swim.MemberState) bool { return s.Info.Name == m.Name && s.Status < swim.Dead }
 		if m.LTime > latest || slices.ContainsFunc(members, alive) {
+			// The member has joined again after the prune, and must stay.
 			continue
 		}
 		p.repeatAt = now + pruneRepeatInterval

@@ -96,8 +96,10 @@ func New(cfg *env.Settings, e *env.Env, shared *Shared) Table {
 		clock:   lamport.ClockAt(1),
 		reapAt:  env.Never,
 	}
-	if t.names = newNameTable(); shared != nil {
+	if shared != nil {
 		t.names = shared.names
+	} else {
+		t.names = newNameTable()
 	}
 	return t
 }

@@ -96,7 +96,8 @@ func (t *Table) OthersAlive(leaving bool) bool {
 	if !leaving {
 		n -= t.leaving
 	}
-	if local != nil && (local.member.Status == eventbus.StatusAlive || leaving && local.member.Status == eventbus.StatusLeaving) {
+	countsLocal := local != nil && (local.member.Status == eventbus.StatusAlive || leaving && local.member.Status == eventbus.StatusLeaving)
+	if countsLocal {
 		n--
 	}
 	return n > 0

@@ -36,6 +36,9 @@ type forwardLimit struct {
 }
 
 // nextAt returns the earliest time of the next packet.
+//
+// A single event should leave immediately. But a steady flow of small events would cost one packet
+// each, so packets that are not full have a lower limit.
 func (l *forwardLimit) nextAt(interval int64, isFull bool) int64 {
 	if isFull {
 		return l.spacedUntil - forwardCatchUp*interval/forwardSpacing
@@ -104,7 +107,9 @@ func (s *scheduler) RelaysOnce(q *broadcast.Queue) bool {
 
 // NoteAck notes whether the target of a probe has acked in time.
 func (s *scheduler) NoteAck(late bool) {
-	if s.lossy = max(s.lossy-1, 0); late {
+	if late {
 		s.lossy = lossProbes
+	} else {
+		s.lossy = max(s.lossy-1, 0)
 	}
 }

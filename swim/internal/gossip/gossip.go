@@ -74,7 +74,10 @@ func (s *scheduler) hasBroadcasts() bool { return s.pending > 0 }
 func (s *scheduler) deadline(now int64, armed bool, rng *rand.Rand) (at int64, ok bool) {
 	at, isNew := s.nextForward()
 	switch {
-	case s.cfg.Interval == 0 || armed && !(isNew && s.Forwards()):
+	case s.cfg.Interval == 0:
+		return 0, false
+	case armed && !(isNew && s.Forwards()):
+		// Only a new broadcast cannot wait for the round that is already planned.
 		return 0, false
 	case s.cfg.Ticks:
 		at = s.nextTick(now, rng)
@@ -108,6 +111,9 @@ func (s *scheduler) hasRepeats() bool {
 
 // nextRound returns when the next round is due. That depends on the number of application
 // broadcasts to repeat.
+//
+// After a burst of 1,000 queries, rounds at the usual interval would take minutes to empty the
+// queue.
 func (s *scheduler) nextRound() int64 {
 	repeats := 0
 	for _, q := range s.attached {
@@ -134,6 +140,8 @@ func (s *scheduler) room(b *broadcast.Batch) int {
 
 // fill adds broadcasts to a packet in a cluster of the given size. New ones wait to be forwarded,
 // unless no other member is alive.
+//
+// A new broadcast that went along with one ack would count as sent, and miss its quick forwarding.
 func (s *scheduler) fill(b *broadcast.Batch, members int, alone bool) {
 	which := broadcast.Selection{Below: math.MaxInt, Copies: 1}
 	if s.Forwards() && !alone {
@@ -160,6 +168,8 @@ func (s *scheduler) fillWith(b *broadcast.Batch, members int, which broadcast.Se
 		take(s.queue)
 		return
 	}
+	// While hundreds of members join, their messages fill every packet. User events would then not
+	// be sent at all without a turn of their own.
 	if s.turn = (s.turn + 1) % attachedFirstEvery; s.turn == 0 {
 		for _, q := range slices.Backward(s.attached) {
 			take(q)
@@ -216,6 +226,9 @@ func (sn *Sender) Push(name string, message []byte, notify bool) broadcast.ID {
 }
 
 // RelayAlive queues an alive message about another member.
+//
+// Repetitions are omitted if digests repair a lost message. A refutation is always repeated: a
+// member that misses it could declare a running member dead before the repair.
 func (sn *Sender) RelayAlive(info *table.Info, incarnation uint32, isRefutation bool) {
 	if isRefutation || !sn.RelaysOnce(sn.queue) {
 		sn.BroadcastAlive(info, incarnation, false)
@@ -285,7 +298,8 @@ func (sn *Sender) sendRound() {
 func (sn *Sender) forward() {
 	targets := sn.forwardTargets()
 	sn.members = targets
-	copies := 0 // only those count that will be forwarded further
+	// A dead member probably forwards nothing, so its copy must not use up the transmit limit.
+	copies := 0
 	for _, member := range targets {
 		if sn.table.Get(member).Status() != table.Dead {
 			copies++

@@ -99,8 +99,11 @@ func (j *Judge) Depart(member, incarnation uint32) {
 	j.dead(member, failureReport{incarnation: incarnation, from: j.env.NameBytes(), local: true})
 }
 
-// Merge applies the state of one member. A dead member is suspected, so that it can refute,
-// and checked. A leave is applied, since the member itself announced it.
+// Merge applies the state of one member from a push/pull.
+//
+// After a partition, each side lists the other side as dead. Applying that would fail running
+// members, so a member listed as dead only becomes suspect, can refute, and is checked. A leave is
+// applied, since the member itself announced it.
 func (j *Judge) Merge(m *table.MemberState, quiet bool) {
 	member, ok := j.table.Find(m.Info.Name)
 	// The name of a member that left is free.
@@ -203,8 +206,11 @@ func (j *Judge) alive(member uint32, ok bool, c *aliveClaim) {
 		r = j.table.Get(member)
 	}
 	isSelf := r.Known() && member == j.table.Self()
+	// After the local member has moved, gossip with its old address is not a name conflict.
+	isOwnFormerAddr := isSelf && j.announcer.IsFormer(c.addr)
 	switch {
 	case isSelf && j.env.IsLeaving():
+		// A refutation would bring the leaving member back into the cluster.
 		j.env.Stats.AliveSelfLeft++
 	case !j.wellFormed(c):
 	case isIncarnationJump(r.Incarnation(), c.incarnation):
@@ -212,7 +218,7 @@ func (j *Judge) alive(member uint32, ok bool, c *aliveClaim) {
 		j.env.Out.ReportRejected(ErrIncarnationJump, "alive", c.name)
 	case !r.Known():
 		j.aliveUnknown(c)
-	case !table.SameAddr(j.table.Info(r).Addr, c.addr) && !(isSelf && j.announcer.IsFormer(c.addr)):
+	case !table.SameAddr(j.table.Info(r).Addr, c.addr) && !isOwnFormerAddr:
 		j.aliveOtherAddr(member, r, c)
 	case c.incarnation < r.Incarnation() || !isSelf && c.incarnation == r.Incarnation():
 		j.env.Stats.AliveOldIncarnation++
@@ -226,6 +232,9 @@ func (j *Judge) alive(member uint32, ok bool, c *aliveClaim) {
 
 // aliveSelf handles an alive message about the local member. It refutes the message unless it is
 // identical to the last announcement.
+//
+// A restarted agent begins with a low incarnation, while its peers still have the tags of its
+// previous run. Without a refutation, the peers would keep the old tags.
 func (j *Judge) aliveSelf(r table.Record, c *aliveClaim) {
 	info := j.table.Info(r)
 	if c.incarnation == r.Incarnation() && table.SameAddr(c.addr, info.Addr) &&
@@ -294,7 +303,7 @@ func (j *Judge) aliveUnknown(c *aliveClaim) {
 	if !j.admitAddr(c) {
 		return
 	}
-	if d, departed := j.checks.reaped.get(c.name); departed && j.needsClaimCheck(c, d) {
+	if d, departed := j.checks.reaped.get(c.name); departed && j.deferClaim(c, d) {
 		return
 	}
 	if !j.makeRoom() {
@@ -336,6 +345,10 @@ func (j *Judge) makeRoom() bool {
 // aliveOtherAddr handles a claim to a known name from another address. The name of a member that
 // left is free immediately, that of a dead one after Config.DeadNodeReclaimTime, for any
 // incarnation. Any other claim is a name conflict.
+//
+// The claimant may be a second host with the same name, which must not displace a running member.
+// It may also be the member itself, restarted at a new address. The old address is therefore
+// checked, so that the name soon becomes free if nothing answers there.
 func (j *Judge) aliveOtherAddr(member uint32, r table.Record, c *aliveClaim) {
 	if !j.admitAddr(c) {
 		return
@@ -357,6 +370,9 @@ func (j *Judge) aliveOtherAddr(member uint32, r table.Record, c *aliveClaim) {
 }
 
 // reclaimable reports whether the name of a member may be taken by another address.
+//
+// A dead member may only be cut off, and return. Its name is therefore protected for
+// Config.DeadNodeReclaimTime, or until it is reaped if that is 0.
 func (j *Judge) reclaimable(member uint32, r table.Record) bool {
 	switch r.Status() {
 	case table.Left:
@@ -391,17 +407,20 @@ func (j *Judge) applyAlive(c *aliveClaim, r table.Record) {
 	if claim, ok := j.checks.rejected.get(is.Name); ok && table.SameAddr(claim.info.Addr, is.Addr) {
 		j.checks.rejected.remove(is.Name)
 	}
-	if was != nil && !table.SameAddr(was.Addr, is.Addr) {
+	moved := was != nil && !table.SameAddr(was.Addr, is.Addr)
+	if moved {
+		// Acks from the old host do not show that the new host can be reached.
 		j.peers.Contacts.Forget(member)
 		j.peers.Selector.Reset(member)
 	}
-	if was == nil || !table.SameAddr(was.Addr, is.Addr) {
+	if was == nil || moved {
 		j.peers.Ports.Reset(member)
 	}
 	if c.quiet {
 		j.env.Stats.AliveHeld++
 	} else {
-		j.send.RelayAlive(is, c.incarnation, r.Status() == table.Suspect || r.Status() == table.Dead)
+		refutes := r.Status() == table.Suspect || r.Status() == table.Dead
+		j.send.RelayAlive(is, c.incarnation, refutes)
 	}
 	switch {
 	case was == nil || r.Status() >= table.Dead:
@@ -521,11 +540,16 @@ func (j *Judge) startClaimCheck(info *table.Info, incarnation uint32, quiet bool
 	return true
 }
 
-// needsClaimCheck reports whether c may be older than the departure of the member and is being
-// verified.
-func (j *Judge) needsClaimCheck(c *aliveClaim, d departure) bool {
-	return !c.verified && c.incarnation <= d.incarnation &&
-		j.startClaimCheck(c.info(), c.incarnation, c.quiet, d)
+// deferClaim starts to verify a claim that may be older than the departure of its member, and
+// reports whether the claim must wait for the result.
+//
+// A host that resumes after an hour still lists members that have long departed. Without the check,
+// each of them would join again and then fail.
+func (j *Judge) deferClaim(c *aliveClaim, d departure) bool {
+	if c.verified || c.incarnation > d.incarnation {
+		return false
+	}
+	return j.startClaimCheck(c.info(), c.incarnation, c.quiet, d)
 }
 
 func (q *claimCheck) start() {
@@ -537,8 +561,11 @@ func (q *claimCheck) AppendReport(dst []byte) []byte {
 	return wire.AppendDead(dst, &wire.DeadMessage{Incarnation: q.departed.incarnation, Node: []byte(q.info.Name), From: q.judge.env.NameBytes()})
 }
 
-// isProven reports whether c shows that the claimant is alive. A member that left may still respond
-// for a while, so it must refute its departure. It cannot if its packets do not arrive directly.
+// isProven reports whether c shows that the claimant is alive.
+//
+// A member that has left still acks until its process exits, and must not join again because of
+// that. It has to refute its departure. If only a helper or a stream reaches the member, no
+// refutation can arrive, and the ack suffices.
 func (q *claimCheck) isProven(c *ping.Check) bool {
 	return c.Answered() && (!q.departed.left || !c.Direct())
 }
@@ -550,13 +577,17 @@ func (q *claimCheck) Deadline(c *ping.Check) int64 {
 	return c.End()
 }
 
+// Conclude applies the claim if the claimant has proven to be alive. One lost packet must not keep
+// a returning member out, so a silent claimant gets claimCheckTries checks.
 func (q *claimCheck) Conclude(c *ping.Check) {
 	j := q.judge
-	if j.peers.Absence.StalledUntil() > c.Start() { // the ack may be lost
+	if j.peers.Absence.StalledUntil() > c.Start() {
+		// The local process stalled during the ping, and may have lost the ack. Count again.
 		q.tries = 0
 	}
 	m, known := j.table.Lookup(q.info.Name)
-	if refuted := known && m.Status <= table.Suspect; !q.isProven(c) && !refuted && q.tries < claimCheckTries {
+	refuted := known && m.Status <= table.Suspect
+	if !q.isProven(c) && !refuted && q.tries < claimCheckTries {
 		q.start()
 		return
 	}
@@ -570,6 +601,10 @@ func (q *claimCheck) Conclude(c *ping.Check) {
 
 // checkRejected pings a member whose claim was rejected, because the member that had the name has
 // departed.
+//
+// An agent restarts at a new address before its failure is noticed, so its alive message is
+// rejected as a conflict. That message is not gossiped again. Without this ping, the running agent
+// would stay failed here until a push/pull.
 func (j *Judge) checkRejected(name string, d departure) {
 	if r, ok := j.checks.rejected.get(name); ok && (d.left || j.cfg.DeadNodeReclaimTime > 0) {
 		j.startClaimCheck(r.info, r.incarnation, false, d)

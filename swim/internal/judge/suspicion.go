@@ -26,7 +26,7 @@ type suspicions struct {
 type suspicion struct {
 	lifeguard.Suspicion
 	timer    timer.Handle  // always armed
-	reported bool          // the node relies on the checks of others, see awaitsRefutation
+	reported bool          // the node relies on the checks of others, see leaveCheckToOthers
 	reporter string        // the member that has reported an early death, if any
 	moved    bool          // another address has claimed the name since the suspect last answered
 	check    *suspectCheck // nil if this node does not check the suspect
@@ -78,10 +78,12 @@ func (j *Judge) suspect(member uint32, a failureReport) {
 	case !r.Known():
 		j.env.Stats.SuspectUnknown++
 	case a.incarnation < r.Incarnation():
+		// The member has already refuted this message, which was still being gossiped.
 		j.env.Stats.SuspectOldIncarnation++
 	case !j.isPlausible(member, r, &a):
 	case r.Status() == table.Suspect:
 		j.confirm(member, a)
+		// A member whose own probe has failed checks the suspect, even if it is not a witness.
 		if s := j.suspicions.byMember[member]; a.local && s.check == nil {
 			j.startSuspectCheck(member, s, 0)
 		}
@@ -118,6 +120,9 @@ func (j *Judge) isPlausible(member uint32, r table.Record, a *failureReport) boo
 }
 
 // confirm counts another member that suspects the same member.
+//
+// One accuser may have a bad link itself. Each further accuser makes a real failure more likely,
+// and shortens the suspicion. Copies of one message do not count, and are not gossiped again.
 func (j *Judge) confirm(member uint32, a failureReport) {
 	s := j.suspicions.byMember[member]
 	if !s.Confirm(a.from) {
@@ -140,6 +145,7 @@ func (j *Judge) broadcastSuspect(member uint32, a failureReport) {
 // startSuspicion starts the suspicion of a member that has just become suspect.
 func (j *Judge) startSuspicion(member uint32, a failureReport) {
 	s := newSuspicion(&j.cfg, j.sizeWithoutLeft(), j.env.Now(), string(a.from))
+	// In a cluster of three, two confirmations can never arrive, and must not be waited for.
 	s.LimitConfirmers(j.table.Others() - 1)
 	s.timer = j.env.Timers.Start(timer.Suspicion, member, s.End())
 	env.Put(&j.suspicions.byMember, member, s)
@@ -154,6 +160,9 @@ func (j *Judge) sizeWithoutLeft() int { return j.table.Len() - j.table.Count(tab
 
 // shortenSuspicions ends the wait for confirmations if a departure leaves too few members to send
 // them.
+//
+// In a cluster of five, one member is suspect and two others leave. The suspicion would otherwise
+// last its maximum time, waiting for members that no longer exist.
 func (j *Judge) shortenSuspicions() {
 	if len(j.suspicions.byMember) == 0 || j.table.Others()-1 >= j.cfg.SuspicionMult-2 {
 		return
@@ -188,6 +197,8 @@ func (j *Judge) cancelSuspicion(member uint32) {
 func (j *Judge) Fire(member uint32) {
 	s := j.suspicions.byMember[member]
 	if end := max(j.verdictAt(member, s), j.pauseEnd(s)); end > j.env.Now() {
+		// The time is up, but the silence proves too little, for example because the local process
+		// was stalled and could not receive the refutation.
 		j.env.Stats.SuspicionsPutOff++
 		s.timer = j.env.Timers.Start(timer.Suspicion, member, end)
 		return
@@ -227,6 +238,8 @@ func (j *Judge) isWitnessOf(member uint32) bool { return slices.Contains(j.Witne
 
 // hasProvenPort reports whether a member is known to accept streams. Only its witnesses keep this
 // knowledge current.
+//
+// Other members would not notice a new firewall rule, and would take its refusals for a crash.
 func (j *Judge) hasProvenPort(member uint32) bool {
 	return j.peers.Ports.IsProven(member) && j.isWitnessOf(member)
 }
@@ -282,8 +295,10 @@ func (j *Judge) startSuspectCheck(member uint32, s *suspicion, delay int64) {
 		refusedSince: j.env.Now() + delay - int64(j.cfg.ProbeInterval-j.cfg.ProbeTimeout),
 	}
 	if s.check.silentSince > s.End() {
+		// The checks begin only after the suspicion has expired, not after a failed probe.
 		s.check.refusedSince = 0
 	}
+	// The random delay keeps the witnesses from pinging the suspect in the same moment.
 	j.pings.Delay(member, j.table.InfoOf(member), s.check, delay+j.env.Rand().Int64N(j.suspectCheckInterval()))
 }
 
@@ -317,13 +332,16 @@ func (q *suspectCheck) Deadline(c *ping.Check) int64 {
 		return c.End()
 	}
 	if q.refusedSince == 0 || q.refusedSince < j.peers.Absence.StalledUntil() {
+		// A series of refusals begins. A local stall also restarts it, because the agent of the
+		// suspect may have been running meanwhile.
 		q.refusedSince = j.env.Now()
 	}
 	end := min(c.End(), c.Start()+refusedInterval)
 	if grace := q.refusedSince + int64(j.cfg.RestartGrace); grace > c.Start() {
 		end = min(end, grace)
 	}
-	// This is the last check.
+	// The grace period has ended, so this is the last check. Wait only one more round trip for an
+	// ack.
 	if j.env.Now()-q.refusedSince >= int64(j.cfg.RestartGrace) && j.trustsRefusals(q) {
 		end = min(end, 2*j.env.Now()-c.Start()+refusedAckSlack)
 	}
@@ -331,10 +349,14 @@ func (q *suspectCheck) Deadline(c *ping.Check) int64 {
 }
 
 // isRefused reports whether c shows that no agent listens at the address of the suspect.
+//
+// A firewall also refuses connections, and must not get running members declared dead. Its signs
+// are an ack despite the refusal, many suspects at the same time, or a port that has refused
+// streams while the member was running.
 func (q *suspectCheck) isRefused(c *ping.Check) bool {
 	j := q.judge
-	return c.RefusedAt() != 0 && !c.Answered() && j.cfg.RestartGrace > 0 && !j.pings.HasManySuspects() &&
-		!j.peers.Ports.IsRefusing(q.member)
+	mayBeFirewall := c.Answered() || j.pings.HasManySuspects() || j.peers.Ports.IsRefusing(q.member)
+	return c.RefusedAt() != 0 && j.cfg.RestartGrace > 0 && !mayBeFirewall
 }
 
 // Conclude evaluates a check and starts the next one.
@@ -342,11 +364,14 @@ func (q *suspectCheck) Conclude(c *ping.Check) {
 	j := q.judge
 	switch {
 	case !q.asked || !q.isCurrent():
+		// Only the initial delay has ended, or the suspicion is over.
 	case q.isRefused(c) && q.refusedSince != 0:
 		j.judgeRefusals(q, c.RefusedAt()-q.refusedSince)
 	default:
+		// Only an unbroken series of refusals shows that the agent has not restarted.
 		q.refusedSince = 0
 		if j.cfg.ToleratedPause > 0 && j.pings.ShowsSilence(c, j.health.Score()) {
+			// Without confirmations, the suspicion would last a multiple of the tolerated pause.
 			j.confirm(q.member, failureReport{incarnation: j.table.Get(q.member).Incarnation(), from: j.env.NameBytes()})
 		}
 	}
@@ -355,7 +380,9 @@ func (q *suspectCheck) Conclude(c *ping.Check) {
 		return
 	}
 	if c.Answered() {
-		j.schedule.Request(1) // HashiCorp Serf does not repeat a refutation
+		// The suspect is running, but its refutation has not arrived. HashiCorp Serf does not
+		// repeat a refutation, so only a push/pull can bring it.
+		j.schedule.Request(1)
 	}
 	q.asked = true
 	if j.env.IsBlocked() {
@@ -368,6 +395,10 @@ func (q *suspectCheck) Conclude(c *ping.Check) {
 
 // judgeRefusals confirms the suspicion of a member that has refused connections for the given time,
 // and declares it dead after the grace period.
+//
+// When an agent crashes, its host refuses connections, and clients need not wait for the whole
+// suspicion. But a service manager may be restarting the agent. Config.RestartGrace keeps such a
+// restart from being reported as a failure.
 func (j *Judge) judgeRefusals(q *suspectCheck, refused int64) {
 	r := j.table.Get(q.member)
 	a := failureReport{incarnation: r.Incarnation(), from: j.env.NameBytes(), local: true, refused: true}
@@ -390,9 +421,12 @@ func (j *Judge) judgeRefusals(q *suspectCheck, refused int64) {
 // The suspect must not have sent anything since then. It must have accepted streams before, and
 // enough other members must have confirmed the suspicion. These two conditions do not apply if
 // the suspect has probably moved: members that have its new address do not confirm the suspicion.
+//
+// Otherwise a firewall rule between two hosts would let one declare the other dead within seconds.
 func (j *Judge) trustsRefusals(q *suspectCheck) bool {
 	proven := j.hasProvenPort(q.member) && q.suspicion.Confirmations() >= q.suspicion.Wanted()
-	return (q.suspicion.moved || proven) && j.health.Score() == 0 && j.peers.Contacts.Last(q.member) < q.refusedSince
+	silent := j.peers.Contacts.Last(q.member) < q.refusedSince
+	return (q.suspicion.moved || proven) && j.health.Score() == 0 && silent
 }
 
 // verdictAt returns the earliest time at which this node may declare a suspect dead whose suspicion
@@ -408,16 +442,20 @@ func (j *Judge) verdictAt(member uint32, s *suspicion) int64 {
 	}
 	if s.check == nil {
 		if j.startSuspectCheck(member, s, interval); s.check == nil {
+			// There is no room for a check. Try again later.
 			return j.env.Now() + interval
 		}
 	}
 	at := max(s.check.silentSince, a.StalledUntil()) + min(silentIntervals*interval, s.Min())
-	// Otherwise all others may be dead.
+	// A member whose own cable is pulled finds all suspects silent, so it postpones the verdict.
+	// But all other members may really be dead. The wait therefore ends with the longest suspicion,
+	// or when no other member is alive.
 	if j.env.Now() < s.Start()+s.Max() && j.table.Count(table.Alive) > 1 {
 		if a.IsIsolated(j.env.Now()) {
 			return j.env.Now() + interval/2
 		}
-		if a.IsolatedUntil() > s.Start() { // the suspicion may have had no reason until then
+		if a.IsolatedUntil() > s.Start() {
+			// No refutation could arrive during the isolation. The suspect gets its time again.
 			return max(at, a.IsolatedUntil()+s.Min())
 		}
 	}
@@ -441,13 +479,19 @@ func (j *Judge) pauseEnd(s *suspicion) int64 {
 
 // mayBePaused reports whether it is too early to believe another member that a silent suspect is
 // dead. The suspicion may have started half a probe interval earlier there.
+//
+// A reporter without Config.ToleratedPause would otherwise fail a paused virtual machine for all.
 func (j *Judge) mayBePaused(s *suspicion) bool {
 	return j.cfg.ToleratedPause > 0 && j.env.Now() < s.Start()+int64(j.cfg.ToleratedPause-j.cfg.ProbeInterval/2)
 }
 
-// toleratesPause reports whether a member stays suspect despite a report of its death. The source
-// may be a member that tolerates less, or a few unanswered checks. An alive member becomes suspect.
-func (j *Judge) toleratesPause(member uint32, a failureReport) bool {
+// keepSuspectDuringPause turns the report of a death into a suspicion while the member may only be
+// paused. It returns false if the report must be applied.
+//
+// A virtual machine pauses for 8 s, and Config.ToleratedPause is 10 s. A member that tolerates less
+// declares it dead, or a few checks go unanswered. Neither may cause the failure that the operator
+// has configured away. A leave or a refused connection is not a pause.
+func (j *Judge) keepSuspectDuringPause(member uint32, a failureReport) bool {
 	leaves := member == j.table.Self() || string(a.from) == j.table.Name(member)
 	if j.cfg.ToleratedPause == 0 || leaves || a.refused || a.expired != nil {
 		return false

@@ -77,6 +77,9 @@ func (s *Suspicion) End() int64 {
 }
 
 // Confirm adds an accuser and reports whether it is new and shortens the suspicion.
+//
+// Gossip delivers one accusation many times. Counting each copy would let a single member with a
+// bad link shorten the suspicion alone.
 func (s *Suspicion) Confirm(from []byte) bool {
 	if s.confirmed >= s.wanted {
 		return false
@@ -90,6 +93,8 @@ func (s *Suspicion) Confirm(from []byte) bool {
 }
 
 // LimitConfirmers makes s expect no confirmations if too few members can send them.
+//
+// In a cluster of two or three, each suspicion would otherwise last its maximum time.
 func (s *Suspicion) LimitConfirmers(members int) {
 	if members < s.wanted {
 		s.wanted = 0

@@ -62,10 +62,13 @@ func (an *Announcer) Join(known bool) {
 	an.env.Out.Event(effect.Event{Kind: effect.EventJoin, Info: self})
 }
 
-// RestartGossip replaces all queued broadcasts by one about the local member. After an absence,
-// they may be wrong.
+// RestartGossip replaces all queued broadcasts by one about the local member.
+//
+// A member that was cut off has queued suspect and dead messages about healthy members. It must not
+// spread them when its network returns.
 func (an *Announcer) RestartGossip() {
 	if an.env.IsLeaving() {
+		// The queue holds the leave, which an alive message would replace.
 		return
 	}
 	an.queue.Clear()
@@ -90,7 +93,7 @@ const addrReceiversMax = 32
 // SetAddr announces a new address. Gossip alone would reach only a few members, because they do not
 // forward the address while the old one counts as alive. These few may have moved, too.
 func (an *Announcer) SetAddr(addr netip.AddrPort) {
-	if an.env.Addr().Addr().Is4In6() { // keep the form
+	if an.env.Addr().Addr().Is4In6() { // see KeepForm
 		addr = netip.AddrPortFrom(netip.AddrFrom16(addr.Addr().As16()), addr.Port())
 	}
 	copy(an.formerAddrs[1:], an.formerAddrs[:])
@@ -139,7 +142,8 @@ func (an *Announcer) updateLocal(meta []byte) broadcast.ID {
 	an.metaID = 0 // an earlier SetMeta is not reported
 	push := an.queue.Push
 	if an.env.Now() < an.updatedUntil && an.send.Forwards() && an.table.Others() > 0 {
-		// All members forward each version that they get, so one in each round is enough.
+		// A script changes tags many times a second. All members would forward each version, so
+		// further versions wait for the next gossip round, which sends only the latest.
 		push = an.queue.PushRepeated
 	}
 	an.updatedUntil = an.env.Now() + int64(an.cfg.GossipInterval)
@@ -164,9 +168,14 @@ func (an *Announcer) IsFormer(a netip.AddrPort) bool {
 // Refute broadcasts the local member with a higher incarnation than that of a false or outdated
 // message. Incarnations saturate: no message can exceed the largest one, and messages that carry it
 // are rejected.
+//
+// A running member that did not refute a suspicion would be declared dead by all other members.
 func (an *Announcer) Refute(incarnation uint32, message wire.MessageType, accuser string) {
 	r := an.table.Get(an.table.Self())
-	an.peers.NoteChange(an.table.Self(), an.table.SetStatus(an.table.Self(), table.Alive, nextIncarnation(max(r.Incarnation(), incarnation))))
+	self := an.table.Self()
+	old := an.table.SetStatus(self, table.Alive, nextIncarnation(max(r.Incarnation(), incarnation)))
+	an.peers.NoteChange(self, old)
+	// A member that gets accused may be slow itself, so it gives its own probes more time.
 	an.health.Adjust(1)
 	an.env.Stats.Refutations++
 	an.send.BroadcastAlive(an.table.InfoOf(an.table.Self()), an.table.Get(an.table.Self()).Incarnation(), false)
@@ -207,7 +216,8 @@ func (an *Announcer) notify() {
 			an.notifyMetaBroadcast()
 		}
 	}
-	if an.leaveID != 0 && !an.send.HasTarget() { // all other members have departed
+	// If all other members have departed, a broadcast is never sent. Its caller must not wait.
+	if an.leaveID != 0 && !an.send.HasTarget() {
 		an.notifyLeft()
 	}
 	if an.metaID != 0 && !an.send.HasTarget() {

@@ -94,6 +94,9 @@ func (c *Contacts) times(member uint32) *contactTimes {
 }
 
 // rank orders the members of a small cluster. The lowest is probed first.
+//
+// The last contact counts most. The last probe counts a little, because a member that sends all the
+// time would otherwise never be probed.
 func (c *Contacts) rank(member uint32) int64 {
 	m := c.times(member)
 	return max(m.received, m.probed) + max(m.probed, c.startedAt)/unprobedWeight
@@ -107,6 +110,9 @@ func (c *Contacts) probesStalest() bool {
 // IsOverdue reports whether a member of a small cluster has been silent for longer than usual. Each
 // member sends this node two packets in as many probe intervals as there are other members: its own
 // probe and an ack.
+//
+// If several members crash together, some are chosen as helpers. Their missing nacks must not
+// worsen the local health score, which would slow down the detection.
 func (c *Contacts) IsOverdue(member uint32, now int64) bool {
 	if !c.probesStalest() {
 		return false
@@ -160,6 +166,9 @@ func (c *Contacts) IsSentBy(member uint32, info *table.Info, from netip.AddrPort
 }
 
 // NoteAlias stores a second address of a member.
+//
+// A host with two interfaces may ack from another address than it advertises. Without the alias,
+// its acks would be ignored, and it would become suspect.
 func (c *Contacts) NoteAlias(member uint32, info *table.Info, a netip.Addr) {
 	if member != c.table.Self() && c.table.IsAt(member, info) {
 		if c.aliases == nil {

@@ -22,6 +22,8 @@ func (o *Observations) NoteChange(member uint32, old table.Record) {
 	if r.Status() >= table.Dead {
 		o.Ports.noteDeparture()
 	}
+	// A new status is newer than the last absence. But a suspicion may come from a local probe, and
+	// does not show that the peers still know the member.
 	if r.Status() != table.Suspect {
 		o.Absence.Confirm(member)
 	}

@@ -46,6 +46,8 @@ func (p *Ports) NoteAccepted(member uint32) {
 }
 
 // NoteRefusing stores that a member has refused a stream, and acked a ping of the same check.
+//
+// A firewall probably passes only UDP. Further refusals of that member do not count as a crash.
 func (p *Ports) NoteRefusing(member uint32) {
 	if !p.refusing.Has(member) {
 		p.unproven.Add(member)
@@ -61,6 +63,9 @@ func (p *Ports) NoteUnanswered(member uint32) { p.unproven.Add(member) }
 func (p *Ports) noteDeparture() { p.pending = true }
 
 // Renew schedules the periodic tests among the witnessed members.
+//
+// Firewall rules change while members run. Each unproven port is therefore tested again, and one
+// further port in turn.
 func (p *Ports) Renew(witnessed []uint32) {
 	p.turn++
 	for i, member := range witnessed {

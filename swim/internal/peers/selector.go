@@ -50,6 +50,9 @@ func (s *Selector) IsUnacked(member uint32) bool {
 func (s *Selector) Unacked() int { return s.table.Others() - s.live }
 
 // MostlyUnacked reports whether the restrictions for unacked members apply.
+//
+// That is the case after a flood of members that do not exist. It takes a failed probe, because all
+// members of a new cluster are unacked, too.
 func (s *Selector) MostlyUnacked() bool {
 	return s.failures > 0 && s.live > 0 && s.Unacked() > s.live && !s.unrestricted
 }
@@ -58,6 +61,9 @@ func (s *Selector) MostlyUnacked() bool {
 func (s *Selector) NoteProbe(member uint32) { s.lastUnacked = s.Unacked() > 0 && s.IsUnacked(member) }
 
 // SkipsProbe reports whether a member is not probed now because it is unacked, as was the last one.
+//
+// Among thousands of members that do not exist, a real member would otherwise hardly ever be
+// probed.
 func (s *Selector) SkipsProbe(member uint32) bool {
 	return s.lastUnacked && s.IsUnacked(member) && s.MostlyUnacked()
 }
@@ -111,6 +117,8 @@ func (s *Selector) NoteChange(member uint32, old, new table.Record) {
 
 // Choose is like Table.Choose, but prefers members that have acked a probe if most members have
 // not.
+//
+// After a flood of members that do not exist, random helpers would never respond.
 func (s *Selector) Choose(dst []uint32, k int, eligible func(member uint32, r table.Record) bool) []uint32 {
 	if s.MostlyUnacked() {
 		chosen := s.table.Choose(dst, k, s.rng, func(member uint32, r table.Record) bool {
@@ -124,7 +132,8 @@ func (s *Selector) Choose(dst []uint32, k int, eligible func(member uint32, r ta
 }
 
 // ChooseGossipTargets appends k random members for which isTarget is true. If most members have
-// never acked, at least one of them has.
+// never acked, at least one target is a member that has acked. After a flood of members that do not
+// exist, gossip would otherwise reach no real member.
 func (s *Selector) ChooseGossipTargets(dst []uint32, k int, isTarget func(uint32, table.Record) bool) []uint32 {
 	if !s.MostlyUnacked() {
 		return s.table.Choose(dst, k, s.rng, isTarget)

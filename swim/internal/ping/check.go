@@ -85,6 +85,9 @@ func (c *Check) NoteNack(from netip.AddrPort) bool {
 
 // CountNacks returns how many helpers of c have sent the nack that they were asked for. The others
 // are overdue if they were silent before, and missed if not.
+//
+// A missed nack suggests that the local network fails, and worsens the health score. A helper that
+// was silent before may have crashed along with the target, and is weaker evidence.
 func (pg *Pinger) CountNacks(c *Check) (nacks, missed, overdue int) {
 	for _, h := range c.helpers {
 		switch {
@@ -107,6 +110,9 @@ func (c *Check) IsHelper(from netip.AddrPort) bool {
 
 // AskHelpers asks random members to ping the target of c. Unless report is nil, they receive this
 // message first.
+//
+// If only the link between two members is broken, a helper still reaches the target, which then
+// does not become suspect.
 func (pg *Pinger) AskHelpers(c *Check, wantNacks bool, report []byte) {
 	c.late = true
 	canHelp := func(member uint32, r table.Record) bool {
@@ -115,6 +121,7 @@ func (pg *Pinger) AskHelpers(c *Check, wantNacks bool, report []byte) {
 	pg.members = pg.peers.Selector.Choose(pg.members[:0], pg.cfg.IndirectChecks, canHelp)
 	for _, member := range pg.members {
 		info := pg.table.InfoOf(member)
+		// An old helper cannot send nacks. Its silence must not count against the local health.
 		wantNack := wantNacks && info.Versions.ProtocolMax() >= wire.NackProtocol
 		c.helpers = append(c.helpers, helper{addr: info.Addr, member: member, wantNack: wantNack})
 		e := pg.env.Out.PacketTo(info)
@@ -132,8 +139,10 @@ func (pg *Pinger) AskHelpers(c *Check, wantNacks bool, report []byte) {
 // carry streams. It returns false if it has done so before, such pings are disabled, or too many
 // streams are open.
 func (pg *Pinger) PingOverStream(c *Check, digest []byte) bool {
-	if c.stream != 0 || pg.cfg.DisableStreamPings || c.info.Versions.ProtocolMax() < wire.StreamPingProtocol ||
-		pg.cfg.StreamPingDisabled != nil && pg.cfg.StreamPingDisabled(c.info.Name) {
+	if c.stream != 0 || pg.cfg.DisableStreamPings || c.info.Versions.ProtocolMax() < wire.StreamPingProtocol {
+		return false
+	}
+	if pg.cfg.StreamPingDisabled != nil && pg.cfg.StreamPingDisabled(c.info.Name) {
 		return false
 	}
 	x, ok := pg.streams.Add(stream.Request{Kind: stream.Ping, Sequence: c.sequence, To: c.info.Addr})
@@ -147,8 +156,9 @@ func (pg *Pinger) PingOverStream(c *Check, digest []byte) bool {
 	return true
 }
 
-// AcceptAck stores an ack if it comes from the target of c or a helper. Another sender that knows
-// the sequence number may be the target with a second address.
+// AcceptAck stores an ack if it comes from the target of c or a helper. An ack of any other host
+// must not keep a dead member alive. But that sender may be the target with a second network
+// interface, so its address is kept for Close.
 func (pg *Pinger) AcceptAck(c *Check, from netip.AddrPort) bool {
 	direct := pg.peers.Contacts.IsSentBy(c.member, c.info, from)
 	if !direct && !c.IsHelper(from) {
@@ -169,13 +179,17 @@ func (pg *Pinger) Close(c *Check) {
 		pg.streams.Cancel(c.stream)
 		switch {
 		case !pg.table.IsAt(c.member, c.info):
+			// The member has moved during the check. The result is about its old host.
 		case c.streamed:
 			pg.peers.Ports.NoteAccepted(c.member)
 		case c.refusedAt != 0 && c.acked:
+			// The member is running, so a firewall has refused the stream. Later refusals must not
+			// be taken for a crash.
 			pg.peers.Ports.NoteRefusing(c.member)
 		}
 	}
 	if c.Answered() && c.otherAddr.IsValid() {
+		// The member is running, so the ack from an unknown address was probably its own.
 		pg.peers.Contacts.NoteAlias(c.member, c.info, c.otherAddr)
 	}
 }
@@ -308,12 +322,17 @@ func (pg *Pinger) endCheck(q *openCheck) {
 }
 
 // ShowsSilence reports whether a check was unanswered although the health score is 0.
+//
+// A local member that is overloaded, or has stalled during the check, may have lost the ack itself.
+// It must not accuse the target.
 func (pg *Pinger) ShowsSilence(c *Check, health int) bool {
 	return !c.Answered() && health == 0 && pg.peers.Absence.StalledUntil() <= c.start
 }
 
 // HasManySuspects reports whether more than a tenth of the other members are suspect, and more than
 // one. A firewall may then separate parts of the cluster.
+//
+// Refused connections then do not count as crashes, and suspects are not pinged over streams.
 func (pg *Pinger) HasManySuspects() bool {
 	return pg.table.Count(table.Suspect) > max(1, pg.table.Others()/10)
 }

@@ -113,6 +113,8 @@ func (pg *Pinger) NewSequence() uint32 {
 // wire.Ack.Busy.
 func (pg *Pinger) OnPing(from netip.AddrPort, m *wire.Ping, busy bool) (netip.AddrPort, error) {
 	if len(m.Node) > 0 && !bytes.Equal(m.Node, pg.env.NameBytes()) {
+		// This agent has taken over the address of a dead member. An ack would keep that member
+		// alive.
 		pg.env.Stats.PingsOtherNode++
 		return from, fmt.Errorf("swim: %w (%q)", ErrWrongNode, m.Node)
 	}
@@ -152,9 +154,13 @@ func (pg *Pinger) OnAck(from netip.AddrPort, m *wire.Ack) {
 // unknown senders.
 func (pg *Pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.AddrPort, checksum bool) {
 	member, r := pg.table.LookupBytes(node)
-	if len(node) > 0 && (!r.Known() || r.Status() == table.Dead) &&
-		!pg.cfg.PushPullsOnTime && pg.schedule.NoteUnknownSender(pg.env.Now()) {
-		pg.schedule.Expedite()
+	// A ping from a member that is unknown or dead here shows that this node has missed an alive
+	// message. An early push/pull brings it.
+	unexpected := len(node) > 0 && (!r.Known() || r.Status() == table.Dead)
+	if unexpected && !pg.cfg.PushPullsOnTime {
+		if due := pg.schedule.NoteUnknownSender(pg.env.Now()); due {
+			pg.schedule.Expedite()
+		}
 	}
 	isMember := false
 	if r.Known() {
@@ -165,6 +171,8 @@ func (pg *Pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.
 			pg.peers.NoteContact(member, pg.env.Now())
 		}
 		if isMember && !pg.peers.Contacts.IsSentBy(member, info, from) {
+			// A host with two interfaces sends from another address than it advertises. Its acks
+			// will come from there, too.
 			pg.peers.Contacts.NoteAlias(member, info, from.Addr().Unmap().WithZone(""))
 		}
 	}
@@ -178,7 +186,8 @@ func (pg *Pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.
 	return from, checksum
 }
 
-// OnIndirectPing pings a member on behalf of another one. The target must be in the table.
+// OnIndirectPing pings a member on behalf of another one. The target must be in the table at that
+// address. Otherwise a forged request could make this node send packets to any host.
 func (pg *Pinger) OnIndirectPing(from netip.AddrPort, b []byte) error {
 	m, err := wire.DecodeIndirectPing(b)
 	if err != nil {
@@ -197,6 +206,7 @@ func (pg *Pinger) OnIndirectPing(from netip.AddrPort, b []byte) error {
 		return nil
 	}
 	if m.WantNack {
+		// Without a nack, the requester would conclude that its own network fails.
 		pg.sendNack(requester, m.Sequence)
 	}
 	return nil
@@ -243,13 +253,18 @@ func (pg *Pinger) onProxiedAck(from netip.AddrPort, sequence uint32) {
 	delete(pg.proxied, sequence)
 	pg.env.Stats.ServedAcks++
 	e := pg.sendAck(s.requester, false, &wire.Ack{Sequence: s.original})
-	if r := pg.table.Get(s.member); pg.table.IsAt(s.member, s.info) && r.Status() == table.Alive && r.Incarnation() > 1 && pg.cfg.ChecksSuspects {
+	r := pg.table.Get(s.member)
+	mayHaveRefuted := pg.table.IsAt(s.member, s.info) && r.Status() == table.Alive && r.Incarnation() > 1
+	if mayHaveRefuted && pg.cfg.ChecksSuspects {
 		pg.send.AddMessage(e, pg.send.EncodeAlive(pg.table.InfoOf(s.member), r.Incarnation()))
 	}
 	pg.send.AddBroadcasts(e)
 }
 
 // FireProxied sends a nack to the requester, or ends the proxied ping.
+//
+// The nack shows the requester that its own network works, and that the silence is the target's.
+// The ping stays open after the nack, because a late ack still saves the target from a suspicion.
 func (pg *Pinger) FireProxied(sequence uint32) {
 	s := pg.proxied[sequence]
 	if !s.wantNack {
@@ -286,7 +301,8 @@ func (pg *Pinger) onPingAck(from netip.AddrPort, sequence uint32, payload []byte
 		return
 	}
 	member, ok := pg.table.Find(p.info.Name)
-	if !peers.SameHost(p.info.Addr.Addr(), from) && !(ok && pg.peers.Contacts.IsSentBy(member, p.info, from)) {
+	fromTarget := peers.SameHost(p.info.Addr.Addr(), from) || ok && pg.peers.Contacts.IsSentBy(member, p.info, from)
+	if !fromTarget {
 		pg.env.Stats.AckSource++
 		return
 	}
@@ -325,6 +341,8 @@ func (pg *Pinger) OnStreamPing(x effect.Exchange, b []byte, busy bool) error {
 	case err != nil:
 		err = pg.env.Malformed(err)
 	case len(m.Node) > 0 && string(m.Node) != pg.env.Name():
+		// This agent has taken over the address of a dead member. An ack would keep that member
+		// alive.
 		pg.env.Stats.PingsOtherNode++
 		err = fmt.Errorf("swim: stream: %w (%q)", ErrWrongNode, m.Node)
 	}

@@ -78,6 +78,8 @@ func (pr *Prober) Arm() {
 	}
 	at := pr.nextProbeAt()
 	if !pr.started {
+		// Agents that start together must not probe in step. The silence while the local member was
+		// alone is not a sign of a broken network.
 		at = pr.env.Now() + pr.env.Rand().Int64N(int64(pr.cfg.ProbeInterval))
 		pr.peers.Absence.ExpectTraffic(pr.env.Now())
 	}
@@ -105,7 +107,8 @@ func (pr *Prober) Fire() {
 	pr.env.Timers.Arm(timer.ProbeEnd, p.End())
 	e := pr.pings.SendPing(p.Info(), p.Sequence(), pr.pings.DigestRequest())
 	e.Probe = p.Sequence()
-	if r.Status() == table.Suspect && !pr.cfg.NoBuddy { // it can refute immediately
+	if r.Status() == table.Suspect && !pr.cfg.NoBuddy {
+		// The suspect may have missed the gossip about itself. With this message it can refute.
 		e.Batch.Body = wire.AppendSuspect(e.Batch.Body,
 			&wire.SuspectMessage{Incarnation: r.Incarnation(), Node: []byte(p.Info().Name), From: pr.env.NameBytes()})
 		effect.EndMessage(e)
@@ -133,6 +136,7 @@ func (pr *Prober) nextTarget() (uint32, bool) {
 		r := pr.table.Get(member)
 		switch {
 		case !r.Known() || r.Status() > table.Suspect || member == pr.table.Self():
+			// Thousands of announced members never respond. They must not take all probes.
 		case pr.peers.Selector.SkipsProbe(member):
 			pr.env.Stats.ProbesPassedOver++
 		default:
@@ -145,12 +149,16 @@ func (pr *Prober) nextTarget() (uint32, bool) {
 // mayReap reports whether departed members may be reaped at the end of a probe round. While unacked
 // members are skipped, rounds are short, but messages about departed members circulate as long as
 // in a cluster of that size.
+//
+// A member that was reaped too soon could be brought back by an old alive message.
 func (pr *Prober) mayReap() bool {
 	round := int64(pr.table.Len()) * int64(pr.cfg.ProbeInterval)
 	return !pr.peers.Selector.MostlyUnacked() || pr.env.Now()-pr.judge.ReapedAt() >= round
 }
 
 // OnUnsent continues a probe whose ping could not be sent, as if its timeout had passed.
+//
+// If the host has no route to the target, no ack can come, but a helper may still reach the target.
 func (pr *Prober) OnUnsent() {
 	if p := &pr.current; !p.Late() {
 		p.unsent = true
@@ -193,13 +201,17 @@ func (pr *Prober) OnAck(from netip.AddrPort, m *wire.Ack) {
 	if p.Late() {
 		pr.env.Stats.ProbeLateAcks++
 	} else {
+		// Only a timely ack measures the round-trip time. A late ack may belong to a repeated ping.
 		pr.env.Stats.ProbeAcks++
 		pr.pings.ReportAcked(p.Member(), p.Info(), p.Start(), m.Payload)
 	}
 	if p.Direct() {
 		pr.peers.NoteContact(p.Member(), pr.env.Now())
 	}
-	if p.Direct() && (!p.IsHelper(from) || len(m.Digest) > 0) { // members may share an IP address
+	// A helper on the same host as the target forwards acks without a digest. Such an ack would
+	// make the target look like a member that sends no digests.
+	mayBeForwarded := p.IsHelper(from) && len(m.Digest) == 0
+	if p.Direct() && !mayBeForwarded {
 		pr.reportDigest(&p.Check, m.Digest)
 	}
 	pr.probeSucceeded()
@@ -234,6 +246,8 @@ func (pr *Prober) IsStarted() bool { return pr.started }
 func (pr *Prober) Last() (c *ping.Check, open bool) { return &pr.current.Check, pr.current.open }
 
 // Block stops the open probe if it has just emitted messages, until the driver can send them.
+//
+// The simulator uses this to model an overloaded process whose sends block.
 func (pr *Prober) Block() {
 	if p := &pr.current; p.open && (!p.Late() || p.HasOtherPaths()) {
 		pr.blocked = true
@@ -265,6 +279,7 @@ func (pr *Prober) IsOpen(sequence uint32) bool {
 func (pr *Prober) probeSucceeded() {
 	pr.peers.Selector.NoteAck(pr.current.Member(), pr.current.Info())
 	pr.send.NoteAck(pr.current.Late())
+	// A member that could not send its own ping has not shown that its network works.
 	if !pr.current.unsent {
 		pr.health.Adjust(-1)
 	}
@@ -307,12 +322,15 @@ func (pr *Prober) FireEnd() {
 		return
 	}
 	if p.Streamed() {
+		// A firewall drops UDP, but passes TCP. The target is running, and the operator is warned.
 		pr.env.Stats.ProbeStreamAcks++
 		pr.env.Out.Event(effect.Event{Kind: effect.EventUDPFailed, Info: p.Info()})
 		pr.probeSucceeded()
 		return
 	}
 	if !pr.table.IsAt(p.Member(), p.Info()) {
+		// The target has moved or was removed during the probe. Silence at its old address says
+		// nothing about the member.
 		pr.env.Stats.ProbesMoved++
 		pr.closeProbe()
 		return
@@ -329,19 +347,24 @@ func (pr *Prober) FireEnd() {
 	pr.judge.Suspect(p.Member(), p.incarnation)
 }
 
-// healthPenalty returns how much a failed probe raises the local health score: by one for each
-// missing nack, since these helpers could not be reached either. If other helpers sent nacks, a
-// helper that was overdue before may have failed itself and does not count. A refused
-// connection shows that the network of this node works.
+// healthPenalty returns how much a failed probe raises the local health score.
+//
+// A member with a bad link fails all its probes, and would accuse one healthy member after another.
+// It also misses the nacks of its helpers. Each missing nack raises the score, which slows its
+// probes down.
 func (pr *Prober) healthPenalty() int {
 	if pr.current.RefusedAt() != 0 && pr.cfg.RestartGrace > 0 {
+		// The refusal has arrived, so the local network works.
 		return 0
 	}
 	nacks, missed, down := pr.pings.CountNacks(&pr.current.Check)
+	// A helper that was silent before may have crashed along with the target. It counts only if no
+	// helper has responded.
 	if nacks == 0 {
 		missed += down
 	}
 	if nacks+missed+down == 0 || pr.cfg.BlameBoth {
+		// Without helpers, as in a cluster of two, either side may be at fault.
 		missed++
 	}
 	return missed
@@ -369,6 +392,9 @@ func (pr *Prober) nextProbeAt() int64 {
 }
 
 // testStream tests the port of one witnessed member that is untested.
+//
+// Refused connections later count as a crash only if the port has accepted a stream before. Without
+// the test, a crash could not be told from a firewall, and would take the whole suspicion.
 func (pr *Prober) testStream() {
 	if !pr.peers.Ports.MayHaveTest() || pr.cfg.RestartGrace == 0 || pr.cfg.DisableStreamPings || !pr.pings.HasRoom() {
 		return
@@ -399,19 +425,25 @@ func (q streamTest) Conclude(c *ping.Check) {
 	switch {
 	case c.Streamed() || !pr.table.IsAt(c.Member(), c.Info()):
 	case c.RefusedAt() == 0:
+		// The stream was dropped silently, possibly by a new firewall rule.
 		pr.peers.Ports.NoteUnanswered(c.Member())
 	case !c.Acked():
+		// A refusal without an ack may be a firewall, or an agent that is just restarting.
 		pr.peers.Ports.Retest(c.Member())
 	}
 }
 
-// watchSuccessor checks the next member in the ring, in addition to the current probe. If that is
-// suspect, the one after it is not watched, so all witnessed members are checked.
+// watchSuccessor checks the next member in the ring, in addition to the current probe.
+//
+// With Config.ToleratedPause, an operator expects a failure to be reported soon after that time.
+// Random probes could take several intervals to find the silent member first.
 func (pr *Prober) watchSuccessor() {
 	if pr.cfg.ToleratedPause == 0 || !pr.pings.HasRoom() {
 		return
 	}
 	watched := pr.judge.Witnessed()
+	// A suspect successor probably no longer watches its own successor. All witnessed members are
+	// then checked.
 	if len(watched) > 0 && pr.table.Get(watched[0]).Status() == table.Alive {
 		watched = watched[:1]
 	}
@@ -437,6 +469,8 @@ func (q successorCheck) Deadline(c *ping.Check) int64 {
 	return c.End()
 }
 
+// Conclude suspects a silent successor. If the local member is unhealthy or has stalled, or the
+// successor has moved, the silence is not evidence, and a running member would be accused.
 func (q successorCheck) Conclude(c *ping.Check) {
 	pr := q.prober
 	if pr.pings.ShowsSilence(c, pr.health.Score()) && pr.table.IsAt(c.Member(), c.Info()) {

@@ -56,6 +56,8 @@ func (s *plan) Period() int64 {
 
 // firstDelay returns the time until the first push/pull: a random time within one interval, or for
 // an established node within the scaled one.
+//
+// Agents that start together would otherwise all transfer their states in the same moment.
 func (s *plan) firstDelay() int64 {
 	if s.cfg.Established {
 		return s.rng.Int64N(s.Period())
@@ -101,6 +103,9 @@ func (s *plan) ForgetAck() { s.last.info = nil }
 func (s *plan) NoteEqual() { s.last.equal = true }
 
 // Identified returns the member of the last ack if it was at its address a moment ago, or nil.
+//
+// A push/pull with that member needs no ping first. After an older ack, an agent of another cluster
+// may have the address, and the push/pull would merge both clusters.
 func (s *plan) Identified(now int64) *table.Info {
 	last := &s.last
 	if last.info == nil || now-last.at > s.cfg.Fresh || !s.table.IsAt(last.member, last.info) ||
@@ -116,6 +121,9 @@ const equalShare = 32
 
 // TakePeer returns the Identified member as the peer of a push/pull, once for each ack, or nil. If
 // its digest was equal, skip is nearly always set.
+//
+// In a quiet cluster, all members have the same table, and transferring it would only waste
+// traffic.
 func (s *plan) TakePeer(now int64) (peer *table.Info, skip bool) {
 	if peer = s.Identified(now); peer == nil || s.last.used || s.inInitialSync(now) {
 		return nil, false
@@ -155,6 +163,9 @@ const (
 
 // BeforeMerge starts initial sync with the first push/pull, or if there are no other members. An
 // established node has had its own long ago.
+//
+// A member that has lost all its peers starts again, since it must learn the cluster like a new
+// one.
 func (s *plan) BeforeMerge(now int64) {
 	if s.initialSyncUntil == 0 && !s.cfg.Established || s.table.Others() == 0 {
 		s.initialSyncUntil = now + int64(initialSyncTime)
@@ -166,6 +177,9 @@ func (s *plan) inInitialSync(now int64) bool { return now < s.initialSyncUntil }
 
 // IsQuiet reports whether the node is in initial sync, and that many members are too many to
 // broadcast.
+//
+// A member that joins a cluster of 5,000 would otherwise gossip 5,000 alive messages that all other
+// members already have.
 func (s *plan) IsQuiet(now int64, members int) bool {
 	return s.inInitialSync(now) && members > quietAbove
 }
@@ -176,11 +190,15 @@ func (s *plan) IsQuiet(now int64, members int) bool {
 func (s *plan) AfterMerge(now int64, learned int, members []table.MemberState) bool {
 	switch initial := s.inInitialSync(now); {
 	case initial && (learned+s.missingIn(members))*largeShare >= s.table.Len():
+		// The two tables differed a lot, as when many members start together. Continue quickly.
 		s.early = EarlyMax + 1
 		return true
 	case learned == 0, initial && s.early > 0:
+		// Nothing was missing, or further push/pulls are already planned.
 		return false
 	}
+	// Gossip has missed some members, and may have missed more. Initial sync ends, and a few slower
+	// push/pulls follow.
 	s.initialSyncUntil, s.early = now, min(s.early, EarlyMax)
 	return s.request(EarlyMax)
 }
@@ -221,6 +239,9 @@ func (s *plan) request(pushPulls int) bool {
 }
 
 // advance returns the time of the next push/pull: due, or an earlier one if it was requested.
+//
+// A request never delays a push/pull that is nearly due. The time is random, because many members
+// notice the same gap together.
 func (s *plan) advance(now, due int64) int64 {
 	delay := s.earlyDelay(now)
 	if s.early == 0 || delay >= s.cfg.Interval || due <= now+delay {
