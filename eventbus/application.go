@@ -37,6 +37,8 @@ var ErrOtherReceiver = errors.New("message is for a former member at this addres
 
 // ReceiverID returns the ID of messages for the named member. It is a hash, so that the room in a
 // packet does not depend on the name. Earlier releases send the ID 0, which any member accepts.
+//
+// A new member may have the address of a former one, and must not get the messages for that member.
 func ReceiverID(name string) uint32 { return max(1, crc32.ChecksumIEEE([]byte(name))) }
 
 // AppendDirect is like AppendDirectTo, for any member that receives the message.

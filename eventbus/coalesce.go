@@ -79,6 +79,9 @@ func (c *Coalescer) Push(now time.Time, change Change) {
 
 // noteAltered stores the state of a member before its first change of tags or address in this
 // window.
+//
+// A member may fail and return with new tags within one window. Its two events cancel out, so only
+// this state shows Flush that handlers need an update.
 func (c *Coalescer) noteAltered(before *Member) {
 	if c.altered == nil {
 		c.altered = make(map[string]*Member)
@@ -130,6 +133,8 @@ func (c *Coalescer) Flush() {
 	for change := range c.changes {
 		typ := change.Type
 		if typ == MemberJoin && typ == change.Last {
+			// The member has failed and returned within the window. Handlers see neither event, but
+			// must learn of a new address or new tags.
 			before := c.altered[change.Member.Name]
 			if before != nil && !before.sameTagsAndAddr(change.Member) {
 				typ = MemberUpdate
@@ -150,6 +155,8 @@ func (c *Coalescer) Flush() {
 
 // merge replaces the changes of each member with one: it has the position and the Last of the first
 // change, and the rest of the last.
+//
+// Handlers then run once for a member that flaps, and not at all if it ends where it began.
 func (c *Coalescer) merge() {
 	positions := make(map[string]int, len(c.members))
 	merged := make([]Change, 0, len(c.members))
@@ -183,6 +190,8 @@ type window struct {
 func (w *window) enabled() bool { return w.period > 0 && w.quiescent > 0 }
 
 // extend opens the window or restarts its quiescent time, because of a new event.
+//
+// The period is not extended, or a steady flow of events would never be delivered.
 func (w *window) extend(now time.Time) {
 	if w.periodEnd.IsZero() {
 		w.periodEnd = now.Add(w.period)

@@ -72,6 +72,8 @@ func (q *Queries) HandleResponse(now time.Time, b []byte) error {
 	return nil
 }
 
+// onReply passes on a reply once, and ends the query when no reply is outstanding. Relays and
+// retries bring several copies of a reply, which must not count as several members.
 func (q *Queries) onReply(c *collector, m *ResponseMessage) {
 	mark := markResponded
 	switch {
@@ -111,6 +113,8 @@ func (q *Queries) onReply(c *collector, m *ResponseMessage) {
 
 // MemberDeparted reports that a member has left or failed. Queries stop waiting for its replies,
 // but still accept them.
+//
+// Otherwise one crashed member would make each running query last until its timeout.
 func (q *Queries) MemberDeparted(name string) {
 	for i := 0; i < q.running.len(); {
 		c := q.running.byDeadline[i]
@@ -259,6 +263,9 @@ func newCollector(id QueryID, deadline time.Time, p *QueryParams, members []*Mem
 }
 
 // expect marks the members that match p and can respond.
+//
+// The query ends as soon as these members have replied. Waiting for a failed member, or for one
+// that the filters exclude, would make every query last until its timeout.
 func (c *collector) expect(selected *tagSelection, p *QueryParams) {
 	if c.need == 0 { // a ping without acks has no replies
 		return
@@ -285,7 +292,9 @@ func (c *collector) expectMember(i int, selected *tagSelection, p *QueryParams) 
 	if p.Name == QueryConflict && m.Name == string(p.Payload) {
 		return // members do not vote on their own name
 	}
-	if selected.includes(m.Tags) || m.Versions[5] == roleProtocol && p.needsAllTags() {
+	// An old member announces only its role, so it may match by a tag that is not known here.
+	hasHiddenTags := m.Versions[5] == roleProtocol && p.needsAllTags()
+	if selected.includes(m.Tags) || hasHiddenTags {
 		c.marks[i] = markOutstanding
 		c.outstanding++
 	}
@@ -320,6 +329,9 @@ func (c *collector) find(name []byte) (int, bool) {
 
 // markReply sets the mark of the member with the given name and returns the name, and whether the
 // mark is new. accepted is false for a reply that must be ignored because it is from a non-member.
+//
+// A member that has just joined may reply before it is listed here, so a few unknown names count.
+// Their number is limited, because any sender can invent names. In a vote, none counts.
 func (c *collector) markReply(name []byte, mark uint8, nonMembersMax int) (from string, isNew, accepted bool) {
 	if i, found := c.find(name); found {
 		return c.members[i].Name, c.mark(i, mark), true
@@ -361,6 +373,9 @@ func (c *collector) stopExpecting(name string) bool {
 }
 
 // complete reports whether replies were expected and none is outstanding.
+//
+// If no known member matches, the query runs until its timeout. A member that has just joined, or
+// changed its tags, may still reply.
 func (c *collector) complete() bool {
 	return !c.waitFull && c.end.Expected > 0 && c.outstanding == 0
 }

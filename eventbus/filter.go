@@ -67,6 +67,7 @@ func FilterTypes(types ...EventType) Filter {
 // Match reports whether f selects e.
 func (f Filter) Match(e Event) bool {
 	if len(f.terms) == 0 {
+		// These are only records of local requests. A handler for "*" must not run for them.
 		return e.Type != QuerySent && e.Type != RunSent
 	}
 	for i := range f.terms {

@@ -15,6 +15,9 @@ type heldReply struct {
 
 // hold keeps the reply in replyBuffer until the sender of o is a member. It returns false if that
 // is not possible.
+//
+// A script joins and immediately sends a query, which overtakes the alive message. Replies go only
+// to members, because a query can be forged. Dropping the reply would lose this member's response.
 func (q *Queries) hold(o *openQuery, stream bool) bool {
 	if o.node == "" || !o.to.IsValid() || len(q.held) >= q.cfg.HeldMax {
 		return false

@@ -196,6 +196,9 @@ func (m KeyResponse) TruncatedList(head ResponseMessage, limit int) (payload []b
 
 // TruncatedNames returns m as a payload, with as many absent members as fit into a response of
 // limit bytes with the fields of head. Failed members have priority. Other fields stay complete.
+//
+// In a cluster with hundreds of departed members, the whole response would otherwise be too large.
+// Failed members matter more, because they may return with an old key.
 func (m KeyResponse) TruncatedNames(head ResponseMessage, limit int) (payload []byte) {
 	payload = AppendKeyResponse(nil, &m)
 	for _, names := range []*[]string{&m.Left, &m.Failed} {

@@ -94,6 +94,8 @@ func (m *matcher) matchTag(filter []byte, tags map[string]string, steps *int) (b
 	if e.err != nil {
 		return false, &PatternError{Pattern: string(pattern), Err: e.err}
 	}
+	// Any peer can send a pattern. A costly one must not stall the event loop, which would make the
+	// member miss its acks.
 	if *steps -= e.compileSteps() + e.matchSteps(value); *steps < 0 {
 		err := fmt.Errorf("too costly for a value of %d bytes", len(value))
 		return false, &PatternError{Pattern: string(pattern), Err: err}
@@ -155,6 +157,8 @@ type tagFilter struct {
 // selectTags returns the tagSelection for regular expressions by tag. tags are the sorted keys of
 // patterns. It returns ErrPattern if an expression is invalid, or if all together are so expensive
 // that other members would reject them.
+//
+// The sender then gets an error, instead of a query to which no member responds.
 func (m *matcher) selectTags(patterns map[string]string, tags []string) (tagSelection, error) {
 	s := tagSelection{steps: matchStepsMax}
 	for _, tag := range tags {

@@ -16,6 +16,9 @@ const relayProtocolMin = 5
 // ones. Only alive members that support relay messages are selected, and neither the member named
 // self, which sends r, nor the destination. members is the member table. AppendRelays selects none
 // if it has no more than r.Relays entries.
+//
+// A reply is a single packet. The copies get it through if the direct link is broken or loses
+// packets.
 func AppendRelays(dst []*Member, members []*Member, r *Reply, self string, rng *rand.Rand) []*Member {
 	n, first := len(members), len(dst)
 	if r.Relay == nil || n < r.Relays+1 {
@@ -39,6 +42,8 @@ func AppendRelays(dst []*Member, members []*Member, r *Reply, self string, rng *
 }
 
 // canRelay reports whether m can relay r, which the member named self sends.
+//
+// A copy through the sender or the destination would use the same link as the direct reply.
 func (m *Member) canRelay(r *Reply, self string) bool {
 	return m.Status == StatusAlive && m.Versions[1] >= relayProtocolMin &&
 		m.Name != self && m.Name != r.Node && !sameAddr(m.Addr, r.To)

@@ -45,8 +45,12 @@ func NewReorderBuffer(timeout time.Duration) *ReorderBuffer { return &ReorderBuf
 func (r *ReorderBuffer) Push(now time.Time, e Event) { r.PushAfter(now, e, Predecessor{}) }
 
 // PushAfter adds an event whose predecessor has not arrived yet.
+//
+// A member sends "stop" at time 1 and "start" at time 2. Another member has also used time 1, so
+// the receiver sees no gap when "start" comes first. Only the predecessor makes it wait for "stop".
 func (r *ReorderBuffer) PushAfter(now time.Time, e Event, after Predecessor) {
-	if r.timeout == 0 || len(r.waiting) == 0 && e.LTime <= r.next && after == (Predecessor{}) {
+	inOrder := len(r.waiting) == 0 && e.LTime <= r.next && after == (Predecessor{})
+	if r.timeout == 0 || inOrder {
 		r.deliver(e)
 		return
 	}
@@ -60,12 +64,15 @@ func (r *ReorderBuffer) PushAfter(now time.Time, e Event, after Predecessor) {
 	r.waiting = slices.Insert(r.waiting, at, &waitingEvent{e, after, now.Add(r.timeout)})
 	r.deliverReady()
 	if len(r.waiting) > ReorderMax {
+		// During a burst behind a lost event, the order is given up rather than an event.
 		r.full++
 		r.deliverFirst(1)
 	}
 }
 
 // Advance reports that no more events before ltime will arrive.
+//
+// After a join that ignores old events, new events would otherwise wait for them until the timeout.
 func (r *ReorderBuffer) Advance(ltime uint64) {
 	if ltime <= r.next {
 		return
@@ -87,6 +94,8 @@ func (r *ReorderBuffer) SetBack(ltime uint64) {
 
 // HandleDeadline delivers the events whose timeout has expired, and all before them. It reports
 // whether there were any, which means that an earlier event is missing.
+//
+// One event that is lost for good must not block all later events.
 func (r *ReorderBuffer) HandleDeadline(now time.Time) (missing bool) {
 	n := 0
 	for i, w := range r.waiting {

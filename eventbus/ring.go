@@ -34,6 +34,8 @@ func NewRing(filter Filter, capacity int, policy Policy) *Ring {
 
 // Push adds e if it matches the filter. The caller must not change e afterwards. A full Ring drops
 // and counts one event.
+//
+// A subscriber that stops reading must neither block the agent nor use unlimited memory.
 func (r *Ring) Push(e *Event) {
 	if !r.filter.Match(*e) {
 		return

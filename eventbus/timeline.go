@@ -42,6 +42,8 @@ func (t *timeline) IgnoreBefore(ltime uint64) {
 }
 
 // floor returns the earliest Lamport time that is recent enough to detect duplicates.
+//
+// Earlier messages are ignored. They may have been delivered and forgotten, and would run twice.
 func (t *timeline) floor() uint64 {
 	now := t.clock.Time()
 	return max(t.low, now-min(now, t.size))

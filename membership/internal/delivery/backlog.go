@@ -21,10 +21,15 @@ type backlog struct {
 	declined  bool // a Join has ignored them
 }
 
+// newBacklog returns the backlog at the start. A service may have run once without a cluster, for
+// example when its package was installed. That snapshot does not count as a previous run, or the
+// new host would run the whole history of the cluster.
 func newBacklog(cfg *env.Settings, user *eventbus.UserEvents) backlog {
 	r := cfg.Recovered
+	wasInCluster := r != nil && (len(r.Alive) > 1 || len(r.Failed) > 0)
+	hadEvents := r != nil && (r.EventClock > 0 || r.EventsBefore > 0)
 	b := backlog{
-		resumed:   r != nil && (len(r.Alive) > 1 || len(r.Failed) > 0 || r.EventClock > 0 || r.EventsBefore > 0),
+		resumed:   wasInCluster || hadEvents,
 		announced: cfg.IgnoreMissed,
 	}
 	if !cfg.IgnoreMissed && (b.resumed || cfg.ReplayMissed) {
@@ -33,44 +38,60 @@ func newBacklog(cfg *env.Settings, user *eventbus.UserEvents) backlog {
 	return b
 }
 
-// request handles the push/pull of a Join with replay. Another member may have found this one
-// first. The result has the events that were ignored then.
+// request makes the member deliver old events, for a Join with replay or a start that asks for
+// them. It returns stored events that must be delivered now.
 func (b *backlog) request(user *eventbus.UserEvents) []eventbus.Event {
-	found := !b.replayed && !b.declined
-	if b.replayed = true; b.resumed {
+	undecided := !b.replayed && !b.declined
+	b.replayed = true
+	if b.resumed {
+		// A restarted member gets all that it has missed. Its snapshot prevents repetitions.
 		user.SetReplay(eventbus.ReplayAll)
 		return nil
 	}
-	if user.SetReplay(eventbus.ReplaySlots); found {
+	user.SetReplay(eventbus.ReplaySlots)
+	if undecided {
+		// The cluster may have found this new member before the operator joined it with replay. The
+		// old events were then stored and ignored, and now arrive only as duplicates.
 		return user.ReplayIgnored()
 	}
 	return nil
 }
 
-// decline handles the push/pull of a Join that ignores old events. clock is that of the peer, and
-// first reports that it is the first one. The announced Join belongs to the start, however long it
-// takes. For any other, events since the start are old, too.
+// decline handles the push/pull of a Join that ignores old events. clock is the peer's event clock,
+// and first reports that this is the first push/pull.
 func (b *backlog) decline(user *eventbus.UserEvents, clock uint64, first bool) {
 	b.replayed, b.declined = false, true
 	user.SetReplay(0)
 	if b.announced && (first || !b.joined) {
+		// This is the configured join of the start, which may have taken minutes of retries. A
+		// deploy that was sent meanwhile is meant for this member.
 		user.IgnoreBefore(clock)
 	} else {
+		// An operator joins an agent that may have run alone for days. It must not run what the
+		// cluster has sent during those days.
 		user.IgnoreSoFar(clock)
 	}
 }
 
-// onFirstContact handles the first push/pull, unless decline does. certain reports that the peer
-// sends ages, or that this member has only just started. Otherwise its events may be new.
+// onFirstContact decides at the first push/pull which events are old, unless decline does. clock is
+// the peer's event clock. certain reports that the peer sends ages, or that this member has only
+// just started. Otherwise the peer's events may have been sent after the start.
 func (b *backlog) onFirstContact(user *eventbus.UserEvents, clock uint64, certain bool) {
 	switch {
 	case b.announced && !b.replayed:
+		// The member was started to join without replay, but a peer has found it first. It must not
+		// run old deploys because of that race.
 		b.decline(user, clock, true)
-	case b.resumed: // the snapshot says which events are finished
-		user.IgnoreBefore(user.MinTime()) // this peer sends those that it has now
+	case b.resumed:
+		// The member has restarted, and its snapshot says which events are finished. The minimum
+		// stays. The call only notes that the first peer is sending its events now.
+		user.IgnoreBefore(user.MinTime())
 	case certain && !b.replayed:
+		// A new member that has not asked for a replay runs none of the cluster's history.
 		user.IgnoreBefore(clock)
 	default:
+		// A replay was requested, or HashiCorp Serf has found a member that has long been running.
+		// The recent events are delivered, because ignoring them could lose a new event.
 		user.IgnoreBefore(clock - min(clock, eventbus.ReplaySlots))
 	}
 }

@@ -14,6 +14,9 @@ import (
 )
 
 // AppendRequest appends the range of events to compare.
+//
+// The range ends at the clock of the previous ack. Later events may still be on their way by
+// gossip, and each would start a needless fetch.
 func (rp *Repairer) AppendRequest(dst []byte) []byte {
 	to := rp.fetches.settled
 	from := rp.events.Compared(to)
@@ -21,6 +24,8 @@ func (rp *Repairer) AppendRequest(dst []byte) []byte {
 }
 
 // AppendDigest appends the digest, with the part of the requested range that is stored here.
+//
+// A sum over events that one side has already removed would differ forever.
 func (rp *Repairer) AppendDigest(dst, request []byte) []byte {
 	from, to, ok := wire.DecodeDigestRequest(request)
 	if !ok {
@@ -41,6 +46,9 @@ func (rp *Repairer) AppendDigest(dst, request []byte) []byte {
 
 // MemberSum returns a hash of the members that have not departed, with their last intents. It
 // differs from that of all other members until the first push/pull.
+//
+// A member that has restarted unnoticed may learn the same members by gossip. It still needs a
+// push/pull for the clocks and events, and the difference causes one.
 func (rp *Repairer) MemberSum() uint64 {
 	sum, _ := rp.table.Sums()
 	if !rp.env.Synced() {
@@ -73,7 +81,10 @@ func (rp *Repairer) followClocks(now time.Time, peer wire.Clocks, joining bool) 
 		{"event", rp.events.Time, peer.Event, rp.events.FollowClock, rp.onEventClockSetBack},
 		{"query", rp.queries.Time, peer.Query, rp.queries.FollowClock, func(time.Time) {}},
 	} {
-		if own := clock.own(); joining && clock.peer < own && own-clock.peer > lamport.AheadMax {
+		own := clock.own()
+		farBehind := clock.peer < own && own-clock.peer > lamport.AheadMax
+		if joining && farBehind {
+			// New members start at 1. A few of them must not set back the clock of the cluster.
 			continue
 		}
 		switch clock.follow(clock.peer) {
@@ -106,6 +117,9 @@ func (rp *Repairer) followClocks(now time.Time, peer wire.Clocks, joining bool) 
 
 // onMemberClockSetBack removes the Lamport times that are now in the future, and announces the
 // local member with a time that other members accept.
+//
+// After a start with a damaged snapshot, the peers have rejected the join intent as too far ahead.
+// A leaving member announces nothing, because that would cancel its leave.
 func (rp *Repairer) onMemberClockSetBack(now time.Time) {
 	rp.recorder.SetBack(snapshot.RecordClock)
 	rp.members.intent = 0

@@ -25,6 +25,10 @@ func (g *Sender) MayRelay(at int64) bool { return g.RelayBacklog(at) < RelayBurs
 func (g *Sender) RelayBacklog(at int64) time.Duration { return time.Duration(g.relayedAt - at) }
 
 // ChargeRelay counts a message of any member.
+//
+// It estimates how long HashiCorp Serf needs to relay the message. Without the budget, a series of
+// queries would block the user events there. The backlog is limited, so that one burst does not
+// slow down queries for minutes.
 func (g *Sender) ChargeRelay(at int64, bytes int) {
 	sent := int64(bytes * broadcast.TransmitLimit(g.cfg.RetransmitMult, g.members.Present()) * relayShare)
 	takes := sent * int64(g.cfg.GossipInterval) / int64(max(1, g.cfg.GossipNodes)*g.cfg.PacketBytesMax)
