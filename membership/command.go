@@ -67,6 +67,7 @@ func (c *Cluster) Leave(now time.Time, token Token) error {
 	}
 	c.recorder.Record(snapshot.Record{Kind: snapshot.RecordLeave})
 	if c.joins.IsDialing() || c.reconnect.HasCandidates() {
+		// If the member leaves before its first contact, its events are reported as lost.
 		c.leave.ExpectPeers()
 	}
 	c.repair.NoteIntent(c.leave.Start(now, token, c.joins.IsDialing()))
@@ -145,7 +146,9 @@ func (c *Cluster) SetTags(now time.Time, token Token, tags map[string]string) er
 	if len(meta) > TagsBytesMax {
 		return ErrTagsTooLong
 	}
-	if len(tags) == 0 && len(c.env.Tags()) == 0 || bytes.Equal(meta, c.meta) {
+	bothEmpty := len(tags) == 0 && len(c.env.Tags()) == 0
+	if bothEmpty || bytes.Equal(meta, c.meta) {
+		// A reload with unchanged tags must not cause gossip in the whole cluster.
 		c.env.SetTags(tags)
 		c.env.Done(Done{Token: token})
 		return nil
@@ -177,6 +180,8 @@ func (c *Cluster) Shutdown(now time.Time) {
 }
 
 // busy reports whether the maximum number of commands is in progress.
+//
+// A client that starts commands faster than they end would otherwise use unlimited memory.
 func (c *Cluster) busy() bool {
 	waits, sends, _ := c.commands.Len()
 	return waits+sends+c.joins.Running()+c.queries.Running() >= c.cfg.CommandsMax

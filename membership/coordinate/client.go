@@ -120,6 +120,8 @@ func (c *Client) Update(number uint32, other *Coordinate, rtt time.Duration, u U
 
 // admit returns an error if Update must reject the sample. The order of the checks is that of
 // HashiCorp Serf.
+//
+// One NaN or huge coordinate would otherwise enter the local coordinate, and spread with each ack.
 func (c *Client) admit(number uint32, other *Coordinate, rtt time.Duration) error {
 	switch err := other.Check(); {
 	case err != nil && !other.finite():
@@ -135,6 +137,9 @@ func (c *Client) admit(number uint32, other *Coordinate, rtt time.Duration) erro
 }
 
 // move updates the local coordinate with a round-trip time in seconds.
+//
+// Peers reject a coordinate outside the limits, so the local one starts again at the origin if
+// forged samples push it there.
 func (c *Client) move(rtt float64, other *Coordinate, u Uniform) {
 	c.applySpring(rtt, other, u)
 	length := magnitude(&c.local.Vec)
@@ -166,6 +171,8 @@ func (c *Client) applySpring(rtt float64, other *Coordinate, u Uniform) {
 }
 
 // applyGravity moves the local coordinate towards the origin. length is its distance from there.
+//
+// Without gravity, all coordinates could drift away together, because only distances are measured.
 func (c *Client) applyGravity(length float64, u Uniform) {
 	g := estimate(length+HeightMin+c.local.Height, 0, c.local.Adjustment).Seconds() / gravity
 	away := c.local.Vec

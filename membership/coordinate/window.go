@@ -28,6 +28,8 @@ type latency struct {
 }
 
 // add appends rtt and returns the median, or the larger of two.
+//
+// One ack that a busy host has delayed must not move the coordinate.
 func (l *latency) add(rtt time.Duration) time.Duration {
 	if l.len == len(l.samples) {
 		copy(l.samples[:], l.samples[1:])

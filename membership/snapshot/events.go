@@ -61,6 +61,8 @@ func (f *finishedEvents) finishBefore(ltime uint64) bool {
 
 // setLatest sets the latest time. HashiCorp Serf and older releases record only this time. If list
 // has no event with it, such an agent wrote the line, and all events up to it are finished.
+//
+// Otherwise the first run after an upgrade would deliver all recent events again.
 func (f *finishedEvents) setLatest(ltime uint64) {
 	if ltime < f.latest { // the clock was set back
 		*f = noEvents
@@ -75,6 +77,8 @@ func (f *finishedEvents) setLatest(ltime uint64) {
 func (f *finishedEvents) allUpToLatest() bool { return f.before == f.latest+1 && len(f.list) == 0 }
 
 // dropList removes the list after damage. All events up to the latest time then count as finished.
+//
+// A damaged line may have named a delivered event, which would otherwise run again.
 func (f *finishedEvents) dropList() {
 	f.list = nil
 	f.finishBefore(f.latest + 1)

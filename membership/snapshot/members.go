@@ -163,6 +163,8 @@ func (s *State) clearStatus(m *member) {
 }
 
 // reclaim frees the removed members when they outnumber the others.
+//
+// Where containers come and go under new names, the removed members would otherwise pile up.
 func (s *State) reclaim() {
 	if s.removed <= removedMin || s.removed <= s.Len() {
 		return
@@ -194,6 +196,9 @@ func (s *State) removeFunc(del func(m *member) bool) {
 }
 
 // removeEarliestFailed removes the sixteenth of the failed members whose failures are the earliest.
+//
+// Those members are the least likely to return. Removing many at a time avoids a sort for each
+// further failure.
 func (s *State) removeEarliestFailed() {
 	order := make([]uint64, 0, s.failed)
 	for i := range s.members {

@@ -139,7 +139,8 @@ func (r *replay) applyBlocks(lines []byte) (done int) {
 func (r *replay) applyBlock(lines, checksum []byte) {
 	n, sum, ok := parseChecksum(checksum)
 	start := len(lines) - n
-	if !ok || start < 0 || start > 0 && lines[start-1] != '\n' {
+	startsMidLine := ok && start > 0 && lines[start-1] != '\n'
+	if !ok || start < 0 || startsMidLine {
 		r.report.Damaged++
 		r.apply(lines, true)
 		return

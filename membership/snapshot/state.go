@@ -113,6 +113,9 @@ func (s *State) AppendRecord(dst []byte, r Record) []byte {
 }
 
 // CompactAbove returns the file size above which a compaction is due. It is at least minimum.
+//
+// The size grows with the state, or the snapshot of a large cluster would be compacted after each
+// line.
 func (s *State) CompactAbove(minimum int64) int64 {
 	return max(minimum, lineCostBytes*int64(s.alive+s.failed)+eventCostBytes*int64(len(s.events.list)))
 }
@@ -126,7 +129,9 @@ func (s *State) recordAlive(dst []byte, r Record) []byte {
 		return dst
 	}
 	m := s.find(r.Name)
-	if m != nil && m.alive && m.failure == 0 && m.epoch == s.epoch && m.addr == addr {
+	isRecorded := m != nil && m.alive && m.failure == 0 && m.epoch == s.epoch && m.addr == addr
+	if isRecorded {
+		// Only the tags have changed, for example. Another line would just grow the file.
 		return dst
 	}
 	if s.setAlive([]byte(r.Name), []byte(addr)) != "" {
@@ -173,7 +178,9 @@ func (s *State) recordGone(dst []byte, name string) []byte {
 // recordClock records a later time, or an earlier one if r.SetBack is set. The membership clock
 // must not follow a leave that clears it.
 func (s *State) recordClock(dst []byte, clock *uint64, prefix string, r Record) []byte {
-	if r.LTime == *clock || r.LTime < *clock && !r.SetBack || s.cleared() && clock == &s.clock {
+	isStale := r.LTime == *clock || r.LTime < *clock && !r.SetBack
+	clearedByLeave := s.cleared() && clock == &s.clock
+	if isStale || clearedByLeave {
 		return dst
 	}
 	*clock = r.LTime
@@ -190,6 +197,8 @@ func (s *State) recordLeave(dst []byte) []byte {
 }
 
 // cleared reports whether the local member has left and its snapshot must stay without members.
+//
+// A member line after the leave would make the next run rejoin the cluster that it has left.
 func (s *State) cleared() bool { return s.leaving && !s.rejoin }
 
 // Recovered returns the state as a restarted member needs it.
