@@ -353,7 +353,8 @@ func (c *collector) mark(i int, mark uint8) bool {
 	if c.marks[i]&mark != 0 {
 		return false
 	}
-	if c.marks[i] |= mark; c.marks[i]&markOutstanding != 0 && c.marks[i]&c.need == c.need {
+	c.marks[i] |= mark
+	if c.marks[i]&markOutstanding != 0 && c.marks[i]&c.need == c.need {
 		c.marks[i] &^= markOutstanding
 		c.outstanding--
 	}

@@ -27,7 +27,8 @@ var keyRequestFields = []string{"Key", "Plan"}
 //
 // A second field, "Plan" str, is present only if it is set.
 func AppendKeyRequest(dst []byte, m *KeyRequest) []byte {
-	if dst = append(dst, byte(TypeKeyRequest)); m.Plan != "" {
+	dst = append(dst, byte(TypeKeyRequest))
+	if m.Plan != "" {
 		dst = msgpack.AppendRawString(append(dst, "\x82\xa4Plan"...), m.Plan)
 	} else {
 		dst = append(dst, 0x81)
@@ -177,17 +178,20 @@ func TruncateKeyList(head ResponseMessage, keys []string, limit int) (payload []
 // members never take the room of a key.
 func (m KeyResponse) TruncatedList(head ResponseMessage, limit int) (payload []byte) {
 	keys := m.Keys
-	if m.Result = true; len(keys) > 0 {
+	m.Result = true
+	if len(keys) > 0 {
 		m.PrimaryKey = keys[0]
 	}
-	if payload = m.TruncatedNames(head, limit); responseSize(head, payload) <= limit {
+	payload = m.TruncatedNames(head, limit)
+	if responseSize(head, payload) <= limit {
 		return payload
 	}
 	m.Absent, m.Failed, m.Left = 0, nil, nil
 	for n := min(limit/keyBytesMin, len(keys)); n > 0; n-- {
 		m.Keys = keys[:n]
 		m.Message = fmt.Sprintf("truncated key list response, showing first %d of %d keys", n, len(keys))
-		if payload = AppendKeyResponse(payload[:0], &m); responseSize(head, payload) <= limit {
+		payload = AppendKeyResponse(payload[:0], &m)
+		if responseSize(head, payload) <= limit {
 			return payload
 		}
 	}

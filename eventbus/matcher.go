@@ -96,7 +96,8 @@ func (m *matcher) matchTag(filter []byte, tags map[string]string, steps *int) (b
 	}
 	// Any peer can send a pattern. A costly one must not stall the event loop, which would make the
 	// member miss its acks.
-	if *steps -= e.compileSteps() + e.matchSteps(value); *steps < 0 {
+	*steps -= e.compileSteps() + e.matchSteps(value)
+	if *steps < 0 {
 		err := fmt.Errorf("too costly for a value of %d bytes", len(value))
 		return false, &PatternError{Pattern: string(pattern), Err: err}
 	}
@@ -167,7 +168,8 @@ func (m *matcher) selectTags(patterns map[string]string, tags []string) (tagSele
 		if e.err != nil {
 			return s, fmt.Errorf("eventbus: %w %q: %w", ErrPattern, pattern, e.err)
 		}
-		if s.steps -= e.compileSteps(); s.steps < 0 {
+		s.steps -= e.compileSteps()
+		if s.steps < 0 {
 			return s, fmt.Errorf("eventbus: %w %q: too costly together with the other tag filters",
 				ErrPattern, pattern)
 		}
@@ -186,7 +188,8 @@ func (s *tagSelection) includes(tags map[string]string) bool {
 		value := tags[f.tag]
 		matched, found := f.matched[value]
 		if !found {
-			if s.steps -= f.expression.matchSteps(value); s.steps < 0 {
+			s.steps -= f.expression.matchSteps(value)
+			if s.steps < 0 {
 				return true
 			}
 			matched = f.expression.re.MatchString(value)

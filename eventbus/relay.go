@@ -75,7 +75,8 @@ func (q *Queries) HandleRelay(b []byte) (Reply, error) {
 		return Reply{}, err
 	}
 	r := Reply{To: m.Dest(), Node: string(m.Node), Message: m.Inner}
-	if r.Self = q.isSelf(r.Node, r.To); r.Self {
+	r.Self = q.isSelf(r.Node, r.To)
+	if r.Self {
 		q.stats.RelayToSelf++
 		return r, nil
 	}

@@ -108,7 +108,8 @@ func (d *decoder) tags() map[string]string {
 	}
 	n, err := d.R.Map()
 	d.Fail(err)
-	if d.checkLength(n); d.Fault() != nil {
+	d.checkLength(n)
+	if d.Fault() != nil {
 		return nil
 	}
 	tags := make(map[string]string)
@@ -117,7 +118,8 @@ func (d *decoder) tags() map[string]string {
 		if d.Fault() != nil {
 			return nil
 		}
-		if tags[key] = d.Text(); d.Fault() != nil {
+		tags[key] = d.Text()
+		if d.Fault() != nil {
 			return nil
 		}
 	}

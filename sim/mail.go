@@ -68,7 +68,8 @@ func (p *mails) take() *mail {
 // done returns m to the pool after its last copy. If a copy was queued at a host that went down,
 // the garbage collector frees m.
 func (p *mails) done(m *mail) {
-	if m.copies--; m.copies == 0 {
+	m.copies--
+	if m.copies == 0 {
 		m.key = nil
 		p.free = append(p.free, m)
 	}

@@ -76,7 +76,8 @@ func (r *Rotation) done(i int, d *membership.Done) {
 		r.w.At(time.Second, r.act)
 		return
 	}
-	if r.step++; r.step == len(rotationSteps) {
+	r.step++
+	if r.step == len(rotationSteps) {
 		r.Finished++
 		if r.over != nil {
 			r.over()

@@ -30,7 +30,8 @@ func (s *openStreams) admit(source int) bool {
 // release removes a stream.
 func (s *openStreams) release(source int) {
 	s.all--
-	if s.by[source]--; s.by[source] == 0 {
+	s.by[source]--
+	if s.by[source] == 0 {
 		delete(s.by, source)
 	}
 }

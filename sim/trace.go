@@ -169,7 +169,8 @@ func (t *tracer) report() {
 			At: t.last.At.Seconds(), Observer: t.world.Name(c.observer), Member: t.world.Name(c.member), Old: b.shown, New: is,
 			Incarnation: b.detector.Incarnation, Cause: cause.text, Path: t.path(t.origins[f]),
 		})
-		if b.shown = is; is == stateAlive {
+		b.shown = is
+		if is == stateAlive {
 			b.grounds = grounds{}
 		}
 	}
@@ -186,7 +187,8 @@ func (t *tracer) hop(f receivedState, from int) *hop {
 	sent.observer = from
 	for _, state := range []string{f.state, "failed", stateSuspect, stateLeft, "leaving"} {
 		sent.state = state
-		if h.from = t.origins[sent]; h.from != nil {
+		h.from = t.origins[sent]
+		if h.from != nil {
 			return h
 		}
 		if f.state == stateAlive {

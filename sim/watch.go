@@ -38,7 +38,8 @@ func (h *host) look() {
 		h.world.see(Sight{Kind: SawChanged, Host: h.index, Life: h.lives})
 	}
 	var c Clocks
-	if c.Member, c.Event, c.Query = h.cluster.LamportTimes(); c != h.seen.clocks {
+	c.Member, c.Event, c.Query = h.cluster.LamportTimes()
+	if c != h.seen.clocks {
 		h.seen.clocks = c
 		h.world.see(Sight{Kind: SawClocks, Host: h.index, Life: h.lives, Clocks: c})
 	}

@@ -154,7 +154,8 @@ func (c *Clock) followAhead(peer uint64) Outcome {
 		return Ahead
 	}
 	// The peer counts as evidence even if its time is rejected now.
-	if c.evidence += evidenceWeight; c.confirmed && c.evidence < evidenceMax {
+	c.evidence += evidenceWeight
+	if c.confirmed && c.evidence < evidenceMax {
 		return Ahead
 	}
 	*c = Clock{now: peer, confirmed: c.confirmed}
@@ -171,7 +172,8 @@ func (c *Clock) followBack(peer uint64) Outcome {
 	if c.confirmed {
 		limit = confirmedBehindMax
 	}
-	if c.behind++; c.behind < limit && c.now <= RestoreMax {
+	c.behind++
+	if c.behind < limit && c.now <= RestoreMax {
 		return Behind
 	}
 	*c = Clock{now: peer}

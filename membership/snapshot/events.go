@@ -35,7 +35,8 @@ func (f *finishedEvents) add(e eventbus.EventKey) bool {
 	if e.LTime < f.before || found {
 		return false
 	}
-	if f.list = slices.Insert(f.list, at, e); len(f.list) > eventsMax {
+	f.list = slices.Insert(f.list, at, e)
+	if len(f.list) > eventsMax {
 		f.finishBefore(f.list[eventsMax/4].LTime + 1)
 	}
 	return true

@@ -24,10 +24,12 @@ func (s *State) lookUp(name []byte) (i int32, known bool) {
 		return i, known
 	}
 	hint := &s.hints[hintOf(name)]
-	if i = *hint; int(i) < len(s.members) && s.members[i].name == string(name) {
+	i = *hint
+	if int(i) < len(s.members) && s.members[i].name == string(name) {
 		return i, true
 	}
-	if i, known = s.index[string(name)]; known {
+	i, known = s.index[string(name)]
+	if known {
 		*hint = i
 	}
 	return i, known

@@ -82,7 +82,8 @@ func (s *State) AppendRecord(dst []byte, r Record) []byte {
 		return s.recordClock(dst, &s.clock, clockPrefix, r)
 	case RecordEventClock:
 		latest := s.events.latest
-		if dst = s.recordClock(dst, &latest, eventClockPrefix, r); latest != s.events.latest {
+		dst = s.recordClock(dst, &latest, eventClockPrefix, r)
+		if latest != s.events.latest {
 			s.events.setLatest(latest)
 		}
 		return dst

@@ -128,7 +128,8 @@ func setBandwidth(p *Params, value string) error {
 	for i, unit := range []string{"kbit", "mbit", "gbit"} {
 		text, found := strings.CutSuffix(strings.TrimSuffix(strings.ToLower(value), "/s"), unit)
 		v, err := strconv.ParseFloat(text, 64)
-		if v *= math.Pow10(3 * (i + 1)); found && err == nil && v >= 1e3 && v <= 1e12 {
+		v *= math.Pow10(3 * (i + 1))
+		if found && err == nil && v >= 1e3 && v <= 1e12 {
 			p.Bandwidth = v
 			return nil
 		}
@@ -153,7 +154,8 @@ func setNodes(p *Params, value string) (err error) {
 }
 
 func setProfile(p *Params, value string) error {
-	if p.Profile = value; !slices.Contains(Profiles, value) {
+	p.Profile = value
+	if !slices.Contains(Profiles, value) {
 		return fmt.Errorf("%q is not one of %s", value, strings.Join(Profiles, ", "))
 	}
 	return nil

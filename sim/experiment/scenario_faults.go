@@ -80,9 +80,9 @@ func (p *Params) heal(ctx context.Context, w *sim.World, found *failureReports) 
 			h.agreed = false
 		case !h.agreed || found.changed:
 			found.changed = false
-			if was := h.agreed; w.Converged() != nil {
-				h.agreed = false
-			} else if h.agreed = true; !was {
+			was := h.agreed
+			h.agreed = w.Converged() == nil
+			if h.agreed && !was {
 				h.at = now
 			}
 		}

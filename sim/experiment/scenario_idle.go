@@ -78,7 +78,8 @@ func (p *Params) measureIdle(ctx context.Context, w *sim.World) (found idleResul
 	}
 	after := w.Counts()
 	found.lasted = w.Now() - begin
-	if found.processor = (sim.ThreadTime() - start).Seconds() / found.lasted.Seconds(); found.processor == 0 {
+	found.processor = (sim.ThreadTime() - start).Seconds() / found.lasted.Seconds()
+	if found.processor == 0 {
 		found.processor = math.NaN()
 	}
 	found.load = load.figures(w.Now(), after)

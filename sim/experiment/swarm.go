@@ -137,7 +137,8 @@ func (r *swarmRun) compared(ctx context.Context, perSeed int, do func(i int)) {
 		if ctx.Err() != nil {
 			return
 		}
-		if r.Deviations = r.sampled.deviations(r.ranges); len(r.Deviations) > 0 && r.Deviated != nil {
+		r.Deviations = r.sampled.deviations(r.ranges)
+		if len(r.Deviations) > 0 && r.Deviated != nil {
 			r.Deviated(r.Deviations)
 		}
 	}

@@ -73,7 +73,8 @@ func (p *Params) sendEvents(w *sim.World) *eventLoad {
 	var send func()
 	send = func() {
 		sender := first(w, rng.IntN(w.Hosts()), func(i int) bool { return w.Up(i) && !w.Frozen(i) })
-		if load.tried++; sender < 0 || w.Event(sender, "load", p.Payload(load.tried)) != nil {
+		load.tried++
+		if sender < 0 || w.Event(sender, "load", p.Payload(load.tried)) != nil {
 			load.rejected++
 		}
 		w.At(interval, send)

@@ -58,7 +58,8 @@ func (f *Fields) More() bool {
 	for f.fault == nil && f.left > 0 {
 		f.left--
 		if !f.isMap {
-			if f.Field++; f.Field < len(f.names) && f.names[f.Field] == "" {
+			f.Field++
+			if f.Field < len(f.names) && f.names[f.Field] == "" {
 				f.Field = len(f.names)
 			}
 		} else if !f.key() {
@@ -180,7 +181,8 @@ func ListOf[T any](f *Fields, n int, take func() T) []T {
 	}
 	list := make([]T, 0, n)
 	for range n {
-		if list = append(list, take()); f.fault != nil {
+		list = append(list, take())
+		if f.fault != nil {
 			return nil
 		}
 	}

@@ -322,7 +322,8 @@ func (r *Reader) Skip() error {
 			continue
 		}
 		due += children
-		if containers++; containers > DepthMax { // only now can they nest too deep
+		containers++
+		if containers > DepthMax { // only now can they nest too deep
 			r.off = start
 			return r.skipDeep()
 		}

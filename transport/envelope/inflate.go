@@ -113,7 +113,8 @@ func (d *inflater) measure(src []byte, limit int) (size int, err error) {
 		if code > codeEnd {
 			n = d.entries[code&codeMax].n
 		}
-		if size += int(n); size > limit {
+		size += int(n)
+		if size > limit {
 			return 0, ErrTooLarge
 		}
 		last = n

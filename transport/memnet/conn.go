@@ -155,7 +155,8 @@ func (d *direction) tryRead(p []byte, expired bool) (n int, next time.Duration, 
 		}
 		k := copy(p[n:], c.data)
 		n += k
-		if c.data = c.data[k:]; len(c.data) == 0 {
+		c.data = c.data[k:]
+		if len(c.data) == 0 {
 			d.chunks = d.chunks[1:]
 		}
 		d.bytes -= k
@@ -168,7 +169,8 @@ func (d *direction) write(p []byte) (n int, err error) {
 	for {
 		left, changed := d.writeDeadline.left()
 		k, err := d.tryWrite(p[n:], left == 0)
-		if n += k; err != nil || n == len(p) {
+		n += k
+		if err != nil || n == len(p) {
 			return n, err
 		}
 		wait(d.wakeWriter, changed, left)

@@ -27,7 +27,8 @@ func NewLost(names []string) *Lost {
 func (l *Lost) Remove(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if delete(l.names, name); len(l.names) == 0 {
+	delete(l.names, name)
+	if len(l.names) == 0 {
 		l.names = nil
 	}
 }

@@ -181,7 +181,8 @@ func (js *Joiner) OnExchange(now time.Time, e *swim.Event) bool {
 	d := js.dials[i]
 	js.dials = slices.Delete(js.dials, i, i+1)
 	d.join.pending--
-	if d.join.errs[d.target] = e.Err; e.Err == nil {
+	d.join.errs[d.target] = e.Err
+	if e.Err == nil {
 		d.join.joined++
 	}
 	if d.join.next < len(d.join.targets) {

@@ -120,7 +120,8 @@ func (js *Joiner) onStateReceived(now time.Time, x swim.Exchange, state *effect.
 	case !x.IsAccepted():
 		// Several empty replies show that the cluster has no state yet. An empty request shows
 		// nothing, because its sender may be searching, too.
-		if s.empty++; s.empty >= stateEmptyMax {
+		s.empty++
+		if s.empty >= stateEmptyMax {
 			s.asked = nil
 		}
 	}
@@ -197,7 +198,8 @@ func (js *Joiner) randomStatePeer() (chosen string) {
 		if !js.isStatePeer(m.Info.Name) {
 			continue
 		}
-		if n++; js.env.Rand().IntN(n) == 0 {
+		n++
+		if js.env.Rand().IntN(n) == 0 {
 			chosen = m.Info.Name
 		}
 	}

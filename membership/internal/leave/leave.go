@@ -109,7 +109,8 @@ func (l *Leaver) OnJoined(now time.Time) {
 	// The clock is now later than all intents from a previous run that these members have stored.
 	m := l.applyIntent(l.env.At(now))
 	id, err := l.gossip.Track(now, spread.Intents, wire.AppendLeave(nil, m))
-	if l.id = id; err == nil && l.step == leaveIntentQueued {
+	l.id = id
+	if err == nil && l.step == leaveIntentQueued {
 		l.intentErr, l.deadline = errIntentTimeout, l.env.At(now)+int64(l.cfg.BroadcastTimeout)
 	}
 }

@@ -111,7 +111,8 @@ func (p *Parts) Join(member, host int) {
 // Depart makes a member left or failed.
 func (p *Parts) Depart(member int, left bool) {
 	m := p.Node.Members[Name(member)]
-	if m.Status = swim.Dead; left {
+	m.Status = swim.Dead
+	if left {
 		m.Status = swim.Left
 	}
 	p.Node.Members[Name(member)] = m
@@ -134,7 +135,8 @@ func (p *Parts) Run(d time.Duration, step func() (deadline int64)) {
 		next := step()
 		p.flush()
 		next = min(next, p.Gossip.Deadline())
-		if p.Wait(time.Duration(max(0, min(next, end)-p.At()))); next > end {
+		p.Wait(time.Duration(max(0, min(next, end)-p.At())))
+		if next > end {
 			return
 		}
 	}

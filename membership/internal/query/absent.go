@@ -38,7 +38,8 @@ func (qs *Service) absent() (failed, left []string) {
 // it.
 func (qs *Service) nameAbsent(r *eventbus.KeyResponse) {
 	failed, left := qs.absent()
-	if r.Absent = len(failed) + len(left); r.Absent == 0 {
+	r.Absent = len(failed) + len(left)
+	if r.Absent == 0 {
 		return
 	}
 	rank := 0

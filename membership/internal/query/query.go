@@ -267,7 +267,8 @@ func (qs *Service) OnMessage(now time.Time, b []byte) error {
 
 // onInternalQuery responds to a query that applications do not receive.
 func (qs *Service) onInternalQuery(now time.Time, e *eventbus.Event) {
-	switch e = unwrapList(e); e.Name {
+	e = unwrapList(e)
+	switch e.Name {
 	case eventbus.QueryPing: // the ack is sufficient
 	case eventbus.QueryConflict:
 		qs.onConflictQuery(now, e)

@@ -89,7 +89,8 @@ func DecodePushPull(b []byte, known *Syncer) (*PushPull, error) {
 		case "LTime":
 			s.LTime = d.Uint64()
 		case "StatusLTimes":
-			if s.Same = cached != nil && d.R.Pass(cached); !s.Same {
+			s.Same = cached != nil && d.R.Pass(cached)
+			if !s.Same {
 				s.StatusLTimes, s.Stale = d.statusLTimes(known, s.LeftMembers)
 			}
 		case "LeftMembers":
@@ -119,7 +120,8 @@ func (d *decoder) statusLTimes(known *Syncer, left []string) (statuses []StatusL
 	}
 	n, err := d.R.Map()
 	d.Fail(err)
-	if d.Reserve(n); d.Fault() != nil {
+	d.Reserve(n)
+	if d.Fault() != nil {
 		return nil, 0
 	}
 	compare := left != nil && len(left) == 0 && known != nil && len(known.t.departures) == 0
@@ -144,7 +146,8 @@ func (d *decoder) statusLTime(cursor *nameCursor) (s StatusLTime, err error) {
 	if err != nil {
 		return s, err
 	}
-	if s.Name, s.number = cursor.find(name); s.number == 0 {
+	s.Name, s.number = cursor.find(name)
+	if s.number == 0 {
 		s.Name = d.Substring(name)
 	}
 	s.LTime, err = d.R.Uint(math.MaxUint64)

@@ -30,7 +30,8 @@ func (t *nameTable) find(name string) (id uint32, known bool) {
 	if name == t.last.name && name != "" {
 		return t.last.id, true
 	}
-	if id, known = t.ids[name]; known {
+	id, known = t.ids[name]
+	if known {
 		t.last = nameEntry{t.names[id], id}
 	}
 	return id, known
@@ -40,11 +41,13 @@ func (t *nameTable) find(name string) (id uint32, known bool) {
 // access if the name had the same number in the previous lookup with this hint.
 func (t *nameTable) findHint(hint uint32, name string) (id uint32, known bool) {
 	if int(hint) < len(t.hints) {
-		if id = t.hints[hint]; t.names[id] == name && name != "" {
+		id = t.hints[hint]
+		if t.names[id] == name && name != "" {
 			return id, true
 		}
 	}
-	if id, known = t.find(name); known {
+	id, known = t.find(name)
+	if known {
 		if more := int(hint) + 1 - len(t.hints); more > 0 {
 			t.hints = append(t.hints, make([]uint32, more)...)
 		}
@@ -79,7 +82,8 @@ func (t *nameTable) newID() uint32 {
 // release removes a reference to the name with this number. After the last one, the number is
 // reused.
 func (t *nameTable) release(id uint32) {
-	if t.refs[id]--; t.refs[id] > 0 {
+	t.refs[id]--
+	if t.refs[id] > 0 {
 		return
 	}
 	t.order.Remove(id, t.name)

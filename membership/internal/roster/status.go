@@ -78,7 +78,8 @@ func (t *Table) OnDeparture(now int64, name string, left bool, verdict *swim.Ver
 		t.env.Stats.LeaveUnknown++
 		return
 	}
-	switch r = t.edit(r); {
+	r = t.edit(r)
+	switch {
 	case r.member.Status == eventbus.StatusLeaving, r.member.Status == eventbus.StatusAlive && left:
 		t.noteDeparture(r, now)
 		t.setStatus(r, eventbus.StatusLeft)

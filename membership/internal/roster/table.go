@@ -222,7 +222,8 @@ func (t *Table) replace(r *record, m *eventbus.Member) {
 		return
 	}
 	// Without calls of list, listedStale must not grow without limit.
-	if t.listedStale = append(t.listedStale, r.id); len(t.listedStale) > len(t.listed) {
+	t.listedStale = append(t.listedStale, r.id)
+	if len(t.listedStale) > len(t.listed) {
 		t.listed, t.listedStale = nil, nil
 	}
 }

@@ -30,7 +30,8 @@ func (t *Table) ID(name string) (id uint32, known bool) {
 // Probed returns the number of the member that has the number hint in the failure detector, and the
 // member itself if it has failed. It is fast enough for each ack.
 func (t *Table) Probed(hint uint32, name string) (id uint32, failed *eventbus.Member, local, known bool) {
-	if id, known = t.names.findHint(hint, name); !known {
+	id, known = t.names.findHint(hint, name)
+	if !known {
 		return 0, nil, false, false
 	}
 	r := t.at(id)

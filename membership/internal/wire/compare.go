@@ -46,7 +46,8 @@ func DecodeCompare(b []byte) (q CompareRequest, err error) {
 		case "Node":
 			q.Node = d.SharedText()
 		case "Sums":
-			if q.Sums = d.Bytes(); len(q.Sums) > 8*RangesMax {
+			q.Sums = d.Bytes()
+			if len(q.Sums) > 8*RangesMax {
 				d.Fail(eventbus.ErrElements)
 			}
 		}

@@ -95,7 +95,8 @@ func (d *Decoder) Substring(p []byte) string {
 // ListLen decodes the header of a list and returns its length; see msgpack.Fields.List.
 func (d *Decoder) ListLen() int {
 	n := d.List()
-	if d.Reserve(max(n, 0)); d.Fault() != nil {
+	d.Reserve(max(n, 0))
+	if d.Fault() != nil {
 		return 0
 	}
 	return n
@@ -106,7 +107,8 @@ func (d *Decoder) Reserve(n int) {
 	if n > len(d.R.Rest()) { // each has at least one byte
 		d.Fail(msgpack.ErrShort)
 	}
-	if d.capacity -= n; d.capacity < 0 {
+	d.capacity -= n
+	if d.capacity < 0 {
 		d.Fail(eventbus.ErrElements)
 	}
 }

@@ -64,7 +64,8 @@ func appendVarints(dst []byte, values ...uint64) []byte {
 func readVarints(b []byte, values ...*uint64) int {
 	for i, v := range values {
 		var n int
-		if *v, n = binary.Uvarint(b); n <= 0 {
+		*v, n = binary.Uvarint(b)
+		if n <= 0 {
 			return i
 		}
 		b = b[n:]

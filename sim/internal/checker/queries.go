@@ -106,7 +106,8 @@ func (c *queriesArrive) begin(at time.Duration, sender int, p *membership.QueryP
 			continue
 		}
 		host := c.cluster.Index(m.Name)
-		if q.listed = append(q.listed, host); !q.named || slices.Contains(p.Nodes, m.Name) {
+		q.listed = append(q.listed, host)
+		if !q.named || slices.Contains(p.Nodes, m.Name) {
 			q.missing = append(q.missing, host)
 		}
 	}

@@ -114,7 +114,8 @@ func measure(ctx context.Context, program string, tests []*test) error {
 		slots <- struct{}{}
 		group.Go(func() {
 			defer func() { <-slots }()
-			if t.outcome, errs[i] = t.run(ctx, 0, 5*time.Minute); errs[i] == nil && t.Passed {
+			t.outcome, errs[i] = t.run(ctx, 0, 5*time.Minute)
+			if errs[i] == nil && t.Passed {
 				text, _ := json.Marshal(t.outcome) // cannot fail for this type
 				errs[i] = os.WriteFile(file, text, 0o600)
 			}

@@ -89,13 +89,15 @@ func RunSteps(t *testing.T, file string, different map[string]string, start func
 	testutil.ReadVectors(t, file, &vectors)
 	unseen := maps.Clone(different)
 	for _, v := range vectors {
-		if delete(unseen, v.Name); different[v.Name] != "" {
+		delete(unseen, v.Name)
+		if different[v.Name] != "" {
 			continue
 		}
 		t.Run(v.Name, func(t *testing.T) {
 			step := start(v.LocalNode)
 			for i, s := range v.Steps {
-				if step(t, &s.Op, &s.Result); t.Failed() {
+				step(t, &s.Op, &s.Result)
+				if t.Failed() {
 					t.Fatalf("step %d: %+v", i, s.Op)
 				}
 			}

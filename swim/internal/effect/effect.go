@@ -247,7 +247,8 @@ func (e *Effect) reset(kind Kind) {
 	e.Kind, e.Checksum, e.WantReply, e.Probe, e.Exchange = kind, false, false, 0, 0
 	e.To, e.State, e.Deadline, e.Event = netip.AddrPort{}, nil, time.Time{}, nil
 	e.Batch.Reset()
-	if e.Body = e.Body[:0]; cap(e.Body) > bodyKeepBytes {
+	e.Body = e.Body[:0]
+	if cap(e.Body) > bodyKeepBytes {
 		e.Body = nil
 	}
 }

@@ -170,7 +170,8 @@ func (s *scheduler) fillWith(b *broadcast.Batch, members int, which broadcast.Se
 	}
 	// While hundreds of members join, their messages fill every packet. User events would then not
 	// be sent at all without a turn of their own.
-	if s.turn = (s.turn + 1) % attachedFirstEvery; s.turn == 0 {
+	s.turn = (s.turn + 1) % attachedFirstEvery
+	if s.turn == 0 {
 		for _, q := range slices.Backward(s.attached) {
 			take(q)
 		}

@@ -169,7 +169,8 @@ func (j *Judge) shortenSuspicions() {
 	}
 	for _, member := range slices.Sorted(maps.Keys(j.suspicions.byMember)) {
 		s := j.suspicions.byMember[member]
-		if s.LimitConfirmers(j.table.Others() - 1); s.Wanted() == 0 {
+		s.LimitConfirmers(j.table.Others() - 1)
+		if s.Wanted() == 0 {
 			j.env.Timers.Move(s.timer, max(j.env.Now(), s.End()))
 		}
 	}
@@ -441,7 +442,8 @@ func (j *Judge) verdictAt(member uint32, s *suspicion) int64 {
 		return a.RecoveredAt()
 	}
 	if s.check == nil {
-		if j.startSuspectCheck(member, s, interval); s.check == nil {
+		j.startSuspectCheck(member, s, interval)
+		if s.check == nil {
 			// There is no room for a check. Try again later.
 			return j.env.Now() + interval
 		}

@@ -134,7 +134,8 @@ func (p *Parts) carryOut() {
 		case effect.Reply:
 			text = "reply"
 		case effect.Deliver:
-			if text = eventNames[e.Event.Kind]; e.Event.Info != nil {
+			text = eventNames[e.Event.Kind]
+			if e.Event.Info != nil {
 				text += " " + e.Event.Info.Name
 			}
 			if e.Event.Verdict != nil {
@@ -165,7 +166,8 @@ func (p *Parts) later(deliver func()) {
 
 func (p *Parts) replyToPacket(to netip.AddrPort, message []byte) {
 	if m, err := wire.DecodePing(message); err == nil {
-		if p.Sequence = m.Sequence; p.Hosts[indexOf(to)]&Acks != 0 {
+		p.Sequence = m.Sequence
+		if p.Hosts[indexOf(to)]&Acks != 0 {
 			p.later(func() { p.Ack(to, m.Sequence) })
 		}
 	}

@@ -207,7 +207,8 @@ func (pg *Pinger) OnStreamResult(sequence uint32, err error) bool {
 
 // NoteStream stores the result of the ping over a stream.
 func (c *Check) NoteStream(now int64, err error) {
-	if c.streamed = err == nil; stream.IsRefused(err) {
+	c.streamed = err == nil
+	if stream.IsRefused(err) {
 		c.refusedAt = now
 	}
 }
@@ -269,7 +270,8 @@ func (pg *Pinger) add(member uint32, info *table.Info, p Purpose, lasts int64) *
 // pingWithReport sends the report before the ping, so that the ack can contain the refutation.
 func (pg *Pinger) pingWithReport(q *openCheck) {
 	e := pg.env.Out.PacketTo(q.info)
-	if e.Batch.Body = q.purpose.AppendReport(e.Batch.Body); len(e.Batch.Body) > 0 {
+	e.Batch.Body = q.purpose.AppendReport(e.Batch.Body)
+	if len(e.Batch.Body) > 0 {
 		effect.EndMessage(e)
 	}
 	e.Batch.Body = pg.EncodePing(e.Batch.Body, q.sequence, q.info.Name, nil)
@@ -284,7 +286,8 @@ func (pg *Pinger) onCheckAck(q *openCheck, from netip.AddrPort) {
 
 // advanceCheck ends q earlier if its results allow that.
 func (pg *Pinger) advanceCheck(q *openCheck) {
-	switch q.end = q.purpose.Deadline(&q.Check); {
+	q.end = q.purpose.Deadline(&q.Check)
+	switch {
 	case q.end <= pg.env.Now():
 		pg.env.Timers.Stop(q.timer)
 		pg.endCheck(q)
@@ -305,7 +308,8 @@ func (pg *Pinger) fireCheck(q *openCheck) {
 		return
 	}
 	report := q.purpose.AppendReport(pg.message[:0])
-	if pg.message = report; len(report) == 0 || wire.MessageType(report[0]) != wire.TypeSuspect {
+	pg.message = report
+	if len(report) == 0 || wire.MessageType(report[0]) != wire.TypeSuspect {
 		report = nil
 	}
 	pg.AskHelpers(&q.Check, false, report)

@@ -217,7 +217,8 @@ func (pg *Pinger) proxyPing(member uint32, info *table.Info, requester netip.Add
 	end := pg.env.Now() + int64(pg.cfg.ProbeTimeout)
 	first := end
 	if m.WantNack {
-		if first = pg.env.Now() + pg.nackDelay(); pg.cfg.LateNacks {
+		first = pg.env.Now() + pg.nackDelay()
+		if pg.cfg.LateNacks {
 			first = end
 		}
 	}

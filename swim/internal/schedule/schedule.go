@@ -125,7 +125,8 @@ const equalShare = 32
 // In a quiet cluster, all members have the same table, and transferring it would only waste
 // traffic.
 func (s *plan) TakePeer(now int64) (peer *table.Info, skip bool) {
-	if peer = s.Identified(now); peer == nil || s.last.used || s.inInitialSync(now) {
+	peer = s.Identified(now)
+	if peer == nil || s.last.used || s.inInitialSync(now) {
 		return nil, false
 	}
 	s.last.used = true

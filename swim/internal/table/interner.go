@@ -135,7 +135,8 @@ func (d *Interner) newIdentity() uint32 {
 // last use.
 func (d *Interner) release(index uint32) {
 	e := &d.identities[index]
-	if e.users--; e.users > 0 {
+	e.users--
+	if e.users > 0 {
 		return
 	}
 	member, name := e.member, e.info.Name

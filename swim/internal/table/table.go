@@ -158,7 +158,8 @@ func (t *Table) IsAt(member uint32, info *Info) bool {
 // Put adds or replaces a member. It returns its index and the previous record. It copies new bytes.
 func (t *Editor) Put(i *Info, s Status, incarnation uint32) (member uint32, old Record) {
 	member, info := t.names.intern(i.Name, i.Addr, i.Meta, i.Versions)
-	if old = t.Get(member); info == old.info() {
+	old = t.Get(member)
+	if info == old.info() {
 		t.names.release(info)
 	}
 	t.set(member, newRecord(info, incarnation, s))

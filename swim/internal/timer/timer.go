@@ -168,7 +168,8 @@ func (t *Set) Next() (at int64, k Kind) {
 
 // Pop stops the earliest timer, and returns its kind and, for a keyed one, its key.
 func (t *Set) Pop() (k Kind, key uint32) {
-	if _, k = t.Next(); k < singles {
+	_, k = t.Next()
+	if k < singles {
 		t.Disarm(k)
 		return k, 0
 	}

@@ -240,7 +240,8 @@ func DecodeNack(b []byte) (Nack, error) {
 // AppendPing, AppendAck and memberlist, with an IPv4 address and a sequence number above 65535.
 // They are decoded in a single step.
 func readFastPing(b []byte, m *Ping) bool {
-	if m.Digest, b = cutHead(b, TypePing, 5); len(b) < 6 || string(b[:5]) != "\xa4Node" {
+	m.Digest, b = cutHead(b, TypePing, 5)
+	if len(b) < 6 || string(b[:5]) != "\xa4Node" {
 		return false
 	}
 	m.Node, b = cutRaw(b[5:])
@@ -260,7 +261,8 @@ func readFastPing(b []byte, m *Ping) bool {
 
 // readFastAck decodes the usual form of an ack, and returns false for any other form.
 func readFastAck(b []byte) (m Ack, ok bool) {
-	if m.Digest, b = cutHead(b, TypeAck, 2); len(b) < 9 || string(b[:8]) != "\xa7Payload" {
+	m.Digest, b = cutHead(b, TypeAck, 2)
+	if len(b) < 9 || string(b[:8]) != "\xa7Payload" {
 		return Ack{}, false
 	}
 	m.Payload, b = cutRaw(b[8:])

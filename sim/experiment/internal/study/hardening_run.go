@@ -164,7 +164,8 @@ func (s *eventTimes) observe(_ int, e *membership.Effect) {
 	if name == "" {
 		return
 	}
-	if s.received[name]++; s.received[name] == s.nodes {
+	s.received[name]++
+	if s.received[name] == s.nodes {
 		s.times = append(s.times, (s.world.Now() - s.sent[name]).Seconds())
 	}
 }

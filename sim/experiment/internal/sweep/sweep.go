@@ -179,7 +179,8 @@ func (s *Sweep) complete(known *Scenarios) error {
 		return errors.New("runs and full are only for studies; use several seeds for a scenario")
 	}
 	var found bool
-	if s.scenario, found = known.Find(s.Scenario); !found {
+	s.scenario, found = known.Find(s.Scenario)
+	if !found {
 		return fmt.Errorf("unknown scenario %q; see serfsim list", s.Scenario)
 	}
 	var problems []error
@@ -189,7 +190,8 @@ func (s *Sweep) complete(known *Scenarios) error {
 			*a.values = values{cmp.Or(a.Fallback, s.scenario.Duration().String())}
 		}
 		problems = append(problems, a.problems()...)
-		if points *= int64(len(a.list())); points > pointsMax {
+		points *= int64(len(a.list()))
+		if points > pointsMax {
 			problems = append(problems, fmt.Errorf("more than %d points", pointsMax))
 			break
 		}
