@@ -173,7 +173,8 @@ func TestQueueBehavesLikeASortedSlice(t *testing.T) {
 			"push repeated": func(t *rapid.T) {
 				name := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "name")
 				unsent := slices.ContainsFunc(m.items, func(it modelItem) bool { return it.name == name && it.transmits == 0 })
-				if m.push(name, "repeated", false); !unsent {
+				m.push(name, "repeated", false)
+				if !unsent {
 					m.items[len(m.items)-1].transmits = 1
 				}
 				m.items[len(m.items)-1].until = rapid.Int64Range(1, 9).Draw(t, "until")

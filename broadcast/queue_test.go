@@ -420,7 +420,8 @@ func TestRejectedMessageDoesNotChangeThePreviousOne(t *testing.T) {
 	if _, err := q.PushRepeated("b", long, false); err == nil || q.PushOnce("b", long) == nil || !q.HasUnsent() {
 		t.Fatalf("got error %v and unsent %v, want both", err, q.HasUnsent())
 	}
-	if q.Take(new(Batch), 0, 100, 1); q.Len() != 1 {
+	q.Take(new(Batch), 0, 100, 1)
+	if q.Len() != 1 {
 		t.Error("the previous message was sent only once")
 	}
 }

@@ -70,3 +70,10 @@ func FuzzParseFilter(f *testing.F) {
 		testutil.CheckMemory(t, len(text), func() { _, _ = ParseFilter(text) })
 	})
 }
+
+func TestRecordsOfSentRequestsMatchOnlyTheirOwnFilter(t *testing.T) {
+	for _, typ := range []EventType{QuerySent, RunSent} {
+		testutil.Want(t, typ.String(), Filter{}.Match(Event{Type: typ}), false)
+		testutil.Want(t, typ.String(), FilterTypes(typ).Match(Event{Type: typ}), true)
+	}
+}

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -126,4 +128,25 @@ func sendEvent(u *UserEvents, name string, payload []byte, coalesce bool) ([]byt
 func matches(m *matcher, filters [][]byte, name string, tags map[string]string) bool {
 	matched, _ := m.match(filters, name, tags)
 	return matched
+}
+
+// grown names the counters that differ between two stats.
+func grown[T any](before, after T) string {
+	var names []string
+	a, b := reflect.ValueOf(before), reflect.ValueOf(after)
+	for i := range a.NumField() {
+		if !a.Field(i).Equal(b.Field(i)) {
+			names = append(names, a.Type().Field(i).Name)
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+func userAt(ltime uint64, name string) *UserMessage {
+	return &UserMessage{LTime: ltime, Name: []byte(name)}
+}
+
+func arrive(u *UserEvents, ltime uint64, name string) Arrival {
+	a, _ := u.Arrive(AppendUser(nil, userAt(ltime, name)))
+	return a
 }

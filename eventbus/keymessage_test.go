@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"serf/sim/testutil"
 )
 
 func TestAbsentMembersNeverTakeTheRoomOfAKey(t *testing.T) {
@@ -35,4 +37,10 @@ func TestAbsentMembersNeverTakeTheRoomOfAKey(t *testing.T) {
 			t.Errorf("the list has changed to %d keys and the message %q", len(got.Keys), got.Message)
 		}
 	})
+}
+
+func TestNumberOfAbsentMembersIsOmittedIfItDoesNotFit(t *testing.T) {
+	plain := AppendKeyResponse(nil, &KeyResponse{Result: true})
+	got := KeyResponse{Result: true, Absent: 1, Failed: []string{"a"}}.TruncatedNames(ResponseMessage{}, responseSize(ResponseMessage{}, plain))
+	testutil.Want(t, "payload", string(got), string(plain))
 }

@@ -169,7 +169,8 @@ func TestFiltersTooCostlyTogetherAreRejected(t *testing.T) {
 	tags := costlyTags()
 	tags["i"] = tags["h"] + "i"
 	_, _, err := newQueries(t).Start(start, &QueryParams{Name: "q", Tags: tags}, cluster(3), random())
-	if wantError(t, "Start", err, ErrPattern); !strings.Contains(fmt.Sprint(err), "together") {
+	wantError(t, "Start", err, ErrPattern)
+	if !strings.Contains(fmt.Sprint(err), "together") {
 		t.Errorf("error %v does not give the reason", err)
 	}
 }
@@ -196,4 +197,9 @@ func TestFilterTooCostlyForValueIsReported(t *testing.T) {
 		!strings.Contains(r.BadPattern.Error(), "too costly for a value of 500 bytes") {
 		t.Errorf("delivered %v, bad pattern %v, error %v", r.Deliver, r.BadPattern, err)
 	}
+}
+
+func TestTruncatedListOfNamesMatchesNoMember(t *testing.T) {
+	filter := appendNodeFilter(nil, []string{"a", "other"})
+	testutil.Want(t, "matches", matches(new(matcher), [][]byte{filter[:len(filter)-1]}, "a", nil), false)
 }

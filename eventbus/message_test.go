@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 	"time"
@@ -221,4 +222,42 @@ func TestKeyListTruncationVectors(t *testing.T) {
 			t.Errorf("%s: got %d bytes, %d keys, %q, %v; want %+v", v.Name, size, len(m.Keys), m.Message, err, want)
 		}
 	}
+}
+
+func TestRelayDestinationNeedsAValidAddress(t *testing.T) {
+	v6 := netip.MustParseAddr("fe80::1").AsSlice()
+	for want, m := range map[string]relayMessage{
+		"[fe80::1%eth0]:1": {IP: v6, Port: 1, Zone: []byte("eth0")}, "10.0.0.0:1": {IP: addrOf(0).Addr().AsSlice(), Port: 1, Zone: []byte("eth0")},
+		"invalid AddrPort": {IP: v6, Port: 1 << 16},
+	} {
+		decoded, _ := decodeRelay(appendRelay(nil, &m))
+		testutil.Want(t, "destination", decoded.Dest().String(), want)
+	}
+	r, _ := newQueries(t).HandleRelay(AppendRelayTo(nil, netip.AddrPortFrom(addrOf(0).Addr(), 1), "n00000", AppendResponse(nil, new(ResponseMessage))))
+	testutil.Want(t, "local name at another port is the local member", r.Self, false)
+}
+
+func TestTruncatedMessagesAreErrors(t *testing.T) {
+	direct, _ := newQueries(t).AppendDirect(nil, []byte("payload"))
+	_, _, err := DecodeDirect(direct[:len(direct)-1])
+	testutil.Want(t, "direct message", errors.As(err, new(*DecodeError)), true)
+	u := newUser(t)
+	reply := appendFetch(nil, &fetchMessage{events: [][]byte{AppendUser(nil, userAt(1, "a"))}})
+	f, err := u.MergeFetched(reply[:len(reply)-1])
+	testutil.Want(t, "fetched events: Events", len(f.Events), 0)
+	testutil.Want(t, "fetched events: is a DecodeError", errors.As(err, new(*DecodeError)), true)
+}
+
+func TestNegativeNumbersAreNoStatusAndNoPort(t *testing.T) {
+	m, _ := DecodeVote([]byte("\x06\x82\xa6Status\x01\xa6Status\xff"))
+	testutil.Want(t, "status", m.Status, StatusNone)
+	relay, _ := decodeRelay(appendRelay(nil, &relayMessage{IP: addrOf(1).Addr().AsSlice(), Port: -1}))
+	testutil.Want(t, "destination", relay.Dest(), netip.AddrPort{})
+}
+
+func TestMessagesOfAnotherKindAreErrors(t *testing.T) {
+	_, _, err := DecodeDirect(AppendQuery(nil, new(received())))
+	wantError(t, "query as a direct message", err, ErrNotApplication)
+	_, err = DecodeVote([]byte{byte(TypeUser), 0xc0})
+	testutil.Want(t, "event as a vote", errors.As(err, new(*DecodeError)), true)
 }

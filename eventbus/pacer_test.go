@@ -3,6 +3,8 @@ package eventbus
 import (
 	"strconv"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 func TestPacerKeepsTheOrderOfABurst(t *testing.T) {
@@ -45,4 +47,22 @@ func TestFullPacerRejectsEvents(t *testing.T) {
 			t.Errorf("%d of %d bytes wait, want %d", p.Len(), payload, limit)
 		}
 	}
+}
+
+func TestPacerKeepsACopyOfThePayload(t *testing.T) {
+	var p Pacer
+	payload := []byte("x")
+	p.Push(PendingEvent{Payload: payload})
+	clear(payload)
+	e, _ := p.Next(0)
+	testutil.Want(t, "payload", string(e.Payload), "x")
+}
+
+func TestClearedPacerSendsNothing(t *testing.T) {
+	var p Pacer
+	p.Push(PendingEvent{Name: "a"})
+	cleared := p.Clear()
+	_, sent := p.Next(0)
+	testutil.Want(t, "cleared", cleared, 1)
+	testutil.Want(t, "sent", sent, false)
 }

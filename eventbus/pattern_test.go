@@ -104,3 +104,10 @@ func FuzzCompilePattern(f *testing.F) {
 		}
 	})
 }
+
+func TestOpenRepetitionsAndClassesHaveACost(t *testing.T) {
+	for _, pattern := range []string{"a{500,}", `\pL`} {
+		_, _, err := CompilePattern(pattern, 500)
+		testutil.Want(t, pattern+" is rejected", err != nil, true)
+	}
+}

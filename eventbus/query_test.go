@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/netip"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -415,4 +417,101 @@ func TestConfigurationIsChecked(t *testing.T) {
 	if _, err := NewQueries(QueryConfig{}); err == nil || errors.Is(err, ErrTooLarge) {
 		t.Errorf("NewQueries with the zero configuration: got %v", err)
 	}
+}
+
+func TestEachQueryAndReplyIsCountedByItsOutcome(t *testing.T) {
+	q := newQueries(t, func(c *QueryConfig) {
+		c.Window, c.OpenMax, c.StrangersMax, c.RunningMax = 10, 2, 0, 2
+		c.Known = func(node string, _ netip.AddrPort) bool { return node == "n00001" }
+	})
+	q.IgnoreBefore(3)
+	query := func(change func(*QueryMessage)) func() {
+		return func() { m := received(); change(&m); q.Receive(start, AppendQuery(nil, &m), nil) }
+	}
+	var id QueryID
+	send := func(ack bool) func() {
+		return func() { id, _, _ = q.Start(start, &QueryParams{Ack: ack, Timeout: time.Second}, cluster(2), random()) }
+	}
+	reply := func(from string, payload []byte) func() { return func() { handleReply(t, q, 0, id, from, payload) } }
+	relay := func(to int, inner []byte) func() {
+		return func() { q.HandleRelay(AppendRelayTo(nil, addrOf(to), fmt.Sprintf("n%05d", to), inner)) }
+	}
+	response := AppendResponse(nil, new(ResponseMessage))
+	for i, step := range []struct {
+		input func()
+		want  string
+	}{
+		{query(func(m *QueryMessage) { m.LTime = 2 }), "BelowMin"},
+		{query(func(*QueryMessage) {}), "Received"}, {query(func(*QueryMessage) {}), "Duplicate"},
+		{func() { q.Respond(start, QueryID{7, 9}, make([]byte, 2000)) }, "Responded RespondedByStream"},
+		{query(func(m *QueryMessage) { m.ID, m.Filters = 1, noMember }), "Received Filtered"},
+		{query(func(m *QueryMessage) { m.ID, m.SourceNode, m.Flags = 2, []byte("x"), FlagAck }), "Received AckRefused"},
+		{query(func(m *QueryMessage) { m.LTime = 30 }), "Received Forgotten"},
+		{query(func(m *QueryMessage) { m.ID = 3 }), "Old"}, {query(func(m *QueryMessage) { m.LTime = 1 << 40 }), "LTimeRefused"},
+		{func() { q.Receive(start, []byte{4}, nil) }, "Malformed"},
+		{send(false), "Sent RunningMaxReached ExpectedMembersMax"}, {reply("n00001", nil), "AckUnwanted"},
+		{send(true), "Sent RunningMaxReached"}, {func() { q.Start(start, new(QueryParams), nil, random()) }, "RunningRefused"},
+		{reply("n00001", nil), "Acks"}, {reply("n00001", nil), "AckDuplicate"},
+		{reply("n00001", response), "Responses"}, {reply("n00001", response), "ResponseDuplicate"}, {reply("x", nil), "AnswerStrange"},
+		{func() { q.MemberDeparted("n00000") }, "CompletedEarly"}, {reply("n00000", nil), "AnswerLate"},
+		{func() { q.HandleResponse(start, []byte{5}) }, "AnswerMalformed"},
+		{func() { q.HandleDeadline(start.Add(time.Second)) }, "TimedOut"},
+		{func() { q.Start(start, new(QueryParams), cluster(1), random()) }, "Sent"},
+		{relay(1, response), "RelayPassedOn"}, {relay(0, response), "RelayToSelf"}, {relay(2, response), "RelayRefused"},
+		{relay(1, nil), "RelayRefused"}, {relay(1, []byte{5}), "RelayMalformed"}, {func() { q.HandleRelay([]byte{9}) }, "RelayMalformed"},
+	} {
+		before := q.Stats()
+		step.input()
+		testutil.Want(t, fmt.Sprint("step ", i), grown(before, q.Stats()), step.want)
+	}
+}
+
+func TestEachNegativeSettingIsRejected(t *testing.T) {
+	for _, cfg := range []interface{ Validate() error }{new(DefaultUser()), new(DefaultQuery())} {
+		v := reflect.ValueOf(cfg).Elem()
+		for i := range v.NumField() {
+			if f, name := v.Field(i), v.Type().Field(i).Name; f.CanInt() && name != "HeldMax" {
+				valid := f.Int()
+				f.SetInt(-1)
+				testutil.Want(t, name+" is rejected", cfg.Validate() != nil, true)
+				f.SetInt(valid)
+			}
+		}
+	}
+}
+
+func TestOnlyAVoteOmitsTheMemberInItsPayload(t *testing.T) {
+	for name, want := range map[string]string{"restart": "[n00000 n00001]", QueryConflict: "[n00000]"} {
+		q := newQueries(t)
+		id, _ := ask(t, q, QueryParams{Name: name, Payload: []byte("n00001")}, cluster(2))
+		testutil.Want(t, name, fmt.Sprint(q.Outstanding(id)), want)
+	}
+}
+
+func TestResponseMayFollowTheReportOfALongerOne(t *testing.T) {
+	q := newQueries(t)
+	id, _ := ask(t, q, QueryParams{}, cluster(1))
+	report := ResponseMessage{LTime: id.LTime, ID: id.ID, From: []byte("n00000"), Flags: FlagTooLarge, Payload: []byte("why")}
+	testutil.Require(t, q.HandleResponse(start, AppendResponse(nil, &report)))
+	u, _ := q.Next()
+	testutil.Want(t, "report", u.Kind == UpdateTooLarge && string(u.Payload) == "why", true)
+	handleReply(t, q, 0, id, "n00000", []byte("x"))
+	wantUpdates(t, q, "n00000: x", "end complete expected=1 acks=0 responses=1")
+}
+
+func TestGossipedQueryRequestsAcksOnlyIfAsked(t *testing.T) {
+	for _, ack := range []bool{false, true} {
+		_, b := ask(t, newQueries(t), QueryParams{Ack: ack}, cluster(2))
+		m, _ := DecodeQuery(b)
+		testutil.Want(t, "flag", m.Flags&FlagAck != 0, ack)
+	}
+}
+
+func TestFailedMembersDoNotProlongAQuery(t *testing.T) {
+	q, members := newQueries(t), cluster(20)
+	for _, m := range members[2:] {
+		m.Status = StatusFailed
+	}
+	ask(t, q, QueryParams{}, members)
+	testutil.Want(t, "timeout", q.NextDeadline().Sub(start), 3200*time.Millisecond)
 }

@@ -165,7 +165,8 @@ func TestRespondOnceInTime(t *testing.T) {
 	q := newQueries(t)
 	id := receive(t, q, received()).Event.QueryID()
 	_, err := q.Respond(start.Add(time.Second), id, nil)
-	if wantError(t, "late", err, ErrDeadline); err.Error() != "response is past the deadline" || isOpen(q, start.Add(time.Second), id) {
+	wantError(t, "late", err, ErrDeadline)
+	if err.Error() != "response is past the deadline" || isOpen(q, start.Add(time.Second), id) {
 		t.Errorf("got %v", err)
 	}
 	_, err = q.Respond(start, id, make([]byte, 65536))
@@ -181,7 +182,8 @@ func TestRespondOnceInTime(t *testing.T) {
 		t.Errorf("got %+v, %+v, %v", r, m, err)
 	}
 	_, err = q.Respond(start, id, []byte("up"))
-	if wantError(t, "again", err, ErrResponded); err.Error() != "response already sent" || isOpen(q, start, id) {
+	wantError(t, "again", err, ErrResponded)
+	if err.Error() != "response already sent" || isOpen(q, start, id) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -475,4 +477,98 @@ func TestMalformedMessagesChangeNothing(t *testing.T) {
 func isOpen(q *Queries, now time.Time, id QueryID) bool {
 	o := q.open.byID[id]
 	return o != nil && !o.responded && now.Before(o.deadline)
+}
+
+func TestTooLargeResponseIsReportedOnlyToASenderThatWaits(t *testing.T) {
+	for what, reported := range map[string]bool{"waits": true, "old sender": false, "responded": false, "late": false, "non-member": false} {
+		q := newQueries(t, func(c *QueryConfig) { c.Known = func(string, netip.AddrPort) bool { return what != "non-member" } })
+		m, now := received(), start
+		if what != "old sender" {
+			m.Flags = FlagTooLarge
+		}
+		id := receive(t, q, m).Event.QueryID()
+		switch what {
+		case "responded":
+			q.Respond(now, id, nil)
+		case "late":
+			now = now.Add(m.Timeout)
+		}
+		r, err := q.Respond(now, id, make([]byte, 70000))
+		wantError(t, what, err, ErrTooLarge)
+		report, _ := DecodeResponse(r.Message)
+		testutil.Want(t, what, report.Flags == FlagTooLarge && string(report.Payload) == err.Error(), reported)
+	}
+}
+
+func TestRepliesOfALargeClusterAreSpread(t *testing.T) {
+	for _, tt := range []struct {
+		members int
+		change  func(*QueryMessage)
+		after   time.Duration
+		most    time.Duration
+	}{
+		{64, func(*QueryMessage) {}, 0, 0},
+		{564, func(*QueryMessage) {}, 0, 50 * time.Millisecond},
+		{532, func(m *QueryMessage) { m.RelayFactor = 1 }, 0, 100 * time.Millisecond},
+		{10000, func(*QueryMessage) {}, 0, 250 * time.Millisecond},
+		{10000, func(*QueryMessage) {}, 980 * time.Millisecond, 10 * time.Millisecond},
+		{10000, func(m *QueryMessage) { m.Filters = [][]byte{appendNodeFilter(nil, []string{"n00000"})} }, 0, 0},
+		{10000, func(m *QueryMessage) { m.Filters = [][]byte{appendTagFilter(nil, "role", "")} }, 0, 250 * time.Millisecond},
+	} {
+		q := newQueries(t, func(c *QueryConfig) { c.Size = func() int { return tt.members } })
+		var longest time.Duration
+		for id := range uint32(50) {
+			m := received()
+			m.ID = id
+			tt.change(&m)
+			r, _ := q.Respond(start.Add(tt.after), receive(t, q, m).Event.QueryID(), nil)
+			longest = max(longest, r.Delay)
+		}
+		if longest > tt.most || longest < tt.most*3/4 {
+			t.Errorf("%d members: longest delay %v, want nearly %v", tt.members, longest, tt.most)
+		}
+	}
+}
+
+func TestQueryIsRelayedOnceIfAReceiverIsPresent(t *testing.T) {
+	present := map[string]bool{"here": true}
+	q := newQueries(t, func(c *QueryConfig) { c.Present = func(name string) bool { return present[name] } })
+	relays := func(id uint32, from string, flags uint32, filter []byte) bool {
+		m := received()
+		m.ID, m.SourceNode, m.Flags, m.Filters = id, []byte(from), flags, [][]byte{filter}
+		return receive(t, q, m).Rebroadcast
+	}
+	named := func(name string) []byte { return appendNodeFilter(nil, []string{name}) }
+	testutil.Want(t, "direct, then twice by gossip", fmt.Sprint(relays(1, "x", FlagNoBroadcast, named("here")),
+		relays(1, "x", FlagNoBroadcast, named("here")), relays(1, "x", 0, named("here")), relays(1, "x", 0, named("here"))), "false false true false")
+	testutil.Want(t, "for an absent member, by a peer", relays(2, "x", 0, named("gone")), false)
+	testutil.Want(t, "for an absent member, by the local member", relays(3, "n00000", 0, named("gone")), true)
+	testutil.Want(t, "without names", relays(4, "x", 0, named("")) && relays(5, "x", 0, nil) && relays(6, "x", 0, appendTagFilter(nil, "a", "b")), true)
+}
+
+func TestFirstArrivedQueryIsForgottenFirst(t *testing.T) {
+	q := newQueries(t, func(c *QueryConfig) { c.OpenMax = 3 })
+	for id, timeout := range []time.Duration{2, 3, 1, 4} {
+		m := received()
+		m.ID, m.Timeout = uint32(id), timeout
+		receive(t, q, m)
+	}
+	for id := range uint32(4) {
+		_, err := q.Respond(start, QueryID{7, id}, nil)
+		testutil.Want(t, fmt.Sprint("query ", id, " is open"), err == nil, id > 0)
+	}
+}
+
+func TestOnlyAQueryWithNamesIsNamed(t *testing.T) {
+	m := received()
+	testutil.Want(t, "for all", receive(t, newQueries(t), m).Named, false)
+	m.Filters = [][]byte{appendNodeFilter(nil, []string{"n00000"})}
+	testutil.Want(t, "for one", receive(t, newQueries(t), m).Named, true)
+}
+
+func TestAnotherNameAtTheLocalAddressGetsNoReply(t *testing.T) {
+	q, m := newQueries(t, func(c *QueryConfig) { c.HeldMax, c.Known = 0, func(string, netip.AddrPort) bool { return false } }), received()
+	m.Addr = addrOf(0).Addr().AsSlice()
+	r, _ := q.Respond(start, receive(t, q, m).Event.QueryID(), nil)
+	testutil.Want(t, "length of the reply", len(r.Message), 0)
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"serf/sim/testutil"
 )
 
 // deliveredTimes returns the Lamport times of the events that o delivers.
@@ -131,4 +133,107 @@ func TestReorderBufferIsBounded(t *testing.T) {
 	if len(o.waiting) > ReorderMax || delivered == 0 || delivered+len(o.waiting) != ReorderMax+1 || o.Full() != 1 {
 		t.Errorf("%d wait, %d were delivered, and that was counted %d times", len(o.waiting), delivered, o.Full())
 	}
+}
+
+func TestPredecessorIsNamedOnlyIfItFits(t *testing.T) {
+	for _, tt := range []struct {
+		what    string
+		payload int
+		jump    uint64
+		follows bool
+		waits   bool
+	}{
+		{"follows", 0, 0, true, true}, {"does not follow", 0, 0, false, false},
+		{"far", 0, 1 << 16, true, false}, {"before the window", 0, 20000, true, false}, {"full packet", 67, 0, true, false},
+	} {
+		sender, receiver := newUser(t, func(c *UserConfig) { c.GossipBytesMax = 100 }), newUser(t)
+		sender.FollowClock(5)
+		first, _, _ := sender.SendAfter(PendingEvent{Name: "a"}, true)
+		m, _ := DecodeUser(first)
+		testutil.Want(t, "predecessor of the first event", m.After, 0)
+		sender.FollowClock(6 + tt.jump)
+		b, _, _ := sender.SendAfter(PendingEvent{Name: "b", Payload: make([]byte, tt.payload)}, tt.follows)
+		m, _ = DecodeUser(b)
+		testutil.Want(t, tt.what+": named", m.After != 0, tt.waits || tt.jump == 20000)
+		a, _ := receiver.Arrive(b)
+		testutil.Want(t, tt.what, fmt.Sprint(len(b) <= 100, a.After != Predecessor{}), fmt.Sprint(true, tt.waits))
+		a, _ = receiver.Arrive(b)
+		testutil.Want(t, tt.what+": duplicate waits", a.After, Predecessor{})
+	}
+	a, _ := newUser(t).Arrive(AppendUser(nil, &UserMessage{LTime: 2, After: 3 << 16}))
+	testutil.Want(t, "predecessor before the first time", a.After, Predecessor{})
+}
+
+func TestEventWaitsForItsPredecessorAlthoughItsTimeHasArrived(t *testing.T) {
+	first := Event{Type: User, LTime: 1, Name: "first"}
+	after := predecessorOf(&UserMessage{LTime: 2, After: first.Key().reference(2)})
+	names := func(r *ReorderBuffer) (list []string) {
+		for e, ok := r.Next(); ok; e, ok = r.Next() {
+			list = append(list, e.Name)
+		}
+		return list
+	}
+	for want, end := range map[string]func(*ReorderBuffer){
+		"[first second third]": func(r *ReorderBuffer) { r.Push(start, first) },
+		"[second third]":       func(r *ReorderBuffer) { r.Advance(3) },
+		"[second third late]": func(r *ReorderBuffer) {
+			r.HandleDeadline(start.Add(time.Second))
+			r.Push(start, Event{LTime: 4, Name: "late"})
+		},
+	} {
+		r := NewReorderBuffer(time.Second)
+		r.Advance(1)
+		r.Push(start, Event{LTime: 1, Name: "other"})
+		r.PushAfter(start, Event{LTime: 2, Name: "second"}, after)
+		r.Push(start.Add(1), Event{LTime: 3, Name: "third"})
+		testutil.Want(t, "at first", fmt.Sprint(names(r)), "[other]")
+		end(r)
+		testutil.Want(t, "later", fmt.Sprint(names(r)), want)
+	}
+	r := NewReorderBuffer(time.Second)
+	r.Push(start, Event{LTime: 5, Name: "a"})
+	r.Advance(5)
+	testutil.Want(t, "after its time was reached", fmt.Sprint(names(r)), "[a]")
+
+	u := newUser(t)
+	arrive(u, 1, "first")
+	a, _ := u.Arrive(AppendUser(nil, &UserMessage{LTime: 2, After: first.Key().reference(2)}))
+	testutil.Want(t, "predecessor that has arrived", a.After, Predecessor{})
+}
+
+func TestOnlyItsPredecessorOrADeadlineReleasesAnEvent(t *testing.T) {
+	r := NewReorderBuffer(time.Second)
+	r.Advance(2)
+	r.PushAfter(start, Event{LTime: 2}, predecessorOf(&UserMessage{LTime: 2, After: 1 << 16}))
+	r.Push(start.Add(1), Event{LTime: 3})
+	_, delivered := r.Next()
+	testutil.Want(t, "delivered after another event", delivered, false)
+	r.HandleDeadline(start.Add(time.Second))
+	testutil.Want(t, "the next event still waits", r.NextDeadline().IsZero(), true)
+}
+
+func TestEventDoesNotWaitForAnIgnoredPredecessor(t *testing.T) {
+	u := newUser(t)
+	u.IgnoreBefore(5)
+	a, _ := u.Arrive(AppendUser(nil, &UserMessage{LTime: 5, After: 1 << 16}))
+	testutil.Want(t, "predecessor", a.After, Predecessor{})
+}
+
+func TestReorderBufferWaitsUntilItsFirstDeadlineOrASetBack(t *testing.T) {
+	r := NewReorderBuffer(time.Second)
+	r.Push(start, Event{LTime: 20})
+	r.Push(start.Add(1), Event{LTime: 10})
+	testutil.Want(t, "deadline", r.NextDeadline(), start.Add(time.Second))
+	r.SetBack(2)
+	r.Push(start, Event{LTime: 3})
+	var delivered []uint64
+	for e, ok := r.Next(); ok; e, ok = r.Next() {
+		delivered = append(delivered, e.LTime)
+	}
+	testutil.Want(t, "delivered", fmt.Sprint(delivered), "[10 20]")
+
+	r = NewReorderBuffer(0)
+	r.Push(start, Event{LTime: 20})
+	_, ok := r.Next()
+	testutil.Want(t, "delivered without a timeout", ok, true)
 }

@@ -3,10 +3,13 @@ package eventbus
 import (
 	"bytes"
 	"fmt"
+	"strconv"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"serf/sim/testutil"
 	"serf/swim/msgpack"
 )
 
@@ -121,3 +124,12 @@ func TestReplayHasTheLatestEvents(t *testing.T) {
 
 // even reports whether the number in name is even.
 func even(name string) bool { return (name[len(name)-1]-'0')%2 == 0 }
+
+func TestPushPullHasEachPayloadAndOneTime(t *testing.T) {
+	a := newAged()
+	a.deploy("v1")
+	a.deploy("v2")
+	for _, text := range []string{"\xa7Payload\xa2v1", "\xa7Payload\xa2v2", "\xa4Time"} {
+		testutil.Want(t, strconv.Quote(text), strings.Count(string(a.AppendReplay(nil)), text), 1)
+	}
+}

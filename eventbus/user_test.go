@@ -168,10 +168,12 @@ func TestForgedEventTimeIsRejected(t *testing.T) {
 	for _, ltime := range []uint64{math.MaxUint64, math.MaxUint64 - 1, lamport.AheadMax + 3} {
 		u := newUser(t)
 		_, isNew, err := u.Receive(AppendUser(nil, &UserMessage{LTime: ltime, Name: []byte("evil")}))
-		if wantError(t, "forged", err, ErrLTime); isNew || u.Time() != 1 || u.Stats().LTimeRefused != 1 {
+		wantError(t, "forged", err, ErrLTime)
+		if isNew || u.Time() != 1 || u.Stats().LTimeRefused != 1 {
 			t.Errorf("forged: isNew %v, clock %d, %+v", isNew, u.Time(), u.Stats())
 		}
-		if u.IgnoreBefore(ltime); u.min != 0 {
+		u.IgnoreBefore(ltime)
+		if u.min != 0 {
 			t.Errorf("a forged minimum was accepted: %d", u.min)
 		}
 		if _, isNew, err := u.Receive(AppendUser(nil, &UserMessage{LTime: 1, Name: []byte("good")})); !isNew || err != nil {
@@ -444,7 +446,8 @@ func TestEventsFromBeforeAForgedTimeAreNotRepeated(t *testing.T) {
 	merge(2 * lamport.AheadMax)
 	outcome := lamport.Behind
 	for range 100 {
-		if outcome = u.FollowClock(6); outcome == lamport.SetBack {
+		outcome = u.FollowClock(6)
+		if outcome == lamport.SetBack {
 			break
 		}
 	}
@@ -456,5 +459,129 @@ func TestEventsFromBeforeAForgedTimeAreNotRepeated(t *testing.T) {
 	}
 	if want := 5 + 2 + 1; deliveries != want {
 		t.Errorf("%d deliveries, want %d", deliveries, want)
+	}
+}
+
+func TestEachEventIsCountedByItsOutcome(t *testing.T) {
+	u := newUser(t, func(c *UserConfig) { c.Window, c.RememberedBytesMax = 10, 3*eventBytes+10 })
+	u.IgnoreBefore(3)
+	merge := func(ltime uint64, name string) func() { return func() { u.MergeMessage(userAt(ltime, name)) } }
+	gossip := func(ltime uint64, name string) func() { return func() { arrive(u, ltime, name) } }
+	for i, step := range []struct {
+		input func()
+		want  string
+	}{
+		{gossip(2, "a"), "BelowMin"}, {merge(2, "a"), "BelowMin"}, {merge(2, "a"), "BelowMin"},
+		{gossip(3, "a"), "Received"}, {gossip(3, "a"), "Duplicate"}, {merge(3, "a"), "Duplicate"},
+		{func() { u.Send(PendingEvent{Name: "own"}) }, "Sent"},
+		{gossip(4, "b"), "Received Evicted"}, {gossip(4, "c"), "Received Evicted"}, {gossip(4, "d"), "MomentFull"},
+		{gossip(3, "z"), "Old"}, {gossip(1<<40, "a"), "LTimeRefused"},
+		{merge(5, strings.Repeat("n", UserBytesMax+1)), "TooLarge"},
+		{func() { u.Arrive([]byte{3}); u.Witness([]byte{3}) }, "Malformed"},
+		{gossip(6, strings.Repeat("n", 1000)), "Received Evicted"}, {gossip(6, "a"), "MomentFull"},
+		{func() { u.CountMissed(math.MaxUint64) }, "Missed"}, {func() { u.CountMissed(math.MaxUint64) }, ""},
+		{gossip(7, "a"), "Received Evicted"}, {gossip(30, "a"), "Received"}, {func() { u.CountMissed(0) }, "Missed"},
+		{func() { u.SkipMissed(); u.CountMissed(math.MaxUint64) }, ""},
+	} {
+		before := u.Stats()
+		step.input()
+		testutil.Want(t, fmt.Sprint("step ", i), grown(before, u.Stats()), step.want)
+	}
+	testutil.Want(t, "missed times: 5, and 8 to 20", u.Stats().Missed, 14)
+}
+
+func TestEventIsGossipedOnceUnlessItWasFinished(t *testing.T) {
+	u := newUser(t)
+	u.Restore(5)
+	u.Resume(2, []EventKey{keyOf(4, "done", nil), keyOf(3, "done", nil)})
+	u.MergeMessage(userAt(4, "fetched"))
+	u.MergeMessage(userAt(4, "fetched"))
+	var got []bool
+	for _, name := range []string{"fetched", "fetched", "done", "new", "new"} {
+		got = append(got, arrive(u, 4, name).Gossip)
+		u.MergeMessage(userAt(4, name))
+	}
+	testutil.Want(t, "gossiped", fmt.Sprint(got), "[true false false true false]")
+	testutil.Want(t, "missed before the restart", u.CountMissed(math.MaxUint64), 0)
+	u.Resume(math.MaxUint64, nil)
+	testutil.Want(t, "minimum after an invalid snapshot", u.MinTime(), 2)
+	u.IgnoreBefore(5)
+	u.IgnoreBefore(3)
+	testutil.Want(t, "minimum", u.MinTime(), 5)
+}
+
+func TestSetBackClockAcceptsTheEventsOfItsCluster(t *testing.T) {
+	const far = 1 << 40
+	for _, clock := range []uint64{100, 1000} {
+		u := newUser(t, func(c *UserConfig) { c.RememberedBytesMax = 2 * (eventBytes + 1) })
+		testutil.Want(t, "outcome", u.FollowClock(far), lamport.Jumped)
+		u.IgnoreBefore(far)
+		for i := range uint64(3) {
+			arrive(u, far+i, "a")
+		}
+		testutil.Want(t, "missed by the jump", u.CountMissed(math.MaxUint64), 0)
+		u.FollowClock(clock)
+		testutil.Want(t, "outcome", u.FollowClock(clock), lamport.SetBack)
+		from := clock - min(clock, ReplaySlots)
+		testutil.Want(t, "earliest times", fmt.Sprint(u.MinTime(), u.Floor(), u.IgnoredBefore()), fmt.Sprint(from, from, from))
+		testutil.Want(t, "new event", arrive(u, clock, "b").Deliver, true)
+		testutil.Want(t, "its repetition", arrive(u, clock, "b").Deliver, false)
+		testutil.Want(t, "memory of the former events", u.Sum(far, far+9), 0)
+		arrive(u, clock+2, "b")
+		testutil.Want(t, "missed afterwards", u.CountMissed(math.MaxUint64), 1)
+	}
+}
+
+func TestFinishedEventsAreNotRepeatedAfterAnEviction(t *testing.T) {
+	for _, before := range []uint64{0, 1} {
+		u := newUser(t, func(c *UserConfig) { c.RememberedBytesMax = 2 * (eventBytes + 1) })
+		u.Resume(before, []EventKey{keyOf(9, "z", nil)})
+		for ltime := range uint64(4) {
+			arrive(u, 1+ltime, "a")
+		}
+		testutil.Want(t, "delivered again", arrive(u, 9, "z").Deliver, false)
+	}
+}
+
+func TestEventsThatLeaveTheWindowAreRemovedButNotEvicted(t *testing.T) {
+	u := newUser(t, func(c *UserConfig) { c.Window = 4 })
+	for ltime := range uint64(20) {
+		arrive(u, 1+ltime, "a")
+	}
+	testutil.Want(t, "sum of the old events", u.Sum(0, 17), 0)
+	testutil.Want(t, "evictions", u.Stats().Evicted, 0)
+	testutil.Want(t, "head of a push/pull with 4 slots", u.AppendReplay(nil)[0], 0x94)
+	m, _ := decodeFetch(u.AppendFetch(nil, FetchRequest{}))
+	testutil.Want(t, "start of a fetch", m.from, 17)
+}
+
+func TestSetBackClockRepeatsNoEvictedOrIgnoredEvent(t *testing.T) {
+	setBack := func(u *UserEvents) {
+		u.FollowClock(1 << 40)
+		u.FollowClock(20)
+		testutil.Want(t, "outcome", u.FollowClock(20), lamport.SetBack)
+	}
+	u := newUser(t, func(c *UserConfig) { c.RememberedBytesMax = 2 * (eventBytes + 1) })
+	for ltime := range uint64(4) {
+		arrive(u, 1+ltime, "a")
+	}
+	setBack(u)
+	testutil.Want(t, "evicted event is delivered", arrive(u, 1, "a").Deliver, false)
+	u = newUser(t)
+	u.IgnoreBefore(10)
+	setBack(u)
+	testutil.Want(t, "ignored event is delivered", arrive(u, 9, "a").Deliver, false)
+}
+
+func TestMissingPayloadStaysNil(t *testing.T) {
+	testutil.Want(t, "is nil", arrive(newUser(t), 1, "a").Event.Payload == nil, true)
+}
+
+func TestClockAtItsMaximumRejectsWhatItCannotTellApart(t *testing.T) {
+	u := newUser(t, func(c *UserConfig) { c.RememberedBytesMax = eventBytes + 1 })
+	u.clock = lamport.ClockAt(math.MaxUint64)
+	for i, name := range []string{"a", "a", "b"} {
+		_, _, err := u.Send(PendingEvent{Name: name})
+		testutil.Want(t, fmt.Sprint("event ", i, " is rejected"), errors.Is(err, ErrLTimeFull), i > 0)
 	}
 }

@@ -139,7 +139,8 @@ func TestStatesOfApplicationsAreExchanged(t *testing.T) {
 	a.app, b.app = "red", "blue"
 	a.event("e", "") // it adds fields to the push/pull
 	without.join(a)
-	if b.join(a); !slices.Equal(b.received, []string{"n0 has red join=true"}) {
+	b.join(a)
+	if !slices.Equal(b.received, []string{"n0 has red join=true"}) {
 		t.Errorf("the new member got %q", b.received)
 	}
 	if !slices.Equal(a.received, []string{"n1 has blue join=true"}) {

@@ -19,7 +19,8 @@ func TestRestartedSeedsRunNoOldEvents(t *testing.T) {
 		w.hosts[2].sendSeries("meanwhile", 1000, 4, 50*time.Millisecond)
 		w.run(time.Minute)
 		for _, h := range []*host{a, b} {
-			if h.delivered = nil; snapshot {
+			h.delivered = nil
+			if snapshot {
 				h.restart(false, asService(a, b))
 			} else {
 				h.start(asService(a, b))
@@ -133,7 +134,8 @@ func TestMemberThatIsFoundRunsOldEventsOnlyOnRequest(t *testing.T) {
 			h.start(undelayed)
 			w.waitFor(5*time.Second, "contact", func() bool { return h.status(seed) == "alive" })
 			seed.event("new", "")
-			if w.run(3 * time.Second); !slices.Equal(h.delivered, []string{"new="}) {
+			w.run(3 * time.Second)
+			if !slices.Equal(h.delivered, []string{"new="}) {
 				t.Fatalf("delivered %v before the join", h.delivered)
 			}
 			want := 0
@@ -143,7 +145,8 @@ func TestMemberThatIsFoundRunsOldEventsOnlyOnRequest(t *testing.T) {
 			} else {
 				h.joinWithoutReplay(seed)
 			}
-			if w.run(10 * time.Second); h.deliveredWith("old") != want || h.deliveredWith("new") != 1 {
+			w.run(10 * time.Second)
+			if h.deliveredWith("old") != want || h.deliveredWith("new") != 1 {
 				t.Errorf("replay %v: delivered %v", replay, h.delivered)
 			}
 		}
@@ -162,7 +165,8 @@ func TestSeedThatJoinsItselfRunsNoOldEvents(t *testing.T) {
 		seed.start(asService(seed))
 		seed.joinWithoutReplay(seed)
 		w.waitForStatuses(time.Minute, func(*host) string { return "alive" })
-		if w.run(time.Minute); len(seed.delivered) > 0 {
+		w.run(time.Minute)
+		if len(seed.delivered) > 0 {
 			t.Errorf("%d old events", len(seed.delivered))
 		}
 	}
@@ -198,7 +202,8 @@ func TestJoinWithReplayRunsTheEventsOfAnotherCluster(t *testing.T) {
 	h.joinWithoutReplay(seed)
 	w.run(time.Minute)
 	h.join(other)
-	if w.run(time.Minute); len(h.delivered) != 20 {
+	w.run(time.Minute)
+	if len(h.delivered) != 20 {
 		t.Errorf("%d of 20 events", len(h.delivered))
 	}
 }

@@ -689,3 +689,16 @@ func TestProtocolVersionIsUpdatedAfterAQuickRestart(t *testing.T) {
 		t.Errorf("applications received %v, want no event for a new version", got)
 	}
 }
+
+func TestMemberIsReapedWithoutCoordinates(t *testing.T) {
+	cfg := DefaultLAN()
+	cfg.Swim.Name, cfg.DisableCoordinates = "self", true
+	m := newTestClusterOf(cfg)
+	m.join("self", "a")
+	m.table.OnDeparture(0, "a", true, nil)
+	m.table.OnLeaveIntent(0, 5, "a", true)
+	m.endInputWithoutNode()
+	if got, want := m.events[len(m.events)-1], "member-reap a=left"; got != want {
+		t.Errorf("last event %q, want %q", got, want)
+	}
+}

@@ -31,7 +31,8 @@ func TestLeaveDuringAJoinOfItselfDoesNotWait(t *testing.T) {
 	x, start := w.hosts[0], w.now
 	x.do(func(c *Cluster, now time.Time) error { return c.Join(now, 1, []JoinTarget{{Addr: x.addr}}, false) })
 	x.do(func(c *Cluster, now time.Time) error { return c.Leave(now, 2) })
-	if x.wait(2); w.now.Sub(start) > 2*time.Second {
+	x.wait(2)
+	if w.now.Sub(start) > 2*time.Second {
 		t.Errorf("the leave took %v without any other member", w.now.Sub(start))
 	}
 }
@@ -128,7 +129,8 @@ func TestSnapshotDropsMembersBeyondTheLostOnes(t *testing.T) {
 	h := w.hosts[0]
 	h.reconnect.AbandonLeft(left)
 	h.drain()
-	if h.save(snap); h.Stats().Lost != 0 || snap.Len() != 1 {
+	h.save(snap)
+	if h.Stats().Lost != 0 || snap.Len() != 1 {
 		t.Errorf("%d are lost, the snapshot has %d members, want only the local one", h.Stats().Lost, snap.Len())
 	}
 }

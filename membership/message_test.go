@@ -4,10 +4,12 @@ import (
 	"slices"
 	"testing"
 
+	"serf/eventbus"
 	"serf/membership/internal/roster"
 	"serf/membership/internal/wire"
 	"serf/sim/testutil"
 	"serf/sim/testutil/membertest"
+	"serf/swim"
 	"serf/swim/msgpack"
 )
 
@@ -34,7 +36,8 @@ func checkIgnored(t *testing.T, v membertest.MessageVector) {
 	} else {
 		b = membertest.Unhex(t, *v.Hex)
 	}
-	if m.onMessage(m.now, b); m.Stats().Counters != want {
+	m.onMessage(m.now, b)
+	if m.Stats().Counters != want {
 		t.Errorf("%s: counted %+v, want %+v", v.Name, m.Stats().Counters, want)
 	}
 }
@@ -54,4 +57,43 @@ func encodePushPull(s *roster.PushPull) []byte {
 		b = msgpack.AppendUint(msgpack.AppendRawString(b, m.Name), m.LTime)
 	}
 	return b
+}
+
+func TestIgnoredMessagesAreCounted(t *testing.T) {
+	m := newTestCluster("self")
+	m.join("self")
+	for _, b := range [][]byte{{}, {3, 0x80}, {4, 0x80}, {5, 0x80}, {9, 0x80}, {2, 0x80}, {10, 0x80}, {255}, {0, 0x05}, {1}} {
+		m.onMessage(m.now, b)
+	}
+	got := m.Stats().Counters
+	want := Counters{Joins: 1, MessageEmpty: 1, MessageUnknown: 3, MessageMalformed: 2}
+	if got != want {
+		t.Errorf("counted %+v, want %+v", got, want)
+	}
+	if u, q := m.Stats().Events, m.Stats().Queries; u.Received != 1 || q.Received != 1 || q.AnswerLate != 1 || q.RelayRefused != 1 {
+		t.Errorf("counted user events %+v, queries %+v", u, q)
+	}
+	notices := 0
+	for e := m.NextEffect(); e != nil; e = m.NextEffect() {
+		if e.Kind == EffectNotice && e.Notice.Kind == NoticeDropped {
+			notices++
+		}
+	}
+	if notices != 6 {
+		t.Errorf("%d notices, want 6", notices)
+	}
+}
+
+func TestMalformedRequestClosesItsStream(t *testing.T) {
+	w := newWorld(t, 1, 1)
+	h, x := w.hosts[0], swim.Accepted(1)
+	if err := h.HandleStream(w.now, x, newAddr(2), swim.AppendUserStream(nil, []byte{byte(eventbus.TypeFetch)})); err != nil {
+		t.Fatal(err)
+	}
+	for e := h.NextEffect(); e != nil; e = h.NextEffect() {
+		if e.Kind == EffectSwim && e.Wire.Kind == swim.EffectClose && e.Wire.Exchange == x {
+			return
+		}
+	}
+	t.Error("the stream stays open")
 }

@@ -93,7 +93,8 @@ func TestSnapshotOfFirstReleaseFinishesEvents(t *testing.T) {
 		h.delivered = nil
 		h.Cluster.events.Merge(w.now, []*wire.EventSlot{{LTime: ltime, Events: []wire.SlotEvent{{Name: "deploy"}}}}, 0, delivery.MergeOptions{})
 		h.Cluster.events.EndReorderWait(w.now.Add(time.Minute))
-		if h.drain(); (len(h.delivered) == 1) != delivered {
+		h.drain()
+		if (len(h.delivered) == 1) != delivered {
 			t.Errorf("event of time %d: delivered %q, want %v", ltime, h.delivered, delivered)
 		}
 	}

@@ -22,7 +22,8 @@ func TestRandomFaultsKeepTheGuarantees(t *testing.T) {
 			kind := rng.IntN(8)
 			options[i] = func(c *Config) {
 				withLANAndSnapshot(c)
-				switch c.Tags = tags[i]; {
+				c.Tags = tags[i]
+				switch {
 				case seed%3 != 0:
 				case kind == 0:
 					c.Swim.ProbeInterval, c.Swim.ProbeTimeout = 300*time.Millisecond, 100*time.Millisecond
@@ -118,7 +119,8 @@ func TestRandomFaultsKeepTheGuarantees(t *testing.T) {
 			}
 		}
 		before := work()
-		if w.run(2 * time.Minute); work() > before {
+		w.run(2 * time.Minute)
+		if work() > before {
 			wrong = append(wrong, fmt.Sprint(work()-before, " repairs in a quiet cluster"))
 		}
 		if len(wrong) > 0 {

@@ -33,7 +33,8 @@ func TestLaterTransfersOfAJoinIgnoreNoNewEvent(t *testing.T) {
 		send("old")
 		w.run(5 * time.Second)
 		for i, s := range seeds {
-			if s.stateDelay = time.Second; test.aliases {
+			s.stateDelay = time.Second
+			if test.aliases {
 				s.alias = netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(1 + i)}), s.addr.Port())
 			}
 		}
@@ -71,7 +72,8 @@ func TestJoinIgnoresNoEventAfterAPeerHasJoined(t *testing.T) {
 	w.cut = func(a, b *host) bool { return a == peer || b == peer }
 	h.wait(2)
 	w.loss, w.cut = 0, noCut
-	if w.run(time.Minute); h.deliveredWith("new") != 1 {
+	w.run(time.Minute)
+	if h.deliveredWith("new") != 1 {
 		t.Errorf("delivered: %v", h.delivered)
 	}
 }

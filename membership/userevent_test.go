@@ -71,7 +71,8 @@ func TestMissingUserEventIsFetched(t *testing.T) {
 		w.cut = func(_, _ *host) bool { return false }
 		w.hosts[1].event("two", "")
 		w.run(5 * time.Second)
-		if slices.Sort(isolated.delivered); !slices.Equal(isolated.delivered, []string{"one=", "two="}) {
+		slices.Sort(isolated.delivered)
+		if !slices.Equal(isolated.delivered, []string{"one=", "two="}) {
 			t.Errorf("received %v within 5 s, want one= and two=", isolated.delivered)
 		}
 		isolated.delivered = nil
@@ -133,7 +134,8 @@ func TestLoneMemberSendsEventsWithoutLimit(t *testing.T) {
 	h := w.addHost()
 	h.start()
 	h.joinWithoutReplay(w.hosts[0])
-	if w.run(time.Second); h.Stats().Held+h.Stats().Events.Received > 0 || w.hosts[0].Stats().QueuedEvent.Transmits > 0 {
+	w.run(time.Second)
+	if h.Stats().Held+h.Stats().Events.Received > 0 || w.hosts[0].Stats().QueuedEvent.Transmits > 0 {
 		t.Error("the events were gossiped a minute later")
 	}
 }

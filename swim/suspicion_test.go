@@ -458,7 +458,8 @@ func TestLostRefutationIsRepeated(t *testing.T) {
 		handleMessage(t, b.Node, w.now, suspectOf("b", self.Incarnation, "c"))
 		w.drain(b)
 		for end := w.now.Add(time.Minute); actors[0].status("b") != status; {
-			if w.run(100 * time.Millisecond); w.now.After(end) {
+			w.run(100 * time.Millisecond)
+			if w.now.After(end) {
 				t.Fatalf("b is never %s", status)
 			}
 		}

@@ -118,7 +118,8 @@ type failingConn struct {
 }
 
 func (c *failingConn) read(b *Batch) error {
-	if c.failures--; c.failures >= 0 {
+	c.failures--
+	if c.failures >= 0 {
 		return syscall.ENOBUFS
 	}
 	b.Add(netip.AddrPort{}, time.Now(), []byte("x"))

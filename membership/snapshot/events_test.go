@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 // The files were written or continued by HashiCorp Serf or the first release.
@@ -78,4 +79,30 @@ func TestFinishedEventsAreBounded(t *testing.T) {
 	if compacted := len(f.AppendCompacted(nil)); int64(compacted) > s.CompactAbove(CompactBytesMin)/2 {
 		t.Errorf("a compacted file of %d bytes would soon be compacted again", compacted)
 	}
+}
+
+func TestDamagedListOfEventsFinishesAllEarlierOnes(t *testing.T) {
+	const before = "# events-before: 2\n# event: 5 1\nevent-clock: 5\n"
+	r := recovered(before, false)
+	testutil.Want(t, "intact: EventsBefore", r.EventsBefore, 2)
+	testutil.WantList(t, "intact", r.Events, eventbus.EventKey{LTime: 5, Hash: 1})
+	for _, lines := range []string{
+		"# event: x 1\n", "# event: 4 x\n", "# events-before: x\n",
+		"# event: 9 1\n# crc: 13 00000000\n", "# events-before: 9\n# crc: 19 00000000\n",
+	} {
+		r := recovered(before+lines, false)
+		testutil.Want(t, lines+": EventsBefore", r.EventsBefore, 0)
+		testutil.WantList(t, lines, r.Events)
+		testutil.Want(t, lines+": EventClock", r.EventClock, 5)
+	}
+}
+
+func TestImageIsNotChangedByLaterEvents(t *testing.T) {
+	s := New(false)
+	for _, ltime := range []uint64{5, 6, 7} {
+		s.AppendRecord(nil, Record{Kind: RecordEvent, LTime: ltime})
+	}
+	image := s.Image()
+	s.AppendRecord(nil, Record{Kind: RecordEvent, LTime: 2})
+	testutil.Want(t, "events", fmt.Sprint(recovered(string(image.AppendCompacted(nil)), false).Events), "[{5 0} {6 0} {7 0}]")
 }

@@ -195,7 +195,8 @@ func TestChecksummedBlocksFitTheReadBuffer(t *testing.T) {
 			file[i] = '/'
 		}
 	}
-	if _, report = Replay(bytes.NewReader(file), false); report.Damaged < uint64(len(file)/checksumBytesMax) {
+	_, report = Replay(bytes.NewReader(file), false)
+	if report.Damaged < uint64(len(file)/checksumBytesMax) {
 		t.Errorf("damaged blocks: got %d of %d bytes", report.Damaged, len(file))
 	}
 }
@@ -368,4 +369,34 @@ func TestChecksumLengthIsLimited(t *testing.T) {
 			t.Errorf("a checksum of %d bytes is understood: %v", size, ok)
 		}
 	}
+}
+
+func TestInvalidOrDamagedCommentsChangeNothing(t *testing.T) {
+	damaged := func(line string) string { return fmt.Sprintf("%s\n# crc: %d 00000000\n", line, len(line)+1) }
+	const before = "alive: a 10.0.0.1:1\n# node: \"a\"\n# seeds: 7\n"
+	for lines, skipped := range map[string]uint64{
+		"# node: b\n": 1, "# node: \"" + strings.Repeat("n", nameBytesMax+1) + "\"\n": 1, damaged(`# node: "b"`): 0,
+		damaged("# seeds: 8"): 1, "# not-alive: \"a\n": 1,
+		"# state: begin\n# state: end x\n": 0, "# state: begin\n# state: end 1\n": 0, "# state: end 0\n": 0,
+		damaged("# state: begin") + "# state: end 0\n": 0, "# state: begin\n" + damaged("# state: end 0"): 0,
+	} {
+		s, report := Replay(strings.NewReader(before+lines), false)
+		r := s.Recovered()
+		testutil.Want(t, fmt.Sprintf("%.40q", lines), fmt.Sprint(r.Node, r.Seeds, len(r.Alive), report.Skipped), fmt.Sprint("a", 7, 1, skipped))
+	}
+}
+
+func TestReportCountsMalformedChecksumsAndLeaves(t *testing.T) {
+	const line = "clock: 5\n"
+	for _, checksum := range []string{"9", "x 00000000", "0 00000000", "9 0000000", "9 0000000g", "10 00000000", "8 00000000"} {
+		s, report := Replay(strings.NewReader(line+"# crc: "+checksum+"\n"), false)
+		testutil.Want(t, checksum+": Damaged", report.Damaged, 1)
+		testutil.Want(t, checksum+": Clock", s.Recovered().Clock, 5)
+	}
+	s, report := Replay(strings.NewReader("leave\nleave\ncoordinate: x\nalive: a# crc: 10.0.0.1:1\n"), false)
+	testutil.Want(t, "report: Leaves", report.Leaves, 2)
+	testutil.Want(t, "report: Skipped", report.Skipped, 0)
+	testutil.Want(t, "report: Damaged", report.Damaged, 0)
+	testutil.Want(t, "report: Len", s.Len(), 1)
+	testutil.Want(t, "report: Left", s.Recovered().Left, false)
 }

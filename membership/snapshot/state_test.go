@@ -417,7 +417,8 @@ func TestReplayReturnsWrittenState(t *testing.T) {
 			if got.EventsBefore == 0 { // all up to the clock
 				got.EventsBefore = got.EventClock + 1
 			}
-			if got.Events = nil; !sameRecovered(got, want) {
+			got.Events = nil
+			if !sameRecovered(got, want) {
 				t.Fatalf("state: got %+v, want %+v", got, want)
 			}
 			again, report := Replay(bytes.NewReader(file), rejoin)
@@ -538,4 +539,66 @@ func writeAll(rejoin bool, records ...Record) (*State, string) {
 func recovered(text string, rejoin bool) Recovered {
 	s, _ := Replay(strings.NewReader(text), rejoin)
 	return s.Recovered()
+}
+
+func TestNameAndSeedsAreWrittenOnceAndSurviveCompaction(t *testing.T) {
+	node, seeds := Record{Kind: RecordNode, Name: "a\nb"}, Record{Kind: RecordSeeds, Hash: 7}
+	s, text := writeAll(false, node, node, seeds, seeds, Record{Kind: RecordNode, Name: strings.Repeat("n", nameBytesMax+1)})
+	testutil.Want(t, "lines", text, "# node: \"a\\nb\"\n# seeds: 7\n")
+	image := s.Image()
+	for _, text := range []string{text, string(image.AppendCompacted(nil))} {
+		r := recovered(text, false)
+		testutil.Want(t, "name and seeds", fmt.Sprint(r.Node, r.Seeds), "a\nb7")
+	}
+}
+
+// wantSameAsCompacted compares s and its size to the replay of its compacted file.
+func wantSameAsCompacted(t interface{ Fatalf(string, ...any) }, s *State) {
+	image := s.Image()
+	fresh, _ := Replay(strings.NewReader(string(image.AppendCompacted(nil))), s.rejoin)
+	describe := func(s *State) string {
+		r := s.Recovered()
+		return fmt.Sprint(s.Len(), s.CompactAbove(0), r.Alive, r.Failed)
+	}
+	if got, want := describe(s), describe(fresh); got != want {
+		t.Fatalf("got %.300s, want %.300s", got, want)
+	}
+}
+
+func TestSizeOfTheStateDoesNotDependOnItsHistory(t *testing.T) {
+	lines := []string{"leave", "# state: begin", "# state: end 1", "# state: end 2", "alive: a nowhere", "# failed: a nowhere", "# failed: a"}
+	for _, name := range []string{"a", "b", "c"} {
+		lines = append(lines, "alive: "+name+" 10.0.0.1:1", "# failed: "+name+" 10.0.0.2:1", "not-alive: "+name, "not-alive: "+name)
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		text := strings.Join(rapid.SliceOfN(rapid.SampledFrom(lines), 5, 25).Draw(t, "lines"), "\n") + "\n"
+		s, _ := Replay(strings.NewReader(text), rapid.Bool().Draw(t, "rejoin"))
+		wantSameAsCompacted(t, s)
+	})
+}
+
+func TestOnlyChangesAreWritten(t *testing.T) {
+	long := strings.Repeat("n", nameBytesMax+1)
+	for _, tt := range []struct {
+		before []Record
+		record Record
+		want   string
+	}{
+		{nil, Record{Kind: RecordAlive, Name: "a"}, ""},
+		{nil, Record{Kind: RecordFailed, Name: "a"}, ""},
+		{nil, aliveRecord(long, 1), ""},
+		{nil, failedRecord(long, 1), ""},
+		{[]Record{aliveRecord("a", 1)}, Record{Kind: RecordFailed, Name: "a"}, fmt.Sprintf("# failed: a %v\nnot-alive: a\n", snapAddr(1))},
+		{[]Record{aliveRecord("a", 1)}, Record{Kind: RecordFailed, Name: "a", Addr: netip.AddrPortFrom(netip.Addr{}, 1)},
+			fmt.Sprintf("# failed: a %v\nnot-alive: a\n", snapAddr(1))},
+		{[]Record{failedRecord("a", 1)}, failedRecord("a", 1), ""},
+		{[]Record{failedRecord("a", 1)}, failedRecord("a", 2), fmt.Sprintf("# failed: a %v\n", snapAddr(2))},
+		{[]Record{failedRecord("a", 1)}, aliveRecord("a", 1), fmt.Sprintf("alive: a %v\n", snapAddr(1))},
+		{[]Record{clockRecord(5)}, Record{Kind: RecordClock, LTime: 2, SetBack: true}, "clock: 2\n"},
+		{[]Record{{Kind: RecordLeave}}, Record{Kind: RecordQueryClock, LTime: 2}, "query-clock: 2\n"},
+		{[]Record{{Kind: RecordEventsBefore, LTime: 5}}, Record{Kind: RecordEvent, LTime: 4}, ""},
+	} {
+		s, _ := writeAll(false, tt.before...)
+		testutil.Want(t, fmt.Sprintf("%.60v", tt.record), string(s.AppendRecord(nil, tt.record)), tt.want)
+	}
 }

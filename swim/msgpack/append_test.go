@@ -2,6 +2,7 @@ package msgpack
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"strings"
 	"testing"
@@ -101,3 +102,25 @@ func TestMapHeaderIsReadBack(t *testing.T) {
 }
 
 func head(b []byte) []byte { return b[:min(len(b), 16)] }
+
+func TestNewFormatsUseTheShortestHeader(t *testing.T) {
+	for n, want := range map[int]string{31: "bf c4", 32: "d9 c4", 255: "d9 c4", 256: "da c5", 65535: "da c5", 65536: "db c6"} {
+		text := strings.Repeat("x", n)
+		str, bin := AppendStr8String(nil, text), AppendBin(nil, []byte(text))
+		if got := fmt.Sprintf("%x %x", str[0], bin[0]); got != want {
+			t.Errorf("%d bytes begin with %s, want %s", n, got, want)
+		}
+		for _, b := range [][]byte{str, bin} {
+			r := NewReader(b)
+			if got, err := r.Bytes(); string(got) != text || err != nil {
+				t.Errorf("%d bytes are read as %d, with error %v", n, len(got), err)
+			}
+		}
+	}
+}
+
+func TestNilAndEmptyBinDiffer(t *testing.T) {
+	if got := fmt.Sprintf("%x %x", AppendBin(nil, nil), AppendBin(nil, []byte{})); got != "c0 c400" {
+		t.Errorf("got %s, want c0 c400", got)
+	}
+}

@@ -4,11 +4,14 @@ import (
 	"bytes"
 	"crypto/hkdf"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"testing"
 
 	"golang.org/x/crypto/chacha20poly1305"
+
+	"serf/sim/testutil"
 )
 
 func sealOne(t *testing.T, cfg Config, ring *Keyring, message string) []byte {
@@ -127,4 +130,22 @@ func TestParseCipher(t *testing.T) {
 	if _, err := ParseCipher("rot13"); err == nil {
 		t.Error("rot13: got no error")
 	}
+}
+
+func TestStepsOfNoncesDependOnTheSeed(t *testing.T) {
+	steps := func(seed byte) (list [4]uint64) {
+		c, nonce, last := NewNonceCounter([NonceSeedBytes]byte{seed}), make([]byte, NonceBytes), uint64(0)
+		for i := range 1 + len(list) {
+			c.NextNonce(nonce)
+			next := binary.BigEndian.Uint64(nonce[NonceBytes-8:])
+			list[max(0, i-1)], last = next-last, next
+		}
+		return list
+	}
+	testutil.Want(t, "equal steps", steps(1) == steps(2), false)
+}
+
+func TestEmptyTextHasNoValidPadding(t *testing.T) {
+	_, err := cutPadding(nil)
+	testutil.Want(t, "error", err, ErrPadding)
 }

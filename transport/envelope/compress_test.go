@@ -3,7 +3,12 @@ package envelope
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // The table has all encodings that HashiCorp Serf accepts, and some that it rejects.
@@ -66,4 +71,44 @@ func TestErrorsNameTheWrapper(t *testing.T) {
 			t.Errorf("got error %q, want %q", err, want)
 		}
 	}
+}
+
+func TestCompressedPartInACompressedPacketIsRejected(t *testing.T) {
+	cfg := Config{Compression: true}
+	part := sealOne(t, cfg, nil, "\x08"+strings.Repeat("x", 500))
+	body := append(bytes.Clone(part), "\x08"+strings.Repeat("y", 500)...)
+	packet, _ := NewSealer(cfg, nil).SealPacket(nil, nil, body, []uint16{uint16(len(part)), 501}, false)
+	r := openAll(cfg, nil, packet)
+	testutil.Want(t, "messages", len(r.messages), 1)
+	testutil.Want(t, "rejected parts", r.rejected, 1)
+}
+
+func TestLimitOfDecompressionAppliesToEachPacket(t *testing.T) {
+	cfg := Config{Compression: true, PacketInflatedBytesMax: 1000}
+	o, packet := NewOpener(cfg), sealOne(t, cfg, nil, "\x08"+strings.Repeat("x", 900))
+	for range 10 {
+		_, err := o.OpenPacket(nil, packet)
+		testutil.Want(t, "error", err, nil)
+	}
+}
+
+func TestMeasuredLengthIsTheDecompressedOne(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	text := make([]byte, 60000) // fills the table several times
+	for i := range text {
+		text[i] = byte(rng.IntN(8))
+	}
+	packed := make([]byte, len(text))
+	n, _ := new(deflater).deflate(packed, text)
+	for limit, want := range map[int]string{len(text): "60000 <nil>", len(text) - 1: "0 larger than limit"} {
+		testutil.Want(t, "measured", fmt.Sprint(new(inflater).measure(packed[:n], limit)), want)
+	}
+}
+
+func TestMemoryOfDecompressionFollowsTheResult(t *testing.T) {
+	packed := referenceDeflate(make([]byte, 100))
+	out, err := new(inflater).inflate(nil, packed, 1<<20)
+	testutil.Want(t, "length", len(out), 100)
+	testutil.Want(t, "error", err, nil)
+	testutil.Want(t, "small buffer", cap(out) < 1<<16, true)
 }

@@ -1,8 +1,11 @@
 package envelope
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 func TestConfigValidateReportsAllProblems(t *testing.T) {
@@ -71,5 +74,14 @@ func TestOverheadMatchesSealedPackets(t *testing.T) {
 		if most != c.want {
 			t.Errorf("%s: got %d bytes added at most, want %d", name, most, c.want)
 		}
+	}
+}
+
+func TestContradictorySettingsAreRejected(t *testing.T) {
+	for want, cfg := range map[string]Config{
+		"label mode 3": {LabelMode: 3}, "SkipInboundLabelCheck": {LabelMode: LabelSend, SkipInboundLabelCheck: true},
+		"cipher(2)": {Cipher: 2}, "Version0": {Cipher: XChaCha20, Version0: true},
+	} {
+		testutil.Want(t, want, strings.Contains(fmt.Sprint(cfg.Validate()), want), true)
 	}
 }

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"net/netip"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 var (
@@ -88,5 +91,17 @@ func TestNonceCounterNeverRepeats(t *testing.T) {
 			t.Fatalf("got nonce %x again, or with another prefix", n)
 		}
 		seen[string(n[len(n)-8:])] = true
+	}
+}
+
+func TestPacketsOfAnySenderOpenWithAnyKey(t *testing.T) {
+	ring, o := mustRing(t, key16, key24, key32), NewOpener(Config{})
+	for _, from := range []netip.AddrPort{{}, netip.MustParseAddrPort("10.0.0.1:1")} {
+		for _, key := range [][]byte{key32, key16, key24, key32} {
+			_, err := o.OpenPacketFrom(ring, from, sealOne(t, Config{}, mustRing(t, key), pingMessage))
+			testutil.Want(t, "error", err, nil)
+		}
+		_, err := o.OpenPacketFrom(mustRing(t, key16, key24), from, sealOne(t, Config{}, ring, pingMessage))
+		testutil.Want(t, "error after a key was removed", err, nil)
 	}
 }

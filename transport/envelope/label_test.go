@@ -2,7 +2,10 @@ package envelope
 
 import (
 	"errors"
+	"fmt"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // Each step exchanges packets and streams with itself and its neighbours, with any cipher.
@@ -59,4 +62,25 @@ func TestLabelOfEncryptedPacketCannotBeRemoved(t *testing.T) {
 	if _, err := NewOpener(Config{Label: "blue", LabelMode: LabelSend}).OpenPacket(ring, packet); !errors.Is(err, ErrNoKey) {
 		t.Errorf("got %v, want %v", err, ErrNoKey)
 	}
+}
+
+func TestLabelCanChangeWhileRunning(t *testing.T) {
+	ring := mustRing(t, key16)
+	s, o := NewSealer(Config{Label: "a", LabelMode: LabelAccept}, new(NonceCounter)), NewOpener(Config{Label: "a"})
+	s.SetLabel("b")
+	packet, _ := s.SealPacket(nil, ring, []byte(pingMessage), []uint16{2}, false)
+	_, err := o.OpenPacket(ring, packet)
+	testutil.Want(t, "with the old label", fmt.Sprint(err), `envelope: label: label mismatch: got "b", want "a"`)
+	o.SetLabel("b", LabelSend)
+	m, err := o.OpenPacket(ring, packet)
+	testutil.Want(t, "with the new label", fmt.Sprint(m.Label(), err), "b<nil>")
+	m, err = o.OpenPacket(ring, sealOne(t, Config{}, ring, pingMessage))
+	testutil.Want(t, "without a label", fmt.Sprint(m.Label(), err), "<nil>")
+	cfg := Config{Label: "b"}
+	testutil.Want(t, "accepted labels", cfg.AcceptsLabel("b"), true)
+	testutil.Want(t, "accepted labels", cfg.AcceptsLabel(""), false)
+	testutil.Want(t, "accepted labels", cfg.AcceptsLabel("a"), false)
+	scanner := NewScanner(cfg, nil, true)
+	scanner.Feed(sealStream(t, Config{Label: "a"}, nil, pingMessage))
+	testutil.Want(t, "rejected label of a stream", scanner.Label(), "a")
 }

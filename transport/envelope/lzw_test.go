@@ -125,7 +125,8 @@ func TestInflateOfAFullTable(t *testing.T) {
 			code = 700 // an entry that would have changed if the table wrapped around
 		}
 		w.put(code, width)
-		if next++; next>>width != 0 && width < codeBitsMax {
+		next++
+		if next>>width != 0 && width < codeBitsMax {
 			width++
 		}
 	}

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"runtime"
+	"strings"
 	"testing"
 
+	"serf/sim/testutil"
 	"serf/swim/msgpack"
 )
 
@@ -288,4 +291,75 @@ func TestTrustedLengthIsAllocatedOnce(t *testing.T) {
 			t.Errorf("trusting %v: a buffer of %d bytes for %d", trusting, got, len(message))
 		}
 	}
+}
+
+func TestPlaintextStreamsNeedTheirSettings(t *testing.T) {
+	ring := mustRing(t, key16)
+	plain := sealStream(t, Config{SendPlaintext: true}, ring, pingMessage)
+	m, err := scanned(NewScanner(Config{AcceptPlaintext: true}, ring, true), plain, 1)
+	testutil.Want(t, "accepted", string(plain) == pingMessage, true)
+	testutil.Want(t, "accepted: Equal", bytes.Equal(m, plain), true)
+	testutil.Want(t, "accepted", err, nil)
+	for stream, otherProtocol := range map[string]bool{pingMessage: false, "GET /": true} {
+		_, err := scanned(NewScanner(Config{}, ring, true), []byte(stream), 9)
+		testutil.Want(t, stream, fmt.Sprint(errors.Is(err, ErrNotEncrypted), errors.Is(err, ErrType)), fmt.Sprint(true, otherProtocol))
+	}
+}
+
+func TestScannerReportsTheSizeOfAFrameAndKeepsItsResult(t *testing.T) {
+	ring := mustRing(t, key16)
+	for _, ring := range []*Keyring{ring, nil} {
+		stream, s := sealStream(t, Config{}, ring, pingMessage), NewScanner(Config{}, ring, true)
+		for i := range stream {
+			s.Feed(stream[i : i+1])
+			want := 0
+			if ring != nil && i+1 >= frameHeaderBytes {
+				want = len(stream)
+			}
+			testutil.Want(t, fmt.Sprint("declared size after byte ", i), s.DeclaredSize(), want)
+		}
+		for range 2 {
+			m, err := s.Message()
+			testutil.Want(t, "message", fmt.Sprint(string(m), err, s.DeclaredSize(), s.Size()), pingMessage+"<nil> 0 0")
+		}
+	}
+	s := NewScanner(Config{}, nil, true)
+	s.Feed([]byte{typeAck})
+	testutil.Want(t, "first error", errors.Is(s.End(), ErrType), true)
+	testutil.Want(t, "memory", s.Size(), 0)
+	_, err := scanned(NewScanner(Config{}, ring, true), sealStream(t, Config{}, ring, "\x02\x80"), 99)
+	testutil.Want(t, "encrypted reply as a request", errors.Is(err, ErrType), true)
+}
+
+func TestBufferOfAStreamFollowsItsData(t *testing.T) {
+	ring := mustRing(t, key16)
+	stream := sealStream(t, Config{}, ring, pingMessage+strings.Repeat("x", 1<<20))
+	for _, trusting := range []bool{false, true} {
+		s, sizes := NewScanner(Config{}, ring, true), map[int]bool{}
+		if trusting {
+			s.TrustLength()
+		}
+		for at := 0; at < len(stream); at += 4096 {
+			s.Feed(stream[at:min(at+4096, len(stream))])
+			sizes[s.Size()] = true
+			if limit := min(2*at, at*5/4+doublingBytes/2, len(stream)) + 8192; !trusting && s.Size() > limit {
+				t.Fatalf("buffer of %d bytes for %d", s.Size(), at)
+			}
+		}
+		testutil.Want(t, "final size", s.Size(), len(stream))
+		testutil.Want(t, "few buffers", len(sizes) <= map[bool]int{false: 12, true: 2}[trusting], true)
+	}
+}
+
+func TestDataAfterTheMessageUsesNoMemory(t *testing.T) {
+	s := NewScanner(Config{}, nil, true)
+	s.Feed([]byte(pingMessage))
+	done, err := s.Feed(make([]byte, 1000))
+	testutil.Want(t, "result", done, true)
+	testutil.Want(t, "result", err, nil)
+	testutil.Want(t, "Size", s.Size() < 1000, true)
+	s = NewScanner(Config{}, nil, false)
+	s.Feed([]byte{typeEncrypt})
+	_, replies := s.ReplyError()
+	testutil.Want(t, "initiator replies with an error", replies, false)
 }

@@ -24,7 +24,8 @@ func failureAfter(steps string, v swim.Verdict) Failure {
 	mapped := netip.AddrPortFrom(netip.AddrFrom16(peerAddr.Addr().As16()), peerAddr.Port())
 	e.NoteStream(now, netip.MustParseAddrPort("10.0.0.3:7946"), diag.Refused)
 	for step := range strings.FieldsSeq(steps) {
-		switch now = now.Add(time.Second); step {
+		now = now.Add(time.Second)
+		switch step {
 		case "|":
 			v.Since = now
 		case "ping":

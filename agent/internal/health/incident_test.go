@@ -44,7 +44,8 @@ func TestWrongLabelsAndOutagesAreLimited(t *testing.T) {
 			t.Fatalf("step %d: got %d sources and %d outages", i, len(s.wrongLabels), len(s.Outages("a")))
 		}
 	}
-	if s.NoteTags(eventbus.MemberReap, m); len(s.outages) > 0 {
+	s.NoteTags(eventbus.MemberReap, m)
+	if len(s.outages) > 0 {
 		t.Errorf("got %v after the member was removed", s.outages)
 	}
 }
@@ -58,7 +59,8 @@ func TestAgeOfATagIsKnownOnlyIfItWasSeenToAppear(t *testing.T) {
 	if web, db := s.TaggedSince("a", "down_web"), s.TaggedSince("a", "down_db"); !web.IsZero() || db.IsZero() {
 		t.Errorf("got %v for the old tag and %v for the new one", web, db)
 	}
-	if s.NoteTags(eventbus.MemberReap, m); len(s.serviceTags) > 0 {
+	s.NoteTags(eventbus.MemberReap, m)
+	if len(s.serviceTags) > 0 {
 		t.Errorf("got %v after the member was removed", s.serviceTags)
 	}
 }

@@ -126,13 +126,15 @@ func TestIsolationLastsUntilItsMembersAreAccountedFor(t *testing.T) {
 		cfg, now := membership.DefaultLAN(), time.Unix(1000, 0)
 		r, view := NewRater(&cfg, nil, true, new(Failures)), viewOf()
 		for step := range strings.FieldsSeq(tt.steps) {
-			switch now = now.Add(cfg.Swim.ProbeInterval); step[0] {
+			now = now.Add(cfg.Swim.ProbeInterval)
+			switch step[0] {
 			case '+':
 				r.NoteContact(now)
 			case '~':
 				now = now.Add(time.Minute)
 			}
-			if step = strings.TrimLeft(step, "+~"); step != "=" {
+			step = strings.TrimLeft(step, "+~")
+			if step != "=" {
 				view = viewOfLetters(step)
 			}
 			r.Rate(now, view)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/eventbus"
+	"serf/sim/testutil"
 )
 
 func plan(member, what, key string, ltime uint64) Plan {
@@ -44,6 +45,21 @@ func TestOppositePlanHasARival(t *testing.T) {
 		}
 		if got := plans.Note(time.Unix(tt.now, 0), plan("b", remove, "k", 5)); got != tt.want || len(plans.byMember) > plansMax+1 {
 			t.Errorf("%s: got the rival %q and %d plans, want %q", name, got, len(plans.byMember), tt.want)
+		}
+	}
+}
+
+func TestOnlyUseAndRemovalOpposeEachOther(t *testing.T) {
+	kinds := []string{eventbus.QueryUseKey, eventbus.QueryRemoveKey, eventbus.KeyPlanNone}
+	for i, first := range kinds {
+		for k, second := range kinds {
+			var ps Plans
+			for _, member := range []string{"b", "c", "a"} {
+				p := plan(member, first, "key", 1)
+				ps.Note(time.Time{}, p)
+				clear(p.Key)
+			}
+			testutil.Want(t, first+" and "+second, ps.Note(time.Time{}, plan("d", second, "key", 1)), map[bool]string{true: "c"}[i+k == 1])
 		}
 	}
 }

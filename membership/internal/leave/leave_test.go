@@ -37,7 +37,8 @@ func TestLingeringLeavesAreBounded(t *testing.T) {
 		l.Arm(int64(want) * int64(time.Second))
 		now := l.env.Time(l.Deadline())
 		l.FireLingering(now)
-		if l.gossip.Flush(now); len(n.Packets) != want {
+		l.gossip.Flush(now)
+		if len(n.Packets) != want {
 			t.Errorf("%d members received a leave intent, want %d", len(n.Packets), want)
 		}
 	}
@@ -51,10 +52,12 @@ func TestLeaveWaitsForItsOwnIntent(t *testing.T) {
 	if s := l.table.Member("self").Status; s != eventbus.StatusLeaving || l.env.State() != env.Leaving {
 		t.Errorf("status %v and state %v, want leaving", s, l.env.State())
 	}
-	if l.OnIntentSent(start, l.id+1, nil); l.Deadline() != int64(5*time.Second) {
+	l.OnIntentSent(start, l.id+1, nil)
+	if l.Deadline() != int64(5*time.Second) {
 		t.Errorf("deadline %d after another intent, want the timeout", l.Deadline())
 	}
-	if l.OnIntentSent(start, l.id, nil); l.Deadline() != 0 {
+	l.OnIntentSent(start, l.id, nil)
+	if l.Deadline() != 0 {
 		t.Errorf("deadline %d after the own intent, want 0", l.Deadline())
 	}
 }

@@ -28,11 +28,13 @@ func TestTimesAreRecordedOnceUnlessTheClockIsSetBack(t *testing.T) {
 
 func TestTimerRunsWhileTheClockIsNotRecorded(t *testing.T) {
 	w, clock := New(new(env.Env), true), lamport.ClockAt(7)
-	if w.Arm(0, clock); w.Deadline() != int64(persistInterval) {
+	w.Arm(0, clock)
+	if w.Deadline() != int64(persistInterval) {
 		t.Errorf("deadline %d, want %d", w.Deadline(), persistInterval)
 	}
 	w.RecordClock(clock)
-	if w.Arm(1, clock); w.Deadline() != env.Never {
+	w.Arm(1, clock)
+	if w.Deadline() != env.Never {
 		t.Errorf("deadline %d after the record, want none", w.Deadline())
 	}
 }

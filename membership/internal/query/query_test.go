@@ -74,7 +74,8 @@ func TestResponsesToClaimantsAreLimited(t *testing.T) {
 			Timeout: time.Second, Name: []byte(eventbus.QueryConflict), Payload: []byte("n1")}
 		qs.OnMessage(start, eventbus.AppendQuery(nil, &m))
 	}
-	if qs.gossip.Flush(start.Add(time.Second)); len(n.Packets) != nonMemberVotesMax {
+	qs.gossip.Flush(start.Add(time.Second))
+	if len(n.Packets) != nonMemberVotesMax {
 		t.Errorf("%d responses to a non-member, want %d", len(n.Packets), nonMemberVotesMax)
 	}
 }

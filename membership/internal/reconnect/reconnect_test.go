@@ -34,7 +34,8 @@ func TestLostMemberIsFoundByNameOrAddress(t *testing.T) {
 	if want := []snapshot.JoinTarget{{Name: "d", Addr: membertest.Addr(4)}}; !slices.Equal(rc.lost.members, want) {
 		t.Errorf("lost %v, want %v", rc.lost.members, want)
 	}
-	if rc.AbandonLeft([]string{"d"}); rc.Lost() != 0 {
+	rc.AbandonLeft([]string{"d"})
+	if rc.Lost() != 0 {
 		t.Errorf("a member that left counts as lost: %v", rc.lost.members)
 	}
 }
@@ -45,7 +46,8 @@ func TestSeedsAreBounded(t *testing.T) {
 		many = append(many, snapshot.JoinTarget{Addr: netip.AddrPortFrom(membertest.Addr(9).Addr(), uint16(1000+i))})
 	}
 	rc := newReconnector(&env.Settings{})
-	if rc.ReplaceSeeds(nil, many); len(rc.seeds) != SeedsMax {
+	rc.ReplaceSeeds(nil, many)
+	if len(rc.seeds) != SeedsMax {
 		t.Errorf("%d seeds, want %d", len(rc.seeds), SeedsMax)
 	}
 }

@@ -3,9 +3,11 @@ package roster
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"testing"
 	"time"
 
+	"serf/membership/internal/wire"
 	"serf/swim"
 )
 
@@ -61,5 +63,16 @@ func TestIdenticalStateIsMergedLikeDecodedState(t *testing.T) {
 				t.Errorf("two members left, %d of them repeated", caching.table.env.Stats.LeftRepeated)
 			}
 		})
+	}
+}
+
+func TestStateOfARangeHasOnlyItsMembers(t *testing.T) {
+	m, names := newFixture("self"), []string{"self", "a", "b", "c", "d", "e", "f", "g"}
+	m.join(names...)
+	want := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return swim.RangeOf(name, 2) != 0 })
+	encoded, members := m.syncer.EncodeRanges(0, wire.Clocks{}, []bool{true, false})
+	state, err := newFixture("peer").syncer.Decode(encoded)
+	if err != nil || members != len(want) || len(state.StatusLTimes) != len(want) || len(want) == len(names) {
+		t.Errorf("got %d members, the state %+v and the error %v; want %v", members, state, err, want)
 	}
 }

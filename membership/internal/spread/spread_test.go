@@ -23,7 +23,8 @@ func TestUnicastsAreBounded(t *testing.T) {
 	for range 2 * unicastsMax {
 		g.Send(start, netip.AddrPort{}, []byte{1}, false)
 	}
-	if g.Flush(start); len(n.Packets) != unicastsMax || g.env.Stats.SendsDropped != unicastsMax {
+	g.Flush(start)
+	if len(n.Packets) != unicastsMax || g.env.Stats.SendsDropped != unicastsMax {
 		t.Errorf("%d were sent and %d dropped, want %d each", len(n.Packets), g.env.Stats.SendsDropped, unicastsMax)
 	}
 }
@@ -39,7 +40,8 @@ func TestFlushStopsAtAHeldQueryAndKeepsLaterMessages(t *testing.T) {
 	if held := g.Flush(start); held != nil || len(n.Packets) != 1 {
 		t.Errorf("got %q and %d packets, want only the ack", held, len(n.Packets))
 	}
-	if g.Flush(start.Add(time.Minute)); len(n.Packets) != 2 || g.Deadline() != env.Never {
+	g.Flush(start.Add(time.Minute))
+	if len(n.Packets) != 2 || g.Deadline() != env.Never {
 		t.Errorf("%d packets and the deadline %d, want 2 and none", len(n.Packets), g.Deadline())
 	}
 }

@@ -42,7 +42,8 @@ func TestEffectsRemainUntilTheyAreTaken(t *testing.T) {
 			t.Fatalf("got %+v, want the payload %q", e, want)
 		}
 	}
-	if o.Begin(); o.Next() != nil {
+	o.Begin()
+	if o.Next() != nil {
 		t.Error("an effect was returned twice")
 	}
 }
@@ -54,11 +55,13 @@ func TestOutboxesShareMemoryOnlyAfterTheLastEffect(t *testing.T) {
 	b.Share(&pool)
 	a.Begin()
 	first := a.Add(Close)
-	if a.Release(); a.Next() != first {
+	a.Release()
+	if a.Next() != first {
 		t.Fatal("Release has dropped an effect")
 	}
 	a.Release()
-	if b.Begin(); b.Add(Reply) != first {
+	b.Begin()
+	if b.Add(Reply) != first {
 		t.Error("the released memory was not reused")
 	}
 }
@@ -83,7 +86,8 @@ func TestOutboxWithoutAPoolCanBeReleased(t *testing.T) {
 	o.Begin()
 	o.Release()
 	o.Begin()
-	if o.Add(Close); o.Next() == nil {
+	o.Add(Close)
+	if o.Next() == nil {
 		t.Error("the effect after the release is missing")
 	}
 }
@@ -113,7 +117,8 @@ func TestReleasedOutboxIsEmpty(t *testing.T) {
 	o.Share(new(Pool))
 	o.Begin()
 	o.Release()
-	if o.Release(); o.Next() != nil {
+	o.Release()
+	if o.Next() != nil {
 		t.Error("got an effect")
 	}
 }

@@ -27,7 +27,8 @@ func TestTimeNeverRunsBackwards(t *testing.T) {
 	start := time.Unix(100, 0)
 	e.Init(&table.Info{Name: "a"}, start, nil)
 	e.Advance(start.Add(time.Second))
-	if e.Advance(start); e.Time(e.Now()) != start.Add(time.Second) {
+	e.Advance(start)
+	if e.Time(e.Now()) != start.Add(time.Second) {
 		t.Errorf("the time went back to %v", e.Time(e.Now()))
 	}
 }

@@ -1,9 +1,11 @@
 package gossip_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"serf/broadcast"
 	"serf/sim/testutil"
 	"serf/swim/internal/effect"
 	"serf/swim/internal/parttest"
@@ -35,4 +37,24 @@ func TestBlockedSenderPlansNoRound(t *testing.T) {
 	p.Send.Unblock()
 	p.Send.Arm()
 	testutil.Want(t, "armed afterwards", p.Env.Timers.Armed(timer.Gossip), true)
+}
+
+func TestAddedMessageMustFitIntoThePacket(t *testing.T) {
+	p := parttest.New(2)
+	e := p.Env.Out.PacketTo(parttest.Info(1))
+	for _, size := range []int{0, 1000, 397, 396} {
+		p.Send.AddMessage(e, userMessage(size))
+	}
+	testutil.Want(t, "messages", fmt.Sprint(e.Batch.Sizes), "[1000 396]")
+}
+
+func TestOversizedBroadcastIsCounted(t *testing.T) {
+	for _, once := range []bool{false, true} {
+		p, info := parttest.New(3), parttest.Info(1)
+		info.Meta = make([]byte, broadcast.DefaultMessageBytesMax)
+		p.Send.SetRepaired(once)
+		p.Send.RelayAlive(info, 2, false)
+		testutil.Want(t, "counters", p.Counted(), "BroadcastRefused")
+		testutil.Want(t, "broadcasts", p.Broadcasts(), "")
+	}
 }

@@ -2,6 +2,7 @@ package ping_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
@@ -79,4 +80,71 @@ func TestProxiedPingSendsANackAndStillForwardsTheAck(t *testing.T) {
 		sent = append(sent, fmt.Sprint(wire.MessageType(e.Batch.Body[0]), " to ", e.To.Addr()))
 	}
 	testutil.Want(t, "packets", strings.Join(sent, ", "), "ping to 10.0.0.2, nack to 10.0.0.1, ack to 10.0.0.1")
+}
+
+func TestPingCommandAcceptsOnlyTheAckOfItsTarget(t *testing.T) {
+	for _, tt := range []struct {
+		name      string
+		to, acker uint32
+		want      string
+	}{
+		{"m1", 1, 1, "; acked m1"}, {"m1", 1, 8, "; acked m1"}, {"m1", 1, 9, "AckSource; "},
+		{"m1", 7, 7, "; acked m1"}, {"m1", 7, 1, "AckSource; "}, {"x", 7, 7, "; acked x"}, {"x", 7, 8, "AckSource; "},
+	} {
+		p := parttest.New(3)
+		pingFrom(p, 1, addr(1), 8)
+		p.Did()
+		p.Counted()
+		p.Pings.Ping(tt.name, addr(tt.to))
+		testutil.Want(t, "ping", p.Did(), fmt.Sprint("ping to m", tt.to))
+		p.Pings.OnUnsent(p.Sequence)
+		p.Ack(addr(tt.acker), p.Sequence)
+		p.Run(time.Second)
+		testutil.Want(t, fmt.Sprint(tt), p.Counted()+"; "+p.Did(), tt.want)
+		testutil.Want(t, "open pings", fmt.Sprint(p.Pings.Len()), "0 0")
+	}
+}
+
+func TestPathTestIsPaddedUpToAPacket(t *testing.T) {
+	for _, size := range []int{700, 5000} {
+		p := parttest.New(2, func(c *parttest.Config) { c.Ping.PacketBytesMax = 1400 })
+		p.Pings.TestPath(ping.PathTest{To: addr(1), Bytes: size, ReplyToSource: size == 700})
+		body := p.Take(effect.Packet)[0].Batch.Body
+		m, err := wire.DecodePing(body)
+		testutil.Want(t, "error", err, nil)
+		testutil.Want(t, "length", len(body), min(size, 1400))
+		testutil.Want(t, "names its source", m.Source.IsValid(), size != 700)
+		different := make(map[byte]bool)
+		for _, b := range body {
+			different[b] = true
+		}
+		testutil.Want(t, "padding is random", len(different) > 200, true)
+		_, err = wire.DecodePing(body[:len(body)-1])
+		testutil.Want(t, "truncated padding is noticed", err != nil, true)
+	}
+	p := parttest.New(2)
+	p.Pings.TestPath(ping.PathTest{To: addr(1), Stream: true, Timeout: time.Minute})
+	testutil.Want(t, "deadline of a stream", p.Take(effect.Dial)[0].Deadline, p.Env.Time(int64(time.Minute)))
+}
+
+// counting is a random source whose Uint32 values are 0, 1, 2 and so on.
+type counting uint64
+
+func (c *counting) Uint64() uint64 { *c++; return uint64(*c-1) << 32 }
+
+func TestSequenceIsNotZeroOrThatOfAnOpenPing(t *testing.T) {
+	p, source := parttest.New(3), new(counting)
+	*p.Env.Rand() = *rand.New(source)
+	for i, open := range []func(){
+		func() {},
+		func() { p.Pings.BeginProbe(new(ping.Check), 1, parttest.Info(1), 1) },
+		func() { askForHelp(t, p, 1, 1, false) },
+		func() { p.Pings.Ping("m1", addr(1)) },
+		func() { p.Pings.Delay(1, parttest.Info(1), nil, 1) },
+	} {
+		*source = 0
+		open()
+		*source = 0
+		testutil.Want(t, "first free number", p.Pings.NewSequence(), uint32(i+1))
+	}
 }

@@ -2,6 +2,8 @@ package probe_test
 
 import (
 	"fmt"
+	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -109,5 +111,125 @@ func TestWholeTicksKeepTheirPhase(t *testing.T) {
 		pr.Fire()
 		p.Wait(2300 * time.Millisecond)
 		testutil.Want(t, "next probe after one of 2.3 s", time.Duration(pr.NextProbeAt()), next)
+	}
+}
+
+func TestProbeEndsInExactlyOneWay(t *testing.T) {
+	nack := func(from, offset uint32) func(*parttest.Parts, *probe.Prober) {
+		return func(p *parttest.Parts, pr *probe.Prober) {
+			p.Run(time.Second)
+			m := wire.AppendNack(nil, &wire.Nack{Sequence: p.Sequence + offset})
+			testutil.Want(t, "error", pr.OnNack(parttest.Info(from).Addr, m), nil)
+		}
+	}
+	unsent := func(p *parttest.Parts, pr *probe.Prober) { pr.OnUnsent(); pr.OnUnsent() }
+	grace := probe.Config{RestartGrace: time.Second}
+	for _, tt := range []struct {
+		what   string
+		cfg    probe.Config
+		host   parttest.Host
+		during func(*parttest.Parts, *probe.Prober)
+
+		counters, events string
+		health           int
+	}{
+		{"ack", grace, parttest.Acks, nil, "ProbeAcks", "acked digest", 0},
+		{"ack of a helper", grace, parttest.Relayed, nil, "ProbeLateAcks ProbeStreams", "late", 0},
+		{"late ack", grace, 0, func(p *parttest.Parts, _ *probe.Prober) { p.Did(); p.Hosts[1] = parttest.Acks }, "ProbeLateAcks ProbeStreams", "digest late", 0},
+		{"stream", grace, parttest.Streams, nil, "ProbeStreamAcks ProbeStreams", "digest late no packets", 0},
+		{"silence", grace, 0, nil, "ProbeFailures ProbeStreams SuspectApplied", "failed late", 2},
+		{"nack", grace, 0, nack(2, 0), "ProbeFailures ProbeNacks ProbeStreams SuspectApplied", "failed late", 1},
+		{"nack of another host", grace, 0, nack(9, 0), "ProbeFailures ProbeStreams NackSource SuspectApplied", "failed late", 2},
+		{"nack for another probe", grace, 0, nack(2, 1), "ProbeFailures ProbeStreams StaleNack SuspectApplied", "failed late", 2},
+		{"refusal", grace, parttest.Refuses, nil, "ProbeFailures ProbeStreams ProbeStreamErrors SuspectApplied", "failed late", 1},
+		{"refusal without grace", probe.Config{}, parttest.Refuses, nil, "ProbeFailures ProbeStreams ProbeStreamErrors SuspectApplied", "failed late", 2},
+		{"no suspicion", probe.Config{NoSuspicion: true}, 0, nil, "ProbeFailures ProbeStreams DeadApplied", "failed late", 2},
+		{"unsent", grace, parttest.Relayed, unsent, "ProbesUnsent ProbeLateAcks ProbeStreams", "late", 1},
+		{"stall", grace, 0, func(p *parttest.Parts, _ *probe.Prober) { p.Run(time.Second); p.Stall(time.Second) }, "ProbesVoid ProbeStreams", "late", 2},
+		{"move", grace, 0, func(p *parttest.Parts, _ *probe.Prober) {
+			p.Table.Put(&table.Info{Name: "m1", Addr: parttest.Info(9).Addr}, table.Alive, 2)
+		}, "ProbesMoved ProbeStreams", "late", 1},
+		{"result of another stream", grace, parttest.Relayed, func(_ *parttest.Parts, pr *probe.Prober) {
+			pr.OnStreamResult(1, new(wire.Ack), nil)
+		}, "ProbeLateAcks ProbeStreams", "late", 0},
+	} {
+		p, pr := startProbe(tt.cfg, tt.host)
+		testutil.Want(t, "start", p.Counted(), "Probes ProbesDegraded")
+		if tt.during != nil {
+			tt.during(p, pr)
+		}
+		p.Run(3 * time.Second)
+		var events []string
+		for _, name := range []string{"acked", "digest", "failed", "late", "no packets"} {
+			for range p.Times(name+" m1", 0) {
+				events = append(events, name)
+			}
+		}
+		testutil.Want(t, tt.what+": counters", p.Counted(), tt.counters)
+		testutil.Want(t, tt.what+": events", strings.Join(events, " "), tt.events)
+		testutil.Want(t, tt.what+": health", p.Health.Score(), tt.health)
+		_, open := pr.Last()
+		testutil.Want(t, tt.what+": open", open || p.Streams.Len() > 0, false)
+		testutil.Want(t, tt.what+": contact", p.Peers.Contacts.Last(1) > 0, tt.what == "ack" || tt.what == "late ack")
+		testutil.Want(t, tt.what+": acked", !p.Peers.Selector.IsUnacked(1), strings.Contains(tt.counters, "Acks"))
+	}
+}
+
+func TestPingIsRepeatedWithinALongWindow(t *testing.T) {
+	for want, cfg := range map[string]probe.Config{"[0s 500ms 1.25s]": {}, "[0s]": {PingsNotRepeated: true}} {
+		p, _ := startProbe(cfg, 0)
+		p.Run(3 * time.Second)
+		testutil.Want(t, "pings", fmt.Sprint(p.Times("ping to m1", 0)), want)
+	}
+	p, pr := startProbe(probe.Config{}, parttest.Acks)
+	p.Run(time.Second)
+	p.Did()
+	p.Health.Adjust(3)
+	p.Hosts[1] = 0
+	pr.Fire()
+	p.Run(5 * time.Second)
+	c, _ := pr.Last()
+	testutil.Want(t, "pings in 4 s", fmt.Sprint(p.Times("ping to "+c.Info().Name, time.Second)), "[0s 500ms 1.5s 2.5s 3.5s]")
+}
+
+func TestAckOfAHelperOnTheSameHostIsNotADigest(t *testing.T) {
+	for digest, want := range map[string]int{"": 0, "d": 1} {
+		p, pr := startProbe(probe.Config{}, 0)
+		helper := parttest.Info(2)
+		helper.Addr = netip.AddrPortFrom(parttest.Info(1).Addr.Addr(), 2)
+		p.Table.Put(helper, table.Alive, 2)
+		p.Run(time.Second)
+		pr.OnAck(helper.Addr, &wire.Ack{Digest: []byte(digest)})
+		testutil.Want(t, "digests", len(p.Times("digest m1", 0)), want)
+	}
+}
+
+func TestProbesStartAtRandomAfterATimeAlone(t *testing.T) {
+	p, pr := newProber(2, probe.Config{})
+	p.Prober, p.Hosts[1] = pr, parttest.Acks
+	p.Wait(2 * time.Hour)
+	pr.Arm()
+	first := p.Env.Timers.At(timer.Probe) - p.Env.Now()
+	testutil.Want(t, "first probe is within an interval", first > 0 && first < int64(time.Second), true)
+	testutil.Want(t, "started", pr.IsStarted(), true)
+	testutil.Want(t, "cut off", p.Peers.Absence.IsIsolated(p.Env.Now()), false)
+	p.Env.Timers.Pop()
+	pr.Fire()
+	p.Run(3 * time.Second)
+	pr.Arm()
+	testutil.Want(t, "overdue probe", p.Env.Timers.At(timer.Probe), p.Env.Now())
+	p.Env.Timers.Pop()
+	p.Judge.Depart(1, 1)
+	pr.Arm()
+	testutil.Want(t, "started while alone", pr.IsStarted() || p.Env.Timers.Armed(timer.Probe), false)
+}
+
+func TestLateAckCountsAsPacketLoss(t *testing.T) {
+	for host, want := range map[parttest.Host]bool{parttest.Acks: true, parttest.Relayed: false} {
+		p, _ := startProbe(probe.Config{}, host)
+		p.Send.SetRepaired(true)
+		p.Run(time.Second)
+		testutil.Want(t, "broadcasts are relayed once", p.Send.RelaysOnce(p.Queue), want)
+		testutil.Want(t, "peer of the next push/pull", p.Schedule.Identified(int64(parttest.Latency)) != nil, want)
 	}
 }

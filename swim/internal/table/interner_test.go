@@ -40,7 +40,8 @@ func TestInternerMatchesModel(t *testing.T) {
 						continue
 					}
 					d.release(x)
-					if uses[x]--; uses[x] == 0 {
+					uses[x]--
+					if uses[x] == 0 {
 						delete(uses, x)
 						delete(infos, x)
 					}

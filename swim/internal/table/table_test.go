@@ -233,3 +233,24 @@ func TestCheckFindsEachKindOfDamage(t *testing.T) {
 		want(t, what+" is accepted", table.Check() == nil, false)
 	}
 }
+
+func TestUpdatesOfAMemberReuseItsMemory(t *testing.T) {
+	table, member := newTable(2), info(1)
+	for i := range 10 {
+		member.Meta = []byte{byte(i)}
+		table.Put(member, Alive, 1)
+		table.View()
+	}
+	want(t, "error", table.Check(), nil)
+	want(t, "few identities", table.Get(1).info() <= 3, true)
+	want(t, "the view is reused", table.View(), table.View())
+}
+
+func TestRangesContainOnlyKnownMembers(t *testing.T) {
+	table, sums := newTable(3), make([]uint64, 1)
+	table.Remove(1)
+	table.AddRangeSums(sums)
+	want(t, "sum", sums[0], table.Sum())
+	want(t, "selected", len(table.RangeMembers([]bool{true})), 2)
+	want(t, "not selected", len(table.RangeMembers([]bool{false})), 0)
+}

@@ -137,7 +137,8 @@ func TestEqualDeadlinesFireByKindAndThenInOrder(t *testing.T) {
 func TestEachSingleTimerCanBeDue(t *testing.T) {
 	for k := None + 1; k < singles; k++ {
 		s := NewSet()
-		if s.Arm(k, 1); s.Due() != 1 {
+		s.Arm(k, 1)
+		if s.Due() != 1 {
 			t.Errorf("%s is not due", k)
 		}
 	}

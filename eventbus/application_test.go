@@ -1,0 +1,43 @@
+package eventbus
+
+import (
+	"fmt"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func TestMessagesForOneMemberAreNotQueries(t *testing.T) {
+	q := newQueries(t)
+	for to, want := range map[uint32]error{0: nil, ReceiverID("n00000"): nil, ReceiverID(""): ErrOtherReceiver} {
+		b, _ := q.DatagramTo(to, []byte("x"))
+		r, err := q.Receive(start, b, nil)
+		wantError(t, "datagram", err, want)
+		testutil.Want(t, "delivered", r.Datagram && string(r.Event.Payload) == "x" && !r.Rebroadcast, want == nil)
+	}
+	run := q.RunQuery()
+	direct, _ := q.AppendDirect(nil, nil)
+	for message, want := range map[string]bool{string(AppendQuery(nil, &run)): true, string(direct): false, string(AppendQuery(nil, &run)[:90]): false} {
+		_, ok := DecodeRunQuery([]byte(message))
+		testutil.Want(t, "is a run", ok, want)
+	}
+	_, err := newQueries(t, func(c *QueryConfig) { c.GossipBytesMax = 200 }).Broadcast(make([]byte, 200), random())
+	wantError(t, "broadcast beyond a packet", err, ErrTooLarge)
+}
+
+func TestBroadcastIsDeliveredOnceToOtherApplications(t *testing.T) {
+	sender := newQueries(t)
+	b, _ := sender.Broadcast([]byte("x"), random())
+	for _, relayed := range []bool{false, true} {
+		m := WithBroadcast(WithBroadcast(b, false), relayed)
+		r, _ := newQueries(t).Receive(start, m, nil)
+		got := fmt.Sprintf("%v %v %v %v %s %s", r.Application, r.Deliver, r.Named, r.Rebroadcast, r.Event.From, r.Event.Payload)
+		testutil.Want(t, "received", got, fmt.Sprintf("true false false %v n00000 x", relayed))
+		r, _ = sender.Receive(start, m, nil)
+		testutil.Want(t, "delivered to its sender", r.Application, false)
+	}
+	_, err := sender.Broadcast(make([]byte, BroadcastBytesMax+1), random())
+	wantError(t, "long broadcast", err, ErrTooLarge)
+	_, err = sender.AppendDirect(nil, make([]byte, MessageBytesMax+1))
+	wantError(t, "long message", err, ErrTooLarge)
+}

@@ -1,0 +1,80 @@
+package eventbus
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func TestComparedRangeAvoidsEventsThatAreBeingRemoved(t *testing.T) {
+	for _, tt := range []struct{ window, bytes, want int }{{1000, 1 << 20, 0}, {128, 1 << 20, 75}, {1000, 128 * eventBytes, 75}} {
+		u := newUser(t, func(c *UserConfig) { c.Window, c.RememberedBytesMax = tt.window, tt.bytes })
+		for ltime := range uint64(200) {
+			arrive(u, 1+ltime, "")
+		}
+		testutil.Want(t, fmt.Sprint(tt), u.Compared(201), uint64(tt.want))
+		testutil.Want(t, "empty range", fmt.Sprint(u.Compared(0), u.Sum(150, 100)), fmt.Sprint(u.Floor(), 0))
+	}
+}
+
+func TestFetchTransfersOnlyTheRangesThatDiffer(t *testing.T) {
+	u, peer := newUser(t), newUser(t, func(c *UserConfig) { c.Window = 8 })
+	for ltime := uint64(1); ltime <= 10; ltime++ {
+		arrive(peer, ltime, "a")
+		if ltime != 6 {
+			arrive(u, ltime, "a")
+		}
+	}
+	fetch := func() string {
+		reply, back, err := peer.AppendFetchReply(nil, u.AppendFetch(nil, FetchRequest{Node: "u"}))
+		m, _ := decodeFetch(reply)
+		f, _ := u.MergeFetched(reply)
+		return fmt.Sprint(len(m.events), len(f.Events), f.From, " ", back, " ", err)
+	}
+	testutil.Want(t, "missing event", fetch(), "1 1 3  <nil>")
+	arrive(u, 7, "b")
+	testutil.Want(t, "additional event", fetch(), "1 0 3 u <nil>")
+
+	f, err := u.MergeFetched(appendFetch(nil, &fetchMessage{from: 99, events: [][]byte{{3}, AppendUser(nil, userAt(8, "c"))}}))
+	testutil.Want(t, "reply with an invalid event: Events", len(f.Events), 1)
+	testutil.Want(t, "reply with an invalid event: From", f.From, 11)
+	testutil.Want(t, "reply with an invalid event", err != nil, true)
+	before := peer.Stats()
+	peer.MergeFetched(appendFetch(nil, &fetchMessage{events: [][]byte{AppendUser(nil, userAt(1, "c"))}}))
+	testutil.Want(t, "counters for an event that has become old", grown(before, peer.Stats()), "")
+	for _, m := range []fetchMessage{{width: 1<<32 + 1}, {sums: make([]byte, 8*fetchRanges+1)}} {
+		_, _, err := peer.AppendFetchReply(nil, appendFetch(nil, &m))
+		_, replyErr := peer.MergeFetched(appendFetch(nil, &m))
+		testutil.Want(t, "oversized message is rejected", err != nil && replyErr != nil, true)
+	}
+	m, _ := decodeFetch(u.AppendFetch(nil, FetchRequest{After: EventKey{LTime: 99}}))
+	testutil.Want(t, "sums beyond the clock", len(m.sums), 0)
+}
+
+func TestReplyToAFetchIsBoundedInBytes(t *testing.T) {
+	u, peer := newUser(t), newUser(t)
+	for ltime := uint64(1); ltime <= 40; ltime++ {
+		arrive(peer, ltime, strings.Repeat("n", 8192))
+	}
+	u.FollowClock(peer.Time())
+	var after EventKey
+	for _, want := range []int{32, 8} {
+		reply, _, _ := peer.AppendFetchReply(nil, u.AppendFetch(nil, FetchRequest{After: after}))
+		m, _ := decodeFetch(reply)
+		testutil.Want(t, "events", len(m.events), want)
+		after = m.After
+	}
+}
+
+func TestReplyToAFetchIsBoundedInEvents(t *testing.T) {
+	u, peer := newUser(t), newUser(t)
+	for ltime := range uint64(fetchEventsMax + 1) {
+		arrive(peer, 1+ltime, "a")
+	}
+	u.FollowClock(peer.Time())
+	reply, _, _ := peer.AppendFetchReply(nil, u.AppendFetch(nil, FetchRequest{}))
+	f, _ := u.MergeFetched(reply)
+	testutil.Want(t, "events", len(f.Events), fetchEventsMax)
+}

@@ -1,0 +1,87 @@
+package join_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"serf/membership/internal/env"
+	"serf/sim/testutil"
+	"serf/swim"
+)
+
+func TestDialsGrowEachSecondUpToALimit(t *testing.T) {
+	s := newScene(1)
+	s.start(1, 30, false)
+	s.run(time.Minute)
+	times := s.Times("join")
+	testutil.Want(t, "dials", len(times), 16)
+	const sec = time.Second
+	testutil.WantList(t, "times of the dials", slices.Compact(times), 0, sec, 2*sec, 3*sec, 4*sec, 5*sec, 6*sec, 7*sec)
+	s.Did()
+	s.end(2, errRefused)
+	testutil.Want(t, "after a failure", s.Did(), "join m17")
+	s.end(4, nil)
+	s.js.Stop()
+	testutil.Want(t, "at the stop: effects", s.Did(), "join m18, done 7: membership: shut down")
+	testutil.Want(t, "at the stop: Joined", s.Done.Joined, 1)
+	testutil.Want(t, "at the stop: Running", s.js.Running(), 0)
+	testutil.Want(t, "at the stop: IsDialing", s.js.IsDialing(), false)
+}
+
+func TestEachJoinKeepsItsOwnPace(t *testing.T) {
+	s := newScene(1)
+	s.start(1, 3, false)
+	s.run(300 * time.Millisecond)
+	s.start(11, 13, false)
+	s.run(time.Minute)
+	testutil.WantList(t, "third dials: join m3", s.Times("join m3"), time.Second)
+	testutil.WantList(t, "third dials: join m13", s.Times("join m13"), 1300*time.Millisecond)
+}
+
+func TestOnlyASuccessfulJoinAnnouncesTheMember(t *testing.T) {
+	for _, tt := range []struct {
+		targets        int
+		dial, exchange error
+		state          env.State
+		want           string // result, failures and announcements
+	}{
+		{1, nil, nil, env.Alive, "<nil> 0 1"},
+		{1, nil, nil, env.Leaving, "<nil> 0 0"},
+		{0, nil, nil, env.Alive, "<nil> 0 0"},
+		{1, nil, errRefused, env.Alive, "membership: no address responded 1 0"},
+		{3, errRefused, nil, env.Alive, "membership: no address responded 3 0"},
+	} {
+		s := newScene(1)
+		s.Node.Err = tt.dial
+		s.start(1, tt.targets, false)
+		s.Env.SetState(tt.state)
+		s.end(2, tt.exchange)
+		_, announced := s.Table.TakeChanges()
+		testutil.Want(t, "results", len(s.Times("done 7")), 1)
+		testutil.Want(t, fmt.Sprint(tt), fmt.Sprint(s.Done.Err, len(s.Done.Failures), len(announced)), tt.want)
+	}
+}
+
+func TestJoinEndsWithItsLastTarget(t *testing.T) {
+	s := newScene(1)
+	s.start(1, 2, false)
+	s.end(2, errRefused)
+	testutil.Want(t, "results after the first target", len(s.Times("done 7")), 0)
+	s.end(4, nil)
+	testutil.Want(t, "Err", s.Done.Err, nil)
+	testutil.Want(t, "Joined", s.Done.Joined, 1)
+	testutil.Want(t, "Failures", len(s.Done.Failures), 1)
+}
+
+func TestJoinWaitsForTargetsThatWereNotDialledYet(t *testing.T) {
+	s := newScene(1)
+	s.start(1, 3, false)
+	for _, x := range []swim.Exchange{2, 4} {
+		s.js.OnExchange(s.Now, &swim.Event{Exchange: x, Err: errRefused})
+		s.js.Finish(s.Now)
+	}
+	s.run(0)
+	testutil.Want(t, "effects", s.Did(), "join m1, join m2, join m3")
+}

@@ -1,0 +1,144 @@
+package join_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/membership/internal/effect"
+	"serf/membership/internal/env"
+	"serf/sim/testutil"
+	"serf/swim"
+)
+
+func withState(s *env.Settings) { s.ApplicationState = true }
+
+func (s scene) searching() bool {
+	return effect.HasApplicationState(s.js.WithStateRequest(&swim.State{User: []byte("\x02\x86")}))
+}
+
+func TestSearchAsksEachAliveMemberOnce(t *testing.T) {
+	s := newScene(6, withState)
+	s.Depart(5, false)
+	s.js.DeliverState(s.Now, 1, &effect.ApplicationState{From: "m3"})
+	s.start(1, 1, false)
+	s.end(2, nil)
+	testutil.Want(t, "requests ask for the state", s.searching(), true)
+	testutil.Want(t, "joins ask for the state", effect.HasApplicationState(s.js.WithStateRequest(&swim.State{Join: true, User: []byte("\x02\x86")})), false)
+	s.run(2 * time.Second)
+	testutil.WantList(t, "push/pulls", s.Times("push/pull"), 250*time.Millisecond, 500*time.Millisecond, 750*time.Millisecond, time.Second)
+	testutil.WantList(t, "result", s.Times("done"), 1250*time.Millisecond)
+	asked := strings.Split(s.Did(), ", ")[1:5]
+	slices.Sort(asked[1:])
+	testutil.Want(t, "members", strings.Join(asked, ", "), "push/pull m3, push/pull m1, push/pull m2, push/pull m4")
+	_, announced := s.Table.TakeChanges()
+	testutil.Want(t, "announcements", len(announced), 1)
+	testutil.Want(t, "requests afterwards", s.searching(), false)
+}
+
+func TestFurtherJoinDoesNotDelayTheSearch(t *testing.T) {
+	s := newScene(3, withState)
+	for _, x := range []swim.Exchange{2, 4} {
+		s.start(1, 1, false)
+		s.end(x, nil)
+		s.run(200 * time.Millisecond)
+	}
+	testutil.Want(t, "push/pulls", fmt.Sprint(s.Times("push/pull")), "[250ms]")
+}
+
+func TestSearchInALargeClusterIsSlowerAndBounded(t *testing.T) {
+	s := newScene(270, withState)
+	s.start(1, 1, false)
+	s.end(2, nil)
+	s.run(time.Hour)
+	times := s.Times("push/pull")
+	testutil.Want(t, "push/pulls, their interval and the result", fmt.Sprint(len(times), times[1]-times[0], s.Times("done")), "256 500ms [10.25s]")
+}
+
+func TestSearchEndsWithAStateOrThreeEmptyOnes(t *testing.T) {
+	const dialled, accepted = 8, 9
+	for _, tt := range []struct {
+		what      string
+		x         swim.Exchange
+		state     effect.ApplicationState
+		ends      int // after how many
+		delivered bool
+	}{
+		{"state", accepted, effect.ApplicationState{State: []byte("s")}, 1, true},
+		{"known state", dialled, effect.ApplicationState{Sum: 1}, 1, false},
+		{"omitted state", accepted, effect.ApplicationState{Sum: 1}, 0, false},
+		{"error", dialled, effect.ApplicationState{Error: "e"}, 0, true},
+		{"error in a request", accepted, effect.ApplicationState{Error: "e"}, 0, false},
+		{"empty", dialled, effect.ApplicationState{}, 3, false},
+		{"empty request", accepted, effect.ApplicationState{}, 0, false},
+	} {
+		s := newScene(3, withState)
+		s.js.SearchState(s.Now)
+		for i := 1; i <= 4; i++ {
+			state := tt.state
+			state.From = "m1"
+			s.js.DeliverState(s.Now, tt.x, &state)
+			testutil.Want(t, fmt.Sprint(tt.what, ": searching after ", i), s.searching(), tt.ends == 0 || i < tt.ends)
+			testutil.Want(t, tt.what+": delivered", s.Did() == "state of m1", tt.delivered)
+			if s.searching() {
+				s.js.SearchState(s.Now) // a further join changes nothing
+			}
+		}
+		testutil.Want(t, tt.what+": next push/pull is soon", s.js.Deadline() == int64(time.Second/4), tt.ends == 0)
+	}
+}
+
+func TestJoinWaitsOnlyIfItsTargetsShareNoState(t *testing.T) {
+	for _, tt := range []struct {
+		what  string
+		x     swim.Exchange
+		state string
+		want  string // done, searching, and the command that has dialled
+	}{
+		{"state of the target", 2, "s", "true false 7"},
+		{"empty state of the target", 2, "", "true true 0"},
+		{"state of another member", 9, "s", "true false 0"},
+		{"empty state of another member", 9, "", "false true 0"},
+	} {
+		s := newScene(3, withState)
+		s.start(1, 1, false)
+		s.js.DeliverState(s.Now, tt.x, &effect.ApplicationState{From: "m1", State: []byte(tt.state)})
+		s.js.DeliverState(s.Now, 11, &effect.ApplicationState{From: "m2"})
+		s.end(2, nil)
+		testutil.Want(t, tt.what, fmt.Sprint(len(s.Times("done")) == 1, s.searching(), s.State.Dialer), tt.want)
+		testutil.Want(t, tt.what+": joins", len(s.State.Joins), len(tt.state))
+	}
+
+	s := newScene(2, withState)
+	s.Node.Open = true
+	s.start(1, 1, false)
+	s.end(2, nil)
+	s.run(time.Second)
+	testutil.Want(t, "while a push/pull is open", s.Did(), "join m1, push/pull m1")
+	s.js.DeliverState(s.Now, 4, &effect.ApplicationState{From: "m1", State: []byte("s")})
+	s.run(0)
+	testutil.Want(t, "after its state", s.Did(), "state of m1, done 7")
+}
+
+func TestSourcesAreContactedInTurnUnlessAStateArrives(t *testing.T) {
+	s := newScene(4, withState)
+	deliver := func(state effect.ApplicationState) { s.js.DeliverState(s.Now, 9, &state) }
+	deliver(effect.ApplicationState{From: "unknown"})
+	testutil.Want(t, "deadline without a source", s.js.Deadline(), env.Never)
+	for _, from := range []string{"m2", "m1", "m2"} {
+		s.run(10 * time.Second)
+		deliver(effect.ApplicationState{From: from, State: []byte("s")})
+	}
+	s.run(10 * time.Second)
+	deliver(effect.ApplicationState{From: "m2", Sum: 1})
+	s.run(120 * time.Second)
+	testutil.WantList(t, "push/pull m1", s.Times("push/pull m1"), 67500*time.Millisecond, 142500*time.Millisecond)
+	testutil.WantList(t, "push/pull m2", s.Times("push/pull m2"), 105*time.Second)
+	testutil.Want(t, "push/pulls", len(s.Times("push/pull")), 3)
+
+	s = newScene(4, withState, func(c *env.Settings) { c.PushPullInterval = 0 })
+	deliver(effect.ApplicationState{From: "m1"})
+	testutil.Want(t, "deadline without push/pulls", s.js.Deadline(), env.Never)
+}

@@ -1,0 +1,57 @@
+package query_test
+
+import (
+	"fmt"
+	"testing"
+
+	"serf/eventbus"
+	"serf/membership/internal/env"
+	"serf/membership/internal/spread"
+	"serf/membership/snapshot"
+	"serf/sim/testutil"
+)
+
+func TestBroadcastBeyondTheBudgetGoesToEachMemberOfAMixedCluster(t *testing.T) {
+	for _, tt := range []struct {
+		members, plain int
+		spent          bool
+		want           string // error, packets, gossiped messages, and whether all relay them
+	}{
+		{4, 1, false, "false 0 1 true"}, {4, 0, true, "false 0 1 false"}, {4, 1, true, "false 2 1 false"},
+		{70, 1, true, "true 0 0 false"}, {70, 0, true, "false 0 1 false"}, {2, 0, false, "false 0 0 false"},
+	} {
+		s := newScene(t, tt.members)
+		s.Depart(1, false)
+		s.Env.SetPlainAcks(uint64(tt.plain))
+		if tt.spent {
+			s.Gossip.ChargeRelay(0, 1<<20)
+		}
+		err := s.qs.Broadcast(s.Now, []byte("x"))
+		gossiped, relayed := s.Gossiped(spread.Queries), false
+		for _, b := range gossiped {
+			m, _ := eventbus.DecodeQuery(b)
+			relayed = m.Flags&eventbus.FlagNoBroadcast == 0
+		}
+		testutil.Want(t, fmt.Sprint(tt), fmt.Sprint(err != nil, len(s.Times("packet")), len(gossiped), relayed), tt.want)
+		testutil.Want(t, "budget is used", s.Gossip.RelayBacklog(0) > 0, err == nil || tt.spent)
+	}
+}
+
+func TestMessagesOfApplicationsAreToldApart(t *testing.T) {
+	s := newScene(t, 2, func(c *env.Settings) { c.Recovered = new(snapshot.Recovered) })
+	direct, _ := s.qs.DirectTo("m0", []byte("x"))
+	other := eventbus.AppendQuery(nil, &eventbus.QueryMessage{LTime: 1, Name: []byte("q"), Filters: [][]byte{[]byte("\x01\x82\xa4Expr\xa1(\xa3Tag\xa1t")}})
+	got := []bool{s.qs.OnDirectMessage(1, nil), s.qs.OnDirectMessage(1, other), s.qs.OnDirectMessage(1, direct)}
+	testutil.WantList(t, "over a stream", got, false, false, true)
+	testutil.Want(t, "over a stream: effects", s.Did(), "message")
+	for receiver, want := range map[string]string{"m0": "datagram", "m1": ""} {
+		datagram, _ := s.qs.DatagramTo(receiver, make([]byte, s.qs.DatagramBytesMax()))
+		testutil.Want(t, "error", s.qs.OnMessage(s.Now, datagram) == nil, receiver == "m0")
+		testutil.Want(t, "datagram for "+receiver, s.Did(), want)
+	}
+	s.qs.OnMessage(s.Now, other)
+	testutil.Want(t, "invalid pattern", s.Did()+" "+s.Notice.Query, "log pattern (")
+	s.receive("m1", 1, "_serf_application", nil)
+	s.receive("m1", 1, "q", nil)
+	testutil.Want(t, "recorded before the delivery", s.Did(), "record query clock 2, message, record query clock 3, query q")
+}

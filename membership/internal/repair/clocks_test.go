@@ -1,0 +1,71 @@
+package repair_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"serf/membership/internal/env"
+	"serf/membership/internal/wire"
+	"serf/membership/snapshot"
+	"serf/sim/testutil"
+	"serf/swim"
+)
+
+func TestFarClocksAreReported(t *testing.T) {
+	const far = 1 << 40
+	member := func(ltime uint64) func(*wire.Digest) { return func(d *wire.Digest) { d.Clocks.Member = ltime } }
+	s := newScene(2, func(c *env.Settings) { c.Recovered, c.ApplicationState = new(snapshot.Recovered), true })
+	step := func(what string, ltime uint64, want string) {
+		t.Helper()
+		s.Forget()
+		s.rp.Observe()
+		s.ack(1, member(ltime))
+		testutil.Want(t, what, fmt.Sprint(s.Counted(), "; ", s.Did(), "; ", s.Env.Changed()), want)
+	}
+	step("beyond the range", 1<<63, "LTimeRefused; log dropped; true")
+	step("far ahead", far, "ClocksMoved; log clock; true")
+	s.Table.Announce(0)
+	s.rp.NoteIntent(far)
+	step("far behind", 5, "; expedite 1; false")
+	step("far behind again", 5, "ClocksMoved; record clock 0, record clock 5, log clock; true")
+	d, _ := wire.DecodeDigest(s.rp.AppendDigest(nil, s.rp.AppendRequest(nil)))
+	testutil.Want(t, "times afterwards: LTime", s.Table.LTime("m0"), 5)
+	testutil.Want(t, "times afterwards: Intent", d.Intent, 0)
+	step("ahead", 9, "; ; true")
+	step("behind", 7, "; ; false")
+}
+
+func TestJoiningPeerDoesNotSetAClockBack(t *testing.T) {
+	for joining, want := range map[bool]uint64{true: 1 << 40, false: 1} {
+		s, state := newScene(2), newScene(2).rp.WithUserState(time.Time{}, &swim.State{Members: make([]swim.MemberState, 1)})
+		s.Table.FollowClock(1 << 40)
+		s.rp.MergeStatuses(s.Now, state.User, joining)
+		s.rp.MergeStatuses(s.Now, state.User, joining)
+		testutil.Want(t, "clock is near that of the peer", s.Table.Time()-want < 3, true)
+	}
+}
+
+func TestLeavingMemberStaysLeavingWhenItsClockIsSetBack(t *testing.T) {
+	s := newScene(2)
+	s.Table.FollowClock(1 << 40)
+	s.Env.SetState(env.Leaving)
+	s.Table.OnLeaveIntent(0, s.Table.Time(), "m0", false)
+	for range 2 {
+		s.ack(1, func(d *wire.Digest) { d.Clocks.Member = 5 })
+	}
+	_, announced := s.Table.TakeChanges()
+	testutil.Want(t, "clock, status and join intents", fmt.Sprint(s.Table.Time(), s.Table.Member("m0").Status, announced), "5 leaving []")
+}
+
+func TestRangeOfDigestsFollowsAnEventClockThatIsSetBack(t *testing.T) {
+	s := newScene(2)
+	s.Events.FollowClock(1 << 40)
+	state := newScene(2).rp.WithUserState(s.Now, &swim.State{Members: make([]swim.MemberState, 1)})
+	s.rp.OnDigest(s.Now, &swim.Event{Info: &swim.Info{Name: "m1"}})
+	for range 2 {
+		s.rp.MergeStatuses(s.Now, state.User, false)
+	}
+	_, to, _ := wire.DecodeDigestRequest(s.rp.AppendRequest(nil))
+	testutil.Want(t, "clock is set back, and the range with it", s.Events.Time() == 1 && to <= 1, true)
+}

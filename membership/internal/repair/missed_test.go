@@ -1,0 +1,56 @@
+package repair_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"serf/eventbus"
+	"serf/sim/testutil"
+	"serf/swim"
+)
+
+func TestNoEventIsMissedDuringALargeFetch(t *testing.T) {
+	s, peer := newScene(2), newScene(2)
+	for ltime := range 2100 {
+		peer.receive(1 + ltime)
+	}
+	s.receive(2100)
+	s.ack(1, otherEvents)
+	s.finish(peer.replyTo(s), nil)
+	for range 40 {
+		s.Wait(time.Second)
+		s.ack(1)
+	}
+	testutil.Want(t, "reports", len(s.Times("log missed")), 0)
+}
+
+func TestGapCountsAsMissedAfterSixteenAcks(t *testing.T) {
+	for _, s := range []scene{newScene(2), newUnsynced(2)} {
+		s.receive(3)
+		for range 40 {
+			s.Wait(time.Second)
+			s.ack(1)
+		}
+		testutil.Want(t, "reported", fmt.Sprint(s.Times("log missed")) == "[16s]", s.Env.Synced())
+		testutil.Want(t, "reports", len(s.Times("log missed")) == 0, !s.Env.Synced())
+	}
+}
+
+func TestLocalEventsAreNotLostAfterAnAck(t *testing.T) {
+	s := newScene(2)
+	s.Events.Accept(eventbus.PendingEvent{Name: "own"})
+	s.Events.SendPending(s.Now)
+	s.ack(1)
+	s.Events.CountUnheard("")
+	testutil.Want(t, "lost events", s.Env.Stats.EventLost, 0)
+}
+
+func TestAcksOfPlainMembersAlsoRevealMissedEvents(t *testing.T) {
+	s := newScene(2)
+	s.receive(3)
+	for range 16 {
+		s.rp.OnDigest(s.Now, &swim.Event{Info: &swim.Info{Name: "m1"}})
+	}
+	testutil.Want(t, "reports", len(s.Times("log missed")), 1)
+}

@@ -1,0 +1,68 @@
+package repair_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"serf/eventbus"
+	"serf/membership/internal/env"
+	"serf/sim/testutil"
+	"serf/swim"
+)
+
+func TestEventWaitsForTheFetchOfAnEarlierOne(t *testing.T) {
+	ordered := func(c *env.Settings) { c.EventOrderWait = time.Second }
+	for what, want := range map[string]string{"reply": "[1.5s] []", "no reply": "[3s] [3s]", "plain peer": "[1s] [1s]"} {
+		s, peer := newScene(2, ordered), newScene(2)
+		peer.receive(1)
+		s.ack(1)
+		if what == "plain peer" {
+			s.rp.OnDigest(s.Now, &swim.Event{Info: &swim.Info{Name: "m1"}})
+		}
+		s.receive(2)
+		s.run(1500 * time.Millisecond)
+		peer.Wait(1500 * time.Millisecond)
+		if what == "reply" {
+			s.finish(peer.replyTo(s), nil)
+		}
+		s.run(time.Minute)
+		testutil.Want(t, what, fmt.Sprint(s.Times("user e2"), s.Times("expedite 1")), want)
+	}
+}
+
+func TestEachGapIsFetchedBeforeLaterEventsAreDelivered(t *testing.T) {
+	s, peer := newScene(2, func(c *env.Settings) { c.EventOrderWait = time.Second }), newScene(2)
+	s.ack(1)
+	for _, ltime := range []int{2, 4} {
+		s.receive(ltime)
+		s.run(1500 * time.Millisecond)
+		_, back, _ := peer.Events.FetchReply(peer.Now, s.Node.Sent)
+		testutil.Want(t, "member to ask in turn", back, "")
+		s.finish(peer.replyTo(s), nil) // the peer lacks the earlier event, too
+		s.run(8500 * time.Millisecond)
+	}
+	testutil.WantList(t, "requests", s.Times("request"), time.Second, 11*time.Second)
+	testutil.WantList(t, "events", s.Times("user"), 1500*time.Millisecond, 11500*time.Millisecond)
+}
+
+func TestEachPartOfAFetchExtendsTheWaitOfLaterEvents(t *testing.T) {
+	s := newScene(2, func(c *env.Settings) { c.EventOrderWait = time.Second })
+	s.ack(1)
+	s.receive(9)
+	s.run(2500 * time.Millisecond)
+	s.finish(s.partUpTo(eventbus.EventKey{LTime: 5}), nil)
+	s.run(time.Minute)
+	testutil.Want(t, "delivery", fmt.Sprint(s.Times("user e9")), "[4.5s]")
+}
+
+func TestMemberWithoutAPushPullNeitherFetchesNorWaitsForAFetch(t *testing.T) {
+	s, peer := newUnsynced(2, func(c *env.Settings) { c.EventOrderWait = time.Second }), newScene(2)
+	peer.receive(1)
+	s.rp.OnRequest(s.Now, 1, peer.Events.FetchRequest(eventbus.FetchRequest{Node: "m1"}))
+	s.ack(1)
+	s.receive(2)
+	s.run(time.Minute)
+	testutil.WantList(t, "requests", s.Times("request"))
+	testutil.WantList(t, "delivery", s.Times("user e2"), time.Second)
+}

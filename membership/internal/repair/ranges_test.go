@@ -1,0 +1,136 @@
+package repair_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/membership/internal/env"
+	"serf/membership/internal/wire"
+	"serf/sim/testutil"
+	"serf/swim"
+)
+
+func TestComparisonFallsBackToAPushPull(t *testing.T) {
+	for _, tt := range []struct {
+		what  string
+		reply []byte
+		err   error
+
+		counters, effects string
+	}{
+		{"ranges", swim.AppendState(nil, new(swim.State)), nil, "Repairs", "request @1"},
+		{"empty reply", nil, nil, "Repairs×2", "request @1, push/pull m1"},
+		{"malformed reply", []byte{1}, nil, "Repairs", "request @1, log dropped"},
+		{"failure", nil, errRefused, "Repairs", "request @1"},
+	} {
+		s := newScene(2)
+		s.ack(1, otherMembers)
+		s.ack(1, otherMembers)
+		testutil.Want(t, "timers are armed", s.Env.Changed(), true)
+		s.finish(tt.reply, tt.err)
+		testutil.Want(t, tt.what+": counters", s.Counted(), tt.counters)
+		testutil.Want(t, tt.what+": effects", s.Did(), tt.effects)
+		s.ack(1, otherMembers)
+		testutil.Want(t, tt.what+": repeated immediately", s.Did() != "", tt.err != nil)
+	}
+	s := newScene(2)
+	s.Node.Absent = true
+	s.ack(1, otherMembers)
+	s.ack(1, otherMembers)
+	testutil.Want(t, "after an absence", s.Did(), "push/pull m1")
+	s.Node.Absent = false
+	for _, want := range []string{"request @1", "push/pull m1"} {
+		s.Wait(time.Minute)
+		s.ack(1, otherMembers)
+		testutil.Want(t, "until a comparison is open", s.Did(), want)
+	}
+}
+
+func TestComparisonIsAnsweredWithTheRangesThatDiffer(t *testing.T) {
+	request := func(from, to string, sums int) []byte {
+		return wire.AppendCompare(nil, &wire.CompareRequest{From: from, Node: to, Sums: []byte(strings.Repeat("x", sums))})
+	}
+	for _, tt := range []struct {
+		what    string
+		members int
+		before  func(scene)
+		request []byte
+		want    string // members in the reply, or -1 for an empty one; effects
+	}{
+		{"mutual", 3, nil, request("m1", "m0", 8), "3; reply, request @1"},
+		{"in turn", 3, nil, request("", "m0", 8), "3; reply"},
+		{"from itself", 3, nil, request("m0", "m0", 8), "3; reply"},
+		{"from a failed member", 3, func(s scene) { s.Depart(1, false) }, request("m1", "m0", 8), "3; reply, request @1"},
+		{"from a left member", 3, func(s scene) { s.Depart(1, true) }, request("m1", "m0", 8), "3; reply"},
+		{"equal", 3, nil, wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Sums: make([]byte, 8)}), "0; reply"},
+		{"later leave", 3, func(s scene) { s.Depart(1, true); s.Table.OnLeaveIntent(0, 5, "m1", false) },
+			wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Intent: 4, Sums: make([]byte, 8)}), "3; reply"},
+		{"known leave", 3, func(s scene) { s.Depart(1, true); s.Table.OnLeaveIntent(0, 5, "m1", false) },
+			wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Intent: 5, Sums: make([]byte, 8)}), "0; reply"},
+		{"for another member", 3, nil, request("m1", "m2", 8), "-1; reply"},
+		{"without sums", 3, nil, request("m1", "m0", 7), "-1; reply"},
+		{"unknown sender", 3, nil, request("m9", "m0", 8), "-1; reply"},
+		{"after an absence", 3, func(s scene) { s.Node.Absent = true }, request("m1", "m0", 8), "-1; reply"},
+		{"during a transfer", 3, func(s scene) { s.Node.Transferring = true }, request("m9", "m0", 8), "0; reply"},
+		{"too many in the detector", 513, func(s scene) { s.Depart(2, true); s.Table.OnLeaveIntent(0, 5, "m2", true) }, request("m1", "m0", 8), "-1; reply"},
+		{"too many statuses", 513, func(s scene) { delete(s.Node.Members, "m2") }, request("m1", "m0", 8), "-1; reply"},
+		{"too many ranges", 3, nil, request("m1", "m0", 8*wire.RangesMax+1), "-1; log dropped"},
+	} {
+		s := newScene(tt.members)
+		if tt.before != nil {
+			tt.before(s)
+		}
+		s.Forget()
+		testutil.Want(t, tt.what+": replied", s.rp.OnRequest(s.Now, 1, tt.request), tt.what != "too many ranges")
+		s.run(time.Second)
+		members := -1
+		if state, err := swim.DecodeState(s.Reply); err == nil {
+			members = len(state.Members)
+		}
+		testutil.Want(t, tt.what, fmt.Sprint(members, "; ", s.Did()), tt.want)
+		if tt.what == "mutual" {
+			q, _ := wire.DecodeCompare(s.Node.Sent)
+			testutil.Want(t, "comparison in turn", fmt.Sprint(q.From, q.Node, len(q.Sums), s.Env.Changed()), "m18 true")
+			s.rp.OnRequest(s.Now, 1, tt.request)
+			testutil.Want(t, "another one meanwhile", s.rp.Deadline(), env.Never)
+			s.finish(nil, nil)
+			testutil.Want(t, "after its empty reply", s.Did(), "reply")
+		}
+	}
+}
+
+func TestRangesGrowWithTheClusterUpToALimit(t *testing.T) {
+	for members, ranges := range map[int]int{20: 3, 2100: wire.RangesMax} {
+		s := newScene(members)
+		s.ack(1, otherMembers)
+		s.ack(1, otherMembers)
+		q, _ := wire.DecodeCompare(s.Node.Sent)
+		testutil.Want(t, "request", fmt.Sprint(q.From, " ", len(q.Sums)/8), fmt.Sprint("m0 ", ranges))
+	}
+}
+
+func TestRemovedMemberIsNotComparedInTurn(t *testing.T) {
+	s := newScene(2)
+	s.rp.OnRequest(s.Now, 1, wire.AppendCompare(nil, &wire.CompareRequest{From: "m1", Node: "m0", Sums: make([]byte, 8)}))
+	delete(s.Node.Members, "m1")
+	s.run(time.Second)
+	testutil.Want(t, "effects", s.Did(), "reply")
+}
+
+func TestComparisonInTurnFindsAMissedIntent(t *testing.T) {
+	s, peer := newScene(2), newScene(2)
+	peer.Table.OnJoinIntent(0, 5, "m1")
+	s.rp.OnRequest(s.Now, 1, wire.AppendCompare(nil, &wire.CompareRequest{From: "m1", Node: "m0", Sums: make([]byte, 8)}))
+	s.run(time.Second)
+	q, _ := wire.DecodeCompare(s.Node.Sent)
+	q.Node = "m0" // the name of the peer in its own scene
+	s.Node.Sent = wire.AppendCompare(nil, &q)
+	e := &swim.Event{Exchange: s.Node.Exchange + 2, Payload: peer.replyTo(s)}
+	testutil.Want(t, "another exchange is accepted", s.rp.FinishComparison(s.Now, e), false)
+	e.Exchange = s.Node.Exchange
+	s.rp.FinishComparison(s.Now, e)
+	state := s.rp.Fire(s.Now)
+	testutil.Want(t, "the reply has both members", state != nil && len(state.Members) == 2, true)
+}

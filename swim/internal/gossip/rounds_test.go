@@ -1,0 +1,61 @@
+package gossip_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+	"serf/swim/internal/parttest"
+)
+
+func TestBroadcastIsRepeatedOncePerIntervalUntilItsLimit(t *testing.T) {
+	p, q := attach(4)
+	q.Push("", userMessage(1), false)
+	p.Send.Arm()
+	p.Run(300 * time.Millisecond)
+	q.Push("", userMessage(1), false)
+	p.Send.Arm()
+	p.Run(time.Minute)
+	testutil.Want(t, "packets", fmt.Sprint(p.Times("to m1", time.Minute)), "[0s 200ms 300ms 400ms 600ms 800ms]")
+	testutil.Want(t, "counters", p.Counted(), "GossipRounds×6 GossipPackets×6")
+}
+
+func TestRoundsSpeedUpWithTheQueueUpToALimit(t *testing.T) {
+	for queued, want := range map[int]int{10: 5, 40: 10, 1000: 100} {
+		p, q := attach(1000)
+		for range queued {
+			q.PushRepeated("", userMessage(1398), false)
+		}
+		p.Send.Arm()
+		p.Run(time.Second - 1)
+		testutil.Want(t, fmt.Sprint("rounds with ", queued), strings.Count(p.Did(), "to m1"), want)
+	}
+}
+
+func TestTickThatPassedWhileBlockedStartsARound(t *testing.T) {
+	for _, tt := range []struct {
+		ticks, blocked, queued bool
+		want                   string
+	}{{true, true, true, "user to m1"}, {false, true, true, ""}, {true, false, true, ""}, {true, true, false, ""}} {
+		p := parttest.New(2, func(c *parttest.Config) { c.Gossip.Ticks = tt.ticks })
+		if tt.queued {
+			p.Send.Push("", userMessage(1), false)
+		}
+		if tt.blocked {
+			p.Send.Block()
+		}
+		p.Send.Unblock()
+		testutil.Want(t, fmt.Sprint(tt), p.Did(), tt.want)
+		testutil.Want(t, "counts a round", p.Counted() != "", tt.want != "")
+	}
+}
+
+func TestUnblockStartsNoRoundWithoutATarget(t *testing.T) {
+	p := parttest.New(1, func(c *parttest.Config) { c.Gossip.Ticks = true })
+	p.Send.Push("", userMessage(1), false)
+	p.Send.Block()
+	p.Send.Unblock()
+	testutil.Want(t, "counters", p.Counted(), "")
+}

@@ -1,0 +1,133 @@
+package ping_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+	"serf/swim/internal/parttest"
+	"serf/swim/internal/ping"
+	"serf/swim/internal/table"
+	"serf/swim/internal/wire"
+)
+
+// reporting is a check that sends a message of its type, and lasts until its end.
+type reporting struct {
+	report wire.MessageType
+	ended  *ping.Check
+}
+
+func (r *reporting) AppendReport(dst []byte) []byte { return append(dst, byte(r.report)) }
+func (*reporting) Deadline(c *ping.Check) int64     { return c.End() }
+func (r *reporting) Conclude(c *ping.Check)         { r.ended = c }
+
+func TestLateCheckUsesThePathsThatAreAllowed(t *testing.T) {
+	oldTarget := func(p *parttest.Parts) {
+		old := parttest.Info(1)
+		old.Versions = table.Versions{1, 2, 2}
+		p.Table.Put(old, table.Alive, 1)
+	}
+	manySuspects := func(p *parttest.Parts) {
+		p.Table.SetStatus(1, table.Suspect, 1)
+		p.Table.SetStatus(2, table.Suspect, 1)
+	}
+	for _, tt := range []struct {
+		what     string
+		report   wire.MessageType
+		disabled string
+		before   func(*parttest.Parts)
+		want     string
+	}{
+		{"suspect", wire.TypeSuspect, "m2", queueRepetition, "indirect+suspect+user to m2, stream to m1, suspect+ping to m1"},
+		{"dead", wire.TypeDead, "", func(*parttest.Parts) {}, "dead+ping to m1, indirect to m2, stream to m1"},
+		{"streams disabled", wire.TypeDead, "m1", func(*parttest.Parts) {}, "dead+ping to m1, indirect to m2"},
+		{"old target", wire.TypeDead, "", oldTarget, "dead+ping to m1, indirect to m2"},
+		{"suspect among many", wire.TypeSuspect, "", manySuspects, "suspect+ping to m1"},
+		{"dead among many", wire.TypeDead, "", manySuspects, "dead+ping to m1, stream to m1"},
+		{"acked", wire.TypeDead, "", func(p *parttest.Parts) { p.Hosts[1] = parttest.Acks }, ""},
+	} {
+		p := parttest.New(3, func(c *parttest.Config) {
+			c.Ping.StreamPingDisabled = func(name string) bool { return name == tt.disabled }
+		})
+		tt.before(p)
+		p.Pings.Start(1, p.Table.InfoOf(1), &reporting{report: tt.report}, int64(time.Second), false)
+		p.Did()
+		p.Run(time.Second / 2)
+		testutil.Want(t, tt.what, p.Did(), tt.want)
+	}
+}
+
+func TestOldHelperIsNotExpectedToSendANack(t *testing.T) {
+	p := parttest.New(5)
+	old := parttest.Info(2)
+	old.Versions = table.Versions{1, 3, 2}
+	p.Table.Put(old, table.Alive, 1)
+	p.Peers.NoteContact(3, 0)
+	p.Peers.NoteContact(4, 0)
+	var c ping.Check
+	p.Pings.BeginProbe(&c, 1, p.Table.InfoOf(1), 1)
+	p.Pings.AskHelpers(&c, true, nil)
+	testutil.Want(t, "nacks accepted", c.NoteNack(addr(9)), false)
+	testutil.Want(t, "nacks accepted", c.NoteNack(addr(3)), true)
+	testutil.Want(t, "nacks accepted", c.NoteNack(addr(3)), false)
+	testutil.Want(t, "nacks, missed and overdue", fmt.Sprint(p.Pings.CountNacks(&c)), "1 1 0")
+}
+
+func TestCheckStoresWhatItShowsAboutPaths(t *testing.T) {
+	for host, want := range map[parttest.Host]string{
+		0:                                "false false false",
+		parttest.Acks:                    "false false true",
+		parttest.Refuses:                 "false false false",
+		parttest.Streams:                 "true false true",
+		parttest.Acks | parttest.Refuses: "false true true",
+	} {
+		for _, moved := range []bool{false, true} {
+			p := parttest.New(3)
+			p.Hosts[1] = host
+			p.Peers.Ports.Reset(1)
+			p.Pings.Start(1, p.Table.InfoOf(1), new(reporting), int64(time.Second), true)
+			p.Did()
+			p.Ack(addr(8), p.Sequence)
+			if moved {
+				p.Table.Put(&table.Info{Name: "m1", Addr: addr(9)}, table.Alive, 2)
+				want = "false false false"
+			}
+			p.Run(time.Second)
+			got := fmt.Sprint(p.Peers.Ports.IsProven(1), p.Peers.Ports.IsRefusing(1), p.Peers.Contacts.IsSentBy(1, p.Table.InfoOf(1), addr(8)))
+			testutil.Want(t, fmt.Sprint("proven, refusing and second address of host ", host), got, want)
+			testutil.Want(t, "open streams", p.Streams.Len(), 0)
+		}
+	}
+}
+
+func TestAckOfAHelperDoesNotUndoADirectOne(t *testing.T) {
+	p, r := parttest.New(3), new(reporting)
+	p.Pings.Start(1, p.Table.InfoOf(1), r, int64(time.Second), false)
+	p.Run(time.Second / 2)
+	p.Ack(addr(1), p.Sequence)
+	p.Ack(addr(2), p.Sequence)
+	p.Run(time.Second)
+	testutil.Want(t, "direct", r.ended.Direct(), true)
+	testutil.Want(t, "silence", p.Pings.ShowsSilence(r.ended, 0), false)
+}
+
+func TestSilenceCountsOnlyForAHealthyRunningMember(t *testing.T) {
+	p, r := parttest.New(3), new(reporting)
+	p.Pings.Start(1, p.Table.InfoOf(1), r, int64(time.Second), false)
+	p.Run(time.Second)
+	testutil.Want(t, "healthy", p.Pings.ShowsSilence(r.ended, 0), true)
+	testutil.Want(t, "unhealthy", p.Pings.ShowsSilence(r.ended, 1), false)
+	p.Stall(time.Second)
+	testutil.Want(t, "stalled", p.Pings.ShowsSilence(r.ended, 0), false)
+}
+
+func TestManySuspectsAreMoreThanATenth(t *testing.T) {
+	for members, most := range map[uint32]uint32{5: 1, 31: 3} {
+		p := parttest.New(members)
+		for i := uint32(1); i <= most+1; i++ {
+			p.Table.SetStatus(i, table.Suspect, 1)
+			testutil.Want(t, fmt.Sprint(i, " of ", members), p.Pings.HasManySuspects(), i > most)
+		}
+	}
+}

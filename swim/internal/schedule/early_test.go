@@ -1,0 +1,108 @@
+package schedule_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"serf/sim/testutil"
+	"serf/swim/internal/parttest"
+	"serf/swim/internal/table"
+	"serf/swim/internal/timer"
+)
+
+// earlyPushPulls runs the schedule, and returns the longest delay of each early push/pull in
+// seconds.
+func earlyPushPulls(p *parttest.Parts) string {
+	var limits []float64
+	for {
+		p.Schedule.ArmNext()
+		p.Schedule.Expedite()
+		delay := time.Duration(p.Env.Timers.At(timer.PushPull) - p.Env.Now())
+		if !p.Schedule.Start() || delay > 20*time.Second {
+			return fmt.Sprint(limits)
+		}
+		limit := 0.5
+		for limit < delay.Seconds() {
+			limit *= 2
+		}
+		limits = append(limits, limit)
+	}
+}
+
+func TestMergeIsFollowedByEarlyPushPullsIfASideHasLearned(t *testing.T) {
+	listed := func(p *parttest.Parts, alive int) []table.MemberState {
+		members := append([]table.MemberState(nil), p.Table.View().Members...)
+		for i := alive; i < len(members); i++ {
+			members[i].Status = table.Dead
+		}
+		return members
+	}
+	for _, tt := range []struct {
+		what           string
+		members        uint32
+		established    bool
+		after          time.Duration
+		learned, alive int
+		want           string
+	}{
+		{"initial, nothing new", 4, false, 0, 0, 4, "[]"},
+		{"initial, learned", 4, false, 0, 1, 4, "[0.5 0.5 2]"},
+		{"initial, the peer has learned", 4, false, 0, 0, 3, "[0.5 0.5 2]"},
+		{"later, the peer has learned", 4, false, 10 * time.Second, 0, 3, "[]"},
+		{"later, learned", 4, false, 10 * time.Second, 1, 4, "[2 2]"},
+		{"established, learned", 4, true, 0, 1, 4, "[2 2]"},
+		{"established but alone", 1, true, 0, 1, 1, "[0.5 0.5 2]"},
+		{"later, learned in a larger cluster", 40, false, 10 * time.Second, 1, 40, "[4 4]"},
+	} {
+		p := parttest.New(tt.members, func(c *parttest.Config) { c.Schedule.Established = tt.established })
+		p.Schedule.BeforeMerge(p.Env.Now())
+		p.Wait(tt.after)
+		p.Schedule.BeforeMerge(p.Env.Now())
+		requested := p.Schedule.AfterMerge(p.Env.Now(), tt.learned, listed(p, tt.alive))
+		testutil.Want(t, tt.what, earlyPushPulls(p), tt.want)
+		testutil.Want(t, tt.what+": requested", requested, tt.want != "[]")
+	}
+}
+
+func TestInitialSyncEndsWithFewChangesInALargeCluster(t *testing.T) {
+	p := parttest.New(600)
+	all := p.Table.View().Members
+	p.Schedule.BeforeMerge(0)
+	p.Schedule.AfterMerge(0, 3, append(all, all...)) // a peer that knows more takes nothing away
+	testutil.Want(t, "more while others are due", p.Schedule.AfterMerge(0, 1, all), false)
+	testutil.Want(t, "quiet", p.Schedule.IsQuiet(0, 600), true)
+	testutil.Want(t, "early push/pulls", earlyPushPulls(p)[:8], "[0.5 0.5")
+	testutil.Want(t, "more afterwards", p.Schedule.AfterMerge(0, 1, all), true)
+	testutil.Want(t, "quiet afterwards", p.Schedule.IsQuiet(0, 600), false)
+}
+
+func TestEachMergeWithNewMembersRenewsTheEarlyPushPulls(t *testing.T) {
+	p := parttest.New(4, func(c *parttest.Config) { c.Schedule.Established = true })
+	p.Schedule.AfterMerge(0, 1, nil)
+	p.Schedule.Start()
+	p.Schedule.AfterMerge(0, 1, nil)
+	testutil.Want(t, "early push/pulls", earlyPushPulls(p), "[2 2]")
+}
+
+func TestRequestsDoNotAddUpOrDelayAPushPull(t *testing.T) {
+	p := parttest.New(4)
+	p.Schedule.Request(3)
+	p.Schedule.Request(1)
+	testutil.Want(t, "early push/pulls", earlyPushPulls(p), "[2 2 2]")
+	p.Env.Timers.Arm(timer.PushPull, 5)
+	p.Schedule.Request(1)
+	testutil.Want(t, "push/pull that is nearly due", p.Env.Timers.At(timer.PushPull), 5)
+
+	p = parttest.New(4, func(c *parttest.Config) { c.Schedule.Interval = 0 })
+	p.Schedule.Arm()
+	p.Schedule.Request(1)
+	testutil.Want(t, "disabled push/pulls", p.Env.Timers.Due(), timer.Never)
+}
+
+func TestUnknownSendersCountOncePerPeriodOrJoin(t *testing.T) {
+	s := &parttest.New(4).Schedule
+	got := fmt.Sprint(s.NoteUnknownSender(0), s.NoteUnknownSender(1), s.NoteUnknownSender(s.Period()))
+	s.NoteJoin(s.Period())
+	testutil.Want(t, "requests", fmt.Sprint(got, " ", s.NoteUnknownSender(s.Period())), "true false true true")
+}

@@ -1,0 +1,33 @@
+package table
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func TestChoiceIsLimited(t *testing.T) {
+	got := newTable(2*ChooseMax).Choose(nil, 2*ChooseMax, rand.New(rand.NewPCG(1, 2)), func(uint32, Record) bool { return true })
+	want(t, "chosen", len(got), ChooseMax)
+}
+
+func TestRareMembersAreChosenOnceInAnyOrder(t *testing.T) {
+	table, rng, seen := newTable(100), rand.New(rand.NewPCG(1, 2)), map[string]int{}
+	for range 100 {
+		seen[fmt.Sprint(table.Choose(nil, 2, rng, func(member uint32, _ Record) bool { return member < 2 }))]++
+	}
+	if len(seen) != 2 || seen["[0 1]"] < 30 || seen["[1 0]"] < 30 {
+		t.Errorf("got %v, want both orders about equally often", seen)
+	}
+}
+
+func TestSuccessorsAreLiveAndAppearOnce(t *testing.T) {
+	table := newTable(5)
+	table.Remove(1)
+	table.Put(info(7), Alive, 1) // takes the free index
+	table.SetStatus(2, Dead, 1)
+	skip := func(member uint32) bool { return member == 3 }
+	want(t, "all", fmt.Sprint(slices.Sorted(slices.Values(table.Successors(nil, 9, skip)))), "[1 4]")
+	want(t, "limited", len(table.Successors(nil, 1, skip)), 1)
+}
