@@ -158,7 +158,8 @@ func (pg *Pinger) replyAddr(from, source netip.AddrPort, node []byte) (to netip.
 	// message. An early push/pull brings it.
 	unexpected := len(node) > 0 && (!r.Known() || r.Status() == table.Dead)
 	if unexpected && !pg.cfg.PushPullsOnTime {
-		if due := pg.schedule.NoteUnknownSender(pg.env.Now()); due {
+		due := pg.schedule.NoteUnknownSender(pg.env.Now())
+		if due {
 			pg.schedule.Expedite()
 		}
 	}
