@@ -44,6 +44,9 @@ func (n *Node) Claimed(name string) (addr netip.AddrPort, ok bool) {
 
 // Sum returns a hash of the names, addresses, metadata and incarnations of all members that are
 // alive or suspect. It differs from that of all other nodes while the table may be outdated.
+//
+// A host that resumes after a suspension needs a push/pull to confirm its members, even if nothing
+// has changed. The difference causes that push/pull.
 func (n *Node) Sum() uint64 {
 	if n.peers.Absence.IsUnsynced() {
 		return n.table.Sum() + n.table.LocalSum()

@@ -75,6 +75,8 @@ func appendNotAlive(dst []byte, name string) []byte {
 }
 
 // appendName appends prefix and name. A name with a newline is quoted and follows quotedPrefix.
+//
+// Any peer can choose such a name. Written as it is, the name could add lines, such as a leave.
 func appendName(dst []byte, prefix, quotedPrefix, name string) []byte {
 	if strings.Contains(name, "\n") {
 		return strconv.AppendQuote(append(dst, quotedPrefix...), name)
@@ -195,6 +197,9 @@ func (s *State) applyComment(line []byte, intact bool) (reason string) {
 
 // endFullState removes the members that the full state does not contain. If count differs from the
 // number of members read, lines are missing, and nothing is removed.
+//
+// A full state that was only partly written must not remove the addresses that the next run needs
+// to rejoin.
 func (s *State) endFullState(count []byte) {
 	begin := s.fullState
 	s.fullState = 0

@@ -77,7 +77,8 @@ func (js *Joiner) searchStateFor(now time.Time, j *joinCommand) {
 func (js *Joiner) awaitsSearch(now time.Time, j *joinCommand) bool {
 	// An application expects to have the shared state when Join returns. The wait is limited,
 	// because the cluster may have no state at all.
-	return js.env.At(now) < j.searchUntil && !j.gotState && (js.sync.asked != nil || js.node.HasOpenPushPulls())
+	wantsState := js.env.At(now) < j.searchUntil && !j.gotState
+	return wantsState && (js.sync.asked != nil || js.node.HasOpenPushPulls())
 }
 
 // DeliverState passes the application state in the push/pull x to the driver.

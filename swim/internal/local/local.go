@@ -113,7 +113,8 @@ func (an *Announcer) SetAddr(addr netip.AddrPort) {
 // other form for a name conflict, and report the member as failed. The form changes only once, as
 // members may know different ones.
 func (an *Announcer) KeepForm(known netip.AddrPort) {
-	if an.formKept || an.env.IsLeaving() || known == an.env.Addr() || !table.SameAddr(known, an.env.Addr()) {
+	isOtherForm := known != an.env.Addr() && table.SameAddr(known, an.env.Addr())
+	if !isOtherForm || an.formKept || an.env.IsLeaving() {
 		return
 	}
 	an.formKept = true
@@ -186,7 +187,8 @@ func (an *Announcer) Refute(incarnation uint32, message wire.MessageType, accuse
 // with its alive message. The sender has missed the refutation, and may be checking this member.
 func (an *Announcer) Correct(sender netip.AddrPort, member, incarnation uint32) {
 	current := an.table.Get(an.table.Self()).Incarnation()
-	if member == an.table.Self() && incarnation < current && !an.env.IsLeaving() && !an.cfg.RefutationsEqual {
+	alreadyRefuted := member == an.table.Self() && incarnation < current
+	if alreadyRefuted && !an.env.IsLeaving() && !an.cfg.RefutationsEqual {
 		an.send.AddMessage(an.env.Out.Packet(sender), an.send.EncodeAlive(an.table.InfoOf(an.table.Self()), current))
 	}
 }

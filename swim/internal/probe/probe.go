@@ -396,7 +396,8 @@ func (pr *Prober) nextProbeAt() int64 {
 // Refused connections later count as a crash only if the port has accepted a stream before. Without
 // the test, a crash could not be told from a firewall, and would take the whole suspicion.
 func (pr *Prober) testStream() {
-	if !pr.peers.Ports.MayHaveTest() || pr.cfg.RestartGrace == 0 || pr.cfg.DisableStreamPings || !pr.pings.HasRoom() {
+	usesRefusals := pr.cfg.RestartGrace != 0 && !pr.cfg.DisableStreamPings
+	if !pr.peers.Ports.MayHaveTest() || !usesRefusals || !pr.pings.HasRoom() {
 		return
 	}
 	member, ok := pr.peers.Ports.NextTest(pr.judge.Witnessed())

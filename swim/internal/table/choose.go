@@ -33,6 +33,8 @@ func (t *Table) Choose(dst []uint32, k int, rng *rand.Rand, eligible func(member
 
 // chooseRest completes Choose if the random draws found too few members. It searches the whole
 // table and keeps a uniform sample (reservoir sampling).
+//
+// If most members have failed, random draws could miss the few live ones, which then get no gossip.
 func (t *Table) chooseRest(dst []uint32, first, k int, rng *rand.Rand, eligible func(member uint32, r Record) bool) []uint32 {
 	chosen := len(dst)
 	seen, room := 0, k-(chosen-first)
