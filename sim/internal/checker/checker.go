@@ -50,7 +50,7 @@ type Host struct {
 	Addr    netip.AddrPort
 	Tags    map[string]string
 	Since   time.Duration // when it last started or went down
-	Behind  time.Duration // how far its clock was behind that of a peer whose stream this run has read
+	Behind  time.Duration // how far its clock was behind those of the peers of its streams
 	Started bool          // at any time
 	Up      bool
 	Leaving bool // has been asked to leave since its last start

@@ -15,7 +15,7 @@
 // # Checks
 //
 // Each check tests one statement, and checks.txt lists them all. The number in a name such as
-// TestGossip/5/compound-of-none-is-a-no-op groups the checks of one subject. With -agent, each check
+// TestGossip/5/compound-of-none-is-a-no-op groups the checks of one subject. With -agent, a check
 // prints a line with "passed" or "failed", its name and its statement. A failing check also prints
 // the expected and actual result, and the output of all processes and peers.
 //

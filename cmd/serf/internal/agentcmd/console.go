@@ -109,7 +109,7 @@ func (c *console) attach(log *journal.Journal, level journal.Level) {
 // WriteLine prints a line of the log.
 func (c *console) WriteLine(l journal.Line) { c.write(l, c.logText(l)) }
 
-// batchBytesMax is the longest write that Linux never mixes with those of other processes to a pipe.
+// batchBytesMax is the longest write to a pipe that Linux never mixes with other writes.
 const batchBytesMax = 4096
 
 // WriteLines is like WriteLine for each line, with fewer writes.
