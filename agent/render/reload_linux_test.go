@@ -51,7 +51,7 @@ func TestChangeDuringAReloadGetsAnother(t *testing.T) {
 	s.start()
 	s.awaitFile("loaded", "a b c ")
 	s.a.isDrained.Store(true)
-	s.awaitFile("out", "b c ")
+	s.awaitStatus("(http: 2)") // the second reload has been requested
 	wantFile(t, s.path("loaded"), "a b c ")
 	testutil.WriteFile(t, s.path("go"), "")
 	s.awaitFile("loaded", "b c ")

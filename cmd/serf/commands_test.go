@@ -64,6 +64,9 @@ func TestSuccessfulCommandsPrintNothingOnStandardError(t *testing.T) {
 	}
 	lines = append(lines, releaseSuccesses...)
 	for _, c := range visible((&program{}).commands()) {
+		if c.Name == "render" {
+			continue // it logs its reasons there; see testdata/script/render.txt
+		}
 		for _, f := range c.Flags {
 			connects := f.(cli.CategorizableFlag).GetCategory() == connectionFlags
 			if c.Name != "agent" && !connects && !usesFlag(lines, c.Name, f.Names()[0]) {
