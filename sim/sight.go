@@ -51,6 +51,7 @@ const (
 	// SawSync: the host has merged the state of another one, for the first time in this run, or in
 	// a join that ignores old events and leads to an address that is not in its table. In the
 	// first case, a snapshot of this run marks the user events before Clocks.Event as finished.
+	// Floor.Event is then the event clock of the first peer, or an earlier time.
 	SawSync = checker.SawSync
 	// SawQuery: the host's application sent Query.
 	SawQuery = checker.SawQuery

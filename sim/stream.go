@@ -20,6 +20,8 @@ type letter struct {
 	bytes  int           // before compression
 	queued time.Duration // until the link of the sender has sent it
 	opened int64         // when the stream of a request was accepted
+
+	eventClock uint64 // of the sender, before the input that has caused the message
 }
 
 // pack encodes the message of e. It copies the bytes, which belong to the member.
@@ -27,6 +29,7 @@ func (h *host) pack(e *swim.Effect, initiator bool) letter {
 	l := letter{state: e.State, body: slices.Clone(e.Body), key: h.primary()}
 	w := h.world
 	message := l.body
+	l.eventClock = h.seen.clocks.Event
 	if d := w.record.digests; l.state != nil && d != nil && w.options.Direct {
 		w.scratch = swim.AppendStateHead(w.scratch[:0], l.state)
 		size := len(w.scratch) + d.of(l.state.Members).bytes + len(l.state.User)
@@ -233,7 +236,7 @@ func (h *host) serve(from caller, l letter) {
 	h.callers[x] = from
 	if l.state != nil {
 		// A frozen agent accepts nothing.
-		h.receiveState(from.host.index, x, l.state, max(l.opened, h.inbox.frozen))
+		h.receiveState(from.host.index, x, l, max(l.opened, h.inbox.frozen))
 	} else {
 		h.world.because(Cause{Kind: CauseStream, From: from.host.index})
 		_ = h.cluster.HandleStream(h.now(), x, from.host.addr(), l.body)
@@ -243,12 +246,19 @@ func (h *host) serve(from caller, l letter) {
 
 // receiveState passes the state of a push/pull to the member. opened is when the host has dialled
 // or accepted the stream.
-func (h *host) receiveState(from int, x swim.Exchange, s *swim.State, opened int64) {
+func (h *host) receiveState(from int, x swim.Exchange, l letter, opened int64) {
+	s := l.state
 	h.world.because(Cause{Kind: CausePushPull, From: from})
 	if t := h.world.watch.tracer; t != nil {
 		t.state(h.index, sourceOf(h.world.watch.cause), s)
 	}
 	h.compareWallClock(from)
+	// An agent with its own address among its join addresses takes itself for its first peer if
+	// gossip has added a member to its state.
+	isPeer := from != h.index || len(s.Members) > 1
+	if isPeer && h.seen.firstClock == 0 {
+		h.seen.firstClock = l.eventClock
+	}
 	transit := time.Duration(max(0, h.world.clock.now-opened))
 	if err := h.cluster.HandleStateAfter(h.now(), x, s, transit); err == nil && from != h.index && !h.seen.synced {
 		h.seen.synced = true
@@ -257,7 +267,7 @@ func (h *host) receiveState(from int, x swim.Exchange, s *swim.State, opened int
 		if h.startup().Replay { // the latest events are not finished
 			c.Event -= min(c.Event, eventbus.ReplaySlots)
 		}
-		h.world.see(Sight{Kind: SawSync, Host: h.index, Life: h.lives, Clocks: c})
+		h.world.see(Sight{Kind: SawSync, Host: h.index, Life: h.lives, Clocks: c, Floor: Clocks{Event: h.seen.firstClock}})
 	}
 }
 
@@ -288,7 +298,7 @@ func (c caller) receiveReply(from int, l letter) {
 		case !ok:
 			h.cluster.HandleFailure(now, c.exchange, envelope.ErrNoKey)
 		case l.state != nil:
-			h.receiveState(from, c.exchange, l.state, c.opened)
+			h.receiveState(from, c.exchange, l, c.opened)
 		default:
 			if t := h.world.watch.tracer; t != nil {
 				t.reply(h.index, from, l.body)

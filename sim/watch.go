@@ -13,11 +13,12 @@ const statsInterval = time.Second
 
 // seen is the state of a host that the checkers saw last.
 type seen struct {
-	view     *membership.View
-	detector *swim.View
-	clocks   Clocks
-	synced   bool          // see SawSync
-	behind   time.Duration // see checker.Host.Behind
+	view       *membership.View
+	detector   *swim.View
+	clocks     Clocks
+	synced     bool          // see SawSync
+	behind     time.Duration // see checker.Host.Behind
+	firstClock uint64        // the event clock of the first peer, or 0
 	// If there is only a tracer, these replace detector.
 	generation uint64
 	known      []Known // by host

@@ -49,6 +49,8 @@ func TestTrialsThatFailedKeepAllInvariants(t *testing.T) {
 	repeatTrials(t, []failedTrial{
 		{5812, 10, "an event from the startup buffer counted as new"},
 		{6610001005, 12, "a receiver that had not joined yet gossiped an earlier event"},
+		{5800394005, 5, "a clock was behind, and the agent had taken itself for its first peer"},
+		{5800355007, 9, "an event of the snapshot replaced one from directly after the start"},
 		{7247002, 7, "an event from the startup buffer counted as new"},
 		{7008005, 8, "a sender that had not joined yet gossiped an earlier event"},
 		{7067007, 11, "forged query clocks were just close enough to count as equal"},
@@ -94,6 +96,7 @@ func TestLargeTrialsThatFailedKeepAllInvariants(t *testing.T) {
 	testutil.Long(t)
 	t.Parallel()
 	repeatTrials(t, []failedTrial{
+		{5800421, 103, "a clock was behind, and the first peer was new itself"},
 		{31000242, 118, "a member that had changed its tags in an outage was still listed as failed"},
 		{31002206, 91, "an event from the startup buffer was forwarded as new"},
 		{33001023, 93, "a change of tags hid a force-leave that only push/pulls spread"},

@@ -200,7 +200,7 @@ func TestCheckersFindViolations(t *testing.T) {
 			{Kind: SawSend, Event: deploy("v1", 4)},
 			{Kind: SawSend, Event: deploy("v2", 5)},
 			at(time.Minute, Sight{Kind: SawStart, Host: 1, OnlyNew: true}),
-			at(time.Minute, Sight{Kind: SawSync, Host: 1, Clocks: Clocks{Event: 5}}),
+			at(time.Minute, Sight{Kind: SawSync, Host: 1, Clocks: Clocks{Event: 6}, Floor: Clocks{Event: 5}}),
 			at(time.Minute, Sight{Kind: SawEvent, Host: 1, Event: deploy("v2", 5)}),
 			at(time.Minute, Sight{Kind: SawEvent, Host: 1, Event: deploy("v1", 4)}),
 		}},

@@ -253,8 +253,13 @@ func (c *ExactlyOnceEvents) accounted() error {
 func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool {
 	from, up := c.since[host]
 	first, known := c.first[host]
+	behindSnapshot := len(c.versions[sent.name]) > 1 && from.ltime > sent.ltime
 	switch {
 	case !up:
+		return false
+	case behindSnapshot && sent.at <= from.at+simultaneous:
+		// A snapshot has no ages, so its events count as sent at the start. Until shortly after
+		// that, the Lamport time decides which version is the last.
 		return false
 	case from.syncAt < sent.at && sent.behind && int64(c.delays.earliest(time.Duration(sent.at))) < from.syncAt:
 		return false // a step looks like a suspension, so the event may be from before the start
@@ -266,8 +271,6 @@ func (c *ExactlyOnceEvents) misses(host int, event string, sent *sentEvent) bool
 		first = from
 	case from.at < sent.at || !known || first.ltime > sent.ltime || first.at >= sent.at:
 		return false
-	case len(c.versions[sent.name]) > 1 && from.ltime > sent.ltime:
-		return false // a snapshot has no ages: the Lamport time decides which version is the last
 	}
 	for run := first.run; run <= from.run; run++ {
 		if c.has(delivery{event, host, run}) || c.hasLater(host, run, sent) {
