@@ -71,13 +71,14 @@ func TestTourWorksAsPrinted(t *testing.T) {
 		{0, `(?s)(alive.*){5}`, ``},
 		{0, `updated`, `list: web1 web2 web3\n(?s:.*)list: web1 web2\n`},
 		{0, `updated`, `DNS: web1 web2 web3\n(?s:.*)DNS: web1 web2 web3\n`},
-		{0, `web3 .* deployed v2\n3 ok`, ``},
-		{2, `(?s)unhealthy +web1 .*status 500.*skipped +web2\nskipped +web3`, `web3 v2\n(?s:.*)DNS: web2 web3\n`},
-		{0, `^$`, `web3 exited: signal: killed\n(?s:.*)DNS: web2\n`},
-		{0, `^$`, `list: web2 web3\n(?s:.*)web3 has crashed\n(?s:.*)list: web2\n`},
+		{0, `Released v2 on 3 of 3 servers`, `releases: web1 v2, web2 v2, web3 v2\n`},
+		{2, `unhealthy +web1 .*status 500; reverted to v2`, `web1 broken, web2 v2, web3 v2\n(?s:.*)web1 v2,(?s:.*)list: web1 web2 web3\n`},
+		{0, `^$`, `web3 exited: signal: killed\n(?s:.*)DNS: web1 web2\n`},
+		{0, `^$`, `web3 has crashed\n(?s:.*)list: web1 web2\n`},
 		{-1, `web3`, ``}, // the status depends on this host
-		{0, `web1 .* deployed v3\n.*web2 .* deployed v3\n2 ok`, `releases: web1 v3, web2 v3, web3 v2\n`},
+		{3, `(?s)unreachable +web3.*Released v3 on 2 of 3 servers`, `releases: web1 v3, web2 v3, web3 v2\n`},
 		{0, `^$`, `started the agent of web3\n(?s:.*)releases: web1 v3, web2 v3, web3 v3\n(?s:.*)DNS: web1 web2 web3\n`},
+		{0, `Wanted: v3, released by demo .*\nweb1 +v3 .*\nweb2 +v3 .*\nweb3 `, ``},
 	}
 	if len(commands) != 1+len(steps) {
 		t.Fatalf("got the commands %q, want an export and %d more", commands, len(steps))

@@ -1,5 +1,5 @@
 // Command demo starts a small site on loopback addresses: three web servers with checks and a
-// deploy handler, a database host, and a load balancer with a list of servers, DNS and the web
-// page, which also lets returning servers catch up. It prints commands to try and what they change,
-// and removes everything when it exits. Run it with make demo.
+// release handler, a database host, and a load balancer with a list of servers, DNS and the web
+// page. It prints commands to try and what they change, and removes everything when it exits. Run
+// it with make demo.
 package main

@@ -76,7 +76,7 @@ func show(ctx context.Context, s *site, out io.Writer) error {
 	return follow(ctx, s, out)
 }
 
-const deploy = "serf run -status=alive " + runFlags + " deploy "
+const releaseCommand = `serf release -identity="$DEMO/` + keyFile + `" -service=http -drain=1s -wait-healthy=5s -healthy-for=1s `
 
 // tour says what to try. Lines with four spaces are commands.
 const tour = `
@@ -90,20 +90,22 @@ Open http://{page} in a browser, and paste these commands into another terminal.
     serf tags -rpc-addr={web rpc} -set drain_http=disk
 3. End the drain:
     serf tags -rpc-addr={web rpc} -delete drain_http
-4. Deploy a release to one web server after another. If that succeeds, record it as wanted:
-    ` + deploy + `v2 && echo v2 >"$DEMO/` + wantedFile + `"
-5. Deploy a broken one. It stops at the first server, which leaves the list until step 9.
-    ` + deploy + brokenRelease + `
+4. Release a version, on one web server after another:
+    ` + releaseCommand + `v2
+5. Release a broken one. It stops at the first server, which returns to v2:
+    ` + releaseCommand + brokenRelease + `
 6. Crash the agent of {web}. It leaves DNS, but stays in the list, because its web server works:
     kill -9 {web pid}
 7. Crash that web server, too. Now it leaves the list:
     touch "$DEMO/` + crashFile + `"
 8. Ask what is wrong:
     serf doctor
-9. Deploy a good release to the servers that are alive. That repairs the first one:
-    ` + deploy + `v3 && echo v3 >"$DEMO/` + wantedFile + `"
-10. Bring {web} back. It has missed that deploy, so a handler on {lb} deploys the wanted release to it:
+9. Release while {web} is away. The command names it, and exits with 3:
+    ` + releaseCommand + `v3
+10. Bring {web} back, and watch here how it catches up by itself:
     touch "$DEMO/` + restartFile + `"
+11. See which version is wanted, and which servers have it:
+    serf release -service=http -list
 
 To read the list: cat "$DEMO/` + listFile + `"
 To ask DNS yourself: dig +short -p ` + dnsPort + ` @{lb ip} ` + serviceName + `

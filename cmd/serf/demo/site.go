@@ -33,32 +33,21 @@ const (
 	brokenRelease = "broken" // its health check fails
 )
 
-// deployScript is the handler of the web servers. It writes the file that site.release reads.
-const deployScript = `read -r release
-case $release in
-  '' | *[!A-Za-z0-9.]*) echo "name a release, such as v2"; exit 1 ;;
-esac
-echo "$release" >"$SERF_SELF_NAME.new"
+// installScript is the handler of the web servers. It writes the file that site.release reads.
+const installScript = `read -r version
+echo "$version" >"$SERF_SELF_NAME.new"
 mv "$SERF_SELF_NAME.new" "$SERF_SELF_NAME.release"
-"$SERF" tags -set release="$release" >/dev/null
-echo "deployed $release"
+echo "installed $version"
 `
 
-// convergeScript is the handler of the balancer for member-join. It deploys the wanted release to
-// the servers that have another one. The recipe in the manual also has a lock, and runs from cron.
-const convergeScript = `[ -s ` + wantedFile + ` ] || exit 0
-read -r wanted <` + wantedFile + `
-nodes=$("$SERF" members -status=alive -tag role=web -columns=name,tag:release |
-  awk -v wanted="$wanted" 'NF && $2 "" != wanted { print "-node=" $1 }')
-[ -z "$nodes" ] || "$SERF" run ` + runFlags + ` $nodes deploy "$wanted"
-`
-
-// runFlags are those of each deploy.
-const runFlags = "-service=http -batch=1 -drain=1s -wait-healthy=10s -healthy-for=1s"
+// The key that signs releases, and the file that allows it, in the directory of the site.
+const (
+	keyFile     = "key"
+	signersFile = "allowed_signers"
+)
 
 // The user writes these files in the directory of the site.
 const (
-	wantedFile  = "wanted"  // the release of the last deploy that has succeeded
 	restartFile = "restart" // starts the agents and web servers that have exited
 	crashFile   = "crash"   // closes the last web server
 )
@@ -87,10 +76,10 @@ func newSite(binary, network string) *site {
 		h.Args = []string{"agent", "-node=" + name, "-bind=" + h.ip, "-rpc-addr=" + h.RPC, "-tags-file=" + name + ".tags"}
 		switch h.role {
 		case "lb":
-			h.Args = append(h.Args, "-http-addr="+h.addr(pagePort), "-dns-addr="+h.addr(dnsPort),
-				"-event-handler=member-join=sh converge")
+			h.Args = append(h.Args, "-http-addr="+h.addr(pagePort), "-dns-addr="+h.addr(dnsPort))
 		case "web":
-			h.Args = append(h.Args, "-check=http=/healthz", "-check-interval=1s", "-event-handler=query:deploy=sh deploy")
+			h.Args = append(h.Args, "-check=http=/healthz", "-check-interval=1s", "-event-handler=release:http=sh install",
+				"-allowed-signers-file="+signersFile, "-release-file="+name+".json")
 		}
 		if i > 0 {
 			h.Args = append(h.Args, "-join="+s.balancer().ip)
@@ -105,7 +94,7 @@ func (h *host) addr(port string) string { return net.JoinHostPort(h.ip, port) }
 // firstTags returns the content of the tags file at the first start.
 func (h *host) firstTags() string {
 	if h.role == "web" {
-		return `{"role": "web", "release": "` + firstRelease + `", "port_http": "` + webPort + `"}`
+		return `{"role": "web", "port_http": "` + webPort + `"}`
 	}
 	return `{"role": "` + h.role + `"}`
 }
@@ -142,7 +131,11 @@ func (s *site) start(ctx context.Context) (err error) {
 	if s.dir, err = os.MkdirTemp("", "serf-demo-"); err != nil {
 		return err
 	}
-	files := map[string]string{templateFile: listTemplate, "deploy": deployScript, "converge": convergeScript}
+	publicKey, err := s.createKey(ctx)
+	if err != nil {
+		return err
+	}
+	files := map[string]string{templateFile: listTemplate, "install": installScript, signersFile: "demo " + string(publicKey)}
 	for _, h := range s.hosts {
 		files[h.Node+".tags"] = h.firstTags()
 	}
@@ -160,6 +153,16 @@ func (s *site) start(ctx context.Context) (err error) {
 		return err
 	}
 	return s.startRenderer()
+}
+
+// createKey writes keyFile, and returns its public key.
+func (s *site) createKey(ctx context.Context) ([]byte, error) {
+	path := filepath.Join(s.dir, keyFile)
+	out, err := exec.CommandContext(ctx, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", path).CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("cannot create a key for releases; is OpenSSH installed? %w %s", err, out)
+	}
+	return os.ReadFile(path + ".pub")
 }
 
 // startWebServer starts the web server of h, if it has one that is not running.
@@ -192,10 +195,7 @@ func (s *site) startHost(ctx context.Context, h *host) (err error) {
 		return err
 	}
 	h.Output = h.log
-	h.Prepare = func(cmd *exec.Cmd) {
-		cmd.Dir = s.dir
-		cmd.Env = append(os.Environ(), "SERF="+s.binary, "SERF_RPC_ADDR="+h.RPC)
-	}
+	h.Prepare = func(cmd *exec.Cmd) { cmd.Dir = s.dir }
 	if err := h.Start(); err != nil {
 		return err
 	}
