@@ -44,6 +44,10 @@ echo "alice $(cat alice.key.pub)" >allowed_signers
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=serf -keyout rpc.key -out rpc.crt
 `
 
+// releaseBase has the settings that the recipes for releases expect from earlier recipes.
+const releaseBase = `{"checks": ["http=tcp", "api=tcp"],
+"allowed_signers_file": "/etc/serf/allowed_signers", "release_file": "/var/lib/serf/releases.json"}`
+
 // host has a network of its own, and a folder in place of the root.
 type host struct {
 	*process.Host
@@ -139,6 +143,9 @@ func TestExamplesSurviveReloadAndRestart(t *testing.T) {
 			testutil.WriteFile(t, h.dir+"/usr/lib/serf/defaults.json", h.relocate(string(defaults)))
 			if e.config != "" {
 				testutil.WriteFile(t, h.dir+"/etc/serf/example.json", h.relocate(e.config))
+			}
+			if e.page == "docs/recipes.md" && strings.Contains(e.config, `"release:`) {
+				testutil.WriteFile(t, h.dir+"/etc/serf/base.json", h.relocate(releaseBase))
 			}
 			if strings.Contains(e.command, " -join=127.") {
 				h.start("serf agent")

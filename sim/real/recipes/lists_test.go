@@ -15,7 +15,7 @@ import (
 
 func TestPackagedTemplatesAreThoseOfThePage(t *testing.T) {
 	printed, packaged := map[string]string{}, map[string]string{}
-	for _, b := range readPage(t) {
+	for _, b := range readPage(t, recipesPage) {
 		if filepath.Ext(b.path) == ".tmpl" {
 			printed[filepath.Base(b.path)] = b.text
 		}

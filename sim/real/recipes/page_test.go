@@ -16,6 +16,8 @@ import (
 
 func TestMain(m *testing.M) { process.Suite{Parallel: 6, Isolated: true}.Main(m.Run) }
 
+const recipesPage = "../../../docs/recipes.md"
+
 // The headings of recipes that others build on.
 const (
 	announceRecipe = "Announce a web server"
@@ -23,7 +25,7 @@ const (
 	haproxyRecipe  = "HAProxy"
 	caddyRecipe    = "Caddy"
 	deployRecipe   = "Rolling deploy from CI"
-	convergeRecipe = "One release on all servers"
+	versionsRecipe = "One release on all servers"
 	commandRecipe  = "A command on all hosts"
 	monitorRecipe  = "Simple monitoring"
 )
@@ -44,16 +46,17 @@ var tests = map[string]func(*site){
 	"all servers are replaced":      testAllServersAreReplaced,
 	"Drain a host for maintenance":  testDrain,
 	deployRecipe:                    testDeploy,
-	convergeRecipe:                  testConverge,
+	versionsRecipe:                  testCanaryAndSecondService,
 	commandRecipe:                   testCommand,
 	"Restart or upgrade the agents": testRestart,
-	"replacements":                  testReplacements,
-	"two services":                  testTwoServices,
+	"broken releases":               testBrokenReleases,
+	"servers catch up":              testServersCatchUp,
+	"earlier deploys":               testEarlierDeploys,
 	monitorRecipe:                   testMonitoring,
 }
 
 func TestRecipes(t *testing.T) {
-	blocks := readPage(t)
+	blocks := readPage(t, recipesPage)
 	for _, b := range blocks {
 		if tests[b.heading] == nil {
 			t.Fatalf("the recipe %q has no test", b.heading)
@@ -84,8 +87,8 @@ type block struct {
 // pagePart matches a heading, or a block with the line before it if that ends in a path.
 var pagePart = regexp.MustCompile("(?m)^## (.*)|(?:^(.*)`(/[^`]+)`:\n\n)?^```\\w*\n((?s).*?)^```$")
 
-func readPage(t *testing.T) (blocks []block) {
-	page, err := os.ReadFile("../../../docs/recipes.md")
+func readPage(t *testing.T, path string) (blocks []block) {
+	page, err := os.ReadFile(path)
 	testutil.Require(t, err)
 	heading := ""
 	for _, m := range pagePart.FindAllStringSubmatch(string(page), -1) {

@@ -19,7 +19,7 @@ const jobTimeout = 3 * time.Minute
 func (w *wholeSite) awaitRelease(version, servers string) {
 	w.Helper()
 	process.Await(w, jobTimeout, time.Second/4, "the release "+version, func() error {
-		const list = "flock /run/release.lock serf members -status=alive -tag port_http=80 -tag release=%s -columns=name | xargs"
+		const list = "serf members -status=alive -tag port_http=80 -tag release_http=%s -columns=name | xargs"
 		if got := w.ci.sh(fmt.Sprintf(list, version)); got != servers+"\n" {
 			return fmt.Errorf("got it on %q, want %q", got, servers)
 		}
@@ -36,21 +36,28 @@ func (w *wholeSite) awaitRelease(version, servers string) {
 	}
 }
 
-// startJob runs a command on the CI host in the background. The result waits for its end, and
-// checks its exit status.
-func (w *wholeSite) startJob(command string) (wait func(status int)) {
+// runJob runs a command that may take minutes on the CI host, and checks its status and output.
+func (w *wholeSite) runJob(command string, status int, patterns ...string) {
 	w.Helper()
 	w.ci.sh("rm -f job.out; (set +e; " + strings.TrimSpace(command) + "; echo status $?) >job.out 2>&1 &")
-	return func(status int) {
-		w.Helper()
-		process.Await(w, jobTimeout, time.Second/4, command, func() error {
-			if r := w.ci.try("cat job.out", ""); !strings.Contains("\n"+r.Stdout, "\nstatus ") {
-				return fmt.Errorf("still running: %s", r.Stdout)
-			}
-			return nil
-		})
-		w.ci.expect("cat job.out", 0, fmt.Sprintf("(?m)^status %d$", status))
-	}
+	process.Await(w, jobTimeout, time.Second/4, command, func() error {
+		if output := w.ci.read("/root/job.out"); !strings.Contains("\n"+output, "\nstatus ") {
+			return fmt.Errorf("still running: %s", output)
+		}
+		return nil
+	})
+	w.ci.expect("cat job.out", 0, append(patterns, fmt.Sprintf("(?m)^status %d$", status))...)
+}
+
+// releaseCommand returns the command of the recipe, with shorter waits for the checks.
+func (s *site) releaseCommand(version string) string {
+	s.Helper()
+	return strings.Replace(s.printed(deployRecipe, "serf release"), "v1.2.3\n", "-wait-healthy=10s -healthy-for=0 "+version, 1)
+}
+
+func (w *wholeSite) release(version string, status int, patterns ...string) {
+	w.Helper()
+	w.runJob(w.releaseCommand(version), status, patterns...)
 }
 
 // shutDown stops a web server in the order that loses no request.
@@ -69,119 +76,139 @@ func (w *wholeSite) boot(h *host) {
 	h.MustStart(w)
 }
 
-// newReplacement retires a web server, and creates one with its name and without any release.
-func (w *wholeSite) newReplacement(old *host) *host {
-	w.Helper()
-	w.shutDown(old)
-	old.destroy()
-	h := w.newServer(old.Node)
-	h.sh("rm -r /srv/current /srv/releases")
-	return h
-}
-
-// shortenDeploys lets deploys wait less for the checks.
-func (w *wholeSite) shortenDeploys() {
-	w.Helper()
-	w.ci.sh("sed -i 's/-wait-healthy=1m/-wait-healthy=15s -healthy-for=0/' /usr/local/bin/release /usr/local/bin/converge")
-}
-
-// awaitDeploy waits until a run drains a server.
-func (w *wholeSite) awaitDeploy() {
-	w.Helper()
-	w.ci.await("serf members -tag 'deploying_http=.+' -columns=name", "web")
-}
-
-func testConverge(s *site) {
+func testDeploy(s *site) {
 	w := s.startWholeSite()
-	w.shortenDeploys()
-	web1, web3, cron := w.webs[0], w.webs[2], s.cronJob(convergeRecipe)
-	w.ci.expect("converge --help", 1, "invalid version")
-	w.ci.expect(cron, 0, "^$") // no version is wanted yet
-
-	// A maintenance lasts for a whole deploy.
-	web1.sh("serf tags -set drain_http=disk")
-	w.awaitServers("web2 web3")
-	w.startJob(s.printed(s.heading, "release "))(0)
-	w.awaitRelease("v1.2.3", "web2 web3")
-	web1.sh("serf tags -delete drain_http")
+	web1 := w.webs[0]
+	web1.expect("echo ../releases | install-http", 1, "invalid version")
+	web1.sh("cd /srv/releases; for n in 1 2 3 4 5; do mkdir old$n; touch -d 200$n-01-01 old$n; done")
+	before := web1.read("/run/nginx.pid")
+	w.runJob(s.printed(s.heading, "serf release"), 0, "Released v1.2.3 on 3 of 3 servers")
 	w.awaitRelease("v1.2.3", allServers)
-	w.ci.expect(cron, 0, "^$")
+	if web1.read("/run/nginx.pid") == before {
+		s.Error("nginx was not restarted")
+	}
 
-	// A host that has the role but not the service keeps no server from catching up.
-	w.balancers[0].sh("serf tags -set role=web")
-	w.ci.await("serf members -name=lb1", "role=web")
-	w.ci.expect(cron, 0, "^$")
+	w.release("missing", 2, `failed +web1 .*reverted to v1.2.3`, "curl: ")
+	w.awaitRelease("v1.2.3", allServers)
+	web1.expect("ls -A /srv/releases | xargs", 0, "^old3 old4 old5 v1.2.2 v1.2.3\n$")
 
-	// A server is down for a whole deploy, and catches up without cron when it joins.
-	w.shutDown(web3)
-	w.startJob("release v2")(0)
-	w.boot(web3)
-	w.awaitRelease("v2", allServers)
-
-	// A server is shut down before its turn. The job fails, and the others are rolled back.
-	wait := w.startJob("release v3")
-	w.awaitDeploy()
-	w.shutDown(web3)
-	wait(2)
-	w.awaitRelease("v2", "web1 web2")
-	w.boot(web3)
-	w.awaitRelease("v2", allServers)
+	// If /srv/current is a folder, the script cannot switch it, and must not report success.
+	w.stopClients()
+	web1.sh("rm /srv/current; cp -r /srv/releases/v1.2.3 /srv/current")
+	web1.expect("echo v1.2.2 | install-http", 1)
 }
 
-func testReplacements(s *site) {
+// A request to a broken version would fail, so the clients show that it gets none.
+func testBrokenReleases(s *site) {
 	w := s.startWholeSite()
-	w.shortenDeploys()
-	web1, web3, cron := w.webs[0], w.webs[2], s.cronJob(convergeRecipe)
-	w.startJob("release v2")(0)
+	w.release("v2", 0)
+	const nginxPID = "/run/nginx.pid"
+	otherPIDs := func() []string { return []string{w.webs[1].read(nginxPID), w.webs[2].read(nginxPID)} }
+	before := otherPIDs()
 
-	// A broken release gets no request, and is rolled back.
-	w.startJob("release broken")(2)
+	w.release("broken", 2, `unhealthy +web1 .*reverted to v2`)
 	w.awaitRelease("v2", allServers)
 
-	// A server is replaced during a deploy. Its tags follow its join, so it may need cron.
-	web3 = w.newReplacement(web3)
-	wait := w.startJob("release v3")
-	w.awaitDeploy()
-	w.add(web3)
-	wait(0)
-	w.ci.sh(cron)
-	w.awaitRelease("v3", allServers)
+	// The version of a rollback no longer starts.
+	for _, h := range w.webs {
+		h.sh("cd /srv/releases/v1.2.2; mv healthz broken")
+	}
+	w.release("v1.2.2", 2, `unhealthy +web1 .*reverted to v2`)
+	w.awaitRelease("v2", allServers)
 
-	// A server is replaced between deploys. It announces its port with the first result of its
-	// check, which can be later than its role.
-	web3 = w.newReplacement(web3)
-	w.add(web3)
-	w.ci.await("serf members -name=web3", "alive .*down_http=80")
-	w.ci.sh(cron)
-	w.awaitRelease("v3", allServers)
+	// The command is killed while the first server has the broken version.
+	pid := w.ci.sh(s.releaseCommand("broken") + " >/dev/null 2>&1 & echo $!")
+	w.webs[0].await("readlink /srv/current", "broken")
+	w.ci.sh("kill -KILL " + pid)
+	w.awaitRelease("v2", allServers)
 
-	// A server is in maintenance between deploys, and its operator leaves another release on it.
+	if after := otherPIDs(); !slices.Equal(after, before) {
+		s.Errorf("nginx has the PIDs %q on web2 and web3, want still %q", after, before)
+	}
+}
+
+func testServersCatchUp(s *site) {
+	w := s.startWholeSite()
+	web1, web3 := w.webs[0], w.webs[2]
+	w.release("v2", 0)
+	web3.sh("tar -cf backup.tar -C / srv var/lib/serf/releases.json")
+
+	// A new host has no version at all.
+	web4 := w.newServer("web4")
+	web4.sh("rm -r /srv/current /srv/releases")
+	w.add(web4)
+	const fourServers = allServers + " web4"
+	w.awaitRelease("v2", fourServers)
+
+	// One server is in maintenance during a release, and another one reboots.
 	web1.sh("serf tags -set drain_http=disk")
-	w.awaitServers("web2 web3")
-	web1.sh("echo v2 | deploy; serf tags -delete drain_http")
-	w.ci.await("serf members -name=web1", "port_http=80.*release=v2")
-	w.ci.expect(cron, 0, `ok +web1 .*deployed v3`)
-	w.awaitRelease("v3", allServers)
+	w.shutDown(web3)
+	w.awaitServers("web2 web4")
+	served := len(w.clients[0].received())
+	w.release("v3", 0, `web1 +in maintenance`, `web3 .*left`)
+	w.boot(web3)
+	w.awaitRelease("v3", "web2 web3 web4")
+	web1.expect("readlink /srv/current", 0, "/v2\n")
+	web1.sh("serf tags -delete drain_http")
+	w.awaitRelease("v3", fourServers)
+	if slices.Contains(w.clients[0].received()[served:], "web1 v:/srv/releases/v2") {
+		s.Error("web1 has served the old version after its maintenance")
+	}
 
-	// A server in maintenance whose script fails stops neither a rollback nor a deploy.
-	web3.sh("serf tags -set drain_http=disk")
-	web3.write("/usr/local/bin/deploy", "#!/bin/sh\nexit 1\n")
-	w.awaitServers("web1 web2")
-	w.stopClients()
-	w.ci.sh("sed -i 's/-drain=5s/-drain=1ms/' /usr/local/bin/release /usr/local/bin/converge")
-	const releases = "serf members -name='web[12]' -columns=tag:release | xargs"
-	w.startJob("converge v2")(2)
-	w.ci.await(releases, "^v2 v2\n$")
-	w.startJob("release v1.2.2")(0)
-	w.ci.await(releases, "^v1.2.2 v1.2.2\n$")
+	// A restored host brings back the record of v2.
+	w.shutDown(web3)
+	web3.expect("rm -r /srv/*; tar -xf backup.tar -C /; readlink /srv/current", 0, "/v2\n")
+	w.boot(web3)
+	w.awaitRelease("v3", fourServers)
+	w.ci.expect(s.printed(versionsRecipe, "serf release -service"), 0, "Wanted: v3,")
+}
+
+// The scripts of the earlier recipes work, and so do the steps that replace them.
+func testEarlierDeploys(s *site) {
+	const onServers, onCI = "earlier deploy script", "earlier scripts of CI"
+	s.blocks = append(s.blocks, readPage(s.T, "testdata/earlier-deploys.md")...)
+	ci, webs := s.newHost("ci"), s.newWebServers(2)
+	s.install(onServers, webs...)
+	s.install(onCI, ci)
+	allow(ci, s.printed(onServers, "ssh-keygen"), webs...)
+	ci.sh("sed -i 's/-drain=5s/-drain=1ms -healthy-for=0/' /usr/local/bin/release /usr/local/bin/converge")
+	s.start(webs)
+	wantVersion := func(tag, version string) {
+		s.Helper()
+		ci.await("serf members -columns=name -tag port_http=80 -tag "+tag+"="+version, "^web1\nweb2\n$")
+		for _, h := range webs {
+			h.expect("curl -sS 127.0.0.1", 0, version+"$")
+		}
+	}
+	ci.expect(s.printed(onCI, "release "), 0, "2 ok")
+	wantVersion("release", "v1.2.3")
+	ci.expect("converge v1.2.2", 0, "2 ok")
+	wantVersion("release", "v1.2.2")
+
+	ci.sh("rm /usr/local/bin/release /usr/local/bin/converge /etc/cron.d/converge /etc/serf/converge.json")
+	ci.leave()
+	ci.MustStart(s, "-join="+webs[0].Bind)
+	_, printSigner, _ := strings.Cut(s.printed(deployRecipe, "ssh-keygen"), "\n")
+	for _, h := range webs {
+		h.sh("rm /usr/local/bin/deploy /etc/serf/deploy.json; serf tags -delete release")
+		s.install(deployRecipe, h)
+		allow(ci, printSigner, h)
+		h.leave()
+		h.MustStart(s, "-join="+ci.Bind)
+	}
+	ci.await("serf members -strict -status=alive -tag port_http=80 -columns=name", "^web1\nweb2\n$")
+	ci.expect(s.releaseCommand("v1.2.3")+" -drain=1ms", 0, "on 2 of 2 servers")
+	wantVersion("release_http", "v1.2.3")
 }
 
 // A deploy of the web server concerns neither the API on the same hosts, nor the job of cron.
-func testTwoServices(s *site) {
+func testCanaryAndSecondService(s *site) {
 	w := s.startWholeSite()
 	for _, h := range w.webs {
 		h.write("/root/api.conf", `pid /run/api.pid; events {} http { access_log off; server { listen 8080; return 200 "`+h.Node+` v1"; } }`)
-		h.write("/etc/serf/api.json", `{"checks": ["api=/healthz"]}`)
+		h.write("/etc/serf/api-check.json", `{"checks": ["api=/healthz"]}`)
+		h.write("/usr/local/bin/install-api", "#!/bin/sh\ncat >/root/api.version\n")
+		s.install(s.heading, h)
 		// "service nginx restart" must not find this process.
 		h.sh("cp /usr/sbin/nginx /usr/local/bin/api; api -c /root/api.conf >api.log 2>&1")
 		h.sh("serf tags -set port_api=8080; kill -HUP $(pgrep -of '^serf agent')")
@@ -201,11 +228,23 @@ func testTwoServices(s *site) {
 	monitor := strings.Replace(s.cronJob(monitorRecipe), "-expect=3", "-expect=7", 1)
 	w.ci.sh("(while :; do " + monitor + " >>mail; echo >>jobs; sleep 1; done) >/dev/null 2>&1 &")
 
-	w.startJob("release v2")(0)
+	w.release("v1.2.2", 0)
+	w.runJob(s.printed(s.heading, "serf release -identity"), 0, `ok +web1`)
+	list := s.printed(s.heading, "serf release -service")
+	w.ci.expect(list, 0, `Wanted: v1.2.2, released by ci`, `web1 +v2 `, `web2 +v1.2.2 `, `web3 +v1.2.2 `)
+	w.webs[0].expect("curl -sS 127.0.0.1", 0, "/v2$")
+	w.webs[1].expect("curl -sS 127.0.0.1", 0, "/v1.2.2$")
+	w.release("v2", 0)
 	w.awaitRelease("v2", allServers)
 	api.awaitServers(allServers)
 	w.ci.expect("cat mail", 0, "^$")
 	w.ci.expect("wc -l <jobs", 0, `^\d\d`)
 	w.ci.expect("grep -c deploying_http changes", 0)
 	w.ci.expect("grep down_api changes", 1)
+
+	w.runJob("serf release -identity=ci.key -service=api -drain=1ms -healthy-for=0 a1", 0, "on 3 of 3 servers")
+	for _, h := range w.webs {
+		h.expect("cat api.version", 0, "^a1\n$")
+	}
+	w.ci.expect(list, 0, `Wanted: v2,`)
 }

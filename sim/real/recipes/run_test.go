@@ -2,10 +2,7 @@
 
 package recipes
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // allow adds the line that a script prints on one host to the allowed signers of others.
 func allow(from *host, script string, hosts ...*host) {
@@ -13,63 +10,6 @@ func allow(from *host, script string, hosts ...*host) {
 	for _, h := range hosts {
 		h.appendTo("/etc/serf/allowed_signers", line)
 	}
-}
-
-func testDeploy(s *site) {
-	webs, ci := s.newWebServers(3), s.newHost("ci")
-	s.install(s.heading, webs...)
-	allow(ci, s.printed(s.heading, "ssh-keygen"), webs...)
-	_, tr := s.startHAProxy(webs)
-	deploy := s.printed(s.heading, "serf run -identity=ci.key -service=http -expect")
-	withRelease := func(version string) string {
-		return strings.NewReplacer("v1.2.3", version, "-wait-healthy=1m", "-wait-healthy=6s").Replace(deploy)
-	}
-	wantReleases := func(versions ...string) {
-		s.Helper()
-		for i, h := range webs {
-			h.expect("curl -sS 127.0.0.1", 0, " "+versions[i]+"$")
-		}
-	}
-
-	ci.expect(strings.Replace(withRelease("../releases"), "-drain=5s", "", 1), 2, `failed +web1`, "invalid version")
-	ci.expect(strings.Replace(withRelease("missing"), "-drain=5s", "", 1), 2, `failed +web1`, "curl: ")
-	ci.expect(withRelease("broken"), 2, `unhealthy +web1 .*check http: status 404`, `skipped +web2`, `skipped +web3`)
-	wantReleases("broken", "v1.2.2", "v1.2.2")
-	webs[0].sh("(until readlink /srv/current | grep -q late; do sleep 0.1; done; sleep 5; rm /srv/current/healthz) >/dev/null 2>&1 &")
-	ci.expect(withRelease("late"), 2, `unhealthy +web1 .*check http: status 404`, `2 skipped`)
-	wantReleases("late", "v1.2.2", "v1.2.2")
-	ci.expect(s.printed(s.heading, "serf run -identity=ci.key -service=http -node"), 0, `ok +web1 .*deployed v1.2.2`)
-	tr.awaitServers("web1 web2 web3")
-
-	const nginxPID = "cat /run/nginx.pid"
-	before := webs[2].sh(nginxPID)
-	ci.expect(deploy, 0, "3 ok")
-	wantReleases("v1.2.3", "v1.2.3", "v1.2.3")
-	ci.await("serf members -tag release=v1.2.3 -columns=name", "^web1\nweb2\nweb3\n$")
-	if webs[2].sh(nginxPID) == before {
-		s.Error("nginx was not restarted")
-	}
-	tr.awaitServers("web1 web2 web3")
-	if slices.Contains(tr.received(), "web1 broken") {
-		s.Error("the broken release has served a request")
-	}
-
-	webs[2].sh("serf tags -set drain_http=disk")
-	tr.awaitServers("web1 web2")
-	ci.expect(deploy[:len(deploy)-1]+" -dry-run -expect=2 -tag 'drain_http=^$'", 0, "2 ready")
-	ci.expect("serf run -identity=ci.key -node=web3 -drain=1ms -wait-healthy=1m -healthy-for=0 deploy v1.2.2", 0, "1 ok")
-	wantReleases("v1.2.3", "v1.2.3", "v1.2.2")
-	tr.awaitServers("web1 web2")
-
-	// The script of an earlier agent still has the lock.
-	webs[2].sh("exec 9>/run/deploy.lock; flock 9; sleep infinity >/dev/null 2>&1 &")
-	ci.expect("serf run -identity=ci.key -node=web3 -timeout=1s deploy v1.2.3", 2, "still running")
-	ci.expect("serf run -identity=ci.key -node=web3 -stop deploy", 0, "stopped 1 script")
-	wantReleases("v1.2.3", "v1.2.3", "v1.2.2")
-
-	webs[2].sh("serf leave")
-	ci.await("serf members -name=web3", " left ")
-	ci.expect(deploy, 1, "Expected at least 3 members", "have left: web3")
 }
 
 // installShell installs the handler sh on all hosts, and allows the key of own.
@@ -148,10 +88,10 @@ func testMonitoring(s *site) {
 
 	webs[0].sh("serf tags -set drain_http=disk")
 	db.expect(job, 0, `ok +web1`)
-	webs[0].write("/usr/local/bin/deploy", "#!/bin/sh\nsleep infinity\n")
-	webs[0].sh("deploy >/dev/null 2>&1 &")
+	webs[0].write("/usr/local/bin/install-http", "#!/bin/sh\nsleep infinity\n")
+	webs[0].sh("install-http >/dev/null 2>&1 &")
 	db.expect(job, 0, `ok +web1`)
-	webs[0].sh("sed -i 's/--older 600/--older 1/' /usr/local/bin/health")
+	webs[0].sh("sed -i 's/--older 300/--older 1/' /usr/local/bin/health")
 	db.await(job, `(?s)failed +web1.*a deploy has run for`)
 	db.sh("serf force-leave -prune mail1")
 	db.await(job, `(?s)/var is 9\d% full.*Expected at least 3 members, but found 2: db1, web1`)

@@ -82,16 +82,15 @@ func (s *site) newWebServers(n int) (webs []*host) {
 	return webs
 }
 
-// newWebServer creates a host with a running nginx. It serves the release v1.2.2. Of the other
-// releases, the one called broken lacks /healthz.
+// newWebServer creates a host with a running nginx. It serves v1.2.2, and also has v1.2.3.
 func (s *site) newWebServer(name string) *host {
 	s.Helper()
 	h := s.newHost(name)
 	h.write("/etc/nginx/sites-available/default", "server { listen 80; root /srv/current; }")
-	h.sh(`for v in v1.2.2 v1.2.3 broken late; do
+	h.sh(`for v in v1.2.2 v1.2.3; do
 			mkdir -p /srv/releases/$v
 			printf '%s' "` + h.Node + ` $v" >/srv/releases/$v/index.html
-			[ $v = broken ] || touch /srv/releases/$v/healthz
+			touch /srv/releases/$v/healthz
 		done
 		ln -s releases/v1.2.2 /srv/current
 		service nginx start`)

@@ -26,7 +26,6 @@ func (s *site) startWholeSite() *wholeSite {
 	w.ci = s.newHost("ci")
 	s.install(monitorRecipe, s.hosts...)
 	w.signer = w.ci.sh(s.printed(deployRecipe, "ssh-keygen"))
-	s.install(convergeRecipe, w.ci)
 	w.publishReleases()
 	w.webs = []*host{w.newServer("web1"), w.newServer("web2"), w.newServer("web3")}
 	s.start(w.webs)
@@ -67,7 +66,7 @@ func (w *wholeSite) newServer(name string) *host {
 			if (!-d /srv/current) { return 500; }
 			if (-f /srv/current/broken) { return 500; }
 			return 200 "`+name+` v:$realpath_root"; } }`)
-	h.sh("rm -r /srv/releases/broken; service nginx reload")
+	h.sh("service nginx reload")
 	return h
 }
 
