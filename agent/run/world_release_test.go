@@ -33,7 +33,7 @@ func inReleaseSite(t *testing.T, n int, test func(s *releaseSite)) {
 	inWorld(t, n, func(w *world) {
 		s := &releaseSite{world: w}
 		for _, h := range w.hosts {
-			s.servers = append(s.servers, serveReleases(h, filepath.Join(w.t.TempDir(), "releases.json")))
+			s.servers = append(s.servers, serveReleases(h, filepath.Join(w.t.TempDir(), "releases.json"), "http"))
 		}
 		w.Pass(2 * time.Second)
 		test(s)
@@ -44,8 +44,8 @@ func inReleaseSite(t *testing.T, n int, test func(s *releaseSite)) {
 	})
 }
 
-func serveReleases(h *host, path string) *releaseHost {
-	r := &releaseHost{host: h, path: path, services: []string{"http"}}
+func serveReleases(h *host, path string, services ...string) *releaseHost {
+	r := &releaseHost{host: h, path: path, services: services}
 	h.statuses = r.checkStatuses
 	h.onEnd = func(version string) { h.w.change(func() { r.version = version }) }
 	releases := &Releases{
@@ -59,7 +59,7 @@ func serveReleases(h *host, path string) *releaseHost {
 
 func (s *releaseSite) restartServer(i int) {
 	s.restart(i)
-	s.servers[i] = serveReleases(s.hosts[i], s.servers[i].path)
+	s.servers[i] = serveReleases(s.hosts[i], s.servers[i].path, "http")
 }
 
 func (r *releaseHost) checkStatuses() []check.Status {
