@@ -64,9 +64,9 @@ func testOtherLists(s *site) {
 		caches = "cat /etc/memcached.servers"
 		lookUp = "dig +short @127.0.0.1 web2.cluster.internal"
 		nodes  = "cat /etc/munin/munin-conf.d/serf.conf"
-		node   = "[%s]\n  address %s\n  use_node_name yes\n"
+		node   = "[%s]\n  address [%s]\n  use_node_name yes\n"
 	)
-	webs, app := s.newWebServers(2), s.newHost("app")
+	webs, app := s.newWebServers(2), s.newHost("app_1")
 	first, second := webs[0].Host.Addr, webs[1].Host.Addr
 	s.install(s.heading, app)
 	s.start(webs)
@@ -83,9 +83,9 @@ func testOtherLists(s *site) {
 	webs[1].destroy()
 	app.await(caches, exactly("%s:80\n", first))
 	app.await(lookUp, exactly("%s\n", second))
-	app.await(nodes, exactly(node+node+node, "other;app", app.Host.Addr, "web;web1", first, "web;web2", second))
+	app.await(nodes, exactly(node+node+node, "other;app-1", app.Host.Addr, "web;web1", first, "web;web2", second))
 
 	app.sh("serf force-leave web2")
 	app.await(lookUp, "^$")
-	app.await(nodes, exactly(node+node, "other;app", app.Host.Addr, "web;web1", first))
+	app.await(nodes, exactly(node+node, "other;app-1", app.Host.Addr, "web;web1", first))
 }
