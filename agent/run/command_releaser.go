@@ -62,7 +62,8 @@ func (r *releaser) run(ctx context.Context, options release.Options) (ReleaseSum
 		}
 		select {
 		case input := <-r.inputs:
-			if r.isInterrupted() { // the input may be a consequence, and must not count as the cause
+			// The input may follow from an interruption, and must not count as the cause.
+			if r.isInterrupted() {
 				r.machine.Interrupt()
 			}
 			input(time.Now())

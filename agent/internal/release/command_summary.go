@@ -58,7 +58,7 @@ func Unlisted(listed map[string]Member, statuses []*Status) map[string]Member {
 			found[name] = Member{Name: name, Presence: HasFailed}
 		}
 	}
-	for name := range listed {
+	for name := range listed { //order-free: only deletes
 		delete(found, name)
 	}
 	return found
@@ -67,13 +67,13 @@ func Unlisted(listed map[string]Member, statuses []*Status) map[string]Member {
 // allServers returns the sorted servers that the command must account for.
 func (c *Command) allServers() (servers []Member) {
 	var statuses []*Status
-	for _, t := range c.targets {
+	for _, t := range c.targets { //order-free: Unlisted forms a union
 		if t.status != nil {
 			statuses = append(statuses, t.status)
 		}
 	}
 	all := Unlisted(c.members, statuses)
-	for name := range c.targets {
+	for name := range c.targets { //order-free: fills a map
 		all[name] = cmp.Or(c.members[name], all[name], Member{Name: name})
 	}
 	for _, name := range c.options.Canaries {
@@ -161,7 +161,7 @@ func reservesOutnumber(servers []Member) bool {
 // concludeCommit ends the command after the commit. Nothing is undone even without a confirmation,
 // because a server may have the record all the same, and would pass it on.
 func (c *Command) concludeCommit() {
-	for _, r := range c.round.replies {
+	for _, r := range c.round.replies { //order-free: any confirmation counts
 		c.summary.Committed = c.summary.Committed || r.Status != nil && r.Status.Wanted == c.stamp
 	}
 	if !c.summary.Committed {

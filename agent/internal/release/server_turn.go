@@ -26,7 +26,7 @@ type tally struct {
 }
 
 func tallyOf(now time.Time, r *round) (t tally) {
-	for name, reply := range r.replies {
+	for name, reply := range r.replies { //order-free: counts and extremes
 		if reply.Status == nil {
 			continue
 		}

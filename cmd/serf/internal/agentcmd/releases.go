@@ -40,7 +40,7 @@ func releaseChecks(statuses []run.ReleaseStatus) (checks []doctor.Check) {
 		}
 		if s.RecordError != "" {
 			add(doctor.Warn, "this server cannot catch up or revert: "+journal.QuoteUnprintable(s.RecordError),
-				"release again with a key that all servers allow for serf:release:"+s.Service)
+				"see the manual: reference/release.md#a-server-is-behind")
 		}
 		add(judgeVersion(s))
 	}
