@@ -16,7 +16,8 @@ func TestMembersWithDifferentCiphersCommunicate(t *testing.T) {
 		i := 0
 		agents := w.cluster(3, func(c *Config) {
 			c.Keyring = testKeyring(t, 'a')
-			if i++; i > 1 {
+			i++
+			if i > 1 {
 				c.Envelope.Cipher = envelope.XChaCha20
 			}
 		})

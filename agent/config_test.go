@@ -213,7 +213,8 @@ func TestIteratorsCloseTheirSource(t *testing.T) {
 		}
 		replies := 0
 		for r, err := range q.All(t.Context()) {
-			if replies++; err != nil || string(r.Payload) != "yes" {
+			replies++
+			if err != nil || string(r.Payload) != "yes" {
 				t.Errorf("got %v, %v", r, err)
 			}
 		}

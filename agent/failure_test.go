@@ -120,7 +120,8 @@ func TestMemberThatAnnouncesAnotherPortHasNotStopped(t *testing.T) {
 			w.pass(time.Second)
 			for _, a := range agents {
 				f, ok := a.LastFailure(name(3))
-				if seen = seen || ok; f.Cause == CauseStopped {
+				seen = seen || ok
+				if f.Cause == CauseStopped {
 					t.Fatalf("%s: got %v for an agent that runs", a.Name(), f)
 				}
 			}

@@ -74,7 +74,8 @@ func TestRejectedMemberGetsTheStateButCannotPublish(t *testing.T) {
 		w.start(1, withRole("server"), admitServers, withState(newSharedMap("a", 1)), server.receive)
 		state := newSharedMap("b", 1)
 		client := w.start(2, withRole("client"), withState(state))
-		if w.join(client, addr(1).String()); state.len() != 2 {
+		w.join(client, addr(1).String())
+		if state.len() != 2 {
 			t.Errorf("the rejected member has %d entries, want 2", state.len())
 		}
 		testutil.Require(t, client.Publish(t.Context(), "", []byte("update")))
@@ -113,7 +114,8 @@ func TestOnProbeReceivesRoundTripTimes(t *testing.T) {
 			c.OnProbe = func(member string, rtt time.Duration) {
 				mu.Lock()
 				defer mu.Unlock()
-				if probes[member]++; rtt != 2*time.Millisecond {
+				probes[member]++
+				if rtt != 2*time.Millisecond {
 					t.Errorf("%s: got %v, want twice the latency", member, rtt)
 				}
 			}

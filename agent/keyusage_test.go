@@ -35,7 +35,8 @@ func TestKeyUsageWarningAfterEachStart(t *testing.T) {
 	testutil.WriteFile(t, path+keyUsageSuffix, fmt.Sprintf(`{"%x":%d}`, sum[:16], uint64(1<<31+7)))
 	withWorld(t, func(t *testing.T, w *world) {
 		a := w.cluster(2, func(c *Config) {
-			if c.Keyring = testKeyring(t, 'a'); c.Cluster.Swim.Name == "n1" {
+			c.Keyring = testKeyring(t, 'a')
+			if c.Cluster.Swim.Name == "n1" {
 				c.KeyringFile = path
 			}
 		})[0]

@@ -36,7 +36,8 @@ func processChanges(t *testing.T, file string, src any) (found []string) {
 	imports := make(map[string]string)
 	for _, spec := range f.Imports {
 		p, _ := strconv.Unquote(spec.Path.Value)
-		if imports[path.Base(p)] = p; spec.Name != nil {
+		imports[path.Base(p)] = p
+		if spec.Name != nil {
 			imports[spec.Name.Name] = p
 		}
 	}

@@ -82,7 +82,8 @@ func (f *feed) offer(tb testing.TB, senders []*Agent, n int, send sendFunc) (acc
 func (f *feed) result() (n int, p99 time.Duration, disorders int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if n = len(f.delays); n > 0 {
+	n = len(f.delays)
+	if n > 0 {
 		slices.Sort(f.delays)
 		p99 = f.delays[n*99/100]
 	}
@@ -248,7 +249,8 @@ func TestPublishWaitsIfAllMembersAreSlow(t *testing.T) {
 			t.Errorf("with a full queue: got %v, want the error of the context with a name", err)
 		}
 		start := time.Now()
-		if w.join(w.start(4, withState(noState{})), addr(2).String()); time.Since(start) > time.Second {
+		w.join(w.start(4, withState(noState{})), addr(2).String())
+		if time.Since(start) > time.Second {
 			t.Errorf("a join of the slow member took %v", time.Since(start))
 		}
 		w.until("all updates arrive", 2*time.Minute, func() bool { return f.count() == 2*(total+extra) })

@@ -107,7 +107,8 @@ func TestSnapshotOfAnotherNameIsNotUsed(t *testing.T) {
 		a := w.start(8, withSnapshotIn(dir))
 		w.until("the rejoin", time.Minute, func() bool { return len(a.Members()) == 3 })
 		_ = a.Shutdown()
-		if content, _ = os.ReadFile(filepath.Join(dir, name(8))); !strings.Contains(string(content), "\n# node: \"n8\"\n") {
+		content, _ = os.ReadFile(filepath.Join(dir, name(8)))
+		if !strings.Contains(string(content), "\n# node: \"n8\"\n") {
 			t.Errorf("the file has not got its name: %s", content)
 		}
 	})

@@ -101,7 +101,8 @@ func TestEventFromTheSocketOfAPausedHostReplacesNoNewerOne(t *testing.T) {
 	must(t, w.Deploy(2, "deploy", "v2"))
 	w.Run(15 * time.Second)
 	w.Heal()
-	if w.Run(time.Minute); !slices.Equal(got[1], []string{"v1", "v2"}) {
+	w.Run(time.Minute)
+	if !slices.Equal(got[1], []string{"v1", "v2"}) {
 		t.Errorf("the paused host has run %v", got[1])
 	}
 }
@@ -117,7 +118,8 @@ func TestEventFromTheStartupBufferKeepsItsAge(t *testing.T) {
 	must(t, w.Deploy(0, "deploy", "v1"))
 	w.Run(7 * time.Second)
 	must(t, w.Deploy(1, "deploy", "v2"))
-	if w.Run(10 * time.Second); !slices.Equal(got[1], []string{"v2"}) {
+	w.Run(10 * time.Second)
+	if !slices.Equal(got[1], []string{"v2"}) {
 		t.Errorf("the restarted host has run %v", got[1])
 	}
 }
@@ -167,7 +169,8 @@ func TestStepOfTheClockAfterAJoinRunsNoOldEvent(t *testing.T) {
 			w.Run(10 * time.Millisecond)
 		}
 		w.StepClock(1, 24*time.Hour)
-		if w.Run(time.Minute); old > 0 {
+		w.Run(time.Minute)
+		if old > 0 {
 			t.Errorf("seed %d: %d old events have run", seed, old)
 		}
 	}

@@ -183,7 +183,8 @@ func aliveBatch(b *testing.B, incarnation uint32) *broadcast.Batch {
 	used := 0
 	for _, m := range stateOf(100).Members {
 		message := aliveMessage(&m, incarnation)
-		if used += len(message) + 2; used > 1400-29-7 {
+		used += len(message) + 2
+		if used > 1400-29-7 {
 			return &batch
 		}
 		if err := batch.Append(message); err != nil {

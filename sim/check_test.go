@@ -50,7 +50,8 @@ func TestMissedQueryIsReportedIfThereIsAPath(t *testing.T) {
 		w.Run(20 * time.Second)
 		test.fault.Apply(&Operator{World: w})
 		must(t, w.Query(0, membership.QueryParams{Name: "uptime", Timeout: 2 * time.Second}))
-		if w.Run(5 * time.Second); (w.Violation() != nil) != test.reported {
+		w.Run(5 * time.Second)
+		if (w.Violation() != nil) != test.reported {
 			t.Errorf("%s: violation %v", name, w.Violation())
 		}
 	}
@@ -69,7 +70,8 @@ func TestMissedQueryIsExcusedOnlyByManyFaultsInALargeCluster(t *testing.T) {
 		w.Run(20 * time.Second)
 		(&Fault{Kind: FaultSuspend, For: time.Second, Hosts: test.paused}).Apply(&Operator{World: w})
 		must(t, w.Query(0, membership.QueryParams{Name: "uptime", Timeout: 2 * time.Second}))
-		if w.Run(5 * time.Second); (w.Violation() != nil) != test.reported {
+		w.Run(5 * time.Second)
+		if (w.Violation() != nil) != test.reported {
 			t.Errorf("%+v: violation %v", test, w.Violation())
 		}
 	}

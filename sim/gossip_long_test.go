@@ -24,7 +24,8 @@ func TestGossipAndRepairOfTenThousandAreSmall(t *testing.T) {
 		if e.Kind != membership.EffectSwim || len(e.Wire.Body) < pingBytesMax && e.Wire.State == nil {
 			return
 		}
-		if bytes += len(e.Wire.Body); e.Wire.State != nil {
+		bytes += len(e.Wire.Body)
+		if e.Wire.State != nil {
 			if s, _ := w.Stats(7); s.Swim.PushPulls+s.Swim.PushPullsServed > 0 {
 				t.Error("the host needs a push/pull")
 			}
@@ -32,7 +33,8 @@ func TestGossipAndRepairOfTenThousandAreSmall(t *testing.T) {
 	}
 	w.Run(3 * time.Second)
 	must(t, w.Converged())
-	if t.Logf("%d bytes before compression", bytes); bytes > 20000 {
+	t.Logf("%d bytes before compression", bytes)
+	if bytes > 20000 {
 		t.Error("want at most 20,000")
 	}
 }

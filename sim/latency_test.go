@@ -148,7 +148,8 @@ func TestConsecutiveQueriesTakeMilliseconds(t *testing.T) {
 			case e.Kind == membership.EffectEvent && e.Event.Type == eventbus.Query:
 				got[host]++
 			case e.Kind == membership.EffectDone && host == 3:
-				if ended++; ended < queries {
+				ended++
+				if ended < queries {
 					w.At(0, query)
 				}
 			}
@@ -158,7 +159,8 @@ func TestConsecutiveQueriesTakeMilliseconds(t *testing.T) {
 		if !named {
 			each = 50 * time.Millisecond // members forward 20 small packets a second
 		}
-		if w.Run(queries * each); ended != queries {
+		w.Run(queries * each)
+		if ended != queries {
 			t.Errorf("named %v: %d of %d queries have ended after %v for each", named, ended, queries, each)
 		}
 		w.Run(2 * time.Second)

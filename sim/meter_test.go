@@ -53,7 +53,8 @@ func TestUplinkQueuesAndDrops(t *testing.T) {
 	}
 	sent := 0
 	for wait, ok := u.packet(0, 1000, rate); ok; wait, ok = u.packet(0, 1000, rate) {
-		if sent++; wait != time.Duration(sent)*time.Millisecond {
+		sent++
+		if wait != time.Duration(sent)*time.Millisecond {
 			t.Fatalf("packet %d takes %v", sent, wait)
 		}
 	}

@@ -69,7 +69,8 @@ func TestStreamsWaitForRetransmissions(t *testing.T) {
 	if backwards < 400 || backwards > 600 {
 		t.Errorf("a loss of 50 %% in the opposite direction delayed %d of 1000 handshakes", backwards)
 	}
-	if n.Resend = false; n.connecting(d, 0, 1) != 0 {
+	n.Resend = false
+	if n.connecting(d, 0, 1) != 0 {
 		t.Error("a handshake is delayed without Resend")
 	}
 }

@@ -41,7 +41,8 @@ func TestLargeClusterAdaptsToOneMemberWithoutDigests(t *testing.T) {
 	if n := repeating(t, w, "mixed"); n < hosts*9/10 {
 		t.Errorf("%d of %d members repeat an event in a mixed cluster", n, hosts)
 	}
-	if w.Run(time.Second); w.Heard(older, "mixed") != 1 {
+	w.Run(time.Second)
+	if w.Heard(older, "mixed") != 1 {
 		t.Error("the member without digests has missed the event")
 	}
 	(&Fault{Kind: FaultDepart, Hosts: []int{older}}).Apply(&Operator{World: w})

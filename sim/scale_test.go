@@ -122,7 +122,8 @@ func powerOff(t *testing.T, w *World, lost []int) (took []time.Duration, runs []
 		case e.Kind == membership.EffectEvent && e.Event.Type == eventbus.MemberFailed:
 			events[host]++
 		case e.Kind == membership.EffectNotice && e.Notice.Kind == membership.NoticeMember && e.Notice.Type == eventbus.MemberFailed:
-			if failed[host]++; failed[host] == len(lost) {
+			failed[host]++
+			if failed[host] == len(lost) {
 				took = append(took, w.Now()-begin)
 			}
 		}

@@ -47,7 +47,8 @@ func TestJoinMayTakeThreeStreamTimeouts(t *testing.T) {
 		must(t, w.Start(slow))
 		joined := -1
 		must(t, w.JoinThen(slow, []int{0}, func(d *membership.Done) { joined = d.Joined }))
-		if w.Run(31 * time.Second); joined != want {
+		w.Run(31 * time.Second)
+		if joined != want {
 			t.Errorf("%v bit/s: joined %d members, want %d", bitsPerSecond, joined, want)
 		}
 	}

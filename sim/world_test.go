@@ -15,7 +15,8 @@ func TestTimePassesWithoutHosts(t *testing.T) {
 	for range 3 {
 		w.At(time.Second, func() { ran++ })
 	}
-	if w.Run(time.Minute); ran != 3 || w.Now() != time.Minute {
+	w.Run(time.Minute)
+	if ran != 3 || w.Now() != time.Minute {
 		t.Errorf("%d of 3 events ran, and it is %v", ran, w.Now())
 	}
 }

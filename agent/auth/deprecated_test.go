@@ -14,7 +14,8 @@ func TestDeprecatedMethodsStillDelayASource(t *testing.T) {
 		}
 		l.Failed(now, "10.0.0.1")
 	}
-	if l.Succeeded("10.0.0.1"); l.Delay(now, "10.0.0.1") != 0 {
+	l.Succeeded("10.0.0.1")
+	if l.Delay(now, "10.0.0.1") != 0 {
 		t.Error("the source is delayed after a right token")
 	}
 }

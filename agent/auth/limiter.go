@@ -69,7 +69,8 @@ func (l *Limiter) Check(ctx context.Context, source, token string, isRight func(
 		if err := sleep(ctx, wait); err != nil {
 			return false, err
 		}
-		if result, wait = l.attempt(source, token, isRight); result == postponed {
+		result, wait = l.attempt(source, token, isRight)
+		if result == postponed {
 			return false, ErrTooManyGuesses
 		}
 	}

@@ -153,7 +153,8 @@ func parseEntry(fields []string) (e entry, err error) {
 	if e.Role, err = ParseRole(fields[0]); err != nil {
 		return e, errors.New("invalid role in the first field: want none, metrics, read, event or operator")
 	}
-	if e.Name = fields[1]; !clientName().MatchString(e.Name) {
+	e.Name = fields[1]
+	if !clientName().MatchString(e.Name) {
 		return e, errors.New("invalid name in the second field: want 1 to 64 letters, digits, dots, dashes and underscores")
 	}
 	if text, isHash := strings.CutPrefix(fields[2], hashPrefix); isHash {
@@ -161,7 +162,8 @@ func parseEntry(fields []string) (e entry, err error) {
 		if err != nil || len(hash) != sha256.Size {
 			return e, errors.New("invalid hash: want sha256: and 64 hexadecimal digits")
 		}
-		if copy(e.hash[:], hash); e.hash == sha256.Sum256(nil) || e.hash == sha256.Sum256([]byte("\n")) {
+		copy(e.hash[:], hash)
+		if e.hash == sha256.Sum256(nil) || e.hash == sha256.Sum256([]byte("\n")) {
 			return e, errors.New("invalid hash: it is that of an empty token")
 		}
 		return e, nil

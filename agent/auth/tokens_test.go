@@ -93,7 +93,8 @@ func TestChangedFileIsReadAgain(t *testing.T) {
 	if got := role(); got != None || len(failures) != 1 {
 		t.Errorf("with an invalid file: got role %v and errors %v, want none and one error", got, failures)
 	}
-	if role(); len(failures) != 1 {
+	role()
+	if len(failures) != 1 {
 		t.Errorf("the same version was reported %d times", len(failures))
 	}
 	_ = os.Remove(path)

@@ -123,7 +123,8 @@ func parseList(text string, handlers bool) ([]string, error) {
 			entries = strings.Split(line, ",")
 		}
 		for _, e := range entries {
-			if e = strings.TrimSpace(e); e != "" {
+			e = strings.TrimSpace(e)
+			if e != "" {
 				list = append(list, e)
 			}
 		}

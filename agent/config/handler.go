@@ -17,7 +17,8 @@ func (c Config) Handlers() ([]handler.Handler, handler.Options, error) {
 		AnswerStdoutOnly: c.HandlerAnswerStdoutOnly,
 		AnswerTruncate:   c.HandlerAnswerTruncate,
 	}
-	if o.Wait = c.HandlerWait; o.Wait == 0 {
+	o.Wait = c.HandlerWait
+	if o.Wait == 0 {
 		o.Wait = -1 // do not wait; 0 would be the default
 	}
 	handlers, err := handler.ParseAll(c.EventHandlers)

@@ -103,7 +103,8 @@ func (w *jsonWalk) value(name string, depth int) bool {
 			if token, err = w.decoder.Token(); err != nil {
 				return false
 			}
-			if name, _ = token.(string); seen[name] {
+			name, _ = token.(string)
+			if seen[name] {
 				w.warn("%q is repeated, so its earlier value is ignored; write it once", name)
 			}
 			seen[name] = true

@@ -219,7 +219,8 @@ func (c Config) tokenMistakes() []string {
 		return nil
 	}
 	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+		line = strings.TrimSpace(line)
+		if line != "" && line[0] != '#' {
 			return nil
 		}
 	}

@@ -91,7 +91,8 @@ func TestReadableSecretsCauseWarnings(t *testing.T) {
 		exposed(in("d/open.json")), exposed(in("keys")), exposed(in("tokens")), exposed(in("tls.key")),
 		exposed(in("key")),
 	}
-	if got = append(got, more...); !slices.Equal(got, want) {
+	got = append(got, more...)
+	if !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }

@@ -146,7 +146,8 @@ func (d *Discovery) run() {
 		if first && responded == 0 {
 			wait = secondPollDelay
 		}
-		if d.pause(wait); d.ctx.Err() != nil {
+		d.pause(wait)
+		if d.ctx.Err() != nil {
 			return
 		}
 	}

@@ -102,7 +102,8 @@ func TestTooLongResponsesAreDropped(t *testing.T) {
 			t.Fatal(err)
 		}
 		message.Answers = append(message.Answers, record(name, &dnsmessage.TXTResource{TXT: texts}))
-		if b = pack(t, message); len(b) != bytes {
+		b = pack(t, message)
+		if len(b) != bytes {
 			t.Fatalf("a message of %d bytes, want %d", len(b), bytes)
 		}
 		if _, err := s.WriteToUDPAddrPort(b, to); err != nil {

@@ -67,11 +67,13 @@ func (z *zone) answer(q dnsmessage.Question, rest string) answer {
 	if owner, base, ok := cutProtocol(rest); ok {
 		var a answer
 		service, isService := strings.CutPrefix(owner, "_")
-		if isService = isService && service != "" || owner == ""; isService {
+		isService = isService && service != "" || owner == ""
+		if isService {
 			a = z.srv(q, service, base)
 		}
 		// The name of a member or the value of a tag can contain a protocol, too.
-		if a.exists = a.exists || z.portEnds[owner]; a.exists || isService && !strings.Contains(owner, ".") {
+		a.exists = a.exists || z.portEnds[owner]
+		if a.exists || isService && !strings.Contains(owner, ".") {
 			return a
 		}
 	}
@@ -264,7 +266,8 @@ func (z *zone) choose(members []*eventbus.Member, dataBytes func(*eventbus.Membe
 		if n == 0 {
 			continue
 		}
-		if room -= recordHeadBytes + n; room < 0 || len(some) == recordsMax {
+		room -= recordHeadBytes + n
+		if room < 0 || len(some) == recordsMax {
 			partial = true
 			break
 		}
@@ -332,7 +335,8 @@ func (z *zone) name(rest string) dnsmessage.Name {
 
 // address returns an A or AAAA record.
 func (z *zone) address(name dnsmessage.Name, addr netip.Addr) dnsmessage.Resource {
-	if addr = addr.Unmap(); addr.Is4() {
+	addr = addr.Unmap()
+	if addr.Is4() {
 		return z.record(name, &dnsmessage.AResource{A: addr.As4()})
 	}
 	return z.record(name, &dnsmessage.AAAAResource{AAAA: addr.As16()})
@@ -349,7 +353,8 @@ func cutProtocol(name string) (owner, base string, ok bool) {
 	for rest, more := name, true; more; {
 		var label string
 		start := len(name) - len(rest)
-		if label, rest, more = strings.Cut(rest, "."); isProtocol(label) {
+		label, rest, more = strings.Cut(rest, ".")
+		if isProtocol(label) {
 			return name[:max(start-1, 0)], rest, label != name
 		}
 	}

@@ -74,7 +74,8 @@ func (c *conclusion) skip(id, format string, args ...any) { c.add(Skip, id, "", 
 // addFor adds check once for each of the members.
 func (c *conclusion) addFor(peers []*peer, check Check) {
 	for _, p := range peers {
-		if check.Member, check.Address = p.name, ""; p.addr.IsValid() {
+		check.Member, check.Address = p.name, ""
+		if p.addr.IsValid() {
 			check.Address = p.addr.String()
 		}
 		c.checks = append(c.checks, check)

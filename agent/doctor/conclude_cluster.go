@@ -134,7 +134,8 @@ func (c *conclusion) paths() {
 		case d.acks > 0:
 			working++
 		case c.isBroken(d):
-			if broken = append(broken, fmt.Sprintf("%s and %s", quote(d.helper.name), quote(d.target.name))); first.helper == nil {
+			broken = append(broken, fmt.Sprintf("%s and %s", quote(d.helper.name), quote(d.target.name)))
+			if first.helper == nil {
 				first = d
 			}
 		}
@@ -174,7 +175,8 @@ func (c *conclusion) timing() {
 				remedy: "give these keys the same values on all agents, and restart those that change" + restartsAnywhere})
 		}
 	}
-	if c.addFindings(others, len(reporting)); len(others) == 0 && len(reporting) > 0 {
+	c.addFindings(others, len(reporting))
+	if len(others) == 0 && len(reporting) > 0 {
 		c.ok("timing", "the same on %s: %s", count(len(reporting), "other member"), own)
 	}
 	if old := c.where(func(p *peer) bool { return p.settings == nil && p.stream.replied() }); len(old) > 0 {

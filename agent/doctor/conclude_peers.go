@@ -86,7 +86,8 @@ func (c *conclusion) lostMembers() {
 	for _, name := range c.local.Lost {
 		lost = append(lost, &peer{name: name})
 	}
-	if lost = filter(lost, func(p *peer) bool { return !c.local.doubtful || c.isNamed(p) }); len(lost) == 0 {
+	lost = filter(lost, func(p *peer) bool { return !c.local.doubtful || c.isNamed(p) })
+	if len(lost) == 0 {
 		return
 	}
 	check := Check{ID: "peer", Result: Warn,

@@ -39,7 +39,8 @@ func (c *conclusion) joinAddresses() {
 		if check.Result == Fail && !stranded {
 			check.Result = Warn
 		}
-		if check.Address = s.text; check.Result != "" {
+		check.Address = s.text
+		if check.Result != "" {
 			c.checks = append(c.checks, check)
 		}
 	}

@@ -485,7 +485,8 @@ func TestRandomLossIsNoOtherCause(t *testing.T) {
 		success := 0.02 + rng.Float64()*0.6 // of a round trip
 		until := func(limit int) (n tally) {
 			for n.sent < limit && n.acked == 0 {
-				if n.sent++; rng.Float64() < success {
+				n.sent++
+				if rng.Float64() < success {
 					n.acked++
 				}
 			}

@@ -92,7 +92,8 @@ func (r *run) checkPorts() {
 	var names []string
 	failed := "" // the flag of the last problem: both ports of gossip get one finding
 	for _, l := range r.listeners() {
-		if names = append(names, l.String()); r.Agent != nil || r.Running || l.other == failed {
+		names = append(names, l.String())
+		if r.Agent != nil || r.Running || l.other == failed {
 			continue
 		}
 		if err := l.try(); err != nil {

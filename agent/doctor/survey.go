@@ -79,7 +79,8 @@ func (s *survey) addMembers(members []*membership.Member, o Options, suspect net
 	}
 	for i, m := range ordered {
 		p := &peer{name: m.Name, addr: m.Addr, status: m.Status, tags: m.Tags}
-		if all = append(all, p); i < full+brief {
+		all = append(all, p)
+		if i < full+brief {
 			s.targets = append(s.targets, &target{peer: p, brief: i >= full, inspect: i < full && i*len(members) < inspectedEntriesMax})
 		}
 	}
@@ -143,7 +144,8 @@ func (s *survey) run() {
 const stallMin = 500 * time.Millisecond
 
 func (l *local) noteStall(d time.Duration) {
-	if l.stalled = max(l.stalled, d); d >= stallMin {
+	l.stalled = max(l.stalled, d)
+	if d >= stallMin {
 		l.stalls++
 	}
 }

@@ -91,7 +91,8 @@ func (t *target) countPackets(now time.Time) {
 		if !t.repliedAt.IsZero() && p.sent.After(t.repliedAt) {
 			t.pingsSinceReply++
 		}
-		if t.silentTail++; p.acked {
+		t.silentTail++
+		if p.acked {
 			t.rtts, t.silentTail = append(t.rtts, p.rtt), 0
 		}
 	}
@@ -373,7 +374,8 @@ func (r *round) testNewFlow(t *target) {
 		return
 	}
 	sequence, p := r.expect(t)
-	if test.impossible = r.access.SendFromNewPort(t.addr, r.ping(t, 0)(sequence)) != nil; !test.impossible {
+	test.impossible = r.access.SendFromNewPort(t.addr, r.ping(t, 0)(sequence)) != nil
+	if !test.impossible {
 		test.packets = append(test.packets, p)
 	}
 }

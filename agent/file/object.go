@@ -33,7 +33,8 @@ func EachValue(content []byte, f func(name, value string, quoted bool) error) er
 		return errors.New("the file does not contain a JSON object")
 	}
 	for line := range strings.Lines(strings.Trim(object, "{}")) {
-		if line = strings.TrimRight(line, ",\n"); line == "" {
+		line = strings.TrimRight(line, ",\n")
+		if line == "" {
 			continue
 		}
 		name, value := cutString(line)

@@ -84,7 +84,8 @@ func fromWindows1252(content []byte) (text []byte) {
 	for len(content) > 0 {
 		r, size := utf8.DecodeRune(content)
 		if r == utf8.RuneError && size == 1 {
-			if r = rune(content[0]); r < 0xa0 {
+			r = rune(content[0])
+			if r < 0xa0 {
 				r = special[r-0x80]
 			}
 		}

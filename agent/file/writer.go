@@ -83,7 +83,8 @@ func (w *Writer) run(x, earlier *Write) {
 func (w *Writer) planRetry(err error) (hadFailed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if hadFailed = w.retry != nil; hadFailed {
+	hadFailed = w.retry != nil
+	if hadFailed {
 		w.retry.Stop()
 		w.retry = nil
 	}

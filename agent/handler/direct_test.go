@@ -151,11 +151,13 @@ func TestExclusiveRunOverlapsWithNoQuery(t *testing.T) {
 		scripts, exclusive := direct{w.Handlers}, runlink.Script{Name: "a", Exclusive: true}
 		slot := scripts.Reserve(exclusive)
 		w.sendQuery("a", "")
-		if synctest.Wait(); started() != "" || w.reserve("a", "") != nil {
+		synctest.Wait()
+		if started() != "" || w.reserve("a", "") != nil {
 			t.Errorf("started %q next to the run", started())
 		}
 		slot.Release()
-		if synctest.Wait(); started() != "a" || scripts.Reserve(exclusive) != nil {
+		synctest.Wait()
+		if started() != "a" || scripts.Reserve(exclusive) != nil {
 			t.Errorf("started %q; want the query, and no run next to it", started())
 		}
 	})
@@ -168,11 +170,13 @@ func TestExclusiveRunOutlastsAReload(t *testing.T) {
 		slot := direct{w.Handlers}.Reserve(runlink.Script{Name: "a", Exclusive: true})
 		w.set(Options{}, "query:a=new")
 		w.sendQuery("a", "")
-		if time.Sleep(time.Hour); started() != "" {
+		time.Sleep(time.Hour)
+		if started() != "" {
 			t.Errorf("started %q next to the run", started())
 		}
 		slot.Release()
-		if synctest.Wait(); started() != "new" {
+		synctest.Wait()
+		if started() != "new" {
 			t.Errorf("started %q after the run", started())
 		}
 	})
@@ -184,10 +188,12 @@ func TestReservedHandlerIsBusyWithoutScript(t *testing.T) {
 		started := w.simulate()
 		slot := w.reserve("a", "")
 		slot.Run(t.Context())
-		if w.sendQuery("a", ""); w.reserve("a", "") != nil || started() != "a" {
+		w.sendQuery("a", "")
+		if w.reserve("a", "") != nil || started() != "a" {
 			t.Errorf("started %q before the release", started())
 		}
-		if slot.Release(); started() != "a a" {
+		slot.Release()
+		if started() != "a a" {
 			t.Errorf("started %q after the release", started())
 		}
 	})
@@ -215,7 +221,8 @@ func TestStopEndsScriptsOfQueriesForOneHandler(t *testing.T) {
 		if len(ends) != 1 || len(started()) != len("a b") {
 			t.Fatalf("stopped %d of %q", len(ends), started())
 		}
-		if <-ends[0]; time.Since(began) > time.Second || w.Status()[1].RunningSince.IsZero() {
+		<-ends[0]
+		if time.Since(began) > time.Second || w.Status()[1].RunningSince.IsZero() {
 			t.Errorf("after %v: %+v", time.Since(began), w.Status())
 		}
 	})

@@ -90,7 +90,8 @@ func (e *earlyStart) jobLeft() {
 	if e == nil {
 		return
 	}
-	if e.waiting--; e.waiting == 0 {
+	e.waiting--
+	if e.waiting == 0 {
 		e.timer.Stop()
 	}
 }

@@ -87,7 +87,8 @@ func (h *Handlers) repeatAfterDoubt() {
 	h.doubtTimer = nil
 	for _, q := range h.queues {
 		for _, e := range q.postponed {
-			if e.Members = stillTrue(e, view.View); len(e.Members) > 0 {
+			e.Members = stillTrue(e, view.View)
+			if len(e.Members) > 0 {
 				h.log.Printf(journal.Info, component, "Script '%s' runs again for %v: the view is no longer doubtful", q.handler.Script, e.Type)
 				h.enqueue(q, e, nil)
 			}

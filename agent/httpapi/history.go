@@ -174,7 +174,8 @@ func (h *history) update(view *membership.View) {
 		e := &entry{member: m, self: m.Name == view.Local.Name, since: now, failure: lastFailure(h.agent, m.Name)}
 		var before *eventbus.Member
 		if len(old) > 0 && was[0].Name == m.Name {
-			if before = was[0]; before.Status == m.Status {
+			before = was[0]
+			if before.Status == m.Status {
 				e.since, e.downSince = old[0].since, downSince(old[0], m, now)
 			}
 			e.forcedOut = m.Status == eventbus.StatusLeft && (before.Status == eventbus.StatusFailed || old[0].forcedOut)

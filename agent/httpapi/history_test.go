@@ -193,10 +193,12 @@ func TestLatestEventsAreListed(t *testing.T) {
 		t.Errorf("after the last event: got %v, want none", names)
 	}
 	instance, _, _ := strings.Cut(index, ".")
-	if index, names = list("?limit=2&after=" + instance + ".0" + filter); fmt.Sprint(names) != "[0 1]" {
+	index, names = list("?limit=2&after=" + instance + ".0" + filter)
+	if fmt.Sprint(names) != "[0 1]" {
 		t.Errorf("from the beginning: got %v, want the first two", names)
 	}
-	if _, names = list("?limit=2&after=" + index + filter); fmt.Sprint(names) != "[2 3]" {
+	_, names = list("?limit=2&after=" + index + filter)
+	if fmt.Sprint(names) != "[2 3]" {
 		t.Errorf("the next ones: got %v, want 2 and 3", names)
 	}
 }

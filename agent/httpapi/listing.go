@@ -50,7 +50,8 @@ func (e *entry) json() []byte {
 		v := newMemberJSON(e.member)
 		sum := sha256.Sum256(encode(v))
 		e.hash = [16]byte(sum[:])
-		if v.Self, v.Failure, v.DownSince = e.self, e.failure, e.downSince; !e.since.IsZero() {
+		v.Self, v.Failure, v.DownSince = e.self, e.failure, e.downSince
+		if !e.since.IsZero() {
 			v.Since = new(e.since.UTC().Truncate(time.Second))
 		}
 		e.text = encode(v)

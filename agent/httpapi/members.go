@@ -168,7 +168,8 @@ type versions []string
 func clientVersions(r *http.Request) (list versions) {
 	for _, header := range r.Header.Values("If-None-Match") {
 		for tag := range strings.SplitSeq(header, ",") {
-			if tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/"); tag != "" && tag != `""` {
+			tag = strings.TrimPrefix(strings.TrimSpace(tag), "W/")
+			if tag != "" && tag != `""` {
 				list = append(list, tag)
 			}
 		}

@@ -57,7 +57,8 @@ func BenchmarkClicksDuringChurn(b *testing.B) {
 			for range 10 {
 				i := rand.N(len(members))
 				m := *members[i]
-				if m.Status = eventbus.StatusFailed; members[i].Status == m.Status {
+				m.Status = eventbus.StatusFailed
+				if members[i].Status == m.Status {
 					m.Status = eventbus.StatusAlive
 				}
 				members[i] = &m

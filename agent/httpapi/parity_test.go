@@ -155,7 +155,8 @@ func TestFailuresAreTheSameOverRPCAndHTTP(t *testing.T) {
 		for _, r := range routes {
 			covered[r.op] = covered[r.op] || r.method == method && r.path == path
 		}
-		if path = strings.Replace(path, "{name}", c.rest, 1); !strings.Contains(c.route, "{name}") {
+		path = strings.Replace(path, "{name}", c.rest, 1)
+		if !strings.Contains(c.route, "{name}") {
 			path += c.rest
 		}
 		for name := range strings.SplitSeq(c.situations, ",") {

@@ -65,7 +65,8 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) error {
 			return fail(http.StatusGone, "reset",
 				"events after %q are no longer stored: fetch /v1/members again", query.Get("after"))
 		}
-		if list, position = selectEvents(records, match, limit, position); len(list) > 0 || wait == 0 {
+		list, position = selectEvents(records, match, limit, position)
+		if len(list) > 0 || wait == 0 {
 			break
 		}
 		select {
@@ -258,7 +259,8 @@ func (e *eventWriter) message(id string, text []byte) {
 		e.id = id
 		e.raw("id: " + id + "\n")
 	}
-	if e.raw("data: "); e.err == nil {
+	e.raw("data: ")
+	if e.err == nil {
 		_, e.err = e.w.Write(text) // all clients share it
 	}
 	e.raw("\n\n")

@@ -104,7 +104,8 @@ type busyConn struct {
 }
 
 func (b *busyConn) Write(p []byte) (int, error) {
-	if b.refusals--; b.refusals >= 0 {
+	b.refusals--
+	if b.refusals >= 0 {
 		return 0, &net.OpError{Op: "write", Err: os.NewSyscallError("sendto", syscall.ENOBUFS)}
 	}
 	b.written = append(b.written, string(p))

@@ -135,7 +135,8 @@ func (c *conn) reserve(bytes, values uint64) error {
 	case cost <= mediumCostMax:
 		want = b.medium
 	}
-	if c.place.cost = cost; c.place.in == want {
+	c.place.cost = cost
+	if c.place.in == want {
 		return nil
 	}
 	if c.place.in != nil {

@@ -172,7 +172,8 @@ func (c *conn) run(cmd command, h requestHeader, body []byte) error {
 
 // endRequest releases the memory of the last request, so that an idle client uses little.
 func (c *conn) endRequest() {
-	if c.buf, c.values = c.buf[:0], 0; cap(c.buf) > smallCostMax {
+	c.buf, c.values = c.buf[:0], 0
+	if cap(c.buf) > smallCostMax {
 		c.buf = nil
 	}
 	c.place.release()

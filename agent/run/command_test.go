@@ -245,7 +245,8 @@ func TestEndsOfCommand(t *testing.T) {
 			var broken error
 			c.Batch, c.Stop = 1, stop
 			c.Relay = func(ctx context.Context, member string, body []byte) (b []byte, err error) {
-				if w.change(func() { err = broken }); err != nil {
+				w.change(func() { err = broken })
+				if err != nil {
 					return nil, err
 				}
 				return c.relay(ctx, member, body)

@@ -153,8 +153,9 @@ func TestForeignChallengeRunsNothing(t *testing.T) {
 					if !r.State.isRefusal() {
 						w.t.Errorf("reply %+v", r)
 					}
-					if r = w.send("n2", &request{Version: wireVersion, Step: stepStart, Member: "n2", Run: q.Run,
-						Signature: q.Signature, Challenge: q.Challenge, Payload: q.Payload, Proof: q.Proof}); r.State != Denied {
+					r = w.send("n2", &request{Version: wireVersion, Step: stepStart, Member: "n2", Run: q.Run,
+						Signature: q.Signature, Challenge: q.Challenge, Payload: q.Payload, Proof: q.Proof})
+					if r.State != Denied {
 						w.t.Errorf("reply of n2 %+v", r)
 					}
 					return refusal(Denied, "forged")

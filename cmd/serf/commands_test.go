@@ -95,7 +95,8 @@ func TestCommandsFailIfOutputCannotBeWritten(t *testing.T) {
 	run := commandRunner(t)
 	for _, line := range append(slices.Clone(successes), "-v", "help -format=json") {
 		var out, errs bytes.Buffer
-		if run(line, &out, io.Discard); out.Len() == 0 {
+		run(line, &out, io.Discard)
+		if out.Len() == 0 {
 			continue // nothing to write
 		}
 		want, wantStatus := "Error executing CLI: no space left on device\n", exitFailure

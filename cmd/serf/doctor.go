@@ -151,7 +151,8 @@ func (p *program) examine(ctx context.Context, c *cli.Context, host agentcmd.Com
 	default:
 		o.Quick = o.Quick || time.Since(out.started) > time.Second
 		only.Text = fmt.Sprintf("no agent responds at %s (%v): only this host is checked", p.addr, rootCause(errors.Unwrap(err)))
-		if only.Remedy = remedy(err, p.addr); isAbsent || only.Remedy == "" {
+		only.Remedy = remedy(err, p.addr)
+		if isAbsent || only.Remedy == "" {
 			only.Remedy = missingAgent()
 		} else if errors.Is(err, fs.ErrPermission) {
 			// The usual hint would also open the socket to others.

@@ -28,7 +28,8 @@ type doctorOutput struct {
 
 func (p *program) newDoctorOutput(json bool) *doctorOutput {
 	o := &doctorOutput{program: p, started: time.Now(), json: json, colour: p.colours(p.stdout), seen: make(map[doctor.Check]bool)}
-	if o.terminal = !json && (p.terminal || isTerminal(p.stdout)); o.terminal {
+	o.terminal = !json && (p.terminal || isTerminal(p.stdout))
+	if o.terminal {
 		o.columns, o.unbroken = watch.Columns(unchecked(p.stdout)), regexp.MustCompile(commandExpr+"|"+wordExpr)
 		p.progress("Testing for up to 10 seconds ...")
 	}
@@ -38,7 +39,8 @@ func (p *program) newDoctorOutput(json bool) *doctorOutput {
 func (o *doctorOutput) found(c doctor.Check) {
 	if !o.json && c.Member != "" {
 		shared := c
-		if shared.Member, shared.Address = "", ""; o.seen[shared] {
+		shared.Member, shared.Address = "", ""
+		if o.seen[shared] {
 			return
 		}
 		o.seen[shared] = true

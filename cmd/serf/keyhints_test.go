@@ -78,7 +78,8 @@ func (*stepResults) Members() (members []*eventbus.Member) {
 
 func (b *stepResults) result(step string) (*agent.KeyResult, error) {
 	r := b.results[step]
-	if r.NumNodes = 3; r.NumResp == 0 {
+	r.NumNodes = 3
+	if r.NumResp == 0 {
 		r.NumResp = 3
 	}
 	if r.Keys == nil {
@@ -127,7 +128,8 @@ func TestStoppedRotationSaysWhatToDo(t *testing.T) {
 	} {
 		addr := serveBackend(t, &stepResults{results: tt.results}, withView(agent.ViewJoined))
 		out, hints, status := runOn(addr, false, strings.Fields("keys "+tt.force+" -rotate="+keyForAll)...)
-		if out += hints; status != 1 || !strings.Contains(out, tt.want) || strings.Contains(out, tt.wantNot) {
+		out += hints
+		if status != 1 || !strings.Contains(out, tt.want) || strings.Contains(out, tt.wantNot) {
 			t.Errorf("%s: exit status %d, printed\n%s", tt.name, status, out)
 		}
 	}

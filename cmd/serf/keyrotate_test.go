@@ -32,7 +32,8 @@ func TestRotationRepeatsStepsWithoutResponse(t *testing.T) {
 			var stderr bytes.Buffer
 			calls := 0
 			a := keyAction{run: func(*rpc.Client, context.Context, string) (rpc.KeyResult, error) {
-				if calls++; calls <= len(tt.results) {
+				calls++
+				if calls <= len(tt.results) {
 					return tt.results[calls-1], failed
 				}
 				return rpc.KeyResult{NumNodes: 5, NumResp: 5}, nil

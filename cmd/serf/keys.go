@@ -227,7 +227,8 @@ func (k *keyRun) ask(a keyAction, key string) (result rpc.KeyResult, err error) 
 		k.note(a, result)
 		// A full disk must not keep a leaked key in use.
 		if isRotation && k.force && onlyStoringFailed(result) {
-			if result.NumErr, result.Messages = 0, nil; silent <= 0 {
+			result.NumErr, result.Messages = 0, nil
+			if silent <= 0 {
 				err = nil
 			}
 		}

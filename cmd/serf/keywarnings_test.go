@@ -136,7 +136,8 @@ func TestReadingCommandsWarnOfADoubtfulView(t *testing.T) {
 			t.Errorf("%s: exit status %d, printed %q and %q", tt.command, status, out, warnings)
 		}
 		out, warnings, status = runOn(addr, false, strings.Fields(tt.command+" -format=json")...)
-		if out = withoutSpace(out); status != 0 || warnings != "" ||
+		out = withoutSpace(out)
+		if status != 0 || warnings != "" ||
 			!strings.Contains(out, tt.field) || !strings.Contains(out, `"doubt":"isolated`) {
 			t.Errorf("%s as JSON: exit status %d, printed %q and %q", tt.command, status, out, warnings)
 		}

@@ -40,7 +40,8 @@ func TestManualQuotesRealMessages(t *testing.T) {
 		for _, message := range quoted.FindAllStringSubmatch(cell[1], -1) {
 			for _, piece := range varies.Split(message[1], -1) {
 				piece = strings.Trim(piece, " :,'()[]/")
-				if pieces++; !strings.Contains(known, piece) {
+				pieces++
+				if !strings.Contains(known, piece) {
 					t.Errorf("no source has %q of the message %q", piece, message[1])
 				}
 			}

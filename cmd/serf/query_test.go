@@ -143,7 +143,8 @@ func TestInterruptEndsContext(t *testing.T) {
 
 	ctx, stop = (&program{}).interruptible(context.Background())
 	stop()
-	if <-ctx.Done(); interrupted(ctx) {
+	<-ctx.Done()
+	if interrupted(ctx) {
 		t.Error("interrupted by its own end")
 	}
 }

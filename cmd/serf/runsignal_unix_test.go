@@ -84,7 +84,8 @@ func TestDoctorLeadsToTheLogOfAFailedRun(t *testing.T) {
 	}
 	out, _, _ := runOn(addr, false, "doctor")
 	_, text, found := strings.Cut(out, `the log of the agent has it after "`)
-	if text, _, _ = strings.Cut(text, `"`); !found {
+	text, _, _ = strings.Cut(text, `"`)
+	if !found {
 		t.Fatalf("no remedy in:\n%s", out)
 	}
 	a.awaitOutput(t, text+": broken")

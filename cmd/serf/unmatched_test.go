@@ -63,7 +63,8 @@ func TestSuccessIsExplainedOnTerminal(t *testing.T) {
 		if status != 0 || !strings.Contains(hints, tt.want) || strings.Count(hints, "\n") != min(len(tt.want), 1)+strings.Count(tt.want, "\n") {
 			t.Errorf("serf %s: exit status %d, got %q, want %q", tt.args, status, hints, tt.want)
 		}
-		if _, hints, _ = runOn(addr, false, args...); hints != "" {
+		_, hints, _ = runOn(addr, false, args...)
+		if hints != "" {
 			t.Errorf("serf %s printed %q without a terminal", tt.args, hints)
 		}
 	}

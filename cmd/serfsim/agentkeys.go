@@ -45,7 +45,8 @@ func checkParams(params experiment.Params) error {
 		return nil
 	}
 	_, rejected := configureAgent(params.Profile, params.Settings)
-	if params.Settings = nil; params.Check() != nil { // the settings are not the cause
+	params.Settings = nil
+	if params.Check() != nil { // the settings are not the cause
 		return err
 	}
 	return cmp.Or(rejected, err)

@@ -82,7 +82,8 @@ func (p *program) swarm(c *cli.Context) error {
 		}
 		if o.Violation != nil && ctx.Err() == nil {
 			p.progress.clear()
-			if explained++; explained <= explainedMax {
+			explained++
+			if explained <= explainedMax {
 				fmt.Fprintf(p.stderr, "%v\n%v\n\n", &o.Trial, o.Violation)
 				fmt.Fprintf(p.stderr, "%s\n", o.Explain())
 			}

@@ -132,7 +132,8 @@ func TestMergedStudyPrintsTheSameReport(t *testing.T) {
 	status, merged, errs := call(t, context.Background(), args...)
 	merged, _, _ = strings.Cut(merged, "\ncommand ")
 	_, want, _ := call(t, context.Background(), "study", "-nodes", "8", "-runs", "3", "storm")
-	if want, _, _ = strings.Cut(want, "\ncommand "); status != 0 || merged != want {
+	want, _, _ = strings.Cut(want, "\ncommand ")
+	if status != 0 || merged != want {
 		t.Errorf("status %d: merged\n%s%swant\n%s", status, merged, errs, want)
 	}
 	if b, err := os.ReadFile(filepath.Join(dir, "storm.html")); err != nil || !bytes.Contains(b, []byte("Join storms")) {

@@ -72,7 +72,8 @@ func TestFaultsAreSelectedByTimelineNumbers(t *testing.T) {
 	if want := []string{all[1], all[len(all)-2], all[len(all)-1]}; len(trial.Aftermath) != 1 || strings.TrimSpace(got[0]) != strings.TrimSpace(want[0]) || got[len(got)-1] != want[2] {
 		t.Errorf("selected\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	if trial.Select(nil); trial.Timeline() != "" {
+	trial.Select(nil)
+	if trial.Timeline() != "" {
 		t.Errorf("no fault is selected, but the timeline has\n%s", trial.Timeline())
 	}
 }

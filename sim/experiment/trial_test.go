@@ -38,7 +38,8 @@ func TestSnapshotsAndSeedsApplyToAllHosts(t *testing.T) {
 		}
 		trial.Snapshots, trial.Seeds = !trial.Snapshots, !trial.Seeds
 		want := map[bool]int{true: hosts}
-		if snapshots, seeds = hostsWith(&trial); snapshots != want[trial.Snapshots] || seeds != want[trial.Seeds] {
+		snapshots, seeds = hostsWith(&trial)
+		if snapshots != want[trial.Snapshots] || seeds != want[trial.Seeds] {
 			t.Errorf("seed %d: Snapshots %v and Seeds %v apply to %d and %d hosts", seed, trial.Snapshots, trial.Seeds, snapshots, seeds)
 		}
 	}

@@ -92,7 +92,8 @@ func (s Source) Read(ctx context.Context) ([]Entry, error) {
 	for line := range strings.Lines(string(content)) {
 		number++
 		line, _, _ = strings.Cut(line, "#")
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			entries = append(entries, Entry{line, number})
 		}
 	}

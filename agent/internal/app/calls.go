@@ -165,10 +165,12 @@ func (p *Calls) next() (c call, ok bool) {
 		p.queue, p.bulk, p.idle, p.since = nil, nil, nil, time.Time{}
 		return c, false
 	}
-	if p.since = time.Now(); !p.isBulk {
+	p.since = time.Now()
+	if !p.isBulk {
 		p.turn = p.since
 	}
-	if p.isBulk = len(p.queue) == 0 || len(p.bulk) > 0 && p.since.Sub(p.turn) < bulkTurn; p.isBulk {
+	p.isBulk = len(p.queue) == 0 || len(p.bulk) > 0 && p.since.Sub(p.turn) < bulkTurn
+	if p.isBulk {
 		return p.nextBulk(), true
 	}
 	c, p.queue[0] = p.queue[0], call{}
@@ -181,7 +183,8 @@ func (p *Calls) next() (c call, ok bool) {
 func (p *Calls) nextBulk() call {
 	s := p.bulk[0]
 	p.bulkCalls--
-	if p.bulk[0].next++; p.bulk[0].next == s.n {
+	p.bulk[0].next++
+	if p.bulk[0].next == s.n {
 		p.bulk[0] = series{}
 		p.bulk = p.bulk[1:]
 	}

@@ -90,7 +90,8 @@ func TestRepairsAreSpacedAndRepeatedOncePerInterval(t *testing.T) {
 	r.Add(start.Add(1), "b")
 	var got []string
 	for now := start; len(got) < 3; {
-		if now = r.Deadline(time.Time{}); now.IsZero() {
+		now = r.Deadline(time.Time{})
+		if now.IsZero() {
 			break
 		}
 		if member, ok := r.Next(now); ok {

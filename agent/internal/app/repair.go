@@ -38,7 +38,8 @@ func (r *Repairs) Add(now time.Time, member string) {
 func (r *Repairs) Next(now time.Time) (member string, ok bool) {
 	for len(r.queue) > 0 && !now.Before(r.queue[0].at) && !now.Before(r.notBefore) {
 		x := r.queue[0]
-		if r.queue = r.queue[1:]; x.wanted {
+		r.queue = r.queue[1:]
+		if x.wanted {
 			r.queue = append(r.queue, repair{member: x.member, at: now.Add(stateInterval)})
 			r.notBefore = now.Add(repairSpacing)
 			return x.member, true

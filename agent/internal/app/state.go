@@ -262,7 +262,8 @@ func (s *SharedState) noteMerged(member string, sum uint64) {
 	if len(s.merged) >= stateSumsMax {
 		clear(s.merged)
 	}
-	if delete(s.merged, member); sum != 0 {
+	delete(s.merged, member)
+	if sum != 0 {
 		s.merged[member] = sum
 	}
 }

@@ -137,7 +137,8 @@ func sourceOf(conn net.Conn) string {
 // is empty for this host, whose address stands for many clients and cannot be the victim of forged
 // requests.
 func Source(from, to netip.Addr) string {
-	if from = from.Unmap().WithZone(""); from.IsLoopback() || from == to.Unmap().WithZone("") {
+	from = from.Unmap().WithZone("")
+	if from.IsLoopback() || from == to.Unmap().WithZone("") {
 		return ""
 	}
 	return auth.Source(from)

@@ -42,7 +42,8 @@ func TestGrantFollowsTheTokensFile(t *testing.T) {
 			}
 			ctx, stop := grant.While(t.Context(), SendQuery)
 			defer stop()
-			if testutil.WriteFile(t, path, c.text); c.text == "" {
+			testutil.WriteFile(t, path, c.text)
+			if c.text == "" {
 				_ = os.Remove(path)
 			}
 			time.Sleep(3 * time.Second)

@@ -128,7 +128,8 @@ func listEntries(addrs []string) []addrlist.Entry {
 // Errors about lines of a file do not quote them.
 func resolve(ctx context.Context, r Resolver, entries []addrlist.Entry, defaultPort uint16) <-chan []resolved {
 	finish := func(i int, result resolved) resolved {
-		if result.index = i; entries[i].Line > 0 && result.err != nil {
+		result.index = i
+		if entries[i].Line > 0 && result.err != nil {
 			result.err = lineError(entries[i], result.err)
 		}
 		return result

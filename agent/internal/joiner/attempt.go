@@ -240,7 +240,8 @@ func (l *listAttempt) run(ctx context.Context) {
 		}
 		select {
 		case batch, ok := <-arrivals:
-			if l.add(batch); !ok {
+			l.add(batch)
+			if !ok {
 				arrivals = nil
 			}
 		case failures := <-results:
@@ -281,7 +282,8 @@ func (l *listAttempt) next() (targets []membership.JoinTarget) {
 	var texts []string
 	for len(l.waiting) > 0 && len(targets) < listDialsMax {
 		t := l.waiting[0]
-		if l.waiting = l.waiting[1:]; l.claim(t.Addr) {
+		l.waiting = l.waiting[1:]
+		if l.claim(t.Addr) {
 			targets, texts = append(targets, t), append(texts, t.Addr.String())
 		}
 	}

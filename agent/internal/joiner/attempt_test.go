@@ -39,7 +39,8 @@ func TestListIsContactedInGroupsUntilOneResponds(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			var contacts atomic.Int64
 			n, failures, err := newJoiner(100).Join(t.Context(), []string{"dns+all"}, "", func(_ context.Context, to []membership.JoinTarget) Result {
-				if contacts.Add(1); to[0].Addr == host(1) {
+				contacts.Add(1)
+				if to[0].Addr == host(1) {
 					t.Error("the agent contacts itself")
 				}
 				if responds {

@@ -90,7 +90,8 @@ func TestKeyUsageIsCountedOverRestarts(t *testing.T) {
 			if got := k.Messages(); got != 5_000_000 {
 				t.Errorf("after a restart got %d messages, want 5000000", got)
 			}
-			if k.set(testKeyring(t, 'b')); k.Messages() != 0 {
+			k.set(testKeyring(t, 'b'))
+			if k.Messages() != 0 {
 				t.Errorf("with another key got %d messages, want none", k.Messages())
 			}
 			k.Close()

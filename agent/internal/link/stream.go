@@ -82,7 +82,8 @@ func (l *Link) send(conn net.Conn, label string, message []byte, initiator bool)
 	buf := l.Buffer()
 	defer l.Reuse(buf)
 	sealed, err := sealer.SealStream(*buf, l.cfg.Keys.Ring(), message, initiator)
-	if *buf = sealed; err != nil {
+	*buf = sealed
+	if err != nil {
 		return err
 	}
 	l.countEncryption()

@@ -153,7 +153,8 @@ func TestEndingAProgramSparesTheOthers(t *testing.T) {
 		pids, ends = append(pids, printed()), append(ends, func() { cancel(); _, _ = p.Wait(ctx) })
 	}
 	defer ends[1]()
-	if ends[0](); runs(pids[0]) || !runs(pids[1]) {
+	ends[0]()
+	if runs(pids[0]) || !runs(pids[1]) {
 		t.Errorf("the ended program runs: %v; the other one runs: %v", runs(pids[0]), runs(pids[1]))
 	}
 }

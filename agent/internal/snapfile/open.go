@@ -144,7 +144,8 @@ func (f *File) read(content io.Reader, rejoin bool) (snapshot.Recovered, snapsho
 		f.Append(snapshot.Record{Kind: snapshot.RecordNode, Name: f.self.Name},
 			snapshot.Record{Kind: snapshot.RecordSeeds, Hash: f.self.seedsHash()})
 	}
-	if f.needsRewrite = f.needsRewrite || report.Err != nil || report.Unfinished; f.needsRewrite {
+	f.needsRewrite = f.needsRewrite || report.Err != nil || report.Unfinished
+	if f.needsRewrite {
 		f.wakeWriter()
 	}
 	return recovered, report

@@ -130,7 +130,8 @@ const timeLayout = time.DateTime + " MST"
 // obstacle completes "the line" with why the options do not allow a signature in the namespace at
 // the given time. It returns "" if they do.
 func (o *options) obstacle(namespace string, now time.Time) string {
-	switch now = now.Truncate(time.Second); {
+	now = now.Truncate(time.Second)
+	switch {
 	case now.Before(o.after):
 		return "is not valid before " + o.after.Format(timeLayout)
 	case !o.before.IsZero() && now.After(o.before):

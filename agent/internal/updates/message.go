@@ -121,7 +121,8 @@ func appendVarints(dst []byte, values ...uint64) []byte {
 func cutVarints(b []byte, values ...*uint64) (rest []byte, ok bool) {
 	for _, v := range values {
 		var n int
-		if *v, n = binary.Uvarint(b); n <= 0 {
+		*v, n = binary.Uvarint(b)
+		if n <= 0 {
 			return nil, false
 		}
 		b = b[n:]

@@ -91,7 +91,8 @@ func (p *peer) onGreeting(now time.Duration) {
 // onLoss handles a flight without an ack.
 func (p *peer) onLoss(now time.Duration) {
 	p.shrinkWindow(p.unanswered > 0)
-	if p.unanswered++; p.unanswered > quickRetries {
+	p.unanswered++
+	if p.unanswered > quickRetries {
 		p.retryAt = now + retryDelay
 	}
 }

@@ -36,7 +36,8 @@ func (r *Receiver) Receive(uptime time.Duration, from string, packet []byte, del
 		reply.status = statusNew
 		if s := r.stream(uptime, from, &b); s != nil {
 			s.receive(&b, updates, deliver)
-			if reply.next, reply.status = s.next, statusReady; s.busy {
+			reply.next, reply.status = s.next, statusReady
+			if s.busy {
 				reply.status, s.busy = statusBusy, !b.last
 			}
 		}
@@ -83,7 +84,8 @@ func (s *stream) receive(b *batch, updates []update, deliver Deliver) {
 			payloads = append(payloads, u.payload)
 		}
 	}
-	if s.busy = (missed || len(payloads) > 0) && !deliver(missed, payloads); !s.busy {
+	s.busy = (missed || len(payloads) > 0) && !deliver(missed, payloads)
+	if !s.busy {
 		s.next = b.to
 	}
 }

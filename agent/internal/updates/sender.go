@@ -229,7 +229,8 @@ func (s *Sender) setRole(p *peer, r role) {
 	if p.role == roleUnknown {
 		s.unknown--
 	}
-	if p.role = r; r == roleUnknown {
+	p.role = r
+	if r == roleUnknown {
 		s.unknown++
 	}
 }
@@ -278,7 +279,8 @@ func (s *Sender) Flush(now time.Duration, send func(member string, packet []byte
 	}
 	for len(s.ready) > 0 && inFlight < inFlightMax {
 		p := s.ready[0]
-		if s.ready, p.queued = s.ready[1:], false; p.role == roleReceiver && s.lacks(now, p) {
+		s.ready, p.queued = s.ready[1:], false
+		if p.role == roleReceiver && s.lacks(now, p) {
 			s.sendFlight(now, p, send)
 			inFlight += p.flight.packets
 		}
@@ -287,7 +289,8 @@ func (s *Sender) Flush(now time.Duration, send func(member string, packet []byte
 
 func (s *Sender) onTimeout(now time.Duration, p *peer) {
 	s.endFlight(p)
-	if p.onLoss(now); p.unanswered >= retriesMax {
+	p.onLoss(now)
+	if p.unanswered >= retriesMax {
 		s.setRole(p, roleUnknown)
 	}
 	s.schedule(now, p)
@@ -307,7 +310,8 @@ func (s *Sender) tick(now time.Duration, send func(string, []byte)) {
 	for s.queue.len > 0 && s.isExpired(now, &s.queue.entries[0]) {
 		s.removeFirst()
 	}
-	switch s.tickAt = never; {
+	s.tickAt = never
+	switch {
 	case s.queue.len > 0 || busy:
 		s.tickAt = now + Interval
 	case slices.ContainsFunc(s.peers, func(p *peer) bool { return p.role == roleUnknown && p.isOwed(s.released) }):

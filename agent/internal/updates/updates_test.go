@@ -123,7 +123,8 @@ func TestSilentMembersGetFewEmptyPackets(t *testing.T) {
 			t.Fatalf("no room after %v", now)
 		}
 		s.Flush(now, func(_ string, packet []byte) {
-			if packets++; bytes.Contains(packet, []byte("update")) {
+			packets++
+			if bytes.Contains(packet, []byte("update")) {
 				t.Fatal("a silent member gets updates")
 			}
 		})
@@ -172,7 +173,8 @@ func TestLatePacketOfAPreviousRunIsIgnored(t *testing.T) {
 	if got != "12" {
 		t.Errorf("got the updates %q, want one of each run", got)
 	}
-	if r.Prune(0, func(string) bool { return false }); len(r.streams) > 0 {
+	r.Prune(0, func(string) bool { return false })
+	if len(r.streams) > 0 {
 		t.Error("a removed member is remembered")
 	}
 }
@@ -193,7 +195,8 @@ func TestNewMemberMissesOnlyUpdatesOfItsUptime(t *testing.T) {
 	} {
 		s, r, missed := NewSender(1, packetBytes), new(Receiver), 0
 		deliver := func(gap bool, _ [][]byte) bool {
-			if c.busy--; gap && c.busy < 0 {
+			c.busy--
+			if gap && c.busy < 0 {
 				missed++
 			}
 			return c.busy < 0

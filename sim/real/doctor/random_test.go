@@ -194,7 +194,8 @@ func randomRun(w *world, rng *rand.Rand) {
 			f.peer = m[(victim+1+rng.IntN(len(m)-1))%len(m)]
 			f.rules = []string{strings.Replace(f.rules[0], "PEER", f.peer.Host.Addr, 1)}
 		}
-		if f.victim.Host.Filter(f.rules...); f.inject != nil {
+		f.victim.Host.Filter(f.rules...)
+		if f.inject != nil {
 			f.inject(w, f.victim)
 		}
 		w.Logf("fault on %s: %s %v", f.victim.Node, f.name, f.rules)

@@ -57,7 +57,8 @@ func TestEachStepOfARemedyIsListed(t *testing.T) {
 			t.Errorf("%s: there is no scenario %s", listPath, heading)
 		}
 		for _, step := range steps {
-			if listed[step] = true; !printed[step] {
+			listed[step] = true
+			if !printed[step] {
 				t.Errorf("%s: doctor no longer prints: %s", listPath, step)
 			}
 			if heading == harmless && changes.MatchString(step) {
@@ -115,7 +116,8 @@ func readFiles(t *testing.T, pattern string) (text string) {
 func sections(t *testing.T, path string) map[string][]string {
 	steps, heading := make(map[string][]string), ""
 	for line := range strings.Lines(readFiles(t, path)) {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, "[") {
+		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, "[") {
 			heading = line[1 : len(line)-1]
 		} else if line != "" && line[0] != '#' {
 			steps[heading] = append(steps[heading], line)
@@ -298,7 +300,8 @@ func (f *flow) add(v value) { f.addSteps(f.text(v)) }
 // addSteps adds the steps of a remedy. A single word is not a step.
 func (f *flow) addSteps(remedy string) {
 	for step := range strings.SplitSeq(verb.ReplaceAllString(remedy, varies), ";") {
-		if step = strings.Trim(step, varies+" :,"); strings.Contains(step, " ") {
+		step = strings.Trim(step, varies+" :,")
+		if strings.Contains(step, " ") {
 			f.steps[step] = true
 		}
 	}

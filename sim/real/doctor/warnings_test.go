@@ -67,7 +67,8 @@ func (w *world) configProblems(a agent) string {
 	var r doctor.Report
 	process.Eventually(w, "doctor checks the configuration", func() error {
 		r = w.examineOnce(a, append([]string{"-quick"}, a.Args[1:]...)...)
-		if r.Checks = slices.DeleteFunc(r.Checks, func(c doctor.Check) bool { return c.ID != "config" }); len(r.Checks) == 0 {
+		r.Checks = slices.DeleteFunc(r.Checks, func(c doctor.Check) bool { return c.ID != "config" })
+		if len(r.Checks) == 0 {
 			return errors.New("its time was over before")
 		}
 		return nil

@@ -302,7 +302,8 @@ func (a *clocked) logIsCalm(t *testing.T, jumped bool) {
 	const unreadable = "Decrypt packet failed" // 500 packets were sent
 	past, future, lines := false, false, strings.Split(a.Log(), "\n")
 	for _, line := range lines {
-		if line = strings.TrimSpace(line); len(line) > 19 {
+		line = strings.TrimSpace(line)
+		if len(line) > 19 {
 			if at, err := time.ParseInLocation("2006/01/02 15:04:05", line[:19], time.Local); err == nil {
 				past, future = past || time.Since(at) > 23*time.Hour, future || time.Until(at) > 23*time.Hour
 			}

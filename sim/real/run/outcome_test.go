@@ -103,7 +103,8 @@ func TestBatches(t *testing.T) {
 		s.wantStarts("n1 n2 n3 n4 n5 n6")
 		running := 0
 		for step := range strings.FieldsSeq(s.read("steps")) {
-			if running += map[string]int{"+": 1, "-": -1}[step]; running > 2 {
+			running += map[string]int{"+": 1, "-": -1}[step]
+			if running > 2 {
 				t.Errorf("-batch=%s: three scripts have run concurrently", batch)
 			}
 		}

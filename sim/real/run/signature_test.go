@@ -197,7 +197,8 @@ func TestProxyCannotChangeOrRepeatStart(t *testing.T) {
 	recorded := make(chan []byte, 1)
 	p := s.startProxy(func(ctx context.Context, p *proxy, start []byte) []byte {
 		reply, drop := p.pass("n2", start), false
-		if first.Do(func() { drop = true }); drop {
+		first.Do(func() { drop = true })
+		if drop {
 			recorded <- start
 			<-ctx.Done()
 		}

@@ -48,7 +48,8 @@ func TestFitIgnoresWarmUp(t *testing.T) {
 	var samples []sample
 	for i := range 400 {
 		s := sample{at: begin.Add(time.Duration(i) * time.Second)}
-		if s.values[0] = 1000; i >= 99 {
+		s.values[0] = 1000
+		if i >= 99 {
 			s.values[0] = 100 + float64(i)
 		}
 		samples = append(samples, s)

@@ -43,7 +43,8 @@ func (c *cluster) takeSamples(ctx context.Context) {
 	for sleepContext(ctx, sampleInterval) {
 		for i, a := range c.agents[:permanentCount] {
 			s, err := a.measure(ctx)
-			if c.record("sample", ignoreEnd(ctx, err)); err == nil {
+			c.record("sample", ignoreEnd(ctx, err))
+			if err == nil {
 				c.mu.Lock()
 				c.samples[i] = append(c.samples[i], s)
 				c.mu.Unlock()

@@ -270,7 +270,8 @@ func (s *Signer) readMessages(stderr io.Reader) string {
 		if strings.HasPrefix(line, "Enter passphrase") { // without a terminal, no newline follows
 			_, line, _ = strings.Cut(line, ": ")
 		}
-		switch line = strings.Trim(line, "@ \r"); {
+		line = strings.Trim(line, "@ \r")
+		switch {
 		case strings.HasPrefix(line, "Confirm user presence"):
 			s.Notify(line)
 		case line != "" && !strings.HasPrefix(line, "Signing file"):

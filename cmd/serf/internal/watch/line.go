@@ -98,7 +98,8 @@ func truncate(s string, size int) string {
 	}
 	used := 0
 	for i, r := range s {
-		if used += runeCells(r); used > size-1 {
+		used += runeCells(r)
+		if used > size-1 {
 			if size < 1 {
 				return ""
 			}

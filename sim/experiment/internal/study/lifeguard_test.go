@@ -73,7 +73,8 @@ func TestInterruptedLifeguardStudyKeepsCompletedRuns(t *testing.T) {
 	completed := -1 // the first call reports 0 runs
 	g := lifeguardGrid{nodes: 4, runs: 1, blocked: []int{1, 2, 3}, blocks: milliseconds(16384), gaps: milliseconds(64)}
 	r, err := lifeguardOf(flavourReference, g).Run(ctx, Setup{Seed: 1, Workers: 1, Progress: func(harness.Progress) {
-		if completed++; completed == 7 {
+		completed++
+		if completed == 7 {
 			stop()
 		}
 	}})
