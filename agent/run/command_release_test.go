@@ -90,6 +90,17 @@ func TestRejectedReleaseStartsNothing(t *testing.T) {
 	})
 }
 
+func TestServerWithoutAFileIsListedAsUnsupported(t *testing.T) {
+	inReleaseSite(t, 2, func(s *releaseSite) {
+		s.servers[1].path = ""
+		s.restartServer(1)
+		s.Pass(2 * time.Second)
+		servers, err := Release{Command: s.release("").Command}.Servers(s.t.Context())
+		testutil.Require(s.t, err)
+		wantValue(s.t, "n1", servers[1], ReleaseStatus{Member: "n1", Service: "http", State: "unsupported", Error: detailNoReleaseFile})
+	})
+}
+
 func TestTimeoutEndsNoScriptButStopDoes(t *testing.T) {
 	inReleaseSite(t, 2, func(s *releaseSite) {
 		s.release("v1").want(0, "n0 ok", "n1 ok")

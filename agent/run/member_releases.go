@@ -108,6 +108,9 @@ func (r *Releases) answer(q *request) *reply {
 	if i == nil || !i.hasHandler.Load() {
 		return refuseService(q.Service)
 	}
+	if r.file.path == "" { // a reload has added the handler, but release_file needs a restart
+		return refusal(Unsupported, detailNoReleaseFile)
+	}
 	if q.Step == stepCommit {
 		record, err := r.verify(q.Record, q.Service)
 		if err != nil {

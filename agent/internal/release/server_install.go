@@ -219,6 +219,7 @@ func (s *Server) runScript(now time.Time) {
 	case j.installsRecord():
 		s.log("reverts to %s", script.Version)
 	default:
+		s.lastError = "" // it is about an earlier release
 		s.log("installs %s", script.Version)
 	}
 }

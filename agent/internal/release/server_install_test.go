@@ -49,6 +49,18 @@ func TestFailedInstallReverts(t *testing.T) {
 	want(t, "LastError after a success", b.status().LastError, "")
 }
 
+func TestNextReleaseDoesNotShowTheErrorOfTheLast(t *testing.T) {
+	b := newBench(t, State{})
+	b.Start(b.now, releaseOf(1))
+	b.playScript("exit status 1")
+	b.run(time.Minute)
+	b.Start(b.now, releaseOf(2))
+	b.run(sec)
+	want(t, "LastError in the drain", b.status().LastError, "v1: exit status 1")
+	b.awaitScript()
+	want(t, "LastError in the script", b.status().LastError, "")
+}
+
 func TestFailedRevertKeepsTheTurn(t *testing.T) {
 	for name, end := range map[string]func(*bench){
 		"recovery": func(b *bench) { b.isBroken = false }, "maintenance": func(b *bench) { b.host.Maintenance = true },
