@@ -23,7 +23,7 @@ var (
 	varying = regexp.MustCompile(`(?m) +\d+\.\d s|SHA256:[\w+/]+| +$`)
 	// repeatable matches the commands that change nothing. A reader repeats them until a change has
 	// spread.
-	repeatable = regexp.MustCompile(`^(serf members|sort |cat list|curl |serf run .* -dry-run )`)
+	repeatable = regexp.MustCompile(`^(serf members|sort |cat list|curl |serf release .* -dry-run )`)
 )
 
 func TestTutorialWorksAsPrinted(t *testing.T) {
