@@ -133,7 +133,7 @@ func TestModuleIsFoundOnItsHost(t *testing.T) {
 // TestReadmeWorksWithGitURL runs the commands of the README, and those of the manual for a release.
 // Git finds the repository on this host.
 func TestReadmeWorksWithGitURL(t *testing.T) {
-	dir, readme, install := t.TempDir(), root+"/README.md", root+"/docs/install.md"
+	dir, readme, install := t.TempDir(), root+"/README.md", root+"/docs/reference/install.md"
 	downloaded := strings.TrimSpace(run(t, exec.Command("go", "env", "GOMODCACHE"))) + "/cache/download"
 	shell := func(script string) {
 		t.Helper()
