@@ -44,7 +44,7 @@ echo "alice $(cat alice.key.pub)" >allowed_signers
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=serf -keyout rpc.key -out rpc.crt
 `
 
-// releaseBase has the settings that the recipes for releases expect from earlier recipes.
+// releaseBase has the settings that a release handler expects from earlier steps on its page.
 const releaseBase = `{"checks": ["http=tcp", "api=tcp"],
 "allowed_signers_file": "/etc/serf/allowed_signers", "release_file": "/var/lib/serf/releases.json"}`
 
@@ -144,7 +144,8 @@ func TestExamplesSurviveReloadAndRestart(t *testing.T) {
 			if e.config != "" {
 				testutil.WriteFile(t, h.dir+"/etc/serf/example.json", h.relocate(e.config))
 			}
-			if e.page == "docs/recipes.md" && strings.Contains(e.config, `"release:`) {
+			hasEarlierSteps := e.page == "docs/recipes.md" || e.page == "docs/tutorial.md"
+			if hasEarlierSteps && strings.Contains(e.config, `"release:`) {
 				testutil.WriteFile(t, h.dir+"/etc/serf/base.json", h.relocate(releaseBase))
 			}
 			if strings.Contains(e.command, " -join=127.") {
