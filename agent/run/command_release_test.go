@@ -51,6 +51,38 @@ func TestFailedReleaseShowsItsOutputAndIsUndone(t *testing.T) {
 	})
 }
 
+func TestRepairByARunIsNoSuccessOfTheRelease(t *testing.T) {
+	inReleaseSite(t, 2, func(s *releaseSite) {
+		s.release("v1").want(0, "n0 ok", "n1 ok")
+		s.change(func() { s.hosts[0].handlers["fix"] = runlink.Match{Handlers: 1} })
+		time.AfterFunc(10*time.Second, func() { s.command("fix", "n0").want("n0 ok") })
+		c := s.release("bad")
+		c.WaitHealthy = time.Minute
+		c.want(2, "n0 unknown: its checks passed only after a run of fix had started; reverted to v1", "n1 skipped")
+	})
+}
+
+func TestNoServerStartsDuringARevert(t *testing.T) {
+	inReleaseSite(t, 3, func(s *releaseSite) {
+		s.release("v1").want(0, "n0 ok", "n1 ok", "n2 ok")
+		s.change(func() {
+			s.servers[0].broken = "v2"
+			s.hosts[0].duration, s.hosts[1].duration = 40*time.Second, time.Minute
+		})
+		c := s.release("v2")
+		c.Batch = 2
+		c.want(2, "n0 unhealthy: check http: status 503; reverted to v1", "n1 failed: undone: reverted to v1", "n2 skipped")
+	})
+}
+
+func TestTimeoutDuringADrainIsNamed(t *testing.T) {
+	inReleaseSite(t, 2, func(s *releaseSite) {
+		c := s.release("v1")
+		c.Drain, c.Timeout = time.Minute, 10*time.Second
+		c.want(1, "n0 skipped: the script has not started within -timeout=10s", "n1 skipped")
+	})
+}
+
 func TestServerWithoutATurnGetsAnotherStart(t *testing.T) {
 	inReleaseSite(t, 2, func(s *releaseSite) {
 		c := s.release("v1")

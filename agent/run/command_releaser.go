@@ -168,20 +168,26 @@ func (r *releaser) sign(servers []string) {
 func (r *releaser) start(s release.Start) {
 	b := r.base
 	one := &runner{Command: b.Command, manifest: b.manifest, key: b.key, caller: b.caller, signing: b.signing, signed: true}
-	// The runner limits only the script. The context also limits the checks and a revert.
+	// The runner limits only the script. The context also limits the checks and a revert, but
+	// leaves time for -healthy-for after both scripts.
 	one.Timeout = s.Timeout
-	ctx, end := context.WithTimeout(b.following, cmp.Or(s.Timeout, durationMax)+b.HealthyFor)
+	ctx, end := context.WithTimeout(b.following, cmp.Or(s.Timeout, durationMax)+2*b.HealthyFor)
 	one.openContexts(ctx)
 	r.cancels[s.Server] = one.halt
 	r.tasks.Go(func() {
 		defer end()
 		t := &target{runner: one, name: s.Server, isUndo: s.IsUndo}
+		t.onRevert = func() { r.post(func(time.Time) { r.machine.Reverting(s.Server) }) }
 		began := time.Now()
 		last := t.takeTurn()
 		result := toInstallResult(last)
-		isLate := errors.Is(ctx.Err(), context.DeadlineExceeded) || s.Timeout > 0 && time.Since(began) >= s.Timeout && last.Elapsed > 0
-		if isLate && last.State == Unknown {
-			result.Detail = "no outcome within -timeout=" + runlink.FormatDuration(b.Timeout) + "; the install may go on"
+		hasExpired := errors.Is(ctx.Err(), context.DeadlineExceeded)
+		isScriptLate := s.Timeout > 0 && time.Since(began) >= s.Timeout && last.Elapsed > 0
+		switch limit := "-timeout=" + runlink.FormatDuration(b.Timeout); {
+		case last.State == Unknown && last.Install == nil && (hasExpired || isScriptLate):
+			result.Detail = "no outcome within " + limit + "; the install may go on"
+		case result.Outcome == release.Skipped && hasExpired:
+			result.Detail = "the script has not started within " + limit
 		}
 		if last.State.Started() {
 			r.output.noteDetails(s.Server, Result{

@@ -28,10 +28,11 @@ const detailNoReply = "no reply: HashiCorp Serf or an older version"
 // target is the command's side of a run on one member. Its steps take place one after another.
 // Replies are not trusted: each step accepts only the states that can follow it.
 type target struct {
-	runner *runner
-	name   string
-	tags   map[string]string // in the member list at the start; nil if that was not needed
-	isUndo bool              // its start reverts a release
+	runner   *runner
+	name     string
+	tags     map[string]string // in the member list at the start; nil if that was not needed
+	isUndo   bool              // its start reverts a release
+	onRevert func()            // called while a failed install reverts; nil in a run
 
 	surveyed, prepared chan struct{} // closed after survey, and after confirm if that is needed
 	needsSignature     bool
@@ -247,6 +248,9 @@ func (t *target) follow(last *reply) *reply {
 			break
 		}
 		r.noteProgress(t, describeProgress(last))
+		if last.Reverts && t.onRevert != nil {
+			t.onRevert()
+		}
 		if deadline.IsZero() && last.State == stateRunning {
 			// Command.Timeout limits only the script, and neither the drain nor the wait for
 			// checks.

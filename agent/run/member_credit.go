@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"serf/agent/check"
@@ -20,7 +21,9 @@ const detailPassedAfter = "its checks passed only after "
 
 // credit notes what, besides the script of a run, may have made its checks pass.
 type credit struct {
-	ended      time.Time // of the script; zero before that
+	mu sync.Mutex // an installer calls look without Server.mu
+
+	ended      time.Time // of the script; zero before that; set under both locks
 	otherCause string    // completes detailPassedAfter; empty if there is none
 	// possibleCause is a run that started after the script, before the checks had a new result. It
 	// becomes otherCause if a check then fails, and is cleared if all checks pass.
@@ -39,6 +42,8 @@ func (c *credit) hasPassed(statuses []check.Status) bool {
 // noteRun notes that another run, of handler, starts its script. onlyReads means that the other run
 // is probably a monitoring job.
 func (c *credit) noteRun(handler string, statuses []check.Status, onlyReads bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	scriptEnded := !c.ended.IsZero()
 	mayRepair := func(s check.Status) bool {
 		if onlyReads {
@@ -61,6 +66,8 @@ func (c *credit) noteRun(handler string, statuses []check.Status, onlyReads bool
 // noteEnd notes the end of the script of another run. It may have begun while the checks passed,
 // as a rollback does that waits for a lock.
 func (c *credit) noteEnd(handler string, statuses []check.Status) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	isBroken := func(s check.Status) bool { return s.Reason != "" && s.FailedAt.After(c.ended) }
 	if !c.ended.IsZero() && slices.ContainsFunc(statuses, isBroken) {
 		c.otherCause = cmp.Or(c.otherCause, describeStart(handler))
@@ -69,8 +76,17 @@ func (c *credit) noteEnd(handler string, statuses []check.Status) {
 
 func describeStart(handler string) string { return fmt.Sprintf("a run of %s had started", handler) }
 
-// look follows the checks after the script.
-func (c *credit) look(statuses []check.Status) {
+// endScript notes the end of the run's own script.
+func (c *credit) endScript() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ended = time.Now()
+}
+
+// look follows the checks after the script. It returns why a pass would prove nothing, or "".
+func (c *credit) look(statuses []check.Status) (doubt string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for _, name := range c.failing {
 		// A reload that removes or weakens a failing check has not repaired the service. A changed
 		// check begins without results.
@@ -88,6 +104,10 @@ func (c *credit) look(statuses []check.Status) {
 	if c.hasPassed(statuses) {
 		c.possibleCause = ""
 	}
+	if c.otherCause == "" {
+		return ""
+	}
+	return detailPassedAfter + c.otherCause
 }
 
 // seemsToRead reports whether r is probably a monitoring job: it needs no signature on a member
@@ -133,7 +153,7 @@ func (s *Server) noteEnd(r *record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.credit != nil {
-		r.credit.ended = time.Now()
+		r.credit.endScript()
 	}
 	failsThroughout := func(c check.Status) bool { return isFailing(c) && c.PassedAt.Before(r.began) }
 	for _, other := range s.ledger.judgedBeside(r) {

@@ -135,13 +135,13 @@ func (s *Server) followInstall(r *record, i *installer, in *install, logStart fu
 func (s *Server) updateInstall(r *record, i *installer, in *install) bool {
 	i.mu.Lock()
 	hasRun, waitsFor := i.machine.Progress()
-	hasEnded := i.install != in
+	reverts, hasEnded := i.machine.IsReverting(), i.install != in
 	i.mu.Unlock()
 	if hasEnded {
 		return false
 	}
 	state := in.describe()
-	state.Detail = waitsFor
+	state.Detail, state.Reverts = waitsFor, reverts
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -157,12 +157,14 @@ func (s *Server) updateInstall(r *record, i *installer, in *install) bool {
 }
 
 // noteInstallScript keeps a run that waits for the checks of the service from being ok because of
-// this script. The caller calls end when the script has ended.
-func (s *Server) noteInstallScript(script runlink.Script) (end func()) {
-	r := &record{id: script.ID, name: releasePrefix + script.Name, service: script.Name, began: time.Now()}
+// this script, and notes in c the runs that may make the install ok. The caller calls end when the
+// script has ended.
+func (s *Server) noteInstallScript(script runlink.Script, c *credit) (end func()) {
+	r := &record{id: script.ID, name: releasePrefix + script.Name, service: script.Name, began: time.Now(), credit: c}
 	r.reply = &reply{State: stateRunning, Signer: script.Signer}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.ledger.setInstall(r)
 	s.noteStart(r)
 	return func() { s.noteEnd(r) }
 }

@@ -39,6 +39,7 @@ type installer struct {
 	isVerifying bool
 	install     *install       // of a command; nil while idle, and in a catch-up
 	script      *runningScript // may be nil
+	credit      *credit        // of the last script, once that has ended; otherwise nil
 }
 
 type runningScript struct {
@@ -120,9 +121,12 @@ func (i *installer) observe(now time.Time) {
 			h.Obstacle = "it is drained: " + c.Drain
 		}
 	}
+	if i.credit != nil {
+		h.OtherCause = i.credit.look(checks)
+	}
 	switch err := i.releases.checkSetup(i.service, checks); {
 	case i.view.State != membership.StateAlive:
-		h.Obstacle = "its agent is leaving"
+		h.IsLeaving, h.Obstacle = true, "its agent is leaving"
 	case !i.hasHandler.Load():
 		h.Obstacle = "its handler was removed"
 	case err != nil:
@@ -199,20 +203,21 @@ func (i *installer) verify(record *release.Record) {
 func (i *installer) startScript(script release.Script) {
 	ctx, stop := context.WithCancelCause(context.Background())
 	running, install := &runningScript{stop, make(chan struct{})}, i.install
-	i.script = running
+	i.script, i.credit = running, nil
 	go func() {
 		defer close(running.done)
 		defer stop(nil)
-		failure := i.runScript(ctx, script, install)
+		c := new(credit)
+		failure := i.runScript(ctx, script, install, c)
 		i.step(func(now time.Time) {
-			i.script = nil
+			i.script, i.credit = nil, c
 			i.machine.ScriptEnded(now, failure)
 		})
 	}()
 }
 
 // runScript returns why the script has failed, or "". in is nil in a catch-up.
-func (i *installer) runScript(ctx context.Context, script release.Script, in *install) string {
+func (i *installer) runScript(ctx context.Context, script release.Script, in *install, c *credit) string {
 	if in == nil {
 		in = &install{script: runlink.Script{ID: hex.EncodeToString(script.Record.Stamp.Digest[:idBytes])}}
 	}
@@ -230,7 +235,7 @@ func (i *installer) runScript(ctx context.Context, script release.Script, in *in
 		return "cannot start: its handler was removed"
 	}
 	defer slot.Release()
-	defer i.releases.server.noteInstallScript(s)()
+	defer i.releases.server.noteInstallScript(s, c)()
 	return in.run(ctx, slot).Failure
 }
 

@@ -51,8 +51,14 @@ func (r *record) isAbandoned(now time.Time) bool {
 
 // ledger remembers the runs that have started on this member. The zero value is ready for use.
 type ledger struct {
-	records map[digest]*record
-	results []*record // those that have ended and still have their reply, oldest first
+	records  map[digest]*record
+	results  []*record // those that have ended and still have their reply, oldest first
+	installs []*record // the last script of "serf release" for each service
+}
+
+func (l *ledger) setInstall(r *record) {
+	l.installs = slices.DeleteFunc(l.installs, func(old *record) bool { return old.service == r.service })
+	l.installs = append(l.installs, r)
 }
 
 func (l *ledger) add(run digest, r *record) {
@@ -114,7 +120,7 @@ func (l *ledger) judgedBeside(r *record) (runs []*record) {
 	if r.isRoutine {
 		return nil
 	}
-	for _, other := range l.records {
+	for _, other := range append(slices.Collect(maps.Values(l.records)), l.installs...) {
 		isJudged := other.credit != nil && other.reply.State != stateDraining
 		sharesService := r.service == "" || other.service == "" || r.service == other.service
 		if other != r && isJudged && sharesService {

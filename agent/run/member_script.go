@@ -287,12 +287,12 @@ func (s *Server) lookAtChecks(r *record, elapsed time.Duration, p *trialPeriod) 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	statuses := s.checksOf(r.service)
-	r.credit.look(statuses)
+	doubt := r.credit.look(statuses)
 	state, detail := p.judge(statuses, time.Now())
 	switch {
-	case r.credit.otherCause != "" && !p.passing.IsZero():
+	case doubt != "" && !p.passing.IsZero():
 		// While the checks still fail, the other cause is irrelevant: the run may yet be Unhealthy.
-		return Unknown, detailPassedAfter + r.credit.otherCause
+		return Unknown, doubt
 	case state == stateChecking:
 		r.reply.State, r.reply.Detail, r.reply.Elapsed = state, detail, elapsed
 	}

@@ -23,6 +23,7 @@ type releaseHost struct {
 	*host
 	path      string
 	version   string
+	broken    string // the version that fails its check
 	services  []string
 	announced release.Announcement
 	catchUps  []string
@@ -45,7 +46,7 @@ func inReleaseSite(t *testing.T, n int, test func(s *releaseSite)) {
 }
 
 func serveReleases(h *host, path string, services ...string) *releaseHost {
-	r := &releaseHost{host: h, path: path, services: services}
+	r := &releaseHost{host: h, path: path, broken: "bad", services: services}
 	h.statuses = r.checkStatuses
 	h.onEnd = func(version string) { h.w.change(func() { r.version = version }) }
 	releases := &Releases{
@@ -65,7 +66,7 @@ func (s *releaseSite) restartServer(i int) {
 func (r *releaseHost) checkStatuses() []check.Status {
 	status := check.Status{Name: "http", Up: true, PassedAt: time.Now()}
 	r.w.change(func() {
-		if r.version == "bad" {
+		if r.version == r.broken {
 			status = check.Status{Name: "http", Reason: "status 503", FailedAt: time.Now(), DownAt: time.Now()}
 		}
 	})

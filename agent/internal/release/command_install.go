@@ -7,6 +7,8 @@ import (
 
 // This file takes the servers through their installs, and through the undo after a failure.
 
+const problemFailedOn = "the install has failed on "
+
 func (c *Command) install(now time.Time) {
 	if !c.rollout.isHalted && !c.look(now) {
 		return
@@ -39,6 +41,10 @@ func (c *Command) undo(now time.Time) {
 		c.effects.Start = append(c.effects.Start, start)
 	}
 }
+
+// Reverting reports that a server has begun its revert, before Finished. A revert can take minutes,
+// in which the rest of the batch would take the broken version to more servers.
+func (c *Command) Reverting(server string) { c.halt(problemFailedOn + server) }
 
 // Finished passes the result of one of CommandEffects.Start.
 func (c *Command) Finished(now time.Time, server string, r Result) {
@@ -74,18 +80,21 @@ func (c *Command) noteInstall(server string, r Result) {
 	c.hasStarted = c.hasStarted || r.Outcome.Started()
 	t.mayHave = r.Outcome.Started() && r.Revert != OK
 	// The release has repaired a server that was down before. An undo would take it down again.
-	t.needsUndo = r.Outcome == OK && !r.WasDown || r.Outcome == Unknown
+	t.needsUndo = r.Outcome == OK && !r.WasDown || r.Outcome == Unknown && t.mayHave
 	c.report(server, r.Outcome, r.Detail)
 	switch {
 	case r.Outcome == OK:
 		c.watch.changed = append(c.watch.changed, server)
 	case r.Revert != "" && r.Revert != OK:
+		if c.summary.Problem == problemFailedOn+server {
+			c.summary.Problem = ""
+		}
 		// The previous version may no longer start. An undo would break the servers that work.
 		c.abandon(server + " has failed, and so has its revert")
 	case r.Outcome == Unknown:
 		c.halt("the outcome on " + server + " is unknown")
 	case r.Outcome.Started():
-		c.halt("the install has failed on " + server)
+		c.halt(problemFailedOn + server)
 	default:
 		c.halt("the install has not started on " + server)
 	}

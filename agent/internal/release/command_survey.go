@@ -34,8 +34,12 @@ func (c *Command) survey(now time.Time) {
 			continue
 		}
 		top = highest(now, top, r.Status.Highest)
-		if r.Status.Health == Maintenance {
+		switch {
+		case r.Status.Health == Maintenance:
 			c.target(name).passedOver = &Result{Outcome: InMaintenance, Detail: detailMaintenance}
+		case r.Status.StoreError != "" && c.isSelected(name):
+			// Its disk is full. The servers before it would install, only to be undone.
+			c.noteRefusal(name, Result{Outcome: Skipped, Detail: r.Status.StoreError})
 		}
 	}
 	c.round = nil

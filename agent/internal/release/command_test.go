@@ -123,6 +123,13 @@ func TestCommandStartsNothingInDoubt(t *testing.T) {
 			play:    func(y *story) { y.web3.lacksKey = true },
 			summary: refused("web3 has rejected the release", 3), results: []Result{skipped, skipped, is("denied", keyNotAllowed)},
 		},
+		"disk is known to be full": {
+			play: func(y *story) {
+				y.web3.isDiskFull = true
+				y.await(y.startCall("v1", y.options).hasEnded)
+			},
+			summary: refused("web3 has rejected the release", 3), results: []Result{skipped, skipped, is(Skipped, "no space left")},
+		},
 		"too few": {
 			play: func(y *story) {
 				y.web2.maintenance = true

@@ -21,7 +21,10 @@ type Host struct {
 	Announced   bool
 	Maintenance bool
 	// Obstacle is another reason why no script may start, such as a drain by "serf run".
-	Obstacle string
+	Obstacle  string
+	IsLeaving bool // the agent is about to exit
+	// OtherCause says what, besides the last script, may have made the check pass. It may be empty.
+	OtherCause string
 }
 
 // Announcement is what the agent must make of the service.
@@ -105,15 +108,15 @@ func (s *Server) Observe(now time.Time, h Host) {
 		s.settledAt = now
 		s.catchUp.reset()
 	}
-	s.holdInMaintenance()
+	s.holdInMaintenance(now)
 }
 
 // holdInMaintenance drains a server that has missed a release during its maintenance. The hold
 // begins before the maintenance ends, so that the old version is not announced even for a moment.
-func (s *Server) holdInMaintenance() {
-	if s.host.Maintenance && s.state.isBehind() && !s.state.Held {
+func (s *Server) holdInMaintenance(now time.Time) {
+	if s.host.Maintenance && s.needsCatchUp(now) && !s.state.Held {
 		s.state.Held = true
-		s.log("stays drained after its maintenance until %s is installed", s.state.Record.Version)
+		s.log("stays drained after its maintenance until it has caught up")
 	}
 }
 
@@ -132,7 +135,7 @@ func (s *Server) Learn(now time.Time, r *Record) {
 	s.state.Record = r
 	s.catchUp.noteRecord(r.Stamp)
 	s.log("wants %s, released by %s at %s", r.Version, r.Signer, time.UnixMilli(r.Released).UTC().Format(time.RFC3339))
-	s.holdInMaintenance()
+	s.holdInMaintenance(now)
 }
 
 // Verified passes the result of verifying r again: a problem such as a removed key, or "".

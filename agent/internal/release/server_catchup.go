@@ -71,7 +71,10 @@ func (c *catchUp) obstacle(now time.Time) string {
 // needsCatchUp reports whether the server is behind its record, or behind one that it has rejected.
 func (s *Server) needsCatchUp(now time.Time) bool {
 	rejected := s.catchUp.rejected
-	return s.state.isBehind() || now.Before(rejected.expires) && rejected.stamp.After(s.state.Installed)
+	isBehindRejected := now.Before(rejected.expires) && rejected.stamp.After(s.state.Installed)
+	// Only an install ends a hold, also if the rejected record behind it is no longer reported.
+	canEndHold := s.state.Held && s.state.Record != nil
+	return s.state.isBehind() || isBehindRejected || canEndHold
 }
 
 func (s *Server) startCatchUp(now time.Time) {

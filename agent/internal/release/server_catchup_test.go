@@ -102,7 +102,7 @@ func TestHoldLastsUntilTheLatestRecordIsInstalled(t *testing.T) {
 	b.Learn(b.now, recordOf(2))
 	want(t, "Drained", b.Announcement(b.now).Drained, true)
 	b.run(time.Minute)
-	want(t, "the log", b.lines[1:], []Line{{false, "stays drained after its maintenance until v2 is installed"}})
+	want(t, "the log", b.lines[1:], []Line{{false, "stays drained after its maintenance until it has caught up"}})
 	want(t, "in maintenance", b.shown, Announcement{Version: "v1", Drained: true})
 
 	b = newBench(t, b.file)
@@ -115,6 +115,21 @@ func TestHoldLastsUntilTheLatestRecordIsInstalled(t *testing.T) {
 	b.playScript("")
 	b.run(time.Minute)
 	want(t, "after v3", b.shown, Announcement{Version: "v3"})
+}
+
+func TestRejectedRecordHoldsAServerAfterItsMaintenance(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.host.Maintenance = true
+	serving := b.peers["a"]
+	b.peers["a"] = Reply{Status: &Status{Wanted: releaseOf(2).Stamp}, RecordError: keyNotAllowed}
+	b.run(10 * time.Minute)
+	b.host.Maintenance = false
+	b.run(time.Hour)
+	want(t, "the health", b.status().Health, Held)
+	b.peers["a"] = serving
+	b.playScript("")
+	b.run(time.Minute)
+	want(t, "the file when no server reports that record", b.file, installedState(1))
 }
 
 func TestMaintenanceDuringACatchUpIsNotAFailure(t *testing.T) {

@@ -62,6 +62,16 @@ func (j *job) turnPlan() Plan {
 	return plan
 }
 
+// trialPlan returns how the service is judged. A command with the default -timeout could not wait
+// for a revert to a record with -healthy-for=20m, and would end its undo at the first server.
+func (j *job) trialPlan() Plan {
+	plan := j.target.Plan
+	if j.kind != catchingUp {
+		plan.HealthyFor = min(plan.HealthyFor, j.release.HealthyFor)
+	}
+	return plan
+}
+
 // Start begins to install the release of a command. It returns nil if ServerEffects.Finished will
 // have the result.
 func (s *Server) Start(now time.Time, r Release) *Result {
@@ -135,6 +145,9 @@ func (s *Server) Progress() (hasRun bool, waitsFor string) {
 	}
 }
 
+// IsReverting reports whether the install in progress has failed. The driver tells its command.
+func (s *Server) IsReverting() bool { return s.job != nil && s.job.isReverting }
+
 // advance takes the job at most one phase further, so that the driver applies a drain before the
 // next phase relies on it.
 func (s *Server) advance(now time.Time) {
@@ -146,7 +159,7 @@ func (s *Server) advance(now time.Time) {
 			return
 		}
 	}
-	hasStored, isDiskHung := s.storage.hasTried(s.stateToStore()), now.Sub(j.since) >= storeTimeout
+	hasEnded, failure := s.writeResult(now)
 	switch j.phase {
 	case asking:
 		s.awaitTurn(now)
@@ -156,20 +169,35 @@ func (s *Server) advance(now time.Time) {
 		}
 	case storing:
 		switch {
-		case hasStored && s.storage.failure == "":
-			s.runScript(now)
-		case hasStored, isDiskHung:
+		case failure != "":
 			// After a crash, the file would name a version that the script has replaced.
-			s.giveUp(now, Result{Outcome: Skipped, Detail: cmp.Or(s.storage.failure, "cannot write release_file: timeout")})
+			s.giveUp(now, Result{Outcome: Skipped, Detail: failure})
+		case hasEnded:
+			s.runScript(now)
 		}
 	case checking:
 		s.awaitCheck(now)
 	case concluding:
-		// The command must not hear of a success that a restart of the agent would revert.
-		if hasStored || isDiskHung {
+		// The new version has filled the disk, so the file still says that the install was
+		// interrupted. If the command went on, a restart of the agents would drain all servers.
+		if failure != "" && j.result.Outcome == OK && j.kind != catchingUp {
+			j.result = Result{Outcome: Failed, Detail: "installed " + j.target.Version + ", but " + failure}
+		}
+		if hasEnded {
 			s.end(now)
 		}
 	}
+}
+
+// writeResult reports whether the job's wait for the file has ended, and why the write has failed.
+func (s *Server) writeResult(now time.Time) (hasEnded bool, failure string) {
+	switch {
+	case s.storage.hasTried(s.stateToStore()):
+		return true, s.storage.failure
+	case now.Sub(s.job.since) >= storeTimeout:
+		return true, "cannot write release_file: timeout"
+	}
+	return false, ""
 }
 
 // reconsider returns why the next script of the job must not start, or nil. It is called until the
@@ -226,10 +254,14 @@ func (s *Server) runScript(now time.Time) {
 
 func (s *Server) awaitCheck(now time.Time) {
 	j := s.job
-	switch outcome, detail := j.trial.judge(now, s.host.Check, j.target.Plan); outcome {
-	case OK:
+	outcome, detail := j.trial.judge(now, s.host.Check, j.trialPlan())
+	switch isPassing := !j.trial.passing.IsZero(); {
+	case isPassing && s.host.OtherCause != "":
+		// An operator has repaired the server with "serf run", so it may run any version.
+		s.fail(now, Result{Outcome: Unknown, Detail: s.host.OtherCause})
+	case outcome == OK:
 		s.succeed(now)
-	case Unhealthy:
+	case outcome == Unhealthy:
 		s.fail(now, Result{Outcome: outcome, Detail: detail})
 	default:
 		j.waitsFor = detail
@@ -272,7 +304,14 @@ func (s *Server) fail(now time.Time, failure Result) {
 	default:
 		j.result = Result{Outcome: failure.Outcome, Detail: s.lastError}
 	}
-	j.enter(now, concluding)
+	s.concludeFailure(now)
+}
+
+// concludeFailure stores the result of a job whose last script has not succeeded. A host that shuts
+// down may have killed that script halfway, so the next agent must not announce the service.
+func (s *Server) concludeFailure(now time.Time) {
+	s.state.Held = s.state.Held || s.host.IsLeaving
+	s.job.enter(now, concluding)
 }
 
 // giveUp ends the job before its next script.
@@ -281,7 +320,7 @@ func (s *Server) giveUp(now time.Time, why Result) {
 	if j.isReverting {
 		s.warn("has not reverted: %s", why.Detail)
 		j.result.Detail += "; not reverted: " + why.Detail
-		j.enter(now, concluding)
+		s.concludeFailure(now)
 		return
 	}
 	j.result = why

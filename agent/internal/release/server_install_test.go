@@ -143,6 +143,60 @@ func TestStopDuringTheCheckReverts(t *testing.T) {
 	b.wantResult(Result{Outcome: Failed, Detail: "stopped while waiting for its check; reverted to v1", Revert: OK})
 }
 
+func TestPassWithAnotherCauseIsNoSuccess(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.Start(b.now, releaseOf(2))
+	b.playScript("")
+	b.isBroken, b.host.OtherCause = true, "repaired"
+	b.run(5 * sec)
+	b.wantProgress(true, "status 503")
+	b.isBroken = false
+	b.playScript("")
+	b.host.OtherCause = ""
+	b.wantResult(Result{Outcome: Unknown, Detail: "repaired; reverted to v1", Revert: OK})
+}
+
+func TestSuccessMustBeStored(t *testing.T) {
+	for detail, fault := range map[string]func(*bench){
+		"installed v2, but no space":                           func(b *bench) { b.diskError = "no space" },
+		"installed v2, but cannot write release_file: timeout": func(b *bench) { b.isDiskHung = true },
+	} {
+		b := newBench(t, installedState(1))
+		b.Start(b.now, releaseOf(2))
+		b.playScript("")
+		fault(b)
+		b.wantResult(Result{Outcome: Failed, Detail: detail})
+		want(t, "the health", b.status().Health, Serving)
+	}
+}
+
+func TestRevertDoesNotOutlastItsCommand(t *testing.T) {
+	state := installedState(1)
+	state.Record.HealthyFor = 20 * time.Minute
+	b := newBench(t, state)
+	b.Start(b.now, releaseOf(2))
+	b.playScript("exit status 1")
+	b.playScript("")
+	took := b.wantResult(Result{Outcome: Failed, Detail: "exit status 1; reverted to v1", Revert: OK})
+	want(t, "the trial of the revert", took.Truncate(sec), releaseOf(2).HealthyFor)
+}
+
+func TestScriptThatFailsDuringAShutdownCountsAsInterrupted(t *testing.T) {
+	for name, begin := range map[string]func(*bench){
+		"release":  func(b *bench) { b.Start(b.now, releaseOf(2)) },
+		"catch-up": func(b *bench) { b.Learn(b.now, recordOf(2)) },
+	} {
+		b := newBench(t, installedState(1))
+		begin(b)
+		b.awaitScript()
+		b.host.IsLeaving, b.host.Obstacle = true, "leaving"
+		b.run(tick)
+		b.ScriptEnded(b.now, "signal: terminated")
+		b.run(sec)
+		want(t, "drained after the "+name, newBench(t, b.file).shown.Drained, true)
+	}
+}
+
 func TestTrialBeginsAgainAfterAFailure(t *testing.T) {
 	at := func(s time.Duration) time.Time { return epoch.Add(s * sec) }
 	type look struct {

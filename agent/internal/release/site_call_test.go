@@ -1,6 +1,9 @@
 package release
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // call simulates one call of "serf release": the driver of a Command.
 type call struct {
@@ -12,6 +15,7 @@ type call struct {
 	began   time.Time
 
 	cancels     int
+	reverting   []*host
 	record      *Record   // nil until the commit is signed
 	committedAt time.Time // when a server first had the record
 	reports     map[string]Report
@@ -137,6 +141,19 @@ func (c *call) start(start Start) {
 			}
 			h.caller = c
 		})
+	})
+}
+
+// noteRevert carries the progress of a failed install to the command, but never after its result.
+func (c *call) noteRevert(h *host) {
+	if slices.Contains(c.reverting, h) {
+		return
+	}
+	c.reverting = append(c.reverting, h)
+	c.site.after(c.site.latency(), func() {
+		if h.caller == c && h.machine.IsReverting() {
+			c.step(func() { c.machine.Reverting(h.name) })
+		}
 	})
 }
 

@@ -197,6 +197,9 @@ func (h *host) step(input func()) {
 	if e.Script != nil {
 		h.runScript(e.Script.Version)
 	}
+	if m.IsReverting() && s.ci.reaches(h) {
+		h.caller.noteRevert(h)
+	}
 	if e.Finished != nil {
 		h.caller.finish(h, *e.Finished)
 		h.caller = nil

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -173,12 +174,16 @@ func (j *judge) scriptStarts(h *host, script Script) {
 	}
 	j.expect("no record is installed without an allowed key", !h.lacksKey, h.name)
 	if h.caller != nil {
+		if isRevert := len(p.scripts) > 0; isRevert {
+			h.caller.history.hasFailedAt = cmp.Or(h.caller.history.hasFailedAt, j.now)
+		}
 		if at := h.caller.history.revertFailedAt; len(p.scripts) == 0 && !at.IsZero() && j.isCalmSince(at) && j.isWhole() {
 			j.expect("no undo follows a failed revert", p.beganAt.Before(at.Add(time.Second)), h.name)
 		}
 		return
 	}
-	j.expect("a catch-up does not go back", script.Record.Stamp.After(p.installed), h.name)
+	endsHold := !h.announcement.Deploying && script.Record.Stamp == p.installed
+	j.expect("a catch-up does not go back", script.Record.Stamp.After(p.installed) || endsHold, h.name)
 	if j.faultAt.Before(p.beganAt) {
 		j.expect("a catch-up installs the latest record", !p.peerRecord.After(script.Record.Stamp), h.name)
 	}
@@ -242,14 +247,14 @@ func (j *judge) installEnded(h *host, e *ServerEffects) {
 	}
 	if c := h.caller; c != nil {
 		if p.scripts[0].Record == nil && (hasFailed || len(p.scripts) > 1) {
-			c.history.hasFailedAt = j.now
+			c.history.hasFailedAt = cmp.Or(c.history.hasFailedAt, j.now)
 			isExcused := !p.hadRecord || h.maintenance || h.lacksKey || h.file.Record != h.machine.Record() || h.isDiskFull
 			j.expect("a server reverts by itself", len(p.scripts) == 2 || isExcused, h.name)
 		}
 		if hasFailed && last.Record != nil {
 			c.history.revertFailedAt = j.now
 		}
-		if e.Finished.Outcome == OK && !h.isDiskFull {
+		if e.Finished.Outcome == OK {
 			j.expect("a success is stored", h.file.Version == e.Version, h.name)
 		}
 	}
