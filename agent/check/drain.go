@@ -117,6 +117,11 @@ func (m *Monitor) intervalOf(s *service) time.Duration {
 		return IntervalMin
 	}
 	interval := m.interval
+	// With check_interval=1m, a hiccup of 4 s takes a service down only because a command watches
+	// it. The service must return as quickly, even if the command has ended.
+	if !s.status.Up && time.Since(s.hurriedAt)/failuresToDown < m.interval {
+		interval = min(interval, DefaultInterval)
+	}
 	for _, w := range m.watches {
 		if s.isIn(w.service) {
 			interval = min(interval, w.interval)

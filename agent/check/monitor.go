@@ -259,6 +259,9 @@ func (m *Monitor) test(ctx context.Context, s *service) (changed bool) {
 		m.warnOfRedirect(s, r)
 	}
 	wasHeld := s.held
+	if failure != nil && s.status.Up && m.intervalOf(s) < m.interval {
+		s.hurriedAt = time.Now()
+	}
 	changed = s.record(start, failure)
 	if changed {
 		m.logStatus(s)

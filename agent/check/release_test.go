@@ -57,3 +57,21 @@ func TestReleaseRepeatsARareCheck(t *testing.T) {
 		}
 	})
 }
+
+func TestServiceThatQuickAttemptsTookDownReturnsQuickly(t *testing.T) {
+	for outage, isQuick := range map[time.Duration]bool{10 * time.Second: true, 190 * time.Second: false} {
+		withFixture(t, pass, func(f *fixture) {
+			f.monitor.Set(mustParse(t, "http=tcp"), time.Minute)
+			f.announce(release.Announcement{Watched: true})
+			f.setResult(fail)
+			f.Pass(3 * time.Second)
+			f.announce(release.Announcement{})
+			f.Pass(outage)
+			f.setResult(pass)
+			f.Pass(5 * time.Second)
+			if isUp := f.monitor.Statuses()[0].Up; isUp != isQuick {
+				t.Errorf("5 s after an outage of %v, up is %v", outage, isUp)
+			}
+		})
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"sync"
-	"time"
 
 	"serf/agent/internal/release"
 )
@@ -165,23 +164,17 @@ func (r Release) Servers(ctx context.Context) ([]ReleaseStatus, error) {
 	return servers, cmp.Or(c.failure(), ctx.Err())
 }
 
-// describeServer asks a server, and waits up to questionTimeout for a fresh result of its check.
+// describeServer asks a server for its status and its record.
 func (r Release) describeServer(ctx context.Context, c *caller, name string) (ReleaseStatus, release.Status) {
-	q := newQuestion(r.Service, release.Question{Server: name})
+	q := newQuestion(r.Service, release.Question{Server: name, PassAgeMax: release.AnyAge})
 	q.Have = new(release.Stamp)
-	for began := time.Now(); ; {
-		q.PassAgeMax = time.Since(began) + release.Freshness
-		answer, raw := c.askServer(ctx, q)
-		if answer.Status == nil {
-			return ReleaseStatus{Member: name, Service: r.Service, State: string(answer.Refusal.Outcome), Error: answer.Refusal.Detail}, release.Status{}
-		}
-		if answer.Status.Health == release.Checking && time.Since(began) < questionTimeout && pause(ctx, lookInterval, nil) {
-			continue
-		}
-		var record *release.Record
-		if signed, err := decodeRecord(raw.Record, r.Service); err == nil {
-			record = signed.toRecord(raw.Signer)
-		}
-		return newReleaseStatus(name, r.Service, *answer.Status, record), *answer.Status
+	answer, raw := c.askServer(ctx, q)
+	if answer.Status == nil {
+		return ReleaseStatus{Member: name, Service: r.Service, State: string(answer.Refusal.Outcome), Error: answer.Refusal.Detail}, release.Status{}
 	}
+	var record *release.Record
+	if signed, err := decodeRecord(raw.Record, r.Service); err == nil {
+		record = signed.toRecord(raw.Signer)
+	}
+	return newReleaseStatus(name, r.Service, *answer.Status, record), *answer.Status
 }

@@ -118,6 +118,9 @@ func (r *Releases) answer(q *request) *reply {
 		}
 		i.step(func(now time.Time) { i.machine.Learn(now, record) })
 	}
+	if q.Have != nil {
+		i.step(func(now time.Time) { i.machine.AskedBy(now, *q.Have) })
+	}
 	status, record := i.status(q.PassAgeMax)
 	if q.PassAgeMax <= 0 { // idle servers ask this all day
 		status = release.Status{Wanted: status.Wanted}

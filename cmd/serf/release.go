@@ -112,6 +112,9 @@ func releaseOptions(c *cli.Context) (r run.Release, err error) {
 		return r, failure("Invalid -min-up %q: want 0 or a positive number.", c.String("min-up"))
 	}
 	err = setRunTimes(c, &r.Command)
+	if err == nil && !r.StopScripts && r.Timeout > 0 && r.Drain >= r.Timeout {
+		return r, failure("-timeout=%v includes the drain, so it must be longer than -drain=%v.", r.Timeout, r.Drain)
+	}
 	return r, err
 }
 

@@ -84,9 +84,11 @@ func TestReleaseListHasTheHighestRecord(t *testing.T) {
 		{Member: "a", Version: "v9", State: "serving", Wanted: "v9", Stamp: 1, Error: "full", FileError: "full"},
 		{Member: "b", Version: "v2", State: "serving", Wanted: "v2", Stamp: 2, Signer: "ci\x1b", Released: time.Unix(60, 0)},
 		{Member: "c\n", State: "left"},
+		{Member: "d", Version: "v3", State: "serving", Wanted: "v2", Stamp: 2},
 	})
 	testutil.Want(t, "text", list.text(), `Wanted: v2, released by ci\x1b at 1970-01-01T00:01:00Z (stamp 2)
-a    v9  serving, behind  full
+a    v9  serving, behind         full
 b    v2  serving
-c\n  -   left`)
+c\n  -   left
+d    v3  serving, not committed`)
 }

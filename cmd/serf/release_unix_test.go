@@ -59,7 +59,7 @@ func TestSignalsEndAReleaseWithATrueStatus(t *testing.T) {
 	t.Parallel()
 	release := startReleaseServer(t).release
 	for _, s := range []os.Signal{os.Interrupt, syscall.SIGTERM} {
-		c := release("-min-up=0", "-drain=1h", "v1")
+		c := release("-min-up=0", "-drain=1h", "-timeout=0", "v1")
 		c.awaitOutput(t, "n1 > draining")
 		c.signals <- s
 		c.awaitOutput(t, "Nothing was started: the command was interrupted")

@@ -82,8 +82,12 @@ func (l releaseList) text() string {
 	}
 	var rows [][]string
 	for _, s := range l.Servers {
-		if s.Behind != nil && *s.Behind {
+		hasVersion := s.Version != "" && s.Version != "unfinished"
+		switch {
+		case s.Behind != nil && *s.Behind:
 			s.State += ", behind"
+		case hasVersion && l.Wanted != nil && s.Version != l.Wanted.Version:
+			s.State += ", not committed"
 		}
 		rows = append(rows, []string{printable(s.Member), printable(cmp.Or(s.Version, "-")), printable(s.State), printable(s.Error)})
 	}

@@ -201,6 +201,16 @@ func TestCommitAccountsForEveryServer(t *testing.T) {
 			play:    func(y *story) { y.options.Batch, y.options.MinUp, y.options.Timeout = 3, 2, 20*sec },
 			summary: committed("123", ""), results: []Result{ok, ok, ok},
 		},
+		"after a killed canary with a long trial": {
+			play: func(y *story) {
+				o := y.options
+				o.HealthyFor, o.Canaries = time.Hour, webs("3")
+				killed := y.startCall("v9", o)
+				y.run(time.Minute)
+				killed.kill()
+			},
+			summary: committed("123", ""), results: []Result{ok, ok, ok}, tookMax: time.Minute,
+		},
 		"all are down": {
 			play:    func(y *story) { y.web1.worksUntil, y.web2.worksUntil, y.web3.worksUntil = epoch, epoch, epoch },
 			summary: committed("123", ""), results: []Result{ok, ok, ok},

@@ -174,17 +174,27 @@ func (s *Server) Stored(now time.Time, failure string) {
 	s.storage.finish(now, failure)
 }
 
-// Status returns the reply to a question. Unless passAgeMax is 0, older results of the check do not
-// count, and the check is repeated.
+// AskedBy passes the stamp of the record of a server that has sent a question. A host that was
+// suspended has seen no server fail and return, and would learn of a release only at its next poll.
+func (s *Server) AskedBy(now time.Time, have Stamp) {
+	if have.After(s.state.Record.stamp()) {
+		s.peers.nextPoll = now
+	}
+}
+
+// Status returns the reply to a question. Unless passAgeMax is 0 or AnyAge, older results of the
+// check do not count, and the check is repeated.
 func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 	var since time.Time
-	if passAgeMax > 0 {
+	if passAgeMax > 0 && passAgeMax != AnyAge {
 		since, s.watchUntil = now.Add(-passAgeMax), now.Add(watchTime)
 	}
+	// While it installs a later release than its record, the server is unfinished but not behind.
+	isAhead := s.job != nil && s.job.hasRun && !s.job.installsRecord()
 	status := Status{
 		Wanted: s.state.Record.stamp(), Installed: s.state.Installed, Highest: s.highest(now), Version: s.state.Version,
 		Health: s.health(since), Problem: s.host.Check.Problem, Lapsed: s.host.Check.DownAt.After(s.settledAt),
-		Marked: s.state.KeepsTurn || s.job != nil && s.job.isMarked, Behind: s.needsCatchUp(now),
+		Marked: s.state.KeepsTurn || s.job != nil && s.job.isMarked, Behind: s.needsCatchUp(now) && !isAhead,
 		RecordError: s.catchUp.obstacle(now), LastError: s.lastError,
 		Failed: s.peers.failed[:min(len(s.peers.failed), namesMax)], Reserves: s.peers.reserves[:min(len(s.peers.reserves), namesMax)],
 	}

@@ -140,6 +140,16 @@ func TestMaintenanceDuringACatchUpIsNotAFailure(t *testing.T) {
 	want(t, "Held", b.file.Held, true)
 }
 
+func TestQuestionWithALaterRecordCausesAPoll(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.asked = nil
+	for polls, have := range []Stamp{releaseOf(1).Stamp, releaseOf(2).Stamp} {
+		b.AskedBy(b.now, have)
+		b.run(sec)
+		want(t, "the polls", len(b.asked), polls)
+	}
+}
+
 func TestIdleServerAsksOnePeerAtATime(t *testing.T) {
 	b := newBench(t, installedState(1))
 	have := releaseOf(1).Stamp

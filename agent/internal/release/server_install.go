@@ -33,6 +33,7 @@ const (
 type job struct {
 	kind    kind
 	release Release // of the command; in a catch-up, of the record at its start
+	waiting *Plan   // of the latest command that waits for the job; may be nil
 	phase   phase
 	since   time.Time // start of the phase
 
@@ -62,12 +63,13 @@ func (j *job) turnPlan() Plan {
 	return plan
 }
 
-// trialPlan returns how the service is judged. A command with the default -timeout could not wait
-// for a revert to a record with -healthy-for=20m, and would end its undo at the first server.
+// trialPlan returns how the service is judged: no longer than the command that waits for it asks.
+// After a release with -healthy-for=20m, a rollback would otherwise time out behind its install or
+// a catch-up, and the undo of the next release would time out at its first server.
 func (j *job) trialPlan() Plan {
 	plan := j.target.Plan
-	if j.kind != catchingUp {
-		plan.HealthyFor = min(plan.HealthyFor, j.release.HealthyFor)
+	if j.waiting != nil {
+		plan.HealthyFor = min(plan.HealthyFor, j.waiting.HealthyFor)
 	}
 	return plan
 }
@@ -92,8 +94,10 @@ func (s *Server) begin(now time.Time, j *job) *Result {
 	case s.highest(now).After(j.release.Stamp):
 		return &Result{Outcome: Superseded, Detail: detailSuperseded}
 	case s.job != nil:
+		s.job.waiting = &j.release.Plan
 		return &Result{Outcome: Busy, Detail: "another install is in progress"}
 	}
+	j.waiting = &j.release.Plan
 	s.askForTurn(now, j)
 	return nil
 }

@@ -25,6 +25,7 @@ func TestInstallTakesItsSteps(t *testing.T) {
 	b.wantProgress(true, "its check to keep passing")
 	want(t, "while checking", b.shown, Announcement{Unfinished, false, true, true})
 	want(t, "health while checking", b.status().Health, Installing)
+	want(t, "Behind while checking", b.status().Behind, false)
 	want(t, "the trial", b.wantResult(Result{Outcome: OK}), 4*sec+tick)
 	want(t, "the file", b.file, State{Record: recordOf(1), Version: "v2", Installed: releaseOf(2).Stamp})
 	want(t, "the log", b.lines, []Line{{false, "installs v2"}, {false, "has installed v2"}})

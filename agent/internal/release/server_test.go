@@ -192,6 +192,7 @@ func TestHealthNeedsAFreshResult(t *testing.T) {
 func TestCheckRepeatsQuicklyOnlyOnDemand(t *testing.T) {
 	b := newBench(t, installedState(1))
 	b.Status(b.now, 0)
+	b.Status(b.now, AnyAge)
 	want(t, "after a poll", b.Announcement(b.now).Watched, false)
 	b.status()
 	want(t, "after a question", b.Announcement(b.now).Watched, true)

@@ -240,6 +240,7 @@ func (h *host) answer(q Question, commit *Record) (r Reply) {
 	case commit != nil:
 		h.step(func() { h.machine.Learn(h.site.now, commit) })
 	}
+	h.machine.AskedBy(h.site.now, q.Have)
 	h.step(func() { r.Status = new(h.machine.Status(h.site.now, q.PassAgeMax)) })
 	if r.Status.Wanted.After(q.Have) {
 		r.Record = h.machine.Record()

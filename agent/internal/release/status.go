@@ -1,6 +1,9 @@
 package release
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Presence is the status of a member in a member list.
 type Presence uint8
@@ -61,6 +64,10 @@ type Status struct {
 	// Failed names the failed servers in its member list, and Reserves those that left undrained.
 	Failed, Reserves []string
 }
+
+// AnyAge is the PassAgeMax of an asker that only looks. Quicker attempts would let a short hiccup
+// take out a service whose long check_interval is meant to ignore it.
+const AnyAge = time.Duration(math.MaxInt64)
 
 // Question asks a server for its status. The driver passes exactly one Reply back, within seconds.
 type Question struct {

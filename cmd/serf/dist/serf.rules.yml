@@ -113,8 +113,9 @@ groups:
       summary: "Service {{ $labels.check }} on {{ $labels.instance }} is down"
       description: "On that host, serf info shows the reason in the section checks."
   # Roles are compared separately, because different applications can share a service such as ssh.
+  # The wanted version counts too: after a killed serf release, all servers may have another one.
   - alert: SerfReleasesDiffer
-    expr: count by (job, service, role) (count by (job, service, role, release) (serf_service_info{job="serf"})) > 1
+    expr: count by (job, service, role) (count by (job, service, role, release) (serf_service_info{job="serf"} or label_replace(serf_service_info{job="serf",release!=""} * on (job, instance, service) group_left (version) serf_release_wanted_info{job="serf"}, "release", "$1", "version", "(.*)"))) > 1
     for: 30m
     labels: {severity: warning}
     annotations:

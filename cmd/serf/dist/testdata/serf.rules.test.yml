@@ -283,6 +283,17 @@ tests:
     eval_time: 29m
   - {expr: *releases, eval_time: 31m, exp_samples: [{labels: '{service="http"}', value: 1}]}
   - {expr: *releases, eval_time: 55m, exp_samples: [{labels: '{service="api"}', value: 1}]}
+- name: a version that all servers have without a commit raises an alert
+  interval: 1m
+  input_series:
+  - {series: 'serf_service_info{job="serf",instance="a",service="killed",role="web",release="v2"}', values: '1x60'}
+  - {series: 'serf_release_wanted_info{job="serf",instance="a",service="killed",version="v1"}', values: '1x60'}
+  - {series: 'serf_service_info{job="serf",instance="a",service="committed",role="web",release="v2"}', values: '1x60'}
+  - {series: 'serf_release_wanted_info{job="serf",instance="a",service="committed",version="v2"}', values: '1x60'}
+  - {series: 'serf_service_info{job="serf",instance="a",service="untagged"}', values: '1x60'}
+  - {series: 'serf_release_wanted_info{job="serf",instance="a",service="untagged",version="v2"}', values: '1x60'}
+  promql_expr_test:
+  - {expr: *releases, eval_time: 31m, exp_samples: [{labels: '{service="killed"}', value: 1}]}
 - name: a server that stays behind outside maintenance raises an alert
   interval: 1m
   input_series:
