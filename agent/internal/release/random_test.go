@@ -184,7 +184,7 @@ func (y *history) killService(h *host) {
 	if !h.works() || h.history.isActive {
 		return
 	}
-	h.worksUntil = y.now
+	h.worksUntil, h.history.killedAt = y.now, y.now
 	y.after(y.outage(), func() {
 		if !h.isOff && !h.works() && !h.history.isActive {
 			h.startService()
@@ -200,7 +200,7 @@ func (y *history) restore(h *host) {
 		b.version = "v0"
 	}
 	y.snapshots[h] = backup{h.file, h.version}
-	h.file, h.version, h.history = b.file, b.version, hostHistory{}
+	h.file, h.version, h.history = b.file, b.version, hostHistory{restoredAt: y.now}
 }
 
 func (y *history) replay(h *host) {

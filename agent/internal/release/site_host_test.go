@@ -258,7 +258,7 @@ func (h *host) runScript(version string) {
 			step(func() { h.machine.ScriptEnded(s.now, "exit status 22") })
 			return
 		}
-		h.version, h.worksUntil = version, s.now
+		h.version, h.worksUntil, h.history.restartsTill = version, s.now, s.now.Add(restart)
 		s.after(restart, func() {
 			if h.boots == boots {
 				h.startService()

@@ -24,8 +24,10 @@ type judge struct {
 
 // hostHistory is what the judge remembers about a host.
 type hostHistory struct {
-	startedAt time.Time // of the service
-	questions int
+	startedAt, killedAt time.Time // of the service
+	restartsTill        time.Time // a script has stopped the service
+	restoredAt          time.Time // from a backup
+	questions           int
 
 	// The install in progress.
 	isActive   bool
@@ -113,7 +115,7 @@ func (j *judge) examine(h *host) {
 	} else {
 		p.owed = Stamp{}
 	}
-	if j.now.Before(h.lockedTill) && !h.works() && h.boots == 0 {
+	if j.now.Before(h.history.restartsTill) && !h.works() && h.boots == 0 {
 		j.expect("a server is drained while a script restarts it", !h.isAnnounced(), h.name)
 	}
 }
@@ -203,7 +205,7 @@ func (j *judge) takesOut(h *host) {
 	p.takenOutAt = j.now
 	// The remaining servers can crash during a turn.
 	hasDied := func(o *host) bool {
-		return !o.works() && o.worksUntil.After(asked) && len(o.history.scripts) == 0
+		return o.history.killedAt.After(asked) || !o.works() && o.worksUntil.After(asked) && len(o.history.scripts) == 0
 	}
 	if j.faultAt.After(asked) || j.count(hasDied) > 0 {
 		return
@@ -308,7 +310,8 @@ func (j *judge) callEnded(c *call) {
 		if status == ExitOK && j.isCalmSince(j.now) {
 			j.confirmSuccess(c, h)
 		}
-		if status == ExitNotCommitted && h.history.installed == c.release.Stamp {
+		// A backup from before the undo brings the failed version back.
+		if status == ExitNotCommitted && h.history.installed == c.release.Stamp && h.history.restoredAt.Before(c.began) {
 			j.expect("a server that keeps a failed release is named", slices.Contains(c.summary.Installed, h.name), h.name)
 		}
 		if status == ExitOK && isAlone && report.Outcome == OK && j.isCalmSince(c.began) {
