@@ -110,9 +110,9 @@ func (c Config) missingBind() error {
 	}
 	addr, err := transport.AdvertiseAddr(bind)
 	switch {
-	case err == nil && isOnLoopback(addr.Addr()) && !hasDefaultRoute(addr.Addr()):
+	case err == nil && isOnLoopback(addr.Addr()) && !hasRoute(addr.Addr()):
 		// A server behind a load balancer has the shared address there before DHCP assigns its own.
-		return fmt.Errorf("only the loopback interface has an address (%v), and there is no default route yet", addr.Addr())
+		return fmt.Errorf("only the loopback interface has an address (%v), and there is no route to other hosts yet", addr.Addr())
 	case errors.Is(err, transport.ErrNoAdvertise):
 		return errors.New("no network interface has a usable IP address yet")
 	case errors.Is(err, transport.ErrNoAdvertiseIPv6):
@@ -133,20 +133,6 @@ func isOnLoopback(ip netip.Addr) bool {
 		}
 	}
 	return false
-}
-
-// hasDefaultRoute reports whether the host has a default route for the family of ip. It sends
-// nothing: connecting a UDP socket to an address for documentation only looks up the route.
-func hasDefaultRoute(ip netip.Addr) bool {
-	remote := "198.51.100.1:9"
-	if ip.Is6() {
-		remote = "[2001:db8::1]:9"
-	}
-	conn, err := net.Dial("udp", remote)
-	if err == nil {
-		_ = conn.Close()
-	}
-	return err == nil
 }
 
 // checkLocal returns an error if no interface of this host has the address ip. It tries TCP,

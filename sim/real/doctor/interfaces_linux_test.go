@@ -73,6 +73,15 @@ func TestInterfaces(t *testing.T) {
 			w.restart([]agent{a})
 			w.announcesItsOwnAddress(a)
 		},
+		"no-default-route": func(w *world) {
+			a := w.addUnbound()
+			a.Host.IP("-4 addr flush dev eth0", "route add blackhole 10.2.0.0/16", "route add 169.254.0.0/16 dev eth0")
+			a.MustRun(w, "agent", "-validate")
+			a.Launch(w)
+			a.AwaitLog(w, "only the loopback interface has an address")
+			a.Host.IP("route add 10.3.0.0/16 dev eth0")
+			a.AwaitLog(w, "EventMemberJoin: "+a.Node+" 10.1.0.1")
+		},
 		"uplink-with-an-address": func(w *world) {
 			a := w.addUnbound()
 			w.Join(a)

@@ -43,5 +43,22 @@ func TestReload(t *testing.T) {
 			w.must(a.Signal(syscall.SIGHUP))
 			w.awaitTag(a, "v=2")
 		},
+		"lookup-under-systemd": func(w *world) {
+			a := w.Add(process.Ours, "-config-file="+w.file("{}"))
+			w.withFile(a, "/etc/nsswitch.conf", "hosts: files\n")
+			w.Join(a)
+			testutil.Want(w, "status by hand", a.Run(w, "agent", "-validate", "-bind=web1.invalid").Status, 1)
+			a.Wrapper = append(a.Wrapper, "env", "MAINPID=1")
+			for _, flag := range []string{"-bind", "-advertise", "-rpc-addr", "-http-addr", "-dns-addr"} {
+				w.part(a.MustRun(w, "agent", "-validate", flag+"=web1.invalid"), "the next start may fail: .*web1.invalid")
+			}
+			for _, mistake := range []string{"-log-level=loud", "-tag=long=" + strings.Repeat("x", 600)} {
+				testutil.Want(w, "status with "+mistake, a.Run(w, "agent", "-validate", "-bind=web1.invalid", mistake).Status, 1)
+			}
+			w.configure(a, `{"advertise": "web1.invalid", "tags": {"v": "2"}}`)
+			w.must(a.Signal(syscall.SIGHUP))
+			a.AwaitLog(w, "the next start may fail")
+			w.awaitTag(a, "v=2")
+		},
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 
@@ -62,6 +63,11 @@ func (s *configSource) reload(applied config.Config) (r reloaded) {
 		r.config.LogLevel = applied.LogLevel
 	}
 	r.resolved, r.err = withoutAddressesInUse(r.config, applied).Resolve()
+	if onlyLookupsFailed(r.err) {
+		// The check before "systemctl reload" cannot tell that a name is new, and has accepted it.
+		r.notes = append(r.notes, lookupNotes(r.err)...)
+		r.err = nil
+	}
 	for _, w := range slices.Concat(r.config.InputWarnings(), r.config.HandlerWarnings(),
 		r.config.ServiceWarnings(), r.config.JoinWarnings()) {
 		r.notes = append(r.notes, "Warning: "+w)
@@ -82,6 +88,23 @@ func withoutAddressesInUse(loaded, applied config.Config) config.Config {
 		loaded.MDNS.Interface = ""
 	}
 	return loaded
+}
+
+// onlyLookupsFailed reports whether all problems in err are names that do not resolve.
+func onlyLookupsFailed(err error) bool {
+	isOther := func(problem error) bool {
+		_, isLookup := errors.AsType[*net.DNSError](problem)
+		return !isLookup
+	}
+	return err != nil && !slices.ContainsFunc(parts(err), isOther)
+}
+
+// lookupNotes returns a warning for each failed lookup in err.
+func lookupNotes(err error) (notes []string) {
+	for _, problem := range parts(err) {
+		notes = append(notes, fmt.Sprintf("Warning: the next start may fail: %v", problem))
+	}
+	return notes
 }
 
 // endReload applies the settings that can change at run time: the log level, the cluster label,

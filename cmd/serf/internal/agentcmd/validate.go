@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"serf/agent/config"
+	"serf/transport"
 )
 
 // Validate checks the configuration and the files it refers to, and prints all errors. The checks
@@ -54,18 +55,45 @@ func (a *agentProcess) checkConfig() error {
 		return errors.Join(err, secretErr, c.CheckFiles())
 	}
 	a.config = c
-	a.awaitAddress(c, validateTimeout)
+	a.awaitAddress(withChosenAddress(c), validateTimeout)
 	a.resolved, _ = c.Resolve() // Check returns its error
 	check := c.Check()
 	if check == nil {
-		check = c.MissingAddress()
+		check = withChosenAddress(c).MissingAddress()
 	}
 	err = errors.Join(err, check, a.dialSyslog(), a.checkListeners())
 	for _, w := range a.setupWarnings() {
 		a.out.output("Warning: " + w.text)
 	}
+	if a.precedesReload() && onlyLookupsFailed(err) {
+		// A name server that is down must not block a change of tags or handlers.
+		for _, note := range lookupNotes(err) {
+			a.out.output(note)
+		}
+		// Check has skipped what needs the addresses, such as the size of the tags.
+		c = withoutAddressesInUse(c, c)
+		c.RPCAddr, c.HTTPAddr, c.DNSAddr = "", "", ""
+		return c.Check()
+	}
 	return err
 }
+
+// withChosenAddress returns c with the advertised address that a start would choose now, if any.
+// A start waits for a better address than one of the loopback interface, but then takes that one.
+// So MissingAddress of the result reports only what makes a start fail.
+func withChosenAddress(c config.Config) config.Config {
+	resolved, err := c.Resolve()
+	if err != nil || c.Advertise != "" {
+		return c
+	}
+	if addr, err := transport.AdvertiseAddr(resolved.Bind); err == nil {
+		c.Advertise = addr.String()
+	}
+	return c
+}
+
+// precedesReload reports whether systemd runs this check before a reload, as the user of the agent.
+func (a *agentProcess) precedesReload() bool { return a.command.Getenv("MAINPID") != "" }
 
 // checkListeners checks the settings of discovery and of the RPC listener, and prepares a.listen.
 // It does not check whether their ports are free.
@@ -110,10 +138,9 @@ func permissionHint() string {
 }
 
 // printCheckedUser prints whose permissions were checked if this is root, since an agent that runs
-// as another user may lack permissions. With MAINPID in the environment, systemd runs the check
-// before a reload, as the user of the agent.
+// as another user may lack permissions.
 func (a *agentProcess) printCheckedUser() {
-	if os.Geteuid() == 0 && a.command.Getenv("MAINPID") == "" {
+	if os.Geteuid() == 0 && !a.precedesReload() {
 		a.out.output(fmt.Sprintf("Checked with the permissions of %s; if the agent runs as another user, "+
 			"run this command as that user", userName()))
 	}
