@@ -124,6 +124,17 @@ func TestRisksOfARestart(t *testing.T) {
 			w.restart([]agent{seed}, "-retry-join="+other.Bind)
 			w.cured(a, "-quick")
 		},
+		"seed-outside-the-cluster": func(w *world) {
+			a, _ := w.startLimited(joins)
+			foreign := w.Add(process.Ours, "-encrypt="+key1)
+			foreign.MustStart(w)
+			for _, address := range []string{foreign.Bind, "exec:false"} {
+				w.setKeys(a, fmt.Sprintf(`"start_join": [%q]`, address))
+				w.risks(a, "no address of start_join", "was not tested")
+				w.setKeys(a, fmt.Sprintf(`"retry_join": [%q, "SEED"]`, address))
+				w.risks(a)
+			}
+		},
 		"changes-on-disk": func(w *world) {
 			a, _ := w.startLimited(joins)
 			for keys, risk := range map[string]string{

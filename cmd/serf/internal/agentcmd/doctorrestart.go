@@ -108,13 +108,20 @@ func (a *agentProcess) joinRisks(next config.Config) (risks []doctor.Check) {
 		return m.Status != agent.StatusAlive || m.Name == a.agent.Name()
 	})
 	start, retry := a.testJoins(next, others)
+	add := func(risk doctor.Check, mayWork bool) {
+		if mayWork {
+			risk.Result = doctor.Skip
+			risk.Text += "; whether one leads to this cluster in another way was not tested"
+		}
+		risks = append(risks, risk)
+	}
 	if len(next.StartJoin) > 0 && !start.succeeds() {
-		risks = append(risks, restartRisk("the agent may exit after a restart, because no address of start_join has responded",
-			"move the addresses of start_join (-join) to retry_join"))
+		add(restartRisk("the agent may exit after a restart, because no address of start_join is that of an alive member",
+			"move the addresses of start_join (-join) to retry_join"), start.unknown.Load())
 	}
 	if len(next.RetryJoin) > 0 && next.RetryMaxAttempts > 0 && !retry.succeeds() {
-		risks = append(risks, restartRisk("the agent may exit after a restart, because no address of retry_join has responded",
-			"remove retry_max_attempts (-retry-max)"))
+		add(restartRisk("the agent may exit after a restart, because no address of retry_join is that of an alive member",
+			"remove retry_max_attempts (-retry-max)"), retry.unknown.Load())
 	}
 	applied := a.applied.Load()
 	keepsSnapshot := applied.SnapshotPath != "" && applied.SnapshotPath == next.SnapshotPath
@@ -122,8 +129,8 @@ func (a *agentProcess) joinRisks(next config.Config) (risks []doctor.Check) {
 	remembersMembers := keepsSnapshot && applied.RejoinAfterLeave && next.RejoinAfterLeave
 	findsMembers := start.other.Load() || retry.other.Load() || next.Discover != ""
 	if len(others) > 0 && !remembersMembers && !findsMembers {
-		risks = append(risks, restartRisk("the agent may stay alone after a restart, because it has no join address at which another agent has responded",
-			fmt.Sprintf("add %v to retry_join", others[0].Addr)))
+		add(restartRisk("the agent may stay alone after a restart, because no join address is that of another alive member",
+			fmt.Sprintf("add %v to retry_join", others[0].Addr)), start.unknown.Load() || retry.unknown.Load())
 	}
 	return risks
 }
@@ -135,8 +142,13 @@ const (
 	joinTestAddrsMax = 8
 )
 
-// joinReach records whether a list of join addresses leads to this agent, and to another one.
-type joinReach struct{ self, other atomic.Bool }
+// joinReach records where a list of join addresses leads.
+type joinReach struct {
+	self, other atomic.Bool // to this agent, and to another alive member
+	// unknown is set for a program, and for any other address that accepts a connection. The
+	// address of a retired seed may now belong to another cluster.
+	unknown atomic.Bool
+}
 
 func (r *joinReach) succeeds() bool { return r.self.Load() || r.other.Load() }
 
@@ -158,7 +170,7 @@ func (a *agentProcess) testJoins(next config.Config, others []*agent.Member) (st
 // test records where the join address text leads the agent a.
 func (r *joinReach) test(ctx context.Context, a *agent.Agent, text string, others []*agent.Member) {
 	if strings.HasPrefix(text, "exec:") { // serf doctor runs no programs, and reports that
-		r.other.Store(true)
+		r.unknown.Store(true)
 		return
 	}
 	addrs, _ := agent.ResolveJoinAddr(ctx, text, a.LocalAddr().Port()) // none after an error
@@ -189,6 +201,6 @@ func (r *joinReach) connect(ctx context.Context, addr, bound netip.AddrPort) {
 	if isThisHost && bound.Addr().IsUnspecified() && addr.Port() == bound.Port() {
 		r.self.Store(true)
 	} else {
-		r.other.Store(true)
+		r.unknown.Store(true)
 	}
 }
