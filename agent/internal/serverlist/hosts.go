@@ -1,7 +1,9 @@
 package serverlist
 
 import (
+	"cmp"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -18,6 +20,7 @@ type host struct {
 	Server
 	Seen       time.Time // when a view last had the member
 	connection int       // of that view
+	FailedAt   time.Time `json:",omitzero"` // when a view first showed its present failure
 }
 
 // Valid reports whether decoded hosts can be used.
@@ -37,21 +40,22 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		h.Known = map[string]host{}
 	}
 	objections := make(map[string]string, len(v.Members))
+	occupied := make(map[netip.AddrPort]bool, len(v.Members))
 	for _, m := range v.Members {
+		occupied[m.Addr] = true
 		objections[m.Name] = objectionTo(m)
-		if objections[m.Name] != "" {
-			continue
+		if objections[m.Name] == "" {
+			result.Changes = append(result.Changes, h.observe(now, v, m)...)
 		}
-		server := Server{m.Name, m.Addr, m.Tags}
-		if h.Known[m.Name].Addr != m.Addr {
-			result.Changes = append(result.Changes, Change{server, true, "it is a member"})
-		}
-		h.Known[m.Name] = host{server, now, v.Connection}
 	}
 	for _, name := range slices.Sorted(maps.Keys(h.Known)) {
 		known := h.Known[name]
 		objection, isInView := objections[name]
-		mayReturn := known.connection != v.Connection && v.mayBeJoining(now, known.Seen)
+		wasPruned := known.connection == v.Connection
+		// An agent forgets failed members when it restarts. That must not end the alerts about a dead
+		// host, or take the name of a host that is only cut off.
+		isStillFailed := now.Sub(known.FailedAt) < ReserveAfter && !occupied[known.Addr]
+		mayReturn := !wasPruned && (isStillFailed || v.mayBeJoining(now, known.Seen))
 		if !isInView && !mayReturn {
 			objection = "it is no longer a member"
 		}
@@ -63,6 +67,20 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		result.Changes = append(result.Changes, Change{known.Server, false, objection})
 	}
 	return result
+}
+
+// observe updates the host of m, and returns the change if there is one.
+func (h *Hosts) observe(now time.Time, v View, m Member) []Change {
+	old, reason := h.Known[m.Name], "it is a member"
+	next := host{Server: Server{m.Name, m.Addr, m.Tags}, Seen: now, connection: v.Connection}
+	if !m.isAlive() {
+		next.FailedAt, reason = cmp.Or(old.FailedAt, now), "it is a failed member"
+	}
+	h.Known[m.Name] = next
+	if old.Addr == next.Addr && old.FailedAt.Equal(next.FailedAt) {
+		return nil
+	}
+	return []Change{{next.Server, true, reason}}
 }
 
 // objectionTo returns why m is not one of the hosts, or "".

@@ -8,12 +8,18 @@ import (
 
 func TestHosts(t *testing.T) {
 	for name, steps := range map[string][]step{
-		"sick hosts stay":  {{view: "a,failed b,down c,untagged d,failed", want: "a b c d"}},
-		"departures":       {{view: "a,left b,excluded d", want: "d"}},
-		"all pruned":       {{view: "", want: ""}},
-		"doubts only add":  {{view: "doubtful a,left d", want: "a b c d"}, {view: "away", after: ReserveAfter, want: "a b c d"}},
-		"not rejoined yet": {{view: "restarted", want: "a b c"}, {view: "restarted a b", want: "a b"}},
-		"alone for good":   {{view: "restarted", after: ForgetAfter, want: ""}},
+		"sick hosts stay":   {{view: "a,failed b,down c,untagged d,failed", want: "a b c d"}},
+		"departures":        {{view: "a,left b,excluded d", want: "d"}},
+		"all pruned":        {{view: "", want: ""}},
+		"doubts only add":   {{view: "doubtful a,left d", want: "a b c d"}, {view: "away", after: ReserveAfter, want: "a b c d"}},
+		"not rejoined yet":  {{view: "restarted", want: "a b c"}, {view: "restarted a b", want: "a b"}},
+		"failed and pruned": {{view: "a,failed b c", want: "a b c"}, {view: "b c", want: "b c"}},
+		"failed and forgotten": {
+			{view: "a,failed b,failed c,failed", want: "a b c"}, {view: "a,failed b,failed c", after: ForgetAfter, want: "a b c"},
+			{view: "restarted d", after: ForgetAfter, want: "a b d"}, {view: "restarted d e,@b", after: ForgetAfter, want: "a d e"},
+			{view: "restarted d", after: ReserveAfter, want: "d"},
+		},
+		"alone for good": {{view: "restarted", after: ForgetAfter, want: ""}},
 	} {
 		var h Hosts
 		h.Update(start, parseView("c b a"))

@@ -138,7 +138,10 @@ func doubtAbout(m Member) string {
 
 // observeAbsence updates an entry whose member is not in the view.
 func (l *List) observeAbsence(now time.Time, v View, e *entry) {
-	wasPruned := v.Connection != 0 && e.connection == v.Connection
+	// An agent that is cut off for long reaps its members. Without a check they cannot be reserves,
+	// and the list would shrink to the member that is reaped last.
+	mayBeCutOff := l.Unchecked && !v.Trusted
+	wasPruned := v.Connection != 0 && e.connection == v.Connection && !mayBeCutOff
 	switch {
 	case e.Left || wasPruned:
 		e.Left, e.doubt = true, "the member has left or was pruned"

@@ -174,6 +174,7 @@ func TestRuleWithoutCheck(t *testing.T) {
 		"failed":    {{view: "a,failed b c", want: "b c"}, {view: "doubtful a,failed b,failed c,failed", want: "b c"}},
 		"cut off":   {{view: "doubtful a,failed b,failed c", want: "a b c"}, {view: "away", after: ReserveAfter, want: "a b c"}},
 		"left":      {{view: "doubtful a,left b,left c", want: "c"}},
+		"reaped":    {{view: "doubtful b,failed c,failed", after: ReserveAfter, want: "a b c"}, {view: "b c", want: "b c"}},
 		"deploy":    {{view: "a,deploying b c", want: "b c"}, {view: "away", want: "b c"}},
 		"forgotten": {{view: "restarted", want: "a b c"}, {view: "restarted b c", want: "b c"}},
 	} {
