@@ -4,7 +4,7 @@ import (
 	"os"
 	"sync"
 
-	"serf/agent/internal/reaper"
+	"serf/agent/internal/procgroup"
 )
 
 // lingerMax is the maximum number of runs that have ended, but whose output is kept open by
@@ -32,7 +32,7 @@ func (s *shell) watch(readers []*os.File, done <-chan struct{}) {
 	}
 	s.open[done] = readers
 	if s.detached {
-		s.handOver(readers)
+		procgroup.Discard(readers...)
 	}
 }
 
@@ -69,27 +69,7 @@ func (s *shell) detach() {
 	defer s.mu.Unlock()
 	s.detached = true
 	for _, readers := range s.open {
-		s.handOver(readers)
-	}
-}
-
-// handOver starts a process for each pipe that reads it to its end. If that fails, it is ignored:
-// the scripts then fail when they write.
-func (s *shell) handOver(readers []*os.File) {
-	for _, r := range readers {
-		cmd := drain(r)
-		raw, err := r.SyscallConn()
-		if cmd == nil || err != nil {
-			continue
-		}
-		// The reader closes r when the script ends. Control keeps it open until the process has it.
-		if raw.Control(func(uintptr) { err = reaper.Start(cmd) }) != nil || err != nil {
-			continue
-		}
-		go func() {
-			_ = cmd.Wait()
-			reaper.Waited(cmd)
-		}()
+		procgroup.Discard(readers...)
 	}
 }
 

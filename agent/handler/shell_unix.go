@@ -32,11 +32,3 @@ func enlarge(f *os.File, n int) {
 		_ = raw.Control(func(fd uintptr) { _, _ = unix.FcntlInt(fd, setPipeSize, min(n, pipeBytesMax)) })
 	}
 }
-
-// drain returns a process that reads r to its end and survives this one.
-func drain(r *os.File) *exec.Cmd {
-	cmd := exec.Command("cat")
-	cmd.Stdin, cmd.Dir = r, "/"
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	return cmd
-}

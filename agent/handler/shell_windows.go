@@ -26,6 +26,3 @@ func stdinUnread(err error) bool {
 
 // enlarge does nothing: pipes have a fixed size.
 func enlarge(*os.File, int) {}
-
-// drain returns nil: a script that writes to a closed pipe gets an error, but is not killed.
-func drain(*os.File) *exec.Cmd { return nil }

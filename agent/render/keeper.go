@@ -163,6 +163,9 @@ func (k *keeper) write(now time.Time) {
 	k.log.set("file", levelErr, wrap(k.output.err, "cannot write %s", k.options.Out))
 	switch {
 	case changed:
+		if k.output.wasEdited {
+			k.log.printf(levelWarn, "another program has changed or removed %s", k.options.Out)
+		}
 		k.log.printf(levelInfo, "wrote %s (%s)", k.options.Out, k.page.summary())
 		k.isUnsaved = true // tags may have changed
 		k.reloader.request()

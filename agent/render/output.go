@@ -16,17 +16,21 @@ type output struct {
 	timing timing
 
 	current    *page     // what the file has; nil at the start, and after a new template
+	delivered  *page     // as current, but a new template does not reset it
+	wasEdited  bool      // the last update found the text of another program
 	writtenAt  time.Time // of the last attempt
 	comparedAt time.Time
 	err        error // of the last attempt, unless the file is current
 }
 
-// update writes p if that is due, and reports whether the file has changed.
+// update writes p if that is due, and reports whether the file needs a reload.
 func (o *output) update(now time.Time, p *page) (changed bool) {
 	if !o.isDue(now, p) {
 		return false
 	}
 	o.comparedAt, o.err = now, nil
+	o.wasEdited = o.delivered != nil && !o.contains(o.delivered.text)
+	changed = o.wasEdited // the other program may have written the right text, but not reloaded it
 	if !o.contains(p.text) {
 		o.writtenAt = now
 		o.err = file.ReplaceWithMode(o.path, p.text, 0o644)
@@ -35,6 +39,9 @@ func (o *output) update(now time.Time, p *page) (changed bool) {
 	}
 	if o.err == nil {
 		o.current = p
+	}
+	if o.err == nil || changed {
+		o.delivered = p
 	}
 	return changed
 }

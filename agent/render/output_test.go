@@ -3,6 +3,7 @@ package render
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,4 +44,25 @@ func TestOverwrittenFileIsRestored(t *testing.T) {
 	testutil.WriteFile(t, o.path, "other")
 	testutil.Want(t, "changed", o.update(time.Now().Add(defaultTiming.addition), p), true)
 	wantFile(t, o.path, "ab")
+}
+
+// An operator redirects the output of a single run to the file, which reloads nothing.
+func TestTextWrittenByAnotherProgramNeedsAReload(t *testing.T) {
+	o := output{path: filepath.Join(t.TempDir(), "out")}
+	o.update(time.Now(), pageOf("a"))
+	testutil.WriteFile(t, o.path, "ab")
+	testutil.Want(t, "changed", o.update(time.Now(), pageOf("ab")), true)
+	testutil.Want(t, "changed again", o.update(time.Now(), pageOf("ab")), false)
+}
+
+func TestSecondWriterIsReported(t *testing.T) {
+	const warning = "another program has changed"
+	s := newSite(t)
+	s.start()
+	s.awaitStatus("(http: 3)")
+	s.a.isDrained.Store(true)
+	s.awaitStatus("(http: 2)")
+	testutil.Want(t, "warnings", strings.Count(s.log.String(), warning), 0)
+	testutil.WriteFile(t, s.options.Out, "other")
+	s.awaitLog(warning)
 }

@@ -22,3 +22,6 @@ func tryLock(f *os.File) bool {
 	err := windows.LockFileEx(windows.Handle(f.Fd()), flags, 0, 1, 0, new(windows.Overlapped))
 	return !errors.Is(err, windows.ERROR_LOCK_VIOLATION)
 }
+
+// markReload does nothing, because Windows has no -pid-file.
+func markReload(string) (overlaps bool, unmark func()) { return false, func() {} }

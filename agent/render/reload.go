@@ -14,15 +14,10 @@ import (
 
 	"serf/agent/file"
 	"serf/agent/internal/procgroup"
-	"serf/agent/journal"
 )
 
-const (
-	// outputBytesMax is how much of the end of a failed command's output is logged.
-	outputBytesMax = 600
-	// pidBytesMax limits the content of -pid-file.
-	pidBytesMax = 4096
-)
+// pidBytesMax limits the content of -pid-file.
+const pidBytesMax = 4096
 
 // validateReload finds what can never work. The pid file may be missing, as during a boot.
 func validateReload(command, pidFile string) error {
@@ -92,7 +87,22 @@ func (r *reloader) reload(ctx context.Context) error {
 	if r.pidFile == "" {
 		return r.runCommand(ctx)
 	}
+	overlaps, unmark := markReload(r.pidFile)
+	defer unmark()
 	old, _ := r.children() // the command may start the process
+	// HAProxy ignores the signal while it starts, or loads its files for another list. Its next child
+	// then has the old list, and proves only that the earlier load has ended.
+	mayBeLoading := overlaps || len(old) == 0
+	err := r.renewChild(ctx, old)
+	if err != nil || !mayBeLoading {
+		return err
+	}
+	old, _ = r.children()
+	return r.renewChild(ctx, old)
+}
+
+// renewChild runs the command, and waits for a child that is not in old.
+func (r *reloader) renewChild(ctx context.Context, old []int) error {
 	if err := r.runCommand(ctx); err != nil {
 		return err
 	}
@@ -103,21 +113,24 @@ func (r *reloader) reload(ctx context.Context) error {
 func (r *reloader) runCommand(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, r.timing.reloadTimeout)
 	defer cancel()
-	var output tail
 	cmd := shellCommand(r.command)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &output, &output, r.timing.tick
-	program, err := procgroup.Start(limited, cmd)
+	finish, err := capture(cmd, r.timing.tick)
 	if err != nil {
 		return err
+	}
+	program, err := procgroup.Start(limited, cmd)
+	if err != nil {
+		return finish().explain(err)
 	}
 	defer procgroup.IfStuck(limited, func() {
 		send(ctx, r.results, errors.New("the command is hung and cannot be killed"+procgroup.FormatIDs(program.Remaining())))
 	})()
 	killed, err := program.Wait(limited)
+	output := finish()
 	switch {
 	case killed:
 		return output.explain(fmt.Errorf("the command was ended after %v", r.timing.reloadTimeout))
-	case err == nil, errors.Is(err, exec.ErrWaitDelay):
+	case err == nil:
 		return nil
 	}
 	return output.explain(err)
@@ -156,22 +169,4 @@ func (r *reloader) children() ([]int, error) {
 		return nil, fmt.Errorf("%s does not begin with a process ID", r.pidFile)
 	}
 	return procgroup.Children(pid)
-}
-
-// tail keeps the end of a command's output.
-type tail []byte
-
-func (t *tail) Write(b []byte) (int, error) {
-	all := append(*t, b...)
-	*t = all[max(0, len(all)-outputBytesMax):]
-	return len(b), nil
-}
-
-// explain adds the output to err, in one line.
-func (t tail) explain(err error) error {
-	line := strings.Join(strings.Fields(strings.ToValidUTF8(string(t), "")), " ")
-	if line == "" {
-		return err
-	}
-	return fmt.Errorf("%w: %s", err, journal.QuoteUnprintable(line))
 }

@@ -57,6 +57,24 @@ func TestChangeDuringAReloadGetsAnother(t *testing.T) {
 	s.awaitFile("loaded", "b c ")
 }
 
+// startMaster starts a process that starts a worker for each line in the pipe "orders". The workers
+// exit with its standard input.
+func (s *site) startMaster() {
+	master := exec.Command("sh", "-c", `mkfifo orders; exec 3<&0 4<>orders; while read x <&4; do cat <&3 & done & echo $! >pid; cat; kill $!`)
+	master.Dir = s.path("")
+	stdin, err := master.StdinPipe()
+	testutil.Require(s.t, err)
+	testutil.Require(s.t, master.Start())
+	s.t.Cleanup(func() {
+		stdin.Close()
+		master.Wait()
+	})
+	testutil.Eventually(s.t, "the master runs", func() bool {
+		_, err := os.Stat(s.path("pid"))
+		return err == nil
+	})
+}
+
 func TestReloadCountsOnlyWithANewChild(t *testing.T) {
 	s := newSite(t)
 	s.timing.childTimeout = 20 * moment
@@ -65,14 +83,7 @@ func TestReloadCountsOnlyWithANewChild(t *testing.T) {
 	s.start()
 	s.awaitStatus("-pid-file: open")
 
-	// The master starts a worker for each order. The workers exit with its standard input.
-	master := exec.Command("sh", "-c", `mkfifo orders; exec 3<&0 4<>orders; while read x <&4; do cat <&3 & done & echo $! >pid; cat; kill $!`)
-	master.Dir = s.path("")
-	stdin, err := master.StdinPipe()
-	testutil.Require(t, err)
-	testutil.Require(t, master.Start())
-	defer master.Wait()
-	defer stdin.Close()
+	s.startMaster()
 	s.awaitStatus("has no new child")
 	testutil.WriteFile(t, s.path("mended"), "")
 	s.awaitStatus("(http: 3)")
@@ -81,4 +92,38 @@ func TestReloadCountsOnlyWithANewChild(t *testing.T) {
 	testutil.Require(t, os.Remove(s.path("mended")))
 	s.a.isDrained.Store(true)
 	s.awaitStatus("has no new child")
+}
+
+func TestWorkerOfAnEarlierLoadIsNotEnough(t *testing.T) {
+	s := newSite(t)
+	s.options.PIDFile = s.path("pid")
+	s.startMaster()
+	s.setReload("printf x >>runs; echo start >orders")
+	r := newReloader(s.options, s.timing)
+	wantRuns := func(want string) {
+		t.Helper()
+		testutil.WriteFile(t, s.path("runs"), "")
+		testutil.Require(t, r.reload(t.Context()))
+		wantFile(t, s.path("runs"), want)
+	}
+	wantRuns("xx") // the master was still starting
+	wantRuns("x")
+
+	// The reload of a second list is in progress, and does not delay the first.
+	s.setReload("touch began; sleep 1000")
+	stop := s.start()
+	s.awaitFile("began", "")
+	wantRuns("xx")
+	stop()
+	wantRuns("x")
+}
+
+func TestProgramStartedByAReloadCanKeepWriting(t *testing.T) {
+	s := newSite(t)
+	s.setReload("(while test -e out; do sleep 0.02; done; seq 100000 && echo log >&2 && touch survived) &")
+	stop := s.start()
+	s.awaitLog("reloaded")
+	stop()
+	testutil.Require(t, os.Remove(s.options.Out))
+	s.awaitFile("survived", "")
 }

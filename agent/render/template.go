@@ -41,6 +41,9 @@ func readLayout(path string, c checks) (*layout, error) {
 		return nil, fmt.Errorf("the template %q is empty", path)
 	}
 	t, err := template.New(path).Funcs(new(page).functions()).Parse(string(text))
+	if err != nil && bytes.ContainsRune(text, '\u00a0') { // they are invisible in an editor
+		return nil, fmt.Errorf("%w; the file has no-break spaces (U+00A0), as in text from a web page", err)
+	}
 	if err != nil {
 		return nil, err
 	}

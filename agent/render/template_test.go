@@ -73,6 +73,7 @@ func TestMistakesInTemplatesAreFoundAtTheStart(t *testing.T) {
 	for text, want := range map[string]string{
 		" \n":                               "is empty",
 		"\n{{range members}}":               "template:2: unexpected EOF",
+		"{{-\u00a0members}}":                "no-break spaces",
 		`{{key "x"}}`:                       `function "key" not defined`,
 		`{{.Node}}`:                         "can't evaluate field Node",
 		`{{range members}}{{.Port}}{{end}}`: "can't evaluate field Port",

@@ -102,3 +102,6 @@ func (m *members) running() (pids []int) {
 func (m *members) anyRecent() bool { return len(m.running()) > 0 }
 
 func (m *members) close() { _ = windows.CloseHandle(m.job) }
+
+// Discard does nothing: a process that writes to a closed pipe gets an error, but is not killed.
+func Discard(...*os.File) {}

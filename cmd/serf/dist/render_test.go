@@ -12,8 +12,10 @@ func TestRenderUnit(t *testing.T) {
 	h.run("dpkg --purge serf; " + install)
 	h.run(`cd /etc/serf/render; cp /usr/share/serf/render/nginx.tmpl web.tmpl
 		cat >web.conf <<-END
-			ARGS="-template=/etc/serf/render/web.tmpl -check=http=none -out=/root/web -reload='cd /root && cp web loaded/web'"
+			ARGS="-template=/etc/serf/render/web.tmpl -check=http=none
+			  -out=/root/web -reload='cd /root && cp web loaded/web'"
 		END
+		sed -i 's/$/\r/' web.conf # as saved on Windows
 		cat >hosts.conf <<-END
 			ARGS=-template=/usr/share/serf/render/hosts.tmpl -out=/root/hosts -reload='cp /root/hosts /root/copy'
 		END
