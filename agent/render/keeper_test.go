@@ -115,14 +115,14 @@ func TestSecondCommandForAFileIsRejected(t *testing.T) {
 	s := newSite(t)
 	s.start()
 	s.awaitFile("out", "a b c ")
-	wantError(t, Run(t.Context(), s.options), "another serf render writes")
+	wantError(t, s.tryStart(), "another serf render writes")
 }
 
 func TestRejectedTokenEndsTheStart(t *testing.T) {
 	for token, want := range map[string]string{"": "Authentication required", "wrong": "Invalid authentication token"} {
 		s := newSite(t)
 		s.token = token
-		wantError(t, Run(t.Context(), s.options), want)
+		wantError(t, s.tryStart(), want)
 	}
 }
 

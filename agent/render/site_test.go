@@ -133,6 +133,15 @@ func (s *site) start() (stop func()) {
 	return stop
 }
 
+// tryStart returns the error of a start. A command that has started is stopped immediately.
+func (s *site) tryStart() error {
+	ctx, cancel := context.WithCancel(s.t.Context())
+	defer cancel()
+	o := s.options
+	o.Status = func(string) { cancel() }
+	return Run(ctx, o)
+}
+
 // path returns the path of a file in the directory of the output.
 func (s *site) path(name string) string { return filepath.Join(filepath.Dir(s.options.Out), name) }
 
