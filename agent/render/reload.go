@@ -90,7 +90,7 @@ func (r *reloader) reload(ctx context.Context) error {
 	overlaps, unmark := markReload(r.pidFile)
 	defer unmark()
 	old, _ := r.children() // the command may start the process
-	// HAProxy ignores the signal while it starts, or loads its files for another list. Its next child
+	// HAProxy ignores the signal while it starts, or reloads for another list. Its next child
 	// then has the old list, and proves only that the earlier load has ended.
 	mayBeLoading := overlaps || len(old) == 0
 	err := r.renewChild(ctx, old)

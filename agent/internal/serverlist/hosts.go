@@ -52,7 +52,7 @@ func (h *Hosts) Update(now time.Time, v View) (result Result) {
 		known := h.Known[name]
 		objection, isInView := objections[name]
 		wasPruned := known.connection == v.Connection
-		// An agent forgets failed members when it restarts. That must not end the alerts about a dead
+		// An agent forgets failed members when it restarts. That must not end alerts about a dead
 		// host, or take the name of a host that is only cut off.
 		isStillFailed := now.Sub(known.FailedAt) < ReserveAfter && !occupied[known.Addr]
 		mayReturn := !wasPruned && (isStillFailed || v.mayBeJoining(now, known.Seen))
