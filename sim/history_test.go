@@ -119,3 +119,76 @@ func TestStartingAgentDownloadsTheHistoryOnce(t *testing.T) {
 		}
 	}
 }
+
+// uncheckedCluster has no checkers, because they assume that no event waits long at its sender.
+func uncheckedCluster(t *testing.T, hosts int) *World {
+	t.Helper()
+	w := newWorld(t, Options{Seed: 1, Hosts: hosts, Network: lan, Direct: true})
+	form(t, w)
+	w.Run(15 * time.Second)
+	return w
+}
+
+func TestBurstInAnOutageCanExceedTheHistory(t *testing.T) {
+	w := uncheckedCluster(t, 2)
+	received := countUserEvents(w)
+	w.Partition(0)
+	sent := 0
+	for sent <= eventbus.DefaultUser().Window {
+		sent += sendBurst(t, w)
+	}
+	w.Heal()
+	w.Run(time.Minute)
+	if received[1] != sent {
+		t.Errorf("%d of %d events have arrived", received[1], sent)
+	}
+}
+
+// leaveAndExit stops host 0, and returns how many of its events it has reported as lost.
+func leaveAndExit(t *testing.T, w *World) (reported int) {
+	t.Helper()
+	must(t, w.LeaveThen(0, func(*membership.Done) {
+		stats, _ := w.Stats(0)
+		reported = int(stats.EventLost)
+		w.At(0, func() { w.Crash(0) })
+	}))
+	w.Run(time.Minute)
+	return reported
+}
+
+// Once host 0 has left, it lists only one member as present, like a member that is cut off.
+func TestLeaveReportsTheUnsentPartOfABurst(t *testing.T) {
+	w := uncheckedCluster(t, 2)
+	received := countUserEvents(w)
+	w.Throttle(0, 128e3)
+	accepted := sendBurst(t, w)
+	reported := leaveAndExit(t, w)
+	if unsent := accepted - received[0]; unsent == 0 || reported < unsent {
+		t.Errorf("%d events were not sent, and %d are reported", unsent, reported)
+	}
+}
+
+func TestLeaveReportsABurstThatNoPeerHasFetched(t *testing.T) {
+	for _, test := range []struct {
+		name   string
+		healed time.Duration // from the end of the outage to the leave
+		loses  bool
+	}{
+		{"directly after an outage", 0, true},
+		{"after the repair", 10 * time.Second, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			w := uncheckedCluster(t, 3)
+			received := countUserEvents(w)
+			w.Partition(0)
+			w.Run(14 * time.Second)
+			sent := sendBurst(t, w)
+			w.Heal()
+			w.Run(test.healed)
+			reported := leaveAndExit(t, w)
+			if lost := sent - received[1]; reported < lost || (reported > 0) != test.loses {
+				t.Errorf("%d events are lost, and %d are reported", lost, reported)
+			}
+		})
+	}
+}

@@ -31,6 +31,11 @@ func TestLocalEventsAreReportedIfNoPeerMayHaveThem(t *testing.T) {
 		{"echo", func(p *parttest.Parts, sent []byte) { p.Events.OnMessage(p.Now, sent, 0) }, "", ""},
 		{"ack, far behind", func(p *parttest.Parts, _ []byte) { p.Events.FollowClock(20000); p.Events.OnAck() }, "EventLost×2", "log unsent"},
 		{"unsent", func(p *parttest.Parts, _ []byte) { p.Events.DropUnsent(); p.Events.DropUnsent() }, "EventLost×2", "log unsent"},
+		{"unsent after gossiped ones", func(p *parttest.Parts, _ []byte) {
+			p.Gossiped(spread.Events)
+			p.Events.Accept(eventbus.PendingEvent{Name: "own"})
+			p.Events.DropUnsent()
+		}, "EventLost×3", "log unsent, log unsent"},
 	} {
 		p := parttest.New(2)
 		send(p, 2)
