@@ -89,7 +89,8 @@ func (r *run) checkOutages(m *agent.Member) {
 // deployedService returns the service of m that tag announces as drained by a run. Without the tag
 // of a service that is down, it is a tag of the user.
 func deployedService(m *agent.Member, tag string) (service string, ok bool) {
-	if service, ok = strings.CutPrefix(tag, diag.DeployPrefix); ok {
+	service, ok = strings.CutPrefix(tag, diag.DeployPrefix)
+	if ok {
 		_, ok = m.Tags[diag.DownPrefix+service]
 	}
 	return service, ok

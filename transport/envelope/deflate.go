@@ -52,7 +52,8 @@ func (d *deflater) deflate(out, src []byte) (n int, ok bool) {
 	w.put(codeClear, codeBitsMin)
 	width := uint(codeBitsMin)
 	if len(src) > 0 {
-		if width, ok = d.encode(&w, src); !ok {
+		width, ok = d.encode(&w, src)
+		if !ok {
 			return 0, false
 		}
 	}

@@ -34,7 +34,8 @@ type Gate struct {
 func (g *Gate) Admit(ctx context.Context, source, token string, onWrong func()) (Grant, error) {
 	var grant Grant
 	ok, err := g.Limiter.Check(ctx, source, token, func() (ok bool) {
-		if grant, ok = g.find(token); !ok {
+		grant, ok = g.find(token)
+		if !ok {
 			onWrong()
 		}
 		return ok

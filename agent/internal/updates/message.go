@@ -72,7 +72,8 @@ func decodeBatch(packet []byte) (b batch, updates []update, err error) {
 	}
 	for len(rest) > 0 {
 		var offset, length uint64
-		if rest, ok = cutVarints(rest, &offset, &length); !ok || offset >= b.to-b.from || length > uint64(len(rest)) {
+		rest, ok = cutVarints(rest, &offset, &length)
+		if !ok || offset >= b.to-b.from || length > uint64(len(rest)) {
 			return b, nil, ErrMalformed
 		}
 		updates, rest = append(updates, update{b.from + offset, rest[:length]}), rest[length:]

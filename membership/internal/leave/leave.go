@@ -76,7 +76,8 @@ func (l *Leaver) Start(now time.Time, token effect.Token, joining bool) uint64 {
 	l.step, l.token, l.deadline, l.eventsUntil = leaveIntentQueued, token, at, at+timeout
 	switch {
 	case l.table.OthersAlive(false):
-		if l.id, l.intentErr = l.gossip.Track(now, spread.Intents, wire.AppendLeave(nil, m)); l.intentErr == nil {
+		l.id, l.intentErr = l.gossip.Track(now, spread.Intents, wire.AppendLeave(nil, m))
+		if l.intentErr == nil {
 			l.deadline += timeout
 			l.intentErr = errIntentTimeout
 		}

@@ -490,7 +490,8 @@ func (r *recent[V]) put(name string, v V, max int) {
 }
 
 func (r *recent[V]) get(name string) (v V, ok bool) {
-	if v, ok = r.latest[name]; !ok {
+	v, ok = r.latest[name]
+	if !ok {
 		v, ok = r.older[name]
 	}
 	return v, ok

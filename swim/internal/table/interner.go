@@ -57,7 +57,8 @@ func (d *Interner) find(name string) (member uint32, ok bool) {
 	if name == d.lastFound.name && name != "" {
 		return d.lastFound.member, true
 	}
-	if member, ok = d.members[name]; ok {
+	member, ok = d.members[name]
+	if ok {
 		d.lastFound.name, d.lastFound.member = d.name(member), member
 	}
 	return member, ok
