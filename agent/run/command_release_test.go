@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/agent/check"
 	"serf/agent/internal/runlink"
 	"serf/sim/testutil"
 )
@@ -130,6 +131,43 @@ func TestServerWithoutAFileIsListedAsUnsupported(t *testing.T) {
 		servers, err := Release{Command: s.release("").Command}.Servers(s.t.Context())
 		testutil.Require(s.t, err)
 		wantValue(s.t, "n1", servers[1], ReleaseStatus{Member: "n1", Service: "http", State: "unsupported", Error: detailNoReleaseFile})
+	})
+}
+
+func TestServerThatCannotInstallSaysWhy(t *testing.T) {
+	for outcome, status := range map[string]check.Status{
+		"n0 unsupported: no check of http":                          {Name: "other", Up: true},
+		"n0 unsupported: check http: paused":                        {Name: "http", Paused: true, Reason: "paused"},
+		"n0 busy: no turn within -timeout: it is drained: serf run": {Name: "http", Up: true, Drain: "serf run"},
+	} {
+		inReleaseSite(t, 2, func(s *releaseSite) {
+			s.change(func() { s.servers[0].fixed = []check.Status{status} })
+			c := s.release("v1")
+			c.Timeout = 10 * time.Second
+			c.want(1, outcome, "n1 skipped")
+			s.wantStarts()
+		})
+	}
+}
+
+func TestStopEndsTheTrialOfACanary(t *testing.T) {
+	inReleaseSite(t, 2, func(s *releaseSite) {
+		s.release("v1").want(0, "n0 ok", "n1 ok")
+		c, stop := s.release("v2"), s.release("")
+		c.HealthyFor, c.canaries = time.Hour, []string{"n1"}
+		stop.StopScripts, stop.canaries = true, c.canaries
+		time.AfterFunc(10*time.Second, func() { stop.want(0, "n1 ok: stopped 1 script") })
+		c.want(2, "n1 failed: stopped by alice while waiting for its check; reverted to v1")
+	})
+}
+
+func TestStopThatMissesAServerFails(t *testing.T) {
+	inReleaseSite(t, 2, func(s *releaseSite) {
+		s.Crash(1)
+		s.Pass(time.Minute)
+		c := s.release("")
+		c.StopScripts = true
+		c.want(2, "n0 ok: no script was running", "n1 unreachable: member is failed")
 	})
 }
 

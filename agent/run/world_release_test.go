@@ -26,6 +26,7 @@ type releaseHost struct {
 	broken    string // the version that fails its check
 	services  []string
 	announced release.Announcement
+	fixed     []check.Status // replaces the check unless it is nil
 	catchUps  []string
 }
 
@@ -64,13 +65,16 @@ func (s *releaseSite) restartServer(i int) {
 }
 
 func (r *releaseHost) checkStatuses() []check.Status {
-	status := check.Status{Name: "http", Up: true, PassedAt: time.Now()}
+	statuses := []check.Status{{Name: "http", Up: true, PassedAt: time.Now()}}
 	r.w.change(func() {
-		if r.version == r.broken {
-			status = check.Status{Name: "http", Reason: "status 503", FailedAt: time.Now(), DownAt: time.Now()}
+		switch {
+		case r.fixed != nil:
+			statuses = r.fixed
+		case r.version == r.broken:
+			statuses[0] = check.Status{Name: "http", Reason: "status 503", FailedAt: time.Now(), DownAt: time.Now()}
 		}
 	})
-	return []check.Status{status}
+	return statuses
 }
 
 func (r *releaseHost) announceTags() {

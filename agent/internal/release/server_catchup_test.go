@@ -68,6 +68,9 @@ func TestCatchUpWaitsQuietlyForItsTurn(t *testing.T) {
 	want(t, "the log", b.lines[1:], []Line{{false, "is behind, and waits for its turn: a has the turn"}})
 	want(t, "LastError", b.status().LastError, "waits for its turn: a has the turn")
 	want(t, "the failures", b.caughtUp, nil)
+	b.peers["a"].Status.Marked = false
+	b.until(func() bool { return b.shown.Drained })
+	want(t, "LastError in its turn", b.status().LastError, "")
 }
 
 func TestRejectedRecordBlocksAnEarlierOne(t *testing.T) {

@@ -65,7 +65,7 @@ func (s *Server) awaitTurn(now time.Time) {
 		s.giveUp(now, Result{Outcome: Busy, Detail: others.holder + " has the turn"})
 	case !j.round.hasAskedAll():
 	case j.isMarked && others.serving >= plan.MinUp, !j.isMarked && isOut:
-		j.wasDown = !j.isMarked
+		j.wasDown, s.catchUp.waitsFor = !j.isMarked, ""
 		j.enter(now, draining)
 	case j.isMarked && (isOverdue || j.round.isComplete()):
 		s.giveUp(now, Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers serve (%d; want %d)", others.serving, plan.MinUp)})
