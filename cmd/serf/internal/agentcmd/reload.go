@@ -93,8 +93,9 @@ func withoutAddressesInUse(loaded, applied config.Config) config.Config {
 // onlyLookupsFailed reports whether all problems in err are names that do not resolve.
 func onlyLookupsFailed(err error) bool {
 	isOther := func(problem error) bool {
-		_, isLookup := errors.AsType[*net.DNSError](problem)
-		return !isLookup
+		lookup, isLookup := errors.AsType[*net.DNSError](problem)
+		// A mistyped IP address such as 10.0.0.400 is looked up too, but will never resolve.
+		return !isLookup || strings.Trim(lookup.Name, "0123456789.") == "" || strings.Contains(lookup.Name, ":")
 	}
 	return err != nil && !slices.ContainsFunc(parts(err), isOther)
 }
