@@ -47,7 +47,7 @@ func TestHintsOfAReleaseAreSafe(t *testing.T) {
 		"broken version":           {"", failed, "up", run.Unhealthy, "status 500", nil},
 		"broken host":              {"", failed, "down", run.Unhealthy, "status 500", []string{"serf tags -set drain_http=repair"}},
 		"repaired by its revert":   {"", failed, "down", run.Unhealthy, "status 500; reverted to v1", nil},
-		"last server, full disk":   {"", failed, "up", run.Skipped, "cannot write release_file", nil},
+		"last server, full disk":   {"", failed, "up", run.Skipped, "cannot write release_file", []string{"every few seconds"}},
 		"failed after its script":  {"", failed, "up", run.Unhealthy, "member is failed", nil},
 		"slow, and undone":         {"", failed, "up", run.Unknown, "the install may go on; undone: reverted to v1", nil},
 		"silent, but alive":        {"", failed, "up", run.Unreachable, "timeout", nil},

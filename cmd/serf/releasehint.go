@@ -31,7 +31,7 @@ func (p *program) hintAfterRelease(c *cli.Context, call *releaseCall, before ser
 		return
 	}
 	a := releaseAdvice{call, before, results, sameAgentFlags(c), c.String("identity")}
-	for _, text := range []string{a.unsupported(), a.tooFew(), a.prune(), a.maintenance(), a.hung(), a.nextStep()} {
+	for _, text := range []string{a.unsupported(), a.tooFew(), a.prune(), a.unwritable(), a.maintenance(), a.hung(), a.nextStep()} {
 		p.hint(text)
 	}
 }
@@ -101,15 +101,24 @@ func (a releaseAdvice) prune() string {
 	return fmt.Sprintf("if %s is gone for good, run %s", hintedNames(names), a.command("force-leave", "-prune", name))
 }
 
-// maintenance is for a server that would stop each release: it was down before, or cannot write
-// its file. After other failures, the hint would take out one good server for each broken version.
+// unwritable does not suggest maintenance, because a host with a full disk cannot store that tag.
+func (a releaseAdvice) unwritable() string {
+	names := a.servers(func(r run.Result) bool { return strings.Contains(r.Detail, "cannot write release_file") })
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("on %s, free some space or let the agent write release_file; it tries again every few seconds", hintedNames(names))
+}
+
+// maintenance is for a server that would stop each release, because it was down before. After other
+// failures, the hint would take out one good server for each broken version.
 func (a releaseAdvice) maintenance() string {
 	wasUp := func(name string) bool {
 		return a.before[name].Status == "alive" && a.before[name].Tags[upPrefix+a.request.Service] != ""
 	}
 	names := a.servers(func(r run.Result) bool {
 		hasFailedAgain := (r.Outcome == run.Failed || r.Outcome == run.Unhealthy) && !wasUp(r.Member)
-		return hasFailedAgain && !hasReverted(r) || r.Outcome == run.Skipped && strings.Contains(r.Detail, "release_file")
+		return hasFailedAgain && !hasReverted(r)
 	})
 	remainsUp := func(name string) bool { return wasUp(name) && !slices.Contains(names, name) }
 	if len(names) == 0 || a.summary.Committed || !slices.ContainsFunc(a.before.present(), remainsUp) {
