@@ -57,7 +57,7 @@ func (o *output) isDue(now time.Time, p *page) bool {
 		// Another program may have changed or removed the file.
 		return now.Sub(o.comparedAt) >= o.timing.addition
 	}
-	return age >= o.timing.addition || p.removes(o.current)
+	return age >= o.timing.addition || p.removes(o.current) || p.relieves(o.current)
 }
 
 func (o *output) contains(text []byte) bool {

@@ -30,6 +30,7 @@ func TestWritesArePaced(t *testing.T) {
 		{11, "abc", "bc"}, {12, "abc", "abc"}, // an addition
 		{14, "bcd", "bcd"},                   // both
 		{60, "bcd", "bcd"}, {60, "cd", "cd"}, // after a quiet period
+		{62, "c", "c"}, {64, "bc", "c"}, {65, "abc", "abc"}, // most servers return
 	} {
 		old, _ := os.ReadFile(o.path)
 		changed := o.update(start.Add(tt.second*time.Second), pageOf(tt.list))

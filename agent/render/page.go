@@ -105,6 +105,17 @@ func (p *page) removes(old *page) bool {
 	return false
 }
 
+// relieves reports whether p more than doubles a list of old. When all servers recover together,
+// the first must not carry the load alone for long. One server that flaps cannot have this effect.
+func (p *page) relieves(old *page) bool {
+	for key, servers := range old.used {
+		if len(servers) > 0 && len(p.used[key]) > 2*len(servers) {
+			return true
+		}
+	}
+	return false
+}
+
 // summary returns the lengths of the lists, such as "db: 1, http: 3".
 func (p *page) summary() string {
 	var parts []string

@@ -52,11 +52,12 @@ type entry struct {
 	Needed time.Time // when it was last listed or seen
 	Passes bool      // the verdict of the checks; before their first result, that of its own agent
 
-	connection int    // of the last view that had the member
-	doubt      string // why Claim may be outdated; empty if it is current
-	settled    bool   // a check has had a result
-	against    int    // results in a row that contradict Passes
-	failure    string // of the check that made Passes false
+	listedAt   time.Time // when the rule last listed it
+	connection int       // of the last view that had the member
+	doubt      string    // why Claim may be outdated; empty if it is current
+	settled    bool      // a check has had a result
+	against    int       // results in a row that contradict Passes
+	failure    string    // of the check that made Passes false
 }
 
 // believe takes c as the truth, until a check has a result.
@@ -90,6 +91,9 @@ func (e *entry) record(failure error) bool {
 func (e *entry) needsCheck() bool {
 	return e.doubt != "" && (e.Claim == up || e.Claim == deploying && !e.Left)
 }
+
+// isSick reports whether a check has taken the server out, and not a drain.
+func (e *entry) isSick() bool { return !e.Passes && (e.Claim == up || e.Claim == down) }
 
 func (e *entry) isReserve(now time.Time) bool {
 	return e.Left || now.Sub(e.Seen) >= ReserveAfter

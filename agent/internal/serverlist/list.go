@@ -16,10 +16,11 @@ type List struct {
 
 	// Ready reports that there has been a trusted view. Until then, an empty list means nothing.
 	Ready bool
-	// Last is the latest list that was not empty, which is what a load balancer uses.
+	// Last is what a load balancer uses: the listed servers, or those that went out last.
 	Last  []Server
 	Known map[string]*entry
 
+	listedAt time.Time // when the rule last listed any server
 	reported map[string]Change
 }
 
@@ -49,10 +50,35 @@ func (l *List) Update(now time.Time, v View) Result {
 	ignored := l.observe(now, v)
 	result, decisions := l.decide(now)
 	if len(result.Listed) > 0 {
-		l.Last = result.Listed
+		l.Last, l.listedAt = result.Listed, now
+	} else {
+		l.Last = l.fallback()
 	}
 	result.Changes = l.changes(append(decisions, ignored...))
 	return result
+}
+
+// fallback returns the servers to use while the rule lists none. If a faulty check takes all of
+// them down, they go one by one, and the last must not get all requests.
+func (l *List) fallback() (sick []Server) {
+	last := make(map[string]bool, len(l.Last))
+	for _, s := range l.Last {
+		last[s.Name] = true
+	}
+	isLastSick, isTaken := false, map[netip.AddrPort]bool{}
+	for _, name := range slices.Sorted(maps.Keys(l.Known)) {
+		e := l.Known[name]
+		isRecent := !e.listedAt.IsZero() && l.listedAt.Sub(e.listedAt) <= togetherWithin
+		isKept := e.isSick() && (last[name] || isRecent)
+		if isKept && !isTaken[e.Addr] {
+			sick, isTaken[e.Addr] = append(sick, e.Server), true
+			isLastSick = isLastSick || last[name]
+		}
+	}
+	if !isLastSick {
+		return l.Last // a last server that is only drained probably works, unlike the sick ones
+	}
+	return sick
 }
 
 // observe brings the entries up to date. It returns the servers that have no entry, with reasons.
@@ -171,7 +197,7 @@ func (l *List) decide(now time.Time) (result Result, decisions []Change) {
 			listed, reason = false, "another member has the same address and port"
 		}
 		if listed {
-			isListed[e.Addr] = true
+			isListed[e.Addr], e.listedAt = true, now
 			result.Listed = append(result.Listed, e.Server)
 		}
 		if listed && e.doubt == "" && result.Sample == nil && !l.Unchecked {

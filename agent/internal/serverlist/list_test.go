@@ -147,6 +147,18 @@ func TestRule(t *testing.T) {
 		"left and back":          {{view: "a,left b c", want: "b c"}, {view: "a b c", want: "a b c"}, {view: "away", want: "a b c"}},
 		"last server":            {{view: "a,drained b,down c", want: "c"}, {view: "a,drained b,down c,drained", want: "c"}},
 		"all away for a week":    {{view: "away", after: 7 * ReserveAfter, sick: "c", want: "a b"}},
+		"all go down within seconds": {
+			{view: "a,down b c", want: "b c"}, {view: "a,down b,down c", want: "c"}, {view: "a,down b,down c,down", want: "a b c"},
+			{view: "a,down b,drained c,down", after: time.Hour, want: "a c"}, {view: "a b,drained c,down", want: "a"},
+		},
+		"all fail their checks within seconds": {
+			{view: cut, sick: "a", want: "b c"}, {view: cut, sick: "a b c", want: "b c"},
+			{view: cut, sick: "a b c", want: "b c"}, {view: cut, sick: "a b c", want: "a b c"},
+		},
+		"down long before the others": {
+			{view: "a,down b c", want: "b c"}, {view: "a,down b c", after: time.Minute, want: "b c"}, {view: "a,down b,down c,down", want: "b c"},
+		},
+		"all down, with a shared address": {{view: "a b c d,@a", want: "a b c"}, {view: "a,down b,down c,down d,@a,down", want: "a b c"}},
 		"failed for a day": {
 			{view: "a,failed b c", after: 23 * time.Hour, want: "a b c"}, {view: "a,failed b c", after: time.Hour, want: "b c"},
 		},
