@@ -72,7 +72,7 @@ func (k *keeper) await(ctx context.Context, readings <-chan reading, ticks <-cha
 		case k.reading = <-readings:
 			k.isOutdated = true
 		case err := <-k.reloader.results:
-			k.log.set("reload", levelErr, wrap(err, "the reload has failed, and is repeated"))
+			k.log.set("reload", levelErr, wrap(err, "cannot reload"))
 			if err == nil {
 				k.log.printf(levelInfo, "reloaded")
 			}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"serf/agent/internal/serverlist"
 	"serf/agent/journal"
@@ -44,8 +45,8 @@ func (r *reporter) change(key string, c serverlist.Change) {
 	r.printf(levelInfo, "%s: %s (%s) is %s: %s", label(key), journal.QuoteUnprintable(c.Name), addr, verdict, c.Reason)
 }
 
-// set notes the problem of a subject, or its end if err is nil. It logs only the beginning and the
-// end, because the text of an error may differ in each attempt.
+// set notes the problem of a subject, or its end if err is nil. It logs the beginning, each new
+// cause, and the end.
 func (r *reporter) set(subject, level string, err error) {
 	p := r.problems[subject]
 	switch {
@@ -53,11 +54,19 @@ func (r *reporter) set(subject, level string, err error) {
 		r.problems[subject] = &problem{level, err.Error(), time.Now(), time.Now()}
 		r.printf(level, "%v", err)
 	case err != nil:
+		if withoutDigits(p.text) != withoutDigits(err.Error()) {
+			r.printf(level, "%v", err)
+		}
 		p.text = err.Error()
 	case p != nil:
 		delete(r.problems, subject)
 		r.printf(levelInfo, "resolved: %s", p.text)
 	}
+}
+
+// withoutDigits removes the times, ports and process IDs that differ in each attempt.
+func withoutDigits(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }
 
 // drop removes the problem of a subject without calling it resolved.

@@ -43,9 +43,11 @@ func TestTemplateFields(t *testing.T) {
 	for text, want := range map[string]string{
 		`{{range service "http"}}{{.Node}} {{.Address}} {{.Port}} {{.HostPort}};{{end}}`: "db_1_2 10.0.0.1 80 10.0.0.1:80;db_1 fd00::2 81 [fd00::2]:81;",
 
-		`{{range members}}{{.Tag "zone" "a"}} {{.Number "weight" 1}} {{.Tag "empty" "e"}};{{end}}`: "a 1 e;eu-1 10 e;",
-		`{{range $i, $s := service "http"}}{{if $i}},{{end}}{{$s.Port}}{{end}}`:                    "80,81",
-		`{{define "x"}}{{.Port}}{{end}}{{template "x" index (service "http") 1}}`:                  "81",
+		`{{range members}}{{.Tag "zone" "a"}} {{.Number "weight" 1}} {{.Tag "empty" "e"}};{{end}}`:        "a 1 e;eu-1 10 e;",
+		`{{range $i, $s := service "http"}}{{if $i}},{{end}}{{$s.Port}}{{end}}`:                           "80,81",
+		`{{define "x"}}{{.Port}}{{end}}{{template "x" index (service "http") 1}}`:                         "81",
+		`{{range members}}{{$w := .Number "weight" 300}}{{if gt $w 256}}256{{else}}{{$w}}{{end}};{{end}}`: "256;10;",
+
 		`{{service "kept"}}`: "[10.0.0.1:80]",
 		`{{range service "kept" "optional"}}x{{else}}none{{end}}`: "none",
 		`{{range service "new" "optional"}}x{{else}}none{{end}}`:  "none",

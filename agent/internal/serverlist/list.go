@@ -1,6 +1,7 @@
 package serverlist
 
 import (
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -125,9 +126,9 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 	case m.Excluded:
 		return server, "it does not match -tag"
 	case !isUsable(addr):
-		return server, "its address or its tag port_" + l.Service + " is invalid"
+		return server, fmt.Sprintf("its address or its tag port_%s=%q is invalid", l.Service, m.Tags["port_"+l.Service])
 	case e == nil && !isCurrent:
-		return server, doubtAbout(m) + ", and it was not announced recently"
+		return server, doubtAbout(m) + ", and this command does not remember it as announced"
 	case e == nil:
 		e = new(entry)
 		l.Known[m.Name] = e

@@ -17,7 +17,7 @@ const (
 	ReserveAfter = 24 * time.Hour
 	// ForgetAfter is how long an unlisted server is checked. Its address may be reused later.
 	ForgetAfter = 10 * time.Minute
-	// togetherWithin is how far apart servers can go down for one cause. Their checks are not in step.
+	// togetherWithin is how far apart servers can go down for one cause. Checks are not in step.
 	togetherWithin = 15 * time.Second
 )
 

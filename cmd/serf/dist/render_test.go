@@ -28,7 +28,7 @@ func TestRenderUnit(t *testing.T) {
 	h.run("systemctl enable --now serf-render@web; systemctl start serf-render@hosts")
 	h.waitFor(status + "'cannot get the members'")
 	h.configure(`{"tags": {"port_http": "80"}}`)
-	h.waitFor(status + "'the reload has failed'")
+	h.waitFor(status + "'cannot reload'")
 	h.run("mkdir /root/loaded; echo '# edited' >>/etc/serf/render/web.tmpl; systemctl reload serf-render@web")
 	h.waitFor("cd /root; grep 10.0.0.1:80 loaded/web; grep edited loaded/web; grep 10.0.0.1 copy")
 	h.waitFor(status + "'keeping /root/web (http: 1)'")
