@@ -22,6 +22,7 @@ type rollout struct {
 type entry struct {
 	server   string
 	isActive bool      // a start is in progress
+	wasAsked bool      // it has had a start
 	since    time.Time // of the wait for the server; zero before its first start
 	attempts int
 	retryAt  time.Time
@@ -42,17 +43,20 @@ func (r *rollout) next(now time.Time, targets map[string]*target) (starts []Star
 		switch {
 		case e.isActive:
 			return 0
-		case targets[e.server].isDown:
+		case targets[e.server].status.Health == Installing && !e.wasAsked:
+			// Only a start shortens the trial of a killed release, and each trial holds a turn.
 			return 1
+		case targets[e.server].isDown:
+			return 2
 		}
-		return 2
+		return 3
 	}
 	order := slices.SortedStableFunc(slices.Values(r.entries), func(a, b *entry) int { return rank(a) - rank(b) })
 	for _, e := range order[:min(len(order), r.batch)] {
 		if e.isActive || now.Before(e.retryAt) {
 			continue
 		}
-		e.isActive, e.since = true, cmp.Or(e.since, now)
+		e.isActive, e.wasAsked, e.since = true, true, cmp.Or(e.since, now)
 		start := Start{Server: e.server}
 		if r.timeout > 0 {
 			start.Timeout = max(r.timeout-now.Sub(e.since), time.Millisecond)

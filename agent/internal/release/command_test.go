@@ -201,10 +201,10 @@ func TestCommitAccountsForEveryServer(t *testing.T) {
 			play:    func(y *story) { y.options.Batch, y.options.MinUp, y.options.Timeout = 3, 2, 20*sec },
 			summary: committed("123", ""), results: []Result{ok, ok, ok},
 		},
-		"after a killed canary with a long trial": {
+		"after a killed batch with a long trial": {
 			play: func(y *story) {
 				o := y.options
-				o.HealthyFor, o.Canaries = time.Hour, webs("3")
+				o.HealthyFor, o.Batch, o.Canaries = time.Hour, 2, webs("23")
 				killed := y.startCall("v9", o)
 				y.run(time.Minute)
 				killed.kill()

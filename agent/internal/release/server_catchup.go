@@ -72,8 +72,9 @@ func (c *catchUp) obstacle(now time.Time) string {
 func (s *Server) needsCatchUp(now time.Time) bool {
 	rejected := s.catchUp.rejected
 	isBehindRejected := now.Before(rejected.expires) && rejected.stamp.After(s.state.Installed)
-	// Only an install ends a hold, also if the rejected record behind it is no longer reported.
-	canEndHold := s.state.Held && s.state.Record != nil
+	// Only an install ends a hold, also if the rejected record behind it is no longer reported. An
+	// agent that has restarted can tell that only after its join.
+	canEndHold := s.state.Held && s.state.Record != nil && len(s.peers.alive) > 0
 	return s.state.isBehind() || isBehindRejected || canEndHold
 }
 

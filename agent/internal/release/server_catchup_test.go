@@ -129,6 +129,9 @@ func TestRejectedRecordHoldsAServerAfterItsMaintenance(t *testing.T) {
 	b.host.Maintenance = false
 	b.run(time.Hour)
 	want(t, "the health", b.status().Health, Held)
+	alone := NewServer(b.now, b.file, b.random)
+	alone.Tick(b.now)
+	want(t, "an install after a restart, before the join", alone.IsActive(), false)
 	b.peers["a"] = serving
 	b.playScript("")
 	b.run(time.Minute)

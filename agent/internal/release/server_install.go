@@ -260,8 +260,9 @@ func (s *Server) awaitCheck(now time.Time) {
 	j := s.job
 	outcome, detail := j.trial.judge(now, s.host.Check, j.trialPlan())
 	switch isPassing := !j.trial.passing.IsZero(); {
-	case isPassing && s.host.OtherCause != "":
-		// An operator has repaired the server with "serf run", so it may run any version.
+	case isPassing && s.host.OtherCause != "" && !j.installsRecord():
+		// An operator may have repaired the server with "serf run", so the release must not go on.
+		// A record has proved itself, and a monitoring job must not keep a server from returning.
 		s.fail(now, Result{Outcome: Unknown, Detail: s.host.OtherCause})
 	case outcome == OK:
 		s.succeed(now)
@@ -297,11 +298,14 @@ func (s *Server) fail(now time.Time, failure Result) {
 	j := s.job
 	s.lastError = j.target.Version + ": " + failure.Detail
 	s.warn("failed to install %s", s.lastError)
+	// In an outage, a server that was down and now works for an unknown reason may be the only one.
+	// It has no turn, and a revert would bring back the version that was down.
+	worksWithoutTurn := failure.Outcome == Unknown && j.wasDown
 	switch {
 	case j.isReverting:
 		j.result.Revert = failure.Outcome
 		j.result.Detail += "; failed to revert to " + s.lastError
-	case j.kind == releasing:
+	case j.kind == releasing && !worksWithoutTurn:
 		j.result, j.isReverting = failure, true
 		j.enter(now, draining)
 		return

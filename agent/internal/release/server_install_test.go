@@ -153,8 +153,20 @@ func TestPassWithAnotherCauseIsNoSuccess(t *testing.T) {
 	b.wantProgress(true, "status 503")
 	b.isBroken = false
 	b.playScript("")
-	b.host.OtherCause = ""
 	b.wantResult(Result{Outcome: Unknown, Detail: "repaired; reverted to v1", Revert: OK})
+}
+
+func TestDoubtDoesNotTakeOutTheOnlyServerThatWorks(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.isBroken, b.peers["a"].Status.Health, b.peers["b"].Status.Health = true, Down, Down
+	b.run(sec)
+	b.Start(b.now, releaseOf(2))
+	b.playScript("")
+	b.isBroken, b.host.OtherCause = false, "repaired"
+	b.run(10 * time.Minute)
+	want(t, "the results", b.finished, []Result{{Outcome: Unknown, Detail: "v2: repaired", WasDown: true}})
+	want(t, "the scripts", b.scripts, []string{"v2"})
+	want(t, "the health", b.status().Health, Serving)
 }
 
 func TestSuccessMustBeStored(t *testing.T) {

@@ -52,7 +52,10 @@ func TestReload(t *testing.T) {
 			for _, flag := range []string{"-bind", "-advertise", "-rpc-addr", "-http-addr", "-dns-addr"} {
 				w.part(a.MustRun(w, "agent", "-validate", flag+"=web1.invalid"), "the next start may fail: .*web1.invalid")
 			}
-			for _, mistake := range []string{"-log-level=loud", "-advertise=10.0.0.400", "-tag=long=" + strings.Repeat("x", 600)} {
+			for _, mistake := range []string{
+				"-log-level=loud", "-tag=long=" + strings.Repeat("x", 600),
+				"-advertise=10.0.0.400", "-advertise=10.1.1.1/24", "-rpc-addr=127.0.0.1:737e",
+			} {
 				testutil.Want(w, "status with "+mistake, a.Run(w, "agent", "-validate", "-bind=web1.invalid", mistake).Status, 1)
 			}
 			w.configure(a, `{"advertise": "web1.invalid", "tags": {"v": "2"}}`)

@@ -94,10 +94,17 @@ func withoutAddressesInUse(loaded, applied config.Config) config.Config {
 func onlyLookupsFailed(err error) bool {
 	isOther := func(problem error) bool {
 		lookup, isLookup := errors.AsType[*net.DNSError](problem)
-		// A mistyped IP address such as 10.0.0.400 is looked up too, but will never resolve.
-		return !isLookup || strings.Trim(lookup.Name, "0123456789.") == "" || strings.Contains(lookup.Name, ":")
+		return !isLookup || !isHostName(lookup.Name)
 	}
 	return err != nil && !slices.ContainsFunc(parts(err), isOther)
+}
+
+// isHostName reports whether name could ever resolve. Mistakes such as 10.0.0.400, 10.1.1.1/24 or
+// an unknown port are looked up too.
+func isHostName(name string) bool {
+	const numeric = "0123456789."
+	name = strings.ToLower(name)
+	return strings.Trim(name, numeric) != "" && strings.Trim(name, numeric+"abcdefghijklmnopqrstuvwxyz-_") == ""
 }
 
 // lookupNotes returns a warning for each failed lookup in err.

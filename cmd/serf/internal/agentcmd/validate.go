@@ -72,7 +72,7 @@ func (a *agentProcess) checkConfig() error {
 		}
 		// Check has skipped what needs the addresses, such as the size of the tags.
 		c = withoutAddressesInUse(c, c)
-		c.RPCAddr, c.HTTPAddr, c.DNSAddr = "", "", ""
+		c.Bind, c.RPCAddr, c.HTTPAddr, c.DNSAddr = "127.0.0.1", "", "", ""
 		return c.Check()
 	}
 	return err
