@@ -1,7 +1,6 @@
 package eventbus
 
 import (
-	"fmt"
 	"testing"
 
 	"serf/sim/testutil"
@@ -31,8 +30,12 @@ func TestBroadcastIsDeliveredOnceToOtherApplications(t *testing.T) {
 	for _, relayed := range []bool{false, true} {
 		m := WithBroadcast(WithBroadcast(b, false), relayed)
 		r, _ := newQueries(t).Receive(start, m, nil)
-		got := fmt.Sprintf("%v %v %v %v %s %s", r.Application, r.Deliver, r.Named, r.Rebroadcast, r.Event.From, r.Event.Payload)
-		testutil.Want(t, "received", got, fmt.Sprintf("true false false %v n00000 x", relayed))
+		testutil.Want(t, "delivered to the application", r.Application, true)
+		testutil.Want(t, "delivered as a query", r.Deliver, false)
+		testutil.Want(t, "named", r.Named, false)
+		testutil.Want(t, "relayed", r.Rebroadcast, relayed)
+		testutil.Want(t, "sender", r.Event.From, "n00000")
+		testutil.Want(t, "payload", string(r.Event.Payload), "x")
 		r, _ = sender.Receive(start, m, nil)
 		testutil.Want(t, "delivered to its sender", r.Application, false)
 	}

@@ -137,7 +137,7 @@ func TestNewestEventStillReplacesOthersAfterAnOlderOne(t *testing.T) {
 			e, _, _ := a.MergeMessage(&m)
 			a.deliver(e)
 		}
-		testutil.Want(t, "delivered ages", fmt.Sprint(a.got), "[1000 20000]")
+		testutil.WantList(t, "delivered ages", a.got, "1000", "20000")
 	}
 }
 
@@ -149,7 +149,7 @@ func TestCoalescerReportsWhatItDrops(t *testing.T) {
 			dropped = append(dropped, e.LTime)
 		}
 	}
-	testutil.Want(t, "dropped", fmt.Sprint(dropped), "[2 1]")
+	testutil.WantList(t, "dropped", dropped, 2, 1)
 }
 
 func TestFlushEndsTheWindowOfUserEvents(t *testing.T) {

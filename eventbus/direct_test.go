@@ -1,7 +1,6 @@
 package eventbus
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -12,31 +11,40 @@ import (
 func TestDirectQueryGoesToItsNamedMembers(t *testing.T) {
 	members := cluster(6)
 	members[4].Status, members[5].Status = StatusFailed, StatusLeft
-	// The first receivers, whether it must be gossiped, and the receivers of each retry.
-	for nodes, want := range map[string]string{
-		"n00000":               "[] false",
-		"n00001 n00001 n00003": "[n00001 n00003] false [n00003]! [n00003] [n00003]",
-		"n00001":               "[n00001] false",
-		"n00002":               "[n00002] false",
-		"n00004":               "[n00004] true",
-		"n00005":               "[] true",
-		"unknown":              "[] true",
+	for nodes, want := range map[string]struct {
+		to      []string // the first receivers
+		absent  bool     // the query must also be gossiped
+		retries int      // each goes to n00003, which never acks
+	}{
+		"n00000":               {},
+		"n00001 n00001 n00003": {to: []string{"n00001", "n00003"}, retries: 3},
+		"n00001":               {to: []string{"n00001"}},
+		"n00002":               {to: []string{"n00002"}},
+		"n00004":               {to: []string{"n00004"}, absent: true},
+		"n00005":               {absent: true},
+		"unknown":              {absent: true},
 	} {
 		q := newQueries(t)
 		s, _ := q.Send(start, &QueryParams{Nodes: strings.Fields(nodes), Tags: map[string]string{"role": "db"}}, members, random())
 		sent, _ := DecodeQuery(s.Message)
 		testutil.Want(t, "flags", sent.Flags, FlagAck|FlagNoBroadcast|FlagTooLarge)
-		got := fmt.Sprint(s.To, s.Absent)
+		testutil.WantList(t, nodes+": receivers", memberNames(s.To), want.to...)
+		testutil.Want(t, nodes+": absent", s.Absent, want.absent)
 		handleReply(t, q, 0, s.ID, "n00001", nil)
 		wantUpdates(t, q)
+		retries := 0
 		for now := q.NextDeadline(); !now.IsZero(); now = q.NextDeadline() {
 			q.HandleDeadline(now)
-			if retry, first, ok := q.NextRetry(now); ok {
-				got += fmt.Sprint(" ", retry.To) + map[bool]string{true: "!"}[first]
-				testutil.Want(t, "repeated query", retry.ID, s.ID)
+			retry, first, ok := q.NextRetry(now)
+			if !ok {
+				continue
 			}
+			retries++
+			testutil.WantList(t, nodes+": receivers of a retry", memberNames(retry.To), "n00003")
+			testutil.Want(t, nodes+": first retry", first, retries == 1)
+			testutil.Want(t, "repeated query", retry.ID, s.ID)
 		}
-		testutil.Want(t, nodes, got, want)
+		testutil.Want(t, nodes+": retries", retries, want.retries)
 	}
 }
 
@@ -44,7 +52,7 @@ func TestEndedDirectQueryIsNotRepeated(t *testing.T) {
 	q, p := newQueries(t), QueryParams{Nodes: []string{"n00001"}}
 	rng := random()
 	first, _ := q.Send(start, &p, cluster(2), rng)
-	testutil.Want(t, "outstanding", fmt.Sprint(q.Outstanding(first.ID)), "[n00001]")
+	testutil.WantList(t, "outstanding", memberNames(q.Outstanding(first.ID)), "n00001")
 	second, _ := q.Send(start, &p, cluster(2), rng)
 	q.Cancel(first.ID)
 	retry, _, _ := q.NextRetry(q.NextDeadline())
@@ -56,22 +64,26 @@ func TestEndedDirectQueryIsNotRepeated(t *testing.T) {
 
 func TestDirectQueriesShareARecentTime(t *testing.T) {
 	q, rng := newQueries(t), random()
-	send := func(at time.Duration, name string, nodes ...string) string {
-		s, _ := q.Send(start.Add(at), &QueryParams{Name: name, Nodes: nodes}, cluster(2), rng)
-		return fmt.Sprint(s.ID.LTime, s.NewTime)
+	type sent struct {
+		ltime uint64
+		isNew bool
 	}
-	testutil.Want(t, "first", send(0, "q", "n00001"), "1 true")
-	testutil.Want(t, "soon", send(199*time.Millisecond, "q", "n00001"), "1 false")
-	testutil.Want(t, "later", send(200*time.Millisecond, "q", "n00001"), "2 true")
-	testutil.Want(t, "change of the primary key", send(0, QueryUseKey, "n00001"), "3 true")
-	testutil.Want(t, "for all", send(0, "q"), "4 false")
+	send := func(at time.Duration, name string, nodes ...string) sent {
+		s, _ := q.Send(start.Add(at), &QueryParams{Name: name, Nodes: nodes}, cluster(2), rng)
+		return sent{s.ID.LTime, s.NewTime}
+	}
+	testutil.Want(t, "first", send(0, "q", "n00001"), sent{ltime: 1, isNew: true})
+	testutil.Want(t, "soon", send(199*time.Millisecond, "q", "n00001"), sent{ltime: 1})
+	testutil.Want(t, "later", send(200*time.Millisecond, "q", "n00001"), sent{ltime: 2, isNew: true})
+	testutil.Want(t, "new primary key", send(0, QueryUseKey, "n00001"), sent{ltime: 3, isNew: true})
+	testutil.Want(t, "for all", send(0, "q"), sent{ltime: 4})
 	receive(t, q, received())
 	receive(t, q, QueryMessage{LTime: 6})
-	testutil.Want(t, "after a received query", send(0, "q", "n00001"), "7 false")
+	testutil.Want(t, "after a received query", send(0, "q", "n00001"), sent{ltime: 7})
 	q.IgnoreBefore(8)
-	testutil.Want(t, "after a join", send(0, "q", "n00001"), "8 true")
+	testutil.Want(t, "after a join", send(0, "q", "n00001"), sent{ltime: 8, isNew: true})
 	q.FollowPeer(20)
-	testutil.Want(t, "after a push/pull", send(0, "q", "n00001"), "20 true")
+	testutil.Want(t, "after a push/pull", send(0, "q", "n00001"), sent{ltime: 20, isNew: true})
 	clock := q.AppendClock(nil, rng)
 	r, _ := q.Receive(start, clock, nil)
 	other := newQueries(t)

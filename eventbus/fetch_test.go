@@ -15,7 +15,8 @@ func TestComparedRangeAvoidsEventsThatAreBeingRemoved(t *testing.T) {
 			arrive(u, 1+ltime, "")
 		}
 		testutil.Want(t, fmt.Sprint(tt), u.Compared(201), uint64(tt.want))
-		testutil.Want(t, "empty range", fmt.Sprint(u.Compared(0), u.Sum(150, 100)), fmt.Sprint(u.Floor(), 0))
+		testutil.Want(t, "start of an empty range", u.Compared(0), u.Floor())
+		testutil.Want(t, "sum of an empty range", u.Sum(150, 100), 0)
 	}
 }
 
@@ -27,15 +28,21 @@ func TestFetchTransfersOnlyTheRangesThatDiffer(t *testing.T) {
 			arrive(u, ltime, "a")
 		}
 	}
-	fetch := func() string {
+	type result struct {
+		sent, merged int // events
+		from         uint64
+		fetchBack    string
+		err          error
+	}
+	fetch := func() result {
 		reply, back, err := peer.AppendFetchReply(nil, u.AppendFetch(nil, FetchRequest{Node: "u"}))
 		m, _ := decodeFetch(reply)
 		f, _ := u.MergeFetched(reply)
-		return fmt.Sprint(len(m.events), len(f.Events), f.From, " ", back, " ", err)
+		return result{len(m.events), len(f.Events), f.From, back, err}
 	}
-	testutil.Want(t, "missing event", fetch(), "1 1 3  <nil>")
+	testutil.Want(t, "missing event", fetch(), result{sent: 1, merged: 1, from: 3})
 	arrive(u, 7, "b")
-	testutil.Want(t, "additional event", fetch(), "1 0 3 u <nil>")
+	testutil.Want(t, "additional event", fetch(), result{sent: 1, from: 3, fetchBack: "u"})
 
 	f, err := u.MergeFetched(appendFetch(nil, &fetchMessage{from: 99, events: [][]byte{{3}, AppendUser(nil, userAt(8, "c"))}}))
 	testutil.Want(t, "reply with an invalid event: Events", len(f.Events), 1)

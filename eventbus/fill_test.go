@@ -2,7 +2,7 @@ package eventbus
 
 import (
 	"bytes"
-	"fmt"
+	"slices"
 	"testing"
 
 	"serf/broadcast"
@@ -50,7 +50,7 @@ func TestBroadcastQueueVectors(t *testing.T) {
 			for m := range packet.All {
 				got = append(got, int(m[0]))
 			}
-			if fmt.Sprint(got) != fmt.Sprint(want) {
+			if !slices.Equal(got, want) {
 				t.Errorf("%s: round %d: got %v, want %v", v.Name, i, got, want)
 			}
 		}

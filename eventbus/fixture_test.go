@@ -142,6 +142,13 @@ func grown[T any](before, after T) string {
 	return strings.Join(names, " ")
 }
 
+func memberNames(members []*Member) (names []string) {
+	for _, m := range members {
+		names = append(names, m.Name)
+	}
+	return names
+}
+
 func userAt(ltime uint64, name string) *UserMessage {
 	return &UserMessage{LTime: ltime, Name: []byte(name)}
 }

@@ -1,7 +1,6 @@
 package eventbus
 
 import (
-	"fmt"
 	"net/netip"
 	"testing"
 	"time"
@@ -24,7 +23,10 @@ func TestRepliesWaitForTheirDestinationToJoin(t *testing.T) {
 	released := q.Release("a")
 	ack, _ := DecodeResponse(released[0].Message)
 	relay, _ := decodeRelay(released[0].Relay)
-	testutil.Want(t, "released", fmt.Sprintf("%d %d %s %d", len(released), ack.ID, relay.Node, len(q.Release("a"))), "1 1 a 0")
+	testutil.Want(t, "released replies", len(released), 1)
+	testutil.Want(t, "ID of the ack", ack.ID, 1)
+	testutil.Want(t, "destination of the relay", string(relay.Node), "a")
+	testutil.Want(t, "released again", len(q.Release("a")), 0)
 	q.HandleDeadline(start.Add(2 * time.Second))
 	testutil.Want(t, "expired: AckRefused", q.Stats().AckRefused, 3)
 	testutil.Want(t, "expired: no deadline", q.NextDeadline().IsZero(), true)

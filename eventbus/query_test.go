@@ -481,10 +481,13 @@ func TestEachNegativeSettingIsRejected(t *testing.T) {
 }
 
 func TestOnlyAVoteOmitsTheMemberInItsPayload(t *testing.T) {
-	for name, want := range map[string]string{"restart": "[n00000 n00001]", QueryConflict: "[n00000]"} {
+	for name, want := range map[string][]string{
+		"restart":     {"n00000", "n00001"},
+		QueryConflict: {"n00000"},
+	} {
 		q := newQueries(t)
 		id, _ := ask(t, q, QueryParams{Name: name, Payload: []byte("n00001")}, cluster(2))
-		testutil.Want(t, name, fmt.Sprint(q.Outstanding(id)), want)
+		testutil.WantList(t, name, memberNames(q.Outstanding(id)), want...)
 	}
 }
 

@@ -468,9 +468,12 @@ func TestMalformedMessagesChangeNothing(t *testing.T) {
 		}
 	}
 	s := q.Stats()
-	if got := fmt.Sprint(s.Malformed, s.AnswerMalformed, s.RelayMalformed, u.Stats().Malformed, q.Time(), u.Time()); got != "1 1 1 1 1 1" {
-		t.Errorf("counters and clocks: got %s", got)
-	}
+	testutil.Want(t, "malformed queries", s.Malformed, 1)
+	testutil.Want(t, "malformed replies", s.AnswerMalformed, 1)
+	testutil.Want(t, "malformed relays", s.RelayMalformed, 1)
+	testutil.Want(t, "malformed events", u.Stats().Malformed, 1)
+	testutil.Want(t, "query clock", q.Time(), 1)
+	testutil.Want(t, "event clock", u.Time(), 1)
 }
 
 // isOpen reports whether Respond accepts a response.
@@ -539,8 +542,10 @@ func TestQueryIsRelayedOnceIfAReceiverIsPresent(t *testing.T) {
 		return receive(t, q, m).Rebroadcast
 	}
 	named := func(name string) []byte { return appendNodeFilter(nil, []string{name}) }
-	testutil.Want(t, "direct, then twice by gossip", fmt.Sprint(relays(1, "x", FlagNoBroadcast, named("here")),
-		relays(1, "x", FlagNoBroadcast, named("here")), relays(1, "x", 0, named("here")), relays(1, "x", 0, named("here"))), "false false true false")
+	testutil.Want(t, "direct", relays(1, "x", FlagNoBroadcast, named("here")), false)
+	testutil.Want(t, "direct again", relays(1, "x", FlagNoBroadcast, named("here")), false)
+	testutil.Want(t, "then by gossip", relays(1, "x", 0, named("here")), true)
+	testutil.Want(t, "by gossip again", relays(1, "x", 0, named("here")), false)
 	testutil.Want(t, "for an absent member, by a peer", relays(2, "x", 0, named("gone")), false)
 	testutil.Want(t, "for an absent member, by the local member", relays(3, "n00000", 0, named("gone")), true)
 	testutil.Want(t, "without names", relays(4, "x", 0, named("")) && relays(5, "x", 0, nil) && relays(6, "x", 0, appendTagFilter(nil, "a", "b")), true)

@@ -156,7 +156,8 @@ func TestPredecessorIsNamedOnlyIfItFits(t *testing.T) {
 		m, _ = DecodeUser(b)
 		testutil.Want(t, tt.what+": named", m.After != 0, tt.waits || tt.jump == 20000)
 		a, _ := receiver.Arrive(b)
-		testutil.Want(t, tt.what, fmt.Sprint(len(b) <= 100, a.After != Predecessor{}), fmt.Sprint(true, tt.waits))
+		testutil.Want(t, tt.what+": fits", len(b) <= 100, true)
+		testutil.Want(t, tt.what+": waits", a.After != Predecessor{}, tt.waits)
 		a, _ = receiver.Arrive(b)
 		testutil.Want(t, tt.what+": duplicate waits", a.After, Predecessor{})
 	}
@@ -173,27 +174,30 @@ func TestEventWaitsForItsPredecessorAlthoughItsTimeHasArrived(t *testing.T) {
 		}
 		return list
 	}
-	for want, end := range map[string]func(*ReorderBuffer){
-		"[first second third]": func(r *ReorderBuffer) { r.Push(start, first) },
-		"[second third]":       func(r *ReorderBuffer) { r.Advance(3) },
-		"[second third late]": func(r *ReorderBuffer) {
+	for _, tt := range []struct {
+		delivered []string
+		endWait   func(*ReorderBuffer)
+	}{
+		{[]string{"first", "second", "third"}, func(r *ReorderBuffer) { r.Push(start, first) }},
+		{[]string{"second", "third"}, func(r *ReorderBuffer) { r.Advance(3) }},
+		{[]string{"second", "third", "late"}, func(r *ReorderBuffer) {
 			r.HandleDeadline(start.Add(time.Second))
 			r.Push(start, Event{LTime: 4, Name: "late"})
-		},
+		}},
 	} {
 		r := NewReorderBuffer(time.Second)
 		r.Advance(1)
 		r.Push(start, Event{LTime: 1, Name: "other"})
 		r.PushAfter(start, Event{LTime: 2, Name: "second"}, after)
 		r.Push(start.Add(1), Event{LTime: 3, Name: "third"})
-		testutil.Want(t, "at first", fmt.Sprint(names(r)), "[other]")
-		end(r)
-		testutil.Want(t, "later", fmt.Sprint(names(r)), want)
+		testutil.WantList(t, "at first", names(r), "other")
+		tt.endWait(r)
+		testutil.WantList(t, "later", names(r), tt.delivered...)
 	}
 	r := NewReorderBuffer(time.Second)
 	r.Push(start, Event{LTime: 5, Name: "a"})
 	r.Advance(5)
-	testutil.Want(t, "after its time was reached", fmt.Sprint(names(r)), "[a]")
+	testutil.WantList(t, "after its time was reached", names(r), "a")
 
 	u := newUser(t)
 	arrive(u, 1, "first")
@@ -230,7 +234,7 @@ func TestReorderBufferWaitsUntilItsFirstDeadlineOrASetBack(t *testing.T) {
 	for e, ok := r.Next(); ok; e, ok = r.Next() {
 		delivered = append(delivered, e.LTime)
 	}
-	testutil.Want(t, "delivered", fmt.Sprint(delivered), "[10 20]")
+	testutil.WantList(t, "delivered", delivered, 10, 20)
 
 	r = NewReorderBuffer(0)
 	r.Push(start, Event{LTime: 20})
