@@ -3,6 +3,7 @@ package membership
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"testing"
@@ -227,7 +228,7 @@ func TestFarLamportTimeIsRejected(t *testing.T) {
 		StatusLTimes: []roster.StatusLTime{{Name: "a", LTime: 6}, {Name: "self", LTime: math.MaxUint64}, {Name: "b", LTime: math.MaxUint64}},
 	}), delivery.MergeOptions{IgnoreOld: true})
 	want := map[string]membertest.Status{"self": {Word: "alive", LTime: 0}, "a": {Word: "alive", LTime: 6}}
-	if got := fmt.Sprint(membertest.Statuses(&m.table)); got != fmt.Sprint(want) {
+	if got := membertest.Statuses(&m.table); !maps.Equal(got, want) {
 		t.Errorf("members %v, want %v", got, want)
 	}
 	if c, e, q := m.table.Time(), m.Cluster.events.Time(), m.queries.Time(); c != 7 || e != 1 || q != 40 {

@@ -94,7 +94,9 @@ func TestRejectedCommandsReturnTheirReason(t *testing.T) {
 	is("long datagram", a.SendDatagram(w.now, "n1", make([]byte, 1400)), eventbus.ErrTooLarge)
 	is("invalid address", a.SetAddr(w.now, netip.AddrPort{}), swim.ErrAddress)
 	is("invalid path", a.TestPath(w.now, 2, swim.PathTest{}), swim.ErrAddress)
-	testutil.Want(t, "push/pulls", fmt.Sprint(a.PushPull(w.now, "x"), a.PushPull(w.now, "n1"), a.NextEffect() != nil), "false true true")
+	testutil.Want(t, "push/pull with a non-member", a.PushPull(w.now, "x"), false)
+	testutil.Want(t, "push/pull with a member", a.PushPull(w.now, "n1"), true)
+	testutil.Want(t, "has an effect", a.NextEffect() != nil, true)
 	is("no free stream", a.Send(w.now, 2, "n1", nil), swim.ErrBusy)
 	a.do(func(c *Cluster, now time.Time) error { return c.Leave(now, 3) })
 	a.wait(3)
@@ -117,7 +119,8 @@ func TestKeysInMemoryAreASuccess(t *testing.T) {
 	a.storing = ErrKeysInMemory
 	a.do(func(c *Cluster, now time.Time) error { return c.InstallKey(now, 2, key(5), 0) })
 	d := a.wait(2)
-	testutil.Want(t, "result", fmt.Sprint(d.Err, d.Keys.NotStored), "<nil> [n0]")
+	testutil.Want(t, "error", d.Err, nil)
+	testutil.WantList(t, "not stored", d.Keys.NotStored, "n0")
 }
 
 func TestCommandWhoseBroadcastIsDroppedFails(t *testing.T) {
@@ -125,7 +128,8 @@ func TestCommandWhoseBroadcastIsDroppedFails(t *testing.T) {
 	a.ForceLeave(w.now, 2, "x", false)
 	a.ForceLeave(w.now, 3, "y", false)
 	a.drain()
-	testutil.Want(t, "results", fmt.Sprint(a.wait(2).Err == ErrBroadcastDropped, a.wait(3).Err), "true <nil>")
+	testutil.Want(t, "first force-leave", a.wait(2).Err, ErrBroadcastDropped)
+	testutil.Want(t, "second force-leave", a.wait(3).Err, nil)
 }
 
 func TestFullTableAndProbesAreReported(t *testing.T) {
@@ -137,7 +141,9 @@ func TestFullTableAndProbesAreReported(t *testing.T) {
 	w.hosts[1].join(w.hosts[0])
 	w.hosts[2].join(w.hosts[0])
 	w.run(3 * time.Second)
-	testutil.Want(t, "full, probed and encrypted", fmt.Sprint(full, probed, w.hosts[0].Stats().Encrypted), "true true true")
+	testutil.Want(t, "full table is reported", full, true)
+	testutil.Want(t, "probe is reported", probed, true)
+	testutil.Want(t, "encrypted", w.hosts[0].Stats().Encrypted, true)
 }
 
 func TestQueryThatHasWaitedForTheBudgetIsSent(t *testing.T) {
@@ -147,5 +153,6 @@ func TestQueryThatHasWaitedForTheBudgetIsSent(t *testing.T) {
 	a.do(func(c *Cluster, now time.Time) error { _, err := c.Query(now, 2, QueryParams{Name: "q"}); return err })
 	testutil.Want(t, "delivered immediately", len(a.queries), 0)
 	w.run(time.Second / 2)
-	testutil.Want(t, "delivered", fmt.Sprint(len(a.queries), len(b.queries)), "1 1")
+	testutil.Want(t, "delivered to the sender", len(a.queries), 1)
+	testutil.Want(t, "delivered to the peer", len(b.queries), 1)
 }

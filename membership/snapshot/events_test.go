@@ -104,5 +104,6 @@ func TestImageIsNotChangedByLaterEvents(t *testing.T) {
 	}
 	image := s.Image()
 	s.AppendRecord(nil, Record{Kind: RecordEvent, LTime: 2})
-	testutil.Want(t, "events", fmt.Sprint(recovered(string(image.AppendCompacted(nil)), false).Events), "[{5 0} {6 0} {7 0}]")
+	want := []eventbus.EventKey{{LTime: 5}, {LTime: 6}, {LTime: 7}}
+	testutil.WantList(t, "events", recovered(string(image.AppendCompacted(nil)), false).Events, want...)
 }

@@ -15,7 +15,10 @@ func TestEarliestFailuresAreRemovedFirst(t *testing.T) {
 	}
 	s.AppendRecord(nil, failedRecord("last", 1))
 	r := s.Recovered()
-	testutil.Want(t, "members", fmt.Sprint(s.Len(), len(r.Alive), r.Failed[0].Name, " ", r.Failed[len(r.Failed)-1].Name), "15361 1last 1025")
+	testutil.Want(t, "all", s.Len(), 15361)
+	testutil.Want(t, "alive", len(r.Alive), 1)
+	testutil.Want(t, "latest failure", r.Failed[0].Name, "last")
+	testutil.Want(t, "earliest remaining failure", r.Failed[len(r.Failed)-1].Name, "1025")
 	testutil.Want(t, "size", s.CompactAbove(0), 15361*lineCostBytes)
 }
 

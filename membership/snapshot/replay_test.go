@@ -382,7 +382,11 @@ func TestInvalidOrDamagedCommentsChangeNothing(t *testing.T) {
 	} {
 		s, report := Replay(strings.NewReader(before+lines), false)
 		r := s.Recovered()
-		testutil.Want(t, fmt.Sprintf("%.40q", lines), fmt.Sprint(r.Node, r.Seeds, len(r.Alive), report.Skipped), fmt.Sprint("a", 7, 1, skipped))
+		what := fmt.Sprintf("%.40q", lines)
+		testutil.Want(t, what+": name", r.Node, "a")
+		testutil.Want(t, what+": seeds", r.Seeds, 7)
+		testutil.Want(t, what+": alive members", len(r.Alive), 1)
+		testutil.Want(t, what+": skipped lines", report.Skipped, skipped)
 	}
 }
 

@@ -548,7 +548,8 @@ func TestNameAndSeedsAreWrittenOnceAndSurviveCompaction(t *testing.T) {
 	image := s.Image()
 	for _, text := range []string{text, string(image.AppendCompacted(nil))} {
 		r := recovered(text, false)
-		testutil.Want(t, "name and seeds", fmt.Sprint(r.Node, r.Seeds), "a\nb7")
+		testutil.Want(t, "name", r.Node, "a\nb")
+		testutil.Want(t, "seeds", r.Seeds, 7)
 	}
 }
 
@@ -556,12 +557,18 @@ func TestNameAndSeedsAreWrittenOnceAndSurviveCompaction(t *testing.T) {
 func wantSameAsCompacted(t interface{ Fatalf(string, ...any) }, s *State) {
 	image := s.Image()
 	fresh, _ := Replay(strings.NewReader(string(image.AppendCompacted(nil))), s.rejoin)
-	describe := func(s *State) string {
-		r := s.Recovered()
-		return fmt.Sprint(s.Len(), s.CompactAbove(0), r.Alive, r.Failed)
+	if got, want := s.Len(), fresh.Len(); got != want {
+		t.Fatalf("Len: got %d, want %d", got, want)
 	}
-	if got, want := describe(s), describe(fresh); got != want {
-		t.Fatalf("got %.300s, want %.300s", got, want)
+	if got, want := s.CompactAbove(0), fresh.CompactAbove(0); got != want {
+		t.Fatalf("CompactAbove: got %d, want %d", got, want)
+	}
+	got, want := s.Recovered(), fresh.Recovered()
+	if !slices.Equal(got.Alive, want.Alive) {
+		t.Fatalf("alive members: got %v, want %v", got.Alive, want.Alive)
+	}
+	if !slices.Equal(got.Failed, want.Failed) {
+		t.Fatalf("failed members: got %v, want %v", got.Failed, want.Failed)
 	}
 }
 

@@ -16,17 +16,18 @@ import (
 func TestAgeOfAnEventIncludesItsTimeInTransit(t *testing.T) {
 	peer := parttest.New(2)
 	peer.Events.OnMessage(peer.Now, message(1, "a", false), 0)
-	for want, arrive := range map[string]func(*parttest.Parts){
-		"2s 3s": func(p *parttest.Parts) {
+	type age struct{ least, most time.Duration }
+	for want, arrive := range map[age]func(*parttest.Parts){
+		{least: 2 * time.Second, most: 3 * time.Second}: func(p *parttest.Parts) {
 			p.Events.OnMessage(p.Now, message(1, "a", false), time.Second)
 			p.Wait(2 * time.Second)
 			p.Events.ReleaseStartupBuffer(p.Now)
 		},
-		"0s 4s": func(p *parttest.Parts) {
+		{least: 0, most: 4 * time.Second}: func(p *parttest.Parts) {
 			slots := []*wire.EventSlot{{LTime: 1, Events: []wire.SlotEvent{{Name: "a", Age: 1}}}}
 			p.Events.Merge(p.Now, slots, 2, delivery.MergeOptions{Transit: 4 * time.Second})
 		},
-		"0s 5s": func(p *parttest.Parts) {
+		{least: 0, most: 5 * time.Second}: func(p *parttest.Parts) {
 			p.Events.FollowClock(2)
 			reply, _, _ := peer.Events.FetchReply(peer.Now, p.Events.FetchRequest(eventbus.FetchRequest{}))
 			p.Events.MergeFetched(p.Now, reply, 5*time.Second)
@@ -34,7 +35,8 @@ func TestAgeOfAnEventIncludesItsTimeInTransit(t *testing.T) {
 	} {
 		p := parttest.New(2, func(c *env.Settings) { c.EventHold = time.Minute })
 		arrive(p)
-		testutil.Want(t, "age", fmt.Sprint(p.Events.Age(p.Now, &eventbus.Event{LTime: 1, Name: "a"})), want)
+		least, most := p.Events.Age(p.Now, &eventbus.Event{LTime: 1, Name: "a"})
+		testutil.Want(t, "age", age{least, most}, want)
 	}
 }
 
@@ -43,7 +45,9 @@ func TestStepOfTheWallClockWidensOnlyEarlierAges(t *testing.T) {
 	p.Events.OnMessage(p.Now, message(1, "a", false), 0)
 	p.Events.StepWallClock(time.Hour)
 	p.Events.OnMessage(p.Now, message(2, "a", false), 0)
-	for ltime, want := range map[uint64]string{1: "0s 1h0m0s", 2: "0s 0s"} {
-		testutil.Want(t, fmt.Sprint("age of event ", ltime), fmt.Sprint(p.Events.Age(p.Now, &eventbus.Event{LTime: ltime, Name: "a"})), want)
+	for ltime, wantMost := range map[uint64]time.Duration{1: time.Hour, 2: 0} {
+		least, most := p.Events.Age(p.Now, &eventbus.Event{LTime: ltime, Name: "a"})
+		testutil.Want(t, fmt.Sprint("least age of event ", ltime), least, 0)
+		testutil.Want(t, fmt.Sprint("greatest age of event ", ltime), most, wantMost)
 	}
 }

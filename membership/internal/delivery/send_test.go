@@ -55,7 +55,9 @@ func TestLoneMemberQueuesFewEventsForItsJoin(t *testing.T) {
 			p.Env.MarkSynced()
 		}
 		send(p, 400)
-		testutil.Want(t, "queued", fmt.Sprint(p.Gossip.Len(spread.Events), p.Events.Pending(), p.Counted()), fmt.Sprint(want, " 0EventUnheard×400"))
+		testutil.Want(t, "queued", p.Gossip.Len(spread.Events), want)
+		testutil.Want(t, "pending", p.Events.Pending(), 0)
+		testutil.Want(t, "counters", p.Counted(), "EventUnheard×400")
 	}
 }
 

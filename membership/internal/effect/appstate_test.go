@@ -2,7 +2,6 @@ package effect
 
 import (
 	"bytes"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -37,7 +36,11 @@ func TestApplicationStateSurvivesAPushPull(t *testing.T) {
 	a := ApplicationState{From: "a", State: []byte("s"), Error: strings.Repeat("e", 300), Sum: 1, Merged: 2}
 	s := a.AddTo(new(ApplicationState).AddTo(plain, new([]byte)), new([]byte))
 	got, user := CutApplicationState(s.User)
-	testutil.Want(t, "state", fmt.Sprintf("%s %s %d %d %d", got.From, got.State, len(got.Error), got.Sum, got.Merged), "a s 256 1 2")
+	testutil.Want(t, "From", got.From, "a")
+	testutil.Want(t, "State", string(got.State), "s")
+	testutil.Want(t, "length of the truncated error", len(got.Error), 256)
+	testutil.Want(t, "Sum", got.Sum, 1)
+	testutil.Want(t, "Merged", got.Merged, 2)
 	testutil.Want(t, "user state", string(user), string(plain.User))
 	testutil.Want(t, "request: Sum", StateRequest(s).Sum, 1)
 	testutil.Want(t, "request: Merged", StateRequest(s).Merged, 2)

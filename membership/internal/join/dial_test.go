@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/membership/internal/effect"
 	"serf/membership/internal/env"
 	"serf/sim/testutil"
 	"serf/swim"
@@ -45,13 +46,15 @@ func TestOnlyASuccessfulJoinAnnouncesTheMember(t *testing.T) {
 		targets        int
 		dial, exchange error
 		state          env.State
-		want           string // result, failures and announcements
+
+		err                     error
+		failures, announcements int
 	}{
-		{1, nil, nil, env.Alive, "<nil> 0 1"},
-		{1, nil, nil, env.Leaving, "<nil> 0 0"},
-		{0, nil, nil, env.Alive, "<nil> 0 0"},
-		{1, nil, errRefused, env.Alive, "membership: no address responded 1 0"},
-		{3, errRefused, nil, env.Alive, "membership: no address responded 3 0"},
+		{targets: 1, state: env.Alive, announcements: 1},
+		{targets: 1, state: env.Leaving},
+		{targets: 0, state: env.Alive},
+		{targets: 1, exchange: errRefused, state: env.Alive, err: effect.ErrJoinFailed, failures: 1},
+		{targets: 3, dial: errRefused, state: env.Alive, err: effect.ErrJoinFailed, failures: 3},
 	} {
 		s := newScene(1)
 		s.Node.Err = tt.dial
@@ -60,7 +63,9 @@ func TestOnlyASuccessfulJoinAnnouncesTheMember(t *testing.T) {
 		s.end(2, tt.exchange)
 		_, announced := s.Table.TakeChanges()
 		testutil.Want(t, "results", len(s.Times("done 7")), 1)
-		testutil.Want(t, fmt.Sprint(tt), fmt.Sprint(s.Done.Err, len(s.Done.Failures), len(announced)), tt.want)
+		testutil.Want(t, fmt.Sprint(tt, ": error"), s.Done.Err, tt.err)
+		testutil.Want(t, fmt.Sprint(tt, ": failures"), len(s.Done.Failures), tt.failures)
+		testutil.Want(t, fmt.Sprint(tt, ": announcements"), len(announced), tt.announcements)
 	}
 }
 

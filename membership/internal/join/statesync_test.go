@@ -32,7 +32,8 @@ func TestSearchAsksEachAliveMemberOnce(t *testing.T) {
 	testutil.WantList(t, "result", s.Times("done"), 1250*time.Millisecond)
 	asked := strings.Split(s.Did(), ", ")[1:5]
 	slices.Sort(asked[1:])
-	testutil.Want(t, "members", strings.Join(asked, ", "), "push/pull m3, push/pull m1, push/pull m2, push/pull m4")
+	testutil.WantList(t, "members", asked,
+		"push/pull m3", "push/pull m1", "push/pull m2", "push/pull m4")
 	_, announced := s.Table.TakeChanges()
 	testutil.Want(t, "announcements", len(announced), 1)
 	testutil.Want(t, "requests afterwards", s.searching(), false)
@@ -45,7 +46,7 @@ func TestFurtherJoinDoesNotDelayTheSearch(t *testing.T) {
 		s.end(x, nil)
 		s.run(200 * time.Millisecond)
 	}
-	testutil.Want(t, "push/pulls", fmt.Sprint(s.Times("push/pull")), "[250ms]")
+	testutil.WantList(t, "push/pulls", s.Times("push/pull"), 250*time.Millisecond)
 }
 
 func TestSearchInALargeClusterIsSlowerAndBounded(t *testing.T) {
@@ -54,7 +55,9 @@ func TestSearchInALargeClusterIsSlowerAndBounded(t *testing.T) {
 	s.end(2, nil)
 	s.run(time.Hour)
 	times := s.Times("push/pull")
-	testutil.Want(t, "push/pulls, their interval and the result", fmt.Sprint(len(times), times[1]-times[0], s.Times("done")), "256 500ms [10.25s]")
+	testutil.Want(t, "push/pulls", len(times), 256)
+	testutil.Want(t, "interval", times[1]-times[0], 500*time.Millisecond)
+	testutil.WantList(t, "result", s.Times("done"), 10250*time.Millisecond)
 }
 
 func TestSearchEndsWithAStateOrThreeEmptyOnes(t *testing.T) {
@@ -95,19 +98,23 @@ func TestJoinWaitsOnlyIfItsTargetsShareNoState(t *testing.T) {
 		what  string
 		x     swim.Exchange
 		state string
-		want  string // done, searching, and the command that has dialled
+
+		done, searching bool
+		dialer          effect.Token // the command that has dialled
 	}{
-		{"state of the target", 2, "s", "true false 7"},
-		{"empty state of the target", 2, "", "true true 0"},
-		{"state of another member", 9, "s", "true false 0"},
-		{"empty state of another member", 9, "", "false true 0"},
+		{what: "state of the target", x: 2, state: "s", done: true, dialer: 7},
+		{what: "empty state of the target", x: 2, done: true, searching: true},
+		{what: "state of another member", x: 9, state: "s", done: true},
+		{what: "empty state of another member", x: 9, searching: true},
 	} {
 		s := newScene(3, withState)
 		s.start(1, 1, false)
 		s.js.DeliverState(s.Now, tt.x, &effect.ApplicationState{From: "m1", State: []byte(tt.state)})
 		s.js.DeliverState(s.Now, 11, &effect.ApplicationState{From: "m2"})
 		s.end(2, nil)
-		testutil.Want(t, tt.what, fmt.Sprint(len(s.Times("done")) == 1, s.searching(), s.State.Dialer), tt.want)
+		testutil.Want(t, tt.what+": done", len(s.Times("done")) == 1, tt.done)
+		testutil.Want(t, tt.what+": searching", s.searching(), tt.searching)
+		testutil.Want(t, tt.what+": dialer", s.State.Dialer, tt.dialer)
 		testutil.Want(t, tt.what+": joins", len(s.State.Joins), len(tt.state))
 	}
 

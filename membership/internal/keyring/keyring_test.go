@@ -3,6 +3,7 @@ package keyring
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -103,15 +104,21 @@ func TestKeysCountAsStoredAfterTheLatestGeneration(t *testing.T) {
 	k.OnQuery(eventbus.QueryID{}, eventbus.QueryInstallKey, key(2))
 	clear(keys[0])
 	testutil.Want(t, "copy of the key", k.Check(eventbus.QueryUseKey, key(1)), nil)
-	testutil.Want(t, "waiting commands", fmt.Sprint(k.Waiting()), "[7]")
+	testutil.WantList(t, "waiting commands", k.Waiting(), 7)
 	for _, step := range []struct {
 		generation uint64
 		stored     bool
-		want       string // whether a request has waited, and NotStored
-	}{{1, true, "true true"}, {2, false, "true true"}, {2, true, "false false"}} {
+
+		waited, notStored bool
+	}{
+		{generation: 1, stored: true, waited: true, notStored: true},
+		{generation: 2, stored: false, waited: true, notStored: true},
+		{generation: 2, stored: true},
+	} {
 		_, waited := k.OnStored(step.generation, step.stored)
 		list, _ := k.List()
-		testutil.Want(t, fmt.Sprint(step), fmt.Sprint(waited, list.NotStored), step.want)
+		testutil.Want(t, fmt.Sprint(step, ": a request has waited"), waited, step.waited)
+		testutil.Want(t, fmt.Sprint(step, ": NotStored"), list.NotStored, step.notStored)
 	}
 }
 
@@ -132,9 +139,13 @@ func TestRejectedSetChangesNoKey(t *testing.T) {
 		for range tt.pending {
 			k.Set(1, tt.before)
 		}
-		before := fmt.Sprint(k.List())
+		before, errBefore := k.List()
 		_, err := k.Set(1, tt.keys)
 		testutil.Want(t, "error", err, tt.want)
-		testutil.Want(t, fmt.Sprint("keys after ", err), fmt.Sprint(k.List()), before)
+		after, errAfter := k.List()
+		testutil.Want(t, "error of List", errAfter, errBefore)
+		if !reflect.DeepEqual(after, before) {
+			t.Errorf("keys after %v: got %+v, want %+v", err, after, before)
+		}
 	}
 }

@@ -49,9 +49,12 @@ func TestVoteStartsOnlyForTheLocalName(t *testing.T) {
 }
 
 func TestLostVoteNeedsAnAckOfTheClaimant(t *testing.T) {
-	for host, want := range map[int]string{
-		9: "ConflictsLost; ping m0@9, log vote, name lost; 3 1 true true",
-		8: "; ping m0@9, log vote, expedite 8; 3 1 false false",
+	for host, want := range map[int]struct {
+		lost              bool
+		counters, effects string
+	}{
+		9: {lost: true, counters: "ConflictsLost", effects: "ping m0@9, log vote, name lost"},
+		8: {effects: "ping m0@9, log vote, expedite 8"},
 	} {
 		s := newScene(t, 4)
 		s.claim(0, 9, false)
@@ -60,8 +63,13 @@ func TestLostVoteNeedsAnAckOfTheClaimant(t *testing.T) {
 		s.respond(vote(9), vote(0), vote(9))
 		s.qs.OnClaimantAck(s.Now, parttest.Addr(host))
 		s.run(time.Second)
-		got := fmt.Sprint(s.Counted(), "; ", s.Did(), "; ", s.Notice.Votes, s.Notice.VotesFor, s.Notice.Lost, s.Env.Changed())
-		testutil.Want(t, fmt.Sprint("ack of ", host), got, want)
+		what := fmt.Sprint("ack of ", host)
+		testutil.Want(t, what+": counters", s.Counted(), want.counters)
+		testutil.Want(t, what+": effects", s.Did(), want.effects)
+		testutil.Want(t, what+": Votes", s.Notice.Votes, 3)
+		testutil.Want(t, what+": VotesFor", s.Notice.VotesFor, 1)
+		testutil.Want(t, what+": Lost", s.Notice.Lost, want.lost)
+		testutil.Want(t, what+": Changed", s.Env.Changed(), want.lost)
 	}
 }
 
@@ -70,12 +78,12 @@ func TestSilentClaimantWinsAfterFiveMinutesOfVotes(t *testing.T) {
 		what     string
 		interval time.Duration
 		hosts    []int // of the claimants, in turn; 0 loses its vote
-		lost     bool
+		lostAt   []time.Duration
 	}{
-		{"steady", time.Minute, []int{9}, true},
-		{"rare", 3 * time.Minute, []int{9}, false},
-		{"changing claimants", time.Minute, []int{9, 8}, false},
-		{"one vote is won", 35 * time.Second, []int{9, 9, 9, 9, 0}, false},
+		{"steady", time.Minute, []int{9}, []time.Duration{6 * time.Minute}},
+		{"rare", 3 * time.Minute, []int{9}, nil},
+		{"changing claimants", time.Minute, []int{9, 8}, nil},
+		{"one vote is won", 35 * time.Second, []int{9, 9, 9, 9, 0}, nil},
 	} {
 		s := newScene(t, 3)
 		for i := 0; i < 12 && len(s.Times("name lost")) == 0; i++ {
@@ -84,7 +92,7 @@ func TestSilentClaimantWinsAfterFiveMinutesOfVotes(t *testing.T) {
 			s.respond(vote(host), vote(host))
 			s.run(tt.interval)
 		}
-		testutil.Want(t, tt.what, fmt.Sprint(s.Times("name lost")), map[bool]string{true: "[6m0s]", false: "[]"}[tt.lost])
+		testutil.WantList(t, tt.what, s.Times("name lost"), tt.lostAt...)
 	}
 }
 

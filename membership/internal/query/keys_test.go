@@ -23,15 +23,29 @@ func TestFailedKeyOperationIsLoggedAndAnswered(t *testing.T) {
 		change  func(*env.Settings)
 		name    string
 		payload []byte
-		want    string // effects; logged query; message
+
+		effects, loggedQuery, message string
 	}{
-		{withKeys, eventbus.QueryUseKey, request(7), "log key query, log key refused, packet @1; _serf_use-key; requested key is not in the keyring"},
-		{nil, eventbus.QueryUseKey, request(1), "log key query, log key refused, packet @1; ; No keyring to modify (encryption not enabled)"},
-		{withKeys, eventbus.QueryUseKey, []byte{7}, "log key query, packet @1; _serf_use-key; "},
+		{
+			change: withKeys, name: eventbus.QueryUseKey, payload: request(7),
+			effects: "log key query, log key refused, packet @1", loggedQuery: "_serf_use-key",
+			message: "requested key is not in the keyring",
+		},
+		{
+			name: eventbus.QueryUseKey, payload: request(1),
+			effects: "log key query, log key refused, packet @1",
+			message: "No keyring to modify (encryption not enabled)",
+		},
+		{
+			change: withKeys, name: eventbus.QueryUseKey, payload: []byte{7},
+			effects: "log key query, packet @1", loggedQuery: "_serf_use-key",
+		},
 	} {
 		s := newScene(t, 2, tt.change)
 		s.receive("m1", 1, tt.name, tt.payload)
-		testutil.Want(t, tt.name, s.Did()+"; "+s.Notice.Query+"; "+s.keyResponse().Message, tt.want)
+		testutil.Want(t, "effects", s.Did(), tt.effects)
+		testutil.Want(t, "logged query", s.Notice.Query, tt.loggedQuery)
+		testutil.Want(t, "message", s.keyResponse().Message, tt.message)
 		testutil.Want(t, "result", s.keyResponse().Result, false)
 	}
 	s := newScene(t, 2, withKeys, func(c *env.Settings) { c.QueryResponseSizeLimit = 50 })
@@ -66,25 +80,35 @@ func TestOlderMembersAreAskedForManyKeysUnlessOneMayCrash(t *testing.T) {
 func TestCheckOfAPlanShowsItsKeyAndItsRival(t *testing.T) {
 	s, long := newScene(t, 3, withKeys), strings.Repeat("n", 200)
 	s.Table.OnJoin(0, &swim.Info{Name: long, Addr: parttest.Addr(3)})
-	check := func(from string, host int, plan string, i int) string {
+	type response struct {
+		keys       []string
+		rivalBytes int
+		refused    bool
+	}
+	check := func(what, from string, host int, plan string, i int, want response) {
+		t.Helper()
 		s.receive(from, host, eventbus.QueryListKeys, eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: key(i), Plan: plan}))
 		refused, r := strings.Contains(s.Did(), "key refused"), s.keyResponse()
 		for i, text := range r.Keys {
 			k, _ := base64.StdEncoding.DecodeString(text)
 			r.Keys[i] = string(bytes.TrimLeft(k, "0"))
 		}
-		return fmt.Sprint(r.Keys, len(r.Rival), refused)
+		testutil.WantList(t, what+": keys", r.Keys, want.keys...)
+		testutil.Want(t, what+": length of the rival's name", len(r.Rival), want.rivalBytes)
+		testutil.Want(t, what+": refused", refused, want.refused)
 	}
-	testutil.Want(t, "no plan", check("m1", 1, "", 1), "[1 2 3] 0 false")
-	testutil.Want(t, "missing key", check("m1", 1, eventbus.QueryUseKey, 7), "[1] 0 true")
-	testutil.Want(t, "primary key", check("m1", 1, eventbus.QueryRemoveKey, 1), "[1] 0 true")
-	testutil.Want(t, "withdrawal", check("m1", 1, eventbus.KeyPlanNone, 1), "[1] 0 false")
-	testutil.Want(t, "use", check(long, 3, eventbus.QueryUseKey, 3), "[1 3] 0 false")
-	testutil.Want(t, "removal", check("m2", 2, eventbus.QueryRemoveKey, 3), "[1 3] 128 false")
+	const use, remove = eventbus.QueryUseKey, eventbus.QueryRemoveKey
+	check("no plan", "m1", 1, "", 1, response{keys: []string{"1", "2", "3"}})
+	check("missing key", "m1", 1, use, 7, response{keys: []string{"1"}, refused: true})
+	check("primary key", "m1", 1, remove, 1, response{keys: []string{"1"}, refused: true})
+	check("withdrawal", "m1", 1, eventbus.KeyPlanNone, 1, response{keys: []string{"1"}})
+	check("use", long, 3, use, 3, response{keys: []string{"1", "3"}})
+	withRival := response{keys: []string{"1", "3"}, rivalBytes: 128}
+	check("removal", "m2", 2, remove, 3, withRival)
 	s.receive(long, 3, eventbus.QueryInstallKey, eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: key(4)}))
-	testutil.Want(t, "removal after another operation", check("m2", 2, eventbus.QueryRemoveKey, 3), "[1 3] 128 false")
+	check("removal after another operation", "m2", 2, remove, 3, withRival)
 	s.receive(long, 3, eventbus.QueryUseKey, eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: key(3)}))
-	testutil.Want(t, "removal after the use", check("m2", 2, eventbus.QueryRemoveKey, 3), "[3] 0 true")
+	check("removal after the use", "m2", 2, remove, 3, response{keys: []string{"3"}, refused: true})
 }
 
 func TestMalformedPlanGetsTheWholeList(t *testing.T) {
@@ -157,6 +181,7 @@ func TestKeyChangeIsAnsweredOnceItIsStored(t *testing.T) {
 		s.qs.OnKeysStored(s.Now, 1, err == nil, err)
 		s.Did()
 		r := s.keyResponse()
-		testutil.Want(t, fmt.Sprint("response after ", err), fmt.Sprint(r.Result, r.NotStored), fmt.Sprint(err == nil, err != nil))
+		testutil.Want(t, fmt.Sprint("Result after ", err), r.Result, err == nil)
+		testutil.Want(t, fmt.Sprint("NotStored after ", err), r.NotStored, err != nil)
 	}
 }

@@ -15,10 +15,17 @@ func TestBroadcastBeyondTheBudgetGoesToEachMemberOfAMixedCluster(t *testing.T) {
 	for _, tt := range []struct {
 		members, plain int
 		spent          bool
-		want           string // error, packets, gossiped messages, and whether all relay them
+
+		rejected          bool
+		packets, gossiped int
+		relayed           bool // all members relay the gossiped message
 	}{
-		{4, 1, false, "false 0 1 true"}, {4, 0, true, "false 0 1 false"}, {4, 1, true, "false 2 1 false"},
-		{70, 1, true, "true 0 0 false"}, {70, 0, true, "false 0 1 false"}, {2, 0, false, "false 0 0 false"},
+		{members: 4, plain: 1, gossiped: 1, relayed: true},
+		{members: 4, spent: true, gossiped: 1},
+		{members: 4, plain: 1, spent: true, packets: 2, gossiped: 1},
+		{members: 70, plain: 1, spent: true, rejected: true},
+		{members: 70, spent: true, gossiped: 1},
+		{members: 2},
 	} {
 		s := newScene(t, tt.members)
 		s.Depart(1, false)
@@ -32,7 +39,11 @@ func TestBroadcastBeyondTheBudgetGoesToEachMemberOfAMixedCluster(t *testing.T) {
 			m, _ := eventbus.DecodeQuery(b)
 			relayed = m.Flags&eventbus.FlagNoBroadcast == 0
 		}
-		testutil.Want(t, fmt.Sprint(tt), fmt.Sprint(err != nil, len(s.Times("packet")), len(gossiped), relayed), tt.want)
+		what := fmt.Sprintf("%+v", tt)
+		testutil.Want(t, what+": rejected", err != nil, tt.rejected)
+		testutil.Want(t, what+": packets", len(s.Times("packet")), tt.packets)
+		testutil.Want(t, what+": gossiped", len(gossiped), tt.gossiped)
+		testutil.Want(t, what+": relayed", relayed, tt.relayed)
 		testutil.Want(t, "budget is used", s.Gossip.RelayBacklog(0) > 0, err == nil || tt.spent)
 	}
 }
@@ -50,7 +61,8 @@ func TestMessagesOfApplicationsAreToldApart(t *testing.T) {
 		testutil.Want(t, "datagram for "+receiver, s.Did(), want)
 	}
 	s.qs.OnMessage(s.Now, other)
-	testutil.Want(t, "invalid pattern", s.Did()+" "+s.Notice.Query, "log pattern (")
+	testutil.Want(t, "effects of an invalid pattern", s.Did(), "log pattern")
+	testutil.Want(t, "logged pattern", s.Notice.Query, "(")
 	s.receive("m1", 1, "_serf_application", nil)
 	s.receive("m1", 1, "q", nil)
 	testutil.Want(t, "recorded before the delivery", s.Did(), "record query clock 2, message, record query clock 3, query q")

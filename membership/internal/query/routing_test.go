@@ -11,17 +11,18 @@ import (
 )
 
 func TestQueryWaitsOnlyForTheRelayBudgetOfAMixedCluster(t *testing.T) {
+	const ms = time.Millisecond
 	for _, tt := range []struct {
 		plain, spent bool
 		params       eventbus.QueryParams
-		want         string
+		released     []time.Duration
 	}{
-		{true, true, eventbus.QueryParams{}, "[200ms]"},
-		{true, true, eventbus.QueryParams{Timeout: time.Minute}, "[200ms]"},
-		{true, true, eventbus.QueryParams{Timeout: 400 * time.Millisecond}, "[100ms]"},
-		{true, true, eventbus.QueryParams{Nodes: []string{"m1"}}, "[]"},
-		{true, false, eventbus.QueryParams{}, "[]"},
-		{false, true, eventbus.QueryParams{}, "[]"},
+		{true, true, eventbus.QueryParams{}, []time.Duration{200 * ms}},
+		{true, true, eventbus.QueryParams{Timeout: time.Minute}, []time.Duration{200 * ms}},
+		{true, true, eventbus.QueryParams{Timeout: 400 * ms}, []time.Duration{100 * ms}},
+		{true, true, eventbus.QueryParams{Nodes: []string{"m1"}}, nil},
+		{true, false, eventbus.QueryParams{}, nil},
+		{false, true, eventbus.QueryParams{}, nil},
 	} {
 		s := newScene(t, 3)
 		if tt.plain {
@@ -32,7 +33,7 @@ func TestQueryWaitsOnlyForTheRelayBudgetOfAMixedCluster(t *testing.T) {
 		}
 		s.qs.Start(s.Now, 1, &tt.params)
 		s.run(time.Second)
-		testutil.Want(t, fmt.Sprintf("%+v", tt), fmt.Sprint(s.Times("release")), tt.want)
+		testutil.WantList(t, fmt.Sprintf("%+v", tt), s.Times("release"), tt.released...)
 	}
 }
 
@@ -45,7 +46,7 @@ func TestQueriesOfOthersUseUpTheRelayBudget(t *testing.T) {
 	}
 	s.qs.Start(s.Now, 1, &eventbus.QueryParams{})
 	s.run(time.Second)
-	testutil.Want(t, "delay of the local query", fmt.Sprint(s.Times("release")), "[200ms]")
+	testutil.WantList(t, "delay of the local query", s.Times("release"), 200*time.Millisecond)
 }
 
 func TestDirectQueryIsGossipedOnceIfItsAckIsMissing(t *testing.T) {

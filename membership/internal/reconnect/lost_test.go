@@ -1,7 +1,6 @@
 package reconnect_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -40,7 +39,8 @@ func TestFirstPushPullRemovesLeftMembersBeyondTheLostOnes(t *testing.T) {
 			s.Env.MarkSynced()
 		}
 		s.rc.AbandonLeft([]string{"m1029", "m1030", "m2000"})
-		testutil.Want(t, "records", fmt.Sprint(s.Did(), s.rc.Lost()), want+"1024")
+		testutil.Want(t, "records", s.Did(), want)
+		testutil.Want(t, "lost members", s.rc.Lost(), 1024)
 	}
 }
 

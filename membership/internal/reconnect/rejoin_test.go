@@ -13,15 +13,16 @@ import (
 )
 
 func TestLoneMemberBacksOffUpToTheInterval(t *testing.T) {
-	for interval, want := range map[time.Duration]string{
-		0:                      "[0s 1s 3s 7s 15s 31s 1m1s]",
-		20 * time.Second:       "[0s 1s 3s 7s 15s 31s 51s]",
-		500 * time.Millisecond: "[0s 1s 2s 3s 4s 5s 6s]",
+	const sec = time.Second
+	for interval, want := range map[time.Duration][]time.Duration{
+		0:        {0, 1 * sec, 3 * sec, 7 * sec, 15 * sec, 31 * sec, 61 * sec},
+		20 * sec: {0, 1 * sec, 3 * sec, 7 * sec, 15 * sec, 31 * sec, 51 * sec},
+		sec / 2:  {0, 1 * sec, 2 * sec, 3 * sec, 4 * sec, 5 * sec, 6 * sec},
 	} {
 		s := newScene(1, lost(parttest.Target(1)), func(c *env.Settings) { c.ReconnectInterval = interval })
 		s.run(70 * time.Second)
 		times := s.Times("log attempt")
-		testutil.Want(t, fmt.Sprint("attempts with ", interval), fmt.Sprint(times[:7]), want)
+		testutil.WantList(t, fmt.Sprint("attempts with ", interval), times[:7], want...)
 		testutil.Want(t, "counted", s.Env.Stats.Rejoins, uint64(len(times)))
 	}
 }
@@ -31,20 +32,27 @@ func TestLoneMemberTriesAllCandidatesInTurn(t *testing.T) {
 	s.run(0)
 	testutil.Want(t, "first attempts", len(s.Times("rejoin")), 8)
 	s.run(time.Second)
-	testutil.Want(t, "attempts of the last", fmt.Sprint(s.Times("rejoin m10")), "[1s]")
+	testutil.WantList(t, "attempts of the last", s.Times("rejoin m10"), time.Second)
 	s.Did()
-	end := func(i int, err error) string {
-		return fmt.Sprint(s.rc.OnExchange(&swim.Event{Exchange: swim.Exchange(2 * i), Err: err}), " ", s.Did())
+	type result struct {
+		rejoined bool
+		effects  string
 	}
-	testutil.Want(t, "busy", end(16, swim.ErrBusy), "false ")
+	end := func(i int, err error) result {
+		rejoined := s.rc.OnExchange(&swim.Event{Exchange: swim.Exchange(2 * i), Err: err})
+		return result{rejoined, s.Did()}
+	}
+	testutil.Want(t, "busy", end(16, swim.ErrBusy), result{})
 	for i := 1; i <= 11; i++ {
-		testutil.Want(t, fmt.Sprint("failure ", i), end(i, errors.New("refused")) == "false log all failed", i == 10)
+		got := end(i, errors.New("refused"))
+		testutil.Want(t, fmt.Sprint("failure ", i), got == result{effects: "log all failed"}, i == 10)
 	}
-	testutil.Want(t, "only itself", end(12, nil), "true log joined itself")
+	testutil.Want(t, "only itself", end(12, nil),
+		result{rejoined: true, effects: "log joined itself"})
 	s.Node.Err = swim.ErrBusy
 	s.run(2 * time.Second)
 	testutil.Want(t, "no free stream", s.Did(), "log attempt, log dropped")
 	s.Join(1, 1)
-	testutil.Want(t, "success", end(13, nil), "true log rejoined")
-	testutil.Want(t, "repeated result", end(13, nil), "false ")
+	testutil.Want(t, "success", end(13, nil), result{rejoined: true, effects: "log rejoined"})
+	testutil.Want(t, "repeated result", end(13, nil), result{})
 }

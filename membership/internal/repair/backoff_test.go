@@ -1,7 +1,6 @@
 package repair_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -10,7 +9,11 @@ import (
 )
 
 func TestOnlyRepairsWithoutNewsBackOff(t *testing.T) {
-	for learned, want := range map[bool]string{false: "[1s 2s 4s 8s 16s 32s 1m2s]", true: "[1s 2s 3s 4s 5s 6s 7s]"} {
+	const sec = time.Second
+	for learned, want := range map[bool][]time.Duration{
+		false: {1 * sec, 2 * sec, 4 * sec, 8 * sec, 16 * sec, 32 * sec, 62 * sec},
+		true:  {1 * sec, 2 * sec, 3 * sec, 4 * sec, 5 * sec, 6 * sec, 7 * sec},
+	} {
 		s := newScene(2)
 		s.Node.Absent = true
 		for range 70 {
@@ -19,7 +22,7 @@ func TestOnlyRepairsWithoutNewsBackOff(t *testing.T) {
 			s.rp.OnCompared(learned)
 			s.Wait(time.Second)
 		}
-		testutil.Want(t, "repairs", fmt.Sprint(s.Times("push/pull")[:7]), want)
+		testutil.WantList(t, "repairs", s.Times("push/pull")[:7], want...)
 	}
 }
 

@@ -1,10 +1,10 @@
 package repair_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
+	"serf/eventbus"
 	"serf/membership/internal/env"
 	"serf/membership/internal/wire"
 	"serf/membership/snapshot"
@@ -16,24 +16,32 @@ func TestFarClocksAreReported(t *testing.T) {
 	const far = 1 << 40
 	member := func(ltime uint64) func(*wire.Digest) { return func(d *wire.Digest) { d.Clocks.Member = ltime } }
 	s := newScene(2, func(c *env.Settings) { c.Recovered, c.ApplicationState = new(snapshot.Recovered), true })
-	step := func(what string, ltime uint64, want string) {
+	type result struct {
+		counters, effects string
+		changed           bool
+	}
+	step := func(what string, ltime uint64, want result) {
 		t.Helper()
 		s.Forget()
 		s.rp.Observe()
 		s.ack(1, member(ltime))
-		testutil.Want(t, what, fmt.Sprint(s.Counted(), "; ", s.Did(), "; ", s.Env.Changed()), want)
+		testutil.Want(t, what, result{s.Counted(), s.Did(), s.Env.Changed()}, want)
 	}
-	step("beyond the range", 1<<63, "LTimeRefused; log dropped; true")
-	step("far ahead", far, "ClocksMoved; log clock; true")
+	step("beyond the range", 1<<63,
+		result{counters: "LTimeRefused", effects: "log dropped", changed: true})
+	step("far ahead", far, result{counters: "ClocksMoved", effects: "log clock", changed: true})
 	s.Table.Announce(0)
 	s.rp.NoteIntent(far)
-	step("far behind", 5, "; expedite 1; false")
-	step("far behind again", 5, "ClocksMoved; record clock 0, record clock 5, log clock; true")
+	step("far behind", 5, result{effects: "expedite 1"})
+	step("far behind again", 5, result{
+		counters: "ClocksMoved", effects: "record clock 0, record clock 5, log clock",
+		changed: true,
+	})
 	d, _ := wire.DecodeDigest(s.rp.AppendDigest(nil, s.rp.AppendRequest(nil)))
 	testutil.Want(t, "times afterwards: LTime", s.Table.LTime("m0"), 5)
 	testutil.Want(t, "times afterwards: Intent", d.Intent, 0)
-	step("ahead", 9, "; ; true")
-	step("behind", 7, "; ; false")
+	step("ahead", 9, result{changed: true})
+	step("behind", 7, result{})
 }
 
 func TestJoiningPeerDoesNotSetAClockBack(t *testing.T) {
@@ -55,7 +63,9 @@ func TestLeavingMemberStaysLeavingWhenItsClockIsSetBack(t *testing.T) {
 		s.ack(1, func(d *wire.Digest) { d.Clocks.Member = 5 })
 	}
 	_, announced := s.Table.TakeChanges()
-	testutil.Want(t, "clock, status and join intents", fmt.Sprint(s.Table.Time(), s.Table.Member("m0").Status, announced), "5 leaving []")
+	testutil.Want(t, "clock", s.Table.Time(), 5)
+	testutil.Want(t, "status", s.Table.Member("m0").Status, eventbus.StatusLeaving)
+	testutil.Want(t, "join intents", len(announced), 0)
 }
 
 func TestRangeOfDigestsFollowsAnEventClockThatIsSetBack(t *testing.T) {

@@ -98,20 +98,30 @@ func TestDifferenceThatGossipExplainsStartsNoRepair(t *testing.T) {
 func TestDigestCoversOnlyEventsThatBothSidesStore(t *testing.T) {
 	s := newScene(2, func(c *env.Settings) { c.User.Window = 10 })
 	s.receive(99)
-	for request, want := range map[[2]uint64]string{{0, 100}: "90 100", {95, 100}: "95 100", {0, 50}: "90 90"} {
-		d, _ := wire.DecodeDigest(s.rp.AppendDigest(nil, wire.AppendDigestRequest(nil, request[0], request[1])))
-		testutil.Want(t, fmt.Sprint("range for ", request), fmt.Sprint(d.From, d.To), want)
+	type span struct{ from, to uint64 }
+	for request, want := range map[span]span{
+		{0, 100}: {90, 100}, {95, 100}: {95, 100}, {0, 50}: {90, 90},
+	} {
+		b := wire.AppendDigestRequest(nil, request.from, request.to)
+		d, _ := wire.DecodeDigest(s.rp.AppendDigest(nil, b))
+		testutil.Want(t, fmt.Sprint("range for ", request), span{d.From, d.To}, want)
 	}
-	testutil.Want(t, "request before an ack", fmt.Sprint(wire.DecodeDigestRequest(s.rp.AppendRequest(nil))), "90 90 true")
+	requested := func() span {
+		from, to, ok := wire.DecodeDigestRequest(s.rp.AppendRequest(nil))
+		testutil.Want(t, "request is valid", ok, true)
+		return span{from, to}
+	}
+	testutil.Want(t, "request before an ack", requested(), span{from: 90, to: 90})
 	s.ack(1, otherEvents, func(d *wire.Digest) { d.From = 0 })
 	testutil.Want(t, "fetches for an earlier range", len(s.Times("request")), 0)
-	testutil.Want(t, "request after an ack", fmt.Sprint(wire.DecodeDigestRequest(s.rp.AppendRequest(nil))), "90 100 true")
+	testutil.Want(t, "request after an ack", requested(), span{from: 90, to: 100})
 }
 
 func TestMemberWithoutAPushPullDiffersAndHasNoClocks(t *testing.T) {
 	s := newUnsynced(2)
 	d, _ := wire.DecodeDigest(s.rp.AppendDigest(nil, s.rp.AppendRequest(nil)))
-	testutil.Want(t, "digest", fmt.Sprint(d.Clocks, d.Members != newScene(2).rp.MemberSum()), "{0 0 0} true")
+	testutil.Want(t, "clocks in the digest", d.Clocks, wire.Clocks{})
+	testutil.Want(t, "members differ", d.Members != newScene(2).rp.MemberSum(), true)
 	for range 2 {
 		s.ack(1, otherMembers, func(d *wire.Digest) { d.Clocks.Member = 9 })
 	}

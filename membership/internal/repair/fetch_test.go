@@ -32,7 +32,8 @@ func TestFetchesAreLimited(t *testing.T) {
 		s.finish(newScene(2).replyTo(s), nil)
 		s.Wait(time.Second / 4)
 	}
-	testutil.Want(t, "fetches without news", fmt.Sprint(s.Times("request")), "[0s 500ms 1.5s 3.5s 7.5s]")
+	testutil.WantList(t, "fetches without news", s.Times("request"),
+		0, 500*time.Millisecond, 1500*time.Millisecond, 3500*time.Millisecond, 7500*time.Millisecond)
 
 	s = newUnsynced(2)
 	s.ack(1, otherEvents, func(d *wire.Digest) { d.Clocks.Event = 1 })
@@ -69,7 +70,7 @@ func TestOnlyTheFastestOfSeveralFetchesContinues(t *testing.T) {
 		s.Wait(10 * time.Millisecond)
 	}
 	s.run(time.Second)
-	testutil.Want(t, "requests", fmt.Sprint(s.Times("request")), "[0s 1s 2.1s]")
+	testutil.WantList(t, "requests", s.Times("request"), 0, time.Second, 2100*time.Millisecond)
 }
 
 func TestPeerIsAskedInTurnIfItHasOtherEvents(t *testing.T) {
@@ -102,7 +103,7 @@ func TestFetchesArePacedWithoutPushPulls(t *testing.T) {
 		}
 		s.Wait(time.Second / 4)
 	}
-	testutil.Want(t, "fetches", fmt.Sprint(s.Times("request")), "[0s 500ms 1s]")
+	testutil.WantList(t, "fetches", s.Times("request"), 0, 500*time.Millisecond, time.Second)
 }
 
 func TestFetchEndsIfAReplyDoesNotAdvance(t *testing.T) {

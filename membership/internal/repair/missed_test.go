@@ -1,7 +1,6 @@
 package repair_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -32,8 +31,11 @@ func TestGapCountsAsMissedAfterSixteenAcks(t *testing.T) {
 			s.Wait(time.Second)
 			s.ack(1)
 		}
-		testutil.Want(t, "reported", fmt.Sprint(s.Times("log missed")) == "[16s]", s.Env.Synced())
-		testutil.Want(t, "reports", len(s.Times("log missed")) == 0, !s.Env.Synced())
+		var want []time.Duration
+		if s.Env.Synced() {
+			want = []time.Duration{16 * time.Second}
+		}
+		testutil.WantList(t, "reports", s.Times("log missed"), want...)
 	}
 }
 

@@ -1,7 +1,6 @@
 package repair_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -13,7 +12,14 @@ import (
 
 func TestEventWaitsForTheFetchOfAnEarlierOne(t *testing.T) {
 	ordered := func(c *env.Settings) { c.EventOrderWait = time.Second }
-	for what, want := range map[string]string{"reply": "[1.5s] []", "no reply": "[3s] [3s]", "plain peer": "[1s] [1s]"} {
+	for what, want := range map[string]struct {
+		delivered time.Duration
+		expedited []time.Duration
+	}{
+		"reply":      {delivered: 1500 * time.Millisecond},
+		"no reply":   {delivered: 3 * time.Second, expedited: []time.Duration{3 * time.Second}},
+		"plain peer": {delivered: time.Second, expedited: []time.Duration{time.Second}},
+	} {
 		s, peer := newScene(2, ordered), newScene(2)
 		peer.receive(1)
 		s.ack(1)
@@ -27,7 +33,8 @@ func TestEventWaitsForTheFetchOfAnEarlierOne(t *testing.T) {
 			s.finish(peer.replyTo(s), nil)
 		}
 		s.run(time.Minute)
-		testutil.Want(t, what, fmt.Sprint(s.Times("user e2"), s.Times("expedite 1")), want)
+		testutil.WantList(t, what+": delivered", s.Times("user e2"), want.delivered)
+		testutil.WantList(t, what+": expedited", s.Times("expedite 1"), want.expedited...)
 	}
 }
 
@@ -53,7 +60,7 @@ func TestEachPartOfAFetchExtendsTheWaitOfLaterEvents(t *testing.T) {
 	s.run(2500 * time.Millisecond)
 	s.finish(s.partUpTo(eventbus.EventKey{LTime: 5}), nil)
 	s.run(time.Minute)
-	testutil.Want(t, "delivery", fmt.Sprint(s.Times("user e9")), "[4.5s]")
+	testutil.WantList(t, "delivery", s.Times("user e9"), 4500*time.Millisecond)
 }
 
 func TestMemberWithoutAPushPullNeitherFetchesNorWaitsForAFetch(t *testing.T) {

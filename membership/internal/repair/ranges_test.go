@@ -1,7 +1,6 @@
 package repair_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -52,31 +51,33 @@ func TestComparisonIsAnsweredWithTheRangesThatDiffer(t *testing.T) {
 	request := func(from, to string, sums int) []byte {
 		return wire.AppendCompare(nil, &wire.CompareRequest{From: from, Node: to, Sums: []byte(strings.Repeat("x", sums))})
 	}
+	const emptyReply = -1
 	for _, tt := range []struct {
 		what    string
 		members int
 		before  func(scene)
 		request []byte
-		want    string // members in the reply, or -1 for an empty one; effects
+		listed  int // members in the reply
+		effects string
 	}{
-		{"mutual", 3, nil, request("m1", "m0", 8), "3; reply, request @1"},
-		{"in turn", 3, nil, request("", "m0", 8), "3; reply"},
-		{"from itself", 3, nil, request("m0", "m0", 8), "3; reply"},
-		{"from a failed member", 3, func(s scene) { s.Depart(1, false) }, request("m1", "m0", 8), "3; reply, request @1"},
-		{"from a left member", 3, func(s scene) { s.Depart(1, true) }, request("m1", "m0", 8), "3; reply"},
-		{"equal", 3, nil, wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Sums: make([]byte, 8)}), "0; reply"},
+		{"mutual", 3, nil, request("m1", "m0", 8), 3, "reply, request @1"},
+		{"in turn", 3, nil, request("", "m0", 8), 3, "reply"},
+		{"from itself", 3, nil, request("m0", "m0", 8), 3, "reply"},
+		{"from a failed member", 3, func(s scene) { s.Depart(1, false) }, request("m1", "m0", 8), 3, "reply, request @1"},
+		{"from a left member", 3, func(s scene) { s.Depart(1, true) }, request("m1", "m0", 8), 3, "reply"},
+		{"equal", 3, nil, wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Sums: make([]byte, 8)}), 0, "reply"},
 		{"later leave", 3, func(s scene) { s.Depart(1, true); s.Table.OnLeaveIntent(0, 5, "m1", false) },
-			wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Intent: 4, Sums: make([]byte, 8)}), "3; reply"},
+			wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Intent: 4, Sums: make([]byte, 8)}), 3, "reply"},
 		{"known leave", 3, func(s scene) { s.Depart(1, true); s.Table.OnLeaveIntent(0, 5, "m1", false) },
-			wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Intent: 5, Sums: make([]byte, 8)}), "0; reply"},
-		{"for another member", 3, nil, request("m1", "m2", 8), "-1; reply"},
-		{"without sums", 3, nil, request("m1", "m0", 7), "-1; reply"},
-		{"unknown sender", 3, nil, request("m9", "m0", 8), "-1; reply"},
-		{"after an absence", 3, func(s scene) { s.Node.Absent = true }, request("m1", "m0", 8), "-1; reply"},
-		{"during a transfer", 3, func(s scene) { s.Node.Transferring = true }, request("m9", "m0", 8), "0; reply"},
-		{"too many in the detector", 513, func(s scene) { s.Depart(2, true); s.Table.OnLeaveIntent(0, 5, "m2", true) }, request("m1", "m0", 8), "-1; reply"},
-		{"too many statuses", 513, func(s scene) { delete(s.Node.Members, "m2") }, request("m1", "m0", 8), "-1; reply"},
-		{"too many ranges", 3, nil, request("m1", "m0", 8*wire.RangesMax+1), "-1; log dropped"},
+			wire.AppendCompare(nil, &wire.CompareRequest{Node: "m0", Intent: 5, Sums: make([]byte, 8)}), 0, "reply"},
+		{"for another member", 3, nil, request("m1", "m2", 8), emptyReply, "reply"},
+		{"without sums", 3, nil, request("m1", "m0", 7), emptyReply, "reply"},
+		{"unknown sender", 3, nil, request("m9", "m0", 8), emptyReply, "reply"},
+		{"after an absence", 3, func(s scene) { s.Node.Absent = true }, request("m1", "m0", 8), emptyReply, "reply"},
+		{"during a transfer", 3, func(s scene) { s.Node.Transferring = true }, request("m9", "m0", 8), 0, "reply"},
+		{"too many in the detector", 513, func(s scene) { s.Depart(2, true); s.Table.OnLeaveIntent(0, 5, "m2", true) }, request("m1", "m0", 8), emptyReply, "reply"},
+		{"too many statuses", 513, func(s scene) { delete(s.Node.Members, "m2") }, request("m1", "m0", 8), emptyReply, "reply"},
+		{"too many ranges", 3, nil, request("m1", "m0", 8*wire.RangesMax+1), emptyReply, "log dropped"},
 	} {
 		s := newScene(tt.members)
 		if tt.before != nil {
@@ -85,14 +86,18 @@ func TestComparisonIsAnsweredWithTheRangesThatDiffer(t *testing.T) {
 		s.Forget()
 		testutil.Want(t, tt.what+": replied", s.rp.OnRequest(s.Now, 1, tt.request), tt.what != "too many ranges")
 		s.run(time.Second)
-		members := -1
+		members := emptyReply
 		if state, err := swim.DecodeState(s.Reply); err == nil {
 			members = len(state.Members)
 		}
-		testutil.Want(t, tt.what, fmt.Sprint(members, "; ", s.Did()), tt.want)
+		testutil.Want(t, tt.what+": members in the reply", members, tt.listed)
+		testutil.Want(t, tt.what+": effects", s.Did(), tt.effects)
 		if tt.what == "mutual" {
 			q, _ := wire.DecodeCompare(s.Node.Sent)
-			testutil.Want(t, "comparison in turn", fmt.Sprint(q.From, q.Node, len(q.Sums), s.Env.Changed()), "m18 true")
+			testutil.Want(t, "comparison in turn: From", q.From, "")
+			testutil.Want(t, "comparison in turn: Node", q.Node, "m1")
+			testutil.Want(t, "comparison in turn: bytes of sums", len(q.Sums), 8)
+			testutil.Want(t, "timers are armed", s.Env.Changed(), true)
 			s.rp.OnRequest(s.Now, 1, tt.request)
 			testutil.Want(t, "another one meanwhile", s.rp.Deadline(), env.Never)
 			s.finish(nil, nil)
@@ -107,7 +112,8 @@ func TestRangesGrowWithTheClusterUpToALimit(t *testing.T) {
 		s.ack(1, otherMembers)
 		s.ack(1, otherMembers)
 		q, _ := wire.DecodeCompare(s.Node.Sent)
-		testutil.Want(t, "request", fmt.Sprint(q.From, " ", len(q.Sums)/8), fmt.Sprint("m0 ", ranges))
+		testutil.Want(t, "sender", q.From, "m0")
+		testutil.Want(t, "ranges", len(q.Sums)/8, ranges)
 	}
 }
 

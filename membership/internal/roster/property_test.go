@@ -2,6 +2,7 @@ package roster
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -76,13 +77,13 @@ func TestMergeTwiceIsMergeOnce(t *testing.T) {
 		}
 		state := encodePushPull(s)
 		m.merge(state)
-		once := fmt.Sprint(m.statuses())
+		once := m.statuses()
 		m.events = nil
 		m.takeChanges()
 		m.merge(state)
 		m.takeChanges()
-		if got := fmt.Sprint(m.statuses()); got != once {
-			rt.Fatalf("merged once %s, twice %s", once, got)
+		if got := m.statuses(); !maps.Equal(got, once) {
+			rt.Fatalf("merged once %v, twice %v", once, got)
 		}
 		if len(m.events) > 0 {
 			rt.Fatalf("the second merge caused %v", m.events)

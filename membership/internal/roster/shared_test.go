@@ -2,6 +2,8 @@ package roster
 
 import (
 	"fmt"
+	"maps"
+	"reflect"
 	"testing"
 	"time"
 
@@ -79,10 +81,13 @@ func TestPopulationDoesNotChangeTheLocalMember(t *testing.T) {
 		m := newSharedFixture("self", s)
 		m.table.OnJoin(0, &tt.local)
 		m.table.OnJoinIntent(0, tt.ltime, "self")
-		describe := func() string { return fmt.Sprint(*m.table.Member("self"), m.table.LTime("self")) }
-		before := describe()
+		before, ltime := *m.table.Member("self"), m.table.LTime("self")
+		before.Tags = maps.Clone(before.Tags)
 		m.table.Populate()
-		testutil.Want(t, "with another "+what, describe(), before)
+		if got := *m.table.Member("self"); !reflect.DeepEqual(got, before) {
+			t.Errorf("with another %s: got %+v, want %+v", what, got, before)
+		}
+		testutil.Want(t, "time with another "+what, m.table.LTime("self"), ltime)
 		testutil.Want(t, "members", m.table.Len(), 2)
 	}
 }

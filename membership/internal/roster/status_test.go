@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
 	"serf/membership/internal/wire"
+	"serf/sim/testutil"
 	"serf/sim/testutil/membertest"
 	"serf/swim"
 )
@@ -24,18 +26,19 @@ func TestReapIsStrictlyAfterTheTimeout(t *testing.T) {
 	m.table.OnLeaveIntent(115, 6, "forced", false) // still counts from when it failed
 	for _, test := range []struct {
 		at   int64
-		want string
+		want []string
 	}{
-		{110, "[failed forced left self]"}, {111, "[forced left self]"}, {120, "[forced left self]"}, {121, "[self]"},
+		{110, []string{"failed", "forced", "left", "self"}},
+		{111, []string{"forced", "left", "self"}},
+		{120, []string{"forced", "left", "self"}},
+		{121, []string{"self"}},
 	} {
 		m.table.reap(test.at)
 		var got []string
 		for _, member := range m.table.List() {
 			got = append(got, member.Name)
 		}
-		if fmt.Sprint(got) != test.want {
-			t.Errorf("at %d: %v, want %s", test.at, got, test.want)
-		}
+		testutil.WantList(t, fmt.Sprint("members at ", test.at), got, test.want...)
 	}
 	m.check(t)
 }
@@ -51,8 +54,11 @@ func TestFullTableEvictsEarliestDeparture(t *testing.T) {
 	m.table.OnDeparture(2, "a", false, nil)
 	m.table.OnDeparture(1, "b", false, nil)
 	m.join("c")
-	if got := fmt.Sprint(m.statuses()); got != fmt.Sprint(map[string]membertest.Status{"a": {Word: "failed", LTime: 0}, "c": {Word: "alive", LTime: 0}, "self": {Word: "alive", LTime: 0}}) {
-		t.Errorf("members %v, want a, c and self", got)
+	want := map[string]membertest.Status{
+		"a": {Word: "failed"}, "c": {Word: "alive"}, "self": {Word: "alive"},
+	}
+	if got := m.statuses(); !maps.Equal(got, want) {
+		t.Errorf("members %v, want %v", got, want)
 	}
 	if m.table.env.Stats.MembersEvicted != 1 || m.table.env.Stats.MembersFull != 1 {
 		t.Errorf("evicted %d, full %d, want 1 and 1", m.table.env.Stats.MembersEvicted, m.table.env.Stats.MembersFull)

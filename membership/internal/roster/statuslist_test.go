@@ -1,13 +1,14 @@
 package roster
 
 import (
-	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"testing"
 	"time"
 
 	"serf/membership/internal/wire"
+	"serf/sim/testutil"
 	"serf/swim"
 )
 
@@ -55,10 +56,11 @@ func TestIdenticalStateIsMergedLikeDecodedState(t *testing.T) {
 				m.merge(state)
 				m.takeChanges()
 			}
-			got := fmt.Sprint(caching.statuses(), caching.table.Time(), caching.table.env.Stats)
-			if want := fmt.Sprint(decoding.statuses(), decoding.table.Time(), decoding.table.env.Stats); got != want {
-				t.Errorf("got  %s\nwant %s", got, want)
+			if got, want := caching.statuses(), decoding.statuses(); !maps.Equal(got, want) {
+				t.Errorf("statuses: got %v, want %v", got, want)
 			}
+			testutil.Want(t, "clock", caching.table.Time(), decoding.table.Time())
+			testutil.Want(t, "counters", caching.table.env.Stats, decoding.table.env.Stats)
 			if change.name == "nothing" && caching.table.env.Stats.LeftRepeated != 2 {
 				t.Errorf("two members left, %d of them repeated", caching.table.env.Stats.LeftRepeated)
 			}

@@ -1,7 +1,6 @@
 package spread_test
 
 import (
-	"fmt"
 	"math"
 	"testing"
 	"time"
@@ -15,13 +14,24 @@ import (
 func TestMessageMustFitIntoAPacket(t *testing.T) {
 	p := parttest.New(2)
 	p.Node.IsRepaired = true
-	for size, want := range map[int]string{1395: "false false 3 ", 1396: "true true 0 MessageTooLarge×2log dropped, log dropped"} {
+	for size, want := range map[int]struct {
+		rejected          bool
+		gossiped          int
+		counters, effects string
+	}{
+		1395: {gossiped: 3},
+		1396: {rejected: true, counters: "MessageTooLarge×2", effects: "log dropped, log dropped"},
+	} {
 		m := make([]byte, size)
 		p.Gossip.Push(p.Now, spread.Events, m)
 		p.Gossip.PushOnce(p.Now, spread.Events, m)
 		_, err := p.Gossip.Track(p.Now, spread.Events, m)
 		testutil.Want(t, "in flight", p.Gossip.InFlight(spread.Events) == 1, err == nil)
-		testutil.Want(t, "result", fmt.Sprint(p.Gossip.Check(m) != nil, err != nil, len(p.Gossiped(spread.Events)), " ", p.Counted(), p.Did()), want)
+		testutil.Want(t, "rejected by Check", p.Gossip.Check(m) != nil, want.rejected)
+		testutil.Want(t, "rejected by Track", err != nil, want.rejected)
+		testutil.Want(t, "gossiped", len(p.Gossiped(spread.Events)), want.gossiped)
+		testutil.Want(t, "counters", p.Counted(), want.counters)
+		testutil.Want(t, "effects", p.Did(), want.effects)
 		p.Gossip.NextSent()
 	}
 }
@@ -35,15 +45,24 @@ func TestBroadcastsExpireInTheirOrder(t *testing.T) {
 	p.Wait(time.Second)
 	p.Gossip.PushFor(p.Now, spread.Queries, nil, math.MaxInt64)
 	p.Gossip.Push(p.Now, spread.Events, nil)
-	for _, want := range []string{"1 4 1", "1 3 1", "1 3 0", "1 2 0"} {
+	for _, want := range []struct{ queries, events int }{{4, 1}, {3, 1}, {3, 0}, {2, 0}} {
 		p.Gossip.DropExpired(p.Now)
-		testutil.Want(t, fmt.Sprint("queued at ", p.At()), fmt.Sprint(p.Gossip.Len(spread.Intents), p.Gossip.Len(spread.Queries), p.Gossip.Len(spread.Events)), want)
+		at := time.Duration(p.At()).String()
+		testutil.Want(t, "intents at "+at, p.Gossip.Len(spread.Intents), 1)
+		testutil.Want(t, "queries at "+at, p.Gossip.Len(spread.Queries), want.queries)
+		testutil.Want(t, "events at "+at, p.Gossip.Len(spread.Events), want.events)
 		p.Wait(7 * time.Second)
 	}
 }
 
 func TestQueueDepthFollowsTheClusterSize(t *testing.T) {
-	for members, want := range map[int]string{1: "5 QueueWarnings×2 QueuePruned×7", 4: "8 QueueWarnings×2 QueuePruned×4"} {
+	for members, want := range map[int]struct {
+		queued   int
+		counters string
+	}{
+		1: {queued: 5, counters: "QueueWarnings×2 QueuePruned×7"},
+		4: {queued: 8, counters: "QueueWarnings×2 QueuePruned×4"},
+	} {
 		p := parttest.New(members, func(c *env.Settings) {
 			c.MinQueueDepth, c.MaxQueueDepth, c.QueueDepthWarning, c.QueueCheckInterval = 5, 1, 3, 6*time.Second
 		})
@@ -51,8 +70,9 @@ func TestQueueDepthFollowsTheClusterSize(t *testing.T) {
 			p.Gossip.Push(p.Now, spread.Intents, nil)
 			p.Wait(time.Second)
 		}
-		testutil.Want(t, "queue", fmt.Sprint(p.Gossip.Len(spread.Intents), " ", p.Counted()), want)
-		testutil.Want(t, "warnings", fmt.Sprint(p.Times("log depth")), "[2s 8s]")
+		testutil.Want(t, "queued", p.Gossip.Len(spread.Intents), want.queued)
+		testutil.Want(t, "counters", p.Counted(), want.counters)
+		testutil.WantList(t, "warnings", p.Times("log depth"), 2*time.Second, 8*time.Second)
 	}
 }
 

@@ -2,7 +2,6 @@ package spread_test
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 	"time"
 
@@ -19,7 +18,7 @@ func TestUnicastsLeaveWhenTheyAreDue(t *testing.T) {
 	}
 	p.Gossip.Hold(p.Now, 0, []byte{1})
 	p.Run(time.Minute, func() int64 { return env.Never })
-	testutil.Want(t, "times", fmt.Sprint(p.Times("")), "[0s 1s 2s 3s]")
+	testutil.WantList(t, "times", p.Times(""), 0, time.Second, 2*time.Second, 3*time.Second)
 	testutil.Want(t, "messages: effects", p.Did(), "release, packet @1, packet @2, stream @3")
 	testutil.Want(t, "messages: counters", p.Counted(), "")
 	p.Node.Err = errors.New("busy")
