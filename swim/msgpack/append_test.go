@@ -9,6 +9,8 @@ import (
 
 	"github.com/ugorji/go/codec"
 	"pgregory.net/rapid"
+
+	"serf/sim/testutil"
 )
 
 // oracle is the library with the settings for the old format.
@@ -104,12 +106,14 @@ func TestMapHeaderIsReadBack(t *testing.T) {
 func head(b []byte) []byte { return b[:min(len(b), 16)] }
 
 func TestNewFormatsUseTheShortestHeader(t *testing.T) {
-	for n, want := range map[int]string{31: "bf c4", 32: "d9 c4", 255: "d9 c4", 256: "da c5", 65535: "da c5", 65536: "db c6"} {
+	for n, want := range map[int]struct{ str, bin byte }{
+		31: {0xbf, 0xc4}, 32: {0xd9, 0xc4}, 255: {0xd9, 0xc4},
+		256: {0xda, 0xc5}, 65535: {0xda, 0xc5}, 65536: {0xdb, 0xc6},
+	} {
 		text := strings.Repeat("x", n)
 		str, bin := AppendStr8String(nil, text), AppendBin(nil, []byte(text))
-		if got := fmt.Sprintf("%x %x", str[0], bin[0]); got != want {
-			t.Errorf("%d bytes begin with %s, want %s", n, got, want)
-		}
+		testutil.Want(t, fmt.Sprint("header of a str of length ", n), str[0], want.str)
+		testutil.Want(t, fmt.Sprint("header of a bin of length ", n), bin[0], want.bin)
 		for _, b := range [][]byte{str, bin} {
 			r := NewReader(b)
 			if got, err := r.Bytes(); string(got) != text || err != nil {
@@ -120,7 +124,6 @@ func TestNewFormatsUseTheShortestHeader(t *testing.T) {
 }
 
 func TestNilAndEmptyBinDiffer(t *testing.T) {
-	if got := fmt.Sprintf("%x %x", AppendBin(nil, nil), AppendBin(nil, []byte{})); got != "c0 c400" {
-		t.Errorf("got %s, want c0 c400", got)
-	}
+	testutil.WantList(t, "nil", AppendBin(nil, nil), 0xc0)
+	testutil.WantList(t, "empty", AppendBin(nil, []byte{}), 0xc4, 0x00)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -253,13 +254,16 @@ func TestFirstErrorIsKept(t *testing.T) {
 }
 
 func TestExtensionsNeedTheirName(t *testing.T) {
-	for input, want := range map[string]string{"\x93\x01\x02\x03": "a", "\x83\xa1a\x01\xa0\x02\xa1b\x03": "a b"} {
+	for input, want := range map[string][]string{
+		"\x93\x01\x02\x03":               {"a"},
+		"\x83\xa1a\x01\xa0\x02\xa1b\x03": {"a", "b"},
+	} {
 		f, names := NewFields([]byte(input)), []string(nil)
 		for f.Begin([]string{"a", "", "b"}); f.More(); f.Uint8() {
 			names = append(names, f.Name())
 		}
-		if got := strings.Join(names, " "); got != want || f.Fault() != nil {
-			t.Errorf("%x has the fields %q and error %v, want %q", input, got, f.Fault(), want)
+		if !slices.Equal(names, want) || f.Fault() != nil {
+			t.Errorf("%x has the fields %q and error %v, want %q", input, names, f.Fault(), want)
 		}
 	}
 }

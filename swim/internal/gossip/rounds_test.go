@@ -18,7 +18,9 @@ func TestBroadcastIsRepeatedOncePerIntervalUntilItsLimit(t *testing.T) {
 	q.Push("", userMessage(1), false)
 	p.Send.Arm()
 	p.Run(time.Minute)
-	testutil.Want(t, "packets", fmt.Sprint(p.Times("to m1", time.Minute)), "[0s 200ms 300ms 400ms 600ms 800ms]")
+	const ms = time.Millisecond
+	testutil.WantList(t, "packets", p.Times("to m1", time.Minute),
+		0, 200*ms, 300*ms, 400*ms, 600*ms, 800*ms)
 	testutil.Want(t, "counters", p.Counted(), "GossipRounds×6 GossipPackets×6")
 }
 

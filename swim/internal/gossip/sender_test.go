@@ -1,7 +1,6 @@
 package gossip_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -45,7 +44,7 @@ func TestAddedMessageMustFitIntoThePacket(t *testing.T) {
 	for _, size := range []int{0, 1000, 397, 396} {
 		p.Send.AddMessage(e, userMessage(size))
 	}
-	testutil.Want(t, "messages", fmt.Sprint(e.Batch.Sizes), "[1000 396]")
+	testutil.WantList(t, "messages", e.Batch.Sizes, 1000, 396)
 }
 
 func TestOversizedBroadcastIsCounted(t *testing.T) {

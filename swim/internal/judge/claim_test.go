@@ -11,18 +11,23 @@ import (
 )
 
 func TestClaimOfAReapedMemberNeedsAnAck(t *testing.T) {
+	const (
+		unconfirmed = "ClaimsVerified ClaimsRepeated"
+		confirmed   = "AliveApplied ClaimsVerified ClaimsConfirmed ClaimsRepeated"
+	)
 	for _, tt := range []struct {
 		what        string
 		from        uint32 // of the dead message
 		host        parttest.Host
 		incarnation uint32
-		want        string // joins; counters of the claim
+		joins       []time.Duration
+		counters    string
 	}{
-		{"newer", 2, 0, 2, "[0s]; AliveApplied AliveOldIncarnation"},
-		{"silent", 2, 0, 1, "[]; ClaimsVerified ClaimsRepeated"},
-		{"acked", 2, parttest.Acks, 1, "[1ms]; AliveApplied ClaimsVerified ClaimsConfirmed ClaimsRepeated"},
-		{"acked after a leave", 1, parttest.Acks, 1, "[]; ClaimsVerified ClaimsRepeated"},
-		{"acked over a stream after a leave", 1, parttest.Streams, 1, "[251ms]; AliveApplied ClaimsVerified ClaimsConfirmed ClaimsRepeated"},
+		{"newer", 2, 0, 2, []time.Duration{0}, "AliveApplied AliveOldIncarnation"},
+		{"silent", 2, 0, 1, nil, unconfirmed},
+		{"acked", 2, parttest.Acks, 1, []time.Duration{1 * ms}, confirmed},
+		{"acked after a leave", 1, parttest.Acks, 1, nil, unconfirmed},
+		{"acked over a stream after a leave", 1, parttest.Streams, 1, []time.Duration{251 * ms}, confirmed},
 	} {
 		s := newScene(t, 3)
 		s.dead(1, 1, tt.from, 2)
@@ -33,9 +38,11 @@ func TestClaimOfAReapedMemberNeedsAnAck(t *testing.T) {
 		s.alive(1, tt.incarnation, 1)
 		s.alive(1, tt.incarnation, 1)
 		s.Run(5 * time.Second)
-		testutil.Want(t, tt.what, fmt.Sprint(s.Times("join m1", begin+time.Minute), "; ", s.Counted()), tt.want)
+		testutil.WantList(t, tt.what+": joins", s.Times("join m1", begin+time.Minute), tt.joins...)
+		testutil.Want(t, tt.what+": counters", s.Counted(), tt.counters)
 		if tt.what == "silent" {
-			testutil.Want(t, "pings", fmt.Sprint(s.Times("dead+ping to m1", begin+time.Minute)), "[0s 250ms 500ms 750ms 1s 1.25s]")
+			testutil.WantList(t, "pings", s.Times("dead+ping to m1", begin+time.Minute),
+				0, 250*ms, 500*ms, 750*ms, 1000*ms, 1250*ms)
 			s.alive(1, 1, 1)
 			s.alive(1, 2, 1)
 			s.Run(500 * ms)

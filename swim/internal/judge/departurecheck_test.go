@@ -1,7 +1,6 @@
 package judge_test
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -131,7 +130,8 @@ func TestFewCheckEarlyDeathsInALargeCluster(t *testing.T) {
 		s.Run(time.Second)
 		if s.Table.Count(table.Dead) > 0 {
 			testutil.Want(t, "dead after a probe interval", s.Table.Count(table.Dead), reported-checked)
-			testutil.Want(t, "verdict", fmt.Sprint(s.Verdict.Reporter, " ", s.Verdict.Checked), "m101 false")
+			testutil.Want(t, "reporter of the verdict", s.Verdict.Reporter, "m101")
+			testutil.Want(t, "verdict was checked", s.Verdict.Checked, false)
 			continue
 		}
 		s.Run(4 * time.Second)

@@ -113,7 +113,7 @@ func TestOnlyWitnessesAndAccusersCheckASuspect(t *testing.T) {
 		if len(pings) < 5 || len(pings) > 8 || pings[0] < tt.first || pings[0] > tt.first+time.Second {
 			t.Errorf("%s: pings after %v, want two in each second from %v", tt.what, pings, tt.first)
 		}
-		testutil.Want(t, tt.what+": death", fmt.Sprint(s.Times(fmt.Sprint("leave m", member), begin)), fmt.Sprint([]time.Duration{tt.dead}))
+		testutil.WantList(t, tt.what+": death", s.Times(fmt.Sprint("leave m", member), begin), tt.dead)
 	}
 }
 

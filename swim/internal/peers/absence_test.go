@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/testutil"
 	"serf/swim/internal/table"
 )
 
@@ -49,7 +50,7 @@ func TestContactOrAnUpdateConfirmsAMember(t *testing.T) {
 	for _, m := range o.Absence.Confirmed(members.View().Members) {
 		names = append(names, m.Info.Name)
 	}
-	want(t, "confirmed", fmt.Sprint(names), "[m0 m1 m3]")
+	testutil.WantList(t, "confirmed", names, "m0", "m1", "m3")
 }
 
 func TestAbsenceIsDetected(t *testing.T) {
@@ -81,14 +82,16 @@ func TestMembersThatNoPeerListsAreCheckedOnce(t *testing.T) {
 	for range a.Unchecked {
 		break // there is no room for a check
 	}
-	want(t, "after it", fmt.Sprint(slices.Collect(a.Unchecked)), "[1 3]")
+	testutil.WantList(t, "after it", slices.Collect(a.Unchecked), 1, 3)
 	want(t, "later", len(slices.Collect(a.Unchecked)), 0)
 }
 
 func TestLoneMemberHasNoOutdatedTable(t *testing.T) {
 	a := NewAbsence(newTable(1), Limits{})
 	stall, outdated := a.Detect(100, 1, 0, false)
-	want(t, "stall, outdated and unsynced", fmt.Sprint(stall, outdated, a.IsUnsynced()), "true false false")
+	testutil.Want(t, "stall", stall, true)
+	testutil.Want(t, "outdated", outdated, false)
+	testutil.Want(t, "unsynced", a.IsUnsynced(), false)
 }
 
 func TestUnknownNameIsNotUnconfirmed(t *testing.T) {

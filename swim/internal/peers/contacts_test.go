@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"serf/sim/testutil"
 	"serf/swim/internal/table"
 	"serf/swim/internal/timer"
 )
@@ -45,7 +46,7 @@ func TestTalkativeMemberIsProbedToo(t *testing.T) {
 		c.Note(2, now-int64(time.Second)/10)
 		probed = append(probed, c.ChooseProbe(1, now, neverSuspected))
 	}
-	want(t, "probes", fmt.Sprint(probed), "[1 1 1 1 1 2 1 1]")
+	testutil.WantList(t, "probes", probed, 1, 1, 1, 1, 1, 2, 1, 1)
 }
 
 func TestLargeClusterIsProbedInTheGivenOrder(t *testing.T) {

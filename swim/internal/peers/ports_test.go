@@ -1,8 +1,9 @@
 package peers
 
 import (
-	"fmt"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 func TestUnprovenPortsAndOneOtherAreTestedInEachPeriod(t *testing.T) {
@@ -19,8 +20,8 @@ func TestUnprovenPortsAndOneOtherAreTestedInEachPeriod(t *testing.T) {
 	want(t, "refusing at a new address", p.IsRefusing(1), false)
 	p.Reset(2)
 	p.NoteAccepted(2)
-	for _, period := range []string{"[1]", "[1 2]", "[1 3]", "[1]"} {
-		want(t, "tested", fmt.Sprint(tested()), period)
+	for _, period := range [][]uint32{{1}, {1, 2}, {1, 3}, {1}} {
+		testutil.WantList(t, "tested", tested(), period...)
 		want(t, "further tests", p.MayHaveTest(), false)
 		p.Renew(witnessed)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"serf/sim/testutil"
 	"serf/swim/internal/table"
 )
 
@@ -41,9 +42,9 @@ func TestAckedMembersArePreferredAmongManyUnacked(t *testing.T) {
 	want(t, "helpers before a failure", len(s.Choose(nil, 3, above(0))), 3)
 	want(t, "successors before a failure", len(s.Successors(nil, 3)), 3)
 	s.NoteFailure(2)
-	want(t, "helpers", fmt.Sprint(s.Choose(nil, 3, above(0))), "[1]")
-	want(t, "helpers if no acked member is eligible", fmt.Sprint(s.Choose(nil, 3, above(8))), "[9]")
-	want(t, "only gossip target", fmt.Sprint(s.ChooseGossipTargets(nil, 3, above(8))), "[9]")
+	testutil.WantList(t, "helpers", s.Choose(nil, 3, above(0)), 1)
+	testutil.WantList(t, "helpers if no acked member is eligible", s.Choose(nil, 3, above(8)), 9)
+	testutil.WantList(t, "only gossip target", s.ChooseGossipTargets(nil, 3, above(8)), 9)
 	for range 10 {
 		want(t, "m1 gets gossip", slices.Contains(s.ChooseGossipTargets(nil, 2, above(0)), 1), true)
 	}
@@ -64,7 +65,7 @@ func TestUnackedRestrictionsEndAfterFewAcks(t *testing.T) {
 		s.NoteFailure(2)
 	}
 	want(t, "restricted", s.MostlyUnacked(), true)
-	want(t, "successors", fmt.Sprint(s.Successors(nil, 2)), "[1]")
+	testutil.WantList(t, "successors", s.Successors(nil, 2), 1)
 	acks := 0
 	for ; s.MostlyUnacked(); acks++ {
 		s.NoteAck(uint32(2+acks), info(2+acks))

@@ -67,11 +67,16 @@ func TestAckOfALeavingMemberHasItsLeave(t *testing.T) {
 }
 
 func TestStreamPingIsAckedOnlyForTheLocalName(t *testing.T) {
-	for name, want := range map[string]string{"": "StreamsServed; reply", "m0": "StreamsServed; reply", "m1": "PingsOtherNode; close"} {
+	for name, want := range map[string]struct{ counters, effects string }{
+		"":   {"StreamsServed", "reply"},
+		"m0": {"StreamsServed", "reply"},
+		"m1": {"PingsOtherNode", "close"},
+	} {
 		p := parttest.New(2)
 		err := p.Pings.OnStreamPing(1, wire.AppendPing(nil, &wire.Ping{Node: []byte(name)}), false)
 		testutil.Want(t, "wrong node", errors.Is(err, ping.ErrWrongNode), name == "m1")
-		testutil.Want(t, "ping for "+name, p.Counted()+"; "+p.Did(), want)
+		testutil.Want(t, "counters of a ping for "+name, p.Counted(), want.counters)
+		testutil.Want(t, "effects of a ping for "+name, p.Did(), want.effects)
 	}
 	p := parttest.New(2)
 	testutil.Want(t, "error", p.Pings.OnStreamPing(1, []byte{0}, false) != nil && p.Pings.OnIndirectPing(addr(1), []byte{1}) != nil, true)

@@ -71,16 +71,20 @@ func TestOldHelperIsNotExpectedToSendANack(t *testing.T) {
 	testutil.Want(t, "nacks accepted", c.NoteNack(addr(9)), false)
 	testutil.Want(t, "nacks accepted", c.NoteNack(addr(3)), true)
 	testutil.Want(t, "nacks accepted", c.NoteNack(addr(3)), false)
-	testutil.Want(t, "nacks, missed and overdue", fmt.Sprint(p.Pings.CountNacks(&c)), "1 1 0")
+	nacks, missed, overdue := p.Pings.CountNacks(&c)
+	testutil.Want(t, "nacks", nacks, 1)
+	testutil.Want(t, "missed nacks", missed, 1)
+	testutil.Want(t, "overdue nacks", overdue, 0)
 }
 
 func TestCheckStoresWhatItShowsAboutPaths(t *testing.T) {
-	for host, want := range map[parttest.Host]string{
-		0:                                "false false false",
-		parttest.Acks:                    "false false true",
-		parttest.Refuses:                 "false false false",
-		parttest.Streams:                 "true false true",
-		parttest.Acks | parttest.Refuses: "false true true",
+	type paths struct{ proven, refusing, secondAddr bool }
+	for host, want := range map[parttest.Host]paths{
+		0:                                {},
+		parttest.Acks:                    {secondAddr: true},
+		parttest.Refuses:                 {},
+		parttest.Streams:                 {proven: true, secondAddr: true},
+		parttest.Acks | parttest.Refuses: {refusing: true, secondAddr: true},
 	} {
 		for _, moved := range []bool{false, true} {
 			p := parttest.New(3)
@@ -91,11 +95,15 @@ func TestCheckStoresWhatItShowsAboutPaths(t *testing.T) {
 			p.Ack(addr(8), p.Sequence)
 			if moved {
 				p.Table.Put(&table.Info{Name: "m1", Addr: addr(9)}, table.Alive, 2)
-				want = "false false false"
+				want = paths{}
 			}
 			p.Run(time.Second)
-			got := fmt.Sprint(p.Peers.Ports.IsProven(1), p.Peers.Ports.IsRefusing(1), p.Peers.Contacts.IsSentBy(1, p.Table.InfoOf(1), addr(8)))
-			testutil.Want(t, fmt.Sprint("proven, refusing and second address of host ", host), got, want)
+			got := paths{
+				proven:     p.Peers.Ports.IsProven(1),
+				refusing:   p.Peers.Ports.IsRefusing(1),
+				secondAddr: p.Peers.Contacts.IsSentBy(1, p.Table.InfoOf(1), addr(8)),
+			}
+			testutil.Want(t, fmt.Sprint("paths of host ", host), got, want)
 			testutil.Want(t, "open streams", p.Streams.Len(), 0)
 		}
 	}

@@ -86,10 +86,16 @@ func TestPingCommandAcceptsOnlyTheAckOfItsTarget(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		to, acker uint32
-		want      string
+
+		counters, effects string
 	}{
-		{"m1", 1, 1, "; acked m1"}, {"m1", 1, 8, "; acked m1"}, {"m1", 1, 9, "AckSource; "},
-		{"m1", 7, 7, "; acked m1"}, {"m1", 7, 1, "AckSource; "}, {"x", 7, 7, "; acked x"}, {"x", 7, 8, "AckSource; "},
+		{name: "m1", to: 1, acker: 1, effects: "acked m1"},
+		{name: "m1", to: 1, acker: 8, effects: "acked m1"},
+		{name: "m1", to: 1, acker: 9, counters: "AckSource"},
+		{name: "m1", to: 7, acker: 7, effects: "acked m1"},
+		{name: "m1", to: 7, acker: 1, counters: "AckSource"},
+		{name: "x", to: 7, acker: 7, effects: "acked x"},
+		{name: "x", to: 7, acker: 8, counters: "AckSource"},
 	} {
 		p := parttest.New(3)
 		pingFrom(p, 1, addr(1), 8)
@@ -100,8 +106,11 @@ func TestPingCommandAcceptsOnlyTheAckOfItsTarget(t *testing.T) {
 		p.Pings.OnUnsent(p.Sequence)
 		p.Ack(addr(tt.acker), p.Sequence)
 		p.Run(time.Second)
-		testutil.Want(t, fmt.Sprint(tt), p.Counted()+"; "+p.Did(), tt.want)
-		testutil.Want(t, "open pings", fmt.Sprint(p.Pings.Len()), "0 0")
+		testutil.Want(t, fmt.Sprint(tt, ": counters"), p.Counted(), tt.counters)
+		testutil.Want(t, fmt.Sprint(tt, ": effects"), p.Did(), tt.effects)
+		own, proxied := p.Pings.Len()
+		testutil.Want(t, "open pings", own, 0)
+		testutil.Want(t, "open proxied pings", proxied, 0)
 	}
 }
 

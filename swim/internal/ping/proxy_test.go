@@ -24,14 +24,15 @@ func TestHelperPingsOnlyMembersAtTheirAddress(t *testing.T) {
 }
 
 func TestNackArrivesWithinTheWindowOfTheRequester(t *testing.T) {
-	for interval, want := range map[time.Duration]string{
-		0: "[400ms]", 500 * time.Millisecond: "[400ms]", 600 * time.Millisecond: "[80ms]", 2 * time.Second: "[400ms]",
+	const ms = time.Millisecond
+	for interval, want := range map[time.Duration]time.Duration{
+		0: 400 * ms, 500 * ms: 400 * ms, 600 * ms: 80 * ms, 2 * time.Second: 400 * ms,
 	} {
 		p := parttest.New(3, func(c *parttest.Config) { c.Ping.ProbeInterval = interval })
 		askForHelp(t, p, 1, 1, true)
 		askForHelp(t, p, 1, 1, false)
 		p.Run(time.Second)
-		testutil.Want(t, fmt.Sprint("nacks with ", interval), fmt.Sprint(p.Times("nack to m2", 0)), want)
+		testutil.WantList(t, fmt.Sprint("nacks with ", interval), p.Times("nack to m2", 0), want)
 		askForHelp(t, p, 1, 1, false)
 		p.Run(time.Second)
 		testutil.Want(t, "counters", p.Counted(), "Served×2 ServedNacks ServedFull")

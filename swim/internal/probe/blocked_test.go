@@ -12,8 +12,10 @@ import (
 )
 
 func TestBlockedProbeContinuesWithinItsWindow(t *testing.T) {
-	for blocked, want := range map[time.Duration]string{
-		300 * time.Millisecond: "[800ms] [2s]", 1800 * time.Millisecond: "[2s] [2s]", 3 * time.Second: "[3s] [3s]",
+	for blocked, want := range map[time.Duration]struct{ late, failed time.Duration }{
+		300 * time.Millisecond:  {late: 800 * time.Millisecond, failed: 2 * time.Second},
+		1800 * time.Millisecond: {late: 2 * time.Second, failed: 2 * time.Second},
+		3 * time.Second:         {late: 3 * time.Second, failed: 3 * time.Second},
 	} {
 		p, pr := startProbe(probe.Config{}, 0)
 		pr.Block()
@@ -23,7 +25,9 @@ func TestBlockedProbeContinuesWithinItsWindow(t *testing.T) {
 		p.Run(time.Second / 4)
 		pr.Unblock()
 		p.Run(3 * time.Second)
-		testutil.Want(t, fmt.Sprint("late and failed after ", blocked), fmt.Sprint(p.Times("late m1", 0), p.Times("failed m1", 0)), want)
+		what := fmt.Sprint("blocked for ", blocked)
+		testutil.WantList(t, what+": late", p.Times("late m1", 0), want.late)
+		testutil.WantList(t, what+": failed", p.Times("failed m1", 0), want.failed)
 		pr.Block()
 		testutil.Want(t, "blocked without a probe", pr.IsBlocked(), false)
 	}

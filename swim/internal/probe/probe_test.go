@@ -176,10 +176,11 @@ func TestProbeEndsInExactlyOneWay(t *testing.T) {
 }
 
 func TestPingIsRepeatedWithinALongWindow(t *testing.T) {
-	for want, cfg := range map[string]probe.Config{"[0s 500ms 1.25s]": {}, "[0s]": {PingsNotRepeated: true}} {
-		p, _ := startProbe(cfg, 0)
+	const ms = time.Millisecond
+	for repeated, want := range map[bool][]time.Duration{true: {0, 500 * ms, 1250 * ms}, false: {0}} {
+		p, _ := startProbe(probe.Config{PingsNotRepeated: !repeated}, 0)
 		p.Run(3 * time.Second)
-		testutil.Want(t, "pings", fmt.Sprint(p.Times("ping to m1", 0)), want)
+		testutil.WantList(t, "pings", p.Times("ping to m1", 0), want...)
 	}
 	p, pr := startProbe(probe.Config{}, parttest.Acks)
 	p.Run(time.Second)
@@ -189,7 +190,8 @@ func TestPingIsRepeatedWithinALongWindow(t *testing.T) {
 	pr.Fire()
 	p.Run(5 * time.Second)
 	c, _ := pr.Last()
-	testutil.Want(t, "pings in 4 s", fmt.Sprint(p.Times("ping to "+c.Info().Name, time.Second)), "[0s 500ms 1.5s 2.5s 3.5s]")
+	testutil.WantList(t, "pings in 4 s", p.Times("ping to "+c.Info().Name, time.Second),
+		0, 500*ms, 1500*ms, 2500*ms, 3500*ms)
 }
 
 func TestAckOfAHelperOnTheSameHostIsNotADigest(t *testing.T) {

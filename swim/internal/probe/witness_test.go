@@ -13,12 +13,16 @@ import (
 )
 
 func TestPortIsTestedAgainOnlyAfterARefusalAlone(t *testing.T) {
-	for host, want := range map[parttest.Host]string{
-		0:                                "false false 1",
-		parttest.Acks:                    "false false 1",
-		parttest.Streams:                 "true false 1",
-		parttest.Refuses:                 "true false 3",
-		parttest.Acks | parttest.Refuses: "false true 2",
+	type port struct {
+		proven, refusing bool
+		tests            uint64
+	}
+	for host, want := range map[parttest.Host]port{
+		0:                                {tests: 1},
+		parttest.Acks:                    {tests: 1},
+		parttest.Streams:                 {proven: true, tests: 1},
+		parttest.Refuses:                 {proven: true, tests: 3},
+		parttest.Acks | parttest.Refuses: {refusing: true, tests: 2},
 	} {
 		p, pr := newProber(3, probe.Config{RestartGrace: time.Second})
 		p.Prober, p.Hosts[1] = pr, host
@@ -32,8 +36,8 @@ func TestPortIsTestedAgainOnlyAfterARefusalAlone(t *testing.T) {
 			testutil.Want(t, "test ends early", own == 0, host&parttest.Streams != 0 || host == parttest.Acks|parttest.Refuses || p.Env.Now() > int64(time.Second) && host != parttest.Refuses)
 			p.Run(time.Second)
 		}
-		got := fmt.Sprint(p.Peers.Ports.IsProven(1), p.Peers.Ports.IsRefusing(1), p.Env.Stats.StreamTests)
-		testutil.Want(t, fmt.Sprint("proven, refusing and tests of host ", host), got, want)
+		got := port{p.Peers.Ports.IsProven(1), p.Peers.Ports.IsRefusing(1), p.Env.Stats.StreamTests}
+		testutil.Want(t, fmt.Sprint("port of host ", host), got, want)
 		testutil.Want(t, "requests to helpers", len(p.Times("indirect to m2", 0)), 0)
 	}
 	for _, cfg := range []probe.Config{{}, {RestartGrace: time.Second, DisableStreamPings: true}} {

@@ -1,7 +1,6 @@
 package schedule_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -13,14 +12,14 @@ import (
 
 // earlyPushPulls runs the schedule, and returns the longest delay of each early push/pull in
 // seconds.
-func earlyPushPulls(p *parttest.Parts) string {
+func earlyPushPulls(p *parttest.Parts) []float64 {
 	var limits []float64
 	for {
 		p.Schedule.ArmNext()
 		p.Schedule.Expedite()
 		delay := time.Duration(p.Env.Timers.At(timer.PushPull) - p.Env.Now())
 		if !p.Schedule.Start() || delay > 20*time.Second {
-			return fmt.Sprint(limits)
+			return limits
 		}
 		limit := 0.5
 		for limit < delay.Seconds() {
@@ -44,24 +43,24 @@ func TestMergeIsFollowedByEarlyPushPullsIfASideHasLearned(t *testing.T) {
 		established    bool
 		after          time.Duration
 		learned, alive int
-		want           string
+		limits         []float64
 	}{
-		{"initial, nothing new", 4, false, 0, 0, 4, "[]"},
-		{"initial, learned", 4, false, 0, 1, 4, "[0.5 0.5 2]"},
-		{"initial, the peer has learned", 4, false, 0, 0, 3, "[0.5 0.5 2]"},
-		{"later, the peer has learned", 4, false, 10 * time.Second, 0, 3, "[]"},
-		{"later, learned", 4, false, 10 * time.Second, 1, 4, "[2 2]"},
-		{"established, learned", 4, true, 0, 1, 4, "[2 2]"},
-		{"established but alone", 1, true, 0, 1, 1, "[0.5 0.5 2]"},
-		{"later, learned in a larger cluster", 40, false, 10 * time.Second, 1, 40, "[4 4]"},
+		{"initial, nothing new", 4, false, 0, 0, 4, nil},
+		{"initial, learned", 4, false, 0, 1, 4, []float64{0.5, 0.5, 2}},
+		{"initial, the peer has learned", 4, false, 0, 0, 3, []float64{0.5, 0.5, 2}},
+		{"later, the peer has learned", 4, false, 10 * time.Second, 0, 3, nil},
+		{"later, learned", 4, false, 10 * time.Second, 1, 4, []float64{2, 2}},
+		{"established, learned", 4, true, 0, 1, 4, []float64{2, 2}},
+		{"established but alone", 1, true, 0, 1, 1, []float64{0.5, 0.5, 2}},
+		{"later, learned in a larger cluster", 40, false, 10 * time.Second, 1, 40, []float64{4, 4}},
 	} {
 		p := parttest.New(tt.members, func(c *parttest.Config) { c.Schedule.Established = tt.established })
 		p.Schedule.BeforeMerge(p.Env.Now())
 		p.Wait(tt.after)
 		p.Schedule.BeforeMerge(p.Env.Now())
 		requested := p.Schedule.AfterMerge(p.Env.Now(), tt.learned, listed(p, tt.alive))
-		testutil.Want(t, tt.what, earlyPushPulls(p), tt.want)
-		testutil.Want(t, tt.what+": requested", requested, tt.want != "[]")
+		testutil.WantList(t, tt.what, earlyPushPulls(p), tt.limits...)
+		testutil.Want(t, tt.what+": requested", requested, len(tt.limits) > 0)
 	}
 }
 
@@ -72,7 +71,7 @@ func TestInitialSyncEndsWithFewChangesInALargeCluster(t *testing.T) {
 	p.Schedule.AfterMerge(0, 3, append(all, all...)) // a peer that knows more takes nothing away
 	testutil.Want(t, "more while others are due", p.Schedule.AfterMerge(0, 1, all), false)
 	testutil.Want(t, "quiet", p.Schedule.IsQuiet(0, 600), true)
-	testutil.Want(t, "early push/pulls", earlyPushPulls(p)[:8], "[0.5 0.5")
+	testutil.WantList(t, "early push/pulls", earlyPushPulls(p)[:2], 0.5, 0.5)
 	testutil.Want(t, "more afterwards", p.Schedule.AfterMerge(0, 1, all), true)
 	testutil.Want(t, "quiet afterwards", p.Schedule.IsQuiet(0, 600), false)
 }
@@ -82,14 +81,14 @@ func TestEachMergeWithNewMembersRenewsTheEarlyPushPulls(t *testing.T) {
 	p.Schedule.AfterMerge(0, 1, nil)
 	p.Schedule.Start()
 	p.Schedule.AfterMerge(0, 1, nil)
-	testutil.Want(t, "early push/pulls", earlyPushPulls(p), "[2 2]")
+	testutil.WantList(t, "early push/pulls", earlyPushPulls(p), 2, 2)
 }
 
 func TestRequestsDoNotAddUpOrDelayAPushPull(t *testing.T) {
 	p := parttest.New(4)
 	p.Schedule.Request(3)
 	p.Schedule.Request(1)
-	testutil.Want(t, "early push/pulls", earlyPushPulls(p), "[2 2 2]")
+	testutil.WantList(t, "early push/pulls", earlyPushPulls(p), 2, 2, 2)
 	p.Env.Timers.Arm(timer.PushPull, 5)
 	p.Schedule.Request(1)
 	testutil.Want(t, "push/pull that is nearly due", p.Env.Timers.At(timer.PushPull), 5)
@@ -102,7 +101,9 @@ func TestRequestsDoNotAddUpOrDelayAPushPull(t *testing.T) {
 
 func TestUnknownSendersCountOncePerPeriodOrJoin(t *testing.T) {
 	s := &parttest.New(4).Schedule
-	got := fmt.Sprint(s.NoteUnknownSender(0), s.NoteUnknownSender(1), s.NoteUnknownSender(s.Period()))
+	testutil.Want(t, "first sender", s.NoteUnknownSender(0), true)
+	testutil.Want(t, "in the same period", s.NoteUnknownSender(1), false)
+	testutil.Want(t, "in the next period", s.NoteUnknownSender(s.Period()), true)
 	s.NoteJoin(s.Period())
-	testutil.Want(t, "requests", fmt.Sprint(got, " ", s.NoteUnknownSender(s.Period())), "true false true true")
+	testutil.Want(t, "after a join", s.NoteUnknownSender(s.Period()), true)
 }

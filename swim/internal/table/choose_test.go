@@ -1,10 +1,11 @@
 package table
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 func TestChoiceIsLimited(t *testing.T) {
@@ -13,11 +14,15 @@ func TestChoiceIsLimited(t *testing.T) {
 }
 
 func TestRareMembersAreChosenOnceInAnyOrder(t *testing.T) {
-	table, rng, seen := newTable(100), rand.New(rand.NewPCG(1, 2)), map[string]int{}
+	table, rng, seen := newTable(100), rand.New(rand.NewPCG(1, 2)), map[[2]uint32]int{}
 	for range 100 {
-		seen[fmt.Sprint(table.Choose(nil, 2, rng, func(member uint32, _ Record) bool { return member < 2 }))]++
+		chosen := table.Choose(nil, 2, rng, func(member uint32, _ Record) bool { return member < 2 })
+		if len(chosen) != 2 {
+			t.Fatalf("got %v, want two members", chosen)
+		}
+		seen[[2]uint32(chosen)]++
 	}
-	if len(seen) != 2 || seen["[0 1]"] < 30 || seen["[1 0]"] < 30 {
+	if len(seen) != 2 || seen[[2]uint32{0, 1}] < 30 || seen[[2]uint32{1, 0}] < 30 {
 		t.Errorf("got %v, want both orders about equally often", seen)
 	}
 }
@@ -28,6 +33,6 @@ func TestSuccessorsAreLiveAndAppearOnce(t *testing.T) {
 	table.Put(info(7), Alive, 1) // takes the free index
 	table.SetStatus(2, Dead, 1)
 	skip := func(member uint32) bool { return member == 3 }
-	want(t, "all", fmt.Sprint(slices.Sorted(slices.Values(table.Successors(nil, 9, skip)))), "[1 4]")
+	testutil.WantList(t, "all", slices.Sorted(slices.Values(table.Successors(nil, 9, skip))), 1, 4)
 	want(t, "limited", len(table.Successors(nil, 1, skip)), 1)
 }

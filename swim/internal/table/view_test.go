@@ -1,8 +1,9 @@
 package table
 
 import (
-	"fmt"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 func TestPopulationIsTheFirstView(t *testing.T) {
@@ -25,19 +26,30 @@ func TestPopulationIsTheFirstView(t *testing.T) {
 func TestOnlyTheCurrentSharedListIsIdentical(t *testing.T) {
 	names := NewInterner(true)
 	a, b := New(names, *info(1)), New(names, *info(0))
-	identical := func(table *Editor, list []MemberState) string { return fmt.Sprint(table.Identical(list)) }
+	type result struct {
+		self      int
+		notAlive  []int
+		identical bool
+	}
+	check := func(what string, table *Editor, list []MemberState, want result) {
+		t.Helper()
+		self, notAlive, identical := table.Identical(list)
+		testutil.Want(t, what+": identical", identical, want.identical)
+		testutil.Want(t, what+": position of the local member", self, want.self)
+		testutil.WantList(t, what+": not alive", notAlive, want.notAlive...)
+	}
 	a.Put(info(0), Alive, 1)
 	b.Put(info(1), Alive, 1)
 	a.Put(info(2), Suspect, 1)
-	want(t, "without a view", identical(&a, b.View().Members), "0 [] false")
+	check("without a view", &a, b.View().Members, result{})
 	a.View()
-	want(t, "other list", identical(&a, b.View().Members), "0 [] false")
+	check("other list", &a, b.View().Members, result{})
 	b.Put(info(2), Suspect, 1)
-	want(t, "equal list", identical(&a, b.View().Members), "1 [2] true")
+	check("equal list", &a, b.View().Members, result{self: 1, notAlive: []int{2}, identical: true})
 	a.SetStatus(2, Dead, 1)
-	want(t, "after a change", identical(&a, b.View().Members), "0 [] false")
+	check("after a change", &a, b.View().Members, result{})
 	single := newTable(2)
-	want(t, "table that shares nothing", identical(single, single.View().Members), "0 [] false")
+	check("table that shares nothing", single, single.View().Members, result{})
 }
 
 func TestWalkFindsOnlyEqualAliveMembers(t *testing.T) {
