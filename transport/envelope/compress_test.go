@@ -3,7 +3,6 @@ package envelope
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -100,9 +99,12 @@ func TestMeasuredLengthIsTheDecompressedOne(t *testing.T) {
 	}
 	packed := make([]byte, len(text))
 	n, _ := new(deflater).deflate(packed, text)
-	for limit, want := range map[int]string{len(text): "60000 <nil>", len(text) - 1: "0 larger than limit"} {
-		testutil.Want(t, "measured", fmt.Sprint(new(inflater).measure(packed[:n], limit)), want)
-	}
+	size, err := new(inflater).measure(packed[:n], len(text))
+	testutil.Want(t, "size at the limit", size, len(text))
+	testutil.Want(t, "error at the limit", err, nil)
+	size, err = new(inflater).measure(packed[:n], len(text)-1)
+	testutil.Want(t, "size beyond the limit", size, 0)
+	testutil.Want(t, "error beyond the limit", err, ErrTooLarge)
 }
 
 func TestMemoryOfDecompressionFollowsTheResult(t *testing.T) {

@@ -73,9 +73,11 @@ func TestLabelCanChangeWhileRunning(t *testing.T) {
 	testutil.Want(t, "with the old label", fmt.Sprint(err), `envelope: label: label mismatch: got "b", want "a"`)
 	o.SetLabel("b", LabelSend)
 	m, err := o.OpenPacket(ring, packet)
-	testutil.Want(t, "with the new label", fmt.Sprint(m.Label(), err), "b<nil>")
+	testutil.Want(t, "error with the new label", err, nil)
+	testutil.Want(t, "new label", m.Label(), "b")
 	m, err = o.OpenPacket(ring, sealOne(t, Config{}, ring, pingMessage))
-	testutil.Want(t, "without a label", fmt.Sprint(m.Label(), err), "<nil>")
+	testutil.Want(t, "error without a label", err, nil)
+	testutil.Want(t, "missing label", m.Label(), "")
 	cfg := Config{Label: "b"}
 	testutil.Want(t, "accepted labels", cfg.AcceptsLabel("b"), true)
 	testutil.Want(t, "accepted labels", cfg.AcceptsLabel(""), false)

@@ -302,7 +302,8 @@ func TestPlaintextStreamsNeedTheirSettings(t *testing.T) {
 	testutil.Want(t, "accepted", err, nil)
 	for stream, otherProtocol := range map[string]bool{pingMessage: false, "GET /": true} {
 		_, err := scanned(NewScanner(Config{}, ring, true), []byte(stream), 9)
-		testutil.Want(t, stream, fmt.Sprint(errors.Is(err, ErrNotEncrypted), errors.Is(err, ErrType)), fmt.Sprint(true, otherProtocol))
+		testutil.Want(t, stream+": ErrNotEncrypted", errors.Is(err, ErrNotEncrypted), true)
+		testutil.Want(t, stream+": ErrType", errors.Is(err, ErrType), otherProtocol)
 	}
 }
 
@@ -320,7 +321,10 @@ func TestScannerReportsTheSizeOfAFrameAndKeepsItsResult(t *testing.T) {
 		}
 		for range 2 {
 			m, err := s.Message()
-			testutil.Want(t, "message", fmt.Sprint(string(m), err, s.DeclaredSize(), s.Size()), pingMessage+"<nil> 0 0")
+			testutil.Want(t, "error", err, nil)
+			testutil.Want(t, "message", string(m), pingMessage)
+			testutil.Want(t, "declared size afterwards", s.DeclaredSize(), 0)
+			testutil.Want(t, "memory afterwards", s.Size(), 0)
 		}
 	}
 	s := NewScanner(Config{}, nil, true)
