@@ -79,18 +79,23 @@ func TestInvalidSeedsAreLogged(t *testing.T) {
 	})
 }
 
+// startSeededPair starts a, which has the DNS name a.test, and b, which joins through seed.
+func startSeededPair(w *world, seed string) (a, b *Agent, dns *nameServer) {
+	dns = &nameServer{answers: map[string][]netip.Addr{}}
+	dns.set("a.test", 1)
+	a = w.start(1)
+	b = w.start(2, func(c *Config) { c.Seeds, c.Resolver = []string{seed}, dns })
+	w.join(b, seed)
+	w.pass(2 * time.Second)
+	return a, b, dns
+}
+
 // One side restarts during the split, and the other has reaped it. Only the seed connects them
 // again.
 func TestSeedsMergeSplitAfterReaping(t *testing.T) {
 	testutil.Long(t)
 	withSeed(t, func(t *testing.T, w *world, seed string) {
-		dns := &nameServer{answers: map[string][]netip.Addr{}}
-		dns.set("a.test", 1)
-		a := w.start(1)
-		b := w.start(2, func(c *Config) { c.Seeds, c.Resolver = []string{seed}, dns })
-		w.join(b, seed)
-		w.pass(2 * time.Second)
-
+		a, b, dns := startSeededPair(w, seed)
 		w.isolate(2, true)
 		w.pass(48 * time.Hour)
 		if got := status(a, b.Name()); got != eventbus.StatusNone {
@@ -109,12 +114,7 @@ func TestSeedsMergeSplitAfterReaping(t *testing.T) {
 // All other members restart with new addresses, as when containers are replaced.
 func TestSeedsAreLookedUpSoonWithoutPeers(t *testing.T) {
 	withSeed(t, func(t *testing.T, w *world, seed string) {
-		dns := &nameServer{answers: map[string][]netip.Addr{}}
-		dns.set("a.test", 1)
-		a := w.start(1)
-		b := w.start(2, func(c *Config) { c.Seeds, c.Resolver = []string{seed}, dns })
-		w.join(b, seed)
-		w.pass(2 * time.Second)
+		a, b, dns := startSeededPair(w, seed)
 		_ = a.Shutdown()
 		dns.set("a.test", 3)
 		fresh := w.start(3)

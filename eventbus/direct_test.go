@@ -74,7 +74,8 @@ func TestDirectQueriesShareARecentTime(t *testing.T) {
 	}
 	testutil.Want(t, "first", send(0, "q", "n00001"), sent{ltime: 1, isNew: true})
 	testutil.Want(t, "soon", send(199*time.Millisecond, "q", "n00001"), sent{ltime: 1})
-	testutil.Want(t, "later", send(200*time.Millisecond, "q", "n00001"), sent{ltime: 2, isNew: true})
+	testutil.Want(t, "later",
+		send(200*time.Millisecond, "q", "n00001"), sent{ltime: 2, isNew: true})
 	testutil.Want(t, "new primary key", send(0, QueryUseKey, "n00001"), sent{ltime: 3, isNew: true})
 	testutil.Want(t, "for all", send(0, "q"), sent{ltime: 4})
 	receive(t, q, received())

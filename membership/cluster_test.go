@@ -208,12 +208,18 @@ func TestFailedMemberIsReconnected(t *testing.T) {
 	}
 }
 
-func TestForceLeaveOfFailedMember(t *testing.T) {
-	w := newWorld(t, 8, 4)
+// newWorldWithFailure returns a cluster of four whose last member is listed as failed everywhere.
+func newWorldWithFailure(t *testing.T, seed uint64) (w *world, victim *host) {
+	w = newWorld(t, seed, 4)
 	w.joinAll()
-	victim := w.hosts[3]
+	victim = w.hosts[3]
 	victim.crash()
 	w.waitForStatuses(30*time.Second, allAliveExcept(victim, "failed"))
+	return w, victim
+}
+
+func TestForceLeaveOfFailedMember(t *testing.T) {
+	w, victim := newWorldWithFailure(t, 8)
 	w.hosts[0].do(func(c *Cluster, now time.Time) error { return c.ForceLeave(now, 5, victim.name, false) })
 	if d := w.hosts[0].wait(5); d.Err != nil {
 		t.Errorf("force-leave: %v", d.Err)
@@ -227,11 +233,7 @@ func TestForceLeaveOfFailedMember(t *testing.T) {
 }
 
 func TestPruneRemovesFailedMember(t *testing.T) {
-	w := newWorld(t, 9, 4)
-	w.joinAll()
-	victim := w.hosts[3]
-	victim.crash()
-	w.waitForStatuses(30*time.Second, allAliveExcept(victim, "failed"))
+	w, victim := newWorldWithFailure(t, 9)
 	w.hosts[0].do(func(c *Cluster, now time.Time) error { return c.ForceLeave(now, 5, victim.name, true) })
 	w.hosts[0].wait(5)
 	w.waitForStatuses(5*time.Second, allAliveExcept(victim, ""))

@@ -73,15 +73,22 @@ func TestSyslogDatagrams(t *testing.T) {
 	j.Flush(time.Minute)
 }
 
-// The socket accepts only short datagrams, as on macOS.
-func TestDatagramIsTruncatedToSystemLimit(t *testing.T) {
-	path := socket(t)
-	d := startDaemon(t, path)
+// dialDaemon connects to the daemon at path for the duration of a test.
+func dialDaemon(t *testing.T, path string) *Syslog {
+	t.Helper()
 	s, err := DialSyslog(16, "serf", []string{path})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.disconnect()
+	t.Cleanup(func() { s.disconnect() })
+	return s
+}
+
+// The socket accepts only short datagrams, as on macOS.
+func TestDatagramIsTruncatedToSystemLimit(t *testing.T) {
+	path := socket(t)
+	d := startDaemon(t, path)
+	s := dialDaemon(t, path)
 	if err := s.conn.(*net.UnixConn).SetWriteBuffer(2048); err != nil {
 		t.Fatal(err)
 	}
@@ -151,11 +158,7 @@ func TestDialSyslogFailsWithoutDaemon(t *testing.T) {
 func TestSyslogReconnectsAfterDaemonRestart(t *testing.T) {
 	path := socket(t)
 	d := startDaemon(t, path)
-	s, err := DialSyslog(16, "serf", []string{path})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.disconnect()
+	s := dialDaemon(t, path)
 	now := time.Unix(0, 0)
 	s.now = func() time.Time { return now }
 	d.stop()

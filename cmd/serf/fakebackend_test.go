@@ -161,7 +161,13 @@ func startBackend(b rpc.Backend, cfg rpc.ServerConfig) (addr string, stop func()
 // fakeAgent starts a fake agent for the duration of a test and returns its address.
 func fakeAgent(t *testing.T, cfg rpc.ServerConfig) string {
 	t.Helper()
-	addr, stop, err := startFakeAgent(cfg)
+	return serveBackend(t, fakeBackend{}, cfg)
+}
+
+// serveBackend serves b for the duration of a test and returns its address.
+func serveBackend(t *testing.T, b rpc.Backend, cfg rpc.ServerConfig) string {
+	t.Helper()
+	addr, stop, err := startBackend(b, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

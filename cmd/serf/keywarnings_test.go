@@ -36,20 +36,6 @@ func (b *keyResults) RemoveKey(ctx context.Context, _ string) (*agent.KeyResult,
 	return b.ListKeys(ctx)
 }
 
-func serveBackend(t *testing.T, b rpc.Backend, cfg rpc.ServerConfig) string {
-	t.Helper()
-	addr, stop, err := startBackend(b, cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := stop(); err != nil {
-			t.Error(err)
-		}
-	})
-	return addr
-}
-
 func withoutSpace(text string) string { return strings.Join(strings.Fields(text), "") }
 
 func TestKeyChangesWarnInAPipe(t *testing.T) {

@@ -105,5 +105,6 @@ func TestImageIsNotChangedByLaterEvents(t *testing.T) {
 	image := s.Image()
 	s.AppendRecord(nil, Record{Kind: RecordEvent, LTime: 2})
 	want := []eventbus.EventKey{{LTime: 5}, {LTime: 6}, {LTime: 7}}
-	testutil.WantList(t, "events", recovered(string(image.AppendCompacted(nil)), false).Events, want...)
+	testutil.WantList(t, "events",
+		recovered(string(image.AppendCompacted(nil)), false).Events, want...)
 }

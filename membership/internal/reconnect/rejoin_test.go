@@ -45,7 +45,8 @@ func TestLoneMemberTriesAllCandidatesInTurn(t *testing.T) {
 	testutil.Want(t, "busy", end(16, swim.ErrBusy), result{})
 	for i := 1; i <= 11; i++ {
 		got := end(i, errors.New("refused"))
-		testutil.Want(t, fmt.Sprint("failure ", i), got == result{effects: "log all failed"}, i == 10)
+		testutil.Want(t, fmt.Sprint("failure ", i),
+			got == result{effects: "log all failed"}, i == 10)
 	}
 	testutil.Want(t, "only itself", end(12, nil),
 		result{rejoined: true, effects: "log joined itself"})

@@ -6,14 +6,8 @@ import (
 	"testing"
 
 	"serf/broadcast"
+	"serf/sim/testutil"
 )
-
-func want[T comparable](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Errorf("%s: got %v, want %v", what, got, want)
-	}
-}
 
 const interval = 4000
 
@@ -37,16 +31,18 @@ func TestBroadcastIsForwardedAndThenRepeated(t *testing.T) {
 	s, own, _ := newScheduler()
 	push(t, own, "news")
 	at, _ := s.deadline(7, false, nil)
-	want(t, "deadline of a new broadcast", at, 7)
+	testutil.Want(t, "deadline of a new broadcast", at, 7)
 	var ack, forwarded broadcast.Batch
 	s.fill(&ack, 10, false)
-	want(t, "new broadcasts in other packets", ack.Len(), 0)
-	want(t, "round and forwarding", [2]bool{s.startRound(at), s.startForward(at)}, [2]bool{false, true})
+	testutil.Want(t, "new broadcasts in other packets", ack.Len(), 0)
+	testutil.Want(t, "round and forwarding",
+		[2]bool{s.startRound(at), s.startForward(at)}, [2]bool{false, true})
 	s.fillNew(&forwarded, 10, 4)
-	want(t, "forwarded", string(forwarded.Body), "news")
+	testutil.Want(t, "forwarded", string(forwarded.Body), "news")
 	at, _ = s.deadline(7, false, nil)
-	want(t, "deadline of the repetition", at, 7+interval)
-	want(t, "round and forwarding then", [2]bool{s.startRound(at), s.startForward(at)}, [2]bool{true, false})
+	testutil.Want(t, "deadline of the repetition", at, 7+interval)
+	testutil.Want(t, "round and forwarding then",
+		[2]bool{s.startRound(at), s.startForward(at)}, [2]bool{true, false})
 }
 
 func TestQueuedEventsShortenTheInterval(t *testing.T) {
@@ -58,7 +54,7 @@ func TestQueuedEventsShortenTheInterval(t *testing.T) {
 			s.fillNew(new(broadcast.Batch), 10, 1)
 		}
 		at, _ := s.deadline(0, false, nil)
-		want(t, fmt.Sprintf("interval with %d queued", queued), at, delay)
+		testutil.Want(t, fmt.Sprintf("interval with %d queued", queued), at, delay)
 	}
 }
 
@@ -71,7 +67,7 @@ func TestApplicationGetsItsShareOfPackets(t *testing.T) {
 		var b broadcast.Batch
 		s.fill(&b, 10, true)
 		first += string(b.Body[:1])
-		want(t, "room", s.room(&b), 100-60-PartOverhead)
+		testutil.Want(t, "room", s.room(&b), 100-60-PartOverhead)
 	}
-	want(t, "packets", first, "mmmammma")
+	testutil.Want(t, "packets", first, "mmmammma")
 }

@@ -53,9 +53,7 @@ func TestClaimOfAReapedMemberNeedsAnAck(t *testing.T) {
 
 func TestClaimOfAReapedMemberIsAppliedWithoutVerification(t *testing.T) {
 	s := newScene(t, 3, unverified)
-	s.dead(1, 1, 2, 2)
-	s.Wait(time.Minute)
-	s.Judge.Reap()
+	s.reaped(1, 2)
 	s.forget()
 	s.alive(1, 1, 1)
 	testutil.Want(t, "effects", s.Did(), "join m1")
@@ -108,9 +106,7 @@ func TestDeadNameIsFreeAfterTheReclaimTime(t *testing.T) {
 
 func TestCheckOfAClaimIsRepeatedAfterAStall(t *testing.T) {
 	s := newScene(t, 3)
-	s.dead(1, 1, 1, 1)
-	s.Wait(time.Minute)
-	s.Judge.Reap()
+	s.reaped(1, 1)
 	s.alive(1, 1, 1)
 	s.Run(1100 * ms)
 	s.Stall(2 * time.Second)

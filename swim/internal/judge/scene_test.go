@@ -58,6 +58,13 @@ func (s scene) dead(member, incarnation, from, sender uint32) {
 	testutil.Want(s.t, "error", s.Judge.OnDead(parttest.Info(sender).Addr, wire.AppendDead(nil, &m)), nil)
 }
 
+// reaped removes a member from the table, a minute after a dead message that names from.
+func (s scene) reaped(member, from uint32) {
+	s.dead(member, 1, from, from)
+	s.Wait(time.Minute)
+	s.Judge.Reap()
+}
+
 // alive passes a message that gives the member the address of host.
 func (s scene) alive(member, incarnation, host uint32, changes ...func(*wire.AliveMessage)) {
 	is := parttest.Info(host)

@@ -113,15 +113,14 @@ func TestOnlyWitnessesAndAccusersCheckASuspect(t *testing.T) {
 		if len(pings) < 5 || len(pings) > 8 || pings[0] < tt.first || pings[0] > tt.first+time.Second {
 			t.Errorf("%s: pings after %v, want two in each second from %v", tt.what, pings, tt.first)
 		}
-		testutil.WantList(t, tt.what+": death", s.Times(fmt.Sprint("leave m", member), begin), tt.dead)
+		testutil.WantList(t, tt.what+": death",
+			s.Times(fmt.Sprint("leave m", member), begin), tt.dead)
 	}
 }
 
 func TestChecksWaitForRoom(t *testing.T) {
 	s := newScene(t, 5)
-	s.dead(2, 1, 2, 2)
-	s.Wait(time.Minute)
-	s.Judge.Reap()
+	s.reaped(2, 2)
 	s.fillPings()
 	s.alive(2, 1, 2)
 	testutil.Want(t, "claim", s.Counted(), "AliveApplied ClaimsUnverified")

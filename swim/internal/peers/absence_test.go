@@ -15,7 +15,7 @@ func TestTableIsOutdatedOnlyAfterTheLongestLimit(t *testing.T) {
 		a := NewAbsence(newTable(3), limits)
 		for _, now := range []int64{50, 51} {
 			_, outdated := a.Detect(now, now, 0, true)
-			want(t, fmt.Sprint(limits, " after ", now), outdated, now > 50)
+			testutil.Want(t, fmt.Sprint(limits, " after ", now), outdated, now > 50)
 		}
 	}
 }
@@ -24,11 +24,13 @@ func TestLongestSignOfAnAbsenceCounts(t *testing.T) {
 	a := NewAbsence(newTable(3), Limits{Stall: 10, Outdated: 50})
 	a.ExpectTraffic(199)
 	stall, outdated := a.Detect(200, 100, 1, true)
-	want(t, "stall and outdated", [2]bool{stall, outdated}, [2]bool{true, true})
-	want(t, "waiting times", [2]time.Duration{a.Waited(209), a.Waited(210)}, [2]time.Duration{109, 0})
-	want(t, "returns", [2]bool{a.NoteTraffic(200), a.NoteTraffic(200)}, [2]bool{true, false})
+	testutil.Want(t, "stall and outdated", [2]bool{stall, outdated}, [2]bool{true, true})
+	testutil.Want(t, "waiting times",
+		[2]time.Duration{a.Waited(209), a.Waited(210)}, [2]time.Duration{109, 0})
+	testutil.Want(t, "returns",
+		[2]bool{a.NoteTraffic(200), a.NoteTraffic(200)}, [2]bool{true, false})
 	_, outdated = a.Detect(200, 100, 1, true)
-	want(t, "outdated again by the same timer", outdated, false)
+	testutil.Want(t, "outdated again by the same timer", outdated, false)
 }
 
 func TestContactOrAnUpdateConfirmsAMember(t *testing.T) {
@@ -42,10 +44,10 @@ func TestContactOrAnUpdateConfirmsAMember(t *testing.T) {
 	o.NoteContact(1, 100)
 	o.NoteContact(1, 100)
 	o.NoteChange(2, editor.SetStatus(2, table.Suspect, 1))
-	want(t, "port test after a suspicion", o.Ports.MayHaveTest(), false)
+	testutil.Want(t, "port test after a suspicion", o.Ports.MayHaveTest(), false)
 	o.NoteChange(3, editor.SetStatus(3, table.Dead, 1))
-	want(t, "port test after a departure", o.Ports.MayHaveTest(), true)
-	want(t, "unconfirmed", o.Absence.Unconfirmed(), 2)
+	testutil.Want(t, "port test after a departure", o.Ports.MayHaveTest(), true)
+	testutil.Want(t, "unconfirmed", o.Absence.Unconfirmed(), 2)
 	var names []string
 	for _, m := range o.Absence.Confirmed(members.View().Members) {
 		names = append(names, m.Info.Name)
@@ -67,23 +69,23 @@ func TestAbsenceIsDetected(t *testing.T) {
 	} {
 		a := NewAbsence(newTable(3), Limits{Stall: 10, Gap: 20, Outdated: 50})
 		stall, outdated := a.Detect(c.now, c.due, c.suspended, c.probing)
-		want(t, name, [2]bool{stall, outdated}, [2]bool{c.stall, c.outdated})
+		testutil.Want(t, name, [2]bool{stall, outdated}, [2]bool{c.stall, c.outdated})
 		stall, outdated = a.Detect(c.now, c.due, c.suspended, c.probing)
-		want(t, name+" is reported again", stall || outdated, false)
-		want(t, name+" leaves m1 unconfirmed", a.IsUnconfirmed("m1"), c.outdated)
+		testutil.Want(t, name+" is reported again", stall || outdated, false)
+		testutil.Want(t, name+" leaves m1 unconfirmed", a.IsUnconfirmed("m1"), c.outdated)
 	}
 }
 
 func TestMembersThatNoPeerListsAreCheckedOnce(t *testing.T) {
 	a := NewAbsence(newTable(4), Limits{})
 	a.Detect(100, 1, 0, false)
-	want(t, "before a push/pull", len(slices.Collect(a.Unchecked)), 0)
+	testutil.Want(t, "before a push/pull", len(slices.Collect(a.Unchecked)), 0)
 	a.ConfirmListed([]table.MemberState{{Info: info(1), Status: table.Dead}, {Info: info(2)}})
 	for range a.Unchecked {
 		break // there is no room for a check
 	}
 	testutil.WantList(t, "after it", slices.Collect(a.Unchecked), 1, 3)
-	want(t, "later", len(slices.Collect(a.Unchecked)), 0)
+	testutil.Want(t, "later", len(slices.Collect(a.Unchecked)), 0)
 }
 
 func TestLoneMemberHasNoOutdatedTable(t *testing.T) {
@@ -101,5 +103,6 @@ func TestUnknownNameIsNotUnconfirmed(t *testing.T) {
 	members.Put(info(0), table.Alive, 1)
 	a := NewAbsence(&members.Table, Limits{})
 	a.Detect(100, 1, 0, false)
-	want(t, "m0 and m7", [2]bool{a.IsUnconfirmed("m0"), a.IsUnconfirmed("m7")}, [2]bool{true, false})
+	testutil.Want(t, "m0 and m7",
+		[2]bool{a.IsUnconfirmed("m0"), a.IsUnconfirmed("m7")}, [2]bool{true, false})
 }

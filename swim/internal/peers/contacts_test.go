@@ -29,7 +29,7 @@ func TestSuspectIsProbedOncePerRound(t *testing.T) {
 				}
 				return tt.suspectedAt * second
 			})
-			want(t, fmt.Sprint(tt, " beginning with ", first), got, tt.probed)
+			testutil.Want(t, fmt.Sprint(tt, " beginning with ", first), got, tt.probed)
 		}
 	}
 }
@@ -53,7 +53,7 @@ func TestLargeClusterIsProbedInTheGivenOrder(t *testing.T) {
 	c := NewContacts(newTable(stalestMax+2), time.Second, true)
 	c.Note(1, 10)
 	for now := range int64(2) {
-		want(t, "probed", c.ChooseProbe(1, 20+now, neverSuspected), 1)
+		testutil.Want(t, "probed", c.ChooseProbe(1, 20+now, neverSuspected), 1)
 	}
 }
 
@@ -65,7 +65,8 @@ func TestHostIsTheSameInAnyForm(t *testing.T) {
 		{"::ffff:10.0.0.1", "10.0.0.1:1", true}, {"10.0.0.1", "10.0.0.2:1", false},
 		{"fe80::1", "[fe80::1%eth0]:1", true}, {"fe80::1%eth0", "[fe80::1%eth0]:1", true},
 	} {
-		want(t, fmt.Sprint(tt), SameHost(netip.MustParseAddr(tt.host), netip.MustParseAddrPort(tt.from)), tt.same)
+		testutil.Want(t, fmt.Sprint(tt),
+			SameHost(netip.MustParseAddr(tt.host), netip.MustParseAddrPort(tt.from)), tt.same)
 	}
 }
 
@@ -74,9 +75,9 @@ func TestEachMemberKeepsItsSecondAddress(t *testing.T) {
 	c.NoteAlias(1, info(1), info(8).Addr.Addr())
 	c.NoteAlias(2, info(2), info(9).Addr.Addr())
 	for host, own := range map[int]bool{1: true, 8: true, 9: false} {
-		want(t, fmt.Sprint("host ", host), c.IsSentBy(1, info(1), info(host).Addr), own)
+		testutil.Want(t, fmt.Sprint("host ", host), c.IsSentBy(1, info(1), info(host).Addr), own)
 	}
-	want(t, "without any address", c.IsSentBy(3, info(3), netip.AddrPort{}), false)
+	testutil.Want(t, "without any address", c.IsSentBy(3, info(3), netip.AddrPort{}), false)
 }
 
 // TestContactsAreTheLatest compares the ring buffer with a list of all contacts.
@@ -121,7 +122,8 @@ func TestStalestIsChosenUnlessTheTableIsLarge(t *testing.T) {
 		for _, member := range []uint32{1, 2, 4} {
 			c.Note(member, 10)
 		}
-		want(t, fmt.Sprint("probed with ", capacity, " indexes"), c.ChooseProbe(1, 20, neverSuspected), probed)
+		testutil.Want(t, fmt.Sprint("probed with ", capacity, " indexes"),
+			c.ChooseProbe(1, 20, neverSuspected), probed)
 	}
 }
 
@@ -130,10 +132,11 @@ func TestOnlyOtherKnownMembersHaveASecondAddress(t *testing.T) {
 	c := NewContacts(&members.Table, time.Second, false)
 	for member, has := range []bool{false, true, false} {
 		c.NoteAlias(uint32(member), info(member), info(9).Addr.Addr())
-		want(t, fmt.Sprint("member ", member), c.IsSentBy(uint32(member), info(member), info(9).Addr), has)
+		testutil.Want(t, fmt.Sprint("member ", member),
+			c.IsSentBy(uint32(member), info(member), info(9).Addr), has)
 	}
 	members.Remove(1)
-	want(t, "valid after the removal", c.Check() == nil, false)
+	testutil.Want(t, "valid after the removal", c.Check() == nil, false)
 	c.Forget(1)
-	want(t, "error after Forget", c.Check(), nil)
+	testutil.Want(t, "error after Forget", c.Check(), nil)
 }

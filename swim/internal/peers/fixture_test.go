@@ -3,18 +3,10 @@ package peers
 import (
 	"fmt"
 	"net/netip"
-	"testing"
 
 	"serf/swim/internal/table"
 	"serf/swim/internal/timer"
 )
-
-func want[T comparable](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Errorf("%s: got %v, want %v", what, got, want)
-	}
-}
 
 // info returns the member that gets the index i in newTable.
 func info(i int) *table.Info {

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"serf/sim/testutil"
 )
 
 func TestPermutationContainsEachNumberOnce(t *testing.T) {
@@ -71,5 +73,5 @@ func TestRoundOverNoNumbersEnds(t *testing.T) {
 	o.Begin(0, rand.New(rand.NewPCG(1, 2)))
 	_, first := o.Next()
 	_, second := o.Next()
-	want(t, "numbers", [2]bool{first, second}, [2]bool{true, false})
+	testutil.Want(t, "numbers", [2]bool{first, second}, [2]bool{true, false})
 }

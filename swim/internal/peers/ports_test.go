@@ -17,12 +17,12 @@ func TestUnprovenPortsAndOneOtherAreTestedInEachPeriod(t *testing.T) {
 	}
 	p.NoteRefusing(1)
 	p.Reset(1)
-	want(t, "refusing at a new address", p.IsRefusing(1), false)
+	testutil.Want(t, "refusing at a new address", p.IsRefusing(1), false)
 	p.Reset(2)
 	p.NoteAccepted(2)
 	for _, period := range [][]uint32{{1}, {1, 2}, {1, 3}, {1}} {
 		testutil.WantList(t, "tested", tested(), period...)
-		want(t, "further tests", p.MayHaveTest(), false)
+		testutil.Want(t, "further tests", p.MayHaveTest(), false)
 		p.Renew(witnessed)
 	}
 }
@@ -31,12 +31,13 @@ func TestPortIsTestedUntilItsStateIsKnown(t *testing.T) {
 	var p Ports
 	tested := func() bool { _, ok := p.NextTest([]uint32{1, 2}); return ok }
 	p.Reset(2)
-	want(t, "new member is proven", p.IsProven(2), false)
-	want(t, "tests of a new member", [2]bool{tested(), tested()}, [2]bool{true, false})
+	testutil.Want(t, "new member is proven", p.IsProven(2), false)
+	testutil.Want(t, "tests of a new member", [2]bool{tested(), tested()}, [2]bool{true, false})
 	p.NoteRefusing(2)
-	want(t, "test after the first refusal", tested(), true)
+	testutil.Want(t, "test after the first refusal", tested(), true)
 	p.NoteRefusing(2)
-	want(t, "test after the second refusal", tested(), false)
+	testutil.Want(t, "test after the second refusal", tested(), false)
 	p.NoteAccepted(2)
-	want(t, "proven and refusing", [2]bool{p.IsProven(2), p.IsRefusing(2)}, [2]bool{true, false})
+	testutil.Want(t, "proven and refusing",
+		[2]bool{p.IsProven(2), p.IsRefusing(2)}, [2]bool{true, false})
 }

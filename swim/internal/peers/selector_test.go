@@ -28,9 +28,9 @@ func TestUnackedMembersAreCountedThroughEachChange(t *testing.T) {
 		{set(table.Dead), 0}, {ack, 0}, {set(table.Alive), 0},
 	} {
 		step.do()
-		want(t, fmt.Sprint("after step ", i), s.Unacked(), step.unacked)
+		testutil.Want(t, fmt.Sprint("after step ", i), s.Unacked(), step.unacked)
 	}
-	want(t, "the local member is unacked", s.IsUnacked(0), false)
+	testutil.Want(t, "the local member is unacked", s.IsUnacked(0), false)
 }
 
 func TestAckedMembersArePreferredAmongManyUnacked(t *testing.T) {
@@ -39,22 +39,23 @@ func TestAckedMembersArePreferredAmongManyUnacked(t *testing.T) {
 		return func(member uint32, _ table.Record) bool { return member > least }
 	}
 	s.NoteAck(1, info(1))
-	want(t, "helpers before a failure", len(s.Choose(nil, 3, above(0))), 3)
-	want(t, "successors before a failure", len(s.Successors(nil, 3)), 3)
+	testutil.Want(t, "helpers before a failure", len(s.Choose(nil, 3, above(0))), 3)
+	testutil.Want(t, "successors before a failure", len(s.Successors(nil, 3)), 3)
 	s.NoteFailure(2)
 	testutil.WantList(t, "helpers", s.Choose(nil, 3, above(0)), 1)
 	testutil.WantList(t, "helpers if no acked member is eligible", s.Choose(nil, 3, above(8)), 9)
 	testutil.WantList(t, "only gossip target", s.ChooseGossipTargets(nil, 3, above(8)), 9)
 	for range 10 {
-		want(t, "m1 gets gossip", slices.Contains(s.ChooseGossipTargets(nil, 2, above(0)), 1), true)
+		testutil.Want(t, "m1 gets gossip",
+			slices.Contains(s.ChooseGossipTargets(nil, 2, above(0)), 1), true)
 	}
 	s.NoteProbe(1)
-	want(t, "skipped after a probe of an acked member", s.SkipsProbe(2), false)
+	testutil.Want(t, "skipped after a probe of an acked member", s.SkipsProbe(2), false)
 	for member := 2; member <= 5; member++ {
 		s.NoteAck(uint32(member), info(member))
 	}
 	s.NoteFailure(9)
-	want(t, "restricted after most have acked", s.MostlyUnacked(), false)
+	testutil.Want(t, "restricted after most have acked", s.MostlyUnacked(), false)
 }
 
 func TestUnackedRestrictionsEndAfterFewAcks(t *testing.T) {
@@ -64,20 +65,20 @@ func TestUnackedRestrictionsEndAfterFewAcks(t *testing.T) {
 	for range 10 * unackedFailuresMax {
 		s.NoteFailure(2)
 	}
-	want(t, "restricted", s.MostlyUnacked(), true)
+	testutil.Want(t, "restricted", s.MostlyUnacked(), true)
 	testutil.WantList(t, "successors", s.Successors(nil, 2), 1)
 	acks := 0
 	for ; s.MostlyUnacked(); acks++ {
 		s.NoteAck(uint32(2+acks), info(2+acks))
 	}
-	want(t, "acks until the restrictions end", acks, 4)
-	want(t, "unacked members", s.Unacked(), 99-5)
+	testutil.Want(t, "acks until the restrictions end", acks, 4)
+	testutil.Want(t, "unacked members", s.Unacked(), 99-5)
 }
 
 func TestAckFromAFormerAddressDoesNotCount(t *testing.T) {
 	s := NewSelector(newTable(3), nil, nil, false)
 	s.NoteAck(1, &table.Info{Name: "m1", Addr: info(9).Addr})
-	want(t, "unacked members", s.Unacked(), 2)
+	testutil.Want(t, "unacked members", s.Unacked(), 2)
 }
 
 func TestUnrestrictedSelectorSkipsNoProbe(t *testing.T) {
@@ -86,6 +87,6 @@ func TestUnrestrictedSelectorSkipsNoProbe(t *testing.T) {
 		s.NoteAck(1, info(1))
 		s.NoteProbe(2)
 		s.NoteFailure(2)
-		want(t, "skipped", s.SkipsProbe(3), !unrestricted)
+		testutil.Want(t, "skipped", s.SkipsProbe(3), !unrestricted)
 	}
 }

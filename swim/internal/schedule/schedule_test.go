@@ -7,15 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"serf/sim/testutil"
 	"serf/swim/internal/table"
 )
-
-func want[T comparable](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Errorf("%s: got %v, want %v", what, got, want)
-	}
-}
 
 // info returns the member that gets the index i in newTable.
 func info(i int) *table.Info {
@@ -40,7 +34,7 @@ func newSchedule(members int) plan {
 func TestPeriodGrowsWithTheCluster(t *testing.T) {
 	for members, seconds := range map[int]int64{2: 30, 32: 30, 33: 60, 64: 60, 65: 90} {
 		s := newSchedule(members)
-		want(t, fmt.Sprint("period of ", members), s.Period(), seconds*second)
+		testutil.Want(t, fmt.Sprint("period of ", members), s.Period(), seconds*second)
 	}
 }
 
@@ -48,20 +42,20 @@ func TestRequestedPushPullsAreEarly(t *testing.T) {
 	s := newSchedule(5)
 	s.request(2)
 	for _, early := range []bool{true, true, false} {
-		want(t, "advanced", s.advance(0, 30*second) < int64(earlyDelayMax), early)
-		want(t, "early", s.Start(), early)
+		testutil.Want(t, "advanced", s.advance(0, 30*second) < int64(earlyDelayMax), early)
+		testutil.Want(t, "early", s.Start(), early)
 	}
 	s.NoteAck(0, 1, info(1), true)
-	want(t, "request if peers send digests", s.request(2), false)
+	testutil.Want(t, "request if peers send digests", s.request(2), false)
 }
 
 func TestFreshAckSelectsOnePeer(t *testing.T) {
 	s := newSchedule(5)
 	s.NoteAck(0, 3, info(3), true)
-	want(t, "identified by an old ack", s.Identified(2*second+1), nil)
+	testutil.Want(t, "identified by an old ack", s.Identified(2*second+1), nil)
 	peer, skip := s.TakePeer(2 * second)
-	want(t, "peer", peer, s.table.InfoOf(3))
-	want(t, "skipped", skip, false)
+	testutil.Want(t, "peer", peer, s.table.InfoOf(3))
+	testutil.Want(t, "skipped", skip, false)
 	peer, _ = s.TakePeer(2 * second)
-	want(t, "second peer", peer, nil)
+	testutil.Want(t, "second peer", peer, nil)
 }

@@ -10,7 +10,7 @@ import (
 
 func TestChoiceIsLimited(t *testing.T) {
 	got := newTable(2*ChooseMax).Choose(nil, 2*ChooseMax, rand.New(rand.NewPCG(1, 2)), func(uint32, Record) bool { return true })
-	want(t, "chosen", len(got), ChooseMax)
+	testutil.Want(t, "chosen", len(got), ChooseMax)
 }
 
 func TestRareMembersAreChosenOnceInAnyOrder(t *testing.T) {
@@ -34,5 +34,5 @@ func TestSuccessorsAreLiveAndAppearOnce(t *testing.T) {
 	table.SetStatus(2, Dead, 1)
 	skip := func(member uint32) bool { return member == 3 }
 	testutil.WantList(t, "all", slices.Sorted(slices.Values(table.Successors(nil, 9, skip))), 1, 4)
-	want(t, "limited", len(table.Successors(nil, 1, skip)), 1)
+	testutil.Want(t, "limited", len(table.Successors(nil, 1, skip)), 1)
 }

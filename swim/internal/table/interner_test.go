@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"serf/sim/testutil"
 )
 
 func TestInternerMatchesModel(t *testing.T) {
@@ -79,7 +81,7 @@ func TestInternKeepsNoBuffer(t *testing.T) {
 	meta := []byte("meta")
 	_, x := d.intern("a", info(0).Addr, meta, Versions{1, 5, 2})
 	meta[0] = 'X'
-	want(t, "metadata", string(d.info(x).Meta), "meta")
+	testutil.Want(t, "metadata", string(d.info(x).Meta), "meta")
 }
 
 func TestNameIndexMatchesSorting(t *testing.T) {
@@ -118,5 +120,5 @@ func TestNameIndexIgnoresTheRemovalOfAnAbsentNumber(t *testing.T) {
 	name := func(i uint32) string { return info(int(i)).Name }
 	index.Add(2)
 	index.Remove(1, name)
-	want(t, "numbers", len(index.All(name)), 1)
+	testutil.Want(t, "numbers", len(index.All(name)), 1)
 }

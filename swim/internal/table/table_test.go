@@ -10,15 +10,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"serf/sim/testutil"
 	"serf/swim/paged"
 )
-
-func want[T comparable](t *testing.T, what string, got, want T) {
-	t.Helper()
-	if got != want {
-		t.Errorf("%s: got %v, want %v", what, got, want)
-	}
-}
 
 // info returns the member that gets the index i in newTable.
 func info(i int) *Info {
@@ -133,7 +127,7 @@ func TestSharedListsAreBounded(t *testing.T) {
 		kept = append(kept, members)
 	}
 	for i, members := range kept {
-		want(t, fmt.Sprint("kept: ", i), l.find(members) != nil, i > 0)
+		testutil.Want(t, fmt.Sprint("kept: ", i), l.find(members) != nil, i > 0)
 	}
 }
 
@@ -141,15 +135,15 @@ func TestCountersAndViewFollowEachChange(t *testing.T) {
 	table := newTable(4)
 	before, sum := table.View(), table.Sum()
 	table.SetStatus(1, Suspect, 1)
-	want(t, "sum with a suspect", table.Sum(), sum)
+	testutil.Want(t, "sum with a suspect", table.Sum(), sum)
 	table.SetStatus(2, Dead, 1)
 	table.Remove(3)
-	want(t, "other live members", table.Others(), 1)
-	want(t, "members in the view", len(table.View().Members), 3)
-	want(t, "status in the earlier view", before.Members[2].Status, Alive)
-	want(t, "check", table.Check(), nil)
+	testutil.Want(t, "other live members", table.Others(), 1)
+	testutil.Want(t, "members in the view", len(table.View().Members), 3)
+	testutil.Want(t, "status in the earlier view", before.Members[2].Status, Alive)
+	testutil.Want(t, "check", table.Check(), nil)
 	table.count[Dead]++
-	want(t, "wrong counter is found", table.Check() != nil, true)
+	testutil.Want(t, "wrong counter is found", table.Check() != nil, true)
 }
 
 func TestPopulationIsNotChangedByItsTables(t *testing.T) {
@@ -157,11 +151,12 @@ func TestPopulationIsNotChangedByItsTables(t *testing.T) {
 	p := names.NewPopulation([]Info{*info(0), *info(1), *info(2)})
 	a, b := New(names, *info(0)), New(names, *info(1))
 	others := a.AddPopulation(p)
-	want(t, "others of a", [3]bool{others.Has(0), others.Has(1), others.Has(2)}, [3]bool{false, true, true})
+	testutil.Want(t, "others of a",
+		[3]bool{others.Has(0), others.Has(1), others.Has(2)}, [3]bool{false, true, true})
 	a.SetStatus(2, Dead, 1)
-	want(t, "others of b include a", b.AddPopulation(p).Has(0), true)
-	want(t, "status at b", b.Get(2).Status(), Alive)
-	want(t, "check", errors.Join(a.Check(), b.Check()), nil)
+	testutil.Want(t, "others of b include a", b.AddPopulation(p).Has(0), true)
+	testutil.Want(t, "status at b", b.Get(2).Status(), Alive)
+	testutil.Want(t, "check", errors.Join(a.Check(), b.Check()), nil)
 }
 
 // Members remove a departed one at different times, and must not take that for a missed update.
@@ -169,18 +164,19 @@ func TestSumIgnoresDepartedMembers(t *testing.T) {
 	for _, status := range []Status{Dead, Left} {
 		table, without := newTable(3), newTable(2)
 		table.SetStatus(2, status, 1)
-		want(t, fmt.Sprint("sum with a member that is ", status), table.Sum(), without.Sum())
+		testutil.Want(t, fmt.Sprint("sum with a member that is ", status),
+			table.Sum(), without.Sum())
 		var sums, sumsWithout [4]uint64
 		table.AddRangeSums(sums[:])
 		without.AddRangeSums(sumsWithout[:])
-		want(t, "sums of the ranges", sums, sumsWithout)
+		testutil.Want(t, "sums of the ranges", sums, sumsWithout)
 	}
 }
 
 func TestAddressAloneDoesNotIdentifyAMember(t *testing.T) {
 	table := newTable(2)
-	want(t, "same name", table.IsAt(1, info(1)), true)
-	want(t, "other name", table.IsAt(1, &Info{Name: "x", Addr: info(1).Addr}), false)
+	testutil.Want(t, "same name", table.IsAt(1, info(1)), true)
+	testutil.Want(t, "other name", table.IsAt(1, &Info{Name: "x", Addr: info(1).Addr}), false)
 }
 
 func TestPopulationKeepsTheLocalRecord(t *testing.T) {
@@ -189,8 +185,8 @@ func TestPopulationKeepsTheLocalRecord(t *testing.T) {
 	New(names, *info(7)) // the population has no member with the index 0
 	table := New(names, *local)
 	table.AddPopulation(names.NewPopulation([]Info{*info(1), *info(2)}))
-	want(t, "local metadata", string(table.InfoOf(table.Self()).Meta), "new")
-	want(t, "error", table.Check(), nil)
+	testutil.Want(t, "local metadata", string(table.InfoOf(table.Self()).Meta), "new")
+	testutil.Want(t, "error", table.Check(), nil)
 }
 
 func TestOnlyAListWithEqualVersionsIsIdentical(t *testing.T) {
@@ -201,7 +197,7 @@ func TestOnlyAListWithEqualVersionsIsIdentical(t *testing.T) {
 		table := New(names, members[0])
 		table.AddPopulation(names.NewPopulation(members[:3]))
 		_, _, ok := table.Identical(table.View().Members)
-		want(t, fmt.Sprint("with other versions of member ", other), ok, identical)
+		testutil.Want(t, fmt.Sprint("with other versions of member ", other), ok, identical)
 	}
 }
 
@@ -210,11 +206,11 @@ func TestWalkUsesOnlyTheCurrentView(t *testing.T) {
 	member, _ := table.Put(info(1), Alive, 1)
 	state := table.State(table.Get(member))
 	unchanged := func() bool { w := table.Walk(); return w.Unchanged(&state) }
-	want(t, "without a view", unchanged(), false)
+	testutil.Want(t, "without a view", unchanged(), false)
 	table.View()
-	want(t, "with a view", unchanged(), true)
+	testutil.Want(t, "with a view", unchanged(), true)
 	table.Remove(member)
-	want(t, "after the removal", unchanged(), false)
+	testutil.Want(t, "after the removal", unchanged(), false)
 }
 
 func TestCheckFindsEachKindOfDamage(t *testing.T) {
@@ -230,7 +226,7 @@ func TestCheckFindsEachKindOfDamage(t *testing.T) {
 	} {
 		table := newTable(3)
 		damage(table)
-		want(t, what+" is accepted", table.Check() == nil, false)
+		testutil.Want(t, what+" is accepted", table.Check() == nil, false)
 	}
 }
 
@@ -241,16 +237,16 @@ func TestUpdatesOfAMemberReuseItsMemory(t *testing.T) {
 		table.Put(member, Alive, 1)
 		table.View()
 	}
-	want(t, "error", table.Check(), nil)
-	want(t, "few identities", table.Get(1).info() <= 3, true)
-	want(t, "the view is reused", table.View(), table.View())
+	testutil.Want(t, "error", table.Check(), nil)
+	testutil.Want(t, "few identities", table.Get(1).info() <= 3, true)
+	testutil.Want(t, "the view is reused", table.View(), table.View())
 }
 
 func TestRangesContainOnlyKnownMembers(t *testing.T) {
 	table, sums := newTable(3), make([]uint64, 1)
 	table.Remove(1)
 	table.AddRangeSums(sums)
-	want(t, "sum", sums[0], table.Sum())
-	want(t, "selected", len(table.RangeMembers([]bool{true})), 2)
-	want(t, "not selected", len(table.RangeMembers([]bool{false})), 0)
+	testutil.Want(t, "sum", sums[0], table.Sum())
+	testutil.Want(t, "selected", len(table.RangeMembers([]bool{true})), 2)
+	testutil.Want(t, "not selected", len(table.RangeMembers([]bool{false})), 0)
 }

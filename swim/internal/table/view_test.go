@@ -14,13 +14,14 @@ func TestPopulationIsTheFirstView(t *testing.T) {
 	before := table.View().Generation
 	table.AddPopulation(population)
 	table.ForgetView()
-	want(t, "first member", population.Members()[0].Info.Name, "m0")
-	want(t, "the list is shared", sameList(table.View().Members, population.Members()), true)
-	want(t, "the generation has grown", table.Generation() > before, true)
-	want(t, "other versions", table.HasOtherVersions(), true)
-	want(t, "error", table.Check(), nil)
+	testutil.Want(t, "first member", population.Members()[0].Info.Name, "m0")
+	testutil.Want(t, "the list is shared",
+		sameList(table.View().Members, population.Members()), true)
+	testutil.Want(t, "the generation has grown", table.Generation() > before, true)
+	testutil.Want(t, "other versions", table.HasOtherVersions(), true)
+	testutil.Want(t, "error", table.Check(), nil)
 	table.Put(info(1), Alive, 2)
-	want(t, "other versions after the update", table.HasOtherVersions(), false)
+	testutil.Want(t, "other versions after the update", table.HasOtherVersions(), false)
 }
 
 func TestOnlyTheCurrentSharedListIsIdentical(t *testing.T) {
@@ -60,6 +61,6 @@ func TestWalkFindsOnlyEqualAliveMembers(t *testing.T) {
 	known := table.View().Members
 	w := table.Walk()
 	for i, m := range []MemberState{known[0], {Info: info(1)}, known[1], {Info: known[2].Info, Incarnation: 2}, known[3]} {
-		want(t, m.Info.Name, w.Unchanged(&m), i == 2)
+		testutil.Want(t, m.Info.Name, w.Unchanged(&m), i == 2)
 	}
 }
