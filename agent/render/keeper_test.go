@@ -52,6 +52,18 @@ func TestChecksReplaceALostAgent(t *testing.T) {
 	}
 }
 
+func TestChecksBeginWhenProbesGoUnanswered(t *testing.T) {
+	s := newSite(t)
+	s.start()
+	s.awaitFile("out", "a b c ")
+	s.b.isSick.Store(true)
+	s.score.Store(1)
+	s.awaitFile("out", "a c ")
+	s.awaitLog("the agent may be cut off, and it fails the check")
+	s.score.Store(0)
+	s.awaitFile("out", "a b c ")
+}
+
 func TestServersSurviveARestartWithoutAgent(t *testing.T) {
 	s := newSite(t)
 	testutil.WriteFile(t, s.options.Template, nodes+`{{range members}}{{.Tag "zone" "-"}}{{end}}`)

@@ -54,6 +54,7 @@ type site struct {
 	a, b, c web
 	agent   *rpc.Server
 	state   atomic.Value // of the view
+	score   atomic.Int32 // health_score
 	hang    sync.Mutex   // the agent does not respond while it is held
 
 	options Options
@@ -116,7 +117,7 @@ func (s *site) Members() (members []*eventbus.Member) {
 }
 
 func (s *site) Stats() map[string]map[string]string {
-	return map[string]map[string]string{"view": {"state": s.state.Load().(string)}}
+	return map[string]map[string]string{"view": {"state": s.state.Load().(string)}, "serf": {"health_score": fmt.Sprint(s.score.Load())}}
 }
 
 // start runs the command until stop is called or the test ends.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -89,6 +90,8 @@ func (s *source) read(ctx context.Context) (r reading, err error) {
 		}
 	}
 	r.view = serverlist.View{Trusted: r.err == nil, Self: after["agent"]["name"], Connection: s.connections}
+	score, _ := strconv.Atoi(after["serf"]["health_score"]) // 0 if the agent has none
+	r.view.Unanswered = score > 0
 	r.view.Members = make([]serverlist.Member, len(members))
 	for i, m := range members {
 		ip, _ := netip.AddrFromSlice(m.Addr) // the rule ignores an invalid address

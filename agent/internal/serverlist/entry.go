@@ -9,6 +9,10 @@ import (
 // The number of results in a row that change the verdict about a server, as in the agent.
 const failuresToDown, passesToUp = 3, 2
 
+// doubtUnanswered is the weakest doubt: it also follows a few lost packets. So only three failed
+// checks take a server out, as they would in its own agent.
+const doubtUnanswered = "the agent may be cut off"
+
 // claim is what the tags of a member say about a service.
 type claim string
 
@@ -76,7 +80,8 @@ func (e *entry) record(failure error) bool {
 	if passed == e.Passes {
 		e.against = 0
 	}
-	if e.settled && e.against < needed {
+	decidesAlone := !e.settled && e.doubt != doubtUnanswered
+	if !decidesAlone && e.against < needed {
 		return false
 	}
 	e.Passes, e.settled, e.against, e.failure = passed, true, 0, ""

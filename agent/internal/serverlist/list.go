@@ -136,7 +136,10 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 		return e.Server, "the member has a new address"
 	}
 
-	if isCurrent || c != e.Claim || addr != e.Addr {
+	// A server that gets sick at the start of a cut cannot announce that. Without a check, it would
+	// get requests for half a minute, until the agent reports it as failed.
+	isUnconfirmed := isCurrent && v.Unanswered && c == up && m.Name != v.Self && !l.Unchecked
+	if isCurrent && !isUnconfirmed || c != e.Claim || addr != e.Addr {
 		e.believe(c)
 	}
 	e.Server, e.Gossip, e.connection = server, m.Addr, v.Connection
@@ -145,6 +148,9 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 	isLocalOutage := m.Name == v.Self && m.isAlive() && c != up
 	if isCurrent || isLocalOutage {
 		e.doubt, e.Seen, e.Needed = "", now, now
+	}
+	if isUnconfirmed {
+		e.doubt = doubtUnanswered
 	}
 	if l.Unchecked && (v.Trusted || m.isAlive()) {
 		e.Passes = m.isAlive() && c == up
@@ -242,7 +248,7 @@ func (l *List) reservesOutnumber(now time.Time) bool {
 // judge reports whether e belongs in the list, and why.
 func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, reason string) {
 	switch {
-	case !e.needsCheck():
+	case !e.needsCheck(), e.doubt == doubtUnanswered && e.Passes:
 		return e.Claim == up, string(e.Claim)
 	case l.Unchecked:
 		return e.Passes && !e.Left, e.doubt + ", and the service has no check"

@@ -44,6 +44,9 @@ func parseView(text string) View {
 		case "doubtful":
 			v.Trusted = false
 			continue
+		case "unanswered":
+			v.Unanswered = true
+			continue
 		case "restarted":
 			v.Connection++
 			continue
@@ -147,6 +150,19 @@ func TestRule(t *testing.T) {
 		"left and back":          {{view: "a,left b c", want: "b c"}, {view: "a b c", want: "a b c"}, {view: "away", want: "a b c"}},
 		"last server":            {{view: "a,drained b,down c", want: "c"}, {view: "a,drained b,down c,drained", want: "c"}},
 		"all away for a week":    {{view: "away", after: 7 * ReserveAfter, sick: "c", want: "a b"}},
+		"sick at the start of a cut": {
+			{view: "unanswered a b,self c", sick: "ab", want: "a b c"},
+			{view: "unanswered a b,self c", sick: "ab", want: "a b c"},
+			{view: "unanswered a b,self c", sick: "ab", want: "b c"},
+			{view: cut, sick: "ac", want: "b"},
+			{view: "a b c", sick: "ac", want: "a b c"},
+		},
+		"lost packets end no drain": {
+			{view: "unanswered a,deploying b c", want: "b c"},
+			{view: "unanswered a,deploying b c", want: "b c"},
+			{view: "unanswered a b c,drained d", want: "a b d"},
+		},
+		"wrong check at the start of a cut": slices.Repeat([]step{{view: "unanswered a b c", sick: "abc", want: "a b c"}}, 4),
 		"all go down within seconds": {
 			{view: "a,down b c", want: "b c"}, {view: "a,down b,down c", want: "c"}, {view: "a,down b,down c,down", want: "a b c"},
 			{view: "a,down b,drained c,down", after: time.Hour, want: "a c"}, {view: "a b,drained c,down", want: "a"},

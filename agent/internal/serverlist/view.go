@@ -26,6 +26,9 @@ type View struct {
 	Members []Member
 	// Trusted reports that the view is not doubtful.
 	Trusted bool
+	// Unanswered reports that the agent's probes have failed recently. That shows within seconds of
+	// a cut, long before any member counts as failed.
+	Unanswered bool
 	// Self is the name of the local member, whose tags are current even in a doubtful view.
 	Self string
 	// Connection is a positive number that changes when the agent may have restarted. A member that
