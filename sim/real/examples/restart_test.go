@@ -45,7 +45,7 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -
 `
 
 // releaseBase has the settings that a release handler expects from earlier steps on its page.
-const releaseBase = `{"checks": ["http=tcp", "api=tcp"],
+const releaseBase = `{"checks": ["http=tcp"],
 "allowed_signers_file": "/etc/serf/allowed_signers", "release_file": "/var/lib/serf/releases.json"}`
 
 // host has a network of its own, and a folder in place of the root.

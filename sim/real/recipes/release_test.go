@@ -206,7 +206,6 @@ func testCanaryAndSecondService(s *site) {
 	w := s.startWholeSite()
 	for _, h := range w.webs {
 		h.write("/root/api.conf", `pid /run/api.pid; events {} http { access_log off; server { listen 8080; return 200 "`+h.Node+` v1"; } }`)
-		h.write("/etc/serf/api-check.json", `{"checks": ["api=/healthz"]}`)
 		h.write("/usr/local/bin/install-api", "#!/bin/sh\ncat >/root/api.version\n")
 		s.install(s.heading, h)
 		// "service nginx restart" must not find this process.
