@@ -328,7 +328,11 @@ func (j *judge) confirmSuccess(c *call, h *host) {
 	// No agent that the command reaches may know of the server, or of its return.
 	isKnown := j.ci.members[h.name].Presence != NotAServer ||
 		j.count(func(o *host) bool { return j.ci.reaches(o) && o.members[h.name].Presence == HasFailed }) > 0
-	hasLeftUnseen := j.ci.members[h.name].Presence == HasLeft && j.balancer.members[h.name] != j.ci.members[h.name]
+	// After a partition, the balancer may have missed a leave, or count reserves that the command
+	// does not know as such.
+	isUnknownReserve := func(o *host) bool { return j.balancer.members[o.name].isReserve() && !j.ci.members[o.name].isReserve() }
+	viewsDiffer := j.balancer.members[h.name] != j.ci.members[h.name] || j.count(isUnknownReserve) > 0
+	hasLeftUnseen := j.ci.members[h.name].Presence == HasLeft && viewsDiffer
 	isSuperseded := slices.ContainsFunc(j.calls, func(o *call) bool {
 		return o.release.Stamp.After(c.release.Stamp) && slices.Contains(o.history.touched, h)
 	})
