@@ -57,12 +57,6 @@ type Command struct {
 	Observer Observer
 }
 
-// Member is an entry of the member list.
-type Member struct {
-	Name, Status string
-	Tags         map[string]string
-}
-
 // Signer signs with an SSH key. Each method is called at most once, and only if a member needs a
 // signature.
 type Signer interface {
@@ -113,9 +107,6 @@ func (c Command) Run(ctx context.Context) error {
 	}
 	return r.run(ctx)
 }
-
-// signatureBytesMax is the room in a request for the signature, the member's name and small fields.
-const signatureBytesMax = 16 << 10
 
 // newManifest returns the manifest of a new run, and its temporary key.
 func newManifest(c *Command) (manifest, ed25519.PrivateKey, error) {

@@ -22,9 +22,6 @@ const (
 	challengeAgeMax = 2 * time.Second
 )
 
-// detailNoReply describes a member that closes each stream.
-const detailNoReply = "no reply: HashiCorp Serf or an older version"
-
 // target is the command's side of a run on one member. Its steps take place one after another.
 // Replies are not trusted: each step accepts only the states that can follow it.
 type target struct {
@@ -83,6 +80,7 @@ func (t *target) prepare(ctx context.Context, q *request, l lane) *reply {
 	r := t.runner.caller.call(ctx, q, contactTimeout, l)
 	switch {
 	case r.reply == nil && ctx.Err() != nil:
+		// The run has ended, as after Ctrl-C. The member may well be reachable.
 		return &reply{State: Skipped}
 	case r.reply == nil && r.last.Closed && !r.last.Gone:
 		return refusal(Unsupported, detailNoReply)
@@ -389,8 +387,12 @@ func (t *target) refuseOlder(answer *reply) *reply {
 	switch {
 	case r.Service == "" || answer.Version >= serviceVersion:
 	case answer.Detail == detailTagsDiffer && len(servicesDown(t.tags, r.Service)) > 0:
+		// An operator repairs a service that is down. Without -node, the command adds a filter on
+		// port_NAME, but the member now has down_NAME. An older member does not take one for the
+		// other, and its "tags do not match" would hide the remedy.
 		return refusal(Unsupported, "an older version: while %s is down there, -service needs -node", r.Service)
 	case wouldRun && usesChecks && !offersOnly(t.tags, r.Service):
+		// A deploy of the web server would also drain the API on that host, or wait for its check.
 		return refusal(Unsupported, "an older version: -drain and -wait-healthy would concern its other services too")
 	}
 	return nil

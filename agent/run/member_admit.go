@@ -40,7 +40,8 @@ func (s *Server) admit(in *incoming) *reply {
 		// Without a check, a broken release would count as healthy.
 		return refusal(Unsupported, "%s for -wait-healthy", noChecks)
 	case paused >= 0 && service != "" && (in.WaitHealthy > 0 || in.Run.Drain > 0):
-		// Without a service, the script of a first deploy may set the tag of a paused check.
+		// A paused check makes no attempts, so the service could never be seen to return. A run
+		// without a service is admitted: the script of a first deploy may set the missing tag.
 		return refusal(Unsupported, "%s", describeCheck(checks[paused]))
 	case in.Run.Drain > 0 && (len(checks) == 0 || !s.canDrain(service)):
 		return refusal(Unsupported, "%s for -drain", noChecks)

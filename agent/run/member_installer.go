@@ -3,7 +3,6 @@ package run
 import (
 	"context"
 	"encoding/hex"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,8 +46,6 @@ type runningScript struct {
 	done chan struct{}
 }
 
-func newRandom() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }
-
 func newInstaller(r *Releases, service string) *installer {
 	now := time.Now()
 	i := &installer{releases: r, service: service, caller: newCaller(r.relay, nil, 0)}
@@ -82,7 +79,8 @@ func (i *installer) step(input func(now time.Time)) {
 	}
 	i.apply(i.machine.Tick(now))
 	hasBegun := i.machine.IsActive() && !wasActive
-	if record := i.machine.Record(); record != nil && !i.isVerifying && (hasBegun || !now.Before(i.verifyAt)) {
+	isDue := hasBegun || !now.Before(i.verifyAt)
+	if record := i.machine.Record(); record != nil && !i.isVerifying && isDue {
 		i.isVerifying, i.verifyAt = true, now.Add(verifyInterval)
 		go i.verify(record)
 	}

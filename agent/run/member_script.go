@@ -22,8 +22,6 @@ import (
 const (
 	// loggedBytesMax is how much of a payload is logged.
 	loggedBytesMax = 256
-	// lookInterval is the time between two looks at the output, or at the results of the checks.
-	lookInterval = 100 * time.Millisecond
 	// stopTimeout is how long a request to stop scripts waits for their end.
 	stopTimeout = 30 * time.Second
 )

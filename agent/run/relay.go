@@ -92,19 +92,6 @@ func (s *Server) findMember(name string) *eventbus.Member {
 	return members[i]
 }
 
-const detailLeft = "member has left"
-
-// goneDetail describes a member that has failed or left. It returns "" for other statuses.
-func goneDetail(status string) string {
-	switch status {
-	case eventbus.StatusFailed.String():
-		return "member is failed"
-	case eventbus.StatusLeft.String():
-		return detailLeft
-	}
-	return ""
-}
-
 // describeError returns the reason of a network error without the addresses.
 func describeError(err error) string {
 	if call, ok := errors.AsType[*os.SyscallError](err); ok {

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 )
 
@@ -13,6 +14,9 @@ const (
 	holdMax = 5 * time.Second
 	// returnTimeout is how long a drained service may take to come back without -wait-healthy.
 	returnTimeout = time.Minute
+	// lookInterval is the time between two looks at the output, the results of the checks, or the
+	// state machine of a release in progress.
+	lookInterval = 100 * time.Millisecond
 )
 
 // pause waits for the duration d. It returns false if ctx ends or done is closed before.
@@ -25,3 +29,6 @@ func pause(ctx context.Context, d time.Duration, done <-chan struct{}) bool {
 	}
 	return false
 }
+
+// newRandom returns the source of randomness for a state machine of a release.
+func newRandom() *rand.Rand { return rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())) }

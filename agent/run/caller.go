@@ -49,7 +49,8 @@ func (l lane) enter(ctx context.Context) bool {
 
 func (l lane) leave() { <-l }
 
-// caller sends requests through the agent, and repeats them until they have a reply.
+// caller sends requests through the agent, and repeats them until they have a reply. Commands use
+// it, and so do servers that ask each other about a release.
 type caller struct {
 	relay                   func(ctx context.Context, member string, request []byte) ([]byte, error)
 	abort                   func()                      // ends the run after an error of relay
@@ -95,10 +96,10 @@ type response struct {
 	repeated bool    // an attempt had no reply
 }
 
-// call sends q until it has a reply, the timeout has passed or ctx ends. A prepare or a question
-// about health also ends if the member has failed, or does not support runs. A poll of a draining
-// member ends if that has left. Each attempt takes a place in l, which is nil if the caller already
-// has one.
+// call sends q until it has a reply, the timeout has passed or ctx ends. A prepare, a commit, or a
+// question about health or status also ends if the member is gone, or does not support runs. A poll
+// of a draining member ends if that member has left. Each attempt takes a place in l, which is nil
+// if the caller already has one.
 func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l lane) (r response) {
 	var deadline time.Time
 	closed := 0
