@@ -273,10 +273,12 @@ func (sn *Sender) arm() {
 // Fire forwards new broadcasts and repeats earlier ones, as far as each is due.
 func (sn *Sender) Fire() {
 	sn.env.Stats.GossipRounds++
-	if sn.startRound(sn.env.Now()) {
+	roundStarted := sn.startRound(sn.env.Now())
+	if roundStarted {
 		sn.sendRound()
 	}
-	if sn.startForward(sn.env.Now()) {
+	forwardStarted := sn.startForward(sn.env.Now())
+	if forwardStarted {
 		sn.forward()
 	}
 }

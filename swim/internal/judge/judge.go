@@ -548,6 +548,8 @@ func (j *Judge) startClaimCheck(info *table.Info, incarnation uint32, quiet bool
 // each of them would join again and then fail.
 func (j *Judge) deferClaim(c *aliveClaim, d departure) bool {
 	if c.verified || c.incarnation > d.incarnation {
+		// The claim has passed its check, or the member has announced itself after the departure.
+		// A check would only delay its return.
 		return false
 	}
 	return j.startClaimCheck(c.info(), c.incarnation, c.quiet, d)

@@ -142,7 +142,10 @@ func (an *Announcer) updateLocal(meta []byte) broadcast.ID {
 	is := an.table.InfoOf(an.table.Self())
 	an.metaID = 0 // an earlier SetMeta is not reported
 	push := an.queue.Push
-	if an.env.Now() < an.updatedUntil && an.send.Forwards() && an.table.Others() > 0 {
+	// If gossip is sent only in rounds, or the member is alone, no version is forwarded. Counting
+	// the update as already sent would then only cost it a transmission.
+	isForwarded := an.send.Forwards() && an.table.Others() > 0
+	if an.env.Now() < an.updatedUntil && isForwarded {
 		// A script changes tags many times a second. All members would forward each version, so
 		// further versions wait for the next gossip round, which sends only the latest.
 		push = an.queue.PushRepeated
@@ -154,6 +157,8 @@ func (an *Announcer) updateLocal(meta []byte) broadcast.ID {
 	}
 	an.env.Stats.AliveApplied++
 	if string(was.Meta) != string(is.Meta) || !table.SameAddr(was.Addr, is.Addr) {
+		// Only a real change may run handlers. The same tags may be set again, and KeepForm only
+		// changes how the address is encoded.
 		an.env.Out.Event(effect.Event{Kind: effect.EventUpdate, Info: is})
 	}
 	return id

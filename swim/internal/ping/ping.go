@@ -489,6 +489,8 @@ func (pg *Pinger) appendTestPing(dst []byte, sequence uint32, t *PathTest) []byt
 }
 
 // OnUnsent ends a path test whose packet could not be sent.
+//
+// If the local host rejects the packet, a timeout would blame the network or the peer.
 func (pg *Pinger) OnUnsent(sequence uint32) {
 	if p := pg.own[sequence]; p != nil && p.pathTest != 0 {
 		pg.finishPathTest(sequence, p.info.Addr, ErrUnsent)
