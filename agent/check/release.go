@@ -39,7 +39,9 @@ func (m forRuns) Announce(service string, a release.Announcement) {
 			s.halt() // an attempt in progress may have tested the previous version
 		}
 		if a.Watched && m.intervalOf(s) > IntervalMin {
-			s.halt() // its next attempt may be far away
+			// With a check_interval of a minute, the release would wait that long for a result.
+			// resume starts the check again, with the short interval.
+			s.halt()
 		}
 	}
 	since := time.Now()
