@@ -25,7 +25,8 @@ func (t *timeline) MinTime() uint64 { return t.min }
 // Restore restores the clock of the previous run. Messages up to ltime are not delivered again.
 // Restore returns false and changes nothing if ltime is too high to be valid.
 func (t *timeline) Restore(ltime uint64) bool {
-	if !t.clock.Restore(ltime) {
+	restored := t.clock.Restore(ltime)
+	if !restored {
 		return false
 	}
 	t.IgnoreBefore(t.clock.Time())
@@ -36,7 +37,11 @@ func (t *timeline) Restore(ltime uint64) bool {
 // old events. The clock advances to ltime, so that messages of the local member are never ignored.
 // IgnoreBefore does nothing if ltime is too far ahead of the clock.
 func (t *timeline) IgnoreBefore(ltime uint64) {
-	if ltime > 0 && t.clock.Accepts(ltime) && t.clock.Witness(ltime-1) {
+	if ltime == 0 || !t.clock.Accepts(ltime) {
+		return
+	}
+	witnessed := t.clock.Witness(ltime - 1)
+	if witnessed {
 		t.min = max(t.min, ltime)
 	}
 }

@@ -153,7 +153,8 @@ func (c *Clock) followAhead(peer uint64) Outcome {
 	if peer > RestoreMax {
 		return Ahead
 	}
-	// The peer counts as evidence even if its time is rejected now.
+	// The peer counts as evidence even if its time is rejected now. Otherwise a confirmed clock
+	// could never follow a cluster that has moved.
 	c.evidence += evidenceWeight
 	if c.confirmed && c.evidence < evidenceMax {
 		return Ahead

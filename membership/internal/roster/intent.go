@@ -69,7 +69,8 @@ func (t *Table) OnLeaveIntent(now int64, ltime uint64, name string, prune bool) 
 
 func (t *Table) applyLeaveIntent(now int64, i intent, name string, prune bool) (relay bool, err error) {
 	ltime := i.ltime
-	if !t.clock.Witness(ltime) {
+	witnessed := t.clock.Witness(ltime)
+	if !witnessed {
 		t.env.Stats.LTimeRefused++
 		return false, eventbus.ErrLTime
 	}
@@ -124,7 +125,8 @@ func (t *Table) OnJoinIntent(now int64, ltime uint64, name string) (relay bool, 
 
 // applyJoinIntent is OnJoinIntent for a member whose record, or nil, is already known.
 func (t *Table) applyJoinIntent(now int64, ltime uint64, name string, r *record) (relay bool, err error) {
-	if !t.clock.Witness(ltime) {
+	witnessed := t.clock.Witness(ltime)
+	if !witnessed {
 		t.env.Stats.LTimeRefused++
 		return false, eventbus.ErrLTime
 	}
@@ -197,7 +199,8 @@ func (t *Table) mergeLeft(now int64, ltime uint64, name string) error {
 		t.env.Stats.LeftRepeated++
 		return nil
 	}
-	if !t.clock.Witness(ltime) {
+	witnessed := t.clock.Witness(ltime)
+	if !witnessed {
 		t.env.Stats.LTimeRefused++
 		return eventbus.ErrLTime
 	}

@@ -47,9 +47,12 @@ func (t *Table) OnJoin(now int64, info *swim.Info) error {
 // onNewMember adds a member and applies its stored intent. If the table is full, it evicts another
 // member, or returns ErrMembersFull if none has departed.
 func (t *Table) onNewMember(info *swim.Info) error {
-	if t.Len() >= t.cfg.MembersMax && !t.evict() {
-		t.env.Stats.MembersFull++
-		return ErrMembersFull
+	if t.Len() >= t.cfg.MembersMax {
+		evicted := t.evict()
+		if !evicted {
+			t.env.Stats.MembersFull++
+			return ErrMembersFull
+		}
 	}
 	m := t.member(info, eventbus.StatusAlive)
 	i, known := t.intents.take(info.Name)
