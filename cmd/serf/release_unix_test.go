@@ -99,7 +99,10 @@ func TestMetricsShowAServerThatIsBehind(t *testing.T) {
 	wantMetrics(wanted, `serf_release_behind{service="db"} 0`)
 	c := release("-min-up=0", "-drain=1ms", "hangs")
 	c.awaitOutput(t, `n1 \| hangs`)
-	wantMetrics(wanted, `serf_release_behind{service="db"} 1`)
+	wantMetrics(wanted, `serf_release_behind{service="db"} 0`)
+	// In maintenance, the server cannot revert.
+	startCommand("tags", "-rpc-addr="+s.addr, "-set", "drain_db=test").checkExit(t, 0)
 	release("-stop").checkExit(t, 0)
 	c.checkExit(t, exitStarted)
+	wantMetrics(wanted, `serf_release_behind{service="db"} 1`)
 }
