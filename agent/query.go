@@ -267,7 +267,8 @@ func queryEnd(err error) error {
 
 func (l *loop) startQuery(now time.Time, q *Query, p QueryParams) (eventbus.QueryID, error) {
 	l.token++
-	if !q.start(l.token) {
+	started := q.start(l.token)
+	if !started {
 		return eventbus.QueryID{}, ErrClosed
 	}
 	id, err := l.cluster.Query(now, l.token, p)

@@ -262,7 +262,8 @@ func (q *Queue) TakeSome(b *Batch, overhead, budget, members int, s Selection) (
 		if e.transmits >= s.Below {
 			break
 		}
-		if at.skip(e, free) {
+		skipped := at.skip(e, free)
+		if skipped {
 			continue
 		}
 		if err := b.Append(e.message); err != nil {

@@ -118,7 +118,8 @@ func (q *Queries) onReply(c *collector, m *ResponseMessage) {
 func (q *Queries) MemberDeparted(name string) {
 	for i := 0; i < q.running.len(); {
 		c := q.running.byDeadline[i]
-		if c.stopExpecting(name) && c.complete() {
+		wasExpected := c.stopExpecting(name)
+		if wasExpected && c.complete() {
 			q.end(c, EndComplete)
 			continue
 		}

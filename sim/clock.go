@@ -127,7 +127,8 @@ func (c *clock) take(last *int32, behind int32) *event {
 func (c *clock) next(until int64) *event {
 	last := &c.wheel[c.turn&int64(len(c.wheel)-1)]
 	for ; *last == 0; last = &c.wheel[c.turn&int64(len(c.wheel)-1)] {
-		if !c.turnTo(c.slot(until)) {
+		turned := c.turnTo(c.slot(until))
+		if !turned {
 			return nil
 		}
 	}

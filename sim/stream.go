@@ -184,7 +184,8 @@ func (h *host) request(from caller, l letter, wantReply bool, delay time.Duratio
 			from.finish(func(now time.Time) { _ = from.host.cluster.HandleReply(now, from.exchange, nil) })
 		})
 	}
-	if !h.arrive(func() { h.accept(from, l, delay) }) {
+	arrived := h.arrive(func() { h.accept(from, l, delay) })
+	if !arrived {
 		h.open.release(from.host.index)
 	}
 }

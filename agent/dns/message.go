@@ -181,7 +181,8 @@ func (r request) newWriter(size int, code dnsmessage.RCode, authoritative bool) 
 // addAll adds records until one does not fit.
 func (w *writer) addAll(records []dnsmessage.Resource) bool {
 	for _, r := range records {
-		if !w.add(r) {
+		added := w.add(r)
+		if !added {
 			return false
 		}
 	}

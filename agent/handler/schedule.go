@@ -103,7 +103,8 @@ func (h *Handlers) release(j *job) bool {
 func (h *Handlers) onOverdue(j *job, wait time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.release(j) {
+	wasAwaited := h.release(j)
+	if !wasAwaited {
 		return // it has just ended
 	}
 	j.queue.overdue = true

@@ -72,7 +72,8 @@ var _ LineWriter = (*Syslog)(nil)
 // the lines.
 func DialSyslog(facility int, tag string, paths []string) (*Syslog, error) {
 	s := &Syslog{facility: facility, tag: tag, paths: paths, now: time.Now, bytesMax: syslogBytesMax}
-	if !s.dial() {
+	connected := s.dial()
+	if !connected {
 		return nil, errNoSyslog
 	}
 	return s, nil
@@ -92,10 +93,14 @@ func (s *Syslog) dial() bool {
 
 // WriteLine sends l, or drops and counts it.
 func (s *Syslog) WriteLine(l Line) {
-	if s.lost > 0 && s.send(lostLine(s.now(), s.lost, "syslog was unavailable")) {
-		s.lost = 0
+	if s.lost > 0 {
+		reported := s.send(lostLine(s.now(), s.lost, "syslog was unavailable"))
+		if reported {
+			s.lost = 0
+		}
 	}
-	if !s.send(l) {
+	sent := s.send(l)
+	if !sent {
 		s.lost++
 	}
 }
@@ -107,8 +112,11 @@ func (s *Syslog) send(l Line) bool {
 		return false
 	}
 	for range 2 { // the second time with a new connection
-		if s.conn == nil && !s.dial() {
-			break
+		if s.conn == nil {
+			connected := s.dial()
+			if !connected {
+				break
+			}
 		}
 		err := s.write(s.datagram(l))
 		for errors.Is(err, syscall.EMSGSIZE) && s.bytesMax > syslogBytesMin {

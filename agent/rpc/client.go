@@ -392,7 +392,8 @@ func (c *Client) readRecord(in *bufio.Reader, h replyHeader, pending *call) erro
 	if err != nil {
 		return err
 	}
-	if pending.records.put(body) {
+	isLast := pending.records.put(body)
+	if isLast {
 		c.mu.Lock()
 		delete(c.calls, h.Seq)
 		c.mu.Unlock()

@@ -190,7 +190,8 @@ func setDefault[T comparable](v *T, value T) { *v = cmp.Or(*v, value) }
 // Serve accepts clients of ln until Close, then returns nil. It closes ln. After a failed Accept it
 // tries again, with backoff; it returns an error only if ln was closed by other code.
 func (s *Server) Serve(ln net.Listener) error {
-	if !s.open(ln) {
+	opened := s.open(ln)
+	if !opened {
 		return ln.Close()
 	}
 	defer s.running.Done()

@@ -29,7 +29,8 @@ type monitorPrinter struct {
 
 // line prints a log line. lost lines are missing before it.
 func (o *monitorPrinter) line(line string, lost uint64) {
-	if !o.resume.isNew(line) {
+	isNew := o.resume.isNew(line)
+	if !isNew {
 		return
 	}
 	if o.json {

@@ -92,11 +92,14 @@ func (s *State) AppendRecord(dst []byte, r Record) []byte {
 	case RecordLeave:
 		return s.recordLeave(dst)
 	case RecordEvent:
-		if e := (eventbus.EventKey{LTime: r.LTime, Hash: r.Hash}); s.events.add(e) {
+		e := eventbus.EventKey{LTime: r.LTime, Hash: r.Hash}
+		added := s.events.add(e)
+		if added {
 			return appendEvent(dst, e)
 		}
 	case RecordEventsBefore:
-		if s.events.finishBefore(r.LTime) {
+		advanced := s.events.finishBefore(r.LTime)
+		if advanced {
 			return appendClock(dst, eventsBeforePrefix, r.LTime)
 		}
 	case RecordNode:

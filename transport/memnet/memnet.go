@@ -142,7 +142,8 @@ func (n *Network) send(from, to netip.AddrPort, data []byte) {
 		n.stats.Nowhere++
 	default:
 		p := packet{at: time.Now().Add(latency), from: from, data: bytes.Clone(data)}
-		if e.inbox.put(p) {
+		queued := e.inbox.put(p)
+		if queued {
 			n.stats.Delivered++
 		} else {
 			n.stats.Overflown++

@@ -52,7 +52,8 @@ func (c *Conns) Admit(conn net.Conn, closed <-chan struct{}) *Slot {
 		c.OnFull()
 	}
 	for {
-		if slot, full := c.add(conn); !full {
+		slot, full := c.add(conn)
+		if !full {
 			return slot
 		}
 		select {
@@ -74,14 +75,20 @@ func (c *Conns) add(conn net.Conn) (slot *Slot, full bool) {
 			n++
 		}
 	}
-	if n >= c.SourceMax && !c.evict(ofSource) {
-		if n >= 2*c.SourceMax {
-			return nil, false
+	if n >= c.SourceMax {
+		evicted := c.evict(ofSource)
+		if !evicted {
+			if n >= 2*c.SourceMax {
+				return nil, false
+			}
+			slot.Excess = true
 		}
-		slot.Excess = true
 	}
-	if len(c.slots) >= c.Max && !c.evict(func(*Slot) bool { return true }) {
-		return nil, true
+	if len(c.slots) >= c.Max {
+		evicted := c.evict(func(*Slot) bool { return true })
+		if !evicted {
+			return nil, true
+		}
 	}
 	if c.slots == nil {
 		c.slots = make(map[*Slot]struct{})

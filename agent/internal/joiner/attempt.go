@@ -134,7 +134,8 @@ func (j *joinAttempt) joinHosts(ctx, lookUps context.Context, hosts []string) []
 		for _, r := range batch {
 			unresolved[r.index] = r.err
 			for _, t := range r.targets {
-				if j.claim(t.Addr) {
+				claimed := j.claim(t.Addr)
+				if claimed {
 					targets, owner[t.Addr] = append(targets, t), r.index
 				}
 			}
@@ -283,7 +284,8 @@ func (l *listAttempt) next() (targets []membership.JoinTarget) {
 	for len(l.waiting) > 0 && len(targets) < listDialsMax {
 		t := l.waiting[0]
 		l.waiting = l.waiting[1:]
-		if l.claim(t.Addr) {
+		claimed := l.claim(t.Addr)
+		if claimed {
 			targets, texts = append(targets, t), append(texts, t.Addr.String())
 		}
 	}

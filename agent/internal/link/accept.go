@@ -65,7 +65,8 @@ func (l *Link) serve(conn net.Conn, peer *nonMember, respond func(*Request)) {
 		l.onBadRequest(conn, scanner, err)
 		return
 	}
-	if l.streams.replays.seen(scanner.Tag()) {
+	isReplay := l.streams.replays.seen(scanner.Tag())
+	if isReplay {
 		l.fault(&l.errors.streamsReplayed, from, "stream replay", journal.Warn, "rejected replayed stream from=%v", from)
 		return
 	}

@@ -10,8 +10,11 @@ import (
 const problemFailedOn = "the install has failed on "
 
 func (c *Command) install(now time.Time) {
-	if !c.rollout.isHalted && !c.look(now) {
-		return
+	if !c.rollout.isHalted {
+		hasLooked := c.look(now)
+		if !hasLooked {
+			return
+		}
 	}
 	switch {
 	case !c.rollout.isDone():

@@ -43,7 +43,8 @@ func (c *Command) survey(now time.Time) {
 		}
 	}
 	c.round = nil
-	if !c.checkServers() {
+	mayStart := c.checkServers()
+	if !mayStart {
 		return
 	}
 	// The clock alone fails after a release from a host whose clock was ahead. A counter alone
@@ -97,7 +98,8 @@ func (c *Command) Signed(stamp Stamp, refusals map[string]Result) {
 	for _, name := range slices.Sorted(maps.Keys(refusals)) {
 		c.noteRefusal(name, refusals[name])
 	}
-	if !c.checkServers() {
+	mayStart := c.checkServers()
+	if !mayStart {
 		return
 	}
 	servers := slices.DeleteFunc(c.available(), func(name string) bool { return !c.isSelected(name) })

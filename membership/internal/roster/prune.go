@@ -95,7 +95,8 @@ func (t *Table) prune(now int64, r *record) {
 
 // cancelPrune cancels the prune of a member that refuted its leave.
 func (t *Table) cancelPrune(r *record) {
-	if t.prunes.cancel(r.id) {
+	cancelled := t.prunes.cancel(r.id)
+	if cancelled {
 		t.env.Stats.PruneCancelled++
 	}
 }

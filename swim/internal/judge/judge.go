@@ -281,7 +281,8 @@ func (j *Judge) admit(c *aliveClaim) bool {
 
 // admitAddr is like admit, but also checks a new address.
 func (j *Judge) admitAddr(c *aliveClaim) bool {
-	if !j.admit(c) {
+	admitted := j.admit(c)
+	if !admitted {
 		return false
 	}
 	if !j.cfg.allowed(c.addr.Addr()) {
@@ -300,13 +301,15 @@ func (c *aliveClaim) info() *table.Info {
 // aliveUnknown adds a new member to the table. Incarnation 0 is never alive: it leaves a dead
 // placeholder, as in memberlist.
 func (j *Judge) aliveUnknown(c *aliveClaim) {
-	if !j.admitAddr(c) {
+	admitted := j.admitAddr(c)
+	if !admitted {
 		return
 	}
 	if d, departed := j.checks.reaped.get(c.name); departed && j.deferClaim(c, d) {
 		return
 	}
-	if !j.makeRoom() {
+	hasRoom := j.makeRoom()
+	if !hasRoom {
 		j.env.Stats.AliveTableFull++
 		j.env.Out.ReportRejected(ErrTableFull, "alive", c.name)
 		return
@@ -350,7 +353,8 @@ func (j *Judge) makeRoom() bool {
 // It may also be the member itself, restarted at a new address. The old address is therefore
 // checked, so that the name soon becomes free if nothing answers there.
 func (j *Judge) aliveOtherAddr(member uint32, r table.Record, c *aliveClaim) {
-	if !j.admitAddr(c) {
+	admitted := j.admitAddr(c)
+	if !admitted {
 		return
 	}
 	existing := j.table.Info(r)

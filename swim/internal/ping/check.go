@@ -279,7 +279,8 @@ func (pg *Pinger) pingWithReport(q *openCheck) {
 }
 
 func (pg *Pinger) onCheckAck(q *openCheck, from netip.AddrPort) {
-	if pg.AcceptAck(&q.Check, from) {
+	accepted := pg.AcceptAck(&q.Check, from)
+	if accepted {
 		pg.advanceCheck(q)
 	}
 }

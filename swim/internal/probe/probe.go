@@ -195,7 +195,8 @@ func (pr *Prober) FireLate() {
 // OnAck ends the probe successfully if the ack comes from the target or a helper.
 func (pr *Prober) OnAck(from netip.AddrPort, m *wire.Ack) {
 	p := &pr.current
-	if !pr.pings.AcceptAck(&p.Check, from) {
+	accepted := pr.pings.AcceptAck(&p.Check, from)
+	if !accepted {
 		return
 	}
 	if p.Late() {

@@ -285,7 +285,8 @@ func (t *Timer) ArmNext() { t.env.Timers.Arm(timer.PushPull, t.env.Now()+t.nextD
 
 // Request schedules early push/pulls, unless peers send digests.
 func (t *Timer) Request(count int) {
-	if t.request(count) {
+	requested := t.request(count)
+	if requested {
 		t.Expedite()
 	}
 }
