@@ -147,6 +147,8 @@ func (m *Monitor) statusOf(s *service) Status {
 		}
 	}
 	if s.held != nil && m.isWatched(s) {
+		// The script has ended, and the service is still starting. Alerts must not see an outage
+		// yet.
 		status.noteDeploy(s.held)
 	}
 	status.noteRelease(m.releases[s.check.name], s.held != nil)

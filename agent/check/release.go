@@ -62,6 +62,8 @@ func (s *Status) noteRelease(r releasing, isReturning bool) {
 		s.Drain = cmp.Or(s.Drain, release.HoldReason)
 	}
 	if r.Deploying && (r.Drained || isReturning) {
+		// Once the service is back, a failure during -healthy-for is an outage, and no longer a
+		// deploy.
 		s.noteDeploy(&drain{handler: releaseHandler, since: r.since})
 	}
 }

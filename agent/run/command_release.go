@@ -104,6 +104,8 @@ func (r Release) stopInstalls(ctx context.Context, base *runner, output *release
 	for _, m := range list {
 		presence := m.asServer(r.Service).Presence
 		if len(r.Canaries) == 0 && (presence == release.Alive || presence == release.HasFailed) {
+			// A failed server may only be cut off, with its script still running. It must be
+			// reported.
 			base.Members[m.Name] = m.Status
 		}
 	}

@@ -283,6 +283,7 @@ func (r *runner) finish(t *target, last *reply) {
 	}
 	t.finished = true
 	if r.isStrict() && !last.State.Succeeded() {
+		// A deploy that has broken one member must not reach the next.
 		r.halt()
 	}
 	result := Result{Run: hex.EncodeToString(r.manifest.ID), Member: t.name, Outcome: last.State, Detail: last.Detail}

@@ -326,6 +326,7 @@ func (t *target) cancel(q request, timeout time.Duration) response {
 // warnOfStart returns the unknown outcome r of a member, with a warning if it may be draining.
 func warnOfStart(r *reply, mayBeDraining bool) *reply {
 	if mayBeDraining && r.State == Unknown {
+		// The member was cut off during its drain, so no cancel can reach it.
 		r.Detail += "; not cancelled, so expect the script to start after the drain"
 	}
 	return r

@@ -64,6 +64,7 @@ func (s *Server) authorize(in *incoming) *reply {
 	case len(in.Signature) > 0:
 		return s.verify(in)
 	case in.Step != stepPrepare, in.Offer && len(in.Keys) == 0:
+		// Only a prepare may be unsigned, so that the command learns which of its keys to use.
 		return refusal(Denied, detailNeedsSignature)
 	case in.Offer:
 		return s.chooseKeys(in)

@@ -116,6 +116,8 @@ func (i *installer) observe(now time.Time) {
 			h.Check.Problem = describeCheck(c)
 		}
 		if c.Drain != c.Maintenance && c.Drain != release.DrainReason && c.Drain != release.HoldReason {
+			// A run has drained the service. Its script and an install must not restart it
+			// together.
 			h.Obstacle = "it is drained: " + c.Drain
 		}
 	}

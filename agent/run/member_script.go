@@ -76,6 +76,7 @@ func (s *Server) replaceAbandoned(in *incoming) {
 	s.mu.Lock()
 	r := s.ledger.abandoned(in.Run.Name, time.Now())
 	if r == nil || s.ledger.records[in.key()] != nil {
+		// A start that is repeated after a lost reply must not end its own run, or a later one.
 		s.mu.Unlock()
 		return
 	}
@@ -95,6 +96,7 @@ func (s *Server) cancel(in *incoming) *reply {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r := s.ledger.records[in.key()]; r != nil && r.stop != nil && r.reply.State == stateDraining {
+		// Ctrl-C during the drain. A script that has begun is not killed halfway.
 		r.stop(errCancelled)
 	}
 	return nil

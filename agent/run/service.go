@@ -43,6 +43,7 @@ func (m *manifest) service() string {
 func (m *manifest) selects(tags map[string]string) bool {
 	service := m.service()
 	if port := tags[diag.DownPrefix+service]; service != "" && port != "" {
+		// A rollback must reach the servers that the last deploy has taken down.
 		tags = maps.Clone(tags)
 		tags[upPrefix+service] = port
 	}

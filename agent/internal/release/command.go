@@ -107,6 +107,8 @@ func (c *Command) SetMembers(members []Member) {
 	for _, m := range members {
 		c.members[m.Name] = m
 		if m.Presence != NotAServer && m != old[m.Name] {
+			// Only a change counts: with a rare check, an unchanged tag is older than the last
+			// status.
 			c.target(m.Name).isDown = !m.Up
 		}
 	}
@@ -192,6 +194,7 @@ func (c *Command) Tick(now time.Time) CommandEffects {
 
 func (c *Command) report(server string, outcome Outcome, detail string) {
 	if outcome == InMaintenance || outcome == Superseded {
+		// Scripts read the outcomes of "serf run", which has neither of these.
 		outcome = Skipped
 	}
 	r := Report{server, outcome, detail}

@@ -114,6 +114,7 @@ func (c *Command) conclude() {
 			c.summary.Installed = append(c.summary.Installed, m.Name)
 		}
 		if t.mayHave || !isExcused(m) {
+			// A server that has entered maintenance after its install still belongs in the total.
 			c.summary.Servers++
 		}
 	}
@@ -137,6 +138,8 @@ func (c *Command) concludeDryRun(ready []string) {
 	for _, m := range servers {
 		outcome := c.absence(m).Outcome
 		if outcome != Skipped && outcome != InMaintenance || m.isReserve() && reservesCount {
+			// The server is unreachable, has refused or may be listed again, and would cause status
+			// 3.
 			c.halt(m.Name + " would not get the release")
 		}
 	}
@@ -202,16 +205,21 @@ func (c *Command) judgeCommit(m Member, reservesCount bool) (verdict Result, lac
 	t, status := c.target(m.Name), reply.Status
 	switch {
 	case m.isReserve() && reservesCount && !t.mayHave:
+		// See reservesOutnumber. A server that left after its install has the right version.
 		return Result{Outcome: Unreachable, Detail: detailLeft + " undrained, like most servers, so it may still get requests"}, true
 	case status == nil && m.Presence != Alive:
+		// A failed member may only be cut off, and load balancers keep it while it works.
 		return c.absence(m), m.Presence == HasFailed
 	case status == nil && wasAsked:
+		// Without the record, it would not catch up after a maintenance, or would revert too far.
 		return reply.Refusal, true
 	case status == nil:
 		return Result{Outcome: Skipped, Detail: "it has joined during the commit"}, true
 	case status.Wanted != c.stamp || status.Highest.After(c.stamp):
+		// Another command has overtaken this one, so the server will not keep the version.
 		return Result{Outcome: Superseded, Detail: detailSuperseded}, true
 	case !status.Stored:
+		// Its disk is full or hangs, and a restart would lose the record and any hold.
 		return Result{Outcome: Skipped, Detail: cmp.Or(status.StoreError, "it has not stored the record yet")}, true
 	case status.Installed == c.stamp:
 		return Result{Outcome: OK}, false

@@ -78,21 +78,26 @@ func (c *Command) examine(now time.Time, server string, r Reply) (isFinal bool) 
 	isOverdue := now.Sub(c.round.began) >= max(contactTimeout, c.options.WaitHealthy)
 	switch {
 	case status != nil && highest(now, status.Highest).After(c.stamp):
+		// A rollback has begun, and this command must neither commit nor compete for turns.
 		c.abandon(detailSuperseded)
 	case !slices.Contains(c.watch.changed, server):
 	case status == nil && isExcused(m):
 	case status == nil && m.Presence == HasFailed:
+		// The new version may have crashed the host.
 		c.relapse(server, Unhealthy, detailFailed)
 	case status == nil && isOverdue:
+		// A restart of its agent would be over by now, and nothing confirms that it still serves.
 		c.relapse(server, Unknown, r.Refusal.Detail)
 	case status == nil:
 		return false
 	case status.Health == Maintenance:
 	case status.Installed != c.stamp:
+		// The host was restored from a backup, or has lost its file.
 		c.relapse(server, Unknown, detailReplaced)
 	case status.Health == Down:
 		c.relapse(server, Unhealthy, status.Problem)
 	case status.Health == Serving && status.Lapsed:
+		// A version that crashes and is restarted in a loop may be up at this moment.
 		c.relapse(server, Unhealthy, "its service was down for a while")
 	case status.Health == Serving:
 	case isOverdue:

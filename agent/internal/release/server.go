@@ -141,6 +141,8 @@ func (s *Server) Learn(now time.Time, r *Record) {
 // Verified passes the result of verifying r again: a problem such as a removed key, or "".
 func (s *Server) Verified(r *Record, problem string) {
 	if r != s.state.Record || problem == s.catchUp.recordError {
+		// A later record has arrived meanwhile, or the periodic test has found nothing new. Neither
+		// must repeat the warning or end the backoff.
 		return
 	}
 	s.catchUp.recordError = problem
@@ -157,6 +159,7 @@ func (s *Server) Replied(now time.Time, q Question, r Reply) {
 		s.Learn(now, r.Record)
 	}
 	if r.Status != nil && highest(now, r.Status.Wanted).After(s.state.Record.stamp()) {
+		// The peer's record is higher, but was not accepted: this host lacks the new key.
 		s.catchUp.noteRejected(now, q.Server, r)
 	}
 	if q.round == nil {
@@ -169,6 +172,7 @@ func (s *Server) Replied(now time.Time, q Question, r Reply) {
 // Stored passes the result of ServerEffects.Store: an error, or "".
 func (s *Server) Stored(now time.Time, failure string) {
 	if failure != "" && s.storage.failure == "" {
+		// The write is repeated every few seconds while the disk is full. One line is enough.
 		s.warn("%s", failure)
 	}
 	s.storage.finish(now, failure)
@@ -217,6 +221,7 @@ func (s *Server) health(since time.Time) Health {
 	case s.host.Maintenance:
 		return Maintenance
 	case s.job != nil && s.job.phase != asking:
+		// A server that only asks for a turn still serves.
 		return Installing
 	case s.state.Held:
 		return Held
@@ -225,6 +230,8 @@ func (s *Server) health(since time.Time) Health {
 	case s.host.Check.failsSince(since):
 		return Down
 	case s.host.Check.passesSince(since) && s.host.Announced:
+		// Until the tag is back, load balancers omit the server, and no other may drain in its
+		// place.
 		return Serving
 	}
 	return Checking

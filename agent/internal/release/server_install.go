@@ -105,6 +105,7 @@ func (s *Server) begin(now time.Time, j *job) *Result {
 // Cancel ends the install of a command, unless its script has begun.
 func (s *Server) Cancel(now time.Time) {
 	if j := s.job; j != nil && j.kind != catchingUp && !j.hasRun {
+		// Ctrl-C during the drain. After a script, the check and a revert must go on.
 		s.giveUp(now, Result{Outcome: Skipped, Detail: "cancelled before the script started"})
 	}
 }
@@ -210,19 +211,25 @@ func (s *Server) reconsider(now time.Time) *Result {
 	j := s.job
 	switch {
 	case j.kind == undoing && s.state.Version == Unfinished:
+		// Its agent has restarted, or its revert has failed. The catch-up repairs it, with pauses.
 		return &Result{Outcome: Skipped, Detail: "its last install is unfinished"}
 	case j.kind == undoing && s.state.Installed != j.release.Stamp:
+		// The start was lost, or the server has reverted by itself, and needs no further drain.
 		return &Result{Outcome: NotInstalled}
 	case s.host.Maintenance:
 		return &Result{Outcome: InMaintenance, Detail: detailMaintenance}
 	case s.host.Obstacle != "":
 		return &Result{Outcome: Busy, Detail: s.host.Obstacle}
 	case j.kind != catchingUp && !j.isReverting && s.highest(now).After(j.release.Stamp):
+		// A rollback must not be overwritten. A revert or catch-up goes on, because the later
+		// release may be only a canary.
 		return &Result{Outcome: Superseded, Detail: detailSuperseded}
 	case j.kind == catchingUp && s.catchUp.obstacle(now) != "":
+		// The replies for the turn have shown that the record is outdated, or its key was removed.
 		return &Result{Outcome: Skipped, Detail: s.catchUp.obstacle(now)}
 	case !j.installsRecord():
 	case s.state.Record == nil && (j.phase != asking || j.round.hasAskedAll()):
+		// A new host may get its first record only with the replies for its turn.
 		return &Result{Outcome: Skipped, Detail: "no earlier release was committed"}
 	case s.catchUp.recordError != "":
 		return &Result{Outcome: Skipped, Detail: s.catchUp.recordError}

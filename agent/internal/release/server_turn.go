@@ -60,6 +60,7 @@ func (s *Server) awaitTurn(now time.Time) {
 	isOut := own == Held || own == Down
 	switch {
 	case j.kind != catchingUp && others.highest.After(j.release.Stamp):
+		// A rollback has begun on another server, and must not wait for this release.
 		s.giveUp(now, Result{Outcome: Superseded, Detail: detailSuperseded})
 	case j.isMarked && others.marked >= plan.Batch:
 		s.giveUp(now, Result{Outcome: Busy, Detail: others.holder + " has the turn"})
@@ -68,8 +69,10 @@ func (s *Server) awaitTurn(now time.Time) {
 		j.wasDown, s.catchUp.waitsFor = !j.isMarked, ""
 		j.enter(now, draining)
 	case j.isMarked && (isOverdue || j.round.isComplete()):
+		// The others are down or silent, so this may be the last server that works.
 		s.giveUp(now, Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers serve (%d; want %d)", others.serving, plan.MinUp)})
 	case !j.isMarked && (isOverdue || own == Serving):
+		// It began without a mark, so the others may count on it. The next attempt marks it.
 		s.giveUp(now, Result{Outcome: Busy, Detail: "its service may have recovered"})
 	}
 	if s.job == j && j.phase == asking {

@@ -40,6 +40,7 @@ func (l *List) Valid() bool {
 func (l *List) Record(name string, addr netip.AddrPort, failure error) bool {
 	e := l.Known[name]
 	if e == nil || e.Addr != addr || !e.needsCheck() {
+		// The server has moved or was announced again while the check ran.
 		return false
 	}
 	return e.record(failure)
@@ -105,6 +106,8 @@ func (l *List) observe(now time.Time, v View) (ignored []Change) {
 			l.observeAbsence(now, v, e)
 		}
 		if status[name] != "alive" && occupied[e.Gossip] {
+			// A new host has got the address of a dead one. It might pass the check for another
+			// site.
 			delete(l.Known, name)
 			ignored = append(ignored, Change{Server: e.Server, Reason: "another member has its address"})
 		}
@@ -128,11 +131,13 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 	case !isUsable(addr):
 		return server, fmt.Sprintf("its address or its tag port_%s=%q is invalid", l.Service, m.Tags["port_"+l.Service])
 	case e == nil && !isCurrent:
+		// The member may have failed long ago, and any host may have its address by now.
 		return server, doubtAbout(m) + ", and this command does not remember it as announced"
 	case e == nil:
 		e = new(entry)
 		l.Known[m.Name] = e
 	case e.Gossip != m.Addr && !isCurrent:
+		// The old address is outdated, and no trusted view has confirmed the new one.
 		return e.Server, "the member has a new address"
 	}
 
@@ -147,12 +152,14 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 	e.doubt = doubtAbout(m)
 	isLocalOutage := m.Name == v.Self && m.isAlive() && c != up
 	if isCurrent || isLocalOutage {
+		// The local member's own drain or outage is certain even during a cut.
 		e.doubt, e.Seen, e.Needed = "", now, now
 	}
 	if isUnconfirmed {
 		e.doubt = doubtUnanswered
 	}
 	if l.Unchecked && (v.Trusted || m.isAlive()) {
+		// Without a check, the status decides. A failure in a doubtful view may only be a cut.
 		e.Passes = m.isAlive() && c == up
 	}
 	return server, ""
@@ -184,6 +191,7 @@ func (l *List) observeAbsence(now time.Time, v View, e *entry) {
 		e.doubt = "the agent does not know the member"
 	}
 	if l.Unchecked && v.Trusted && !v.mayBeJoining(now, e.Seen) {
+		// The agent has joined without finding the member, and no check could keep it.
 		e.Passes = false
 	}
 }
@@ -201,6 +209,8 @@ func (l *List) decide(now time.Time) (result Result, decisions []Change) {
 			e.Needed = now
 		}
 		if listed && isListed[e.Addr] {
+			// Two agents on one host announce the same service, which must not get twice the
+			// requests.
 			listed, reason = false, "another member has the same address and port"
 		}
 		if listed {
@@ -249,6 +259,7 @@ func (l *List) reservesOutnumber(now time.Time) bool {
 func (l *List) judge(now time.Time, e *entry, useReserves bool) (listed bool, reason string) {
 	switch {
 	case !e.needsCheck(), e.doubt == doubtUnanswered && e.Passes:
+		// A few lost packets must not log a new reason for every server.
 		return e.Claim == up, string(e.Claim)
 	case l.Unchecked:
 		return e.Passes && !e.Left, e.doubt + ", and the service has no check"

@@ -239,6 +239,7 @@ func (js *Joiner) finishJoin(j *joinCommand) {
 		}
 	}
 	if j.joined == 0 && len(j.targets) > 0 {
+		// One seed is enough to learn the cluster, so seeds that are down do not fail the join.
 		d.Err = effect.ErrJoinFailed
 	}
 	js.env.Done(d)

@@ -83,6 +83,8 @@ func (k *Ring) OnQuery(id eventbus.QueryID, name string, key []byte) (*effect.Ke
 	case err != nil:
 		return nil, err
 	case use && k.overtaken(id, key):
+		// Two changes of the primary key arrive in different orders. All members must end with the
+		// same key.
 		return nil, errKeyLater
 	case len(k.pending) >= keyChangesMax:
 		return nil, errKeysBusy

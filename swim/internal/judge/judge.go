@@ -306,6 +306,8 @@ func (j *Judge) aliveUnknown(c *aliveClaim) {
 		return
 	}
 	if d, departed := j.checks.reaped.get(c.name); departed && j.deferClaim(c, d) {
+		// A peer that was away still gossips a member that was reaped here. It must not come back
+		// unverified.
 		return
 	}
 	hasRoom := j.makeRoom()
@@ -532,6 +534,7 @@ func (j *Judge) startClaimCheck(info *table.Info, incarnation uint32, quiet bool
 		j.env.Stats.ClaimsRepeated++
 		return true
 	case len(j.checks.claims) >= claimChecksMax || !j.pings.HasRoom():
+		// Many members return together, as after a partition. The checks must stay bounded.
 		j.env.Stats.ClaimsUnverified++
 		return false
 	}

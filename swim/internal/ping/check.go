@@ -76,6 +76,7 @@ func (pg *Pinger) BeginProbe(c *Check, member uint32, info *table.Info, end int6
 func (c *Check) NoteNack(from netip.AddrPort) bool {
 	for i := range c.helpers {
 		if h := &c.helpers[i]; !h.nacked && peers.SameHost(h.addr.Addr(), from) {
+			// A duplicated packet must not count as the nack of a second helper.
 			h.nacked = true
 			return true
 		}
