@@ -108,6 +108,26 @@ func TestWrongCheckIsFoundAtOneServer(t *testing.T) {
 	testutil.Want(t, "requests to other servers", s.b.requests.Load()+s.c.requests.Load(), 0)
 }
 
+func TestLostPacketsDoNotStartAWrongCheck(t *testing.T) {
+	s := newSite(t)
+	s.a.isSick.Store(true)
+	s.start()
+	s.awaitStatus("-check fails for the announced server a")
+	s.score.Store(1)
+	s.c.isDrained.Store(true)
+	s.awaitLog("is not listed: drained")
+	before := s.a.requests.Load()
+	testutil.Eventually(t, "more checks", func() bool { return s.a.requests.Load() > before+5 })
+	testutil.Want(t, "requests to b", s.b.requests.Load(), 0)
+	s.awaitFile("out", "a b ")
+
+	// The score is still above 0 when a cut ends.
+	s.state.Store("isolated")
+	s.awaitFile("out", "b ")
+	s.state.Store("joined")
+	s.awaitFile("out", "a b ")
+}
+
 func TestBadTemplateLeavesTheOldOneInUse(t *testing.T) {
 	s := newSite(t)
 	s.start()
@@ -142,7 +162,9 @@ func TestSinglePrintNeedsATrustedView(t *testing.T) {
 	s := newSite(t)
 	var text strings.Builder
 	s.options.Out, s.options.Stdout, s.options.Tags = "", &text, map[string]string{"zone": "(a|c)"}
+	s.score.Store(1)
 	testutil.Require(t, Run(t.Context(), s.options))
+	testutil.Want(t, "checks", s.a.requests.Load()+s.c.requests.Load(), 1)
 	s.awaitLog("is not listed: it does not match -tag")
 	s.state.Store("isolated")
 	wantError(t, Run(t.Context(), s.options), "doubtful")

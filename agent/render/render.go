@@ -39,6 +39,7 @@ func run(ctx context.Context, o Options, t timing) error {
 	if o.Reload != "" {
 		r.log.printf(levelWarn, "-reload is not run without -out")
 	}
+	first.view.Unanswered = false // otherwise all servers would be checked, one after another
 	samples, _ := r.update(time.Now(), first.view)
 	for _, sample := range samples {
 		r.reportSample(sample, newChecker(r.checks, t).attempt(ctx, sample))
@@ -56,6 +57,8 @@ type renderer struct {
 	layout *layout
 	state  *state
 	log    *reporter
+
+	isCheckWrong map[string]bool // by service: it has failed at the latest sample
 
 	input   lists // of the last execution of the template; nil if that is outdated
 	page    *page // its result; nil after an error
@@ -76,7 +79,7 @@ func newRenderer(o Options, t timing) (*renderer, error) {
 		return nil, err
 	}
 	log := &reporter{w: o.Stderr, remind: t.remind, problems: map[string]*problem{}}
-	return &renderer{checks: c, layout: l, state: newState(c, o.Tags), log: log}, nil
+	return &renderer{checks: c, layout: l, state: newState(c, o.Tags), log: log, isCheckWrong: map[string]bool{}}, nil
 }
 
 // update applies the rule. It returns the servers to check, and whether a decision has changed.
@@ -89,14 +92,17 @@ func (r *renderer) update(now time.Time, v serverlist.View) (targets []target, c
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.state.Services)) {
-		l := r.state.Services[name]
-		result := l.Update(now, v)
+		l, view := r.state.Services[name], v
+		// With a check that fails anyway, a few lost packets would take out servers that work.
+		view.Unanswered = v.Unanswered && !r.isCheckWrong[name]
+		result := l.Update(now, view)
 		logChanges(name, result)
 		input[name] = list{servers: l.Last, isReady: l.Ready, isKept: len(result.Listed) == 0}
 		for _, s := range result.Check {
 			targets = append(targets, target{name, s.Name, s.Addr, false})
 		}
-		if s := result.Sample; s != nil {
+		// A local server that gets sick during a cut must not make the check count as wrong.
+		if s := result.Sample; s != nil && !view.Unanswered {
 			targets = append(targets, target{name, s.Name, s.Addr, true})
 		} else {
 			r.log.drop("check " + name)
@@ -139,6 +145,7 @@ func (r *renderer) fill(input lists) {
 
 // reportSample warns about a wrong check while that does no harm yet.
 func (r *renderer) reportSample(t target, failure error) {
+	r.isCheckWrong[t.service] = failure != nil
 	r.log.set("check "+t.service, levelWarn, wrap(failure,
 		"-check fails for the announced server %s of %q, which would be removed if an agent failed",
 		journal.QuoteUnprintable(t.member), t.service))

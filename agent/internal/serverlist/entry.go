@@ -56,7 +56,7 @@ type entry struct {
 	Needed time.Time // when it was last listed or seen
 	Passes bool      // the verdict of the checks; before their first result, that of its own agent
 
-	listedAt   time.Time // when the rule last listed it
+	listedAt   time.Time // when it was last listed, or kept in an outage
 	connection int       // of the last view that had the member
 	doubt      string    // why Claim may be outdated; empty if it is current
 	settled    bool      // a check has had a result

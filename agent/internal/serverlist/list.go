@@ -54,7 +54,7 @@ func (l *List) Update(now time.Time, v View) Result {
 	if len(result.Listed) > 0 {
 		l.Last, l.listedAt = result.Listed, now
 	} else {
-		l.Last = l.fallback()
+		l.Last = l.fallback(now)
 	}
 	result.Changes = l.changes(append(decisions, ignored...))
 	return result
@@ -62,7 +62,7 @@ func (l *List) Update(now time.Time, v View) Result {
 
 // fallback returns the servers to use while the rule lists none. If a faulty check takes all of
 // them down, they go one by one, and the last must not get all requests.
-func (l *List) fallback() (sick []Server) {
+func (l *List) fallback(now time.Time) (sick []Server) {
 	last := make(map[string]bool, len(l.Last))
 	for _, s := range l.Last {
 		last[s.Name] = true
@@ -79,6 +79,12 @@ func (l *List) fallback() (sick []Server) {
 	}
 	if !isLastSick {
 		return l.Last // a last server that is only drained probably works, unlike the sick ones
+	}
+	// They are in use. Otherwise a long outage would end with one server: the one that is forgotten
+	// last, or that passes its check for a moment.
+	for _, s := range sick {
+		e := l.Known[s.Name]
+		e.listedAt, e.Needed = now, now
 	}
 	return sick
 }
@@ -216,6 +222,9 @@ func (l *List) decide(now time.Time) (result Result, decisions []Change) {
 		if listed {
 			isListed[e.Addr], e.listedAt = true, now
 			result.Listed = append(result.Listed, e.Server)
+		}
+		if !listed && e.Left && e.Passes {
+			e.listedAt = time.Time{} // a retired server must not return if the others go down
 		}
 		if listed && e.doubt == "" && result.Sample == nil && !l.Unchecked {
 			result.Sample = new(e.Server)

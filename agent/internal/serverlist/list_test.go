@@ -116,6 +116,7 @@ func play(t *testing.T, l *List, steps []step) {
 
 func TestRule(t *testing.T) {
 	const cut = "doubtful a,failed b,failed c,failed"
+	const allDown = "a,down b,down c,down"
 	for name, steps := range map[string][]step{
 		"announced and sick":     {{view: "a b c", sick: "a", want: "a b c"}},
 		"down and back":          {{view: "a,down b c", want: "b c"}, {view: "a b c", want: "a b c"}},
@@ -170,6 +171,18 @@ func TestRule(t *testing.T) {
 		"all fail their checks within seconds": {
 			{view: cut, sick: "a", want: "b c"}, {view: cut, sick: "a b c", want: "b c"},
 			{view: cut, sick: "a b c", want: "b c"}, {view: cut, sick: "a b c", want: "a b c"},
+		},
+		"all down, and one is up for a moment": {
+			{view: allDown, want: "a b c"}, {view: allDown, after: time.Minute, want: "a b c"},
+			{view: "a b,down c,down", want: "a"}, {view: allDown, want: "a b c"},
+		},
+		"all down, and their agents fail": {
+			{view: allDown, want: "a b c"},
+			{view: "a,down,failed b,down,failed c,down", after: ForgetAfter / 2, want: "a b c"},
+			{view: "a,down,failed b,down,failed c,down", after: ForgetAfter / 2, want: "a b c"},
+		},
+		"retired just before the others go down": {
+			{view: "a,left b c", sick: "a", want: "b c"}, {view: "a,left b,down c,down", sick: "a", want: "b c"},
 		},
 		"down long before the others": {
 			{view: "a,down b c", want: "b c"}, {view: "a,down b c", after: time.Minute, want: "b c"}, {view: "a,down b,down c,down", want: "b c"},
