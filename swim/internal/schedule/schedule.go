@@ -18,7 +18,7 @@ import (
 type Config struct {
 	Interval    int64 // between push/pulls in a small cluster; 0: there are none
 	Fresh       int64 // for how long an ack shows who has an address
-	Established bool  // the node has known its members from the start
+	Established bool  // a simulation starts with an existing cluster, and no node has just joined
 }
 
 // plan decides when the next push/pull starts, and whether the peer is already known.
