@@ -115,7 +115,8 @@ func (l *ledger) abandoned(name string, now time.Time) *record {
 }
 
 // judgedBeside returns the other runs whose script has begun, and whose checks have yet to decide.
-// It omits those for another service than r, and all if r is routine.
+// The last install of each service is among them. It omits those for another service than r, and
+// all if r is routine.
 func (l *ledger) judgedBeside(r *record) (runs []*record) {
 	if r.isRoutine {
 		return nil

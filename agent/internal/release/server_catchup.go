@@ -68,7 +68,8 @@ func (c *catchUp) obstacle(now time.Time) string {
 	return c.recordError
 }
 
-// needsCatchUp reports whether the server is behind its record, or behind one that it has rejected.
+// needsCatchUp reports whether the server is behind its record, is behind one that it has rejected,
+// or has a hold that an install can end.
 func (s *Server) needsCatchUp(now time.Time) bool {
 	rejected := s.catchUp.rejected
 	isBehindRejected := now.Before(rejected.expires) && rejected.stamp.After(s.state.Installed)

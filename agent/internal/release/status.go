@@ -73,7 +73,7 @@ const AnyAge = time.Duration(math.MaxInt64)
 type Question struct {
 	Server string
 	// PassAgeMax is the age up to which a result of the check counts. If it is 0, the asker only
-	// needs the record.
+	// needs the record. See also AnyAge.
 	PassAgeMax time.Duration
 	// Have is the stamp of the asker's record. A server that has a higher record sends it.
 	Have Stamp
