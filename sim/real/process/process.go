@@ -2,6 +2,7 @@ package process
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -22,7 +23,7 @@ var ErrRunning = errors.New("the program is still running")
 // Start starts cmd. On Linux the kernel kills the program when the thread that called Start exits,
 // and so at the latest with this process.
 func Start(cmd *exec.Cmd) (*Process, error) {
-	setAttributes(cmd)
+	prepare(cmd)
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
@@ -32,6 +33,13 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 		_ = cmd.Wait() // ProcessState has the result
 	}()
 	return p, nil
+}
+
+// prepare makes sure that cmd neither outlives this process nor blocks it. A shell that is killed at
+// its deadline can leave a child that keeps the output open, so the wait for output has a limit.
+func prepare(cmd *exec.Cmd) {
+	setAttributes(cmd)
+	cmd.WaitDelay = cmp.Or(cmd.WaitDelay, Timeout)
 }
 
 // PID returns the process ID.
@@ -103,7 +111,7 @@ type Result struct {
 // Run runs cmd until it exits, with any status. It returns an error if the program cannot be
 // started or is ended by a signal, as by the context of cmd.
 func Run(cmd *exec.Cmd) (Result, error) {
-	setAttributes(cmd)
+	prepare(cmd)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()
