@@ -35,8 +35,8 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	return p, nil
 }
 
-// prepare makes sure that cmd neither outlives this process nor blocks it. A shell that is killed at
-// its deadline can leave a child that keeps the output open, so the wait for output has a limit.
+// prepare makes sure that cmd neither outlives this process nor blocks it. A shell that is killed
+// at its deadline can leave a child that keeps the output open, so the wait for output has a limit.
 func prepare(cmd *exec.Cmd) {
 	setAttributes(cmd)
 	cmd.WaitDelay = cmp.Or(cmd.WaitDelay, Timeout)
