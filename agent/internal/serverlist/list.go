@@ -56,8 +56,25 @@ func (l *List) Update(now time.Time, v View) Result {
 	} else {
 		l.Last = l.fallback(now)
 	}
+	result.Sample = l.sample(result.Listed, v.Self)
 	result.Changes = l.changes(append(decisions, ignored...))
 	return result
+}
+
+// sample returns the first announced server of listed, or nil. The local member comes last, because
+// no firewall blocks a check of it. With a blocked check and a few lost packets, the list would
+// shrink to that member without a warning.
+func (l *List) sample(listed []Server, self string) (local *Server) {
+	for _, s := range listed {
+		switch {
+		case l.Unchecked || l.Known[s.Name].doubt != "":
+		case s.Name == self:
+			local = new(s)
+		default:
+			return new(s)
+		}
+	}
+	return local
 }
 
 // fallback returns the servers to use while the rule lists none. If a faulty check takes all of
@@ -225,9 +242,6 @@ func (l *List) decide(now time.Time) (result Result, decisions []Change) {
 		}
 		if !listed && e.Left && e.Passes {
 			e.listedAt = time.Time{} // a retired server must not return if the others go down
-		}
-		if listed && e.doubt == "" && result.Sample == nil && !l.Unchecked {
-			result.Sample = new(e.Server)
 		}
 		decisions = append(decisions, Change{e.Server, listed, reason})
 	}

@@ -244,6 +244,13 @@ func TestEachChangeIsReportedOnceWithItsReason(t *testing.T) {
 	}
 }
 
+func TestSampleIsOnAnotherHostIfPossible(t *testing.T) {
+	for view, want := range map[string]string{"a b c": "a", "a,self b c": "b", "a b,self c": "a", "a,self b,drained": "a"} {
+		l := &List{Service: "http"}
+		testutil.Want(t, view, l.Update(start, parseView(view)).Sample.Name, want)
+	}
+}
+
 // restore returns l as a new process reads it.
 func restore(t *testing.T, l *List) *List {
 	t.Helper()

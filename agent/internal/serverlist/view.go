@@ -82,7 +82,7 @@ type Result struct {
 	Listed []Server
 	// Check are the servers that depend on their checks now.
 	Check []Server
-	// Sample is the first announced server, or nil. A check that fails there is probably wrong.
+	// Sample is an announced server, or nil. A check that fails there is probably wrong.
 	Sample  *Server
 	Changes []Change
 }
