@@ -11,9 +11,30 @@ import (
 	"serf/agent/journal"
 )
 
-// Run keeps the file o.Out current until ctx ends. It returns an error only at its start, and
+// stopTimeout limits the wait for work in progress. It is long enough to kill a reload command.
+const stopTimeout = 10 * time.Second
+
+// Run keeps the file o.Out current until ctx ends. It returns an error if its start fails, and
 // retries whatever fails later. Without o.Out, it prints the text once and runs no reload.
-func Run(ctx context.Context, o Options) error { return run(ctx, o, defaultTiming) }
+//
+// If work is hung after ctx has ended, Run returns an error, and the process should exit.
+func Run(ctx context.Context, o Options) error {
+	result := make(chan error, 1)
+	go func() { result <- run(ctx, o, defaultTiming) }()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+	}
+	// A context cannot interrupt a read from a pipe or a hung disk, a loop in the template, or a
+	// reload command that this user may not kill.
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(stopTimeout):
+		return fmt.Errorf("cannot stop within %v: a file, the template or the reload command is hung", stopTimeout)
+	}
+}
 
 func run(ctx context.Context, o Options, t timing) error {
 	r, err := newRenderer(o, t)
