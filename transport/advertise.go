@@ -30,8 +30,10 @@ var (
 // bound. If bound is unspecified, this is the best address of all interfaces that are up, with the
 // port of bound: private addresses are preferred to public ones, then those on the interface of the
 // default route, then IPv4, then permanent IPv6 addresses, then those in the largest network.
-// An address of a loopback interface comes last, unless the default route has it as its source and
-// leads over an interface without an address.
+//
+// In a routed network, a host may have its address on a loopback interface. But load balancers also
+// put addresses there that several hosts share. Such an address is therefore chosen only if there
+// is no other, and the host has a route to other hosts.
 //
 // If there is no address, the error is ErrNoAdvertise for 0.0.0.0, and ErrNoAdvertiseIPv6 for ::,
 // which needs an IPv6 address.
@@ -62,7 +64,6 @@ type candidate struct {
 	defaultRoute bool // its interface has a default route
 	lifetime     lifetime
 	onLoopback   bool // its interface is a loopback interface
-	lastResort   bool // other hosts may have it too; see rankLoopback
 }
 
 func (c candidate) private() bool { return IsPrivate(c.addr) }
@@ -87,7 +88,10 @@ func choose(unspecified netip.Addr, candidates []candidate) (netip.Addr, error) 
 	}
 	best := slices.MinFunc(list, func(a, b candidate) int {
 		return cmp.Or(
-			before(!a.lastResort, !b.lastResort),
+			before(!a.onLoopback, !b.onLoopback),
+			// The source of the default route belongs to this host. Other addresses of a loopback
+			// interface may be shared, even if they are private.
+			before(a.onLoopback && a.defaultRoute, b.onLoopback && b.defaultRoute),
 			before(a.private(), b.private()),
 			before(a.defaultRoute, b.defaultRoute),
 			before(a.addr.Is4(), b.addr.Is4()),
@@ -118,7 +122,7 @@ func interfaceAddrs() ([]candidate, error) {
 		return nil, err
 	}
 	outbound := []netip.Addr{outboundAddr("198.51.100.1:9"), outboundAddr("[2001:db8::1]:9")}
-	var list, loopback []candidate
+	var list []candidate
 	for _, ifi := range interfaces {
 		if ifi.Flags&net.FlagUp == 0 {
 			continue
@@ -129,15 +133,9 @@ func interfaceAddrs() ([]candidate, error) {
 		}
 		if ifi.Flags&net.FlagLoopback == 0 {
 			list = append(list, candidatesOf(ifi.Name, addrs, outbound)...)
-			continue
+		} else {
+			list = append(list, loopbackCandidates(ifi.Name, addrs, outbound)...)
 		}
-		for _, addr := range addrs { // the route of one address says nothing about the others
-			loopback = append(loopback, candidatesOf(ifi.Name, []net.Addr{addr}, outbound)...)
-		}
-	}
-	if len(loopback) > 0 {
-		rankLoopback(loopback, list, uplinks())
-		list = append(list, loopback...)
 	}
 	found := lifetimes()
 	for i := range list {
@@ -165,6 +163,20 @@ func candidatesOf(iface string, addrs []net.Addr, outbound []netip.Addr) []candi
 	}
 	for i := range list {
 		list[i].defaultRoute = defaultRoute
+	}
+	return list
+}
+
+// loopbackCandidates is candidatesOf for a loopback interface.
+func loopbackCandidates(iface string, addrs []net.Addr, outbound []netip.Addr) []candidate {
+	var list []candidate
+	for _, c := range candidatesOf(iface, addrs, nil) {
+		// While DHCP is down, a server behind a load balancer has only the shared address, and no
+		// route. Its start must fail and be repeated, or the agent would keep that address.
+		if hasRoute(c.addr, outbound) {
+			c.onLoopback, c.defaultRoute = true, slices.Contains(outbound, c.addr)
+			list = append(list, c)
+		}
 	}
 	return list
 }
@@ -244,6 +256,7 @@ func (a *AdvertisedAddr) Reselect() bool {
 	if err != nil {
 		return false
 	}
+	candidates = slices.DeleteFunc(candidates, func(c candidate) bool { return c.onLoopback })
 	addr, err := choose(a.bound.Addr(), a.replacements(candidates))
 	if err != nil {
 		return false
@@ -258,6 +271,6 @@ func (a *AdvertisedAddr) replacements(candidates []candidate) []candidate {
 	waiting := !a.lostAt.IsZero() && time.Since(a.lostAt) < otherInterfaceDelay
 	return slices.DeleteFunc(slices.Clone(candidates), func(c candidate) bool {
 		exposed := c.addr.Is4() && IsPrivate(a.addr.Addr()) && !c.private()
-		return exposed || c.onLoopback || c.addr.Is4() != a.addr.Addr().Is4() || c.iface != a.iface && (waiting || !c.defaultRoute)
+		return exposed || c.addr.Is4() != a.addr.Addr().Is4() || c.iface != a.iface && (waiting || !c.defaultRoute)
 	})
 }

@@ -42,6 +42,11 @@ func TestChooseAdvertisedAddress(t *testing.T) {
 		p := netip.MustParsePrefix(prefix)
 		return candidate{addr: p.Addr(), bits: p.Bits(), defaultRoute: defaultRoute}
 	}
+	onLo := func(prefix string, isSource bool) candidate {
+		c := at(prefix, isSource)
+		c.onLoopback = true
+		return c
+	}
 	tests := map[string]struct {
 		bound      string
 		candidates []candidate
@@ -58,6 +63,10 @@ func TestChooseAdvertisedAddress(t *testing.T) {
 		"not one that moves about":       {"0.0.0.0", []candidate{at("10.0.0.100/32", true), at("10.0.0.5/24", true)}, "10.0.0.5"},
 		"first of equals":                {"0.0.0.0", []candidate{at("10.0.0.2/24", true), at("10.0.1.2/24", true)}, "10.0.0.2"},
 		"carrier and benchmark networks": {"0.0.0.0", []candidate{at("198.18.0.1/15", false), at("100.64.0.1/10", true)}, "100.64.0.1"},
+		"lo: after another interface":    {"0.0.0.0", []candidate{onLo("10.9.5.5/8", true), at("192.168.1.5/24", false)}, "192.168.1.5"},
+		"lo: after public IPv6":          {"0.0.0.0", []candidate{onLo("10.9.5.5/32", true), at("2600::1/64", false)}, "2600::1"},
+		"lo: source of the route first":  {"0.0.0.0", []candidate{onLo("10.1.0.1/16", false), onLo("203.0.113.5/32", true)}, "203.0.113.5"},
+		"lo: only one of its family":     {"::", []candidate{at("10.0.0.2/8", true), onLo("fd00::5/128", false)}, "fd00::5"},
 		"six: nothing":                   {"::", []candidate{at("10.0.0.2/8", true)}, ""},
 		"six: private before public":     {"::", []candidate{at("2600::1/64", true), at("fd00::2/64", false)}, "fd00::2"},
 		"six: public":                    {"::", []candidate{at("10.0.0.2/8", true), at("2600::2/64", false), at("2600::1/64", true)}, "2600::1"},

@@ -110,9 +110,11 @@ func (c Config) missingBind() error {
 	}
 	addr, err := transport.AdvertiseAddr(bind)
 	switch {
-	case err == nil && isOnLoopback(addr.Addr()) && !hasRoute(addr.Addr()):
-		// A server behind a load balancer has the shared address there before DHCP assigns its own.
-		return fmt.Errorf("only the loopback interface has an address (%v), and there is no route to other hosts yet", addr.Addr())
+	case err == nil && isOnlyOnLoopback(addr):
+		// At boot, the loopback interface and static routes are ready before DHCP assigns the
+		// address by which members know this host. Only waiting tells that from a routed host.
+		return fmt.Errorf("only the loopback interface has an address; if no other host shares it, "+
+			"-advertise=%v avoids the wait", addr)
 	case errors.Is(err, transport.ErrNoAdvertise):
 		return errors.New("no network interface has a usable IP address yet")
 	case errors.Is(err, transport.ErrNoAdvertiseIPv6):
@@ -121,18 +123,10 @@ func (c Config) missingBind() error {
 	return err
 }
 
-// isOnLoopback reports whether a loopback interface has the address ip.
-func isOnLoopback(ip netip.Addr) bool {
-	interfaces, _ := net.Interfaces() // the caller has just read them
-	for _, iface := range interfaces {
-		if iface.Flags&net.FlagLoopback == 0 {
-			continue
-		}
-		if _, _, err := bindInterface(&iface, netip.AddrPortFrom(ip, 0)); err == nil {
-			return true
-		}
-	}
-	return false
+// isOnlyOnLoopback reports whether only a loopback interface has addr, an address of this host.
+func isOnlyOnLoopback(addr netip.AddrPort) bool {
+	_, err := transport.FindAdvertisedAddr(addr, addr)
+	return errors.Is(err, transport.ErrNoAdvertise)
 }
 
 // checkLocal returns an error if no interface of this host has the address ip. It tries TCP,

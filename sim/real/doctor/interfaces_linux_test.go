@@ -60,27 +60,50 @@ func (w *world) announcesItsOwnAddress(a agent) {
 	}
 }
 
+// getsLateLease starts an agent on a host that has routes but no address on its uplink. It assigns
+// the address when the agent waits for the given reason.
+func (w *world) getsLateLease(reason string, routes ...string) {
+	w.Helper()
+	a := w.addUnbound()
+	a.Host.IP("-4 addr flush dev eth0")
+	a.Host.IP(routes...)
+	a.Launch(w)
+	a.AwaitLog(w, "Waiting up to 1m0s for an address: "+reason)
+	a.Host.IP("addr add " + a.Host.Addr + "/16 dev eth0")
+	w.must(a.AwaitReady(w.Context()))
+	w.announcesItsOwnAddress(a)
+}
+
 func TestInterfaces(t *testing.T) {
 	play(t, map[string]func(w *world){
 		"address-on-lo": func(w *world) {
 			w.start(1)
 			a := w.addUnbound()
 			a.Host.IP("-4 addr flush dev eth0", "addr add "+a.Host.Addr+"/32 dev lo", "route add default dev eth0 src "+a.Host.Addr)
+			a.MustRun(w, "agent", "-validate")
+			a.Launch(w)
+			waiting := a.AwaitLog(w, "only the loopback interface has an address")
+			a.Kill()
+			setFlags(a, w.part(waiting.Text, `-advertise=\S+`))
 			w.Join(a)
 			w.announcesItsOwnAddress(a)
 			w.cured(a, "-quick")
-			process.NewNetwork(w).Plug(a.Host, "docker0", "172.17.0.1/16")
-			w.restart([]agent{a})
-			w.announcesItsOwnAddress(a)
 		},
-		"no-default-route": func(w *world) {
+		"address-on-lo-and-uplink": func(w *world) {
 			a := w.addUnbound()
-			a.Host.IP("-4 addr flush dev eth0", "route add blackhole 10.2.0.0/16", "route add 169.254.0.0/16 dev eth0")
-			a.MustRun(w, "agent", "-validate")
-			a.Launch(w)
-			a.AwaitLog(w, "only the loopback interface has an address")
-			a.Host.IP("route add 10.3.0.0/16 dev eth0")
-			a.AwaitLog(w, "EventMemberJoin: "+a.Node+" 10.1.0.1")
+			a.Host.IP("addr add " + a.Host.Addr + "/32 dev lo")
+			w.Join(a)
+			w.announcesItsOwnAddress(a)
+			if log := a.Tail(); strings.Contains(log, "Waiting up to") {
+				w.Errorf("the start has waited:\n%s", log)
+			}
+		},
+		"routed-host-with-a-second-network": func(w *world) {
+			a := w.addUnbound()
+			process.NewNetwork(w).Plug(a.Host, "eth1", "192.168.1.5/24")
+			a.Host.IP("-4 addr flush dev eth1", "route add default dev eth1 src 10.1.0.1")
+			w.Join(a)
+			w.announcesItsOwnAddress(a)
 		},
 		"uplink-with-an-address": func(w *world) {
 			a := w.addUnbound()
@@ -91,13 +114,14 @@ func TestInterfaces(t *testing.T) {
 			w.announcesItsOwnAddress(a)
 		},
 		"late-lease": func(w *world) {
-			a := w.addUnbound()
-			a.Host.IP("-4 addr flush dev eth0")
-			a.Launch(w)
-			a.AwaitLog(w, "only the loopback interface has an address")
-			a.Host.IP("addr add " + a.Host.Addr + "/16 dev eth0")
-			w.must(a.AwaitReady(w.Context()))
-			w.announcesItsOwnAddress(a)
+			// Neither route leads to other hosts, so the address on lo is not even a last resort.
+			w.getsLateLease("no network interface has a usable", "route add blackhole 10.2.0.0/16", "route add 169.254.0.0/16 dev eth0")
+		},
+		"late-lease-with-a-static-route": func(w *world) {
+			w.getsLateLease("only the loopback interface", "route add 10.3.0.0/16 dev eth0")
+		},
+		"late-lease-with-a-default-route": func(w *world) {
+			w.getsLateLease("only the loopback interface", "route add default dev eth0 src 10.1.0.1")
 		},
 		"unreadable": func(w *world) {
 			w.start(1)

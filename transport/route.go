@@ -1,4 +1,4 @@
-package config
+package transport
 
 import (
 	"encoding/binary"
@@ -6,13 +6,14 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 )
 
-// hasRoute reports whether the host has a route to other hosts for the family of ip. On other
-// systems than Linux, it finds only a default route.
-func hasRoute(ip netip.Addr) bool {
-	if hasDefaultRoute(ip) {
+// hasRoute reports whether the host has a route to other hosts for the family of ip. outbound are
+// the source addresses of its default routes. Other routes are found only on Linux.
+func hasRoute(ip netip.Addr, outbound []netip.Addr) bool {
+	if slices.ContainsFunc(outbound, func(source netip.Addr) bool { return source.BitLen() == ip.BitLen() }) {
 		return true
 	}
 	path, destination, iface := "/proc/net/route", 1, 0 // columns
@@ -43,18 +44,4 @@ func parseDestination(text string) netip.Addr {
 	}
 	addr, _ := netip.AddrFromSlice(raw)
 	return addr
-}
-
-// hasDefaultRoute reports whether the host has a default route for the family of ip. It sends
-// nothing: connecting a UDP socket to an address for documentation only looks up the route.
-func hasDefaultRoute(ip netip.Addr) bool {
-	remote := "198.51.100.1:9"
-	if ip.Is6() {
-		remote = "[2001:db8::1]:9"
-	}
-	conn, err := net.Dial("udp", remote)
-	if err == nil {
-		_ = conn.Close()
-	}
-	return err == nil
 }
