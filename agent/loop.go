@@ -181,7 +181,8 @@ func (l *loop) endIteration(now time.Time) {
 	l.sendDatagrams(now)
 	for range reportRoundsMax {
 		l.unsentProbes = l.outbox.Flush()
-		if !l.report(now) {
+		hadReports := l.report(now)
+		if !hadReports {
 			break
 		}
 	}

@@ -59,7 +59,8 @@ func (a *Agent) Send(ctx context.Context, member string, payload []byte) error {
 	payload = bytes.Clone(payload)
 	var decided atomic.Bool // by the event loop when it sends, or by the caller when it gives up
 	_, err := a.do(ctx, command{begin: func(l *loop, now time.Time, tok membership.Token) error {
-		if decided.Swap(true) {
+		isAbandoned := decided.Swap(true)
+		if isAbandoned {
 			return ctx.Err()
 		}
 		if err := l.cluster.Send(now, tok, member, payload); err != nil {
@@ -67,10 +68,12 @@ func (a *Agent) Send(ctx context.Context, member string, payload []byte) error {
 		}
 		return nil
 	}})
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case !decided.Swap(true):
+	}
+	hasBegun := decided.Swap(true)
+	switch {
+	case !hasBegun:
 		err = notDelivered(err)
 	case errors.Is(err, io.EOF) && a.ignoresMessages(ctx, member):
 		err = notDelivered(ErrNoReceiver)

@@ -310,7 +310,8 @@ func (l *loop) onReply(x membership.Answer) {
 	case x.TooLarge:
 		r.Kind = replyTooLarge
 	}
-	if !q.put(r) {
+	queued := q.put(r)
+	if !queued {
 		l.canceledQueries = append(l.canceledQueries, x.Token)
 	}
 }

@@ -85,7 +85,8 @@ func (l *loop) repairState(now time.Time) {
 		return
 	}
 	l.agent.state.WantFrom(m.Addr)
-	if !l.cluster.PushPull(now, name) && m.Status == StatusAlive {
+	started := l.cluster.PushPull(now, name)
+	if !started && m.Status == StatusAlive {
 		l.repairs.Add(now, name)
 	}
 	l.drain()

@@ -38,7 +38,8 @@ func (p *mails) take() *mail {
 	}
 	m := new(mail)
 	m.deliver = func() {
-		if !m.to.buffer(m.pass) {
+		buffered := m.to.buffer(m.pass)
+		if !buffered {
 			p.done(m)
 		}
 	}
@@ -48,8 +49,11 @@ func (p *mails) take() *mail {
 			p.done(m)
 		case to.prompt():
 			m.read()
-		case !to.arrive(m.read):
-			p.done(m)
+		default:
+			accepted := to.arrive(m.read)
+			if !accepted {
+				p.done(m)
+			}
 		}
 	}
 	m.read = func() {

@@ -76,7 +76,8 @@ func (m *meter) packet(b *broadcast.Batch, checksum bool, plain int) int {
 		return 0
 	}
 	c := &m.packets[classOf(plain)]
-	if !c.due() {
+	isSampled := c.due()
+	if !isSampled {
 		return HeaderBytes + c.estimate(plain)
 	}
 	var err error
@@ -93,7 +94,8 @@ func (m *meter) stream(plain int, encode func() []byte) int {
 		return 0
 	}
 	c := &m.streams[classOf(plain)]
-	if !c.due() {
+	isSampled := c.due()
+	if !isSampled {
 		return c.estimate(plain)
 	}
 	sealed := 0

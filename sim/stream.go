@@ -148,7 +148,9 @@ func (h *host) dial(e *swim.Effect) {
 		case !to.up:
 			w.At(f.delay, func() { from.fail(errRefused) })
 			return
-		case !to.open.admit(h.index):
+		}
+		admitted := to.open.admit(h.index)
+		if !admitted {
 			w.counts.Crowded++
 			w.At(f.delay, func() { from.fail(errReset) })
 			return

@@ -35,7 +35,9 @@ func (h *host) look() {
 	if !h.world.watched() || !h.up {
 		return
 	}
-	if detector, members := h.lookDetector(), h.lookMembers(); detector || members {
+	detectorChanged := h.lookDetector()
+	membersChanged := h.lookMembers()
+	if detectorChanged || membersChanged {
 		h.world.see(Sight{Kind: SawChanged, Host: h.index, Life: h.lives})
 	}
 	var c Clocks

@@ -135,7 +135,8 @@ const (
 // the peers do not wait until their timeout. It uses the reserved file descriptor to accept them.
 func (n *Net) rejectWaiting() {
 	defer n.reserve.open()
-	if !n.reserve.release() {
+	wasHeld := n.reserve.release()
+	if !wasHeld {
 		return
 	}
 	defer n.listener.SetDeadline(time.Time{})

@@ -73,8 +73,11 @@ func (a *answers) read(header func() (dnsmessage.ResourceHeader, error), skip fu
 		if err == dnsmessage.ErrSectionDone {
 			return nil
 		}
-		if err == nil && a.wants(h) && a.take(h, p) == nil {
-			continue
+		if err == nil && a.wants(h) {
+			err = a.take(h, p)
+			if err == nil {
+				continue
+			}
 		}
 		if err := skip(); err != nil { // for example because a label contains a dot
 			return err

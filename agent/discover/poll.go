@@ -217,7 +217,8 @@ func (r *pollState) gather(out <-chan answer) {
 				r.join()
 				return
 			}
-			if r.take(h) {
+			isNew := r.take(h)
+			if isNew {
 				quiet.Reset(batchDelay)
 			}
 		case <-quiet.C:
@@ -271,7 +272,9 @@ func (r *pollState) candidate(addr netip.AddrPort, source netip.Addr, isLocal fu
 	case r.attempts == joinsMax, r.attemptsBySource[source] == sourceJoinsMax:
 		r.count(&r.stats.AddrsLimit, 1)
 		return false
-	case !r.history.shouldTry(addr):
+	}
+	isDue := r.history.shouldTry(addr)
+	if !isDue {
 		return false
 	}
 	r.batch = append(r.batch, addr)

@@ -102,18 +102,20 @@ func (d *Discovery) respond(c *net.UDPConn, f family) {
 			continue
 		}
 		answer, toAll := d.announced().answer(buf[:n], from.Port())
-		switch {
-		case answer == nil:
-		case toAll && bytes.Equal(answer, last) && now.Sub(lastAt) < multicastInterval:
-		case !d.limit.allow(now):
-			d.count(&d.stats.AnswersLimit, 1)
-		default:
-			d.count(&d.stats.Answered, 1)
-			if toAll {
-				last, lastAt, from = answer, now, f.group
-			}
-			d.wg.Go(func() { d.send(c, answer, from) })
+		isRepeated := toAll && bytes.Equal(answer, last) && now.Sub(lastAt) < multicastInterval
+		if answer == nil || isRepeated {
+			continue
 		}
+		allowed := d.limit.allow(now)
+		if !allowed {
+			d.count(&d.stats.AnswersLimit, 1)
+			continue
+		}
+		d.count(&d.stats.Answered, 1)
+		if toAll {
+			last, lastAt, from = answer, now, f.group
+		}
+		d.wg.Go(func() { d.send(c, answer, from) })
 	}
 }
 

@@ -130,7 +130,11 @@ func (s *survey) run() {
 		now := time.Now()
 		s.local.noteStall(now.Sub(last) - tickInterval)
 		last = now
-		if ctx.Err() != nil || s.step(&round{survey: s, ctx: ctx, now: now, tick: tick, sending: now.Sub(s.started) < tests}) {
+		if ctx.Err() != nil {
+			return
+		}
+		done := s.step(&round{survey: s, ctx: ctx, now: now, tick: tick, sending: now.Sub(s.started) < tests})
+		if done {
 			return
 		}
 		select {

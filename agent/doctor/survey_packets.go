@@ -121,7 +121,8 @@ func (r *round) testPackets(t *target) {
 	}
 	r.testNewFlow(t)
 	limit := r.local.PacketBytes
-	if r.testSizes(t, &t.longPings, limit, every, r.ping) && !t.brief {
+	arrived := r.testSizes(t, &t.longPings, limit, every, r.ping)
+	if arrived && !t.brief {
 		r.testReturns(t, limit)
 	}
 }
@@ -205,7 +206,8 @@ type encoder func(sequence uint32) []byte
 
 // repeat notes that a test is in progress, and sends its next packet to t if that is due.
 func (r *round) repeat(t *target, s *series, every int, encode encoder) {
-	if !r.isDue(*s, every) {
+	due := r.isDue(*s, every)
+	if !due {
 		return
 	}
 	sequence, p := r.expect(t)
@@ -370,7 +372,11 @@ func (f *flowTest) hasResult() bool { return f.impossible || f.packets.acked() }
 // testNewFlow sends the next ping from a new port to t. Its ack goes to the advertised address.
 func (r *round) testNewFlow(t *target) {
 	test := &t.flowThere
-	if test.hasResult() || !r.isDue(test.packets, max(r.ticksBetweenPackets(t), newFlowEvery)) {
+	if test.hasResult() {
+		return
+	}
+	due := r.isDue(test.packets, max(r.ticksBetweenPackets(t), newFlowEvery))
+	if !due {
 		return
 	}
 	sequence, p := r.expect(t)
@@ -383,7 +389,11 @@ func (r *round) testNewFlow(t *target) {
 // testNewFlowBack asks t for its next packet from a new port.
 func (r *round) testNewFlowBack(t *target) {
 	test := &t.flowBack
-	if test.hasResult() || !r.isStreamDue(&t.flowRequest, streamInterval) {
+	if test.hasResult() {
+		return
+	}
+	due := r.isStreamDue(&t.flowRequest, streamInterval)
+	if !due {
 		return
 	}
 	sequence, p := r.expect(t)

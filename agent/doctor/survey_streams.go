@@ -94,7 +94,8 @@ func (r *round) streamPing(name string, request diag.Request, size int) []byte {
 // open notes that a test is in progress, and opens its next stream to t if that is due. note is
 // called with the reply while the survey is locked.
 func (r *round) open(t *target, test *streamTest, interval time.Duration, request []byte, note func(diag.Reply)) {
-	if !r.isStreamDue(test, interval) {
+	due := r.isStreamDue(test, interval)
+	if !due {
 		return
 	}
 	test.last, test.attempts = r.now, test.attempts+1

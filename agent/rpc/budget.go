@@ -83,7 +83,8 @@ func (b *budget) addStreams(n int) bool { return addUpTo(&b.streams, int64(n), s
 
 // addUpTo adds n to sum, or returns false if that would exceed limit.
 func addUpTo(sum *atomic.Int64, n, limit int64) bool {
-	if sum.Add(n) > limit && n > 0 {
+	total := sum.Add(n)
+	if total > limit && n > 0 {
 		sum.Add(-n)
 		return false
 	}

@@ -231,7 +231,11 @@ func (c *conn) needsAuth() bool {
 
 // checkLogin removes the limits for unauthenticated clients after handshake and auth.
 func (c *conn) checkLogin() {
-	if c.handshakeDone && !c.needsAuth() && c.unauthenticated.Swap(false) {
+	if !c.handshakeDone || c.needsAuth() {
+		return
+	}
+	wasLimited := c.unauthenticated.Swap(false)
+	if wasLimited {
 		_ = c.net.SetReadDeadline(time.Time{})
 	}
 }

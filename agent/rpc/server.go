@@ -239,7 +239,12 @@ func (s *Server) admit(nc net.Conn) {
 		s.counters.uidRejected.Add(1)
 		s.cfg.Log.PrintfLimitedFor(Origin(nc.RemoteAddr()), "rpc foreign", journal.Warn, component, "Rejecting client %s: user not in rpc_socket_uids", nc.RemoteAddr())
 		return
-	case len(s.conns) >= s.cfg.ConnsMax && !s.evict():
+	}
+	hasRoom := len(s.conns) < s.cfg.ConnsMax
+	if !hasRoom {
+		hasRoom = s.evict()
+	}
+	if !hasRoom {
 		s.reject(nc)
 		s.counters.rejected.Add(1)
 		s.cfg.Log.PrintfLimited("rpc full", journal.Warn, component, "Rejecting client %s: connection limit reached (%d)", nc.RemoteAddr(), s.cfg.ConnsMax)

@@ -104,8 +104,11 @@ func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l 
 	var deadline time.Time
 	closed := 0
 	for backoff := backoffMin; ; backoff = min(2*backoff, c.backoffMax) {
-		if l != nil && !l.enter(ctx) {
-			return r
+		if l != nil {
+			entered := l.enter(ctx)
+			if !entered {
+				return r
+			}
 		}
 		if deadline.IsZero() {
 			// In a large run, the wait for a place in the lane must not count against the member.

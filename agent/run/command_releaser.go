@@ -151,8 +151,11 @@ func (r *releaser) sign(servers []string) {
 		wg.Wait()
 	}
 	askAll((*target).survey)
-	if b.signing.isNeeded() && b.sign() {
-		askAll((*target).confirm)
+	if b.signing.isNeeded() {
+		signed := b.sign()
+		if signed {
+			askAll((*target).confirm)
+		}
 	}
 	refusals := make(map[string]release.Result)
 	for n, name := range servers {

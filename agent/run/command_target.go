@@ -184,7 +184,8 @@ func (t *target) tryStart(last bool) *reply {
 		// A signed start may already have arrived, so its outcome is needed even after Ctrl-C.
 		ctx = r.following
 	}
-	if !r.caller.starts.enter(ctx) {
+	entered := r.caller.starts.enter(ctx)
+	if !entered {
 		return t.withoutReply(0, relayed{})
 	}
 	defer r.caller.starts.leave()

@@ -95,7 +95,8 @@ func (w *watch) look() {
 		return
 	}
 	called := time.Now()
-	if !w.looking.enter(w.runner.following) {
+	entered := w.looking.enter(w.runner.following)
+	if !entered {
 		return
 	}
 	defer w.looking.leave()

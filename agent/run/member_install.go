@@ -122,7 +122,8 @@ func (s *Server) followInstall(r *record, i *installer, in *install, logStart fu
 			s.mu.Unlock()
 			return
 		case <-time.After(lookInterval):
-			if s.updateInstall(r, i, in) {
+			hasBegun := s.updateInstall(r, i, in)
+			if hasBegun {
 				logStart()
 			}
 		case <-s.agent.Done():

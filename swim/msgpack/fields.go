@@ -62,8 +62,11 @@ func (f *Fields) More() bool {
 			if f.Field < len(f.names) && f.names[f.Field] == "" {
 				f.Field = len(f.names)
 			}
-		} else if !f.key() {
-			return false
+		} else {
+			ok := f.key()
+			if !ok {
+				return false
+			}
 		}
 		if f.Field >= 0 && f.Field < len(f.names) {
 			return true

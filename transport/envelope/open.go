@@ -77,8 +77,11 @@ func (o *Opener) decrypt(ring *Keyring, payload, data []byte) ([]byte, error) {
 	o.text = slices.Grow(o.text[:0], len(payload))
 	text, used, err := ring.open(o.first, o.text, payload, data, o.cfg.AcceptVersion0)
 	o.used = used
-	if err == nil && o.replays != nil && o.replays.Seen(payload[len(payload)-tagBytes:]) {
-		return nil, ErrReplay
+	if err == nil && o.replays != nil {
+		isReplay := o.replays.Seen(payload[len(payload)-tagBytes:])
+		if isReplay {
+			return nil, ErrReplay
+		}
 	}
 	if err != nil && o.cfg.AcceptPlaintext {
 		return payload, nil

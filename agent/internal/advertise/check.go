@@ -133,8 +133,18 @@ func (c *Checker) Test(ctx context.Context, p Path, acked func(swim.PathTest) bo
 	}
 	responds := controls >= reachControlsMin
 	text := advertiseWarning(p, c.cfg.Bound, c.cfg.Configured, responds)
-	isRunning := swim.PathTest{To: p.peer, Stream: true, Timeout: c.cfg.StreamTimeout}
-	if text != "" && (responds || acked(isRunning)) && ctx.Err() == nil && c.finish(p) {
+	if text == "" {
+		return
+	}
+	isRunning := responds
+	if !isRunning {
+		isRunning = acked(swim.PathTest{To: p.peer, Stream: true, Timeout: c.cfg.StreamTimeout})
+	}
+	if !isRunning || ctx.Err() != nil {
+		return
+	}
+	isFirst := c.finish(p)
+	if isFirst {
 		c.cfg.Log.Printf(journal.Warn, "agent", "%s", text)
 	}
 }

@@ -60,11 +60,16 @@ func follow(ctx context.Context, current advertisedAddr, changed <-chan struct{}
 			return
 		}
 		old := current.Addr()
-		switch lost := current.Lost(); {
+		lost := current.Lost()
+		replaced := false
+		if lost {
+			replaced = current.Reselect()
+		}
+		switch {
 		case !lost && missing:
 			log.Printf(journal.Info, "agent", "host address %v is available again", old.Addr())
 			missing = false
-		case lost && current.Reselect():
+		case replaced:
 			addr := current.Addr()
 			log.Printf(journal.Warn, "agent",
 				"host address changed to %v (was %v), announcing it to the cluster", addr.Addr(), old.Addr())

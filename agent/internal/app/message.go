@@ -28,7 +28,8 @@ func (p *Calls) HasReceiver() bool { return p.on.Message != nil }
 
 // ReceiveDatagram queues a message that its sender does not repeat.
 func (p *Calls) ReceiveDatagram(from string, payload []byte) {
-	if !p.ReceiveAll(from, false, [][]byte{payload}, false) {
+	queued := p.ReceiveAll(from, false, [][]byte{payload}, false)
+	if !queued {
 		p.messagesDropped.Add(1)
 	}
 }

@@ -51,10 +51,14 @@ func (p *Publisher) Add(now time.Time, key string, payload []byte) error {
 		CheckLength("key", len(key), eventbus.BroadcastBytesMax),
 		CheckLength("payload", len(payload), min(eventbus.BroadcastBytesMax, p.sender.PayloadBytesMax())),
 	)
-	if err == nil && !p.sender.Add(now.Sub(p.start), key, payload) {
-		err = fmt.Errorf("%d messages wait for other members: %w", updates.QueueMax, eventbus.ErrQueueFull)
+	if err != nil {
+		return err
 	}
-	return err
+	added := p.sender.Add(now.Sub(p.start), key, payload)
+	if !added {
+		return fmt.Errorf("%d messages wait for other members: %w", updates.QueueMax, eventbus.ErrQueueFull)
+	}
+	return nil
 }
 
 // CheckLength returns eventbus.ErrTooLarge, with the name what, if n bytes are above the limit.
@@ -77,7 +81,8 @@ func (p *Publisher) AwaitRoom() (room <-chan struct{}, slowest string) {
 // ReachesAll reports whether all members are known to support updates. Otherwise it asks them, and
 // reports whether it is still worth waiting for their answers.
 func (p *Publisher) ReachesAll(now time.Time) (all, asking bool) {
-	if p.sender.ReachesAll(now.Sub(p.start)) {
+	all = p.sender.ReachesAll(now.Sub(p.start))
+	if all {
 		p.askedAt = time.Time{}
 		return true, false
 	}

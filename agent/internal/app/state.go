@@ -161,7 +161,11 @@ func (s *SharedState) callLocal(join bool) membership.ApplicationState {
 // before. A large state is included only once after each change: members that lack it get it in
 // the response to their own request. r is nil for other requests. The result uses buf.
 func (s *SharedState) Request(ctx context.Context, r *swim.State, view *membership.View, peer netip.AddrPort, buf *[]byte) *swim.State {
-	if s == nil || r == nil || !s.isDue(r.Join, peer) {
+	if s == nil || r == nil {
+		return r
+	}
+	due := s.isDue(r.Join, peer)
+	if !due {
 		return r
 	}
 	local := s.local(ctx, r.Join)

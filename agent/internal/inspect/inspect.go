@@ -64,7 +64,8 @@ func (x *Inspector) Report(ctx context.Context, from netip.AddrPort, r diag.Requ
 func (x *Inspector) callBack(ctx context.Context, r diag.Request, ping *swim.Ping) diag.Outcome {
 	defer x.callbacks.Add(-1)
 	m := views.Find(x.from.Views.Latest(), string(ping.SourceNode))
-	if x.callbacks.Add(1) > callbacksMax || m == nil || !swim.SameAddr(m.Addr, ping.Source) {
+	inProgress := x.callbacks.Add(1)
+	if inProgress > callbacksMax || m == nil || !swim.SameAddr(m.Addr, ping.Source) {
 		return ""
 	}
 	if r == diag.WantPacket {

@@ -190,10 +190,13 @@ func (u *keyUsage) close() {
 func (u *keyUsage) add(members int) {
 	u.members.Store(uint64(members))
 	n := u.count.Add(1)
-	if u.limited && n >= u.limit() && u.warned.CompareAndSwap(false, true) {
-		u.log.Printf(journal.Warn, "agent", "this agent has encrypted %d messages with the current key. "+
-			"If all %d members have done so, AES-GCM has reached its limit: change the key (serf keys), "+
-			"or use the cipher %v", n, members, envelope.XChaCha20)
+	if u.limited && n >= u.limit() {
+		isFirst := u.warned.CompareAndSwap(false, true)
+		if isFirst {
+			u.log.Printf(journal.Warn, "agent", "this agent has encrypted %d messages with the current key. "+
+				"If all %d members have done so, AES-GCM has reached its limit: change the key (serf keys), "+
+				"or use the cipher %v", n, members, envelope.XChaCha20)
+		}
 	}
 	if n == u.saveAt.Load() {
 		u.mu.Lock()

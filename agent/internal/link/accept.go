@@ -72,7 +72,8 @@ func (l *Link) serve(conn net.Conn, peer *nonMember, respond func(*Request)) {
 	}
 	if in.State != nil {
 		defer l.streams.pushPulls.Add(-1)
-		if l.streams.pushPulls.Add(1) > pushPullsMax {
+		inProgress := l.streams.pushPulls.Add(1)
+		if inProgress > pushPullsMax {
 			l.fault(&l.errors.pushPullsRejected, from, "push/pulls", journal.Err,
 				"too many pending push/pull requests, refused from=%v", from)
 			return
@@ -192,7 +193,8 @@ func (p *nonMember) charge(n int, s *envelope.Scanner) error {
 	}
 	streams := &p.link.streams
 	p.bytes += int64(n)
-	if streams.nonMemberBytes.Add(int64(n)) > nonMemberBytesMax {
+	totalBytes := streams.nonMemberBytes.Add(int64(n))
+	if totalBytes > nonMemberBytesMax {
 		return errNonMember
 	}
 	if p.large || s.DeclaredSize() <= nonMemberFrameBytesMax {

@@ -201,7 +201,8 @@ func (l *Link) scan(conn net.Conn, s *envelope.Scanner, in *inboundStream) error
 	for {
 		n, err := conn.Read(buf)
 		in.bytes += int64(n)
-		if l.streams.received.Add(int64(n)) > streamBytesMax {
+		totalBytes := l.streams.received.Add(int64(n))
+		if totalBytes > streamBytesMax {
 			return errBudget
 		}
 		size := s.Size()

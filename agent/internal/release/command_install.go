@@ -55,9 +55,11 @@ func (c *Command) Finished(now time.Time, server string, r Result) {
 	case r.Outcome != Busy:
 	case c.rollout.isHalted:
 		r.Outcome = Skipped
-	case c.rollout.retry(now, server, c.random):
-		return
 	default:
+		willRetry := c.rollout.retry(now, server, c.random)
+		if willRetry {
+			return
+		}
 		r.Detail = "no turn within -timeout: " + r.Detail
 	}
 	c.rollout.remove(now, server)

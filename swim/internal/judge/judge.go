@@ -208,11 +208,16 @@ func (j *Judge) alive(member uint32, ok bool, c *aliveClaim) {
 	isSelf := r.Known() && member == j.table.Self()
 	// After the local member has moved, gossip with its old address is not a name conflict.
 	isOwnFormerAddr := isSelf && j.announcer.IsFormer(c.addr)
-	switch {
-	case isSelf && j.env.IsLeaving():
+	if isSelf && j.env.IsLeaving() {
 		// A refutation would bring the leaving member back into the cluster.
 		j.env.Stats.AliveSelfLeft++
-	case !j.wellFormed(c):
+		return
+	}
+	valid := j.wellFormed(c)
+	if !valid {
+		return
+	}
+	switch {
 	case isIncarnationJump(r.Incarnation(), c.incarnation):
 		j.env.Stats.AccusationFar++
 		j.env.Out.ReportRejected(ErrIncarnationJump, "alive", c.name)
@@ -222,11 +227,16 @@ func (j *Judge) alive(member uint32, ok bool, c *aliveClaim) {
 		j.aliveOtherAddr(member, r, c)
 	case c.incarnation < r.Incarnation() || !isSelf && c.incarnation == r.Incarnation():
 		j.env.Stats.AliveOldIncarnation++
-	case !j.admit(c):
-	case isSelf:
-		j.aliveSelf(r, c)
 	default:
-		j.aliveKnown(member, r, c)
+		admitted := j.admit(c)
+		if !admitted {
+			return
+		}
+		if isSelf {
+			j.aliveSelf(r, c)
+		} else {
+			j.aliveKnown(member, r, c)
+		}
 	}
 }
 

@@ -77,10 +77,17 @@ func (j *Judge) suspect(member uint32, a failureReport) {
 	switch {
 	case !r.Known():
 		j.env.Stats.SuspectUnknown++
+		return
 	case a.incarnation < r.Incarnation():
 		// The member has already refuted this message, which was still being gossiped.
 		j.env.Stats.SuspectOldIncarnation++
-	case !j.isPlausible(member, r, &a):
+		return
+	}
+	plausible := j.isPlausible(member, r, &a)
+	if !plausible {
+		return
+	}
+	switch {
 	case r.Status() == table.Suspect:
 		j.confirm(member, a)
 		// A member whose own probe has failed checks the suspect, even if it is not a witness.
@@ -125,7 +132,8 @@ func (j *Judge) isPlausible(member uint32, r table.Record, a *failureReport) boo
 // and shortens the suspicion. Copies of one message do not count, and are not gossiped again.
 func (j *Judge) confirm(member uint32, a failureReport) {
 	s := j.suspicions.byMember[member]
-	if !s.Confirm(a.from) {
+	isNew := s.Confirm(a.from)
+	if !isNew {
 		j.env.Stats.SuspectRepeated++
 		return
 	}

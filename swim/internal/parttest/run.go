@@ -195,7 +195,8 @@ func (p *Parts) replyToStream(x effect.Exchange, h Host) {
 	p.later(func() {
 		if e := p.Streams.Get(x); e.Kind == stream.Ping {
 			p.Streams.Remove(x)
-			if !p.Pings.OnStreamResult(e.Sequence, err) && p.Prober != nil {
+			handled := p.Pings.OnStreamResult(e.Sequence, err)
+			if !handled && p.Prober != nil {
 				p.Prober.OnStreamResult(e.Sequence, new(wire.Ack), err)
 			}
 		}

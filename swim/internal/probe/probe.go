@@ -179,7 +179,8 @@ func (pr *Prober) FireLate() {
 		pr.env.Out.Event(effect.Event{Kind: effect.EventProbeLate, Info: p.Info()})
 		// Nacks only affect the health score, which is constant if its maximum is 0.
 		pr.pings.AskHelpers(&p.Check, pr.cfg.AwarenessMaxMultiplier > 1, nil)
-		if pr.pings.PingOverStream(&p.Check, pr.pings.DigestRequest()) {
+		sent := pr.pings.PingOverStream(&p.Check, pr.pings.DigestRequest())
+		if sent {
 			pr.env.Stats.ProbeStreams++
 		}
 	}
@@ -301,12 +302,14 @@ func (pr *Prober) OnNack(from netip.AddrPort, b []byte) error {
 	if err != nil {
 		return pr.env.Malformed(err)
 	}
-	switch {
-	case !pr.IsOpen(m.Sequence):
+	if !pr.IsOpen(m.Sequence) {
 		pr.env.Stats.StaleNack++
-	case pr.current.NoteNack(from):
+		return nil
+	}
+	wasExpected := pr.current.NoteNack(from)
+	if wasExpected {
 		pr.env.Stats.ProbeNacks++
-	default:
+	} else {
 		pr.env.Stats.NackSource++
 	}
 	return nil

@@ -55,7 +55,8 @@ type Command struct {
 // Run runs an agent until it leaves or is stopped. When ctx ends, it stops without leaving. Errors
 // of Stdout are ignored: an agent continues if nothing reads its output.
 func (c Command) Run(ctx context.Context) int {
-	if status, isService := c.runAsService(ctx); isService {
+	status, isService := c.runAsService(ctx)
+	if isService {
 		return status
 	}
 	return c.run(ctx)

@@ -18,7 +18,11 @@ type causes struct {
 // not record them.
 func (c *causes) load(ctx context.Context, client *rpc.Client, members []rpc.Member) (map[string]agent.Failure, error) {
 	hasFailed := func(m rpc.Member) bool { return m.Status == "failed" }
-	if !slices.ContainsFunc(members, hasFailed) || !c.isSupported(ctx) {
+	if !slices.ContainsFunc(members, hasFailed) {
+		return nil, nil
+	}
+	supported := c.isSupported(ctx)
+	if !supported {
 		return nil, nil
 	}
 	list, err := client.Failures(ctx)

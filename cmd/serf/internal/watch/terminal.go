@@ -118,7 +118,8 @@ func (t *Terminal) readSignals(signals <-chan os.Signal) {
 
 // abort ends the process without another output.
 func (t *Terminal) abort() {
-	if t.mu.TryLock() && t.restore != nil {
+	locked := t.mu.TryLock()
+	if locked && t.restore != nil {
 		t.restore()
 	}
 	os.Exit(1)
