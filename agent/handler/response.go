@@ -30,10 +30,22 @@ func (h *Handlers) respondWithOutput(script string, j *job, output *tail, o *Opt
 	case errors.Is(err, eventbus.ErrResponded):
 		hint = fmt.Sprintf(" (another one was before script '%s')", script)
 	case errors.Is(err, eventbus.ErrTooLarge) && !o.AnswerTruncate:
-		hint = fmt.Sprintf(" (%d bytes from script '%s'; handler_answer_truncate sends the end of them)", output.total, script)
+		hint = fmt.Sprintf(" (%d bytes from script '%s'%s; handler_answer_truncate sends the end of them)",
+			output.total, script, headerNote(err, output.total))
 	}
+	// HashiCorp Serf logs "key query" for every query, and scripts match this text.
 	h.log.Printf(journal.Warn, component, "Failed to respond to query 'query: %s': failed to respond to key query: %v%s",
 		journal.QuoteUnprintable(j.event.Name), err, hint)
+}
+
+// headerNote explains why err rejects an output of total bytes that is itself within the limit. For
+// a larger output, it returns "".
+func headerNote(err error, total int64) string {
+	tooLarge, ok := errors.AsType[*eventbus.SizeError](err)
+	if !ok || total > int64(tooLarge.Limit) {
+		return ""
+	}
+	return fmt.Sprintf(" plus a header of %d bytes", int64(tooLarge.Size)-total)
 }
 
 // sendOutput sends output as the response to a query. With truncate, output that is too large is
@@ -43,16 +55,18 @@ func (h *Handlers) sendOutput(id eventbus.QueryID, output *tail, truncate bool) 
 	if output.total > int64(len(kept)) && !truncate {
 		return &tooLargeError{limit: output.max}
 	}
-	err := h.member.Respond(h.ctx, id, truncateStart(kept, output.total, len(kept)))
-	tooLarge, ok := errors.AsType[*eventbus.SizeError](err)
-	if !ok || !truncate {
-		return err
+	// A second attempt can be too large as well, if the number of omitted bytes gains a digit.
+	for room := len(kept); ; {
+		err := h.member.Respond(h.ctx, id, truncateStart(kept, output.total, room))
+		tooLarge, ok := errors.AsType[*eventbus.SizeError](err)
+		if !ok || !truncate {
+			return err
+		}
+		room -= max(1, tooLarge.Size-tooLarge.Limit)
+		if room < len(omittedText(output.total)) {
+			return err
+		}
 	}
-	room := len(kept) - (tooLarge.Size - tooLarge.Limit)
-	if room < len(omittedText(output.total)) {
-		return err
-	}
-	return h.member.Respond(h.ctx, id, truncateStart(kept, output.total, room))
 }
 
 // tooLargeError is returned for output that exceeds responseBytesMax.

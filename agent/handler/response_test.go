@@ -74,15 +74,17 @@ func TestHungHandlerDelaysResponseForHalfTheTimeout(t *testing.T) {
 	}
 }
 
-func TestLargeResponseIsReplacedOrTruncated(t *testing.T) {
-	limit := func(n int) func([]byte) error {
-		return func(payload []byte) error {
-			if size := len(payload) + 20; size > n {
-				return &eventbus.SizeError{Size: size, Limit: n}
-			}
-			return nil
+// limitResponses rejects responses that exceed n bytes together with a header of 20 bytes.
+func limitResponses(n int) func([]byte) error {
+	return func(payload []byte) error {
+		if size := len(payload) + 20; size > n {
+			return &eventbus.SizeError{Size: size, Limit: n}
 		}
+		return nil
 	}
+}
+
+func TestLargeResponseIsReplacedOrTruncated(t *testing.T) {
 	const warn = "[WARN] agent: Failed to respond to query 'query: q': failed to respond to key query: "
 	for _, tt := range []struct {
 		name, payload string
@@ -94,10 +96,12 @@ func TestLargeResponseIsReplacedOrTruncated(t *testing.T) {
 		{"too large", "seq 1 50", 100, false, "[no answer: 141 bytes are too many]\n", " (141 bytes from script '/bin/sh'; handler_answer_truncate sends the end of them)"},
 		{"cut", "seq 1 50", 100, true, "[82 bytes left out]\n1\n32\n33\n34\n35\n36\n37\n38\n39\n40\n41\n42\n43\n44\n45\n46\n47\n48\n49\n50\n", ""},
 		{"no room for any", "seq 1 50", 21, true, "", ""},
+		{"too large with its header", "seq 1 30", 100, false, "[no answer: 81 bytes are too many]\n", "(81 bytes from script '/bin/sh' plus a header of 20 bytes; "},
+		{"exactly the limit", "yes | head -c 65536", 1 << 16, false, "[no answer: 65536 bytes are too many]\n", "(65536 bytes from script '/bin/sh' plus a header of 20 bytes; "},
 		{"more than is kept", "yes 123 | head -c 70000", 1 << 20, false, "[no answer: 70000 bytes are too many]\n", "response exceeds limit of 65536 bytes (70000 bytes"},
 	} {
 		w := start(t, Options{AnswerTruncate: tt.truncate}, "/bin/sh")
-		w.respondErr = limit(tt.limit)
+		w.respondErr = limitResponses(tt.limit)
 		w.sendQuery("q", tt.payload)
 		w.closeAndWait()
 		if got := w.response(); got != tt.want {
@@ -112,12 +116,23 @@ func TestLargeResponseIsReplacedOrTruncated(t *testing.T) {
 		}
 	}
 	w := start(t, Options{AnswerTruncate: true}, "/bin/sh")
-	w.respondErr = limit(1 << 16)
+	w.respondErr = limitResponses(1 << 16)
 	w.sendQuery("q", "yes 123 | head -c 70000")
 	w.closeAndWait()
 	got := w.response()
 	if len(got) > 1<<16-20 || len(got) < 1<<16-50 || !strings.HasPrefix(got, "[4506 bytes left out]\n") || !strings.HasSuffix(got, "123\n") {
 		t.Errorf("of 70000 bytes: %d, %.40q", len(got), got)
+	}
+}
+
+// The room for the header raises the number of omitted bytes from two digits to three.
+func TestTruncatedResponseFitsWithALongerFirstLine(t *testing.T) {
+	w := start(t, Options{AnswerTruncate: true}, "yes | head -c 65600")
+	w.respondErr = limitResponses(1 << 16)
+	w.sendQuery("q", "")
+	w.closeAndWait()
+	if got := w.response(); len(got) != 1<<16-20 || !strings.HasPrefix(got, "[105 bytes left out]\n") {
+		t.Errorf("got %d bytes, %.40q; want all that fit", len(got), got)
 	}
 }
 
