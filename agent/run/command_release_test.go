@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -121,6 +122,38 @@ func TestRejectedReleaseStartsNothing(t *testing.T) {
 		s.release("v1").want(1, "n0 skipped", "n1 unsupported: no handler for release:http")
 		s.wantStarts()
 	})
+}
+
+// KeyRejected makes serf release print the line that allows the key.
+func TestServerInMaintenanceReportsARejectedKey(t *testing.T) {
+	for name, tt := range map[string]struct {
+		line        string // of allowed_signers_file, before the key; empty for no file
+		keyRejected bool
+	}{
+		"unknown key":     {"# alice", true},
+		"expired key":     {`alice namespaces="serf:release:http",valid-before="19990101Z"`, true},
+		"another service": {`alice namespaces="serf:release:api"`, true},
+		"no file":         {"", false},
+	} {
+		inReleaseSite(t, 3, func(s *releaseSite) {
+			path := filepath.Join(s.t.TempDir(), "allowed")
+			if tt.line != "" {
+				testutil.WriteFile(s.t, path, tt.line+" "+s.alice.Line())
+			}
+			s.hosts[2].signersFile.Store(&path)
+			s.change(func() { s.servers[2].fixed = []check.Status{{Name: "http", Drain: "disk", Maintenance: "disk"}} })
+			s.Pass(2 * time.Second)
+			c := s.release("app:v1")
+			_, err := Release{Command: c.Command}.Run(s.t.Context())
+			testutil.Require(s.t, err)
+			s.wantStarts("n0 http app:v1", "n1 http app:v1")
+			wantValue(s.t, name+": the outcome", c.results["n2"].Outcome, Denied)
+			wantValue(s.t, name+": KeyRejected", c.results["n2"].KeyRejected, tt.keyRejected)
+
+			testutil.WriteFile(s.t, path, `alice namespaces="serf:release:http" `+s.alice.Line())
+			s.release("v2").want(0, "n0 ok", "n1 ok", "n2 skipped: in maintenance; it installs before it serves again")
+		})
+	}
 }
 
 func TestServerWithoutAFileIsListedAsUnsupported(t *testing.T) {

@@ -90,9 +90,12 @@ func (o *releaseOutput) report(report release.Report) {
 	o.details[report.Server] = Result{Signer: r.Signer, ExitStatus: r.ExitStatus, Duration: r.Duration}
 	o.mu.Unlock()
 	r.Run, r.Member, r.Outcome, r.Detail = o.id, report.Server, Outcome(report.Outcome), report.Detail
-	// A server in maintenance rejects the key only at the commit, and names the record first.
-	rejectsRecord := r.Outcome == Denied && strings.HasSuffix(r.Detail, detailKeyNotAllowed)
-	r.KeyRejected = rejectsRecord || (&reply{State: r.Outcome, Detail: r.Detail}).rejectsKey()
+	reason := r.Detail
+	if strings.HasPrefix(reason, detailRecordOf) {
+		// A server in maintenance rejects the key only at the commit, and names the record first.
+		_, reason, _ = strings.Cut(reason, ": ")
+	}
+	r.KeyRejected = (&reply{State: r.Outcome, Detail: reason}).rejectsKey()
 	o.Finished(r)
 }
 

@@ -140,7 +140,7 @@ func (r *Releases) verify(b []byte, service string) (*release.Record, error) {
 	}
 	verdict := r.server.verify(&incoming{request: request{Run: signed.Run, Signature: signed.Signature}})
 	if verdict.State != statePrepared {
-		return nil, fmt.Errorf("record of %s: %s", signed.Version, verdict.Detail)
+		return nil, fmt.Errorf("%s%s: %s", detailRecordOf, signed.Version, verdict.Detail)
 	}
 	return signed.toRecord(verdict.Signer), nil
 }
