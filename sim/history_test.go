@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -168,27 +169,69 @@ func TestLeaveReportsTheUnsentPartOfABurst(t *testing.T) {
 	}
 }
 
-func TestLeaveReportsABurstThatNoPeerHasFetched(t *testing.T) {
+// burstInAnOutage cuts off host 0, which sends a burst once it lists all others as failed.
+func burstInAnOutage(t *testing.T, w *World) (events int) {
+	t.Helper()
+	w.Partition(0)
+	w.Run(14 * time.Second)
+	return sendBurst(t, w)
+}
+
+func TestLeaveWaitsUntilAPeerHasFetchedABurst(t *testing.T) {
 	for _, test := range []struct {
-		name   string
-		healed time.Duration // from the end of the outage to the leave
-		loses  bool
+		name        string
+		hosts       int
+		heal, leave time.Duration // after the burst
 	}{
-		{"directly after an outage", 0, true},
-		{"after the repair", 10 * time.Second, false},
+		{"directly after an outage", 3, 0, 0},
+		{"outage ends during the leave", 3, 2 * time.Second, 0},
+		{"gossip has ended", 2, 12 * time.Second, 12 * time.Second},
+		{"after the repair", 3, 0, 10 * time.Second},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			w := uncheckedCluster(t, 3)
+			w := uncheckedCluster(t, test.hosts)
 			received := countUserEvents(w)
-			w.Partition(0)
-			w.Run(14 * time.Second)
-			sent := sendBurst(t, w)
-			w.Heal()
-			w.Run(test.healed)
+			sent := burstInAnOutage(t, w)
+			w.At(test.heal, w.Heal)
+			w.Run(test.leave)
 			reported := leaveAndExit(t, w)
-			if lost := sent - received[1]; reported < lost || (reported > 0) != test.loses {
+			if lost := sent - slices.Min(received); lost != 0 || reported != 0 {
 				t.Errorf("%d events are lost, and %d are reported", lost, reported)
 			}
 		})
+	}
+}
+
+// Packets arrive again, but a fetch needs a stream.
+func TestLeaveReportsABurstThatNoPeerHasFetched(t *testing.T) {
+	w := uncheckedCluster(t, 3)
+	received := countUserEvents(w)
+	sent := burstInAnOutage(t, w)
+	w.AddRule(&Rule{Reject: true})
+	w.Heal()
+	reported := leaveAndExit(t, w)
+	if lost := sent - received[1]; lost == 0 || reported < lost {
+		t.Errorf("%d events are lost, and %d are reported", lost, reported)
+	}
+}
+
+func TestOldBurstDoesNotDelayALeave(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		w := uncheckedCluster(t, 2)
+		w.Crash(1)
+		w.Run(14 * time.Second)
+		sendBurst(t, w)
+		w.Run(time.Minute)
+		if restarts {
+			must(t, w.Start(1))
+			must(t, w.Join(1, 0))
+			w.Run(10 * time.Second)
+		}
+		hasLeft := false
+		must(t, w.LeaveThen(0, func(*membership.Done) { hasLeft = true }))
+		w.Run(2 * time.Second)
+		if !hasLeft {
+			t.Errorf("peer restarts: %v: the leave is still in progress", restarts)
+		}
 	}
 }

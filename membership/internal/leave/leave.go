@@ -138,7 +138,7 @@ func (l *Leaver) Fire(now time.Time) {
 	}
 	switch l.step {
 	case leaveIntentQueued:
-		if l.events.Pending()+l.gossip.InFlight(spread.Events) > 0 && at < l.eventsUntil {
+		if l.awaitsEvents() && at < l.eventsUntil {
 			// A script sends an event and then stops the agent. The event must get out first.
 			l.deadline = min(l.eventsUntil, at+int64(pendingEventsInterval))
 			return
@@ -158,6 +158,15 @@ func (l *Leaver) Fire(now time.Time) {
 		l.events.Flush() // the agent exits now
 		l.env.Done(effect.Done{Token: l.token})
 	}
+}
+
+// awaitsEvents reports whether local user events still need this member to reach a peer.
+func (l *Leaver) awaitsEvents() bool {
+	awaitsGossip := l.events.Pending()+l.gossip.InFlight(spread.Events) > 0
+	// The link may just have returned after a burst, and no peer fetches from a member that has
+	// left. Members that failed long ago are not gossip targets, and must not delay the leave.
+	awaitsFetch := l.events.HasUnfetched() && l.gossip.HasTarget()
+	return awaitsGossip || awaitsFetch
 }
 
 // reportLostEvents counts and logs the local events that other members may lack.
@@ -193,10 +202,13 @@ func (l *Leaver) beginLeavePropagation(now time.Time) {
 	l.step, l.deadline = leavePropagating, l.env.At(now)+int64(l.cfg.LeavePropagateDelay)
 }
 
-// Stop aborts the leave.
+// Stop aborts the leave, and reports the events that are lost with this member.
 func (l *Leaver) Stop() {
-	if l.InProgress() {
+	// A burst that waits for a fetch was never sent, so a stop without a leave reports it, too.
+	if l.InProgress() || l.events.HasUnfetched() {
 		l.reportLostEvents()
+	}
+	if l.InProgress() {
 		l.env.Done(effect.Done{Token: l.token, Err: effect.ErrStopped})
 	}
 	l.step, l.deadline = leaveNot, env.Never

@@ -43,3 +43,16 @@ func TestAbortedLeaveReportsEventsThatOthersMayLack(t *testing.T) {
 		testutil.Want(t, "counted", s.Counted(), want)
 	}
 }
+
+func TestStopReportsABurstThatNoPeerHasFetched(t *testing.T) {
+	const burst = 2 * eventbus.InFlightMax
+	s := newScene(2)
+	s.Node.IsRepaired = true
+	s.Depart(1, false)
+	for range burst {
+		s.sendEvent()
+	}
+	s.l.Stop()
+	s.Events.Stop(s.Now)
+	testutil.Want(t, "lost events", s.Env.Stats.EventLost, burst)
+}
