@@ -108,25 +108,14 @@ func (c Config) missingBind() error {
 	if c.Advertise != "" {
 		return nil
 	}
-	addr, err := transport.AdvertiseAddr(bind)
+	_, err = transport.AdvertiseAddr(bind)
 	switch {
-	case err == nil && isOnlyOnLoopback(addr):
-		// At boot, the loopback interface and static routes are ready before DHCP assigns the
-		// address by which members know this host. Only waiting tells that from a routed host.
-		return fmt.Errorf("only the loopback interface has an address; if no other host shares it, "+
-			"-advertise=%v avoids the wait", addr)
 	case errors.Is(err, transport.ErrNoAdvertise):
 		return errors.New("no network interface has a usable IP address yet")
 	case errors.Is(err, transport.ErrNoAdvertiseIPv6):
 		return errors.New("no network interface has a usable IPv6 address yet")
 	}
 	return err
-}
-
-// isOnlyOnLoopback reports whether only a loopback interface has addr, an address of this host.
-func isOnlyOnLoopback(addr netip.AddrPort) bool {
-	_, err := transport.FindAdvertisedAddr(addr, addr)
-	return errors.Is(err, transport.ErrNoAdvertise)
 }
 
 // checkLocal returns an error if no interface of this host has the address ip. It tries TCP,

@@ -60,18 +60,12 @@ func (w *world) announcesItsOwnAddress(a agent) {
 	}
 }
 
-// getsLateLease starts an agent on a host that has routes but no address on its uplink. It assigns
-// the address when the agent waits for the given reason.
-func (w *world) getsLateLease(reason string, routes ...string) {
+// hasNotWaited checks that the start of a did not wait for an address.
+func (w *world) hasNotWaited(a agent) {
 	w.Helper()
-	a := w.addUnbound()
-	a.Host.IP("-4 addr flush dev eth0")
-	a.Host.IP(routes...)
-	a.Launch(w)
-	a.AwaitLog(w, "Waiting up to 1m0s for an address: "+reason)
-	a.Host.IP("addr add " + a.Host.Addr + "/16 dev eth0")
-	w.must(a.AwaitReady(w.Context()))
-	w.announcesItsOwnAddress(a)
+	if log := a.Log(); strings.Contains(log, "Waiting up to") {
+		w.Errorf("the start has waited:\n%s", log)
+	}
 }
 
 func TestInterfaces(t *testing.T) {
@@ -81,12 +75,9 @@ func TestInterfaces(t *testing.T) {
 			a := w.addUnbound()
 			a.Host.IP("-4 addr flush dev eth0", "addr add "+a.Host.Addr+"/32 dev lo", "route add default dev eth0 src "+a.Host.Addr)
 			a.MustRun(w, "agent", "-validate")
-			a.Launch(w)
-			waiting := a.AwaitLog(w, "only the loopback interface has an address")
-			a.Kill()
-			setFlags(a, w.part(waiting.Text, `-advertise=\S+`))
 			w.Join(a)
 			w.announcesItsOwnAddress(a)
+			w.hasNotWaited(a)
 			w.cured(a, "-quick")
 		},
 		"address-on-lo-and-uplink": func(w *world) {
@@ -94,9 +85,7 @@ func TestInterfaces(t *testing.T) {
 			a.Host.IP("addr add " + a.Host.Addr + "/32 dev lo")
 			w.Join(a)
 			w.announcesItsOwnAddress(a)
-			if log := a.Tail(); strings.Contains(log, "Waiting up to") {
-				w.Errorf("the start has waited:\n%s", log)
-			}
+			w.hasNotWaited(a)
 		},
 		"routed-host-with-a-second-network": func(w *world) {
 			a := w.addUnbound()
@@ -115,13 +104,21 @@ func TestInterfaces(t *testing.T) {
 		},
 		"late-lease": func(w *world) {
 			// Neither route leads to other hosts, so the address on lo is not even a last resort.
-			w.getsLateLease("no network interface has a usable", "route add blackhole 10.2.0.0/16", "route add 169.254.0.0/16 dev eth0")
+			a := w.addUnbound()
+			a.Host.IP("-4 addr flush dev eth0", "route add blackhole 10.2.0.0/16", "route add 169.254.0.0/16 dev eth0")
+			a.Launch(w)
+			a.AwaitLog(w, "no network interface has a usable")
+			a.Host.IP("addr add " + a.Host.Addr + "/16 dev eth0")
+			w.must(a.AwaitReady(w.Context()))
+			w.announcesItsOwnAddress(a)
 		},
-		"late-lease-with-a-static-route": func(w *world) {
-			w.getsLateLease("only the loopback interface", "route add 10.3.0.0/16 dev eth0")
-		},
-		"late-lease-with-a-default-route": func(w *world) {
-			w.getsLateLease("only the loopback interface", "route add default dev eth0 src 10.1.0.1")
+		"no-default-route": func(w *world) {
+			a := w.addUnbound()
+			a.Host.IP("-4 addr flush dev eth0", "route add 10.3.0.0/16 dev eth0")
+			a.MustRun(w, "agent", "-validate")
+			a.Launch(w)
+			a.AwaitLog(w, "EventMemberJoin: "+a.Node+" 10.1.0.1")
+			w.hasNotWaited(a)
 		},
 		"unreadable": func(w *world) {
 			w.start(1)
