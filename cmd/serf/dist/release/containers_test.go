@@ -337,9 +337,10 @@ func TestAgentsOfManualStartWithoutWarnings(t *testing.T) {
 		manual += strings.ReplaceAll(readExample(t, root+"/docs/"+page+".md"), "\\\n", "")
 	}
 	lines := regexp.MustCompile(`(?m)^(\(umask |openssl |(\w+=\S+ )*serf agent ).*`).FindAllString(manual, -1)
+	relocate := strings.NewReplacer("/etc/serf", dir, "/var/lib/serf", dir)
 	for i, m := range regexp.MustCompile("(?s)```json\n(.*?)```").FindAllStringSubmatch(manual, -1) {
 		if !strings.Contains(m[1], `"event"`) { // the input of a handler
-			testutil.WriteFile(t, fmt.Sprintf("%s/%d.json", dir, i), m[1])
+			testutil.WriteFile(t, fmt.Sprintf("%s/%d.json", dir, i), relocate.Replace(m[1]))
 			lines = append(lines, fmt.Sprintf("serf agent -config-file=%d.json", i))
 		}
 	}
