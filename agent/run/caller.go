@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"serf/agent/internal/release"
 )
 
 const (
@@ -133,7 +135,7 @@ func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l 
 		if r.reply != nil || isQuestion && isFutile {
 			return r
 		}
-		if q.Seen != nil && q.Seen.State == stateDraining && r.last.Error == detailLeft {
+		if q.Seen != nil && q.Seen.State == stateDraining && r.last.Error == release.DetailLeft {
 			// The drain has ended with the agent, so no outcome will follow.
 			return r
 		}

@@ -95,7 +95,7 @@ func (g *gate) await(t *target, result *reply, awaited []string) *reply {
 		case r.preparing.Err() != nil:
 			// After Ctrl-C, the service may come back or stay down. The interruption may itself
 			// have caused the latest problem, so the previous problem is reported.
-			result.State, result.Detail = Unknown, "the run ended before it was back: "+cmp.Or(seen, problem)
+			result.State, result.Detail = Unknown, detailEndedBefore+"it was back: "+cmp.Or(seen, problem)
 			return result
 		case time.Since(began) >= returnTimeout:
 			result.State, result.Detail = Unhealthy, "not back after "+runlink.FormatDuration(returnTimeout)+": "+problem

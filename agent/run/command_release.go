@@ -41,6 +41,16 @@ type ReleaseSummary struct {
 	Installed []string
 	// Lacking are the servers that cause the exit status 3.
 	Lacking []string
+	// Cause can have Superseded, and Interrupted if that is the Problem.
+	Cause Cause
+}
+
+func newReleaseSummary(s *release.Summary) ReleaseSummary {
+	return ReleaseSummary{
+		ExitStatus: s.ExitStatus, Committed: s.Committed, Problem: s.Problem, TooFew: s.TooFew,
+		Servers: s.Servers, Installed: s.Installed, Lacking: s.Lacking,
+		Cause: Cause{Superseded: s.Superseded, Interrupted: s.Interrupted},
+	}
 }
 
 // Run releases the version, or with StopScripts ends the installs in progress. The summary is also

@@ -250,7 +250,7 @@ func TestRestartDuringAnInstallDrainsAndReverts(t *testing.T) {
 		ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Second)
 		defer cancel()
 		summary, _ := Release{Command: c.Command, Canaries: c.canaries}.Run(ctx)
-		wantValue(s.t, "the summary", summary, ReleaseSummary{ExitStatus: 2, Problem: "the command was interrupted", Servers: 1, Installed: c.canaries})
+		wantValue(s.t, "the summary", summary, ReleaseSummary{ExitStatus: 2, Problem: "the command was interrupted", Servers: 1, Installed: c.canaries, Cause: Cause{Interrupted: true}})
 		s.restartServer(1)
 		wantValue(s.t, "drained at the start", s.servers[1].isDrained(), true)
 		s.Pass(10 * time.Second)

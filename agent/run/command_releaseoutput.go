@@ -87,9 +87,12 @@ func (o *releaseOutput) noteDetails(server string, details Result) {
 func (o *releaseOutput) report(report release.Report) {
 	o.mu.Lock()
 	r := o.details[report.Server]
-	o.details[report.Server] = Result{Signer: r.Signer, ExitStatus: r.ExitStatus, Duration: r.Duration}
+	o.details[report.Server] = Result{Signer: r.Signer, ExitStatus: r.ExitStatus, Duration: r.Duration, Cause: r.Cause}
 	o.mu.Unlock()
 	r.Run, r.Member, r.Outcome, r.Detail = o.id, report.Server, Outcome(report.Outcome), report.Detail
+	cause := causeOf(r.Detail)
+	cause.Reverted, cause.MayGoOn = report.Reverted, r.Cause.MayGoOn
+	r.Cause = cause
 	reason := r.Detail
 	if strings.HasPrefix(reason, detailRecordOf) {
 		// A server in maintenance rejects the key only at the commit, and names the record first.

@@ -58,7 +58,7 @@ func (r *releaser) run(ctx context.Context, options release.Options) (ReleaseSum
 		e := r.machine.Tick(time.Now())
 		r.apply(e)
 		if e.Done != nil {
-			return ReleaseSummary(*e.Done), cmp.Or(b.caller.failure(), b.signing.failure())
+			return newReleaseSummary(e.Done), cmp.Or(b.caller.failure(), b.signing.failure())
 		}
 		select {
 		case input := <-r.inputs:
@@ -186,8 +186,9 @@ func (r *releaser) start(s release.Start) {
 		result := toInstallResult(last)
 		hasExpired := errors.Is(ctx.Err(), context.DeadlineExceeded)
 		isScriptLate := s.Timeout > 0 && time.Since(began) >= s.Timeout && last.Elapsed > 0
+		mayGoOn := last.State == Unknown && last.Install == nil && (hasExpired || isScriptLate)
 		switch limit := "-timeout=" + runlink.FormatDuration(b.Timeout); {
-		case last.State == Unknown && last.Install == nil && (hasExpired || isScriptLate):
+		case mayGoOn:
 			result.Detail = "no outcome within " + limit + "; the install may go on"
 		case result.Outcome == release.Skipped && hasExpired:
 			result.Detail = "the script has not started within " + limit
@@ -195,6 +196,7 @@ func (r *releaser) start(s release.Start) {
 		if last.State.Started() {
 			r.output.noteDetails(s.Server, Result{
 				Signer: t.signer, ExitStatus: last.ExitStatus, Duration: last.Elapsed, Output: t.output.end, Omitted: t.output.omitted(),
+				Cause: Cause{MayGoOn: mayGoOn},
 			})
 		}
 		if result.Outcome == release.Busy {

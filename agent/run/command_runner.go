@@ -291,7 +291,7 @@ func (r *runner) finish(t *target, last *reply) {
 		result.Signer = t.signer
 		result.ExitStatus, result.Duration, result.Output, result.Omitted = last.ExitStatus, last.Elapsed, t.output.end, t.output.omitted()
 	}
-	result.KeyRejected = last.rejectsKey()
+	result.KeyRejected, result.Cause = last.rejectsKey(), causeOf(last.Detail)
 	if last.State == OK {
 		r.watch.add(t, result)
 	}

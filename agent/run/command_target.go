@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/agent/internal/diag"
+	"serf/agent/internal/release"
 	"serf/agent/internal/runlink"
 )
 
@@ -199,7 +200,7 @@ func (t *target) tryStart(last bool) *reply {
 	answer := r.caller.call(r.following, t.start, timeout, nil)
 	t.uncertain = t.uncertain || answer.repeated
 	if answer.reply == nil {
-		return warnOfStart(t.withoutReply(timeout, answer.last), r.Drain > 0 && answer.last.Error != detailLeft)
+		return warnOfStart(t.withoutReply(timeout, answer.last), r.Drain > 0 && answer.last.Error != release.DetailLeft)
 	}
 	return answer.reply
 }
@@ -273,8 +274,8 @@ func (t *target) follow(last *reply) *reply {
 		}
 		next = time.Now().Add(min(backoff, q.Hold))
 		answer := t.poll(q, timeout, isDraining)
-		if answer.reply == nil && isDraining && answer.last.Error == detailLeft {
-			return &reply{State: Unknown, Detail: detailLeft} // the script may just have started
+		if answer.reply == nil && isDraining && answer.last.Error == release.DetailLeft {
+			return &reply{State: Unknown, Detail: release.DetailLeft} // the script may just have started
 		}
 		last = answer.reply
 		if last == nil {

@@ -32,7 +32,7 @@ func TestOutcomeFollowsFromTheReplies(t *testing.T) {
 	}{
 		"starting agent":      {plan{"prepare": {closed, refused, closed, is(statePrepared)}}, nil, 0, "ok"},
 		"no runs":             {plan{"prepare": {closed}}, nil, 0, "unsupported: no reply: HashiCorp Serf or an older version"},
-		"closed by a leave":   {plan{"prepare": {fails(relayed{Error: detailLeft, Closed: true, Gone: true})}}, nil, 0, "unreachable: member has left"},
+		"closed by a leave":   {plan{"prepare": {fails(relayed{Error: "member has left", Closed: true, Gone: true})}}, nil, 0, "unreachable: member has left"},
 		"no agent":            {plan{"prepare": {refused}}, nil, time.Minute, "unreachable: connection refused"},
 		"hung agent":          {plan{"prepare": {hangs}}, nil, time.Minute, "unreachable: timeout"},
 		"garbage":             {plan{"prepare": {fails(relayed{Reply: []byte("\xc1")})}}, nil, time.Minute, "unreachable: malformed message"},

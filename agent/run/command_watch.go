@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"serf/agent/check"
+	"serf/agent/internal/release"
 )
 
 // A release passes its checks on web1, and crashes there while web2 installs it. The run must stop,
@@ -192,7 +193,7 @@ func (w *watch) ask(ctx context.Context, m okMember) *reply {
 			return refusal(Unhealthy, "%s", answer.Detail)
 		case !answer.Stale || waited > passAgeMax:
 			// An attempt has failed or seems to hang. Ctrl-C must not leave this member ok.
-			ifInterrupted = refusal(Unknown, "the run ended before its checks had decided: %s", answer.Detail)
+			ifInterrupted = refusal(Unknown, "%sits checks had decided: %s", detailEndedBefore, answer.Detail)
 		}
 		pause(ctx, c.backoffMax, nil)
 	}
@@ -221,6 +222,7 @@ func (w *watch) relapse(m okMember, state *reply) {
 		delete(w.healthy, m.name)
 		r.mu.Unlock()
 	}
-	m.result.Outcome, m.result.Detail = state.State, "was ok, but then: "+state.Detail
+	m.result.Outcome, m.result.Detail = state.State, release.DetailRelapse+state.Detail
+	m.result.Cause = causeOf(m.result.Detail)
 	r.tell(func(f Follower) { f.Relapsed(m.result) })
 }

@@ -7,6 +7,7 @@ import (
 
 	"serf/agent/check"
 	"serf/agent/internal/diag"
+	"serf/agent/internal/release"
 	"serf/agent/internal/runlink"
 )
 
@@ -39,7 +40,7 @@ func (p *trialPeriod) judge(statuses []check.Status, now time.Time) (Outcome, st
 		case now.Before(p.deadline):
 			return stateChecking, problem
 		case p.hasLapsed:
-			return Unhealthy, problem + ", after it had passed"
+			return Unhealthy, problem + release.DetailHadPassed
 		}
 		return Unhealthy, problem
 	}

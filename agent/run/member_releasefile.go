@@ -86,7 +86,7 @@ func (f *releaseFile) store(service string, state release.State) string {
 	defer f.mu.Unlock()
 	f.states[service] = state
 	if err := file.Replace(f.path, encodeReleaseFile(f.node, f.states)); err != nil {
-		return fmt.Sprintf("cannot write release_file: %v", err)
+		return fmt.Sprintf("%s: %v", release.DetailUnwritable, err)
 	}
 	f.damage.Store(nil)
 	return ""

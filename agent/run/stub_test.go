@@ -72,7 +72,7 @@ func (a answer) after(delay time.Duration) answer {
 var (
 	refused    = fails(relayed{Error: "connection refused"})
 	closed     = fails(relayed{Error: "EOF", Closed: true})
-	left       = fails(relayed{Error: detailLeft, Gone: true})
+	left       = fails(relayed{Error: "member has left", Gone: true})
 	overloaded = fails(relayed{Error: runlink.ErrOverloaded.Error()})
 	wantsKey   = says(reply{State: statePrepared, Version: wireVersion, NeedsSignature: true, Signer: "alice"})
 )

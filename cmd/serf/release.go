@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -155,8 +154,10 @@ func (p *program) release(c *cli.Context, identity string) error {
 			return exit{status: max(call.summary.ExitStatus, exitFailure), text: text, cause: cause}
 		}
 		out.printLine(text)
-		// The rules treat an error as an interruption, but the user has sent no signal.
-		call.summary.Problem = strings.Replace(call.summary.Problem, "was interrupted", "ended after this error", 1)
+		if call.summary.Cause.Interrupted {
+			// The rules treat an error as an interruption, but the user has sent no signal.
+			call.summary.Problem = "the command ended after this error"
+		}
 		p.hint(remedy(cause, p.addr))
 	}
 	out.conclude(call)

@@ -33,6 +33,7 @@ func TestDefaultsOfARelease(t *testing.T) {
 
 func TestHintsOfAReleaseAreSafe(t *testing.T) {
 	type summary = run.ReleaseSummary
+	type cause = run.Cause
 	up := map[string]string{"port_http": "80"}
 	before := serverList{"up": {Status: "alive", Tags: up}, "down": {Status: "alive"}}
 	failed, tooFew := summary{ExitStatus: exitStarted}, summary{ExitStatus: exitFailure, TooFew: true}
@@ -41,32 +42,36 @@ func TestHintsOfAReleaseAreSafe(t *testing.T) {
 		summary summary
 		member  string
 		outcome run.Outcome
-		detail  string
+		cause   cause
 		want    []string // the end of each hint
 	}{
-		"broken version":           {"", failed, "up", run.Unhealthy, "status 500", nil},
-		"broken host":              {"", failed, "down", run.Unhealthy, "status 500", []string{"serf tags -set drain_http=repair"}},
-		"repaired by its revert":   {"", failed, "down", run.Unhealthy, "status 500; reverted to v1", nil},
-		"last server, full disk":   {"", failed, "up", run.Skipped, "cannot write release_file", []string{"every few seconds"}},
-		"failed after its script":  {"", failed, "up", run.Unhealthy, "member is failed", nil},
-		"slow, and undone":         {"", failed, "up", run.Unknown, "the install may go on; undone: reverted to v1", nil},
-		"silent, but alive":        {"", failed, "up", run.Unreachable, "timeout", nil},
-		"name for a shell":         {"-rpc-auth=secret", failed, "-a;b", run.Unreachable, "member is failed", []string{"serf force-leave -prune -- '-a;b'"}},
-		"all are in maintenance":   {"", tooFew, "down", run.Skipped, "in maintenance", []string{"end its maintenance"}},
-		"a lower -min-up may work": {"-min-up=2", tooFew, "up", run.Skipped, "", []string{"if fewer can carry the load"}},
-		"hung script": {"-i=key -rpc-addr=127.0.0.2:1", failed, "up", run.Unknown, "the install may go on",
+		"broken version":           {"", failed, "up", run.Unhealthy, cause{}, nil},
+		"broken host":              {"", failed, "down", run.Unhealthy, cause{}, []string{"serf tags -set drain_http=repair"}},
+		"repaired by its revert":   {"", failed, "down", run.Unhealthy, cause{Reverted: true}, nil},
+		"last server, full disk":   {"", failed, "up", run.Skipped, cause{Unwritable: true}, []string{"every few seconds"}},
+		"failed after its script":  {"", failed, "up", run.Unhealthy, cause{MemberFailed: true}, nil},
+		"slow, and undone":         {"", failed, "up", run.Unknown, cause{MayGoOn: true, Reverted: true}, nil},
+		"silent, but alive":        {"", failed, "up", run.Unreachable, cause{}, nil},
+		"name for a shell":         {"-rpc-auth=secret", failed, "-a;b", run.Unreachable, cause{MemberFailed: true}, []string{"serf force-leave -prune -- '-a;b'"}},
+		"all are in maintenance":   {"", tooFew, "down", run.Skipped, cause{}, []string{"end its maintenance"}},
+		"a lower -min-up may work": {"-min-up=2", tooFew, "up", run.Skipped, cause{}, []string{"if fewer can carry the load"}},
+		"hung script": {"-i=key -rpc-addr=127.0.0.2:1", failed, "up", run.Unknown, cause{MayGoOn: true},
 			[]string{"serf release -rpc-addr=127.0.0.2:1 -stop -service=http -node=up -identity=key"}},
-		"two versions": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}}, "up", run.OK, "",
+		"two versions": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}}, "up", run.OK, cause{},
 			[]string{"may differ until then; see what they have with serf release -list -service=http"}},
-		"later release": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}, Problem: "a later release has begun"},
-			"up", run.Unknown, "the install may go on", []string{"see its result with serf release -list -service=http"}},
+		"later release": {"", summary{ExitStatus: exitStarted, Installed: []string{"up"}, Cause: cause{Superseded: true}},
+			"up", run.Unknown, cause{MayGoOn: true}, []string{"see its result with serf release -list -service=http"}},
 	} {
 		p := new(program)
 		c, err := parse(t.Context(), p.releaseCommand(), strings.Fields(tt.flags+" -service=http v2"))
 		testutil.Require(t, err)
 		r, err := releaseOptions(c)
 		testutil.Require(t, err)
-		p.hintAfterRelease(c, &releaseCall{r, tt.summary}, before, []run.Result{{Member: tt.member, Outcome: tt.outcome, Detail: tt.detail}}, nil)
+		result := run.Result{Member: tt.member, Outcome: tt.outcome, Cause: tt.cause}
+		if tt.member == "down" {
+			result.Detail = "a reason"
+		}
+		p.hintAfterRelease(c, &releaseCall{request: r, summary: tt.summary}, before, []run.Result{result}, nil)
 		if !slices.EqualFunc(p.hints, tt.want, strings.HasSuffix) {
 			t.Errorf("%s: got %q, want %q", name, p.hints, tt.want)
 		}

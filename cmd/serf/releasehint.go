@@ -86,7 +86,7 @@ func (a releaseAdvice) tooFew() string {
 // prune omits a server that has failed after its script, because the release may be the cause.
 func (a releaseAdvice) prune() string {
 	names := a.servers(func(r run.Result) bool {
-		return r.Outcome == run.Unreachable && (hasFailed(r) || strings.HasPrefix(r.Detail, "member has left"))
+		return r.Outcome == run.Unreachable && (hasFailed(r) || hasLeft(r))
 	})
 	switch {
 	case len(names) == 0:
@@ -103,7 +103,7 @@ func (a releaseAdvice) prune() string {
 
 // unwritable does not suggest maintenance, because a host with a full disk cannot store that tag.
 func (a releaseAdvice) unwritable() string {
-	names := a.servers(func(r run.Result) bool { return strings.Contains(r.Detail, "cannot write release_file") })
+	names := a.servers(func(r run.Result) bool { return r.Cause.Unwritable })
 	if len(names) == 0 {
 		return ""
 	}
@@ -118,7 +118,7 @@ func (a releaseAdvice) maintenance() string {
 	}
 	names := a.servers(func(r run.Result) bool {
 		hasFailedAgain := (r.Outcome == run.Failed || r.Outcome == run.Unhealthy) && !wasUp(r.Member)
-		return hasFailedAgain && !hasReverted(r)
+		return hasFailedAgain && !r.Cause.Reverted
 	})
 	remainsUp := func(name string) bool { return wasUp(name) && !slices.Contains(names, name) }
 	if len(names) == 0 || a.summary.Committed || !slices.ContainsFunc(a.before.present(), remainsUp) {
@@ -128,22 +128,12 @@ func (a releaseAdvice) maintenance() string {
 		hintedNames(names), journal.ShellWord("drain_"+a.request.Service+"=repair"))
 }
 
-// hasReverted reports whether a server works again, with the wanted version.
-func hasReverted(r run.Result) bool { return strings.Contains(r.Detail, "reverted to ") }
-
-// isSuperseded reports whether another release has begun. A hint must not lead to stopping or
-// replacing it, because it may be an urgent rollback.
-func (a releaseAdvice) isSuperseded() bool {
-	const text = "a later release"
-	return strings.Contains(a.summary.Problem, text) ||
-		slices.ContainsFunc(a.results, func(r run.Result) bool { return strings.Contains(r.Detail, text) })
-}
-
 func (a releaseAdvice) hung() string {
 	flags := nodeFlags(a.results, func(r run.Result) bool {
-		return r.Outcome == run.Unknown && strings.Contains(r.Detail, "the install may go on") && !hasReverted(r)
+		return r.Outcome == run.Unknown && r.Cause.MayGoOn && !r.Cause.Reverted
 	})
-	if len(flags) == 0 || a.isSuperseded() {
+	if len(flags) == 0 || a.summary.Cause.Superseded {
+		// The stop might hit the later release, which may be an urgent rollback.
 		return ""
 	}
 	if a.identity != "" {
@@ -155,7 +145,7 @@ func (a releaseAdvice) hung() string {
 func (a releaseAdvice) nextStep() string {
 	list, s := a.command("release", "-list", a.serviceFlag()), a.summary
 	switch {
-	case a.isSuperseded():
+	case s.Cause.Superseded:
 		return "wait for the later release, and see its result with " + list
 	case s.ExitStatus == exitIncomplete:
 		return "see which servers have caught up with " + list

@@ -48,6 +48,8 @@ type Report struct {
 	Server  string
 	Outcome Outcome
 	Detail  string
+	// Reverted reports that the server works again, with the wanted version.
+	Reverted bool
 }
 
 // stage is a step of a command.
@@ -78,6 +80,8 @@ type Command struct {
 	summary     Summary
 	hasStarted  bool // a script has started, or may have
 	isAbandoned bool // the command ends without undo or commit
+	// failedFirst is the server whose failed install has halted the command. It may be empty.
+	failedFirst string
 
 	effects CommandEffects
 }
@@ -89,6 +93,7 @@ type target struct {
 	passedOver *Result // why it does not install: it is unreachable or in maintenance
 	mayHave    bool    // it has the release, or may have
 	needsUndo  bool    // if the release fails
+	isReverted bool    // by itself, or in the undo
 	report     *Report // the last one
 }
 
@@ -153,7 +158,19 @@ func (c *Command) Replied(now time.Time, q Question, r Reply) {
 
 // Interrupt starts no more scripts. The command waits for those that have begun, and then ends
 // without undo or commit. A commit that has begun goes on, but not for silent servers.
-func (c *Command) Interrupt() { c.abandon("the command was interrupted") }
+func (c *Command) Interrupt() {
+	if c.summary.Problem == "" {
+		c.summary.Interrupted = true
+	}
+	c.abandon("the command was interrupted")
+}
+
+// yield ends the command because a later release has begun. That may be an urgent rollback, with
+// which an undo would compete for turns.
+func (c *Command) yield() {
+	c.summary.Superseded = true
+	c.abandon(detailSuperseded)
+}
 
 // abandon is like halt, but nothing is undone.
 func (c *Command) abandon(problem string) {
@@ -197,7 +214,8 @@ func (c *Command) report(server string, outcome Outcome, detail string) {
 		// Scripts read the outcomes of "serf run", which has neither of these.
 		outcome = Skipped
 	}
-	r := Report{server, outcome, detail}
-	c.target(server).report = &r
+	t := c.target(server)
+	r := Report{Server: server, Outcome: outcome, Detail: detail, Reverted: t.isReverted}
+	t.report = &r
 	c.effects.Reports = append(c.effects.Reports, r)
 }

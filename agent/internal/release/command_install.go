@@ -7,8 +7,6 @@ import (
 
 // This file takes the servers through their installs, and through the undo after a failure.
 
-const problemFailedOn = "the install has failed on "
-
 func (c *Command) install(now time.Time) {
 	if !c.rollout.isHalted {
 		hasLooked := c.look(now)
@@ -47,7 +45,14 @@ func (c *Command) undo(now time.Time) {
 
 // Reverting reports that a server has begun its revert, before Finished. A revert can take minutes,
 // in which the rest of the batch would take the broken version to more servers.
-func (c *Command) Reverting(server string) { c.halt(problemFailedOn + server) }
+func (c *Command) Reverting(server string) { c.haltAfterFailure(server) }
+
+func (c *Command) haltAfterFailure(server string) {
+	if c.summary.Problem == "" {
+		c.failedFirst = server
+	}
+	c.halt("the install has failed on " + server)
+}
 
 // Finished passes the result of one of CommandEffects.Start.
 func (c *Command) Finished(now time.Time, server string, r Result) {
@@ -64,8 +69,7 @@ func (c *Command) Finished(now time.Time, server string, r Result) {
 	}
 	c.rollout.remove(now, server)
 	if r.Outcome == Superseded {
-		// The later release may be an urgent rollback. An undo would compete with it for turns.
-		c.abandon(detailSuperseded)
+		c.yield()
 	}
 	if c.stage == stageUndo {
 		c.noteUndo(server, r)
@@ -83,7 +87,8 @@ func (c *Command) noteInstall(server string, r Result) {
 		return
 	}
 	c.hasStarted = c.hasStarted || r.Outcome.Started()
-	t.mayHave = r.Outcome.Started() && r.Revert != OK
+	t.isReverted = r.Revert == OK
+	t.mayHave = r.Outcome.Started() && !t.isReverted
 	// The release has repaired a server that was down before. An undo would take it down again.
 	t.needsUndo = r.Outcome == OK && !r.WasDown || r.Outcome == Unknown && t.mayHave
 	c.report(server, r.Outcome, r.Detail)
@@ -91,15 +96,15 @@ func (c *Command) noteInstall(server string, r Result) {
 	case r.Outcome == OK:
 		c.watch.changed = append(c.watch.changed, server)
 	case r.Revert != "" && r.Revert != OK:
-		if c.summary.Problem == problemFailedOn+server {
-			c.summary.Problem = ""
+		if c.failedFirst == server {
+			c.summary.Problem = "" // the following problem says more
 		}
 		// The previous version may no longer start. An undo would break the servers that work.
 		c.abandon(server + " has failed, and so has its revert")
 	case r.Outcome == Unknown:
 		c.halt("the outcome on " + server + " is unknown")
 	case r.Outcome.Started():
-		c.halt(problemFailedOn + server)
+		c.haltAfterFailure(server)
 	default:
 		c.halt("the install has not started on " + server)
 	}
@@ -114,7 +119,7 @@ func (c *Command) noteUndo(server string, r Result) {
 		t.mayHave = false
 		outcome, detail = Failed, "it does not have the release"
 	case r.Outcome == OK:
-		t.mayHave = false
+		t.mayHave, t.isReverted = false, true
 		outcome, detail = Failed, "undone: "+r.Detail
 	case r.Outcome.Started():
 		// The previous version may no longer start, so the other servers keep the new one.

@@ -17,14 +17,9 @@ const (
 	ExitIncomplete   = 3
 )
 
-const (
-	detailFailed   = "member is failed"
-	detailLeft     = "member has left"
-	detailReplaced = "it no longer has this release"
-	detailRelapse  = "was ok, but then: "
-)
+const detailReplaced = "it no longer has this release"
 
-// Summary describes the end of a command. See run.ReleaseSummary, which has the same fields.
+// Summary describes the end of a command. See run.ReleaseSummary for the other fields.
 type Summary struct {
 	ExitStatus int
 	Committed  bool
@@ -33,6 +28,10 @@ type Summary struct {
 	Servers    int
 	Installed  []string
 	Lacking    []string
+
+	// Superseded reports that a later release has begun. Interrupted reports that Problem is an
+	// interruption.
+	Superseded, Interrupted bool
 }
 
 // hasAnsweredCommit returns false while the server is still writing, or may be restarting.
@@ -91,9 +90,9 @@ func (c *Command) allServers() (servers []Member) {
 func (c *Command) absence(m Member) Result {
 	switch passedOver := c.target(m.Name).passedOver; {
 	case m.Presence == HasFailed:
-		return Result{Outcome: Unreachable, Detail: detailFailed}
+		return Result{Outcome: Unreachable, Detail: DetailFailed}
 	case m.Presence == HasLeft:
-		return Result{Outcome: Skipped, Detail: detailLeft}
+		return Result{Outcome: Skipped, Detail: DetailLeft}
 	case m.Presence == NotAServer:
 		return Result{Outcome: Skipped, Detail: "it does not offer the service"}
 	case passedOver != nil:
@@ -168,15 +167,16 @@ func (c *Command) concludeCommit() {
 		c.summary.Committed = c.summary.Committed || r.Status != nil && r.Status.Wanted == c.stamp
 	}
 	if !c.summary.Committed {
-		c.summary.Problem = "no server has confirmed the commit"
+		c.summary.Problem, c.summary.Interrupted = "no server has confirmed the commit", false
 		c.conclude()
 		return
 	}
-	c.summary.Problem = "" // an interruption has come too late
+	c.summary.Problem, c.summary.Interrupted = "", false // an interruption has come too late
 	servers := c.allServers()
 	reservesCount := reservesOutnumber(servers)
 	for _, m := range servers {
 		verdict, lacks := c.judgeCommit(m, reservesCount)
+		c.summary.Superseded = c.summary.Superseded || verdict.Outcome == Superseded
 		switch {
 		case lacks:
 			c.summary.Lacking = append(c.summary.Lacking, m.Name)
@@ -187,7 +187,7 @@ func (c *Command) concludeCommit() {
 		case c.target(m.Name).report == nil:
 			c.report(m.Name, verdict.Outcome, verdict.Detail)
 		case lacks:
-			c.report(m.Name, Unknown, detailRelapse+verdict.Detail)
+			c.report(m.Name, Unknown, DetailRelapse+verdict.Detail)
 		}
 	}
 	c.summary.Servers = len(c.summary.Installed) + len(c.summary.Lacking)
@@ -206,7 +206,7 @@ func (c *Command) judgeCommit(m Member, reservesCount bool) (verdict Result, lac
 	switch {
 	case m.isReserve() && reservesCount && !t.mayHave:
 		// See reservesOutnumber. A server that left after its install has the right version.
-		return Result{Outcome: Unreachable, Detail: detailLeft + " undrained, like most servers, so it may still get requests"}, true
+		return Result{Outcome: Unreachable, Detail: DetailLeft + " undrained, like most servers, so it may still get requests"}, true
 	case status == nil && m.Presence != Alive:
 		// A failed member may only be cut off, and load balancers keep it while it works.
 		return c.absence(m), m.Presence == HasFailed

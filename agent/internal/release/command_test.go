@@ -94,17 +94,19 @@ func committed(installed, lacking string) Summary {
 }
 
 func failed(problem, installed string) Summary {
-	return Summary{ExitStatus: ExitNotCommitted, Problem: problem, Servers: 3, Installed: webs(installed)}
+	s := refused(problem, 3)
+	s.ExitStatus, s.Installed = ExitNotCommitted, webs(installed)
+	return s
 }
 
 func refused(problem string, servers int) Summary {
-	return Summary{ExitStatus: ExitNotStarted, Problem: problem, Servers: servers}
+	return Summary{ExitStatus: ExitNotStarted, Problem: problem, Servers: servers, Interrupted: problem == interrupted, Superseded: problem == detailSuperseded}
 }
 
 var (
 	ok, skipped, ready = is(OK, ""), is(Skipped, ""), is(Ready, "")
 	undone             = is(Failed, "undone: reverted to v1")
-	left, lost         = is(Skipped, detailLeft), is(Unreachable, detailFailed)
+	left, lost         = is(Skipped, DetailLeft), is(Unreachable, DetailFailed)
 	maintained         = is(Skipped, "in maintenance; it installs before it serves again")
 	allOld, allNew     = []string{"v1", "v1", "v1"}, []string{"v2", "v2", "v2"}
 )
@@ -311,7 +313,7 @@ func TestCommitAccountsForEveryServer(t *testing.T) {
 				y.web2.file = State{}
 				y.web2.startAgent()
 			},
-			summary: committed("13", "2"), results: []Result{ok, is(Unknown, detailRelapse+detailReplaced), ok},
+			summary: committed("13", "2"), results: []Result{ok, is(Unknown, DetailRelapse+detailReplaced), ok},
 		},
 		"cut off during the commit": {
 			play: func(y *story) {

@@ -79,12 +79,12 @@ func (c *Command) examine(now time.Time, server string, r Reply) (isFinal bool) 
 	switch {
 	case status != nil && highest(now, status.Highest).After(c.stamp):
 		// A rollback has begun, and this command must neither commit nor compete for turns.
-		c.abandon(detailSuperseded)
+		c.yield()
 	case !slices.Contains(c.watch.changed, server):
 	case status == nil && isExcused(m):
 	case status == nil && m.Presence == HasFailed:
 		// The new version may have crashed the host.
-		c.relapse(server, Unhealthy, detailFailed)
+		c.relapse(server, Unhealthy, DetailFailed)
 	case status == nil && isOverdue:
 		// A restart of its agent would be over by now, and nothing confirms that it still serves.
 		c.relapse(server, Unknown, r.Refusal.Detail)
@@ -109,6 +109,6 @@ func (c *Command) examine(now time.Time, server string, r Reply) (isFinal bool) 
 }
 
 func (c *Command) relapse(server string, outcome Outcome, detail string) {
-	c.report(server, outcome, detailRelapse+detail)
+	c.report(server, outcome, DetailRelapse+detail)
 	c.halt(server + " no longer serves the release")
 }

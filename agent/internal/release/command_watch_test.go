@@ -56,7 +56,7 @@ func playDesk(t *testing.T, o Options, answer func(q Question, since time.Durati
 func TestOnlyTheFirstServerIsAskedEachTime(t *testing.T) {
 	d := playDesk(t, defaultOptions(), func(Question, time.Duration) *Status { return &healthy })
 	want(t, "the questions", d.asked, map[string]int{"a": 5, "b": 3, "c": 3})
-	want(t, "the reports", d.reports, []Report{{"a", OK, ""}, {"b", OK, ""}, {"c", OK, ""}})
+	want(t, "the reports", d.reports, []Report{{Server: "a", Outcome: OK}, {Server: "b", Outcome: OK}, {Server: "c", Outcome: OK}})
 }
 
 func TestLastLookFindsARelapse(t *testing.T) {
@@ -80,13 +80,13 @@ func TestLastLookFindsARelapse(t *testing.T) {
 			}
 			return &healthy
 		})
-		want(t, "the reports", d.reports[3:], []Report{{"b", c.want.Outcome, detailRelapse + c.want.Detail}})
+		want(t, "the reports", d.reports[3:], []Report{{Server: "b", Outcome: c.want.Outcome, Detail: DetailRelapse + c.want.Detail}})
 		want(t, "the wait", d.now.Sub(epoch).Truncate(10*sec), c.took)
 	}
 }
 
 func TestSlowLastLookIsRepeated(t *testing.T) {
-	for dies, reports := range map[bool][]Report{true: {{"a", Unknown, detailRelapse + detailReplaced}}, false: {}} {
+	for dies, reports := range map[bool][]Report{true: {{Server: "a", Outcome: Unknown, Detail: DetailRelapse + detailReplaced}}, false: {}} {
 		d := playDesk(t, defaultOptions(), func(q Question, since time.Duration) *Status {
 			switch {
 			case q.Server == "b" && q.PassAgeMax < 8*sec:
@@ -110,7 +110,7 @@ func TestCommitDoesNotWaitForAHungDisk(t *testing.T) {
 		return &status
 	})
 	want(t, "the reports", d.reports[3:], []Report{
-		{"b", Unknown, detailRelapse + "it has not stored the record yet"}, {"c", Unknown, detailRelapse + detailSuperseded},
+		{Server: "b", Outcome: Unknown, Detail: DetailRelapse + "it has not stored the record yet"}, {Server: "c", Outcome: Unknown, Detail: DetailRelapse + detailSuperseded},
 	})
 }
 

@@ -123,6 +123,15 @@ type Result struct {
 	Revert Outcome
 }
 
+// Parts of details that package run also produces or classifies. They are on the wire.
+const (
+	DetailFailed     = "member is failed"
+	DetailLeft       = "member has left"
+	DetailRelapse    = "was ok, but then: "
+	DetailHadPassed  = ", after it had passed"
+	DetailUnwritable = "cannot write release_file"
+)
+
 const (
 	detailMaintenance = "in maintenance"
 	detailSuperseded  = "a later release has begun"

@@ -49,7 +49,7 @@ func (t *trial) judge(now time.Time, c Check, p Plan) (Outcome, string) {
 	case now.Sub(t.began) < p.WaitHealthy:
 		return "", cmp.Or(c.Problem, "its check")
 	case t.hasLapsed:
-		return Unhealthy, cmp.Or(c.Problem, "its check has failed") + ", after it had passed"
+		return Unhealthy, cmp.Or(c.Problem, "its check has failed") + DetailHadPassed
 	}
 	return Unhealthy, cmp.Or(c.Problem, "its check has not passed since the script ended")
 }

@@ -200,7 +200,7 @@ func (s *Server) writeResult(now time.Time) (hasEnded bool, failure string) {
 	case s.storage.hasTried(s.stateToStore()):
 		return true, s.storage.failure
 	case now.Sub(s.job.since) >= storeTimeout:
-		return true, "cannot write release_file: timeout"
+		return true, DetailUnwritable + ": timeout"
 	}
 	return false, ""
 }
