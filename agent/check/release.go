@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"serf/agent/internal/release"
+	"serf/agent/journal"
 )
 
 // This file announces the drains and versions of "serf release".
@@ -71,6 +72,11 @@ func (s *Status) noteRelease(r releasing, isReturning bool) {
 // addVersions adds the tag release_NAME to announced for each service. The caller holds mu.
 func (m *Monitor) addVersions(announced map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
-		m.addTag(announced, versionPrefix+name, m.releases[name].Version, "only serf release -list shows the version")
+		key, version := versionPrefix+name, m.releases[name].Version
+		if own, isSet := announced[key]; isSet && version != "" && own != version {
+			m.log.PrintfLimitedFor(key, "version tag", journal.Warn, "agent",
+				"The tag %s hides the version that serf release has installed; remove it from the configuration, or with serf tags -delete", key)
+		}
+		m.addTag(announced, key, version, "only serf release -list shows the version")
 	}
 }

@@ -2,11 +2,13 @@ package check
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"serf/agent/internal/release"
+	"serf/agent/journal"
 	"serf/membership"
 )
 
@@ -71,6 +73,19 @@ func TestServiceThatQuickAttemptsTookDownReturnsQuickly(t *testing.T) {
 			f.Pass(5 * time.Second)
 			if isUp := f.monitor.Statuses()[0].Up; isUp != isQuick {
 				t.Errorf("5 s after an outage of %v, up is %v", outage, isUp)
+			}
+		})
+	}
+}
+
+func TestTagThatHidesTheVersionIsLogged(t *testing.T) {
+	for value, warns := range map[string]bool{"v1": false, "mine": true} {
+		withBare(t, time.Minute, pass, func(m *bare) {
+			forRuns{m.Monitor}.Announce("http", release.Announcement{Version: "v1"})
+			m.Apply(map[string]string{"release_http": value})
+			isWarning := func(l journal.Line) bool { return strings.Contains(l.Body(), "The tag release_http hides") }
+			if got := slices.ContainsFunc(m.log.Tail(), isWarning); got != warns {
+				t.Errorf("release_http=%s: warns: %v", value, got)
 			}
 		})
 	}

@@ -10,24 +10,78 @@ import (
 	"os/exec"
 	"path"
 	"runtime"
+	"slices"
 	"strings"
 	"unicode"
 )
 
-// Check returns an error if the program at the beginning of the script cannot run now. It checks
-// only file paths and mistyped filters, because other scripts may use any feature of the shell.
+// shellSyntax has the characters with which the shell may change the meaning of a word.
+const shellSyntax = "$`*?[]{}()<>|&;'\"\\~=#!"
+
+// Check returns an error if the program at the beginning of the script cannot run now, or the one
+// that timeout, flock or sudo would start there. It checks only file paths and mistyped filters,
+// because other scripts may use any feature of the shell.
 func (h Handler) Check() error {
 	words := strings.Fields(h.Script)
 	if len(words) > 0 && isMistypedFilter(words[0]) {
-		return fmt.Errorf("event handler '%s' cannot be run: a filter begins with user:, query: or run:, in lower case and without a space", words[0])
+		return fmt.Errorf("event handler '%s' cannot be run: a filter begins with user:, query:, run: or release:, in lower case and without a space", words[0])
 	}
 	if runtime.GOOS == "windows" {
 		return checkForCmd(h.Script)
 	}
-	if len(words) == 0 || strings.ContainsAny(words[0], "$`*?[]{}()<>|&;'\"\\~=#!") {
+	if i := slices.IndexFunc(words, func(word string) bool { return strings.ContainsAny(word, shellSyntax) }); i >= 0 {
+		words = words[:i]
+	}
+	for isRoot := false; len(words) > 0; words = wrappedCommand(words) {
+		// Under sudo, the rights and the PATH are those of another user.
+		err := checkProgram(words[0])
+		if err != nil && (!isRoot || (path.IsAbs(words[0]) && errors.Is(err, fs.ErrNotExist))) {
+			return err
+		}
+		isRoot = isRoot || path.Base(words[0]) == "sudo"
+	}
+	return nil
+}
+
+// wrapper describes the arguments of a program that starts another one.
+type wrapper struct {
+	switches, options string // without and with a value
+	operands          int    // before the command
+}
+
+// wrappers are the programs that the manual puts before a script.
+var wrappers = map[string]wrapper{
+	"timeout": {switches: "-v --foreground --preserve-status", options: "-k -s", operands: 1},
+	"flock":   {switches: "-n -o -s -x -F", options: "-w -E", operands: 1},
+	"sudo":    {switches: "-n -E -H", options: "-u -g"},
+}
+
+// wrappedCommand returns the command that the wrapper words[0] starts. It returns nil for another
+// program, and for an option that it does not know.
+func wrappedCommand(words []string) []string {
+	w, isWrapper := wrappers[path.Base(words[0])]
+	if !isWrapper {
 		return nil
 	}
-	program := words[0]
+	for i := 1; i < len(words); i++ {
+		switch word := words[i]; {
+		case slices.Contains(strings.Fields(w.options), word):
+			i++
+		case slices.Contains(strings.Fields(w.switches), word):
+			// A switch has no value to skip.
+		case strings.HasPrefix(word, "-"):
+			return nil
+		case w.operands == 0:
+			return words[i:]
+		default:
+			w.operands--
+		}
+	}
+	return nil
+}
+
+// checkProgram returns an error if program cannot run now.
+func checkProgram(program string) error {
 	path, err := exec.LookPath(program)
 	if !strings.Contains(program, "/") {
 		info, statErr := os.Stat(program)

@@ -25,6 +25,16 @@ func TestMissingScriptIsFoundBeforeFirstEvent(t *testing.T) {
 		"A=/b true":                        nil,
 		"'/no/such/a b'":                   nil,
 		"":                                 nil,
+
+		"timeout -k 2 600 flock -o /run/lock /no/such/script": fs.ErrNotExist,
+		"timeout 5 " + plain:                  fs.ErrPermission,
+		"sudo -n timeout 5 /no/such/script":   fs.ErrNotExist,
+		"sudo -n -u app " + plain:             nil, // the rights are those of another user
+		"flock /run/lock -c /no/such/script":  nil,
+		"timeout --unknown 5 /no/such/script": nil,
+		"timeout $LIMIT /no/such/script":      nil,
+		"timeout 5":                           nil,
+		"echo 5 /no/such/script":              nil,
 	} {
 		if err := (Handler{Script: script}).Check(); !errors.Is(err, want) {
 			t.Errorf("%q: got %v, want %v", script, err, want)
@@ -55,7 +65,7 @@ func TestCheckExplainsWhyScriptCannotRun(t *testing.T) {
 		"./env.sh":       "its interpreter no-python is not in PATH",
 		"./found.sh":     "",
 		"./text.sh":      "",
-		"Run:a=x":        "a filter begins with user:, query: or run:, in lower case and without a space",
+		"Run:a=x":        "a filter begins with user:, query:, run: or release:, in lower case and without a space",
 		"a:b --env=x":    "",
 		"URL=http://h?=": "",
 		"./marked.sh":    "the file begins with a byte order mark; save it as UTF-8 without one",

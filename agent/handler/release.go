@@ -3,6 +3,7 @@ package handler
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -86,6 +87,20 @@ func (d direct) ReserveRelease(s runlink.Script) runlink.Slot {
 		return nil
 	}
 	return d.newSlot(q, s)
+}
+
+// CheckRelease implements runlink.ReleaseScripts.
+func (d direct) CheckRelease(service string) (isCertain bool, err error) {
+	d.h.mu.Lock()
+	q := d.findRelease(service)
+	d.h.mu.Unlock()
+	if q == nil {
+		return false, nil
+	}
+	err = q.handler.Check()
+	// In "install || fallback", the failure of the first program need not be that of the script.
+	isPlain := !strings.ContainsAny(q.handler.Script, shellSyntax+"\n")
+	return isPlain && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)), err
 }
 
 // NoteCatchUp implements runlink.ReleaseScripts.

@@ -25,7 +25,7 @@ type entry struct {
 
 // errHint follows the errors of ParseAll.
 var errHint = errors.New("hint: filters are member-join, member-leave, member-failed, member-update, member-reap, user, user:NAME, " +
-	"query, query:NAME, run:NAME and *, separated by commas without blanks; a script that holds '=' and is for all events is written " +
+	"query, query:NAME, run:NAME, release:SERVICE and *, separated by commas without blanks; a script that holds '=' and is for all events is written " +
 	"'*=SCRIPT'")
 
 // ParseAll parses all texts. The error has a line for each fault. With an error, no handlers are

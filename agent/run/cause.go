@@ -23,6 +23,7 @@ type Cause struct {
 	Reverted    bool // the server works again, with the wanted version
 	MayGoOn     bool // the command has stopped waiting for the install
 	Unwritable  bool // the server cannot write its release_file
+	Unanswered  bool // the server has no turn, and gets no reply from other servers
 	Superseded  bool // a later release has begun
 	Interrupted bool // the command has got a signal or an error
 }

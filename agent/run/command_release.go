@@ -1,13 +1,9 @@
 package run
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"math"
-	"slices"
-	"sync"
 
 	"serf/agent/internal/release"
 )
@@ -23,6 +19,10 @@ type Release struct {
 	MinUp int
 	// Canaries are the only servers that install, if there are any. Nothing is committed then.
 	Canaries []string
+	// Note gets a line about each long wait, each warning of a dry run, and the result of a stop.
+	// Other hosts have chosen parts of it. It is not called concurrently with Observer, and may be
+	// nil.
+	Note func(line string)
 }
 
 // ReleaseSummary describes the end of a release.
@@ -43,18 +43,23 @@ type ReleaseSummary struct {
 	Lacking []string
 	// Cause can have Superseded, and Interrupted if that is the Problem.
 	Cause Cause
+	// IsLeased reports that servers give up the version by themselves unless it is committed.
+	// IsRollback reports that they do not, because a server remembers it as wanted before.
+	IsLeased, IsRollback bool
 }
 
 func newReleaseSummary(s *release.Summary) ReleaseSummary {
 	return ReleaseSummary{
 		ExitStatus: s.ExitStatus, Committed: s.Committed, Problem: s.Problem, TooFew: s.TooFew,
 		Servers: s.Servers, Installed: s.Installed, Lacking: s.Lacking,
-		Cause: Cause{Superseded: s.Superseded, Interrupted: s.Interrupted},
+		Cause:    Cause{Superseded: s.Superseded, Interrupted: s.Interrupted},
+		IsLeased: s.Purpose == release.ForLease, IsRollback: s.Purpose == release.ForRollback,
 	}
 }
 
-// Run releases the version, or with StopScripts ends the installs in progress. The summary is also
-// valid after an error, which is that of Command.Run or describes an invalid field.
+// Run releases the version, or with StopScripts ends the installs in progress and, without
+// Canaries, their releases. The summary is also valid after an error, which is that of Command.Run
+// or describes an invalid field.
 func (r Release) Run(ctx context.Context) (ReleaseSummary, error) {
 	notStarted := ReleaseSummary{ExitStatus: release.ExitNotStarted}
 	follower, isFollower := r.Observer.(Follower)
@@ -65,12 +70,14 @@ func (r Release) Run(ctx context.Context) (ReleaseSummary, error) {
 	if err != nil {
 		return notStarted, err
 	}
-	output := newReleaseOutput(follower, base.manifest.ID)
+	output := newReleaseOutput(follower, r.Note, base.manifest.ID)
 	base.Observer = output
 	if r.StopScripts {
 		return r.stopInstalls(ctx, base, output)
 	}
-	options := release.Options{Plan: base.manifest.toRelease(nil).Plan, Canaries: r.Canaries, Timeout: r.Timeout, DryRun: r.DryRun}
+	options := release.Options{
+		Plan: base.manifest.toRelease(nil).Plan, Version: string(r.Payload), Canaries: r.Canaries, Timeout: r.Timeout, DryRun: r.DryRun,
+	}
 	return (&releaser{base: base, output: output}).run(ctx, options)
 }
 
@@ -98,95 +105,4 @@ func (r Release) newRunner() (*runner, error) {
 		key = nil
 	}
 	return &runner{Command: c, manifest: m, key: key}, nil
-}
-
-// stopInstalls is "serf run -stop" for the handler of the service.
-func (r Release) stopInstalls(ctx context.Context, base *runner, output *releaseOutput) (ReleaseSummary, error) {
-	summary := ReleaseSummary{ExitStatus: release.ExitNotStarted}
-	list, err := r.List(ctx)
-	if err != nil {
-		return summary, err
-	}
-	base.Members = make(map[string]string)
-	for _, name := range r.Canaries {
-		base.Members[name] = ""
-	}
-	for _, m := range list {
-		presence := m.asServer(r.Service).Presence
-		if len(r.Canaries) == 0 && (presence == release.Alive || presence == release.HasFailed) {
-			// A failed server may only be cut off, with its script still running. It must be
-			// reported.
-			base.Members[m.Name] = m.Status
-		}
-	}
-	err = base.run(ctx)
-	summary.Servers = len(base.Members)
-	if err == nil && summary.Servers > 0 && output.count(Outcome.Succeeded) == summary.Servers {
-		summary.ExitStatus = release.ExitOK
-		return summary, nil
-	}
-	summary.Problem = "not all servers have confirmed the stop"
-	if output.count(Outcome.Started) > 0 {
-		summary.ExitStatus = release.ExitNotCommitted
-	}
-	return summary, err
-}
-
-// Servers asks all servers for their status, and returns them sorted by name. It uses only Service,
-// Relay and List.
-func (r Release) Servers(ctx context.Context) ([]ReleaseStatus, error) {
-	ctx, abort := context.WithCancel(ctx)
-	defer abort()
-	c := newCaller(r.Relay, abort, 0)
-	if _, err := c.agentName(ctx); err != nil {
-		return nil, err
-	}
-	list, err := r.List(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	var replies []*release.Status
-	var servers []ReleaseStatus
-	members := make(map[string]release.Member)
-	for _, m := range list {
-		members[m.Name] = m.asServer(r.Service)
-		if members[m.Name].Presence != release.Alive {
-			continue
-		}
-		wg.Go(func() {
-			server, status := r.describeServer(ctx, c, m.Name)
-			mu.Lock()
-			defer mu.Unlock()
-			servers, replies = append(servers, server), append(replies, &status)
-		})
-	}
-	wg.Wait()
-	maps.Copy(members, release.Unlisted(members, replies))
-	for name, m := range members {
-		switch m.Presence {
-		case release.HasFailed:
-			servers = append(servers, ReleaseStatus{Member: name, Service: r.Service, State: string(Unreachable), Error: goneDetail("failed")})
-		case release.HasLeft:
-			servers = append(servers, ReleaseStatus{Member: name, Service: r.Service, State: "left"})
-		}
-	}
-	slices.SortFunc(servers, func(a, b ReleaseStatus) int { return cmp.Compare(a.Member, b.Member) })
-	return servers, cmp.Or(c.failure(), ctx.Err())
-}
-
-// describeServer asks a server for its status and its record.
-func (r Release) describeServer(ctx context.Context, c *caller, name string) (ReleaseStatus, release.Status) {
-	q := newQuestion(r.Service, release.Question{Server: name, PassAgeMax: release.AnyAge})
-	q.Have = new(release.Stamp)
-	answer, raw := c.askServer(ctx, q)
-	if answer.Status == nil {
-		return ReleaseStatus{Member: name, Service: r.Service, State: string(answer.Refusal.Outcome), Error: answer.Refusal.Detail}, release.Status{}
-	}
-	var record *release.Record
-	if signed, err := decodeRecord(raw.Record, r.Service); err == nil {
-		record = signed.toRecord(raw.Signer)
-	}
-	return newReleaseStatus(name, r.Service, *answer.Status, record), *answer.Status
 }

@@ -47,7 +47,7 @@ func TestFailedReleaseShowsItsOutputAndIsUndone(t *testing.T) {
 		testutil.Require(s.t, errors.Join(os.Remove(s.servers[1].path), os.Mkdir(s.servers[1].path, 0o700)))
 		c = s.release("v2")
 		summary, _ := Release{Command: c.Command}.Run(s.t.Context())
-		wantValue(s.t, "the summary", summary, ReleaseSummary{ExitStatus: 2, Problem: "the install has not started on n1", Servers: 2})
+		wantValue(s.t, "the summary", summary, ReleaseSummary{ExitStatus: 2, Problem: "the install has not started on n1", Servers: 2, IsLeased: true})
 		wantValue(s.t, "the detail", c.results["n0"].Detail, "undone: reverted to v1")
 		wantValue(s.t, "the detail", c.results["n1"].Detail[:26], "cannot write release_file:")
 	})

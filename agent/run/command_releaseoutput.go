@@ -17,14 +17,15 @@ type releaseOutput struct {
 
 	mu       sync.Mutex
 	observer Follower
+	onNote   func(line string)  // may be nil
 	progress map[string]string  // the last text of each server that has started and has no result
 	details  map[string]Result  // of the last script of each server
 	outcomes map[string]Outcome // that were reported
 }
 
-func newReleaseOutput(observer Follower, id []byte) *releaseOutput {
+func newReleaseOutput(observer Follower, onNote func(string), id []byte) *releaseOutput {
 	return &releaseOutput{
-		id: hex.EncodeToString(id), observer: observer,
+		id: hex.EncodeToString(id), observer: observer, onNote: onNote,
 		progress: make(map[string]string), details: make(map[string]Result), outcomes: make(map[string]Outcome),
 	}
 }
@@ -77,6 +78,23 @@ func (o *releaseOutput) Finished(r Result) {
 
 func (o *releaseOutput) Relapsed(r Result) { o.Finished(r) }
 
+func (o *releaseOutput) note(line string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.onNote != nil {
+		o.onNote(line)
+	}
+}
+
+// noteUnanswered sets Cause.Unanswered for the next report of a server.
+func (o *releaseOutput) noteUnanswered(server string, unanswered bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	details := o.details[server]
+	details.Cause.Unanswered = unanswered
+	o.details[server] = details
+}
+
 // noteDetails keeps the signer, the duration and the output for the next report of a server.
 func (o *releaseOutput) noteDetails(server string, details Result) {
 	o.mu.Lock()
@@ -91,7 +109,7 @@ func (o *releaseOutput) report(report release.Report) {
 	o.mu.Unlock()
 	r.Run, r.Member, r.Outcome, r.Detail = o.id, report.Server, Outcome(report.Outcome), report.Detail
 	cause := causeOf(r.Detail)
-	cause.Reverted, cause.MayGoOn = report.Reverted, r.Cause.MayGoOn
+	cause.Reverted, cause.MayGoOn, cause.Unanswered = report.Reverted, r.Cause.MayGoOn, r.Cause.Unanswered
 	r.Cause = cause
 	reason := r.Detail
 	if strings.HasPrefix(reason, detailRecordOf) {

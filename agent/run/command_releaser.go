@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,6 +23,10 @@ type releaser struct {
 	base    *runner // has the manifest, the signature and the connection
 	output  *releaseOutput
 	machine *release.Command
+	notices *notifier
+	waits   *waits
+	options release.Options
+	signer  string // the name that the servers have for the key
 
 	inputs  chan func(now time.Time)
 	ended   chan struct{} // closed when no more inputs are taken
@@ -40,12 +45,30 @@ func (r *releaser) run(ctx context.Context, options release.Options) (ReleaseSum
 	b := r.base
 	b.openContexts(ctx)
 	b.caller = newCaller(b.Relay, abort, 0)
-	b.caller.onSilence = func(member, reason string) { r.output.Progress(member, "no contact: "+reason) }
+	r.options, r.waits = options, newWaits(options.HealthyFor)
+	b.caller.onSilence = func(member, reason string) {
+		r.waits.noteRequest(member, reason)
+		r.output.Progress(member, "no contact: "+reason)
+	}
+	r.notices = newNotifier(b.caller, b.Service, func(status *release.Status) {
+		r.tasks.Go(func() { r.post(func(time.Time) { r.machine.Noticed(status) }) })
+	})
 	b.signing = newSigning(b.preparing, b.Signer, &b.manifest)
 	if _, err := b.caller.agentName(ctx); err != nil {
 		return ReleaseSummary{ExitStatus: release.ExitNotStarted}, err
 	}
 	r.machine = release.NewCommand(time.Now(), options, r.list(), newRandom())
+	r.tasks.Go(func() { r.notices.run(ctx) })
+	done := r.loop()
+	err := cmp.Or(b.caller.failure(), b.signing.failure())
+	if !done.Committed {
+		r.notices.sendLast(ctx)
+	}
+	return newReleaseSummary(done), err
+}
+
+// loop drives the machine until the command has ended.
+func (r *releaser) loop() *release.Summary {
 	for {
 		if !time.Now().Before(r.listAt) {
 			if members := r.list(); members != nil {
@@ -58,7 +81,10 @@ func (r *releaser) run(ctx context.Context, options release.Options) (ReleaseSum
 		e := r.machine.Tick(time.Now())
 		r.apply(e)
 		if e.Done != nil {
-			return newReleaseSummary(e.Done), cmp.Or(b.caller.failure(), b.signing.failure())
+			return e.Done
+		}
+		for _, line := range r.waits.notes(time.Now(), r.machine.Awaited()) {
+			r.output.note(line)
 		}
 		select {
 		case input := <-r.inputs:
@@ -88,6 +114,9 @@ func (r *releaser) list() (members []release.Member) {
 		members = append(members, m.asServer(r.base.Service))
 	}
 	r.listAt = time.Now().Add(max(listInterval, time.Duration(len(members))*listIntervalPerMember))
+	if members != nil {
+		r.notices.setMembers(members)
+	}
 	return members
 }
 
@@ -100,12 +129,18 @@ func (r *releaser) post(input func(now time.Time)) {
 }
 
 func (r *releaser) apply(e release.CommandEffects) {
+	if notice := r.machine.Notice(); notice != nil {
+		notice.Signer = r.signer
+		r.notices.set(*notice)
+	}
 	if e.Cancel {
+		r.waits.endTurns()
 		for _, cancel := range r.cancels {
 			cancel()
 		}
 	}
 	for _, report := range e.Reports {
+		r.waits.end(report.Server)
 		r.output.report(report)
 	}
 	for _, q := range e.Ask {
@@ -144,9 +179,14 @@ func (r *releaser) sign(servers []string) {
 	askAll := func(step func(*target) *reply) {
 		var wg sync.WaitGroup
 		for n, name := range servers {
-			if answers[n] == nil || answers[n].State == statePrepared {
-				wg.Go(func() { answers[n] = step(&target{runner: b, name: name}) })
+			if answers[n] != nil && answers[n].State != statePrepared {
+				continue
 			}
+			wg.Go(func() {
+				r.waits.noteRequest(name, "")
+				defer r.waits.end(name)
+				answers[n] = step(&target{runner: b, name: name})
+			})
 		}
 		wg.Wait()
 	}
@@ -157,14 +197,35 @@ func (r *releaser) sign(servers []string) {
 			askAll((*target).confirm)
 		}
 	}
-	refusals := make(map[string]release.Result)
+	refusals, signer := make(map[string]release.Result), ""
 	for n, name := range servers {
-		r.output.noteDetails(name, Result{Signer: answers[n].Signer})
-		if answers[n].State.isRefusal() {
-			refusals[name] = toInstallResult(answers[n])
+		answer := answers[n]
+		signer = cmp.Or(signer, answer.Signer)
+		r.output.noteDetails(name, Result{Signer: answer.Signer})
+		if answer.State.isRefusal() {
+			refusals[name] = toInstallResult(answer)
+		} else if obstacle := r.reportPreflight(name, answer); obstacle != "" {
+			refusals[name] = release.Result{Outcome: release.Skipped, Detail: obstacle}
 		}
 	}
-	r.post(func(time.Time) { r.machine.Signed(b.manifest.toRelease(nil).Stamp, refusals) })
+	r.post(func(time.Time) {
+		r.signer = signer
+		r.machine.Signed(b.manifest.toRelease(nil).Stamp, refusals)
+	})
+}
+
+// reportPreflight reports the warnings of a dry run in the reply of a server that accepts the
+// signature. It returns why the install would certainly fail, or "".
+func (r *releaser) reportPreflight(server string, answer *reply) (obstacle string) {
+	isSelected := len(r.options.Canaries) == 0 || slices.Contains(r.options.Canaries, server)
+	if !r.options.DryRun || !isSelected || answer.Signer == "" {
+		return ""
+	}
+	p := cmp.Or(answer.Preflight, &preflight{Warnings: []string{"its older agent does not test its script, its disk and the other servers"}})
+	for _, warning := range p.Warnings {
+		r.output.note("warning: " + server + ": " + warning)
+	}
+	return p.Obstacle
 }
 
 // start runs an install or undo in the background.
@@ -177,36 +238,57 @@ func (r *releaser) start(s release.Start) {
 	ctx, end := context.WithTimeout(b.following, cmp.Or(s.Timeout, durationMax)+2*b.HealthyFor)
 	one.openContexts(ctx)
 	r.cancels[s.Server] = one.halt
+	r.waits.noteStart(s.Server)
 	r.tasks.Go(func() {
 		defer end()
-		t := &target{runner: one, name: s.Server, isUndo: s.IsUndo}
-		t.onRevert = func() { r.post(func(time.Time) { r.machine.Reverting(s.Server) }) }
-		began := time.Now()
-		last := t.takeTurn()
-		result := toInstallResult(last)
-		hasExpired := errors.Is(ctx.Err(), context.DeadlineExceeded)
-		isScriptLate := s.Timeout > 0 && time.Since(began) >= s.Timeout && last.Elapsed > 0
-		mayGoOn := last.State == Unknown && last.Install == nil && (hasExpired || isScriptLate)
-		switch limit := "-timeout=" + runlink.FormatDuration(b.Timeout); {
-		case mayGoOn:
-			result.Detail = "no outcome within " + limit + "; the install may go on"
-		case result.Outcome == release.Skipped && hasExpired:
-			result.Detail = "the script has not started within " + limit
-		}
-		if last.State.Started() {
-			r.output.noteDetails(s.Server, Result{
-				Signer: t.signer, ExitStatus: last.ExitStatus, Duration: last.Elapsed, Output: t.output.end, Omitted: t.output.omitted(),
-				Cause: Cause{MayGoOn: mayGoOn},
-			})
-		}
-		if result.Outcome == release.Busy {
-			r.output.Progress(s.Server, progressTurn+": "+result.Detail)
-		}
+		result := r.follow(ctx, &target{runner: one, name: s.Server, isUndo: s.IsUndo, purpose: s.Purpose})
 		r.post(func(now time.Time) {
 			delete(r.cancels, s.Server)
 			r.machine.Finished(now, s.Server, result)
 		})
 	})
+}
+
+// follow takes one start to its result. ctx is that of the runner of t.
+func (r *releaser) follow(ctx context.Context, t *target) release.Result {
+	t.onReply = func(answer *reply) {
+		r.waits.noteReply(t.name, answer)
+		switch {
+		case answer.Reverts:
+			r.post(func(time.Time) { r.machine.Reverting(t.name) })
+		case answer.HasPassed:
+			r.post(func(time.Time) { r.machine.Passing() })
+		}
+	}
+	began := time.Now()
+	last := t.takeTurn()
+	result := toInstallResult(last)
+	if result.Outcome == release.Busy {
+		r.waits.noteBusy(t.name, result)
+		r.output.noteUnanswered(t.name, result.Unanswered)
+		r.output.Progress(t.name, progressTurn+": "+result.Detail)
+		return result
+	}
+	refusal := r.waits.end(t.name)
+	hasExpired := errors.Is(ctx.Err(), context.DeadlineExceeded)
+	isScriptLate := t.runner.Timeout > 0 && time.Since(began) >= t.runner.Timeout && last.Elapsed > 0
+	mayGoOn := last.State == Unknown && last.Install == nil && (hasExpired || isScriptLate)
+	switch limit := "-timeout=" + runlink.FormatDuration(r.base.Timeout); {
+	case mayGoOn:
+		result.Detail = "no outcome within " + limit + "; the install may go on"
+	case result.Outcome == release.Skipped && hasExpired:
+		result.Detail = "the script has not started within " + limit
+		if refusal.Detail != "" {
+			result.Detail += ": " + refusal.Detail
+		}
+	}
+	if last.State.Started() {
+		r.output.noteDetails(t.name, Result{
+			Signer: t.signer, ExitStatus: last.ExitStatus, Duration: last.Elapsed, Output: t.output.end, Omitted: t.output.omitted(),
+			FailedOutput: last.FailedOutput, Cause: Cause{MayGoOn: mayGoOn},
+		})
+	}
+	return result
 }
 
 // toInstallResult returns the result in the last reply of a start. Replies are not trusted, so the
@@ -216,7 +298,7 @@ func toInstallResult(last *reply) release.Result {
 	if last.Install == nil {
 		return result
 	}
-	result.WasDown, result.Revert = last.Install.WasDown, last.Install.Revert
+	result.WasDown, result.Revert, result.Unanswered = last.Install.WasDown, last.Install.Revert, last.Install.Unanswered
 	switch refined := last.Install.Outcome; refined {
 	case release.Busy, release.InMaintenance, release.Superseded, release.NotInstalled:
 		if last.State == Skipped {

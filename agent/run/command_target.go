@@ -26,11 +26,12 @@ const (
 // target is the command's side of a run on one member. Its steps take place one after another.
 // Replies are not trusted: each step accepts only the states that can follow it.
 type target struct {
-	runner   *runner
-	name     string
-	tags     map[string]string // in the member list at the start; nil if that was not needed
-	isUndo   bool              // its start reverts a release
-	onRevert func()            // called while a failed install reverts; nil in a run
+	runner  *runner
+	name    string
+	tags    map[string]string // in the member list at the start; nil if that was not needed
+	isUndo  bool              // its start reverts a release
+	purpose release.Purpose   // of the start of a release
+	onReply func(*reply)      // called with each reply while an install is in progress; nil in a run
 
 	surveyed, prepared chan struct{} // closed after survey, and after confirm if that is needed
 	needsSignature     bool
@@ -138,7 +139,9 @@ func (t *target) survey() *reply {
 
 // confirm asks whether the member accepts the signature.
 func (t *target) confirm() *reply {
-	return ignoreBusy(t.prepare(t.runner.preparing, t.newPrepare(), t.runner.caller.others))
+	r, q := t.runner, t.newPrepare()
+	q.Preflight = r.DryRun && r.manifest.Release != nil && !r.manifest.Stop
+	return ignoreBusy(t.prepare(r.preparing, q, r.caller.others))
 }
 
 // ignoreBusy treats a busy member as prepared, because its handler may be free when its turn comes.
@@ -230,6 +233,7 @@ func (t *target) release(last bool) *reply {
 	t.start = t.newRequest(t.startStep())
 	t.start.Signature, t.start.WaitHealthy, t.start.HealthyFor = q.Signature, q.WaitHealthy, q.HealthyFor
 	t.start.Challenge, t.start.Payload, t.start.Proof = answer.Challenge, r.Payload, proof
+	t.start.Purpose = t.purpose
 	return nil
 }
 
@@ -248,8 +252,8 @@ func (t *target) follow(last *reply) *reply {
 			break
 		}
 		r.noteProgress(t, describeProgress(last))
-		if last.Reverts && t.onRevert != nil {
-			t.onRevert()
+		if t.onReply != nil {
+			t.onReply(last)
 		}
 		if deadline.IsZero() && last.State == stateRunning {
 			// Command.Timeout limits only the script, and neither the drain nor the wait for

@@ -161,6 +161,10 @@ func (s *Server) prepare(in *incoming) *reply {
 	if in.Run.Drain > 0 {
 		r.Working = s.workingServices()
 	}
+	if in.Preflight && in.Run.Release != nil && len(in.Signature) > 0 {
+		// The signature keeps other members from making this one write and ask.
+		r.Preflight = s.releases.Load().find(in.Run.service()).preflight(in.Run.toRelease(nil).Plan)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()

@@ -74,6 +74,20 @@ func (in *install) describe() *reply {
 	return r
 }
 
+// failedOutput returns the value for Result.FailedOutput.
+func (in *install) failedOutput() []byte {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if len(in.slots) < 2 {
+		return nil
+	}
+	if revert, _ := in.slots[1].Output(); len(revert) == 0 {
+		return nil
+	}
+	end, _ := in.slots[0].Output()
+	return end[max(0, len(end)-failedOutputBytesMax):]
+}
+
 // launchInstall passes an admitted start or undo to the state machine. r has no slot, so no run can
 // stop or replace it. by describes the signer. The caller holds s.mu.
 func (s *Server) launchInstall(r *record, q *incoming, by string) {
@@ -84,7 +98,9 @@ func (s *Server) launchInstall(r *record, q *incoming, by string) {
 		if q.Step == stepUndo {
 			begin = i.machine.Undo
 		}
-		if refused := begin(now, q.Run.toRelease(q.Payload)); refused != nil {
+		wanted := q.Run.toRelease(q.Payload)
+		wanted.Purpose = q.Purpose
+		if refused := begin(now, wanted); refused != nil {
 			in.result <- *refused
 			return
 		}
@@ -113,6 +129,7 @@ func (s *Server) followInstall(r *record, i *installer, in *install, logStart fu
 		case result := <-in.result:
 			last := in.describe()
 			last.State, last.Detail, last.Install = Skipped, result.Detail, &result
+			last.FailedOutput = in.failedOutput()
 			if result.Outcome.Started() {
 				last.State = Outcome(result.Outcome)
 				logStart()
@@ -136,13 +153,13 @@ func (s *Server) followInstall(r *record, i *installer, in *install, logStart fu
 func (s *Server) updateInstall(r *record, i *installer, in *install) bool {
 	i.mu.Lock()
 	hasRun, waitsFor := i.machine.Progress()
-	reverts, hasEnded := i.machine.IsReverting(), i.install != in
+	reverts, hasPassed, hasEnded := i.machine.IsReverting(), i.machine.HasPassed(), i.install != in
 	i.mu.Unlock()
 	if hasEnded {
 		return false
 	}
 	state := in.describe()
-	state.Detail, state.Reverts = waitsFor, reverts
+	state.Detail, state.Reverts, state.HasPassed = waitsFor, reverts, hasPassed
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {

@@ -245,10 +245,11 @@ func (i *installer) status(passAgeMax time.Duration) (status release.Status, rec
 	return status, record
 }
 
-// stop makes the install in progress fail. If there is one, it returns a channel for the end of its
-// script.
-func (i *installer) stop(cause error) (ends []<-chan struct{}) {
+// stop stops the releases up to a stamp, and makes the install in progress fail. If there is one, it
+// returns a channel for the end of its script.
+func (i *installer) stop(stampMillis int64, cause error) (ends []<-chan struct{}) {
 	i.step(func(now time.Time) {
+		i.machine.StopReleases(now, stampMillis, cause.Error())
 		switch {
 		case i.script != nil:
 			i.script.stop(cause)

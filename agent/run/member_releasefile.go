@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"sync"
 	"sync/atomic"
 
@@ -38,6 +39,21 @@ type storedService struct {
 	KeepsTurn bool   `json:"keeps_turn,omitempty"`
 	Signer    string `json:"signer,omitempty"`
 	Record    []byte `json:"record,omitempty"`
+
+	// The release 98d04fc ignores the following, and drops them when it writes the file.
+	Leased   bool           `json:"leased,omitempty"`
+	Rollback string         `json:"rollback,omitempty"`
+	WasDown  bool           `json:"was_down,omitempty"`
+	CutOff   int            `json:"cut_off,omitempty"`
+	Earlier  []storedWanted `json:"earlier,omitempty"`
+}
+
+// storedWanted is a release.Wanted.
+type storedWanted struct {
+	Version  string `json:"version"`
+	Signer   string `json:"signer"`
+	Millis   int64  `json:"stamp"`
+	Released int64  `json:"released"`
 }
 
 // releaseFile holds the states of all services, also of those that no longer have a handler. It is
@@ -92,10 +108,38 @@ func (f *releaseFile) store(service string, state release.State) string {
 	return ""
 }
 
+// checkWritable returns an error if store would fail now. It leaves the file as it is.
+func (f *releaseFile) checkWritable() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	content, err := file.Read(f.path, releaseFileBytesMax)
+	if err == nil {
+		// Only a write shows that the disk has room.
+		return file.Replace(f.path, content)
+	}
+	if info, statErr := os.Stat(f.path); statErr == nil && info.IsDir() {
+		return err
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return file.CheckReplace(f.path) // a file that cannot be read may still be replaced
+	}
+	if err := file.Replace(f.path, encodeReleaseFile(f.node, f.states)); err != nil {
+		return err
+	}
+	if target, err := file.Target(f.path); err == nil {
+		_ = os.Remove(target) // it would do no harm
+	}
+	return nil
+}
+
 func encodeReleaseFile(node string, states map[string]release.State) []byte {
 	content := storedReleases{Format: releaseFileFormat, Node: node, Services: make(map[string]storedService)}
 	for service, state := range states {
 		s := storedService{Version: state.Version, Held: state.Held, KeepsTurn: state.KeepsTurn}
+		s.Leased, s.Rollback, s.WasDown, s.CutOff = state.Leased, state.Rollback, state.WasDown, state.CutOff
+		for _, w := range release.MergeHistories(state.Earlier[:]) {
+			s.Earlier = append(s.Earlier, storedWanted(w))
+		}
 		if state.Installed != (release.Stamp{}) {
 			s.Stamp, s.Digest = state.Installed.Millis, hex.EncodeToString(state.Installed.Digest[:])
 		}
@@ -134,6 +178,7 @@ func decodeReleaseFile(b []byte) (node string, _ map[string]release.State, _ err
 
 func (s storedService) toState(service string) (release.State, error) {
 	state := release.State{Version: s.Version, Held: s.Held, KeepsTurn: s.KeepsTurn}
+	state.Leased, state.Rollback, state.WasDown, state.CutOff = s.Leased, s.Rollback, s.WasDown, s.CutOff
 	if s.Version != "" && s.Version != release.Unfinished {
 		if err := release.CheckVersion(s.Version); err != nil {
 			return state, err
@@ -152,5 +197,10 @@ func (s storedService) toState(service string) (release.State, error) {
 		}
 		state.Record = record.toRecord(s.Signer)
 	}
+	var earlier []release.Wanted
+	for _, w := range s.Earlier {
+		earlier = append(earlier, release.Wanted(w))
+	}
+	state.Remember(earlier)
 	return state, nil
 }

@@ -38,6 +38,15 @@ func TestReleaseFileOfFormat1Opens(t *testing.T) {
 	wantValue(t, "the stamp", states["http"].Installed, states["http"].Record.Stamp)
 }
 
+func TestReleaseFileKeepsLeasesAndHistory(t *testing.T) {
+	signed, _ := newRecord(sshsigtest.NewKey())
+	state := release.State{Record: signed.toRecord("alice"), Leased: true, Rollback: "v0", WasDown: true, CutOff: 2}
+	state.Earlier[0] = release.Wanted{Version: "v0", Signer: "bob", Millis: state.Record.Stamp.Millis - 1, Released: 7}
+	_, states, err := decodeReleaseFile(encodeReleaseFile("web1", map[string]release.State{"http": state}))
+	testutil.Require(t, err)
+	wantValue(t, "the state", states["http"], state)
+}
+
 func TestDamagedReleaseFileIsReportedAndIgnored(t *testing.T) {
 	good := string(encodeReleaseFile("web1", sampleStates()))
 	for content, problem := range map[string]string{

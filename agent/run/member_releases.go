@@ -121,13 +121,24 @@ func (r *Releases) answer(q *request) *reply {
 	if q.Have != nil {
 		i.step(func(now time.Time) { i.machine.AskedBy(now, *q.Have) })
 	}
-	status, record := i.status(q.PassAgeMax)
-	if q.PassAgeMax <= 0 { // idle servers ask this all day
-		status = release.Status{Wanted: status.Wanted}
+	if q.Notice != nil {
+		i.step(func(now time.Time) { i.machine.Notify(now, *q.Notice) })
 	}
+	status, record := i.status(q.PassAgeMax)
 	answer := &reply{State: OK, Status: &status}
-	if record != nil && q.Have != nil && record.Stamp.After(*q.Have) {
+	switch {
+	case q.Notice != nil:
+		status = release.Status{Wanted: status.Wanted, Stopped: status.Stopped, StoppedBy: status.StoppedBy}
+	case q.PassAgeMax <= 0: // idle servers ask this all day
+		status = release.Status{Wanted: status.Wanted, History: status.History}
+	}
+	switch {
+	case q.Have == nil:
+		// A command asks, which needs the history but not the record.
+	case record != nil && record.Stamp.After(*q.Have):
 		answer.Record, answer.Signer = record.Signed, record.Signer
+	default:
+		status.History = nil
 	}
 	return answer
 }

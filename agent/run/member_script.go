@@ -118,7 +118,7 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 		s.ledger.add(in.key(), r)
 		s.logRun(r, "stops the scripts of the handler, requested %s from %v", by, in.origin.Addr)
 		if in.Run.Release != nil {
-			go s.awaitEnds(r, s.releases.Load().find(r.service).stop(runlink.Stopped{By: signer}))
+			go s.awaitEnds(r, s.releases.Load().find(r.service).stop(in.Run.Release.Stamp, runlink.Stopped{By: signer}))
 		} else {
 			go s.awaitEnds(r, s.stopScripts(r.name, signer))
 		}

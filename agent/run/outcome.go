@@ -48,6 +48,9 @@ type Result struct {
 	// Output is the end of the output. Omitted is the number of bytes before it.
 	Output  []byte
 	Omitted int64
+	// FailedOutput is the end of the output of a failed install, if Output ends with that of its
+	// revert. It is empty in a run.
+	FailedOutput []byte
 	// Signer is the name that the member has for the key. It is empty without a signature.
 	Signer string
 	// KeyRejected reports that the member has denied the run because it allows none of the keys.

@@ -28,6 +28,10 @@ type releaseHost struct {
 	announced release.Announcement
 	fixed     []check.Status // replaces the check unless it is nil
 	catchUps  []string
+
+	outputs         map[string]string // by version
+	isScriptMissing bool
+	scriptErr       error
 }
 
 func inReleaseSite(t *testing.T, n int, test func(s *releaseSite)) {
@@ -104,7 +108,29 @@ func (r *releaseHost) Announce(_ string, a release.Announcement) {
 func (r *releaseHost) ReleaseServices() []string { return r.services }
 
 func (r *releaseHost) ReserveRelease(s runlink.Script) runlink.Slot {
+	var output string
+	var hasOutput bool
+	r.w.change(func() { output, hasOutput = r.outputs[string(s.Payload)] })
+	if hasOutput {
+		return fixedOutput{&slot{host: r.host, script: s}, []byte(output)}
+	}
 	return &slot{host: r.host, script: s}
+}
+
+// fixedOutput is a script with its own output.
+type fixedOutput struct {
+	*slot
+	all []byte
+}
+
+func (f fixedOutput) Output() (end []byte, omitted int64) {
+	n := max(0, len(f.all)-outputBytesMax)
+	return f.all[n:], int64(n)
+}
+
+func (r *releaseHost) CheckRelease(string) (isCertain bool, err error) {
+	r.w.change(func() { isCertain, err = r.isScriptMissing, r.scriptErr })
+	return isCertain, err
 }
 
 func (r *releaseHost) NoteCatchUp(_, failure string) {
@@ -115,6 +141,19 @@ func (r *releaseHost) NoteCatchUp(_, failure string) {
 type releaseTrial struct {
 	*trial
 	canaries []string
+	notes    []string
+	onResult func(Result) // may be nil
+}
+
+func (c *releaseTrial) request() Release {
+	return Release{Command: c.Command, MinUp: 1, Canaries: c.canaries, Note: func(line string) { c.notes = append(c.notes, line) }}
+}
+
+func (c *releaseTrial) Finished(r Result) {
+	c.trial.Finished(r)
+	if c.onResult != nil {
+		c.onResult(r)
+	}
 }
 
 func (s *releaseSite) release(version string) *releaseTrial {
@@ -130,7 +169,7 @@ func (c *releaseTrial) Relapsed(r Result) { c.results[r.Member] = r }
 func (c *releaseTrial) want(exitStatus int, outcomes ...string) {
 	c.w.t.Helper()
 	c.began = time.Now()
-	summary, err := Release{Command: c.Command, MinUp: 1, Canaries: c.canaries}.Run(c.w.t.Context())
+	summary, err := c.request().Run(c.w.t.Context())
 	if err != c.signErr || summary.ExitStatus != exitStatus {
 		c.w.t.Errorf("got %+v, %v; want exit status %d", summary, err, exitStatus)
 	}

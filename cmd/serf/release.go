@@ -27,15 +27,16 @@ func (p *program) releaseCommand() *cli.Command {
 		Description: "Install a version with the handler release:SERVICE on all members that offer the service. " +
 			"The servers take turns: each drains, runs its script, and waits for its check. If one fails, the " +
 			"servers return to the previous version. Otherwise the release is committed, and servers that are " +
-			"away or new install it by themselves. To roll back, release the older version. The servers must " +
-			"allow your SSH key for serf:release:SERVICE.\n\n" +
+			"away or new install it by themselves. To roll back, release the older version, which -list shows. " +
+			"The servers must allow your SSH key for serf:release:SERVICE.\n\n" +
 			"The exit code is 0 if all servers have the version, 1 if no script was started, 2 if scripts may " +
 			"have run without a commit, and 3 if the release is committed but a server lacks it. Ctrl-C starts no " +
-			"more scripts and undoes nothing. A second one stops waiting.\n\n" +
+			"more scripts, and a second one stops waiting. A minute later, the changed servers begin to return to the " +
+			"wanted version, unless the release is a canary or a rollback.\n\n" +
 			"Example: serf release -service=http v1.2.3",
 		Flags: clientFlags(
 			filterFlag("service", "<name>", "Service whose servers install the version. Required."),
-			boolFlag("list", "Print the wanted version and the state of each server, instead of releasing one."),
+			boolFlag("list", "Print the wanted versions, the release in progress and the state of each server, instead of releasing one."),
 			listFlag("node", "<node>", "Install only on this server, as a canary, and commit nothing. Can be repeated."),
 			textFlag("expect", "<n>", "Start nothing unless the service has at least this number of servers."),
 			textFlag("batch", "1", "Number or percentage of servers that install at a time."),
@@ -47,9 +48,9 @@ func (p *program) releaseCommand() *cli.Command {
 			&cli.DurationFlag{Name: "healthy-for", DefaultText: "10s", Usage: "How long the check must then keep passing."},
 			&cli.DurationFlag{Name: "timeout", Value: 15 * time.Minute, DefaultText: "15m",
 				Usage: "Stop waiting for a server after this time, which ends no script. 0 means no limit."},
-			boolFlag("dry-run", "Check the servers and sign, but start no script."),
+			boolFlag("dry-run", "Sign, and test what the servers need for an install, but start no script."),
 			boolFlag("follow", "Print each start, and the output of scripts as it comes."),
-			boolFlag("stop", "Make the installs in progress fail, instead of releasing a version."),
+			boolFlag("stop", "Stop the release in progress and its scripts, instead of releasing a version. With -node, end only the scripts there."),
 			identityFlag(identity),
 			&cli.StringFlag{Name: "i", Hidden: true, Destination: identity},
 			formatFlag(),
@@ -139,8 +140,12 @@ func (p *program) release(c *cli.Context, identity string) error {
 	if err != nil {
 		return err
 	}
+	r.Relay, r.List = client.RelayRun, memberLister(client)
+	if err := p.rejectGuessedCommand(c, r); err != nil {
+		return err
+	}
 	out, signer := p.newReleaseOutput(c, servers, r.Canaries), p.newSigner(identity)
-	r.Batch, r.Relay, r.List = max(1, batch(len(servers.present()))), client.RelayRun, memberLister(client)
+	r.Batch, r.Note = max(1, batch(len(servers.present()))), out.note
 	r.Signer, r.Observer, r.Stop = quietSigner{signer, out.progress}, out, out.stopped
 	call := &releaseCall{request: r}
 	err = p.runUntilSignals(c.Context, call, out.runOutput)
@@ -161,8 +166,50 @@ func (p *program) release(c *cli.Context, identity string) error {
 		p.hint(remedy(cause, p.addr))
 	}
 	out.conclude(call)
+	if call.hasEnding(out.json) {
+		for _, line := range newReleaseAdvice(c, call, servers, out.results).ending(c.Context) {
+			out.progress.note(line)
+		}
+	}
 	p.hintAfterRelease(c, call, servers, out.results, signer.Tried)
 	return exit{status: call.exitStatus(out.lost)}
+}
+
+// guessedCommands are subcommands of other tools for deploys.
+var guessedCommands = []string{"rollback", "revert", "undo", "list", "status", "history", "help", "stop", "cancel"}
+
+// rejectGuessedCommand returns an error if the version is one of guessedCommands, and the servers
+// know no version of that name.
+func (p *program) rejectGuessedCommand(c *cli.Context, r run.Release) error {
+	word := string(r.Payload)
+	if !slices.Contains(guessedCommands, word) {
+		return nil
+	}
+	o, err := r.Overview(c.Context)
+	if err != nil {
+		return p.releaseFailure(err)
+	}
+	wasWanted := slices.ContainsFunc(o.History, func(w run.WantedVersion) bool { return w.Version == word })
+	if wasWanted || slices.ContainsFunc(o.Servers, func(s run.ReleaseStatus) bool { return s.Version == word }) {
+		return nil
+	}
+	a := newReleaseAdvice(c, &releaseCall{request: r}, nil, nil)
+	isAboutGoingBack := word == "rollback" || word == "revert" || word == "undo"
+	switch {
+	case isAboutGoingBack && o.Rollback != "":
+		p.hint("to finish the rollback that has begun, run " + a.releaseCommand(o.Rollback))
+	case isAboutGoingBack && len(o.History) > 1:
+		p.hint(fmt.Sprintf("to roll back from %s, release the version before it: %s", o.History[0].Version, a.releaseCommand(o.History[1].Version)))
+	case isAboutGoingBack:
+		p.hint("to roll back, release the older version; the servers remember none")
+	case word == "stop" || word == "cancel":
+		p.hint("to stop a rollout, use -stop")
+	case word == "help":
+		p.hint("see serf release -h")
+	default:
+		p.hint("to see the versions, run " + a.command("release", "-list", a.serviceFlag()))
+	}
+	return failure("%q is not a subcommand, and the servers of %s know no version of that name.", word, printable(r.Service))
 }
 
 // releaseCall is a release, and its summary once it has run.
@@ -174,6 +221,13 @@ type releaseCall struct {
 func (c *releaseCall) Run(ctx context.Context) (err error) {
 	c.summary, err = c.request.Run(ctx)
 	return err
+}
+
+// hasEnding reports whether the command says what the servers serve. With JSON, a success prints
+// nothing on standard error, where a cron job takes it for a failure.
+func (c *releaseCall) hasEnding(isJSON bool) bool {
+	hasInstalled := !c.request.StopScripts && !c.request.DryRun && c.summary.ExitStatus != exitFailure
+	return hasInstalled && (!isJSON || c.summary.ExitStatus != 0)
 }
 
 // exitStatus returns the exit status of the command. Lost output is a failure of any command, but

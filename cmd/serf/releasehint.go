@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -20,6 +21,22 @@ type releaseAdvice struct {
 	results    []run.Result
 	connection []string // the flags that lead to the same agent
 	identity   string
+	sameFlags  []string // the flags that another release of the service needs too
+}
+
+func newReleaseAdvice(c *cli.Context, call *releaseCall, before serverList, results []run.Result) releaseAdvice {
+	a := releaseAdvice{releaseCall: call, before: before, results: results, connection: sameAgentFlags(c), identity: c.String("identity")}
+	// A value that is not a file may be the key itself.
+	if _, err := os.Stat(a.identity); err == nil || strings.HasPrefix(a.identity, "~/") {
+		a.sameFlags = []string{"-identity=" + journal.ShellWord(a.identity)}
+	}
+	// A long -healthy-for is for a version that has yet to prove itself, and would delay a rollback.
+	for _, name := range []string{"batch", "min-up", "drain", "wait-healthy", "timeout"} {
+		if c.IsSet(name) {
+			a.sameFlags = append(a.sameFlags, "-"+name+"="+journal.ShellWord(fmt.Sprint(c.Value(name))))
+		}
+	}
+	return a
 }
 
 // hintAfterRelease adds the hints about the results of a release, and the keys that it has tried.
@@ -30,8 +47,8 @@ func (p *program) hintAfterRelease(c *cli.Context, call *releaseCall, before ser
 	if call.request.StopScripts {
 		return
 	}
-	a := releaseAdvice{call, before, results, sameAgentFlags(c), c.String("identity")}
-	for _, text := range []string{a.unsupported(), a.tooFew(), a.prune(), a.unwritable(), a.maintenance(), a.hung(), a.nextStep()} {
+	a := newReleaseAdvice(c, call, before, results)
+	for _, text := range []string{a.unsupported(), a.tooFew(), a.prune(), a.unwritable(), a.unanswered(), a.maintenance(), a.hung(), a.nextStep()} {
 		p.hint(text)
 	}
 }
@@ -110,6 +127,14 @@ func (a releaseAdvice) unwritable() string {
 	return fmt.Sprintf("on %s, free some space or let the agent write release_file; it tries again every few seconds", hintedNames(names))
 }
 
+func (a releaseAdvice) unanswered() string {
+	names := a.servers(func(r run.Result) bool { return r.Cause.Unanswered })
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("run serf doctor on %s; a firewall may block the TCP port of serf between the servers", hintedNames(names))
+}
+
 // maintenance is for a server that would stop each release, because it was down before. After other
 // failures, the hint would take out one good server for each broken version.
 func (a releaseAdvice) maintenance() string {
@@ -149,9 +174,11 @@ func (a releaseAdvice) nextStep() string {
 		return "wait for the later release, and see its result with " + list
 	case s.ExitStatus == exitIncomplete:
 		return "see which servers have caught up with " + list
+	case s.ExitStatus == exitStarted && len(s.Installed) > 0 && (s.IsLeased || s.IsRollback):
+		return "see what the servers have with " + list
 	case s.ExitStatus == exitStarted && len(s.Installed) > 0:
 		return "release a version that works, because the servers may differ until then; see what they have with " + list
-	case slices.ContainsFunc(a.results, hasOutcome(run.Busy)):
+	case slices.ContainsFunc(a.results, func(r run.Result) bool { return r.Outcome == run.Busy && !r.Cause.Unanswered }):
 		return "see which servers are installing or down with " + list
 	case s.ExitStatus == 0 && !s.Committed && !a.request.DryRun:
 		return "to release it on all servers, repeat the command without -node; to end a canary, repeat it with the wanted version"

@@ -17,6 +17,21 @@ type releaseList struct {
 	Service string         `json:"service"`
 	Wanted  *wantedRelease `json:"wanted"` // nil if no server has reported a record
 	Servers []listedServer `json:"servers"`
+
+	History    []wantedRelease `json:"history"`     // latest first, beginning with Wanted
+	InProgress *runningRelease `json:"in_progress"` // may be nil
+	// UnfinishedRollback is the version of a rollback whose command has gone. It may be nil.
+	UnfinishedRollback *string `json:"unfinished_rollback"`
+}
+
+type runningRelease struct {
+	Version  string `json:"version"`
+	Signer   string `json:"signer"`
+	Stamp    int64  `json:"stamp"`
+	Canary   bool   `json:"canary"`
+	Rollback bool   `json:"rollback"`
+	Failed   bool   `json:"failed"`
+	Silent   bool   `json:"silent"`
 }
 
 type wantedRelease struct {
@@ -42,18 +57,80 @@ func (p *program) listRelease(c *cli.Context) error {
 	}
 	defer client.Close()
 	r := run.Release{Command: run.Command{Service: c.String("service"), Relay: client.RelayRun, List: memberLister(client)}}
-	statuses, err := r.Servers(c.Context)
+	overview, err := r.Overview(c.Context)
 	if err != nil {
 		return p.releaseFailure(err)
 	}
 	if doubt := doubtHint(c, client); doubt != "" {
 		fmt.Fprintln(p.stderr, "warning: the list may be incomplete; "+doubt)
 	}
-	if len(statuses) == 0 {
+	if len(overview.Servers) == 0 {
 		return failure("%s", describeNoServer(r.Service))
 	}
-	list := newReleaseList(r.Service, statuses)
-	return p.show(c, list.text(), list)
+	list := newReleaseList(r.Service, overview.Servers)
+	list.addReleases(overview)
+	err = p.show(c, list.text(), list)
+	if c.String("format") != "json" {
+		// Scripts take each line of the standard output after the first for a server.
+		fmt.Fprint(p.stderr, list.releasesText())
+	}
+	return err
+}
+
+// addReleases adds the earlier releases, and those that are not committed.
+func (l *releaseList) addReleases(o run.ReleaseOverview) {
+	l.History = []wantedRelease{}
+	for _, w := range o.History {
+		l.History = append(l.History, wantedRelease{w.Version, w.Signer, w.Released.UTC().Format(time.RFC3339), w.Stamp})
+	}
+	if r := o.Running; r != nil {
+		l.InProgress = &runningRelease{r.Version, r.Signer, r.Stamp, r.IsCanary, r.IsRollback, r.HasFailed, r.IsSilent}
+	}
+	isBeingFinished := o.Running != nil && o.Running.Version == o.Rollback && !o.Running.IsSilent
+	if o.Rollback != "" && !isBeingFinished {
+		l.UnfinishedRollback = &o.Rollback
+	}
+}
+
+// releasesText returns the lines for what addReleases has added.
+func (l releaseList) releasesText() string {
+	var b strings.Builder
+	if l.InProgress != nil {
+		b.WriteString(printable(l.InProgress.text()) + "\n")
+	}
+	if version := l.UnfinishedRollback; version != nil {
+		fmt.Fprintf(&b, "The rollback to %s is not committed, and nothing continues it. To finish it, release %[1]s again.\n", *version)
+	}
+	if len(l.History) < 2 {
+		return b.String()
+	}
+	b.WriteString("Wanted before:\n")
+	var rows [][]string
+	for _, w := range l.History[1:] {
+		rows = append(rows, []string{w.Version, printable(w.Signer), w.Released})
+	}
+	for line := range strings.Lines(columns(rows)) {
+		b.WriteString("  " + strings.TrimRight(line, " \n") + "\n")
+	}
+	return b.String()
+}
+
+func (r runningRelease) text() string {
+	kind := "release of"
+	switch {
+	case r.Canary:
+		kind = "canary of"
+	case r.Rollback:
+		kind = "rollback to"
+	}
+	text := fmt.Sprintf("In progress: %s %s, begun by %s at %s", kind, r.Version, r.Signer, time.UnixMilli(r.Stamp).UTC().Format(time.RFC3339))
+	switch {
+	case r.Silent:
+		text += "; its command is silent, and may have been killed"
+	case r.Failed:
+		text += "; it has failed or was stopped, and starts no more installs"
+	}
+	return text
 }
 
 // newReleaseList returns the list for at least one status.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -10,6 +11,9 @@ import (
 
 // releaseOutput prints the entries of a release like those of a run.
 type releaseOutput struct{ *runOutput }
+
+// failedLinesMax is how many lines of a failed script are repeated after the output of its revert.
+const failedLinesMax = 20
 
 func (p *program) newReleaseOutput(c *cli.Context, servers serverList, canaries []string) releaseOutput {
 	selected, s := make(map[string]string), selection{nodes: canaries}
@@ -26,7 +30,27 @@ func (o releaseOutput) Relapsed(r run.Result) {
 	o.progress.remove(r.Member)
 	o.follower.flush(r.Member)
 	o.runOutput.Relapsed(r)
+	o.repeatFailure(r)
 }
+
+func (o releaseOutput) Finished(r run.Result) {
+	o.runOutput.Finished(r)
+	o.repeatFailure(r)
+}
+
+// repeatFailure shows the error of a script, which the output of its revert follows or pushes out.
+func (o releaseOutput) repeatFailure(r run.Result) {
+	isHidden := r.Outcome == run.Failed || r.Omitted > 0
+	if len(r.FailedOutput) == 0 || !isHidden || o.follower != nil || o.json {
+		return
+	}
+	lines := outputLines(0, r.FailedOutput)
+	lines = lines[max(0, len(lines)-failedLinesMax):]
+	o.progress.note(fmt.Sprintf("%s: before the revert, the output of the script ended with:\n  | %s", printable(r.Member), strings.Join(lines, "\n  | ")))
+}
+
+// note prints a line of run.Release.Note.
+func (o releaseOutput) note(line string) { o.progress.note(printable(line)) }
 
 // conclude prints the last line.
 func (o releaseOutput) conclude(c *releaseCall) {

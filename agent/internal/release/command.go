@@ -2,6 +2,7 @@ package release
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +12,7 @@ import (
 // Options holds the flags of a command.
 type Options struct {
 	Plan
+	Version string
 	// Canaries are the only servers that install, if there are any. Nothing is committed then.
 	Canaries []string
 	// Timeout limits the wait for one server; 0 means no limit.
@@ -40,6 +42,7 @@ type Proposal struct {
 type Start struct {
 	Server  string
 	IsUndo  bool
+	Purpose Purpose
 	Timeout time.Duration // what is left of Options.Timeout; 0 means no limit
 }
 
@@ -141,6 +144,7 @@ func (c *Command) Replied(now time.Time, q Question, r Reply) {
 		return
 	}
 	if t := c.target(q.Server); r.Status != nil {
+		c.Noticed(r.Status)
 		t.status = r.Status
 		t.isDown = r.Status.Health != Serving && (r.Status.Health != Checking || t.isDown)
 	}
@@ -207,6 +211,25 @@ func (c *Command) Tick(now time.Time) CommandEffects {
 		e.Ask = c.round.questions(now, Question{Commit: c.stage == stageCommit})
 	}
 	return e
+}
+
+// Awaited returns the servers whose replies the command waits for, and what it wants of each.
+func (c *Command) Awaited() map[string]string {
+	if c.round == nil || (c.stage == stageInstall && c.rollout.isHalted) {
+		return nil
+	}
+	awaited := make(map[string]string)
+	for server := range c.round.open { //order-free: fills a map
+		switch status := c.round.replies[server].Status; {
+		case status == nil:
+			awaited[server] = "its reply"
+		case c.stage == stageCommit:
+			awaited[server] = "its disk"
+		default:
+			awaited[server] = fmt.Sprintf("its check to pass (%s)", cmp.Or(status.Problem, string(status.Health)))
+		}
+	}
+	return awaited
 }
 
 func (c *Command) report(server string, outcome Outcome, detail string) {

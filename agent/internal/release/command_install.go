@@ -16,7 +16,10 @@ func (c *Command) install(now time.Time) {
 	}
 	switch {
 	case !c.rollout.isDone():
-		c.effects.Start = c.rollout.next(now, c.targets)
+		for _, start := range c.rollout.next(now, c.targets) {
+			start.Purpose = c.summary.Purpose
+			c.effects.Start = append(c.effects.Start, start)
+		}
 	case c.isAbandoned:
 		c.conclude()
 	case c.rollout.isHalted:
@@ -54,6 +57,13 @@ func (c *Command) haltAfterFailure(server string) {
 	c.halt("the install has failed on " + server)
 }
 
+// Passing reports that the release has passed the check of a server once, before Finished.
+func (c *Command) Passing() {
+	if c.stage == stageInstall {
+		c.rollout.hasWorked = true
+	}
+}
+
 // Finished passes the result of one of CommandEffects.Start.
 func (c *Command) Finished(now time.Time, server string, r Result) {
 	switch {
@@ -89,12 +99,15 @@ func (c *Command) noteInstall(server string, r Result) {
 	c.hasStarted = c.hasStarted || r.Outcome.Started()
 	t.isReverted = r.Revert == OK
 	t.mayHave = r.Outcome.Started() && !t.isReverted
-	// The release has repaired a server that was down before. An undo would take it down again.
-	t.needsUndo = r.Outcome == OK && !r.WasDown || r.Outcome == Unknown && t.mayHave
+	// An undo might take down a server that the release has repaired. Its lease ends only when the
+	// wanted version serves on another one.
+	replacedWorkingVersion, mayHaveInstalled := r.Outcome == OK && !r.WasDown, r.Outcome == Unknown && t.mayHave
+	t.needsUndo = replacedWorkingVersion || mayHaveInstalled
 	c.report(server, r.Outcome, r.Detail)
 	switch {
 	case r.Outcome == OK:
 		c.watch.changed = append(c.watch.changed, server)
+		c.Passing()
 	case r.Revert != "" && r.Revert != OK:
 		if c.failedFirst == server {
 			c.summary.Problem = "" // the following problem says more

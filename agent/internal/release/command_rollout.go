@@ -16,6 +16,8 @@ type rollout struct {
 	timeout  time.Duration
 	entries  []*entry // the servers without a result, sorted by name
 	isHalted bool
+	// hasWorked reports that the version has passed its check once, on any server.
+	hasWorked bool
 }
 
 // entry is a server in a rollout.
@@ -52,8 +54,11 @@ func (r *rollout) next(now time.Time, targets map[string]*target) (starts []Star
 		return 3
 	}
 	order := slices.SortedStableFunc(slices.Values(r.entries), func(a, b *entry) int { return rank(a) - rank(b) })
-	for _, e := range order[:min(len(order), r.batch)] {
-		if e.isActive || now.Before(e.retryAt) {
+	for n, e := range order {
+		// In an outage, the first server that recovers gets all requests. It cannot last alone.
+		needsNoRoom := r.hasWorked && targets[e.server].isDown
+		hasRoom := n < r.batch || needsNoRoom
+		if !hasRoom || e.isActive || now.Before(e.retryAt) {
 			continue
 		}
 		e.isActive, e.wasAsked, e.since = true, true, cmp.Or(e.since, now)

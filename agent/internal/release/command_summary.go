@@ -32,6 +32,7 @@ type Summary struct {
 	// Superseded reports that a later release has begun. Interrupted reports that Problem is an
 	// interruption.
 	Superseded, Interrupted bool
+	Purpose                 Purpose // empty if the survey has not ended
 }
 
 // hasAnsweredCommit returns false while the server is still writing, or may be restarting.

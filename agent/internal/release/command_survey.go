@@ -42,7 +42,7 @@ func (c *Command) survey(now time.Time) {
 			c.noteRefusal(name, Result{Outcome: Skipped, Detail: r.Status.StoreError})
 		}
 	}
-	c.round = nil
+	c.round, c.summary.Purpose = nil, c.choosePurpose()
 	mayStart := c.checkServers()
 	if !mayStart {
 		return

@@ -63,6 +63,7 @@ func playCases(t *testing.T, cases map[string]commandCase) {
 			for _, name := range slices.Sorted(maps.Keys(y.call.reports)) {
 				results = append(results, is(y.call.reports[name].Outcome, y.call.reports[name].Detail))
 			}
+			y.call.summary.Purpose = "" // see TestOnlyANewVersionHasALease
 			want(t, "the summary", *y.call.summary, c.summary)
 			want(t, "the results", results, c.results)
 			if c.versions != nil {
@@ -343,7 +344,8 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.run(time.Minute)
 				y.lifetimes["v2"], y.web3.worksUntil = 0, epoch
 			},
-			summary: failed("the install has failed on web3", ""), results: []Result{skipped, skipped, reverted},
+			summary: failed("the install has failed on web3", "3"),
+			results: []Result{skipped, skipped, is(Unhealthy, "status 503; not reverted: it was down before the install")},
 		},
 		"third fails": {
 			play:    breaksOnWeb3,

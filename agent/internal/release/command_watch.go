@@ -94,6 +94,9 @@ func (c *Command) examine(now time.Time, server string, r Reply) (isFinal bool) 
 	case status.Installed != c.stamp:
 		// The host was restored from a backup, or has lost its file.
 		c.relapse(server, Unknown, detailReplaced)
+	case status.Health == Down && status.Starting && !isOverdue:
+		// After a reboot, the service may start later than its agent.
+		return false
 	case status.Health == Down:
 		c.relapse(server, Unhealthy, status.Problem)
 	case status.Health == Serving && status.Lapsed:

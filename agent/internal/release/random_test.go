@@ -80,6 +80,7 @@ func (y *history) play() {
 		y.run(y.upTo(pace))
 	}
 	y.recover()
+	y.playBadDay()
 }
 
 func (y *history) release(h *host) {
@@ -141,29 +142,33 @@ func (y *history) faults() map[string]func(*host) {
 		}
 	}
 	return map[string]func(*host){
-		"crash":               stopsFor((*host).crash, y.outage),
-		"kill the agent":      stopsFor((*host).killAgent, y.outage),
-		"restart the agent":   stopsFor((*host).killAgent, y.latency),
-		"leave":               stopsFor((*host).leave, y.outage),
-		"restore":             stopsFor(y.restore, y.outage),
-		"most agents leave":   func(*host) { y.eachButTwo(stopsFor((*host).leave, func() time.Duration { return outageMax })) },
-		"new host":            y.newHost,
-		"service dies":        y.killService,
-		"maintenance":         func(h *host) { forAWhile(y, &h.maintenance, true, true) },
-		"cut":                 func(h *host) { forAWhile(y, &h.side, 1, true) },
-		"split":               func(*host) { y.eachButTwo(func(h *host) { forAWhile(y, &h.side, 1, true) }) },
-		"cut the command":     func(*host) { forAWhile(y, &y.ci.side, 1, true) },
-		"cut the balancer":    func(*host) { forAWhile(y, &y.balancer.side, 2, true) },
-		"full disk":           func(h *host) { forAWhile(y, &h.isDiskFull, true, false) },
-		"remove the key":      func(h *host) { forAWhile(y, &h.lacksKey, true, true) },
-		"downloads fail":      func(*host) { forAWhile(y, &y.downloadsFail, true, false) },
-		"wrong clock":         func(*host) { y.skew = pick(y.site, -time.Hour, 0, time.Hour) },
-		"version rots":        func(h *host) { y.lifetimes[h.version] = 0 },
-		"replay a commit":     y.replay,
-		"kill the command":    withCall((*call).kill),
-		"interrupt":           withCall((*call).interrupt),
-		"second command":      withCall(func(c *call) { y.startCall(c.release.Version, c.options) }),
-		"restart agent of CI": y.restartCI,
+		"crash":                 stopsFor((*host).crash, y.outage),
+		"kill the agent":        stopsFor((*host).killAgent, y.outage),
+		"restart the agent":     stopsFor((*host).killAgent, y.latency),
+		"leave":                 stopsFor((*host).leave, y.outage),
+		"restore":               stopsFor(y.restore, y.outage),
+		"most agents leave":     func(*host) { y.eachButTwo(stopsFor((*host).leave, func() time.Duration { return outageMax })) },
+		"new host":              y.newHost,
+		"service dies":          y.killService,
+		"hiccup":                func(h *host) { h.hiccup(y.upTo(15 * time.Second)) },
+		"reboot":                func(h *host) { h.reboot(y.outage(), y.upTo(8*time.Second)) },
+		"overload":              func(*host) { forAWhile(y, &y.needed, 2, true) },
+		"script ends its agent": func(h *host) { forAWhile(y, &h.scriptEndsAgent, true, false) },
+		"maintenance":           func(h *host) { forAWhile(y, &h.maintenance, true, true) },
+		"cut":                   func(h *host) { forAWhile(y, &h.side, 1, true) },
+		"split":                 func(*host) { y.eachButTwo(func(h *host) { forAWhile(y, &h.side, 1, true) }) },
+		"cut the command":       func(*host) { forAWhile(y, &y.ci.side, 1, true) },
+		"cut the balancer":      func(*host) { forAWhile(y, &y.balancer.side, 2, true) },
+		"full disk":             func(h *host) { forAWhile(y, &h.isDiskFull, true, false) },
+		"remove the key":        func(h *host) { forAWhile(y, &h.lacksKey, true, true) },
+		"downloads fail":        func(*host) { forAWhile(y, &y.downloadsFail, true, false) },
+		"wrong clock":           func(*host) { y.skew = pick(y.site, -time.Hour, 0, time.Hour) },
+		"version rots":          func(h *host) { y.lifetimes[h.version] = 0 },
+		"replay a commit":       y.replay,
+		"kill the command":      withCall((*call).kill),
+		"interrupt":             withCall((*call).interrupt),
+		"second command":        withCall(func(c *call) { y.startCall(c.release.Version, c.options) }),
+		"restart agent of CI":   y.restartCI,
 	}
 }
 
@@ -247,6 +252,30 @@ func (y *history) hasCaughtUp() bool {
 	_, isBroken := y.lifetimes[wanted.Version]
 	return !slices.ContainsFunc(y.hosts, func(h *host) bool {
 		isLast := h.serves() && y.judge.count((*host).serves) == 1
-		return h.file.Record != wanted || wanted.Stamp.After(h.file.Installed) && !isBroken && !isLast
+		differs := wanted.Stamp.After(h.file.Installed) || y.hasLease(h, wanted)
+		return h.file.Record != wanted || (differs && !isBroken && !isLast && !y.mayKeep(h, wanted))
 	})
+}
+
+// hasLease reports whether h has an uncommitted version that is certainly leased.
+func (y *history) hasLease(h *host, wanted *Record) bool {
+	c := y.judge.callOf(h.file.Installed)
+	return c != nil && c.release.Stamp.After(wanted.Stamp) && len(c.options.Canaries) == 0 && c.history.hadRecord && !y.judge.wasWanted(c)
+}
+
+// mayKeep reports whether h has a reason not to return to the wanted version.
+func (y *history) mayKeep(h *host, wanted *Record) bool {
+	for _, c := range y.calls {
+		if !c.release.Stamp.After(wanted.Stamp) {
+			continue
+		}
+		isRollback := y.judge.wasWanted(c) && len(c.options.Canaries) == 0 && len(c.history.touched) > 0
+		if isRollback && h.file.Installed.After(wanted.Stamp) {
+			return true
+		}
+		if slices.Contains(c.history.repaired, h) && y.serving(wanted.Version) == 0 {
+			return true
+		}
+	}
+	return false
 }

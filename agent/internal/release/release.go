@@ -47,6 +47,7 @@ type Release struct {
 	Version string
 	Stamp   Stamp
 	Plan
+	Purpose Purpose // empty in a record
 }
 
 // Record is a committed release. It is immutable.
@@ -121,6 +122,8 @@ type Result struct {
 	WasDown bool
 	// Revert is the outcome of the revert after a failed install. It is empty without a revert.
 	Revert Outcome
+	// Unanswered reports that the server has no turn, and that other servers have not replied.
+	Unanswered bool
 }
 
 // Parts of details that package run also produces or classifies. They are on the wire.

@@ -25,6 +25,7 @@ type round struct {
 	repeats []repeat // oldest first
 	waiting int      // questions in progress
 	replies map[string]datedReply
+	open    map[string]bool // the servers that were asked, and have no final reply
 }
 
 type repeat struct {
@@ -38,7 +39,7 @@ type datedReply struct {
 }
 
 func newRound(now time.Time, servers []string) *round {
-	return &round{began: now, size: len(servers), unasked: slices.Clone(servers), replies: make(map[string]datedReply)}
+	return &round{began: now, size: len(servers), unasked: slices.Clone(servers), replies: make(map[string]datedReply), open: make(map[string]bool)}
 }
 
 // questions returns the questions to send now, as copies of q.
@@ -51,6 +52,7 @@ func (r *round) questions(now time.Time, q Question) (questions []Question) {
 	for len(r.unasked) > 0 && r.waiting < questionsMax {
 		q.Server, r.unasked = r.unasked[0], r.unasked[1:]
 		r.waiting++
+		r.open[q.Server] = true
 		questions = append(questions, q)
 	}
 	return questions
@@ -60,9 +62,11 @@ func (r *round) questions(now time.Time, q Question) (questions []Question) {
 func (r *round) note(now time.Time, server string, reply Reply, isFinal bool) {
 	r.waiting--
 	r.replies[server] = datedReply{reply, now}
-	if !isFinal {
-		r.repeats = append(r.repeats, repeat{server, now.Add(repeatInterval)})
+	if isFinal {
+		delete(r.open, server)
+		return
 	}
+	r.repeats = append(r.repeats, repeat{server, now.Add(repeatInterval)})
 }
 
 // hasAskedAll reports whether each server has a reply, which need not be final.

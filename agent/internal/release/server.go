@@ -10,6 +10,8 @@ import (
 const (
 	// watchTime is how long the check repeats quickly after a fresh result was needed.
 	watchTime = 5 * time.Second
+	// recordTimeout is how long an agent that starts in maintenance waits for other servers.
+	recordTimeout = time.Minute
 	// namesMax limits each list of names in a Status, so that it fits into a reply.
 	namesMax = 200
 )
@@ -77,7 +79,15 @@ type Server struct {
 	catchUp catchUp
 	job     *job // nil unless an install is in progress
 
+	commands commands
+	turnWait turnWait
+	// awaitsRecord drains a server that has started in maintenance, and may have missed a release.
+	awaitsRecord bool
+
 	highestStart Stamp     // of the starts that commands have sent
+	startedAt    time.Time // of the agent
+	firstUpAt    time.Time // when this agent first saw the service up; zero before that
+	servedAt     time.Time // like announcedAt, but zero for a service that has never been announced
 	settledAt    time.Time // of the start, or the end of the last install or maintenance
 	announcedAt  time.Time // when the service was last seen announced as up
 	watchUntil   time.Time
@@ -88,10 +98,16 @@ type Server struct {
 
 // NewServer returns the server of an agent that has found stored in its file.
 func NewServer(now time.Time, stored State, random *rand.Rand) *Server {
-	s := &Server{random: random, state: stored, storage: storage{attempted: stored}, settledAt: now, announcedAt: now}
+	s := &Server{random: random, state: stored, storage: storage{attempted: stored}, startedAt: now, settledAt: now, announcedAt: now}
 	s.peers.nextPoll = now.Add(pollInterval)
 	if stored.Held {
 		s.warn("stays drained until an install succeeds")
+	}
+	if stored.Installed != (Stamp{}) {
+		s.servedAt = now // after a reboot, the service may start later than its agent
+	}
+	if stored.CutOff > 0 {
+		s.pauseAfterCutOff(now)
 	}
 	return s
 }
@@ -100,21 +116,28 @@ func NewServer(now time.Time, stored State, random *rand.Rand) *Server {
 func (s *Server) Observe(now time.Time, h Host) {
 	// The drain counts from the first observation that no longer shows the service as up.
 	if h.Announced || s.host.Announced {
-		s.announcedAt = now
+		s.announcedAt, s.servedAt = now, now
+	}
+	if h.Check.Up {
+		s.firstUpAt = cmp.Or(s.firstUpAt, now)
 	}
 	s.host = h
 	if h.Maintenance {
 		// The operator may stop the service, and repair what has made installs fail.
-		s.settledAt = now
+		s.settledAt, s.state.CutOff = now, 0
 		s.catchUp.reset()
 	}
 	s.holdInMaintenance(now)
+	// The maintenance may end before the agent has joined. The time limit is for a server that
+	// finds no other.
+	mayBeBehind := !s.peers.hasAskedAll && now.Sub(s.startedAt) < recordTimeout && !s.isAlone()
+	s.awaitsRecord = mayBeBehind && (s.awaitsRecord || h.Maintenance)
 }
 
 // holdInMaintenance drains a server that has missed a release during its maintenance. The hold
 // begins before the maintenance ends, so that the old version is not announced even for a moment.
 func (s *Server) holdInMaintenance(now time.Time) {
-	if s.host.Maintenance && s.needsCatchUp(now) && !s.state.Held {
+	if (s.host.Maintenance || s.awaitsRecord) && s.needsCatchUp(now) && !s.state.Held {
 		s.state.Held = true
 		s.log("stays drained after its maintenance until it has caught up")
 	}
@@ -132,7 +155,7 @@ func (s *Server) Learn(now time.Time, r *Record) {
 	if !r.Stamp.IsPlausible(now) || !r.Stamp.After(s.state.Record.stamp()) {
 		return
 	}
-	s.state.Record = r
+	s.state.setRecord(r)
 	s.catchUp.noteRecord(r.Stamp)
 	s.log("wants %s, released by %s at %s", r.Version, r.Signer, time.UnixMilli(r.Released).UTC().Format(time.RFC3339))
 	s.holdInMaintenance(now)
@@ -157,13 +180,17 @@ func (s *Server) Verified(r *Record, problem string) {
 func (s *Server) Replied(now time.Time, q Question, r Reply) {
 	if r.Record != nil {
 		s.Learn(now, r.Record)
+		if r.Status != nil {
+			// A new host, or one that was away, must recognise a rollback like the others.
+			s.state.Remember(r.Status.History)
+		}
 	}
 	if r.Status != nil && highest(now, r.Status.Wanted).After(s.state.Record.stamp()) {
 		// The peer's record is higher, but was not accepted: this host lacks the new key.
 		s.catchUp.noteRejected(now, q.Server, r)
 	}
 	if q.round == nil {
-		s.peers.waiting--
+		s.peers.noteReply(r.Status != nil)
 		return
 	}
 	q.round.note(now, q.Server, r, r.Status == nil || r.Status.Health != Checking)
@@ -197,10 +224,12 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 	isAhead := s.job != nil && s.job.hasRun && !s.job.installsRecord()
 	status := Status{
 		Wanted: s.state.Record.stamp(), Installed: s.state.Installed, Highest: s.highest(now), Version: s.state.Version,
-		Health: s.health(since), Problem: s.host.Check.Problem, Lapsed: s.host.Check.DownAt.After(s.settledAt),
+		Health: s.health(since), Problem: s.host.Check.Problem, Lapsed: s.hasLapsed(),
 		Marked: s.state.KeepsTurn || s.job != nil && s.job.isMarked, Behind: s.needsCatchUp(now) && !isAhead,
 		RecordError: s.catchUp.obstacle(now), LastError: s.lastError,
 		Failed: s.peers.failed[:min(len(s.peers.failed), namesMax)], Reserves: s.peers.reserves[:min(len(s.peers.reserves), namesMax)],
+		HasLeases: true, History: s.state.History(), Running: s.running(now), Rollback: s.state.Rollback,
+		Starting: s.firstUpAt.IsZero(), Stopped: s.commands.stopped, StoppedBy: s.commands.stoppedBy,
 	}
 	if s.storage.hasTried(s.stateToStore()) {
 		status.Stored, status.StoreError = s.storage.failure == "", s.storage.failure
@@ -208,7 +237,17 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 	if status.Behind {
 		status.LastError = cmp.Or(s.catchUp.waitsFor, s.lastError)
 	}
+	if s.awaitsRecord && !s.host.Maintenance {
+		status.LastError = "waits for the record of another server"
+	}
+	status.LastError = cmp.Or(s.turnWait.text(now), status.LastError)
 	return status
+}
+
+// hasLapsed is false for a service that was down only because it had not started yet.
+func (s *Server) hasLapsed() bool {
+	downAt := s.host.Check.DownAt
+	return !s.firstUpAt.IsZero() && downAt.After(s.firstUpAt) && downAt.After(s.settledAt)
 }
 
 func (s *Server) highest(now time.Time) Stamp {
@@ -262,7 +301,7 @@ func (s *Server) Tick(now time.Time) ServerEffects {
 
 // Announcement returns what the agent must announce now.
 func (s *Server) Announcement(now time.Time) Announcement {
-	a := Announcement{Version: s.state.Version, Drained: s.state.Held, Watched: now.Before(s.watchUntil)}
+	a := Announcement{Version: s.state.Version, Drained: s.state.Held || s.awaitsRecord, Watched: now.Before(s.watchUntil)}
 	if j := s.job; j != nil {
 		a.Drained = a.Drained || j.phase == draining || j.phase == storing || j.phase == running
 		// A balancer that loses contact lists a deploying server as soon as it passes the check.

@@ -76,7 +76,57 @@ func (s *Server) needsCatchUp(now time.Time) bool {
 	// Only an install ends a hold, also if the rejected record behind it is no longer reported. An
 	// agent that has restarted can tell that only after its join.
 	canEndHold := s.state.Held && s.state.Record != nil && len(s.peers.alive) > 0
-	return s.state.isBehind() || isBehindRejected || canEndHold
+	return s.state.isBehind() || isBehindRejected || canEndHold || s.hasLeaseLapsed(now)
+}
+
+// pauseAfterCutOff restores the backoff of an agent whose installs have ended it, as a script does
+// that restarts the agent or reboots the host.
+func (s *Server) pauseAfterCutOff(now time.Time) {
+	for n := 0; n < s.state.CutOff && s.catchUp.pause < retryMax; n++ {
+		s.catchUp.noteFailure(now)
+	}
+	s.lastError = fmt.Sprintf("its agent ended during the last install (%d in a row); the script must not restart it", s.state.CutOff)
+	s.warn("tries to catch up again in %v: %s", s.catchUp.pause, s.lastError)
+}
+
+// awaitedRollback returns why no catch-up may start because of a rollback, or "". The record is the
+// version that the rollback is to replace. other is a notice that another server has, or nil.
+func (s *Server) awaitedRollback(now time.Time, other *Notice) string {
+	rollback := s.commands.rollback
+	switch {
+	case rollback.lasts(now, s.state.Record.stamp()):
+		return "a rollback to " + rollback.Version + " has begun"
+	case other != nil && other.Purpose == ForRollback:
+		// This server has joined since the last notice.
+		return "a rollback to " + other.Version + " has begun"
+	}
+	return ""
+}
+
+// objection returns why the catch-up j must wait, or "". others has the replies of all servers.
+func (s *Server) objection(now time.Time, j *job, others tally) string {
+	if why := s.awaitedRollback(now, others.running); why != "" {
+		return why
+	}
+	// A server that works, or has a rollback, has something to lose. Any other may merely have
+	// crashed, and then the record repairs it.
+	hasMoreThanRecord := j.isMarked || s.state.Rollback != ""
+	if s.state.WasDown && hasMoreThanRecord && others.servingWanted == 0 {
+		return s.state.Record.Version + " was down here, and serves on no other server"
+	}
+	isLapse := s.state.isAhead() && !s.state.Held
+	switch rollback := cmp.Or(s.state.Rollback, others.rollback); {
+	case !isLapse:
+		return ""
+	case others.running != nil:
+		// The command cannot reach this server, or has not yet.
+		return "a release of " + others.running.Version + " is in progress"
+	case rollback != "":
+		return "the rollback to " + rollback + " is unfinished"
+	case others.replied == 0 && !s.isAlone():
+		return "no other server has replied, and one may have the commit"
+	}
+	return ""
 }
 
 func (s *Server) startCatchUp(now time.Time) {
@@ -87,17 +137,23 @@ func (s *Server) startCatchUp(now time.Time) {
 		s.endCatchUp(now, Result{Outcome: Skipped, Detail: obstacle})
 		return
 	}
+	if why := s.awaitedRollback(now, nil); why != "" {
+		// Even the mark of an attempt would delay the rollback.
+		s.endCatchUp(now, Result{Outcome: Busy, Detail: why})
+		return
+	}
 	s.askForTurn(now, &job{kind: catchingUp, release: s.state.Record.Release})
 }
 
 func (s *Server) endCatchUp(now time.Time, r Result) {
 	c := &s.catchUp
 	switch r.Outcome {
-	case InMaintenance:
+	case InMaintenance, NotInstalled:
+		// No attempt is needed now, so nothing has failed.
 	case OK:
 		s.effects.CaughtUp = &r
 	case Busy:
-		c.waitsFor = "waits for its turn: " + r.Detail
+		c.waitsFor = waitsForTurnBecause + r.Detail
 		if c.attempts == 0 {
 			s.log("is behind, and %s", c.waitsFor)
 		}

@@ -166,3 +166,89 @@ func TestIdleServerAsksOnePeerAtATime(t *testing.T) {
 	want(t, "the questions", len(b.asked), 22)
 	want(t, "the writes", b.writes, 0)
 }
+
+func TestInstallsThatEndTheAgentHavePauses(t *testing.T) {
+	for name, end := range map[string]func(*bench){
+		"crash": func(*bench) {},
+		"shutdown": func(b *bench) {
+			b.host.IsLeaving, b.host.Obstacle = true, "leaving"
+			b.run(tick)
+			b.ScriptEnded(b.now, "signal: terminated")
+			b.run(sec)
+		},
+	} {
+		b := newBench(t, installedState(1))
+		b.Start(b.now, releaseOf(2))
+		var pauses []time.Duration
+		for range 5 {
+			pauses = append(pauses, b.awaitScript().Truncate(10*sec)/sec)
+			end(b)
+			b = newBench(t, b.file)
+		}
+		want(t, "the pauses in seconds after a "+name, pauses, []time.Duration{0, 0, 30, 60, 120})
+		want(t, "LastError", b.status().LastError, "its agent ended during the last install (4 in a row); the script must not restart it")
+		b.playScript("exit status 1")
+		b.run(sec)
+		want(t, "the pause after a restart that follows a failure", newBench(t, b.file).awaitScript().Truncate(10*sec), 0)
+	}
+}
+
+func TestRollbackHoldsCatchUpsBack(t *testing.T) {
+	for name, begin := range map[string]func(*bench){
+		"before the turn":  func(b *bench) {},
+		"during the drain": func(b *bench) { b.until(func() bool { return b.shown.Drained }) },
+	} {
+		b := newBench(t, installedState(1))
+		b.Learn(b.now, recordOf(2))
+		begin(b)
+		b.Notify(b.now, noticeOf(3, ForRollback))
+		b.run(tick)
+		b.asked = nil
+		b.run(20 * sec)
+		want(t, "the questions for a turn "+name, b.asked, nil)
+		want(t, "LastError "+name, b.status().LastError, waitsForTurnBecause+"a rollback to v3 has begun")
+		b.Learn(b.now, recordOf(3))
+		want(t, "the wait after the commit", b.awaitScript().Truncate(10*sec), 0)
+		want(t, "the scripts", b.scripts, []string{"v3"})
+	}
+}
+
+func TestRollbackDoesNotWaitForADeadVersionToStart(t *testing.T) {
+	state := State{Record: recordOf(2)}
+	state.Record.WaitHealthy = time.Hour
+	b := newBench(t, state)
+	b.isBroken = true
+	b.playScript("")
+	r := releaseOf(3)
+	b.Start(b.now, r)
+	b.run(time.Minute)
+	want(t, "busy for another release", b.IsActive(), true)
+	r.Purpose = ForRollback
+	b.Start(b.now, r)
+	b.run(sec)
+	want(t, "busy for a rollback", b.IsActive(), false)
+}
+
+func TestStartInMaintenanceWaitsForTheRecord(t *testing.T) {
+	for name, c := range map[string]struct {
+		reply Reply
+		want  Health
+		took  time.Duration
+	}{
+		"behind":   {Reply{Status: &Status{Wanted: releaseOf(2).Stamp}, Record: recordOf(2)}, Installing, 0},
+		"current":  {Reply{Status: &Status{Wanted: releaseOf(1).Stamp}}, Serving, 0},
+		"no reply": {Reply{}, Serving, recordTimeout - 20*sec},
+	} {
+		b := &bench{Server: NewServer(epoch, installedState(1), nil), t: t, now: epoch, peers: map[string]Reply{"a": c.reply}}
+		b.host.Maintenance = true
+		b.run(sec)
+		b.host.Maintenance = false
+		b.run(19 * sec)
+		want(t, name+": announced before the join", b.host.Announced, false)
+		b.random = newBench(t, State{}).random
+		b.SetMembers([]Member{{Name: "a", Presence: Alive}})
+		took := b.until(func() bool { return b.host.Announced || len(b.scripts) > 0 })
+		want(t, name+": the wait", took.Truncate(10*sec), c.took)
+		want(t, name+": the health", b.status().Health, c.want)
+	}
+}

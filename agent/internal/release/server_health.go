@@ -23,6 +23,9 @@ func (c Check) failsSince(t time.Time) bool {
 	return c.Down && c.FailedAt.After(c.PassedAt) && !c.FailedAt.Before(t)
 }
 
+// WaitsForLasting is the result of Server.Progress during Plan.HealthyFor. It is on the wire.
+const WaitsForLasting = "its check to keep passing"
+
 // trial judges a service after its script. The check must begin to pass within Plan.WaitHealthy,
 // and then keep passing for Plan.HealthyFor.
 type trial struct {
@@ -38,7 +41,7 @@ func (t *trial) judge(now time.Time, c Check, p Plan) (Outcome, string) {
 		t.passing = cmp.Or(t.passing, now)
 		// Only an attempt after the period proves that the service has lasted.
 		if p.HealthyFor > 0 && c.PassedAt.Before(t.passing.Add(p.HealthyFor)) {
-			return "", "its check to keep passing"
+			return "", WaitsForLasting
 		}
 		return OK, ""
 	}

@@ -32,20 +32,22 @@ const (
 // job is an install in progress.
 type job struct {
 	kind    kind
-	release Release // of the command; in a catch-up, of the record at its start
-	waiting *Plan   // of the latest command that waits for the job; may be nil
+	release Release  // of the command; in a catch-up, of the record at its start
+	waiting *Release // of the latest command that waits for the job; may be nil
 	phase   phase
 	since   time.Time // start of the phase
 
 	round             *round
 	isMarked, wasDown bool
+	skipsRevert       bool // the service was down with the version that a revert would install
 
-	hasRun      bool    // a script has begun
-	isReverting bool    // the release of the command has failed
-	target      Release // of the last script
-	trial       trial
-	waitsFor    string // in the phase checking
-	result      Result
+	hasRun       bool    // a script has begun
+	hasRunRecord bool    // that script installs the record
+	isReverting  bool    // the release of the command has failed
+	target       Release // of the last script
+	trial        trial
+	waitsFor     string // in the phase checking
+	result       Result
 }
 
 func (j *job) enter(now time.Time, p phase) { j.phase, j.since = p, now }
@@ -63,13 +65,27 @@ func (j *job) turnPlan() Plan {
 	return plan
 }
 
+// recoveryTime returns how long after it has last served the server still needs a turn. No operator
+// waits for a catch-up, so that allows the time in which the service may start.
+func (j *job) recoveryTime() time.Duration {
+	if j.kind == catchingUp {
+		return max(hiccupTime, j.release.WaitHealthy)
+	}
+	return hiccupTime
+}
+
 // trialPlan returns how the service is judged: no longer than the command that waits for it asks.
 // After a release with -healthy-for=20m, a rollback would otherwise time out behind its install or
 // a catch-up, and the undo of the next release would time out at its first server.
 func (j *job) trialPlan() Plan {
 	plan := j.target.Plan
-	if j.waiting != nil {
-		plan.HealthyFor = min(plan.HealthyFor, j.waiting.HealthyFor)
+	if j.waiting == nil {
+		return plan
+	}
+	plan.HealthyFor = min(plan.HealthyFor, j.waiting.HealthyFor)
+	if j.waiting.Purpose == ForRollback && j.waiting.Stamp != j.release.Stamp && j.installsRecord() {
+		// In an outage, a rollback must not wait a minute for the dead version to start.
+		plan.WaitHealthy = min(plan.WaitHealthy, Freshness)
 	}
 	return plan
 }
@@ -79,6 +95,13 @@ func (j *job) trialPlan() Plan {
 func (s *Server) Start(now time.Time, r Release) *Result {
 	// Even a busy server notes the stamp, so that the command of an earlier release makes way.
 	s.highestStart = highest(now, s.highestStart, r.Stamp)
+	if s.commands.stopped.After(r.Stamp) {
+		return &Result{Outcome: Skipped, Detail: s.commands.stoppedBy + " before the script started"}
+	}
+	if r.Purpose == ForLease {
+		// The first notice may still be on its way.
+		s.commands.renewal = claim{Notice{Stamp: r.Stamp}, now}
+	}
 	return s.begin(now, &job{kind: releasing, release: r})
 }
 
@@ -94,10 +117,10 @@ func (s *Server) begin(now time.Time, j *job) *Result {
 	case s.highest(now).After(j.release.Stamp):
 		return &Result{Outcome: Superseded, Detail: detailSuperseded}
 	case s.job != nil:
-		s.job.waiting = &j.release.Plan
+		s.job.waiting = &j.release
 		return &Result{Outcome: Busy, Detail: "another install is in progress"}
 	}
-	j.waiting = &j.release.Plan
+	j.waiting = &j.release
 	s.askForTurn(now, j)
 	return nil
 }
@@ -152,6 +175,14 @@ func (s *Server) Progress() (hasRun bool, waitsFor string) {
 
 // IsReverting reports whether the install in progress has failed. The driver tells its command.
 func (s *Server) IsReverting() bool { return s.job != nil && s.job.isReverting }
+
+// HasPassed reports whether the release of a command has passed the check once, in the install in
+// progress. One attempt is enough, because the load of an outage may fail the next. The driver tells
+// its command.
+func (s *Server) HasPassed() bool {
+	j := s.job
+	return j != nil && !j.installsRecord() && j.phase == checking && !s.host.Check.PassedAt.Before(j.trial.began)
+}
 
 // advance takes the job at most one phase further, so that the driver applies a drain before the
 // next phase relies on it.
@@ -227,7 +258,13 @@ func (s *Server) reconsider(now time.Time) *Result {
 	case j.kind == catchingUp && s.catchUp.obstacle(now) != "":
 		// The replies for the turn have shown that the record is outdated, or its key was removed.
 		return &Result{Outcome: Skipped, Detail: s.catchUp.obstacle(now)}
+	case j.kind == catchingUp && !s.needsCatchUp(now):
+		// The commit of the installed version has arrived, or a command has renewed its lease.
+		return &Result{Outcome: NotInstalled}
+	case j.kind == catchingUp && s.awaitedRollback(now, nil) != "":
+		return &Result{Outcome: Busy, Detail: s.awaitedRollback(now, nil)}
 	case !j.installsRecord():
+		// The remaining cases concern the record.
 	case s.state.Record == nil && (j.phase != asking || j.round.hasAskedAll()):
 		// A new host may get its first record only with the replies for its turn.
 		return &Result{Outcome: Skipped, Detail: "no earlier release was committed"}
@@ -248,9 +285,8 @@ func (s *Server) runScript(now time.Time) {
 	}
 	script.Version = j.target.Version
 	s.effects.Script = script
-	s.state.Version, s.state.Installed = Unfinished, Stamp{}
-	s.state.KeepsTurn = s.state.KeepsTurn || j.isMarked
-	j.hasRun = true
+	s.state.beginScript(j)
+	j.hasRun, j.hasRunRecord = true, j.installsRecord()
 	j.enter(now, running)
 	switch {
 	case j.kind == catchingUp:
@@ -283,6 +319,7 @@ func (s *Server) awaitCheck(now time.Time) {
 func (s *Server) succeed(now time.Time) {
 	j := s.job
 	s.state.Version, s.state.Installed, s.state.KeepsTurn = j.target.Version, j.target.Stamp, false
+	s.state.Leased, s.state.CutOff = j.target.Purpose == ForLease, 0
 	// A held server must not serve if the next release was committed during its install.
 	s.state.Held = s.state.Held && s.state.isBehind()
 	s.catchUp.reset()
@@ -312,6 +349,9 @@ func (s *Server) fail(now time.Time, failure Result) {
 	case j.isReverting:
 		j.result.Revert = failure.Outcome
 		j.result.Detail += "; failed to revert to " + s.lastError
+	case j.skipsRevert && !worksWithoutTurn && s.state.Record != nil:
+		j.result = failure
+		j.result.Detail += "; not reverted: it was down before the install"
 	case j.kind == releasing && !worksWithoutTurn:
 		j.result, j.isReverting = failure, true
 		j.enter(now, draining)
@@ -326,6 +366,11 @@ func (s *Server) fail(now time.Time, failure Result) {
 // down may have killed that script halfway, so the next agent must not announce the service.
 func (s *Server) concludeFailure(now time.Time) {
 	s.state.Held = s.state.Held || s.host.IsLeaving
+	if s.host.IsLeaving && s.job.hasRunRecord {
+		s.state.CutOff++ // the script itself may have stopped the agent
+	} else {
+		s.state.CutOff = 0
+	}
 	s.job.enter(now, concluding)
 }
 
@@ -357,6 +402,17 @@ func (s *Server) end(now time.Time) {
 		// The server is behind now, but its catch-up would repeat the revert that has just failed.
 		s.catchUp.noteFailure(now)
 	}
+	if j.result.Outcome == Busy {
+		s.noteTurnWait(now, j)
+	}
 	j.result.WasDown = j.wasDown
 	s.effects.Finished = &j.result
+}
+
+// noteTurnWait keeps the reason why j has got no turn, and logs the first one of each release.
+func (s *Server) noteTurnWait(now time.Time, j *job) {
+	if s.turnWait.release != j.release.Stamp {
+		s.log("is asked for %s, and %s%s", j.release.Version, waitsForTurnBecause, j.result.Detail)
+	}
+	s.turnWait = turnWait{j.release.Stamp, j.result.Detail, now}
 }

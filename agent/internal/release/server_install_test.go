@@ -159,7 +159,7 @@ func TestPassWithAnotherCauseIsNoSuccess(t *testing.T) {
 func TestDoubtDoesNotTakeOutTheOnlyServerThatWorks(t *testing.T) {
 	b := newBench(t, installedState(1))
 	b.isBroken, b.peers["a"].Status.Health, b.peers["b"].Status.Health = true, Down, Down
-	b.run(sec)
+	b.run(hiccupTime + sec)
 	b.Start(b.now, releaseOf(2))
 	b.playScript("")
 	b.isBroken, b.host.OtherCause = false, "repaired"

@@ -17,6 +17,17 @@ type peers struct {
 	unasked  []string // sorted
 	waiting  int      // questions in progress
 	nextPoll time.Time
+
+	hasStatus bool // a server has replied
+	// hasAskedAll reports that the servers known at the join have been asked, and one has replied.
+	hasAskedAll bool
+}
+
+// noteReply notes the end of one of the questions.
+func (p *peers) noteReply(hasStatus bool) {
+	p.waiting--
+	p.hasStatus = p.hasStatus || hasStatus
+	p.hasAskedAll = p.hasAskedAll || (p.hasStatus && p.waiting+len(p.unasked) == 0)
 }
 
 // set replaces the servers. Each one that was not alive before is asked: all of them when the agent

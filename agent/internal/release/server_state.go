@@ -15,7 +15,31 @@ type State struct {
 	Held bool
 	// KeepsTurn reports that the service has not worked since a script began in a turn.
 	KeepsTurn bool
+
+	Earlier Earlier
+	// Leased reports that Version stays only if it is committed.
+	Leased bool
+
+	// The following last until the server gets another record.
+
+	// Rollback is the version of a rollback that has replaced the record here. It stays if a later
+	// release replaces that version too, and is empty once the record is installed again.
+	Rollback string
+	// WasDown reports that the service was down with the record when a release replaced that.
+	WasDown bool
+	// CutOff counts the installs of the record in a row that the agent has not survived.
+	CutOff int
 }
+
+// setRecord replaces the record by a later one.
+func (s *State) setRecord(r *Record) {
+	history := s.History()
+	s.Record, s.Rollback, s.WasDown, s.CutOff = r, "", false, 0
+	s.Remember(history)
+}
+
+// hasWanted reports whether the version of the record is installed, with any stamp.
+func (s State) hasWanted() bool { return s.Record != nil && s.Version == s.Record.Version }
 
 // isBehind reports whether the record has yet to be installed. A canary has a higher stamp than its
 // record, and is not behind.
@@ -25,7 +49,7 @@ func (s State) isBehind() bool { return s.Record.stamp().After(s.Installed) }
 // keep the server from accepting any later record.
 func (s *State) dropImplausible(now time.Time) {
 	if !s.Record.stamp().IsPlausible(now) {
-		s.Record = nil
+		s.Record, s.Earlier = nil, Earlier{}
 	}
 	s.Installed = highest(now, s.Installed)
 }
@@ -39,7 +63,30 @@ func (s *Server) stateToStore() State {
 	// The script may outlive the agent, or leave a version that no check has confirmed. The next
 	// agent must not announce that. The hold is not stored after a failure that the agent has seen
 	// to its end: a server whose downloads fail keeps serving, also after an upgrade of its agent.
-	return State{Record: state.Record, Version: Unfinished, Held: true, KeepsTurn: state.KeepsTurn || j.isMarked}
+	if j.phase == storing {
+		state.beginScript(j)
+	}
+	state.Held = true
+	if j.hasRunRecord || (j.phase == storing && j.installsRecord()) {
+		state.CutOff++
+	}
+	return state
+}
+
+// beginScript notes that the next script of j replaces the installed version.
+func (s *State) beginScript(j *job) {
+	s.Version, s.Installed, s.Leased = Unfinished, Stamp{}, false
+	// A server that was down takes nothing out. If it kept a turn without its revert, it would
+	// block the undo of the others.
+	s.KeepsTurn = s.KeepsTurn || (j.isMarked && !j.skipsRevert)
+	switch {
+	case j.installsRecord(), s.Record == nil, j.release.Version == s.Record.Version:
+		s.Rollback, s.WasDown = "", false
+	case j.release.Purpose == ForRollback:
+		s.Rollback, s.WasDown = j.release.Version, j.skipsRevert || s.WasDown
+	default:
+		s.WasDown = j.skipsRevert || s.WasDown
+	}
 }
 
 // storage decides when the file is written. One write is in progress at a time.

@@ -11,6 +11,9 @@ func TestTurnDependsOnTheOtherServers(t *testing.T) {
 	tooFew := func(have, want int) Result {
 		return Result{Outcome: Busy, Detail: fmt.Sprintf("too few other servers serve (%d; want %d)", have, want)}
 	}
+	noReply := func(from string) Result {
+		return Result{Outcome: Busy, Detail: "no reply from " + from + ", so too few other servers are known to serve (0; want 1)", Unanswered: true}
+	}
 	for name, c := range map[string]struct {
 		a, b         *Status
 		batch, minUp int
@@ -21,20 +24,20 @@ func TestTurnDependsOnTheOtherServers(t *testing.T) {
 	}{
 		"one is silent":         {a: serving, batch: 1, minUp: 1, want: Result{Outcome: OK}},
 		"one is undecided":      {a: serving, b: &Status{Health: Checking}, batch: 1, minUp: 1, want: Result{Outcome: OK}},
-		"alone":                 {batch: 1, minUp: 1, want: tooFew(0, 1)},
+		"alone":                 {batch: 1, minUp: 1, want: noReply("a, b")},
 		"alone, and allowed":    {batch: 1, want: Result{Outcome: OK}},
 		"batch is full":         {a: marked, b: marked, batch: 2, want: Result{Outcome: Busy, Detail: "a has the turn"}},
 		"batch has room":        {a: marked, b: serving, batch: 2, minUp: 1, want: Result{Outcome: OK}},
 		"marked does not count": {a: marked, b: serving, batch: 2, minUp: 2, want: tooFew(1, 2)},
-		"hung check":            {a: &Status{Health: Checking}, batch: 1, minUp: 1, want: tooFew(0, 1), took: patienceMin},
-		"slow check":            {a: &Status{Health: Checking}, batch: 1, minUp: 1, waitHealthy: time.Minute, want: tooFew(0, 1), took: time.Minute},
+		"hung check":            {a: &Status{Health: Checking}, batch: 1, minUp: 1, want: noReply("b"), took: patienceMin},
+		"slow check":            {a: &Status{Health: Checking}, batch: 1, minUp: 1, waitHealthy: time.Minute, want: noReply("b"), took: time.Minute},
 		"down needs no turn":    {a: marked, batch: 1, minUp: 1, isDown: true, want: Result{Outcome: OK, WasDown: true}},
 		"later release":         {a: &Status{Highest: releaseOf(3).Stamp}, batch: 1, want: Result{Outcome: Superseded, Detail: detailSuperseded}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, installedState(1))
 			b.peers, b.isBroken = map[string]Reply{"a": {Status: c.a}, "b": {Status: c.b}}, c.isDown
-			b.run(tick)
+			b.run(hiccupTime + sec)
 			r := releaseOf(2)
 			r.Batch, r.MinUp, r.WaitHealthy = c.batch, c.minUp, c.waitHealthy
 			b.Start(b.now, r)
@@ -99,4 +102,32 @@ func TestRoundPausesBeforeItAsksAgain(t *testing.T) {
 	r.note(epoch, "a", Reply{}, false)
 	want(t, "immediately", r.questions(epoch, Question{}), nil)
 	want(t, "later", r.questions(epoch.Add(sec), Question{}), []Question{{Server: "a", PassAgeMax: sec + Freshness, round: r}})
+}
+
+func TestServerThatHasJustServedNeedsATurn(t *testing.T) {
+	state := installedState(1)
+	for _, hasRebooted := range []bool{false, true} {
+		b := &bench{Server: NewServer(epoch, state, newBench(t, state).random), t: t, now: epoch, isBroken: hasRebooted}
+		b.run(sec)
+		b.isBroken = true
+		record := recordOf(2)
+		record.WaitHealthy = time.Minute
+		b.Learn(b.now, record)
+		if took := b.awaitScript(); took < 55*sec || took > 70*sec {
+			t.Errorf("after a reboot: %v: the last server has installed after %v, want about a minute", hasRebooted, took)
+		}
+	}
+}
+
+func TestWaitOfACommandIsShownAndLoggedOnce(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.peers["a"].Status.Marked = true
+	for range 3 {
+		b.Start(b.now, releaseOf(2))
+		b.wantResult(Result{Outcome: Busy, Detail: "a has the turn"})
+	}
+	want(t, "the log", b.lines, []Line{{false, "is asked for v2, and waits for its turn: a has the turn"}})
+	want(t, "LastError", b.status().LastError, "waits for its turn: a has the turn")
+	b.run(time.Minute)
+	want(t, "LastError after the command has gone", b.status().LastError, "")
 }

@@ -16,6 +16,9 @@ type call struct {
 
 	cancels     int
 	reverting   []*host
+	hasPassed   bool
+	notice      Notice // the last one
+	noticedAt   time.Time
 	record      *Record   // nil until the commit is signed
 	committedAt time.Time // when a server first had the record
 	reports     map[string]Report
@@ -30,6 +33,7 @@ func defaultOptions() Options {
 }
 
 func (s *site) startCall(version string, o Options) *call {
+	o.Version = version
 	c := &call{site: s, options: o, release: Release{Version: version, Plan: o.Plan}, skew: s.skew, began: s.now, reports: map[string]Report{}}
 	s.logf("call %s %+v, clock off by %v", version, o, c.skew)
 	c.machine = NewCommand(c.now(), o, s.ci.sorted(), s.random)
@@ -74,11 +78,39 @@ func (c *call) step(input func()) {
 	for _, start := range e.Start {
 		c.start(start)
 	}
+	c.notify()
 	if e.Done != nil {
 		s.logf("call %s ends: %+v", c.release.Version, *e.Done)
 		c.summary = e.Done
 		c.kill()
 		s.judge.callEnded(c)
+	}
+}
+
+func (c *call) notify() {
+	s, n := c.site, c.machine.Notice()
+	if n == nil || (*n == c.notice && s.now.Sub(c.noticedAt) < NoticeInterval) {
+		return
+	}
+	c.notice, c.noticedAt = *n, s.now
+	for _, h := range s.hosts {
+		if s.ci.members[h.name].Presence != Alive {
+			continue
+		}
+		s.after(s.latency(), func() {
+			if s.ci.reaches(h) && !h.isOlder {
+				h.step(func() { h.machine.Notify(s.now, *n) })
+				c.step(func() { c.machine.Noticed(new(h.machine.Status(s.now, 0))) })
+			}
+		})
+	}
+}
+
+// notePass carries the first pass of a check to the command.
+func (c *call) notePass() {
+	if !c.hasPassed {
+		c.hasPassed = true
+		c.site.after(c.site.latency(), func() { c.step(func() { c.machine.Passing() }) })
 	}
 }
 
@@ -90,6 +122,7 @@ func (c *call) ask(q Question) {
 	c.site.ask(&c.site.ci, q, c.record, func(r Reply) {
 		if r.Status != nil && c.release.Stamp == (Stamp{}) {
 			c.history.surveyed = max(c.history.surveyed, r.Status.Wanted.Millis)
+			c.site.judge.surveyed(c, c.site.host(q.Server))
 		}
 		c.step(func() { c.machine.Replied(c.now(), q, r) })
 	})
@@ -135,7 +168,9 @@ func (c *call) start(start Start) {
 			if start.IsUndo {
 				begin = h.machine.Undo
 			}
-			if refusal := begin(s.now, c.release); refusal != nil {
+			r := c.release
+			r.Purpose = start.Purpose
+			if refusal := begin(s.now, r); refusal != nil {
 				c.finish(h, *refusal)
 				return
 			}

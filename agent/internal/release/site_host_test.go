@@ -25,6 +25,10 @@ type host struct {
 	lacksKey   bool
 	isOlder    bool // its agent has no releases
 
+	pausedTill      time.Time // the service has a hiccup, or is still starting
+	keptUpAt        time.Time // when it last had no more requests than it can handle
+	scriptEndsAgent bool
+
 	maintenance   bool
 	checkInterval time.Duration
 	farewell      *listing // its last tags, if its agent has left
@@ -55,7 +59,33 @@ func (s *site) addHost(works bool) *host {
 	return h
 }
 
-func (h *host) works() bool { return h.site.now.Before(h.worksUntil) }
+func (h *host) works() bool {
+	return h.site.now.Before(h.worksUntil) && !h.site.now.Before(h.pausedTill)
+}
+
+// isOverloaded reports whether so many requests have queued up that the check times out.
+func (h *host) isOverloaded() bool {
+	s := h.site
+	if s.needed == 0 || !h.works() || !s.balancer.lists(h) || s.balancer.carrying() >= s.needed {
+		h.keptUpAt = s.now
+	}
+	return s.now.Sub(h.keptUpAt) > 2*time.Second
+}
+
+func (h *host) hiccup(d time.Duration) {
+	h.pausedTill = h.site.now.Add(d)
+	h.site.judge.noteFault()
+}
+
+// reboot shuts the host down in order. Its service starts the time late after its agent.
+func (h *host) reboot(off, late time.Duration) {
+	h.leave()
+	h.crash()
+	h.site.after(off, func() {
+		h.hiccup(late)
+		h.startAgent()
+	})
+}
 
 func (h *host) isAnnounced() bool {
 	return h.check.Up && !h.maintenance && !h.announcement.Drained && !h.isReturning
@@ -118,7 +148,7 @@ func (h *host) crash() {
 
 // runCheck makes an attempt. As in the agent, three failures or two passes change the verdict.
 func (h *host) runCheck() {
-	c, now, passes := &h.check, h.site.now, h.works()
+	c, now, passes := &h.check, h.site.now, !h.isOverloaded() && h.works()
 	h.checkedAt = now
 	h.against++
 	if passes == c.Up {
@@ -200,6 +230,9 @@ func (h *host) step(input func()) {
 	if m.IsReverting() && s.ci.reaches(h) {
 		h.caller.noteRevert(h)
 	}
+	if m.HasPassed() && s.ci.reaches(h) {
+		h.caller.notePass()
+	}
 	if e.Finished != nil {
 		h.caller.finish(h, *e.Finished)
 		h.caller = nil
@@ -253,6 +286,12 @@ func (h *host) runScript(version string) {
 	s, step, boots := h.site, h.later(), h.boots
 	download, restart := max(0, h.lockedTill.Sub(s.now))+s.upTo(2*time.Second), s.upTo(2*time.Second)
 	h.lockedTill = s.now.Add(download + restart)
+	if h.scriptEndsAgent {
+		s.after(s.upTo(download+restart), func() {
+			h.killAgent()
+			s.after(s.latency(), h.startAgent)
+		})
+	}
 	s.after(download, func() {
 		if h.boots != boots || s.downloadsFail && version != h.version {
 			step(func() { h.machine.ScriptEnded(s.now, "exit status 22") })

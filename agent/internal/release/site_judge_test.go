@@ -20,21 +20,28 @@ type judge struct {
 
 	// faultAt is when a server was last lost, added or taken out, or the network has changed.
 	faultAt time.Time
+	// unlinkedAt is when there was last a partition, or a host without its agent.
+	unlinkedAt time.Time
 }
 
 // hostHistory is what the judge remembers about a host.
 type hostHistory struct {
 	startedAt, killedAt time.Time // of the service
 	restartsTill        time.Time // a script has stopped the service
+	announcedAt         time.Time // last, outside an install
 	restoredAt          time.Time // from a backup
 	questions           int
+	scriptsRun          int
+	wanted              []string // the versions of its records, without repeats in a row
 
 	// The install in progress.
-	isActive   bool
-	beganAt    time.Time
-	scripts    []Script
-	hadRecord  bool
-	peerRecord Stamp // the highest that a reachable server had at its start
+	isActive           bool
+	beganAt, drainedAt time.Time
+	scripts            []Script
+	hadRecord          bool
+	wasDownWith        string // the wanted version, if it was installed and down before a release
+	wasDown            bool   // its check failed at the end of its wait for a turn
+	peerRecord         Stamp  // the highest that a reachable server had at its start
 
 	takenOutAt time.Time // by an install, after which it has not worked; or zero
 	installed  Stamp     // of the last success
@@ -47,13 +54,19 @@ type hostHistory struct {
 
 // callHistory is what the judge remembers about a call.
 type callHistory struct {
-	surveyed       int64   // the highest record that it saw before it signed
-	touched        []*host // whose script has begun
-	served         []*host // those of touched that had been serving
-	isInterrupted  bool
-	hasFailedAt    time.Time
-	revertFailedAt time.Time
-	endedAt        time.Time
+	surveyed int64 // the highest record that it saw before it signed
+	// remembered reports that a server of the survey had the version as an earlier record, and
+	// isWanted as its current one.
+	remembered, isWanted bool
+	hadRecord            bool // a server of the survey had one
+	firstScriptAt        time.Time
+	repaired             []*host // those of touched that had been down
+	touched              []*host // whose script has begun
+	served               []*host // those of touched that had been serving
+	isInterrupted        bool
+	hasFailedAt          time.Time
+	revertFailedAt       time.Time
+	endedAt              time.Time
 }
 
 // expect counts a test of a promise, and notes a violation unless it holds.
@@ -67,6 +80,8 @@ func (j *judge) expect(promise string, holds bool, about string) {
 
 func (j *judge) noteFault()                   { j.faultAt = j.now }
 func (j *judge) isCalmSince(t time.Time) bool { return j.faultAt.Before(t.Add(-noticeTime)) }
+
+func (j *judge) isLinkedSince(t time.Time) bool { return j.unlinkedAt.Before(t.Add(-noticeTime)) }
 
 func (j *judge) count(matches func(*host) bool) (n int) {
 	for _, h := range j.hosts {
@@ -84,9 +99,14 @@ func (j *judge) isWhole() bool {
 
 func (j *judge) agentEnds(h *host) {
 	j.noteFault()
+	j.unlinkedAt = j.now
 	p := &h.history
 	p.wasSafe = h.serves() && j.now.Sub(p.calmSince) > 2*storeInterval
-	p.isActive, p.failed, p.scripts = false, nil, nil
+	p.failed = nil
+	if last := len(p.scripts) - 1; last >= 0 && h.file.Version == Unfinished && h.file.Held && p.installed == (Stamp{}) {
+		p.failed, p.failedAt = p.scripts[last].Record, j.now
+	}
+	p.isActive, p.scripts = false, nil
 }
 
 func (j *judge) agentStarted(h *host) {
@@ -100,6 +120,12 @@ func (j *judge) agentStarted(h *host) {
 // examine is called on each tick of a host with an agent.
 func (j *judge) examine(h *host) {
 	p := &h.history
+	if h.isAnnounced() && len(p.scripts) == 0 {
+		p.announcedAt = j.now
+	}
+	if h.side != j.ci.side {
+		j.unlinkedAt = j.now
+	}
 	if p.isActive || h.isDiskFull {
 		p.calmSince = j.now
 	}
@@ -131,8 +157,12 @@ func (j *judge) stepped(h *host, e *ServerEffects) {
 			}
 		}
 	}
+	if h.machine.IsActive() && h.machine.job.phase != asking && p.drainedAt.Before(p.beganAt) {
+		p.drainedAt, p.wasDown = j.now, h.check.Down && h.check.FailedAt.After(h.check.PassedAt)
+	}
 	if e.Script != nil {
 		j.scriptStarts(h, *e.Script)
+		p.scriptsRun++
 		p.scripts, p.installed = append(p.scripts, *e.Script), Stamp{}
 	}
 	if last := len(p.scripts) - 1; last >= 0 && e.Version != Unfinished && p.installed == (Stamp{}) {
@@ -155,11 +185,50 @@ func (j *judge) isViable(h *host) bool {
 }
 
 func (j *judge) noteCommits(h *host) {
-	record := h.machine.Record()
+	record, p := h.machine.Record(), &h.history
+	if record != nil && (len(p.wanted) == 0 || p.wanted[len(p.wanted)-1] != record.Version) && h.file.Record == record {
+		p.wanted = append(p.wanted, record.Version)
+	}
 	for _, c := range j.calls {
 		if record != nil && c.record == record && c.committedAt.IsZero() {
 			c.committedAt = j.now
 		}
+	}
+}
+
+// surveyed is called when h has replied to the survey of c.
+func (j *judge) surveyed(c *call, h *host) {
+	// A server also learns of the versions that it has missed, which push its own out.
+	recent := h.history.wanted[max(0, len(h.history.wanted)-3):]
+	c.history.remembered = c.history.remembered || slices.Contains(recent, c.release.Version)
+	c.history.hadRecord = c.history.hadRecord || len(recent) > 0
+}
+
+// wasWanted reports whether any command before c has committed its version.
+func (j *judge) wasWanted(c *call) bool {
+	return slices.ContainsFunc(j.calls, func(o *call) bool { return o != c && o.record != nil && o.release.Version == c.release.Version })
+}
+
+// isRollback reports whether c is certainly a rollback of the record.
+func (j *judge) isRollback(c *call, record *Record) bool {
+	return len(c.options.Canaries) == 0 && c.history.remembered && c.history.surveyed == record.Stamp.Millis && c.release.Version != record.Version
+}
+
+// callOf returns the call with the given stamp, or nil.
+func (j *judge) callOf(stamp Stamp) *call {
+	i := slices.IndexFunc(j.calls, func(c *call) bool { return c.release.Stamp == stamp })
+	if i < 0 || stamp == (Stamp{}) {
+		return nil
+	}
+	return j.calls[i]
+}
+
+// goesBack judges a catch-up that replaces the uncommitted version of c.
+func (j *judge) goesBack(h *host, c *call) {
+	j.expect("canaries and rollbacks have no lease", len(c.options.Canaries) == 0 && !c.history.remembered, h.name)
+	// A fault may have kept the notices from the server.
+	if j.isCalmSince(j.now.Add(-2*leaseTime)) && j.isWhole() {
+		j.expect("a lease lasts as long as its command", c.hasEnded() && j.now.Sub(c.history.endedAt) > leaseTime-NoticeInterval-sec, h.name)
 	}
 }
 
@@ -185,7 +254,18 @@ func (j *judge) scriptStarts(h *host, script Script) {
 		return
 	}
 	endsHold := !h.announcement.Deploying && script.Record.Stamp == p.installed
-	j.expect("a catch-up does not go back", script.Record.Stamp.After(p.installed) || endsHold, h.name)
+	if c := j.callOf(p.installed); c != nil && p.installed.After(script.Record.Stamp) && h.announcement.Deploying {
+		j.goesBack(h, c)
+	} else {
+		j.expect("a catch-up does not go back", script.Record.Stamp.After(p.installed) || endsHold || c != nil, h.name)
+	}
+	for _, c := range j.calls {
+		// The first notice takes a moment, and a partition or a restart can keep it from the server.
+		hasBegun := !c.history.firstScriptAt.IsZero() && j.now.Sub(c.history.firstScriptAt) > sec && !c.hasEnded()
+		if hasBegun && j.isRollback(c, script.Record) && c.record == nil && j.isLinkedSince(c.began) {
+			j.expect("no catch-up installs the version that a rollback replaces", false, h.name)
+		}
+	}
 	if j.faultAt.Before(p.beganAt) {
 		j.expect("a catch-up installs the latest record", !p.peerRecord.After(script.Record.Stamp), h.name)
 	}
@@ -199,7 +279,9 @@ func (j *judge) takesOut(h *host) {
 	p := &h.history
 	asked := p.beganAt.Add(-Freshness - time.Second)
 	wasServing := h.works() && h.announcement.Deploying && p.startedAt.Before(asked)
-	if !wasServing {
+	// An agent cannot tell a lasting overload or pause from a dead service.
+	seemedDead := p.wasDown && p.beganAt.Sub(p.announcedAt) >= hiccupTime-sec
+	if !wasServing || seemedDead {
 		return
 	}
 	p.takenOutAt = j.now
@@ -210,7 +292,9 @@ func (j *judge) takesOut(h *host) {
 	if j.faultAt.After(asked) || j.count(hasDied) > 0 {
 		return
 	}
-	j.expect("another server works", j.count((*host).serves) > 0, h.name)
+	// With -min-up below what the requests need, the drain itself overloads the others.
+	remains := func(o *host) bool { return o.serves() || (o != h && o.isOverloaded()) }
+	j.expect("another server works", j.count(remains) > 0, h.name)
 	if !j.isCalmSince(p.beganAt) || !j.isWhole() {
 		return
 	}
@@ -226,7 +310,14 @@ func (j *judge) takesOut(h *host) {
 
 func (j *judge) installsRelease(h *host, c *call) {
 	p := &c.history
-	p.touched = append(p.touched, h)
+	p.touched, p.firstScriptAt = append(p.touched, h), cmp.Or(p.firstScriptAt, j.now)
+	if h.history.wasDown {
+		p.repaired = append(p.repaired, h)
+	}
+	h.history.wasDownWith = ""
+	if h.history.wasDown && h.file.Record != nil && h.announcement.Version == h.file.Record.Version {
+		h.history.wasDownWith = h.announcement.Version
+	}
 	if h.history.takenOutAt.Equal(j.now) {
 		p.served = append(p.served, h)
 	}
@@ -251,7 +342,10 @@ func (j *judge) installEnded(h *host, e *ServerEffects) {
 		if p.scripts[0].Record == nil && (hasFailed || len(p.scripts) > 1) {
 			c.history.hasFailedAt = cmp.Or(c.history.hasFailedAt, j.now)
 			isExcused := !p.hadRecord || h.maintenance || h.lacksKey || h.file.Record != h.machine.Record() || h.isDiskFull
-			j.expect("a server reverts by itself", len(p.scripts) == 2 || isExcused, h.name)
+			j.expect("a server reverts by itself", len(p.scripts) == 2 || isExcused || p.wasDown, h.name)
+			if p.wasDownWith != "" && !isExcused {
+				j.expect("a server does not revert to a version on which it was down", last.Version != p.wasDownWith || len(p.scripts) == 1, h.name)
+			}
 		}
 		if hasFailed && last.Record != nil {
 			c.history.revertFailedAt = j.now

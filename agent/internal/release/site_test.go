@@ -40,6 +40,8 @@ type site struct {
 
 	lifetimes     map[string]time.Duration // of versions that die; 0: it does not start
 	downloadsFail bool
+	// needed is the number of servers that the requests need. With fewer, their checks fail.
+	needed int
 
 	judge judge
 }
@@ -53,7 +55,7 @@ type event struct {
 func newSite(seed uint64, n int) *site {
 	s := &site{random: rand.New(rand.NewPCG(seed, 57)), now: epoch, lifetimes: map[string]time.Duration{}}
 	s.judge = judge{site: s, seen: map[string]int{}}
-	s.balancer.list.Service = "http"
+	s.balancer.site, s.balancer.list.Service = s, "http"
 	for range n {
 		s.addHost(true)
 	}
@@ -197,6 +199,7 @@ func (s *site) gossip() {
 // balancer is a load balancer with the rule of "serf render".
 type balancer struct {
 	observer
+	site     *site
 	list     serverlist.List
 	view     serverlist.View
 	checking []serverlist.Server
@@ -238,6 +241,11 @@ func (b *balancer) newView(s *site) serverlist.View {
 		})
 	}
 	return v
+}
+
+// carrying returns the number of servers that get requests, and work.
+func (b *balancer) carrying() int {
+	return b.site.judge.count(func(h *host) bool { return h.works() && b.lists(h) })
 }
 
 func (b *balancer) lists(h *host) bool {

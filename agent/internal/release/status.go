@@ -63,6 +63,16 @@ type Status struct {
 
 	// Failed names the failed servers in its member list, and Reserves those that left undrained.
 	Failed, Reserves []string
+
+	// Servers of the release 98d04fc send none of the following.
+	HasLeases bool
+	History   []Wanted // latest first
+	Running   *Notice  // of the release in progress; may be nil
+	Rollback  string   // see State
+	Starting  bool     // its service has not been up since its agent started
+	// Releases below the stamp Stopped get no further install. StoppedBy is the text for that.
+	Stopped   Stamp
+	StoppedBy string
 }
 
 // AnyAge is the PassAgeMax of an asker that only looks. Quicker attempts would let a short hiccup

@@ -9,6 +9,9 @@ type ReleaseScripts interface {
 	// returns nil if there is no such handler, or the agent exits. It does not limit concurrent
 	// scripts: the caller runs one for each service at a time.
 	ReserveRelease(s Script) Slot
+	// CheckRelease returns an error if the script for service does not seem to be able to start.
+	// isCertain reports that each install would fail.
+	CheckRelease(service string) (isCertain bool, err error)
 	// NoteCatchUp counts a failed catch-up as a failure of the handler, whether or not a script has
 	// run. failure is empty after a success.
 	NoteCatchUp(service, failure string)

@@ -83,6 +83,8 @@ func TestTourWorksAsPrinted(t *testing.T) {
 	if len(commands) != 1+len(steps) {
 		t.Fatalf("got the commands %q, want an export and %d more", commands, len(steps))
 	}
+	checkExampleOfReadme(t, commands[0][1])
+	expect(t, out, `web1 broken, web2 v1, web3 v1\n(?s:.*)web1 v1,(?s:.*)list: web1 web2 web3\n`)
 	for i, step := range steps {
 		r, err := process.Run(exec.Command("sh", "-c", commands[0][1]+"\n"+commands[1+i][1]))
 		if err != nil || step.status >= 0 && r.Status != step.status || !regexp.MustCompile(step.output).MatchString(r.Stdout) {
@@ -107,6 +109,23 @@ func TestTourWorksAsPrinted(t *testing.T) {
 		if err := syscall.Kill(pid, 0); err != syscall.ESRCH {
 			t.Errorf("process %d: %v, want no such process", pid, err)
 		}
+	}
+}
+
+// checkExampleOfReadme runs the first example of the README after the export line of the demo.
+func checkExampleOfReadme(t *testing.T, export string) {
+	t.Helper()
+	readme, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	example := regexp.MustCompile("(?s)```\n\\$ ([^\n]*)\n(.*?)```").FindStringSubmatch(string(readme))
+	r, err := process.Run(exec.Command("sh", "-c", export+"\n"+example[1]+" 2>&1"))
+	// On a slow machine, a step may take so long that the command mentions it.
+	got := regexp.MustCompile(`(?m)^.*still waiting.*\n`).ReplaceAllString(r.Stdout, "")
+	varies := regexp.MustCompile(`SHA256:[^)]+|\d+\.\d s`)
+	if err != nil || r.Status != 2 || varies.ReplaceAllString(got, "") != varies.ReplaceAllString(example[2], "") {
+		t.Fatalf("%s: got %+v, %v; want status 2 and:\n%s", example[1], r, err, example[2])
 	}
 }
 

@@ -76,13 +76,13 @@ func show(ctx context.Context, s *site, out io.Writer) error {
 	return follow(ctx, s, out)
 }
 
-const releaseCommand = `serf release -identity="$DEMO/` + keyFile + `" -service=http -drain=1s -wait-healthy=5s -healthy-for=1s `
+const releaseCommand = `serf release -service=http -drain=1s -wait-healthy=5s -healthy-for=1s `
 
 // tour says what to try. Lines with four spaces are commands.
 const tour = `
 Open http://{page} in a browser, and paste these commands into another terminal.
 
-    export PATH={bin}:"$PATH" SERF_RPC_ADDR={rpc} DEMO={quoted dir}
+    export PATH={bin}:"$PATH" SERF_RPC_ADDR={rpc} DEMO={quoted dir} SERF_IDENTITY={quoted dir}/` + keyFile + `
 
 1. List the members and their tags:
     serf members

@@ -152,7 +152,22 @@ func (s *site) start(ctx context.Context) (err error) {
 	if err := s.balancer().AwaitMembers(ctx, len(s.hosts), joinTimeout); err != nil {
 		return err
 	}
+	if err := s.commitFirstRelease(ctx); err != nil {
+		return err
+	}
 	return s.startRenderer()
+}
+
+// commitFirstRelease releases the version that the web servers have, so that a broken one has a
+// version to return to.
+func (s *site) commitFirstRelease(ctx context.Context) error {
+	cmd := exec.CommandContext(ctx, s.binary, "release", "-rpc-addr="+s.balancer().RPC, "-identity="+filepath.Join(s.dir, keyFile),
+		"-service=http", "-expect=3", "-batch=100%", "-min-up=0", "-drain=1ms", "-healthy-for=0", firstRelease)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("cannot release %s: %w\n%s", firstRelease, err, out)
+	}
+	return nil
 }
 
 // createKey writes keyFile, and returns its public key.

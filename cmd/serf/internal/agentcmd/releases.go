@@ -47,6 +47,23 @@ func releaseChecks(statuses []run.ReleaseStatus) (checks []doctor.Check) {
 	return checks
 }
 
+// versionTagChecks finds tags of the user that take the place of the installed version. tags are
+// those that the member announces.
+func versionTagChecks(statuses []run.ReleaseStatus, tags map[string]string) (checks []doctor.Check) {
+	for _, s := range statuses {
+		key := "release_" + s.Service
+		// During an install, the tag follows the version a moment later.
+		if value, isSet := tags[key]; isSet && s.Version != "" && value != s.Version && s.State != "installing" {
+			checks = append(checks, doctor.Check{
+				ID: "release", Result: doctor.Warn,
+				Text:   fmt.Sprintf("%s: the tag %s=%s hides the installed version %s", s.Service, key, journal.QuoteUnprintable(value), s.Version),
+				Remedy: "remove it from the configuration, or run serf tags -delete " + key,
+			})
+		}
+	}
+	return checks
+}
+
 // judgeVersion returns the finding about the installed version. The finding "handlers" reports an
 // install that takes too long.
 func judgeVersion(s run.ReleaseStatus) (result doctor.Result, text, remedy string) {

@@ -1,0 +1,235 @@
+package release
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// The faults of a history rarely meet in the order that makes a bad day. So each history ends with
+// one, on the site that has recovered. Its numbers and moments are drawn.
+
+func (y *history) playBadDay() {
+	days := []func(){
+		y.outageAndRollback, y.failedFixInAnOutage, y.cancelledRelease, y.cancelledRollback, y.rollbackWhileServersJoin,
+		y.hiccupOfTheLastServer, y.rebootDuringARelease, y.startInMaintenance, y.scriptEndsItsAgent, y.stoppedRollout,
+	}
+	for len(y.hosts) < 3 {
+		y.addHost(false)
+	}
+	for _, h := range y.hosts {
+		h.checkInterval = 2 * sec
+	}
+	y.skew = 0
+	y.run(2 * leaseTime)
+	y.mustRelease("old")
+	y.mustRelease("new")
+	y.run(noticeTime + y.upTo(time.Minute))
+	day := y.random.IntN(len(days))
+	y.logf("bad day %d", day)
+	days[day]()
+}
+
+func (y *history) mustRelease(version string) {
+	y.judge.expect("a good release succeeds", y.finish(y.startCall(version, defaultOptions())) == ExitOK, version)
+}
+
+// finish returns the exit status of c, or -1 if it does not end.
+func (y *history) finish(c *call) int {
+	y.runUntil(time.Hour, c.hasEnded)
+	return cmp.Or(c.summary, &Summary{ExitStatus: -1}).ExitStatus
+}
+
+// serving returns the number of servers that serve the version.
+func (y *history) serving(version string) int {
+	return y.judge.count(func(h *host) bool { return h.serves() && h.version == version })
+}
+
+func (y *history) allServe(version string) func() bool {
+	return func() bool { return y.serving(version) == len(y.hosts) }
+}
+
+// kill makes a version die wherever it runs, and keeps it from starting.
+func (y *history) kill(version string) {
+	y.lifetimes[version] = 0
+	for _, h := range y.hosts {
+		if h.version == version {
+			h.worksUntil = y.now
+		}
+	}
+	y.judge.noteFault()
+}
+
+// startAndCancel starts a command, and kills or interrupts it at some point after its first script.
+func (y *history) startAndCancel(version string) *call {
+	c := y.startCall(version, defaultOptions())
+	scripts := 1 + y.random.IntN(len(y.hosts))
+	y.runUntil(time.Hour, func() bool { return len(c.history.touched) >= scripts || c.hasEnded() })
+	pick(y.site, c.kill, c.interrupt)()
+	y.finish(c)
+	return c
+}
+
+func (y *history) outageAndRollback() {
+	o := defaultOptions()
+	o.Drain, o.WaitHealthy, o.HealthyFor = 5*sec, time.Minute, 10*sec // as on the command line
+	y.needed = max(2, len(y.hosts)/2)
+	y.kill("new")
+	y.run(y.upTo(pick(y.site, 5*sec, time.Minute)))
+	c := y.startCall("old", o)
+	const twoScripts = 8 * sec
+	hasCapacity := func() bool { return y.balancer.carrying() >= y.needed }
+	y.judge.expect("a rollback ends an outage in 30 s", y.runUntil(30*sec+twoScripts, hasCapacity), "all")
+	y.judge.expect("a rollback in an outage succeeds", y.finish(c) == ExitOK, "all")
+}
+
+// failedFixInAnOutage has a version that works, but more requests than all servers can handle.
+func (y *history) failedFixInAnOutage() {
+	y.needed = len(y.hosts) + 1
+	y.kill("new")
+	y.run(noticeTime + y.upTo(time.Minute))
+	version := pick(y.site, "old", "fix")
+	c := y.startCall(version, defaultOptions())
+	y.finish(c)
+	if version == "fix" {
+		y.needed = 0 // only a rollback is kept even while its check fails
+	}
+	y.run(15 * time.Minute)
+	for _, h := range c.history.touched {
+		y.judge.expect("a dead version does not return", h.version == version, h.name)
+	}
+}
+
+func (y *history) cancelledRelease() {
+	if y.chance(30) {
+		// The release repairs this server, which must follow the others all the same.
+		y.hosts[0].worksUntil = y.now
+		y.judge.noteFault()
+		y.run(y.upTo(time.Minute))
+	}
+	if y.startAndCancel("cancelled").committedAt.IsZero() {
+		limit := leaseTime + time.Duration(1+len(y.hosts))*30*sec
+		y.judge.expect("an unfinished release is undone", y.runUntil(limit, y.allServe("new")), "all")
+	}
+}
+
+func (y *history) cancelledRollback() {
+	if y.chance(30) {
+		// Hosts that were replaced since must know that this is a rollback.
+		for _, h := range y.hosts {
+			h.crash()
+			h.file, h.history = State{}, hostHistory{restoredAt: y.now}
+			h.startAgent()
+			y.run(2 * time.Minute)
+		}
+	}
+	if y.chance(30) {
+		y.startAndCancel("earlier")
+	}
+	y.startAndCancel("old")
+	y.run(noticeTime)
+	if y.chance(30) {
+		y.startAndCancel("later")
+	}
+	if h := pick(y.site, y.hosts...); y.chance(30) {
+		y.runUntil(time.Hour, func() bool { return !h.history.isActive })
+		h.killAgent()
+		h.startAgent()
+	}
+	y.run(20 * sec)
+	before := y.judge.count(func(h *host) bool { return h.version == "new" })
+	y.run(10 * time.Minute)
+	y.judge.expect("time does not undo a rollback", y.serving("new") <= before, "all")
+}
+
+func (y *history) rollbackWhileServersJoin() {
+	join := func() {
+		for range 1 + y.random.IntN(3) {
+			y.addHost(y.chance(50))
+		}
+	}
+	join()
+	y.run(y.upTo(15 * sec))
+	c := y.startCall("old", defaultOptions())
+	y.after(y.upTo(30*sec), join)
+	y.finish(c)
+	y.run(30 * sec)
+	y.judge.expect("servers catch up", y.runUntil(30*time.Minute, y.allServe("old")), "all")
+}
+
+func (y *history) hiccupOfTheLastServer() {
+	last := pick(y.site, y.hosts...)
+	last.leave()
+	y.run(noticeTime)
+	y.mustRelease("dies")
+	y.kill("dies")
+	y.run(noticeTime)
+	last.startAgent()
+	y.run(time.Minute + y.upTo(time.Minute))
+	for range 3 {
+		if y.chance(70) {
+			last.hiccup(y.upTo(10 * sec))
+		} else {
+			last.reboot(y.upTo(20*sec), y.upTo(5*sec))
+		}
+		if y.chance(30) {
+			y.run(7 * sec)
+			o := defaultOptions()
+			o.Canaries, o.Timeout = []string{last.name}, 20*sec
+			y.startCall("dies", o)
+		}
+		y.run(time.Minute)
+	}
+	y.judge.expect("a hiccup does not cost the last server its version", y.serving("new") == 1, last.name)
+}
+
+func (y *history) rebootDuringARelease() {
+	o := defaultOptions()
+	o.Drain = 30 * sec
+	c, first := y.startCall("next", o), y.hosts[0]
+	y.runUntil(time.Hour, func() bool { return c.reports[first.name].Outcome == OK })
+	y.run(y.upTo(10 * sec))
+	first.reboot(2*sec+y.upTo(15*sec), y.upTo(8*sec))
+	y.judge.expect("a reboot does not undo a release", y.finish(c) == ExitOK, first.name)
+}
+
+func (y *history) startInMaintenance() {
+	h := pick(y.site, y.hosts...)
+	h.maintenance = true
+	y.judge.noteFault()
+	y.run(noticeTime)
+	h.leave()
+	y.run(noticeTime)
+	y.mustRelease("missed")
+	h.side, h.history.owed = 1, y.calls[len(y.calls)-1].release.Stamp
+	h.startAgent()
+	y.after(y.upTo(30*sec), func() { h.side = 0 }) // its join
+	y.after(sec+y.upTo(30*sec), func() { h.maintenance = false })
+	y.judge.expect("servers catch up", y.runUntil(2*time.Minute, y.allServe("missed")), h.name)
+}
+
+func (y *history) scriptEndsItsAgent() {
+	h := pick(y.site, y.hosts...)
+	h.scriptEndsAgent = true
+	before := h.history.scriptsRun
+	y.finish(y.startCall("next", defaultOptions()))
+	y.run(5 * time.Minute)
+	// The release and its revert, and catch-ups after 30, 60, 120 and 240 s.
+	y.judge.expect("an install that ends its agent has pauses", h.history.scriptsRun-before <= 6, fmt.Sprint(h.history.scriptsRun-before))
+	h.scriptEndsAgent = false
+	y.judge.expect("servers catch up", y.runUntil(30*time.Minute, y.allServe("new")), "all")
+}
+
+func (y *history) stoppedRollout() {
+	c := y.startCall("stopped", defaultOptions())
+	scripts := 1 + y.random.IntN(len(y.hosts)-1)
+	y.runUntil(time.Hour, func() bool { return len(c.history.touched) >= scripts })
+	y.run(y.upTo(6 * sec))
+	// The stop misses some servers, but no script may start on the others.
+	reached := slices.DeleteFunc(slices.Clone(y.hosts), func(h *host) bool { return h != y.hosts[0] && y.chance(30) })
+	for _, h := range reached {
+		h.step(func() { h.machine.StopReleases(y.now, c.release.Stamp.Millis, "stopped by ci") })
+	}
+	y.judge.expect("a stopped release is undone", y.finish(c) == ExitNotCommitted && y.runUntil(10*sec, y.allServe("new")), "all")
+}

@@ -1,0 +1,38 @@
+package release
+
+import (
+	"strings"
+	"testing"
+)
+
+func versionsOf(history []Wanted) (versions []string) {
+	for _, w := range history {
+		versions = append(versions, w.Version)
+	}
+	return versions
+}
+
+func TestServerRemembersTenWantedVersions(t *testing.T) {
+	b := newBench(t, State{})
+	for n := range int64(12) {
+		b.Learn(b.now, recordOf(n+1))
+	}
+	for n := range int64(20) {
+		again := recordOf(12)
+		again.Stamp.Millis += n + 1
+		b.Learn(b.now, again)
+	}
+	b.run(tick)
+	history := newBench(t, b.file).status().History
+	want(t, "the versions", versionsOf(history), strings.Fields("v12 v11 v10 v9 v8 v7 v6 v5 v4 v3"))
+	want(t, "the latest", history[0], Wanted{Version: "v12", Signer: "ci", Millis: 32})
+}
+
+func TestHistoryOfAnotherServerIsChecked(t *testing.T) {
+	b := newBench(t, installedState(1))
+	history := []Wanted{{Version: "later", Millis: 9}, {Version: "a; b", Millis: 3}, {Version: "v2", Millis: 2, Signer: strings.Repeat("x", 1000)}}
+	b.Replied(b.now, Question{}, Reply{Status: &Status{History: history}, Record: recordOf(5)})
+	got := b.status().History
+	want(t, "the versions", versionsOf(got), []string{"v5", "v2", "v1"})
+	want(t, "the bytes of a signer", len(got[1].Signer), signerBytesMax)
+}

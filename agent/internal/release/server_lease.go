@@ -1,0 +1,121 @@
+package release
+
+import "time"
+
+// A command can be killed, or lose a server, before it has committed or undone its installs. So an
+// install is a lease, which the command renews with a Notice. When the lease lapses, the server is
+// behind, and its catch-up installs the record.
+
+const (
+	// leaseTime is no shorter than contactTimeout, after which a silent server fails the release.
+	leaseTime = time.Minute
+	// NoticeInterval is the time between two notices of a command to each server.
+	NoticeInterval = 15 * time.Second
+)
+
+// Purpose is why a command installs a version. It is not signed: it allows no script but that of
+// the record, which is. The zero value is that of a command of the release 98d04fc.
+type Purpose string
+
+// The purposes of a command. Only ForLease has a lease.
+const (
+	ForLease    Purpose = "lease"
+	ForCanary   Purpose = "canary"
+	ForRollback Purpose = "rollback" // a server remembers the version as wanted before
+	// WithoutLease is any other release: the first, one of the wanted version, or one with older servers.
+	WithoutLease Purpose = "plain"
+)
+
+// Notice tells a server that a command is at work. The names of its fields are on the wire.
+type Notice struct {
+	Stamp           Stamp
+	Version, Signer string
+	Purpose         Purpose
+	// HasFailed reports that the command starts no more installs. HasEnded reports its last notice.
+	HasFailed, HasEnded bool
+	// Age is the time since the server has got the notice. It is set only in a Status.
+	Age time.Duration
+}
+
+// IsValid reports whether n can be shown and compared. Any member can send a notice.
+func (n *Notice) IsValid(now time.Time) bool {
+	return n != nil && n.Stamp.IsPlausible(now) && CheckVersion(n.Version) == nil && len(n.Purpose) <= len(ForRollback)
+}
+
+// claim is the effect of a notice. It lasts for leaseTime, or until its release is committed or
+// replaced.
+type claim struct {
+	Notice
+	at time.Time
+}
+
+func (c claim) lasts(now time.Time, record Stamp) bool {
+	return now.Sub(c.at) < leaseTime && c.Stamp.After(record)
+}
+
+// commands is what a server knows of the commands that are at work.
+type commands struct {
+	latest   claim // for operators to see
+	renewal  claim // of any release but a canary; it will replace all leased versions
+	rollback claim
+
+	// Releases up to the stamp stopped get no further install. stoppedBy is the text for that.
+	stopped   Stamp
+	stoppedBy string
+}
+
+// Notify passes the notice of a command.
+func (s *Server) Notify(now time.Time, n Notice) {
+	if !n.IsValid(now) || !n.Stamp.After(s.state.Record.stamp()) {
+		return
+	}
+	n.Signer = truncateSigner(n.Signer)
+	c, heard := &s.commands, claim{n, now}
+	// A command that was overtaken sends notices for a while, and its last one can overtake another.
+	isCurrent := n.Stamp == c.latest.Stamp && !c.latest.HasEnded
+	isLatestGone := c.latest.HasEnded || now.Sub(c.latest.at) > 2*NoticeInterval
+	if isCurrent || n.Stamp.After(c.latest.Stamp) || (isLatestGone && n.Stamp != c.latest.Stamp) {
+		c.latest = heard
+	}
+	if n.Purpose != ForCanary {
+		c.renewal = heard
+	}
+	if n.Purpose == ForRollback {
+		c.rollback = heard
+	}
+}
+
+// StopReleases rejects further installs of the releases up to the given stamp, and reports that to
+// their commands. Undos stay possible. why is a text such as "stopped by alice".
+func (s *Server) StopReleases(now time.Time, millis int64, why string) {
+	stamp := Stamp{Millis: millis + 1} // higher than any digest of that millisecond
+	if stamp.IsPlausible(now) && stamp.After(s.commands.stopped) {
+		s.commands.stopped, s.commands.stoppedBy = stamp, why
+	}
+}
+
+// running returns the notice of the release in progress, or nil.
+func (s *Server) running(now time.Time) *Notice {
+	c := s.commands.latest
+	if c.HasEnded || !c.lasts(now, s.state.Record.stamp()) {
+		return nil
+	}
+	c.Age = now.Sub(c.at)
+	return &c.Notice
+}
+
+// isAhead reports whether the installed version is later than the record, and so not committed.
+func (s State) isAhead() bool { return s.Record != nil && s.Installed.After(s.Record.Stamp) }
+
+// hasLeaseLapsed reports whether the server must give up its version. An agent that has just
+// started has missed the notices, and waits for the next one.
+func (s *Server) hasLeaseLapsed(now time.Time) bool {
+	isRenewed := s.commands.renewal.lasts(now, s.state.Record.stamp()) || now.Sub(s.startedAt) < leaseTime
+	return s.state.Leased && s.state.isAhead() && !isRenewed
+}
+
+// isAlone reports whether the site seems to have no other server. An agent that has not joined
+// knows none either, so the record must also be one that allows an outage.
+func (s *Server) isAlone() bool {
+	return len(s.peers.alive)+len(s.peers.failed) == 0 && s.state.Record != nil && s.state.Record.MinUp == 0
+}

@@ -1,0 +1,171 @@
+package release
+
+import (
+	"testing"
+	"time"
+)
+
+func noticeOf(n int64, p Purpose) Notice {
+	return Notice{Stamp: releaseOf(n).Stamp, Version: releaseOf(n).Version, Purpose: p}
+}
+
+// install takes the release n to its success.
+func (b *bench) install(n int64, p Purpose) {
+	b.t.Helper()
+	r := releaseOf(n)
+	r.Purpose = p
+	b.Start(b.now, r)
+	b.playScript("")
+	b.isBroken = false
+	b.until(func() bool { return !b.IsActive() })
+	b.scripts, b.finished = nil, nil
+}
+
+func TestLeaseEndsOnlyWithoutAReasonToStay(t *testing.T) {
+	repeat := func(p Purpose) func(*bench) {
+		return func(b *bench) {
+			for range 40 {
+				b.Notify(b.now, noticeOf(3, p))
+				b.run(NoticeInterval)
+			}
+		}
+	}
+	for name, c := range map[string]struct {
+		purpose Purpose
+		then    func(*bench)
+		returns bool
+		waits   string
+	}{
+		"lease":            {purpose: ForLease, returns: true},
+		"canary":           {purpose: ForCanary},
+		"rollback":         {purpose: ForRollback},
+		"older command":    {},
+		"commit":           {purpose: ForLease, then: func(b *bench) { b.Learn(b.now, recordOf(2)) }},
+		"later release":    {purpose: ForLease, then: repeat(WithoutLease)},
+		"later canary":     {purpose: ForLease, then: repeat(ForCanary), returns: true},
+		"missed commit":    {purpose: ForLease, then: func(b *bench) { b.peers["a"] = Reply{Status: &Status{Wanted: releaseOf(2).Stamp}, Record: recordOf(2)} }},
+		"missed notices":   {ForLease, func(b *bench) { b.peers["a"].Status.Running = new(noticeOf(2, ForLease)) }, false, "a release of v2 is in progress"},
+		"rollback of peer": {ForLease, func(b *bench) { b.peers["a"].Status.Wanted, b.peers["a"].Status.Rollback = releaseOf(1).Stamp, "v0" }, false, "the rollback to v0 is unfinished"},
+		"stale rollback":   {purpose: ForLease, then: func(b *bench) { b.peers["a"].Status.Rollback = "v0" }, returns: true},
+		"down and cut off": {ForLease, func(b *bench) { b.isBroken, b.peers = true, map[string]Reply{"a": {}, "b": {}} }, false, "no other server has replied, and one may have the commit"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, installedState(1))
+			b.run(time.Hour)
+			b.install(2, c.purpose)
+			b.run(40 * sec)
+			want(t, "the scripts within the lease", b.scripts, nil)
+			if c.then == nil {
+				b.run(30 * sec)
+			} else {
+				c.then(b)
+				b.run(40 * sec)
+			}
+			want(t, "whether it returns", len(b.scripts) > 0, c.returns)
+			if c.waits != "" {
+				b.run(time.Hour)
+				want(t, "the wait", b.status().LastError, waitsForTurnBecause+c.waits)
+			}
+		})
+	}
+}
+
+func TestLeaseSurvivesARestart(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.install(2, ForLease)
+	b = newBench(t, b.file)
+	want(t, "the time for a notice", b.awaitScript().Truncate(10*sec), leaseTime)
+	want(t, "the scripts", b.scripts, []string{"v1"})
+}
+
+func TestOnlyServerGivesUpItsLease(t *testing.T) {
+	state := installedState(1)
+	state.Record.MinUp, state.Version, state.Installed, state.Leased = 0, "v2", releaseOf(2).Stamp, true
+	b := newBench(t, state)
+	b.SetMembers(nil)
+	b.awaitScript()
+}
+
+func TestRenewalEndsTheDrainOfALapsedLease(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.install(2, ForLease)
+	b.until(func() bool { return b.shown.Drained })
+	b.Notify(b.now, noticeOf(2, ForLease))
+	b.run(30 * sec)
+	want(t, "the scripts", b.scripts, nil)
+	want(t, "the failures", b.caughtUp, nil)
+	want(t, "the health", b.status().Health, Serving)
+}
+
+func TestRepairedServerReturnsOnlyToAVersionThatServes(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.isBroken = true
+	b.run(time.Minute)
+	b.install(2, ForLease)
+	b = newBench(t, b.file)
+	b.run(time.Hour)
+	want(t, "the wait", b.status().LastError, waitsForTurnBecause+"v1 was down here, and serves on no other server")
+	b.peers["a"].Status.Version = "v1"
+	b.awaitScript()
+}
+
+func TestLatestNoticeIsShownUntilItsEnd(t *testing.T) {
+	b := newBench(t, installedState(1))
+	running := func() (version string) {
+		if n := b.status().Running; n != nil {
+			version = n.Version
+		}
+		return version
+	}
+	ended := noticeOf(3, ForCanary)
+	ended.HasEnded = true
+	for i, step := range []struct {
+		notice Notice
+		want   string
+	}{
+		{noticeOf(1, ForLease), ""}, {Notice{Stamp: releaseOf(9).Stamp, Version: "a b"}, ""}, {noticeOf(3, ForCanary), "v3"},
+		{noticeOf(2, ForLease), "v3"}, {ended, ""}, {noticeOf(3, ForCanary), ""}, {noticeOf(2, ForLease), "v2"},
+	} {
+		b.Notify(b.now, step.notice)
+		if got := running(); got != step.want {
+			t.Errorf("step %d: %q is running, want %q", i, got, step.want)
+		}
+	}
+	b.run(20 * sec)
+	want(t, "the age", b.status().Running.Age, 20*sec)
+	b.run(leaseTime)
+	want(t, "after the lease", running(), "")
+}
+
+func TestStopRejectsInstallsButNoUndoOrLaterRelease(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.install(2, ForLease)
+	b.StopReleases(b.now, 2, "stopped by ci")
+	want(t, "the start", b.Start(b.now, releaseOf(2)), &Result{Outcome: Skipped, Detail: "stopped by ci before the script started"})
+	b.Undo(b.now, releaseOf(2))
+	b.playScript("")
+	b.wantResult(Result{Outcome: OK, Detail: "reverted to v1"})
+	want(t, "a later start", b.Start(b.now, releaseOf(3)), nil)
+}
+
+func TestOnlyANewVersionHasALease(t *testing.T) {
+	current := Status{HasLeases: true, History: []Wanted{{Version: "v3", Millis: 3}}}
+	remembers := Status{HasLeases: true, History: []Wanted{{Version: "v2", Millis: 2}, {Version: "v1", Millis: 1}}}
+	for name, c := range map[string]struct {
+		options Options
+		a, b    Status
+		want    Purpose
+	}{
+		"new version":            {Options{Version: "v4"}, current, remembers, ForLease},
+		"canary":                 {Options{Version: "v1", Canaries: []string{"a"}}, current, remembers, ForCanary},
+		"one server remembers":   {Options{Version: "v1"}, current, remembers, ForRollback},
+		"one server is behind":   {Options{Version: "v2"}, current, remembers, ForRollback},
+		"wanted version":         {Options{Version: "v3"}, current, remembers, WithoutLease},
+		"first release":          {Options{Version: "v1"}, Status{HasLeases: true}, Status{HasLeases: true}, WithoutLease},
+		"older server":           {Options{Version: "v4"}, current, Status{}, WithoutLease},
+		"rollback, older server": {Options{Version: "v1"}, remembers, Status{}, ForRollback},
+	} {
+		command := Command{options: c.options, targets: map[string]*target{"a": {status: &c.a}, "b": {status: &c.b}, "silent": {}}}
+		want(t, name, command.choosePurpose(), c.want)
+	}
+}
