@@ -40,7 +40,7 @@ type storedService struct {
 	Signer    string `json:"signer,omitempty"`
 	Record    []byte `json:"record,omitempty"`
 
-	// The release 98d04fc ignores the following, and drops them when it writes the file.
+	// Older agents ignore the following, and drop them when they write the file.
 	Leased   bool           `json:"leased,omitempty"`
 	Rollback string         `json:"rollback,omitempty"`
 	WasDown  bool           `json:"was_down,omitempty"`

@@ -12,7 +12,8 @@
 //
 // A server protects the site without the command, which can be killed at any time. It installs only
 // in its turn (server_turn.go), reverts after a failure (server_install.go), and catches up with
-// the highest record that any server has (server_catchup.go).
+// the highest record that any server has (server_catchup.go). It also gives up a version that is
+// never committed (server_lease.go), unless that is a canary or a rollback (command_notice.go).
 //
 // The driver verifies signatures. Releases and records that reach this package are authentic.
 //

@@ -14,7 +14,7 @@ const (
 )
 
 // Purpose is why a command installs a version. It is not signed: it allows no script but that of
-// the record, which is. The zero value is that of a command of the release 98d04fc.
+// the record, which is. The zero value is that of an older command.
 type Purpose string
 
 // The purposes of a command. Only ForLease has a lease.

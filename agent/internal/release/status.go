@@ -64,7 +64,7 @@ type Status struct {
 	// Failed names the failed servers in its member list, and Reserves those that left undrained.
 	Failed, Reserves []string
 
-	// Servers of the release 98d04fc send none of the following.
+	// Older servers send none of the following.
 	HasLeases bool
 	History   []Wanted // latest first
 	Running   *Notice  // of the release in progress; may be nil
