@@ -102,7 +102,7 @@ func TestServersThatAreDownInstallTogether(t *testing.T) {
 		s.release("v1").want(0, "n0 ok", "n1 ok", "n2 ok")
 		s.change(func() { s.servers[0].broken, s.servers[1].broken, s.servers[2].broken = "v1", "v1", "v1" })
 		s.Pass(20 * time.Second)
-		s.release("v1").want(2, "n0 unhealthy: check http: status 503; not reverted: it was down before the install", "n1 skipped", "n2 skipped")
+		s.release("v1").want(2, "n0 unhealthy: check http: status 503; not reverted: it was down before", "n1 skipped", "n2 skipped")
 		c := s.release("v2")
 		c.HealthyFor = time.Minute
 		time.AfterFunc(10*time.Second, func() { s.wantVersions("v2", "v2", "v2") })

@@ -222,6 +222,9 @@ func (r *releaser) reportPreflight(server string, answer *reply) (obstacle strin
 		return ""
 	}
 	p := cmp.Or(answer.Preflight, &preflight{Warnings: []string{"its older agent does not test its script, its disk and the other servers"}})
+	if p.IsPending {
+		p.Warnings = []string{"its tests have not ended, as with a hung disk"}
+	}
 	for _, warning := range p.Warnings {
 		r.output.note("warning: " + server + ": " + warning)
 	}

@@ -16,6 +16,8 @@ const (
 	// busyTimeout is how long a busy member is asked again, every busyInterval.
 	busyTimeout  = 10 * time.Second
 	busyInterval = 250 * time.Millisecond
+	// preflightTimeout is how long the dry run of a release waits for the tests of a server.
+	preflightTimeout = 30 * time.Second
 	// lastPollTimeout is how long a poll may take beyond Command.Timeout.
 	lastPollTimeout = 2 * time.Second
 	// challengeAgeMax is the age up to which a challenge is signed. The start needs the rest of its
@@ -137,11 +139,20 @@ func (t *target) survey() *reply {
 	return answer
 }
 
-// confirm asks whether the member accepts the signature.
+// confirm asks whether the member accepts the signature. In the dry run of a release, it also waits
+// for the member's preflight.
 func (t *target) confirm() *reply {
 	r, q := t.runner, t.newPrepare()
 	q.Preflight = r.DryRun && r.manifest.Release != nil && !r.manifest.Stop
-	return ignoreBusy(t.prepare(r.preparing, q, r.caller.others))
+	deadline := time.Now().Add(preflightTimeout)
+	for backoff := backoffMin; ; backoff = min(2*backoff, r.caller.backoffMax) {
+		answer := ignoreBusy(t.prepare(r.preparing, q, r.caller.others))
+		isPending := q.Preflight && answer.Preflight != nil && answer.Preflight.IsPending
+		if !isPending || !time.Now().Before(deadline) {
+			return answer
+		}
+		pause(r.preparing, backoff, nil)
+	}
 }
 
 // ignoreBusy treats a busy member as prepared, because its handler may be free when its turn comes.

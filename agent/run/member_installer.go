@@ -28,6 +28,7 @@ type installer struct {
 	service    string
 	caller     *caller
 	hasHandler atomic.Bool
+	preflights preflights
 
 	// mu may be taken while Server.mu is held, but not the other way round.
 	mu          sync.Mutex

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,15 +16,15 @@ import (
 const (
 	// preflightPeersMax limits the servers that one server asks. All servers ask at the same time.
 	preflightPeersMax = 8
-	// preflightTimeout is how long it waits for them, and for its disk, while the command's stream
-	// is open.
-	preflightTimeout = 3 * time.Second
+	// preflightsMax limits the dry runs whose results a server keeps, each for contactTimeout.
+	preflightsMax = 64
 )
 
 // preflight is the result of those tests.
 type preflight struct {
-	Obstacle string // why the install would certainly fail; may be empty
-	Warnings []string
+	IsPending bool   // the command must ask again
+	Obstacle  string // why the install would certainly fail; may be empty
+	Warnings  []string
 }
 
 func (p *preflight) add(text string, isCertain bool) {
@@ -34,22 +35,46 @@ func (p *preflight) add(text string, isCertain bool) {
 	p.Warnings = append(p.Warnings, text)
 }
 
+// preflights has the results of the recent dry runs. A silent server takes longer than a reply may
+// be delayed, so the tests run in the background.
+type preflights struct {
+	mu      sync.Mutex
+	results map[digest]*preflight
+}
+
+// get returns the result for a dry run, and starts test unless it has done so.
+func (p *preflights) get(run digest, test func() *preflight) *preflight {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	pending := &preflight{IsPending: true}
+	if p.results[run] != nil || len(p.results) >= preflightsMax {
+		return cmp.Or(p.results[run], pending)
+	}
+	if p.results == nil {
+		p.results = make(map[digest]*preflight)
+	}
+	p.results[run] = pending
+	go func() {
+		result := test()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.results[run] = result
+		time.AfterFunc(contactTimeout, func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			delete(p.results, run)
+		})
+	}()
+	return pending
+}
+
 // preflight returns nothing certain unless the cause would also stop a real release.
 func (i *installer) preflight(plan release.Plan) *preflight {
-	ctx, cancel := context.WithTimeout(context.Background(), preflightTimeout)
-	defer cancel()
 	p, releases := new(preflight), i.releases
-	written := make(chan error, 1)
-	go func() { written <- releases.file.checkWritable() }()
-	silent, areAllAsked, peers := i.askPeers(ctx)
-	select {
-	case err := <-written:
-		if err != nil {
-			p.add(fmt.Sprintf("%s: %v", release.DetailUnwritable, err), true)
-		}
-	case <-time.After(preflightTimeout / 3):
-		p.add("the disk of its release_file is slow or hung", false)
+	if err := releases.file.checkWritable(); err != nil {
+		p.add(fmt.Sprintf("%s: %v", release.DetailUnwritable, err), true)
 	}
+	silent, areAllAsked, peers := i.askPeers()
 	if isCertain, err := releases.scripts.CheckRelease(i.service); err != nil {
 		p.add(err.Error(), isCertain)
 	}
@@ -72,7 +97,7 @@ func (i *installer) preflight(plan release.Plan) *preflight {
 
 // askPeers asks the alive servers whose names follow that of this one. It returns those without a
 // reply, whether it has asked all, and how many it has asked.
-func (i *installer) askPeers(ctx context.Context) (silent []string, areAllAsked bool, asked int) {
+func (i *installer) askPeers() (silent []string, areAllAsked bool, asked int) {
 	view := i.releases.server.agent.View()
 	peers := slices.DeleteFunc(otherServers(view, i.service), func(m release.Member) bool { return m.Presence != release.Alive })
 	next := max(0, slices.IndexFunc(peers, func(m release.Member) bool { return m.Name > view.Local.Name }))
@@ -81,7 +106,7 @@ func (i *installer) askPeers(ctx context.Context) (silent []string, areAllAsked 
 	var wg sync.WaitGroup
 	for _, m := range sample {
 		wg.Go(func() {
-			answer, _ := i.caller.askServer(ctx, newQuestion(i.service, release.Question{Server: m.Name}))
+			answer, _ := i.caller.askServer(context.Background(), newQuestion(i.service, release.Question{Server: m.Name}))
 			if answer.Refusal.Outcome == release.Unreachable {
 				mu.Lock()
 				defer mu.Unlock()

@@ -45,7 +45,7 @@ type storedService struct {
 	Rollback string         `json:"rollback,omitempty"`
 	WasDown  bool           `json:"was_down,omitempty"`
 	CutOff   int            `json:"cut_off,omitempty"`
-	Earlier  []storedWanted `json:"earlier,omitempty"`
+	Earlier  []storedWanted `json:"earlier,omitzero"` // nil if the earlier versions are not known
 }
 
 // storedWanted is a release.Wanted.
@@ -137,6 +137,9 @@ func encodeReleaseFile(node string, states map[string]release.State) []byte {
 	for service, state := range states {
 		s := storedService{Version: state.Version, Held: state.Held, KeepsTurn: state.KeepsTurn}
 		s.Leased, s.Rollback, s.WasDown, s.CutOff = state.Leased, state.Rollback, state.WasDown, state.CutOff
+		if !state.LacksHistory {
+			s.Earlier = []storedWanted{}
+		}
 		for _, w := range release.MergeHistories(state.Earlier[:]) {
 			s.Earlier = append(s.Earlier, storedWanted(w))
 		}
@@ -202,5 +205,6 @@ func (s storedService) toState(service string) (release.State, error) {
 		earlier = append(earlier, release.Wanted(w))
 	}
 	state.Remember(earlier)
+	state.LacksHistory = state.Record != nil && s.Earlier == nil
 	return state, nil
 }

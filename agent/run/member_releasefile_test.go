@@ -35,6 +35,8 @@ func TestReleaseFileOfFormat1Opens(t *testing.T) {
 	states := openReleaseFile("testdata/releases-1.json", "web1", nil).loaded
 	wantValue(t, "api", states["api"], sampleStates()["api"])
 	wantValue(t, "the version", states["http"].Record.Version, "v1")
+	_, again, _ := decodeReleaseFile(encodeReleaseFile("web1", states))
+	wantValue(t, "LacksHistory, also after a write", again["http"].LacksHistory, true)
 	wantValue(t, "the stamp", states["http"].Installed, states["http"].Record.Stamp)
 }
 

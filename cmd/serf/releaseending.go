@@ -25,12 +25,15 @@ func (a releaseAdvice) ending(ctx context.Context) []string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endingTimeout)
 	defer cancel()
 	overview, _ := a.request.Overview(ctx) // after an error, it has the servers that have replied
-	return slices.DeleteFunc([]string{describeServing(overview.Servers), a.fate(overview), a.wayBack(overview)},
-		func(line string) bool { return line == "" })
+	lines := []string{describeServing(overview.Servers), a.fate(overview), a.wayBack(overview)}
+	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 }
 
 // describeServing groups the servers by their versions and states.
 func describeServing(servers []run.ReleaseStatus) string {
+	if len(servers) == 0 {
+		return "Serving now: not known, because the agent does not reply"
+	}
 	serving, others := make(map[string][]string), make(map[string][]string)
 	for _, s := range servers {
 		switch s.State {
@@ -71,10 +74,31 @@ func (a releaseAdvice) fate(o run.ReleaseOverview) string {
 		return "The rollback is not committed, and nothing continues it. To finish it, repeat: " + a.releaseCommand(version)
 	case s.IsRollback && len(s.Installed) > 0:
 		return fmt.Sprintf("The rollback is not committed, and nothing continues it. Unless %s is the cause, repeat: %s", version, a.releaseCommand(version))
-	case s.IsLeased && len(s.Installed) > 0 && len(o.History) > 0 && o.Rollback == "":
+	case len(s.Installed) == 0 || len(o.History) == 0:
+		return ""
+	case a.hasWantedDied(o):
+		return fmt.Sprintf("The wanted version %s has been down, so servers that work keep %s. Unless that is broken, repeat: %s",
+			o.History[0].Version, version, a.releaseCommand(version, a.canaryFlags()...))
+	case s.IsLeased && o.Rollback == "":
 		return fmt.Sprintf("After a minute, servers with %s begin to return to the wanted version %s.", version, o.History[0].Version)
 	}
 	return ""
+}
+
+// hasWantedDied reports whether no server serves the wanted version, and one has been down with it
+// or was down before the release. o must have a history.
+func (a releaseAdvice) hasWantedDied(o run.ReleaseOverview) bool {
+	var hasDied bool
+	for _, s := range o.Servers {
+		hasWanted := s.Version == o.History[0].Version
+		if hasWanted && s.State == "serving" {
+			return false
+		}
+		before := a.before[s.Member].Tags
+		wasDown := before[downPrefix+a.request.Service] != "" && before["drain_"+a.request.Service] == ""
+		hasDied = hasDied || wasDown || (hasWanted && s.State == "down")
+	}
+	return hasDied
 }
 
 // wayBack names the command that goes back. The version comes from replies that are not signed, so
@@ -86,8 +110,6 @@ func (a releaseAdvice) wayBack(o run.ReleaseOverview) string {
 		return ""
 	}
 	wanted := o.History[0].Version
-	servesWanted := slices.ContainsFunc(o.Servers, func(s run.ReleaseStatus) bool { return s.State == "serving" && s.Version == wanted })
-	hasWantedDied := !servesWanted && slices.ContainsFunc(o.Servers, func(s run.ReleaseStatus) bool { return s.State == "down" && s.Version == wanted })
 	switch {
 	case o.Rollback != "":
 		return "An earlier rollback is not committed. To finish it: " + a.releaseCommand(o.Rollback)
@@ -97,9 +119,9 @@ func (a releaseAdvice) wayBack(o run.ReleaseOverview) string {
 		return "To roll back: " + a.releaseCommand(o.History[1].Version)
 	case s.Committed:
 		return "The servers remember no earlier version to roll back to."
-	case hasWantedDied && len(o.History) > 1 && o.History[1].Version != string(a.request.Payload):
-		return fmt.Sprintf("The wanted version %s is down. To roll back: %s", wanted, a.releaseCommand(o.History[1].Version))
-	case len(s.Installed) > 0:
+	case a.hasWantedDied(o) && len(o.History) > 1 && o.History[1].Version != string(a.request.Payload):
+		return fmt.Sprintf("To roll back to the version before %s: %s", wanted, a.releaseCommand(o.History[1].Version))
+	case len(s.Installed) > 0 && !a.hasWantedDied(o):
 		return "To roll back now: " + a.releaseCommand(wanted, a.canaryFlags()...)
 	}
 	return fmt.Sprintf("The wanted version is still %s.", wanted)

@@ -14,6 +14,7 @@ func (y *history) playBadDay() {
 	days := []func(){
 		y.outageAndRollback, y.failedFixInAnOutage, y.cancelledRelease, y.cancelledRollback, y.rollbackWhileServersJoin,
 		y.hiccupOfTheLastServer, y.rebootDuringARelease, y.startInMaintenance, y.scriptEndsItsAgent, y.stoppedRollout,
+		y.crashLoopAndRollback, y.wantedVersionDiesDuringALease, y.brokenReleaseAfterARollback,
 	}
 	for len(y.hosts) < 3 {
 		y.addHost(false)
@@ -84,6 +85,66 @@ func (y *history) outageAndRollback() {
 	y.judge.expect("a rollback in an outage succeeds", y.finish(c) == ExitOK, "all")
 }
 
+// crashInALoop lets a version die soon after each start, and a service manager restart it.
+func (y *history) crashInALoop(version string) {
+	y.kill(version)
+	up := 3*sec + y.upTo(5*sec)
+	y.lifetimes[version] = up
+	period := up + 8*sec + y.upTo(20*sec)
+	for _, h := range y.hosts {
+		y.after(y.upTo(period), func() {
+			y.every(period, func() {
+				if h.version == version && !y.now.Before(h.lockedTill) {
+					y.judge.noteFault()
+					h.startService()
+				}
+			})
+		})
+	}
+	y.run(time.Minute + 2*period)
+}
+
+func (y *history) crashLoopAndRollback() {
+	o := defaultOptions()
+	o.Drain, o.WaitHealthy, o.HealthyFor = 5*sec, time.Minute, 10*sec
+	y.needed = max(2, len(y.hosts)/2)
+	y.crashInALoop("new")
+	y.judge.expect("a rollback in an outage succeeds", y.finish(y.startCall("old", o)) == ExitOK, "all")
+}
+
+func (y *history) wantedVersionDiesDuringALease() {
+	o := defaultOptions()
+	o.MinUp = y.random.IntN(2)
+	y.finish(y.startCall("new", o))
+	c := y.startCall("fix", defaultOptions())
+	scripts := 1 + y.random.IntN(len(y.hosts)-1)
+	y.runUntil(time.Hour, func() bool { return len(c.history.touched) >= scripts })
+	c.kill()
+	if y.chance(50) {
+		y.crashInALoop("new")
+	} else {
+		y.kill("new")
+		y.lifetimes["new"] = y.upTo(time.Minute)
+	}
+	y.run(10 * time.Minute)
+	y.judge.expect("a dead version does not return", y.serving("fix") == scripts, "all")
+}
+
+func (y *history) brokenReleaseAfterARollback() {
+	y.kill("new")
+	y.run(noticeTime + hiccupTime)
+	if !y.startAndCancel("old").committedAt.IsZero() {
+		return
+	}
+	y.run(time.Minute)
+	y.lifetimes["broken"] = 0
+	c := y.startCall("broken", defaultOptions())
+	y.finish(c)
+	for _, h := range c.history.touched {
+		y.judge.expect("a dead version does not return", h.version != "new", h.name)
+	}
+}
+
 // failedFixInAnOutage has a version that works, but more requests than all servers can handle.
 func (y *history) failedFixInAnOutage() {
 	y.needed = len(y.hosts) + 1
@@ -127,18 +188,25 @@ func (y *history) cancelledRollback() {
 	if y.chance(30) {
 		y.startAndCancel("earlier")
 	}
-	y.startAndCancel("old")
+	isCommitted := !y.startAndCancel("old").committedAt.IsZero()
 	y.run(noticeTime)
 	if y.chance(30) {
-		y.startAndCancel("later")
+		isCommitted = !y.startAndCancel("later").committedAt.IsZero() || isCommitted
 	}
-	if h := pick(y.site, y.hosts...); y.chance(30) {
-		y.runUntil(time.Hour, func() bool { return !h.history.isActive })
-		h.killAgent()
-		h.startAgent()
+	if isCommitted {
+		return
 	}
 	y.run(20 * sec)
 	before := y.judge.count(func(h *host) bool { return h.version == "new" })
+	switch h := pick(y.site, y.hosts...); y.random.IntN(4) {
+	case 0:
+		h.reboot(y.outage(), y.upTo(5*sec))
+	case 1:
+		y.run(2 * leaseTime)
+		forAWhile(y, &h.maintenance, true, true)
+	case 2:
+		y.addHost(true)
+	}
 	y.run(10 * time.Minute)
 	y.judge.expect("time does not undo a rollback", y.serving("new") <= before, "all")
 }

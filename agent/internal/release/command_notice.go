@@ -7,12 +7,13 @@ import "slices"
 // choosePurpose returns the purpose of the command, after its survey.
 func (c *Command) choosePurpose() Purpose {
 	var history []Wanted
-	var remembers, hasOlderServer bool
+	var remembers, mayHaveForgotten, isFleeing bool
 	for _, name := range c.names(func(_ Member, t *target) bool { return t.status != nil }) {
 		status := c.targets[name].status
 		history = MergeHistories(history, status.History)
 		remembers = remembers || slices.ContainsFunc(status.History, func(w Wanted) bool { return w.Version == c.options.Version })
-		hasOlderServer = hasOlderServer || !status.HasLeases
+		mayHaveForgotten = mayHaveForgotten || !status.HasLeases || status.LacksHistory
+		isFleeing = isFleeing || status.Rollback != ""
 	}
 	switch {
 	case len(c.options.Canaries) > 0:
@@ -23,8 +24,11 @@ func (c *Command) choosePurpose() Purpose {
 	case remembers:
 		// A lapsed lease would bring back the version that the operator is fleeing.
 		return ForRollback
-	case hasOlderServer:
-		// That server would keep the version, and may have forgotten that this is a rollback.
+	case mayHaveForgotten:
+		// An older agent keeps no history, so this may be a rollback too.
+		return WithoutLease
+	case isFleeing:
+		// A rollback was cancelled, so the wanted version is not one to return to.
 		return WithoutLease
 	}
 	return ForLease

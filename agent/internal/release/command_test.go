@@ -345,7 +345,7 @@ func TestFailureStopsAndUndoesTheRelease(t *testing.T) {
 				y.lifetimes["v2"], y.web3.worksUntil = 0, epoch
 			},
 			summary: failed("the install has failed on web3", "3"),
-			results: []Result{skipped, skipped, is(Unhealthy, "status 503; not reverted: it was down before the install")},
+			results: []Result{skipped, skipped, is(Unhealthy, "status 503; not reverted: it was down before")},
 		},
 		"third fails": {
 			play:    breaksOnWeb3,

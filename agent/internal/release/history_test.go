@@ -36,3 +36,15 @@ func TestHistoryOfAnotherServerIsChecked(t *testing.T) {
 	want(t, "the versions", versionsOf(got), []string{"v5", "v2", "v1"})
 	want(t, "the bytes of a signer", len(got[1].Signer), signerBytesMax)
 }
+
+func TestUpgradedServerLacksItsHistoryUntilTheNextVersion(t *testing.T) {
+	state := installedState(1)
+	state.LacksHistory = true
+	b := newBench(t, state)
+	again := recordOf(1)
+	again.Stamp.Millis++
+	b.Learn(b.now, again)
+	want(t, "after the same version", b.status().LacksHistory, true)
+	b.Learn(b.now, recordOf(3))
+	want(t, "after another", b.status().LacksHistory, false)
+}

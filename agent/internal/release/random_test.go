@@ -260,20 +260,25 @@ func (y *history) hasCaughtUp() bool {
 // hasLease reports whether h has an uncommitted version that is certainly leased.
 func (y *history) hasLease(h *host, wanted *Record) bool {
 	c := y.judge.callOf(h.file.Installed)
-	return c != nil && c.release.Stamp.After(wanted.Stamp) && len(c.options.Canaries) == 0 && c.history.hadRecord && !y.judge.wasWanted(c)
+	if c == nil || len(c.options.Canaries) > 0 || !c.history.hadRecord || y.judge.wasWanted(c) {
+		return false
+	}
+	return c.release.Stamp.After(wanted.Stamp) && !c.history.sawRollback
 }
 
-// mayKeep reports whether h has a reason not to return to the wanted version.
+// mayKeep reports whether h has a reason not to install the wanted version.
 func (y *history) mayKeep(h *host, wanted *Record) bool {
+	isFailing := func(o *host) bool { return o != h && o.version == wanted.Version && !o.works() }
 	for _, c := range y.calls {
 		if !c.release.Stamp.After(wanted.Stamp) {
 			continue
 		}
-		isRollback := y.judge.wasWanted(c) && len(c.options.Canaries) == 0 && len(c.history.touched) > 0
-		if isRollback && h.file.Installed.After(wanted.Stamp) {
+		// A rollback has begun since, and has revoked the leases.
+		if y.judge.wasWanted(c) && len(c.options.Canaries) == 0 && c.notice.Purpose == ForRollback && h.works() {
 			return true
 		}
-		if slices.Contains(c.history.repaired, h) && y.serving(wanted.Version) == 0 {
+		seemedDead := slices.Contains(c.history.repaired, h) || y.judge.count(isFailing) > 0
+		if seemedDead && y.serving(wanted.Version) == 0 {
 			return true
 		}
 	}

@@ -118,7 +118,8 @@ func (o Outcome) Started() bool { return o == OK || o == Failed || o == Unhealth
 type Result struct {
 	Outcome Outcome
 	Detail  string
-	// WasDown reports that the server did not serve before the install.
+	// WasDown reports that the server did not serve before the install, or not with the wanted
+	// version.
 	WasDown bool
 	// Revert is the outcome of the revert after a failed install. It is empty without a revert.
 	Revert Outcome

@@ -81,12 +81,12 @@ type Server struct {
 
 	commands commands
 	turnWait turnWait
+	uptime   uptime
 	// awaitsRecord drains a server that has started in maintenance, and may have missed a release.
 	awaitsRecord bool
 
 	highestStart Stamp     // of the starts that commands have sent
 	startedAt    time.Time // of the agent
-	firstUpAt    time.Time // when this agent first saw the service up; zero before that
 	servedAt     time.Time // like announcedAt, but zero for a service that has never been announced
 	settledAt    time.Time // of the start, or the end of the last install or maintenance
 	announcedAt  time.Time // when the service was last seen announced as up
@@ -118,9 +118,7 @@ func (s *Server) Observe(now time.Time, h Host) {
 	if h.Announced || s.host.Announced {
 		s.announcedAt, s.servedAt = now, now
 	}
-	if h.Check.Up {
-		s.firstUpAt = cmp.Or(s.firstUpAt, now)
-	}
+	s.uptime.observe(now, h.Check)
 	s.host = h
 	if h.Maintenance {
 		// The operator may stop the service, and repair what has made installs fail.
@@ -137,7 +135,7 @@ func (s *Server) Observe(now time.Time, h Host) {
 // holdInMaintenance drains a server that has missed a release during its maintenance. The hold
 // begins before the maintenance ends, so that the old version is not announced even for a moment.
 func (s *Server) holdInMaintenance(now time.Time) {
-	if (s.host.Maintenance || s.awaitsRecord) && s.needsCatchUp(now) && !s.state.Held {
+	if (s.host.Maintenance || s.awaitsRecord) && s.hasMissedRelease(now) && !s.state.Held {
 		s.state.Held = true
 		s.log("stays drained after its maintenance until it has caught up")
 	}
@@ -224,12 +222,13 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 	isAhead := s.job != nil && s.job.hasRun && !s.job.installsRecord()
 	status := Status{
 		Wanted: s.state.Record.stamp(), Installed: s.state.Installed, Highest: s.highest(now), Version: s.state.Version,
-		Health: s.health(since), Problem: s.host.Check.Problem, Lapsed: s.hasLapsed(),
+		Health: s.health(since), Problem: s.host.Check.Problem, Lapsed: s.uptime.wasDownSince(s.settledAt),
 		Marked: s.state.KeepsTurn || s.job != nil && s.job.isMarked, Behind: s.needsCatchUp(now) && !isAhead,
 		RecordError: s.catchUp.obstacle(now), LastError: s.lastError,
 		Failed: s.peers.failed[:min(len(s.peers.failed), namesMax)], Reserves: s.peers.reserves[:min(len(s.peers.reserves), namesMax)],
 		HasLeases: true, History: s.state.History(), Running: s.running(now), Rollback: s.state.Rollback,
-		Starting: s.firstUpAt.IsZero(), Stopped: s.commands.stopped, StoppedBy: s.commands.stoppedBy,
+		LacksHistory: s.state.LacksHistory, Starting: s.uptime.isStarting(), Unsteady: s.isUnsteady(now),
+		Stopped: s.commands.stopped, StoppedBy: s.commands.stoppedBy,
 	}
 	if s.storage.hasTried(s.stateToStore()) {
 		status.Stored, status.StoreError = s.storage.failure == "", s.storage.failure
@@ -244,10 +243,10 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 	return status
 }
 
-// hasLapsed is false for a service that was down only because it had not started yet.
-func (s *Server) hasLapsed() bool {
-	downAt := s.host.Check.DownAt
-	return !s.firstUpAt.IsZero() && downAt.After(s.firstUpAt) && downAt.After(s.settledAt)
+// isUnsteady reports whether the installed version has been down lately. One that crashes in a loop
+// serves at some moments, and must not be taken for one that works.
+func (s *Server) isUnsteady(now time.Time) bool {
+	return s.uptime.wasDownSince(s.settledAt) && s.uptime.wasDownSince(now.Add(-steadyTime))
 }
 
 func (s *Server) highest(now time.Time) Stamp {

@@ -68,15 +68,20 @@ func (c *catchUp) obstacle(now time.Time) string {
 	return c.recordError
 }
 
-// needsCatchUp reports whether the server is behind its record, is behind one that it has rejected,
-// or has a hold that an install can end.
-func (s *Server) needsCatchUp(now time.Time) bool {
+// hasMissedRelease reports whether the server is behind its record, or one that it has rejected.
+func (s *Server) hasMissedRelease(now time.Time) bool {
 	rejected := s.catchUp.rejected
 	isBehindRejected := now.Before(rejected.expires) && rejected.stamp.After(s.state.Installed)
+	return s.state.isBehind() || isBehindRejected
+}
+
+// needsCatchUp reports whether the server has missed a release, has a version whose lease has
+// lapsed, or has a hold that an install can end.
+func (s *Server) needsCatchUp(now time.Time) bool {
 	// Only an install ends a hold, also if the rejected record behind it is no longer reported. An
 	// agent that has restarted can tell that only after its join.
 	canEndHold := s.state.Held && s.state.Record != nil && len(s.peers.alive) > 0
-	return s.state.isBehind() || isBehindRejected || canEndHold || s.hasLeaseLapsed(now)
+	return s.hasMissedRelease(now) || s.hasLeaseLapsed(now) || canEndHold
 }
 
 // pauseAfterCutOff restores the backoff of an agent whose installs have ended it, as a script does
@@ -108,22 +113,20 @@ func (s *Server) objection(now time.Time, j *job, others tally) string {
 	if why := s.awaitedRollback(now, others.running); why != "" {
 		return why
 	}
-	// A server that works, or has a rollback, has something to lose. Any other may merely have
-	// crashed, and then the record repairs it.
-	hasMoreThanRecord := j.isMarked || s.state.Rollback != ""
-	if s.state.WasDown && hasMoreThanRecord && others.servingWanted == 0 {
-		return s.state.Record.Version + " was down here, and serves on no other server"
-	}
 	isLapse := s.state.isAhead() && !s.state.Held
+	seemsDead := others.servingWanted == 0 && (s.state.WasDown || (isLapse && others.failingWanted > 0))
+	// A server that is down again may merely have crashed, and then the record repairs it.
+	mayNeedRepair := !j.isMarked && s.state.Rollback == "" && !(s.state.WasDown && others.failingWanted > 0)
 	switch rollback := cmp.Or(s.state.Rollback, others.rollback); {
-	case !isLapse:
-		return ""
-	case others.running != nil:
+	case seemsDead && !mayNeedRepair:
+		return s.state.Record.Version + " has been down, and serves steadily on no other server"
+	case rollback != "" && j.isMarked:
+		// The record is what the operator is fleeing, and this server works without it.
+		return "the rollback to " + rollback + " is unfinished"
+	case isLapse && others.running != nil:
 		// The command cannot reach this server, or has not yet.
 		return "a release of " + others.running.Version + " is in progress"
-	case rollback != "":
-		return "the rollback to " + rollback + " is unfinished"
-	case others.replied == 0 && !s.isAlone():
+	case isLapse && others.replied == 0 && !s.isAlone():
 		return "no other server has replied, and one may have the commit"
 	}
 	return ""

@@ -23,6 +23,35 @@ func (c Check) failsSince(t time.Time) bool {
 	return c.Down && c.FailedAt.After(c.PassedAt) && !c.FailedAt.Before(t)
 }
 
+// steadyTime is how long an outage counts against the installed version.
+const steadyTime = 2 * time.Minute
+
+// uptime remembers the outages of a service. It is not down before it has started: after a reboot,
+// it may start later than its agent.
+type uptime struct {
+	firstUpAt time.Time // zero before that
+	downAt    time.Time // as in Check, after firstUpAt
+	// recoveredAt is when the service last came back from an outage.
+	recoveredAt time.Time
+	isDown      bool
+}
+
+func (u *uptime) observe(now time.Time, c Check) {
+	if c.Up {
+		u.firstUpAt = cmp.Or(u.firstUpAt, now)
+	}
+	if !u.isStarting() && c.DownAt.After(u.firstUpAt) {
+		u.downAt = c.DownAt
+	}
+	if u.isDown && c.Up {
+		u.recoveredAt = now
+	}
+	u.isDown = c.Down && !u.isStarting()
+}
+
+func (u *uptime) isStarting() bool              { return u.firstUpAt.IsZero() }
+func (u *uptime) wasDownSince(t time.Time) bool { return u.downAt.After(t) }
+
 // WaitsForLasting is the result of Server.Progress during Plan.HealthyFor. It is on the wire.
 const WaitsForLasting = "its check to keep passing"
 

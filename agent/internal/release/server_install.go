@@ -55,16 +55,6 @@ func (j *job) enter(now time.Time, p phase) { j.phase, j.since = p, now }
 // installsRecord reports whether the next script installs the record, and not a command's release.
 func (j *job) installsRecord() bool { return j.kind != releasing || j.isReverting }
 
-// turnPlan returns the conditions of the turn. A catch-up needs only one other server: after
-// -min-up=5, a site that has shrunk to four servers could otherwise never catch up.
-func (j *job) turnPlan() Plan {
-	plan := j.release.Plan
-	if j.kind == catchingUp {
-		plan.MinUp = min(plan.MinUp, 1)
-	}
-	return plan
-}
-
 // recoveryTime returns how long after it has last served the server still needs a turn. No operator
 // waits for a catch-up, so that allows the time in which the service may start.
 func (j *job) recoveryTime() time.Duration {
@@ -319,7 +309,9 @@ func (s *Server) awaitCheck(now time.Time) {
 func (s *Server) succeed(now time.Time) {
 	j := s.job
 	s.state.Version, s.state.Installed, s.state.KeepsTurn = j.target.Version, j.target.Stamp, false
-	s.state.Leased, s.state.CutOff = j.target.Purpose == ForLease, 0
+	// A rollback that has begun during the install has revoked its lease.
+	s.state.Leased = j.target.Purpose == ForLease && j.target.Stamp.After(s.commands.rollback.Stamp)
+	s.state.CutOff = 0
 	// A held server must not serve if the next release was committed during its install.
 	s.state.Held = s.state.Held && s.state.isBehind()
 	s.catchUp.reset()
@@ -351,7 +343,7 @@ func (s *Server) fail(now time.Time, failure Result) {
 		j.result.Detail += "; failed to revert to " + s.lastError
 	case j.skipsRevert && !worksWithoutTurn && s.state.Record != nil:
 		j.result = failure
-		j.result.Detail += "; not reverted: it was down before the install"
+		j.result.Detail += "; not reverted: it was down before"
 	case j.kind == releasing && !worksWithoutTurn:
 		j.result, j.isReverting = failure, true
 		j.enter(now, draining)
@@ -405,7 +397,7 @@ func (s *Server) end(now time.Time) {
 	if j.result.Outcome == Busy {
 		s.noteTurnWait(now, j)
 	}
-	j.result.WasDown = j.wasDown
+	j.result.WasDown = j.wasDown || j.skipsRevert
 	s.effects.Finished = &j.result
 }
 

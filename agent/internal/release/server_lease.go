@@ -22,7 +22,7 @@ const (
 	ForLease    Purpose = "lease"
 	ForCanary   Purpose = "canary"
 	ForRollback Purpose = "rollback" // a server remembers the version as wanted before
-	// WithoutLease is any other release: the first, one of the wanted version, or one with older servers.
+	// WithoutLease is any other release: see choosePurpose.
 	WithoutLease Purpose = "plain"
 )
 
@@ -82,6 +82,9 @@ func (s *Server) Notify(now time.Time, n Notice) {
 	}
 	if n.Purpose == ForRollback {
 		c.rollback = heard
+		// If the rollback is cancelled before it gets here, time must not install what it was to
+		// replace.
+		s.state.Leased = s.state.Leased && s.state.Installed.After(n.Stamp)
 	}
 }
 

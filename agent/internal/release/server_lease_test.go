@@ -36,13 +36,18 @@ func TestLeaseEndsOnlyWithoutAReasonToStay(t *testing.T) {
 		returns bool
 		waits   string
 	}{
-		"lease":            {purpose: ForLease, returns: true},
-		"canary":           {purpose: ForCanary},
-		"rollback":         {purpose: ForRollback},
-		"older command":    {},
-		"commit":           {purpose: ForLease, then: func(b *bench) { b.Learn(b.now, recordOf(2)) }},
-		"later release":    {purpose: ForLease, then: repeat(WithoutLease)},
-		"later canary":     {purpose: ForLease, then: repeat(ForCanary), returns: true},
+		"lease":          {purpose: ForLease, returns: true},
+		"canary":         {purpose: ForCanary},
+		"rollback":       {purpose: ForRollback},
+		"older command":  {},
+		"commit":         {purpose: ForLease, then: func(b *bench) { b.Learn(b.now, recordOf(2)) }},
+		"later release":  {purpose: ForLease, then: repeat(WithoutLease)},
+		"later canary":   {purpose: ForLease, then: repeat(ForCanary), returns: true},
+		"later rollback": {purpose: ForLease, then: func(b *bench) { b.Notify(b.now, noticeOf(3, ForRollback)); b.run(time.Hour) }},
+		"wanted is down": {ForLease, func(b *bench) { *b.peers["a"].Status = Status{Health: Down, Version: "v1"} }, false, "v1 has been down, and serves steadily on no other server"},
+		"last server": {ForLease, func(b *bench) {
+			b.Record().MinUp, b.peers["a"].Status.Health, b.peers["b"].Status.Health = 0, Down, Down
+		}, false, "too few other servers serve (0; want 1)"},
 		"missed commit":    {purpose: ForLease, then: func(b *bench) { b.peers["a"] = Reply{Status: &Status{Wanted: releaseOf(2).Stamp}, Record: recordOf(2)} }},
 		"missed notices":   {ForLease, func(b *bench) { b.peers["a"].Status.Running = new(noticeOf(2, ForLease)) }, false, "a release of v2 is in progress"},
 		"rollback of peer": {ForLease, func(b *bench) { b.peers["a"].Status.Wanted, b.peers["a"].Status.Rollback = releaseOf(1).Stamp, "v0" }, false, "the rollback to v0 is unfinished"},
@@ -104,8 +109,14 @@ func TestRepairedServerReturnsOnlyToAVersionThatServes(t *testing.T) {
 	b.install(2, ForLease)
 	b = newBench(t, b.file)
 	b.run(time.Hour)
-	want(t, "the wait", b.status().LastError, waitsForTurnBecause+"v1 was down here, and serves on no other server")
-	b.peers["a"].Status.Version = "v1"
+	want(t, "the wait", b.status().LastError, waitsForTurnBecause+"v1 has been down, and serves steadily on no other server")
+	b.peers["a"].Status.Version, b.peers["a"].Status.Unsteady = "v1", true
+	b.Start(b.now, releaseOf(3))
+	b.playScript("exit status 1")
+	b.wantResult(Result{Outcome: Failed, Detail: "exit status 1; not reverted: it was down before", WasDown: true})
+	b.run(time.Hour)
+	want(t, "the scripts", b.scripts, []string{"v3"})
+	b.peers["a"].Status.Unsteady = false
 	b.awaitScript()
 }
 
@@ -162,6 +173,8 @@ func TestOnlyANewVersionHasALease(t *testing.T) {
 		"one server is behind":   {Options{Version: "v2"}, current, remembers, ForRollback},
 		"wanted version":         {Options{Version: "v3"}, current, remembers, WithoutLease},
 		"first release":          {Options{Version: "v1"}, Status{HasLeases: true}, Status{HasLeases: true}, WithoutLease},
+		"upgraded server":        {Options{Version: "v4"}, current, Status{HasLeases: true, LacksHistory: true}, WithoutLease},
+		"cancelled rollback":     {Options{Version: "v4"}, current, Status{HasLeases: true, Rollback: "v1"}, WithoutLease},
 		"older server":           {Options{Version: "v4"}, current, Status{}, WithoutLease},
 		"rollback, older server": {Options{Version: "v1"}, remembers, Status{}, ForRollback},
 	} {

@@ -17,6 +17,8 @@ type State struct {
 	KeepsTurn bool
 
 	Earlier Earlier
+	// LacksHistory reports that an older agent has stored the record, without the earlier ones.
+	LacksHistory bool
 	// Leased reports that Version stays only if it is committed.
 	Leased bool
 
@@ -36,6 +38,7 @@ func (s *State) setRecord(r *Record) {
 	history := s.History()
 	s.Record, s.Rollback, s.WasDown, s.CutOff = r, "", false, 0
 	s.Remember(history)
+	s.LacksHistory = s.LacksHistory && s.Earlier == Earlier{}
 }
 
 // hasWanted reports whether the version of the record is installed, with any stamp.
@@ -78,7 +81,8 @@ func (s *State) beginScript(j *job) {
 	s.Version, s.Installed, s.Leased = Unfinished, Stamp{}, false
 	// A server that was down takes nothing out. If it kept a turn without its revert, it would
 	// block the undo of the others.
-	s.KeepsTurn = s.KeepsTurn || (j.isMarked && !j.skipsRevert)
+	takesNothingOut := j.wasDown && j.skipsRevert
+	s.KeepsTurn = s.KeepsTurn || (j.isMarked && !takesNothingOut)
 	switch {
 	case j.installsRecord(), s.Record == nil, j.release.Version == s.Record.Version:
 		s.Rollback, s.WasDown = "", false

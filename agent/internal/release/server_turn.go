@@ -34,9 +34,12 @@ type tally struct {
 	replied         int
 	silent          []string // sorted
 
-	servingWanted int     // servers that serve the version of the local record
-	running       *Notice // the highest that is later than that record, except canaries; may be nil
-	rollback      string  // the version of an unfinished rollback of that record; may be empty
+	// These count the servers with the version of the local record: those that serve it steadily,
+	// and those on which it is down, or has just been.
+	servingWanted, failingWanted int
+
+	running  *Notice // the highest that is later than that record, except canaries; may be nil
+	rollback string  // the version of an unfinished rollback of that record; may be empty
 }
 
 func tallyOf(now time.Time, r *round, record *Record) (t tally) {
@@ -65,7 +68,12 @@ func tallyOf(now time.Time, r *round, record *Record) (t tally) {
 
 // compare adds what a status says about the local record.
 func (t *tally) compare(now time.Time, status *Status, record *Record) {
-	if status.Health == Serving && status.Version == record.Version {
+	switch {
+	case status.Version != record.Version:
+		// The server says nothing about that version.
+	case status.Health == Down || status.Unsteady:
+		t.failingWanted++
+	case status.Health == Serving:
 		t.servingWanted++
 	}
 	if status.Wanted == record.Stamp && CheckVersion(status.Rollback) == nil {
@@ -121,15 +129,37 @@ func (s *Server) askForTurn(now time.Time, j *job) {
 	// A server that has just served may have a hiccup, or may be booting. Without a turn, the last
 	// one that works could install a record that no longer starts.
 	mayRecover := now.Sub(s.servedAt) < j.recoveryTime()
+	// A version that crashes in a loop has always just served. Its rollback must not wait for turns.
+	recoveredAt := s.uptime.recoveredAt
+	if j.release.Purpose == ForRollback && recoveredAt.After(s.settledAt) && now.Sub(recoveredAt) < steadyTime {
+		mayRecover = false
+	}
 	j.isMarked = !s.state.Held && (mayRecover || !s.host.Check.failsSince(time.Time{}))
 	j.round = newRound(now, s.peers.alive)
 	s.job = j
 }
 
+// turnPlan returns the conditions of the turn. A catch-up needs only one other server: after
+// -min-up=5, a site that has shrunk to four servers could otherwise never catch up.
+func (s *Server) turnPlan() Plan {
+	plan := s.job.release.Plan
+	switch {
+	case s.job.kind != catchingUp:
+		// The operator has chosen the conditions.
+	case s.state.isAhead() && !s.isAlone():
+		// An emergency release with -min-up=0 must not let the end of a lease take out the last
+		// server.
+		plan.MinUp = 1
+	default:
+		plan.MinUp = min(plan.MinUp, 1)
+	}
+	return plan
+}
+
 // awaitTurn lets the job drain, ends it, or waits for more replies.
 func (s *Server) awaitTurn(now time.Time) {
 	j := s.job
-	others, plan := tallyOf(now, j.round, s.state.Record), j.turnPlan()
+	others, plan := tallyOf(now, j.round, s.state.Record), s.turnPlan()
 	isOverdue := now.Sub(j.round.began) >= max(patienceMin, plan.WaitHealthy)
 	// With a long check_interval, a service that counts as down may have recovered long ago.
 	own := s.health(j.round.began.Add(-Freshness))
@@ -149,7 +179,7 @@ func (s *Server) awaitTurn(now time.Time) {
 	case objection != "":
 		s.giveUp(now, Result{Outcome: Busy, Detail: objection})
 	case j.isMarked && others.serving >= plan.MinUp, !j.isMarked && isOut:
-		s.takeTurn(now, isOut)
+		s.takeTurn(now, isOut, others)
 	case j.isMarked && (isOverdue || j.round.isComplete()):
 		// The others are down or silent, so this may be the last server that works.
 		s.giveUp(now, others.tooFew(plan.MinUp))
@@ -163,14 +193,16 @@ func (s *Server) awaitTurn(now time.Time) {
 }
 
 // takeTurn begins the drain. isOut reports that the service is down or held.
-func (s *Server) takeTurn(now time.Time, isOut bool) {
+func (s *Server) takeTurn(now time.Time, isOut bool, others tally) {
 	j := s.job
 	j.wasDown, s.catchUp.waitsFor, s.turnWait.why = isOut, "", ""
 	// The first server that a rollback repairs gets all requests, and its check may fail under that
 	// load. A revert would bring back the outage.
 	isDown := isOut && s.host.Check.failsSince(time.Time{})
 	hasFled := s.state.hasWanted() || s.state.WasDown || j.release.Purpose == ForRollback
-	j.skipsRevert = j.kind == releasing && isDown && hasFled
+	// An earlier release has repaired this server, and was not committed.
+	isStillDead := s.state.WasDown && others.servingWanted == 0
+	j.skipsRevert = j.kind == releasing && ((isDown && hasFled) || isStillDead)
 	j.enter(now, draining)
 }
 

@@ -122,7 +122,7 @@ func (c *call) ask(q Question) {
 	c.site.ask(&c.site.ci, q, c.record, func(r Reply) {
 		if r.Status != nil && c.release.Stamp == (Stamp{}) {
 			c.history.surveyed = max(c.history.surveyed, r.Status.Wanted.Millis)
-			c.site.judge.surveyed(c, c.site.host(q.Server))
+			c.site.judge.surveyed(c, c.site.host(q.Server), r.Status)
 		}
 		c.step(func() { c.machine.Replied(c.now(), q, r) })
 	})

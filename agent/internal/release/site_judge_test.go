@@ -54,19 +54,18 @@ type hostHistory struct {
 
 // callHistory is what the judge remembers about a call.
 type callHistory struct {
-	surveyed int64 // the highest record that it saw before it signed
-	// remembered reports that a server of the survey had the version as an earlier record, and
-	// isWanted as its current one.
-	remembered, isWanted bool
-	hadRecord            bool // a server of the survey had one
-	firstScriptAt        time.Time
-	repaired             []*host // those of touched that had been down
-	touched              []*host // whose script has begun
-	served               []*host // those of touched that had been serving
-	isInterrupted        bool
-	hasFailedAt          time.Time
-	revertFailedAt       time.Time
-	endedAt              time.Time
+	surveyed       int64 // the highest record that it saw before it signed
+	remembered     bool  // a server of the survey had the version as one of its last records
+	sawRollback    bool  // a server of the survey had an uncommitted rollback
+	hadRecord      bool  // a server of the survey had one
+	firstScriptAt  time.Time
+	repaired       []*host // those of touched that had been down
+	touched        []*host // whose script has begun
+	served         []*host // those of touched that had been serving
+	isInterrupted  bool
+	hasFailedAt    time.Time
+	revertFailedAt time.Time
+	endedAt        time.Time
 }
 
 // expect counts a test of a promise, and notes a violation unless it holds.
@@ -197,11 +196,12 @@ func (j *judge) noteCommits(h *host) {
 }
 
 // surveyed is called when h has replied to the survey of c.
-func (j *judge) surveyed(c *call, h *host) {
+func (j *judge) surveyed(c *call, h *host, status *Status) {
 	// A server also learns of the versions that it has missed, which push its own out.
 	recent := h.history.wanted[max(0, len(h.history.wanted)-3):]
 	c.history.remembered = c.history.remembered || slices.Contains(recent, c.release.Version)
 	c.history.hadRecord = c.history.hadRecord || len(recent) > 0
+	c.history.sawRollback = c.history.sawRollback || status.Rollback != ""
 }
 
 // wasWanted reports whether any command before c has committed its version.
@@ -342,7 +342,7 @@ func (j *judge) installEnded(h *host, e *ServerEffects) {
 		if p.scripts[0].Record == nil && (hasFailed || len(p.scripts) > 1) {
 			c.history.hasFailedAt = cmp.Or(c.history.hasFailedAt, j.now)
 			isExcused := !p.hadRecord || h.maintenance || h.lacksKey || h.file.Record != h.machine.Record() || h.isDiskFull
-			j.expect("a server reverts by itself", len(p.scripts) == 2 || isExcused || p.wasDown, h.name)
+			j.expect("a server reverts by itself", len(p.scripts) == 2 || isExcused || p.wasDown || h.file.WasDown, h.name)
 			if p.wasDownWith != "" && !isExcused {
 				j.expect("a server does not revert to a version on which it was down", last.Version != p.wasDownWith || len(p.scripts) == 1, h.name)
 			}

@@ -65,11 +65,13 @@ type Status struct {
 	Failed, Reserves []string
 
 	// Older servers send none of the following.
-	HasLeases bool
-	History   []Wanted // latest first
-	Running   *Notice  // of the release in progress; may be nil
-	Rollback  string   // see State
-	Starting  bool     // its service has not been up since its agent started
+	HasLeases    bool
+	LacksHistory bool     // see State
+	History      []Wanted // latest first
+	Running      *Notice  // of the release in progress; may be nil
+	Rollback     string   // see State
+	Unsteady     bool     // its service has been down within steadyTime, other than for an install
+	Starting     bool     // its service has not been up since its agent started
 	// Releases below the stamp Stopped get no further install. StoppedBy is the text for that.
 	Stopped   Stamp
 	StoppedBy string
