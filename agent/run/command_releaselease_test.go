@@ -129,17 +129,19 @@ func TestStopEndsARolloutBetweenTwoServers(t *testing.T) {
 				time.Sleep(time.Second)
 				if isBlocked {
 					<-stopped
+					wantValue(s.t, "HasFailed in the list", s.overview().Running.HasFailed, true)
 				}
 			}
 			summary := c.run(s.t.Context())
 			<-stopped
 			wantValue(s.t, "the exit status", summary.ExitStatus, 2)
 			s.wantStarts("n0 http v1", "n0 http v1", "n0 http v2", "n1 http v1")
-			want := "Stopped the release of v2 by alice"
+			want := []string{"Stopped the release of v2 by alice"}
 			if isBlocked {
-				want += " on the servers; its command has not reacted, and may have been killed"
+				want[0] += " on the servers; its command has not reacted, and may have been killed"
+				want = append(want, "Without the command, the servers begin to undo it within a minute")
 			}
-			wantValue(s.t, "the notes", stop.notes, []string{want})
+			wantValue(s.t, "the notes", stop.notes, want)
 			s.release("v3").want(0, "n0 ok", "n1 ok")
 		})
 	}

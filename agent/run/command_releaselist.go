@@ -35,7 +35,7 @@ type RunningRelease struct {
 	Version, Signer      string
 	Stamp                int64 // milliseconds
 	IsCanary, IsRollback bool
-	// HasFailed reports that the command starts no more installs.
+	// HasFailed reports that it starts no more installs, after a failure, a signal or a stop.
 	HasFailed bool
 	// IsSilent reports that the command has missed a renewal, and may have been killed.
 	IsSilent bool
@@ -136,8 +136,10 @@ func (s siteStatus) overview(now time.Time) ReleaseOverview {
 		o.History = append(o.History, WantedVersion{w.Version, w.Signer, w.Millis, time.UnixMilli(w.Released)})
 	}
 	if n := s.running(now); n != nil {
+		hasStopped := func(status *release.Status) bool { return status.Stopped.After(n.Stamp) }
+		isStopped := slices.ContainsFunc(slices.Collect(maps.Values(s.statuses)), hasStopped)
 		o.Running = &RunningRelease{
-			Version: n.Version, Signer: n.Signer, Stamp: n.Stamp.Millis, HasFailed: n.HasFailed,
+			Version: n.Version, Signer: n.Signer, Stamp: n.Stamp.Millis, HasFailed: n.HasFailed || isStopped,
 			IsCanary: n.Purpose == release.ForCanary, IsRollback: n.Purpose == release.ForRollback,
 			IsSilent: n.Age > release.NoticeInterval+questionTimeout,
 		}

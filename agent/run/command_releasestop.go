@@ -114,6 +114,9 @@ func (r Release) confirmStop(ctx context.Context, before siteStatus, output *rel
 			return ""
 		case !time.Now().Before(deadline) || ctx.Err() != nil:
 			output.note(fmt.Sprintf("Stopped %s on the servers; its command has not reacted, and may have been killed", what))
+			if stopped.Purpose == release.ForLease {
+				output.note("Without the command, the servers begin to undo it within a minute")
+			}
 			return ""
 		}
 		pause(ctx, backoffMax, nil)

@@ -33,7 +33,7 @@ type target struct {
 	tags    map[string]string // in the member list at the start; nil if that was not needed
 	isUndo  bool              // its start reverts a release
 	purpose release.Purpose   // of the start of a release
-	onReply func(*reply)      // called with each reply while an install is in progress; nil in a run
+	onReply func(*reply)      // gets the replies during an install; nil in a run
 
 	surveyed, prepared chan struct{} // closed after survey, and after confirm if that is needed
 	needsSignature     bool
@@ -290,7 +290,8 @@ func (t *target) follow(last *reply) *reply {
 		next = time.Now().Add(min(backoff, q.Hold))
 		answer := t.poll(q, timeout, isDraining)
 		if answer.reply == nil && isDraining && answer.last.Error == release.DetailLeft {
-			return &reply{State: Unknown, Detail: release.DetailLeft} // the script may just have started
+			// The script may just have started.
+			return &reply{State: Unknown, Detail: release.DetailLeft}
 		}
 		last = answer.reply
 		if last == nil {

@@ -190,15 +190,21 @@ func (i *installer) ask(q release.Question) {
 	i.step(func(now time.Time) { i.machine.Replied(now, q, answer) })
 }
 
+// verify is the periodic call of reverify.
 func (i *installer) verify(record *release.Record) {
+	i.reverify(record)
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.isVerifying = false
+}
+
+// reverify tells the machine whether the key of its record is allowed now.
+func (i *installer) reverify(record *release.Record) {
 	var problem string
 	if _, err := i.releases.verify(record.Signed, i.service); err != nil {
 		problem = err.Error()
 	}
-	i.step(func(time.Time) {
-		i.isVerifying = false
-		i.machine.Verified(record, problem)
-	})
+	i.step(func(time.Time) { i.machine.Verified(record, problem) })
 }
 
 func (i *installer) startScript(script release.Script) {
@@ -246,8 +252,8 @@ func (i *installer) status(passAgeMax time.Duration) (status release.Status, rec
 	return status, record
 }
 
-// stop stops the releases up to a stamp, and makes the install in progress fail. If there is one, it
-// returns a channel for the end of its script.
+// stop stops the releases up to a stamp, and makes the install in progress fail. If there is one,
+// it returns a channel for the end of its script.
 func (i *installer) stop(stampMillis int64, cause error) (ends []<-chan struct{}) {
 	i.step(func(now time.Time) {
 		i.machine.StopReleases(now, stampMillis, cause.Error())

@@ -78,19 +78,17 @@ func (i *installer) preflight(plan release.Plan) *preflight {
 	if isCertain, err := releases.scripts.CheckRelease(i.service); err != nil {
 		p.add(err.Error(), isCertain)
 	}
-	status, record := i.status(release.AnyAge)
+	if _, record := i.status(0); record != nil {
+		// The periodic test may not have noticed yet that a key was removed or added.
+		i.reverify(record)
+	}
+	status, _ := i.status(release.AnyAge)
 	if len(silent) > 0 {
 		getsNoTurn := status.Health == release.Serving && areAllAsked && peers-len(silent) < plan.MinUp
 		p.add(fmt.Sprintf("it gets no reply from %s; servers must reach each other's TCP port for a turn", release.ListNames(silent)), getsNoTurn)
 	}
-	problem := status.RecordError
-	if record != nil {
-		if _, err := releases.verify(record.Signed, i.service); err != nil {
-			problem = err.Error() // the periodic test may not have noticed yet
-		}
-	}
-	if problem != "" {
-		p.add("it could not revert: "+problem, false)
+	if status.RecordError != "" {
+		p.add("it could not revert: "+status.RecordError, false)
 	}
 	return p
 }

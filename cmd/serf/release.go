@@ -175,43 +175,6 @@ func (p *program) release(c *cli.Context, identity string) error {
 	return exit{status: call.exitStatus(out.lost)}
 }
 
-// guessedCommands are subcommands of other tools for deploys.
-var guessedCommands = []string{"rollback", "revert", "undo", "list", "status", "history", "help", "stop", "cancel"}
-
-// rejectGuessedCommand returns an error if the version is one of guessedCommands, and the servers
-// know no version of that name.
-func (p *program) rejectGuessedCommand(c *cli.Context, r run.Release) error {
-	word := string(r.Payload)
-	if !slices.Contains(guessedCommands, word) {
-		return nil
-	}
-	o, err := r.Overview(c.Context)
-	if err != nil {
-		return p.releaseFailure(err)
-	}
-	wasWanted := slices.ContainsFunc(o.History, func(w run.WantedVersion) bool { return w.Version == word })
-	if wasWanted || slices.ContainsFunc(o.Servers, func(s run.ReleaseStatus) bool { return s.Version == word }) {
-		return nil
-	}
-	a := newReleaseAdvice(c, &releaseCall{request: r}, nil, nil)
-	isAboutGoingBack := word == "rollback" || word == "revert" || word == "undo"
-	switch {
-	case isAboutGoingBack && o.Rollback != "":
-		p.hint("to finish the rollback that has begun, run " + a.releaseCommand(o.Rollback))
-	case isAboutGoingBack && len(o.History) > 1:
-		p.hint(fmt.Sprintf("to roll back from %s, release the version before it: %s", o.History[0].Version, a.releaseCommand(o.History[1].Version)))
-	case isAboutGoingBack:
-		p.hint("to roll back, release the older version; the servers remember none")
-	case word == "stop" || word == "cancel":
-		p.hint("to stop a rollout, use -stop")
-	case word == "help":
-		p.hint("see serf release -h")
-	default:
-		p.hint("to see the versions, run " + a.command("release", "-list", a.serviceFlag()))
-	}
-	return failure("%q is not a subcommand, and the servers of %s know no version of that name.", word, printable(r.Service))
-}
-
 // releaseCall is a release, and its summary once it has run.
 type releaseCall struct {
 	request run.Release

@@ -101,6 +101,12 @@ func (a releaseAdvice) hasWantedDied(o run.ReleaseOverview) bool {
 	return hasDied
 }
 
+// wereAllDown reports whether no server had the service up when the command started.
+func (a releaseAdvice) wereAllDown() bool {
+	isUp := func(name string) bool { return a.before[name].Tags[upPrefix+a.request.Service] != "" }
+	return len(a.before) > 0 && !slices.ContainsFunc(a.before.present(), isUp)
+}
+
 // wayBack names the command that goes back. The version comes from replies that are not signed, so
 // the operator has to run it.
 func (a releaseAdvice) wayBack(o run.ReleaseOverview) string {
@@ -115,13 +121,15 @@ func (a releaseAdvice) wayBack(o run.ReleaseOverview) string {
 		return "An earlier rollback is not committed. To finish it: " + a.releaseCommand(o.Rollback)
 	case s.Committed && s.IsRollback && len(o.History) > 1:
 		return fmt.Sprintf("This rollback has replaced %s. To return to that: %s", o.History[1].Version, a.releaseCommand(o.History[1].Version))
+	case s.Committed && len(o.History) > 1 && a.wereAllDown():
+		return fmt.Sprintf("All servers were down before this release. To return to %s all the same: %s", o.History[1].Version, a.releaseCommand(o.History[1].Version))
 	case s.Committed && len(o.History) > 1:
 		return "To roll back: " + a.releaseCommand(o.History[1].Version)
 	case s.Committed:
 		return "The servers remember no earlier version to roll back to."
 	case a.hasWantedDied(o) && len(o.History) > 1 && o.History[1].Version != string(a.request.Payload):
 		return fmt.Sprintf("To roll back to the version before %s: %s", wanted, a.releaseCommand(o.History[1].Version))
-	case len(s.Installed) > 0 && !a.hasWantedDied(o):
+	case len(s.Installed) > 0 && string(a.request.Payload) != wanted && !a.hasWantedDied(o):
 		return "To roll back now: " + a.releaseCommand(wanted, a.canaryFlags()...)
 	}
 	return fmt.Sprintf("The wanted version is still %s.", wanted)

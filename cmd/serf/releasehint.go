@@ -30,7 +30,8 @@ func newReleaseAdvice(c *cli.Context, call *releaseCall, before serverList, resu
 	if _, err := os.Stat(a.identity); err == nil || strings.HasPrefix(a.identity, "~/") {
 		a.sameFlags = []string{"-identity=" + journal.ShellWord(a.identity)}
 	}
-	// A long -healthy-for is for a version that has yet to prove itself, and would delay a rollback.
+	// A long -healthy-for is for a version that has yet to prove itself, and would delay a
+	// rollback.
 	for _, name := range []string{"batch", "min-up", "drain", "wait-healthy", "timeout"} {
 		if c.IsSet(name) {
 			a.sameFlags = append(a.sameFlags, "-"+name+"="+journal.ShellWord(fmt.Sprint(c.Value(name))))

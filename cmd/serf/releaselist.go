@@ -99,7 +99,7 @@ func (l releaseList) releasesText() string {
 		b.WriteString(printable(l.InProgress.text()) + "\n")
 	}
 	if version := l.UnfinishedRollback; version != nil {
-		fmt.Fprintf(&b, "The rollback to %s is not committed, and nothing continues it. To finish it, release %[1]s again.\n", *version)
+		fmt.Fprintf(&b, "The rollback to %s is not committed, and nothing continues it. Release %[1]s again to finish it, or the wanted version to abandon it.\n", *version)
 	}
 	if len(l.History) < 2 {
 		return b.String()
@@ -125,10 +125,10 @@ func (r runningRelease) text() string {
 	}
 	text := fmt.Sprintf("In progress: %s %s, begun by %s at %s", kind, r.Version, r.Signer, time.UnixMilli(r.Stamp).UTC().Format(time.RFC3339))
 	switch {
-	case r.Silent:
-		text += "; its command is silent, and may have been killed"
 	case r.Failed:
 		text += "; it has failed or was stopped, and starts no more installs"
+	case r.Silent:
+		text += "; its command is silent, and may have been killed"
 	}
 	return text
 }

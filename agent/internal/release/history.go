@@ -22,7 +22,8 @@ type Wanted struct {
 }
 
 // MergeHistories returns the latest HistoryMax valid entries, latest first. A version that was
-// released several times in a row has one entry, so that a nightly job does not push the others out.
+// released several times in a row has one entry, so that a nightly job does not push the others
+// out.
 func MergeHistories(histories ...[]Wanted) []Wanted {
 	all := slices.DeleteFunc(slices.Concat(histories...), func(w Wanted) bool { return CheckVersion(w.Version) != nil })
 	slices.SortStableFunc(all, func(a, b Wanted) int { return cmp.Compare(b.Millis, a.Millis) })

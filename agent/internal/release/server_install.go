@@ -41,10 +41,11 @@ type job struct {
 	isMarked, wasDown bool
 	skipsRevert       bool // the service was down with the version that a revert would install
 
-	hasRun       bool    // a script has begun
-	hasRunRecord bool    // that script installs the record
-	isReverting  bool    // the release of the command has failed
-	target       Release // of the last script
+	hasRun       bool          // a script has begun
+	hasRunRecord bool          // that script installs the record
+	isReverting  bool          // the release of the command has failed
+	target       Release       // of the last script
+	scriptTime   time.Duration // of that script
 	trial        trial
 	waitsFor     string // in the phase checking
 	result       Result
@@ -67,8 +68,13 @@ func (j *job) recoveryTime() time.Duration {
 // trialPlan returns how the service is judged: no longer than the command that waits for it asks.
 // After a release with -healthy-for=20m, a rollback would otherwise time out behind its install or
 // a catch-up, and the undo of the next release would time out at its first server.
-func (j *job) trialPlan() Plan {
+func (j *job) trialPlan(c Check) Plan {
 	plan := j.target.Plan
+	if j.skipsRevert && j.hasPassed(c) {
+		// In an outage, the other servers start only now. Until their scripts have ended, this one
+		// gets all requests.
+		plan.WaitHealthy += j.scriptTime
+	}
 	if j.waiting == nil {
 		return plan
 	}
@@ -140,7 +146,7 @@ func (s *Server) ScriptEnded(now time.Time, failure string) {
 		s.fail(now, Result{Outcome: Failed, Detail: failure})
 		return
 	}
-	s.job.trial = trial{began: now}
+	s.job.trial, s.job.scriptTime = trial{began: now}, now.Sub(s.job.since)
 	s.job.enter(now, checking)
 }
 
@@ -167,11 +173,12 @@ func (s *Server) Progress() (hasRun bool, waitsFor string) {
 func (s *Server) IsReverting() bool { return s.job != nil && s.job.isReverting }
 
 // HasPassed reports whether the release of a command has passed the check once, in the install in
-// progress. One attempt is enough, because the load of an outage may fail the next. The driver tells
-// its command.
-func (s *Server) HasPassed() bool {
-	j := s.job
-	return j != nil && !j.installsRecord() && j.phase == checking && !s.host.Check.PassedAt.Before(j.trial.began)
+// progress. One attempt is enough, because the load of an outage may fail the next. The driver
+// tells its command.
+func (s *Server) HasPassed() bool { return s.job != nil && s.job.hasPassed(s.host.Check) }
+
+func (j *job) hasPassed(c Check) bool {
+	return !j.installsRecord() && j.phase == checking && !c.PassedAt.Before(j.trial.began)
 }
 
 // advance takes the job at most one phase further, so that the driver applies a drain before the
@@ -291,7 +298,7 @@ func (s *Server) runScript(now time.Time) {
 
 func (s *Server) awaitCheck(now time.Time) {
 	j := s.job
-	outcome, detail := j.trial.judge(now, s.host.Check, j.trialPlan())
+	outcome, detail := j.trial.judge(now, s.host.Check, j.trialPlan(s.host.Check))
 	switch isPassing := !j.trial.passing.IsZero(); {
 	case isPassing && s.host.OtherCause != "" && !j.installsRecord():
 		// An operator may have repaired the server with "serf run", so the release must not go on.

@@ -246,3 +246,20 @@ func TestTrialBeginsAgainAfterAFailure(t *testing.T) {
 	outcome, _ := (&trial{began: epoch}).judge(at(2), Check{Up: true, PassedAt: at(1)}, Plan{})
 	want(t, "without -healthy-for", outcome, OK)
 }
+
+func TestFirstServerOfAnOutageWaitsForTheScriptsOfTheOthers(t *testing.T) {
+	for passesOnce, took := range map[bool]time.Duration{false: 10 * sec, true: 50 * sec} {
+		b := newBench(t, installedState(1))
+		b.isBroken = true
+		b.run(time.Minute)
+		b.Start(b.now, releaseOf(2))
+		b.awaitScript()
+		b.run(40 * sec)
+		b.ScriptEnded(b.now, "")
+		b.isBroken = !passesOnce
+		b.run(tick)
+		want(t, "HasPassed", b.HasPassed(), passesOnce)
+		b.isBroken = true
+		want(t, "the trial", b.until(func() bool { return !b.IsActive() }).Truncate(10*sec), took)
+	}
+}

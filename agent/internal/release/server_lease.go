@@ -71,7 +71,8 @@ func (s *Server) Notify(now time.Time, n Notice) {
 	}
 	n.Signer = truncateSigner(n.Signer)
 	c, heard := &s.commands, claim{n, now}
-	// A command that was overtaken sends notices for a while, and its last one can overtake another.
+	// A command that was overtaken sends notices for a while, and its last one can overtake
+	// another.
 	isCurrent := n.Stamp == c.latest.Stamp && !c.latest.HasEnded
 	isLatestGone := c.latest.HasEnded || now.Sub(c.latest.at) > 2*NoticeInterval
 	if isCurrent || n.Stamp.After(c.latest.Stamp) || (isLatestGone && n.Stamp != c.latest.Stamp) {

@@ -129,7 +129,8 @@ func (s *Server) askForTurn(now time.Time, j *job) {
 	// A server that has just served may have a hiccup, or may be booting. Without a turn, the last
 	// one that works could install a record that no longer starts.
 	mayRecover := now.Sub(s.servedAt) < j.recoveryTime()
-	// A version that crashes in a loop has always just served. Its rollback must not wait for turns.
+	// A version that crashes in a loop has always just served. Its rollback must not wait for
+	// turns.
 	recoveredAt := s.uptime.recoveredAt
 	if j.release.Purpose == ForRollback && recoveredAt.After(s.settledAt) && now.Sub(recoveredAt) < steadyTime {
 		mayRecover = false

@@ -260,7 +260,8 @@ func (j *judge) scriptStarts(h *host, script Script) {
 		j.expect("a catch-up does not go back", script.Record.Stamp.After(p.installed) || endsHold || c != nil, h.name)
 	}
 	for _, c := range j.calls {
-		// The first notice takes a moment, and a partition or a restart can keep it from the server.
+		// The first notice takes a moment, and a partition or a restart can keep it from the
+		// server.
 		hasBegun := !c.history.firstScriptAt.IsZero() && j.now.Sub(c.history.firstScriptAt) > sec && !c.hasEnded()
 		if hasBegun && j.isRollback(c, script.Record) && c.record == nil && j.isLinkedSince(c.began) {
 			j.expect("no catch-up installs the version that a rollback replaces", false, h.name)
@@ -342,7 +343,8 @@ func (j *judge) installEnded(h *host, e *ServerEffects) {
 		if p.scripts[0].Record == nil && (hasFailed || len(p.scripts) > 1) {
 			c.history.hasFailedAt = cmp.Or(c.history.hasFailedAt, j.now)
 			isExcused := !p.hadRecord || h.maintenance || h.lacksKey || h.file.Record != h.machine.Record() || h.isDiskFull
-			j.expect("a server reverts by itself", len(p.scripts) == 2 || isExcused || p.wasDown || h.file.WasDown, h.name)
+			gainsNothing := p.wasDown || h.file.WasDown || (h.file.Record != nil && last.Version == h.file.Record.Version)
+			j.expect("a server reverts by itself", len(p.scripts) == 2 || isExcused || gainsNothing, h.name)
 			if p.wasDownWith != "" && !isExcused {
 				j.expect("a server does not revert to a version on which it was down", last.Version != p.wasDownWith || len(p.scripts) == 1, h.name)
 			}

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"serf/agent/run"
+	"serf/sim/testutil"
+)
+
+func TestEndingGroupsTheServers(t *testing.T) {
+	testutil.Want(t, "several", describeServing([]run.ReleaseStatus{
+		{Member: "a", Version: "v2", State: "serving"}, {Member: "b\n", Version: "v1", State: "serving"}, {Member: "c", Version: "v2", State: "serving"},
+		{Member: "d", Version: "v2", State: "down"}, {Member: "e", State: "unreachable"}, {Member: "f", State: "left"},
+	}), `Serving now: v1 on b\n; v2 on a, c; down: d; no reply from e`)
+	testutil.Want(t, "silent", describeServing([]run.ReleaseStatus{{Member: "a", State: "unreachable"}}),
+		"Serving now: no server reports that it serves; no reply from a")
+	testutil.Want(t, "no agent", describeServing(nil), "Serving now: not known, because the agent does not reply")
+}
+
+func TestEndingNeverLeadsToADeadVersion(t *testing.T) {
+	type summary = run.ReleaseSummary
+	const command = "serf release -min-up=2 -service=http "
+	changed := []string{"a"}
+	leased, interrupted := summary{ExitStatus: 2, Installed: changed, IsLeased: true}, run.Cause{Interrupted: true}
+	for name, c := range map[string]struct {
+		args     string
+		summary  summary
+		state    string // of b, which has the wanted version v2
+		rollback string
+		want     []string // the end of each line
+	}{
+		"committed":          {"v2", summary{Committed: true}, "serving", "", []string{"To roll back: " + command + "v1"}},
+		"committed rollback": {"v2", summary{Committed: true, IsRollback: true}, "serving", "", []string{"replaced v1. To return to that: " + command + "v1"}},
+		"undone":             {"v3", summary{ExitStatus: 2, IsLeased: true}, "serving", "", []string{"The wanted version is still v2."}},
+		"cancelled":          {"v3", leased, "serving", "", []string{"begin to return to the wanted version v2.", "To roll back now: " + command + "v2"}},
+		"without a lease":    {"v3", summary{ExitStatus: 2, Installed: changed}, "serving", "", []string{"To roll back now: " + command + "v2"}},
+		"canary":             {"-node=a v3", summary{Installed: changed}, "serving", "", []string{command + "-node=a v2"}},
+		"end of a canary":    {"-node=a v2", summary{Installed: changed}, "serving", "", []string{"The wanted version is still v2."}},
+		"cancelled fix":      {"v3", leased, "down", "", []string{"repeat: " + command + "v3", "before v2: " + command + "v1"}},
+		"cancelled rollback": {"v1", summary{ExitStatus: 2, IsRollback: true, Cause: interrupted}, "serving", "v1", []string{"To finish it, repeat: " + command + "v1"}},
+		"failed rollback":    {"v1", summary{ExitStatus: 2, IsRollback: true, Installed: changed}, "down", "v1", []string{"Unless v1 is the cause, repeat: " + command + "v1"}},
+		"after a rollback":   {"v3", summary{ExitStatus: 2, Installed: changed}, "serving", "v1", []string{"To finish it: " + command + "v1"}},
+		"overtaken":          {"v3", summary{ExitStatus: 2, Installed: changed, IsLeased: true, Cause: run.Cause{Superseded: true}}, "serving", "", nil},
+	} {
+		context, err := parse(t.Context(), new(program).releaseCommand(), strings.Fields("-service=http -min-up=2 -healthy-for=1h "+c.args))
+		testutil.Require(t, err)
+		r, err := releaseOptions(context)
+		testutil.Require(t, err)
+		a := newReleaseAdvice(context, &releaseCall{request: r, summary: c.summary}, nil, nil)
+		o := run.ReleaseOverview{
+			Servers: []run.ReleaseStatus{{Member: "b", Version: "v2", State: c.state}},
+			History: []run.WantedVersion{{Version: "v2"}, {Version: "v1"}}, Rollback: c.rollback,
+		}
+		got := slices.DeleteFunc([]string{a.fate(o), a.wayBack(o)}, func(line string) bool { return line == "" })
+		if !slices.EqualFunc(got, c.want, strings.HasSuffix) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestListSaysToRepeatARollbackOnceItsCommandHasGone(t *testing.T) {
+	for want, running := range map[string]*run.RunningRelease{
+		"The rollback to v1 is not committed, and nothing continues it. Release v1 again to finish it, or the wanted version to abandon it.\n": nil,
+		"In progress: rollback to v1, begun by ci at 1970-01-01T00:00:00Z\n":                                                                   {Version: "v1", Signer: "ci", IsRollback: true},
+	} {
+		var list releaseList
+		list.addReleases(run.ReleaseOverview{Rollback: "v1", Running: running})
+		testutil.Want(t, "the text", list.releasesText(), want)
+	}
+}
+
+func TestEndingOfAFixWarnsOfTheVersionBefore(t *testing.T) {
+	a := releaseAdvice{releaseCall: &releaseCall{summary: run.ReleaseSummary{Committed: true}}, before: serverList{"a": {Status: "alive"}}}
+	got := a.wayBack(run.ReleaseOverview{History: []run.WantedVersion{{Version: "v2"}, {Version: "v1"}}})
+	if !strings.HasPrefix(got, "All servers were down before this release. To return to v1 all the same: ") {
+		t.Error(got)
+	}
+}
