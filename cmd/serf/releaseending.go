@@ -85,20 +85,13 @@ func (a releaseAdvice) fate(o run.ReleaseOverview) string {
 	return ""
 }
 
-// hasWantedDied reports whether no server serves the wanted version, and one has been down with it
-// or was down before the release. o must have a history.
+// hasWantedDied reports whether no server serves the wanted version, and one is down with it or all
+// were down before the release. o must have a history.
 func (a releaseAdvice) hasWantedDied(o run.ReleaseOverview) bool {
-	var hasDied bool
-	for _, s := range o.Servers {
-		hasWanted := s.Version == o.History[0].Version
-		if hasWanted && s.State == "serving" {
-			return false
-		}
-		before := a.before[s.Member].Tags
-		wasDown := before[downPrefix+a.request.Service] != "" && before["drain_"+a.request.Service] == ""
-		hasDied = hasDied || wasDown || (hasWanted && s.State == "down")
+	has := func(state string) bool {
+		return slices.ContainsFunc(o.Servers, func(s run.ReleaseStatus) bool { return s.State == state && s.Version == o.History[0].Version })
 	}
-	return hasDied
+	return !has("serving") && (has("down") || a.wereAllDown())
 }
 
 // wereAllDown reports whether no server had the service up when the command started.

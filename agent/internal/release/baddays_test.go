@@ -15,6 +15,7 @@ func (y *history) playBadDay() {
 		y.outageAndRollback, y.failedFixInAnOutage, y.cancelledRelease, y.cancelledRollback, y.rollbackWhileServersJoin,
 		y.hiccupOfTheLastServer, y.rebootDuringARelease, y.startInMaintenance, y.scriptEndsItsAgent, y.stoppedRollout,
 		y.crashLoopAndRollback, y.wantedVersionDiesDuringALease, y.brokenReleaseAfterARollback,
+		y.lateDeathAndCancelledFix, y.needlessRollback, y.brokenReleaseUnderOverload,
 	}
 	for len(y.hosts) < 3 {
 		y.addHost(false)
@@ -145,6 +146,42 @@ func (y *history) brokenReleaseAfterARollback() {
 	}
 }
 
+func (y *history) lateDeathAndCancelledFix() {
+	y.kill("new")
+	y.lifetimes["new"] = 30*sec + y.upTo(time.Minute)
+	y.run(noticeTime + hiccupTime)
+	c := y.startAndCancel("fix")
+	y.run(2 * leaseTime)
+	before := y.serving("fix")
+	y.addHost(false)
+	y.run(10 * time.Minute)
+	y.judge.expect("a dead version does not return", y.serving("fix") >= before, c.release.Version)
+}
+
+// needlessRollback is a rollback while a database is down, so that no version works.
+func (y *history) needlessRollback() {
+	for _, h := range y.hosts {
+		h.hiccup(2 * time.Minute)
+	}
+	y.run(noticeTime + y.upTo(30*sec))
+	y.finish(y.startCall("old", defaultOptions()))
+	y.run(2 * time.Minute)
+	y.addHost(true)
+	y.judge.expect("servers catch up", y.runUntil(30*time.Minute, y.allServe("new")), "all")
+}
+
+// brokenReleaseUnderOverload begins when one server has crashed, and the others cannot last without
+// it.
+func (y *history) brokenReleaseUnderOverload() {
+	crashed := y.hosts[0]
+	y.needed, y.lifetimes["broken"], crashed.worksUntil = len(y.hosts), 0, y.now
+	y.judge.noteFault()
+	y.run(time.Minute)
+	y.finish(y.startCall("broken", defaultOptions()))
+	isRepaired := func() bool { return crashed.version == "new" && crashed.works() }
+	y.judge.expect("servers catch up", y.runUntil(5*time.Minute, isRepaired), crashed.name)
+}
+
 // failedFixInAnOutage has a version that works, but more requests than all servers can handle.
 func (y *history) failedFixInAnOutage() {
 	y.needed = len(y.hosts) + 1
@@ -170,7 +207,7 @@ func (y *history) cancelledRelease() {
 		y.run(y.upTo(time.Minute))
 	}
 	if y.startAndCancel("cancelled").committedAt.IsZero() {
-		limit := leaseTime + time.Duration(1+len(y.hosts))*30*sec
+		limit := leaseTime + steadyTime + time.Duration(1+len(y.hosts))*30*sec
 		y.judge.expect("an unfinished release is undone", y.runUntil(limit, y.allServe("new")), "all")
 	}
 }

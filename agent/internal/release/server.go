@@ -228,7 +228,8 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 		Failed: s.peers.failed[:min(len(s.peers.failed), namesMax)], Reserves: s.peers.reserves[:min(len(s.peers.reserves), namesMax)],
 		HasLeases: true, History: s.state.History(), Running: s.running(now), Rollback: s.state.Rollback,
 		LacksHistory: s.state.LacksHistory, Starting: s.uptime.isStarting(), Unsteady: s.isUnsteady(now),
-		Stopped: s.commands.stopped, StoppedBy: s.commands.stoppedBy,
+		Unproven: !s.uptime.hasLasted(now) || now.Sub(s.settledAt) < steadyTime,
+		Stopped:  s.commands.stopped, StoppedBy: s.commands.stoppedBy,
 	}
 	if s.storage.hasTried(s.stateToStore()) {
 		status.Stored, status.StoreError = s.storage.failure == "", s.storage.failure

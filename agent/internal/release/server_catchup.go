@@ -114,10 +114,16 @@ func (s *Server) objection(now time.Time, j *job, others tally) string {
 		return why
 	}
 	isLapse := s.state.isAhead() && !s.state.Held
-	seemsDead := others.servingWanted == 0 && (s.state.WasDown || (isLapse && others.failingWanted > 0))
-	// A server that is down again may merely have crashed, and then the record repairs it.
-	mayNeedRepair := !j.isMarked && s.state.Rollback == "" && !(s.state.WasDown && others.failingWanted > 0)
-	switch rollback := cmp.Or(s.state.Rollback, others.rollback); {
+	seemsDead := s.seemsDeadHere(others) || (isLapse && others.servingWanted == 0 && others.failingWanted > 0)
+	// A server that is down again may merely have crashed, and then the record repairs it. But one
+	// that has passed its install may only be overloaded, while the others are still down.
+	mayBeOverloaded := isLapse && s.state.WasDown && others.failingWanted > 0
+	mayNeedRepair := !j.isMarked && s.state.Rollback == "" && !mayBeOverloaded
+	rollback := others.rollback
+	if s.state.Rollback != "" && s.state.Version != Unfinished {
+		rollback = s.state.Rollback
+	}
+	switch {
 	case seemsDead && !mayNeedRepair:
 		return s.state.Record.Version + " has been down, and serves steadily on no other server"
 	case rollback != "" && j.isMarked:

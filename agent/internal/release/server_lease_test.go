@@ -182,3 +182,12 @@ func TestOnlyANewVersionHasALease(t *testing.T) {
 		want(t, name, command.choosePurpose(), c.want)
 	}
 }
+
+func TestUndoSparesAServerOnWhichTheWantedVersionWasDown(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.isBroken = true
+	b.run(time.Minute)
+	b.install(2, ForRollback)
+	b.Undo(b.now, releaseOf(2))
+	b.wantResult(Result{Outcome: Skipped, Detail: "it was down before"})
+}

@@ -73,10 +73,10 @@ func (t *tally) compare(now time.Time, status *Status, record *Record) {
 		// The server says nothing about that version.
 	case status.Health == Down || status.Unsteady:
 		t.failingWanted++
-	case status.Health == Serving:
+	case status.Health == Serving && !status.Unproven:
 		t.servingWanted++
 	}
-	if status.Wanted == record.Stamp && CheckVersion(status.Rollback) == nil {
+	if status.Wanted == record.Stamp && status.hasRollback() {
 		t.rollback = status.Rollback
 	}
 	n := status.Running
@@ -131,8 +131,7 @@ func (s *Server) askForTurn(now time.Time, j *job) {
 	mayRecover := now.Sub(s.servedAt) < j.recoveryTime()
 	// A version that crashes in a loop has always just served. Its rollback must not wait for
 	// turns.
-	recoveredAt := s.uptime.recoveredAt
-	if j.release.Purpose == ForRollback && recoveredAt.After(s.settledAt) && now.Sub(recoveredAt) < steadyTime {
+	if j.release.Purpose == ForRollback && s.uptime.crashesInALoop(now, s.settledAt) {
 		mayRecover = false
 	}
 	j.isMarked = !s.state.Held && (mayRecover || !s.host.Check.failsSince(time.Time{}))
@@ -177,6 +176,9 @@ func (s *Server) awaitTurn(now time.Time) {
 		s.giveUp(now, Result{Outcome: Busy, Detail: others.holder + " has the turn"})
 	case !j.round.hasAskedAll():
 		// A missing reply may have a mark, or a later record.
+	case j.kind == undoing && s.seemsDeadHere(others):
+		// The command has lost the outcome, and with it that the release has repaired this server.
+		s.giveUp(now, Result{Outcome: Skipped, Detail: "it was down before"})
 	case objection != "":
 		s.giveUp(now, Result{Outcome: Busy, Detail: objection})
 	case j.isMarked && others.serving >= plan.MinUp, !j.isMarked && isOut:
@@ -201,10 +203,14 @@ func (s *Server) takeTurn(now time.Time, isOut bool, others tally) {
 	// load. A revert would bring back the outage.
 	isDown := isOut && s.host.Check.failsSince(time.Time{})
 	hasFled := s.state.hasWanted() || s.state.WasDown || j.release.Purpose == ForRollback
-	// An earlier release has repaired this server, and was not committed.
-	isStillDead := s.state.WasDown && others.servingWanted == 0
-	j.skipsRevert = j.kind == releasing && ((isDown && hasFled) || isStillDead)
+	j.skipsRevert = j.kind == releasing && ((isDown && hasFled) || s.seemsDeadHere(others))
 	j.enter(now, draining)
+}
+
+// seemsDeadHere reports whether an uncommitted release has replaced the wanted version when that
+// was down, and no other server shows that it works.
+func (s *Server) seemsDeadHere(others tally) bool {
+	return s.state.WasDown && others.servingWanted == 0
 }
 
 // returnTurn ends the turn that a server has kept after a failed install. If the wanted version no

@@ -131,3 +131,19 @@ func TestWaitOfACommandIsShownAndLoggedOnce(t *testing.T) {
 	b.run(time.Minute)
 	want(t, "LastError after the command has gone", b.status().LastError, "")
 }
+
+func TestOnlyACrashLoopWaivesTheTurnOfARollback(t *testing.T) {
+	for outages, needsTurn := range map[int]bool{1: true, 2: true, 3: false} {
+		b := newBench(t, installedState(1))
+		for range outages {
+			b.isBroken = false
+			b.run(20 * sec)
+			b.isBroken = true
+			b.run(5 * sec)
+		}
+		r := releaseOf(2)
+		r.Purpose = ForRollback
+		b.Start(b.now, r)
+		want(t, fmt.Sprint("Marked in outage ", outages), b.status().Marked, needsTurn)
+	}
+}

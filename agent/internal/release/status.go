@@ -70,8 +70,10 @@ type Status struct {
 	History      []Wanted // latest first
 	Running      *Notice  // of the release in progress; may be nil
 	Rollback     string   // see State
-	Unsteady     bool     // its service has been down within steadyTime, other than for an install
-	Starting     bool     // its service has not been up since its agent started
+	// Unsteady reports that its service has been down within steadyTime, other than for an install.
+	// Unproven reports that it has not been up for that long.
+	Unsteady, Unproven bool
+	Starting           bool // its service has not been up since its agent started
 	// Releases below the stamp Stopped get no further install. StoppedBy is the text for that.
 	Stopped   Stamp
 	StoppedBy string
@@ -103,4 +105,10 @@ type Reply struct {
 	// Record is the verified record that the server has sent. RecordError is why it was rejected.
 	Record      *Record
 	RecordError string
+}
+
+// hasRollback reports whether the server has an uncommitted rollback whose install has not failed.
+// After a failure, the wanted version may never have been the cause, as when a database was down.
+func (s *Status) hasRollback() bool {
+	return CheckVersion(s.Rollback) == nil && (s.Version != Unfinished || s.Health == Installing)
 }
