@@ -53,9 +53,9 @@ func (w *World) Partition(hosts ...int) {
 	}
 }
 
-// CutOff separates the first two fifths of the hosts from the others.
+// CutOff separates the first two fifths of the hosts, and at least one, from the others.
 func (w *World) CutOff() {
-	side := make([]int, w.options.Hosts*2/5)
+	side := make([]int, max(1, w.options.Hosts*2/5))
 	for i := range side {
 		side[i] = i
 	}

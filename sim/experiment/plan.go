@@ -37,19 +37,23 @@ func Plan(ctx context.Context, p Params) (*Report, error) {
 	t := small.watch(w)
 	small.part(0.4, 0.7)
 	crashes := small.crashes(ctx, w, w.Crash)
-	small.part(0.7, 0.9)
+	small.part(0.7, 0.75)
 	small.schedule = small.scheduleFaults(w, small.For) // the faults of the previous part are over
 	spread := small.spread(ctx, w)
 	r.Partial = cmp.Or(idle.partial, crashes.partial, spread.partial)
-	r.Distributions = append(crashes.distributions(), spread.distributions()...)
+	r.Distributions, r.Notes = append(crashes.distributions(), spread.distributions()...), p.coalescingNotes()
 	small.finish(r, t)
 	if small.Nodes < p.Nodes {
 		drawnOf(r, fmt.Sprintf("%d members", small.Nodes))
 	}
+	events, err := p.planEvents(ctx, &spread, small.Nodes)
+	if err != nil {
+		return nil, err
+	}
 	small.part(0.9, 1)
 	healed, partial := small.cuts(ctx, w)
-	r.Partial = cmp.Or(r.Partial, partial)
-	r.Figures = append(p.planTimes(&small, &crashes, &spread, &healed), idle.figures()...)
+	r.Partial = cmp.Or(r.Partial, events.partial, partial)
+	r.Figures = append(p.planTimes(&small, &crashes, events, &healed), idle.figures()...)
 	if math.IsNaN(idle.streams) {
 		r.Notes = append(r.Notes, p.streamNotes(small.pushPullRound())...)
 	}
@@ -62,30 +66,33 @@ func Plan(ctx context.Context, p Params) (*Report, error) {
 			"at the rate of the full size.", small.Nodes, p.For),
 			fmt.Sprintf("The time to agree after a partition is not scaled, and grows with the size. To measure it, use serfsim run -nodes %d -for 40s partition.", p.Nodes))
 	}
+	if events.nodes > small.Nodes {
+		r.Notes = append(r.Notes, fmt.Sprintf("The figures of user events were measured with %d members, because their times between zones cannot be scaled from %d.",
+			events.nodes, small.Nodes))
+	}
 	return r, nil
 }
 
 // planTimes returns the figures about times, scaled from the cluster small to p.Nodes members.
-func (p *Params) planTimes(small *Params, crashes *crashes, spread *spreading, healed *report.Sample) (list []Figure) {
-	s := scale{small: float64(small.Nodes), large: float64(p.Nodes)}
+func (p *Params) planTimes(small *Params, crashes *crashes, events *plannedEvents, healed *report.Sample) (list []Figure) {
 	_, detected := small.detection()
 	silent, more := p.detection()
 	more -= detected
-	first, last, half, most, all := &crashes.first, &crashes.last, &spread.half, &spread.most, &spread.last
+	first, last := &crashes.first, &crashes.last
 	add := func(f Figure, times, plus float64, key, text string) {
 		list = append(list, f.Scaled(times, plus).As(key, text))
 	}
 	add(first.Figure("from a crash until the first member calls it failed, on average", "s"), 1, more,
 		"first_report", "from a crash of an agent until the first member reports it")
 	add(first.NineInTen("the same for nine crashes in ten", "s"), 1, more, "first_report_p90", "the same for 90 % of crashes")
-	add(last.Figure("until the last member does, on average", "s"), 1, more+(s.logs()-1)*all.Mean(),
+	add(last.Figure("until the last member does, on average", "s"), 1, more+events.longer,
 		"last_report", "until all members have reported it")
+	add(crashes.handlerFigure(), 1, more, "first_handler", "")
 	add(Figure{Name: "from the loss of a host until the first member calls it failed, calculated", Value: silent, Unit: "s"}, 1, 0,
 		"silent_report", "from a loss of power until the first report (calculated)")
-	add(half.Figure("until half of the members have heard an event", "s"), s.logs(), 0, "event_half", "from a user event until half of the members have it")
-	// The time from half to 99 % does not depend on the size.
-	add(most.Figure("until 99 % have", "s"), 1, (s.logs()-1)*half.Mean(), "event_p99", "until 99 % of the members have it")
-	add(Figure{Name: "members per event that gossip does not reach, and a push/pull does", Value: spread.missed.Mean()}, s.ratio(), 0,
+	add(events.half, 1, 0, "event_half", "from a user event until half of the members have it")
+	add(events.most, 1, 0, "event_p99", "until 99 % of the members have it")
+	add(Figure{Name: "members per event that gossip does not reach, and a push/pull does", Value: events.missed}, 1, 0,
 		"event_missed", p.missedText())
 	add(healed.Figure(fmt.Sprintf("from the end of a cut until all of %d agree, on average", small.Nodes), "s"), 1, 0,
 		"partition_agreement", fmt.Sprintf("from the end of a partition until all of %d members agree", small.Nodes))

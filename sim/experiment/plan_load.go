@@ -21,6 +21,8 @@ const (
 	// limits grow with ⌈log10(n+1)⌉, which is 2 for this number, so that the limits of larger
 	// clusters can be simulated.
 	planLoadNodes = 99
+	// planStreamNodes is the number of members with which the size of a push/pull is measured.
+	planStreamNodes = 1000
 	// The rate of false suspicions is known well enough after planSuspicions of them, or after
 	// planProbes probes if there are fewer.
 	planSuspicions = 100
@@ -97,8 +99,8 @@ var equalPushPullShare = sync.OnceValues(func() (float64, error) {
 	return float64(started) / float64(started+skipped), nil
 })
 
-// streamLoad scales the traffic in streams. Push/pulls grow with the size, pings do not. A small
-// cluster has too few push/pulls for an estimate, so their size is measured without digests.
+// streamLoad scales the traffic in streams, which has three parts. Push/pulls grow with the size.
+// Tests of ports take place once in each push/pull period. Pings after lost packets stay the same.
 func (p *Params) streamLoad(ctx context.Context, found *idleResult, s scale) (float64, error) {
 	if s.small == s.large {
 		return found.streams, nil
@@ -107,19 +109,38 @@ func (p *Params) streamLoad(ctx context.Context, found *idleResult, s scale) (fl
 	if err != nil {
 		return 0, err
 	}
+	// A small cluster has too few push/pulls for an estimate, so their size is measured without
+	// digests. It is measured again with more members, because long lists compress twice as well.
+	medium := scale{small: min(s.large, planStreamNodes), large: s.large}
+	all, errSmall := p.calmStreams(ctx, p.Nodes, false)
+	allMedium, errMedium := p.calmStreams(ctx, int(medium.small), false)
+	calm, errCalm := p.calmStreams(ctx, p.Nodes, true)
+	if err := cmp.Or(errSmall, errMedium, errCalm); err != nil {
+		return 0, err
+	}
+	if p.HashiCorp > 0 { // without digests, there are enough push/pulls to count
+		share = min(1, found.streams/all)
+	}
+	ports := max(0, min(calm, found.streams)-all*share)
+	pings := max(0, found.streams-all*share-ports)
+	return allMedium*share*medium.ratio()*medium.pushPull() + ports*s.pushPull() + pings, nil
+}
+
+// calmStreams returns the traffic in streams of each member of a cluster without loss, faults and
+// events. Without digests, all periodic push/pulls take place, and one round of them suffices.
+func (p *Params) calmStreams(ctx context.Context, nodes int, digests bool) (float64, error) {
 	calm := *p
-	calm.Loss, calm.Faults, calm.EventRate, calm.For, calm.noDigests = 0, nil, 0, p.pushPullRound(), true
+	calm.Nodes, calm.Loss, calm.Faults, calm.EventRate, calm.noDigests = nodes, 0, nil, 0, !digests
+	calm.Formed = p.Formed || nodes > p.Nodes
+	if !digests {
+		calm.For = calm.pushPullRound()
+	}
 	calm.part(p.phase.to, p.phase.to)
 	w, err := calm.world(ctx)
 	if err != nil {
 		return 0, err
 	}
-	all := calm.measureIdle(ctx, w).streams
-	pushPulls := all * share
-	if p.HashiCorp > 0 { // without digests, there are enough push/pulls to count
-		pushPulls = min(all, found.streams)
-	}
-	return pushPulls*s.ratio()*s.pushPull() + found.streams - pushPulls, nil
+	return calm.measureIdle(ctx, w).streams, nil
 }
 
 // addSuspicions replaces the load in l by that of a member that receives the gossip about all false

@@ -94,3 +94,37 @@ func TestShareOfEqualPushPullsIsMeasured(t *testing.T) {
 		t.Errorf("one push/pull in %v takes place (%v), want one in 32", 1/share, err)
 	}
 }
+
+// Scaled from 100 members, the hop between two zones was counted one and a half times.
+func TestPlanMatchesEventsBetweenZones(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	for _, zones := range []int{2, 10} {
+		p := Params{Nodes: 1500, Seed: 1, For: 3 * time.Minute, Profile: "lan", Latency: time.Millisecond, Zones: zones, ZoneLatency: 75 * time.Millisecond, Formed: true}
+		plan := runScenario(t, Plan, p)
+		p.Seed++
+		event := runScenario(t, runEvent, p)
+		for _, key := range []string{"event_half", "event_p99"} {
+			if planned, found := figureByKey(plan, key).Value, figureByKey(event, key).Value; !(math.Abs(planned/found-1) <= 0.25) {
+				t.Errorf("%d zones, %s: %v planned, %v simulated", zones, key, planned, found)
+			}
+		}
+	}
+}
+
+func TestPlanMatchesTrafficInStreams(t *testing.T) {
+	testutil.Long(t)
+	t.Parallel()
+	p := Params{Nodes: 500, Seed: 1, For: 6 * time.Minute, Profile: "lan", Latency: time.Millisecond, Formed: true}
+	planned := figureByKey(runScenario(t, Plan, p), "stream_bytes").Value
+	p.For = 20 * time.Minute // about 120 push/pulls
+	if found := figureByKey(runScenario(t, runIdle, p), "stream_bytes").Value; !(math.Abs(planned/found-1) <= 0.25) {
+		t.Errorf("%v B/s planned, %v simulated", planned, found)
+	}
+}
+
+func TestIntervalIncludesUnknownGrowth(t *testing.T) {
+	if f := grown(Figure{Value: 10, Low: 9, High: 11}, 4); f != (Figure{Value: 12, Low: 9, High: 15}) {
+		t.Errorf("%+v", f)
+	}
+}

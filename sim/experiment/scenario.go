@@ -266,6 +266,9 @@ func (p *Params) finish(r *Report, t *timeline) {
 		r.Notes = append(r.Notes, fmt.Sprintf("%d of the %d events of -event-rate were not sent: "+
 			"the queue of the sender was full, or its agent did not run.", e.rejected, e.tried))
 	}
+	if p.HashiCorp > 0 && len(p.Settings) > 0 {
+		r.Notes = append(r.Notes, fmt.Sprintf("The %s %% of the members with the rules of HashiCorp Serf ignore %v.", report.Short(100*p.HashiCorp), p.Settings))
+	}
 }
 
 // formedRest is the pause after gossip about the joins has ended. Members that just joined still

@@ -31,10 +31,13 @@ var powerOffScenario = Scenario{
 const crashPauseMin = time.Minute
 
 // crashPause returns the time for which a crashed member stays down: twice the expected time until
-// a silent member is detected, but at least crashPauseMin.
+// a silent member is detected, but at least crashPauseMin. It is longer if handlers would otherwise
+// run only after the restart.
 func (p *Params) crashPause() time.Duration {
 	silent, _ := p.detection()
-	return max(crashPauseMin, time.Duration(2*silent)*time.Second)
+	c := p.config()
+	coalescing := min(c.CoalescePeriod, c.QuiescentPeriod)
+	return max(crashPauseMin, time.Duration(2*silent)*time.Second, time.Duration(silent)*time.Second+2*coalescing)
 }
 
 // crashRounds returns the number of crashes.
@@ -44,6 +47,7 @@ func (p *Params) crashRounds() int { return max(1, int(p.For/p.crashPause())) }
 // seconds.
 type crashes struct {
 	first, last report.Sample // one value per crash: first member, and last if all detected it
+	handler     report.Sample // one value per crash: first member that delivered the event
 	each        report.Sample // one value per crash and member
 	of          int           // possible number of values in the field each
 	partial     string        // progress when the run was interrupted
@@ -55,7 +59,14 @@ func (c *crashes) distributions() []Distribution {
 		c.first.Distribution("From a crash until the first member calls it failed", "s", n).As("first_report", "From a crash until the first member reports it"),
 		c.last.Distribution("From a crash until the last member calls it failed", "s", n).As("last_report", "From a crash until all members have reported it"),
 		c.each.Distribution("From a crash until each member calls it failed", "s", c.of).As("each_report", "From a crash until each member reports it"),
+		c.handler.Distribution("From a crash until the first handler runs", "s", n).As("first_handler", "From a crash until the first handler runs"),
 	}
+}
+
+// handlerFigure returns the time until the first member-failed event is delivered to handlers and
+// event streams. A member reports a failure immediately, but coalesces the event.
+func (c *crashes) handlerFigure() Figure {
+	return c.handler.Figure("until the first handler runs", "s").As("first_handler", "")
 }
 
 // crashesLast returns the duration of all crashes, including the restarts.
@@ -67,10 +78,13 @@ func (p *Params) crashesLast() time.Duration {
 func (p *Params) crashes(ctx context.Context, w *sim.World, stop func(host int)) (found crashes) {
 	var at time.Duration
 	var victim int
-	var seen []float64
+	var seen, delivered []float64
 	w.Observe = func(_ int, e *membership.Effect) {
 		if what, about := harness.MemberEvent(w, e); what == eventbus.MemberFailed && about == victim {
 			seen = append(seen, (w.Now() - at).Seconds())
+		}
+		if harness.DeliversFailure(w, e, victim) {
+			delivered = append(delivered, (w.Now() - at).Seconds())
 		}
 	}
 	defer func() { w.Observe = nil }()
@@ -86,7 +100,7 @@ func (p *Params) crashes(ctx context.Context, w *sim.World, stop func(host int))
 			continue
 		}
 		others := hostsUp(w) - 1
-		at, seen = w.Now(), nil
+		at, seen, delivered = w.Now(), nil, nil
 		stop(victim)
 		if !p.run(ctx, w, pause, fmt.Sprintf("crash %d of %d", round+1, rounds)) {
 			found.partial = fmt.Sprintf("after %d of %d crashes", round, rounds)
@@ -96,6 +110,9 @@ func (p *Params) crashes(ctx context.Context, w *sim.World, stop func(host int))
 		found.each.Values = append(found.each.Values, seen...)
 		if len(seen) > 0 {
 			found.first.Add(seen[0])
+		}
+		if len(delivered) > 0 {
+			found.handler.Add(delivered[0])
 		}
 		found.last.Reach(seen, 1, others)
 		p.schedule.Start(victim)
@@ -128,6 +145,7 @@ func runCrash(ctx context.Context, p Params) (*Report, error) {
 			Expect(refusing, source),
 		found.first.NineInTen("of nine in ten crashes", "s").As("first_report_p90", "the same for 90 % of crashes"),
 		found.last.Figure("until the last member does", "s").As("last_report", "until all members have reported it"),
+		found.handlerFigure(),
 		Figure{Name: "crashes", Value: float64(len(found.first.Values))}.As("crashes", ""),
 	}
 	r.Distributions = found.distributions()
@@ -151,6 +169,7 @@ func runPowerOff(ctx context.Context, p Params) (*Report, error) {
 			Expect(silent, silentSource),
 		found.first.NineInTen("the same for 90 % of the hosts", "s").As("first_report_p90", ""),
 		found.last.Figure("until all members have reported it", "s").As("last_report", ""),
+		found.handlerFigure(),
 		{Key: "hosts", Name: "hosts that lost power", Value: float64(len(found.first.Values))},
 	}
 	for _, d := range found.distributions() {

@@ -1,0 +1,100 @@
+package experiment
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+const (
+	// planEventNodes is the maximum number of members with which a plan measures events between
+	// zones. planBusyEventNodes replaces it with faults or -event-rate, which take longer.
+	planEventNodes     = 10_000
+	planBusyEventNodes = 1000
+	// planDeliveries limits the number of these events times the members, unless faults need the
+	// whole time.
+	planDeliveries = 200_000
+)
+
+// plannedEvents is the estimated spread of user events in a cluster of the full size.
+type plannedEvents struct {
+	half, most Figure  // until 50 % and 99 % of the members have an event
+	missed     float64 // members per event
+	longer     float64 // seconds that the last member waits longer than in the small cluster
+	nodes      int     // members that were simulated
+	partial    string  // progress when the run was interrupted
+}
+
+// planEvents estimates the spread of events. small was measured with smallNodes members.
+//
+// Within one zone, the number of hops grows with the logarithm of the size. No such law holds for
+// the slow hops between zones: with two zones an event needs one or two at any size, and with ten
+// zones most hops are slow. A cluster with zones is therefore simulated again, with more members.
+func (p *Params) planEvents(ctx context.Context, small *spreading, smallNodes int) (*plannedEvents, error) {
+	found, nodes := *small, smallNodes
+	if p.Zones > 1 && p.Nodes > smallNodes && ctx.Err() == nil {
+		large := p.eventCluster()
+		large.part(0.75, 0.9)
+		w, err := large.world(ctx)
+		if err != nil {
+			return nil, err
+		}
+		found, nodes = large.spread(ctx, w), large.Nodes
+	}
+	s := scale{small: float64(nodes), large: float64(p.Nodes)}
+	// The growth beyond the simulated size is between least and most, as a share of the time.
+	least, most := s.logs()-1, s.logs()-1
+	if p.Zones > 1 {
+		least = 0
+	}
+	half := found.half.Figure("until half of the members have heard an event", "s")
+	unknown := (most - least) * half.Value
+	return &plannedEvents{
+		half: grown(half.Scaled(1+least, 0), unknown),
+		// The time from half to 99 % does not depend on the size.
+		most:   grown(found.most.Figure("until 99 % have", "s").Scaled(1, least*half.Value), unknown),
+		missed: found.missed.Mean() * s.ratio(),
+		longer: found.last.Mean()*(1+(least+most)/2) - small.last.Mean(),
+		nodes:  nodes, partial: found.partial,
+	}, nil
+}
+
+// eventCluster returns the parameters with which a plan measures events between zones.
+func (p *Params) eventCluster() Params {
+	large := *p
+	large.Formed, large.Charts = true, false
+	large.Nodes = min(p.Nodes, planEventNodes)
+	if len(p.Faults) > 0 || p.EventRate > 0 {
+		large.Nodes = min(p.Nodes, planBusyEventNodes)
+	}
+	if len(p.Faults) == 0 {
+		events := planDeliveries / large.Nodes
+		if p.EventRate > 0 {
+			events = planDeliveries / planEventNodes
+		}
+		large.For = min(p.For, time.Duration(events)*p.eventPause())
+	}
+	return large
+}
+
+// coalescingNotes says how much later than the measured events those of serf event run.
+func (p *Params) coalescingNotes() []string {
+	c := p.config()
+	wait := min(c.UserCoalescePeriod, c.UserQuiescentPeriod)
+	if wait == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("The times of user events are those of serf event -coalesce=false. Without this flag, handlers run at least %v later.", wait)}
+}
+
+// grown returns f increased by an unknown amount of up to limit. Its interval includes both ends.
+func grown(f Figure, limit float64) Figure {
+	if limit == 0 {
+		return f
+	}
+	if !f.Bounded() {
+		f.Low, f.High = f.Value, f.Value
+	}
+	f.Value, f.High = f.Value+limit/2, f.High+limit
+	return f
+}
