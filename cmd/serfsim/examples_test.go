@@ -127,8 +127,11 @@ func play(t *testing.T, commands []string) []string {
 	return strings.Split(strings.TrimSpace(printed.String()), "\n")
 }
 
-// cutLike truncates printed like shown, if that ends in "...".
+// cutLike truncates printed like shown, if that begins or ends with "...".
 func cutLike(shown, printed []string) []string {
+	if len(shown) > 1 && shown[0] == "..." {
+		printed = append([]string{"..."}, printed[max(0, slices.Index(printed, shown[1])):]...)
+	}
 	if n := len(shown) - 1; n >= 0 && shown[n] == "..." && n < len(printed) {
 		return append(printed[:n:n], "...")
 	}

@@ -23,13 +23,18 @@ of values:
 
    {"scenario": "crash", "seeds": "1..5", "nodes": [50, 100, 200], "loss": ["0%", "5%"]}
 
+Each protocol parameter of -set can have a list, too:
+
+   {"scenario": "crash", "seeds": "1..5", "probe_interval": ["500ms", "1s", "2s"]}
+
 A sweep can also run a study. The final report is the same as that of serfsim study with the same
 options:
 
    {"study": "lifeguard", "seeds": "1", "runs": 10, "full": true}
 
-Results are lines of JSON on standard output, or in the file of -to. With -to, the same command
-resumes an interrupted sweep.
+Results are lines of JSON on standard output, or in the file of -to. With -to, the command prints
+a summary that ends with a row for each combination, and the same command resumes an interrupted
+sweep. -out and -figures draw each figure against the parameter.
 
 To run a large sweep as several jobs, use -shard 1/8 to -shard 8/8, and serfsim merge to join the
 results. In an array job of a scheduler, -shard auto selects the part by the index of the job.
@@ -74,16 +79,15 @@ func (p *program) sweep(c *cli.Context) error {
 	return p.sweepFile(c, run)
 }
 
-// noteSweep is noteSettings for each profile and each value of "set" in a sweep.
+// noteSweep is noteSettings for each profile and the protocol parameters of a sweep.
 func (p *program) noteSweep(s *experiment.Sweep) {
 	profiles := slices.Compact(slices.Sorted(slices.Values(s.Profile)))
 	if len(profiles) == 0 { // a study
 		profiles = []string{"lan"}
 	}
-	for _, set := range s.Set {
-		settings, _ := experiment.ParseSettings(set) // ParseSweep has checked it
+	for _, settings := range s.SettingLists() {
 		for _, profile := range profiles {
-			p.noteSettings(profile, settings, set)
+			p.noteSettings(profile, settings, settings.String())
 		}
 	}
 }
@@ -179,7 +183,11 @@ func (p *program) summarize(c *cli.Context, path string) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	p.sign(append(reports, overview)...)
-	if err := experiment.WriteReports(p.stdout, c.String("format"), reports...); err != nil {
+	printed := reports
+	if overview != nil && len(overview.Tables) > 0 && c.String("format") == "text" {
+		printed = append(slices.Clone(reports), overview)
+	}
+	if err := experiment.WriteReports(p.stdout, c.String("format"), printed...); err != nil {
 		return err
 	}
 	if overview != nil {

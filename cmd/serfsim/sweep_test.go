@@ -3,11 +3,15 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
+
+	"serf/sim/experiment"
 )
 
 // sweepFile writes the file of a small sweep, and returns its path and the directory.
@@ -138,5 +142,30 @@ func TestMergedStudyPrintsTheSameReport(t *testing.T) {
 	}
 	if b, err := os.ReadFile(filepath.Join(dir, "storm.html")); err != nil || !bytes.Contains(b, []byte("Join storms")) {
 		t.Errorf("%v, or the page has no title", err)
+	}
+}
+
+func TestSweepEndsWithARowForEachCombination(t *testing.T) {
+	dir := t.TempDir()
+	file, to := filepath.Join(dir, "tune.json"), filepath.Join(dir, "tune.jsonl")
+	text := `{"scenario": "power-off", "seeds": "1..2", "nodes": 4, "for": "1m", "probe_interval": ["500ms", "2s"]}`
+	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	status, out, errs := call(t, context.Background(), "sweep", "-to", to, "-figures", dir, file)
+	_, table, _ := strings.Cut(out, "\nSweep of power-off\n")
+	if status != 0 || !regexp.MustCompile(`\n  500ms +\S+ s \(\S+ to \S+\).*\n  2s +\S+ s \(`).MatchString(table) {
+		t.Errorf("status %d: %s%s", status, out, errs)
+	}
+	if !strings.Contains(errs, "agents reject this: probe_timeout 500ms") {
+		t.Errorf("no note about the value that agents reject: %s", errs)
+	}
+	if b, err := os.ReadFile(filepath.Join(dir, "sweep-first_handler.svg")); !bytes.Contains(b, []byte("probe_interval (s)")) {
+		t.Errorf("%v, or the chart has another axis", err)
+	}
+	var reports []experiment.Report
+	_, out, _ = call(t, context.Background(), "sweep", "-to", to, "-format", "json", file)
+	if err := json.Unmarshal([]byte(out), &reports); err != nil || len(reports) != 2 {
+		t.Errorf("JSON has %d reports (%v), want one for each combination", len(reports), err)
 	}
 }

@@ -19,10 +19,12 @@ import (
 //
 //	Points() int
 //	Done(r io.Reader, shard Shard) (points int, size int64, err error) // of earlier results
+//	SettingLists() []Settings // the first combinations of protocol parameters
 //
 // These fields list the values of a parameter as strings: Nodes, Profile, Loss, Latency, For,
 // LatencyTail, Duplicate, Reorder, Refuse, PacketLimit, Skew, Zones, ZoneLatency, Faults, Set,
-// Formed, NameBytes, TagBytes, EventRate, EventBytes, Bandwidth and HashiCorp.
+// Formed, NameBytes, TagBytes, EventRate, EventBytes, Bandwidth and HashiCorp. A sweep file can
+// also list the values of each name in SettingNames.
 type Sweep = sweep.Sweep
 
 // Shard is one of several equal parts of a sweep. Index is its number, from 1 to Of. The zero value
@@ -88,6 +90,21 @@ var sweepScenarios = &sweep.Scenarios{
 		s, found := FindScenario(name)
 		return swept{s}, found
 	},
+	Pooled: map[string]sweep.Pooling{
+		"first_report":     {As: sweep.Mean, Of: "first_report"},
+		"last_report":      {As: sweep.Mean, Of: "last_report"},
+		"first_handler":    {As: sweep.Mean, Of: "first_handler"},
+		"rotation":         {As: sweep.Mean, Of: "rotation"},
+		"first_report_p90": {As: sweep.NineInTen, Of: "first_report"},
+		"rotation_p90":     {As: sweep.NineInTen, Of: "rotation"},
+		"response_p90":     {As: sweep.NineInTen, Of: "query_response"},
+		"crashes":          {As: sweep.Total},
+		"hosts":            {As: sweep.Total},
+		"events":           {As: sweep.Total},
+		"queries":          {As: sweep.Total},
+		"changes":          {As: sweep.Total},
+		"rotations":        {As: sweep.Total},
+	},
 }
 
 func sweepParameters() (list []sweep.Parameter) {
@@ -129,5 +146,6 @@ func (s swept) params(point sweep.Point) *Params {
 	for i, value := range point.Values {
 		allParameters[i].setValid(p, value)
 	}
+	p.Settings = append(p.Settings, point.Settings...)
 	return p
 }

@@ -5,10 +5,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"serf/membership"
 	"serf/sim/testutil"
 )
 
@@ -159,6 +163,7 @@ func FuzzParseSweep(f *testing.F) {
 		`{"scenario":"crash","seeds":"1..3","nodes":[10,"20"],"loss":["1%",0.5],"latency":"2ms","for":"10m","profile":["lan","wan"],"charts":true}`,
 		`{"scenario":"crash","nodes":[` + strings.Repeat("1,", 2000) + `1]}`, `{"scenario":"crash","nodes":null,"loss":[null]}`, `{"scenario":"none"}`,
 		`{"scenario":"crash","nodes":[` + strings.Repeat("10,", 900) + `10]}`, `{"scenario":"crash","seeds":"0..4294967295","loss":[0,0.1]}`, `{} {}`, `[]`,
+		`{"scenario":"crash","probe_interval":["1s","2s"],"suspicion_mult":4,"set":"gossip_nodes=2"}`,
 		`{"study":"storm","nodes":[100,"1000"],"runs":3}`, `{"study":"lifeguard","full":true,"runs":2,"seeds":"7"}`, `{"study":"swim","loss":"1%"}`,
 	} {
 		f.Add(text)
@@ -187,4 +192,105 @@ func FuzzParseSweep(f *testing.F) {
 			t.Fatalf("%s became %s, then %s, %v", text, b, twice, err)
 		}
 	})
+}
+
+func TestSweepDrawsFiguresAgainstASetting(t *testing.T) {
+	results := runSweep(t, `{"scenario": "power-off", "nodes": [4, 5, 6], "for": "1m", "probe_interval": ["2s", "500ms"]}`)
+	overview, reports, err := Summarize(bytes.NewReader(results))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := Params{Seed: 1, Nodes: 4, For: time.Minute, Profile: "lan", Latency: time.Millisecond, Formed: true, Settings: Settings{{Name: "probe_interval", Value: "2s"}}}
+	want := figureByKey(runScenario(t, runPowerOff, p), "first_report").Value
+	if got := figureByKey(reports[0], "first_report").Value; got != want || reports[0].Variant != "nodes 4, probe_interval 2s" {
+		t.Errorf("%s: %v s, want %v s as with -set", reports[0].Variant, got, want)
+	}
+	c := overview.Charts[0]
+	if points := c.Series[0].Points; c.X.Label != "probe_interval" || c.X.Unit != "s" || len(c.Series) != 3 || points[0].X != 0.5 || points[1].Y != want {
+		t.Errorf("%+v", c)
+	}
+	table := overview.Tables[0]
+	if len(table.Rows) != 6 || !slices.Equal(table.Head[:2], []string{"nodes", "probe_interval"}) || !slices.Equal(table.Rows[5][:2], []string{"6", "500ms"}) {
+		t.Errorf("%+v", table)
+	}
+}
+
+func TestEverySettingCanHaveAList(t *testing.T) {
+	defaults, _ := membership.DefaultConfig("lan")
+	for _, s := range SettingsOf(defaults, "none") {
+		text := fmt.Sprintf(`{"scenario": "idle", %q: [%q]}`, s.Name, s.Value)
+		if got := parseSweep(t, text).SettingLists(); len(got) != 1 || !slices.Equal(got[0], Settings{s}) {
+			t.Errorf("%s: %v", text, got)
+		}
+	}
+	for _, name := range SettingNames() {
+		_, err := ParseSweep(strings.NewReader(fmt.Sprintf(`{"scenario": "idle", %q: ["x"]}`, name)))
+		if want := "sweep: " + name + `: "x" is not`; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
+
+func TestInvalidListsOfSettingsAreRejected(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"scenario": "crash", "probe_interval": ["1s", "1s"]}`:                     `probe_interval: "1s" is listed twice`,
+		`{"scenario": "crash", "probe_interval": ["1s", "100ms"]}`:                  "probe timeout 500ms exceeds the probe interval 100ms",
+		`{"scenario": "crash", "probe_interval": "1s,suspicion_mult=5"}`:            "is not a duration",
+		`{"scenario": "crash", "probe_interval": {}}`:                               "probe_interval: {} is not a string",
+		`{"scenario": "crash", "probe-interval": "1s"}`:                             "probe_interval",
+		`{"scenario": "crash", "probe_interval": "1s", "set": "probe_interval=2s"}`: "probe_interval has its own list and is also in set",
+		`{"study": "storm", "probe_interval": ["1s", "2s"]}`:                        "probe_interval: not supported for studies",
+	} {
+		if _, err := ParseSweep(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestSweepsWithOtherSettingsAreNotMixed(t *testing.T) {
+	const form = `{"scenario": "idle", "nodes": 3, "for": "2s", "suspicion_mult": [%d, 5]}`
+	results := runSweep(t, fmt.Sprintf(form, 3))
+	if n, _, err := parseSweep(t, fmt.Sprintf(form, 3)).Done(bytes.NewReader(results), Shard{}); n != 2 || err != nil {
+		t.Errorf("the same sweep has %d points: %v", n, err)
+	}
+	if _, _, err := parseSweep(t, fmt.Sprintf(form, 4)).Done(bytes.NewReader(results), Shard{}); err == nil {
+		t.Error("another sweep resumes from these results")
+	}
+	_, err := MergeSweep(io.Discard, []SweepFile{{Name: "a", R: bytes.NewReader(results)}, {Name: "b", R: bytes.NewReader(runSweep(t, fmt.Sprintf(form, 4)))}})
+	if err == nil || !strings.Contains(err.Error(), "different sweeps") {
+		t.Errorf("merged: %v", err)
+	}
+}
+
+// No seed has the ten samples that a 90th percentile needs.
+func TestSweepPoolsTheSamplesOfAllSeeds(t *testing.T) {
+	for _, c := range []struct{ scenario, duration, percentile, count string }{
+		{"crash", "3m", "first_report_p90", "crashes"},
+		{"power-off", "3m", "first_report_p90", "hosts"},
+		{"keys", "25s", "rotation_p90", "rotations"},
+		{"query", "90s", "response_p90", "queries"},
+	} {
+		text := fmt.Sprintf(`{"scenario": %q, "seeds": "1..4", "nodes": 3, "for": %q}`, c.scenario, c.duration)
+		_, reports, err := Summarize(bytes.NewReader(runSweep(t, text)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if f, n := figureByKey(reports[0], c.percentile), figureByKey(reports[0], c.count); !(f.Value > 0) || n.Value != 12 {
+			t.Errorf("%s: %s is %v, and %s is %v; want a time and 12", c.scenario, c.percentile, f.Value, c.count, n.Value)
+		}
+	}
+}
+
+func TestRateThatNoSeedHasSeenKeepsAnInterval(t *testing.T) {
+	high := func(text string) float64 {
+		_, reports, err := Summarize(bytes.NewReader(runSweep(t, text)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return figureByKey(reports[0], "suspected").High
+	}
+	pooled, long := high(`{"scenario": "idle", "seeds": "1..4", "nodes": 3, "for": "10s"}`), high(`{"scenario": "idle", "nodes": 3, "for": "40s"}`)
+	if !(math.Abs(pooled/long-1) < 1e-9) {
+		t.Errorf("four seeds allow %v per day, and one that is four times as long %v", pooled, long)
+	}
 }

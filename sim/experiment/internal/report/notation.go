@@ -79,5 +79,14 @@ func (f *Figure) bounds() string {
 	return "95 %: " + n.number(f.Low) + " to " + n.number(f.High)
 }
 
+// Estimate returns the value of f with its unit and its confidence interval, for a table.
+func Estimate(f Figure) string {
+	if !f.Bounded() {
+		return f.amount()
+	}
+	n := f.notation()
+	return f.amount() + " (" + n.number(f.Low) + " to " + n.number(f.High) + ")"
+}
+
 // expected returns the expected value with its unit.
 func (f *Figure) expected() string { return (&Figure{Value: f.Expected, Unit: f.Unit}).amount() }

@@ -140,6 +140,32 @@ func (s Setting) apply(c *membership.Config) error {
 	return nil
 }
 
+// Check returns an error if s has an unknown name or an invalid value.
+func Check(s Setting) error { return s.apply(new(membership.Config)) }
+
+// Number returns a valid setting as a number with its unit. Durations are in seconds, and switches
+// are 0 or 1.
+func Number(s Setting) (value float64, unit string) {
+	var c membership.Config
+	_ = s.apply(&c) // an invalid value leaves 0, which still has its unit
+	for _, f := range settingFields(&c) {
+		if f.name != s.Name {
+			continue
+		}
+		switch v := f.value.Interface().(type) {
+		case time.Duration:
+			return v.Seconds(), "s"
+		case int:
+			return float64(v), ""
+		case bool:
+			if v {
+				return 1, ""
+			}
+		}
+	}
+	return 0, ""
+}
+
 // Tuned returns c with the settings.
 func (s Settings) Tuned(c membership.Config) membership.Config {
 	for _, one := range s {

@@ -2,10 +2,10 @@ package sweep
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
 	"strings"
 )
 
@@ -73,7 +73,7 @@ func openShards(files []File, known *Scenarios) ([]*shardReader, error) {
 		if first == nil {
 			first, list = s, make([]*shardReader, s.shard.Of)
 		}
-		if !reflect.DeepEqual(s.sweep.plain(), first.sweep.plain()) {
+		if !s.sweep.equal(first.sweep) {
 			return nil, fmt.Errorf("experiment: merge: %s and %s belong to different sweeps", first.name, s.name)
 		}
 		if s.shard.Of != first.shard.Of {
@@ -103,9 +103,9 @@ func missingShards(list []*shardReader) error {
 	return nil
 }
 
-// plain returns a copy with only those fields that the sweep file contains.
-func (s *Sweep) plain() Sweep {
-	c := *s
-	c.known, c.scenario, c.study = nil, nil, nil
-	return c
+// equal reports whether both sweeps have the same sweep file.
+func (s *Sweep) equal(o *Sweep) bool {
+	a, _ := s.MarshalJSON() // cannot fail: a sweep contains only text, numbers and switches
+	b, _ := o.MarshalJSON()
+	return bytes.Equal(a, b)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"serf/sim/experiment/internal/report"
@@ -20,6 +21,7 @@ type summary struct {
 	failure       string
 	figures       map[string]*report.Sample
 	distributions map[string]*pool
+	pooled        map[string]Pooling
 }
 
 // pool collects the values of one distribution for all random seeds.
@@ -29,9 +31,9 @@ type pool struct {
 }
 
 // Summarize reads the results of a sweep. It returns a report for each combination of parameter
-// values, with the mean over all random seeds. The overview has charts of the figures by parameter.
-// Combinations without results are omitted. For a study, Summarize returns the study's report and
-// no overview.
+// values, which pools all random seeds. The overview has tables and charts of the figures by
+// parameter. Combinations without results are omitted. For a study, Summarize returns the study's
+// report and no overview.
 func Summarize(r io.Reader, known *Scenarios) (overview *report.Report, reports []*report.Report, err error) {
 	lines := newLineReader(r)
 	sweep, _, err := lines.readHeader(known)
@@ -56,7 +58,7 @@ func Summarize(r io.Reader, known *Scenarios) (overview *report.Report, reports 
 		}
 		i := result.Point / sweep.seeds()
 		if found[i] == nil {
-			found[i] = &summary{figures: make(map[string]*report.Sample), distributions: make(map[string]*pool)}
+			found[i] = &summary{figures: make(map[string]*report.Sample), distributions: make(map[string]*pool), pooled: known.Pooled}
 		}
 		found[i].add(&result)
 	}
@@ -114,7 +116,7 @@ func (s *summary) report(sweep *Sweep, i int) *report.Report {
 	out.Title, out.Charts, out.Bands = s.first.Title, s.first.Charts, s.first.Bands
 	out.Notes = append(out.Notes, s.first.Notes...)
 	if len(out.Charts) > 0 {
-		out.Notes = append(out.Notes, fmt.Sprintf("Charts over time show the first seed. Figures are the mean of %d seeds.", s.seeds-s.failed))
+		out.Notes = append(out.Notes, fmt.Sprintf("Charts over time show the first seed. Figures are those of all %d seeds.", s.seeds-s.failed))
 	}
 	if s.seeds > 1 { // the files of charts have only these notes
 		for i := range out.Charts {
@@ -136,25 +138,44 @@ func (s *summary) report(sweep *Sweep, i int) *report.Report {
 	return out
 }
 
-// figure returns the mean over all seeds that measured f. With a single seed, it returns f itself.
+// figure returns f for all seeds that measured it. With a single seed, it returns f itself.
 func (s *summary) figure(f report.Figure) report.Figure {
-	if len(s.figures[f.Name].Values) < 2 && f.Measured() {
+	seeds, how := s.figures[f.Name], s.pooled[f.Key]
+	samples := s.samples(how.Of)
+	all := seeds.Figure(f.Name, f.Unit)
+	switch n := float64(len(seeds.Values)); {
+	case how.As == NineInTen && samples != nil && s.seeds > 1:
+		all = samples.NineInTen(f.Name, f.Unit)
+	case n < 2 && f.Measured():
 		return f
+	case how.As == Total:
+		all = report.Figure{Name: f.Name, Unit: f.Unit, Value: math.Round(all.Value * n)}
+	case how.As == Mean && samples != nil && samples.count == len(samples.Values):
+		all = samples.Figure(f.Name, f.Unit)
+	case all.Value == 0 && !all.Bounded() && f.Bounded():
+		// No seed has seen a rare event. That does not prove a rate of 0, but its upper bound falls
+		// with the time that was observed.
+		all.High = f.High / n
 	}
-	return s.figures[f.Name].Figure(f.Name, f.Unit).As(f.Key, f.Text).Expect(f.Expected, f.Source)
+	return all.As(f.Key, f.Text).Expect(f.Expected, f.Source)
 }
 
-// overview draws each figure by the parameter with the most values. Each combination of the other
-// parameters is a line.
-func (s *Sweep) overview(found []*summary) *report.Report {
-	out := &report.Report{Name: "sweep", Title: "Sweep of " + s.Scenario, Setting: fmt.Sprintf("%d combinations, seeds %s", s.combinations(), s.Seeds)}
-	along := -1
-	axes := s.axes()
-	for k, a := range axes {
-		if n := len(a.list()); a.X != nil && n > 1 && (along < 0 || n > len(axes[along].list())) {
-			along = k
+// samples returns the values of the distribution with a key, or nil if there is none.
+func (s *summary) samples(key string) *pool {
+	for _, d := range s.first.Distributions {
+		if key != "" && d.Key == key {
+			return s.distributions[d.Name]
 		}
 	}
+	return nil
+}
+
+// overview has a table of the figures, and draws each figure by one parameter. Each combination of
+// the other parameters is a line.
+func (s *Sweep) overview(found []*summary) *report.Report {
+	out := &report.Report{Name: "sweep", Title: "Sweep of " + s.Scenario, Setting: fmt.Sprintf("%d combinations, seeds %s", s.combinations(), s.Seeds)}
+	out.Tables, out.Notes = s.tables(found)
+	axes, along := s.axes(), s.along()
 	if along < 0 {
 		return out
 	}
@@ -165,7 +186,7 @@ func (s *Sweep) overview(found []*summary) *report.Report {
 		x := axes[along].X(s.combination(i)[along])
 		for _, f := range sum.order {
 			if f := sum.figure(f); f.Measured() {
-				plot(out, axes[along].Parameter, s.others(i, along), x, f)
+				plot(out, axes[along].Parameter, s.others(i, along), x, f, s.known.Pooled[f.Key].As)
 			}
 		}
 	}
@@ -173,6 +194,23 @@ func (s *Sweep) overview(found []*summary) *report.Report {
 		out.Charts[i].X.Log = spansFactor(out.Charts[i].Series, 8)
 	}
 	return out
+}
+
+// along returns the index of the axis by which figures are drawn, or -1. It is the protocol
+// parameter with the most values or, if none has several, the other parameter with the most.
+func (s *Sweep) along() int {
+	axes, along := s.axes(), -1
+	for _, from := range []int{len(s.known.Parameters), 0} {
+		for k := from; k < len(axes); k++ {
+			if n := len(axes[k].list()); axes[k].X != nil && n > 1 && (along < 0 || n > len(axes[along].list())) {
+				along = k
+			}
+		}
+		if along >= 0 {
+			break
+		}
+	}
+	return along
 }
 
 // others names the values of combination i, except for the parameter with index but.
@@ -191,11 +229,11 @@ func (s *Sweep) others(i, but int) string {
 }
 
 // plot adds a value to the chart of its figure.
-func plot(r *report.Report, along *Parameter, series string, x float64, f report.Figure) {
+func plot(r *report.Report, along *Parameter, series string, x float64, f report.Figure, as Statistic) {
 	k := slices.IndexFunc(r.Charts, func(c chart.Chart) bool { return c.Title == f.Label() })
 	if k < 0 {
 		k = len(r.Charts)
-		r.Charts = append(r.Charts, chart.Chart{Key: f.Key, Title: f.Label(), X: chart.Axis{Label: along.Name, Unit: along.Unit}, Y: chart.Axis{Label: "mean", Unit: f.Unit}})
+		r.Charts = append(r.Charts, chart.Chart{Key: f.Key, Title: f.Label(), X: chart.Axis{Label: along.Name, Unit: along.Unit}, Y: chart.Axis{Label: as.label(), Unit: f.Unit}})
 	}
 	c := &r.Charts[k]
 	j := slices.IndexFunc(c.Series, func(s chart.Series) bool { return s.Name == series })

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"serf/sim/experiment/internal/report"
+	"serf/sim/experiment/internal/setting"
 )
 
 // Scenarios is all that sweeps know about scenarios.
@@ -12,6 +13,35 @@ type Scenarios struct {
 	// Parameters has an entry for each list of values in Sweep. Points are numbered in this order.
 	Parameters []Parameter
 	Find       func(name string) (Scenario, bool)
+	// Pooled says, by the key of a figure, how the samples of several seeds are pooled. Other
+	// figures are the mean of the seeds.
+	Pooled map[string]Pooling
+}
+
+// Pooling says how a figure follows from the samples of all seeds.
+type Pooling struct {
+	As Statistic
+	Of string // the key of the distribution with the samples; empty for Total
+}
+
+// Statistic is a way to compute a figure from samples.
+type Statistic int
+
+const (
+	Mean      Statistic = iota + 1
+	NineInTen           // the 90th percentile
+	Total               // the number of samples
+)
+
+// label names the statistic on the axis of a chart.
+func (s Statistic) label() string {
+	switch s {
+	case NineInTen:
+		return "90th percentile"
+	case Total:
+		return "total"
+	}
+	return "mean"
 }
 
 // Parameter is a parameter of all scenarios.
@@ -40,4 +70,6 @@ type Point struct {
 	Seed   uint64
 	Charts bool
 	Values []string // a valid one for each parameter
+	// Settings has a value for each protocol parameter that has a list of its own.
+	Settings setting.Settings
 }

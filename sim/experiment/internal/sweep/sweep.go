@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"serf/sim/experiment/internal/setting"
 	"serf/sim/experiment/internal/study"
 )
 
@@ -57,6 +58,7 @@ type Sweep struct {
 	// Charts stores the charts over time of each point, which takes about 50 kB per point.
 	Charts bool `json:"charts,omitempty"`
 
+	settings []axis // protocol parameters with a list of their own, sorted by name
 	known    *Scenarios
 	scenario Scenario
 	from, to uint64      // random seeds
@@ -116,7 +118,7 @@ func (s *Sweep) axes() (list []axis) {
 		p := &s.known.Parameters[i]
 		list = append(list, axis{p, reflect.ValueOf(s).Elem().Field(fieldOf[p.Name]).Addr().Interface().(*values)})
 	}
-	return list
+	return append(list, s.settings...)
 }
 
 // fieldOf has the index of each field of Sweep, by its name in JSON.
@@ -147,14 +149,14 @@ func Parse(r io.Reader, known *Scenarios) (*Sweep, error) {
 		return nil, fmt.Errorf("experiment: sweep: longer than %d bytes", sweepBytesMax)
 	}
 	d := json.NewDecoder(bytes.NewReader(b))
-	d.DisallowUnknownFields()
 	var s Sweep
-	if err := d.Decode(&s); err != nil {
+	if err := s.decodeStrictly(d); err != nil {
 		var names []string
 		for _, p := range known.Parameters {
 			names = append(names, p.Name)
 		}
-		return nil, fmt.Errorf("experiment: sweep: %w; valid fields are scenario, study, seeds, charts, runs, full, %s", err, strings.Join(names, ", "))
+		return nil, fmt.Errorf("experiment: sweep: %w; valid fields are scenario, study, seeds, charts, runs, full, %s, "+
+			"and the protocol parameters %s", err, strings.Join(names, ", "), strings.Join(setting.Names(), ", "))
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
 		return nil, errors.New("experiment: sweep: unexpected data after the JSON object")
@@ -197,7 +199,7 @@ func (s *Sweep) complete(known *Scenarios) error {
 		}
 	}
 	if len(problems) == 0 {
-		problems = append(problems, s.checkTogether())
+		problems = append(problems, s.checkSetOnce(), s.checkTogether())
 	}
 	return errors.Join(problems...)
 }
@@ -208,7 +210,7 @@ const checkedMax = 100
 
 // checkTogether returns an error if a combination of values makes no sense.
 func (s *Sweep) checkTogether() error {
-	if len(s.Faults)+len(s.Zones)+len(s.Set)+len(s.EventBytes) == 0 {
+	if len(s.Faults)+len(s.Zones)+len(s.Set)+len(s.EventBytes)+len(s.settings) == 0 {
 		return nil
 	}
 	for i := range min(checkedMax, s.combinations()) {
@@ -271,7 +273,12 @@ func (s *Sweep) combination(i int) []string {
 
 // point returns point i of a scenario.
 func (s *Sweep) point(i int) Point {
-	return Point{Seed: s.from + uint64(i%s.seeds()), Charts: s.Charts, Values: s.combination(i / s.seeds())}
+	list, n := s.combination(i/s.seeds()), len(s.known.Parameters)
+	p := Point{Seed: s.from + uint64(i%s.seeds()), Charts: s.Charts, Values: list[:n]}
+	for k, a := range s.settings {
+		p.Settings = append(p.Settings, setting.Setting{Name: a.Name, Value: list[n+k]})
+	}
+	return p
 }
 
 // variant names combination i by those parameters that have several values.
