@@ -25,7 +25,7 @@ export GOARM ?= 6
 TARGETS := $(shell awk -F: '/^[a-z-]+:.*\#\# /{print $$1}' $(MAKEFILE_LIST))
 .PHONY: $(TARGETS)
 
-FOR_USERS      := build demo install uninstall deb oci dist module
+FOR_USERS      := build demo install uninstall deb oci dist module conform
 FOR_DEVELOPERS := test lint test-real sim update
 OTHER_TARGETS   = $(filter-out $(FOR_USERS) $(FOR_DEVELOPERS),$(TARGETS))
 # describe prints the targets in $(1) with their comments.
@@ -182,6 +182,12 @@ run_lab = $(REAL) -v -timeout 0 -parallel $(1) -run 'Scenarios/($(LAB))' $(2) ./
 lab: build ## inject faults into real agents and write bin/lab.html (root, about 45 min; LAB=expression selects)
 	$(call run_lab,$(AT_ONCE),$(LAB_FLAGS))
 
+# The variables reach the command through the environment, so that paths can have any characters.
+conform: ## check a serf binary against the manual (AGENT=path LEVEL=wire SECTION=pings KNOWN=file JUNIT=file)
+	@$(GO) test -vet=off -tags $(TAGS),real -c -o bin/conform ./sim/real/conform
+	@bin/conform -test.run='^Test(Gossip|Serf|RPC|CLI|Agent|Handler)$$' -agent="$$AGENT" -level="$${LEVEL:-all}" \
+	  -section="$$SECTION" -known="$$KNOWN" -junit="$$JUNIT"
+
 FOR     ?= 30m
 CONFORM_DEBIAN = cd sim/real/conform && $(REAL) -timeout 5m -agent=/usr/bin/serf -known=debian
 
@@ -196,6 +202,8 @@ suite_http = $(REAL) -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http
 suite_doctor = $(REAL) -timeout 30m ./sim/real/doctor -runs 200
 # check our and Debian's serf against the specification
 suite_conform = (cd sim/real/conform && $(REAL) -timeout 5m) && $(CONFORM_DEBIAN)
+# check that the conformance tests find twelve wrong agents, about 5 min
+suite_conform-wrong = $(REAL) -v -timeout 0 -run WrongAgents ./sim/real/conform -wrong
 # check that what worked with the last release still works; needs the git history
 suite_compat = $(REAL) -timeout 15m ./sim/real/compat
 # run the shortest scenarios of make lab (root)

@@ -33,36 +33,39 @@ func (t *trial) awaitMetrics(lines *bufio.Scanner, names ...string) {
 }
 
 var telemetryChecks = []check{
-	{"10", "statsd", "statsd_addr: newline-separated lines over UDP, prefix serf-agent.", func(t *trial) {
-		conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-		t.must(err, "listen")
-		t.cleanup(func() { conn.Close() })
-		t.must(conn.SetReadDeadline(timeout()), "set a deadline")
-		a := t.start(setup{config: `{"statsd_addr": "` + conn.LocalAddr().String() + `"}`})
-		a.cli("event", "-coalesce=false", "deploy")
-		t.awaitMetrics(bufio.NewScanner(conn.(*net.UDPConn)), `serf\.events`, `serf\.events\.deploy`, `agent\.ipc\.accept`)
-	}},
-	{"10", "statsite", "statsite_addr: the same lines over TCP", func(t *trial) {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		t.must(err, "listen")
-		t.cleanup(func() { l.Close() })
-		t.must(l.(*net.TCPListener).SetDeadline(timeout()), "set a deadline")
-		a := t.start(setup{config: `{"statsite_addr": "` + l.Addr().String() + `"}`})
-		conn, err := l.Accept()
-		t.must(err, "accept the agent's connection")
-		t.cleanup(func() { conn.Close() })
-		t.must(conn.SetReadDeadline(timeout()), "set a deadline")
-		a.cli("event", "-coalesce=false", "deploy")
-		t.awaitMetrics(bufio.NewScanner(conn), `serf\.events`, `serf\.events\.deploy`)
-	}},
-	{"10", "usr1-dumps-figures", "SIGUSR1 writes every completed interval of 10 s to stderr", func(t *trial) {
-		a := t.agent()
-		line := regexp.MustCompile(`(?m)^\[\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \+0000 UTC\]\[G\] 'serf-agent\.runtime\.num_goroutines': \d+\.000$`)
-		t.eventuallyIn(20*time.Second+replyTimeout, "figures on stderr", func() (any, bool) {
-			a.signal(syscall.SIGUSR1)
-			text := a.stderr.String()
-			return text, line.MatchString(text)
-		})
-		t.containsNot("stdout", a.stdout.String(), "serf-agent.")
-	}},
+	{"10", "statsd", dropIn, inMetrics,
+		"With statsd_addr, the agent sends lines of the form serf-agent.NAME:VALUE and a type over UDP.", func(t *trial) {
+			conn, err := net.ListenPacket("udp", "127.0.0.1:0")
+			t.must(err, "listen")
+			t.cleanup(func() { conn.Close() })
+			t.must(conn.SetReadDeadline(timeout()), "set a deadline")
+			a := t.start(setup{config: `{"statsd_addr": "` + conn.LocalAddr().String() + `"}`})
+			a.cli("event", "-coalesce=false", "deploy")
+			t.awaitMetrics(bufio.NewScanner(conn.(*net.UDPConn)), `serf\.events`, `serf\.events\.deploy`, `agent\.ipc\.accept`)
+		}},
+	{"10", "statsite", dropIn, inMetrics,
+		"With statsite_addr, the agent sends lines of the form serf-agent.NAME:VALUE and a type over TCP.", func(t *trial) {
+			l, err := net.Listen("tcp", "127.0.0.1:0")
+			t.must(err, "listen")
+			t.cleanup(func() { l.Close() })
+			t.must(l.(*net.TCPListener).SetDeadline(timeout()), "set a deadline")
+			a := t.start(setup{config: `{"statsite_addr": "` + l.Addr().String() + `"}`})
+			conn, err := l.Accept()
+			t.must(err, "accept the agent's connection")
+			t.cleanup(func() { conn.Close() })
+			t.must(conn.SetReadDeadline(timeout()), "set a deadline")
+			a.cli("event", "-coalesce=false", "deploy")
+			t.awaitMetrics(bufio.NewScanner(conn), `serf\.events`, `serf\.events\.deploy`)
+		}},
+	{"10", "usr1-dumps-figures", dropIn, inStatsd,
+		"After SIGUSR1, the agent prints its recent metrics on standard error.", func(t *trial) {
+			a := t.agent()
+			line := regexp.MustCompile(`(?m)^\[\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \+0000 UTC\]\[G\] 'serf-agent\.runtime\.num_goroutines': \d+\.000$`)
+			t.eventuallyIn(20*time.Second+replyTimeout, "figures on stderr", func() (any, bool) {
+				a.signal(syscall.SIGUSR1)
+				text := a.stderr.String()
+				return text, line.MatchString(text)
+			})
+			t.containsNot("stdout", a.stdout.String(), "serf-agent.")
+		}},
 }

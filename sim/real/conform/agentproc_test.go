@@ -3,12 +3,14 @@
 package conform
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -22,7 +24,12 @@ type agentProc struct {
 	*process.Agent
 	t              *trial
 	ip             string
-	stdout, stderr *process.Output // of the last start
+	env            []string
+	key            []byte          // its primary key at the start, if the setup has one
+	stdout, stderr *process.Output // of the last start; nil if the check must not read them
+	printed        func() string   // both, to explain a failure
+	exitExpected   bool
+	shared         bool
 }
 
 // setup describes an agent. The zero value is an agent named n1 on an unused address.
@@ -32,6 +39,7 @@ type setup struct {
 	args   []string // additional arguments
 	config string   // JSON, read before the flags
 	env    []string
+	key    []byte // the primary key that args give it; checks of the gossip ports need it
 }
 
 // agent starts an agent with more flags and waits until it is ready.
@@ -59,7 +67,7 @@ func (t *trial) launch(s setup) *agentProc {
 		args = append(args, "-config-file="+file)
 	}
 	a := t.newProc(s.node, append(args, s.args...), s.env)
-	a.ip, a.RPC = s.ip, s.ip+":7373"
+	a.ip, a.RPC, a.key = s.ip, s.ip+":7373", s.key
 	a.begin()
 	return a
 }
@@ -67,21 +75,59 @@ func (t *trial) launch(s setup) *agentProc {
 // newProc prepares a command of the binary under test.
 func (t *trial) newProc(node string, args, env []string) *agentProc {
 	a := &agentProc{t: t, Agent: &process.Agent{Path: process.Ours, Node: node, Args: args}}
-	a.Prepare = func(cmd *exec.Cmd) { cmd.Stderr, cmd.Env = a.stderr, append(os.Environ(), env...) }
+	a.env = env
+	t.agents = append(t.agents, a)
 	return a
 }
 
 func (a *agentProc) begin() {
-	a.stdout, a.stderr = &process.Output{}, &process.Output{}
-	a.Output = a.stdout
+	stdout, stderr := &process.Output{}, &process.Output{}
+	a.Output, a.exitExpected = stdout, false
+	a.printed = func() string { return stdout.String() + stderr.String() }
+	if !a.t.portsOnly {
+		a.stdout, a.stderr = stdout, stderr
+	}
+	a.Prepare = func(cmd *exec.Cmd) {
+		cmd.Stderr, cmd.Env = stderr, append(os.Environ(), a.env...)
+		cmd.WaitDelay = time.Second // a child can keep the output open
+	}
 	a.t.must(a.Start(), "start the binary")
-	a.t.cleanup(a.Process.Kill)
-	stdout, stderr := a.stdout, a.stderr
-	a.t.explain(strings.Join(a.Args, " "), func() string { return stdout.String() + stderr.String() })
+	started := a.Process
+	a.t.cleanup(func() {
+		if started.Running() {
+			// The binary may be a script that runs the agent as its child, in its process group.
+			_ = syscall.Kill(-started.PID(), syscall.SIGKILL) // fails if it has just exited
+		}
+		started.Kill()
+	})
+	a.t.explain("serf "+strings.Join(a.Args, " "), a.printed)
 }
 
+// awaitReady waits for the ports of the agent. Other checks than those of the gossip ports wait for
+// the end of the banner instead, if the binary prints one, because many of them read it.
 func (a *agentProc) awaitReady() {
-	a.t.must(a.AwaitReady(context.Background()), "wait until the agent is ready")
+	if !a.t.portsOnly && candidate.printsBanner {
+		a.t.must(a.AwaitReady(context.Background()), "wait until the agent is ready")
+		return
+	}
+	// HashiCorp Serf opens its gossip ports before it has an entry for itself, and its RPC port
+	// afterwards.
+	lacks := a.awaitPorts(process.Timeout, candidate.opensRPC)
+	if lacks != "" {
+		a.t.failf("expected: the agent starts\nseen:     it %s", lacks)
+	}
+}
+
+// crashLine matches the first line of a crash in Go, Rust or Python.
+var crashLine = regexp.MustCompile(`(?m)^(panic: |fatal error: |thread .* panicked|\w+(Error|Exception)\b).*`)
+
+// lastWords quotes the line of the output that best explains an exit.
+func (a *agentProc) lastWords() string {
+	out := strings.TrimSpace(a.printed())
+	if out == "" {
+		return "It printed nothing."
+	}
+	return fmt.Sprintf("It printed %.200q.", cmp.Or(crashLine.FindString(out), out[strings.LastIndex(out, "\n")+1:]))
 }
 
 // restart starts the agent again after it has exited.
@@ -93,6 +139,7 @@ func (a *agentProc) restart() {
 
 // awaitOutput waits for a text on stdout.
 func (a *agentProc) awaitOutput(text string) {
+	a.t.needsInterface("the log")
 	a.t.eventually(fmt.Sprintf("%s prints %q", a.Node, text), func() (any, bool) {
 		out := a.stdout.String()
 		return out, strings.Contains(out, text)
@@ -101,6 +148,7 @@ func (a *agentProc) awaitOutput(text string) {
 
 // awaitCount waits until a text was printed n times.
 func (a *agentProc) awaitCount(text string, n int) {
+	a.t.needsInterface("the log")
 	a.t.eventually(fmt.Sprintf("%s prints %q %d times", a.Node, text, n), func() (any, bool) {
 		out := a.stdout.String()
 		return out, strings.Count(out, text) >= n
@@ -116,7 +164,7 @@ func (a *agentProc) reload() {
 	a.signal(syscall.SIGHUP)
 	again := time.Now().Add(time.Second)
 	a.t.eventually(a.Node+" receives SIGHUP", func() (any, bool) {
-		if *knownList != "ours" && time.Now().After(again) {
+		if !isOurs() && time.Now().After(again) {
 			a.signal(syscall.SIGHUP)
 			again = again.Add(time.Second)
 		}
@@ -126,10 +174,14 @@ func (a *agentProc) reload() {
 }
 
 // kill stops the agent like a crash.
-func (a *agentProc) kill() { a.Process.Kill() }
+func (a *agentProc) kill() {
+	a.exitExpected = true
+	a.Process.Kill()
+}
 
 // status waits until the process has exited and returns its status.
 func (a *agentProc) status() int {
+	a.exitExpected = true
 	status, err := a.Process.Wait(2 * replyTimeout)
 	if err != nil {
 		a.t.failf("expected: the agent exits within %s\nseen:     %v", 2*replyTimeout, err)

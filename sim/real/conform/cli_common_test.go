@@ -44,19 +44,27 @@ func topLevelChecks() []check {
 		{"unknown-command", []string{"bogus"}}, {"abbreviation", []string{"mem"}}, {"single-dash-version", []string{"-version"}},
 		{"dashes", []string{"--", "members"}},
 	} {
-		checks = append(checks, check{"2", c.name + "-is-127", "general help on stderr, status 127", func(t *trial) {
-			r := t.run(c.args...)
-			t.equal("status", r.status, 127)
-			t.contains("stderr", r.stderr, generalUsage)
-			t.equal("stdout", r.stdout, "")
-		}})
+		isHelp := slices.Contains(c.args, "help")
+		checks = append(checks, check{"2", c.name + "-is-127", dropIn, inCommandLine,
+			fmt.Sprintf("The command %q prints the general help on standard error and exits with 127%s.", words(append([]string{"serf"}, c.args...)),
+				either(isHelp, ", or prints help and exits with 0", "")), func(t *trial) {
+				r := t.run(c.args...)
+				if isHelp && r.status == 0 {
+					t.contains("output", r.all(), "Usage: serf ")
+					return
+				}
+				t.equal("status", r.status, 127)
+				t.contains("stderr", r.stderr, generalUsage)
+				t.equal("stdout", r.stdout, "")
+			}})
 	}
 	for _, flag := range []string{"-h", "-help", "--help"} {
-		checks = append(checks, check{"2", "help-" + strings.TrimLeft(flag, "-") + fmt.Sprint(strings.Count(flag, "-")), "the same help on stderr, status 0", func(t *trial) {
-			r := t.run(flag)
-			t.equal("status", r.status, 0)
-			t.contains("stderr", r.stderr, generalUsage)
-		}})
+		checks = append(checks, check{"2", "help-" + strings.TrimLeft(flag, "-") + fmt.Sprint(strings.Count(flag, "-")), dropIn, inCommandLine,
+			fmt.Sprintf("The command serf %s prints the general help on standard error and exits with 0.", flag), func(t *trial) {
+				r := t.run(flag)
+				t.equal("status", r.status, 0)
+				t.contains("stderr", r.stderr, generalUsage)
+			}})
 	}
 	for _, c := range []struct {
 		name string
@@ -66,43 +74,47 @@ func topLevelChecks() []check {
 		{"command-with-arguments", []string{"version", "a", "b"}}, {"anywhere", []string{"event", "deploy", "-v"}},
 		{"after-dashes", []string{"event", "--", "-v"}}, {"instead-of-an-agent", []string{"agent", "--version"}},
 	} {
-		checks = append(checks, check{"2", "version-" + c.name, "prints the version, status 0, nothing else is done", func(t *trial) {
-			r := t.run(c.args...)
-			t.equal("status", r.status, 0)
-			t.contains("stdout", r.stdout, "\nAgent Protocol: 5 (Understands back to: 2)\n")
-			t.equal("lines", strings.Count(r.stdout, "\n"), 2)
-		}})
+		checks = append(checks, check{"2", "version-" + c.name, dropIn, inCommandLine,
+			fmt.Sprintf("The command serf %s prints only two lines, with the version and the protocols, and exits with 0.", words(c.args)), func(t *trial) {
+				r := t.run(c.args...)
+				t.equal("status", r.status, 0)
+				t.contains("stdout", r.stdout, "\nAgent Protocol: 5 (Understands back to: 2)\n")
+				t.equal("lines", strings.Count(r.stdout, "\n"), 2)
+			}})
 	}
-	return append(checks, check{"2", "general-help-lists-commands", "one line per command sorted by name: four spaces, name padded to 16 columns", func(t *trial) {
-		r := t.run("--help")
-		var names []string
-		for _, m := range regexp.MustCompile(`(?m)^    ([a-z-]+) +\S`).FindAllStringSubmatch(r.stderr, -1) {
-			names = append(names, m[1])
-		}
-		for _, c := range commands {
-			t.expect(slices.Contains(names, c.name), "a line for "+c.name, names)
-		}
-		t.expect(slices.IsSorted(names), "names in order", names)
-		t.contains("help", r.stderr, "Available commands are:")
-	}}, check{"2", "flag-before-the-command", "Invalid flags before the subcommand, help of the subcommand, stderr, status 1", func(t *trial) {
-		r := t.run("-x", "members")
-		t.equal("status", r.status, 1)
-		t.contains("stderr", r.stderr, "Invalid flags before the subcommand. If these flags are for\nthe subcommand, please put them after the subcommand.")
-		t.contains("stderr", r.stderr, "Usage: serf members [options]")
-	}})
+	return append(checks, check{"2", "general-help-lists-commands", dropIn, inCommandLine,
+		"The general help has a line for each command, indented by four spaces and sorted by name.", func(t *trial) {
+			r := t.run("--help")
+			var names []string
+			for _, m := range regexp.MustCompile(`(?m)^    ([a-z-]+) +\S`).FindAllStringSubmatch(r.stderr, -1) {
+				names = append(names, m[1])
+			}
+			for _, c := range commands {
+				t.expect(slices.Contains(names, c.name), "a line for "+c.name, names)
+			}
+			t.expect(slices.IsSorted(names), "names in order", names)
+			t.contains("help", r.stderr, "Available commands are:")
+		}}, check{"2", "flag-before-the-command", dropIn, inCommandLine,
+		`A flag before the command prints "Invalid flags before the subcommand" and the command's help on standard error, with status 1.`, func(t *trial) {
+			r := t.run("-x", "members")
+			t.equal("status", r.status, 1)
+			t.contains("stderr", r.stderr, "Invalid flags before the subcommand. If these flags are for\nthe subcommand, please put them after the subcommand.")
+			t.contains("stderr", r.stderr, "Usage: serf members [options]")
+		}})
 }
 
 func usageChecks() []check {
 	var checks []check
 	for _, c := range commands {
-		checks = append(checks, check{"2", "help-of-" + c.name, "help of the subcommand on stderr, status 0", func(t *trial) {
-			for _, flag := range []string{"-h", "--help"} {
-				r := t.run(c.name, flag)
-				t.equal("status", r.status, 0)
-				first, _, _ := strings.Cut(strings.TrimLeft(r.stderr, "\n"), "\n")
-				t.equal("usage", strings.TrimSpace(first), c.usage)
-			}
-		}})
+		checks = append(checks, check{"2", "help-of-" + c.name, dropIn, inCommandLine,
+			fmt.Sprintf("With -h or --help, serf %s prints %q on standard error and exits with 0.", c.name, c.usage), func(t *trial) {
+				for _, flag := range []string{"-h", "--help"} {
+					r := t.run(c.name, flag)
+					t.equal("status", r.status, 0)
+					first, _, _ := strings.Cut(strings.TrimLeft(r.stderr, "\n"), "\n")
+					t.equal("usage", strings.TrimSpace(first), c.usage)
+				}
+			}})
 	}
 	for _, c := range []struct {
 		name string
@@ -119,12 +131,13 @@ func usageChecks() []check {
 		{"agent", []string{"agent", "-bogus"}, "flag provided but not defined: -bogus"},
 		{"agent-number", []string{"agent", "-protocol=x"}, `invalid value "x" for flag -protocol: parse error`},
 	} {
-		checks = append(checks, check{"1", "flag-complaint-" + c.name, c.want, func(t *trial) {
-			r := t.run(c.args...)
-			t.equal("status", r.status, 1)
-			t.contains("stderr", r.stderr, c.want+"\n")
-			t.contains("stdout", r.stdout, "Usage: serf "+c.args[0])
-		}})
+		checks = append(checks, check{"1", "flag-complaint-" + c.name, dropIn, inCommandLine,
+			fmt.Sprintf("The command serf %s prints %q on standard error and its usage on standard output, and exits with 1.", words(c.args), c.want), func(t *trial) {
+				r := t.run(c.args...)
+				t.equal("status", r.status, 1)
+				t.contains("stderr", r.stderr, c.want+"\n")
+				t.contains("stdout", r.stdout, "Usage: serf "+c.args[0])
+			}})
 	}
 	for _, c := range []struct {
 		name string
@@ -148,11 +161,12 @@ func usageChecks() []check {
 		{"keys-with-two", []string{"keys", "-list", "-install=x"}, "Only one of -install, -use, -remove, or -list allowed\n"},
 		{"tags-without-flags", []string{"tags"}, "Usage: serf tags"},
 	} {
-		checks = append(checks, check{"4", "complaint-" + c.name, fmt.Sprintf("exits with 1 and prints %q", c.want), func(t *trial) {
-			r := t.run(append([]string{c.args[0], "-rpc-addr=127.0.0.1:1"}, c.args[1:]...)...)
-			t.equal("status", r.status, 1)
-			t.contains("stdout", r.stdout, c.want)
-		}})
+		checks = append(checks, check{"4", "complaint-" + c.name, dropIn, inCommandErrors,
+			fmt.Sprintf("The command serf %s prints %q and exits with 1.", words(c.args), c.want), func(t *trial) {
+				r := t.run(append([]string{c.args[0], "-rpc-addr=127.0.0.1:1"}, c.args[1:]...)...)
+				t.equal("status", r.status, 1)
+				t.contains("stdout", r.stdout, c.want)
+			}})
 	}
 	return checks
 }
@@ -163,20 +177,22 @@ func connectionChecks() []check {
 		{"refused", "127.0.0.1:1", "dial tcp 127.0.0.1:1: connect: connection refused"},
 		{"other-port", "127.0.0.1:2", "dial tcp 127.0.0.1:2: connect: connection refused"},
 	} {
-		checks = append(checks, check{"3", "connect-" + c.name, "Error connecting to Serf agent: REASON, stdout, status 1", func(t *trial) {
-			r := t.run("members", "-rpc-addr="+c.addr)
-			t.equal("status", r.status, 1)
-			t.contains("stdout", r.stdout, "Error connecting to Serf agent: "+c.want+"\n")
-		}})
+		checks = append(checks, check{"3", "connect-" + c.name, dropIn, inCommandErrors,
+			fmt.Sprintf("With -rpc-addr=%s, serf members prints %q and exits with 1.", c.addr, "Error connecting to Serf agent: "+c.want), func(t *trial) {
+				r := t.run("members", "-rpc-addr="+c.addr)
+				t.equal("status", r.status, 1)
+				t.contains("stdout", r.stdout, "Error connecting to Serf agent: "+c.want+"\n")
+			}})
 	}
 	for _, command := range []string{"info", "leave", "members", "monitor", "reachability", "event x", "query x", "join 127.0.0.1", "force-leave x", "tags -set a=b", "keys -list", "rtt x"} {
 		name, _, _ := strings.Cut(command, " ")
-		checks = append(checks, check{"3", "connect-" + name, "Error connecting to Serf agent, stdout, status 1", func(t *trial) {
-			words := strings.Fields(command)
-			r := t.run(slices.Concat([]string{words[0], "-rpc-addr=127.0.0.1:1"}, words[1:])...)
-			t.equal("status", r.status, 1)
-			t.contains("stdout", r.stdout, "Error connecting to Serf agent: dial tcp 127.0.0.1:1: connect: connection refused\n")
-		}})
+		checks = append(checks, check{"3", "connect-" + name, dropIn, inCommandErrors,
+			fmt.Sprintf(`If no agent listens, serf %s prints "Error connecting to Serf agent" with the reason, and exits with 1.`, name), func(t *trial) {
+				words := strings.Fields(command)
+				r := t.run(slices.Concat([]string{words[0], "-rpc-addr=127.0.0.1:1"}, words[1:])...)
+				t.equal("status", r.status, 1)
+				t.contains("stdout", r.stdout, "Error connecting to Serf agent: dial tcp 127.0.0.1:1: connect: connection refused\n")
+			}})
 	}
 	for _, c := range []struct {
 		name, want string
@@ -195,37 +211,45 @@ func connectionChecks() []check {
 		{"force-leave", "Error force leaving: Authentication required\n", []string{"x"}},
 		{"keys", "Failed to gather member keys: Authentication required\n", []string{"-list"}},
 	} {
-		checks = append(checks, check{"3", "auth-required-" + c.name, strings.TrimSpace(c.want), func(t *trial) {
-			r := t.agentWithAuthKey().cli(c.name, c.args...)
-			t.equal("status", r.status, 1)
-			t.contains("stdout", r.stdout, c.want)
-		}})
+		checks = append(checks, check{"3", "auth-required-" + c.name, dropIn, inCommandErrors,
+			fmt.Sprintf("Without the agent's token, serf %s prints %q and exits with 1.", c.name, strings.TrimSpace(c.want)), func(t *trial) {
+				r := t.agentWithAuthKey().cli(c.name, c.args...)
+				t.equal("status", r.status, 1)
+				t.contains("stdout", r.stdout, c.want)
+			}})
 	}
-	return append(checks, check{"3", "auth-by-flag", "-rpc-auth token", func(t *trial) {
-		t.equal("status", t.agentWithAuthKey().cli("members", "-rpc-auth=sekrit").status, 0)
-	}}, check{"3", "auth-by-environment", "SERF_RPC_AUTH", func(t *trial) {
-		a := t.agentWithAuthKey()
-		r := t.runEnv([]string{"SERF_RPC_AUTH=sekrit", "SERF_RPC_ADDR=" + a.RPC}, "members")
-		t.equal("status", r.status, 0)
-		t.contains("stdout", r.stdout, "n1")
-	}}, check{"3", "flag-wins-over-environment", "flag wins over environment", func(t *trial) {
-		a := t.sharedAgent()
-		t.equal("status", t.runEnv([]string{"SERF_RPC_ADDR=127.0.0.1:1"}, "members", "-rpc-addr="+a.RPC).status, 0)
-	}}, check{"3", "address-by-environment", "SERF_RPC_ADDR", func(t *trial) {
-		a := t.sharedAgent()
-		t.contains("stdout", t.runEnv([]string{"SERF_RPC_ADDR=" + a.RPC}, "members").stdout, "shared")
-	}}, check{"3", "wrong-key", "Error connecting to Serf agent: Invalid authentication token", func(t *trial) {
-		r := t.agentWithAuthKey().cli("members", "-rpc-auth=bad")
-		t.equal("status", r.status, 1)
-		t.contains("stdout", r.stdout, "Error connecting to Serf agent: Invalid authentication token\n")
-	}}, check{"3", "key-for-an-open-agent", "or key given to an agent without rpc_auth", func(t *trial) {
-		r := t.sharedAgent().cli("members", "-rpc-auth=any")
-		t.equal("status", r.status, 1)
-		t.contains("stdout", r.stdout, "Error connecting to Serf agent: Invalid authentication token\n")
-	}}, check{"3", "peer-that-hangs-up", "client closed: peer hung up or speaks something else", func(t *trial) {
-		p := t.peer("p1") // closes streams that are no gossip
-		r := t.run("members", "-rpc-addr="+p.ip+":7946")
-		t.equal("status", r.status, 1)
-		t.contains("stdout", r.stdout, "Error connecting to Serf agent: ")
-	}})
+	return append(checks, check{"3", "auth-by-flag", dropIn, inConnectionFlags,
+		"A command logs in with the token of -rpc-auth.", func(t *trial) {
+			t.equal("status", t.agentWithAuthKey().cli("members", "-rpc-auth=sekrit").status, 0)
+		}}, check{"3", "auth-by-environment", dropIn, inConnectionFlags,
+		"A command logs in with the token in SERF_RPC_AUTH.", func(t *trial) {
+			a := t.agentWithAuthKey()
+			r := t.runEnv([]string{"SERF_RPC_AUTH=sekrit", "SERF_RPC_ADDR=" + a.RPC}, "members")
+			t.equal("status", r.status, 0)
+			t.contains("stdout", r.stdout, "n1")
+		}}, check{"3", "flag-wins-over-environment", dropIn, inCommandLine,
+		"The flag -rpc-addr takes precedence over SERF_RPC_ADDR.", func(t *trial) {
+			a := t.sharedAgent()
+			t.equal("status", t.runEnv([]string{"SERF_RPC_ADDR=127.0.0.1:1"}, "members", "-rpc-addr="+a.RPC).status, 0)
+		}}, check{"3", "address-by-environment", dropIn, inConnectionFlags,
+		"A command connects to the address in SERF_RPC_ADDR.", func(t *trial) {
+			a := t.sharedAgent()
+			t.contains("stdout", t.runEnv([]string{"SERF_RPC_ADDR=" + a.RPC}, "members").stdout, "shared")
+		}}, check{"3", "wrong-key", dropIn, inCommandErrors,
+		`With a wrong token, a command prints "Error connecting to Serf agent: Invalid authentication token" and exits with 1.`, func(t *trial) {
+			r := t.agentWithAuthKey().cli("members", "-rpc-auth=bad")
+			t.equal("status", r.status, 1)
+			t.contains("stdout", r.stdout, "Error connecting to Serf agent: Invalid authentication token\n")
+		}}, check{"3", "key-for-an-open-agent", dropIn, inCommandErrors,
+		`With a token for an agent that has none, a command prints "Invalid authentication token" and exits with 1.`, func(t *trial) {
+			r := t.sharedAgent().cli("members", "-rpc-auth=any")
+			t.equal("status", r.status, 1)
+			t.contains("stdout", r.stdout, "Error connecting to Serf agent: Invalid authentication token\n")
+		}}, check{"3", "peer-that-hangs-up", dropIn, inCommandErrors,
+		`If the other end closes the connection, a command prints "Error connecting to Serf agent" and exits with 1.`, func(t *trial) {
+			p := t.peer("p1") // closes streams that are no gossip
+			r := t.run("members", "-rpc-addr="+p.ip+":7946")
+			t.equal("status", r.status, 1)
+			t.contains("stdout", r.stdout, "Error connecting to Serf agent: ")
+		}})
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 
@@ -25,6 +26,7 @@ func (r result) all() string { return r.stdout + r.stderr }
 func (t *trial) run(args ...string) result { return t.runEnv(nil, args...) }
 
 func (t *trial) runEnv(env []string, args ...string) result {
+	t.needsInterface("commands")
 	ctx, cancel := context.WithTimeout(context.Background(), 2*replyTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, process.Ours, args...)
@@ -45,50 +47,61 @@ func (a *agentProc) cli(command string, args ...string) result {
 	return a.t.run(append([]string{command, "-rpc-addr=" + a.RPC}, args...)...)
 }
 
-// shared is an agent for all checks that do not change its state. Checks that send a query need
-// their own agent: HashiCorp Serf can give concurrent queries the same Lamport time, and then loses
-// the replies to one of them.
-var shared struct {
+// shared has the agents for all checks that do not change their state, by trial.portsOnly. Checks
+// that send a query need their own agent: HashiCorp Serf can give concurrent queries the same
+// Lamport time, and then loses the replies to one of them.
+var shared = map[bool]*sharing{false: {}, true: {}}
+
+type sharing struct {
 	sync.Mutex
 	trial *trial
 	agent *agentProc
 }
 
-// sharedAgent returns an agent named shared with the tags role=web and dc=east. It is started on
-// the first call, and again after a check has crashed it.
+// sharedMember describes the shared agent in statements.
+const sharedMember = "an alive member named shared with the tags role=web and dc=east"
+
+var sharedSetup = setup{node: "shared", args: []string{"-tag", "role=web", "-tag", "dc=east"}}
+
+// sharedAgent returns the agent of sharedMember. It is started on the first call, and again after a
+// check has crashed it.
 func (t *trial) sharedAgent() *agentProc {
-	shared.Lock()
-	defer shared.Unlock()
-	if shared.trial == nil || shared.trial.failure == "" && shared.agent.exited() {
-		endShared()
-		shared.trial = newTrial("shared", "")
-		shared.trial.attempt(func(s *trial) {
-			shared.agent = s.start(setup{node: "shared", args: []string{"-tag", "role=web", "-tag", "dc=east"}})
-		})
+	if t.private {
+		return t.start(sharedSetup)
 	}
-	if shared.trial.failure != "" {
-		t.failf("start the shared agent: %s", shared.trial.failure)
+	s := shared[t.portsOnly]
+	s.Lock()
+	defer s.Unlock()
+	if s.trial == nil || s.trial.failure == "" && s.agent.exited() {
+		s.end()
+		s.trial = newTrial("shared", "")
+		s.trial.portsOnly = t.portsOnly
+		s.trial.attempt(func(owner *trial) { s.agent = owner.start(sharedSetup) })
 	}
-	a := *shared.agent
-	a.t = t
-	stdout, stderr := a.stdout, a.stderr
-	t.explain("output of the shared agent after its exit", func() string {
-		if !a.exited() {
-			return "the agent is running"
-		}
-		return stdout.String() + stderr.String()
-	})
+	if s.trial.failure != "" {
+		t.failf("%sstart the shared agent: %s", s.trial.deaths(), s.trial.failure)
+	}
+	a := *s.agent
+	a.t, a.shared = t, true
+	t.agents = append(t.agents, &a)
 	return &a
 }
 
-func stopShared() {
-	shared.Lock()
-	defer shared.Unlock()
-	endShared()
+// lostSharedAgent reports whether the shared agent has died while the check used it.
+func (t *trial) lostSharedAgent() bool {
+	return slices.ContainsFunc(t.agents, func(a *agentProc) bool { return a.shared && a.exited() })
 }
 
-func endShared() {
-	if shared.trial != nil {
-		shared.trial.finish()
+func stopShared() {
+	for _, s := range shared {
+		s.Lock()
+		s.end()
+		s.Unlock()
+	}
+}
+
+func (s *sharing) end() {
+	if s.trial != nil {
+		s.trial.finish()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,7 +38,12 @@ func (t *trial) keyringFile(keys ...[]byte) string {
 
 // encrypted starts an agent and a peer with the same key.
 func (t *trial) encrypted(key []byte) (*agentProc, *peer) {
-	return t.agent("-encrypt=" + keyText(key)), t.peer("p1", wrapping{key: key})
+	return t.start(setup{key: key, args: []string{"-encrypt=" + keyText(key)}}), t.peer("p1", wrapping{key: key})
+}
+
+// agentWithKeyring starts an agent with a keyring file. The first key is the primary one.
+func (t *trial) agentWithKeyring(keys ...[]byte) *agentProc {
+	return t.start(setup{key: keys[0], args: []string{"-keyring-file=" + t.keyringFile(keys...)}})
 }
 
 var key1, key2 = testKey(0, 32), testKey(100, 32)
@@ -48,176 +54,200 @@ func encryptionChecks() []check {
 		name   string
 		length int
 	}{{"aes-128", 16}, {"aes-192", 24}, {"aes-256", 32}} {
-		checks = append(checks, check{"8", c.name, "the key length selects AES-128, 192 or 256", func(t *trial) {
-			a, p := t.encrypted(testKey(0, c.length))
-			p.fence(a, 1)
-		}})
+		checks = append(checks, check{"8", c.name, wire, inEncryption,
+			fmt.Sprintf("With a key of %d bytes, the agent answers a ping that is encrypted with AES-%d.", c.length, 8*c.length), func(t *trial) {
+				a, p := t.encrypted(testKey(0, c.length))
+				p.fence(a, 1)
+			}})
 	}
 	return append(checks, cipherChecks...)
 }
 
 var cipherChecks = []check{
-	{"8.1", "replies-are-version-1", "a sender of protocol 2 uses encryption version 1", func(t *trial) {
-		a, p := t.encrypted(key1)
-		p.send(a, p.ping(a, 1))
-		m := p.awaitAck(1)
-		t.equal("first byte of the packet", m.packet[0], byte(1))
-	}},
-	{"8.1", "version-1-has-29-bytes-overhead", "version byte, nonce of 12, tag of 16", func(t *trial) {
-		a, p := t.encrypted(key1)
-		p.send(a, p.ping(a, 1))
-		m := p.awaitAck(1)
-		if !strings.Contains(m.layers, "compress") && m.parts == 1 {
-			t.equal("length of the packet", len(m.packet), len(m.body)+1+29)
-		}
-	}},
-	{"8.1", "nonces-differ", "any unique nonce", func(t *trial) {
-		a, p := t.encrypted(key1)
-		seen := map[string]bool{}
-		for seq := uint32(1); seq <= 20; seq++ {
-			p.send(a, p.ping(a, seq))
-			nonce := string(p.awaitAck(seq).packet[1:13])
-			t.expect(!seen[nonce], "a nonce used once", []byte(nonce))
-			seen[nonce] = true
-		}
-	}},
-	{"8.3", "plaintext-is-dropped", "packets that fail decryption are dropped", func(t *trial) {
-		a, p := t.encrypted(key1)
-		p.raw(a, p.ping(a, 1))
-		p.fence(a, 2)
-		p.never("no ack to a plaintext ping", isAck(1))
-	}},
-	{"8.3", "wrong-key-is-dropped", "no key authenticates: error", func(t *trial) {
-		a, p := t.encrypted(key1)
-		p.raw(a, seal(1, key2, p.ping(a, 1), nil))
-		p.fence(a, 2)
-		p.never("no ack to a packet under another key", isAck(1))
-	}},
-	{"8.3", "version-above-1-is-dropped", "version > 1: error", func(t *trial) {
-		a, p := t.encrypted(key1)
-		b := seal(1, key1, p.ping(a, 1), nil)
-		b[0] = 2
-		p.raw(a, b)
-		p.fence(a, 2)
-		p.never("no ack to encryption version 2", isAck(1))
-	}},
-	{"8.3", "short-payloads-are-dropped", "length below 29: error", func(t *trial) {
-		a, p := t.encrypted(key1)
-		for n := range 29 {
-			p.raw(a, bytes.Repeat([]byte{1}, n))
-		}
-		p.fence(a, 1)
-	}},
-	{"8.3", "tampered-box-is-dropped", "the ciphertext is authenticated", func(t *trial) {
-		a, p := t.encrypted(key1)
-		b := seal(1, key1, p.ping(a, 1), nil)
-		b[len(b)-1] ^= 1 // in the tag, so that the ping stays valid
-		p.raw(a, b)
-		p.fence(a, 2)
-		p.never("no ack to a tampered packet", isAck(1))
-	}},
-	{"8.2", "packets-have-no-authenticated-data-without-label", "the authenticated data is the label", func(t *trial) {
-		a, p := t.encrypted(key1)
-		p.raw(a, seal(1, key1, p.ping(a, 1), []byte("blue")))
-		p.fence(a, 2)
-		p.never("no ack to a packet sealed under a label", isAck(1))
-	}},
-	{"19", "version-0-with-false-padding-is-dropped", "padding is validated whole: 1 to 16 bytes, all equal", func(t *trial) {
-		a, p := t.encrypted(key1)
-		// Version 1 has no padding. Decoded as version 0, the last byte would be the length of the
-		// padding.
-		b := seal(1, key1, append(p.ping(a, 1), bytes.Repeat([]byte{3}, 16)...), nil)
-		b[0] = 0
-		p.raw(a, b)
-		p.fence(a, 2)
-		p.never("no ack to a packet whose padding is wrong", isAck(1))
-	}},
-	{"8.3", "empty-plaintext-is-harmless", "an encrypted packet of nothing is dropped", func(t *trial) {
-		a, p := t.encrypted(key1)
-		p.raw(a, seal(1, key1, nil, nil))
-		p.fence(a, 1)
-	}},
-	{"8.5", "every-key-of-the-ring-opens", "every key on the ring is tried, the primary first", func(t *trial) {
-		a := t.agent("-keyring-file=" + t.keyringFile(key1, key2))
-		p := t.peer("p1", wrapping{key: key1})
-		p.raw(a, seal(1, key2, p.ping(a, 1), nil))
-		p.awaitAck(1) // opened with key1
-	}},
-	{"8.5", "the-primary-seals", "the primary key is the only one used to encrypt", func(t *trial) {
-		a := t.agent("-keyring-file=" + t.keyringFile(key2, key1))
-		p := t.peer("p1", wrapping{key: key2})
-		p.raw(a, seal(1, key1, p.ping(a, 1), nil))
-		p.awaitAck(1) // opened with key2
-	}},
-	{"10.1", "checksum-lies-inside-encryption", "compress, then checksum, then encrypt", func(t *trial) {
-		a, p := t.encrypted(key1)
-		p.raw(a, seal(1, key1, checksum(compress(p.ping(a, 1))), nil))
-		p.awaitAck(1)
-	}},
-	{"10.2", "checksum-outside-encryption-is-dropped", "decrypt comes before the checksum", func(t *trial) {
-		a, p := t.encrypted(key1)
-		p.raw(a, checksum(seal(1, key1, p.ping(a, 1), nil)))
-		p.fence(a, 2)
-		p.never("no ack to a checksum around encryption", isAck(1))
-	}},
-	{"11.1", "encrypted-push-pull", "a stream is 0a, length, sealed message; type, length and label are authenticated", func(t *trial) {
-		a, p := t.encrypted(key1)
-		r := p.request(a, pushPull(true, serfState(serfStateFields{}), p.self(1)))
-		t.equal("type of the reply", r.kind, byte(typePushPull))
-		t.contains("layers of the reply", r.layers, "encrypt")
-	}},
-	{"11.1", "encrypted-stream-ping", "any stream message may be encrypted", func(t *trial) {
-		a, p := t.encrypted(key1)
-		r := p.request(a, message(typePing, ping{SeqNo: 31, Node: a.Node}))
-		t.equal("ack", decodeAs[ack](r.body).SeqNo, uint32(31))
-	}},
-	{"11.1", "compressed-inside-encryption", "message, compress, encrypt", func(t *trial) {
-		a, p := t.encrypted(key1)
-		r := p.request(a, compress(message(typePing, ping{SeqNo: 32, Node: a.Node})))
-		t.equal("ack", decodeAs[ack](r.body).SeqNo, uint32(32))
-	}},
-	{"11.2", "plain-stream-to-an-encrypted-agent-is-refused", "encryption is configured but the stream is not encrypted: error reply", func(t *trial) {
-		a, p := t.encrypted(key1)
-		text := p.expectErrorReply(a, message(typePing, ping{SeqNo: 1, Node: a.Node}))
-		t.contains("error", text, "encryption is configured but remote state is not encrypted")
-	}},
-	{"11.3", "error-replies-are-encrypted", "the error is encrypted by the responder's own rules", func(t *trial) {
-		a, p := t.encrypted(key1)
-		r, err := p.exchange(a, message(typePing, ping{SeqNo: 1, Node: a.Node}))
-		t.must(err, "read the reply")
-		t.contains("layers of the error", r.layers, "encrypt")
-	}},
-	{"11.2", "encrypted-stream-to-a-plain-agent-is-refused", "encrypted but encryption not configured: error reply", func(t *trial) {
-		a, p := t.sharedAgent(), t.peer("p1")
-		text := p.expectErrorReply(a, wrapping{key: key1}.stream(message(typePing, ping{SeqNo: 1, Node: a.Node})))
-		t.contains("error", text, "remote state is encrypted and encryption is not configured")
-	}},
-	{"11.2", "stream-under-another-key-is-refused", "no key decrypts: error reply", func(t *trial) {
-		a, p := t.encrypted(key1)
-		text := p.expectErrorReply(a, wrapping{key: key2}.stream(message(typePing, ping{SeqNo: 1, Node: a.Node})))
-		t.contains("error", text, "no installed keys could decrypt the message")
-	}},
-	{"11.2", "length-above-20-mib-is-refused", "a frame above 20971520 bytes: error reply", func(t *trial) {
-		a, p := t.encrypted(key1)
-		p.expectErrorReply(a, []byte{typeEncrypt, 0x01, 0x40, 0x00, 0x01})
-	}},
-	{"11.3", "truncated-frame-is-closed-silently", "an encrypted frame that ends early counts as end of file", func(t *trial) {
-		a, p := t.encrypted(key1)
-		frame := p.stream(message(typePing, ping{SeqNo: 1, Node: a.Node}))
-		p.expectCloseAfterEnd(a, frame[:len(frame)-3])
-	}},
-	{"8.2", "stream-without-authenticated-header-is-refused", "type byte and length are authenticated", func(t *trial) {
-		a, p := t.encrypted(key1)
-		m := message(typePing, ping{SeqNo: 1, Node: a.Node})
-		box := seal(1, key1, m, nil)
-		p.expectErrorReply(a, append([]byte{typeEncrypt, 0, 0, 0, byte(len(box))}, box...))
-	}},
-	{"8", "encrypted-cluster-of-scripted-peer", "an encrypted member is probed and gossiped to under the key", func(t *trial) {
-		a, p := t.encrypted(key1)
-		p.join(a)
-		p.await("a ping under the key", isKind(typePing))
-		a.cli("event", "-coalesce=false", "deploy")
-		p.await("the user event", isSerf(serfUserEvent))
-		t.equal("packets that could not be opened", p.undecodable(), 0)
-	}},
+	{"8.1", "replies-are-version-1", wire, inEncryption,
+		"An encrypted packet of the agent begins with the version 1.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.send(a, p.ping(a, 1))
+			m := p.awaitAck(1)
+			t.equal("first byte of the packet", m.packet[0], byte(1))
+		}},
+	{"8.1", "version-1-has-29-bytes-overhead", wire, inEncryption,
+		"Encryption adds 29 bytes to a packet: the version, a nonce of 12 bytes and a tag of 16.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.send(a, p.ping(a, 1))
+			m := p.awaitAck(1)
+			if !strings.Contains(m.layers, "compress") && m.parts == 1 {
+				t.equal("length of the packet", len(m.packet), len(m.body)+1+29)
+			}
+		}},
+	{"8.1", "nonces-differ", wire, inEncryption,
+		"Each encrypted packet has another nonce.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			seen := map[string]bool{}
+			for seq := uint32(1); seq <= 20; seq++ {
+				p.send(a, p.ping(a, seq))
+				nonce := string(p.awaitAck(seq).packet[1:13])
+				t.expect(!seen[nonce], "a nonce used once", []byte(nonce))
+				seen[nonce] = true
+			}
+		}},
+	{"8.3", "plaintext-is-dropped", wire, inEncryption,
+		"An agent with a key ignores a packet that is not encrypted.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.raw(a, p.ping(a, 1))
+			p.fence(a, 2)
+			p.never("no ack to a plaintext ping", isAck(1))
+		}},
+	{"8.3", "wrong-key-is-dropped", wire, inEncryption,
+		"A packet that is encrypted with an unknown key is ignored.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.raw(a, seal(1, key2, p.ping(a, 1), nil))
+			p.fence(a, 2)
+			p.never("no ack to a packet under another key", isAck(1))
+		}},
+	{"8.3", "version-above-1-is-dropped", hardening, inEncryption,
+		"A packet with the unknown encryption version 2 is ignored.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			b := seal(1, key1, p.ping(a, 1), nil)
+			b[0] = 2
+			p.raw(a, b)
+			p.fence(a, 2)
+			p.never("no ack to encryption version 2", isAck(1))
+		}},
+	{"8.3", "short-payloads-are-dropped", hardening, inEncryption,
+		"After encrypted packets of fewer than 29 bytes, the agent still answers pings.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			for n := range 29 {
+				p.raw(a, bytes.Repeat([]byte{1}, n))
+			}
+			p.fence(a, 1)
+		}},
+	{"8.3", "tampered-box-is-dropped", wire, inEncryption,
+		"An encrypted packet with a wrong authentication tag is ignored.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			b := seal(1, key1, p.ping(a, 1), nil)
+			b[len(b)-1] ^= 1 // in the tag, so that the ping stays valid
+			p.raw(a, b)
+			p.fence(a, 2)
+			p.never("no ack to a tampered packet", isAck(1))
+		}},
+	{"8.2", "packets-have-no-authenticated-data-without-label", wire, inPackets,
+		"An agent without a label ignores a packet that was encrypted with a label as authenticated data.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.raw(a, seal(1, key1, p.ping(a, 1), []byte("blue")))
+			p.fence(a, 2)
+			p.never("no ack to a packet sealed under a label", isAck(1))
+		}},
+	{"19", "version-0-with-false-padding-is-dropped", hardening, inEncryption,
+		"A packet of encryption version 0 with invalid padding is ignored.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			// Version 1 has no padding. Decoded as version 0, the last byte would be the length of the
+			// padding.
+			b := seal(1, key1, append(p.ping(a, 1), bytes.Repeat([]byte{3}, 16)...), nil)
+			b[0] = 0
+			p.raw(a, b)
+			p.fence(a, 2)
+			p.never("no ack to a packet whose padding is wrong", isAck(1))
+		}},
+	{"8.3", "empty-plaintext-is-harmless", hardening, inEncryption,
+		"After a packet that decrypts to nothing, the agent still answers pings.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.raw(a, seal(1, key1, nil, nil))
+			p.fence(a, 1)
+		}},
+	{"8.5", "every-key-of-the-ring-opens", wire, inEncryption,
+		"A ping that is encrypted with the second key of the keyring gets an ack.", func(t *trial) {
+			a := t.agentWithKeyring(key1, key2)
+			p := t.peer("p1", wrapping{key: key1})
+			p.raw(a, seal(1, key2, p.ping(a, 1), nil))
+			p.awaitAck(1) // opened with key1
+		}},
+	{"8.5", "the-primary-seals", wire, inEncryption,
+		"The agent encrypts an ack with its primary key, whichever key the ping had.", func(t *trial) {
+			a := t.agentWithKeyring(key2, key1)
+			p := t.peer("p1", wrapping{key: key2})
+			p.raw(a, seal(1, key1, p.ping(a, 1), nil))
+			p.awaitAck(1) // opened with key2
+		}},
+	{"10.1", "checksum-lies-inside-encryption", wire, inPackets,
+		"A ping that is compressed, then checksummed and then encrypted gets an ack.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.raw(a, seal(1, key1, checksum(compress(p.ping(a, 1))), nil))
+			p.awaitAck(1)
+		}},
+	{"10.2", "checksum-outside-encryption-is-dropped", hardening, inPackets,
+		"A packet with a checksum outside its encryption is ignored.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.raw(a, checksum(seal(1, key1, p.ping(a, 1), nil)))
+			p.fence(a, 2)
+			p.never("no ack to a checksum around encryption", isAck(1))
+		}},
+	{"11.1", "encrypted-push-pull", wire, inStreams,
+		"An encrypted push/pull is answered by an encrypted push/pull.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			r := p.request(a, pushPull(true, serfState(serfStateFields{}), p.self(1)))
+			t.equal("type of the reply", r.kind, byte(typePushPull))
+			t.contains("layers of the reply", r.layers, "encrypt")
+		}},
+	{"11.1", "encrypted-stream-ping", wire, inStreams,
+		"An encrypted ping over a stream gets an ack.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			r := p.request(a, message(typePing, ping{SeqNo: 31, Node: a.Node}))
+			t.equal("ack", decodeAs[ack](r.body).SeqNo, uint32(31))
+		}},
+	{"11.1", "compressed-inside-encryption", wire, inStreams,
+		"A ping over a stream that is compressed and then encrypted gets an ack.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			r := p.request(a, compress(message(typePing, ping{SeqNo: 32, Node: a.Node})))
+			t.equal("ack", decodeAs[ack](r.body).SeqNo, uint32(32))
+		}},
+	{"11.2", "plain-stream-to-an-encrypted-agent-is-refused", wire, inStreams,
+		"An agent with a key answers a stream that is not encrypted with an error message.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.expectErrorReply(a, message(typePing, ping{SeqNo: 1, Node: a.Node}))
+		}},
+	{"11.3", "error-replies-are-encrypted", wire, inStreams,
+		"An agent with a key encrypts its error messages.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			r, err := p.exchange(a, message(typePing, ping{SeqNo: 1, Node: a.Node}))
+			t.must(err, "read the reply")
+			t.contains("layers of the error", r.layers, "encrypt")
+		}},
+	{"11.2", "encrypted-stream-to-a-plain-agent-is-refused", wire, inStreams,
+		"An agent without a key answers an encrypted stream with an error message.", func(t *trial) {
+			a, p := t.sharedAgent(), t.peer("p1")
+			p.expectErrorReply(a, wrapping{key: key1}.stream(message(typePing, ping{SeqNo: 1, Node: a.Node})))
+		}},
+	{"11.2", "stream-under-another-key-is-refused", wire, inStreams,
+		"A stream that is encrypted with an unknown key is answered with an error message.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.expectErrorReply(a, wrapping{key: key2}.stream(message(typePing, ping{SeqNo: 1, Node: a.Node})))
+		}},
+	{"11.2", "length-above-20-mib-is-refused", hardening, inStreamLimits,
+		"An encrypted stream that announces more than 20 MiB is answered with an error message.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.expectErrorReply(a, []byte{typeEncrypt, 0x01, 0x40, 0x00, 0x01})
+		}},
+	{"11.3", "truncated-frame-is-closed-silently", hardening, inStreams,
+		"An encrypted stream that ends early is closed without a reply.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			frame := p.stream(message(typePing, ping{SeqNo: 1, Node: a.Node}))
+			p.expectCloseAfterEnd(a, frame[:len(frame)-3])
+		}},
+	{"8.2", "stream-without-authenticated-header-is-refused", wire, inStreams,
+		"A stream that was encrypted without its type and length as authenticated data is answered with an error message.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			m := message(typePing, ping{SeqNo: 1, Node: a.Node})
+			box := seal(1, key1, m, nil)
+			p.expectErrorReply(a, append([]byte{typeEncrypt, 0, 0, 0, byte(len(box))}, box...))
+		}},
+	{"8", "encrypted-cluster-of-scripted-peer", wire, inEncryption,
+		"An agent with a key encrypts its probes and its gossip.", func(t *trial) {
+			a, p := t.encrypted(key1)
+			p.join(a)
+			p.await("a ping under the key", isKind(typePing))
+			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "deploy"}))
+			p.await("the user event", isSerf(serfUserEvent))
+			t.equal("packets that could not be opened", p.undecodable(), 0)
+		}},
 }

@@ -41,181 +41,197 @@ func (p *peer) awaitEntry(a *agentProc, name, expected string, accept func(nodeS
 }
 
 var stateChecks = []check{
-	{"12.2", "alive-for-a-new-name-is-a-join", "a new node becomes alive: join event", func(t *trial) {
-		a, p := t.cluster()
-		p.send(a, message(typeAlive, p.silentMember("x", 1)))
-		a.awaitStatus("x", "alive")
-		a.awaitOutput("EventMemberJoin: x ")
-	}},
-	{"12.2", "alive-is-gossiped-on", "an alive message is queued for broadcast", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 1)
-		p.send(a, message(typeAlive, x))
-		m := p.await("alive about x", isAbout(typeAlive, "x"))
-		t.equal("the message passed on", m.body, body(x))
-	}},
-	{"3.2", "unknown-keys-do-not-travel", "a receiver re-encodes what it passes on", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 1)
-		fields := decodeAs[map[string]any](body(x))
-		fields["Zzz"] = 5
-		p.send(a, message(typeAlive, fields))
-		m := p.await("alive about x", isAbout(typeAlive, "x"))
-		t.equal("the message passed on", m.body, body(x))
-	}},
-	{"12.2", "equal-incarnation-changes-nothing", "not self and i <= stored: stop", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 3)
-		p.send(a, message(typeAlive, x))
-		a.awaitStatus("x", "alive")
-		x.Meta = tags(map[string]string{"k": "new"})
-		p.send(a, message(typeAlive, x))
-		p.send(a, message(typeAlive, p.silentMember("y", 1)))
-		a.awaitStatus("y", "alive")
-		m, _ := a.member("x")
-		t.equal("tags of x", len(m.Tags), 0)
-	}},
-	{"12.2", "lower-incarnation-changes-nothing", "not self and i <= stored: stop", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 3)
-		p.send(a, message(typeAlive, x))
-		a.awaitStatus("x", "alive")
-		x.Incarnation, x.Meta = 2, tags(map[string]string{"k": "new"})
-		p.send(a, message(typeAlive, x))
-		p.send(a, message(typeAlive, p.silentMember("y", 1)))
-		a.awaitStatus("y", "alive")
-		m, _ := a.member("x")
-		t.equal("tags of x", len(m.Tags), 0)
-	}},
-	{"12.2", "newer-metadata-is-an-update", "a newer incarnation with other metadata: update event", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 3)
-		p.send(a, message(typeAlive, x))
-		a.awaitStatus("x", "alive")
-		x.Incarnation, x.Meta = 4, tags(map[string]string{"k": "new"})
-		p.send(a, message(typeAlive, x))
-		t.eventually("the new tag", func() (any, bool) {
-			m, _ := a.member("x")
-			return m.Tags, m.Tags["k"] == "new"
-		})
-		a.awaitOutput("EventMemberUpdate: x")
-	}},
-	{"12.2", "newer-incarnation-alone-is-no-event", "same metadata: no event", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 3)
-		p.send(a, message(typeAlive, x))
-		a.awaitStatus("x", "alive")
-		x.Incarnation = 4
-		p.send(a, message(typeAlive, x))
-		p.awaitEntry(a, "x", "has incarnation 4", func(n nodeState) bool { return n.Incarnation == 4 })
-		t.containsNot("log", a.stdout.String(), "EventMemberUpdate: x")
-	}},
-	{"12.2", "another-address-is-a-conflict", "a known node with another address is not believed", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 3)
-		p.send(a, message(typeAlive, x))
-		a.awaitStatus("x", "alive")
-		y := p.silentMember("x", 9)
-		p.send(a, message(typeAlive, y))
-		a.awaitOutput("Conflicting address for x")
-		m, _ := a.member("x")
-		t.equal("address of x", m.Addr, x.Addr)
-	}},
-	{"12.2", "a-left-node-may-move", "state is left: the new address is accepted immediately", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 3)
-		p.send(a, message(typeAlive, x))
-		a.awaitStatus("x", "alive")
-		p.send(a, message(typeDead, failureReport{3, "x", "x"}))
-		p.awaitEntry(a, "x", "has left", func(n nodeState) bool { return n.State == stateLeft })
-		y := p.silentMember("x", 1)
-		p.send(a, message(typeAlive, y))
-		t.eventually("the new address", func() (any, bool) {
-			m, _ := a.member("x")
-			return m.Addr, string(m.Addr) == string(y.Addr) && m.Status == "alive"
-		})
-	}},
-	{"12.2", "versions-that-make-no-sense-are-refused", "pmin = 0, pmax = 0 or pmin > pmax: stop", func(t *trial) {
-		a, p := t.cluster()
-		for i, vsn := range [][]byte{{0, 5, 2, 2, 5, 5}, {1, 0, 2, 2, 5, 5}, {5, 1, 2, 2, 5, 5}} {
-			x := p.silentMember("bad"+string(rune('0'+i)), 1)
-			x.Vsn = vsn
+	{"12.2", "alive-for-a-new-name-is-a-join", wire, inStates,
+		"An alive message with a new name adds an alive member.", func(t *trial) {
+			a, p := t.cluster()
+			p.send(a, message(typeAlive, p.silentMember("x", 1)))
+			a.awaitStatus("x", "alive")
+		}},
+	{"12.2", "alive-is-gossiped-on", wire, inStates,
+		"An alive message about a new member is gossiped on with the same values.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 1)
 			p.send(a, message(typeAlive, x))
-		}
-		p.send(a, message(typeAlive, p.silentMember("y", 1)))
-		a.awaitStatus("y", "alive")
-		t.equal("members", len(a.members()), 3)
-	}},
-	{"12.2", "own-alive-with-equal-incarnation-is-silent", "equal and nothing differs: stop", func(t *trial) {
-		a, p := t.cluster()
-		n, _ := p.entry(a, a.Node)
-		p.send(a, message(typeAlive, alive{n.Incarnation, n.Name, n.Addr, n.Port, n.Meta, n.Vsn}))
-		p.fence(a, 1)
-		p.send(a, message(typeAlive, p.silentMember("y", 1)))
-		a.awaitStatus("y", "alive")
-		after, _ := p.entry(a, a.Node)
-		t.equal("own incarnation", after.Incarnation, n.Incarnation)
-	}},
-	{"12.2", "own-alive-with-other-metadata-is-refuted", "i equals stored and Meta differs: refute", func(t *trial) {
-		a, p := t.cluster()
-		n, _ := p.entry(a, a.Node)
-		p.send(a, message(typeAlive, alive{n.Incarnation, n.Name, n.Addr, n.Port, tags(map[string]string{"not": "mine"}), n.Vsn}))
-		m := p.await("a refutation", func(m received) bool {
-			return isAbout(typeAlive, a.Node)(m) && decodeAs[alive](m.body).Incarnation == n.Incarnation+1
-		})
-		t.equal("metadata", decodeAs[alive](m.body).Meta, n.Meta)
-	}},
-	{"12.2", "own-alive-with-newer-incarnation-is-refuted", "refute against i", func(t *trial) {
-		a, p := t.cluster()
-		n, _ := p.entry(a, a.Node)
-		p.send(a, message(typeAlive, alive{20, n.Name, n.Addr, n.Port, n.Meta, n.Vsn}))
-		p.await("a refutation with incarnation 21", func(m received) bool {
-			return isAbout(typeAlive, a.Node)(m) && decodeAs[alive](m.body).Incarnation == 21
-		})
-	}},
-	{"4.6", "port-0-is-the-receivers-port", "port 0 received in a packet is replaced by the receiver's BindPort", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 1)
-		x.Port = 0
-		p.send(a, message(typeAlive, x))
-		a.awaitStatus("x", "alive")
-		m, _ := a.member("x")
-		t.equal("port", m.Port, uint16(7946))
-	}},
-	{"11.6", "merge-takes-alive", "alive: exactly as an alive message", func(t *trial) {
-		a, p := t.cluster()
-		x := p.self(4)
-		x.Name, x.Addr = "x", netIP(freeAddress(t))
-		p.pushPull(a, false, nil, p.self(1), x)
-		a.awaitStatus("x", "alive")
-	}},
-	{"11.6", "merge-turns-dead-into-suspect", "dead: as suspect from the local node", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 1)
-		p.send(a, message(typeAlive, x))
-		a.awaitStatus("x", "alive")
-		p.pushPull(a, false, nil, p.self(1), nodeState{"x", x.Addr, x.Port, x.Meta, 1, stateDead, x.Vsn})
-		m := p.await("suspect about x", isAbout(typeSuspect, "x"))
-		t.equal("the suspicion", decodeAs[failureReport](m.body), failureReport{1, "x", a.Node})
-		s, _ := a.member("x")
-		t.equal("status", s.Status, "alive")
-	}},
-	{"11.6", "merge-takes-left", "left: as a leave", func(t *trial) {
-		a, p := t.cluster()
-		x := p.silentMember("x", 1)
-		p.send(a, message(typeAlive, x))
-		a.awaitStatus("x", "alive")
-		p.pushPull(a, false, nil, p.self(1), nodeState{"x", x.Addr, x.Port, x.Meta, 1, stateLeft, x.Vsn})
-		p.awaitEntry(a, "x", "has left", func(n nodeState) bool { return n.State == stateLeft })
-	}},
-	{"11.6", "merge-ignores-other-states", "other numbers: ignored", func(t *trial) {
-		a, p := t.cluster()
-		x := p.self(4)
-		x.Name, x.Addr, x.State = "x", netIP(freeAddress(t)), 9
-		p.pushPull(a, false, nil, p.self(1), x)
-		p.send(a, message(typeAlive, p.silentMember("y", 1)))
-		a.awaitStatus("y", "alive")
-		_, ok := a.member("x")
-		t.expect(!ok, "no member x", a.members())
-	}},
+			m := p.await("alive about x", isAbout(typeAlive, "x"))
+			t.hasFields(m.body, x)
+		}},
+	{"3.2", "unknown-keys-do-not-travel", dropIn, inStates,
+		"Unknown fields of an alive message are removed before it is gossiped on.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 1)
+			fields := decodeAs[map[string]any](body(x))
+			fields["Zzz"] = 5
+			p.send(a, message(typeAlive, fields))
+			m := p.await("alive about x", isAbout(typeAlive, "x"))
+			t.equal("the message passed on", m.body, body(x))
+		}},
+	{"12.2", "equal-incarnation-changes-nothing", wire, inStates,
+		"An alive message with the known incarnation of another member does not change its tags.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 3)
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			x.Meta = tags(map[string]string{"k": "new"})
+			p.send(a, message(typeAlive, x))
+			p.send(a, message(typeAlive, p.silentMember("y", 1)))
+			a.awaitStatus("y", "alive")
+			m, _ := a.member("x")
+			t.equal("tags of x", len(m.Tags), 0)
+		}},
+	{"12.2", "lower-incarnation-changes-nothing", wire, inStates,
+		"An alive message with an older incarnation of another member does not change its tags.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 3)
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			x.Incarnation, x.Meta = 2, tags(map[string]string{"k": "new"})
+			p.send(a, message(typeAlive, x))
+			p.send(a, message(typeAlive, p.silentMember("y", 1)))
+			a.awaitStatus("y", "alive")
+			m, _ := a.member("x")
+			t.equal("tags of x", len(m.Tags), 0)
+		}},
+	{"12.2", "newer-metadata-is-an-update", wire, inStates,
+		"An alive message with a newer incarnation replaces the tags of a member.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 3)
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			x.Incarnation, x.Meta = 4, tags(map[string]string{"k": "new"})
+			p.send(a, message(typeAlive, x))
+			t.eventually("the new tag", func() (any, bool) {
+				m, _ := a.member("x")
+				return m.Tags, m.Tags["k"] == "new"
+			})
+		}},
+	{"12.2", "newer-incarnation-alone-is-no-event", dropIn, inStates,
+		"An alive message that changes only the incarnation causes no member-update.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 3)
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			x.Incarnation = 4
+			p.send(a, message(typeAlive, x))
+			p.awaitEntry(a, "x", "has incarnation 4", func(n nodeState) bool { return n.Incarnation == 4 })
+			t.containsNot("log", a.stdout.String(), "EventMemberUpdate: x")
+		}},
+	{"12.2", "another-address-is-a-conflict", wire, inStates,
+		"An alive message with another address does not change the address of an alive member.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 3)
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			y := p.silentMember("x", 9)
+			p.send(a, message(typeAlive, y))
+			p.addMember(a, "later", tags(nil))
+			m, _ := a.member("x")
+			t.equal("address of x", m.Addr, x.Addr)
+		}},
+	{"12.2", "a-left-node-may-move", wire, inStates,
+		"A member that has left can return at another address, even with a lower incarnation.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 3)
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			p.send(a, message(typeDead, failureReport{3, "x", "x"}))
+			p.awaitEntry(a, "x", "has left", func(n nodeState) bool { return n.State == stateLeft })
+			y := p.silentMember("x", 1)
+			p.send(a, message(typeAlive, y))
+			t.eventually("the new address", func() (any, bool) {
+				m, _ := a.member("x")
+				return m.Addr, string(m.Addr) == string(y.Addr) && m.Status == "alive"
+			})
+		}},
+	{"12.2", "versions-that-make-no-sense-are-refused", hardening, inMessages,
+		"An alive message whose lowest version is 0, or above its highest, is ignored.", func(t *trial) {
+			a, p := t.cluster()
+			for i, vsn := range [][]byte{{0, 5, 2, 2, 5, 5}, {1, 0, 2, 2, 5, 5}, {5, 1, 2, 2, 5, 5}} {
+				x := p.silentMember("bad"+string(rune('0'+i)), 1)
+				x.Vsn = vsn
+				p.send(a, message(typeAlive, x))
+			}
+			p.send(a, message(typeAlive, p.silentMember("y", 1)))
+			a.awaitStatus("y", "alive")
+			t.equal("members", len(a.members()), 3)
+		}},
+	{"12.2", "own-alive-with-equal-incarnation-is-silent", wire, inStates,
+		"An alive message that describes the agent correctly does not change its incarnation.", func(t *trial) {
+			a, p := t.cluster()
+			n, _ := p.entry(a, a.Node)
+			p.send(a, message(typeAlive, alive{n.Incarnation, n.Name, n.Addr, n.Port, n.Meta, n.Vsn}))
+			p.fence(a, 1)
+			p.send(a, message(typeAlive, p.silentMember("y", 1)))
+			a.awaitStatus("y", "alive")
+			after, _ := p.entry(a, a.Node)
+			t.equal("own incarnation", after.Incarnation, n.Incarnation)
+		}},
+	{"12.2", "own-alive-with-other-metadata-is-refuted", wire, inStates,
+		"The agent refutes an alive message about itself that has its incarnation but other tags.", func(t *trial) {
+			a, p := t.cluster()
+			n, _ := p.entry(a, a.Node)
+			p.send(a, message(typeAlive, alive{n.Incarnation, n.Name, n.Addr, n.Port, tags(map[string]string{"not": "mine"}), n.Vsn}))
+			m := p.await("a refutation", func(m received) bool {
+				return isAbout(typeAlive, a.Node)(m) && decodeAs[alive](m.body).Incarnation == n.Incarnation+1
+			})
+			t.equal("metadata", decodeAs[alive](m.body).Meta, n.Meta)
+		}},
+	{"12.2", "own-alive-with-newer-incarnation-is-refuted", wire, inStates,
+		"The agent refutes an alive message about itself that has incarnation 20 with incarnation 21.", func(t *trial) {
+			a, p := t.cluster()
+			n, _ := p.entry(a, a.Node)
+			p.send(a, message(typeAlive, alive{20, n.Name, n.Addr, n.Port, n.Meta, n.Vsn}))
+			p.await("a refutation with incarnation 21", func(m received) bool {
+				return isAbout(typeAlive, a.Node)(m) && decodeAs[alive](m.body).Incarnation == 21
+			})
+		}},
+	{"4.6", "port-0-is-the-receivers-port", dropIn, inEncoding,
+		"A member with Port 0 in an alive message is listed with the agent's own port.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 1)
+			x.Port = 0
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			m, _ := a.member("x")
+			t.equal("port", m.Port, uint16(7946))
+		}},
+	{"11.6", "merge-takes-alive", wire, inJoins,
+		"A new alive member in a push/pull is added, also if Join is false.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.self(4)
+			x.Name, x.Addr = "x", netIP(freeAddress(t))
+			p.pushPull(a, false, nil, p.self(1), x)
+			a.awaitStatus("x", "alive")
+		}},
+	{"11.6", "merge-turns-dead-into-suspect", wire, inPushPull,
+		"If a push/pull lists an alive member as dead, the agent only suspects it, with its own name as From.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 1)
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			p.pushPull(a, false, nil, p.self(1), nodeState{"x", x.Addr, x.Port, x.Meta, 1, stateDead, x.Vsn})
+			m := p.await("suspect about x", isAbout(typeSuspect, "x"))
+			t.equal("the suspicion", decodeAs[failureReport](m.body), failureReport{1, "x", a.Node})
+			s, _ := a.member("x")
+			t.equal("status", s.Status, "alive")
+		}},
+	{"11.6", "merge-takes-left", wire, inPushPull,
+		"If a push/pull lists an alive member as left, the agent marks it left.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 1)
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			p.pushPull(a, false, nil, p.self(1), nodeState{"x", x.Addr, x.Port, x.Meta, 1, stateLeft, x.Vsn})
+			p.awaitEntry(a, "x", "has left", func(n nodeState) bool { return n.State == stateLeft })
+		}},
+	{"11.6", "merge-ignores-other-states", hardening, inPushPull,
+		"An entry of a push/pull with an unknown State is ignored.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.self(4)
+			x.Name, x.Addr, x.State = "x", netIP(freeAddress(t)), 9
+			p.pushPull(a, false, nil, p.self(1), x)
+			p.send(a, message(typeAlive, p.silentMember("y", 1)))
+			a.awaitStatus("y", "alive")
+			_, ok := a.member("x")
+			t.expect(!ok, "no member x", a.members())
+		}},
 }

@@ -3,6 +3,7 @@
 package conform
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -16,13 +17,19 @@ import (
 )
 
 var (
-	knownList  = flag.String("known", "", "list of known differences: debian or ours; default: none with -agent, otherwise ours")
-	listChecks = flag.Bool("list-checks", false, "print name, subject and statement of every check, tab separated, and exit")
-	update     = flag.Bool("update", false, "rewrite checks.txt")
+	levelList   = flag.String("level", "", "levels to check, separated by commas, or all; stops if the trial start fails")
+	sectionList = flag.String("section", "", "headings of the manual to check, separated by commas, such as pings,joins; default: all")
+	knownList   = flag.String("known", "", "file with accepted differences, or debian; default: none")
+	junitFile   = flag.String("junit", "", "write a JUnit report to this file")
+	listChecks  = flag.Bool("list-checks", false, "print name, subject, statement, level and section of every check, tab separated, and exit")
+	update      = flag.Bool("update", false, "rewrite checks.txt")
 )
 
 // otherProgram reports whether -agent names the binary.
 var otherProgram bool
+
+// isOurs reports whether the binary is known to be this project's.
+func isOurs() bool { return !otherProgram && *knownList == "" || *knownList == "ours" }
 
 // families are the groups of checks, one test function each.
 var families = []family{
@@ -46,34 +53,54 @@ func TestMain(m *testing.M) {
 		process.Ours, otherProgram = path, path != ""
 		return nil
 	})
-	process.Suite{Parallel: 24}.Main(func() int { return run(m) })
+	process.Suite{Parallel: 24}.Main(func() int {
+		status, err := run(m)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+		return status
+	})
 }
 
-func run(m *testing.M) int {
+func run(m *testing.M) (status int, err error) {
 	if *listChecks {
 		fmt.Print(checkList())
-		return 0
+		return 0, nil
 	}
-	if *knownList == "" && !otherProgram {
-		*knownList = "ours"
+	named := *levelList
+	byDefault := named == "" && !isOurs()
+	if byDefault || named == "all" && *knownList == "debian" {
+		named = "wire,interface,hardening" // HashiCorp Serf has no extensions
 	}
-	if _, ok := knownLists[*knownList]; !ok {
-		fmt.Fprintf(os.Stderr, "unknown list of known differences %q; want debian or ours\n", *knownList)
-		return 1
+	if selected, err = parseSelection(named, *sectionList); err != nil {
+		return 0, err
 	}
-	if *knownList != "ours" {
+	if differences, err = loadDifferences(*knownList); err != nil {
+		return 0, err
+	}
+	// A report of an earlier run must not outlast this one, whatever happens.
+	if err := writeJUnit(*junitFile, []verdict{failedStart("The run has not ended.")}); err != nil {
+		return 0, err
+	}
+	if !isOurs() {
 		// Agents inherit this until they handle the signal; see agentProc.reload.
 		signal.Ignore(syscall.SIGHUP)
 	}
-	status := m.Run()
-	stopShared()
-	fmt.Print(summary())
-	if status != 0 {
-		return status
+	if otherProgram {
+		err = trialStart(selected.needsRPC())
 	}
-	if err := goleak.Find(); err != nil {
+	if err != nil && *levelList != "" {
+		return 0, errors.Join(err, writeJUnit(*junitFile, []verdict{failedStart(err.Error())}))
+	}
+	if err != nil { // go test -run may select checks that need no agent
 		fmt.Fprintln(os.Stderr, err)
-		return 1
 	}
-	return 0
+	status = m.Run()
+	stopShared()
+	fmt.Print(summary(results.list))
+	if err := writeJUnit(*junitFile, results.list); err != nil || status != 0 {
+		return status, err
+	}
+	return 0, goleak.Find()
 }

@@ -59,6 +59,7 @@ type (
 	ack struct {
 		SeqNo   uint32
 		Payload []byte
+		Digest  []byte `codec:",omitempty"` // an extension of this project
 	}
 	nack          struct{ SeqNo uint32 }
 	failureReport struct { // of suspect and dead messages
@@ -96,8 +97,8 @@ type (
 // versions has the protocol versions that a node announces by default.
 var versions = []byte{1, 5, 2, 2, 5, 5}
 
-// wire is the old MessagePack profile: raw strings, no binary or extension types, sorted keys.
-var wire = func() *codec.MsgpackHandle {
+// oldProfile is the old MessagePack profile: raw strings, no bin or ext, sorted keys.
+var oldProfile = func() *codec.MsgpackHandle {
 	h := &codec.MsgpackHandle{}
 	h.Canonical = true
 	h.RawToString = true
@@ -107,7 +108,7 @@ var wire = func() *codec.MsgpackHandle {
 // body encodes a value.
 func body(v any) []byte {
 	var b []byte
-	if err := codec.NewEncoderBytes(&b, wire).Encode(v); err != nil {
+	if err := codec.NewEncoderBytes(&b, oldProfile).Encode(v); err != nil {
 		panic(fmt.Sprintf("%T does not encode: %v", v, err))
 	}
 	return b
@@ -118,7 +119,7 @@ func message(kind byte, v any) []byte { return append([]byte{kind}, body(v)...) 
 
 // decode decodes the value at the start of b and returns its length.
 func decode(b []byte, v any) (int, error) {
-	d := codec.NewDecoderBytes(b, wire)
+	d := codec.NewDecoderBytes(b, oldProfile)
 	err := d.Decode(v)
 	return d.NumBytesRead(), err
 }

@@ -27,6 +27,7 @@ type state struct {
 	header pushPullHeader
 	nodes  []nodeState
 	user   []byte
+	body   []byte // as received
 }
 
 func (s state) node(name string) (nodeState, bool) {
@@ -50,7 +51,7 @@ var errIncomplete = errors.New("message is incomplete")
 
 // parseState decodes a push/pull after its type byte.
 func parseState(b []byte) (state, error) {
-	var s state
+	s := state{body: b}
 	n, err := decode(b, &s.header)
 	if err != nil {
 		return s, errors.Join(errIncomplete, err)
@@ -209,7 +210,7 @@ func (p *peer) awaitStream(expected string, accept func(streamRequest) bool) str
 		return i >= 0
 	})
 	if !yes {
-		p.t.failf("expected: %s receives %s over a stream within %s\nseen:     %s", p.name, expected, replyTimeout, p.transcript())
+		p.t.failf("expected: %s receives %s over a stream within %s\nseen:     %s", p.name, expected, replyTimeout, noMatch)
 	}
 	return found
 }
@@ -227,6 +228,8 @@ func (t *trial) dial(addr string) net.Conn {
 // without one.
 func (p *peer) exchange(a *agentProc, raw []byte) (streamRequest, error) {
 	conn := p.t.dial(a.gossip())
+	defer conn.Close()
+	p.sent = append(p.sent, p.describeStream(raw))
 	_, err := conn.Write(raw)
 	p.t.must(err, "write a stream")
 	return p.read(conn)
@@ -240,7 +243,7 @@ func (p *peer) request(a *agentProc, m []byte) streamRequest {
 	}
 	r, err := p.exchange(a, raw)
 	if err != nil {
-		p.t.failf("expected: a reply on the stream\nseen:     %v, %x", err, r.whole)
+		p.t.failf("expected: a reply on the stream\nseen:     %s", answerText(r, err))
 	}
 	return r
 }
@@ -258,11 +261,14 @@ func (p *peer) expectErrorReply(a *agentProc, raw []byte) string {
 	return decodeAs[errorReply](r.body).Error
 }
 
-func answerText(r streamRequest, err error) string {
+func answerText(r streamRequest, err error) plain {
 	if err == io.EOF && len(r.whole) == 0 {
 		return "the stream was closed"
 	}
-	return fmt.Sprintf("type %d, %x, error %v", r.kind, r.whole, err)
+	if err != nil {
+		return plain(fmt.Sprintf("%v, after the bytes %s", err, describeBytes(r.whole)))
+	}
+	return plain(show(r))
 }
 
 func isTimeout(err error) bool {

@@ -3,6 +3,7 @@
 package conform
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -30,6 +31,9 @@ type peer struct {
 	streams []streamRequest
 	errs    []string
 	payload []byte                     // of the peer's acks; guarded by mu
+	digest  []byte                     // of the peer's acks; guarded by mu
+	anyName bool                       // acks pings for any name; guarded by mu
+	sent    []string                   // decoded
 	answer  func(streamRequest) []byte // replaces the usual answer to a stream; guarded by mu
 }
 
@@ -55,6 +59,7 @@ func (t *trial) peerAt(name, ip string, w ...wrapping) *peer {
 		p.tcp.Close()
 		running.Wait()
 	})
+	t.explain("what "+name+" sent", func() string { return cmp.Or(strings.Join(p.sent, "\n"), "nothing") })
 	t.explain("what "+name+" received", p.transcript)
 	return p
 }
@@ -89,6 +94,7 @@ func (p *peer) send(a *agentProc, messages ...[]byte) { p.raw(a, p.packet(messag
 // raw sends a datagram without wrappers.
 func (p *peer) raw(a *agentProc, datagram []byte) {
 	to := net.UDPAddrFromAddrPort(netip.MustParseAddrPort(a.gossip()))
+	p.sent = append(p.sent, p.describePacket(datagram))
 	_, err := p.udp.WriteTo(datagram, to)
 	p.t.must(err, "send a packet")
 }
@@ -132,12 +138,12 @@ func (p *peer) readPackets(conn net.PacketConn, answering bool) {
 }
 
 func (p *peer) acknowledge(m received, from net.Addr) {
-	if q := decodeAs[ping](m.body); q.Node == p.name || q.Node == "" {
-		p.mu.Lock()
-		payload := p.payload
-		p.mu.Unlock()
+	p.mu.Lock()
+	payload, digest, anyName := p.payload, p.digest, p.anyName
+	p.mu.Unlock()
+	if q := decodeAs[ping](m.body); q.Node == p.name || q.Node == "" || anyName {
 		// An error means that the socket is closing.
-		_, _ = p.udp.WriteTo(p.packet(message(typeAck, ack{q.SeqNo, payload})), from)
+		_, _ = p.udp.WriteTo(p.packet(message(typeAck, ack{q.SeqNo, payload, digest})), from)
 	}
 }
 
@@ -189,10 +195,13 @@ func (p *peer) awaitSince(mark int, expected string, accept func(received) bool)
 		return false
 	})
 	if !yes {
-		p.t.failf("expected: %s receives %s within %s\nseen:     %s", p.name, expected, replyTimeout, p.transcript())
+		p.t.failf("expected: %s receives %s within %s\nseen:     %s", p.name, expected, replyTimeout, noMatch)
 	}
 	return found
 }
+
+// noMatch is what a peer has seen after a wait in vain. The evidence has its transcript.
+const noMatch = "no such message; see below for those that it received"
 
 // awaitAck waits for the ack with a sequence number.
 func (p *peer) awaitAck(seq uint32) received {
@@ -209,7 +218,7 @@ func (p *peer) fence(a *agentProc, seq uint32) {
 // never fails the check if a matching message was received.
 func (p *peer) never(expected string, accept func(received) bool) {
 	for _, m := range p.since(0) {
-		p.t.expect(!accept(m), expected, fmt.Sprintf("type %d, %x", m.kind, m.body))
+		p.t.expect(!accept(m), expected, m)
 	}
 }
 
@@ -243,10 +252,10 @@ func (p *peer) transcript() string {
 	defer p.mu.Unlock()
 	var b strings.Builder
 	for _, m := range p.seen {
-		fmt.Fprintf(&b, "packet: [%s] type %d %.200x\n", strings.TrimSpace(m.layers), m.kind, m.body)
+		fmt.Fprintf(&b, "packet%s: %s\n", describeLayers(m.layers), show(m))
 	}
 	for _, s := range p.streams {
-		fmt.Fprintf(&b, "stream: [%s] type %d\n", strings.TrimSpace(s.layers), s.kind)
+		fmt.Fprintf(&b, "stream%s: %s\n", describeLayers(s.layers), show(s))
 	}
 	for _, e := range p.errs {
 		fmt.Fprintf(&b, "cannot be opened: %.300s\n", e)

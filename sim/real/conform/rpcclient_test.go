@@ -50,6 +50,7 @@ type (
 
 // dialRPC connects without a handshake.
 func (a *agentProc) dialRPC() *rpcConn {
+	a.t.needsInterface("RPC")
 	conn := a.t.dial(a.RPC)
 	return &rpcConn{t: a.t, conn: conn, dec: codec.NewDecoder(bufio.NewReader(conn), rpcWire)}
 }
@@ -200,8 +201,11 @@ func numberOf(v any) int64 {
 	}
 }
 
-// members asks for the list of members.
+// members asks for the list of members, over RPC if the check may use that.
 func (a *agentProc) members() []rpcMember {
+	if a.t.portsOnly {
+		return a.tableMembers()
+	}
 	c := a.client()
 	defer c.conn.Close()
 	var list memberList

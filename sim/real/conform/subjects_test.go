@@ -23,6 +23,7 @@ var (
 		"16": "joins and leaves",
 		"18": "malformed streams",
 		"19": "malformed padding",
+		"20": "profiles",
 	}
 	serfSubjects = map[string]string{
 		"1":  "protocol versions",
@@ -40,6 +41,9 @@ var (
 		"13": "name conflicts",
 		"15": "coalescing",
 		"16": "network coordinates",
+		"20": "digests",
+		"21": "fetches",
+		"22": "ages of events",
 	}
 	rpcSubjects = map[string]string{
 		"1": "framing",

@@ -29,6 +29,12 @@ type trial struct {
 	failure string // expected and actual result; empty if the check has not failed
 	undo    []func()
 	sources []source
+	agents  []*agentProc // those that the check has used
+
+	// portsOnly restricts the check to the gossip ports of its agents.
+	portsOnly bool
+	// private gives the check an agent of its own in place of the shared one.
+	private bool
 }
 
 // source is output that can explain a failure.
@@ -79,6 +85,24 @@ func (t *trial) evidence() string {
 	return b.String()
 }
 
+// deaths describes the agents that have exited although the check did not expect that.
+func (t *trial) deaths() string {
+	var b strings.Builder
+	for _, a := range t.agents {
+		if a.exited() && !a.exitExpected {
+			fmt.Fprintf(&b, "The agent %s has died: %s. %s\n", a.Node, a.State(), a.lastWords())
+		}
+	}
+	return b.String()
+}
+
+// needsInterface ends a check that is restricted to the gossip ports.
+func (t *trial) needsInterface(what string) {
+	if t.portsOnly {
+		t.failf("fault of the check: at its level, it must not use %s", what)
+	}
+}
+
 // failf ends the check.
 func (t *trial) failf(format string, args ...any) {
 	t.failure = fmt.Sprintf(format, args...)
@@ -103,6 +127,20 @@ func (t *trial) expect(holds bool, expected string, seen any) {
 func (t *trial) equal(what string, got, want any) {
 	if !reflect.DeepEqual(got, want) {
 		t.failf("expected: %s: %s\nseen:     %s", what, show(want), show(got))
+	}
+}
+
+// sameFields is like equal, but nil equals empty.
+func (t *trial) sameFields(what string, got, want any) {
+	t.expect(fmt.Sprintf("%+v", got) == fmt.Sprintf("%+v", want), what+": "+show(want), got)
+}
+
+// hasFields ends the check unless a body has the values of want, in any valid encoding.
+func (t *trial) hasFields(encoded []byte, want any) {
+	got := reflect.New(reflect.TypeOf(want))
+	_, err := decode(encoded, got.Interface())
+	if err != nil || fmt.Sprintf("%+v", got.Elem()) != fmt.Sprintf("%+v", want) {
+		t.failf("expected: %s\nseen:     %s", describeValues(body(want)), describeValues(encoded))
 	}
 }
 
@@ -142,7 +180,13 @@ func show(v any) string {
 	case nil:
 		return "nothing"
 	case []byte:
-		return fmt.Sprintf("%x", v)
+		return describeBytes(v)
+	case received:
+		return describe(v.kind, v.body)
+	case streamRequest:
+		return describe(v.kind, v.body)
+	case state:
+		return describe(typePushPull, v.body)
 	case string:
 		if strings.Contains(v, "\n") {
 			return "\n" + string(bytes.TrimRight([]byte(v), "\n"))

@@ -1,0 +1,90 @@
+//go:build real
+
+package conform
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+const lanProfile = "-profile=lan"
+
+// timeSuspicion makes the agent suspect a new silent member, with all confirmations. It returns the
+// time until the agent gossips that the member is dead.
+func (p *peer) timeSuspicion(a *agentProc) time.Duration {
+	p.addMember(a, "x", tags(nil))
+	start, mark := time.Now(), p.mark()
+	for _, from := range []string{"first", "second", "third"} {
+		p.send(a, message(typeSuspect, failureReport{1, "x", from}))
+	}
+	p.t.eventuallyIn(2*replyTimeout, "a dead message about x", func() (any, bool) {
+		return plain("none"), slices.ContainsFunc(p.since(mark), isAbout(typeDead, "x"))
+	})
+	return time.Since(start)
+}
+
+// addCrowd adds members that have the address of the peer, which acks their pings.
+func (p *peer) addCrowd(a *agentProc, n int) {
+	p.mu.Lock()
+	p.anyName = true
+	p.mu.Unlock()
+	nodes := slices.Repeat([]nodeState{p.self(1)}, n)
+	for i := range nodes {
+		nodes[i].Name = fmt.Sprint("m", i)
+	}
+	p.pushPull(a, false, nil, nodes...)
+	a.awaitStatus(nodes[n-1].Name, "alive")
+}
+
+var timingChecks = []check{
+	{"13.5", "suspicion-grows-with-the-cluster", wire, inSuspicion,
+		"The minimum time of a suspicion grows with log10 of the cluster size: with the local profile and 1,000 members, it is 9 s.", func(t *trial) {
+			a, p := t.cluster()
+			p.addCrowd(a, 997)
+			took := p.timeSuspicion(a)
+			t.expect(took > 8700*time.Millisecond, "at least 9 s of suspicion", took)
+		}},
+	{"20", "lan-suspicion-multiplier", wire, inProfiles,
+		"The lan profile has the suspicion multiplier 4: among 100 members, a suspicion lasts at least 8 s.", func(t *trial) {
+			a, p := t.cluster(lanProfile)
+			p.addCrowd(a, 97)
+			took := p.timeSuspicion(a)
+			t.expect(took > 7700*time.Millisecond, "at least 8 s of suspicion", took)
+		}},
+	{"20", "lan-retransmit-multiplier", wire, inProfiles,
+		"The lan profile has the retransmit multiplier 4: among fewer than ten members, a broadcast is sent four times.", func(t *trial) {
+			a, p := t.cluster(lanProfile)
+			p.send(a, user(serfJoin, joinIntent{10, p.name}))
+			sent := func() int {
+				return len(slices.DeleteFunc(slices.Clone(p.since(0)), func(m received) bool { return !isSerf(serfJoin)(m) }))
+			}
+			t.eventually("four transmissions", func() (any, bool) { return sent(), sent() >= 4 })
+			for range 2 {
+				p.awaitSince(p.mark(), "a ping", isKind(typePing))
+			}
+			t.equal("transmissions", sent(), 4)
+		}},
+	{"20", "lan-indirect-pings", wire, inProfiles,
+		"With the lan profile, a probe without an ack asks three helpers for an indirect ping.", func(t *trial) {
+			a, target := t.cluster(lanProfile)
+			var helpers []*peer
+			for i := range 4 {
+				helpers = append(helpers, t.peer(fmt.Sprint("h", i)))
+				helpers[i].join(a)
+			}
+			target.setSilent(true, false) // it stays alive, and so is probed again
+			t.eventuallyIn(2*replyTimeout, "three indirect pings with one SeqNo", func() (any, bool) {
+				asked, most := map[uint32]int{}, 0
+				for _, h := range helpers {
+					for _, m := range h.since(0) {
+						if i := decodeAs[indirectPing](m.body); m.kind == typeIndirectPing && i.Node == target.name {
+							asked[i.SeqNo]++
+							most = max(most, asked[i.SeqNo])
+						}
+					}
+				}
+				return most, most == 3
+			})
+		}},
+}

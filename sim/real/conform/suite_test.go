@@ -1,0 +1,165 @@
+//go:build real
+
+package conform
+
+import (
+	"encoding/xml"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"serf/sim/real/process"
+)
+
+// This file tests what "make conform" does with other programs.
+
+// runSuite runs the checks as "make conform" does.
+func runSuite(t *testing.T, args ...string) (out string, ok bool) {
+	r, err := process.Run(exec.Command(os.Args[0], append([]string{"-test.run=^Test(Gossip|Serf|RPC|CLI|Agent|Handler)$"}, args...)...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r.Stdout + r.Stderr, r.Status == 0
+}
+
+// writeFile writes an executable file, and returns its path.
+func writeFile(t *testing.T, name, text string) string {
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// agentScript returns the flag -agent for a shell script, in which $serf is the agent under test.
+func agentScript(t *testing.T, script string) string {
+	return "-agent=" + writeFile(t, "serf", fmt.Sprintf("#!/bin/sh\nserf='%s'\n%s\n", process.Ours, script))
+}
+
+func wantTexts(t *testing.T, out string, texts ...string) {
+	t.Helper()
+	for _, want := range texts {
+		if !strings.Contains(out, want) {
+			t.Errorf("the output lacks %q:\n%s", want, out)
+		}
+	}
+}
+
+func readJUnit(t *testing.T, path string) (report junitReport) {
+	b, err := os.ReadFile(path)
+	if err == nil {
+		err = xml.Unmarshal(b, &report)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return report
+}
+
+// withoutRPC runs the agent without output, and with RPC at another address than the checks expect.
+const withoutRPC = `exec "$serf" "$@" -rpc-addr="${3#-bind=}:7374" >/dev/null 2>&1`
+
+func TestAgentWithoutLogAndRPCPassesWireChecks(t *testing.T) {
+	out, ok := runSuite(t, agentScript(t, withoutRPC), "-level=wire", "-section=pings,joins,filters")
+	if !ok || !strings.Contains(out, "passed\tTestGossip/11.4/joiner-sends-its-state\t") || strings.Contains(out, "TestRPC") {
+		t.Error(out)
+	}
+}
+
+func TestTrialStartNamesWhatIsMissing(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ script, want string }{
+		"exits":    {"echo 'unknown flag -profile' >&2; exit 2", `has died: exit status 2. It printed "unknown flag -profile".`},
+		"no ports": {"sleep 60", "accepts no TCP connection at 127."},
+		"no RPC":   {withoutRPC, "The agent accepts no RPC connection at 127."},
+		"no ack":   {`exec "$serf" "$@" -node=other`, "The agent sends no ack for a ping to UDP 127."},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			junit := writeFile(t, "report.xml", "an earlier report")
+			out, ok := runSuite(t, agentScript(t, c.script), "-level=all", "-junit="+junit)
+			if ok || strings.Contains(out, "TestGossip") {
+				t.Errorf("the checks have run:\n%s", out)
+			}
+			wantTexts(t, out, c.want)
+			wantTexts(t, readJUnit(t, junit).Suites[0].Cases[0].Failure.Text, c.want)
+		})
+	}
+}
+
+// The agent has other tags than the checks give it, and so fails all three wire checks of Tags.
+func TestKnownDifferencesAndJUnitReport(t *testing.T) {
+	t.Parallel()
+	agent, junit := agentScript(t, `exec "$serf" "$@" -tag 'more=<&>'`), filepath.Join(t.TempDir(), "report.xml")
+	const two = "TestSerf/4.1/no-tags-are-an-empty-map one tag\nTestSerf/4.1/several-tags\n"
+	out, ok := runSuite(t, agent, "-level=wire", "-section=tags", "-known="+writeFile(t, "known", two), "-junit="+junit)
+	wantTexts(t, out, "rule:     The Meta of an agent with a tag is", "source:   docs/internals/protocol.md#tags",
+		`seen:     {more: "<&>", role: "web"}`, "known\tTestSerf/4.1/several-tags\t")
+	if suite := readJUnit(t, junit).Suites[0]; ok || suite.Name != "wire" || suite.Tests != 3 || suite.Failures != 1 || suite.Skipped != 2 {
+		t.Errorf("succeeded: %v, report: %+v", ok, suite)
+	}
+	three := "-known=" + writeFile(t, "known", two+"TestSerf/4.1/tags-are-a-map-behind-ff")
+	if out, ok := runSuite(t, agent, "-level=wire", "-section=tags", three); !ok {
+		t.Errorf("with all differences listed:\n%s", out)
+	}
+	if out, ok := runSuite(t, "-agent="+process.Ours, "-level=wire", "-section=tags", three); ok || !strings.Contains(out, "remove it from the list") {
+		t.Errorf("with differences that the agent does not have:\n%s", out)
+	}
+}
+
+func TestFailureBeginsWithTheDeathOfTheAgent(t *testing.T) {
+	tr := newTrial("name", t.TempDir())
+	defer tr.finish()
+	tr.attempt(func(t *trial) {
+		a, p := t.cluster()
+		p.await("a ping", isKind(typePing))
+		a.Process.Kill()
+		t.failf("no ack")
+	})
+	text := judge(packetChecks[0], tr).text
+	if !strings.HasPrefix(text, "The agent n1 has died: signal: killed.") {
+		t.Error(text)
+	}
+	wantTexts(t, text, `Node: "p1", SeqNo: `, "SourceAddr: 127.", "stream: push/pull {Join: true, Nodes: 1")
+}
+
+func TestChecksOfPortsCannotUseTheInterface(t *testing.T) {
+	for name, use := range map[string]func(*agentProc){
+		"RPC":      func(a *agentProc) { a.client() },
+		"commands": func(a *agentProc) { a.cli("members") },
+		"the log":  func(a *agentProc) { a.awaitOutput("") },
+	} {
+		tr := newTrial(name, t.TempDir())
+		tr.portsOnly = true
+		tr.attempt(func(t *trial) { use(t.sharedAgent()) })
+		tr.finish()
+		wantTexts(t, tr.failure, "must not use "+name)
+	}
+}
+
+func TestInvalidSelectionsAreRejected(t *testing.T) {
+	for _, c := range []struct{ levels, sections, want string }{
+		{"wire,wires", "", `unknown level "wires": use wire, `},
+		{"", "ping", `section "ping" has no checks`},
+		{"wire", "pings,banner", `section "banner" has no checks`},
+	} {
+		if _, err := parseSelection(c.levels, c.sections); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("got %v, want %q", err, c.want)
+		}
+	}
+}
+
+func TestFileOfDifferencesIsParsed(t *testing.T) {
+	const a, b = "TestCLI/4/join", "TestCLI/4/leave"
+	got, err := parseDifferences("f", "\ufeff# comment\r\n\r\n "+a+"\tother  words\r\n"+b+" sometimes late")
+	if want := (map[string]difference{a: {why: "other words"}, b: {"sometimes late", true}}); err != nil || !maps.Equal(got, want) {
+		t.Errorf("got %v and %v, want %v", got, err, want)
+	}
+	if _, err := parseDifferences("f", a+"\nTestCLI/4/jion\n"); err == nil || !strings.Contains(err.Error(), `f:2: there is no check "TestCLI/4/jion"`) {
+		t.Errorf("got %v", err)
+	}
+}

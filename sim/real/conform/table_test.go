@@ -1,0 +1,79 @@
+//go:build real
+
+package conform
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"syscall"
+)
+
+// This file observes an agent through its gossip ports alone.
+
+// table returns the reply to a push/pull without members, which changes nothing.
+func (a *agentProc) table() state {
+	reader := &peer{t: a.t, wrapping: wrapping{key: a.key}}
+	return reader.pushPull(a, false, nil)
+}
+
+// tableMembers returns the members of the table. Suspects count as alive, and the dead as failed.
+func (a *agentProc) tableMembers() (list []rpcMember) {
+	for _, n := range a.table().nodes {
+		m := rpcMember{Name: n.Name, Addr: n.Addr, Port: n.Port}
+		m.Status = map[int]string{stateAlive: "alive", stateSuspect: "alive", stateDead: "failed", stateLeft: "left"}[n.State]
+		if v4 := net.IP(n.Addr).To4(); v4 != nil {
+			m.Addr = v4
+		}
+		if len(n.Meta) > 0 {
+			m.Tags = decodeAs[map[string]string](n.Meta[1:])
+		}
+		list = append(list, m)
+	}
+	return list
+}
+
+// userState returns the decoded user state of the agent.
+func (a *agentProc) userState() serfStateFields {
+	s := a.table()
+	a.t.expect(len(s.user) > 0 && s.user[0] == serfPushPull, "a user state that is Serf message 2", s.user)
+	return decodeAs[serfStateFields](s.user[1:])
+}
+
+// awaitIntent waits until the last intent about a member has a Lamport time.
+func (a *agentProc) awaitIntent(name string, ltime uint64) {
+	a.t.eventually(fmt.Sprintf("StatusLTimes has %d for %s", ltime, name), func() (any, bool) {
+		times := a.userState().StatusLTimes
+		return times, times[name] == ltime
+	})
+}
+
+// awaitLeft waits until the user state lists a member as left.
+func (a *agentProc) awaitLeft(name string) {
+	a.t.eventually("LeftMembers has "+name, func() (any, bool) {
+		left := a.userState().LeftMembers
+		return left, slices.Contains(left, name)
+	})
+}
+
+// awaitStored waits until the user state has an event with a name, and returns all of its events.
+func (a *agentProc) awaitStored(name string) (events []slotEvent) {
+	a.t.eventually("the user state has the event "+name, func() (any, bool) {
+		events = nil
+		for _, slot := range a.userState().Events {
+			if slot != nil {
+				events = append(events, slot.Events...)
+			}
+		}
+		return events, slices.ContainsFunc(events, func(e slotEvent) bool { return e.Name == name })
+	})
+	return events
+}
+
+// interrupt makes the agent leave. It first waits for a probe, because HashiCorp Serf handles
+// signals only some time after its start.
+func (p *peer) interrupt(a *agentProc) {
+	p.awaitPings(2)
+	a.exitExpected = true
+	a.signal(syscall.SIGINT)
+}

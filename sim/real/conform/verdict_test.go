@@ -1,0 +1,189 @@
+//go:build real
+
+package conform
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"serf/sim/real/process"
+)
+
+// outcome is the result of a check.
+type outcome int
+
+const (
+	passed   outcome = iota
+	failed           // the binary violates the statement
+	known            // it does, and the difference is listed as known
+	fixed            // the check passes although a difference is listed
+	outcomes         // number of outcomes
+)
+
+func (o outcome) String() string { return [...]string{"passed", "failed", "known", "fixed"}[o] }
+
+// verdict is the result of a check with its explanation.
+type verdict struct {
+	check
+	fullName string
+	outcome  outcome
+	text     string // empty if it has passed
+	took     time.Duration
+}
+
+// results collects the verdicts.
+var results struct {
+	sync.Mutex
+	list []verdict
+}
+
+// judge returns the verdict for the last run of a check.
+func judge(c check, tr *trial) verdict {
+	v := verdict{check: c, fullName: tr.name}
+	rule := fmt.Sprintf("rule:     %s\nlevel:    %s\nsource:   %s\n", c.statement, c.level, c.section.link())
+	difference, listed := differences[tr.name]
+	switch {
+	case tr.failure == "" && (!listed || difference.timing):
+	case tr.failure == "":
+		v.outcome, v.text = fixed, fmt.Sprintf("%slisted as a known difference (%s), but it passes: remove it from the list", rule, difference.why)
+	case listed:
+		v.outcome, v.text = known, fmt.Sprintf("%s%sknown:    %s\n%s", tr.deaths(), rule, difference.why, tr.failure)
+	default:
+		v.outcome, v.text = failed, tr.deaths()+rule+tr.failure+tr.evidence()
+	}
+	return v
+}
+
+// failedStart is the only verdict of a run without checks.
+func failedStart(text string) verdict {
+	c := check{level: wire, section: section{conformancePage, "What your program needs"}, statement: "The agent starts and opens its ports."}
+	return verdict{check: c, fullName: "trial start", outcome: failed, text: text}
+}
+
+func record(v verdict) {
+	results.Lock()
+	defer results.Unlock()
+	// This is printed immediately, because a program that hangs makes the whole run slow.
+	if *levelList != "" || otherProgram && *knownList == "" {
+		fmt.Printf("%v\t%s\t%s\n", v.outcome, v.fullName, v.statement)
+	}
+	results.list = append(results.list, v)
+}
+
+// byLevel returns the verdicts of each level that has any, sorted by section and name.
+func byLevel(list []verdict) (groups [][]verdict) {
+	list = slices.SortedFunc(slices.Values(list), func(a, b verdict) int {
+		return cmp.Or(cmp.Compare(a.section.link(), b.section.link()), cmp.Compare(a.fullName, b.fullName))
+	})
+	for _, l := range levels {
+		if group := slices.DeleteFunc(slices.Clone(list), func(v verdict) bool { return v.level != l }); len(group) > 0 {
+			groups = append(groups, group)
+		}
+	}
+	return groups
+}
+
+func count(list []verdict) (n [outcomes]int) {
+	for _, v := range list {
+		n[v.outcome]++
+	}
+	return n
+}
+
+// summary returns the names of failed checks, and a table of outcomes by level. Sections that have
+// other outcomes than passed get a row of their own.
+func summary(list []verdict) string {
+	if len(list) == 0 {
+		return ""
+	}
+	var names, table strings.Builder
+	row := func(label string, list []verdict) {
+		n := count(list)
+		fmt.Fprintf(&table, "%-62s %7d %7d %7d %7d\n", label, n[passed], n[failed], n[known], n[fixed])
+	}
+	for _, group := range byLevel(list) {
+		row(string(group[0].level), group)
+		sections := map[string][]verdict{}
+		for _, v := range group {
+			sections[v.section.link()] = append(sections[v.section.link()], v)
+			switch v.outcome {
+			case failed:
+				fmt.Fprintf(&names, "failed: %s\n", v.fullName)
+			case fixed:
+				fmt.Fprintf(&names, "passes, remove it from the list: %s\n", v.fullName)
+			}
+		}
+		for _, link := range sortedKeys(sections) {
+			if count(sections[link])[passed] < len(sections[link]) {
+				row("  "+link, sections[link])
+			}
+		}
+	}
+	row("all", list)
+	return fmt.Sprintf("%s\nconformance of %s\n%-62s %7v %7v %7v %7v\n%s", &names, process.Ours, "level", passed, failed, known, fixed, &table)
+}
+
+// The elements of a JUnit report.
+type (
+	junitReport struct {
+		XMLName xml.Name     `xml:"testsuites"`
+		Suites  []junitSuite `xml:"testsuite"`
+	}
+	junitSuite struct {
+		Name     string      `xml:"name,attr"`
+		Tests    int         `xml:"tests,attr"`
+		Failures int         `xml:"failures,attr"`
+		Errors   int         `xml:"errors,attr"`
+		Skipped  int         `xml:"skipped,attr"`
+		Cases    []junitCase `xml:"testcase"`
+	}
+	junitCase struct {
+		Name    string     `xml:"name,attr"`
+		Class   string     `xml:"classname,attr"`
+		Seconds string     `xml:"time,attr"`
+		Failure *junitText `xml:"failure"`
+		Skipped *junitText `xml:"skipped"`
+	}
+	junitText struct {
+		Message string `xml:"message,attr"`
+		Text    string `xml:",chardata"`
+	}
+)
+
+// writeJUnit writes a report with a suite for each level, unless path is empty. Known differences
+// count as skipped.
+func writeJUnit(path string, list []verdict) error {
+	if path == "" {
+		return nil
+	}
+	var report junitReport
+	for _, group := range byLevel(list) {
+		n := count(group)
+		suite := junitSuite{Name: string(group[0].level), Tests: len(group), Failures: n[failed] + n[fixed], Skipped: n[known]}
+		for _, v := range group {
+			c := junitCase{Name: v.fullName, Class: suite.Name + "." + v.section.anchor(), Seconds: fmt.Sprintf("%.3f", v.took.Seconds())}
+			switch v.outcome {
+			case failed, fixed:
+				c.Failure = &junitText{v.statement, v.text}
+			case known:
+				c.Skipped = &junitText{v.statement, v.text}
+			}
+			suite.Cases = append(suite.Cases, c)
+		}
+		report.Suites = append(report.Suites, suite)
+	}
+	b, err := xml.MarshalIndent(report, "", "  ")
+	if err == nil {
+		err = os.WriteFile(path, fmt.Appendf(nil, "%s%s\n", xml.Header, b), 0o644)
+	}
+	if err != nil {
+		return fmt.Errorf("write the JUnit report: %w", err)
+	}
+	return nil
+}
