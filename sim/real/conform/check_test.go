@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -63,6 +64,8 @@ func runFamily(t *testing.T, f family) {
 		}
 		t.Run(c.at+"/"+c.name, func(t *testing.T) {
 			t.Parallel()
+			done := awaitTurn()
+			defer done()
 			start := time.Now()
 			tr := runCheck(t, f, c)
 			defer tr.finish()
@@ -76,6 +79,27 @@ func runFamily(t *testing.T, f family) {
 			}
 			record(v)
 		})
+	}
+}
+
+const (
+	// activeMax is the number of checks that compete for the processors. With more, agents on a busy
+	// machine miss the stream timeout of the local profile.
+	activeMax = 24
+	// activeFor is the time after which a check only waits, and no longer counts as active.
+	activeFor = 5 * time.Second
+)
+
+var active = make(chan struct{}, activeMax)
+
+// awaitTurn waits until a check may start. The check must call done when it ends.
+func awaitTurn() (done func()) {
+	active <- struct{}{}
+	release := sync.OnceFunc(func() { <-active })
+	timer := time.AfterFunc(activeFor, release)
+	return func() {
+		timer.Stop()
+		release()
 	}
 }
 

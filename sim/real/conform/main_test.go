@@ -53,7 +53,7 @@ func TestMain(m *testing.M) {
 		process.Ours, otherProgram = path, path != ""
 		return nil
 	})
-	process.Suite{Parallel: 24}.Main(func() int {
+	process.Suite{Parallel: activeMax}.Main(func() int {
 		status, err := run(m)
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -17,6 +17,13 @@ import (
 
 // This file tests what "make conform" does with other programs.
 
+// needOurAgent skips a test of the suite if -agent names a program, which may have any fault.
+func needOurAgent(t *testing.T) {
+	if otherProgram {
+		t.Skip("this tests the suite with this project's agent; run it without -agent")
+	}
+}
+
 // runSuite runs the checks as "make conform" does.
 func runSuite(t *testing.T, args ...string) (out string, ok bool) {
 	r, err := process.Run(exec.Command(os.Args[0], append([]string{"-test.run=^Test(Gossip|Serf|RPC|CLI|Agent|Handler)$"}, args...)...))
@@ -64,6 +71,8 @@ func readJUnit(t *testing.T, path string) (report junitReport) {
 const withoutRPC = `exec "$serf" "$@" -rpc-addr="${3#-bind=}:7374" >/dev/null 2>&1`
 
 func TestAgentWithoutLogAndRPCPassesWireChecks(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
 	out, ok := runSuite(t, agentScript(t, withoutRPC), "-level=wire", "-section=pings,joins,filters")
 	if !ok || !strings.Contains(out, "passed\tTestGossip/11.4/joiner-sends-its-state\t") || strings.Contains(out, "TestRPC") {
 		t.Error(out)
@@ -71,6 +80,7 @@ func TestAgentWithoutLogAndRPCPassesWireChecks(t *testing.T) {
 }
 
 func TestTrialStartNamesWhatIsMissing(t *testing.T) {
+	needOurAgent(t)
 	t.Parallel()
 	for name, c := range map[string]struct{ script, want string }{
 		"exits":    {"echo 'unknown flag -profile' >&2; exit 2", `has died: exit status 2. It printed "unknown flag -profile".`},
@@ -93,6 +103,7 @@ func TestTrialStartNamesWhatIsMissing(t *testing.T) {
 
 // The agent has other tags than the checks give it, and so fails all three wire checks of Tags.
 func TestKnownDifferencesAndJUnitReport(t *testing.T) {
+	needOurAgent(t)
 	t.Parallel()
 	agent, junit := agentScript(t, `exec "$serf" "$@" -tag 'more=<&>'`), filepath.Join(t.TempDir(), "report.xml")
 	const two = "TestSerf/4.1/no-tags-are-an-empty-map one tag\nTestSerf/4.1/several-tags\n"
@@ -112,6 +123,8 @@ func TestKnownDifferencesAndJUnitReport(t *testing.T) {
 }
 
 func TestFailureBeginsWithTheDeathOfTheAgent(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
 	tr := newTrial("name", t.TempDir())
 	defer tr.finish()
 	tr.attempt(func(t *trial) {
@@ -128,6 +141,8 @@ func TestFailureBeginsWithTheDeathOfTheAgent(t *testing.T) {
 }
 
 func TestChecksOfPortsCannotUseTheInterface(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
 	for name, use := range map[string]func(*agentProc){
 		"RPC":      func(a *agentProc) { a.client() },
 		"commands": func(a *agentProc) { a.cli("members") },
