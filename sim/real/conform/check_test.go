@@ -83,8 +83,8 @@ func runFamily(t *testing.T, f family) {
 }
 
 const (
-	// activeMax is the number of checks that compete for the processors. With more, agents on a busy
-	// machine miss the stream timeout of the local profile.
+	// activeMax is the number of checks that compete for the processors. With more, agents on a
+	// busy machine miss the stream timeout of the local profile.
 	activeMax = 24
 	// activeFor is the time after which a check only waits, and no longer counts as active.
 	activeFor = 5 * time.Second

@@ -141,8 +141,8 @@ var cipherChecks = []check{
 	{"19", "version-0-with-false-padding-is-dropped", hardening, inEncryption,
 		"A packet of encryption version 0 with invalid padding is ignored.", func(t *trial) {
 			a, p := t.encrypted(key1)
-			// Version 1 has no padding. Decoded as version 0, the last byte would be the length of the
-			// padding.
+			// Version 1 has no padding. Decoded as version 0, the last byte would be the length of
+			// the padding.
 			b := seal(1, key1, append(p.ping(a, 1), bytes.Repeat([]byte{3}, 16)...), nil)
 			b[0] = 0
 			p.raw(a, b)

@@ -307,7 +307,8 @@ var disseminationChecks = []check{
 			mark := p.mark()
 			p.send(a, message(typeAlive, x))
 			a.awaitStatus("x", "alive")
-			p.send(a, message(typeDead, failureReport{1, "x", "x"})) // replaces what is queued about x
+			// This replaces what is queued about x.
+			p.send(a, message(typeDead, failureReport{1, "x", "x"}))
 			p.await("dead about x", isAbout(typeDead, "x"))
 			// Between two probes there are ten gossip intervals, even on a busy machine.
 			for range 2 {

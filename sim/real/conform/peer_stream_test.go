@@ -227,9 +227,9 @@ func (t *trial) dial(addr string) net.Conn {
 // exchange writes raw bytes on a stream and reads the reply; io.EOF means that the agent closed
 // without one.
 func (p *peer) exchange(a *agentProc, raw []byte) (streamRequest, error) {
+	p.sent = append(p.sent, p.describeStream(raw))
 	conn := p.t.dial(a.gossip())
 	defer conn.Close()
-	p.sent = append(p.sent, p.describeStream(raw))
 	_, err := conn.Write(raw)
 	p.t.must(err, "write a stream")
 	return p.read(conn)
@@ -241,11 +241,19 @@ func (p *peer) request(a *agentProc, m []byte) streamRequest {
 	if p.label != "" {
 		raw = labelled(p.label, raw)
 	}
-	r, err := p.exchange(a, raw)
-	if err != nil {
-		p.t.failf("expected: a reply on the stream\nseen:     %s", answerText(r, err))
+	for deadline := timeout(); ; {
+		start := time.Now()
+		r, err := p.exchange(a, raw)
+		if err == nil {
+			return r
+		}
+		// On a busy machine, the stream timeout of the local profile can pass before the agent
+		// runs.
+		timedOut := len(r.whole) == 0 && time.Since(start) >= time.Second
+		if !timedOut || time.Now().After(deadline) {
+			p.t.failf("expected: a reply on the stream\nseen:     %s", answerText(r, err))
+		}
 	}
-	return r
 }
 
 // expectClose checks that the agent closes a stream without a reply.

@@ -40,7 +40,7 @@ func trialStart(needsRPC bool) error {
 		candidate.opensRPC = process.Poll(optionalTimeout, pollInterval, func() bool { return accepts(a.RPC) })
 	})
 	if t.failure != "" {
-		return fmt.Errorf("The trial start of %s has failed.\n%s%s\nSee %s.%s", //lint:ignore ST1005 a report for the user
+		return fmt.Errorf("the trial start of %s has failed\n%s%s\nSee %s.%s",
 			process.Ours, t.deaths(), t.failure, failedStart("").section.link(), t.evidence())
 	}
 	if needsRPC && !candidate.printsBanner {

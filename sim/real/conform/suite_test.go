@@ -73,7 +73,7 @@ const withoutRPC = `exec "$serf" "$@" -rpc-addr="${3#-bind=}:7374" >/dev/null 2>
 func TestAgentWithoutLogAndRPCPassesWireChecks(t *testing.T) {
 	needOurAgent(t)
 	t.Parallel()
-	out, ok := runSuite(t, agentScript(t, withoutRPC), "-level=wire", "-section=pings,joins,filters")
+	out, ok := runSuite(t, agentScript(t, withoutRPC), "-level=wire", "-section=pings,joins,tags")
 	if !ok || !strings.Contains(out, "passed\tTestGossip/11.4/joiner-sends-its-state\t") || strings.Contains(out, "TestRPC") {
 		t.Error(out)
 	}
