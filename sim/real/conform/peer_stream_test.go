@@ -27,6 +27,7 @@ type state struct {
 	header pushPullHeader
 	nodes  []nodeState
 	user   []byte
+	body   []byte // as received
 }
 
 func (s state) node(name string) (nodeState, bool) {
@@ -50,7 +51,7 @@ var errIncomplete = errors.New("message is incomplete")
 
 // parseState decodes a push/pull after its type byte.
 func parseState(b []byte) (state, error) {
-	var s state
+	s := state{body: b}
 	n, err := decode(b, &s.header)
 	if err != nil {
 		return s, errors.Join(errIncomplete, err)
@@ -209,7 +210,7 @@ func (p *peer) awaitStream(expected string, accept func(streamRequest) bool) str
 		return i >= 0
 	})
 	if !yes {
-		p.t.failf("expected: %s receives %s over a stream within %s\nseen:     %s", p.name, expected, replyTimeout, p.transcript())
+		p.t.failf("expected: %s receives %s over a stream within %s\nseen:     %s", p.name, expected, replyTimeout, noMatch)
 	}
 	return found
 }
@@ -226,7 +227,9 @@ func (t *trial) dial(addr string) net.Conn {
 // exchange writes raw bytes on a stream and reads the reply; io.EOF means that the agent closed
 // without one.
 func (p *peer) exchange(a *agentProc, raw []byte) (streamRequest, error) {
+	p.sent = append(p.sent, p.describeStream(raw))
 	conn := p.t.dial(a.gossip())
+	defer conn.Close()
 	_, err := conn.Write(raw)
 	p.t.must(err, "write a stream")
 	return p.read(conn)
@@ -238,11 +241,19 @@ func (p *peer) request(a *agentProc, m []byte) streamRequest {
 	if p.label != "" {
 		raw = labelled(p.label, raw)
 	}
-	r, err := p.exchange(a, raw)
-	if err != nil {
-		p.t.failf("expected: a reply on the stream\nseen:     %v, %x", err, r.whole)
+	for deadline := timeout(); ; {
+		start := time.Now()
+		r, err := p.exchange(a, raw)
+		if err == nil {
+			return r
+		}
+		// On a busy machine, the stream timeout of the local profile can pass before the agent
+		// runs.
+		timedOut := len(r.whole) == 0 && time.Since(start) >= time.Second
+		if !timedOut || time.Now().After(deadline) {
+			p.t.failf("expected: a reply on the stream\nseen:     %s", answerText(r, err))
+		}
 	}
-	return r
 }
 
 // expectClose checks that the agent closes a stream without a reply.
@@ -258,11 +269,14 @@ func (p *peer) expectErrorReply(a *agentProc, raw []byte) string {
 	return decodeAs[errorReply](r.body).Error
 }
 
-func answerText(r streamRequest, err error) string {
+func answerText(r streamRequest, err error) plain {
 	if err == io.EOF && len(r.whole) == 0 {
 		return "the stream was closed"
 	}
-	return fmt.Sprintf("type %d, %x, error %v", r.kind, r.whole, err)
+	if err != nil {
+		return plain(fmt.Sprintf("%v, after the bytes %s", err, describeBytes(r.whole)))
+	}
+	return plain(show(r))
 }
 
 func isTimeout(err error) bool {
