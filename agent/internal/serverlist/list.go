@@ -17,11 +17,14 @@ type List struct {
 
 	// Ready reports that there has been a trusted view. Until then, an empty list means nothing.
 	Ready bool
-	// Last is what a load balancer uses: the listed servers, or those that went out last.
+	// Last is what a load balancer uses: the listed and awaited servers, or those that went out
+	// last.
 	Last  []Server
 	Known map[string]*entry
 
 	listedAt time.Time // when the rule last listed any server
+	outageAt time.Time // when it last listed none, and several sick servers were kept
+	awaited  []Server  // those of them that have not returned
 	reported map[string]Change
 }
 
@@ -52,7 +55,9 @@ func (l *List) Update(now time.Time, v View) Result {
 	ignored := l.observe(now, v)
 	result, decisions := l.decide(now)
 	if len(result.Listed) > 0 {
-		l.Last, l.listedAt = result.Listed, now
+		result.Awaited = l.await(now, result.Listed)
+		l.Last, l.listedAt = slices.Concat(result.Listed, result.Awaited), now
+		slices.SortFunc(l.Last, func(a, b Server) int { return strings.Compare(a.Name, b.Name) })
 	} else {
 		l.Last = l.fallback(now)
 	}
@@ -94,6 +99,7 @@ func (l *List) fallback(now time.Time) (sick []Server) {
 			isLastSick = isLastSick || last[name]
 		}
 	}
+	l.awaited = nil
 	if !isLastSick {
 		return l.Last // a last server that is only drained probably works, unlike the sick ones
 	}
@@ -103,7 +109,32 @@ func (l *List) fallback(now time.Time) (sick []Server) {
 		e := l.Known[s.Name]
 		e.listedAt, e.Needed = now, now
 	}
+	if len(sick) > 1 {
+		l.outageAt, l.awaited = now, sick
+	}
 	return sick
+}
+
+// await returns the sick servers that stay in the list although others are listed again. When a
+// shared database returns, the servers pass their checks seconds apart, and the first must not get
+// all requests.
+func (l *List) await(now time.Time, listed []Server) (awaited []Server) {
+	if len(l.awaited) == 0 || now.Sub(l.outageAt) >= recoverWithin {
+		l.awaited = nil
+		return nil
+	}
+	isTaken := make(map[netip.AddrPort]bool, len(listed))
+	for _, s := range listed {
+		isTaken[s.Addr] = true
+	}
+	for _, s := range l.awaited {
+		if e := l.Known[s.Name]; e != nil && e.isSick() && !e.Left && !isTaken[e.Addr] {
+			awaited, isTaken[e.Addr] = append(awaited, e.Server), true
+			e.listedAt = now
+		}
+	}
+	l.awaited = awaited
+	return awaited
 }
 
 // observe brings the entries up to date. It returns the servers that have no entry, with reasons.

@@ -166,7 +166,8 @@ func TestRule(t *testing.T) {
 		"wrong check at the start of a cut": slices.Repeat([]step{{view: "unanswered a b c", sick: "abc", want: "a b c"}}, 4),
 		"all go down within seconds": {
 			{view: "a,down b c", want: "b c"}, {view: "a,down b,down c", want: "c"}, {view: "a,down b,down c,down", want: "a b c"},
-			{view: "a,down b,drained c,down", after: time.Hour, want: "a c"}, {view: "a b,drained c,down", want: "a"},
+			{view: "a,down b,drained c,down", after: time.Hour, want: "a c"}, {view: "a b,drained c,down", want: "a c"},
+			{view: "a b,drained c,down", after: recoverWithin, want: "a"},
 		},
 		"all fail their checks within seconds": {
 			{view: cut, sick: "a", want: "b c"}, {view: cut, sick: "a b c", want: "b c"},
@@ -174,7 +175,25 @@ func TestRule(t *testing.T) {
 		},
 		"all down, and one is up for a moment": {
 			{view: allDown, want: "a b c"}, {view: allDown, after: time.Minute, want: "a b c"},
-			{view: "a b,down c,down", want: "a"}, {view: allDown, want: "a b c"},
+			{view: "a b,down c,down", want: "a b c"}, {view: allDown, want: "a b c"},
+			{view: "a b,down c,down", want: "a b c"}, {view: "a b,down c,down", after: recoverWithin, want: "a"},
+			{view: allDown, want: "a b c"},
+		},
+		"all recover within seconds": {
+			{view: allDown, want: "a b c"}, {view: "a,down b c,down", want: "a b c"}, {view: "a b c,down", want: "a b c"},
+			{view: "a b c", want: "a b c"}, {view: "a,down b c", want: "b c"},
+		},
+		"drained or gone during a recovery": {
+			{view: allDown, want: "a b c"}, {view: "a b,down c,down", want: "a b c"},
+			{view: "a b,drained c,down", want: "a c"}, {view: "a b,down c,down,left", want: "a"},
+		},
+		"a new server ends an outage": {
+			{view: allDown, want: "a b c"}, {view: allDown + " d,@a", want: "b c d"},
+			{view: allDown + " d,@a", after: recoverWithin, want: "d"},
+		},
+		"a drain ends while the only other server is down": {
+			{view: "a,drained b,drained c", want: "c"}, {view: "a,drained b,drained c,down", want: "c"},
+			{view: "a b,drained c,down", want: "a"},
 		},
 		"all down, and their agents fail": {
 			{view: allDown, want: "a b c"},
@@ -203,7 +222,8 @@ func TestRule(t *testing.T) {
 		},
 		"not forgotten without servers": {
 			{view: cut, sick: "a b c", want: "a b c"}, {view: cut, sick: "a b", after: time.Hour, want: "a b c"},
-			{view: cut, sick: "a b", want: "c"}, {view: cut, want: "c"}, {view: cut, want: "a b c"},
+			{view: cut, sick: "a b", want: "a b c"}, {view: cut, sick: "a b", after: recoverWithin, want: "c"},
+			{view: cut, want: "c"}, {view: cut, want: "a b c"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) { play(t, &List{Service: "http"}, steps) })

@@ -19,6 +19,9 @@ const (
 	ForgetAfter = 10 * time.Minute
 	// togetherWithin is how far apart servers can go down for one cause. Checks are not in step.
 	togetherWithin = 15 * time.Second
+	// recoverWithin is how far apart servers can return when that cause has ended. Each needs two
+	// passes of its check, and then the time of gossip.
+	recoverWithin = 10 * time.Second
 )
 
 // View is what the local agent reports. The zero View means that the agent does not respond.
@@ -80,6 +83,9 @@ type Change struct {
 type Result struct {
 	// Listed are the servers that the rule lists, sorted by name. There may be none: see List.Last.
 	Listed []Server
+	// Awaited are the servers that List.Last has in addition to Listed while an outage of all
+	// servers ends, sorted by name.
+	Awaited []Server
 	// Check are the servers that depend on their checks now.
 	Check []Server
 	// Sample is an announced server, or nil. A check that fails there is probably wrong.
