@@ -14,8 +14,9 @@ import (
 // Replace makes content the content of a file. After a crash the file has either its old content or
 // all of the new: a temporary file in its directory is written, synced and renamed. The file is
 // overwritten instead if no other file can be created in its directory, if it belongs to another
-// user, or if it is a mount point. An existing file keeps its mode and owner; a new one can be read
-// by its owner only. Symbolic links are followed, also to a file that does not exist yet.
+// user, or if it is a mount point. An existing file keeps its mode and owner, and on Linux its ACL
+// and extended attributes. A new one can be read by its owner only. Symbolic links are followed,
+// also to a file that does not exist yet.
 func Replace(path string, content []byte) error {
 	path, err := Target(path)
 	if err != nil {
@@ -81,7 +82,8 @@ func Create(path string, content []byte) error {
 	return err
 }
 
-// inherit gives a file the owner and the mode of the file that it replaces, if there is one.
+// inherit gives a file the owner, the attributes and the mode of the file that it replaces, if
+// there is one.
 func inherit(path, old string) error {
 	info, err := os.Stat(old)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -91,7 +93,8 @@ func inherit(path, old string) error {
 		err = InheritOwner(path, info)
 	}
 	if err == nil {
-		err = os.Chmod(path, info.Mode().Perm())
+		err = inheritAttributes(path, old)
+		err = cmp.Or(os.Chmod(path, info.Mode().Perm()), err)
 	}
 	return err
 }
