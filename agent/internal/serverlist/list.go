@@ -23,6 +23,7 @@ type List struct {
 	Known map[string]*entry
 
 	listedAt time.Time // when the rule last listed any server
+	listed   []Server  // what it listed in the last update
 	outageAt time.Time // when it last listed none, and several sick servers were kept
 	awaited  []Server  // those of them that have not returned
 	reported map[string]Change
@@ -56,7 +57,7 @@ func (l *List) Update(now time.Time, v View) Result {
 	result, decisions := l.decide(now)
 	if len(result.Listed) > 0 {
 		result.Awaited = l.await(now, result.Listed)
-		l.Last, l.listedAt = slices.Concat(result.Listed, result.Awaited), now
+		l.Last, l.listed, l.listedAt = slices.Concat(result.Listed, result.Awaited), result.Listed, now
 		slices.SortFunc(l.Last, func(a, b Server) int { return strings.Compare(a.Name, b.Name) })
 	} else {
 		l.Last = l.fallback(now)
@@ -85,6 +86,10 @@ func (l *List) sample(listed []Server, self string) (local *Server) {
 // fallback returns the servers to use while the rule lists none. If a faulty check takes all of
 // them down, they go one by one, and the last must not get all requests.
 func (l *List) fallback(now time.Time) (sick []Server) {
+	if l.listed != nil {
+		// Awaited servers are no reason to drop one that has recovered and is only drained.
+		l.Last, l.listed = l.listed, nil
+	}
 	last := make(map[string]bool, len(l.Last))
 	for _, s := range l.Last {
 		last[s.Name] = true

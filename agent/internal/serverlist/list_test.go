@@ -187,6 +187,9 @@ func TestRule(t *testing.T) {
 			{view: allDown, want: "a b c"}, {view: "a b,down c,down", want: "a b c"},
 			{view: "a b,drained c,down", want: "a c"}, {view: "a b,down c,down,left", want: "a"},
 		},
+		"the first to recover is drained": {
+			{view: allDown, want: "a b c"}, {view: "a b,down c,down", want: "a b c"}, {view: "a,drained b,down c,down", want: "a"},
+		},
 		"a new server ends an outage": {
 			{view: allDown, want: "a b c"}, {view: allDown + " d,@a", want: "b c d"},
 			{view: allDown + " d,@a", after: recoverWithin, want: "d"},
