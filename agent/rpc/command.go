@@ -77,6 +77,7 @@ var commands = map[string]command{
 	"recent-events":    {op: control.ReadEvents, handler: withoutBody((*conn).runRecentEvents)},
 	"failures":         {op: control.ReadMembers, handler: withoutBody((*conn).runFailures)},
 	"relay-run":        {op: control.RelayRun, handler: withBody((*conn).runRelay)},
+	"report-render":    {op: control.ReadMembers, handler: withBody((*conn).runReportRender)},
 	"get-coordinate":   {op: control.ReadMembers, handler: withBody((*conn).runCoordinate), empty: coordinateReply{}},
 }
 

@@ -78,7 +78,7 @@ func TestTokensHaveRoles(t *testing.T) {
 func TestEveryCommandRequiresItsRole(t *testing.T) {
 	want := map[auth.Role][]string{
 		auth.None:  {"auth", "handshake", "stop"},
-		auth.Read:  {"failures", "get-coordinate", "members", "members-filtered", "members-strict", "recent-events", "stats", "stream"},
+		auth.Read:  {"failures", "get-coordinate", "members", "members-filtered", "members-strict", "recent-events", "report-render", "stats", "stream"},
 		auth.Event: {"event", "query", "relay-run", "respond"},
 		auth.Operator: {
 			"doctor", "force-leave", "install-key", "join", "leave", "list-keys", "monitor", "remove-key", "tags", "use-key",
@@ -95,6 +95,7 @@ func TestEveryCommandRequiresItsRole(t *testing.T) {
 	for role := auth.Read; role <= auth.Operator; role++ {
 		_, addr := startServer(t, &fakeBackend{}, ServerConfig{Tokens: tokenWithRole(t, role-1), Doctor: new(doctor.Doctor),
 			RelayRun:     func(context.Context, string, []byte) []byte { return nil },
+			ReportRender: func(context.Context, string, string) error { return nil },
 			LastFailure:  func(string) (agent.Failure, bool) { return agent.Failure{}, false },
 			RecentEvents: func() []agent.RecentEvent { return nil }, RatedView: func() agent.RatedView { return agent.RatedView{} }})
 		c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: roleToken})

@@ -129,6 +129,13 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} has not installed the wanted version of {{ $labels.service }}"
       description: "See why with serf release -list -service={{ $labels.service }}"
+  - alert: SerfListStale
+    expr: serf_render_current{job="serf"} == 0
+    for: 2m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.file }} on {{ $labels.instance }} no longer follows the cluster"
+      description: "On that host, serf doctor shows why serf render does not keep it current. Do not deploy until then."
   - alert: SerfHandlerFailing
     expr: increase(serf_trouble_total{job="serf",kind="handler_runs_failed"}[15m]) > 0
     labels: {severity: warning}

@@ -294,6 +294,15 @@ tests:
   - {series: 'serf_release_wanted_info{job="serf",instance="a",service="untagged",version="v2"}', values: '1x60'}
   promql_expr_test:
   - {expr: *releases, eval_time: 31m, exp_samples: [{labels: '{service="killed"}', value: 1}]}
+- name: a list that stays stale raises an alert, and a restart of its command does not
+  interval: 1m
+  input_series:
+  - {series: 'serf_render_current{job="serf",instance="lb",file="/stuck"}', values: '1x4 0x10'}
+  - {series: 'serf_render_current{job="serf",instance="lb",file="/restarted"}', values: '1x4 0 1x9'}
+  promql_expr_test:
+  - expr: &stale count by (file) (ALERTS{alertname="SerfListStale",alertstate="firing"})
+    eval_time: 6m
+  - {expr: *stale, eval_time: 8m, exp_samples: [{labels: '{file="/stuck"}', value: 1}]}
 - name: a server that stays behind outside maintenance raises an alert
   interval: 1m
   input_series:

@@ -169,6 +169,7 @@ func (a *agentProcess) collectMetrics(e *httpapi.Exposition) {
 	a.collectCheckMetrics(e)
 	a.collectRunMetrics(e)
 	collectReleaseMetrics(e, a.releases.Statuses())
+	a.rendered.collectMetrics(e)
 	e.Gauge("serf_rpc_clients", "Connected RPC clients.").Sample(float64(a.server.Clients()))
 	accepted, commands := a.server.Counts()
 	e.Counter("serf_rpc_connections_total", "RPC connections accepted.").Count(accepted)

@@ -49,6 +49,7 @@ type agentProcess struct {
 	checks    *check.Monitor
 	runs      *run.Server
 	releases  *run.Releases
+	rendered  renderedFiles
 	discovery *discover.Discovery // nil: disabled
 	dns       *dns.Server         // nil: disabled
 	listen    rpc.ListenOptions

@@ -168,6 +168,7 @@ func (a *agentProcess) applyReload(ctx context.Context, loaded config.Config) (t
 	a.handlers.Set(handlers, options)
 	a.setChecks()
 	a.releases.Reload()
+	a.rendered.forgetGone(a.log)
 	switch {
 	case tagsErr != nil:
 		a.out.output(fmt.Sprintf("Failed to update tags: %v", tagsErr))

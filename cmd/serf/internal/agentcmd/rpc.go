@@ -58,6 +58,7 @@ func (a *agentProcess) serveRPC() error {
 		Doctor:       a.doctor,
 		LastFailure:  a.agent.LastFailure,
 		RelayRun:     a.runs.Relay,
+		ReportRender: a.rendered.report,
 		OnGarbage:    collectGarbage,
 		RatedView:    a.agent.RatedView,
 		OnRefusal:    a.handlers.NoteRefusal,
