@@ -2,6 +2,7 @@ package render
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"strconv"
 	"strings"
@@ -13,7 +14,7 @@ import (
 // quotation mark or a line break.
 
 // fieldNames are the fields and methods of a server.
-var fieldNames = []string{"Node", "Address", "Port", "HostPort", "Tag", "Number"}
+var fieldNames = []string{"Node", "Address", "Port", "HostPort", "Name", "ID", "Tag", "Number"}
 
 // member is an element of the template function "members".
 type member struct {
@@ -28,10 +29,16 @@ type server struct {
 	member
 	Port     int
 	HostPort string
+	Name     string // of the service
+	ID       string
 }
 
-func (m member) String() string { return m.Address }
-func (s server) String() string { return s.HostPort }
+// service is an element of the template function "services".
+type service struct{ Name string }
+
+func (m member) String() string  { return m.Address }
+func (s server) String() string  { return s.HostPort }
+func (s service) String() string { return s.Name }
 
 // Tag returns the value of a tag if it is a plain word, and otherwise fallback.
 func (m member) Tag(key, fallback string) string { return cmp.Or(m.tag(key, isWord), fallback) }
@@ -67,8 +74,9 @@ func toWord(text string) string {
 // badTag is a value that was replaced by its default.
 type badTag struct{ member, key, value string }
 
-// present returns list as a template sees it. Invalid tags are added to bad when they are used.
-func present(list []serverlist.Server, bad map[badTag]bool) []server {
+// present returns the list of a service as a template sees it. Invalid tags are added to bad when
+// they are used.
+func present(service string, list []serverlist.Server, bad map[badTag]bool) []server {
 	servers := make([]server, len(list))
 	for i, node := range nodeNames(list) {
 		s := list[i]
@@ -80,9 +88,25 @@ func present(list []serverlist.Server, bad map[badTag]bool) []server {
 			}
 			return value
 		}
-		servers[i] = server{member{node, s.Addr.Addr().String(), tag}, int(s.Addr.Port()), s.Addr.String()}
+		servers[i] = server{
+			member: member{node, s.Addr.Addr().String(), tag},
+			Port:   int(s.Addr.Port()), HostPort: s.Addr.String(), Name: service, ID: serverID(service, s.Name),
+		}
 	}
 	return servers
+}
+
+// serverID returns a word without dots that depends only on its arguments, and differs for each
+// member. In a host name, underscores replace the dots. Other names also get a hash, after two
+// underscores, which the ID of a host name cannot contain.
+func serverID(service, member string) string {
+	word := toWord(member)
+	id := strings.ReplaceAll(service+"-"+word, ".", "_")
+	if word == member && !strings.Contains(member, "_") && !strings.Contains(member, "..") {
+		return id
+	}
+	hash := sha256.Sum256([]byte(member))
+	return fmt.Sprintf("%s__%x", id, hash[:8])
 }
 
 // nodeNames returns a different word for each server. A name that is a word never changes, so

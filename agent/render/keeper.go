@@ -3,8 +3,11 @@ package render
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 )
@@ -12,72 +15,112 @@ import (
 // keeper is the loop that keeps a file current.
 type keeper struct {
 	*renderer
-	options  Options
-	timing   timing
-	checker  *checker
-	reloader *reloader
-	output   output
+	options   Options
+	timing    timing
+	checker   *checker
+	reloader  *reloader
+	publisher *publisher
+	output    output
+	verdicts  verdicts
+	statePath string
+
+	readings chan reading
+	edits    chan edit
+	executor *executor // of the template in use
+	trial    *executor // of the candidate
+	// candidate is an edited template. It replaces the one in use when it has worked on the real
+	// lists.
+	candidate *layout
 
 	reading    reading // the latest
+	input      lists   // the latest
 	isOutdated bool    // the rule has new input
-	hasStarted bool    // the stored servers have been checked
+	hasStarted bool    // the stored servers have been checked, and the template was executed
 	isUnsaved  bool
 	savedAt    time.Time
-	status     string // as last reported
 }
 
 func newKeeper(o Options, t timing, r *renderer, first reading) *keeper {
+	path, _ := filepath.Abs(o.Out)
 	return &keeper{
 		renderer: r, options: o, timing: t, reading: first, isOutdated: true,
 		checker: newChecker(r.checks, t), reloader: newReloader(o, t), output: output{path: o.Out, timing: t},
+		publisher: newPublisher(cmp.Or(path, o.Out), t), executor: newExecutor(), trial: newExecutor(),
+		readings: make(chan reading), edits: make(chan edit),
 	}
 }
 
 func (k *keeper) run(ctx context.Context, s *source) error {
-	unlock, err := k.output.lock()
+	unlock, err := lock(k.options.Out)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	err = k.state.load(statePath(k.options.Out))
-	if err != nil {
-		k.log.printf(levelWarn, "ignoring the stored servers in %s: %v", statePath(k.options.Out), err)
-	}
+	k.load()
 
 	var group sync.WaitGroup
-	readings := make(chan reading)
-	group.Go(func() { s.follow(ctx, k.timing.poll, readings) })
-	if k.options.Reload != "" {
+	o := k.options
+	group.Go(func() { s.follow(ctx, k.timing.poll, k.readings) })
+	group.Go(func() { followEdits(ctx, o.Reread, o.Template, k.checks, k.timing.templateTimeout, k.edits) })
+	group.Go(func() { k.publisher.serveStatus(ctx, o.Status, o.Stderr) })
+	group.Go(func() { k.publisher.serveAgent(ctx, o.Connect) })
+	if o.Reload != "" {
+		reapOrphans()
 		group.Go(func() { k.reloader.serve(ctx) })
 	}
 	ticker := time.NewTicker(k.timing.tick)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
 		k.step(ctx, time.Now())
-		k.await(ctx, readings, ticker.C)
+		k.await(ctx, ticker.C)
 	}
 	k.save(time.Now())
 	group.Wait()
 	k.checker.group.Wait()
+	k.executor.group.Wait()
+	k.trial.group.Wait()
 	return nil
 }
 
+// load reads the state. One in the usual place comes first, because save removes it from there.
+func (k *keeper) load() {
+	base, risk := hiddenBase(k.options.Out)
+	if risk != nil {
+		k.log.printf(levelWarn, "%v", risk)
+	}
+	k.statePath = statePath(base)
+	path := statePath(k.options.Out)
+	if _, err := os.Stat(path); err != nil {
+		path = k.statePath
+	}
+	if err := k.state.load(path); err != nil {
+		k.log.printf(levelWarn, "ignoring the stored servers in %s: %v", path, err)
+	}
+}
+
 // await takes input until the next step is due.
-func (k *keeper) await(ctx context.Context, readings <-chan reading, ticks <-chan time.Time) {
+func (k *keeper) await(ctx context.Context, ticks <-chan time.Time) {
 	for {
 		select {
 		case o := <-k.checker.outcomes:
 			k.record(o)
 			continue // a thousand results share one step
-		case k.reading = <-readings:
+		case k.reading = <-k.readings:
 			k.isOutdated = true
-		case err := <-k.reloader.results:
-			k.log.set("reload", levelErr, wrap(err, "cannot reload"))
-			if err == nil {
-				k.log.printf(levelInfo, "reloaded")
+		case e := <-k.executor.results:
+			k.executor.accept(e)
+			if e.layout == k.layout {
+				k.accept(e.page, e.err)
 			}
-		case <-k.options.Reread:
-			k.reread()
+		case e := <-k.edits:
+			k.log.drop("template") // each attempt of the user gets its own line
+			k.log.set("template", levelErr, wrap(e.err, previousTemplateStays))
+			k.candidate, k.isOutdated = e.layout, true
+		case e := <-k.trial.results:
+			k.trial.accept(e)
+			k.judgeCandidate(e)
+		case r := <-k.reloader.results:
+			k.reportReload(r)
 		case <-ticks:
 		case <-ctx.Done():
 		}
@@ -99,15 +142,33 @@ func (k *keeper) record(o outcome) {
 	}
 }
 
-func (k *keeper) reread() {
-	l, err := readLayout(k.options.Template, k.checks)
-	if err != nil {
-		k.log.drop("template") // each attempt of the user gets its own line
+const previousTemplateStays = "the previous template stays in use"
+
+// judgeCandidate takes the result of an edited template for the real lists.
+func (k *keeper) judgeCandidate(e execution) {
+	if e.layout != k.candidate {
+		return // the user has edited it again
 	}
-	k.log.set("template", levelErr, wrap(err, "the previous template stays in use"))
-	if err == nil {
-		k.layout, k.input, k.output.current, k.isOutdated = l, nil, nil, true
+	k.isOutdated = true
+	if _, isEarly := errors.AsType[unknownList](e.err); isEarly {
+		k.log.set("template", levelWarn, wrap(e.err, previousTemplateStays+" until the new one has its servers"))
+		return
+	}
+	k.candidate = nil
+	k.log.set("template", levelErr, wrap(e.err, previousTemplateStays))
+	if e.err == nil {
 		k.log.printf(levelInfo, "read the template %s again", k.options.Template)
+		k.adopt(e.layout)
+		k.accept(e.page, nil)
+		k.output.current = nil
+	}
+}
+
+func (k *keeper) reportReload(r reloadResult) {
+	k.log.set("reload", levelErr, wrap(explainHidden(r.err, k.options.Out), "cannot reload"))
+	// After another write, the program does not have the list that the log has shown last.
+	if r.err == nil && k.reloader.isLatest(r) {
+		k.log.printf(levelInfo, "reloaded")
 	}
 }
 
@@ -120,20 +181,31 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 	}
 	if k.isOutdated {
 		k.reportAgent()
-		targets, changed := k.update(now, k.reading.view)
-		k.checker.follow(ctx, targets)
-		k.isOutdated, k.isUnsaved = false, k.isUnsaved || changed
+		d := k.decide(now, k.reading.view, k.layout.usesMembers() || k.candidate.usesMembers())
+		k.checker.follow(ctx, d.targets)
+		k.verdicts.add(d.changes)
+		k.input, k.isOutdated, k.isUnsaved = d.input, false, k.isUnsaved || len(d.changes) > 0
+	}
+	// Stored servers may have stopped long ago, so the first page waits for their checks.
+	isChecking := !k.hasStarted && !k.checker.isSettled()
+	if !isChecking {
+		k.executor.follow(ctx, k.layout, k.input)
+	}
+	if !isChecking && k.candidate != nil {
+		k.trial.follow(ctx, k.candidate, k.input)
 	}
 	// The state is stored first. Otherwise a crash could bring back a server that was drained.
 	if k.isUnsaved || now.Sub(k.savedAt) >= k.timing.store {
 		k.save(now)
 	}
-	// Stored servers may have stopped long ago, so the first write waits for their checks.
-	if k.hasStarted || k.checker.isSettled() {
+	if k.page != nil || k.err != nil {
 		k.write(time.Now())
+		k.reportVerdicts()
 	}
 	k.log.repeat(now)
-	k.reportStatus()
+	if k.hasStarted || isChecking { // "systemctl start" returns with the first status
+		k.publisher.publish(k.condition())
+	}
 }
 
 func (k *keeper) reportAgent() {
@@ -149,7 +221,10 @@ func (k *keeper) save(now time.Time) {
 	if isBackingOff {
 		return
 	}
-	err := k.state.save(statePath(k.options.Out))
+	err := k.state.save(k.statePath)
+	if usual := statePath(k.options.Out); err == nil && usual != k.statePath {
+		_ = os.Remove(usual) // it usually does not exist
+	}
 	k.isUnsaved, k.savedAt = err != nil, now
 	k.log.set("state", levelErr, wrap(err, "cannot store the known servers"))
 }
@@ -175,17 +250,31 @@ func (k *keeper) write(now time.Time) {
 			k.reloader.request()
 		}
 	}
+	if p := k.output.delivered; p != nil && !slices.Equal(p.inFile(), k.state.InFile) {
+		k.state.InFile, k.isUnsaved = p.inFile(), true
+	}
 	k.hasStarted = true
 }
 
-func (k *keeper) reportStatus() {
-	status := "preparing " + k.options.Out
+func (k *keeper) reportVerdicts() {
+	next := k.page
+	if k.executor.isBusy() {
+		next = nil // it is outdated
+	}
+	k.verdicts.report(k.log, k.state, k.output.delivered, next, k.err != nil || k.output.err != nil)
+}
+
+func (k *keeper) condition() condition {
+	c := condition{
+		at: cmp.Or(k.executor.began, time.Now()), status: "preparing " + k.options.Out,
+		isKnown: k.hasStarted, problem: k.log.first("text", "file", "reload"),
+	}
 	if p := k.output.current; p != nil {
-		status = fmt.Sprintf("keeping %s (%s)", k.options.Out, p.summary())
+		c.status = fmt.Sprintf("keeping %s (%s)", k.options.Out, p.summary())
 	}
-	status = cmp.Or(k.log.summary(), status)
-	if status != k.status && k.options.Status != nil {
-		k.status = status
-		k.options.Status(status)
+	c.status = cmp.Or(k.log.summary(), c.status)
+	if k.reading.isRated {
+		c.connection = k.reading.view.Connection
 	}
+	return c
 }

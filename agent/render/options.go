@@ -5,8 +5,9 @@
 //
 // # Concurrency
 //
-// One goroutine owns the lists and writes the files. Requests to the agent, checks and the reload
-// command have their own goroutines, so that none of them delays the removal of a server.
+// One goroutine owns the lists and writes the files. Requests to the agent, checks, templates, the
+// reload command, the log and the status have their own goroutines, so that none of them delays the
+// removal of a server. If a disk hangs that goroutine, the others report it.
 package render
 
 import (
@@ -37,7 +38,8 @@ type Options struct {
 	// Status is called with a summary when the start has succeeded, and whenever the summary
 	// changes. It may be nil.
 	Status func(string)
-	// Stdout gets the text if Out is empty. Stderr gets the log.
+	// Stdout gets the text if Out is empty. Stderr gets the log, one line in each write. If Out is
+	// set and Stderr blocks, lines are queued and then dropped.
 	Stdout, Stderr io.Writer
 }
 
@@ -49,6 +51,8 @@ type timing struct {
 	check, checkTimeout    time.Duration
 	sample                 time.Duration // longer than an agent takes to announce an outage
 	removal, addition      time.Duration // from one write to the next
+	templateTimeout        time.Duration // for reading it again, and for each execution
+	hung                   time.Duration // without a step, after which the file counts as stale
 	reloadTimeout          time.Duration
 	childTimeout           time.Duration
 	backoffMin, backoffMax time.Duration // after a failed reload
@@ -60,6 +64,7 @@ var defaultTiming = timing{
 	tick: 250 * time.Millisecond, poll: time.Second, viewAge: 3 * time.Second,
 	check: check.DefaultInterval, checkTimeout: check.DefaultInterval, sample: 10 * time.Second,
 	removal: 2 * time.Second, addition: 10 * time.Second,
+	templateTimeout: 10 * time.Second, hung: 20 * time.Second,
 	reloadTimeout: 30 * time.Second, childTimeout: 10 * time.Second,
 	backoffMin: 2 * time.Second, backoffMax: 10 * time.Second,
 	remind: time.Minute, store: 5 * time.Minute,
@@ -96,6 +101,14 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	case <-ctx.Done():
 	}
 	return ctx.Err() == nil
+}
+
+// notify puts a value into a channel with room for one, unless it has one.
+func notify(to chan<- struct{}) {
+	select {
+	case to <- struct{}{}:
+	default:
+	}
 }
 
 // send sends value unless ctx ends first.

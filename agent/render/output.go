@@ -2,8 +2,6 @@ package render
 
 import (
 	"bytes"
-	"fmt"
-	"os"
 	"time"
 
 	"serf/agent/file"
@@ -63,18 +61,4 @@ func (o *output) isDue(now time.Time, p *page) bool {
 func (o *output) contains(text []byte) bool {
 	content, err := file.Read(o.path, textBytesMax)
 	return err == nil && bytes.Equal(content, text)
-}
-
-// lock keeps a second command away from the file. Both would use the same temporary file, and one
-// could install what the other has half written.
-func (o *output) lock() (unlock func(), _ error) {
-	f, err := os.OpenFile(hiddenPath(o.path, ".lock"), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return func() {}, nil // a full disk must not prevent the start, and the writes report it
-	}
-	if !tryLock(f) {
-		_ = f.Close()
-		return nil, fmt.Errorf("another serf render writes %q; want one process for each file", o.path)
-	}
-	return func() { _ = f.Close() }, nil
 }

@@ -1,9 +1,13 @@
 package render
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
+	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"text/template"
@@ -14,17 +18,49 @@ import (
 // lists is the input of a template, by service.
 type lists map[string]list
 
+// markInFile marks the lists that have servers in the file. If one of them no longer exists, it
+// marks none: a service without servers may be meant to replace it, and must not do that yet.
+func (all lists) markInFile(keys []string) {
+	if slices.ContainsFunc(keys, func(key string) bool { _, exists := all[key]; return !exists }) {
+		return
+	}
+	for _, key := range keys {
+		l := all[key]
+		l.isInFile = true
+		all[key] = l
+	}
+}
+
+func (all lists) hasAnyInFile() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(all)), func(l list) bool { return l.isInFile })
+}
+
 type list struct {
-	servers []serverlist.Server
-	isReady bool // there has been a trusted view
-	isKept  bool // the rule lists no server, and servers is the previous list
+	servers  []serverlist.Server
+	isReady  bool                // there has been a trusted view
+	isKept   bool                // the rule lists no server, and servers is the previous list
+	awaited  []serverlist.Server // those of servers that are still sick while an outage ends
+	isInFile bool                // the command has written servers of this list to the file
 }
 
 func (l list) equal(other list) bool {
-	return l.isReady == other.isReady && l.isKept == other.isKept &&
-		slices.EqualFunc(l.servers, other.servers, func(a, b serverlist.Server) bool {
-			return a.Name == b.Name && a.Addr == b.Addr && maps.Equal(a.Tags, b.Tags)
-		})
+	isSame := func(a, b serverlist.Server) bool {
+		return a.Name == b.Name && a.Addr == b.Addr && maps.Equal(a.Tags, b.Tags)
+	}
+	return l.isReady == other.isReady && l.isKept == other.isKept && l.isInFile == other.isInFile &&
+		slices.EqualFunc(l.servers, other.servers, isSame) && slices.EqualFunc(l.awaited, other.awaited, isSame)
+}
+
+// working returns the servers that the rule lists.
+func (l list) working() []serverlist.Server {
+	if l.isKept {
+		return nil
+	}
+	isAwaited := make(map[string]bool, len(l.awaited))
+	for _, s := range l.awaited {
+		isAwaited[s.Name] = true
+	}
+	return slices.DeleteFunc(slices.Clone(l.servers), func(s serverlist.Server) bool { return isAwaited[s.Name] })
 }
 
 // unknownList is the error for a list that has no content yet.
@@ -34,61 +70,162 @@ func (e unknownList) Error() string { return string(e) }
 
 const errNoView unknownList = "the agent has not had a trusted view yet, and no servers are stored"
 
+// standIn takes the place of the first server of a service. nginx rejects an upstream without
+// servers, and would then miss the changes of all other services. Connections to its address fail
+// immediately, and only root could listen there.
+var standIn = serverlist.Server{Name: "no-server-yet", Addr: netip.MustParseAddrPort("127.0.0.1:1")}
+
 // page is one execution of a template.
 type page struct {
+	survey  *survey
+	guard   guard
 	input   lists
 	text    []byte
-	used    map[string][]server // the lists that the template got
-	kept    map[string]bool     // the services of which it got the previous list
-	badTags map[badTag]bool
+	results map[query][]server // of the calls so far
+
+	given    map[string][]serverlist.Server // by each list that the template has asked for
+	used     map[string][]server            // those lists as it got them, except empty optional ones
+	kept     map[string]bool                // the services of which it got the previous list
+	standIns map[string]bool                // the services that it got without a first server
+	badTags  map[badTag]bool
+}
+
+func newPage(ctx context.Context, s *survey, input lists) *page {
+	return &page{
+		survey: s, guard: guard{ctx: ctx}, input: input, results: map[query][]server{},
+		given: map[string][]serverlist.Server{}, used: map[string][]server{},
+		kept: map[string]bool{}, standIns: map[string]bool{}, badTags: map[badTag]bool{},
+	}
 }
 
 func (p *page) functions() template.FuncMap {
-	return template.FuncMap{"service": p.service, "members": p.members}
+	functions := template.FuncMap{"service": p.service, "services": p.services, "members": p.members, "env": os.Getenv}
+	maps.Copy(functions, p.guard.stringFunctions())
+	return functions
 }
 
 func (p *page) Write(b []byte) (int, error) {
 	if len(p.text)+len(b) > textBytesMax {
-		return 0, fmt.Errorf("the template produces more than %d bytes", textBytesMax)
+		p.guard.stop(errTooLarge)
+	} else {
+		p.text = append(p.text, b...)
 	}
-	p.text = append(p.text, b...)
 	return len(b), nil
 }
 
-func (p *page) service(name string, options ...string) ([]server, error) {
-	l, hasCheck := p.input[name]
-	isOptional := slices.Equal(options, []string{"optional"})
-	switch {
-	case len(options) > 0 && !isOptional:
-		return nil, fmt.Errorf(`invalid options %q: want "optional" or none`, options)
-	case !hasCheck:
-		return nil, missingCheck(name)
-	case !l.isReady:
-		return nil, errNoView
-	case isOptional && l.isKept:
-		return nil, nil
-	case len(l.servers) == 0:
-		return nil, unknownList(fmt.Sprintf("the service %q has no server yet: no selected member is alive with the tag port_%[1]s", name))
+func (p *page) service(text string, options ...string) ([]server, error) {
+	q, err := parseQuery(text, options)
+	if err != nil {
+		return nil, err
 	}
-	p.kept[name] = l.isKept
-	return p.use(name), nil
+	if _, isKnown := p.results[q]; !isKnown {
+		p.results[q], err = p.look(q)
+	}
+	return p.results[q], err
+}
+
+// look returns the result of a query that the template has not made before.
+func (p *page) look(q query) ([]server, error) {
+	l, hasCheck := p.input[q.name]
+	switch {
+	case !hasCheck:
+		return nil, missingCheck(q.name)
+	case q.isOptional && l.isReady:
+		return p.use(q.name, l.working()), nil
+	case len(l.servers) > 0 && l.isReady:
+		p.kept[q.name] = l.isKept
+		return p.use(q.name, l.servers), nil
+	case l.isInFile || !p.input.hasAnyInFile():
+		return nil, l.whyUnknown(q.name)
+	}
+	// The service is new in a file that is in use. Waiting would freeze the lists of the others.
+	p.given[q.name], p.used[q.name], p.standIns[q.name] = nil, nil, true
+	// With a port of the template, the stand-in could be another service of this host.
+	if q.isOptional || p.survey.emptyBranches[q.name] != "" || p.survey.omitsPorts() {
+		return nil, nil
+	}
+	return present(q.name, []serverlist.Server{standIn}, p.badTags), nil
+}
+
+// whyUnknown returns the error for a service without servers.
+func (l list) whyUnknown(service string) error {
+	if !l.isReady {
+		return errNoView
+	}
+	return unknownList(noServer(service) + "; if the list may be empty, write " + optionalCall(service))
+}
+
+// checkStandIns returns an error if a service without servers has replaced one in the file, as
+// after a change of its name. The old servers are then better than none.
+func (p *page) checkStandIns() error {
+	for key, l := range p.input {
+		if _, isAsked := p.given[key]; l.isInFile && !isAsked && len(p.standIns) > 0 {
+			name := slices.Min(slices.Collect(maps.Keys(p.standIns)))
+			return p.input[name].whyUnknown(name)
+		}
+	}
+	return nil
+}
+
+// services omits those that have never had a server, as Consul does not know them either.
+func (p *page) services() (services []service, _ error) {
+	var err error = errNoView
+	for _, name := range slices.Sorted(maps.Keys(p.input)) {
+		switch l := p.input[name]; {
+		case name == membersKey || !l.isReady:
+		case len(l.servers) > 0:
+			services = append(services, service{name})
+		default:
+			err = unknownList(noServer(name))
+		}
+	}
+	if len(services) == 0 {
+		return nil, err
+	}
+	return services, nil
 }
 
 func (p *page) members() (members []member, _ error) {
-	if !p.input[membersKey].isReady {
+	l := p.input[membersKey]
+	if !l.isReady {
 		return nil, errNoView
 	}
-	for _, s := range p.use(membersKey) {
+	if _, isKnown := p.used[membersKey]; !isKnown {
+		p.used[membersKey] = p.use(membersKey, l.servers)
+	}
+	for _, s := range p.used[membersKey] {
 		members = append(members, s.member)
 	}
 	return members, nil
 }
 
-func (p *page) use(key string) []server {
-	if p.used[key] == nil {
-		p.used[key] = present(p.input[key].servers, p.badTags)
+// use returns servers as the template sees them. If the template gets a list both with and without
+// its sick servers, the page records the longer one.
+func (p *page) use(key string, servers []serverlist.Server) []server {
+	result := present(key, servers, p.badTags)
+	if len(servers) >= len(p.given[key]) {
+		p.given[key] = servers
 	}
-	return p.used[key]
+	if len(result) > len(p.used[key]) {
+		p.used[key] = result
+	}
+	return result
+}
+
+// inFile returns the sorted keys of the lists that have servers in p.
+func (p *page) inFile() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.used)), func(key string) bool { return len(p.used[key]) == 0 })
+}
+
+// lacksBrackets reports whether the text has an IPv6 address that is directly followed by its port.
+func (p *page) lacksBrackets() bool {
+	for key, servers := range p.used {
+		i := slices.IndexFunc(servers, func(s server) bool { return strings.Contains(s.Address, ":") })
+		if i >= 0 && key != membersKey && bytes.Contains(p.text, fmt.Append(nil, servers[i].Address, ":", servers[i].Port)) {
+			return true
+		}
+	}
+	return false
 }
 
 // removes reports whether p lacks a server of old.

@@ -8,16 +8,11 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
-	"strconv"
-	"strings"
+	"sync/atomic"
 	"time"
 
-	"serf/agent/file"
 	"serf/agent/internal/procgroup"
 )
-
-// pidBytesMax limits the content of -pid-file.
-const pidBytesMax = 4096
 
 // validateReload finds what can never work. The pid file may be missing, as during a boot.
 func validateReload(command, pidFile string) error {
@@ -44,24 +39,45 @@ type reloader struct {
 	command, pidFile string
 	timing           timing
 	requests         chan struct{} // holds a value while a reload is pending
-	results          chan error
+	latest           atomic.Uint64 // the number of the last request
+	results          chan reloadResult
+
+	// idle is the program after the last reload. It is zero if a load may be in progress: at the
+	// start, because the previous command may have begun one, and after a failure.
+	idle processes
+	// undecided is the program before the first of two reloads, if that has not ended in time.
+	undecided *processes
+	// unconfirmed is the program before a reload that it has accepted for the latest file, but has
+	// not completed in time. It is nil if there is no such reload.
+	unconfirmed *processes
+}
+
+// reloadResult is the result of an attempt, or the problem of one that is still in progress.
+type reloadResult struct {
+	request uint64
+	err     error
 }
 
 func newReloader(o Options, t timing) *reloader {
-	return &reloader{o.Reload, o.PIDFile, t, make(chan struct{}, 1), make(chan error)}
+	return &reloader{
+		command: o.Reload, pidFile: o.PIDFile, timing: t,
+		requests: make(chan struct{}, 1), results: make(chan reloadResult),
+	}
 }
 
 // request asks for a reload. One that is in progress does not count: it may have read the old file.
 func (r *reloader) request() {
-	select {
-	case r.requests <- struct{}{}:
-	default:
-	}
+	r.latest.Add(1)
+	notify(r.requests)
 }
+
+// isLatest reports whether no reload was requested after the attempt of result began.
+func (r *reloader) isLatest(result reloadResult) bool { return result.request == r.latest.Load() }
 
 // serve handles requests until ctx ends.
 func (r *reloader) serve(ctx context.Context) {
 	var retry <-chan time.Time
+	var result reloadResult
 	backoff := r.timing.backoffMin
 	for {
 		select {
@@ -70,12 +86,18 @@ func (r *reloader) serve(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		err := r.reload(ctx)
+		if !r.isLatest(result) {
+			r.unconfirmed = nil
+		} else if result.err == nil {
+			continue // the last attempt has already covered this request
+		}
+		result.request = r.latest.Load()
+		result.err = r.reload(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		send(ctx, r.results, err)
-		if err == nil {
+		send(ctx, r.results, result)
+		if result.err == nil {
 			retry, backoff = nil, r.timing.backoffMin
 		} else {
 			retry, backoff = time.After(backoff), min(2*backoff, r.timing.backoffMax)
@@ -83,30 +105,63 @@ func (r *reloader) serve(ctx context.Context) {
 	}
 }
 
+// reload makes the program load the file. HAProxy ignores the signal while it starts or reloads.
+// Its next child then has an older list, and proves only that the earlier load has ended. If a load
+// may be in progress, the command therefore runs twice.
 func (r *reloader) reload(ctx context.Context) error {
 	if r.pidFile == "" {
 		return r.runCommand(ctx)
 	}
 	overlaps, unmark := markReload(r.pidFile)
 	defer unmark()
-	old, _ := r.children() // the command may start the process
-	// HAProxy ignores the signal while it starts, or reloads for another list. Its next child
-	// then has the old list, and proves only that the earlier load has ended.
-	mayBeLoading := overlaps || len(old) == 0
-	err := r.renewChild(ctx, old)
-	if err != nil || !mayBeLoading {
-		return err
+	old, _ := r.settle(ctx) // the command may start the process
+	hasLoaded := r.undecided != nil && old.continues(*r.undecided) && len(old.newSince(*r.undecided)) > 0
+	mayBeLoading := overlaps || old.isLoading || !hasLoaded && !old.continues(r.idle)
+	r.idle, r.undecided = processes{}, nil
+	if r.unconfirmed != nil {
+		return r.confirm(ctx, old)
 	}
-	old, _ = r.children()
-	return r.renewChild(ctx, old)
+	if mayBeLoading {
+		next, err := r.renew(ctx, old, &r.undecided)
+		if err != nil {
+			return err
+		}
+		old = next
+	}
+	next, err := r.renew(ctx, old, &r.unconfirmed)
+	if err == nil {
+		r.idle = next
+	}
+	return err
 }
 
-// renewChild runs the command, and waits for a child that is not in old.
-func (r *reloader) renewChild(ctx context.Context, old []int) error {
+// renew runs the command, and waits for a new process. If none comes, it stores old in late, so
+// that the next attempt can recognise one that comes later.
+func (r *reloader) renew(ctx context.Context, old processes, late **processes) (processes, error) {
 	if err := r.runCommand(ctx); err != nil {
-		return err
+		return processes{}, err
 	}
-	return r.awaitChild(ctx, old)
+	next, err := r.awaitNew(ctx, old)
+	if err != nil {
+		*late = &old
+	}
+	return next, err
+}
+
+// confirm completes a reload that was not confirmed in time. Any process that is new since then has
+// the latest file. Starting over would never succeed with a program whose load takes that long.
+func (r *reloader) confirm(ctx context.Context, now processes) error {
+	if len(now.newSince(*r.unconfirmed)) == 0 {
+		// The load is still in progress, or has failed.
+		if err := r.runCommand(ctx); err != nil {
+			return err
+		}
+	}
+	_, err := r.awaitNew(ctx, *r.unconfirmed)
+	if err == nil {
+		r.unconfirmed = nil
+	}
+	return err
 }
 
 // runCommand leaves background processes alone, because the command may start the load balancer.
@@ -123,7 +178,7 @@ func (r *reloader) runCommand(ctx context.Context) error {
 		return finish().explain(err)
 	}
 	defer procgroup.IfStuck(limited, func() {
-		send(ctx, r.results, errors.New("the command is hung and cannot be killed"+procgroup.FormatIDs(program.Remaining())))
+		send(ctx, r.results, reloadResult{err: errors.New("the command is hung and cannot be killed" + procgroup.FormatIDs(program.Remaining()))})
 	})()
 	killed, err := program.Wait(limited)
 	output := finish()
@@ -136,37 +191,40 @@ func (r *reloader) runCommand(ctx context.Context) error {
 	return output.explain(err)
 }
 
-// awaitChild waits for a child that is not in old. The child must be found twice, because a new
-// worker may be the one that reads the configuration, and exit if that is invalid.
-func (r *reloader) awaitChild(ctx context.Context, old []int) error {
-	deadline := time.Now().Add(r.timing.childTimeout)
-	var previous []int
-	isLasting := func(pid int) bool { return slices.Contains(previous, pid) && !slices.Contains(old, pid) }
-	for {
-		children, err := r.children()
-		if slices.ContainsFunc(children, isLasting) {
-			return nil
+// settle looks at the program when it is no longer known to be loading, or after reloadTimeout.
+func (r *reloader) settle(ctx context.Context) (processes, error) {
+	for began := time.Now(); ; {
+		p, err := lookAt(r.pidFile)
+		if !p.isLoading || time.Since(began) >= r.timing.reloadTimeout || !sleep(ctx, r.timing.tick) {
+			return p, err
 		}
-		previous = children
-		if time.Now().Before(deadline) && sleep(ctx, r.timing.tick) {
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("-pid-file: %w", err)
-		}
-		return fmt.Errorf("the process in %s has no new child after %v; see the log of that program", r.pidFile, r.timing.childTimeout)
 	}
 }
 
-func (r *reloader) children() ([]int, error) {
-	content, err := file.Read(r.pidFile, pidBytesMax)
-	if err != nil {
-		return nil, err
+// awaitNew waits for a process that old lacks. It must be found twice, because a new worker may be
+// the one that reads the configuration, and exit if that is invalid.
+func (r *reloader) awaitNew(ctx context.Context, old processes) (processes, error) {
+	deadline := time.Now().Add(r.timing.childTimeout)
+	var previous []int
+	for wasLate := false; ; {
+		p, err := r.settle(ctx)
+		found := p.newSince(old)
+		if slices.ContainsFunc(found, func(pid int) bool { return slices.Contains(previous, pid) }) {
+			return p, nil
+		}
+		// A slow load ends after the deadline, and its process still needs the second look.
+		isLate := !time.Now().Before(deadline)
+		needsLook := !isLate || len(found) > 0 && !wasLate
+		previous, wasLate = found, isLate
+		if needsLook && sleep(ctx, r.timing.tick) {
+			continue
+		}
+		switch {
+		case err != nil:
+			return p, fmt.Errorf("-pid-file: %w", err)
+		case p.isLoading:
+			return p, fmt.Errorf("the process in %s is still loading after %v", r.pidFile, r.timing.reloadTimeout)
+		}
+		return p, fmt.Errorf("the process in %s has no new child after %v; see the log of that program", r.pidFile, r.timing.childTimeout)
 	}
-	line, _, _ := strings.Cut(string(content), "\n")
-	pid, err := strconv.Atoi(strings.TrimSpace(line))
-	if err != nil || pid <= 0 {
-		return nil, fmt.Errorf("%s does not begin with a process ID", r.pidFile)
-	}
-	return procgroup.Children(pid)
 }

@@ -2,6 +2,7 @@ package render
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -26,19 +27,27 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	case <-ctx.Done():
 	}
-	// A context cannot interrupt a read from a pipe or a hung disk, a loop in the template, or a
-	// reload command that this user may not kill.
+	// A context cannot interrupt a read from a pipe or a hung disk, or a reload command that this
+	// user may not kill.
 	select {
 	case err := <-result:
 		return err
 	case <-time.After(stopTimeout):
-		return fmt.Errorf("cannot stop within %v: a file, the template or the reload command is hung", stopTimeout)
+		return fmt.Errorf("cannot stop within %v: a file or the reload command is hung", stopTimeout)
 	}
 }
 
 func run(ctx context.Context, o Options, t timing) error {
-	r, err := newRenderer(o, t)
+	if o.Out != "" {
+		log := newLogQueue(o.Stderr)
+		defer log.close()
+		o.Stderr, o.Connect = log, serialized(o.Connect)
+	}
+	r, err := newRenderer(ctx, o, t)
 	if err != nil {
+		if ctx.Err() != nil && o.Out != "" {
+			return nil // the trial was interrupted
+		}
 		return err
 	}
 	s, err := newSource(o)
@@ -61,8 +70,12 @@ func run(ctx context.Context, o Options, t timing) error {
 		r.log.printf(levelWarn, "-reload is not run without -out")
 	}
 	first.view.Unanswered = false // otherwise all servers would be checked, one after another
-	samples, _ := r.update(time.Now(), first.view)
-	for _, sample := range samples {
+	d := r.decide(time.Now(), first.view, r.layout.usesMembers())
+	for _, c := range d.changes {
+		r.log.change(c.key, c.Change, phraseOfRule(c.Listed))
+	}
+	r.accept(r.layout.fill(ctx, d.input))
+	for _, sample := range d.targets {
 		r.reportSample(sample, newChecker(r.checks, t).attempt(ctx, sample))
 	}
 	if r.err != nil {
@@ -72,7 +85,7 @@ func run(ctx context.Context, o Options, t timing) error {
 	return err
 }
 
-// renderer turns views into the text of the file, and logs the reasons.
+// renderer turns views into the input of the template, and logs the problems of its result.
 type renderer struct {
 	checks checks
 	layout *layout
@@ -81,13 +94,12 @@ type renderer struct {
 
 	isCheckWrong map[string]bool // by service: it has failed at the latest sample
 
-	input   lists // of the last execution of the template; nil if that is outdated
-	page    *page // its result; nil after an error
+	page    *page // of the last execution of the template; nil after an error
 	err     error
 	badTags map[badTag]bool // those that have been logged
 }
 
-func newRenderer(o Options, t timing) (*renderer, error) {
+func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
@@ -95,21 +107,43 @@ func newRenderer(o Options, t timing) (*renderer, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := readLayout(o.Template, c)
+	l, err := readLayout(ctx, o.Template, c, t.templateTimeout)
 	if err != nil {
 		return nil, err
 	}
 	log := &reporter{w: o.Stderr, remind: t.remind, problems: map[string]*problem{}}
-	return &renderer{checks: c, layout: l, state: newState(c, o.Tags), log: log, isCheckWrong: map[string]bool{}}, nil
+	r := &renderer{checks: c, state: newState(c, o.Tags), log: log, isCheckWrong: map[string]bool{}}
+	r.adopt(l)
+	return r, nil
 }
 
-// update applies the rule. It returns the servers to check, and whether a decision has changed.
-func (r *renderer) update(now time.Time, v serverlist.View) (targets []target, changed bool) {
-	input := lists{}
-	logChanges := func(key string, result serverlist.Result) {
+// adopt makes l the template in use.
+func (r *renderer) adopt(l *layout) {
+	r.layout = l
+	for _, warning := range l.warnings {
+		r.log.printf(levelWarn, "%s", warning)
+	}
+}
+
+// decision is the result of the rule for all lists.
+type decision struct {
+	input   lists
+	targets []target // the servers to check
+	changes []change
+}
+
+// change is a change in one of the lists.
+type change struct {
+	key string
+	serverlist.Change
+}
+
+// decide applies the rule.
+func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) decision {
+	d := decision{input: lists{}}
+	addChanges := func(key string, result serverlist.Result) {
 		for _, c := range result.Changes {
-			r.log.change(key, c)
-			changed = true
+			d.changes = append(d.changes, change{key, c})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.state.Services)) {
@@ -117,51 +151,59 @@ func (r *renderer) update(now time.Time, v serverlist.View) (targets []target, c
 		// With a check that fails anyway, a few lost packets would take out servers that work.
 		view.Unanswered = v.Unanswered && !r.isCheckWrong[name]
 		result := l.Update(now, view)
-		logChanges(name, result)
-		input[name] = list{servers: l.Last, isReady: l.Ready, isKept: len(result.Listed) == 0}
+		addChanges(name, result)
+		d.input[name] = list{servers: l.Last, isReady: l.Ready, isKept: len(result.Listed) == 0, awaited: result.Awaited}
 		for _, s := range result.Check {
-			targets = append(targets, target{name, s.Name, s.Addr, false})
+			d.targets = append(d.targets, target{name, s.Name, s.Addr, false})
 		}
 		// A local server that gets sick during a cut must not make the check count as wrong.
 		if s := result.Sample; s != nil && !view.Unanswered {
-			targets = append(targets, target{name, s.Name, s.Addr, true})
+			d.targets = append(d.targets, target{name, s.Name, s.Addr, true})
 		} else {
 			r.log.drop("check " + name)
 		}
 	}
-	if r.layout.usesMembers {
+	if withMembers {
 		result := r.state.Hosts.Update(now, v)
-		logChanges(membersKey, result)
-		input[membersKey] = list{servers: result.Listed, isReady: r.state.Hosts.Ready}
+		addChanges(membersKey, result)
+		d.input[membersKey] = list{servers: result.Listed, isReady: r.state.Hosts.Ready}
 	} else {
 		r.state.Hosts = serverlist.Hosts{}
 	}
-	if r.input == nil || !maps.EqualFunc(input, r.input, list.equal) {
-		r.fill(input)
-	}
-	return targets, changed
+	d.input.markInFile(r.state.InFile)
+	return d
 }
 
-func (r *renderer) fill(input lists) {
-	r.input = input
-	r.page, r.err = r.layout.fill(input)
-	if r.err != nil {
+// accept takes the result of an execution.
+func (r *renderer) accept(p *page, err error) {
+	r.page, r.err = p, err
+	if err != nil {
 		return
 	}
-	for bad := range r.page.badTags {
+	for bad := range p.badTags {
 		if !r.badTags[bad] {
 			r.log.printf(levelWarn, "invalid tag replaced by its default: %s has %s=%q",
 				journal.QuoteUnprintable(bad.member), journal.QuoteUnprintable(bad.key), bad.value)
 		}
 	}
-	r.badTags = r.page.badTags
+	r.badTags = p.badTags
 	for name := range r.checks {
-		var err error
-		if r.page.kept[name] {
-			err = fmt.Errorf("the service %q has no server left, and keeps its previous list", name)
+		var lost, missing error
+		if p.kept[name] {
+			lost = fmt.Errorf("the service %q has no server left, and keeps its previous list; "+
+				"if the list may be empty, write %s", name, optionalCall(name))
 		}
-		r.log.set("list "+name, levelErr, err)
+		if p.standIns[name] {
+			missing = fmt.Errorf("%s; the other lists are kept current", noServer(name))
+		}
+		r.log.set("list "+name, levelErr, lost)
+		r.log.set("first "+name, levelWarn, missing)
 	}
+	var ambiguous error
+	if p.lacksBrackets() {
+		ambiguous = errors.New("the template joins an IPv6 address and its port without brackets; write .HostPort instead of .Address and .Port")
+	}
+	r.log.set("brackets", levelWarn, ambiguous)
 }
 
 // reportSample warns about a wrong check while that does no harm yet.

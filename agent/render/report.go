@@ -31,18 +31,21 @@ type problem struct {
 }
 
 func (r *reporter) printf(level, format string, args ...any) {
-	fmt.Fprintf(r.w, "%s [%s] render: %s\n", time.Now().Format(journal.TimeLayout), level, fmt.Sprintf(format, args...))
+	logf(r.w, level, format, args...)
 }
 
-func (r *reporter) change(key string, c serverlist.Change) {
-	verdict, addr := "not listed", c.Addr.String()
-	if c.Listed {
-		verdict = "listed"
-	}
+// logf writes a log line with one call of w.
+func logf(w io.Writer, level, format string, args ...any) {
+	fmt.Fprintf(w, "%s [%s] render: %s\n", time.Now().Format(journal.TimeLayout), level, fmt.Sprintf(format, args...))
+}
+
+// change logs a decision about a server, with one of the phrases in verdicts.go.
+func (r *reporter) change(key string, c serverlist.Change, phrase string) {
+	addr := c.Addr.String()
 	if key == membersKey || c.Addr.Port() == 0 {
 		addr = c.Addr.Addr().String()
 	}
-	r.printf(levelInfo, "%s: %s (%s) is %s: %s", label(key), journal.QuoteUnprintable(c.Name), addr, verdict, c.Reason)
+	r.printf(levelInfo, "%s: %s (%s) %s: %s", label(key), journal.QuoteUnprintable(c.Name), addr, phrase, c.Reason)
 }
 
 // set notes the problem of a subject, or its end if err is nil. It logs the beginning, each new
@@ -89,6 +92,16 @@ func (r *reporter) summary() string {
 		texts = append(texts, fmt.Sprintf("[%s] %s", p.level, p.text))
 	}
 	return strings.Join(texts, " ")
+}
+
+// first returns the problem of the first of the subjects that has one, or "".
+func (r *reporter) first(subjects ...string) string {
+	for _, subject := range subjects {
+		if p := r.problems[subject]; p != nil {
+			return p.text
+		}
+	}
+	return ""
 }
 
 func (r *reporter) sorted() []*problem {

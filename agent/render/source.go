@@ -31,6 +31,9 @@ type reading struct {
 	view serverlist.View
 	at   time.Time
 	err  error // why the view is not trusted
+	// isRated reports that the agent rates its view. HashiCorp Serf does not, and logs an error for
+	// each command that it lacks.
+	isRated bool
 }
 
 func newSource(o Options) (*source, error) {
@@ -90,6 +93,7 @@ func (s *source) read(ctx context.Context) (r reading, err error) {
 		}
 	}
 	r.view = serverlist.View{Trusted: r.err == nil, Self: after["agent"]["name"], Connection: s.connections}
+	r.isRated = after["view"]["state"] != ""
 	score, _ := strconv.Atoi(after["serf"]["health_score"]) // 0 if the agent has none
 	r.view.Unanswered = score > 0
 	r.view.Members = make([]serverlist.Member, len(members))

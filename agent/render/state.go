@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"path/filepath"
+	"slices"
 
 	"serf/agent/file"
 	"serf/agent/internal/serverlist"
@@ -26,15 +26,10 @@ type state struct {
 	Tags     map[string]string // the filters that selected the servers
 	Services map[string]*serverlist.List
 	Hosts    serverlist.Hosts
+	// InFile has the lists of which the command has written servers to the file. It is empty while
+	// the command waits for its first servers.
+	InFile []string
 }
-
-// hiddenPath returns the path of a file in the directory of out. Programs that read all files of
-// a directory skip those with a leading dot or an unknown extension.
-func hiddenPath(out, extension string) string {
-	return filepath.Join(filepath.Dir(out), "."+filepath.Base(out)+extension)
-}
-
-func statePath(out string) string { return hiddenPath(out, ".serf") }
 
 func newState(c checks, tags map[string]string) *state {
 	s := &state{Version: stateVersion, Tags: tags, Services: map[string]*serverlist.List{}}
@@ -73,13 +68,31 @@ func (s *state) decode(content []byte) error {
 	case !maps.Equal(stored.Tags, s.Tags):
 		return errors.New("they were selected with another -tag")
 	}
-	s.Hosts = stored.Hosts
+	s.Hosts, s.InFile = stored.Hosts, stored.InFile
+	if s.InFile == nil {
+		s.InFile = stored.inferInFile()
+	}
 	for name, l := range s.Services {
 		if old := stored.Services[name]; old != nil {
 			l.Ready, l.Last, l.Known = old.Ready, old.Last, old.Known
 		}
 	}
 	return nil
+}
+
+// inferInFile returns InFile for the state of an earlier release, which lacks it. That release has
+// written the file unless it was waiting for a service.
+func (s *state) inferInFile() (keys []string) {
+	for _, name := range slices.Sorted(maps.Keys(s.Services)) {
+		if len(s.Services[name].Last) == 0 {
+			return nil
+		}
+		keys = append(keys, name)
+	}
+	if len(s.Hosts.Known) > 0 {
+		keys = append(keys, membersKey)
+	}
+	return keys
 }
 
 func (s *state) save(path string) error {

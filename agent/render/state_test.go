@@ -1,6 +1,7 @@
 package render
 
 import (
+	"context"
 	"io"
 	"strings"
 	"testing"
@@ -25,7 +26,8 @@ func stateReader(t testing.TB) func(content string) (text string, _ error) {
 	return func(content string) (string, error) {
 		r := renderer{checks: c, layout: l, state: newState(c, nil), log: &reporter{w: io.Discard, problems: map[string]*problem{}}}
 		err := r.state.decode([]byte(content))
-		r.update(time.Date(2026, 1, 1, 1, 0, 0, 0, time.UTC), serverlist.View{})
+		d := r.decide(time.Date(2026, 1, 1, 1, 0, 0, 0, time.UTC), serverlist.View{}, true)
+		r.accept(l.fill(context.Background(), d.input))
 		if r.page == nil {
 			return "", err
 		}

@@ -3,13 +3,14 @@ package render
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"text/template"
-	"text/template/parse"
+	"time"
 
 	"serf/agent/file"
 	"serf/agent/internal/serverlist"
@@ -25,54 +26,89 @@ const (
 	membersKey = "(members)"
 )
 
-// layout is a template that has passed its trial.
+// layout is a template that has passed its trial. Its executions must not overlap.
 type layout struct {
-	template    *template.Template
-	usesMembers bool
+	survey
+	template *template.Template
+	timeout  time.Duration // of an execution
+	warnings []string
 }
 
+func (l *layout) usesMembers() bool { return l != nil && l.functions["members"] }
+
 // readLayout reads a template, and finds its mistakes before it meets real servers.
-func readLayout(path string, c checks) (*layout, error) {
+func readLayout(ctx context.Context, path string, c checks, timeout time.Duration) (*layout, error) {
+	text, err := readTemplate(path)
+	if err != nil {
+		return nil, err
+	}
+	return parseLayout(ctx, path, text, c, timeout)
+}
+
+func readTemplate(path string) (string, error) {
 	text, err := file.ReadText(path, templateBytesMax)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read -template: %w", err)
+		return "", explainPath(err, path)
 	}
 	if len(bytes.TrimSpace(text)) == 0 {
-		return nil, fmt.Errorf("the template %q is empty", path)
+		return "", fmt.Errorf("the template %q is empty", path)
 	}
-	t, err := template.New(path).Funcs(new(page).functions()).Parse(string(text))
-	if err != nil && bytes.ContainsRune(text, '\u00a0') { // they are invisible in an editor
-		return nil, fmt.Errorf("%w; the file has no-break spaces (U+00A0), as in text from a web page", err)
+	return string(text), nil
+}
+
+func parseLayout(ctx context.Context, path, text string, c checks, timeout time.Duration) (*layout, error) {
+	t, err := template.New(path).Funcs(new(page).functions()).Parse(text)
+	if err != nil {
+		return nil, explainSyntax(err, text)
 	}
+	l := &layout{template: t, timeout: timeout}
+	l.survey, err = surveyOf(t, c)
 	if err != nil {
 		return nil, err
 	}
-	l := &layout{template: t}
-	for _, part := range t.Templates() {
-		walk(part.Root, func(n parse.Node) {
-			l.usesMembers = l.usesMembers || isFunction(n, "members")
-			if mistake := mistakeIn(n, c); mistake != nil {
-				location, _ := part.ErrorContext(n)
-				err = cmp.Or(err, fmt.Errorf("template: %s: %w", location, mistake))
-			}
-		})
-	}
-	if err != nil {
-		return nil, err
-	}
-	trial, err := l.fill(sampleLists(c))
+	addGuards(t)
+	trial, err := l.fill(ctx, sampleLists(c, sampleServers))
 	if err != nil {
 		return nil, err
 	}
 	if len(trial.used) == 0 && len(bytes.TrimSpace(trial.text)) == 0 {
 		return nil, fmt.Errorf("the template %q produces no text", path)
 	}
+	l.warnings = l.risks(c)
+	if _, err := l.fill(ctx, sampleLists(c, 1)); err != nil {
+		l.warnings = append(l.warnings, fmt.Sprintf("the template fails with few servers, and the file would then be stale: %v", err))
+	}
 	return l, nil
 }
 
-func sampleLists(c checks) lists {
+// risks returns what is allowed in a template, but probably not meant.
+func (s *survey) risks(c checks) (warnings []string) {
+	for _, name := range slices.Sorted(maps.Keys(s.emptyBranches)) {
+		warnings = append(warnings, fmt.Sprintf("the {{else}} at %s does not run when %q loses its last server, "+
+			"because the previous list stays; write %s", s.emptyBranches[name], name, optionalCall(name)))
+	}
+	const delimiters = "; actions must be between {{ and }}"
+	isPlain := !s.functions["service"] && !s.functions["services"] && !s.functions["members"]
+	for _, name := range slices.Sorted(maps.Keys(c)) {
+		switch unused := fmt.Sprintf("the template does not use the service %q of -check", name); {
+		case isPlain:
+			warnings = append(warnings, unused+delimiters)
+		case !s.services[name] && !s.computesServices && !s.functions["services"]:
+			warnings = append(warnings, unused)
+		}
+	}
+	if isPlain && len(c) == 0 {
+		warnings = append(warnings, "the template uses neither service nor members"+delimiters)
+	}
+	if s.hasNoBreakSpaces {
+		warnings = append(warnings, "most programs will reject the text of the template: "+hasNoBreakSpaces)
+	}
+	return warnings
+}
+
+func sampleLists(c checks, servers byte) lists {
 	sample := list{isReady: true}
-	for i := range byte(sampleServers) {
+	for i := range servers {
 		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, i + 1}), 80)
 		sample.servers = append(sample.servers, serverlist.Server{Name: fmt.Sprintf("member-%02d.example.com", i), Addr: addr})
 	}
@@ -83,84 +119,19 @@ func sampleLists(c checks) lists {
 	return all
 }
 
-// mistakeIn finds unknown fields and services, also in the branches that a trial does not take.
-func mistakeIn(n parse.Node, c checks) error {
-	var fields []string
-	switch n := n.(type) {
-	case *parse.FieldNode:
-		fields = n.Ident
-	case *parse.ChainNode:
-		fields = n.Field
-	case *parse.VariableNode:
-		fields = n.Ident[1:]
-	case *parse.CommandNode:
-		if len(n.Args) < 2 || !isFunction(n.Args[0], "service") {
-			return nil
-		}
-		if name, isLiteral := n.Args[1].(*parse.StringNode); isLiteral {
-			if _, hasCheck := c[name.Text]; !hasCheck {
-				return missingCheck(name.Text)
-			}
-		}
-	}
-	for _, field := range fields {
-		if !slices.Contains(fieldNames, field) {
-			return fmt.Errorf("unknown field .%s: want one of .%s", field, strings.Join(fieldNames, " ."))
-		}
-	}
-	return nil
-}
-
-func missingCheck(service string) error {
-	return fmt.Errorf("the service %q has no -check: want -check=%[2]s=/PATH, -check=%[2]s=tcp or -check=%[2]s=none", service, toWord(service))
-}
-
-func isFunction(n parse.Node, name string) bool {
-	identifier, ok := n.(*parse.IdentifierNode)
-	return ok && identifier.Ident == name
-}
-
-// walk visits n and all nodes below it.
-func walk(n parse.Node, visit func(parse.Node)) {
-	visit(n)
-	var children []parse.Node
-	switch n := n.(type) {
-	case *parse.ListNode:
-		if n != nil {
-			children = n.Nodes
-		}
-	case *parse.PipeNode:
-		for i := 0; n != nil && i < len(n.Cmds); i++ {
-			children = append(children, n.Cmds[i])
-		}
-	case *parse.CommandNode:
-		children = n.Args
-	case *parse.ActionNode:
-		children = []parse.Node{n.Pipe}
-	case *parse.TemplateNode:
-		children = []parse.Node{n.Pipe}
-	case *parse.ChainNode:
-		children = []parse.Node{n.Node}
-	case *parse.IfNode:
-		children = []parse.Node{n.Pipe, n.List, n.ElseList}
-	case *parse.RangeNode:
-		children = []parse.Node{n.Pipe, n.List, n.ElseList}
-	case *parse.WithNode:
-		children = []parse.Node{n.Pipe, n.List, n.ElseList}
-	}
-	for _, child := range children {
-		walk(child, visit)
-	}
-}
+// errTooSlow is the cause of an execution that has reached its timeout.
+var errTooSlow = errors.New("the template has not finished")
 
 // fill executes the template.
-func (l *layout) fill(input lists) (*page, error) {
-	p := &page{input: input, used: map[string][]server{}, kept: map[string]bool{}, badTags: map[badTag]bool{}}
-	err := l.template.Funcs(p.functions()).Execute(p, struct{}{})
+func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, l.timeout, fmt.Errorf("%w within %v", errTooSlow, l.timeout))
+	defer cancel()
+	p := newPage(ctx, &l.survey, input)
+	err := l.template.Funcs(p.functions()).Funcs(p.guard.hooks()).Execute(p, struct{}{})
 	if cause, ok := errors.AsType[unknownList](err); ok {
-		return nil, cause // the template is not at fault
+		err = cause // the template is not at fault
 	}
-	if err != nil {
+	if err := cmp.Or(p.guard.err, err, p.checkStandIns()); err != nil {
 		return nil, err
 	}
 	return p, nil

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -18,7 +19,7 @@ var testChecks = checks{"http": nil, "kept": nil, "new": nil}
 func layoutOf(t testing.TB, text string) (*layout, error) {
 	path := filepath.Join(t.TempDir(), "template")
 	testutil.WriteFile(t, path, text)
-	return readLayout(path, testChecks)
+	return readLayout(t.Context(), path, testChecks, time.Hour)
 }
 
 func testLists() lists {
@@ -27,8 +28,8 @@ func testLists() lists {
 		{Name: "db_1", Addr: netip.MustParseAddrPort("[fd00::2]:81"), Tags: map[string]string{"zone": "eu-1", "weight": "010"}},
 	}
 	return lists{
-		"http": {servers, true, false}, membersKey: {servers, true, false},
-		"kept": {servers[:1], true, true}, "new": {nil, true, true},
+		"http": {servers: servers, isReady: true}, membersKey: {servers: servers, isReady: true},
+		"kept": {servers: servers[:1], isReady: true, isKept: true}, "new": {isReady: true, isKept: true},
 	}
 }
 
@@ -36,7 +37,7 @@ func fillText(t *testing.T, text string) (*page, error) {
 	t.Helper()
 	l, err := layoutOf(t, text)
 	testutil.Require(t, err)
-	return l.fill(testLists())
+	return l.fill(t.Context(), testLists())
 }
 
 func TestTemplateFields(t *testing.T) {
@@ -117,7 +118,7 @@ func TestMembersCannotChangeTheStructure(t *testing.T) {
 			input.servers = append(input.servers, serverlist.Server{Name: name, Addr: netip.MustParseAddrPort("[::1]:80"), Tags: tags})
 		}
 		input.isKept = len(input.servers) == 0
-		p, err := l.fill(lists{"http": input})
+		p, err := l.fill(t.Context(), lists{"http": input})
 		if err != nil {
 			t.Fatal(err)
 		}

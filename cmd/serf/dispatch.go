@@ -243,6 +243,7 @@ func (p *program) printUsageError(command *cli.Command, err usageError) {
 		fmt.Fprintln(p.stderr, err)
 		meant = nearestFlag(command, err)
 		p.hint(unitHint(command, err))
+		p.hint(renderFlagHint(command, err))
 	}
 	if command.Name == "run" && meant == "" && (errors.Is(err, flag.ErrHelp) || strings.Contains(err.Error(), "not defined")) {
 		p.hint("quote a payload with spaces, as in 'df -h', and put -- before one that begins with a dash")

@@ -2,10 +2,15 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -26,7 +31,8 @@ func (p *program) renderCommand() *cli.Command {
 			"The template is in the language of Go's text/template. The function service \"NAME\" gives " +
 			"the servers with the tag port_NAME, and members gives the members that are alive or " +
 			"failed. Each has .Node, .Address, .Tag \"KEY\" \"DEFAULT\" and .Number \"KEY\" DEFAULT. " +
-			"Servers also have .Port and .HostPort.\n\n" +
+			"Servers also have .Port, .HostPort, .Name and .ID. The functions services, env and replaceAll " +
+			"work as in consul-template.\n\n" +
 			"The systemd unit serf-render@NAME runs this command with the ARGS in " +
 			"/etc/serf/render/NAME.conf. Example templates are in /usr/share/serf/render.\n\n" +
 			"Example: serf render -template=web.tmpl -check=http=/healthz",
@@ -35,7 +41,7 @@ func (p *program) renderCommand() *cli.Command {
 				"cannot be reached: tcp, /PATH, a URL or none. Each service in the template needs one. Can be repeated."),
 			textFlag("out", "path", "File to keep current. Default: print the text once, with the reasons "+
 				"on standard error."),
-			textFlag("pid-file", "path", "Count a reload only if the process in this file has a new child "+
+			textFlag("pid-file", "path", "Count a reload only if the process in this file is replaced, or has a new child, "+
 				"within 10s. Use it for nginx and HAProxy."),
 			textFlag("reload", "<command>", "Shell command to run at the start and after each change of -out. "+
 				"It may take 30s, and is repeated until it succeeds."),
@@ -44,21 +50,31 @@ func (p *program) renderCommand() *cli.Command {
 			textFlag("template", "path", "Template of the file. SIGHUP reads it again."),
 		),
 		Action: func(c *cli.Context) error {
-			err := p.render(c)
+			log := agentcmd.ServiceLog(p.stderr, p.getenv)
+			err := p.render(c, log)
 			if err == nil {
 				return nil
 			}
 			// Standard output may be redirected to the configuration of a load balancer.
-			fmt.Fprintf(p.stderr, "Error: %v\n", err)
+			printBriefly(log, fmt.Sprintf("Error: %v\n", err))
 			return exit{status: exitFailure, cause: err}
 		},
 	}
 }
 
-func (p *program) render(c *cli.Context) error {
+func (p *program) render(c *cli.Context, log io.Writer) error {
 	o, err := p.renderOptions(c)
 	if err != nil {
 		return err
+	}
+	o.Stderr = log
+	if o.Out != "" {
+		// The process would exit with the reader of its log. An ignored signal would be inherited
+		// by the reload command.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	}
+	for _, warning := range droppedFlags(c.Command, p.args) {
+		printBriefly(log, "Warning: "+warning+"\n")
 	}
 	if o.Out == "" {
 		return render.Run(c.Context, o)
@@ -71,10 +87,72 @@ func (p *program) render(c *cli.Context) error {
 	status, disconnect, err := agentcmd.ServiceStatus(p.getenv)
 	defer disconnect()
 	if err != nil {
-		fmt.Fprintf(p.stderr, "Warning: %v\n", err)
+		printBriefly(log, fmt.Sprintf("Warning: %v\n", err))
 	}
 	o.Reread, o.Status = hangups, status
 	return render.Run(ctx, o)
+}
+
+// printBriefly writes text, and does not wait long for a reader that has stopped.
+func printBriefly(w io.Writer, text string) {
+	const timeout = 2 * time.Second
+	printed := make(chan struct{})
+	go func() {
+		defer close(printed)
+		_, _ = io.WriteString(w, text)
+	}()
+	select {
+	case <-printed:
+	case <-time.After(timeout):
+	}
+}
+
+// droppedFlags returns a warning for each flag of which a later value replaces an earlier one.
+// consul-template accepts several templates, and its users expect that here.
+func droppedFlags(command *cli.Command, args []string) (warnings []string) {
+	set, values := flag.NewFlagSet(command.Name, flag.ContinueOnError), map[string]string{}
+	for _, f := range command.Flags {
+		name := f.Names()[0]
+		set.Func(name, "", func(value string) error {
+			subject := "-" + name
+			if name == "tag" {
+				key, _, _ := strings.Cut(value, "=")
+				subject += " with the key " + printable(key)
+			}
+			warning := subject + " is repeated, and only its last value counts" + repeatAdvice[name]
+			if old, isSet := values[subject]; isSet && old != value && name != "check" && !slices.Contains(warnings, warning) {
+				warnings = append(warnings, warning)
+			}
+			values[subject] = value
+			return nil
+		})
+	}
+	_ = set.Parse(args) // they have been parsed before
+	return warnings
+}
+
+var repeatAdvice = map[string]string{
+	"template": "; each file needs its own process",
+	"out":      "; each file needs its own process",
+	"reload":   "; join the commands with &&",
+	"tag":      "; join the expressions, as in '(a|b)'",
+}
+
+// renderFlagHint returns what to write instead of a flag of consul-template, or "". err is the
+// error of the flag parser.
+func renderFlagHint(command *cli.Command, err error) string {
+	name, _ := strings.CutPrefix(err.Error(), "flag provided but not defined: -")
+	if command.Name != "render" {
+		return ""
+	}
+	return map[string]string{
+		"once":        "omit -out to print the text once, and redirect it to your file",
+		"dry":         "omit -out to print the text once",
+		"consul-addr": "name the agent with -rpc-addr",
+		"config":      "pass -template, -out and -reload as flags, with one process for each file",
+		"exec":        "start the program as its own service, and reload it with -reload",
+		"wait":        "omit -wait: the command paces its writes itself",
+	}[name]
 }
 
 func (p *program) renderOptions(c *cli.Context) (o render.Options, err error) {
@@ -107,6 +185,6 @@ func (p *program) renderOptions(c *cli.Context) (o render.Options, err error) {
 	}
 	return render.Options{
 		Template: c.String("template"), Out: c.String("out"), Reload: c.String("reload"), PIDFile: c.String("pid-file"),
-		Checks: texts(c, "check"), Tags: tags, Connect: connect, Stdout: p.stdout, Stderr: p.stderr,
+		Checks: texts(c, "check"), Tags: tags, Connect: connect, Stdout: p.stdout,
 	}, nil
 }

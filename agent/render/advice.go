@@ -1,0 +1,130 @@
+package render
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// This file has the errors that say what to write instead, above all in templates that were made
+// for consul-template.
+
+const (
+	useTag     = `use .Tag "KEY" "DEFAULT" or .Number "KEY" DEFAULT`
+	useNoStore = `serf has no key/value store; for a value of a server, ` + useTag + `, and for one of this host, env "NAME"`
+)
+
+// substitutes has the advice for the functions and fields of consul-template and confd.
+var substitutes = []struct{ names, advice string }{
+	{"nodes node", "use members"},
+	{"nomadService connect", `use service "NAME"`},
+	{"nomadServices", "use services"},
+	{"key keyOrDefault keyExists ls safeLs tree safeTree get gets getv getvs lsdir exists nomadVar", useNoStore},
+	{"secret secrets pkiCert", `serf has no store for secrets; use env "NAME", or keep them in another file`},
+	{"mustEnv envOrDefault getenv", `use env "NAME", or (or (env "NAME") "DEFAULT")`},
+	{"byTag byMeta .Tags .ServiceTags .Meta .ServiceMeta .NodeMeta", "tags are pairs of key and value; " + useTag},
+	{"timestamp", "omit it, because each execution would change the file"},
+	{".NodeAddress .ServiceAddress", "use .Address"},
+	{".Name", "only servers and services have it; a member has .Node"},
+	{".Status .Checks", "omit it, because only working servers are listed"},
+	{".Weights", `use .Number "weight" 1`},
+}
+
+// substituteFor returns the advice for a function or field as an addition to an error, or "".
+func substituteFor(name string) string {
+	for _, s := range substitutes {
+		if slices.Contains(strings.Fields(s.names), name) {
+			return "; instead of " + name + ": " + s.advice
+		}
+	}
+	return ""
+}
+
+var undefinedFunction = regexp.MustCompile(`function "(\w+)" not defined$`)
+
+// explainSyntax adds advice to an error of the parser.
+func explainSyntax(err error, text string) error {
+	if match := undefinedFunction.FindStringSubmatch(err.Error()); match != nil {
+		return fmt.Errorf("%w: want service, services, members, env, replaceAll or a function of Go's text/template%s",
+			err, substituteFor(match[1]))
+	}
+	if strings.ContainsRune(text, noBreakSpace) {
+		return fmt.Errorf("%w; %s", err, hasNoBreakSpaces)
+	}
+	return err
+}
+
+// No-break spaces are invisible in an editor.
+const (
+	noBreakSpace     = '\u00a0'
+	hasNoBreakSpaces = "the file has no-break spaces (U+00A0), as in text from a web page"
+)
+
+func unknownField(field string) error {
+	return fmt.Errorf("unknown field .%s: want one of .%s%s", field, strings.Join(fieldNames, " ."), substituteFor("."+field))
+}
+
+// explainPath adds advice to the error about a -template that cannot be read.
+func explainPath(err error, path string) error {
+	err = fmt.Errorf("cannot read -template: %w", err)
+	if strings.LastIndexByte(path, ':') > 1 { // not a drive of Windows
+		return fmt.Errorf("%w; instead of IN:OUT:COMMAND, write -template=IN -out=OUT -reload=COMMAND", err)
+	}
+	return err
+}
+
+// query is a call of the template function "service".
+type query struct {
+	name       string
+	isOptional bool
+}
+
+// parseQuery reads the arguments of "service". consul-template has the form
+// "TAG.NAME@DATACENTER~NEAR|FILTER", and also takes the filter as a second argument.
+func parseQuery(text string, options []string) (q query, _ error) {
+	name, filter, hasFilter := strings.Cut(text, "|")
+	if hasFilter {
+		options = append([]string{filter}, options...)
+	}
+	if i := strings.IndexAny(name, "@~?"); i >= 0 {
+		return q, fmt.Errorf("invalid service %q: want service %q; to select servers by a tag, add -tag=KEY=VALUE", text, name[:i])
+	}
+	q.name = name
+	for _, option := range options {
+		switch option {
+		case "optional":
+			q.isOptional = true
+		case "passing":
+		default:
+			return q, fmt.Errorf(`invalid option %q: want "optional", "passing" or none, as in service %q, `+
+				"because only working servers are listed", option, name)
+		}
+	}
+	return q, nil
+}
+
+func missingCheck(service string) error {
+	return fmt.Errorf("the service %q has no -check: want -check=%[2]s=/PATH, -check=%[2]s=tcp or -check=%[2]s=none%s",
+		service, toWord(service), tagAdvice(service))
+}
+
+var errNoChecks = errors.New("services has the names that are given with -check: want at least one -check=NAME=CHECK")
+
+// noServer describes a service that has never had a server.
+func noServer(service string) string {
+	return fmt.Sprintf("the service %q has no server yet: no selected member is alive with the tag port_%[1]s%s", service, tagAdvice(service))
+}
+
+// tagAdvice returns an addition to an error about a service whose name Consul reads as TAG.NAME.
+func tagAdvice(service string) string {
+	i := strings.LastIndexByte(service, '.')
+	if i <= 0 {
+		return ""
+	}
+	return fmt.Sprintf("; if %q is a tag, write service %q, and add -tag=KEY=%s", service[:i], service[i+1:], toWord(service[:i]))
+}
+
+// optionalCall returns how a template asks for a list that may be empty.
+func optionalCall(service string) string { return fmt.Sprintf(`service %q "optional"`, service) }

@@ -1,0 +1,126 @@
+package render
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/rpc"
+)
+
+// condition is what the loop has last published about itself.
+type condition struct {
+	at      time.Time // of its latest progress
+	status  string    // for the service manager; empty during the start
+	isKnown bool      // the loop has tried to write the file
+	problem string    // why the file is stale; empty if it is current
+	// connection is View.Connection, or 0 if the agent is away or cannot take reports.
+	connection int
+}
+
+// publisher passes the condition of the loop to the service manager and the agent. Either may be
+// slow, and both must learn of it if the loop hangs.
+type publisher struct {
+	file    string // absolute
+	timing  timing
+	latest  atomic.Pointer[condition]
+	changed chan struct{} // holds a value while the status may be new
+}
+
+func newPublisher(file string, t timing) *publisher {
+	p := &publisher{file: file, timing: t, changed: make(chan struct{}, 1)}
+	p.publish(condition{at: time.Now()})
+	return p
+}
+
+// publish never blocks.
+func (p *publisher) publish(c condition) {
+	if old := p.latest.Swap(&c); old == nil || old.status != c.status {
+		notify(p.changed)
+	}
+}
+
+func (p *publisher) current() (c condition, isHung bool) {
+	c = *p.latest.Load()
+	if time.Since(c.at) < p.timing.hung {
+		return c, false
+	}
+	c.problem = fmt.Sprintf("cannot update %s: no progress for %v; its disk or the template may be hung", p.file, p.timing.hung)
+	c.status, c.isKnown = "["+levelErr+"] "+c.problem, true
+	return c, true
+}
+
+// serveStatus calls setStatus, which may be nil, with each new status, and logs it if the loop
+// hangs. It returns when ctx ends.
+func (p *publisher) serveStatus(ctx context.Context, setStatus func(string), w io.Writer) {
+	log := &reporter{w: w, remind: p.timing.remind, problems: map[string]*problem{}}
+	ticker := time.NewTicker(p.timing.poll)
+	defer ticker.Stop()
+	for last := ""; ; {
+		select {
+		case <-p.changed:
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		c, isHung := p.current()
+		var hang error
+		if isHung {
+			hang = errors.New(c.problem)
+		}
+		log.set("loop", levelErr, hang)
+		log.repeat(time.Now())
+		if c.status != last && setStatus != nil {
+			last = c.status
+			setStatus(c.status)
+		}
+	}
+}
+
+// serveAgent reports the condition to the agent in each interval, until ctx ends. It has its own
+// connection, because an older agent closes that when it gets a report.
+func (p *publisher) serveAgent(ctx context.Context, connect func(context.Context) (*rpc.Client, error)) {
+	rejectedBy := 0 // the connection during which the agent has rejected a report
+	for sleep(ctx, p.timing.poll) {
+		c, _ := p.current()
+		if !c.isKnown || c.connection == 0 || c.connection == rejectedBy {
+			continue
+		}
+		client, err := connect(ctx)
+		if err != nil {
+			continue // the polls have the same error, and log it
+		}
+		err = p.report(ctx, client)
+		_ = client.Close()
+		if _, isRejected := errors.AsType[*rpc.RemoteError](err); isRejected {
+			rejectedBy = c.connection // after its next restart, the agent may be a newer one
+		}
+	}
+}
+
+// report sends reports until one fails.
+func (p *publisher) report(ctx context.Context, client *rpc.Client) error {
+	for {
+		c, _ := p.current()
+		if err := client.ReportRender(ctx, p.file, c.problem); err != nil {
+			return err
+		}
+		if !sleep(ctx, p.timing.poll) {
+			return ctx.Err()
+		}
+	}
+}
+
+// serialized keeps the calls of connect from overlapping.
+func serialized(connect func(context.Context) (*rpc.Client, error)) func(context.Context) (*rpc.Client, error) {
+	var mu sync.Mutex
+	return func(ctx context.Context) (*rpc.Client, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		return connect(ctx)
+	}
+}

@@ -1,0 +1,22 @@
+//go:build !linux
+
+package render
+
+import (
+	"errors"
+	"os"
+	"syscall"
+)
+
+// inspect reports whether a process is running. Only Linux shows whether it is loading.
+func inspect(pid int) (isRunning, isLoading bool) {
+	p, err := os.FindProcess(pid)
+	if err != nil {
+		return false, false
+	}
+	defer p.Release()
+	return !errors.Is(p.Signal(syscall.Signal(0)), os.ErrProcessDone), false
+}
+
+// reapOrphans does nothing: only Linux has containers.
+func reapOrphans() {}

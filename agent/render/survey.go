@@ -1,0 +1,202 @@
+package render
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"text/template"
+	"text/template/parse"
+)
+
+// survey is what the text of a template shows, also about the branches that a trial does not take.
+type survey struct {
+	functions, fields map[string]bool
+	services          map[string]bool // those that it names
+	computesServices  bool            // a name is not a constant
+	// emptyBranches has the location of an {{else}} for each service that is not optional.
+	emptyBranches    map[string]string
+	hasNoBreakSpaces bool
+}
+
+// surveyOf also returns the first unknown field or service.
+func surveyOf(t *template.Template, c checks) (s survey, err error) {
+	s = survey{functions: map[string]bool{}, fields: map[string]bool{}, services: map[string]bool{}, emptyBranches: map[string]string{}}
+	for _, part := range t.Templates() {
+		variables := map[string]*parse.PipeNode{}
+		walk(part.Root, func(n parse.Node) {
+			s.note(n)
+			if name := serviceWithElse(n, variables); name != "" {
+				s.emptyBranches[name], _ = part.ErrorContext(n)
+			}
+		})
+	}
+	for _, part := range t.Templates() {
+		walk(part.Root, func(n parse.Node) {
+			if mistake := s.mistakeIn(n, c); mistake != nil {
+				location, _ := part.ErrorContext(n)
+				err = cmp.Or(err, fmt.Errorf("template: %s: %w", location, mistake))
+			}
+		})
+	}
+	return s, err
+}
+
+func (s *survey) note(n parse.Node) {
+	for _, field := range fieldsOf(n) {
+		s.fields[field] = true
+	}
+	switch n := n.(type) {
+	case *parse.IdentifierNode:
+		s.functions[n.Ident] = true
+	case *parse.TextNode:
+		s.hasNoBreakSpaces = s.hasNoBreakSpaces || hasSpacingOf(string(n.Text), noBreakSpace)
+	case *parse.CommandNode:
+		if q, isConstant, _ := queryOf(n); isConstant {
+			s.services[q.name] = true
+		} else if isFunction(n.Args[0], "service") {
+			s.computesServices = true
+		}
+	}
+}
+
+// hasSpacingOf reports whether a line of text that is not a comment contains space.
+func hasSpacingOf(text string, space rune) bool {
+	for line := range strings.Lines(text) {
+		if code, _, _ := strings.Cut(line, "#"); strings.ContainsRune(code, space) {
+			return true
+		}
+	}
+	return false
+}
+
+// omitsPorts reports whether the template combines addresses with ports of its own, or with none.
+func (s *survey) omitsPorts() bool {
+	return s.fields["Address"] && !s.fields["Port"] && !s.fields["HostPort"]
+}
+
+func (s *survey) mistakeIn(n parse.Node, c checks) error {
+	hasServices := s.functions["service"] || s.functions["services"]
+	for _, field := range fieldsOf(n) {
+		if !slices.Contains(fieldNames, field) || field == "Name" && !hasServices {
+			return unknownField(field)
+		}
+	}
+	if isFunction(n, "services") && len(c) == 0 {
+		return errNoChecks
+	}
+	command, isCommand := n.(*parse.CommandNode)
+	if !isCommand {
+		return nil
+	}
+	q, isConstant, err := queryOf(command)
+	if _, hasCheck := c[q.name]; isConstant && err == nil && !hasCheck {
+		return missingCheck(q.name)
+	}
+	return err
+}
+
+func fieldsOf(n parse.Node) []string {
+	switch n := n.(type) {
+	case *parse.FieldNode:
+		return n.Ident
+	case *parse.ChainNode:
+		return n.Field
+	case *parse.VariableNode:
+		return n.Ident[1:]
+	}
+	return nil
+}
+
+// queryOf returns the query of a call of "service" whose name is a constant. Options that are not
+// constants count as "optional".
+func queryOf(n *parse.CommandNode) (_ query, isConstant bool, _ error) {
+	if len(n.Args) < 2 || !isFunction(n.Args[0], "service") {
+		return query{}, false, nil
+	}
+	name, isConstant := n.Args[1].(*parse.StringNode)
+	if !isConstant {
+		return query{}, false, nil
+	}
+	var options []string
+	for _, arg := range n.Args[2:] {
+		option := "optional"
+		if constant, ok := arg.(*parse.StringNode); ok {
+			option = constant.Text
+		}
+		options = append(options, option)
+	}
+	q, err := parseQuery(name.Text, options)
+	return q, true, err
+}
+
+// serviceWithElse returns the service whose empty list n handles in an {{else}}, unless it is
+// optional. It records the assignments in variables, and must see the nodes in their order.
+func serviceWithElse(n parse.Node, variables map[string]*parse.PipeNode) string {
+	var branch *parse.BranchNode
+	switch n := n.(type) {
+	case *parse.ActionNode:
+		if len(n.Pipe.Decl) == 1 {
+			variables[n.Pipe.Decl[0].Ident[0]] = n.Pipe
+		}
+	case *parse.IfNode:
+		branch = &n.BranchNode
+	case *parse.RangeNode:
+		branch = &n.BranchNode
+	case *parse.WithNode:
+		branch = &n.BranchNode
+	}
+	if branch == nil || branch.ElseList == nil {
+		return ""
+	}
+	pipe := branch.Pipe
+	switch operand := pipe.Cmds[0].Args[0].(type) {
+	case *parse.VariableNode:
+		pipe = cmp.Or(variables[operand.String()], pipe)
+	case *parse.PipeNode:
+		pipe = operand
+	}
+	q, _, _ := queryOf(pipe.Cmds[0])
+	if len(branch.Pipe.Cmds) > 1 || len(pipe.Cmds) > 1 || q.isOptional {
+		return ""
+	}
+	return q.name
+}
+
+func isFunction(n parse.Node, name string) bool {
+	identifier, ok := n.(*parse.IdentifierNode)
+	return ok && identifier.Ident == name
+}
+
+// walk visits n and all nodes below it.
+func walk(n parse.Node, visit func(parse.Node)) {
+	visit(n)
+	var children []parse.Node
+	switch n := n.(type) {
+	case *parse.ListNode:
+		if n != nil {
+			children = n.Nodes
+		}
+	case *parse.PipeNode:
+		for i := 0; n != nil && i < len(n.Cmds); i++ {
+			children = append(children, n.Cmds[i])
+		}
+	case *parse.CommandNode:
+		children = n.Args
+	case *parse.ActionNode:
+		children = []parse.Node{n.Pipe}
+	case *parse.TemplateNode:
+		children = []parse.Node{n.Pipe}
+	case *parse.ChainNode:
+		children = []parse.Node{n.Node}
+	case *parse.IfNode:
+		children = []parse.Node{n.Pipe, n.List, n.ElseList}
+	case *parse.RangeNode:
+		children = []parse.Node{n.Pipe, n.List, n.ElseList}
+	case *parse.WithNode:
+		children = []parse.Node{n.Pipe, n.List, n.ElseList}
+	}
+	for _, child := range children {
+		walk(child, visit)
+	}
+}
