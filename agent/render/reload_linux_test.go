@@ -127,3 +127,55 @@ func TestProgramStartedByAReloadCanKeepWriting(t *testing.T) {
 	testutil.Require(t, os.Remove(s.options.Out))
 	s.awaitFile("survived", "")
 }
+
+func TestReloadOfAnEarlierFileIsNotLogged(t *testing.T) {
+	s := newSite(t)
+	s.setReload("cp out loaded; until test -e \"go $(cat loaded)\"; do sleep 0.02; done")
+	s.start()
+	s.awaitFile("loaded", "a b c ")
+	s.a.isDrained.Store(true)
+	s.awaitStatus("(http: 2)")
+	testutil.WriteFile(t, s.path("go a b c "), "")
+	s.awaitFile("loaded", "b c ")
+	s.state.Store("isolated")
+	s.awaitLog("doubtful")
+	s.wantLog("reloaded", 0)
+	testutil.WriteFile(t, s.path("go b c "), "")
+	s.awaitLog("reloaded")
+}
+
+// The master does not show that it is loading. Its loads end when the test orders a worker.
+func TestLoadsThatEndLateAreToldApart(t *testing.T) {
+	s := newSite(t)
+	s.options.PIDFile = s.path("pid")
+	s.startMaster()
+	s.setReload("printf x >>runs")
+	s.timing.childTimeout = moment
+	r := newReloader(s.options, s.timing)
+	endLoad := func() {
+		before, _ := lookAt(s.options.PIDFile)
+		testutil.WriteFile(t, s.path("orders"), "start\n")
+		testutil.Eventually(t, "a new worker", func() bool {
+			after, _ := lookAt(s.options.PIDFile)
+			return len(after.children) > len(before.children)
+		})
+	}
+	endLoad()
+	wantError(t, r.reload(t.Context()), "has no new child")
+	endLoad() // it may have begun before the command started
+	wantError(t, r.reload(t.Context()), "has no new child")
+	endLoad()
+	testutil.Require(t, r.reload(t.Context()))
+	wantFile(t, s.path("runs"), "xx")
+}
+
+func TestFirstReloadRunsTwiceDespiteAWorker(t *testing.T) {
+	s := newSite(t)
+	s.options.PIDFile = s.path("pid")
+	s.startMaster()
+	s.setReload("printf x >>runs; echo start >orders")
+	for _, want := range []string{"xx", "xxxx"} {
+		testutil.Require(t, newReloader(s.options, s.timing).reload(t.Context()))
+		wantFile(t, s.path("runs"), want)
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -45,6 +46,8 @@ type web struct {
 	port      string
 	isSick    atomic.Bool
 	isDrained atomic.Bool
+	isDown    atomic.Bool // as its agent announces it
+	hasAPI    atomic.Bool // it also offers the service api, and has the tag rack
 	requests  atomic.Int64
 }
 
@@ -66,7 +69,7 @@ type site struct {
 	status  atomic.Value
 }
 
-func newSite(t *testing.T) *site {
+func newSite(t *testing.T, changes ...func(*rpc.ServerConfig)) *site {
 	s := &site{t: t, timing: fastTiming, token: "secret", reread: make(chan os.Signal, 1)}
 	s.state.Store("joined")
 	for name, w := range map[string]*web{"a": &s.a, "b": &s.b, "c": &s.c} {
@@ -82,7 +85,11 @@ func newSite(t *testing.T) *site {
 	}
 	listener, err := net.Listen("tcp", process.LoopbackSubnet(t)+".1:0")
 	testutil.Require(t, err)
-	s.agent = rpc.NewServer(s, rpc.ServerConfig{AuthKey: s.token})
+	config := rpc.ServerConfig{AuthKey: s.token}
+	for _, change := range changes {
+		change(&config)
+	}
+	s.agent = rpc.NewServer(s, config)
 	go s.agent.Serve(listener)
 	t.Cleanup(func() { s.agent.Close() })
 
@@ -111,6 +118,12 @@ func (s *site) Members() (members []*eventbus.Member) {
 		m.Tags = map[string]string{"port_http": w.port, "zone": m.Name}
 		if w.isDrained.Load() {
 			m.Tags = map[string]string{"down_http": w.port, "drain_http": "test"}
+		}
+		if w.isDown.Load() {
+			m.Tags = map[string]string{"down_http": w.port}
+		}
+		if w.hasAPI.Load() {
+			m.Tags["port_api"], m.Tags["rack"] = "81", "r1"
 		}
 		members = append(members, &m)
 	}
@@ -163,6 +176,17 @@ func (s *site) awaitLog(text string) {
 func (s *site) awaitStatus(text string) {
 	s.t.Helper()
 	testutil.Eventually(s.t, "the status has "+text, func() bool { return strings.Contains(s.status.Load().(string), text) })
+}
+
+func (s *site) wantLog(text string, count int) {
+	s.t.Helper()
+	testutil.Want(s.t, "log lines with "+text, strings.Count(s.log.String(), text), count)
+}
+
+// edit replaces the template, and lets the command read it.
+func (s *site) edit(template string) {
+	testutil.WriteFile(s.t, s.options.Template, template)
+	s.reread <- syscall.SIGHUP
 }
 
 func wantError(t *testing.T, err error, text string) {

@@ -3,6 +3,7 @@ package render
 import (
 	"context"
 	"io"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -64,4 +65,30 @@ func FuzzState(f *testing.F) {
 			t.Errorf("got %q, %v", text, err)
 		}
 	})
+}
+
+// The files in testdata/release are a template with all examples of the previous release, and the
+// state and the output that this release has written for it.
+func TestFilesOfThePreviousReleaseGiveTheSameText(t *testing.T) {
+	const dir = "testdata/release/"
+	c := checks{"http": nil, "memcached": nil, "new": nil}
+	s := newState(c, nil)
+	testutil.Require(t, s.load(dir+"state.json"))
+	r := renderer{checks: c, state: s, log: &reporter{w: io.Discard}}
+	input := r.decide(s.Hosts.Known["web3"].Seen, serverlist.View{}, true).input
+	textOf := func(path string) string {
+		l, err := readLayout(t.Context(), path, c, time.Hour)
+		testutil.Require(t, err)
+		p, err := l.fill(t.Context(), input)
+		testutil.Require(t, err)
+		return string(p.text)
+	}
+	wantFile(t, dir+"out", textOf(dir+"template"))
+	examples, _ := filepath.Glob("../../cmd/serf/dist/render/*.tmpl")
+	testutil.Want(t, "examples", len(examples), 7)
+	for _, path := range examples {
+		if text := textOf(path); !strings.Contains(textOf(dir+"template"), text) {
+			t.Errorf("%s gives a new text:\n%s", path, text)
+		}
+	}
 }

@@ -3,9 +3,13 @@
 package render
 
 import (
+	"flag"
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -59,11 +63,16 @@ type fleet struct {
 	members    []*eventbus.Member
 	isFlapping atomic.Bool // the last server changes in each poll
 	polls      atomic.Int64
+	removal    atomic.Pointer[chan time.Time] // if set, the next poll lacks a server and sends its time
 }
 
 func (f *fleet) Stats() map[string]map[string]string { return map[string]map[string]string{} }
 
 func (f *fleet) Members() []*eventbus.Member {
+	if polled := f.removal.Swap(nil); polled != nil {
+		f.members = f.members[1:]
+		*polled <- time.Now()
+	}
 	polls := f.polls.Add(1)
 	if !f.isFlapping.Load() || polls%2 == 0 {
 		return f.members
@@ -74,8 +83,8 @@ func (f *fleet) Members() []*eventbus.Member {
 	return append(slices.Clone(f.members[:last]), &down)
 }
 
-func BenchmarkThousandServers(b *testing.B) {
-	const period = time.Minute
+// startFleet starts a mock agent with 1,000 servers, and returns it with its address.
+func startFleet(b *testing.B) (*fleet, string) {
 	f := new(fleet)
 	for i := range 1000 {
 		f.members = append(f.members, &eventbus.Member{
@@ -84,13 +93,69 @@ func BenchmarkThousandServers(b *testing.B) {
 			Tags: map[string]string{"port_http": "8080", "role": "web", "zone": fmt.Sprint("zone-", i%3), "release": "v1.2.3"},
 		})
 	}
-	serve(b, &process.Agent{Bind: f.members[0].Addr.String()})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	testutil.Require(b, err)
 	server := rpc.NewServer(f, rpc.ServerConfig{})
 	go server.Serve(listener)
-	defer server.Close()
-	r := startRenderer(b, listener.Addr().String(), b.TempDir(), "/")
+	b.Cleanup(func() { server.Close() })
+	return f, listener.Addr().String()
+}
+
+// BenchmarkChangeOfThousandServers measures from the poll that shows a removal to the new file. With
+// -earlier, it alternates with that build, and reports the ratio of the medians.
+func BenchmarkChangeOfThousandServers(b *testing.B) {
+	const changes = 30
+	builds := []string{process.Ours}
+	if *earlier != "" {
+		builds = append(builds, *earlier)
+	}
+	removals, delays := make([]func() time.Duration, len(builds)), make([][]time.Duration, len(builds))
+	for i, build := range builds {
+		removals[i] = startRemovals(b, build)
+	}
+	for range changes {
+		time.Sleep(2 * time.Second) // between two writes
+		for i, remove := range removals {
+			delays[i] = append(delays[i], remove())
+		}
+	}
+	median := func(i int) float64 { return slices.Sorted(slices.Values(delays[i]))[changes/2].Seconds() }
+	report(b, 1000*median(0), 250, "ms-median")
+	if *earlier != "" {
+		b.ReportMetric(median(0)/median(1), "of-earlier")
+	}
+}
+
+var earlier = flag.String("earlier", "", "absolute path of another build, for BenchmarkChangeOfThousandServers")
+
+// startRemovals starts a build with its own fleet. remove takes out one more server, and returns
+// the time from the poll to the file.
+func startRemovals(b *testing.B, build string) (remove func() time.Duration) {
+	f, addr := startFleet(b)
+	dir := b.TempDir()
+	r := startRenderer(b, addr, dir, "none", func(cmd *exec.Cmd) { cmd.Path = build })
+	r.awaitLog("reloaded")
+	size := func() int64 {
+		info, err := os.Stat(filepath.Join(dir, "out"))
+		testutil.Require(b, err)
+		return info.Size()
+	}
+	return func() time.Duration {
+		before, polled := size(), make(chan time.Time, 1)
+		f.removal.Store(&polled)
+		began := <-polled
+		if !process.Poll(process.Timeout, 200*time.Microsecond, func() bool { return size() < before }) {
+			b.Fatalf("the file has not changed:\n%s", &r.log)
+		}
+		return time.Since(began)
+	}
+}
+
+func BenchmarkThousandServers(b *testing.B) {
+	const period = time.Minute
+	f, addr := startFleet(b)
+	serve(b, &process.Agent{Bind: f.members[0].Addr.String()})
+	r := startRenderer(b, addr, b.TempDir(), "/")
 	r.awaitLog("reloaded")
 
 	before, err := r.CPUTime()

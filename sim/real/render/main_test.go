@@ -25,13 +25,17 @@ type renderer struct {
 	log    process.Output
 }
 
-func startRenderer(t testing.TB, rpcAddr, outDir, check string) *renderer {
+// startRenderer starts the command. changes can adapt it before that.
+func startRenderer(t testing.TB, rpcAddr, outDir, check string, changes ...func(*exec.Cmd)) *renderer {
 	dir, out := t.TempDir(), filepath.Join(outDir, "out")
 	r := &renderer{t: t, loaded: filepath.Join(dir, "loaded")}
 	testutil.WriteFile(t, filepath.Join(dir, "template"), `{{range $i, $s := service "http"}}{{if $i}} {{end}}{{.Node}}{{end}}`+"\n")
 	cmd := exec.Command(process.Ours, "render", "-rpc-addr="+rpcAddr, "-template="+filepath.Join(dir, "template"),
 		"-check=http="+check, "-out="+out, fmt.Sprintf("-reload=cat '%s' >>'%s'", out, r.loaded))
 	cmd.Stderr = &r.log
+	for _, change := range changes {
+		change(cmd)
+	}
 	var err error
 	r.Process, err = process.Start(cmd)
 	testutil.Require(t, err)

@@ -1,0 +1,110 @@
+package render
+
+import (
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"serf/sim/testutil"
+)
+
+func TestFunctionsOfConsulTemplate(t *testing.T) {
+	t.Setenv("RENDER_DOMAIN", "example.com")
+	for text, want := range map[string]string{
+		`{{range services}}{{.Name}}:{{range service .Name}} {{.Name}}@{{.Port}}{{end}};{{end}}`: "http: http@80 http@81;kept: kept@80;",
+
+		`{{range service "http|passing"}}{{.Port}};{{end}}`:                  "80;81;",
+		`{{range service "http" "passing"}}{{.Port}};{{end}}`:                "80;81;",
+		`{{range service "kept|passing" "optional"}}x{{else}}none{{end}}`:    "none",
+		`{{env "RENDER_DOMAIN"}}[{{env "RENDER_UNSET"}}]`:                    "example.com[]",
+		`{{range members}}{{.Node | replaceAll "_" "-"}};{{end}}`:            "db-1-2;db-1;",
+		`{{replaceAll "." "_" "a.b.c"}} {{or (env "RENDER_UNSET") "other"}}`: "a_b_c other",
+	} {
+		p, err := fillText(t, text)
+		testutil.Require(t, err)
+		testutil.Want(t, text, string(p.text), want)
+	}
+}
+
+func TestServicesWaitsForAFirstServer(t *testing.T) {
+	l, err := layoutOf(t, `{{services}}`)
+	testutil.Require(t, err)
+	_, err = l.fill(t.Context(), lists{"new": {isReady: true, isKept: true}})
+	wantError(t, err, "has no server yet")
+	_, err = parseLayout(t.Context(), "template", `{{services}}`, nil, time.Hour)
+	wantError(t, err, "want at least one -check")
+}
+
+func TestIDsAreUniqueWordsWithoutDots(t *testing.T) {
+	testutil.Want(t, "host name", serverID("my.api", "web-1.example.com"), "my_api-web-1_example_com")
+	testutil.Want(t, "other name", serverID("http", "db 1"), "http-db_1__4e0107b2d7853ed9")
+	names, word := rapid.OneOf(rapid.String(), rapid.StringMatching(`[a._ ]{0,3}`)), regexp.MustCompile(`^[\w-]+$`)
+	rapid.Check(t, func(t *rapid.T) {
+		seen := map[string]bool{}
+		for _, name := range rapid.SliceOfDistinct(names, rapid.ID).Draw(t, "names") {
+			id := serverID("http", name)
+			if seen[id] || !word.MatchString(id) {
+				t.Fatalf("%q has the ID %q", name, id)
+			}
+			seen[id] = true
+		}
+	})
+}
+
+func TestErrorsSayWhatToWriteInstead(t *testing.T) {
+	for text, want := range map[string]string{
+		`{{service "http|any"}}`:             `as in service "http"`,
+		`{{service "http|passing,warning"}}`: `as in service "http"`,
+		`{{"http|any" | service}}`:           `as in service "http"`,
+		`{{service "http@dc1"}}`:             `want service "http"; to select servers by a tag, add -tag=`,
+		`{{service "http~_agent|passing"}}`:  `want service "http"`,
+		`{{service "v2.http"}}`:              `write service "http", and add -tag=KEY=v2`,
+		`{{nodes}}`:                          "instead of nodes: use members",
+		`{{key "x"}}`:                        `use .Tag "KEY" "DEFAULT" or .Number`,
+		`{{gets "/x/*"}}`:                    "no key/value store",
+		`{{nomadService "http"}}`:            `use service "NAME"`,
+		`{{toJSON 1}}`:                       "want service, services, members, env, replaceAll or",
+
+		`{{range service "http"}}{{.ServiceMeta.x}}{{end}}`: "use .Tag",
+		`{{range members}}{{.Name}}{{end}}`:                 "a member has .Node",
+	} {
+		_, err := layoutOf(t, text)
+		wantError(t, err, want)
+	}
+	testutil.Want(t, "advice while waiting", strings.HasSuffix(noServer("v2.api"), "-tag=KEY=v2"), true)
+}
+
+func TestRiskyTemplatesGetAWarning(t *testing.T) {
+	for text, want := range map[string]string{
+		`{{range service "http"}}{{.}}{{else}}x{{end}}`:        `does not run when "http" loses its last server`,
+		`{{$s := service "http"}}{{with $s}}y{{else}}x{{end}}`: `write service "http" "optional"`,
+		`[[range service "http"]][[.]][[end]]`:                 "of -check; actions must be between {{ and }}",
+		`{{members}}`:                                          `does not use the service "http"`,
+		`{{slice (service "http") 0 3}}`:                       "fails with few servers",
+		"{{range service \"http\"}}\u00a0server {{.}};{{end}}": "no-break spaces",
+
+		`{{range service "http" "optional"}}{{.}}{{else}}x{{end}}`: "",
+		`{{if gt (len (service "http")) 3}}y{{else}}x{{end}}`:      "",
+		`{{range services}}{{service .Name}}{{end}}`:               "",
+		"# a\u00a0comment\n{{service \"http\"}}":                   "",
+		`{{range service "http"}}{{.Address}}:{{.Port}}{{end}}`:    "",
+	} {
+		l, err := parseLayout(t.Context(), "template", text, checks{"http": nil}, time.Hour)
+		testutil.Require(t, err)
+		if got := strings.Join(l.warnings, "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got the warnings %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestIPv6WithoutBracketsGetsAWarning(t *testing.T) {
+	for fields, want := range map[string]bool{"{{.Address}}:{{.Port}}": true, "[{{.Address}}]:{{.Port}}": false, "{{.HostPort}}": false} {
+		r := renderer{log: &reporter{w: io.Discard, problems: map[string]*problem{}}}
+		r.accept(fillText(t, `{{range service "http"}}`+fields+`;{{end}}`))
+		testutil.Want(t, fields, strings.Contains(r.log.summary(), "write .HostPort"), want)
+	}
+}

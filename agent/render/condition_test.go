@@ -1,0 +1,71 @@
+package render
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"serf/agent/rpc"
+	"serf/sim/testutil"
+)
+
+// newWatchedSite returns a site whose agent takes reports, and a function that waits for one with
+// a problem. "" waits until the file is current.
+func newWatchedSite(t *testing.T) (_ *site, awaitReport func(problem string)) {
+	var latest atomic.Pointer[[2]string]
+	s := newSite(t, func(c *rpc.ServerConfig) {
+		c.ReportRender = func(_ context.Context, file, problem string) error {
+			latest.Store(&[2]string{file, problem})
+			return nil
+		}
+	})
+	return s, func(problem string) {
+		t.Helper()
+		testutil.Eventually(t, "a report with the problem "+problem, func() bool {
+			r := latest.Load()
+			return r != nil && r[0] == s.options.Out && strings.Contains(r[1], problem) && (problem != "" || r[1] == "")
+		})
+	}
+}
+
+func TestAgentLearnsWhetherTheFileIsCurrent(t *testing.T) {
+	s, awaitReport := newWatchedSite(t)
+	testutil.WriteFile(t, s.options.Template, nodes+inRack+`{{.Port}}{{end}}{{end}}`)
+	s.state.Store("joining")
+	s.start()
+	awaitReport(string(errNoView))
+	s.state.Store("joined")
+	awaitReport("")
+
+	s.c.hasAPI.Store(true)
+	awaitReport("can't evaluate field Port")
+	s.c.hasAPI.Store(false)
+	awaitReport("")
+
+	obstacle := filepath.Join(s.path(".out.tmp"), "x")
+	testutil.Require(t, os.MkdirAll(obstacle, 0o700))
+	s.a.isDrained.Store(true)
+	awaitReport("cannot write")
+	testutil.Require(t, os.Remove(obstacle))
+	awaitReport("")
+}
+
+func TestOlderAgentGetsOneReport(t *testing.T) {
+	s := newSite(t)
+	s.start()
+	accepted := func() uint64 {
+		n, _ := s.agent.Counts()
+		return n
+	}
+	testutil.Eventually(t, "the report is rejected", func() bool { return accepted() >= 2 && s.agent.Clients() == 1 })
+	before := s.a.requests.Load()
+	testutil.Eventually(t, "time passes", func() bool { return s.a.requests.Load() > before+10 })
+	s.a.isDrained.Store(true)
+	s.awaitFile("out", "b c ")
+	testutil.Want(t, "connections", accepted(), 2)
+	s.wantLog("[ERR]", 0)
+	s.wantLog("[WARN]", 0)
+}

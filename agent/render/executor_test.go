@@ -1,0 +1,73 @@
+package render
+
+import (
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+const (
+	endless = `{{range 2000000000}}{{range 2000000000}}{{end}}{{end}}`
+	// inRack begins a branch that only a real member takes.
+	inRack = `{{range members}}{{if .Tag "rack" ""}}`
+)
+
+func TestListContinuesDuringTheTrialOfATemplate(t *testing.T) {
+	for name, template := range map[string]string{"samples": endless, "real lists": inRack + endless + `{{end}}{{end}}`} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.c.hasAPI.Store(true)
+			s.start()
+			s.awaitFile("out", "a b c ")
+			s.edit(template)
+			s.a.isDrained.Store(true)
+			s.awaitFile("out", "b c ")
+			s.b.isDrained.Store(true)
+			s.awaitFile("out", "c ")
+			s.wantLog("read the template", 0)
+		})
+	}
+}
+
+func TestTemplateThatFailsOnRealListsIsNotUsed(t *testing.T) {
+	s := newSite(t)
+	s.c.hasAPI.Store(true)
+	s.start()
+	s.awaitFile("out", "a b c ")
+	s.edit(inRack + `{{.HostPort}}{{end}}{{end}}`)
+	s.awaitStatus("the previous template stays in use: template:")
+	s.a.isDrained.Store(true)
+	s.awaitFile("out", "b c ")
+	s.wantLog("read the template", 0)
+}
+
+func TestEditedTemplateWaitsForItsLists(t *testing.T) {
+	s := newSite(t)
+	s.options.Checks = append(s.options.Checks, "api=none")
+	s.start()
+	s.awaitFile("out", "a b c ")
+	s.edit(`{{range service "api"}}{{.ID}}{{end}}`)
+	s.awaitStatus("the previous template stays in use until")
+	s.a.isDrained.Store(true)
+	s.awaitFile("out", "b c ")
+	s.c.hasAPI.Store(true)
+	s.awaitFile("out", "api-c")
+	s.awaitStatus("(api: 1)")
+}
+
+func TestTemplateThatHasTimedOutIsRetried(t *testing.T) {
+	l, err := layoutOf(t, inRack+endless+`{{end}}{{end}}`)
+	testutil.Require(t, err)
+	l.timeout = moment
+	input, e := testLists(), newExecutor()
+	input[membersKey].servers[0].Tags["rack"] = "r1"
+	for range 2 {
+		e.follow(t.Context(), l, input)
+		if !e.isBusy() {
+			t.Fatal("the template is not executed")
+		}
+		result := <-e.results
+		e.accept(result)
+		wantError(t, result.err, "has not finished")
+	}
+}

@@ -1,0 +1,69 @@
+package render
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func TestSecondCommandThroughALinkIsRejected(t *testing.T) {
+	s := newSite(t)
+	s.start()
+	s.awaitFile("out", "a b c ")
+	link := filepath.Join(t.TempDir(), "link")
+	testutil.Require(t, os.Symlink(s.options.Out, link))
+	_, err := lock(link)
+	wantError(t, err, "another serf render writes")
+}
+
+func TestHiddenFilesLeaveADirectoryThatCaddyImports(t *testing.T) {
+	s := newSite(t)
+	caddyfile, sites := s.path("Caddyfile"), s.path("sites")
+	testutil.Require(t, os.Mkdir(sites, 0o700))
+	s.options.Out = filepath.Join(sites, "web")
+	files := func() (names []string) {
+		entries, err := os.ReadDir(sites)
+		testutil.Require(t, err)
+		for _, e := range entries {
+			names = append(names, e.Name())
+		}
+		return names
+	}
+	testutil.WriteFile(t, caddyfile, "import sites/*.caddy\n")
+	stop := s.start()
+	s.awaitFile("web", "a b c ")
+	testutil.WriteFile(t, caddyfile, ":80 {\n\timport sites/*\n}\n")
+	wantError(t, s.tryStart(), "another serf render writes")
+	stop()
+	testutil.WantList(t, "files", files(), ".web.lock", ".web.serf", "web")
+
+	// The stored servers move, too.
+	s.agent.Close()
+	for _, want := range []string{"b c ", "c "} {
+		s.b.isSick.Store(s.a.isSick.Swap(true))
+		stop = s.start()
+		s.awaitFile("web", want)
+		wantError(t, s.tryStart(), "another serf render writes")
+		stop()
+		testutil.WantList(t, "files", files(), "web")
+	}
+}
+
+func TestHiddenFilesThatCannotMoveGetAWarning(t *testing.T) {
+	dir := t.TempDir()
+	testutil.Require(t, os.Chmod(dir, 0o777))
+	testutil.WriteFile(t, filepath.Join(dir, "Caddyfile"), "import sites/*")
+	out := filepath.Join(dir, "sites", "web")
+	base, risk := hiddenBase(out)
+	testutil.Want(t, "base", base, out)
+	wantError(t, risk, narrowPattern)
+}
+
+func TestReloadThatReadsHiddenFilesGetsAdvice(t *testing.T) {
+	s := newSite(t)
+	s.setReload("echo cannot import .out.lock; false")
+	s.start()
+	s.awaitStatus(narrowPattern)
+}

@@ -1,0 +1,89 @@
+package render
+
+import (
+	"os"
+	"regexp"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+const apiList = `| {{range service "api"}}{{.Node}} {{.HostPort}}{{end}}`
+
+// addAPI runs the command with the service http until it has written its file. The next start also
+// has the service api, which has no server, and the given template.
+func (s *site) addAPI(template string) {
+	stop := s.start()
+	s.awaitFile("out", "a b c ")
+	stop()
+	s.options.Checks = append(s.options.Checks, "api=none")
+	testutil.WriteFile(s.t, s.options.Template, template)
+}
+
+func TestNewServiceDoesNotFreezeTheOthers(t *testing.T) {
+	for template, want := range map[string]string{
+		apiList: "| no-server-yet 127.0.0.1:1",
+		`| {{range service "api"}}{{.HostPort}}{{else}}none{{end}}`:             "| none",
+		`| {{$all := service "api"}}{{if $all}}{{len $all}}{{else}}none{{end}}`: "| none",
+		`| {{range service "api"}}{{.Address}}:80{{end}}`:                       "| ",
+	} {
+		s := newSite(t)
+		s.addAPI(nodes + template)
+		s.start()
+		s.awaitFile("out", "a b c "+want)
+		s.awaitStatus(`[WARN] the service "api" has no server yet`)
+		s.a.isDrained.Store(true)
+		s.awaitFile("out", "b c "+want)
+		s.c.hasAPI.Store(true)
+		s.awaitStatus("(api: 1, http: 2)")
+	}
+}
+
+func TestNewServiceNeedsNoAgent(t *testing.T) {
+	s := newSite(t)
+	s.addAPI(nodes + apiList)
+	s.agent.Close()
+	s.a.isSick.Store(true)
+	s.start()
+	s.awaitFile("out", "b c | no-server-yet 127.0.0.1:1")
+}
+
+func TestNewServiceCanFollowAnUpgrade(t *testing.T) {
+	s := newSite(t)
+	s.addAPI(nodes + apiList)
+	stored, err := os.ReadFile(statePath(s.options.Out))
+	testutil.Require(t, err)
+	earlier := regexp.MustCompile(`,"InFile":\["http"\]`).ReplaceAllString(string(stored), "")
+	testutil.Want(t, "the field was removed", len(earlier) < len(stored), true)
+	testutil.WriteFile(t, statePath(s.options.Out), earlier)
+	s.start()
+	s.awaitFile("out", "a b c | no-server-yet 127.0.0.1:1")
+}
+
+func TestServiceWithoutServersDoesNotReplaceAnother(t *testing.T) {
+	for _, checks := range [][]string{{"api=none"}, {"api=none", "http=none"}} {
+		s := newSite(t)
+		s.addAPI(apiList)
+		s.options.Checks = checks
+		s.start()
+		s.awaitStatus(`[ERR] cannot update`)
+		wantFile(t, s.options.Out, "a b c ")
+	}
+}
+
+func TestFirstBootWaitsForAllServices(t *testing.T) {
+	s := newSite(t)
+	s.options.Checks = append(s.options.Checks, "api=none")
+	testutil.WriteFile(t, s.options.Template, nodes+apiList)
+	testutil.WriteFile(t, s.options.Out, "written by hand")
+	for range 2 {
+		stop := s.start()
+		s.awaitStatus(`has no server yet: no selected member is alive with the tag port_api; if the list may be empty, write service "api" "optional"`)
+		stop()
+		wantFile(t, s.options.Out, "written by hand")
+	}
+	s.wantLog("is listed", 0)
+	s.start()
+	s.c.hasAPI.Store(true)
+	s.awaitFile("out", "a b c | c 127.0.0.1:81")
+}
