@@ -140,6 +140,42 @@ func testNginx(s *site) {
 	tr.awaitServers("web2")
 }
 
+// The template names an application that no server has yet.
+func testSecondApplicationInNginx(s *site) {
+	webs, lb := s.newWebServers(3), s.newBalancer("lb", nginxRecipe)
+	s.start(webs)
+	lb.enable()
+	tr := s.startTraffic(lb.host, allServers)
+	lb.appendTo("/etc/serf/render/nginx.tmpl", `upstream api {
+{{- range service "api"}}
+  server {{.HostPort}};
+{{- end}}
+}
+server { listen 8080; location / { proxy_pass http://api; } }
+`)
+	lb.sh("sed -i 's|-check=|-check=api=/healthz &|' /etc/serf/render/nginx.conf; systemctl restart " + lb.unit)
+	const status = "curl -s -o /dev/null -w '%{http_code}' 127.0.0.1:8080"
+	lb.await(status, "^502$")
+	webs[2].sh("serf tags -set drain_http=disk")
+	tr.awaitServers("web1 web2")
+	webs[0].sh("serf tags -set port_api=80")
+	lb.await(status, "^200$")
+}
+
+func testCaddyImportsADirectory(s *site) {
+	webs, lb := s.newWebServers(2), s.newBalancer("lb", caddyRecipe)
+	lb.sh("cd /etc/caddy; mkdir up.d; sed -i 's|import web.servers|import up.d/*|' Caddyfile")
+	lb.sh("sed -i 's|/web.servers|/up.d/web|' /etc/serf/render/caddy.conf")
+	s.start(webs)
+	lb.enable()
+	tr := s.startTraffic(lb.host, "web1 web2")
+	webs[1].sh("serf tags -set drain_http=disk")
+	tr.awaitServers("web1")
+	tr.stop()
+	lb.sh("systemctl restart caddy")
+	s.startTraffic(lb.host, "web1")
+}
+
 func testHAProxyByDNS(s *site) {
 	webs, lb := s.newWebServers(3), s.newHost("lb")
 	lb.write("/etc/serf/dns.json", `{"dns_addr": "127.0.0.1:7353"}`)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"testing"
@@ -44,7 +45,7 @@ func testPreview(s *site) {
 	lb.expect(s.printed(s.heading, "serf render"), 0, exactly("upstream web {\n  server %s:80;\n}\n", webs[0].Host.Addr))
 }
 
-// Traefik is not a Debian package, so this tests only the file.
+// Traefik is not a Debian package, so this test does without it.
 func testTraefikFile(s *site) {
 	const (
 		file  = "cat /etc/traefik/dynamic/web.toml"
@@ -59,8 +60,36 @@ func testTraefikFile(s *site) {
 	lb.await(file, exactly(entry, webs[1].Host.Addr))
 }
 
+func testTraefik(s *site) {
+	const recipe = "Traefik"
+	program, err := exec.LookPath("traefik")
+	if err != nil {
+		s.Skip(err)
+	}
+	// The hosts do not see /root, where it may be installed.
+	copied := filepath.Join(s.TempDir(), "traefik")
+	testutil.Require(s, exec.Command("sh", "-c", `cp -Ll "$0" "$1" || cp "$0" "$1"`, program, copied).Run())
+	webs, lb := s.newWebServers(3), s.newHost("lb")
+	s.install(recipe, lb)
+	s.start(webs)
+	lb.sh("ln -sf " + copied + " /usr/local/bin/traefik; systemctl start traefik")
+	lb.sh(s.printed(recipe, "systemctl"))
+	tr := s.startTraffic(lb, allServers)
+	webs[2].sh("serf tags -set drain_http=disk")
+	tr.awaitServers("web1 web2")
+	webs[2].sh("service nginx stop")
+	webs[1].setHealthy(false)
+	tr.awaitServers("web1")
+	webs[1].setHealthy(true)
+	tr.awaitServers("web1 web2")
+}
+
 func testOtherLists(s *site) {
 	const (
+		// versions asks each cache in the list, as a client would.
+		versions = `while IFS=: read -r ip port; do
+			printf 'version\r\nquit\r\n' | curl -sS -m 10 telnet://$ip:$port
+		done </etc/memcached.servers | grep -c ^VERSION`
 		caches = "cat /etc/memcached.servers"
 		lookUp = "dig +short @127.0.0.1 web2.cluster.internal"
 		nodes  = "cat /etc/munin/munin-conf.d/serf.conf"
@@ -69,19 +98,27 @@ func testOtherLists(s *site) {
 	webs, app := s.newWebServers(2), s.newHost("app_1")
 	first, second := webs[0].Host.Addr, webs[1].Host.Addr
 	s.install(s.heading, app)
+	for _, h := range webs {
+		h.write("/etc/serf/web.json", `{"tags_file": "/var/lib/serf/tags.json", "checks": ["http=/healthz", "memcached=tcp"]}`)
+	}
 	s.start(webs)
 	for _, h := range webs {
-		h.sh("serf tags -set port_memcached=80") // for a TCP check, nginx is as good
+		h.sh("systemctl start memcached; serf tags -set port_memcached=11211")
 	}
 	app.await("serf members | grep -c port_memcached", "^2\n$")
 	app.write("/etc/dnsmasq.conf", "no-resolv\naddn-hosts=/etc/hosts.serf\n")
 	app.sh("mkdir -p /etc/munin/munin-conf.d; systemctl start dnsmasq")
 	app.sh(s.printed(s.heading, "systemctl"))
-	app.await(caches, exactly("%s:80\n%s:80\n", first, second))
+	app.await(caches, exactly("%s:11211\n%s:11211\n", first, second))
+	app.expect(versions, 0, "^2\n$")
+	webs[0].sh("systemctl stop memcached")
+	app.await(caches, exactly("%s:11211\n", second))
+	webs[0].sh("systemctl start memcached")
+	app.await(versions, "^2\n$")
 
 	// A host that has died is no longer a cache, but keeps its name and its graphs.
 	webs[1].destroy()
-	app.await(caches, exactly("%s:80\n", first))
+	app.await(caches, exactly("%s:11211\n", first))
 	app.await(lookUp, exactly("%s\n", second))
 	app.await(nodes, exactly(node+node+node, "other;app-1", app.Host.Addr, "web;web1", first, "web;web2", second))
 
