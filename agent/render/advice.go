@@ -3,9 +3,12 @@ package render
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
+
+	"serf/agent/journal"
 )
 
 // This file has the errors that say what to write instead, above all in templates that were made
@@ -115,6 +118,19 @@ var errNoChecks = errors.New("services has the names that are given with -check:
 // noServer describes a service that has never had a server.
 func noServer(service string) string {
 	return fmt.Sprintf("the service %q has no server yet: no selected member is alive with the tag port_%[1]s%s", service, tagAdvice(service))
+}
+
+// filterNote shows the values of -tag as they have arrived, or returns "". systemd removes their
+// backslashes, and they then select no server.
+func filterNote(tags map[string]string) string {
+	flags := ""
+	for _, key := range slices.Sorted(maps.Keys(tags)) {
+		flags += " -tag=" + journal.QuoteUnprintable(key+"="+tags[key])
+	}
+	if flags == "" {
+		return ""
+	}
+	return " (members are selected by" + flags + ")"
 }
 
 // tagAdvice returns an addition to an error about a service whose name Consul reads as TAG.NAME.

@@ -39,9 +39,12 @@ func TestServicesWaitsForAFirstServer(t *testing.T) {
 	wantError(t, err, "want at least one -check")
 }
 
-func TestIDsAreUniqueWordsWithoutDots(t *testing.T) {
+func TestIDsDependOnlyOnTheNames(t *testing.T) {
 	testutil.Want(t, "host name", serverID("my.api", "web-1.example.com"), "my_api-web-1_example_com")
 	testutil.Want(t, "other name", serverID("http", "db 1"), "http-db_1__4e0107b2d7853ed9")
+}
+
+func TestIDsAreUniqueWordsWithoutDots(t *testing.T) {
 	names, word := rapid.OneOf(rapid.String(), rapid.StringMatching(`[a._ ]{0,3}`)), regexp.MustCompile(`^[\w-]+$`)
 	rapid.Check(t, func(t *rapid.T) {
 		seen := map[string]bool{}

@@ -40,6 +40,11 @@ func TestAgentLearnsWhetherTheFileIsCurrent(t *testing.T) {
 	s.state.Store("joined")
 	awaitReport("")
 
+	s.state.Store("isolated") // drains no longer arrive
+	awaitReport("doubtful")
+	s.state.Store("joined")
+	awaitReport("")
+
 	s.c.hasAPI.Store(true)
 	awaitReport("can't evaluate field Port")
 	s.c.hasAPI.Store(false)

@@ -241,7 +241,9 @@ func (k *keeper) write(now time.Time) {
 		if k.output.wasEdited {
 			k.log.printf(levelWarn, "another program has changed or removed %s", k.options.Out)
 		}
-		k.log.printf(levelInfo, "wrote %s (%s)", k.options.Out, k.page.summary())
+		if k.output.wasWritten {
+			k.log.printf(levelInfo, "wrote %s (%s)", k.options.Out, k.page.summary())
+		}
 		k.isUnsaved = true // tags may have changed
 		k.reloader.request()
 	case !k.hasStarted:
@@ -267,7 +269,7 @@ func (k *keeper) reportVerdicts() {
 func (k *keeper) condition() condition {
 	c := condition{
 		at: cmp.Or(k.executor.began, time.Now()), status: "preparing " + k.options.Out,
-		isKnown: k.hasStarted, problem: k.log.first("text", "file", "reload"),
+		isKnown: k.hasStarted, problem: k.log.first("text", "file", "reload", "agent"),
 	}
 	if p := k.output.current; p != nil {
 		c.status = fmt.Sprintf("keeping %s (%s)", k.options.Out, p.summary())

@@ -16,6 +16,7 @@ type output struct {
 	current    *page     // what the file has; nil at the start, and after a new template
 	delivered  *page     // as current, but a new template does not reset it
 	wasEdited  bool      // the last update found the text of another program
+	wasWritten bool      // the last update had to write
 	writtenAt  time.Time // of the last attempt
 	comparedAt time.Time
 	err        error // of the last attempt, unless the file is current
@@ -29,7 +30,8 @@ func (o *output) update(now time.Time, p *page) (changed bool) {
 	o.comparedAt, o.err = now, nil
 	o.wasEdited = o.delivered != nil && !o.contains(o.delivered.text)
 	changed = o.wasEdited // the other program may have written the right text, but not reloaded it
-	if !o.contains(p.text) {
+	o.wasWritten = !o.contains(p.text)
+	if o.wasWritten {
 		o.writtenAt = now
 		o.err = file.ReplaceWithMode(o.path, p.text, 0o644)
 		// An error can follow the replacement, when the directory is synced.

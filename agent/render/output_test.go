@@ -56,6 +56,17 @@ func TestTextWrittenByAnotherProgramNeedsAReload(t *testing.T) {
 	testutil.Want(t, "changed again", o.update(time.Now(), pageOf("ab")), false)
 }
 
+func TestTextOfAnotherProgramIsNotLoggedAsWritten(t *testing.T) {
+	s := newSite(t)
+	s.timing.addition = time.Hour
+	s.start()
+	s.awaitLog("wrote")
+	testutil.WriteFile(t, s.options.Out, "b c ")
+	s.a.isDrained.Store(true)
+	s.awaitLog("is not listed")
+	s.wantLog("wrote", 1)
+}
+
 func TestSecondWriterIsReported(t *testing.T) {
 	const warning = "another program has changed"
 	s := newSite(t)

@@ -87,3 +87,10 @@ func TestFirstBootWaitsForAllServices(t *testing.T) {
 	s.c.hasAPI.Store(true)
 	s.awaitFile("out", "a b c | c 127.0.0.1:81")
 }
+
+func TestStatusShowsTheFilterThatSelectsNoServer(t *testing.T) {
+	s := newSite(t)
+	s.options.Tags = map[string]string{"zone": "rd"}
+	s.start()
+	s.awaitStatus(`(members are selected by -tag=zone=rd)`)
+}

@@ -177,6 +177,9 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 // accept takes the result of an execution.
 func (r *renderer) accept(p *page, err error) {
 	r.page, r.err = p, err
+	if _, isUnknown := errors.AsType[unknownList](err); isUnknown && err != errNoView {
+		r.err = fmt.Errorf("%w%s", err, filterNote(r.state.Tags))
+	}
 	if err != nil {
 		return
 	}
@@ -194,7 +197,7 @@ func (r *renderer) accept(p *page, err error) {
 				"if the list may be empty, write %s", name, optionalCall(name))
 		}
 		if p.standIns[name] {
-			missing = fmt.Errorf("%s; the other lists are kept current", noServer(name))
+			missing = fmt.Errorf("%s%s; the other lists are kept current", noServer(name), filterNote(r.state.Tags))
 		}
 		r.log.set("list "+name, levelErr, lost)
 		r.log.set("first "+name, levelWarn, missing)
