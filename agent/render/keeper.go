@@ -259,6 +259,9 @@ func (k *keeper) write(now time.Time) {
 }
 
 func (k *keeper) reportVerdicts() {
+	if time.Since(k.executor.began) < k.timing.tick {
+		return // its page usually follows immediately, and the write must not wait for the log
+	}
 	next := k.page
 	if k.executor.isBusy() {
 		next = nil // it is outdated

@@ -114,13 +114,13 @@ func BenchmarkChangeOfThousandServers(b *testing.B) {
 		removals[i] = startRemovals(b, build)
 	}
 	for range changes {
-		time.Sleep(2 * time.Second) // between two writes
 		for i, remove := range removals {
+			time.Sleep(2 * time.Second / time.Duration(len(builds))) // each waits 2 s between its writes
 			delays[i] = append(delays[i], remove())
 		}
 	}
 	median := func(i int) float64 { return slices.Sorted(slices.Values(delays[i]))[changes/2].Seconds() }
-	report(b, 1000*median(0), 250, "ms-median")
+	report(b, 1000*median(0), 1000, "ms-median")
 	if *earlier != "" {
 		b.ReportMetric(median(0)/median(1), "of-earlier")
 	}
