@@ -102,7 +102,7 @@ func startFleet(b *testing.B) (*fleet, string) {
 }
 
 // BenchmarkChangeOfThousandServers measures from the poll that shows a removal to the new file. With
-// -earlier, it alternates with that build, and reports the ratio of the medians.
+// -earlier, it alternates with that build, and also reports ratios.
 func BenchmarkChangeOfThousandServers(b *testing.B) {
 	const changes = 30
 	builds := []string{process.Ours}
@@ -121,8 +121,10 @@ func BenchmarkChangeOfThousandServers(b *testing.B) {
 	}
 	median := func(i int) float64 { return slices.Sorted(slices.Values(delays[i]))[changes/2].Seconds() }
 	report(b, 1000*median(0), 1000, "ms-median")
+	b.ReportMetric(1000*slices.Min(delays[0]).Seconds(), "ms-fastest") // other programs affect it least
 	if *earlier != "" {
-		b.ReportMetric(median(0)/median(1), "of-earlier")
+		b.ReportMetric(median(0)/median(1), "median/earlier")
+		b.ReportMetric(slices.Min(delays[0]).Seconds()/slices.Min(delays[1]).Seconds(), "fastest/earlier")
 	}
 }
 
