@@ -3,6 +3,7 @@
 package render
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -94,9 +95,8 @@ func TestAgentShowsAStuckList(t *testing.T) {
 	dir := t.TempDir()
 	socket, out, mended := filepath.Join(dir, "http"), filepath.Join(dir, "out"), filepath.Join(dir, "mended")
 	a := process.NewCluster(t).Start(1, process.Ours, portTag, "-http-addr=unix://"+socket)[0]
-	client := http.Client{Transport: &http.Transport{
-		Dial: func(_, _ string) (net.Conn, error) { return net.Dial("unix", socket) }, DisableKeepAlives: true,
-	}}
+	dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", socket) }
+	client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 	await := func(finding, metric string) {
 		t.Helper()
 		process.Eventually(t, "doctor and the metrics", func() error {
