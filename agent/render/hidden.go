@@ -60,7 +60,7 @@ func caddyImportOf(path string) string {
 		if info, err := os.Stat(caddyfile); err != nil || !info.Mode().IsRegular() {
 			continue
 		}
-		text, _ := file.ReadText(caddyfile, templateBytesMax) // without the right to read it, nothing is known
+		text, _ := file.ReadText(caddyfile, templateBytesMax) // empty if it cannot be read
 		for line := range strings.Lines(string(text)) {
 			words := strings.Fields(line)
 			if len(words) < 2 || words[0] != "import" {

@@ -84,7 +84,7 @@ type page struct {
 	results map[query][]server // of the calls so far
 
 	given    map[string][]serverlist.Server // by each list that the template has asked for
-	used     map[string][]server            // those lists as it got them, except empty optional ones
+	used     map[string][]server            // as it got them, except empty optional lists
 	kept     map[string]bool                // the services of which it got the previous list
 	standIns map[string]bool                // the services that it got without a first server
 	badTags  map[badTag]bool

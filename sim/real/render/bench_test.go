@@ -63,7 +63,7 @@ type fleet struct {
 	members    []*eventbus.Member
 	isFlapping atomic.Bool // the last server changes in each poll
 	polls      atomic.Int64
-	removal    atomic.Pointer[chan time.Time] // if set, the next poll lacks a server and sends its time
+	removal    atomic.Pointer[chan time.Time] // gets the time of the poll that removes a server
 }
 
 func (f *fleet) Stats() map[string]map[string]string { return map[string]map[string]string{} }
@@ -101,8 +101,8 @@ func startFleet(b *testing.B) (*fleet, string) {
 	return f, listener.Addr().String()
 }
 
-// BenchmarkChangeOfThousandServers measures from the poll that shows a removal to the new file. With
-// -earlier, it alternates with that build, and also reports ratios.
+// BenchmarkChangeOfThousandServers measures from the poll that shows a removal to the new file.
+// With -earlier, it alternates with that build, and also reports ratios.
 func BenchmarkChangeOfThousandServers(b *testing.B) {
 	const changes = 30
 	builds := []string{process.Ours}
@@ -115,13 +115,13 @@ func BenchmarkChangeOfThousandServers(b *testing.B) {
 	}
 	for range changes {
 		for i, remove := range removals {
-			time.Sleep(2 * time.Second / time.Duration(len(builds))) // each waits 2 s between its writes
+			time.Sleep(2 * time.Second / time.Duration(len(builds))) // writes are 2 s apart
 			delays[i] = append(delays[i], remove())
 		}
 	}
 	median := func(i int) float64 { return slices.Sorted(slices.Values(delays[i]))[changes/2].Seconds() }
 	report(b, 1000*median(0), 1000, "ms-median")
-	b.ReportMetric(1000*slices.Min(delays[0]).Seconds(), "ms-fastest") // other programs affect it least
+	b.ReportMetric(1000*slices.Min(delays[0]).Seconds(), "ms-fastest") // has the least noise
 	if *earlier != "" {
 		b.ReportMetric(median(0)/median(1), "median/earlier")
 		b.ReportMetric(slices.Min(delays[0]).Seconds()/slices.Min(delays[1]).Seconds(), "fastest/earlier")

@@ -42,7 +42,7 @@ func TestListOutlivesTheReaderOfItsLog(t *testing.T) {
 			defer reader.Close()
 			defer writer.Close()
 			fault(reader, writer)
-			repeated := withFlags("-rpc-timeout=20s", "-rpc-timeout=30s") // so that there is a warning
+			repeated := withFlags("-rpc-timeout=20s", "-rpc-timeout=30s") // for a warning
 			r := startRenderer(t, webs[0].RPC, t.TempDir(), "none", repeated, func(cmd *exec.Cmd) { cmd.Stderr = writer })
 			r.awaitList("n1 n2")
 			webs[1].MustRun(t, "tags", "-delete=port_http")
