@@ -2,8 +2,6 @@ package render
 
 import (
 	"bytes"
-	"fmt"
-	"os"
 	"time"
 
 	"serf/agent/file"
@@ -18,6 +16,7 @@ type output struct {
 	current    *page     // what the file has; nil at the start, and after a new template
 	delivered  *page     // as current, but a new template does not reset it
 	wasEdited  bool      // the last update found the text of another program
+	wasWritten bool      // the last update had to write
 	writtenAt  time.Time // of the last attempt
 	comparedAt time.Time
 	err        error // of the last attempt, unless the file is current
@@ -31,7 +30,8 @@ func (o *output) update(now time.Time, p *page) (changed bool) {
 	o.comparedAt, o.err = now, nil
 	o.wasEdited = o.delivered != nil && !o.contains(o.delivered.text)
 	changed = o.wasEdited // the other program may have written the right text, but not reloaded it
-	if !o.contains(p.text) {
+	o.wasWritten = !o.contains(p.text)
+	if o.wasWritten {
 		o.writtenAt = now
 		o.err = file.ReplaceWithMode(o.path, p.text, 0o644)
 		// An error can follow the replacement, when the directory is synced.
@@ -63,18 +63,4 @@ func (o *output) isDue(now time.Time, p *page) bool {
 func (o *output) contains(text []byte) bool {
 	content, err := file.Read(o.path, textBytesMax)
 	return err == nil && bytes.Equal(content, text)
-}
-
-// lock keeps a second command away from the file. Both would use the same temporary file, and one
-// could install what the other has half written.
-func (o *output) lock() (unlock func(), _ error) {
-	f, err := os.OpenFile(hiddenPath(o.path, ".lock"), os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return func() {}, nil // a full disk must not prevent the start, and the writes report it
-	}
-	if !tryLock(f) {
-		_ = f.Close()
-		return nil, fmt.Errorf("another serf render writes %q; want one process for each file", o.path)
-	}
-	return func() { _ = f.Close() }, nil
 }
