@@ -98,12 +98,12 @@ var sweepScenarios = &sweep.Scenarios{
 		"first_report_p90": {As: sweep.NineInTen, Of: "first_report"},
 		"rotation_p90":     {As: sweep.NineInTen, Of: "rotation"},
 		"response_p90":     {As: sweep.NineInTen, Of: "query_response"},
-		"crashes":          {As: sweep.Total},
-		"hosts":            {As: sweep.Total},
-		"events":           {As: sweep.Total},
-		"queries":          {As: sweep.Total},
-		"changes":          {As: sweep.Total},
-		"rotations":        {As: sweep.Total},
+		"crashes":          {As: sweep.Count},
+		"hosts":            {As: sweep.Count},
+		"events":           {As: sweep.Count},
+		"queries":          {As: sweep.Count},
+		"changes":          {As: sweep.Count},
+		"rotations":        {As: sweep.Count},
 	},
 }
 

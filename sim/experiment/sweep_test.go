@@ -275,9 +275,23 @@ func TestSweepPoolsTheSamplesOfAllSeeds(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f, n := figureByKey(reports[0], c.percentile), figureByKey(reports[0], c.count); !(f.Value > 0) || n.Value != 12 {
-			t.Errorf("%s: %s is %v, and %s is %v; want a time and 12", c.scenario, c.percentile, f.Value, c.count, n.Value)
+		if f := figureByKey(reports[0], c.percentile); !(f.Value > 0) {
+			t.Errorf("%s: %s is %v, want a time", c.scenario, c.percentile, f.Value)
 		}
+		// Scripts read the number as a mean, like all other counts.
+		if each, all := figureByKey(reports[0], c.count), figureByKey(reports[0], c.count+"_total"); each.Value != 3 || all.Value != 12 {
+			t.Errorf("%s: %v %s per seed and %v in total, want 3 and 12", c.scenario, each.Value, c.count, all.Value)
+		}
+	}
+}
+
+func TestPooledPercentileKeepsItsInterval(t *testing.T) {
+	_, reports, err := Summarize(bytes.NewReader(runSweep(t, `{"scenario": "crash", "seeds": "1..3", "nodes": 3, "for": "10m"}`)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if f := figureByKey(reports[0], "first_report_p90"); !(f.Low < f.Value && f.Value < f.High) {
+		t.Errorf("%v s, with an interval from %v to %v", f.Value, f.Low, f.High)
 	}
 }
 

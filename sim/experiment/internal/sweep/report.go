@@ -129,6 +129,7 @@ func (s *summary) report(sweep *Sweep, i int) *report.Report {
 	for _, f := range s.order {
 		out.Figures = append(out.Figures, s.figure(f))
 	}
+	out.Figures = append(out.Figures, s.totals()...)
 	for _, d := range s.first.Distributions {
 		pool := s.distributions[d.Name]
 		all := pool.Distribution(d.Name, d.Unit, pool.of).As(d.Key, d.Text)
@@ -145,11 +146,11 @@ func (s *summary) figure(f report.Figure) report.Figure {
 	all := seeds.Figure(f.Name, f.Unit)
 	switch n := float64(len(seeds.Values)); {
 	case how.As == NineInTen && samples != nil && s.seeds > 1:
-		all = samples.NineInTen(f.Name, f.Unit)
+		all = withSpread(samples.NineInTen(f.Name, f.Unit), seeds.Values)
 	case n < 2 && f.Measured():
 		return f
-	case how.As == Total:
-		all = report.Figure{Name: f.Name, Unit: f.Unit, Value: math.Round(all.Value * n)}
+	case how.As == Count:
+		f.Text = f.Label() + ", per seed"
 	case how.As == Mean && samples != nil && samples.count == len(samples.Values):
 		all = samples.Figure(f.Name, f.Unit)
 	case all.Value == 0 && !all.Bounded() && f.Bounded():
@@ -158,6 +159,31 @@ func (s *summary) figure(f report.Figure) report.Figure {
 		all.High = f.High / n
 	}
 	return all.As(f.Key, f.Text).Expect(f.Expected, f.Source)
+}
+
+// withSpread gives a percentile of all samples an interval, from the distances to the percentiles
+// of single seeds. This needs two seeds with enough samples of their own.
+func withSpread(f report.Figure, seeds []float64) report.Figure {
+	if n := len(seeds); n > 1 {
+		var squares float64
+		for _, v := range seeds {
+			squares += float64((v - f.Value) * (v - f.Value))
+		}
+		half := report.Student(n-1) * math.Sqrt(squares/float64(n*(n-1)))
+		f.Low, f.High = max(0, f.Value-half), f.Value+half
+	}
+	return f
+}
+
+// totals returns a further figure for each number of samples: its sum over several seeds.
+func (s *summary) totals() (list []report.Figure) {
+	for _, f := range s.order {
+		if seeds := s.figures[f.Name]; s.pooled[f.Key].As == Count && len(seeds.Values) > 1 {
+			sum := math.Round(seeds.Mean() * float64(len(seeds.Values)))
+			list = append(list, report.Figure{Key: f.Key + "_total", Name: f.Name + ", in all seeds", Text: f.Label() + ", in all seeds", Value: sum})
+		}
+	}
+	return list
 }
 
 // samples returns the values of the distribution with a key, or nil if there is none.

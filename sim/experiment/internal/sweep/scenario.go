@@ -21,7 +21,7 @@ type Scenarios struct {
 // Pooling says how a figure follows from the samples of all seeds.
 type Pooling struct {
 	As Statistic
-	Of string // the key of the distribution with the samples; empty for Total
+	Of string // the key of the distribution with the samples; empty for Count
 }
 
 // Statistic is a way to compute a figure from samples.
@@ -30,16 +30,13 @@ type Statistic int
 const (
 	Mean      Statistic = iota + 1
 	NineInTen           // the 90th percentile
-	Total               // the number of samples
+	Count               // the number of samples: the mean of the seeds, and a further figure for the sum
 )
 
 // label names the statistic on the axis of a chart.
 func (s Statistic) label() string {
-	switch s {
-	case NineInTen:
+	if s == NineInTen {
 		return "90th percentile"
-	case Total:
-		return "total"
 	}
 	return "mean"
 }
