@@ -202,23 +202,20 @@ var conflictChecks = []check{
 		}},
 	{"13", "majority-lets-stay", dropIn, inConflicts,
 		"An agent that wins the vote about its name logs that, and keeps running.", func(t *trial) {
-			a, p := t.cluster()
-			t.causeConflict(a, p, netIP(a.ip))
+			a := t.causeConflict(true)
 			a.awaitOutput("[INFO] serf: majority in name conflict resolution [3 / 3]")
 			t.expect(!a.exited(), "the agent stays", a.stdout.String())
 			a.members()
 		}},
 	{"13", "minority-shuts-down", dropIn, inConflicts,
 		"An agent that loses the vote about its name exits without leaving.", func(t *trial) {
-			a, p := t.cluster()
-			t.causeConflict(a, p, netIP("127.0.0.99"))
+			a := t.causeConflict(false)
 			a.status()
 			t.contains("log", a.stdout.String(), "Shutdown without a Leave")
 		}},
 	{"13", "minority-is-logged", dropIn, inStartMessages,
 		`An agent that loses the vote about its name logs "minority in name conflict resolution, quiting" and the count.`, func(t *trial) {
-			a, p := t.cluster()
-			t.causeConflict(a, p, netIP("127.0.0.99"))
+			a := t.causeConflict(false)
 			a.awaitOutput("minority in name conflict resolution, quiting [0 / 3]")
 		}},
 	{"13", "conflicts-of-others-are-logged", dropIn, inLog,
@@ -231,9 +228,14 @@ var conflictChecks = []check{
 		}},
 }
 
-// causeConflict causes a conflict about the agent's name, in which three members vote for an
-// address.
-func (t *trial) causeConflict(a *agentProc, p *peer, addr []byte) {
+// causeConflict starts an agent, and causes a conflict about its name. Three members vote for its
+// address if it wins, and otherwise for another.
+//
+// The votes must arrive within the timeout of the query, and the ack of the claimant within that of
+// a probe. The local profile allows only 1.6 s and 200 ms, which a busy machine can exceed.
+func (t *trial) causeConflict(wins bool) *agentProc {
+	a, p := t.cluster("-profile=wan")
+	addr := netIP(either(wins, a.ip, "127.0.0.99"))
 	for _, name := range []string{"v2", "v3"} {
 		p.addMember(a, name, tags(nil))
 	}
@@ -243,6 +245,7 @@ func (t *trial) causeConflict(a *agentProc, p *peer, addr []byte) {
 	for _, from := range []string{"p1", "v2", "v3"} {
 		p.send(a, user(serfResponse, response{LTime: q.LTime, ID: q.ID, From: from, Payload: message(serfConflict, v)}))
 	}
+	return a
 }
 
 var coordinateChecks = []check{
