@@ -51,20 +51,38 @@ func serfLogChecks() []check {
 			p.sendLeaveIntent(a, "x", 10)
 			p.send(a, message(typeDead, failureReport{1, "x", "x"}))
 		}),
+		logCheck("6.5", "late-leave", "a leave intent arrives for the failed member x", "EventMemberLeave (forced): x ", func(a *agentProc, p *peer) {
+			p.addMember(a, "x", tags(nil))
+			p.send(a, message(typeDead, failureReport{1, "x", p.name}))
+			a.awaitStatus("x", "failed")
+			p.send(a, user(serfLeave, leaveIntent{LTime: 10, Node: "x"}))
+		}),
+		{"6.3", "return-is-logged", dropIn, inLog,
+			`When a failed member returns, the agent logs "EventMemberJoin" again.`, func(t *trial) {
+				a, p := t.cluster()
+				x := p.silentMember("x", 1)
+				p.send(a, message(typeAlive, x))
+				a.awaitStatus("x", "alive")
+				p.send(a, message(typeDead, failureReport{1, "x", p.name}))
+				a.awaitStatus("x", "failed")
+				x.Incarnation = 2
+				p.send(a, message(typeAlive, x))
+				a.awaitCount("EventMemberJoin: x ", 2)
+			}},
 		logCheck("13", "own-conflict", "another address claims its name", "Node name conflicts with another node at", func(a *agentProc, p *peer) {
 			p.send(a, message(typeAlive, p.silentMember(a.Node, 9)))
 		}),
 		{"10.2", "only-selected-queries-are-delivered", dropIn, inQueries,
-			"A repeated query is delivered once, and one that selects only other members is not delivered.", func(t *trial) {
+			"A repeated query is delivered once, and neither _serf_ping nor one that selects only other members is delivered.", func(t *trial) {
 				a, p := t.cluster()
 				other := p.query(6, 2, "other")
 				other.Filters = [][]byte{message(0, []string{p.name})}
-				for _, q := range []query{p.query(5, 1, "twice"), p.query(5, 1, "twice"), other} {
+				for _, q := range []query{p.query(5, 1, "twice"), p.query(5, 1, "twice"), other, p.query(6, 9, "_serf_ping")} {
 					p.send(a, user(serfQuery, q))
 				}
 				p.awaitHandled(a, 7, 3)
 				a.awaitCount("Received event: query: after", 2)
-				t.equal("deliveries", []int{a.deliveries("query: twice"), a.deliveries("query: other")}, []int{1, 0})
+				t.equal("deliveries", []int{a.deliveries("query: twice"), a.deliveries("query: other"), a.deliveries("query: _serf_ping")}, []int{1, 0, 0})
 			}},
 	}
 }

@@ -187,6 +187,16 @@ var intentChecks = []check{
 			p.await("a later intent", serfIs(serfLeave, func(i leaveIntent) bool { return i.Node == "y" }))
 			p.never("no rebroadcast of a stale intent", isSerf(serfJoin))
 		}},
+	{"6.6", "old-join-intent-does-not-end-leaving", dropIn, inIntents,
+		"After a join intent that is not newer than its leave intent, a member is still listed as leaving.", func(t *trial) {
+			a, p := t.cluster("-profile=wan") // the silent member must not fail meanwhile
+			p.addMember(a, "x", tags(nil))
+			p.sendLeaveIntent(a, "x", 10)
+			p.send(a, user(serfJoin, joinIntent{10, "x"}))
+			p.awaitHandled(a, 5, 1)
+			m, _ := a.member("x")
+			t.equal("status", m.Status, "leaving")
+		}},
 	{"6.5", "old-leave-intent-is-stale", dropIn, inIntents,
 		"A leave intent that is not newer than the member's last intent does not make it leaving.", func(t *trial) {
 			a, p := t.cluster()
