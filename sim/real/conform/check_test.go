@@ -116,6 +116,9 @@ func runCheck(t *testing.T, f family, c check) *trial {
 		tr := newTrial(name, t.TempDir())
 		tr.portsOnly, tr.private = f.portsOnly(c), private
 		tr.attempt(c.run)
+		if tr.failure == "" && c.level != dropIn { // at that level, many agents exit on purpose
+			tr.attempt((*trial).expectSurvival)
+		}
 		expected := difference.timing || listed == (tr.failure != "")
 		switch {
 		case tr.failure != "" && tr.lostSharedAgent():
@@ -130,14 +133,15 @@ func runCheck(t *testing.T, f family, c check) *trial {
 	}
 }
 
-// checkList returns a line for each check: name, subject, statement, level and section, separated
-// by tabs.
-func checkList() string {
+// checkList returns a line for each check, with the first columns of these, separated by tabs: name,
+// subject, statement, level and section.
+func checkList(columns int) string {
 	var lines []string
 	for _, f := range families {
 		for _, c := range f.checks {
 			_, subject := f.subject(c)
-			lines = append(lines, fmt.Sprintf("%s\t%s\t%s\t%s\t%s\n", f.checkName(c), subject, c.statement, c.level, c.section.link()))
+			all := []string{f.checkName(c), subject, c.statement, string(c.level), c.section.link()}
+			lines = append(lines, strings.Join(all[:columns], "\t")+"\n")
 		}
 	}
 	return strings.Join(lines, "")

@@ -13,7 +13,7 @@ import (
 
 func TestListOfChecksIsCurrent(t *testing.T) {
 	const file = "checks.txt"
-	want := checkList()
+	want := checkList(5)
 	if *update {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

@@ -20,13 +20,15 @@ var (
 	levelList   = flag.String("level", "", "levels to check, separated by commas, or all; stops if the trial start fails")
 	sectionList = flag.String("section", "", "headings of the manual to check, separated by commas, such as pings,joins; default: all")
 	knownList   = flag.String("known", "", "file with accepted differences, or debian; default: none")
-	junitFile   = flag.String("junit", "", "write a JUnit report to this file")
-	listChecks  = flag.Bool("list-checks", false, "print name, subject, statement, level and section of every check, tab separated, and exit")
+	listChecks  = flag.Bool("list-checks", false, "print name, subject and statement of every check, tab separated, and exit")
 	update      = flag.Bool("update", false, "rewrite checks.txt")
 )
 
 // otherProgram reports whether -agent names the binary.
 var otherProgram bool
+
+// junitFile is the value of -junit.
+var junitFile string
 
 // isOurs reports whether the binary is known to be this project's.
 func isOurs() bool { return !otherProgram && *knownList == "" || *knownList == "ours" }
@@ -53,6 +55,11 @@ func TestMain(m *testing.M) {
 		process.Ours, otherProgram = path, path != ""
 		return nil
 	})
+	flag.Func("junit", "write a JUnit report to this file", func(path string) error {
+		junitFile = path
+		// The report of an earlier run must not outlast this one, even if the binary is missing.
+		return writeJUnit(path, []verdict{failedStart("The run has not ended; see its output.")})
+	})
 	process.Suite{Parallel: activeMax}.Main(func() int {
 		status, err := run(m)
 		if err != nil {
@@ -65,7 +72,7 @@ func TestMain(m *testing.M) {
 
 func run(m *testing.M) (status int, err error) {
 	if *listChecks {
-		fmt.Print(checkList())
+		fmt.Print(checkList(3))
 		return 0, nil
 	}
 	named := *levelList
@@ -79,10 +86,6 @@ func run(m *testing.M) (status int, err error) {
 	if differences, err = loadDifferences(*knownList); err != nil {
 		return 0, err
 	}
-	// A report of an earlier run must not outlast this one, whatever happens.
-	if err := writeJUnit(*junitFile, []verdict{failedStart("The run has not ended.")}); err != nil {
-		return 0, err
-	}
 	if !isOurs() {
 		// Agents inherit this until they handle the signal; see agentProc.reload.
 		signal.Ignore(syscall.SIGHUP)
@@ -91,7 +94,7 @@ func run(m *testing.M) (status int, err error) {
 		err = trialStart(selected.needsRPC())
 	}
 	if err != nil && *levelList != "" {
-		return 0, errors.Join(err, writeJUnit(*junitFile, []verdict{failedStart(err.Error())}))
+		return 0, errors.Join(err, writeJUnit(junitFile, []verdict{failedStart(err.Error())}))
 	}
 	if err != nil { // go test -run may select checks that need no agent
 		fmt.Fprintln(os.Stderr, err)
@@ -99,7 +102,7 @@ func run(m *testing.M) (status int, err error) {
 	status = m.Run()
 	stopShared()
 	fmt.Print(summary(results.list))
-	if err := writeJUnit(*junitFile, results.list); err != nil || status != 0 {
+	if err := writeJUnit(junitFile, results.list); err != nil || status != 0 {
 		return status, err
 	}
 	return 0, goleak.Find()

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"serf/sim/real/process"
@@ -138,6 +139,36 @@ func TestFailureBeginsWithTheDeathOfTheAgent(t *testing.T) {
 		t.Error(text)
 	}
 	wantTexts(t, text, `Node: "p1", SeqNo: `, "SourceAddr: 127.", "stream: push/pull {Join: true, Nodes: 1")
+}
+
+// A crash closes a stream without a reply, which is all that some checks expect.
+func TestCheckFailsIfItsAgentHasDied(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
+	c := check{at: "1", name: "crash", level: wire, run: func(t *trial) { t.agent().signal(syscall.SIGKILL) }}
+	tr := runCheck(t, families[0], c)
+	defer tr.finish()
+	if v := judge(c, tr); v.outcome != failed || !strings.HasPrefix(v.text, "The agent n1 has died") {
+		t.Errorf("%v: %s", v.outcome, v.text)
+	}
+}
+
+func TestRunThatCannotBeginReplacesTheJUnitReport(t *testing.T) {
+	t.Parallel()
+	for _, mistake := range []string{"-agent=./missing", "-level=wires", "-section=ping", "-known=./missing"} {
+		junit := writeFile(t, "report.xml", "an earlier report")
+		if out, ok := runSuite(t, mistake, "-junit="+junit); ok || readJUnit(t, junit).Suites[0].Failures != 1 {
+			t.Errorf("%s: the run or its report shows a success:\n%s", mistake, out)
+		}
+	}
+}
+
+func TestListOfChecksHasThreeColumns(t *testing.T) {
+	t.Parallel()
+	out, _ := runSuite(t, "-agent="+process.Ours, "-list-checks")
+	if first, _, _ := strings.Cut(out, "\n"); strings.Count(first, "\t") != 2 {
+		t.Errorf("got %q, want a name, a subject and a statement", first)
+	}
 }
 
 func TestChecksOfPortsCannotUseTheInterface(t *testing.T) {

@@ -96,6 +96,20 @@ func (t *trial) deaths() string {
 	return b.String()
 }
 
+// expectSurvival ends the check if an agent has died unexpectedly. A crash also closes a stream and
+// sends no reply, which is all that some checks expect.
+func (t *trial) expectSurvival() {
+	for _, a := range t.agents {
+		if a.exitExpected {
+			continue
+		}
+		if t.portsOnly && !a.acksPing() {
+			_, _ = a.Process.Wait(time.Second) // its ports close just before its exit is known
+		}
+		t.expect(!a.exited(), "the agent keeps running", plain("it has exited"))
+	}
+}
+
 // needsInterface ends a check that is restricted to the gossip ports.
 func (t *trial) needsInterface(what string) {
 	if t.portsOnly {
