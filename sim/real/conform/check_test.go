@@ -133,8 +133,8 @@ func runCheck(t *testing.T, f family, c check) *trial {
 	}
 }
 
-// checkList returns a line for each check, with the first columns of these, separated by tabs: name,
-// subject, statement, level and section.
+// checkList returns a line for each check. It has the first of these columns, separated by tabs:
+// name, subject, statement, level and section.
 func checkList(columns int) string {
 	var lines []string
 	for _, f := range families {

@@ -30,7 +30,7 @@ type Statistic int
 const (
 	Mean      Statistic = iota + 1
 	NineInTen           // the 90th percentile
-	Count               // the number of samples: the mean of the seeds, and a further figure for the sum
+	Count               // the number of samples per seed, with a further figure for the sum
 )
 
 // label names the statistic on the axis of a chart.
