@@ -51,8 +51,8 @@ func (c *Cluster) ReplaceSeeds(now time.Time, literal, resolved []JoinTarget) {
 
 // Leave announces that this member leaves, so that other members do not consider it failed. Done
 // follows when the departure has been gossiped or has timed out. The member remains reachable until
-// the driver stops it. Pending user events are sent first, within BroadcastTimeout. After the
-// member has left, Done follows immediately.
+// the driver stops it. Pending user events, and those of an outage, are sent first, within
+// BroadcastTimeout. After the member has left, Done follows immediately.
 //
 // It returns ErrLeaving during another Leave, and ErrShutdown. In these cases nothing has changed.
 func (c *Cluster) Leave(now time.Time, token Token) error {
@@ -74,6 +74,11 @@ func (c *Cluster) Leave(now time.Time, token Token) error {
 	c.endInput(now)
 	return nil
 }
+
+// SetLeaveDeadline announces when the driver will stop a leave, which may already be in progress.
+// The leave then waits for a peer to take the events of an outage only for as long as it can still
+// end in time. Its other steps may exceed the deadline.
+func (c *Cluster) SetLeaveDeadline(now, deadline time.Time) { c.leave.SetDeadline(now, deadline) }
 
 // ForceLeave changes the status of a failed member to left in the whole cluster. A member that is
 // alive refutes it. With prune, the member is also removed. The member need not be in the local

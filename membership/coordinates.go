@@ -52,7 +52,9 @@ func (c *Cluster) onPinged(now time.Time, e *swim.Event) {
 	case local:
 		c.queries.OnClaimantAck(now, e.Info.Addr)
 		return
-	case failed != nil:
+	}
+	c.leave.OnAck(now, e.Info.Name)
+	if failed != nil {
 		c.reconnect.OnFailedAck(now, failed)
 		return
 	}

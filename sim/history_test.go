@@ -202,6 +202,99 @@ func TestLeaveWaitsUntilAPeerHasFetchedABurst(t *testing.T) {
 	}
 }
 
+// The peer may have been failed for so long that it gets no gossip.
+func TestLeaveHandsOverABurstAfterALongOutage(t *testing.T) {
+	for name, cut := range map[string]func(*World, time.Duration){
+		"pause":    func(w *World, d time.Duration) { w.Freeze(1, d) },
+		"cut link": func(w *World, d time.Duration) { w.Partition(0); w.At(d, w.Heal) },
+	} {
+		for _, burstAt := range []time.Duration{time.Second, 14 * time.Second, 50 * time.Second} {
+			t.Run(fmt.Sprint(name, ", burst after ", burstAt), func(t *testing.T) {
+				w := uncheckedCluster(t, 2)
+				received := countUserEvents(w)
+				end := w.Now() + time.Minute
+				cut(w, time.Minute)
+				w.Run(burstAt)
+				sent := sendBurst(t, w)
+				w.Run(end - w.Now())
+				reported := leaveAndExit(t, w)
+				if lost := sent - received[1]; lost != 0 || reported != 0 {
+					t.Errorf("%d events are lost, and %d are reported", lost, reported)
+				}
+			})
+		}
+	}
+}
+
+func TestLeaveAfterAnOutageEndsBeforeItsDeadline(t *testing.T) {
+	const timeout = 3 * time.Second
+	for _, test := range []struct {
+		heal    time.Duration // after the start of the leave
+		arrives bool
+	}{{0, true}, {time.Second, true}, {1500 * time.Millisecond, true}, {time.Hour, false}} {
+		for _, hosts := range []int{2, 10} {
+			t.Run(fmt.Sprint(hosts, " hosts, link returns after ", test.heal), func(t *testing.T) {
+				w := uncheckedCluster(t, hosts)
+				received := countUserEvents(w)
+				w.Partition(0)
+				w.RunUntil(10*time.Minute, time.Second, func() bool {
+					return !slices.ContainsFunc(w.View(0).Members[1:], func(m *membership.Member) bool {
+						return m.Status != eventbus.StatusFailed
+					})
+				})
+				sent := sendBurst(t, w)
+				w.At(test.heal, w.Heal)
+				must(t, w.hosts[0].command(func(c *membership.Cluster, now time.Time) error {
+					c.SetLeaveDeadline(now, now.Add(timeout))
+					return nil
+				}))
+				w.At(timeout, func() {
+					if w.Up(0) {
+						t.Error("the leave is still in progress")
+					}
+				})
+				reported := leaveAndExit(t, w)
+				lost := sent - slices.Min(received)
+				if (lost == 0) != test.arrives || reported != lost {
+					t.Errorf("%d events are lost, and %d are reported", lost, reported)
+				}
+				if status := w.member(1, 0).Status; status != eventbus.StatusLeft && status != eventbus.StatusFailed {
+					t.Errorf("the peer lists the member as %v", status)
+				}
+			})
+		}
+	}
+}
+
+func TestHandoverReportsABurstThatExceedsTheHistory(t *testing.T) {
+	w := uncheckedCluster(t, 2)
+	received := countUserEvents(w)
+	w.Partition(0)
+	w.Run(time.Minute)
+	sent := 0
+	for sent <= eventbus.DefaultUser().Window {
+		sent += sendBurst(t, w)
+	}
+	w.Heal()
+	reported := leaveAndExit(t, w)
+	if lost := sent - received[1]; lost == 0 || lost > sent/2 || reported < lost {
+		t.Errorf("%d of %d events are lost, and %d are reported", lost, sent, reported)
+	}
+}
+
+func TestRestartedPeerRunsNoOldEventOfAHandover(t *testing.T) {
+	w := uncheckedCluster(t, 2)
+	received := countUserEvents(w)
+	w.Crash(1)
+	w.Run(14 * time.Second)
+	sendBurst(t, w)
+	w.Run(time.Minute)
+	must(t, w.Start(1))
+	if reported := leaveAndExit(t, w); received[1] != 0 || reported != 0 {
+		t.Errorf("the peer has run %d events from before its start, and %d are reported", received[1], reported)
+	}
+}
+
 // Packets arrive again, but a fetch needs a stream.
 func TestLeaveReportsABurstThatNoPeerHasFetched(t *testing.T) {
 	w := uncheckedCluster(t, 3)

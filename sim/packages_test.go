@@ -89,8 +89,9 @@ var packages = map[string]struct {
 		swim`},
 	"membership/internal/join": {pure, `membership/internal/delivery membership/internal/effect
 		membership/internal/env membership/internal/roster membership/snapshot swim`},
-	"membership/internal/leave": {pure, `broadcast membership/internal/delivery membership/internal/effect
-		membership/internal/env membership/internal/roster membership/internal/spread membership/internal/wire`},
+	"membership/internal/leave": {pure, `broadcast eventbus membership/internal/delivery membership/internal/effect
+		membership/internal/env membership/internal/roster membership/internal/spread membership/internal/wire
+		swim`},
 	"membership/internal/parttest": {pure, `broadcast eventbus membership/internal/delivery membership/internal/effect
 		membership/internal/env membership/internal/persist membership/internal/roster membership/internal/spread
 		membership/snapshot swim`},

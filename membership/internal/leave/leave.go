@@ -1,10 +1,11 @@
 // Package leave runs the graceful leave of the local member, and reminds members that seem to be
-// leaving for too long. It holds the step of the leave and both timers. It does not know how
-// intents change the status of a member.
+// leaving for too long. It holds the step of the leave, the handover of events (handover.go) and
+// both timers. It does not know how intents change the status of a member.
 package leave
 
 import (
 	"errors"
+	"net/netip"
 	"time"
 
 	"serf/broadcast"
@@ -14,6 +15,7 @@ import (
 	"serf/membership/internal/roster"
 	"serf/membership/internal/spread"
 	"serf/membership/internal/wire"
+	"serf/swim"
 )
 
 // leaveStep is the progress of the local member's leave.
@@ -26,8 +28,11 @@ const (
 	leavePropagating            // for LeavePropagateDelay, while others gossip it
 )
 
-// Detector is the part of swim.Node that announces the departure.
-type Detector interface{ Leave(now time.Time) }
+// Detector is the part of swim.Node that announces the departure, and contacts a peer before that.
+type Detector interface {
+	Leave(now time.Time)
+	Rejoin(now time.Time, to netip.AddrPort, name string) (swim.Exchange, error)
+}
 
 // Leaver holds the local member's leave, if it is in progress.
 type Leaver struct {
@@ -43,11 +48,25 @@ type Leaver struct {
 	id          broadcast.ID // of the leave intent
 	deadline    int64        // of the step
 	intentErr   error        // why the leave intent was not gossiped
-	eventsUntil int64        // when to stop waiting for pending user events
-	lingeringAt int64        // next FireLingering
+	startedAt   int64
+	lingeringAt int64 // next FireLingering
 
 	expectsPeers bool
+
+	handover handover
+	limits   handoverLimits
+	endBy    int64 // latest deadline of the remaining steps
 }
+
+// handoverLimits keep a handover from making a leave miss the deadline of its driver.
+type handoverLimits struct {
+	wait int64 // when to give up the handover
+	end  int64 // when the leave must end if it has waited for the handover
+}
+
+// firstAckRounds is the number of gossip intervals for which a leave waits for the ack of a member
+// that has failed long ago. It is short, because such a member is usually still down.
+const firstAckRounds = 4
 
 // pendingEventsInterval is how often a leaving member checks whether its user events have been
 // sent.
@@ -61,7 +80,18 @@ var (
 
 // New returns a Leaver for a member that is alive.
 func New(cfg *env.Settings, e *env.Env, node Detector, table *roster.Table, gossip *spread.Sender, events *delivery.Pipeline) Leaver {
-	return Leaver{cfg: cfg, env: e, node: node, table: table, gossip: gossip, events: events, deadline: env.Never, lingeringAt: env.Never}
+	return Leaver{
+		cfg: cfg, env: e, node: node, table: table, gossip: gossip, events: events,
+		deadline: env.Never, lingeringAt: env.Never, endBy: env.Never, limits: handoverLimits{env.Never, env.Never},
+		handover: handover{env: e, node: node, table: table, gossip: gossip, events: events},
+	}
+}
+
+// SetDeadline implements Cluster.SetLeaveDeadline. Of 3 s, the handover gets up to 1.8 s and the
+// departure at least 0.7 s. The rest is a margin for a busy host.
+func (l *Leaver) SetDeadline(now, deadline time.Time) {
+	at, left := l.env.At(now), int64(min(deadline.Sub(now), env.Never/2))
+	l.limits = handoverLimits{wait: min(l.limits.wait, at+left/5*3), end: min(l.limits.end, at+left/6*5)}
 }
 
 // Start starts the leave of a member that is alive, and returns the Lamport time of its intent.
@@ -73,7 +103,7 @@ func (l *Leaver) Start(now time.Time, token effect.Token, joining bool) uint64 {
 	l.env.SetState(env.Leaving)
 	at, timeout := l.env.At(now), int64(l.cfg.BroadcastTimeout)
 	m := l.applyIntent(at)
-	l.step, l.token, l.deadline, l.eventsUntil = leaveIntentQueued, token, at, at+timeout
+	l.step, l.token, l.deadline, l.startedAt = leaveIntentQueued, token, at, at
 	switch {
 	case l.table.OthersAlive(false):
 		l.id, l.intentErr = l.gossip.Track(now, spread.Intents, wire.AppendLeave(nil, m))
@@ -138,15 +168,16 @@ func (l *Leaver) Fire(now time.Time) {
 	}
 	switch l.step {
 	case leaveIntentQueued:
-		if l.awaitsEvents() && at < l.eventsUntil {
+		if until, endBy := l.awaitsEventsUntil(); at < until {
 			// A script sends an event and then stops the agent. The event must get out first.
-			l.deadline = min(l.eventsUntil, at+int64(pendingEventsInterval))
+			l.deadline, l.endBy = min(until, at+int64(pendingEventsInterval)), endBy
+			l.handover.proceed(now)
 			return
 		}
 		if l.intentErr != nil {
 			l.env.Notice(effect.Notice{Kind: effect.NoticeLeaveTimeout, Err: l.intentErr})
 		}
-		l.step, l.deadline = leaveGossiping, at+int64(l.cfg.BroadcastTimeout)
+		l.step, l.deadline = leaveGossiping, min(l.endBy, at+int64(l.cfg.BroadcastTimeout))
 		l.node.Leave(now)
 	case leaveGossiping:
 		l.env.Notice(effect.Notice{Kind: effect.NoticeLeaveTimeout, Err: errLeaveTimeout})
@@ -160,13 +191,22 @@ func (l *Leaver) Fire(now time.Time) {
 	}
 }
 
-// awaitsEvents reports whether local user events still need this member to reach a peer.
-func (l *Leaver) awaitsEvents() bool {
-	awaitsGossip := l.events.Pending()+l.gossip.InFlight(spread.Events) > 0
-	// The link may just have returned after a burst, and no peer fetches from a member that has
-	// left. Members that failed long ago are not gossip targets, and must not delay the leave.
-	awaitsFetch := l.events.HasUnfetched() && l.gossip.HasTarget()
-	return awaitsGossip || awaitsFetch
+// awaitsEventsUntil returns until when local user events delay the departure, or 0 if none needs
+// this member to reach a peer. endBy limits the steps after such a delay.
+func (l *Leaver) awaitsEventsUntil() (until, endBy int64) {
+	until = l.startedAt + int64(l.cfg.BroadcastTimeout)
+	switch {
+	case l.events.Pending() > 0:
+		return until, env.Never
+	case l.handover.isPending():
+		if !l.handover.hasAck && !l.gossip.HasTarget() {
+			until = min(until, l.startedAt+firstAckRounds*int64(l.cfg.GossipInterval))
+		}
+		return min(until, l.limits.wait), l.limits.end
+	case l.gossip.InFlight(spread.Events) > 0:
+		return until, env.Never
+	}
+	return 0, env.Never
 }
 
 // reportLostEvents counts and logs the local events that other members may lack.
@@ -199,7 +239,7 @@ func (l *Leaver) OnLeft(now time.Time) {
 }
 
 func (l *Leaver) beginLeavePropagation(now time.Time) {
-	l.step, l.deadline = leavePropagating, l.env.At(now)+int64(l.cfg.LeavePropagateDelay)
+	l.step, l.deadline = leavePropagating, min(l.endBy, l.env.At(now)+int64(l.cfg.LeavePropagateDelay))
 }
 
 // Stop aborts the leave, and reports the events that are lost with this member.

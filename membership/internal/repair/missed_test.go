@@ -56,3 +56,15 @@ func TestAcksOfPlainMembersAlsoRevealMissedEvents(t *testing.T) {
 	}
 	testutil.Want(t, "reports", len(s.Times("log missed")), 1)
 }
+
+// HashiCorp Serf would accept a handover, and drop all but its latest events.
+func TestPeerWithoutDigestsGetsNoHandover(t *testing.T) {
+	s := newScene(2)
+	s.Node.IsRepaired = true
+	s.Depart(1, false)
+	s.Events.Accept(eventbus.PendingEvent{Name: "e"})
+	s.Events.SendPending(s.Now)
+	testutil.Want(t, "handover after the outage", s.Events.NeedsHandover(), true)
+	s.rp.OnDigest(s.Now, &swim.Event{Info: &swim.Info{Name: "m1"}})
+	testutil.Want(t, "handover after the ack", s.Events.NeedsHandover(), false)
+}

@@ -26,6 +26,14 @@ func (rp *Repairer) WithUserState(now time.Time, s *swim.State) *swim.State {
 	return &with
 }
 
+// WithEvents returns a copy of s whose user state has the encoded events instead of the latest
+// ones.
+func (rp *Repairer) WithEvents(now time.Time, s *swim.State, events []byte) *swim.State {
+	with := *s
+	with.User = rp.syncer.Encode(rp.env.At(now), rp.Clocks(), events)
+	return &with
+}
+
 // MergeStatuses merges the clocks and member statuses of the user state b. joining reports that the
 // peer joins this member. It returns the state for MergeEvents, or nil if b is empty or malformed.
 func (rp *Repairer) MergeStatuses(now time.Time, b []byte, joining bool) *roster.PushPull {

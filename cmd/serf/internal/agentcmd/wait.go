@@ -166,24 +166,25 @@ func (a *agentProcess) onLateSignal(s os.Signal) (forceExit bool) {
 func (a *agentProcess) leave(ctx context.Context) error {
 	a.out.output("Gracefully shutting down agent...")
 	a.notifier.stopping("leaving the cluster", a.config.LeaveTimeout+stopTimeout)
-	ctx, cancel := context.WithCancel(ctx)
+	timeout := time.NewTimer(a.config.LeaveTimeout)
+	defer timeout.Stop()
+	ctx, cancel := context.WithTimeout(ctx, a.config.LeaveTimeout)
 	defer cancel()
 	left := make(chan error, 1)
 	a.discovery.Close() // other agents must not discover one that leaves
 	a.wg.Go(func() { left <- a.agent.Leave(ctx) })
-	timeout := time.NewTimer(a.config.LeaveTimeout)
-	defer timeout.Stop()
 	var done <-chan struct{}
 	for {
 		select {
 		case <-done:
 			return a.agentError()
 		case err := <-left:
-			if errors.Is(err, membership.ErrLeaving) {
+			switch {
+			case errors.Is(err, membership.ErrLeaving):
 				done = a.agent.Done()
-				continue
+			case !errors.Is(err, context.DeadlineExceeded): // which timeout reports
+				return prefixed("Error: ", err)
 			}
-			return prefixed("Error: ", err)
 		case s := <-a.signals:
 			if a.onLateSignal(s) {
 				a.forceExit = true
