@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"bytes"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -14,6 +13,9 @@ import (
 
 	"serf/agent/internal/force"
 	"serf/agent/internal/keystore"
+	"serf/agent/internal/logtext"
+	"serf/agent/journal"
+	"serf/eventbus"
 	"serf/membership"
 )
 
@@ -63,52 +65,81 @@ func judgeInstallation(r *KeyResult) (*KeyResult, error) {
 	return nil, nil
 }
 
-// confirmationLifetime is how long a keyConfirmation counts after its last use.
-const confirmationLifetime = 5 * time.Minute
-
-// keyConfirmation records that members have confirmed the primary key of this agent, in response to
-// its UseKey. The zero value covers no member.
-type keyConfirmation struct {
-	members map[*Member]bool // a member that changes, for example by a restart, gets a new entry
-	term    uint64           // see keystore.Store.Term
-	expires time.Time
-}
-
-// confirmKey returns the record that members have just made key their primary key.
-func confirmKey(keys *keystore.Store, key []byte, members []*Member) keyConfirmation {
-	c := keyConfirmation{members: make(map[*Member]bool), term: keys.Term(), expires: time.Now().Add(confirmationLifetime)}
-	if !bytes.Equal(keys.Ring().Primary(), key) { // a command on another member came later
-		return keyConfirmation{}
-	}
-	for _, m := range members {
-		c.members[m] = true
-	}
-	return c
-}
-
-// extend keeps a confirmation valid, so that a rotation can remove any number of keys.
-func (c *keyConfirmation) extend() {
-	if now := time.Now(); now.Before(c.expires) {
-		c.expires = now.Add(confirmationLifetime)
-	}
-}
-
-// judgeRemoval returns a result and an error if the primary key of one of members is not known: it
-// has responded without its keys, and c does not cover it.
-func (c *keyConfirmation) judgeRemoval(keys *keystore.Store, members []*Member, rings keystore.Rings) (*KeyResult, error) {
-	isValid := time.Now().Before(c.expires) && c.term == keys.Term()
-	result := &KeyResult{NumNodes: len(rings), NumResp: len(rings), Messages: make(map[string]string)}
-	for _, m := range members {
-		ring, responded := rings[m.Name]
-		isConfirmed := isValid && c.members[m]
-		if responded && !ring.Result && !isConfirmed {
-			result.NumErr++
-			result.Messages[m.Name] = "it cannot be asked for so many keys, and may still encrypt with this one"
+// confirmWhereUnknown makes the primary key of this agent that of the members that have responded
+// without their keys. It returns a result and an error unless all of them confirm it.
+//
+// Such a member may still encrypt with the key that is to be removed. It would reject the removal,
+// and the others could no longer decrypt its messages.
+func confirmWhereUnknown(ctx context.Context, a *Agent, rings keystore.Rings) (*KeyResult, error) {
+	var unknown []string
+	for name, ring := range rings {
+		if !ring.Result {
+			unknown = append(unknown, name)
 		}
 	}
-	if result.NumErr == 0 {
+	if len(unknown) == 0 {
 		return nil, nil
 	}
-	return result, errors.New("no key was changed, because older members might be locked out; " +
-		"first make all members use the primary key with serf keys -use on this agent")
+	slices.Sort(unknown)
+	a.log.Printf(journal.Info, "agent", "Confirming the primary key on members that cannot be asked for their keys: %s",
+		logtext.SomeNames(unknown))
+	result := &KeyResult{NumNodes: len(rings), NumResp: len(rings), Messages: make(map[string]string)}
+	for len(unknown) > 0 && len(result.Messages) == 0 {
+		names := unknown[:namesThatFit(unknown)]
+		responses, err := usePrimaryKey(ctx, a, names)
+		if err != nil {
+			return nil, err
+		}
+		noteUnconfirmed(result, names, responses)
+		unknown = unknown[len(names):]
+	}
+	if len(result.Messages) == 0 {
+		return nil, nil
+	}
+	return result, errors.New("no key was removed, because older members have not confirmed the primary key, " +
+		"and might be locked out")
+}
+
+// filterBytesMax limits the names in one query, which also needs room for a key and its sender.
+const filterBytesMax = 512
+
+// namesThatFit returns how many of names fit into one query, and at least 1.
+func namesThatFit(names []string) int {
+	const lengthBytes = 3 // at most, before each name
+	size := 0
+	for i, name := range names {
+		size += lengthBytes + len(name)
+		if size > filterBytesMax {
+			return max(i, 1)
+		}
+	}
+	return len(names)
+}
+
+// usePrimaryKey asks the named members to encrypt with the primary key of this agent, and returns
+// their responses. Other members keep their primary key: a concurrent command may have changed it.
+func usePrimaryKey(ctx context.Context, a *Agent, names []string) (keystore.Rings, error) {
+	responses := make(keystore.Rings)
+	for i := 0; i < keystore.Attempts && len(responses) < len(names); i++ {
+		request := eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: a.Keyring().Primary()})
+		err := queryKeys(ctx, a, QueryParams{Name: eventbus.QueryUseKey, Payload: request, Nodes: names}, responses, len(names))
+		if err != nil {
+			return nil, err
+		}
+	}
+	return responses, nil
+}
+
+// noteUnconfirmed adds those of the named members to r whose responses do not confirm the key.
+func noteUnconfirmed(r *KeyResult, names []string, responses keystore.Rings) {
+	for _, name := range names {
+		switch response, responded := responses[name]; {
+		case !responded:
+			r.NumResp--
+			r.Messages[name] = "no response, so its primary key is not known"
+		case !response.Result && !notWritten().MatchString(response.Message): // the removal reports that file
+			r.NumErr++
+			r.Messages[name] = response.Message
+		}
+	}
 }

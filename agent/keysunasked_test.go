@@ -1,50 +1,52 @@
 package agent
 
 import (
-	"bytes"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"serf/agent/internal/keystore"
-	"serf/agent/journal"
-	"serf/membership"
+	"serf/eventbus"
+	"serf/sim/testutil"
 	"serf/transport/envelope"
 )
 
-func TestConfirmationOfAKeyEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		first, second := bytes.Repeat([]byte{1}, 16), bytes.Repeat([]byte{2}, 16)
-		ring, err := envelope.NewKeyring([][]byte{first, second}, first)
-		if err != nil {
-			t.Fatal(err)
-		}
-		keys := keystore.Open(keystore.Config{Ring: ring, Log: journal.New(journal.Options{})}, nil)
-		defer keys.Close()
-		members := []*Member{{Name: "old"}}
-		c := confirmKey(keys, first, members)
-		allows := func(when string, want bool) {
-			t.Helper()
-			if _, err := c.judgeRemoval(keys, members, keystore.Rings{"old": {}}); (err == nil) != want {
-				t.Errorf("%s: got %v, want a removal: %v", when, err, want)
+func TestRemovalNamesMembersThatDoNotConfirmTheKey(t *testing.T) {
+	r := &KeyResult{NumNodes: 5, NumResp: 5, Messages: make(map[string]string)}
+	noteUnconfirmed(r, []string{"confirms", "full", "lacks", "silent"}, keystore.Rings{
+		"confirms": {Result: true},
+		"full":     {Message: "Failed to write keyring file: no space"},
+		"lacks":    {Message: "Requested key is not in the keyring"},
+	})
+	testutil.Want(t, "responses", r.NumResp, 4)
+	testutil.Want(t, "errors", r.NumErr, 1)
+	testutil.WantList(t, "named members", slices.Sorted(maps.Keys(r.Messages)), "lacks", "silent")
+}
+
+func TestPrimaryKeyIsConfirmedOnManyMembers(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		first, second := []byte("0123456789abcdef"), []byte("fedcba9876543210")
+		started := 0
+		agents := w.cluster(12, func(c *Config) {
+			primary := second
+			if started == 0 {
+				primary = first
 			}
+			c.Keyring, _ = envelope.NewKeyring([][]byte{first, second}, primary)
+			c.Cluster.Swim.Name = strings.Repeat(string(rune('a'+started)), 120)
+			started++
+		})
+		rings := make(keystore.Rings)
+		for i, a := range agents {
+			rings[a.Name()] = eventbus.KeyResponse{Result: i < 2}
 		}
-		for range 3 {
-			time.Sleep(confirmationLifetime - time.Second)
-			allows("during a long rotation", true)
-			c.extend()
+		_, err := confirmWhereUnknown(t.Context(), agents[0], rings)
+		testutil.Require(t, err)
+		for i, a := range agents {
+			// The second member has shown its keys, and keeps its primary key.
+			testutil.Want(t, "uses the key of the first member", slices.Equal(a.Keyring().Primary(), first), i != 1)
 		}
-		time.Sleep(confirmationLifetime)
-		c.extend()
-		allows("after the lifetime and a forced removal", false)
-
-		c = confirmKey(keys, second, members)
-		allows("after a concurrent change", false)
-
-		c = confirmKey(keys, first, members)
-		keys.Apply(membership.KeyChange{Keys: [][]byte{second, first}})
-		keys.Apply(membership.KeyChange{Keys: [][]byte{first, second}})
-		allows("after other commands have changed the key and changed it back", false)
 	})
 }
 

@@ -39,7 +39,6 @@ type Store struct {
 	usage keyUsage
 
 	generation atomic.Uint64 // of ring; stored after it
-	term       atomic.Uint64
 	writes     chan Write
 	stopped    <-chan struct{}
 }
@@ -80,9 +79,6 @@ func (k *Store) Close() {
 // Ring returns the current keys.
 func (k *Store) Ring() *envelope.Keyring { return k.ring.Load() }
 
-// Term returns how often another key has become the primary key.
-func (k *Store) Term() uint64 { return k.term.Load() }
-
 // CountMessage counts one encrypted message in a cluster with the given number of members.
 func (k *Store) CountMessage(members int) { k.usage.add(members) }
 
@@ -111,11 +107,7 @@ func (k *Store) Apply(change membership.KeyChange) (w Write, done bool) {
 	if err != nil {
 		return Write{change.Generation, err}, true
 	}
-	isNewPrimary := !bytes.Equal(k.Ring().Primary(), ring.Primary())
 	k.set(ring)
-	if isNewPrimary {
-		k.term.Add(1)
-	}
 	k.generation.Store(change.Generation)
 	if k.file.Path != "" {
 		go k.await(k.file.Update(), change.Generation)
@@ -175,9 +167,9 @@ func Encode(keys [][]byte) []byte {
 	return b
 }
 
-// collectAttempts is how often members are asked for their keys before their silence prevents a
+// Attempts is how often members are asked for their keys before their silence prevents a
 // change. In a large cluster, some response is often lost.
-const collectAttempts = 2
+const Attempts = 2
 
 // Rings are the keys of members, by their names.
 type Rings = map[string]eventbus.KeyResponse
@@ -189,7 +181,7 @@ func Collect(ctx context.Context, history *views.History, ask func(context.Conte
 		_, responded := rings[m.Name]
 		return views.IsPresent(m) && !responded
 	}
-	for i := 0; i < collectAttempts && slices.ContainsFunc(history.Latest().Members, isMissing); i++ {
+	for i := 0; i < Attempts && slices.ContainsFunc(history.Latest().Members, isMissing); i++ {
 		if err := ask(ctx, rings); err != nil {
 			return nil, err
 		}

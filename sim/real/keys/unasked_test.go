@@ -43,28 +43,20 @@ func TestRemovalSparesAMemberThatCannotBeAsked(t *testing.T) {
 	s, keys := newSite(t, 0), numberedKeys(18)
 	swapped := slices.Concat(keys[1:], keys[:1])
 	ours, theirs := s.startMixed(keys, swapped)
-	refuses := func() {
-		t.Helper()
-		s.keys(ours, "-remove="+keys[1], 1, "n2  it cannot be asked", "serf keys -use on this agent")
-		if got := s.keyring(ours); !slices.Equal(got, keys) {
-			t.Fatalf("got the keys %v, want %v", got, keys)
-		}
+	// The other member still encrypts with the key, and is first given the primary key.
+	s.keys(ours, "-remove="+keys[1], 0)
+	if got := s.keyring(theirs); got[0] != keys[0] || slices.Contains(got, keys[1]) {
+		t.Fatalf("got the keys %v, want %s first, and not %s", got, keys[0], keys[1])
 	}
-	refuses()
 
-	// A tool for configuration management restores the keyring file after the confirmation.
-	s.keys(ours, "-use="+keys[0], 0)
+	// A tool for configuration management restores the keyring file after that removal.
 	theirs.MustRun(t, "leave")
 	_, err := theirs.Wait(process.Timeout)
 	testutil.Require(t, err)
-	s.writeKeyring(theirs, swapped)
+	s.writeKeyring(theirs, slices.Concat(keys[2:], keys[:1]))
 	s.Join(theirs)
 	s.AwaitAgreement()
-	refuses()
-
-	s.keys(ours, "-force -remove="+keys[2], 0)
-	s.keys(ours, "-use="+keys[0], 0)
-	s.keys(ours, "-remove="+keys[1], 0)
+	s.keys(ours, "-remove="+keys[2], 0)
 	s.keys(ours, "-list", 0, keys[0]+"  [2/2]")
 }
 
