@@ -68,6 +68,20 @@ func (w *world) hasNotWaited(a agent) {
 	}
 }
 
+// getsLateLease starts an agent on a host that has routes but no address on its uplink. It assigns
+// the address when the agent waits.
+func (w *world) getsLateLease(routes ...string) {
+	w.Helper()
+	a := w.addUnbound()
+	a.Host.IP("-4 addr flush dev eth0")
+	a.Host.IP(routes...)
+	a.Launch(w)
+	a.AwaitLog(w, "only the loopback interface has an address")
+	a.Host.IP("addr add " + a.Host.Addr + "/16 dev eth0")
+	w.must(a.AwaitReady(w.Context()))
+	w.announcesItsOwnAddress(a)
+}
+
 func TestInterfaces(t *testing.T) {
 	play(t, map[string]func(w *world){
 		"address-on-lo": func(w *world) {
@@ -113,13 +127,33 @@ func TestInterfaces(t *testing.T) {
 			w.announcesItsOwnAddress(a)
 		},
 		"no-default-route": func(w *world) {
+			w.start(1)
 			a := w.addUnbound()
-			a.Host.IP("-4 addr flush dev eth0", "route add 10.3.0.0/16 dev eth0")
+			a.Host.IP("-4 addr flush dev eth0", "addr del 10.1.0.1/16 dev lo", "addr add "+a.Host.Addr+"/32 dev lo",
+				"route add 10.91.0.0/16 dev eth0")
 			a.MustRun(w, "agent", "-validate")
 			a.Launch(w)
+			waiting := a.AwaitLog(w, "Waiting up to 15s for an address: only the loopback interface")
+			a.AwaitLog(w, "EventMemberJoin: "+a.Node+" "+a.Host.Addr)
+			a.Kill()
+			setFlags(a, w.part(waiting.Text, `-advertise=\S+`))
+			w.Join(a)
+			w.hasNotWaited(a)
+			w.cured(a, "-quick")
+		},
+		"source-of-a-route-to-a-subnet": func(w *world) {
+			a := w.addUnbound()
+			a.Host.IP("-4 addr flush dev eth0", "route add 10.3.0.0/16 dev eth0 src 10.1.0.1")
+			a.MustStart(w)
 			a.AwaitLog(w, "EventMemberJoin: "+a.Node+" 10.1.0.1")
 			w.hasNotWaited(a)
 		},
+		"late-lease-with-a-static-route":  func(w *world) { w.getsLateLease("route add 10.3.0.0/16 dev eth0") },
+		"late-lease-with-a-default-route": func(w *world) { w.getsLateLease("route add default dev eth0") },
+		"late-lease-with-a-link-local-address": func(w *world) {
+			w.getsLateLease("addr add 169.254.3.4/16 dev eth0", "route add default dev eth0")
+		},
+		"late-lease-with-a-route-to-lo": func(w *world) { w.getsLateLease("route add default dev lo src 10.1.0.1") },
 		"unreadable": func(w *world) {
 			w.start(1)
 			self, err := os.Executable()

@@ -43,6 +43,25 @@ func TestReload(t *testing.T) {
 			w.must(a.Signal(syscall.SIGHUP))
 			w.awaitTag(a, "v=2")
 		},
+		"new-name-under-systemd": func(w *world) {
+			a := w.Add(process.Ours, "-config-file="+w.file(`{"advertise": "web1.invalid"}`))
+			w.withFile(a, "/etc/hosts", a.Host.Addr+" web1.invalid\n")
+			w.Join(a)
+			checkWith := func(path, content string) {
+				w.withFile(a, path, content)
+				a.Wrapper = append(a.Wrapper, "env", fmt.Sprint("MAINPID=", a.PID()))
+			}
+			status := func(config string) int {
+				return a.Run(w, "agent", "-validate", "-config-file="+w.file(config)).Status
+			}
+			checkWith("/etc/nsswitch.conf", "hosts: files\n")
+			testutil.Want(w, "status with the name in use", status(`{"advertise": "web1.invalid:7946"}`), 0)
+			for _, key := range []string{"bind", "advertise", "http_addr", "dns_addr"} {
+				testutil.Want(w, "status with a new name in "+key, status(`{"`+key+`": "wbe1.invalid:7000"}`), 1)
+			}
+			checkWith("/etc/resolv.conf", "nameserver 127.0.0.1\n")
+			testutil.Want(w, "status without DNS", status(`{"advertise": "web2.invalid"}`), 0)
+		},
 		"lookup-under-systemd": func(w *world) {
 			a := w.Add(process.Ours, "-config-file="+w.file("{}"))
 			w.withFile(a, "/etc/nsswitch.conf", "hosts: files\n")

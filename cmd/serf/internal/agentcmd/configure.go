@@ -91,7 +91,8 @@ func (a *agentProcess) configure() error {
 	}
 	a.ignored = a.source.inputWarnings(c)
 	a.config, a.warnings = c, slices.Concat(warnings, a.source.hostWarnings(c))
-	a.awaitAddress(c, c.AddressTimeout())
+	a.awaitAddress(c.MissingAddress, c.AddressTimeout())
+	a.awaitAddress(func() error { return onlyLoopbackAddress(c) }, loopbackTimeout)
 	if a.resolved, err = c.Resolve(); err != nil {
 		return err
 	}
@@ -113,15 +114,15 @@ func (a *agentProcess) printIgnored() {
 // addressInterval is the time between two checks of the addresses of this host.
 const addressInterval = 200 * time.Millisecond
 
-// awaitAddress waits until this host has the address that c binds to. After the timeout it returns
-// all the same, and the start takes an address of the loopback interface or fails with the reason.
-func (a *agentProcess) awaitAddress(c config.Config, timeout time.Duration) {
-	missing := c.MissingAddress()
+// awaitAddress waits until check finds no address missing. After the timeout it returns all the
+// same, and the start takes an address of the loopback interface or fails with the reason.
+func (a *agentProcess) awaitAddress(check func() error, timeout time.Duration) {
+	missing := check()
 	if missing == nil {
 		return
 	}
 	a.out.output(fmt.Sprintf("Waiting up to %v for an address: %v", timeout, missing))
-	for end := time.Now().Add(timeout); missing != nil && time.Now().Before(end); missing = c.MissingAddress() {
+	for end := time.Now().Add(timeout); missing != nil && time.Now().Before(end); missing = check() {
 		time.Sleep(addressInterval)
 	}
 }

@@ -78,7 +78,7 @@ func (a *agentProcess) tagRisks(next config.Config) []doctor.Check {
 
 // addressRisks returns a risk if the host has lost an address that the agent is bound to.
 func (a *agentProcess) addressRisks(next config.Config) []doctor.Check {
-	if err := withChosenAddress(next).MissingAddress(); err != nil {
+	if err := next.MissingAddress(); err != nil {
 		return []doctor.Check{restartRisk(fmt.Sprintf("with the same settings, the next start may fail: %v", err),
 			"see the manual: reference/doctor.md#addresses")}
 	}

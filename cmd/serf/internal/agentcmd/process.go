@@ -85,6 +85,8 @@ func (a *agentProcess) run(ctx context.Context) int {
 	if err != nil {
 		return a.fail(err)
 	}
+	withdraw := publishHostNames(a.config)
+	defer withdraw()
 	a.printInterface()
 	err, interrupted = a.await(a.start)
 	if interrupted {

@@ -64,7 +64,7 @@ func (s *configSource) reload(applied config.Config) (r reloaded) {
 	}
 	r.resolved, r.err = withoutAddressesInUse(r.config, applied).Resolve()
 	if onlyLookupsFailed(r.err) {
-		// The check before "systemctl reload" cannot tell that a name is new, and has accepted it.
+		// A name server may be down, and the check before "systemctl reload" accepts that.
 		r.notes = append(r.notes, lookupNotes(r.err)...)
 		r.err = nil
 	}

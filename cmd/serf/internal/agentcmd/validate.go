@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"serf/agent/config"
-	"serf/transport"
 )
 
 // Validate checks the configuration and the files it refers to, and prints all errors. The checks
@@ -55,17 +54,17 @@ func (a *agentProcess) checkConfig() error {
 		return errors.Join(err, secretErr, c.CheckFiles())
 	}
 	a.config = c
-	a.awaitAddress(withChosenAddress(c), validateTimeout)
+	a.awaitAddress(c.MissingAddress, validateTimeout)
 	a.resolved, _ = c.Resolve() // Check returns its error
 	check := c.Check()
 	if check == nil {
-		check = withChosenAddress(c).MissingAddress()
+		check = c.MissingAddress()
 	}
 	err = errors.Join(err, check, a.dialSyslog(), a.checkListeners())
 	for _, w := range a.setupWarnings() {
 		a.out.output("Warning: " + w.text)
 	}
-	if a.precedesReload() && onlyLookupsFailed(err) {
+	if a.precedesReload() && onlyLookupsFailed(err) && !hasMistypedName(err, a.namesInUse()) {
 		// A name server that is down must not block a change of tags or handlers.
 		for _, note := range lookupNotes(err) {
 			a.out.output(note)
@@ -76,20 +75,6 @@ func (a *agentProcess) checkConfig() error {
 		return c.Check()
 	}
 	return err
-}
-
-// withChosenAddress returns c with the advertised address that a start would choose now, if any.
-// A start waits for a better address than one of the loopback interface, but then takes that one.
-// So MissingAddress of the result reports only what makes a start fail.
-func withChosenAddress(c config.Config) config.Config {
-	resolved, err := c.Resolve()
-	if err != nil || c.Advertise != "" {
-		return c
-	}
-	if addr, err := transport.AdvertiseAddr(resolved.Bind); err == nil {
-		c.Advertise = addr.String()
-	}
-	return c
 }
 
 // precedesReload reports whether systemd runs this check before a reload, as the user of the agent.
