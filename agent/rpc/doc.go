@@ -21,9 +21,10 @@
 // the handler for records only then. The last record of a query has the type "done". After the
 // reply to stop, no record of that stream or monitor follows.
 //
-// Clients of HashiCorp Serf drop acks and responses that arrive in a burst, or directly before
-// "done". The server therefore sends at most 32 in 10 ms, and waits 100 ms after the last one.
-// [Client] drops none, and avoids these delays with the field NoDelay in its queries.
+// Clients of HashiCorp Serf drop acks and responses that arrive early, in a burst, or directly
+// before "done". The server therefore waits 60 ms before the first one, sends at most 32 in 10 ms,
+// and waits 100 ms after the last one. [Client] drops none, and avoids these delays with the field
+// NoDelay in its queries.
 //
 // # Order
 //

@@ -56,6 +56,9 @@ func (c *conn) runQuery(seq uint64, q queryRequest) error {
 	}
 	c.start(seq, control.SendQuery, &c.stats.queries, func(ctx context.Context) error {
 		defer answers.Close()
+		if !q.NoDelay {
+			_ = await(ctx, nil, firstAnswerDelay-firstRecordDelay) // sendAnswers checks ctx
+		}
 		return c.sendAnswers(ctx, seq, answers, q.NoDelay)
 	})
 	return nil
@@ -65,6 +68,9 @@ func (c *conn) runQuery(seq uint64, q queryRequest) error {
 // and whose queries end only at the timeout. The records of a query are therefore delayed, unless
 // the client has set NoDelay.
 const (
+	// firstAnswerDelay is the minimum time between the reply and the first record. The C++ library
+	// serf-cpp reads for up to 50 ms before it listens for records, and drops earlier ones.
+	firstAnswerDelay = 60 * time.Millisecond
 	// doneDelay is the minimum time between the last ack or response and the record "done". These
 	// clients drop what they have not handled when it arrives.
 	doneDelay = 100 * time.Millisecond

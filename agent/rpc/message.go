@@ -111,7 +111,7 @@ type queryRequest struct {
 	Name        string
 	Payload     []byte
 	WaitFull    bool `codec:",omitempty"`
-	// NoDelay is set by clients that drop no records, and need neither doneDelay nor batchDelay.
+	// NoDelay is set by clients that drop no records, and need none of the delays of a query.
 	NoDelay bool `codec:",omitempty"`
 }
 

@@ -489,7 +489,7 @@ func TestRecordsFollowReplyWithDelay(t *testing.T) {
 	log := journal.New(journal.Options{})
 	log.Printf(journal.Err, "x", "remembered")
 	bubble(t, ServerConfig{Log: log}, backend, func(t *testing.T, ln *pipeListener) {
-		for i, request := range [][]byte{streamOf(2, "*"), monitorOf(2, "err"), requestOf("query", 2, encode(queryRequest{}))} {
+		for i, request := range [][]byte{streamOf(2, "*"), monitorOf(2, "err"), requestOf("query", 2, encode(queryRequest{NoDelay: true}))} {
 			nc, r := bubbleClient(t, ln, fmt.Sprintf("10.0.0.1:%d", i+1))
 			send(t, nc, request)
 			r.header(t)
@@ -516,7 +516,7 @@ func TestDoneFollowsTheLastResponseWithDelay(t *testing.T) {
 		{"ack", queryRequest{}, []agent.Reply{{Kind: agent.ReplyAck, From: "a"}}, doneDelay},
 		{"response", queryRequest{}, []agent.Reply{{Kind: agent.ReplyResponse, From: "a"}}, doneDelay},
 		{"NoDelay", queryRequest{NoDelay: true}, []agent.Reply{{Kind: agent.ReplyResponse, From: "a"}}, 0},
-		{"no replies", queryRequest{}, nil, firstRecordDelay},
+		{"no replies", queryRequest{}, nil, firstAnswerDelay},
 	} {
 		backend := &fakeBackend{query: func(eventbus.QueryParams) (Answers, error) { return answered(tt.replies...), nil }}
 		bubble(t, ServerConfig{}, backend, func(t *testing.T, ln *pipeListener) {
@@ -532,6 +532,26 @@ func TestDoneFollowsTheLastResponseWithDelay(t *testing.T) {
 			r.body(t)
 			if got := time.Since(last); got != tt.want {
 				t.Errorf("%s: done after %v, want %v", tt.name, got, tt.want)
+			}
+		})
+	}
+}
+
+// The C++ library serf-cpp drops the records of the first 50 ms.
+func TestFirstRecordOfAQueryWaitsForSlowClients(t *testing.T) {
+	backend := &fakeBackend{query: func(eventbus.QueryParams) (Answers, error) {
+		return answered(agent.Reply{Kind: agent.ReplyAck, From: "a"}), nil
+	}}
+	for noDelay, want := range map[bool]time.Duration{false: 60 * time.Millisecond, true: firstRecordDelay} {
+		bubble(t, ServerConfig{}, backend, func(t *testing.T, ln *pipeListener) {
+			nc, r := bubbleClient(t, ln, "10.0.0.1:1")
+			send(t, nc, requestOf("query", 2, encode(queryRequest{NoDelay: noDelay})))
+			r.header(t)
+			replied := time.Now()
+			r.header(t)
+			r.body(t)
+			if got := time.Since(replied); got != want {
+				t.Errorf("NoDelay %v: first record after %v, want %v", noDelay, got, want)
 			}
 		})
 	}
