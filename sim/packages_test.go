@@ -177,16 +177,17 @@ var packages = map[string]struct {
 	"agent/telemetry": {plain, "agent agent/journal"},
 	"agent/typo":      {plain, ""},
 
-	"cmd/serf":                   {plain, "agent/... cmd/serf/internal/... eventbus transport/sockerr membership/..."},
+	"cmd/internal/blocking":      {plain, ""},
+	"cmd/serf":                   {plain, "agent/... cmd/internal/blocking cmd/serf/internal/... eventbus transport/sockerr membership/..."},
 	"cmd/serf/demo":              {plain, "transport/sockerr sim/real/process"},
 	"cmd/serf/dist":              {plain, ""},
 	"cmd/serf/dist/release":      {plain, ""},
 	"cmd/serf/internal/agentcmd": {plain, "agent/... cmd/serf/internal/display eventbus transport transport/envelope transport/sockerr membership/..."},
 	"cmd/serf/internal/display":  {plain, "agent/rpc"},
 	"cmd/serf/internal/sshkey":   {plain, "agent/file agent/journal"},
-	"cmd/serf/internal/watch":    {plain, "agent agent/journal agent/rpc cmd/serf/internal/display"},
+	"cmd/serf/internal/watch":    {plain, "agent agent/journal agent/rpc cmd/internal/blocking cmd/serf/internal/display"},
 	"cmd/serfsim": {plain, `agent/config agent/journal eventbus membership sim sim/chart sim/experiment swim
-		transport/envelope`},
+		cmd/internal/blocking transport/envelope`},
 
 	"sim":                  {plain, "broadcast eventbus membership/... sim/internal/checker swim/... transport/envelope"},
 	"sim/internal/checker": {plain, "eventbus membership membership/lamport swim"},

@@ -12,6 +12,8 @@ import (
 	"sync"
 
 	"github.com/urfave/cli/v2"
+
+	"serf/cmd/internal/blocking"
 )
 
 // Exit statuses of failed commands.
@@ -23,8 +25,8 @@ const (
 // run executes the command line args and returns the exit status. For all commands, it reports
 // output that could not be written, and prints hints at the end.
 func (p *program) run(ctx context.Context, args []string) int {
-	out := &checkedWriter{w: p.stdout}
-	p.stdout = out
+	out := &checkedWriter{w: blocking.Writer(p.stdout)}
+	p.stdout, p.stderr = out, blocking.Writer(p.stderr)
 	status := p.dispatch(ctx, args)
 	if err := out.failure(); err != nil {
 		p.reportCrash(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/cmd/internal/blocking"
 	"serf/cmd/serf/internal/display"
 )
 
@@ -37,7 +38,7 @@ func (c *checkedWriter) Write(b []byte) (int, error) {
 
 // Stat describes the file that w writes to. It returns an error if there is none.
 func (c *checkedWriter) Stat() (fs.FileInfo, error) {
-	if f, ok := c.w.(*os.File); ok {
+	if f := blocking.File(c.w); f != nil {
 		return f.Stat()
 	}
 	return nil, errors.ErrUnsupported
@@ -61,8 +62,8 @@ func unchecked(w io.Writer) io.Writer {
 
 // isTerminal reports whether w is a terminal.
 func isTerminal(w io.Writer) bool {
-	f, ok := unchecked(w).(*os.File)
-	if !ok {
+	f := blocking.File(unchecked(w))
+	if f == nil {
 		return false
 	}
 	info, err := f.Stat()

@@ -5,16 +5,17 @@ package main
 import (
 	"errors"
 	"io"
-	"os"
 
 	"golang.org/x/sys/unix"
+
+	"serf/cmd/internal/blocking"
 )
 
 // readerGone returns a channel that is closed when w is a pipe without a reader. A
 // write would fail, but a command that waits may write much later.
 func readerGone(w io.Writer) <-chan struct{} {
-	f, ok := unchecked(w).(*os.File)
-	if !ok {
+	f := blocking.File(unchecked(w))
+	if f == nil {
 		return nil
 	}
 	gone := make(chan struct{})

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"serf/cmd/internal/blocking"
 )
 
 // Control characters that are keys.
@@ -32,7 +34,8 @@ var defaultSize = size{80, 24}
 
 // Terminal is a terminal that Screen uses.
 type Terminal struct {
-	in, out           *os.File
+	in                *os.File
+	out               io.Writer // a terminal
 	colour            bool
 	keys              chan byte
 	signals           chan os.Signal
@@ -48,14 +51,14 @@ type Terminal struct {
 // NewTerminal returns the terminal of a command with these streams. It returns nil if out is not a
 // terminal.
 func NewTerminal(in io.Reader, out io.Writer, colour bool) *Terminal {
-	file, ok := out.(*os.File)
-	if !ok {
+	file := blocking.File(out)
+	if file == nil {
 		return nil
 	}
 	if _, err := windowSize(file); err != nil {
 		return nil
 	}
-	t := &Terminal{out: file, colour: colour, keys: make(chan byte), signals: make(chan os.Signal, 8)}
+	t := &Terminal{out: out, colour: colour, keys: make(chan byte), signals: make(chan os.Signal, 8)}
 	t.in, _ = in.(*os.File)
 	return t
 }
@@ -137,7 +140,7 @@ func (t *Terminal) readKeys() {
 }
 
 func (t *Terminal) size() size {
-	window, err := windowSize(t.out)
+	window, err := windowSize(blocking.File(t.out))
 	if err != nil || window.width <= 0 || window.height <= 0 {
 		return defaultSize
 	}
@@ -146,8 +149,7 @@ func (t *Terminal) size() size {
 
 // Columns returns the width of the terminal that out is, or 0 if that is not known.
 func Columns(out io.Writer) int {
-	f, _ := out.(*os.File)
-	window, _ := windowSize(f) // zero after an error, as for a nil file
+	window, _ := windowSize(blocking.File(out)) // zero after an error, as for a nil file
 	return window.width
 }
 
