@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/cmd/internal/blocking"
 	"serf/sim/experiment"
 )
 
@@ -24,7 +25,7 @@ func main() {
 	ballast := make([]byte, ballastBytes)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second interrupt ends the program immediately
-	status := run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
+	status := run(ctx, os.Args[1:], os.Stdin, blocking.Writer(os.Stdout), os.Stderr)
 	stop()
 	runtime.KeepAlive(ballast)
 	os.Exit(status)
