@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"serf/agent/file"
 	"serf/agent/internal/addrlist"
 )
 
@@ -51,7 +52,11 @@ func FromEnv(getenv func(name string) string) (Environment, error) {
 	env := Environment{Values: make(Layer)}
 	var errs []error
 	for _, name := range []string{envConfigFile, envConfigDir} {
-		paths, err := parseList(getenv(name), false)
+		text := getenv(name)
+		if strings.HasPrefix(strings.TrimSpace(text), "{") {
+			text = file.Redact(text) // the parts of a configuration would look like paths
+		}
+		paths, err := parseList(text, false)
 		env.Paths, errs = append(env.Paths, paths...), append(errs, envError(name, err))
 	}
 	for _, k := range keys {

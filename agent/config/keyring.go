@@ -3,6 +3,7 @@ package config
 import (
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"strings"
@@ -26,6 +27,8 @@ func (c Config) LoadKeys(key []byte) (keys [][]byte, create bool, err error) {
 		return nil, false, nil
 	case c.KeyringFile == "":
 		return [][]byte{key}, false, nil
+	case c.KeyringFile == file.Redacted:
+		return nil, false, fmt.Errorf("invalid %s: %s", keyNamed("keyring_file").displayName(), file.Redacted)
 	case key != nil && !exists(c.KeyringFile):
 		return [][]byte{key}, true, nil
 	case key != nil && !c.EncryptKeySeeds:

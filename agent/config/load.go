@@ -19,8 +19,12 @@ const FileBytesMax = 8 << 20
 // of the environment and the command line, onto Default. In a directory, it reads the files whose
 // names end in ".json", in the byte order of their names, and no subdirectories. It skips the
 // keyring file, the tags file and the snapshot there. The error has a part for each file that
-// cannot be read or decoded.
+// cannot be read or decoded. A secret in place of a path is replaced by file.Redacted.
 func Load(paths []string, overrides ...Layer) (Config, error) {
+	overrides = slices.Clone(overrides)
+	for i, l := range overrides {
+		overrides[i] = l.redacted()
+	}
 	inputs, ignored := withoutOwnFiles(readConfigs(paths), overrides)
 	var errs []error
 	for _, f := range inputs {
@@ -52,6 +56,7 @@ type configFile struct {
 // readConfigs reads the files and directories at paths.
 func readConfigs(paths []string) (inputs []configFile) {
 	for _, path := range paths {
+		path = file.Redact(path) // it may be the configuration itself, with its secrets
 		files, err := filesOf(path)
 		if err != nil {
 			inputs = append(inputs, configFile{path: path, err: err})
@@ -110,7 +115,7 @@ func readConfig(path string) (Layer, []string, error) {
 	if err != nil {
 		return nil, nil, scriptError("Error decoding '%s': %w", path, err)
 	}
-	return l, ignoredText(path, content), nil
+	return l.redacted(), ignoredText(path, content), nil
 }
 
 // readError returns the error for a path that cannot be read. It always looks like an error of

@@ -149,7 +149,7 @@ func (s *Secrets) read(path string) (string, error) {
 	if value, known := s.pipes[path]; known {
 		return value, nil
 	}
-	content, err := file.ReadText(path, secretBytesMax)
+	content, err := file.ReadText(file.RedactToken(path), secretBytesMax)
 	if err != nil {
 		return "", err
 	}

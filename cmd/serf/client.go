@@ -140,7 +140,7 @@ func (p *program) rpcAuth(c *cli.Context, addr string) (string, error) {
 	token, path := c.String("rpc-auth"), c.String("rpc-auth-file")
 	name := "-rpc-auth and -rpc-auth-file"
 	if !c.IsSet("rpc-auth") && !c.IsSet("rpc-auth-file") {
-		token, path = p.getenv("SERF_RPC_AUTH"), p.getenv("SERF_RPC_AUTH_FILE")
+		token, path = p.getenv("SERF_RPC_AUTH"), p.variable("rpc-auth-file")
 		name = "SERF_RPC_AUTH and SERF_RPC_AUTH_FILE"
 		if token == "" && path == "" && p.isAgentAddr(addr) {
 			return p.agentToken(), nil
@@ -204,7 +204,7 @@ func (p *program) setting(c *cli.Context, flag, fallback string) string {
 	if c.IsSet(flag) {
 		return c.String(flag)
 	}
-	return cmp.Or(p.getenv(variableOf(flag)), fallback)
+	return cmp.Or(p.variable(flag), fallback)
 }
 
 // variableOf returns the environment variable of a connection flag.

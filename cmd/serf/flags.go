@@ -70,7 +70,10 @@ func parse(ctx context.Context, command *cli.Command, args []string) (*cli.Conte
 		args = flagsFirst(set, args)
 	}
 	if err := set.Parse(args); err != nil {
-		return nil, usageError{err}
+		return nil, usageError{redactParseError(err)}
+	}
+	if command.Name != "agent" {
+		redactFlags(set)
 	}
 	c := cli.NewContext(nil, set, nil)
 	c.Context, c.Command = ctx, command

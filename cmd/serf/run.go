@@ -193,7 +193,7 @@ func parseBatch(c *cli.Context) (size func(members int) int, err error) {
 }
 
 func (p *program) newSigner(identity string) *sshkey.Signer {
-	identity, home := cmp.Or(identity, p.getenv("SERF_IDENTITY")), cmp.Or(p.getenv("HOME"), p.getenv("USERPROFILE"))
+	identity, home := cmp.Or(identity, p.variable("identity")), cmp.Or(p.getenv("HOME"), p.getenv("USERPROFILE"))
 	if rest, ok := strings.CutPrefix(identity, "~/"); ok && home != "" { // as in -i=~/key
 		identity = filepath.Join(home, rest)
 	}
@@ -290,8 +290,10 @@ func (p *program) runExit(out *runOutput, err error) error {
 func (p *program) describeRunError(err error) (text string, cause error) {
 	if e, ok := errors.AsType[*sshkey.SignError](err); ok {
 		switch {
-		case e.Text == sshkey.NotAFile:
+		case e.Text == sshkey.NotAFile || e.Text == sshkey.NotAPath:
 			p.hint("pass the file of a key, or pipe the key into 'ssh-add -' and omit -i and SERF_IDENTITY")
+		case strings.Contains(e.Text, "No user exists for uid"):
+			p.hint("ssh-keygen needs an account for this user ID; add it to /etc/passwd, or run the container as a user that it has")
 		case strings.Contains(e.Text, "passphrase"):
 			p.hint("use ssh-add to load the key into ssh-agent, or type its passphrase on a terminal")
 		}

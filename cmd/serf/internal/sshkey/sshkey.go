@@ -38,6 +38,9 @@ var ErrNoKeygen = errors.New("ssh-keygen is not in PATH")
 // ssh-keygen opens a key several times.
 const NotAFile = "not a regular file"
 
+// NotAPath is the text of a SignError for an Identity that is file.Redacted.
+const NotAPath = "its value looks like a key, and not like the path of a file"
+
 // SignError is a failure of ssh-keygen.
 type SignError struct {
 	Key  string // its file, or a description
@@ -193,6 +196,9 @@ func newKey(name string, public ssh.PublicKey) Key {
 
 // Sign implements run.Signer. The error is ErrNoKeygen or a *SignError.
 func (s *Signer) Sign(ctx context.Context, fingerprint, namespace string, message []byte) ([]byte, error) {
+	if s.Identity == file.Redacted {
+		return nil, &SignError{Key: "-identity or SERF_IDENTITY", Text: NotAPath}
+	}
 	if info, err := os.Stat(s.Identity); err == nil && !info.Mode().IsRegular() {
 		return nil, &SignError{Key: s.Identity, Text: NotAFile}
 	}

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"errors"
+	"flag"
+	"strconv"
+	"strings"
+
+	"serf/agent/file"
+)
+
+// This file replaces a secret that a command got instead of the path of its file. That happens
+// before the value is used, so that no error or hint can quote it. Package config does the same for
+// the settings of an agent.
+
+// secretPaths has the flags that name a file with a secret or a certificate. Some have a variable.
+var secretPaths = map[string]func(path string) string{
+	"identity": file.Redact, "i": file.Redact, "key-file": file.Redact, "rpc-auth-file": file.RedactToken,
+	"rpc-tls-ca": file.Redact, "rpc-tls-cert": file.Redact, "rpc-tls-key": file.Redact,
+}
+
+// redactFlags replaces the secrets in the parsed flags of a command other than agent.
+func redactFlags(set *flag.FlagSet) {
+	set.Visit(func(f *flag.Flag) {
+		if redact := secretPaths[f.Name]; redact != nil {
+			_ = f.Value.Set(redact(f.Value.String())) // a text flag accepts any value
+		}
+	})
+}
+
+// variable returns the value of the environment variable of a flag, without a secret in place of a
+// path.
+func (p *program) variable(flag string) string {
+	value := p.getenv(variableOf(flag))
+	if redact := secretPaths[flag]; redact != nil {
+		return redact(value)
+	}
+	return value
+}
+
+// redactParseError returns err, an error of the flag parser, without a key that it quotes.
+func redactParseError(err error) error {
+	text := err.Error()
+	// Such a key begins with dashes, so it is read as a flag if its own flag is missing or empty.
+	if strings.Contains(text, "PRIVATE KEY") {
+		return errors.New("bad flag syntax: an argument looks like a private key; pass the path of its file")
+	}
+	// The key was given to the wrong flag, as in "serf keys -list=KEY".
+	_, rest, _ := strings.Cut(text, " value ")
+	quoted, _ := strconv.QuotedPrefix(rest)
+	if value, _ := strconv.Unquote(quoted); file.Redact(value) != value {
+		return errors.New(strings.ReplaceAll(text, quoted, "<hidden: looks like a secret>"))
+	}
+	return err
+}
