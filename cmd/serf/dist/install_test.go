@@ -51,12 +51,17 @@ func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 				echo ARGS=-template=` + tt.prefix + `/share/serf/render/nginx.tmpl -check=http=none -out=/root/list >/etc/serf/render/web.conf
 				systemctl enable --now serf-render@web`)
 			h.waitFor("grep 10.0.0.1:80 /root/list")
+			h.run("rm -f /bin/kill; systemctl reload serf serf-render@web") // as without procps
+			h.waitFor("journalctl --unit=serf | grep 'Reloading configuration'")
 
 			// The files that the unit and the manual name exist, except the one for macOS.
 			h.run(strings.ReplaceAll(`
 				grep -ohE '/usr(/local)?/(lib|share|share/doc)/serf/[a-z./-]*[a-z]' PREFIX/share/doc/serf/*.md \
 					PREFIX/lib/systemd/system/serf.service | grep -v serf.plist >/root/named
 				xargs ls </root/named`, "PREFIX", tt.prefix))
+
+			h.run(strings.ReplaceAll(testutil.ManualExample(t, page, "sudo systemctl stop"), "sudo ", ""))
+			h.run(`test -z "$(find /etc/systemd -name 'serf*.service'; systemctl list-units --no-legend --state=active 'serf*.service')"`)
 		})
 	}
 }
