@@ -129,7 +129,8 @@ var packages = map[string]struct {
 	"agent/internal/app": {timed, `agent/internal/logtext agent/internal/netaddr agent/internal/updates agent/journal
 		eventbus membership swim`},
 	"agent/internal/joiner": {timed, `agent/internal/addrlist agent/internal/diag agent/internal/logtext
-		agent/internal/netaddr agent/internal/views agent/journal eventbus membership swim transport transport/envelope`},
+		agent/internal/netaddr agent/internal/views agent/journal eventbus membership swim transport transport/envelope
+		transport/sockerr`},
 	"agent/internal/nss": {timed, "agent/file"},
 	"agent/internal/health": {timed, `agent/internal/diag agent/internal/netaddr agent/internal/views agent/journal
 		eventbus membership swim`},

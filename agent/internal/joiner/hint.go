@@ -3,6 +3,7 @@ package joiner
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strings"
@@ -12,11 +13,23 @@ import (
 	"serf/membership"
 	"serf/swim"
 	"serf/transport/envelope"
+	"serf/transport/sockerr"
 )
 
 // joinFailure returns the error for an address that did not respond to a request with label.
 func joinFailure(f membership.JoinFailure, label string) error {
-	return fmt.Errorf("failed to join %s: %w%s", f.Target.Addr, logtext.Reason(f.Err), joinHint(f, label))
+	return fmt.Errorf("failed to join %s: %w%s", f.Target.Addr, logtext.Reason(f.Err), joinHint(f, label)+busyHint(f.Err))
+}
+
+// busyHint returns a further cause for a stream that the peer has closed, or "".
+//
+// Hundreds of agents behind one address join a seed at the same moment. The seed closes the streams
+// above its limit, just like another program would.
+func busyHint(err error) string {
+	if errors.Is(err, io.EOF) || sockerr.Reset(err) {
+		return " (or the peer is at its limit of streams; try again)"
+	}
+	return ""
 }
 
 // joinHint returns a probable cause in parentheses, or "".

@@ -45,6 +45,7 @@ func TestJoinErrorsNameProbableCauses(t *testing.T) {
 	for err, want := range map[error]string{
 		fmt.Errorf("push/pull: %w", swim.ErrIncompatible): "versions 2 to 5 of the Serf protocol",
 		io.EOF: "the peer requires a cluster label",
+		&net.OpError{Op: "read", Err: syscall.ECONNRESET}: "the peer is at its limit of streams",
 	} {
 		if got := joinFailure(membership.JoinFailure{Target: membership.JoinTarget{Addr: host(1)}, Err: err}, ""); !strings.Contains(got.Error(), want) {
 			t.Errorf("got %q, want %q", got, want)
