@@ -3,12 +3,15 @@
 package compat
 
 // lastRelease is the commit in the first row of the table in docs/releases.md.
-const lastRelease = "22e6bf9"
+const lastRelease = "98d04fc"
 
 // wrongResults has, by test, the entries of lastRelease that the working tree corrects. Any other
 // difference is a break. Empty it when lastRelease changes.
 var wrongResults = map[string]difference{
-	// A member that was still ok got a second entry, so scripts counted three of two members.
-	"TestRunsKeepWorking/one_failed_attempt/healthy": {lost: []string{`"ok" "n2" 0 ""`}},
-	"TestRunsKeepWorking/one_failed_attempt/service": {lost: []string{"ok n2"}},
+	// R6 broke these five, which work as with R5 again.
+	"TestAgentsKeepWorking/late_lease":               {lost: []string{"10.1.0.1"}, added: []string{"10.91.0.1"}},
+	"TestAgentsKeepWorking/leave_after_a_pause":      {lost: []string{"all events: false"}, added: []string{"all events: true"}},
+	"TestAgentsKeepWorking/stop_after_a_cut":         {lost: []string{"status 1"}, added: []string{"status 0"}},
+	"TestAgentsKeepWorking/removal_of_an_old_key":    {lost: []string{"status 1"}, added: []string{"status 0"}},
+	"TestAgentsKeepWorking/reload_with_a_wrong_name": {lost: []string{"status 0"}, added: []string{"status 1"}},
 }
