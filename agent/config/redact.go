@@ -4,6 +4,7 @@ import (
 	"maps"
 	"strings"
 
+	"serf/agent/auth"
 	"serf/agent/file"
 )
 
@@ -14,7 +15,7 @@ import (
 // easily confused with it.
 var redactors = map[string]func(path string) string{
 	"encrypt_key_file": file.Redact, "keyring_file": redactUnlessNew,
-	"rpc_auth_file": file.Redact, "auth_tokens_file": file.RedactToken, // Secrets.read hides other tokens
+	"rpc_auth_file": file.Redact, "auth_tokens_file": redactTokensFile,
 	"rpc_tls_cert": file.Redact, "rpc_tls_key": file.Redact, "rpc_tls_client_ca": file.Redact,
 	"http_tls_cert": file.Redact, "http_tls_key": file.Redact, "http_tls_client_ca": file.Redact,
 	"allowed_signers_file": redactUnlessNew,
@@ -38,4 +39,21 @@ func (l Layer) redacted() Layer {
 		}
 	}
 	return l
+}
+
+// redactTokensFile is file.RedactToken, except for a name that is too short for a valid token.
+func redactTokensFile(path string) string {
+	if !strings.Contains(path, " ") && auth.CheckToken(path) != nil {
+		return file.Redact(path)
+	}
+	return file.RedactToken(path)
+}
+
+// redactPath hides the secret of k if it was given instead of the path of its file. rpc_auth can be
+// any word, so Load keeps such a value, and it is hidden only when the file cannot be read.
+func (k key) redactPath(path string) string {
+	if k.name == "rpc_auth" {
+		return file.RedactToken(path)
+	}
+	return file.Redact(path)
 }

@@ -98,7 +98,7 @@ func (s *Secrets) find(file, target key, path, configured string) (value string,
 	if path == "" {
 		return "", warnings, nil
 	}
-	value, err = s.read(path)
+	value, err = s.read(path, target.redactPath)
 	if err != nil {
 		return "", nil, fmt.Errorf("failed to read %s: %w", file.displayName(), err)
 	}
@@ -144,12 +144,13 @@ func (s *Secrets) useEnv(target key, name, value string) (string, []string) {
 		"rename it to %s, or remove it if it is not for this agent", name, target.env)}
 }
 
-// read returns the content of a file without surrounding white space.
-func (s *Secrets) read(path string) (string, error) {
+// read returns the content of a file without surrounding white space. Its error quotes the result of
+// redact, because path may be the secret itself.
+func (s *Secrets) read(path string, redact func(string) string) (string, error) {
 	if value, known := s.pipes[path]; known {
 		return value, nil
 	}
-	content, err := file.ReadText(file.RedactToken(path), secretBytesMax)
+	content, err := file.ReadText(redact(path), secretBytesMax)
 	if err != nil {
 		return "", err
 	}
@@ -247,4 +248,4 @@ func (l Layer) hasSecret(k key) bool {
 
 // ReadSecret returns the content of a file with one secret, without surrounding white space. It
 // fails if the file is empty or too large for a secret.
-func ReadSecret(path string) (string, error) { return new(Secrets).read(path) }
+func ReadSecret(path string) (string, error) { return new(Secrets).read(path, file.RedactToken) }

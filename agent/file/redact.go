@@ -27,14 +27,19 @@ func Redact(path string) string {
 }
 
 // RedactToken is Redact for the path of a file with tokens, which can have any form. It keeps only
-// a path that exists or names a directory.
+// what is evidently a path.
 func RedactToken(path string) string {
-	isRooted := filepath.IsAbs(path) || strings.HasPrefix(path, "/") || strings.HasPrefix(path, "~/")
-	if path == "" || exists(path) || isRooted || startsInDirectory(path) {
+	if path == "" || exists(path) || startsInDirectory(path) || usualPath().MatchString(path) {
 		return Redact(path)
 	}
 	return Redacted
 }
+
+// usualPath matches usual names of files with tokens, and absolute paths. Capital letters after a
+// slash may be base64.
+var usualPath = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^tokens?$|\.(conf|json|key|tokens?|txt)$|^~?/[^A-Z]*$|^~/|^[A-Za-z]:[\\/]`)
+})
 
 func exists(path string) bool {
 	_, err := os.Lstat(path)

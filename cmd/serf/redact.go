@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"flag"
+	"os"
 	"strconv"
 	"strings"
 
@@ -15,8 +16,17 @@ import (
 
 // secretPaths has the flags that name a file with a secret or a certificate. Some have a variable.
 var secretPaths = map[string]func(path string) string{
-	"identity": file.Redact, "i": file.Redact, "key-file": file.Redact, "rpc-auth-file": file.RedactToken,
+	"identity": redactIdentity, "i": redactIdentity, "key-file": file.Redact, "rpc-auth-file": file.RedactToken,
 	"rpc-tls-ca": file.Redact, "rpc-tls-cert": file.Redact, "rpc-tls-key": file.Redact,
+}
+
+// redactIdentity is file.Redact for an SSH key. If that is in ssh-agent, only its public part need
+// be in a file.
+func redactIdentity(path string) string {
+	if _, err := os.Stat(path + ".pub"); err == nil {
+		return path
+	}
+	return file.Redact(path)
 }
 
 // redactFlags replaces the secrets in the parsed flags of a command other than agent.

@@ -27,6 +27,7 @@ func TestNewInstallation(t *testing.T) {
 	}{
 		{"runs with the example", runsWithTheExample},
 		{"refuses to reload a wrong configuration", refusesToReload},
+		{"refuses to reload a mistyped host name", refusesMistypedName},
 		{"leaves processes of handlers running", leavesProcessesRunning},
 		{"runs the handlers of the manual", runsHandlersOfTheManual},
 		{"runs handlers as root on request", runsHandlersAsRoot},
@@ -73,6 +74,18 @@ func refusesToReload(h *host) {
 	}
 	h.run(`echo '{"tags": {"version": "3"}}' >/etc/serf/x.json; systemctl reload serf`)
 	h.waitFor("serf members | grep version=3")
+	h.run("rm /etc/serf/x.json")
+}
+
+func refusesMistypedName(h *host) {
+	h.run(`cp /etc/hosts /etc/nsswitch.conf /root; echo 'hosts: files' >/root/sources; grep -v ^hosts: /root/nsswitch.conf >>/root/sources
+		cat /root/sources >/etc/nsswitch.conf; echo '10.0.0.1 web1.invalid' >>/etc/hosts`)
+	defer h.run("cat /root/nsswitch.conf >/etc/nsswitch.conf")
+	h.configure(`{"advertise": "web1.invalid"}`)
+	// The name that the agent has started with may disappear.
+	h.run(`cat /root/hosts >/etc/hosts; echo '{"tags": {"version": "4"}}' >/etc/serf/x.json; systemctl reload serf`)
+	h.waitFor("serf members | grep version=4")
+	h.run(`echo '{"advertise": "wbe1.invalid"}' >/etc/serf/x.json; ! systemctl reload serf`)
 	h.run("rm /etc/serf/x.json")
 }
 
