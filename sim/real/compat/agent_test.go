@@ -125,8 +125,10 @@ func stopAfterCut(t *testing.T, program string) []string {
 	o := newOutage(t, program)
 	o.sender.Host.Filter("in iifname eth0 ip protocol { tcp, udp } drop", "out oifname eth0 ip protocol { tcp, udp } drop")
 	o.sendBurst(t, events)
-	o.sender.Host.Heal()
+	// If the link returned first, the result would depend on the time of the next probe.
 	o.interrupt(t)
+	time.Sleep(500 * time.Millisecond)
+	o.sender.Host.Heal()
 	return o.awaitExit(t, events)
 }
 
