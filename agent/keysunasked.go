@@ -137,7 +137,8 @@ func noteUnconfirmed(r *KeyResult, names []string, responses keystore.Rings) {
 		case !responded:
 			r.NumResp--
 			r.Messages[name] = "no response, so its primary key is not known"
-		case !response.Result && !notWritten().MatchString(response.Message): // the removal reports that file
+		case notWritten().MatchString(response.Message): // the removal reports that file
+		case !response.Result:
 			r.NumErr++
 			r.Messages[name] = response.Message
 		}

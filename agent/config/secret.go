@@ -144,8 +144,8 @@ func (s *Secrets) useEnv(target key, name, value string) (string, []string) {
 		"rename it to %s, or remove it if it is not for this agent", name, target.env)}
 }
 
-// read returns the content of a file without surrounding white space. Its error quotes the result of
-// redact, because path may be the secret itself.
+// read returns the content of a file without surrounding white space. Its error quotes the result
+// of redact, because path may be the secret itself.
 func (s *Secrets) read(path string, redact func(string) string) (string, error) {
 	if value, known := s.pipes[path]; known {
 		return value, nil

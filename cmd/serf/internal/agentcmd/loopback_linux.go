@@ -12,7 +12,8 @@ import (
 // "ip route add default via 10.0.0.1 src IP". The source of packets does not show that: without
 // such a route, the kernel takes any address of the host.
 func isRouteSource(ip netip.Addr) bool {
-	table, _ := syscall.NetlinkRIB(syscall.RTM_GETROUTE, syscall.AF_UNSPEC) // without it, no route is known
+	// Without the table, no route is known.
+	table, _ := syscall.NetlinkRIB(syscall.RTM_GETROUTE, syscall.AF_UNSPEC)
 	messages, _ := syscall.ParseNetlinkMessage(table)
 	return slices.ContainsFunc(messages, func(m syscall.NetlinkMessage) bool {
 		source, device := parseRoute(&m)
