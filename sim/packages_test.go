@@ -89,8 +89,9 @@ var packages = map[string]struct {
 		swim`},
 	"membership/internal/join": {pure, `membership/internal/delivery membership/internal/effect
 		membership/internal/env membership/internal/roster membership/snapshot swim`},
-	"membership/internal/leave": {pure, `broadcast membership/internal/delivery membership/internal/effect
-		membership/internal/env membership/internal/roster membership/internal/spread membership/internal/wire`},
+	"membership/internal/leave": {pure, `broadcast eventbus membership/internal/delivery membership/internal/effect
+		membership/internal/env membership/internal/roster membership/internal/spread membership/internal/wire
+		swim`},
 	"membership/internal/parttest": {pure, `broadcast eventbus membership/internal/delivery membership/internal/effect
 		membership/internal/env membership/internal/persist membership/internal/roster membership/internal/spread
 		membership/snapshot swim`},
@@ -128,7 +129,8 @@ var packages = map[string]struct {
 	"agent/internal/app": {timed, `agent/internal/logtext agent/internal/netaddr agent/internal/updates agent/journal
 		eventbus membership swim`},
 	"agent/internal/joiner": {timed, `agent/internal/addrlist agent/internal/diag agent/internal/logtext
-		agent/internal/netaddr agent/internal/views agent/journal eventbus membership swim transport transport/envelope`},
+		agent/internal/netaddr agent/internal/views agent/journal eventbus membership swim transport transport/envelope
+		transport/sockerr`},
 	"agent/internal/nss": {timed, "agent/file"},
 	"agent/internal/health": {timed, `agent/internal/diag agent/internal/netaddr agent/internal/views agent/journal
 		eventbus membership swim`},
@@ -176,16 +178,17 @@ var packages = map[string]struct {
 	"agent/telemetry": {plain, "agent agent/journal"},
 	"agent/typo":      {plain, ""},
 
-	"cmd/serf":                   {plain, "agent/... cmd/serf/internal/... eventbus transport/sockerr membership/..."},
+	"cmd/internal/blocking":      {plain, ""},
+	"cmd/serf":                   {plain, "agent/... cmd/internal/blocking cmd/serf/internal/... eventbus transport/sockerr membership/..."},
 	"cmd/serf/demo":              {plain, "transport/sockerr sim/real/process"},
 	"cmd/serf/dist":              {plain, ""},
 	"cmd/serf/dist/release":      {plain, ""},
 	"cmd/serf/internal/agentcmd": {plain, "agent/... cmd/serf/internal/display eventbus transport transport/envelope transport/sockerr membership/..."},
 	"cmd/serf/internal/display":  {plain, "agent/rpc"},
 	"cmd/serf/internal/sshkey":   {plain, "agent/file agent/journal"},
-	"cmd/serf/internal/watch":    {plain, "agent agent/journal agent/rpc cmd/serf/internal/display"},
+	"cmd/serf/internal/watch":    {plain, "agent agent/journal agent/rpc cmd/internal/blocking cmd/serf/internal/display"},
 	"cmd/serfsim": {plain, `agent/config agent/journal eventbus membership sim sim/chart sim/experiment swim
-		transport/envelope`},
+		cmd/internal/blocking transport/envelope`},
 
 	"sim":                  {plain, "broadcast eventbus membership/... sim/internal/checker swim/... transport/envelope"},
 	"sim/internal/checker": {plain, "eventbus membership membership/lamport swim"},
