@@ -244,7 +244,7 @@ func (r *releaser) start(s release.Start) {
 	r.waits.noteStart(s.Server)
 	r.tasks.Go(func() {
 		defer end()
-		result := r.follow(ctx, &target{runner: one, name: s.Server, isUndo: s.IsUndo, purpose: s.Purpose})
+		result := r.follow(ctx, &target{runner: one, name: s.Server, isUndo: s.IsUndo, purpose: s.Purpose, hasWorked: s.HasWorked})
 		r.post(func(now time.Time) {
 			delete(r.cancels, s.Server)
 			r.machine.Finished(now, s.Server, result)

@@ -28,12 +28,13 @@ const (
 // target is the command's side of a run on one member. Its steps take place one after another.
 // Replies are not trusted: each step accepts only the states that can follow it.
 type target struct {
-	runner  *runner
-	name    string
-	tags    map[string]string // in the member list at the start; nil if that was not needed
-	isUndo  bool              // its start reverts a release
-	purpose release.Purpose   // of the start of a release
-	onReply func(*reply)      // gets the replies during an install; nil in a run
+	runner    *runner
+	name      string
+	tags      map[string]string // in the member list at the start; nil if that was not needed
+	isUndo    bool              // its start reverts a release
+	purpose   release.Purpose   // of the start of a release
+	hasWorked bool              // see release.Release
+	onReply   func(*reply)      // gets the replies during an install; nil in a run
 
 	surveyed, prepared chan struct{} // closed after survey, and after confirm if that is needed
 	needsSignature     bool
@@ -244,7 +245,7 @@ func (t *target) release(last bool) *reply {
 	t.start = t.newRequest(t.startStep())
 	t.start.Signature, t.start.WaitHealthy, t.start.HealthyFor = q.Signature, q.WaitHealthy, q.HealthyFor
 	t.start.Challenge, t.start.Payload, t.start.Proof = answer.Challenge, r.Payload, proof
-	t.start.Purpose = t.purpose
+	t.start.Purpose, t.start.HasWorked = t.purpose, t.hasWorked
 	return nil
 }
 

@@ -99,7 +99,7 @@ func (s *Server) launchInstall(r *record, q *incoming, by string) {
 			begin = i.machine.Undo
 		}
 		wanted := q.Run.toRelease(q.Payload)
-		wanted.Purpose = q.Purpose
+		wanted.Purpose, wanted.HasWorked = q.Purpose, q.HasWorked
 		if refused := begin(now, wanted); refused != nil {
 			in.result <- *refused
 			return

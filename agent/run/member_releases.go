@@ -130,7 +130,7 @@ func (r *Releases) answer(q *request) *reply {
 	case q.Notice != nil:
 		status = release.Status{Wanted: status.Wanted, Stopped: status.Stopped, StoppedBy: status.StoppedBy}
 	case q.PassAgeMax <= 0: // idle servers ask this all day
-		status = release.Status{Wanted: status.Wanted, History: status.History}
+		status = release.Status{Wanted: status.Wanted, History: status.History, Running: status.Running}
 	}
 	switch {
 	case q.Have == nil:

@@ -40,10 +40,11 @@ type Proposal struct {
 
 // Start asks the driver to start an install or an undo, and to follow it.
 type Start struct {
-	Server  string
-	IsUndo  bool
-	Purpose Purpose
-	Timeout time.Duration // what is left of Options.Timeout; 0 means no limit
+	Server    string
+	IsUndo    bool
+	Purpose   Purpose
+	HasWorked bool          // see Release
+	Timeout   time.Duration // what is left of Options.Timeout; 0 means no limit
 }
 
 // Report is the entry of a server in the output. It replaces any earlier one.

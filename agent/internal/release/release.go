@@ -47,7 +47,10 @@ type Release struct {
 	Version string
 	Stamp   Stamp
 	Plan
-	Purpose Purpose // empty in a record
+
+	// The following come with a start, and are not signed.
+	Purpose   Purpose
+	HasWorked bool // the version has passed a check on a server
 }
 
 // Record is a committed release. It is immutable.

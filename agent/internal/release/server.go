@@ -183,6 +183,9 @@ func (s *Server) Replied(now time.Time, q Question, r Reply) {
 			s.state.Remember(r.Status.History)
 		}
 	}
+	if r.Status != nil && r.Status.Running != nil {
+		s.Notify(now, *r.Status.Running)
+	}
 	if r.Status != nil && highest(now, r.Status.Wanted).After(s.state.Record.stamp()) {
 		// The peer's record is higher, but was not accepted: this host lacks the new key.
 		s.catchUp.noteRejected(now, q.Server, r)

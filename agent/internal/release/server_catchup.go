@@ -95,24 +95,16 @@ func (s *Server) pauseAfterCutOff(now time.Time) {
 }
 
 // awaitedRollback returns why no catch-up may start because of a rollback, or "". The record is the
-// version that the rollback is to replace. other is a notice that another server has, or nil.
-func (s *Server) awaitedRollback(now time.Time, other *Notice) string {
-	rollback := s.commands.rollback
-	switch {
-	case rollback.lasts(now, s.state.Record.stamp()):
+// version that the rollback is to replace.
+func (s *Server) awaitedRollback(now time.Time) string {
+	if rollback := s.commands.rollback; rollback.lasts(now, s.state.Record.stamp()) {
 		return "a rollback to " + rollback.Version + " has begun"
-	case other != nil && other.Purpose == ForRollback:
-		// This server has joined since the last notice.
-		return "a rollback to " + other.Version + " has begun"
 	}
 	return ""
 }
 
 // objection returns why the catch-up j must wait, or "". others has the replies of all servers.
-func (s *Server) objection(now time.Time, j *job, others tally) string {
-	if why := s.awaitedRollback(now, others.running); why != "" {
-		return why
-	}
+func (s *Server) objection(j *job, others tally) string {
 	isLapse := s.state.isAhead() && !s.state.Held
 	seemsDead := s.seemsDeadHere(others) || (isLapse && others.servingWanted == 0 && others.failingWanted > 0)
 	// A server that is down again may merely have crashed, and then the record repairs it. But one
@@ -129,9 +121,6 @@ func (s *Server) objection(now time.Time, j *job, others tally) string {
 	case rollback != "" && j.isMarked:
 		// The record is what the operator is fleeing, and this server works without it.
 		return "the rollback to " + rollback + " is unfinished"
-	case isLapse && others.running != nil:
-		// The command cannot reach this server, or has not yet.
-		return "a release of " + others.running.Version + " is in progress"
 	case isLapse && others.replied == 0 && !s.isAlone():
 		return "no other server has replied, and one may have the commit"
 	}
@@ -146,7 +135,7 @@ func (s *Server) startCatchUp(now time.Time) {
 		s.endCatchUp(now, Result{Outcome: Skipped, Detail: obstacle})
 		return
 	}
-	if why := s.awaitedRollback(now, nil); why != "" {
+	if why := s.awaitedRollback(now); why != "" {
 		// Even the mark of an attempt would delay the rollback.
 		s.endCatchUp(now, Result{Outcome: Busy, Detail: why})
 		return

@@ -31,9 +31,6 @@ const steadyTime = 2 * time.Minute
 type uptime struct {
 	firstUpAt time.Time // zero before that
 	downAt    time.Time // as in Check, after firstUpAt
-	// These are when the service came back from its last two outages.
-	recoveredAt, recoveredBefore time.Time
-	isDown                       bool
 }
 
 func (u *uptime) observe(now time.Time, c Check) {
@@ -43,22 +40,12 @@ func (u *uptime) observe(now time.Time, c Check) {
 	if !u.isStarting() && c.DownAt.After(u.firstUpAt) {
 		u.downAt = c.DownAt
 	}
-	if u.isDown && c.Up {
-		u.recoveredAt, u.recoveredBefore = now, u.recoveredAt
-	}
-	u.isDown = c.Down && !u.isStarting()
 }
 
 // hasLasted reports whether the service first came up at least steadyTime ago. A version that dies
 // a minute after each start seems to work on a host that has just booted.
 func (u *uptime) hasLasted(now time.Time) bool {
 	return !u.isStarting() && now.Sub(u.firstUpAt) >= steadyTime
-}
-
-// crashesInALoop reports whether the service has come back twice within steadyTime, and after
-// since.
-func (u *uptime) crashesInALoop(now, since time.Time) bool {
-	return u.recoveredBefore.After(since) && now.Sub(u.recoveredBefore) < steadyTime
 }
 
 func (u *uptime) isStarting() bool              { return u.firstUpAt.IsZero() }

@@ -56,11 +56,15 @@ func (j *job) enter(now time.Time, p phase) { j.phase, j.since = p, now }
 // installsRecord reports whether the next script installs the record, and not a command's release.
 func (j *job) installsRecord() bool { return j.kind != releasing || j.isReverting }
 
-// recoveryTime returns how long after it has last served the server still needs a turn. No operator
-// waits for a catch-up, so that allows the time in which the service may start.
+// recoveryTime returns how long after it has last served the server still needs a turn.
 func (j *job) recoveryTime() time.Duration {
-	if j.kind == catchingUp {
+	switch {
+	case j.kind == catchingUp:
+		// No operator waits, so the service gets all the time in which it may start.
 		return max(hiccupTime, j.release.WaitHealthy)
+	case j.release.Purpose == ForRollback && j.release.HasWorked:
+		// A version that crashes in a loop has always just served, and would delay its rollback.
+		return 0
 	}
 	return hiccupTime
 }
@@ -258,8 +262,8 @@ func (s *Server) reconsider(now time.Time) *Result {
 	case j.kind == catchingUp && !s.needsCatchUp(now):
 		// The commit of the installed version has arrived, or a command has renewed its lease.
 		return &Result{Outcome: NotInstalled}
-	case j.kind == catchingUp && s.awaitedRollback(now, nil) != "":
-		return &Result{Outcome: Busy, Detail: s.awaitedRollback(now, nil)}
+	case j.kind == catchingUp && s.awaitedRollback(now) != "":
+		return &Result{Outcome: Busy, Detail: s.awaitedRollback(now)}
 	case !j.installsRecord():
 		// The remaining cases concern the record.
 	case s.state.Record == nil && (j.phase != asking || j.round.hasAskedAll()):

@@ -64,24 +64,26 @@ type commands struct {
 	stoppedBy string
 }
 
-// Notify passes the notice of a command.
+// Notify passes the notice of a command, or one that another server has got n.Age ago. A server
+// that has just joined, or that the command cannot reach, has only the latter.
 func (s *Server) Notify(now time.Time, n Notice) {
 	if !n.IsValid(now) || !n.Stamp.After(s.state.Record.stamp()) {
 		return
 	}
 	n.Signer = truncateSigner(n.Signer)
-	c, heard := &s.commands, claim{n, now}
+	c, heard := &s.commands, claim{n, now.Add(-max(0, n.Age))}
 	// A command that was overtaken sends notices for a while, and its last one can overtake
 	// another.
-	isCurrent := n.Stamp == c.latest.Stamp && !c.latest.HasEnded
-	isLatestGone := c.latest.HasEnded || now.Sub(c.latest.at) > 2*NoticeInterval
-	if isCurrent || n.Stamp.After(c.latest.Stamp) || (isLatestGone && n.Stamp != c.latest.Stamp) {
+	isNewer := heard.at.After(c.latest.at)
+	isCurrent := n.Stamp == c.latest.Stamp && !c.latest.HasEnded && (isNewer || n.HasEnded)
+	isLatestGone := c.latest.HasEnded || heard.at.Sub(c.latest.at) > 2*NoticeInterval
+	if isCurrent || n.Stamp.After(c.latest.Stamp) || (isLatestGone && isNewer && n.Stamp != c.latest.Stamp) {
 		c.latest = heard
 	}
-	if n.Purpose != ForCanary {
+	if n.Purpose != ForCanary && !heard.at.Before(c.renewal.at) {
 		c.renewal = heard
 	}
-	if n.Purpose == ForRollback {
+	if n.Purpose == ForRollback && !heard.at.Before(c.rollback.at) {
 		c.rollback = heard
 		// If the rollback is cancelled before it gets here, time must not install what it was to
 		// replace.

@@ -49,7 +49,7 @@ func TestLeaseEndsOnlyWithoutAReasonToStay(t *testing.T) {
 			b.Record().MinUp, b.peers["a"].Status.Health, b.peers["b"].Status.Health = 0, Down, Down
 		}, false, "too few other servers serve (0; want 1)"},
 		"missed commit":    {purpose: ForLease, then: func(b *bench) { b.peers["a"] = Reply{Status: &Status{Wanted: releaseOf(2).Stamp}, Record: recordOf(2)} }},
-		"missed notices":   {ForLease, func(b *bench) { b.peers["a"].Status.Running = new(noticeOf(2, ForLease)) }, false, "a release of v2 is in progress"},
+		"missed notices":   {purpose: ForLease, then: func(b *bench) { b.peers["a"].Status.Running = new(noticeOf(2, ForLease)) }},
 		"rollback of peer": {ForLease, func(b *bench) { b.peers["a"].Status.Wanted, b.peers["a"].Status.Rollback = releaseOf(1).Stamp, "v0" }, false, "the rollback to v0 is unfinished"},
 		"stale rollback":   {purpose: ForLease, then: func(b *bench) { b.peers["a"].Status.Rollback = "v0" }, returns: true},
 		"down and cut off": {ForLease, func(b *bench) { b.isBroken, b.peers = true, map[string]Reply{"a": {}, "b": {}} }, false, "no other server has replied, and one may have the commit"},
@@ -137,6 +137,7 @@ func TestLatestNoticeIsShownUntilItsEnd(t *testing.T) {
 		{noticeOf(1, ForLease), ""}, {Notice{Stamp: releaseOf(9).Stamp, Version: "a b"}, ""}, {noticeOf(3, ForCanary), "v3"},
 		{noticeOf(2, ForLease), "v3"}, {ended, ""}, {noticeOf(3, ForCanary), ""}, {noticeOf(2, ForLease), "v2"},
 	} {
+		b.run(tick)
 		b.Notify(b.now, step.notice)
 		if got := running(); got != step.want {
 			t.Errorf("step %d: %q is running, want %q", i, got, step.want)
@@ -190,4 +191,17 @@ func TestUndoSparesAServerOnWhichTheWantedVersionWasDown(t *testing.T) {
 	b.install(2, ForRollback)
 	b.Undo(b.now, releaseOf(2))
 	b.wantResult(Result{Outcome: Skipped, Detail: "it was down before"})
+}
+
+func TestNoticeFromAnotherServerKeepsItsAge(t *testing.T) {
+	b := newBench(t, installedState(1))
+	old := noticeOf(2, ForRollback)
+	old.Age = 50 * sec
+	b.Replied(b.now, Question{}, Reply{Status: &Status{Running: &old}})
+	want(t, "the age", b.status().Running.Age, 50*sec)
+	b.Notify(b.now, noticeOf(2, ForRollback))
+	b.Replied(b.now, Question{}, Reply{Status: &Status{Running: &old}})
+	b.run(20 * sec)
+	want(t, "the age after a direct notice", b.status().Running.Age, 20*sec)
+	want(t, "whether the rollback counts", b.awaitedRollback(b.now) != "", true)
 }

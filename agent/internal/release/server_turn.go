@@ -38,8 +38,7 @@ type tally struct {
 	// and those on which it is down, or has just been.
 	servingWanted, failingWanted int
 
-	running  *Notice // the highest that is later than that record, except canaries; may be nil
-	rollback string  // the version of an unfinished rollback of that record; may be empty
+	rollback string // the version of an unfinished rollback of that record; may be empty
 }
 
 func tallyOf(now time.Time, r *round, record *Record) (t tally) {
@@ -60,14 +59,14 @@ func tallyOf(now time.Time, r *round, record *Record) (t tally) {
 			t.serving++
 		}
 		if record != nil {
-			t.compare(now, status, record)
+			t.compare(status, record)
 		}
 	}
 	return t
 }
 
 // compare adds what a status says about the local record.
-func (t *tally) compare(now time.Time, status *Status, record *Record) {
+func (t *tally) compare(status *Status, record *Record) {
 	switch {
 	case status.Version != record.Version:
 		// The server says nothing about that version.
@@ -78,11 +77,6 @@ func (t *tally) compare(now time.Time, status *Status, record *Record) {
 	}
 	if status.Wanted == record.Stamp && status.hasRollback() {
 		t.rollback = status.Rollback
-	}
-	n := status.Running
-	wouldReplace := n.IsValid(now) && n.Purpose != ForCanary && n.Stamp.After(record.Stamp)
-	if wouldReplace && (t.running == nil || n.Stamp.After(t.running.Stamp)) {
-		t.running = n
 	}
 }
 
@@ -129,11 +123,6 @@ func (s *Server) askForTurn(now time.Time, j *job) {
 	// A server that has just served may have a hiccup, or may be booting. Without a turn, the last
 	// one that works could install a record that no longer starts.
 	mayRecover := now.Sub(s.servedAt) < j.recoveryTime()
-	// A version that crashes in a loop has always just served. Its rollback must not wait for
-	// turns.
-	if j.release.Purpose == ForRollback && s.uptime.crashesInALoop(now, s.settledAt) {
-		mayRecover = false
-	}
 	j.isMarked = !s.state.Held && (mayRecover || !s.host.Check.failsSince(time.Time{}))
 	j.round = newRound(now, s.peers.alive)
 	s.job = j
@@ -166,7 +155,7 @@ func (s *Server) awaitTurn(now time.Time) {
 	isOut := own == Held || own == Down
 	var objection string
 	if j.kind == catchingUp && j.round.hasAskedAll() {
-		objection = s.objection(now, j, others)
+		objection = s.objection(j, others)
 	}
 	switch {
 	case j.kind != catchingUp && others.highest.After(j.release.Stamp):

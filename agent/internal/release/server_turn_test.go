@@ -132,18 +132,17 @@ func TestWaitOfACommandIsShownAndLoggedOnce(t *testing.T) {
 	want(t, "LastError after the command has gone", b.status().LastError, "")
 }
 
-func TestOnlyACrashLoopWaivesTheTurnOfARollback(t *testing.T) {
-	for outages, needsTurn := range map[int]bool{1: true, 2: true, 3: false} {
+func TestOnlyARollbackThatHasWorkedWaivesTheTurnOfAHiccup(t *testing.T) {
+	for _, c := range []struct {
+		purpose              Purpose
+		hasWorked, needsTurn bool
+	}{{ForRollback, false, true}, {ForRollback, true, false}, {ForLease, true, true}} {
 		b := newBench(t, installedState(1))
-		for range outages {
-			b.isBroken = false
-			b.run(20 * sec)
-			b.isBroken = true
-			b.run(5 * sec)
-		}
+		b.isBroken = true
+		b.run(5 * sec)
 		r := releaseOf(2)
-		r.Purpose = ForRollback
+		r.Purpose, r.HasWorked = c.purpose, c.hasWorked
 		b.Start(b.now, r)
-		want(t, fmt.Sprint("Marked in outage ", outages), b.status().Marked, needsTurn)
+		want(t, fmt.Sprint("Marked for ", c), b.status().Marked, c.needsTurn)
 	}
 }

@@ -169,7 +169,7 @@ func (c *call) start(start Start) {
 				begin = h.machine.Undo
 			}
 			r := c.release
-			r.Purpose = start.Purpose
+			r.Purpose, r.HasWorked = start.Purpose, start.HasWorked
 			if refusal := begin(s.now, r); refusal != nil {
 				c.finish(h, *refusal)
 				return
