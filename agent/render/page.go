@@ -140,9 +140,13 @@ func (p *page) look(q query) ([]server, error) {
 	}
 	// The service is new in a file that is in use. Waiting would freeze the lists of the others.
 	p.given[q.name], p.used[q.name], p.standIns[q.name] = nil, nil, true
-	// With a port of the template, the stand-in could be another service of this host.
-	if q.isOptional || p.survey.emptyBranches[q.name] != "" || p.survey.omitsPorts() {
+	if q.isOptional || p.survey.emptyBranches[q.name] != "" {
 		return nil, nil
+	}
+	// With a port of the template, the stand-in could be another service of this host. With an
+	// empty list instead, nginx would not survive its next restart.
+	if p.survey.omitsPort(q.name) {
+		return nil, unknownList(l.whyUnknown(q.name).Error() + "; otherwise, use its .Port or .HostPort")
 	}
 	return present(q.name, []serverlist.Server{standIn}, p.badTags), nil
 }
@@ -156,15 +160,22 @@ func (l list) whyUnknown(service string) error {
 }
 
 // checkStandIns returns an error if a service without servers has replaced one in the file, as
-// after a change of its name. The old servers are then better than none.
+// after a change of its name, or if it is all that remains when an optional list becomes empty. The
+// old servers are then better than none.
 func (p *page) checkStandIns() error {
-	for key, l := range p.input {
-		if _, isAsked := p.given[key]; l.isInFile && !isAsked && len(p.standIns) > 0 {
-			name := slices.Min(slices.Collect(maps.Keys(p.standIns)))
-			return p.input[name].whyUnknown(name)
-		}
+	if len(p.standIns) == 0 {
+		return nil
 	}
-	return nil
+	replaces := len(p.inFile()) == 0
+	for key, l := range p.input {
+		_, isAsked := p.given[key]
+		replaces = replaces || l.isInFile && !isAsked
+	}
+	if !replaces {
+		return nil
+	}
+	name := slices.Min(slices.Collect(maps.Keys(p.standIns)))
+	return p.input[name].whyUnknown(name)
 }
 
 // services omits those that have never had a server, as Consul does not know them either.

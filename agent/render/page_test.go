@@ -3,6 +3,7 @@ package render
 import (
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"serf/sim/testutil"
@@ -25,7 +26,7 @@ func TestNewServiceDoesNotFreezeTheOthers(t *testing.T) {
 		apiList: "| no-server-yet 127.0.0.1:1",
 		`| {{range service "api"}}{{.HostPort}}{{else}}none{{end}}`:             "| none",
 		`| {{$all := service "api"}}{{if $all}}{{len $all}}{{else}}none{{end}}`: "| none",
-		`| {{range service "api"}}{{.Address}}:80{{end}}`:                       "| ",
+		`| {{range service "api"}}{{.Address}}:80{{else}}none{{end}}`:           "| none",
 	} {
 		s := newSite(t)
 		s.addAPI(nodes + template)
@@ -93,4 +94,48 @@ func TestStatusShowsTheFilterThatSelectsNoServer(t *testing.T) {
 	s.options.Tags = map[string]string{"zone": "rd"}
 	s.start()
 	s.awaitStatus(`(members are selected by -tag=zone=rd)`)
+}
+
+func TestNewServiceDoesNotReplaceTheLastServers(t *testing.T) {
+	const optional = `{{range service "http" "optional"}}{{.Node}} `
+	for name, c := range map[string]struct{ template, rest string }{
+		"second list": {optional + `{{end}}` + apiList, "| no-server-yet 127.0.0.1:1"},
+		"fallback":    {optional + `{{else}}` + apiList + `{{end}}`, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.addAPI(c.template)
+			s.a.isDrained.Store(true)
+			s.b.isDrained.Store(true)
+			s.start()
+			s.awaitFile("out", "c "+c.rest)
+			s.c.isDrained.Store(true)
+			s.awaitStatus("[ERR] cannot update")
+			wantFile(t, s.options.Out, "c "+c.rest)
+			testutil.Want(t, "the status claims that lists are current", strings.Contains(s.status.Load().(string), "kept current"), false)
+			s.a.isDrained.Store(false)
+			s.awaitFile("out", "a "+c.rest)
+		})
+	}
+}
+
+// The stand-in would be another service of this host, and nginx cannot start with an empty list.
+func TestNewServiceWithAPortOfTheTemplateWaits(t *testing.T) {
+	const hostPorts = `{{range service "http"}}{{.HostPort}} {{end}}`
+	for name, template := range map[string]string{
+		"no ports": nodes + `{{range service "api"}}{{.Address}}:8080{{end}}`,
+		"mixed":    hostPorts + `{{range service "api"}}{{.Address}}:8080{{end}}`,
+		"variable": hostPorts + `{{$api := service "api"}}{{range $s := $api}}{{$s.Address}}{{end}}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.addAPI(template)
+			s.start()
+			s.awaitStatus("has no server yet")
+			wantFile(t, s.options.Out, "a b c ")
+			s.awaitStatus("use its .Port")
+			s.c.hasAPI.Store(true)
+			s.awaitStatus("(api: 1, http: 3)")
+		})
+	}
 }

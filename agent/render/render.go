@@ -181,6 +181,9 @@ func (r *renderer) accept(p *page, err error) {
 		r.err = fmt.Errorf("%w%s", err, filterNote(r.state.Tags))
 	}
 	if err != nil {
+		for name := range r.checks {
+			r.log.drop("first " + name) // it says that the other lists are kept current
+		}
 		return
 	}
 	for bad := range p.badTags {

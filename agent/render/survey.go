@@ -16,18 +16,26 @@ type survey struct {
 	computesServices  bool            // a name is not a constant
 	// emptyBranches has the location of an {{else}} for each service that is not optional.
 	emptyBranches    map[string]string
+	portless         map[string]bool // the services with a range that has .Address, but no port
 	hasNoBreakSpaces bool
 }
 
 // surveyOf also returns the first unknown field or service.
 func surveyOf(t *template.Template, c checks) (s survey, err error) {
-	s = survey{functions: map[string]bool{}, fields: map[string]bool{}, services: map[string]bool{}, emptyBranches: map[string]string{}}
+	s = survey{
+		functions: map[string]bool{}, fields: map[string]bool{}, services: map[string]bool{},
+		emptyBranches: map[string]string{}, portless: map[string]bool{},
+	}
 	for _, part := range t.Templates() {
 		variables := map[string]*parse.PipeNode{}
 		walk(part.Root, func(n parse.Node) {
 			s.note(n)
-			if name := serviceWithElse(n, variables); name != "" {
+			name, branch := branchOnService(n, variables)
+			if name != "" && branch.ElseList != nil {
 				s.emptyBranches[name], _ = part.ErrorContext(n)
+			}
+			if name != "" && branch.NodeType == parse.NodeRange && lacksPort(fieldsIn(branch.List)) {
+				s.portless[name] = true
 			}
 		})
 	}
@@ -70,9 +78,23 @@ func hasSpacingOf(text string, space rune) bool {
 	return false
 }
 
-// omitsPorts reports whether the template combines addresses with ports of its own, or with none.
-func (s *survey) omitsPorts() bool {
-	return s.fields["Address"] && !s.fields["Port"] && !s.fields["HostPort"]
+// omitsPort reports whether the template combines the addresses of a service with a port of its
+// own, or with none.
+func (s *survey) omitsPort(service string) bool { return s.portless[service] || lacksPort(s.fields) }
+
+func lacksPort(fields map[string]bool) bool {
+	return fields["Address"] && !fields["Port"] && !fields["HostPort"]
+}
+
+// fieldsIn returns the fields that n and the nodes below it use.
+func fieldsIn(n parse.Node) map[string]bool {
+	fields := map[string]bool{}
+	walk(n, func(n parse.Node) {
+		for _, field := range fieldsOf(n) {
+			fields[field] = true
+		}
+	})
+	return fields
 }
 
 func (s *survey) mistakeIn(n parse.Node, c checks) error {
@@ -130,10 +152,9 @@ func queryOf(n *parse.CommandNode) (_ query, isConstant bool, _ error) {
 	return q, true, err
 }
 
-// serviceWithElse returns the service whose empty list n handles in an {{else}}, unless it is
+// branchOnService returns the service that n tests or ranges over, or "" if there is none or it is
 // optional. It records the assignments in variables, and must see the nodes in their order.
-func serviceWithElse(n parse.Node, variables map[string]*parse.PipeNode) string {
-	var branch *parse.BranchNode
+func branchOnService(n parse.Node, variables map[string]*parse.PipeNode) (service string, branch *parse.BranchNode) {
 	switch n := n.(type) {
 	case *parse.ActionNode:
 		if len(n.Pipe.Decl) == 1 {
@@ -146,8 +167,8 @@ func serviceWithElse(n parse.Node, variables map[string]*parse.PipeNode) string 
 	case *parse.WithNode:
 		branch = &n.BranchNode
 	}
-	if branch == nil || branch.ElseList == nil {
-		return ""
+	if branch == nil {
+		return "", nil
 	}
 	pipe := branch.Pipe
 	switch operand := pipe.Cmds[0].Args[0].(type) {
@@ -158,9 +179,9 @@ func serviceWithElse(n parse.Node, variables map[string]*parse.PipeNode) string 
 	}
 	q, _, _ := queryOf(pipe.Cmds[0])
 	if len(branch.Pipe.Cmds) > 1 || len(pipe.Cmds) > 1 || q.isOptional {
-		return ""
+		return "", nil
 	}
-	return q.name
+	return q.name, branch
 }
 
 func isFunction(n parse.Node, name string) bool {
