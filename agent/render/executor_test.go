@@ -2,6 +2,7 @@ package render
 
 import (
 	"testing"
+	"time"
 
 	"serf/sim/testutil"
 )
@@ -70,4 +71,21 @@ func TestTemplateThatHasTimedOutIsRetried(t *testing.T) {
 		e.accept(result)
 		wantError(t, result.err, "has not finished")
 	}
+}
+
+// A server can be drained and removed while a slow template is tried.
+func TestPageOfATrialIsNotWritten(t *testing.T) {
+	s := newSite(t)
+	r, err := newRenderer(t.Context(), s.options, s.timing)
+	testutil.Require(t, err)
+	k := newKeeper(s.options, s.timing, r, reading{})
+	k.load()
+	k.candidate, err = layoutOf(t, nodes)
+	testutil.Require(t, err)
+	outdated, err := k.candidate.fill(t.Context(), testLists())
+	testutil.Require(t, err)
+	k.judgeCandidate(execution{layout: k.candidate, page: outdated})
+	s.wantLog("read the template", 1)
+	k.step(t.Context(), time.Now())
+	s.wantLog("wrote", 0)
 }

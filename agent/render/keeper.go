@@ -159,8 +159,8 @@ func (k *keeper) judgeCandidate(e execution) {
 	if e.err == nil {
 		k.log.printf(levelInfo, "read the template %s again", k.options.Template)
 		k.adopt(e.layout)
-		k.accept(e.page, nil)
-		k.output.current = nil
+		// The page of the trial may have a server that has been removed since it began.
+		k.page, k.err, k.output.current = nil, nil, nil
 	}
 }
 
