@@ -102,10 +102,13 @@ func lock(out string) (unlock func(), _ error) {
 		target = out // the writes report it
 	}
 	for _, name := range []string{out, target} {
-		base, _ := hiddenBase(name)
-		usual := hiddenPath(name, lockExtension)
+		base, risk := hiddenBase(name)
+		usual, create := hiddenPath(name, lockExtension), os.O_CREATE
+		if risk != nil && name != out {
+			create = 0 // the link may be there to keep the hidden files away from Caddy
+		}
 		// A command that started before Caddy imported the directory has the usual lock.
-		if !take(&held, hiddenPath(base, lockExtension), os.O_CREATE) || !take(&held, usual, 0) {
+		if !take(&held, hiddenPath(base, lockExtension), create) || !take(&held, usual, 0) {
 			unlock()
 			return nil, fmt.Errorf("another serf render writes %q; want one process for each file", out)
 		}

@@ -67,3 +67,18 @@ func TestReloadThatReadsHiddenFilesGetsAdvice(t *testing.T) {
 	s.start()
 	s.awaitStatus(narrowPattern)
 }
+
+func TestLinkKeepsTheLockFromADirectoryThatCaddyImports(t *testing.T) {
+	dir, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
+	sites := filepath.Join(dir, "sites")
+	testutil.Require(t, os.Mkdir(sites, 0o700))
+	testutil.Require(t, os.Chmod(dir, 0o777)) // the lock cannot move there
+	testutil.WriteFile(t, filepath.Join(dir, "Caddyfile"), "import sites/*")
+	testutil.Require(t, os.Symlink(filepath.Join(sites, "web"), link))
+	unlock, err := lock(link)
+	testutil.Require(t, err)
+	defer unlock()
+	entries, err := os.ReadDir(sites)
+	testutil.Require(t, err)
+	testutil.Want(t, "files that Caddy imports", len(entries), 0)
+}
