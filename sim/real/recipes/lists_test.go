@@ -110,7 +110,7 @@ func testOtherLists(s *site) {
 	app.sh("mkdir -p /etc/munin/munin-conf.d; systemctl start dnsmasq")
 	app.sh(s.printed(s.heading, "systemctl"))
 	app.await(caches, exactly("%s:11211\n%s:11211\n", first, second))
-	app.expect(versions, 0, "^2\n$")
+	app.await(versions, "^2\n$")
 	webs[0].sh("systemctl stop memcached")
 	app.await(caches, exactly("%s:11211\n", second))
 	webs[0].sh("systemctl start memcached")
