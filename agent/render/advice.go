@@ -142,5 +142,10 @@ func tagAdvice(service string) string {
 	return fmt.Sprintf("; if %q is a tag, write service %q, and add -tag=KEY=%s", service[:i], service[i+1:], toWord(service[:i]))
 }
 
+// emptyListAdvice says how to write a file although a service has no server.
+func emptyListAdvice(service string) string {
+	return "if the list may be empty, write " + optionalCall(service)
+}
+
 // optionalCall returns how a template asks for a list that may be empty.
 func optionalCall(service string) string { return fmt.Sprintf(`service %q "optional"`, service) }

@@ -22,6 +22,8 @@ type member struct {
 	// tag returns the value of a tag if it is valid, or "". It is a function, because printf would
 	// show the raw text in a map.
 	tag func(key string, isValid func(string) bool) string
+	// onTag is called by Tag, unless it is nil.
+	onTag func()
 }
 
 // server is an element of the template function "service".
@@ -41,7 +43,12 @@ func (s server) String() string  { return s.HostPort }
 func (s service) String() string { return s.Name }
 
 // Tag returns the value of a tag if it is a plain word, and otherwise fallback.
-func (m member) Tag(key, fallback string) string { return cmp.Or(m.tag(key, isWord), fallback) }
+func (m member) Tag(key, fallback string) string {
+	if m.onTag != nil {
+		m.onTag()
+	}
+	return cmp.Or(m.tag(key, isWord), fallback)
+}
 
 // Number returns the value of a tag if it is a positive integer, and otherwise fallback.
 func (m member) Number(key string, fallback int) int {
@@ -89,7 +96,7 @@ func present(service string, list []serverlist.Server, bad map[badTag]bool) []se
 			return value
 		}
 		servers[i] = server{
-			member: member{node, s.Addr.Addr().String(), tag},
+			member: member{Node: node, Address: s.Addr.Addr().String(), tag: tag},
 			Port:   int(s.Addr.Port()), HostPort: s.Addr.String(), Name: service, ID: serverID(service, s.Name),
 		}
 	}

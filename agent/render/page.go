@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -70,11 +69,6 @@ func (e unknownList) Error() string { return string(e) }
 
 const errNoView unknownList = "the agent has not had a trusted view yet, and no servers are stored"
 
-// standIn takes the place of the first server of a service. nginx rejects an upstream without
-// servers, and would then miss the changes of all other services. Connections to its address fail
-// immediately, and only root could listen there.
-var standIn = serverlist.Server{Name: "no-server-yet", Addr: netip.MustParseAddrPort("127.0.0.1:1")}
-
 // page is one execution of a template.
 type page struct {
 	survey  *survey
@@ -86,7 +80,8 @@ type page struct {
 	given    map[string][]serverlist.Server // by each list that the template has asked for
 	used     map[string][]server            // as it got them, except empty optional lists
 	kept     map[string]bool                // the services of which it got the previous list
-	standIns map[string]bool                // the services that it got without a first server
+	unserved map[string]bool                // the services that it got without a first server
+	standIns map[string]bool                // for each of them that had a stand-in, whether it has called .Tag on that
 	badTags  map[badTag]bool
 }
 
@@ -94,7 +89,8 @@ func newPage(ctx context.Context, s *survey, input lists) *page {
 	return &page{
 		survey: s, guard: guard{ctx: ctx}, input: input, results: map[query][]server{},
 		given: map[string][]serverlist.Server{}, used: map[string][]server{},
-		kept: map[string]bool{}, standIns: map[string]bool{}, badTags: map[badTag]bool{},
+		kept: map[string]bool{}, unserved: map[string]bool{}, standIns: map[string]bool{},
+		badTags: map[badTag]bool{},
 	}
 }
 
@@ -139,16 +135,11 @@ func (p *page) look(q query) ([]server, error) {
 		return nil, l.whyUnknown(q.name)
 	}
 	// The service is new in a file that is in use. Waiting would freeze the lists of the others.
-	p.given[q.name], p.used[q.name], p.standIns[q.name] = nil, nil, true
+	p.given[q.name], p.used[q.name], p.unserved[q.name] = nil, nil, true
 	if q.isOptional || p.survey.emptyBranches[q.name] != "" {
 		return nil, nil
 	}
-	// With a port of the template, the stand-in could be another service of this host. With an
-	// empty list instead, nginx would not survive its next restart.
-	if p.survey.omitsPort(q.name) {
-		return nil, unknownList(l.whyUnknown(q.name).Error() + "; otherwise, use its .Port or .HostPort")
-	}
-	return present(q.name, []serverlist.Server{standIn}, p.badTags), nil
+	return p.standIn(q.name), nil
 }
 
 // whyUnknown returns the error for a service without servers.
@@ -156,14 +147,14 @@ func (l list) whyUnknown(service string) error {
 	if !l.isReady {
 		return errNoView
 	}
-	return unknownList(noServer(service) + "; if the list may be empty, write " + optionalCall(service))
+	return unknownList(noServer(service) + "; " + emptyListAdvice(service))
 }
 
-// checkStandIns returns an error if a service without servers has replaced one in the file, as
+// checkUnserved returns an error if a service without servers has replaced one in the file, as
 // after a change of its name, or if it is all that remains when an optional list becomes empty. The
 // old servers are then better than none.
-func (p *page) checkStandIns() error {
-	if len(p.standIns) == 0 {
+func (p *page) checkUnserved() error {
+	if len(p.unserved) == 0 {
 		return nil
 	}
 	replaces := len(p.inFile()) == 0
@@ -174,8 +165,19 @@ func (p *page) checkStandIns() error {
 	if !replaces {
 		return nil
 	}
-	name := slices.Min(slices.Collect(maps.Keys(p.standIns)))
+	name := slices.Min(slices.Collect(maps.Keys(p.unserved)))
 	return p.input[name].whyUnknown(name)
+}
+
+// insteadOf says what the template has got for a service without a first server, or returns "".
+func (p *page) insteadOf(service string) string {
+	if _, hasStandIn := p.standIns[service]; hasStandIn {
+		return "the template gets the stand-in " + standInAddress + ", to which connections fail"
+	}
+	if p.unserved[service] {
+		return "the template gets an empty list"
+	}
+	return ""
 }
 
 // services omits those that have never had a server, as Consul does not know them either.

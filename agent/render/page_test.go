@@ -23,7 +23,7 @@ func (s *site) addAPI(template string) {
 
 func TestNewServiceDoesNotFreezeTheOthers(t *testing.T) {
 	for template, want := range map[string]string{
-		apiList: "| no-server-yet 127.0.0.1:1",
+		apiList: "| 224.0.0.0 224.0.0.0:1",
 		`| {{range service "api"}}{{.HostPort}}{{else}}none{{end}}`:             "| none",
 		`| {{$all := service "api"}}{{if $all}}{{len $all}}{{else}}none{{end}}`: "| none",
 		`| {{range service "api"}}{{.Address}}:80{{else}}none{{end}}`:           "| none",
@@ -46,7 +46,7 @@ func TestNewServiceNeedsNoAgent(t *testing.T) {
 	s.agent.Close()
 	s.a.isSick.Store(true)
 	s.start()
-	s.awaitFile("out", "b c | no-server-yet 127.0.0.1:1")
+	s.awaitFile("out", "b c | 224.0.0.0 224.0.0.0:1")
 }
 
 func TestNewServiceCanFollowAnUpgrade(t *testing.T) {
@@ -58,7 +58,7 @@ func TestNewServiceCanFollowAnUpgrade(t *testing.T) {
 	testutil.Want(t, "the field was removed", len(earlier) < len(stored), true)
 	testutil.WriteFile(t, statePath(s.options.Out), earlier)
 	s.start()
-	s.awaitFile("out", "a b c | no-server-yet 127.0.0.1:1")
+	s.awaitFile("out", "a b c | 224.0.0.0 224.0.0.0:1")
 }
 
 func TestServiceWithoutServersDoesNotReplaceAnother(t *testing.T) {
@@ -99,7 +99,7 @@ func TestStatusShowsTheFilterThatSelectsNoServer(t *testing.T) {
 func TestNewServiceDoesNotReplaceTheLastServers(t *testing.T) {
 	const optional = `{{range service "http" "optional"}}{{.Node}} `
 	for name, c := range map[string]struct{ template, rest string }{
-		"second list": {optional + `{{end}}` + apiList, "| no-server-yet 127.0.0.1:1"},
+		"second list": {optional + `{{end}}` + apiList, "| 224.0.0.0 224.0.0.0:1"},
 		"fallback":    {optional + `{{else}}` + apiList + `{{end}}`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -112,28 +112,50 @@ func TestNewServiceDoesNotReplaceTheLastServers(t *testing.T) {
 			s.c.isDrained.Store(true)
 			s.awaitStatus("[ERR] cannot update")
 			wantFile(t, s.options.Out, "c "+c.rest)
-			testutil.Want(t, "the status claims that lists are current", strings.Contains(s.status.Load().(string), "kept current"), false)
+			testutil.Want(t, "the status names a stand-in", strings.Contains(s.status.Load().(string), "gets the stand-in"), false)
 			s.a.isDrained.Store(false)
 			s.awaitFile("out", "a "+c.rest)
 		})
 	}
 }
 
-// The stand-in would be another service of this host, and nginx cannot start with an empty list.
-func TestNewServiceWithAPortOfTheTemplateWaits(t *testing.T) {
-	const hostPorts = `{{range service "http"}}{{.HostPort}} {{end}}`
-	for name, template := range map[string]string{
-		"no ports": nodes + `{{range service "api"}}{{.Address}}:8080{{end}}`,
-		"mixed":    hostPorts + `{{range service "api"}}{{.Address}}:8080{{end}}`,
-		"variable": hostPorts + `{{$api := service "api"}}{{range $s := $api}}{{$s.Address}}{{end}}`,
+func TestStandInWorksWithAnyPort(t *testing.T) {
+	for name, c := range map[string]struct{ template, want string }{
+		"fixed port": {`{{range service "api"}}{{.Address}}:80{{end}}`, "224.0.0.0:80"},
+		"helper":     {`{{define "s"}}{{.Address}}:80{{end}}{{range service "api"}}{{template "s" .}} {{.Port}}{{end}}`, "224.0.0.0:80 1"},
+		"name":       {`{{range service "api"}}{{.Node}}:{{.Port}}{{end}}`, "224.0.0.0:1"},
+		"ID":         {`{{range service "api"}}{{.ID}} {{.}} {{.Number "weight" 2}}{{end}}`, "api-no-server-yet 224.0.0.0:1 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newSite(t)
-			s.addAPI(template)
+			s.addAPI(nodes + c.template)
+			s.a.isDrained.Store(true)
 			s.start()
-			s.awaitStatus("has no server yet")
+			s.awaitFile("out", "b c "+c.want)
+			s.awaitLog("the template gets the stand-in 224.0.0.0")
+			s.wantLog("kept current", 0) // the write or the reload may fail
+		})
+	}
+}
+
+// nginx rejects an unknown host, an empty upstream, and one that has only backups.
+func TestTemplateThatMayBreakWithTheStandInWaits(t *testing.T) {
+	for name, line := range map[string]string{
+		"domain":       `{{.Node}}.example.com:80; # {{.Address}}`,
+		"second use":   `{{.Node}}.example.com:80; {{.HostPort}};`,
+		"changed name": `{{.Node | replaceAll "." "-"}}:80; # {{.Address}}`,
+		"filter":       `{{if eq .Node "c"}}{{.HostPort}}{{end}}`,
+		"tag":          `{{.HostPort}}{{if ne (.Tag "zone" "") "c"}} backup{{end}}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSite(t)
+			s.addAPI(nodes + `{{range service "api"}}` + line + `{{end}}`)
+			s.start()
+			s.awaitStatus("[ERR] cannot update")
+			s.awaitStatus("the stand-in 224.0.0.0 does not fit")
 			wantFile(t, s.options.Out, "a b c ")
-			s.awaitStatus("use its .Port")
 			s.c.hasAPI.Store(true)
 			s.awaitStatus("(api: 1, http: 3)")
 		})

@@ -182,7 +182,7 @@ func (r *renderer) accept(p *page, err error) {
 	}
 	if err != nil {
 		for name := range r.checks {
-			r.log.drop("first " + name) // it says that the other lists are kept current
+			r.log.drop("first " + name) // it describes a page that is no longer used
 		}
 		return
 	}
@@ -199,8 +199,8 @@ func (r *renderer) accept(p *page, err error) {
 			lost = fmt.Errorf("the service %q has no server left, and keeps its previous list; "+
 				"if the list may be empty, write %s", name, optionalCall(name))
 		}
-		if p.standIns[name] {
-			missing = fmt.Errorf("%s%s; the other lists are kept current", noServer(name), filterNote(r.state.Tags))
+		if instead := p.insteadOf(name); instead != "" {
+			missing = fmt.Errorf("%s%s; meanwhile, %s", noServer(name), filterNote(r.state.Tags), instead)
 		}
 		r.log.set("list "+name, levelErr, lost)
 		r.log.set("first "+name, levelWarn, missing)

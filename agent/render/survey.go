@@ -16,7 +16,6 @@ type survey struct {
 	computesServices  bool            // a name is not a constant
 	// emptyBranches has the location of an {{else}} for each service that is not optional.
 	emptyBranches    map[string]string
-	portless         map[string]bool // the services with a range that has .Address, but no port
 	hasNoBreakSpaces bool
 }
 
@@ -24,7 +23,7 @@ type survey struct {
 func surveyOf(t *template.Template, c checks) (s survey, err error) {
 	s = survey{
 		functions: map[string]bool{}, fields: map[string]bool{}, services: map[string]bool{},
-		emptyBranches: map[string]string{}, portless: map[string]bool{},
+		emptyBranches: map[string]string{},
 	}
 	for _, part := range t.Templates() {
 		variables := map[string]*parse.PipeNode{}
@@ -33,9 +32,6 @@ func surveyOf(t *template.Template, c checks) (s survey, err error) {
 			name, branch := branchOnService(n, variables)
 			if name != "" && branch.ElseList != nil {
 				s.emptyBranches[name], _ = part.ErrorContext(n)
-			}
-			if name != "" && branch.NodeType == parse.NodeRange && lacksPort(fieldsIn(branch.List)) {
-				s.portless[name] = true
 			}
 		})
 	}
@@ -76,25 +72,6 @@ func hasSpacingOf(text string, space rune) bool {
 		}
 	}
 	return false
-}
-
-// omitsPort reports whether the template combines the addresses of a service with a port of its
-// own, or with none.
-func (s *survey) omitsPort(service string) bool { return s.portless[service] || lacksPort(s.fields) }
-
-func lacksPort(fields map[string]bool) bool {
-	return fields["Address"] && !fields["Port"] && !fields["HostPort"]
-}
-
-// fieldsIn returns the fields that n and the nodes below it use.
-func fieldsIn(n parse.Node) map[string]bool {
-	fields := map[string]bool{}
-	walk(n, func(n parse.Node) {
-		for _, field := range fieldsOf(n) {
-			fields[field] = true
-		}
-	})
-	return fields
 }
 
 func (s *survey) mistakeIn(n parse.Node, c checks) error {

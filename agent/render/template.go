@@ -131,7 +131,7 @@ func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 	if cause, ok := errors.AsType[unknownList](err); ok {
 		err = cause // the template is not at fault
 	}
-	if err := cmp.Or(p.guard.err, err, p.checkStandIns()); err != nil {
+	if err := cmp.Or(p.guard.err, err, p.checkUnserved(), p.checkStandIns()); err != nil {
 		return nil, err
 	}
 	return p, nil
