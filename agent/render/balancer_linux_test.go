@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -260,4 +261,30 @@ func TestReloadWaitsForTheLoadOfAnotherProgram(t *testing.T) {
 	b.awaitStatus("(http: 2)")
 	b.delayLoads(30 * moment)
 	b.awaitLastList()
+}
+
+func TestNginxAcceptsAServiceWithoutServers(t *testing.T) {
+	_, err := exec.LookPath("nginx")
+	testutil.SkipIfHostLacks(t, err)
+	call, branch, _ := strings.Cut(emptyListAdvice("api"), " and ")
+	call = call[strings.Index(call, "service"):]
+	branch = regexp.MustCompile(`{{else}}server .*;`).FindString(branch)
+	for name, upstream := range map[string]string{
+		"fixed port": `{{range service "api"}}server {{.Address}}:80;{{end}}`,
+		"name":       `{{range service "api"}}server {{.Node}}:{{.Port}};{{end}}`,
+		"advice":     `{{range ` + call + `}}server {{.HostPort}};` + branch + `{{end}}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.addAPI("pid " + s.path("pid") + "; events {} http { access_log off; upstream api { " + upstream + " } } # " + nodes)
+			s.start()
+			testutil.Eventually(t, "the file has the upstream", func() bool {
+				content, _ := os.ReadFile(s.options.Out)
+				return strings.Contains(string(content), "upstream")
+			})
+			if output, err := exec.Command("nginx", "-t", "-e", "stderr", "-c", s.options.Out).CombinedOutput(); err != nil {
+				t.Errorf("%v\n%s", err, output)
+			}
+		})
+	}
 }

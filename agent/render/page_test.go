@@ -161,3 +161,14 @@ func TestTemplateThatMayBreakWithTheStandInWaits(t *testing.T) {
 		})
 	}
 }
+
+func TestOutageGetsNoAdviceToEmptyTheList(t *testing.T) {
+	s := newSite(t)
+	s.start()
+	s.awaitFile("out", "a b c ")
+	for _, w := range []*web{&s.a, &s.b, &s.c} {
+		w.isDown.Store(true)
+	}
+	s.awaitLog("has no server left")
+	s.wantLog("optional", 0)
+}

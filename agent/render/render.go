@@ -196,8 +196,7 @@ func (r *renderer) accept(p *page, err error) {
 	for name := range r.checks {
 		var lost, missing error
 		if p.kept[name] {
-			lost = fmt.Errorf("the service %q has no server left, and keeps its previous list; "+
-				"if the list may be empty, write %s", name, optionalCall(name))
+			lost = fmt.Errorf("the service %q has no server left, and keeps its previous list", name)
 		}
 		if instead := p.insteadOf(name); instead != "" {
 			missing = fmt.Errorf("%s%s; meanwhile, %s", noServer(name), filterNote(r.state.Tags), instead)
