@@ -96,6 +96,8 @@ func (k *keeper) load() {
 	if err := k.state.load(path); err != nil {
 		k.log.printf(levelWarn, "ignoring the stored servers in %s: %v", path, err)
 	}
+	out, err := os.Stat(k.options.Out)
+	k.hadFile = err == nil && out.Size() > 0
 }
 
 // await takes input until the next step is due.
@@ -252,8 +254,8 @@ func (k *keeper) write(now time.Time) {
 			k.reloader.request()
 		}
 	}
-	if p := k.output.delivered; p != nil && !slices.Equal(p.inFile(), k.state.InFile) {
-		k.state.InFile, k.isUnsaved = p.inFile(), true
+	if p := k.output.delivered; p != nil && (k.state.InFile == nil || !slices.Equal(p.inFile(), k.state.InFile)) {
+		k.state.InFile, k.isUnsaved = append([]string{}, p.inFile()...), true
 	}
 	k.hasStarted = true
 }

@@ -40,6 +40,8 @@ type list struct {
 	isKept   bool                // the rule lists no server, and servers is the previous list
 	awaited  []serverlist.Server // those of servers that are still sick while an outage ends
 	isInFile bool                // the command has written servers of this list to the file
+	// mayBeInFile reports that the file exists, and that the state does not say which lists it has.
+	mayBeInFile bool
 }
 
 func (l list) equal(other list) bool {
@@ -47,6 +49,7 @@ func (l list) equal(other list) bool {
 		return a.Name == b.Name && a.Addr == b.Addr && maps.Equal(a.Tags, b.Tags)
 	}
 	return l.isReady == other.isReady && l.isKept == other.isKept && l.isInFile == other.isInFile &&
+		l.mayBeInFile == other.mayBeInFile &&
 		slices.EqualFunc(l.servers, other.servers, isSame) && slices.EqualFunc(l.awaited, other.awaited, isSame)
 }
 
@@ -80,6 +83,7 @@ type page struct {
 	given    map[string][]serverlist.Server // by each list that the template has asked for
 	used     map[string][]server            // as it got them, except empty optional lists
 	kept     map[string]bool                // the services of which it got the previous list
+	omitted  map[string]bool                // the services that "services" has left out
 	unserved map[string]bool                // the services that it got without a first server
 	standIns map[string]bool                // for each of them that had a stand-in, whether it has called .Tag on that
 	badTags  map[badTag]bool
@@ -89,8 +93,8 @@ func newPage(ctx context.Context, s *survey, input lists) *page {
 	return &page{
 		survey: s, guard: guard{ctx: ctx}, input: input, results: map[query][]server{},
 		given: map[string][]serverlist.Server{}, used: map[string][]server{},
-		kept: map[string]bool{}, unserved: map[string]bool{}, standIns: map[string]bool{},
-		badTags: map[badTag]bool{},
+		kept: map[string]bool{}, omitted: map[string]bool{}, unserved: map[string]bool{},
+		standIns: map[string]bool{}, badTags: map[badTag]bool{},
 	}
 }
 
@@ -177,19 +181,30 @@ func (p *page) insteadOf(service string) string {
 	if p.unserved[service] {
 		return "the template gets an empty list"
 	}
+	if p.omitted[service] {
+		return "services omits it"
+	}
 	return ""
 }
 
-// services omits those that have never had a server, as Consul does not know them either.
+// services omits those that have never had a server, as Consul does not know them either. After the
+// stored servers are lost, that cannot be told from an outage, which must not remove a list.
 func (p *page) services() (services []service, _ error) {
 	var err error = errNoView
 	for _, name := range slices.Sorted(maps.Keys(p.input)) {
 		switch l := p.input[name]; {
-		case name == membersKey || !l.isReady:
-		case len(l.servers) > 0:
+		case name == membersKey:
+		case l.isReady && len(l.servers) > 0:
 			services = append(services, service{name})
+		case !l.isInFile && !l.mayBeInFile:
+			p.omitted[name] = true
+			if l.isReady {
+				err = unknownList(noServer(name))
+			}
+		case l.isReady:
+			return nil, unknownList(noServer(name) + "; the file may have its list; to do without that, remove its -check")
 		default:
-			err = unknownList(noServer(name))
+			return nil, errNoView
 		}
 	}
 	if len(services) == 0 {

@@ -172,3 +172,58 @@ func TestOutageGetsNoAdviceToEmptyTheList(t *testing.T) {
 	s.awaitLog("has no server left")
 	s.wantLog("optional", 0)
 }
+
+const allServices = `{{range services}}{{.Name}}: {{range service .Name}}{{.Node}} {{end}}{{end}}`
+
+func TestServicesWarnsOfANewService(t *testing.T) {
+	s := newSite(t)
+	s.addAPI(allServices)
+	s.start()
+	s.awaitFile("out", "http: a b c ")
+	s.awaitStatus(`[WARN] the service "api" has no server yet`)
+	s.c.hasAPI.Store(true)
+	s.awaitStatus("(api: 1, http: 3)")
+}
+
+func TestServicesDoesNotWaitWithoutAFile(t *testing.T) {
+	s := newSite(t)
+	s.options.Checks = append(s.options.Checks, "api=none")
+	testutil.WriteFile(t, s.options.Template, allServices)
+	for _, want := range []string{"http: a b c ", "http: b c "} {
+		stop := s.start()
+		s.awaitFile("out", want)
+		s.awaitStatus("services omits it")
+		stop()
+		s.a.isDrained.Store(true)
+	}
+}
+
+func TestServicesDropsNoListWithTheStoredServers(t *testing.T) {
+	for name, forget := range map[string]func(*site){
+		"new tag":  func(s *site) { s.options.Tags = map[string]string{"zone": ".*"} },
+		"no state": func(s *site) { testutil.Require(s.t, os.Remove(statePath(s.options.Out))) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, awaitReport := newWatchedSite(t)
+			s.options.Checks = append(s.options.Checks, "api=none")
+			testutil.WriteFile(t, s.options.Template, allServices)
+			s.c.hasAPI.Store(true)
+			stop := s.start()
+			s.awaitFile("out", "api: c http: a b c ")
+			stop()
+			s.c.hasAPI.Store(false)
+			forget(s)
+			for range 2 {
+				stop = s.start()
+				s.awaitStatus("[ERR] cannot update")
+				awaitReport(`"api" has no server yet`)
+				stop()
+				wantFile(t, s.options.Out, "api: c http: a b c ")
+			}
+			s.options.Checks = s.options.Checks[:1] // as the error advises
+			s.start()
+			s.awaitFile("out", "http: a b c ")
+		})
+	}
+}

@@ -92,6 +92,7 @@ type renderer struct {
 	state  *state
 	log    *reporter
 
+	hadFile      bool            // -out had a text at the start
 	isCheckWrong map[string]bool // by service: it has failed at the latest sample
 
 	page    *page // of the last execution of the template; nil after an error
@@ -152,7 +153,10 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 		view.Unanswered = v.Unanswered && !r.isCheckWrong[name]
 		result := l.Update(now, view)
 		addChanges(name, result)
-		d.input[name] = list{servers: l.Last, isReady: l.Ready, isKept: len(result.Listed) == 0, awaited: result.Awaited}
+		d.input[name] = list{
+			servers: l.Last, isReady: l.Ready, isKept: len(result.Listed) == 0, awaited: result.Awaited,
+			mayBeInFile: r.hadFile && r.state.InFile == nil,
+		}
 		for _, s := range result.Check {
 			d.targets = append(d.targets, target{name, s.Name, s.Addr, false})
 		}

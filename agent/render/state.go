@@ -26,8 +26,8 @@ type state struct {
 	Tags     map[string]string // the filters that selected the servers
 	Services map[string]*serverlist.List
 	Hosts    serverlist.Hosts
-	// InFile has the lists of which the command has written servers to the file. It is empty while
-	// the command waits for its first servers.
+	// InFile has the lists of which the command has written servers to the file. It is nil until
+	// the first write.
 	InFile []string
 }
 
