@@ -83,8 +83,12 @@ func TestErrorsSayWhatToWriteInstead(t *testing.T) {
 
 func TestRiskyTemplatesGetAWarning(t *testing.T) {
 	for text, want := range map[string]string{
-		`{{range service "http"}}{{.}}{{else}}x{{end}}`:        `does not run when "http" loses its last server`,
-		`{{$s := service "http"}}{{with $s}}y{{else}}x{{end}}`: `write service "http" "optional"`,
+		`{{range service "http"}}{{.}}{{else}}x{{end}}`:                         `does not run when "http" loses its last server`,
+		`{{$s := service "http"}}{{with $s}}y{{else}}x{{end}}`:                  `write service "http" "optional"`,
+		`{{range services}}{{range service .Name}}{{.}}{{else}}x{{end}}{{end}}`: `write service .Name "optional"`,
+
+		`{{range services}}{{range service .Name "optional"}}{{.}}{{else}}x{{end}}{{end}}`: "",
+
 		`[[range service "http"]][[.]][[end]]`:                 "of -check; actions must be between {{ and }}",
 		`{{members}}`:                                          `does not use the service "http"`,
 		`{{slice (service "http") 0 3}}`:                       "fails with few servers",

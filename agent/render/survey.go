@@ -15,7 +15,9 @@ type survey struct {
 	services          map[string]bool // those that it names
 	computesServices  bool            // a name is not a constant
 	// emptyBranches has the location of an {{else}} for each service that is not optional.
-	emptyBranches    map[string]string
+	emptyBranches map[string]string
+	// computedBranches has the same for names that are not constants, by their text, such as .Name.
+	computedBranches map[string]string
 	hasNoBreakSpaces bool
 }
 
@@ -23,15 +25,15 @@ type survey struct {
 func surveyOf(t *template.Template, c checks) (s survey, err error) {
 	s = survey{
 		functions: map[string]bool{}, fields: map[string]bool{}, services: map[string]bool{},
-		emptyBranches: map[string]string{},
+		emptyBranches: map[string]string{}, computedBranches: map[string]string{},
 	}
 	for _, part := range t.Templates() {
 		variables := map[string]*parse.PipeNode{}
 		walk(part.Root, func(n parse.Node) {
 			s.note(n)
-			name, branch := branchOnService(n, variables)
-			if name != "" && branch.ElseList != nil {
-				s.emptyBranches[name], _ = part.ErrorContext(n)
+			if call, branch := branchOnService(n, variables); call != nil && branch.ElseList != nil {
+				location, _ := part.ErrorContext(n)
+				s.noteEmptyBranch(call, location)
 			}
 		})
 	}
@@ -64,6 +66,17 @@ func (s *survey) note(n parse.Node) {
 	}
 }
 
+// noteEmptyBranch records the {{else}} for a call of "service", unless that is optional.
+func (s *survey) noteEmptyBranch(call *parse.CommandNode, location string) {
+	switch q, isConstant, _ := queryOf(call); {
+	case q.isOptional:
+	case isConstant:
+		s.emptyBranches[q.name] = location
+	default:
+		s.computedBranches[call.Args[1].String()] = location
+	}
+}
+
 // hasSpacingOf reports whether a line of text that is not a comment contains space.
 func hasSpacingOf(text string, space rune) bool {
 	for line := range strings.Lines(text) {
@@ -89,7 +102,10 @@ func (s *survey) mistakeIn(n parse.Node, c checks) error {
 		return nil
 	}
 	q, isConstant, err := queryOf(command)
-	if _, hasCheck := c[q.name]; isConstant && err == nil && !hasCheck {
+	if !isConstant {
+		return nil
+	}
+	if _, hasCheck := c[q.name]; err == nil && !hasCheck {
 		return missingCheck(q.name)
 	}
 	return err
@@ -107,15 +123,15 @@ func fieldsOf(n parse.Node) []string {
 	return nil
 }
 
-// queryOf returns the query of a call of "service" whose name is a constant. Options that are not
-// constants count as "optional".
+// queryOf returns the query of a call of "service". It has a name only if that is a constant.
+// Options that are not constants count as "optional".
 func queryOf(n *parse.CommandNode) (_ query, isConstant bool, _ error) {
 	if len(n.Args) < 2 || !isFunction(n.Args[0], "service") {
 		return query{}, false, nil
 	}
 	name, isConstant := n.Args[1].(*parse.StringNode)
 	if !isConstant {
-		return query{}, false, nil
+		name = new(parse.StringNode)
 	}
 	var options []string
 	for _, arg := range n.Args[2:] {
@@ -126,12 +142,12 @@ func queryOf(n *parse.CommandNode) (_ query, isConstant bool, _ error) {
 		options = append(options, option)
 	}
 	q, err := parseQuery(name.Text, options)
-	return q, true, err
+	return q, isConstant, err
 }
 
-// branchOnService returns the service that n tests or ranges over, or "" if there is none or it is
-// optional. It records the assignments in variables, and must see the nodes in their order.
-func branchOnService(n parse.Node, variables map[string]*parse.PipeNode) (service string, branch *parse.BranchNode) {
+// branchOnService returns the call of "service" that n tests or ranges over, or nil. It records the
+// assignments in variables, and must see the nodes in their order.
+func branchOnService(n parse.Node, variables map[string]*parse.PipeNode) (call *parse.CommandNode, branch *parse.BranchNode) {
 	switch n := n.(type) {
 	case *parse.ActionNode:
 		if len(n.Pipe.Decl) == 1 {
@@ -145,7 +161,7 @@ func branchOnService(n parse.Node, variables map[string]*parse.PipeNode) (servic
 		branch = &n.BranchNode
 	}
 	if branch == nil {
-		return "", nil
+		return nil, nil
 	}
 	pipe := branch.Pipe
 	switch operand := pipe.Cmds[0].Args[0].(type) {
@@ -154,11 +170,11 @@ func branchOnService(n parse.Node, variables map[string]*parse.PipeNode) (servic
 	case *parse.PipeNode:
 		pipe = operand
 	}
-	q, _, _ := queryOf(pipe.Cmds[0])
-	if len(branch.Pipe.Cmds) > 1 || len(pipe.Cmds) > 1 || q.isOptional {
-		return "", nil
+	call = pipe.Cmds[0]
+	if len(branch.Pipe.Cmds) > 1 || len(pipe.Cmds) > 1 || len(call.Args) < 2 || !isFunction(call.Args[0], "service") {
+		return nil, nil
 	}
-	return q.name, branch
+	return call, branch
 }
 
 func isFunction(n parse.Node, name string) bool {

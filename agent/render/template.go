@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
 	"text/template"
 	"time"
 
@@ -83,9 +84,12 @@ func parseLayout(ctx context.Context, path, text string, c checks, timeout time.
 
 // risks returns what is allowed in a template, but probably not meant.
 func (s *survey) risks(c checks) (warnings []string) {
+	const unusedElse = "the {{else}} at %s does not run when %s loses its last server, because the previous list stays; write %s"
 	for _, name := range slices.Sorted(maps.Keys(s.emptyBranches)) {
-		warnings = append(warnings, fmt.Sprintf("the {{else}} at %s does not run when %q loses its last server, "+
-			"because the previous list stays; write %s", s.emptyBranches[name], name, optionalCall(name)))
+		warnings = append(warnings, fmt.Sprintf(unusedElse, s.emptyBranches[name], strconv.Quote(name), optionalCall(name)))
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.computedBranches)) {
+		warnings = append(warnings, fmt.Sprintf(unusedElse, s.computedBranches[name], "a service", "service "+name+` "optional"`))
 	}
 	const delimiters = "; actions must be between {{ and }}"
 	isPlain := !s.functions["service"] && !s.functions["services"] && !s.functions["members"]
