@@ -49,7 +49,7 @@ func (p *publisher) current() (c condition, isHung bool) {
 	if time.Since(c.at) < p.timing.hung {
 		return c, false
 	}
-	c.problem = fmt.Sprintf("cannot update %s: no progress for %v; its disk or the template may be hung", p.file, p.timing.hung)
+	c.problem = fmt.Sprintf("cannot update %s: no progress for %v; this command was paused, or its disk or the template may be hung", p.file, p.timing.hung)
 	c.status, c.isKnown = "["+levelErr+"] "+c.problem, true
 	return c, true
 }

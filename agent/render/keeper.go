@@ -38,6 +38,7 @@ type keeper struct {
 	hasStarted bool    // the stored servers have been checked, and the template was executed
 	isUnsaved  bool
 	savedAt    time.Time
+	steppedAt  time.Time // when the last step began
 }
 
 func newKeeper(o Options, t timing, r *renderer, first reading) *keeper {
@@ -176,11 +177,7 @@ func (k *keeper) reportReload(r reloadResult) {
 
 // step does all that is due.
 func (k *keeper) step(ctx context.Context, now time.Time) {
-	isHung := k.reading.view.Connection != 0 && now.Sub(k.reading.at) > k.timing.viewAge
-	if isHung {
-		k.reading = reading{err: fmt.Errorf("the agent has not responded within %v", k.timing.viewAge)}
-		k.isOutdated = true
-	}
+	k.expireReading(now)
 	if k.isOutdated {
 		k.reportAgent()
 		d := k.decide(now, k.reading.view, k.layout.usesMembers() || k.candidate.usesMembers())
@@ -208,6 +205,21 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 	if k.hasStarted || isChecking { // "systemctl start" returns with the first status
 		k.publisher.publish(k.condition())
 	}
+}
+
+// expireReading drops a view that is too old. After SIGSTOP or a suspend of the host, that says
+// nothing about the agent.
+func (k *keeper) expireReading(now time.Time) {
+	pause := now.Sub(cmp.Or(k.steppedAt, now))
+	k.steppedAt = now
+	if k.reading.view.Connection == 0 || now.Sub(k.reading.at) <= k.timing.viewAge {
+		return
+	}
+	err := fmt.Errorf("the agent has not responded within %v", k.timing.viewAge)
+	if pause > k.timing.viewAge/2 {
+		err = fmt.Errorf("the view is outdated, because this command was paused or blocked for %v", pause.Round(time.Second))
+	}
+	k.reading, k.isOutdated = reading{err: err}, true
 }
 
 func (k *keeper) reportAgent() {

@@ -5,7 +5,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"serf/agent/internal/serverlist"
 	"serf/sim/testutil"
 )
 
@@ -169,4 +171,18 @@ func TestSinglePrintNeedsATrustedView(t *testing.T) {
 	s.state.Store("isolated")
 	wantError(t, Run(t.Context(), s.options), "doubtful")
 	testutil.Want(t, "text", text.String(), "a c ")
+}
+
+func TestPauseIsNotBlamedOnTheAgent(t *testing.T) {
+	s := newSite(t)
+	s.timing.viewAge, s.timing.remind = time.Minute, 2*time.Hour
+	r, err := newRenderer(t.Context(), s.options, s.timing)
+	testutil.Require(t, err)
+	began := time.Now()
+	k := newKeeper(s.options, s.timing, r, reading{view: serverlist.View{Connection: 1}, at: began})
+	k.statePath = statePath(s.options.Out)
+	k.step(t.Context(), began)
+	k.step(t.Context(), began.Add(time.Hour))
+	s.wantLog("has not responded", 0)
+	s.wantLog("this command was paused or blocked for 1h0m0s", 1)
 }
