@@ -56,7 +56,7 @@ func TestRecoveryKeepsTheListWhole(t *testing.T) {
 	}
 	s.awaitFile("out", "a b c | ")
 	s.awaitVerdict(&s.a, "stays listed for now: announced as down")
-	s.awaitStatus(`write service "http" "optional"`)
+	s.awaitStatus("has no server left")
 	s.b.isDown.Store(false)
 	s.awaitFile("out", "a b c | b ")
 	_, outage, _ := strings.Cut(s.log.String(), "has no server left")
