@@ -85,7 +85,7 @@ type page struct {
 	kept     map[string]bool                // the services of which it got the previous list
 	omitted  map[string]bool                // the services that "services" has left out
 	unserved map[string]bool                // the services that it got without a first server
-	standIns map[string]bool                // for each of them that had a stand-in, whether it has called .Tag on that
+	standIns map[string]bool                // those with a stand-in; true if it has used .Tag
 	badTags  map[badTag]bool
 }
 
