@@ -308,6 +308,27 @@ func TestLeaveReportsABurstThatNoPeerHasFetched(t *testing.T) {
 	}
 }
 
+// An ack shows that packets arrive again, but the events of a long outage were never gossiped.
+func TestLeaveReportsAFailedHandover(t *testing.T) {
+	for _, delay := range []time.Duration{0, 2 * time.Second, 10 * time.Second, time.Minute} {
+		t.Run(fmt.Sprint("leave after ", delay), func(t *testing.T) {
+			w := uncheckedCluster(t, 2)
+			received := countUserEvents(w)
+			w.Partition(0)
+			w.Run(time.Minute)
+			sent := sendBurst(t, w)
+			w.Heal()
+			w.RunUntil(10*time.Minute, 10*time.Millisecond, func() bool { return w.member(0, 1).Status == eventbus.StatusAlive })
+			w.AddRule(&Rule{Reject: true})
+			w.Run(delay)
+			reported := leaveAndExit(t, w)
+			if lost := sent - received[1]; lost == 0 || reported < lost || reported > sent {
+				t.Errorf("%d of %d events are lost, and %d are reported", lost, sent, reported)
+			}
+		})
+	}
+}
+
 func TestOldBurstDoesNotDelayALeave(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		w := uncheckedCluster(t, 2)
