@@ -125,11 +125,11 @@ func stopAfterCut(t *testing.T, program string) []string {
 	o := newOutage(t, program)
 	o.sender.Host.Filter("in iifname eth0 ip protocol { tcp, udp } drop", "out oifname eth0 ip protocol { tcp, udp } drop")
 	o.sendBurst(t, events)
-	// If the link returned first, the result would depend on the time of the next probe.
+	// The link stays down. If it returned, the status of a release that waits for a fetch would
+	// depend on the time of the next probe.
 	o.interrupt(t)
-	time.Sleep(500 * time.Millisecond)
-	o.sender.Host.Heal()
-	return o.awaitExit(t, events)
+	entries := o.awaitExit(t, events)
+	return append(entries, fmt.Sprint("warning: ", strings.Contains(o.sender.Log(), "may be lost")))
 }
 
 // removeOneOfManyKeys has so many keys that HashiCorp Serf is not asked for them.
