@@ -36,6 +36,9 @@ func startReleaseServer(t *testing.T) releaseServer {
 	t.Cleanup(func() {
 		agent.stop()
 		<-agent.exited
+		// The agent does not wait for a write of the release file, because a disk may hang. Unlike
+		// in a process of its own, that write continues here, and may still create a file.
+		testutil.Eventually(t, "the directory is removed", func() bool { return os.RemoveAll(dir) == nil })
 	})
 	return releaseServer{agent, agent.awaitOutput(t, banner)[2], key}
 }
