@@ -69,11 +69,14 @@ func parse(ctx context.Context, command *cli.Command, args []string) (*cli.Conte
 	if startsScripts(command.Name) { // a flag after its name must never become the payload
 		args = flagsFirst(set, args)
 	}
-	if err := set.Parse(args); err != nil {
+	if err := set.Parse(slices.Clone(args)); err != nil {
 		return nil, usageError{redactParseError(err)}
 	}
 	if command.Name != "agent" {
 		redactFlags(set)
+	}
+	if command.Name == "join" || command.Name == "rtt" {
+		redactArguments(set)
 	}
 	c := cli.NewContext(nil, set, nil)
 	c.Context, c.Command = ctx, command

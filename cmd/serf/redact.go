@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,6 +19,17 @@ import (
 var secretPaths = map[string]func(path string) string{
 	"identity": redactIdentity, "i": redactIdentity, "key-file": file.Redact, "rpc-auth-file": file.RedactToken,
 	"rpc-tls-ca": file.Redact, "rpc-tls-cert": file.Redact, "rpc-tls-key": file.Redact,
+}
+
+// secretFlags are the flags that take a secret itself.
+var secretFlags = []string{"rpc-auth", "encrypt", "install", "use", "remove", "rotate"}
+
+// hiddenValue stands in for a value that may be a secret.
+const hiddenValue = "<hidden>"
+
+// takesSecret reports whether the named flag takes a secret or its path.
+func takesSecret(name string) bool {
+	return slices.Contains(secretFlags, name) || secretPaths[name] != nil
 }
 
 // redactIdentity is file.Redact for an SSH key. If that is in ssh-agent, only its public part need
@@ -38,6 +50,24 @@ func redactFlags(set *flag.FlagSet) {
 	})
 }
 
+// redactArguments hides the values of flags for secrets among the arguments of a command that
+// quotes its arguments in errors. In "serf join HOST -rpc-auth=TOKEN", the flag counts as an
+// address, which the agent would also log.
+func redactArguments(set *flag.FlagSet) {
+	args := set.Args()
+	for i, arg := range args {
+		dashed, _, hasValue := strings.Cut(arg, "=")
+		name := strings.TrimLeft(dashed, "-")
+		switch {
+		case name == dashed || set.Lookup(name) == nil || !takesSecret(name):
+		case hasValue:
+			args[i] = dashed + "=" + hiddenValue
+		case i+1 < len(args):
+			args[i+1] = hiddenValue
+		}
+	}
+}
+
 // variable returns the value of the environment variable of a flag, without a secret in place of a
 // path.
 func (p *program) variable(flag string) string {
@@ -54,6 +84,13 @@ func redactParseError(err error) error {
 	// Such a key begins with dashes, so it is read as a flag if its own flag is missing or empty.
 	if strings.Contains(text, "PRIVATE KEY") {
 		return errors.New("bad flag syntax: an argument looks like a private key; pass the path of its file")
+	}
+	// A list of arguments, as for a container, has "-encrypt KEY" as one element, or a dash too many.
+	if before, arg, found := strings.Cut(text, ": -"); found {
+		end := strings.IndexAny(arg, " =")
+		if end >= 0 && takesSecret(strings.TrimLeft(arg[:end], "-")) {
+			return errors.New(before + ": -" + arg[:end+1] + hiddenValue)
+		}
 	}
 	// The key was given to the wrong flag, as in "serf keys -list=KEY".
 	_, rest, _ := strings.Cut(text, " value ")

@@ -220,6 +220,33 @@ func TestCommandsShowNoSecretInTheWrongPlace(t *testing.T) {
 	wantNoSecret(t, nil, "run", addr, "-all", "-identity=", privateKey, "deploy")
 }
 
+func TestCommandsShowNoSecretOfAMalformedLine(t *testing.T) {
+	secretDir(t)
+	a := startAgent(program{}, "n1")
+	defer a.stop()
+	addr := "-rpc-addr=" + a.awaitOutput(t, `RPC addr: '(.+)'(?s).*Log data will now stream`)[1]
+	const token = secretMark + "!" // no host name, so it is never looked up
+	for _, args := range [][]string{
+		// A list of arguments, as for a container, has a flag and its value in one element.
+		{"agent", "-validate", "-encrypt " + gossipKey},
+		{"members", addr, "--rpc-auth " + token},
+		{"members", addr, "---rpc-auth=" + token},
+		// The flag follows an argument.
+		{"query", addr, "name", "payload", "-rpc-tls-key=" + privateKey},
+		{"event", addr, "name", "payload", "-rpc-auth-file=" + token},
+		{"join", addr, "127.0.0.1:1", "-rpc-auth=" + token},
+		{"join", addr, "127.0.0.1:1", "-rpc-auth", token},
+		{"rtt", addr, "n1", "-rpc-auth=" + token},
+		// A space follows the equals sign.
+		{"render", addr, "-template=x", "-rpc-auth=", gossipKey},
+	} {
+		wantNoSecret(t, nil, args...)
+	}
+	if strings.Contains(a.out.String(), secretMark) {
+		t.Errorf("the log shows the secret:\n%s", a.out)
+	}
+}
+
 // A new option for a secret must be added to the tests above.
 func TestAllOptionsForSecretsAreTested(t *testing.T) {
 	isAboutSecrets := regexp.MustCompile(`(?i)key|token|certificate`)

@@ -15,6 +15,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/config"
+	"serf/agent/file"
 	"serf/agent/render"
 	"serf/agent/rpc"
 	"serf/cmd/serf/internal/agentcmd"
@@ -157,7 +158,8 @@ func renderFlagHint(command *cli.Command, err error) string {
 
 func (p *program) renderOptions(c *cli.Context) (o render.Options, err error) {
 	if c.Args().Present() {
-		return o, fmt.Errorf("unexpected argument %q; quote a command with spaces, as in -reload='nginx -s reload'", c.Args().First())
+		return o, fmt.Errorf("unexpected argument %q; quote a command with spaces, as in -reload='nginx -s reload'",
+			file.Redact(c.Args().First()))
 	}
 	for _, name := range []string{"out", "pid-file", "reload"} {
 		if c.IsSet(name) && c.String(name) == "" { // a variable of a script is not set

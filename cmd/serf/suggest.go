@@ -22,9 +22,6 @@ func suggestion(commands []*cli.Command, name string) string {
 	return ""
 }
 
-// secretFlags are the flags of client commands whose values must not be printed.
-var secretFlags = []string{"rpc-auth", "encrypt", "install", "use", "remove", "rotate"}
-
 // misplacedFlag returns a hint about a flag after the arguments, or "". Arguments after "--" are
 // not flags. The agent prints its own warnings, before it starts.
 func misplacedFlag(c *cli.Context, args []string) string {
@@ -35,7 +32,7 @@ func misplacedFlag(c *cli.Context, args []string) string {
 		name, _, _ := strings.Cut(strings.TrimLeft(a, "-"), "=")
 		known := slices.ContainsFunc(c.Command.Flags, func(f cli.Flag) bool { return slices.Contains(f.Names(), name) })
 		if strings.HasPrefix(a, "-") && known && !slices.Contains(args, "--") {
-			if slices.Contains(secretFlags, name) {
+			if takesSecret(name) {
 				a = "-" + name
 			}
 			return fmt.Sprintf("put flags before arguments: %s was treated as an argument", printable(a))
