@@ -3,6 +3,7 @@
 package conform
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -31,7 +32,7 @@ var (
 // describedBytesMax is the length at which the description of a message is truncated.
 const describedBytesMax = 1000
 
-// describe returns the name and the fields of a message.
+// describe returns the name and the fields of a message, and points out a field of the wrong type.
 func describe(kind byte, b []byte) string {
 	name := messageNames[kind]
 	if kind == typeUser && len(b) > 0 {
@@ -43,7 +44,11 @@ func describe(kind byte, b []byte) string {
 	if name == "" {
 		return fmt.Sprintf("type %d, bytes %.200x", kind, b)
 	}
-	return name + " " + describeValues(b)
+	text := name + " " + describeValues(b)
+	if err := checkBody(kind, b); err != nil && !errors.Is(err, errIncomplete) {
+		text += ": " + err.Error()
+	}
+	return text
 }
 
 // describeValues returns the MessagePack values in b, and in hexadecimal what cannot be decoded.

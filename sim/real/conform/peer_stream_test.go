@@ -52,15 +52,15 @@ var errIncomplete = errors.New("message is incomplete")
 // parseState decodes a push/pull after its type byte.
 func parseState(b []byte) (state, error) {
 	s := state{body: b}
-	n, err := decode(b, &s.header)
+	n, err := decodeBody(b, &s.header)
 	if err != nil {
-		return s, errors.Join(errIncomplete, err)
+		return s, err
 	}
 	for range s.header.Nodes {
 		b = b[n:]
 		var node nodeState
-		if n, err = decode(b, &node); err != nil {
-			return s, errors.Join(errIncomplete, err)
+		if n, err = decodeBody(b, &node); err != nil {
+			return s, err
 		}
 		s.nodes = append(s.nodes, node)
 	}
@@ -97,6 +97,9 @@ func (w wrapping) parseStream(whole []byte) (streamRequest, error) {
 		b, layers = plain, layers+"encrypt "
 	}
 	if len(b) > 0 && b[0] == typeCompress {
+		if _, err := decodeBody(b[1:], &compressed{}); err != nil {
+			return streamRequest{whole: whole}, err
+		}
 		plain, err := inflate(b[1:])
 		if err != nil {
 			return streamRequest{}, errors.Join(errIncomplete, err)
@@ -118,11 +121,11 @@ func complete(r streamRequest) error {
 		return err
 	case typeUser:
 		var h userHeader
-		n, err := decode(r.body, &h)
-		if err != nil || len(r.body)-n < h.UserMsgLen {
+		n, err := decodeBody(r.body, &h)
+		if err == nil && len(r.body)-n < h.UserMsgLen {
 			return errIncomplete
 		}
-		return nil
+		return err
 	default:
 		var v any
 		if _, err := decode(r.body, &v); err != nil {
@@ -165,10 +168,14 @@ func (p *peer) serve(conn net.Conn) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(replyTimeout)) // a connection always takes a deadline
 	r, err := p.read(conn)
+	p.mu.Lock()
 	if err != nil {
+		if len(r.whole) > 0 {
+			p.invalid = append(p.invalid, answerText(r, err))
+		}
+		p.mu.Unlock()
 		return
 	}
-	p.mu.Lock()
 	p.streams = append(p.streams, r)
 	deaf, answer := p.deaf, p.answer
 	p.mu.Unlock()
@@ -273,8 +280,11 @@ func answerText(r streamRequest, err error) plain {
 	if err == io.EOF && len(r.whole) == 0 {
 		return "the stream was closed"
 	}
-	if err != nil {
+	if err != nil && r.body == nil {
 		return plain(fmt.Sprintf("%v, after the bytes %s", err, describeBytes(r.whole)))
+	}
+	if err != nil && r.kind != typePushPull { // show explains the error of a push/pull
+		return plain(fmt.Sprintf("%s: %v", show(r), err))
 	}
 	return plain(show(r))
 }

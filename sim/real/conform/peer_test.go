@@ -30,6 +30,7 @@ type peer struct {
 	seen    []received
 	streams []streamRequest
 	errs    []string
+	invalid []plain                    // streams that could not be decoded; guarded by mu
 	payload []byte                     // of the peer's acks; guarded by mu
 	digest  []byte                     // of the peer's acks; guarded by mu
 	anyName bool                       // acks pings for any name; guarded by mu
@@ -256,6 +257,9 @@ func (p *peer) transcript() string {
 	}
 	for _, s := range p.streams {
 		fmt.Fprintf(&b, "stream%s: %s\n", describeLayers(s.layers), show(s))
+	}
+	for _, text := range p.invalid {
+		fmt.Fprintf(&b, "invalid stream: %s\n", text)
 	}
 	for _, e := range p.errs {
 		fmt.Fprintf(&b, "cannot be opened: %.300s\n", e)
