@@ -119,6 +119,9 @@ func runCheck(t *testing.T, f family, c check) *trial {
 		if tr.failure == "" && c.level != dropIn { // at that level, many agents exit on purpose
 			tr.attempt((*trial).expectSurvival)
 		}
+		if tr.failure != "" {
+			tr.awaitDeaths()
+		}
 		expected := difference.timing || listed == (tr.failure != "")
 		switch {
 		case tr.failure != "" && tr.lostSharedAgent():

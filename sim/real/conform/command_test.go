@@ -79,7 +79,8 @@ func (t *trial) sharedAgent() *agentProc {
 		s.trial.attempt(func(owner *trial) { s.agent = owner.start(sharedSetup) })
 	}
 	if s.trial.failure != "" {
-		t.failf("%sstart the shared agent: %s", s.trial.deaths(), s.trial.failure)
+		t.agents = append(t.agents, s.trial.agents...)
+		t.failf("start the shared agent: %s", s.trial.failure)
 	}
 	a := *s.agent
 	a.t, a.shared = t, true

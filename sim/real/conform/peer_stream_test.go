@@ -10,8 +10,6 @@ import (
 	"net"
 	"slices"
 	"time"
-
-	"serf/sim/real/process"
 )
 
 // streamRequest is a message from one side of a stream.
@@ -206,7 +204,7 @@ func (p *peer) usualAnswer(r streamRequest) []byte {
 // awaitStream waits for a stream request of a type.
 func (p *peer) awaitStream(expected string, accept func(streamRequest) bool) streamRequest {
 	var found streamRequest
-	yes := process.Poll(replyTimeout, pollInterval/10, func() bool {
+	yes := p.t.poll(replyTimeout, pollInterval/10, p.name+" receives "+expected, func() bool {
 		p.mu.Lock()
 		streams := p.streams[:len(p.streams):len(p.streams)]
 		p.mu.Unlock()

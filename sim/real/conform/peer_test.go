@@ -9,8 +9,6 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
-
-	"serf/sim/real/process"
 )
 
 // peer is a simulated member. It sends the messages of a check and records those that it receives.
@@ -184,7 +182,7 @@ func (p *peer) await(expected string, accept func(received) bool) received {
 // awaitSince waits for a message received after a mark.
 func (p *peer) awaitSince(mark int, expected string, accept func(received) bool) received {
 	var found received
-	yes := process.Poll(replyTimeout, pollInterval/10, func() bool {
+	yes := p.t.poll(replyTimeout, pollInterval/10, p.name+" receives "+expected, func() bool {
 		messages := p.since(mark)
 		for _, m := range messages {
 			if accept(m) {

@@ -96,6 +96,43 @@ func (t *trial) deaths() string {
 	return b.String()
 }
 
+// exitDelay is the time between the effects of an exit, such as a closed stream, and its report.
+const exitDelay = time.Second
+
+// awaitDeaths waits after a failure, so that deaths includes an agent that is just exiting.
+func (t *trial) awaitDeaths() {
+	deadline := time.Now().Add(exitDelay)
+	for _, a := range t.agents {
+		if !a.exited() && !a.exitExpected {
+			_, _ = a.Process.Wait(time.Until(deadline)) // fails for an agent that keeps running
+		}
+	}
+}
+
+// abandoned reports whether all agents of the check have died. Agents that may exit on purpose, as
+// at the level interface, do not count as dead.
+func (t *trial) abandoned() bool {
+	return len(t.agents) > 0 && !slices.ContainsFunc(t.agents, func(a *agentProc) bool {
+		return !a.exited() || a.exitExpected || !t.portsOnly && !a.shared
+	})
+}
+
+// poll is process.Poll, but ends the check soon after its agents have died. Their last packets may
+// still be unread at first.
+func (t *trial) poll(limit, interval time.Duration, expected string, condition func() bool) bool {
+	lastAlive := time.Now()
+	return process.Poll(limit, interval, func() bool {
+		if condition() {
+			return true
+		}
+		if !t.abandoned() {
+			lastAlive = time.Now()
+		}
+		t.expect(time.Since(lastAlive) < 2*exitDelay, expected, plain("the agent has exited"))
+		return false
+	})
+}
+
 // expectSurvival ends the check if an agent has died unexpectedly. A crash also closes a stream and
 // sends no reply, which is all that some checks expect.
 func (t *trial) expectSurvival() {
@@ -104,7 +141,7 @@ func (t *trial) expectSurvival() {
 			continue
 		}
 		if t.portsOnly && !a.acksPing() {
-			_, _ = a.Process.Wait(time.Second) // its ports close just before its exit is known
+			_, _ = a.Process.Wait(exitDelay) // its ports close just before its exit is known
 		}
 		t.expect(!a.exited(), "the agent keeps running", plain("it has exited"))
 	}
@@ -180,7 +217,7 @@ func (t *trial) eventually(expected string, f func() (seen any, ok bool)) {
 // eventuallyIn is eventually with another timeout.
 func (t *trial) eventuallyIn(limit time.Duration, expected string, f func() (seen any, ok bool)) {
 	var seen any
-	yes := process.Poll(limit, pollInterval, func() (ok bool) {
+	yes := t.poll(limit, pollInterval, expected, func() (ok bool) {
 		seen, ok = f()
 		return ok
 	})
