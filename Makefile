@@ -187,7 +187,7 @@ lab: build ## inject faults into real agents and write bin/lab.html (root, about
 conform: ## check a serf binary against the manual (AGENT=path LEVEL=wire SECTION=pings KNOWN=file JUNIT=file)
 	@$(GO) test -vet=off -tags $(TAGS),real -c -o bin/conform ./sim/real/conform
 	@bin/conform -test.run='^Test(Gossip|Serf|RPC|CLI|Agent|Handler)$$' -test.parallel=48 \
-	  -agent="$$AGENT" -level="$${LEVEL:-all}" -section="$$SECTION" -known="$$KNOWN" -junit="$$JUNIT"
+	  $${AGENT+"-agent=$$AGENT"} -level="$${LEVEL:-all}" -section="$$SECTION" -known="$$KNOWN" -junit="$$JUNIT"
 
 FOR     ?= 30m
 CONFORM_DEBIAN = cd sim/real/conform && $(REAL) -timeout 5m -agent=/usr/bin/serf -known=debian

@@ -27,6 +27,9 @@ var (
 // otherProgram reports whether -agent names the binary.
 var otherProgram bool
 
+// emptyAgent reports whether -agent is given without a value.
+var emptyAgent bool
+
 // junitFile is the value of -junit.
 var junitFile string
 
@@ -51,8 +54,8 @@ func TestAgent(t *testing.T)   { runFamily(t, families[4]) }
 func TestHandler(t *testing.T) { runFamily(t, families[5]) }
 
 func TestMain(m *testing.M) {
-	flag.Func("agent", "serf binary to test; empty builds this project's", func(path string) error {
-		process.Ours, otherProgram = path, path != ""
+	flag.Func("agent", "serf binary to test; without -level, empty builds this project's", func(path string) error {
+		process.Ours, otherProgram, emptyAgent = path, path != "", path == ""
 		return nil
 	})
 	flag.Func("junit", "write a JUnit report to this file", func(path string) error {
@@ -74,6 +77,9 @@ func run(m *testing.M) (status int, err error) {
 	if *listChecks {
 		fmt.Print(checkList(3))
 		return 0, nil
+	}
+	if emptyAgent && *levelList != "" {
+		return 0, errors.New("AGENT is empty: name your program, or omit it to check this project's agent")
 	}
 	named := *levelList
 	byDefault := named == "" && !isOurs()

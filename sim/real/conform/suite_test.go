@@ -209,3 +209,13 @@ func TestFileOfDifferencesIsParsed(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// With AGENT=$SERF and no such variable, a job would otherwise pass without testing its program.
+func TestEmptyAgentIsRejected(t *testing.T) {
+	t.Parallel()
+	out, ok := runSuite(t, "-agent=", "-level=wire", "-section=tags")
+	if ok {
+		t.Error("the run has succeeded")
+	}
+	wantTexts(t, out, "AGENT is empty")
+}
