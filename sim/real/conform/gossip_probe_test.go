@@ -125,13 +125,11 @@ var probeChecks = []check{
 			})
 		}},
 	{"13.3", "a-refuted-suspicion-ends", wire, inStates,
-		"An alive message with a newer incarnation makes a suspect alive again.", func(t *trial) {
+		"An alive message with a newer incarnation makes a suspect alive again, without a dead message about it.", func(t *trial) {
 			a, p := t.cluster()
 			p.setSilent(true, true)
 			p.await("suspect", isAbout(typeSuspect, p.name))
-			p.setSilent(false, false)
-			p.send(a, message(typeAlive, p.alive(2)))
-			p.awaitEntry(a, p.name, "is alive", func(n nodeState) bool { return n.State == stateAlive })
+			p.refute(a)
 		}},
 	{"13.3", "helpers-are-asked", wire, inDetection,
 		"If a probe gets no ack, another member gets an indirect ping with the probe's SeqNo, its target and Nack.", func(t *trial) {
@@ -386,4 +384,16 @@ var disseminationChecks = []check{
 				t.expect(!isAbout(typeDead, a.Node)(m), "no dead message", m)
 			}
 		}},
+}
+
+// refute makes a silent peer answer again, and checks that its alive message ends the suspicion.
+func (p *peer) refute(a *agentProc) {
+	p.setSilent(false, false)
+	p.send(a, message(typeAlive, p.alive(2)))
+	p.awaitEntry(a, p.name, "is alive with incarnation 2", func(n nodeState) bool {
+		p.t.expect(n.State != stateDead, "no dead message about "+p.name+", and no such entry", n)
+		return n.State == stateAlive && n.Incarnation == 2
+	})
+	p.fence(a, 1)
+	p.never("no dead message about "+p.name, isAbout(typeDead, p.name))
 }

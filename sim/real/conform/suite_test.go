@@ -219,3 +219,18 @@ func TestEmptyAgentIsRejected(t *testing.T) {
 	}
 	wantTexts(t, out, "AGENT is empty")
 }
+
+func TestFailureAndReturnIsNoRefutation(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
+	tr := newTrial("name", t.TempDir())
+	tr.portsOnly = true
+	defer tr.finish()
+	tr.attempt(func(t *trial) {
+		a, p := t.cluster()
+		p.setSilent(true, true)
+		p.await("dead", isAbout(typeDead, p.name))
+		p.refute(a)
+	})
+	wantTexts(t, tr.failure, "expected: no dead message about p1")
+}
