@@ -234,6 +234,12 @@ var streamChecks = []check{
 			t.expect(ok, "an entry of the agent", s.nodes)
 			a.awaitStatus(p.name, "alive")
 		}},
+	{"11.4", "joiner-reads-a-compressed-reply", wire, inJoins,
+		"An agent with -join adds the members of a compressed reply.", func(t *trial) {
+			p := t.peer("p1")
+			p.answerWith(compress(pushPull(true, serfState(serfStateFields{}), p.self(1))))
+			t.agent("-join="+p.ip+":7946").awaitStatus(p.name, "alive")
+		}},
 	{"11.4", "error-reply-is-a-remote-error", dropIn, inStreams,
 		`If a peer answers with an error message, serf join exits with 1 and prints "remote error" and its text.`, func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
