@@ -71,6 +71,8 @@ func runFamily(t *testing.T, f family) {
 			defer tr.finish()
 			v := judge(c, tr)
 			v.took = time.Since(start)
+			number, subject := f.subject(c)
+			v.subject = fmt.Sprintf("%-8s %2s %s", f.name, number, subject)
 			switch v.outcome {
 			case failed, fixed:
 				t.Error("\n" + v.text)

@@ -107,6 +107,7 @@ func run(m *testing.M) (status int, err error) {
 	}
 	status = m.Run()
 	stopShared()
+	summary := either(*levelList == "", summaryBySubject, summaryByLevel)
 	fmt.Print(summary(results.list))
 	if err := writeJUnit(junitFile, results.list); err != nil || status != 0 {
 		return status, err

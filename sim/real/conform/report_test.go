@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"serf/sim/real/process"
 )
 
 // The program only prints its usage. It thus passes a check that this project's agent is known to
@@ -44,4 +46,15 @@ func TestPeersRejectMalformedPackets(t *testing.T) {
 			t.Errorf("%x is accepted", packet)
 		}
 	}
+}
+
+func TestSummaryIsBySubjectUnlessALevelIsNamed(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
+	args := []string{"-agent=" + process.Ours, "-test.run=^TestCLI$/^2$/^help-command-is-127$"}
+	out, _ := runSuite(t, args...)
+	wantTexts(t, out, "\nsubject                               passed  failed   known   fixed\nCLI       2 ",
+		"\nall                                        1       0       0       0\n")
+	out, _ = runSuite(t, append(args, "-level=all")...)
+	wantTexts(t, out, "\nlevel  ", "\ninterface  ")
 }

@@ -32,6 +32,7 @@ func (o outcome) String() string { return [...]string{"passed", "failed", "known
 type verdict struct {
 	check
 	fullName string
+	subject  string // with its family and number
 	outcome  outcome
 	text     string // empty if it has passed
 	took     time.Duration
@@ -96,9 +97,35 @@ func count(list []verdict) (n [outcomes]int) {
 	return n
 }
 
-// summary returns the names of failed checks, and a table of outcomes by level. Sections that have
-// other outcomes than passed get a row of their own.
-func summary(list []verdict) string {
+// summaryBySubject returns a table of outcomes by subject, and the names of failed checks.
+func summaryBySubject(list []verdict) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "\nconformance of %s\n%-36s %7v %7v %7v %7v\n", process.Ours, "subject", passed, failed, known, fixed)
+	row := func(label string, list []verdict) {
+		n := count(list)
+		fmt.Fprintf(&b, "%-36s %7d %7d %7d %7d\n", label, n[passed], n[failed], n[known], n[fixed])
+	}
+	subjects, names := map[string][]verdict{}, map[outcome][]string{}
+	for _, v := range list {
+		subjects[v.subject] = append(subjects[v.subject], v)
+		names[v.outcome] = append(names[v.outcome], v.fullName)
+	}
+	for _, subject := range sortedKeys(subjects) {
+		row(subject, subjects[subject])
+	}
+	row("all", list)
+	for _, name := range slices.Sorted(slices.Values(names[failed])) {
+		fmt.Fprintf(&b, "failed: %s\n", name)
+	}
+	for _, name := range slices.Sorted(slices.Values(names[fixed])) {
+		fmt.Fprintf(&b, "passes, remove it from the list: %s\n", name)
+	}
+	return b.String()
+}
+
+// summaryByLevel returns the names of failed checks, and a table of outcomes by level. Sections that
+// have other outcomes than passed get a row of their own.
+func summaryByLevel(list []verdict) string {
 	if len(list) == 0 {
 		return ""
 	}
