@@ -197,8 +197,8 @@ var packages = map[string]struct {
 	"sim/experiment/internal/setting": {plain, "membership"},
 	"sim/experiment/internal/study": {plain, `eventbus membership sim sim/chart sim/experiment/internal/harness
 		sim/experiment/internal/report sim/experiment/internal/setting swim`},
-	"sim/experiment/internal/sweep": {plain, `sim/chart sim/experiment/internal/report sim/experiment/internal/setting
-		sim/experiment/internal/study`},
+	"sim/experiment/internal/sweep": {plain, `agent/typo sim/chart sim/experiment/internal/report
+		sim/experiment/internal/setting sim/experiment/internal/study`},
 
 	"sim/mutants":          {plain, ""},
 	"sim/mutants/sample":   {plain, ""},

@@ -308,3 +308,25 @@ func TestRateThatNoSeedHasSeenKeepsAnInterval(t *testing.T) {
 		t.Errorf("four seeds allow %v per day, and one that is four times as long %v", pooled, long)
 	}
 }
+
+func TestErrorsOfSweepFilesPointToTheMistake(t *testing.T) {
+	for _, c := range []struct {
+		text, want string
+		listsKeys  bool
+	}{
+		{"{\"scenario\": \"crash\",\n \"nodes\": [5, 8,]}", "line 2, column 17: invalid character ']'", false},
+		{`{"scenario": "é" "nodes": 5}`, "line 1, column 18: invalid character", false},
+		{"{\"scenario\": \"crash\"\n", "line 1, column 21: unexpected EOF", false},
+		{"", "line 1, column 1: unexpected EOF", false},
+		{"{\"scenario\": \"crash\"}\n }", "line 2, column 2: unexpected data", false},
+		{`{"nodes": [[5]]}`, "[5] is not a string", false},
+		{`{"probe-interval": "1s"}`, `unknown field "probe-interval" (did you mean "probe_interval"?)`, true},
+		{`{"Seed": "1"}`, `(did you mean "seeds"?)`, true},
+		{`{"weather": "1"}`, `unknown field "weather"; valid`, true},
+	} {
+		_, err := ParseSweep(strings.NewReader(c.text))
+		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "valid fields") != c.listsKeys {
+			t.Errorf("%s: %v, want %q", c.text, err, c.want)
+		}
+	}
+}

@@ -4,9 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
 	"serf/sim/experiment/internal/setting"
 )
@@ -55,26 +53,6 @@ func (s *Sweep) UnmarshalJSON(b []byte) error {
 		}
 	}
 	return nil
-}
-
-// decodeStrictly decodes the next value of d, and rejects unknown fields.
-func (s *Sweep) decodeStrictly(d *json.Decoder) error {
-	var b json.RawMessage
-	if err := d.Decode(&b); err != nil {
-		return err
-	}
-	var object map[string]json.RawMessage
-	if json.Unmarshal(b, &object) != nil {
-		return errors.New("not a JSON object")
-	}
-	settings := setting.Names()
-	for _, name := range slices.Sorted(maps.Keys(object)) {
-		_, isField := fieldOf[strings.ToLower(name)] // package json ignores the case
-		if name == "" || !isField && !slices.Contains(settings, name) {
-			return fmt.Errorf("json: unknown field %q", name)
-		}
-	}
-	return s.UnmarshalJSON(b)
 }
 
 func settingParameter(name string) *Parameter {

@@ -4,7 +4,6 @@
 package sweep
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -148,18 +147,9 @@ func Parse(r io.Reader, known *Scenarios) (*Sweep, error) {
 	if len(b) > sweepBytesMax {
 		return nil, fmt.Errorf("experiment: sweep: longer than %d bytes", sweepBytesMax)
 	}
-	d := json.NewDecoder(bytes.NewReader(b))
 	var s Sweep
-	if err := s.decodeStrictly(d); err != nil {
-		var names []string
-		for _, p := range known.Parameters {
-			names = append(names, p.Name)
-		}
-		return nil, fmt.Errorf("experiment: sweep: %w; valid fields are scenario, study, seeds, charts, runs, full, %s, "+
-			"and the protocol parameters %s", err, strings.Join(names, ", "), strings.Join(setting.Names(), ", "))
-	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("experiment: sweep: unexpected data after the JSON object")
+	if err := s.decodeStrictly(b, known); err != nil {
+		return nil, fmt.Errorf("experiment: sweep: %w", err)
 	}
 	if err := s.complete(known); err != nil {
 		return nil, fmt.Errorf("experiment: sweep: %w", err)

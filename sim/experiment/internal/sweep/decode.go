@@ -1,0 +1,76 @@
+package sweep
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"serf/agent/typo"
+	"serf/sim/experiment/internal/setting"
+)
+
+// This file checks the syntax and the keys of a sweep file.
+
+const jsonSpace = " \t\r\n"
+
+// decodeStrictly decodes a sweep file, and rejects unknown fields.
+func (s *Sweep) decodeStrictly(b []byte, known *Scenarios) error {
+	if err := checkSyntax(b); err != nil {
+		return err
+	}
+	keys, settings := []string{"scenario", "study", "seeds", "charts", "runs", "full"}, setting.Names()
+	for _, p := range known.Parameters {
+		keys = append(keys, p.Name)
+	}
+	valid := fmt.Sprintf("valid fields are %s, and the protocol parameters %s", strings.Join(keys, ", "), strings.Join(settings, ", "))
+	var object map[string]json.RawMessage
+	if json.Unmarshal(b, &object) != nil {
+		return fmt.Errorf("not a JSON object; %s", valid)
+	}
+	for _, name := range slices.Sorted(maps.Keys(object)) {
+		_, isField := fieldOf[strings.ToLower(name)] // package json ignores the case
+		if name == "" || !isField && !slices.Contains(settings, name) {
+			return fmt.Errorf("json: unknown field %q%s; %s", name, suggestion(name, slices.Concat(keys, settings)), valid)
+		}
+	}
+	return s.UnmarshalJSON(b)
+}
+
+// checkSyntax returns an error with a position unless b is one JSON value.
+func checkSyntax(b []byte) error {
+	d := json.NewDecoder(bytes.NewReader(b))
+	err := d.Decode(new(json.RawMessage))
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return fmt.Errorf("%s: %w", positionAfter(b[:max(0, syntax.Offset-1)]), err)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", positionAfter(bytes.TrimRight(b, jsonSpace)), io.ErrUnexpectedEOF)
+	}
+	if rest := bytes.TrimLeft(b[d.InputOffset():], jsonSpace); len(rest) > 0 {
+		return fmt.Errorf("%s: unexpected data after the JSON object", positionAfter(b[:len(b)-len(rest)]))
+	}
+	return nil
+}
+
+// positionAfter returns the line and the column of the character that follows text.
+func positionAfter(text []byte) string {
+	lastLine := text[bytes.LastIndexByte(text, '\n')+1:]
+	return fmt.Sprintf("line %d, column %d", 1+bytes.Count(text, []byte("\n")), 1+utf8.RuneCount(lastLine))
+}
+
+// suggestion returns a hint at the key that is closest to name, or "" if none is close.
+func suggestion(name string, keys []string) string {
+	hint, least := "", typo.WordBytesMax
+	for _, key := range keys {
+		if d := typo.Distance(strings.ToLower(name), key); d < least && d <= (len(key)+2)/3 {
+			hint, least = fmt.Sprintf(" (did you mean %q?)", key), d
+		}
+	}
+	return hint
+}
