@@ -1,9 +1,12 @@
 package main
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"runtime"
 	"slices"
@@ -112,16 +115,47 @@ func parseShard(s string) (experiment.Shard, error) {
 
 func (p *program) readSweep(path string) (*experiment.Sweep, error) {
 	if path == "-" {
-		return experiment.ParseSweep(p.stdin)
+		return p.parseSweep(p.stdin)
 	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	s, err := experiment.ParseSweep(f)
+	s, err := p.parseSweep(f)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return s, nil
+}
+
+// parseSweep parses a sweep file, and prints a note for each key that is repeated or has no values.
+func (p *program) parseSweep(r io.Reader) (*experiment.Sweep, error) {
+	var text bytes.Buffer
+	s, err := experiment.ParseSweep(io.TeeReader(r, &text))
+	if err != nil {
+		return nil, err
+	}
+	d := json.NewDecoder(&text)
+	d.UseNumber()
+	_, _ = d.Token() // the opening brace; ParseSweep has checked the syntax
+	last := map[string]any{}
+	for d.More() {
+		token, _ := d.Token()
+		key := strings.ToLower(fmt.Sprint(token))
+		if _, repeated := last[key]; repeated {
+			p.note("%s is repeated; the sweep uses only the last one", key)
+		}
+		var value any
+		if err := d.Decode(&value); err != nil {
+			return nil, err
+		}
+		last[key] = value
+	}
+	for _, key := range slices.Sorted(maps.Keys(last)) {
+		if list, isList := last[key].([]any); last[key] == nil || isList && len(list) == 0 {
+			p.note("%s has no values; the sweep uses its default", key)
+		}
 	}
 	return s, nil
 }

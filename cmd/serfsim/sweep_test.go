@@ -169,3 +169,20 @@ func TestSweepEndsWithARowForEachCombination(t *testing.T) {
 		t.Errorf("JSON has %d reports (%v), want one for each combination", len(reports), err)
 	}
 }
+
+func TestSweepNotesValuesWithoutAnEffect(t *testing.T) {
+	for keys, want := range map[string]string{
+		`"probe_interval": []`:   "note: probe_interval has no values; the sweep uses its default\n",
+		`"loss": [ ]`:            "note: loss has no values; the sweep uses its default\n",
+		`"gossip_nodes": null`:   "note: gossip_nodes has no values; the sweep uses its default\n",
+		`"loss": [], "Loss": 0`:  "note: loss is repeated; the sweep uses only the last one\n",
+		`"loss": ["0%", "0.1%"]`: "",
+	} {
+		var out, errs bytes.Buffer
+		text := `{"scenario": "event", "nodes": 3, "for": "10s", ` + keys + "}"
+		status := run(context.Background(), []string{"sweep", "-"}, strings.NewReader(text), &out, &errs)
+		if status != 0 || errs.String() != want {
+			t.Errorf("%s: status %d, %q, want %q", keys, status, &errs, want)
+		}
+	}
+}
