@@ -219,7 +219,22 @@ func (s *Sweep) overview(found []*summary) *report.Report {
 	for i := range out.Charts {
 		out.Charts[i].X.Log = spansFactor(out.Charts[i].Series, 8)
 	}
+	out.Charts = constantLast(out.Charts, found)
 	return out
+}
+
+// constantLast moves the charts of figures that are equal in all combinations to the end.
+func constantLast(charts []chart.Chart, found []*summary) []chart.Chart {
+	columns := columnsOf(found)
+	var varying, constant []chart.Chart
+	for _, c := range charts {
+		if slices.ContainsFunc(columns, func(o column) bool { return o.label == c.Title && o.varies(found) }) {
+			varying = append(varying, c)
+		} else {
+			constant = append(constant, c)
+		}
+	}
+	return append(varying, constant...)
 }
 
 // along returns the index of the axis by which figures are drawn, or -1. It is the protocol

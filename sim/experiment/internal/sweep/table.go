@@ -17,6 +17,17 @@ type column struct {
 	cells       map[int]string
 }
 
+// varies reports whether the figure differs between the combinations that have results.
+func (c column) varies(found []*summary) bool {
+	cells := make(map[string]bool)
+	for i, sum := range found {
+		if sum != nil {
+			cells[c.cells[i]] = true
+		}
+	}
+	return len(cells) > 1
+}
+
 // tables returns the figures with one row for each combination, and notes on how to read them. Only
 // figures that differ between combinations get a column. There is no table for one combination.
 func (s *Sweep) tables(found []*summary) (tables []report.Table, notes []string) {
@@ -34,9 +45,7 @@ func (s *Sweep) tables(found []*summary) (tables []report.Table, notes []string)
 		return nil, nil
 	}
 	all := columnsOf(found)
-	columns := slices.DeleteFunc(slices.Clone(all), func(c column) bool {
-		return !slices.ContainsFunc(rows, func(i int) bool { return c.cells[i] != c.cells[rows[0]] })
-	})
+	columns := slices.DeleteFunc(slices.Clone(all), func(c column) bool { return !c.varies(found) })
 	switch {
 	case len(columns) == 0:
 		columns = all
