@@ -123,8 +123,8 @@ func summaryBySubject(list []verdict) string {
 	return b.String()
 }
 
-// summaryByLevel returns the names of failed checks, and a table of outcomes by level. Sections that
-// have other outcomes than passed get a row of their own.
+// summaryByLevel returns the names of failed checks, and a table of outcomes by level. Sections
+// that have other outcomes than passed get a row of their own.
 func summaryByLevel(list []verdict) string {
 	if len(list) == 0 {
 		return ""
