@@ -71,6 +71,8 @@ func runFamily(t *testing.T, f family) {
 			defer tr.finish()
 			v := judge(c, tr)
 			v.took = time.Since(start)
+			number, subject := f.subject(c)
+			v.subject = fmt.Sprintf("%-8s %2s %s", f.name, number, subject)
 			switch v.outcome {
 			case failed, fixed:
 				t.Error("\n" + v.text)
@@ -118,6 +120,9 @@ func runCheck(t *testing.T, f family, c check) *trial {
 		tr.attempt(c.run)
 		if tr.failure == "" && c.level != dropIn { // at that level, many agents exit on purpose
 			tr.attempt((*trial).expectSurvival)
+		}
+		if tr.failure != "" {
+			tr.awaitDeaths()
 		}
 		expected := difference.timing || listed == (tr.failure != "")
 		switch {

@@ -9,8 +9,6 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
-
-	"serf/sim/real/process"
 )
 
 // peer is a simulated member. It sends the messages of a check and records those that it receives.
@@ -30,6 +28,7 @@ type peer struct {
 	seen    []received
 	streams []streamRequest
 	errs    []string
+	invalid []plain                    // streams that could not be decoded; guarded by mu
 	payload []byte                     // of the peer's acks; guarded by mu
 	digest  []byte                     // of the peer's acks; guarded by mu
 	anyName bool                       // acks pings for any name; guarded by mu
@@ -183,7 +182,7 @@ func (p *peer) await(expected string, accept func(received) bool) received {
 // awaitSince waits for a message received after a mark.
 func (p *peer) awaitSince(mark int, expected string, accept func(received) bool) received {
 	var found received
-	yes := process.Poll(replyTimeout, pollInterval/10, func() bool {
+	yes := p.t.poll(replyTimeout, pollInterval/10, p.name+" receives "+expected, func() bool {
 		messages := p.since(mark)
 		for _, m := range messages {
 			if accept(m) {
@@ -256,6 +255,9 @@ func (p *peer) transcript() string {
 	}
 	for _, s := range p.streams {
 		fmt.Fprintf(&b, "stream%s: %s\n", describeLayers(s.layers), show(s))
+	}
+	for _, text := range p.invalid {
+		fmt.Fprintf(&b, "invalid stream: %s\n", text)
 	}
 	for _, e := range p.errs {
 		fmt.Fprintf(&b, "cannot be opened: %.300s\n", e)

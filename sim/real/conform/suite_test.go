@@ -209,3 +209,28 @@ func TestFileOfDifferencesIsParsed(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// With AGENT=$SERF and no such variable, a job would otherwise pass without testing its program.
+func TestEmptyAgentIsRejected(t *testing.T) {
+	t.Parallel()
+	out, ok := runSuite(t, "-agent=", "-level=wire", "-section=tags")
+	if ok {
+		t.Error("the run has succeeded")
+	}
+	wantTexts(t, out, "AGENT is empty")
+}
+
+func TestFailureAndReturnIsNoRefutation(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
+	tr := newTrial("name", t.TempDir())
+	tr.portsOnly = true
+	defer tr.finish()
+	tr.attempt(func(t *trial) {
+		a, p := t.cluster()
+		p.setSilent(true, true)
+		p.await("dead", isAbout(typeDead, p.name))
+		p.refute(a)
+	})
+	wantTexts(t, tr.failure, "expected: no dead message about p1")
+}
