@@ -80,6 +80,9 @@ func confirmWhereUnknown(ctx context.Context, a *Agent, rings keystore.Rings) (*
 	if len(unknown) == 0 {
 		return nil, nil
 	}
+	if result, err := checkSamePrimary(a.Keyring().Primary(), rings); err != nil {
+		return result, err
+	}
 	slices.Sort(unknown)
 	a.log.Printf(journal.Info, "agent", "Confirming the primary key on members that cannot be asked for their keys: %s",
 		logtext.SomeNames(unknown))
@@ -98,6 +101,27 @@ func confirmWhereUnknown(ctx context.Context, a *Agent, rings keystore.Rings) (*
 	}
 	return result, errors.New("no key was removed, because older members have not confirmed the primary key, " +
 		"and might be locked out")
+}
+
+// checkSamePrimary returns a result and an error if a response in rings shows a primary key other
+// than key. An agent that has missed a change of the primary key would undo it on older members.
+func checkSamePrimary(key []byte, rings keystore.Rings) (*KeyResult, error) {
+	result := &KeyResult{NumNodes: len(rings), NumResp: len(rings), Messages: make(map[string]string)}
+	for name, ring := range rings {
+		primary := ring.PrimaryKey
+		if primary == "" && len(ring.Keys) > 0 {
+			primary = ring.Keys[0]
+		}
+		if primary != "" && primary != base64.StdEncoding.EncodeToString(key) {
+			result.NumErr++
+			result.Messages[name] = "its primary key differs from that of this agent"
+		}
+	}
+	if result.NumErr == 0 {
+		return nil, nil
+	}
+	return result, errors.New("no key was removed, because members have different primary keys, and older members " +
+		"cannot be asked for theirs; choose one with serf keys -use first")
 }
 
 // filterBytesMax limits the names in one query, which also needs room for a key and its sender.

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"encoding/base64"
 	"maps"
 	"slices"
 	"strings"
@@ -61,4 +62,29 @@ func TestKeyThatAMemberRejectsIsNotUsed(t *testing.T) {
 			t.Errorf("%s: got %v", text, err)
 		}
 	}
+}
+
+func TestStalePrimaryKeyIsNotGivenToOlderMembers(t *testing.T) {
+	withWorld(t, func(t *testing.T, w *world) {
+		stale, current := []byte("0123456789abcdef"), []byte("fedcba9876543210")
+		primary := stale
+		agents := w.cluster(3, func(c *Config) {
+			c.Keyring, _ = envelope.NewKeyring([][]byte{stale, current}, primary)
+			primary = current
+		})
+		text := base64.StdEncoding.EncodeToString
+		for _, other := range []eventbus.KeyResponse{
+			{Result: true, PrimaryKey: text(current)},
+			{Result: true, Keys: []string{text(current), text(stale)}},
+		} {
+			r, err := confirmWhereUnknown(t.Context(), agents[0], keystore.Rings{
+				agents[0].Name(): {Result: true, PrimaryKey: text(stale)}, agents[1].Name(): other, agents[2].Name(): {},
+			})
+			testutil.Want(t, "the older member keeps its key", slices.Equal(agents[2].Keyring().Primary(), current), true)
+			if err == nil {
+				t.Fatal("the removal continues")
+			}
+			testutil.WantList(t, "named members", slices.Sorted(maps.Keys(r.Messages)), agents[1].Name())
+		}
+	})
 }
