@@ -12,15 +12,16 @@ import (
 // Redacted stands in for a secret that was given instead of a path. No file has this name.
 const Redacted = "<hidden: looks like a secret instead of a path>"
 
-// Redact returns path, or Redacted if it looks like a key or like the content of a file, and no
-// such file exists. Use the result instead of path, so that no message can quote the secret.
+// Redact returns path, or Redacted if it looks like a key, a password or the content of a file,
+// and no such file exists.
+// Use the result instead of path, so that no message can quote the secret.
 //
 // A CI job has its key in a variable, and passes that where the name of a file is expected.
 func Redact(path string) string {
 	if exists(path) {
 		return path
 	}
-	if isContent(path) || isEncoded(path) && !startsInDirectory(path) {
+	if isContent(path) || isPassword(path) || isEncoded(path) && !startsInDirectory(path) {
 		return Redacted
 	}
 	return path
@@ -63,6 +64,19 @@ func isContent(text string) bool {
 	text = strings.Trim(text, "' \t\r\n")
 	isJSON := (strings.HasPrefix(text, "[") || strings.HasPrefix(text, "{")) && strings.Contains(text, `"`)
 	return isJSON || strings.Contains(text, "\n") || strings.Contains(text, "-----BEGIN") || strings.Contains(text, "PRIVATE KEY")
+}
+
+// usualName matches what a password rarely has: the parts of a path, an unexpanded variable, a word
+// that names such a file, or only lower-case words with numbers at their ends.
+var usualName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`[/\\ ="\[]|\.[a-z]{1,7}$|^[$%]|^[a-z]*\d*([-_.][a-z]*\d*)+$|` +
+		`(?i:key|gossip|crypt|cert|tls|conf|serf|sign|token|ssh|id_)`)
+})
+
+// isPassword reports whether text is more probably a password than the name of a file.
+func isPassword(text string) bool {
+	const bytesMin = 12
+	return len(text) >= bytesMin && strings.ContainsAny(text, "0123456789!#$%&*+?@^") && !usualName().MatchString(text)
 }
 
 // encoded matches at least 15 bytes in base64, or 10 in hexadecimal digits.
