@@ -291,7 +291,7 @@ func (p *program) describeRunError(err error) (text string, cause error) {
 	if e, ok := errors.AsType[*sshkey.SignError](err); ok {
 		switch {
 		case e.Text == sshkey.NotAFile || e.Text == sshkey.NotAPath:
-			p.hint("pass the file of a key, or pipe the key into 'ssh-add -' and omit -i and SERF_IDENTITY")
+			p.hint(`pass the file of a key, or omit -i, unset SERF_IDENTITY and load the key into ssh-agent: printf '%s\n' "$KEY" | ssh-add -`)
 		case strings.Contains(e.Text, "No user exists for uid"):
 			p.hint("ssh-keygen needs an account for this user ID; add it to /etc/passwd, or run the container as a user that it has")
 		case strings.Contains(e.Text, "passphrase"):

@@ -5,6 +5,7 @@ package run
 import (
 	"encoding/base64"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -35,20 +36,21 @@ func TestKeyInPlaceOfItsPathIsNotShown(t *testing.T) {
 		}
 		return r
 	}
+	const load = `printf '%s\n' "$KEY" | ssh-add -`
 	lines := []string{"run -all sh true", "release -service=http -min-up=0 -drain=1ms -healthy-for=0 v1"}
 	for _, line := range lines {
 		for _, value := range []string{key, strings.ReplaceAll(key, "\n", `\n`), encoded} {
 			for _, r := range []process.Result{
 				serf(line, []string{"SERF_IDENTITY=" + value}), serf(line, nil, "-identity="+value), serf(line, nil, "-i", value),
 			} {
-				s.check(r.Status, 1, r.Stdout+r.Stderr, `.*looks like a key, and not like the path.*`, `hint: .*'ssh-add -'.*`)
+				s.check(r.Status, 1, r.Stdout+r.Stderr, `.*looks like a key, and not like the path.*`, `hint: .*: `+regexp.QuoteMeta(load))
 			}
 		}
 		serf(line, []string{"SERF_IDENTITY=" + key}, "-format=json")
 	}
 
 	s.startSSHAgent()
-	s.tool("sh", "-c", `echo "$0" | ssh-add -`, key)
+	s.tool("sh", "-c", `KEY=$0; `+load, strings.TrimSpace(key)) // as from $(cat FILE)
 	for _, line := range lines {
 		r := serf(line, nil)
 		s.check(r.Status, 0, r.Stdout+r.Stderr)
