@@ -93,6 +93,7 @@ func (p *program) rpcOptions(c *cli.Context) (o rpc.Options, err error) {
 	if o.AuthKey, err = p.rpcAuth(c, o.Addr); err != nil {
 		return o, err
 	}
+	p.hidden.Add(o.AuthKey)
 	if o.Timeout, err = p.timeoutOfRPC(c); err != nil {
 		return o, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/cmd/internal/blocking"
+	"serf/cmd/serf/internal/secret"
 )
 
 // Exit statuses of failed commands.
@@ -27,6 +28,7 @@ const (
 func (p *program) run(ctx context.Context, args []string) int {
 	out := &checkedWriter{w: blocking.Writer(p.stdout)}
 	p.stdout, p.stderr = out, blocking.Writer(p.stderr)
+	p.noteSecrets(args)
 	status := p.dispatch(ctx, args)
 	if err := out.failure(); err != nil {
 		p.reportCrash(err)
@@ -215,16 +217,18 @@ func (p *program) reportCrash(err error) {
 		return
 	}
 	p.crashed = true
-	fmt.Fprintf(p.stderr, "Error executing CLI: %v\n", err)
+	fmt.Fprintf(p.stderr, "Error executing CLI: %s\n", p.hidden.Hide(err.Error()))
 }
 
 // printExit prints the text of e to standard output, followed by the usage of command if e asks for
 // it.
 func (p *program) printExit(command *cli.Command, e exit) {
+	e.text = p.hidden.Hide(e.text)
 	if text := e.line(); text != "" {
 		fmt.Fprintln(p.stdout, text)
 	}
 	p.hint(remedy(e.cause, p.addr))
+	p.hint(secret.Hint(e.text))
 	if !e.help {
 		return
 	}
@@ -242,7 +246,7 @@ func (p *program) printExit(command *cli.Command, e exit) {
 func (p *program) printUsageError(command *cli.Command, err usageError) {
 	meant := ""
 	if !errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintln(p.stderr, err)
+		fmt.Fprintln(p.stderr, p.hidden.Hide(err.Error()))
 		meant = nearestFlag(command, err)
 		p.hint(unitHint(command, err))
 		p.hint(renderFlagHint(command, err))

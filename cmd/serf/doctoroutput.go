@@ -37,6 +37,8 @@ func (p *program) newDoctorOutput(json bool) *doctorOutput {
 }
 
 func (o *doctorOutput) found(c doctor.Check) {
+	hide := o.program.hidden.HideAll
+	c.Text, c.Remedy, c.Address = hide(c.Text), hide(c.Remedy), hide(c.Address)
 	if !o.json && c.Member != "" {
 		shared := c
 		shared.Member, shared.Address = "", ""

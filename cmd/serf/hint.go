@@ -35,7 +35,7 @@ func (p *program) printHints(status int) {
 		return
 	}
 	for _, text := range p.hints {
-		fmt.Fprintf(p.stderr, "hint: %s\n", text)
+		fmt.Fprintf(p.stderr, "hint: %s\n", p.hidden.Hide(text))
 	}
 }
 

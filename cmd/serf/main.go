@@ -20,6 +20,8 @@ import (
 	"io"
 	"os"
 	"time"
+
+	"serf/cmd/serf/internal/secret"
 )
 
 func main() {
@@ -38,11 +40,12 @@ type program struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	getenv         func(name string) string
-	environ        []string // all variables as "NAME=VALUE"
-	args           []string // of the subcommand
-	addr           string   // RPC address of the agent
-	hints          []string // printed at the end
-	crashed        bool     // an unexpected error was printed
+	environ        []string       // all variables as "NAME=VALUE"
+	args           []string       // of the subcommand
+	addr           string         // RPC address of the agent
+	hints          []string       // printed at the end
+	crashed        bool           // an unexpected error was printed
+	hidden         *secret.Filter // secrets that errors and hints must not quote
 
 	// The following fields are set by tests only.
 

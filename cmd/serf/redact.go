@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"serf/agent/file"
+	"serf/cmd/serf/internal/secret"
 )
 
 // This file replaces a secret that a command got instead of the path of its file. That happens
@@ -78,6 +79,37 @@ func (p *program) variable(flag string) string {
 	return value
 }
 
+// noteSecrets finds the secrets in the arguments and variables of a command, wherever they are.
+func (p *program) noteSecrets(args []string) {
+	p.hidden = new(secret.Filter)
+	command, _, _ := split(args)
+	previous := ""
+	for _, arg := range args {
+		name, value, hasValue := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+		switch {
+		case name == "rpc-auth" && hasValue:
+			p.hidden.Add(value)
+		case previous == "rpc-auth":
+			p.hidden.Add(arg)
+		case command != "keys" || strings.HasPrefix(name, "rpc-") || strings.HasPrefix(previous, "rpc-"):
+			p.hidden.Scan(arg) // the remedies of serf keys name its keys
+		}
+		previous = ""
+		if !hasValue && strings.HasPrefix(arg, "-") {
+			previous = name
+		}
+	}
+	for _, v := range p.environ {
+		switch name, value, _ := strings.Cut(v, "="); {
+		case !strings.HasPrefix(name, "SERF_"):
+		case strings.HasSuffix(name, "_RPC_AUTH"):
+			p.hidden.Add(value)
+		case command != "keys" || strings.Contains(name, "_RPC_"):
+			p.hidden.Scan(value)
+		}
+	}
+}
+
 // redactParseError returns err, an error of the flag parser, without a key that it quotes.
 func redactParseError(err error) error {
 	text := err.Error()
@@ -96,7 +128,7 @@ func redactParseError(err error) error {
 	_, rest, _ := strings.Cut(text, " value ")
 	quoted, _ := strconv.QuotedPrefix(rest)
 	if value, _ := strconv.Unquote(quoted); file.Redact(value) != value {
-		return errors.New(strings.ReplaceAll(text, quoted, "<hidden: looks like a secret>"))
+		return errors.New(strings.ReplaceAll(text, quoted, secret.Hidden))
 	}
 	return err
 }

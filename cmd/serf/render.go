@@ -57,7 +57,7 @@ func (p *program) renderCommand() *cli.Command {
 				return nil
 			}
 			// Standard output may be redirected to the configuration of a load balancer.
-			printBriefly(log, fmt.Sprintf("Error: %v\n", err))
+			printBriefly(log, "Error: "+p.hidden.Hide(err.Error())+"\n")
 			return exit{status: exitFailure, cause: err}
 		},
 	}

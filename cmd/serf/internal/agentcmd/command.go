@@ -76,6 +76,7 @@ func (c Command) run(ctx context.Context) int {
 func (c Command) process() (*agentProcess, error) {
 	flags, err := config.FromFlags(c.Flag)
 	a := &agentProcess{command: c, out: c.newConsole()}
+	a.out.hidden = &a.source.hidden
 	a.source.paths, a.source.flags = c.ConfigPaths, flags
 	a.source.ignored = slices.Concat(c.Ignored, config.FlagWarnings(c.Flag))
 	return a, errors.Join(err, a.source.readEnv(c.Getenv, c.Environ))

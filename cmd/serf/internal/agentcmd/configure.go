@@ -10,6 +10,7 @@ import (
 
 	"serf/agent/config"
 	"serf/agent/journal"
+	"serf/cmd/serf/internal/secret"
 )
 
 // configSource is where the configuration of an agent comes from. It is read again on each reload.
@@ -19,8 +20,9 @@ type configSource struct {
 	env     config.Environment // overrides files
 	flags   config.Layer       // of the command line, which override both
 	secrets config.Secrets
-	environ []string // of the start, as "NAME=VALUE"
-	ignored []string // warnings about the command line
+	environ []string      // of the start, as "NAME=VALUE"
+	ignored []string      // warnings about the command line
+	hidden  secret.Filter // secrets in the wrong settings
 }
 
 // readEnv reads the environment variables once. Afterwards load can remove them.
@@ -48,6 +50,7 @@ func (s *configSource) load() (c config.Config, warnings []string, err error) {
 	if err == nil {
 		warnings, err = s.secrets.Fill(&c)
 	}
+	s.noteSecrets(c)
 	hidden := s.secrets.HiddenEnv()
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, config.EnvPrefix) {
@@ -67,13 +70,13 @@ func (s *configSource) warnings(c config.Config) []string {
 
 // inputWarnings returns the warnings about input that has no effect or can never work.
 func (s *configSource) inputWarnings(c config.Config) []string {
-	return slices.Concat(s.ignored, c.EnvWarnings(s.environ), c.InputWarnings())
+	return s.hide(slices.Concat(s.ignored, c.EnvWarnings(s.environ), c.InputWarnings()))
 }
 
 // hostWarnings returns the other warnings, which mostly depend on the files of this host.
 func (s *configSource) hostWarnings(c config.Config) []string {
-	return slices.Concat(c.SecretWarnings(s.paths, s.flags), c.HandlerWarnings(), c.ServiceWarnings(),
-		c.ReadOnlyFiles(), c.JoinWarnings(), c.AdvertiseWarnings())
+	return s.hide(slices.Concat(c.SecretWarnings(s.paths, s.flags), c.HandlerWarnings(), c.ServiceWarnings(),
+		c.ReadOnlyFiles(), c.JoinWarnings(), c.AdvertiseWarnings()))
 }
 
 // configure reads the configuration and connects to the service manager and to syslog.

@@ -10,14 +10,16 @@ import (
 	"time"
 
 	"serf/agent/journal"
+	"serf/cmd/serf/internal/secret"
 )
 
 // console prints the messages and the log of an agent to standard output. Scripts recognise
 // messages by their prefix, which only the first line has. It is safe for concurrent use.
 type console struct {
 	w        io.Writer
-	journald bool // systemd's journal reads w
-	json     bool // print JSON objects; must be set before the first output
+	journald bool           // systemd's journal reads w
+	json     bool           // print JSON objects; must be set before the first output
+	hidden   *secret.Filter // may be nil
 
 	mu     sync.Mutex
 	closed bool // nothing more is printed
@@ -36,6 +38,9 @@ func (c Command) newConsole() *console {
 // output prints a message with the prefix "==> ". Warnings and errors also go to the log.
 func (c *console) output(text string) {
 	level := levelOf(text)
+	if level >= journal.Warn {
+		text = c.hidden.HideAll(text)
+	}
 	c.print(level, "==> ", text)
 	c.record(level, text)
 }
@@ -53,11 +58,14 @@ func (c *console) blank() {
 // problems prints the parts of a joined error, each with the prefix "==> ".
 func (c *console) problems(err error) {
 	for _, e := range parts(err) {
-		text := packageNames.Replace(e.Error())
+		text := c.hidden.HideAll(packageNames.Replace(e.Error()))
 		c.print(journal.Err, "==> ", text)
 		if reason, _ := cutHints(text); reason != "" {
 			c.record(journal.Err, reason)
 		}
+	}
+	if hint := secret.Hint(fmt.Sprint(err)); hint != "" {
+		c.output("hint: " + hint)
 	}
 }
 
@@ -152,6 +160,7 @@ func (c *console) format(l journal.Line, text string) string {
 		journal.JSONWriter{W: &object}.WriteLine(l)
 		text = strings.TrimSuffix(object.String(), "\n")
 	}
+	text = c.hidden.Hide(text)
 	if c.journald {
 		text = addPriority(l.Level, text)
 	}

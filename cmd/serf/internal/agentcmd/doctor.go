@@ -99,10 +99,11 @@ func (s *configSource) examine(command Command) (config.Config, []doctor.Check) 
 	defer s.mu.Unlock()
 	c, err := config.Load(s.paths, s.env.Values, s.flags)
 	if err != nil {
-		return c, errorChecks(err)
+		return c, s.hideInChecks(errorChecks(err))
 	}
 	nameErr := c.SetDefaultNodeName()
 	warnings, secretErr := s.secrets.Fill(&c)
+	s.noteSecrets(c)
 	for _, notice := range c.Normalize() {
 		warnings = append(warnings, strings.TrimPrefix(notice, "Warning: "))
 	}
@@ -123,7 +124,7 @@ func (s *configSource) examine(command Command) (config.Config, []doctor.Check) 
 		text, remedy, _ := strings.Cut(w, "; ")
 		checks = append(checks, doctor.Check{ID: "config", Result: doctor.Warn, Text: text, Remedy: cmp.Or(remedy, "correct the configuration; "+validateRemedy)})
 	}
-	return c, checks
+	return c, s.hideInChecks(checks)
 }
 
 const validateRemedy = "to check the configuration again: serf agent -validate, with the options of the agent"

@@ -44,6 +44,7 @@ func (a *agentProcess) checkConfig() error {
 	}
 	err = c.SetDefaultNodeName()
 	warnings, secretErr := a.source.secrets.Fill(&c)
+	a.source.noteSecrets(c)
 	for _, n := range c.Normalize() {
 		a.out.output(n)
 	}
@@ -107,7 +108,7 @@ func (c Command) PrintConfig() int {
 		return exitFailure
 	}
 	content, hidden := loaded.MarshalJSONFile()
-	fmt.Fprint(a.command.Stdout, string(content))
+	fmt.Fprint(a.command.Stdout, a.source.hidden.Hide(string(content)))
 	for _, w := range a.source.inputWarnings(loaded) {
 		a.command.Hint(w)
 	}
