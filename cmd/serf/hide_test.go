@@ -18,7 +18,8 @@ func TestErrorsShowNoSecretOfAnyArgument(t *testing.T) {
 	a := startAgent(program{}, "n1", "-tag=port_http=80")
 	defer a.stop()
 	addr := "-rpc-addr=" + a.awaitOutput(t, `RPC addr: '(.+)'(?s).*Log data will now stream`)[1]
-	long := strings.Replace(privateKey, "AAAA\n", strings.Repeat(secretMark+"\n", 20), 1) // some errors truncate it
+	// Some errors truncate a long key.
+	long := strings.Replace(privateKey, "AAAA\n", strings.Repeat(secretMark+"\n", 20), 1)
 	for _, secret := range []string{long, gossipKey, serviceTokens[0]} {
 		wantNoSecret(t, nil, "event", addr, "-payload-file="+secret, "x")
 		wantNoSecret(t, nil, "query", addr, "-payload-file", secret, "x")

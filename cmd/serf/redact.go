@@ -117,7 +117,7 @@ func redactParseError(err error) error {
 	if strings.Contains(text, "PRIVATE KEY") {
 		return errors.New("bad flag syntax: an argument looks like a private key; pass the path of its file")
 	}
-	// A list of arguments, as for a container, has "-encrypt KEY" as one element, or a dash too many.
+	// A list of arguments may have "-encrypt KEY" as one element, or a dash too many.
 	if before, arg, found := strings.Cut(text, ": -"); found {
 		end := strings.IndexAny(arg, " =")
 		if end >= 0 && takesSecret(strings.TrimLeft(arg[:end], "-")) {
