@@ -183,8 +183,9 @@ var packages = map[string]struct {
 	"cmd/serf/demo":              {plain, "transport/sockerr sim/real/process"},
 	"cmd/serf/dist":              {plain, ""},
 	"cmd/serf/dist/release":      {plain, ""},
-	"cmd/serf/internal/agentcmd": {plain, "agent/... cmd/serf/internal/display eventbus transport transport/envelope transport/sockerr membership/..."},
+	"cmd/serf/internal/agentcmd": {plain, "agent/... cmd/serf/internal/display cmd/serf/internal/secret eventbus transport transport/envelope transport/sockerr membership/..."},
 	"cmd/serf/internal/display":  {plain, "agent/rpc"},
+	"cmd/serf/internal/secret":   {plain, "agent/file"},
 	"cmd/serf/internal/sshkey":   {plain, "agent/file agent/journal"},
 	"cmd/serf/internal/watch":    {plain, "agent agent/journal agent/rpc cmd/internal/blocking cmd/serf/internal/display"},
 	"cmd/serfsim": {plain, `agent/config agent/journal eventbus membership sim sim/chart sim/experiment swim
