@@ -3,6 +3,7 @@ package file
 import (
 	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -16,6 +17,15 @@ import (
 // The file must be overwritten, because no other file can be created in its directory. A limit on
 // the size of files simulates a full disk.
 func TestFullDiskKeepsFileContent(t *testing.T) {
+	// The limit would also hit the log of opened files that "go test" has this process write.
+	if os.Getenv("SERF_TEST_CHILD") == "" {
+		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), "SERF_TEST_CHILD=1")
+		if out, err := child.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		return
+	}
 	path := filepath.Join(t.TempDir(), "keys")
 	old := strings.Repeat("old", 1000)
 	testutil.WriteFile(t, path, old)

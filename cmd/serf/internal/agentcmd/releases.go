@@ -57,7 +57,7 @@ func versionTagChecks(statuses []run.ReleaseStatus, tags map[string]string) (che
 			checks = append(checks, doctor.Check{
 				ID: "release", Result: doctor.Warn,
 				Text:   fmt.Sprintf("%s: the tag %s=%s hides the installed version %s", s.Service, key, journal.QuoteUnprintable(value), s.Version),
-				Remedy: "remove it from the configuration, or run serf tags -delete " + key,
+				Remedy: "see the manual: reference/release.md#seeing-the-versions",
 			})
 		}
 	}

@@ -113,11 +113,10 @@ func (r *renderReport) finding(now time.Time) doctor.Check {
 	case r.isGone(now):
 		c.Text = fmt.Sprintf("%s is no longer kept current: its serf render has exited or is frozen, and last reported %v ago",
 			file, now.Sub(r.at).Round(time.Second))
-		c.Remedy = "restart that command, or its unit serf-render@NAME; " +
-			"if you no longer need the file, reload this agent, which then forgets it"
+		c.Remedy = seeManual
 	case r.problem != "":
 		c.Text = fmt.Sprintf("%s has been stale for %v: %s", file, now.Sub(r.staleAt).Round(time.Second), journal.QuoteUnprintable(r.problem))
-		c.Remedy = "do not deploy until it is current; " + seeManual
+		c.Remedy = seeManual
 	default:
 		c.Result, c.Text = doctor.OK, "serf render keeps "+file+" current"
 	}
