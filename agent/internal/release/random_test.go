@@ -273,8 +273,9 @@ func (y *history) mayKeep(h *host, wanted *Record) bool {
 		if !c.release.Stamp.After(wanted.Stamp) {
 			continue
 		}
-		// A rollback has begun since, and has revoked the leases.
-		if y.judge.wasWanted(c) && len(c.options.Canaries) == 0 && c.notice.Purpose == ForRollback && h.works() {
+		// A rollback has begun since. It has revoked the leases, and holds working servers back.
+		isRollback := y.judge.wasWanted(c) && c.notice.Purpose == ForRollback
+		if isRollback && (h.works() || h.file.Installed.After(wanted.Stamp)) {
 			return true
 		}
 		seemedDead := slices.Contains(c.history.repaired, h) || y.judge.count(isFailing) > 0

@@ -282,7 +282,9 @@ func (j *judge) takesOut(h *host) {
 	wasServing := h.works() && h.announcement.Deploying && p.startedAt.Before(asked)
 	// An agent cannot tell a lasting overload or pause from a dead service.
 	seemedDead := p.wasDown && p.beganAt.Sub(p.announcedAt) >= hiccupTime-sec
-	if !wasServing || seemedDead {
+	// Nor does a server that is down wait once a rollback has worked on another.
+	followsRollback := p.wasDown && h.caller != nil && h.caller.hasPassed && j.wasWanted(h.caller)
+	if !wasServing || seemedDead || followsRollback {
 		return
 	}
 	p.takenOutAt = j.now
@@ -336,7 +338,7 @@ func (j *judge) installEnded(h *host, e *ServerEffects) {
 	p := &h.history
 	last, hasFailed := p.scripts[len(p.scripts)-1], e.Version == Unfinished
 	p.failed = nil
-	if hasFailed {
+	if hasFailed && !h.lacksKey { // the return of the key ends the pause
 		p.failed, p.failedAt = last.Record, j.now
 	}
 	if c := h.caller; c != nil {
