@@ -166,12 +166,18 @@ func TestManualHasTheTableOfCounters(t *testing.T) {
 			page += fmt.Sprintf("| `%s` | %s |\n", name, meaning)
 		}
 	}
+	// The last section is not generated.
+	got := readFile(t, countersPath)
+	const lastHeading = "\n## Metrics for statsd\n"
+	_, lastSection, _ := strings.Cut(got, lastHeading)
+	page += lastHeading + lastSection
 	if *update {
+		got = page
 		if err := os.WriteFile(countersPath, []byte(page), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got, _ := os.ReadFile(countersPath); string(got) != page {
+	if got != page {
 		t.Errorf("%s differs from counterSections; run make update", countersPath)
 	}
 }

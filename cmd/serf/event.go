@@ -13,7 +13,7 @@ func (p *program) eventCommand() *cli.Command {
 		UsageText: "serf event [options] name payload",
 		Description: "Send a user event, with an optional payload, to all members. Delivery is " +
 			"not confirmed.\n\n" +
-			"Example: serf event -coalesce=false deploy 1.4.2",
+			"Example: serf event -coalesce=false purge /index.html",
 		Flags: clientFlags(
 			&cli.BoolFlag{Name: "coalesce", Value: true, Usage: "Let members deliver only the " +
 				"latest of several events with this name that arrive close together. On by " +

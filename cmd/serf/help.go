@@ -29,6 +29,9 @@ func (p *program) help(command *cli.Command) string {
 	if len(command.Flags) > 0 {
 		b.WriteString("\nOptions:\n\n")
 	}
+	if command.Name == "agent" {
+		return b.String() + agentFlagHelp(command.Flags)
+	}
 	connects := false
 	for _, f := range command.Flags {
 		doc := f.(cli.DocGenerationFlag)

@@ -52,11 +52,13 @@ func TestManualQuotesRealMessages(t *testing.T) {
 	}
 }
 
-// TestEachGuaranteeNamesItsProof checks the comments after the promises on the page.
+// TestEachGuaranteeNamesItsProof checks the comments after the promises of the manual.
 func TestEachGuaranteeNamesItsProof(t *testing.T) {
 	tests := readSources(t, true, "agent", "eventbus", "membership", "sim", "swim")
 	simulator := readSources(t, false, "sim")
-	page := readFile(t, "../../docs/guarantees.md")
+	_, mixed, _ := strings.Cut(readFile(t, "../../docs/reference/differences.md"), "\n## Mixed clusters\n")
+	mixed, _, _ = strings.Cut(mixed, "\n## ")
+	page := readFile(t, "../../docs/reference/limits.md") + mixed
 	promises := regexp.MustCompile(`(?m)^\* .*(\n  .*)*`).FindAllString(page, -1)
 	if len(promises) < 10 {
 		t.Fatalf("%d promises found, want at least 10: this test expects another format of the page", len(promises))
@@ -104,6 +106,40 @@ func manualPages(t *testing.T) []string {
 func TestManualLinksResolve(t *testing.T) {
 	for _, page := range manualPages(t) {
 		testutil.CheckLinks(t, page)
+	}
+}
+
+// releasedLinks are the places in the manual that released programs, packages and manual pages
+// name. An old agent can print them on a host that has the current manual, so this list only grows.
+const releasedLinks = `install.md operations.md security.md checks.md#draining-a-service
+joining.md#add-a-label-to-a-running-cluster keys.md#replacing-the-key run.md#following-and-stopping-scripts
+run.md#signed-handlers troubleshooting.md#a-list-of-servers-no-longer-changes reference/messages.md
+reference/doctor.md#addresses reference/doctor.md#certificates reference/doctor.md#clocks
+reference/doctor.md#events-and-handlers reference/doctor.md#keys-that-a-restart-would-change
+reference/doctor.md#names reference/doctor.md#resources reference/doctor.md#restarts
+reference/doctor.md#routes-and-packet-sizes reference/release.md#a-server-is-behind
+reference/release.md#seeing-the-versions reference/release.md#the-file reference/release.md#the-handler
+reference/release.md#what-happens-if`
+
+func TestLinksInHintsResolve(t *testing.T) {
+	links := strings.Fields(releasedLinks)
+	sources := readSources(t, false, "agent", "cmd/serf")
+	for _, m := range regexp.MustCompile(`see the manual: ([\w/#.-]*\w)`).FindAllStringSubmatch(sources, -1) {
+		links = append(links, m[1])
+	}
+	dir := t.TempDir()
+	testutil.Require(t, os.CopyFS(filepath.Join(dir, "docs"), os.DirFS("../../docs")))
+	page := filepath.Join(dir, "hints.md")
+	testutil.WriteFile(t, page, "[hint](docs/"+strings.Join(links, ")\n[hint](docs/")+")\n")
+	testutil.CheckLinks(t, page)
+}
+
+func TestOnlyTheUpgradePageNamesEarlierReleases(t *testing.T) {
+	for _, page := range manualPages(t) {
+		name := regexp.MustCompile(`\bR\d+\b`).FindString(readFile(t, page))
+		if name != "" && filepath.Base(page) != "upgrade.md" {
+			t.Errorf("%s names %s; move that fact to upgrade.md", page, name)
+		}
 	}
 }
 

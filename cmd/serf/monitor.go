@@ -18,13 +18,13 @@ func (p *program) monitorCommand() *cli.Command {
 		UsageText: "serf monitor [options]",
 		Description: "Print the most recent log lines of a running agent, then follow its log " +
 			"and events until Ctrl-C. The log level is independent of the agent's own.\n\n" +
-			"Example: serf monitor -no-log -event=member-failed,user:deploy",
+			"Example: serf monitor -no-log -event=member-failed,user:purge",
 		Flags: clientFlags(
 			&cli.StringFlag{Name: "log-level", Value: "INFO", DefaultText: "info",
 				Usage: "Log level. One of trace, debug, info, warn and err."},
 			&cli.StringFlag{Name: "event", Value: "*", DefaultText: "<filter>", Usage: "Show " +
 				"only matching events. Takes the same filters as an event handler, for example " +
-				"member-join,user:deploy."},
+				"member-join,user:purge."},
 			boolFlag("no-events", "Do not show events."),
 			boolFlag("no-log", "Do not show the log."),
 			boolFlag("reconnect", "Reconnect when the connection is lost instead of exiting. "+

@@ -33,7 +33,7 @@ The commands that connect to an agent share these flags.
 
 // taskPages has the page of the manual that shows a command in use.
 var taskPages = map[string]string{
-	"agent":       "[Configuration](../configuration.md)",
+	"agent":       "[Install](../install.md)",
 	"doctor":      "[Troubleshooting](../troubleshooting.md)",
 	"event":       "[Send an event](../events.md#send-an-event)",
 	"force-leave": "[Remove or replace a host](../operations.md#remove-or-replace-a-host)",
@@ -45,8 +45,8 @@ var taskPages = map[string]string{
 	"members":     "[Everyday tasks](../operations.md)",
 	"monitor":     "[Logs](../monitoring.md#logs)",
 	"query":       "[Queries](../events.md#queries)",
-	"release":     "the [release reference](release.md)",
-	"render":      "[Recipes](../recipes.md)",
+	"release":     "[Deploy](../deploy.md)",
+	"render":      "[Load balancers](../load-balancers.md)",
 	"run":         "[Running commands](../run.md)",
 	"tags":        "[Change tags](../operations.md#change-tags)",
 	"watch":       "[Everyday tasks](../operations.md)",

@@ -34,11 +34,12 @@ func (p *program) runCommand() *cli.Command {
 		Description: "Run the handler with the filter query:NAME or run:NAME on the selected members, " +
 			"and print an outcome for each of them. A run:NAME handler needs the signature of an SSH " +
 			"key that the member allows. Select members with -service, -tag, -name, -node or -all. Options can " +
-			"also follow the name; put -- before a payload that begins with a dash.\n\n" +
+			"also follow the name; put -- before a payload that begins with a dash. To deploy a " +
+			"version of a service, use serf release.\n\n" +
 			"The exit code is 0 if all members are ok. Otherwise it is 1 if no script was started, " +
 			"and 2 if one was or may have been. Ctrl-C starts no more scripts, and a second one stops " +
 			"waiting. Scripts then continue; -stop ends them.\n\n" +
-			"Example: serf run -tag role=web -batch=1 deploy v1.2.3",
+			"Example: serf run -tag role=web -batch=1 restart",
 		Flags: clientFlags(
 			listFlag("tag", "<key>=<regexp>", "Select members whose whole tag matches. Can be repeated with different keys."),
 			filterFlag("name", "<regexp>", "Select members whose whole name matches."),

@@ -17,8 +17,8 @@ func (p *program) tagsCommand() *cli.Command {
 		Name:      "tags",
 		Usage:     "Change or list the tags of an agent",
 		UsageText: "serf tags [options] ...",
-		Description: "Set or delete tags of a running agent. Other tags are kept. Use serf " +
-			"members to see the tags of all members.\n\n" +
+		Description: "Set or delete tags of a running agent. Other tags are kept. A restart " +
+			"loses the change unless the agent has a -tags-file. Use serf members to see the tags of all members.\n\n" +
 			"Example: serf tags -set role=web -delete dc",
 		Flags: clientFlags(
 			listFlag("set", "<key>=<value>", "Tag to set. Can be repeated."),

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"testing"
 
 	"serf/sim/real/process"
@@ -61,10 +61,9 @@ func CheckFile(t testing.TB, path, content string) {
 func ManualExample(t testing.TB, path, start string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
-	_, rest, found := strings.Cut(string(text), "```\n"+start)
-	if err != nil || !found {
+	m := regexp.MustCompile("(?s)```\\w*\n(" + regexp.QuoteMeta(start) + ".*?)```").FindSubmatch(text)
+	if err != nil || m == nil {
 		t.Fatalf("no example in %s begins with %q: %v", path, start, err)
 	}
-	rest, _, _ = strings.Cut(rest, "```")
-	return start + rest
+	return string(m[1])
 }

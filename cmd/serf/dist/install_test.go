@@ -25,8 +25,14 @@ func packCheckout(t *testing.T) string {
 // TestManualStartsClusterAfterEachInstallation follows install.md on hosts that never had serf.
 func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 	const page = "../../../docs/install.md"
-	steps := testutil.ManualExample(t, page, "(umask 077; serf keygen") + testutil.ManualExample(t, page, "sudo install")
-	steps = strings.NewReplacer("sudo ", "", "sudoedit", `sed -i 's/"retry_join": \[/&"10.0.0.1:7947"/'`).Replace(steps)
+	steps := testutil.ManualExample(t, page, "(umask 077; serf keygen") +
+		"cat >/etc/serf/serf.json <<END\n" + testutil.ManualExample(t, page, "{\n") + "END\n" +
+		`echo '{"event_handlers": ["query:uptime=uptime", "query:user=id -un"]}' >/etc/serf/test.json` + "\n" +
+		testutil.ManualExample(t, page, "sudo install")
+	const deploy = "../../../docs/deploy.md"
+	runAsRoot := "mkdir -p /etc/systemd/system/serf.service.d\ncat >/etc/systemd/system/serf.service.d/root.conf <<END\n" +
+		testutil.ManualExample(t, deploy, "[Service]") + "END\n" + testutil.ManualExample(t, deploy, "systemctl daemon-reload")
+	steps = strings.NewReplacer("sudo ", "", `"10.0.0.2", "10.0.0.3"`, `"10.0.0.1:7947"`).Replace(steps)
 	for _, tt := range []struct{ name, prefix, install string }{
 		{"package", "/usr", install},
 		{"archive", "/usr/local", "cmd/serf/dist/stage bin/serf archive; archive/install.sh"},
@@ -53,6 +59,10 @@ func TestManualStartsClusterAfterEachInstallation(t *testing.T) {
 			h.waitFor("grep 10.0.0.1:80 /root/list")
 			h.run("rm -f /bin/kill; systemctl reload serf serf-render@web") // as without procps
 			h.waitFor("journalctl --unit=serf | grep 'Reloading configuration'")
+
+			// The agent keeps its tags when it becomes root for deploys.
+			h.run(runAsRoot)
+			h.wants(h.run(path+`serf run -node="$(hostname)" user; serf tags -list`), "root", "port_http=80")
 
 			// The files that the unit and the manual name exist, except the one for macOS.
 			h.run(strings.ReplaceAll(`

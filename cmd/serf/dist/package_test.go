@@ -117,8 +117,8 @@ func runsHandlersOfTheManual(h *host) {
 	h.configure(strings.ReplaceAll(string(config), "$", `\$`))
 	h.run("systemd-run --quiet --unit=failing serf agent -node=failing -bind=127.0.0.3:7947 -rpc-addr=127.0.0.3")
 	h.waitFor("serf join 127.0.0.3:7947 && serf members -status=alive | grep failing")
-	h.run("systemctl kill --signal=KILL failing; serf event -coalesce=false deploy v1.2.3")
-	h.waitFor("grep 'deploying v1.2.3' /tmp/deploys")
+	h.run("systemctl kill --signal=KILL failing; serf event -coalesce=false purge /index.html")
+	h.waitFor("grep 'purging /index.html' /tmp/purges")
 	h.wants(h.run("serf query uptime"), "load average")
 	h.waitFor("grep failing /tmp/failed")
 }

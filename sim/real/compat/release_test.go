@@ -2,7 +2,7 @@
 
 package compat
 
-// lastRelease is the commit in the first row of the table in docs/releases.md.
+// lastRelease is the commit in the first row of the table in docs/upgrade.md.
 const lastRelease = "98d04fc"
 
 // wrongResults has, by test, the entries of lastRelease that the working tree corrects. Any other

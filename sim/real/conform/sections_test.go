@@ -128,12 +128,12 @@ var (
 	inTogether      = section{eventsPage, "Can two scripts run together?"}
 	inCoalescing    = section{eventsPage, "When each event matters"}
 
-	inReload        = section{"docs/configuration.md", "Check and reload"}
+	inReload        = section{"docs/install.md", "Check and reload"}
 	inStatsd        = section{"docs/monitoring.md", "statsd and statsite"}
 	inConfigKeys    = section{"docs/reference/configuration.md", "Keys and flags"}
 	inJoinAddresses = section{"docs/reference/configuration.md", "Join addresses"}
 	inSerfCounters  = section{"docs/reference/counters.md", "serf"}
 	inSizes         = section{"docs/reference/limits.md", "Sizes"}
 	inStartMessages = section{"docs/reference/messages.md", "The agent does not start"}
-	inMetrics       = section{"docs/reference/metrics.md", "Metrics for statsd"}
+	inMetrics       = section{"docs/reference/counters.md", "Metrics for statsd"}
 )

@@ -122,9 +122,9 @@ func commandsIn(text string) (commands []string) {
 func TestEachFormOfAnExampleIsFound(t *testing.T) {
 	examples := findExamples(t)
 	for _, want := range [][2]string{
-		{"docs/recipes.md", `"checks"`}, {"docs/reference/install.md", `ProgramData`}, {"docs/install.md", `/var/lib/serf/keyring`},
+		{"docs/load-balancers.md", `"checks"`}, {"docs/reference/install.md", `ProgramData`}, {"docs/install.md", `/var/lib/serf/keyring`},
 		{"docs/operations.md", `"tags_file"`}, {"docs/joining.md", "-discover"}, {"docs/events.md", "query:uptime"},
-		{"docs/tutorial.md", "-config-dir=conf"}, {"docs/configuration.md", "SERF_AGENT_TAGS"},
+		{"docs/tutorial.md", "-config-dir=conf"}, {"docs/install.md", "SERF_AGENT_TAGS"},
 		{"docs/examples/compose.yaml", "RETRY_JOIN"}, {"docs/examples/kubernetes.yaml", "BIND"},
 		{"cmd/serf/dist/README.md", "-node=two"}, {"cmd/serf/dist/serf-handlers.7", "member-failed"},
 		{"cmd/serf/dist/serf.json.example", "profile"}, {"cmd/serf/dist/defaults.json", "snapshot_path"},

@@ -144,7 +144,7 @@ func TestExamplesSurviveReloadAndRestart(t *testing.T) {
 			if e.config != "" {
 				testutil.WriteFile(t, h.dir+"/etc/serf/example.json", h.relocate(e.config))
 			}
-			hasEarlierSteps := e.page == "docs/recipes.md" || e.page == "docs/tutorial.md"
+			hasEarlierSteps := e.page == "docs/deploy.md" || e.page == "docs/tutorial.md"
 			if hasEarlierSteps && strings.Contains(e.config, `"release:`) {
 				testutil.WriteFile(t, h.dir+"/etc/serf/base.json", h.relocate(releaseBase))
 			}

@@ -146,14 +146,8 @@ func testSecondApplicationInNginx(s *site) {
 	s.start(webs)
 	lb.enable()
 	tr := s.startTraffic(lb.host, allServers)
-	lb.appendTo("/etc/serf/render/nginx.tmpl", `upstream api {
-{{- range service "api"}}
-  server {{.HostPort}};
-{{- end}}
-}
-server { listen 8080; location / { proxy_pass http://api; } }
-`)
-	lb.sh("sed -i 's|-check=|-check=api=/healthz &|' /etc/serf/render/nginx.conf; systemctl restart " + lb.unit)
+	lb.appendTo("/etc/serf/render/nginx.tmpl", s.printed(secondSection, "upstream api"))
+	lb.sh(s.printed(secondSection, "sed"))
 	const status = "curl -s -o /dev/null -w '%{http_code}' 127.0.0.1:8080"
 	lb.await(status, "^502$")
 	webs[2].sh("serf tags -set drain_http=disk")
@@ -179,7 +173,7 @@ func testCaddyImportsADirectory(s *site) {
 func testHAProxyByDNS(s *site) {
 	webs, lb := s.newWebServers(3), s.newHost("lb")
 	lb.write("/etc/serf/dns.json", `{"dns_addr": "127.0.0.1:7353"}`)
-	lb.appendTo("/etc/haproxy/haproxy.cfg", testutil.ManualExample(s, "../../../docs/http.md", "resolvers serf"))
+	s.install(s.heading, lb)
 	s.start(webs)
 	lb.sh("systemctl start haproxy")
 	tr := s.startTraffic(lb, allServers)

@@ -1,4 +1,4 @@
-// Package recipes has only tests. They run docs/tutorial.md and docs/recipes.md as they are
+// Package recipes has only tests. They run the tutorial and the recipes of the manual as they are
 // printed, the recipes on hosts with their own files, processes and network, and with Debian's
 // nginx, HAProxy, Caddy and serf. They need root:
 //

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"serf/sim/testutil"
@@ -16,8 +18,8 @@ import (
 
 func TestPackagedTemplatesAreThoseOfThePage(t *testing.T) {
 	printed, packaged := map[string]string{}, map[string]string{}
-	for _, b := range readPage(t, recipesPage) {
-		if filepath.Ext(b.path) == ".tmpl" {
+	for _, b := range readPages(t) {
+		if filepath.Ext(b.path) == ".tmpl" && !b.appended {
 			printed[filepath.Base(b.path)] = b.text
 		}
 	}
@@ -39,10 +41,18 @@ func exactly(format string, args ...any) string {
 }
 
 func testPreview(s *site) {
-	webs, lb := s.newWebServers(1), s.newHost("lb")
-	lb.copy(distDir+"render/nginx.tmpl", "/usr/share/serf/render/nginx.tmpl")
+	webs, lb := s.newWebServers(3), s.newHost("lb")
 	s.start(webs)
-	lb.expect(s.printed(s.heading, "serf render"), 0, exactly("upstream web {\n  server %s:80;\n}\n", webs[0].Host.Addr))
+	asOnThePage := strings.NewReplacer(webs[0].Host.Addr, "10.0.0.1", webs[1].Host.Addr, "10.0.0.2", webs[2].Host.Addr, "10.0.0.3")
+	for _, recipe := range []string{nginxRecipe, haproxyRecipe, caddyRecipe, "Traefik"} {
+		i := slices.IndexFunc(s.blocks, func(b block) bool { return b.heading == recipe && filepath.Ext(b.path) == ".tmpl" })
+		name, want := filepath.Base(s.blocks[i].path), s.blocks[i].output
+		lb.copy(distDir+"render/"+name, "/usr/share/serf/render/"+name)
+		got := asOnThePage.Replace(lb.sh(strings.Replace(s.printed(s.heading, "serf render"), "nginx.tmpl", name, 1)))
+		if want == "" || !strings.Contains(got, want) {
+			s.Errorf("%s gives\n%sand the page has\n%s", name, got, want)
+		}
+	}
 }
 
 // Traefik is not a Debian package, so this test does without it.

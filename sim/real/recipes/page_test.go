@@ -3,6 +3,7 @@
 package recipes
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"regexp"
@@ -16,7 +17,8 @@ import (
 
 func TestMain(m *testing.M) { process.Suite{Parallel: 6, Isolated: true}.Main(m.Run) }
 
-const recipesPage = "../../../docs/recipes.md"
+// pages are those whose blocks the tests run. CONTRIBUTING.md describes their form.
+var pages = []string{"load-balancers.md", "deploy.md", "run.md", "recipes.md"}
 
 // The headings of recipes that others build on.
 const (
@@ -25,43 +27,61 @@ const (
 	haproxyRecipe  = "HAProxy"
 	caddyRecipe    = "Caddy"
 	deployRecipe   = "Rolling deploy from CI"
-	versionsRecipe = "One release on all servers"
+	canaryRecipe   = "Canaries"
 	commandRecipe  = "A command on all hosts"
 	monitorRecipe  = "Simple monitoring"
 )
 
-// tests has a test for each heading of the page, and some for several recipes together.
+// testedWith has the headings whose blocks belong to the test of another heading.
+var testedWith = map[string]string{
+	listSection:      deployRecipe,
+	rollBackSection:  deployRecipe,
+	cancelledSection: "A version has died on all servers",
+	scalingSection:   "Migrations",
+	secondSection:    canaryRecipe,
+	runIntroduction:  restartSection,
+	selectSection:    restartSection,
+	signedSection:    restartSection,
+	followSection:    commandRecipe,
+	logSection:       commandRecipe,
+}
+
+// tests has a test for each other heading, and some for several recipes together.
 var tests = map[string]func(*site){
-	announceRecipe:                  testAnnounce,
-	"Keep a list of servers":        testPreview,
-	nginxRecipe:                     testNginx,
-	haproxyRecipe:                   testBalancer,
-	caddyRecipe:                     testBalancer,
-	"Traefik":                       testTraefikFile,
-	"Traefik with requests":         testTraefik,
-	"second application":            testSecondApplicationInNginx,
-	"Caddy imports a directory":     testCaddyImportsADirectory,
-	"Other lists":                   testOtherLists,
-	"HAProxy by DNS":                testHAProxyByDNS,
-	"earlier nginx script":          testEarlierScript,
-	"If serf fails":                 testGossipIsCut,
-	"all agents exit":               testAllAgentsExit,
-	"all servers are replaced":      testAllServersAreReplaced,
-	"Drain a host for maintenance":  testDrain,
-	deployRecipe:                    testDeploy,
-	versionsRecipe:                  testCanaryAndSecondService,
-	commandRecipe:                   testCommand,
-	"Restart or upgrade the agents": testRestart,
-	"broken releases":               testBrokenReleases,
-	"servers catch up":              testServersCatchUp,
-	"earlier deploys":               testEarlierDeploys,
-	monitorRecipe:                   testMonitoring,
+	announceRecipe:                      testAnnounce,
+	"Change the template":               testPreview,
+	nginxRecipe:                         testNginx,
+	haproxyRecipe:                       testBalancer,
+	caddyRecipe:                         testBalancer,
+	"Traefik":                           testTraefikFile,
+	"Traefik with requests":             testTraefik,
+	"second application":                testSecondApplicationInNginx,
+	"Caddy imports a directory":         testCaddyImportsADirectory,
+	"Other lists":                       testOtherLists,
+	"HAProxy by DNS":                    testHAProxyByDNS,
+	"earlier nginx script":              testEarlierScript,
+	"If serf fails":                     testGossipIsCut,
+	"all agents exit":                   testAllAgentsExit,
+	"all servers are replaced":          testAllServersAreReplaced,
+	"Drain a host for maintenance":      testDrain,
+	deployRecipe:                        testFirstDeploy,
+	"install script":                    testInstallScript,
+	"A version has died on all servers": testOutage,
+	"Migrations":                        testMigrationAndScaling,
+	restartSection:                      testRollingRestart,
+	canaryRecipe:                        testCanaryAndSecondService,
+	commandRecipe:                       testCommand,
+	"Restart or upgrade the agents":     testRestart,
+	"broken releases":                   testBrokenReleases,
+	"servers catch up":                  testServersCatchUp,
+	"earlier deploys":                   testEarlierDeploys,
+	monitorRecipe:                       testMonitoring,
 }
 
 func TestRecipes(t *testing.T) {
-	blocks := readPage(t, recipesPage)
+	blocks := readPages(t)
 	for _, b := range blocks {
-		if tests[b.heading] == nil {
+		if tests[b.test()] == nil {
 			t.Fatalf("the recipe %q has no test", b.heading)
 		}
 	}
@@ -71,7 +91,7 @@ func TestRecipes(t *testing.T) {
 			s := &site{T: t, heading: heading, blocks: slices.Clone(blocks), network: process.NewNetwork(t)}
 			tests[heading](s)
 			for _, b := range s.blocks {
-				if b.heading == heading && !b.used {
+				if b.test() == heading && !b.used {
 					t.Errorf("the test has not used this block:\n%s", b.text)
 				}
 			}
@@ -84,22 +104,39 @@ type block struct {
 	heading, text string
 	path          string // empty for commands
 	appended      bool   // to the file
+	output        string // of the commands, or of a template
 	used          bool
 }
 
-// pagePart matches a heading, or a block with the line before it if that ends in a path.
-var pagePart = regexp.MustCompile("(?m)^## (.*)|(?:^(.*)`(/[^`]+)`:\n\n)?^```\\w*\n((?s).*?)^```$")
+// test returns the name of the test that must use the block.
+func (b block) test() string { return cmp.Or(testedWith[b.heading], b.heading) }
+
+// pagePart matches a heading, a block with the line before it if that ends in a path, or output.
+var pagePart = regexp.MustCompile("(?m)^## (.*)|(?:^(.*)`(/[^`]+)`:\n\n)?^```\\w*\n((?s).*?)^```$|^~~~text\n((?s).*?)^~~~$")
+
+func readPages(t *testing.T) (blocks []block) {
+	for _, name := range pages {
+		blocks = append(blocks, readPage(t, "../../../docs/"+name)...)
+	}
+	return blocks
+}
 
 func readPage(t *testing.T, path string) (blocks []block) {
 	page, err := os.ReadFile(path)
 	testutil.Require(t, err)
 	heading := ""
 	for _, m := range pagePart.FindAllStringSubmatch(string(page), -1) {
-		if m[1] != "" {
+		switch {
+		case m[1] != "":
 			heading = m[1]
-			continue
+		case m[5] != "":
+			blocks[len(blocks)-1].output = m[5]
+		case strings.HasPrefix(m[4], "$ "):
+			command, output, _ := strings.Cut(m[4][len("$ "):], "\n")
+			blocks = append(blocks, block{heading: heading, text: command + "\n", output: output})
+		default:
+			blocks = append(blocks, block{heading: heading, text: m[4], path: m[3], appended: strings.HasPrefix(m[2], "Append")})
 		}
-		blocks = append(blocks, block{heading: heading, text: m[4], path: m[3], appended: strings.HasPrefix(m[2], "Append")})
 	}
 	return blocks
 }
@@ -122,13 +159,18 @@ func (s *site) install(heading string, hosts ...*host) {
 	}
 }
 
-// printed returns the only block of a recipe that begins with start.
+// printed returns the text of the only block of a recipe that begins with start.
 func (s *site) printed(heading, start string) string {
 	s.Helper()
-	var found []string
+	return s.block(heading, start).text
+}
+
+func (s *site) block(heading, start string) block {
+	s.Helper()
+	var found []block
 	for i, b := range s.blocks {
 		if b.heading == heading && strings.HasPrefix(b.text, start) {
-			found, s.blocks[i].used = append(found, b.text), true
+			found, s.blocks[i].used = append(found, b), true
 		}
 	}
 	if len(found) != 1 {

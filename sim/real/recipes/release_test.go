@@ -14,6 +14,9 @@ import (
 // jobTimeout limits the wait for deploys to several servers.
 const jobTimeout = 3 * time.Minute
 
+// releaseJob begins the command that the job of CI runs.
+const releaseJob = "serf release -identity=ci.key -service=http v"
+
 // awaitRelease waits until all load balancers use exactly these servers, and all of them serve and
 // announce the version.
 func (w *wholeSite) awaitRelease(version, servers string) {
@@ -52,7 +55,7 @@ func (w *wholeSite) runJob(command string, status int, patterns ...string) {
 // releaseCommand returns the command of the recipe, with shorter waits for the checks.
 func (s *site) releaseCommand(version string) string {
 	s.Helper()
-	return strings.Replace(s.printed(deployRecipe, "serf release"), "v1.2.3\n", "-wait-healthy=10s -healthy-for=0 "+version, 1)
+	return strings.Replace(s.printed(deployRecipe, releaseJob), "v1.2.3\n", "-wait-healthy=10s -healthy-for=0 "+version, 1)
 }
 
 func (w *wholeSite) release(version string, status int, patterns ...string) {
@@ -76,13 +79,13 @@ func (w *wholeSite) boot(h *host) {
 	h.MustStart(w)
 }
 
-func testDeploy(s *site) {
+func testInstallScript(s *site) {
 	w := s.startWholeSite()
 	web1 := w.webs[0]
 	web1.expect("echo ../releases | install-http", 1, "invalid version")
 	web1.sh("cd /srv/releases; for n in 1 2 3 4 5; do mkdir old$n; touch -d 200$n-01-01 old$n; done")
 	before := web1.read("/run/nginx.pid")
-	w.runJob(s.printed(s.heading, "serf release"), 0, "Released v1.2.3 on 3 of 3 servers")
+	w.release("v1.2.3", 0, "Released v1.2.3 on 3 of 3 servers")
 	w.awaitRelease("v1.2.3", allServers)
 	if web1.read("/run/nginx.pid") == before {
 		s.Error("nginx was not restarted")
@@ -160,7 +163,7 @@ func testServersCatchUp(s *site) {
 	web3.expect("rm -r /srv/*; tar -xf backup.tar -C /; readlink /srv/current", 0, "/v2\n")
 	w.boot(web3)
 	w.awaitRelease("v3", fourServers)
-	w.ci.expect(s.printed(versionsRecipe, "serf release -service"), 0, "Wanted: v3,")
+	w.ci.expect(s.printed(listSection, "serf release"), 0, "Wanted: v3,")
 }
 
 // The scripts of the earlier recipes work, and so do the steps that replace them.
@@ -207,29 +210,23 @@ func testCanaryAndSecondService(s *site) {
 	for _, h := range w.webs {
 		h.write("/root/api.conf", `pid /run/api.pid; events {} http { access_log off; server { listen 8080; return 200 "`+h.Node+` v1"; } }`)
 		h.write("/usr/local/bin/install-api", "#!/bin/sh\ncat >/root/api.version\n")
-		s.install(s.heading, h)
+		h.write("/etc/serf/api.json", s.printed(secondSection, "{"))
 		// "service nginx restart" must not find this process.
 		h.sh("cp /usr/sbin/nginx /usr/local/bin/api; api -c /root/api.conf >api.log 2>&1")
-		h.sh("serf tags -set port_api=8080; kill -HUP $(pgrep -of '^serf agent')")
+		h.shWithAgentUnit(s.printed(secondSection, "systemctl"))
 		h.await("serf info", "api = up")
 	}
-	haproxy := w.balancers[0]
-	haproxy.appendTo("/etc/serf/render/haproxy.tmpl", `listen api
-  bind :8080
-{{- range service "api"}}
-  server {{.Node}} {{.HostPort}}
-{{- end}}
-`)
-	haproxy.await("serf members | grep -c port_api", "^3\n$")
-	haproxy.sh("sed -i 's|-check=|-check=api=/healthz &|' /etc/serf/render/haproxy.conf; systemctl restart " + haproxy.unit)
-	api := s.startTrafficTo("http://"+haproxy.Host.Addr+":8080", allServers)
+	nginx := w.balancers[1]
+	nginx.appendTo("/etc/serf/render/nginx.tmpl", s.printed(secondSection, "upstream api"))
+	nginx.sh(s.printed(secondSection, "sed"))
+	api := s.startTrafficTo("http://"+nginx.Host.Addr+":8080", allServers)
 	w.ci.sh("serf watch >changes 2>&1 &")
 	monitor := strings.Replace(s.cronJob(monitorRecipe), "-expect=3", "-expect=7", 1)
 	w.ci.sh("(while :; do " + monitor + " >>mail; echo >>jobs; sleep 1; done) >/dev/null 2>&1 &")
 
 	w.release("v1.2.2", 0)
 	w.runJob(s.printed(s.heading, "serf release -identity"), 0, `ok +web1`)
-	list := s.printed(s.heading, "serf release -service")
+	list := s.printed(listSection, "serf release")
 	w.ci.expect(list, 0, `Wanted: v1.2.2, released by ci`, `web1 +v2 `, `web2 +v1.2.2 `, `web3 +v1.2.2 `)
 	w.webs[0].expect("curl -sS 127.0.0.1", 0, "/v2$")
 	w.webs[1].expect("curl -sS 127.0.0.1", 0, "/v1.2.2$")
@@ -241,9 +238,9 @@ func testCanaryAndSecondService(s *site) {
 	w.ci.expect("grep -c deploying_http changes", 0)
 	w.ci.expect("grep down_api changes", 1)
 
-	w.runJob("serf release -identity=ci.key -service=api -drain=1ms -healthy-for=0 a1", 0, "on 3 of 3 servers")
+	w.runJob(withoutWaits(s.printed(secondSection, "serf release")), 0, "on 3 of 3 servers")
 	for _, h := range w.webs {
-		h.expect("cat api.version", 0, "^a1\n$")
+		h.expect("cat api.version", 0, "^v1\n$")
 	}
 	w.ci.expect(list, 0, `Wanted: v2,`)
 }

@@ -2,7 +2,20 @@
 
 package recipes
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
+
+// The headings of the page on runs, besides commandRecipe.
+const (
+	runIntroduction = ""
+	selectSection   = "Selecting members"
+	signedSection   = "Signed handlers"
+	restartSection  = "Rolling restarts"
+	followSection   = "Following and stopping scripts"
+	logSection      = "Who ran what"
+)
 
 // allow adds the line that a script prints on one host to the allowed signers of others.
 func allow(from *host, script string, hosts ...*host) {
@@ -21,23 +34,59 @@ func (s *site) installShell(own *host) {
 }
 
 func testCommand(s *site) {
-	own, db := s.newHost("own"), s.newHost("db1")
+	own, web := s.newHost("own"), s.newHost("web1")
 	s.installShell(own)
 	s.start(nil)
 	command := s.printed(s.heading, "serf run -all sh")
-	own.expect(command, 0, `ok +own`, `ok +db1`, `(?s)% /var\n.*% /var\n`)
-	db.expect(command, 1, `denied +own`, `denied +db1`)
+	own.expect(command, 0, `ok +own`, `ok +web1`, `(?s)% /var\n.*% /var\n`)
+	web.expect(command, 1, `denied +own`, `denied +web1`)
 
 	// A shell may read several KiB of its input before it runs the first command.
 	own.write("/root/script", "set -e\necho migrating\ncat >/dev/null\n"+strings.Repeat("# comment\n", 1000)+"echo restarting\nexit 3\n")
-	own.expect("serf run -node=db1 -payload-file=script sh", 2, `failed +db1 .*exit status 3\n.*migrating\n.*restarting\n`)
+	own.expect("serf run -node=web1 -payload-file=script sh", 2, `failed +web1 .*exit status 3\n.*migrating\n.*restarting\n`)
 
-	own.expect("serf run -all -timeout=1ms sh 'tail -f /dev/null'", 2, "2 unknown")
-	own.expect(s.printed(s.heading, "serf run -all -stop"), 0, `db1 .*stopped 1 script`, `own .*stopped 1 script`)
-	db.expect("pgrep -x tail", 1)
+	web.write("/root/journal", web.Log())
+	search := strings.Replace(s.printed(logSection, "sudo journalctl"), "sudo journalctl -u serf", "cat journal", 1)
+	web.expect(search, 0, `Run 'sh' \w+ started by alice \(SHA256:.*\) from [\d.]+: "df /var"`, `Run 'sh' \w+ ended after .*: exit status 0`)
 
-	db.Kill()
-	own.expect(command, 2, `ok +own`, `unreachable +db1`)
+	own.sh(strings.TrimSpace(s.printed(followSection, "serf run -node")) + " >followed 2>&1 &")
+	own.await("cat followed", `web1 > started\nweb1 \| procs`)
+	own.expect(s.printed(followSection, "serf run -stop"), 0, `web1 .*stopped 1 script`)
+	web.expect("pgrep -x vmstat", 1)
+
+	web.Kill()
+	own.expect(command, 2, `ok +own`, `unreachable +web1`)
+}
+
+// The purge works only on web1, and the restart breaks web2.
+func testRollingRestart(s *site) {
+	own, webs := s.newHost("own"), s.newWebServers(3)
+	own.sh("mkdir .ssh; ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519")
+	addKey, _, _ := strings.Cut(s.printed(signedSection, "echo"), "|")
+	allow(own, addKey, webs...)
+	key := strings.TrimSpace(own.read("/root/.ssh/id_ed25519.pub"))
+	restricted := regexp.MustCompile(`ssh-\S+ AAAA\S+`).ReplaceAllString(s.printed(signedSection, "ci "), key)
+	for _, h := range webs {
+		h.write("/etc/serf/restart.json", s.printed(signedSection, "{"))
+		h.write("/etc/serf/purge.json", `{"event_handlers": ["query:purge=/usr/local/bin/purge"]}`)
+		h.write("/usr/local/bin/purge", "#!/bin/sh\necho 'purge: the cache is read-only'; exit 3\n")
+		h.write("/usr/local/bin/sudo", "#!/bin/sh\nservice nginx restart >/dev/null\n")
+	}
+	webs[0].write("/usr/local/bin/purge", "#!/bin/sh\necho purged 212 files\n")
+	webs[1].write("/usr/local/bin/sudo", "#!/bin/sh\nrm /srv/current/healthz\n")
+	webs[2].write("/etc/serf/allowed_signers", restricted)
+	webs[2].expect("serf agent -validate -config-dir=/etc/serf", 0, "ci may run restart")
+	s.start(webs)
+
+	purge := s.block(runIntroduction, "serf run")
+	s.wantOutput(own.expect("exec 2>&1; "+purge.text, 2), purge.output)
+	restart := strings.Replace(s.printed(s.heading, "serf run"), "-wait-healthy=1m", "-wait-healthy=8s -healthy-for=1s", 1)
+	own.expect(restart, 2, `ok +web1`, `unhealthy +web2 .*check http: status`, `skipped +web3`)
+
+	webs[2].leave()
+	own.await("serf members -status=left", "web3")
+	expect := s.block(selectSection, "serf run")
+	s.wantOutput(own.expect(expect.text, 1), expect.output)
 }
 
 // systemctl replaces the agent of a host by a new process, as the packaged unit does.
@@ -51,10 +100,27 @@ until serf info >/dev/null; do kill -0 $!; sleep 0.1; done
 echo restart >>/root/restarts
 `
 
+// shWithAgentUnit runs a script in which systemctl also knows the unit of the agent.
+func (h *host) shWithAgentUnit(script string) {
+	h.t.Helper()
+	h.write("/root/restart-agent", systemctl)
+	h.sh(`systemctl() {
+		case $* in
+		'restart serf') /root/restart-agent ;;
+		'reload serf') kill -HUP "$(pgrep -of '^serf agent')" ;;
+		'enable serf' | daemon-reload) ;;
+		*) command systemctl "$@" ;;
+		esac
+	}
+	` + script)
+}
+
 func testRestart(s *site) {
 	first, own, last := s.newHost("db1"), s.newHost("own"), s.newHost("web1")
 	s.installShell(own)
 	s.install(s.heading, own)
+	// This site has no load balancer to wait for.
+	own.sh("sed -i 's/sleep 15 /sleep 0 /' /usr/local/bin/restart-agents")
 	for _, h := range s.hosts {
 		h.write("/usr/local/bin/systemctl", systemctl)
 	}

@@ -86,7 +86,7 @@ func TestScriptUnderSudoHasEndedWhenItIsKilled(t *testing.T) {
 func TestStopUnderSudoEndsTheScriptOrNamesItsRest(t *testing.T) {
 	t.Parallel()
 	s := newSudoSite(t)
-	const deploy = "/usr/local/bin/deploy"
+	const purge = "/usr/local/bin/purge"
 	// The shell waits for a command, as each deploy script does.
 	waits := func(name, prefix string) string {
 		return s.script(name, prefix+"sh -c 'echo $$ >> "+name+".pids; "+untilReleased+"'; true")
@@ -95,10 +95,10 @@ func TestStopUnderSudoEndsTheScriptOrNamesItsRest(t *testing.T) {
 	const manual = "../../../docs/reference/handlers.md"
 	page, err := os.ReadFile(manual)
 	must(t, err)
-	handler, rule := regexp.MustCompile(`query:deploy=sudo [^"]*`).Find(page), testutil.ManualExample(t, manual, "_serf ALL=")
+	handler, rule := regexp.MustCompile(`query:purge=sudo [^"]*`).Find(page), testutil.ManualExample(t, manual, "_serf ALL=")
 	flags := []string{"-event-handler=query:plain=sudo -n " + plain}
 	for _, script := range []string{obeys, ignores} {
-		r := strings.NewReplacer(deploy, script, "_serf", "nobody", ":deploy", ":"+filepath.Base(script))
+		r := strings.NewReplacer(purge, script, "_serf", "nobody", ":purge", ":"+filepath.Base(script))
 		s.sudoers += r.Replace(rule)
 		flags = append(flags, "-event-handler="+r.Replace(string(handler)))
 	}

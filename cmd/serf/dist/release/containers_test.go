@@ -333,7 +333,7 @@ func TestAgentsOfManualStartWithoutWarnings(t *testing.T) {
 	t.Parallel()
 	bin, dir := unpack(t).root+"/usr/bin", t.TempDir()
 	var manual string
-	for _, page := range []string{"install", "operations", "configuration", "joining", "events", "http", "security"} {
+	for _, page := range []string{"install", "operations", "joining", "events", "http", "security"} {
 		manual += strings.ReplaceAll(readExample(t, root+"/docs/"+page+".md"), "\\\n", "")
 	}
 	lines := regexp.MustCompile(`(?m)^(\(umask |openssl |(\w+=\S+ )*serf agent ).*`).FindAllString(manual, -1)

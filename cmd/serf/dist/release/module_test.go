@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -130,10 +131,10 @@ func TestModuleIsFoundOnItsHost(t *testing.T) {
 	}
 }
 
-// TestReadmeWorksWithGitURL runs the commands of the README, and those of the manual for a release.
+// TestReadmeWorksWithGitURL clones as in the README, and installs and publishes as in the manual.
 // Git finds the repository on this host.
 func TestReadmeWorksWithGitURL(t *testing.T) {
-	dir, readme, install := t.TempDir(), root+"/README.md", root+"/docs/reference/install.md"
+	dir, readme, contributing := t.TempDir(), root+"/README.md", root+"/docs/internals/CONTRIBUTING.md"
 	downloaded := strings.TrimSpace(run(t, exec.Command("go", "env", "GOMODCACHE"))) + "/cache/download"
 	shell := func(script string) {
 		t.Helper()
@@ -146,14 +147,15 @@ func TestReadmeWorksWithGitURL(t *testing.T) {
 	}
 	shell(`git init -q --bare -b main serf.git; git -C serf.git fetch -q --update-shallow "$0" HEAD:main`)
 
-	shell(strings.NewReplacer("make demo", "", "make test", "", "sudo ", "DESTDIR="+dir+" ").
+	fromSource := regexp.MustCompile("the source \\| `(.*)` \\| `sudo (.*)`").FindStringSubmatch(readExample(t, root+"/docs/install.md"))
+	shell(strings.NewReplacer("make demo", fromSource[1], "make test", "DESTDIR="+dir+" "+fromSource[2]).
 		Replace(testutil.ManualExample(t, readme, "git clone")))
-	release := testutil.ManualExample(t, install, "make module")
+	release := testutil.ManualExample(t, contributing, "make module")
 	shell("cd serf\n" + release + release + `test -z "$(git status --porcelain)"; test "$(cmd/serf/dist/version)" = 1.2.3
 		test "$(git rev-parse HEAD)" = "$(git rev-parse origin/main)"
 		make module MODULE=example.com/other VERSION=v1.2.3 2>&1 | grep "git tag -d v1.2.3"
 		test ! -e bin/module/example.com; cd ..; rm -rf serf`)
-	shell(testutil.ManualExample(t, install, "GOPRIVATE="))
+	shell(testutil.ManualExample(t, contributing, "GOPRIVATE="))
 	checkVersion(t, run(t, exec.Command(dir+"/gobin/serf", "version")))
 	for _, program := range []string{dir + "/usr/local/bin/serf", dir + "/gobin/serf"} {
 		run(t, exec.Command("unshare", "--net", "--pid", "--fork", "--kill-child", "timeout", "60", "sh", "-ec", `
