@@ -47,7 +47,7 @@ func testPreview(s *site) {
 	for _, recipe := range []string{nginxRecipe, haproxyRecipe, caddyRecipe, "Traefik"} {
 		i := slices.IndexFunc(s.blocks, func(b block) bool { return b.heading == recipe && filepath.Ext(b.path) == ".tmpl" })
 		name, want := filepath.Base(s.blocks[i].path), s.blocks[i].output
-		lb.copy(distDir+"render/"+name, "/usr/share/serf/render/"+name)
+		lb.write(s.blocks[i].path, s.blocks[i].text)
 		got := asOnThePage.Replace(lb.sh(strings.Replace(s.printed(s.heading, "serf render"), "nginx.tmpl", name, 1)))
 		if want == "" || !strings.Contains(got, want) {
 			s.Errorf("%s gives\n%sand the page has\n%s", name, got, want)

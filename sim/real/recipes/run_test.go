@@ -65,7 +65,7 @@ func testRollingRestart(s *site) {
 	addKey, _, _ := strings.Cut(s.printed(signedSection, "echo"), "|")
 	allow(own, addKey, webs...)
 	key := strings.TrimSpace(own.read("/root/.ssh/id_ed25519.pub"))
-	restricted := regexp.MustCompile(`ssh-\S+ AAAA\S+`).ReplaceAllString(s.printed(signedSection, "ci "), key)
+	restricted := regexp.MustCompile(`ssh-\S+ AAAA\S+`).ReplaceAllString(s.printed(signedSection, "bob "), key)
 	for _, h := range webs {
 		h.write("/etc/serf/restart.json", s.printed(signedSection, "{"))
 		h.write("/etc/serf/purge.json", `{"event_handlers": ["query:purge=/usr/local/bin/purge"]}`)
@@ -75,7 +75,7 @@ func testRollingRestart(s *site) {
 	webs[0].write("/usr/local/bin/purge", "#!/bin/sh\necho purged 212 files\n")
 	webs[1].write("/usr/local/bin/sudo", "#!/bin/sh\nrm /srv/current/healthz\n")
 	webs[2].write("/etc/serf/allowed_signers", restricted)
-	webs[2].expect("serf agent -validate -config-dir=/etc/serf", 0, "ci may run restart")
+	webs[2].expect("serf agent -validate -config-dir=/etc/serf", 0, "bob may run .* sh")
 	s.start(webs)
 
 	purge := s.block(runIntroduction, "serf run")
