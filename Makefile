@@ -233,9 +233,10 @@ vet: ## run go vet on all code
 	GOGC=400 $(GO) vet -tags $(ALL_TAGS) ./...
 
 STATICCHECK := $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
-lint: vet ## run go vet, gofmt and staticcheck on all code, and check the width of comments
+lint: vet ## run go vet, gofmt and staticcheck on all code, and check conditions and the width of comments
 	GOGC=400 $(STATICCHECK) -tags $(ALL_TAGS) ./...
 	$(GO) run ./sim/proof/deprecated -tags $(ALL_TAGS)
+	$(GO) run ./sim/proof/conditions .
 	@out=$$(gofmt -l .); test -z "$$out" || { echo "not formatted (run gofmt -w):"; echo "$$out"; exit 1; }
 	@sim/proof/wording
 

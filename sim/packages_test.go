@@ -206,6 +206,7 @@ var packages = map[string]struct {
 
 	"sim/mutants":          {plain, ""},
 	"sim/mutants/sample":   {plain, ""},
+	"sim/proof/conditions": {plain, ""},
 	"sim/proof/cross":      {plain, ""},
 	"sim/proof/deprecated": {plain, ""},
 	"sim/real":             {plain, ""},
