@@ -176,6 +176,7 @@ func (q *Queue) Expire(now int64) (next int64) {
 	for x := 1; x < len(q.tree.entries); x++ { // release may replace the entries
 		switch until := q.tree.entries[x].until; {
 		case until == 0:
+			// The entry has no time limit, and never expires.
 		case until <= now:
 			q.tree.remove(slot(x))
 			q.release(slot(x), Dropped)
@@ -286,7 +287,8 @@ func (q *Queue) requeue(taken []slot, copies, limit int) {
 		e.transmits += copies
 		q.stats.Transmits += uint64(copies)
 		q.stats.TransmitBytes += uint64(copies * len(e.message))
-		if !e.once && (e.transmits < limit || e.boosted && e.transmits < 2*limit) {
+		belowLimit := e.transmits < limit || (e.boosted && e.transmits < 2*limit)
+		if !e.once && belowLimit {
 			q.tree.insert(x)
 			continue
 		}

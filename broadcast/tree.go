@@ -87,7 +87,7 @@ func (t *tree) seek(c cursor, length int) slot {
 		if t.oldestFirst {
 			before = e.id <= c.id
 		}
-		if e.transmits < c.transmits || e.transmits == c.transmits && before {
+		if e.transmits < c.transmits || (e.transmits == c.transmits && before) {
 			at = e.right
 		} else {
 			found, at = at, e.left

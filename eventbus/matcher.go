@@ -51,6 +51,7 @@ func (m *matcher) match(filters [][]byte, name string, tags map[string]string) (
 		matched, err := false, (*PatternError)(nil)
 		switch {
 		case len(f) == 0:
+			// A filter without a type is malformed, and matches no member.
 		case f[0] == filterNodes:
 			matched = matchNodes(f, func(node []byte) bool { return string(node) == name })
 		case f[0] == filterTag:

@@ -182,7 +182,7 @@ func (s *State) recordGone(dst []byte, name string) []byte {
 // recordClock records a later time, or an earlier one if r.SetBack is set. The membership clock
 // must not follow a leave that clears it.
 func (s *State) recordClock(dst []byte, clock *uint64, prefix string, r Record) []byte {
-	isStale := r.LTime == *clock || r.LTime < *clock && !r.SetBack
+	isStale := r.LTime == *clock || (r.LTime < *clock && !r.SetBack)
 	clearedByLeave := s.cleared() && clock == &s.clock
 	if isStale || clearedByLeave {
 		return dst

@@ -148,7 +148,8 @@ func (js *Joiner) OptionsOf(x swim.Exchange, s *swim.State) delivery.MergeOption
 	if i := slices.IndexFunc(js.dials, func(d joinDial) bool { return d.exchange == x }); i >= 0 && s.Join {
 		d := &js.dials[i]
 		foreign := d.ignoreOld && !js.isOwnByAlias(d.join.targets[d.target], s.Members)
-		o.IgnoreOld = foreign || d.join.ignoreOld && !js.env.Synced()
+		firstWithoutReplay := d.join.ignoreOld && !js.env.Synced()
+		o.IgnoreOld = foreign || firstWithoutReplay
 		o.Replay = !d.join.ignoreOld
 	}
 	return o

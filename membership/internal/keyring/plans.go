@@ -58,6 +58,6 @@ func (ps *Plans) Note(now time.Time, p Plan) (rival string) {
 
 func (p Plan) opposes(other Plan) bool {
 	const use, remove = eventbus.QueryUseKey, eventbus.QueryRemoveKey
-	return bytes.Equal(p.Key, other.Key) &&
-		(p.Plan == use && other.Plan == remove || p.Plan == remove && other.Plan == use)
+	isOpposite := (p.Plan == use && other.Plan == remove) || (p.Plan == remove && other.Plan == use)
+	return isOpposite && bytes.Equal(p.Key, other.Key)
 }

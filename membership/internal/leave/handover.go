@@ -41,16 +41,17 @@ func (h *handover) isPending() bool {
 
 // proceed takes the next step, unless a push/pull is in progress.
 func (h *handover) proceed(now time.Time) {
-	switch {
-	case h.exchange != 0 || !h.isPending():
-	case h.peer == nil:
+	if h.exchange != 0 || !h.isPending() {
+		return
+	}
+	if h.peer == nil {
 		h.isActive = true
 		h.ping(now, eventbus.StatusAlive)
 		h.ping(now, eventbus.StatusFailed)
-	default:
-		// After an error, such as too many open streams, the next call tries again.
-		h.exchange, _ = h.node.Rejoin(now, h.peer.Addr, h.peer.Name)
+		return
 	}
+	// After an error, such as too many open streams, the next call tries again.
+	h.exchange, _ = h.node.Rejoin(now, h.peer.Addr, h.peer.Name)
 }
 
 // ping pings some members with the given status. It starts at a random one, because most failed

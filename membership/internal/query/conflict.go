@@ -75,6 +75,7 @@ func (v *votes) add(response []byte, source netip.AddrPort) {
 	case err != nil:
 		return
 	case m == nil:
+		// The sender has no member with the name. It has responded, but votes for neither side.
 	case swim.SameAddr(m.Addr, source):
 		v.ours++
 	default:

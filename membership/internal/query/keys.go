@@ -89,6 +89,11 @@ func (qs *Service) responseHead(id eventbus.QueryID) eventbus.ResponseMessage {
 }
 
 // onListQuery responds with the keys, truncated to the maximum length of a response.
+//
+// A list query with a Plan is the check before the use or removal of a key. One operator makes a
+// key primary while another operator removes it: the keyrings alone would let both checks pass.
+// Each member therefore keeps the plan, and responds to the opposite plan with a Rival, which stops
+// that command.
 func (qs *Service) onListQuery(now time.Time, e *eventbus.Event) {
 	list, err := qs.keys.List()
 	if err != nil {

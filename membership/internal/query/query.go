@@ -136,7 +136,7 @@ func (qs *Service) startQuery(now time.Time, p *eventbus.QueryParams, q runningQ
 	p, q.wrapped = qs.wrapList(p)
 	// HashiCorp Serf does not relay a query that it has received directly, so that it could not
 	// help another named member whose direct path is down.
-	direct := len(p.Nodes) == 1 || len(p.Nodes) > 1 && !qs.env.HasPlainMembers()
+	direct := len(p.Nodes) == 1 || (len(p.Nodes) > 1 && !qs.env.HasPlainMembers())
 	var s eventbus.SentQuery
 	var err error
 	if direct {
@@ -190,8 +190,9 @@ const (
 //
 // Their clocks would otherwise fall far behind, and their next query would be dropped as too old.
 func (qs *Service) gossipQueryClock(now time.Time, ltime uint64) {
-	due := ltime%clockGossipEvery == 0 || qs.env.HasPlainMembers() && qs.env.At(now) >= qs.clockAt
-	if due && qs.table.OthersAlive(true) {
+	dueByCount := ltime%clockGossipEvery == 0
+	dueByTime := qs.env.HasPlainMembers() && qs.env.At(now) >= qs.clockAt
+	if (dueByCount || dueByTime) && qs.table.OthersAlive(true) {
 		qs.clockAt = qs.env.At(now) + clockGossipInterval
 		qs.gossipQuery(now, qs.bus.AppendClock(nil, qs.env.Rand()), 0)
 	}

@@ -65,5 +65,5 @@ func (qs *Service) isMemberAt(name string, addr netip.AddrPort) bool {
 		return qs.table.HasAddr(addr)
 	}
 	m := qs.table.Member(name)
-	return name == qs.conflict.answering || m != nil && swim.SameAddr(m.Addr, addr)
+	return name == qs.conflict.answering || (m != nil && swim.SameAddr(m.Addr, addr))
 }

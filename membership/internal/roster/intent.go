@@ -179,7 +179,7 @@ func (t *Table) Announce(now int64) {
 // and its join intent also has the time 7. The join must win against an inferred time, or the
 // running member would stay leaving.
 func isNewer(ltime, last uint64, inferred bool) bool {
-	return ltime > last || inferred && ltime == last
+	return ltime > last || (inferred && ltime == last)
 }
 
 // mergeLeft handles a member that is listed as left in a push/pull with the Lamport time ltime. If
@@ -191,7 +191,9 @@ func isNewer(ltime, last uint64, inferred bool) bool {
 // join intent of a new run before the alive message, it is the time of that intent.
 func (t *Table) mergeLeft(now int64, ltime uint64, name string) error {
 	r := t.find(name)
-	if r == nil || r.member.Status != eventbus.StatusLeft && r.member.Status != eventbus.StatusLeaving {
+	leaveIsKnown := r != nil &&
+		(r.member.Status == eventbus.StatusLeft || r.member.Status == eventbus.StatusLeaving)
+	if !leaveIsKnown {
 		_, err := t.applyLeaveIntent(now, intent{leave: true, inferred: true, ltime: Later(ltime), at: now}, name, false)
 		return err
 	}

@@ -66,7 +66,7 @@ func (p *prunes) remember(name string, d donePrune) {
 		oldest := ""
 		for name, d := range p.done { //order-free: the name decides between equal times
 			was := p.done[oldest]
-			isOlder := d.ltime < was.ltime || d.ltime == was.ltime && name < oldest
+			isOlder := d.ltime < was.ltime || (d.ltime == was.ltime && name < oldest)
 			if oldest == "" || isOlder {
 				oldest = name
 			}
@@ -84,6 +84,7 @@ func (p *prunes) remember(name string, d donePrune) {
 func (t *Table) prune(now int64, r *record) {
 	switch {
 	case r.member.Name == t.local:
+		// The local member stays in its own table for as long as it runs.
 	case r.member.Status == eventbus.StatusLeft:
 		t.removePruned(now, r)
 	default:

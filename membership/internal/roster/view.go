@@ -97,7 +97,9 @@ func (t *Table) OthersAlive(leaving bool) bool {
 	if !leaving {
 		n -= t.leaving
 	}
-	countsLocal := local != nil && (local.member.Status == eventbus.StatusAlive || leaving && local.member.Status == eventbus.StatusLeaving)
+	localIsAlive := local != nil && local.member.Status == eventbus.StatusAlive
+	localIsLeaving := local != nil && local.member.Status == eventbus.StatusLeaving
+	countsLocal := localIsAlive || (leaving && localIsLeaving)
 	if countsLocal {
 		n--
 	}

@@ -117,5 +117,5 @@ func (d *Decoder) Reserve(n int) {
 func IsMalformed(err error) bool {
 	_, member := errors.AsType[*DecodeError](err)
 	_, event := errors.AsType[*eventbus.DecodeError](err)
-	return member && !errors.Is(err, ErrMessageType) || event
+	return (member && !errors.Is(err, ErrMessageType)) || event
 }

@@ -32,7 +32,7 @@ var wrongAgents = []wrongAgent{
 		[]string{"!bytes.Equal(m.Node, pg.env.NameBytes())", "!bytes.EqualFold(m.Node, pg.env.NameBytes())"},
 		[]string{"TestGossip/4.1/names-are-case-sensitive"}},
 	{"an alive message with a known incarnation is applied", inStates, "swim/internal/judge/judge.go",
-		[]string{" || !isSelf && c.incarnation == r.Incarnation()", ""},
+		[]string{"!isSelf && c.incarnation == r.Incarnation()", "false"},
 		[]string{"TestGossip/12.2/equal-incarnation-changes-nothing"}},
 	{"old helpers are asked for nacks", inIndirect, "swim/internal/ping/check.go",
 		[]string{"wantNacks && info.Versions.ProtocolMax() >= wire.NackProtocol", "wantNacks"},

@@ -93,6 +93,7 @@ func (s *scheduler) deadline(now int64, armed bool, rng *rand.Rand) (at int64, o
 func (s *scheduler) startRound(now int64) bool {
 	switch {
 	case !s.Forwards():
+		// Without forwarding, every deadline is that of a round.
 	case !s.hasRepeats():
 		s.lastAt = now // the first round follows one interval after forwarding
 		return false

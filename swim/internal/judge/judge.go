@@ -217,6 +217,8 @@ func (j *Judge) alive(member uint32, ok bool, c *aliveClaim) {
 	if !valid {
 		return
 	}
+	// A message about the local member may need a refutation even at the current incarnation.
+	isDuplicate := !isSelf && c.incarnation == r.Incarnation()
 	switch {
 	case isIncarnationJump(r.Incarnation(), c.incarnation):
 		j.env.Stats.AccusationFar++
@@ -225,7 +227,7 @@ func (j *Judge) alive(member uint32, ok bool, c *aliveClaim) {
 		j.aliveUnknown(c)
 	case !table.SameAddr(j.table.Info(r).Addr, c.addr) && !isOwnFormerAddr:
 		j.aliveOtherAddr(member, r, c)
-	case c.incarnation < r.Incarnation() || !isSelf && c.incarnation == r.Incarnation():
+	case c.incarnation < r.Incarnation() || isDuplicate:
 		j.env.Stats.AliveOldIncarnation++
 	default:
 		admitted := j.admit(c)

@@ -157,7 +157,7 @@ func (j *Judge) startSuspicion(member uint32, a failureReport) {
 	s.LimitConfirmers(j.table.Others() - 1)
 	s.timer = j.env.Timers.Start(timer.Suspicion, member, s.End())
 	env.Put(&j.suspicions.byMember, member, s)
-	if a.local || j.cfg.ChecksSuspects && j.isWitnessOf(member) {
+	if a.local || (j.cfg.ChecksSuspects && j.isWitnessOf(member)) {
 		j.startSuspectCheck(member, s, 0)
 	}
 }

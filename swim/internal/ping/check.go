@@ -93,6 +93,7 @@ func (pg *Pinger) CountNacks(c *Check) (nacks, missed, overdue int) {
 	for _, h := range c.helpers {
 		switch {
 		case !h.wantNack:
+			// The helper was not asked for a nack, so its silence is not evidence.
 		case h.nacked:
 			nacks++
 		case pg.peers.Contacts.IsOverdue(h.member, pg.env.Now()):

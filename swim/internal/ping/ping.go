@@ -303,7 +303,8 @@ func (pg *Pinger) onPingAck(from netip.AddrPort, sequence uint32, payload []byte
 		return
 	}
 	member, ok := pg.table.Find(p.info.Name)
-	fromTarget := peers.SameHost(p.info.Addr.Addr(), from) || ok && pg.peers.Contacts.IsSentBy(member, p.info, from)
+	fromTarget := peers.SameHost(p.info.Addr.Addr(), from) ||
+		(ok && pg.peers.Contacts.IsSentBy(member, p.info, from))
 	if !fromTarget {
 		pg.env.Stats.AckSource++
 		return

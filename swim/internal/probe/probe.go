@@ -418,7 +418,8 @@ type streamTest struct{ prober *Prober }
 func (streamTest) AppendReport(dst []byte) []byte { return dst }
 
 func (q streamTest) Deadline(c *ping.Check) int64 {
-	if c.Streamed() || c.Acked() && c.RefusedAt() != 0 {
+	refusesWhileRunning := c.Acked() && c.RefusedAt() != 0
+	if c.Streamed() || refusesWhileRunning {
 		return q.prober.env.Now()
 	}
 	return c.End()
@@ -428,7 +429,10 @@ func (q streamTest) Deadline(c *ping.Check) int64 {
 func (q streamTest) Conclude(c *ping.Check) {
 	pr := q.prober
 	switch {
-	case c.Streamed() || !pr.table.IsAt(c.Member(), c.Info()):
+	case c.Streamed():
+		// The result is clear: the port accepts streams. Pinger.Close records that.
+	case !pr.table.IsAt(c.Member(), c.Info()):
+		// The member has moved or was removed, so the result is about a port that it does not use.
 	case c.RefusedAt() == 0:
 		// The stream was dropped silently, possibly by a new firewall rule.
 		pr.peers.Ports.NoteUnanswered(c.Member())

@@ -168,7 +168,8 @@ const (
 // A member that has lost all its peers starts again, since it must learn the cluster like a new
 // one.
 func (s *plan) BeforeMerge(now int64) {
-	if s.initialSyncUntil == 0 && !s.cfg.Established || s.table.Others() == 0 {
+	isFirstPushPull := s.initialSyncUntil == 0 && !s.cfg.Established
+	if isFirstPushPull || s.table.Others() == 0 {
 		s.initialSyncUntil = now + int64(initialSyncTime)
 	}
 }

@@ -152,7 +152,7 @@ func (t *Table) IsAt(member uint32, info *Info) bool {
 		return false
 	}
 	is := t.names.info(r.info())
-	return is == info || is.Name == info.Name && SameAddr(is.Addr, info.Addr)
+	return is == info || (is.Name == info.Name && SameAddr(is.Addr, info.Addr))
 }
 
 // Put adds or replaces a member. It returns its index and the previous record. It copies new bytes.
@@ -234,13 +234,15 @@ func (t *Table) Check() error {
 		want.sum += t.names.hash(r)
 		want.otherVersions += t.speaksOther(r)
 	}
-	switch names := len(t.names.members); {
+	names := len(t.names.members)
+	leaksNames := !t.IsShared() && names > t.len+len(t.retired)
+	switch {
 	case !t.Get(t.self).Known():
 		return errors.New("the local member is not in the table")
 	case want.len != t.len || want.count != t.count || want.sum != t.sum || want.otherVersions != t.otherVersions:
 		return fmt.Errorf("%d members, %v by status, sum %x and %d with other versions are counted as %d, %v, %x and %d",
 			want.len, want.count, want.sum, want.otherVersions, t.len, t.count, t.sum, t.otherVersions)
-	case len(t.retired) > retiredMax || !t.IsShared() && names > t.len+len(t.retired):
+	case len(t.retired) > retiredMax || leaksNames:
 		return fmt.Errorf("%d names and %d retired identities for %d members", names, len(t.retired), t.len)
 	}
 	return nil

@@ -279,6 +279,7 @@ func cutRaw(b []byte) (value, rest []byte) {
 	start, n := 1, int(b[0]&0x1f)
 	switch {
 	case b[0]&0xe0 == 0xa0:
+		// A short string has its length in the first byte, so start and n are already right.
 	case b[0] == 0xda && len(b) >= 3:
 		start, n = 3, int(binary.BigEndian.Uint16(b[1:]))
 	default:
