@@ -17,7 +17,7 @@ type event struct {
 	next int32  // index of the next event in the slot; the last one links to the first
 }
 
-func (e *event) before(o *event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
+func (e *event) before(o *event) bool { return e.at < o.at || (e.at == o.at && e.seq < o.seq) }
 
 // Time ranges of the timing wheel, as powers of two in nanoseconds.
 const (

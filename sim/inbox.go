@@ -74,8 +74,11 @@ func (b *inbox) punctual(now int64) bool {
 // prompt reports whether the host handles an input immediately and without delaying others, which
 // is the usual case.
 func (h *host) prompt() bool {
+	if len(h.world.shared.free) > 0 {
+		return false
+	}
 	b := &h.inbox
-	return len(h.world.shared.free) == 0 && (!h.world.tried || b.idle(h.world.clock.now) && b.slow == 0 && b.pace == 0)
+	return !h.world.tried || (b.idle(h.world.clock.now) && b.slow == 0 && b.pace == 0)
 }
 
 // arrive handles or queues a packet or new stream. It returns false if the queue is full and the
@@ -186,7 +189,8 @@ func (h *host) work() {
 	case b.blocked <= now && b.handling <= now:
 		h.workOff()
 	}
-	if b.waking || len(b.waiting) > 0 && b.blocked <= now {
+	canHandleInput := len(b.waiting) > 0 && b.blocked <= now
+	if b.waking || canHandleInput {
 		h.scheduleWork()
 	} else if len(b.waiting) == 0 {
 		b.waiting = nil

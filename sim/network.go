@@ -135,6 +135,6 @@ func (n *Network) connects(a, b int) bool { return n.reaches(a, b) && n.reaches(
 // rejects reports whether a firewall refuses streams between two hosts.
 func (n *Network) rejects(a, b int) bool {
 	return slices.ContainsFunc(n.rules, func(r *Rule) bool {
-		return r.Reject && (n.concerns(r, a, b) || r.Cut && n.concerns(r, b, a))
+		return r.Reject && (n.concerns(r, a, b) || (r.Cut && n.concerns(r, b, a)))
 	})
 }

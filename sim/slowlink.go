@@ -58,6 +58,7 @@ func (q *slowQueue) add(now int64, bytes int) time.Duration {
 func (w *World) throttlePacket(from, to, bytes int, f *fate) {
 	switch q := w.bottleneck(from, to); {
 	case q == nil || f.lost:
+		// The packet has no slow link on its way, or is lost before it takes room in the queue.
 	case q.until-w.clock.now > slowQueueMax:
 		f.lost = true
 	default:

@@ -22,7 +22,8 @@ func (h *host) due() int64 {
 func (h *host) wakeAt(due int64) {
 	u, c := &h.wakeUp, &h.world.clock
 	u.due = max(due, c.now)
-	if u.due == u.set || u.due > u.set && u.place == 0 {
+	earlierEventStays := u.due > u.set && u.place == 0
+	if u.due == u.set || earlierEventStays {
 		return // wake sets the timer again if necessary
 	}
 	if u.place != 0 {

@@ -145,7 +145,8 @@ func merge[T comparable](a, b []T, name func(*T) string, each func(a, b *T)) {
 		a, b = a[k:], b[k:]
 		switch {
 		case len(a) == 0 && len(b) == 0:
-		case len(b) == 0 || len(a) > 0 && name(&a[0]) < name(&b[0]):
+			// The remaining elements were all equal, and the loop ends.
+		case len(b) == 0 || (len(a) > 0 && name(&a[0]) < name(&b[0])):
 			each(&a[0], nil)
 			a = a[1:]
 		case len(a) == 0 || name(&b[0]) < name(&a[0]):

@@ -81,7 +81,7 @@ func choose(unspecified netip.Addr, candidates []candidate) (netip.Addr, error) 
 		errNone = ErrNoAdvertiseIPv6
 	}
 	list := slices.DeleteFunc(slices.Clone(candidates), func(c candidate) bool {
-		return !c.addr.IsGlobalUnicast() || only6 && c.addr.Is4()
+		return !c.addr.IsGlobalUnicast() || (only6 && c.addr.Is4())
 	})
 	if len(list) == 0 {
 		return netip.Addr{}, errNone
@@ -271,6 +271,8 @@ func (a *AdvertisedAddr) replacements(candidates []candidate) []candidate {
 	waiting := !a.lostAt.IsZero() && time.Since(a.lostAt) < otherInterfaceDelay
 	return slices.DeleteFunc(slices.Clone(candidates), func(c candidate) bool {
 		exposed := c.addr.Is4() && IsPrivate(a.addr.Addr()) && !c.private()
-		return exposed || c.addr.Is4() != a.addr.Addr().Is4() || c.iface != a.iface && (waiting || !c.defaultRoute)
+		otherFamily := c.addr.Is4() != a.addr.Addr().Is4()
+		mayChangeInterface := c.defaultRoute && !waiting
+		return exposed || otherFamily || (c.iface != a.iface && !mayChangeInterface)
 	})
 }

@@ -47,14 +47,17 @@ func withICMP(d net.Dialer) (dialer *net.Dialer, finish func(error) error) {
 func isProhibition(control []byte) bool {
 	messages, _ := unix.ParseSocketControlMessage(control)
 	return slices.ContainsFunc(messages, func(m unix.SocketControlMessage) bool {
-		isError := m.Header.Level == unix.IPPROTO_IP && m.Header.Type == unix.IP_RECVERR ||
-			m.Header.Level == unix.IPPROTO_IPV6 && m.Header.Type == unix.IPV6_RECVERR
+		isError4 := m.Header.Level == unix.IPPROTO_IP && m.Header.Type == unix.IP_RECVERR
+		isError6 := m.Header.Level == unix.IPPROTO_IPV6 && m.Header.Type == unix.IPV6_RECVERR
+		isError := isError4 || isError6
 		if !isError || len(m.Data) < 7 {
 			return false
 		}
 		origin, kind, code := m.Data[4], m.Data[5], m.Data[6] // of struct sock_extended_err
-		return origin == unix.SO_EE_ORIGIN_ICMP && kind == 3 && slices.Contains([]byte{2, 3, 9, 10, 13}, code) ||
-			origin == unix.SO_EE_ORIGIN_ICMP6 && kind == 1 && slices.Contains([]byte{1, 4, 5, 6}, code)
+		unreachable4 := origin == unix.SO_EE_ORIGIN_ICMP && kind == 3
+		unreachable6 := origin == unix.SO_EE_ORIGIN_ICMP6 && kind == 1
+		return (unreachable4 && slices.Contains([]byte{2, 3, 9, 10, 13}, code)) ||
+			(unreachable6 && slices.Contains([]byte{1, 4, 5, 6}, code))
 	})
 }
 

@@ -31,7 +31,8 @@ func lifetimes() map[netip.Addr]lifetime {
 func localAddrOf(m *syscall.NetlinkMessage) (addr netip.Addr) {
 	attributes, _ := syscall.ParseNetlinkRouteAttr(m)
 	for _, a := range attributes {
-		if len(a.Value) == 16 && (a.Attr.Type == syscall.IFA_LOCAL || a.Attr.Type == syscall.IFA_ADDRESS && !addr.IsValid()) {
+		isFallback := a.Attr.Type == syscall.IFA_ADDRESS && !addr.IsValid()
+		if len(a.Value) == 16 && (a.Attr.Type == syscall.IFA_LOCAL || isFallback) {
 			addr = netip.AddrFrom16([16]byte(a.Value))
 		}
 	}

@@ -64,6 +64,7 @@ func (p *program) noteSettings(profile string, settings experiment.Settings, giv
 	for _, s := range settings {
 		switch {
 		case !slices.Contains(names, s.Name):
+			// The user has not changed this setting, so an agent has the same value.
 		case otherKeys[s.Name] != "":
 			p.note("agents set %s with the key %s", s.Name, otherKeys[s.Name])
 		case !slices.Contains(config.Variables(), variableOf(s.Name)):

@@ -153,7 +153,8 @@ func (p *program) parseSweep(r io.Reader) (*experiment.Sweep, error) {
 		last[key] = value
 	}
 	for _, key := range slices.Sorted(maps.Keys(last)) {
-		if list, isList := last[key].([]any); last[key] == nil || isList && len(list) == 0 {
+		list, isList := last[key].([]any)
+		if last[key] == nil || (isList && len(list) == 0) {
 			p.note("%s has no values; the sweep uses its default", key)
 		}
 	}

@@ -96,7 +96,7 @@ func (d *Bands) table(b *strings.Builder) {
 		row, moved := []string{d.Rows[i].Name}, false
 		for level, sum := range sums {
 			row = append(row, Number(sum))
-			moved = moved || level > 0 && sum > 0
+			moved = moved || (level > 0 && sum > 0)
 		}
 		if moved {
 			rows = append(rows, row)

@@ -41,7 +41,7 @@ func (c *Chart) HTML() string {
 
 // hasLegend reports whether the chart needs a legend.
 func (c *Chart) hasLegend() bool {
-	return len(c.Series) > 1 || len(c.Series) == 1 && c.Series[0].Expected
+	return len(c.Series) > 1 || (len(c.Series) == 1 && c.Series[0].Expected)
 }
 
 func (c *Chart) svg(b *strings.Builder) {

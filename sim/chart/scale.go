@@ -18,7 +18,7 @@ type scale struct {
 func newScale(axis Axis, values []float64, from, to float64) scale {
 	s := scale{low: math.Inf(1), high: math.Inf(-1), from: from, to: to, log: axis.Log}
 	for _, v := range values {
-		if math.IsNaN(v) || math.IsInf(v, 0) || s.log && v <= 0 {
+		if math.IsNaN(v) || math.IsInf(v, 0) || (s.log && v <= 0) {
 			continue
 		}
 		s.low, s.high = min(s.low, v), max(s.high, v)

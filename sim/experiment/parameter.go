@@ -114,7 +114,8 @@ const eventRateMin, eventRateMax = 0.001, 100_000
 
 func setEventRate(p *Params, value string) (err error) {
 	p.EventRate, err = strconv.ParseFloat(value, 64)
-	if err != nil || p.EventRate != 0 && !(p.EventRate >= eventRateMin && p.EventRate <= eventRateMax) {
+	inRange := p.EventRate >= eventRateMin && p.EventRate <= eventRateMax // false for NaN
+	if err != nil || (p.EventRate != 0 && !inRange) {
 		return fmt.Errorf("%q is not between %v and %v events per second, or 0", value, eventRateMin, eventRateMax)
 	}
 	return nil
@@ -166,7 +167,9 @@ func setProfile(p *Params, value string) error {
 const packetBytesMin = 128
 
 func setPacketLimit(p *Params, value string) (err error) {
-	if p.PacketBytesMax, err = strconv.Atoi(value); err != nil || p.PacketBytesMax != 0 && (p.PacketBytesMax < packetBytesMin || p.PacketBytesMax > 1<<16) {
+	p.PacketBytesMax, err = strconv.Atoi(value)
+	inRange := p.PacketBytesMax >= packetBytesMin && p.PacketBytesMax <= 1<<16
+	if err != nil || (p.PacketBytesMax != 0 && !inRange) {
 		return fmt.Errorf("%q is not between %d and %d bytes, or 0 for no limit", value, packetBytesMin, 1<<16)
 	}
 	return nil

@@ -107,6 +107,7 @@ func (h *healing) figure() Figure {
 	f = f.As("agreement", "from the end of the last fault until all members agree")
 	switch {
 	case h.partial:
+		// The run was interrupted, so the time is not known.
 	case h.agreed:
 		f.Value = max(0, h.at-h.last).Seconds()
 	default:

@@ -26,6 +26,7 @@ func drawFault(rng *rand.Rand, hosts int, end time.Duration) sim.Fault {
 	case sim.FaultSlow:
 		f.Delay /= 50
 	case sim.FaultLate:
+		// This fault uses the delay as it was drawn.
 	default:
 		f.Delay = 0
 	}

@@ -138,6 +138,7 @@ func describeChange(c *sim.Change) string {
 	at := fmt.Sprintf("%10.3f s  ", c.At)
 	switch c.Event {
 	case "":
+		// Without an event, the state of a member has changed. That is described below.
 	case "fault":
 		return at + "fault: " + strings.Join(strings.Fields(c.Fault), " ")
 	default:

@@ -19,6 +19,7 @@ func SkipIfHostLacks(t testing.TB, err error) {
 	t.Helper()
 	switch {
 	case err == nil:
+		// The host has what the test needs.
 	case os.Getenv("REQUIRE_TEST_TOOLS") != "":
 		t.Fatal(err)
 	default:

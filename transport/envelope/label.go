@@ -30,7 +30,7 @@ func (c Config) SentLabel() string {
 
 // AcceptsLabel reports whether c accepts data that was sent with label, which is empty for none.
 func (c Config) AcceptsLabel(label string) bool {
-	return label == c.Label || label == "" && c.LabelMode != LabelRequire
+	return label == c.Label || (label == "" && c.LabelMode != LabelRequire)
 }
 
 // checkLabel returns the label that authenticates data with the received label, which is nil if

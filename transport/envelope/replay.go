@@ -55,6 +55,7 @@ func (m *ReplayMemory) reserve() {
 	case m.young == nil:
 		m.young = make([]uint64, replaySlotsMin)
 	case m.len < len(m.young)*replayLoad/4:
+		// There is still room in young.
 	case len(m.young) < m.slotsMax:
 		grown := make([]uint64, 2*len(m.young))
 		for _, f := range m.young {

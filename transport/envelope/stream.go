@@ -112,7 +112,8 @@ const doublingBytes = 512 << 10
 // DeclaredSize returns the declared length of an encrypted frame, with its header. It returns 0
 // before the header has been received, and for unencrypted messages.
 func (s *Scanner) DeclaredSize() int {
-	if s.stage == stageFrame || s.stage == stageDone && s.buf != nil && s.buf[s.start] == typeEncrypt {
+	frameIsComplete := s.stage == stageDone && s.buf != nil && s.buf[s.start] == typeEncrypt
+	if s.stage == stageFrame || frameIsComplete {
 		return s.off - s.start
 	}
 	return 0
@@ -126,6 +127,7 @@ func (s *Scanner) Size() int { return cap(s.buf) }
 func (s *Scanner) End() error {
 	switch {
 	case s.err != nil || s.stage == stageDone:
+		// The scan has already failed or finished, and its result stands.
 	case len(s.buf) == 0:
 		s.fail(ErrEmpty, false)
 	default:
@@ -187,7 +189,11 @@ func (s *Scanner) step() bool {
 
 func (s *Scanner) stepLabel() bool {
 	b := s.buf
-	if len(b) == 0 || b[0] == typeLabel && (len(b) < 2 || len(b) < 2+int(b[1])) {
+	if len(b) == 0 {
+		return false
+	}
+	labelIsIncomplete := b[0] == typeLabel && (len(b) < 2 || len(b) < 2+int(b[1]))
+	if labelIsIncomplete {
 		return false
 	}
 	label, rest, err := cutLabel(b)
@@ -348,7 +354,8 @@ func headerOf(t byte, acceptor bool) (fields []string, ok bool) {
 func (s *Scanner) stepBody() bool {
 	limit := s.start + s.cfg.StreamBytesMax
 	done, err := s.walk.Over(s.buf, &s.off, limit)
-	if err == msgpack.ErrShort || err == nil && s.raw > limit-s.off {
+	rawExceedsLimit := err == nil && s.raw > limit-s.off
+	if err == msgpack.ErrShort || rawExceedsLimit {
 		s.fail(ErrTooLarge, false)
 		return false
 	}

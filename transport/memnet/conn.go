@@ -280,7 +280,7 @@ func (d *deadline) left() (time.Duration, <-chan struct{}) {
 
 // sooner returns the shorter of two timeouts. A negative one means no timeout.
 func sooner(a, b time.Duration) time.Duration {
-	if a < 0 || b >= 0 && b < a {
+	if a < 0 || (b >= 0 && b < a) {
 		return b
 	}
 	return a

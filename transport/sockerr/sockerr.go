@@ -37,10 +37,10 @@ func Prohibited(err error) bool { return is(err, syscall.EPERM) || is(err, sysca
 // Timeout reports whether a deadline of the program or of the system has passed.
 func Timeout(err error) bool {
 	e, ok := errors.AsType[net.Error](err)
-	return ok && e.Timeout() || is(err, syscall.ETIMEDOUT)
+	return (ok && e.Timeout()) || is(err, syscall.ETIMEDOUT)
 }
 
 func is(err error, errno syscall.Errno) bool {
 	other, ok := native[errno]
-	return errors.Is(err, errno) || ok && errors.Is(err, other)
+	return errors.Is(err, errno) || (ok && errors.Is(err, other))
 }

@@ -59,6 +59,7 @@ func agrees(viewer string, members []*eventbus.Member, hosts []Host, gone []even
 				return fmt.Errorf("%s sees %s as %v, it has left", viewer, h.Name, status)
 			}
 		case status == eventbus.StatusNone:
+			// The host is down, and the viewer has removed it or never knew it.
 		case gone[i] != eventbus.StatusNone && gone[i] != status:
 			return fmt.Errorf("%w: %s sees %s as %v, others as %v", ErrDepartureDiffers, viewer, h.Name, status, gone[i])
 		case status == eventbus.StatusLeft && h.Left, status == eventbus.StatusFailed:

@@ -133,7 +133,9 @@ func (c *ExactlyOnceEvents) See(s *Sight) error {
 		c.sent[id] = &sentEvent{name: e.Name, at: int64(s.At), host: s.Host, run: s.Life, ltime: e.LTime, arrived: alone}
 		c.sent[id].left = s.At + c.delays.queued
 		for host, clock := range c.clocks { //order-free: any of them decides
-			c.sent[id].behind = c.sent[id].behind || host != s.Host && clock > e.LTime
+			if host != s.Host && clock > e.LTime {
+				c.sent[id].behind = true
+			}
 		}
 		c.order = append(c.order, id)
 		if e.Coalesce {
@@ -221,7 +223,8 @@ func (c *ExactlyOnceEvents) Settled(cluster Cluster, due time.Duration) error {
 // or left since, it may be lost.
 func (c *ExactlyOnceEvents) isHeld(event string, sent *sentEvent) bool {
 	for host, r := range c.since { //order-free: any of them decides
-		if host == sent.host && r.at <= sent.at || c.has(delivery{event, host, r.run}) {
+		isSendingRun := host == sent.host && r.at <= sent.at
+		if isSendingRun || c.has(delivery{event, host, r.run}) {
 			return true
 		}
 	}

@@ -60,6 +60,7 @@ func (d delivered) agrees(m *eventbus.Member) error {
 	there := d.member != nil && (d.what == eventbus.MemberJoin || d.what == eventbus.MemberUpdate)
 	switch {
 	case m.Status == eventbus.StatusLeaving:
+		// Applications get no event for this status, so there is nothing to compare.
 	case m.Status == eventbus.StatusAlive && d.member == nil:
 		return errors.New("applications received no event about it")
 	case there != (m.Status == eventbus.StatusAlive):

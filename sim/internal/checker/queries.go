@@ -132,7 +132,9 @@ func (c *queriesArrive) judge(q *runningQuery) error {
 	disturbed := len(slices.DeleteFunc(slices.Clone(q.listed), settled))
 	gossipArrives := len(q.listed) <= 1+gossipCopies || 10*disturbed <= len(q.listed)
 	for _, i := range q.missing {
-		if gossipArrives && slices.Contains(reached, i) || q.named && c.until[i] < q.at && c.cluster.Reaches(q.sender, i) {
+		byGossip := gossipArrives && slices.Contains(reached, i)
+		directly := q.named && c.until[i] < q.at && c.cluster.Reaches(q.sender, i)
+		if byGossip || directly {
 			return fmt.Errorf("n%05d never received the query %q, which n%05d sent at %.3f s", i, q.name, q.sender, q.at.Seconds())
 		}
 	}

@@ -133,7 +133,8 @@ func (m *mutator) force(condition ast.Expr, kind string, value bool) {
 
 // bounds exchanges min and max, and drops each of their arguments.
 func (m *mutator) bounds(n *ast.CallExpr) {
-	if !isCall(n, "min") && !isCall(n, "max") || len(n.Args) < 2 {
+	isBound := isCall(n, "min") || isCall(n, "max")
+	if !isBound || len(n.Args) < 2 {
 		return
 	}
 	id := m.add(n, "swap", "exchange min and max in")

@@ -64,7 +64,8 @@ func (d *Description) Check(operation string, status int, contentType, body stri
 		pointer[4] = "default"
 	}
 	response, _ := d.at(pointer).(map[string]any)
-	if response == nil || pointer[4] == "default" && status < 400 {
+	// The default response describes only errors.
+	if response == nil || (pointer[4] == "default" && status < 400) {
 		return fmt.Errorf("%s: status %d is not described", operation, status)
 	}
 	if ref, ok := response["$ref"].(string); ok {

@@ -32,7 +32,10 @@ func Compare(a, b *Report, changes string) []*Report {
 func (r *Report) counterpart(o *Report, i int) int {
 	f := &o.Figures[i]
 	for k := range r.Figures {
-		if g := &r.Figures[k]; f.Key != "" && g.Key == f.Key || f.Key == "" && g.Name == f.Name {
+		g := &r.Figures[k]
+		sameKey := f.Key != "" && g.Key == f.Key
+		sameNameWithoutKey := f.Key == "" && g.Name == f.Name
+		if sameKey || sameNameWithoutKey {
 			return k
 		}
 	}
@@ -113,6 +116,7 @@ func (f *Figure) change(a *Figure) []string {
 	}
 	switch percent := math.Round(100 * f.Value / a.Value); {
 	case a.Value == 0:
+		// The figure a is 0, so there is no percentage, and the column stays empty.
 	case percent == 0:
 		columns[2] = "0 %"
 	default:

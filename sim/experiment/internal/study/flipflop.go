@@ -135,6 +135,7 @@ func (f *flipflop) run(ctx context.Context, seed uint64, nodes, kind int) error 
 		case what == eventbus.MemberJoin && faulty[about]:
 			now.Returns++
 		case what != eventbus.MemberFailed:
+			// The study counts only failures, and the returns of faulty members.
 		case faulty[about]:
 			now.Faulty++
 		case !faulty[by]:

@@ -35,7 +35,8 @@ func (s *Sweep) decodeStrictly(b []byte, known *Scenarios) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(object)) {
 		_, isField := fieldOf[strings.ToLower(name)] // package json ignores the case
-		if name == "" || !isField && !slices.Contains(settings, name) {
+		isKnown := isField || slices.Contains(settings, name)
+		if name == "" || !isKnown {
 			return fmt.Errorf("json: unknown field %q%s; %s", name, suggestion(name, slices.Concat(keys, settings)), valid)
 		}
 	}

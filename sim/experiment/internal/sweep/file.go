@@ -74,6 +74,7 @@ func (l *lineReader) next() ([]byte, error) {
 		case len(whole) > lineBytesMax:
 			return nil, fmt.Errorf("a line is longer than %d bytes", lineBytesMax)
 		case errors.Is(err, bufio.ErrBufferFull):
+			// The line is longer than the buffer, and continues in the next part.
 		case errors.Is(err, io.EOF) && len(whole) > 0:
 			return whole, errTorn
 		default:
