@@ -475,7 +475,8 @@ func Open(r Reader, o Old) (*Old, error) { return nil, nil }
 			if got := strings.TrimSpace(strings.Join(missing, "")); got != tt.missing {
 				t.Errorf("missing: got %q, want %q", got, tt.missing)
 			}
-			if got := strings.Join(added, ""); tt.added == "" && got != "" || !strings.Contains(got, tt.added) {
+			got := strings.Join(added, "")
+			if (tt.added == "" && got != "") || !strings.Contains(got, tt.added) {
 				t.Errorf("added: got %q, want %q", got, tt.added)
 			}
 		})

@@ -155,7 +155,8 @@ func addCounters(names map[types.Object]string, p *types.Package) {
 			continue
 		}
 		for f := range fields.Fields() {
-			if kind := f.Type().String(); kind == "sync/atomic.Uint64" || kind == "uint64" && isStatsType(name) {
+			kind := f.Type().String()
+			if kind == "sync/atomic.Uint64" || (kind == "uint64" && isStatsType(name)) {
 				names[f] = qualifier(p) + "." + name + "." + f.Name()
 			}
 		}

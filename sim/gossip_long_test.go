@@ -21,7 +21,8 @@ func TestGossipAndRepairOfTenThousandAreSmall(t *testing.T) {
 	bytes := 0
 	w.Observe = func(_ int, e *membership.Effect) {
 		const pingBytesMax = 200
-		if e.Kind != membership.EffectSwim || len(e.Wire.Body) < pingBytesMax && e.Wire.State == nil {
+		if e.Kind != membership.EffectSwim ||
+			(len(e.Wire.Body) < pingBytesMax && e.Wire.State == nil) {
 			return
 		}
 		bytes += len(e.Wire.Body)

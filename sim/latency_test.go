@@ -216,7 +216,7 @@ func TestLeaveReachesAllMembersWithinASecond(t *testing.T) {
 			}
 			must(t, w.LeaveThen(i, func(*membership.Done) { w.At(0, func() { w.Crash(i) }) }))
 			w.Run(10 * time.Second)
-			if want := 60 - i; left < want && loss == 0 || left < want-2 {
+			if want := 60 - i; (left < want && loss == 0) || left < want-2 {
 				t.Errorf("loss %v: %d of %d members received the leave of host %d within a second", loss, left, want, i)
 			}
 		}

@@ -163,7 +163,8 @@ func TestUserMessagesComeThroughEveryWrapper(t *testing.T) {
 			if v.Error != "" || v.Layer == "stream" || nested[v.Name] || v.Name == "compound-300-count-overflow" {
 				continue
 			}
-			if v.Config.ProtocolVersion == 0 && bytes.HasPrefix([]byte(v.Name), []byte("enc-v0")) || v.Name == "label-enc-v0" {
+			isV0 := bytes.HasPrefix([]byte(v.Name), []byte("enc-v0"))
+			if (v.Config.ProtocolVersion == 0 && isV0) || v.Name == "label-enc-v0" {
 				v.Config.ProtocolVersion = 1 // version 0 must be enabled by configuration
 			}
 			cfg, ring := v.envelope(t)

@@ -72,6 +72,7 @@ func blocks(lines []string) (list []block) {
 	for i, line := range lines {
 		switch {
 		case !strings.HasPrefix(line, "```"):
+			// Only a fence opens or closes a block.
 		case open < 0:
 			open = i + 1
 		default:

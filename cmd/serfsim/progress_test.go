@@ -60,7 +60,8 @@ func TestScenariosReportProgress(t *testing.T) {
 			t.Fatal(err)
 		}
 		// The durations of form and storm are not known in advance.
-		if s.Name != "form" && s.Name != "storm" && last < 0.9 || calls == 0 {
+		knowsDuration := s.Name != "form" && s.Name != "storm"
+		if (knowsDuration && last < 0.9) || calls == 0 {
 			t.Errorf("%s: %d progress reports, the last one at %v", s.Name, calls, last)
 		}
 	}

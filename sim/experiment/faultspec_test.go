@@ -117,7 +117,8 @@ func TestRepeatedFaultsAffectOtherHosts(t *testing.T) {
 				affected++
 			}
 		}
-		if s.injected != 6 || affected > 6 || affected < min(want, 4) || want == 1 && affected != 1 {
+		if s.injected != 6 || affected > 6 || affected < min(want, 4) ||
+			(want == 1 && affected != 1) {
 			t.Errorf("%s: injected %d times into %d hosts, want 6 times into about %d", faults, s.injected, affected, want)
 		}
 		w.Run(1)

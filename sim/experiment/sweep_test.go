@@ -188,7 +188,8 @@ func FuzzParseSweep(f *testing.F) {
 		if err != nil {
 			t.Fatalf("%s became %s: %v", text, b, err)
 		}
-		if twice, err := json.Marshal(again); err != nil || !bytes.Equal(twice, b) || s.Study == "" && again.Points() != s.Points() {
+		twice, err := json.Marshal(again)
+		if err != nil || !bytes.Equal(twice, b) || (s.Study == "" && again.Points() != s.Points()) {
 			t.Fatalf("%s became %s, then %s, %v", text, b, twice, err)
 		}
 	})

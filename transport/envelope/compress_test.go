@@ -49,7 +49,7 @@ func TestCompressMessageEncodings(t *testing.T) {
 		"data of 4 GiB":      {"\x82\xa4Algo\x00\xa3Buf\xdb\xff\xff\xff\xff", ErrTruncated},
 	} {
 		got, _, err := new(inflater).decompress(nil, append([]byte{typeCompress}, c.body...), 100)
-		if !errors.Is(err, c.want) || c.want == nil && !bytes.Equal(got, []byte("\x08hi")) {
+		if !errors.Is(err, c.want) || (c.want == nil && !bytes.Equal(got, []byte("\x08hi"))) {
 			t.Errorf("%s: got %q and error %v, want error %v", name, got, err, c.want)
 		}
 	}

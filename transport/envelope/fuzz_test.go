@@ -88,7 +88,7 @@ func FuzzDecrypt(f *testing.F) {
 		testutil.CheckMemory(t, len(payload), func() {
 			got, _, err = ring.open(0, nil, payload, packetData("label"), true)
 		})
-		if (err == nil) != ok || ok && !bytes.Equal(got, want) {
+		if (err == nil) != ok || (ok && !bytes.Equal(got, want)) {
 			t.Fatalf("got %x and error %v, want %x, ok %v", got, err, want, ok)
 		}
 	})
@@ -116,7 +116,7 @@ func FuzzDecompress(f *testing.F) {
 		var got []byte
 		var err error
 		testutil.CheckMemoryLimit(t, len(b), inflatedMemory(limit), func() { got, _, err = new(inflater).decompress(nil, b, limit) })
-		if len(got) > limit || err == nil && len(got) == 0 {
+		if len(got) > limit || (err == nil && len(got) == 0) {
 			t.Fatalf("got %d bytes and error %v", len(got), err)
 		}
 		if err != nil {

@@ -25,7 +25,7 @@ func TestAdjacentLabelStepsCommunicate(t *testing.T) {
 						want = ErrLabel
 					}
 					m, err := opener.OpenPacket(ring, sealOne(t, from, ring, "\x08hello"))
-					if !errors.Is(err, want) || err == nil && m.Label() != from.SentLabel() {
+					if !errors.Is(err, want) || (err == nil && m.Label() != from.SentLabel()) {
 						t.Errorf("packet from step %d to %d: got label %q, %v, want %v", j, i, m.Label(), err, want)
 					}
 					if err := exchange(from, to, ring); !errors.Is(err, want) {

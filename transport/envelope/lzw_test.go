@@ -162,7 +162,7 @@ func FuzzInflateLikeTheLibrary(f *testing.F) {
 			}
 			return
 		}
-		if (err == nil) != (wantErr == nil) || err == nil && !bytes.Equal(got, want) {
+		if (err == nil) != (wantErr == nil) || (err == nil && !bytes.Equal(got, want)) {
 			t.Fatalf("got %d bytes and error %v, want %d bytes and error %v", len(got), err, len(want), wantErr)
 		}
 	})

@@ -162,7 +162,7 @@ func TestChangedVersionByteIsRejected(t *testing.T) {
 		for last := range 256 {
 			body := bytes.Repeat([]byte{8}, n)
 			body[n-1] = byte(last)
-			if last == 1 || last == 8 && n >= 8 {
+			if last == 1 || (last == 8 && n >= 8) {
 				continue // the text happens to end with valid padding
 			}
 			packet, err := sealer.SealPacket(nil, ring, body, []uint16{uint16(n)}, false)
@@ -214,7 +214,7 @@ func TestPaddingMatchesSimpleRule(t *testing.T) {
 			good = text[len(text)-i] == byte(pad)
 		}
 		got, err := cutPadding(text)
-		if (err == nil) != good || good && len(got) != len(text)-pad {
+		if (err == nil) != good || (good && len(got) != len(text)-pad) {
 			t.Fatalf("%v: got %d bytes and error %v, want the padding to be good: %v", text, len(got), err, good)
 		}
 	})

@@ -95,7 +95,7 @@ func checkStreamPrefixes(t *testing.T, v vector) {
 	for n := range v.Hex {
 		s := NewScanner(v.config(), v.ring(t), !isReply(&v))
 		_, err := scanned(s, v.Hex[:n], max(n, 1))
-		if n == 0 && !errors.Is(err, ErrEmpty) || n > 0 && !errors.Is(err, ErrTruncated) {
+		if (n == 0 && !errors.Is(err, ErrEmpty)) || (n > 0 && !errors.Is(err, ErrTruncated)) {
 			t.Errorf("first %d bytes: got error %v, want ErrTruncated", n, err)
 		}
 		if text, ok := s.ReplyError(); ok {

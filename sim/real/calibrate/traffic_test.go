@@ -85,7 +85,7 @@ func TestCompareTrafficWithAgents(t *testing.T) {
 		simulated, each := p.runSimulated(t, w, times), float64(agents)*times[actions].Seconds()
 		off := simulated/sent - 1
 		fmt.Fprintf(table, "%s\t%.0f\t%.0f\t%+.0f %%\t\n", p.name, sent/each, simulated/each, 100*off)
-		if sent == 0 || simulated == 0 || !testing.Short() && math.Abs(off) > tolerance {
+		if sent == 0 || simulated == 0 || (!testing.Short() && math.Abs(off) > tolerance) {
 			t.Errorf("%s: %.0f bytes simulated, %.0f sent by agents; want at most %.0f %% difference", p.name, simulated, sent, 100*tolerance)
 		}
 	}

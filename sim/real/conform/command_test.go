@@ -72,7 +72,7 @@ func (t *trial) sharedAgent() *agentProc {
 	s := shared[t.portsOnly]
 	s.Lock()
 	defer s.Unlock()
-	if s.trial == nil || s.trial.failure == "" && s.agent.exited() {
+	if s.trial == nil || (s.trial.failure == "" && s.agent.exited()) {
 		s.end()
 		s.trial = newTrial("shared", "")
 		s.trial.portsOnly = t.portsOnly

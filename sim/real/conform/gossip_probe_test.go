@@ -224,7 +224,8 @@ func (p *peer) pingIndirectly(a *agentProc, m indirectPing) received {
 	for range triesMax {
 		p.send(a, message(typeIndirectPing, m))
 		answer := p.await("an ack or nack", func(r received) bool {
-			return isAck(m.SeqNo)(r) || r.kind == typeNack && decodeAs[nack](r.body).SeqNo == m.SeqNo
+			return isAck(m.SeqNo)(r) ||
+				(r.kind == typeNack && decodeAs[nack](r.body).SeqNo == m.SeqNo)
 		})
 		if answer.kind == typeAck {
 			return answer
@@ -341,7 +342,7 @@ var disseminationChecks = []check{
 		"Queued broadcasts are added to the packets of pings and acks.", func(t *trial) {
 			a, p := t.cluster()
 			p.await("a ping or ack in a compound with news", func(m received) bool {
-				if m.kind != typePing && m.kind != typeAck || m.parts < 2 {
+				if (m.kind != typePing && m.kind != typeAck) || m.parts < 2 {
 					p.send(a, p.ping(a, 5), message(typeAlive, p.silentMember(fmt.Sprint("x", time.Now().UnixNano()), 1)))
 					return false
 				}

@@ -59,6 +59,7 @@ func parseDifferences(file, text string) (map[string]difference, error) {
 		words := strings.Fields(line)
 		switch {
 		case len(words) == 0 || strings.HasPrefix(words[0], "#"):
+			// Empty lines and comments name no check.
 		case !exists[words[0]]:
 			problems = append(problems, fmt.Errorf("%s:%d: there is no check %q; sim/real/conform/checks.txt has the names", file, i+1, words[0]))
 		default:

@@ -34,7 +34,7 @@ var emptyAgent bool
 var junitFile string
 
 // isOurs reports whether the binary is known to be this project's.
-func isOurs() bool { return !otherProgram && *knownList == "" || *knownList == "ours" }
+func isOurs() bool { return (!otherProgram && *knownList == "") || *knownList == "ours" }
 
 // families are the groups of checks, one test function each.
 var families = []family{
@@ -83,7 +83,7 @@ func run(m *testing.M) (status int, err error) {
 	}
 	named := *levelList
 	byDefault := named == "" && !isOurs()
-	if byDefault || named == "all" && *knownList == "debian" {
+	if byDefault || (named == "all" && *knownList == "debian") {
 		named = "wire,interface,hardening" // HashiCorp Serf has no extensions
 	}
 	if selected, err = parseSelection(named, *sectionList); err != nil {

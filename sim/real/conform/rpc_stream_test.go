@@ -80,7 +80,8 @@ var rpcStreamChecks = []check{
 			a.client().ok("event", fields{"Name": "deploy", "Payload": []byte{}, "Coalesce": false})
 			r := c.record(seq, "the event", func(f fields) bool { return f["Name"] == "deploy" })
 			payload, isBinary := r["Payload"].([]byte)
-			t.expect(r["Payload"] == nil || isBinary && len(payload) == 0, "nil or an empty binary value", r["Payload"])
+			isEmpty := r["Payload"] == nil || (isBinary && len(payload) == 0)
+			t.expect(isEmpty, "nil or an empty binary value", r["Payload"])
 		}},
 	{"4", "stream-of-everything", dropIn, inSubscriptions,
 		"Streams with an empty filter and with the filter * get user events.", func(t *trial) {

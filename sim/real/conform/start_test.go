@@ -56,8 +56,8 @@ func (a *agentProc) awaitPorts(limit time.Duration, rpc bool) string {
 	process.Poll(limit, pollInterval/5, func() bool {
 		// A ping or a stream could reach an agent that is not complete until it opens its RPC port.
 		rpc = rpc && !accepts(a.RPC)
-		streams = streams || !rpc && accepts(a.gossip())
-		packets = packets || streams && a.acksPing()
+		streams = streams || (!rpc && accepts(a.gossip()))
+		packets = packets || (streams && a.acksPing())
 		return packets || a.exited()
 	})
 	if packets {

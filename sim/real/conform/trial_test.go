@@ -113,7 +113,7 @@ func (t *trial) awaitDeaths() {
 // at the level interface, do not count as dead.
 func (t *trial) abandoned() bool {
 	return len(t.agents) > 0 && !slices.ContainsFunc(t.agents, func(a *agentProc) bool {
-		return !a.exited() || a.exitExpected || !t.portsOnly && !a.shared
+		return !a.exited() || a.exitExpected || (!t.portsOnly && !a.shared)
 	})
 }
 

@@ -51,6 +51,7 @@ func judge(c check, tr *trial) verdict {
 	difference, listed := differences[tr.name]
 	switch {
 	case tr.failure == "" && (!listed || difference.timing):
+		// The check has passed. That is also expected if its difference depends on timing.
 	case tr.failure == "":
 		v.outcome, v.text = fixed, fmt.Sprintf("%slisted as a known difference (%s), but it passes: remove it from the list", rule, difference.why)
 	case listed:
@@ -71,7 +72,7 @@ func record(v verdict) {
 	results.Lock()
 	defer results.Unlock()
 	// This is printed immediately, because a program that hangs makes the whole run slow.
-	if *levelList != "" || otherProgram && *knownList == "" {
+	if *levelList != "" || (otherProgram && *knownList == "") {
 		fmt.Printf("%v\t%s\t%s\n", v.outcome, v.fullName, v.statement)
 	}
 	results.list = append(results.list, v)

@@ -148,7 +148,8 @@ const noTimeServer = "the clock of this host is not synchronised"
 // problems returns the warnings and failures, except stalls, openRPC and noTimeServer.
 func problems(r doctor.Report) []doctor.Check {
 	return slices.DeleteFunc(slices.Clone(r.Checks), func(c doctor.Check) bool {
-		return c.Result != doctor.Warn && c.Result != doctor.Fail || stalls.MatchString(c.Text) ||
+		isProblem := c.Result == doctor.Warn || c.Result == doctor.Fail
+		return !isProblem || stalls.MatchString(c.Text) ||
 			strings.Contains(c.Text, openRPC) || strings.Contains(c.Text, noTimeServer)
 	})
 }
@@ -189,7 +190,8 @@ func (w *world) settle(a agent, args []string, want ...string) (r doctor.Report)
 		if err != nil {
 			w.Logf("serf doctor on %s: %v", a.Node, err)
 		}
-		return err == nil || !slices.ContainsFunc(r.Checks, isLate) && (len(want) == 0 || time.Since(began) > settleTimeout)
+		waitedEnough := len(want) == 0 || time.Since(began) > settleTimeout
+		return err == nil || (!slices.ContainsFunc(r.Checks, isLate) && waitedEnough)
 	})
 	return r
 }

@@ -129,7 +129,8 @@ func TestFailureNamesTheirAgentAsReporter(t *testing.T) {
 	victim, observer := c.Start(1, process.Ours)[0], c.Start(1, process.Ours, withHTTP, "-profile=wan")[0]
 	watch := startWatch(t, reporter)
 	mustSucceed(t, victim.Signal(syscall.SIGSTOP))
-	if got := awaitFailure(t, observer, victim.Node); got.Reporter != reporter.Node || got.Cause != "no-response" && got.Cause != "reported" {
+	got := awaitFailure(t, observer, victim.Node)
+	if got.Reporter != reporter.Node || (got.Cause != "no-response" && got.Cause != "reported") {
 		t.Errorf("got %+v, want no response or a report, from %s", got, reporter.Node)
 	}
 	eventually(t, "serf watch shows the failure at Debian's serf", func() error { return watch.has("\tmember-failed\tn2\t") })

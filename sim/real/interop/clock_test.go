@@ -308,7 +308,8 @@ func (a *clocked) logIsCalm(t *testing.T, jumped bool) {
 				past, future = past || time.Since(at) > 23*time.Hour, future || time.Until(at) > 23*time.Hour
 			}
 		}
-		if strings.Contains(line, "[ERR]") && !strings.Contains(line, unreadable) || strings.Contains(line, "Suspect") || longStall.MatchString(line) {
+		isOtherError := strings.Contains(line, "[ERR]") && !strings.Contains(line, unreadable)
+		if isOtherError || strings.Contains(line, "Suspect") || longStall.MatchString(line) {
 			t.Errorf("%s logged: %s", a.Node, line)
 		}
 	}

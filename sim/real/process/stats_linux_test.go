@@ -43,7 +43,8 @@ func TestCPUTimeWithAnyProgramName(t *testing.T) {
 		"1 (x) S 1 1 1 0 -1 0 0 0 0 0 a 5 0": -1,
 		"1 (x) S 1 1 1 0 -1 0 0 0 0 0 5 a 0": -1,
 	} {
-		if got, err := parseCPUTime(stat); (err != nil) != (want < 0) || err == nil && got != want {
+		got, err := parseCPUTime(stat)
+		if (err != nil) != (want < 0) || (err == nil && got != want) {
 			t.Errorf("%q: got %v, %v", stat, got, err)
 		}
 	}

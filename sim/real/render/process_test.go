@@ -108,7 +108,8 @@ func TestAgentShowsAStuckList(t *testing.T) {
 			metrics, _ := io.ReadAll(response.Body)
 			got := regexp.MustCompile(`(?m)^serf_render_current\{.*`).FindString(string(metrics))
 			report := a.Run(t, "doctor", "-quick").Stdout
-			if got != metric || !strings.Contains(report, finding) || finding == "" && strings.Contains(report, out) {
+			if got != metric || !strings.Contains(report, finding) ||
+				(finding == "" && strings.Contains(report, out)) {
 				return fmt.Errorf("got the metric %q, and\n%s", got, report)
 			}
 			return nil

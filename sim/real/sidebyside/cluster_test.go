@@ -61,7 +61,7 @@ func (c *cluster) isOurs() bool { return c.Agents[0].Path == process.Ours }
 // delays is Delays with the timeout as the value of each agent that has not logged text.
 func (c *cluster) delays(text string, n int, timeout time.Duration, act func()) []time.Duration {
 	list := c.Delays(text, n, timeout, act)
-	if len(list) == 0 || c.isOurs() && len(list) < n {
+	if len(list) == 0 || (c.isOurs() && len(list) < n) {
 		c.t.Errorf("%d of %d agents logged %q within %v", len(list), n, text, timeout)
 	}
 	for len(list) < n {

@@ -82,7 +82,7 @@ func (c *cluster) queriesInARow(members int, nodes ...string) (took time.Duratio
 		}
 		return nil
 	})
-	if most == 0 || c.isOurs() && most < members {
+	if most == 0 || (c.isOurs() && most < members) {
 		c.t.Errorf("no query had more than %d of %d acks", most, members)
 	}
 	return took

@@ -89,7 +89,7 @@ func (b *ledger) check(now time.Time) (accepted, required int, wrong []string) {
 			if isRequired {
 				required++
 			}
-			if times > 1 || isRequired && times == 0 {
+			if times > 1 || (isRequired && times == 0) {
 				wrong = append(wrong, fmt.Sprintf("%s received event %d %d times: it joined %v before the event and ran for %v after it",
 					r.node, n, times, at.Sub(r.joined).Round(time.Millisecond), left.Sub(at).Round(time.Millisecond)))
 			}

@@ -17,6 +17,7 @@ func TestEveryProtocolParameterCanBeSet(t *testing.T) {
 		for f := range typ.Fields() {
 			switch f.Type {
 			case reflect.TypeFor[time.Duration](), reflect.TypeFor[int](), reflect.TypeFor[bool]():
+				// A field of these types can be a setting, and is checked below.
 			default:
 				continue
 			}
