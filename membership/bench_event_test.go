@@ -59,6 +59,7 @@ func (p *pair) deliver(from int, e *Effect) {
 	case e.Kind == EffectEvent && e.Event.Type == eventbus.User:
 		p.delivered[from]++
 	case e.Kind != EffectSwim:
+		// Other effects send nothing to the peer.
 	case e.Wire.Kind == swim.EffectPacket:
 		for m := range e.Wire.Batch.All {
 			if err = to.HandlePacket(p.now, newAddr(byte(from+1)), m); err != nil {

@@ -25,6 +25,7 @@ func TestRandomFaultsKeepTheGuarantees(t *testing.T) {
 				c.Tags = tags[i]
 				switch {
 				case seed%3 != 0:
+					// Two of three seeds keep the same timing for all members.
 				case kind == 0:
 					c.Swim.ProbeInterval, c.Swim.ProbeTimeout = 300*time.Millisecond, 100*time.Millisecond
 				case kind == 1:

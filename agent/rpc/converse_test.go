@@ -214,6 +214,7 @@ func (p *sessionPlayer) triggerRecord(seq uint64, m message) {
 	fields, _ := m.Value.(map[string]any)
 	switch {
 	case m.Dir != "s2c":
+		// Only the server sends records.
 	case fields["Log"] != nil:
 		p.writeLog(fields["Log"].(string))
 	case fields["Event"] != nil:

@@ -189,6 +189,7 @@ func compareValues(t *testing.T, got [][]byte, want []message) {
 		case i >= len(want):
 			t.Errorf("value %d: got %v, want none", i, decodeAny(t, got[i]))
 		case bytes.Equal(got[i], want[i].bytes(t)):
+			// The bytes are equal, so the values need not be decoded.
 		case len(got[i]) != len(want[i].bytes(t)) || !reflect.DeepEqual(decodeAny(t, got[i]), decodeAny(t, want[i].bytes(t))):
 			t.Errorf("value %d:\ngot  %x\nwant %s", i, got[i], want[i].Hex)
 		}

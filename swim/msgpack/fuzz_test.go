@@ -124,6 +124,7 @@ func checkValue[T any](t *testing.T, b []byte, read func(*Reader) (T, error)) {
 	case (err == nil) != (wantErr == nil):
 		t.Fatalf("%T of %x: got error %v, the library %v", want, b, err, wantErr)
 	case err != nil:
+		// Both decoders reject the input, so there are no values to compare.
 	case !reflect.DeepEqual(got, want):
 		t.Fatalf("%T of %x: got %#v, want %#v", want, b, got, want)
 	case r.Offset() != d.NumBytesRead():

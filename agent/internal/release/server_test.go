@@ -66,6 +66,7 @@ func (b *bench) run(d time.Duration) {
 		b.now = b.now.Add(tick)
 		switch c := &b.host.Check; {
 		case b.isCheckHung:
+			// A hung check gives no result, so the last one stays.
 		case b.isBroken:
 			*c = Check{Down: true, Problem: "status 503", PassedAt: c.PassedAt, FailedAt: b.now, DownAt: b.now}
 		default:

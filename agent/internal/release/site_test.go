@@ -161,6 +161,7 @@ func (o *observer) update(s *site) (changed bool) {
 		m := o.members[h.name]
 		switch {
 		case o == &h.observer:
+			// A host does not list itself.
 		case o.reaches(h):
 			m, o.heard[h.name] = h.tags(), s.now
 		case m.Presence == Alive && h.farewell != nil && h.side == o.side:

@@ -77,6 +77,7 @@ func (m *machine) gossip(name string, isConnected bool) {
 		m.gossiped = Member{Name: name, Addr: addrOf(name), Status: "alive", Tags: tags}
 		m.isRetired, m.wasAlive = false, true
 	case m.gossiped.Name == "":
+		// The member is not listed, so it cannot leave or fail.
 	case isConnected && m.agent == "pruned":
 		m.gossiped, m.isRetired = Member{}, true
 	case isConnected && m.agent == "left":
