@@ -64,6 +64,18 @@ func f(a, b int) int {
 	}
 }
 
+func TestParenthesesHideNoOperand(t *testing.T) {
+	mutations, _, err := mutate("p.go", []byte("package p; var ok = (a && b) || c"), 1)
+	var got []string
+	for _, m := range mutations {
+		got = append(got, m.what)
+	}
+	want := []string{"never `(a && b)`", "never `c`", "always `a`", "always `b`"}
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+}
+
 func TestDrawIsUniformAndRepeatable(t *testing.T) {
 	all := make([]mutation, 10)
 	for i := range all {
