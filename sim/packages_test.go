@@ -133,36 +133,38 @@ var packages = map[string]struct {
 		transport/sockerr`},
 	"agent/internal/nss": {timed, "agent/file"},
 	"agent/internal/health": {timed, `agent/internal/diag agent/internal/netaddr agent/internal/views agent/journal
-		eventbus membership swim`},
+		agent/internal/servicetag eventbus membership swim`},
 	"agent/internal/logtext": {timed, "agent/file agent/internal/netaddr agent/journal eventbus membership swim transport/envelope"},
 	"agent/internal/netaddr": {timed, ""},
 	"agent/internal/views":   {timed, "eventbus membership"},
 
 	"agent/agenttest": {plain, "agent transport/memnet"},
 	"agent/auth":      {plain, "agent/file"},
-	"agent/check":     {plain, "agent agent/internal/diag agent/internal/idledrain agent/internal/procgroup agent/internal/release agent/internal/runlink agent/journal membership"},
+	"agent/check": {plain, `agent agent/internal/idledrain agent/internal/procgroup agent/internal/release
+		agent/internal/runlink agent/internal/servicetag agent/journal membership`},
 	"agent/config": {plain, `agent agent/auth agent/check agent/file agent/handler agent/internal/addrlist agent/internal/idledrain
-		agent/internal/sshsig agent/journal agent/telemetry agent/typo transport/sockerr
+		agent/internal/servicetag agent/internal/sshsig agent/journal agent/telemetry agent/typo transport/sockerr
 		eventbus membership transport transport/envelope`},
 	"agent/discover": {plain, "agent/journal eventbus membership"},
-	"agent/dns":      {plain, "agent agent/internal/control agent/journal eventbus membership"},
+	"agent/dns":      {plain, "agent agent/internal/control agent/internal/servicetag agent/journal eventbus membership"},
 	"agent/doctor": {plain, `agent agent/file agent/internal/diag agent/journal eventbus transport/sockerr
-		membership swim transport transport/envelope`},
+		agent/internal/servicetag membership swim transport transport/envelope`},
 	"agent/file": {plain, ""},
 	"agent/handler": {plain, `agent agent/internal/procgroup agent/internal/runlink agent/internal/views
 		agent/journal eventbus agent/internal/reaper`},
 	"agent/httpapi": {plain, `agent agent/auth agent/doctor agent/handler agent/internal/control agent/journal
-		agent/rpc agent/typo eventbus membership membership/coordinate transport/envelope`},
+		agent/internal/servicetag agent/rpc agent/typo eventbus membership membership/coordinate transport/envelope`},
 	"agent/internal/addrlist":          {plain, "agent/file agent/internal/procgroup agent/journal"},
 	"agent/internal/addrwatch":         {plain, ""},
 	"agent/internal/control":           {plain, "agent agent/auth agent/internal/runlink agent/journal eventbus membership"},
 	"agent/internal/diag":              {plain, "agent/journal eventbus membership transport/sockerr swim/... transport transport/envelope"},
 	"agent/internal/force":             {plain, ""},
-	"agent/internal/idledrain":         {plain, "agent/journal"},
+	"agent/internal/idledrain":         {plain, "agent/internal/servicetag agent/journal"},
 	"agent/internal/procgroup":         {plain, "agent/internal/reaper"},
 	"agent/internal/reaper":            {plain, ""},
 	"agent/internal/release":           {pure, ""},
-	"agent/internal/serverlist":        {pure, ""},
+	"agent/internal/serverlist":        {pure, "agent/internal/servicetag"},
+	"agent/internal/servicetag":        {pure, ""},
 	"agent/internal/snapfile":          {plain, "agent/file agent/journal membership/snapshot"},
 	"agent/internal/sshsig":            {plain, "agent/file"},
 	"agent/internal/sshsig/sshsigtest": {plain, ""},
@@ -174,7 +176,8 @@ var packages = map[string]struct {
 	"agent/rpc": {plain, `agent agent/auth agent/doctor agent/file agent/internal/control agent/internal/force
 		agent/journal eventbus transport/sockerr membership/coordinate swim/msgpack`},
 	"agent/run": {plain, `agent agent/check agent/handler agent/internal/diag agent/internal/runlink
-		agent/file agent/internal/release agent/internal/sshsig agent/journal eventbus membership swim/msgpack`},
+		agent/file agent/internal/release agent/internal/servicetag agent/internal/sshsig agent/journal
+		eventbus membership swim/msgpack`},
 	"agent/telemetry": {plain, "agent agent/journal"},
 	"agent/typo":      {plain, ""},
 
@@ -187,7 +190,7 @@ var packages = map[string]struct {
 	"cmd/serf/internal/display":  {plain, "agent/rpc"},
 	"cmd/serf/internal/secret":   {plain, "agent/file"},
 	"cmd/serf/internal/sshkey":   {plain, "agent/file agent/journal"},
-	"cmd/serf/internal/watch":    {plain, "agent agent/journal agent/rpc cmd/internal/blocking cmd/serf/internal/display"},
+	"cmd/serf/internal/watch":    {plain, "agent agent/config agent/journal agent/rpc cmd/internal/blocking cmd/serf/internal/display"},
 	"cmd/serfsim": {plain, `agent/config agent/journal eventbus membership sim sim/chart sim/experiment swim
 		cmd/internal/blocking transport/envelope`},
 
@@ -273,7 +276,8 @@ func TestPackagesFollowTheirRules(t *testing.T) {
 	for name, check := range map[string]func(*testing.T, sources) []string{
 		"Listed": unlisted, "Imports": forbiddenImports, "WallClock": usesOfWallClock,
 		"Methods": largeTypes, "Files": largeFolders, "JoinTimeouts": differentJoinTimeouts,
-		"Pure": func(t *testing.T, s sources) []string { return impurities(t, s, foldersOf(pure)) },
+		"ServiceTags": spelledServiceTags,
+		"Pure":        func(t *testing.T, s sources) []string { return impurities(t, s, foldersOf(pure)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, finding := range check(t, s) {
@@ -317,6 +321,26 @@ func allowed(from, to string) bool {
 		root, tree := strings.CutSuffix(entry, "/...")
 		return to == root || tree && strings.HasPrefix(to, root+"/")
 	})
+}
+
+// spelledServiceTags reports the prefixes of a service's tags in the product, outside their package.
+// A reader with its own rule would take a user's tag down_reason for a service that is down.
+func spelledServiceTags(_ *testing.T, s sources) (found []string) {
+	const home = "agent/internal/servicetag"
+	prefixes := []string{"port_", "down_", "drain_", "deploying_", "release_"}
+	for folder, files := range s.files {
+		if top, _, _ := strings.Cut(folder, "/"); top == "sim" || folder == home {
+			continue
+		}
+		for _, f := range files {
+			for n := range ast.Preorder(f) {
+				if text, ok := n.(*ast.BasicLit); ok && slices.Contains(prefixes, strings.Trim(text.Value, "\"`")) {
+					found = append(found, fmt.Sprintf("%s: spells out %s: use %s", s.fset.Position(text.Pos()), text.Value, home))
+				}
+			}
+		}
+	}
+	return found
 }
 
 // differentJoinTimeouts compares the copies of a constant whose packages share no internal folder.
@@ -435,7 +459,7 @@ func TestPurePackagesImportOnlyPureOnes(t *testing.T) {
 func TestEachBrokenRuleOfAPackageIsFound(t *testing.T) {
 	root := t.TempDir()
 	files := map[string]string{
-		"a/new/p.go":     "package p",
+		"a/new/p.go":     `package p; const down = "down_"`,
 		"transport/p.go": `package p; import "serf/swim"; var _ = now.UnixNano()`,
 		"swim/p.go": `package p
 import ("os"; "time"; "math/rand/v2"; "maps"; "slices"; "serf/swim/internal/peers"; "serf/swim/internal/env")
@@ -472,14 +496,14 @@ func g(o *peers.Observations, e *env.Env) {
 	}
 	s := readSources(t, root)
 	found := slices.Concat(unlisted(t, s), forbiddenImports(t, s), usesOfWallClock(t, s), impurities(t, s, []string{"swim"}),
-		largeTypes(t, s), largeFolders(t, s))
+		largeTypes(t, s), largeFolders(t, s), spelledServiceTags(t, s))
 	got := strings.Join(found, "\n")
 	for _, want := range []string{
 		"a/new is not listed", "agent does not exist", "transport must not import swim", "transport/p.go: now.UnixNano: new use",
 		"p.go:2:9: imports os", "p.go:5:6: uses time.Now", "p.go:6:6: uses math/rand/v2.IntN", "p.go:7:2: starts a goroutine",
 		"p.go:8:2: selects", "p.go:3:25: uses a channel type", "p.go:9:2: ranges over a map",
 		"uses maps.Keys", "uses math/rand/v2.NormFloat64", "writes o.Absence", "writes e.Stats:",
-		"a/new.Large has 81 unexported methods", "swim has 26 source files",
+		"a/new.Large has 81 unexported methods", "swim has 26 source files", `spells out "down_"`,
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("finding missing: want %q in\n%s", want, got)

@@ -6,18 +6,11 @@ import (
 	"net/url"
 	"os/exec"
 	"slices"
-	"strconv"
 	"strings"
 
 	"serf/agent/internal/procgroup"
+	"serf/agent/internal/servicetag"
 )
-
-// The tag of a service is its name after one of these prefixes. They have the same length, so that
-// a result never makes the tags too long.
-const upPrefix, downPrefix = "port_", "down_"
-
-// drainPrefix begins the tag that takes a service out for maintenance. Its value is the reason.
-const drainPrefix = "drain_"
 
 // nameBytesMax limits the name of a service to what fits into a label of DNS after "_".
 const nameBytesMax = 62
@@ -111,28 +104,30 @@ func notInName(r rune) bool {
 }
 
 // port returns the port of the service in tags, or 0 if it has none.
-func (c Check) port(tags map[string]string) uint16 { return parsePort(tags[upPrefix+c.name]) }
+func (c Check) port(tags map[string]string) uint16 { return parsePort(tags[c.keys().PortKey()]) }
+
+// keys returns the source of the keys of the service's tags.
+func (c Check) keys() servicetag.Name { return servicetag.Name(c.name) }
 
 func parsePort(text string) uint16 {
-	port, err := strconv.ParseUint(text, 10, 16)
-	if err != nil {
-		return 0
-	}
-	return uint16(port)
+	port, _ := servicetag.ParsePort(text)
+	return port
 }
 
 // pauseReason completes "is paused" for tags that have no port for the service.
 func (c Check) pauseReason(tags map[string]string) string {
-	if value, isSet := tags[upPrefix+c.name]; isSet {
-		return fmt.Sprintf("until the tag %s%s is a port from 1 to 65535, not %q", upPrefix, c.name, value)
+	key := c.keys().PortKey()
+	if value, isSet := tags[key]; isSet {
+		return fmt.Sprintf("until the tag %s is a port from 1 to 65535, not %q", key, value)
 	}
-	return fmt.Sprintf("until the tag %s%s is set", upPrefix, c.name)
+	return fmt.Sprintf("until the tag %s is set", key)
 }
 
 // ValidateTags returns an error if tags contains the one that c sets.
 func (c Check) ValidateTags(tags map[string]string) error {
-	if _, isSet := tags[downPrefix+c.name]; isSet {
-		return fmt.Errorf("the tag %s%s is set by the check %q", downPrefix, c.name, c.name)
+	key := c.keys().DownKey()
+	if _, isSet := tags[key]; isSet {
+		return fmt.Errorf("the tag %s is set by the check %q", key, c.name)
 	}
 	return nil
 }

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"serf/agent/internal/diag"
 	"serf/agent/internal/runlink"
+	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 	"serf/membership"
 )
@@ -136,7 +136,7 @@ func (m *Monitor) statusOf(s *service) Status {
 	if s.port == 0 {
 		return status
 	}
-	if reason, isSet := m.tags[drainPrefix+s.check.name]; isSet {
+	if reason, isSet := m.tags[s.check.keys().DrainKey()]; isSet {
 		status.Maintenance = cmp.Or(reason, noReason)
 	}
 	status.Drain = status.Maintenance
@@ -166,7 +166,7 @@ func (s *Status) noteDeploy(d *drain) {
 // holds mu.
 func (m *Monitor) addDeploys(announced map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(m.services)) {
-		m.addTag(announced, diag.DeployPrefix+name, m.statusOf(m.services[name]).Deploy, "other members see the deploy as an outage")
+		m.addTag(announced, servicetag.Name(name).DeployKey(), m.statusOf(m.services[name]).Deploy, "other members see the deploy as an outage")
 	}
 }
 

@@ -121,7 +121,7 @@ func (m *Monitor) Open(addr netip.Addr, tags map[string]string) {
 		m.mu.Lock()
 	}
 	for _, s := range m.untested() {
-		s.prefix, s.status.Reason = downPrefix, fmt.Sprintf("no result after %v", openWait)
+		s.key, s.status.Reason = s.check.keys().DownKey(), fmt.Sprintf("no result after %v", openWait)
 		m.logStatus(s)
 	}
 }
@@ -161,20 +161,21 @@ func (m *Monitor) Apply(tags map[string]string) map[string]string {
 	m.tags = tags
 	m.warnOfIdleDrains()
 	announced := maps.Clone(tags)
-	for name, s := range m.services {
+	for _, s := range m.services {
 		paused := s.follow(tags)
 		if paused || s.drain != m.statusOf(s).Drain {
 			m.logStatus(s)
 		}
-		delete(announced, downPrefix+name) // from a time without this check
+		portKey, downKey := s.check.keys().PortKey(), s.check.keys().DownKey()
+		delete(announced, downKey) // from a time without this check
 		if s.port == 0 {
 			continue
 		}
-		delete(announced, upPrefix+name)
+		delete(announced, portKey)
 		if s.held != nil || m.statusOf(s).Drain != "" {
-			announced[downPrefix+name] = tags[upPrefix+name]
-		} else if s.prefix != "" {
-			announced[s.prefix+name] = tags[upPrefix+name]
+			announced[downKey] = tags[portKey]
+		} else if s.key != "" {
+			announced[s.key] = tags[portKey]
 		}
 	}
 	m.addDeploys(announced)

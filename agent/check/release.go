@@ -7,17 +7,14 @@ import (
 	"time"
 
 	"serf/agent/internal/release"
+	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 )
 
 // This file announces the drains and versions of "serf release".
 
-const (
-	// versionPrefix begins the tag with the installed version of a service.
-	versionPrefix = "release_"
-	// releaseHandler is the value of the tag deploying_NAME during an install.
-	releaseHandler = "release"
-)
+// releaseHandler is the value of the tag deploying_NAME during an install.
+const releaseHandler = "release"
 
 // releasing is what "serf release" currently asks of a service.
 type releasing struct {
@@ -72,7 +69,7 @@ func (s *Status) noteRelease(r releasing, isReturning bool) {
 // addVersions adds the tag release_NAME to announced for each service. The caller holds mu.
 func (m *Monitor) addVersions(announced map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(m.releases)) {
-		key, version := versionPrefix+name, m.releases[name].Version
+		key, version := servicetag.Name(name).VersionKey(), m.releases[name].Version
 		if own, isSet := announced[key]; isSet && version != "" && own != version {
 			m.log.PrintfLimitedFor(key, "version tag", journal.Warn, "agent",
 				"The tag %s hides the version that serf release has installed; remove it from the configuration, or with serf tags -delete", key)

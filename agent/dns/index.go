@@ -10,6 +10,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"serf/agent"
+	"serf/agent/internal/servicetag"
 	"serf/eventbus"
 )
 
@@ -104,7 +105,7 @@ func (x *index) addTags(m *eventbus.Member) {
 			x.tags[name] = append(list, m)
 		}
 		eachEnd(name, func(end string) { x.tagEnds[end] = true })
-		if service, ok := strings.CutPrefix(key, "port_"); ok && service != "serf" && portOf(m, service) != 0 {
+		if service, ok := servicetag.CutPortKey(key); ok && service != "serf" && portOf(m, service) != 0 {
 			x.ports[service] = append(x.ports[service], m)
 			eachEnd(service, func(end string) { x.portEnds[end] = true })
 		}

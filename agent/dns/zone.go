@@ -5,11 +5,11 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"serf/agent/internal/servicetag"
 	"serf/eventbus"
 )
 
@@ -282,12 +282,9 @@ func portOf(m *eventbus.Member, service string) uint16 {
 	if service == "serf" {
 		return m.Addr.Port()
 	}
-	_, text := tagOf(m, "port_"+service)
-	port, err := strconv.ParseUint(text, 10, 16)
-	if err != nil {
-		return 0
-	}
-	return uint16(port)
+	_, text := tagOf(m, servicetag.Name(service).PortKey())
+	port, _ := servicetag.ParsePort(text)
+	return port
 }
 
 // tagOf returns the name and the value of a tag. key is in lower case, because names in DNS have no

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"serf/agent"
 	"serf/agent/internal/diag"
+	"serf/agent/internal/servicetag"
 )
 
 const (
@@ -17,8 +17,6 @@ const (
 	outagesMin = 3
 	// runDrainMax is how long a run may keep a service drained without a warning.
 	runDrainMax = 5 * time.Minute
-	// upPrefix begins the tag of a service that a member offers.
-	upPrefix = "port_"
 )
 
 // checkServices reports what the tags of the members, and their changes, show about services.
@@ -56,21 +54,33 @@ func memberNames(members []*agent.Member) string {
 	return shorten(names)
 }
 
-// checkNamedServices reports each service of m that is down or drained.
+// servicesOf returns the services that m announces.
+func servicesOf(m *agent.Member) []servicetag.Service { return servicetag.Tags(m.Tags).Services() }
+
+// checkNamedServices reports each service of m that is in a deploy, down or drained.
 func (r *run) checkNamedServices(m *agent.Member) {
-	for _, tag := range slices.Sorted(maps.Keys(m.Tags)) {
-		name, value, since := quote(m.Name), quote(m.Tags[tag]), r.access.TaggedSince(m.Name, tag)
-		if service, ok := strings.CutPrefix(tag, diag.DrainPrefix); ok && m.Tags[upPrefix+service] == "" {
-			r.reportFor(OK, "", fmt.Sprintf("%s: %s is drained: %s%s", name, quote(service), value, r.ago(", set ", since)), m)
-		} else if service, ok := deployedService(m, tag); ok && !r.isLongDrain(m, tag) {
-			cause := "a run of " + value
-			if isInstall(m, tag) {
+	services, member := servicesOf(m), quote(m.Name)
+	for _, s := range services {
+		if s.InDeploy && !r.isLongDrain(m, s) {
+			cause := "a run of " + quote(s.Handler)
+			if isInstall(s) {
 				cause = "a release"
 			}
-			r.reportFor(OK, "", fmt.Sprintf("%s: %s is drained by %s%s", name, quote(service), cause, r.ago(", begun ", since)), m)
-		} else if service, ok := strings.CutPrefix(tag, diag.DownPrefix); ok && !diag.IsDrained(m.Tags, service) {
+			since := r.access.TaggedSince(m.Name, servicetag.Name(s.Name).DeployKey())
+			r.reportFor(OK, "", fmt.Sprintf("%s: %s is drained by %s%s", member, quote(s.Name), cause, r.ago(", begun ", since)), m)
+		}
+	}
+	for _, s := range services {
+		if s.State == servicetag.Down {
+			since := r.access.TaggedSince(m.Name, servicetag.Name(s.Name).DownKey())
 			r.reportFor(Warn, fmt.Sprintf("serf info on %s shows the reason, under checks", inRemedy(m)),
-				fmt.Sprintf("%s: %s went down%s", name, quote(service), r.ago(" ", since)), m)
+				fmt.Sprintf("%s: %s went down%s", member, quote(s.Name), r.ago(" ", since)), m)
+		}
+	}
+	for _, s := range services {
+		if s.State == servicetag.Drained {
+			since := r.access.TaggedSince(m.Name, servicetag.Name(s.Name).DrainKey())
+			r.reportFor(OK, "", fmt.Sprintf("%s: %s is drained: %s%s", member, quote(s.Name), quote(s.Reason), r.ago(", set ", since)), m)
 		}
 	}
 }
@@ -86,22 +96,12 @@ func (r *run) checkOutages(m *agent.Member) {
 	}
 }
 
-// deployedService returns the service of m that tag announces as drained by a run. Without the tag
-// of a service that is down, it is a tag of the user.
-func deployedService(m *agent.Member, tag string) (service string, ok bool) {
-	service, ok = strings.CutPrefix(tag, diag.DeployPrefix)
-	if ok {
-		_, ok = m.Tags[diag.DownPrefix+service]
-	}
-	return service, ok
-}
-
-// isLongDrain reports whether tag shows that a run has drained m for more than runDrainMax.
-func (r *run) isLongDrain(m *agent.Member, tag string) bool {
-	if _, ok := deployedService(m, tag); !ok {
+// isLongDrain reports whether a deploy has drained the service s of m for more than runDrainMax.
+func (r *run) isLongDrain(m *agent.Member, s servicetag.Service) bool {
+	if !s.InDeploy {
 		return false
 	}
-	since := r.access.TaggedSince(m.Name, tag)
+	since := r.access.TaggedSince(m.Name, servicetag.Name(s.Name).DeployKey())
 	return !since.IsZero() && r.started.Sub(since) > runDrainMax
 }
 
@@ -109,9 +109,9 @@ func (r *run) isLongDrain(m *agent.Member, tag string) bool {
 func (r *run) checkRunDrains(alive []*agent.Member) {
 	byHandler := make(map[string][]*agent.Member)
 	for _, m := range alive {
-		for tag, handler := range m.Tags {
-			if r.isLongDrain(m, tag) && !isInstall(m, tag) {
-				byHandler[handler] = append(byHandler[handler], m)
+		for _, s := range servicesOf(m) {
+			if r.isLongDrain(m, s) && !isInstall(s) {
+				byHandler[s.Handler] = append(byHandler[s.Handler], m)
 				break // a run drains all services
 			}
 		}
@@ -123,20 +123,17 @@ func (r *run) checkRunDrains(alive []*agent.Member) {
 	}
 }
 
-// isInstall reports whether tag shows that m installs a version for "serf release". A handler of
-// "serf run" can be called release, too, but does not announce a version.
-func isInstall(m *agent.Member, tag string) bool {
-	service, ok := deployedService(m, tag)
-	return ok && m.Tags[tag] == "release" && m.Tags["release_"+service] != ""
-}
+// isInstall reports whether "serf release" installs a version of s. A handler of "serf run" can be
+// called release, too, but does not announce a version.
+func isInstall(s servicetag.Service) bool { return s.Handler == "release" && s.Version != "" }
 
 // checkInstalls reports members that a release has kept drained for long, as when its script hangs.
 func (r *run) checkInstalls(alive []*agent.Member) {
 	byService := make(map[string][]*agent.Member)
 	for _, m := range alive {
-		for tag := range m.Tags {
-			if service, _ := deployedService(m, tag); isInstall(m, tag) && r.isLongDrain(m, tag) {
-				byService[service] = append(byService[service], m)
+		for _, s := range servicesOf(m) {
+			if isInstall(s) && r.isLongDrain(m, s) {
+				byService[s.Name] = append(byService[s.Name], m)
 			}
 		}
 	}
@@ -152,15 +149,12 @@ func (r *run) checkInstalls(alive []*agent.Member) {
 func (r *run) checkMaintenance(alive []*agent.Member) {
 	drained, offered := make(map[string][]*agent.Member), make(map[string]bool)
 	for _, m := range alive {
-		for tag := range m.Tags {
-			service, isDown := strings.CutPrefix(tag, diag.DownPrefix)
-			_, isMaintained := m.Tags[diag.DrainPrefix+service]
-			if up, isUp := strings.CutPrefix(tag, upPrefix); isUp {
-				offered[up] = true
-			} else if isDown && isMaintained {
-				drained[service] = append(drained[service], m)
-			} else if isDown && diag.IsDrained(m.Tags, service) {
-				offered[service] = true
+		for _, s := range servicesOf(m) {
+			switch s.State {
+			case servicetag.Up, servicetag.Deploying:
+				offered[s.Name] = true
+			case servicetag.Drained:
+				drained[s.Name] = append(drained[s.Name], m)
 			}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"serf/agent"
+	"serf/agent/internal/servicetag"
 	"serf/agent/rpc"
 	"serf/eventbus"
 	"serf/membership"
@@ -207,36 +208,22 @@ func (h *history) addChanges(changes map[string][]memberChange, now time.Time) {
 // downSince returns when the services of m went down or were drained, as far as that is known.
 // before is its previous entry.
 func downSince(before *entry, m *eventbus.Member, now time.Time) (times map[string]time.Time) {
-	for key := range m.Tags {
-		name, isDown := strings.CutPrefix(key, "down_")
-		if !isDown {
+	for _, s := range servicetag.Tags(m.Tags).Services() {
+		if !s.IsOut() {
 			continue
 		}
-		since := before.downSince[name]
-		if downTag(before.member, name) != downTag(m, name) {
+		since := before.downSince[s.Name]
+		if servicetag.Tags(before.member.Tags).Service(s.Name).State != s.State {
 			since = now.UTC().Truncate(time.Second)
 		}
 		if !since.IsZero() {
 			if times == nil {
 				times = make(map[string]time.Time)
 			}
-			times[name] = since
+			times[s.Name] = since
 		}
 	}
 	return times
-}
-
-// downTag returns the tag that explains why m announces a service as down, or "" if it does not.
-func downTag(m *eventbus.Member, service string) string {
-	if _, isDown := m.Tags["down_"+service]; !isDown {
-		return ""
-	}
-	for _, tag := range []string{"drain_" + service, "deploying_" + service} {
-		if _, isSet := m.Tags[tag]; isSet {
-			return tag
-		}
-	}
-	return "down_" + service
 }
 
 // statusKinds are the events of changes to a status.

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
-	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
+	"serf/agent/internal/servicetag"
 	"serf/eventbus"
 )
 
@@ -63,30 +61,18 @@ func pick(members []*eventbus.Member, n int, self string) []*eventbus.Member {
 // maintenance, so that they cause no alert.
 func serviceMetrics(e *Exposition, local *eventbus.Member) {
 	e.Gauge("serf_service_info", "Services of this member, with its tags role and release (or release_SERVICE). Always 1. Absent during a drain for maintenance.")
-	services := servicesOf(local)
-	for _, name := range slices.Sorted(maps.Keys(services)) {
-		if isDrained := services[name]; !isDrained {
-			e.Sample(1, "service", name, "role", local.Tags["role"], "release", cmp.Or(local.Tags["release_"+name], local.Tags["release"]))
+	named := make(map[string]bool) // two invalid names can have the same label
+	for _, s := range servicetag.Tags(local.Tags).Services() {
+		if name := validUTF8(s.Name); s.State != servicetag.Drained && !named[name] {
+			named[name] = true
+			e.Sample(1, "service", name, "role", local.Tags["role"], "release", cmp.Or(s.Version, local.Tags["release"]))
 		}
 	}
-}
-
-// servicesOf returns for each service of m whether it is drained for maintenance.
-func servicesOf(m *eventbus.Member) map[string]bool {
-	services := make(map[string]bool)
-	for key, port := range m.Tags {
-		prefix, name, _ := strings.Cut(key, "_")
-		if _, err := strconv.ParseUint(port, 10, 16); err == nil && (prefix == "port" || prefix == "down") {
-			_, isUp := m.Tags["port_"+name]
-			_, hasDrain := m.Tags["drain_"+name]
-			services[validUTF8(name)] = hasDrain && !isUp
-		}
-	}
-	return services
 }
 
 // inMaintenance reports whether m has services, and all of them are drained for maintenance.
 func inMaintenance(m *eventbus.Member) bool {
-	drained := slices.Collect(maps.Values(servicesOf(m)))
-	return len(drained) > 0 && !slices.Contains(drained, false)
+	services := servicetag.Tags(m.Tags).Services()
+	isNotDrained := func(s servicetag.Service) bool { return s.State != servicetag.Drained }
+	return len(services) > 0 && !slices.ContainsFunc(services, isNotDrained)
 }

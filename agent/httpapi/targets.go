@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"io"
 	"maps"
 	"net/http"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/servicetag"
 	"serf/eventbus"
 )
 
@@ -74,17 +74,12 @@ func targetPort(r *http.Request) (func(*eventbus.Member) uint16, error) {
 		}
 		return func(*eventbus.Member) uint16 { return uint16(n) }, nil
 	}
-	up, down := "port_"+service, "down_"+service
 	return func(m *eventbus.Member) uint16 {
-		text := m.Tags[up]
-		if _, isDrained := m.Tags["drain_"+service]; !isDrained { // it must cause no alert
-			text = cmp.Or(text, m.Tags[down])
+		s := servicetag.Tags(m.Tags).Service(service)
+		if s.State == servicetag.Drained {
+			return 0 // it must cause no alert
 		}
-		n, err := strconv.ParseUint(text, 10, 16)
-		if err != nil {
-			return 0
-		}
-		return uint16(n)
+		return s.Port
 	}, nil
 }
 

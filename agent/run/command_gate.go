@@ -2,14 +2,13 @@ package run
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"serf/agent/internal/diag"
 	"serf/agent/internal/runlink"
+	"serf/agent/internal/servicetag"
 )
 
 // gate keeps a run with batches from draining a member while the previous member is still down.
@@ -68,19 +67,21 @@ func (g *gate) takeTurn(t *target) *reply {
 //
 // If no service was up, the run is probably a repair. awaited is then empty, which means all.
 func chooseAwaited(listed map[string]string, working []string) (awaited []string, excused string) {
-	awaited = servicesUp(listed)
-	others := maps.Clone(listed)
-	for _, name := range servicesDown(listed, "") {
-		if slices.Contains(working, name) {
+	for _, s := range servicetag.Tags(listed).Services() {
+		switch {
+		case s.IsUp():
+			awaited = append(awaited, s.Name)
+		case slices.Contains(working, s.Name):
 			// Directly after another deploy, the list still shows a working service as drained.
-			awaited = append(awaited, name)
-			delete(others, diag.DownPrefix+name)
+			awaited = append(awaited, s.Name)
+		case s.State != servicetag.Drained:
+			excused = cmp.Or(excused, s.Name)
 		}
 	}
 	if len(awaited) == 0 {
 		return nil, ""
 	}
-	return awaited, serviceOut(others, "")
+	return awaited, excused
 }
 
 // await returns the outcome of a member whose script has succeeded with the given result.
@@ -139,7 +140,7 @@ func (g *gate) problem(t *target, awaited []string, ended time.Time) string {
 	if m.Status != "alive" {
 		return describeStatus(m.Status)
 	}
-	if service := serviceOut(onlyAwaited(m.Tags, awaited), r.Service); service != "" {
+	if service := serviceOut(m.Tags, r.Service, awaited); service != "" {
 		return service + " is down"
 	}
 	return ""

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
-	"strings"
+	"slices"
 	"time"
 
-	"serf/agent/internal/diag"
 	"serf/agent/internal/release"
 	"serf/agent/internal/runlink"
+	"serf/agent/internal/servicetag"
 )
 
 const (
@@ -419,15 +419,7 @@ func (t *target) refuseOlder(answer *reply) *reply {
 }
 
 // offersOnly reports whether tags announce the service, and no other.
-func offersOnly(tags map[string]string, service string) bool {
-	found := false
-	for key := range tags {
-		switch {
-		case key == upPrefix+service, key == diag.DownPrefix+service:
-			found = true
-		case strings.HasPrefix(key, upPrefix), strings.HasPrefix(key, diag.DownPrefix):
-			return false
-		}
-	}
-	return found
+func offersOnly(tags servicetag.Tags, service string) bool {
+	isOther := func(s servicetag.Service) bool { return s.Name != service }
+	return tags.IsServer(service) && !slices.ContainsFunc(tags.Services(), isOther)
 }

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"serf/agent/check"
-	"serf/agent/internal/diag"
 	"serf/agent/internal/release"
 	"serf/agent/internal/runlink"
+	"serf/agent/internal/servicetag"
 )
 
 // This file judges the checks of a member. It ignores drains, which do not change their results.
@@ -106,7 +106,7 @@ func currentHealth(statuses []check.Status, since time.Time) *reply {
 func describeCheck(c check.Status) string {
 	text := fmt.Sprintf("check %s: %s", c.Name, c.Reason)
 	if c.Maintenance != "" {
-		text += fmt.Sprintf(" (in maintenance: tag %s%s=%s)", diag.DrainPrefix, c.Name, c.Maintenance)
+		text += fmt.Sprintf(" (in maintenance: tag %s=%s)", servicetag.Name(c.Name).DrainKey(), c.Maintenance)
 	}
 	return text
 }
@@ -159,7 +159,7 @@ func (s *Server) outcomeTime(in *incoming) time.Time {
 
 // describeOut returns reply.Down of this member.
 func (s *Server) describeOut(service string, awaited []string) string {
-	name := serviceOut(onlyAwaited(s.agent.View().Local.Tags, awaited), service)
+	name := serviceOut(s.agent.View().Local.Tags, service, awaited)
 	if name == "" {
 		return ""
 	}

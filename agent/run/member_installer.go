@@ -10,6 +10,7 @@ import (
 	"serf/agent"
 	"serf/agent/internal/release"
 	"serf/agent/internal/runlink"
+	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 	"serf/membership"
 )
@@ -108,7 +109,7 @@ func (i *installer) observe(now time.Time) {
 		i.machine.SetMembers(otherServers(view, i.service))
 	}
 	var h release.Host
-	_, h.Announced = i.view.Local.Tags[upPrefix+i.service]
+	h.Announced = servicetag.Tags(i.view.Local.Tags).Service(i.service).IsUp()
 	checks := s.checksOf(i.service)
 	for _, c := range checks {
 		h.Maintenance = c.Maintenance != ""

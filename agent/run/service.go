@@ -3,16 +3,12 @@ package run
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
-	"serf/agent/internal/diag"
+	"serf/agent/internal/servicetag"
 )
 
 // This file limits a run to one service.
-
-// upPrefix begins the tag of a service that is up.
-const upPrefix = "port_"
 
 // servicePrefix begins the key of the tag filter that names the service of a run. No -tag has such
 // a key, and the filter matches anything. So all versions verify the signature in the same way.
@@ -41,55 +37,29 @@ func (m *manifest) service() string {
 // selects reports whether the run is for a member with the announced tags. A filter on the port of
 // its service also matches while that is down.
 func (m *manifest) selects(tags map[string]string) bool {
-	service := m.service()
-	if port := tags[diag.DownPrefix+service]; service != "" && port != "" {
-		// A rollback must reach the servers that the last deploy has taken down.
-		tags = maps.Clone(tags)
-		tags[upPrefix+service] = port
-	}
-	return (service == "" || tags[upPrefix+service] != "") && matchTags(m.Tags, tags)
+	service, announced := m.service(), servicetag.Tags(tags)
+	return (service == "" || announced.IsServer(service)) && matchTags(m.Tags, announced.AsUp(service))
 }
 
-// servicesDown returns the sorted services that tags announce as down. Unless service is empty, it
-// ignores all others.
+// servicesDown returns the sorted services that tags announce as down, with or without a drain.
+// Unless service is empty, it ignores all others.
 func servicesDown(tags map[string]string, service string) (names []string) {
-	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		if name, ok := strings.CutPrefix(key, diag.DownPrefix); ok && (service == "" || name == service) {
-			names = append(names, name)
+	for _, s := range servicetag.Tags(tags).Services() {
+		if s.IsOut() && (service == "" || s.Name == service) {
+			names = append(names, s.Name)
 		}
 	}
 	return names
 }
 
-// serviceOut returns the first of servicesDown that is not in maintenance, or "". It ignores a tag
-// such as down_reason, which has no port and so never comes back.
-func serviceOut(tags map[string]string, service string) string {
+// serviceOut returns the first of servicesDown that is awaited and not in maintenance, or "". If
+// awaited is empty, all services are awaited.
+func serviceOut(tags map[string]string, service string, awaited []string) string {
 	for _, name := range servicesDown(tags, service) {
-		_, err := strconv.ParseUint(tags[diag.DownPrefix+name], 10, 16)
-		if _, inMaintenance := tags[diag.DrainPrefix+name]; err == nil && !inMaintenance {
+		isAwaited := len(awaited) == 0 || slices.Contains(awaited, name)
+		if isAwaited && servicetag.Tags(tags).Service(name).State != servicetag.Drained {
 			return name
 		}
 	}
 	return ""
-}
-
-// servicesUp returns the sorted services that tags announce as up.
-func servicesUp(tags map[string]string) (names []string) {
-	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		if name, ok := strings.CutPrefix(key, upPrefix); ok {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-// onlyAwaited returns tags without those that announce other services as down. If awaited is empty,
-// it omits nothing.
-func onlyAwaited(tags map[string]string, awaited []string) map[string]string {
-	tags = maps.Clone(tags)
-	maps.DeleteFunc(tags, func(key, _ string) bool {
-		name, isDown := strings.CutPrefix(key, diag.DownPrefix)
-		return isDown && len(awaited) > 0 && !slices.Contains(awaited, name)
-	})
-	return tags
 }

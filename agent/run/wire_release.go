@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"serf/agent/internal/diag"
 	"serf/agent/internal/release"
+	"serf/agent/internal/servicetag"
 	"serf/eventbus"
 )
 
@@ -139,15 +139,14 @@ func (r *reply) rejectsVersion() bool {
 
 // asServer returns what m announces about a service.
 func (m Member) asServer(service string) release.Member {
-	has := func(prefix string) bool {
-		_, isSet := m.Tags[prefix+service]
-		return isSet
-	}
-	server := release.Member{Name: m.Name, Up: has(upPrefix), Maintenance: has(diag.DrainPrefix)}
+	tags := servicetag.Tags(m.Tags)
+	s := tags.Service(service)
 	// The tag drains nothing on a member without a check, such as HashiCorp Serf.
-	server.Maintenance = server.Maintenance && !server.Up
+	server := release.Member{Name: m.Name, Up: s.IsUp(), Maintenance: s.HasDrain && !s.IsUp()}
 	switch {
-	case !server.Up && !has(diag.DownPrefix):
+	case s.State == servicetag.Absent && !tags.IsServer(service):
+		// It is not a server. One with a mistyped port is, and a release must not omit it silently.
+		server.Presence = release.NotAServer
 	case m.Status == eventbus.StatusAlive.String():
 		server.Presence = release.Alive
 	case m.Status == eventbus.StatusFailed.String():

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent/config"
 	"serf/agent/rpc"
 	"serf/agent/run"
 )
@@ -266,5 +267,5 @@ func (p *program) findServers(c *cli.Context, client *rpc.Client, s *selection) 
 }
 
 func describeNoServer(service string) string {
-	return fmt.Sprintf("No member offers the service %q: none has the tag %s.", service, printable(upPrefix+service))
+	return fmt.Sprintf("No member offers the service %q: none has the tag %s.", service, printable(config.ServiceName(service).PortKey()))
 }

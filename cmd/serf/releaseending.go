@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"serf/agent/config"
 	"serf/agent/journal"
 	"serf/agent/run"
 	"serf/cmd/serf/internal/display"
@@ -96,7 +97,9 @@ func (a releaseAdvice) hasWantedDied(o run.ReleaseOverview) bool {
 
 // wereAllDown reports whether no server had the service up when the command started.
 func (a releaseAdvice) wereAllDown() bool {
-	isUp := func(name string) bool { return a.before[name].Tags[upPrefix+a.request.Service] != "" }
+	isUp := func(name string) bool {
+		return config.ServiceTags(a.before[name].Tags).Service(a.request.Service).IsUp()
+	}
 	return len(a.before) > 0 && !slices.ContainsFunc(a.before.present(), isUp)
 }
 

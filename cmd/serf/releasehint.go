@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent/config"
 	"serf/agent/journal"
 	"serf/agent/run"
 	"serf/cmd/serf/internal/display"
@@ -140,7 +141,7 @@ func (a releaseAdvice) unanswered() string {
 // failures, the hint would take out one good server for each broken version.
 func (a releaseAdvice) maintenance() string {
 	wasUp := func(name string) bool {
-		return a.before[name].Status == "alive" && a.before[name].Tags[upPrefix+a.request.Service] != ""
+		return a.before[name].Status == "alive" && config.ServiceTags(a.before[name].Tags).Service(a.request.Service).IsUp()
 	}
 	names := a.servers(func(r run.Result) bool {
 		hasFailedAgain := (r.Outcome == run.Failed || r.Outcome == run.Unhealthy) && !wasUp(r.Member)
@@ -151,7 +152,7 @@ func (a releaseAdvice) maintenance() string {
 		return ""
 	}
 	return fmt.Sprintf("if the fault is on %s and not in the version, repair it, or run this there and release again: serf tags -set %s",
-		hintedNames(names), journal.ShellWord("drain_"+a.request.Service+"=repair"))
+		hintedNames(names), journal.ShellWord(config.ServiceName(a.request.Service).DrainKey()+"=repair"))
 }
 
 func (a releaseAdvice) hung() string {

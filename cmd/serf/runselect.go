@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent/config"
 	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/agent/run"
@@ -85,11 +86,13 @@ func newSelection(c *cli.Context, tags map[string]string) (*selection, error) {
 		if tags[key] == "" { // probably from an unset variable
 			return nil, failure("-tag %s has no value. To select members without this tag, write '%[1]s=^$'.", printable(key))
 		}
-		if service, ok := strings.CutPrefix(key, upPrefix); ok {
-			s.ports = append(s.ports, service)
-		}
 		if err := s.add("tag", tags[key], func(m rpc.Member) string { return m.Tags[key] }); err != nil {
 			return nil, err
+		}
+	}
+	for _, service := range config.ServiceTags(tags).Names() {
+		if tags[config.ServiceName(service).PortKey()] != "" {
+			s.ports = append(s.ports, service)
 		}
 	}
 	if c.IsSet("expect") {
@@ -120,39 +123,29 @@ func (s *selection) add(flag, expr string, value func(rpc.Member) string) error 
 	return nil
 }
 
-// The tag of a service is its name after one of these prefixes.
-const upPrefix, downPrefix = "port_", "down_"
-
-// asUp returns m with the tag port_NAME of a service that is down.
-func asUp(m rpc.Member, service string) rpc.Member {
-	if port := m.Tags[downPrefix+service]; service != "" && port != "" {
-		m.Tags = maps.Clone(m.Tags)
-		m.Tags[upPrefix+service] = port
-	}
-	return m
-}
-
 // signedFilters returns the tag filters for the members to check. Older ones ignore -service, so a
 // filter on its port keeps the agent from adding them to the run. -node already does that.
 func (s *selection) signedFilters(tags map[string]string) map[string]string {
-	if s.service == "" || len(s.nodes) > 0 || tags[downPrefix+s.service] != "" {
+	service := config.ServiceName(s.service)
+	if service == "" || len(s.nodes) > 0 || tags[service.DownKey()] != "" {
 		return tags
 	}
-	filters := map[string]string{upPrefix + s.service: ".+"}
+	filters := map[string]string{service.PortKey(): ".+"}
 	maps.Copy(filters, tags)
 	return filters
 }
 
 func (s *selection) matches(m rpc.Member) bool {
-	m = asUp(m, s.service)
-	return (len(s.nodes) == 0 || slices.Contains(s.nodes, m.Name)) && (s.service == "" || m.Tags[upPrefix+s.service] != "") &&
+	tags := config.ServiceTags(m.Tags)
+	m.Tags = tags.AsUp(s.service)
+	return (len(s.nodes) == 0 || slices.Contains(s.nodes, m.Name)) && (s.service == "" || tags.IsServer(s.service)) &&
 		!slices.ContainsFunc(s.filters, func(passes func(rpc.Member) bool) bool { return !passes(m) })
 }
 
 // matchesIfUp reports whether m would match if the services in the filters were up there.
 func (s *selection) matchesIfUp(m rpc.Member) bool {
 	for _, service := range s.ports {
-		m = asUp(m, service)
+		m.Tags = config.ServiceTags(m.Tags).AsUp(service)
 	}
 	return s.matches(m)
 }
@@ -265,7 +258,7 @@ func (p *program) listToSelectFrom(c *cli.Context, client *rpc.Client, s *select
 // withOnly returns list without the tags of other services, unless service is empty.
 func withOnly(service string, list []run.Member) []run.Member {
 	for _, m := range list {
-		maps.DeleteFunc(m.Tags, func(tag, _ string) bool { return service != "" && tag != upPrefix+service })
+		maps.DeleteFunc(m.Tags, func(tag, _ string) bool { return service != "" && tag != config.ServiceName(service).PortKey() })
 	}
 	return list
 }
@@ -275,9 +268,9 @@ func withOnly(service string, list []run.Member) []run.Member {
 func describeOutage(list []run.Member, selected map[string]string, batch int) string {
 	servers := make(map[string][]string) // by service
 	for _, m := range list {
-		for tag := range m.Tags {
-			if service, ok := strings.CutPrefix(tag, upPrefix); ok && m.Status == "alive" {
-				servers[service] = append(servers[service], m.Name)
+		for _, s := range config.ServiceTags(m.Tags).Services() {
+			if s.IsUp() && m.Status == "alive" {
+				servers[s.Name] = append(servers[s.Name], m.Name)
 			}
 		}
 	}

@@ -63,12 +63,7 @@ func (p *program) tags(c *cli.Context) error {
 // warnOfDrains warns of each tag drain_NAME in tags that has not taken a service out. If all have
 // done so, it warns of the drains that a restart would end.
 func (p *program) warnOfDrains(c *cli.Context, client *rpc.Client, tags map[string]string) {
-	var names []string
-	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		if name, isDrain := strings.CutPrefix(key, "drain_"); isDrain {
-			names = append(names, name)
-		}
-	}
+	names := config.ServiceTags(tags).Drains()
 	if len(names) == 0 {
 		return
 	}

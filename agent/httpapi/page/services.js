@@ -8,18 +8,22 @@ const deployTimeMax = 600000; // a longer deploy of one server needs attention
 
 export const tagPrefixes = ['port_', 'down_', 'drain_', 'deploying_'];
 
+const isPort = (value = '') => /^\d+$/.test(value) && Number(value) <= 65535;
+
 // services returns the services in the tags of a member, each with the state up, down, drained or
 // deploying. While a check fails, the tag drain_NAME is set or a run drains the service, the agent
-// announces port_NAME as down_NAME. A run adds the tag deploying_NAME.
+// announces port_NAME as down_NAME. A run adds the tag deploying_NAME. The rules are those of the Go
+// package agent/internal/servicetag.
 export function services({ tags, down_since: times }) {
   const list = [];
   for (const key in tags) {
     const isUp = key.startsWith('port_');
-    if (!(isUp || key.startsWith('down_')) || !/^\d+$/.test(tags[key])) continue;
+    if (!(isUp || key.startsWith('down_')) || !isPort(tags[key])) continue;
     const service = key.slice('port_'.length),
       reason = tags[`drain_${service}`];
+    if (!service) continue;
     if (isUp) list.push({ service, state: 'up' });
-    else if (!(`port_${service}` in tags)) {
+    else if (!isPort(tags[`port_${service}`])) {
       const since = times && Object.hasOwn(times, service) ? times[service] : undefined;
       const state = reason !== undefined ? 'drained' : `deploying_${service}` in tags ? 'deploying' : 'down';
       list.push({ service, state, reason, since });

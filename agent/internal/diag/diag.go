@@ -35,8 +35,8 @@ type Access interface {
 	Facts() Facts
 	// Failures returns how often a member has failed within FailuresAge.
 	Failures(member string) int
-	// TaggedSince returns when a member got a tag with DownPrefix, DrainPrefix or DeployPrefix,
-	// or the zero time if this agent has not seen that.
+	// TaggedSince returns when a member got a tag down_NAME, drain_NAME or deploying_NAME, or
+	// the zero time if this agent has not seen that.
 	TaggedSince(member, tag string) time.Time
 	// Outages returns how often each service of a member has gone down within OutagesAge. Drains
 	// do not count.
@@ -48,20 +48,6 @@ const FailuresAge = time.Hour
 
 // OutagesAge is how long the outages of a service are counted.
 const OutagesAge = 5 * time.Minute
-
-// Prefixes of the tags that announce a service as down, and as drained.
-const DownPrefix, DrainPrefix = "down_", "drain_"
-
-// IsDrained reports whether a member with these tags has drained a service, for any reason.
-func IsDrained(tags map[string]string, service string) bool {
-	_, maintained := tags[DrainPrefix+service]
-	_, deploying := tags[DeployPrefix+service]
-	return maintained || deploying
-}
-
-// DeployPrefix begins the tag that announces a service as drained by a run. Its value is the
-// handler.
-const DeployPrefix = "deploying_"
 
 // Tap reports whether it has consumed a message. It must not block or keep message.
 type Tap func(from netip.AddrPort, at time.Time, message []byte) bool

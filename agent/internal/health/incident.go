@@ -10,6 +10,7 @@ import (
 
 	"serf/agent/internal/diag"
 	"serf/agent/internal/netaddr"
+	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/swim"
@@ -101,19 +102,24 @@ func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 		delete(i.outages, m.Name)
 		return
 	}
+	// A tag that a member already has when it joins is of unknown age.
+	isNew := func(tag string) bool {
+		_, known := old[tag]
+		return !known && change == eventbus.MemberUpdate
+	}
+	for _, s := range servicetag.Tags(m.Tags).Services() {
+		// A drained service is expected to go down, for example during a deploy.
+		if s.IsOutage() && isNew(servicetag.Name(s.Name).DownKey()) {
+			i.noteOutage(m.Name, outage{s.Name, time.Now()})
+		}
+	}
 	for tag := range m.Tags {
-		service, isDown := strings.CutPrefix(tag, diag.DownPrefix)
-		if !isDown && !strings.HasPrefix(tag, diag.DrainPrefix) && !strings.HasPrefix(tag, diag.DeployPrefix) {
+		if !servicetag.IsOutKey(tag) {
 			continue
 		}
-		since, known := old[tag]
-		// A tag that a member already has when it joins is of unknown age.
-		if !known && change == eventbus.MemberUpdate {
+		since := old[tag]
+		if isNew(tag) {
 			since = time.Now()
-			// A drained service is expected to go down, for example during a deploy.
-			if isDown && !diag.IsDrained(m.Tags, service) {
-				i.noteOutage(m.Name, outage{service, since})
-			}
 		}
 		if i.serviceTags == nil {
 			i.serviceTags = make(map[string]map[string]time.Time)

@@ -37,7 +37,7 @@ func TestWrongLabelsAndOutagesAreLimited(t *testing.T) {
 	m := &eventbus.Member{Name: "a"}
 	for i := range 3 * wrongLabelsMax {
 		from := netip.AddrPortFrom(netip.IPv6Loopback(), uint16(i))
-		m.Tags = map[string]string{"down_" + strconv.Itoa(i): ""}
+		m.Tags = map[string]string{"down_" + strconv.Itoa(i): "80"}
 		s.NoteWrongLabel(from)
 		s.NoteTags(eventbus.MemberUpdate, m)
 		if len(s.wrongLabels) > wrongLabelsMax || s.wrongLabels[from].IsZero() || len(s.Outages("a")) != min(i+1, outagesMax) {

@@ -3,22 +3,20 @@ package idledrain
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
+	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 )
 
 // Warnings returns a warning for each such tag. checked has the names of the checks. On a member
 // without checks, a tag that names no service is ignored: it may have another meaning there.
 func Warnings(tags map[string]string, checked []string) (warnings []string) {
-	for _, key := range slices.Sorted(maps.Keys(tags)) {
-		name, isDrain := strings.CutPrefix(key, "drain_")
-		_, isService := tags["port_"+name]
-		if isDrain && !slices.Contains(checked, name) && (isService || len(checked) > 0) {
+	for _, name := range servicetag.Tags(tags).Drains() {
+		isMeantAsDrain := servicetag.Tags(tags).Service(name).HasIdleDrain() || len(checked) > 0
+		if isMeantAsDrain && !slices.Contains(checked, name) {
 			warnings = append(warnings, fmt.Sprintf("the tag %s drains nothing, because there is no check %q; add the check, or delete the tag",
-				journal.QuoteUnprintable(key), name))
+				journal.QuoteUnprintable(servicetag.Name(name).DrainKey()), name))
 		}
 	}
 	return warnings

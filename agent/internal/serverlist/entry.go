@@ -2,8 +2,9 @@ package serverlist
 
 import (
 	"net/netip"
-	"strconv"
 	"time"
+
+	"serf/agent/internal/servicetag"
 )
 
 // The number of results in a row that change the verdict about a server, as in the agent.
@@ -25,25 +26,17 @@ const (
 
 // claimOf returns the claim of m and the address of its service. The port is 0 if m has none.
 func claimOf(m Member, service string) (claim, netip.AddrPort) {
-	addr := func(prefix string) netip.AddrPort {
-		port, err := strconv.ParseUint(m.Tags[prefix+service], 10, 16)
-		if err != nil {
-			port = 0
-		}
-		return netip.AddrPortFrom(m.Addr.Addr(), uint16(port))
+	s := servicetag.Tags(m.Tags).Service(service)
+	addr := netip.AddrPortFrom(m.Addr.Addr(), s.Port)
+	switch s.State {
+	case servicetag.Up, servicetag.Invalid: // the log must name a mistyped port
+		return up, addr
+	case servicetag.Drained:
+		return drained, addr
+	case servicetag.Deploying:
+		return deploying, addr
 	}
-	_, isUp := m.Tags["port_"+service]
-	_, isDrained := m.Tags["drain_"+service]
-	_, isDeploying := m.Tags["deploying_"+service]
-	switch {
-	case isUp:
-		return up, addr("port_")
-	case isDrained:
-		return drained, addr("down_")
-	case isDeploying:
-		return deploying, addr("down_")
-	}
-	return down, addr("down_")
+	return down, addr
 }
 
 // entry is a server that a trusted view has shown alive.

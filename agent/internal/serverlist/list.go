@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"serf/agent/internal/servicetag"
 )
 
 // List has the servers of one service. Set Service before its first use.
@@ -184,11 +186,12 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 	case e == nil && !hasService:
 		return server, ""
 	case !hasService:
-		return e.Server, "it no longer has the tag port_" + l.Service
+		return e.Server, "it no longer has the tag " + servicetag.Name(l.Service).PortKey()
 	case m.Excluded:
 		return server, "it does not match -tag"
 	case !isUsable(addr):
-		return server, fmt.Sprintf("its address or its tag port_%s=%q is invalid", l.Service, m.Tags["port_"+l.Service])
+		key := servicetag.Name(l.Service).PortKey()
+		return server, fmt.Sprintf("its address or its tag %s=%q is invalid", key, m.Tags[key])
 	case e == nil && !isCurrent:
 		// The member may have failed long ago, and any host may have its address by now.
 		return server, doubtAbout(m) + ", and this command does not remember it as announced"

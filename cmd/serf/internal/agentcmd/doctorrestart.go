@@ -62,11 +62,12 @@ func (a *agentProcess) tagRisks(next config.Config) []doctor.Check {
 		return nil
 	}
 	text := "a restart would change these tags: " + listTags(lost)
-	endsDrain := func(key string) bool {
+	endsDrain := func(service string) bool {
+		key := config.ServiceName(service).DrainKey()
 		_, isStored := stored[key]
-		return strings.HasPrefix(key, drainPrefix) && !isStored
+		return slices.Contains(lost, key) && !isStored
 	}
-	if slices.ContainsFunc(lost, endsDrain) {
+	if slices.ContainsFunc(config.ServiceTags(current).Drains(), endsDrain) {
 		text += "; that ends a drain"
 	}
 	remedy := "to keep them as they are, write the present tags to the configuration"
@@ -88,11 +89,12 @@ func (a *agentProcess) addressRisks(next config.Config) []doctor.Check {
 // runRisks returns a risk while a script of "serf run" is running, or a run has drained a service.
 func (a *agentProcess) runRisks() []doctor.Check {
 	inProgress := slices.ContainsFunc(a.handlers.Status(), func(h handler.Status) bool { return h.ForRun && !h.RunningSince.IsZero() })
-	for key := range a.agent.View().Local.Tags {
-		service, isDrained := strings.CutPrefix(key, "deploying_")
+	for _, service := range config.ServiceTags(a.agent.View().Local.Tags).Services() {
 		// After a failed release, the drain outlasts both the command and a restart.
-		isHeld := func(s run.ReleaseStatus) bool { return s.Service == service && s.State == "held" }
-		inProgress = inProgress || isDrained && !slices.ContainsFunc(a.releases.Statuses(), isHeld)
+		isHeld := func(s run.ReleaseStatus) bool { return s.Service == service.Name && s.State == "held" }
+		if service.InDeploy && !slices.ContainsFunc(a.releases.Statuses(), isHeld) {
+			inProgress = true
+		}
 	}
 	if !inProgress {
 		return nil

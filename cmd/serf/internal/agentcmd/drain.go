@@ -2,11 +2,10 @@ package agentcmd
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"serf/agent"
+	"serf/agent/config"
 	"serf/agent/doctor"
 	"serf/agent/journal"
 	"serf/cmd/serf/internal/display"
@@ -14,16 +13,17 @@ import (
 
 // This file is about drains for maintenance, which last until the operator ends them.
 
-// drainPrefix begins the tag that drains a service for maintenance.
-const drainPrefix = "drain_"
-
 // tagsToRemove returns the current tags that a reload removes when the configured tags change from
 // old to loaded. These are all others, except for drains that the configuration has not set.
 func tagsToRemove(current, old, loaded map[string]string) (keys []string) {
+	isDrain := make(map[string]bool)
+	for _, service := range config.ServiceTags(current).Drains() {
+		isDrain[config.ServiceName(service).DrainKey()] = true
+	}
 	for key, value := range current {
 		_, isLoaded := loaded[key]
 		oldValue, wasConfigured := old[key]
-		isOperatorDrain := strings.HasPrefix(key, drainPrefix) && !(wasConfigured && value == oldValue)
+		isOperatorDrain := isDrain[key] && !(wasConfigured && value == oldValue)
 		if !isLoaded && !isOperatorDrain {
 			keys = append(keys, key)
 		}
@@ -39,7 +39,7 @@ func (a *agentProcess) addDrainStats(groups map[string]map[string]string) {
 	}
 	var names []string
 	for _, s := range a.checks.Statuses() {
-		if _, isConfigured := applied.Tags[drainPrefix+s.Name]; s.Maintenance != "" && !isConfigured {
+		if _, isConfigured := applied.Tags[config.ServiceName(s.Name).DrainKey()]; s.Maintenance != "" && !isConfigured {
 			names = append(names, s.Name)
 		}
 	}
@@ -55,9 +55,10 @@ func idleDrains(members []*agent.Member) (checks []doctor.Check) {
 	var texts []string
 	for _, m := range members {
 		before := len(texts)
-		for _, key := range slices.Sorted(maps.Keys(m.Tags)) {
-			name, isDrain := strings.CutPrefix(key, drainPrefix)
-			if _, isUp := m.Tags["port_"+name]; isDrain && isUp && m.Status == agent.StatusAlive {
+		tags := config.ServiceTags(m.Tags)
+		for _, name := range tags.Drains() {
+			if tags.Service(name).HasIdleDrain() && m.Status == agent.StatusAlive {
+				key := config.ServiceName(name).DrainKey()
 				texts = append(texts, fmt.Sprintf("%s on %s", journal.QuoteUnprintable(key), journal.QuoteUnprintable(m.Name)))
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"serf/agent/config"
 	"serf/agent/doctor"
 	"serf/agent/httpapi"
 	"serf/agent/journal"
@@ -51,7 +52,7 @@ func releaseChecks(statuses []run.ReleaseStatus) (checks []doctor.Check) {
 // those that the member announces.
 func versionTagChecks(statuses []run.ReleaseStatus, tags map[string]string) (checks []doctor.Check) {
 	for _, s := range statuses {
-		key := "release_" + s.Service
+		key := config.ServiceName(s.Service).VersionKey()
 		// During an install, the tag follows the version a moment later.
 		if value, isSet := tags[key]; isSet && s.Version != "" && value != s.Version && s.State != "installing" {
 			checks = append(checks, doctor.Check{

@@ -3,16 +3,14 @@ package watch
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
+	"serf/agent/config"
 	"serf/agent/rpc"
 	"serf/cmd/serf/internal/display"
 )
 
-// This file reads services from tags. While the check of a service fails, the tag drain_NAME is set
-// or a run drains it, its agent announces the tag port_NAME as down_NAME. A run adds the tag
-// deploying_NAME.
+// This file describes the services of members that are down or drained.
 
 // outage is a service that is announced as down.
 type outage struct {
@@ -26,27 +24,15 @@ var outageStates = []string{"down", "deploying", "drained"}
 
 // outages returns the services that are down on m, sorted by name. It has none unless it is alive.
 func outages(m rpc.Member) (list []outage) {
-	for key, value := range m.Tags {
-		name, isDown := strings.CutPrefix(key, "down_")
-		if !isDown || m.Status != "alive" || m.Tags["port_"+name] != "" {
-			continue
-		}
-		if _, err := strconv.ParseUint(value, 10, 16); err == nil {
-			list = append(list, newOutage(name, m.Tags))
+	if m.Status != "alive" {
+		return nil
+	}
+	for _, s := range config.ServiceTags(m.Tags).Services() {
+		if s.IsOut() {
+			list = append(list, outage{s.Name, string(s.State), s.Reason})
 		}
 	}
-	slices.SortFunc(list, func(a, b outage) int { return strings.Compare(a.name, b.name) })
 	return list
-}
-
-func newOutage(name string, tags map[string]string) outage {
-	if reason, isSet := tags["drain_"+name]; isSet {
-		return outage{name, "drained", reason}
-	}
-	if _, isSet := tags["deploying_"+name]; isSet {
-		return outage{name, "deploying", ""}
-	}
-	return outage{name, "down", ""}
 }
 
 // text returns "http drained: disk", "http deploying", or the name of the service followed by verb.
@@ -84,9 +70,9 @@ func (t *transition) serviceChanges() (texts []string, before, after map[string]
 	before, after = maps.Clone(t.before.Tags), maps.Clone(t.after.Tags)
 	add := func(name, text string) {
 		texts = append(texts, text)
-		for _, prefix := range []string{"port_", "down_", "drain_", "deploying_"} {
-			delete(before, prefix+name)
-			delete(after, prefix+name)
+		for _, key := range config.ServiceName(name).StateKeys() {
+			delete(before, key)
+			delete(after, key)
 		}
 	}
 	old := outages(t.before)
@@ -96,7 +82,7 @@ func (t *transition) serviceChanges() (texts []string, before, after map[string]
 		}
 	}
 	for _, o := range old {
-		if t.after.Tags["port_"+o.name] != "" {
+		if config.ServiceTags(t.after.Tags).Service(o.name).IsUp() {
 			add(o.name, display.Printable(o.name)+" came back")
 		}
 	}

@@ -1,0 +1,211 @@
+// Package servicetag turns the tags of a member into its services and their states. No other
+// package knows the prefixes of these tags. The web page has a copy of the rules in services.js.
+//
+// Start with [Tags.Service]. The commands reach this package through config.ServiceTags.
+//
+// # Model
+//
+//	port_NAME=PORT          the service is up
+//	down_NAME=PORT          replaces port_NAME while the check fails, and during any drain
+//	drain_NAME=REASON       an operator asks for a drain
+//	deploying_NAME=HANDLER  a run or a release has drained the service
+//	release_NAME=VERSION    the version that "serf release" has installed
+//
+// Only a port makes a service, because users have tags such as down_reason=none or drain_timeout=30.
+// A port is a decimal number up to 65535. Keys are case-sensitive, and NAME is not empty.
+package servicetag
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	// These two have the same length, so that the result of a check never makes the tags too long.
+	portPrefix, downPrefix = "port_", "down_"
+
+	drainPrefix   = "drain_"
+	deployPrefix  = "deploying_"
+	versionPrefix = "release_"
+)
+
+// Name is the name of a service. Its methods return the keys of the tags of that service.
+type Name string
+
+// PortKey returns port_NAME.
+func (n Name) PortKey() string { return portPrefix + string(n) }
+
+// DownKey returns down_NAME.
+func (n Name) DownKey() string { return downPrefix + string(n) }
+
+// DrainKey returns drain_NAME.
+func (n Name) DrainKey() string { return drainPrefix + string(n) }
+
+// DeployKey returns deploying_NAME.
+func (n Name) DeployKey() string { return deployPrefix + string(n) }
+
+// VersionKey returns release_NAME.
+func (n Name) VersionKey() string { return versionPrefix + string(n) }
+
+// StateKeys returns the keys that decide the [State] of the service.
+func (n Name) StateKeys() []string {
+	return []string{n.PortKey(), n.DownKey(), n.DrainKey(), n.DeployKey()}
+}
+
+// CutPortKey returns the NAME in the key port_NAME.
+func CutPortKey(key string) (name string, ok bool) { return cut(key, portPrefix) }
+
+// IsOutKey reports whether key has the form down_NAME, drain_NAME or deploying_NAME.
+func IsOutKey(key string) bool {
+	return strings.HasPrefix(key, downPrefix) || strings.HasPrefix(key, drainPrefix) || strings.HasPrefix(key, deployPrefix)
+}
+
+func cut(key, prefix string) (name string, ok bool) {
+	name, ok = strings.CutPrefix(key, prefix)
+	return name, ok && name != ""
+}
+
+// ParsePort returns the port in the value of a tag. Without one, it returns 0 and false.
+func ParsePort(value string) (port uint16, ok bool) {
+	if value == "" {
+		return 0, false // most members lack a given service, and an error would be allocated for each
+	}
+	n, err := strconv.ParseUint(value, 10, 16)
+	if err != nil {
+		return 0, false
+	}
+	return uint16(n), true
+}
+
+// State is what the tags of a member say about a service.
+type State string
+
+// The states of a service. Users see the texts of the last four.
+const (
+	Absent    State = ""
+	Invalid   State = "invalid" // port_NAME is not a port, so a check of the service is paused
+	Up        State = "up"
+	Down      State = "down" // without a drain
+	Drained   State = "drained"
+	Deploying State = "deploying"
+)
+
+// Service is one service of one member.
+type Service struct {
+	Name  string
+	State State
+	// Port is 0 if there is nothing to connect to. The tag port_worker=0 still shows a service.
+	Port uint16
+
+	// HasDrain reports that the tag drain_NAME is set, whether or not it has an effect.
+	HasDrain bool
+	Reason   string // of that drain; may be empty
+
+	// InDeploy reports that a run or a release has drained the service. An operator may have
+	// drained it too, and the state is then Drained.
+	InDeploy bool
+	Handler  string // of that deploy
+
+	Version string // empty if it is not announced
+}
+
+// IsUp reports whether the state is Up.
+func (s Service) IsUp() bool { return s.State == Up }
+
+// IsOutage reports whether the state is Down, which means that no drain explains it.
+func (s Service) IsOutage() bool { return s.State == Down }
+
+// IsOut reports whether the state is Down, Drained or Deploying.
+func (s Service) IsOut() bool { return s.State == Down || s.State == Drained || s.State == Deploying }
+
+// HasIdleDrain reports whether the member keeps the tag port_NAME in spite of drain_NAME. HashiCorp
+// Serf does that, and so does an agent without a check of the service.
+func (s Service) HasIdleDrain() bool { return s.HasDrain && (s.State == Up || s.State == Invalid) }
+
+// Tags holds the tags of a member.
+type Tags map[string]string
+
+// Service returns the service with the given name. Its state is Absent if t has none.
+func (t Tags) Service(name string) Service {
+	s, n := Service{Name: name}, Name(name)
+	if name == "" {
+		return s
+	}
+	s.Reason, s.HasDrain = t[n.DrainKey()]
+	s.Version = t[n.VersionKey()]
+	value, hasPortKey := t[n.PortKey()]
+	if port, ok := ParsePort(value); ok {
+		// An agent with a check never announces both tags. So down_NAME is a leftover or was set by
+		// hand, and load balancers use the server.
+		s.State, s.Port = Up, port
+		return s
+	}
+	port, isOut := ParsePort(t[n.DownKey()])
+	if !isOut {
+		if hasPortKey {
+			s.State = Invalid
+		}
+		return s
+	}
+	s.Port = port
+	s.Handler, s.InDeploy = t[n.DeployKey()]
+	switch {
+	case s.HasDrain:
+		s.State = Drained // it outlasts a deploy
+	case s.InDeploy:
+		s.State = Deploying
+	default:
+		s.State = Down
+	}
+	return s
+}
+
+// Services returns the services that are up or out, sorted by name.
+func (t Tags) Services() (services []Service) {
+	for _, name := range t.Names() {
+		if s := t.Service(name); s.IsUp() || s.IsOut() {
+			services = append(services, s)
+		}
+	}
+	return services
+}
+
+// Names returns the sorted names in the keys port_NAME and down_NAME, whatever their values. It is
+// meant for filters, whose values are not ports.
+func (t Tags) Names() []string { return t.namesAfter(portPrefix, downPrefix) }
+
+// Drains returns the sorted names in the keys drain_NAME, whether or not they name a service.
+func (t Tags) Drains() []string { return t.namesAfter(drainPrefix) }
+
+func (t Tags) namesAfter(prefixes ...string) (names []string) {
+	for key := range t { //order-free: the names are sorted
+		for _, prefix := range prefixes {
+			if name, ok := cut(key, prefix); ok {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// IsServer reports whether -service=NAME selects the member: port_NAME or down_NAME is not empty.
+//
+// The value need not be a port, because the user has named the service. The command and the member
+// both apply this rule, so it must be the same in all versions of serf.
+func (t Tags) IsServer(name string) bool {
+	return t[Name(name).PortKey()] != "" || t[Name(name).DownKey()] != ""
+}
+
+// AsUp returns the tags that the filters of "serf run -service=NAME" see: port_NAME has the value
+// of down_NAME. A rollback must reach the servers that the last deploy has taken down. t is not
+// changed.
+func (t Tags) AsUp(name string) Tags {
+	if port := t[Name(name).DownKey()]; name != "" && port != "" {
+		t = maps.Clone(t)
+		t[Name(name).PortKey()] = port
+	}
+	return t
+}

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"testing"
+
+	"serf/agent/rpc"
+	"serf/agent/run"
+)
+
+func TestTagOfTheUserIsNotAServiceThatADrainTakesOut(t *testing.T) {
+	list := []run.Member{{Name: "a", Status: "alive", Tags: map[string]string{"port_forwarding": "yes"}}}
+	if got := describeOutage(list, map[string]string{"a": "alive"}, 0); got != "" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestNamedServiceIsSelectedWithAnyValue(t *testing.T) {
+	for tag, want := range map[[2]string]bool{
+		{"port_job", "yes"}: true, {"down_job", "yes"}: true, {"port_job", ""}: false, {"drain_job", "disk"}: false,
+	} {
+		if got := (&selection{service: "job"}).matches(rpc.Member{Tags: map[string]string{tag[0]: tag[1]}}); got != want {
+			t.Errorf("%q: got %v", tag, got)
+		}
+	}
+}
+
+func TestServerWithAMistypedPortWasNotUpBeforeARelease(t *testing.T) {
+	for port, want := range map[string]bool{"80": false, "80,443": true} {
+		a := releaseAdvice{releaseCall: new(releaseCall)}
+		a.request.Service = "http"
+		a.before = serverList{"a": {Status: "alive", Tags: map[string]string{"port_http": port}}}
+		if got := a.wereAllDown(); got != want {
+			t.Errorf("port %q: got %v", port, got)
+		}
+	}
+}
