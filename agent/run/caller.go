@@ -132,7 +132,7 @@ func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l 
 		// A script goes on during a partition, so starts and polls also wait for a failed member.
 		isQuestion := q.Step == stepPrepare || q.Step == stepHealth || q.Step == stepStatus || q.Step == stepCommit
 		isFutile := r.last.Gone || closed == closedMax
-		if r.reply != nil || isQuestion && isFutile {
+		if r.reply != nil || (isQuestion && isFutile) {
 			return r
 		}
 		if q.Seen != nil && q.Seen.State == stateDraining && r.last.Error == release.DetailLeft {

@@ -117,6 +117,7 @@ func newManifest(c *Command) (manifest, ed25519.PrivateKey, error) {
 	_, _ = rand.Read(m.ID) // never fails
 	switch {
 	case err != nil:
+		// There is no key, and that error is returned.
 	case c.Name == "" || len(c.Name) > nameBytesMax:
 		err = fmt.Errorf("the name must have 1 to %d bytes", nameBytesMax)
 	case len(c.Payload) > payloadBytesMax:

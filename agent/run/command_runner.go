@@ -57,7 +57,8 @@ func (r *runner) run(ctx context.Context) error {
 		r.watch = newWatch(r)
 	}
 	var list map[string]Member
-	if r.watch != nil || r.Service != "" && r.List != nil {
+	hasListForService := r.Service != "" && r.List != nil
+	if r.watch != nil || hasListForService {
 		list = r.list()
 	}
 	r.orderTargets(self, list)

@@ -301,6 +301,7 @@ func (t *target) follow(last *reply) *reply {
 	}
 	switch {
 	case last.State == Skipped && r.Drain > 0:
+		// The run was stopped during the drain, so the script has not started. The reply stands.
 	case last.State.isRefusal() && t.cancelled:
 		// The member has rejected the cancel, so its drain goes on.
 		return warnOfStart(&reply{State: Unknown, Detail: last.Detail}, true)
@@ -402,10 +403,12 @@ func (t *target) withoutReply(timeout time.Duration, last relayed) *reply {
 // makes no difference. answer is its reply to a prepare.
 func (t *target) refuseOlder(answer *reply) *reply {
 	r := t.runner
+	if r.Service == "" || answer.Version >= serviceVersion {
+		return nil
+	}
 	wouldRun := answer.State == statePrepared || answer.State == Busy
 	usesChecks := r.Drain > 0 || r.WaitHealthy > 0
 	switch {
-	case r.Service == "" || answer.Version >= serviceVersion:
 	case answer.Detail == detailTagsDiffer && len(servicesDown(t.tags, r.Service)) > 0:
 		// An operator repairs a service that is down. Without -node, the command adds a filter on
 		// port_NAME, but the member now has down_NAME. An older member does not take one for the

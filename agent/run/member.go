@@ -103,10 +103,11 @@ func (in *incoming) key() digest {
 func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 	q, err := decode[request](r.Body)
 	isQuestion := q.Step == stepStatus || q.Step == stepCommit
+	isTooLong := len(q.Keys) > offeredMax || len(q.Payload) > payloadBytesMax
 	switch {
 	case err == nil && (q.Version < firstVersion || q.Version > wireVersion):
 		return refusal(Unsupported, "the member supports only versions %d to %d of serf run", firstVersion, wireVersion)
-	case err != nil || !isQuestion && !q.Run.isValid() || len(q.Keys) > offeredMax || len(q.Payload) > payloadBytesMax:
+	case err != nil || (!isQuestion && !q.Run.isValid()) || isTooLong:
 		return refusal(Unsupported, "the member cannot read the request")
 	case q.Member != s.agent.Name():
 		// A new host has taken the address of a member that is still in the list.
@@ -143,7 +144,8 @@ func (s *Server) noteRefusal(in *incoming, r *reply) *reply {
 			"Run '%s' %x denied from %v: %s", journal.QuoteUnprintable(in.Run.Name), in.Run.ID, in.origin.Addr, r.Detail)
 	}
 	// A command asks a busy member many times, but the run counts once.
-	if r.State == Denied || r.State == NoHandler || r.State == Busy && in.LastAttempt {
+	staysBusy := r.State == Busy && in.LastAttempt
+	if r.State == Denied || r.State == NoHandler || staysBusy {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.counts[r.State]++

@@ -87,7 +87,8 @@ func (l *ledger) finish(r *record, result *reply, now time.Time) {
 // sweep drops results that are too old or too many. It forgets their runs as soon as these cannot
 // start again.
 func (l *ledger) sweep(now time.Time) {
-	for len(l.results) > resultsMax || len(l.results) > 0 && now.Sub(l.results[0].ended) >= resultLifetime {
+	hasExpired := func() bool { return len(l.results) > 0 && now.Sub(l.results[0].ended) >= resultLifetime }
+	for len(l.results) > resultsMax || hasExpired() {
 		l.results[0].reply = nil
 		l.results = slices.Delete(l.results, 0, 1)
 	}

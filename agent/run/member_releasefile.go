@@ -81,6 +81,7 @@ func openReleaseFile(path, node string, log *journal.Journal) *releaseFile {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
+		// A new server has no file until it gets a record.
 	case err != nil:
 		f.damage.Store(new(fmt.Sprintf("cannot use release_file %q: %v", path, err)))
 		log.Printf(journal.Err, component, "Ignoring release_file %q: %v; this server counts as new, and replaces the file when it gets a record", path, err)
@@ -187,7 +188,8 @@ func (s storedService) toState(service string) (release.State, error) {
 			return state, err
 		}
 		sum, err := hex.DecodeString(s.Digest)
-		if err != nil || s.Stamp < 0 || s.Stamp > 0 && len(sum) != len(digest{}) {
+		lacksDigest := s.Stamp > 0 && len(sum) != len(digest{})
+		if err != nil || s.Stamp < 0 || lacksDigest {
 			return state, errors.New("invalid stamp")
 		}
 		state.Installed.Millis = s.Stamp

@@ -272,6 +272,7 @@ func (s *Server) awaitChecks(ctx context.Context, r *record, elapsed time.Durati
 		}
 		switch {
 		case pause(ctx, lookInterval, s.agent.Done()):
+			// The interval has passed, so the loop examines the checks again.
 		case errors.Is(context.Cause(ctx), errReplaced):
 			return Unknown, errReplaced.Error()
 		case ctx.Err() != nil:

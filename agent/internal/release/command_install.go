@@ -26,6 +26,7 @@ func (c *Command) install(now time.Time) {
 		servers := c.names(func(_ Member, t *target) bool { return t.needsUndo })
 		c.stage, c.round, c.rollout = stageUndo, nil, newRollout(servers, c.options)
 	case !c.watch.isConfirmed:
+		// Nothing may be committed before the last look has confirmed the changed servers.
 	case len(c.watch.changed) == 0:
 		c.halt("no server was available")
 	case len(c.options.Canaries) > 0:
@@ -66,11 +67,10 @@ func (c *Command) Passing() {
 
 // Finished passes the result of one of CommandEffects.Start.
 func (c *Command) Finished(now time.Time, server string, r Result) {
-	switch {
-	case r.Outcome != Busy:
-	case c.rollout.isHalted:
+	if r.Outcome == Busy && c.rollout.isHalted {
 		r.Outcome = Skipped
-	default:
+	}
+	if r.Outcome == Busy {
 		willRetry := c.rollout.retry(now, server, c.random)
 		if willRetry {
 			return

@@ -137,7 +137,9 @@ func (c *Command) concludeDryRun(ready []string) {
 	reservesCount := reservesOutnumber(servers)
 	for _, m := range servers {
 		outcome := c.absence(m).Outcome
-		if outcome != Skipped && outcome != InMaintenance || m.isReserve() && reservesCount {
+		isLeftOutOnPurpose := outcome == Skipped || outcome == InMaintenance
+		mayBeListedAgain := m.isReserve() && reservesCount
+		if !isLeftOutOnPurpose || mayBeListedAgain {
 			// The server is unreachable, has refused or may be listed again, and would cause status
 			// 3.
 			c.halt(m.Name + " would not get the release")
@@ -165,7 +167,8 @@ func reservesOutnumber(servers []Member) bool {
 // because a server may have the record all the same, and would pass it on.
 func (c *Command) concludeCommit() {
 	for _, r := range c.round.replies { //order-free: any confirmation counts
-		c.summary.Committed = c.summary.Committed || r.Status != nil && r.Status.Wanted == c.stamp
+		hasRecord := r.Status != nil && r.Status.Wanted == c.stamp
+		c.summary.Committed = c.summary.Committed || hasRecord
 	}
 	if !c.summary.Committed {
 		c.summary.Problem, c.summary.Interrupted = "no server has confirmed the commit", false

@@ -46,7 +46,8 @@ func (c *Command) look(now time.Time) bool {
 		reply, wasAsked := c.round.replies[name]
 		return wasAsked && now.Sub(reply.at) > Freshness
 	})
-	w.isConfirmed = w.lastLooks > 0 && !isStale || w.lastLooks == lastLooksMax
+	hasFreshLastLook := w.lastLooks > 0 && !isStale
+	w.isConfirmed = hasFreshLastLook || w.lastLooks == lastLooksMax
 	c.round = nil
 	return true
 }
@@ -74,23 +75,43 @@ func isExcused(m Member) bool {
 
 // examine handles a reply during a look. It returns false if the server must be asked again.
 func (c *Command) examine(now time.Time, server string, r Reply) (isFinal bool) {
-	m, status := c.members[server], r.Status
-	isOverdue := now.Sub(c.round.began) >= max(contactTimeout, c.options.WaitHealthy)
-	switch {
-	case status != nil && highest(now, status.Highest).After(c.stamp):
+	if r.Status != nil && highest(now, r.Status.Highest).After(c.stamp) {
 		// A rollback has begun, and this command must neither commit nor compete for turns.
 		c.yield()
-	case !slices.Contains(c.watch.changed, server):
-	case status == nil && isExcused(m):
-	case status == nil && m.Presence == HasFailed:
+		return true
+	}
+	if !slices.Contains(c.watch.changed, server) {
+		return true // it was asked only for its highest stamp
+	}
+	isOverdue := now.Sub(c.round.began) >= max(contactTimeout, c.options.WaitHealthy)
+	if r.Status == nil {
+		return c.examineSilence(server, r.Refusal.Detail, isOverdue)
+	}
+	return c.examineStatus(server, r.Status, isOverdue)
+}
+
+// examineSilence is examine for a changed server that has not sent a status. detail says why.
+func (c *Command) examineSilence(server, detail string, isOverdue bool) (isFinal bool) {
+	switch m := c.members[server]; {
+	case isExcused(m):
+		// An operator has taken it out, which says nothing about the release.
+	case m.Presence == HasFailed:
 		// The new version may have crashed the host.
 		c.relapse(server, Unhealthy, DetailFailed)
-	case status == nil && isOverdue:
+	case isOverdue:
 		// A restart of its agent would be over by now, and nothing confirms that it still serves.
-		c.relapse(server, Unknown, r.Refusal.Detail)
-	case status == nil:
+		c.relapse(server, Unknown, detail)
+	default:
 		return false
+	}
+	return true
+}
+
+// examineStatus is examine for a changed server that has sent its status.
+func (c *Command) examineStatus(server string, status *Status, isOverdue bool) (isFinal bool) {
+	switch {
 	case status.Health == Maintenance:
+		// An operator has drained it, and may have stopped the service on purpose.
 	case status.Installed != c.stamp:
 		// The host was restored from a backup, or has lost its file.
 		c.relapse(server, Unknown, detailReplaced)
@@ -103,6 +124,7 @@ func (c *Command) examine(now time.Time, server string, r Reply) (isFinal bool) 
 		// A version that crashes and is restarted in a loop may be up at this moment.
 		c.relapse(server, Unhealthy, "its service was down for a while")
 	case status.Health == Serving:
+		// It still serves the release, so its outcome stays ok.
 	case isOverdue:
 		c.relapse(server, Unhealthy, cmp.Or(status.Problem, "it is "+string(status.Health)))
 	default:

@@ -76,7 +76,7 @@ const versionBytesMax = 128
 
 // CheckVersion returns an error unless version is safe as a file name and as an argument.
 func CheckVersion(version string) error {
-	isAlphanumeric := func(r rune) bool { return 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' }
+	isAlphanumeric := func(r rune) bool { return ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9') }
 	isForbidden := func(r rune) bool { return !isAlphanumeric(r) && !strings.ContainsRune("._+-~:@", r) }
 	switch {
 	case version == Unfinished:

@@ -226,7 +226,7 @@ func (s *Server) Status(now time.Time, passAgeMax time.Duration) Status {
 	status := Status{
 		Wanted: s.state.Record.stamp(), Installed: s.state.Installed, Highest: s.highest(now), Version: s.state.Version,
 		Health: s.health(since), Problem: s.host.Check.Problem, Lapsed: s.uptime.wasDownSince(s.settledAt),
-		Marked: s.state.KeepsTurn || s.job != nil && s.job.isMarked, Behind: s.needsCatchUp(now) && !isAhead,
+		Marked: s.state.KeepsTurn || (s.job != nil && s.job.isMarked), Behind: s.needsCatchUp(now) && !isAhead,
 		RecordError: s.catchUp.obstacle(now), LastError: s.lastError,
 		Failed: s.peers.failed[:min(len(s.peers.failed), namesMax)], Reserves: s.peers.reserves[:min(len(s.peers.reserves), namesMax)],
 		HasLeases: true, History: s.state.History(), Running: s.running(now), Rollback: s.state.Rollback,

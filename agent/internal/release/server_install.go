@@ -137,6 +137,7 @@ func (s *Server) Cancel(now time.Time) {
 func (s *Server) Stop(now time.Time, why string) {
 	switch j := s.job; {
 	case j == nil:
+		// No install is in progress.
 	case j.phase < running:
 		s.giveUp(now, Result{Outcome: Skipped, Detail: why + " before the script started"})
 	case j.phase == checking:

@@ -60,7 +60,8 @@ func (s *State) dropImplausible(now time.Time) {
 // stateToStore returns the state with which the agent must start if it crashes now.
 func (s *Server) stateToStore() State {
 	state, j := s.state, s.job
-	if j == nil || j.phase == concluding || !j.hasRun && j.phase != storing {
+	mayBeHalfInstalled := j != nil && j.phase != concluding && (j.hasRun || j.phase == storing)
+	if !mayBeHalfInstalled {
 		return state
 	}
 	// The script may outlive the agent, or leave a version that no check has confirmed. The next
@@ -104,7 +105,8 @@ type storage struct {
 // next returns wanted if it must be written now, and otherwise nil.
 func (s *storage) next(now time.Time, wanted State) *State {
 	isRetryDue := s.failure != "" && !now.Before(s.retryAt)
-	if s.isWriting || wanted == s.attempted && !isRetryDue {
+	needsWrite := wanted != s.attempted || isRetryDue
+	if s.isWriting || !needsWrite {
 		return nil
 	}
 	s.attempted, s.isWriting = wanted, true

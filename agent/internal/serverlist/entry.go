@@ -87,7 +87,8 @@ func (e *entry) record(failure error) bool {
 // needsCheck reports whether only a check can tell that the server works. A deploy ends its drain
 // by itself, and a load balancer that is cut off would never see that.
 func (e *entry) needsCheck() bool {
-	return e.doubt != "" && (e.Claim == up || e.Claim == deploying && !e.Left)
+	mayHaveReturned := e.Claim == deploying && !e.Left
+	return e.doubt != "" && (e.Claim == up || mayHaveReturned)
 }
 
 // isSick reports whether a check has taken the server out, and not a drain.

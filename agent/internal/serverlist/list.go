@@ -76,6 +76,7 @@ func (l *List) sample(listed []Server, self string) (local *Server) {
 	for _, s := range listed {
 		switch {
 		case l.Unchecked || l.Known[s.Name].doubt != "":
+			// It must not be probed, or it is checked anyway and may really be down.
 		case s.Name == self:
 			local = new(s)
 		default:
@@ -203,28 +204,38 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 		return e.Server, "the member has a new address"
 	}
 
-	// A server that gets sick at the start of a cut cannot announce that. Without a check, it would
-	// get requests for half a minute, until the agent reports it as failed.
-	isUnconfirmed := isCurrent && v.Unanswered && c == up && m.Name != v.Self && !l.Unchecked
-	if isCurrent && !isUnconfirmed || c != e.Claim || addr != e.Addr {
+	doubt := l.doubtAboutClaim(v, m, c)
+	isConfirmed := isCurrent && doubt == ""
+	if isConfirmed || c != e.Claim || addr != e.Addr {
 		e.believe(c)
 	}
-	e.Server, e.Gossip, e.connection = server, m.Addr, v.Connection
-	e.Left = m.hasLeft() || e.Left && !m.isAlive()
-	e.doubt = doubtAbout(m)
-	isLocalOutage := m.Name == v.Self && m.isAlive() && c != up
-	if isCurrent || isLocalOutage {
-		// The local member's own drain or outage is certain even during a cut.
-		e.doubt, e.Seen, e.Needed = "", now, now
-	}
-	if isUnconfirmed {
-		e.doubt = doubtUnanswered
+	e.Server, e.Gossip, e.connection, e.doubt = server, m.Addr, v.Connection, doubt
+	e.Left = m.hasLeft() || (e.Left && !m.isAlive())
+	if isCurrent || doubt == "" {
+		e.Seen, e.Needed = now, now
 	}
 	if l.Unchecked && (v.Trusted || m.isAlive()) {
 		// Without a check, the status decides. A failure in a doubtful view may only be a cut.
 		e.Passes = m.isAlive() && c == up
 	}
 	return server, ""
+}
+
+// doubtAboutClaim returns why the claim c of m may be outdated, or "" if it is current.
+func (l *List) doubtAboutClaim(v View, m Member, c claim) string {
+	isLocal := m.Name == v.Self
+	switch {
+	case isLocal && m.isAlive() && c != up:
+		// The local member's own drain or outage is certain even during a cut.
+		return ""
+	case !m.isAlive() || !v.Trusted:
+		return doubtAbout(m)
+	case v.Unanswered && c == up && !isLocal && !l.Unchecked:
+		// A server that gets sick at the start of a cut cannot announce that. Without a check, it
+		// would get requests for half a minute, until the agent reports it as failed.
+		return doubtUnanswered
+	}
+	return ""
 }
 
 // doubtAbout returns the reason for a member that is not alive in a trusted view.
