@@ -49,6 +49,7 @@ var (
 func withPublicError(err error) error {
 	switch {
 	case err == nil:
+		// There is no error to wrap.
 	case errors.Is(err, membership.ErrBusy), errors.Is(err, swim.ErrBusy), errors.Is(err, eventbus.ErrQueriesFull):
 		return &publicError{err, ErrBusy}
 	case errors.Is(err, membership.ErrStopped):

@@ -77,6 +77,7 @@ func (a *Agent) JoinEach(ctx context.Context, addrs []string, replay bool) (n in
 	n, failures, err = a.join(ctx, addrs, replay)
 	switch {
 	case err != nil || len(addrs) == 0:
+		// The join was aborted or had no address, so it has no result to record.
 	case n > 0 || len(failures) == 0:
 		a.endJoin(addrs, n, failures)
 	default:

@@ -172,7 +172,7 @@ func (l *loop) leaveAfterUpdates(now time.Time, token membership.Token, wait tim
 // loop in each updates.Interval.
 func (l *loop) continueLeave(now time.Time) {
 	leave := l.leave
-	if leave == nil || now.Before(leave.deadline) && l.publishing(now).IsDelivering(now) {
+	if leave == nil || (now.Before(leave.deadline) && l.publishing(now).IsDelivering(now)) {
 		return
 	}
 	l.leave = nil

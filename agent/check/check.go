@@ -53,6 +53,7 @@ func parse(text string) (Check, error) {
 	command, isProgram := strings.CutPrefix(how, "exec:")
 	switch {
 	case how == "tcp":
+		// This check needs only the port in the tag.
 	case strings.HasPrefix(how, "/"):
 		c.path = how
 	case strings.HasPrefix(how, "http://"), strings.HasPrefix(how, "https://"):

@@ -56,7 +56,7 @@ func (c Config) ReadOnlyFiles() []string {
 		{"tags_file", c.TagsFile, "changes of tags (serf tags) will be lost at the next start"},
 		{"release_file", c.ReleaseFile, "releases (serf release) will fail on this host"},
 	} {
-		if f.path == "" || !exists(f.path) && f.key == "keyring_file" {
+		if f.path == "" || (!exists(f.path) && f.key == "keyring_file") {
 			continue
 		}
 		if err := file.CheckReplace(f.path); err != nil {

@@ -28,6 +28,7 @@ func decode(content []byte) (Layer, error) {
 	d := decoder{layer: make(Layer)}
 	switch value := value.(type) {
 	case nil:
+		// A file with only null sets nothing.
 	case map[string]any:
 		d.object("", value)
 	default:
@@ -114,6 +115,7 @@ func (d *decoder) object(prefix string, members map[string]any) {
 func (d *decoder) mdns(members map[string]any) {
 	switch v := popKey(members, "mdns").(type) {
 	case nil:
+		// The object is missing or null, and sets nothing.
 	case map[string]any:
 		d.object("mdns.", v)
 	default:

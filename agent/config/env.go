@@ -214,8 +214,9 @@ func (c Config) EnvWarnings(environ []string) []string {
 // read the variables that begin with SERF_RPC_.
 func (k key) resembles(name string) bool {
 	short := strings.Replace(k.variable(), "_AGENT", "", 1)
-	return strings.EqualFold(name, k.variable()) && !strings.HasPrefix(name, EnvPrefix) ||
-		name == short && name != k.oldEnv && !strings.HasPrefix(name, "SERF_RPC_")
+	hasOtherCase := strings.EqualFold(name, k.variable()) && !strings.HasPrefix(name, EnvPrefix)
+	lacksAgent := name == short && name != k.oldEnv && !strings.HasPrefix(name, "SERF_RPC_")
+	return hasOtherCase || lacksAgent
 }
 
 // envMistake returns what is probably wrong with the text of the variable of k, as

@@ -58,7 +58,7 @@ func FromFlags(lookup func(name string) (any, bool)) (Layer, error) {
 			continue
 		}
 		v, given := lookup(k.flag)
-		if !given || k.kind() == kindDuration && v == "" {
+		if !given || (k.kind() == kindDuration && v == "") {
 			continue
 		}
 		v, err := k.fromFlag(v)

@@ -180,7 +180,8 @@ func (c Config) ignoredValues(files, overrides []Layer) (warnings []string) {
 		inOverride := slices.ContainsFunc(overrides, func(l Layer) bool { return l[k.name] != nil })
 		switch {
 		case !k.isUnset(last):
-		case k.secret || k.secretOf != "" && inOverride:
+			// The last value takes effect, or no layer has the key.
+		case k.secret || (k.secretOf != "" && inOverride):
 			warnings = append(warnings, fmt.Sprintf("ignoring %s because it is empty; check for a variable that is not set, or remove it", k.displayName()))
 		case k.kind() == kindList && effective.Len() > 0:
 			warnings = append(warnings, fmt.Sprintf("ignoring the empty list of %s, because lists are appended; remove the earlier elements where they are set",

@@ -63,7 +63,7 @@ func (k key) isUnset(v any) bool {
 	case string:
 		return v == ""
 	case int:
-		return v == 0 || v < 0 && k.name == "protocol"
+		return v == 0 || (v < 0 && k.name == "protocol")
 	case time.Duration:
 		return v == 0 && !k.zero
 	case []string:
@@ -79,8 +79,9 @@ func switchedOff(files, overrides []Layer) []string {
 	for _, k := range keys {
 		var on, off bool
 		for _, l := range files {
-			v, ok := l[k.name].(bool)
-			on, off = on || v, ok && !v || !ok && off
+			if v, isSet := l[k.name].(bool); isSet {
+				on, off = on || v, !v
+			}
 		}
 		overridden := slices.ContainsFunc(overrides, func(l Layer) bool { return l[k.name] != nil })
 		if on && off && !overridden {

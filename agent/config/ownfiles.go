@@ -55,7 +55,10 @@ func samePlace(a, b string) bool {
 	b, errB := file.Target(b)
 	dirA, nameA := filepath.Split(a)
 	dirB, nameB := filepath.Split(b)
-	return errA == nil && errB == nil && (sameFile(a, b) || nameA == nameB && sameFile(dirA+".", dirB+"."))
+	if errA != nil || errB != nil {
+		return false
+	}
+	return sameFile(a, b) || (nameA == nameB && sameFile(dirA+".", dirB+"."))
 }
 
 // withoutOwnFiles returns inputs without the files of directories that the agent has written.
@@ -78,9 +81,11 @@ func withoutOwnFiles(inputs []configFile, overrides []Layer) (rest []configFile,
 	}
 	for _, f := range inputs {
 		_, hasRole := f.layer["role"] // the usual tag
-		isConfig := len(f.layer) > 1 || len(f.layer) == 1 && !hasRole
-		switch name := keyIn(trusted, f); {
-		case !f.inDir || name == "" || isConfig && name != "tags_file":
+		isConfig := len(f.layer) > 1 || (len(f.layer) == 1 && !hasRole)
+		name := keyIn(trusted, f)
+		isOwn := f.inDir && name != ""
+		switch {
+		case !isOwn || (isConfig && name != "tags_file"):
 			rest = append(rest, f)
 		case isConfig:
 			warnings = append(warnings, fmt.Sprintf("%s is not read as a configuration, because it is the tags file; "+

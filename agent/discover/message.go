@@ -50,7 +50,8 @@ func (s *service) answer(b []byte, from uint16) (answer []byte, toAll bool) {
 	for _, q := range questions {
 		records := without(s.records(q), known)
 		reply.Answers = append(reply.Answers, records...)
-		toAll = toAll || len(records) > 0 && q.Class&unicastBit == 0
+		wantsMulticast := q.Class&unicastBit == 0
+		toAll = toAll || (len(records) > 0 && wantsMulticast)
 	}
 	if len(reply.Answers) == 0 {
 		return nil, false

@@ -44,7 +44,10 @@ const reuseMax = time.Second
 
 // isDue reports whether the index must be built again for the given view.
 func (x *index) isDue(now time.Time, generation uint64) bool {
-	return x == nil || generation > x.generation && now.Sub(x.builtAt) >= min(rebuildFactor*x.took, reuseMax)
+	if x == nil {
+		return true
+	}
+	return generation > x.generation && now.Sub(x.builtAt) >= min(rebuildFactor*x.took, reuseMax)
 }
 
 // indexOf returns the index of a view. seed determines the order of its lists. An answer that is

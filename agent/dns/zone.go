@@ -67,13 +67,13 @@ func (z *zone) answer(q dnsmessage.Question, rest string) answer {
 	if owner, base, ok := cutProtocol(rest); ok {
 		var a answer
 		service, isService := strings.CutPrefix(owner, "_")
-		isService = isService && service != "" || owner == ""
+		isService = (isService && service != "") || owner == ""
 		if isService {
 			a = z.srv(q, service, base)
 		}
 		// The name of a member or the value of a tag can contain a protocol, too.
 		a.exists = a.exists || z.portEnds[owner]
-		if a.exists || isService && !strings.Contains(owner, ".") {
+		if a.exists || (isService && !strings.Contains(owner, ".")) {
 			return a
 		}
 	}

@@ -30,7 +30,8 @@ func (r *run) collect() *evidence {
 		members = r.Agent.Members()
 		for _, m := range members {
 			e.local.alone = e.local.alone && (m.Status != agent.StatusAlive || m.Name == e.local.name)
-			e.local.hasRemote = e.local.hasRemote || !m.Addr.Addr().IsLoopback() && m.Name != e.local.name
+			isRemote := !m.Addr.Addr().IsLoopback() && m.Name != e.local.name
+			e.local.hasRemote = e.local.hasRemote || isRemote
 		}
 		if w := r.Agent.WrongKey(); r.isRecent(w.At, recentlyMax) {
 			e.foreignKey = w.From.Addr().Unmap()

@@ -50,8 +50,12 @@ func (c *conclusion) address() {
 // this one may reply to the source of a ping instead.
 func (c *conclusion) reachesUs(p *peer) bool {
 	l := &c.local
-	return p.small.acked > 0 && (p.view.lists(l.name, l.advertised) || p.settings == nil && p.view != nil || p.seenAs == l.advertised.Addr() ||
-		!p.seenAs.IsValid())
+	if p.small.acked == 0 {
+		return false
+	}
+	hasOnlyAView := p.settings == nil && p.view != nil
+	seesOtherSource := p.seenAs.IsValid() && p.seenAs != l.advertised.Addr()
+	return p.view.lists(l.name, l.advertised) || hasOnlyAView || !seesOtherSource
 }
 
 // impossibleAddress returns what is wrong with the advertised address according to this host alone.
@@ -78,7 +82,8 @@ func (c *conclusion) impossibleAddress() (id, text, remedy string) {
 
 // addressFlag returns the flag that determines the advertised address.
 func (l *local) addressFlag() string {
-	if l.configured || l.bind.Addr() != l.advertised.Addr() && !l.bind.Addr().IsUnspecified() {
+	bindsOtherAddress := l.bind.Addr() != l.advertised.Addr() && !l.bind.Addr().IsUnspecified()
+	if l.configured || bindsOtherAddress {
 		return "-advertise"
 	}
 	return "-bind"
@@ -98,8 +103,9 @@ func (c *conclusion) unreachedAddress() (id, text, remedy string) {
 	ip, port := l.advertised.Addr(), l.bind.Port()
 	p := c.missesUs()
 	isOnLink := func(p *peer) bool { return l.link.network.Contains(p.addr.Addr()) && p.addr != l.advertised }
+	isAloneOnLink := len(c.where(isOnLink)) == 0 && (l.alone || !l.quick)
 	switch {
-	case bridges().MatchString(l.link.name) && (p != nil || len(c.where(isOnLink)) == 0 && (l.alone || !l.quick)):
+	case bridges().MatchString(l.link.name) && (p != nil || isAloneOnLink):
 		remedy = "if the members are on other hosts, set -bind to the address of another interface" + restartsHere
 		if p != nil && p.seenAs.IsValid() && p.seenAs != ip {
 			remedy += fmt.Sprintf(": restart the agent with %s=%v", l.addressFlag(), netip.AddrPortFrom(p.seenAs, port)) + restartsHere
@@ -143,7 +149,9 @@ func (c *conclusion) missesUs() *peer {
 	}
 	for _, p := range c.allPeers() {
 		isSecondAddress := p.status == eventbus.StatusNone && c.knowsUs(p) && p.settings == nil && len(c.members) > 0 && len(c.where((*peer).responds)) == 0
-		if isSecondAddress || p.callback.failsRepeatedly() && p.seenAs != c.local.advertised.Addr() && p.source.acked == 0 && !c.lacksFamily(p) {
+		cannotCallBack := p.callback.failsRepeatedly() && p.seenAs != c.local.advertised.Addr() &&
+			p.source.acked == 0 && !c.lacksFamily(p)
+		if isSecondAddress || cannotCallBack {
 			return p
 		}
 	}

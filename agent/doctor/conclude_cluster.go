@@ -33,6 +33,7 @@ func (c *conclusion) loss() {
 	check := Check{ID: "loss", Result: Warn, Text: "packet loss on the way to members and back: " + shorten(shares) + c.shared(lossy)}
 	switch {
 	case len(measured) == 0:
+		// Without a measurement, neither loss nor its absence is known.
 	case len(lossy) == 0:
 		c.ok("loss", "%d of %d pings were acked", total.acked, total.sent)
 	case c.local.dropped > 0:
@@ -131,6 +132,7 @@ func (c *conclusion) paths() {
 	for _, d := range c.detours {
 		switch {
 		case d.target.small.acked == 0:
+			// The target does not respond to this agent either, so the path is not the suspect.
 		case d.acks > 0:
 			working++
 		case c.isBroken(d):
@@ -142,6 +144,7 @@ func (c *conclusion) paths() {
 	}
 	switch {
 	case c.badAddress:
+		// The finding about the advertised address explains missing acks.
 	case len(broken) > 0:
 		c.add(Warn, "paths", fmt.Sprintf("run serf doctor on %s, which tests that path; if a firewall is the cause, open %d/UDP in both directions between %s and %s",
 			first.helper.inRemedy(), first.target.addr.Port(), first.helper.addr.Addr(), first.target.addr.Addr()),

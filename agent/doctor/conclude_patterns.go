@@ -47,7 +47,9 @@ func (p *peer) downFor() time.Duration {
 func (e *evidence) isSerious(absent []*peer) bool {
 	all := slices.Concat(e.members, e.untested)
 	failed := len(filter(all, func(p *peer) bool { return p.isFailed() && !p.responds() }))
-	return slices.ContainsFunc(absent, func(p *peer) bool { return p.isAlive() || e.isNamed(p) }) || failed > 1 && 4*failed > len(all)
+	isExpected := func(p *peer) bool { return p.isAlive() || e.isNamed(p) }
+	hasLostAQuarter := failed > 1 && 4*failed > len(all)
+	return slices.ContainsFunc(absent, isExpected) || hasLostAQuarter
 }
 
 // lastFailures returns the time between the first and the last failure of members, and the age of
@@ -138,10 +140,11 @@ func (c *conclusion) earlierFailures() {
 	for _, group := range c.together(filter(all, func(p *peer) bool { return p.failures > 0 }), (*peer).sinceFailure) {
 		wasOutage := len(filter(group, func(p *peer) bool { return p.isAlive() && p.failure.Cause == agent.CauseNoResponse })) > 1
 		for _, p := range group {
+			isBackFromOutage := wasOutage && p.isAlive()
 			switch stopped := p.failure.Cause == agent.CauseStopped; {
 			case stopped && p.failures >= flapsMin:
 				crashing = append(crashing, p)
-			case !stopped && (p.failures > 1 || wasOutage && p.isAlive()):
+			case !stopped && (p.failures > 1 || isBackFromOutage):
 				flapping = append(flapping, p)
 			case p.isAlive():
 				harmless = append(harmless, p)

@@ -28,6 +28,7 @@ func (c *conclusion) peers() {
 		case p.stream.mismatch():
 			absent = append(absent, c.mismatch(p))
 		case c.badAddress, p.hasOtherLabel():
+			// The finding about the address or the label explains the results of this member.
 		case !p.responds() && p.stream.unanswered() && c.local.isStarved():
 			unclear = append(unclear, p)
 		case c.isSilent(p):
@@ -162,8 +163,12 @@ func (p *peer) history() string {
 func (c *conclusion) isSilent(p *peer) bool {
 	witnesses, _ := c.witnesses(p)
 	o := p.stream.best()
-	return (o == "" || rank(o) > rank(diag.Refused) && o != diag.Silent && o != diag.Local || p.lacksRoute()) && !p.responds() && !p.heardFrom.IsValid() &&
-		len(witnesses) == 0 && !p.hasStopped() && !sockerr.Prohibited(p.sendErr) && !c.lacksFamily(p) && !swim.SameAddr(p.addr, c.local.advertised)
+	isUnanswered := rank(o) > rank(diag.Refused) && o != diag.Silent && o != diag.Local
+	streamsShowNothing := o == "" || isUnanswered || p.lacksRoute()
+	hasSignOfLife := p.responds() || p.heardFrom.IsValid() || len(witnesses) > 0
+	hasKnownCause := p.hasStopped() || sockerr.Prohibited(p.sendErr) || c.lacksFamily(p) ||
+		swim.SameAddr(p.addr, c.local.advertised)
+	return streamsShowNothing && !hasSignOfLife && !hasKnownCause
 }
 
 // hasStopped reports whether a member is failed because its agent stopped while its host was up.
@@ -175,6 +180,7 @@ func (c *conclusion) absence(p *peer) finding {
 	f, owner := c.unreachable(p), c.sharesAddress(p)
 	switch {
 	case c.lacksFamily(p):
+		// f already names that cause, and no witness changes it.
 	case c.local.SendsLabel && p.stream.best() == diag.Closed && (len(witnesses) > 0 || swim.SameAddr(p.heardFrom, p.addr)):
 		f = finding{remote: true, remedy: fmt.Sprintf("%s; run serf doctor on %s; %s", compareLabels, p.inRemedy(), seeLabels),
 			text: "its agent runs, but closes connections without a reply: possibly it lacks the cluster label that this agent sends, " +
@@ -305,7 +311,11 @@ func (p *peer) lacksRoute() bool {
 // of them cannot send to the other.
 func (c *conclusion) lacksFamily(p *peer) bool {
 	cannot := func(o outcomes) bool { return o.best() == diag.NoRoute || o.best() == diag.Local }
-	return p.addr.Addr().Is4() != c.local.advertised.Addr().Is4() && (cannot(p.stream) || cannot(p.callback) || p.sendErr != nil && p.lacksRoute())
+	if p.addr.Addr().Is4() == c.local.advertised.Addr().Is4() {
+		return false
+	}
+	cannotSendPackets := p.sendErr != nil && p.lacksRoute()
+	return cannot(p.stream) || cannot(p.callback) || cannotSendPackets
 }
 
 func (c *conclusion) otherFamily(p *peer) finding {
@@ -347,6 +357,7 @@ func (c *conclusion) witnesses(p *peer) (witnesses, doubters []*peer) {
 	for _, d := range c.detours {
 		switch {
 		case d.target != p:
+			// This test was about another member.
 		case d.acks > 0:
 			witnesses = append(witnesses, d.helper)
 		case d.nacks >= nacksMin:
@@ -466,7 +477,7 @@ const packetLimitMin = 1000
 // drops long packets first, so they prove a limit of the length only on an otherwise good path.
 func (c *conclusion) lengthProblem(p *peer) finding {
 	f := c.mtuProblem(p)
-	if f.id == "" || p.small.lost() < lostMin && !p.isLate(&c.local) {
+	if f.id == "" || (p.small.lost() < lostMin && !p.isLate(&c.local)) {
 		return f
 	}
 	return finding{id: f.id, result: Warn,
@@ -543,6 +554,7 @@ func (c *conclusion) disagreement(p *peer) finding {
 	join := "if that agent belongs to this cluster: serf join " + journal.ShellWord(p.addr.String())
 	switch {
 	case c.nameTaken, p.small.acked == 0, !p.stream.replied():
+		// A name conflict or a broken path has its own finding, and explains different views.
 	case listed && entry.alive && !swim.SameAddr(entry.addr, l.advertised):
 		return finding{id: "views",
 			text:   fmt.Sprintf("lists the name of this agent at %v: another agent has the name, or this one has just moved", entry.addr),
@@ -610,7 +622,8 @@ func (c *conclusion) mismatch(p *peer) finding {
 func (c *conclusion) foreignGossip() {
 	isSource := func(p *peer) bool { return p.addr.Addr() == c.foreignKey && (p.responds() || p.stream.mismatch()) }
 	isKey := func(check Check) bool { return check.ID == "key" && check.Result == Fail }
-	if !c.foreignKey.IsValid() || slices.ContainsFunc(c.allPeers(), isSource) || c.foreignKey.IsLoopback() && slices.ContainsFunc(c.checks, isKey) {
+	isLocalAndReported := c.foreignKey.IsLoopback() && slices.ContainsFunc(c.checks, isKey)
+	if !c.foreignKey.IsValid() || slices.ContainsFunc(c.allPeers(), isSource) || isLocalAndReported {
 		return
 	}
 	c.add(Warn, "key", fmt.Sprintf("find out what runs on %s; if it is an agent that should be a member, run serf doctor there", c.foreignKey),

@@ -34,7 +34,7 @@ func (c *conclusion) joinAddresses() {
 	stranded := c.local.alone && usable == 0
 	for _, s := range c.seeds {
 		// A list for all hosts may contain this one.
-		isSuspect := own == len(c.seeds) || s.isOwn() && s.isLoopbackName()
+		isSuspect := own == len(c.seeds) || (s.isOwn() && s.isLoopbackName())
 		check := c.seedProblem(s, isSuspect && stranded && len(c.members)+len(c.untested) == 0)
 		if check.Result == Fail && !stranded {
 			check.Result = Warn

@@ -248,7 +248,9 @@ func (o outcomes) replied() bool { return o.count[diag.Replied] > 0 }
 
 // accepted reports whether a stream was accepted.
 func (o outcomes) accepted() bool {
-	return o.best() != "" && rank(o.best()) <= rank(diag.Closed) || o.best() == diag.Silent
+	best := o.best()
+	hasReacted := best != "" && rank(best) <= rank(diag.Closed)
+	return hasReacted || best == diag.Silent
 }
 
 // mismatch reports whether an agent has replied, but does not share the key or label.

@@ -188,7 +188,8 @@ var hostName = sync.OnceValue(func() *regexp.Regexp {
 })
 
 func (r *run) checkName() {
-	if r.Running || r.Agent == nil && r.Node == "" { // the configuration could not be read
+	lacksName := r.Agent == nil && r.Node == "" // the configuration could not be read
+	if r.Running || lacksName {
 		return
 	}
 	name := r.Node

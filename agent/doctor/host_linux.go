@@ -46,7 +46,7 @@ func portOwner(network string, port int) process {
 			// sl local_address rem_address st tx:rx tr:when retrnsmt uid timeout inode
 			fields := strings.Fields(line)
 			const listening = "0A"
-			if len(fields) < 10 || network == "tcp" && fields[3] != listening {
+			if len(fields) < 10 || (network == "tcp" && fields[3] != listening) {
 				continue
 			}
 			_, hex, _ := strings.Cut(fields[1], ":")

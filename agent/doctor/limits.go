@@ -78,7 +78,8 @@ func (r *run) checkMTU() {
 	ip := r.advertised().Addr()
 	links, _ := hostLinks() // conclusion.address reports the error
 	l, ok := links[ip]
-	if !ok || r.Running || r.Agent != nil && !r.options.Quick {
+	isFullTest := r.Agent != nil && !r.options.Quick
+	if !ok || r.Running || isFullTest {
 		return
 	}
 	limit, headers := cmp.Or(r.PacketSizeLimit, packetBytesDefault), 28
@@ -103,6 +104,7 @@ func (r *run) checkTables() {
 	check := func(id, table, setting string, n uint64) {
 		switch limit, ok := readNumber("/sys/" + strings.ReplaceAll(setting, ".", "/")); {
 		case !ok:
+			// The limit is not known, so there is nothing to compare.
 		case n*100 > limit*fullPercent:
 			r.add(Fail, id, "the limit is the sysctl "+setting+"; "+seeResources, "the %s has %d of at most %d entries", table, n, limit)
 		default:

@@ -196,7 +196,7 @@ func (s *survey) step(r *round) (done bool) {
 // isOtherAgent reports whether an agent responds at the address that cannot ack pings for the
 // member. Each of them would only be an error in its log.
 func (t *target) isOtherAgent() bool {
-	return t.stream.mismatch() || t.anyone.replied() && !t.responds()
+	return t.stream.mismatch() || (t.anyone.replied() && !t.responds())
 }
 
 // finish adds the results to e. Members whose brief test has no result count as untested.
@@ -208,6 +208,7 @@ func (s *survey) finish(e *evidence) {
 		t.countPackets(now)
 		switch {
 		case t.name == "":
+			// This is a join address, and not a member.
 		case t.brief && (t.small.acked == 0 || !t.stream.replied()):
 			e.untested = append(e.untested, t.peer)
 		default:
@@ -276,7 +277,8 @@ func (s *survey) lookUp(text string) (seed, []netip.AddrPort) {
 // isOwn reports whether addr is an address of this agent.
 func (l *local) isOwn(addr netip.AddrPort) bool {
 	listens := l.bind.Addr().IsUnspecified() && (addr.Addr().IsLoopback() || l.hasAddr(addr.Addr()))
-	return addr == l.advertised || addr == l.bind || listens && addr.Port() == l.bind.Port()
+	reachesListener := listens && addr.Port() == l.bind.Port()
+	return addr == l.advertised || addr == l.bind || reachesListener
 }
 
 // addAddrs returns the peers at some of the addresses, and adds those that are not targets yet.

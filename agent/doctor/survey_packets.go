@@ -107,10 +107,12 @@ func (r *round) testPackets(t *target) {
 		r.pending = true // the streams find out whether its host is up
 		return
 	}
-	if !reached || !t.brief && (len(t.smallPings) < samplesMin || r.loss) {
+	needsSamples := !t.brief && (len(t.smallPings) < samplesMin || r.loss)
+	if !reached || needsSamples {
 		r.repeat(t, &t.smallPings, every, r.ping(t, 0))
 	}
-	r.pending = r.pending || small.sent < len(t.smallPings) && !t.brief
+	awaitsAcks := small.sent < len(t.smallPings) && !t.brief
+	r.pending = r.pending || awaitsAcks
 	if !reached && small.lost() > 0 && !t.brief {
 		r.repeat(t, &t.sourcePings, every, func(sequence uint32) []byte {
 			return diag.Ping(&swim.Ping{Sequence: sequence, Node: []byte(t.name)}, diag.NoRequest, 0)
@@ -174,7 +176,8 @@ func (r *round) testSizes(t *target, tests *map[int]series, limit, every int, en
 		return true
 	}
 	for _, size := range shorterSizes {
-		if (*tests)[limit].tally(r.now).lost() < 3 || t.brief || size < limit && try(size, 3) {
+		needsShorter := (*tests)[limit].tally(r.now).lost() >= 3 && !t.brief
+		if !needsShorter || (size < limit && try(size, 3)) {
 			break
 		}
 	}
@@ -328,6 +331,7 @@ func (s *survey) onMessage(from netip.AddrPort, at time.Time, message []byte) bo
 func decodeSequence(message []byte) (sequence uint32, ok bool) {
 	switch {
 	case len(message) < 2:
+		// It is too short for a type and a number.
 	case swim.MessageType(message[0]) == swim.TypeAck:
 		m, err := swim.DecodeAck(message)
 		return m.Sequence, err == nil

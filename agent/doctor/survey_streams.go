@@ -41,7 +41,7 @@ type streamTest struct {
 // testStreams opens the next stream of each test of t that has no result yet.
 func (r *round) testStreams(t *target) {
 	interval := streamInterval
-	if t.brief || t.name == "" && !r.local.quick {
+	if t.brief || (t.name == "" && !r.local.quick) {
 		interval = slowStreamInterval
 	}
 	if t.stream.count[diag.Closed] > 0 && !t.stream.replied() && t.name != "" && !t.anyone.hasResult() {
@@ -72,13 +72,17 @@ func (r *round) testStreams(t *target) {
 // may be restarting.
 func (o outcomes) hasResult() bool {
 	best := o.best()
-	return o.replied() || o.mismatch() || (best == diag.OtherProtocol || best == diag.Closed) && o.count[best] >= repliesEnough
+	speaksNoGossip := best == diag.OtherProtocol || best == diag.Closed
+	return o.replied() || o.mismatch() || (speaksNoGossip && o.count[best] >= repliesEnough)
 }
 
 // lacksView reports whether the member list of t must be requested. A member that does not list
 // this agent is asked again, because gossip takes some time.
 func (r *round) lacksView(t *target) bool {
-	return t.view == nil || t.name != "" && t.responds() && !t.view.lists(r.local.name, r.local.advertised)
+	if t.view == nil {
+		return true
+	}
+	return t.name != "" && t.responds() && !t.view.lists(r.local.name, r.local.advertised)
 }
 
 // expectsCallback reports whether t would open a stream to this agent. It does so only for members.

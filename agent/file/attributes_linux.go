@@ -42,6 +42,7 @@ func inheritAttributes(path, old string) error {
 		}
 		switch {
 		case err == nil || name != aclAttribute:
+			// The attribute was copied, or its loss takes no access away.
 		case errors.Is(err, unix.ENOSPC):
 			return &fs.PathError{Op: "copy ACL to", Path: path, Err: err}
 		default:

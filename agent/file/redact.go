@@ -21,7 +21,7 @@ func Redact(path string) string {
 	if exists(path) {
 		return path
 	}
-	if isContent(path) || isPassword(path) || isEncoded(path) && !startsInDirectory(path) {
+	if isContent(path) || isPassword(path) || (isEncoded(path) && !startsInDirectory(path)) {
 		return Redacted
 	}
 	return path

@@ -109,7 +109,7 @@ func decodeUTF16(content []byte, order binary.ByteOrder) ([]byte, error) {
 		if utf16.IsSurrogate(r) && len(content) >= 4 {
 			r, size = utf16.DecodeRune(r, rune(order.Uint16(content[2:]))), 4
 		}
-		if utf16.IsSurrogate(r) || r == utf8.RuneError && size == 4 {
+		if utf16.IsSurrogate(r) || (r == utf8.RuneError && size == 4) {
 			return nil, textError(text, "half a character, which is not valid in UTF-16")
 		}
 		if r == 0 {

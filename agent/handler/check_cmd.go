@@ -23,7 +23,7 @@ func checkForCmd(script string) error {
 	if quoted, ok := strings.CutPrefix(script, `"`); ok {
 		program, _, _ = strings.Cut(quoted, `"`)
 		rest = ""
-	} else if strings.ContainsAny(program, cmdSyntax+"/,;=") || !strings.ContainsAny(script, cmdSyntax) && cmdFinds(script) {
+	} else if strings.ContainsAny(program, cmdSyntax+"/,;=") || (!strings.ContainsAny(script, cmdSyntax) && cmdFinds(script)) {
 		return nil
 	}
 	switch {
@@ -45,7 +45,8 @@ func withoutOuterQuotes(script string) string {
 	}
 	quoted, _, _ := strings.Cut(inner, `"`)
 	program, _, hasArguments := strings.Cut(quoted, " ")
-	if quoted == "" || hasArguments && !cmdFinds(quoted) && (!strings.Contains(program, `\`) || cmdFinds(program)) {
+	isCommandLine := hasArguments && !cmdFinds(quoted) && (!strings.Contains(program, `\`) || cmdFinds(program))
+	if quoted == "" || isCommandLine {
 		return inner
 	}
 	return script

@@ -63,7 +63,9 @@ func (d direct) Reserve(s runlink.Script) runlink.Slot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m, q := d.find(s.Name)
-	if m.Handlers != 1 || m.Busy || m.Signed != (s.Signer != "") || h.isExcluded(q) || s.Exclusive && m.Running > 0 {
+	fits := m.Handlers == 1 && m.Signed == (s.Signer != "")
+	lacksExclusiveUse := s.Exclusive && m.Running > 0
+	if !fits || m.Busy || h.isExcluded(q) || lacksExclusiveUse {
 		return nil
 	}
 	if s.Exclusive {

@@ -115,7 +115,7 @@ func (b *environ) addAddress(self *eventbus.Member) {
 // except A-Z, 0-9 and _.
 func variable(tag string) string {
 	return "SERF_TAG_" + strings.Map(func(r rune) rune {
-		if r == '_' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' {
+		if r == '_' || ('A' <= r && r <= 'Z') || ('0' <= r && r <= '9') {
 			return r
 		}
 		return '_'

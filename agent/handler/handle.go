@@ -159,14 +159,17 @@ func (h *Handlers) onNotRun(script string, n int) {
 // bytes that are not UTF-8. Output can contain text from other hosts, which must not control the
 // terminal that shows the log.
 func escapeControl(text string) string {
-	safe := func(r rune) bool { return r == '\n' || r == '\t' || r != utf8.RuneError && !unicode.IsControl(r) }
+	safe := func(r rune) bool {
+		isText := r != utf8.RuneError && !unicode.IsControl(r)
+		return isText || r == '\n' || r == '\t'
+	}
 	if !strings.ContainsFunc(text, func(r rune) bool { return !safe(r) }) {
 		return text
 	}
 	var b strings.Builder
 	for len(text) > 0 {
 		r, size := utf8.DecodeRuneInString(text)
-		if safe(r) || size > 1 && r == utf8.RuneError {
+		if safe(r) || (size > 1 && r == utf8.RuneError) {
 			b.WriteString(text[:size])
 		} else {
 			for _, c := range []byte(text[:size]) {

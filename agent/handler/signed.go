@@ -54,7 +54,8 @@ func parseSigned(filters, script string) (Handler, error) {
 // are special in the namespace patterns of OpenSSH.
 func isSignedName(name string) bool {
 	invalid := func(r rune) bool {
-		return !('a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune(".-_", r))
+		isLetter, isDigit := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z'), '0' <= r && r <= '9'
+		return !isLetter && !isDigit && !strings.ContainsRune(".-_", r)
 	}
 	return name != "" && len(name) <= signedNameBytesMax && !strings.ContainsFunc(name, invalid)
 }

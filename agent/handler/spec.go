@@ -65,7 +65,7 @@ func parse(text string) (Handler, error) {
 	if found && firstSigned(filters) != "" {
 		return parseSigned(filters, script)
 	}
-	if !found || !isFilterList(filters) && isScript(filters) {
+	if !found || (!isFilterList(filters) && isScript(filters)) {
 		filters, script = "", text
 	}
 	if filters == "" {
@@ -130,7 +130,7 @@ func isScript(text string) bool {
 // isVariable reports whether text is the name of a variable in upper case.
 func isVariable(text string) bool {
 	for i, r := range text {
-		letter := r == '_' || 'A' <= r && r <= 'Z'
+		letter := r == '_' || ('A' <= r && r <= 'Z')
 		if !letter && (i == 0 || r < '0' || r > '9') {
 			return false
 		}

@@ -136,7 +136,8 @@ func hasLocalHost(r *http.Request) bool {
 	}
 	// Other hosts know this name too, and reach a proxy under it.
 	want := portOf(connOf(r).LocalAddr().String())
-	return isOwnHostname(host) && (port == want || port == "" && (want == "80" || want == "443"))
+	omitsDefaultPort := port == "" && (want == "80" || want == "443")
+	return isOwnHostname(host) && (port == want || omitsDefaultPort)
 }
 
 // portOf returns the port of an address or a Host header, or "".

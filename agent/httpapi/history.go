@@ -272,7 +272,7 @@ func (h *history) append(r record) {
 	h.next++
 	h.bytes += len(r.text)
 	drop := 0
-	for len(h.records)-drop > historyMax || h.bytes > historyBytesMax && len(h.records)-drop > 1 {
+	for len(h.records)-drop > historyMax || (h.bytes > historyBytesMax && len(h.records)-drop > 1) {
 		h.bytes -= len(h.records[drop].text)
 		drop++
 	}

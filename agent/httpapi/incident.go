@@ -44,7 +44,7 @@ type previousJSON struct {
 // previousOf returns the address and tags of before if those of after differ, and otherwise nil.
 // before may be nil.
 func previousOf(before, after *eventbus.Member) *previousJSON {
-	if before == nil || before.Addr == after.Addr && maps.Equal(before.Tags, after.Tags) {
+	if before == nil || (before.Addr == after.Addr && maps.Equal(before.Tags, after.Tags)) {
 		return nil
 	}
 	return &previousJSON{before.Addr.Addr().String(), before.Addr.Port(), validTags(before.Tags)}

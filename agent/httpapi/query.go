@@ -74,8 +74,9 @@ func (s *Server) collectQuery(w http.ResponseWriter, r *http.Request, q rpc.Answ
 			payloadBytes += len(reply.Payload)
 		}
 		held += len(text)
-		truncated = s.responseBytes.Add(int64(len(text))) > collectedBytesMax ||
-			!isAck && (len(responses) == responsesMax || payloadBytes > responsesBytesMax)
+		collectedBytes := s.responseBytes.Add(int64(len(text)))
+		isResponseBeyondLimit := !isAck && (len(responses) == responsesMax || payloadBytes > responsesBytesMax)
+		truncated = collectedBytes > collectedBytesMax || isResponseBeyondLimit
 		if truncated {
 			break
 		}

@@ -130,7 +130,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, methods []route) 
 	if overloaded {
 		s.counters.overloaded.Add(1)
 	}
-	if p, ok := errors.AsType[*problem](err); overloaded || ok && p.Status == http.StatusTooManyRequests {
+	if p, ok := errors.AsType[*problem](err); overloaded || (ok && p.Status == http.StatusTooManyRequests) {
 		s.cfg.Log.PrintfLimited("http limit", journal.Warn, component, "Rejecting client %s: %v", r.RemoteAddr, err)
 	}
 	writeError(w, err)

@@ -45,7 +45,7 @@ func (s *Server) targets(w http.ResponseWriter, r *http.Request) error {
 	}
 	withLeft := query.Has("status")
 	targets := slices.DeleteFunc(slices.Clone(found.entries), func(e *entry) bool {
-		return e.member.Status == eventbus.StatusLeft && !withLeft || port(e.member) == 0
+		return (e.member.Status == eventbus.StatusLeft && !withLeft) || port(e.member) == 0
 	})
 	isFirst := now.Quality == agent.ViewJoining && len(now.Missing) == 0 && !early
 	if doubt := now.doubt(len(targets)); doubt != nil && !isFirst {

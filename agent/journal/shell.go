@@ -29,7 +29,7 @@ func printfWord(text string) string {
 	var format strings.Builder
 	for i, c := range []byte(text) {
 		switch {
-		case c == 0 || c == '\n' && i == len(text)-1: // dropping it could name another member
+		case c == 0 || (c == '\n' && i == len(text)-1): // dropping it could name another member
 			fmt.Fprintf(&format, `\134%03o`, c)
 		case c < utf8.RuneSelf && (unicode.IsLetter(rune(c)) || unicode.IsDigit(rune(c))):
 			format.WriteByte(c)

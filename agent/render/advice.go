@@ -100,6 +100,7 @@ func parseQuery(text string, options []string) (q query, _ error) {
 		case "optional":
 			q.isOptional = true
 		case "passing":
+			// Only working servers are listed in any case.
 		default:
 			return q, fmt.Errorf(`invalid option %q: want "optional", "passing" or none, as in service %q, `+
 				"because only working servers are listed", option, name)

@@ -31,7 +31,7 @@ func newExecutor() *executor { return &executor{results: make(chan execution)} }
 
 // follow starts an execution, unless one is in progress or the last one had the same arguments.
 func (e *executor) follow(ctx context.Context, l *layout, input lists) {
-	if e.isBusy() || l == e.last.layout && maps.EqualFunc(input, e.last.input, list.equal) {
+	if e.isBusy() || (l == e.last.layout && maps.EqualFunc(input, e.last.input, list.equal)) {
 		return
 	}
 	e.last, e.began = execution{layout: l, input: input}, time.Now()

@@ -70,8 +70,9 @@ func isWord(text string) bool { return toWord(text) == text }
 // toWord replaces all but letters, digits, dots and dashes with underscores.
 func toWord(text string) string {
 	return strings.Map(func(r rune) rune {
-		isLetter := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z'
-		if isLetter || '0' <= r && r <= '9' || r == '.' || r == '-' {
+		isLetter := ('a' <= r && r <= 'z') || ('A' <= r && r <= 'Z')
+		isDigit := '0' <= r && r <= '9'
+		if isLetter || isDigit || r == '.' || r == '-' {
 			return r
 		}
 		return '_'

@@ -135,6 +135,7 @@ func (k *keeper) record(o outcome) {
 	isCurrent := k.checker.accept(o)
 	switch {
 	case !isCurrent:
+		// The check is no longer wanted, so its result is outdated.
 	case !o.isSample:
 		changed := k.state.Services[o.service].Record(o.member, o.addr, o.failure)
 		k.isOutdated = k.isOutdated || changed

@@ -164,7 +164,7 @@ func (p *page) checkUnserved() error {
 	replaces := len(p.inFile()) == 0
 	for key, l := range p.input {
 		_, isAsked := p.given[key]
-		replaces = replaces || l.isInFile && !isAsked
+		replaces = replaces || (l.isInFile && !isAsked)
 	}
 	if !replaces {
 		return nil
@@ -194,6 +194,7 @@ func (p *page) services() (services []service, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(p.input)) {
 		switch l := p.input[name]; {
 		case name == membersKey:
+			// This is the list of members, and not a service.
 		case l.isReady && len(l.servers) > 0:
 			services = append(services, service{name})
 		case !l.isInFile && !l.mayBeInFile:

@@ -116,7 +116,8 @@ func (r *reloader) reload(ctx context.Context) error {
 	defer unmark()
 	old, _ := r.settle(ctx) // the command may start the process
 	hasLoaded := r.undecided != nil && old.continues(*r.undecided) && len(old.newSince(*r.undecided)) > 0
-	mayBeLoading := overlaps || old.isLoading || !hasLoaded && !old.continues(r.idle)
+	isKnownIdle := hasLoaded || old.continues(r.idle)
+	mayBeLoading := overlaps || old.isLoading || !isKnownIdle
 	r.idle, r.undecided = processes{}, nil
 	if r.unconfirmed != nil {
 		return r.confirm(ctx, old)
@@ -214,7 +215,7 @@ func (r *reloader) awaitNew(ctx context.Context, old processes) (processes, erro
 		}
 		// A slow load ends after the deadline, and its process still needs the second look.
 		isLate := !time.Now().Before(deadline)
-		needsLook := !isLate || len(found) > 0 && !wasLate
+		needsLook := !isLate || (len(found) > 0 && !wasLate)
 		previous, wasLate = found, isLate
 		if needsLook && sleep(ctx, r.timing.tick) {
 			continue

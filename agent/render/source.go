@@ -127,5 +127,5 @@ func (s *source) close() {
 func isRejection(err error) bool {
 	remote, isRemote := errors.AsType[*rpc.RemoteError](err)
 	_, isWrongCertificate := errors.AsType[*tls.CertificateVerificationError](err)
-	return isWrongCertificate || isRemote && !strings.HasPrefix(remote.Text, "Too many clients")
+	return isWrongCertificate || (isRemote && !strings.HasPrefix(remote.Text, "Too many clients"))
 }

@@ -70,6 +70,7 @@ func (s *survey) note(n parse.Node) {
 func (s *survey) noteEmptyBranch(call *parse.CommandNode, location string) {
 	switch q, isConstant, _ := queryOf(call); {
 	case q.isOptional:
+		// The template expects an empty list, so its {{else}} can run.
 	case isConstant:
 		s.emptyBranches[q.name] = location
 	default:
@@ -90,7 +91,7 @@ func hasSpacingOf(text string, space rune) bool {
 func (s *survey) mistakeIn(n parse.Node, c checks) error {
 	hasServices := s.functions["service"] || s.functions["services"]
 	for _, field := range fieldsOf(n) {
-		if !slices.Contains(fieldNames, field) || field == "Name" && !hasServices {
+		if !slices.Contains(fieldNames, field) || (field == "Name" && !hasServices) {
 			return unknownField(field)
 		}
 	}

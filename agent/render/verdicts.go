@@ -68,12 +68,13 @@ func (v *verdicts) report(log *reporter, s *state, file, next *page, isStuck boo
 		addr, isInFile := inFile[key]
 		_, isInNext := inNext[key]
 		phrase := ""
+		isOmittedByNext := next != nil && !isInNext
 		switch {
 		case file != nil && !d.Listed && !isInFile, d.Listed && isInFile && addr == d.Addr:
 			phrase = phraseOfRule(d.Listed)
 		case !d.Listed && isInFile && (isInNext || isStuck):
 			phrase = staysListed
-		case d.Listed && (isStuck || next != nil && !isInNext):
+		case d.Listed && (isStuck || isOmittedByNext):
 			phrase = wouldBeListed // or the template does not use the service
 		case isStuck:
 			phrase = wouldNotBeListed

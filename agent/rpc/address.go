@@ -37,7 +37,7 @@ func ParseAddress(text string) (network, address string, err error) {
 	if strings.ContainsAny(host, "[]") {
 		return "tcp", text, nil
 	}
-	if ip, err := netip.ParseAddr(host); bad.Err == "missing port in address" || err == nil && ip.Is6() {
+	if ip, err := netip.ParseAddr(host); bad.Err == "missing port in address" || (err == nil && ip.Is6()) {
 		return "tcp", net.JoinHostPort(host, strconv.Itoa(PortDefault)), nil
 	}
 	return "tcp", text, nil // package net explains the error

@@ -376,7 +376,7 @@ func (c *Client) take(h replyHeader) *call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	pending := c.calls[h.Seq]
-	if pending != nil && (pending.records == nil || !pending.replied && h.Error != "") {
+	if pending != nil && (pending.records == nil || (!pending.replied && h.Error != "")) {
 		delete(c.calls, h.Seq)
 		delete(c.calls, pending.ends)
 	}

@@ -226,7 +226,8 @@ func (c *conn) bytesMax() int {
 
 func (c *conn) needsAuth() bool {
 	cfg := &c.server.cfg
-	return (cfg.AuthKey != "" && !cfg.AuthOptional || cfg.AuthRequired) && !c.authed
+	hasMandatoryKey := cfg.AuthKey != "" && !cfg.AuthOptional
+	return (hasMandatoryKey || cfg.AuthRequired) && !c.authed
 }
 
 // checkLogin removes the limits for unauthenticated clients after handshake and auth.

@@ -44,6 +44,7 @@ func (r *records) put(body []byte) (last bool) {
 	defer r.mu.Unlock()
 	switch {
 	case r.ignored:
+		// The caller has stopped reading, so the record is neither queued nor counted.
 	case len(r.queue) >= r.max && !last:
 		r.lost++
 		return false

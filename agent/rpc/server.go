@@ -301,7 +301,10 @@ func (s *Server) reject(nc net.Conn) {
 // configured users.
 func (s *Server) mayConnect(remote net.Addr) bool {
 	p, local := remote.(process)
-	return !local || len(s.cfg.UIDs) == 0 || p.known && slices.Contains(s.cfg.UIDs, p.uid)
+	if !local || len(s.cfg.UIDs) == 0 {
+		return true
+	}
+	return p.known && slices.Contains(s.cfg.UIDs, p.uid)
 }
 
 // evict closes the oldest unauthenticated connection and reports whether there was one.

@@ -59,6 +59,7 @@ func (c *conn) logClose(err error) {
 	var network net.Error
 	switch {
 	case err == io.EOF, err == errHangUp, errors.Is(err, net.ErrClosed), errors.Is(err, io.ErrClosedPipe), errors.Is(err, context.Canceled), c.server.ctx.Err() != nil:
+		// The client or the server has ended the connection on purpose.
 	case errors.Is(err, errLogin), errors.As(err, new(tlsError)) && errors.Is(err, os.ErrDeadlineExceeded):
 		c.server.counters.authTimeouts.Add(1)
 		c.limited("login", journal.Warn, "Closing client %s: %v", c.peer, errLogin)

@@ -62,7 +62,8 @@ func newStructShape(t reflect.Type) *shape {
 	s := &shape{kind: reflect.Struct, fields: make(map[string]*shape)}
 	for _, f := range reflect.VisibleFields(t) {
 		name, options, _ := strings.Cut(cmp.Or(f.Tag.Get("codec"), f.Tag.Get("json")), ",")
-		if !f.IsExported() || name == "-" || f.Anonymous && name == "" {
+		isInlined := f.Anonymous && name == ""
+		if !f.IsExported() || name == "-" || isInlined {
 			continue
 		}
 		name = cmp.Or(name, f.Name)

@@ -37,6 +37,7 @@ func examineAgentLine(args []string) agentLine {
 		args, lastBool = args[1:], ""
 		switch {
 		case hasValue:
+			// The value follows "=" in the same argument.
 		case isBool:
 			value, lastBool = "true", name
 		case len(args) > 0:
@@ -81,8 +82,10 @@ func (l *agentLine) noteSkipped(arg string) string {
 		return ""
 	}
 	on, err := strconv.ParseBool(value)
-	l.validate = l.validate || name == "validate" && (on || err != nil)
-	l.printConfig = l.printConfig || name == "print-config" && (on || err != nil)
+	if on || err != nil {
+		l.validate = l.validate || name == "validate"
+		l.printConfig = l.printConfig || name == "print-config"
+	}
 	return "-" + name
 }
 

@@ -93,7 +93,7 @@ func (k *keyRun) silentMembers() []string {
 // nothing else shows the fault before a member is locked out. They come before the last line, which
 // scripts match. A JSON result has them as fields.
 func (k *keyRun) warn() {
-	if k.warned || k.json && !k.program.interactive() {
+	if k.warned || (k.json && !k.program.interactive()) {
 		return
 	}
 	k.warned = true

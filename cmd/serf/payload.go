@@ -19,7 +19,8 @@ func payloadFileFlag() cli.Flag {
 // payload. Scripts can still do that, as with HashiCorp Serf.
 func (p *program) checkPayload(c *cli.Context, args []string) error {
 	misplaced := misplacedFlag(c, args)
-	if misplaced == "" || !p.interactive() || c.Command.Name != "event" && c.Command.Name != "query" {
+	reachesAll := c.Command.Name == "event" || c.Command.Name == "query"
+	if misplaced == "" || !p.interactive() || !reachesAll {
 		return nil
 	}
 	p.hint(misplaced)

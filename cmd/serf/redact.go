@@ -61,6 +61,7 @@ func redactArguments(set *flag.FlagSet) {
 		name := strings.TrimLeft(dashed, "-")
 		switch {
 		case name == dashed || set.Lookup(name) == nil || !takesSecret(name):
+			// The argument is not a flag for a secret.
 		case hasValue:
 			args[i] = dashed + "=" + hiddenValue
 		case i+1 < len(args):
@@ -102,6 +103,7 @@ func (p *program) noteSecrets(args []string) {
 	for _, v := range p.environ {
 		switch name, value, _ := strings.Cut(v, "="); {
 		case !strings.HasPrefix(name, "SERF_"):
+			// The variable is not meant for serf.
 		case strings.HasSuffix(name, "_RPC_AUTH"):
 			p.hidden.Add(value)
 		case command != "keys" || strings.Contains(name, "_RPC_"):

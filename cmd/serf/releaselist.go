@@ -145,7 +145,8 @@ func newReleaseList(service string, statuses []run.ReleaseStatus) releaseList {
 		server := listedServer{Member: s.Member, Version: s.Version, State: s.State, Error: strings.Join(slices.Compact(errs), "; ")}
 		if !slices.Contains([]string{"left", "unreachable", "unsupported"}, s.State) {
 			// A server that has yet to get the latest record does not know that it is behind.
-			server.Behind = new(s.Behind || s.Stamp < latest.Stamp && s.Version != latest.Wanted)
+			lacksLatest := s.Stamp < latest.Stamp && s.Version != latest.Wanted
+			server.Behind = new(s.Behind || lacksLatest)
 		}
 		list.Servers = append(list.Servers, server)
 	}

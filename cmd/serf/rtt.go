@@ -42,7 +42,7 @@ func (p *program) rtt(c *cli.Context) error {
 	case !all && (len(nodes) == 0 || len(nodes) > 2):
 		return usageFailure("One or two node names must be specified")
 	}
-	if len(nodes) == 0 || len(nodes) == 1 && !all {
+	if len(nodes) == 0 || (len(nodes) == 1 && !all) {
 		stats, err := client.Stats(c.Context)
 		if err != nil {
 			return failure("Error querying agent: %v", err)

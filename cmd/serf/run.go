@@ -158,7 +158,8 @@ func setRunTimes(c *cli.Context, command *run.Command) error {
 		{"healthy-for", &command.HealthyFor, true}, {"drain", &command.Drain, false},
 	} {
 		d := c.Duration(f.name)
-		if d < 0 || d == 0 && !f.mayBeZero && c.IsSet(f.name) {
+		isForbiddenZero := d == 0 && !f.mayBeZero && c.IsSet(f.name)
+		if d < 0 || isForbiddenZero {
 			return failure("Invalid -%s %q: want a positive duration such as 1m.", f.name, d.String())
 		}
 		*f.value = min(d, runTimeMax)
@@ -181,10 +182,11 @@ const runTimeMax = 10 * 365 * 24 * time.Hour
 func parseBatch(c *cli.Context) (size func(members int) int, err error) {
 	digits, isPercent := strings.CutSuffix(c.String("batch"), "%")
 	n, err := strconv.Atoi(digits)
+	isInRange := n >= 1 && (!isPercent || n <= 100)
 	switch {
 	case !c.IsSet("batch") && c.Bool("keep-going"):
 		return nil, failure("-keep-going needs -batch.")
-	case c.IsSet("batch") && (err != nil || n < 1 || isPercent && n > 100):
+	case c.IsSet("batch") && (err != nil || !isInRange):
 		return nil, failure("Invalid -batch %q: want a positive number, or 1%% to 100%%.", c.String("batch"))
 	case isPercent:
 		return func(members int) int { return max(1, members*n/100) }, nil

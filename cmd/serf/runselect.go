@@ -200,6 +200,7 @@ func (p *program) selectMembers(c *cli.Context, client *rpc.Client, s *selection
 	for _, m := range list {
 		switch matches := s.matches(m); {
 		case !matches && !s.matchesIfUp(m):
+			// The user does not expect this member in the run, so it is not named as left out.
 		case s.omitsLeft && m.Status == "left":
 			out.left = append(out.left, m.Name)
 		case !matches:

@@ -88,7 +88,7 @@ func (p *program) watch(c *cli.Context) error {
 // screen returns the terminal of the command, or nil if its output is no terminal or one without
 // control sequences.
 func (p *program) screen() *watch.Terminal {
-	if term := p.getenv("TERM"); term == "dumb" || term == "" && runtime.GOOS != "windows" {
+	if term := p.getenv("TERM"); term == "dumb" || (term == "" && runtime.GOOS != "windows") {
 		return nil
 	}
 	return watch.NewTerminal(p.stdin, unchecked(p.stdout), p.getenv("NO_COLOR") == "")

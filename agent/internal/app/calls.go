@@ -169,7 +169,8 @@ func (p *Calls) next() (c call, ok bool) {
 	if !p.isBulk {
 		p.turn = p.since
 	}
-	p.isBulk = len(p.queue) == 0 || len(p.bulk) > 0 && p.since.Sub(p.turn) < bulkTurn
+	keepsTurn := len(p.bulk) > 0 && p.since.Sub(p.turn) < bulkTurn
+	p.isBulk = len(p.queue) == 0 || keepsTurn
 	if p.isBulk {
 		return p.nextBulk(), true
 	}

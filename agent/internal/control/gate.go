@@ -49,6 +49,7 @@ func (g *Gate) Admit(ctx context.Context, source, token string, onWrong func()) 
 func (g *Gate) find(token string) (Grant, bool) {
 	switch {
 	case token == "":
+		// It must not match an OperatorToken that is not set.
 	case auth.Equal(token, g.OperatorToken):
 		return Grant{Name: "rpc_auth", role: auth.Operator}, true
 	case g.Tokens != nil:

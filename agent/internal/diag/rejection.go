@@ -17,8 +17,8 @@ func IsRejection(err error) bool {
 
 // IsWrongKey reports whether gossip was rejected because of its encryption.
 func IsWrongKey(err error) bool {
-	return errors.Is(err, envelope.ErrNoKey) || errors.Is(err, envelope.ErrEncrypted) ||
-		errors.Is(err, envelope.ErrNotEncrypted) && !errors.Is(err, envelope.ErrType)
+	isPlainGossip := errors.Is(err, envelope.ErrNotEncrypted) && !errors.Is(err, envelope.ErrType)
+	return errors.Is(err, envelope.ErrNoKey) || errors.Is(err, envelope.ErrEncrypted) || isPlainGossip
 }
 
 // IsOtherProtocol reports whether err is typical of a peer with another protocol, which closes the

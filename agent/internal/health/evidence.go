@@ -41,7 +41,7 @@ func (s observations) best(since time.Time, ignored diag.Outcome) (best diag.Out
 	for o, at := range s {
 		isAnswer := o != ignored && o != diag.NoAnswer && o != pinged && o != pingedElsewhere
 		// Clocks can be coarse. The order of the map must not decide between equal times.
-		isLater := at.After(latest) || at.Equal(latest) && o < best
+		isLater := at.After(latest) || (at.Equal(latest) && o < best)
 		if isAnswer && isLater {
 			best, latest = o, at
 		}
@@ -99,6 +99,7 @@ func (e *Evidence) NotePacket(from netip.AddrPort, message []byte) {
 	seen := e.byAddr[netaddr.Unmap(ping.Source)]
 	switch refused := seen[diag.Refused]; {
 	case err != nil || refused.IsZero():
+		// The ping is malformed, or there is no refusal that it could explain.
 	case from.Port() == ping.Source.Port():
 		seen[pinged] = refused
 	default:

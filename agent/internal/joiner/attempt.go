@@ -104,6 +104,7 @@ func (j *joinAttempt) run(ctx context.Context, addrs []string) (n int, failures 
 	}
 	switch {
 	case j.joined > 0:
+		// One success is enough, so the errors of other addresses are only listed.
 	case j.err != nil:
 		return 0, nil, j.err
 	case len(j.tried) == 0:
@@ -228,8 +229,10 @@ func (l *listAttempt) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			l.waiting = nil
 		}
+		isIdle := l.pending == 0 && arrivals == nil
 		// The first addresses are contacted in any case: each list may stand for another group.
-		if (due || l.pending == 0 && arrivals == nil) && (graceEnd == nil || l.started == 0) {
+		mayContact := graceEnd == nil || l.started == 0
+		if (due || isIdle) && mayContact {
 			for _, t := range l.next() {
 				contacts.Go(func() { results <- l.contact(ctx, []membership.JoinTarget{t}) })
 				due = false

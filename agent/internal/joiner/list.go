@@ -214,7 +214,7 @@ var errNoAddresses = errors.New("no addresses")
 func (l *joinList) hint(err error) string {
 	dns, isDNS := errors.AsType[*net.DNSError](err)
 	switch {
-	case l.isLocal() || !isDNS && !errors.Is(err, errNoAddresses):
+	case l.isLocal() || (!isDNS && !errors.Is(err, errNoAddresses)):
 		return ""
 	case mistakeHint(l.text) != "":
 		return mistakeHint(l.text)

@@ -119,6 +119,7 @@ func (l *Link) onBadRequest(conn net.Conn, s *envelope.Scanner, err error) {
 	timeout, isNet := errors.AsType[net.Error](err)
 	switch {
 	case l.ctx.Err() != nil, errors.Is(err, io.EOF):
+		// The agent exits, or the peer has closed without a request, as a port check does.
 	case errors.Is(err, errNonMember):
 		l.fault(&l.errors.nonMemberStreams, from, "non-member", journal.Warn, "closed stream: %v from=%v", err, from)
 	case errors.Is(err, errBudget):

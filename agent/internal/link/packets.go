@@ -152,7 +152,8 @@ func (in *inbox) put(from netip.AddrPort, at time.Time, message []byte) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	b := &in.filling
-	if len(b.messages) >= inboxMessagesMax || len(b.messages) > 0 && len(b.body)+len(message) > inboxBytesMax {
+	lacksBytes := len(b.messages) > 0 && len(b.body)+len(message) > inboxBytesMax
+	if len(b.messages) >= inboxMessagesMax || lacksBytes {
 		return false
 	}
 	b.body = append(b.body, message...)

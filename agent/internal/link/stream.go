@@ -174,6 +174,7 @@ func (l *Link) receive(conn net.Conn, s *envelope.Scanner, peer *nonMember) (in 
 	}
 	switch {
 	case err != nil:
+		// There is no message to decode.
 	case swim.MessageType(message[0]) == swim.TypePushPull:
 		if in.State, err = swim.DecodeState(message); err == nil && len(in.State.Members) > largeMembers {
 			n := int64(len(in.State.Members)) * largeBytes / largeMembers

@@ -129,8 +129,9 @@ func (r Resolver) ask(ctx context.Context, host string) ([]netip.Addr, error) {
 		return nil, fmt.Errorf("lookup %s: %w", host, ctx.Err())
 	}
 	exit, exited := errors.AsType[*exec.ExitError](err)
+	isNotFound := exited && exit.ExitCode() == getentNotFound
 	// The first process of a container reaps all children, so that the status may be missing.
-	if err == nil || errors.Is(err, syscall.ECHILD) || exited && exit.ExitCode() == getentNotFound {
+	if err == nil || errors.Is(err, syscall.ECHILD) || isNotFound {
 		return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}
 	return nil, err

@@ -67,7 +67,7 @@ func (osDisk) Holds(path string, f diskFile, size int64) bool {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 	open, err := f.(*os.File).Stat()
-	return err != nil || os.SameFile(named, open) && named.Size() == size
+	return err != nil || (os.SameFile(named, open) && named.Size() == size)
 }
 
 func (osDisk) SyncDir(path string) error { return file.SyncDir(path) }

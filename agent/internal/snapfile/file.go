@@ -78,7 +78,8 @@ func (f *File) Append(records ...snapshot.Record) {
 	if after > pendingBytesMax {
 		f.pending, f.dropped = f.pending[:0], true
 	}
-	if f.urgent || before == 0 && after > 0 || before < flushBytes && after >= flushBytes {
+	isFirst, reachesFlush := before == 0 && after > 0, before < flushBytes && after >= flushBytes
+	if f.urgent || isFirst || reachesFlush {
 		f.wakeWriter()
 	}
 }

@@ -128,6 +128,7 @@ func (f *File) read(content io.Reader, rejoin bool) (snapshot.Recovered, snapsho
 	f.state, f.size = state, report.Clean
 	switch former := recovered.Node; {
 	case former == "" || former == f.self.Name:
+		// The file names no other member, so its state is used as it is.
 	case f.self.isRenamed(&recovered):
 		f.log.Printf(journal.Warn, "serf", "snapshot: this agent was called %q in its previous run", former)
 		// In this order, the file belongs to this agent wherever a crash truncates it.

@@ -51,7 +51,7 @@ func (f *File) write(now time.Time) error {
 	f.tried = now
 	f.mu.Lock()
 	f.writeErr, f.foundReplaced = err, f.replacedAt
-	f.urgent = f.urgent || urgent && err != nil
+	f.urgent = f.urgent || (urgent && err != nil)
 	f.mu.Unlock()
 	if err == nil {
 		if f.backoff > 0 {
@@ -103,7 +103,8 @@ func (f *File) writeTaken(now time.Time) error {
 	}
 	err := f.writeLines()
 	grown := err == nil && f.grown()
-	if err == nil && !grown || now.Sub(f.repairFailed) < repairInterval {
+	shouldRewrite := err != nil || grown
+	if !shouldRewrite || now.Sub(f.repairFailed) < repairInterval {
 		return err
 	}
 	rewriteErr := f.rewrite(now)

@@ -78,6 +78,7 @@ func checkExclusions(patterns string) error {
 		excluded, negated := strings.CutPrefix(strings.TrimSpace(pattern), "!")
 		switch {
 		case !negated:
+			// The pattern is not an exclusion.
 		case strings.ContainsFunc(pattern, unicode.IsSpace):
 			return fmt.Errorf("%.40q excludes nothing: write namespaces without spaces", pattern)
 		case !mayMatchHandler(excluded) && allPatternsAreForHandlers(patterns):
@@ -90,7 +91,7 @@ func checkExclusions(patterns string) error {
 // mayMatchHandler reports whether pattern begins like the namespace of a handler.
 func mayMatchHandler(pattern string) bool {
 	literal, _, hasWildcard := strings.Cut(strings.ReplaceAll(pattern, "?", "*"), "*")
-	return strings.HasPrefix(literal, "serf:") || hasWildcard && strings.HasPrefix("serf:", literal)
+	return strings.HasPrefix(literal, "serf:") || (hasWildcard && strings.HasPrefix("serf:", literal))
 }
 
 // allPatternsAreForHandlers reports whether the list allows no namespace of another program, as

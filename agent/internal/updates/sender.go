@@ -82,7 +82,7 @@ func (s *Sender) SetMembers(now time.Duration, members []*eventbus.Member) {
 			s.failed[m.Name] = p
 			continue
 		}
-		if failed[m.Name] != nil || former[m.Name] == nil && p.unaware {
+		if failed[m.Name] != nil || (former[m.Name] == nil && p.unaware) {
 			*p = peer{
 				next: p.next, skippedAt: p.skippedAt, unaware: p.unaware,
 				waitingSince: never, window: windowStart, greetUntil: now + retention,
@@ -172,7 +172,8 @@ func (s *Sender) IsDelivering(now time.Duration) bool {
 func (s *Sender) Undelivered(now time.Duration) (n int, members []string) {
 	first := s.queue.next
 	for _, p := range s.peers {
-		if p.next < s.queue.next && (p.role == roleReceiver || p.role == roleUnknown && !p.isStalled(now)) {
+		mayBeReceiver := p.role == roleUnknown && !p.isStalled(now)
+		if p.next < s.queue.next && (p.role == roleReceiver || mayBeReceiver) {
 			first, members = min(first, p.next), append(members, p.member.Name)
 		}
 	}
@@ -330,7 +331,7 @@ func (s *Sender) review(now time.Duration, p *peer) bool {
 	}
 	p.waitingSince = min(p.waitingSince, now)
 	// A new member starts behind the others, and must have time for its first ack.
-	switch late := p.isStalled(now) || p.behind && p.role == roleReceiver; {
+	switch late := p.isStalled(now) || (p.behind && p.role == roleReceiver); {
 	case !late && p.next < s.needed:
 		s.needed, s.slowest = p.next, p.member.Name
 	case late && p.role == roleReceiver:
@@ -353,7 +354,8 @@ func (s *Sender) sendGreetings(now time.Duration, send func(string, []byte)) {
 	for i, sent := 0, 0; i < len(s.peers) && sent < greetingsMax; i++ {
 		s.greeted = (s.greeted + 1) % len(s.peers)
 		p := s.peers[s.greeted]
-		if p.role == roleReceiver || now < p.retryAt || !s.greet && !s.lacks(now, p) {
+		isDue := p.role != roleReceiver && now >= p.retryAt
+		if !isDue || (!s.greet && !s.lacks(now, p)) {
 			continue
 		}
 		p.onGreeting(now)

@@ -43,7 +43,7 @@ func (h *History) Publish(v *membership.View) {
 	h.recent = append(h.recent, v)
 	h.members += len(v.Members)
 	drop := 0
-	for len(h.recent)-drop > historyMax || h.members > membersMax && len(h.recent)-drop > 1 {
+	for len(h.recent)-drop > historyMax || (h.members > membersMax && len(h.recent)-drop > 1) {
 		h.members -= len(h.recent[drop].Members)
 		h.recent[drop] = nil
 		drop++

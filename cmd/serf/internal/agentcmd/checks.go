@@ -29,6 +29,7 @@ func (a *agentProcess) collectCheckMetrics(e *httpapi.Exposition) {
 	for _, s := range a.checks.Statuses() {
 		switch {
 		case s.Maintenance != "":
+			// The service may be stopped on purpose, and must cause no alert.
 		case s.Up:
 			e.Sample(1, "check", s.Name)
 		case s.IsDown():

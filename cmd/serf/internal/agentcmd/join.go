@@ -124,6 +124,7 @@ func (a *agentProcess) retryJoin(ctx context.Context) {
 		case err == nil:
 			a.onJoined(n, c.RetryJoin)
 		case ctx.Err() != nil || a.isLeaving(err):
+			// The attempts were ended on purpose, which is not a failure.
 		case c.RetryMaxAttempts > 0:
 			a.log.Printf(journal.Err, "agent", "maximum retry join attempts made, exiting")
 			a.exhausted <- err

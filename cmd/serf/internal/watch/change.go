@@ -60,6 +60,7 @@ func appendChange(list []change, r record) []change {
 func (c *change) merge(name string) {
 	switch {
 	case slices.Contains(c.names, name):
+		// The member is already named.
 	case len(c.names) == namesMax:
 		c.more++
 	default:

@@ -211,7 +211,8 @@ func (s *state) remember(history []record) {
 		s.history = append(s.history, r)
 		// The log does not have tags, so a service has been down at least since the last update.
 		isOut := len(outages(m.Member)) > 0
-		if known && m.since.Before(r.at) && (r.kind == statusKinds[m.Status] || isOut && r.kind == "member-update") {
+		explainsCondition := r.kind == statusKinds[m.Status] || (isOut && r.kind == "member-update")
+		if known && m.since.Before(r.at) && explainsCondition {
 			m.since, m.earlier = r.at, isOut
 			s.members[r.name] = m
 		}
