@@ -36,20 +36,20 @@ const (
 	cancelsMax = 32
 )
 
-// lane limits concurrent requests.
-type lane chan struct{}
+// semaphore limits concurrent requests.
+type semaphore chan struct{}
 
 // enter waits for room. It returns false if ctx ends first. Otherwise the caller must call leave.
-func (l lane) enter(ctx context.Context) bool {
+func (s semaphore) enter(ctx context.Context) bool {
 	select {
-	case l <- struct{}{}:
+	case s <- struct{}{}:
 		return true
 	case <-ctx.Done():
 		return false
 	}
 }
 
-func (l lane) leave() { <-l }
+func (s semaphore) leave() { <-s }
 
 // caller sends requests through the agent, and repeats them until they have a reply. Commands use
 // it, and so do servers that ask each other about a release.
@@ -57,7 +57,7 @@ type caller struct {
 	relay                   func(ctx context.Context, member string, request []byte) ([]byte, error)
 	abort                   func()                      // ends the run after an error of relay
 	onSilence               func(member, reason string) // called after each poll without a reply
-	starts, others, cancels lane
+	starts, others, cancels semaphore
 	backoffMax              time.Duration
 
 	mu  sync.Mutex
@@ -66,7 +66,7 @@ type caller struct {
 
 func newCaller(relay func(context.Context, string, []byte) ([]byte, error), abort func(), members int) *caller {
 	return &caller{
-		relay: relay, abort: abort, starts: make(lane, startsMax), others: make(lane, othersMax), cancels: make(lane, cancelsMax),
+		relay: relay, abort: abort, starts: make(semaphore, startsMax), others: make(semaphore, othersMax), cancels: make(semaphore, cancelsMax),
 		backoffMax: max(backoffMax, time.Duration(members)*backoffPerMember),
 	}
 }
@@ -100,20 +100,20 @@ type response struct {
 
 // call sends q until it has a reply, the timeout has passed or ctx ends. A prepare, a commit, or a
 // question about health or status also ends if the member is gone, or does not support runs. A poll
-// of a draining member ends if that member has left. Each attempt takes a place in l, which is nil
+// of a draining member ends if that member has left. Each attempt takes a place in limit, which is nil
 // if the caller already has one.
-func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l lane) (r response) {
+func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, limit semaphore) (r response) {
 	var deadline time.Time
 	closed := 0
 	for backoff := backoffMin; ; backoff = min(2*backoff, c.backoffMax) {
-		if l != nil {
-			entered := l.enter(ctx)
+		if limit != nil {
+			entered := limit.enter(ctx)
 			if !entered {
 				return r
 			}
 		}
 		if deadline.IsZero() {
-			// In a large run, the wait for a place in the lane must not count against the member.
+			// In a large run, the wait for the semaphore must not count against the member.
 			deadline = time.Now().Add(timeout)
 		}
 		previous := r.last
@@ -123,8 +123,8 @@ func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, l 
 			// although the agent was too busy to send the request.
 			r.last = previous
 		}
-		if l != nil {
-			l.leave()
+		if limit != nil {
+			limit.leave()
 		}
 		if r.last.Closed {
 			closed++

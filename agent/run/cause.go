@@ -28,7 +28,7 @@ type Cause struct {
 	Interrupted bool // the command has got a signal or an error
 }
 
-// Parts of details from which causeOf derives a cause. Agents of all releases send them, so they
+// Parts of details from which causeOf derives a cause. Agents of all versions send them, so they
 // must not be reworded.
 const (
 	detailLeaving     = "member is leaving"

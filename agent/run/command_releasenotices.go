@@ -85,7 +85,7 @@ func (n *notifier) send(ctx context.Context) {
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	room := make(lane, noticesMax)
+	room := make(semaphore, noticesMax)
 	for _, name := range servers {
 		entered := room.enter(ctx)
 		if !entered {

@@ -93,7 +93,7 @@ func (r *releaser) loop() *release.Summary {
 				r.machine.Interrupt()
 			}
 			input(time.Now())
-		case <-time.After(lookInterval):
+		case <-time.After(pollInterval):
 		}
 	}
 }

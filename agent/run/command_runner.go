@@ -27,7 +27,7 @@ type runner struct {
 	signing  *signing
 	targets  []*target // in the order of their turns
 	watch    *watch    // nil unless the health of members matters after their outcomes
-	gate     gate
+	barrier  drainBarrier
 
 	// Each of these contexts also ends with the one before it.
 	following context.Context // ends when the command no longer waits for scripts
@@ -35,9 +35,9 @@ type runner struct {
 	starting  context.Context // ends when no more scripts may start
 	halt      context.CancelFunc
 
-	mu       sync.Mutex // also serializes the calls of the observer
-	signed   bool
-	released bool // a start has been signed
+	mu            sync.Mutex // also serializes the calls of the observer
+	signed        bool
+	hasAuthorized bool // a start has been signed
 }
 
 // isStrict reports whether a problem on one member stops the others.
@@ -72,7 +72,7 @@ func (r *runner) run(ctx context.Context) error {
 
 	err = cmp.Or(r.caller.failure(), r.signing.failure(), err)
 	// After an early error, such as a wrong passphrase, a list of skipped members is only noise.
-	if err == nil || r.released {
+	if err == nil || r.hasAuthorized {
 		for _, t := range r.targets {
 			r.finish(t, &reply{State: Skipped})
 		}
@@ -193,12 +193,12 @@ func (r *runner) takeTurns(wg *sync.WaitGroup) {
 	if r.Batch > 0 {
 		room = make(chan struct{}, min(r.Batch, len(r.targets)))
 	}
-	r.gate.runner = r
-	r.gate.waiting.Store(int64(len(r.targets) - cap(room)))
+	r.barrier.runner = r
+	r.barrier.waiting.Store(int64(len(r.targets) - cap(room)))
 	for i, t := range r.targets {
 		room <- struct{}{}
 		if i >= cap(room) {
-			r.gate.waiting.Add(-1)
+			r.barrier.waiting.Add(-1)
 		}
 		wg.Go(func() {
 			defer func() { <-room }()
@@ -206,9 +206,9 @@ func (r *runner) takeTurns(wg *sync.WaitGroup) {
 			if t.finished || r.starting.Err() != nil {
 				return
 			}
-			// If the release has crashed on an earlier member, this look halts the run.
-			r.watch.look()
-			result := r.gate.takeTurn(t)
+			// If the release has crashed on an earlier member, this halts the run.
+			r.watch.examineList()
+			result := r.barrier.takeTurn(t)
 			// Members that were never started are reported as skipped at the end of the run.
 			if result.State != Skipped || t.start != nil {
 				r.finish(t, result)
@@ -217,9 +217,10 @@ func (r *runner) takeTurns(wg *sync.WaitGroup) {
 	}
 }
 
-// release returns the signature that lets a member start, or nil if no more scripts may start. It
-// signs nothing and reports stale if the challenge has waited too long for the observer.
-func (r *runner) release(t *target, challenge []byte) (proof []byte, stale bool) {
+// authorizeStart returns the signature that lets a member start, or nil if no more scripts may
+// start. It signs nothing and reports stale if the challenge has waited too long for the
+// observer.
+func (r *runner) authorizeStart(t *target, challenge []byte) (proof []byte, stale bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	select {
@@ -236,7 +237,7 @@ func (r *runner) release(t *target, challenge []byte) (proof []byte, stale bool)
 	if time.Since(t.challenged) > challengeAgeMax {
 		return nil, true
 	}
-	r.released = true
+	r.hasAuthorized = true
 	return ed25519.Sign(r.key, proofMessage(t.startStep(), r.manifest.digest(), t.name, challenge)), false
 }
 

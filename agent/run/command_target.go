@@ -81,8 +81,8 @@ func (t *target) newPrepare() *request {
 }
 
 // prepare sends q. The reply is a refusal, prepared, or skipped if ctx has ended.
-func (t *target) prepare(ctx context.Context, q *request, l lane) *reply {
-	r := t.runner.caller.call(ctx, q, contactTimeout, l)
+func (t *target) prepare(ctx context.Context, q *request, limit semaphore) *reply {
+	r := t.runner.caller.call(ctx, q, contactTimeout, limit)
 	switch {
 	case r.reply == nil && ctx.Err() != nil:
 		// The run has ended, as after Ctrl-C. The member may well be reachable.
@@ -206,7 +206,7 @@ func (t *target) tryStart(last bool) *reply {
 	}
 	defer r.caller.starts.leave()
 	if t.start == nil {
-		answer := t.release(last)
+		answer := t.authorizeStart(last)
 		if t.start == nil {
 			return answer
 		}
@@ -220,8 +220,8 @@ func (t *target) tryStart(last bool) *reply {
 	return answer.reply
 }
 
-// release sets t.start, or returns why the member does not start.
-func (t *target) release(last bool) *reply {
+// authorizeStart sets t.start, or returns why the member does not start.
+func (t *target) authorizeStart(last bool) *reply {
 	r := t.runner
 	q := t.newPrepare()
 	q.LastAttempt, q.Offer = last, true // denied if a reload has made a signature necessary
@@ -234,10 +234,10 @@ func (t *target) release(last bool) *reply {
 	case r.DryRun:
 		return &reply{State: Ready, Detail: "needs no signature"}
 	}
-	proof, stale := r.release(t, answer.Challenge)
+	proof, stale := r.authorizeStart(t, answer.Challenge)
 	if stale {
 		// The output was blocked, as by a pager, and the challenge might expire on its way.
-		return t.release(last)
+		return t.authorizeStart(last)
 	}
 	if proof == nil {
 		return &reply{State: Skipped}

@@ -25,7 +25,7 @@ import (
 //   - all members, at the end of the run.
 
 const (
-	// watchBackoffs is the time between two looks at the list, in units of caller.backoffMax.
+	// watchBackoffs is the time between two examinations, in units of caller.backoffMax.
 	watchBackoffs = 2
 	// gossipDelay is how long the list may still show a service as down after it has passed.
 	gossipDelay = 5 * time.Second
@@ -38,8 +38,8 @@ const (
 type watch struct {
 	runner *runner
 
-	looking lane      // has room for one look
-	looked  time.Time // start of the last look
+	examining  semaphore // has room for one call of examineList
+	examinedAt time.Time // start of the last examination
 
 	healthy map[string]okMember // by name; guarded by runner.mu
 	first   string              // the first that was added; guarded by runner.mu
@@ -53,7 +53,7 @@ type okMember struct {
 }
 
 func newWatch(r *runner) *watch {
-	return &watch{runner: r, looking: make(lane, 1), healthy: make(map[string]okMember)}
+	return &watch{runner: r, examining: make(semaphore, 1), healthy: make(map[string]okMember)}
 }
 
 // add begins to watch a member. The caller holds runner.mu.
@@ -65,7 +65,7 @@ func (w *watch) add(t *target, result Result) {
 	}
 }
 
-// start looks at the list regularly. end stops that, and asks all members for the last time. It
+// start examines the list regularly. end stops that, and asks all members for the last time. It
 // returns an error if all of them seem to be ok, but the run has ended before they were asked.
 func (w *watch) start() (end func() error) {
 	if w == nil {
@@ -75,7 +75,7 @@ func (w *watch) start() (end func() error) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for pause(w.runner.following, watchBackoffs*w.runner.caller.backoffMax, done) {
-			w.look()
+			w.examineList()
 		}
 	})
 	return func() error {
@@ -90,19 +90,20 @@ func (w *watch) start() (end func() error) {
 	}
 }
 
-// look examines the members that have a problem in the list. Concurrent calls share one look.
-func (w *watch) look() {
+// examineList examines the members that have a problem in the list. Concurrent calls share one
+// examination.
+func (w *watch) examineList() {
 	if w == nil {
 		return
 	}
 	called := time.Now()
-	entered := w.looking.enter(w.runner.following)
+	entered := w.examining.enter(w.runner.following)
 	if !entered {
 		return
 	}
-	defer w.looking.leave()
-	if !w.looked.After(called) {
-		w.looked = time.Now()
+	defer w.examining.leave()
+	if !w.examinedAt.After(called) {
+		w.examinedAt = time.Now()
 		w.examineAll(false)
 	}
 }

@@ -20,8 +20,8 @@
 // With Command.WaitHealthy, the member judges its checks after the script (member_health.go), and
 // the command keeps watching the members that were ok (command_watch.go). Command.Service limits
 // both to one service (service.go). A member is not ok if something else may have made its checks
-// pass (member_credit.go). Without WaitHealthy, a batch still waits for drained members to return
-// (command_gate.go).
+// pass (member_othercauses.go). Without WaitHealthy, a batch still waits for drained members to
+// return (command_barrier.go).
 //
 // # Releases
 //

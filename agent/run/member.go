@@ -67,12 +67,12 @@ func (s *Server) SetServices(services runlink.Services) { s.services.Store(&serv
 
 // SetDrain is like SetServices with [check.Monitor.Drain] alone. Runs can then drain only all
 // services together, and other members do not see that as a deploy.
-func (s *Server) SetDrain(drain func(reason string) (release func(), err error)) {
+func (s *Server) SetDrain(drain func(reason string) (endDrain func(), err error)) {
 	s.SetServices(drainFunc(drain))
 }
 
 // drainFunc is the argument of SetDrain. It implements runlink.Services.
-type drainFunc func(reason string) (release func(), err error)
+type drainFunc func(reason string) (endDrain func(), err error)
 
 func (f drainFunc) Drain(handler, _ string) (func(), error) { return f(runlink.DrainReason(handler)) }
 func (drainFunc) Watch(string, time.Duration) func()        { return func() {} }
@@ -189,7 +189,7 @@ func (s *Server) isBusy(in *incoming, now time.Time) bool {
 		return false
 	}
 	// Whatever the concurrency of the handler, checks could not tell the effects of two runs apart.
-	conflicts := func(r *record) bool { return r.credit != nil || in.WaitHealthy > 0 }
+	conflicts := func(r *record) bool { return r.otherCauses != nil || in.WaitHealthy > 0 }
 	return s.scripts.Find(in.Run.Name).Busy || slices.ContainsFunc(s.ledger.inProgress(in.Run.Name), conflicts)
 }
 
@@ -225,7 +225,7 @@ func (s *Server) wait(ctx context.Context, in *incoming, hold time.Duration) *re
 		if !state.State.inProgress() || isNew || left <= 0 || ctx.Err() != nil {
 			return state
 		}
-		pause(ctx, min(left, lookInterval), done)
+		pause(ctx, min(left, pollInterval), done)
 	}
 }
 

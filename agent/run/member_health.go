@@ -70,7 +70,7 @@ func (p *trialPeriod) problem(statuses []check.Status) (problem string) {
 			// A pass from before the end of the script has tested the previous release.
 			problem = fmt.Sprintf("check %s: has not passed since the script ended", c.Name)
 		case !p.passing.IsZero() && c.FailedAt.After(p.passing):
-			// An attempt has timed out, and the next has passed before this look.
+			// An attempt has timed out, and the next has passed since the last poll.
 			problem = fmt.Sprintf("check %s: an attempt has failed", c.Name)
 		}
 	}

@@ -138,7 +138,7 @@ func (s *Server) followInstall(r *record, i *installer, in *install, logStart fu
 			s.finish(r, last)
 			s.mu.Unlock()
 			return
-		case <-time.After(lookInterval):
+		case <-time.After(pollInterval):
 			hasBegun := s.updateInstall(r, i, in)
 			if hasBegun {
 				logStart()
@@ -177,8 +177,8 @@ func (s *Server) updateInstall(r *record, i *installer, in *install) bool {
 // noteInstallScript keeps a run that waits for the checks of the service from being ok because of
 // this script, and notes in c the runs that may make the install ok. The caller calls end when the
 // script has ended.
-func (s *Server) noteInstallScript(script runlink.Script, c *credit) (end func()) {
-	r := &record{id: script.ID, name: releasePrefix + script.Name, service: script.Name, began: time.Now(), credit: c}
+func (s *Server) noteInstallScript(script runlink.Script, c *otherCauses) (end func()) {
+	r := &record{id: script.ID, name: releasePrefix + script.Name, service: script.Name, began: time.Now(), otherCauses: c}
 	r.reply = &reply{State: stateRunning, Signer: script.Signer}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -40,7 +40,7 @@ type installer struct {
 	isVerifying bool
 	install     *install       // of a command; nil while idle, and in a catch-up
 	script      *runningScript // may be nil
-	credit      *credit        // of the last script, once that has ended; otherwise nil
+	otherCauses *otherCauses   // of the last script, once that has ended; otherwise nil
 }
 
 type runningScript struct {
@@ -92,7 +92,7 @@ func (i *installer) step(input func(now time.Time)) {
 func (i *installer) schedule() {
 	interval := idleInterval
 	if i.machine.IsActive() {
-		interval = lookInterval
+		interval = pollInterval
 	}
 	if i.timer == nil {
 		i.timer = time.AfterFunc(interval, func() { i.step(func(time.Time) {}) })
@@ -123,8 +123,8 @@ func (i *installer) observe(now time.Time) {
 			h.Obstacle = "it is drained: " + c.Drain
 		}
 	}
-	if i.credit != nil {
-		h.OtherCause = i.credit.look(checks)
+	if i.otherCauses != nil {
+		h.OtherCause = i.otherCauses.update(checks)
 	}
 	switch err := i.releases.checkSetup(i.service, checks); {
 	case i.view.State != membership.StateAlive:
@@ -211,21 +211,21 @@ func (i *installer) reverify(record *release.Record) {
 func (i *installer) startScript(script release.Script) {
 	ctx, stop := context.WithCancelCause(context.Background())
 	running, install := &runningScript{stop, make(chan struct{})}, i.install
-	i.script, i.credit = running, nil
+	i.script, i.otherCauses = running, nil
 	go func() {
 		defer close(running.done)
 		defer stop(nil)
-		c := new(credit)
+		c := new(otherCauses)
 		failure := i.runScript(ctx, script, install, c)
 		i.step(func(now time.Time) {
-			i.script, i.credit = nil, c
+			i.script, i.otherCauses = nil, c
 			i.machine.ScriptEnded(now, failure)
 		})
 	}()
 }
 
 // runScript returns why the script has failed, or "". in is nil in a catch-up.
-func (i *installer) runScript(ctx context.Context, script release.Script, in *install, c *credit) string {
+func (i *installer) runScript(ctx context.Context, script release.Script, in *install, c *otherCauses) string {
 	if in == nil {
 		in = &install{script: runlink.Script{ID: hex.EncodeToString(script.Record.Stamp.Digest[:idBytes])}}
 	}

@@ -35,11 +35,11 @@ type record struct {
 	isRoutine bool // it is plain and runs regularly, as a monitoring job does
 
 	// Until done is closed. A request to stop scripts has none of these.
-	slot   runlink.Slot
-	stop   context.CancelCauseFunc
-	credit *credit   // nil unless checks decide the outcome
-	began  time.Time // of the script, if it is running
-	polled time.Time // when the last request of its command arrived
+	slot        runlink.Slot
+	stop        context.CancelCauseFunc
+	otherCauses *otherCauses // nil unless checks decide the outcome
+	began       time.Time    // of the script, if it is running
+	polled      time.Time    // when the last request of its command arrived
 }
 
 // isAbandoned reports whether r only waits for checks, and its command no longer asks about that.
@@ -78,7 +78,7 @@ func (l *ledger) isFull(now time.Time) bool {
 
 // finish stores the result of r.
 func (l *ledger) finish(r *record, result *reply, now time.Time) {
-	r.reply, r.ended, r.slot, r.stop, r.credit = result, now, nil, nil, nil
+	r.reply, r.ended, r.slot, r.stop, r.otherCauses = result, now, nil, nil, nil
 	close(r.done)
 	l.results = append(l.results, r)
 	l.sweep(now)
@@ -123,7 +123,7 @@ func (l *ledger) judgedBeside(r *record) (runs []*record) {
 		return nil
 	}
 	for _, other := range append(slices.Collect(maps.Values(l.records)), l.installs...) {
-		isJudged := other.credit != nil && other.reply.State != stateDraining
+		isJudged := other.otherCauses != nil && other.reply.State != stateDraining
 		sharesService := r.service == "" || other.service == "" || r.service == other.service
 		if other != r && isJudged && sharesService {
 			runs = append(runs, other)

@@ -138,7 +138,7 @@ func (s *Server) launch(in *incoming, signer string, expires time.Time) bool {
 	s.ledger.add(in.key(), r)
 	s.logRun(r, "started %s from %v: %s", by, in.origin.Addr, quotePayload(in.Payload))
 	if in.WaitHealthy > 0 {
-		r.credit = new(credit)
+		r.otherCauses = new(otherCauses)
 	}
 	if in.Run.Drain > 0 {
 		r.reply.State = stateDraining
@@ -176,8 +176,8 @@ func (s *Server) logRun(r *record, format string, args ...any) {
 
 // perform takes a run to its outcome. The cause of ctx is why it was stopped.
 func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
-	exit, elapsed, started, release := s.runScript(ctx, r, q.Run.Drain)
-	// The watch begins before the release, so that other members see no outage in between.
+	exit, elapsed, started, endDrain := s.runScript(ctx, r, q.Run.Drain)
+	// The watch begins before the drain ends, so that other members see no outage in between.
 	succeeded := started && exit.Failure == ""
 	switch {
 	case succeeded && q.WaitHealthy > 0:
@@ -188,7 +188,7 @@ func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 	case q.Run.Drain > 0: // a service that works needs only one attempt
 		go s.awaitReturn(r, check.DefaultInterval, s.watchChecks(r.service, returnTimeout))
 	}
-	release()
+	endDrain()
 	result := &reply{State: OK, Detail: exit.Failure, Elapsed: elapsed}
 	if exit.Status >= 0 {
 		result.ExitStatus = &exit.Status
@@ -209,25 +209,25 @@ func (s *Server) perform(ctx context.Context, r *record, q *request) *reply {
 }
 
 // runScript runs the script of r. With a drain time, the services are announced as down from that
-// long before its start until the caller calls release.
-func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) (_ runlink.Exit, elapsed time.Duration, started bool, release func()) {
-	release = func() {}
+// long before its start until the caller calls endDrain.
+func (s *Server) runScript(ctx context.Context, r *record, drain time.Duration) (_ runlink.Exit, elapsed time.Duration, started bool, endDrain func()) {
+	endDrain = func() {}
 	if drain > 0 {
 		end, err := (*s.services.Load()).Drain(r.name, r.service)
 		if err != nil {
-			return runlink.Exit{Failure: "cannot drain: " + err.Error(), Status: -1}, 0, false, release
+			return runlink.Exit{Failure: "cannot drain: " + err.Error(), Status: -1}, 0, false, endDrain
 		}
-		release = end
+		endDrain = end
 		if pause(ctx, drain, s.agent.Done()) {
 			started = s.beginScript(ctx, r)
 		}
 		if !started {
 			why := cmp.Or(context.Cause(ctx), errors.New("the agent has exited"))
-			return runlink.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0, false, release
+			return runlink.Exit{Failure: why.Error() + " before the script started", Status: -1}, 0, false, endDrain
 		}
 	}
 	defer s.noteEnd(r)
-	return r.slot.Run(ctx), time.Since(r.began), true, release
+	return r.slot.Run(ctx), time.Since(r.began), true, endDrain
 }
 
 // watchChecks repeats the checks so often that a service can come up within the timeout.
@@ -245,7 +245,7 @@ func (s *Server) awaitReturn(r *record, timeout time.Duration, end func()) {
 	defer cancel()
 	isInDeploy := func(c check.Status) bool { return c.Deploy != "" }
 	for slices.ContainsFunc(s.checksOf(r.service), isInDeploy) {
-		if !pause(ctx, lookInterval, s.agent.Done()) {
+		if !pause(ctx, pollInterval, s.agent.Done()) {
 			return
 		}
 	}
@@ -267,11 +267,11 @@ func (s *Server) beginScript(ctx context.Context, r *record) bool {
 // awaitChecks returns the outcome of a run whose script has succeeded after elapsed.
 func (s *Server) awaitChecks(ctx context.Context, r *record, elapsed time.Duration, p *trialPeriod) (Outcome, string) {
 	for {
-		if state, detail := s.lookAtChecks(r, elapsed, p); state != stateChecking {
+		if state, detail := s.judgeChecks(r, elapsed, p); state != stateChecking {
 			return state, detail
 		}
 		switch {
-		case pause(ctx, lookInterval, s.agent.Done()):
+		case pause(ctx, pollInterval, s.agent.Done()):
 			// The interval has passed, so the loop examines the checks again.
 		case errors.Is(context.Cause(ctx), errReplaced):
 			return Unknown, errReplaced.Error()
@@ -283,12 +283,12 @@ func (s *Server) awaitChecks(ctx context.Context, r *record, elapsed time.Durati
 	}
 }
 
-// lookAtChecks returns the outcome of r. Or it returns stateChecking, and makes that its state.
-func (s *Server) lookAtChecks(r *record, elapsed time.Duration, p *trialPeriod) (Outcome, string) {
+// judgeChecks returns the outcome of r. Or it returns stateChecking, and makes that its state.
+func (s *Server) judgeChecks(r *record, elapsed time.Duration, p *trialPeriod) (Outcome, string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	statuses := s.checksOf(r.service)
-	doubt := r.credit.look(statuses)
+	doubt := r.otherCauses.update(statuses)
 	state, detail := p.judge(statuses, time.Now())
 	switch {
 	case doubt != "" && !p.passing.IsZero():

@@ -14,9 +14,9 @@ const (
 	holdMax = 5 * time.Second
 	// returnTimeout is how long a drained service may take to come back without -wait-healthy.
 	returnTimeout = time.Minute
-	// lookInterval is the time between two looks at the output, the results of the checks, or the
+	// pollInterval is the time between two polls of the output, the results of the checks, or the
 	// state machine of a release in progress.
-	lookInterval = 100 * time.Millisecond
+	pollInterval = 100 * time.Millisecond
 )
 
 // pause waits for the duration d. It returns false if ctx ends or done is closed before.

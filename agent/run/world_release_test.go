@@ -82,7 +82,7 @@ func (r *releaseHost) checkStatuses() []check.Status {
 }
 
 func (r *releaseHost) announceTags() {
-	for last := ""; pause(context.Background(), lookInterval, r.agent.Done()); {
+	for last := ""; pause(context.Background(), pollInterval, r.agent.Done()); {
 		key := "port_http"
 		if r.isDrained() || !r.checkStatuses()[0].Up {
 			key = "down_http"

@@ -15,11 +15,11 @@ var errInterrupted = errors.New("interrupted")
 func (p *program) interruptible(ctx context.Context) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	signals := p.signals
-	release := func() {}
+	stopNotify := func() {}
 	if signals == nil {
 		c := make(chan os.Signal, 1)
 		signal.Notify(c, os.Interrupt)
-		signals, release = c, func() { signal.Stop(c) }
+		signals, stopNotify = c, func() { signal.Stop(c) }
 	}
 	gone := readerGone(p.stdout)
 	ended := make(chan struct{})
@@ -35,7 +35,7 @@ func (p *program) interruptible(ctx context.Context) (_ context.Context, stop fu
 	}()
 	return ctx, func() {
 		cancel(nil)
-		release()
+		stopNotify()
 		<-ended
 	}
 }

@@ -148,9 +148,9 @@ const (
 	earlierDoubt = "it runs an earlier release, and cannot check whether other agents know failed members"
 )
 
-// earlierRelease matches the versions of the agents that do not ask other members which ones have
+// earlierVersion matches the versions of the agents that do not ask other members which ones have
 // failed. Nothing else in their replies shows that. Later versions have a time after the date.
-var earlierRelease = sync.OnceValue(func() *regexp.Regexp {
+var earlierVersion = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^0\.11\.0-dev(\.\d{8}\+g\w+)?$`)
 })
 
@@ -164,7 +164,7 @@ func (k *keyRun) checkNoFailedMember(risk string) error {
 	view := stats["view"] // HashiCorp Serf lacks it
 	if build := stats["rpc"]["build"]; view == nil {
 		k.doubt = uncheckedDoubt
-	} else if build != version && earlierRelease().MatchString(build) {
+	} else if build != version && earlierVersion().MatchString(build) {
 		k.doubt = earlierDoubt
 	}
 	if k.partial {

@@ -235,7 +235,7 @@ func (k *keyRun) ask(a keyAction, key string) (result rpc.KeyResult, err error) 
 		switch {
 		case err == nil || silent <= 0 || result.NumErr > 0:
 			return result, err
-		// An earlier release ignores the force, and names the silent members instead of proceeding.
+		// An earlier version ignores the force, and names the silent members instead of proceeding.
 		case isRotation && k.force && len(result.Messages) == 0 && (again == k.repeats || k.partial):
 			k.partial = true
 			return result, nil
@@ -252,7 +252,7 @@ var writeFailed = sync.OnceValue(func() *regexp.Regexp {
 })
 
 // olderNotStored returns the sorted members that r.NotStored lacks, because they run HashiCorp Serf
-// or an early release.
+// or an early version.
 func olderNotStored(r rpc.KeyResult) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(r.Messages)), func(name string) bool {
 		return !writeFailed().MatchString(r.Messages[name]) || slices.Contains(r.NotStored, name)

@@ -59,7 +59,7 @@ func withNames(list []string, names ...string) []string {
 }
 
 // readMemberList adds the members that the agent lists as failed or left, and those that it has not
-// reached since its restart. The results of HashiCorp Serf and earlier releases do not name them.
+// reached since its restart. The results of HashiCorp Serf and earlier versions do not name them.
 // It returns the stats of the agent.
 func (k *keyRun) readMemberList() (map[string]map[string]string, error) {
 	members, err := k.client.MembersFiltered(k.ctx, nil, "(failed|left)", "")

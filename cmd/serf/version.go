@@ -74,7 +74,7 @@ func (p *program) versionCommand() *cli.Command {
 	}
 }
 
-// printVersion prints two lines. Install scripts search the first one for "Serf v", as releases of
+// printVersion prints two lines. Install scripts search the first one for "Serf v", as versions of
 // HashiCorp Serf up to 0.8.2 printed it.
 func (p *program) printVersion() {
 	fmt.Fprintf(p.stdout, "Serf v%s\nAgent Protocol: %d (Understands back to: %d)\n",

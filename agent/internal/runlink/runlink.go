@@ -79,9 +79,9 @@ type Slot interface {
 
 // Services controls the checked services of a member. The empty name stands for all of them.
 type Services interface {
-	// Drain announces a service as down, and as in a deploy with handler. After release, it stays
+	// Drain announces a service as down, and as in a deploy with handler. After endDrain, it stays
 	// down until an attempt passes. That counts as a part of the deploy only while it is watched.
-	Drain(handler, service string) (release func(), err error)
+	Drain(handler, service string) (endDrain func(), err error)
 	// Watch repeats the check of a service at least at the given interval, until end is called.
 	Watch(service string, interval time.Duration) (end func())
 }

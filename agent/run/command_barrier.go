@@ -11,9 +11,9 @@ import (
 	"serf/agent/internal/servicetag"
 )
 
-// gate keeps a run with batches from draining a member while the previous member is still down.
-// Otherwise a service that needs 20 s to start would soon be down on all servers.
-type gate struct {
+// drainBarrier keeps a run with batches from draining a member while the previous member is still
+// down. Otherwise a service that needs 20 s to start would soon be down on all servers.
+type drainBarrier struct {
 	runner  *runner
 	waiting atomic.Int64 // members for which the batch has no room yet
 	excused atomic.Bool  // a service was already down, and was not awaited
@@ -25,22 +25,22 @@ type gate struct {
 
 // isNeeded reports whether members have to wait for the drains of other members. With
 // Command.WaitHealthy, the outcome of a member already shows that its services are back.
-func (g *gate) isNeeded() bool {
-	r := g.runner
+func (b *drainBarrier) isNeeded() bool {
+	r := b.runner
 	hasSeveralBatches := r.Batch > 0 && r.Batch < len(r.targets)
 	return hasSeveralBatches && r.Drain > 0 && r.WaitHealthy == 0
 }
 
 // takeTurn runs the script of a member, and returns its outcome when the next member may be
 // drained.
-func (g *gate) takeTurn(t *target) *reply {
-	r := g.runner
-	if !g.isNeeded() {
+func (b *drainBarrier) takeTurn(t *target) *reply {
+	r := b.runner
+	if !b.isNeeded() {
 		return t.takeTurn()
 	}
 	var before map[string]string
 	if r.Service == "" && r.List != nil {
-		before = g.recentList(time.Time{})[t.name].Tags
+		before = b.recentList(time.Time{})[t.name].Tags
 	}
 	result := t.takeTurn()
 	if result.State != OK || r.starting.Err() != nil {
@@ -50,15 +50,15 @@ func (g *gate) takeTurn(t *target) *reply {
 	awaited, excused := chooseAwaited(before, t.working)
 	// No drain follows the last members. But if a service was excused on an earlier member, only
 	// the last members may be able to show that the release breaks this service.
-	isLast, mustProve := g.waiting.Load() == 0, g.excused.Load() && len(awaited) > 0
+	isLast, mustProve := b.waiting.Load() == 0, b.excused.Load() && len(awaited) > 0
 	if isLast && !mustProve {
 		return result
 	}
 	if excused != "" {
-		g.excused.Store(true)
+		b.excused.Store(true)
 		result.Detail = excused + " was already down, and was not awaited"
 	}
-	return g.await(t, result, awaited)
+	return b.await(t, result, awaited)
 }
 
 // chooseAwaited returns the services that must come back after a drain, and the first service that
@@ -85,11 +85,11 @@ func chooseAwaited(listed map[string]string, working []string) (awaited []string
 }
 
 // await returns the outcome of a member whose script has succeeded with the given result.
-func (g *gate) await(t *target, result *reply, awaited []string) *reply {
-	r := g.runner
+func (b *drainBarrier) await(t *target, result *reply, awaited []string) *reply {
+	r := b.runner
 	began, seen := time.Now(), ""
 	for backoff := backoffMin; ; backoff = min(2*backoff, r.caller.backoffMax) {
-		problem := g.problem(t, awaited, began)
+		problem := b.problem(t, awaited, began)
 		switch {
 		case problem == "":
 			return result
@@ -113,8 +113,8 @@ func (g *gate) await(t *target, result *reply, awaited []string) *reply {
 // problem returns why a member is not back, or "". After a short drain, only the member may know
 // that it is down. The list then shows when other members see it again. ended is when the
 // command learned of the end of the script.
-func (g *gate) problem(t *target, awaited []string, ended time.Time) string {
-	r := g.runner
+func (b *drainBarrier) problem(t *target, awaited []string, ended time.Time) string {
+	r := b.runner
 	if t.version >= serviceVersion {
 		q := t.newRequest(stepHealth)
 		q.Challenge, q.Awaited = t.start.Challenge, awaited
@@ -136,7 +136,7 @@ func (g *gate) problem(t *target, awaited []string, ended time.Time) string {
 		// The list is the only evidence, and a copy from before the drain shows the services as up.
 		notBefore = ended
 	}
-	m := g.recentList(notBefore)[t.name]
+	m := b.recentList(notBefore)[t.name]
 	if m.Status != "alive" {
 		return describeStatus(m.Status)
 	}
@@ -148,11 +148,11 @@ func (g *gate) problem(t *target, awaited []string, ended time.Time) string {
 
 // recentList returns a member list that was read at notBefore or later. The members of a batch
 // share the list, because it can be long.
-func (g *gate) recentList(notBefore time.Time) map[string]Member {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.listed.Before(notBefore) || time.Since(g.listed) >= g.runner.caller.backoffMax/4 {
-		g.list, g.listed = g.runner.list(), time.Now()
+func (b *drainBarrier) recentList(notBefore time.Time) map[string]Member {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.listed.Before(notBefore) || time.Since(b.listed) >= b.runner.caller.backoffMax/4 {
+		b.list, b.listed = b.runner.list(), time.Now()
 	}
-	return g.list
+	return b.list
 }

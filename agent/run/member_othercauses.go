@@ -19,29 +19,29 @@ import (
 // detailPassedAfter begins the detail of a run whose checks have passed for another reason.
 const detailPassedAfter = "its checks passed only after "
 
-// credit notes what, besides the script of a run, may have made its checks pass.
-type credit struct {
-	mu sync.Mutex // an installer calls look without Server.mu
+// otherCauses notes what, besides the script of a run, may have made its checks pass.
+type otherCauses struct {
+	mu sync.Mutex // an installer calls update without Server.mu
 
-	ended      time.Time // of the script; zero before that; set under both locks
-	otherCause string    // completes detailPassedAfter; empty if there is none
-	// possibleCause is a run that started after the script, before the checks had a new result. It
-	// becomes otherCause if a check then fails, and is cleared if all checks pass.
-	possibleCause string
-	failing       []string // names of the checks that were failing at the last look
+	ended   time.Time // of the script; zero before that; set under both locks
+	certain string    // completes detailPassedAfter; empty if there is none
+	// possible is a run that started after the script, before the checks had a new result. It
+	// becomes certain if a check then fails, and is cleared if all checks pass.
+	possible string
+	failing  []string // names of the checks that were failing at the last update
 }
 
 // isFailing reports whether the last attempt of a check has failed.
 func isFailing(c check.Status) bool { return c.FailedAt.After(c.PassedAt) }
 
 // hasPassed reports whether all checks have passed since the script ended.
-func (c *credit) hasPassed(statuses []check.Status) bool {
+func (c *otherCauses) hasPassed(statuses []check.Status) bool {
 	return !slices.ContainsFunc(statuses, func(s check.Status) bool { return !s.PassedAt.After(c.ended) })
 }
 
 // noteRun notes that another run, of handler, starts its script. onlyReads means that the other run
 // is probably a monitoring job.
-func (c *credit) noteRun(handler string, statuses []check.Status, onlyReads bool) {
+func (c *otherCauses) noteRun(handler string, statuses []check.Status, onlyReads bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	scriptEnded := !c.ended.IsZero()
@@ -56,58 +56,58 @@ func (c *credit) noteRun(handler string, statuses []check.Status, onlyReads bool
 	cause := describeStart(handler)
 	switch {
 	case slices.ContainsFunc(statuses, mayRepair):
-		c.otherCause = cmp.Or(c.otherCause, cause)
+		c.certain = cmp.Or(c.certain, cause)
 	case scriptEnded && !c.hasPassed(statuses):
-		// The script may have broken the service, but no attempt has shown that yet. look decides.
-		c.possibleCause = cmp.Or(c.possibleCause, cause)
+		// The script may have broken the service, but no attempt has shown that yet. update decides.
+		c.possible = cmp.Or(c.possible, cause)
 	}
 }
 
 // noteEnd notes the end of the script of another run. It may have begun while the checks passed,
 // as a rollback does that waits for a lock.
-func (c *credit) noteEnd(handler string, statuses []check.Status) {
+func (c *otherCauses) noteEnd(handler string, statuses []check.Status) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	isBroken := func(s check.Status) bool { return s.Reason != "" && s.FailedAt.After(c.ended) }
 	if !c.ended.IsZero() && slices.ContainsFunc(statuses, isBroken) {
-		c.otherCause = cmp.Or(c.otherCause, describeStart(handler))
+		c.certain = cmp.Or(c.certain, describeStart(handler))
 	}
 }
 
 func describeStart(handler string) string { return fmt.Sprintf("a run of %s had started", handler) }
 
 // endScript notes the end of the run's own script.
-func (c *credit) endScript() {
+func (c *otherCauses) endScript() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ended = time.Now()
 }
 
-// look follows the checks after the script. It returns why a pass would prove nothing, or "".
-func (c *credit) look(statuses []check.Status) (doubt string) {
+// update follows the checks after the script. It returns why a pass would prove nothing, or "".
+func (c *otherCauses) update(statuses []check.Status) (doubt string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, name := range c.failing {
 		// A reload that removes or weakens a failing check has not repaired the service. A changed
 		// check begins without results.
 		if !slices.ContainsFunc(statuses, func(s check.Status) bool { return s.Name == name && !s.FailedAt.IsZero() }) {
-			c.otherCause = cmp.Or(c.otherCause, fmt.Sprintf("the failing check %s was removed or changed", name))
+			c.certain = cmp.Or(c.certain, fmt.Sprintf("the failing check %s was removed or changed", name))
 		}
 	}
 	c.failing = nil
 	for _, s := range statuses {
 		if isFailing(s) && s.FailedAt.After(c.ended) {
 			c.failing = append(c.failing, s.Name)
-			c.otherCause = cmp.Or(c.otherCause, c.possibleCause)
+			c.certain = cmp.Or(c.certain, c.possible)
 		}
 	}
 	if c.hasPassed(statuses) {
-		c.possibleCause = ""
+		c.possible = ""
 	}
-	if c.otherCause == "" {
+	if c.certain == "" {
 		return ""
 	}
-	return detailPassedAfter + c.otherCause
+	return detailPassedAfter + c.certain
 }
 
 // seemsToRead reports whether r is probably a monitoring job: it needs no signature on a member
@@ -144,7 +144,7 @@ func (s *Server) noteStart(r *record) {
 		r.isRoutine = s.routines.note(r.name, s.checks(), time.Now())
 	}
 	for _, other := range s.ledger.judgedBeside(r) {
-		other.credit.noteRun(r.name, s.checksOf(other.service), seemsToRead(r, other))
+		other.otherCauses.noteRun(r.name, s.checksOf(other.service), seemsToRead(r, other))
 	}
 }
 
@@ -152,8 +152,8 @@ func (s *Server) noteStart(r *record) {
 func (s *Server) noteEnd(r *record) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r.credit != nil {
-		r.credit.endScript()
+	if r.otherCauses != nil {
+		r.otherCauses.endScript()
 	}
 	failsThroughout := func(c check.Status) bool { return isFailing(c) && c.PassedAt.Before(r.began) }
 	for _, other := range s.ledger.judgedBeside(r) {
@@ -161,11 +161,11 @@ func (s *Server) noteEnd(r *record) {
 		// A slow rollback began before the deploy, so noteStart had no deploy to mark.
 		beganFirst := !other.began.Before(r.began)
 		// A job was excused during the script of the deploy, but has outlasted that script.
-		wasExcused := onlyReads && r.began.Before(other.credit.ended)
+		wasExcused := onlyReads && r.began.Before(other.otherCauses.ended)
 		// Either may be the repair of a check that has not passed since r began.
 		if (beganFirst || wasExcused) && slices.ContainsFunc(statuses, failsThroughout) {
-			other.credit.noteRun(r.name, statuses, onlyReads)
+			other.otherCauses.noteRun(r.name, statuses, onlyReads)
 		}
-		other.credit.noteEnd(r.name, statuses)
+		other.otherCauses.noteEnd(r.name, statuses)
 	}
 }
