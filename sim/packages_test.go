@@ -124,7 +124,7 @@ var packages = map[string]struct {
 	"agent/internal/link": {timed, `agent/internal/diag agent/internal/health agent/internal/keystore
 		agent/internal/logtext agent/internal/netaddr agent/internal/views agent/journal eventbus membership swim
 		transport transport/envelope`},
-	"agent/internal/runlink": {timed, "agent/internal/link agent/internal/views agent/journal eventbus swim"},
+	"agent/internal/runlink": {timed, "agent/internal/link agent/internal/release agent/internal/views agent/journal eventbus swim"},
 
 	"agent/internal/app": {timed, `agent/internal/logtext agent/internal/netaddr agent/internal/updates agent/journal
 		eventbus membership swim`},

@@ -72,7 +72,10 @@ func (m *Monitor) drain(d *drain) (release func(), err error) {
 }
 
 // ForRuns returns the argument of run.Server.SetServices. Its methods are for this module only.
-func (m *Monitor) ForRuns() runlink.Services { return forRuns{m} }
+func (m *Monitor) ForRuns() runlink.Services {
+	// The type of the result is a part of the API, but run.OpenReleases needs all of Checks.
+	return runlink.Checks(forRuns{m})
+}
 
 type forRuns struct{ *Monitor }
 

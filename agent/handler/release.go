@@ -18,8 +18,6 @@ const (
 	releasePrefix = releaseKind + ":"
 )
 
-var _ runlink.ReleaseScripts = direct{}
-
 // isReleaseFilter reports whether element is meant as a filter for releases.
 func isReleaseFilter(element string) bool {
 	return element == releaseKind || strings.HasPrefix(element, releasePrefix)

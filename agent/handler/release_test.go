@@ -10,7 +10,7 @@ import (
 	"serf/agent/internal/runlink"
 )
 
-func (w *world) releases() runlink.ReleaseScripts { return w.ForRuns().(runlink.ReleaseScripts) }
+func (w *world) releases() runlink.ReleaseScripts { return w.ForRuns() }
 
 // install runs the handler release:http, and returns its output.
 func (w *world) install() string {

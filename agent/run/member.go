@@ -25,7 +25,8 @@ const component = "agent"
 type Server struct {
 	agent       *agent.Agent
 	network     *runlink.Streams
-	scripts     runlink.Scripts
+	scripts     runlink.RunScripts
+	installs    runlink.ReleaseScripts // for Releases.Serve
 	checks      func() []check.Status
 	log         *journal.Journal
 	issuer      *issuer
@@ -45,10 +46,12 @@ type Server struct {
 // Serve makes a reply to commands until it stops. checks returns the state of its service checks.
 // signersFile is the path of the allowed signers file; without one, no key is allowed.
 func Serve(a *agent.Agent, h *handler.Handlers, checks func() []check.Status, signersFile string, log *journal.Journal) *Server {
-	return serve(a, h.ForRuns(), checks, signersFile, log)
+	s := serve(a, h.ForRuns(), checks, signersFile, log)
+	s.installs = h.ForRuns()
+	return s
 }
 
-func serve(a *agent.Agent, scripts runlink.Scripts, checks func() []check.Status, signersFile string, log *journal.Journal) *Server {
+func serve(a *agent.Agent, scripts runlink.RunScripts, checks func() []check.Status, signersFile string, log *journal.Journal) *Server {
 	s := &Server{
 		agent: a, network: a.ForRuns(), scripts: scripts, checks: checks, log: log, issuer: newIssuer(), routines: routines{},
 		counts: map[Outcome]uint64{OK: 0, Failed: 0, Unhealthy: 0, Denied: 0, NoHandler: 0, Busy: 0},

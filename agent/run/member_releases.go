@@ -22,7 +22,7 @@ const detailNoReleaseFile = "its agent has no release_file"
 // release:SERVICE. Without such a handler it sends nothing. It is safe for concurrent use.
 type Releases struct {
 	file      *releaseFile
-	announcer announcer
+	announcer runlink.Announcer
 
 	// These are set by Serve.
 	server  *Server
@@ -32,16 +32,12 @@ type Releases struct {
 	installers map[string]*installer // by service; they outlive their handlers
 }
 
-// announcer is implemented by the result of [check.Monitor.ForRuns].
-type announcer interface {
-	Announce(service string, a release.Announcement)
-}
-
 // OpenReleases reads the release_file at path, and logs its problems. services are those with a
 // handler. Call it before the agent starts, which must not announce a service that is held.
 func OpenReleases(path, node string, services []string, checks *check.Monitor, log *journal.Journal) *Releases {
+	announcer := checks.ForRuns().(runlink.Checks) // the compiler checks that in ForRuns
 	r := &Releases{
-		file: openReleaseFile(path, node, log), announcer: checks.ForRuns().(announcer), installers: make(map[string]*installer),
+		file: openReleaseFile(path, node, log), announcer: announcer, installers: make(map[string]*installer),
 	}
 	for _, service := range services {
 		r.installers[service] = newInstaller(r, service)
@@ -51,7 +47,7 @@ func OpenReleases(path, node string, services []string, checks *check.Monitor, l
 
 // Serve makes s accept releases, and catch up with them, until its agent stops.
 func (r *Releases) Serve(s *Server) {
-	r.server, r.scripts = s, s.scripts.(runlink.ReleaseScripts)
+	r.server, r.scripts = s, s.installs
 	r.Reload()
 	s.releases.Store(r)
 }

@@ -38,7 +38,7 @@ type world struct {
 	runningMax int
 }
 
-// host is a member with simulated scripts. It implements runlink.Scripts. world.mu guards it.
+// host is a member with simulated scripts. It implements runlink.RunScripts. world.mu guards it.
 type host struct {
 	*Server
 	w        *world

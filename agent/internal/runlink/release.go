@@ -1,12 +1,27 @@
 package runlink
 
-// ReleaseScripts runs the scripts of handlers with the filter release:SERVICE. The Scripts of
-// package handler implement it. The methods of Scripts never match these handlers.
+import "serf/agent/internal/release"
+
+// Announcer announces the drains and versions of "serf release".
+type Announcer interface {
+	// Announce applies a to a service. It may be called before the agent starts.
+	Announce(service string, a release.Announcement)
+}
+
+// Checks is what package check offers to "serf run" and "serf release". Services cannot grow,
+// because programs may pass their own to run.Server.SetServices.
+type Checks interface {
+	Services
+	Announcer
+}
+
+// ReleaseScripts runs the scripts of handlers with the filter release:SERVICE. The methods of
+// RunScripts never match these handlers.
 type ReleaseScripts interface {
 	// ReleaseServices returns the sorted services that have a handler now. A reload changes them.
 	ReleaseServices() []string
-	// ReserveRelease is like Scripts.Reserve. s.Name is the service, and s.Payload the version. It
-	// returns nil if there is no such handler, or the agent exits. It does not limit concurrent
+	// ReserveRelease is like RunScripts.Reserve. s.Name is the service, and s.Payload the version.
+	// It returns nil if there is no such handler, or the agent exits. It does not limit concurrent
 	// scripts: the caller runs one for each service at a time.
 	ReserveRelease(s Script) Slot
 	// CheckRelease returns an error if the script for service does not seem to be able to start.

@@ -53,8 +53,14 @@ func Urgent(ctx context.Context) context.Context { return context.WithValue(ctx,
 
 func isUrgent(ctx context.Context) bool { return ctx.Value(urgentKey{}) != nil }
 
-// Scripts runs the scripts of handlers with the filter run:NAME or query:NAME.
+// Scripts is what package handler offers to "serf run" and "serf release".
 type Scripts interface {
+	RunScripts
+	ReleaseScripts
+}
+
+// RunScripts runs the scripts of handlers with the filter run:NAME or query:NAME.
+type RunScripts interface {
 	// Find describes the handlers for a name.
 	Find(name string) Match
 	// Reserve makes the handler of s busy. It returns nil, and does nothing, unless Find would
