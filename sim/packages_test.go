@@ -323,8 +323,8 @@ func allowed(from, to string) bool {
 	})
 }
 
-// spelledServiceTags reports the prefixes of a service's tags in the product, outside their package.
-// A reader with its own rule would take a user's tag down_reason for a service that is down.
+// spelledServiceTags reports the prefixes of a service's tags in the product, outside their
+// package. A reader with its own rule would take a user's tag down_reason for an outage.
 func spelledServiceTags(_ *testing.T, s sources) (found []string) {
 	const home = "agent/internal/servicetag"
 	prefixes := []string{"port_", "down_", "drain_", "deploying_", "release_"}

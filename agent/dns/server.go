@@ -239,7 +239,7 @@ func (s *Server) servePackets(conn *packetConn) {
 		}
 		switch {
 		case !ok || v == none:
-			// A malformed request gets no response, nor does one above the limit of short responses.
+			// The request is malformed, or above the limit even for short responses.
 		case v == short:
 			respond(s.counted(r.truncate()))
 		case source == "":

@@ -100,8 +100,8 @@ type response struct {
 
 // call sends q until it has a reply, the timeout has passed or ctx ends. A prepare, a commit, or a
 // question about health or status also ends if the member is gone, or does not support runs. A poll
-// of a draining member ends if that member has left. Each attempt takes a place in limit, which is nil
-// if the caller already has one.
+// of a draining member ends if that member has left. Each attempt takes a place in limit, which is
+// nil if the caller already has one.
 func (c *caller) call(ctx context.Context, q *request, timeout time.Duration, limit semaphore) (r response) {
 	var deadline time.Time
 	closed := 0

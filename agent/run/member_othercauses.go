@@ -58,7 +58,8 @@ func (c *otherCauses) noteRun(handler string, statuses []check.Status, onlyReads
 	case slices.ContainsFunc(statuses, mayRepair):
 		c.certain = cmp.Or(c.certain, cause)
 	case scriptEnded && !c.hasPassed(statuses):
-		// The script may have broken the service, but no attempt has shown that yet. update decides.
+		// The script may have broken the service, but no attempt has shown that yet. The next
+		// updates decide.
 		c.possible = cmp.Or(c.possible, cause)
 	}
 }

@@ -11,8 +11,8 @@
 //	deploying_NAME=HANDLER  a run or a release has drained the service
 //	release_NAME=VERSION    the version that "serf release" has installed
 //
-// Only a port makes a service, because users have tags such as down_reason=none or drain_timeout=30.
-// A port is a decimal number up to 65535. Keys are case-sensitive, and NAME is not empty.
+// Only a port makes a service, because users have tags such as down_reason=none. A port is a
+// decimal number up to 65535. Keys are case-sensitive, and NAME is not empty.
 package servicetag
 
 import (
@@ -70,7 +70,8 @@ func cut(key, prefix string) (name string, ok bool) {
 // ParsePort returns the port in the value of a tag. Without one, it returns 0 and false.
 func ParsePort(value string) (port uint16, ok bool) {
 	if value == "" {
-		return 0, false // most members lack a given service, and an error would be allocated for each
+		// Most members lack a given service, and ParseUint would allocate an error for each.
+		return 0, false
 	}
 	n, err := strconv.ParseUint(value, 10, 16)
 	if err != nil {
