@@ -213,7 +213,7 @@ func downSince(before *entry, m *eventbus.Member, now time.Time) (times map[stri
 			continue
 		}
 		since := before.downSince[s.Name]
-		if servicetag.Tags(before.member.Tags).Service(s.Name).State != s.State {
+		if servicetag.Tags(before.member.Tags).State(s.Name) != s.State {
 			since = now.UTC().Truncate(time.Second)
 		}
 		if !since.IsZero() {

@@ -57,7 +57,7 @@ func servicesDown(tags map[string]string, service string) (names []string) {
 func serviceOut(tags map[string]string, service string, awaited []string) string {
 	for _, name := range servicesDown(tags, service) {
 		isAwaited := len(awaited) == 0 || slices.Contains(awaited, name)
-		if isAwaited && servicetag.Tags(tags).Service(name).State != servicetag.Drained {
+		if isAwaited && servicetag.Tags(tags).State(name) != servicetag.Drained {
 			return name
 		}
 	}

@@ -102,24 +102,19 @@ func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 		delete(i.outages, m.Name)
 		return
 	}
-	// A tag that a member already has when it joins is of unknown age.
-	isNew := func(tag string) bool {
-		_, known := old[tag]
-		return !known && change == eventbus.MemberUpdate
-	}
-	for _, s := range servicetag.Tags(m.Tags).Services() {
-		// A drained service is expected to go down, for example during a deploy.
-		if s.IsOutage() && isNew(servicetag.Name(s.Name).DownKey()) {
-			i.noteOutage(m.Name, outage{s.Name, time.Now()})
-		}
-	}
 	for tag := range m.Tags {
 		if !servicetag.IsOutKey(tag) {
 			continue
 		}
-		since := old[tag]
-		if isNew(tag) {
+		since, known := old[tag]
+		// A tag that a member already has when it joins is of unknown age.
+		if !known && change == eventbus.MemberUpdate {
 			since = time.Now()
+			// A drained service is expected to go down, for example during a deploy.
+			service, isDown := servicetag.CutDownKey(tag)
+			if isDown && servicetag.Tags(m.Tags).State(service) == servicetag.Down {
+				i.noteOutage(m.Name, outage{service, since})
+			}
 		}
 		if i.serviceTags == nil {
 			i.serviceTags = make(map[string]map[string]time.Time)

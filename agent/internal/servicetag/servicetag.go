@@ -57,6 +57,9 @@ func (n Name) StateKeys() []string {
 // CutPortKey returns the NAME in the key port_NAME.
 func CutPortKey(key string) (name string, ok bool) { return cut(key, portPrefix) }
 
+// CutDownKey returns the NAME in the key down_NAME.
+func CutDownKey(key string) (name string, ok bool) { return cut(key, downPrefix) }
+
 // IsOutKey reports whether key has the form down_NAME, drain_NAME or deploying_NAME.
 func IsOutKey(key string) bool {
 	return strings.HasPrefix(key, downPrefix) || strings.HasPrefix(key, drainPrefix) || strings.HasPrefix(key, deployPrefix)
@@ -128,37 +131,46 @@ func (s Service) HasIdleDrain() bool { return s.HasDrain && (s.State == Up || s.
 // Tags holds the tags of a member.
 type Tags map[string]string
 
-// Service returns the service with the given name. Its state is Absent if t has none.
-func (t Tags) Service(name string) Service {
-	s, n := Service{Name: name}, Name(name)
-	if name == "" {
-		return s
-	}
-	s.Reason, s.HasDrain = t[n.DrainKey()]
-	s.Version = t[n.VersionKey()]
-	value, hasPortKey := t[n.PortKey()]
-	if port, ok := ParsePort(value); ok {
+// State returns the state of the service with the given name.
+func (t Tags) State(name string) State {
+	value, hasPortKey := t[portPrefix+name]
+	_, isUp := ParsePort(value)
+	_, isOut := ParsePort(t[downPrefix+name])
+	_, hasDrain := t[drainPrefix+name]
+	_, hasDeploy := t[deployPrefix+name]
+	switch {
+	case name == "":
+		return Absent
+	case isUp:
 		// An agent with a check never announces both tags. So down_NAME is a leftover or was set by
 		// hand, and load balancers use the server.
-		s.State, s.Port = Up, port
-		return s
+		return Up
+	case isOut && hasDrain:
+		return Drained // it outlasts a deploy
+	case isOut && hasDeploy:
+		return Deploying
+	case isOut:
+		return Down
+	case hasPortKey:
+		return Invalid
 	}
-	port, isOut := ParsePort(t[n.DownKey()])
-	if !isOut {
-		if hasPortKey {
-			s.State = Invalid
-		}
-		return s
+	return Absent
+}
+
+// Service returns the service with the given name. Its state is Absent if t has none.
+func (t Tags) Service(name string) Service {
+	if name == "" {
+		return Service{}
 	}
-	s.Port = port
-	s.Handler, s.InDeploy = t[n.DeployKey()]
+	n := Name(name)
+	s := Service{Name: name, State: t.State(name), Version: t[n.VersionKey()]}
+	s.Reason, s.HasDrain = t[n.DrainKey()]
 	switch {
-	case s.HasDrain:
-		s.State = Drained // it outlasts a deploy
-	case s.InDeploy:
-		s.State = Deploying
-	default:
-		s.State = Down
+	case s.IsUp():
+		s.Port, _ = ParsePort(t[n.PortKey()])
+	case s.IsOut():
+		s.Port, _ = ParsePort(t[n.DownKey()])
+		s.Handler, s.InDeploy = t[n.DeployKey()]
 	}
 	return s
 }
