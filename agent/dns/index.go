@@ -10,6 +10,7 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 
 	"serf/agent"
+	"serf/agent/internal/servicetag"
 	"serf/eventbus"
 )
 
@@ -43,7 +44,10 @@ const reuseMax = time.Second
 
 // isDue reports whether the index must be built again for the given view.
 func (x *index) isDue(now time.Time, generation uint64) bool {
-	return x == nil || generation > x.generation && now.Sub(x.builtAt) >= min(rebuildFactor*x.took, reuseMax)
+	if x == nil {
+		return true
+	}
+	return generation > x.generation && now.Sub(x.builtAt) >= min(rebuildFactor*x.took, reuseMax)
 }
 
 // indexOf returns the index of a view. seed determines the order of its lists. An answer that is
@@ -104,7 +108,7 @@ func (x *index) addTags(m *eventbus.Member) {
 			x.tags[name] = append(list, m)
 		}
 		eachEnd(name, func(end string) { x.tagEnds[end] = true })
-		if service, ok := strings.CutPrefix(key, "port_"); ok && service != "serf" && portOf(m, service) != 0 {
+		if service, ok := servicetag.CutPortKey(key); ok && service != "serf" && portOf(m, service) != 0 {
 			x.ports[service] = append(x.ports[service], m)
 			eachEnd(service, func(end string) { x.portEnds[end] = true })
 		}

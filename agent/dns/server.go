@@ -239,6 +239,7 @@ func (s *Server) servePackets(conn *packetConn) {
 		}
 		switch {
 		case !ok || v == none:
+			// The request is malformed, or above the limit even for short responses.
 		case v == short:
 			respond(s.counted(r.truncate()))
 		case source == "":

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
-	"strings"
+	"slices"
 	"time"
 
-	"serf/agent/internal/diag"
 	"serf/agent/internal/release"
 	"serf/agent/internal/runlink"
+	"serf/agent/internal/servicetag"
 )
 
 const (
@@ -81,8 +81,8 @@ func (t *target) newPrepare() *request {
 }
 
 // prepare sends q. The reply is a refusal, prepared, or skipped if ctx has ended.
-func (t *target) prepare(ctx context.Context, q *request, l lane) *reply {
-	r := t.runner.caller.call(ctx, q, contactTimeout, l)
+func (t *target) prepare(ctx context.Context, q *request, limit semaphore) *reply {
+	r := t.runner.caller.call(ctx, q, contactTimeout, limit)
 	switch {
 	case r.reply == nil && ctx.Err() != nil:
 		// The run has ended, as after Ctrl-C. The member may well be reachable.
@@ -206,7 +206,7 @@ func (t *target) tryStart(last bool) *reply {
 	}
 	defer r.caller.starts.leave()
 	if t.start == nil {
-		answer := t.release(last)
+		answer := t.authorizeStart(last)
 		if t.start == nil {
 			return answer
 		}
@@ -220,8 +220,8 @@ func (t *target) tryStart(last bool) *reply {
 	return answer.reply
 }
 
-// release sets t.start, or returns why the member does not start.
-func (t *target) release(last bool) *reply {
+// authorizeStart sets t.start, or returns why the member does not start.
+func (t *target) authorizeStart(last bool) *reply {
 	r := t.runner
 	q := t.newPrepare()
 	q.LastAttempt, q.Offer = last, true // denied if a reload has made a signature necessary
@@ -234,10 +234,10 @@ func (t *target) release(last bool) *reply {
 	case r.DryRun:
 		return &reply{State: Ready, Detail: "needs no signature"}
 	}
-	proof, stale := r.release(t, answer.Challenge)
+	proof, stale := r.authorizeStart(t, answer.Challenge)
 	if stale {
 		// The output was blocked, as by a pager, and the challenge might expire on its way.
-		return t.release(last)
+		return t.authorizeStart(last)
 	}
 	if proof == nil {
 		return &reply{State: Skipped}
@@ -301,6 +301,7 @@ func (t *target) follow(last *reply) *reply {
 	}
 	switch {
 	case last.State == Skipped && r.Drain > 0:
+		// The run was stopped during the drain, so the script has not started. The reply stands.
 	case last.State.isRefusal() && t.cancelled:
 		// The member has rejected the cancel, so its drain goes on.
 		return warnOfStart(&reply{State: Unknown, Detail: last.Detail}, true)
@@ -402,10 +403,12 @@ func (t *target) withoutReply(timeout time.Duration, last relayed) *reply {
 // makes no difference. answer is its reply to a prepare.
 func (t *target) refuseOlder(answer *reply) *reply {
 	r := t.runner
+	if r.Service == "" || answer.Version >= serviceVersion {
+		return nil
+	}
 	wouldRun := answer.State == statePrepared || answer.State == Busy
 	usesChecks := r.Drain > 0 || r.WaitHealthy > 0
 	switch {
-	case r.Service == "" || answer.Version >= serviceVersion:
 	case answer.Detail == detailTagsDiffer && len(servicesDown(t.tags, r.Service)) > 0:
 		// An operator repairs a service that is down. Without -node, the command adds a filter on
 		// port_NAME, but the member now has down_NAME. An older member does not take one for the
@@ -419,15 +422,7 @@ func (t *target) refuseOlder(answer *reply) *reply {
 }
 
 // offersOnly reports whether tags announce the service, and no other.
-func offersOnly(tags map[string]string, service string) bool {
-	found := false
-	for key := range tags {
-		switch {
-		case key == upPrefix+service, key == diag.DownPrefix+service:
-			found = true
-		case strings.HasPrefix(key, upPrefix), strings.HasPrefix(key, diag.DownPrefix):
-			return false
-		}
-	}
-	return found
+func offersOnly(tags servicetag.Tags, service string) bool {
+	isOther := func(s servicetag.Service) bool { return s.Name != service }
+	return tags.IsServer(service) && !slices.ContainsFunc(tags.Services(), isOther)
 }

@@ -25,7 +25,8 @@ const component = "agent"
 type Server struct {
 	agent       *agent.Agent
 	network     *runlink.Streams
-	scripts     runlink.Scripts
+	scripts     runlink.RunScripts
+	installs    runlink.ReleaseScripts // for Releases.Serve
 	checks      func() []check.Status
 	log         *journal.Journal
 	issuer      *issuer
@@ -45,10 +46,12 @@ type Server struct {
 // Serve makes a reply to commands until it stops. checks returns the state of its service checks.
 // signersFile is the path of the allowed signers file; without one, no key is allowed.
 func Serve(a *agent.Agent, h *handler.Handlers, checks func() []check.Status, signersFile string, log *journal.Journal) *Server {
-	return serve(a, h.ForRuns(), checks, signersFile, log)
+	s := serve(a, h.ForRuns(), checks, signersFile, log)
+	s.installs = h.ForRuns()
+	return s
 }
 
-func serve(a *agent.Agent, scripts runlink.Scripts, checks func() []check.Status, signersFile string, log *journal.Journal) *Server {
+func serve(a *agent.Agent, scripts runlink.RunScripts, checks func() []check.Status, signersFile string, log *journal.Journal) *Server {
 	s := &Server{
 		agent: a, network: a.ForRuns(), scripts: scripts, checks: checks, log: log, issuer: newIssuer(), routines: routines{},
 		counts: map[Outcome]uint64{OK: 0, Failed: 0, Unhealthy: 0, Denied: 0, NoHandler: 0, Busy: 0},
@@ -67,12 +70,12 @@ func (s *Server) SetServices(services runlink.Services) { s.services.Store(&serv
 
 // SetDrain is like SetServices with [check.Monitor.Drain] alone. Runs can then drain only all
 // services together, and other members do not see that as a deploy.
-func (s *Server) SetDrain(drain func(reason string) (release func(), err error)) {
+func (s *Server) SetDrain(drain func(reason string) (endDrain func(), err error)) {
 	s.SetServices(drainFunc(drain))
 }
 
 // drainFunc is the argument of SetDrain. It implements runlink.Services.
-type drainFunc func(reason string) (release func(), err error)
+type drainFunc func(reason string) (endDrain func(), err error)
 
 func (f drainFunc) Drain(handler, _ string) (func(), error) { return f(runlink.DrainReason(handler)) }
 func (drainFunc) Watch(string, time.Duration) func()        { return func() {} }
@@ -103,10 +106,11 @@ func (in *incoming) key() digest {
 func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 	q, err := decode[request](r.Body)
 	isQuestion := q.Step == stepStatus || q.Step == stepCommit
+	isTooLong := len(q.Keys) > offeredMax || len(q.Payload) > payloadBytesMax
 	switch {
 	case err == nil && (q.Version < firstVersion || q.Version > wireVersion):
 		return refusal(Unsupported, "the member supports only versions %d to %d of serf run", firstVersion, wireVersion)
-	case err != nil || !isQuestion && !q.Run.isValid() || len(q.Keys) > offeredMax || len(q.Payload) > payloadBytesMax:
+	case err != nil || (!isQuestion && !q.Run.isValid()) || isTooLong:
 		return refusal(Unsupported, "the member cannot read the request")
 	case q.Member != s.agent.Name():
 		// A new host has taken the address of a member that is still in the list.
@@ -143,7 +147,8 @@ func (s *Server) noteRefusal(in *incoming, r *reply) *reply {
 			"Run '%s' %x denied from %v: %s", journal.QuoteUnprintable(in.Run.Name), in.Run.ID, in.origin.Addr, r.Detail)
 	}
 	// A command asks a busy member many times, but the run counts once.
-	if r.State == Denied || r.State == NoHandler || r.State == Busy && in.LastAttempt {
+	staysBusy := r.State == Busy && in.LastAttempt
+	if r.State == Denied || r.State == NoHandler || staysBusy {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.counts[r.State]++
@@ -187,7 +192,7 @@ func (s *Server) isBusy(in *incoming, now time.Time) bool {
 		return false
 	}
 	// Whatever the concurrency of the handler, checks could not tell the effects of two runs apart.
-	conflicts := func(r *record) bool { return r.credit != nil || in.WaitHealthy > 0 }
+	conflicts := func(r *record) bool { return r.otherCauses != nil || in.WaitHealthy > 0 }
 	return s.scripts.Find(in.Run.Name).Busy || slices.ContainsFunc(s.ledger.inProgress(in.Run.Name), conflicts)
 }
 
@@ -223,7 +228,7 @@ func (s *Server) wait(ctx context.Context, in *incoming, hold time.Duration) *re
 		if !state.State.inProgress() || isNew || left <= 0 || ctx.Err() != nil {
 			return state
 		}
-		pause(ctx, min(left, lookInterval), done)
+		pause(ctx, min(left, pollInterval), done)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"serf/agent/internal/diag"
 	"serf/agent/internal/netaddr"
+	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 	"serf/eventbus"
 	"serf/swim"
@@ -102,8 +103,7 @@ func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 		return
 	}
 	for tag := range m.Tags {
-		service, isDown := strings.CutPrefix(tag, diag.DownPrefix)
-		if !isDown && !strings.HasPrefix(tag, diag.DrainPrefix) && !strings.HasPrefix(tag, diag.DeployPrefix) {
+		if !servicetag.IsOutKey(tag) {
 			continue
 		}
 		since, known := old[tag]
@@ -111,7 +111,8 @@ func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 		if !known && change == eventbus.MemberUpdate {
 			since = time.Now()
 			// A drained service is expected to go down, for example during a deploy.
-			if isDown && !diag.IsDrained(m.Tags, service) {
+			service, isDown := servicetag.CutDownKey(tag)
+			if isDown && servicetag.Tags(m.Tags).State(service) == servicetag.Down {
 				i.noteOutage(m.Name, outage{service, since})
 			}
 		}

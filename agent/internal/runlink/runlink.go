@@ -53,8 +53,14 @@ func Urgent(ctx context.Context) context.Context { return context.WithValue(ctx,
 
 func isUrgent(ctx context.Context) bool { return ctx.Value(urgentKey{}) != nil }
 
-// Scripts runs the scripts of handlers with the filter run:NAME or query:NAME.
+// Scripts is what package handler offers to "serf run" and "serf release".
 type Scripts interface {
+	RunScripts
+	ReleaseScripts
+}
+
+// RunScripts runs the scripts of handlers with the filter run:NAME or query:NAME.
+type RunScripts interface {
 	// Find describes the handlers for a name.
 	Find(name string) Match
 	// Reserve makes the handler of s busy. It returns nil, and does nothing, unless Find would
@@ -79,9 +85,9 @@ type Slot interface {
 
 // Services controls the checked services of a member. The empty name stands for all of them.
 type Services interface {
-	// Drain announces a service as down, and as in a deploy with handler. After release, it stays
+	// Drain announces a service as down, and as in a deploy with handler. After endDrain, it stays
 	// down until an attempt passes. That counts as a part of the deploy only while it is watched.
-	Drain(handler, service string) (release func(), err error)
+	Drain(handler, service string) (endDrain func(), err error)
 	// Watch repeats the check of a service at least at the given interval, until end is called.
 	Watch(service string, interval time.Duration) (end func())
 }
