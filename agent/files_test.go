@@ -139,7 +139,7 @@ func FuzzDecodeTags(f *testing.F) {
 		if wantErr == nil {
 			wantErr = json.Unmarshal(text, &want)
 		}
-		if (err == nil) != (wantErr == nil) || err == nil && !maps.Equal(tags, want) {
+		if (err == nil) != (wantErr == nil) || (err == nil && !maps.Equal(tags, want)) {
 			t.Errorf("%q became %q, %v; encoding/json: %q, %v", b, tags, err, want, wantErr)
 		}
 		if err != nil {

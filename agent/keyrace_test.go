@@ -79,7 +79,7 @@ func TestUseAndRemovalOfOneKeyExcludeEachOther(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := twoSites(t, nil)
 				errs := race(t.Context(), t, w, order[0], order[1], gap)
-				if errs[1] == nil || gap == 0 && !strings.Contains(errs[1].Error(), "a command on n0 is changing the same key") {
+				if errs[1] == nil || (gap == 0 && !strings.Contains(errs[1].Error(), "a command on n0 is changing the same key")) {
 					t.Errorf("gap %v: the second command returned %v", gap, errs[1])
 				}
 				if _, err := order[0].run(w.Agents[1], t.Context(), keyText(2)); err != nil {

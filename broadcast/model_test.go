@@ -205,7 +205,7 @@ func TestQueueBehavesLikeASortedSlice(t *testing.T) {
 			"boost": func(t *rapid.T) {
 				name := rapid.SampledFrom([]string{"", "a", "b", "c", "d"}).Draw(t, "name")
 				for i := range m.items {
-					m.items[i].boosted = m.items[i].boosted || name != "" && m.items[i].name == name
+					m.items[i].boosted = m.items[i].boosted || (name != "" && m.items[i].name == name)
 				}
 				q.Boost(name)
 			},

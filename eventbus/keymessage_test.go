@@ -29,7 +29,7 @@ func TestAbsentMembersNeverTakeTheRoomOfAKey(t *testing.T) {
 		if len(got.Left) > 0 && len(got.Failed) < len(m.Failed) {
 			t.Errorf("%d members that have left take the room of failed ones", len(got.Left))
 		}
-		if len(m.Keys) == 1 && (got.Absent != m.Absent || len(got.Failed) == 0 && len(m.Failed) > 0) {
+		if len(m.Keys) == 1 && (got.Absent != m.Absent || (len(got.Failed) == 0 && len(m.Failed) > 0)) {
 			t.Errorf("a short response counts %d of %d members, and names %d", got.Absent, m.Absent, len(got.Failed))
 		}
 		got.Absent, got.Failed, got.Left = 0, nil, nil

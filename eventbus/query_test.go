@@ -366,7 +366,7 @@ func TestCollectorAgreesWithModel(t *testing.T) {
 				delivered[what+who] = delivered[what+who] || isNew
 			}
 			over := q.running.len() == 0
-			if got := len(updates(q)); got > 0 && !isNew && !over || isNew && got == 0 {
+			if got := len(updates(q)); (got > 0 && !isNew && !over) || (isNew && got == 0) {
 				t.Fatalf("%s of %s: %d updates, isNew %v", what, who, got, isNew)
 			}
 			whole := !slices.ContainsFunc(members, func(m *Member) bool {

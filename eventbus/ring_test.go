@@ -57,7 +57,7 @@ func TestRingMatchesModel(t *testing.T) {
 		for i := range rapid.IntRange(0, 200).Draw(t, "steps") {
 			if rapid.IntRange(0, 2).Draw(t, "op") == 0 {
 				e, ok := r.Next()
-				if ok != (len(model) > 0) || ok && e.Name != model[0] {
+				if ok != (len(model) > 0) || (ok && e.Name != model[0]) {
 					t.Fatalf("Next() = %q, %v, want the first of %v", e.Name, ok, model)
 				}
 				if ok {

@@ -210,7 +210,7 @@ func TestMemoryOfOneLamportTimeIsBounded(t *testing.T) {
 	for i := range 2 * limit / len(payload) {
 		copy(payload, fmt.Sprint(i))
 		_, isNew, err := u.Merge(5, "flood", payload, false)
-		if isNew != (err == nil) || err != nil && !errors.Is(err, ErrLTimeFull) || u.log.bytes > limit {
+		if isNew != (err == nil) || (err != nil && !errors.Is(err, ErrLTimeFull)) || u.log.bytes > limit {
 			t.Fatalf("event %d: got %v, %v, %d bytes", i, isNew, err, u.log.bytes)
 		}
 	}
@@ -339,7 +339,7 @@ func checkUser(t interface{ Fatalf(string, ...any) }, u *UserEvents) {
 	for i, e := range u.log.entries {
 		bytes, sum = bytes+e.size(), sum+e.key.weight()
 		if e.key.LTime >= u.Time() || e.key.LTime < u.low || e.sum != sum ||
-			i > 0 && compareKeys(u.log.entries[i-1].key, e.key) >= 0 {
+			(i > 0 && compareKeys(u.log.entries[i-1].key, e.key) >= 0) {
 			t.Fatalf("entry %d is %+v at %d", i, e, u.Time())
 		}
 	}

@@ -85,7 +85,7 @@ func TestNoContactMergesWithAnotherCluster(t *testing.T) {
 				t.Errorf("two clusters have merged:\n%s", w.state())
 			}
 			// Only a seed is contacted again: the operator has named its address.
-			if len(logged) == 0 || !strings.Contains(logged[0], newcomer.name) || len(logged) > 1 && !strings.Contains(name, "seed") {
+			if len(logged) == 0 || !strings.Contains(logged[0], newcomer.name) || (len(logged) > 1 && !strings.Contains(name, "seed")) {
 				t.Errorf("logged %q, want one line with the name of the peer", logged)
 			}
 		})
@@ -108,7 +108,7 @@ func TestContactMergesWithPeersThatMayBelongToTheCluster(t *testing.T) {
 			newcomer.start(withLAN)
 			if test.knows {
 				newcomer.receive(friend, friend.aliveMessage())
-				w.cut = func(a, b *host) bool { return a == newcomer && b == friend || a == friend && b == newcomer }
+				w.cut = func(a, b *host) bool { return (a == newcomer && b == friend) || (a == friend && b == newcomer) }
 				h.do(func(c *Cluster, now time.Time) error {
 					c.reconnect.OnFailedAck(now, c.table.Member(old.name))
 					c.endInput(now)

@@ -31,7 +31,7 @@ func TestMembersFollowChangedAddress(t *testing.T) {
 			w.waitFor(time.Minute, "all know the new address", func() bool {
 				return !slices.ContainsFunc(w.hosts, func(h *host) bool {
 					return slices.ContainsFunc(h.View().Members, func(m *Member) bool {
-						return m.Status != eventbus.StatusAlive || m.Name == moving.name && m.Addr != moving.addr
+						return m.Status != eventbus.StatusAlive || (m.Name == moving.name && m.Addr != moving.addr)
 					})
 				})
 			})

@@ -320,7 +320,7 @@ func forbiddenImports(_ *testing.T, s sources) (found []string) {
 func allowed(from, to string) bool {
 	return slices.ContainsFunc(strings.Fields(packages[from].imports), func(entry string) bool {
 		root, tree := strings.CutSuffix(entry, "/...")
-		return to == root || tree && strings.HasPrefix(to, root+"/")
+		return to == root || (tree && strings.HasPrefix(to, root+"/"))
 	})
 }
 

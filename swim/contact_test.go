@@ -19,7 +19,7 @@ func TestStalestMemberIsProbedFirst(t *testing.T) {
 			for detected := false; !detected; {
 				w.run(10 * time.Millisecond)
 				for _, a := range actors {
-					detected = detected || a != victim && statusOfMember(a.Node, victim.name) == Suspect
+					detected = detected || (a != victim && statusOfMember(a.Node, victim.name) == Suspect)
 				}
 			}
 			total += w.now.Sub(died)

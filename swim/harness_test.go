@@ -291,7 +291,7 @@ func (a *actor) status(name string) string {
 // eventsAbout returns the events of one kind about the named member.
 func (a *actor) eventsAbout(kind EventKind, name string) (list []Event) {
 	for _, e := range a.events {
-		if e.Kind == kind && (e.Info != nil && e.Info.Name == name || e.Info == nil && name == "") {
+		if e.Kind == kind && ((e.Info != nil && e.Info.Name == name) || (e.Info == nil && name == "")) {
 			list = append(list, e)
 		}
 	}

@@ -41,7 +41,7 @@ func TestProbesHappenOncePerInterval(t *testing.T) {
 func TestIndirectAckPreventsSuspicion(t *testing.T) {
 	w := newWorld(t)
 	c := w.cluster(3, nil)
-	w.lose = func(from, to *actor, stream bool) bool { return from == c[0] && to == c[1] || stream }
+	w.lose = func(from, to *actor, stream bool) bool { return (from == c[0] && to == c[1]) || stream }
 	w.run(10 * time.Second)
 	s := c[0].Stats()
 	want(t, "status of b", c[0].status("b"), "alive")

@@ -22,7 +22,7 @@ import (
 // wantReason checks the start of the reason. An empty one means that the attempt has passed.
 func wantReason(t *testing.T, what string, err error, want string) {
 	t.Helper()
-	if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), want) {
+	if (err == nil) != (want == "") || (err != nil && !strings.HasPrefix(err.Error(), want)) {
 		t.Errorf("%s: got %v, want %q", what, err, want)
 	}
 }
@@ -82,7 +82,7 @@ func TestURLIsTestedOnThisHost(t *testing.T) {
 			http.Redirect(w, r, "/other", http.StatusServiceUnavailable)
 		case r.URL.Path == "/same":
 			w.WriteHeader(http.StatusNotModified)
-		case name != r.URL.Path[1:] || r.TLS != nil && r.TLS.ServerName != name:
+		case name != r.URL.Path[1:] || (r.TLS != nil && r.TLS.ServerName != name):
 			w.WriteHeader(http.StatusMisdirectedRequest)
 		}
 	})

@@ -59,7 +59,7 @@ func TestChecksThatCannotPassCauseWarnings(t *testing.T) {
 		`a=exec:"go" env "a | b"`: "",
 	} {
 		got := strings.Join(mustParse(t, text)[0].Warnings(tags), "\n")
-		if !strings.Contains(got, want) || want == "" && got != "" {
+		if !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
@@ -71,7 +71,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("a=https://b:1/c")
 	f.Fuzz(func(t *testing.T, text string) {
 		c, err := parse(text)
-		if err == nil && (strings.ContainsAny(c.name+c.host+c.path, " \r\n") || c.command != "" && len(procgroup.Words(c.command)) == 0) {
+		if err == nil && (strings.ContainsAny(c.name+c.host+c.path, " \r\n") || (c.command != "" && len(procgroup.Words(c.command)) == 0)) {
 			t.Errorf("%q is accepted as %+v", text, c)
 		}
 	})

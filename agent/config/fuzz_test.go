@@ -132,7 +132,7 @@ func FuzzAddress(f *testing.F) {
 		}
 		_, errHost := netip.ParseAddr(host)
 		_, errPort := strconv.ParseUint(port, 10, 64)
-		if host != "" && errHost != nil || errPort != nil {
+		if (host != "" && errHost != nil) || errPort != nil {
 			return // a name
 		}
 		var got netip.AddrPort

@@ -134,7 +134,7 @@ func TestKeysAndFlagsAreUnique(t *testing.T) {
 	names, flags, fields := map[string]bool{}, map[string]bool{}, map[any]string{}
 	var c Config
 	for _, k := range keys {
-		if names[k.name] || flags[k.flag] && k.flag != "" {
+		if names[k.name] || (flags[k.flag] && k.flag != "") {
 			t.Errorf("%s or its flag %q twice", k.name, k.flag)
 		}
 		names[k.name], flags[k.flag] = true, true

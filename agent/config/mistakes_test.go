@@ -44,7 +44,7 @@ func checkInputs(t *testing.T, inputs ...input) {
 		}
 		c.Normalize()
 		got := strings.Join(append(c.EnvWarnings([]string{in.env}), c.InputWarnings()...), "\n")
-		if !strings.Contains(got, in.want) || in.want == "" && got != "" || strings.Contains(got, "hunter2") {
+		if !strings.Contains(got, in.want) || (in.want == "" && got != "") || strings.Contains(got, "hunter2") {
 			t.Errorf("%+v: got %q", in, got)
 		}
 	}

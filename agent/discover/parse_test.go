@@ -137,7 +137,7 @@ func FuzzParse(f *testing.F) {
 		var list []instance
 		var err error
 		testutil.CheckMemory(t, len(b), func() { list, err = s.parse(b) })
-		if err != nil && list != nil || len(list) > instancesMax {
+		if (err != nil && list != nil) || len(list) > instancesMax {
 			t.Errorf("%d instances, %v", len(list), err)
 		}
 		for _, i := range list {

@@ -312,7 +312,7 @@ func TestDoubtfulAnswersAreErrors(t *testing.T) {
 		{"_db._tcp", srv, false}, {"web2.node", a, false}, {"_tcp", a, false}, {"_lb._tcp", a, false},
 	} {
 		m := ask(t, z, message(t, c.name+".serf.internal.", c.kind, nil))
-		if failed := m.RCode == dnsmessage.RCodeServerFailure; failed != c.fails || !failed && m.RCode != 0 {
+		if failed := m.RCode == dnsmessage.RCodeServerFailure; failed != c.fails || (!failed && m.RCode != 0) {
 			t.Errorf("%s %v: got %v, want an error: %v", c.name, c.kind, m.RCode, c.fails)
 		}
 	}

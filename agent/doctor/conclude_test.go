@@ -317,7 +317,7 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		e := healthyEvidence()
 		c.change(e, e.members[0])
 		got := lines(conclude(e), Warn, Fail)
-		if len(got) != min(len(c.want), 1) || len(got) == 1 && !regexp.MustCompile(c.want).MatchString(got[0]) {
+		if len(got) != min(len(c.want), 1) || (len(got) == 1 && !regexp.MustCompile(c.want).MatchString(got[0])) {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
 	}

@@ -330,7 +330,7 @@ func TestPortsInUseAreReportedWithTheirProgram(t *testing.T) {
 	want := ln.Addr().String() + " is in use by "
 	found := false
 	for c := range checks {
-		found = found || c.ID == "ports" && c.Result == Fail && strings.HasPrefix(c.Text, want)
+		found = found || (c.ID == "ports" && c.Result == Fail && strings.HasPrefix(c.Text, want))
 	}
 	if !found {
 		t.Errorf("no finding contains %q", want)

@@ -85,7 +85,7 @@ func TestChecksAgreeWithAttempts(t *testing.T) {
 		path := filepath.Join(dir, name)
 		testutil.Unprivileged(t, func() {
 			check, attempt := CheckReplace(path), Replace(path, []byte("new"))
-			if (check == nil) != (attempt == nil) || check != nil && !errors.Is(attempt, errors.Unwrap(check)) {
+			if (check == nil) != (attempt == nil) || (check != nil && !errors.Is(attempt, errors.Unwrap(check))) {
 				t.Errorf("%s: CheckReplace: %v, Replace: %v", name, check, attempt)
 			}
 			_ = os.Remove(path)
@@ -93,7 +93,7 @@ func TestChecksAgreeWithAttempts(t *testing.T) {
 			if errors.Is(attempt, os.ErrExist) {
 				return // CheckCreate looks only at the directory
 			}
-			if (check == nil) != (attempt == nil) || check != nil && check.Error() != attempt.Error() {
+			if (check == nil) != (attempt == nil) || (check != nil && check.Error() != attempt.Error()) {
 				t.Errorf("%s: CheckCreate: %v, Create: %v", name, check, attempt)
 			}
 		})

@@ -71,7 +71,7 @@ func TestCheckExplainsWhyScriptCannotRun(t *testing.T) {
 		"./marked.sh":    "the file begins with a byte order mark; save it as UTF-8 without one",
 	} {
 		err := (Handler{Script: script}).Check()
-		if want == "" && err != nil || want != "" && (err == nil || !strings.HasSuffix(err.Error(), " cannot be run: "+want)) {
+		if (want == "" && err != nil) || (want != "" && (err == nil || !strings.HasSuffix(err.Error(), " cannot be run: "+want))) {
 			t.Errorf("%q: got %v, want %q", script, err, want)
 		}
 	}

@@ -153,7 +153,7 @@ func TestFailuresAreTheSameOverRPCAndHTTP(t *testing.T) {
 	} {
 		method, path, _ := strings.Cut(c.route, " ")
 		for _, r := range routes {
-			covered[r.op] = covered[r.op] || r.method == method && r.path == path
+			covered[r.op] = covered[r.op] || (r.method == method && r.path == path)
 		}
 		path = strings.Replace(path, "{name}", c.rest, 1)
 		if !strings.Contains(c.route, "{name}") {

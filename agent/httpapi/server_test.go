@@ -353,7 +353,7 @@ func TestClientsOnOtherHostsHaveLessRights(t *testing.T) {
 		}
 		// Even with a token, a key must not cross the network unencrypted.
 		response, text := request(t, "POST", url+"/v1/keys/install", key, asOperator, "Content-Type: application/json")
-		if response.StatusCode != c.do || c.do == 403 && !strings.Contains(text, "forbidden_transport") {
+		if response.StatusCode != c.do || (c.do == 403 && !strings.Contains(text, "forbidden_transport")) {
 			t.Errorf("%s: key: got status %d, want %d: %s", c.client, response.StatusCode, c.do, text)
 		}
 	}

@@ -102,7 +102,7 @@ func TestRiskyTemplatesGetAWarning(t *testing.T) {
 	} {
 		l, err := parseLayout(t.Context(), "template", text, checks{"http": nil}, time.Hour)
 		testutil.Require(t, err)
-		if got := strings.Join(l.warnings, "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := strings.Join(l.warnings, "\n"); !strings.Contains(got, want) || (want == "" && got != "") {
 			t.Errorf("%s: got the warnings %q, want %q", text, got, want)
 		}
 	}

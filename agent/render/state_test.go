@@ -61,7 +61,7 @@ func FuzzState(f *testing.F) {
 	read := stateReader(f)
 	f.Fuzz(func(t *testing.T, content string) {
 		text, err := read(content)
-		if err != nil && text != "" || !safeLines.MatchString(text) {
+		if (err != nil && text != "") || !safeLines.MatchString(text) {
 			t.Errorf("got %q, %v", text, err)
 		}
 	})

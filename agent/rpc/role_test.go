@@ -37,7 +37,7 @@ func TestClientsWithoutATokenHaveTheAnonymousRole(t *testing.T) {
 		}
 		defer c.Close()
 		check := func(what string, err error, want string) {
-			if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			if (want == "" && err != nil) || (want != "" && (err == nil || !strings.Contains(err.Error(), want))) {
 				t.Errorf("%+v: %s: got error %v, want %q", test.cfg, what, err, want)
 			}
 		}

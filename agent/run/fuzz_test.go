@@ -44,7 +44,7 @@ func FuzzReply(f *testing.F) {
 			ctx, cancel := context.WithTimeout(w.t.Context(), 2*contactTimeout)
 			defer cancel()
 			err := c.Run(ctx)
-			if o := c.results["n0"].Outcome; err != nil || !o.isRefusal() && !(released && o.Started()) {
+			if o := c.results["n0"].Outcome; err != nil || (!o.isRefusal() && !(released && o.Started())) {
 				w.t.Errorf("outcome %q, %v; released: %v", o, err, released)
 			}
 		})

@@ -261,8 +261,8 @@ func (h *history) check(c *rollout) (status int) {
 		}
 	}
 	reached := len(slices.DeleteFunc(slices.Clone(h.starts), func(s string) bool { return !strings.HasSuffix(s, " "+name) }))
-	isComplete := len(c.results) == randomServers || c.err != nil && reached == 0
-	if !isComplete || lifetime(name) <= c.HealthyFor && reached > c.Batch && !h.rollbacks && !h.reloads {
+	isComplete := len(c.results) == randomServers || (c.err != nil && reached == 0)
+	if !isComplete || (lifetime(name) <= c.HealthyFor && reached > c.Batch && !h.rollbacks && !h.reloads) {
 		h.t.Errorf("%s has reached %d servers with a batch of %d: %+v", name, reached, c.Batch, c.results)
 	}
 	switch {

@@ -76,7 +76,7 @@ func (s *service) attempt(isFirst bool) string {
 	if isDue && s.isHung {
 		s.record(false, false)
 	}
-	if isDue || s.watches > 0 && !s.isHung {
+	if isDue || (s.watches > 0 && !s.isHung) {
 		current := &s.releases[len(s.releases)-1]
 		passed := now.Before(current.broken)
 		s.attempted, s.isHung = now, !passed && current.hangs && !isFirst
@@ -100,7 +100,7 @@ func (s *service) record(passed, isFirst bool) {
 	if passed == c.Up {
 		s.against = 0
 	}
-	if isFirst || passed && s.against == 2 || s.against == 3 {
+	if isFirst || (passed && s.against == 2) || s.against == 3 {
 		c.Up, s.against = passed, 0
 	}
 	if passed {

@@ -127,7 +127,7 @@ func TestForgetDropsFilterAndCoordinate(t *testing.T) {
 func TestPeersAreBounded(t *testing.T) {
 	c, rng, other := newClient(t, Config{PeersMax: 3}), newRand(1), Initial()
 	for i := range 100 {
-		if err := c.Update(uint32(i), &other, time.Millisecond, rng); (err != nil) != (i >= 3) || err != nil && !errors.Is(err, ErrPeersFull) {
+		if err := c.Update(uint32(i), &other, time.Millisecond, rng); (err != nil) != (i >= 3) || (err != nil && !errors.Is(err, ErrPeersFull)) {
 			t.Fatalf("peer %d: got error %v", i, err)
 		}
 	}

@@ -29,7 +29,7 @@ func TestPeersMatchMapModel(t *testing.T) {
 		}
 		for number := range uint32(61) {
 			is, want := p.lookup(number*256), model[number*256]
-			if (is != nil) != (want != 0) || is != nil && (is.coordinate.Error != float64(want) || is.latency.samples[is.latency.len-1] != want) {
+			if (is != nil) != (want != 0) || (is != nil && (is.coordinate.Error != float64(want) || is.latency.samples[is.latency.len-1] != want)) {
 				t.Errorf("peer %d: got %+v, want a last round trip of %v", number, is, want)
 			}
 		}

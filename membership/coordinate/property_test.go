@@ -73,7 +73,7 @@ func checkStep(t *rapid.T, c *Client, other *Coordinate, rtt time.Duration, u Un
 	if err != nil || c.stats.Resets > before.stats.Resets {
 		return
 	}
-	if c.local.Height < HeightMin || before.local.Error > 0 && c.local.Error < 0 {
+	if c.local.Height < HeightMin || (before.local.Error > 0 && c.local.Error < 0) {
 		t.Fatalf("got %+v, below the least", c.local)
 	}
 	step := c.local.minus(&before.local)

@@ -310,7 +310,7 @@ func checkOutcome(t *testing.T, v *payloadVector, err error, c *Client) {
 	ok := false
 	switch v.Outcome {
 	case "accepted":
-		ok = err == nil && s.Updates == 1 || rejectedHere[v.Name] != nil && errors.Is(err, rejectedHere[v.Name]) && s.Refused() == 1
+		ok = (err == nil && s.Updates == 1) || (rejectedHere[v.Name] != nil && errors.Is(err, rejectedHere[v.Name]) && s.Refused() == 1)
 	case "rejected":
 		ok = (errors.Is(err, ErrDimensions) || errors.Is(err, ErrNotFinite)) && s.Refused() == 1
 	case "bad-version":

@@ -89,7 +89,7 @@ func FuzzClockNeverRunsBack(f *testing.F) {
 			before := c.Time()
 			accepted := c.Witness(v)
 			after := c.Time()
-			if after < before || accepted && after <= v && after != math.MaxUint64 {
+			if after < before || (accepted && after <= v && after != math.MaxUint64) {
 				t.Errorf("witnessing %d moved the clock from %d to %d", v, before, after)
 			}
 		}

@@ -465,8 +465,8 @@ func newSnapModel(rejoin bool) *snapModel {
 }
 
 func (m *snapModel) record(r Record) {
-	clock := r.Kind >= RecordClock && r.Kind <= RecordQueryClock || r.Kind >= RecordEvent
-	if m.ended && (!clock || r.Kind == RecordClock && !m.rejoin) {
+	clock := (r.Kind >= RecordClock && r.Kind <= RecordQueryClock) || r.Kind >= RecordEvent
+	if m.ended && (!clock || (r.Kind == RecordClock && !m.rejoin)) {
 		return
 	}
 	was := slices.IndexFunc(m.failed, func(t JoinTarget) bool { return t.Name == r.Name })

@@ -73,7 +73,7 @@ func FuzzWalk(f *testing.F) {
 				t.Fatalf("got done %v, offset %d, error %v, want offset %d", done, off, err, r.Offset())
 			}
 		case errors.Is(wantErr, ErrShort):
-			if done || err != nil && !errors.Is(err, ErrShort) {
+			if done || (err != nil && !errors.Is(err, ErrShort)) {
 				t.Fatalf("got done %v and error %v, want to wait", done, err)
 			}
 		case !errors.Is(err, wantErr):

@@ -141,7 +141,7 @@ func TestAdvertiseWarningNamesTheRemedy(t *testing.T) {
 	} {
 		p := Path{advertised: netip.MustParseAddrPort(c.advertised), local: addr(1).Addr(), peer: addr(2)}
 		got := advertiseWarning(p, netip.MustParseAddrPort(c.bound), c.configured, c.responds)
-		if !strings.HasSuffix(got, c.want) || c.want == "" && got != "" {
+		if !strings.HasSuffix(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%s: got %q, want one that ends with %q", c.name, got, c.want)
 		}
 	}

@@ -19,7 +19,7 @@ func TestPingsWithRequestsAreOrdinaryPings(t *testing.T) {
 		for _, size := range []int{0, 500, 1400} {
 			b := Ping(&swim.Ping{Sequence: 7, Node: []byte("a")}, r, size)
 			m, err := swim.DecodePing(b)
-			if err != nil || m.Sequence != 7 || DecodeRequest(b) != r || size > 0 && len(b) != size {
+			if err != nil || m.Sequence != 7 || DecodeRequest(b) != r || (size > 0 && len(b) != size) {
 				t.Errorf("request %d in %d bytes: got %+v, %v, request %d, %d bytes", r, size, m, err, DecodeRequest(b), len(b))
 			}
 		}

@@ -36,7 +36,7 @@ func TestCauseNeedsEvidence(t *testing.T) {
 		if c.verdict != nil {
 			c.verdict.Since = since
 		}
-		if got := newFailure(second, c.verdict, c.seen); got.Cause != c.want || c.verdict != nil && got.Reporter != c.verdict.Reporter {
+		if got := newFailure(second, c.verdict, c.seen); got.Cause != c.want || (c.verdict != nil && got.Reporter != c.verdict.Reporter) {
 			t.Errorf("%s: got %+v, want %s", c.name, got, c.want)
 		}
 	}

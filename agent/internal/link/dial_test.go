@@ -71,7 +71,7 @@ func TestJoinOutlastsTheTimeoutWhileItsReplyArrives(t *testing.T) {
 				start := time.Now()
 				err := p.exchange(Dial{State: &swim.State{Join: test.join}})
 				if took := time.Since(start); took != test.after || (err != nil) != test.timesOut ||
-					err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+					(err != nil && !errors.Is(err, os.ErrDeadlineExceeded)) {
 					t.Errorf("got %v after %v, want the end after %v, timeout: %v", err, took, test.after, test.timesOut)
 				}
 				time.Sleep(time.Minute) // until the peer has ended

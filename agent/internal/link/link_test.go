@@ -93,7 +93,7 @@ func (p *pair) openStreams(i, streams int, size uint32, sent int) {
 func (p *pair) wantTrouble(counter, line string) {
 	p.t.Helper()
 	counted := false
-	p.server.EachStreamError(func(name string, n uint64) { counted = counted || name == counter && n > 0 })
+	p.server.EachStreamError(func(name string, n uint64) { counted = counted || (name == counter && n > 0) })
 	if n := countLines(p.server.cfg.Log, line); !counted || n == 0 || n > 3 {
 		p.t.Errorf("%s was counted: %v; got %d lines with %q, want one in 10 s", counter, counted, n, line)
 	}

@@ -186,7 +186,7 @@ func TestOnlyNewProcessesAreExaminedAfterARun(t *testing.T) {
 		want        []int // nil: all of /proc
 	}{{70, 72, []int{70, 71, 72}}, {70, 70, []int{70}}, {70, 69, nil}, {70, 0, nil}, {70, 71 + recentMax, nil}} {
 		got := between(c.first, c.last)
-		if !slices.Equal(got, c.want) && (c.want != nil || !slices.Contains(got, 1)) || len(got) == 0 {
+		if (!slices.Equal(got, c.want) && (c.want != nil || !slices.Contains(got, 1))) || len(got) == 0 {
 			t.Errorf("from %d to %d: got %v", c.first, c.last, got)
 		}
 	}

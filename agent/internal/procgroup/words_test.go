@@ -23,7 +23,7 @@ func TestWordsCanBeQuoted(t *testing.T) {
 		{`a $B`, "programs run without a shell", []string{"a", "$B"}},
 	} {
 		words, mistake := Words(c.command), Mistake(c.command)
-		if !slices.Equal(words, c.words) || !strings.HasPrefix(mistake, c.mistake) || c.mistake == "" && mistake != "" {
+		if !slices.Equal(words, c.words) || !strings.HasPrefix(mistake, c.mistake) || (c.mistake == "" && mistake != "") {
 			t.Errorf("%s: got %q and %q", c.command, words, mistake)
 		}
 	}
@@ -47,7 +47,7 @@ func TestQuotedExpansionsNeedAShell(t *testing.T) {
 		`grep -q "^up$" file`:                          false,
 		`docker inspect -f "{{range $a := .}}{{end}}"`: false,
 	} {
-		if got := Mistake(command); strings.HasPrefix(got, "programs run without a shell") != warns || !warns && got != "" {
+		if got := Mistake(command); strings.HasPrefix(got, "programs run without a shell") != warns || (!warns && got != "") {
 			t.Errorf("%s: got %q", command, got)
 		}
 	}

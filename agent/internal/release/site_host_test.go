@@ -154,7 +154,7 @@ func (h *host) runCheck() {
 	if passes == c.Up {
 		h.against = 0
 	}
-	if c.Up == c.Down || passes && h.against == 2 || h.against == 3 {
+	if c.Up == c.Down || (passes && h.against == 2) || h.against == 3 {
 		c.Up, c.Down, h.against = passes, !passes, 0
 	}
 	if passes {
@@ -293,7 +293,7 @@ func (h *host) runScript(version string) {
 		})
 	}
 	s.after(download, func() {
-		if h.boots != boots || s.downloadsFail && version != h.version {
+		if h.boots != boots || (s.downloadsFail && version != h.version) {
 			step(func() { h.machine.ScriptEnded(s.now, "exit status 22") })
 			return
 		}

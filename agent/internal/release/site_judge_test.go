@@ -131,7 +131,7 @@ func (j *judge) examine(h *host) {
 	if h.maintenance || h.lacksKey {
 		p.failed, p.hadRecord = nil, false
 	}
-	if h.maintenance || h.works() && !p.isActive {
+	if h.maintenance || (h.works() && !p.isActive) {
 		p.takenOutAt = time.Time{}
 	}
 	if p.owed.After(p.installed) {
@@ -290,7 +290,7 @@ func (j *judge) takesOut(h *host) {
 	p.takenOutAt = j.now
 	// The remaining servers can crash during a turn.
 	hasDied := func(o *host) bool {
-		return o.history.killedAt.After(asked) || !o.works() && o.worksUntil.After(asked) && len(o.history.scripts) == 0
+		return o.history.killedAt.After(asked) || (!o.works() && o.worksUntil.After(asked) && len(o.history.scripts) == 0)
 	}
 	if j.faultAt.After(asked) || j.count(hasDied) > 0 {
 		return

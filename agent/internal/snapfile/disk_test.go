@@ -106,7 +106,7 @@ func (d *fakeDisk) Rename(from, to string) error {
 	if d.now[from] == nil {
 		return fs.ErrNotExist
 	}
-	if d.windows && (d.now[from].open > 0 || d.now[to] != nil && d.now[to].open > 0) {
+	if d.windows && (d.now[from].open > 0 || (d.now[to] != nil && d.now[to].open > 0)) {
 		return errors.New("sharing violation")
 	}
 	d.move(func(names map[string]*fakeInode) {
@@ -180,7 +180,7 @@ func (n *fakeInode) survive(rng *rand.Rand, holes bool) []byte {
 		if holes && rng.IntN(3) == 0 {
 			continue
 		}
-		if (i == k-1 || holes && rng.IntN(3) == 0) && len(c.b) > 0 {
+		if (i == k-1 || (holes && rng.IntN(3) == 0)) && len(c.b) > 0 {
 			c.b = c.b[:1+rng.IntN(len(c.b))]
 		}
 		left.apply(c)

@@ -300,7 +300,7 @@ func TestNothingIsLostAfterDiskErrors(t *testing.T) {
 			var calls atomic.Int64
 			var healthy atomic.Bool
 			d.fail = func(o, _ string, _ int64) error {
-				if n := calls.Add(1); !healthy.Load() && (o == op || o == "truncate" && op == "write" || n%11 == 0) && n%3 != 0 {
+				if n := calls.Add(1); !healthy.Load() && (o == op || (o == "truncate" && op == "write") || n%11 == 0) && n%3 != 0 {
 					return syscall.EIO
 				}
 				return nil

@@ -105,7 +105,7 @@ func TestFormsOfLines(t *testing.T) {
 		s := parseSigners("f", []byte(strings.ReplaceAll(tt.line, "KEY", key.Line())))
 		_, allows := s.Find(key.Fingerprint(), "serf:deploy", time.Now())
 		problems := strings.Join(s.Problems, "\n")
-		if allows != tt.allows || !strings.Contains(problems, tt.problem) || tt.problem == "" && problems != "" {
+		if allows != tt.allows || !strings.Contains(problems, tt.problem) || (tt.problem == "" && problems != "") {
 			t.Errorf("%s: allows %v with %q, want %v with %q", tt.line, allows, problems, tt.allows, tt.problem)
 		}
 		if _, other := s.Find(sshsigtest.NewKey().Fingerprint(), "serf:deploy", time.Now()); other {
@@ -169,7 +169,7 @@ func TestUnusableFilesAreErrors(t *testing.T) {
 		if err == nil {
 			_, err = ReadSigners(path)
 		}
-		if runtime.GOOS != "windows" && (errors.Is(err, ErrWritable) != writable || !writable && err != nil) {
+		if runtime.GOOS != "windows" && (errors.Is(err, ErrWritable) != writable || (!writable && err != nil)) {
 			t.Errorf("mode %o: %v", mode, err)
 		}
 	}

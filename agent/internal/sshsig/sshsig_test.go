@@ -94,7 +94,7 @@ func TestKindsOfKeys(t *testing.T) {
 	} {
 		signature := sshsigtest.Key{Signer: tt.key}.SignFile("serf:a", []byte("message"))
 		err := verify(signature, "serf:a", "message")
-		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
+		if (err == nil) != (tt.want == "") || (err != nil && !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s: got %v, want %q", name, err, tt.want)
 		}
 		if verify(signature, "serf:b", "message") == nil || verify(signature, "serf:a", "massage") == nil {

@@ -87,7 +87,7 @@ func TestTourWorksAsPrinted(t *testing.T) {
 	expect(t, out, `web1 broken, web2 v1, web3 v1\n(?s:.*)web1 v1,(?s:.*)list: web1 web2 web3\n`)
 	for i, step := range steps {
 		r, err := process.Run(exec.Command("sh", "-c", commands[0][1]+"\n"+commands[1+i][1]))
-		if err != nil || step.status >= 0 && r.Status != step.status || !regexp.MustCompile(step.output).MatchString(r.Stdout) {
+		if err != nil || (step.status >= 0 && r.Status != step.status) || !regexp.MustCompile(step.output).MatchString(r.Stdout) {
 			t.Fatalf("%s: got %+v, %v; want status %d and %q", commands[1+i][1], r, err, step.status, step.output)
 		}
 		expect(t, out, step.here)

@@ -13,7 +13,7 @@ func TestEffectMemoryIsReleasedAfterBurst(t *testing.T) {
 		for e.Next() != nil {
 		}
 		e.Release()
-		if kept := cap(e.openOutbox().effects); kept > keptEffectsMax || burst == keptEffectsMax && kept != burst {
+		if kept := cap(e.openOutbox().effects); kept > keptEffectsMax || (burst == keptEffectsMax && kept != burst) {
 			t.Errorf("after %d effects there is room for %d, want no more than %d", burst, kept, keptEffectsMax)
 		}
 	}

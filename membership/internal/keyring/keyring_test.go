@@ -37,7 +37,7 @@ func TestKeyringVectors(t *testing.T) {
 			if err == nil {
 				k.list = keys
 			}
-			if (err == nil) != s.Result || err != nil && err.Error() != s.Message {
+			if (err == nil) != s.Result || (err != nil && err.Error() != s.Message) {
 				t.Errorf("%s: step %d: %v, want %v %q", v.Name, i, err, s.Result, s.Message)
 			}
 			if !slices.EqualFunc(k.list, s.Keys, slices.Equal) {

@@ -96,7 +96,7 @@ func (s scene) forget() { s.Did(); s.Counted(); s.Broadcasts() }
 func (s scene) wantDeparture(earliest, latest time.Duration) {
 	s.t.Helper()
 	times := s.Times("leave m1", begin)
-	if earliest < 0 && len(times) > 0 || earliest >= 0 && (len(times) != 1 || times[0] < earliest || times[0] > latest) {
+	if (earliest < 0 && len(times) > 0) || (earliest >= 0 && (len(times) != 1 || times[0] < earliest || times[0] > latest)) {
 		s.t.Errorf("departures after %v, want one after %v to %v", times, earliest, latest)
 	}
 }

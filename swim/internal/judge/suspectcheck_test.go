@@ -78,7 +78,7 @@ func TestSuspectIsDeadOnceTheEvidenceSuffices(t *testing.T) {
 			s.Run(30 * time.Second)
 			s.wantDeparture(tt.earliest, tt.latest)
 			counted := s.Counted()
-			if !strings.Contains(counted, tt.counter) || tt.what == "confirmed" && strings.Contains(counted, "Degraded") {
+			if !strings.Contains(counted, tt.counter) || (tt.what == "confirmed" && strings.Contains(counted, "Degraded")) {
 				t.Errorf("counted %s, want %s", counted, tt.counter)
 			}
 			testutil.Want(t, "reports of the cause", len(s.Times("expired m1", 0))+len(s.Times("refused m1", 0)), 1)

@@ -88,7 +88,7 @@ func TestRecentHoldsTheLatest(t *testing.T) {
 		}
 	}
 	for i := range 1000 {
-		if v, ok := r.get(fmt.Sprint(i)); i >= 960 && !ok || i < 900 && ok || ok && v != i {
+		if v, ok := r.get(fmt.Sprint(i)); (i >= 960 && !ok) || (i < 900 && ok) || (ok && v != i) {
 			t.Errorf("value %d: %d, %v", i, v, ok)
 		}
 	}

@@ -23,7 +23,7 @@ func TestPermutationContainsEachNumberOnce(t *testing.T) {
 			}
 			seen[i] = true
 		}
-		if _, ok := o.Next(); ok || o.len < n || o.len >= 2*n && n > 1 {
+		if _, ok := o.Next(); ok || o.len < n || (o.len >= 2*n && n > 1) {
 			t.Fatalf("pass of %d over %d numbers does not end", o.len, n)
 		}
 	})

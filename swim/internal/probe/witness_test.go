@@ -33,7 +33,7 @@ func TestPortIsTestedAgainOnlyAfterARefusalAlone(t *testing.T) {
 			pr.Fire()
 			p.Run(time.Second / 10)
 			own, _ := p.Pings.Len()
-			testutil.Want(t, "test ends early", own == 0, host&parttest.Streams != 0 || host == parttest.Acks|parttest.Refuses || p.Env.Now() > int64(time.Second) && host != parttest.Refuses)
+			testutil.Want(t, "test ends early", own == 0, host&parttest.Streams != 0 || host == parttest.Acks|parttest.Refuses || (p.Env.Now() > int64(time.Second) && host != parttest.Refuses))
 			p.Run(time.Second)
 		}
 		got := port{p.Peers.Ports.IsProven(1), p.Peers.Ports.IsRefusing(1), p.Env.Stats.StreamTests}

@@ -95,7 +95,7 @@ func checkNext(t *rapid.T, timers *Set, model []modelTimer) {
 	popped := *timers
 	popped.heap, popped.keyed, popped.free = slices.Clone(timers.heap), slices.Clone(timers.keyed), nil
 	if k, key := popped.Pop(); at != first.at || kind != first.kind || k != kind || key != first.key ||
-		popped.Keyed() == timers.Keyed() != (first.h == 0) || first.h == 0 && popped.Armed(k) {
+		popped.Keyed() == timers.Keyed() != (first.h == 0) || (first.h == 0 && popped.Armed(k)) {
 		t.Fatalf("got %d at %d and popped %d %d, want %+v", kind, at, k, key, first)
 	}
 }

@@ -19,7 +19,7 @@ import (
 // checkFinding requires one finding that contains want, or none if want is empty.
 func checkFinding(t *testing.T, checks []doctor.Check, want string) {
 	t.Helper()
-	if len(checks) != min(len(want), 1) || want != "" && !strings.Contains(checks[0].Text, want) {
+	if len(checks) != min(len(want), 1) || (want != "" && !strings.Contains(checks[0].Text, want)) {
 		t.Errorf("got %v, want %q", checks, want)
 	}
 }

@@ -18,7 +18,7 @@ func FuzzWatchdog(f *testing.F) {
 		var d time.Duration
 		var err error
 		testutil.CheckMemory(t, len(text), func() { d, err = parseWatchdog(text) })
-		if d != 0 && (d < watchdogMin || d > watchdogMax) || d == 0 && err == nil {
+		if (d != 0 && (d < watchdogMin || d > watchdogMax)) || (d == 0 && err == nil) {
 			t.Errorf("%q: got %v, %v", text, d, err)
 		}
 		if err != nil && len(err.Error()) > 512 {
@@ -46,7 +46,7 @@ func FuzzManagerAddress(f *testing.F) {
 		conn, err := dialManager(text)
 		if err == nil {
 			_ = conn.Close()
-		} else if message := err.Error(); len(message) > 1024 || strings.ContainsAny(message, "\n\x1b") && text[0] != '/' && text[0] != '@' {
+		} else if message := err.Error(); len(message) > 1024 || (strings.ContainsAny(message, "\n\x1b") && text[0] != '/' && text[0] != '@') {
 			t.Errorf("%q: got error %q", text, message)
 		}
 	})

@@ -100,7 +100,7 @@ func TestWatchdogTimeoutIsLimited(t *testing.T) {
 			t.Fatalf("%.40q: got %v, want a watchdog timeout of %v", usec, s, want)
 		}
 		s.close()
-		if sensible := usec == "" || usec == strconv.FormatInt(want.Microseconds(), 10) && want != 0; (err == nil) != sensible {
+		if sensible := usec == "" || (usec == strconv.FormatInt(want.Microseconds(), 10) && want != 0); (err == nil) != sensible {
 			t.Errorf("%.40q: got error %v", usec, err)
 		} else if err != nil && (!strings.Contains(err.Error(), "WATCHDOG_USEC") || len(err.Error()) > 200) {
 			t.Errorf("%.40q: got error %q", usec, err)
