@@ -16,6 +16,8 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim/testutil"
+	"serf/transport/envelope"
 )
 
 func TestStartWithoutDefaultsExplainsError(t *testing.T) {
@@ -251,4 +253,25 @@ func TestIteratorsCloseTheirSource(t *testing.T) {
 			t.Errorf("%d subscriptions remain", n)
 		}
 	})
+}
+
+func TestClusterGetsWhatFollowsFromTheOtherSettings(t *testing.T) {
+	bound, key := netip.MustParseAddrPort("127.0.0.1:7000"), bytes.Repeat([]byte{1}, 32)
+	ring, err := envelope.NewKeyring([][]byte{key}, key)
+	testutil.Require(t, err)
+	c := Default("a")
+	c.Keyring, c.OnProbe = ring, func(string, time.Duration) {}
+	got, err := c.withAddress(bound)
+	testutil.Require(t, err)
+	cluster := got.Cluster
+	testutil.Want(t, "Advertise", cluster.Swim.Advertise, bound)
+	testutil.Want(t, "PacketBytesMax", cluster.Swim.PacketBytesMax, c.Cluster.Swim.PacketBytesMax-c.Envelope.Overhead(ring))
+	testutil.WantList(t, "Encrypted, ReportProbes and ApplicationState",
+		[]bool{cluster.Encrypted, cluster.ReportProbes, cluster.ApplicationState}, true, true, false)
+	testutil.Want(t, "keys", len(cluster.Keys), 1)
+
+	got.Keyring, got.OnProbe = nil, nil
+	got, err = got.withAddress(bound)
+	testutil.Require(t, err)
+	testutil.Want(t, "keys or probes without these settings", got.Cluster.Encrypted || got.Cluster.Keys != nil || got.Cluster.ReportProbes, false)
 }

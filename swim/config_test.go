@@ -1,11 +1,15 @@
 package swim
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 func TestDefaults(t *testing.T) {
@@ -104,4 +108,46 @@ func TestLargestAliveMessageFitsTheSmallestPacket(t *testing.T) {
 	n := newNode(t, c)
 	want(t, "queued", n.queue.Len(), 1)
 	want(t, "BroadcastRefused", n.Stats().BroadcastRefused, 0)
+}
+
+// partField returns a field of a part of the node with the configuration c.
+func partField(c Config, path ...string) reflect.Value {
+	c.Directory = NewInterner()
+	n := &Node{cfg: c}
+	n.initParts(epoch, rand.New(rand.NewPCG(1, 2)))
+	v := reflect.ValueOf(n)
+	for _, name := range path {
+		v = reflect.Indirect(v).FieldByName(name)
+	}
+	return v
+}
+
+func TestEachPartGetsItsSettings(t *testing.T) {
+	for part, derived := range map[string][]string{
+		"streams": nil, "announcer": nil, "probes": nil, "sync": {"RejoinPause"},
+		"pings": {"ChecksSuspects", "Ports", "Digests"}, "judge": {"ChecksSuspects", "Ports"},
+	} {
+		t.Run(part, func(t *testing.T) {
+			testutil.WantCopied(t, testConfig("a", 1), func(c Config) reflect.Value { return partField(c, part, "cfg") }, derived...)
+		})
+	}
+}
+
+func TestDerivedSettingsReachTheirParts(t *testing.T) {
+	c := testConfig("a", 1)
+	c.ProbeInterval, c.PushPullInterval, c.GossipInterval, c.GossipToTheDeadTime = 3*time.Second, 7, 11, 26*time.Second
+	c.GossipNodes, c.PacketBytesMax, c.RetransmitMult, c.BroadcastsMax, c.PortDefault = 5, 1000, 17, 19, 23
+	c.Variant.GossipTicks, c.ProtocolVersion = true, 1
+	for path, value := range map[string]any{
+		"schedule cfg Interval": 7, "schedule cfg Fresh": int64(6 * time.Second), "schedule cfg Established": false,
+		"sync cfg RejoinPause": int64(6 * time.Second), "peers Departed gossipFor": int64(26 * time.Second),
+		"peers Absence limits Stall": int64(3 * time.Second), "peers Absence limits Gap": int64(6 * time.Second),
+		"peers Absence limits Outdated": int64(13 * time.Second),
+		"send cfg Interval":             11, "send cfg Targets": 5, "send cfg Budget": 998, "send cfg Ticks": true,
+		"queue cfg RetransmitMult": 17, "queue cfg LenMax": 19, "queue cfg MessageBytesMax": 996,
+		"pings cfg ChecksSuspects": true, "pings cfg Ports Default": 23, "pings cfg Ports Ignored": true,
+		"judge cfg ChecksSuspects": true, "judge cfg Ports Default": 23, "judge cfg Ports Ignored": true,
+	} {
+		want(t, path, fmt.Sprint(partField(c, strings.Fields(path)...)), fmt.Sprint(value))
+	}
 }
