@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/broadcast"
 	"serf/sim/testutil"
 	"serf/swim/internal/parttest"
 )
@@ -60,4 +61,33 @@ func TestUnblockStartsNoRoundWithoutATarget(t *testing.T) {
 	p.Send.Block()
 	p.Send.Unblock()
 	testutil.Want(t, "counters", p.Counted(), "")
+}
+
+func TestAllAttachedQueuesCount(t *testing.T) {
+	p, _ := attach(4)
+	var queues []*broadcast.Queue
+	for range 2 {
+		q := broadcast.New(broadcast.Config{RetransmitMult: 1000})
+		p.Send.Attach(q)
+		for range 20 {
+			q.PushRepeated("", userMessage(1398), false)
+		}
+		queues = append(queues, q)
+	}
+	p.Send.Arm()
+	p.Run(time.Second - 1)
+	testutil.Want(t, "rounds", strings.Count(p.Did(), "to m1"), 10)
+	p.Run(10 * time.Millisecond)
+	p.Did()
+	queues[1].Push("", userMessage(1), false)
+	p.Send.Arm()
+	p.Run(0)
+	testutil.Want(t, "new broadcast of the last queue", p.Did(), "user to m1")
+}
+
+func TestRoundGoesToEachTarget(t *testing.T) {
+	p := parttest.New(4)
+	p.Queue.PushRepeated("", userMessage(1), false)
+	p.Send.Fire()
+	testutil.Want(t, "packets", p.Did(), "user to m1, user to m2, user to m3")
 }

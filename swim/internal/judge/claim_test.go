@@ -8,6 +8,7 @@ import (
 	"serf/sim/testutil"
 	"serf/swim/internal/parttest"
 	"serf/swim/internal/table"
+	"serf/swim/internal/wire"
 )
 
 func TestClaimOfAReapedMemberNeedsAnAck(t *testing.T) {
@@ -112,4 +113,43 @@ func TestCheckOfAClaimIsRepeatedAfterAStall(t *testing.T) {
 	s.Stall(2 * time.Second)
 	s.Run(time.Minute)
 	testutil.Want(t, "pings", len(s.Times("ping to m1", 0)), 12)
+}
+
+// Only the member that has left must refute. An ack suffices for the one that has failed.
+func TestMembersOfOneSweepKeepTheirOwnDepartures(t *testing.T) {
+	s := newScene(t, 5)
+	s.dead(1, 1, 1, 1)
+	s.Judge.Depart(2, 1)
+	s.reaped(3, 3)
+	s.forget()
+	for member := uint32(1); member <= 3; member++ {
+		s.Hosts[member] = parttest.Acks
+		s.alive(member, 1, member)
+	}
+	s.Run(5 * time.Second)
+	for member, want := range []int{0, 1, 0} {
+		testutil.Want(t, fmt.Sprint("joins of m", 1+member), len(s.Times(fmt.Sprint("join m", 1+member), 0)), want)
+	}
+}
+
+func TestCheckedClaimKeepsItsMetadata(t *testing.T) {
+	for _, host := range []parttest.Host{parttest.Acks, parttest.Streams} {
+		s := newScene(t, 3)
+		s.Judge.Depart(1, 1)
+		s.reaped(2, 2)
+		s.Hosts[1] = host
+		s.alive(1, 1, 1, func(m *wire.AliveMessage) { m.Meta = []byte("tags") })
+		s.Run(time.Second)
+		m, known := s.Table.Lookup("m1")
+		testutil.Want(t, fmt.Sprint("metadata of host ", host), known && string(m.Info.Meta) == "tags", true)
+	}
+}
+
+func TestEachJoinLetsAnUnknownSenderCountAgain(t *testing.T) {
+	s := newScene(t, 2)
+	for member := uint32(5); member < 7; member++ {
+		s.Schedule.NoteUnknownSender(s.Env.Now())
+		s.alive(member, 1, member)
+		testutil.Want(t, "counts", s.Schedule.NoteUnknownSender(s.Env.Now()), true)
+	}
 }

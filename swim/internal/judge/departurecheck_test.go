@@ -199,3 +199,15 @@ func TestDeathOfAMemberOfAnotherNodeIsNotChecked(t *testing.T) {
 	s.merge(1, 0, table.Dead)
 	s.wantIdle()
 }
+
+func TestRefutationEndsOnlyTheCheckOfTheReportBeforeIt(t *testing.T) {
+	s := newScene(t, 3)
+	s.dead(1, 1, 2, 2)
+	s.alive(1, 2, 1)
+	s.Run(5 * time.Second)
+	s.wantDeparture(-1, -1)
+	s.dead(1, 2, 2, 2)
+	s.Run(5 * time.Second)
+	s.wantDeparture(6*time.Second, 6*time.Second)
+	s.wantIdle()
+}

@@ -46,3 +46,36 @@ func TestFullTableIsSearchedOncePerSecond(t *testing.T) {
 		s.Wait(600 * ms)
 	}
 }
+
+// m1 has failed twice, m2 has returned, m3 has left, m4 has failed, and m5 has failed later.
+func TestSweepJudgesEachMemberByItsLastDeparture(t *testing.T) {
+	s := newScene(t, 6, unverified)
+	for member, from := range []uint32{5, 5, 3, 5} {
+		s.dead(uint32(1+member), 1, from, from)
+	}
+	s.alive(1, 2, 1)
+	s.alive(2, 2, 2)
+	testutil.Want(t, "departed members", s.Peers.Departed.Len(), 2)
+	s.Wait(20 * time.Second)
+	s.dead(1, 2, 2, 2)
+	s.dead(5, 1, 2, 2)
+	for _, want := range []string{"reaped m3, reaped m4", "reaped m1, reaped m5"} {
+		s.forget()
+		s.Wait(20 * time.Second)
+		s.Judge.Reap()
+		testutil.Want(t, "effects", s.Did(), want)
+	}
+}
+
+// The new member gets the index of the reaped one.
+func TestNewMemberDoesNotInheritThePathsOfAReapedOne(t *testing.T) {
+	s := newScene(t, 3)
+	s.Peers.Ports.NoteRefusing(1)
+	s.Peers.Contacts.NoteAlias(1, s.Table.InfoOf(1), parttest.Info(8).Addr.Addr())
+	s.reaped(1, 1)
+	testutil.Require(t, s.Peers.Contacts.Check())
+	s.alive(7, 1, 7)
+	testutil.Want(t, "name", s.Table.Name(1), "m7")
+	testutil.Want(t, "refuses streams", s.Peers.Ports.IsRefusing(1), false)
+	testutil.Want(t, "has departed", s.Peers.Departed.Has(1), false)
+}

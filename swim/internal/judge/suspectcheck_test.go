@@ -2,13 +2,16 @@ package judge_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"serf/sim/testutil"
+	"serf/swim/internal/effect"
 	"serf/swim/internal/parttest"
 	"serf/swim/internal/table"
+	"serf/swim/internal/wire"
 )
 
 func TestSuspectIsDeadOnceTheEvidenceSuffices(t *testing.T) {
@@ -212,4 +215,62 @@ func TestVerdictWithoutProbesWaitsForTheEndOfAStall(t *testing.T) {
 	s.Stall(2 * time.Second)
 	s.Run(10 * time.Second)
 	s.wantDeparture(time.Second, time.Second)
+}
+
+func TestSecondSuspicionInheritsNothingFromTheFirst(t *testing.T) {
+	for what, tt := range map[string]struct {
+		host     parttest.Host // after the refutation
+		accusers uint32
+		lasts    time.Duration
+	}{
+		"one accuser":   {0, 1, 24 * time.Second},
+		"same accusers": {0, 3, 4 * time.Second},
+		"refusals":      {parttest.Refuses, 3, 2500 * ms},
+	} {
+		t.Run(what, func(t *testing.T) {
+			s := newScene(t, 5)
+			s.Hosts[1] = parttest.Refuses
+			s.confirmed()
+			s.Run(2 * time.Second)
+			s.alive(1, 2, 1)
+			s.Hosts[1] = tt.host
+			for from := range tt.accusers {
+				s.suspect(1, 2, 2+from)
+			}
+			s.Run(30 * time.Second)
+			s.wantDeparture(2*time.Second+tt.lasts, 2*time.Second+tt.lasts+20*ms)
+			s.wantIdle()
+		})
+	}
+}
+
+func TestDeparturesShortenEachSuspicion(t *testing.T) {
+	s := newScene(t, 6, noChecks)
+	s.suspect(2, 1, 3)
+	s.Run(time.Second)
+	s.suspect(1, 1, 3)
+	for member := uint32(3); member <= 5; member++ {
+		s.dead(member, 1, member, member)
+	}
+	s.Run(5 * time.Second)
+	s.wantDeparture(5*time.Second, 5*time.Second)
+	testutil.WantList(t, "departure of m2", s.Times("leave m2", begin), 4*time.Second)
+}
+
+func TestChecksOfTwoSuspectsCarryTheirOwnSuspicions(t *testing.T) {
+	s := newScene(t, 5)
+	s.suspect(1, 4, 3)
+	s.suspect(2, 7, 4)
+	s.Wait(time.Second)
+	for range 2 {
+		_, sequence := s.Env.Timers.Pop()
+		s.Pings.Fire(sequence)
+	}
+	var got []string
+	for _, packet := range s.Take(effect.Packet) {
+		m, err := wire.DecodeSuspect(packet.Batch.Body[:packet.Batch.Sizes[0]])
+		testutil.Require(t, err)
+		got = append(got, fmt.Sprintf("%v: %s %d by %s", packet.To.Addr(), m.Node, m.Incarnation, m.From))
+	}
+	testutil.WantList(t, "messages", slices.Sorted(slices.Values(got)), "10.0.0.1: m1 4 by m3", "10.0.0.2: m2 7 by m4")
 }

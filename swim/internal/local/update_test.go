@@ -68,3 +68,17 @@ func TestOversizedUpdateIsCounted(t *testing.T) {
 	testutil.Want(t, "counters", p.Counted(), "AliveApplied BroadcastRefused")
 	testutil.Want(t, "broadcasts", p.Broadcasts(), "")
 }
+
+func TestEachUpdateIsReportedOnce(t *testing.T) {
+	p := parttest.New(2)
+	for _, meta := range []string{"a", "b"} {
+		p.Announcer.SetMeta([]byte(meta))
+		p.Broadcasts()
+		p.Announcer.NotifyBroadcasts()
+		testutil.Want(t, "after the update", p.Did(), "broadcast m0, update m0")
+		p.Announcer.RestartGossip()
+		p.Broadcasts()
+		p.Announcer.NotifyBroadcasts()
+		testutil.Want(t, "after a repetition", p.Did(), "")
+	}
+}

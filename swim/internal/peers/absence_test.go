@@ -106,3 +106,41 @@ func TestUnknownNameIsNotUnconfirmed(t *testing.T) {
 	testutil.Want(t, "m0 and m7",
 		[2]bool{a.IsUnconfirmed("m0"), a.IsUnconfirmed("m7")}, [2]bool{true, false})
 }
+
+func TestSecondAbsenceBeginsAfresh(t *testing.T) {
+	a := NewAbsence(newTable(4), Limits{Stall: 10, Gap: 20, Outdated: 50})
+	for _, began := range []int64{100, 1000} {
+		stall, outdated := a.Detect(began+100, began, 0, false)
+		testutil.Want(t, "stall, outdated and unsynced", [3]bool{stall, outdated, a.IsUnsynced()}, [3]bool{true, true, true})
+		testutil.Want(t, "unconfirmed", a.Unconfirmed(), 3)
+		testutil.Want(t, "waiting time", a.Waited(began+100), 100)
+		testutil.Want(t, "has returned", a.NoteTraffic(began+100), true)
+		testutil.Want(t, "end of the isolation", a.IsolatedUntil(), began+100)
+		a.ConfirmListed([]table.MemberState{{Info: info(2)}})
+		testutil.WantList(t, "members to check", slices.Collect(a.Unchecked), 1, 3)
+	}
+}
+
+func TestEachSleepOfTheHostCountsOnceAndByItself(t *testing.T) {
+	a := NewAbsence(newTable(3), Limits{Stall: 10, Outdated: 50})
+	for i, step := range []struct {
+		suspended time.Duration // in total
+		stall     bool
+	}{{40, true}, {40, false}, {80, true}, {85, false}} {
+		now := int64(100 + i)
+		stall, outdated := a.Detect(now, now, step.suspended, false)
+		testutil.Want(t, fmt.Sprint("step ", i), [2]bool{stall, outdated}, [2]bool{step.stall, false})
+	}
+}
+
+func TestOneRecentFailureAmongOldOnesGetsGossip(t *testing.T) {
+	editor := newEditor(20)
+	d := NewDeparted(&editor.Table, 10)
+	for member := uint32(1); member < 20; member++ {
+		editor.SetStatus(member, table.Dead, 1)
+		d.Note(member, 0)
+	}
+	testutil.Want(t, "after old failures", d.HasGossipTarget(100), false)
+	d.Note(7, 95)
+	testutil.Want(t, "after a second failure of m7", d.HasGossipTarget(100), true)
+}

@@ -41,3 +41,14 @@ func TestPortIsTestedUntilItsStateIsKnown(t *testing.T) {
 	testutil.Want(t, "proven and refusing",
 		[2]bool{p.IsProven(2), p.IsRefusing(2)}, [2]bool{true, false})
 }
+
+func TestProvenPortCanBecomeUnprovenAgain(t *testing.T) {
+	var p Ports
+	for _, doubt := range []func(uint32){p.NoteRefusing, p.NoteUnanswered, p.NoteRefusing, p.Reset} {
+		p.NoteAccepted(1)
+		p.NextTest(nil)
+		doubt(1)
+		testutil.Want(t, "proven", p.IsProven(1), false)
+	}
+	testutil.Want(t, "a test is due", p.MayHaveTest(), true)
+}

@@ -83,3 +83,30 @@ func TestStreamPingIsAckedOnlyForTheLocalName(t *testing.T) {
 	testutil.Want(t, "malformed pings: counters", p.Counted(), "Malformed×2")
 	testutil.Want(t, "malformed pings: effects", p.Did(), "close")
 }
+
+// echo is a Digester whose digest is its request.
+type echo struct{}
+
+func (echo) AppendRequest(dst []byte) []byte         { return append(dst, 'r') }
+func (echo) AppendDigest(dst, request []byte) []byte { return append(dst, request...) }
+
+func TestAckOverAStreamIsAsCompleteAsOneInAPacket(t *testing.T) {
+	p := parttest.New(2, func(c *parttest.Config) { c.Ping.Digests = new(ping.DigestBuffer) })
+	p.Pings.SetDigester(echo{})
+	for i, request := range []string{"first", "", "third"} {
+		m, busy := wire.Ping{Sequence: uint32(5 + i), Digest: []byte(request)}, i == 0
+		_, err := p.Pings.OnPing(addr(1), &m, busy)
+		testutil.Require(t, err)
+		packet := p.Take(effect.Packet)[0]
+		testutil.Require(t, p.Pings.OnStreamPing(7, wire.AppendPing(nil, &m), busy))
+		reply := p.Take(effect.Reply)[0]
+		testutil.Want(t, "exchange", reply.Exchange, 7)
+		for path, b := range map[string][]byte{"packet": packet.Batch.Body, "stream": reply.Body} {
+			ack, err := wire.DecodeAck(b)
+			testutil.Require(t, err)
+			testutil.Want(t, path+": sequence number", ack.Sequence, m.Sequence)
+			testutil.Want(t, path+": digest", string(ack.Digest), request)
+			testutil.Want(t, path+": busy", ack.Busy, busy)
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/sim/testutil"
+	"serf/swim/internal/effect"
 	"serf/swim/internal/parttest"
 	"serf/swim/internal/ping"
 	"serf/swim/internal/table"
@@ -138,4 +139,67 @@ func TestManySuspectsAreMoreThanATenth(t *testing.T) {
 			testutil.Want(t, fmt.Sprint(i, " of ", members), p.Pings.HasManySuspects(), i > most)
 		}
 	}
+}
+
+func TestPingOverAStreamIsAsCompleteAsOneInAPacket(t *testing.T) {
+	p := parttest.New(2)
+	var c ping.Check
+	p.Pings.BeginProbe(&c, 1, p.Table.InfoOf(1), 123)
+	p.Pings.PingOverStream(&c, []byte("d"))
+	dial := p.Take(effect.Dial)[0]
+	m, err := wire.DecodePing(dial.Body)
+	testutil.Require(t, err)
+	testutil.Want(t, "sequence number", m.Sequence, c.Sequence())
+	testutil.WantList(t, "names and digest", []string{string(m.Node), string(m.SourceNode), string(m.Digest)}, "m1", "m0", "d")
+	testutil.Want(t, "source", m.Source, addr(0))
+	testutil.Want(t, "deadline", dial.Deadline, p.Env.Time(123))
+	testutil.Want(t, "waits for a reply", dial.WantReply, true)
+}
+
+// untilAnswered is a check that ends with its first answer.
+type untilAnswered struct{ reporting }
+
+func (*untilAnswered) Deadline(c *ping.Check) int64 {
+	if c.Answered() {
+		return c.Start()
+	}
+	return c.End()
+}
+
+func TestAnswerOverAnyPathEndsACheck(t *testing.T) {
+	for host, ends := range map[parttest.Host]bool{parttest.Acks: true, parttest.Streams: true, parttest.Refuses: false} {
+		p, purpose := parttest.New(2), new(untilAnswered)
+		p.Hosts[1] = host
+		p.Pings.Start(1, p.Table.InfoOf(1), purpose, int64(time.Second), true)
+		p.Run(2 * parttest.Latency)
+		open, _ := p.Pings.Len()
+		testutil.Want(t, fmt.Sprint("check of host ", host, " has ended"), purpose.ended != nil && open == 0, ends)
+	}
+}
+
+func TestProbeInheritsNothingFromTheLastOne(t *testing.T) {
+	p := parttest.New(4)
+	var c ping.Check
+	p.Pings.BeginProbe(&c, 1, p.Table.InfoOf(1), 1)
+	p.Pings.AskHelpers(&c, true, nil)
+	p.Pings.PingOverStream(&c, nil)
+	p.Pings.AcceptAck(&c, addr(1))
+	c.NoteStream(1, nil)
+	p.Pings.Close(&c)
+	p.Wait(5)
+	p.Pings.BeginProbe(&c, 2, p.Table.InfoOf(2), 9)
+	testutil.WantList(t, "late, answered, direct, other paths", []bool{c.Late(), c.Answered(), c.Direct(), c.HasOtherPaths()}, false, false, false, false)
+	testutil.WantList(t, "start and end", []int64{c.Start(), c.End()}, 5, 9)
+}
+
+func TestEachHelperIsJudgedByItsOwnHistory(t *testing.T) {
+	p := parttest.New(6, func(c *parttest.Config) { c.Ping.IndirectChecks = 4 })
+	p.Wait(time.Hour)
+	p.Peers.NoteContact(5, p.Env.Now())
+	var c ping.Check
+	p.Pings.BeginProbe(&c, 1, p.Table.InfoOf(1), 1)
+	p.Pings.AskHelpers(&c, true, nil)
+	testutil.WantList(t, "nacks accepted", []bool{c.NoteNack(addr(2)), c.NoteNack(addr(4))}, true, true)
+	nacks, missed, overdue := p.Pings.CountNacks(&c)
+	testutil.WantList(t, "nacks, missed and overdue ones", []int{nacks, missed, overdue}, 2, 1, 1)
 }

@@ -11,7 +11,9 @@ import (
 	"serf/swim/internal/effect"
 	"serf/swim/internal/parttest"
 	"serf/swim/internal/ping"
+	"serf/swim/internal/stream"
 	"serf/swim/internal/table"
+	"serf/swim/internal/timer"
 	"serf/swim/internal/wire"
 )
 
@@ -155,5 +157,34 @@ func TestSequenceIsNotZeroOrThatOfAnOpenPing(t *testing.T) {
 		open()
 		*source = 0
 		testutil.Want(t, "first free number", p.Pings.NewSequence(), uint32(i+1))
+	}
+}
+
+func TestPathTestOverAStreamKeepsItsRequest(t *testing.T) {
+	p := parttest.New(2)
+	p.Wait(5)
+	x := p.Pings.TestPath(ping.PathTest{Name: "m1", To: addr(1), Stream: true, Timeout: time.Minute})
+	dial := p.Take(effect.Dial)[0]
+	m, err := wire.DecodePing(dial.Body)
+	testutil.Require(t, err)
+	testutil.Want(t, "name", string(m.Node), "m1")
+	testutil.Want(t, "deadline", dial.Deadline, p.Env.Time(5).Add(time.Minute))
+	testutil.Want(t, "request", p.Streams.Get(x), stream.Request{Kind: stream.PathTest, To: addr(1), Sequence: m.Sequence, Start: 5})
+}
+
+func TestFinishedPingLeavesNothingBehind(t *testing.T) {
+	for name, start := range map[string]func(*parttest.Parts){
+		"acked m1": func(p *parttest.Parts) { p.Pings.Ping("m1", addr(1)) },
+		"exchange": func(p *parttest.Parts) {
+			p.Pings.TestPath(ping.PathTest{Name: "m1", To: addr(1), Timeout: time.Second})
+		},
+	} {
+		p := parttest.New(2)
+		p.Hosts[1] = parttest.Acks
+		start(p)
+		p.Run(2 * parttest.Latency)
+		p.Ack(addr(1), p.Sequence)
+		testutil.Want(t, "reports: "+name, len(p.Times(name, 0)), 1)
+		testutil.Want(t, "next timer", p.Env.Timers.Due(), timer.Never)
 	}
 }

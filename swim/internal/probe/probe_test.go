@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"serf/sim/testutil"
+	"serf/swim/internal/effect"
 	"serf/swim/internal/parttest"
 	"serf/swim/internal/probe"
 	"serf/swim/internal/table"
@@ -233,5 +234,53 @@ func TestLateAckCountsAsPacketLoss(t *testing.T) {
 		p.Run(time.Second)
 		testutil.Want(t, "broadcasts are relayed once", p.Send.RelaysOnce(p.Queue), want)
 		testutil.Want(t, "peer of the next push/pull", p.Schedule.Identified(int64(parttest.Latency)) != nil, want)
+	}
+}
+
+func TestProbeAfterAnUnsentOneImprovesHealthAgain(t *testing.T) {
+	p, pr := startProbe(probe.Config{}, parttest.Relayed)
+	pr.OnUnsent()
+	p.Run(3 * time.Second)
+	testutil.Want(t, "health after the unsent ping", p.Health.Score(), 1)
+	p.Hosts[1], p.Hosts[2] = parttest.Acks, parttest.Acks
+	pr.Fire()
+	p.Run(3 * time.Second)
+	testutil.Want(t, "health after the next probe", p.Health.Score(), 0)
+}
+
+func TestAckOverAStreamDoesNotSaveTheNextTarget(t *testing.T) {
+	p, pr := startProbe(probe.Config{}, parttest.Streams)
+	p.Run(3 * time.Second)
+	p.Counted()
+	p.Hosts[1] = 0
+	pr.Fire()
+	p.Run(time.Second)
+	testutil.Want(t, "counters", p.Counted(), "Probes ProbeFailures ProbeStreams SuspectApplied")
+}
+
+func TestAckOverAStreamReportsItsDigestAndItsSender(t *testing.T) {
+	p, pr := startProbe(probe.Config{}, 0)
+	p.Run(0)
+	pr.FireLate()
+	m, err := wire.DecodePing(p.Take(effect.Dial)[0].Body)
+	testutil.Require(t, err)
+	testutil.WantList(t, "request for a digest", m.Digest, 1)
+	pr.OnStreamResult(m.Sequence, &wire.Ack{Digest: []byte("d")}, nil)
+	e := p.Take(effect.Deliver)[0].Event
+	testutil.Want(t, "digest", string(e.Payload), "d")
+	testutil.Want(t, "sender", e.Info.Name, "m1")
+	testutil.Want(t, "peer of the next push/pull", p.Schedule.Identified(p.Env.Now()), e.Info)
+}
+
+func TestSecondTimeAloneIsNotAnIsolationEither(t *testing.T) {
+	p, pr := newProber(2, probe.Config{})
+	for range 2 {
+		p.Wait(2 * time.Hour)
+		p.Table.SetStatus(1, table.Alive, 1)
+		pr.Arm()
+		testutil.Want(t, "cut off", p.Peers.Absence.IsIsolated(p.Env.Now()), false)
+		p.Env.Timers.Disarm(timer.Probe)
+		p.Table.SetStatus(1, table.Left, 1)
+		pr.Arm()
 	}
 }

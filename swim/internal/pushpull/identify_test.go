@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"serf/sim/testutil"
+	"serf/swim/internal/effect"
 	"serf/swim/internal/parttest"
 	"serf/swim/internal/pushpull"
 	"serf/swim/internal/stream"
@@ -64,4 +65,35 @@ func TestOnlyAVeryOldPeerMayCloseTheStreamOfAPing(t *testing.T) {
 		x, _ := p.Streams.Add(e)
 		testutil.Want(t, "proceeds", sy.Proceed(x, e, stream.ErrReply), old)
 	}
+}
+
+func TestAnyLiveMemberOfAStateCanShowTheCluster(t *testing.T) {
+	for status, want := range map[table.Status]error{table.Suspect: nil, table.Dead: pushpull.ErrOtherCluster} {
+		_, sy := newSyncer(3)
+		s := stateOf(7, 2, 8)
+		s.Members[1].Status = status
+		testutil.Want(t, fmt.Sprint("m2 is ", status), sy.CheckCluster(stream.Request{Name: "m1", To: parttest.Info(1).Addr}, s), want)
+	}
+}
+
+// An agent closes the stream of a ping for another name. A timeout shows nothing about the peer.
+func TestEachPingOverAStreamIsJudgedByItsOwnDuration(t *testing.T) {
+	p, sy := newSyncer(3)
+	for _, tt := range []struct {
+		failure  stream.Failure
+		took     time.Duration
+		proceeds bool
+	}{{stream.FailureNoReply, streamTimeout, false}, {stream.FailureRefused, 0, false}, {stream.FailureNoReply, 0, true}} {
+		x := sy.Rejoin(parttest.Info(1).Addr, "m1")
+		p.Wait(tt.took)
+		e, _ := p.Streams.Take(x)
+		testutil.Want(t, fmt.Sprint(tt), sy.Proceed(x, e, &stream.Error{Failure: tt.failure}), tt.proceeds)
+	}
+}
+
+func TestAckOfOneMemberDoesNotIdentifyAnother(t *testing.T) {
+	p, sy := newSyncer(3)
+	p.Schedule.NoteAck(0, 1, p.Table.InfoOf(1), true)
+	sy.Start(p.Table.InfoOf(2))
+	testutil.Want(t, "the table is sent", p.Take(effect.Dial)[0].State != nil, false)
 }

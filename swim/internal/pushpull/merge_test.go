@@ -12,6 +12,7 @@ import (
 	"serf/swim/internal/parttest"
 	"serf/swim/internal/pushpull"
 	"serf/swim/internal/table"
+	"serf/swim/internal/timer"
 	"serf/swim/internal/wire"
 )
 
@@ -67,4 +68,46 @@ func TestRejectedMembersClaimLittleMemory(t *testing.T) {
 	if got := after.TotalAlloc - before.TotalAlloc; got > 10<<20 {
 		t.Errorf("the merge allocates %d bytes, want at most 10 MiB", got)
 	}
+}
+
+// mixedState returns a state whose members are known, incompatible, new, dead, left and updated.
+func mixedState() *wire.State {
+	s := stateOf(1, 8, 7, 2, 3, 4)
+	s.Members[1].Info.Versions = table.Versions{6, 9, 9}
+	s.Members[3].Status, s.Members[4].Status = table.Dead, table.Left
+	s.Members[5].Incarnation, s.Members[5].Info.Meta = 2, []byte("x")
+	return s
+}
+
+func TestEachMemberOfAStateIsMergedByItself(t *testing.T) {
+	for _, isPartial := range []bool{false, true} {
+		p, sy := newSyncer(5)
+		if isPartial {
+			sy.MergeMembers(mixedState().Members)
+		} else {
+			testutil.Require(t, sy.Merge(mixedState(), false))
+		}
+		var statuses []string
+		for _, m := range p.Table.View().Members {
+			statuses = append(statuses, fmt.Sprint(m.Info.Name, " ", m.Status, " ", m.Incarnation, string(m.Info.Meta)))
+		}
+		testutil.WantList(t, "members", statuses, "m0 alive 1", "m1 alive 1", "m2 suspect 1", "m3 left 1", "m4 alive 2x", "m7 alive 1")
+		testutil.Want(t, "skipped", p.Env.Stats.MergeSkipped, 1)
+	}
+}
+
+func TestNewMemberAnywhereInAStateExpeditesAPushPull(t *testing.T) {
+	p, sy := newSyncer(5)
+	testutil.Require(t, sy.Merge(stateOf(0, 1, 2, 3, 4), false))
+	p.Wait(time.Minute)
+	p.Schedule.ArmNext()
+	testutil.Require(t, sy.Merge(mixedState(), false))
+	testutil.Want(t, "next push/pull is early", p.Env.Timers.At(timer.PushPull)-p.Env.Now() <= int64(2*time.Second), true)
+}
+
+func TestDepartedMembersDoNotHideAnIncompatiblePeer(t *testing.T) {
+	_, sy := newSyncer(1)
+	s := stateOf(1, 2)
+	s.Members[0].Status, s.Members[1].Info.Versions = table.Left, table.Versions{6, 9, 9}
+	testutil.Want(t, "state is rejected", errors.Is(sy.Merge(s, false), pushpull.ErrIncompatible), true)
 }

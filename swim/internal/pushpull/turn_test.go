@@ -305,3 +305,27 @@ func TestOnlyAJoinThatDelaysNoOtherGetsAPingInAPacket(t *testing.T) {
 	s.join(7)
 	testutil.Want(t, "periodic push/pull", s.Did(), "push/pull m1, stream to m1, stream to m7")
 }
+
+func TestSuccessEndsThePingsOfALoneMember(t *testing.T) {
+	s := newTurnsOf(t, 1)
+	for range 2 {
+		first := s.join(7)
+		s.want("without a failure before", list(first), nil)
+		s.reply(errDead, first)
+		second := s.join(7)
+		s.want("after a failure", nil, list(second))
+		s.reply(nil, second, second)
+		s.want("after its ack", list(second), nil)
+	}
+}
+
+func TestLateWaitDoesNotCountAsAnOldAck(t *testing.T) {
+	s := newTurns(t)
+	first := s.join(7)
+	second := s.join(7)
+	s.Wait(4 * streamTimeout)
+	s.reply(nil, second)
+	s.Take(effect.Dial)
+	s.reply(nil, first)
+	s.want("after the first transfer", list(second), nil)
+}

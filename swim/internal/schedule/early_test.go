@@ -107,3 +107,28 @@ func TestUnknownSendersCountOncePerPeriodOrJoin(t *testing.T) {
 	s.NoteJoin(s.Period())
 	testutil.Want(t, "after a join", s.NoteUnknownSender(s.Period()), true)
 }
+
+func TestEachAckSelectsAPeerAndHasItsOwnDigest(t *testing.T) {
+	p := parttest.New(3)
+	s := &p.Schedule
+	s.NoteAck(0, 1, p.Table.InfoOf(1), true)
+	s.NoteEqual()
+	_, skip := s.TakePeer(0)
+	testutil.Want(t, "skipped after an equal digest", skip, true)
+	s.NoteAck(0, 2, p.Table.InfoOf(2), true)
+	peer, skip := s.TakePeer(0)
+	testutil.Want(t, "peer after the next ack", peer, p.Table.InfoOf(2))
+	testutil.Want(t, "skipped after the next ack", skip, false)
+	s.ForgetAck()
+	testutil.Want(t, "identified after a busy ack", s.Identified(0), nil)
+}
+
+func TestMemberThatWasAloneAgainRepeatsItsInitialSync(t *testing.T) {
+	p := parttest.New(2)
+	for _, status := range []table.Status{table.Alive, table.Dead} {
+		p.Table.SetStatus(1, status, 1)
+		p.Schedule.BeforeMerge(p.Env.Now())
+		testutil.Want(t, "quiet", p.Schedule.IsQuiet(p.Env.Now(), 100), true)
+		p.Wait(time.Minute)
+	}
+}
