@@ -51,3 +51,15 @@ func TestStepOfTheWallClockWidensOnlyEarlierAges(t *testing.T) {
 		testutil.Want(t, fmt.Sprint("greatest age of event ", ltime), most, wantMost)
 	}
 }
+
+func TestEachEventOfAPushPullKeepsItsOwnAge(t *testing.T) {
+	p := parttest.New(2)
+	p.Env.MarkSynced()
+	p.Wait(time.Hour)
+	events := []wire.SlotEvent{{Name: "a", MinAge: 2001, MaxAge: 9001}, {Name: "b", Age: 5001}}
+	p.Events.Merge(p.Now, []*wire.EventSlot{{LTime: 1, Events: events}}, 2, delivery.MergeOptions{})
+	for name, want := range map[string][2]time.Duration{"a": {2 * time.Second, 9 * time.Second}, "b": {5 * time.Second, 5 * time.Second}} {
+		least, most := p.Events.Age(p.Now, &eventbus.Event{LTime: 1, Name: name})
+		testutil.Want(t, "age of "+name, [2]time.Duration{least, most}, want)
+	}
+}

@@ -38,3 +38,32 @@ func TestSetBackClockReleasesAndReplacesNothing(t *testing.T) {
 	testutil.Want(t, "effects", p.Did(), "record event clock 0, user b, record event 5, record event 5, record event clock 5, user a, "+
 		"record event 6, record event clock 6, user c")
 }
+
+func TestEachReportHasOnlyTheNewlyMissedEvents(t *testing.T) {
+	p := parttest.New(2)
+	for _, step := range []struct {
+		ltime uint64
+		want  string
+	}{{4, "missed at least 3 "}, {7, "missed at least 2 "}} {
+		p.Events.OnMessage(p.Now, message(step.ltime, "a", false), 0)
+		p.Events.ReportMissed(step.ltime)
+		p.Events.ReportMissed(step.ltime)
+		testutil.Want(t, "effects", p.Did(), "user a, log missed")
+		testutil.Want(t, "text", p.Notice.Err.Error()[:len(step.want)], step.want)
+	}
+}
+
+func TestEventsOfAPushPullKeepTheirOwnFlags(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) { c.UserCoalescePeriod, c.UserQuiescentPeriod = time.Hour, time.Hour })
+	p.Env.MarkSynced()
+	p.Events.OnMessage(p.Now, message(1, "known", false), 0)
+	p.Events.Merge(p.Now, []*wire.EventSlot{
+		{LTime: 3, Events: []wire.SlotEvent{{Name: "b", Coalesce: true}, {Name: "a"}}},
+		{LTime: 1, Events: []wire.SlotEvent{{Name: "known"}, {Name: "a"}}},
+		{LTime: 2, Events: []wire.SlotEvent{{Name: "b", Coalesce: true}}},
+	}, 4, delivery.MergeOptions{})
+	p.Events.Flush()
+	testutil.Want(t, "deliveries of known", len(p.Times("user known")), 1)
+	testutil.Want(t, "deliveries of a", len(p.Times("user a")), 2)
+	testutil.Want(t, "deliveries of b", len(p.Times("user b")), 1)
+}

@@ -8,6 +8,7 @@ import (
 
 	"serf/membership/internal/effect"
 	"serf/membership/internal/env"
+	"serf/membership/internal/parttest"
 	"serf/sim/testutil"
 	"serf/swim"
 )
@@ -89,4 +90,14 @@ func TestJoinWaitsForTargetsThatWereNotDialledYet(t *testing.T) {
 	}
 	s.run(0)
 	testutil.Want(t, "effects", s.Did(), "join m1, join m2, join m3")
+}
+
+func TestEachFailureNamesItsOwnTarget(t *testing.T) {
+	s := newScene(1)
+	s.start(1, 3, false)
+	s.end(4, nil)
+	s.end(6, swim.ErrBusy)
+	s.end(2, errRefused)
+	testutil.WantList(t, "failures", s.Done.Failures,
+		effect.JoinFailure{Target: parttest.Target(1), Err: errRefused}, effect.JoinFailure{Target: parttest.Target(3), Err: swim.ErrBusy})
 }

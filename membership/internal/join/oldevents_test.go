@@ -75,3 +75,13 @@ func TestTargetBelongsToTheClusterThatItsStateShows(t *testing.T) {
 		testutil.Want(t, "is dialing afterwards", s.js.IsDialing(), false)
 	}
 }
+
+func TestPushPullDecidesAboutEachTargetThatItLists(t *testing.T) {
+	s := newScene(1, func(c *env.Settings) { c.JoinDialsMax = 3 })
+	s.Env.MarkSynced()
+	s.start(1, 3, true)
+	s.js.OnMerged([]swim.MemberState{{Info: &swim.Info{Addr: parttest.Addr(3)}}, {Info: &swim.Info{Addr: parttest.Addr(1)}}})
+	for x, want := range map[swim.Exchange]bool{2: false, 4: true, 6: false} {
+		testutil.Want(t, fmt.Sprint("old events of target ", x/2, " are ignored"), s.js.OptionsOf(x, &swim.State{Join: true}).IgnoreOld, want)
+	}
+}

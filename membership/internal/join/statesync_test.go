@@ -9,6 +9,8 @@ import (
 
 	"serf/membership/internal/effect"
 	"serf/membership/internal/env"
+	"serf/membership/internal/parttest"
+	"serf/membership/snapshot"
 	"serf/sim/testutil"
 	"serf/swim"
 )
@@ -148,4 +150,29 @@ func TestSourcesAreContactedInTurnUnlessAStateArrives(t *testing.T) {
 	s = newScene(4, withState, func(c *env.Settings) { c.PushPullInterval = 0 })
 	deliver(effect.ApplicationState{From: "m1"})
 	testutil.Want(t, "deadline without push/pulls", s.js.Deadline(), env.Never)
+}
+
+func TestEachSearchCountsItsOwnEmptyStates(t *testing.T) {
+	s := newScene(3, withState)
+	for range 2 {
+		s.js.SearchState(s.Now)
+		for i := range 3 {
+			testutil.Want(t, fmt.Sprint("searching after ", i, " empty states"), s.searching(), true)
+			s.js.DeliverState(s.Now, 8, &effect.ApplicationState{From: "m1"})
+		}
+		testutil.Want(t, "searching at the end", s.searching(), false)
+	}
+}
+
+func TestStateNamesAllJoinsAndTheOneThatHasDialled(t *testing.T) {
+	s := newScene(1, withState)
+	s.start(1, 1, false)
+	s.js.Start(s.Now, 8, []snapshot.JoinTarget{parttest.Target(2), parttest.Target(3)}, false)
+	s.js.DeliverState(s.Now, 6, &effect.ApplicationState{From: "m3", State: []byte("s")})
+	s.Did()
+	testutil.WantList(t, "joins", s.State.Joins, 7, 8)
+	testutil.Want(t, "dialer", s.State.Dialer, 8)
+	testutil.Want(t, "target", s.State.Target, parttest.Target(3))
+	s.js.Stop()
+	testutil.Want(t, "results", s.Did(), "done 7: membership: shut down, done 8: membership: shut down")
 }

@@ -30,3 +30,15 @@ func TestMembersThatStayLeavingAreReminded(t *testing.T) {
 	testutil.Want(t, "reminders of a leaving member", s.Did(), "")
 	testutil.Want(t, "deadline", s.l.Deadline(), env.Never)
 }
+
+func TestSecondLeaveOfAMemberGetsItsOwnTime(t *testing.T) {
+	s := newScene(2)
+	s.Table.OnLeaveIntent(0, 5, "m1", false)
+	s.run(time.Second)
+	s.Table.OnJoinIntent(s.At(), 6, "m1")
+	s.run(time.Second)
+	testutil.Want(t, "deadline after the refutation", s.l.Deadline(), env.Never)
+	s.Table.OnLeaveIntent(s.At(), 7, "m1", false)
+	s.run(7 * time.Second)
+	s.wantTimes(t, "packet", 8*time.Second)
+}

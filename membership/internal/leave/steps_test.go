@@ -134,3 +134,13 @@ func TestOnlyALeavingMemberAnnouncesItsLeaveAfterAJoin(t *testing.T) {
 	s.run(time.Minute)
 	testutil.Want(t, "after the stop", s.Did(), "done 7: membership: shut down")
 }
+
+func TestLeaveAfterALongRunStillWaitsForItsEvents(t *testing.T) {
+	s := newScene(2)
+	s.Wait(time.Hour)
+	s.sendEvent()
+	s.l.Start(s.Now, 7, false)
+	s.gossip(nil)
+	s.run(time.Minute)
+	s.wantTimes(t, "leave", time.Hour+5*time.Second)
+}

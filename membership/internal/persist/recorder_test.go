@@ -78,3 +78,33 @@ func TestAdvancedClockIsRecordedWithinHalfASecond(t *testing.T) {
 	p.Recorder.Arm(0, lamport.ClockAt(2))
 	testutil.Want(t, "deadline without a snapshot", p.Recorder.Deadline(), env.Never)
 }
+
+func TestEachAdvanceOfTheClockGetsItsOwnDelay(t *testing.T) {
+	p := recording()
+	for i := range uint64(2) {
+		at, clock := int64(i)*int64(time.Minute), lamport.ClockAt(2+i)
+		p.Recorder.Arm(at, clock)
+		testutil.Want(t, "deadline", p.Recorder.Deadline(), at+int64(time.Second/2))
+		p.Recorder.RecordClock(clock)
+		p.Recorder.Arm(at, clock)
+	}
+}
+
+func TestRecordsHaveWhatTheNextRunNeeds(t *testing.T) {
+	p, m, e := recording(), &eventbus.Member{Name: "a", Addr: parttest.Addr(5), Status: eventbus.StatusAlive}, &eventbus.Event{LTime: 3, Name: "e"}
+	p.Recorder.RecordMember(&eventbus.Change{Type: eventbus.MemberJoin, Member: m}, lamport.ClockAt(1))
+	p.Recorder.RecordMember(&eventbus.Change{Type: eventbus.MemberFailed, Member: m}, lamport.ClockAt(1))
+	p.Recorder.RecordEvent(e, true, 9)
+	p.Recorder.SetBack(snapshot.RecordQueryClock)
+	var got []snapshot.Record
+	for x := p.Env.Next(); x != nil; x = p.Env.Next() {
+		got = append(got, *x.Record)
+	}
+	testutil.WantList(t, "records", got,
+		snapshot.Record{Kind: snapshot.RecordAlive, Name: "a", Addr: m.Addr},
+		snapshot.Record{Kind: snapshot.RecordFailed, Name: "a", Addr: m.Addr},
+		snapshot.Record{Kind: snapshot.RecordEvent, LTime: 3, Hash: e.Key().Hash},
+		snapshot.Record{Kind: snapshot.RecordEvent, LTime: 3, Hash: eventbus.NameKey(e).Hash},
+		snapshot.Record{Kind: snapshot.RecordEventClock, LTime: 3},
+		snapshot.Record{Kind: snapshot.RecordQueryClock, SetBack: true})
+}

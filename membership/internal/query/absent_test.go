@@ -52,3 +52,14 @@ func TestNumberOfUnnamedMembersIsNotNegative(t *testing.T) {
 	testutil.WantList(t, "failed", s.Done.Keys.Failed, "x")
 	testutil.Want(t, "unnamed members", s.Done.Keys.Unnamed, 0)
 }
+
+func TestResponseNamesAbsentMembersOfAllKinds(t *testing.T) {
+	s := newScene(t, 6, withKeys)
+	*s.lost = lostNames{"x"}
+	for i := 2; i <= 5; i++ {
+		s.Depart(i, i%2 == 1)
+	}
+	s.receive("m1", 1, eventbus.QueryListKeys, nil)
+	testutil.WantList(t, "failed", s.keyResponse().Failed, "m2", "m4", "x")
+	testutil.WantList(t, "left", s.keyResponse().Left, "m3", "m5")
+}

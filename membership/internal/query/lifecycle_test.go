@@ -49,3 +49,13 @@ func TestOnlyAQueryClockThatIsSetBackIsRecordedAsSuch(t *testing.T) {
 	}
 	testutil.Want(t, "records", s.Did(), "record query clock 0")
 }
+
+func TestStopAbortsEachChangeOfKeys(t *testing.T) {
+	s := newScene(t, 2, withKeys)
+	s.qs.SetKeys(1, [][]byte{key(5)})
+	s.receive("m1", 1, eventbus.QueryInstallKey, eventbus.AppendKeyRequest(nil, &eventbus.KeyRequest{Key: key(7)}))
+	s.qs.SetKeys(2, [][]byte{key(6)})
+	s.Did()
+	s.qs.Stop(s.Now)
+	testutil.Want(t, "results", s.Did(), "done 1: membership: shut down, done 2: membership: shut down")
+}

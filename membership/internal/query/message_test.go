@@ -67,3 +67,15 @@ func TestMessagesOfApplicationsAreToldApart(t *testing.T) {
 	s.receive("m1", 1, "q", nil)
 	testutil.Want(t, "recorded before the delivery", s.Did(), "record query clock 2, message, record query clock 3, query q")
 }
+
+func TestMessageOverAStreamKeepsItsSenderAndExchange(t *testing.T) {
+	s := newScene(t, 2)
+	direct, _ := s.qs.DirectTo("m1", []byte("x"))
+	s.qs.OnDirectMessage(5, direct)
+	clear(direct)
+	m := s.Env.Next().Message
+	testutil.Want(t, "sender", m.From, "m0")
+	testutil.Want(t, "payload", string(m.Payload), "x")
+	testutil.Want(t, "exchange", m.Exchange, 5)
+	testutil.Want(t, "receiver", m.To, eventbus.ReceiverID("m1"))
+}

@@ -121,3 +121,40 @@ func TestTimersStopWhenNoMemberIsMissing(t *testing.T) {
 		testutil.Want(t, "deadline after the return of a "+what+" member", s.rc.Deadline(), env.Never)
 	}
 }
+
+func TestSecondFailureIsPingedLikeTheFirst(t *testing.T) {
+	s := newScene(3)
+	for range 2 {
+		s.Depart(1, false)
+		s.run(time.Minute)
+		testutil.Want(t, "is pinged at first", len(s.Times("ping m1")) > 20, true)
+		s.run(10 * time.Minute)
+		s.Did()
+		s.run(time.Minute)
+		testutil.Want(t, "pings later", len(s.Times("ping m1")), 0)
+		s.Join(1, 1)
+	}
+}
+
+func TestPingsResumeAfterTheContactThatAnAckCauses(t *testing.T) {
+	s := newScene(2, func(c *env.Settings) { c.ReconnectInterval = time.Hour })
+	s.Depart(1, false)
+	s.rc.OnFailedAck(s.Now, s.Table.Member("m1"))
+	s.run(5 * time.Second)
+	testutil.WantList(t, "contacts", s.Times("rejoin m1"), 0)
+	testutil.Want(t, "is pinged", len(s.Times("ping m1")) > 0, true)
+}
+
+// m1 and m2 have failed at an address that now belongs to m9. Each round picks one of them, and one
+// of m3 and m4.
+func TestReusedAddressDoesNotEndARound(t *testing.T) {
+	s := newScene(5, noPings)
+	s.Join(2, 1)
+	for i := 1; i <= 4; i++ {
+		s.Depart(i, false)
+	}
+	s.Join(9, 1)
+	s.run(20 * s.Settings.ReconnectInterval)
+	testutil.Want(t, "contacts", len(s.Times("rejoin")), 20)
+	testutil.Want(t, "contacts of m1", len(s.Times("rejoin m1")), 0)
+}

@@ -1,6 +1,7 @@
 package reconnect_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -57,4 +58,11 @@ func TestLostMemberAtTheAddressOfAnAliveOneIsAbandoned(t *testing.T) {
 	s := newScene(2, lost(snapshot.JoinTarget{Name: "former", Addr: parttest.Addr(1)}))
 	s.run(20 * s.Settings.ReconnectInterval)
 	testutil.Want(t, "effects", s.Did(), "record gone former")
+}
+
+func TestPushPullAbandonsOnlyTheLostMembersThatHaveLeft(t *testing.T) {
+	s := newScene(1, lost(slices.Concat(at(9), targets(1, 4))...))
+	s.rc.AbandonLeft([]string{"m7", "m1", "m3"})
+	testutil.Want(t, "records", s.Did(), "record gone m1, record gone m3")
+	testutil.WantList(t, "lost members", slices.Sorted(slices.Values(s.rc.LostNames())), "m2", "m4")
 }

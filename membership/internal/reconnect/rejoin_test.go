@@ -57,3 +57,21 @@ func TestLoneMemberTriesAllCandidatesInTurn(t *testing.T) {
 	testutil.Want(t, "success", end(13, nil), result{rejoined: true, effects: "log rejoined"})
 	testutil.Want(t, "repeated result", end(13, nil), result{})
 }
+
+func TestSecondIsolationBeginsWithoutBackoff(t *testing.T) {
+	const sec = time.Second
+	s := newScene(2, func(c *env.Settings) { c.ReconnectInterval, c.Seeds = 0, at(9) })
+	for range 2 {
+		s.run(time.Minute)
+		s.Did()
+		s.Depart(1, true)
+		began := time.Duration(s.At())
+		s.run(10 * sec)
+		testutil.WantList(t, "attempts", s.Times("seed @9"), began+1*sec, began+3*sec, began+7*sec)
+		for i := range swim.Exchange(3) {
+			s.rc.OnExchange(&swim.Event{Exchange: s.Node.Exchange - 2*i, Err: errors.New("refused")})
+		}
+		testutil.Want(t, "reports", len(s.Times("log all failed")), 1)
+		s.Join(1, 1)
+	}
+}

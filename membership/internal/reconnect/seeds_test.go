@@ -1,10 +1,12 @@
 package reconnect_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"serf/membership/internal/env"
+	"serf/membership/internal/parttest"
 	"serf/membership/snapshot"
 	"serf/sim/testutil"
 )
@@ -54,4 +56,27 @@ func TestSeedOfAPresentMemberIsNotContacted(t *testing.T) {
 	s.run(time.Hour)
 	testutil.Want(t, "contacts: effects", s.Did(), "")
 	testutil.Want(t, "contacts: counters", s.Counted(), "")
+}
+
+// The list has the local member, the failed m1, the left m2, and a host that was never a member.
+func TestEachSeedIsContactedByItsOwnHistory(t *testing.T) {
+	s := newScene(3, func(c *env.Settings) { c.ReconnectInterval = 0 })
+	s.rc.ReplaceSeeds(slices.Concat(at(0), at(1), at(2), at(9)), nil)
+	s.Depart(1, false)
+	s.Depart(2, true)
+	s.run(0)
+	testutil.Want(t, "effects", s.Did(), "log attempt, seed @1, log attempt, rejoin m2, log attempt, seed @9")
+}
+
+func TestReplacedSeedsKeepTheirOwnFormerMembers(t *testing.T) {
+	s := newScene(3, func(c *env.Settings) { c.ReconnectInterval = 0 })
+	s.rc.ReplaceSeeds(slices.Concat(at(1), at(2)), nil)
+	for i := 1; i <= 2; i++ {
+		s.Depart(i, false)
+		s.Table.OnLeaveIntent(0, 9, parttest.Name(i), true)
+	}
+	s.Forget()
+	s.rc.ReplaceSeeds(slices.Concat(at(2), at(9), at(1)), nil)
+	s.run(0)
+	testutil.Want(t, "effects", s.Did(), "log attempt, rejoin m2, log attempt, seed @9, log attempt, rejoin m1")
 }

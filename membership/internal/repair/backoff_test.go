@@ -1,9 +1,11 @@
 package repair_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"serf/eventbus"
 	"serf/membership/internal/wire"
 	"serf/sim/testutil"
 )
@@ -47,4 +49,18 @@ func TestOnlyFailuresInARowMakeTheClusterMixed(t *testing.T) {
 		s.rp.OnCompared(false)
 	}
 	testutil.Want(t, "mixed", s.Env.HasPlainMembers(), false)
+}
+
+func TestEqualDigestsEndTheBackoffOfFetches(t *testing.T) {
+	for equal, want := range map[int]int{3: 0, 4: 1} {
+		s := newScene(2)
+		s.ack(1, otherEvents)
+		s.finish(s.partUpTo(eventbus.EventKey{}), nil)
+		s.Did()
+		for range equal {
+			s.ack(1)
+		}
+		s.ack(1, otherEvents)
+		testutil.Want(t, fmt.Sprint("fetches after ", equal, " equal digests"), len(s.Times("request")), want)
+	}
 }

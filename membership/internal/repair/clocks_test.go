@@ -79,3 +79,11 @@ func TestRangeOfDigestsFollowsAnEventClockThatIsSetBack(t *testing.T) {
 	_, to, _ := wire.DecodeDigestRequest(s.rp.AppendRequest(nil))
 	testutil.Want(t, "clock is set back, and the range with it", s.Events.Time() == 1 && to <= 1, true)
 }
+
+func TestJoiningPeerAdvancesTheClocksThatItDoesNotSetBack(t *testing.T) {
+	s, peer := newScene(2), newScene(2)
+	s.Table.FollowClock(1 << 40)
+	peer.ack(1, func(d *wire.Digest) { d.Clocks.Event, d.Clocks.Query = 20, 30 })
+	s.rp.MergeStatuses(s.Now, peer.rp.WithUserState(s.Now, &swim.State{Members: make([]swim.MemberState, 1)}).User, true)
+	testutil.Want(t, "clocks", s.rp.Clocks(), wire.Clocks{Member: 1 << 40, Event: 20, Query: 30})
+}

@@ -127,3 +127,13 @@ func TestUnknownMemberDoesNotDelayTheNextFetch(t *testing.T) {
 	}
 	testutil.Want(t, "effects", s.Did(), "reply, reply, request @1")
 }
+
+func TestNextPartIsFetchedWhileAnotherPeerHangs(t *testing.T) {
+	s := newScene(3)
+	s.ack(1, otherEvents)
+	s.Wait(time.Second)
+	s.ack(2, otherEvents)
+	s.finish(s.partUpTo(eventbus.EventKey{LTime: 5}), nil)
+	s.run(time.Second)
+	testutil.WantList(t, "requests", s.Times("request @2"), time.Second, 1100*time.Millisecond)
+}

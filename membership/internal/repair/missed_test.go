@@ -68,3 +68,23 @@ func TestPeerWithoutDigestsGetsNoHandover(t *testing.T) {
 	s.rp.OnDigest(s.Now, &swim.Event{Info: &swim.Info{Name: "m1"}})
 	testutil.Want(t, "handover after the ack", s.Events.NeedsHandover(), false)
 }
+
+func TestDoubtDelaysOnlyTheReportOfItsOwnRound(t *testing.T) {
+	for name, doubt := range map[string]func(scene){
+		"failed member": func(s scene) { s.Depart(2, false); s.ack(1); s.Join(2, 2) },
+		"failed fetch":  func(s scene) { s.ack(1, otherEvents); s.finish(nil, errRefused) },
+	} {
+		s := newScene(3)
+		s.receive(3)
+		doubt(s)
+		for acks := 2; acks <= 160; acks++ {
+			s.Wait(time.Second)
+			s.rp.Observe()
+			s.ack(1)
+			if acks == 128 {
+				s.receive(6)
+			}
+		}
+		testutil.WantList(t, "reports after a "+name, s.Times("log missed"), 127*time.Second, 143*time.Second)
+	}
+}

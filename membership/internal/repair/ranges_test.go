@@ -140,3 +140,55 @@ func TestComparisonInTurnFindsAMissedIntent(t *testing.T) {
 	state := s.rp.Fire(s.Now)
 	testutil.Want(t, "the reply has both members", state != nil && len(state.Members) == 2, true)
 }
+
+func TestSecondRepairBeginsWithAComparisonAgain(t *testing.T) {
+	s := newScene(2)
+	s.ack(1, otherMembers)
+	for range 2 {
+		s.ack(1, otherMembers)
+		s.finish(nil, nil)
+		testutil.Want(t, "effects", s.Did(), "request @1, push/pull m1")
+		s.Wait(time.Minute)
+	}
+}
+
+// The peer has missed the join intents of some members.
+func TestReplyToAComparisonHasEachDifferenceAndTheClocks(t *testing.T) {
+	s, peer := newScene(40), newScene(40)
+	changed := []string{"m3", "m17", "m28", "m39"}
+	for _, name := range changed {
+		s.Table.OnJoinIntent(0, 5, name)
+	}
+	s.receive(7)
+	s.Forget()
+	q := wire.CompareRequest{Node: "m0", Sums: make([]byte, 8*64)}
+	s.rp.OnRequest(s.Now, 5, wire.AppendCompare(nil, &q))
+	e := s.Env.Next().Wire
+	testutil.Want(t, "exchange", e.Exchange, 5)
+	ack, err := swim.DecodeAck(e.Body)
+	testutil.Require(t, err)
+	reply, err := swim.DecodeState(ack.Payload)
+	testutil.Require(t, err)
+	testutil.Want(t, "the reply omits equal ranges", len(reply.Members) < 20, true)
+	peer.rp.MergeStatuses(peer.Now, reply.User, false)
+	for _, name := range changed {
+		testutil.Want(t, "time of "+name, peer.Table.LTime(name), 5)
+	}
+	testutil.Want(t, "clocks", peer.rp.Clocks(), s.rp.Clocks())
+}
+
+func TestComparisonCarriesTheLatestIntentLikeADigest(t *testing.T) {
+	s := newScene(2)
+	s.Table.FollowClock(9)
+	s.rp.NoteIntent(7)
+	s.rp.NoteIntent(5)
+	s.ack(1, otherMembers)
+	s.ack(1, otherMembers)
+	q, err := wire.DecodeCompare(s.Node.Sent)
+	testutil.Require(t, err)
+	testutil.Want(t, "in the comparison", q.Intent, 7)
+	s.Env.SetPlainAcks(3)
+	d, _ := wire.DecodeDigest(s.rp.AppendDigest(nil, s.rp.AppendRequest(nil)))
+	testutil.Want(t, "in the digest", d.Intent, 7)
+	testutil.Want(t, "acks with plain members", d.Plain, 3)
+}

@@ -90,3 +90,19 @@ func TestEchoEndsTheRepetitionOnlyWithDigests(t *testing.T) {
 		testutil.Want(t, "relayed once", p.Gossip.Len(spread.Intents) == 0, repaired)
 	}
 }
+
+func TestEachQueueWarnsByItself(t *testing.T) {
+	p := parttest.New(2, func(c *env.Settings) { c.QueueDepthWarning, c.QueueCheckInterval = 2, time.Minute })
+	for range 2 {
+		for kind, name := range []string{spread.Intents: "Intent", spread.Queries: "Query", spread.Events: "Event"} {
+			for range 3 {
+				p.Gossip.Push(p.Now, spread.Kind(kind), nil)
+			}
+			testutil.Want(t, "effects", p.Did(), "log depth")
+			testutil.Want(t, "queue", p.Notice.Queue, name)
+			testutil.Want(t, "depth", p.Notice.Depth, 2)
+			p.Gossip.Clear(spread.Kind(kind))
+		}
+		p.Wait(time.Minute)
+	}
+}
