@@ -435,3 +435,21 @@ func TestCountersFollowAMessageUntilItIsSent(t *testing.T) {
 		q.Take(new(Batch), 0, 100, 1)
 	}
 }
+
+// The second message gets the entry of the first.
+func TestMessageInheritsNoBoostFromAnEarlierOne(t *testing.T) {
+	q := New(Config{RetransmitMult: 2})
+	for _, isBoosted := range []bool{true, false} {
+		q.Push("a", []byte("x"), false)
+		if isBoosted {
+			q.Boost("a")
+		}
+		transmits := 0
+		for ; q.Len() > 0; transmits++ {
+			q.Take(new(Batch), 0, 100, 1)
+		}
+		if want := map[bool]int{true: 4, false: 2}[isBoosted]; transmits != want {
+			t.Errorf("boosted %v: %d transmissions, want %d", isBoosted, transmits, want)
+		}
+	}
+}

@@ -158,3 +158,30 @@ func TestFlushEndsTheWindowOfUserEvents(t *testing.T) {
 	c.Flush()
 	testutil.Want(t, "deadline", c.NextDeadline(), time.Time{})
 }
+
+func TestEachWindowOfUserEventsBeginsEmpty(t *testing.T) {
+	c := NewUserCoalescer(time.Second, time.Second)
+	for window := range uint64(2) {
+		for range windowEventsMax - 1 {
+			c.Push(start, Event{Type: User, Coalesce: true, LTime: 10*window + 1, Name: "a"})
+		}
+		c.Push(start, Event{Type: User, Coalesce: true, LTime: 10*window + 2, Name: "a"})
+		c.Push(start, Event{Type: User, Coalesce: true, LTime: 10*window + 3, Name: "b"})
+		testutil.Want(t, "events before the end", len(drain(c)), 0)
+		c.Flush()
+		testutil.Want(t, "events at the end", len(drain(c)), 2)
+	}
+}
+
+func TestEachNameOfThePreviousRunReplacesItsOwnEvents(t *testing.T) {
+	a := newAged().at(1)
+	a.SetReplay(ReplayAll)
+	c := a.coalescer
+	c.Resume(EventKey{LTime: 9, Hash: 1}, NameKey(&Event{Name: "a", LTime: 2}), NameKey(&Event{Name: "b", LTime: 6}))
+	for name, want := range map[string]int{"a": 1, "b": 0, "c": 1} {
+		e, _, err := a.MergeMessage(&UserMessage{LTime: 4, Name: []byte(name), Coalesce: true, Age: 9000})
+		testutil.Require(t, err)
+		c.Push(start, e)
+		testutil.Want(t, "deliveries of "+name, len(drain(c)), want)
+	}
+}

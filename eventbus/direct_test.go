@@ -1,6 +1,7 @@
 package eventbus
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -110,4 +111,24 @@ func TestRetryWaitsForItsIntervalAndIsCounted(t *testing.T) {
 	testutil.Want(t, "retry before its time", early, false)
 	testutil.Want(t, "retry at its time", due, true)
 	testutil.Want(t, "counter", q.Stats().Repeated, 1)
+}
+
+// The first query names an unknown, an acking, a failed and two silent members.
+func TestEachDirectQueryIsRepeatedForItsOwnSilentMembers(t *testing.T) {
+	q, members, rng := newQueries(t), cluster(6), random()
+	members[2].Status = StatusFailed
+	first, _ := q.Send(start, &QueryParams{Name: "a", Nodes: strings.Fields("unknown n00001 n00002 n00003 n00004"), Timeout: time.Minute}, members, rng)
+	testutil.WantList(t, "receivers", memberNames(first.To), "n00001", "n00002", "n00003", "n00004")
+	testutil.WantList(t, "outstanding", memberNames(q.Outstanding(first.ID)), "n00001", "n00003", "n00004")
+	q.Send(start.Add(time.Millisecond), &QueryParams{Name: "b", Nodes: []string{"n00005"}, Timeout: time.Minute}, members, rng)
+	handleReply(t, q, 0, first.ID, "n00001", nil)
+	var got []string
+	for range 2 * directRetries {
+		now := q.NextDeadline()
+		retry, _, _ := q.NextRetry(now)
+		m, _ := DecodeQuery(retry.Message)
+		got = append(got, fmt.Sprint(now.Sub(start), " ", string(m.Name), " ", memberNames(retry.To)))
+	}
+	testutil.WantList(t, "retries", got,
+		"200ms a [n00003 n00004]", "201ms b [n00005]", "400ms a [n00003 n00004]", "401ms b [n00005]", "600ms a [n00003 n00004]", "601ms b [n00005]")
 }

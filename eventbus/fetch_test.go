@@ -85,3 +85,23 @@ func TestReplyToAFetchIsBoundedInEvents(t *testing.T) {
 	f, _ := u.MergeFetched(reply)
 	testutil.Want(t, "events", len(f.Events), fetchEventsMax)
 }
+
+func TestFetchInPartsBringsEachEventOnce(t *testing.T) {
+	const events = fetchEventsMax + 10
+	u, peer := newUser(t), newUser(t)
+	for i := range events {
+		arrive(peer, 1, fmt.Sprint(i))
+	}
+	u.FollowClock(peer.Time())
+	var request FetchRequest
+	for _, want := range []int{fetchEventsMax, 10} {
+		reply, _, err := peer.AppendFetchReply(nil, u.AppendFetch(nil, request))
+		testutil.Require(t, err)
+		got, err := u.MergeFetched(reply)
+		testutil.Require(t, err)
+		testutil.Want(t, "events", len(got.Events), want)
+		request.After = got.After
+	}
+	testutil.Want(t, "more is announced", request.After, EventKey{})
+	testutil.Want(t, "duplicates", u.Stats().Duplicate, 0)
+}

@@ -518,3 +518,31 @@ func TestFailedMembersDoNotProlongAQuery(t *testing.T) {
 	ask(t, q, QueryParams{}, members)
 	testutil.Want(t, "timeout", q.NextDeadline().Sub(start), 3200*time.Millisecond)
 }
+
+func TestUpdatesOfConcurrentQueriesNameTheirOwnQuery(t *testing.T) {
+	q, members := newQueries(t), cluster(3)
+	a, _ := ask(t, q, QueryParams{Name: "a", Ack: true}, members)
+	b, _ := ask(t, q, QueryParams{Name: "b"}, members)
+	handleReply(t, q, 0, b, "n00001", []byte("x"))
+	handleReply(t, q, 0, a, "n00001", nil)
+	tooLarge := ResponseMessage{LTime: b.LTime, ID: b.ID, From: []byte("n00002"), Flags: FlagTooLarge}
+	testutil.Require(t, q.HandleResponse(start, AppendResponse(nil, &tooLarge)))
+	for _, want := range []QueryUpdate{
+		{Kind: UpdateResponse, Query: b, From: "n00001"}, {Kind: UpdateAck, Query: a, From: "n00001"}, {Kind: UpdateTooLarge, Query: b, From: "n00002"},
+	} {
+		got, _ := q.Next()
+		testutil.Want(t, "kind", got.Kind, want.Kind)
+		testutil.Want(t, "query", got.Query, want.Query)
+		testutil.Want(t, "sender", got.From, want.From)
+	}
+	testutil.WantList(t, "outstanding for b", memberNames(q.Outstanding(b)), "n00000", "n00002")
+}
+
+func TestEachMemberMustMatchAllTagFilters(t *testing.T) {
+	q, members := newQueries(t), cluster(5)
+	for i, zone := range []string{"a", "a", "b", "b", "a"} {
+		members[i].Tags["zone"] = zone
+	}
+	id, _ := ask(t, q, QueryParams{Name: "q", Tags: map[string]string{"role": "web", "zone": "a"}}, members)
+	testutil.WantList(t, "outstanding", memberNames(q.Outstanding(id)), "n00000", "n00004")
+}

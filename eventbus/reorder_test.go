@@ -241,3 +241,22 @@ func TestReorderBufferWaitsUntilItsFirstDeadlineOrASetBack(t *testing.T) {
 	_, ok := r.Next()
 	testutil.Want(t, "delivered without a timeout", ok, true)
 }
+
+func TestEachWaitingEventKeepsItsOwnDeadline(t *testing.T) {
+	o := NewReorderBuffer(time.Second)
+	o.Push(start, Event{LTime: 5})
+	o.Push(start.Add(time.Millisecond), Event{LTime: 3})
+	o.Push(start.Add(time.Millisecond), Event{LTime: 7})
+	testutil.Want(t, "an event is missing", o.HandleDeadline(start.Add(time.Second)), true)
+	testutil.WantList(t, "delivered", deliveredTimes(o), 3, 5)
+	testutil.Want(t, "next deadline", o.NextDeadline(), start.Add(time.Second+time.Millisecond))
+}
+
+func TestPredecessorReleasesAnEventBehindAnother(t *testing.T) {
+	o, stop := NewReorderBuffer(time.Second), Event{LTime: 1, Name: "stop"}
+	o.Advance(1)
+	o.Push(start, Event{LTime: 2})
+	o.PushAfter(start, Event{LTime: 3}, predecessorOf(&UserMessage{LTime: 3, After: stop.Key().reference(3)}))
+	o.Push(start, stop)
+	testutil.WantList(t, "delivered", deliveredTimes(o), 1, 2, 3)
+}

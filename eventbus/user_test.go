@@ -1,6 +1,7 @@
 package eventbus
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -586,4 +587,29 @@ func TestClockAtItsMaximumRejectsWhatItCannotTellApart(t *testing.T) {
 		_, _, err := u.Send(PendingEvent{Name: name})
 		testutil.Want(t, fmt.Sprint("event ", i, " is rejected"), errors.Is(err, ErrLTimeFull), i > 0)
 	}
+}
+
+// Each Lamport time has two events of 4 KiB.
+func TestReplayFromATimeContinuesWhereItsLimitEndsIt(t *testing.T) {
+	u, payload := newUser(t), make([]byte, 8<<10)
+	perReplay := uint64(fetchBytesMax / len(payload))
+	for ltime := range perReplay + 3 {
+		for _, name := range []string{"first", "second"} {
+			_, _, err := u.Merge(1+ltime, name, payload[:len(payload)/2], false)
+			testutil.Require(t, err)
+		}
+	}
+	part, next := u.AppendReplayFrom(nil, 2)
+	testutil.Want(t, "events of the first part", uint64(bytes.Count(part, []byte("second"))), next-2)
+	testutil.Want(t, "first part ends at the limit", next-2, perReplay)
+	rest, end := u.AppendReplayFrom(nil, next)
+	testutil.Want(t, "events of the rest", bytes.Count(rest, []byte("second")), 2)
+	testutil.Want(t, "end", end, u.Time())
+}
+
+func TestJumpOfTheClockIsNotASeriesOfMissedEvents(t *testing.T) {
+	u := newUser(t)
+	u.FollowClock(1 << 40)
+	arrive(u, 1<<40+2, "a")
+	testutil.Want(t, "missed events", u.CountMissed(u.Time()), 2)
 }
