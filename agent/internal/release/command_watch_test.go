@@ -129,3 +129,26 @@ func TestOwnListOverridesWhatServersReport(t *testing.T) {
 	statuses := []*Status{{Failed: []string{"a", "b"}}, {Reserves: []string{"b"}}}
 	want(t, "the servers", Unlisted(map[string]Member{"a": {}}, statuses), map[string]Member{"b": {Name: "b", Presence: HasFailed}})
 }
+
+func TestServiceThatStartsAfterItsAgentGetsTime(t *testing.T) {
+	stamp := releaseOf(2).Stamp
+	for startsAfter, relapses := range map[time.Duration]int{30 * sec: 0, time.Hour: 1} {
+		d := playDesk(t, defaultOptions(), func(q Question, since time.Duration) *Status {
+			if q.Server == "b" && since < startsAfter {
+				return &Status{Health: Down, Starting: true, Installed: stamp}
+			}
+			return &healthy
+		})
+		want(t, "the relapses", len(d.reports[3:]), relapses)
+		want(t, "the wait", d.now.Sub(epoch).Truncate(10*sec), min(startsAfter, contactTimeout))
+	}
+}
+
+func TestCommitNeedsAServerThatHasItsRecord(t *testing.T) {
+	d := playDesk(t, defaultOptions(), func(Question, time.Duration) *Status {
+		status := healthy
+		status.Wanted = releaseOf(1).Stamp
+		return &status
+	})
+	want(t, "the problem", d.done.Problem, "no server has confirmed the commit")
+}

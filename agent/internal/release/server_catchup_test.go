@@ -1,6 +1,7 @@
 package release
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -251,4 +252,115 @@ func TestStartInMaintenanceWaitsForTheRecord(t *testing.T) {
 		want(t, name+": the wait", took.Truncate(10*sec), c.took)
 		want(t, name+": the health", b.status().Health, c.want)
 	}
+}
+
+func TestRecoveryEndsTheCountOfCutOffInstalls(t *testing.T) {
+	for name, recovery := range map[string]func(*bench){
+		"maintenance": func(b *bench) { b.Observe(b.now, Host{Maintenance: true}) },
+		"new record":  func(b *bench) { b.Learn(b.now, recordOf(3)) },
+		"success": func(b *bench) {
+			b.playScript("")
+			b.until(func() bool { return !b.IsActive() })
+		},
+	} {
+		b := newBench(t, State{Record: recordOf(2), Version: Unfinished, Held: true, CutOff: 2})
+		want(t, "the log", b.lines[1:], []Line{{true, "tries to catch up again in 1m0s: " + b.status().LastError}})
+		recovery(b)
+		b.run(tick)
+		want(t, "CutOff after the "+name, b.file.CutOff, 0)
+	}
+}
+
+func TestMaintenanceDoesNotExcuseARemovedKey(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.Verified(b.Record(), keyNotAllowed)
+	b.Observe(b.now, Host{Maintenance: true})
+	b.run(sec)
+	want(t, "RecordError", b.status().RecordError, keyNotAllowed)
+}
+
+func TestWaitForATurnIsLoggedAgainAfterAFailure(t *testing.T) {
+	const waits = "waits for its turn: a has the turn"
+	b := newBench(t, installedState(1))
+	b.Learn(b.now, recordOf(2))
+	for range 2 {
+		b.peers["a"].Status.Marked = true
+		b.run(time.Minute)
+		want(t, "the log", b.lines[len(b.lines)-1], Line{false, "is behind, and " + waits})
+		want(t, "LastError", b.status().LastError, waits)
+		b.peers["a"].Status.Marked = false
+		b.playScript("exit status 1")
+		b.run(sec)
+	}
+}
+
+func TestFailureOfACatchUpReplacesItsWait(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.peers["a"].Status.Marked = true
+	b.Learn(b.now, recordOf(2))
+	b.run(sec)
+	b.Verified(b.Record(), keyNotAllowed)
+	b.until(func() bool { return len(b.caughtUp) > 0 })
+	want(t, "LastError", b.status().LastError, keyNotAllowed)
+}
+
+func TestCatchUpWaitsOnlyWhileTheRecordMayDoHarm(t *testing.T) {
+	const dead, unfinished = "v1 has been down, and serves steadily on no other server", "the rollback to v0 is unfinished"
+	leased := State{Version: "v2", Installed: releaseOf(2).Stamp}
+	with := func(s State, change func(*State)) State { change(&s); return s }
+	repaired := with(leased, func(s *State) { s.WasDown = true })
+	for name, c := range map[string]struct {
+		state  State
+		isDown bool
+		others tally
+		want   string
+	}{
+		"record fails elsewhere":       {leased, false, tally{failingWanted: 1}, dead},
+		"record fails and serves":      {leased, false, tally{failingWanted: 1, servingWanted: 1}, ""},
+		"record fails, behind":         {State{}, false, tally{failingWanted: 1}, ""},
+		"record fails, held":           {with(leased, func(s *State) { s.Held = true }), false, tally{failingWanted: 1}, ""},
+		"record fails, down":           {leased, true, tally{failingWanted: 1}, ""},
+		"repaired":                     {repaired, false, tally{}, dead},
+		"repaired, down again":         {repaired, true, tally{}, ""},
+		"repaired, perhaps overloaded": {repaired, true, tally{failingWanted: 1}, dead},
+		"repair has failed":            {State{Version: Unfinished, WasDown: true}, true, tally{failingWanted: 1}, ""},
+		"repaired by a rollback, down": {with(repaired, func(s *State) { s.Rollback = "v0" }), true, tally{}, dead},
+		"own rollback":                 {with(leased, func(s *State) { s.Rollback = "v0" }), false, tally{}, unfinished},
+		"own rollback has failed":      {State{Version: Unfinished, Rollback: "v0"}, false, tally{}, ""},
+		"rollback elsewhere":           {leased, false, tally{rollback: "v0"}, unfinished},
+		"rollback elsewhere, down":     {leased, true, tally{rollback: "v0"}, ""},
+	} {
+		c.state.Record, c.others.replied = recordOf(1), 2
+		want(t, name, NewServer(epoch, c.state, nil).objection(&job{isMarked: !c.isDown}, c.others), c.want)
+	}
+}
+
+func TestUnchangedVerdictAboutAKeyEndsNoBackoff(t *testing.T) {
+	b := newBench(t, State{Record: recordOf(2)})
+	b.playScript("exit status 1")
+	b.run(sec)
+	b.Verified(b.Record(), "")
+	b.Learn(b.now, recordOf(2))
+	want(t, "the pause", b.awaitScript().Truncate(10*sec), retryMin)
+}
+
+func TestStartInMaintenanceWaitsForEachKnownServer(t *testing.T) {
+	b := &bench{Server: NewServer(epoch, installedState(1), nil), t: t, now: epoch, host: Host{Maintenance: true}}
+	b.SetMembers([]Member{{Name: "a", Presence: Alive}, {Name: "b", Presence: Alive}})
+	b.run(sec)
+	want(t, "LastError in maintenance", b.status().LastError, "")
+	b.host.Maintenance = false
+	for i, reply := range []Reply{{Status: new(Status)}, {}} {
+		b.Replied(b.now, b.asked[i], reply)
+		b.run(tick)
+		want(t, fmt.Sprint("drained after reply ", i), b.shown.Drained, i == 0)
+	}
+}
+
+func TestHeldServerIsNeverAnnouncedAsDeploying(t *testing.T) {
+	b := newBench(t, State{Record: recordOf(2), Held: true})
+	b.playScript("")
+	b.run(tick)
+	want(t, "the announcement", b.shown, Announcement{Version: Unfinished, Drained: true, Watched: true})
+	want(t, "Behind", b.status().Behind, true)
 }

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -262,4 +263,86 @@ func TestFirstServerOfAnOutageWaitsForTheScriptsOfTheOthers(t *testing.T) {
 		b.isBroken = true
 		want(t, "the trial", b.until(func() bool { return !b.IsActive() }).Truncate(10*sec), took)
 	}
+}
+
+func TestServerStaysDrainedUntilItsScriptHasEnded(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.Start(b.now, releaseOf(2))
+	b.until(func() bool { return b.shown.Drained })
+	b.until(func() bool { return !b.shown.Drained || b.file.Held })
+	want(t, "the file before the script", b.file, State{Record: recordOf(1), Version: Unfinished, Held: true, KeepsTurn: true})
+	want(t, "the scripts", b.scripts, nil)
+	want(t, "drained while it stores", b.shown.Drained, true)
+	b.run(time.Minute)
+	want(t, "drained during the script", b.shown.Drained, true)
+	want(t, "HasPassed during the script", b.HasPassed(), false)
+}
+
+func TestRevertIsSkippedOnlyIfTheRecordWasDown(t *testing.T) {
+	canary := State{Version: "v2", Installed: releaseOf(2).Stamp}
+	for name, c := range map[string]struct {
+		state           State
+		purpose         Purpose
+		isDown, reverts bool
+	}{
+		"wanted version is down":    {installedState(1), ForLease, true, false},
+		"canary is down":            {canary, ForLease, true, true},
+		"rollback of a dead canary": {canary, ForRollback, true, false},
+		"rollback of a working one": {canary, ForRollback, false, true},
+		"repair is down again":      {State{Version: "v2", Installed: releaseOf(2).Stamp, WasDown: true}, ForLease, true, false},
+		"rollback of a held server": {State{Version: Unfinished, Held: true, CutOff: 9}, ForRollback, false, true},
+	} {
+		c.state.Record = recordOf(1)
+		b := newBench(t, c.state)
+		b.isBroken, b.peers["a"].Status.Version = c.isDown, "v1"
+		b.run(2 * hiccupTime)
+		r := releaseOf(3)
+		r.Purpose = c.purpose
+		b.Start(b.now, r)
+		b.playScript("exit status 1")
+		want(t, name, b.IsReverting(), c.reverts)
+	}
+}
+
+func TestOnlyAServerThatTakesSomethingOutKeepsItsTurn(t *testing.T) {
+	for _, c := range []struct{ isMarked, wasDown, skipsRevert, keepsTurn bool }{
+		{true, false, false, true}, {true, true, false, true}, {true, false, true, true}, {true, true, true, false}, {false, true, false, false},
+	} {
+		state := installedState(1)
+		state.beginScript(&job{release: releaseOf(2), isMarked: c.isMarked, wasDown: c.wasDown, skipsRevert: c.skipsRevert})
+		want(t, fmt.Sprintf("KeepsTurn for %+v", c), state.KeepsTurn, c.keepsTurn)
+	}
+}
+
+func TestLaterScriptsRememberThatTheRecordWasDown(t *testing.T) {
+	for _, purpose := range []Purpose{ForLease, ForRollback} {
+		state, r := State{Record: recordOf(1), WasDown: true}, releaseOf(3)
+		r.Purpose = purpose
+		state.beginScript(&job{release: r})
+		want(t, "WasDown for "+string(purpose), state.WasDown, true)
+	}
+}
+
+func TestFullDiskDoesNotFailACatchUpThatWorks(t *testing.T) {
+	b := newBench(t, State{Record: recordOf(2)})
+	b.playScript("")
+	b.diskError = "no space"
+	b.until(func() bool { return len(b.caughtUp) > 0 })
+	want(t, "the result", b.caughtUp, []Result{{Outcome: OK}})
+}
+
+func TestFailedCatchUpKeepsAHold(t *testing.T) {
+	b := newBench(t, State{Record: recordOf(2), Held: true})
+	b.playScript("exit status 1")
+	b.run(sec)
+	want(t, "the health", b.status().Health, Held)
+}
+
+// Only a catch-up installs the record for its own sake.
+func TestRollbackAndRejectedRecordDoNotHoldBackAnInstall(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.Replied(b.now, Question{}, Reply{Status: &Status{Wanted: releaseOf(2).Stamp}})
+	b.Notify(b.now, noticeOf(3, ForRollback))
+	b.install(3, ForRollback)
+	want(t, "the version", b.status().Version, "v3")
 }

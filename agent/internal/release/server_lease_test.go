@@ -1,6 +1,8 @@
 package release
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -204,4 +206,135 @@ func TestNoticeFromAnotherServerKeepsItsAge(t *testing.T) {
 	b.run(20 * sec)
 	want(t, "the age after a direct notice", b.status().Running.Age, 20*sec)
 	want(t, "whether the rollback counts", b.awaitedRollback(b.now) != "", true)
+}
+
+func TestRollbackIsRememberedUntilTheRecordCountsAgain(t *testing.T) {
+	for name, c := range map[string]struct {
+		then     func(*bench)
+		rollback string
+		wasDown  bool
+	}{
+		"later release": {func(b *bench) { b.install(3, WithoutLease) }, "v2", true},
+		"new record":    {func(b *bench) { b.Learn(b.now, recordOf(2)) }, "", false},
+		"release of the wanted version": {func(b *bench) {
+			again := releaseOf(3)
+			again.Version = "v1"
+			b.Start(b.now, again)
+			b.awaitScript()
+		}, "", false},
+	} {
+		b := newBench(t, installedState(1))
+		b.isBroken = true
+		b.run(time.Minute)
+		b.install(2, ForRollback)
+		c.then(b)
+		b.run(tick)
+		want(t, "Rollback after a "+name, b.file.Rollback, c.rollback)
+		want(t, "WasDown after a "+name, b.file.WasDown, c.wasDown)
+	}
+}
+
+func TestEachInstallHasItsOwnLease(t *testing.T) {
+	b := newBench(t, installedState(1))
+	for n := range int64(2) {
+		b.run(2 * leaseTime)
+		began := b.now
+		b.install(n+2, ForLease)
+		b.until(func() bool { return b.shown.Drained })
+		want(t, "the lease", b.now.Sub(began).Truncate(sec), leaseTime)
+		b.awaitScript()
+		want(t, "Leased during the script", b.file.Leased, false)
+		b.ScriptEnded(b.now, "")
+	}
+}
+
+func TestSignerOfANoticeIsTruncated(t *testing.T) {
+	b := newBench(t, installedState(1))
+	n := noticeOf(2, ForLease)
+	n.Signer = strings.Repeat("x", 1000)
+	b.Notify(b.now, n)
+	want(t, "the bytes of the signer", len(b.status().Running.Signer), signerBytesMax)
+}
+
+func TestAnyServerCanDecideThePurpose(t *testing.T) {
+	history := []Wanted{{Version: "v3", Millis: 3}}
+	for name, c := range map[string]struct {
+		status Status
+		want   Purpose
+	}{
+		"remembers":          {Status{HasLeases: true, History: []Wanted{{Version: "v2", Millis: 2}}}, ForRollback},
+		"older server":       {Status{}, WithoutLease},
+		"upgraded server":    {Status{HasLeases: true, LacksHistory: true}, WithoutLease},
+		"cancelled rollback": {Status{HasLeases: true, Rollback: "v1"}, WithoutLease},
+	} {
+		for _, server := range []string{"a", "b", "c"} {
+			targets := map[string]*target{}
+			for _, other := range []string{"a", "b", "c"} {
+				targets[other] = &target{status: &Status{HasLeases: true, History: history}}
+			}
+			targets[server].status = &c.status
+			command := Command{options: Options{Version: "v2"}, targets: targets}
+			want(t, name+" on "+server, command.choosePurpose(), c.want)
+		}
+	}
+}
+
+func TestRollbackDuringAnInstallRevokesItsLease(t *testing.T) {
+	b := newBench(t, installedState(1))
+	r := releaseOf(2)
+	r.Purpose = ForLease
+	b.Start(b.now, r)
+	b.playScript("")
+	b.Notify(b.now, noticeOf(3, ForRollback))
+	b.wantResult(Result{Outcome: OK})
+	want(t, "Leased", b.file.Leased, false)
+	b.install(4, ForLease)
+	want(t, "Leased after the next release", b.file.Leased, true)
+	b.install(5, ForCanary)
+	b.Notify(b.now, noticeOf(3, ForRollback))
+	b.run(tick)
+	want(t, "Leased after a canary", b.file.Leased, false)
+}
+
+func TestOldNoticeOfAnotherServerDoesNotShortenALease(t *testing.T) {
+	b := newBench(t, installedState(1))
+	b.run(leaseTime)
+	b.install(2, ForLease)
+	old := noticeOf(2, ForLease)
+	old.Age = 55 * sec
+	b.Notify(b.now, old)
+	b.run(30 * sec)
+	want(t, "the scripts", b.scripts, nil)
+}
+
+func TestNoticeOfASilentCommandGivesWayToAnEarlierOne(t *testing.T) {
+	b := newBench(t, installedState(1))
+	for _, step := range []struct {
+		after   time.Duration
+		release int64
+		want    string
+	}{{0, 2, "v2"}, {0, 3, "v3"}, {2 * NoticeInterval, 2, "v3"}, {sec, 2, "v2"}} {
+		b.run(step.after)
+		b.Notify(b.now, noticeOf(step.release, ForLease))
+		want(t, fmt.Sprintf("the release in progress after %+v", step), b.status().Running.Version, step.want)
+	}
+}
+
+func TestFailedRollbackOfAnotherServerIsNoObstacle(t *testing.T) {
+	for _, c := range []struct {
+		version string
+		health  Health
+		want    bool
+	}{{"v0", Serving, true}, {Unfinished, Installing, true}, {Unfinished, Down, false}} {
+		want(t, fmt.Sprint(c), (&Status{Rollback: "v0", Version: c.version, Health: c.health}).hasRollback(), c.want)
+	}
+}
+
+func TestServerWithAFailedPeerIsNotAlone(t *testing.T) {
+	state := installedState(1)
+	state.Record.MinUp, state.Version, state.Installed, state.Leased = 0, "v2", releaseOf(2).Stamp, true
+	b := newBench(t, state)
+	b.SetMembers([]Member{{Name: "a", Presence: HasFailed}})
+	b.run(2 * leaseTime)
+	want(t, "the scripts", b.scripts, nil)
 }

@@ -235,3 +235,81 @@ func TestFailedWriteIsRepeatedAfterAPause(t *testing.T) {
 	want(t, "the writes", b.writes, 4)
 	want(t, "Stored", b.status().Stored, true)
 }
+
+func TestStatusReportsTheStateAndAStop(t *testing.T) {
+	state := installedState(1)
+	state.Record.Released, state.Version, state.Installed, state.Rollback = 7, "v0", releaseOf(2).Stamp, "v0"
+	b := newBench(t, state)
+	b.StopReleases(b.now, 2, "stopped by ci")
+	b.StopReleases(b.now, 1, "an earlier stop")
+	want(t, "the status", b.status(), Status{
+		Wanted: releaseOf(1).Stamp, Installed: releaseOf(2).Stamp, Highest: releaseOf(2).Stamp, Version: "v0", Rollback: "v0",
+		Health: Serving, Stored: true, HasLeases: true, Unproven: true, Stopped: Stamp{Millis: 3}, StoppedBy: "stopped by ci",
+		History: []Wanted{{Version: "v1", Signer: "ci", Millis: 1, Released: 7}},
+	})
+	b.StopReleases(b.now, 5, "stopped by bob")
+	want(t, "the second stop", b.Start(b.now, releaseOf(5)), &Result{Outcome: Skipped, Detail: "stopped by bob before the script started"})
+}
+
+func TestEachOutageCountsAgainstTheVersionForAWhile(t *testing.T) {
+	type steadiness struct{ starting, unproven, unsteady, lapsed bool }
+	b := &bench{Server: NewServer(epoch, installedState(1), nil), t: t, now: epoch}
+	play := func(what string, isBroken bool, d time.Duration, expected steadiness) {
+		t.Helper()
+		b.isBroken = isBroken
+		b.run(d)
+		s := b.status()
+		want(t, "the status "+what, steadiness{s.Starting, s.Unproven, s.Unsteady, s.Lapsed}, expected)
+	}
+	play("during a slow start", true, steadyTime, steadiness{starting: true, unproven: true})
+	play("after the start", false, sec, steadiness{unproven: true})
+	play("later", false, steadyTime, steadiness{})
+	for range 2 {
+		play("in an outage", true, sec, steadiness{unsteady: true, lapsed: true})
+		play("soon after it", false, steadyTime-sec, steadiness{unsteady: true, lapsed: true})
+		play("long after it", false, 2*sec, steadiness{lapsed: true})
+	}
+	play("in the last outage", true, time.Minute, steadiness{unsteady: true, lapsed: true})
+	b.install(2, ForCanary)
+	play("after an install", false, sec, steadiness{unproven: true})
+	play("long after the install", false, steadyTime, steadiness{})
+}
+
+func TestStatusOmitsServersThatHaveReturned(t *testing.T) {
+	b := newBench(t, State{})
+	b.SetMembers([]Member{{Name: "a", Presence: HasFailed}, {Name: "b", Presence: HasLeft, Up: true}})
+	b.asked = nil
+	b.SetMembers([]Member{{Name: "a", Presence: Alive}, {Name: "b", Presence: Alive}, {Name: "c", Presence: HasFailed}})
+	b.run(tick)
+	want(t, "Failed", b.status().Failed, []string{"c"})
+	want(t, "Reserves", b.status().Reserves, nil)
+	want(t, "the questions for their records", b.asked, []Question{{Server: "a"}, {Server: "b"}})
+}
+
+func TestDiskThatFillsAgainIsLoggedAgain(t *testing.T) {
+	b := newBench(t, State{Version: "v9", Installed: releaseOf(9).Stamp})
+	for n := range int64(2) {
+		b.diskError = "no space"
+		b.lines = nil
+		b.Learn(b.now, recordOf(n+1))
+		b.run(3 * storeInterval)
+		b.diskError = ""
+		b.run(2 * storeInterval)
+		want(t, "the log", b.lines[1:], []Line{{true, "no space"}})
+		want(t, "the stored record", b.file.Record, recordOf(n+1))
+	}
+}
+
+func TestOneWriteIsInProgressAtATime(t *testing.T) {
+	b := newBench(t, State{Version: "v9", Installed: releaseOf(9).Stamp})
+	b.isDiskHung = true
+	for n := range int64(2) {
+		b.Learn(b.now, recordOf(n+1))
+		b.run(sec)
+	}
+	want(t, "the writes", b.writes, 1)
+	b.isDiskHung = false
+	b.Stored(b.now, "")
+	b.run(tick)
+	want(t, "the stored record", b.file.Record, recordOf(2))
+}

@@ -146,3 +146,63 @@ func TestOnlyARollbackThatHasWorkedWaivesTheTurnOfAHiccup(t *testing.T) {
 		want(t, fmt.Sprint("Marked for ", c), b.status().Marked, c.needsTurn)
 	}
 }
+
+func TestEachHiccupNeedsATurn(t *testing.T) {
+	b := newBench(t, installedState(1))
+	for range 2 {
+		b.isBroken = false
+		b.run(time.Minute)
+		b.isBroken = true
+		for _, needsTurn := range []bool{true, false} {
+			b.run(hiccupTime - sec)
+			b.Start(b.now, releaseOf(2))
+			want(t, "Marked", b.status().Marked, needsTurn)
+			b.Cancel(b.now)
+		}
+	}
+}
+
+// Load balancers may still list the server from before the restart of its agent.
+func TestDrainIsNotSkippedAfterTheStartOfTheAgent(t *testing.T) {
+	b := &bench{Server: NewServer(epoch, State{}, nil), t: t, now: epoch, isBroken: true}
+	b.run(tick)
+	b.Start(b.now, releaseOf(1))
+	want(t, "the drain", b.awaitScript().Truncate(sec), releaseOf(1).Drain)
+}
+
+func TestTurnEndsTheWaitAndTheNextReleaseLogsItsOwn(t *testing.T) {
+	b := newBench(t, installedState(1))
+	for _, r := range []Release{releaseOf(2), releaseOf(3)} {
+		b.peers["a"].Status.Marked, b.lines, b.asked = true, nil, nil
+		b.Start(b.now, r)
+		b.wantResult(Result{Outcome: Busy, Detail: "a has the turn"})
+		want(t, "the log", b.lines, []Line{{false, "is asked for " + r.Version + ", and waits for its turn: a has the turn"}})
+		want(t, "the record in the question", b.asked[0].Have, releaseOf(1).Stamp)
+		b.peers["a"].Status.Marked = false
+		b.Start(b.now, r)
+		b.until(func() bool { return b.shown.Drained })
+		want(t, "LastError in its turn", b.status().LastError, "")
+		b.playScript("")
+		b.wantResult(Result{Outcome: OK})
+	}
+}
+
+func TestTallyJudgesEachServerByItself(t *testing.T) {
+	record, r := recordOf(1), newRound(epoch, nil)
+	for name, status := range map[string]*Status{
+		"a": nil,
+		"b": {Health: Serving, Version: "v1", Highest: releaseOf(5).Stamp, Wanted: record.Stamp, Rollback: "v0"},
+		"c": {Health: Serving, Version: "v1", Marked: true, Unproven: true},
+		"d": {Health: Serving, Version: "v1", Unsteady: true},
+		"e": {Health: Down, Version: "v2", Marked: true, Highest: releaseOf(2).Stamp},
+		"f": {Health: Down, Version: "v1", Wanted: record.Stamp},
+		"g": nil,
+		"h": {Health: Serving, Version: "v2"},
+	} {
+		r.note(epoch, name, Reply{Status: status}, true)
+	}
+	want(t, "the tally", tallyOf(epoch, r, record), tally{
+		marked: 2, serving: 3, holder: "c", highest: releaseOf(5).Stamp, replied: 6, silent: []string{"a", "g"},
+		servingWanted: 1, failingWanted: 2, rollback: "v0",
+	})
+}
