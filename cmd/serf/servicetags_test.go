@@ -34,3 +34,16 @@ func TestServerWithAMistypedPortWasNotUpBeforeARelease(t *testing.T) {
 		}
 	}
 }
+
+// Load balancers use such a server, so a deploy must not omit it.
+func TestFilterOnAPortSelectsAServerThatIsUpInSpiteOfADownTag(t *testing.T) {
+	s := &selection{service: "http"}
+	if err := s.add("tag", "80", func(m rpc.Member) string { return m.Tags["port_http"] }); err != nil {
+		t.Fatal(err)
+	}
+	for _, down := range []string{"yes", "81"} {
+		if !s.matches(rpc.Member{Tags: map[string]string{"port_http": "80", "down_http": down}}) {
+			t.Errorf("down_http=%s: the server is not selected", down)
+		}
+	}
+}

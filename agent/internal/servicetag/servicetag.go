@@ -12,7 +12,8 @@
 //	release_NAME=VERSION    the version that "serf release" has installed
 //
 // Only a port makes a service, because users have tags such as down_reason=none. A port is a
-// decimal number up to 65535. Keys are case-sensitive, and NAME is not empty.
+// decimal number up to 65535. NAME is not empty. Keys are case-sensitive, but package dns ignores
+// their case, as DNS does with names.
 package servicetag
 
 import (
@@ -213,10 +214,10 @@ func (t Tags) IsServer(name string) bool {
 }
 
 // AsUp returns the tags that the filters of "serf run -service=NAME" see: port_NAME has the value
-// of down_NAME. A rollback must reach the servers that the last deploy has taken down. t is not
-// changed.
+// of down_NAME. A rollback must reach the servers that the last deploy has taken down. A service
+// that is up keeps its port, or a leftover down_NAME would hide it from a deploy. t is not changed.
 func (t Tags) AsUp(name string) Tags {
-	if port := t[Name(name).DownKey()]; name != "" && port != "" {
+	if port := t[Name(name).DownKey()]; name != "" && port != "" && t.State(name) != Up {
 		t = maps.Clone(t)
 		t[Name(name).PortKey()] = port
 	}

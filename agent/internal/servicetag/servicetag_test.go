@@ -86,6 +86,9 @@ func TestFiltersSeeANamedServiceAsUp(t *testing.T) {
 		{"down_x=80 down_y=81", "port_x=80 down_x=80 down_y=81", true},
 		{"down_x=yes", "port_x=yes down_x=yes", true},
 		{"port_x= down_x=", "port_x= down_x=", false},
+		{"port_x= down_x=80", "port_x=80 down_x=80", true},
+		{"port_x=80 down_x=yes", "port_x=80 down_x=yes", true},
+		{"port_x=80 down_x=81", "port_x=80 down_x=81", true},
 	} {
 		tags := parse(c.tags)
 		got, isServer := tags.AsUp("x"), tags.IsServer("x")
