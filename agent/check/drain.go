@@ -36,20 +36,20 @@ type watch struct {
 func (s *service) isIn(name string) bool { return name == "" || name == s.check.name }
 
 // Drain announces all checked services as down, and returns when the agent has begun to gossip
-// that. reason appears in [Status.Drain]. The checks go on. After release, each service is tested
+// that. reason appears in [Status.Drain]. The checks go on. After endDrain, each service is tested
 // immediately, and is announced as up when an attempt has passed and its check is up.
 //
 // Drains can overlap. They exist only in memory, so a restart ends them. Call Drain after
 // [Monitor.Start]. It returns an error, and nothing stays drained, if the tags cannot be announced.
-func (m *Monitor) Drain(reason string) (release func(), err error) {
+func (m *Monitor) Drain(reason string) (endDrain func(), err error) {
 	return m.drain(&drain{reason: cmp.Or(reason, noReason)})
 }
 
-func (m *Monitor) drain(d *drain) (release func(), err error) {
+func (m *Monitor) drain(d *drain) (endDrain func(), err error) {
 	m.mu.Lock()
 	m.drains = append(m.drains, d)
 	m.mu.Unlock()
-	release = sync.OnceFunc(func() {
+	endDrain = sync.OnceFunc(func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.drains = slices.DeleteFunc(m.drains, func(other *drain) bool { return other == d })
@@ -65,10 +65,10 @@ func (m *Monitor) drain(d *drain) (release func(), err error) {
 		m.announceLater()
 	})
 	if err := m.agent.RefreshTags(m.ctx); err != nil {
-		release()
+		endDrain()
 		return nil, err
 	}
-	return release, nil
+	return endDrain, nil
 }
 
 // ForRuns returns the argument of run.Server.SetServices. Its methods are for this module only.
@@ -79,7 +79,7 @@ func (m *Monitor) ForRuns() runlink.Services {
 
 type forRuns struct{ *Monitor }
 
-func (m forRuns) Drain(handler, service string) (release func(), err error) {
+func (m forRuns) Drain(handler, service string) (endDrain func(), err error) {
 	return m.drain(&drain{service: service, reason: runlink.DrainReason(handler), handler: handler, since: time.Now()})
 }
 

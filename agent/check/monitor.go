@@ -43,7 +43,7 @@ type Monitor struct {
 	tags     map[string]string
 	interval time.Duration
 	services map[string]*service
-	drains   []*drain // those that are not released, oldest first
+	drains   []*drain // those that have not ended, oldest first
 	watches  []*watch
 	releases map[string]releasing // by service
 	idle     []string             // the warnings of warnOfIdleDrains that still apply
