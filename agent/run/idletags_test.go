@@ -12,3 +12,14 @@ func TestMemberThatIsUpAcceptsAFilterOnItsPortInSpiteOfADownTag(t *testing.T) {
 		}
 	}
 }
+
+// A release passes over a server in maintenance that rejects it. Any other one stops the release
+// before its start.
+func TestDrainWithoutEffectIsNotMaintenanceInARelease(t *testing.T) {
+	for _, port := range []string{"80", "0", "", "+80", "80,443"} {
+		m := Member{Status: "alive", Tags: map[string]string{"port_http": port, "drain_http": "disk"}}
+		if m.asServer("http").Maintenance {
+			t.Errorf("port_http=%s: the server is in maintenance", port)
+		}
+	}
+}

@@ -141,8 +141,9 @@ func (r *reply) rejectsVersion() bool {
 func (m Member) asServer(service string) release.Member {
 	tags := servicetag.Tags(m.Tags)
 	s := tags.Service(service)
-	// The tag drains nothing on a member without a check, such as HashiCorp Serf.
-	server := release.Member{Name: m.Name, Up: s.IsUp(), Maintenance: s.HasDrain && !s.IsUp()}
+	// The tag drains nothing on a member without a check, such as HashiCorp Serf. Nor does it while
+	// a mistyped port has paused the check.
+	server := release.Member{Name: m.Name, Up: s.IsUp(), Maintenance: s.HasDrain && !s.HasIdleDrain()}
 	switch {
 	case s.State == servicetag.Absent && !tags.IsServer(service):
 		// It is not a server. One with a mistyped port is, and a release must not omit it silently.
