@@ -112,7 +112,7 @@ func (i *Incidents) NoteTags(change eventbus.EventType, m *eventbus.Member) {
 			since = time.Now()
 			// A drained service is expected to go down, for example during a deploy.
 			service, isDown := servicetag.CutDownKey(tag)
-			if isDown && servicetag.Tags(m.Tags).State(service) == servicetag.Down {
+			if isDown && servicetag.StateOf(m.Tags, service) == servicetag.Down {
 				i.noteOutage(m.Name, outage{service, since})
 			}
 		}

@@ -133,7 +133,11 @@ func (s Service) HasIdleDrain() bool { return s.HasDrain && (s.State == Up || s.
 type Tags map[string]string
 
 // State returns the state of the service with the given name.
-func (t Tags) State(name string) State {
+func (t Tags) State(name string) State { return StateOf(t, name) }
+
+// StateOf is [Tags.State] for code that every embedded member links. The type Tags would add the
+// descriptions of all its methods to these programs.
+func StateOf(t map[string]string, name string) State {
 	value, hasPortKey := t[portPrefix+name]
 	_, isUp := ParsePort(value)
 	_, isOut := ParsePort(t[downPrefix+name])
