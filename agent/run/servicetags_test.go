@@ -83,7 +83,7 @@ func TestUnusualTagsOfAServerInARelease(t *testing.T) {
 		"down_http=80 drain_http=":    {Presence: release.Alive, Maintenance: true},
 		"port_http= down_http=80":     {Presence: release.Alive},
 		"port_http=80,443":            {Presence: release.Alive},
-		"port_http=http drain_http=x": {Presence: release.Alive, Maintenance: true},
+		"port_http=http drain_http=x": {Presence: release.Alive},
 		"down_http=none":              {Presence: release.Alive},
 		"down_reason=none":            {},
 		"PORT_http=80":                {},
