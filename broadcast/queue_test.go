@@ -453,3 +453,13 @@ func TestMessageInheritsNoBoostFromAnEarlierOne(t *testing.T) {
 		}
 	}
 }
+
+// The second message gets the entry of the first.
+func TestMessageAfterOneThatWasSentOnceIsRepeated(t *testing.T) {
+	q := New(Config{RetransmitMult: 2})
+	testutil.Require(t, q.PushOnce("", []byte("relayed")))
+	q.Take(new(Batch), 0, 100, 1)
+	push(t, q, "", []byte("suspect"), false)
+	q.Take(new(Batch), 0, 100, 1)
+	testutil.Want(t, "messages left after one transmit", q.Len(), 1)
+}

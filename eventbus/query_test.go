@@ -201,6 +201,16 @@ func TestQueryDoesNotWaitForDepartedMember(t *testing.T) {
 	wantUpdates(t, q, "end complete expected=3 acks=0 responses=2")
 }
 
+func TestDepartureEndsEveryQueryThatWaitsOnlyForThatMember(t *testing.T) {
+	q := newQueries(t)
+	for range 3 {
+		ask(t, q, QueryParams{Name: "uptime"}, cluster(1))
+	}
+	q.MemberDeparted("n00000")
+	const end = "end complete expected=1 acks=0 responses=0"
+	wantUpdates(t, q, end, end, end)
+}
+
 func TestCancelledQueryEnds(t *testing.T) {
 	q := newQueries(t)
 	id, _ := ask(t, q, QueryParams{Name: "uptime"}, cluster(3))

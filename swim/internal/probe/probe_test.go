@@ -284,3 +284,19 @@ func TestSecondTimeAloneIsNotAnIsolationEither(t *testing.T) {
 		pr.Arm()
 	}
 }
+
+// A member restarts during a probe, and so never acks the ping to its previous run.
+func TestFailedProbeDoesNotSuspectALaterIncarnation(t *testing.T) {
+	p, pr := newProber(3, probe.Config{})
+	pr.Fire()
+	pr.FireLate()
+	c, _ := pr.Last()
+	is := c.Info()
+	alive := wire.AliveMessage{
+		Incarnation: p.Table.Get(c.Member()).Incarnation() + 1,
+		Node:        []byte(is.Name), Addr: is.Addr, Versions: is.Versions[:],
+	}
+	testutil.Require(t, p.Judge.OnAlive(is.Addr, wire.AppendAlive(nil, &alive)))
+	pr.FireEnd()
+	testutil.Want(t, "status of the target", p.Table.Get(c.Member()).Status(), table.Alive)
+}
