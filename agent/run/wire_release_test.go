@@ -5,10 +5,12 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"serf/agent/internal/release"
 	"serf/agent/internal/sshsig/sshsigtest"
+	"serf/sim/testutil"
 )
 
 // newRecord returns a record of v1 for http, and its temporary key.
@@ -119,4 +121,17 @@ func FuzzReleaseReply(f *testing.F) {
 			}
 		})
 	})
+}
+
+// An unsupported server blocks a release, but one that shuts down during the question must not.
+func TestClosedStreamOfADepartedServerIsNotUnsupported(t *testing.T) {
+	for isGone, want := range map[bool]release.Outcome{false: release.Unsupported, true: release.Unreachable} {
+		synctest.Test(t, func(t *testing.T) {
+			relay := func(context.Context, string, []byte) ([]byte, error) {
+				return encode(relayed{Error: "EOF", Closed: true, Gone: isGone}), nil
+			}
+			got, _ := newCaller(relay, func() {}, 1).askServer(t.Context(), newQuestion("http", release.Question{Server: "n1"}))
+			testutil.Want(t, "outcome", got.Refusal.Outcome, want)
+		})
+	}
 }
