@@ -94,7 +94,7 @@ func lock(out string) (unlock func(), _ error) {
 	var held []*os.File
 	unlock = func() {
 		for _, f := range held {
-			_ = f.Close()
+			closeLocked(f)
 		}
 	}
 	target, err := file.Target(out)

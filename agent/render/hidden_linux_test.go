@@ -3,6 +3,8 @@ package render
 import (
 	"os"
 	"path/filepath"
+	"strconv"
+	"syscall"
 	"testing"
 
 	"serf/sim/testutil"
@@ -81,4 +83,28 @@ func TestLinkKeepsTheLockFromADirectoryThatCaddyImports(t *testing.T) {
 	entries, err := os.ReadDir(sites)
 	testutil.Require(t, err)
 	testutil.Want(t, "files that Caddy imports", len(entries), 0)
+}
+
+// The program starts a child just as the command ends. Until its exec, the child has a copy of
+// each descriptor.
+func TestLockEndsAlthoughAChildHasACopyOfItsDescriptor(t *testing.T) {
+	out := filepath.Join(t.TempDir(), "out")
+	unlock, err := lock(out)
+	testutil.Require(t, err)
+	links, _ := filepath.Glob("/proc/self/fd/*") // the pattern is valid
+	copies := 0
+	for _, link := range links {
+		if path, _ := os.Readlink(link); path == hiddenPath(out, lockExtension) {
+			fd, _ := strconv.Atoi(filepath.Base(link))
+			fd, err = syscall.Dup(fd)
+			testutil.Require(t, err)
+			defer syscall.Close(fd)
+			copies++
+		}
+	}
+	testutil.Want(t, "the lock file is open", copies > 0, true)
+	unlock()
+	unlock, err = lock(out)
+	testutil.Require(t, err)
+	unlock()
 }

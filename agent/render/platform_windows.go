@@ -23,5 +23,8 @@ func tryLock(f *os.File) bool {
 	return !errors.Is(err, windows.ERROR_LOCK_VIOLATION)
 }
 
+// closeLocked closes f, which also unlocks it.
+func closeLocked(f *os.File) { _ = f.Close() }
+
 // markReload does nothing, because Windows has no -pid-file.
 func markReload(string) (overlaps bool, unmark func()) { return false, func() {} }
