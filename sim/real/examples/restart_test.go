@@ -44,7 +44,7 @@ echo "alice $(cat alice.key.pub)" >allowed_signers
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 365 -subj /CN=serf -keyout rpc.key -out rpc.crt
 `
 
-// releaseBase has the settings that a release handler expects from earlier steps on its page.
+// releaseBase has the settings that a signed handler expects from earlier steps on its page.
 const releaseBase = `{"checks": ["http=tcp"],
 "allowed_signers_file": "/etc/serf/allowed_signers", "release_file": "/var/lib/serf/releases.json"}`
 
@@ -145,7 +145,8 @@ func TestExamplesSurviveReloadAndRestart(t *testing.T) {
 				testutil.WriteFile(t, h.dir+"/etc/serf/example.json", h.relocate(e.config))
 			}
 			hasEarlierSteps := e.page == "docs/deploy.md" || e.page == "docs/tutorial.md"
-			if hasEarlierSteps && strings.Contains(e.config, `"release:`) {
+			isSigned := strings.Contains(e.config, `"release:`) || strings.Contains(e.config, `"run:`)
+			if hasEarlierSteps && isSigned {
 				testutil.WriteFile(t, h.dir+"/etc/serf/base.json", h.relocate(releaseBase))
 			}
 			if strings.Contains(e.command, " -join=127.") {
