@@ -75,7 +75,7 @@ func testRollingRestart(s *site) {
 	webs[0].write("/usr/local/bin/purge", "#!/bin/sh\necho purged 212 files\n")
 	webs[1].write("/usr/local/bin/sudo", "#!/bin/sh\nrm /srv/current/healthz\n")
 	webs[2].write("/etc/serf/allowed_signers", restricted)
-	webs[2].expect("serf agent -validate -config-dir=/etc/serf", 0, "bob may run .* sh")
+	webs[2].expect("serf agent -validate -config-dir=/etc/serf", 0, "bob may run restart until 2040")
 	s.start(webs)
 
 	purge := s.block(runIntroduction, "serf run")
