@@ -97,9 +97,9 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 				w.Join(m[2])
 				w.AwaitAgreement()
 			}
-			// Only an agent that has checked the last failure itself knows that n3 had stopped.
+			// Only an agent whose own connection was refused knows that n3 had stopped.
 			witness := m[0]
-			if strings.Contains(describe(problems(w.examine(witness, "-quick"))...), "(reported by n2)") {
+			if !strings.Contains(describe(problems(w.examine(witness, "-quick"))...), "(agent stopped") {
 				witness = m[1]
 			}
 			w.diagnose(witness, "^fail failures: n3 .*failed 3 times in the last hour")
