@@ -23,6 +23,11 @@ var contentAttributes = []string{"security.capability", "security.evm", "securit
 // Only the loss of an ACL is an error: its users would lose their access, and the group would get
 // the rights of its mask.
 func inheritAttributes(path, old string) error {
+	if _, err := unix.Getxattr(old, aclAttribute, nil); errors.Is(err, unix.ENODATA) {
+		// A default ACL of the directory would give its users the rights of the group. Only the
+		// file's owner gets here, so an error means that there is no ACL to remove.
+		_ = unix.Removexattr(path, aclAttribute)
+	}
 	size, err := unix.Listxattr(old, nil)
 	if err != nil || size == 0 {
 		return nil // the file system has no such attributes, or the file has none

@@ -12,6 +12,26 @@ import (
 	"serf/sim/testutil"
 )
 
+func TestReplacedFileGainsNoACLFromItsDirectory(t *testing.T) {
+	// user::rw- user:33:r-- group::r-- mask::r-- other::---
+	const acl = "\x02\x00\x00\x00" + "\x01\x00\x06\x00\xff\xff\xff\xff" + "\x02\x00\x04\x00\x21\x00\x00\x00" +
+		"\x04\x00\x04\x00\xff\xff\xff\xff" + "\x10\x00\x04\x00\xff\xff\xff\xff" + "\x20\x00\x00\x00\xff\xff\xff\xff"
+	dir := t.TempDir()
+	old, created := filepath.Join(dir, "old"), filepath.Join(dir, "created")
+	testutil.WriteFile(t, old, "old")
+	testutil.Require(t, os.Chmod(old, 0o640))
+	err := unix.Setxattr(dir, "system.posix_acl_default", []byte(acl), 0)
+	if errors.Is(err, errors.ErrUnsupported) {
+		testutil.SkipIfHostLacks(t, err)
+	}
+	testutil.Require(t, err)
+	for path, wantsACL := range map[string]bool{old: false, created: true} {
+		testutil.Require(t, ReplaceWithMode(path, []byte("new"), 0o644))
+		_, err := unix.Getxattr(path, aclAttribute, nil)
+		testutil.Want(t, path+" has an ACL", err == nil, wantsACL)
+	}
+}
+
 func TestReplacedFileKeepsItsACLAndAttributes(t *testing.T) {
 	attributes := map[string][]byte{
 		"user.origin": []byte("ansible"),

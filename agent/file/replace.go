@@ -45,13 +45,13 @@ func replace(path, sibling string, content []byte, mode fs.FileMode) error {
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = writeSynced(sibling, os.O_EXCL, content)
 	}
-	if err == nil && mode != privateMode {
-		err = os.Chmod(sibling, mode)
-	}
 	if err == nil {
 		err = inherit(sibling, path)
-		if errors.Is(err, fs.ErrPermission) && !writable(path) {
-			err = nil // cannot be overwritten: a new owner is better than old content
+		isNew := errors.Is(err, fs.ErrNotExist)
+		// If the file cannot be overwritten, a new owner is better than old content.
+		if isNew || (errors.Is(err, fs.ErrPermission) && !writable(path)) {
+			// The mode comes last, or other users could open the new content of a private file.
+			err = widen(sibling, mode)
 		}
 	}
 	if err == nil {
@@ -82,13 +82,18 @@ func Create(path string, content []byte) error {
 	return err
 }
 
-// inherit gives a file the owner, the attributes and the mode of the file that it replaces, if
-// there is one.
-func inherit(path, old string) error {
-	info, err := os.Stat(old)
-	if errors.Is(err, fs.ErrNotExist) {
+// widen changes the mode of a file that was created with privateMode.
+func widen(path string, mode fs.FileMode) error {
+	if mode == privateMode {
 		return nil
 	}
+	return os.Chmod(path, mode)
+}
+
+// inherit gives a file the owner, the attributes and the mode of the file that it replaces. Without
+// such a file, the error is fs.ErrNotExist.
+func inherit(path, old string) error {
+	info, err := os.Stat(old)
 	if err == nil {
 		err = InheritOwner(path, info)
 	}
