@@ -172,7 +172,7 @@ var packages = map[string]struct {
 	"agent/internal/updates":           {pure, "eventbus"},
 	"agent/journal":                    {plain, ""},
 	"agent/render": {plain, `agent agent/check agent/file agent/internal/procgroup agent/internal/reaper
-		agent/internal/serverlist agent/journal agent/rpc`},
+		agent/internal/serverlist agent/internal/servicetag agent/journal agent/rpc`},
 	"agent/rpc": {plain, `agent agent/auth agent/doctor agent/file agent/internal/control agent/internal/force
 		agent/journal eventbus transport/sockerr membership/coordinate swim/msgpack`},
 	"agent/run": {plain, `agent agent/check agent/handler agent/internal/diag agent/internal/runlink

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -45,13 +46,17 @@ func substituteFor(name string) string {
 	return ""
 }
 
-var undefinedFunction = regexp.MustCompile(`function "(\w+)" not defined$`)
+var (
+	undefinedFunction = regexp.MustCompile(`function "(\w+)" not defined$`)
+	tagsField         = regexp.MustCompile(`\.(Tags|ServiceTags|Meta|ServiceMeta|NodeMeta)\b`)
+)
 
 // explainSyntax adds advice to an error of the parser.
 func explainSyntax(err error, text string) error {
 	if match := undefinedFunction.FindStringSubmatch(err.Error()); match != nil {
-		return fmt.Errorf("%w: want service, services, members, env, replaceAll or a function of Go's text/template%s",
-			err, substituteFor(match[1]))
+		// Functions such as contains and regexMatch usually search the tags of Consul.
+		advice := cmp.Or(substituteFor(match[1]), substituteFor(tagsField.FindString(text)))
+		return fmt.Errorf("%w: want service, services, members, env, replaceAll or a function of Go's text/template%s", err, advice)
 	}
 	if strings.ContainsRune(text, noBreakSpace) {
 		return fmt.Errorf("%w; %s", err, hasNoBreakSpaces)
@@ -147,7 +152,7 @@ func tagAdvice(service string) string {
 // would give an empty upstream, which nginx rejects.
 func emptyListAdvice(service string) string {
 	return "if the list may be empty, write " + optionalCall(service) +
-		" and give its range an {{else}}, such as {{else}}server " + standInAddress + ":1; for nginx"
+		" and give its range an {{else}}, such as {{else}}server " + standIn + "; for nginx"
 }
 
 // optionalCall returns how a template asks for a list that may be empty.

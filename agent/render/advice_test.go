@@ -30,6 +30,26 @@ func TestFunctionsOfConsulTemplate(t *testing.T) {
 	}
 }
 
+func TestUnsetVariableGetsOneWarning(t *testing.T) {
+	t.Setenv("RENDER_EMPTY", "")
+	for call, want := range map[string]int{
+		`{{env "RENDER_UNSET"}}`:                  1,
+		`{{print "RENDER_" "UNSET" | env}}`:       1,
+		`{{or "" (env "RENDER_UNSET")}}`:          1,
+		`{{env "RENDER_EMPTY"}}`:                  0,
+		`{{or (env "RENDER_UNSET") ""}}`:          0,
+		`{{with env "RENDER_UNSET"}}{{.}}{{end}}`: 0,
+	} {
+		s := newSite(t)
+		testutil.WriteFile(t, s.options.Template, nodes+call)
+		s.start()
+		s.awaitFile("out", "a b c ")
+		s.a.isDrained.Store(true)
+		s.awaitFile("out", "b c ")
+		s.wantLog("[WARN] render: the environment variable", want)
+	}
+}
+
 func TestServicesWaitsForAFirstServer(t *testing.T) {
 	l, err := layoutOf(t, `{{services}}`)
 	testutil.Require(t, err)
@@ -72,8 +92,10 @@ func TestErrorsSayWhatToWriteInstead(t *testing.T) {
 		`{{nomadService "http"}}`:            `use service "NAME"`,
 		`{{toJSON 1}}`:                       "want service, services, members, env, replaceAll or",
 
-		`{{range service "http"}}{{.ServiceMeta.x}}{{end}}`: "use .Tag",
-		`{{range members}}{{.Name}}{{end}}`:                 "a member has .Node",
+		`{{range service "http"}}{{.ServiceMeta.x}}{{end}}`:                         "use .Tag",
+		`{{range service "http"}}{{if .Tags | contains "a"}}x{{end}}{{end}}`:        "instead of .Tags: tags are pairs",
+		`{{range service "http"}}{{range .Tags}}{{regexMatch "a" .}}{{end}}{{end}}`: "instead of .Tags: tags are pairs",
+		`{{range members}}{{.Name}}{{end}}`:                                         "a member has .Node",
 	} {
 		_, err := layoutOf(t, text)
 		wantError(t, err, want)
@@ -94,11 +116,12 @@ func TestRiskyTemplatesGetAWarning(t *testing.T) {
 		`{{slice (service "http") 0 3}}`:                       "fails with few servers",
 		"{{range service \"http\"}}\u00a0server {{.}};{{end}}": "no-break spaces",
 
-		`{{range service "http" "optional"}}{{.}}{{else}}x{{end}}`: "",
-		`{{if gt (len (service "http")) 3}}y{{else}}x{{end}}`:      "",
-		`{{range services}}{{service .Name}}{{end}}`:               "",
-		"# a\u00a0comment\n{{service \"http\"}}":                   "",
-		`{{range service "http"}}{{.Address}}:{{.Port}}{{end}}`:    "",
+		`{{range service "http" "optional"}}{{.}}{{else}}x{{end}}`:        "",
+		`{{range service "http"}}{{.}}{{else}}server 224.0.0.0:1;{{end}}`: "",
+		`{{if gt (len (service "http")) 3}}y{{else}}x{{end}}`:             "",
+		`{{range services}}{{service .Name}}{{end}}`:                      "",
+		"# a\u00a0comment\n{{service \"http\"}}":                          "",
+		`{{range service "http"}}{{.Address}}:{{.Port}}{{end}}`:           "",
 	} {
 		l, err := parseLayout(t.Context(), "template", text, checks{"http": nil}, time.Hour)
 		testutil.Require(t, err)

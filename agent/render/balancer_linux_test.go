@@ -263,6 +263,21 @@ func TestReloadWaitsForTheLoadOfAnotherProgram(t *testing.T) {
 	b.awaitLastList()
 }
 
+// The workers of a slow load must not be taken for those of the load that nginx begins afterwards.
+func TestNginxIsSeenToLoad(t *testing.T) {
+	b := newBalancer(t, programs["nginx"])
+	isLoading := func() bool {
+		p, _ := lookAt(b.options.PIDFile)
+		return p.isLoading
+	}
+	testutil.Eventually(t, "nginx is idle", func() bool { return !isLoading() })
+	b.delayLoads(time.Hour)
+	master, err := lookAt(b.options.PIDFile)
+	testutil.Require(t, err)
+	testutil.Require(t, syscall.Kill(master.pid, syscall.SIGHUP))
+	testutil.Eventually(t, "nginx is loading", isLoading)
+}
+
 func TestNginxAcceptsAServiceWithoutServers(t *testing.T) {
 	_, err := exec.LookPath("nginx")
 	testutil.SkipIfHostLacks(t, err)
@@ -272,6 +287,8 @@ func TestNginxAcceptsAServiceWithoutServers(t *testing.T) {
 	for name, upstream := range map[string]string{
 		"fixed port": `{{range service "api"}}server {{.Address}}:80;{{end}}`,
 		"name":       `{{range service "api"}}server {{.Node}}:{{.Port}};{{end}}`,
+		"backup":     `least_conn; server 127.0.0.1:81 backup; {{range service "api"}}server {{.HostPort}};{{end}}`,
+		"tag":        `{{range service "api"}}{{if .Tag "zone" ""}}server {{.HostPort}};{{end}}{{end}}`,
 		"advice":     `{{range ` + call + `}}server {{.HostPort}};` + branch + `{{end}}`,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +20,7 @@ type condition struct {
 	status  string    // for the service manager; empty during the start
 	isKnown bool      // the loop has tried to write the file
 	problem string    // why the file is stale; empty if it is current
+	lists   map[string]rpc.RenderedList
 	// connection is View.Connection, or 0 if the agent is away or cannot take reports.
 	connection int
 }
@@ -29,19 +32,28 @@ type publisher struct {
 	timing  timing
 	latest  atomic.Pointer[condition]
 	changed chan struct{} // holds a value while the status may be new
+	drained chan struct{} // holds a value while the lists may be new
 }
 
 func newPublisher(file string, t timing) *publisher {
-	p := &publisher{file: file, timing: t, changed: make(chan struct{}, 1)}
+	p := &publisher{file: file, timing: t, changed: make(chan struct{}, 1), drained: make(chan struct{}, 1)}
 	p.publish(condition{at: time.Now()})
 	return p
 }
 
 // publish never blocks.
 func (p *publisher) publish(c condition) {
-	if old := p.latest.Swap(&c); old == nil || old.status != c.status {
+	old := p.latest.Swap(&c)
+	if old == nil || old.status != c.status {
 		notify(p.changed)
 	}
+	if old != nil && !maps.EqualFunc(old.lists, c.lists, hasSameDrains) {
+		notify(p.drained)
+	}
+}
+
+func hasSameDrains(a, b rpc.RenderedList) bool {
+	return slices.Equal(a.Drained, b.Drained) && slices.Equal(a.Kept, b.Kept)
 }
 
 func (p *publisher) current() (c condition, isHung bool) {
@@ -102,17 +114,34 @@ func (p *publisher) serveAgent(ctx context.Context, connect func(context.Context
 	}
 }
 
-// report sends reports until one fails.
+// report sends reports until one fails. A release waits for them, so a drain is reported
+// immediately.
 func (p *publisher) report(ctx context.Context, client *rpc.Client) error {
 	for {
 		c, _ := p.current()
-		if err := client.ReportRender(ctx, p.file, c.problem); err != nil {
+		r := rpc.RenderReport{File: p.file, Problem: c.problem, Lists: c.lists, HasLists: true}
+		if time.Since(c.at) > p.timing.viewAge {
+			// The loop may hang in a write that brings a server back.
+			r.Lists = withoutDrains(c.lists)
+		}
+		if err := client.SendRenderReport(ctx, r); err != nil {
 			return err
 		}
-		if !sleep(ctx, p.timing.poll) {
+		select {
+		case <-time.After(p.timing.poll):
+		case <-p.drained:
+		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
+}
+
+func withoutDrains(lists map[string]rpc.RenderedList) map[string]rpc.RenderedList {
+	rest := make(map[string]rpc.RenderedList, len(lists))
+	for name, l := range lists {
+		rest[name] = rpc.RenderedList{Unserved: l.Unserved}
+	}
+	return rest
 }
 
 // serialized keeps the calls of connect from overlapping.

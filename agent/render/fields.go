@@ -22,8 +22,6 @@ type member struct {
 	// tag returns the value of a tag if it is valid, or "". It is a function, because printf would
 	// show the raw text in a map.
 	tag func(key string, isValid func(string) bool) string
-	// onTag is called by Tag, unless it is nil.
-	onTag func()
 }
 
 // server is an element of the template function "service".
@@ -44,9 +42,6 @@ func (s service) String() string { return s.Name }
 
 // Tag returns the value of a tag if it is a plain word, and otherwise fallback.
 func (m member) Tag(key, fallback string) string {
-	if m.onTag != nil {
-		m.onTag()
-	}
 	return cmp.Or(m.tag(key, isWord), fallback)
 }
 

@@ -22,6 +22,7 @@ type keeper struct {
 	publisher *publisher
 	output    output
 	verdicts  verdicts
+	drains    drains
 	statePath string
 
 	readings chan reading
@@ -45,7 +46,8 @@ func newKeeper(o Options, t timing, r *renderer, first reading) *keeper {
 	path, _ := filepath.Abs(o.Out)
 	return &keeper{
 		renderer: r, options: o, timing: t, reading: first, isOutdated: true,
-		checker: newChecker(r.checks, t), reloader: newReloader(o, t), output: output{path: o.Out, timing: t},
+		checker: newChecker(r.checks, t), reloader: newReloader(o, t),
+		output:    output{path: o.Out, timing: t, umask: umask()},
 		publisher: newPublisher(cmp.Or(path, o.Out), t), executor: newExecutor(), trial: newExecutor(),
 		readings: make(chan reading), edits: make(chan edit),
 	}
@@ -170,6 +172,9 @@ func (k *keeper) judgeCandidate(e execution) {
 
 func (k *keeper) reportReload(r reloadResult) {
 	k.log.set("reload", levelErr, wrap(explainHidden(r.err, k.options.Out), "cannot reload"))
+	if r.err == nil {
+		k.drains.loaded = r.request
+	}
 	// After another write, the program does not have the list that the log has shown last.
 	if r.err == nil && k.reloader.isLatest(r) {
 		k.log.printf(levelInfo, "reloaded")
@@ -184,6 +189,7 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 		d := k.decide(now, k.reading.view, k.layout.usesMembers() || k.candidate.usesMembers())
 		k.checker.follow(ctx, d.targets)
 		k.verdicts.add(d.changes)
+		k.drains.observe(k.reading.view, k.checks)
 		k.input, k.isOutdated, k.isUnsaved = d.input, false, k.isUnsaved || len(d.changes) > 0
 	}
 	// Stored servers may have stopped long ago, so the first page waits for their checks.
@@ -255,6 +261,7 @@ func (k *keeper) write(now time.Time) {
 	case changed:
 		if k.output.wasEdited {
 			k.log.printf(levelWarn, "another program has changed or removed %s", k.options.Out)
+			k.drains.forgetFile()
 		}
 		if k.output.wasWritten {
 			k.log.printf(levelInfo, "wrote %s (%s)", k.options.Out, k.page.summary())
@@ -287,7 +294,7 @@ func (k *keeper) reportVerdicts() {
 func (k *keeper) condition() condition {
 	c := condition{
 		at: cmp.Or(k.executor.began, time.Now()), status: "preparing " + k.options.Out,
-		isKnown: k.hasStarted, problem: k.log.first("text", "file", "reload", "agent"),
+		isKnown: k.hasStarted, problem: k.log.first("text", "file", "reload", "agent"), lists: k.listReports(),
 	}
 	if p := k.output.current; p != nil {
 		c.status = fmt.Sprintf("keeping %s (%s)", k.options.Out, p.summary())

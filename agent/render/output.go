@@ -2,6 +2,7 @@ package render
 
 import (
 	"bytes"
+	"io/fs"
 	"time"
 
 	"serf/agent/file"
@@ -12,6 +13,7 @@ import (
 type output struct {
 	path   string
 	timing timing
+	umask  fs.FileMode // of the process
 
 	current    *page     // what the file has; nil at the start, and after a new template
 	delivered  *page     // as current, but a new template does not reset it
@@ -33,7 +35,7 @@ func (o *output) update(now time.Time, p *page) (changed bool) {
 	o.wasWritten = !o.contains(p.text)
 	if o.wasWritten {
 		o.writtenAt = now
-		o.err = file.ReplaceWithMode(o.path, p.text, 0o644)
+		o.err = file.ReplaceWithMode(o.path, p.text, o.newMode(p))
 		// An error can follow the replacement, when the directory is synced.
 		changed = o.err == nil || o.contains(p.text)
 	}
@@ -44,6 +46,15 @@ func (o *output) update(now time.Time, p *page) (changed bool) {
 		o.delivered = p
 	}
 	return changed
+}
+
+// newMode returns the mode of a new file. The program that reads it often runs as another user, so
+// the umask applies only to a text that may have a secret.
+func (o *output) newMode(p *page) fs.FileMode {
+	if p.mayHaveSecret {
+		return 0o644 &^ o.umask
+	}
+	return 0o644
 }
 
 func (o *output) isDue(now time.Time, p *page) bool {

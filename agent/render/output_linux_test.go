@@ -39,3 +39,18 @@ func TestOnlyNewFilesGetTheDefaultMode(t *testing.T) {
 		testutil.Require(t, os.Chmod(path, 0o640))
 	}
 }
+
+func TestNewFileWithEnvRespectsTheUmask(t *testing.T) {
+	defer func(old func() os.FileMode) { umask = old }(umask)
+	umask = func() os.FileMode { return 0o027 }
+	for template, want := range map[string]os.FileMode{nodes: 0o644, nodes + `{{if false}}{{env "SECRET"}}{{end}}`: 0o640} {
+		s := newSite(t)
+		testutil.WriteFile(t, s.options.Template, template)
+		stop := s.start()
+		s.awaitFile("out", "a b c ")
+		stop()
+		info, err := os.Stat(s.options.Out)
+		testutil.Require(t, err)
+		testutil.Want(t, template, info.Mode(), want)
+	}
+}

@@ -72,9 +72,11 @@ func (e unknownList) Error() string { return string(e) }
 
 const errNoView unknownList = "the agent has not had a trusted view yet, and no servers are stored"
 
+// unsetMax limits the warnings about environment variables, whose names a template can compute.
+const unsetMax = 64
+
 // page is one execution of a template.
 type page struct {
-	survey  *survey
 	guard   guard
 	input   lists
 	text    []byte
@@ -85,21 +87,23 @@ type page struct {
 	kept     map[string]bool                // the services of which it got the previous list
 	omitted  map[string]bool                // the services that "services" has left out
 	unserved map[string]bool                // the services that it got without a first server
-	standIns map[string]bool                // those with a stand-in; true if it has used .Tag
+	unset    map[string]bool                // the environment variables that it has found unset
 	badTags  map[badTag]bool
+
+	mayHaveSecret bool // the template uses env, if only in a branch that it has not taken yet
 }
 
-func newPage(ctx context.Context, s *survey, input lists) *page {
+func newPage(ctx context.Context, input lists) *page {
 	return &page{
-		survey: s, guard: guard{ctx: ctx}, input: input, results: map[query][]server{},
+		guard: guard{ctx: ctx}, input: input, results: map[query][]server{},
 		given: map[string][]serverlist.Server{}, used: map[string][]server{},
 		kept: map[string]bool{}, omitted: map[string]bool{}, unserved: map[string]bool{},
-		standIns: map[string]bool{}, badTags: map[badTag]bool{},
+		unset: map[string]bool{}, badTags: map[badTag]bool{},
 	}
 }
 
 func (p *page) functions() template.FuncMap {
-	functions := template.FuncMap{"service": p.service, "services": p.services, "members": p.members, "env": os.Getenv}
+	functions := template.FuncMap{"service": p.service, "services": p.services, "members": p.members, "env": p.env}
 	maps.Copy(functions, p.guard.stringFunctions())
 	return functions
 }
@@ -111,6 +115,14 @@ func (p *page) Write(b []byte) (int, error) {
 		p.text = append(p.text, b...)
 	}
 	return len(b), nil
+}
+
+func (p *page) env(name string) string {
+	value, isSet := os.LookupEnv(name)
+	if !isSet && len(p.unset) < unsetMax {
+		p.unset[name] = true
+	}
+	return value
 }
 
 func (p *page) service(text string, options ...string) ([]server, error) {
@@ -140,10 +152,7 @@ func (p *page) look(q query) ([]server, error) {
 	}
 	// The service is new in a file that is in use. Waiting would freeze the lists of the others.
 	p.given[q.name], p.used[q.name], p.unserved[q.name] = nil, nil, true
-	if q.isOptional || p.survey.emptyBranches[q.name] != "" {
-		return nil, nil
-	}
-	return p.standIn(q.name), nil
+	return nil, nil
 }
 
 // whyUnknown returns the error for a service without servers.
@@ -175,9 +184,6 @@ func (p *page) checkUnserved() error {
 
 // insteadOf says what the template has got for a service without a first server, or returns "".
 func (p *page) insteadOf(service string) string {
-	if _, hasStandIn := p.standIns[service]; hasStandIn {
-		return "the template gets the stand-in " + standInAddress + ", to which connections fail"
-	}
 	if p.unserved[service] {
 		return "the template gets an empty list"
 	}

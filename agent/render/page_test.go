@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"serf/agent/rpc"
 	"serf/sim/testutil"
 )
 
@@ -23,7 +24,7 @@ func (s *site) addAPI(template string) {
 
 func TestNewServiceDoesNotFreezeTheOthers(t *testing.T) {
 	for template, want := range map[string]string{
-		apiList: "| 224.0.0.0 224.0.0.0:1",
+		apiList: "| ",
 		`| {{range service "api"}}{{.HostPort}}{{else}}none{{end}}`:             "| none",
 		`| {{$all := service "api"}}{{if $all}}{{len $all}}{{else}}none{{end}}`: "| none",
 		`| {{range service "api"}}{{.Address}}:80{{else}}none{{end}}`:           "| none",
@@ -46,7 +47,7 @@ func TestNewServiceNeedsNoAgent(t *testing.T) {
 	s.agent.Close()
 	s.a.isSick.Store(true)
 	s.start()
-	s.awaitFile("out", "b c | 224.0.0.0 224.0.0.0:1")
+	s.awaitFile("out", "b c | ")
 }
 
 func TestNewServiceCanFollowAnUpgrade(t *testing.T) {
@@ -58,7 +59,7 @@ func TestNewServiceCanFollowAnUpgrade(t *testing.T) {
 	testutil.Want(t, "the field was removed", len(earlier) < len(stored), true)
 	testutil.WriteFile(t, statePath(s.options.Out), earlier)
 	s.start()
-	s.awaitFile("out", "a b c | 224.0.0.0 224.0.0.0:1")
+	s.awaitFile("out", "a b c | ")
 }
 
 func TestServiceWithoutServersDoesNotReplaceAnother(t *testing.T) {
@@ -99,7 +100,7 @@ func TestStatusShowsTheFilterThatSelectsNoServer(t *testing.T) {
 func TestNewServiceDoesNotReplaceTheLastServers(t *testing.T) {
 	const optional = `{{range service "http" "optional"}}{{.Node}} `
 	for name, c := range map[string]struct{ template, rest string }{
-		"second list": {optional + `{{end}}` + apiList, "| 224.0.0.0 224.0.0.0:1"},
+		"second list": {optional + `{{end}}` + apiList, "| "},
 		"fallback":    {optional + `{{else}}` + apiList + `{{end}}`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -112,53 +113,67 @@ func TestNewServiceDoesNotReplaceTheLastServers(t *testing.T) {
 			s.c.isDrained.Store(true)
 			s.awaitStatus("[ERR] cannot update")
 			wantFile(t, s.options.Out, "c "+c.rest)
-			testutil.Want(t, "the status names a stand-in", strings.Contains(s.status.Load().(string), "gets the stand-in"), false)
+			testutil.Want(t, "the status names an empty list", strings.Contains(s.status.Load().(string), "gets an empty list"), false)
 			s.a.isDrained.Store(false)
 			s.awaitFile("out", "a "+c.rest)
 		})
 	}
 }
 
-func TestStandInWorksWithAnyPort(t *testing.T) {
+func TestServiceWithoutServersIsAnEmptyList(t *testing.T) {
+	const servers = `{{range service "api"}}server {{.HostPort}};{{end}}`
 	for name, c := range map[string]struct{ template, want string }{
-		"fixed port": {`{{range service "api"}}{{.Address}}:80{{end}}`, "224.0.0.0:80"},
-		"helper":     {`{{define "s"}}{{.Address}}:80{{end}}{{range service "api"}}{{template "s" .}} {{.Port}}{{end}}`, "224.0.0.0:80 1"},
-		"name":       {`{{range service "api"}}{{.Node}}:{{.Port}}{{end}}`, "224.0.0.0:1"},
-		"ID":         {`{{range service "api"}}{{.ID}} {{.}} {{.Number "weight" 2}}{{end}}`, "api-no-server-yet 224.0.0.0:1 2"},
+		"test":        {`{{if service "api"}}20% api;{{end}}{{len (service "api")}}`, "0"},
+		"shared pool": {`upstream web { server web; ` + servers + `}`, "upstream web { server web; }"},
+		"domain":      {`{{range service "api"}}{{.Node}}.example.com{{end}}`, ""},
+		"tag":         {`{{range service "api"}}{{.Tag "zone" ""}}{{end}}`, ""},
+		"upstream":    {"upstream api { " + servers + "}", "upstream api {\n  server 224.0.0.0:1; }"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newSite(t)
+			s, awaitList := newListedSite(t)
 			s.addAPI(nodes + c.template)
 			s.a.isDrained.Store(true)
 			s.start()
 			s.awaitFile("out", "b c "+c.want)
-			s.awaitLog("the template gets the stand-in 224.0.0.0")
-			s.wantLog("kept current", 0) // the write or the reload may fail
+			s.awaitLog("the template gets an empty list")
+			awaitList("api", rpc.RenderedList{Unserved: true})
+			s.c.hasAPI.Store(true)
+			awaitList("api", rpc.RenderedList{})
 		})
 	}
 }
 
-// nginx rejects an unknown host, an empty upstream, and one that has only backups.
-func TestTemplateThatMayBreakWithTheStandInWaits(t *testing.T) {
-	for name, line := range map[string]string{
-		"domain":       `{{.Node}}.example.com:80; # {{.Address}}`,
-		"second use":   `{{.Node}}.example.com:80; {{.HostPort}};`,
-		"changed name": `{{.Node | replaceAll "." "-"}}:80; # {{.Address}}`,
-		"filter":       `{{if eq .Node "c"}}{{.HostPort}}{{end}}`,
-		"tag":          `{{.HostPort}}{{if ne (.Tag "zone" "") "c"}} backup{{end}}`,
+func TestOnlyAnInvalidUpstreamGetsTheStandIn(t *testing.T) {
+	// A star marks where the stand-in belongs.
+	for _, text := range []string{
+		"upstream a {*}",
+		"upstream a{*\r\n}\r\nupstream b { server b; }\nupstream c\n{* }",
+		"upstream a {* least_conn; hash ${host}x; keepalive 8; }",
+		"upstream a {* server sorry backup; }",
+		"upstream a {* # server old; }\n}",
+		"upstream a { server backup; }",
+		"upstream a { # none\n server b backup; server c weight=2; }",
+		"upstream a { server unix:/run/a#b; }",
+		"upstream a { include servers/*.conf; }",
+		"# upstream a {}\nbackend a\nmy_upstream a {}",
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := newSite(t)
-			s.addAPI(nodes + `{{range service "api"}}` + line + `{{end}}`)
-			s.start()
-			s.awaitStatus("[ERR] cannot update")
-			s.awaitStatus("the stand-in 224.0.0.0 does not fit")
-			wantFile(t, s.options.Out, "a b c ")
-			s.c.hasAPI.Store(true)
-			s.awaitStatus("(api: 1, http: 3)")
-		})
+		input := strings.ReplaceAll(text, "{*", "{")
+		testutil.Want(t, input, string(fillUpstreams([]byte(input))), strings.ReplaceAll(text, "{*", "{\n  server 224.0.0.0:1;"))
+	}
+}
+
+func TestServicesLogsAServiceWithoutACheckOnce(t *testing.T) {
+	const line = `services omits the service "api" of c; to list it, add -check=api=/PATH`
+	for template, want := range map[string]int{allServices: 1, "http: " + nodes: 0} {
+		s := newSite(t)
+		testutil.WriteFile(t, s.options.Template, template)
+		s.c.hasAPI.Store(true)
+		s.start()
+		s.awaitFile("out", "http: a b c ")
+		s.a.isDrained.Store(true)
+		s.awaitFile("out", "http: b c ")
+		s.wantLog(line, want)
 	}
 }
 

@@ -17,7 +17,7 @@ const pidBytesMax = 4096
 type processes struct {
 	pid       int // 0 if it is not running
 	children  []int
-	isLoading bool // it is known to ignore a reload now
+	isLoading bool // it is known to be loading a configuration
 }
 
 func lookAt(pidFile string) (p processes, _ error) {
@@ -34,6 +34,7 @@ func lookAt(pidFile string) (p processes, _ error) {
 	p.children, err = procgroup.Children(pid)
 	var isRunning bool
 	isRunning, p.isLoading = inspect(pid)
+	p.isLoading = p.isLoading || slices.ContainsFunc(p.children, isUnready)
 	if isRunning {
 		p.pid = pid
 	}

@@ -11,18 +11,49 @@ import (
 	"serf/agent/internal/reaper"
 )
 
-// inspect reports whether a process is running, and whether it is an HAProxy that loads its
-// configuration. The master blocks SIGUSR2 for that time, and then discards it.
-func inspect(pid int) (isRunning, isLoading bool) {
+// processStatus has the fields of /proc/PID/status.
+type processStatus map[string]string
+
+func statusOf(pid int) processStatus {
 	text, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status") // empty if it has exited
-	status := map[string]string{}
+	status := processStatus{}
 	for line := range strings.Lines(string(text)) {
 		key, value, _ := strings.Cut(line, ":")
 		status[key] = strings.TrimSpace(value)
 	}
-	blocked, _ := strconv.ParseUint(status["SigBlk"], 16, 64)
-	isRunning = status["State"] != "" && !strings.HasPrefix(status["State"], "Z")
-	return isRunning, isRunning && status["Name"] == "haproxy" && blocked&(1<<(syscall.SIGUSR2-1)) != 0
+	return status
+}
+
+func (s processStatus) isRunning() bool {
+	return s["State"] != "" && !strings.HasPrefix(s["State"], "Z")
+}
+
+// has reports whether the set of signals in a field contains sig.
+func (s processStatus) has(field string, sig syscall.Signal) bool {
+	set, _ := strconv.ParseUint(s[field], 16, 64)
+	return set&(1<<(sig-1)) != 0
+}
+
+// inspect reports whether a process is running, and whether it is a master that loads its
+// configuration. For that time, both programs block the signal for a reload. HAProxy then discards
+// the signal. nginx loads again, and the workers of its first load still have the older file.
+func inspect(pid int) (isRunning, isLoading bool) {
+	s := statusOf(pid)
+	switch s["Name"] {
+	case "haproxy":
+		isLoading = s.has("SigBlk", syscall.SIGUSR2)
+	case "nginx":
+		isLoading = s.has("SigBlk", syscall.SIGHUP)
+	}
+	return s.isRunning(), s.isRunning() && isLoading
+}
+
+// isUnready reports whether a child is a worker of HAProxy that does not serve. From version 3.1
+// on, the new worker reads the configuration, and exits if that is invalid. Early masters of these
+// versions block no signal meanwhile. A worker catches SIGTTOU once it has bound its ports.
+func isUnready(child int) bool {
+	s := statusOf(child)
+	return s["Name"] == "haproxy" && s.isRunning() && !s.has("SigCgt", syscall.SIGTTOU)
 }
 
 // reapOrphans reaps orphans from now on if this is process 1 of a container. A daemon that a reload

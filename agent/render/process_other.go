@@ -18,5 +18,8 @@ func inspect(pid int) (isRunning, isLoading bool) {
 	return !errors.Is(p.Signal(syscall.Signal(0)), os.ErrProcessDone), false
 }
 
+// isUnready returns false: only Linux shows whether a worker is loading.
+func isUnready(int) bool { return false }
+
 // reapOrphans does nothing: only Linux has containers.
 func reapOrphans() {}

@@ -45,7 +45,8 @@ type reloader struct {
 	// idle is the program after the last reload. It is zero if a load may be in progress: at the
 	// start, because the previous command may have begun one, and after a failure.
 	idle processes
-	// undecided is the program before the first of two reloads, if that has not ended in time.
+	// undecided is the program before the first of two reloads for the latest file, if that has
+	// not ended in time.
 	undecided *processes
 	// unconfirmed is the program before a reload that it has accepted for the latest file, but has
 	// not completed in time. It is nil if there is no such reload.
@@ -86,12 +87,14 @@ func (r *reloader) serve(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if !r.isLatest(result) {
-			r.unconfirmed = nil
+		latest := r.latest.Load()
+		if result.request != latest {
+			// A load that ends late has read an earlier file, and may be followed by another such load.
+			r.undecided, r.unconfirmed = nil, nil
 		} else if result.err == nil {
 			continue // the last attempt has already covered this request
 		}
-		result.request = r.latest.Load()
+		result.request = latest
 		result.err = r.reload(ctx)
 		if ctx.Err() != nil {
 			return
@@ -210,7 +213,7 @@ func (r *reloader) awaitNew(ctx context.Context, old processes) (processes, erro
 	for wasLate := false; ; {
 		p, err := r.settle(ctx)
 		found := p.newSince(old)
-		if slices.ContainsFunc(found, func(pid int) bool { return slices.Contains(previous, pid) }) {
+		if !p.isLoading && slices.ContainsFunc(found, func(pid int) bool { return slices.Contains(previous, pid) }) {
 			return p, nil
 		}
 		// A slow load ends after the deadline, and its process still needs the second look.

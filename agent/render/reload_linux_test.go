@@ -1,10 +1,13 @@
 package render
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"serf/sim/testutil"
 )
@@ -59,8 +62,10 @@ func TestChangeDuringAReloadGetsAnother(t *testing.T) {
 
 // startMaster starts a process that starts a worker for each line in the pipe "orders". The workers
 // exit with its standard input.
-func (s *site) startMaster() {
-	master := exec.Command("sh", "-c", `mkfifo orders; exec 3<&0 4<>orders; while read x <&4; do cat <&3 & done & echo $! >pid; cat; kill $!`)
+func (s *site) startMaster() { s.startMasterOf("cat") }
+
+func (s *site) startMasterOf(worker string) {
+	master := exec.Command("sh", "-c", `mkfifo orders; exec 3<&0 4<>orders; while read x <&4; do `+worker+` <&3 & done & echo $! >pid; cat; kill $!`)
 	master.Dir = s.path("")
 	stdin, err := master.StdinPipe()
 	testutil.Require(s.t, err)
@@ -144,6 +149,16 @@ func TestReloadOfAnEarlierFileIsNotLogged(t *testing.T) {
 	s.awaitLog("reloaded")
 }
 
+// endLoad makes the master start a worker.
+func (s *site) endLoad() {
+	before, _ := lookAt(s.options.PIDFile)
+	testutil.WriteFile(s.t, s.path("orders"), "start\n")
+	testutil.Eventually(s.t, "a new worker", func() bool {
+		after, _ := lookAt(s.options.PIDFile)
+		return len(after.children) > len(before.children)
+	})
+}
+
 // The master does not show that it is loading. Its loads end when the test orders a worker.
 func TestLoadsThatEndLateAreToldApart(t *testing.T) {
 	s := newSite(t)
@@ -152,14 +167,7 @@ func TestLoadsThatEndLateAreToldApart(t *testing.T) {
 	s.setReload("printf x >>runs")
 	s.timing.childTimeout = moment
 	r := newReloader(s.options, s.timing)
-	endLoad := func() {
-		before, _ := lookAt(s.options.PIDFile)
-		testutil.WriteFile(t, s.path("orders"), "start\n")
-		testutil.Eventually(t, "a new worker", func() bool {
-			after, _ := lookAt(s.options.PIDFile)
-			return len(after.children) > len(before.children)
-		})
-	}
+	endLoad := s.endLoad
 	endLoad()
 	wantError(t, r.reload(t.Context()), "has no new child")
 	endLoad() // it may have begun before the command started
@@ -178,4 +186,64 @@ func TestFirstReloadRunsTwiceDespiteAWorker(t *testing.T) {
 		testutil.Require(t, newReloader(s.options, s.timing).reload(t.Context()))
 		wantFile(t, s.path("runs"), want)
 	}
+}
+
+func TestDrainIsReportedOnlyAfterItsReload(t *testing.T) {
+	s, awaitList := newListedSite(t)
+	s.setReload("test ! -e broken")
+	s.start()
+	s.awaitLog("reloaded")
+	testutil.WriteFile(t, s.path("broken"), "")
+	s.a.inDeploy.Store(true)
+	s.awaitStatus("cannot reload")
+	awaitList("http", drained())
+	testutil.Require(t, os.Remove(s.path("broken")))
+	awaitList("http", drained("a"))
+}
+
+// A reload has timed out, and its load ends when the next file has been written.
+func TestLateLoadDoesNotCountForTheNextFile(t *testing.T) {
+	for _, lateLoads := range []int{1, 2} { // the first and the second of two reloads
+		s := newSite(t)
+		s.options.PIDFile = s.path("pid")
+		s.startMaster()
+		s.setReload("printf x >>runs")
+		s.timing.childTimeout, s.timing.backoffMin = moment, time.Hour
+		r := newReloader(s.options, s.timing)
+		s.endLoad()
+		for range lateLoads {
+			wantError(t, r.reload(t.Context()), "has no new child")
+			s.endLoad()
+		}
+
+		// The next run ends one more load, which may have begun before the write.
+		r.command += "; mkdir once && echo start >orders; true"
+		r.timing.childTimeout = 20 * moment
+		ctx, cancel := context.WithCancel(t.Context())
+		var group sync.WaitGroup
+		group.Go(func() { r.serve(ctx) })
+		r.request()
+		wantError(t, (<-r.results).err, "has no new child")
+		cancel()
+		group.Wait()
+	}
+}
+
+// Like HAProxy 3.2.0, the master blocks no signal while its new worker reads the configuration.
+func TestWorkerThatStillLoadsIsNotAReload(t *testing.T) {
+	const worker = `./haproxy -c 'until test -e read; do sleep 0.02; done; test -e valid || exit; trap : TTOU; read x'`
+	s := newSite(t)
+	s.options.PIDFile = s.path("pid")
+	testutil.Require(t, os.Symlink("/bin/sh", s.path("haproxy")))
+	s.startMasterOf(worker)
+	s.setReload("echo start >orders")
+	s.timing.childTimeout, s.timing.reloadTimeout = 20*moment, 50*moment
+	r := newReloader(s.options, s.timing)
+	wantError(t, r.reload(t.Context()), "is still loading")
+	testutil.WriteFile(t, s.path("read"), "")
+	r.timing.reloadTimeout = time.Hour
+	wantError(t, r.reload(t.Context()), "has no new child")
+	testutil.WriteFile(t, s.path("valid"), "")
+	r.timing.childTimeout = time.Hour
+	testutil.Require(t, r.reload(t.Context()))
 }

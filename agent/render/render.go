@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"serf/agent/internal/serverlist"
+	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 )
 
@@ -98,6 +99,9 @@ type renderer struct {
 	page    *page // of the last execution of the template; nil after an error
 	err     error
 	badTags map[badTag]bool // those that have been logged
+	unset   map[string]bool // the environment variables that have been logged
+
+	unchecked map[string]bool // the services without a -check that have been logged
 }
 
 func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
@@ -113,7 +117,7 @@ func newRenderer(ctx context.Context, o Options, t timing) (*renderer, error) {
 		return nil, err
 	}
 	log := &reporter{w: o.Stderr, remind: t.remind, problems: map[string]*problem{}}
-	r := &renderer{checks: c, state: newState(c, o.Tags), log: log, isCheckWrong: map[string]bool{}}
+	r := &renderer{checks: c, state: newState(c, o.Tags), log: log, isCheckWrong: map[string]bool{}, unchecked: map[string]bool{}}
 	r.adopt(l)
 	return r, nil
 }
@@ -175,7 +179,30 @@ func (r *renderer) decide(now time.Time, v serverlist.View, withMembers bool) de
 		r.state.Hosts = serverlist.Hosts{}
 	}
 	d.input.markInFile(r.state.InFile)
+	if r.layout.usesServices() {
+		r.reportUnchecked(v)
+	}
 	return d
+}
+
+// uncheckedMax limits the log lines about services without a -check, which any member can announce.
+const uncheckedMax = 64
+
+// reportUnchecked logs each service once that "services" omits because it has no -check. With
+// consul-template, such a service appears by itself.
+func (r *renderer) reportUnchecked(v serverlist.View) {
+	for _, m := range v.Members {
+		if m.Status != "alive" || m.Excluded {
+			continue
+		}
+		for _, s := range servicetag.Tags(m.Tags).Services() {
+			if _, hasCheck := r.checks[s.Name]; !hasCheck && !r.unchecked[s.Name] && len(r.unchecked) < uncheckedMax {
+				r.unchecked[s.Name] = true
+				r.log.printf(levelInfo, "services omits the service %q of %s; to list it, add -check=%s=/PATH",
+					s.Name, journal.QuoteUnprintable(m.Name), toWord(s.Name))
+			}
+		}
+	}
 }
 
 // accept takes the result of an execution.
@@ -196,7 +223,12 @@ func (r *renderer) accept(p *page, err error) {
 				journal.QuoteUnprintable(bad.member), journal.QuoteUnprintable(bad.key), bad.value)
 		}
 	}
-	r.badTags = p.badTags
+	for _, name := range slices.Sorted(maps.Keys(p.unset)) {
+		if !r.unset[name] && !r.layout.testedVariables[name] {
+			r.log.printf(levelWarn, "the environment variable %q is not set, so env gives an empty text", name)
+		}
+	}
+	r.badTags, r.unset = p.badTags, p.unset
 	for name := range r.checks {
 		var lost, missing error
 		if p.kept[name] {

@@ -46,6 +46,7 @@ type web struct {
 	port      string
 	isSick    atomic.Bool
 	isDrained atomic.Bool
+	inDeploy  atomic.Bool
 	isDown    atomic.Bool // as its agent announces it
 	hasAPI    atomic.Bool // it also offers the service api, and has the tag rack
 	requests  atomic.Int64
@@ -118,6 +119,9 @@ func (s *site) Members() (members []*eventbus.Member) {
 		m.Tags = map[string]string{"port_http": w.port, "zone": m.Name}
 		if w.isDrained.Load() {
 			m.Tags = map[string]string{"down_http": w.port, "drain_http": "test"}
+		}
+		if w.inDeploy.Load() {
+			m.Tags = map[string]string{"down_http": w.port, "deploying_http": "release:http"}
 		}
 		if w.isDown.Load() {
 			m.Tags = map[string]string{"down_http": w.port}

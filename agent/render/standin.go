@@ -1,58 +1,53 @@
 package render
 
 import (
-	"fmt"
-	"maps"
-	"net/netip"
+	"bytes"
 	"regexp"
 	"slices"
 	"strings"
-
-	"serf/agent/internal/serverlist"
 )
 
-// standInAddress is harmless with any port: the kernel refuses a TCP connection to a multicast
-// address without sending a packet, and no group has this one.
-const standInAddress = "224.0.0.0"
+// standIn is an address at which connections fail immediately: the kernel refuses a TCP connection
+// to a multicast address without sending a packet.
+const standIn = "224.0.0.0:1"
 
-// standIn returns the entry that takes the place of the first server of a service. nginx rejects an
-// upstream without servers, and would then miss the changes of all other services.
-func (p *page) standIn(service string) []server {
-	addr := netip.AddrPortFrom(netip.MustParseAddr(standInAddress), 1)
-	servers := present(service, []serverlist.Server{{Name: "no-server-yet", Addr: addr}}, p.badTags)
-	servers[0].Node = standInAddress // a template may use it as a host name
-	servers[0].onTag = func() { p.standIns[service] = true }
-	p.standIns[service] = false
-	return servers
-}
+// These patterns apply to the text of nginx without its comments.
+var (
+	comment = regexp.MustCompile(`(?m)(?:^|[\s;{}])(#.*)`)
+	// upstream matches a block, and has its directives as a group. An argument may contain ${name}.
+	upstream = regexp.MustCompile(`\bupstream\s+[^\s;{}]+\s*\{((?:[^{}]|\$\{\w+\})*)\}`)
+)
 
-// checkStandIns returns an error if the text may be invalid because of a stand-in. A template that
-// selects servers by a tag can leave an upstream empty, or with only backups.
-func (p *page) checkStandIns() error {
-	names := slices.Sorted(maps.Keys(p.standIns))
-	for _, name := range names {
-		if hasReadTag := p.standIns[name]; hasReadTag || !showsStandIns(string(p.text), len(names)) {
-			return unknownList(fmt.Sprintf("%s; the stand-in %s does not fit the template; %s",
-				noServer(name), standInAddress, emptyListAdvice(name)))
+// fillUpstreams adds the stand-in to each upstream of nginx that has no server, or only backups.
+// nginx rejects such a block, and would then miss the changes of all other lists. The stand-in
+// takes no request from a server there.
+func fillUpstreams(text []byte) []byte {
+	code := bytes.Clone(text)
+	for _, at := range comment.FindAllSubmatchIndex(text, -1) {
+		copy(code[at[2]:], bytes.Repeat([]byte(" "), at[3]-at[2]))
+	}
+	var filled []byte
+	copied := 0
+	for _, at := range upstream.FindAllSubmatchIndex(code, -1) {
+		if begin, end := at[2], at[3]; !mayHaveServer(code[begin:end]) {
+			filled = append(append(filled, text[copied:begin]...), "\n  server "+standIn+";"...)
+			copied = begin
 		}
 	}
-	return nil
+	return append(filled, text[copied:]...)
 }
 
-var wordWithStandIn = regexp.MustCompile(`[\w.-]*` + regexp.QuoteMeta(standInAddress) + `[\w.-]*`)
-
-// showsStandIns reports whether text has the address of the stand-in at least n times outside
-// comments, and never with a domain, as from "{{.Node}}.example.com".
-func showsStandIns(text string, n int) bool {
-	for line := range strings.Lines(text) {
-		code, _, _ := strings.Cut(line, "#")
-		for _, word := range wordWithStandIn.FindAllString(code, -1) {
-			if word == standInAddress {
-				n--
-			} else if strings.Count(word, ".") > strings.Count(standInAddress, ".") {
-				return false
-			}
+// mayHaveServer reports whether the directives of an upstream may name a server that is not a
+// backup.
+func mayHaveServer(directives []byte) bool {
+	for directive := range bytes.SplitSeq(directives, []byte(";")) {
+		words := strings.Fields(string(directive))
+		switch {
+		case len(words) < 2:
+			// Both directives have an argument.
+		case words[0] == "include", words[0] == "server" && !slices.Contains(words[2:], "backup"):
+			return true
 		}
 	}
-	return n <= 0
+	return false
 }

@@ -19,6 +19,8 @@ type survey struct {
 	// computedBranches has the same for names that are not constants, by their text, such as .Name.
 	computedBranches map[string]string
 	hasNoBreakSpaces bool
+	// testedVariables has the environment variables that it tests, as in (or (env "NAME") "DEFAULT").
+	testedVariables map[string]bool
 }
 
 // surveyOf also returns the first unknown field or service.
@@ -26,12 +28,13 @@ func surveyOf(t *template.Template, c checks) (s survey, err error) {
 	s = survey{
 		functions: map[string]bool{}, fields: map[string]bool{}, services: map[string]bool{},
 		emptyBranches: map[string]string{}, computedBranches: map[string]string{},
+		testedVariables: map[string]bool{},
 	}
 	for _, part := range t.Templates() {
 		variables := map[string]*parse.PipeNode{}
 		walk(part.Root, func(n parse.Node) {
 			s.note(n)
-			if call, branch := branchOnService(n, variables); call != nil && branch.ElseList != nil {
+			if call, branch := branchOnService(n, variables); call != nil && expectsEmptyList(branch) {
 				location, _ := part.ErrorContext(n)
 				s.noteEmptyBranch(call, location)
 			}
@@ -57,13 +60,42 @@ func (s *survey) note(n parse.Node) {
 		s.functions[n.Ident] = true
 	case *parse.TextNode:
 		s.hasNoBreakSpaces = s.hasNoBreakSpaces || hasSpacingOf(string(n.Text), noBreakSpace)
+	case *parse.IfNode:
+		s.noteTest(n.Pipe)
+	case *parse.WithNode:
+		s.noteTest(n.Pipe)
 	case *parse.CommandNode:
 		if q, isConstant, _ := queryOf(n); isConstant {
 			s.services[q.name] = true
 		} else if isFunction(n.Args[0], "service") {
 			s.computesServices = true
 		}
+		for i := 1; isFunction(n.Args[0], "or") && i < len(n.Args)-1; i++ {
+			s.noteTest(n.Args[i])
+		}
 	}
+}
+
+// noteTest records the variable of a condition that is a plain call of "env".
+func (s *survey) noteTest(condition parse.Node) {
+	pipe, isPipe := condition.(*parse.PipeNode)
+	if !isPipe || len(pipe.Cmds) != 1 || len(pipe.Cmds[0].Args) != 2 || !isFunction(pipe.Cmds[0].Args[0], "env") {
+		return
+	}
+	if name, isConstant := pipe.Cmds[0].Args[1].(*parse.StringNode); isConstant {
+		s.testedVariables[name.Text] = true
+	}
+}
+
+// expectsEmptyList reports whether branch has an {{else}} that its author may also expect in an
+// outage. One with the stand-in only keeps the file valid until the service has its first server.
+func expectsEmptyList(branch *parse.BranchNode) bool {
+	return branch.ElseList != nil && !strings.Contains(branch.ElseList.String(), standIn)
+}
+
+// mayUse reports whether the template can get the list of a service that has a -check.
+func (s *survey) mayUse(service string) bool {
+	return s.services[service] || s.computesServices || s.functions["services"]
 }
 
 // noteEmptyBranch records the {{else}} for a call of "service", unless that is optional.

@@ -37,6 +37,8 @@ type layout struct {
 
 func (l *layout) usesMembers() bool { return l != nil && l.functions["members"] }
 
+func (l *layout) usesServices() bool { return l != nil && l.functions["services"] }
+
 // readLayout reads a template, and finds its mistakes before it meets real servers.
 func readLayout(ctx context.Context, path string, c checks, timeout time.Duration) (*layout, error) {
 	text, err := readTemplate(path)
@@ -97,7 +99,7 @@ func (s *survey) risks(c checks) (warnings []string) {
 		switch unused := fmt.Sprintf("the template does not use the service %q of -check", name); {
 		case isPlain:
 			warnings = append(warnings, unused+delimiters)
-		case !s.services[name] && !s.computesServices && !s.functions["services"]:
+		case !s.mayUse(name):
 			warnings = append(warnings, unused)
 		}
 	}
@@ -130,13 +132,17 @@ var errTooSlow = errors.New("the template has not finished")
 func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, l.timeout, fmt.Errorf("%w within %v", errTooSlow, l.timeout))
 	defer cancel()
-	p := newPage(ctx, &l.survey, input)
+	p := newPage(ctx, input)
 	err := l.template.Funcs(p.functions()).Funcs(p.guard.hooks()).Execute(p, struct{}{})
 	if cause, ok := errors.AsType[unknownList](err); ok {
 		err = cause // the template is not at fault
 	}
-	if err := cmp.Or(p.guard.err, err, p.checkUnserved(), p.checkStandIns()); err != nil {
+	if err := cmp.Or(p.guard.err, err, p.checkUnserved()); err != nil {
 		return nil, err
 	}
+	if len(p.unserved) > 0 {
+		p.text = fillUpstreams(p.text)
+	}
+	p.mayHaveSecret = l.functions["env"]
 	return p, nil
 }

@@ -54,11 +54,16 @@ func (c *conn) anonymous() control.Grant {
 
 // isOwner reports whether the client is a process of root or of the agent's user.
 func isOwner(nc net.Conn) bool {
-	p, isSocket := nc.RemoteAddr().(process)
-	if !isSocket {
-		p = processOfTCP(nc)
-	}
+	p := clientProcess(nc)
 	return p.known && control.IsOwner(p.uid)
+}
+
+// clientProcess returns what the kernel reveals about the client.
+func clientProcess(nc net.Conn) process {
+	if p, isSocket := nc.RemoteAddr().(process); isSocket {
+		return p
+	}
+	return processOfTCP(nc)
 }
 
 // forbid rejects a request whose role is too low. Clients of HashiCorp Serf read the body of a

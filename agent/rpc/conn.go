@@ -40,6 +40,7 @@ type conn struct {
 	handshakeDone   bool
 	authed          bool
 	grant           control.Grant // that of clients without a token until auth
+	reporter        *process      // the client; nil until its first report-render
 	buf             []byte        // of the request being read
 	values          uint64        // number of values in its header
 	place           place         // its share of the budget

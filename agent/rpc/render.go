@@ -1,17 +1,69 @@
 package rpc
 
-import "context"
+import (
+	"context"
 
-type renderRequest struct{ File, Problem string }
+	"serf/agent/auth"
+	"serf/agent/internal/control"
+)
 
-// runReportRender passes on a report of "serf render". HashiCorp Serf does not know this command.
-func (c *conn) runReportRender(seq uint64, q renderRequest) error {
-	return c.reply(seq, errorText(c.server.cfg.ReportRender(c.ctx, q.File, q.Problem)))
+// RenderReport is what "serf render" reports about its file in the command report-render.
+type RenderReport struct {
+	// Problem says why File is stale, and is empty if it is current.
+	File, Problem string
+	// Lists has the services that the template uses, by name.
+	Lists map[string]RenderedList `codec:",omitempty"`
+	// HasLists is false in the reports of older commands, which cannot confirm a drain.
+	HasLists bool `codec:",omitempty"`
 }
 
-// ReportRender calls [ServerConfig.ReportRender] of the agent, for "serf render". problem says why
-// file is stale, and is empty if it is current. Older agents reject the call as an unsupported
-// command and close the connection.
+// RenderedList is the state of one service in a rendered file.
+type RenderedList struct {
+	// Unserved reports that the list is empty, because the service has never had a server.
+	Unserved bool `codec:",omitempty"`
+	// Drained names the members in a deploy that are not in the list that the program has loaded.
+	Drained []string `codec:",omitempty"`
+	// Kept names the members in a deploy that stay listed, because no other server works.
+	Kept []string `codec:",omitempty"`
+}
+
+// RenderClient identifies the sender of a report. The values of two connections are equal if they
+// have the same name of a token, the same user and the same rights.
+type RenderClient struct {
+	// IsOperator reports that it has the role operator.
+	IsOperator bool
+	// IsOwner reports that it is a process of root or of the agent's user on the agent's host.
+	IsOwner bool
+
+	token string
+	user  process // without its pid
+}
+
+// runReportRender passes on a report of "serf render". HashiCorp Serf does not know this command.
+func (c *conn) runReportRender(seq uint64, q RenderReport) error {
+	cfg := &c.server.cfg
+	if cfg.TakeRenderReport == nil {
+		return c.reply(seq, errorText(cfg.ReportRender(c.ctx, q.File, q.Problem)))
+	}
+	if c.reporter == nil {
+		// The kernel no longer knows the user of a client that has exited after its last report.
+		c.reporter = new(clientProcess(c.net))
+	}
+	p := *c.reporter
+	from := RenderClient{
+		IsOperator: c.grant.Role() >= auth.Operator, IsOwner: p.known && control.IsOwner(p.uid),
+		token: c.grant.Name, user: process{known: p.known, uid: p.uid},
+	}
+	return c.reply(seq, errorText(cfg.TakeRenderReport(c.ctx, from, q)))
+}
+
+// ReportRender is [Client.SendRenderReport] for a report without lists.
 func (c *Client) ReportRender(ctx context.Context, file, problem string) error {
-	return c.do(ctx, request{command: "report-render", body: encode(renderRequest{file, problem})})
+	return c.SendRenderReport(ctx, RenderReport{File: file, Problem: problem})
+}
+
+// SendRenderReport calls [ServerConfig.TakeRenderReport] of the agent, for "serf render". Older
+// agents ignore the lists, or reject the call as an unsupported command and close the connection.
+func (c *Client) SendRenderReport(ctx context.Context, r RenderReport) error {
+	return c.do(ctx, request{command: "report-render", body: encode(r)})
 }

@@ -10,6 +10,7 @@
 //	drain_NAME=REASON       an operator asks for a drain
 //	deploying_NAME=HANDLER  a run or a release has drained the service
 //	release_NAME=VERSION    the version that "serf release" has installed
+//	lists_NAME=FILE         a load balancer confirms the drains of releases for its list in FILE
 //
 // Only a port makes a service, because users have tags such as down_reason=none. A port is a
 // decimal number up to 65535. NAME is not empty. Keys are case-sensitive, but package dns ignores
@@ -30,6 +31,7 @@ const (
 	drainPrefix   = "drain_"
 	deployPrefix  = "deploying_"
 	versionPrefix = "release_"
+	listsPrefix   = "lists_"
 )
 
 // Name is the name of a service. Its methods return the keys of the tags of that service.
@@ -49,6 +51,9 @@ func (n Name) DeployKey() string { return deployPrefix + string(n) }
 
 // VersionKey returns release_NAME.
 func (n Name) VersionKey() string { return versionPrefix + string(n) }
+
+// ListsKey returns lists_NAME.
+func (n Name) ListsKey() string { return listsPrefix + string(n) }
 
 // StateKeys returns the keys that decide the [State] of the service.
 func (n Name) StateKeys() []string {
@@ -196,6 +201,15 @@ func (t Tags) Names() []string { return t.namesAfter(portPrefix, downPrefix) }
 
 // Drains returns the sorted names in the keys drain_NAME, whether or not they name a service.
 func (t Tags) Drains() []string { return t.namesAfter(drainPrefix) }
+
+// Lists returns the sorted names in the keys lists_NAME that have a value.
+func (t Tags) Lists() []string {
+	return slices.DeleteFunc(t.namesAfter(listsPrefix), func(name string) bool { return t.ListFile(name) == "" })
+}
+
+// ListFile returns the value of lists_NAME. It is empty unless the member is a load balancer that
+// confirms the drains of the service.
+func (t Tags) ListFile(name string) string { return t[listsPrefix+name] }
 
 func (t Tags) namesAfter(prefixes ...string) (names []string) {
 	for key := range t { //order-free: the names are sorted

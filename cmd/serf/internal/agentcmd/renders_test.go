@@ -3,14 +3,21 @@ package agentcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"serf/agent/doctor"
+	"serf/agent/rpc"
 	"serf/sim/testutil"
 )
+
+// report takes a report without lists, as older commands send it.
+func (f *renderedFiles) report(connection context.Context, file, problem string) error {
+	return f.take(connection, rpc.RenderClient{}, rpc.RenderReport{File: file, Problem: problem})
+}
 
 func wantFinding(t *testing.T, f *renderedFiles, result doctor.Result, text string) {
 	t.Helper()
@@ -60,10 +67,58 @@ func TestReportsOfRenderAreLimited(t *testing.T) {
 	for i := range renderReportsMax {
 		testutil.Require(t, f.report(first, fmt.Sprint("/", i), long))
 	}
-	testutil.Want(t, "length of a problem", len(f.reports[0].problem), renderTextBytesMax)
+	testutil.Want(t, "length of a problem", len(f.reports[0].Problem), renderTextBytesMax)
 	testutil.Want(t, "one more is rejected", f.report(t.Context(), "/web", "") != nil, true)
 	disconnect()
 	testutil.Want(t, "a long path is rejected", f.report(t.Context(), long, "") != nil, true)
 	testutil.Require(t, f.report(t.Context(), "/web", ""))
 	testutil.Want(t, "findings", len(f.checks()), renderReportsMax)
+}
+
+var (
+	asOperator = rpc.RenderClient{IsOperator: true}
+	asRoot     = rpc.RenderClient{IsOwner: true}
+	asReader   = rpc.RenderClient{}
+)
+
+func TestReaderCannotOverruleABetterSender(t *testing.T) {
+	for _, c := range []struct{ render, other rpc.RenderClient }{{asOperator, asReader}, {asOperator, asRoot}, {asRoot, asReader}} {
+		var f renderedFiles
+		connection, disconnect := context.WithCancel(t.Context())
+		testutil.Require(t, f.take(connection, c.render, rpc.RenderReport{File: "/web"}))
+		testutil.Require(t, f.take(t.Context(), c.other, rpc.RenderReport{File: "/web", Problem: "false alarm"}))
+		wantFinding(t, &f, doctor.OK, "keeps /web current")
+		disconnect()
+		testutil.Require(t, f.take(t.Context(), c.other, rpc.RenderReport{File: "/web"}))
+		wantFinding(t, &f, doctor.Warn, "no longer kept current")
+
+		// A flood neither removes the report, nor keeps out another command.
+		for i := range renderReportsMax {
+			_ = f.take(t.Context(), c.other, rpc.RenderReport{File: fmt.Sprint("/", i)})
+		}
+		testutil.Want(t, "after a flood", f.findings()["/web"].Result, doctor.Warn)
+		for _, file := range []string{"/api", "/web"} {
+			testutil.Require(t, f.take(t.Context(), c.render, rpc.RenderReport{File: file}))
+			testutil.Want(t, file, f.findings()[file].Result, doctor.OK)
+		}
+	}
+}
+
+func TestServiceWithoutServersIsNamed(t *testing.T) {
+	var f renderedFiles
+	lists := map[string]rpc.RenderedList{"api": {Unserved: true}, "http": {}}
+	testutil.Require(t, f.take(t.Context(), asReader, rpc.RenderReport{File: "/web", Lists: lists}))
+	checks := f.checks()
+	if len(checks) != 2 || checks[1].Result != doctor.Warn || !strings.Contains(checks[1].Text, `/web has no server of the service "api"`) {
+		t.Errorf("got %+v", checks)
+	}
+}
+
+func TestListsOfAReportAreLimited(t *testing.T) {
+	names := slices.Repeat([]string{strings.Repeat("x", 64)}, 50_000)
+	lists := map[string]rpc.RenderedList{"http": {Drained: names}}
+	if n := len(limitLists(lists, operator)["http"].Drained); n < 5000 || n*64 > renderNameBytesMax {
+		t.Errorf("got %d names", n)
+	}
+	testutil.Want(t, "names of a reader", len(limitLists(lists, anyReader)["http"].Drained), 0)
 }

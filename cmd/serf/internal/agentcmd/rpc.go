@@ -58,11 +58,12 @@ func (a *agentProcess) serveRPC() error {
 		Doctor:       a.doctor,
 		LastFailure:  a.agent.LastFailure,
 		RelayRun:     a.runs.Relay,
-		ReportRender: a.rendered.report,
 		OnGarbage:    collectGarbage,
 		RatedView:    a.agent.RatedView,
 		OnRefusal:    a.handlers.NoteRefusal,
 		RecentEvents: a.agent.RecentEvents,
+
+		TakeRenderReport: a.rendered.take,
 	})
 	a.wg.Go(func() { _ = a.server.Serve(listener) })
 	return nil

@@ -1,0 +1,98 @@
+package render
+
+import (
+	"cmp"
+	"slices"
+
+	"serf/agent/internal/serverlist"
+	"serf/agent/internal/servicetag"
+	"serf/agent/rpc"
+)
+
+// drains finds the servers in a deploy that the program no longer uses. A release waits for that
+// before it runs its script.
+type drains struct {
+	deploying []serverKey // in the latest view
+	// absentSince has, for those of them that the file lacks, the number of the first reload that
+	// finds the file so. A later write does not change it, so frequent writes delay no confirmation.
+	absentSince map[serverKey]uint64
+	loaded      uint64 // the number of the last reload that has succeeded
+}
+
+// observe takes a new view. In a doubtful one, the rule lists a deploying server that passes its
+// check, so no drain is certain.
+func (d *drains) observe(v serverlist.View, c checks) {
+	d.deploying = nil
+	for _, m := range v.Members {
+		for service := range c {
+			if v.Trusted && m.Status == "alive" && servicetag.Tags(m.Tags).Service(service).InDeploy {
+				d.deploying = append(d.deploying, serverKey{service, m.Name})
+			}
+		}
+	}
+	slices.SortFunc(d.deploying, func(a, b serverKey) int { return cmp.Compare(a.member, b.member) })
+}
+
+// forgetFile is called when another program has changed the file. The load balancer may have loaded
+// that text.
+func (d *drains) forgetFile() { d.absentSince = nil }
+
+// update returns the deploying servers that the program lacks, and those that stay in the file for
+// want of another. file is the page that the file has; it is nil if that is unknown. next is the
+// page for the latest view, or nil. isBehind reports that an execution for that view has yet to
+// end. requested is the number of the last reload that was requested.
+func (d *drains) update(file, next *page, isBehind bool, requested uint64) (drained, kept []serverKey) {
+	previous := d.absentSince
+	d.absentSince = nil
+	if len(d.deploying) == 0 || file == nil {
+		return nil, nil
+	}
+	d.absentSince = map[serverKey]uint64{}
+	inFile, inNext := file.addresses(), next.addresses()
+	for _, key := range d.deploying {
+		_, isInFile := inFile[key]
+		_, isInNext := inNext[key]
+		since, wasAbsent := previous[key]
+		switch {
+		case isInNext && next.kept[key.list]:
+			kept = append(kept, key)
+		case isInFile, isInNext, isBehind && !wasAbsent:
+			// The file has the server, or a page of an earlier view may bring it back.
+		case wasAbsent:
+			d.absentSince[key] = since
+		default:
+			d.absentSince[key] = requested
+		}
+		if since, isAbsent := d.absentSince[key]; isAbsent && d.loaded >= since {
+			drained = append(drained, key)
+		}
+	}
+	return drained, kept
+}
+
+// listReports returns what the agent must know about each service of the template.
+func (k *keeper) listReports() map[string]rpc.RenderedList {
+	if k.options.Reload == "" {
+		// Without a reload, all that this command can know is that the file was written.
+		k.drains.loaded = k.reloader.latest.Load()
+	}
+	reports := map[string]rpc.RenderedList{}
+	for name := range k.checks {
+		if k.layout.mayUse(name) {
+			reports[name] = rpc.RenderedList{Unserved: k.page != nil && k.page.insteadOf(name) != ""}
+		}
+	}
+	drained, kept := k.drains.update(k.output.delivered, k.page, k.executor.isBusy(), k.reloader.latest.Load())
+	for _, key := range drained {
+		if r, isUsed := reports[key.list]; isUsed {
+			r.Drained = append(r.Drained, key.member)
+			reports[key.list] = r
+		}
+	}
+	for _, key := range kept {
+		r := reports[key.list]
+		r.Kept = append(r.Kept, key.member)
+		reports[key.list] = r
+	}
+	return reports
+}

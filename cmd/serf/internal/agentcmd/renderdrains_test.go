@@ -1,0 +1,88 @@
+package agentcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"serf/agent/config"
+	"serf/agent/doctor"
+	"serf/agent/rpc"
+	"serf/sim/testutil"
+)
+
+// reportOf returns a report in which web1 is drained, and web2 is the last server.
+func reportOf(file, problem string) rpc.RenderReport {
+	lists := map[string]rpc.RenderedList{"http": {Drained: []string{"web1"}, Kept: []string{"web2"}}}
+	return rpc.RenderReport{File: file, Problem: problem, Lists: lists, HasLists: true}
+}
+
+// wantConfirmation checks the result of confirmDrain. An empty cause stands for a confirmation.
+func wantConfirmation(t *testing.T, err error, cause string) {
+	t.Helper()
+	if (err == nil) != (cause == "") || !strings.Contains(fmt.Sprint(err), cause) {
+		t.Errorf("got %v, want %q", err, cause)
+	}
+}
+
+func TestDrainIsConfirmedOrItsCauseNamed(t *testing.T) {
+	var f renderedFiles
+	testutil.Require(t, f.take(t.Context(), asRoot, reportOf("/etc/web.conf", "")))
+	testutil.Require(t, f.take(t.Context(), asOperator, reportOf("/etc/stale.conf", "cannot reload: secret")))
+	testutil.Require(t, f.take(t.Context(), asOperator, rpc.RenderReport{File: "/etc/old.conf"}))
+	testutil.Require(t, f.take(t.Context(), asReader, reportOf("/etc/read.conf", "")))
+	testutil.Require(t, f.take(t.Context(), asReader, reportOf("/tmp/web.conf", "a reader cannot block a release")))
+	for _, c := range []struct {
+		file, service, member string
+		mayKeep               bool
+		cause                 string
+	}{
+		{"/etc/web.conf", "http", "web1", false, ""},
+		{"web.conf", "http", "web1", false, ""},
+		{"web.conf", "http", "", false, ""},
+		{"web.conf", "http", "web2", true, ""},
+		{"web.conf", "http", "web2", false, "no other working server"},
+		{"web.conf", "http", "web3", true, "has not reached the program"},
+		{"web.conf", "api", "web1", false, `no list of the service "api"`},
+		{"eb.conf", "http", "web1", false, "no serf render keeps eb.conf"},
+		{"stale.conf", "http", "web1", false, ""},
+		{"stale.conf", "http", "web3", false, "is stale (cannot reload);"},
+		{"stale.conf", "http", "", false, "is stale (cannot reload);"},
+		{"old.conf", "http", "", false, "older version"},
+		{"read.conf", "http", "web1", false, "may only read"},
+	} {
+		wantConfirmation(t, f.confirmDrain(c.file, c.service, c.member, c.mayKeep), c.cause)
+	}
+}
+
+func TestOnlyRunningCommandsConfirmADrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f renderedFiles
+		second, disconnect := context.WithCancel(t.Context())
+		confirm := func() error { return f.confirmDrain("web.conf", "http", "web1", false) }
+		testutil.Require(t, f.take(t.Context(), asOperator, reportOf("/a/web.conf", "")))
+		time.Sleep(drainReportAgeMax + time.Second)
+		wantConfirmation(t, confirm(), "has exited or is frozen")
+
+		// All files with that name count.
+		testutil.Require(t, f.take(t.Context(), asOperator, reportOf("/a/web.conf", "")))
+		testutil.Require(t, f.take(second, asOperator, reportOf("/b/web.conf", "")))
+		wantConfirmation(t, confirm(), "")
+		disconnect()
+		testutil.Require(t, f.take(t.Context(), asRoot, reportOf("/b/web.conf", "")))
+		wantConfirmation(t, confirm(), "/b/web.conf has exited")
+	})
+}
+
+func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
+	var f renderedFiles
+	testutil.Require(t, f.take(t.Context(), asOperator, reportOf("/web.conf", "")))
+	checks := f.tagChecks(config.ServiceTags{"lists_api": "api.conf", "lists_http": "web.conf", "lists_none": "", "role": "lb"})
+	if len(checks) != 2 || checks[0].Result != doctor.Warn || checks[1].Result != doctor.OK ||
+		!strings.Contains(checks[0].Text, "(lists_api=api.conf): no serf render keeps api.conf") {
+		t.Errorf("got %+v", checks)
+	}
+}
