@@ -96,6 +96,9 @@ func (h *host) firstTags() string {
 	if h.role == "web" {
 		return `{"role": "web", "port_http": "` + webPort + `"}`
 	}
+	if h.role == "lb" {
+		return `{"role": "lb", "lists_http": "` + listFile + `"}`
+	}
 	return `{"role": "` + h.role + `"}`
 }
 

@@ -135,7 +135,14 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.file }} on {{ $labels.instance }} no longer follows the cluster"
-      description: "On that host, serf doctor shows why serf render does not keep it current. Do not deploy until then."
+      description: "On that host, serf doctor shows why serf render does not keep it current."
+  - alert: SerfListUnserved
+    expr: serf_render_unserved{job="serf"} == 1
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.file }} on {{ $labels.instance }} has no server of {{ $labels.service }}"
+      description: "No member has announced the service since the template got it. Check its name, and the tag port_{{ $labels.service }} of its servers."
   - alert: SerfHandlerFailing
     expr: increase(serf_trouble_total{job="serf",kind="handler_runs_failed"}[15m]) > 0
     labels: {severity: warning}

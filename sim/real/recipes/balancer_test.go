@@ -37,6 +37,7 @@ func (s *site) newBalancer(name, recipe string) *balancer {
 		list:     outFlag.FindStringSubmatch(s.printed(recipe, "ARGS="))[1],
 	}
 	b.sh("systemctl start " + program)
+	s.install(balancerRecipe, b.host)
 	s.install(recipe, b.host)
 	s.Cleanup(func() {
 		if s.Failed() {

@@ -23,6 +23,7 @@ var pages = []string{"load-balancers.md", "deploy.md", "run.md", "recipes.md"}
 // The headings of recipes that others build on.
 const (
 	announceRecipe = "Announce a web server"
+	balancerRecipe = "Prepare a load balancer"
 	nginxRecipe    = "nginx"
 	haproxyRecipe  = "HAProxy"
 	caddyRecipe    = "Caddy"
@@ -34,6 +35,7 @@ const (
 
 // testedWith has the headings whose blocks belong to the test of another heading.
 var testedWith = map[string]string{
+	balancerRecipe:   nginxRecipe,
 	listSection:      deployRecipe,
 	rollBackSection:  deployRecipe,
 	cancelledSection: "A version has died on all servers",

@@ -303,6 +303,15 @@ tests:
   - expr: &stale count by (file) (ALERTS{alertname="SerfListStale",alertstate="firing"})
     eval_time: 6m
   - {expr: *stale, eval_time: 8m, exp_samples: [{labels: '{file="/stuck"}', value: 1}]}
+- name: a service that stays without servers raises an alert, and one that is being added does not
+  interval: 1m
+  input_series:
+  - {series: 'serf_render_unserved{job="serf",instance="lb",file="/web",service="mistyped"}', values: '1x20'}
+  - {series: 'serf_render_unserved{job="serf",instance="lb",file="/web",service="new"}', values: '1x5 stale'}
+  promql_expr_test:
+  - expr: count by (service) (ALERTS{alertname="SerfListUnserved",alertstate="firing"})
+    eval_time: 11m
+    exp_samples: [{labels: '{service="mistyped"}', value: 1}]
 - name: a server that stays behind outside maintenance raises an alert
   interval: 1m
   input_series:
