@@ -13,6 +13,8 @@ import (
 // before it runs its script.
 type drains struct {
 	deploying []serverKey // in the latest view
+	// only has the name of the server for each service that has just one outside maintenance.
+	only map[string]string
 	// absentSince has, for those of them that the file lacks, the number of the first reload that
 	// finds the file so. A later write does not change it, so frequent writes delay no confirmation.
 	absentSince map[serverKey]uint64
@@ -22,12 +24,23 @@ type drains struct {
 // observe takes a new view. In a doubtful one, the rule lists a deploying server that passes its
 // check, so no drain is certain.
 func (d *drains) observe(v serverlist.View, c checks) {
-	d.deploying = nil
-	for _, m := range v.Members {
-		for service := range c {
-			if v.Trusted && m.Status == "alive" && servicetag.Tags(m.Tags).Service(service).InDeploy {
+	d.deploying, d.only = nil, map[string]string{}
+	if !v.Trusted {
+		return
+	}
+	for service := range c {
+		var servers []string
+		for _, m := range v.Members {
+			s := servicetag.Tags(m.Tags).Service(service)
+			if m.Status == "alive" && s.InDeploy {
 				d.deploying = append(d.deploying, serverKey{service, m.Name})
 			}
+			if m.Status == "alive" && !m.Excluded && s.Port != 0 && s.State != servicetag.Drained {
+				servers = append(servers, m.Name)
+			}
+		}
+		if len(servers) == 1 {
+			d.only[service] = servers[0]
 		}
 	}
 	slices.SortFunc(d.deploying, func(a, b serverKey) int { return cmp.Compare(a.member, b.member) })
@@ -94,5 +107,22 @@ func (k *keeper) listReports() map[string]rpc.RenderedList {
 		r.Kept = append(r.Kept, key.member)
 		reports[key.list] = r
 	}
+	// A release can then fail before the drain, and so can its dry run.
+	for service, member := range k.drains.only {
+		if r := reports[service]; len(r.Kept) == 0 && k.page.wouldKeep(service, member) {
+			r.Kept = []string{member}
+			reports[service] = r
+		}
+	}
 	return reports
+}
+
+// wouldKeep reports whether member is all that a list has, and that list is not optional. p may be
+// nil.
+func (p *page) wouldKeep(service, member string) bool {
+	if p == nil {
+		return false
+	}
+	_, isRequired := p.kept[service]
+	return isRequired && len(p.given[service]) == 1 && p.given[service][0].Name == member
 }

@@ -62,7 +62,24 @@ func TestServerOfAnotherZoneCountsAsDrained(t *testing.T) {
 	s.options.Tags = map[string]string{"zone": "b"}
 	s.a.inDeploy.Store(true)
 	s.start()
-	awaitList("http", drained("a"))
+	awaitList("http", rpc.RenderedList{Drained: []string{"a"}, Kept: []string{"b"}})
+}
+
+func TestOnlyServerIsKeptUnlessItsListIsOptional(t *testing.T) {
+	s, awaitList := newListedSite(t)
+	s.a.isDrained.Store(true)
+	s.b.isDown.Store(true) // a release repairs it first
+	s.start()
+	s.awaitFile("out", "c ")
+	awaitList("http", drained())
+	s.b.isDown.Store(false)
+	s.b.isDrained.Store(true)
+	awaitList("http", rpc.RenderedList{Kept: []string{"c"}})
+	s.edit(`{{range service "http" "optional"}}{{.Node}}{{end}}`)
+	s.awaitFile("out", "c")
+	awaitList("http", drained())
+	s.c.inDeploy.Store(true)
+	awaitList("http", drained("c"))
 }
 
 func TestDrainCountsFromTheFirstLoadWithoutTheServer(t *testing.T) {

@@ -139,7 +139,7 @@ func TestServiceWithoutServersIsAnEmptyList(t *testing.T) {
 			s.awaitLog("the template gets an empty list")
 			awaitList("api", rpc.RenderedList{Unserved: true})
 			s.c.hasAPI.Store(true)
-			awaitList("api", rpc.RenderedList{})
+			awaitList("api", rpc.RenderedList{Kept: []string{"c"}})
 		})
 	}
 }

@@ -23,7 +23,7 @@ type RenderedList struct {
 	Unserved bool `codec:",omitempty"`
 	// Drained names the members in a deploy that are not in the list that the program has loaded.
 	Drained []string `codec:",omitempty"`
-	// Kept names the members in a deploy that stay listed, because no other server works.
+	// Kept names the members that stay listed in a deploy, because there is no other server.
 	Kept []string `codec:",omitempty"`
 }
 

@@ -17,6 +17,9 @@ var (
 	hostPort = regexp.MustCompile(`[\d.]+:\d+`)
 )
 
+// canConfirm is what quickDoctor prints on a load balancer whose tag is right.
+const quickDoctor, canConfirm = "serf doctor -quick", "can confirm the drains"
+
 // balancer is a host with nginx, HAProxy or Caddy, whose list of servers is rendered.
 type balancer struct {
 	*host
@@ -95,6 +98,7 @@ func testBalancer(s *site) {
 	webs[1].sh("sed -i s/80/8080/ /etc/nginx/sites-available/default; service nginx reload; serf tags -set port_http=8080")
 	lb.await("serf members", "port_http=8080")
 	lb.enable()
+	lb.await(quickDoctor, canConfirm)
 	tr := s.startTraffic(lb.host, "web1 web2")
 	webs[0].setHealthy(false)
 	tr.awaitServers("web2")
@@ -151,6 +155,7 @@ func testSecondApplicationInNginx(s *site) {
 	lb.sh(s.printed(secondSection, "sed"))
 	const status = "curl -s -o /dev/null -w '%{http_code}' 127.0.0.1:8080"
 	lb.await(status, "^502$")
+	lb.await(quickDoctor, `has no server of the service "api"`)
 	webs[2].sh("serf tags -set drain_http=disk")
 	tr.awaitServers("web1 web2")
 	webs[0].sh("serf tags -set port_api=80")

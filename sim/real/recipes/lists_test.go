@@ -66,6 +66,7 @@ func testTraefikFile(s *site) {
 	s.start(webs)
 	lb.sh(s.printed(s.heading, "systemctl"))
 	lb.await(file, exactly(entry+entry, webs[0].Host.Addr, webs[1].Host.Addr))
+	lb.await(quickDoctor, canConfirm)
 	webs[0].sh("serf tags -set drain_http=disk")
 	lb.await(file, exactly(entry, webs[1].Host.Addr))
 }

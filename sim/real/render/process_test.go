@@ -90,6 +90,33 @@ func TestProcessOneReapsTheDaemonsOfReloads(t *testing.T) {
 	r.awaitLog("cannot reload: exit status 3")
 }
 
+func TestMetricNamesAServiceWithoutServers(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	socket, out := filepath.Join(dir, "http"), filepath.Join(dir, "out")
+	a := process.NewCluster(t).Start(1, process.Ours, portTag, "-http-addr=unix://"+socket)[0]
+	r := startRenderer(t, a.RPC, dir, "none")
+	r.awaitLog("wrote")
+	process.Eventually(t, "the state has the list", func() error {
+		if state, _ := os.ReadFile(filepath.Join(dir, ".out.serf")); !strings.Contains(string(state), `"InFile":["http"]`) {
+			return fmt.Errorf("got %s", state)
+		}
+		return nil
+	})
+	r.Kill()
+	template := filepath.Join(dir, "both")
+	testutil.WriteFile(t, template, `{{service "http"}} {{service "api"}}`)
+	startRenderer(t, a.RPC, dir, "none", withFlags("-template="+template, "-check=api=none"))
+	want := fmt.Sprintf("serf_render_unserved{file=%q,service=\"api\"} 1\n", out)
+	process.Eventually(t, "the metric", func() error {
+		metrics, err := exec.Command("curl", "-sS", "--unix-socket", socket, "http://localhost/metrics").Output()
+		if err == nil && !strings.Contains(string(metrics), want) {
+			return fmt.Errorf("got no %s", want)
+		}
+		return err
+	})
+}
+
 func TestAgentShowsAStuckList(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

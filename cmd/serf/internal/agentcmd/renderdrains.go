@@ -35,10 +35,9 @@ func (f *renderedFiles) reportsOn(file string) []*renderReport {
 	return slices.DeleteFunc(named, func(r *renderReport) bool { return r.trust() < best })
 }
 
-// confirmDrain returns nil if the programs that read file have loaded a list of the service without
-// member. With mayKeep, a list may also keep member as its last server. If member is empty, it
-// returns what would prevent any confirmation.
-func (f *renderedFiles) confirmDrain(file, service, member string, mayKeep bool) error {
+// confirmDrain is the argument of run.Server.SetLists. member is empty for a question about no
+// particular server.
+func (f *renderedFiles) confirmDrain(file, service, member string, isDrained, mayKeep bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	reports := f.reportsOn(file)
@@ -46,14 +45,14 @@ func (f *renderedFiles) confirmDrain(file, service, member string, mayKeep bool)
 		return fmt.Errorf("no serf render keeps %s; start it, or correct the tag", journal.QuoteUnprintable(file))
 	}
 	for _, r := range reports {
-		if err := r.confirmDrain(service, member, mayKeep); err != nil {
+		if err := r.confirmDrain(service, member, isDrained, mayKeep); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *renderReport) confirmDrain(service, member string, mayKeep bool) error {
+func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep bool) error {
 	now, file := time.Now(), journal.QuoteUnprintable(r.File)
 	l, hasList := r.Lists[service]
 	isKept := slices.Contains(l.Kept, member)
@@ -73,8 +72,8 @@ func (r *renderReport) confirmDrain(service, member string, mayKeep bool) error 
 		headline, _, _ := strings.Cut(r.Problem, ": ")
 		return fmt.Errorf("%s is stale (%s); fix what serf doctor shows for that file", file, journal.QuoteUnprintable(headline))
 	case isKept:
-		return fmt.Errorf("%s has no other working server; add one, or pass -min-up=0", file)
-	case member == "":
+		return fmt.Errorf("%s has no other working server; add one, lower -batch, or pass -min-up=0", file)
+	case !isDrained:
 		return nil
 	}
 	return fmt.Errorf("the drain has not reached the program that reads %s; see the log of its serf render", file)
@@ -86,7 +85,7 @@ func (f *renderedFiles) tagChecks(tags config.ServiceTags) (checks []doctor.Chec
 		key, file := config.ServiceName(service).ListsKey(), tags.ListFile(service)
 		tag := journal.QuoteUnprintable(key + "=" + file)
 		c := doctor.Check{ID: "render", Result: doctor.OK, Text: "this load balancer can confirm the drains of releases (" + tag + ")"}
-		if err := f.confirmDrain(file, service, "", false); err != nil {
+		if err := f.confirmDrain(file, service, "", false, false); err != nil {
 			c.Result, c.Text = doctor.Warn, fmt.Sprintf("releases fail, because this load balancer cannot confirm drains (%s): %v", tag, err)
 			c.Remedy = "see the manual: troubleshooting.md#a-load-balancer-does-not-confirm-a-drain"
 		}

@@ -54,15 +54,18 @@ func TestDrainIsConfirmedOrItsCauseNamed(t *testing.T) {
 		{"old.conf", "http", "", false, "older version"},
 		{"read.conf", "http", "web1", false, "may only read"},
 	} {
-		wantConfirmation(t, f.confirmDrain(c.file, c.service, c.member, c.mayKeep), c.cause)
+		wantConfirmation(t, f.confirmDrain(c.file, c.service, c.member, c.member != "", c.mayKeep), c.cause)
 	}
+	// Before the drain, only what would prevent it counts.
+	wantConfirmation(t, f.confirmDrain("web.conf", "http", "web3", false, false), "")
+	wantConfirmation(t, f.confirmDrain("web.conf", "http", "web2", false, false), "no other working server")
 }
 
 func TestOnlyRunningCommandsConfirmADrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f renderedFiles
 		second, disconnect := context.WithCancel(t.Context())
-		confirm := func() error { return f.confirmDrain("web.conf", "http", "web1", false) }
+		confirm := func() error { return f.confirmDrain("web.conf", "http", "web1", true, false) }
 		testutil.Require(t, f.take(t.Context(), asOperator, reportOf("/a/web.conf", "")))
 		time.Sleep(drainReportAgeMax + time.Second)
 		wantConfirmation(t, confirm(), "has exited or is frozen")
