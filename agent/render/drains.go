@@ -9,6 +9,10 @@ import (
 	"serf/agent/rpc"
 )
 
+// drainsMax limits the servers in a report, which must fit into one request with the longest names.
+// A further server is confirmed when the deploy of another has ended.
+const drainsMax = 5000
+
 // drains finds the servers in a deploy that the program no longer uses. A release waits for that
 // before it runs its script.
 type drains struct {
@@ -44,6 +48,7 @@ func (d *drains) observe(v serverlist.View, c checks) {
 		}
 	}
 	slices.SortFunc(d.deploying, func(a, b serverKey) int { return cmp.Compare(a.member, b.member) })
+	d.deploying = d.deploying[:min(len(d.deploying), drainsMax)]
 }
 
 // forgetFile is called when another program has changed the file. The load balancer may have loaded
