@@ -1,6 +1,8 @@
 package main
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -24,8 +26,8 @@ const listTemplate = `backend web
 
 var listEntry = regexp.MustCompile(`server (\S+)`)
 
-// startRenderer starts the process that keeps the balancer's list.
-func (s *site) startRenderer() error {
+// startRenderer starts the process that keeps the balancer's list, and lets releases wait for it.
+func (s *site) startRenderer(ctx context.Context) error {
 	log, err := os.Create(filepath.Join(s.dir, "render.log"))
 	if err != nil {
 		return err
@@ -34,8 +36,14 @@ func (s *site) startRenderer() error {
 	cmd := exec.Command(s.binary, "render", "-rpc-addr="+s.balancer().RPC,
 		"-template="+templateFile, "-check=http=/healthz", "-out="+listFile)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
-	s.renderer, err = process.Start(cmd)
-	return err
+	if s.renderer, err = process.Start(cmd); err != nil {
+		return err
+	}
+	out, err := exec.CommandContext(ctx, s.binary, "tags", "-rpc-addr="+s.balancer().RPC, "-set=lists_http="+listFile).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("cannot set the tag of the load balancer: %w\n%s", err, out)
+	}
+	return nil
 }
 
 // listed returns the names in the balancer's list, as in "web1 web3".

@@ -96,9 +96,6 @@ func (h *host) firstTags() string {
 	if h.role == "web" {
 		return `{"role": "web", "port_http": "` + webPort + `"}`
 	}
-	if h.role == "lb" {
-		return `{"role": "lb", "lists_http": "` + listFile + `"}`
-	}
 	return `{"role": "` + h.role + `"}`
 }
 
@@ -158,7 +155,7 @@ func (s *site) start(ctx context.Context) (err error) {
 	if err := s.commitFirstRelease(ctx); err != nil {
 		return err
 	}
-	return s.startRenderer()
+	return s.startRenderer(ctx)
 }
 
 // commitFirstRelease releases the version that the web servers have, so that a broken one has a
