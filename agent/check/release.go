@@ -13,9 +13,6 @@ import (
 
 // This file announces the drains and versions of "serf release".
 
-// releaseHandler is the value of the tag deploying_NAME during an install.
-const releaseHandler = "release"
-
 // releasing is what "serf release" currently asks of a service.
 type releasing struct {
 	release.Announcement
@@ -53,8 +50,12 @@ func (m forRuns) Announce(service string, a release.Announcement) {
 
 // noteRelease adds r to s. isReturning reports that the service has not passed since a drain.
 func (s *Status) noteRelease(r releasing, isReturning bool) {
+	handler := servicetag.InstallHandler
+	if r.Held {
+		handler = servicetag.HeldInstallHandler
+	}
 	switch {
-	case r.Drained && r.Deploying:
+	case r.Drained && r.Deploying && !r.Held:
 		s.Drain = cmp.Or(s.Drain, release.DrainReason)
 	case r.Drained:
 		s.Drain = cmp.Or(s.Drain, release.HoldReason)
@@ -62,7 +63,7 @@ func (s *Status) noteRelease(r releasing, isReturning bool) {
 	if r.Deploying && (r.Drained || isReturning) {
 		// Once the service is back, a failure during -healthy-for is an outage, and no longer a
 		// deploy.
-		s.noteDeploy(&drain{handler: releaseHandler, since: r.since})
+		s.noteDeploy(&drain{handler: handler, since: r.since})
 	}
 }
 

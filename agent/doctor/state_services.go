@@ -125,7 +125,9 @@ func (r *run) checkRunDrains(alive []*agent.Member) {
 
 // isInstall reports whether "serf release" installs a version of s. A handler of "serf run" can be
 // called release, too, but does not announce a version.
-func isInstall(s servicetag.Service) bool { return s.Handler == "release" && s.Version != "" }
+func isInstall(s servicetag.Service) bool {
+	return s.Handler == servicetag.HeldInstallHandler || (s.Handler == servicetag.InstallHandler && s.Version != "")
+}
 
 // checkInstalls reports members that a release has kept drained for long, as when its script hangs.
 func (r *run) checkInstalls(alive []*agent.Member) {

@@ -82,7 +82,8 @@ func (s siteStatus) highestMillis(now time.Time) (millis int64) {
 		}
 	}
 	if n := s.running(now); n != nil {
-		millis = max(millis, n.Stamp.Millis)
+		// Notices are not signed, and one that is years ahead must not stop future releases.
+		millis = max(millis, min(n.Stamp.Millis, now.UnixMilli()))
 	}
 	return millis
 }
@@ -107,6 +108,9 @@ func (r Release) confirmStop(ctx context.Context, before siteStatus, output *rel
 		switch {
 		case after.wanted() == stopped.Stamp:
 			problem = "the stop has come too late: " + what + " is committed"
+			if stopped.GoesOn {
+				problem += ", and the servers finish it by themselves"
+			}
 			output.note("warning: " + problem)
 			return problem
 		case hasReacted:

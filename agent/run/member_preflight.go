@@ -24,6 +24,7 @@ const (
 type preflight struct {
 	IsPending bool   // the command must ask again
 	Obstacle  string // why the install would certainly fail; may be empty
+	HasNoTurn bool   // that is the Obstacle
 	Warnings  []string
 }
 
@@ -85,6 +86,7 @@ func (i *installer) preflight(plan release.Plan) *preflight {
 	status, _ := i.status(release.AnyAge)
 	if len(silent) > 0 {
 		getsNoTurn := status.Health == release.Serving && areAllAsked && peers-len(silent) < plan.MinUp
+		p.HasNoTurn = getsNoTurn && p.Obstacle == ""
 		p.add(fmt.Sprintf("it gets no reply from %s; servers must reach each other's TCP port for a turn", release.ListNames(silent)), getsNoTurn)
 	}
 	if status.RecordError != "" {

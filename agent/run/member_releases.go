@@ -126,7 +126,9 @@ func (r *Releases) answer(q *request) *reply {
 	case q.Notice != nil:
 		status = release.Status{Wanted: status.Wanted, Stopped: status.Stopped, StoppedBy: status.StoppedBy}
 	case q.PassAgeMax <= 0: // idle servers ask this all day
-		status = release.Status{Wanted: status.Wanted, History: status.History, Running: status.Running}
+		status = release.Status{
+			Wanted: status.Wanted, History: status.History, Running: status.Running, Version: status.Version, FailedVersion: status.FailedVersion,
+		}
 	}
 	switch {
 	case q.Have == nil:

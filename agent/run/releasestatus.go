@@ -29,6 +29,9 @@ type ReleaseStatus struct {
 	RecordError string
 	// FileError is why release_file was ignored, or cannot be written.
 	FileError string
+	// FailedVersion is the version of its last failed install, until that succeeds there or is
+	// committed.
+	FailedVersion string
 }
 
 // newReleaseStatus combines a status with the record of its server, which may be nil.
@@ -36,7 +39,7 @@ func newReleaseStatus(member, service string, status release.Status, record *rel
 	s := ReleaseStatus{
 		Member: member, Service: service, Version: status.Version, State: string(status.Health), Behind: status.Behind,
 		Error:       cmp.Or(status.RecordError, status.StoreError, status.LastError, status.Problem),
-		RecordError: status.RecordError, FileError: status.StoreError,
+		RecordError: status.RecordError, FileError: status.StoreError, FailedVersion: status.FailedVersion,
 	}
 	if record != nil {
 		s.Wanted, s.Signer, s.Stamp, s.Released = record.Version, record.Signer, record.Stamp.Millis, time.UnixMilli(record.Released)

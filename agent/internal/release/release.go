@@ -142,4 +142,17 @@ const (
 const (
 	detailMaintenance = "in maintenance"
 	detailSuperseded  = "a later release has begun"
+	detailFailing     = " has been down within two minutes on at least half of the servers that have it"
 )
+
+// listedNamesMax limits the servers that a message names.
+const listedNamesMax = 5
+
+// ListNames joins the first listedNamesMax names.
+func ListNames(names []string) string {
+	text := strings.Join(names[:min(len(names), listedNamesMax)], ", ")
+	if more := len(names) - listedNamesMax; more > 0 {
+		text += fmt.Sprintf(" and %d more", more)
+	}
+	return text
+}

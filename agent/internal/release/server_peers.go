@@ -21,6 +21,16 @@ type peers struct {
 	hasStatus bool // a server has replied
 	// hasAskedAll reports that the servers known at the join have been asked, and one has replied.
 	hasAskedAll bool
+	failedOn    string // a server on which the wanted version has failed to install; may be empty
+}
+
+// noteInstalls keeps failedOn current. It outlasts a reboot of that server, and its removal.
+func (p *peers) noteInstalls(server string, status *Status, wanted string) {
+	if wanted != "" && status.FailedVersion == wanted {
+		p.failedOn = server
+	} else if server == p.failedOn && status.Version == wanted {
+		p.failedOn = ""
+	}
 }
 
 // noteReply notes the end of one of the questions.

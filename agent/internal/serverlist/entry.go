@@ -34,6 +34,9 @@ func claimOf(m Member, service string) (claim, netip.AddrPort) {
 	case servicetag.Drained:
 		return drained, addr
 	case servicetag.Deploying:
+		if s.Handler == servicetag.HeldInstallHandler {
+			return drained, addr // during a cut, a check must not list its old version
+		}
 		return deploying, addr
 	}
 	return down, addr

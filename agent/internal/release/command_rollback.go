@@ -1,0 +1,89 @@
+package release
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// While the record names a version that the operator has rejected, each failure would bring that
+// version back. So a rollback is committed at its first good server, and goes on with the others.
+// If the command ends first, they catch up.
+
+// rollback is the state of a rollback that may commit early.
+type rollback struct {
+	isOutage bool   // the survey has found most servers down, and none that serves
+	commit   *round // carries the record to the servers; nil before the first good server
+
+	hasPassedOver bool
+	progressAt    time.Time // when a server last got its result, or was out without one
+}
+
+// newRollback returns nil if a server is older. That one would catch up immediately, in spite of
+// -min-up, and then install again.
+func newRollback(statuses []*Status) *rollback {
+	count := make(map[Health]int)
+	for _, status := range statuses {
+		if !status.CommitsEarly {
+			return nil
+		}
+		count[status.Health]++
+	}
+	return &rollback{isOutage: count[Serving] == 0 && 2*count[Down] > len(statuses)-count[Maintenance]}
+}
+
+func (c *Command) isCommittingEarly() bool { return c.rollback != nil && c.rollback.commit != nil }
+
+// commitEarly begins the commit once a server is ok, even if another has failed. In an outage, the
+// load may keep all servers from lasting, so one passed check is enough.
+func (c *Command) commitEarly(now time.Time) {
+	r := c.rollback
+	if r == nil || c.isCancelled {
+		return
+	}
+	isDue := r.commit == nil && (len(c.watch.changed) > 0 || (r.isOutage && c.rollout.hasWorked))
+	wasMissed := r.commit != nil && r.commit.isComplete() && !c.summary.Committed && !c.rollout.isDone()
+	if isDue || (wasMissed && now.Sub(r.commit.began) >= patienceMin) {
+		r.commit = newRound(now, c.aliveServers())
+	}
+}
+
+// forbidsUndo reports whether the servers keep the version after a failure. Only a stop undoes a
+// rollback, and only before its commit.
+func (c *Command) forbidsUndo() bool {
+	return c.isCommittingEarly() || (c.rollback != nil && !c.isCancelled)
+}
+
+// mayPassOver reports whether the command goes on after a result other than OK. A rollback passes
+// over a server that cannot install, but not over one that the version has taken down.
+func (c *Command) mayPassOver(r Result) bool {
+	if c.rollback == nil {
+		return false
+	}
+	switch r.Outcome {
+	case Skipped:
+		return strings.HasPrefix(r.Detail, DetailUnwritable)
+	case Failed:
+		return true
+	case Unhealthy:
+		return r.WasDown
+	case Unknown:
+		return r.WasDown || c.isCommittingEarly() // otherwise the version may have crashed the host
+	}
+	return false
+}
+
+// noteProgress is called in each step of the rollout.
+func (c *Command) noteProgress(now time.Time) {
+	isOut := func(e *entry) bool { return c.targets[e.server].isDown }
+	if c.rollback != nil && slices.ContainsFunc(c.rollout.entries, isOut) {
+		c.rollback.progressAt = now
+	}
+}
+
+// waitsInVain reports whether a busy server will get no turn, because one that was passed over
+// stays down. That one tries again only when the command has ended, which -timeout would delay.
+func (c *Command) waitsInVain(now time.Time) bool {
+	r := c.rollback
+	return r != nil && r.hasPassedOver && now.Sub(r.progressAt) >= 2*patienceMin+c.options.HealthyFor
+}
