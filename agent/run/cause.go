@@ -24,6 +24,7 @@ type Cause struct {
 	MayGoOn     bool // the command has stopped waiting for the install
 	Unwritable  bool // the server cannot write its release_file
 	Unanswered  bool // the server has no turn, and gets no reply from other servers
+	Balancer    bool // a load balancer has not confirmed the drain
 	Superseded  bool // a later release has begun
 	Interrupted bool // the command has got a signal or an error
 }
@@ -50,5 +51,6 @@ func causeOf(detail string) Cause {
 		Overtaken:      begins(detailPassedAfter) || begins(errReplaced.Error()),
 		Unconfirmed:    has(detailEndedBefore),
 		Unwritable:     has(release.DetailUnwritable),
+		Balancer:       begins(release.DetailBalancer),
 	}
 }

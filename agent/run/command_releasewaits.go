@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -70,6 +71,8 @@ func (w *waits) noteReply(server string, r *reply) {
 	switch {
 	case r.Reverts:
 		w.set(server, waitRevert, r.Detail)
+	case r.State == stateDraining && strings.HasPrefix(r.Detail, release.DetailBalancer):
+		w.set(server, waitDrain, r.Detail)
 	case r.State == stateDraining && r.Detail != "":
 		w.set(server, waitTurn, release.WaitsForTurn)
 	case r.State == stateDraining:

@@ -33,6 +33,7 @@ type Server struct {
 	signersFile atomic.Pointer[string]
 	services    atomic.Pointer[runlink.Services] // may be nil
 	releases    atomic.Pointer[Releases]         // may be nil
+	lists       atomic.Pointer[confirmFunc]      // may be nil
 
 	mu       sync.Mutex
 	ledger   ledger
@@ -135,6 +136,9 @@ func (s *Server) reply(ctx context.Context, r runlink.Request) *reply {
 	case stepHealth:
 		return s.health(in)
 	case stepStatus, stepCommit:
+		if q.Drain != nil {
+			return s.confirmDrain(q.Service, q.Drain)
+		}
 		return s.releases.Load().answer(&q)
 	}
 	return refusal(Unsupported, "the member does not know the step of the request")

@@ -107,6 +107,7 @@ func (i *installer) observe(now time.Time) {
 	if view := s.agent.View(); view != i.view {
 		i.view = view
 		i.machine.SetMembers(otherServers(view, i.service))
+		i.machine.SetBalancers(balancers(view, i.service))
 	}
 	var h release.Host
 	h.Announced = servicetag.Tags(i.view.Local.Tags).Service(i.service).IsUp()
@@ -179,6 +180,11 @@ func (i *installer) apply(e release.ServerEffects) {
 }
 
 func (i *installer) ask(q release.Question) {
+	if q.Drain != nil {
+		answer := i.askBalancer(q.Server, q.Drain)
+		i.step(func(now time.Time) { i.machine.Replied(now, q, answer) })
+		return
+	}
 	request := newQuestion(i.service, q)
 	request.Have = &q.Have
 	answer, raw := i.caller.askServer(context.Background(), request)

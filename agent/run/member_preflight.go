@@ -26,6 +26,9 @@ type preflight struct {
 	Obstacle  string // why the install would certainly fail; may be empty
 	HasNoTurn bool   // that is the Obstacle
 	Warnings  []string
+	// Balancer is that of the Warnings which is an obstacle unless the release is a rollback. Only
+	// the command knows that.
+	Balancer string
 }
 
 func (p *preflight) add(text string, isCertain bool) {
@@ -72,6 +75,8 @@ func (p *preflights) get(run digest, test func() *preflight) *preflight {
 // preflight returns nothing certain unless the cause would also stop a real release.
 func (i *installer) preflight(plan release.Plan) *preflight {
 	p, releases := new(preflight), i.releases
+	balancer := make(chan string, 1)
+	go func() { balancer <- i.unreadyBalancer(plan) }()
 	if err := releases.file.checkWritable(); err != nil {
 		p.add(fmt.Sprintf("%s: %v", release.DetailUnwritable, err), true)
 	}
@@ -91,6 +96,10 @@ func (i *installer) preflight(plan release.Plan) *preflight {
 	}
 	if status.RecordError != "" {
 		p.add("it could not revert: "+status.RecordError, false)
+	}
+	if detail := <-balancer; detail != "" && status.Health != release.Down && status.Health != release.Held {
+		p.Balancer = detail
+		p.add(detail, false)
 	}
 	return p
 }

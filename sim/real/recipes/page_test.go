@@ -74,6 +74,8 @@ var tests = map[string]func(*site){
 	canaryRecipe:                        testCanaryAndSecondService,
 	commandRecipe:                       testCommand,
 	"Restart or upgrade the agents":     testRestart,
+	"nginx misses drains":               testMissedDrains,
+	"HAProxy misses drains":             testMissedDrains,
 	"broken releases":                   testBrokenReleases,
 	"servers catch up":                  testServersCatchUp,
 	"earlier deploys":                   testEarlierDeploys,

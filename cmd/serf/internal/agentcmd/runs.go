@@ -13,6 +13,7 @@ import (
 func (a *agentProcess) serveRuns() {
 	a.runs = run.Serve(a.agent, a.handlers, a.checks.Statuses, a.config.AllowedSignersFile, a.log)
 	a.runs.SetServices(a.checks.ForRuns())
+	a.runs.SetLists(a.rendered.confirmDrain)
 	a.releases.Serve(a.runs)
 }
 

@@ -1,0 +1,182 @@
+package release
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+)
+
+// A load balancer misses a drain if its agent or its "serf render" is stopped, or if its reload
+// fails. So a server asks each member with the tag lists_NAME, whatever its status: before its turn
+// whether it could confirm a drain, and then whether its program has dropped the server.
+
+const (
+	// ReadinessTimeout is how long a load balancer may be unable to confirm before the drain. That
+	// is enough for a restart of its agent.
+	ReadinessTimeout = 15 * time.Second
+	// confirmationTimeout is how long a drained server waits. A reload may take 30 s, and may have
+	// to wait for an earlier one.
+	confirmationTimeout = 45 * time.Second
+	// notableWait is the wait after which Progress names the load balancer.
+	notableWait = 5 * time.Second
+)
+
+// DetailBalancer begins the detail of an install that a load balancer has prevented.
+const DetailBalancer = "the load balancer "
+
+// DrainQuestion is a question of a server to a load balancer. The names of its fields are on the
+// wire.
+type DrainQuestion struct {
+	// IsDrained asks whether the program has dropped the server. Otherwise the question is whether
+	// anything would prevent that.
+	IsDrained bool
+	// MayKeep also accepts a list that keeps the server for want of another.
+	MayKeep bool
+}
+
+// DrainQuestion returns the question for an install with this plan. Without a minimum of other
+// servers, the operator has accepted an outage.
+func (p Plan) DrainQuestion(isDrained bool) *DrainQuestion {
+	return &DrainQuestion{IsDrained: isDrained, MayKeep: p.MinUp == 0}
+}
+
+// DescribeBalancer returns the detail for a load balancer that does not confirm.
+func DescribeBalancer(name, cause string) string {
+	return DetailBalancer + name + " does not confirm the drain: " + cause
+}
+
+// confirmation is the wait of a job for the load balancers.
+type confirmation struct {
+	round       *round // nil unless questions are open
+	wasRefused  bool   // in that round
+	isReady     bool   // the wait before the turn has ended
+	confirmedAt time.Time
+}
+
+// SetBalancers passes the sorted members that have the tag lists_NAME. The local one may be among
+// them.
+func (s *Server) SetBalancers(names []string) { s.balancers = names }
+
+// needsBalancers reports whether the job must not run its next script on a listed server. The way
+// back from a bad version must work when nothing else does, and a server that is down has no
+// requests to lose.
+func (s *Server) needsBalancers() bool {
+	isOut := s.job.wasDown || s.state.Held || s.host.Check.failsSince(time.Time{})
+	return len(s.balancers) > 0 && !isOut && !s.goesBack()
+}
+
+// goesBack reports whether an operator or a failure has ordered the job to leave a version. The end
+// of a lease has time.
+func (s *Server) goesBack() bool {
+	switch j := s.job; j.kind {
+	case undoing:
+		return true
+	case catchingUp:
+		return !s.state.isAhead() && s.state.wantsRollback()
+	default:
+		// After a cancelled release or a canary, the operator releases the wanted version again.
+		undoesByHand := s.state.isAhead() && j.release.Version == s.state.wanted()
+		return j.isReverting || j.release.Purpose == ForRollback || undoesByHand
+	}
+}
+
+// wantsRollback reports whether the record is that of a rollback.
+func (s State) wantsRollback() bool {
+	history := s.History()
+	return len(history) > 1 && isRollback(history[0].Version, history[1:], []*Status{{History: history}})
+}
+
+// checkBalancers begins the wait before the turn, if the job needs it. The server has no mark
+// meanwhile, so that it keeps no other server waiting.
+func (s *Server) checkBalancers(now time.Time) {
+	if j := s.job; !j.balancers.isReady && s.needsBalancers() {
+		j.balancers.round, j.isMarked = newRound(now, s.balancers), false
+	}
+}
+
+// awaitReadiness lets the job ask for its turn, ends it, or waits for more replies.
+func (s *Server) awaitReadiness(now time.Time) {
+	j := s.job
+	if s.needsBalancers() && !j.balancers.round.isComplete() {
+		s.askBalancers(now, j.balancers.round.began.Add(ReadinessTimeout))
+		return
+	}
+	j.balancers = confirmation{isReady: true}
+	s.askForTurn(now, j)
+	s.awaitTurn(now)
+}
+
+// awaitDrain lets the job go on when -drain has passed since the last confirmation.
+func (s *Server) awaitDrain(now time.Time) {
+	j, c := s.job, &s.job.balancers
+	if !s.needsBalancers() {
+		c.round = nil
+		if now.Sub(s.announcedAt) >= j.release.Drain && now.Sub(c.confirmedAt) >= j.release.Drain {
+			j.enter(now, storing)
+		}
+		return
+	}
+	// After the drain, the server asks again: a load balancer that has lost its agent meanwhile
+	// lists each server that passes its check.
+	isRepeat := !c.confirmedAt.IsZero()
+	if c.round == nil && isRepeat && now.Sub(c.confirmedAt) < j.release.Drain {
+		return
+	}
+	if c.round == nil {
+		c.round, c.wasRefused = newRound(now, s.balancers), false
+	}
+	switch {
+	case !c.round.isComplete() && isRepeat:
+		s.askBalancers(now, j.since.Add(confirmationTimeout+j.release.Drain))
+	case !c.round.isComplete():
+		s.askBalancers(now, j.since.Add(confirmationTimeout))
+	case isRepeat && !c.wasRefused && now.Sub(s.announcedAt) >= j.release.Drain:
+		c.round = nil
+		j.enter(now, storing)
+	default:
+		c.round, c.confirmedAt = nil, now
+	}
+}
+
+// askBalancers sends the open questions, or ends the job if one is refused after the deadline.
+func (s *Server) askBalancers(now, deadline time.Time) {
+	j := s.job
+	if name, cause := j.balancers.refusal(); name != "" && !now.Before(deadline) {
+		s.giveUp(now, Result{Outcome: Skipped, Detail: DescribeBalancer(name, cause)})
+		return
+	}
+	s.effects.Ask = j.balancers.round.questions(now, Question{Drain: j.release.DrainQuestion(j.phase == draining)})
+}
+
+// noteBalancer takes the reply of a load balancer. One that was pruned no longer counts.
+func (s *Server) noteBalancer(now time.Time, q Question, r Reply) {
+	_, isBalancer := slices.BinarySearch(s.balancers, q.Server)
+	isFinal := r.Refusal.Outcome == "" || !isBalancer
+	q.round.note(now, q.Server, r, isFinal)
+	if j := s.job; j != nil && j.balancers.round == q.round && !isFinal {
+		j.balancers.wasRefused = true
+	}
+}
+
+// refusal returns the first load balancer whose last reply was a refusal, or "".
+func (c *confirmation) refusal() (name, cause string) {
+	if c.round == nil {
+		return "", ""
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.round.open)) {
+		if r := c.round.replies[name].Refusal; r.Outcome != "" {
+			return name, cmp.Or(r.Detail, string(r.Outcome))
+		}
+	}
+	return "", ""
+}
+
+// awaited returns the load balancer for which the job has waited long, or "".
+func (c *confirmation) awaited() string {
+	name, cause := c.refusal()
+	if name == "" || c.round.replies[name].at.Sub(c.round.began) < notableWait {
+		return ""
+	}
+	return DetailBalancer + name + ": " + cause
+}
