@@ -30,6 +30,13 @@ func TestInstallIsADeployUntilTheCheckPasses(t *testing.T) {
 	})
 }
 
+func TestInstallOfAHeldServiceIsNotAnOutage(t *testing.T) {
+	withFixture(t, pass, func(f *fixture) {
+		f.announce(release.Announcement{Drained: true, Deploying: true, Held: true})
+		f.want("drained: "+release.HoldReason+" (up)", "port_http=80", "deploying_http=release/held down_http=80")
+	})
+}
+
 func TestHeldServiceIsDownFromTheStart(t *testing.T) {
 	withBare(t, time.Minute, pass, func(m *bare) {
 		m.Set(mustParse(t, "http=tcp"), time.Minute)

@@ -34,7 +34,7 @@ const (
 
 // These are the values of deploying_NAME during an install. A server that is held may pass its
 // check with a version that must get no requests.
-const InstallHandler, HeldInstallHandler = "release", "release:held"
+const InstallHandler, HeldInstallHandler = "release", "release/held"
 
 // Name is the name of a service. Its methods return the keys of the tags of that service.
 type Name string

@@ -1,0 +1,32 @@
+package release
+
+import "testing"
+
+func TestOutlookSaysWhatServersWillDo(t *testing.T) {
+	wanted := Status{Version: "v1", Installed: releaseOf(1).Stamp, Health: Serving, CommitsEarly: true}
+	kept := Status{Version: "v2", Installed: releaseOf(2).Stamp, Health: Serving, CommitsEarly: true}
+	with := func(s Status, change func(*Status)) Status { change(&s); return s }
+	leased := with(kept, func(s *Status) { s.Leased, s.LeaseLeft = true, 40*sec })
+	const returns = "in 40 s, a will begin to return to v1, one server at a time"
+	for name, c := range map[string]struct {
+		a, b         Status
+		isIncomplete bool
+		want         string
+	}{
+		"lease":           {a: leased, b: wanted, want: returns},
+		"lapsed":          {a: with(leased, func(s *Status) { s.LeaseLeft = 0 }), b: wanted, want: "a will return to v1 in the next free turn"},
+		"canary":          {a: kept, b: wanted, want: "it stays on a until the next release"},
+		"all have it":     {a: leased, b: kept, want: "all servers have it, so it stays until the next release"},
+		"a third is away": {leased, kept, true, returns + "; it stays on b until the next release"},
+		"wanted is down":  {a: leased, b: with(wanted, func(s *Status) { s.Health = Down }), want: "it stays on a as long as v1" + detailFailing},
+		"failed revert":   {a: leased, b: Status{Version: Unfinished, FailedVersion: "v1"}, want: "it stays on a until v1 has been installed on b, where that has failed"},
+		"older server":    {a: with(kept, func(s *Status) { s.CommitsEarly = false }), b: wanted},
+		"all are wanted":  {a: wanted, b: wanted},
+	} {
+		expected := map[string]string{}
+		if c.want != "" {
+			expected["v2"] = "v2 is not committed: " + c.want + "."
+		}
+		want(t, name, Outlook(map[string]*Status{"a": &c.a, "b": &c.b}, releaseOf(1), !c.isIncomplete), expected)
+	}
+}
