@@ -18,6 +18,7 @@ func testMissedDrains(s *site) {
 	lb.sh(`sed -i "s|-reload='|&/root/first \&\& |" /etc/serf/render/` + program + ".conf; systemctl restart " + lb.unit)
 	w.release("-drain=1s v1.2.2", 0)
 	w.release("-drain=1s v2", 0)
+	w.awaitRelease("v2", allServers)
 	pids := func() (all []string) {
 		for _, h := range w.webs {
 			all = append(all, h.read("/run/nginx.pid"))
