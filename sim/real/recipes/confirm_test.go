@@ -52,6 +52,7 @@ func testMissedDrains(s *site) {
 
 	// The list of the program changes long after the drain would have ended.
 	setReload("sleep 8")
+	lb.await(quickDoctor+" || true", canConfirm)
 	w.release("-drain=1s broken", 2, `unhealthy +web1 .*reverted to v2`)
 	w.awaitRelease("v2", allServers)
 	w.release("-drain=1s v3", 0)
