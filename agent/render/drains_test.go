@@ -82,6 +82,19 @@ func TestOnlyServerIsKeptUnlessItsListIsOptional(t *testing.T) {
 	awaitList("http", drained("c"))
 }
 
+func TestOnlyAnAwaitedDeploySpeedsUpThePolls(t *testing.T) {
+	deploying := map[string]string{"down_http": "80", "deploying_http": "release:http"}
+	for _, c := range []struct {
+		tag, status string
+		want        bool
+	}{{"lists_http", "alive", true}, {"lists_http", "failed", false}, {"lists_api", "alive", false}, {"role", "alive", false}} {
+		v := serverlist.View{Self: "lb", Members: []serverlist.Member{
+			{Name: "lb", Status: "alive", Tags: map[string]string{c.tag: "out"}}, {Name: "web", Status: c.status, Tags: deploying},
+		}}
+		testutil.Want(t, fmt.Sprint(c), isAwaited(v), c.want)
+	}
+}
+
 func TestDrainCountsFromTheFirstLoadWithoutTheServer(t *testing.T) {
 	withServers := func(names ...string) *page {
 		p := &page{given: map[string][]serverlist.Server{}}

@@ -63,7 +63,7 @@ func (k *keeper) run(ctx context.Context, s *source) error {
 
 	var group sync.WaitGroup
 	o := k.options
-	group.Go(func() { s.follow(ctx, k.timing.poll, k.readings) })
+	group.Go(func() { s.follow(ctx, k.timing, k.readings) })
 	group.Go(func() { followEdits(ctx, o.Reread, o.Template, k.checks, k.timing.templateTimeout, k.edits) })
 	group.Go(func() { k.publisher.serveStatus(ctx, o.Status, o.Stderr) })
 	group.Go(func() { k.publisher.serveAgent(ctx, o.Connect) })

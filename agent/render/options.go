@@ -47,6 +47,7 @@ type Options struct {
 type timing struct {
 	tick                   time.Duration // the precision of the others
 	poll                   time.Duration // events are coalesced for too long to follow a drain
+	deployPoll, deploy     time.Duration // replaces poll for that long after a drain that a release awaits
 	viewAge                time.Duration // after which the agent counts as hung
 	check, checkTimeout    time.Duration
 	sample                 time.Duration // longer than an agent takes to announce an outage
@@ -62,6 +63,7 @@ type timing struct {
 
 var defaultTiming = timing{
 	tick: 250 * time.Millisecond, poll: time.Second, viewAge: 3 * time.Second,
+	deployPoll: 100 * time.Millisecond, deploy: time.Minute,
 	check: check.DefaultInterval, checkTimeout: check.DefaultInterval, sample: 10 * time.Second,
 	removal: 2 * time.Second, addition: 10 * time.Second,
 	templateTimeout: 10 * time.Second, hung: 20 * time.Second,

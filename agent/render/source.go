@@ -7,15 +7,20 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"serf/agent"
 	"serf/agent/internal/serverlist"
+	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 	"serf/agent/rpc"
 )
+
+// pollsApart is the least ratio of the interval of quick polls to their duration.
+const pollsApart = 10
 
 // source reads the views of the agent. It selects members itself, because a member that is not
 // selected can still take over the address of a server.
@@ -49,11 +54,35 @@ func newSource(o Options) (*source, error) {
 }
 
 // follow polls until ctx ends.
-func (s *source) follow(ctx context.Context, interval time.Duration, readings chan<- reading) {
-	for last := time.Now(); sleep(ctx, interval-time.Since(last)); {
+func (s *source) follow(ctx context.Context, t timing, readings chan<- reading) {
+	var deployAt time.Time
+	for last, interval := time.Now(), t.poll; sleep(ctx, interval-time.Since(last)); {
 		last = time.Now()
-		send(ctx, readings, s.poll(ctx))
+		r := s.poll(ctx)
+		if isAwaited(r.view) {
+			deployAt = last
+		}
+		interval = t.poll
+		if last.Sub(deployAt) < t.deploy {
+			// The next server of the release will wait until this command has seen its drain.
+			// A poll of thousands of members takes long, and must not keep the agent busy.
+			interval = min(t.poll, max(t.deployPoll, pollsApart*time.Since(last)))
+		}
+		send(ctx, readings, r)
 	}
+}
+
+// isAwaited reports whether a member is in the deploy of a service whose drains this host confirms.
+func isAwaited(v serverlist.View) bool {
+	self := slices.IndexFunc(v.Members, func(m serverlist.Member) bool { return m.Name == v.Self })
+	if self < 0 {
+		return false
+	}
+	return slices.ContainsFunc(servicetag.Tags(v.Members[self].Tags).Lists(), func(service string) bool {
+		return slices.ContainsFunc(v.Members, func(m serverlist.Member) bool {
+			return m.Status == "alive" && servicetag.Tags(m.Tags).Service(service).InDeploy
+		})
+	})
 }
 
 func (s *source) poll(ctx context.Context) reading {
