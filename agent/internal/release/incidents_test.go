@@ -190,6 +190,33 @@ func TestIncidentsEndAsTheManualSays(t *testing.T) {
 			y.judge.expect("empty servers install together", y.now.Sub(c.began) < 30*sec, "all")
 		}, []int{0}, "first first first"},
 
+		"one of two hosts dies at its ok": {2, func(y *incident) {
+			c := y.start("old")
+			y.runUntil(time.Hour, func() bool { return c.history.wasOK })
+			y.web1.crash()
+			y.end(c)
+			y.judge.expect("a rollback does not wait for a turn in vain", y.now.Sub(c.began) < c.options.Timeout, "all")
+			y.web1.startAgent()
+		}, []int{2}, "old old"},
+		"held server returns after the survey": {3, func(y *incident) {
+			y.killAtScript("next", y.web2)
+			y.web2.killAgent()
+			y.after(9*sec, y.web2.startAgent)
+			y.play("old")
+		}, []int{-1, 3}, "old old old"},
+		"CI repeats a job that has taken the database down": {3, func(y *incident) {
+			y.harms["next"] = 1500 * time.Millisecond
+			first := y.start("next")
+			y.runUntil(time.Hour, func() bool { return y.judge.count((*host).serves) == 0 })
+			y.run(2 * hiccupTime)
+			first.kill()
+			second := y.start("next")
+			y.runUntil(time.Hour, func() bool { return second.machine.rollout != nil })
+			second.machine.Passing() // a check has passed between two failures of the database
+			y.end(second)
+			y.judge.expect("a repeated job reaches no further server", y.web2.version == "new" && y.web3.history.scriptsRun == 2, "all")
+		}, []int{2}, "new new new"},
+
 		// The manual names the following as limits.
 		"rollback starts only on the first server": {3, func(y *incident) {
 			y.web2.cannotRun, y.web3.cannotRun = "old", "old"

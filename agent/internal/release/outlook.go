@@ -40,8 +40,8 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 			return !s.shares(State{Version: version, Installed: statuses[names[0]].Installed})
 		}
 		switch {
-		case isComplete && !slices.ContainsFunc(site.statuses, differs):
-			parts, keeping = []string{"all servers have it, so it stays until the next release"}, nil
+		case isComplete && !site.isMissingServers && !slices.ContainsFunc(site.statuses, differs):
+			parts, keeping = []string{"all servers in service have it, so it stays until the next release"}, nil
 		case len(leased) > 0:
 			parts = []string{site.describeLease(ListNames(leased), wanted.Version, left)}
 		}
@@ -56,13 +56,18 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 // outlook has what Server.objection would find.
 type outlook struct {
 	tally
-	statuses []*Status
-	failedOn string
+	statuses         []*Status
+	failedOn         string
+	isMissingServers bool
 }
 
 func (o *outlook) add(name string, status *Status, wanted Release) {
 	o.compare(status, wanted.Version)
 	o.statuses = append(o.statuses, status)
+	o.isMissingServers = o.isMissingServers || len(status.Failed)+len(status.Reserves) > 0
+	if status.Leased {
+		o.failedOn = cmp.Or(o.failedOn, status.FailedOn)
+	}
 	if status.FailedVersion == wanted.Version {
 		o.failedOn = cmp.Or(o.failedOn, name)
 	}
@@ -71,9 +76,9 @@ func (o *outlook) add(name string, status *Status, wanted Release) {
 func (o *outlook) describeLease(servers, wanted string, left time.Duration) string {
 	switch {
 	case o.failedOn != "":
-		return fmt.Sprintf("it stays on %s until %s has been installed on %s, where that has failed", servers, wanted, o.failedOn)
+		return fmt.Sprintf("it keeps serving on %s until %s has been installed on %s, where that has failed", servers, wanted, o.failedOn)
 	case o.isWantedFailing():
-		return fmt.Sprintf("it stays on %s as long as %s%s", servers, wanted, detailFailing)
+		return fmt.Sprintf("it keeps serving on %s as long as %s%s", servers, wanted, detailFailing)
 	case left < time.Second:
 		return fmt.Sprintf("%s will return to %s in the next free turn", servers, wanted)
 	}
