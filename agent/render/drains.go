@@ -19,8 +19,8 @@ type drains struct {
 	deploying []serverKey // in the latest view
 	// only has the name of the server for each service that has just one outside maintenance.
 	only map[string]string
-	// absentSince has, for those of them that the file lacks, the number of the first reload that
-	// finds the file so. A later write does not change it, so frequent writes delay no confirmation.
+	// absentSince has, for the deploying servers that the file lacks, the number of the first
+	// reload that finds the file so. A later write keeps it, and so delays no confirmation.
 	absentSince map[serverKey]uint64
 	loaded      uint64 // the number of the last reload that has succeeded
 }

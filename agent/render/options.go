@@ -47,7 +47,7 @@ type Options struct {
 type timing struct {
 	tick                   time.Duration // the precision of the others
 	poll                   time.Duration // events are coalesced for too long to follow a drain
-	deployPoll, deploy     time.Duration // replaces poll for that long after a drain that a release awaits
+	deployPoll, deploy     time.Duration // poll for that long after an awaited drain
 	viewAge                time.Duration // after which the agent counts as hung
 	check, checkTimeout    time.Duration
 	sample                 time.Duration // longer than an agent takes to announce an outage

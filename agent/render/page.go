@@ -84,7 +84,7 @@ type page struct {
 
 	given    map[string][]serverlist.Server // by each list that the template has asked for
 	used     map[string][]server            // as it got them, except empty optional lists
-	kept     map[string]bool                // for each list that is not optional, whether it is the previous one
+	kept     map[string]bool                // by list that is not optional: it is the previous one
 	omitted  map[string]bool                // the services that "services" has left out
 	unserved map[string]bool                // the services that it got without a first server
 	unset    map[string]bool                // the environment variables that it has found unset

@@ -89,7 +89,7 @@ func (r *reloader) serve(ctx context.Context) {
 		}
 		latest := r.latest.Load()
 		if result.request != latest {
-			// A load that ends late has read an earlier file, and may be followed by another such load.
+			// A load that ends late has read an earlier file, and another such load may follow.
 			r.undecided, r.unconfirmed = nil, nil
 		} else if result.err == nil {
 			continue // the last attempt has already covered this request

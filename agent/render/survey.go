@@ -19,7 +19,7 @@ type survey struct {
 	// computedBranches has the same for names that are not constants, by their text, such as .Name.
 	computedBranches map[string]string
 	hasNoBreakSpaces bool
-	// testedVariables has the environment variables that it tests, as in (or (env "NAME") "DEFAULT").
+	// testedVariables has the environment variables that it tests with or, if or with.
 	testedVariables map[string]bool
 }
 

@@ -38,9 +38,9 @@ type confirmFunc = func(file, service, member string, isDrained, mayKeep bool) e
 
 // SetLists lets a member with the tag lists_SERVICE=FILE confirm the drains of releases. With
 // isDrained, confirm returns nil if the program that reads file has loaded a list of the service
-// without member. Otherwise it returns nil unless something would prevent that. With mayKeep, a list
-// may keep member as its last server. The error names the cause and its remedy. confirm is called
-// concurrently.
+// without member. Otherwise it returns nil unless something would prevent that. With mayKeep, a
+// list may keep member as its last server. The error names the cause and its remedy. confirm is
+// called concurrently.
 func (s *Server) SetLists(confirm confirmFunc) { s.lists.Store(&confirm) }
 
 // confirmDrain replies to a server.
