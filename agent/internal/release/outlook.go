@@ -41,7 +41,7 @@ func Outlook(statuses map[string]*Status, wanted Release, isComplete bool) map[s
 		}
 		switch {
 		case isComplete && !site.isMissingServers && !slices.ContainsFunc(site.statuses, differs):
-			parts, keeping = []string{"all servers in service have it, so it stays until the next release"}, nil
+			parts, keeping = []string{"all servers have it, so it stays until the next release"}, nil
 		case len(leased) > 0:
 			parts = []string{site.describeLease(ListNames(leased), wanted.Version, left)}
 		}

@@ -16,7 +16,7 @@ func TestOutlookSaysWhatServersWillDo(t *testing.T) {
 		"lease":             {a: leased, b: wanted, want: returns},
 		"lapsed":            {a: with(leased, func(s *Status) { s.LeaseLeft = 0 }), b: wanted, want: "a will return to v1 in the next free turn"},
 		"canary":            {a: kept, b: wanted, want: "it stays on a until the next release"},
-		"all have it":       {a: leased, b: kept, want: "all servers in service have it, so it stays until the next release"},
+		"all have it":       {a: leased, b: kept, want: "all servers have it, so it stays until the next release"},
 		"a third is away":   {leased, kept, true, returns + "; it stays on b until the next release"},
 		"wanted is down":    {a: leased, b: with(wanted, func(s *Status) { s.Health = Down }), want: "it keeps serving on a as long as v1" + detailFailing},
 		"failed revert":     {a: leased, b: Status{Version: Unfinished, FailedVersion: "v1"}, want: "it keeps serving on a until v1 has been installed on b, where that has failed"},
