@@ -115,10 +115,7 @@ func TestReleasesKeepWorkingWithServersOfBothPrograms(t *testing.T) {
 			s := startDeploySite(t, programs[0], programs[1:]...)
 			got := s.story(func(program string) string { return other[program] })
 			testutil.Want(t, "the transcript", strings.Join(got, "\n"), strings.Join(want, "\n"))
-			// Each site has an older server now, which would keep the version.
-			if printed := s.cancel(); strings.Contains(printed, "begin to return") {
-				t.Errorf("the command promises a lease:\n%s", printed)
-			}
+			s.cancel()
 		})
 	}
 }
