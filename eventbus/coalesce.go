@@ -2,6 +2,7 @@ package eventbus
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"serf/broadcast"
@@ -12,9 +13,13 @@ import (
 const windowChangesMax = 65536
 
 // Coalescer reduces bursts of member events: it collects the events of a time window and delivers
-// only the last one of each member, grouped by type. It omits an event that repeats the last
-// delivered event of the member. If a member failed and returned within the window with other tags
-// or another address, the Coalescer delivers MemberUpdate.
+// the last one of each member, grouped by type. It omits an event that repeats the last delivered
+// event of the member. If a member failed and returned within the window with other tags or another
+// address, the Coalescer delivers MemberUpdate.
+//
+// A join or a departure that still holds at the end of the window is delivered, too, before the
+// last event. An application that keeps a list of members would otherwise miss a member that joins
+// and changes its tags, or keep one that fails and is pruned.
 //
 // A Coalescer is a state machine. After Push and HandleDeadline, call Next until it returns false.
 // It is not safe for concurrent use.
@@ -124,57 +129,101 @@ func (c *Coalescer) HandleDeadline(now time.Time) {
 }
 
 // Flush ends the window immediately, for example at shutdown. Events are sorted by EventType, and
-// the members of each event by their first change.
+// the members of each event by their first change. Only the failures of members that have since
+// left or were removed come first, in an event of their own.
 func (c *Coalescer) Flush() {
-	if c.repeated > 0 {
-		c.merge()
-	}
+	var failures []*Member
 	var groups [eventTypes][]*Member
-	for change := range c.changes {
-		typ := change.Type
-		if typ == MemberJoin && typ == change.Last {
+	for o := range c.outcomes {
+		typ := o.Type
+		if typ == MemberJoin && typ == o.Last {
 			// The member has failed and returned within the window. Handlers see neither event, but
 			// must learn of a new address or new tags.
-			before := c.altered[change.Member.Name]
-			if before != nil && !before.sameTagsAndAddr(change.Member) {
+			before := c.altered[o.Member.Name]
+			if before != nil && !before.sameTagsAndAddr(o.Member) {
 				typ = MemberUpdate
 			}
 		}
-		if typ != change.Last || typ == MemberUpdate {
-			groups[typ] = append(groups[typ], change.Member)
+		if typ == o.Last && typ != MemberUpdate {
+			continue
 		}
+		if o.hidesJoin() {
+			groups[MemberJoin] = append(groups[MemberJoin], o.Member)
+		}
+		if o.failed != nil && o.hides(MemberFailed) {
+			failures = append(failures, o.failed)
+		}
+		if o.left != nil && o.hides(MemberLeave) {
+			groups[MemberLeave] = append(groups[MemberLeave], o.left)
+		}
+		groups[typ] = append(groups[typ], o.Member)
 	}
+	c.deliver(MemberFailed, failures)
 	for t, members := range groups {
-		if len(members) > 0 {
-			c.out.Push(Event{Type: EventType(t), Members: members})
-		}
+		c.deliver(EventType(t), members)
 	}
 	c.members, c.runs, c.repeated, c.altered = nil, nil, 0, nil
 	c.window.close()
 }
 
-// merge replaces the changes of each member with one: it has the position and the Last of the first
-// change, and the rest of the last.
+func (c *Coalescer) deliver(typ EventType, members []*Member) {
+	if len(members) > 0 {
+		c.out.Push(Event{Type: typ, Members: members})
+	}
+}
+
+// outcome sums up the changes of one member in a window.
+type outcome struct {
+	Change // has the Last of the first change, and the Type and Member of the last
+
+	joined       bool    // it has joined, and has not departed since
+	failed, left *Member // after these departures; nil if it has joined since
+}
+
+// add applies the next change of the member.
+func (o *outcome) add(change Change) {
+	o.Type, o.Member = change.Type, change.Member
+	switch change.Type {
+	case MemberJoin:
+		o.joined, o.failed, o.left = true, nil, nil
+	case MemberFailed:
+		o.joined, o.failed = false, change.Member
+	case MemberLeave:
+		o.joined, o.left = false, change.Member
+	}
+}
+
+// hides reports whether typ is neither the last event in the window nor the last one before it.
+func (o *outcome) hides(typ EventType) bool { return typ != o.Type && typ != o.Last }
+
+// hidesJoin reports whether an update follows the join of a member that was absent before the
+// window.
+func (o *outcome) hidesJoin() bool { return o.joined && o.hides(MemberJoin) && o.Last != MemberUpdate }
+
+// outcomes iterates over the members of this window, in the order of their first changes.
 //
-// Handlers then run once for a member that flaps, and not at all if it ends where it began.
-func (c *Coalescer) merge() {
+// Handlers run once for a member that flaps, and not at all if it ends where it began.
+func (c *Coalescer) outcomes(yield func(outcome) bool) {
+	if c.repeated == 0 {
+		// The first window of a member that joins a large cluster needs no copy of its changes.
+		c.changes(func(change Change) bool { return yield(outcome{Change: change}) })
+		return
+	}
 	positions := make(map[string]int, len(c.members))
-	merged := make([]Change, 0, len(c.members))
+	merged := make([]outcome, 0, len(c.members))
 	for change := range c.changes {
-		if i, found := positions[change.Member.Name]; found {
-			if change.Last == NoEvent { // added again after a reap
-				c.noteAltered(merged[i].Member)
-			}
-			merged[i].Type, merged[i].Member = change.Type, change.Member
-			continue
+		i, found := positions[change.Member.Name]
+		switch {
+		case !found:
+			i = len(merged)
+			positions[change.Member.Name] = i
+			merged = append(merged, outcome{Change: change})
+		case change.Last == NoEvent: // added again after a reap
+			c.noteAltered(merged[i].Member)
 		}
-		positions[change.Member.Name] = len(merged)
-		merged = append(merged, change)
+		merged[i].add(change)
 	}
-	c.members, c.runs = nil, nil
-	for _, change := range merged {
-		c.add(change)
-	}
+	slices.Values(merged)(yield)
 }
 
 // Next removes and returns the next event to deliver. It returns false if there is none.

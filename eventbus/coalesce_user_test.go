@@ -185,3 +185,16 @@ func TestEachNameOfThePreviousRunReplacesItsOwnEvents(t *testing.T) {
 		testutil.Want(t, "deliveries of "+name, len(drain(c)), want)
 	}
 }
+
+func TestWindowKeepsEqualTimesInTheOrderOfArrival(t *testing.T) {
+	c := NewUserCoalescer(time.Second, time.Second)
+	for _, text := range []string{"b3", "a2", "b1", "a1", "b2"} {
+		c.Push(start, Event{Type: User, Name: text[:1], Payload: []byte(text), LTime: 5, Coalesce: true})
+	}
+	c.Flush()
+	var got []string
+	for _, e := range drain(c) {
+		got = append(got, string(e.Payload))
+	}
+	testutil.WantList(t, "payloads", got, "b3", "b1", "b2", "a2", "a1")
+}

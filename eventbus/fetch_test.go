@@ -1,7 +1,9 @@
 package eventbus
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -104,4 +106,24 @@ func TestFetchInPartsBringsEachEventOnce(t *testing.T) {
 	}
 	testutil.Want(t, "more is announced", request.After, EventKey{})
 	testutil.Want(t, "duplicates", u.Stats().Duplicate, 0)
+}
+
+// Agents of all releases continue a fetch after the last key of a reply, so they must agree on the
+// order of events with one Lamport time.
+func TestFetchOrdersEqualTimesByHash(t *testing.T) {
+	peer, names := newUser(t), strings.Fields("a b c d e f")
+	key := func(name string) EventKey { return (&Event{LTime: 3, Name: name}).Key() }
+	for _, name := range names {
+		arrive(peer, 3, name)
+	}
+	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(key(a).Hash, key(b).Hash) })
+	for i, last := range names {
+		u := newUser(t)
+		u.FollowClock(peer.Time())
+		reply, _, err := peer.AppendFetchReply(nil, u.AppendFetch(nil, FetchRequest{After: key(last)}))
+		testutil.Require(t, err)
+		f, err := u.MergeFetched(reply)
+		testutil.Require(t, err)
+		testutil.WantList(t, "events after "+last, eventNames(f.Events), names[i+1:]...)
+	}
 }

@@ -157,3 +157,10 @@ func arrive(u *UserEvents, ltime uint64, name string) Arrival {
 	a, _ := u.Arrive(AppendUser(nil, userAt(ltime, name)))
 	return a
 }
+
+func eventNames(events []Event) (names []string) {
+	for _, e := range events {
+		names = append(names, e.Name)
+	}
+	return names
+}

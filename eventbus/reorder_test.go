@@ -260,3 +260,12 @@ func TestPredecessorReleasesAnEventBehindAnother(t *testing.T) {
 	o.Push(start, stop)
 	testutil.WantList(t, "delivered", deliveredTimes(o), 1, 2, 3)
 }
+
+func TestEventsWithEqualTimesKeepTheOrderOfArrival(t *testing.T) {
+	o := NewReorderBuffer(time.Second)
+	o.Advance(1)
+	for _, name := range []string{"3b", "2c", "3a", "2a", "2b", "1a"} {
+		o.Push(start, Event{LTime: uint64(name[0] - '0'), Name: name})
+	}
+	testutil.WantList(t, "events", eventNames(drain(o)), "1a", "2c", "2a", "2b", "3b", "3a")
+}

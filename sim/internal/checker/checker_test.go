@@ -63,6 +63,11 @@ func deploy(version string, ltime uint64) *eventbus.Event {
 	return &eventbus.Event{Type: eventbus.User, Name: "deploy", Payload: []byte(version), Coalesce: true, LTime: ltime}
 }
 
+// member returns the delivery of a member event.
+func member(typ eventbus.EventType, name string) Sight {
+	return Sight{Kind: SawEvent, Event: &eventbus.Event{Type: typ, Members: []*eventbus.Member{{Name: name}}}}
+}
+
 // saw returns a change of member's state in the failure detector of host.
 func saw(host, member int, was, is Known) Sight {
 	return Sight{Kind: SawRecord, Host: host, Member: member, Life: 1, Was: was, Is: is}
@@ -283,6 +288,14 @@ func TestCheckersFindViolations(t *testing.T) {
 			{Kind: SawStatus, Host: 1, Member: 2, StatusIs: eventbus.StatusLeaving},
 			{Kind: SawStatus, Host: 1, Member: 0, StatusIs: eventbus.StatusLeft},
 		}},
+		{"an update hides a join", newInformed(), []Sight{
+			{Kind: SawStart}, member(eventbus.MemberJoin, "a"), member(eventbus.MemberUpdate, "a"),
+			member(eventbus.MemberFailed, "a"), member(eventbus.MemberUpdate, "a"),
+		}},
+		{"a reap hides a departure", newInformed(), []Sight{
+			{Kind: SawStart}, member(eventbus.MemberJoin, "a"), member(eventbus.MemberLeave, "a"), member(eventbus.MemberReap, "a"),
+			member(eventbus.MemberJoin, "a"), member(eventbus.MemberReap, "a"),
+		}},
 		{"a table has more members than the cluster", newBounded(lan, limits), []Sight{
 			{Kind: SawStats, Host: 1, Stats: &membership.Stats{Members: 3}},
 			{Kind: SawStats, Host: 1, Stats: &membership.Stats{Members: 4}},
@@ -410,24 +423,49 @@ func TestLastEventMustAgreeWithTheTable(t *testing.T) {
 	is := eventbus.Member{Name: "a", Addr: addr, Status: eventbus.StatusAlive, Tags: map[string]string{"version": "2"}}
 	old, elsewhere, gone := is, is, is
 	old.Tags, elsewhere.Addr, gone.Status = nil, netip.MustParseAddrPort("10.0.0.2:7946"), eventbus.StatusFailed
+	leaving := is
+	leaving.Status = eventbus.StatusLeaving
+	joined := delivered{}.then(eventbus.MemberJoin, &is)
 	for _, test := range []struct {
 		name  string
 		last  delivered
 		shown eventbus.Member
 		ok    bool
 	}{
-		{"joined", delivered{eventbus.MemberJoin, &is}, is, true},
-		{"updated", delivered{eventbus.MemberUpdate, &is}, is, true},
-		{"failed", delivered{eventbus.MemberFailed, &gone}, gone, true},
+		{"joined", joined, is, true},
+		{"updated", joined.then(eventbus.MemberUpdate, &is), is, true},
+		{"failed", joined.then(eventbus.MemberFailed, &gone), gone, true},
 		{"failed before this member started", delivered{}, gone, true},
+		{"leaving", joined, leaving, true},
+		{"leaving without a join", delivered{}, leaving, false},
 		{"no event", delivered{}, is, false},
-		{"old tags", delivered{eventbus.MemberJoin, &old}, is, false},
-		{"old address", delivered{eventbus.MemberJoin, &elsewhere}, is, false},
-		{"failure of an alive member", delivered{eventbus.MemberFailed, &gone}, is, false},
-		{"join of a failed member", delivered{eventbus.MemberJoin, &is}, gone, false},
+		{"old tags", joined.then(eventbus.MemberJoin, &old), is, false},
+		{"old address", joined.then(eventbus.MemberJoin, &elsewhere), is, false},
+		{"failure of an alive member", joined.then(eventbus.MemberFailed, &gone), is, false},
+		{"join of a failed member", joined, gone, false},
 	} {
 		if err := test.last.agrees(&test.shown); (err == nil) != test.ok {
 			t.Errorf("%s: %v", test.name, err)
+		}
+	}
+}
+
+func TestRemovedMemberMustNotStayInTheListOfAScript(t *testing.T) {
+	c := newInformed()
+	for _, test := range []struct {
+		sight Sight
+		ok    bool
+	}{
+		{Sight{Kind: SawStart}, false},
+		{member(eventbus.MemberJoin, "other"), true},
+		{member(eventbus.MemberJoin, "removed"), false},
+		{member(eventbus.MemberFailed, "removed"), true},
+	} {
+		if err := c.See(&test.sight); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Settled(running(1), 0); (err == nil) != test.ok {
+			t.Errorf("after %+v: error %v", test.sight.Event, err)
 		}
 	}
 }
