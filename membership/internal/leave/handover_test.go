@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"serf/eventbus"
 	"serf/sim/testutil"
 	"serf/swim"
 )
@@ -103,4 +104,29 @@ func TestHandoverKeepsItsFirstPeerThatStays(t *testing.T) {
 	}
 	s.run(100 * ms)
 	testutil.Want(t, "effects", s.Did(), "rejoin m2")
+}
+
+// The only peer has failed before it acked a probe, or runs HashiCorp Serf, so there is no handover.
+func TestGossipToFailedMembersEndsBeforeTheDeadline(t *testing.T) {
+	for _, events := range []int{1, 4 * eventbus.InFlightMax} {
+		for _, tt := range []struct {
+			fails         bool
+			departs, done time.Duration
+		}{{true, 1800 * ms, 2500 * ms}, {false, 5000 * ms, 11000 * ms}} {
+			s := newScene(2)
+			if tt.fails {
+				s.Depart(1, false)
+			}
+			for range events {
+				s.sendEvent()
+			}
+			testutil.Want(t, "events wait for the pacer", s.Events.Pending() > 0, events > 1)
+			s.Forget()
+			s.l.Start(s.Now, 7, false)
+			s.l.SetDeadline(s.Now, s.Now.Add(3*time.Second))
+			s.run(time.Minute)
+			s.wantTimes(t, "leave", tt.departs)
+			s.wantTimes(t, "done 7", tt.done)
+		}
+	}
 }

@@ -58,7 +58,8 @@ type Leaver struct {
 	endBy    int64 // latest deadline of the remaining steps
 }
 
-// handoverLimits keep a handover from making a leave miss the deadline of its driver.
+// handoverLimits keep a handover, or gossip to failed members, from making a leave miss the
+// deadline of its driver.
 type handoverLimits struct {
 	wait int64 // when to give up the handover
 	end  int64 // when the leave must end if it has waited for the handover
@@ -196,17 +197,17 @@ func (l *Leaver) Fire(now time.Time) {
 func (l *Leaver) awaitsEventsUntil() (until, endBy int64) {
 	until = l.startedAt + int64(l.cfg.BroadcastTimeout)
 	switch {
-	case l.events.Pending() > 0:
-		return until, env.Never
-	case l.handover.isPending():
+	case l.events.Pending() == 0 && l.handover.isPending():
 		if !l.handover.hasAck && !l.gossip.HasTarget() {
 			until = min(until, l.startedAt+firstAckRounds*int64(l.cfg.GossipInterval))
 		}
-		return min(until, l.limits.wait), l.limits.end
-	case l.gossip.InFlight(spread.Events) > 0:
+	case l.events.Pending() == 0 && l.gossip.InFlight(spread.Events) == 0:
+		return 0, env.Never
+	case l.table.OthersAlive(true):
+		// The events are getting out, which matters more than the deadline of the driver.
 		return until, env.Never
 	}
-	return 0, env.Never
+	return min(until, l.limits.wait), l.limits.end
 }
 
 // reportLostEvents counts and logs the local events that other members may lack.
