@@ -180,11 +180,15 @@ func (p *program) execute(ctx context.Context, command *cli.Command, args []stri
 	}
 	p.args = args
 	p.hint(misplacedFlag(c, args))
+	p.warnOfIgnored(c, args)
+	p.holdNotes(c)
 	err = command.Action(c)
+	hasFailed := err != nil
 	if e, ok := errors.AsType[exit](err); ok {
 		e.json = c.Value("format") == "json" && !slices.Contains(textErrors, command.Name)
-		err = e
+		err, hasFailed = e, e.status != 0
 	}
+	p.notes.end(hasFailed)
 	return p.report(command, err)
 }
 

@@ -63,13 +63,7 @@ func parse(ctx context.Context, command *cli.Command, args []string) (*cli.Conte
 	if err != nil {
 		return nil, err
 	}
-	if command.SkipFlagParsing {
-		args = slices.Concat([]string{"--"}, args)
-	}
-	if startsScripts(command.Name) { // a flag after its name must never become the payload
-		args = flagsFirst(set, args)
-	}
-	if err := set.Parse(slices.Clone(args)); err != nil {
+	if err := set.Parse(parsedOrder(command, set, args)); err != nil {
 		return nil, usageError{redactParseError(err)}
 	}
 	if command.Name != "agent" {
@@ -81,6 +75,17 @@ func parse(ctx context.Context, command *cli.Command, args []string) (*cli.Conte
 	c := cli.NewContext(nil, set, nil)
 	c.Context, c.Command = ctx, command
 	return c, nil
+}
+
+// parsedOrder returns a copy of args as the flag parser of command gets them.
+func parsedOrder(command *cli.Command, set *flag.FlagSet, args []string) []string {
+	switch {
+	case command.SkipFlagParsing:
+		return slices.Concat([]string{"--"}, args)
+	case startsScripts(command.Name): // a flag after its name must never become the payload
+		return flagsFirst(set, slices.Clone(args))
+	}
+	return slices.Clone(args)
 }
 
 func newFlagSet(command *cli.Command) (*flag.FlagSet, error) {

@@ -49,6 +49,10 @@ func (p *program) progress(text string) {
 // interactive reports whether standard error is a terminal.
 func (p *program) interactive() bool { return p.terminal || isTerminal(p.stderr) }
 
+// isWatched reports whether a person reads standard error. Unlike with interactive, the null device
+// does not count. A command that refuses a probable mistake must not refuse it in a script.
+func (p *program) isWatched() bool { return p.interactive() && !isNull(p.stderr) }
+
 // remedy returns a hint about err, or "". addr is the address of the agent.
 func remedy(err error, addr string) string {
 	rejection, isRejection := errors.AsType[*rpc.RemoteError](err)

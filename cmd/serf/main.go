@@ -9,8 +9,9 @@
 //
 // Output that programs read is that of HashiCorp Serf. Errors of commands go to standard output.
 // Errors of the flag parser and requested help go to standard error. Hints for people go to
-// standard error, too, after a success only if it is a terminal. Package sim/real/interop compares
-// the commands with those of HashiCorp Serf.
+// standard error, too, after a success only if it is a terminal. With -format=json, that holds for
+// all of standard error. Package sim/real/interop compares the commands with those of HashiCorp
+// Serf.
 //
 // Commands that wait for other members (query, reachability, monitor) exit at the first interrupt.
 package main
@@ -44,6 +45,7 @@ type program struct {
 	args           []string       // of the subcommand
 	addr           string         // RPC address of the agent
 	hints          []string       // printed at the end
+	notes          *heldNotes     // nil unless it is stderr
 	crashed        bool           // an unexpected error was printed
 	hidden         *secret.Filter // secrets that errors and hints must not quote
 

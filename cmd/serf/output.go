@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"text/tabwriter"
@@ -68,6 +69,18 @@ func isTerminal(w io.Writer) bool {
 	}
 	info, err := f.Stat()
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
+// isNull reports whether w is the null device. Windows gives all devices the same identity, so the
+// result is always false there.
+func isNull(w io.Writer) bool {
+	f := blocking.File(w)
+	if f == nil || runtime.GOOS == "windows" {
+		return false
+	}
+	info, err := f.Stat()
+	null, nullErr := os.Stat(os.DevNull)
+	return err == nil && nullErr == nil && os.SameFile(info, null)
 }
 
 // show prints the result of a command as -format specifies: text, or object as JSON.

@@ -20,7 +20,7 @@ func payloadFileFlag() cli.Flag {
 func (p *program) checkPayload(c *cli.Context, args []string) error {
 	misplaced := misplacedFlag(c, args)
 	reachesAll := c.Command.Name == "event" || c.Command.Name == "query"
-	if misplaced == "" || !p.interactive() || !reachesAll {
+	if misplaced == "" || !p.isWatched() || !reachesAll {
 		return nil
 	}
 	p.hint(misplaced)

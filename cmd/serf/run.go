@@ -255,6 +255,7 @@ func (p *program) runUntilSignals(ctx context.Context, command runnable, out *ru
 		case err := <-done:
 			return err
 		case <-expired:
+			p.notes.end(false) // standard error may be the same pipe
 			return errNotRead
 		case s := <-signals:
 			if stopped || s != os.Interrupt {

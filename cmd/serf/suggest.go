@@ -48,6 +48,9 @@ func nearestFlag(command *cli.Command, err error) string {
 	if !unknown {
 		return ""
 	}
+	if command.Name == "tags" && name == "get" { // -set is nearer, but does the opposite
+		return "list"
+	}
 	var names []string
 	for _, f := range command.Flags {
 		names = append(names, f.Names()[0])

@@ -55,30 +55,37 @@ func (p *program) tags(c *cli.Context) error {
 	if err := client.UpdateTags(c.Context, tags, remove); err != nil {
 		return failure("Error setting tags: %v", err)
 	}
-	p.warnOfDrains(c, client, tags)
-	return p.show(c, "Successfully updated agent tags",
-		map[string]any{"set": tags, "deleted": append([]string{}, remove...)})
+	result := map[string]any{"set": tags, "deleted": append([]string{}, remove...)}
+	if warnings := drainWarnings(c, client, tags); len(warnings) > 0 {
+		result["warnings"] = warnings
+		for _, text := range warnings {
+			fmt.Fprintln(p.stderr, "warning: "+text)
+		}
+	}
+	return p.show(c, "Successfully updated agent tags", result)
 }
 
-// warnOfDrains warns of each tag drain_NAME in tags that has not taken a service out. If all have
-// done so, it warns of the drains that a restart would end.
-func (p *program) warnOfDrains(c *cli.Context, client *rpc.Client, tags map[string]string) {
+// drainWarnings names each tag drain_NAME in tags that has not taken a service out. If all have
+// done so, it names the drains that a restart would end.
+func drainWarnings(c *cli.Context, client *rpc.Client, tags map[string]string) (warnings []string) {
 	names := config.ServiceTags(tags).Drains()
 	if len(names) == 0 {
-		return
+		return nil
 	}
 	stats, err := client.Stats(c.Context)
 	if err != nil {
-		return // the tags have been set
+		return nil // the tags have been set
 	}
 	idle := slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(stats["checks"][name], "drained") })
 	for _, name := range idle {
-		fmt.Fprintf(p.stderr, "warning: drain_%s drains nothing: it needs the tag port_%[1]s, a check %[1]s, and an agent that supports drains\n", printable(name))
+		warnings = append(warnings, fmt.Sprintf("drain_%s drains nothing: it needs the tag port_%[1]s, a check %[1]s, "+
+			"and an agent that supports drains", printable(name)))
 	}
 	if unsaved := stats["agent"]["unsaved_drains"]; unsaved != "" && len(idle) == 0 {
-		fmt.Fprintf(p.stderr, "warning: a restart of the agent ends the drain of %s; to keep it, "+
-			"add the tag to the configuration, or use tags_file\n", printable(unsaved))
+		warnings = append(warnings, fmt.Sprintf("a restart of the agent ends the drain of %s; to keep it, "+
+			"add the tag to the configuration, or use tags_file", printable(unsaved)))
 	}
+	return warnings
 }
 
 func (p *program) listTags(c *cli.Context, client *rpc.Client) error {
