@@ -73,7 +73,7 @@ func (a *Agent) Join(ctx context.Context, addrs []string, replay bool) (int, err
 // JoinEach is like [Agent.Join]. It also returns an error for each address that was not joined,
 // even if others were.
 func (a *Agent) JoinEach(ctx context.Context, addrs []string, replay bool) (n int, failures []error, err error) {
-	a.log.Printf(a.resultLevel(journal.Info), "agent", "joining: %v replay: %v", logtext.QuoteAll(addrs), replay)
+	a.log.Printf(a.resultLevel(journal.Info), "agent", "joining: %v replay: %v", logtext.QuoteAll(joiner.Redact(addrs)), replay)
 	n, failures, err = a.join(ctx, addrs, replay)
 	switch {
 	case err != nil || len(addrs) == 0:
@@ -146,7 +146,7 @@ func (a *Agent) endJoin(addrs []string, n int, failures []error) {
 	a.joinedOnce.Do(func() { close(a.joined) })
 	a.log.Printf(a.resultLevel(journal.Info), "agent", "joined: %d nodes", n)
 	if n == 0 {
-		a.log.Printf(journal.Info, "agent", "%v contains only this agent, which waits for others", logtext.QuoteAll(addrs))
+		a.log.Printf(journal.Info, "agent", "%v contains only this agent, which waits for others", logtext.QuoteAll(joiner.Redact(addrs)))
 	}
 	for _, f := range failures {
 		a.log.Printf(journal.Warn, "agent", "%v", f)

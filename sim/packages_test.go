@@ -148,7 +148,7 @@ var packages = map[string]struct {
 	"agent/discover": {plain, "agent/journal eventbus membership"},
 	"agent/dns":      {plain, "agent agent/internal/control agent/internal/servicetag agent/journal eventbus membership"},
 	"agent/doctor": {plain, `agent agent/file agent/internal/diag agent/journal eventbus transport/sockerr
-		agent/internal/servicetag membership swim transport transport/envelope`},
+		agent/internal/addrlist agent/internal/servicetag membership swim transport transport/envelope`},
 	"agent/file": {plain, ""},
 	"agent/handler": {plain, `agent agent/internal/procgroup agent/internal/runlink agent/internal/views
 		agent/journal eventbus agent/internal/reaper`},
@@ -191,7 +191,7 @@ var packages = map[string]struct {
 	"cmd/serf/internal/secret":   {plain, "agent/file"},
 	"cmd/serf/internal/sshkey":   {plain, "agent/file agent/journal"},
 	"cmd/serf/internal/watch":    {plain, "agent agent/config agent/journal agent/rpc cmd/internal/blocking cmd/serf/internal/display"},
-	"cmd/serfsim": {plain, `agent/config agent/journal eventbus membership sim sim/chart sim/experiment swim
+	"cmd/serfsim": {plain, `agent/config agent/file agent/journal eventbus membership sim sim/chart sim/experiment swim
 		cmd/internal/blocking transport/envelope`},
 
 	"sim":                  {plain, "broadcast eventbus membership/... sim/internal/checker swim/... transport/envelope"},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"serf/agent"
+	"serf/agent/internal/addrlist"
 	"serf/agent/internal/diag"
 	"serf/eventbus"
 	"serf/membership"
@@ -252,8 +253,9 @@ func (s *survey) addSeeds(texts []string, members []*membership.Member) []seed {
 
 // lookUp returns a seed without peers, and its addresses except those of this agent.
 func (s *survey) lookUp(text string) (seed, []netip.AddrPort) {
+	shown := addrlist.Redact(text)
 	if strings.HasPrefix(text, "exec:") {
-		return seed{text: text, skipped: true}, nil
+		return seed{text: shown, skipped: true}, nil
 	}
 	limit := lookUpTimeout
 	if s.local.quick {
@@ -263,9 +265,9 @@ func (s *survey) lookUp(text string) (seed, []netip.AddrPort) {
 	defer cancel()
 	addrs, err := agent.ResolveJoinAddr(ctx, text, s.local.bind.Port())
 	if len(addrs) == 0 {
-		return seed{text: text, slow: ctx.Err() != nil, err: err}, nil
+		return seed{text: shown, slow: ctx.Err() != nil, err: err}, nil
 	}
-	result := seed{text: text}
+	result := seed{text: shown}
 	for _, addr := range addrs {
 		result.addrs = append(result.addrs, addr.Addr())
 	}

@@ -26,6 +26,10 @@ func Mistake(addr string) string {
 	if source, ok := ParseSource(addr); ok {
 		return source.mistake()
 	}
+	// Settings may contain anything, but "${SEED:=a}" is a variable.
+	if HasSettings(addr) && (!IsTemplate(addr) || strings.Contains(addr, "provider=")) {
+		return `no host name contains "="; to ask a cloud for its hosts, use exec:COMMAND`
+	}
 	if kind, rest, found := strings.Cut(addr, "+"); found && (kind == "dns" || kind == "srv" || kind == "dnssrv") {
 		addr = rest
 	}
@@ -75,8 +79,6 @@ func hostMistake(text string) string {
 		return "it contains a variable that was not replaced; write its value"
 	case strings.ContainsAny(text, Quotes):
 		return "it contains quotation marks; remove them"
-	case strings.Contains(text, "="):
-		return `no host name contains "="; to ask a cloud for its hosts, use exec:COMMAND`
 	case strings.ContainsAny(text, ",;") || len(strings.Fields(text)) > 1:
 		return "it seems to contain several addresses; give each its own flag, list element or line"
 	case host == "" || isIP(host):

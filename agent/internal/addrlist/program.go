@@ -45,7 +45,7 @@ func (s Source) run(ctx context.Context, timeout time.Duration) ([]Entry, error)
 	if err == errStuck {
 		return nil, err
 	}
-	switch reason := stderr.lastLine(); {
+	switch reason := hideSecrets(stderr.lastLine()); {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case err != nil && reason != "":

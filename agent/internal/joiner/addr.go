@@ -37,6 +37,14 @@ type joinAddr struct {
 // parseJoinAddr parses text. A host in brackets may be followed by a port. Otherwise a text with
 // one colon has a port, and a text with several colons is an IPv6 address.
 func parseJoinAddr(text string, defaultPort uint16) (joinAddr, error) {
+	a, err := splitJoinAddr(text, defaultPort)
+	if err != nil && addrlist.HasSettings(text) { // err would quote parts of them
+		err = fmt.Errorf("invalid address %q: %s", addrlist.Redact(text), addrlist.Mistake(text))
+	}
+	return a, err
+}
+
+func splitJoinAddr(text string, defaultPort uint16) (joinAddr, error) {
 	a := joinAddr{text: text, port: defaultPort}
 	rest := text
 	if name, after, found := strings.Cut(text, "/"); found {
@@ -211,18 +219,28 @@ func lineError(e addrlist.Entry, err error) error {
 func (a joinAddr) lookUp(ctx context.Context, r Resolver) resolved {
 	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
 	defer cancel()
-	ips, err := r.LookupNetIP(ctx, "ip", a.host)
-	if err == nil && len(ips) == 0 {
-		err = errNoAddresses
-	}
+	ips, err := a.lookUpIPs(ctx, r)
 	if err != nil {
-		return resolved{err: fmt.Errorf("failed to resolve %s: %w%s", a.text, cmp.Or(context.Cause(ctx), err), mistakeHint(a.text))}
+		err = cmp.Or(context.Cause(ctx), err)
+		return resolved{err: fmt.Errorf("failed to resolve %s: %w%s", addrlist.Redact(a.text), err, mistakeHint(a.text))}
 	}
 	var result resolved
 	for _, ip := range ips[:min(len(ips), hostAddrsMax)] {
 		result.targets = append(result.targets, a.target(ip))
 	}
 	return result
+}
+
+// lookUpIPs returns at least one address of the host, or an error.
+func (a joinAddr) lookUpIPs(ctx context.Context, r Resolver) ([]netip.Addr, error) {
+	if addrlist.HasSettings(a.text) { // the name server, and the error, would get their secrets
+		return nil, errNoAddresses
+	}
+	ips, err := r.LookupNetIP(ctx, "ip", a.host)
+	if err == nil && len(ips) == 0 {
+		err = errNoAddresses
+	}
+	return ips, err
 }
 
 // literal returns the target if the host is an IP address, or nil if it is a name.
@@ -246,6 +264,15 @@ func mistakeHint(text string) string {
 	return ""
 }
 
+// Redact returns addrs for the log, without the secrets of clouds.
+func Redact(addrs []string) []string {
+	redacted := make([]string, len(addrs))
+	for i, addr := range addrs {
+		redacted[i] = addrlist.Redact(addr)
+	}
+	return redacted
+}
+
 // Validate returns an error if text does not have the form of a join address. It does not
 // look up host names.
 func Validate(text string) error {
@@ -266,7 +293,7 @@ func Resolve(ctx context.Context, r Resolver, text string, defaultPort uint16) (
 		entries, err = list.read(ctx, r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("failed to resolve %s: %w", text, err)
+		return nil, fmt.Errorf("failed to resolve %s: %w", addrlist.Redact(text), err)
 	}
 	targets, failures := resolveAll(ctx, r, entries, defaultPort)
 	addrs := make([]netip.AddrPort, len(targets))

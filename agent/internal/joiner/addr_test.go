@@ -145,3 +145,15 @@ func FuzzParseJoinAddr(f *testing.F) {
 		}
 	})
 }
+
+func TestSettingsForACloudAreNotLookedUp(t *testing.T) {
+	ip := []netip.Addr{netip.MustParseAddr("10.0.0.1")}
+	r := testutil.FixedNames{"provider=aws token=b": ip, "b": ip}
+	for addr, want := range map[string]int{
+		"provider=aws token=b": 0, "dns+provider=aws token=b": 0, "provider=aws key=a/b": 0, "secret_access_key=a/b": 0,
+		"zone=a/b": 1, "token=a/10.0.0.1": 1, // names of members
+	} {
+		addrs, _ := Resolve(t.Context(), r, addr, 7946)
+		testutil.Want(t, addr, len(addrs), want)
+	}
+}

@@ -30,7 +30,7 @@ const programInterval = seedsIntervalShort - time.Second
 //	file:PATH        the addresses in a file, one per line
 //	exec:COMMAND     the IP addresses that a program prints
 type joinList struct {
-	text   string
+	text   string // for messages, without secrets
 	dns    *joinAddr       // for dns+; otherwise nil
 	srv    string          // for srv+; otherwise empty
 	source addrlist.Source // for file: and exec:
@@ -49,18 +49,19 @@ type listAnswer struct {
 }
 
 // parseJoinList returns nil if text is an address of a single host.
-func parseJoinList(text string) (*joinList, error) {
-	switch kind, name, hasKind := strings.Cut(text, "+"); {
+func parseJoinList(addr string) (*joinList, error) {
+	text := addrlist.Redact(addr)
+	switch kind, name, hasKind := strings.Cut(addr, "+"); {
 	case hasKind && kind == "dns":
-		addr, err := parseJoinAddr(name, DefaultPort)
-		if err == nil && addr.name != "" {
+		host, err := parseJoinAddr(name, DefaultPort)
+		if err == nil && host.name != "" {
 			err = errors.New("a member name and dns+ cannot be combined")
 		}
 		if err != nil {
-			reason := strings.TrimPrefix(err.Error(), fmt.Sprintf("invalid address %q: ", name))
+			reason := strings.TrimPrefix(err.Error(), fmt.Sprintf("invalid address %q: ", addrlist.Redact(name)))
 			return nil, fmt.Errorf("invalid address %q: %s", text, reason)
 		}
-		return &joinList{text: text, dns: &addr}, nil
+		return &joinList{text: text, dns: &host}, nil
 	case hasKind && (kind == "srv" || kind == "dnssrv"):
 		if name == "" || strings.ContainsAny(name, ":/[] ") {
 			return nil, fmt.Errorf("invalid address %q: want a name without a port, such as srv+_serf._tcp.example.com; "+
@@ -68,7 +69,7 @@ func parseJoinList(text string) (*joinList, error) {
 		}
 		return &joinList{text: text, srv: name}, nil
 	}
-	source, ok := addrlist.ParseSource(text)
+	source, ok := addrlist.ParseSource(addr)
 	if !ok {
 		return nil, nil
 	}
@@ -94,7 +95,7 @@ func (j *Joiner) joinLists(addrs []string) (lists []*joinList, hosts []string, f
 			hosts = append(hosts, text)
 		case l.isLocal() && !l.isSeed:
 			failures = append(failures, fmt.Errorf("%s is not allowed here: addresses with file: and exec: must be in the "+
-				"configuration of the agent", journal.QuoteUnprintable(text)))
+				"configuration of the agent", journal.QuoteUnprintable(l.text)))
 		default:
 			lists = append(lists, l)
 		}
@@ -170,10 +171,7 @@ func (l *joinList) lookUpDNS(ctx context.Context, r Resolver) ([]string, error) 
 	if l.srv != "" {
 		return lookUpSRV(ctx, r, l.srv)
 	}
-	ips, err := r.LookupNetIP(ctx, "ip", l.dns.host)
-	if err == nil && len(ips) == 0 {
-		err = errNoAddresses
-	}
+	ips, err := l.dns.lookUpIPs(ctx, r)
 	addrs := make([]string, len(ips))
 	for i, ip := range ips {
 		addrs[i] = netip.AddrPortFrom(ip.Unmap(), l.dns.port).String()
@@ -188,6 +186,9 @@ type srvResolver interface {
 
 // lookUpSRV returns the hosts and ports in the SRV records of name.
 func lookUpSRV(ctx context.Context, r Resolver, name string) ([]string, error) {
+	if addrlist.HasSettings(name) {
+		return nil, errNoAddresses
+	}
 	s, ok := r.(srvResolver)
 	if !ok {
 		return nil, fmt.Errorf("the resolver %T has no method LookupSRV", r)
