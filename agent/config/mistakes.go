@@ -78,6 +78,12 @@ func textMistake(text string) string {
 	return ""
 }
 
+// isAddressTemplate reports whether text is a template of Consul, such as {{ GetPrivateIP }}.
+func isAddressTemplate(text string) bool {
+	_, action, _ := strings.Cut(text, "{{")
+	return strings.HasPrefix(strings.TrimLeft(action, "- "), "Get")
+}
+
 // isInvisible reports control and format characters, except the joiners of emoji and of scripts
 // such as Persian.
 func isInvisible(r rune) bool {
@@ -105,6 +111,8 @@ func (c Config) textMistakes() (warnings []string) {
 			mistake = "has several lines, which are all part of the token; remove comments and other lines"
 		case k.secret && !isQuoted(*text) && addrlist.IsTemplate(*text) && !strings.ContainsAny(*text, "})"):
 			mistake = "" // any character can be part of a token
+		case (k.name == "bind" || k.name == "advertise") && isAddressTemplate(*text):
+			mistake = "contains a template, which is not evaluated; remove it, and name the interface with 'interface' (-iface)"
 		case k.value == "path" && strings.HasPrefix(*text, "~"):
 			mistake = "begins with ~, which only a shell replaces; write the full path"
 		}

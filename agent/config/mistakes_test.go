@@ -150,6 +150,8 @@ func TestImpossibleJoinAddressesCauseWarnings(t *testing.T) {
 		"dnssrvnoa+a": "prefix is unknown", "DNS+a": "prefix is unknown", "10.0.0.0/24": "a network", "10.0.0.256": "four numbers",
 		"010.0.0.1": "four numbers", "7946": "four numbers", " a": "space", "a\u200b": "invisible", "serf..svc": "is missing",
 		"root@a": "no host name has", "a:1:2": "not an IPv6 address", "provider=aws secret_access_key=hunter2": "use exec:",
+		`provider=k8s label_selector="app=serf"`: "use exec:", "provider=aws secret_access_key=hunter2/a": "use exec:",
+		"provider=aws region=${REGION}": "use exec:", "a=1/b": "", "$(SEED=a)": "variable",
 		"exec:list hunter2 | head": "without a shell", "exec:list --tag='hunter2 b'": "quotes that do not enclose",
 
 		"a_b.example.": "", "n 1/a:5": "", "[fe80::1%eth0]:7": "", "::1": "", "dns+[::1]:7": "", "srv+_serf._tcp.a": "", "drucker-büro.local": "",
@@ -157,4 +159,12 @@ func TestImpossibleJoinAddressesCauseWarnings(t *testing.T) {
 	} {
 		checkInputs(t, input{flags: Layer{"retry_join": []string{addr}}, want: want})
 	}
+}
+
+func TestAddressTemplateLeadsToTheInterface(t *testing.T) {
+	checkInputs(t,
+		input{flags: Layer{"bind": `{{ GetInterfaceIP "eth0" }}`}, want: "(-iface)"},
+		input{flags: Layer{"advertise": "{{GetPrivateIP}}:7946"}, want: "(-iface)"},
+		input{flags: Layer{"bind": "{{ ansible_host }}"}, want: "write its value"},
+	)
 }

@@ -183,6 +183,8 @@ func (c *conclusion) inbound() {
 			f.remedy = fmt.Sprintf("check that only this host has the address %s, and that no NAT rule redirects the port", c.local.advertised.Addr())
 		} else if p.callback.best() == diag.NoRoute {
 			f.remedy = c.routes(p)
+		} else if step := hairpin(c.local.advertised, p.addr); step != "" {
+			f.remedy = step
 		}
 		findings = append(findings, f)
 	}

@@ -146,8 +146,9 @@ func (c *conclusion) paths() {
 	case c.badAddress:
 		// The finding about the advertised address explains missing acks.
 	case len(broken) > 0:
-		c.add(Warn, "paths", fmt.Sprintf("run serf doctor on %s, which tests that path; if a firewall is the cause, open %d/UDP in both directions between %s and %s",
-			first.helper.inRemedy(), first.target.addr.Port(), first.helper.addr.Addr(), first.target.addr.Addr()),
+		from, to := first.helper.addr, first.target.addr
+		open := fmt.Sprintf("if a firewall is the cause, open %d/UDP in both directions between %s and %s", to.Port(), from.Addr(), to.Addr())
+		c.add(Warn, "paths", fmt.Sprintf("run serf doctor on %s, which tests that path; %s", first.helper.inRemedy(), cmp.Or(hairpin(from, to), open)),
 			"members respond to this agent, but get no ack from each other: %s", shorten(broken))
 	case working > 0:
 		c.ok("paths", "%s of other members reach each other over UDP", count(working, "pair"))

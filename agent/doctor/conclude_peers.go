@@ -273,7 +273,22 @@ const udp, tcp, both = "%[1]d/UDP", "%[1]d/TCP", udp + " and " + tcp
 
 // open returns the step that opens the firewalls between this agent and p.
 func (c *conclusion) open(p *peer, protocols string) string {
+	if step := hairpin(c.local.advertised, p.addr); step != "" {
+		return step
+	}
 	return fmt.Sprintf("open "+protocols+" in both directions between %v and %v", p.addr.Port(), c.local.advertised.Addr(), p.addr.Addr())
+}
+
+// hairpin returns the step for two agents that advertise the same IP address, or "" for others.
+//
+// Two containers advertise the address of their host. Other hosts reach both through its NAT rules,
+// but these rules need not apply to packets from inside.
+func hairpin(a, b netip.AddrPort) string {
+	if a.Addr() != b.Addr() || a.Addr().IsLoopback() {
+		return ""
+	}
+	return fmt.Sprintf("let both agents reach ports %d and %d of their shared address %v over UDP and TCP: "+
+		"behind NAT, as in containers, that needs hairpin NAT or the network of the host", a.Port(), b.Port(), a.Addr())
 }
 
 func (c *conclusion) allowOut(p *peer, protocols string) string {

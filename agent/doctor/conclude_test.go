@@ -527,3 +527,20 @@ func TestNamesInRemediesAreQuoted(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedAddressLeadsToHairpinNAT(t *testing.T) {
+	for name, problem := range map[string]change{
+		"no answer":    gone(diag.NoAnswer),
+		"rejected":     gone(diag.Rejected),
+		"no UDP":       noUDP,
+		"no call back": func(_ *evidence, p *peer) { p.callback = streams(diag.NoAnswer, streamsMin) },
+	} {
+		e := healthyEvidence()
+		e.members[0].addr = netip.AddrPortFrom(address(1).Addr(), 7947)
+		problem(e, e.members[0])
+		got := strings.Join(lines(conclude(e), Warn, Fail), "\n")
+		if !strings.Contains(got, "ports 7946 and 7947 of their shared address 10.0.0.1") || strings.Contains(got, "between 10.0.0.1") {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
