@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent/file"
 	"serf/sim/experiment"
 )
 
@@ -129,14 +130,24 @@ func (p *program) readSweep(path string) (*experiment.Sweep, error) {
 	return s, nil
 }
 
+// sweepReadBytesMax ends the reading of an endless input. It is more than ParseSweep accepts, also
+// in UTF-16.
+const sweepReadBytesMax = 16 << 20
+
 // parseSweep parses a sweep file, and prints a note for each key that is repeated or has no values.
 func (p *program) parseSweep(r io.Reader) (*experiment.Sweep, error) {
-	var text bytes.Buffer
-	s, err := experiment.ParseSweep(io.TeeReader(r, &text))
+	text, err := io.ReadAll(io.LimitReader(r, sweepReadBytesMax))
 	if err != nil {
 		return nil, err
 	}
-	d := json.NewDecoder(&text)
+	if decoded, err := file.DecodeText(text); err == nil { // otherwise ParseSweep says what is wrong
+		text = decoded
+	}
+	s, err := experiment.ParseSweep(bytes.NewReader(text))
+	if err != nil {
+		return nil, err
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	_, _ = d.Token() // the opening brace; ParseSweep has checked the syntax
 	last := map[string]any{}

@@ -186,3 +186,25 @@ func TestSweepNotesValuesWithoutAnEffect(t *testing.T) {
 		}
 	}
 }
+
+func TestSweepFileMayHaveAByteOrderMark(t *testing.T) {
+	const text = `{"scenario": "event", "nodes": 3, "for": "10s"}`
+	utf16 := "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
+	for _, content := range []string{"\ufeff" + text, utf16} {
+		var out, errs bytes.Buffer
+		if status := run(t.Context(), []string{"sweep", "-"}, strings.NewReader(content), &out, &errs); status != 0 {
+			t.Errorf("%q: status %d, %q", content, status, &errs)
+		}
+	}
+}
+
+func TestNumberWithAPointIsNotOutOfRange(t *testing.T) {
+	for _, key := range []string{"nodes", "zones", "packet-limit", "name-bytes"} {
+		var out, errs bytes.Buffer
+		text := `{"scenario": "idle", "` + key + `": 8.0}`
+		status := run(t.Context(), []string{"sweep", "-"}, strings.NewReader(text), &out, &errs)
+		if status == 0 || !strings.Contains(errs.String(), "8.0 is not an integer") {
+			t.Errorf("%s: status %d, %q", key, status, &errs)
+		}
+	}
+}

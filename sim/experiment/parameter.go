@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -102,11 +103,19 @@ func workloadParameters() []Parameter {
 func bytesParameter(name, usage string, low, high int, field func(*Params) *int) Parameter {
 	set := func(p *Params, value string) (err error) {
 		if *field(p), err = strconv.Atoi(value); err != nil || *field(p) < low || *field(p) > high {
-			return fmt.Errorf("%q is not between %d and %d bytes", value, low, high)
+			return cmp.Or(checkDigits(value), fmt.Errorf("%q is not between %d and %d bytes", value, low, high))
 		}
 		return nil
 	}
 	return Parameter{name, usage, strconv.Itoa(low), set, func(p *Params) float64 { return float64(*field(p)) }, "B"}
+}
+
+// checkDigits returns an error for a number such as 8.0 or 1e3, where an integer is needed.
+func checkDigits(value string) error {
+	if _, err := strconv.ParseFloat(value, 64); err == nil && strings.ContainsAny(value, ".eE") {
+		return fmt.Errorf("%s is not an integer; write only digits", value)
+	}
+	return nil
 }
 
 // Limits of Params.EventRate, besides 0.
@@ -149,7 +158,7 @@ func setHashiCorp(p *Params, value string) (err error) {
 
 func setNodes(p *Params, value string) (err error) {
 	if p.Nodes, err = strconv.Atoi(value); err != nil || p.Nodes < 2 || p.Nodes > NodesMax {
-		return fmt.Errorf("%s is not between 2 and %d", value, NodesMax)
+		return cmp.Or(checkDigits(value), fmt.Errorf("%s is not between 2 and %d", value, NodesMax))
 	}
 	return nil
 }
@@ -170,7 +179,7 @@ func setPacketLimit(p *Params, value string) (err error) {
 	p.PacketBytesMax, err = strconv.Atoi(value)
 	inRange := p.PacketBytesMax >= packetBytesMin && p.PacketBytesMax <= 1<<16
 	if err != nil || (p.PacketBytesMax != 0 && !inRange) {
-		return fmt.Errorf("%q is not between %d and %d bytes, or 0 for no limit", value, packetBytesMin, 1<<16)
+		return cmp.Or(checkDigits(value), fmt.Errorf("%q is not between %d and %d bytes, or 0 for no limit", value, packetBytesMin, 1<<16))
 	}
 	return nil
 }
@@ -180,7 +189,7 @@ const zonesMax = 100
 
 func setZones(p *Params, value string) (err error) {
 	if p.Zones, err = strconv.Atoi(value); err != nil || p.Zones < 0 || p.Zones > zonesMax {
-		return fmt.Errorf("%q is not between 0 and %d", value, zonesMax)
+		return cmp.Or(checkDigits(value), fmt.Errorf("%q is not between 0 and %d", value, zonesMax))
 	}
 	return nil
 }
