@@ -103,7 +103,7 @@ type program struct {
 }
 
 func (p *program) app() *cli.App {
-	return &cli.App{
+	app := &cli.App{
 		Name: "serfsim", Usage: "simulate Serf clusters",
 		Writer: p.stdout, ErrWriter: p.stderr, HideVersion: true,
 		DisableSliceFlagSeparator: true,
@@ -117,6 +117,33 @@ func (p *program) app() *cli.App {
 		},
 		Commands: []*cli.Command{p.listCommand(), p.runCommand(), p.planCommand(), p.studyCommand(), p.swarmCommand(), p.sweepCommand(), p.mergeCommand(), p.decodeCommand()},
 	}
+	for _, command := range app.Commands {
+		command.Before = p.noteIgnored
+	}
+	return app
+}
+
+// noteIgnored tells a user at a terminal which parts of the command line have no effect.
+func (p *program) noteIgnored(c *cli.Context) error {
+	if !p.progress.terminal {
+		return nil
+	}
+	given := make(map[string]int)
+	for _, arg := range p.args {
+		if rest, isFlag := strings.CutPrefix(arg, "-"); isFlag {
+			name, _, _ := strings.Cut(strings.TrimPrefix(rest, "-"), "=")
+			given[name]++
+		}
+	}
+	for _, f := range c.Command.Flags {
+		if name := f.Names()[0]; given[name] > 1 {
+			p.note("-%s is repeated, so its earlier value is ignored; pass it once", name)
+		}
+	}
+	if c.Command.Name == "list" && c.Args().Present() {
+		p.note("list takes no arguments, and ignores them")
+	}
+	return nil
 }
 
 func (p *program) usage(c *cli.Context, err error, sub bool) error {

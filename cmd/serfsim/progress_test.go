@@ -98,3 +98,19 @@ func TestInterruptBeforeMeasurementIsAnError(t *testing.T) {
 		t.Errorf("status %d: %q %q", status, out, errs)
 	}
 }
+
+func TestIgnoredArgumentsAreNotedOnATerminal(t *testing.T) {
+	for line, want := range map[string]string{
+		"run -nodes 3 --nodes=4 -for 1s idle": "note: -nodes is repeated",
+		"list idle":                           "note: list takes no arguments",
+	} {
+		for _, terminal := range []bool{false, true} {
+			var out, errs bytes.Buffer
+			p := &program{args: strings.Fields(line), stdout: &out, stderr: &errs, progress: &progress{w: &errs, terminal: terminal}}
+			err := p.app().RunContext(t.Context(), append([]string{"serfsim"}, p.args...))
+			if err != nil || strings.Contains(errs.String(), want) != terminal {
+				t.Errorf("%s, on a terminal %v: error %v, printed %q", line, terminal, err, &errs)
+			}
+		}
+	}
+}
