@@ -111,3 +111,29 @@ func TestMetricsShowAServerThatIsBehind(t *testing.T) {
 	c.checkExit(t, exitStarted)
 	wantMetrics(wanted, `serf_release_behind{service="db"} 1`)
 }
+
+func TestGuessedSubcommandIsRejectedOnlyIfTyped(t *testing.T) {
+	for _, word := range guesses {
+		// Nothing listens at the address, so a command that is not rejected fails to connect.
+		args := []string{"release", "-service=http", "-identity=a secret", word}
+		out, hints, status := runOn("127.0.0.1:1", true, args...)
+		if status != 1 || !strings.Contains(out, "is not a subcommand") || !strings.Contains(hints, "put -- before it") || strings.Contains(hints, "secret") {
+			t.Errorf("%s on a terminal: exit status %d, got %q and %q", word, status, out, hints)
+		}
+		inScript, _, _ := runOn("127.0.0.1:1", false, args...)
+		afterDashes, _, _ := runOn("127.0.0.1:1", true, "release", "-service=http", "--", word)
+		if strings.Count(inScript+afterDashes, "Error connecting") != 2 {
+			t.Errorf("%s: got %q in a script, and %q after --", word, inScript, afterDashes)
+		}
+	}
+}
+
+func TestCommandToRollBackToAGuessedNameWorksIfTyped(t *testing.T) {
+	c, err := parse(t.Context(), new(program).releaseCommand(), []string{"-service=http", "v2"})
+	testutil.Require(t, err)
+	r, err := releaseOptions(c)
+	testutil.Require(t, err)
+	line := newReleaseAdvice(c, &releaseCall{request: r}, nil, nil).releaseCommand("previous")
+	out, _, _ := runOn("127.0.0.1:1", true, strings.Fields(line)[1:]...)
+	testutil.Want(t, line+" tries to connect", strings.HasPrefix(out, "Error connecting"), true)
+}
