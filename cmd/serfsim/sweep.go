@@ -140,7 +140,8 @@ func (p *program) parseSweep(r io.Reader) (*experiment.Sweep, error) {
 	if err != nil {
 		return nil, err
 	}
-	if decoded, err := file.DecodeText(text); err == nil { // otherwise ParseSweep says what is wrong
+	// After an error, ParseSweep says what is wrong with the text.
+	if decoded, err := file.DecodeText(text); err == nil {
 		text = decoded
 	}
 	s, err := experiment.ParseSweep(bytes.NewReader(text))

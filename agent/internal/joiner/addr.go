@@ -234,13 +234,18 @@ func (a joinAddr) lookUp(ctx context.Context, r Resolver) resolved {
 // lookUpIPs returns at least one address of the host, or an error.
 func (a joinAddr) lookUpIPs(ctx context.Context, r Resolver) ([]netip.Addr, error) {
 	if addrlist.HasSettings(a.text) { // the name server, and the error, would get their secrets
-		return nil, errNoAddresses
+		return nil, noSuchHost(a.text)
 	}
 	ips, err := r.LookupNetIP(ctx, "ip", a.host)
 	if err == nil && len(ips) == 0 {
 		err = errNoAddresses
 	}
 	return ips, err
+}
+
+// noSuchHost returns the error of a lookup for an address with the settings for a cloud.
+func noSuchHost(addr string) error {
+	return &net.DNSError{Err: "no such host", Name: addrlist.Redact(addr), IsNotFound: true}
 }
 
 // literal returns the target if the host is an IP address, or nil if it is a name.

@@ -30,7 +30,7 @@ const programInterval = seedsIntervalShort - time.Second
 //	file:PATH        the addresses in a file, one per line
 //	exec:COMMAND     the IP addresses that a program prints
 type joinList struct {
-	text   string // for messages, without secrets
+	text   string          // for messages, without secrets
 	dns    *joinAddr       // for dns+; otherwise nil
 	srv    string          // for srv+; otherwise empty
 	source addrlist.Source // for file: and exec:
@@ -187,7 +187,7 @@ type srvResolver interface {
 // lookUpSRV returns the hosts and ports in the SRV records of name.
 func lookUpSRV(ctx context.Context, r Resolver, name string) ([]string, error) {
 	if addrlist.HasSettings(name) {
-		return nil, errNoAddresses
+		return nil, noSuchHost(name)
 	}
 	s, ok := r.(srvResolver)
 	if !ok {

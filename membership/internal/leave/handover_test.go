@@ -106,7 +106,7 @@ func TestHandoverKeepsItsFirstPeerThatStays(t *testing.T) {
 	testutil.Want(t, "effects", s.Did(), "rejoin m2")
 }
 
-// The only peer has failed before it acked a probe, or runs HashiCorp Serf, so there is no handover.
+// There is no handover if the only peer has never acked a probe, or runs HashiCorp Serf.
 func TestGossipToFailedMembersEndsBeforeTheDeadline(t *testing.T) {
 	for _, events := range []int{1, 4 * eventbus.InFlightMax} {
 		for _, tt := range []struct {

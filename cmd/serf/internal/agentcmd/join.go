@@ -87,7 +87,8 @@ func (a *agentProcess) onJoined(n int, addrs []string) {
 // port. An address without a port means the port of the agent that joins.
 func withoutPort(addrs []string) (addr, other string) {
 	for _, addr := range addrs {
-		if listPattern().MatchString(addr) || strings.Contains(addr, "=") { // possibly a secret of a cloud
+		mayHaveSecret := strings.Contains(addr, "=") // as in the settings for a cloud
+		if listPattern().MatchString(addr) || mayHaveSecret {
 			continue
 		}
 		host := addr[strings.LastIndex(addr, "/")+1:] // without the name of the member
