@@ -1,17 +1,12 @@
 package addrlist
 
 import (
-	"regexp"
+	"slices"
 	"strings"
-	"sync"
 )
 
-// secretSetting matches a setting or a flag whose name announces a secret, with its value. The
-// first group is the part before the value.
-var secretSetting = sync.OnceValue(func() *regexp.Regexp {
-	const name = `[\w-]*(?:secret|token|passw|credential|(?:api|access)[_-]?key)[\w-]*`
-	return regexp.MustCompile(`(?i)(` + name + `=|\s-` + name + `\s+)(?:"[^"]*"|'[^']*'|\S+)`)
-})
+// secretWords are the parts of names by which settings and flags announce a secret.
+var secretWords = []string{"secret", "token", "passw", "credential", "apikey", "api_key", "api-key", "access_key", "access-key"}
 
 // HasSettings reports whether a join address consists of settings for a cloud, as in Consul's
 // "provider=aws secret_access_key=X". Such an address must not be sent to a name server.
@@ -21,11 +16,11 @@ func HasSettings(addr string) bool {
 	}
 	// The name of a member may contain "=", but a secret may also contain "/".
 	name, host, isNamed := strings.Cut(addr, "/")
-	return !isNamed || strings.Contains(host, "=") || strings.Contains(name, "provider=") || secretSetting().MatchString(name)
+	return !isNamed || strings.Contains(host, "=") || strings.Contains(name, "provider=") || hideSecrets(name) != name
 }
 
 // Redact returns a join address for logs and errors. It omits the settings for a cloud, and the
-// arguments of a program that are named as secrets.
+// arguments of a program from the first secret on.
 func Redact(addr string) string {
 	if source, ok := ParseSource(addr); ok && source.IsProgram() {
 		return hideSecrets(addr)
@@ -37,4 +32,20 @@ func Redact(addr string) string {
 	return addr
 }
 
-func hideSecrets(text string) string { return secretSetting().ReplaceAllString(text, "$1...") }
+// hideSecrets truncates text after the first setting or flag that is named as a secret. The rest is
+// omitted too, because quotes can extend the value.
+func hideSecrets(text string) string {
+	start := 0
+	for end, c := range text {
+		if c != '=' && c != ' ' {
+			continue
+		}
+		name := strings.ToLower(text[start:end])
+		takesValue := c == '=' || strings.HasPrefix(name, "-")
+		if takesValue && slices.ContainsFunc(secretWords, func(word string) bool { return strings.Contains(name, word) }) {
+			return text[:end+1] + "..."
+		}
+		start = end + 1
+	}
+	return text
+}

@@ -1,0 +1,22 @@
+package addrlist
+
+import (
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func TestRedactOmitsOnlyWhatMayBeSecret(t *testing.T) {
+	for addr, want := range map[string]string{
+		"provider=aws tag_key=a":                        "provider=...",
+		"secret_access_key=a/b":                         "secret_access_key=...",
+		`exec:list tag_key=a PASSWORD="b c" d`:          "exec:list tag_key=a PASSWORD=...",
+		"exec:list --api-key a":                         "exec:list --api-key ...",
+		"exec:curl https://example.com/?role=a&token=b": "exec:curl https://example.com/?role=a&token=...",
+	} {
+		testutil.Want(t, addr, Redact(addr), want)
+	}
+	for _, addr := range []string{"web1:7946", "zone=a/web1", "file:/etc/a=b", "exec:/opt/secret/list tag_key=token web"} {
+		testutil.Want(t, addr, Redact(addr), addr)
+	}
+}
