@@ -287,8 +287,7 @@ func hairpin(a, b netip.AddrPort) string {
 	if a.Addr() != b.Addr() || a.Addr().IsLoopback() {
 		return ""
 	}
-	return fmt.Sprintf("let both agents reach ports %d and %d of their shared address %v over UDP and TCP: "+
-		"behind NAT, as in containers, that needs hairpin NAT or the network of the host", a.Port(), b.Port(), a.Addr())
+	return fmt.Sprintf("check whether the two agents are behind NAT without hairpin, since both advertise %v; %s", a.Addr(), seeAddress)
 }
 
 func (c *conclusion) allowOut(p *peer, protocols string) string {

@@ -539,7 +539,7 @@ func TestSharedAddressLeadsToHairpinNAT(t *testing.T) {
 		e.members[0].addr = netip.AddrPortFrom(address(1).Addr(), 7947)
 		problem(e, e.members[0])
 		got := strings.Join(lines(conclude(e), Warn, Fail), "\n")
-		if !strings.Contains(got, "ports 7946 and 7947 of their shared address 10.0.0.1") || strings.Contains(got, "between 10.0.0.1") {
+		if !strings.Contains(got, "NAT without hairpin, since both advertise 10.0.0.1") || strings.Contains(got, "between 10.0.0.1") {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}
