@@ -129,10 +129,10 @@ func (c *Coalescer) HandleDeadline(now time.Time) {
 }
 
 // Flush ends the window immediately, for example at shutdown. Events are sorted by EventType, and
-// the members of each event by their first change. Only the failures of members that have since
-// left or were removed come first, in an event of their own.
+// the members of each event by their first change. Only the departures that a later event hides
+// come first, in events of their own: a member that joins may have the address of a pruned one.
 func (c *Coalescer) Flush() {
-	var failures []*Member
+	var failures, leaves []*Member
 	var groups [eventTypes][]*Member
 	for o := range c.outcomes {
 		typ := o.Type
@@ -154,11 +154,12 @@ func (c *Coalescer) Flush() {
 			failures = append(failures, o.failed)
 		}
 		if o.left != nil && o.hides(MemberLeave) {
-			groups[MemberLeave] = append(groups[MemberLeave], o.left)
+			leaves = append(leaves, o.left)
 		}
 		groups[typ] = append(groups[typ], o.Member)
 	}
 	c.deliver(MemberFailed, failures)
+	c.deliver(MemberLeave, leaves)
 	for t, members := range groups {
 		c.deliver(EventType(t), members)
 	}
