@@ -133,7 +133,7 @@ func missingSource(addr string) error {
 	if source, ok := addrlist.ParseSource(addr); ok {
 		if err := source.Check(); err != nil {
 			if source.IsProgram() {
-				addr, _, _ = strings.Cut(addr, " ") // arguments can contain secrets
+				addr, _, _ = strings.Cut(addrlist.Redact(addr), " ") // arguments can contain secrets
 			}
 			return fmt.Errorf("%s: %w", addr, err)
 		}

@@ -100,7 +100,11 @@ func (k key) parse(text string) (any, error) {
 		}
 		return d, nil
 	case kindList:
-		return parseList(text, k.name == "event_handlers" || k.name == "checks")
+		list, err := parseList(text, k.name == "event_handlers" || k.name == "checks")
+		if k.hasJoinAddrs() {
+			list = rejoinQuotedSettings(list)
+		}
+		return list, err
 	case kindTags:
 		return parseTags(text)
 	}
@@ -135,6 +139,24 @@ func parseList(text string, handlers bool) ([]string, error) {
 		}
 	}
 	return list, nil
+}
+
+func (k key) hasJoinAddrs() bool { return strings.HasSuffix(k.name, "_join") }
+
+// rejoinQuotedSettings undoes the splitting at commas within a quoted setting for a cloud, as in
+// api_token="a,b". The log would otherwise show the rest of the secret as an address of its own.
+func rejoinQuotedSettings(addrs []string) []string {
+	for i := 0; i < len(addrs); i++ {
+		for _, quote := range []string{`"`, "'"} {
+			isUnpaired := func(addr string) bool { return strings.Count(addr, quote)%2 == 1 }
+			if !addrlist.HasSettings(addrs[i]) || !isUnpaired(addrs[i]) {
+				continue
+			}
+			end := i + 2 + slices.IndexFunc(addrs[i+1:], isUnpaired) // i+1 if the quote stays open
+			addrs = slices.Replace(addrs, i, end, strings.Join(addrs[i:end], ","))
+		}
+	}
+	return addrs
 }
 
 // parseTags returns the tags of a JSON object or of a list of the form "key=value,key=value".
@@ -232,7 +254,7 @@ func (k key) envMistake(text string) string {
 	case k.kind() == kindTags && !strings.HasPrefix(strings.TrimSpace(text), "{"):
 		list, _ := parseList(text, false)
 		return tagsMistake(list)
-	case strings.HasSuffix(k.name, "_join") && splitsCommand(text):
+	case k.hasJoinAddrs() && splitsCommand(text):
 		return `has a comma after "exec:", which ends the command; write a JSON array, such as ["exec:/bin/list a,b"]`
 	}
 	return ""

@@ -184,3 +184,18 @@ func TestDifferentKeysInBothVariablesAreRejected(t *testing.T) {
 		}
 	}
 }
+
+// The part after the comma would be logged as an address of its own.
+func TestQuotedSettingOfACloudIsNotSplit(t *testing.T) {
+	for text, want := range map[string][]string{
+		`a,provider=do api_token="X a,b:c,d",e`: {"a", `provider=do api_token="X a,b:c,d"`, "e"},
+		`provider=do api_token='a,b'`:           {`provider=do api_token='a,b'`},
+		`provider=do api_token="a",e`:           {`provider=do api_token="a"`, "e"},
+		`provider=do api_token="a,e`:            {`provider=do api_token="a`, "e"},
+	} {
+		got, err := keyNamed("retry_join").parse(text)
+		if list, _ := got.([]string); err != nil || !slices.Equal(list, want) {
+			t.Errorf("%s: got %q and %v, want %q", text, got, err, want)
+		}
+	}
+}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"serf/agent/internal/addrlist"
 )
 
 // MarshalJSONFile returns c as a configuration file that Load can read. It omits secrets. omitted
@@ -20,6 +22,9 @@ func (c Config) MarshalJSONFile() (content []byte, omitted []string) {
 				omitted = append(omitted, k.name)
 			}
 			continue
+		}
+		if addrs, isList := value.([]string); isList && k.hasJoinAddrs() && redactAddrs(addrs) {
+			omitted = append(omitted, k.name)
 		}
 		if name, ok := strings.CutPrefix(k.name, "mdns."); ok {
 			inner[name] = value
@@ -36,6 +41,16 @@ func (c Config) MarshalJSONFile() (content []byte, omitted []string) {
 		panic(err) // texts, numbers, lists and maps can always be encoded
 	}
 	return text.Bytes(), omitted
+}
+
+// redactAddrs truncates the join addresses that may contain a secret, and reports whether there
+// are any.
+func redactAddrs(addrs []string) (found bool) {
+	for i, addr := range addrs {
+		addrs[i] = addrlist.Redact(addr)
+		found = found || addrs[i] != addr
+	}
+	return found
 }
 
 // inFile reports whether c names a file that contains the secret of k.

@@ -97,3 +97,11 @@ func changed(a, b Config) []string {
 	}
 	return names
 }
+
+func TestSecretInAJoinAddressIsReportedAsOmitted(t *testing.T) {
+	c := Default()
+	c.StartJoin, c.RetryJoin = []string{"exec:list web"}, []string{"web1", "provider=aws secret_access_key=X"}
+	if content, omitted := c.MarshalJSONFile(); !slices.Equal(omitted, []string{"retry_join"}) {
+		t.Errorf("omitted %v in\n%s", omitted, content)
+	}
+}

@@ -23,6 +23,9 @@ func TestSecretOfACloudIsNeverShown(t *testing.T) {
 		"srv+provider=aws secret_access_key=hunter2",
 		"exec:false provider=aws secret_access_key=hunter2",
 		"exec:false --api-token hunter2",
+		"exec:AWS_SECRET_ACCESS_KEY=hunter2 /bin/false",
+		"exec:AWS_SECRET_ACCESS_KEY=hunter2/hunter2 /bin/false",
+		"exec:env AWS_SECRET_ACCESS_KEY=hunter2 false",
 	} {
 		t.Run("", func(t *testing.T) {
 			t.Parallel()
@@ -37,6 +40,7 @@ func TestSecretOfACloudIsNeverShown(t *testing.T) {
 			for _, args := range [][]string{
 				{"info"}, {"doctor", "-quick"}, {"join", addr}, {"join", addr, m[1]},
 				{"agent", "-validate", "-bind=127.0.0.1", "-join=" + addr},
+				{"agent", "-print-config", "-join=" + addr, "-retry-join=" + addr},
 			} {
 				out, errs, _ := runOn(m[2], true, args...)
 				shown.WriteString(out + errs)

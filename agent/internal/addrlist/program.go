@@ -51,7 +51,7 @@ func (s Source) run(ctx context.Context, timeout time.Duration) ([]Entry, error)
 	case err != nil && reason != "":
 		return nil, fmt.Errorf("%w: %s", err, reason)
 	case err != nil:
-		return nil, err
+		return nil, s.redactStartError(err)
 	case len(bytes.TrimSpace(stdout.text)) == 0 && reason != "":
 		return nil, fmt.Errorf("the program printed no addresses: %s", reason)
 	case len(bytes.TrimSpace(stdout.text)) == 0:

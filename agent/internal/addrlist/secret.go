@@ -1,6 +1,9 @@
 package addrlist
 
 import (
+	"errors"
+	"io/fs"
+	"os/exec"
 	"slices"
 	"strings"
 )
@@ -30,6 +33,16 @@ func Redact(addr string) string {
 		return name + "=..."
 	}
 	return addr
+}
+
+// redactStartError replaces an error that quotes the name of the program, if that name has a
+// secret. In "exec:TOKEN=X /bin/list", which is written for a shell, the name is "TOKEN=X".
+func (s Source) redactStartError(err error) error {
+	quotesName := errors.As(err, new(*exec.Error)) || errors.As(err, new(*fs.PathError))
+	if quotesName && hideSecrets(s.program[0]) != s.program[0] {
+		return errors.New("the first word is not a program; no shell runs the command, so put env before a variable")
+	}
+	return err
 }
 
 // hideSecrets truncates text after the first setting or flag that is named as a secret. The rest is

@@ -59,7 +59,7 @@ func (s Source) Check() error {
 		return err
 	}
 	_, err := exec.LookPath(s.program[0])
-	return err
+	return s.redactStartError(err)
 }
 
 // IsProgram reports whether s is a program.

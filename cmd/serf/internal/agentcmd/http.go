@@ -131,8 +131,9 @@ func (a *agentProcess) readiness() func() error {
 		if strings.HasPrefix(seed, "exec:") {
 			// Arguments can contain secrets, and clients of /readyz need no token.
 			seeds[i], _, _ = strings.Cut(seed, " ")
-		} else if name, _, found := strings.Cut(seed, "="); found {
-			// Settings for a cloud can contain secrets, too.
+		}
+		if name, _, found := strings.Cut(seeds[i], "="); found {
+			// Settings for a cloud, and a variable before a program, can contain secrets, too.
 			seeds[i] = name + "=..."
 		}
 	}
