@@ -20,12 +20,20 @@ import (
 // warnOfIgnored reports what the command ignores in args. A user at a terminal gets the warnings
 // before the command starts, because it may run for long. Scripts get them only after a failure.
 func (p *program) warnOfIgnored(c *cli.Context, args []string) {
-	if c.Command.Name == "agent" {
-		return // see examineAgentLine
+	switch c.Command.Name {
+	case "agent", "render":
+		// These warn in their logs: see examineAgentLine and droppedFlags.
+	case "leave":
+		// It may reject its argument, and otherwise warns of it.
+		p.warnOfEach(repeatedFlags(c, args))
+	default:
+		p.warnOfEach(slices.Concat(repeatedFlags(c, args), repeatedKeys(c), idleFlags(c), unusedArguments(c)))
 	}
-	for _, text := range slices.Concat(repeatedFlags(c, args), repeatedKeys(c), idleFlags(c), unusedArguments(c)) {
-		// The standard error of render is the log of a service.
-		if p.interactive() || c.Command.Name == "render" {
+}
+
+func (p *program) warnOfEach(warnings []string) {
+	for _, text := range warnings {
+		if p.interactive() {
 			fmt.Fprintln(p.stderr, "warning: "+p.hidden.Hide(text))
 		} else {
 			p.hint(text)
@@ -84,7 +92,7 @@ func givenValues(command *cli.Command, args []string) map[string][]string {
 func repeatedKeys(c *cli.Context) (warnings []string) {
 	name, remedy := "tag", useOneFilter
 	switch c.Command.Name {
-	case "members", "query", "render", "watch":
+	case "members", "query", "watch":
 		// These take filters. Run rejects a repeated one.
 	case "doctor":
 		remedy = passOnce
@@ -137,6 +145,12 @@ func idleFlags(c *cli.Context) (warnings []string) {
 		empty("event")
 		overridden("event", c.Bool("no-events"), "no-events")
 		overridden("log-level", c.Bool("no-log"), "no-log")
+	case "tags":
+		for _, key := range texts(c, "delete") {
+			if slices.ContainsFunc(texts(c, "set"), func(pair string) bool { return strings.HasPrefix(pair, key+"=") }) {
+				warnings = append(warnings, fmt.Sprintf("ignoring -delete %s because of -set; pass one of them", printable(key)))
+			}
+		}
 	}
 	return warnings
 }
@@ -149,7 +163,7 @@ func unusedArguments(c *cli.Context) []string {
 	case "members", "watch":
 		remedy = "give each filter a flag of its own, as in -tag role=web -tag dc=east"
 	case "tags":
-		remedy = "give each tag a flag of its own, as in -set role=web -set dc=east"
+		remedy = tagsArgumentRemedy(c)
 	case "doctor":
 		unused, remedy = c.Args().Tail(), "name one member, after all options"
 	case "keygen", "version":
@@ -166,4 +180,15 @@ func unusedArguments(c *cli.Context) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("ignoring %s; %s", display.Count(len(unused), "argument"), remedy)}
+}
+
+// tagsArgumentRemedy returns the advice for the flag to which the first argument of tags belongs.
+func tagsArgumentRemedy(c *cli.Context) string {
+	switch {
+	case c.Bool("list"):
+		return "-list prints all tags"
+	case len(texts(c, "delete")) > 0 && !strings.Contains(c.Args().First(), "="):
+		return "give each tag a flag of its own, as in -delete role -delete dc"
+	}
+	return "give each tag a flag of its own, as in -set role=web -set dc=east"
 }

@@ -31,7 +31,6 @@ func TestIgnoredPartsOfACommandLineAreNamed(t *testing.T) {
 		"members -tag role=web -tag role=db":   "-tag role is repeated, so its earlier value is ignored; to select either value",
 		"query -tag role=web -tag role=db up":  "-tag role is repeated",
 		"watch -tag role=web -tag role=db":     "-tag role is repeated",
-		"render -tag role=web -tag role=db":    "-tag role is repeated",
 		"doctor -tag role=web -tag role=db":    "-tag role is repeated",
 		"members -role=web -tag role=db":       "-tag role is repeated",
 		"tags -set a=1 -set a=2":               "-set a is repeated",
@@ -40,6 +39,10 @@ func TestIgnoredPartsOfACommandLineAreNamed(t *testing.T) {
 		"run -all -i a up -identity b":         "-identity is repeated",
 		"members -tag role=web role=db":        "ignoring 1 argument; give each filter a flag",
 		"tags -set a=1 b=2 c=3":                "ignoring 2 arguments; give each tag a flag",
+		"tags -set a=1 -delete a":              "ignoring -delete a because of -set",
+		"tags -delete a b":                     "as in -delete role -delete dc",
+		"tags -set a=1 -delete b c":            "as in -delete role -delete dc",
+		"tags -list x":                         "ignoring 1 argument; -list prints all tags",
 		"doctor web1 web2":                     "ignoring 1 argument; name one member",
 		"members -name=":                       "ignoring -name because it has no value",
 		"keys -list -remove=":                  "ignoring -remove because it has no value",
@@ -52,6 +55,7 @@ func TestIgnoredPartsOfACommandLineAreNamed(t *testing.T) {
 		"members -tag a=1 -tag b=2 -tag a=1 -name=x -name=x": "",
 		"query -node=a -node=b up -- -node=c":                "",
 		"doctor -config-dir=a -config-dir=b web1":            "",
+		"tags -set a=1 -delete b":                            "",
 		"version -format json":                               "",
 		"keygen --format=json":                               "",
 	} {
@@ -73,7 +77,8 @@ func TestEachCommandNamesARepeatedFlag(t *testing.T) {
 				first, second = "1s", "2s"
 			}
 			isRejected := startsScripts(command.Name) && slices.Contains([]string{"name", "service", "status"}, name)
-			if command.Name == "agent" || repeatable(f) || isRejected {
+			hasOwnWarnings := command.Name == "agent" || command.Name == "render"
+			if hasOwnWarnings || repeatable(f) || isRejected {
 				continue
 			}
 			if got := warningsFor(t, command.Name, "-"+name+"="+first, "-"+name+"="+second); !strings.Contains(got, " is repeated") {
@@ -86,8 +91,8 @@ func TestEachCommandNamesARepeatedFlag(t *testing.T) {
 func TestEachCommandNamesOrRejectsFurtherArguments(t *testing.T) {
 	run := commandRunner(t)
 	for _, command := range (&program{}).commands() {
-		if command.Name == "agent" || command.Name == "join" {
-			continue // the agent has its own test, and join uses all arguments
+		if command.Name == "agent" || command.Name == "leave" || command.Name == "join" {
+			continue // agent and leave have their own tests, and join uses all arguments
 		}
 		line := command.Name + " hunter2 hunter2 hunter2"
 		got := warningsFor(t, strings.Fields(line)...)
@@ -130,4 +135,23 @@ func TestScriptThatDiscardsErrorsMaySendAFlagAsPayload(t *testing.T) {
 func TestGetOfATagLeadsToTheList(t *testing.T) {
 	_, errs, _ := runOn("", false, "tags", "-get", "load")
 	testutil.Want(t, "the hint names -list", strings.Contains(errs, "did you mean -list?"), true)
+}
+
+func TestRenderNamesEachRepeatedFlagOnce(t *testing.T) {
+	addr, template := fakeAgent(t, rpc.ServerConfig{}), t.TempDir()+"/template"
+	testutil.WriteFile(t, template, "text")
+	for _, terminal := range []bool{false, true} {
+		_, errs, _ := runOn(addr, terminal, "render", "-template=other", "-template="+template, "-tag=role=db", "-tag=role=web")
+		testutil.Want(t, "warnings in "+errs, strings.Count(errs, " is repeated"), 2)
+	}
+}
+
+func TestLeaveCallsAnArgumentIgnoredOnlyIfItIs(t *testing.T) {
+	addr := fakeAgent(t, rpc.ServerConfig{})
+	names, _, _ := runOn(addr, false, "members", "-columns=name", "-status=failed")
+	for argument, want := range map[string]bool{strings.Fields(names)[0]: false, "unknown": true} {
+		out, errs, _ := runOn(addr, true, "leave", argument)
+		testutil.Want(t, "rejection of "+argument, strings.Contains(out, "this command stops the agent"), !want)
+		testutil.Want(t, "warning with "+argument, strings.Contains(errs, "ignoring 1 argument"), want)
+	}
 }

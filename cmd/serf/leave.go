@@ -28,6 +28,7 @@ func (p *program) leave(c *cli.Context) error {
 	if err := p.checkLeaveArgument(c, client); err != nil {
 		return err
 	}
+	p.warnOfEach(unusedArguments(c))
 	if err := client.Leave(c.Context); err != nil {
 		return failure("Error leaving: %v", err)
 	}
