@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/urfave/cli/v2"
 
+	"serf/agent/run"
 	"serf/sim/testutil"
 )
 
@@ -73,4 +75,77 @@ func TestHeldNotesKeepTheirLastLines(t *testing.T) {
 	const kept = heldBytesMax/2/1024 - 1
 	want := fmt.Sprintf("[%d bytes left out]\n%slast\nhint\n", heldBytesMax-kept*len(line), strings.Repeat(line, kept))
 	testutil.Want(t, "the notes are the last whole lines", errs.String() == want, true)
+}
+
+// warningsOfEntries returns "member: warning | warning" for each line of JSON.
+func warningsOfEntries(t *testing.T, out string) (entries []string) {
+	t.Helper()
+	for line := range strings.Lines(out) {
+		var entry struct {
+			Member   string
+			Warnings []string
+		}
+		testutil.Require(t, json.Unmarshal([]byte(line), &entry))
+		entries = append(entries, entry.Member+": "+strings.Join(entry.Warnings, " | "))
+	}
+	return entries
+}
+
+func TestWarningsOfRunsAndReleasesAreInTheEntries(t *testing.T) {
+	const unreacted = "Stopped the release of v2 by ci on the servers; its command has not reacted, and may have been killed"
+	for name, test := range map[string]struct {
+		flag          string
+		before, after func(releaseOutput)
+		a, b          string
+	}{
+		"dry run": {flag: "-dry-run", a: "a: could not revert", b: "b: gets no reply", before: func(o releaseOutput) {
+			o.note("warning: b: gets no reply")
+			o.note("warning: a: could not revert")
+		}},
+		"long wait": {before: func(o releaseOutput) { o.note("a: waiting for its script") }},
+		"relapse": {b: "a was down", after: func(o releaseOutput) {
+			o.Relapsed(run.Result{Member: "a", Outcome: run.OK, Detail: "was down"})
+		}},
+		"left out": {b: "Not selected", after: func(o releaseOutput) { o.finish([]string{"Not selected"}) }},
+		"stop":     {flag: "-stop", after: func(o releaseOutput) { o.note("Stopped the release of v2 by ci") }},
+		"doubtful stop": {flag: "-stop", b: "the older agents | " + unreacted, after: func(o releaseOutput) {
+			o.note("warning: the older agents")
+			o.note(unreacted)
+		}},
+	} {
+		var out, errs bytes.Buffer
+		p := &program{stdout: &out, stderr: &errs, getenv: func(string) string { return "" }}
+		c, err := parse(t.Context(), p.releaseCommand(), strings.Fields("-format=json "+test.flag))
+		testutil.Require(t, err)
+		o := p.newReleaseOutput(c, serverList{"a": {Name: "a", Status: "alive"}, "b": {Name: "b", Status: "alive"}}, nil)
+		if test.before != nil {
+			test.before(o)
+		}
+		o.Finished(run.Result{Member: "a", Outcome: run.OK})
+		if test.flag == "" {
+			testutil.Want(t, name+": entries before the last outcome", strings.Count(out.String(), "\n"), 1)
+		}
+		o.Finished(run.Result{Member: "b", Outcome: run.OK})
+		if test.after != nil {
+			test.after(o)
+		}
+		o.finish(nil)
+		testutil.WantList(t, name, warningsOfEntries(t, out.String()), "a: "+test.a, "b: "+test.b)
+	}
+}
+
+func TestRequestToTouchAKeyIsNotHeldBack(t *testing.T) {
+	var out, errs bytes.Buffer
+	p := &program{stdout: &out, stderr: &errs, getenv: func(string) string { return "" }}
+	c, err := parse(t.Context(), p.runCommand(), []string{"-format=json"})
+	testutil.Require(t, err)
+	p.holdNotes(c)
+	o := p.newRunOutput(c, map[string]string{"a": "alive"})
+	signer := p.newSigner("", o)
+	signer.Notify("warning: ssh-agent has not responded")
+	signer.Notify("Confirm user presence")
+	testutil.Want(t, "standard error", errs.String(), "Confirm user presence\n")
+	o.Finished(run.Result{Member: "a", Outcome: run.OK})
+	o.finish(nil)
+	testutil.WantList(t, "entries", warningsOfEntries(t, out.String()), "a: ssh-agent has not responded")
 }

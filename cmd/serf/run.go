@@ -102,7 +102,7 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 	}
 	out := p.newRunOutput(c, command.Members)
 	command.List = memberLister(client)
-	signer := p.newSigner(identity)
+	signer := p.newSigner(identity, out)
 	command.Batch, command.Relay = batch(len(command.Members)), client.RelayRun
 	command.Signer, command.Observer = quietSigner{signer, out.progress}, out
 	command.Stop, out.batch = out.stopped, command.Batch
@@ -195,19 +195,32 @@ func parseBatch(c *cli.Context) (size func(members int) int, err error) {
 	return func(int) int { return n }, nil
 }
 
-func (p *program) newSigner(identity string) *sshkey.Signer {
+func (p *program) newSigner(identity string, out *runOutput) *sshkey.Signer {
 	identity, home := cmp.Or(identity, p.variable("identity")), cmp.Or(p.getenv("HOME"), p.getenv("USERPROFILE"))
 	if rest, ok := strings.CutPrefix(identity, "~/"); ok && home != "" { // as in -i=~/key
 		identity = filepath.Join(home, rest)
 	}
 	s := &sshkey.Signer{
 		Identity: identity, Home: home,
-		Environ: p.environ, Notify: func(line string) { fmt.Fprintln(p.stderr, line) },
+		Environ: p.environ, Notify: func(line string) { p.notifyOfSigning(line, out) },
 	}
 	if f, ok := p.stdin.(*os.File); ok && isTerminal(f) {
 		s.Terminal = f
 	}
 	return s
+}
+
+// notifyOfSigning prints a line of sshkey.Signer.Notify.
+func (p *program) notifyOfSigning(line string, out *runOutput) {
+	switch {
+	case strings.HasPrefix(line, "warning: "):
+		out.warn(line)
+	case p.notes != nil:
+		// The command waits until the user has touched a security key.
+		fmt.Fprintln(p.notes.w, line)
+	default:
+		fmt.Fprintln(p.stderr, line)
+	}
 }
 
 // quietSigner keeps the progress line from overwriting the prompt for a passphrase.
@@ -248,7 +261,13 @@ func (p *program) runUntilSignals(ctx context.Context, command runnable, out *ru
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	done := make(chan error, 1)
-	go func() { done <- command.Run(ctx) }()
+	go func() {
+		err := command.Run(ctx)
+		if ctx.Err() != nil {
+			out.printHeld(true) // here, reportTimeout limits the wait for a full pipe
+		}
+		done <- err
+	}()
 	var expired <-chan time.Time
 	for stopped := false; ; {
 		select {
