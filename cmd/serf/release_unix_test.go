@@ -117,7 +117,7 @@ func TestGuessedSubcommandIsRejectedOnlyIfTyped(t *testing.T) {
 		// Nothing listens at the address, so a command that is not rejected fails to connect.
 		args := []string{"release", "-service=http", "-identity=a secret", word}
 		out, hints, status := runOn("127.0.0.1:1", true, args...)
-		if status != 1 || !strings.Contains(out, "is not a subcommand") || !strings.Contains(hints, "put -- before it") || strings.Contains(hints, "secret") {
+		if status != 1 || !strings.Contains(out, "is not a subcommand") || !strings.Contains(hints, "put -- before it, as in -- "+word) || strings.Contains(hints, "secret") {
 			t.Errorf("%s on a terminal: exit status %d, got %q and %q", word, status, out, hints)
 		}
 		inScript, _, _ := runOn("127.0.0.1:1", false, args...)
@@ -136,4 +136,13 @@ func TestCommandToRollBackToAGuessedNameWorksIfTyped(t *testing.T) {
 	line := newReleaseAdvice(c, &releaseCall{request: r}, nil, nil).releaseCommand("previous")
 	out, _, _ := runOn("127.0.0.1:1", true, strings.Fields(line)[1:]...)
 	testutil.Want(t, line+" tries to connect", strings.HasPrefix(out, "Error connecting"), true)
+}
+
+func TestWarningOfAStopIsInTheJSON(t *testing.T) {
+	t.Parallel()
+	s := startReleaseServer(t)
+	out, errs, status := runOn(s.addr, false, "release", "-service=db", "-i", s.key, "-stop", "-format=json")
+	testutil.Want(t, "exit status", status, 0)
+	testutil.Want(t, "standard error", errs, "")
+	testutil.WantList(t, "entries", warningsOfEntries(t, out), "n1: No server has reported a release in progress")
 }
