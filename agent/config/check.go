@@ -133,7 +133,8 @@ func missingSource(addr string) error {
 	if source, ok := addrlist.ParseSource(addr); ok {
 		if err := source.Check(); err != nil {
 			if source.IsProgram() {
-				addr, _, _ = strings.Cut(addrlist.Redact(addr), " ") // arguments can contain secrets
+				// Arguments can contain secrets, and so can a variable before the program.
+				addr, _, _ = strings.Cut(addrlist.Redact(addr), " ")
 			}
 			return fmt.Errorf("%s: %w", addr, err)
 		}

@@ -35,7 +35,8 @@ func TestMembersThatHaveLeftAreNamed(t *testing.T) {
 	s.run(1, args("-all -expect=3 sh"), `Expected at least 3 members, but found 2: n1, n2`, left)
 	s.wantStarts("")
 	s.run(0, args("-all -expect=2 sh"), left+`\n2 ok in .*`)
-	if out := s.run(0, args("-all -format=json sh"), left); len(decodeLines(t, out)) != 2 {
+	inJSON := `"warnings":\["` + left + `"\]`
+	if out := s.run(0, args("-all -format=json sh"), `.*`+inJSON+`\}`); len(decodeLines(t, out)) != 2 {
 		t.Errorf("output %s", out)
 	}
 	if out := s.run(0, args("-name=n[12] sh")); strings.Contains(out, "n3") {
