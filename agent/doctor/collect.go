@@ -41,6 +41,7 @@ func (r *run) collect() *evidence {
 		for _, p := range all { // now, so that the failures match the statuses
 			p.failure, _ = r.Agent.LastFailure(p.name)
 			p.failedFor, p.failures = max(r.started.Sub(p.failure.Time), 0), r.access.Failures(p.name)
+			p.stoppedBefore = r.access.HasStopped(p.name)
 		}
 	}
 	if r.Agent != nil && !r.options.Quick {

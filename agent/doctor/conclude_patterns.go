@@ -142,7 +142,9 @@ func (c *conclusion) earlierFailures() {
 		for _, p := range group {
 			isBackFromOutage := wasOutage && p.isAlive()
 			switch stopped := p.failure.Cause == agent.CauseStopped; {
-			case stopped && p.failures >= flapsMin:
+			case (stopped || p.stoppedBefore) && p.failures >= flapsMin:
+				// Any refusal counts, because chance decides whether this agent sees a crash itself
+				// or gets a report.
 				crashing = append(crashing, p)
 			case !stopped && (p.failures > 1 || isBackFromOutage):
 				flapping = append(flapping, p)

@@ -292,6 +292,8 @@ func TestEvidenceBecomesOneFindingOrNone(t *testing.T) {
 		{"two rolling restarts", everywhere(failedBefore(2, agent.CauseStopped)), ""},
 		{"crash loop", failedBefore(5, agent.CauseStopped),
 			`^fail failures: n2 .*failed 5 times in the last hour, last 11s ago \(agent stopped\) => .*why the agent exits`},
+		{"crash loop whose last failure was reported", func(e *evidence, p *peer) { failedBefore(3, agent.CauseReported)(e, p); p.stoppedBefore = true },
+			"^fail failures: n2 .*failed 3 times.* => .*why the agent exits"},
 		{"crash loop that has ended", func(e *evidence, p *peer) { failedBefore(5, agent.CauseStopped)(e, p); p.failedFor = crashLoopPause },
 			"^warn failures: n2 .*failed 5 times"},
 		{"this agent is in a crash loop", func(_ *evidence, p *peer) { p.failuresSeen = 5 }, "^fail failures: this agent has failed 5 times"},

@@ -92,6 +92,7 @@ type peer struct {
 	// failures counts those of the member in the last hour, and failuresSeen those of this agent
 	// that the member has recorded.
 	failures, failuresSeen int
+	stoppedBefore          bool // one of the member's failures had agent.CauseStopped
 
 	small  tally         // pings like those of probes
 	source tally         // pings whose ack goes to their source, not to the advertised address

@@ -35,6 +35,8 @@ type Access interface {
 	Facts() Facts
 	// Failures returns how often a member has failed within FailuresAge.
 	Failures(member string) int
+	// HasStopped reports whether the member's host refused connections in one of these failures.
+	HasStopped(member string) bool
 	// TaggedSince returns when a member got a tag down_NAME, drain_NAME or deploying_NAME, or
 	// the zero time if this agent has not seen that.
 	TaggedSince(member, tag string) time.Time

@@ -39,6 +39,7 @@ type Failures struct {
 	mu       sync.Mutex
 	byMember map[string]Failure
 	times    map[string][]time.Time // of the last failures of the members in byMember
+	stopped  map[string]time.Time   // of their last failure with the cause Stopped
 	former   []string               // those that are not failed any more, oldest first
 }
 
@@ -65,6 +66,10 @@ func (s *Failures) add(member string, f Failure) {
 	defer s.mu.Unlock()
 	if s.byMember == nil {
 		s.byMember, s.times = make(map[string]Failure), make(map[string][]time.Time)
+		s.stopped = make(map[string]time.Time)
+	}
+	if f.Cause == Stopped {
+		s.stopped[member] = f.Time
 	}
 	times := s.times[member]
 	s.times[member] = append(times[max(len(times)+1-failureTimesMax, 0):], f.Time)
@@ -84,6 +89,14 @@ func (s *Failures) Count(member string, now time.Time) (n int) {
 	return n
 }
 
+// HasStopped reports whether one of the failures that Count counts had the cause Stopped.
+func (s *Failures) HasStopped(member string, now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at, ok := s.stopped[member]
+	return ok && now.Sub(at) <= diag.FailuresAge
+}
+
 // end notes that a member is not failed, or not any more.
 //
 // The failure is kept for a while, because an operator often asks for the cause after the member
@@ -97,6 +110,7 @@ func (s *Failures) end(member string) {
 	if len(s.former) == formerFailuresMax {
 		delete(s.byMember, s.former[0])
 		delete(s.times, s.former[0])
+		delete(s.stopped, s.former[0])
 		s.former = slices.Delete(s.former, 0, 1)
 	}
 	s.former = append(s.former, member)

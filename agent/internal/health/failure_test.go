@@ -56,12 +56,23 @@ func TestFailuresOfTheLastHourAreCounted(t *testing.T) {
 	}
 }
 
+func TestStopIsRememberedAfterOtherFailures(t *testing.T) {
+	var s Failures
+	at := time.Unix(0, 0)
+	s.add("a", Failure{Time: at, Cause: NoResponse})
+	testutil.Want(t, "without a refusal", s.HasStopped("a", at), false)
+	s.add("a", Failure{Time: at, Cause: Stopped})
+	s.add("a", Failure{Time: at.Add(time.Minute), Cause: Reported})
+	testutil.Want(t, "after a report", s.HasStopped("a", at.Add(time.Hour)), true)
+	testutil.Want(t, "after more than an hour", s.HasStopped("a", at.Add(time.Hour+time.Second)), false)
+}
+
 func TestFailuresAndEvidenceAreBounded(t *testing.T) {
 	var s Failures
 	var e Evidence
 	s.add("still failed", Failure{})
 	for i := range 2 * evidenceMax {
-		s.add(strconv.Itoa(i), Failure{})
+		s.add(strconv.Itoa(i), Failure{Cause: Stopped})
 		s.end(strconv.Itoa(i))
 		s.end(strconv.Itoa(i))
 		e.NoteStream(time.Unix(int64(i), 0), netip.AddrPortFrom(netip.IPv6Loopback(), uint16(i)), diag.Refused)
@@ -69,6 +80,7 @@ func TestFailuresAndEvidenceAreBounded(t *testing.T) {
 	if _, kept := s.byMember["still failed"]; !kept || len(s.byMember) != formerFailuresMax+1 || len(s.times) != len(s.byMember) {
 		t.Errorf("got %d failures, want the current one and %d others", len(s.byMember), formerFailuresMax)
 	}
+	testutil.Want(t, "times of stops", len(s.stopped), formerFailuresMax)
 	if _, kept := e.byAddr[netip.AddrPortFrom(netip.IPv6Loopback(), evidenceMax)]; !kept || len(e.byAddr) != evidenceMax {
 		t.Errorf("got evidence of %d addresses, want the latest %d", len(e.byAddr), evidenceMax)
 	}

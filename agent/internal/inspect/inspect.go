@@ -96,6 +96,11 @@ func (x *Inspector) Facts() diag.Facts {
 // Failures implements diag.Access.
 func (x *Inspector) Failures(member string) int { return x.from.Failures.Count(member, time.Now()) }
 
+// HasStopped implements diag.Access.
+func (x *Inspector) HasStopped(member string) bool {
+	return x.from.Failures.HasStopped(member, time.Now())
+}
+
 // TaggedSince implements diag.Access.
 func (x *Inspector) TaggedSince(member, tag string) time.Time {
 	return x.from.Incidents.TaggedSince(member, tag)

@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"errors"
+	"fmt"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -90,20 +91,21 @@ func TestFailedMembersAreToldApart(t *testing.T) {
 		},
 		"crash-loop": func(w *world) {
 			m := w.start(3)
-			for range 3 {
+			// An agent that has got only reports cannot tell a crash from a lost link.
+			crashes, sawRefusal := 0, false
+			for ; crashes < 3 || !sawRefusal; crashes++ {
+				if crashes == 20 {
+					w.Fatal("n1 has never seen that n3 had stopped")
+				}
 				if len(w.Delays("EventMemberFailed: n3", 2, process.Timeout, m[2].Kill)) < 2 {
 					w.Fatal("the failure was not detected")
 				}
+				sawRefusal = sawRefusal || w.hasSeenStop(m[0], m[2])
 				w.Join(m[2])
 				w.AwaitAgreement()
 			}
-			// Only an agent whose own connection was refused knows that n3 had stopped.
-			witness := m[0]
-			if !strings.Contains(describe(problems(w.examine(witness, "-quick"))...), "(agent stopped") {
-				witness = m[1]
-			}
-			w.diagnose(witness, "^fail failures: n3 .*failed 3 times in the last hour")
-			w.diagnose(m[2], "^fail failures: this agent has failed 3 times")
+			w.diagnose(m[0], fmt.Sprintf("^fail failures: n3 .*failed %d times in the last hour", crashes))
+			w.diagnose(m[2], fmt.Sprintf("^fail failures: this agent has failed %d times", crashes))
 		},
 		"frozen": func(w *world) {
 			m := w.start(3)

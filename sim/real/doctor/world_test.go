@@ -23,7 +23,8 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestMain(m *testing.M) { process.Suite{Parallel: 32, Isolated: true}.Main(m.Run) }
+// Doctor measures delay and loss, so the scenarios must leave each other enough processor time.
+func TestMain(m *testing.M) { process.Suite{Parallel: 16, Isolated: true}.Main(m.Run) }
 
 // Encryption keys.
 const (
@@ -371,13 +372,19 @@ func (w *world) witness(victim agent, others ...agent) (found agent) {
 	}
 	process.Eventually(w, "an agent knows the cause", func() error {
 		for _, found = range others {
-			if strings.Contains(describe(w.examine(found, "-quick", victim.Node).Checks...), "agent stopped") {
+			if w.hasSeenStop(found, victim) {
 				return nil
 			}
 		}
 		return errors.New("all have only got a report")
 	})
 	return found
+}
+
+// hasSeenStop reports whether a has itself found that the failed agent victim has stopped.
+func (w *world) hasSeenStop(a, victim agent) bool {
+	w.Helper()
+	return strings.Contains(describe(w.examine(a, "-quick", victim.Node).Checks...), "agent stopped")
 }
 
 // serveHTTP runs a web server on the gossip port of a.
