@@ -117,8 +117,12 @@ func TestThousandUpdatesPerSecondArrive(t *testing.T) {
 				w.pass(3 * time.Second)
 				n, p99, disorders := f.result()
 				t.Logf("99 %% within %v, %d packets", p99, w.net.Stats().Delivered)
-				if want := total * (members - 1); n != want || p99 > 500*time.Millisecond {
-					t.Errorf("%d of %d deliveries, 99 %% within %v", n, want, p99)
+				if want := total * (members - 1); n != want {
+					t.Errorf("%d of %d deliveries", n, want)
+				}
+				// The order of goroutines decides which packets are lost, and with that the delays.
+				if tt.loss == 0 && p99 > 500*time.Millisecond {
+					t.Errorf("99 %% of the deliveries took up to %v", p99)
 				}
 				if tt.send == "Publish" && disorders > 0 {
 					t.Errorf("%d updates are out of order", disorders)

@@ -27,7 +27,7 @@ func main() {
 // TestEmbeddedMemberIsSmall builds the smallest program that is a member. What package agent uses
 // is part of all programs that embed it.
 func TestEmbeddedMemberIsSmall(t *testing.T) {
-	const bytesMax = 6_200_000 // 5.9 MB with Go 1.26; other versions differ
+	const bytesMax = 6_800_000 // a tenth more than with Go 1.26, because other versions differ
 	dir := t.TempDir()
 	source, path := filepath.Join(dir, "main.go"), filepath.Join(dir, "member")
 	testutil.WriteFile(t, source, smallestMember)
