@@ -21,7 +21,16 @@ type key struct {
 	env      string // environment variable for the secret, used if no other source has it
 	oldEnv   string // former name of env; other programs use it too, so it must contain a key
 	secretOf string // the value is the path of a file with the secret of this key
+
+	// redact replaces a secret that was given instead of a path. Default for paths: file.Redact.
+	redact func(path string) string
+	// writes is set for a file that the agent writes. It has the suffixes that lead from the path
+	// to the file itself, its temporary forms and its message counts.
+	writes []string
 }
+
+// isPath reports whether the value of k is the path of a file.
+func (k key) isPath() bool { return k.value == "path" }
 
 // keyNamed returns the key with the given name. It panics if there is none.
 func keyNamed(name string) key {

@@ -105,7 +105,7 @@ func (c Config) textMistakes() (warnings []string) {
 			mistake = "has several lines, which are all part of the token; remove comments and other lines"
 		case k.secret && !isQuoted(*text) && addrlist.IsTemplate(*text) && !strings.ContainsAny(*text, "})"):
 			mistake = "" // any character can be part of a token
-		case k.value == "path" && strings.HasPrefix(*text, "~"):
+		case k.isPath() && strings.HasPrefix(*text, "~"):
 			mistake = "begins with ~, which only a shell replaces; write the full path"
 		}
 		if mistake != "" {

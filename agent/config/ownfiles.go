@@ -13,34 +13,29 @@ import (
 // This file keeps the files that the agent writes apart from those that it reads. Otherwise the
 // first start would succeed, and the next one would fail.
 
-// ownKeys name the files that the agent writes.
-var ownKeys = []string{"keyring_file", "tags_file", "release_file", "snapshot_path"}
-
-// ownSuffixes lead from the name of such a file to its temporary forms and its message counts.
-var ownSuffixes = map[string][]string{
-	"keyring_file":  {"", ".tmp", ".sealed", ".sealed.tmp"},
-	"tags_file":     {"", ".tmp"},
-	"release_file":  {"", ".tmp"},
-	"snapshot_path": {"", ".compact", ".sealed", ".sealed.tmp"},
-}
-
 // ownFiles holds paths that the agent writes, by the name of their key.
 type ownFiles Layer
 
 func (c Config) ownFiles() ownFiles {
-	return ownFiles{"keyring_file": c.KeyringFile, "tags_file": c.TagsFile, "release_file": c.ReleaseFile, "snapshot_path": c.SnapshotPath}
+	own := make(ownFiles)
+	for _, k := range keys {
+		if k.writes != nil {
+			own[k.name] = k.in(&c).String()
+		}
+	}
+	return own
 }
 
 // keyOf returns the key that makes the agent write the file at path, or "". It ignores the key
 // called except.
 func (o ownFiles) keyOf(path, except string) string {
-	for _, name := range ownKeys {
-		own, _ := o[name].(string)
-		if own == "" || name == except {
+	for _, k := range keys {
+		own, _ := o[k.name].(string)
+		if own == "" || k.name == except {
 			continue
 		}
-		if slices.ContainsFunc(ownSuffixes[name], func(suffix string) bool { return samePlace(own+suffix, path) }) {
-			return name
+		if slices.ContainsFunc(k.writes, func(suffix string) bool { return samePlace(own+suffix, path) }) {
+			return k.name
 		}
 	}
 	return ""
@@ -108,7 +103,7 @@ func (c Config) overwrittenFiles(inputs []configFile) (warnings []string) {
 		check(f.path, "", "a configuration file")
 	}
 	for _, k := range keys {
-		if path, ok := k.field(&c).(*string); ok && k.value == "path" && *path != "" && len(warnings) == 0 {
+		if path, ok := k.field(&c).(*string); ok && k.isPath() && *path != "" && len(warnings) == 0 {
 			check(*path, k.name, "the file of "+k.displayName())
 		}
 	}

@@ -27,7 +27,7 @@ func TestOwnFilesInADirectoryAreSkipped(t *testing.T) {
 		for _, path := range []string{"d/own.json", "./d/../d//own.json", "alias/own.json", "symbolic", "hard"} {
 			for _, config := range []string{"d/a.json", "d/z.json", "flag"} {
 				inSite(t, nil)
-				for _, suffix := range ownSuffixes[key] {
+				for _, suffix := range keyNamed(key).writes {
 					testutil.WriteFile(t, "d/own.json"+suffix, content)
 				}
 				testutil.Require(t, os.Symlink("d/own.json", "symbolic"))

@@ -11,15 +11,19 @@ import (
 // This file replaces a secret that was given instead of the path of its file. That happens before
 // the value is used, so that no error, warning or report can quote it.
 
-// redactors has the keys that name a file with a secret, or with the public part of one, which is
-// easily confused with it.
-var redactors = map[string]func(path string) string{
-	"encrypt_key_file": file.Redact, "keyring_file": redactUnlessNew,
-	"rpc_auth_file": file.Redact, "auth_tokens_file": redactTokensFile,
-	"rpc_tls_cert": file.Redact, "rpc_tls_key": file.Redact, "rpc_tls_client_ca": file.Redact,
-	"http_tls_cert": file.Redact, "http_tls_key": file.Redact, "http_tls_client_ca": file.Redact,
-	"allowed_signers_file": redactUnlessNew,
+// Paths returns the paths of all files that c names.
+func (c Config) Paths() (paths []string) {
+	for _, k := range keys {
+		if k.isPath() && k.in(&c).String() != "" {
+			paths = append(paths, k.in(&c).String())
+		}
+	}
+	return paths
 }
+
+// keepPath is for a file without secrets that the agent creates. Any name works for it, also one
+// that looks like a key.
+func keepPath(path string) string { return path }
 
 // redactUnlessNew is file.Redact for a file that may be created later. It keeps a name such as
 // KeyringOfProduction2026.
@@ -33,10 +37,16 @@ func redactUnlessNew(path string) string {
 // redacted returns a copy of l without secrets in place of paths.
 func (l Layer) redacted() Layer {
 	l = maps.Clone(l)
-	for name, redact := range redactors {
-		if path, isSet := l[name].(string); isSet {
-			l[name] = redact(path)
+	for _, k := range keys {
+		path, isSet := l[k.name].(string)
+		if !isSet || !k.isPath() {
+			continue
 		}
+		redact := k.redact
+		if redact == nil {
+			redact = file.Redact
+		}
+		l[k.name] = redact(path)
 	}
 	return l
 }

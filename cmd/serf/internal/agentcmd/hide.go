@@ -11,9 +11,7 @@ import (
 // noteSecrets adds the secrets to s.hidden that c has in place of a path, an address or a name. The
 // settings stay as they are: an agent whose tags file is named like a key works.
 func (s *configSource) noteSecrets(c config.Config) {
-	values := slices.Concat(c.StartJoin, c.RetryJoin, []string{
-		c.KeyringFile, c.TagsFile, c.SnapshotPath, c.ReleaseFile, c.AllowedSignersFile, c.EncryptKeyFile, c.RPCAuthFile,
-		c.AuthTokensFile, c.RPCTLSCert, c.RPCTLSKey, c.RPCTLSClientCA, c.HTTPTLSCert, c.HTTPTLSKey, c.HTTPTLSClientCA,
+	values := slices.Concat(c.StartJoin, c.RetryJoin, c.Paths(), []string{
 		c.EncryptCipher, c.Bind, c.Advertise, c.RPCAddr, c.HTTPAddr, c.DNSAddr,
 	})
 	for _, value := range values {
