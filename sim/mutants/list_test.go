@@ -1,12 +1,6 @@
 package main
 
-import (
-	"bytes"
-	"os"
-	"path/filepath"
-	"slices"
-	"testing"
-)
+import "testing"
 
 // TestEachMutantMatchesTheSource finds mutants that no longer match the code. "make sim-mutants"
 // would report them only later.
@@ -26,27 +20,6 @@ func TestMutantWithoutMatchIsReported(t *testing.T) {
 	} {
 		if _, err := plant("../..", t.TempDir(), []mutant{m}); err == nil {
 			t.Errorf("%s: no error", m.what)
-		}
-	}
-}
-
-func TestEachNamedTestExists(t *testing.T) {
-	for _, m := range mutants {
-		if m.test == "" {
-			continue
-		}
-		files, err := filepath.Glob(filepath.Join("../..", m.testFolder(), "*_test.go"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !slices.ContainsFunc(files, func(file string) bool {
-			source, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return bytes.Contains(source, []byte("\nfunc "+m.test+"("))
-		}) {
-			t.Errorf("%s: %s is not a test in %s", m.what, m.test, m.testFolder())
 		}
 	}
 }

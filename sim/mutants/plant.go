@@ -49,17 +49,15 @@ func plant(root, dir string, mutants []mutant) (overlay string, err error) {
 	}
 	files := make(map[string][]byte)
 	for i, m := range mutants {
-		for _, e := range append([]edit{{m.file, m.old, m.new}}, m.also...) {
-			original, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(e.file)))
-			if err != nil {
-				return "", err
-			}
-			if files[e.file] == nil {
-				files[e.file] = packageClause.ReplaceAll(original, []byte("$0\n\nimport \"serf/swim/planted\"\n"))
-			}
-			if files[e.file], err = e.plant(original, files[e.file], i+1); err != nil {
-				return "", fmt.Errorf("%s: %s: %w", m.what, e.file, err)
-			}
+		original, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(m.file)))
+		if err != nil {
+			return "", err
+		}
+		if files[m.file] == nil {
+			files[m.file] = packageClause.ReplaceAll(original, []byte("$0\n\nimport \"serf/swim/planted\"\n"))
+		}
+		if files[m.file], err = m.plant(original, files[m.file], i+1); err != nil {
+			return "", fmt.Errorf("%s: %s: %w", m.what, m.file, err)
 		}
 	}
 	for name, text := range files {
@@ -75,19 +73,19 @@ func plant(root, dir string, mutants []mutant) (overlay string, err error) {
 	return overlay, os.WriteFile(overlay, text, 0o600)
 }
 
-// plant adds the edit to text, which may already have others. number selects it.
-func (e *edit) plant(original, text []byte, number int) ([]byte, error) {
-	if n := bytes.Count(original, []byte(e.old)); n != 1 {
-		return nil, fmt.Errorf("there are %d places like %q, not 1: the code has changed, change the mutant", n, e.old)
+// plant adds the bug to text, which may already have others. number selects it.
+func (m *mutant) plant(original, text []byte, number int) ([]byte, error) {
+	if n := bytes.Count(original, []byte(m.old)); n != 1 {
+		return nil, fmt.Errorf("there are %d places like %q, not 1: the code has changed, change the mutant", n, m.old)
 	}
-	head, body, results, err := function(original, bytes.Index(original, []byte(e.old)))
+	head, body, results, err := function(original, bytes.Index(original, []byte(m.old)))
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.Contains(body, []byte(e.old)) {
-		return nil, fmt.Errorf("%q is not in one function", e.old)
+	if !bytes.Contains(body, []byte(m.old)) {
+		return nil, fmt.Errorf("%q is not in one function", m.old)
 	}
-	changed := bytes.Replace(body, []byte(e.old), []byte(e.new), 1)
+	changed := bytes.Replace(body, []byte(m.old), []byte(m.new), 1)
 	if !results {
 		changed = append(changed, "\nreturn\n"...)
 	}
