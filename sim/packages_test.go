@@ -25,215 +25,60 @@ const (
 	pure       // deterministic: no goroutines, clocks or I/O
 )
 
-// packages has a row for each package of this module: its kind, and the packages of this module
-// that it may import outside its tests. A name that ends in /... includes all packages below it.
-var packages = map[string]struct {
-	kind    kind
-	imports string
-}{
-	"broadcast":    {pure, ""},
-	"swim":         {pure, "broadcast swim/..."},
-	"swim/msgpack": {pure, ""},
-	"swim/paged":   {pure, ""},
+// kinds has the packages that are not plain. A name that ends in /... includes all packages below
+// it.
+var kinds = map[kind]string{
+	pure: `broadcast swim/... eventbus/... membership/... transport/envelope agent/internal/release/...
+		agent/internal/serverlist agent/internal/servicetag agent/internal/updates`,
+	timed: `transport agent agent/internal/advertise agent/internal/app agent/internal/health
+		agent/internal/inspect agent/internal/joiner agent/internal/keystore agent/internal/link
+		agent/internal/logtext agent/internal/netaddr agent/internal/nss agent/internal/runlink
+		agent/internal/systimer agent/internal/views`,
+}
 
-	"swim/internal/effect": {pure, "broadcast swim/internal/table swim/internal/wire"},
-	"swim/internal/env":    {pure, "swim/internal/effect swim/internal/table swim/internal/timer"},
-	"swim/internal/gossip": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/peers
-		swim/internal/table swim/internal/timer swim/internal/wire`},
-	"swim/internal/judge": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/gossip
-		swim/internal/lifeguard swim/internal/local swim/internal/peers swim/internal/ping
-		swim/internal/schedule swim/internal/table swim/internal/timer swim/internal/wire`},
-	"swim/internal/lifeguard": {pure, ""},
-	"swim/internal/local": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/gossip
-		swim/internal/lifeguard swim/internal/peers swim/internal/table swim/internal/wire`},
-	"swim/internal/parttest": {pure, `broadcast swim/internal/effect swim/internal/env swim/internal/gossip
-		swim/internal/judge swim/internal/lifeguard swim/internal/local swim/internal/peers swim/internal/ping
-		swim/internal/schedule swim/internal/stream swim/internal/table swim/internal/timer swim/internal/wire`},
-	"swim/internal/peers": {pure, "swim/internal/table swim/internal/timer"},
-	"swim/internal/ping": {pure, `swim/internal/effect swim/internal/env swim/internal/gossip
-		swim/internal/peers swim/internal/schedule swim/internal/stream swim/internal/table swim/internal/timer
-		swim/internal/wire swim/msgpack`},
-	"swim/internal/probe": {pure, `swim/internal/effect swim/internal/env swim/internal/gossip
-		swim/internal/judge swim/internal/lifeguard swim/internal/peers swim/internal/ping
-		swim/internal/schedule swim/internal/table swim/internal/timer swim/internal/wire`},
-	"swim/internal/pushpull": {pure, `swim/internal/effect swim/internal/env swim/internal/judge
-		swim/internal/peers swim/internal/ping swim/internal/schedule swim/internal/stream swim/internal/table
-		swim/internal/wire`},
-	"swim/internal/schedule": {pure, "swim/internal/env swim/internal/table swim/internal/timer"},
-	"swim/internal/stream":   {pure, "swim/internal/effect swim/internal/env swim/internal/wire"},
-	"swim/internal/table":    {pure, "broadcast swim/paged"},
-	"swim/internal/timer":    {pure, ""},
-	"swim/internal/wire":     {pure, "swim/internal/table swim/msgpack"},
+// A layer is a group of packages. Outside their tests, they may import each other and the packages
+// of the layers in imports.
+type layer struct{ name, packages, imports string }
 
-	"eventbus":              {pure, "broadcast membership/lamport swim/msgpack"},
-	"membership":            {pure, "broadcast eventbus membership/... swim/..."},
-	"membership/coordinate": {pure, "swim/msgpack"},
-	"membership/lamport":    {pure, ""},
-	"membership/snapshot":   {pure, "eventbus membership/lamport"},
+// layers is ordered from the bottom up. A package belongs to the first layer that includes it.
+var layers = []layer{
+	{"libraries", "broadcast swim/msgpack swim/paged membership/lamport agent/typo", ""},
+	{"swim", "swim/...", "libraries"},
+	{"eventbus", "eventbus/...", "libraries"},
+	{"transport", "transport/...", "libraries"},
+	{"membership", "membership/...", "libraries swim eventbus"},
+	{"agent", "agent/...", "libraries swim eventbus transport membership"},
+	{"sim", "sim/...", "libraries swim eventbus transport membership"},
+	{"terminal", "cmd/internal/...", ""},
+	{"tools", "cmd/serfsim cmd/serf/demo", "libraries swim eventbus transport membership agent sim terminal"},
+	{"serf", "cmd/serf/...", "libraries eventbus transport membership agent terminal"},
+}
 
-	"membership/internal/wire":   {pure, "eventbus swim/msgpack"},
-	"membership/internal/effect": {pure, "eventbus membership/snapshot swim swim/msgpack"},
-	"membership/internal/env":    {pure, "eventbus membership/internal/effect membership/internal/wire membership/snapshot swim"},
-	"membership/internal/roster": {pure, `broadcast eventbus membership/internal/env membership/internal/wire
-		membership/lamport swim swim/msgpack swim/paged`},
-	"membership/internal/spread": {pure, "broadcast membership/internal/effect membership/internal/env swim"},
-	"membership/internal/persist": {pure, `eventbus membership/internal/effect membership/internal/env
-		membership/lamport membership/snapshot`},
-	"membership/internal/command": {pure, "broadcast membership/internal/effect membership/internal/env swim"},
-	"membership/internal/keyring": {pure, "eventbus membership/internal/effect"},
-	"membership/internal/delivery": {pure, `eventbus membership/internal/effect membership/internal/env
-		membership/internal/persist membership/internal/spread membership/internal/wire membership/lamport
-		membership/snapshot`},
-	"membership/internal/reconnect": {pure, `eventbus membership/internal/effect membership/internal/env
-		membership/internal/persist membership/internal/roster membership/internal/spread membership/snapshot
-		swim`},
-	"membership/internal/join": {pure, `membership/internal/delivery membership/internal/effect
-		membership/internal/env membership/internal/roster membership/snapshot swim`},
-	"membership/internal/leave": {pure, `broadcast eventbus membership/internal/delivery membership/internal/effect
-		membership/internal/env membership/internal/roster membership/internal/spread membership/internal/wire
-		swim`},
-	"membership/internal/parttest": {pure, `broadcast eventbus membership/internal/delivery membership/internal/effect
-		membership/internal/env membership/internal/persist membership/internal/roster membership/internal/spread
-		membership/snapshot swim`},
-	"membership/internal/query": {pure, `eventbus membership/internal/delivery membership/internal/effect
-		membership/internal/env membership/internal/keyring membership/internal/persist
-		membership/internal/roster membership/internal/spread membership/lamport membership/snapshot swim`},
-	"membership/internal/repair": {pure, `broadcast eventbus membership/internal/delivery
-		membership/internal/effect membership/internal/env membership/internal/persist
-		membership/internal/roster membership/internal/wire membership/lamport membership/snapshot swim`},
+// includes reports whether a list of packages, as in kinds and layers, has the one in folder.
+func includes(list, folder string) bool {
+	return slices.ContainsFunc(strings.Fields(list), func(entry string) bool {
+		root, isTree := strings.CutSuffix(entry, "/...")
+		return folder == root || (isTree && strings.HasPrefix(folder, root+"/"))
+	})
+}
 
-	"transport/sockerr":  {plain, ""},
-	"transport":          {timed, "transport/sockerr"},
-	"transport/envelope": {pure, "swim/msgpack"},
-	"transport/memnet":   {plain, "transport"},
+func kindOf(folder string) kind {
+	for _, k := range []kind{pure, timed} {
+		if includes(kinds[k], folder) {
+			return k
+		}
+	}
+	return plain
+}
 
-	"agent": {timed, `agent/file agent/internal/diag
-		agent/internal/advertise agent/internal/inspect agent/internal/keystore agent/internal/link
-		agent/internal/force agent/internal/runlink agent/internal/snapfile
-		agent/internal/app agent/internal/joiner agent/internal/nss
-		agent/internal/health agent/internal/logtext agent/internal/netaddr agent/internal/views
-		agent/internal/systimer agent/internal/updates agent/journal eventbus
-		transport/sockerr membership/... swim transport transport/envelope`},
-
-	"agent/internal/advertise": {timed, `agent/internal/addrwatch agent/internal/health agent/internal/netaddr
-		agent/internal/views agent/journal eventbus swim transport`},
-	"agent/internal/inspect": {timed, `agent/internal/diag agent/internal/health agent/internal/keystore
-		agent/internal/link agent/internal/snapfile agent/internal/views swim transport/envelope`},
-	"agent/internal/keystore": {timed, `agent/file agent/internal/logtext agent/internal/views agent/journal eventbus
-		membership transport/envelope`},
-	"agent/internal/link": {timed, `agent/internal/diag agent/internal/health agent/internal/keystore
-		agent/internal/logtext agent/internal/netaddr agent/internal/views agent/journal eventbus membership swim
-		transport transport/envelope`},
-	"agent/internal/runlink": {timed, "agent/internal/link agent/internal/release agent/internal/views agent/journal eventbus swim"},
-
-	"agent/internal/app": {timed, `agent/internal/logtext agent/internal/netaddr agent/internal/updates agent/journal
-		eventbus membership swim`},
-	"agent/internal/joiner": {timed, `agent/internal/addrlist agent/internal/diag agent/internal/logtext
-		agent/internal/netaddr agent/internal/views agent/journal eventbus membership swim transport transport/envelope
-		transport/sockerr`},
-	"agent/internal/nss": {timed, "agent/file"},
-	"agent/internal/health": {timed, `agent/internal/diag agent/internal/netaddr agent/internal/views agent/journal
-		agent/internal/servicetag eventbus membership swim`},
-	"agent/internal/logtext": {timed, "agent/file agent/internal/netaddr agent/journal eventbus membership swim transport/envelope"},
-	"agent/internal/netaddr": {timed, ""},
-	"agent/internal/views":   {timed, "eventbus membership"},
-
-	"agent/agenttest": {plain, "agent transport/memnet"},
-	"agent/auth":      {plain, "agent/file"},
-	"agent/check": {plain, `agent agent/internal/idledrain agent/internal/procgroup agent/internal/release
-		agent/internal/runlink agent/internal/servicetag agent/journal membership`},
-	"agent/config": {plain, `agent agent/auth agent/check agent/file agent/handler agent/internal/addrlist agent/internal/idledrain
-		agent/internal/servicetag agent/internal/sshsig agent/journal agent/telemetry agent/typo transport/sockerr
-		eventbus membership transport transport/envelope`},
-	"agent/discover": {plain, "agent/journal eventbus membership"},
-	"agent/dns":      {plain, "agent agent/internal/control agent/internal/servicetag agent/journal eventbus membership"},
-	"agent/doctor": {plain, `agent agent/file agent/internal/diag agent/journal eventbus transport/sockerr
-		agent/internal/servicetag membership swim transport transport/envelope`},
-	"agent/file": {plain, ""},
-	"agent/handler": {plain, `agent agent/internal/procgroup agent/internal/runlink agent/internal/views
-		agent/journal eventbus agent/internal/reaper`},
-	"agent/httpapi": {plain, `agent agent/auth agent/doctor agent/handler agent/internal/control agent/journal
-		agent/internal/servicetag agent/rpc agent/typo eventbus membership membership/coordinate transport/envelope`},
-	"agent/internal/addrlist":          {plain, "agent/file agent/internal/procgroup agent/journal"},
-	"agent/internal/addrwatch":         {plain, ""},
-	"agent/internal/control":           {plain, "agent agent/auth agent/internal/runlink agent/journal eventbus membership"},
-	"agent/internal/diag":              {plain, "agent/journal eventbus membership transport/sockerr swim/... transport transport/envelope"},
-	"agent/internal/force":             {plain, ""},
-	"agent/internal/idledrain":         {plain, "agent/internal/servicetag agent/journal"},
-	"agent/internal/procgroup":         {plain, "agent/internal/reaper"},
-	"agent/internal/reaper":            {plain, ""},
-	"agent/internal/release":           {pure, ""},
-	"agent/internal/serverlist":        {pure, "agent/internal/servicetag"},
-	"agent/internal/servicetag":        {pure, ""},
-	"agent/internal/snapfile":          {plain, "agent/file agent/journal membership/snapshot"},
-	"agent/internal/sshsig":            {plain, "agent/file"},
-	"agent/internal/sshsig/sshsigtest": {plain, ""},
-	"agent/internal/systimer":          {timed, ""},
-	"agent/internal/updates":           {pure, "eventbus"},
-	"agent/journal":                    {plain, ""},
-	"agent/render": {plain, `agent agent/check agent/file agent/internal/procgroup agent/internal/reaper
-		agent/internal/serverlist agent/journal agent/rpc`},
-	"agent/rpc": {plain, `agent agent/auth agent/doctor agent/file agent/internal/control agent/internal/force
-		agent/journal eventbus transport/sockerr membership/coordinate swim/msgpack`},
-	"agent/run": {plain, `agent agent/check agent/handler agent/internal/diag agent/internal/runlink
-		agent/file agent/internal/release agent/internal/servicetag agent/internal/sshsig agent/journal
-		eventbus membership swim/msgpack`},
-	"agent/telemetry": {plain, "agent agent/journal"},
-	"agent/typo":      {plain, ""},
-
-	"cmd/internal/blocking":      {plain, ""},
-	"cmd/serf":                   {plain, "agent/... cmd/internal/blocking cmd/serf/internal/... eventbus transport/sockerr membership/..."},
-	"cmd/serf/demo":              {plain, "transport/sockerr sim/real/process"},
-	"cmd/serf/dist":              {plain, ""},
-	"cmd/serf/dist/release":      {plain, ""},
-	"cmd/serf/internal/agentcmd": {plain, "agent/... cmd/serf/internal/display cmd/serf/internal/secret eventbus transport transport/envelope transport/sockerr membership/..."},
-	"cmd/serf/internal/display":  {plain, "agent/rpc"},
-	"cmd/serf/internal/secret":   {plain, "agent/file"},
-	"cmd/serf/internal/sshkey":   {plain, "agent/file agent/journal"},
-	"cmd/serf/internal/watch":    {plain, "agent agent/config agent/journal agent/rpc cmd/internal/blocking cmd/serf/internal/display"},
-	"cmd/serfsim": {plain, `agent/config agent/journal eventbus membership sim sim/chart sim/experiment swim
-		cmd/internal/blocking transport/envelope`},
-
-	"sim":                  {plain, "broadcast eventbus membership/... sim/internal/checker swim/... transport/envelope"},
-	"sim/internal/checker": {plain, "eventbus membership membership/lamport swim"},
-	"sim/chart":            {plain, ""},
-	"sim/experiment":       {plain, "eventbus membership sim sim/chart sim/experiment/internal/... swim"},
-
-	"sim/experiment/internal/harness": {plain, "eventbus membership sim"},
-	"sim/experiment/internal/report":  {plain, "sim/chart"},
-	"sim/experiment/internal/setting": {plain, "membership"},
-	"sim/experiment/internal/study": {plain, `eventbus membership sim sim/chart sim/experiment/internal/harness
-		sim/experiment/internal/report sim/experiment/internal/setting swim`},
-	"sim/experiment/internal/sweep": {plain, `agent/typo sim/chart sim/experiment/internal/report
-		sim/experiment/internal/setting sim/experiment/internal/study`},
-
-	"sim/mutants":          {plain, ""},
-	"sim/mutants/sample":   {plain, ""},
-	"sim/proof/conditions": {plain, ""},
-	"sim/proof/cross":      {plain, ""},
-	"sim/proof/deprecated": {plain, ""},
-	"sim/real":             {plain, ""},
-	"sim/real/calibrate":   {plain, ""},
-	"sim/real/compat":      {plain, ""},
-	"sim/real/conform":     {plain, ""},
-	"sim/real/doctor":      {plain, ""},
-	"sim/real/examples":    {plain, ""},
-	"sim/real/http":        {plain, ""},
-	"sim/real/interop":     {plain, ""},
-	"sim/real/keys":        {plain, ""},
-	"sim/real/lab":         {plain, ""},
-	"sim/real/platforms":   {plain, ""},
-	"sim/real/process":     {plain, ""},
-	"sim/real/recipes":     {plain, ""},
-	"sim/real/render":      {plain, ""},
-	"sim/real/run":         {plain, ""},
-	"sim/real/sidebyside":  {plain, ""},
-	"sim/real/soak":        {plain, ""},
-	"sim/testutil":         {plain, "sim/real/process"},
-	"sim/transcript":       {plain, "swim"},
-
-	"sim/testutil/membertest": {plain, "broadcast eventbus sim/testutil swim"},
-	"sim/testutil/openapi":    {plain, ""},
+// layerOf returns the layer of a package, or the zero value if it has none.
+func layerOf(folder string) layer {
+	for _, l := range layers {
+		if includes(l.packages, folder) {
+			return l
+		}
+	}
+	return layer{}
 }
 
 // sources are the files of the module without its tests, for all systems and build tags.
@@ -268,8 +113,8 @@ func readSources(t *testing.T, root string) sources {
 }
 
 // foldersOf returns the packages that are at least of kind k.
-func foldersOf(k kind) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(packages)), func(p string) bool { return packages[p].kind < k })
+func (s sources) foldersOf(k kind) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.files)), func(folder string) bool { return kindOf(folder) < k })
 }
 
 func TestPackagesFollowTheirRules(t *testing.T) {
@@ -278,7 +123,7 @@ func TestPackagesFollowTheirRules(t *testing.T) {
 		"Listed": unlisted, "Imports": forbiddenImports, "WallClock": usesOfWallClock,
 		"Methods": largeTypes, "Files": largeFolders, "JoinTimeouts": differentJoinTimeouts,
 		"ServiceTags": spelledServiceTags,
-		"Pure":        func(t *testing.T, s sources) []string { return impurities(t, s, foldersOf(pure)) },
+		"Pure":        func(t *testing.T, s sources) []string { return impurities(t, s, s.foldersOf(pure)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, finding := range check(t, s) {
@@ -288,16 +133,22 @@ func TestPackagesFollowTheirRules(t *testing.T) {
 	}
 }
 
-// unlisted reports packages without a row, and rows without a package.
+// unlisted reports packages without a layer, and names without a package. A package that was
+// renamed would otherwise lose its rules.
 func unlisted(_ *testing.T, s sources) (found []string) {
-	for folder := range s.files {
-		if _, ok := packages[folder]; !ok {
-			found = append(found, folder+" is not listed: add it to packages in sim/packages_test.go")
+	folders := slices.Collect(maps.Keys(s.files))
+	for _, folder := range folders {
+		if layerOf(folder).name == "" {
+			found = append(found, folder+" is not listed: add it to layers in sim/packages_test.go")
 		}
 	}
-	for folder := range packages {
-		if s.files[folder] == nil {
-			found = append(found, folder+" does not exist: remove it from packages")
+	names := strings.Fields(kinds[pure] + " " + kinds[timed])
+	for _, l := range layers {
+		names = append(names, strings.Fields(l.packages)...)
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(folders, func(folder string) bool { return includes(name, folder) }) {
+			found = append(found, name+" does not exist: correct it in sim/packages_test.go")
 		}
 	}
 	return found
@@ -307,8 +158,9 @@ func forbiddenImports(_ *testing.T, s sources) (found []string) {
 	for from, files := range s.files {
 		for _, f := range files {
 			for _, spec := range f.Imports {
-				if to, own := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), "serf/"); own && !allowed(from, to) {
-					found = append(found, s.fset.Position(spec.Pos()).String()+": "+from+" must not import "+to)
+				to, isOwn := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), "serf/")
+				if reason := whyForbidden(from, to); isOwn && reason != "" {
+					found = append(found, fmt.Sprintf("%s: %s must not import %s: %s", s.fset.Position(spec.Pos()), from, to, reason))
 				}
 			}
 		}
@@ -316,12 +168,16 @@ func forbiddenImports(_ *testing.T, s sources) (found []string) {
 	return found
 }
 
-// allowed reports whether package from may import package to. Both are folders of this module.
-func allowed(from, to string) bool {
-	return slices.ContainsFunc(strings.Fields(packages[from].imports), func(entry string) bool {
-		root, tree := strings.CutSuffix(entry, "/...")
-		return to == root || (tree && strings.HasPrefix(to, root+"/"))
-	})
+// whyForbidden returns why package from must not import package to, or "" if it may.
+func whyForbidden(from, to string) string {
+	upper, lower := layerOf(from), layerOf(to)
+	if upper != lower && !slices.Contains(strings.Fields(upper.imports), lower.name) {
+		return fmt.Sprintf("the layer %q does not build on %q", upper.name, lower.name)
+	}
+	if kindOf(from) == pure && kindOf(to) != pure {
+		return "a pure package imports only pure ones"
+	}
+	return ""
 }
 
 // spelledServiceTags reports the prefixes of a service's tags in the product, outside their
@@ -427,41 +283,25 @@ func largeFolders(_ *testing.T, s sources) (found []string) {
 	return found
 }
 
-func TestAllowedImportsHaveNoCycle(t *testing.T) {
-	done := make(map[string]bool)
-	var visit func(from string, path []string)
-	visit = func(from string, path []string) {
-		if slices.Contains(path, from) {
-			t.Fatalf("import cycle: %s", strings.Join(append(path, from), " -> "))
-		}
-		for to := range packages {
-			if to != from && !done[to] && allowed(from, to) {
-				visit(to, append(path, from))
+func TestLayersImportOnlyLowerOnes(t *testing.T) {
+	var lower []string
+	for _, l := range layers {
+		for name := range strings.FieldsSeq(l.imports) {
+			if !slices.Contains(lower, name) {
+				t.Errorf("the layer %s may import %s, which is not below it", l.name, name)
 			}
 		}
-		done[from] = true
-	}
-	for from := range packages {
-		visit(from, nil)
-	}
-}
-
-// Purity would mean little if a pure package could call an impure one.
-func TestPurePackagesImportOnlyPureOnes(t *testing.T) {
-	for _, from := range foldersOf(pure) {
-		for to, rule := range packages {
-			if rule.kind != pure && allowed(from, to) {
-				t.Errorf("%s is pure and may import %s, which is not", from, to)
-			}
-		}
+		lower = append(lower, l.name)
 	}
 }
 
 func TestEachBrokenRuleOfAPackageIsFound(t *testing.T) {
 	root := t.TempDir()
 	files := map[string]string{
-		"a/new/p.go":     `package p; const down = "down_"`,
-		"transport/p.go": `package p; import "serf/swim"; var _ = now.UnixNano()`,
+		"a/new/p.go":                   `package p; const down = "down_"`,
+		"transport/p.go":               `package p; import "serf/swim"; var _ = now.UnixNano()`,
+		"membership/internal/new/p.go": `package p; import ("serf/agent/typo"; "serf/transport/envelope"; "serf/swim")`,
+		"cmd/serf/p.go":                `package p; import "serf/sim"`,
 		"swim/p.go": `package p
 import ("os"; "time"; "math/rand/v2"; "maps"; "slices"; "serf/swim/internal/peers"; "serf/swim/internal/env")
 func f(m map[int]int, c chan int) {
@@ -501,6 +341,7 @@ func g(o *peers.Observations, e *env.Env) {
 	got := strings.Join(found, "\n")
 	for _, want := range []string{
 		"a/new is not listed", "agent does not exist", "transport must not import swim", "transport/p.go: now.UnixNano: new use",
+		"new must not import agent/typo: a pure package", "new must not import transport/envelope", "cmd/serf must not import sim",
 		"p.go:2:9: imports os", "p.go:5:6: uses time.Now", "p.go:6:6: uses math/rand/v2.IntN", "p.go:7:2: starts a goroutine",
 		"p.go:8:2: selects", "p.go:3:25: uses a channel type", "p.go:9:2: ranges over a map",
 		"uses maps.Keys", "uses math/rand/v2.NormFloat64", "writes o.Absence", "writes e.Stats:",
@@ -510,9 +351,9 @@ func g(o *peers.Observations, e *env.Env) {
 			t.Errorf("finding missing: want %q in\n%s", want, got)
 		}
 	}
-	// Ranges over a map that are marked or sorted, a counter, and a type and a folder that are
-	// exactly at their limits.
-	for _, allowed := range []string{"p.go:10", "p.go:13", "Stats.Probes", "Full has", "membership has"} {
+	// Ranges over a map that are marked or sorted, a counter, a type and a folder that are
+	// exactly at their limits, and an import of a lower layer.
+	for _, allowed := range []string{"p.go:10", "p.go:13", "Stats.Probes", "Full has", "membership has", "new must not import swim"} {
 		if strings.Contains(got, allowed) {
 			t.Errorf("%q was reported:\n%s", allowed, got)
 		}
