@@ -45,7 +45,7 @@ func capturedAddr(i int) netip.AddrPort {
 // with the same bytes.
 func TestCapturedQueryGetsReferenceReplies(t *testing.T) {
 	var vs []struct{ Description, Message, From, To, Hex string }
-	testutil.ReadVectors(t, "capture_query_relay.json", &vs)
+	testutil.ReadVectorsOf(t, "../eventbus", "capture_query_relay.json", &vs)
 	find := func(from, message string, to netip.AddrPort, i int) []byte {
 		t.Helper()
 		for _, v := range vs {

@@ -15,7 +15,7 @@ import (
 
 func TestEmptyAndUnknownMessagesAreCounted(t *testing.T) {
 	var vs []membertest.MessageVector
-	testutil.ReadVectors(t, "malformed.json", &vs)
+	testutil.ReadVectorsOf(t, "../eventbus", "malformed.json", &vs)
 	vs = slices.DeleteFunc(vs, func(v membertest.MessageVector) bool { return v.Hex != nil && v.Outcome != "unknown-type" })
 	for _, v := range vs {
 		checkIgnored(t, v)

@@ -16,7 +16,7 @@ import (
 func FuzzHostilePeer(f *testing.F) {
 	for _, file := range []string{"messages.json", "malformed.json"} {
 		var vs []membertest.MessageVector
-		testutil.ReadVectors(f, file, &vs)
+		testutil.ReadVectorsOf(f, "../eventbus", file, &vs)
 		for _, v := range vs {
 			if v.Hex != nil && v.TypeByte <= byte(wire.TypePushPull) {
 				f.Add(membertest.Unhex(f, *v.Hex), membertest.Unhex(f, *v.Hex), v.TypeByte == 2)

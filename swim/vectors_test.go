@@ -309,7 +309,7 @@ func TestFormulaVectors(t *testing.T) {
 			Remaining int64 `json:"remaining_ns"`
 		} `json:"remaining_suspicion"`
 	}
-	testutil.ReadVectors(t, "formulas.json", &v)
+	testutil.ReadVectorsOf(t, "../transport/envelope", "formulas.json", &v)
 	for _, c := range v.Suspicion {
 		got := lifeguard.MinTimeout(c.Mult, c.N, time.Duration(c.IntervalMS)*time.Millisecond)
 		want(t, fmt.Sprintf("suspicion timeout %+v", c), int64(got), c.Timeout)

@@ -22,7 +22,7 @@ import (
 // TestVectors replays the agent's side of recorded sessions with HashiCorp Serf. Commands must send
 // and print the same, and exit with the same status.
 func TestVectors(t *testing.T) {
-	paths, err := filepath.Glob("testdata/vectors/*.json")
+	paths, err := filepath.Glob("../../agent/rpc/testdata/vectors/cli-*.json")
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no vectors: %v", err)
 	}

@@ -15,7 +15,13 @@ import (
 // Numbers in an interface value become json.Number and keep all digits.
 func ReadVectors(t testing.TB, file string, to any) {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join("testdata", "vectors", file))
+	ReadVectorsOf(t, ".", file, to)
+}
+
+// ReadVectorsOf is ReadVectors for a file of the package in the folder dir.
+func ReadVectorsOf(t testing.TB, dir, file string, to any) {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join(dir, "testdata", "vectors", file))
 	if err != nil {
 		t.Fatal(err)
 	}

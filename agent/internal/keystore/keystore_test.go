@@ -87,7 +87,7 @@ func TestKeyringFileVectors(t *testing.T) {
 			File *string
 		}
 	}
-	testutil.ReadVectors(t, "keyring.json", &vs)
+	testutil.ReadVectorsOf(t, "../../../membership/internal/keyring", "keyring.json", &vs)
 	ran := 0
 	for _, v := range vs {
 		for i, s := range v.Steps {

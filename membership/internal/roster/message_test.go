@@ -186,7 +186,7 @@ func wantedState(t *testing.T, decoded []byte) PushPull {
 
 func TestMessageVectors(t *testing.T) {
 	var vs []membertest.MessageVector
-	testutil.ReadVectors(t, vectors+"messages.json", &vs)
+	testutil.ReadVectorsOf(t, "../../../eventbus", "messages.json", &vs)
 	seen := map[string]int{}
 	for _, v := range vs {
 		if v.TypeByte > byte(wire.TypePushPull) {
@@ -214,7 +214,7 @@ func TestMessageVectors(t *testing.T) {
 
 func TestMalformedVectors(t *testing.T) {
 	var vs []membertest.MessageVector
-	testutil.ReadVectors(t, vectors+"malformed.json", &vs)
+	testutil.ReadVectorsOf(t, "../../../eventbus", "malformed.json", &vs)
 	ran, ignored := 0, 0
 	for _, v := range vs {
 		if v.Hex == nil || v.Outcome == "unknown-type" {
@@ -309,7 +309,7 @@ func TestStateWithTooManyElementsIsRejected(t *testing.T) {
 func FuzzDecodeMessage(f *testing.F) {
 	for _, file := range []string{"messages.json", "malformed.json"} {
 		var vs []membertest.MessageVector
-		testutil.ReadVectors(f, vectors+file, &vs)
+		testutil.ReadVectorsOf(f, "../../../eventbus", file, &vs)
 		for _, v := range vs {
 			if v.Hex != nil {
 				b, err := hex.DecodeString(*v.Hex)
