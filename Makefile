@@ -41,8 +41,9 @@ help-dev: ## list all targets
 	@echo 'Parts of these, measurements and longer runs:'; $(call describe,$(OTHER_TARGETS))
 
 # The other tags leave out unused parts of the command line library and of net/http.
+BUILD_TAGS := $(TAGS),urfave_cli_no_docs,urfave_cli_no_suggest,nethttpomithttp2
 build: ## build bin/serf
-	$(GO) build -tags $(TAGS),urfave_cli_no_docs,urfave_cli_no_suggest,nethttpomithttp2 -ldflags '$(LDFLAGS)' -o $(PROGRAM) ./cmd/serf
+	$(GO) build -tags $(BUILD_TAGS) -ldflags '$(LDFLAGS)' -o $(PROGRAM) ./cmd/serf
 
 # The program that is built, installed or packed. For other platforms it is bin/OS_ARCHITECTURE/serf.
 PROGRAM := bin/serf
@@ -109,15 +110,33 @@ check-release: oci ## test images, archives, the module and the examples (root)
 test: vet ## run the fast tests, with invariant checks compiled in
 	$(TEST) -tags $(TAGS),invariants -short -p 4 -timeout 10m ./...
 
-# The packages with the build tag real, except those that check-deb and check-release test.
-REAL_PACKAGES = $(shell grep -rlE --include='*_test.go' '^//go:build (.* )?real( |$$)' . | xargs -n 1 dirname | sort -u | grep -v $(DIST))
-test-real: export REQUIRE_TEST_TOOLS = 1
+# The parts of test-real. Each runs alone, because the tests measure real agents.
+REAL_PARTS := check-deb check-release check-recipes check-packages check-suites check-theirs
+test-real $(REAL_PARTS): export REQUIRE_TEST_TOOLS = 1
 test-real: ## run the tests with real programs: Debian's serf, systemd, nginx, Wine and others (root)
 	@test "$$(id -u)" = 0 || { echo 'make test-real needs root, for network namespaces and mounts' >&2; exit 1; }
 	@missing=$$(sim/real/missing); test -z "$$missing" || { echo "programs are missing; run: apt-get install $$missing" >&2; exit 1; }
-	@$(MAKE) --no-print-directory check-deb
-	@$(MAKE) --no-print-directory check-release
-	$(REAL) -short -p 1 -timeout 15m $(REAL_PACKAGES)
+	@$(MAKE) --no-print-directory -j 1 -k $(REAL_PARTS)
+
+REAL_FILES = $(shell grep -rlE --include='*_test.go' '^//go:build (.* )?real( |$$)' . | grep -v $(DIST))
+REAL_SHORT = BUILT_SERF=$(CURDIR)/bin/tested/serf $(REAL) -short -p 1 -timeout 15m
+# The program as a suite would build it for itself.
+bin/tested/serf: always
+	$(GO) build -tags $(BUILD_TAGS) -o $@ ./cmd/serf
+
+check-recipes: bin/tested/serf ## run the tutorial and the recipes of the manual as they are printed (root)
+	$(REAL_SHORT) ./sim/real/recipes
+
+# The other tests of these packages belong to "make test".
+MIXED_FILES = $(filter-out ./sim/real/%,$(REAL_FILES))
+MIXED_TESTS = $(shell sed -nE 's/^func ((Test|Fuzz|Example)[A-Za-z0-9_]*).*/\1/p' $(MIXED_FILES) | paste -s -d '|' -)
+check-packages: ## run the tests with real programs that are outside sim/real (root)
+	@$(REAL) -short -p 1 -timeout 15m -run '^($(MIXED_TESTS))$$' $(sort $(dir $(MIXED_FILES)))
+
+check-suites: bin/tested/serf ## run the suites in sim/real, except the recipes (root)
+	$(REAL_SHORT) $(filter-out ./sim/real/recipes/,$(sort $(dir $(filter ./sim/real/%,$(REAL_FILES)))))
+
+check-theirs: ## run the conformance tests against Debian's serf
 	$(CONFORM_DEBIAN)
 
 update: ## rewrite the generated files: tables and output in docs, transcripts, the list of exported names
@@ -138,22 +157,24 @@ fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression s
 # The tests that begin with testutil.Long, and their packages.
 LONG_FILES = $(shell grep -rl --include='*_test.go' 'testutil\.Long' .)
 LONG_TESTS = $(shell grep -h -B1 'testutil\.Long' $(LONG_FILES) | grep -o 'Test[A-Za-z0-9]*' | paste -s -d '|' -)
+# TIMEOUT replaces the timeouts of sim and power-cuts, for a run at low priority.
+timeout = -timeout $(or $(TIMEOUT),$(1))
 sim: ## run the random trials of 200 seeds (make sim SEED=7 for one) and the simulations that take minutes
 ifdef SEED
 	$(GO) run ./cmd/serfsim swarm -seeds $(SEED) -verbose
 else
 	$(GO) run ./cmd/serfsim swarm -seeds 1..200
-	$(TEST) -tags $(TAGS),invariants -timeout 20m -run '^($(LONG_TESTS))$$' $(sort $(dir $(LONG_FILES)))
-	$(TEST) -tags long -count=1 -timeout 8m -run 'CutForAnHour|RealKeyrings|FalseFailures|TenThousand|ThirtyChanges|LossOfAThird' ./sim ./sim/experiment/...
-	$(TEST) -count=1 -run AllShortSequences ./membership -search.link
-	$(TEST) -count=1 -run AllShortSequences ./membership -search.depth=9 -search.random=1000
-	$(TEST) -count=1 -run AllShortSequences ./membership -search.depth=9 -search.random=500 -search.link
+	$(TEST) -tags $(TAGS),invariants $(call timeout,20m) -run '^($(LONG_TESTS))$$' $(sort $(dir $(LONG_FILES)))
+	$(TEST) -tags long -count=1 $(call timeout,8m) -run 'CutForAnHour|RealKeyrings|FalseFailures|TenThousand|ThirtyChanges|LossOfAThird' ./sim ./sim/experiment/...
+	$(TEST) -count=1 $(call timeout,10m) -run AllShortSequences ./membership -search.link
+	$(TEST) -count=1 $(call timeout,10m) -run AllShortSequences ./membership -search.depth=9 -search.random=1000
+	$(TEST) -count=1 $(call timeout,10m) -run AllShortSequences ./membership -search.depth=9 -search.random=500 -search.link
 endif
 
 sim-long: ## run the simulations that take 10 minutes: long partitions, key changes and trials
 	$(TEST) -tags long -count=1 -timeout 60m -run 'Cut|Long|Thousand|RealKeyrings' ./sim ./sim/experiment/...
 
-sim-mutants: ## check that the random trials or a unit test find each planted bug
+sim-mutants: ## check that the random trials find each planted bug
 	$(GO) run ./sim/mutants
 
 mutate: ## print the mutations of a random sample that no test finds (SEED=1 COUNT=100; ONLY=expression selects)
@@ -172,9 +193,11 @@ bench: ## run the benchmarks, and compare 60 agents with 60 of Debian's serf if 
 	@$(MAKE) --no-print-directory suite SUITE=bench-side
 
 CUTS    ?= 20000
-crashes: ## test snapshots with full disks, killed writers and CUTS power cuts (root)
+crashes: power-cuts ## test snapshots with full disks, killed writers and CUTS power cuts (root)
 	$(REAL) -run Tmpfs ./agent/internal/snapfile
-	$(TEST) -count=1 -timeout 10m -run "KilledSnapshotWriter|PowerCut" ./agent/internal/snapfile -snapshot.kills=200 -snapshot.cuts=$(CUTS)
+
+power-cuts: ## test snapshots with killed writers and CUTS power cuts
+	$(TEST) -count=1 $(call timeout,10m) -run "KilledSnapshotWriter|PowerCut" ./agent/internal/snapfile -snapshot.kills=200 -snapshot.cuts=$(CUTS)
 
 # Number of scenarios that run at the same time. Those with thirty members need all processors.
 AT_ONCE ?= 1
@@ -233,9 +256,11 @@ vet: ## run go vet on all code
 	GOGC=400 $(GO) vet -tags $(ALL_TAGS) ./...
 
 STATICCHECK := $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
-lint: vet ## run go vet, gofmt and staticcheck on all code, and check conditions and the width of comments
+lint: style vet ## run go vet, gofmt and staticcheck on all code, and check conditions and the width of comments
 	GOGC=400 $(STATICCHECK) -tags $(ALL_TAGS) ./...
 	$(GO) run ./sim/proof/deprecated -tags $(ALL_TAGS)
+
+style: ## run the parts of lint that take seconds: gofmt, conditions and the width of comments
 	$(GO) run ./sim/proof/conditions .
 	@out=$$(gofmt -l .); test -z "$$out" || { echo "not formatted (run gofmt -w):"; echo "$$out"; exit 1; }
 	@sim/proof/wording

@@ -14,6 +14,10 @@ import (
 // buildTags are those of "make build".
 const buildTags = "codec.notfastpath,urfave_cli_no_docs,urfave_cli_no_suggest,nethttpomithttp2"
 
+// builtVariable is the environment variable that can name a serf which has been built with
+// buildTags from the current source. Suites then copy it, so that each need not link its own.
+const builtVariable = "BUILT_SERF"
+
 var (
 	// Ours is the path of this project's serf. Suite.Main builds it, unless the flag -ours is set.
 	Ours string
@@ -83,6 +87,9 @@ func prepareBinaries(dir string) (err error) {
 	}
 	if Ours == "" {
 		Ours = filepath.Join(dir, "serf")
+		if built := os.Getenv(builtVariable); built != "" {
+			return runQuietly("cp", built, Ours)
+		}
 		return runQuietly("go", "build", "-tags", buildTags, "-o", Ours, "serf/cmd/serf")
 	}
 	if Ours, err = exec.LookPath(Ours); err != nil {
