@@ -98,6 +98,11 @@ func (r Release) confirmStop(ctx context.Context, before siteStatus, output *rel
 	stopped := before.running(time.Now())
 	if stopped == nil {
 		output.note("No server has reported a release in progress")
+		// Servers may still have the version of a command that has just ended.
+		outlook := r.askBriefly(ctx).overview(time.Now()).Outlook
+		for _, version := range slices.Sorted(maps.Keys(outlook)) {
+			output.note(outlook[version])
+		}
 		return ""
 	}
 	what := fmt.Sprintf("the release of %s by %s", stopped.Version, stopped.Signer)

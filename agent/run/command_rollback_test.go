@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -90,6 +91,17 @@ func TestOverviewSaysWhenALeaseEnds(t *testing.T) {
 		s.Pass(20 * time.Second)
 		wantValue(s.t, "the outlook", s.overview().Outlook,
 			map[string]string{"v3": "v3 is not committed: in 40 s, n0 will begin to return to v2, one server at a time."})
+		stop := s.release("")
+		stop.StopScripts = true
+		stop.run(s.t.Context())
+		wantValue(s.t, "the stop names the lease", strings.HasPrefix(stop.notes[len(stop.notes)-1], "v3 is not committed: in "), true)
+	})
+}
+
+func TestOverviewNamesTheVersionThatHasNotStarted(t *testing.T) {
+	inRollbackSite(t, func(s *releaseSite) {
+		s.release("bad").run(s.t.Context())
+		wantValue(s.t, "FailedVersion", s.overview().Servers[0].FailedVersion, "bad")
 	})
 }
 

@@ -29,8 +29,8 @@ type ReleaseStatus struct {
 	RecordError string
 	// FileError is why release_file was ignored, or cannot be written.
 	FileError string
-	// FailedVersion is the version of its last failed install, until that succeeds there or is
-	// committed.
+	// FailedVersion is the version whose check has failed in its last failed install. It is empty
+	// once that version has succeeded there, or is committed.
 	FailedVersion string
 }
 
@@ -39,7 +39,10 @@ func newReleaseStatus(member, service string, status release.Status, record *rel
 	s := ReleaseStatus{
 		Member: member, Service: service, Version: status.Version, State: string(status.Health), Behind: status.Behind,
 		Error:       cmp.Or(status.RecordError, status.StoreError, status.LastError, status.Problem),
-		RecordError: status.RecordError, FileError: status.StoreError, FailedVersion: status.FailedVersion,
+		RecordError: status.RecordError, FileError: status.StoreError,
+	}
+	if status.FailedCheck {
+		s.FailedVersion = status.FailedVersion
 	}
 	if record != nil {
 		s.Wanted, s.Signer, s.Stamp, s.Released = record.Version, record.Signer, record.Stamp.Millis, time.UnixMilli(record.Released)
