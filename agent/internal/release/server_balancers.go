@@ -62,7 +62,9 @@ func (s *Server) SetBalancers(names []string) { s.balancers = names }
 // back from a bad version must work when nothing else does, and a server that is down has no
 // requests to lose.
 func (s *Server) needsBalancers() bool {
-	isOut := s.job.wasDown || s.state.Held || s.host.Check.failsSince(time.Time{})
+	// After the turn, a failed check may be a hiccup of a server that still gets requests.
+	isDown := s.job.phase == asking && s.host.Check.failsSince(time.Time{})
+	isOut := s.job.wasDown || s.state.Held || isDown
 	return len(s.balancers) > 0 && !isOut && !s.goesBack()
 }
 

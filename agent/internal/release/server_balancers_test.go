@@ -55,6 +55,21 @@ func TestWithdrawnConfirmationRestartsTheDrain(t *testing.T) {
 	b.wantScriptAfter(releaseOf(2).Drain)
 }
 
+func TestFailedCheckDoesNotEndTheWaitOfADrain(t *testing.T) {
+	b := newBalancedBench(t, installedState(1))
+	b.startDrain(releaseOf(2))
+	b.peers["lb2"] = refusedDrain
+	b.run(10 * sec)
+	b.isBroken = true
+	b.until(func() bool { return b.host.Check.Down })
+	b.run(2 * sec)
+	b.isBroken = false
+	b.run(10 * sec)
+	want(t, "scripts", len(b.scripts), 0)
+	b.peers["lb2"] = Reply{}
+	b.wantScriptAfter(releaseOf(2).Drain)
+}
+
 func TestServerReturnsWithoutAConfirmation(t *testing.T) {
 	for _, confirmedFor := range []time.Duration{0, sec} {
 		b := newBalancedBench(t, installedState(1))
