@@ -70,6 +70,18 @@ const (
 	hasNoBreakSpaces = "the file has no-break spaces (U+00A0), as in text from a web page"
 )
 
+// explainIndex adds advice to the error of an execution that has indexed an empty list. err may be
+// nil.
+func explainIndex(err error, empty []query) error {
+	if err == nil || !strings.Contains(err.Error(), "out of range") {
+		return err
+	}
+	for _, q := range empty {
+		err = fmt.Errorf("%w; the list of %q is empty; put {{with %s}} and {{end}} around the lines that need a server of it", err, q.name, q.call())
+	}
+	return err
+}
+
 func unknownField(field string) error {
 	return fmt.Errorf("unknown field .%s: want one of .%s%s", field, strings.Join(fieldNames, " ."), substituteFor("."+field))
 }
@@ -87,6 +99,14 @@ func explainPath(err error, path string) error {
 type query struct {
 	name       string
 	isOptional bool
+}
+
+// call returns q as a template writes it.
+func (q query) call() string {
+	if q.isOptional {
+		return optionalCall(q.name)
+	}
+	return fmt.Sprintf("service %q", q.name)
 }
 
 // parseQuery reads the arguments of "service". consul-template has the form

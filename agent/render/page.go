@@ -155,6 +155,13 @@ func (p *page) look(q query) ([]server, error) {
 	return nil, nil
 }
 
+// emptyQueries returns the calls of "service" that have got no server, sorted by name.
+func (p *page) emptyQueries() []query {
+	empty := slices.DeleteFunc(slices.Collect(maps.Keys(p.results)), func(q query) bool { return len(p.results[q]) > 0 })
+	slices.SortFunc(empty, func(a, b query) int { return cmp.Compare(a.call(), b.call()) })
+	return empty
+}
+
 // whyUnknown returns the error for a service without servers.
 func (l list) whyUnknown(service string) error {
 	if !l.isReady {

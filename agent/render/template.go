@@ -137,6 +137,7 @@ func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 	if cause, ok := errors.AsType[unknownList](err); ok {
 		err = cause // the template is not at fault
 	}
+	err = explainIndex(err, p.emptyQueries())
 	if err := cmp.Or(p.guard.err, err, p.checkUnserved()); err != nil {
 		return nil, err
 	}

@@ -64,6 +64,23 @@ func TestServiceThatNeverHadAServerBlocksTheFile(t *testing.T) {
 	wantError(t, err, `the service "new" has no server yet`)
 }
 
+func TestIndexIntoAnEmptyListGetsAdvice(t *testing.T) {
+	input := testLists()
+	input.markInFile([]string{"http"})
+	fill := func(text string) (*page, error) {
+		l, err := layoutOf(t, `{{len (service "http")}}`+text)
+		testutil.Require(t, err)
+		return l.fill(t.Context(), input)
+	}
+	for _, call := range []string{`service "new"`, `service "new" "optional"`} {
+		_, err := fill(`{{(index (` + call + `) 0).HostPort}}`)
+		wantError(t, err, `the list of "new" is empty; put {{with `+call+`}} and {{end}} around`)
+		p, err := fill(`{{with ` + call + `}}{{(index (` + call + `) 0).HostPort}}{{end}}`)
+		testutil.Require(t, err)
+		testutil.Want(t, "the text after the advice", string(p.text), "2")
+	}
+}
+
 func TestTemplateIsReadInEachFormOfText(t *testing.T) {
 	for form, text := range testutil.TextForms("# é\n{{len members}}\n") {
 		p, err := fillText(t, text)
