@@ -168,8 +168,8 @@ func tagAdvice(service string) string {
 	return fmt.Sprintf("; if %q is a tag, write service %q, and add -tag=KEY=%s", service[:i], service[i+1:], toWord(service[:i]))
 }
 
-// emptyListAdvice says how to write a file although a service has no server. "optional" alone
-// would give an empty upstream, which nginx rejects.
+// emptyListAdvice says how to write a file although a service has no server. Many programs
+// reject an empty list.
 func emptyListAdvice(service string) string {
 	return "if the list may be empty, write " + optionalCall(service) +
 		" and give its range an {{else}}, such as {{else}}server " + standIn + "; for nginx"

@@ -141,7 +141,7 @@ func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 	if err := cmp.Or(p.guard.err, err, p.checkUnserved()); err != nil {
 		return nil, err
 	}
-	if len(p.unserved) > 0 {
+	if len(p.emptyQueries()) > 0 {
 		p.text = fillUpstreams(p.text)
 	}
 	p.mayHaveSecret = l.functions["env"]

@@ -81,6 +81,14 @@ func TestIndexIntoAnEmptyListGetsAdvice(t *testing.T) {
 	}
 }
 
+func TestEmptyOptionalListGivesAValidUpstream(t *testing.T) {
+	for _, name := range []string{"new", "kept"} {
+		p, err := fillText(t, `upstream c { {{range service "`+name+`" "optional"}}server {{.HostPort}};{{end}}}`)
+		testutil.Require(t, err)
+		testutil.Want(t, name, string(p.text), "upstream c {\n  server 224.0.0.0:1; }")
+	}
+}
+
 func TestTemplateIsReadInEachFormOfText(t *testing.T) {
 	for form, text := range testutil.TextForms("# é\n{{len members}}\n") {
 		p, err := fillText(t, text)
