@@ -19,6 +19,10 @@ import (
 // server back since its last one.
 const drainReportAgeMax = 3 * time.Second
 
+// NoOtherServer is part of the cause if a drain would empty a list. The load balancer then needs no
+// repair, so "serf release" gives another hint.
+const NoOtherServer = "has no other working server"
+
 // isNamedBy reports whether the value of a tag is the path of the file, or the end of that path.
 func (r *renderReport) isNamedBy(value string) bool {
 	path, value := filepath.ToSlash(r.File), filepath.ToSlash(filepath.Clean(value))
@@ -72,7 +76,7 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 		headline, _, _ := strings.Cut(r.Problem, ": ")
 		return fmt.Errorf("%s is stale (%s); fix what serf doctor shows for that file", file, journal.QuoteUnprintable(headline))
 	case isKept:
-		return fmt.Errorf("%s has no other working server; add one, lower -batch, or pass -min-up=0", file)
+		return fmt.Errorf("%s %s outside this batch; lower -batch, add a server, or pass -min-up=0", file, NoOtherServer)
 	case !isDrained:
 		return nil
 	}
