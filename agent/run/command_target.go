@@ -34,6 +34,7 @@ type target struct {
 	isUndo    bool              // its start reverts a release
 	purpose   release.Purpose   // of the start of a release
 	hasWorked bool              // see release.Release
+	balancers []string          // see request.Balancers
 	onReply   func(*reply)      // gets the replies during an install; nil in a run
 
 	surveyed, prepared chan struct{} // closed after survey, and after confirm if that is needed
@@ -145,6 +146,7 @@ func (t *target) survey() *reply {
 func (t *target) confirm() *reply {
 	r, q := t.runner, t.newPrepare()
 	q.Preflight = r.DryRun && r.manifest.Release != nil && !r.manifest.Stop
+	q.Balancers = t.balancers
 	deadline := time.Now().Add(preflightTimeout)
 	for backoff := backoffMin; ; backoff = min(2*backoff, r.caller.backoffMax) {
 		answer := ignoreBusy(t.prepare(r.preparing, q, r.caller.others))
@@ -245,7 +247,7 @@ func (t *target) authorizeStart(last bool) *reply {
 	t.start = t.newRequest(t.startStep())
 	t.start.Signature, t.start.WaitHealthy, t.start.HealthyFor = q.Signature, q.WaitHealthy, q.HealthyFor
 	t.start.Challenge, t.start.Payload, t.start.Proof = answer.Challenge, r.Payload, proof
-	t.start.Purpose, t.start.HasWorked = t.purpose, t.hasWorked
+	t.start.Purpose, t.start.HasWorked, t.start.Balancers = t.purpose, t.hasWorked, t.balancers
 	return nil
 }
 

@@ -173,7 +173,7 @@ func (s *Server) prepare(in *incoming) *reply {
 	if in.Preflight && in.Run.Release != nil && len(in.Signature) > 0 {
 		// The signature keeps other members from making this one write and ask.
 		i := s.releases.Load().find(in.Run.service())
-		r.Preflight = i.preflights.get(in.digest, func() *preflight { return i.preflight(in.Run.toRelease(nil).Plan) })
+		r.Preflight = i.preflights.get(in.digest, func() *preflight { return i.preflight(in.Run.toRelease(nil).Plan, in.Balancers) })
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,6 +2,7 @@ package run
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"serf/agent"
 	"serf/agent/internal/release"
 	"serf/agent/internal/servicetag"
+	"serf/eventbus"
 )
 
 // This file carries the questions of a server to the load balancers with the tag lists_NAME.
@@ -18,6 +20,9 @@ const (
 	readinessInterval = time.Second
 	// causeBytesMax limits the reply of a load balancer, which ends in a result.
 	causeBytesMax = 512
+	// balancersMax limits the names of load balancers in a message, and the former ones that a
+	// server remembers. One that has left or failed is enough to stop a release.
+	balancersMax = 32
 
 	olderBalancer = "it has an older agent; upgrade it, or delete its tag"
 )
@@ -59,15 +64,64 @@ func (s *Server) confirmDrain(service string, q *drainQuestion) *reply {
 	return r
 }
 
-// balancers returns the sorted members that confirm the drains of a service. A member that has left
-// or failed counts: its program still runs.
-func balancers(view *agent.View, service string) (names []string) {
+// knownBalancers holds the members that confirm the drains of a service. A member that has left or
+// failed counts: its program still runs.
+type knownBalancers struct {
+	tagged   []string // sorted
+	departed []string // those of tagged that have left or failed
+	former   []string // pruned, reaped or no longer tagged; oldest first
+}
+
+func (k *knownBalancers) observe(view *agent.View, service string) {
+	before := slices.Concat(k.former, k.tagged)
+	k.tagged, k.departed = nil, nil
 	for _, m := range view.Members {
-		if servicetag.Tags(m.Tags).ListFile(service) != "" {
-			names = append(names, m.Name)
+		if servicetag.Tags(m.Tags).ListFile(service) == "" {
+			continue
+		}
+		k.tagged = append(k.tagged, m.Name)
+		if m.Status != eventbus.StatusAlive && len(k.departed) < balancersMax {
+			k.departed = append(k.departed, m.Name)
 		}
 	}
+	k.former = slices.DeleteFunc(before, func(name string) bool { return slices.Contains(k.tagged, name) })
+	k.former = k.former[max(0, len(k.former)-balancersMax):]
+}
+
+// with returns the sorted load balancers, including those that a command has named. An agent does
+// not learn of members that departed before it started.
+func (k *knownBalancers) with(named []string) []string {
+	names := slices.Clone(k.tagged)
+	for _, name := range named[:min(len(named), balancersMax)] {
+		// The command may have got the name before the prune.
+		if !slices.Contains(k.former, name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// setBalancers passes the load balancers for in, which may be nil, to the machine.
+func (i *installer) setBalancers(in *install) {
+	var named []string
+	if in != nil {
+		named = in.balancers
+	}
+	i.machine.SetBalancers(i.balancers.with(named))
+}
+
+// currentBalancers is like knownBalancers.with. The caller does not hold i.mu.
+func (i *installer) currentBalancers(named []string) (names []string) {
+	i.step(func(time.Time) { names = i.balancers.with(named) })
 	return names
+}
+
+// departedBalancers returns the value for reply.Balancers.
+func (i *installer) departedBalancers() []string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.balancers.departed
 }
 
 // askBalancer sends a question about the drain of this server.
@@ -83,6 +137,8 @@ func (i *installer) askBalancer(name string, q *release.DrainQuestion) release.R
 	case r.reply == nil && r.last.Closed && !r.last.Gone:
 		// HashiCorp Serf closes the stream, and so does an agent that has too many.
 		cause = "it closes the connection, as an older agent does; upgrade it, or delete its tag"
+	case r.reply == nil && r.last.Error == detailNotKnown:
+		cause = silent("member has left or failed")
 	case r.reply == nil:
 		cause = silent(r.last.Error)
 	case r.State == Unreachable:
@@ -100,9 +156,9 @@ func (i *installer) askBalancer(name string, q *release.DrainQuestion) release.R
 
 // unreadyBalancer waits for the load balancers as an install would before its turn. It returns the
 // detail for the first that cannot confirm a drain, or "".
-func (i *installer) unreadyBalancer(plan release.Plan) string {
+func (i *installer) unreadyBalancer(plan release.Plan, named []string) string {
 	member, deadline := i.releases.server.agent, time.Now().Add(release.ReadinessTimeout)
-	names := balancers(member.View(), i.service)
+	names := i.currentBalancers(named)
 	causes := make([]string, len(names))
 	var wg sync.WaitGroup
 	for n, name := range names {

@@ -96,3 +96,61 @@ func TestAbsentOrOlderBalancerIsNamed(t *testing.T) {
 		})
 	}
 }
+
+// loseBalancer releases v1 and v2, lets the load balancer n2 fail, and restarts some other agents.
+func (s *releaseSite) loseBalancer(restarted ...int) {
+	s.makeBalancer(2, func(bool) string { return "" })
+	s.wantSuccess(s.release("v1"))
+	s.wantSuccess(s.release("v2"))
+	s.Crash(2)
+	s.Pass(time.Minute)
+	for _, i := range restarted {
+		s.restartServer(i)
+		s.Pass(20 * time.Second)
+		wantValue(s.t, "a restarted agent knows n2", s.hosts[i].findMember("n2") != nil, false)
+	}
+}
+
+func (s *releaseSite) pruneBalancer(at int) {
+	if err := s.hosts[at].agent.ForceLeave(s.t.Context(), "n2", true); err != nil {
+		s.t.Error(err)
+	}
+}
+
+func TestRestartedAgentsDoNotOverlookABalancer(t *testing.T) {
+	// The command uses the agent n0, and only the canary installs.
+	for name, c := range map[string]struct {
+		restarted []int
+		canary    string
+	}{
+		"only the command knows it":    {[]int{1, 3}, "n1"},
+		"only another server knows it": {[]int{0, 1}, "n0"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inReleaseSite(t, 4, func(s *releaseSite) {
+				s.loseBalancer(c.restarted...)
+				for _, trial := range []*releaseTrial{s.dryRun("v3"), s.release("v3")} {
+					trial.canaries = []string{c.canary}
+					trial.intercept = func(q *request, pass func(*request) *reply) *reply {
+						r := pass(q)
+						if q.Member == "n0" {
+							r.Balancers = nil // as if n0 were not a server
+						}
+						return r
+					}
+					summary, err := trial.request().Run(s.t.Context())
+					r := trial.results[c.canary]
+					if err != nil || summary.ExitStatus != 1 || !strings.Contains(r.Detail, "n2 does not confirm the drain: its agent does not reply") {
+						s.t.Errorf("got %+v, %v and %+v; want status 1 because of n2", summary, err, r)
+					}
+				}
+				s.wantSuccess(s.dryRun("v1"))
+				s.wantSuccess(s.release("v1"))
+				s.pruneBalancer(0)
+				s.Pass(5 * time.Second)
+				s.wantSuccess(s.dryRun("v3"))
+				s.wantSuccess(s.release("v3"))
+			})
+		})
+	}
+}

@@ -32,8 +32,9 @@ func (s *Server) admitRelease(in *incoming) *reply {
 
 // install collects the results of the scripts of one start: its own, and that of a revert.
 type install struct {
-	script runlink.Script
-	result chan release.Result // has room for the only one
+	script    runlink.Script
+	result    chan release.Result // has room for the only one
+	balancers []string            // see request.Balancers
 
 	mu      sync.Mutex
 	slots   []runlink.Slot
@@ -93,6 +94,7 @@ func (in *install) failedOutput() []byte {
 func (s *Server) launchInstall(r *record, q *incoming, by string) {
 	i := s.releases.Load().find(r.service)
 	in := &install{script: runlink.Script{ID: r.id, Signer: r.reply.Signer, Origin: q.origin}, result: make(chan release.Result, 1)}
+	in.balancers = q.Balancers
 	i.step(func(now time.Time) {
 		begin := i.machine.Start
 		if q.Step == stepUndo {
@@ -100,7 +102,9 @@ func (s *Server) launchInstall(r *record, q *incoming, by string) {
 		}
 		wanted := q.Run.toRelease(q.Payload)
 		wanted.Purpose, wanted.HasWorked = q.Purpose, q.HasWorked
+		i.setBalancers(in)
 		if refused := begin(now, wanted); refused != nil {
+			i.setBalancers(i.install)
 			in.result <- *refused
 			return
 		}

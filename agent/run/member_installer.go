@@ -34,8 +34,9 @@ type installer struct {
 	// mu may be taken while Server.mu is held, but not the other way round.
 	mu          sync.Mutex
 	machine     *release.Server
-	timer       *time.Timer // of the next step; nil before the first
-	view        *agent.View // the last one that the machine has got
+	timer       *time.Timer    // of the next step; nil before the first
+	view        *agent.View    // the last one that the machine has got
+	balancers   knownBalancers // in view
 	verifyAt    time.Time
 	isVerifying bool
 	install     *install       // of a command; nil while idle, and in a catch-up
@@ -107,8 +108,9 @@ func (i *installer) observe(now time.Time) {
 	if view := s.agent.View(); view != i.view {
 		i.view = view
 		i.machine.SetMembers(otherServers(view, i.service))
-		i.machine.SetBalancers(balancers(view, i.service))
+		i.balancers.observe(view, i.service)
 	}
+	i.setBalancers(i.install)
 	var h release.Host
 	h.Announced = servicetag.Tags(i.view.Local.Tags).Service(i.service).IsUp()
 	checks := s.checksOf(i.service)

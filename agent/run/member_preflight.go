@@ -73,10 +73,10 @@ func (p *preflights) get(run digest, test func() *preflight) *preflight {
 }
 
 // preflight returns nothing certain unless the cause would also stop a real release.
-func (i *installer) preflight(plan release.Plan) *preflight {
+func (i *installer) preflight(plan release.Plan, balancers []string) *preflight {
 	p, releases := new(preflight), i.releases
 	balancer := make(chan string, 1)
-	go func() { balancer <- i.unreadyBalancer(plan) }()
+	go func() { balancer <- i.unreadyBalancer(plan, balancers) }()
 	if err := releases.file.checkWritable(); err != nil {
 		p.add(fmt.Sprintf("%s: %v", release.DetailUnwritable, err), true)
 	}

@@ -133,6 +133,7 @@ func (r *Releases) answer(q *request) *reply {
 	switch {
 	case q.Have == nil:
 		// A command asks, which needs the history but not the record.
+		answer.Balancers = i.departedBalancers()
 	case record != nil && record.Stamp.After(*q.Have):
 		answer.Record, answer.Signer = record.Signed, record.Signer
 	default:

@@ -19,6 +19,8 @@ import (
 // recordedMax limits the IDs of recorded runs. A run that outlasts its ID is recorded again.
 const recordedMax = 64
 
+const detailNotKnown = "member is not known"
+
 // Relay sends a request of a Command to a member, and returns the reply or the reason why there is
 // none. It contacts only addresses in the member list, but also those of failed members: a script
 // may run during a partition.
@@ -31,7 +33,7 @@ func (s *Server) Relay(ctx context.Context, member string, request []byte) []byt
 	m := s.findMember(member)
 	switch {
 	case m == nil:
-		r.Error, r.Gone = "member is not known", true
+		r.Error, r.Gone = detailNotKnown, true
 		return encode(r)
 	case len(request) > requestBytesMax:
 		r.Error = "request is too large"

@@ -1,0 +1,58 @@
+package run
+
+import (
+	"maps"
+	"slices"
+
+	"serf/agent/internal/servicetag"
+	"serf/eventbus"
+)
+
+// siteBalancers collects what the agent of a command and the servers know about the load balancers
+// with the tag lists_NAME. Any of these agents may have started after a load balancer departed.
+type siteBalancers struct {
+	// listed has the tagged members of the command's list, and whether each is alive.
+	listed map[string]bool
+	// wasListed has all that were ever in listed. A reply may be older than their prune.
+	wasListed map[string]bool
+	replies   map[string]reply // the last status of each server
+}
+
+func (b *siteBalancers) setMembers(list map[string]Member, service string) {
+	if b.wasListed == nil {
+		b.wasListed = make(map[string]bool)
+	}
+	b.listed = make(map[string]bool)
+	for name, m := range list {
+		if servicetag.Tags(m.Tags).ListFile(service) != "" {
+			b.listed[name], b.wasListed[name] = m.Status == eventbus.StatusAlive.String(), true
+		}
+	}
+}
+
+func (b *siteBalancers) noteReply(server string, r reply) {
+	if b.replies == nil {
+		b.replies = make(map[string]reply)
+	}
+	if r.Status != nil {
+		b.replies[server] = r
+	}
+}
+
+// departed returns the value for request.Balancers.
+func (b *siteBalancers) departed() []string {
+	found := make(map[string]bool)
+	for name, isAlive := range b.listed {
+		if !isAlive {
+			found[name] = true
+		}
+	}
+	for _, r := range b.replies {
+		for _, name := range r.Balancers {
+			if !b.wasListed[name] && len(name) <= nameBytesMax {
+				found[name] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(found))[:min(len(found), balancersMax)]
+}
