@@ -160,10 +160,12 @@ func (i *installer) unreadyBalancer(plan release.Plan, named []string) string {
 	member, deadline := i.releases.server.agent, time.Now().Add(release.ReadinessTimeout)
 	names := i.currentBalancers(named)
 	causes := make([]string, len(names))
+	// The operator may prune a load balancer during the wait.
+	counts := func(name string) bool { return slices.Contains(i.currentBalancers(named), name) }
 	var wg sync.WaitGroup
 	for n, name := range names {
 		wg.Go(func() {
-			for {
+			for counts(name) {
 				causes[n] = i.askBalancer(name, plan.DrainQuestion(false)).Refusal.Detail
 				if causes[n] == "" || !time.Now().Before(deadline) || !pause(context.Background(), readinessInterval, member.Done()) {
 					return
@@ -173,7 +175,7 @@ func (i *installer) unreadyBalancer(plan release.Plan, named []string) string {
 	}
 	wg.Wait()
 	for n, cause := range causes {
-		if cause != "" {
+		if cause != "" && counts(names[n]) {
 			return release.DescribeBalancer(names[n], cause)
 		}
 	}

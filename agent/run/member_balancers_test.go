@@ -154,3 +154,21 @@ func TestRestartedAgentsDoNotOverlookABalancer(t *testing.T) {
 		})
 	}
 }
+
+func TestPruneEndsTheWaitForABalancer(t *testing.T) {
+	for _, isDryRun := range []bool{true, false} {
+		for _, restarted := range [][]int{nil, {0}} {
+			inReleaseSite(t, 4, func(s *releaseSite) {
+				s.loseBalancer(restarted...)
+				c := s.release("v3")
+				if restarted != nil {
+					// The command has the name only from replies, which the prune makes stale.
+					c.canaries = []string{"n1", "n3"}
+				}
+				c.DryRun = isDryRun
+				defer after(5*time.Second, func() { s.pruneBalancer(1) })()
+				s.wantSuccess(c)
+			})
+		}
+	}
+}
