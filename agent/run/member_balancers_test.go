@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -171,4 +172,25 @@ func TestPruneEndsTheWaitForABalancer(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestServersThatIgnoreBalancersGetAWarning(t *testing.T) {
+	inReleaseSite(t, 3, func(s *releaseSite) {
+		warnings := func(c *releaseTrial) (lines []string) {
+			c.intercept = func(q *request, pass func(*request) *reply) *reply {
+				r := pass(q)
+				if r.Status != nil && q.Member == "n1" {
+					r.Status.CommitsEarly = false
+				}
+				return r
+			}
+			s.wantSuccess(c)
+			return slices.DeleteFunc(c.notes, func(line string) bool { return !strings.Contains(line, "load balancers") })
+		}
+		wantValue(s.t, "warnings without the tag", len(warnings(s.dryRun("v1"))), 0)
+		s.makeBalancer(2, func(bool) string { return "" })
+		want := []string{"warning: n1: an older agent does not wait for load balancers, so its script may run while it gets requests; upgrade it"}
+		wantValue(s.t, "warnings of the dry run", warnings(s.dryRun("v1")), want)
+		wantValue(s.t, "warnings of the release", warnings(s.release("v1")), want)
+	})
 }
