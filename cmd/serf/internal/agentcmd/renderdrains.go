@@ -64,9 +64,9 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 	case r.trust() == anyReader:
 		return fmt.Errorf("the serf render of %s may only read; run it as root on the agent's host, or give it the role operator", file)
 	case r.isGone(now) || now.Sub(r.at) > drainReportAgeMax:
-		return fmt.Errorf("the serf render of %s has exited or is frozen; restart it, or reload the agent if that file is retired", file)
+		return fmt.Errorf("the serf render of %s has exited or is frozen; start that command again, or reload the agent if that file is retired", file)
 	case !r.HasLists:
-		return fmt.Errorf("the serf render of %s is an older version; restart it after the upgrade", file)
+		return fmt.Errorf("the serf render of %s is an older version; start that command again after the upgrade", file)
 	case !hasList:
 		return fmt.Errorf("%s has no list of the service %q; correct the tag", file, service)
 	case slices.Contains(l.Drained, member), isKept && mayKeep:

@@ -76,7 +76,7 @@ func TestOnlyRunningCommandsConfirmADrain(t *testing.T) {
 		wantConfirmation(t, confirm(), "")
 		disconnect()
 		testutil.Require(t, f.take(t.Context(), asRoot, reportOf("/b/web.conf", "")))
-		wantConfirmation(t, confirm(), "/b/web.conf has exited or is frozen; restart it, or reload the agent if that file is retired")
+		wantConfirmation(t, confirm(), "/b/web.conf has exited or is frozen; start that command again, or reload the agent if that file is retired")
 	})
 }
 

@@ -219,7 +219,7 @@ func (f *renderedFiles) checks() (checks []doctor.Check) {
 			checks = append(checks, doctor.Check{
 				ID: "render", Result: doctor.Warn,
 				Text:   fmt.Sprintf("%s has no server of the service %q, so no request reaches it", journal.QuoteUnprintable(file), service),
-				Remedy: "start a server, or correct the name or -tag; see the manual: reference/render.md#adding-a-service",
+				Remedy: "see the manual: reference/render.md#adding-a-service",
 			})
 		}
 	}
