@@ -113,7 +113,7 @@ func (c Config) textMistakes() (warnings []string) {
 			mistake = "" // any character can be part of a token
 		case (k.name == "bind" || k.name == "advertise") && isAddressTemplate(*text):
 			mistake = "contains a template, which is not evaluated; remove it, and name the interface with 'interface' (-iface)"
-		case k.value == "path" && strings.HasPrefix(*text, "~"):
+		case k.isPath() && strings.HasPrefix(*text, "~"):
 			mistake = "begins with ~, which only a shell replaces; write the full path"
 		}
 		if mistake != "" {
