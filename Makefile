@@ -42,16 +42,19 @@ help-dev: ## list all targets
 
 # The other tags leave out unused parts of the command line library and of net/http.
 BUILD_TAGS := $(TAGS),urfave_cli_no_docs,urfave_cli_no_suggest,nethttpomithttp2
-build: ## build bin/serf
+build: program ## build bin/serf, and the simulator bin/serfsim
+	$(GO) build -o bin/serfsim ./cmd/serfsim
+
+program: ## build only bin/serf
 	$(GO) build -tags $(BUILD_TAGS) -ldflags '$(LDFLAGS)' -o $(PROGRAM) ./cmd/serf
 
 # The program that is built, installed or packed. For other platforms it is bin/OS_ARCHITECTURE/serf.
 PROGRAM := bin/serf
 bin/%/serf: always
-	@$(MAKE) --no-print-directory build PROGRAM=$@ GOOS=$(firstword $(subst _, ,$*)) GOARCH=$(lastword $(subst _, ,$*))
+	@$(MAKE) --no-print-directory program PROGRAM=$@ GOOS=$(firstword $(subst _, ,$*)) GOARCH=$(lastword $(subst _, ,$*))
 .PHONY: always
 
-demo: build ## run a small site on loopback until Ctrl-C, with commands to try
+demo: program ## run a small site on loopback until Ctrl-C, with commands to try
 	@$(GO) build -tags $(TAGS) -o bin/demo ./cmd/serf/demo && exec ./bin/demo
 
 # install.sh explains the variables. An existing bin/serf is installed as it is, because root often has no go command.
@@ -65,13 +68,13 @@ uninstall: ## remove what "make install" installed, with the same PREFIX; your c
 	$(INSTALL_ENV) $(DIST)/install.sh uninstall
 
 bin/serf:
-	@$(MAKE) --no-print-directory build
+	@$(MAKE) --no-print-directory program
 
 # ARCH=amd64, arm64 or armhf builds the package for other hosts. Debian's zsh reads vendor-completions for packages.
 ARCH :=
 DEB_ARCH    = $(ARCH:arm=armhf)
 DEB_PROGRAM = $(patsubst %,bin/linux_%/serf,$(ARCH:armhf=arm))
-deb: build $(DEB_PROGRAM) ## build a Debian package, bin/serf_*.deb (ARCH=arm64, ARCH=armhf)
+deb: program $(DEB_PROGRAM) ## build a Debian package, bin/serf_*.deb (ARCH=arm64, ARCH=armhf)
 	rm -rf bin/deb bin/serf_*$(DEB_ARCH:%=_%).deb
 	@$(MAKE) --no-print-directory install $(DEB_PROGRAM:%=PROGRAM=%) DESTDIR=$(CURDIR)/bin/deb \
 	  ZSH_DIR=$(CURDIR)/bin/deb/usr/share/zsh/vendor-completions
@@ -84,7 +87,7 @@ oci: bin/linux_amd64/serf bin/linux_arm64/serf bin/release bin/LICENSE ## build 
 	  image bin/LICENSE bin/serf_$(VERSION:v%=%).oci.tar amd64=bin/linux_amd64/serf arm64=bin/linux_arm64/serf
 
 PLATFORMS ?= linux_amd64 linux_arm64 linux_arm darwin_amd64 darwin_arm64 windows_amd64 windows_arm64 freebsd_amd64 freebsd_arm64
-dist: build $(PLATFORMS:%=bin/%/serf) bin/release bin/LICENSE ## build release archives and their checksums in bin/dist
+dist: program $(PLATFORMS:%=bin/%/serf) bin/release bin/LICENSE ## build release archives and their checksums in bin/dist
 	$(DIST)/archives $(VERSION:v%=%) $(PLATFORMS)
 
 MODULE ?= $(error Name the new path of the module: make module MODULE=example.com/serf VERSION=v1.2.3)
@@ -95,7 +98,7 @@ bin/release: always
 	@$(GO) build -o $@ ./$(DIST)/release
 
 # The license, and those of the libraries in the program.
-bin/LICENSE: build
+bin/LICENSE: program
 	@{ cat LICENSE && printf '\nThe program contains the following libraries.\n\n' && $(DIST)/licenses bin/serf; } >$@
 
 check-deb: deb ## test the package with lintian, dpkg and systemd (root)
@@ -189,7 +192,7 @@ bench: ## run the benchmarks, and compare 60 agents with 60 of Debian's serf if 
 	$(GO) test -tags $(TAGS) -v -run ManyMembers ./agent/run -members=1000
 	$(REAL) -run '^$$' -p 1 -bench . ./sim/real/run ./sim/real/render
 	$(REAL) -run '^$$' -bench LargestRequests ./sim/real/http
-	@$(MAKE) --no-print-directory build && wc -c bin/serf
+	@$(MAKE) --no-print-directory program && wc -c bin/serf
 	@$(MAKE) --no-print-directory suite SUITE=bench-side
 
 CUTS    ?= 20000
@@ -202,7 +205,7 @@ power-cuts: ## test snapshots with killed writers and CUTS power cuts
 # Number of scenarios that run at the same time. Those with thirty members need all processors.
 AT_ONCE ?= 1
 run_lab = $(REAL) -v -timeout 0 -parallel $(1) -run 'Scenarios/($(LAB))' $(2) ./sim/real/lab $(OURS) -out=$(CURDIR)/bin/lab.html
-lab: build ## inject faults into real agents and write bin/lab.html (root, about 45 min; LAB=expression selects)
+lab: program ## inject faults into real agents and write bin/lab.html (root, about 45 min; LAB=expression selects)
 	$(call run_lab,$(AT_ONCE),$(LAB_FLAGS))
 
 # The variables reach the command through the environment, so that paths can have any characters.
@@ -239,7 +242,7 @@ suite_bench-side = $(REAL) -v -timeout 0 -run SideBySide ./sim/real/sidebyside $
 # run five agents under load for 30 min (FOR=2h), and check for leaks and lost events
 suite_soak = $(REAL) -v -timeout 0 -run UnderLoad ./sim/real/soak $(OURS) -for $(FOR)
 
-suite: $(if $(findstring $(OURS),$(suite_$(SUITE))),build) ## run one suite with real programs (SUITE=interop; without SUITE, list them)
+suite: $(if $(findstring $(OURS),$(suite_$(SUITE))),program) ## run one suite with real programs (SUITE=interop; without SUITE, list them)
 ifdef suite_$(SUITE)
 	$(suite_$(SUITE))
 else
