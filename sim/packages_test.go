@@ -54,6 +54,13 @@ var layers = []layer{
 	{"serf", "cmd/serf/...", "libraries eventbus transport membership agent terminal"},
 }
 
+// The parts of agent/run, by where they run.
+const (
+	runShared   = "agent/run/internal/wire agent/run/internal/caller"
+	runCommands = "agent/run/internal/runcmd agent/run/internal/releasecmd"
+	runMembers  = "agent/run/internal/runmember agent/run/internal/releasemember agent/run/internal/relay"
+)
+
 // includes reports whether a list of packages, as in kinds and layers, has the one in folder.
 func includes(list, folder string) bool {
 	return slices.ContainsFunc(strings.Fields(list), func(entry string) bool {
@@ -142,7 +149,7 @@ func unlisted(_ *testing.T, s sources) (found []string) {
 			found = append(found, folder+" is not listed: add it to layers in sim/packages_test.go")
 		}
 	}
-	names := strings.Fields(kinds[pure] + " " + kinds[timed])
+	names := strings.Fields(strings.Join([]string{kinds[pure], kinds[timed], runShared, runCommands, runMembers}, " "))
 	for _, l := range layers {
 		names = append(names, strings.Fields(l.packages)...)
 	}
@@ -173,6 +180,12 @@ func whyForbidden(from, to string) string {
 	upper, lower := layerOf(from), layerOf(to)
 	if upper != lower && !slices.Contains(strings.Fields(upper.imports), lower.name) {
 		return fmt.Sprintf("the layer %q does not build on %q", upper.name, lower.name)
+	}
+	for _, side := range []string{runCommands, runMembers} {
+		isPart := includes(runShared+" "+runCommands+" "+runMembers, from)
+		if isPart && includes(side, to) && !includes(side, from) {
+			return "no other part of agent/run imports one of its sides"
+		}
 	}
 	if kindOf(from) == pure && kindOf(to) != pure {
 		return "a pure package imports only pure ones"
@@ -298,10 +311,13 @@ func TestLayersImportOnlyLowerOnes(t *testing.T) {
 func TestEachBrokenRuleOfAPackageIsFound(t *testing.T) {
 	root := t.TempDir()
 	files := map[string]string{
-		"a/new/p.go":                   `package p; const down = "down_"`,
-		"transport/p.go":               `package p; import "serf/swim"; var _ = now.UnixNano()`,
-		"membership/internal/new/p.go": `package p; import ("serf/agent/typo"; "serf/transport/envelope"; "serf/swim")`,
-		"cmd/serf/p.go":                `package p; import "serf/sim"`,
+		"a/new/p.go":                            `package p; const down = "down_"`,
+		"transport/p.go":                        `package p; import "serf/swim"; var _ = now.UnixNano()`,
+		"membership/internal/new/p.go":          `package p; import ("serf/agent/typo"; "serf/transport/envelope"; "serf/swim")`,
+		"agent/run/internal/runcmd/p.go":        `package p; import "serf/agent/run/internal/runmember"`,
+		"agent/run/internal/releasemember/p.go": `package p; import "serf/agent/run/internal/runcmd"`,
+		"agent/run/internal/wire/p.go":          `package p; import "serf/agent/run/internal/relay"`,
+		"cmd/serf/p.go":                         `package p; import "serf/sim"`,
 		"swim/p.go": `package p
 import ("os"; "time"; "math/rand/v2"; "maps"; "slices"; "serf/swim/internal/peers"; "serf/swim/internal/env")
 func f(m map[int]int, c chan int) {
@@ -342,6 +358,7 @@ func g(o *peers.Observations, e *env.Env) {
 	for _, want := range []string{
 		"a/new is not listed", "agent does not exist", "transport must not import swim", "transport/p.go: now.UnixNano: new use",
 		"new must not import agent/typo: a pure package", "new must not import transport/envelope", "cmd/serf must not import sim",
+		"runcmd must not import", "releasemember must not import", "wire must not import",
 		"p.go:2:9: imports os", "p.go:5:6: uses time.Now", "p.go:6:6: uses math/rand/v2.IntN", "p.go:7:2: starts a goroutine",
 		"p.go:8:2: selects", "p.go:3:25: uses a channel type", "p.go:9:2: ranges over a map",
 		"uses maps.Keys", "uses math/rand/v2.NormFloat64", "writes o.Absence", "writes e.Stats:",

@@ -1,129 +1,63 @@
 package run
 
 import (
-	"context"
-	"crypto/ed25519"
-	"crypto/rand"
-	"crypto/sha256"
-	"fmt"
-	"time"
+	"serf/agent/internal/release"
+	"serf/agent/run/internal/releasecmd"
+	"serf/agent/run/internal/runcmd"
+	"serf/agent/run/internal/wire"
 )
 
-// Command is one call of "serf run".
-type Command struct {
-	Name    string
-	Payload []byte
-	// Members has the status of each selected member by its name.
-	Members map[string]string
-	// Tags are the filters that the members must match: see CompileFilter. Each checks them itself.
-	Tags map[string]string
-	// Service, if set, must be offered by the members. Drain and WaitHealthy concern no other, and
-	// a filter on its port also matches while it is down. Older members check only Tags, and are
-	// unsupported unless List shows that this makes no difference.
-	Service string
+// The package that declares each of these types describes its fields and methods.
+type (
+	// Command is one call of "serf run". Run runs the handler Name with Payload on the Members that
+	// match Tags and Service. Batch, KeepGoing, DryRun, Timeout, WaitHealthy, HealthyFor,
+	// NeedsHealthyFor, Drain, StopScripts and Follow are its flags, and Stop is its signal. Relay
+	// and List call an agent. It also needs a Signer and an Observer.
+	Command = runcmd.Command
+	// Member is an entry of the member list, with its Name, Status and Tags.
+	Member = wire.Member
+	// Signer chooses among SSH keys, and signs with one.
+	Signer = runcmd.Signer
+	// Observer learns of the signature, each start and each Result.
+	Observer = runcmd.Observer
+	// Follower is an Observer that also gets progress, output and relapses.
+	Follower = runcmd.Follower
+	// Result has the Outcome of a Run on one Member, with its Detail and Cause, the Signer or
+	// KeyRejected, and the script's ExitStatus, Duration, Output, Omitted bytes and FailedOutput.
+	Result = runcmd.Result
+	// Outcome is the result of a run on one member. Started reports whether the script has started
+	// or may have, and Succeeded whether it is OK or Ready.
+	Outcome = release.Outcome
+	// Cause says why a Result or a ReleaseSummary is as it is: MemberFailed, MemberLeft,
+	// AgentRestarted, CheckPaused, BrokeLate, Overtaken or Unconfirmed, and in a release also
+	// Reverted, MayGoOn, Unwritable, Unanswered, Balancer, Superseded or Interrupted.
+	Cause = runcmd.Cause
 
-	// Batch limits the scripts that run concurrently; 0 means no limit. With a limit, no script
-	// starts after an outcome other than ok, unless KeepGoing is set.
-	Batch     int
-	KeepGoing bool
-	// DryRun reports members as ready instead of starting their scripts.
-	DryRun bool
-	// Timeout is how long to wait for each script; 0 means no limit.
-	Timeout time.Duration
-	// WaitHealthy is how long a member waits for its checks after its script; 0 means not at all.
-	WaitHealthy time.Duration
-	// HealthyFor is how long the checks must keep passing after WaitHealthy. Older members cannot
-	// watch them. They are unsupported with NeedsHealthyFor, and otherwise ok after one pass.
-	HealthyFor      time.Duration
-	NeedsHealthyFor bool
-	// Drain is how long a member announces its services as down before its script starts. With
-	// Batch, the next member waits until they are back.
-	Drain time.Duration
-	// StopScripts ends the running scripts of the handler instead of starting one.
-	StopScripts bool
-	// Follow asks for output more often, so that less of it is omitted.
-	Follow bool
-	// Stop is closed to start no more scripts, also on members that are draining. It may be nil.
-	Stop <-chan struct{}
+	// Release is one call of "serf release": a Command with MinUp, Canaries and a function to Note
+	// waits and warnings. Run releases its payload. Overview and Servers only ask the servers.
+	Release = releasecmd.Release
+	// ReleaseSummary describes the end of a release: ExitStatus, Committed, Problem, TooFew, Cause,
+	// IsLeased, IsRollback, the number of Servers, and those that have Installed it or are Lacking.
+	ReleaseSummary = releasecmd.Summary
+	// ReleaseOverview is what the Servers of a service report: the History of wanted versions, a
+	// Running release, an unfinished Rollback, and the Outlook for versions without a commit.
+	ReleaseOverview = releasecmd.Overview
+	// ReleaseStatus describes a Service on a Member: its Version, State, Behind and FailedVersion,
+	// its record (Wanted, Signer, Stamp, Released), and its Error, RecordError and FileError.
+	ReleaseStatus = wire.ReleaseStatus
+	// WantedVersion is a Version that is or was committed, with Signer, Stamp and Released.
+	WantedVersion = releasecmd.WantedVersion
+	// RunningRelease is a release whose command was at work within the last minute. It has Version,
+	// Signer, Stamp, IsCanary, IsRollback, HasFailed and IsSilent.
+	RunningRelease = releasecmd.RunningRelease
+)
 
-	// Relay calls Server.Relay of an agent. Errors end the run, unless their context has ended.
-	Relay func(ctx context.Context, member string, request []byte) ([]byte, error)
-	// List returns the member list of the agent. Errors end the run. With it and WaitHealthy,
-	// members with a service that is down go first, and no script starts after a member that was ok
-	// has failed or gone down. Only a Follower learns of that member.
-	List func(ctx context.Context) ([]Member, error)
+// After the first four outcomes, the script has started or may have started.
+const (
+	OK, Failed, Unhealthy, Unknown       = wire.OK, wire.Failed, wire.Unhealthy, wire.Unknown
+	Denied, NoHandler, Busy, Unsupported = wire.Denied, wire.NoHandler, wire.Busy, wire.Unsupported
+	Unreachable, Skipped, Ready          = wire.Unreachable, wire.Skipped, wire.Ready
+)
 
-	Signer   Signer
-	Observer Observer
-}
-
-// Signer signs with an SSH key. Each method is called at most once, and only if a member needs a
-// signature.
-type Signer interface {
-	// Keys returns the SHA256 fingerprints of the keys to choose from, best first. If the user has
-	// chosen a key, it returns false instead.
-	Keys(ctx context.Context) (fingerprints []string, choose bool)
-	// Sign returns a signature as "ssh-keygen -Y sign" writes it. fingerprint is empty if the user
-	// has chosen the key.
-	Sign(ctx context.Context, fingerprint, namespace string, message []byte) ([]byte, error)
-}
-
-// Observer follows a run. Its methods are called one at a time. While one blocks, no script starts.
-type Observer interface {
-	// Signed is called when the first member has accepted the signature, with its name for the key.
-	Signed(name, fingerprint string)
-	// Started is called before a start is sent to a member.
-	Started(member string)
-	// Finished is called once for each member.
-	Finished(Result)
-}
-
-// Follower is an Observer that also learns what happens before and after the outcome of a member.
-type Follower interface {
-	Observer
-	// Progress is called when a member begins to wait for something else, such as "draining". The
-	// text is empty while its script runs.
-	Progress(member, text string)
-	// Output is called with new output of a script. omitted bytes were lost before it.
-	Output(member string, omitted int64, output []byte)
-	// Relapsed is called at most once, after Finished, with the new result of a member that was ok.
-	// It can be ok again, with a detail.
-	Relapsed(Result)
-}
-
-// Run runs the handler, and returns when all members have an outcome. When ctx ends, scripts
-// continue with the outcome unknown.
-//
-// The error is that of Relay, List or Signer.Sign, or describes a request that is too large. If it
-// occurs before the first start, skipped members are not reported.
-func (c Command) Run(ctx context.Context) error {
-	m, key, err := newManifest(&c)
-	if err != nil {
-		return err
-	}
-	r := &runner{Command: c, manifest: m}
-	if !c.DryRun {
-		r.key = key
-	}
-	return r.run(ctx)
-}
-
-// newManifest returns the manifest of a new run, and its temporary key.
-func newManifest(c *Command) (manifest, ed25519.PrivateKey, error) {
-	public, private, err := ed25519.GenerateKey(nil)
-	hash := sha256.Sum256(c.Payload)
-	m := manifest{ID: make([]byte, idBytes), Name: c.Name, PayloadHash: hash[:], Tags: withService(c.Tags, c.Service), Key: public}
-	m.Drain, m.Stop = c.Drain, c.StopScripts
-	_, _ = rand.Read(m.ID) // never fails
-	switch {
-	case err != nil:
-		// There is no key, and that error is returned.
-	case c.Name == "" || len(c.Name) > nameBytesMax:
-		err = fmt.Errorf("the name must have 1 to %d bytes", nameBytesMax)
-	case len(c.Payload) > payloadBytesMax:
-		err = fmt.Errorf("the payload has %d bytes, but the limit is %d", len(c.Payload), payloadBytesMax)
-	case len(encode(m))+payloadBytesMax+signatureBytesMax > requestBytesMax:
-		err = fmt.Errorf("the tag filters are too long (%d bytes)", len(encode(m.Tags)))
-	}
-	return m, private, err
-}
+// CompileFilter returns a function that reports whether a whole value matches a regular expression.
+func CompileFilter(expr string) (func(value string) bool, error) { return wire.CompileFilter(expr) }

@@ -1,93 +1,62 @@
 package run
 
 import (
-	"bytes"
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"serf/agent/internal/runlink"
 	"serf/agent/internal/sshsig/sshsigtest"
-	"serf/sim/testutil"
+	"serf/agent/run/internal/runtest"
+	"serf/agent/run/internal/wire"
 )
 
 func TestUnknownOutcomeHasOutputSoFar(t *testing.T) {
-	for want, end := range map[string]func(w *world, c *trial, cancel func()){
-		"still running after 2s":      func(_ *world, c *trial, _ func()) { c.Timeout = 2 * time.Second },
-		"the command was interrupted": func(_ *world, _ *trial, cancel func()) { time.AfterFunc(time.Second, cancel) },
-		"no contact for 1m":           func(w *world, _ *trial, _ func()) { time.AfterFunc(time.Second, func() { w.Isolate(1) }) },
+	for want, end := range map[string]func(w *runtest.World, c *runtest.Trial, cancel func()){
+		"still running after 2s":      func(_ *runtest.World, c *runtest.Trial, _ func()) { c.Timeout = 2 * time.Second },
+		"the command was interrupted": func(_ *runtest.World, _ *runtest.Trial, cancel func()) { time.AfterFunc(time.Second, cancel) },
+		"no contact for 1m": func(w *runtest.World, _ *runtest.Trial, _ func()) {
+			time.AfterFunc(time.Second, func() { w.Isolate(1) })
+		},
 	} {
-		inWorld(t, 2, func(w *world) {
-			w.hosts[1].duration, w.hosts[1].output = time.Hour, []byte("step1\n")
-			ctx, cancel := context.WithCancel(w.t.Context())
+		runtest.InWorld(t, 2, func(w *runtest.World) {
+			w.Hosts[1].Duration, w.Hosts[1].Written = time.Hour, []byte("step1\n")
+			ctx, cancel := context.WithCancel(w.T.Context())
 			defer cancel()
-			c := w.command("deploy", "n1")
+			c := w.Command("deploy", "n1")
 			end(w, c, cancel)
 			_ = c.Run(ctx)
-			c.wantResults("n1 unknown: " + want)
-			if string(c.results["n1"].Output) != "step1\n" {
-				w.t.Errorf("%s: output %q", want, c.results["n1"].Output)
+			c.WantResults("n1 unknown: " + want)
+			if string(c.Results["n1"].Output) != "step1\n" {
+				w.T.Errorf("%s: output %q", want, c.Results["n1"].Output)
 			}
-			if want == "no contact for 1m" && !slices.Contains(c.followed, "n1 > no contact: member is failed") {
-				w.t.Errorf("followed %q", c.followed)
+			if want == "no contact for 1m" && !slices.Contains(c.Followed, "n1 > no contact: member is failed") {
+				w.T.Errorf("followed %q", c.Followed)
 			}
 		})
 	}
 }
 
 func TestFollowerGetsEachPieceOfOutputOnce(t *testing.T) {
-	inSite(t, 1, func(w *world) {
-		h := w.hosts[1]
-		h.duration, h.output = 3*time.Second, []byte("a")
-		time.AfterFunc(time.Second, func() { w.change(func() { h.output = []byte("ab") }) })
-		time.AfterFunc(2*time.Second, func() { w.change(func() { h.output, h.omitted = []byte("f"), 5 }) })
-		c := w.deploy("v1")
-		c.want("n1 ok")
+	runtest.InSite(t, 1, func(w *runtest.World) {
+		h := w.Hosts[1]
+		h.Duration, h.Written = 3*time.Second, []byte("a")
+		time.AfterFunc(time.Second, func() { w.Change(func() { h.Written = []byte("ab") }) })
+		time.AfterFunc(2*time.Second, func() { w.Change(func() { h.Written, h.Omitted = []byte("f"), 5 }) })
+		c := w.Deploy("v1")
+		c.Want("n1 ok")
 		want := []string{
 			"n1 0 a", "n1 0 b", "n1 3 f", "n1 > waiting for check http: has not passed since the script ended",
 			"n1 > waiting for its checks to keep passing for 10s",
 		}
-		if r := c.results["n1"]; !slices.Equal(c.followed, want) || string(r.Output) != "f" || r.Omitted != 5 {
-			w.t.Errorf("followed %q; result %+v", c.followed, r)
+		if r := c.Results["n1"]; !slices.Equal(c.Followed, want) || string(r.Output) != "f" || r.Omitted != 5 {
+			w.T.Errorf("followed %q; result %+v", c.Followed, r)
 		}
 	})
-}
-
-func TestOutputTailIsTheEndOfTheOutput(t *testing.T) {
-	all := make([]byte, 4*outputBytesMax)
-	for i := range all {
-		all[i] = byte(i % 251)
-	}
-	rapid.Check(t, func(t *rapid.T) {
-		var o outputTail
-		written, reported := 0, int64(0)
-		for range 10 {
-			written = min(len(all), written+rapid.IntRange(0, 2*outputBytesMax).Draw(t, "bytes"))
-			start := max(0, written-outputBytesMax)
-			piece, offset := all[start:written], int64(start)
-			if rapid.Bool().Draw(t, "only the new part") {
-				piece, offset = outputAfter(o.total, piece, offset)
-			}
-			missing, added := o.add(piece, offset)
-			reported += missing + int64(len(added))
-			if reported != int64(written) || o.omitted() != int64(start) || !bytes.Equal(o.end, all[start:written]) {
-				t.Fatalf("of %d bytes, %d are reported, %d omitted and %d kept", written, reported, o.omitted(), len(o.end))
-			}
-		}
-	})
-}
-
-func (w *world) stop(name string, members ...string) *trial {
-	c := w.command(name, members...)
-	c.StopScripts, c.Payload = true, nil
-	return c
 }
 
 func TestStopEndsRunInEachState(t *testing.T) {
@@ -96,53 +65,53 @@ func TestStopEndsRunInEachState(t *testing.T) {
 		10 * time.Second: "failed: stopped by alice",
 		20 * time.Second: "failed: stopped by alice while waiting for checks; the script had succeeded",
 	} {
-		inSite(t, 1, func(w *world) {
-			w.hosts[1].duration = 10 * time.Second
+		runtest.InSite(t, 1, func(w *runtest.World) {
+			w.Hosts[1].Duration = 10 * time.Second
 			var wg sync.WaitGroup
 			wg.Go(func() {
 				time.Sleep(after)
-				w.stop("sh", "n1").want("n1 ok: no script was running")
-				w.stop("deploy").want("n0 ok: no script was running", "n1 ok: stopped 1 script")
+				w.Stop("sh", "n1").Want("n1 ok: no script was running")
+				w.Stop("deploy").Want("n0 ok: no script was running", "n1 ok: stopped 1 script")
 			})
-			c := w.deploy("v1")
+			c := w.Deploy("v1")
 			c.Drain = 5 * time.Second
-			c.want("n1 " + want)
+			c.Want("n1 " + want)
 			wg.Wait()
-			if w.hosts[1].service.isDrained() || w.hosts[1].Counts()[OK] > 0 {
-				w.t.Errorf("drained: %v; counts %v", w.hosts[1].service.isDrained(), w.hosts[1].Counts())
+			if w.Hosts[1].Service.IsDrained() || w.Hosts[1].Counts()[OK] > 0 {
+				w.T.Errorf("drained: %v; counts %v", w.Hosts[1].Service.IsDrained(), w.Hosts[1].Counts())
 			}
-			w.command("deploy", "n1").want("n1 ok")
+			w.Command("deploy", "n1").Want("n1 ok")
 		})
 	}
 }
 
 func TestStopNeedsTheSignatureOfAStart(t *testing.T) {
-	inWorld(t, 2, func(w *world) {
-		w.hosts[1].duration = time.Hour
-		w.send("n1", w.withheldStart())
-		c := w.stop("deploy", "n1")
-		c.keys = []sshsigtest.Key{sshsigtest.NewKey()}
-		c.want("n1 denied: key is not allowed")
-		w.stop("deploy", "n1").onStart(func(q *request, pass func(*request) *reply) *reply {
+	runtest.InWorld(t, 2, func(w *runtest.World) {
+		w.Hosts[1].Duration = time.Hour
+		w.Send("n1", w.WithheldStart())
+		c := w.Stop("deploy", "n1")
+		c.SSHKeys = []sshsigtest.Key{sshsigtest.NewKey()}
+		c.Want("n1 denied: key is not allowed")
+		w.Stop("deploy", "n1").OnStart(func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply {
 			q.Run.Stop = false
 			return pass(q)
-		}).want("n1 denied: the command has not released this member")
-		w.stop("deploy", "n1").want("n1 ok: stopped 1 script")
+		}).Want("n1 denied: the command has not released this member")
+		w.Stop("deploy", "n1").Want("n1 ok: stopped 1 script")
 	})
 }
 
 func TestStopEndsRunWhoseHandlerWasReplaced(t *testing.T) {
 	for _, handlers := range []int{0, 2} {
-		inWorld(t, 2, func(w *world) {
-			h := w.hosts[1]
-			h.duration = time.Hour
-			w.send("n1", w.withheldStart())
-			w.change(func() { h.handlers["deploy"] = runlink.Match{Handlers: handlers, Running: 1} })
-			c := w.stop("deploy", "n1")
-			c.keys = nil
-			c.want("n1 denied: needs a signature")
-			w.stop("deploy", "n1").want("n1 ok: stopped 1 script")
-			w.stop("typo", "n1").want("n1 no-handler: no handler for typo")
+		runtest.InWorld(t, 2, func(w *runtest.World) {
+			h := w.Hosts[1]
+			h.Duration = time.Hour
+			w.Send("n1", w.WithheldStart())
+			w.Change(func() { h.Handlers["deploy"] = runlink.Match{Handlers: handlers, Running: 1} })
+			c := w.Stop("deploy", "n1")
+			c.SSHKeys = nil
+			c.Want("n1 denied: needs a signature")
+			w.Stop("deploy", "n1").Want("n1 ok: stopped 1 script")
+			w.Stop("typo", "n1").Want("n1 no-handler: no handler for typo")
 		})
 	}
 }
@@ -150,28 +119,28 @@ func TestStopEndsRunWhoseHandlerWasReplaced(t *testing.T) {
 func TestRunsOnSilentMembersLeaveStreamsForOthers(t *testing.T) {
 	const silent = 20
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, formedCluster(t, silent+2))
+		w := runtest.NewWorld(t, formedCluster(t, silent+2))
 		var names []string
-		for _, h := range w.hosts[2:] {
-			names = append(names, h.name)
-			h.network.Serve(func(ctx context.Context, _ runlink.Request) []byte { <-ctx.Done(); return nil })
+		for _, h := range w.Hosts[2:] {
+			names = append(names, h.Name)
+			h.Network.Serve(func(ctx context.Context, _ runlink.Request) []byte { <-ctx.Done(); return nil })
 		}
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		for range 6 {
-			wg.Go(func() { _ = w.command("uptime", names...).Run(t.Context()) })
+			wg.Go(func() { _ = w.Command("uptime", names...).Run(t.Context()) })
 		}
 		time.Sleep(time.Second)
-		own := w.command("uptime", "n0")
+		own := w.Command("uptime", "n0")
 		own.Timeout = 5 * time.Second
-		own.want("n0 ok")
-		own.wantFinished("n0", time.Second)
+		own.Want("n0 ok")
+		own.WantFinished("n0", time.Second)
 
 		time.Sleep(25 * time.Second) // until each address has timed out once
-		other := w.command("uptime", "n1")
+		other := w.Command("uptime", "n1")
 		other.Timeout = 5 * time.Second
-		other.want("n1 ok")
-		other.wantFinished("n1", time.Second)
+		other.Want("n1 ok")
+		other.WantFinished("n1", time.Second)
 		if trouble := w.Agents[0].Stats()["trouble"]; trouble["run_requests_refused"] == "" {
 			t.Errorf("counters %v", trouble)
 		}
@@ -179,27 +148,16 @@ func TestRunsOnSilentMembersLeaveStreamsForOthers(t *testing.T) {
 }
 
 func TestOverloadedAgentIsNotBlamedOnTheMember(t *testing.T) {
-	inWorld(t, 2, func(w *world) {
-		c := w.command("uptime", "n1")
+	runtest.InWorld(t, 2, func(w *runtest.World) {
+		c := w.Command("uptime", "n1")
 		c.Timeout = 5 * time.Second
 		c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
-			if q, _ := decode[request](body); q.Step != stepWait {
-				return c.relay(ctx, member, body)
+			if q, _ := wire.Decode[wire.Request](body); q.Step != wire.StepWait {
+				return c.Forward(ctx, member, body)
 			}
-			pause(ctx, time.Second, nil)
-			return encode(relayed{Error: runlink.ErrOverloaded.Error()}), ctx.Err()
+			wire.Pause(ctx, time.Second, nil)
+			return wire.Encode(wire.Relayed{Error: runlink.ErrOverloaded.Error()}), ctx.Err()
 		}
-		c.want(fmt.Sprint("n1 unknown: ", runlink.ErrOverloaded))
+		c.Want(fmt.Sprint("n1 unknown: ", runlink.ErrOverloaded))
 	})
-}
-
-func TestOutputAtAnImpossibleOffsetIsIgnored(t *testing.T) {
-	var o outputTail
-	o.add([]byte("abc"), 0)
-	for offset, piece := range map[int64]string{-1: "12345", math.MaxInt64: "1", 0: "ab"} {
-		if missing, added := o.add([]byte(piece), offset); missing != 0 || added != nil {
-			t.Errorf("at %d: got %q after %d missing bytes", offset, added, missing)
-		}
-	}
-	testutil.Want(t, "output", fmt.Sprint(string(o.end), o.omitted()), "abc0")
 }

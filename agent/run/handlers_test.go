@@ -13,6 +13,7 @@ import (
 	"serf/agent/check"
 	"serf/agent/handler"
 	"serf/agent/journal"
+	"serf/agent/run/internal/runtest"
 	"serf/eventbus"
 )
 
@@ -33,11 +34,19 @@ func TestStopEndsQueryScriptWhoseHandlerWasReplaced(t *testing.T) {
 		end()
 		defer h.Close(ended)
 		server := Serve(a, h, func() []check.Status { return nil }, "", log)
-		w := &world{World: &agenttest.World{Agents: []*agent.Agent{a}}, t: t, hosts: []*host{{Server: server}}}
+		w := &runtest.World{World: &agenttest.World{Agents: []*agent.Agent{a}}, T: t}
+		stop := func(name string) *runtest.Trial {
+			c := w.Stop(name)
+			c.List = nil
+			c.Relay = func(ctx context.Context, member string, q []byte) ([]byte, error) {
+				return server.Relay(ctx, member, q), nil
+			}
+			return c
+		}
 
 		h.Handle(eventbus.Event{Type: eventbus.Query, Name: "a", Deadline: time.Now().Add(time.Hour)})
 		h.Set(after, handler.Options{})
-		w.stop("b").want("n0 no-handler: no handler for b")
-		w.stop("a").want("n0 ok: stopped 1 script")
+		stop("b").Want("n0 no-handler: no handler for b")
+		stop("a").Want("n0 ok: stopped 1 script")
 	}
 }

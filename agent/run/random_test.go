@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"serf/agent/internal/runlink"
+	"serf/agent/run/internal/runtest"
+	"serf/agent/run/internal/wire"
 )
 
 var seedsFlag = flag.Int("seeds", 50, "number of histories in TestRandomDeploys")
@@ -23,9 +25,9 @@ const randomServers = 5
 
 // history is a site with random deploys and faults.
 type history struct {
-	*world
+	*runtest.World
 	rand               *rand.Rand
-	services           []services          // by the number of the host
+	services           []runtest.Services  // by the number of the host
 	outages            map[int][]time.Time // when each host has died or rebooted
 	rollbacks, reloads bool                // these happen
 	interval           time.Duration       // check_interval
@@ -33,7 +35,7 @@ type history struct {
 
 // rollout is a run in a history.
 type rollout struct {
-	*trial
+	*runtest.Trial
 	interruption interruption
 	interrupted  bool
 	awaited      sync.Map // has the names of the members that were asked about their health
@@ -51,7 +53,7 @@ var (
 )
 
 // phaseOf returns the entry of phases to which a request belongs.
-func phaseOf(q request) string {
+func phaseOf(q wire.Request) string {
 	if q.Seen != nil {
 		return string(q.Seen.State)
 	}
@@ -62,8 +64,8 @@ func TestRandomDeploys(t *testing.T) {
 	statuses, interrupted := make(map[int]int), make(map[string]int)
 	for seed := range *seedsFlag {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			inSiteWith(t, randomServers, 2, func(w *world) {
-				h := &history{world: w, rand: rand.New(rand.NewPCG(uint64(seed), 0)), outages: map[int][]time.Time{}}
+			runtest.InSiteWith(t, randomServers, 2, func(w *runtest.World) {
+				h := &history{World: w, rand: rand.New(rand.NewPCG(uint64(seed), 0)), outages: map[int][]time.Time{}}
 				play := h.play
 				if seed%2 == 1 {
 					play = h.playAlone
@@ -88,15 +90,15 @@ func (h *history) upTo(d time.Duration) time.Duration { return time.Duration(h.r
 
 // setUp draws the durations of the scripts, and the check_interval.
 func (h *history) setUp() {
-	for _, host := range h.hosts {
-		h.services = append(h.services, host.offered)
-		host.duration = h.upTo(4 * time.Second)
+	for _, host := range h.Hosts {
+		h.services = append(h.services, host.Offered)
+		host.Duration = h.upTo(4 * time.Second)
 	}
-	h.interval = checkInterval
+	h.interval = runtest.CheckInterval
 	if h.rand.IntN(3) > 0 {
-		h.interval += h.upTo(time.Minute).Truncate(checkInterval)
+		h.interval += h.upTo(time.Minute).Truncate(runtest.CheckInterval)
 	}
-	h.setCheckInterval(h.interval)
+	h.SetCheckInterval(h.interval)
 }
 
 func (h *history) drawInterruption() interruption {
@@ -110,7 +112,7 @@ func (h *history) drawInterruption() interruption {
 // playAlone runs one deploy, during which a service may die or hang, and which may be interrupted.
 // Among the many faults of play, another fault would usually hide a false success.
 func (h *history) playAlone() []*rollout {
-	c := &rollout{trial: h.deploy("v1")}
+	c := &rollout{Trial: h.Deploy("v1")}
 	c.Batch, c.Drain = 1+h.rand.IntN(3), 5*time.Second
 	victim, delay, hangs := 1+h.rand.IntN(randomServers), c.HealthyFor+h.upTo(30*time.Second), h.rand.IntN(2) == 0
 	if h.rand.IntN(2) == 0 {
@@ -120,10 +122,10 @@ func (h *history) playAlone() []*rollout {
 		c.WaitHealthy, c.HealthyFor, delay = 0, 0, 0
 		c.interruption.phase, c.interruption.member = "health", fmt.Sprint("n", victim)
 	}
-	s := h.hosts[victim].service
-	h.hosts[victim].onEnd = func(release string) {
-		s.install(release)
-		time.AfterFunc(delay, func() { s.kill(hangs) })
+	s := h.Hosts[victim].Service
+	h.Hosts[victim].OnEnd = func(release string) {
+		s.Install(release)
+		time.AfterFunc(delay, func() { s.Kill(hangs) })
 	}
 	h.runAfter(h.upTo(h.interval), c)
 	time.Sleep(c.Drain) // for starts that were not cancelled
@@ -136,7 +138,7 @@ func (h *history) play() (deploys []*rollout) {
 	var wg sync.WaitGroup
 	h.rollbacks, h.reloads = h.rand.IntN(3) == 0, h.rand.IntN(3) == 0
 	for i := range 1 + h.rand.IntN(3) {
-		c := &rollout{trial: h.deploy(fmt.Sprint("v", i+1))}
+		c := &rollout{Trial: h.Deploy(fmt.Sprint("v", i+1))}
 		if h.rand.IntN(4) == 0 {
 			c.interruption = h.drawInterruption()
 		}
@@ -152,17 +154,17 @@ func (h *history) play() (deploys []*rollout) {
 		deploys = append(deploys, c)
 		wg.Go(func() { h.runAfter(delay, c) })
 		if h.rollbacks {
-			back := h.command("sh", slices.Collect(maps.Keys(c.Members))...)
+			back := h.Command("sh", slices.Collect(maps.Keys(c.Members))...)
 			back.Payload, back.Service = []byte("v0"), []string{"", c.Service}[h.rand.IntN(2)]
 			if c.Service == "api" {
 				back.Payload = []byte("api-v0")
 			}
 			delay := delay + h.upTo(30*time.Second)
-			wg.Go(func() { h.runAfter(delay, &rollout{trial: back}) })
+			wg.Go(func() { h.runAfter(delay, &rollout{Trial: back}) })
 		}
 		if h.reloads {
 			i, delay, duration := 1+h.rand.IntN(c.Batch), delay+h.upTo(30*time.Second), h.upTo(time.Minute)
-			wg.Go(func() { h.reloadAfter(delay, duration, i, c.trial) })
+			wg.Go(func() { h.reloadAfter(delay, duration, i, c.Trial) })
 		}
 	}
 	for range h.rand.IntN(3) {
@@ -176,7 +178,7 @@ func (h *history) play() (deploys []*rollout) {
 
 func (h *history) runAfter(delay time.Duration, c *rollout) {
 	time.Sleep(delay)
-	ctx, terminate := context.WithCancel(h.t.Context())
+	ctx, terminate := context.WithCancel(h.T.Context())
 	defer terminate()
 	stop := make(chan struct{})
 	interrupt := sync.OnceValue(func() error {
@@ -193,8 +195,8 @@ func (h *history) runAfter(delay time.Duration, c *rollout) {
 	})
 	c.Stop = stop
 	c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
-		q, _ := decode[request](body)
-		if q.Step == stepHealth {
+		q, _ := wire.Decode[wire.Request](body)
+		if q.Step == wire.StepHealth {
 			c.awaited.Store(member, true)
 		}
 		if at := c.interruption; at.kind != "" && at.member == member && at.phase == phaseOf(q) {
@@ -202,30 +204,30 @@ func (h *history) runAfter(delay time.Duration, c *rollout) {
 				return nil, err
 			}
 		}
-		return c.relay(ctx, member, body)
+		return c.Forward(ctx, member, body)
 	}
-	c.began = time.Now()
+	c.Began = time.Now()
 	c.err = c.Run(ctx)
 	c.ended = time.Now()
 	if c.err != nil && !c.interrupted {
-		h.t.Error(c.err)
+		h.T.Error(c.err)
 	}
 }
 
 // reloadAfter replaces the handler of c on host i, and removes its check for a while.
-func (h *history) reloadAfter(delay, duration time.Duration, i int, c *trial) {
+func (h *history) reloadAfter(delay, duration time.Duration, i int, c *runtest.Trial) {
 	time.Sleep(delay)
-	h.change(func() { h.hosts[i].handlers[c.Name] = runlink.Match{Handlers: 1, Signed: true} })
-	s := h.services[i].of(string(c.Payload))
-	s.reload(false)
+	h.Change(func() { h.Hosts[i].Handlers[c.Name] = runlink.Match{Handlers: 1, Signed: true} })
+	s := h.services[i].Of(string(c.Payload))
+	s.Reload(false)
 	time.Sleep(duration)
-	s.reload(true)
+	s.Reload(true)
 }
 
 func (h *history) causeFault() {
 	i, kind := 1+h.rand.IntN(randomServers), h.rand.IntN(6)
 	if kind >= 4 {
-		h.services[i][h.rand.IntN(2)].kill(kind == 5)
+		h.services[i][h.rand.IntN(2)].Kill(kind == 5)
 		return
 	}
 	if kind < 2 {
@@ -238,51 +240,51 @@ func (h *history) causeFault() {
 	h.Crash(i)
 	if kind == 3 {
 		time.Sleep(h.upTo(20 * time.Second))
-		host := h.newHost(h.Start(i), h.services[i].attach)
-		h.change(func() { h.hosts[i] = host })
+		host := h.NewHost(h.Start(i), h.services[i].Attach)
+		h.Change(func() { h.Hosts[i] = host })
 	}
 }
 
 // check checks the promises of a deploy that has ended, and returns its exit status.
 func (h *history) check(c *rollout) (status int) {
 	name, started, succeeded := string(c.Payload), false, c.err == nil
-	for _, r := range c.results {
+	for _, r := range c.Results {
 		started, succeeded = started || r.Outcome.Started(), succeeded && r.Outcome.Succeeded()
 		if c.Service != "" && strings.Contains(r.Detail, map[string]string{"http": "check api", "api": "check http"}[c.Service]) {
-			h.t.Errorf("%s for %s depends on another service: %+v", name, c.Service, r)
+			h.T.Errorf("%s for %s depends on another service: %+v", name, c.Service, r)
 		}
 		i, _ := strconv.Atoi(r.Member[1:])
 		_, wasAwaited := c.awaited.Load(r.Member)
-		if r.Outcome == OK && wasAwaited && c.WaitHealthy == 0 && !h.hasWorked(i, name, c.began.Add(c.finished[r.Member]), c.ended) {
-			h.t.Errorf("%s is ok on %s, which has not come back", name, r.Member)
+		if r.Outcome == OK && wasAwaited && c.WaitHealthy == 0 && !h.hasWorked(i, name, c.Began.Add(c.FinishedAfter[r.Member]), c.ended) {
+			h.T.Errorf("%s is ok on %s, which has not come back", name, r.Member)
 		}
 		if r.Outcome == OK && h.hasFailedAlone(i, name, c.HealthyFor) {
-			h.t.Errorf("%s is ok on %s, although its check has failed", name, r.Member)
+			h.T.Errorf("%s is ok on %s, although its check has failed", name, r.Member)
 		}
 	}
-	reached := len(slices.DeleteFunc(slices.Clone(h.starts), func(s string) bool { return !strings.HasSuffix(s, " "+name) }))
-	isComplete := len(c.results) == randomServers || (c.err != nil && reached == 0)
-	if !isComplete || (lifetime(name) <= c.HealthyFor && reached > c.Batch && !h.rollbacks && !h.reloads) {
-		h.t.Errorf("%s has reached %d servers with a batch of %d: %+v", name, reached, c.Batch, c.results)
+	reached := len(slices.DeleteFunc(slices.Clone(h.Starts), func(s string) bool { return !strings.HasSuffix(s, " "+name) }))
+	isComplete := len(c.Results) == randomServers || (c.err != nil && reached == 0)
+	if !isComplete || (runtest.Lifetime(name) <= c.HealthyFor && reached > c.Batch && !h.rollbacks && !h.reloads) {
+		h.T.Errorf("%s has reached %d servers with a batch of %d: %+v", name, reached, c.Batch, c.Results)
 	}
 	switch {
 	case succeeded && c.WaitHealthy == 0: // the last members are not awaited
 		return 0
 	case succeeded:
-		last := c.began.Add(slices.Max(slices.Collect(maps.Values(c.finished))))
+		last := c.Began.Add(slices.Max(slices.Collect(maps.Values(c.FinishedAfter))))
 		for i := 1; i <= randomServers; i++ {
 			if !h.reloads && !h.hasWorked(i, name, last.Add(-blindSpot), c.ended) {
-				h.t.Errorf("%s has succeeded, but n%d was dead at the end, with checks every %v", name, i, h.interval)
+				h.T.Errorf("%s has succeeded, but n%d was dead at the end, with checks every %v", name, i, h.interval)
 			}
 			if problem := h.problem(i, name, c.HealthyFor, last); problem != "" {
-				h.t.Errorf("%s has succeeded, but n%d %s", name, i, problem)
+				h.T.Errorf("%s has succeeded, but n%d %s", name, i, problem)
 			}
 		}
 		return 0
 	case started:
 		return 2
 	case reached > 0:
-		h.t.Errorf("%s has started on %d servers, but reports %+v", name, reached, c.results)
+		h.T.Errorf("%s has started on %d servers, but reports %+v", name, reached, c.Results)
 	}
 	return 1
 }
@@ -292,12 +294,12 @@ const blindSpot = 2 * time.Second
 
 // hasWorked reports whether the service of a release on host i has worked at any time in a period.
 func (h *history) hasWorked(i int, name string, from, to time.Time) bool {
-	s := h.services[i].of(name)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for j, r := range s.releases {
-		wasReplaced := j+1 < len(s.releases) && s.releases[j+1].installed.Before(from)
-		if !wasReplaced && !r.installed.After(to) && r.broken.After(from) && r.broken.After(r.installed) {
+	s := h.services[i].Of(name)
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	for j, r := range s.Releases {
+		wasReplaced := j+1 < len(s.Releases) && s.Releases[j+1].Installed.Before(from)
+		if !wasReplaced && !r.Installed.After(to) && r.Broken.After(from) && r.Broken.After(r.Installed) {
 			return true
 		}
 	}
@@ -307,45 +309,45 @@ func (h *history) hasWorked(i int, name string, from, to time.Time) bool {
 // hasFailedAlone reports whether the check of a release on host i has failed within healthyFor, and
 // before the script of the next release had started. Such a release never works again.
 func (h *history) hasFailedAlone(i int, name string, healthyFor time.Duration) bool {
-	s := h.services[i].of(name)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	j := slices.IndexFunc(s.releases, func(r deployed) bool { return r.name == name })
-	if j < 0 || s.releases[j].failed.IsZero() || s.releases[j].failed.Sub(s.releases[j].installed) >= healthyFor {
+	s := h.services[i].Of(name)
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	j := slices.IndexFunc(s.Releases, func(r runtest.Deployed) bool { return r.Name == name })
+	if j < 0 || s.Releases[j].Failed.IsZero() || s.Releases[j].Failed.Sub(s.Releases[j].Installed) >= healthyFor {
 		return false
 	}
-	return j+1 == len(s.releases) || s.releases[j+1].installed.After(s.releases[j].failed)
+	return j+1 == len(s.Releases) || s.Releases[j+1].Installed.After(s.Releases[j].Failed)
 }
 
 // problem returns why host i has not installed a release and then stayed healthy until the end, or
 // "". A check needs three attempts to notice a fault.
 func (h *history) problem(i int, name string, healthyFor time.Duration, end time.Time) string {
-	s := h.services[i].of(name)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	first := slices.IndexFunc(s.releases, func(r deployed) bool { return r.name == name })
+	s := h.services[i].Of(name)
+	s.Mu.Lock()
+	defer s.Mu.Unlock()
+	first := slices.IndexFunc(s.Releases, func(r runtest.Deployed) bool { return r.Name == name })
 	if first < 0 {
 		return "has not installed it"
 	}
-	since := s.releases[first].installed
+	since := s.Releases[first].Installed
 	if slices.ContainsFunc(h.outages[i], func(at time.Time) bool { return at.After(since) && at.Before(end) }) {
 		return "has died or rebooted"
 	}
-	for j, r := range s.releases[first:] {
+	for j, r := range s.Releases[first:] {
 		until := end
-		if next := first + j + 1; next < len(s.releases) && s.releases[next].installed.Before(end) {
-			until = s.releases[next].installed
+		if next := first + j + 1; next < len(s.Releases) && s.Releases[next].Installed.Before(end) {
+			until = s.Releases[next].Installed
 		}
 		noticedAfter := 3 * h.interval
-		if r.hangs {
+		if r.Hangs {
 			noticedAfter += h.interval // the timeout of the last attempt
 		}
 		switch {
 		case h.reloads: // a service without a check can break unnoticed
-		case j == 0 && !h.rollbacks && min(until.Sub(since), r.broken.Sub(since)) < healthyFor:
+		case j == 0 && !h.rollbacks && min(until.Sub(since), r.Broken.Sub(since)) < healthyFor:
 			return "has not served it for long enough"
-		case until.Sub(r.broken) > noticedAfter:
-			return "was down with " + r.name
+		case until.Sub(r.Broken) > noticedAfter:
+			return "was down with " + r.Name
 		}
 	}
 	return ""

@@ -9,6 +9,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/agenttest"
+	"serf/agent/run/internal/runtest"
 	"serf/membership"
 	"serf/swim"
 )
@@ -20,19 +21,19 @@ func TestManyMembersDelayNoProbe(t *testing.T) {
 	n := *membersFlag
 	synctest.Test(t, func(t *testing.T) {
 		const scriptTime = 6 * time.Second
-		w := newWorld(t, formedCluster(t, n))
-		for _, h := range w.hosts {
-			h.duration = scriptTime
+		w := runtest.NewWorld(t, formedCluster(t, n))
+		for _, h := range w.Hosts {
+			h.Duration = scriptTime
 		}
 		w.Pass(time.Second)
 		before := probes(t, w.Agents)
-		c := w.command("deploy")
-		c.began = time.Now()
-		if err := c.Run(t.Context()); err != nil || len(c.results) != n || len(w.starts) != n || w.runningMax != n {
-			t.Fatalf("%d outcomes, %d starts, up to %d concurrently; error %v", len(c.results), len(w.starts), w.runningMax, err)
+		c := w.Command("deploy")
+		c.Began = time.Now()
+		if err := c.Run(t.Context()); err != nil || len(c.Results) != n || len(w.Starts) != n || w.RunningMax != n {
+			t.Fatalf("%d outcomes, %d starts, up to %d concurrently; error %v", len(c.Results), len(w.Starts), w.RunningMax, err)
 		}
-		took := time.Since(c.began)
-		for _, r := range c.results {
+		took := time.Since(c.Began)
+		for _, r := range c.Results {
 			if r.Outcome != OK {
 				t.Errorf("result %+v", r)
 			}

@@ -8,69 +8,47 @@ import (
 	"time"
 
 	"serf/agent/internal/runlink"
+	"serf/agent/run/internal/runtest"
+	"serf/agent/run/internal/wire"
 )
 
 func TestServiceLimitsDrainHealthAndOrder(t *testing.T) {
-	inSiteWith(t, 2, 2, func(w *world) {
-		w.hosts[1].offered[1].install("api-v0/0s")
-		w.hosts[2].service.install("v0/0s")
+	runtest.InSiteWith(t, 2, 2, func(w *runtest.World) {
+		w.Hosts[1].Offered[1].Install("api-v0/0s")
+		w.Hosts[2].Service.Install("v0/0s")
 		w.Pass(10 * time.Second)
-		defer after(time.Second, func() {
-			if all := w.hosts[2].offered; !all[0].isDrained() || all[1].isDrained() {
-				w.t.Error("the drain is not that of http alone")
+		defer runtest.After(time.Second, func() {
+			if all := w.Hosts[2].Offered; !all[0].IsDrained() || all[1].IsDrained() {
+				w.T.Error("the drain is not that of http alone")
 			}
 		})()
-		c := w.deploy("v1")
+		c := w.Deploy("v1")
 		c.Service, c.Drain, c.Tags = "http", 5*time.Second, map[string]string{"port_http": "80"}
-		c.want("n1 ok", "n2 ok")
-		if !slices.Equal(w.starts, []string{"n2 deploy v1", "n1 deploy v1"}) {
-			w.t.Errorf("started %q", w.starts)
+		c.Want("n1 ok", "n2 ok")
+		if !slices.Equal(w.Starts, []string{"n2 deploy v1", "n1 deploy v1"}) {
+			w.T.Errorf("started %q", w.Starts)
 		}
 	})
 }
 
 func TestSignatureCoversTheService(t *testing.T) {
-	inSiteWith(t, 1, 2, func(w *world) {
+	runtest.InSiteWith(t, 1, 2, func(w *runtest.World) {
 		for _, forged := range []string{"", "api"} {
-			c := w.command("deploy", "n1")
+			c := w.Command("deploy", "n1")
 			c.Service = "http"
-			c.intercept = func(q *request, pass func(*request) *reply) *reply {
-				q.Run.Tags = withService(nil, forged)
+			c.Intercept = func(q *wire.Request, pass func(*wire.Request) *wire.Reply) *wire.Reply {
+				q.Run.Tags = wire.WithService(nil, forged)
 				return pass(q)
 			}
-			if err := c.Run(w.t.Context()); err != nil || c.results["n1"].Outcome != Denied {
-				w.t.Errorf("as %q: %v, %+v", forged, err, c.results)
+			if err := c.Run(w.T.Context()); err != nil || c.Results["n1"].Outcome != Denied {
+				w.T.Errorf("as %q: %v, %+v", forged, err, c.Results)
 			}
 		}
-		c := w.command("deploy", "n0")
+		c := w.Command("deploy", "n0")
 		c.Service = "http"
-		c.want("n0 denied: its tags do not match")
-		w.wantStarts()
+		c.Want("n0 denied: its tags do not match")
+		w.WantStarts()
 	})
-}
-
-// asVersion makes all members claim a version, and check only the tag filters as older ones do.
-func (c *trial) asVersion(version int) *trial {
-	c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
-		b, err := c.relay(ctx, member, body)
-		envelope, _ := decode[relayed](b)
-		r, replyErr := decode[reply](envelope.Reply)
-		if err != nil || replyErr != nil || version == wireVersion {
-			return b, err
-		}
-		q, _ := decode[request](body)
-		r.Version, r.Down = version, ""
-		if q.Step == stepPrepare && !matchTags(q.Run.Tags, c.listed(member).Tags) {
-			r = *refusal(Denied, detailTagsDiffer)
-		}
-		return encode(relayed{Reply: encode(r)}), nil
-	}
-	return c
-}
-
-func (c *trial) listed(member string) Member {
-	list, _ := c.List(context.Background())
-	return list[slices.IndexFunc(list, func(m Member) bool { return m.Name == member })]
 }
 
 func TestOlderMemberTakesPartIfThatIsTheSame(t *testing.T) {
@@ -87,46 +65,46 @@ func TestOlderMemberTakesPartIfThatIsTheSame(t *testing.T) {
 		{2, 0, time.Minute, false, others},
 		{1, 0, 0, true, "n1 unsupported: an older version: while http is down there, -service needs -node"},
 	} {
-		inSiteWith(t, 1, c.services, func(w *world) {
+		runtest.InSiteWith(t, 1, c.services, func(w *runtest.World) {
 			if c.isDown {
-				w.hosts[1].service.install("v0/0s")
+				w.Hosts[1].Service.Install("v0/0s")
 				w.Pass(10 * time.Second)
 			}
-			run := w.deploy("v1").asVersion(drainVersion)
+			run := w.Deploy("v1").AsVersion(wire.DrainVersion)
 			run.Service, run.Tags, run.Drain, run.WaitHealthy = "http", map[string]string{"port_http": ".+"}, c.drain, c.wait
-			run.want(c.want)
+			run.Want(c.want)
 		})
 	}
 }
 
 func TestSetDrainCannotDrainOneService(t *testing.T) {
-	inSite(t, 1, func(w *world) {
-		w.hosts[1].SetDrain(w.hosts[1].service.drain)
-		c := w.drainOnly("v1")
+	runtest.InSite(t, 1, func(w *runtest.World) {
+		w.Hosts[1].SetDrain(w.Hosts[1].Service.Drain)
+		c := w.DrainOnly("v1")
 		c.Service = "http"
-		c.want("n1 unsupported: no check of http for -drain")
-		w.drainOnly("v1").want("n1 ok")
+		c.Want("n1 unsupported: no check of http for -drain")
+		w.DrainOnly("v1").Want("n1 ok")
 	})
 }
 
 func TestUnsignedDrainNeedsTheRightOfTheClient(t *testing.T) {
-	inSite(t, 1, func(w *world) {
-		w.hosts[1].handlers["deploy"] = runlink.Match{Handlers: 1}
-		w.drainOnly("v1").want("n1 ok") // the embedding program calls Relay
-		c := w.drainOnly("v1")
+	runtest.InSite(t, 1, func(w *runtest.World) {
+		w.Hosts[1].Handlers["deploy"] = runlink.Match{Handlers: 1}
+		w.DrainOnly("v1").Want("n1 ok") // the embedding program calls Relay
+		c := w.DrainOnly("v1")
 		c.Relay = func(ctx context.Context, member string, body []byte) ([]byte, error) {
-			return c.relay(runlink.WithDrainRight(ctx, false), member, body)
+			return c.Forward(runlink.WithDrainRight(ctx, false), member, body)
 		}
-		c.want("n1 denied: -drain needs a signed handler, or the role operator on an upgraded agent")
+		c.Want("n1 denied: -drain needs a signed handler, or the role operator on an upgraded agent")
 	})
 }
 
 func TestStreamsGiveNoRightToDrainByDefault(t *testing.T) {
-	inSite(t, 1, func(w *world) {
-		h := w.hosts[1]
-		h.network.Serve(func(_ context.Context, r runlink.Request) []byte { return fmt.Append(nil, r.MayDrain) })
-		if got, err := w.hosts[0].network.Exchange(w.t.Context(), h.agent.View().Local.Addr, nil); string(got) != "false" {
-			w.t.Errorf("may drain = %q, %v; want false", got, err)
+	runtest.InSite(t, 1, func(w *runtest.World) {
+		h := w.Hosts[1]
+		h.Network.Serve(func(_ context.Context, r runlink.Request) []byte { return fmt.Append(nil, r.MayDrain) })
+		if got, err := w.Hosts[0].Network.Exchange(w.T.Context(), h.Agent.View().Local.Addr, nil); string(got) != "false" {
+			w.T.Errorf("may drain = %q, %v; want false", got, err)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package testutil
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 )
@@ -9,6 +10,14 @@ import (
 func Want[T comparable](t testing.TB, what string, got, want T) {
 	t.Helper()
 	if got != want {
+		t.Errorf("%s: got %+v, want %+v", what, got, want)
+	}
+}
+
+// WantEqual is like Want for values that reflect.DeepEqual compares.
+func WantEqual[T any](t testing.TB, what string, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%s: got %+v, want %+v", what, got, want)
 	}
 }

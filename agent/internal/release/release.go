@@ -88,8 +88,8 @@ func CheckVersion(version string) error {
 	return nil
 }
 
-// Outcome is how an install or an undo has ended. The refusals of package run, such as "denied",
-// are outcomes too.
+// Outcome is how an install or an undo has ended. It is also the public type run.Outcome, which has
+// further values, such as "denied".
 type Outcome string
 
 // Outcomes after which a script has started, or may have started.
@@ -117,6 +117,9 @@ const (
 // Started reports whether a script has started, or may have started.
 func (o Outcome) Started() bool { return o == OK || o == Failed || o == Unhealthy || o == Unknown }
 
+// Succeeded reports whether o is OK or Ready.
+func (o Outcome) Succeeded() bool { return o == OK || o == Ready }
+
 // Result describes the end of an install or an undo. It is sent to the command.
 type Result struct {
 	Outcome Outcome
@@ -130,7 +133,7 @@ type Result struct {
 	Unanswered bool
 }
 
-// Parts of details that package run also produces or classifies. They are on the wire.
+// Parts of details that runs also produce or classify. They are on the wire.
 const (
 	DetailFailed     = "member is failed"
 	DetailLeft       = "member has left"

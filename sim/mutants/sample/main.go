@@ -31,6 +31,9 @@ import (
 // An area is a set of packages to mutate, and the packages whose tests use them, the nearest first.
 type area struct{ packages, users string }
 
+const runTests = `agent/run/internal/runcmd agent/run/internal/runmember agent/run/internal/releasecmd
+	agent/run/internal/releasemember agent/run`
+
 var areas = []area{
 	{"broadcast swim/...", `swim/internal/judge swim/internal/ping swim/internal/probe swim/internal/pushpull
 		swim swim/internal/wire sim/transcript eventbus membership sim sim/experiment agent`},
@@ -38,9 +41,9 @@ var areas = []area{
 		membership/internal/roster membership agent/internal/snapfile sim sim/experiment agent`},
 	{"transport/envelope", "agent/internal/keystore agent/internal/link sim agent"},
 	{"agent/auth agent/internal/control", "agent/rpc agent/httpapi agent/dns agent/config cmd/serf"},
-	{"agent/run agent/internal/runlink agent/internal/sshsig", "agent/run agent/config agent/rpc cmd/serf"},
-	{"agent/check agent/internal/idledrain", "agent/config agent/run cmd/serf"},
-	{"agent/internal/release", "agent/run"},
+	{"agent/run/... agent/internal/runlink agent/internal/sshsig", runTests + " agent/config agent/rpc cmd/serf"},
+	{"agent/check agent/internal/idledrain", "agent/config " + runTests + " cmd/serf"},
+	{"agent/internal/release", "agent/run/internal/releasecmd agent/run/internal/releasemember"},
 	{"agent/internal/health agent/internal/keystore", "agent agent/doctor cmd/serf"},
 }
 

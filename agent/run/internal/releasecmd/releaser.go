@@ -1,0 +1,295 @@
+package releasecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"serf/agent/internal/release"
+	"serf/agent/internal/runlink"
+	"serf/agent/run/internal/caller"
+	"serf/agent/run/internal/runcmd"
+	"serf/agent/run/internal/wire"
+)
+
+// The member list is read every listInterval. A long list gets listIntervalPerMember for each
+// entry.
+const listInterval, listIntervalPerMember = 500 * time.Millisecond, 400 * time.Microsecond
+
+// releaser drives the state machine of a Release. Only the goroutine of run uses the machine.
+type releaser struct {
+	session runcmd.Session
+	service string
+	caller  *caller.Caller
+	output  *releaseOutput
+	machine *release.Command
+	notices *notifier
+	waits   *waits
+	options release.Options
+	signer  string // the name that the servers have for the key
+
+	balancers siteBalancers
+
+	inputs  chan func(now time.Time)
+	ended   chan struct{} // closed when no more inputs are taken
+	tasks   sync.WaitGroup
+	listAt  time.Time
+	cancels map[string]context.CancelFunc // of the starts in progress, by server
+	record  []byte                        // nil until the commit is signed
+}
+
+func (r *releaser) run(ctx context.Context) (Summary, error) {
+	r.inputs, r.ended, r.cancels = make(chan func(time.Time)), make(chan struct{}), make(map[string]context.CancelFunc)
+	ctx, abort := context.WithCancel(ctx)
+	defer r.tasks.Wait()
+	defer close(r.ended)
+	defer abort()
+	r.caller, r.waits = r.session.Open(ctx, abort), newWaits(r.options.HealthyFor)
+	r.caller.OnSilence = func(member, reason string) {
+		r.waits.noteRequest(member, reason)
+		r.output.Progress(member, "no contact: "+reason)
+	}
+	r.notices = newNotifier(r.caller, r.service, func(status *release.Status) {
+		r.tasks.Go(func() { r.post(func(time.Time) { r.machine.Noticed(status) }) })
+	})
+	if _, err := r.caller.AgentName(ctx); err != nil {
+		return Summary{ExitStatus: release.ExitNotStarted}, err
+	}
+	r.machine = release.NewCommand(time.Now(), r.options, r.list(), rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
+	r.tasks.Go(func() { r.notices.run(ctx) })
+	done := r.loop(ctx)
+	err := r.session.Failure()
+	if notice := r.machine.Notice(); notice != nil && (!done.Committed || notice.GoesOn) {
+		r.notices.sendLast(ctx)
+	}
+	return newSummary(done), err
+}
+
+// loop drives the machine until the command has ended.
+func (r *releaser) loop(ctx context.Context) *release.Summary {
+	for {
+		if !time.Now().Before(r.listAt) {
+			if members := r.list(); members != nil {
+				r.machine.SetMembers(members)
+			}
+		}
+		if r.session.IsInterrupted() {
+			r.machine.Interrupt()
+		}
+		e := r.machine.Tick(time.Now())
+		r.apply(ctx, e)
+		if e.Done != nil {
+			return e.Done
+		}
+		for _, line := range r.waits.notes(time.Now(), r.machine.Awaited()) {
+			r.output.note(line)
+		}
+		select {
+		case input := <-r.inputs:
+			// The input may follow from an interruption, and must not count as the cause.
+			if r.session.IsInterrupted() {
+				r.machine.Interrupt()
+			}
+			input(time.Now())
+		case <-time.After(wire.PollInterval):
+		}
+	}
+}
+
+// list returns the members. After an error it returns nil, and the release is interrupted.
+func (r *releaser) list() (members []release.Member) {
+	list := r.session.List()
+	for _, m := range list {
+		members = append(members, wire.AsServer(m, r.service))
+	}
+	r.listAt = time.Now().Add(max(listInterval, time.Duration(len(members))*listIntervalPerMember))
+	if members != nil {
+		r.notices.setMembers(members)
+		r.balancers.setMembers(list, r.service)
+	}
+	return members
+}
+
+// post has the goroutine of run call input, unless the release has ended.
+func (r *releaser) post(input func(now time.Time)) {
+	select {
+	case r.inputs <- input:
+	case <-r.ended:
+	}
+}
+
+func (r *releaser) apply(ctx context.Context, e release.CommandEffects) {
+	if notice := r.machine.Notice(); notice != nil {
+		notice.Signer = r.signer
+		r.notices.set(*notice)
+	}
+	if e.Cancel {
+		r.waits.endTurns()
+		for _, cancel := range r.cancels {
+			cancel()
+		}
+	}
+	for _, report := range e.Reports {
+		r.waits.end(report.Server)
+		r.output.report(report)
+	}
+	if e.Relist {
+		r.listAt = time.Time{}
+	}
+	for _, q := range e.Ask {
+		r.ask(ctx, q)
+	}
+	if e.Sign != nil {
+		terms := r.session.Manifest().Release
+		terms.Stamp, terms.Time = e.Sign.Millis, time.Now().UnixMilli()
+		if warning := r.balancers.warning(e.Sign.Servers, r.options.Canaries); warning != "" && !e.Sign.IsRollback {
+			r.output.note(warning)
+		}
+		balancers := r.balancers.departed()
+		r.tasks.Go(func() { r.sign(e.Sign.Servers, balancers, e.Sign.IsRollback) })
+	}
+	for _, start := range e.Start {
+		r.start(ctx, start)
+	}
+}
+
+func (r *releaser) ask(ctx context.Context, q release.Question) {
+	request := wire.NewQuestion(r.service, q)
+	if q.Commit {
+		if r.record == nil {
+			r.record = r.session.Commit()
+		}
+		request.Step, request.Record = wire.StepCommit, r.record
+	}
+	r.tasks.Go(func() {
+		answer, raw := r.caller.AskServer(ctx, request)
+		r.post(func(now time.Time) {
+			r.balancers.noteReply(q.Server, raw)
+			r.machine.Replied(now, q, answer)
+		})
+	})
+}
+
+// sign signs the manifest, and tells the machine which servers reject it.
+func (r *releaser) sign(servers, balancers []string, isRollback bool) {
+	answers := r.session.Sign(servers, balancers, func(server string) func() {
+		r.waits.noteRequest(server, "")
+		return func() { r.waits.end(server) }
+	})
+	refusals, signer := make(map[string]release.Result), ""
+	for n, name := range servers {
+		answer := answers[n]
+		signer = cmp.Or(signer, answer.Signer)
+		r.output.noteDetails(name, runcmd.Result{Signer: answer.Signer})
+		if answer.IsRefusal() {
+			refusals[name] = toInstallResult(answer)
+		} else if obstacle := r.reportPreflight(name, answer, isRollback); obstacle != "" {
+			refusals[name] = release.Result{Outcome: release.Skipped, Detail: obstacle, Unanswered: answer.Preflight.HasNoTurn}
+		}
+	}
+	r.post(func(time.Time) {
+		r.signer = signer
+		r.machine.Signed(r.session.Manifest().ToRelease(nil).Stamp, refusals)
+	})
+}
+
+// reportPreflight reports the warnings of a dry run in the reply of a server that accepts the
+// signature. It returns why the install would certainly fail, or "".
+func (r *releaser) reportPreflight(server string, answer *wire.Reply, isRollback bool) (obstacle string) {
+	isSelected := len(r.options.Canaries) == 0 || slices.Contains(r.options.Canaries, server)
+	if !r.options.DryRun || !isSelected || answer.Signer == "" {
+		return ""
+	}
+	p := cmp.Or(answer.Preflight, &wire.Preflight{Warnings: []string{"its older agent does not test its script, its disk and the other servers"}})
+	if p.IsPending {
+		p.Warnings = []string{"its tests have not ended, as with a hung disk"}
+	}
+	obstacle = p.Obstacle
+	if !isRollback {
+		obstacle = cmp.Or(obstacle, p.Balancer)
+	}
+	for _, warning := range p.Warnings {
+		if warning != obstacle {
+			r.output.note("warning: " + server + ": " + warning)
+		}
+	}
+	return obstacle
+}
+
+// start runs an install or undo in the background.
+func (r *releaser) start(ctx context.Context, s release.Start) {
+	// The start limits only the script. The context also limits the checks and a revert, but
+	// leaves time for -healthy-for after both scripts.
+	ctx, end := context.WithTimeout(ctx, cmp.Or(s.Timeout, wire.DurationMax)+2*r.options.HealthyFor)
+	run, cancel := r.session.Start(ctx, s, r.balancers.departed(), func(answer *wire.Reply) {
+		r.waits.noteReply(s.Server, answer)
+		switch {
+		case answer.Reverts:
+			r.post(func(time.Time) { r.machine.Reverting(s.Server) })
+		case answer.HasPassed:
+			r.post(func(time.Time) { r.machine.Passing() })
+		}
+	})
+	r.cancels[s.Server] = cancel
+	r.waits.noteStart(s.Server)
+	r.tasks.Go(func() {
+		defer end()
+		result := r.follow(ctx, s, run)
+		r.post(func(now time.Time) {
+			delete(r.cancels, s.Server)
+			r.machine.Finished(now, s.Server, result)
+		})
+	})
+}
+
+// follow takes the start for s to its result. ctx is that of the start.
+func (r *releaser) follow(ctx context.Context, s release.Start, run func() (*wire.Reply, runcmd.Result)) release.Result {
+	began := time.Now()
+	last, details := run()
+	result := toInstallResult(last)
+	if result.Outcome == release.Busy {
+		r.waits.noteBusy(s.Server, result)
+		r.output.noteUnanswered(s.Server, result.Unanswered)
+		r.output.Progress(s.Server, progressTurn+": "+result.Detail)
+		return result
+	}
+	refusal := r.waits.end(s.Server)
+	hasExpired := errors.Is(ctx.Err(), context.DeadlineExceeded)
+	isScriptLate := s.Timeout > 0 && time.Since(began) >= s.Timeout && last.Elapsed > 0
+	mayGoOn := last.State == wire.Unknown && last.Install == nil && (hasExpired || isScriptLate)
+	switch limit := "-timeout=" + runlink.FormatDuration(r.options.Timeout); {
+	case mayGoOn:
+		result.Detail = "no outcome within " + limit + "; the install may go on"
+	case result.Outcome == release.Skipped && hasExpired:
+		result.Detail = "the script has not started within " + limit
+		if refusal.Detail != "" {
+			result.Detail += ": " + refusal.Detail
+		}
+	}
+	if last.State.Started() {
+		details.FailedOutput, details.Cause.MayGoOn = last.FailedOutput, mayGoOn
+		r.output.noteDetails(s.Server, details)
+	}
+	return result
+}
+
+// toInstallResult returns the result in the last reply of a start. Replies are not trusted, so the
+// result can only refine a state that the steps of a run have accepted.
+func toInstallResult(last *wire.Reply) release.Result {
+	result := release.Result{Outcome: last.State, Detail: last.Detail}
+	if last.Install == nil {
+		return result
+	}
+	result.WasDown, result.Revert, result.Unanswered = last.Install.WasDown, last.Install.Revert, last.Install.Unanswered
+	switch refined := last.Install.Outcome; refined {
+	case release.Busy, release.InMaintenance, release.Superseded, release.NotInstalled:
+		if last.State == wire.Skipped {
+			result.Outcome = refined
+		}
+	}
+	return result
+}

@@ -1,0 +1,137 @@
+package releasecmd
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"serf/agent/internal/release"
+	"serf/agent/run/internal/caller"
+	"serf/agent/run/internal/runcmd"
+	"serf/agent/run/internal/wire"
+)
+
+const (
+	// stopSurveyTimeout is how long a silent server delays a stop.
+	stopSurveyTimeout = 2 * time.Second
+	// reactionTimeout is how long a stop waits for a sign that the command has noticed it.
+	reactionTimeout = 5 * time.Second
+)
+
+// stopInstalls is "serf run -stop" for the handler of the service. Without canaries, it also stops
+// the releases that have begun: the stamp of its manifest is that of the latest one.
+func (r Release) stopInstalls(ctx context.Context, session runcmd.Session, output *releaseOutput) (Summary, error) {
+	summary := Summary{ExitStatus: release.ExitNotStarted}
+	servers, err := r.serversToStop(ctx)
+	if err != nil {
+		return summary, err
+	}
+	var before siteStatus
+	stopsRollout := len(r.Canaries) == 0 && !r.DryRun
+	if stopsRollout {
+		before = r.askBriefly(ctx)
+		terms := session.Manifest().Release
+		terms.Stamp = max(terms.Stamp, before.highestMillis(time.Now()))
+	}
+	err = session.RunOn(ctx, servers)
+	summary.Servers = len(servers)
+	if output.count(wire.Outcome.Started) > 0 {
+		summary.ExitStatus = release.ExitNotCommitted
+		if stopsRollout && err == nil {
+			summary.Problem = r.confirmStop(ctx, before, output)
+		}
+	}
+	switch {
+	case err != nil || summary.Servers == 0 || output.count(wire.Outcome.Succeeded) < summary.Servers:
+		summary.Problem = "not all servers have confirmed the stop"
+	case summary.Problem == "":
+		summary.ExitStatus = release.ExitOK
+	}
+	return summary, err
+}
+
+// serversToStop returns the value for Command.Members.
+func (r Release) serversToStop(ctx context.Context) (map[string]string, error) {
+	list, err := r.List(ctx)
+	members := make(map[string]string)
+	for _, name := range r.Canaries {
+		members[name] = ""
+	}
+	for _, m := range list {
+		presence := wire.AsServer(m, r.Service).Presence
+		if len(r.Canaries) == 0 && (presence == release.Alive || presence == release.HasFailed) {
+			// A failed server may only be cut off, with its script still running. It must be
+			// reported.
+			members[m.Name] = m.Status
+		}
+	}
+	return members, err
+}
+
+// askBriefly returns the replies that arrive in time. The stop itself reports errors.
+func (r Release) askBriefly(ctx context.Context) siteStatus {
+	ctx, cancel := context.WithTimeout(ctx, stopSurveyTimeout)
+	defer cancel()
+	s, _ := r.askServers(ctx)
+	return s
+}
+
+// highestMillis returns the latest stamp that a server has heard of.
+func (s siteStatus) highestMillis(now time.Time) (millis int64) {
+	for _, status := range s.statuses {
+		if status.Highest.IsPlausible(now) {
+			millis = max(millis, status.Highest.Millis)
+		}
+	}
+	if n := s.running(now); n != nil {
+		// Notices are not signed, and one that is years ahead must not stop future releases.
+		millis = max(millis, min(n.Stamp.Millis, now.UnixMilli()))
+	}
+	return millis
+}
+
+// confirmStop reports what has become of the release that was in progress. It returns a problem if
+// the stop has come too late, and otherwise "".
+func (r Release) confirmStop(ctx context.Context, before siteStatus, output *releaseOutput) (problem string) {
+	older := slices.DeleteFunc(slices.Sorted(maps.Keys(before.statuses)), func(name string) bool { return before.statuses[name].HasLeases })
+	if len(older) > 0 {
+		output.note(fmt.Sprintf("warning: the older agents on %s stop only scripts, and no rollout", release.ListNames(older)))
+	}
+	stopped := before.running(time.Now())
+	if stopped == nil {
+		output.note("No server has reported a release in progress")
+		// Servers may still have the version of a command that has just ended.
+		outlook := r.askBriefly(ctx).overview(time.Now()).Outlook
+		for _, version := range slices.Sorted(maps.Keys(outlook)) {
+			output.note(outlook[version])
+		}
+		return ""
+	}
+	what := fmt.Sprintf("the release of %s by %s", stopped.Version, stopped.Signer)
+	for deadline := time.Now().Add(reactionTimeout); ; {
+		after := r.askBriefly(ctx)
+		current := after.running(time.Now())
+		hasReacted := len(after.statuses) > 0 && (current == nil || current.Stamp != stopped.Stamp || current.HasFailed)
+		switch {
+		case after.wanted() == stopped.Stamp:
+			problem = "the stop has come too late: " + what + " is committed"
+			if stopped.GoesOn {
+				problem += ", and the servers finish it by themselves"
+			}
+			output.note("warning: " + problem)
+			return problem
+		case hasReacted:
+			output.note("Stopped " + what)
+			return ""
+		case !time.Now().Before(deadline) || ctx.Err() != nil:
+			output.note(fmt.Sprintf("Stopped %s on the servers; its command has not reacted, and may have been killed", what))
+			if stopped.Purpose == release.ForLease {
+				output.note("Without the command, the servers begin to undo it within a minute")
+			}
+			return ""
+		}
+		wire.Pause(ctx, caller.BackoffMax, nil)
+	}
+}

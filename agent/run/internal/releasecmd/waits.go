@@ -1,0 +1,163 @@
+package releasecmd
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"serf/agent/internal/release"
+	"serf/agent/run/internal/wire"
+)
+
+// A wait is reported after longWait, and then every waitInterval.
+const longWait, waitInterval = 10 * time.Second, time.Minute
+
+// waitKind is a step in which a release waits for a server. The reason can change within a step.
+type waitKind uint8
+
+const (
+	waitTurn waitKind = iota
+	waitDrain
+	waitScript
+	waitCheck
+	waitLasting // for the check to keep passing
+	waitRevert
+	waitReply
+)
+
+type wait struct {
+	kind       waitKind
+	text       string
+	since, due time.Time
+	refusal    release.Result // the last one of waitTurn; may be zero
+}
+
+// waits finds the waits of a release that take long. It is safe for concurrent use.
+type waits struct {
+	healthyFor time.Duration
+
+	mu sync.Mutex
+	// These are by server. One server can be in both, as when its earlier install is in progress.
+	starts, questions map[string]*wait
+}
+
+func newWaits(healthyFor time.Duration) *waits {
+	return &waits{healthyFor: healthyFor, starts: make(map[string]*wait), questions: make(map[string]*wait)}
+}
+
+// set returns the wait for a start, which is new unless it has the given kind. The caller holds mu.
+func (w *waits) set(server string, kind waitKind, text string) *wait {
+	current := w.starts[server]
+	if current == nil || current.kind != kind {
+		now := time.Now()
+		current = &wait{kind: kind, since: now, due: now.Add(longWait)}
+		if kind == waitLasting && w.healthyFor <= longWait {
+			// The default of -healthy-for ends a moment after longWait, on every server.
+			current.due = current.due.Add(w.healthyFor)
+		}
+		w.starts[server] = current
+	}
+	current.text = text
+	return current
+}
+
+// noteReply follows a start that is in progress.
+func (w *waits) noteReply(server string, r *wire.Reply) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case r.Reverts:
+		w.set(server, waitRevert, r.Detail)
+	case r.State == wire.StateDraining && strings.HasPrefix(r.Detail, release.DetailBalancer):
+		w.set(server, waitDrain, r.Detail)
+	case r.State == wire.StateDraining && r.Detail != "":
+		w.set(server, waitTurn, release.WaitsForTurn)
+	case r.State == wire.StateDraining:
+		w.set(server, waitDrain, "its drain")
+	case r.State == wire.StateRunning:
+		w.set(server, waitScript, "its script")
+	case r.Detail == release.WaitsForLasting:
+		w.set(server, waitLasting, r.Detail)
+	default:
+		w.set(server, waitCheck, "its check to pass: "+r.Detail)
+	}
+}
+
+// noteBusy keeps the wait for a turn from one start to the next.
+func (w *waits) noteBusy(server string, refusal release.Result) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.set(server, waitTurn, release.WaitsForTurn).refusal = refusal
+}
+
+// noteRequest notes a request that has no reply yet. why may be empty.
+func (w *waits) noteRequest(server, why string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	text := "its reply"
+	if why != "" {
+		text += ": " + why
+	}
+	w.set(server, waitReply, text)
+}
+
+// noteStart begins the wait for a start, unless that is a further attempt to get a turn.
+func (w *waits) noteStart(server string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.starts[server] == nil {
+		w.set(server, waitReply, "its reply")
+	}
+}
+
+// end ends the wait for a start. It returns why the server has had no turn, or the zero value.
+func (w *waits) end(server string) (refusal release.Result) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if current := w.starts[server]; current != nil {
+		refusal = current.refusal
+	}
+	delete(w.starts, server)
+	return refusal
+}
+
+// endTurns stops reporting the waits for turns, when the release asks for no more of them.
+func (w *waits) endTurns() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.starts, func(_ string, current *wait) bool { return current.kind == waitTurn })
+}
+
+// notes returns a line for each reason of the waits that are due. awaited is the result of
+// release.Command.Awaited.
+func (w *waits) notes(now time.Time, awaited map[string]string) (lines []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.questions, func(server string, _ *wait) bool { return awaited[server] == "" })
+	for server, text := range awaited {
+		w.questions[server] = cmp.Or(w.questions[server], &wait{since: now, due: now.Add(longWait)})
+		w.questions[server].text = text
+	}
+	servers := make(map[string][]string) // by the rest of the line
+	for _, all := range []map[string]*wait{w.starts, w.questions} {
+		for server, current := range all {
+			if now.Before(current.due) {
+				continue
+			}
+			current.due = now.Add(waitInterval)
+			text := fmt.Sprintf("after %d s, still waiting for %s", now.Sub(current.since)/time.Second, current.text)
+			if current.refusal.Detail != "" {
+				text += ": " + current.refusal.Detail
+			}
+			servers[text] = append(servers[text], server)
+		}
+	}
+	for _, text := range slices.Sorted(maps.Keys(servers)) {
+		lines = append(lines, release.ListNames(slices.Sorted(slices.Values(servers[text])))+": "+text)
+	}
+	return lines
+}

@@ -1,0 +1,29 @@
+package releasemember
+
+import (
+	"crypto/ed25519"
+	"time"
+
+	"serf/agent/internal/runlink"
+	"serf/agent/internal/sshsig/sshsigtest"
+	"serf/agent/run/internal/runcmd"
+	"serf/agent/run/internal/wire"
+)
+
+func (r *Releases) SetScripts(scripts runlink.ReleaseScripts) { r.scripts = scripts }
+
+// NewRecord returns a record of v1 for http, and its temporary key.
+func NewRecord(signer sshsigtest.Key) (*wire.SignedRecord, ed25519.PrivateKey) {
+	c := runcmd.Command{Name: wire.ReleasePrefix + "http", Service: "http", Payload: []byte("v1"), Drain: time.Second}
+	m, key, _ := runcmd.NewManifest(&c)
+	m.Release = &wire.ReleaseTerms{Stamp: 1, Batch: 1, WaitHealthy: time.Second}
+	return &wire.SignedRecord{Run: m, Version: c.Payload, Signature: signer.SignFile(m.Namespace(), m.Message()), Commit: ed25519.Sign(key, wire.CommitMessage(m.Digest()))}, key
+}
+
+// These names serve the tests that use package runtest, which imports this one.
+
+const (
+	DetailNoReleaseFile = detailNoReleaseFile
+	OlderBalancer       = olderBalancer
+	VerifyInterval      = verifyInterval
+)

@@ -1,0 +1,160 @@
+package runcmd
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"serf/agent/internal/runlink"
+	"serf/agent/internal/servicetag"
+	"serf/agent/run/internal/caller"
+	"serf/agent/run/internal/wire"
+)
+
+// drainBarrier keeps a run with batches from draining a member while the previous member is still
+// down. Otherwise a service that needs 20 s to start would soon be down on all servers.
+type drainBarrier struct {
+	runner  *runner
+	waiting atomic.Int64 // members for which the batch has no room yet
+	excused atomic.Bool  // a service was already down, and was not awaited
+
+	mu     sync.Mutex
+	list   map[string]wire.Member
+	listed time.Time
+}
+
+// isNeeded reports whether members have to wait for the drains of other members. With
+// Command.WaitHealthy, the outcome of a member already shows that its services are back.
+func (b *drainBarrier) isNeeded() bool {
+	r := b.runner
+	hasSeveralBatches := r.Batch > 0 && r.Batch < len(r.targets)
+	return hasSeveralBatches && r.Drain > 0 && r.WaitHealthy == 0
+}
+
+// takeTurn runs the script of a member, and returns its outcome when the next member may be
+// drained.
+func (b *drainBarrier) takeTurn(t *target) *wire.Reply {
+	r := b.runner
+	if !b.isNeeded() {
+		return t.takeTurn()
+	}
+	var before map[string]string
+	if r.Service == "" && r.List != nil {
+		before = b.recentList(time.Time{})[t.name].Tags
+	}
+	result := t.takeTurn()
+	if result.State != wire.OK || r.starting.Err() != nil {
+		// A wait would not improve a failure, and a run that has stopped drains no further member.
+		return result
+	}
+	awaited, excused := chooseAwaited(before, t.working)
+	// No drain follows the last members. But if a service was excused on an earlier member, only
+	// the last members may be able to show that the release breaks this service.
+	isLast, mustProve := b.waiting.Load() == 0, b.excused.Load() && len(awaited) > 0
+	if isLast && !mustProve {
+		return result
+	}
+	if excused != "" {
+		b.excused.Store(true)
+		result.Detail = excused + " was already down, and was not awaited"
+	}
+	return b.await(t, result, awaited)
+}
+
+// chooseAwaited returns the services that must come back after a drain, and the first service that
+// need not. An API that has been down for days must not stop the deploy of the web server. listed
+// has the tags of the member before its drain, and working is its wire.Reply.Working.
+//
+// If no service was up, the run is probably a repair. awaited is then empty, which means all.
+func chooseAwaited(listed map[string]string, working []string) (awaited []string, excused string) {
+	for _, s := range servicetag.Tags(listed).Services() {
+		switch {
+		case s.IsUp():
+			awaited = append(awaited, s.Name)
+		case slices.Contains(working, s.Name):
+			// Directly after another deploy, the list still shows a working service as drained.
+			awaited = append(awaited, s.Name)
+		case s.State != servicetag.Drained:
+			excused = cmp.Or(excused, s.Name)
+		}
+	}
+	if len(awaited) == 0 {
+		return nil, ""
+	}
+	return awaited, excused
+}
+
+// await returns the outcome of a member whose script has succeeded with the given result.
+func (b *drainBarrier) await(t *target, result *wire.Reply, awaited []string) *wire.Reply {
+	r := b.runner
+	began, seen := time.Now(), ""
+	for backoff := caller.BackoffMin; ; backoff = min(2*backoff, r.caller.BackoffMax) {
+		problem := b.problem(t, awaited, began)
+		switch {
+		case problem == "":
+			return result
+		case r.preparing.Err() != nil:
+			// After Ctrl-C, the service may come back or stay down. The interruption may itself
+			// have caused the latest problem, so the previous problem is reported.
+			result.State, result.Detail = wire.Unknown, detailEndedBefore+"it was back: "+cmp.Or(seen, problem)
+			return result
+		case time.Since(began) >= wire.ReturnTimeout:
+			result.State, result.Detail = wire.Unhealthy, "not back after "+runlink.FormatDuration(wire.ReturnTimeout)+": "+problem
+			return result
+		case time.Since(began) >= gossipDelay:
+			// A shorter wait is normal while gossip spreads, and is not worth a line of output.
+			r.noteProgress(t, "waiting for its services: "+problem)
+		}
+		seen = problem
+		wire.Pause(r.preparing, backoff, nil)
+	}
+}
+
+// problem returns why a member is not back, or "". After a short drain, only the member may know
+// that it is down. The list then shows when other members see it again. ended is when the
+// command learned of the end of the script.
+func (b *drainBarrier) problem(t *target, awaited []string, ended time.Time) string {
+	r := b.runner
+	if t.version >= wire.ServiceVersion {
+		q := t.newRequest(wire.StepHealth)
+		q.Challenge, q.Awaited = t.start.Challenge, awaited
+		switch answer := r.caller.Call(r.preparing, q, caller.AttemptTimeout, r.caller.Others); {
+		case answer.Reply == nil:
+			return cmp.Or(answer.Last.Error, "no contact")
+		case answer.IsRefusal():
+			// Another agent may have taken the address. Its reply says nothing about the services.
+			return cmp.Or(answer.Detail, "unexpected reply")
+		case answer.Down != "":
+			return answer.Down
+		}
+	}
+	if r.List == nil {
+		return ""
+	}
+	var notBefore time.Time
+	if t.version < wire.ServiceVersion {
+		// The list is the only evidence, and a copy from before the drain shows the services as up.
+		notBefore = ended
+	}
+	m := b.recentList(notBefore)[t.name]
+	if m.Status != "alive" {
+		return describeStatus(m.Status)
+	}
+	if service := wire.ServiceOut(m.Tags, r.Service, awaited); service != "" {
+		return service + " is down"
+	}
+	return ""
+}
+
+// recentList returns a member list that was read at notBefore or later. The members of a batch
+// share the list, because it can be long.
+func (b *drainBarrier) recentList(notBefore time.Time) map[string]wire.Member {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.listed.Before(notBefore) || time.Since(b.listed) >= b.runner.caller.BackoffMax/4 {
+		b.list, b.listed = b.runner.list(), time.Now()
+	}
+	return b.list
+}

@@ -1,0 +1,14 @@
+package runcmd
+
+// These names serve the tests that use package runtest, which imports this one.
+
+const (
+	BusyInterval  = busyInterval
+	BusyTimeout   = busyTimeout
+	GossipDelay   = gossipDelay
+	SurveyTimeout = surveyTimeout
+)
+
+var (
+	DescribeStatus = describeStatus
+)

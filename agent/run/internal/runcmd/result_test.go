@@ -1,0 +1,29 @@
+package runcmd_test
+
+import (
+	"testing"
+
+	"serf/agent/run/internal/runcmd"
+	"serf/sim/testutil"
+)
+
+// The texts are those of released agents, and are typed out so that a rewording fails here.
+func TestDetailsOfReleasedAgentsHaveTheirCauses(t *testing.T) {
+	for detail, want := range map[string]runcmd.Cause{
+		"check http: status 502":                                       {},
+		"member is failed":                                             {MemberFailed: true},
+		"was ok, but then: member is failed":                           {MemberFailed: true, BrokeLate: true},
+		"was ok, but then: member has left":                            {MemberLeft: true, BrokeLate: true},
+		"member has left undrained":                                    {MemberLeft: true},
+		runcmd.DescribeStatus("leaving"):                               {MemberLeft: true},
+		"the agent restarted":                                          {AgentRestarted: true},
+		"check http: status 502, after it had passed":                  {BrokeLate: true},
+		"check http: paused until the tag port_http is set":            {CheckPaused: true},
+		"its checks passed only after a run of sh had started":         {Overtaken: true},
+		"another run has started after the command had stopped asking": {Overtaken: true},
+		"the run ended before it was back: http is down":               {Unconfirmed: true},
+		"installed v2, but cannot write release_file: timeout":         {Unwritable: true},
+	} {
+		testutil.WantEqual(t, detail, runcmd.CauseOf(detail), want)
+	}
+}

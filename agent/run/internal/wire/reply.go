@@ -1,0 +1,123 @@
+package wire
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"serf/agent/internal/release"
+	"serf/eventbus"
+)
+
+// Outcome is the result of a run on one member, or its state before that. Installs have the same.
+type Outcome = release.Outcome
+
+// After the first four outcomes, the script has started or may have started.
+const (
+	OK, Failed, Unhealthy, Unknown                 = release.OK, release.Failed, release.Unhealthy, release.Unknown
+	Denied, NoHandler              release.Outcome = "denied", "no-handler"
+	Busy, Unsupported, Unreachable                 = release.Busy, release.Unsupported, release.Unreachable
+	Skipped, Ready                                 = release.Skipped, release.Ready
+)
+
+// States of a run on a member that are not outcomes.
+const (
+	StatePrepared Outcome = "prepared"
+	StateDraining Outcome = "draining"
+	StateRunning  Outcome = "running"
+	StateChecking Outcome = "checking" // the script has succeeded, and checks have yet to decide
+)
+
+// Refusal returns a reply that has only a state and a detail.
+func Refusal(o Outcome, format string, args ...any) *Reply {
+	return &Reply{State: o, Detail: fmt.Sprintf(format, args...)}
+}
+
+// IsRefusal reports whether the state is a reason for not starting a script.
+func (r *Reply) IsRefusal() bool {
+	return slices.Contains([]Outcome{Denied, NoHandler, Busy, Unsupported, Unreachable}, r.State)
+}
+
+// InProgress reports whether the run has started and has no outcome yet.
+func (r *Reply) InProgress() bool {
+	return r.State == StateDraining || r.State == StateRunning || r.State == StateChecking
+}
+
+// Details, or their beginnings, that a command recognizes. Agents of all versions send them, so
+// they must not be reworded.
+const (
+	DetailNeedsSignature = "needs a signature"
+	DetailKeyNotAllowed  = "key is not allowed"
+	DetailRecordOf       = "record of " // followed by "VERSION: " and another detail
+	DetailTagsDiffer     = "its tags do not match"
+	DetailNotKnown       = "member is not known"
+	DetailRestarted      = "the agent restarted"
+	DetailPassedAfter    = "its checks passed only after "
+	DetailReplaced       = "another run has started after the command had stopped asking"
+	// DetailNoSigners is a denial that no line in the file would remedy.
+	DetailNoSigners = DetailKeyNotAllowed + ": its allowed_signers_file is unusable; see its log"
+	// DetailNoReply describes a member that closes each stream.
+	DetailNoReply = "no reply: HashiCorp Serf or an older version"
+)
+
+// GoneDetail describes a member that has failed or left. It returns "" for other statuses.
+func GoneDetail(status string) string {
+	switch status {
+	case eventbus.StatusFailed.String():
+		return release.DetailFailed
+	case eventbus.StatusLeft.String():
+		return release.DetailLeft
+	}
+	return ""
+}
+
+// RejectsKey reports whether the member has denied the run because it allows none of the keys.
+func (r *Reply) RejectsKey() bool {
+	isAboutKey := strings.HasPrefix(r.Detail, DetailKeyNotAllowed) || r.Detail == DetailNeedsSignature
+	return r.State == Denied && isAboutKey && r.Detail != DetailNoSigners
+}
+
+// RejectsVersion reports whether the member does not know the version of the request.
+func (r *Reply) RejectsVersion() bool {
+	return r.State == Unsupported && strings.HasPrefix(r.Detail, "the member supports only version")
+}
+
+// OutputAfter returns the part of some output that follows its first n bytes, and the number of
+// bytes before that part. end is the end of the output, and omitted the number of bytes before end.
+func OutputAfter(n int64, end []byte, omitted int64) ([]byte, int64) {
+	if n <= omitted {
+		return end, omitted
+	}
+	skip := min(n-omitted, int64(len(end)))
+	return end[skip:], omitted + skip
+}
+
+// OutputTail joins the pieces of output that a member sends, and keeps the last OutputBytesMax.
+type OutputTail struct {
+	End   []byte
+	Total int64 // bytes up to the end of end
+}
+
+// Add adds a piece that has offset bytes before it. It returns the new part of the piece, and the
+// number of bytes that are missing before that.
+func (o *OutputTail) Add(piece []byte, offset int64) (missing int64, added []byte) {
+	if offset < 0 || offset > math.MaxInt64/2 {
+		// The offset comes from another host, and must not make the total overflow.
+		return 0, nil
+	}
+	added, offset = OutputAfter(o.Total, piece, offset)
+	if len(added) == 0 {
+		return 0, nil
+	}
+	missing = offset - o.Total
+	if missing > 0 {
+		// The script wrote faster than the command polled. Joining the pieces would hide the gap.
+		o.End = nil
+	}
+	o.End, o.Total = append(o.End, added...), offset+int64(len(added))
+	o.End = o.End[max(0, len(o.End)-OutputBytesMax):]
+	return missing, added
+}
+
+func (o *OutputTail) Omitted() int64 { return o.Total - int64(len(o.End)) }
