@@ -1,11 +1,16 @@
-// Package sidebyside runs a cluster of HashiCorp Serf's agents and then one of this project's. It
-// measures both in the same way, and prints the results and their ratios.
+// Package sidebyside measures real agents. TestSideBySide runs a cluster of HashiCorp Serf's agents
+// and then one of this project's. It measures both in the same way, and prints the results and
+// their ratios.
 //
-//	go test -tags real -v -timeout 0 ./sim/real/sidebyside -agents 60 -for 30s
+//	go test -tags real -v -timeout 0 ./sim/real/sidebyside -run SideBySide -agents 60 -for 30s
 //
 // One agent of each also joins 5,000 mock members, and as root, one restarts behind a slow link.
 // -run SideBySide/large and -run SideBySide/slow-link select these.
 //
-// Traffic is counted for the whole host, so that nothing else should run. With -short, a few
-// measurements of five agents only show that the comparison works.
+// TestAlone measures only this project's agents: -run Alone/idle five idle ones, and
+// -run Alone/thousand as many as -alone says. Pass -ours=$PWD/bin/serf after "make build", because
+// a program that was built with cgo needs more memory.
+//
+// Traffic is counted for the whole host, so nothing else should run. With -short, a few
+// measurements of five agents only show that the tests work.
 package sidebyside

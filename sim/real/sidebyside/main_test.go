@@ -20,11 +20,15 @@ const (
 	// remainingMin is the number of agents that neither leave nor crash.
 	remainingMin = 3
 	agentsMin    = remainingMin + 2
+	// comparedMax limits the clusters of a comparison. More agents of HashiCorp Serf overload two
+	// cores.
+	comparedMax = 100
 )
 
 var (
-	agentCount = flag.Int("agents", 60, fmt.Sprintf("agents in each cluster, %d to %d", agentsMin, process.AgentsMax))
+	agentCount = flag.Int("agents", 60, fmt.Sprintf("agents in each cluster, %d to %d", agentsMin, comparedMax))
 	idleTime   = flag.Duration("for", 30*time.Second, "duration of the measurement of idle agents")
+	aloneCount = flag.Int("alone", 1000, "agents in TestAlone/thousand")
 )
 
 func TestMain(m *testing.M) { process.Suite{}.Main(m.Run) }
@@ -50,9 +54,30 @@ func newPlan(agents int, idle time.Duration) plan {
 }
 
 func TestEveryClusterSizeHasAPlan(t *testing.T) {
-	for n := agentsMin; n <= process.AgentsMax; n++ {
+	for n := agentsMin; n <= comparedMax; n++ {
 		if p := newPlan(n, time.Second); p.leaves < 1 || p.crashes < 1 || n-p.leaves-p.crashes < remainingMin {
 			t.Errorf("of %d agents, %d leave and %d crash", n, p.leaves, p.crashes)
+		}
+	}
+}
+
+// checkFlags checks the values of -agents and -for.
+func checkFlags(agents int, idle time.Duration) error {
+	switch {
+	case agents > comparedMax:
+		return fmt.Errorf("-agents=%d: want at most %d, because more agents of HashiCorp Serf overload the machine", agents, comparedMax)
+	case agents < agentsMin:
+		return fmt.Errorf("-agents=%d: want at least %d", agents, agentsMin)
+	case idle <= 0:
+		return fmt.Errorf("-for=%v: want a positive duration", idle)
+	}
+	return nil
+}
+
+func TestComparisonHasAtMostAHundredAgents(t *testing.T) {
+	for agents, valid := range map[int]bool{4: false, 5: true, 100: true, 101: false, 1000: false} {
+		if err := checkFlags(agents, time.Second); (err == nil) != valid {
+			t.Errorf("%d agents: error %v, want valid: %v", agents, err, valid)
 		}
 	}
 }
@@ -64,9 +89,7 @@ type row struct {
 }
 
 func TestSideBySide(t *testing.T) {
-	if *agentCount < agentsMin || *agentCount > process.AgentsMax || *idleTime <= 0 {
-		t.Fatalf("-agents=%d -for=%v: want %d to %d agents and a positive duration", *agentCount, *idleTime, agentsMin, process.AgentsMax)
-	}
+	must(t, checkFlags(*agentCount, *idleTime))
 	if _, err := exec.LookPath(process.Theirs); err != nil {
 		testutil.SkipIfHostLacks(t, fmt.Errorf("HashiCorp Serf is not installed (apt-get install -y serf): %w", err))
 	}

@@ -1,0 +1,59 @@
+//go:build real
+
+package sidebyside
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// failedText precedes the name of a failed member in the log.
+const failedText = "EventMemberFailed: "
+
+// failureLog finds reports that a running agent has failed. It is safe for concurrent use.
+type failureLog struct {
+	mu      sync.Mutex
+	killed  []string
+	reports []string
+}
+
+// expect makes later reports about node count as true.
+func (f *failureLog) expect(node string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.killed = append(f.killed, node)
+}
+
+// read examines a line that the agent named reporter has logged.
+func (f *failureLog) read(reporter, line string) {
+	_, rest, found := strings.Cut(line, failedText)
+	if !found {
+		return
+	}
+	node, _, _ := strings.Cut(rest, " ")
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !slices.Contains(f.killed, node) {
+		f.reports = append(f.reports, reporter+" reported "+node)
+	}
+}
+
+func (f *failureLog) falseReports() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.reports)
+}
+
+func TestFailureIsFalseUnlessTheAgentWasKilled(t *testing.T) {
+	var f failureLog
+	f.read("a", "[INFO] serf: EventMemberJoin: n1 127.0.0.1")
+	f.read("b", "[INFO] serf: EventMemberFailed: n1 127.0.0.1")
+	f.expect("n1")
+	f.read("c", "[INFO] serf: EventMemberFailed: n1 127.0.0.1")
+	f.read("d", "[INFO] serf: EventMemberFailed: n10 127.0.0.10")
+	if got, want := f.falseReports(), []string{"b reported n1", "d reported n10"}; !slices.Equal(got, want) {
+		t.Errorf("false reports %q, want %q", got, want)
+	}
+}
