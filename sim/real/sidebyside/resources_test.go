@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	// agentMiB estimates the memory for one of a thousand agents, with its log and its threads. It is
-	// less than the resident memory, because all agents share the pages of the program file.
+	// agentMiB estimates the memory for one of a thousand agents, with its log and its threads. It
+	// is less than the resident memory, because all agents share the pages of the program file.
 	agentMiB = 12
 	// reserveMiB is the memory that is left to other programs.
 	reserveMiB = 512
-	// agentFiles is the number of file descriptors that the test holds for each agent: a pipe and up
-	// to two handles of the process.
+	// agentFiles is the number of file descriptors that the test holds for each agent: a pipe and
+	// up to two handles of the process.
 	agentFiles   = 3
 	reserveFiles = 64
 )
