@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -20,9 +21,13 @@ import (
 	"go.uber.org/goleak"
 
 	"serf/sim/real/process"
+	"serf/sim/testutil"
 )
 
 const testTimeout = time.Minute
+
+// networkOfReadme is the default of -net.
+const networkOfReadme = "127.77.0"
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
@@ -57,7 +62,8 @@ func TestTourWorksAsPrinted(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	out := &process.Output{}
 	status := make(chan int, 1)
-	go func() { status <- run(ctx, []string{"-net=" + freeNetwork(t), "-serf=" + binary}, out) }()
+	network := freeNetwork(t)
+	go func() { status <- run(ctx, []string{"-net=" + network, "-serf=" + binary}, out) }()
 	defer cancel()
 
 	expect(t, out, `DNS: web1 web2 web3\n`)
@@ -83,7 +89,8 @@ func TestTourWorksAsPrinted(t *testing.T) {
 	if len(commands) != 1+len(steps) {
 		t.Fatalf("got the commands %q, want an export and %d more", commands, len(steps))
 	}
-	checkExampleOfReadme(t, commands[0][1])
+	expect(t, out, `releases: web1 v1, web2 v1, web3 v1\n`)
+	checkExampleOfReadme(t, commands[0][1], network)
 	expect(t, out, `web1 broken, web2 v1, web3 v1\n(?s:.*)web1 v1,(?s:.*)list: web1 web2 web3\n`)
 	for i, step := range steps {
 		r, err := process.Run(exec.Command("sh", "-c", commands[0][1]+"\n"+commands[1+i][1]))
@@ -112,20 +119,25 @@ func TestTourWorksAsPrinted(t *testing.T) {
 	}
 }
 
-// checkExampleOfReadme runs the first example of the README after the export line of the demo.
-func checkExampleOfReadme(t *testing.T, export string) {
+// checkExampleOfReadme runs the commands that the README shows with their output, after the export
+// line of the demo.
+func checkExampleOfReadme(t *testing.T, export, network string) {
 	t.Helper()
-	readme, err := os.ReadFile("../../../README.md")
-	if err != nil {
-		t.Fatal(err)
+	example := testutil.ManualExample(t, "../../../README.md", "$ ")
+	steps := regexp.MustCompile(`(?m)^\$ (.*)\n((?:[^$].*\n)*)`).FindAllStringSubmatch(example, -1)
+	statuses := []int{0, 2}
+	if len(steps) != len(statuses) {
+		t.Fatalf("got %d commands, want %d:\n%s", len(steps), len(statuses), example)
 	}
-	example := regexp.MustCompile("(?s)```\n\\$ ([^\n]*)\n(.*?)```").FindStringSubmatch(string(readme))
-	r, err := process.Run(exec.Command("sh", "-c", export+"\n"+example[1]+" 2>&1"))
-	// On a slow machine, a step may take so long that the command mentions it.
-	got := regexp.MustCompile(`(?m)^.*still waiting.*\n`).ReplaceAllString(r.Stdout, "")
 	varies := regexp.MustCompile(`SHA256:[^)]+|\d+\.\d s`)
-	if err != nil || r.Status != 2 || varies.ReplaceAllString(got, "") != varies.ReplaceAllString(example[2], "") {
-		t.Fatalf("%s: got %+v, %v; want status 2 and:\n%s", example[1], r, err, example[2])
+	for i, step := range steps {
+		r, err := process.Run(exec.Command("sh", "-c", export+"\n"+step[1]+" 2>&1"))
+		// On a slow machine, a step may take so long that the command mentions it.
+		got := regexp.MustCompile(`(?m)^.*still waiting.*\n`).ReplaceAllString(r.Stdout, "")
+		got = strings.ReplaceAll(got, network, networkOfReadme)
+		if err != nil || r.Status != statuses[i] || varies.ReplaceAllString(got, "") != varies.ReplaceAllString(step[2], "") {
+			t.Fatalf("%s: got %+v, %v; want status %d and:\n%s", step[1], r, err, statuses[i], step[2])
+		}
 	}
 }
 

@@ -3,7 +3,6 @@
 package examples
 
 import (
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"os"
@@ -12,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 const root = "../../../"
@@ -28,12 +29,7 @@ const serviceCommand = "serf agent -config-dir=/etc/serf"
 
 // findExamples searches all that users read or install.
 func findExamples(t *testing.T) (examples []example) {
-	reference, err := os.ReadFile(root + "docs/reference/configuration.md")
-	must(t, err)
-	var keys []string
-	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z_]+)[^`]*` \\|").FindAllSubmatch(reference, -1) {
-		keys = append(keys, string(m[1]))
-	}
+	keys := testutil.ConfigKeys(t, root)
 	for _, top := range []string{"README.md", "docs", "cmd/serf/dist"} {
 		must(t, filepath.WalkDir(root+top, func(path string, entry fs.DirEntry, err error) error {
 			switch {
@@ -46,7 +42,7 @@ func findExamples(t *testing.T) (examples []example) {
 			}
 			content, err := os.ReadFile(path)
 			page, text := strings.TrimPrefix(path, root), plainText.Replace(string(content))
-			for _, config := range configsIn(t, page, text, keys) {
+			for _, config := range testutil.ConfigsIn(t, page, text, keys) {
 				examples = append(examples, example{page, serviceCommand, config})
 			}
 			for _, command := range commandsIn(text) {
@@ -60,37 +56,6 @@ func findExamples(t *testing.T) (examples []example) {
 
 // plainText joins continued lines and the arguments of launchd, and removes an escape of roff.
 var plainText = strings.NewReplacer("\\\n", "", "</string>\n\t\t<string>", " ", `\-`, "-")
-
-var (
-	objectStart = regexp.MustCompile(`\{\s*"(\w+)"\s*:`)
-	// inlineKey matches a setting in a sentence.
-	inlineKey = regexp.MustCompile("`(\"[a-z_]+\": [^`]+)`")
-)
-
-// configsIn returns the JSON objects of text in which most names are keys. Tags are no such object.
-func configsIn(t *testing.T, page, text string, keys []string) (configs []string) {
-	text = inlineKey.ReplaceAllString(text, "{$1}")
-	for m := objectStart.FindStringSubmatchIndex(text); m != nil; m = objectStart.FindStringSubmatchIndex(text) {
-		var object map[string]json.RawMessage
-		decoder, end := json.NewDecoder(strings.NewReader(text[m[0]:])), m[1]
-		if err := decoder.Decode(&object); err == nil {
-			end = m[0] + int(decoder.InputOffset())
-		} else if first := text[m[2]:m[3]]; slices.Contains(keys, first) {
-			t.Errorf("%s: the example that begins with %s is not JSON: %v", page, first, err)
-		}
-		known := 0
-		for name := range object {
-			if slices.Contains(keys, name) {
-				known++
-			}
-		}
-		if 2*known > len(object) {
-			configs = append(configs, text[m[0]:end])
-		}
-		text = text[end:]
-	}
-	return configs
-}
 
 var (
 	// agentCommand matches a command on a line of its own, in a sentence, or in a service file.

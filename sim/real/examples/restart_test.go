@@ -149,9 +149,6 @@ func TestExamplesSurviveReloadAndRestart(t *testing.T) {
 			if hasEarlierSteps && isSigned {
 				testutil.WriteFile(t, h.dir+"/etc/serf/base.json", h.relocate(releaseBase))
 			}
-			if strings.Contains(e.command, " -join=127.") {
-				h.start("serf agent")
-			}
 			if strings.Contains(e.command, " -join="+peerAddr) {
 				h.IP("addr add " + peerAddr + "/24 dev eth0")
 				h.start("serf agent -node=peer -rpc-addr=127.0.0.2 -bind=" + peerAddr)

@@ -150,6 +150,7 @@ func TestReadmeWorksWithGitURL(t *testing.T) {
 	fromSource := regexp.MustCompile("the source \\| `(.*)` \\| `sudo (.*)`").FindStringSubmatch(readExample(t, root+"/docs/install.md"))
 	shell(strings.NewReplacer("make demo", fromSource[1], "make test", "DESTDIR="+dir+" "+fromSource[2]).
 		Replace(testutil.ManualExample(t, readme, "git clone")))
+	tryPartsOfReadme(t, dir+"/serf", shell)
 	release := testutil.ManualExample(t, contributing, "make module")
 	shell("cd serf\n" + release + release + `test -z "$(git status --porcelain)"; test "$(cmd/serf/dist/version)" = 1.2.3
 		test "$(git rev-parse HEAD)" = "$(git rev-parse origin/main)"

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+// Readers add the examples of the manual to /etc/serf, which has the file for production.
+func TestConfigurationsOfTheManualSuitProduction(t *testing.T) {
+	keys := testutil.ConfigKeys(t, "../..")
+	production := testutil.ManualExample(t, "../../docs/install.md", "{\n")
+	// Deploy and the reference build on this example.
+	webServer := testutil.ManualExample(t, "../../docs/load-balancers.md", "{\n")
+	found := 0
+	for _, path := range manualPages(t) {
+		page, text := strings.TrimPrefix(filepath.ToSlash(path), "../../"), readFile(t, path)
+		if strings.HasPrefix(page, "docs/internals/") {
+			continue
+		}
+		examples := testutil.ConfigsIn(t, page, text, keys)
+		if !strings.HasPrefix(page, "docs/reference/") {
+			wantEachJSONBlock(t, page, text, examples)
+		}
+		for i, example := range examples {
+			found++
+			t.Run(page, func(t *testing.T) {
+				files := []string{production, example}
+				if isSigned := strings.Contains(example, `"release:`) || strings.Contains(example, `"run:`); isSigned {
+					files = slices.Concat([]string{production}, earlierSteps(page, webServer, examples[:i]), []string{example})
+				}
+				if out, status := validateHost(t, files); status != 0 {
+					t.Errorf("exit status %d for %s\n%s", status, example, out)
+				}
+			})
+		}
+	}
+	if found < 20 {
+		t.Errorf("%d examples found, want at least 20: this test expects another format of the pages", found)
+	}
+}
+
+// earlierSteps returns the files that a signed handler can rely on, if its page is a series of steps.
+func earlierSteps(page, webServer string, earlier []string) []string {
+	switch page {
+	case "docs/deploy.md":
+		return append([]string{webServer}, earlier...)
+	case "docs/tutorial.md": // its agents get the release file as a flag
+		return append([]string{`{"release_file": "/var/lib/serf/releases.json"}`}, earlier...)
+	}
+	return nil
+}
+
+// wantEachJSONBlock fails if a block of JSON in a guide is not among the examples. A configuration
+// whose only key is misspelled would otherwise not be tested.
+func wantEachJSONBlock(t *testing.T, page, text string, examples []string) {
+	t.Helper()
+	for _, m := range regexp.MustCompile("(?s)```json\n(.*?)\n```").FindAllStringSubmatch(text, -1) {
+		if !slices.Contains(examples, m[1]) {
+			t.Errorf("%s: most names of this block are not configuration keys: %s", page, m[1])
+		}
+	}
+}
+
+// validateHost runs -validate as the manual does, on a host with these configuration files and
+// with the keys and tokens that the manual tells users to create.
+func validateHost(t *testing.T, configs []string) (string, int) {
+	t.Helper()
+	cert, key, err := newCertificate("serf.example")
+	testutil.Require(t, err)
+	defaults := readFile(t, "dist/defaults.json")
+	t.Chdir(t.TempDir())
+	testutil.Require(t, os.Mkdir("state", 0o700))
+	for name, content := range map[string]string{
+		"gossip.key": firstKey, "token": "Zr0mF3n9cX5pQk7vB2sLhT8y", "rpc.crt": string(cert), "rpc.key": string(key),
+		"allowed_signers": "alice ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl\n",
+	} {
+		testutil.WriteFile(t, name, content)
+	}
+	relocate := strings.NewReplacer("/etc/serf/", "", `C:\\ProgramData\\Serf\\`, "", "/var/lib/serf/", "state/",
+		"10.0.0.5:", "127.0.0.1:") // the address of the reader's host
+	var args []string
+	for i, config := range append([]string{defaults}, configs...) {
+		name := fmt.Sprintf("%d.json", i)
+		testutil.WriteFile(t, name, relocate.Replace(config))
+		args = append(args, "-config-file="+name)
+	}
+	return validateOutput(t, args...)
+}
