@@ -46,7 +46,7 @@ func TestConfigurationsOfTheManualSuitProduction(t *testing.T) {
 	}
 }
 
-// earlierSteps returns the files that a signed handler can rely on, if its page is a series of steps.
+// earlierSteps returns the files from earlier steps of a page, which a signed handler relies on.
 func earlierSteps(page, webServer string, earlier []string) []string {
 	switch page {
 	case "docs/deploy.md":
