@@ -55,7 +55,8 @@ func TestSilentMembersDoNotHoldUpCancels(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := runtest.NewWorld(t, formedCluster(t, 1+silent+reachable))
 			for _, h := range w.Hosts[1:] {
-				runtest.Services{runtest.NewService("http")}.Offer(h) // gossip of tags takes seconds
+				// Gossip of their tags takes seconds.
+				runtest.Services{runtest.NewService("http")}.Offer(h)
 			}
 			c := w.Deploy("v1")
 			c.Batch, c.WaitHealthy, c.HealthyFor = 0, 0, 0
