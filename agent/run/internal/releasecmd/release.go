@@ -4,7 +4,6 @@ package releasecmd
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"math"
 
@@ -75,17 +74,17 @@ func (r Release) Run(ctx context.Context) (Summary, error) {
 	if err != nil {
 		return notStarted, err
 	}
-	output.id = hex.EncodeToString(session.Manifest().ID)
+	output.id = session.ID()
 	if r.StopScripts {
 		return r.stopInstalls(ctx, session, output)
 	}
 	options := release.Options{
-		Plan: session.Manifest().ToRelease(nil).Plan, Version: string(r.Payload), Canaries: r.Canaries, Timeout: r.Timeout, DryRun: r.DryRun,
+		Plan: session.Release().Plan, Version: string(r.Payload), Canaries: r.Canaries, Timeout: r.Timeout, DryRun: r.DryRun,
 	}
 	return (&releaser{session: session, service: r.Service, options: options, output: output}).run(ctx)
 }
 
-// runcmd.NewSession returns a session with the manifest of the release. Its stamp is preliminary.
+// newSession returns a session with the manifest of the release. Its stamp is preliminary.
 func (r Release) newSession(observer runcmd.Observer) (runcmd.Session, error) {
 	c := r.Command
 	c.Name, c.Members, c.Tags, c.KeepGoing, c.Observer = wire.ReleasePrefix+c.Service, nil, nil, false, observer

@@ -177,53 +177,6 @@ func TestServerThatCannotInstallSaysWhy(t *testing.T) {
 	}
 }
 
-func TestStopEndsTheTrialOfACanary(t *testing.T) {
-	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
-		s.Release("v1").Want(0, "n0 ok", "n1 ok")
-		c, stop := s.Release("v2"), s.Release("")
-		c.HealthyFor, c.Canaries = time.Hour, []string{"n1"}
-		stop.StopScripts, stop.Canaries = true, c.Canaries
-		time.AfterFunc(10*time.Second, func() { stop.Want(0, "n1 ok: stopped 1 script") })
-		c.Want(2, "n1 failed: stopped by alice while waiting for its check; reverted to v1")
-	})
-}
-
-func TestStopThatMissesAServerFails(t *testing.T) {
-	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
-		s.Crash(1)
-		s.Pass(time.Minute)
-		c := s.Release("")
-		c.StopScripts = true
-		c.Want(2, "n0 ok: no script was running", "n1 unreachable: member is failed")
-	})
-}
-
-func TestTimeoutEndsNoScriptButStopDoes(t *testing.T) {
-	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
-		s.Release("v1").Want(0, "n0 ok", "n1 ok")
-		s.Change(func() { s.Hosts[0].Duration = time.Hour })
-		c := s.Release("v2")
-		c.Timeout, c.HealthyFor = 10*time.Second, time.Hour
-		c.Want(2, "n0 unknown: no outcome within -timeout=10s; the install may go on; "+
-			"not undone: no turn within -timeout: another install is in progress", "n1 skipped")
-
-		// An unsigned handler can have this name. It must not reach the install.
-		s.Change(func() {
-			s.Hosts[0].Duration, s.Hosts[0].Handlers["release:http"] = time.Second, runlink.Match{Handlers: 1}
-		})
-		run := s.Command("release:http", "n0")
-		run.StopScripts = true
-		run.Want("n0 ok: no script was running")
-
-		c = s.Release("")
-		c.StopScripts = true
-		c.Want(0, "n0 ok: stopped 1 script", "n1 ok: no script was running")
-		s.Pass(5 * time.Second)
-		testutil.WantEqual(s.T, "the version", s.Servers[0].Status().Version, "v1")
-		testutil.WantEqual(s.T, "the error", s.Servers[0].Status().Error, "v2: stopped by alice")
-	})
-}
-
 func TestInterruptedReleaseCancelsTheDrain(t *testing.T) {
 	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
 		stop, cancel := context.WithTimeout(s.T.Context(), 2*time.Second)

@@ -48,11 +48,11 @@ func (r *releaser) run(ctx context.Context) (Summary, error) {
 	defer r.tasks.Wait()
 	defer close(r.ended)
 	defer abort()
-	r.caller, r.waits = r.session.Open(ctx, abort), newWaits(r.options.HealthyFor)
-	r.caller.OnSilence = func(member, reason string) {
+	r.waits = newWaits(r.options.HealthyFor)
+	r.caller = r.session.Open(ctx, abort, func(member, reason string) {
 		r.waits.noteRequest(member, reason)
 		r.output.Progress(member, "no contact: "+reason)
-	}
+	})
 	r.notices = newNotifier(r.caller, r.service, func(status *release.Status) {
 		r.tasks.Go(func() { r.post(func(time.Time) { r.machine.Noticed(status) }) })
 	})
@@ -144,8 +144,7 @@ func (r *releaser) apply(ctx context.Context, e release.CommandEffects) {
 		r.ask(ctx, q)
 	}
 	if e.Sign != nil {
-		terms := r.session.Manifest().Release
-		terms.Stamp, terms.Time = e.Sign.Millis, time.Now().UnixMilli()
+		r.session.SetStamp(e.Sign.Millis, time.Now().UnixMilli())
 		if warning := r.balancers.warning(e.Sign.Servers, r.options.Canaries); warning != "" && !e.Sign.IsRollback {
 			r.output.note(warning)
 		}
@@ -193,7 +192,7 @@ func (r *releaser) sign(servers, balancers []string, isRollback bool) {
 	}
 	r.post(func(time.Time) {
 		r.signer = signer
-		r.machine.Signed(r.session.Manifest().ToRelease(nil).Stamp, refusals)
+		r.machine.Signed(r.session.Release().Stamp, refusals)
 	})
 }
 

@@ -32,8 +32,7 @@ func (r Release) stopInstalls(ctx context.Context, session runcmd.Session, outpu
 	stopsRollout := len(r.Canaries) == 0 && !r.DryRun
 	if stopsRollout {
 		before = r.askBriefly(ctx)
-		terms := session.Manifest().Release
-		terms.Stamp = max(terms.Stamp, before.highestMillis(time.Now()))
+		session.SetStamp(max(session.Release().Stamp.Millis, before.highestMillis(time.Now())), 0)
 	}
 	err = session.RunOn(ctx, servers)
 	summary.Servers = len(servers)

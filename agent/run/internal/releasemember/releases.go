@@ -33,7 +33,7 @@ type Releases struct {
 	installers map[string]*installer // by service; they outlive their handlers
 }
 
-// OpenReleases reads the release_file at path, and announces the state of each of the services.
+// Open reads the release_file at path, and announces the state of each of the services.
 func Open(path, node string, services []string, announcer runlink.Announcer, log *journal.Journal) *Releases {
 	r := &Releases{
 		file: openReleaseFile(path, node, log), announcer: announcer, installers: make(map[string]*installer),

@@ -26,9 +26,9 @@ type Responder struct {
 	lists    atomic.Pointer[confirmFunc] // may be nil
 }
 
-// NewResponder returns a responder that refuses releases until Releases.Serve is called.
-func NewResponder(a *agent.Agent, runs *runmember.Server, relay func(context.Context, string, []byte) []byte, log *journal.Journal) *Responder {
-	return &Responder{agent: a, runs: runs, relay: relay, log: log}
+// Init prepares a zero Responder. That refuses releases until Releases.Serve is called.
+func (s *Responder) Init(a *agent.Agent, runs *runmember.Server, relay func(context.Context, string, []byte) []byte, log *journal.Journal) {
+	s.agent, s.runs, s.relay, s.log = a, runs, relay, log
 }
 
 func (s *Responder) Answer(q *wire.Request) *wire.Reply {

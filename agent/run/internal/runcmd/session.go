@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"encoding/hex"
 	"errors"
 	"sync"
 
@@ -26,8 +27,16 @@ func NewSession(c Command, terms *wire.ReleaseTerms) (Session, error) {
 	return Session{r}, err
 }
 
-// Manifest returns the manifest. The caller may change its terms until they are signed.
-func (s Session) Manifest() *wire.Manifest { return &s.r.manifest }
+// ID returns the value for Result.Run.
+func (s Session) ID() string { return hex.EncodeToString(s.r.manifest.ID) }
+
+// Release returns the release without its version.
+func (s Session) Release() release.Release { return s.r.manifest.ToRelease(nil) }
+
+// SetStamp changes these terms, in milliseconds. Call it before they are signed.
+func (s Session) SetStamp(stamp, clock int64) {
+	s.r.manifest.Release.Stamp, s.r.manifest.Release.Time = stamp, clock
+}
 
 // RunOn is Command.Run for the given Command.Members. It replaces all following methods.
 func (s Session) RunOn(ctx context.Context, members map[string]string) error {
@@ -36,8 +45,9 @@ func (s Session) RunOn(ctx context.Context, members map[string]string) error {
 }
 
 // Open prepares the following methods, which work until ctx ends. abort must end ctx.
-func (s Session) Open(ctx context.Context, abort func()) *caller.Caller {
+func (s Session) Open(ctx context.Context, abort func(), onSilence func(member, reason string)) *caller.Caller {
 	s.r.open(ctx, abort)
+	s.r.caller.OnSilence = onSilence
 	return s.r.caller
 }
 

@@ -27,7 +27,7 @@ import (
 //   - all members, at the end of the run.
 
 const (
-	// watchBackoffs is the time between two examinations, in units of caller.caller.BackoffMax.
+	// watchBackoffs is the time between two examinations, in units of Caller.BackoffMax.
 	watchBackoffs = 2
 	// gossipDelay is how long the list may still show a service as down after it has passed.
 	gossipDelay = 5 * time.Second

@@ -16,6 +16,8 @@ import (
 	"serf/agent/run/internal/wire"
 )
 
+// In these tests, the agent of the command changes, repeats and delays requests.
+
 // challenge returns a new challenge of q's member for the manifest of q.
 func challenge(w *runtest.World, q *wire.Request) []byte {
 	return w.Send(q.Member, &wire.Request{Version: wire.LatestVersion, Step: wire.StepPrepare, Member: q.Member, Run: q.Run}).Challenge

@@ -29,7 +29,8 @@ type Releases interface {
 
 // Install is an install or an undo that a command has started.
 type Install interface {
-	// State returns the progress, or the outcome as soon as Done is closed.
+	// State returns the progress, or the outcome as soon as Done is closed. Until a script has
+	// begun, it is draining or skipped.
 	State() *wire.Reply
 	Done() <-chan struct{}
 	// Cancel ends it unless its script has begun.
@@ -65,11 +66,13 @@ func (s *Server) followInstall(r *record, in Install, logStart func()) {
 			logStart()
 		}
 		s.mu.Lock()
-		r.reply = state
-		if hasEnded {
+		switch {
+		case hasEnded:
 			s.finish(r, state)
-		} else if state.State == wire.StateDraining {
-			r.began = time.Now()
+		case state.State == wire.StateDraining:
+			r.reply, r.began = state, time.Now()
+		default:
+			r.reply = state
 		}
 		s.mu.Unlock()
 	}

@@ -96,7 +96,7 @@ func (l *ledger) sweep(now time.Time) {
 	maps.DeleteFunc(l.records, func(_ wire.Digest, r *record) bool { return r.reply == nil && !now.Before(r.expires) })
 }
 
-// InProgress returns the runs that keep a handler busy, oldest first.
+// inProgress returns the runs that keep a handler busy, oldest first.
 func (l *ledger) inProgress(name string) (runs []*record) {
 	for _, r := range l.records {
 		if r.name == name && r.slot != nil {

@@ -41,20 +41,13 @@ type Server struct {
 	sweeper  *time.Timer // nil while there are no results
 }
 
-// New returns the server of a. checks returns the state of its service checks.
-func New(a *agent.Agent, scripts runlink.RunScripts, checks func() []check.Status, signersFile string, log *journal.Journal) *Server {
-	s := &Server{
-		agent: a, scripts: scripts, checks: checks, log: log, issuer: newIssuer(), routines: routines{},
-		counts: map[wire.Outcome]uint64{wire.OK: 0, wire.Failed: 0, wire.Unhealthy: 0, wire.Denied: 0, wire.NoHandler: 0, wire.Busy: 0},
-	}
-	s.SetSignersFile(signersFile)
-	return s
-}
-
-// Serve makes the agent reply to requests until it stops.
-func (s *Server) Serve(releases Releases) {
-	s.releases = releases
-	s.agent.ForRuns().Serve(func(ctx context.Context, r runlink.Request) []byte { return wire.Encode(s.Reply(ctx, r)) })
+// Serve makes a reply to requests until it stops. checks returns the state of its service checks.
+// Call it once on a zero Server, after SetSignersFile.
+func (s *Server) Serve(a *agent.Agent, scripts runlink.RunScripts, releases Releases, checks func() []check.Status, log *journal.Journal) {
+	s.agent, s.scripts, s.releases, s.checks, s.log = a, scripts, releases, checks, log
+	s.issuer, s.routines = newIssuer(), routines{}
+	s.counts = map[wire.Outcome]uint64{wire.OK: 0, wire.Failed: 0, wire.Unhealthy: 0, wire.Denied: 0, wire.NoHandler: 0, wire.Busy: 0}
+	a.ForRuns().Serve(func(ctx context.Context, r runlink.Request) []byte { return wire.Encode(s.Reply(ctx, r)) })
 }
 
 // SetSignersFile changes the path of the allowed signers file. The file is read for each request.

@@ -45,7 +45,7 @@ type session struct {
 	key   ed25519.PrivateKey
 }
 
-// runcmd.NewSession signs the start of c, and does not send it.
+// newSession signs the start of c, and does not send it.
 func newSession(w *runtest.World, c runcmd.Command) *session {
 	m, key, err := runcmd.NewManifest(&c)
 	testutil.Require(w.T, err)

@@ -22,9 +22,9 @@ type ReleaseSite struct {
 	Servers []*ReleaseHost
 }
 
-// ReleaseHost adds the handler release:http and a check to a host. world.mu guards it.
+// ReleaseHost adds the handler release:http and a check to a host. World.mu guards it.
 type ReleaseHost struct {
-	*host
+	*Host
 	Path      string
 	Version   string
 	Broken    string // the version that fails its check
@@ -54,8 +54,8 @@ func InReleaseSite(t *testing.T, n int, test func(s *ReleaseSite)) {
 	})
 }
 
-func ServeReleases(h *host, path string, services ...string) *ReleaseHost {
-	r := &ReleaseHost{host: h, Path: path, Broken: "bad", Services: services}
+func ServeReleases(h *Host, path string, services ...string) *ReleaseHost {
+	r := &ReleaseHost{Host: h, Path: path, Broken: "bad", Services: services}
 	h.Statuses = r.checkStatuses
 	h.OnEnd = func(version string) { h.World.Change(func() { r.Version = version }) }
 	h.Releases = releasemember.Open(path, h.Name, nil, r, h.Log)
@@ -113,9 +113,9 @@ func (r *ReleaseHost) ReserveRelease(s runlink.Script) runlink.Slot {
 	var hasOutput bool
 	r.World.Change(func() { output, hasOutput = r.Outputs[string(s.Payload)] })
 	if hasOutput {
-		return fixedOutput{&slot{host: r.host, script: s}, []byte(output)}
+		return fixedOutput{&slot{Host: r.Host, script: s}, []byte(output)}
 	}
-	return &slot{host: r.host, script: s}
+	return &slot{Host: r.Host, script: s}
 }
 
 // fixedOutput is a script with its own output.
@@ -166,7 +166,7 @@ func (s *ReleaseSite) Release(version string) *ReleaseTrial {
 
 func (c *ReleaseTrial) Relapsed(r runcmd.Result) { c.Results[r.Member] = r }
 
-// Want runs the release, and checks its exit status and its outcomes as trial.want does.
+// Want runs the release, and checks its exit status and its outcomes as Trial.Want does.
 func (c *ReleaseTrial) Want(exitStatus int, outcomes ...string) {
 	c.World.T.Helper()
 	c.Began = time.Now()

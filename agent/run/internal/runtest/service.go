@@ -226,7 +226,7 @@ func (all Services) attempt(isFirst bool) map[string]string {
 }
 
 // Offer gives h the services, runs their checks once, and returns the tags to announce.
-func (all Services) Offer(h *host) map[string]string {
+func (all Services) Offer(h *Host) map[string]string {
 	h.World.Change(func() {
 		h.Service, h.Offered, h.OnEnd = all[0], all, func(release string) { all.Of(release).Install(release) }
 		h.Handlers["deploy-api"] = h.Handlers["sh"]
@@ -237,7 +237,7 @@ func (all Services) Offer(h *host) map[string]string {
 }
 
 // Attach makes h check the services until its agent exits.
-func (all Services) Attach(h *host) {
+func (all Services) Attach(h *Host) {
 	first := all.Offer(h)
 	go func() {
 		var announced map[string]string

@@ -13,8 +13,6 @@ import (
 	"serf/agent/run/internal/wire"
 )
 
-// In these tests, the agent of the command changes, repeats and delays requests.
-
 // WithheldStart runs deploy on n1 if it has the role web, and returns the start without sending it.
 func (w *World) WithheldStart() (start *wire.Request) {
 	c := w.Command("deploy", "n1").OnStart(func(q *wire.Request, _ func(*wire.Request) *wire.Reply) *wire.Reply {

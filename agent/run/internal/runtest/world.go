@@ -35,7 +35,7 @@ import (
 type World struct {
 	*agenttest.World
 	T           *testing.T
-	Hosts       []*host
+	Hosts       []*Host
 	Alice       sshsigtest.Key
 	SignersFile string // path
 
@@ -45,8 +45,8 @@ type World struct {
 	RunningMax int
 }
 
-// host is a member with simulated scripts. It implements runlink.RunScripts. world.mu guards it.
-type host struct {
+// Host is a member with simulated scripts. It implements runlink.RunScripts. World.mu guards it.
+type Host struct {
 	*runmember.Server
 	Agent     *agent.Agent
 	Network   *runlink.Streams
@@ -61,8 +61,8 @@ type host struct {
 	Duration  time.Duration
 	Exit      runlink.Exit
 	Written   []byte   // written at the start of each script
-	Omitted   int64    // bytes before output
-	Service   *service // the first of offered; nil without one
+	Omitted   int64    // bytes before Written
+	Service   *service // the first of Offered; nil without one
 	Offered   Services
 	OnEnd     func(payload string) // called when a script ends by itself; may be nil
 	Statuses  func() []check.Status
@@ -88,17 +88,18 @@ func NewWorld(t *testing.T, cluster *agenttest.World) *World {
 }
 
 // NewHost makes a reply to commands. It calls the prepare functions before any request arrives.
-func (w *World) NewHost(a *agent.Agent, prepare ...func(*host)) *host {
-	h := &host{World: w, Name: a.Name(), Log: journal.New(journal.Options{}), Duration: time.Second, Handlers: map[string]runlink.Match{
+func (w *World) NewHost(a *agent.Agent, prepare ...func(*Host)) *Host {
+	h := &Host{World: w, Name: a.Name(), Log: journal.New(journal.Options{}), Duration: time.Second, Handlers: map[string]runlink.Match{
 		"deploy": {Handlers: 1, Signed: true}, "sh": {Handlers: 1, Signed: true}, "uptime": {Handlers: 1},
 	}}
 	h.Statuses = func() []check.Status { return nil }
 	prepared := make(chan struct{})
 	defer close(prepared)
 	h.Agent, h.Network, h.Relay = a, a.ForRuns(), relay.New(a)
-	h.Server = runmember.New(a, h, func() []check.Status { <-prepared; return h.Statuses() }, w.SignersFile, h.Log)
-	h.Responder = releasemember.NewResponder(a, h.Server, h.ask, h.Log)
-	h.Serve(h.Responder)
+	h.Server, h.Responder = new(runmember.Server), new(releasemember.Responder)
+	h.SetSignersFile(w.SignersFile)
+	h.Responder.Init(a, h.Server, h.ask, h.Log)
+	h.Serve(a, h, h.Responder, func() []check.Status { <-prepared; return h.Statuses() }, h.Log)
 	for _, f := range prepare {
 		f(h)
 	}
@@ -129,36 +130,36 @@ func (w *World) Change(f func()) {
 }
 
 // Block keeps a server from asking the others, like a firewall.
-func (h *host) Block() { h.isBlocked.Store(true) }
+func (h *Host) Block() { h.isBlocked.Store(true) }
 
-func (h *host) ask(ctx context.Context, member string, body []byte) []byte {
+func (h *Host) ask(ctx context.Context, member string, body []byte) []byte {
 	if h.isBlocked.Load() {
 		return wire.Encode(wire.Relayed{Error: "timeout"})
 	}
 	return h.Relay.Send(ctx, member, body)
 }
 
-func (h *host) Find(name string) runlink.Match {
+func (h *Host) Find(name string) runlink.Match {
 	h.World.mu.Lock()
 	defer h.World.mu.Unlock()
 	return h.Handlers[name]
 }
 
-func (h *host) Reserve(s runlink.Script) runlink.Slot {
+func (h *Host) Reserve(s runlink.Script) runlink.Slot {
 	h.World.mu.Lock()
 	defer h.World.mu.Unlock()
 	if h.Handlers[s.Name] != (runlink.Match{Handlers: 1, Signed: s.Signer != ""}) {
 		return nil
 	}
 	h.Handlers[s.Name] = runlink.Match{Handlers: 1, Signed: s.Signer != "", Busy: true}
-	return &slot{host: h, script: s}
+	return &slot{Host: h, script: s}
 }
 
-func (h *host) Stop(string) []<-chan struct{} { return h.Others }
+func (h *Host) Stop(string) []<-chan struct{} { return h.Others }
 
 // slot is a simulated script. It implements runlink.Slot.
 type slot struct {
-	*host
+	*Host
 	script  runlink.Script
 	started bool
 }
@@ -200,7 +201,7 @@ func (s *slot) Release() {
 	s.World.Change(func() { s.Handlers[s.script.Name] = runlink.Match{Handlers: 1, Signed: s.script.Signer != ""} })
 }
 
-func (h *host) LogText() string {
+func (h *Host) LogText() string {
 	var b strings.Builder
 	for _, l := range h.Log.Tail() {
 		b.WriteString(l.Body() + "\n")
@@ -263,7 +264,7 @@ func (w *World) Stop(name string, members ...string) *Trial {
 	return c
 }
 
-// Passing makes the check http of n0 pass all the time, and failing makes it fail.
+// Passing makes the check http of n0 pass all the time, and Failing makes it fail.
 func Passing() []check.Status { return []check.Status{{Name: "http", Up: true, PassedAt: time.Now()}} }
 
 func Failing() []check.Status {

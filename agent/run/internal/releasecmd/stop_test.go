@@ -1,0 +1,104 @@
+package releasecmd_test
+
+import (
+	"testing"
+	"time"
+
+	"serf/agent/internal/runlink"
+	"serf/agent/run/internal/runcmd"
+	"serf/agent/run/internal/runtest"
+	"serf/agent/run/internal/wire"
+	"serf/sim/testutil"
+)
+
+func TestStopEndsARolloutBetweenTwoServers(t *testing.T) {
+	for _, isBlocked := range []bool{false, true} {
+		runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
+			s.Release("v1").Want(0, "n0 ok", "n1 ok")
+			c, stop := s.Release("v2"), s.Release("")
+			stop.StopScripts = true
+			stopped := make(chan struct{})
+			c.OnResult = func(r runcmd.Result) {
+				if r.Outcome != wire.OK {
+					return
+				}
+				go func() {
+					defer close(stopped)
+					stop.Want(0, "n0 ok: no script was running", "n1 ok: no script was running")
+				}()
+				time.Sleep(time.Second)
+				if isBlocked {
+					<-stopped
+					testutil.WantEqual(s.T, "HasFailed in the list", s.Overview().Running.HasFailed, true)
+				}
+			}
+			summary := c.Perform(s.T.Context())
+			<-stopped
+			testutil.WantEqual(s.T, "the exit status", summary.ExitStatus, 2)
+			s.WantStarts("n0 http v1", "n0 http v1", "n0 http v2", "n1 http v1")
+			want := []string{"Stopped the release of v2 by alice"}
+			if isBlocked {
+				want[0] += " on the servers; its command has not reacted, and may have been killed"
+				want = append(want, "Without the command, the servers begin to undo it within a minute")
+			}
+			testutil.WantEqual(s.T, "the notes", stop.Notes, want)
+			s.Release("v3").Want(0, "n0 ok", "n1 ok")
+		})
+	}
+}
+
+func TestStopOnOneServerSparesTheRollout(t *testing.T) {
+	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
+		c, stop := s.Release("v1"), s.Release("")
+		stop.StopScripts, stop.Canaries = true, []string{"n1"}
+		time.AfterFunc(time.Second, func() { stop.Want(0, "n1 ok: no script was running") })
+		c.Want(0, "n0 ok", "n1 ok")
+	})
+}
+
+func TestStopEndsTheTrialOfACanary(t *testing.T) {
+	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
+		s.Release("v1").Want(0, "n0 ok", "n1 ok")
+		c, stop := s.Release("v2"), s.Release("")
+		c.HealthyFor, c.Canaries = time.Hour, []string{"n1"}
+		stop.StopScripts, stop.Canaries = true, c.Canaries
+		time.AfterFunc(10*time.Second, func() { stop.Want(0, "n1 ok: stopped 1 script") })
+		c.Want(2, "n1 failed: stopped by alice while waiting for its check; reverted to v1")
+	})
+}
+
+func TestStopThatMissesAServerFails(t *testing.T) {
+	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
+		s.Crash(1)
+		s.Pass(time.Minute)
+		c := s.Release("")
+		c.StopScripts = true
+		c.Want(2, "n0 ok: no script was running", "n1 unreachable: member is failed")
+	})
+}
+
+func TestTimeoutEndsNoScriptButStopDoes(t *testing.T) {
+	runtest.InReleaseSite(t, 2, func(s *runtest.ReleaseSite) {
+		s.Release("v1").Want(0, "n0 ok", "n1 ok")
+		s.Change(func() { s.Hosts[0].Duration = time.Hour })
+		c := s.Release("v2")
+		c.Timeout, c.HealthyFor = 10*time.Second, time.Hour
+		c.Want(2, "n0 unknown: no outcome within -timeout=10s; the install may go on; "+
+			"not undone: no turn within -timeout: another install is in progress", "n1 skipped")
+
+		// An unsigned handler can have this name. It must not reach the install.
+		s.Change(func() {
+			s.Hosts[0].Duration, s.Hosts[0].Handlers["release:http"] = time.Second, runlink.Match{Handlers: 1}
+		})
+		run := s.Command("release:http", "n0")
+		run.StopScripts = true
+		run.Want("n0 ok: no script was running")
+
+		c = s.Release("")
+		c.StopScripts = true
+		c.Want(0, "n0 ok: stopped 1 script", "n1 ok: no script was running")
+		s.Pass(5 * time.Second)
+		testutil.WantEqual(s.T, "the version", s.Servers[0].Status().Version, "v1")
+		testutil.WantEqual(s.T, "the error", s.Servers[0].Status().Error, "v2: stopped by alice")
+	})
+}
