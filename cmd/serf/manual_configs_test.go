@@ -18,6 +18,12 @@ func TestConfigurationsOfTheManualSuitProduction(t *testing.T) {
 	production := testutil.ManualExample(t, "../../docs/install.md", "{\n")
 	// Deploy and the reference build on this example.
 	webServer := testutil.ManualExample(t, "../../docs/load-balancers.md", "{\n")
+	t.Run("a conflict with production is found", func(t *testing.T) {
+		out, status := validateHost(t, []string{production, `{"tags": {"region": "east"}}`})
+		if status == 0 || !strings.Contains(out, "Tags config not allowed") {
+			t.Errorf("exit status %d, want a conflict with the tags_file of %s\n%s", status, production, out)
+		}
+	})
 	found := 0
 	for _, path := range manualPages(t) {
 		page, text := strings.TrimPrefix(filepath.ToSlash(path), "../../"), readFile(t, path)
@@ -26,7 +32,7 @@ func TestConfigurationsOfTheManualSuitProduction(t *testing.T) {
 		}
 		examples := testutil.ConfigsIn(t, page, text, keys)
 		if !strings.HasPrefix(page, "docs/reference/") {
-			wantEachJSONBlock(t, page, text, examples)
+			wantNoOtherJSON(t, page, text, examples)
 		}
 		for i, example := range examples {
 			found++
@@ -57,14 +63,19 @@ func earlierSteps(page, webServer string, earlier []string) []string {
 	return nil
 }
 
-// wantEachJSONBlock fails if a block of JSON in a guide is not among the examples. A configuration
-// whose only key is misspelled would otherwise not be tested.
-func wantEachJSONBlock(t *testing.T, page, text string, examples []string) {
+// tagsFile is the only JSON in the guides that is not a configuration.
+const tagsFile = `{"role": "web", "port_http": "80"}`
+
+// wantNoOtherJSON fails if a guide has JSON that is not among the examples, in a block, a command
+// or a sentence. A configuration with a misspelled key would otherwise not be tested.
+func wantNoOtherJSON(t *testing.T, page, text string, examples []string) {
 	t.Helper()
-	for _, m := range regexp.MustCompile("(?s)```json\n(.*?)\n```").FindAllStringSubmatch(text, -1) {
-		if !slices.Contains(examples, m[1]) {
-			t.Errorf("%s: most names of this block are not configuration keys: %s", page, m[1])
-		}
+	for _, example := range append([]string{tagsFile}, examples...) {
+		inSentence := "`" + example[1:len(example)-1] + "`"
+		text = strings.NewReplacer(example, "", inSentence, "").Replace(text)
+	}
+	for _, rest := range regexp.MustCompile(`"\w+"\s*:.*|`+"```json\\s+[^`\\s].*").FindAllString(text, -1) {
+		t.Errorf("%s: this JSON is not tested, because most of its names are not keys: %s", page, rest)
 	}
 }
 

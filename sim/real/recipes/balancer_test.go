@@ -4,6 +4,7 @@ package recipes
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -143,6 +144,33 @@ func testNginx(s *site) {
 	tr.awaitServers("web1")
 	lb.sh("rm /etc/nginx/conf.d/clash.conf")
 	tr.awaitServers("web2")
+
+	checkRejectedTemplate(lb, tr)
+}
+
+// checkRejectedTemplate follows "Change the template" with a result that nginx rejects. Only web2
+// is listed.
+func checkRejectedTemplate(lb *balancer, tr *traffic) {
+	lb.t.Helper()
+	const template = "/etc/serf/render/nginx.tmpl"
+	page, err := os.ReadFile("../../../docs/load-balancers.md")
+	testutil.Require(lb.t, err)
+	steps := regexp.MustCompile("To apply the template, run\\s`(.+?)`[^`]+`(.+?)`").FindStringSubmatch(string(page))
+	if steps == nil {
+		lb.t.Fatal("the page has no commands that apply and test a template")
+	}
+	reload, test := steps[1], steps[2]+" 2>&1"
+
+	correct := lb.read(template)
+	lb.write(template, strings.Replace(correct, "server {{", "srever {{", 1))
+	lb.sh(reload)
+	lb.awaitRenderLog(`cannot reload.*unknown directive`)
+	lb.expect(test, 1, `unknown directive "srever" in `+lb.list)
+	tr.awaitServers("web2")
+
+	lb.write(template, correct)
+	lb.sh(reload)
+	lb.await(test, "test is successful")
 }
 
 // The template names an application that no server has yet.
