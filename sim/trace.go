@@ -70,13 +70,34 @@ type hop struct {
 	from *hop
 }
 
-// Trace calls emit with each change in the member tables, in the order of time. It must be called
-// before the first Start, and does not influence the simulation.
+// Trace calls emit with each change in the member tables, in the order of time. It does not
+// influence the simulation. If hosts are already running, the trace begins with their next changes.
 func (w *World) Trace(emit func(*Change)) {
 	w.watch.tracer = &tracer{
 		world: w, emit: emit, entries: make([]map[int]*tableEntry, cap(w.hosts)),
 		origins: make(map[receivedState]*hop), compared: make([]source, cap(w.hosts)),
 	}
+	for i := range w.hosts {
+		if h := &w.hosts[i]; h.up {
+			w.watch.tracer.adopt(h)
+		}
+	}
+}
+
+// adopt copies the table of a host that was started before the trace.
+func (t *tracer) adopt(h *host) {
+	t.entries[h.index] = make(map[int]*tableEntry)
+	for _, m := range h.cluster.View().Members {
+		key := entryKey{h.index, t.world.byName[m.Name]}
+		e := t.entry(key.observer, key.member)
+		e.status = m.Status
+		if state, there := h.cluster.Detected(m.Name); there {
+			e.detector = known(&state)
+		}
+		e.shown = e.state()
+		t.origins[receivedState{key, e.shown, e.detector.Incarnation}] = &hop{host: h.index}
+	}
+	h.look() // the next input is compared with this table
 }
 
 func (t *tracer) see(s *Sight) {
