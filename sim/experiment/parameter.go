@@ -93,7 +93,7 @@ func workloadParameters() []Parameter {
 		bytesParameter("name-bytes", "length of member names", nameBytesMin, membership.NodeNameBytesMax, func(p *Params) *int { return &p.NameBytes }),
 		bytesParameter("tag-bytes", "size of the keys and values of each member's tags", 0, tagBytesMax, func(p *Params) *int { return &p.TagBytes }),
 		{"event-rate", "user events that random members send per second, in all", "0", setEventRate, func(p *Params) float64 { return p.EventRate }, "1/s"},
-		bytesParameter("event-bytes", "size of the payload of user events; 0 means a few bytes", 0, 1<<16, func(p *Params) *int { return &p.EventBytes }),
+		bytesParameter("event-bytes", "size of the payload of user events, in hexadecimal digits that compress well; 0 means a few bytes", 0, 1<<16, func(p *Params) *int { return &p.EventBytes }),
 		{"bandwidth", "what each host can send per second, for example 10Mbit; 0 means no limit", "0", setBandwidth, func(p *Params) float64 { return p.Bandwidth / 1e6 }, "Mbit/s"},
 		{"hashicorp", "share of members with the rules of HashiCorp Serf, which ignore -set", "0", setHashiCorp, func(p *Params) float64 { return 100 * p.HashiCorp }, "%"},
 	}

@@ -46,7 +46,8 @@ type Params struct {
 	// keys and values of each member's tags.
 	NameBytes, TagBytes int
 	// EventRate is the number of user events that random members send per second, in addition to
-	// those of the scenario. EventBytes is the size of all payloads; 0 means a few bytes.
+	// those of the scenario. They begin before the measured part, unless the scenario forms the
+	// cluster. EventBytes is the size of all payloads; 0 means a few bytes.
 	EventRate  float64
 	EventBytes int
 	// Bandwidth is the number of bits that each host can send per second. 0 means no limit.
@@ -248,15 +249,16 @@ func (p *Params) world(ctx context.Context) (*sim.World, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.begin(w)
+	p.begin(ctx, w)
 	return w, nil
 }
 
-// begin starts what disturbs the measured part: the network, the faults and the load of events.
-func (p *Params) begin(w *sim.World) {
+// begin starts what disturbs the measured part: the network, the load of events and the faults. The
+// measured part starts when it returns, and the times of the faults count from then.
+func (p *Params) begin(ctx context.Context, w *sim.World) {
 	p.setNetwork(&w.Network)
+	p.events = p.startLoad(ctx, w)
 	p.schedule = p.scheduleFaults(w, p.span())
-	p.events = p.sendEvents(w)
 }
 
 // finish adds the charts of t and the notes that all scenarios have to r.

@@ -2,6 +2,7 @@ package experiment
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"serf/membership"
@@ -48,7 +49,7 @@ func (p *Params) assemble(ctx context.Context, r *Report, within time.Duration) 
 		return nil, err
 	}
 	t := p.watch(w)
-	p.begin(w)
+	p.begin(ctx, w)
 	for i := range p.Nodes {
 		if err := w.Start(i); err != nil {
 			return nil, err
@@ -66,6 +67,10 @@ func (p *Params) assemble(ctx context.Context, r *Report, within time.Duration) 
 		agreed(w, "until all agree", "until all members agree", 0),
 		Figure{Name: "packets sent per member", Value: float64(c.Packets) / float64(p.Nodes)}.As("join_packets", "packets sent by each member until then"),
 		Figure{Name: "sent per member in packets", Value: float64(c.WireBytes) / float64(p.Nodes), Unit: "B"}.As("join_bytes", "bytes in these packets, with IP and UDP headers"),
+	}
+	if p.EventRate > 0 {
+		r.Notes = append(r.Notes, fmt.Sprintf("The events of -event-rate begin with the joins, because there is no cluster before them. "+
+			"Events sent during the measurement: %d.", p.events.tried-p.events.rejected))
 	}
 	p.finish(r, t)
 	return r, nil

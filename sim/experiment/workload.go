@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -61,6 +62,19 @@ func (p *Params) Payload(k int) []byte {
 
 // eventLoad counts the user events of Params.EventRate.
 type eventLoad struct{ tried, rejected int }
+
+// startLoad starts the events of p.EventRate, and lets them run for one eventPause. Otherwise the
+// first sample of a scenario would see empty queues and idle links. The result counts only the
+// events after that time. If ctx is cancelled, startLoad returns early.
+func (p *Params) startLoad(ctx context.Context, w *sim.World) *eventLoad {
+	load := p.sendEvents(w)
+	// A scenario that forms the cluster has no running member yet.
+	if p.EventRate > 0 && hostsUp(w) > 0 {
+		p.run(ctx, w, p.eventPause(), "starting the load")
+		*load = eventLoad{}
+	}
+	return load
+}
 
 // sendEvents makes random members send user events at the rate p.EventRate from now on.
 func (p *Params) sendEvents(w *sim.World) *eventLoad {

@@ -1,6 +1,8 @@
 package experiment
 
 import (
+	"context"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -130,5 +132,65 @@ func TestUnsentEventsAreReported(t *testing.T) {
 	r := runWithOptions(t, faultsScenario, "for", "10s", "event-rate", "1", "faults", "freeze hosts=100% for=3s")
 	if !slices.ContainsFunc(r.Notes, func(note string) bool { return strings.HasPrefix(note, "3 of the ") }) {
 		t.Errorf("notes: %q", r.Notes)
+	}
+}
+
+// firstSamples are the figures that a scenario measures first, and that a load must raise.
+var firstSamples = map[string]string{"event": "event_half", "query": "response_half", "tags": "tags_half", "keys": "rotation"}
+
+func TestFirstSampleIsTakenUnderTheLoad(t *testing.T) {
+	for name, key := range firstSamples {
+		s, _ := FindScenario(name)
+		sample := func(rate string) float64 {
+			r := runWithOptions(t, s, "nodes", "5", "for", "9s", "bandwidth", "200kbit", "event-bytes", "400", "event-rate", rate)
+			return figureByKey(r, key).Value
+		}
+		if idle, loaded := sample("0"), sample("10"); !(loaded > 3*idle) {
+			t.Errorf("%s: %s is %v s under the load, and %v s without it", name, key, loaded, idle)
+		}
+	}
+}
+
+// Faults without the option at mark the start of the measured part.
+func TestLoadPrecedesTheMeasurementOfEachScenario(t *testing.T) {
+	for _, s := range append(Scenarios(), Scenario{Name: "plan", Run: Plan}) {
+		start := func(rate string) (seconds float64, r *Report) {
+			p, err := withOptions("nodes", "3", "for", "2s", "faults", "freeze for=1ms", "event-rate", rate)
+			if err != nil {
+				t.Fatal(err)
+			}
+			p.Formed, seconds = !s.Forms, math.Inf(1)
+			p.Trace = func(c *sim.Change) {
+				if c.Event == "fault" {
+					seconds = min(seconds, c.At)
+				}
+			}
+			r = runScenario(t, s.Run, p)
+			return seconds, r
+		}
+		idle, _ := start("0")
+		loaded, r := start("2")
+		want := 15.0
+		if s.Forms {
+			want = 0
+		}
+		hasNote := slices.ContainsFunc(r.Notes, func(note string) bool { return strings.Contains(note, "begin with the joins") })
+		if idle != 0 || loaded != want || hasNote != s.Forms {
+			t.Errorf("%s starts at %v s without a load, and at %v s with one, want 0 and %v; notes: %q", s.Name, idle, loaded, want, r.Notes)
+		}
+	}
+}
+
+func TestInterruptDuringTheStartOfTheLoadGivesAReport(t *testing.T) {
+	for _, s := range append(Scenarios(), Scenario{Name: "plan", Run: Plan}) {
+		p, err := withOptions("nodes", "3", "event-rate", "2")
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		stop()
+		if r, err := s.Run(ctx, p); err != nil || r.Partial == "" {
+			t.Errorf("%s: %+v, %v, want a partial report", s.Name, r, err)
+		}
 	}
 }
