@@ -64,13 +64,22 @@ func Plan(ctx context.Context, p Params) (*Report, error) {
 		r.Notes = append(r.Notes, fmt.Sprintf("Measured with %d members, each part for %v, and scaled to the full size: suspicion and gossip times with the "+
 			"logarithm of the size, push/pulls with the size and their interval, false suspicions with the size. Gossip about false suspicions is simulated "+
 			"at the rate of the full size.", small.Nodes, p.For),
-			fmt.Sprintf("The time to agree after a partition is not scaled, and grows with the size. To measure it, use serfsim run -nodes %d -for 40s partition.", p.Nodes))
+			"The time to agree after a partition is not scaled, and grows with the size. To measure it"+report.CommandPrefix+p.partitionCommand())
 	}
 	if events.nodes > small.Nodes {
 		r.Notes = append(r.Notes, fmt.Sprintf("The figures of user events were measured with %d members, because their times between zones cannot be scaled from %d.",
 			events.nodes, small.Nodes))
 	}
 	return r, nil
+}
+
+// partitionCommand returns the command that measures the recovery from a partition in the cluster
+// of p. The partition lasts long enough for both sides to mark each other failed.
+func (p *Params) partitionCommand() string {
+	cut := *p
+	silent, _ := p.detection()
+	cut.For = max(40*time.Second, time.Duration(2*silent)*time.Second)
+	return cut.command(partitionScenario)
 }
 
 // planTimes returns the figures about times, scaled from the cluster small to p.Nodes members.

@@ -17,12 +17,12 @@ import (
 )
 
 var crashScenario = Scenario{
-	Name: "crash", Synopsis: "agents stop one after the other, and their hosts refuse connections: time until the first and until all others report it",
+	Name: "crash", Synopsis: "agents stop one after the other, and their hosts refuse connections: time until the first and until all others report it, and false failures",
 	For: 20 * time.Minute, Run: runCrash,
 }
 
 var powerOffScenario = Scenario{
-	Name: "power-off", Synopsis: "hosts lose power one after the other, and are silent: time until the first and until all others report it",
+	Name: "power-off", Synopsis: "hosts lose power one after the other, and are silent: time until the first and until all others report it, and false failures",
 	For: 20 * time.Minute, Run: runPowerOff,
 }
 
@@ -50,7 +50,9 @@ type crashes struct {
 	handler     report.Sample // one value per crash: first member that delivered the event
 	each        report.Sample // one value per crash and member
 	of          int           // possible number of values in the field each
-	partial     string        // progress when the run was interrupted
+	mistakes    uint64        // reports of running members as failed
+	lasted      time.Duration
+	partial     string // progress when the run was interrupted
 }
 
 func (c *crashes) distributions() []Distribution {
@@ -67,6 +69,12 @@ func (c *crashes) distributions() []Distribution {
 // event streams. A member reports a failure immediately, but coalesces the event.
 func (c *crashes) handlerFigure() Figure {
 	return c.handler.Figure("until the first handler runs", "s").As("first_handler", "")
+}
+
+// mistakesFigure returns the rate of false failures, which is the price of a faster detection.
+func (c *crashes) mistakesFigure() Figure {
+	const name = "reports of running members as failed, by all members"
+	return report.PoissonRate(name, float64(c.mistakes), c.lasted.Hours()/24, "1/day").As("reports_running", "")
 }
 
 // crashesLast returns the duration of all crashes, including the restarts.
@@ -87,7 +95,11 @@ func (p *Params) crashes(ctx context.Context, w *sim.World, stop func(host int))
 			delivered = append(delivered, (w.Now() - at).Seconds())
 		}
 	}
-	defer func() { w.Observe = nil }()
+	begin, before := w.Now(), w.Counts().Accused
+	defer func() {
+		w.Observe = nil
+		found.mistakes, found.lasted = w.Counts().Accused-before, w.Now()-begin
+	}()
 	rounds, pause := p.crashRounds(), p.crashPause()
 	p.expect(w, p.crashesLast())
 	for round := range rounds {
@@ -147,6 +159,7 @@ func runCrash(ctx context.Context, p Params) (*Report, error) {
 		found.last.Figure("until the last member does", "s").As("last_report", "until all members have reported it"),
 		found.handlerFigure(),
 		Figure{Name: "crashes", Value: float64(len(found.first.Values))}.As("crashes", ""),
+		found.mistakesFigure(),
 	}
 	r.Distributions = found.distributions()
 	p.finish(r, t)
@@ -171,6 +184,7 @@ func runPowerOff(ctx context.Context, p Params) (*Report, error) {
 		found.last.Figure("until all members have reported it", "s").As("last_report", ""),
 		found.handlerFigure(),
 		{Key: "hosts", Name: "hosts that lost power", Value: float64(len(found.first.Values))},
+		found.mistakesFigure(),
 	}
 	for _, d := range found.distributions() {
 		d.Name, d.Text = strings.Replace(d.Text, "a crash", "a loss of power", 1), ""

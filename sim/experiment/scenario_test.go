@@ -24,3 +24,18 @@ func TestIgnoredSettingsGetANote(t *testing.T) {
 		}
 	}
 }
+
+func TestDetectionScenariosCountFalseFailures(t *testing.T) {
+	for _, s := range []Scenario{crashScenario, powerOffScenario} {
+		rate := func(options ...string) Figure {
+			return figureByKey(runWithOptions(t, s, append(options, "nodes", "8", "for", "2m")...), "reports_running")
+		}
+		// The members that the scenario stops do not count.
+		if f := rate(); f.Value != 0 || f.High == 0 {
+			t.Errorf("%s without loss: %+v, want 0 with an interval", s.Name, f)
+		}
+		if f := rate("loss", "70%", "refuse", "99%", "hashicorp", "100%"); !(f.Value > 0) {
+			t.Errorf("%s with loss: %+v, want false failures", s.Name, f)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package experiment
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"testing"
 
 	"serf/sim/chart"
@@ -20,5 +21,24 @@ func TestChartsOfConstantFiguresComeLast(t *testing.T) {
 	first := slices.IndexFunc(overview.Charts, func(c chart.Chart) bool { return !hasColumn(c) })
 	if first < 1 || slices.ContainsFunc(overview.Charts[first:], hasColumn) {
 		t.Errorf("the first constant figure has chart %d of %d; want all after those that vary", first, len(overview.Charts))
+	}
+}
+
+func TestSweepPrintsConstantFiguresOnce(t *testing.T) {
+	results := runSweep(t, `{"scenario": "idle", "nodes": 5, "for": "1m", "probe_interval": ["1s", "2s"]}`)
+	overview, _, err := Summarize(bytes.NewReader(results))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const label = "healthy members suspected, in the whole cluster"
+	last := overview.Tables[len(overview.Tables)-1]
+	if !slices.ContainsFunc(last.Rows, func(row []string) bool { return row[0] == label && strings.HasPrefix(row[1], "0 /day (0 to ") }) {
+		t.Errorf("no row for the false suspicions in %+v", last)
+	}
+	for _, c := range overview.Charts {
+		constant := slices.ContainsFunc(last.Rows, func(row []string) bool { return row[0] == c.Title })
+		if strings.Contains(c.Note, "same at all points") != constant {
+			t.Errorf("chart %q has the note %q; constant: %t", c.Title, c.Note, constant)
+		}
 	}
 }

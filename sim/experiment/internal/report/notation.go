@@ -19,25 +19,37 @@ type notation struct {
 const significantDigits = 3
 
 // notation returns the notation for f and its confidence interval.
-func (f *Figure) notation() notation {
+func (f *Figure) notation() notation { return f.notationFor(f.size()) }
+
+// size returns the largest amount that is shown for f.
+func (f *Figure) size() float64 {
 	low, high := f.interval()
-	size := max(math.Abs(f.Value), math.Abs(low), math.Abs(high))
+	return max(math.Abs(f.Value), math.Abs(low), math.Abs(high))
+}
+
+// notationFor is like notation, but chooses the unit that suits the amount largest.
+func (f *Figure) notationFor(largest float64) notation {
 	n := notation{unit: f.Unit, factor: 1}
 	if period, isRate := strings.CutPrefix(f.Unit, "1/"); isRate {
 		n.unit = "/" + period // "0 1/day" reads like two numbers
 	}
 	switch bytes := f.Unit == "B" || f.Unit == "B/s"; {
-	case !(size > 0):
+	case !(largest > 0):
 		return n
-	case f.Unit == "s" && size < 1:
+	case f.Unit == "s" && largest < 1:
 		n.unit, n.factor = "ms", 1e3
-	case bytes && size >= 1e7:
+	case bytes && largest >= 1e7:
 		n.unit, n.factor = "M"+f.Unit, 1e-6
-	case bytes && size >= 1e4:
+	case bytes && largest >= 1e4:
 		n.unit, n.factor = "k"+f.Unit, 1e-3
+	}
+	size := f.size()
+	if !(size > 0) {
+		return n
 	}
 	n.place = firstPlace(size*n.factor) - significantDigits + 1
 	if f.Bounded() {
+		low, high := f.interval()
 		// The last digit is worth a thirtieth to a third of the uncertainty.
 		n.place = max(n.place-1, firstPlace(math.Abs(high-low)/2*n.factor/3))
 		return n
@@ -79,13 +91,33 @@ func (f *Figure) bounds() string {
 	return "95 %: " + n.number(f.Low) + " to " + n.number(f.High)
 }
 
-// Estimate returns the value of f with its unit and its confidence interval, for a table.
-func Estimate(f Figure) string {
-	if !f.Bounded() {
-		return f.amount()
+// Estimates returns the cells for one column of a table: each value with its confidence interval.
+// All cells have the same unit, so that readers can compare the numbers.
+func Estimates(column ...Figure) []string {
+	largest := 0.0
+	for _, f := range column {
+		if f.Measured() {
+			largest = max(largest, f.size())
+		}
 	}
-	n := f.notation()
-	return f.amount() + " (" + n.number(f.Low) + " to " + n.number(f.High) + ")"
+	cells := make([]string, len(column))
+	for i, f := range column {
+		cells[i] = f.estimate(largest)
+	}
+	return cells
+}
+
+// estimate returns one cell of Estimates.
+func (f *Figure) estimate(largest float64) string {
+	if !f.Measured() {
+		return NotMeasured
+	}
+	n := f.notationFor(largest)
+	text := n.withUnit(n.number(f.Value))
+	if f.Bounded() {
+		text += " (" + n.number(f.Low) + " to " + n.number(f.High) + ")"
+	}
+	return text
 }
 
 // expected returns the expected value with its unit.

@@ -27,14 +27,24 @@ func (r *Report) writeText(w io.Writer) {
 		r.writeFigures(w)
 	}
 	for _, note := range r.Notes {
-		text, command, replayed := strings.Cut(note, ReplayPrefix)
-		writeWrapped(w, "", text)
-		if replayed {
-			fmt.Fprintln(w, "replay:", command)
-		}
+		writeNote(w, note)
 	}
 	if r.Partial != "" {
 		writeWrapped(w, "", "interrupted: "+r.Partial)
+	}
+}
+
+// writeNote writes an empty line and a note. A command at its end gets a line of its own, so that
+// it can be copied.
+func writeNote(w io.Writer, note string) {
+	if text, command, found := strings.Cut(note, ReplayPrefix); found {
+		writeWrapped(w, "", text)
+		fmt.Fprintln(w, "replay:", command)
+	} else if text, command, found := strings.Cut(note, CommandPrefix); found {
+		writeWrapped(w, "", text+strings.TrimSpace(CommandPrefix))
+		fmt.Fprintln(w, command)
+	} else {
+		writeWrapped(w, "", note)
 	}
 }
 
@@ -168,3 +178,6 @@ func wrap(text string, width int, indent string) (lines []string) {
 
 // ReplayPrefix precedes the command that repeats a trial, at the end of a note.
 const ReplayPrefix = "; replay: "
+
+// CommandPrefix precedes any other command at the end of a note.
+const CommandPrefix = ", run: "

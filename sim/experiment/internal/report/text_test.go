@@ -1,6 +1,7 @@
 package report
 
 import (
+	"math"
 	"strings"
 	"testing"
 )
@@ -25,6 +26,18 @@ func TestFiguresHaveSensibleUnitsAndDigits(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%+v is shown as %q, want %q", f, got, want)
+		}
+	}
+}
+
+func TestCellsOfAColumnHaveOneUnit(t *testing.T) {
+	for want, column := range map[string][]Figure{
+		"9.7 kB/s (9.1 to 10.3); 9.6 kB/s":   {{Value: 9700, Low: 9100, High: 10300, Unit: "B/s"}, {Value: 9600, Unit: "B/s"}},
+		"0.0123 s; 1.5 s; 0 s; not measured": {{Value: 0.0123, Unit: "s"}, {Value: 1.5, Unit: "s"}, {Unit: "s"}, {Value: math.Inf(1), Unit: "s"}},
+		"0 ms; 12.3 ms; not measured":        {{Unit: "s"}, {Value: 0.0123, Unit: "s"}, {Value: math.NaN(), Unit: "s"}},
+	} {
+		if got := strings.Join(Estimates(column...), "; "); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -223,7 +223,8 @@ func (s *Sweep) overview(found []*summary) *report.Report {
 	return out
 }
 
-// constantLast moves the charts of figures that are equal in all combinations to the end.
+// constantLast moves the charts of figures that are equal in all combinations to the end, and
+// gives them a note. Without it, the intervals around a rate of 0 look like measured values.
 func constantLast(charts []chart.Chart, found []*summary) []chart.Chart {
 	columns := columnsOf(found)
 	var varying, constant []chart.Chart
@@ -231,6 +232,7 @@ func constantLast(charts []chart.Chart, found []*summary) []chart.Chart {
 		if slices.ContainsFunc(columns, func(o column) bool { return o.label == c.Title && o.varies(found) }) {
 			varying = append(varying, c)
 		} else {
+			c.Note = "The value is the same at all points. Any bars show its 95 % interval."
 			constant = append(constant, c)
 		}
 	}

@@ -1,8 +1,8 @@
 package sweep
 
 import (
-	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"serf/sim/experiment/internal/report"
@@ -11,10 +11,11 @@ import (
 // tableFigures is the number of figures that fit into the width of one table.
 const tableFigures = 3
 
-// column has the cells of one figure, by combination.
+// column has the values of one figure, by combination.
 type column struct {
 	name, label string
-	cells       map[int]string
+	figures     []report.Figure // not measured where a combination lacks the figure
+	cells       []string
 }
 
 // varies reports whether the figure differs between the combinations that have results.
@@ -28,8 +29,9 @@ func (c column) varies(found []*summary) bool {
 	return len(cells) > 1
 }
 
-// tables returns the figures with one row for each combination, and notes on how to read them. Only
-// figures that differ between combinations get a column. There is no table for one combination.
+// tables returns the figures with one row for each combination, and notes on how to read them.
+// Figures that are equal in all combinations get no column, but one row in a last table. There is
+// no table for one combination.
 func (s *Sweep) tables(found []*summary) (tables []report.Table, notes []string) {
 	var rows []int // the combinations with results
 	incomplete := 0
@@ -44,13 +46,14 @@ func (s *Sweep) tables(found []*summary) (tables []report.Table, notes []string)
 	if len(rows) < 2 {
 		return nil, nil
 	}
-	all := columnsOf(found)
-	columns := slices.DeleteFunc(slices.Clone(all), func(c column) bool { return !c.varies(found) })
-	switch {
-	case len(columns) == 0:
-		columns = all
-	case len(columns) < len(all):
-		notes = append(notes, "Figures that are equal in all combinations have no column.")
+	var columns []column
+	equal := report.Table{Title: "Equal in all combinations", Head: []string{"figure", "value"}}
+	for _, c := range columnsOf(found) {
+		if c.varies(found) {
+			columns = append(columns, c)
+		} else {
+			equal.Rows = append(equal.Rows, []string{c.label, c.cells[rows[0]]})
+		}
 	}
 	if incomplete > 0 {
 		notes = append(notes, fmt.Sprintf("%d of %d combinations lack the results of some seeds.", incomplete, len(found)))
@@ -61,6 +64,9 @@ func (s *Sweep) tables(found []*summary) (tables []report.Table, notes []string)
 			title = "Figures by combination, with their 95 % intervals"
 		}
 		tables = append(tables, s.table(title, rows, part))
+	}
+	if len(equal.Rows) > 0 {
+		tables = append(tables, equal)
 	}
 	return tables, notes
 }
@@ -75,10 +81,13 @@ func columnsOf(found []*summary) (columns []column) {
 			k := slices.IndexFunc(columns, func(c column) bool { return c.name == f.Name })
 			if k < 0 {
 				k = len(columns)
-				columns = append(columns, column{f.Name, f.Label(), make(map[int]string)})
+				columns = append(columns, column{name: f.Name, label: f.Label(), figures: slices.Repeat([]report.Figure{{Value: math.NaN()}}, len(found))})
 			}
-			columns[k].cells[i] = report.Estimate(sum.figure(f))
+			columns[k].figures[i] = sum.figure(f)
 		}
+	}
+	for k := range columns {
+		columns[k].cells = report.Estimates(columns[k].figures...)
 	}
 	return columns
 }
@@ -102,7 +111,7 @@ func (s *Sweep) table(title string, combinations []int, columns []column) report
 			row = append(row, values[k])
 		}
 		for _, c := range columns {
-			row = append(row, cmp.Or(c.cells[i], report.NotMeasured))
+			row = append(row, c.cells[i])
 		}
 		t.Rows = append(t.Rows, row)
 	}
