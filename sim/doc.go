@@ -2,7 +2,8 @@
 // virtual clock and network. Runs are deterministic. The package also tests the project as a whole,
 // for example that the packages of the protocol read no clock and start no goroutines.
 //
-// Start with NewWorld and World.Run. Package sim/experiment measures simulated clusters.
+// Start with NewWorld and World.Run, as in the example. Package sim/experiment measures simulated
+// clusters.
 //
 // # Model
 //
