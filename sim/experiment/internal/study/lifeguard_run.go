@@ -11,6 +11,7 @@ import (
 
 	"serf/eventbus"
 	"serf/membership"
+	"serf/sim"
 )
 
 // lifeguardCell is one point of the Lifeguard experiment. All blocked members lose their network
@@ -47,15 +48,20 @@ func (r *lifeguardRun) run(ctx context.Context, seed uint64, nodes int, c member
 	if err != nil {
 		return err
 	}
+	hosts := rand.New(rand.NewPCG(seed, 1)).Perm(nodes)[:cell.blocked]
+	slices.Sort(hosts)
+	return r.measure(ctx, w, hosts, lifeguardPace, cell)
+}
+
+// measure blocks the hosts as cell describes. After a block, they need pace for each packet.
+func (r *lifeguardRun) measure(ctx context.Context, w *sim.World, hosts []int, pace time.Duration, cell lifeguardCell) error {
 	if err := harness.Advance(ctx, w, lifeguardQuiet); err != nil {
 		return err
 	}
-	blocked := make([]bool, nodes)
-	hosts := rand.New(rand.NewPCG(seed, 1)).Perm(nodes)[:cell.blocked]
-	slices.Sort(hosts)
+	blocked := make([]bool, w.Hosts())
 	for _, i := range hosts {
 		blocked[i] = true
-		w.Pace(i, lifeguardPace)
+		w.Pace(i, pace)
 	}
 	var now lifeguardRun
 	w.Observe = func(by int, e *membership.Effect) {

@@ -66,7 +66,7 @@ func (g *lossyGroups) jobs() (jobs []job) {
 		for k := range g.runs {
 			jobs = append(jobs, job{"groups that lose packets, " + lossyVariants[v].name, 200, func(ctx context.Context) (err error) {
 				f := &g.found[v][k]
-				f.Left, err = lossyGroup(ctx, sim.Mix(g.seed, 3, v, k), lossyVariants[v].change)
+				f.Left, err = lossyGroup(ctx, sim.Mix(g.seed, 3, v, k), lossyVariants[v].change, lossyPause, lossyEnd)
 				f.Done = err == nil
 				return err
 			}, &g.found[v][k]})
@@ -94,8 +94,8 @@ func (g *lossyGroups) figures(r *report.Report) {
 }
 
 // lossyGroup runs the experiment once and returns the number of members that are still up at the
-// end.
-func lossyGroup(ctx context.Context, seed uint64, change func(c *membership.Config)) (float64, error) {
+// time end. pause is the time between two joins.
+func lossyGroup(ctx context.Context, seed uint64, change func(c *membership.Config), pause, end time.Duration) (float64, error) {
 	c := swim2002()
 	change(&c)
 	w, err := stoppedWorld(ctx, seed, lossyMembers, c)
@@ -117,14 +117,14 @@ func lossyGroup(ctx context.Context, seed uint64, change func(c *membership.Conf
 		return list
 	}
 	for i := range lossyMembers {
-		w.At(time.Duration(i)*lossyPause, func() {
+		w.At(time.Duration(i)*pause, func() {
 			others := up()
 			if w.Start(i) == nil && len(others) > 0 {
 				_ = w.Join(i, others[0]) // cannot fail: the host is up
 			}
 		})
 	}
-	if err := harness.Advance(ctx, w, lossyEnd); err != nil {
+	if err := harness.Advance(ctx, w, end); err != nil {
 		return 0, err
 	}
 	return float64(len(up())), nil
