@@ -64,6 +64,31 @@ func TestExamplesOfTheManualPrintTheirOutput(t *testing.T) {
 	}
 }
 
+// The Go code of the page is a part of the example of package sim, which checks its output.
+func TestGoCodeOfTheManualIsATestedExample(t *testing.T) {
+	page, err := os.ReadFile(simulationPath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	example, err := os.ReadFile("../../sim/example_test.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	_, rest, _ := strings.Cut(string(page), "```go\n")
+	code, rest, _ := strings.Cut(rest, "```")
+	if code == "" || !strings.Contains(words(string(example)), words(code)) {
+		t.Errorf("sim/example_test.go lacks this code:\n%s", code)
+	}
+	printed := regexp.MustCompile(`// (\d+) false suspicions`).FindAllSubmatch(example, -1)
+	if len(printed) != 2 {
+		t.Fatalf("the example prints %q, want two numbers", printed)
+	}
+	if want := fmt.Sprintf("This prints %s false suspicions, or %s if", printed[0][1], printed[1][1]); !strings.HasPrefix(words(rest), want) {
+		t.Errorf("the text after the code does not begin with %q", want)
+	}
+}
+
 // block is the content of a fenced block: the index of its first line and of its closing fence.
 type block struct{ from, to int }
 
