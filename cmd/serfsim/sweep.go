@@ -237,6 +237,11 @@ func (p *program) summarize(c *cli.Context, path string) error {
 	if err := experiment.WriteReports(p.stdout, c.String("format"), printed...); err != nil {
 		return err
 	}
+	if overview != nil && c.String("format") == "csv" { // CSV has no place for notes
+		for _, note := range overview.Notes {
+			p.note("%s", note)
+		}
+	}
 	if overview != nil {
 		reports = append([]*experiment.Report{overview}, reports...)
 	}

@@ -208,3 +208,20 @@ func TestNumberWithAPointIsNotOutOfRange(t *testing.T) {
 		}
 	}
 }
+
+// CSV has no place for the warning about results from before a correction.
+func TestCSVOfOutdatedResultsGetsANote(t *testing.T) {
+	dir := t.TempDir()
+	file, to := filepath.Join(dir, "sweep.json"), filepath.Join(dir, "out.jsonl")
+	if err := os.WriteFile(file, []byte(`{"scenario": "idle", "nodes": 3, "for": "1s", "event-rate": 1}`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	_, results, _ := call(t, t.Context(), "sweep", file)
+	if err := os.WriteFile(to, []byte(strings.ReplaceAll(results, `,"revision":1`, "")), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	status, out, errs := call(t, t.Context(), "sweep", "-format", "csv", "-to", to, file)
+	if status != 0 || !strings.HasPrefix(out, "report,") || !strings.Contains(errs, "note: 1 of 1 points come from a version") {
+		t.Errorf("status %d: %s%s", status, out, errs)
+	}
+}

@@ -35,6 +35,19 @@ func (p *Params) scheduleFaults(w *sim.World, d time.Duration) *faultSchedule {
 	return s
 }
 
+// hasInitialFaults reports whether a fault begins together with the measurement.
+func (p *Params) hasInitialFaults() bool {
+	return slices.ContainsFunc(p.Faults, func(t FaultSpec) bool { return t.At == 0 })
+}
+
+// applyInitialFaults starts these faults now, instead of in the next World.Run. A scenario calls it
+// before its first sample, which would otherwise begin in a healthy cluster.
+func (p *Params) applyInitialFaults(w *sim.World) {
+	if p.hasInitialFaults() {
+		w.Run(0)
+	}
+}
+
 // shuffledHosts returns the initial hosts of a zone in random order, or all of them for zone 0.
 func (p *Params) shuffledHosts(rng *rand.Rand, zone int) []int {
 	return slices.DeleteFunc(rng.Perm(p.Nodes), func(i int) bool { return zone > 0 && p.zoneOf(i) != zone })

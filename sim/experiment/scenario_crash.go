@@ -84,6 +84,7 @@ func (p *Params) crashesLast() time.Duration {
 
 // crashes takes one host after the other down with stop.
 func (p *Params) crashes(ctx context.Context, w *sim.World, stop func(host int)) (found crashes) {
+	p.applyInitialFaults(w)
 	var at time.Duration
 	var victim int
 	var seen, delivered []float64

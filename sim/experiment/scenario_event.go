@@ -72,6 +72,7 @@ func (s *spreading) distributions() []Distribution {
 
 // spread sends one event after the other.
 func (p *Params) spread(ctx context.Context, w *sim.World) (found spreading) {
+	p.applyInitialFaults(w)
 	var at time.Duration
 	var name string
 	var received []float64 // seconds until each member received the last event

@@ -28,6 +28,7 @@ func runKeys(ctx context.Context, p Params) (*Report, error) {
 		return nil, err
 	}
 	t := p.watch(w)
+	p.applyInitialFaults(w)
 	p.expect(w, p.For)
 	var took report.Sample
 	var begun time.Duration

@@ -26,6 +26,7 @@ func runQuery(ctx context.Context, p Params) (*Report, error) {
 		return nil, err
 	}
 	t := p.watch(w)
+	p.applyInitialFaults(w)
 	w.Respond = func(int, string) []byte { return []byte("payload") }
 	var at time.Duration
 	var sender int

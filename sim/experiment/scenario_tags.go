@@ -27,6 +27,7 @@ func runTags(ctx context.Context, p Params) (*Report, error) {
 		return nil, err
 	}
 	t := p.watch(w)
+	p.applyInitialFaults(w)
 	var at time.Duration
 	var origin, of, changes int
 	var received []float64 // seconds until each member received the last change

@@ -3,6 +3,7 @@ package experiment
 import (
 	"context"
 	"io"
+	"slices"
 	"time"
 
 	"serf/sim/experiment/internal/sweep"
@@ -136,6 +137,17 @@ type swept struct{ scenario Scenario }
 func (s swept) Duration() time.Duration       { return s.scenario.For }
 func (s swept) Check(p sweep.Point) error     { return s.params(p).Check() }
 func (s swept) Describe(p sweep.Point) string { return s.params(p).cluster() }
+
+// Revision is 1 for the points whose first sample once preceded their load or their faults.
+func (s swept) Revision(point sweep.Point) int {
+	p := s.params(point)
+	loaded := p.EventRate > 0 && !s.scenario.Forms
+	takesSamples := slices.Contains([]string{"crash", "power-off", "event", "query", "tags", "keys"}, s.scenario.Name)
+	if loaded || (takesSamples && p.hasInitialFaults()) {
+		return 1
+	}
+	return 0
+}
 
 func (s swept) Run(ctx context.Context, p sweep.Point) (*Report, error) {
 	return s.scenario.Run(ctx, *s.params(p))

@@ -194,3 +194,23 @@ func TestInterruptDuringTheStartOfTheLoadGivesAReport(t *testing.T) {
 		}
 	}
 }
+
+// Members that lose power at the start have not missed the first sample, and do not delay it.
+func TestFirstSampleIsTakenAfterInitialFaults(t *testing.T) {
+	for _, c := range []struct {
+		scenario Scenario
+		key      string
+		want     float64
+	}{{eventScenario, "event_missed", 0}, {queryScenario, "query_responses", 100}, {tagsScenario, "tags_missed", 0}} {
+		r := runWithOptions(t, c.scenario, "nodes", "6", "for", "1s", "faults", "kill hosts=2")
+		if got := figureByKey(r, c.key).Value; got != c.want {
+			t.Errorf("%s is %v, want %v", c.key, got, c.want)
+		}
+	}
+	for _, s := range []Scenario{crashScenario, powerOffScenario} {
+		r := runWithOptions(t, s, "nodes", "6", "for", "1s", "faults", "kill hosts=2")
+		if f := figureByKey(r, "last_report"); !f.Measured() {
+			t.Errorf("%s: not all running members have reported the failure", s.Name)
+		}
+	}
+}

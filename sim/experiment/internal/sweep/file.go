@@ -32,6 +32,12 @@ type Result struct {
 	Run  json.RawMessage `json:"run,omitempty"`
 }
 
+// storedResult is the line of a Result.
+type storedResult struct {
+	Result
+	Revision int `json:"revision,omitempty"` // see Scenario.Revision
+}
+
 // lineBytesMax is the maximum length of a line of results.
 const lineBytesMax = 64 << 20
 
@@ -119,7 +125,7 @@ func (l *lineReader) result(point int) ([]byte, error) {
 
 // decode reads the next result of a sweep with the given number of points. It returns io.EOF after
 // the last complete line.
-func (l *lineReader) decode(points int) (r Result, err error) {
+func (l *lineReader) decode(points int) (r storedResult, err error) {
 	b, err := l.next()
 	if errors.Is(err, io.EOF) || errors.Is(err, errTorn) {
 		return r, io.EOF

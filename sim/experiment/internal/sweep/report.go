@@ -19,6 +19,9 @@ type summary struct {
 	order         []report.Figure // the first figure of each name; seeds may have different figures
 	seeds, failed int
 	failure       string
+	revision      int            // with which this program measures the combination
+	outdated      int            // seeds whose results have another revision
+	seedsWith     map[string]int // by the name of a figure, measured or not
 	figures       map[string]*report.Sample
 	distributions map[string]*pool
 	pooled        map[string]Pooling
@@ -58,7 +61,10 @@ func Summarize(r io.Reader, known *Scenarios) (overview *report.Report, reports 
 		}
 		i := result.Point / sweep.seeds()
 		if found[i] == nil {
-			found[i] = &summary{figures: make(map[string]*report.Sample), distributions: make(map[string]*pool), pooled: known.Pooled}
+			found[i] = &summary{
+				revision: sweep.scenario.Revision(sweep.point(result.Point)), seedsWith: make(map[string]int),
+				figures: make(map[string]*report.Sample), distributions: make(map[string]*pool), pooled: known.Pooled,
+			}
 		}
 		found[i].add(&result)
 	}
@@ -70,7 +76,7 @@ func Summarize(r io.Reader, known *Scenarios) (overview *report.Report, reports 
 	return sweep.overview(found), reports, nil
 }
 
-func (s *summary) add(r *Result) {
+func (s *summary) add(r *storedResult) {
 	s.seeds++
 	if r.Found == nil {
 		s.failed++
@@ -80,7 +86,11 @@ func (s *summary) add(r *Result) {
 	if s.first == nil {
 		s.first = r.Found
 	}
+	if r.Revision != s.revision {
+		s.outdated++
+	}
 	for _, f := range r.Found.Figures {
+		s.seedsWith[f.Name]++
 		if s.figures[f.Name] == nil {
 			s.figures[f.Name] = &report.Sample{}
 			s.order = append(s.order, f)
@@ -100,6 +110,26 @@ func (s *summary) add(r *Result) {
 	}
 }
 
+// outdatedNote warns that n of the results, which are seeds or points, have another revision.
+func outdatedNote(n, of int, results string) string {
+	return fmt.Sprintf("%d of %d %s come from a version of serfsim that measured them differently, and are not comparable with new results. "+
+		"To measure them again, run the sweep with a new file.", n, of, results)
+}
+
+// unevenNotes returns a note for each way in which the results of the seeds differ in kind.
+func (s *summary) unevenNotes() (notes []string) {
+	of := s.seeds - s.failed
+	if s.outdated > 0 {
+		notes = append(notes, outdatedNote(s.outdated, of, "seeds"))
+	}
+	for _, f := range s.order {
+		if n := s.seedsWith[f.Name]; n < of {
+			notes = append(notes, fmt.Sprintf("The figure %q covers only %d of %d seeds.", f.Label(), n, of))
+		}
+	}
+	return notes
+}
+
 const firstSeedOnly = " Only the first seed is shown."
 
 // report returns the report for combination i.
@@ -114,7 +144,7 @@ func (s *summary) report(sweep *Sweep, i int) *report.Report {
 		return out
 	}
 	out.Title, out.Charts, out.Bands = s.first.Title, s.first.Charts, s.first.Bands
-	out.Notes = append(out.Notes, s.first.Notes...)
+	out.Notes = slices.Concat(out.Notes, s.unevenNotes(), s.first.Notes)
 	if len(out.Charts) > 0 {
 		out.Notes = append(out.Notes, fmt.Sprintf("Charts over time show the first seed. Figures are those of all %d seeds.", s.seeds-s.failed))
 	}
@@ -201,6 +231,15 @@ func (s *summary) samples(key string) *pool {
 func (s *Sweep) overview(found []*summary) *report.Report {
 	out := &report.Report{Name: "sweep", Title: "Sweep of " + s.Scenario, Setting: fmt.Sprintf("%d combinations, seeds %s", s.combinations(), s.Seeds)}
 	out.Tables, out.Notes = s.tables(found)
+	outdated, points := 0, 0
+	for _, sum := range found {
+		if sum != nil {
+			outdated, points = outdated+sum.outdated, points+sum.seeds-sum.failed
+		}
+	}
+	if outdated > 0 {
+		out.Notes = append(out.Notes, outdatedNote(outdated, points, "points"))
+	}
 	axes, along := s.axes(), s.along()
 	if along < 0 {
 		return out

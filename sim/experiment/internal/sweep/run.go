@@ -99,7 +99,7 @@ func (s *Sweep) line(ctx context.Context, i int) []byte {
 		return s.studyLine(ctx, i)
 	}
 	p := s.point(i)
-	out := Result{Point: i, Seed: p.Seed}
+	out := storedResult{Result{Point: i, Seed: p.Seed}, s.scenario.Revision(p)}
 	err := s.scenario.Check(p)
 	var found *report.Report
 	if err == nil {

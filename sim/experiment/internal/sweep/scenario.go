@@ -59,6 +59,9 @@ type Scenario interface {
 	Check(p Point) error
 	// Describe describes the cluster of a point.
 	Describe(p Point) string
+	// Revision counts the corrections that have changed how p is measured. Results of different
+	// revisions are not comparable.
+	Revision(p Point) int
 	Run(ctx context.Context, p Point) (*report.Report, error)
 }
 

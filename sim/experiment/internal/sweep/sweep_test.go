@@ -32,6 +32,8 @@ func (sum) Duration() time.Duration { return time.Minute }
 func (sum) Check(Point) error       { return nil }
 func (sum) Describe(p Point) string { return strings.Join(p.Values, " ") }
 
+func (sum) Revision(Point) int { return 0 }
+
 func (s sum) Run(_ context.Context, p Point) (*report.Report, error) {
 	return &report.Report{Setting: s.Describe(p), Figures: []report.Figure{{Name: "sum", Value: float64(int(p.Seed) + len(s.Describe(p)))}}}, nil
 }

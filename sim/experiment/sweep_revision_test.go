@@ -1,0 +1,58 @@
+package experiment
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// resumedNotes resumes a sweep after the first of its points, whose line was written by another
+// version: with old replaced by other. It returns the notes of the overview and the first report.
+func resumedNotes(t *testing.T, text, old, other string) (overview, first string) {
+	t.Helper()
+	lines := strings.SplitAfter(string(runSweep(t, text)), "\n")
+	file := bytes.NewBufferString(lines[0] + strings.Replace(lines[1], old, other, 1))
+	run := SweepRun{Sweep: parseSweep(t, text)}
+	var err error
+	if run.Skip, _, err = run.Sweep.Done(bytes.NewReader(file.Bytes()), Shard{}); run.Skip != 1 || err != nil {
+		t.Fatalf("%s: %d points are done: %v", text, run.Skip, err)
+	}
+	if _, err := run.Run(t.Context(), file); err != nil {
+		t.Fatal(err)
+	}
+	all, reports, err := Summarize(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Join(all.Notes, "\n"), strings.Join(reports[0].Notes, "\n")
+}
+
+func TestResumedSweepWarnsOnlyOfResultsThatWereMeasuredDifferently(t *testing.T) {
+	for options, want := range map[string]bool{
+		`"scenario": "event", "event-rate": 1`:       true,
+		`"scenario": "idle", "event-rate": 1`:        true,
+		`"scenario": "crash", "faults": "late"`:      true,
+		`"scenario": "event"`:                        false,
+		`"scenario": "form", "event-rate": 1`:        false,
+		`"scenario": "faults", "faults": "late"`:     false,
+		`"scenario": "tags", "faults": "late at=1s"`: false,
+	} {
+		text := `{"seeds": "1..2", "nodes": 3, "for": "2s", ` + options + `}`
+		overview, first := resumedNotes(t, text, `,"revision":1`, "")
+		if strings.Contains(overview, "1 of 2 points come from a version") != want || strings.Contains(first, "1 of 2 seeds come from a version") != want {
+			t.Errorf("%s: notes %q and %q, want a warning: %t", options, overview, first, want)
+		}
+		if overview, first := resumedNotes(t, text, "", ""); strings.Contains(overview+first, "version") {
+			t.Errorf("%s: notes %q and %q for results of this version", options, overview, first)
+		}
+	}
+}
+
+func TestFigureThatSomeSeedsLackGetsANote(t *testing.T) {
+	const text, name = `{"scenario": "crash", "seeds": "1..3", "nodes": 3, "for": "2s"}`, "reports of running members as failed, by all members"
+	_, notes := resumedNotes(t, text, name, "another figure")
+	if !slices.Contains(strings.Split(notes, "\n"), `The figure "`+name+`" covers only 2 of 3 seeds.`) {
+		t.Errorf("notes: %q", notes)
+	}
+}
