@@ -14,8 +14,8 @@ import (
 	"serf/sim/testutil"
 )
 
-// These tests show why three results of the studies differ from the papers. Each changes one rule
-// or assumption at a time. docs/internals/simulation.md quotes the figures that they log.
+// These tests show on which rules and assumptions three results depend that differ from the papers.
+// Each changes one at a time. docs/internals/simulation.md quotes the figures that they log.
 
 // halfInformed returns the periods until half of n members have an update, in a model without the
 // protocol: each member pings a random other one, and both have the update if one of them had it.
@@ -110,14 +110,14 @@ func TestCauseOfOtherGroupSizes(t *testing.T) {
 	short, medium := left("3·log10(n) periods", lossyPause, timeout(3)), left("4·log10(n) periods", lossyPause, timeout(4))
 	long := left("3·ln(n) periods", lossyPause, timeout(7))
 	if short > 10 || math.Abs(medium-12) > 2 || long < 14 {
-		t.Error("want about the 12 members of the paper only with a timeout between its two readings")
+		t.Error("want about the 12 members of the paper with a timeout between its two readings")
 	}
 	slow, fast := left("no suspicion", lossyPause, none), left("no suspicion", lossyPause/2, none)
 	if slow > 2.5 || math.Abs(fast-4) > 1 {
 		t.Error("want about the 4 members of the paper only with faster joins")
 	}
-	if both := left("3·log10(n) periods", lossyPause/2, timeout(3)); both < short+1 {
-		t.Error("want more members after faster joins with suspicions, too")
+	if both := left("3·log10(n) periods", lossyPause/2, timeout(3)); both < short+1 || math.Abs(both-12) > 2 {
+		t.Error("want about the 12 members of the paper after faster joins with suspicions, too")
 	}
 }
 
@@ -150,6 +150,9 @@ func TestCauseOfWeakLHAProbe(t *testing.T) {
 	prevented := func(r, of blockResults) float64 { return 100 - 100*float64(r.total)/float64(of.total) }
 	t.Logf("LHA-Probe prevents %.0f %%, with longer probes %.0f %%, with slower members %.0f %%",
 		prevented(probe, plain), prevented(longer, plain), prevented(slowProbe, slowPlain))
+	if slowPlain.total-slowPlain.long < 2*(plain.total-plain.long) {
+		t.Error("want far more false positives in short blocks with slower members")
+	}
 	if prevented(probe, plain) > 15 || prevented(longer, plain) < 20 || prevented(slowProbe, slowPlain) < 20 {
 		t.Error("want a clear effect of LHA-Probe only with longer probes or slower members")
 	}

@@ -61,12 +61,13 @@ func Summarize(r io.Reader, known *Scenarios) (overview *report.Report, reports 
 		}
 		i := result.Point / sweep.seeds()
 		if found[i] == nil {
-			found[i] = &summary{
-				revision: sweep.scenario.Revision(sweep.point(result.Point)), seedsWith: make(map[string]int),
-				figures: make(map[string]*report.Sample), distributions: make(map[string]*pool), pooled: known.Pooled,
-			}
+			found[i] = &summary{figures: make(map[string]*report.Sample), distributions: make(map[string]*pool), pooled: known.Pooled}
+			found[i].revision = sweep.scenario.Revision(sweep.point(result.Point))
 		}
-		found[i].add(&result)
+		found[i].add(&result.Result)
+		if result.Found != nil && result.Revision != found[i].revision {
+			found[i].outdated++
+		}
 	}
 	for i, s := range found {
 		if s != nil {
@@ -76,7 +77,7 @@ func Summarize(r io.Reader, known *Scenarios) (overview *report.Report, reports 
 	return sweep.overview(found), reports, nil
 }
 
-func (s *summary) add(r *storedResult) {
+func (s *summary) add(r *Result) {
 	s.seeds++
 	if r.Found == nil {
 		s.failed++
@@ -84,10 +85,7 @@ func (s *summary) add(r *storedResult) {
 		return
 	}
 	if s.first == nil {
-		s.first = r.Found
-	}
-	if r.Revision != s.revision {
-		s.outdated++
+		s.first, s.seedsWith = r.Found, make(map[string]int)
 	}
 	for _, f := range r.Found.Figures {
 		s.seedsWith[f.Name]++
