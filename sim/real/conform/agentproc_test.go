@@ -68,6 +68,7 @@ func (t *trial) launch(s setup) *agentProc {
 	}
 	a := t.newProc(s.node, append(args, s.args...), s.env)
 	a.ip, a.RPC, a.key = s.ip, s.ip+":7373", s.key
+	t.timeline.addAgent(a.Node, a.ip)
 	a.begin()
 	return a
 }
@@ -91,6 +92,7 @@ func (a *agentProc) begin() {
 		cmd.Stderr, cmd.Env = stderr, append(os.Environ(), a.env...)
 		cmd.WaitDelay = time.Second // a child can keep the output open
 	}
+	a.t.timeline.note("%s starts", a.Node)
 	a.t.must(a.Start(), "start the binary")
 	started := a.Process
 	a.t.cleanup(func() {
@@ -155,7 +157,10 @@ func (a *agentProc) awaitCount(text string, n int) {
 	})
 }
 
-func (a *agentProc) signal(s syscall.Signal) { a.t.must(a.Process.Signal(s), "signal the agent") }
+func (a *agentProc) signal(s syscall.Signal) {
+	a.t.timeline.note("%s gets the signal %q", a.Node, s)
+	a.t.must(a.Process.Signal(s), "signal the agent")
+}
 
 // reload makes the agent reload its configuration. HashiCorp Serf handles signals only some time
 // after it is ready, and therefore gets a signal every second. This project's agent must handle the

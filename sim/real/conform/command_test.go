@@ -31,6 +31,7 @@ func (t *trial) runEnv(env []string, args ...string) result {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, process.Ours, args...)
 	cmd.Env = append(os.Environ(), env...)
+	t.timeline.note("serf %s", words(args))
 	out, err := process.Run(cmd)
 	r := result{out.Stdout, out.Stderr, out.Status}
 	t.explain("serf "+strings.Join(args, " "), func() string { return r.stdout + r.stderr })
@@ -84,6 +85,7 @@ func (t *trial) sharedAgent() *agentProc {
 	}
 	a := *s.agent
 	a.t, a.shared = t, true
+	t.timeline.addAgent(a.Node, a.ip)
 	t.agents = append(t.agents, &a)
 	return &a
 }

@@ -135,13 +135,16 @@ func describeLayers(layers string) string {
 	return " (" + strings.TrimSpace(layers) + ")"
 }
 
-// decodedBytesMax is the size above which what a check sends is not decoded: it may be a bomb.
+// decodedBytesMax is the size above which a packet or a request is not decoded: it may be a bomb.
 const decodedBytesMax = 4096
 
-// describePacket returns a line for each message in a packet that a check sends.
+// describePacket returns a line for each message in a packet.
 func (w wrapping) describePacket(datagram []byte) string {
 	messages, err := w.unwrap(datagram[:min(len(datagram), decodedBytesMax)])
-	if err != nil || len(messages) == 0 {
+	if err != nil && len(datagram) <= decodedBytesMax {
+		return fmt.Sprintf("packet of %d bytes (%v): %.100x", len(datagram), err, datagram)
+	}
+	if len(messages) == 0 {
 		return fmt.Sprintf("packet of %d bytes: %.100x", len(datagram), datagram)
 	}
 	var lines []string
@@ -151,11 +154,16 @@ func (w wrapping) describePacket(datagram []byte) string {
 	return strings.Join(lines, "\n")
 }
 
-// describeStream returns a line for a request that a check sends.
+// describeStream returns a line for what a check writes to a stream.
 func (w wrapping) describeStream(raw []byte) string {
 	r, err := w.parseStream(raw[:min(len(raw), decodedBytesMax)])
 	if err != nil {
 		return fmt.Sprintf("stream of %d bytes: %.100x", len(raw), raw)
 	}
-	return fmt.Sprintf("stream%s: %s", describeLayers(r.layers), show(r))
+	return describeRead(r, nil)
+}
+
+// describeRead returns a line for the result of reading a stream.
+func describeRead(r streamRequest, err error) string {
+	return fmt.Sprintf("stream%s: %s", describeLayers(r.layers), answerText(r, err))
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 )
 
 // testKey returns a key of the given length, with consecutive byte values.
@@ -76,12 +75,12 @@ var cipherChecks = []check{
 			a, p := t.encrypted(key1)
 			p.send(a, p.ping(a, 1))
 			m := p.awaitAck(1)
-			if !strings.Contains(m.layers, "compress") && m.parts == 1 {
+			if m.layers == "encrypt " {
 				t.equal("length of the packet", len(m.packet), len(m.body)+1+29)
 			}
 		}},
 	{"8.1", "nonces-differ", wire, inEncryption,
-		"Each encrypted packet has another nonce.", func(t *trial) {
+		"Each encrypted packet has a new nonce.", func(t *trial) {
 			a, p := t.encrypted(key1)
 			seen := map[string]bool{}
 			for seq := uint32(1); seq <= 20; seq++ {
@@ -156,11 +155,13 @@ var cipherChecks = []check{
 			p.fence(a, 1)
 		}},
 	{"8.5", "every-key-of-the-ring-opens", wire, inEncryption,
-		"A ping that is encrypted with the second key of the keyring gets an ack.", func(t *trial) {
+		"A ping that is encrypted with the second key of the keyring gets an ack, in a packet and over a stream.", func(t *trial) {
 			a := t.agentWithKeyring(key1, key2)
 			p := t.peer("p1", wrapping{key: key1})
 			p.raw(a, seal(1, key2, p.ping(a, 1), nil))
 			p.awaitAck(1) // opened with key1
+			r, err := p.exchangeInTime(a, wrapping{key: key2}.stream(p.ping(a, 2)))
+			t.expect(err == nil && r.kind == typeAck, "an ack over the stream", answerText(r, err))
 		}},
 	{"8.5", "the-primary-seals", wire, inEncryption,
 		"The agent encrypts an ack with its primary key, whichever key the ping had.", func(t *trial) {
@@ -209,7 +210,7 @@ var cipherChecks = []check{
 	{"11.3", "error-replies-are-encrypted", wire, inStreams,
 		"An agent with a key encrypts its error messages.", func(t *trial) {
 			a, p := t.encrypted(key1)
-			r, err := p.exchange(a, message(typePing, ping{SeqNo: 1, Node: a.Node}))
+			r, err := p.exchangeInTime(a, message(typePing, ping{SeqNo: 1, Node: a.Node}))
 			t.must(err, "read the reply")
 			t.contains("layers of the error", r.layers, "encrypt")
 		}},

@@ -11,9 +11,7 @@ import (
 // incarnation.
 func (p *peer) expectRefutation(a *agentProc, kind byte, incarnation, want uint32) {
 	p.send(a, message(kind, failureReport{incarnation, a.Node, p.name}))
-	m := p.await(fmt.Sprintf("alive about %s with incarnation %d", a.Node, want), func(m received) bool {
-		return isAbout(typeAlive, a.Node)(m) && decodeAs[alive](m.body).Incarnation == want
-	})
+	m := p.await(fmt.Sprintf("alive about %s with incarnation %d", a.Node, want), isAliveAt(a.Node, want))
 	p.t.equal("address of the refutation", decodeAs[alive](m.body).Port, uint16(7946))
 }
 
@@ -41,14 +39,14 @@ var failureReportChecks = []check{
 			p.expectRefutation(a, typeDead, 3, 4)
 		}},
 	{"12.3", "old-suspicion-of-self-is-ignored", wire, inStates,
-		"The agent does not refute a suspect message about itself with an older incarnation.", func(t *trial) {
+		"The agent does not refute a suspect or dead message about itself with an older incarnation.", func(t *trial) {
 			a, p := t.cluster()
-			p.expectRefutation(a, typeSuspect, 10, 11)
-			p.send(a, message(typeSuspect, failureReport{10, a.Node, p.name}))
-			p.send(a, message(typeAlive, p.silentMember("y", 1)))
-			a.awaitStatus("y", "alive")
+			t.prepare("the agent refutes a suspicion", func() { p.expectRefutation(a, typeSuspect, 1, 2) })
+			p.send(a, message(typeSuspect, failureReport{1, a.Node, p.name}))
+			p.send(a, message(typeDead, failureReport{1, a.Node, p.name}))
+			p.addMember(a, "y", tags(nil))
 			n, _ := p.entry(a, a.Node)
-			t.equal("own incarnation", n.Incarnation, uint32(11))
+			t.equal("own incarnation", n.Incarnation, uint32(2))
 		}},
 	{"12.5", "refutation-costs-health", dropIn, inDetection,
 		"After several refutations, the health score in the stats is above 0.", func(t *trial) {
@@ -60,26 +58,38 @@ var failureReportChecks = []check{
 			t.expect(score != "0" && score != "", "a health score above 0", score)
 		}},
 	{"12.3", "suspicion-is-gossiped-unchanged", wire, inStates,
-		"A suspect message about an alive member is gossiped on with the same From.", func(t *trial) {
+		"A suspect message about an alive member is gossiped on with the same From, but a repeated one is not.", func(t *trial) {
 			a, p := t.cluster()
-			p.send(a, message(typeAlive, p.silentMember("x", 5)))
+			p.send(a, message(typeAlive, p.liveMember("x", 5)))
 			a.awaitStatus("x", "alive")
-			p.send(a, message(typeSuspect, failureReport{5, "x", "reporter"}))
-			// The agent may also send the suspicion to x with a ping.
-			m := p.await("the suspicion of x by another", func(m received) bool {
-				return isAbout(typeSuspect, "x")(m) && decodeAs[failureReport](m.body).From != a.Node
-			})
-			t.hasFields(m.body, failureReport{5, "x", "reporter"})
+			report := failureReport{5, "x", "reporter"}
+			p.send(a, message(typeSuspect, report))
+			// The agent may also send a suspicion of its own to x with a ping.
+			t.hasFields(p.await("the suspicion of x by the reporter", isSuspectFrom("reporter")).body, report)
+			p.expectGossipToEnd(a, "the suspect message", message(typeSuspect, report), isSuspectFrom("reporter"))
 		}},
 	{"12.3", "suspect-shows-as-suspect", wire, inStates,
 		"A suspect message with a newer incarnation makes an alive member suspect, with that incarnation.", func(t *trial) {
-			a, p := t.cluster()
+			a, p := t.cluster(wanProfile)
 			p.send(a, message(typeAlive, p.silentMember("x", 5)))
 			a.awaitStatus("x", "alive")
 			p.send(a, message(typeSuspect, failureReport{6, "x", "reporter"}))
 			p.awaitEntry(a, "x", "is suspect with incarnation 6", func(n nodeState) bool { return n.State == stateSuspect && n.Incarnation == 6 })
 			m, _ := a.member("x")
-			t.equal("status", m.Status, "alive")
+			t.equal("status of x", m.Status, "alive")
+		}},
+	{"12.2", "suspects-need-a-newer-incarnation", wire, inStates,
+		"An alive message with the known incarnation does not end the suspicion of a silent member.", func(t *trial) {
+			a, p := t.cluster(wanProfile)
+			x := p.silentMember("x", 5)
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			p.send(a, message(typeSuspect, failureReport{5, "x", "reporter"}))
+			p.awaitEntry(a, "x", "is suspect", func(n nodeState) bool { return n.State == stateSuspect })
+			p.send(a, message(typeAlive, x))
+			p.addMember(a, "y", tags(nil))
+			n, _ := p.entry(a, "x")
+			t.equal("state of x in the table", n.State, stateSuspect)
 		}},
 	{"12.3", "old-suspicion-is-ignored", wire, inStates,
 		"A suspect message with an older incarnation of another member is not gossiped on.", func(t *trial) {
@@ -94,13 +104,14 @@ var failureReportChecks = []check{
 			})
 		}},
 	{"12.3", "suspicion-of-the-unknown-is-ignored", wire, inStates,
-		"A suspect message about an unknown member is ignored.", func(t *trial) {
+		"A suspect or dead message about an unknown member is ignored.", func(t *trial) {
 			a, p := t.cluster()
 			p.send(a, message(typeSuspect, failureReport{4, "unknown", "reporter"}))
+			p.send(a, message(typeDead, failureReport{4, "unknown", "reporter"}))
 			p.send(a, message(typeAlive, p.silentMember("y", 1)))
 			a.awaitStatus("y", "alive")
 			t.equal("members", len(a.members()), 3)
-			p.never("no message about the unknown member", isAbout(typeSuspect, "unknown"))
+			p.never("no message about the unknown member", func(m received) bool { return subject(m) == "unknown" })
 		}},
 	{"12.2", "alive-ends-a-suspicion-without-event", dropIn, inStates,
 		"A suspect that refutes with the same tags causes neither member-failed nor member-update.", func(t *trial) {
@@ -117,16 +128,20 @@ var failureReportChecks = []check{
 			t.containsNot("log", a.stdout.String(), "EventMemberUpdate")
 		}},
 	{"12.4", "dead-is-believed", wire, inStates,
-		"A dead message about a silent member marks it dead, and is gossiped on.", func(t *trial) {
+		"A dead message about a silent member marks it dead, and is gossiped on, but a repeated one is not.", func(t *trial) {
 			a, p := t.cluster()
 			p.send(a, message(typeAlive, p.silentMember("x", 5)))
 			a.awaitStatus("x", "alive")
 			p.send(a, message(typeDead, failureReport{5, "x", "reporter"}))
 			a.awaitStatus("x", "failed")
 			n, _ := p.entry(a, "x")
-			t.equal("state in the table", n.State, stateDead)
+			t.equal("state of x in the table", n.State, stateDead)
 			m := p.await("dead about x", isAbout(typeDead, "x"))
-			t.hasFields(m.body, failureReport{5, "x", "reporter"})
+			report := failureReport{5, "x", "reporter"}
+			t.hasFields(m.body, report)
+			p.expectGossipToEnd(a, "the dead message", message(typeDead, report), func(m received) bool {
+				return m.kind == typeDead && decodeAs[failureReport](m.body) == report
+			})
 		}},
 	{"12.4", "dead-by-itself-has-left", wire, inStates,
 		"A dead message whose From equals its Node marks that member left.", func(t *trial) {
@@ -145,7 +160,7 @@ var failureReportChecks = []check{
 			p.send(a, message(typeAlive, p.silentMember("y", 1)))
 			a.awaitStatus("y", "alive")
 			m, _ := a.member("x")
-			t.equal("status", m.Status, "alive")
+			t.equal("status of x", m.Status, "alive")
 		}},
 	{"12.4", "a-later-leave-does-not-turn-dead-into-left", wire, inStates,
 		"A dead message about a member that is already dead is ignored, even if that member sent it.", func(t *trial) {
@@ -158,7 +173,7 @@ var failureReportChecks = []check{
 			p.send(a, message(typeAlive, p.silentMember("y", 1)))
 			a.awaitStatus("y", "alive")
 			n, _ := p.entry(a, "x")
-			t.equal("state in the table", n.State, stateDead)
+			t.equal("state of x in the table", n.State, stateDead)
 		}},
 	{"12.2", "the-dead-come-back", wire, inStates,
 		"An alive message with a newer incarnation makes a dead member alive.", func(t *trial) {
@@ -184,15 +199,15 @@ var failureReportChecks = []check{
 			p.send(a, message(typeAlive, p.silentMember("y", 1)))
 			a.awaitStatus("y", "alive")
 			m, _ := a.member("x")
-			t.equal("status", m.Status, "failed")
+			t.equal("status of x", m.Status, "failed")
 		}},
 	{"13.5", "suspicion-lasts-three-intervals", wire, inSuspicion,
 		"With the local profile and two members, a suspicion lasts at least 3 s.", func(t *trial) {
 			a, p := t.cluster()
 			p.setSilent(true, true)
 			start := time.Now()
-			p.send(a, message(typeSuspect, failureReport{1, p.name, "reporter"}))
-			p.awaitEntry(a, p.name, "is suspect", func(n nodeState) bool { return n.State == stateSuspect })
+			p.announce(a) // ends a suspicion that a late ack has caused
+			p.send(a, message(typeSuspect, failureReport{p.incarnation(), p.name, "reporter"}))
 			a.awaitStatus(p.name, "failed")
 			took := time.Since(start)
 			t.expect(took > 2700*time.Millisecond, "3 s of suspicion", took)
@@ -201,8 +216,8 @@ var failureReportChecks = []check{
 		"When a suspicion ends, the agent gossips a dead message with its own name as From.", func(t *trial) {
 			a, p := t.cluster()
 			p.setSilent(true, true)
-			m := p.await("dead about itself", isAbout(typeDead, p.name))
-			t.hasFields(m.body, failureReport{1, p.name, a.Node})
+			m := p.await("dead about itself", p.isAccused(typeDead))
+			t.hasFields(m.body, failureReport{p.incarnation(), p.name, a.Node})
 		}},
 	{"13.5", "a-confirmation-shortens", wire, inSuspicion,
 		"With the local profile and three members, one confirmation shortens a suspicion from 18 s, but not below 3 s.", func(t *trial) {
@@ -219,20 +234,23 @@ var failureReportChecks = []check{
 	{"13.5", "the-accuser-does-not-confirm", wire, inSuspicion,
 		"Further suspect messages with the same From do not shorten a suspicion.", func(t *trial) {
 			a, p := t.cluster()
+			start := time.Now()
 			p.send(a, message(typeAlive, p.silentMember("x", 5)))
-			p.awaitEntry(a, "x", "is suspect", func(n nodeState) bool { return n.State == stateSuspect })
+			p.await("the agent's suspicion of x", isAbout(typeSuspect, "x"))
 			pace := time.Tick(time.Second)
 			for range 10 { // repeat the agent's own suspicion for 10 s
 				p.send(a, message(typeSuspect, failureReport{5, "x", a.Node}))
 				<-pace
 			}
-			m, _ := a.member("x")
-			t.equal("status", m.Status, "alive")
+			p.never("no dead message about x within the 18 s of an unconfirmed suspicion", func(m received) bool {
+				return isAbout(typeDead, "x")(m) && m.at.Sub(start) < 17*time.Second
+			})
 		}},
 	{"13.5", "confirmations-are-gossiped", wire, inStates,
 		"A suspect message that confirms a suspicion is gossiped on.", func(t *trial) {
-			a, p := t.cluster()
-			for _, name := range []string{"x", "y", "z"} {
+			a, p := t.cluster(wanProfile)
+			// Seven members expect four confirmations, which leaves room for that of the agent.
+			for _, name := range []string{"v", "w", "x", "y", "z"} {
 				p.send(a, message(typeAlive, p.silentMember(name, 5)))
 				a.awaitStatus(name, "alive")
 			}

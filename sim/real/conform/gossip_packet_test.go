@@ -4,14 +4,14 @@ package conform
 
 import (
 	"encoding/hex"
-	"fmt"
 	"net"
 	"slices"
 	"strings"
 )
 
 func gossipChecks() []check {
-	return slices.Concat(packetChecks, toleranceChecks(), wrapperChecks, encryptionChecks(), streamChecks, stateChecks,
+	return slices.Concat(packetChecks, toleranceChecks(), wrapperChecks, encryptionChecks(), streamChecks, slowStreamChecks(), stateChecks,
+		addressChecks(),
 		failureReportChecks, probeChecks, helperChecks, disseminationChecks, formChecks, timingChecks, gossipLogChecks())
 }
 
@@ -45,18 +45,15 @@ var packetChecks = []check{
 			a, p := t.sharedAgent(), t.peer("p1")
 			for kind := range 256 {
 				p.raw(a, []byte{byte(kind)})
+				if kind%32 == 31 { // more could overflow the socket buffer of the shared agent
+					p.fence(a, uint32(kind))
+				}
 			}
-			p.fence(a, 9)
 		}},
 	{"1", "packets-leave-from-the-bound-port", wire, inTransport,
 		"An ack is sent from the port on which the agent listens.", func(t *trial) {
 			a := t.sharedAgent()
-			// A connected socket only receives packets from this address and port.
-			conn, err := net.Dial("udp", a.gossip())
-			t.must(err, "open a socket")
-			defer conn.Close()
-			answer := t.overSocket(conn, message(typePing, ping{SeqNo: 5, Node: a.Node}))
-			t.equal("type of the answer", answer[0], byte(typeAck))
+			t.ackAtOwnSocket(a, ping{SeqNo: 5, Node: a.Node})
 		}},
 	{"4.1", "ack-repeats-seq", wire, inPings,
 		"A ping is answered by an ack with the same SeqNo, from 0 to 4294967295.", func(t *trial) {
@@ -95,20 +92,14 @@ var packetChecks = []check{
 	{"4.1", "ack-goes-to-the-udp-source", wire, inPings,
 		"If a ping has no source fields, its ack is sent to where the packet came from.", func(t *trial) {
 			a := t.sharedAgent()
-			conn, err := net.Dial("udp", a.gossip())
-			t.must(err, "open a socket")
-			defer conn.Close()
-			answer := t.overSocket(conn, message(typePing, ping{SeqNo: 12, Node: a.Node}))
-			t.equal("sequence number", decodeAs[ack](answer[1:]).SeqNo, uint32(12))
+			answer := t.ackAtOwnSocket(a, ping{SeqNo: 12, Node: a.Node})
+			t.equal("sequence number", answer.SeqNo, uint32(12))
 		}},
 	{"4.1", "source-port-0-means-the-udp-source", wire, inPings,
 		"If a ping has SourceAddr but no SourcePort, its ack is sent to where the packet came from.", func(t *trial) {
 			a, p := t.sharedAgent(), t.peer("p1")
-			conn, err := net.Dial("udp", a.gossip())
-			t.must(err, "open a socket")
-			defer conn.Close()
-			answer := t.overSocket(conn, message(typePing, ping{SeqNo: 13, Node: a.Node, SourceAddr: p.addr()}))
-			t.equal("sequence number", decodeAs[ack](answer[1:]).SeqNo, uint32(13))
+			answer := t.ackAtOwnSocket(a, ping{SeqNo: 13, Node: a.Node, SourceAddr: p.addr()})
+			t.equal("sequence number", answer.SeqNo, uint32(13))
 		}},
 	{"4.3", "ack-bytes", dropIn, inEncoding,
 		"An ack has exactly the keys Payload and SeqNo, in this order and in the shortest forms.", func(t *trial) {
@@ -220,17 +211,26 @@ var packetChecks = []check{
 		}},
 }
 
-// overSocket sends a datagram and returns the reply.
-func (t *trial) overSocket(conn net.Conn, datagram []byte) []byte {
-	_, err := conn.Write(datagram)
+// ackAtOwnSocket sends a ping from a new socket, and returns the ack that arrives there. The socket
+// only receives packets from the address and port of the agent.
+func (t *trial) ackAtOwnSocket(a *agentProc, m ping) ack {
+	conn, err := net.Dial("udp", a.gossip())
+	t.must(err, "open a socket")
+	defer conn.Close()
+	p, packet := &peer{t: t, name: conn.LocalAddr().String()}, message(typePing, m)
+	p.notePacket(p.name, a.Node, packet)
+	_, err = conn.Write(packet)
 	t.must(err, "send a packet")
 	b := make([]byte, 65536)
 	t.must(conn.SetDeadline(timeout()), "set a deadline")
 	n, err := conn.Read(b)
-	t.expect(err == nil && n > 1, "an answer at the sending socket", fmt.Sprint(err))
-	messages, err := wrapping{}.unwrap(b[:n])
+	t.expect(err == nil, "an ack at the sending socket, from "+a.gossip(), err)
+	p.notePacket(a.Node, p.name, b[:n])
+	messages, err := p.unwrap(b[:n])
 	t.must(err, "open the answer")
-	return append([]byte{messages[0].kind}, messages[0].body...)
+	i := slices.IndexFunc(messages, isKind(typeAck))
+	t.expect(i >= 0, "an ack", plain(p.describePacket(b[:n])))
+	return decodeAs[ack](messages[i].body)
 }
 
 // sendFromOtherPort sends a message from another port of the peer's host.
@@ -240,6 +240,7 @@ func (p *peer) sendFromOtherPort(a *agentProc, m []byte) {
 	defer conn.Close()
 	to, err := net.ResolveUDPAddr("udp", a.gossip())
 	p.t.must(err, "resolve")
+	p.notePacket(conn.LocalAddr().String(), a.Node, m)
 	_, err = conn.WriteTo(m, to)
 	p.t.must(err, "send a packet")
 }

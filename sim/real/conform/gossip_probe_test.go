@@ -12,18 +12,13 @@ import (
 
 var probeChecks = []check{
 	{"13.3", "members-are-pinged", wire, inDetection,
-		"The agent pings another member again and again.", func(t *trial) {
-			a, p := t.cluster()
-			p.await("three pings", func() func(received) bool {
-				n := 0
-				return func(m received) bool {
-					if m.kind == typePing {
-						n++
-					}
-					return n == 3
-				}
-			}())
-			_ = a
+		"The agent pings each other member again and again.", func(t *trial) {
+			a, p, q := t.relayCluster()
+			r := t.peer("p3")
+			r.join(a)
+			for _, member := range []*peer{p, q, r} {
+				member.awaitPings(2)
+			}
 		}},
 	{"4.1", "pings-name-recipient-and-sender", wire, inDetection,
 		"The ping of a probe has its target as Node, and the agent as SourceNode, SourceAddr and SourcePort.", func(t *trial) {
@@ -38,25 +33,13 @@ var probeChecks = []check{
 	{"13.3", "probes-have-their-own-sequence-numbers", wire, inDetection,
 		"Each probe has a new SeqNo.", func(t *trial) {
 			_, p := t.cluster()
-			seen := map[uint32]bool{}
-			p.await("three pings with different numbers", func(m received) bool {
-				if m.kind == typePing {
-					seen[decodeAs[ping](m.body).SeqNo] = true
-				}
-				return len(seen) == 3
-			})
+			p.awaitPings(3)
 		}},
 	{"13.1", "probes-do-not-overlap", wire, inDetection,
 		"With a probe interval of 1 s, four probes take more than 2 s.", func(t *trial) {
 			start := time.Now() // before the first probe
 			_, p := t.cluster()
-			seen := map[uint32]bool{}
-			p.await("four pings", func(m received) bool {
-				if m.kind == typePing {
-					seen[decodeAs[ping](m.body).SeqNo] = true
-				}
-				return len(seen) == 4
-			})
+			p.awaitPings(4)
 			took := time.Since(start)
 			t.expect(took > 2*time.Second, "four probes of one member in more than 2 s", took)
 		}},
@@ -83,25 +66,15 @@ var probeChecks = []check{
 		"A member that acks probes only over streams is not suspected.", func(t *trial) {
 			a, p := t.cluster()
 			p.setSilent(true, false)
-			p.awaitPings(3)
-			p.never("no suspicion", isAbout(typeSuspect, p.name))
-			m, _ := a.member(p.name)
-			t.equal("status", m.Status, "alive")
-			n, _ := p.entry(a, p.name)
-			t.equal("state", n.State, stateAlive)
+			p.expectNoSuspicion(a)
 		}},
 	{"4.12", "no-stream-ping-below-version-3", dropIn, inDetection,
 		"A member whose highest version is 2 gets no ping over a stream.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
-			old := p.self(1)
-			old.Vsn = []byte{1, 2, 2, 2, 5, 5}
-			p.pushPull(a, true, nil, old)
-			a.awaitStatus(p.name, "alive")
+			p.joinWithVersions(a, 1, 2, 2, 2, 5, 5)
 			p.setSilent(true, false)
 			p.await("suspect", isAbout(typeSuspect, p.name))
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			for _, r := range p.streams {
+			for _, r := range p.streamsSince(0) {
 				t.expect(r.kind != typePing, "no ping over a stream", r)
 			}
 		}},
@@ -109,10 +82,10 @@ var probeChecks = []check{
 		"If a probe gets no ack on any path, the agent gossips a suspect message with its own name as From.", func(t *trial) {
 			a, p := t.cluster()
 			p.setSilent(true, true)
-			m := p.await("suspect", isAbout(typeSuspect, p.name))
-			t.hasFields(m.body, failureReport{1, p.name, a.Node})
+			m := p.await("suspect", p.isAccused(typeSuspect))
+			t.hasFields(m.body, failureReport{p.incarnation(), p.name, a.Node})
 		}},
-	{"13.3", "suspects-are-pinged-with-their-suspicion", wire, inChecks,
+	{"13.3", "suspects-are-pinged-with-their-suspicion", dropIn, inChecks,
 		"A ping to a suspect shares its packet with the suspect message.", func(t *trial) {
 			_, p := t.cluster()
 			p.setSilent(true, true)
@@ -124,11 +97,18 @@ var probeChecks = []check{
 				return err == nil && slices.ContainsFunc(messages, isAbout(typeSuspect, p.name))
 			})
 		}},
+	{"13.3", "suspects-get-their-suspicion", wire, inChecks,
+		"A suspect gets the suspect message about itself, by gossip or with a ping, so that it can refute.", func(t *trial) {
+			a, p := t.cluster()
+			p.setSilent(true, false)
+			p.send(a, message(typeSuspect, failureReport{p.incarnation(), p.name, "reporter"}))
+			p.await("suspect about itself", p.isAccused(typeSuspect))
+		}},
 	{"13.3", "a-refuted-suspicion-ends", wire, inStates,
 		"An alive message with a newer incarnation makes a suspect alive again, without a dead message about it.", func(t *trial) {
-			a, p := t.cluster()
+			a, p, _ := t.relayCluster() // with a third member, p1 has 18 s to refute
 			p.setSilent(true, true)
-			p.await("suspect", isAbout(typeSuspect, p.name))
+			p.await("suspect", p.isAccused(typeSuspect))
 			p.refute(a)
 		}},
 	{"13.3", "helpers-are-asked", wire, inDetection,
@@ -153,10 +133,7 @@ var probeChecks = []check{
 		"An indirect ping to a helper whose highest version is 3 has Nack false.", func(t *trial) {
 			a, p := t.cluster()
 			q := t.peer("p2")
-			old := q.self(1)
-			old.Vsn = []byte{1, 3, 2, 2, 5, 5}
-			q.pushPull(a, true, nil, old)
-			a.awaitStatus(q.name, "alive")
+			q.joinWithVersions(a, 1, 3, 2, 2, 5, 5)
 			p.setSilent(true, true)
 			m := q.await("an indirect ping about p1", isKind(typeIndirectPing))
 			t.equal("Nack", decodeAs[indirectPing](m.body).Nack, false)
@@ -167,31 +144,31 @@ var probeChecks = []check{
 			q := t.peer("p2")
 			q.join(a)
 			p.setSilent(true, true)
-			incarnation := uint32(1)
 			// On a busy machine the ack may be late; then p1 refutes the suspicion.
 			for mark, try := 0, 0; ; try++ {
-				t.expect(try < 5, "no suspicion after an indirect ack", q.transcript())
+				t.expect(try < 5, "no suspicion after an indirect ack", plain("a suspicion after each of five"))
 				m := q.awaitSince(mark, "an indirect ping about p1", isKind(typeIndirectPing))
 				q.send(a, message(typeAck, ack{SeqNo: decodeAs[indirectPing](m.body).SeqNo}))
 				mark = q.mark()
 				next := q.awaitSince(mark, "an indirect ping or a suspicion about p1", func(m received) bool {
-					return m.kind == typeIndirectPing || isAbout(typeSuspect, p.name)(m)
+					return m.kind == typeIndirectPing || p.isAccused(typeSuspect)(m)
 				})
 				if next.kind == typeIndirectPing {
 					return
 				}
-				incarnation++
-				p.send(a, message(typeAlive, p.alive(incarnation)))
+				p.announce(a)
 			}
 		}},
 	{"13.3", "a-stray-ack-is-ignored", wire, inDetection,
-		"After acks and nacks with unknown numbers, the agent still answers pings.", func(t *trial) {
+		"Acks and nacks with unknown numbers do not end a probe: a member that sends only those is suspected.", func(t *trial) {
 			a, p := t.cluster()
-			for seq := range uint32(200) {
-				p.send(a, message(typeAck, ack{SeqNo: 1000000 + seq}))
-				p.send(a, message(typeNack, nack{SeqNo: 1000000 + seq}))
-			}
-			p.fence(a, 1)
+			p.setSilent(true, true)
+			seq := uint32(1000000)
+			t.eventually("a suspect message about p1", func() (any, bool) {
+				seq++
+				p.send(a, message(typeAck, ack{SeqNo: seq}), message(typeNack, nack{seq}))
+				return plain(noMatch), slices.ContainsFunc(p.since(0), p.isAccused(typeSuspect))
+			})
 		}},
 	{"13.6", "failed-probes-cost-health", dropIn, inDetection,
 		"After a failed probe without helpers, the health score in the stats is above 0.", func(t *trial) {
@@ -208,12 +185,12 @@ var probeChecks = []check{
 func (t *trial) relayCluster() (a *agentProc, p, target *peer) {
 	a, p = t.cluster()
 	target = t.peer("p2")
-	target.join(a)
+	t.prepare("p2 joins "+a.Node, func() { target.join(a) })
 	return a, p, target
 }
 
 func (p *peer) indirect(seq uint32, target *peer, nack bool) indirectPing {
-	return indirectPing{SeqNo: seq, Target: target.addr(), Port: 7946, Node: target.name, Nack: nack, SourceAddr: p.addr(), SourcePort: 7946, SourceNode: p.name}
+	return indirectPing{SeqNo: seq, Target: target.addr(), Port: target.port, Node: target.name, Nack: nack, SourceAddr: p.addr(), SourcePort: p.port, SourceNode: p.name}
 }
 
 // pingIndirectly sends indirect pings to the agent until there is an ack. On a busy machine the
@@ -289,7 +266,7 @@ var helperChecks = []check{
 			p.pingIndirectly(a, m)
 		}},
 	{"13.4", "wrong-target-name-is-a-nack", wire, inIndirect,
-		"A helper uses the Node of the indirect ping, so a target with another name causes a nack.", func(t *trial) {
+		"A helper uses the Node of the indirect ping, so a target with a different name causes a nack.", func(t *trial) {
 			a, p, target := t.relayCluster()
 			m := p.indirect(4248, target, true)
 			m.Node = "unknown"
@@ -310,9 +287,7 @@ var disseminationChecks = []check{
 			p.send(a, message(typeDead, failureReport{1, "x", "x"}))
 			p.await("dead about x", isAbout(typeDead, "x"))
 			// Between two probes there are ten gossip intervals, even on a busy machine.
-			for range 2 {
-				p.awaitSince(p.mark(), "a ping", isKind(typePing))
-			}
+			p.awaitPingsSince(p.mark(), 2)
 			n := 0
 			for _, m := range p.since(mark) {
 				if isAbout(typeDead, "x")(m) {
@@ -334,7 +309,7 @@ var disseminationChecks = []check{
 		"A member that has just been marked dead still receives gossip.", func(t *trial) {
 			a, p := t.cluster()
 			p.setSilent(true, true)
-			p.await("its own death", isAbout(typeDead, p.name))
+			p.await("its own death", p.isAccused(typeDead))
 			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "deploy"}))
 			p.await("a later event", isSerf(serfUserEvent))
 		}},
@@ -389,12 +364,31 @@ var disseminationChecks = []check{
 
 // refute makes a silent peer answer again, and checks that its alive message ends the suspicion.
 func (p *peer) refute(a *agentProc) {
+	isDead := p.isAccused(typeDead)
 	p.setSilent(false, false)
-	p.send(a, message(typeAlive, p.alive(2)))
-	p.awaitEntry(a, p.name, "is alive with incarnation 2", func(n nodeState) bool {
-		p.t.expect(n.State != stateDead, "no dead message about "+p.name+", and no such entry", n)
-		return n.State == stateAlive && n.Incarnation == 2
+	p.announce(a)
+	p.t.eventually(p.name+" is alive in the table, with a newer incarnation", func() (any, bool) {
+		n, _ := a.table().node(p.name)
+		if n.State == stateSuspect && n.Incarnation == p.incarnation() {
+			p.announce(a) // a probe that was in progress has failed
+		}
+		return n, n.State == stateAlive && n.Incarnation == p.incarnation()
 	})
 	p.fence(a, 1)
-	p.never("no dead message about "+p.name, isAbout(typeDead, p.name))
+	p.never("no dead message about "+p.name, isDead)
+}
+
+// expectNoSuspicion checks that two probes in a row succeed. On a busy machine an ack can be late,
+// so the peer refutes a few suspicions.
+func (p *peer) expectNoSuspicion(a *agentProc) {
+	const triesMax = 5
+	for range triesMax {
+		mark, isSuspected := p.mark(), p.isAccused(typeSuspect)
+		p.awaitPingsSince(mark, 3)
+		if !slices.ContainsFunc(p.since(mark), isSuspected) {
+			return
+		}
+		p.announce(a)
+	}
+	p.t.failf("expected: no suspect message about %s\nseen:     one in each of %d tries", p.name, triesMax)
 }

@@ -2,7 +2,10 @@
 
 package conform
 
-import "net/netip"
+import (
+	"net/netip"
+	"slices"
+)
 
 func netIP(text string) []byte {
 	a := netip.MustParseAddr(text).As4()
@@ -12,7 +15,7 @@ func netIP(text string) []byte {
 // cluster starts an agent and a peer that has joined.
 func (t *trial) cluster(args ...string) (*agentProc, *peer) {
 	a, p := t.agent(args...), t.peer("p1")
-	p.join(a)
+	t.prepare("p1 joins "+a.Node, func() { p.join(a) })
 	return a, p
 }
 
@@ -20,8 +23,43 @@ func (t *trial) cluster(args ...string) (*agentProc, *peer) {
 // packets.
 func (p *peer) silentMember(name string, incarnation uint32) alive {
 	m := p.alive(incarnation)
-	m.Node, m.Addr = name, netIP(p.listenAt(freeAddress(p.t)))
+	m.Node, m.Addr = name, netIP(p.listenAs(name))
 	return m
+}
+
+// liveMember returns the alive message of a member at the address of the peer, which acks its pings.
+func (p *peer) liveMember(name string, incarnation uint32) alive {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.anyName = true
+	m := p.alive(incarnation)
+	m.Node = name
+	return m
+}
+
+// isAliveAt matches alive messages about a member that have an incarnation.
+func isAliveAt(name string, incarnation uint32) func(received) bool {
+	return func(m received) bool {
+		return isAbout(typeAlive, name)(m) && decodeAs[alive](m.body).Incarnation == incarnation
+	}
+}
+
+// expectGossipToEnd sends a message that the agent already gossips back to it, as other members do.
+// If the agent gossiped such copies again, two of its kind would keep the message circulating.
+func (p *peer) expectGossipToEnd(a *agentProc, what string, m []byte, isCopy func(received) bool) {
+	// A round has at least two gossip intervals even on a busy machine, and no member sends a
+	// broadcast more than 12 times in these small clusters.
+	const roundsMax = 7
+	for round := range uint32(roundsMax) {
+		mark := p.mark()
+		p.send(a, m)
+		p.fence(a, 9000+round)
+		p.awaitPingsSince(p.mark(), 2)
+		if !slices.ContainsFunc(p.since(mark), isCopy) {
+			return
+		}
+	}
+	p.t.failf("expected: the gossip of %s ends although copies arrive\nseen:     more gossip after each of %d copies", what, roundsMax)
 }
 
 // entry returns the entry of a node in the member table of the agent.
@@ -48,12 +86,13 @@ var stateChecks = []check{
 			a.awaitStatus("x", "alive")
 		}},
 	{"12.2", "alive-is-gossiped-on", wire, inStates,
-		"An alive message about a new member is gossiped on with the same values.", func(t *trial) {
+		"An alive message about a new member is gossiped on with the same values, but a repeated one is not.", func(t *trial) {
 			a, p := t.cluster()
-			x := p.silentMember("x", 1)
+			x := p.liveMember("x", 1)
 			p.send(a, message(typeAlive, x))
 			m := p.await("alive about x", isAbout(typeAlive, "x"))
 			t.hasFields(m.body, x)
+			p.expectGossipToEnd(a, "the alive message", message(typeAlive, x), isAbout(typeAlive, "x"))
 		}},
 	{"3.2", "unknown-keys-do-not-travel", dropIn, inStates,
 		"Unknown fields of an alive message are removed before it is gossiped on.", func(t *trial) {
@@ -92,8 +131,8 @@ var stateChecks = []check{
 			t.equal("tags of x", len(m.Tags), 0)
 		}},
 	{"12.2", "newer-metadata-is-an-update", wire, inStates,
-		"An alive message with a newer incarnation replaces the tags of a member.", func(t *trial) {
-			a, p := t.cluster()
+		"An alive message with a newer incarnation replaces the tags of a member, and is gossiped on.", func(t *trial) {
+			a, p := t.cluster(wanProfile)
 			x := p.silentMember("x", 3)
 			p.send(a, message(typeAlive, x))
 			a.awaitStatus("x", "alive")
@@ -103,6 +142,7 @@ var stateChecks = []check{
 				m, _ := a.member("x")
 				return m.Tags, m.Tags["k"] == "new"
 			})
+			t.hasFields(p.await("the update of x", isAliveAt("x", 4)).body, x)
 		}},
 	{"12.2", "newer-incarnation-alone-is-no-event", dropIn, inStates,
 		"An alive message that changes only the incarnation causes no member-update.", func(t *trial) {
@@ -116,8 +156,8 @@ var stateChecks = []check{
 			t.containsNot("log", a.stdout.String(), "EventMemberUpdate: x")
 		}},
 	{"12.2", "another-address-is-a-conflict", wire, inStates,
-		"An alive message with another address does not change the address of an alive member.", func(t *trial) {
-			a, p := t.cluster()
+		"An alive message with another address does not change the address of an alive member, and is not gossiped on.", func(t *trial) {
+			a, p := t.cluster(wanProfile)
 			x := p.silentMember("x", 3)
 			p.send(a, message(typeAlive, x))
 			a.awaitStatus("x", "alive")
@@ -126,6 +166,8 @@ var stateChecks = []check{
 			p.addMember(a, "later", tags(nil))
 			m, _ := a.member("x")
 			t.equal("address of x", m.Addr, x.Addr)
+			p.await("alive about the later member", isAbout(typeAlive, "later"))
+			p.never("no gossip of the other address", isAliveAt("x", 9))
 		}},
 	{"12.2", "a-left-node-may-move", wire, inStates,
 		"A member that has left can return at another address, even with a lower incarnation.", func(t *trial) {
@@ -158,7 +200,7 @@ var stateChecks = []check{
 		"An alive message that describes the agent correctly does not change its incarnation.", func(t *trial) {
 			a, p := t.cluster()
 			n, _ := p.entry(a, a.Node)
-			p.send(a, message(typeAlive, alive{n.Incarnation, n.Name, n.Addr, n.Port, n.Meta, n.Vsn}))
+			p.send(a, message(typeAlive, n.alive()))
 			p.fence(a, 1)
 			p.send(a, message(typeAlive, p.silentMember("y", 1)))
 			a.awaitStatus("y", "alive")
@@ -170,9 +212,7 @@ var stateChecks = []check{
 			a, p := t.cluster()
 			n, _ := p.entry(a, a.Node)
 			p.send(a, message(typeAlive, alive{n.Incarnation, n.Name, n.Addr, n.Port, tags(map[string]string{"not": "mine"}), n.Vsn}))
-			m := p.await("a refutation", func(m received) bool {
-				return isAbout(typeAlive, a.Node)(m) && decodeAs[alive](m.body).Incarnation == n.Incarnation+1
-			})
+			m := p.await("a refutation", isAliveAt(a.Node, n.Incarnation+1))
 			t.equal("metadata", decodeAs[alive](m.body).Meta, n.Meta)
 		}},
 	{"12.2", "own-alive-with-newer-incarnation-is-refuted", wire, inStates,
@@ -180,9 +220,7 @@ var stateChecks = []check{
 			a, p := t.cluster()
 			n, _ := p.entry(a, a.Node)
 			p.send(a, message(typeAlive, alive{20, n.Name, n.Addr, n.Port, n.Meta, n.Vsn}))
-			p.await("a refutation with incarnation 21", func(m received) bool {
-				return isAbout(typeAlive, a.Node)(m) && decodeAs[alive](m.body).Incarnation == 21
-			})
+			p.await("a refutation with incarnation 21", isAliveAt(a.Node, 21))
 		}},
 	{"4.6", "port-0-is-the-receivers-port", dropIn, inEncoding,
 		"A member with Port 0 in an alive message is listed with the agent's own port.", func(t *trial) {
@@ -204,11 +242,11 @@ var stateChecks = []check{
 		}},
 	{"11.6", "merge-turns-dead-into-suspect", wire, inPushPull,
 		"If a push/pull lists an alive member as dead, the agent only suspects it, with its own name as From.", func(t *trial) {
-			a, p := t.cluster()
+			a, p := t.cluster(wanProfile)
 			x := p.silentMember("x", 1)
 			p.send(a, message(typeAlive, x))
 			a.awaitStatus("x", "alive")
-			p.pushPull(a, false, nil, p.self(1), nodeState{"x", x.Addr, x.Port, x.Meta, 1, stateDead, x.Vsn})
+			p.pushPull(a, false, nil, p.self(1), x.entry(stateDead))
 			m := p.await("suspect about x", isAbout(typeSuspect, "x"))
 			t.equal("the suspicion", decodeAs[failureReport](m.body), failureReport{1, "x", a.Node})
 			s, _ := a.member("x")
@@ -220,8 +258,29 @@ var stateChecks = []check{
 			x := p.silentMember("x", 1)
 			p.send(a, message(typeAlive, x))
 			a.awaitStatus("x", "alive")
-			p.pushPull(a, false, nil, p.self(1), nodeState{"x", x.Addr, x.Port, x.Meta, 1, stateLeft, x.Vsn})
+			p.pushPull(a, false, nil, p.self(1), x.entry(stateLeft))
 			p.awaitEntry(a, "x", "has left", func(n nodeState) bool { return n.State == stateLeft })
+		}},
+	{"11.6", "merge-adds-no-departed-member", wire, inPushPull,
+		"An unknown member that a push/pull lists as dead or left does not become alive.", func(t *trial) {
+			a, p := t.cluster()
+			p.pushPull(a, false, nil, p.silentMember("dead", 1).entry(stateDead), p.silentMember("left", 1).entry(stateLeft),
+				p.silentMember("x", 1).entry(stateAlive))
+			a.awaitStatus("x", "alive")
+			for _, name := range []string{"dead", "left"} {
+				m, _ := a.member(name)
+				t.expect(m.Status != "alive", "no alive member named "+name, m)
+			}
+		}},
+	{"11.6", "merge-of-own-failure-is-refuted", wire, inPushPull,
+		"If a push/pull lists the agent itself as suspect or dead, as after a partition, the agent refutes that.", func(t *trial) {
+			a, p := t.cluster()
+			n, _ := p.entry(a, a.Node)
+			for _, n.State = range []int{stateSuspect, stateDead} {
+				p.pushPull(a, false, nil, p.self(1), n)
+				n.Incarnation++
+				p.await("a refutation with the next incarnation", isAliveAt(a.Node, n.Incarnation))
+			}
 		}},
 	{"11.6", "merge-ignores-other-states", hardening, inPushPull,
 		"An entry of a push/pull with an unknown State is ignored.", func(t *trial) {

@@ -3,13 +3,14 @@
 package conform
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
 
 // longStreamTimeout makes an agent wait for a stream longer than replyTimeout, so that a check does
-// not take the timeout for a refusal.
-const longStreamTimeout = "-profile=wan"
+// not take the timeout for a refusal, and a join succeeds on a busy machine.
+const longStreamTimeout = wanProfile
 
 var streamChecks = []check{
 	{"11.3", "stream-ping-is-acknowledged", wire, inPings,
@@ -74,12 +75,11 @@ var streamChecks = []check{
 			p.expectErrorReply(a, compress(nil))
 		}},
 	{"4.9", "user-message-over-a-stream-is-delivered", wire, inStreams,
-		"A user event that arrives over a stream is handled like one in a packet.", func(t *trial) {
-			a, p := t.cluster()
+		"A user event that arrives over a stream, in several parts, is handled like one in a packet.", func(t *trial) {
+			a, p := t.cluster(longStreamTimeout)
 			m := message(serfUserEvent, userEvent{LTime: 5, Name: "by-stream"})
-			conn := t.dial(a.gossip())
-			_, err := conn.Write(append(message(typeUser, userHeader{len(m)}), m...))
-			t.must(err, "write a stream")
+			p.slowDown()
+			t.must(p.write(t.dial(a.gossip()), a.Node, append(message(typeUser, userHeader{len(m)}), m...)), "write a stream")
 			a.awaitLTime("event_time", 6)
 			p.fence(a, 1)
 		}},
@@ -135,7 +135,7 @@ var streamChecks = []check{
 		}},
 	{"11.5", "reply-precedes-the-merge", wire, inJoins,
 		"The reply to a join does not yet list the new member, but the next reply does.", func(t *trial) {
-			a, p := t.agent(), t.peer("p1")
+			a, p := t.agent(longStreamTimeout), t.peer("p1")
 			s := p.pushPull(a, true, nil, p.self(1))
 			_, ok := s.node(p.name)
 			t.expect(!ok && len(s.nodes) == 1, "a reply without the new member", s)
@@ -226,7 +226,7 @@ var streamChecks = []check{
 	{"11.4", "joiner-sends-its-state", wire, inJoins,
 		"An agent with -join sends a push/pull with Join true and its own entry, and adds the members of the reply.", func(t *trial) {
 			p := t.peer("p1")
-			a := t.agent("-join=" + p.ip + ":7946")
+			a := t.agent(longStreamTimeout, "-join="+p.ip+":7946")
 			s, err := parseState(p.awaitStream("a push/pull", isStream(typePushPull)).body)
 			t.must(err, "parse")
 			t.equal("Join", s.header.Join, true)
@@ -238,7 +238,7 @@ var streamChecks = []check{
 		"An agent with -join adds the members of a compressed reply.", func(t *trial) {
 			p := t.peer("p1")
 			p.answerWith(compress(pushPull(true, serfState(serfStateFields{}), p.self(1))))
-			t.agent("-join="+p.ip+":7946").awaitStatus(p.name, "alive")
+			t.agent(longStreamTimeout, "-join="+p.ip+":7946").awaitStatus(p.name, "alive")
 		}},
 	{"11.4", "error-reply-is-a-remote-error", dropIn, inStreams,
 		`If a peer answers with an error message, serf join exits with 1 and prints "remote error" and its text.`, func(t *trial) {
@@ -256,20 +256,25 @@ var streamChecks = []check{
 			t.equal("status of join", a.cli("join", p.ip).status, 1)
 		}},
 	{"15", "push-pull-repeats", wire, inPushPull,
-		"Within three push/pull intervals, the agent starts a push/pull with Join false.", func(t *trial) {
-			a, p := t.agent(), t.peer("p1")
-			p.join(a)
-			t.eventuallyIn(3*15*time.Second, "a push/pull from the agent", func() (any, bool) {
-				p.mu.Lock()
-				streams := p.streams
-				p.mu.Unlock()
-				for _, r := range streams {
-					if s, err := parseState(r.body); err == nil && r.kind == typePushPull {
-						t.equal("Join of the periodic exchange", s.header.Join, false)
-						return nil, true
-					}
+		"Within three push/pull intervals, the agent starts a push/pull with Join false, and merges the reply.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.silentMember("x", 1).entry(stateAlive)
+			p.mu.Lock()
+			p.answer = func(r streamRequest) []byte {
+				if isPushPull(false)(r) {
+					return pushPull(false, serfState(serfStateFields{}), p.self(1), x)
 				}
-				return p.transcript(), false
+				return p.usualAnswer(r)
+			}
+			p.mu.Unlock()
+			// A reconnect, which has Join true, can come first if acks of the peer were late.
+			t.eventuallyIn(3*15*time.Second, "a push/pull from the agent with Join false", func() (any, bool) {
+				return plain(noMatch), slices.ContainsFunc(p.streamsSince(0), isPushPull(false))
+			})
+			// If the reply has missed the stream timeout, the next push/pull brings it.
+			t.eventuallyIn(2*15*time.Second+replyTimeout, "the agent adds x from the reply", func() (any, bool) {
+				_, listed := a.member("x")
+				return plain("no such member"), listed
 			})
 		}},
 	{"11.2", "two-compression-layers-are-refused", hardening, inStreams,
@@ -289,6 +294,13 @@ var streamChecks = []check{
 
 func isStream(kind byte) func(streamRequest) bool {
 	return func(r streamRequest) bool { return r.kind == kind }
+}
+
+// isPushPull matches push/pulls with a value of Join.
+func isPushPull(join bool) func(streamRequest) bool {
+	return func(r streamRequest) bool {
+		return r.kind == typePushPull && decodeAs[pushPullHeader](r.body).Join == join
+	}
 }
 
 // answerWith makes the peer reply to each stream with a message.

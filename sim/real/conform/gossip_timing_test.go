@@ -8,7 +8,12 @@ import (
 	"time"
 )
 
-const lanProfile = "-profile=lan"
+const (
+	lanProfile = "-profile=lan"
+	// wanProfile also serves checks that must end before the agent suspects a silent member itself.
+	// That takes at least 5 s instead of 1 s.
+	wanProfile = "-profile=wan"
+)
 
 // timeSuspicion makes the agent suspect a new silent member, with all confirmations. It returns the
 // time until the agent gossips that the member is dead.
@@ -26,12 +31,9 @@ func (p *peer) timeSuspicion(a *agentProc) time.Duration {
 
 // addCrowd adds members that have the address of the peer, which acks their pings.
 func (p *peer) addCrowd(a *agentProc, n int) {
-	p.mu.Lock()
-	p.anyName = true
-	p.mu.Unlock()
-	nodes := slices.Repeat([]nodeState{p.self(1)}, n)
+	nodes := make([]nodeState, n)
 	for i := range nodes {
-		nodes[i].Name = fmt.Sprint("m", i)
+		nodes[i] = p.liveMember(fmt.Sprint("m", i), 1).entry(stateAlive)
 	}
 	p.pushPull(a, false, nil, nodes...)
 	a.awaitStatus(nodes[n-1].Name, "alive")
@@ -57,13 +59,19 @@ var timingChecks = []check{
 			a, p := t.cluster(lanProfile)
 			p.send(a, user(serfJoin, joinIntent{10, p.name}))
 			sent := func() int {
-				return len(slices.DeleteFunc(slices.Clone(p.since(0)), func(m received) bool { return !isSerf(serfJoin)(m) }))
+				return len(slices.DeleteFunc(slices.Clone(p.since(0)), func(m received) bool { return !isJoinIntent(p.name)(m) }))
 			}
 			t.eventually("four transmissions", func() (any, bool) { return sent(), sent() >= 4 })
-			for range 2 {
-				p.awaitSince(p.mark(), "a ping", isKind(typePing))
-			}
+			p.awaitPingsSince(p.mark(), 2)
 			t.equal("transmissions", sent(), 4)
+		}},
+	{"20", "wan-probe-interval", wire, inProfiles,
+		"With the wan profile, two probes are 5 s apart.", func(t *trial) {
+			start := time.Now() // before the first probe
+			_, p := t.cluster(wanProfile)
+			p.awaitPings(2)
+			took := time.Since(start)
+			t.expect(took > 4700*time.Millisecond, "the second probe after 5 s at the earliest", took)
 		}},
 	{"20", "lan-indirect-pings", wire, inProfiles,
 		"With the lan profile, a probe without an ack asks three helpers for an indirect ping.", func(t *trial) {

@@ -5,6 +5,7 @@ package conform
 import (
 	"bytes"
 	"crypto/rand"
+	"slices"
 	"strings"
 )
 
@@ -16,14 +17,16 @@ var wrapperChecks = []check{
 			p.awaitAck(1)
 		}},
 	{"6", "compressed-compound", wire, inCompression,
-		"Each part of a compressed compound is handled.", func(t *trial) {
+		"Each part of a compressed compound is handled, and so is a compressed part of a compound.", func(t *trial) {
 			a, p := t.sharedAgent(), t.peer("p1")
 			p.raw(a, compress(compound(p.ping(a, 1), p.ping(a, 2))))
-			p.awaitAck(1)
-			p.awaitAck(2)
+			p.send(a, compress(p.ping(a, 3)), p.ping(a, 4))
+			for seq := range uint32(4) {
+				p.awaitAck(seq + 1)
+			}
 		}},
 	{"6", "long-lzw-streams-grow-their-codes", wire, inCompression,
-		"A packet is decompressed correctly if its LZW codes grow to 12 bits and the table is cleared.", func(t *trial) {
+		"A message is decompressed correctly if its LZW codes grow to 12 bits and the table is cleared.", func(t *trial) {
 			a, p := t.sharedAgent(), t.peer("p1")
 			// Random bytes do not compress, so the dictionary fills several times.
 			filler := make([]byte, 30000)
@@ -31,9 +34,9 @@ var wrapperChecks = []check{
 				x = x*1664525 + 1013904223
 				filler[i] = byte(x >> 24)
 			}
-			p.raw(a, compress(compound(p.ping(a, 1), append([]byte{99}, filler...), p.ping(a, 2))))
-			p.awaitAck(1)
-			p.awaitAck(2)
+			// No valid packet is that long. The keys are sorted, so SeqNo follows the filler.
+			r := p.request(a, compress(message(typePing, fields{"Filler": filler, "Node": a.Node, "SeqNo": 7})))
+			t.expect(r.kind == typeAck && decodeAs[ack](r.body).SeqNo == 7, "an ack with sequence number 7", r)
 		}},
 	{"6", "unknown-algorithm-is-an-error", hardening, inCompression,
 		"A compressed packet whose Algo is not 0 is ignored.", func(t *trial) {
@@ -156,10 +159,7 @@ var wrapperChecks = []check{
 	{"7", "no-checksum-for-old-peers", wire, inChecksums,
 		"Packets to a member whose highest version is 4 have no checksum.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
-			old := p.self(1)
-			old.Vsn = []byte{1, 4, 2, 2, 5, 5}
-			p.pushPull(a, true, serfState(serfStateFields{}), old)
-			a.awaitStatus(p.name, "alive")
+			p.joinWithVersions(a, 1, 4, 2, 2, 5, 5)
 			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "deploy"}))
 			p.await("the user event", isSerf(serfUserEvent))
 			p.never("no packet has a checksum", func(m received) bool { return strings.Contains(m.layers, "crc") })
@@ -195,7 +195,9 @@ var wrapperChecks = []check{
 				rand.Read(payload) // never fails; random bytes do not compress
 				events = append(events, user(serfUserEvent, userEvent{LTime: uint64(1 + i), Name: string(rune('a' + i)), Payload: payload}))
 			}
-			p.send(a, events...)
+			for packet := range slices.Chunk(events, 4) {
+				p.send(a, packet...)
+			}
 			seen := map[string]bool{}
 			t.eventually("all twelve events", func() (any, bool) {
 				for _, m := range p.since(0) {

@@ -94,6 +94,14 @@ type (
 	}
 )
 
+// alive returns the alive message for an entry.
+func (n nodeState) alive() alive { return alive{n.Incarnation, n.Name, n.Addr, n.Port, n.Meta, n.Vsn} }
+
+// entry returns the entry of a push/pull for an alive message.
+func (m alive) entry(state int) nodeState {
+	return nodeState{m.Node, m.Addr, m.Port, m.Meta, m.Incarnation, state, m.Vsn}
+}
+
 // versions has the protocol versions that a node announces by default.
 var versions = []byte{1, 5, 2, 2, 5, 5}
 

@@ -136,7 +136,7 @@ func serfIs[T any](kind byte, fits func(T) bool) func(received) bool {
 
 // query returns a query of the peer that requests an ack.
 func (p *peer) query(ltime uint64, id uint32, name string) query {
-	return query{LTime: ltime, ID: id, Addr: p.addr(), Port: 7946, SourceNode: p.name, Flags: flagAck, Timeout: int64(replyTimeout), Name: name}
+	return query{LTime: ltime, ID: id, Addr: p.addr(), Port: p.port, SourceNode: p.name, Flags: flagAck, Timeout: int64(replyTimeout), Name: name}
 }
 
 // ask sends a query and waits for the first matching ack or response.

@@ -88,7 +88,7 @@ func (w wrapping) parseStream(whole []byte) (streamRequest, error) {
 		if w.key == nil {
 			return streamRequest{}, errors.New("unexpected encryption")
 		}
-		plain, err := open(w.key, b[5:], append(slices.Clone(b[:5]), w.label...))
+		plain, err := w.decrypt(b[5:], append(slices.Clone(b[:5]), w.label...))
 		if err != nil {
 			return streamRequest{}, err
 		}
@@ -164,16 +164,16 @@ func (p *peer) acceptStreams() {
 
 func (p *peer) serve(conn net.Conn) {
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(replyTimeout)) // a connection always takes a deadline
-	r, err := p.read(conn)
-	p.mu.Lock()
+	_ = conn.SetDeadline(timeout()) // a connection always takes a deadline
+	w, agent := p.wrappers(), p.t.timeline.sender(conn.RemoteAddr())
+	r, err := w.read(conn)
+	if len(r.whole) > 0 || (err != nil && err != io.EOF) {
+		p.t.timeline.message(agent, p.name, func() string { return describeRead(r, err) })
+	}
 	if err != nil {
-		if len(r.whole) > 0 {
-			p.invalid = append(p.invalid, answerText(r, err))
-		}
-		p.mu.Unlock()
 		return
 	}
+	p.mu.Lock()
 	p.streams = append(p.streams, r)
 	deaf, answer := p.deaf, p.answer
 	p.mu.Unlock()
@@ -185,8 +185,53 @@ func (p *peer) serve(conn net.Conn) {
 		reply = answer(r)
 	}
 	if reply != nil {
-		_, _ = conn.Write(p.stream(reply)) // the agent may have hung up
+		_ = p.write(conn, agent, w.stream(reply)) // the agent may have hung up
 	}
+}
+
+// write writes a message to a stream with an agent.
+func (p *peer) write(conn net.Conn, agent string, raw []byte) error {
+	p.mu.Lock()
+	w, inParts := p.wrapping, p.inParts
+	p.mu.Unlock()
+	p.t.timeline.message(p.name, agent, func() string { return either(inParts, "in parts, ", "") + w.describeStream(raw) })
+	if inParts {
+		return writeInParts(conn, raw)
+	}
+	_, err := conn.Write(raw)
+	return err
+}
+
+// partDelay is the time between the parts of a stream, in which the agent reads the first one.
+const partDelay = 100 * time.Millisecond
+
+// writeInParts writes b as a slow link delivers it. The parts end after the type byte, within the
+// length or header, in the middle, and before the last byte.
+func writeInParts(conn net.Conn, b []byte) error {
+	start, pace := 0, time.Tick(partDelay)
+	for _, end := range []int{1, 3, len(b) / 2, len(b) - 1} {
+		if _, err := conn.Write(b[start:end]); err != nil {
+			return err
+		}
+		start = end
+		<-pace
+	}
+	_, err := conn.Write(b[start:])
+	return err
+}
+
+// slowDown makes the peer write its streams in parts.
+func (p *peer) slowDown() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.inParts = true
+}
+
+// streamsSince returns the requests received after the first n.
+func (p *peer) streamsSince(n int) []streamRequest {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clip(p.streams[n:])
 }
 
 func (p *peer) usualAnswer(r streamRequest) []byte {
@@ -205,9 +250,7 @@ func (p *peer) usualAnswer(r streamRequest) []byte {
 func (p *peer) awaitStream(expected string, accept func(streamRequest) bool) streamRequest {
 	var found streamRequest
 	yes := p.t.poll(replyTimeout, pollInterval/10, p.name+" receives "+expected, func() bool {
-		p.mu.Lock()
-		streams := p.streams[:len(p.streams):len(p.streams)]
-		p.mu.Unlock()
+		streams := p.streamsSince(0)
 		i := slices.IndexFunc(streams, accept)
 		if i >= 0 {
 			found = streams[i]
@@ -231,13 +274,27 @@ func (t *trial) dial(addr string) net.Conn {
 
 // exchange writes raw bytes on a stream and reads the reply; io.EOF means that the agent closed
 // without one.
-func (p *peer) exchange(a *agentProc, raw []byte) (streamRequest, error) {
-	p.sent = append(p.sent, p.describeStream(raw))
+func (p *peer) exchange(a *agentProc, raw []byte) (r streamRequest, err error) {
 	conn := p.t.dial(a.gossip())
 	defer conn.Close()
-	_, err := conn.Write(raw)
-	p.t.must(err, "write a stream")
-	return p.read(conn)
+	if err = p.write(conn, a.Node, raw); err == nil {
+		r, err = p.read(conn)
+	}
+	p.t.timeline.message(a.Node, p.name, func() string { return describeRead(r, err) })
+	return r, err
+}
+
+// exchangeInTime is exchange for a request that must get a reply. On a busy machine, the stream
+// timeout of the local profile can pass before the agent runs. The request is then repeated.
+func (p *peer) exchangeInTime(a *agentProc, raw []byte) (streamRequest, error) {
+	for deadline := timeout(); ; {
+		start := time.Now()
+		r, err := p.exchange(a, raw)
+		timedOut := err != nil && len(r.whole) == 0 && time.Since(start) >= time.Second
+		if !timedOut || time.Now().After(deadline) {
+			return r, err
+		}
+	}
 }
 
 // request sends a message over a stream, with the wrappers of the peer, and returns the reply.
@@ -246,19 +303,9 @@ func (p *peer) request(a *agentProc, m []byte) streamRequest {
 	if p.label != "" {
 		raw = labelled(p.label, raw)
 	}
-	for deadline := timeout(); ; {
-		start := time.Now()
-		r, err := p.exchange(a, raw)
-		if err == nil {
-			return r
-		}
-		// On a busy machine, the stream timeout of the local profile can pass before the agent
-		// runs.
-		timedOut := len(r.whole) == 0 && time.Since(start) >= time.Second
-		if !timedOut || time.Now().After(deadline) {
-			p.t.failf("expected: a reply on the stream\nseen:     %s", answerText(r, err))
-		}
-	}
+	r, err := p.exchangeInTime(a, raw)
+	p.t.expect(err == nil, "a reply on the stream", answerText(r, err))
+	return r
 }
 
 // expectClose checks that the agent closes a stream without a reply.
@@ -269,7 +316,7 @@ func (p *peer) expectClose(a *agentProc, raw []byte) {
 
 // expectErrorReply checks that the agent replies with an error message, and returns its text.
 func (p *peer) expectErrorReply(a *agentProc, raw []byte) string {
-	r, err := p.exchange(a, raw)
+	r, err := p.exchangeInTime(a, raw)
 	p.t.expect(err == nil && r.kind == typeErr, "an error message as reply", answerText(r, err))
 	return decodeAs[errorReply](r.body).Error
 }
@@ -308,12 +355,21 @@ func (p *peer) join(a *agentProc) state {
 	return s
 }
 
+// joinWithVersions is join for a peer that has other protocol versions than the default.
+func (p *peer) joinWithVersions(a *agentProc, vsn ...byte) {
+	p.mu.Lock()
+	p.own.Vsn = vsn
+	own := p.own
+	p.mu.Unlock()
+	p.pushPull(a, true, serfState(serfStateFields{}), own)
+	a.awaitStatus(p.name, "alive")
+}
+
 // expectCloseAfterEnd sends bytes, closes the sending direction, and checks that the agent closes
 // without a reply.
 func (p *peer) expectCloseAfterEnd(a *agentProc, raw []byte) {
 	conn := p.t.dial(a.gossip()).(*net.TCPConn)
-	_, err := conn.Write(raw)
-	p.t.must(err, "write a stream")
+	p.t.must(p.write(conn, a.Node, raw), "write a stream")
 	p.t.must(conn.CloseWrite(), "end the stream")
 	b, err := io.ReadAll(conn)
 	p.t.expect(err == nil && len(b) == 0, "the agent closes the stream without a reply", fmt.Sprint(b, err))

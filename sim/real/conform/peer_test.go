@@ -3,20 +3,25 @@
 package conform
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
-	"strings"
+	"slices"
 	"sync"
+	"time"
 )
 
 // peer is a simulated member. It sends the messages of a check and records those that it receives.
 // It replies to pings and push/pulls unless silent or deaf is set.
+//
+// On a busy machine its acks can be late. In checks of the gossip ports, it therefore refutes
+// suspicions until the check first calls setSilent.
 type peer struct {
 	t    *trial
 	name string
 	ip   string
+	port uint16
+	long bool // sends its address in 16 bytes
 	wrapping
 
 	udp net.PacketConn
@@ -27,12 +32,13 @@ type peer struct {
 	deaf    bool // does not reply on streams
 	seen    []received
 	streams []streamRequest
-	errs    []string
-	invalid []plain                    // streams that could not be decoded; guarded by mu
+	invalid int                        // packets that could not be decoded; guarded by mu
+	own     nodeState                  // the entry that the agent has for the peer; guarded by mu
+	refutes bool                       // guarded by mu
 	payload []byte                     // of the peer's acks; guarded by mu
 	digest  []byte                     // of the peer's acks; guarded by mu
 	anyName bool                       // acks pings for any name; guarded by mu
-	sent    []string                   // decoded
+	inParts bool                       // writes streams with writeInParts; guarded by mu
 	answer  func(streamRequest) []byte // replaces the usual answer to a stream; guarded by mu
 }
 
@@ -41,46 +47,53 @@ func (t *trial) peer(name string, w ...wrapping) *peer { return t.peerAt(name, f
 
 // peerAt opens a peer on an address.
 func (t *trial) peerAt(name, ip string, w ...wrapping) *peer {
-	p := &peer{t: t, name: name, ip: ip}
+	p := &peer{name: name, ip: ip, port: 7946}
 	if len(w) > 0 {
 		p.wrapping = w[0]
 	}
+	return t.open(p)
+}
+
+// open starts a peer that has a name, an address and a port.
+func (t *trial) open(p *peer) *peer {
+	p.t, p.own, p.refutes = t, p.self(1), t.portsOnly
+	at := fmt.Sprint(p.ip, ":", p.port)
 	var err error
-	p.udp, err = net.ListenPacket("udp", p.ip+":7946")
+	p.udp, err = net.ListenPacket("udp", at)
 	t.must(err, "open the peer's packet socket")
-	p.tcp, err = net.Listen("tcp", p.ip+":7946")
+	p.tcp, err = net.Listen("tcp", at)
 	t.must(err, "open the peer's stream socket")
 	var running sync.WaitGroup
-	running.Go(func() { p.readPackets(p.udp, true) })
+	running.Go(func() { p.readPackets(p.udp, p.name) })
 	running.Go(p.acceptStreams)
 	t.cleanup(func() {
 		p.udp.Close()
 		p.tcp.Close()
 		running.Wait()
 	})
-	t.explain("what "+name+" sent", func() string { return cmp.Or(strings.Join(p.sent, "\n"), "nothing") })
-	t.explain("what "+name+" received", p.transcript)
 	return p
 }
 
 func (p *peer) addr() []byte {
-	a := netip.MustParseAddr(p.ip).As4()
-	return a[:]
+	return either(p.long, longForm(netIP(p.ip)), netIP(p.ip))
 }
+
+// longForm returns an IPv4 address in 16 bytes.
+func longForm(addr []byte) []byte { return net.IP(addr).To16() }
 
 // self returns the entry of the peer in a push/pull.
 func (p *peer) self(incarnation uint32) nodeState {
-	return nodeState{Name: p.name, Addr: p.addr(), Port: 7946, Meta: tags(nil), Incarnation: incarnation, State: stateAlive, Vsn: versions}
+	return nodeState{Name: p.name, Addr: p.addr(), Port: p.port, Meta: tags(nil), Incarnation: incarnation, State: stateAlive, Vsn: versions}
 }
 
 // alive sends an alive message about the peer.
 func (p *peer) alive(incarnation uint32) alive {
-	return alive{Incarnation: incarnation, Node: p.name, Addr: p.addr(), Port: 7946, Meta: tags(nil), Vsn: versions}
+	return alive{Incarnation: incarnation, Node: p.name, Addr: p.addr(), Port: p.port, Meta: tags(nil), Vsn: versions}
 }
 
 // ping returns a ping that the agent acks to the address of the peer.
 func (p *peer) ping(a *agentProc, seq uint32) []byte {
-	m := ping{SeqNo: seq, Node: a.Node, SourceAddr: p.addr(), SourcePort: 7946}
+	m := ping{SeqNo: seq, Node: a.Node, SourceAddr: p.addr(), SourcePort: p.port}
 	if a.Node != "shared" { // a lone agent may join a sender with a name
 		m.SourceNode = p.name
 	}
@@ -93,19 +106,40 @@ func (p *peer) send(a *agentProc, messages ...[]byte) { p.raw(a, p.packet(messag
 // raw sends a datagram without wrappers.
 func (p *peer) raw(a *agentProc, datagram []byte) {
 	to := net.UDPAddrFromAddrPort(netip.MustParseAddrPort(a.gossip()))
-	p.sent = append(p.sent, p.describePacket(datagram))
+	p.notePacket(p.name, a.Node, datagram)
 	_, err := p.udp.WriteTo(datagram, to)
 	p.t.must(err, "send a packet")
 }
 
-// listenAt makes the peer receive packets at another address without replying. It returns the
-// address. A broadcast is sent only a few times, to random members. A check that waits for one must
-// listen on all addresses.
-func (p *peer) listenAt(ip string) string {
+// notePacket adds a packet to the timeline.
+func (p *peer) notePacket(from, to string, datagram []byte) {
+	w := p.wrappers()
+	p.t.timeline.message(from, to, func() string { return w.describePacket(datagram) })
+}
+
+// wrappers returns the wrappers of the peer, for a goroutine that runs concurrently with useKeys.
+func (p *peer) wrappers() wrapping {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.wrapping
+}
+
+// useKeys makes the peer encrypt with the first key, and accept all of them.
+func (p *peer) useKeys(keys ...[]byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.key, p.otherKeys = keys[0], keys[1:]
+}
+
+// listenAs makes the peer receive the packets of another member without replying, and returns the
+// address of that member. A broadcast is sent only a few times, to random members. A check that
+// waits for one must listen on all addresses.
+func (p *peer) listenAs(name string) string {
+	ip := freeAddress(p.t)
 	conn, err := net.ListenPacket("udp", ip+":7946")
 	p.t.must(err, "open a packet socket")
 	var running sync.WaitGroup
-	running.Go(func() { p.readPackets(conn, false) })
+	running.Go(func() { p.readPackets(conn, name) })
 	p.t.cleanup(func() {
 		conn.Close()
 		running.Wait()
@@ -113,36 +147,79 @@ func (p *peer) listenAt(ip string) string {
 	return ip
 }
 
-func (p *peer) readPackets(conn net.PacketConn, answering bool) {
+// readPackets records the packets for a member. It replies only on the peer's own socket.
+func (p *peer) readPackets(conn net.PacketConn, member string) {
 	b := make([]byte, 65536)
 	for {
 		n, from, err := conn.ReadFrom(b)
 		if err != nil {
 			return
 		}
-		messages, err := p.unwrap(append([]byte(nil), b[:n]...))
+		datagram := slices.Clone(b[:n])
+		p.notePacket(p.t.timeline.sender(from), member, datagram)
+		messages, err := p.wrappers().unwrap(datagram)
+		for i := range messages {
+			messages[i].at = time.Now()
+		}
 		p.mu.Lock()
 		if err != nil {
-			p.errs = append(p.errs, fmt.Sprintf("%v: %x", err, b[:n]))
+			p.invalid++
 		}
 		p.seen = append(p.seen, messages...)
-		silent := p.silent || !answering
+		silent := p.silent || conn != p.udp
 		p.mu.Unlock()
+		if silent {
+			continue
+		}
 		for _, m := range messages {
-			if m.kind == typePing && !silent {
-				p.acknowledge(m, from)
+			if reply := p.replyTo(m); reply != nil {
+				packet := p.wrappers().packet(reply)
+				p.notePacket(p.name, p.t.timeline.sender(from), packet)
+				_, _ = p.udp.WriteTo(packet, from) // an error means that the socket is closing
 			}
 		}
 	}
 }
 
-func (p *peer) acknowledge(m received, from net.Addr) {
+// replyTo returns the ack to a ping, the refutation of a suspect or dead message, or nil.
+func (p *peer) replyTo(m received) []byte {
 	p.mu.Lock()
-	payload, digest, anyName := p.payload, p.digest, p.anyName
+	defer p.mu.Unlock()
+	switch m.kind {
+	case typePing:
+		if q := decodeAs[ping](m.body); q.Node == p.name || q.Node == "" || p.anyName {
+			return message(typeAck, ack{q.SeqNo, p.payload, p.digest})
+		}
+	case typeSuspect, typeDead:
+		if r := decodeAs[failureReport](m.body); r.Node == p.name && p.refutes {
+			p.own.Incarnation = max(p.own.Incarnation, r.Incarnation+1)
+			return message(typeAlive, p.own.alive())
+		}
+	}
+	return nil
+}
+
+// incarnation returns the latest incarnation that the peer has announced.
+func (p *peer) incarnation() uint32 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.own.Incarnation
+}
+
+// announce sends an alive message about the peer with the next incarnation.
+func (p *peer) announce(a *agentProc) {
+	p.mu.Lock()
+	p.own.Incarnation++
+	m := p.own.alive()
 	p.mu.Unlock()
-	if q := decodeAs[ping](m.body); q.Node == p.name || q.Node == "" || anyName {
-		// An error means that the socket is closing.
-		_, _ = p.udp.WriteTo(p.packet(message(typeAck, ack{q.SeqNo, payload, digest})), from)
+	p.send(a, message(typeAlive, m))
+}
+
+// isAccused matches suspect or dead messages about the peer that it has not refuted yet.
+func (p *peer) isAccused(kind byte) func(received) bool {
+	incarnation := p.incarnation()
+	return func(m received) bool {
+		return isAbout(kind, p.name)(m) && decodeAs[failureReport](m.body).Incarnation >= incarnation
 	}
 }
 
@@ -150,14 +227,15 @@ func (p *peer) acknowledge(m received, from net.Addr) {
 func (p *peer) setSilent(packets, streams bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.silent, p.deaf = packets, streams
+	p.silent, p.deaf, p.refutes = packets, streams, false
+	p.t.timeline.note("%s %s packets and %s streams", p.name, either(packets, "ignores", "answers"), either(streams, "ignores", "answers"))
 }
 
 // undecodable returns the number of packets that could not be decoded.
 func (p *peer) undecodable() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.errs)
+	return p.invalid
 }
 
 // mark returns a position for since.
@@ -199,7 +277,7 @@ func (p *peer) awaitSince(mark int, expected string, accept func(received) bool)
 	return found
 }
 
-// noMatch is what a peer has seen after a wait in vain. The evidence has its transcript.
+// noMatch is what a peer has seen after a wait in vain. The timeline has its messages.
 const noMatch = "no such message; see below for those that it received"
 
 // awaitAck waits for the ack with a sequence number.
@@ -245,25 +323,16 @@ func subject(m received) string {
 	}
 }
 
-// transcript lists the messages that the peer has received.
-func (p *peer) transcript() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	var b strings.Builder
-	for _, m := range p.seen {
-		fmt.Fprintf(&b, "packet%s: %s\n", describeLayers(m.layers), show(m))
+// awaitPings waits for n pings with different numbers, which may have been received before.
+func (p *peer) awaitPings(n int) { p.awaitPingsSince(0, n) }
+
+// awaitPingsSince waits for n pings with different numbers after a mark.
+func (p *peer) awaitPingsSince(mark, n int) {
+	seen := map[uint32]bool{}
+	for len(seen) < n { // each has its own timeout, because late acks slow the probes down
+		m := p.awaitSince(mark, fmt.Sprintf("ping %d of %d", len(seen)+1, n), func(m received) bool {
+			return m.kind == typePing && !seen[decodeAs[ping](m.body).SeqNo]
+		})
+		seen[decodeAs[ping](m.body).SeqNo] = true
 	}
-	for _, s := range p.streams {
-		fmt.Fprintf(&b, "stream%s: %s\n", describeLayers(s.layers), show(s))
-	}
-	for _, text := range p.invalid {
-		fmt.Fprintf(&b, "invalid stream: %s\n", text)
-	}
-	for _, e := range p.errs {
-		fmt.Fprintf(&b, "cannot be opened: %.300s\n", e)
-	}
-	if b.Len() == 0 {
-		return "nothing"
-	}
-	return b.String()
 }

@@ -14,12 +14,25 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+	"strings"
+	"time"
 )
 
 // wrapping has the wrappers of the messages of a peer.
 type wrapping struct {
-	key   []byte // nil: plaintext
-	label string
+	key       []byte // nil: plaintext
+	label     string
+	otherKeys [][]byte // accepted in addition to key
+}
+
+// decrypt is open with each key.
+func (w wrapping) decrypt(b, authenticated []byte) ([]byte, error) {
+	for _, key := range w.otherKeys {
+		if plain, err := open(key, b, authenticated); err == nil {
+			return plain, nil
+		}
+	}
+	return open(w.key, b, authenticated)
 }
 
 // compound encodes a compound message.
@@ -131,6 +144,7 @@ type received struct {
 	layers string // what was around it, outermost first: "label encrypt crc compress compound"
 	packet []byte // the whole datagram
 	parts  int    // messages in the compound, 1 for a bare message
+	at     time.Time
 }
 
 // unwrap returns the messages of a packet.
@@ -143,7 +157,7 @@ func (w wrapping) unwrap(datagram []byte) ([]received, error) {
 		b, layers = b[2+int(b[1]):], "label "
 	}
 	if w.key != nil {
-		plain, err := open(w.key, b, []byte(w.label))
+		plain, err := w.decrypt(b, []byte(w.label))
 		if err != nil {
 			return nil, err
 		}
@@ -183,9 +197,16 @@ func split(b []byte, layers string, datagram []byte) ([]received, error) {
 		if length == 0 || length > len(rest) {
 			return nil, errors.New("empty or truncated part of a compound")
 		}
-		m := rest[:length]
+		m, around := rest[:length], layers+"compound "
 		rest = rest[length:]
-		messages = append(messages, received{kind: m[0], body: m[1:], layers: layers + "compound ", packet: datagram, parts: n})
+		if m[0] == typeCompress && !strings.Contains(layers, "compress") {
+			plain, err := inflate(m[1:])
+			if err != nil || len(plain) == 0 {
+				return nil, errors.Join(errors.New("invalid compressed part of a compound"), err)
+			}
+			m, around = plain, around+"compress "
+		}
+		messages = append(messages, received{kind: m[0], body: m[1:], layers: around, packet: datagram, parts: n})
 	}
 	return messages, nil
 }

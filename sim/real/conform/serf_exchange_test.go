@@ -24,9 +24,7 @@ var exchangeChecks = []check{
 	{"8.1", "state-lists-every-member", wire, inUserState,
 		"StatusLTimes has an entry for each member, also for a failed one.", func(t *trial) {
 			a, p := t.cluster()
-			p.addMember(a, "x", tags(nil))
-			p.send(a, message(typeDead, failureReport{1, "x", "p1"}))
-			a.awaitStatus("x", "failed")
+			p.addFailed(a, "x")
 			t.equal("members", sortedKeys(a.userState().StatusLTimes), []string{"n1", "p1", "x"})
 		}},
 	{"8.1", "no-left-members-are-an-empty-list", dropIn, inUserState,
@@ -50,12 +48,16 @@ var exchangeChecks = []check{
 			t.equal("slot", *s.Events[i], eventSlot{5, []slotEvent{{"deploy", []byte("v1")}}})
 		}},
 	{"8.2", "clocks-are-taken-over", wire, inUserState,
-		"The agent moves its three clocks up to those in the user state of a peer.", func(t *trial) {
+		"The agent moves its three clocks up to those in the user state of a peer, but not down.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
 			p.pushPull(a, true, serfState(serfStateFields{LTime: 50, EventLTime: 60, QueryLTime: 70}), p.self(1))
 			a.awaitLTime("member_time", 50)
 			a.awaitLTime("event_time", 60)
 			a.awaitLTime("query_time", 70)
+			p.pushPull(a, false, serfState(serfStateFields{LTime: 5, EventLTime: 6, QueryLTime: 80}), p.self(1))
+			a.awaitLTime("query_time", 80)
+			a.awaitLTime("member_time", 50)
+			a.awaitLTime("event_time", 60)
 		}},
 	{"8.2", "events-are-replayed", dropIn, inUserState,
 		"An agent with -replay delivers the events in the user state of a peer.", func(t *trial) {
@@ -65,20 +67,28 @@ var exchangeChecks = []check{
 			a.awaitOutput("Received event: user-event: first")
 			a.awaitOutput("Received event: user-event: second")
 		}},
-	{"8.2", "left-members-are-leaves", dropIn, inUserState,
-		"A name in LeftMembers counts as a leave intent.", func(t *trial) {
+	{"8.2", "left-members-are-leaves", wire, inUserState,
+		"The agent does not ignore LeftMembers: a name there counts as a leave intent, with its time plus 1.", func(t *trial) {
 			a, p := t.cluster()
 			p.addMember(a, "x", tags(nil))
-			p.pushPull(a, false, serfState(serfStateFields{LTime: 9, StatusLTimes: map[string]uint64{"x": 8}, LeftMembers: []string{"x"}}), p.self(1))
-			a.awaitStatus("x", "leaving")
+			p.addFailed(a, "y")
+			s := serfStateFields{LTime: 9, StatusLTimes: map[string]uint64{"x": 8, "y": 7}, LeftMembers: []string{"x", "y"}}
+			p.pushPull(a, false, serfState(s), p.self(1))
+			a.awaitLeft("y")
+			a.awaitIntent("x", 9)
+			p.send(a, message(typeDead, failureReport{1, "x", p.name}))
+			a.awaitLeft("x")
 		}},
-	{"8.2", "status-times-are-joins", dropIn, inUserState,
+	{"8.2", "status-times-are-joins", wire, inUserState,
 		"An entry of StatusLTimes for a member that has not left counts as a join intent.", func(t *trial) {
 			a, p := t.cluster()
 			p.addMember(a, "x", tags(nil))
 			p.sendLeaveIntent(a, "x", 10)
 			p.pushPull(a, false, serfState(serfStateFields{LTime: 20, StatusLTimes: map[string]uint64{"x": 15}}), p.self(1))
-			a.awaitStatus("x", "alive")
+			a.awaitIntent("x", 15)
+			p.send(a, message(typeDead, failureReport{1, "x", p.name}))
+			a.awaitStatus("x", "failed")
+			a.awaitNotLeft("x")
 		}},
 	{"8.2", "what-is-learned-is-not-gossiped", wire, inUserState,
 		"An event from the user state of a peer is stored, but not gossiped.", func(t *trial) {
@@ -87,8 +97,8 @@ var exchangeChecks = []check{
 			p.pushPull(a, false, serfState(serfStateFields{EventLTime: 513, Events: events}), p.self(1))
 			a.awaitStored("quiet")
 			p.send(a, user(serfUserEvent, userEvent{LTime: 600, Name: "loud"}))
-			p.await("the other event", serfIs(serfUserEvent, func(e userEvent) bool { return e.Name == "loud" }))
-			p.never("no gossip about the event learned", serfIs(serfUserEvent, func(e userEvent) bool { return e.Name == "quiet" }))
+			p.await("the other event", isEvent("loud"))
+			p.never("no gossip about the event learned", isEvent("quiet"))
 		}},
 	{"8.2", "other-types-are-ignored", hardening, inUserState,
 		"A user state whose first byte is not 2 is ignored, but the members before it are merged.", func(t *trial) {
@@ -134,6 +144,10 @@ func (a *agentProc) deliveries(name string) int {
 	return n
 }
 
+func isEvent(name string) func(received) bool {
+	return serfIs(serfUserEvent, func(e userEvent) bool { return e.Name == name })
+}
+
 var eventChecks = []check{
 	{"9.1", "event-bytes", dropIn, inSerfMessages,
 		"The command serf event gossips a message with exactly the keys CC, LTime, Name and Payload.", func(t *trial) {
@@ -173,6 +187,32 @@ var eventChecks = []check{
 			p.send(a, event)
 			m := p.await("the event", isSerf(serfUserEvent))
 			t.equal("bytes", m.body, event[1:])
+		}},
+	{"9.2", "events-are-stored-once", wire, inUserEvents,
+		"A repeated user event is neither gossiped nor stored again, but one with a different time, name or payload is new.", func(t *trial) {
+			a, p := t.cluster()
+			event := user(serfUserEvent, userEvent{LTime: 5, Name: "twice", Payload: []byte("x")})
+			p.send(a, event)
+			p.await("the event", isEvent("twice"))
+			p.expectGossipToEnd(a, "the event", event, isEvent("twice"))
+			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "twice", Payload: []byte("y")}))
+			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "other", Payload: []byte("x")}))
+			p.send(a, user(serfUserEvent, userEvent{LTime: 6, Name: "twice", Payload: []byte("x")}))
+			t.eventually("four stored events", func() (any, bool) {
+				events := a.awaitStored("twice")
+				return len(events), len(events) == 4
+			})
+		}},
+	{"9.2", "late-events-are-gossiped", wire, inUserEvents,
+		"A new user event that is about 300 Lamport times behind the clock is gossiped on, but not one that is 20,000 behind.", func(t *trial) {
+			a, p := t.cluster()
+			p.send(a, user(serfUserEvent, userEvent{LTime: 20000, Name: "new"}))
+			a.awaitLTime("event_time", 20001)
+			p.send(a, user(serfUserEvent, userEvent{LTime: 3, Name: "ancient"}))
+			p.awaitHandled(a, 5, 1)
+			p.send(a, user(serfUserEvent, userEvent{LTime: 19700, Name: "late"}))
+			p.await("the late event", isEvent("late"))
+			p.never("no gossip of the ancient event", isEvent("ancient"))
 		}},
 	{"9.2", "duplicates-are-dropped", dropIn, inUserEvents,
 		"A user event that arrives several times is delivered once.", func(t *trial) {

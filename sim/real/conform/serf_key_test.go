@@ -5,18 +5,36 @@ package conform
 import (
 	"fmt"
 	"math"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // askKeys sends a key query to the agent and returns the response.
 func (p *peer) askKeys(a *agentProc, ltime uint64, name string, payload []byte) keyResponse {
 	q := p.query(ltime, uint32(ltime), name)
-	q.Payload = payload
+	q.Flags, q.Payload = 0, payload
 	r := p.ask(a, q, "an answer to "+name, isAnswerOf)
 	p.t.expect(len(r.Payload) > 0 && r.Payload[0] == serfKeyResponse, "a key response", r.Payload)
 	return decodeAs[keyResponse](r.Payload[1:])
+}
+
+// changeKeys sends a key query, and checks that the agent reports success.
+func (p *peer) changeKeys(a *agentProc, ltime uint64, name string, key []byte) {
+	p.t.equal("Result of "+name, p.askKeys(a, ltime, name, keyQuery(key)).Result, true)
+}
+
+// expectKeyring checks the keys that the agent lists. The first is the primary key.
+func (p *peer) expectKeyring(a *agentProc, ltime uint64, keys ...[]byte) {
+	var want []string
+	for _, key := range keys {
+		want = append(want, keyText(key))
+	}
+	r := p.askKeys(a, ltime, "_serf_list-keys", keyQuery(nil))
+	p.t.equal("Keys", r.Keys, want)
+	p.t.equal("PrimaryKey", r.PrimaryKey, want[0])
 }
 
 func keyQuery(key []byte) []byte { return message(serfKeyRequest, keyRequest{key}) }
@@ -37,10 +55,37 @@ var keyQueryChecks = []check{
 			t.equal("response", r, keyResponse{Result: true, Keys: []string{keyText(key1)}, PrimaryKey: keyText(key1)})
 		}},
 	{"12.1", "install-then-list", wire, inInternal,
-		"The query _serf_install-key adds a key at the end of the keyring.", func(t *trial) {
+		"The query _serf_install-key adds a key once, at the end of the keyring, and the agent then accepts packets with that key.", func(t *trial) {
 			a, p := t.encryptedCluster()
-			t.equal("Result", p.askKeys(a, 5, "_serf_install-key", keyQuery(key2)).Result, true)
-			t.equal("keys", p.askKeys(a, 6, "_serf_list-keys", keyQuery(nil)).Keys, []string{keyText(key1), keyText(key2)})
+			p.changeKeys(a, 5, "_serf_install-key", key2)
+			p.changeKeys(a, 6, "_serf_install-key", key2)
+			p.expectKeyring(a, 7, key1, key2)
+			p.raw(a, seal(1, key2, p.ping(a, 1), nil))
+			p.awaitAck(1) // opened with key1
+		}},
+	{"12.1", "use-changes-the-primary-key", wire, inInternal,
+		"After _serf_use-key, the agent does not keep its primary key: it encrypts packets and streams with the named key.", func(t *trial) {
+			a, p := t.encryptedCluster()
+			p.useKeys(key1, key2)
+			p.changeKeys(a, 5, "_serf_install-key", key2)
+			p.changeKeys(a, 6, "_serf_use-key", key2)
+			p.fence(a, 1)
+			onlyNew := wrapping{key: key2}
+			_, err := onlyNew.unwrap(p.awaitAck(1).packet)
+			t.expect(err == nil, "an ack that is encrypted with the new key", plain("one with the old key"))
+			_, err = onlyNew.parseStream(p.request(a, p.ping(a, 2)).whole)
+			t.expect(err == nil, "a reply on a stream that is encrypted with the new key", plain("one with the old key"))
+			p.expectKeyring(a, 7, key2, key1)
+		}},
+	{"12.1", "removed-key-is-rejected", wire, inInternal,
+		"After _serf_remove-key, the agent no longer lists the key, and ignores packets with it.", func(t *trial) {
+			a, p := t.agentWithKeyring(key1, key2), t.peer("p1", wrapping{key: key1})
+			p.join(a)
+			p.changeKeys(a, 5, "_serf_remove-key", key2)
+			p.expectKeyring(a, 6, key1)
+			p.raw(a, seal(1, key2, p.ping(a, 1), nil))
+			p.fence(a, 2)
+			p.never("no ack to a packet with the removed key", isAck(1))
 		}},
 	{"12.1", "use-moves-to-the-front", dropIn, inInternal,
 		"After the RPC command use-key, the agent encrypts with that key.", func(t *trial) {
@@ -168,8 +213,9 @@ var conflictChecks = []check{
 			q := p.query(5, 1, "_serf_conflict")
 			q.Payload = []byte("p1")
 			r := p.ask(a, q, "a vote", isAnswerOf)
-			t.equal("type", r.Payload[0], byte(serfConflict))
+			t.expect(len(r.Payload) > 0 && r.Payload[0] == serfConflict, "Serf message 6 as payload", r.Payload)
 			v := decodeAs[vote](r.Payload[1:])
+			t.equal("Addr", net.IP(v.Addr).String(), p.ip)
 			t.equal("tags", len(v.Tags), 0)
 			v.Tags = nil
 			t.equal("vote", v, vote{Name: "p1", Addr: v.Addr, Port: 7946, Status: 1, ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2, DelegateMin: 2, DelegateMax: 5, DelegateCur: 5})
@@ -199,6 +245,16 @@ var conflictChecks = []check{
 			p.send(a, message(typeAlive, x))
 			q, _ := p.awaitQuery("_serf_conflict")
 			t.equal("payload", string(q.Payload), a.Node)
+		}},
+	{"13", "votes-count-in-both-forms", wire, inConflicts,
+		"The agent does not take the 16-byte form of its address for a conflict in a vote: with three such votes, it keeps running.", func(t *trial) {
+			a, p := t.cluster()
+			q := p.voteOnName(a, longForm(netIP(a.ip)))
+			end := time.Now().Add(min(time.Duration(q.Timeout), replyTimeout))
+			for time.Now().Before(end) {
+				p.awaitPingsSince(p.mark(), 1)
+			}
+			p.awaitPingsSince(p.mark(), 3)
 		}},
 	{"13", "majority-lets-stay", dropIn, inConflicts,
 		"An agent that wins the vote about its name logs that, and keeps running.", func(t *trial) {
@@ -235,33 +291,50 @@ var conflictChecks = []check{
 // a probe. The local profile allows only 1.6 s and 200 ms, which a busy machine can exceed.
 func (t *trial) causeConflict(wins bool) *agentProc {
 	a, p := t.cluster("-profile=wan")
-	addr := netIP(either(wins, a.ip, "127.0.0.99"))
+	p.voteOnName(a, netIP(either(wins, a.ip, "127.0.0.99")))
+	return a
+}
+
+// voteOnName lets another peer claim the name of the agent, and sends three votes for an address.
+// It returns the agent's query.
+func (p *peer) voteOnName(a *agentProc, addr []byte) query {
 	for _, name := range []string{"v2", "v3"} {
-		p.addMember(a, name, tags(nil))
+		p.send(a, message(typeAlive, p.liveMember(name, 1)))
+		a.awaitStatus(name, "alive")
 	}
-	p.send(a, message(typeAlive, t.peer(a.Node).alive(9)))
+	p.send(a, message(typeAlive, p.t.peer(a.Node).alive(9)))
 	q, _ := p.awaitQuery("_serf_conflict")
 	v := vote{Name: a.Node, Addr: addr, Port: 7946, Tags: map[string]string{}, Status: 1, ProtocolMin: 1, ProtocolMax: 5, ProtocolCur: 2, DelegateMin: 2, DelegateMax: 5, DelegateCur: 5}
 	for _, from := range []string{"p1", "v2", "v3"} {
 		p.send(a, user(serfResponse, response{LTime: q.LTime, ID: q.ID, From: from, Payload: message(serfConflict, v)}))
 	}
-	return a
+	return q
 }
 
 var coordinateChecks = []check{
-	{"16.1", "acks-carry-a-coordinate", wire, inCoordinates,
+	{"16.1", "acks-carry-a-coordinate", dropIn, inCoordinates,
 		"The Payload of an ack is the byte 1 and a map with Adjustment, Error, Height and a Vec of 8 numbers.", func(t *trial) {
 			a, p := t.sharedAgent(), t.peer("p1")
 			p.send(a, p.ping(a, 1))
 			payload := decodeAs[ack](p.awaitAck(1).body).Payload
-			t.expect(len(payload) > 1 && payload[0] == 1, "a payload of version 1", payload)
+			t.expectCoordinate(payload)
 			t.equal("keys", sortedKeys(decodeAs[map[string]any](payload[1:])), []string{"Adjustment", "Error", "Height", "Vec"})
-			t.equal("dimensions", len(decodeAs[coordinate](payload[1:]).Vec), 8)
 		}},
-	{"16.2", "fresh-coordinate", wire, inCoordinates,
+	{"16.2", "fresh-coordinate", dropIn, inCoordinates,
 		"The coordinate of a new agent has Error 1.5, Height 0.00001, and 0 in the rest.", func(t *trial) {
 			a, p := t.sharedAgent(), t.peer("p1")
 			p.expectFreshCoordinate(a)
+		}},
+	{"16.1", "coordinates-are-optional", wire, inCoordinates,
+		"The agent accepts acks that have a coordinate, and the Payload of its own acks is empty or a coordinate.", func(t *trial) {
+			a, p := t.cluster()
+			p.setPayload(message(1, coordinate{Vec: make([]float64, 8), Error: 1.5, Height: 1e-5}))
+			p.setSilent(false, true) // only the acks in packets count
+			p.expectNoSuspicion(a)
+			p.fence(a, 1)
+			if payload := decodeAs[ack](p.awaitAck(1).body).Payload; len(payload) > 0 {
+				t.expectCoordinate(payload)
+			}
 		}},
 	{"16.1", "probes-move-the-coordinate", dropIn, inCoordinates,
 		"After an ack with a coordinate, the agent stores it and lowers the Error of its own.", func(t *trial) {
@@ -313,6 +386,12 @@ var coordinateChecks = []check{
 		}},
 }
 
+// expectCoordinate checks the payload of an ack.
+func (t *trial) expectCoordinate(payload []byte) {
+	t.expect(len(payload) > 1 && payload[0] == 1, "a payload of version 1", payload)
+	t.equal("dimensions", len(decodeAs[coordinate](payload[1:]).Vec), 8)
+}
+
 // expectFreshCoordinate checks that the agent's acks have the coordinate of a new member.
 func (p *peer) expectFreshCoordinate(a *agentProc) {
 	p.send(a, p.ping(a, 1))
@@ -331,17 +410,6 @@ func (p *peer) setPayload(b []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.payload = b
-}
-
-// awaitPings waits until the agent has probed the peer n times.
-func (p *peer) awaitPings(n int) {
-	seen := map[uint32]bool{}
-	p.await(fmt.Sprintf("%d pings", n), func(m received) bool {
-		if m.kind == typePing {
-			seen[decodeAs[ping](m.body).SeqNo] = true
-		}
-		return len(seen) >= n
-	})
 }
 
 // coordinate returns a coordinate from the agent.

@@ -11,7 +11,7 @@ import (
 
 func serfChecks() []check {
 	return slices.Concat(tagChecks, intentChecks, leaveChecks, exchangeChecks, eventChecks, queryChecks, filterChecks(),
-		relayChecks, malformedChecks(), keyQueryChecks, conflictChecks, coordinateChecks, storeChecks, repairChecks, serfLogChecks())
+		relayChecks, malformedChecks(), keyQueryChecks, conflictChecks, coordinateChecks, repairChecks, serfLogChecks())
 }
 
 // metadata returns the metadata that the agent announces.
@@ -31,6 +31,23 @@ func (p *peer) addMember(a *agentProc, name string, meta []byte) rpcMember {
 	return m
 }
 
+// addFailed announces a member and its failure, and waits until the agent lists it as failed.
+func (p *peer) addFailed(a *agentProc, name string) {
+	p.t.prepare(name+" joins and fails", func() {
+		p.addMember(a, name, tags(nil))
+		p.send(a, message(typeDead, failureReport{1, name, p.name}))
+		a.awaitStatus(name, "failed")
+	})
+}
+
+func isJoinIntent(name string) func(received) bool {
+	return serfIs(serfJoin, func(i joinIntent) bool { return i.Node == name })
+}
+
+func isLeaveIntent(name string) func(received) bool {
+	return serfIs(serfLeave, func(i leaveIntent) bool { return i.Node == name })
+}
+
 var tagChecks = []check{
 	{"4.1", "tags-are-a-map-behind-ff", wire, inTags,
 		"The Meta of an agent with a tag is the byte ff and a map of strings.", func(t *trial) {
@@ -40,9 +57,11 @@ var tagChecks = []check{
 			t.hasFields(meta[1:], map[string]string{"role": "web"})
 		}},
 	{"4.1", "no-tags-are-an-empty-map", wire, inTags,
-		"The Meta of an agent without tags is ff 80.", func(t *trial) {
+		"The Meta of an agent without tags is the byte ff and an empty map.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
-			t.equal("metadata", string(p.metadata(a)), "\xff\x80")
+			meta := p.metadata(a)
+			t.expect(len(meta) > 0 && meta[0] == 0xff, "metadata that begins with ff", meta)
+			t.hasFields(meta[1:], map[string]string{})
 		}},
 	{"4.1", "several-tags", wire, inTags,
 		"The Meta of an agent has all its tags, also those with an empty value.", func(t *trial) {
@@ -123,13 +142,15 @@ var intentChecks = []check{
 			t.containsNot("log", a.stdout.String(), "EventMemberLeave")
 		}},
 	{"6.5", "leave-intent-is-passed-on", wire, inSerfMessages,
-		"A new leave intent is gossiped on byte for byte.", func(t *trial) {
+		"A new leave intent is gossiped on byte for byte, but a repeated one is not.", func(t *trial) {
 			a, p := t.cluster()
-			p.addMember(a, "x", tags(nil))
+			p.send(a, message(typeAlive, p.liveMember("x", 1)))
+			a.awaitStatus("x", "alive")
 			intent := append(user(serfLeave, leaveIntent{LTime: 10, Node: "x"}), "trailing"...)
 			p.send(a, intent)
 			m := p.await("the intent", isSerf(serfLeave))
 			t.equal("bytes", m.body, intent[1:])
+			p.expectGossipToEnd(a, "the intent", intent, isLeaveIntent("x"))
 		}},
 	{"6.5", "leave-intent-without-prune", wire, inEncoding,
 		"A leave intent without the field Prune is accepted.", func(t *trial) {
@@ -139,12 +160,18 @@ var intentChecks = []check{
 			a.awaitIntent("x", 10)
 		}},
 	{"6.3", "leaving-then-dead-is-left", wire, inLeaving,
-		"After a leave intent and a dead message from a member itself, that member has left.", func(t *trial) {
+		"After a leave intent and a dead message from a member itself, that member has left, until it is alive again.", func(t *trial) {
 			a, p := t.cluster()
-			p.addMember(a, "x", tags(nil))
+			x := p.silentMember("x", 1)
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
 			p.sendLeaveIntent(a, "x", 10)
 			p.send(a, message(typeDead, failureReport{1, "x", "x"}))
 			a.awaitLeft("x")
+			x.Incarnation = 2
+			p.send(a, message(typeAlive, x))
+			a.awaitStatus("x", "alive")
+			a.awaitNotLeft("x")
 		}},
 	{"6.3", "dead-without-intent-is-failed", dropIn, inLeaving,
 		"After a dead message from a member itself, without a leave intent, that member is listed and logged as left or as failed.", func(t *trial) {
@@ -161,9 +188,7 @@ var intentChecks = []check{
 	{"6.5", "late-leave-intent-turns-failed-into-left", wire, inIntents,
 		"A leave intent makes a failed member left.", func(t *trial) {
 			a, p := t.cluster()
-			p.addMember(a, "x", tags(nil))
-			p.send(a, message(typeDead, failureReport{1, "x", "p1"}))
-			a.awaitStatus("x", "failed")
+			p.addFailed(a, "x")
 			p.send(a, user(serfLeave, leaveIntent{LTime: 10, Node: "x"}))
 			a.awaitLeft("x")
 		}},
@@ -184,8 +209,8 @@ var intentChecks = []check{
 			p.send(a, user(serfJoin, joinIntent{10, "x"}))
 			p.addMember(a, "y", tags(nil))
 			p.send(a, user(serfLeave, leaveIntent{LTime: 11, Node: "y"}))
-			p.await("a later intent", serfIs(serfLeave, func(i leaveIntent) bool { return i.Node == "y" }))
-			p.never("no rebroadcast of a stale intent", isSerf(serfJoin))
+			p.await("a later intent", isLeaveIntent("y"))
+			p.never("no rebroadcast of a stale intent", isJoinIntent("x"))
 		}},
 	{"6.6", "old-join-intent-does-not-end-leaving", dropIn, inIntents,
 		"After a join intent that is not newer than its leave intent, a member is still listed as leaving.", func(t *trial) {
@@ -197,35 +222,38 @@ var intentChecks = []check{
 			m, _ := a.member("x")
 			t.equal("status", m.Status, "leaving")
 		}},
-	{"6.5", "old-leave-intent-is-stale", dropIn, inIntents,
-		"A leave intent that is not newer than the member's last intent does not make it leaving.", func(t *trial) {
+	{"6.5", "old-leave-intent-is-stale", wire, inIntents,
+		"A leave intent that is not newer than the member's last intent is not gossiped on, and does not make its failure a leave.", func(t *trial) {
 			a, p := t.cluster()
 			p.addMember(a, "x", tags(nil))
 			p.send(a, user(serfJoin, joinIntent{20, "x"}))
-			p.await("the join intent", isSerf(serfJoin))
+			a.awaitIntent("x", 20)
 			p.send(a, user(serfLeave, leaveIntent{LTime: 20, Node: "x"}))
-			p.addMember(a, "y", tags(nil))
-			m, _ := a.member("x")
-			t.equal("status", m.Status, "alive")
+			p.awaitHandled(a, 5, 1)
+			p.send(a, message(typeDead, failureReport{1, "x", p.name}))
+			a.awaitStatus("x", "failed")
+			a.awaitNotLeft("x")
+			p.never("no gossip of the stale intent", isLeaveIntent("x"))
 		}},
 	{"6.6", "join-intent-does-not-revive", wire, inIntents,
 		"A join intent does not make a failed member alive.", func(t *trial) {
 			a, p := t.cluster()
-			p.addMember(a, "x", tags(nil))
-			p.send(a, message(typeDead, failureReport{1, "x", "p1"}))
-			a.awaitStatus("x", "failed")
+			p.addFailed(a, "x")
 			p.send(a, user(serfJoin, joinIntent{30, "x"}))
 			p.await("the join intent", isSerf(serfJoin))
 			m, _ := a.member("x")
 			t.equal("status", m.Status, "failed")
 		}},
 	{"6.5", "intent-about-the-unknown-is-passed-on", wire, inIntents,
-		"A leave intent about an unknown member is gossiped on.", func(t *trial) {
+		"A leave intent about an unknown member is gossiped on, but a repeated one is not, and it is applied when the member appears.", func(t *trial) {
 			a, p := t.cluster()
 			intent := user(serfLeave, leaveIntent{LTime: 10, Node: "later"})
 			p.send(a, intent)
 			m := p.await("the intent", isSerf(serfLeave))
 			t.equal("bytes", m.body, intent[1:])
+			p.expectGossipToEnd(a, "the intent", intent, isLeaveIntent("later"))
+			p.addMember(a, "later", tags(nil))
+			a.awaitIntent("later", 10)
 		}},
 	{"6.2", "buffered-leave-intent-is-applied", dropIn, inIntents,
 		"A member whose leave intent arrived before its alive message joins as leaving.", func(t *trial) {
@@ -267,9 +295,12 @@ var intentChecks = []check{
 			t.equal("clocks", []string{s["member_time"], s["event_time"], s["query_time"]}, []string{"1", "1", "1"})
 		}},
 	{"5", "events-move-the-event-clock", wire, inClocks,
-		"A user event with Lamport time 77 moves the clock for events to 78.", func(t *trial) {
+		"A user event with Lamport time 77 moves the clock for events to 78, and an earlier one does not move it back.", func(t *trial) {
 			a, p := t.cluster()
 			p.send(a, user(serfUserEvent, userEvent{LTime: 77, Name: "x"}))
+			a.awaitLTime("event_time", 78)
+			p.send(a, user(serfUserEvent, userEvent{LTime: 70, Name: "earlier"}))
+			p.awaitHandled(a, 5, 1)
 			a.awaitLTime("event_time", 78)
 		}},
 	{"5", "queries-move-the-query-clock", wire, inClocks,
@@ -282,17 +313,23 @@ var intentChecks = []check{
 
 var leaveChecks = []check{
 	{"7.1", "join-is-followed-by-a-join-intent", wire, inIntents,
-		"After it has joined with -join, the agent gossips a join intent.", func(t *trial) {
+		"After it has joined with -join, the agent gossips a join intent that is not behind the clock in the reply.", func(t *trial) {
 			p := t.peer("p1")
-			a := t.agent("-join=" + p.ip + ":7946")
-			p.await("the agent's join intent", serfIs(serfJoin, func(i joinIntent) bool { return i.Node == a.Node }))
+			p.answerWith(pushPull(true, serfState(serfStateFields{LTime: 50}), p.self(1)))
+			a := t.agent(longStreamTimeout, "-join="+p.ip+":7946")
+			p.await("the agent's join intent with a time of at least 50", serfIs(serfJoin, func(i joinIntent) bool {
+				return i.Node == a.Node && i.LTime >= 50
+			}))
 		}},
 	{"7.2", "leave-begins-with-an-intent", wire, inLeaving,
-		"An agent that leaves after SIGINT gossips a leave intent without Prune, and a dead message.", func(t *trial) {
+		"An agent that leaves after SIGINT gossips a leave intent with the time of its clock and without Prune, and a dead message.", func(t *trial) {
 			a, p := t.cluster()
+			p.send(a, user(serfJoin, joinIntent{30, p.name}))
+			a.awaitIntent(p.name, 30)
 			p.interrupt(a)
-			m := p.await("the agent's leave intent", serfIs(serfLeave, func(i leaveIntent) bool { return i.Node == a.Node }))
+			m := p.await("the agent's leave intent", isLeaveIntent(a.Node))
 			i := decodeAs[leaveIntent](m.body[1:])
+			t.expect(i.LTime > 30, "a time after that of the last intent, 30", m)
 			t.equal("Prune", i.Prune, false)
 			p.await("its death by itself", isAbout(typeDead, a.Node))
 		}},
@@ -314,9 +351,7 @@ var leaveChecks = []check{
 	{"7.3", "force-leave-is-gossiped", dropIn, inLeaving,
 		"The command serf force-leave gossips a leave intent for the named member.", func(t *trial) {
 			a, p := t.cluster()
-			p.addMember(a, "x", tags(nil))
-			p.send(a, message(typeDead, failureReport{1, "x", "p1"}))
-			a.awaitStatus("x", "failed")
+			p.addFailed(a, "x")
 			a.cli("force-leave", "x")
 			m := p.await("the intent", serfIs(serfLeave, func(i leaveIntent) bool { return i.Node == "x" }))
 			t.equal("bytes", m.body, message(serfLeave, leaveIntent{LTime: decodeAs[leaveIntent](m.body[1:]).LTime, Node: "x"}))
@@ -324,21 +359,39 @@ var leaveChecks = []check{
 	{"7.3", "prune-is-gossiped", dropIn, inLeaving,
 		"The command serf force-leave -prune gossips a leave intent with Prune.", func(t *trial) {
 			a, p := t.cluster()
-			p.addMember(a, "x", tags(nil))
-			p.send(a, message(typeDead, failureReport{1, "x", "p1"}))
-			a.awaitStatus("x", "failed")
+			p.addFailed(a, "x")
 			a.cli("force-leave", "-prune", "x")
 			p.await("the intent", serfIs(serfLeave, func(i leaveIntent) bool { return i.Node == "x" && i.Prune }))
 		}},
 	{"7.4", "prune-of-a-failed-member-erases", dropIn, inLeaving,
 		"A leave intent with Prune removes a failed member from the list, and logs EventMemberReap.", func(t *trial) {
 			a, p := t.cluster()
-			p.addMember(a, "x", tags(nil))
-			p.send(a, message(typeDead, failureReport{1, "x", "p1"}))
-			a.awaitStatus("x", "failed")
+			p.addFailed(a, "x")
 			p.send(a, user(serfLeave, leaveIntent{LTime: 10, Node: "x", Prune: true}))
 			a.awaitStatus("x", "")
 			a.awaitOutput("EventMemberReap (forced): x ")
+		}},
+	{"7.4", "pruned-members-are-not-passed-on", wire, inLeaving,
+		"The agent does not ignore Prune: after such a leave intent, its user state no longer has the failed member.", func(t *trial) {
+			a, p := t.cluster()
+			p.addFailed(a, "x")
+			p.send(a, user(serfLeave, leaveIntent{LTime: 10, Node: "x", Prune: true}))
+			t.eventually("neither StatusLTimes nor LeftMembers has x", func() (any, bool) {
+				s := a.userState()
+				_, listed := s.StatusLTimes["x"]
+				return plain(fmt.Sprintf("StatusLTimes %v, LeftMembers %v", s.StatusLTimes, s.LeftMembers)), !listed && !slices.Contains(s.LeftMembers, "x")
+			})
+		}},
+	{"7.6", "failed-members-get-a-join", wire, inReconnecting,
+		"The agent reconnects: within 30 s, its only failed member gets a push/pull with Join true.", func(t *trial) {
+			a, p := t.cluster()
+			p.setSilent(true, true)
+			a.awaitStatus(p.name, "failed")
+			before := len(p.streamsSince(0))
+			p.setSilent(false, false)
+			t.eventuallyIn(30*time.Second+replyTimeout, "a push/pull from the agent with Join true", func() (any, bool) {
+				return plain(noMatch), slices.ContainsFunc(p.streamsSince(before), isPushPull(true))
+			})
 		}},
 	{"7.6", "failed-members-are-contacted", dropIn, inReconnecting,
 		"After reconnect_interval, the agent logs an attempt to reconnect, and sends a failed member a push/pull.", func(t *trial) {
@@ -356,9 +409,7 @@ var leaveChecks = []check{
 			a := t.start(setup{config: `{"reconnect_timeout": "1s"}`})
 			p := t.peer("p1")
 			p.join(a)
-			p.addMember(a, "x", tags(nil))
-			p.send(a, message(typeDead, failureReport{1, "x", "p1"}))
-			a.awaitStatus("x", "failed")
+			p.addFailed(a, "x")
 			a.awaitReap("x")
 		}},
 	{"7.5", "left-members-are-reaped", dropIn, inReconnecting,

@@ -13,6 +13,11 @@ import (
 func isAckOf(r response) bool    { return r.Flags&flagAck != 0 }
 func isAnswerOf(r response) bool { return r.Flags&flagAck == 0 }
 
+// isReplyTo matches the acks and responses to a query.
+func isReplyTo(id uint32) func(received) bool {
+	return serfIs(serfResponse, func(r response) bool { return r.ID == id })
+}
+
 // awaitQuery waits until the agent gossips a query with this name.
 func (p *peer) awaitQuery(name string) (query, received) {
 	m := p.await("query "+name, serfIs(serfQuery, func(q query) bool { return q.Name == name }))
@@ -29,7 +34,7 @@ func (p *peer) awaitHandled(a *agentProc, ltime uint64, id uint32) {
 
 // neverAnswered checks that there is no ack or response to a query.
 func (p *peer) neverAnswered(id uint32) {
-	p.never("no ack or response", serfIs(serfResponse, func(r response) bool { return r.ID == id }))
+	p.never("no ack or response", isReplyTo(id))
 }
 
 var queryChecks = []check{
@@ -74,16 +79,14 @@ var queryChecks = []check{
 			p.never("no gossip of the query", serfIs(serfQuery, func(q query) bool { return q.Name == "silent" }))
 		}},
 	{"10.2", "duplicate-queries-are-dropped", wire, inQueries,
-		"A query that arrives several times gets one ack.", func(t *trial) {
+		"A repeated query is neither gossiped nor acked again.", func(t *trial) {
 			a, p := t.cluster()
 			p.ask(a, p.query(5, 1, "twice"), "an ack", isAckOf)
-			for range 4 {
-				p.send(a, user(serfQuery, p.query(5, 1, "twice")))
-			}
-			p.awaitHandled(a, 6, 2)
+			p.awaitQuery("twice")
+			p.expectGossipToEnd(a, "the query", user(serfQuery, p.query(5, 1, "twice")), isSerf(serfQuery))
 			acks := 0
 			for _, m := range p.since(0) {
-				if serfIs(serfResponse, func(r response) bool { return r.ID == 1 })(m) {
+				if isReplyTo(1)(m) {
 					acks++
 				}
 			}
@@ -96,12 +99,13 @@ var queryChecks = []check{
 			p.ask(a, p.query(5, 2, "b"), "an ack", isAckOf)
 		}},
 	{"10.2", "too-old-queries-are-dropped", wire, inQueries,
-		"A query that is about 10,000 Lamport times behind the clock gets no ack.", func(t *trial) {
+		"A query that is about 10,000 Lamport times behind the clock gets no ack, but one that is 300 behind does.", func(t *trial) {
 			a, p := t.cluster()
 			p.ask(a, p.query(10000, 1, "new"), "an ack", isAckOf)
 			p.send(a, user(serfQuery, p.query(3, 2, "ancient")))
 			p.awaitHandled(a, 10001, 3)
 			p.neverAnswered(2)
+			p.ask(a, p.query(9700, 5, "late"), "an ack to the late query", isAckOf)
 		}},
 	{"10.3", "filtered-queries-are-passed-on", wire, inQueries,
 		"A query whose filter selects only other members is gossiped on, and gets no ack.", func(t *trial) {
@@ -186,11 +190,14 @@ var queryChecks = []check{
 			}, "response p1 fine")
 		}},
 	{"11", "ping-is-internal", wire, inInternal,
-		"The query _serf_ping gets an ack, but no response.", func(t *trial) {
+		"The query _serf_ping and unknown internal queries are acked and gossiped on, but get no response.", func(t *trial) {
 			a, p := t.cluster()
-			p.ask(a, p.query(5, 1, "_serf_ping"), "an ack", isAckOf)
-			p.awaitHandled(a, 6, 2)
-			p.never("no response to a ping", serfIs(serfResponse, func(r response) bool { return r.ID == 1 && isAnswerOf(r) }))
+			for i, name := range []string{"_serf_ping", "_serf_bogus"} {
+				p.ask(a, p.query(5, uint32(i+1), name), "an ack", isAckOf)
+				p.awaitQuery(name)
+			}
+			p.awaitHandled(a, 6, 3)
+			p.never("no response", serfIs(serfResponse, func(r response) bool { return r.ID <= 2 && isAnswerOf(r) }))
 		}},
 	{"11", "unknown-internal-queries-have-no-answer", dropIn, inInternal,
 		"An unknown query whose name begins with _serf_ gets an ack, but is not delivered.", func(t *trial) {
@@ -259,7 +266,7 @@ func filterChecks() []check {
 				p.send(a, user(serfQuery, q))
 				p.awaitHandled(a, 6, 2)
 				if c.matches {
-					p.await("an ack", serfIs(serfResponse, func(r response) bool { return r.ID == 1 }))
+					p.await("an ack", isReplyTo(1))
 				} else {
 					p.neverAnswered(1)
 				}
@@ -287,7 +294,7 @@ func filterChecks() []check {
 // relayTo returns the header of a relayed message to a peer.
 func relayTo(p *peer) relayHeader {
 	var h relayHeader
-	h.DestAddr.IP, h.DestAddr.Port, h.DestName = p.addr(), 7946, p.name
+	h.DestAddr.IP, h.DestAddr.Port, h.DestName = p.addr(), int(p.port), p.name
 	return h
 }
 
@@ -310,7 +317,7 @@ var relayChecks = []check{
 			question := p.query(5, 1, "up")
 			question.RelayFactor = 2
 			p.send(a, user(serfQuery, question))
-			p.await("the direct ack", serfIs(serfResponse, func(r response) bool { return r.ID == 1 }))
+			p.await("the direct ack", isReplyTo(1))
 			var m received
 			t.eventually("a relay to one of the peers", func() (any, bool) {
 				for _, r := range slices.Concat(p.since(0), q.since(0)) {
@@ -319,7 +326,7 @@ var relayChecks = []check{
 						return nil, true
 					}
 				}
-				return q.transcript(), false
+				return plain(noMatch), false
 			})
 			var h relayHeader
 			n, err := decode(m.body[1:], &h)

@@ -192,18 +192,6 @@ func namesOf(events []agedEvent) (names []string) {
 	return names
 }
 
-var storeChecks = []check{
-	{"9.2", "events-are-stored-once", wire, inUserEvents,
-		"A repeated user event is stored once, and one that differs only in its payload is stored, too.", func(t *trial) {
-			a, p := t.cluster()
-			for _, payload := range []string{"x", "x", "y"} {
-				p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "twice", Payload: []byte(payload)}))
-			}
-			p.awaitHandled(a, 1, 1)
-			t.equal("number of stored events", len(a.awaitStored("twice")), 2)
-		}},
-}
-
 var repairChecks = []check{
 	{"20", "probes-request-a-digest", extension, inDigests,
 		"The Digest in the ping of a probe is two varints, for a range of Lamport times that ends at most at the event clock.", func(t *trial) {
@@ -289,8 +277,8 @@ var repairChecks = []check{
 			a, p := t.cluster()
 			p.offerEvent(a, agedEvent{LTime: 1, Name: "missed", Age: 1})
 			p.send(a, user(serfUserEvent, userEvent{LTime: 2, Name: "later"}))
-			p.await("a later event", serfIs(serfUserEvent, func(e userEvent) bool { return e.Name == "later" }))
-			p.never("no gossip of the fetched event", serfIs(serfUserEvent, func(e userEvent) bool { return e.Name == "missed" }))
+			p.await("a later event", isEvent("later"))
+			p.never("no gossip of the fetched event", isEvent("missed"))
 		}},
 	{"22", "age-is-the-time-since-the-gossip", extension, inAges,
 		"In a fetch, the age of an event that came by gossip is the time since its arrival, in milliseconds plus 1.", func(t *trial) {

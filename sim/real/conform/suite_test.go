@@ -130,7 +130,7 @@ func TestFailureBeginsWithTheDeathOfTheAgent(t *testing.T) {
 	defer tr.finish()
 	tr.attempt(func(t *trial) {
 		a, p := t.cluster()
-		p.await("a ping", isKind(typePing))
+		p.awaitPings(2)
 		a.Process.Kill()
 		t.failf("no ack")
 	})
@@ -138,7 +138,8 @@ func TestFailureBeginsWithTheDeathOfTheAgent(t *testing.T) {
 	if !strings.HasPrefix(text, "The agent n1 has died: signal: killed.") {
 		t.Error(text)
 	}
-	wantTexts(t, text, `Node: "p1", SeqNo: `, "SourceAddr: 127.", "stream: push/pull {Join: true, Nodes: 1")
+	wantTexts(t, text, `Node: "p1", SeqNo: `, "SourceAddr: 127.", "  p1 > n1  stream: push/pull {Join: true, Nodes: 1",
+		"  n1 > p1  stream: push/pull", "  n1 > p1  packet", "  p1 > n1  packet: ack", "  the check fails\n")
 }
 
 // A crash closes a stream without a reply, which is all that some checks expect.

@@ -13,7 +13,7 @@ import (
 
 // table returns the reply to a push/pull without members, which changes nothing.
 func (a *agentProc) table() state {
-	reader := &peer{t: a.t, wrapping: wrapping{key: a.key}}
+	reader := &peer{t: a.t, name: "reader", wrapping: wrapping{key: a.key}}
 	return reader.pushPull(a, false, nil)
 }
 
@@ -53,6 +53,14 @@ func (a *agentProc) awaitLeft(name string) {
 	a.t.eventually("LeftMembers has "+name, func() (any, bool) {
 		left := a.userState().LeftMembers
 		return left, slices.Contains(left, name)
+	})
+}
+
+// awaitNotLeft waits until the user state does not list a member as left.
+func (a *agentProc) awaitNotLeft(name string) {
+	a.t.eventually("LeftMembers lacks "+name, func() (any, bool) {
+		left := a.userState().LeftMembers
+		return left, !slices.Contains(left, name)
 	})
 }
 

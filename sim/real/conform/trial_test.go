@@ -31,6 +31,10 @@ type trial struct {
 	sources []source
 	agents  []*agentProc // those that the check has used
 
+	timeline timeline
+	// preparation is the step in progress, if it is not the subject of the check.
+	preparation string
+
 	// portsOnly restricts the check to the gossip ports of its agents.
 	portsOnly bool
 	// private gives the check an agent of its own in place of the shared one.
@@ -43,7 +47,9 @@ type source struct {
 	text func() string
 }
 
-func newTrial(name, dir string) *trial { return &trial{name: name, dir: dir} }
+func newTrial(name, dir string) *trial {
+	return &trial{name: name, dir: dir, timeline: timeline{start: time.Now(), names: map[string]string{}}}
+}
 
 // attempt runs the check on a new goroutine, which failf can end.
 func (t *trial) attempt(run func(*trial)) {
@@ -74,10 +80,11 @@ func (t *trial) explain(name string, text func() string) {
 	t.sources = append(t.sources, source{name, text})
 }
 
-// evidence returns the last lines of all sources.
+// evidence returns the timeline, and the last lines of all sources.
 func (t *trial) evidence() string {
 	const linesMax = 40
 	var b strings.Builder
+	fmt.Fprintf(&b, "\n-- seconds since the start of the check:\n%s", &t.timeline)
 	for _, s := range t.sources {
 		lines := strings.Split(strings.TrimRight(s.text(), "\n"), "\n")
 		fmt.Fprintf(&b, "\n-- %s:\n%s", s.name, strings.Join(lines[max(0, len(lines)-linesMax):], "\n"))
@@ -157,7 +164,19 @@ func (t *trial) needsInterface(what string) {
 // failf ends the check.
 func (t *trial) failf(format string, args ...any) {
 	t.failure = fmt.Sprintf(format, args...)
+	if t.preparation != "" {
+		t.failure = "during:   the preparation, in which " + t.preparation + "\n" + t.failure
+	}
+	t.timeline.end()
 	runtime.Goexit()
+}
+
+// prepare runs a step that other checks have as their subject. Its failure says that the statement
+// of this check was not tested.
+func (t *trial) prepare(step string, run func()) {
+	t.preparation = step
+	run()
+	t.preparation = ""
 }
 
 // must ends the check if a preparation has failed.
