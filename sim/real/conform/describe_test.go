@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"unicode"
@@ -104,7 +105,8 @@ func describeText(field, s string) string {
 	isAddress := slices.Contains([]string{"Addr", "SourceAddr", "Target", "IP"}, field)
 	switch {
 	case isAddress && (len(s) == net.IPv4len || len(s) == net.IPv6len):
-		return net.IP(s).String()
+		addr, _ := netip.AddrFromSlice([]byte(s)) // shows IPv4 in 16 bytes as ::ffff:127.0.0.1
+		return addr.String()
 	case utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl):
 		return fmt.Sprintf("%.200q", s)
 	case len(s) > 1 && isMap(s[1]) && field != "Digest" && field != "Sums":

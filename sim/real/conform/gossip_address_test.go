@@ -54,7 +54,7 @@ func addressChecks() []check {
 		// HashiCorp Serf compares addresses byte for byte. That does no harm as long as no member
 		// changes the form, so the level wire can require no more than these two checks.
 		{"12.2", "long-address-is-no-conflict", wire, inStates,
-			"The agent does not take the 16-byte form of an IPv4 address for a conflict with the 4-byte form that it has stored.", func(t *trial) {
+			"If a member always sends its IPv4 address in 16 bytes, the agent does not take that for a conflict with the 4-byte form.", func(t *trial) {
 				a, p := t.cluster(wanProfile)
 				p.expectUpdate(a, "x", true, true)
 			}},

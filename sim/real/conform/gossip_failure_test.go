@@ -4,6 +4,7 @@ package conform
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -59,13 +60,19 @@ var failureReportChecks = []check{
 		}},
 	{"12.3", "suspicion-is-gossiped-unchanged", wire, inStates,
 		"A suspect message about an alive member is gossiped on with the same From, but a repeated one is not.", func(t *trial) {
-			a, p := t.cluster()
-			p.send(a, message(typeAlive, p.liveMember("x", 5)))
-			a.awaitStatus("x", "alive")
-			report := failureReport{5, "x", "reporter"}
+			a, p, x := t.relayCluster()
+			x.setSilent(false, false) // it acks, but does not refute
+			report := failureReport{x.incarnation(), x.name, "reporter"}
 			p.send(a, message(typeSuspect, report))
-			// The agent may also send a suspicion of its own to x with a ping.
-			t.hasFields(p.await("the suspicion of x by the reporter", isSuspectFrom("reporter")).body, report)
+			t.eventually("a suspect message from the reporter", func() (any, bool) {
+				messages := slices.Concat(p.since(0), x.since(0))
+				i := slices.IndexFunc(messages, isSuspectFrom("reporter"))
+				if i >= 0 {
+					t.hasFields(messages[i].body, report)
+				}
+				return plain(noMatch), i >= 0
+			})
+			// Only the suspect may get the message again, with each ping.
 			p.expectGossipToEnd(a, "the suspect message", message(typeSuspect, report), isSuspectFrom("reporter"))
 		}},
 	{"12.3", "suspect-shows-as-suspect", wire, inStates,
@@ -140,7 +147,7 @@ var failureReportChecks = []check{
 			report := failureReport{5, "x", "reporter"}
 			t.hasFields(m.body, report)
 			p.expectGossipToEnd(a, "the dead message", message(typeDead, report), func(m received) bool {
-				return m.kind == typeDead && decodeAs[failureReport](m.body) == report
+				return m.kind == typeDead && m.to != "x" && decodeAs[failureReport](m.body) == report
 			})
 		}},
 	{"12.4", "dead-by-itself-has-left", wire, inStates,

@@ -36,12 +36,12 @@ var probeChecks = []check{
 			p.awaitPings(3)
 		}},
 	{"13.1", "probes-do-not-overlap", wire, inDetection,
-		"With a probe interval of 1 s, four probes take more than 2 s.", func(t *trial) {
+		"With a probe interval of 1 s, six pings of one member take more than 2 s.", func(t *trial) {
 			start := time.Now() // before the first probe
 			_, p := t.cluster()
-			p.awaitPings(4)
+			p.awaitPings(6) // not each is a probe: an agent may also test the TCP port
 			took := time.Since(start)
-			t.expect(took > 2*time.Second, "four probes of one member in more than 2 s", took)
+			t.expect(took > 2*time.Second, "six pings of one member in more than 2 s", took)
 		}},
 	{"13.3", "no-ack-brings-a-stream-ping", wire, inDetection,
 		"If a probe gets no ack, the agent repeats its ping over a stream, with the same SeqNo.", func(t *trial) {
@@ -286,8 +286,7 @@ var disseminationChecks = []check{
 			// This replaces what is queued about x.
 			p.send(a, message(typeDead, failureReport{1, "x", "x"}))
 			p.await("dead about x", isAbout(typeDead, "x"))
-			// Between two probes there are ten gossip intervals, even on a busy machine.
-			p.awaitPingsSince(p.mark(), 2)
+			p.letRun(a, 2*time.Second)
 			n := 0
 			for _, m := range p.since(mark) {
 				if isAbout(typeDead, "x")(m) {
@@ -378,13 +377,13 @@ func (p *peer) refute(a *agentProc) {
 	p.never("no dead message about "+p.name, isDead)
 }
 
-// expectNoSuspicion checks that two probes in a row succeed. On a busy machine an ack can be late,
+// expectNoSuspicion checks that several probes in a row succeed. On a busy machine an ack can be late,
 // so the peer refutes a few suspicions.
 func (p *peer) expectNoSuspicion(a *agentProc) {
 	const triesMax = 5
 	for range triesMax {
 		mark, isSuspected := p.mark(), p.isAccused(typeSuspect)
-		p.awaitPingsSince(mark, 3)
+		p.awaitPingsSince(mark, 4)
 		if !slices.ContainsFunc(p.since(mark), isSuspected) {
 			return
 		}

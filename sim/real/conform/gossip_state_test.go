@@ -5,6 +5,7 @@ package conform
 import (
 	"net/netip"
 	"slices"
+	"time"
 )
 
 func netIP(text string) []byte {
@@ -47,14 +48,12 @@ func isAliveAt(name string, incarnation uint32) func(received) bool {
 // expectGossipToEnd sends a message that the agent already gossips back to it, as other members do.
 // If the agent gossiped such copies again, two of its kind would keep the message circulating.
 func (p *peer) expectGossipToEnd(a *agentProc, what string, m []byte, isCopy func(received) bool) {
-	// A round has at least two gossip intervals even on a busy machine, and no member sends a
-	// broadcast more than 12 times in these small clusters.
-	const roundsMax = 7
-	for round := range uint32(roundsMax) {
+	// No member sends a broadcast more than 12 times in these small clusters.
+	const roundsMax = 13
+	for range roundsMax {
 		mark := p.mark()
 		p.send(a, m)
-		p.fence(a, 9000+round)
-		p.awaitPingsSince(p.mark(), 2)
+		p.letRun(a, 750*time.Millisecond) // several gossip intervals
 		if !slices.ContainsFunc(p.since(mark), isCopy) {
 			return
 		}

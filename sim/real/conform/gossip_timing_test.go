@@ -62,16 +62,16 @@ var timingChecks = []check{
 				return len(slices.DeleteFunc(slices.Clone(p.since(0)), func(m received) bool { return !isJoinIntent(p.name)(m) }))
 			}
 			t.eventually("four transmissions", func() (any, bool) { return sent(), sent() >= 4 })
-			p.awaitPingsSince(p.mark(), 2)
+			p.letRun(a, 2*time.Second)
 			t.equal("transmissions", sent(), 4)
 		}},
 	{"20", "wan-probe-interval", wire, inProfiles,
-		"With the wan profile, two probes are 5 s apart.", func(t *trial) {
+		"With the wan profile, probes are 5 s apart, so three pings of one member take at least that long.", func(t *trial) {
 			start := time.Now() // before the first probe
 			_, p := t.cluster(wanProfile)
-			p.awaitPings(2)
+			p.awaitPings(3) // one may belong to a test of the TCP port
 			took := time.Since(start)
-			t.expect(took > 4700*time.Millisecond, "the second probe after 5 s at the earliest", took)
+			t.expect(took > 4700*time.Millisecond, "the third ping after 5 s at the earliest", took)
 		}},
 	{"20", "lan-indirect-pings", wire, inProfiles,
 		"With the lan profile, a probe without an ack asks three helpers for an indirect ping.", func(t *trial) {

@@ -28,6 +28,7 @@ var debian = map[string]difference{
 	"TestGossip/11.3/negative-node-count-is-closed":            {why: "crashes"},
 	"TestGossip/11.5/huge-node-count-is-closed":                {why: noLimit},
 	"TestGossip/11.5/huge-user-state-is-closed":                {why: noLimit},
+	"TestGossip/12.2/changed-address-form-is-no-conflict":      {why: "compares addresses byte for byte"},
 	"TestGossip/18/stream-bomb-is-refused":                     {why: noLimit, timing: true},
 	"TestGossip/18/stream-that-inflates-to-nothing-is-refused": {why: emptyCrash},
 	"TestRPC/1/strings-may-be-binary":                          {why: oldCodec},

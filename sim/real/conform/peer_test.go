@@ -159,7 +159,7 @@ func (p *peer) readPackets(conn net.PacketConn, member string) {
 		p.notePacket(p.t.timeline.sender(from), member, datagram)
 		messages, err := p.wrappers().unwrap(datagram)
 		for i := range messages {
-			messages[i].at = time.Now()
+			messages[i].to, messages[i].at = member, time.Now()
 		}
 		p.mu.Lock()
 		if err != nil {
@@ -290,6 +290,16 @@ func (p *peer) awaitAck(seq uint32) received {
 func (p *peer) fence(a *agentProc, seq uint32) {
 	p.send(a, p.ping(a, seq))
 	p.awaitAck(seq)
+}
+
+// letRun waits until the agent has run for a time. A busy machine can stall the agent, so only steps
+// that end with an ack count.
+func (p *peer) letRun(a *agentProc, d time.Duration) {
+	const step = 250 * time.Millisecond
+	for range d / step {
+		time.Sleep(step)
+		p.fence(a, uint32(100000+p.mark()))
+	}
 }
 
 // never fails the check if a matching message was received.

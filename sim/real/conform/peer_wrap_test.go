@@ -144,6 +144,7 @@ type received struct {
 	layers string // what was around it, outermost first: "label encrypt crc compress compound"
 	packet []byte // the whole datagram
 	parts  int    // messages in the compound, 1 for a bare message
+	to     string // the member whose address has received it
 	at     time.Time
 }
 

@@ -247,14 +247,11 @@ var conflictChecks = []check{
 			t.equal("payload", string(q.Payload), a.Node)
 		}},
 	{"13", "votes-count-in-both-forms", wire, inConflicts,
-		"The agent does not take the 16-byte form of its address for a conflict in a vote: with three such votes, it keeps running.", func(t *trial) {
-			a, p := t.cluster()
-			q := p.voteOnName(a, longForm(netIP(a.ip)))
-			end := time.Now().Add(min(time.Duration(q.Timeout), replyTimeout))
-			for time.Now().Before(end) {
-				p.awaitPingsSince(p.mark(), 1)
-			}
-			p.awaitPingsSince(p.mark(), 3)
+		"In a vote on its name, the agent does not take the 4-byte and the 16-byte form of its address for a conflict, and keeps running.", func(t *trial) {
+			a, p := t.cluster(wanProfile) // see causeConflict
+			n, _ := p.entry(a, a.Node)
+			q := p.voteOnName(a, either(len(n.Addr) == net.IPv4len, longForm(n.Addr), netIP(a.ip)))
+			p.letRun(a, min(time.Duration(q.Timeout), replyTimeout)+3*time.Second) // the vote, and a check of the claimant
 		}},
 	{"13", "majority-lets-stay", dropIn, inConflicts,
 		"An agent that wins the vote about its name logs that, and keeps running.", func(t *trial) {

@@ -255,6 +255,8 @@ func show(v any) string {
 		return describe(v.kind, v.body)
 	case streamRequest:
 		return describe(v.kind, v.body)
+	case nodeState:
+		return describeValues(body(v))
 	case state:
 		return describe(typePushPull, v.body)
 	case string:

@@ -61,6 +61,58 @@ var wrongAgents = []wrongAgent{
 	{"a clock does not pass the time that it has seen", inClocks, "membership/lamport/lamport.go",
 		[]string{"c.now = t\n\t\tc.Increment()", "c.now = t"},
 		[]string{"TestSerf/5/events-move-the-event-clock"}},
+
+	// A beginner makes these mistakes, and notices none of them in a small test.
+	{"a repeated user event is gossiped again", inUserEvents, "eventbus/user.go",
+		[]string{"return u.duplicate(&u.log.entries[at], gossip, ignored), nil", "return Arrival{Gossip: gossip}, nil"},
+		[]string{"TestSerf/9.2/events-are-stored-once"}},
+	{"a repeated query is gossiped again", inQueries, "eventbus/receive.go",
+		[]string{"neverRelayed := q.contains(", "r.Rebroadcast = q.mayRelay(&m)\nneverRelayed := q.contains("},
+		[]string{"TestSerf/10.2/duplicate-queries-are-dropped"}},
+	{"use-key reports success and keeps the primary key", inInternal, "membership/internal/keyring/keyring.go",
+		[]string{"return append([][]byte{k.list[i]}, rest...), nil", "return slices.Insert(rest, i, k.list[i]), nil"},
+		[]string{"TestSerf/12.1/use-changes-the-primary-key"}},
+	{"a stream must arrive in one read", inStreams, "agent/internal/link/stream.go",
+		[]string{"make([]byte, firstReadBytes)", "make([]byte, 1<<20)", "errors.Is(err, io.EOF) && in.bytes > 0:", "in.bytes > 0 || errors.Is(err, io.EOF):"},
+		[]string{"TestGossip/11.8/plain-request-in-parts", "TestGossip/11.8/compressed-request-in-parts", "TestGossip/11.8/encrypted-request-in-parts",
+			"TestGossip/11.8/plain-reply-in-parts", "TestGossip/11.8/compressed-reply-in-parts", "TestGossip/11.8/encrypted-reply-in-parts"}},
+	{"LeftMembers is ignored", inUserState, "membership/internal/roster/syncer.go",
+		[]string{"left := make(map[string]uint64, len(s.LeftMembers))", "s.LeftMembers = nil\nleft := map[string]uint64{}"},
+		[]string{"TestSerf/8.2/left-members-are-leaves"}},
+	{"Prune is ignored", inLeaving, "membership/internal/roster/intent.go",
+		[]string{"t.applyLeave(now, r, prune)", "t.applyLeave(now, r, false)"},
+		[]string{"TestSerf/7.4/pruned-members-are-not-passed-on"}},
+	{"the two forms of an address differ", inConflicts, "swim/internal/table/member.go",
+		[]string{"a.Addr().Unmap() == b.Addr().Unmap()", "a.Addr() == b.Addr()"},
+		[]string{"TestSerf/13/votes-count-in-both-forms"}},
+	{"addresses are stored in 4 bytes and differ from those in 16", inStates, "swim/internal/judge/judge.go",
+		[]string{"&table.Info{Name: c.name, Addr: c.addr, Meta: c.meta,", "&table.Info{Name: c.name, Addr: wire.Unmap(c.addr), Meta: c.meta,",
+			"!table.SameAddr(j.table.Info(r).Addr, c.addr) && !isOwnFormerAddr", "j.table.Info(r).Addr != c.addr && !isOwnFormerAddr"},
+		[]string{"TestGossip/12.2/long-address-is-no-conflict", "TestGossip/12.2/addresses-keep-their-form"}},
+}
+
+// omissions are the edits, by file, for a member that omits what Protocol makes optional. It sends
+// no coordinates, no compounds, and no string in a shorter form than da.
+var omissions = map[string][]string{
+	"membership/coordinates.go":      {"if c.cfg.DisableCoordinates {", "if true {"},
+	"agent/internal/link/packets.go": {`len(sizes) < 2 || label == ""`, "len(sizes) < 2", "if extra <= 0 || compound", "if extra < -255 && compound"},
+	"swim/msgpack/append.go":         {"case n < 32:\n\t\treturn append(dst, 0xa0|byte(n))\n", ""},
+}
+
+// TestWrongAgentsExcludeAMinimalOne tests that the omissions still apply to the sources. With -wrong, it
+// also builds that agent and runs the checks.
+func TestWrongAgentsExcludeAMinimalOne(t *testing.T) {
+	overlay := overlayOf(t, omissions)
+	if !*buildWrong {
+		return
+	}
+	agent := "-agent=" + buildWith(t, overlay)
+	if out, ok := runSuite(t, agent, "-level=wire"); !ok {
+		t.Error(out)
+	}
+	out, _ := runSuite(t, agent, "-level=interface", "-test.run=^Test(Gossip|Serf)$//^(acks-carry-a-coordinate|suspects-are-pinged-with-their-suspicion|keys-are-sorted)$")
+	wantTexts(t, out, "failed\tTestSerf/16.1/acks-carry-a-coordinate\t", "failed\tTestGossip/13.3/suspects-are-pinged-with-their-suspicion\t",
+		"failed\tTestGossip/3.1/keys-are-sorted\t")
 }
 
 // TestWrongAgents tests that each change still applies to the sources. With -wrong, it also builds
@@ -74,7 +126,7 @@ func TestWrongAgents(t *testing.T) {
 	}
 	for _, w := range wrongAgents {
 		t.Run(w.what, func(t *testing.T) {
-			path, source := w.source(t)
+			overlay := overlayOf(t, map[string][]string{w.file: w.edits})
 			for _, name := range w.fails {
 				if sections[name] != w.section {
 					t.Errorf("%s is not a check of %s", name, w.section.link())
@@ -83,7 +135,7 @@ func TestWrongAgents(t *testing.T) {
 			if !*buildWrong {
 				return
 			}
-			out, _ := runSuite(t, "-agent="+buildWith(t, path, source), "-level=wire,extension", "-section="+w.section.anchor())
+			out, _ := runSuite(t, "-agent="+buildWith(t, overlay), "-level=wire,extension", "-section="+w.section.anchor())
 			for _, name := range w.fails {
 				if !strings.Contains(out, "failed\t"+name+"\t") {
 					t.Errorf("%s does not fail:\n%s", name, out)
@@ -94,32 +146,37 @@ func TestWrongAgents(t *testing.T) {
 	}
 }
 
-// source returns the path of the file, and its text with the change.
-func (w wrongAgent) source(t *testing.T) (path, source string) {
-	path, err := filepath.Abs(filepath.Join(root(), w.file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := 0; i < len(w.edits); i += 2 {
-		if n := strings.Count(string(b), w.edits[i]); n != 1 {
-			t.Fatalf("%s has %d places like %q, not 1: adapt the edit to the code", w.file, n, w.edits[i])
+// overlayOf writes edited copies of files, and returns the path of an overlay for go build. The
+// edits of a file are pairs of an old and a new text.
+func overlayOf(t *testing.T, editsByFile map[string][]string) string {
+	copies := map[string]string{}
+	for file, edits := range editsByFile {
+		path, err := filepath.Abs(filepath.Join(root(), file))
+		if err != nil {
+			t.Fatal(err)
 		}
+		b, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := 0; i < len(edits); i += 2 {
+			if n := strings.Count(string(b), edits[i]); n != 1 {
+				t.Fatalf("%s has %d places like %q, not 1: adapt the edit to the code", file, n, edits[i])
+			}
+		}
+		copies[path] = writeFile(t, "changed.go", strings.NewReplacer(edits...).Replace(string(b)))
 	}
-	return path, strings.NewReplacer(w.edits...).Replace(string(b))
+	overlay, err := json.Marshal(map[string]any{"Replace": copies})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return writeFile(t, "overlay.json", string(overlay))
 }
 
-// buildWith builds the agent with another text for one file, and returns its path.
-func buildWith(t *testing.T, path, source string) string {
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{path: writeFile(t, "changed.go", source)}})
-	if err != nil {
-		t.Fatal(err)
-	}
+// buildWith builds the agent with an overlay, and returns its path.
+func buildWith(t *testing.T, overlay string) string {
 	program := filepath.Join(t.TempDir(), "serf")
-	build := exec.Command("go", "build", "-tags", "codec.notfastpath", "-overlay", writeFile(t, "overlay.json", string(overlay)), "-o", program, "serf/cmd/serf")
+	build := exec.Command("go", "build", "-tags", "codec.notfastpath", "-overlay", overlay, "-o", program, "serf/cmd/serf")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
