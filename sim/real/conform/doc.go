@@ -30,6 +30,11 @@
 // statement is a sentence that can be read alone, and the section is the heading of the manual that
 // specifies it. If two behaviours are valid, accept both.
 //
+// The level wire requires no rule that Protocol marks as ours or optional. A check must also pass
+// on a busy machine: wait with letRun instead of sleeping, and use wanProfile if the agent's own
+// suspicion of a silent member would change the result. Pings are not a clock, because an agent may
+// also send them outside probes.
+//
 // Checks of the families Gossip and Serf may use RPC, commands and the log only at the level
 // interface. At the other levels, helpers such as awaitStatus read the agent's table by push/pull.
 //

@@ -48,6 +48,13 @@ func TestPeersRejectMalformedPackets(t *testing.T) {
 	}
 }
 
+func TestPeersReadCompressedPartsOfCompounds(t *testing.T) {
+	messages, err := wrapping{}.unwrap(compound(message(typeNack, nack{1}), compress(message(typeAck, ack{SeqNo: 2}))))
+	if err != nil || len(messages) != 2 || !isAck(2)(messages[1]) {
+		t.Errorf("got %v and %v, want a nack and an ack", messages, err)
+	}
+}
+
 func TestSummaryIsBySubjectUnlessALevelIsNamed(t *testing.T) {
 	needOurAgent(t)
 	t.Parallel()

@@ -235,3 +235,42 @@ func TestFailureAndReturnIsNoRefutation(t *testing.T) {
 	})
 	wantTexts(t, tr.failure, "expected: no dead message about p1")
 }
+
+// A late ack has the same effect as this suspect message.
+func TestPeerRefutesUntilItIsSilenced(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
+	tr := newTrial("name", t.TempDir())
+	tr.portsOnly = true
+	defer tr.finish()
+	tr.attempt(func(t *trial) {
+		a, p := t.cluster()
+		p.send(a, message(typeSuspect, failureReport{1, p.name, "reporter"}))
+		p.awaitEntry(a, p.name, "has refuted", func(n nodeState) bool { return n.State == stateAlive && n.Incarnation > 1 })
+		p.setSilent(false, false)
+		before := p.incarnation()
+		p.send(a, message(typeSuspect, failureReport{before, p.name, "reporter"}))
+		p.await("the second suspicion", p.isAccused(typeSuspect))
+		p.fence(a, 1)
+		t.equal("incarnation", p.incarnation(), before)
+	})
+	if tr.failure != "" {
+		t.Error(tr.failure, tr.evidence())
+	}
+}
+
+func TestFailureNamesAPreparationInProgress(t *testing.T) {
+	for want, run := range map[string]func(*trial){
+		"during:   the preparation, in which p1 joins\nno reply": func(t *trial) { t.prepare("p1 joins", func() { t.failf("no reply") }) },
+		"no ack": func(t *trial) {
+			t.prepare("p1 joins", func() {})
+			t.failf("no ack")
+		},
+	} {
+		tr := newTrial("name", "")
+		tr.attempt(run)
+		if tr.failure != want {
+			t.Errorf("got %q, want %q", tr.failure, want)
+		}
+	}
+}
