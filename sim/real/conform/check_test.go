@@ -105,10 +105,9 @@ func awaitTurn() (done func()) {
 	}
 }
 
-// referenceAttempts is the number of runs that a check of HashiCorp Serf gets. That program has
-// races, so a single unexpected result does not show that the check is wrong. All other binaries
-// get one run.
-const referenceAttempts = 3
+// attemptsMax is the number of runs that a check gets if a single result proves nothing. HashiCorp
+// Serf has races, and a failure at the level wire can be caused by a stall of the check's peers.
+const attemptsMax = 3
 
 // runCheck runs a check and returns its last run, which the caller must finish.
 func runCheck(t *testing.T, f family, c check) *trial {
@@ -117,7 +116,9 @@ func runCheck(t *testing.T, f family, c check) *trial {
 	for attempt := 1; ; attempt++ {
 		tr := newTrial(name, t.TempDir())
 		tr.portsOnly, tr.private = f.portsOnly(c), private
+		stopWatching := tr.watchStalls()
 		tr.attempt(c.run)
+		stopWatching()
 		if tr.failure == "" && c.level != dropIn { // at that level, many agents exit on purpose
 			tr.attempt((*trial).expectSurvival)
 		}
@@ -129,7 +130,11 @@ func runCheck(t *testing.T, f family, c check) *trial {
 		case tr.failure != "" && tr.lostSharedAgent():
 			// Another check may have crashed it.
 			private = true
-		case expected || *knownList != "debian" || attempt >= referenceAttempts:
+		case expected || attempt >= attemptsMax:
+			return tr
+		case tr.stalled.Load() && c.level == wire:
+			fmt.Printf("repeating %s, because the machine has stalled its peers\n", name)
+		case *knownList != "debian":
 			return tr
 		default:
 			fmt.Printf("repeating %s after an unexpected result\n%s\n", name, tr.failure)

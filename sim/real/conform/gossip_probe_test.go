@@ -377,14 +377,20 @@ func (p *peer) refute(a *agentProc) {
 	p.never("no dead message about "+p.name, isDead)
 }
 
-// expectNoSuspicion checks that several probes in a row succeed. On a busy machine an ack can be late,
-// so the peer refutes a few suspicions.
+// expectNoSuspicion checks that several probes in a row succeed. On a busy machine an ack can be
+// late, so the peer refutes a few suspicions.
 func (p *peer) expectNoSuspicion(a *agentProc) {
-	const triesMax = 5
+	const triesMax, pingsInARow = 5, 4
 	for range triesMax {
-		mark, isSuspected := p.mark(), p.isAccused(typeSuspect)
-		p.awaitPingsSince(mark, 4)
-		if !slices.ContainsFunc(p.since(mark), isSuspected) {
+		mark, isSuspected, seen := p.mark(), p.isAccused(typeSuspect), map[uint32]bool{}
+		var m received
+		for len(seen) < pingsInARow && !isSuspected(m) {
+			m = p.awaitSince(mark, "another ping", func(m received) bool {
+				return isSuspected(m) || (m.kind == typePing && !seen[decodeAs[ping](m.body).SeqNo])
+			})
+			seen[decodeAs[ping](m.body).SeqNo] = true
+		}
+		if !isSuspected(m) {
 			return
 		}
 		p.announce(a)

@@ -274,3 +274,19 @@ func TestFailureNamesAPreparationInProgress(t *testing.T) {
 		}
 	}
 }
+
+func TestFailureDuringAStallIsRepeated(t *testing.T) {
+	for _, c := range []struct{ stalls, runs int }{{1, 2}, {attemptsMax, attemptsMax}} {
+		runs := 0
+		tr := runCheck(t, families[0], check{at: "1", name: "late", level: wire, run: func(t *trial) {
+			runs++
+			if runs <= c.stalls {
+				t.stalled.Store(true)
+				t.failf("no ack")
+			}
+		}})
+		if fails := c.stalls == attemptsMax; runs != c.runs || fails != (tr.failure != "") {
+			t.Errorf("with %d stalls: %d runs and the failure %q", c.stalls, runs, tr.failure)
+		}
+	}
+}

@@ -11,6 +11,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"serf/sim/real/process"
@@ -34,6 +36,8 @@ type trial struct {
 	timeline timeline
 	// preparation is the step in progress, if it is not the subject of the check.
 	preparation string
+	// stalled reports that the check's own process did not run for stallMin.
+	stalled atomic.Bool
 
 	// portsOnly restricts the check to the gossip ports of its agents.
 	portsOnly bool
@@ -64,6 +68,34 @@ func (t *trial) attempt(run func(*trial)) {
 		run(t)
 	}()
 	<-done
+}
+
+// stallMin is the stream timeout and the probe interval of the local profile. If the peers do not
+// run for that long, a correct agent closes their streams and suspects them.
+const stallMin = time.Second
+
+// watchStalls sets t.stalled and notes each stall in the timeline, until stop is called.
+func (t *trial) watchStalls() (stop func()) {
+	done := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		pace := time.Tick(stallMin / 10)
+		for last, ended := time.Now(), false; !ended; last = time.Now() {
+			select {
+			case <-pace:
+			case <-done:
+				ended = true
+			}
+			if gap := time.Since(last); gap >= stallMin {
+				t.stalled.Store(true)
+				t.timeline.note("the peers have not run for %.1f s", gap.Seconds())
+			}
+		}
+	})
+	return func() {
+		close(done)
+		running.Wait()
+	}
 }
 
 // finish runs the cleanup functions in reverse order.
