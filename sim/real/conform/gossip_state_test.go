@@ -28,7 +28,7 @@ func (p *peer) silentMember(name string, incarnation uint32) alive {
 	return m
 }
 
-// liveMember returns the alive message of a member at the address of the peer, which acks its pings.
+// liveMember returns the alive message of a member at the peer's address. The peer acks its pings.
 func (p *peer) liveMember(name string, incarnation uint32) alive {
 	p.mu.Lock()
 	defer p.mu.Unlock()

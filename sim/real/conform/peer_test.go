@@ -292,8 +292,8 @@ func (p *peer) fence(a *agentProc, seq uint32) {
 	p.awaitAck(seq)
 }
 
-// letRun waits until the agent has run for a time. A busy machine can stall the agent, so only steps
-// that end with an ack count.
+// letRun waits until the agent has run for a time. A busy machine can stall the agent, so only
+// steps that end with an ack count.
 func (p *peer) letRun(a *agentProc, d time.Duration) {
 	const step = 250 * time.Millisecond
 	for range d / step {

@@ -251,7 +251,8 @@ var conflictChecks = []check{
 			a, p := t.cluster(wanProfile) // see causeConflict
 			n, _ := p.entry(a, a.Node)
 			q := p.voteOnName(a, either(len(n.Addr) == net.IPv4len, longForm(n.Addr), netIP(a.ip)))
-			p.letRun(a, min(time.Duration(q.Timeout), replyTimeout)+3*time.Second) // the vote, and a check of the claimant
+			// The agent may check the claimant after the vote.
+			p.letRun(a, min(time.Duration(q.Timeout), replyTimeout)+3*time.Second)
 		}},
 	{"13", "majority-lets-stay", dropIn, inConflicts,
 		"An agent that wins the vote about its name logs that, and keeps running.", func(t *trial) {

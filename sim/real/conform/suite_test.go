@@ -139,7 +139,7 @@ func TestFailureBeginsWithTheDeathOfTheAgent(t *testing.T) {
 		t.Error(text)
 	}
 	wantTexts(t, text, `Node: "p1", SeqNo: `, "SourceAddr: 127.", "  p1 > n1  stream: push/pull {Join: true, Nodes: 1",
-		"  n1 > p1  stream: push/pull", "  n1 > p1  packet", "  p1 > n1  packet: ack", "  the check fails\n")
+		"  n1 > p1  stream (compress): push/pull", "  n1 > p1  packet", "  p1 > n1  packet: ack", "  the check fails\n")
 }
 
 // A crash closes a stream without a reply, which is all that some checks expect.

@@ -99,8 +99,8 @@ var omissions = map[string][]string{
 	"swim/msgpack/append.go":         {"case n < 32:\n\t\treturn append(dst, 0xa0|byte(n))\n", ""},
 }
 
-// TestWrongAgentsExcludeAMinimalOne tests that the omissions still apply to the sources. With -wrong, it
-// also builds that agent and runs the checks.
+// TestWrongAgentsExcludeAMinimalOne tests that the omissions still apply to the sources. With
+// -wrong, it also builds that agent and runs the checks.
 func TestWrongAgentsExcludeAMinimalOne(t *testing.T) {
 	overlay := overlayOf(t, omissions)
 	if !*buildWrong {
