@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"unicode"
@@ -104,7 +105,8 @@ func describeText(field, s string) string {
 	isAddress := slices.Contains([]string{"Addr", "SourceAddr", "Target", "IP"}, field)
 	switch {
 	case isAddress && (len(s) == net.IPv4len || len(s) == net.IPv6len):
-		return net.IP(s).String()
+		addr, _ := netip.AddrFromSlice([]byte(s)) // shows IPv4 in 16 bytes as ::ffff:127.0.0.1
+		return addr.String()
 	case utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl):
 		return fmt.Sprintf("%.200q", s)
 	case len(s) > 1 && isMap(s[1]) && field != "Digest" && field != "Sums":
@@ -135,13 +137,16 @@ func describeLayers(layers string) string {
 	return " (" + strings.TrimSpace(layers) + ")"
 }
 
-// decodedBytesMax is the size above which what a check sends is not decoded: it may be a bomb.
+// decodedBytesMax is the size above which a packet or a request is not decoded: it may be a bomb.
 const decodedBytesMax = 4096
 
-// describePacket returns a line for each message in a packet that a check sends.
+// describePacket returns a line for each message in a packet.
 func (w wrapping) describePacket(datagram []byte) string {
 	messages, err := w.unwrap(datagram[:min(len(datagram), decodedBytesMax)])
-	if err != nil || len(messages) == 0 {
+	if err != nil && len(datagram) <= decodedBytesMax {
+		return fmt.Sprintf("packet of %d bytes (%v): %.100x", len(datagram), err, datagram)
+	}
+	if len(messages) == 0 {
 		return fmt.Sprintf("packet of %d bytes: %.100x", len(datagram), datagram)
 	}
 	var lines []string
@@ -151,11 +156,16 @@ func (w wrapping) describePacket(datagram []byte) string {
 	return strings.Join(lines, "\n")
 }
 
-// describeStream returns a line for a request that a check sends.
+// describeStream returns a line for what a check writes to a stream.
 func (w wrapping) describeStream(raw []byte) string {
 	r, err := w.parseStream(raw[:min(len(raw), decodedBytesMax)])
 	if err != nil {
 		return fmt.Sprintf("stream of %d bytes: %.100x", len(raw), raw)
 	}
-	return fmt.Sprintf("stream%s: %s", describeLayers(r.layers), show(r))
+	return describeRead(r, nil)
+}
+
+// describeRead returns a line for the result of reading a stream.
+func describeRead(r streamRequest, err error) string {
+	return fmt.Sprintf("stream%s: %s", describeLayers(r.layers), answerText(r, err))
 }

@@ -130,7 +130,7 @@ func TestFailureBeginsWithTheDeathOfTheAgent(t *testing.T) {
 	defer tr.finish()
 	tr.attempt(func(t *trial) {
 		a, p := t.cluster()
-		p.await("a ping", isKind(typePing))
+		p.awaitPings(2)
 		a.Process.Kill()
 		t.failf("no ack")
 	})
@@ -138,7 +138,8 @@ func TestFailureBeginsWithTheDeathOfTheAgent(t *testing.T) {
 	if !strings.HasPrefix(text, "The agent n1 has died: signal: killed.") {
 		t.Error(text)
 	}
-	wantTexts(t, text, `Node: "p1", SeqNo: `, "SourceAddr: 127.", "stream: push/pull {Join: true, Nodes: 1")
+	wantTexts(t, text, `Node: "p1", SeqNo: `, "SourceAddr: 127.", "  p1 > n1  stream: push/pull {Join: true, Nodes: 1",
+		"  n1 > p1  stream (compress): push/pull", "  n1 > p1  packet", "  p1 > n1  packet: ack", "  the check fails\n")
 }
 
 // A crash closes a stream without a reply, which is all that some checks expect.
@@ -233,4 +234,59 @@ func TestFailureAndReturnIsNoRefutation(t *testing.T) {
 		p.refute(a)
 	})
 	wantTexts(t, tr.failure, "expected: no dead message about p1")
+}
+
+// A late ack has the same effect as this suspect message.
+func TestPeerRefutesUntilItIsSilenced(t *testing.T) {
+	needOurAgent(t)
+	t.Parallel()
+	tr := newTrial("name", t.TempDir())
+	tr.portsOnly = true
+	defer tr.finish()
+	tr.attempt(func(t *trial) {
+		a, p := t.cluster()
+		p.send(a, message(typeSuspect, failureReport{1, p.name, "reporter"}))
+		p.awaitEntry(a, p.name, "has refuted", func(n nodeState) bool { return n.State == stateAlive && n.Incarnation > 1 })
+		p.setSilent(false, false)
+		before := p.incarnation()
+		p.send(a, message(typeSuspect, failureReport{before, p.name, "reporter"}))
+		p.await("the second suspicion", p.isAccused(typeSuspect))
+		p.fence(a, 1)
+		t.equal("incarnation", p.incarnation(), before)
+	})
+	if tr.failure != "" {
+		t.Error(tr.failure, tr.evidence())
+	}
+}
+
+func TestFailureNamesAPreparationInProgress(t *testing.T) {
+	for want, run := range map[string]func(*trial){
+		"during:   the preparation, in which p1 joins\nno reply": func(t *trial) { t.prepare("p1 joins", func() { t.failf("no reply") }) },
+		"no ack": func(t *trial) {
+			t.prepare("p1 joins", func() {})
+			t.failf("no ack")
+		},
+	} {
+		tr := newTrial("name", "")
+		tr.attempt(run)
+		if tr.failure != want {
+			t.Errorf("got %q, want %q", tr.failure, want)
+		}
+	}
+}
+
+func TestFailureDuringAStallIsRepeated(t *testing.T) {
+	for _, c := range []struct{ stalls, runs int }{{1, 2}, {attemptsMax, attemptsMax}} {
+		runs := 0
+		tr := runCheck(t, families[0], check{at: "1", name: "late", level: wire, run: func(t *trial) {
+			runs++
+			if runs <= c.stalls {
+				t.stalled.Store(true)
+				t.failf("no ack")
+			}
+		}})
+		if fails := c.stalls == attemptsMax; runs != c.runs || fails != (tr.failure != "") {
+			t.Errorf("with %d stalls: %d runs and the failure %q", c.stalls, runs, tr.failure)
+		}
+	}
 }

@@ -11,6 +11,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"serf/sim/real/process"
@@ -31,6 +33,12 @@ type trial struct {
 	sources []source
 	agents  []*agentProc // those that the check has used
 
+	timeline timeline
+	// preparation is the step in progress, if it is not the subject of the check.
+	preparation string
+	// stalled reports that the check's own process did not run for stallMin.
+	stalled atomic.Bool
+
 	// portsOnly restricts the check to the gossip ports of its agents.
 	portsOnly bool
 	// private gives the check an agent of its own in place of the shared one.
@@ -43,7 +51,9 @@ type source struct {
 	text func() string
 }
 
-func newTrial(name, dir string) *trial { return &trial{name: name, dir: dir} }
+func newTrial(name, dir string) *trial {
+	return &trial{name: name, dir: dir, timeline: timeline{start: time.Now(), names: map[string]string{}}}
+}
 
 // attempt runs the check on a new goroutine, which failf can end.
 func (t *trial) attempt(run func(*trial)) {
@@ -60,6 +70,34 @@ func (t *trial) attempt(run func(*trial)) {
 	<-done
 }
 
+// stallMin is the stream timeout and the probe interval of the local profile. If the peers do not
+// run for that long, a correct agent closes their streams and suspects them.
+const stallMin = time.Second
+
+// watchStalls sets t.stalled and notes each stall in the timeline, until stop is called.
+func (t *trial) watchStalls() (stop func()) {
+	done := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		pace := time.Tick(stallMin / 10)
+		for last, ended := time.Now(), false; !ended; last = time.Now() {
+			select {
+			case <-pace:
+			case <-done:
+				ended = true
+			}
+			if gap := time.Since(last); gap >= stallMin {
+				t.stalled.Store(true)
+				t.timeline.note("the peers have not run for %.1f s", gap.Seconds())
+			}
+		}
+	})
+	return func() {
+		close(done)
+		running.Wait()
+	}
+}
+
 // finish runs the cleanup functions in reverse order.
 func (t *trial) finish() {
 	for _, f := range slices.Backward(t.undo) {
@@ -74,10 +112,11 @@ func (t *trial) explain(name string, text func() string) {
 	t.sources = append(t.sources, source{name, text})
 }
 
-// evidence returns the last lines of all sources.
+// evidence returns the timeline, and the last lines of all sources.
 func (t *trial) evidence() string {
 	const linesMax = 40
 	var b strings.Builder
+	fmt.Fprintf(&b, "\n-- seconds since the start of the check:\n%s", &t.timeline)
 	for _, s := range t.sources {
 		lines := strings.Split(strings.TrimRight(s.text(), "\n"), "\n")
 		fmt.Fprintf(&b, "\n-- %s:\n%s", s.name, strings.Join(lines[max(0, len(lines)-linesMax):], "\n"))
@@ -157,7 +196,19 @@ func (t *trial) needsInterface(what string) {
 // failf ends the check.
 func (t *trial) failf(format string, args ...any) {
 	t.failure = fmt.Sprintf(format, args...)
+	if t.preparation != "" {
+		t.failure = "during:   the preparation, in which " + t.preparation + "\n" + t.failure
+	}
+	t.timeline.end()
 	runtime.Goexit()
+}
+
+// prepare runs a step that other checks have as their subject. Its failure says that the statement
+// of this check was not tested.
+func (t *trial) prepare(step string, run func()) {
+	t.preparation = step
+	run()
+	t.preparation = ""
 }
 
 // must ends the check if a preparation has failed.
@@ -236,6 +287,8 @@ func show(v any) string {
 		return describe(v.kind, v.body)
 	case streamRequest:
 		return describe(v.kind, v.body)
+	case nodeState:
+		return describeValues(body(v))
 	case state:
 		return describe(typePushPull, v.body)
 	case string:
