@@ -131,10 +131,8 @@ check-recipes: bin/tested/serf ## run the tutorial and the recipes of the manual
 	$(REAL_SHORT) ./sim/real/recipes
 
 # The other tests of these packages belong to "make test".
-MIXED_FILES = $(filter-out ./sim/real/%,$(REAL_FILES))
-MIXED_TESTS = $(shell sed -nE 's/^func ((Test|Fuzz|Example)[A-Za-z0-9_]*).*/\1/p' $(MIXED_FILES) | paste -s -d '|' -)
 check-packages: ## run the tests with real programs that are outside sim/real (root)
-	@$(REAL) -short -p 1 -timeout 15m -run '^($(MIXED_TESTS))$$' $(sort $(dir $(MIXED_FILES)))
+	@$(REAL) -short -p 1 -timeout 15m $(call all_tests,$(filter-out ./sim/real/%,$(REAL_FILES)))
 
 check-suites: bin/tested/serf ## run the suites in sim/real, except the recipes (root)
 	$(REAL_SHORT) $(filter-out ./sim/real/recipes/,$(sort $(dir $(filter ./sim/real/%,$(REAL_FILES)))))
@@ -157,25 +155,32 @@ race: ## run the tests of concurrent packages with the race detector
 fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression selects)
 	@GO='$(GO)' TAGS='$(TAGS)' sim/proof/fuzz $(TIME) '$(FUZZ)' $(JOBS)
 
-# The tests that begin with testutil.Long, and their packages.
+# names joins the names of tests from its input to an expression for -run.
+names = sed -nE 's/^func ((Test|Fuzz|Example)[A-Za-z0-9_]*).*/\1/p' | paste -s -d '|' -
+# all_tests selects the tests in the files $(1), and long_tests those of them that begin with testutil.Long.
+all_tests  = -run '^($(shell cat $(1) | $(names)))$$' $(sort $(dir $(1)))
+long_tests = -run '^($(shell grep -h -B1 'testutil\.Long' $(1) | $(names)))$$' $(sort $(dir $(1)))
 LONG_FILES = $(shell grep -rl --include='*_test.go' 'testutil\.Long' .)
-LONG_TESTS = $(shell grep -h -B1 'testutil\.Long' $(LONG_FILES) | grep -o 'Test[A-Za-z0-9]*' | paste -s -d '|' -)
-# TIMEOUT replaces the timeouts of sim and power-cuts, for a run at low priority.
+# The simulations in these files would take too long with invariant checks.
+LARGE_FILES = $(shell grep -rlx --include='*_test.go' '//go:build long' .)
+# TIMEOUT replaces the timeouts of the simulations and power-cuts, for a run at low priority.
 timeout = -timeout $(or $(TIMEOUT),$(1))
-sim: ## run the random trials of 200 seeds (make sim SEED=7 for one) and the simulations that take minutes
-ifdef SEED
-	$(GO) run ./cmd/serfsim swarm -seeds $(SEED) -verbose
-else
-	$(GO) run ./cmd/serfsim swarm -seeds 1..200
-	$(TEST) -tags $(TAGS),invariants $(call timeout,20m) -run '^($(LONG_TESTS))$$' $(sort $(dir $(LONG_FILES)))
-	$(TEST) -tags long -count=1 $(call timeout,8m) -run 'CutForAnHour|RealKeyrings|FalseFailures|TenThousand|ThirtyChanges|LossOfAThird' ./sim ./sim/experiment/...
-	$(TEST) -count=1 $(call timeout,10m) -run AllShortSequences ./membership -search.link
-	$(TEST) -count=1 $(call timeout,10m) -run AllShortSequences ./membership -search.depth=9 -search.random=1000
-	$(TEST) -count=1 $(call timeout,10m) -run AllShortSequences ./membership -search.depth=9 -search.random=500 -search.link
-endif
+sim: sim-trials $(if $(SEED),,sim-tests) ## run the random trials of 200 seeds (make sim SEED=7 for one) and the simulations that take minutes
+
+SEEDS ?= 1..200
+sim-trials: ## run the random trials (SEEDS=1..200)
+	$(GO) run ./cmd/serfsim swarm -seeds $(if $(SEED),$(SEED) -verbose,$(SEEDS))
+
+sim-tests: ## run the tests that begin with testutil.Long
+	$(TEST) -tags $(TAGS),invariants $(call timeout,20m) $(call long_tests,$(filter-out $(LARGE_FILES),$(LONG_FILES)))
+	$(TEST) -tags $(TAGS),long $(call timeout,8m) $(call long_tests,$(filter $(LARGE_FILES),$(LONG_FILES)))
+	$(SEARCH) -search.link
+	$(SEARCH) -search.depth=9 -search.random=1000
+	$(SEARCH) -search.depth=9 -search.random=500 -search.link
+SEARCH = $(TEST) -tags $(TAGS) -count=1 $(call timeout,10m) -run AllShortSequences ./membership
 
 sim-long: ## run the simulations that take 10 minutes: long partitions, key changes and trials
-	$(TEST) -tags long -count=1 -timeout 60m -run 'Cut|Long|Thousand|RealKeyrings' ./sim ./sim/experiment/...
+	$(TEST) -tags $(TAGS),long -count=1 -timeout 60m $(call all_tests,$(LARGE_FILES))
 
 sim-mutants: ## check that the random trials find each planted bug
 	$(GO) run ./sim/mutants

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"serf/membership"
+	"serf/sim/testutil"
 )
 
 func TestGossipAndRepairOfTenThousandAreSmall(t *testing.T) {
+	testutil.Long(t)
 	w := established(t, Options{Seed: 1, Hosts: 10000})
 	checkCopies(t, w)
 	w.Suspend(7, 300*time.Millisecond)

@@ -5,11 +5,15 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
-// The tests in this file take minutes. make sim-long runs them.
+// The tests in this file take minutes. "make sim-long" runs all of them, and "make sim" those that
+// begin with testutil.Long.
 
 func TestClusterCutForAnHourConverges(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	cut(t, Options{Seed: 31}, time.Hour, false)
 }
@@ -26,6 +30,7 @@ func TestThousandRotationsDuringChurnLeaveOnePrimaryKey(t *testing.T) {
 
 // With encryption, instead of Options.Direct.
 func TestRotationsOfRealKeyrings(t *testing.T) {
+	testutil.Long(t)
 	t.Parallel()
 	rotate(t, Options{Seed: 53}, 50)
 }

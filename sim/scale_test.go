@@ -1,4 +1,4 @@
-//go:build !invariants
+//go:build long
 
 // With invariants, each change of a member table takes time in proportion to its size.
 

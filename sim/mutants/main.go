@@ -22,6 +22,9 @@ type mutant struct {
 	what     string
 	file     string
 	old, new string // old occurs once in file, within one function
+	// hosts, unless 0, is the size of all trials, for a bug that only large clusters show. The usual
+	// trials reach these only after minutes of small ones.
+	hosts int
 }
 
 // seeds are the random seeds of the trials. "make sim" runs more.
@@ -62,7 +65,7 @@ func run(ctx context.Context, args []string) error {
 		}
 		tried++
 		start := time.Now()
-		found, err := trials(ctx, dir+"/serfsim", i+1)
+		found, err := trials(ctx, dir+"/serfsim", i+1, m.hosts)
 		switch {
 		case err != nil:
 			return fmt.Errorf("%s: %w", m.what, err)
@@ -86,10 +89,10 @@ func run(ctx context.Context, args []string) error {
 var finding = regexp.MustCompile(`^(?:at [0-9a-zµ.]+ ([a-z-]+: .*)|panic: (.*)|(.* is .* on average, expected .*))$`)
 
 // trials runs random trials with one of the bugs in program. It returns what they found, or "".
-func trials(ctx context.Context, program string, number int) (found string, err error) {
+func trials(ctx context.Context, program string, number, hosts int) (found string, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	swarm := exec.CommandContext(ctx, program, "swarm", "-seeds", seeds, "-first")
+	swarm := exec.CommandContext(ctx, program, "swarm", "-seeds", seeds, "-first", fmt.Sprint("-nodes=", hosts))
 	swarm.Env = append(os.Environ(), fmt.Sprint(bugVariable, "=", number))
 	read, write := io.Pipe()
 	swarm.Stdout, swarm.Stderr = write, write

@@ -28,7 +28,8 @@ func SkipIfHostLacks(t testing.TB, err error) {
 }
 
 // Long marks a simulation that takes several seconds. "make test" leaves it to "make sim",
-// which finds it if the call is the first line of the test.
+// which finds it if the call is the first line of the test. In a file with the build tag long, the
+// test runs without invariant checks.
 func Long(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

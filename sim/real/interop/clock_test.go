@@ -209,6 +209,9 @@ func (a *clocked) delivers(t *testing.T, what string) {
 // undecryptable packets. There must be no false positives, lost or duplicate events, hangs or
 // floods of log lines. A later crash must be detected.
 func TestClockChangesDoNotDisturbCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip(`compiles most of the standard library again; "make suite SUITE=clock" runs it`)
+	}
 	t.Parallel()
 	c := newClocked(t)
 	for i, d := range []time.Duration{-time.Hour, time.Hour, -24 * time.Hour, 24 * time.Hour, 0} {
