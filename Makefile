@@ -113,7 +113,7 @@ check-release: oci ## test images, archives, the module and the examples (root)
 test: vet ## run the fast tests, with invariant checks compiled in
 	$(TEST) -tags $(TAGS),invariants -short -p 4 -timeout 10m ./...
 
-# The parts of test-real. Each runs alone, because the tests measure real agents.
+# The parts of test-real. .ci/run knows which of them can run concurrently.
 REAL_PARTS := check-deb check-release check-recipes check-packages check-suites check-theirs
 test-real $(REAL_PARTS): export REQUIRE_TEST_TOOLS = 1
 test-real: ## run the tests with real programs: Debian's serf, systemd, nginx, Wine and others (root)
@@ -134,8 +134,13 @@ check-recipes: bin/tested/serf ## run the tutorial and the recipes of the manual
 check-packages: ## run the tests with real programs that are outside sim/real (root)
 	@$(REAL) -short -p 1 -timeout 15m $(call all_tests,$(filter-out ./sim/real/%,$(REAL_FILES)))
 
-check-suites: bin/tested/serf ## run the suites in sim/real, except the recipes (root)
-	$(REAL_SHORT) $(filter-out ./sim/real/recipes/,$(sort $(dir $(filter ./sim/real/%,$(REAL_FILES)))))
+# A short run of calibrate, sidebyside or soak would only show that it starts, so these are left to "make suite".
+SUITES = $(filter-out recipes calibrate sidebyside soak,$(patsubst ./sim/real/%/,%,$(sort $(dir $(filter ./sim/real/%,$(REAL_FILES))))))
+check-suites: bin/tested/serf ## run the suites in sim/real, except the recipes and measurements (root; SUITES='keys run' selects)
+	$(REAL_SHORT) $(SUITES:%=./sim/real/%)
+
+list-suites: ## print the suites of check-suites
+	@echo $(SUITES)
 
 check-theirs: ## run the conformance tests against Debian's serf
 	$(CONFORM_DEBIAN)
@@ -147,9 +152,11 @@ update: ## rewrite the generated files: tables and output in docs, transcripts, 
 # that run simulations in parallel are enough. The first command has -cpu 1 because the race detector of Go 1.26 can crash when two threads
 # run timers of one synctest bubble. The detector also finds races between goroutines that share a thread.
 RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
+# These take half the time of their package. They repeat with many inputs what other tests run with a few.
+NOT_IN_RACE = TestAgentShowsNoSecret(InTheWrongPlace|OfTheWrongFile)|TestEveryFlagIsDocumented
 race: export CGO_ENABLED = 1
 race: ## run the tests of concurrent packages with the race detector
-	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 15m $(RACE)
+	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 15m -skip '$(NOT_IN_RACE)' $(RACE)
 	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment/... ./cmd/serfsim
 
 fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression selects)
@@ -226,6 +233,8 @@ CONFORM_DEBIAN = cd sim/real/conform && $(REAL) -timeout 5m -agent=/usr/bin/serf
 # A suite is a variable suite_NAME with its command. The comment above it is its line in the list of suites.
 # run mixed clusters with Debian's serf, which must be installed (root)
 suite_interop = $(REAL) -timeout 15m ./sim/real/interop
+# set the clocks of agents forward and back; compiles most of the standard library again
+suite_clock = $(REAL) -timeout 15m -run ClockChanges ./sim/real/interop
 # overload one of three agents and check its limits
 suite_overload = $(REAL) -timeout 10m -run HoldsItsBoundsUnderOverload -v ./sim/real/interop -overload.growth=64
 # test the HTTP and DNS listeners with Prometheus, nginx, HAProxy, Chromium, dig and resolvers
@@ -241,11 +250,11 @@ suite_compat = $(REAL) -timeout 15m ./sim/real/compat
 # run the shortest scenarios of make lab (root)
 suite_lab-quick = $(call run_lab,4,-short)
 # compare times and traffic of real agents and simulated members, about 7 min (root)
-suite_calibrate = $(REAL) -v -timeout 0 -run Compare ./sim/real/calibrate $(OURS)
+suite_calibrate = $(REAL) -v -timeout 0 ./sim/real/calibrate $(OURS)
 # compare 60 agents with 60 of Debian's serf, and one among 5,000 or behind a slow link, about 10 min
-suite_bench-side = $(REAL) -v -timeout 0 -run SideBySide ./sim/real/sidebyside $(OURS)
+suite_bench-side = $(REAL) -v -timeout 0 ./sim/real/sidebyside $(OURS)
 # run five agents under load for 30 min (FOR=2h), and check for leaks and lost events
-suite_soak = $(REAL) -v -timeout 0 -run UnderLoad ./sim/real/soak $(OURS) -for $(FOR)
+suite_soak = $(REAL) -v -timeout 0 ./sim/real/soak $(OURS) -for $(FOR)
 
 suite: $(if $(findstring $(OURS),$(suite_$(SUITE))),program) ## run one suite with real programs (SUITE=interop; without SUITE, list them)
 ifdef suite_$(SUITE)
@@ -275,8 +284,9 @@ style: ## run the parts of lint that take seconds: gofmt, conditions and the wid
 
 # One platform for each other system, and one with 32 bits.
 CROSS := windows_amd64 darwin_arm64 freebsd_amd64 linux_arm
-cross: $(CROSS:%=bin/%/serf) ## build the program, and check the types of all code and vet it, for Windows, macOS, FreeBSD and 32-bit ARM
-	$(GO) run ./sim/proof/cross -tags $(TAGS),invariants,long $(CROSS)
+CROSS_BUILDS = $(CROSS)
+cross: $(CROSS_BUILDS:%=bin/%/serf) ## build the program, and check the types of all code and vet it, for Windows, macOS, FreeBSD and 32-bit ARM
+	GOGC=400 $(GO) run ./sim/proof/cross -tags $(TAGS),invariants,long $(CROSS)
 
 clean: ## remove what was built
 	rm -rf bin

@@ -16,7 +16,11 @@
 //   - calibrate compares agents with simulated members.
 //   - sidebyside compares agents with those of HashiCorp Serf.
 //
-// The tests have the build tag real. "make test-real" runs every package with that tag, with
-// -short, so that a test that takes minutes must shorten itself or leave itself out then. A program
-// that a test needs belongs in the list in the script named missing.
+// The tests have the build tag real. "make test-real" runs every package with that tag but the last
+// three. It passes -short, so a test that takes minutes must shorten itself or leave itself out
+// then. A program that a test needs belongs in the list in the script named missing.
+//
+// CI runs several suites concurrently. A suite must use the addresses of process.LoopbackSubnet or
+// its own namespaces, and must not change the host. If it measures delay, give it a place in
+// .ci/run where little else runs.
 package real

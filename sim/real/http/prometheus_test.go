@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 		pingForever(addr)
 		return
 	}
-	process.Suite{}.Main(m.Run)
+	process.Suite{Parallel: 8}.Main(m.Run)
 }
 
 // startAgent starts an agent with an HTTP listener at ip:7380.

@@ -15,8 +15,6 @@ import (
 	"serf/sim/testutil"
 )
 
-func TestMain(m *testing.M) { process.Suite{Parallel: 6, Isolated: true}.Main(m.Run) }
-
 // pages are those whose blocks the tests run. CONTRIBUTING.md describes their form.
 var pages = []string{"load-balancers.md", "deploy.md", "run.md", "recipes.md"}
 
@@ -83,6 +81,7 @@ var tests = map[string]func(*site){
 }
 
 func TestRecipes(t *testing.T) {
+	t.Parallel()
 	blocks := readPages(t)
 	for _, b := range blocks {
 		if tests[b.test()] == nil {
@@ -91,7 +90,7 @@ func TestRecipes(t *testing.T) {
 	}
 	for _, heading := range slices.Sorted(maps.Keys(tests)) {
 		t.Run(heading, func(t *testing.T) {
-			t.Parallel()
+			awaitTurn(t, heading)
 			s := &site{T: t, heading: heading, blocks: slices.Clone(blocks), network: process.NewNetwork(t)}
 			tests[heading](s)
 			for _, b := range s.blocks {

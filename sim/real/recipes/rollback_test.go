@@ -12,6 +12,7 @@ import (
 
 // In these tests, v1.2.3 stands for a version that passes its check, and that the operator rejects.
 func TestRollbacksOnBadDays(t *testing.T) {
+	t.Parallel()
 	for name, incidents := range map[string][]func(*wholeSite){
 		"full disk and lost host": {rollBackWithAFullDisk, rollBackAndLoseAHost},
 		"stutter and second try":  {rollBackDuringAStutter, stopASecondTry},

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"serf/sim/real/process"
 	"serf/sim/testutil"
@@ -145,10 +146,13 @@ func (h *host) sh(script string) string {
 	return h.expect(script, 0)
 }
 
+// scriptInterval is the time between two attempts of await, each of which starts several programs.
+const scriptInterval = 200 * time.Millisecond
+
 // await repeats a script until its output matches the pattern.
 func (h *host) await(script, pattern string) {
 	h.t.Helper()
-	process.Eventually(h.t, h.Node+": "+script, func() error {
+	process.Await(h.t, process.Timeout, scriptInterval, h.Node+": "+script, func() error {
 		if r := h.try(script, ""); !regexp.MustCompile(pattern).MatchString(r.Stdout) {
 			return fmt.Errorf("got %q%s, want %q", r.Stdout, r.Stderr, pattern)
 		}

@@ -19,7 +19,7 @@ import (
 
 const (
 	// requestInterval is the time between two requests of a client.
-	requestInterval = 10 * time.Millisecond
+	requestInterval = 20 * time.Millisecond
 	// sampleResponses is how many responses in a row show which servers a load balancer uses.
 	sampleResponses = 30
 )

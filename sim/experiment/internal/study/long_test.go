@@ -5,14 +5,11 @@ package study
 import (
 	"math"
 	"testing"
-
-	"serf/sim/testutil"
 )
 
 // The detection of refused connections must not cause additional false failures with any fault,
 // except for restarts that take longer than the grace period.
 func TestDetectionCausesNoFalseFailures(t *testing.T) {
-	testutil.Long(t)
 	const runs = 120
 	for i := range detectionCases {
 		c := &detectionCases[i]

@@ -1,0 +1,28 @@
+//go:build real
+
+package recipes
+
+import (
+	"strings"
+	"testing"
+
+	"serf/sim/real/process"
+)
+
+// Package testing starts parallel tests in any order, so turns limits them instead.
+func TestMain(m *testing.M) { process.Suite{Parallel: 100, Isolated: true}.Main(m.Run) }
+
+// turns has an element for each test of TestRecipes that is running, except the slowest ones.
+var turns = make(chan struct{}, 6)
+
+// awaitTurn makes the test of a recipe parallel, and waits until it may start. The tests of missed
+// drains take minutes. They start immediately, because they would otherwise end long after the
+// others.
+func awaitTurn(t *testing.T, heading string) {
+	t.Parallel()
+	if strings.HasSuffix(heading, "misses drains") {
+		return
+	}
+	turns <- struct{}{}
+	t.Cleanup(func() { <-turns })
+}
