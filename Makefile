@@ -43,7 +43,7 @@ help-dev: ## list all targets
 # The other tags leave out unused parts of the command line library and of net/http.
 BUILD_TAGS := $(TAGS),urfave_cli_no_docs,urfave_cli_no_suggest,nethttpomithttp2
 build: program ## build bin/serf, and the simulator bin/serfsim
-	$(GO) build -o bin/serfsim ./cmd/serfsim
+	$(GO) build -tags $(TAGS) -o bin/serfsim ./cmd/serfsim
 
 program: ## build only bin/serf
 	$(GO) build -tags $(BUILD_TAGS) -ldflags '$(LDFLAGS)' -o $(PROGRAM) ./cmd/serf
@@ -176,7 +176,7 @@ sim: sim-trials $(if $(SEED),,sim-tests) ## run the random trials of 200 seeds (
 
 SEEDS ?= 1..200
 sim-trials: ## run the random trials (SEEDS=1..200)
-	$(GO) run ./cmd/serfsim swarm -seeds $(if $(SEED),$(SEED) -verbose,$(SEEDS))
+	$(GO) run -tags $(TAGS) ./cmd/serfsim swarm -seeds $(if $(SEED),$(SEED) -verbose,$(SEEDS))
 
 sim-tests: ## run the tests that begin with testutil.Long
 	$(TEST) -tags $(TAGS),invariants $(call timeout,20m) $(call long_tests,$(filter-out $(LARGE_FILES),$(LONG_FILES)))

@@ -54,7 +54,8 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-overlay", overlay, "-o", dir+"/serfsim", "./cmd/serfsim")
+	build := exec.CommandContext(ctx, "go", "build", "-tags", "codec.notfastpath", "-overlay", overlay,
+		"-o", dir+"/serfsim", "./cmd/serfsim")
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("the planted bugs do not build: %w\n%s", err, out)
 	}

@@ -15,6 +15,7 @@ import (
 func unpackPackage(t *testing.T, architecture string) string {
 	t.Helper()
 	dir := t.TempDir()
+	t.Setenv("DPKG_DEB_COMPRESSOR_TYPE", "none") // xz would take longer than the test
 	run(t, exec.Command("sh", "-ec", `make -C "$0" deb ARCH=$1; mv "$0"/bin/serf_*_$1.deb "$2/serf.deb"; dpkg-deb -x "$2/serf.deb" "$2"`,
 		root, architecture, dir))
 	wants(t, run(t, exec.Command("dpkg-deb", "--field", dir+"/serf.deb")), "Architecture: "+architecture+"\n")
