@@ -18,8 +18,11 @@ import (
 )
 
 const (
-	// requestInterval is the time between two requests of a client.
-	requestInterval = 20 * time.Millisecond
+	// requestInterval is the time between two requests of a client. Requests take most of the
+	// processor time of these tests.
+	requestInterval = 50 * time.Millisecond
+	// sampleInterval replaces requestInterval while the test waits for a sample of responses.
+	sampleInterval = 10 * time.Millisecond
 	// sampleResponses is how many responses in a row show which servers a load balancer uses.
 	sampleResponses = 30
 )
@@ -27,7 +30,8 @@ const (
 // traffic is a client that sends requests to a load balancer until it is stopped or the test ends.
 type traffic struct {
 	site *site
-	stop func() // ends the requests
+	stop func()       // ends the requests
+	tick *time.Ticker // starts each request
 
 	mu        sync.Mutex
 	responses []string // "web1 v1.2.2", or an error
@@ -64,9 +68,9 @@ func (s *site) sendRequests(url string, timeout time.Duration) *traffic {
 	client := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}, Timeout: timeout}
 	ctx, cancel := context.WithCancel(s.Context())
 	var wg sync.WaitGroup
-	tr := &traffic{site: s, stop: func() { cancel(); wg.Wait() }}
+	tr := &traffic{site: s, stop: func() { cancel(); wg.Wait() }, tick: time.NewTicker(requestInterval)}
 	wg.Go(func() {
-		for tick := time.Tick(requestInterval); ctx.Err() == nil; <-tick {
+		for ; ctx.Err() == nil; <-tr.tick.C {
 			tr.record(get(client, url))
 		}
 	})
@@ -125,6 +129,8 @@ func (tr *traffic) awaitServers(want string) time.Duration {
 // await waits until the sorted servers of a new sample of responses meet a condition.
 func (tr *traffic) await(what string, isRight func(servers []string) bool) {
 	tr.site.Helper()
+	tr.tick.Reset(sampleInterval)
+	defer tr.tick.Reset(requestInterval)
 	old := len(tr.received())
 	process.Eventually(tr.site, what, func() error {
 		responses, servers := tr.received()[old:], make(map[string]bool)
