@@ -22,8 +22,8 @@ type mutant struct {
 	what     string
 	file     string
 	old, new string // old occurs once in file, within one function
-	// hosts, unless 0, is the size of all trials, for a bug that only large clusters show. The usual
-	// trials reach these only after minutes of small ones.
+	// hosts, unless 0, is the size of all trials, for a bug that only large clusters show. The
+	// usual trials reach these only after minutes of small ones.
 	hosts int
 }
 
