@@ -170,7 +170,7 @@ long_tests = -run '^($(shell grep -h -B1 'testutil\.Long' $(1) | $(names)))$$' $
 LONG_FILES = $(shell grep -rl --include='*_test.go' 'testutil\.Long' .)
 # The simulations in these files would take too long with invariant checks.
 LARGE_FILES = $(shell grep -rlx --include='*_test.go' '//go:build long' .)
-# TIMEOUT replaces the timeouts of the simulations and power-cuts, for a run at low priority.
+# TIMEOUT replaces the timeouts of the simulations, for a run at low priority.
 timeout = -timeout $(or $(TIMEOUT),$(1))
 sim: sim-trials $(if $(SEED),,sim-tests) ## run the random trials of 200 seeds (make sim SEED=7 for one) and the simulations that take minutes
 
@@ -212,7 +212,7 @@ crashes: power-cuts ## test snapshots with full disks, killed writers and CUTS p
 	$(REAL) -run Tmpfs ./agent/internal/snapfile
 
 power-cuts: ## test snapshots with killed writers and CUTS power cuts
-	$(TEST) -count=1 $(call timeout,10m) -run "KilledSnapshotWriter|PowerCut" ./agent/internal/snapfile -snapshot.kills=200 -snapshot.cuts=$(CUTS)
+	$(TEST) -count=1 -timeout 10m -run "KilledSnapshotWriter|PowerCut" ./agent/internal/snapfile -snapshot.kills=200 -snapshot.cuts=$(CUTS)
 
 # Number of scenarios that run at the same time. Those with thirty members need all processors.
 AT_ONCE ?= 1
