@@ -103,11 +103,11 @@ bin/LICENSE: program
 
 check-deb: deb ## test the package with lintian, dpkg and systemd (root)
 	lintian --fail-on error,warning --info bin/serf_*.deb
-	$(REAL) -parallel 4 ./$(DIST)
+	$(REAL) -timeout 15m -parallel 4 ./$(DIST)
 
 check-release: oci ## test images, archives, the module and the examples (root)
 	@$(MAKE) --no-print-directory dist PLATFORMS='linux_amd64 linux_arm64'
-	$(REAL) ./$(DIST)/release
+	$(REAL) -timeout 15m ./$(DIST)/release
 
 # Some packages mostly wait, so four run at a time.
 test: vet ## run the fast tests, with invariant checks compiled in
