@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -169,11 +170,11 @@ func (h *host) read(path string) string {
 // write replaces a file, and makes it executable if it is a script.
 func (h *host) write(path, content string) {
 	h.t.Helper()
-	h.sh("mkdir -p $(dirname " + path + "); : >" + path)
-	h.appendTo(path, content)
+	script := "mkdir -p " + filepath.Dir(path) + "; cat >" + path
 	if strings.HasPrefix(content, "#!") {
-		h.sh("chmod +x " + path)
+		script += "; chmod +x " + path
 	}
+	h.feed(script, content)
 }
 
 // copy writes a file of the repository to a path of the host.
@@ -186,7 +187,13 @@ func (h *host) copy(source, path string) {
 
 func (h *host) appendTo(path, content string) {
 	h.t.Helper()
-	if r := h.try("cat >>"+path, content); r.Status != 0 {
+	h.feed("cat >>"+path, content)
+}
+
+// feed runs a script that must succeed, with the given input.
+func (h *host) feed(script, input string) {
+	h.t.Helper()
+	if r := h.try(script, input); r.Status != 0 {
 		h.t.Fatalf("%s: %s", h.Node, r.Stderr)
 	}
 }
