@@ -43,7 +43,7 @@ help-dev: ## list all targets
 # The other tags leave out unused parts of the command line library and of net/http.
 BUILD_TAGS := $(TAGS),urfave_cli_no_docs,urfave_cli_no_suggest,nethttpomithttp2
 build: program ## build bin/serf, and the simulator bin/serfsim
-	$(GO) build -o bin/serfsim ./cmd/serfsim
+	$(GO) build -tags $(TAGS) -o bin/serfsim ./cmd/serfsim
 
 program: ## build only bin/serf
 	$(GO) build -tags $(BUILD_TAGS) -ldflags '$(LDFLAGS)' -o $(PROGRAM) ./cmd/serf
@@ -103,17 +103,17 @@ bin/LICENSE: program
 
 check-deb: deb ## test the package with lintian, dpkg and systemd (root)
 	lintian --fail-on error,warning --info bin/serf_*.deb
-	$(REAL) -parallel 4 ./$(DIST)
+	$(REAL) -timeout 15m -parallel 4 ./$(DIST)
 
 check-release: oci ## test images, archives, the module and the examples (root)
 	@$(MAKE) --no-print-directory dist PLATFORMS='linux_amd64 linux_arm64'
-	$(REAL) ./$(DIST)/release
+	$(REAL) -timeout 15m ./$(DIST)/release
 
 # Some packages mostly wait, so four run at a time.
 test: vet ## run the fast tests, with invariant checks compiled in
 	$(TEST) -tags $(TAGS),invariants -short -p 4 -timeout 10m ./...
 
-# The parts of test-real. Each runs alone, because the tests measure real agents.
+# The parts of test-real. .ci/run knows which of them can run concurrently.
 REAL_PARTS := check-deb check-release check-recipes check-packages check-suites check-theirs
 test-real $(REAL_PARTS): export REQUIRE_TEST_TOOLS = 1
 test-real: ## run the tests with real programs: Debian's serf, systemd, nginx, Wine and others (root)
@@ -131,13 +131,16 @@ check-recipes: bin/tested/serf ## run the tutorial and the recipes of the manual
 	$(REAL_SHORT) ./sim/real/recipes
 
 # The other tests of these packages belong to "make test".
-MIXED_FILES = $(filter-out ./sim/real/%,$(REAL_FILES))
-MIXED_TESTS = $(shell sed -nE 's/^func ((Test|Fuzz|Example)[A-Za-z0-9_]*).*/\1/p' $(MIXED_FILES) | paste -s -d '|' -)
 check-packages: ## run the tests with real programs that are outside sim/real (root)
-	@$(REAL) -short -p 1 -timeout 15m -run '^($(MIXED_TESTS))$$' $(sort $(dir $(MIXED_FILES)))
+	@$(REAL) -short -p 1 -timeout 15m $(call all_tests,$(filter-out ./sim/real/%,$(REAL_FILES)))
 
-check-suites: bin/tested/serf ## run the suites in sim/real, except the recipes (root)
-	$(REAL_SHORT) $(filter-out ./sim/real/recipes/,$(sort $(dir $(filter ./sim/real/%,$(REAL_FILES)))))
+# A short run of calibrate, sidebyside or soak would only show that it starts, so these are left to "make suite".
+SUITES = $(filter-out recipes calibrate sidebyside soak,$(patsubst ./sim/real/%/,%,$(sort $(dir $(filter ./sim/real/%,$(REAL_FILES))))))
+check-suites: bin/tested/serf ## run the suites in sim/real, except the recipes and measurements (root; SUITES='keys run' selects)
+	$(REAL_SHORT) $(SUITES:%=./sim/real/%)
+
+list-suites: ## print the suites of check-suites
+	@echo $(SUITES)
 
 check-theirs: ## run the conformance tests against Debian's serf
 	$(CONFORM_DEBIAN)
@@ -149,33 +152,42 @@ update: ## rewrite the generated files: tables and output in docs, transcripts, 
 # that run simulations in parallel are enough. The first command has -cpu 1 because the race detector of Go 1.26 can crash when two threads
 # run timers of one synctest bubble. The detector also finds races between goroutines that share a thread.
 RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
+# These take half the time of their package. They repeat with many inputs what other tests run with a few.
+NOT_IN_RACE = TestAgentShowsNoSecret(InTheWrongPlace|OfTheWrongFile)|TestEveryFlagIsDocumented
 race: export CGO_ENABLED = 1
 race: ## run the tests of concurrent packages with the race detector
-	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 15m $(RACE)
+	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 15m -skip '$(NOT_IN_RACE)' $(RACE)
 	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment/... ./cmd/serfsim
 
 fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression selects)
 	@GO='$(GO)' TAGS='$(TAGS)' sim/proof/fuzz $(TIME) '$(FUZZ)' $(JOBS)
 
-# The tests that begin with testutil.Long, and their packages.
+# names joins the names of tests from its input to an expression for -run.
+names = sed -nE 's/^func ((Test|Fuzz|Example)[A-Za-z0-9_]*).*/\1/p' | paste -s -d '|' -
+# all_tests selects the tests in the files $(1), and long_tests those of them that begin with testutil.Long.
+all_tests  = -run '^($(shell cat $(1) | $(names)))$$' $(sort $(dir $(1)))
+long_tests = -run '^($(shell grep -h -B1 'testutil\.Long' $(1) | $(names)))$$' $(sort $(dir $(1)))
 LONG_FILES = $(shell grep -rl --include='*_test.go' 'testutil\.Long' .)
-LONG_TESTS = $(shell grep -h -B1 'testutil\.Long' $(LONG_FILES) | grep -o 'Test[A-Za-z0-9]*' | paste -s -d '|' -)
-# TIMEOUT replaces the timeouts of sim and power-cuts, for a run at low priority.
+# The simulations in these files would take too long with invariant checks.
+LARGE_FILES = $(shell grep -rlx --include='*_test.go' '//go:build long' .)
+# TIMEOUT replaces the timeouts of the simulations, for a run at low priority.
 timeout = -timeout $(or $(TIMEOUT),$(1))
-sim: ## run the random trials of 200 seeds (make sim SEED=7 for one) and the simulations that take minutes
-ifdef SEED
-	$(GO) run ./cmd/serfsim swarm -seeds $(SEED) -verbose
-else
-	$(GO) run ./cmd/serfsim swarm -seeds 1..200
-	$(TEST) -tags $(TAGS),invariants $(call timeout,20m) -run '^($(LONG_TESTS))$$' $(sort $(dir $(LONG_FILES)))
-	$(TEST) -tags long -count=1 $(call timeout,8m) -run 'CutForAnHour|RealKeyrings|FalseFailures|TenThousand|ThirtyChanges|LossOfAThird' ./sim ./sim/experiment/...
-	$(TEST) -count=1 $(call timeout,10m) -run AllShortSequences ./membership -search.link
-	$(TEST) -count=1 $(call timeout,10m) -run AllShortSequences ./membership -search.depth=9 -search.random=1000
-	$(TEST) -count=1 $(call timeout,10m) -run AllShortSequences ./membership -search.depth=9 -search.random=500 -search.link
-endif
+sim: sim-trials $(if $(SEED),,sim-tests) ## run the random trials of 200 seeds (make sim SEED=7 for one) and the simulations that take minutes
+
+SEEDS ?= 1..200
+sim-trials: ## run the random trials (SEEDS=1..200)
+	$(GO) run -tags $(TAGS) ./cmd/serfsim swarm -seeds $(if $(SEED),$(SEED) -verbose,$(SEEDS))
+
+sim-tests: ## run the tests that begin with testutil.Long
+	$(TEST) -tags $(TAGS),invariants $(call timeout,20m) $(call long_tests,$(filter-out $(LARGE_FILES),$(LONG_FILES)))
+	$(TEST) -tags $(TAGS),long $(call timeout,8m) $(call long_tests,$(filter $(LARGE_FILES),$(LONG_FILES)))
+	$(SEARCH) -search.link
+	$(SEARCH) -search.depth=9 -search.random=1000
+	$(SEARCH) -search.depth=9 -search.random=500 -search.link
+SEARCH = $(TEST) -tags $(TAGS) -count=1 $(call timeout,10m) -run AllShortSequences ./membership
 
 sim-long: ## run the simulations that take 10 minutes: long partitions, key changes and trials
-	$(TEST) -tags long -count=1 -timeout 60m -run 'Cut|Long|Thousand|RealKeyrings' ./sim ./sim/experiment/...
+	$(TEST) -tags $(TAGS),long -count=1 -timeout 60m $(call all_tests,$(LARGE_FILES))
 
 sim-mutants: ## check that the random trials find each planted bug
 	$(GO) run ./sim/mutants
@@ -200,7 +212,7 @@ crashes: power-cuts ## test snapshots with full disks, killed writers and CUTS p
 	$(REAL) -run Tmpfs ./agent/internal/snapfile
 
 power-cuts: ## test snapshots with killed writers and CUTS power cuts
-	$(TEST) -count=1 $(call timeout,10m) -run "KilledSnapshotWriter|PowerCut" ./agent/internal/snapfile -snapshot.kills=200 -snapshot.cuts=$(CUTS)
+	$(TEST) -count=1 -timeout 10m -run "KilledSnapshotWriter|PowerCut" ./agent/internal/snapfile -snapshot.kills=200 -snapshot.cuts=$(CUTS)
 
 # Number of scenarios that run at the same time. Those with thirty members need all processors.
 AT_ONCE ?= 1
@@ -221,6 +233,8 @@ CONFORM_DEBIAN = cd sim/real/conform && $(REAL) -timeout 5m -agent=/usr/bin/serf
 # A suite is a variable suite_NAME with its command. The comment above it is its line in the list of suites.
 # run mixed clusters with Debian's serf, which must be installed (root)
 suite_interop = $(REAL) -timeout 15m ./sim/real/interop
+# set the clocks of agents forward and back; compiles most of the standard library again
+suite_clock = $(REAL) -timeout 15m -run ClockChanges ./sim/real/interop
 # overload one of three agents and check its limits
 suite_overload = $(REAL) -timeout 10m -run HoldsItsBoundsUnderOverload -v ./sim/real/interop -overload.growth=64
 # test the HTTP and DNS listeners with Prometheus, nginx, HAProxy, Chromium, dig and resolvers
@@ -236,11 +250,11 @@ suite_compat = $(REAL) -timeout 15m ./sim/real/compat
 # run the shortest scenarios of make lab (root)
 suite_lab-quick = $(call run_lab,4,-short)
 # compare times and traffic of real agents and simulated members, about 7 min (root)
-suite_calibrate = $(REAL) -v -timeout 0 -run Compare ./sim/real/calibrate $(OURS)
+suite_calibrate = $(REAL) -v -timeout 0 ./sim/real/calibrate $(OURS)
 # compare 60 agents with 60 of Debian's serf, and one among 5,000 or behind a slow link, about 10 min
-suite_bench-side = $(REAL) -v -timeout 0 -run SideBySide ./sim/real/sidebyside $(OURS)
+suite_bench-side = $(REAL) -v -timeout 0 ./sim/real/sidebyside $(OURS)
 # run five agents under load for 30 min (FOR=2h), and check for leaks and lost events
-suite_soak = $(REAL) -v -timeout 0 -run UnderLoad ./sim/real/soak $(OURS) -for $(FOR)
+suite_soak = $(REAL) -v -timeout 0 ./sim/real/soak $(OURS) -for $(FOR)
 
 suite: $(if $(findstring $(OURS),$(suite_$(SUITE))),program) ## run one suite with real programs (SUITE=interop; without SUITE, list them)
 ifdef suite_$(SUITE)
@@ -270,8 +284,9 @@ style: ## run the parts of lint that take seconds: gofmt, conditions and the wid
 
 # One platform for each other system, and one with 32 bits.
 CROSS := windows_amd64 darwin_arm64 freebsd_amd64 linux_arm
-cross: $(CROSS:%=bin/%/serf) ## build the program, and check the types of all code and vet it, for Windows, macOS, FreeBSD and 32-bit ARM
-	$(GO) run ./sim/proof/cross -tags $(TAGS),invariants,long $(CROSS)
+CROSS_BUILDS = $(CROSS)
+cross: $(CROSS_BUILDS:%=bin/%/serf) ## build the program, and check the types of all code and vet it, for Windows, macOS, FreeBSD and 32-bit ARM
+	GOGC=400 $(GO) run ./sim/proof/cross -tags $(TAGS),invariants,long $(CROSS)
 
 clean: ## remove what was built
 	rm -rf bin
