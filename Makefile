@@ -199,7 +199,7 @@ mutate: ## print the mutations of a random sample that no test finds (SEED=1 COU
 sim-ranges: ## measure the reference ranges of the random trials again, after a change of the protocol
 	$(TEST) -count=1 -timeout 60m -run RangesHaveTheValues ./sim/experiment -rewrite
 
-bench: ## run the benchmarks, and compare 60 agents with 60 of Debian's serf if it is installed
+bench: ## run the benchmarks, and the suite bench-side
 	$(GO) test -tags $(TAGS) -run '^$$' -bench . -benchmem ./...
 	$(GO) test -tags $(TAGS) -v -run ManyMembers ./agent/run -members=1000
 	$(REAL) -run '^$$' -p 1 -bench . ./sim/real/run ./sim/real/render
@@ -243,7 +243,7 @@ suite_http = $(REAL) -timeout 10m ./agent/httpapi ./agent/dns ./sim/real/http
 suite_doctor = $(REAL) -timeout 30m ./sim/real/doctor -runs 200
 # check our and Debian's serf against the specification
 suite_conform = (cd sim/real/conform && $(REAL) -timeout 5m) && $(CONFORM_DEBIAN)
-# check that the conformance tests find twelve wrong agents, about 5 min
+# check that the conformance tests find twenty wrong agents and pass a minimal one, about 10 min
 suite_conform-wrong = $(REAL) -v -timeout 0 -run WrongAgents ./sim/real/conform -wrong
 # check that what worked with the last release still works; needs the git history
 suite_compat = $(REAL) -timeout 15m ./sim/real/compat
@@ -251,7 +251,7 @@ suite_compat = $(REAL) -timeout 15m ./sim/real/compat
 suite_lab-quick = $(call run_lab,4,-short)
 # compare times and traffic of real agents and simulated members, about 7 min (root)
 suite_calibrate = $(REAL) -v -timeout 0 ./sim/real/calibrate $(OURS)
-# compare 60 agents with 60 of Debian's serf, and one among 5,000 or behind a slow link, about 10 min
+# compare 60 agents with 60 of Debian's serf, and measure 1,000 of ours alone (13 GB of memory), about 20 min
 suite_bench-side = $(REAL) -v -timeout 0 ./sim/real/sidebyside $(OURS)
 # run five agents under load for 30 min (FOR=2h), and check for leaks and lost events
 suite_soak = $(REAL) -v -timeout 0 ./sim/real/soak $(OURS) -for $(FOR)

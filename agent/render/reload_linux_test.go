@@ -231,7 +231,7 @@ func TestLateLoadDoesNotCountForTheNextFile(t *testing.T) {
 
 // Like HAProxy 3.2.0, the master blocks no signal while its new worker reads the configuration.
 func TestWorkerThatStillLoadsIsNotAReload(t *testing.T) {
-	const worker = `./haproxy -c 'until test -e read; do sleep 0.02; done; test -e valid || exit; trap : TTOU; read x'`
+	const worker = `./haproxy -c ': >started; until test -e read; do sleep 0.02; done; test -e valid || exit; trap : TTOU; read x'`
 	s := newSite(t)
 	s.options.PIDFile = s.path("pid")
 	testutil.Require(t, os.Symlink("/bin/sh", s.path("haproxy")))
@@ -239,7 +239,16 @@ func TestWorkerThatStillLoadsIsNotAReload(t *testing.T) {
 	s.setReload("echo start >orders")
 	s.timing.childTimeout, s.timing.reloadTimeout = 20*moment, 50*moment
 	r := newReloader(s.options, s.timing)
-	wantError(t, r.reload(t.Context()), "is still loading")
+	// A whole reload would also apply the short timeouts to the start of the worker.
+	old, err := r.settle(t.Context())
+	testutil.Require(t, err)
+	testutil.WriteFile(t, s.path("orders"), "start\n")
+	testutil.Eventually(t, "the worker runs", func() bool {
+		_, err := os.Stat(s.path("started"))
+		return err == nil
+	})
+	_, err = r.awaitNew(t.Context(), old)
+	wantError(t, err, "is still loading")
 	testutil.WriteFile(t, s.path("read"), "")
 	r.timing.reloadTimeout = time.Hour
 	wantError(t, r.reload(t.Context()), "has no new child")
