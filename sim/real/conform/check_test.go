@@ -132,8 +132,8 @@ func runCheck(t *testing.T, f family, c check) *trial {
 			private = true
 		case expected || attempt >= attemptsMax:
 			return tr
-		case tr.stalled.Load() && c.level == wire:
-			fmt.Printf("repeating %s, because the machine has stalled its peers\n", name)
+		case tr.stalled.Load() && c.level == wire && tr.deaths() == "": // a stall excuses no crash
+			fmt.Printf("repeating %s, because the machine has stalled its peers\n%s\n", name, tr.failure)
 		case *knownList != "debian":
 			return tr
 		default:

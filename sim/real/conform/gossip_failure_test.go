@@ -13,14 +13,18 @@ import (
 func (p *peer) expectRefutation(a *agentProc, kind byte, incarnation, want uint32) {
 	p.send(a, message(kind, failureReport{incarnation, a.Node, p.name}))
 	m := p.await(fmt.Sprintf("alive about %s with incarnation %d", a.Node, want), isAliveAt(a.Node, want))
-	p.t.equal("address of the refutation", decodeAs[alive](m.body).Port, uint16(7946))
+	p.t.equal("port of the refutation", decodeAs[alive](m.body).Port, uint16(7946))
 }
 
 var failureReportChecks = []check{
 	{"12.3", "suspect-self-is-refuted", wire, inStates,
-		"The agent refutes a suspect message about itself by an alive message with the next incarnation.", func(t *trial) {
-			a, p := t.cluster()
+		"The agent refutes a suspect message about itself by an alive message with the next incarnation, and otherwise the values of its own entry.", func(t *trial) {
+			a, p := t.cluster("-tag", "role=web")
+			own, _ := a.table().node(a.Node)
 			p.expectRefutation(a, typeSuspect, 1, 2)
+			// HashiCorp Serf ignores a refutation whose address has the other form.
+			own.Incarnation = 2
+			t.hasFields(p.await("the refutation", isAliveAt(a.Node, 2)).body, own.alive())
 		}},
 	{"12.4", "dead-self-is-refuted", wire, inStates,
 		"The agent refutes a dead message about itself by an alive message with the next incarnation.", func(t *trial) {
@@ -181,6 +185,16 @@ var failureReportChecks = []check{
 			a.awaitStatus("y", "alive")
 			n, _ := p.entry(a, "x")
 			t.equal("state of x in the table", n.State, stateDead)
+		}},
+	// Debian's serf keeps members that have left.
+	{"12.4", "the-dead-are-removed", wire, inStates,
+		"With the local profile, a dead member is removed from the table within 45 s.", func(t *trial) {
+			a, p := t.cluster()
+			p.addFailed(a, "x")
+			t.eventuallyIn(3*15*time.Second, "a table without x", func() (any, bool) {
+				n, listed := a.table().node("x")
+				return n, !listed
+			})
 		}},
 	{"12.2", "the-dead-come-back", wire, inStates,
 		"An alive message with a newer incarnation makes a dead member alive.", func(t *trial) {

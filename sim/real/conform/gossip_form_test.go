@@ -72,6 +72,8 @@ var formChecks = []check{
 			t.expectOldProfile("the user state", s.user)
 			n, _ := s.node(long)
 			t.expectOldProfile("the tags", n.Meta)
+			t.prepare("the agent refutes a suspicion", func() { p.expectRefutation(a, typeSuspect, 1, 2) })
+			t.expectOldProfile("an alive message", p.await("an alive message", isAbout(typeAlive, a.Node)).body)
 			t.expectOldProfile("a ping", p.await("a ping", isKind(typePing)).body)
 			p.ask(a, p.query(5, 1, "up"), "an ack", isAckOf)
 			t.expectOldProfile("the ack of a query", p.await("the ack", isReplyTo(1)).body)

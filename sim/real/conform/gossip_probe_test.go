@@ -68,7 +68,7 @@ var probeChecks = []check{
 			p.setSilent(true, false)
 			p.expectNoSuspicion(a)
 		}},
-	{"4.12", "no-stream-ping-below-version-3", dropIn, inDetection,
+	{"4.12", "no-stream-ping-below-version-3", wire, inDetection,
 		"A member whose highest version is 2 gets no ping over a stream.", func(t *trial) {
 			a, p := t.agent(), t.peer("p1")
 			p.joinWithVersions(a, 1, 2, 2, 2, 5, 5)

@@ -239,6 +239,19 @@ var stateChecks = []check{
 			p.pushPull(a, false, nil, p.self(1), x)
 			a.awaitStatus("x", "alive")
 		}},
+	{"11.6", "merge-updates-known-members", wire, inPushPull,
+		"An alive entry of a push/pull with a newer incarnation replaces the tags of a member.", func(t *trial) {
+			a, p := t.cluster()
+			x := p.liveMember("x", 4).entry(stateAlive)
+			p.pushPull(a, false, nil, p.self(1), x)
+			a.awaitStatus("x", "alive")
+			x.Incarnation, x.Meta = 20, tags(map[string]string{"k": "new"})
+			p.pushPull(a, false, nil, p.self(1), x)
+			t.eventually("x has the tag k=new", func() (any, bool) {
+				m, _ := a.member("x")
+				return m.Tags, m.Tags["k"] == "new"
+			})
+		}},
 	{"11.6", "merge-turns-dead-into-suspect", wire, inPushPull,
 		"If a push/pull lists an alive member as dead, the agent only suspects it, with its own name as From.", func(t *trial) {
 			a, p := t.cluster(wanProfile)
@@ -272,10 +285,13 @@ var stateChecks = []check{
 			}
 		}},
 	{"11.6", "merge-of-own-failure-is-refuted", wire, inPushPull,
-		"If a push/pull lists the agent itself as suspect or dead, as after a partition, the agent refutes that.", func(t *trial) {
+		"If a push/pull lists the agent itself as suspect, dead, left or with a newer incarnation, as after a partition or a restart, the agent refutes that.", func(t *trial) {
 			a, p := t.cluster()
 			n, _ := p.entry(a, a.Node)
-			for _, n.State = range []int{stateSuspect, stateDead} {
+			for _, n.State = range []int{stateSuspect, stateDead, stateLeft, stateAlive} {
+				if n.State == stateAlive {
+					n.Incarnation += 10
+				}
 				p.pushPull(a, false, nil, p.self(1), n)
 				n.Incarnation++
 				p.await("a refutation with the next incarnation", isAliveAt(a.Node, n.Incarnation))

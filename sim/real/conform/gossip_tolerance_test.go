@@ -42,7 +42,7 @@ var tolerated = []struct {
 	{"int16", wire, "a positive SeqNo in the form int16", "81 a5 5365714e6f d1004d"},
 	{"int32", wire, "a positive SeqNo in the form int32", "81 a5 5365714e6f d20000004d"},
 	{"int64", wire, "a positive SeqNo in the form int64", "81 a5 5365714e6f d3000000000000004d"},
-	{"trailing-bytes", dropIn, "further bytes after its body", "81 a5 5365714e6f 4d ffff00c1"},
+	{"trailing-bytes", wire, "further bytes after its body", "81 a5 5365714e6f 4d ffff00c1"},
 }
 
 // refused has invalid bodies of pings with sequence number 77.

@@ -91,10 +91,10 @@ var exchangeChecks = []check{
 			a.awaitNotLeft("x")
 		}},
 	{"8.2", "what-is-learned-is-not-gossiped", wire, inUserState,
-		"An event from the user state of a peer is stored, but not gossiped.", func(t *trial) {
+		"An event from the user state of a peer is stored, even with unknown keys, but not gossiped.", func(t *trial) {
 			a, p := t.cluster()
-			events := []*eventSlot{{512, []slotEvent{{"quiet", nil}}}}
-			p.pushPull(a, false, serfState(serfStateFields{EventLTime: 513, Events: events}), p.self(1))
+			slot := fields{"LTime": 512, "Events": []fields{{"Name": "quiet", "Unknown": 1}}}
+			p.pushPull(a, false, message(serfPushPull, fields{"EventLTime": 513, "Events": []fields{slot}, "Unknown": 1}), p.self(1))
 			a.awaitStored("quiet")
 			p.send(a, user(serfUserEvent, userEvent{LTime: 600, Name: "loud"}))
 			p.await("the other event", isEvent("loud"))
@@ -181,9 +181,9 @@ var eventChecks = []check{
 			t.equal("error for 482 bytes", c.call("event", fields{"Name": "x", "Payload": make([]byte, 482)}), "encoded user event exceeds configured limit of 512 bytes after encoding")
 		}},
 	{"9.2", "events-are-passed-on-unchanged", wire, inSerfMessages,
-		"A new user event is gossiped on byte for byte.", func(t *trial) {
+		"A new user event is gossiped on byte for byte, even with an unknown key.", func(t *trial) {
 			a, p := t.cluster()
-			event := append(user(serfUserEvent, userEvent{LTime: 5, Name: "x"}), "tail"...)
+			event := append(user(serfUserEvent, fields{"CC": false, "LTime": 5, "Name": "x", "Payload": nil, "Unknown": 1}), "tail"...)
 			p.send(a, event)
 			m := p.await("the event", isSerf(serfUserEvent))
 			t.equal("bytes", m.body, event[1:])
@@ -202,17 +202,28 @@ var eventChecks = []check{
 				events := a.awaitStored("twice")
 				return len(events), len(events) == 4
 			})
+			// One event must not displace another of its time.
+			both := compound(event, user(serfUserEvent, userEvent{LTime: 5, Name: "other", Payload: []byte("x")}))
+			p.expectGossipToEnd(a, "two events of one time", both, isSerf(serfUserEvent))
+		}},
+	{"9.2", "user-state-repeats-no-event", wire, inUserEvents,
+		"A user event with CC and an empty payload is not stored again if a user state has it without CC, and with nil as its payload.", func(t *trial) {
+			a, p := t.cluster()
+			p.send(a, user(serfUserEvent, userEvent{LTime: 5, Name: "twice", Payload: []byte{}, CC: true}))
+			a.awaitStored("twice")
+			events := []*eventSlot{{5, []slotEvent{{"twice", nil}}}, {6, []slotEvent{{"later", nil}}}}
+			p.pushPull(a, false, serfState(serfStateFields{EventLTime: 7, Events: events}), p.self(1))
+			t.equal("number of stored events", len(a.awaitStored("later")), 2)
 		}},
 	{"9.2", "late-events-are-gossiped", wire, inUserEvents,
-		"A new user event that is about 300 Lamport times behind the clock is gossiped on, but not one that is 20,000 behind.", func(t *trial) {
+		"A new user event that is about 300 Lamport times behind the clock is gossiped on, and one that is 20,000 behind does not keep circulating.", func(t *trial) {
 			a, p := t.cluster()
 			p.send(a, user(serfUserEvent, userEvent{LTime: 20000, Name: "new"}))
 			a.awaitLTime("event_time", 20001)
-			p.send(a, user(serfUserEvent, userEvent{LTime: 3, Name: "ancient"}))
-			p.awaitHandled(a, 5, 1)
+			// An agent that stores that many Lamport times gossips the first copy.
+			p.expectGossipToEnd(a, "the ancient event", user(serfUserEvent, userEvent{LTime: 3, Name: "ancient"}), isEvent("ancient"))
 			p.send(a, user(serfUserEvent, userEvent{LTime: 19700, Name: "late"}))
 			p.await("the late event", isEvent("late"))
-			p.never("no gossip of the ancient event", isEvent("ancient"))
 		}},
 	{"9.2", "duplicates-are-dropped", dropIn, inUserEvents,
 		"A user event that arrives several times is delivered once.", func(t *trial) {

@@ -324,10 +324,11 @@ var coordinateChecks = []check{
 			p.expectFreshCoordinate(a)
 		}},
 	{"16.1", "coordinates-are-optional", wire, inCoordinates,
-		"The agent accepts acks that have a coordinate, and the Payload of its own acks is empty or a coordinate.", func(t *trial) {
+		"The agent accepts acks with and without a coordinate, and the Payload of its own acks is empty or a coordinate.", func(t *trial) {
 			a, p := t.cluster()
-			p.setPayload(message(1, coordinate{Vec: make([]float64, 8), Error: 1.5, Height: 1e-5}))
 			p.setSilent(false, true) // only the acks in packets count
+			p.expectNoSuspicion(a)
+			p.setPayload(message(1, coordinate{Vec: make([]float64, 8), Error: 1.5, Height: 1e-5}))
 			p.expectNoSuspicion(a)
 			p.fence(a, 1)
 			if payload := decodeAs[ack](p.awaitAck(1).body).Payload; len(payload) > 0 {

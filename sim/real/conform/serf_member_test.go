@@ -255,6 +255,16 @@ var intentChecks = []check{
 			p.addMember(a, "later", tags(nil))
 			a.awaitIntent("later", 10)
 		}},
+	{"6.6", "join-intent-is-passed-on", wire, inSerfMessages,
+		"A new join intent is gossiped on byte for byte, but a repeated one is not, even if its member is unknown.", func(t *trial) {
+			a, p := t.cluster()
+			for _, name := range []string{p.name, "unknown"} {
+				intent := append(user(serfJoin, joinIntent{10, name}), "trailing"...)
+				p.send(a, intent)
+				t.equal("bytes", p.await("the intent about "+name, isJoinIntent(name)).body, intent[1:])
+				p.expectGossipToEnd(a, "the intent about "+name, intent, isJoinIntent(name))
+			}
+		}},
 	{"6.2", "buffered-leave-intent-is-applied", dropIn, inIntents,
 		"A member whose leave intent arrived before its alive message joins as leaving.", func(t *trial) {
 			a, p := t.cluster()
@@ -332,6 +342,23 @@ var leaveChecks = []check{
 			t.expect(i.LTime > 30, "a time after that of the last intent, 30", m)
 			t.equal("Prune", i.Prune, false)
 			p.await("its death by itself", isAbout(typeDead, a.Node))
+		}},
+	{"7.2", "own-leave-is-not-refuted", wire, inLeaving,
+		"An agent that leaves keeps running for a second, and refutes neither its leave intent nor its dead message when they come back.", func(t *trial) {
+			a, p := t.cluster()
+			p.awaitPings(2) // so that interrupt does not wait
+			start := time.Now()
+			p.interrupt(a)
+			intent := p.await("the agent's leave intent", isLeaveIntent(a.Node))
+			p.send(a, append([]byte{typeUser}, intent.body...))
+			dead := p.await("its death by itself", isAbout(typeDead, a.Node))
+			p.send(a, append([]byte{typeDead}, dead.body...))
+			_, _ = a.Process.Wait(2 * time.Second) // fails for an agent that takes longer
+			took := time.Since(start)
+			t.expect(took > 900*time.Millisecond, "an exit after a second at the earliest", took)
+			ltime := decodeAs[leaveIntent](intent.body[1:]).LTime
+			p.never("no later join intent", serfIs(serfJoin, func(i joinIntent) bool { return i.Node == a.Node && i.LTime > ltime }))
+			p.never("no refutation", isAliveAt(a.Node, decodeAs[failureReport](dead.body).Incarnation+1))
 		}},
 	{"7.2", "leave-takes-the-propagate-delay", dropIn, inLeaving,
 		"In a cluster, serf leave takes at least a second.", func(t *trial) {

@@ -93,10 +93,13 @@ var queryChecks = []check{
 			t.equal("acks", acks, 1)
 		}},
 	{"10.2", "another-id-is-another-query", wire, inQueries,
-		"Two queries with the same Lamport time and different IDs both get an ack.", func(t *trial) {
+		"Two queries with the same Lamport time and different IDs both get an ack, and neither is gossiped again when both are repeated.", func(t *trial) {
 			a, p := t.cluster()
 			p.ask(a, p.query(5, 1, "a"), "an ack", isAckOf)
 			p.ask(a, p.query(5, 2, "b"), "an ack", isAckOf)
+			// Each copy of one query follows a copy of the other, as in a cluster.
+			both := compound(user(serfQuery, p.query(5, 1, "a")), user(serfQuery, p.query(5, 2, "b")))
+			p.expectGossipToEnd(a, "the two queries", both, isSerf(serfQuery))
 		}},
 	{"10.2", "too-old-queries-are-dropped", wire, inQueries,
 		"A query that is about 10,000 Lamport times behind the clock gets no ack, but one that is 300 behind does.", func(t *trial) {
@@ -368,7 +371,7 @@ func malformedChecks() []check {
 		{"signed", wire, "a positive LTime in the form int16", "82" + ltime + "d10014" + node + "a178", true},
 		{"wide", wire, "a small LTime in the form uint64", "82" + ltime + "cf0000000000000014" + node + "a178", true},
 		{"bool-integer", dropIn, "the number 0 as Prune", "83" + ltime + "0a" + node + "a178 a5 5072756e65 00", true},
-		{"trailing", dropIn, "further bytes after its body", "82" + ltime + "0a" + node + "a178 c1c1", true},
+		{"trailing", wire, "further bytes after its body", "82" + ltime + "0a" + node + "a178 c1c1", true},
 		{"negative", hardening, "a negative LTime", "82" + ltime + "ff" + node + "a178", false},
 		{"float", hardening, "a float as LTime", "82" + ltime + "cb4024000000000000" + node + "a178", false},
 		{"string", hardening, "a string as LTime", "82" + ltime + "a10a" + node + "a178", false},

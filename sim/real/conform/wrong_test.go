@@ -89,13 +89,34 @@ var wrongAgents = []wrongAgent{
 		[]string{"&table.Info{Name: c.name, Addr: c.addr, Meta: c.meta,", "&table.Info{Name: c.name, Addr: wire.Unmap(c.addr), Meta: c.meta,",
 			"!table.SameAddr(j.table.Info(r).Addr, c.addr) && !isOwnFormerAddr", "j.table.Info(r).Addr != c.addr && !isOwnFormerAddr"},
 		[]string{"TestGossip/12.2/long-address-is-no-conflict", "TestGossip/12.2/addresses-keep-their-form"}},
+	{"a refutation has the other form of the address", inStates, "swim/internal/local/local.go",
+		[]string{"Refutations++\n\tan.send.BroadcastAlive(an.table.InfoOf(an.table.Self()),",
+			"Refutations++\ni := *an.table.InfoOf(self)\ni.Addr = netip.AddrPortFrom(netip.AddrFrom16(i.Addr.Addr().As16()), i.Addr.Port())\nan.send.BroadcastAlive(&i,"},
+		[]string{"TestGossip/12.3/suspect-self-is-refuted"}},
+	{"a push/pull updates no known member", inPushPull, "swim/internal/judge/judge.go",
+		[]string{"if ok && j.isCurrent(member, m) {", "if ok {"},
+		[]string{"TestGossip/11.6/merge-updates-known-members", "TestGossip/11.6/merge-of-own-failure-is-refuted"}},
+	{"only the last query of a Lamport time is stored", inQueries, "eventbus/history.go",
+		[]string{"s.seen = append(s.seen, m)", "s.seen = append(s.seen[:0], m)"},
+		[]string{"TestSerf/10.2/another-id-is-another-query"}},
+	{"a join intent about an unknown member is always gossiped", inSerfMessages, "membership/internal/roster/intent.go",
+		[]string{"return t.storeIntent(name, intent{ltime: ltime, at: now})", "return true, nil"},
+		[]string{"TestSerf/6.6/join-intent-is-passed-on"}},
+	{"a member refutes its own leave", inLeaving, "swim/internal/judge/dead.go",
+		[]string{"j.env.Stats.DeadRepeated++", "if member == j.table.Self() {\nj.announcer.Refute(a.incarnation, wire.TypeDead, string(a.from))\n}"},
+		[]string{"TestSerf/7.2/own-leave-is-not-refuted"}},
+	{"dead members stay in the table", inStates, "swim/internal/judge/dead.go",
+		[]string{"if r.Status() < table.Dead || member == j.table.Self() ||", "if true ||"},
+		[]string{"TestGossip/12.4/the-dead-are-removed"}},
 }
 
 // omissions are the edits, by file, for a member that omits what Protocol makes optional. It sends
-// no coordinates, no compounds, and no string in a shorter form than da.
+// no coordinates, no compounds, and no string in a shorter form than da. It also stores more events
+// than it must.
 var omissions = map[string][]string{
 	"membership/coordinates.go":      {"if c.cfg.DisableCoordinates {", "if true {"},
 	"agent/internal/link/packets.go": {`len(sizes) < 2 || label == ""`, "len(sizes) < 2", "if extra <= 0 || compound", "if extra < -255 && compound"},
+	"eventbus/user.go":               {"Window: 10240,", "Window: 65536,"},
 	"swim/msgpack/append.go":         {"case n < 32:\n\t\treturn append(dst, 0xa0|byte(n))\n", ""},
 }
 
