@@ -152,11 +152,13 @@ update: ## rewrite the generated files: tables and output in docs, transcripts, 
 # that run simulations in parallel are enough. The first command has -cpu 1 because the race detector of Go 1.26 can crash when two threads
 # run timers of one synctest bubble. The detector also finds races between goroutines that share a thread.
 RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
-# These take half the time of their package. They repeat with many inputs what other tests run with a few.
-NOT_IN_RACE = TestAgentShowsNoSecret(InTheWrongPlace|OfTheWrongFile)|TestEveryFlagIsDocumented
+# These would take half the time of this target. They repeat with many inputs, members or bytes what other tests run with a few.
+NOT_IN_RACE = TestAgentShowsNoSecret(InTheWrongPlace|OfTheWrongFile|OfAnySetting) TestEveryFlagIsDocumented TestTourWorksAsPrinted \
+  TestUnchangedLargeStateIsNotSentAgain TestSlowReceiverDoesNotSetTheRateOfPublish TestThousandUpdatesPerSecondArrive \
+  TestSilentMembersDoNotHoldUpCancels TestManyMembersDelayNoProbe TestSyncedRecordsSurvivePowerCut
 race: export CGO_ENABLED = 1
 race: ## run the tests of concurrent packages with the race detector
-	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 15m -skip '$(NOT_IN_RACE)' $(RACE)
+	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 15m -skip "$$(echo '$(NOT_IN_RACE)' | tr ' ' '|')" $(RACE)
 	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment/... ./cmd/serfsim
 
 fuzz: ## run all fuzz targets for TIME each, JOBS in parallel (FUZZ=expression selects)
