@@ -16,8 +16,11 @@ import (
 )
 
 const (
-	// joinInterval is the time between two starts. Faster joins overload two cores.
-	joinInterval = 200 * time.Millisecond
+	// A group of joinGroup agents starts every joinInterval, so that the news of their joins shares
+	// packets. Evenly spaced joins keep all agents gossiping, which can overload two cores.
+	joinGroup, joinInterval = 20, 4 * time.Second
+	// The next group also waits until the processors are idle for idleMin of an idleInterval.
+	idleMin, idleInterval, idleTimeout = 0.25, 500 * time.Millisecond, time.Minute
 	// statsInterval is the time between two requests to an agent whose counts are not right yet.
 	statsInterval = 500 * time.Millisecond
 	// memoryInterval is the time between two checks of the available memory.
@@ -108,12 +111,17 @@ func (c *crowd) sleep(d time.Duration) {
 	c.must(nil)
 }
 
-// join starts the agents one by one. They join the first one.
+// join starts the agents. They join the first one.
 func (c *crowd) join() {
 	var subnet string
 	var args []string
+	began, next := time.Now(), time.Now()
 	for i := range c.agents {
-		next := time.Now().Add(joinInterval)
+		if i%joinGroup == 0 {
+			c.sleep(time.Until(next) - idleInterval)
+			c.awaitIdle()
+			next = time.Now().Add(joinInterval)
+		}
 		if i%process.AgentsMax == 0 {
 			subnet = process.LoopbackSubnet(c.t)
 		}
@@ -123,10 +131,32 @@ func (c *crowd) join() {
 		c.must(a.AwaitReady(c.ctx))
 		args = []string{"-retry-join=" + c.Agents[0].Bind, "-retry-interval=1s"}
 		if (i+1)%100 == 0 {
-			c.t.Logf("%d agents have started", i+1)
+			c.t.Logf("%d agents have started after %v", i+1, time.Since(began).Round(time.Second))
 		}
-		c.sleep(time.Until(next))
 	}
+}
+
+// awaitIdle waits until the machine has room for more agents. Overloaded agents suspect each other,
+// which adds to the load, so the cluster would never recover.
+func (c *crowd) awaitIdle() {
+	for deadline := time.Now().Add(idleTimeout); time.Now().Before(deadline); {
+		idleBefore, allBefore := c.processorTicks()
+		c.sleep(idleInterval)
+		if idle, all := c.processorTicks(); idle-idleBefore >= idleMin*(all-allBefore) {
+			return
+		}
+	}
+	c.t.Fatalf("no results: the machine stays busy with %d agents; stop other programs, or choose fewer agents with -alone", len(c.Agents))
+}
+
+// processorTicks returns how long the processors have been idle, and how long they have been on.
+func (c *crowd) processorTicks() (idle, all float64) {
+	stat, err := os.ReadFile("/proc/stat")
+	c.must(err)
+	var user, nice, system, disk, irq, softIRQ, stolen float64
+	_, err = fmt.Sscanf(string(stat), "cpu %f %f %f %f %f %f %f %f", &user, &nice, &system, &idle, &disk, &irq, &softIRQ, &stolen)
+	c.must(err)
+	return idle + disk, user + nice + system + idle + disk + irq + softIRQ + stolen
 }
 
 // start does not use Launch, which would print the logs of all agents after a failure.
