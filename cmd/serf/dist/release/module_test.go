@@ -103,13 +103,14 @@ func TestModuleIsFoundOnItsHost(t *testing.T) {
 			return
 		}
 		defer server.Close()
-		w.WriteHeader(http.StatusOK)
+		// If the reply came before Hijack, the HTTP server could read the first byte of the tunnel.
 		client, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
 			t.Error(err)
 			return
 		}
 		defer client.Close()
+		io.WriteString(client, "HTTP/1.1 200 OK\r\n\r\n")
 		go io.Copy(server, client)
 		io.Copy(client, server)
 	}))
