@@ -137,21 +137,17 @@ func (w *world) examineOnce(a agent, args ...string) (report doctor.Report) {
 	return report
 }
 
-// stalls matches the findings that a busy machine makes true.
-var stalls = regexp.MustCompile("this agent did not run for|that agent stalls|the CPU limit has stopped")
-
 // openRPC is the warning about the RPC address that all agents of these tests have.
 const openRPC = "accepts commands without authentication"
 
 // noTimeServer is the warning about the clock of the machine that runs these tests.
 const noTimeServer = "the clock of this host is not synchronised"
 
-// problems returns the warnings and failures, except stalls, openRPC and noTimeServer.
+// problems returns the warnings and failures, except openRPC and noTimeServer.
 func problems(r doctor.Report) []doctor.Check {
 	return slices.DeleteFunc(slices.Clone(r.Checks), func(c doctor.Check) bool {
 		isProblem := c.Result == doctor.Warn || c.Result == doctor.Fail
-		return !isProblem || stalls.MatchString(c.Text) ||
-			strings.Contains(c.Text, openRPC) || strings.Contains(c.Text, noTimeServer)
+		return !isProblem || strings.Contains(c.Text, openRPC) || strings.Contains(c.Text, noTimeServer)
 	})
 }
 
@@ -180,25 +176,19 @@ func (w *world) diagnoseQuickly(a agent, want ...string) (remedy string) {
 const settleTimeout = 20 * time.Second
 
 // settle runs serf doctor until its problems are those that match wants, and returns the last
-// report. A fault gets settleTimeout to reach the agent. Otherwise only runs with late replies are
-// repeated, because a busy machine spoils them.
+// report. A fault gets settleTimeout to reach the agent. A healthy cluster gets only one run.
 func (w *world) settle(a agent, args []string, want ...string) (r doctor.Report) {
 	w.Helper()
-	began := time.Now()
-	process.Poll(2*process.Timeout, time.Second, func() bool {
+	process.Poll(settleTimeout, time.Second, func() bool {
 		r = w.examine(a, args...)
 		_, err := compare(r, want)
 		if err != nil {
 			w.Logf("serf doctor on %s: %v", a.Node, err)
 		}
-		waitedEnough := len(want) == 0 || time.Since(began) > settleTimeout
-		return err == nil || (!slices.ContainsFunc(r.Checks, isLate) && waitedEnough)
+		return err == nil || len(want) == 0
 	})
 	return r
 }
-
-// isLate reports whether c is about replies that were late or missing.
-func isLate(c doctor.Check) bool { return (c.ID == "loss" || c.ID == "delay") && c.Result != doctor.OK }
 
 // match requires that each regular expression matches a problem, as printed by describe, and that
 // there are no others. An expression that begins with "maybe " is optional. match returns the
