@@ -32,6 +32,9 @@ const (
 	overloadHTTPMax = 512    // of them that the agent may keep
 	overloadSpare   = 16     // files that the agent opens for other reasons
 
+	// overloadUnread limits the events of a burst that are sent and not yet read. A peer that was
+	// stalled delivers them together, and an RPC client drops what exceeds its buffer.
+	overloadUnread = 512
 	// overloadLinesMax bounds the log of the agent, which has a further line for each event.
 	overloadLinesMax = 100
 	// idleMax is the CPU time per second of an idle agent, which usually uses less than 10 ms.
@@ -286,30 +289,38 @@ func (a *agent) descriptors(t *testing.T) int {
 	return len(list)
 }
 
-// burst sends events as fast as the agent accepts them. A peer must receive each once and in order.
+// burst sends events as fast as a peer delivers them. The peer must deliver each once and in order.
 func (o *overload) burst(t *testing.T) {
 	stream, err := dialAgent(t, o.peers[0]).Stream(t.Context(), "user:burst")
 	if err != nil {
 		t.Fatal(err)
 	}
+	unread, stop := make(chan struct{}, overloadUnread), make(chan struct{})
 	var sender sync.WaitGroup
 	defer sender.Wait()
+	defer close(stop)
 	sender.Go(func() {
 		for i := range overloadEvents {
+			select {
+			case unread <- struct{}{}:
+			case <-stop:
+				return
+			}
 			if err := o.client.UserEvent(t.Context(), "burst", []byte(strconv.Itoa(i)), false); err != nil {
 				t.Errorf("event %d: %v", i, err)
 				return
 			}
 		}
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), 3*convergeTimeout)
-	defer cancel()
 	for i := range overloadEvents {
+		ctx, cancel := context.WithTimeout(t.Context(), convergeTimeout)
 		e, err := stream.Next(ctx)
+		cancel()
 		if err != nil || e.Dropped > 0 || string(e.Payload) != strconv.Itoa(i) {
 			t.Errorf("event %d: got %q, %d dropped, %v; trouble of the peer: %v", i, e.Payload, e.Dropped, err, o.trouble(o.peers[0]))
 			return
 		}
+		<-unread
 	}
 }
 
