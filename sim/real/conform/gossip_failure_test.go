@@ -270,9 +270,10 @@ var failureReportChecks = []check{
 	{"13.5", "confirmations-are-gossiped", wire, inStates,
 		"A suspect message that confirms a suspicion is gossiped on.", func(t *trial) {
 			a, p := t.cluster(wanProfile)
-			// Seven members expect four confirmations, which leaves room for that of the agent.
+			// Seven members expect four confirmations. They ack, because a confirmation by the
+			// agent itself would replace the awaited message in its gossip queue.
 			for _, name := range []string{"v", "w", "x", "y", "z"} {
-				p.send(a, message(typeAlive, p.silentMember(name, 5)))
+				p.send(a, message(typeAlive, p.liveMember(name, 5)))
 				a.awaitStatus(name, "alive")
 			}
 			p.send(a, message(typeSuspect, failureReport{5, "x", "first"}))
