@@ -101,6 +101,8 @@ bin/release: always
 bin/LICENSE: program
 	@{ cat LICENSE && printf '\nThe program contains the following libraries.\n\n' && $(DIST)/licenses bin/serf; } >$@
 
+# The default compression would take a third of the time of these tests.
+check-deb check-suites: export DPKG_DEB_COMPRESSOR_LEVEL = 0
 check-deb: deb ## test the package with lintian, dpkg and systemd (root)
 	lintian --fail-on error,warning --info bin/serf_*.deb
 	$(REAL) -timeout 15m -parallel 4 ./$(DIST)
@@ -134,10 +136,11 @@ check-recipes: bin/tested/serf ## run the tutorial and the recipes of the manual
 check-packages: ## run the tests with real programs that are outside sim/real (root)
 	@$(REAL) -short -p 1 -timeout 15m $(call all_tests,$(filter-out ./sim/real/%,$(REAL_FILES)))
 
-# A short run of calibrate, sidebyside or soak would only show that it starts, so these are left to "make suite".
-SUITES = $(filter-out recipes calibrate sidebyside soak,$(patsubst ./sim/real/%/,%,$(sort $(dir $(filter ./sim/real/%,$(REAL_FILES))))))
+# A short run of these would only show that they start, so they are left to "make suite".
+MEASUREMENTS := ^Test(AgentsUnderLoad|Compare(Simulation|Traffic)WithAgents|SideBySide|Alone)$$
+SUITES = $(filter-out recipes,$(patsubst ./sim/real/%/,%,$(sort $(dir $(filter ./sim/real/%,$(REAL_FILES))))))
 check-suites: bin/tested/serf ## run the suites in sim/real, except the recipes and measurements (root; SUITES='keys run' selects)
-	$(REAL_SHORT) $(SUITES:%=./sim/real/%)
+	$(REAL_SHORT) -skip '$(MEASUREMENTS)' $(SUITES:%=./sim/real/%)
 
 list-suites: ## print the suites of check-suites
 	@echo $(SUITES)
@@ -151,12 +154,16 @@ update: ## rewrite the generated files: tables and output in docs, transcripts, 
 # The folders whose code starts goroutines; sim only has one in the text of a test. Of the packages that mostly simulate, the tests
 # that run simulations in parallel are enough. The first command has -cpu 1 because the race detector of Go 1.26 can crash when two threads
 # run timers of one synctest bubble. The detector also finds races between goroutines that share a thread.
-RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
+# The two slowest packages start first.
+RACE = ./agent ./cmd/serf $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
 # These would take half the time of this target. They repeat with many inputs, members or bytes what other tests run with a few.
 NOT_IN_RACE = TestAgentShowsNoSecret(InTheWrongPlace|OfTheWrongFile|OfAnySetting) TestEveryFlagIsDocumented TestTourWorksAsPrinted \
+  TestAgentShowsNoTokenInPlaceOfAPath TestCommandsShowNoSecretInTheWrongPlace TestConfigurationsOfTheManualSuitProduction \
   TestUnchangedLargeStateIsNotSentAgain TestSlowReceiverDoesNotSetTheRateOfPublish TestThousandUpdatesPerSecondArrive \
   TestSilentMembersDoNotHoldUpCancels TestManyMembersDelayNoProbe TestSyncedRecordsSurvivePowerCut
 race: export CGO_ENABLED = 1
+# Otherwise each process waits a second before it exits, also those that tests start.
+race: export GORACE += atexit_sleep_ms=0
 race: ## run the tests of concurrent packages with the race detector
 	$(TEST) -tags $(TAGS) -race -short -cpu 1 -p 4 -timeout 15m -skip "$$(echo '$(NOT_IN_RACE)' | tr ' ' '|')" $(RACE)
 	$(TEST) -tags $(TAGS) -race -timeout 8m -run 'Swarm|Sweep|Comparison' ./sim/experiment/... ./cmd/serfsim
