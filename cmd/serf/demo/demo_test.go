@@ -54,11 +54,28 @@ func TestMissingBinaryIsReported(t *testing.T) {
 	}
 }
 
-func TestTourWorksAsPrinted(t *testing.T) {
+// buildSerf returns the path of a program that is built from the current source.
+func buildSerf(t *testing.T) string {
+	t.Helper()
+	// The cache of test results notices only the files that this process looks at.
+	dirs, err := exec.Command("go", "list", "-deps", "-f", "{{if and .Module .Module.Main}}{{.Dir}}{{end}}", "serf/cmd/serf").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for dir := range strings.Lines(string(dirs)) {
+		if _, err := os.ReadDir(strings.TrimSuffix(dir, "\n")); err != nil {
+			t.Fatal(err)
+		}
+	}
 	binary := filepath.Join(t.TempDir(), "serf")
 	if out, err := exec.Command("go", "build", "-tags", "codec.notfastpath", "-ldflags=-s -w", "-o", binary, "serf/cmd/serf").CombinedOutput(); err != nil {
 		t.Fatalf("building serf: %v\n%s", err, out)
 	}
+	return binary
+}
+
+func TestTourWorksAsPrinted(t *testing.T) {
+	binary := buildSerf(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	out := &process.Output{}
 	status := make(chan int, 1)
