@@ -32,7 +32,7 @@ func startDeploySite(t *testing.T, command string, servers ...string) *deploySit
 	testutil.Require(t, setup.Run())
 	for i, program := range servers {
 		name := fmt.Sprint("web", i+1)
-		script := fmt.Sprintf(`cd %s; read -r v; echo $v | tee %s; case $v.%[2]s in bad.web3) exit 1;; slow.*) until [ -e go ]; do sleep 0.1; done;; esac`, s.dir, name)
+		script := fmt.Sprintf(`cd %s; read -r v; echo $v | tee %s; case $v.%[2]s in bad.web3) exit 1;; slow.*) while [ -e key -a ! -e go ]; do sleep 0.1; done;; esac`, s.dir, name)
 		s.Add(program, "-node="+name, "-tag=port_http=80", "-check=http=exec:true", "-tolerated-pause=1m", "-event-handler=release:http="+script,
 			"-allowed-signers-file="+s.dir+"/allowed", "-release-file="+s.dir+"/"+name+".json")
 	}

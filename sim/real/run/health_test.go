@@ -132,7 +132,7 @@ func TestHungServiceIsNotOKAfterAnInterruption(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, process.NewCluster(t))
 	s.addServer("web2")
-	check := s.script("check", "[ ! -e hangs ] || { sleep 6; touch hung; sleep 600; }")
+	check := s.script("check", "[ ! -e hangs ] || { sleep 6; touch hung; while [ -e hangs ]; do sleep 1; done; }")
 	s.Add(process.Ours, s.signed("-node=web1", "-tag=role=web", "-tag=port_http=80", "-check-interval=1h", "-check=http=exec:"+check)...)
 	s.Join(s.Agents...)
 	s.AwaitAgreement()

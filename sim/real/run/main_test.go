@@ -70,9 +70,10 @@ func (s *site) newKey(name string, args ...string) string {
 	return s.read(name + ".pub")
 }
 
-// handler returns the flag for a handler that notes its start and runs its payload in a shell.
+// handler returns the flag for a handler that notes its start and runs its payload in a shell. It
+// reads the payload first, because a test may kill the agent as soon as it sees the start.
 func (s *site) handler(filter string) string {
-	return fmt.Sprintf("-event-handler=%s=cd %s && echo $SERF_SELF_NAME >> starts && exec sh", filter, s.dir)
+	return fmt.Sprintf("-event-handler=%s=cd %s && script=$(cat) && echo $SERF_SELF_NAME >> starts && exec sh -c \"$script\"", filter, s.dir)
 }
 
 // signed returns the flags of an agent with the signed handler sh, followed by args.
