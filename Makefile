@@ -154,8 +154,7 @@ update: ## rewrite the generated files: tables and output in docs, transcripts, 
 # The folders whose code starts goroutines; sim only has one in the text of a test. Of the packages that mostly simulate, the tests
 # that run simulations in parallel are enough. The first command has -cpu 1 because the race detector of Go 1.26 can crash when two threads
 # run timers of one synctest bubble. The detector also finds races between goroutines that share a thread.
-# The two slowest packages start first.
-RACE = ./agent ./cmd/serf $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
+RACE = $(shell grep -rlE --include='*.go' '^\s*go |\.Go\b' . | xargs -n 1 dirname | sort -u | grep -v -e '/sim$$' -e /experiment -e /serfsim)
 # These would take half the time of this target. They repeat with many inputs, members or bytes what other tests run with a few.
 NOT_IN_RACE = TestAgentShowsNoSecret(InTheWrongPlace|OfTheWrongFile|OfAnySetting) TestEveryFlagIsDocumented TestTourWorksAsPrinted \
   TestAgentShowsNoTokenInPlaceOfAPath TestCommandsShowNoSecretInTheWrongPlace TestConfigurationsOfTheManualSuitProduction \

@@ -2,6 +2,8 @@ module serf
 
 go 1.26.0
 
+ignore ./bin
+
 require (
 	github.com/chromedp/cdproto v0.161.4
 	github.com/chromedp/chromedp v0.24.8
