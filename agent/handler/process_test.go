@@ -267,10 +267,13 @@ func TestNewHandlersApplyToNextEvent(t *testing.T) {
 	}
 	w.sendUserEvents("3")
 	w.waitForLog("new 3")
+	// If a writer came and went for each run, the second run could get only the close of the first.
+	lines, err := os.OpenFile(fifo, os.O_RDWR, 0)
+	testutil.Require(t, err)
+	defer lines.Close()
 	for range 2 { // events that wait for the old handler are not lost
-		if err := os.WriteFile(fifo, []byte("x\n"), 0); err != nil {
-			t.Fatal(err)
-		}
+		_, err := lines.WriteString("x\n")
+		testutil.Require(t, err)
 		w.waitForLog("output: old")
 	}
 	w.closeAndWait()

@@ -75,7 +75,7 @@ func (s *site) startMasterOf(worker string) {
 		master.Wait()
 	})
 	testutil.Eventually(s.t, "the master runs", func() bool {
-		_, err := os.Stat(s.path("pid"))
+		_, err := lookAt(s.path("pid")) // the file is empty at first
 		return err == nil
 	})
 }

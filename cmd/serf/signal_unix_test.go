@@ -159,7 +159,8 @@ exec serf agent -node=n2 -bind=$bind -rpc-addr=$rpc >new.log 2>&1
 `), 0o700); err != nil {
 				t.Fatal(err)
 			}
-			cmd, stdout, kill, text := startProgramUntil(t, banner, "-event-handler=user:restart="+script)
+			// A parallel fork may still have the file open for writing, so it cannot be executed.
+			cmd, stdout, kill, text := startProgramUntil(t, banner, "-event-handler=user:restart=sh "+script)
 			defer kill.Stop()
 			m := regexp.MustCompile(banner).FindStringSubmatch(text)
 			if err := os.WriteFile(filepath.Join(dir, "addresses"), fmt.Appendf(nil, "bind=%s rpc=%s pid=%d", m[1], m[2], cmd.Process.Pid), 0o600); err != nil {
@@ -277,9 +278,10 @@ func TestSignalsDuringTheFirstJoinAreHandled(t *testing.T) {
 func TestOtherSignalsDoNotInterruptLeave(t *testing.T) {
 	n1 := startAgent(program{}, "n1")
 	defer n1.stop()
-	n2 := startAgent(program{}, "n2", "-join="+n1.awaitOutput(t, banner)[1])
+	n2 := startAgent(program{}, "n2", "-leave-timeout="+testTimeout.String(), "-join="+n1.awaitOutput(t, banner)[1])
 	defer n2.stop()
 	n1.awaitOutput(t, "EventMemberJoin: n2")
+	n2.awaitOutput(t, banner) // a signal would end its join
 	for _, s := range []os.Signal{os.Interrupt, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGHUP} {
 		n2.signals <- s
 	}

@@ -45,8 +45,9 @@ func build(commit, dir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read commit %q: %w\n%shint: use a clone with the whole history (git fetch --unshallow)", commit, err, out)
 	}
-	// The variables of an outer make, such as VERSION, are not meant for this build.
-	cmd := exec.Command("sh", "-c", "tar -xf source.tar && MAKEFLAGS= make build")
+	// The variables of an outer make, such as VERSION, are not meant for this build. It has a low
+	// priority, because concurrent suites measure delay.
+	cmd := exec.Command("sh", "-c", "tar -xf source.tar && MAKEFLAGS= nice -n 19 make build")
 	cmd.Dir = dir
 	out, err = cmd.CombinedOutput()
 	if err != nil {

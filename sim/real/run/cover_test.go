@@ -14,7 +14,7 @@ import (
 func TestDoubtfulViewSelectsOnlyByNode(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, process.NewCluster(t))
-	silent, err := process.FreeAddresses("127.0.0.1", 1)
+	silent, err := process.FreeAddresses(process.LoopbackSubnet(t)+".1", 1)
 	must(t, err)
 	s.Start(1, process.Ours, s.signed("-tag=role=web", "-retry-join="+silent[0])...)
 	for _, selection := range []string{"-all", "-tag=role=web", "-name=n1", "-all -status=alive"} {

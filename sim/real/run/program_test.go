@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"serf/sim/real/process"
@@ -19,6 +20,9 @@ import (
 
 // script writes a shell script that runs in the directory of s, and returns its path.
 func (s *site) script(name, text string) string {
+	// The file cannot be executed while a fork of a parallel test has it open for writing.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	s.write(name, fmt.Sprintf("#!/bin/sh\ncd '%s'\n%s\n", s.dir, text))
 	must(s.t, os.Chmod(s.path(name), 0o755))
 	return s.path(name)

@@ -4,7 +4,6 @@ package run
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -26,7 +25,7 @@ func TestThirtyMembersWithPacketLoss(t *testing.T) {
 		a.Host.Filter("in iifname eth0 numgen random mod 100 < 5 drop")
 	}
 	s.tool("ssh-keygen", "-p", "-N", "secret", "-f", ".ssh/id_ed25519")
-	must(t, os.WriteFile(s.path("askpass"), []byte("#!/bin/sh\necho >> prompts; echo secret\n"), 0o700))
+	s.script("askpass", "echo >> prompts; echo secret")
 	s.env = append(s.env, "SSH_ASKPASS="+s.path("askpass"), "SSH_ASKPASS_REQUIRE=force")
 	var names []string
 	for _, a := range s.Agents {

@@ -30,7 +30,13 @@ func (s *site) startSSHAgent() {
 		_ = os.RemoveAll(dir)
 	})
 	s.env = append(s.env, "SSH_AUTH_SOCK="+dir+"/sock")
-	s.await("ssh-agent listens", func() bool { _, err := os.Stat(dir + "/sock"); return err == nil })
+	s.await("ssh-agent listens", func() bool { // the socket exists earlier
+		conn, err := net.Dial("unix", dir+"/sock")
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err == nil
+	})
 }
 
 func TestKeysInFilesAndInSSHAgent(t *testing.T) {
