@@ -300,6 +300,8 @@ func (w *world) haproxy(server string) string {
 }
 
 func TestJoinAddresses(t *testing.T) {
+	// An agent joins a new address of its list by itself, at a random time within this interval.
+	const rareReconnects = "-reconnect-interval=1000h"
 	scenarios := map[string]func(w *world){
 		"none": func(w *world) {
 			a, other := w.start(1)[0], w.Add(process.Ours)
@@ -350,7 +352,7 @@ func TestJoinAddresses(t *testing.T) {
 		"other-cluster": func(w *world) {
 			seed, apart := w.start(1)[0], w.network.NewHost().NewAgent(process.Ours, "apart")
 			list := w.file(seed.Bind + "\n")
-			a := w.Add(process.Ours, "-retry-join=file:"+list)
+			a := w.Add(process.Ours, "-retry-join=file:"+list, rareReconnects)
 			a.MustStart(w)
 			w.AwaitAgreement()
 			apart.MustStart(w)
@@ -392,7 +394,7 @@ func TestJoinAddresses(t *testing.T) {
 		"split-list": func(w *world) {
 			m := w.start(2)
 			list := w.file(m[0].Bind + "\n")
-			a, apart := w.Add(process.Ours, "-retry-join=file:"+list), w.Add(process.Ours)
+			a, apart := w.Add(process.Ours, "-retry-join=file:"+list, rareReconnects), w.Add(process.Ours)
 			a.MustStart(w)
 			w.AwaitAgreement()
 			apart.MustStart(w)
