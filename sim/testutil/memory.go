@@ -14,8 +14,11 @@ const (
 	memoryBase   = 64 << 10
 )
 
+// measurementsMax is how often work must exceed its limit for a failure.
+const measurementsMax = 10
+
 // CheckMemory fails the test if work, which decodes size bytes of input, allocates memory out of
-// proportion to them. It may call work twice.
+// proportion to them. It may call work several times.
 func CheckMemory(t testing.TB, size int, work func()) {
 	t.Helper()
 	CheckMemoryLimit(t, size, memoryFactor*size+memoryBase, work)
@@ -28,9 +31,15 @@ func CheckMemoryLimit(t testing.TB, size, limit int, work func()) {
 	if estimateAllocated(work) <= uint64(limit) {
 		return
 	}
-	if got := measureAllocated(work); got > uint64(limit) {
-		t.Errorf("an input of %d bytes allocates %d bytes, want at most %d", size, got, limit)
+	// One measurement can be too high: it includes other goroutines, and with the race detector a
+	// sync.Pool drops buffers at random, such as those of package regexp.
+	var got uint64
+	for range measurementsMax {
+		if got = measureAllocated(work); got <= uint64(limit) {
+			return
+		}
 	}
+	t.Errorf("an input of %d bytes allocates %d bytes, want at most %d", size, got, limit)
 }
 
 // CheckAllocs fails the test if f makes more than limit allocations on average.
