@@ -2,6 +2,7 @@ package eventbus
 
 import (
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -19,7 +20,8 @@ const windowChangesMax = 65536
 //
 // A join or a departure that still holds at the end of the window is delivered, too, before the
 // last event. An application that keeps a list of members would otherwise miss a member that joins
-// and changes its tags, or keep one that fails and is pruned.
+// and changes its tags, or keep one that fails and is pruned. A member that ends the window at
+// another address first departs at the address that the application knows, and then joins.
 //
 // A Coalescer is a state machine. After Push and HandleDeadline, call Next until it returns false.
 // It is not safe for concurrent use.
@@ -53,6 +55,11 @@ type Change struct {
 // alters reports whether the change affects the tags or the address.
 func (c *Change) alters() bool { return c.Before != nil && !c.Before.sameTagsAndAddr(c.Member) }
 
+// isMove reports whether the address has changed without a departure.
+func (c *Change) isMove() bool {
+	return c.Type == MemberUpdate && c.Before != nil && c.Before.Addr != c.Member.Addr
+}
+
 func (m *Member) sameTagsAndAddr(other *Member) bool {
 	return m.Addr == other.Addr && maps.Equal(m.Tags, other.Tags)
 }
@@ -65,6 +72,19 @@ func NewCoalescer(period, quiescent time.Duration) *Coalescer {
 
 // Push adds a change.
 func (c *Coalescer) Push(now time.Time, change Change) {
+	if change.isMove() {
+		// The host of this agent has got a new address. Its own scripts need the events that those
+		// of all other members get, or their lists would keep the old address.
+		failed := *change.Before
+		failed.Status = StatusFailed
+		c.push(now, Change{Member: &failed, Type: MemberFailed, Last: change.Last})
+		c.push(now, Change{Member: change.Member, Type: MemberJoin, Last: MemberFailed})
+		change.Last = MemberJoin
+	}
+	c.push(now, change)
+}
+
+func (c *Coalescer) push(now time.Time, change Change) {
 	if !c.window.enabled() {
 		c.out.Push(Event{Type: change.Type, Members: []*Member{change.Member}})
 		return
@@ -129,16 +149,15 @@ func (c *Coalescer) HandleDeadline(now time.Time) {
 }
 
 // Flush ends the window immediately, for example at shutdown. Events are sorted by EventType, and
-// the members of each event by their first change. Only the departures that a later event hides
-// come first, in events of their own: a member that joins may have the address of a pruned one.
+// the members of each event by their first change. Some departures come first, in events of their
+// own: those that a later event hides, and those at the IP address of a member that joins.
 func (c *Coalescer) Flush() {
-	var failures, leaves []*Member
-	var groups [eventTypes][]*Member
+	var first, groups eventGroups
 	for o := range c.outcomes {
 		typ := o.Type
 		if typ == MemberJoin && typ == o.Last {
-			// The member has failed and returned within the window. Handlers see neither event, but
-			// must learn of a new address or new tags.
+			// The member has failed and returned within the window. Handlers must learn of a new
+			// address or new tags.
 			before := c.altered[o.Member.Name]
 			if before != nil && !before.sameTagsAndAddr(o.Member) {
 				typ = MemberUpdate
@@ -147,24 +166,64 @@ func (c *Coalescer) Flush() {
 		if typ == o.Last && typ != MemberUpdate {
 			continue
 		}
-		if o.hidesJoin() {
-			groups[MemberJoin] = append(groups[MemberJoin], o.Member)
+		if o.hasMoved() {
+			// A container has restarted at a new address. A script that handles only joins and
+			// departures would keep the dead one.
+			first.add(o.departure.Type, o.departure.Member)
+		}
+		if o.hidesJoin() || (o.hasMoved() && typ == MemberUpdate) {
+			groups.add(MemberJoin, o.Member)
 		}
 		if o.failed != nil && o.hides(MemberFailed) {
-			failures = append(failures, o.failed)
+			first.add(MemberFailed, o.failed)
 		}
-		if o.left != nil && o.hides(MemberLeave) {
-			leaves = append(leaves, o.left)
+		// After a failure, scripts have already removed the member. At its prune, they would remove
+		// its address again, which a new member may have by now.
+		if o.left != nil && o.hides(MemberLeave) && o.Last != MemberFailed {
+			first.add(MemberLeave, o.left)
 		}
-		groups[typ] = append(groups[typ], o.Member)
+		groups.add(typ, o.Member)
 	}
-	c.deliver(MemberFailed, failures)
-	c.deliver(MemberLeave, leaves)
+	groups.moveReplacedTo(&first)
+	c.deliver(MemberFailed, first[MemberFailed])
+	c.deliver(MemberLeave, first[MemberLeave])
 	for t, members := range groups {
 		c.deliver(EventType(t), members)
 	}
 	c.members, c.runs, c.repeated, c.altered = nil, nil, 0, nil
 	c.window.close()
+}
+
+// eventGroups holds the members of the events that a window delivers.
+type eventGroups [eventTypes][]*Member
+
+func (b *eventGroups) add(typ EventType, m *Member) { b[typ] = append(b[typ], m) }
+
+// moveReplacedTo moves the departures at the IP address of a member that joins to first. The ports
+// do not matter, because scripts do not get them.
+//
+// Containers reuse an address within a second, and a departure after the join would remove that
+// address from a script's list. Other departures stay after the joins, so that the list is not
+// empty in between.
+func (b *eventGroups) moveReplacedTo(first *eventGroups) {
+	if len(b[MemberLeave])+len(b[MemberFailed]) == 0 {
+		return
+	}
+	isTaken := make(map[netip.Addr]bool, len(b[MemberJoin]))
+	for _, m := range b[MemberJoin] {
+		isTaken[m.Addr.Addr()] = m.Addr.IsValid()
+	}
+	for _, typ := range []EventType{MemberLeave, MemberFailed} {
+		departed := b[typ]
+		b[typ] = nil
+		for _, m := range departed {
+			if isTaken[m.Addr.Addr()] {
+				first.add(typ, m)
+			} else {
+				b.add(typ, m)
+			}
+		}
+	}
 }
 
 func (c *Coalescer) deliver(typ EventType, members []*Member) {
@@ -179,6 +238,7 @@ type outcome struct {
 
 	joined       bool    // it has joined, and has not departed since
 	failed, left *Member // after these departures; nil if it has joined since
+	departure    Change  // the first one; its Member is nil if there is none
 }
 
 // add applies the next change of the member.
@@ -192,6 +252,15 @@ func (o *outcome) add(change Change) {
 	case MemberLeave:
 		o.joined, o.left = false, change.Member
 	}
+	if o.departure.Member == nil && (change.Type == MemberFailed || change.Type == MemberLeave) {
+		o.departure = change
+	}
+}
+
+// hasMoved reports whether the member was present before the window, at another address.
+func (o *outcome) hasMoved() bool {
+	wasPresent := o.Last == MemberJoin || o.Last == MemberUpdate
+	return wasPresent && o.departure.Member != nil && o.departure.Member.Addr != o.Member.Addr
 }
 
 // hides reports whether typ is neither the last event in the window nor the last one before it.

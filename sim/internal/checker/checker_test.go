@@ -292,6 +292,12 @@ func TestCheckersFindViolations(t *testing.T) {
 			{Kind: SawStart}, member(eventbus.MemberJoin, "a"), member(eventbus.MemberUpdate, "a"),
 			member(eventbus.MemberFailed, "a"), member(eventbus.MemberUpdate, "a"),
 		}},
+		{"an update hides a new address", newInformed(), []Sight{
+			{Kind: SawStart}, member(eventbus.MemberJoin, "a"), member(eventbus.MemberUpdate, "a"),
+			{Kind: SawEvent, Event: &eventbus.Event{Type: eventbus.MemberUpdate, Members: []*eventbus.Member{
+				{Name: "a", Addr: netip.MustParseAddrPort("10.0.0.2:7946")},
+			}}},
+		}},
 		{"a reap hides a departure", newInformed(), []Sight{
 			{Kind: SawStart}, member(eventbus.MemberJoin, "a"), member(eventbus.MemberLeave, "a"), member(eventbus.MemberReap, "a"),
 			member(eventbus.MemberJoin, "a"), member(eventbus.MemberReap, "a"),

@@ -12,7 +12,8 @@ import (
 
 // informed checks that the last event that an application received about a member agrees with the
 // member table, once no member events are queued. So must the list of a script that adds a member
-// at member-join, and removes it at member-leave and member-failed.
+// at member-join, and removes it at member-leave and member-failed, even if it
+// keeps their addresses.
 type informed struct {
 	last []map[string]delivered // by host and member, for the present run
 }
@@ -49,7 +50,11 @@ func (c *informed) See(s *Sight) error {
 		c.last[s.Host] = make(map[string]delivered)
 	case s.Kind == SawEvent && s.Event.Type.OfMember():
 		for _, m := range s.Event.Members {
-			d := c.last[s.Host][m.Name].then(s.Event.Type, m)
+			before := c.last[s.Host][m.Name]
+			if before.listed && before.member.Addr != m.Addr {
+				return fmt.Errorf("n%05d delivered %v for %s at %v, but no departure at %v", s.Host, s.Event.Type, m.Name, m.Addr, before.member.Addr)
+			}
+			d := before.then(s.Event.Type, m)
 			c.last[s.Host][m.Name] = d
 			if d.what == eventbus.MemberUpdate && !d.listed {
 				return fmt.Errorf("n%05d delivered member-update for %s, but no member-join", s.Host, m.Name)
