@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"serf/agent/internal/logtext"
+	"serf/agent/internal/netaddr"
 	"serf/agent/journal"
 	"serf/membership"
 	"serf/membership/coordinate"
+	"serf/swim"
 )
 
 // stats holds the counters of an agent.
@@ -51,11 +53,14 @@ func (a *Agent) EachErrorCounter(yield func(name string, n uint64)) {
 }
 
 // Stats returns the output of "serf info", by group. The group "encryption" exists only with a key,
-// and the group "trouble" only if one of its counters is not zero.
+// and the group "trouble" only if one of its counters is not zero. The group "suspects" exists
+// while members are suspect, and has their addresses by name.
 func (a *Agent) Stats() map[string]map[string]string {
+	var suspects map[string]string
 	if !a.inOnStart.Load() {
 		if s, err := a.clusterStats(context.Background()); err == nil {
 			a.stats.cluster.Store(s)
+			suspects = a.suspects(s)
 		}
 	}
 	cluster := cmp.Or(a.stats.cluster.Load(), &membership.Stats{}) // or the last known ones
@@ -80,6 +85,9 @@ func (a *Agent) Stats() map[string]map[string]string {
 		// Key commands need all names.
 		groups["serf"]["lost_names"] = strings.Join(logtext.QuoteAll(lost), ", ")
 	}
+	if len(suspects) > 0 {
+		groups["suspects"] = suspects
+	}
 	a.link.AddLabel(groups["agent"])
 	trouble := make(map[string]string)
 	add := func(name string, n uint64) {
@@ -93,6 +101,25 @@ func (a *Agent) Stats() map[string]map[string]string {
 		groups["trouble"] = trouble
 	}
 	return groups
+}
+
+// suspects returns the addresses of the suspect members by name. "serf render" checks their servers
+// while the suspicions last.
+func (a *Agent) suspects(s *membership.Stats) map[string]string {
+	if s.Swim.Suspect == 0 {
+		return nil // a view of thousands of members is not free
+	}
+	view, err := ask(context.Background(), a, func(l *loop, _ time.Time) (*swim.View, error) { return l.cluster.DetectorView(), nil })
+	if err != nil {
+		return nil
+	}
+	addrs := make(map[string]string, s.Swim.Suspect)
+	for _, m := range view.Members {
+		if m.Status == swim.Suspect {
+			addrs[m.Info.Name] = netaddr.Unmap(m.Info.Addr).String()
+		}
+	}
+	return addrs
 }
 
 func runtimeStats() map[string]string {

@@ -139,7 +139,7 @@ func (k *keeper) record(o outcome) {
 	case !isCurrent:
 		// The check is no longer wanted, so its result is outdated.
 	case !o.isSample:
-		changed := k.state.Services[o.service].Record(o.member, o.addr, o.failure)
+		changed := k.state.Services[o.service].Record(time.Now(), o.member, o.addr, o.failure)
 		k.isOutdated = k.isOutdated || changed
 	case o.failures == 1 && o.results > 1:
 		// The check has passed before. The server's agent may be about to announce an outage.

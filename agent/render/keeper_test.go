@@ -66,6 +66,20 @@ func TestChecksBeginWhenProbesGoUnanswered(t *testing.T) {
 	s.awaitFile("out", "a b c ")
 }
 
+func TestOnlyTheServerOfASuspectIsChecked(t *testing.T) {
+	s := newSite(t)
+	s.start()
+	s.awaitFile("out", "a b c ")
+	s.b.isSick.Store(true)
+	s.suspect.Store("b")
+	testutil.Eventually(t, "b has failed many checks", func() bool { return s.b.requests.Load() > 10 })
+	wantFile(t, s.options.Out, "a b c ")
+	testutil.Want(t, "checks of c", s.c.requests.Load(), 0)
+	s.b.hasFailed.Store(true)
+	s.awaitFile("out", "a c ")
+	s.awaitLog("the member has failed, and it fails the check: status 503")
+}
+
 func TestServersSurviveARestartWithoutAgent(t *testing.T) {
 	s := newSite(t)
 	testutil.WriteFile(t, s.options.Template, nodes+`{{range members}}{{.Tag "zone" "-"}}{{end}}`)

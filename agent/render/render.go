@@ -70,7 +70,11 @@ func run(ctx context.Context, o Options, t timing) error {
 	if o.Reload != "" {
 		r.log.printf(levelWarn, "-reload is not run without -out")
 	}
-	first.view.Unanswered = false // otherwise all servers would be checked, one after another
+	// Otherwise servers would be checked one after another, although no result could count.
+	first.view.Unanswered = false
+	for i := range first.view.Members {
+		first.view.Members[i].Suspect = false
+	}
 	d := r.decide(time.Now(), first.view, r.layout.usesMembers())
 	for _, c := range d.changes {
 		r.log.change(c.key, c.Change, phraseOfRule(c.Listed))

@@ -45,6 +45,7 @@ type web struct {
 	member    eventbus.Member
 	port      string
 	isSick    atomic.Bool
+	hasFailed atomic.Bool // its agent
 	isDrained atomic.Bool
 	inDeploy  atomic.Bool
 	isDown    atomic.Bool // as its agent announces it
@@ -60,6 +61,7 @@ type site struct {
 	agent   *rpc.Server
 	state   atomic.Value // of the view
 	score   atomic.Int32 // health_score
+	suspect atomic.Value // the name of a member
 	hang    sync.Mutex   // the agent does not respond while it is held
 
 	options Options
@@ -117,6 +119,9 @@ func (s *site) Members() (members []*eventbus.Member) {
 	for _, w := range []*web{&s.c, &s.a, &s.b} {
 		m := w.member
 		m.Tags = map[string]string{"port_http": w.port, "zone": m.Name}
+		if w.hasFailed.Load() {
+			m.Status = eventbus.StatusFailed
+		}
 		if w.isDrained.Load() {
 			m.Tags = map[string]string{"down_http": w.port, "drain_http": "test"}
 		}
@@ -135,7 +140,11 @@ func (s *site) Members() (members []*eventbus.Member) {
 }
 
 func (s *site) Stats() map[string]map[string]string {
-	return map[string]map[string]string{"view": {"state": s.state.Load().(string)}, "serf": {"health_score": fmt.Sprint(s.score.Load())}}
+	groups := map[string]map[string]string{"view": {"state": s.state.Load().(string)}, "serf": {"health_score": fmt.Sprint(s.score.Load())}}
+	if name, isSet := s.suspect.Load().(string); isSet {
+		groups["suspects"] = map[string]string{name: "127.0.0.1:7946"}
+	}
+	return groups
 }
 
 // start runs the command until stop is called or the test ends.

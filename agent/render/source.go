@@ -128,9 +128,11 @@ func (s *source) read(ctx context.Context) (r reading, err error) {
 	r.view.Members = make([]serverlist.Member, len(members))
 	for i, m := range members {
 		ip, _ := netip.AddrFromSlice(m.Addr) // the rule ignores an invalid address
+		// The agent may report the failure between two requests. The check must not stop then.
+		isSuspect := before["suspects"][m.Name] != "" || after["suspects"][m.Name] != ""
 		r.view.Members[i] = serverlist.Member{
 			Name: m.Name, Addr: netip.AddrPortFrom(ip.Unmap(), m.Port), Status: m.Status,
-			Tags: m.Tags, Excluded: !s.selects(m.Tags),
+			Suspect: isSuspect, Tags: m.Tags, Excluded: !s.selects(m.Tags),
 		}
 	}
 	return r, nil

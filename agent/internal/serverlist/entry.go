@@ -55,9 +55,17 @@ type entry struct {
 	listedAt   time.Time // when it was last listed, or kept in an outage
 	connection int       // of the last view that had the member
 	doubt      string    // why Claim may be outdated; empty if it is current
-	settled    bool      // a check has had a result
+	settled    bool      // a result has decided
 	against    int       // results in a row that contradict Passes
 	failure    string    // of the check that made Passes false
+	isSuspect  bool      // its member is
+	early      attempt   // the latest since the member was last reported as failed
+}
+
+// attempt is the result of one check of a server.
+type attempt struct {
+	at      time.Time // when it ended; zero if there is none
+	failure error
 }
 
 // believe takes c as the truth, until a check has a result.
@@ -87,6 +95,20 @@ func (e *entry) record(failure error) bool {
 	return true
 }
 
+// recordEarly applies a recent result when the member is reported as failed. A new check of a dead
+// host would keep it listed until the timeout. The next result still decides alone: the server may
+// have stopped or recovered since.
+func (e *entry) recordEarly(now time.Time) {
+	isRecent := now.Sub(e.early.at) < resultAgeMax
+	if !e.settled && isRecent && e.early.failure != nil {
+		e.Passes, e.failure = false, e.early.failure.Error()
+	}
+	e.early = attempt{}
+}
+
+// wantsCheck reports whether the server must be checked, although the result may not count yet.
+func (e *entry) wantsCheck() bool { return e.needsCheck() || (e.isSuspect && e.Claim == up) }
+
 // needsCheck reports whether only a check can tell that the server works. A deploy ends its drain
 // by itself, and a load balancer that is cut off would never see that.
 func (e *entry) needsCheck() bool {
@@ -104,7 +126,7 @@ func (e *entry) isReserve(now time.Time) bool {
 // verdict describes the results of the checks.
 func (e *entry) verdict() string {
 	switch {
-	case !e.settled:
+	case !e.settled && e.failure == "":
 		return "the check has no result yet"
 	case e.Passes:
 		return "it passes the check"

@@ -43,10 +43,15 @@ func (l *List) Valid() bool {
 
 // Record notes the result of a check of a server in [Result.Check]; failure is nil for a pass. It
 // reports whether the next Update can have another result.
-func (l *List) Record(name string, addr netip.AddrPort, failure error) bool {
+func (l *List) Record(now time.Time, name string, addr netip.AddrPort, failure error) bool {
 	e := l.Known[name]
-	if e == nil || e.Addr != addr || !e.needsCheck() {
+	if e == nil || e.Addr != addr || !e.wantsCheck() {
 		// The server has moved or was announced again while the check ran.
+		return false
+	}
+	e.early = attempt{now, failure}
+	if !e.needsCheck() {
+		// The member is only suspect. Its host may be paused for as long as tolerated_pause allows.
 		return false
 	}
 	return e.record(failure)
@@ -206,10 +211,18 @@ func (l *List) observeMember(now time.Time, v View, m Member) (_ Server, reason 
 
 	doubt := l.doubtAboutClaim(v, m, c)
 	isConfirmed := isCurrent && doubt == ""
-	if isConfirmed || c != e.Claim || addr != e.Addr {
+	hasChanged := c != e.Claim || addr != e.Addr
+	if isConfirmed || hasChanged {
 		e.believe(c)
 	}
+	if hasChanged {
+		e.early = attempt{}
+	}
 	e.Server, e.Gossip, e.connection, e.doubt = server, m.Addr, v.Connection, doubt
+	e.isSuspect = m.isAlive() && m.Suspect
+	if m.hasFailed() {
+		e.recordEarly(now)
+	}
 	e.Left = m.hasLeft() || (e.Left && !m.isAlive())
 	if isCurrent || doubt == "" {
 		e.Seen, e.Needed = now, now
@@ -254,6 +267,7 @@ func (l *List) observeAbsence(now time.Time, v View, e *entry) {
 	// An agent that is cut off for long reaps its members. Without a check they cannot be reserves,
 	// and the list would shrink to the member that is reaped last.
 	mayBeCutOff := l.Unchecked && !v.Trusted
+	e.isSuspect = false
 	wasPruned := v.Connection != 0 && e.connection == v.Connection && !mayBeCutOff
 	switch {
 	case e.Left || wasPruned:
@@ -305,7 +319,7 @@ func (l *List) decide(now time.Time) (result Result, decisions []Change) {
 		case now.Sub(e.Needed) >= ForgetAfter:
 			delete(l.Known, d.Name)
 			decisions[i].Reason = "forgotten until it is announced again"
-		case e.needsCheck() && !l.Unchecked:
+		case e.wantsCheck() && !l.Unchecked:
 			result.Check = append(result.Check, e.Server)
 		}
 	}

@@ -62,6 +62,8 @@ func parseView(text string) View {
 				m.Addr = addrOf(part[1:])
 			case part == "excluded":
 				m.Excluded = true
+			case part == "suspect":
+				m.Suspect = true
 			case part == "self":
 				v.Self = m.Name
 			default:
@@ -101,7 +103,7 @@ func play(t *testing.T, l *List, steps []step) {
 			if strings.Contains(s.sick, server.Name) {
 				failure = errSick
 			}
-			l.Record(server.Name, server.Addr, failure)
+			l.Record(now, server.Name, server.Addr, failure)
 		}
 		for _, name := range want {
 			if slices.Contains(before, name) && !slices.Contains(namesOf(l.Last), name) {

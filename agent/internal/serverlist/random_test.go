@@ -140,7 +140,7 @@ func tryRandomSite(t *testing.T, r *rand.Rand) {
 			if s.machines[server.Name[0]-'a'].isSick {
 				failure = errSick
 			}
-			l.Record(server.Name, server.Addr, failure)
+			l.Record(now, server.Name, server.Addr, failure)
 		}
 		result := l.Update(now, v)
 		for _, c := range append(first.Changes, result.Changes...) {

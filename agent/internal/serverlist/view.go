@@ -22,6 +22,9 @@ const (
 	// recoverWithin is how far apart servers can return when that cause has ended. Each needs two
 	// passes of its check, and then the time of gossip.
 	recoverWithin = 10 * time.Second
+	// resultAgeMax is how long the result of a check of a suspect can stand for a new one. It is
+	// the interval of the checks.
+	resultAgeMax = 2 * time.Second
 )
 
 // View is what the local agent reports. The zero View means that the agent does not respond.
@@ -45,14 +48,17 @@ type Member struct {
 	Addr netip.AddrPort // for gossip
 	// Status is "alive", "leaving", "left" or "failed".
 	Status string
+	// Suspect reports that an alive member has missed a probe, and may soon count as failed.
+	Suspect bool
 	// Tags must not change later, because lists keep the map.
 	Tags map[string]string
 	// Excluded reports that the user has not selected the member. It still occupies its address.
 	Excluded bool
 }
 
-func (m Member) isAlive() bool { return m.Status == "alive" }
-func (m Member) hasLeft() bool { return m.Status == "left" || m.Status == "leaving" }
+func (m Member) isAlive() bool   { return m.Status == "alive" }
+func (m Member) hasFailed() bool { return m.Status == "failed" }
+func (m Member) hasLeft() bool   { return m.Status == "left" || m.Status == "leaving" }
 
 // mayBeJoining reports whether the agent may lack a member that was seen at the given time only
 // because it has not rejoined yet. HashiCorp Serf does not call that view doubtful.
@@ -86,7 +92,7 @@ type Result struct {
 	// Awaited are the servers that List.Last has in addition to Listed while an outage of all
 	// servers ends, sorted by name.
 	Awaited []Server
-	// Check are the servers that depend on their checks now.
+	// Check are the servers that depend on their checks now, or will if a suspicion is confirmed.
 	Check []Server
 	// Sample is an announced server, or nil. A check that fails there is probably wrong.
 	Sample  *Server

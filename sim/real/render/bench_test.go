@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -175,4 +176,46 @@ func BenchmarkThousandServers(b *testing.B) {
 	f.isFlapping.Store(true)
 	time.Sleep(period)
 	report(b, float64(len(r.reloads())-1), float64(1+2*period/(12*time.Second)), "reloads/min-flapping")
+}
+
+// BenchmarkDeadHost measures how long a list keeps one of three servers whose host drops all
+// packets, from that moment and from the report of the local agent.
+func BenchmarkDeadHost(b *testing.B) {
+	const deaths = 11
+	n := process.NewNetwork(b)
+	var agents []*process.Agent
+	for i := range 4 {
+		h := n.NewHost()
+		a := h.NewAgent(process.Ours, fmt.Sprint("n", i), "-join=10.91.0.1")
+		if i > 0 {
+			a.Args = append(a.Args, portTag)
+			testutil.Require(b, h.Do(func() error { serve(b, a); return nil }))
+		}
+		a.MustStart(b)
+		agents = append(agents, a)
+	}
+	lb, victim := agents[0], agents[3]
+	r := startRenderer(b, lb.RPC, b.TempDir(), "/", func(cmd *exec.Cmd) {
+		cmd.Args = append(lb.Wrapper, cmd.Args...)
+		cmd.Path, cmd.Err = exec.LookPath(cmd.Args[0])
+	})
+	var afterDeath, afterReport []time.Duration
+	for i := range deaths {
+		r.awaitList("n1 n2 n3")
+		time.Sleep(5*time.Second + time.Duration(i)*time.Second/deaths) // each phase of the polling
+		diedAt := time.Now()
+		victim.Host.Filter("in drop", "out drop")
+		r.awaitList("n1 n2")
+		afterDeath = append(afterDeath, time.Since(diedAt))
+		for _, line := range lb.Lines() {
+			if line.At.After(diedAt) && strings.Contains(line.Text, "EventMemberFailed: n3") {
+				afterReport = append(afterReport, time.Since(line.At))
+			}
+		}
+		victim.Host.Heal()
+	}
+	slices.Sort(afterDeath)
+	slices.Sort(afterReport)
+	b.ReportMetric(afterDeath[deaths/2].Seconds(), "s-after-death")
+	report(b, afterReport[len(afterReport)/2].Seconds(), 1, "s-after-report")
 }
