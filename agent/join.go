@@ -182,7 +182,8 @@ func RetryAttempts(n int) RetryOption { return func(r *retry) { r.attempts = n }
 //
 // When hosts start together, the first attempts of all of them can fail, because the network or the
 // name server is not ready. Before the second attempt there are therefore early ones, after 1, 3, 7
-// seconds and so on. They are not logged, and [RetryAttempts] does not count them.
+// seconds and so on. They are not logged, and [RetryAttempts] does not count them. They begin again
+// if the host gets a better address than the one that the agent has chosen.
 //
 // JoinRetry fails if ctx ends, if the agent leaves or stops, or if no address is valid. The error
 // then includes that of the last attempt.
@@ -198,6 +199,7 @@ func (a *Agent) JoinRetry(ctx context.Context, addrs []string, every time.Durati
 		every = retryInterval
 	}
 	var last error
+	isNetworkNew := true
 	for attempt := 1; ; attempt++ {
 		a.log.Printf(journal.Info, "agent", "Joining cluster...(replay: %v)", r.replay)
 		n, err := a.Join(ctx, addrs, r.replay)
@@ -212,19 +214,27 @@ func (a *Agent) JoinRetry(ctx context.Context, addrs []string, every time.Durati
 		}
 		a.log.Printf(journal.Warn, "agent", "Join failed: %s, retrying in %v", oneLine(err), every)
 		last = err
-		next := time.Now().Add(every)
-		if attempt == 1 {
-			if n, ok := a.joinEarly(ctx, addrs, next, r.replay); ok {
-				a.log.Printf(journal.Info, "agent", "Join completed. Synced with %d initial agents", n)
-				return n, nil
+		triesEarly := isNetworkNew
+		isNetworkNew = false
+		for next, isDue := time.Now().Add(every), false; !isDue; {
+			if triesEarly {
+				if n, ok := a.joinEarly(ctx, addrs, next, r.replay); ok {
+					a.log.Printf(journal.Info, "agent", "Join completed. Synced with %d initial agents", n)
+					return n, nil
+				}
 			}
-		}
-		select {
-		case <-time.After(time.Until(next)):
-		case <-ctx.Done():
-			return 0, retryEnded(ctx.Err(), err)
-		case <-a.stopped:
-			return 0, retryEnded(ErrClosed, err)
+			select {
+			case <-time.After(time.Until(next)):
+				isDue = true
+			case <-a.advertised.NewAddr():
+				// A late DHCP lease is like a start. The next interval also has early attempts,
+				// because this one may be almost over.
+				triesEarly, isNetworkNew = true, true
+			case <-ctx.Done():
+				return 0, retryEnded(ctx.Err(), err)
+			case <-a.stopped:
+				return 0, retryEnded(ErrClosed, err)
+			}
 		}
 		if a.View().State != membership.StateAlive {
 			return 0, retryEnded(membership.ErrJoinState, err)
@@ -239,6 +249,8 @@ func (a *Agent) joinEarly(ctx context.Context, addrs []string, end time.Time, re
 	for delay := earlyRetryMin; time.Until(end) > delay; delay *= 2 {
 		select {
 		case <-time.After(delay):
+		case <-a.advertised.NewAddr():
+			delay = earlyRetryMin / 2 // the attempts begin again
 		case <-ctx.Done():
 			return 0, false
 		case <-a.stopped:

@@ -47,7 +47,23 @@ func (a *Agent) openNetwork(cfg *Config, configured bool) {
 	a.advertised = advertise.NewChecker(advertise.Config{
 		Enabled: cfg.Transport == nil, Configured: configured, Bound: a.LocalAddr(),
 		ProbeTimeout: s.ProbeTimeout, StreamTimeout: s.StreamTimeout, Views: &a.views, Failures: &a.failures, Log: a.log,
+		Network: a.link, AnnounceTo: a.announceTo,
 	})
+}
+
+// announceTo sends the alive message of this agent to an address.
+func (a *Agent) announceTo(peer netip.AddrPort) {
+	self, err := ask(a.ctx, a, func(l *loop, _ time.Time) (swim.MemberState, error) {
+		self, _ := l.cluster.Detected(a.name)
+		return self, nil
+	})
+	if err != nil || self.Info == nil || self.Status != swim.Alive {
+		return // the agent is stopping, or has left
+	}
+	alive := swim.AliveMessage{
+		Incarnation: self.Incarnation, Node: []byte(a.name), Addr: self.Info.Addr, Meta: self.Info.Meta, Versions: self.Info.Versions[:],
+	}
+	_ = a.link.Send(peer, swim.AppendAlive(nil, &alive)) // an error is like a lost packet
 }
 
 // ForDoctor is for the packages of this module only. Its result may change in any release.

@@ -52,7 +52,8 @@ func TestNewHostAddressIsAnnounced(t *testing.T) {
 		announced.Store(addr(1))
 		l := &fakeAddr{addr: addr(1), has: []netip.AddrPort{addr(1)}}
 		changed := make(chan struct{})
-		go follow(t.Context(), l, changed, log, func(to netip.AddrPort) { announced.Store(to) })
+		f := follower{current: l, first: &firstChoice{isFinal: true}, log: log, announce: func(to netip.AddrPort) { announced.Store(to) }}
+		go f.run(t.Context(), changed)
 		check := func(at netip.AddrPort, lines ...string) {
 			t.Helper()
 			<-time.After(3*addrCheckInterval + time.Second)

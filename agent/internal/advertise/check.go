@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"serf/agent/internal/diag"
 	"serf/agent/internal/health"
 	"serf/agent/internal/netaddr"
 	"serf/agent/internal/views"
@@ -36,6 +37,9 @@ const (
 	reachSlack = time.Second
 	// reachControlsMin is the number of acks at the source address that show that UDP works.
 	reachControlsMin = 3
+	// retests is the number of tests of an address that has changed during a test, and
+	// retestInterval the time before each of them.
+	retests, retestInterval = 6, 10 * time.Second
 )
 
 // Config configures a Checker.
@@ -46,6 +50,10 @@ type Config struct {
 
 	ProbeTimeout, StreamTimeout time.Duration
 
+	Network diag.Network
+	// AnnounceTo sends the alive message of this agent to an address.
+	AnnounceTo func(netip.AddrPort)
+
 	Views    *views.History
 	Failures *health.Failures
 	Log      *journal.Journal
@@ -53,7 +61,8 @@ type Config struct {
 
 // Checker holds the state of the tests.
 type Checker struct {
-	cfg Config
+	cfg   Config
+	first firstChoice
 
 	mu      sync.Mutex
 	started int
@@ -61,9 +70,18 @@ type Checker struct {
 }
 
 // NewChecker returns a Checker that has tested nothing.
-func NewChecker(cfg Config) *Checker { return &Checker{cfg: cfg} }
+func NewChecker(cfg Config) *Checker {
+	isChosen := cfg.Enabled && !cfg.Configured && cfg.Bound.Addr().IsUnspecified()
+	return &Checker{cfg: cfg, first: firstChoice{
+		host: realHost{cfg.Bound}, isFinal: !isChosen, doubts: make(chan chan struct{}), newAddr: make(chan struct{}, 1),
+	}}
+}
 
-// Path is the path of a join, as this agent sees it.
+// NewAddr has a token when the host has got a better address than the one that the agent has
+// chosen, and no other host has reached that one. A join may succeed now.
+func (c *Checker) NewAddr() <-chan struct{} { return c.first.newAddr }
+
+// Path is the path of a push/pull, as this agent sees it.
 type Path struct {
 	advertised netip.AddrPort
 	local      netip.Addr     // of the stream
@@ -98,13 +116,18 @@ func (c *Checker) finish(p Path) bool {
 // returns a path to Test. local is invalid without TCP. dialed reports that this agent has opened
 // the stream.
 func (c *Checker) NoteState(local netip.Addr, peer netip.AddrPort, state *swim.State, dialed bool) (p Path, mustTest bool) {
-	if !c.cfg.Enabled || !local.IsValid() || state == nil || !state.Join {
+	// Any push/pull can show that the first address is wrong. A seed only accepts joins, and these
+	// do not always show where their senders receive packets.
+	if !c.cfg.Enabled || !local.IsValid() || state == nil || (!state.Join && !c.first.isOpen()) {
 		return p, false
 	}
 	self := c.cfg.Views.Latest().Local
 	p = Path{advertised: netaddr.Unmap(self.Addr), local: local, peer: peer}
-	if only := state.Members; len(only) == 1 && only[0].Info.Name != self.Name && swim.SameAddr(only[0].Info.Addr, p.advertised) {
+	if only := state.Members; state.Join && len(only) == 1 && only[0].Info.Name != self.Name && swim.SameAddr(only[0].Info.Addr, p.advertised) {
 		c.warnSharedAddr(only[0].Info.Name)
+	}
+	if !dialed && local == p.advertised.Addr() {
+		c.first.noteReached(peer.Addr())
 	}
 	if !dialed {
 		p.peer = gossipAddr(p.peer.Addr(), state.Members)
@@ -123,14 +146,33 @@ func gossipAddr(ip netip.Addr, members []swim.MemberState) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// Test logs a warning if the acks of the peer do not arrive at the advertised address. acked sends
-// a ping and reports whether its ack has arrived.
+// Test logs a warning if the acks of the peer do not arrive at the advertised address, unless
+// Follow corrects that address. acked sends a ping and reports whether its ack has arrived.
 func (c *Checker) Test(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
+	var wg sync.WaitGroup
+	isDirect := p.local == p.advertised.Addr()
+	if !isDirect && c.first.isOpen() {
+		wg.Go(func() { c.judgeFirstChoice(ctx, p, acked) })
+	}
 	arrives, controls := c.pingBothWays(ctx, p.peer, acked)
+	wg.Wait()
+	if current := c.current(); current != p.advertised {
+		p.advertised = current
+		c.testAgain(ctx, p, acked)
+		return
+	}
+	if arrives && isDirect {
+		c.first.noteReached(p.peer.Addr())
+	}
 	if arrives {
 		c.finish(p)
 		return
 	}
+	c.warn(ctx, p, controls, acked)
+}
+
+// warn logs the remedy for a path on which no ack has arrived at the advertised address.
+func (c *Checker) warn(ctx context.Context, p Path, controls int32, acked func(swim.PathTest) bool) {
 	responds := controls >= reachControlsMin
 	text := advertiseWarning(p, c.cfg.Bound, c.cfg.Configured, responds)
 	if text == "" {
@@ -148,6 +190,30 @@ func (c *Checker) Test(ctx context.Context, p Path, acked func(swim.PathTest) bo
 		c.cfg.Log.Printf(journal.Warn, "agent", "%s", text)
 	}
 }
+
+// testAgain continues a test during which the advertised address has changed. The new one may be
+// unreachable, too, for example behind a NAT device.
+func (c *Checker) testAgain(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
+	// After a power cut, this agent may know its members only at addresses that they have chosen
+	// too early as well. Its gossip then reaches none of them.
+	c.cfg.AnnounceTo(p.peer)
+	// The peer accepts the new address when this agent has failed at the old one. Until then it
+	// acks to the source of each ping, which hides the fault.
+	for range retests {
+		select {
+		case <-time.After(retestInterval):
+		case <-ctx.Done():
+			return
+		}
+		arrives, controls := c.pingBothWays(ctx, p.peer, acked)
+		if !arrives && c.current() == p.advertised {
+			c.warn(ctx, p, controls, acked)
+			return
+		}
+	}
+}
+
+func (c *Checker) current() netip.AddrPort { return netaddr.Unmap(c.cfg.Views.Latest().Local.Addr) }
 
 // pingBothWays pings peer until an ack arrives at the advertised address. controls is the number of
 // pings in between whose acks were requested at their source address, and have arrived.
@@ -215,5 +281,5 @@ func (c *Checker) NoteReturn(m *eventbus.Member) {
 func (c *Checker) warnSharedAddr(member string) {
 	c.cfg.Log.PrintfLimited("shared address", journal.Warn, "agent",
 		"advertised address %v is also announced by %s; set -advertise on each host to an address at which the others reach it",
-		netaddr.Unmap(c.cfg.Views.Latest().Local.Addr), journal.QuoteUnprintable(member))
+		c.current(), journal.QuoteUnprintable(member))
 }

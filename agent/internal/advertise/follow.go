@@ -1,6 +1,6 @@
 // Package advertise watches the address that an agent announces. It follows changes of the host's
-// addresses, and warns if members cannot reach the address. Its state is the paths that were
-// tested. It sends nothing itself, and does not know the event loop.
+// addresses, and corrects the address or warns if members cannot reach it. Its state is the paths
+// that were tested. It sends nothing itself, and does not know the event loop.
 package advertise
 
 import (
@@ -30,26 +30,55 @@ type advertisedAddr interface {
 	Reselect() bool
 }
 
-// Follow calls announce with a new address when the host has lost the old one. It returns when ctx
-// ends.
-func Follow(ctx context.Context, current *transport.AdvertisedAddr, log *journal.Journal, announce func(netip.AddrPort)) {
+// fixedAddr is an advertisedAddr whose loss is not followed.
+type fixedAddr netip.AddrPort
+
+func (a fixedAddr) Addr() netip.AddrPort { return netip.AddrPort(a) }
+func (fixedAddr) Lost() bool             { return false }
+func (fixedAddr) Reselect() bool         { return false }
+
+// Follow calls announce with a new address when the host has lost the old one, or when the tests
+// show that the agent has chosen its address too early. It returns when ctx ends, or immediately if
+// the address cannot change.
+func (c *Checker) Follow(ctx context.Context, announce func(netip.AddrPort)) {
+	if !c.cfg.Enabled || c.cfg.Configured {
+		return
+	}
+	f := follower{first: &c.first, log: c.cfg.Log, announce: announce}
+	f.current = c.first.host.track(c.cfg.Views.Latest().Local.Addr)
+	if _, isFixed := f.current.(fixedAddr); isFixed && !c.first.isOpen() {
+		return
+	}
 	var changed <-chan struct{}
 	if w, err := addrwatch.New(); err == nil {
 		defer w.Close()
 		changed = w.C
 	}
-	follow(ctx, current, changed, log, announce)
+	f.run(ctx, changed)
 }
 
-// follow implements Follow. changed receives a value when the addresses of the host have changed,
+// follower owns the advertised address.
+type follower struct {
+	current   advertisedAddr
+	isMissing bool // the loss of current has been logged
+	first     *firstChoice
+	log       *journal.Journal
+	announce  func(netip.AddrPort)
+}
+
+// run implements Follow. changed receives a value when the addresses of the host have changed,
 // and is nil if the system does not report that. If a whole network is renumbered, each agent must
 // announce its new address before the other hosts change theirs, or the members lose each other.
-func follow(ctx context.Context, current advertisedAddr, changed <-chan struct{}, log *journal.Journal, announce func(netip.AddrPort)) {
+func (f *follower) run(ctx context.Context, changed <-chan struct{}) {
 	ticker := time.NewTicker(addrCheckInterval)
 	defer ticker.Stop()
-	for missing := false; ; {
+	for chosen := f.current.Addr(); ; {
 		select {
 		case <-ticker.C:
+		case done := <-f.first.doubts:
+			f.correct()
+			close(done)
+			continue
 		case <-changed:
 			select {
 			case <-time.After(addrSettleTime):
@@ -59,26 +88,47 @@ func follow(ctx context.Context, current advertisedAddr, changed <-chan struct{}
 		case <-ctx.Done():
 			return
 		}
-		old := current.Addr()
-		lost := current.Lost()
-		replaced := false
-		if lost {
-			replaced = current.Reselect()
-		}
-		switch {
-		case !lost && missing:
-			log.Printf(journal.Info, "agent", "host address %v is available again", old.Addr())
-			missing = false
-		case replaced:
-			addr := current.Addr()
-			log.Printf(journal.Warn, "agent",
-				"host address changed to %v (was %v), announcing it to the cluster", addr.Addr(), old.Addr())
-			announce(addr)
-			missing = false
-		case lost && !missing:
-			log.Printf(journal.Warn, "agent", "host no longer has the advertised address %v", old.Addr())
-			missing = true
-		}
+		chosen = f.first.compareChoice(chosen)
+		f.correct()
+		f.replaceLost()
+	}
+}
+
+// correct replaces the address of the start, if no other host has reached it.
+func (f *follower) correct() {
+	addr, peer, isFound := f.first.correction()
+	if !isFound {
+		return
+	}
+	f.first.close()
+	f.log.Printf(journal.Warn, "agent", "advertised address changed to %v (was %v, which is not reachable from %v), announcing it to the cluster",
+		addr.Addr(), f.current.Addr().Addr(), peer.Addr())
+	f.current, f.isMissing = f.first.host.track(addr), false
+	f.announce(addr)
+}
+
+// replaceLost replaces an address that the host no longer has.
+func (f *follower) replaceLost() {
+	old := f.current.Addr()
+	lost := f.current.Lost()
+	replaced := false
+	if lost {
+		replaced = f.current.Reselect()
+	}
+	switch {
+	case !lost && f.isMissing:
+		f.log.Printf(journal.Info, "agent", "host address %v is available again", old.Addr())
+		f.isMissing = false
+	case replaced:
+		addr := f.current.Addr()
+		f.first.close()
+		f.log.Printf(journal.Warn, "agent",
+			"host address changed to %v (was %v), announcing it to the cluster", addr.Addr(), old.Addr())
+		f.announce(addr)
+		f.isMissing = false
+	case lost && !f.isMissing:
+		f.log.Printf(journal.Warn, "agent", "host no longer has the advertised address %v", old.Addr())
+		f.isMissing = true
 	}
 }
 

@@ -63,6 +63,7 @@ var tests = map[string]func(*site){
 	"If serf fails":                     testGossipIsCut,
 	"all agents exit":                   testAllAgentsExit,
 	"all servers are replaced":          testAllServersAreReplaced,
+	"late leases":                       testLateLeases,
 	"Drain a host for maintenance":      testDrain,
 	deployRecipe:                        testFirstDeploy,
 	"install script":                    testInstallScript,

@@ -1,0 +1,33 @@
+//go:build real
+
+package recipes
+
+import "time"
+
+// After a power cut, all web servers get the address of docker0 before their DHCP leases.
+func testLateLeases(s *site) {
+	lb, webs := s.newBalancer("lb", nginxRecipe), s.newWebServers(4)
+	s.start(webs)
+	lb.enable()
+	lb.awaitList(webs...)
+	for _, h := range webs {
+		h.Host.IP("addr flush dev eth0", "link add docker0 type bridge", "addr add 172.17.0.1/16 dev docker0", "link set docker0 up")
+		h.Kill()
+	}
+	for _, h := range webs {
+		h.MustStart(s, "-bind=0.0.0.0:7946", "-retry-join="+lb.Bind)
+		h.await("serf members", h.Node+" +172.17.0.1:7946 +alive")
+	}
+	lb.await("serf members -status=failed | wc -l", "^4\n")
+
+	leasedAt := time.Now()
+	for _, h := range webs {
+		h.Host.IP("addr add "+h.Host.Addr+"/16 dev eth0", "route add default via "+s.network.Switch.Addr)
+	}
+	for _, h := range webs {
+		lb.await("serf members", h.Node+" +"+h.Bind+" +alive")
+	}
+	lb.awaitList(webs...)
+	s.Logf("the list is right %.1f s after the leases", time.Since(leasedAt).Seconds())
+	s.startTraffic(lb.host, "web1 web2 web3 web4")
+}
