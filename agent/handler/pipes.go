@@ -7,6 +7,10 @@ import (
 	"sync"
 )
 
+// pipeBytesMax limits the pipe for the input of a script. It is the largest pipe that Linux allows
+// to unprivileged users.
+const pipeBytesMax = 1 << 20
+
 // pipes holds the pipes of a run.
 type pipes struct {
 	stdin     *os.File   // end of the agent; nil: the script reads from an empty file
@@ -21,11 +25,10 @@ type sink func(b []byte)
 // connect creates the pipes that r needs. After an error some may be open.
 func (p *pipes) connect(cmd *exec.Cmd, r runRequest, out *collector) error {
 	if len(r.stdin) > 0 {
-		childEnd, ownEnd, err := os.Pipe()
+		childEnd, ownEnd, err := inputPipe(min(len(r.stdin), pipeBytesMax))
 		if err != nil {
 			return err
 		}
-		enlarge(ownEnd, len(r.stdin))
 		p.stdin, p.childEnds, cmd.Stdin = ownEnd, append(p.childEnds, childEnd), childEnd
 	}
 	stdout, err := p.output(func(b []byte) { out.write(b, r.split) })
@@ -49,8 +52,8 @@ func (p *pipes) output(to sink) (*os.File, error) {
 	return childEnd, nil
 }
 
-// start starts to read and write. read is closed when all output has been read; written receives
-// the result of writing.
+// start starts to read and write. When it returns, the pipe has as much of the input as fits. read
+// is closed when all output has been read; written receives the result of writing.
 func (p *pipes) start(input []byte) (read <-chan struct{}, written <-chan error) {
 	var wg sync.WaitGroup
 	for i, r := range p.readers {
@@ -66,8 +69,15 @@ func (p *pipes) start(input []byte) (read <-chan struct{}, written <-chan error)
 		result <- nil
 		return done, result
 	}
+	// Scripts survive their agent. If the agent ended between the start of a script and this write,
+	// rm -rf "/srv/cache/$key" would run with an empty key.
+	rest := input[writeWhatFits(p.stdin, input):]
+	if len(rest) == 0 {
+		result <- p.stdin.Close()
+		return done, result
+	}
 	go func() {
-		_, err := p.stdin.Write(input)
+		_, err := p.stdin.Write(rest)
 		_ = p.stdin.Close()
 		if errors.Is(err, os.ErrClosed) || stdinUnread(err) {
 			err = nil // a script does not have to read its input
