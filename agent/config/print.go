@@ -47,7 +47,7 @@ func (c Config) MarshalJSONFile() (content []byte, omitted []string) {
 // are any.
 func redactAddrs(addrs []string) (found bool) {
 	for i, addr := range addrs {
-		addrs[i] = addrlist.Redact(addr)
+		addrs[i] = addrlist.RedactExceptPaths(addr)
 		found = found || addrs[i] != addr
 	}
 	return found

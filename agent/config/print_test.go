@@ -1,9 +1,12 @@
 package config
 
 import (
+	"encoding/json"
 	"slices"
 	"testing"
 	"time"
+
+	"serf/sim/testutil"
 )
 
 func TestPrintedConfigurationIsReadBack(t *testing.T) {
@@ -104,4 +107,19 @@ func TestSecretInAJoinAddressIsReportedAsOmitted(t *testing.T) {
 	if content, omitted := c.MarshalJSONFile(); !slices.Equal(omitted, []string{"retry_join"}) {
 		t.Errorf("omitted %v in\n%s", omitted, content)
 	}
+}
+
+func TestJoinCommandThatNamesAFileIsPrintedWhole(t *testing.T) {
+	const command = "exec:list --token-file /etc/serf/cloud.token --region eu"
+	c := Default()
+	c.StartJoin, c.RetryJoin = []string{command}, []string{command, command + " --password hunter2"}
+	content, omitted := c.MarshalJSONFile()
+	var printed struct {
+		Start []string `json:"start_join"`
+		Retry []string `json:"retry_join"`
+	}
+	testutil.Require(t, json.Unmarshal(content, &printed))
+	testutil.WantList(t, "start_join", printed.Start, command)
+	testutil.WantList(t, "retry_join", printed.Retry, command, command+" --password ...")
+	testutil.WantList(t, "omitted", omitted, "retry_join")
 }
