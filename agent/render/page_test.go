@@ -145,7 +145,7 @@ func TestServiceWithoutServersIsAnEmptyList(t *testing.T) {
 }
 
 func TestOnlyAnInvalidUpstreamGetsTheStandIn(t *testing.T) {
-	// A star marks where the stand-in belongs.
+	// A star marks where the stand-in belongs, and a question mark where it must be down.
 	for _, text := range []string{
 		"upstream a {*}",
 		"upstream a{*\r\n}\r\nupstream b { server b; }\nupstream c\n{* }",
@@ -155,11 +155,15 @@ func TestOnlyAnInvalidUpstreamGetsTheStandIn(t *testing.T) {
 		"upstream a { server backup; }",
 		"upstream a { # none\n server b backup; server c weight=2; }",
 		"upstream a { server unix:/run/a#b; }",
-		"upstream a { include servers/*.conf; }",
+		"upstream a {? include servers/*.conf; }",
+		"upstream a {? server sorry backup; include keepalive.inc; }",
+		"upstream a {* # include keepalive.inc;\n}",
+		"upstream a { include keepalive.inc; server b; }",
 		"# upstream a {}\nbackend a\nmy_upstream a {}",
 	} {
-		input := strings.ReplaceAll(text, "{*", "{")
-		testutil.Want(t, input, string(fillUpstreams([]byte(input))), strings.ReplaceAll(text, "{*", "{\n  server 224.0.0.0:1;"))
+		input := strings.NewReplacer("{*", "{", "{?", "{").Replace(text)
+		want := strings.NewReplacer("{*", "{\n  server 224.0.0.0:1;", "{?", "{\n  server 224.0.0.0:1 down;").Replace(text)
+		testutil.Want(t, input, string(fillUpstreams([]byte(input))), want)
 	}
 }
 

@@ -29,25 +29,36 @@ func fillUpstreams(text []byte) []byte {
 	var filled []byte
 	copied := 0
 	for _, at := range upstream.FindAllSubmatchIndex(code, -1) {
-		if begin, end := at[2], at[3]; !mayHaveServer(code[begin:end]) {
-			filled = append(append(filled, text[copied:begin]...), "\n  server "+standIn+";"...)
-			copied = begin
+		begin, end := at[2], at[3]
+		hasServer, hasInclude := readUpstream(code[begin:end])
+		if hasServer {
+			continue
 		}
+		server := standIn
+		if hasInclude {
+			// The included file may have servers, or only settings. A server that is down makes the
+			// block valid in both cases, and gets no request.
+			server += " down"
+		}
+		filled = append(append(filled, text[copied:begin]...), "\n  server "+server+";"...)
+		copied = begin
 	}
 	return append(filled, text[copied:]...)
 }
 
-// mayHaveServer reports whether the directives of an upstream may name a server that is not a
-// backup.
-func mayHaveServer(directives []byte) bool {
+// readUpstream reports whether the directives of an upstream name a server that is not a backup, and
+// whether they include a file.
+func readUpstream(directives []byte) (hasServer, hasInclude bool) {
 	for directive := range bytes.SplitSeq(directives, []byte(";")) {
 		words := strings.Fields(string(directive))
 		switch {
 		case len(words) < 2:
 			// Both directives have an argument.
-		case words[0] == "include", words[0] == "server" && !slices.Contains(words[2:], "backup"):
-			return true
+		case words[0] == "include":
+			hasInclude = true
+		case words[0] == "server" && !slices.Contains(words[2:], "backup"):
+			hasServer = true
 		}
 	}
-	return false
+	return hasServer, hasInclude
 }
