@@ -18,8 +18,8 @@ func command(script string) *exec.Cmd { return exec.Command("/bin/sh", "-c", scr
 // stdinUnread reports whether err means that a script has not read its whole standard input.
 func stdinUnread(err error) bool { return errors.Is(err, syscall.EPIPE) }
 
-// inputPipe returns a pipe that has room for n bytes if the system allows it. Only Linux can enlarge
-// a pipe. Otherwise, the script has to read before it gets the rest.
+// inputPipe returns a pipe that has room for n bytes if the system allows it. Only Linux can
+// enlarge a pipe. Otherwise, the script has to read before it gets the rest.
 func inputPipe(n int) (r, w *os.File, err error) {
 	const (
 		setPipeSize  = 1031 // F_SETPIPE_SZ
@@ -35,8 +35,8 @@ func inputPipe(n int) (r, w *os.File, err error) {
 	return r, w, nil
 }
 
-// writeWhatFits writes the start of b to a pipe without waiting for a reader, and returns the number
-// of bytes. It reports no error, because the write of the rest does.
+// writeWhatFits writes the start of b to a pipe without waiting for a reader, and returns the
+// number of bytes. It reports no error, because the write of the rest does.
 func writeWhatFits(pipe *os.File, b []byte) (n int) {
 	raw, err := pipe.SyscallConn()
 	// Only a pipe that supports deadlines is in non-blocking mode.

@@ -37,8 +37,8 @@ func inputPipe(n int) (r, w *os.File, err error) {
 	return os.NewFile(uintptr(read), "|0"), os.NewFile(uintptr(write), "|1"), nil
 }
 
-// writeWhatFits writes the start of b to a pipe without waiting for a reader, and returns the number
-// of bytes. It reports no error, because the write of the rest does.
+// writeWhatFits writes the start of b to a pipe without waiting for a reader, and returns the
+// number of bytes. It reports no error, because the write of the rest does.
 func writeWhatFits(pipe *os.File, b []byte) int {
 	handle := windows.Handle(pipe.Fd())
 	setMode := func(mode uint32) error { return windows.SetNamedPipeHandleState(handle, &mode, nil, nil) }

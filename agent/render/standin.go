@@ -46,8 +46,8 @@ func fillUpstreams(text []byte) []byte {
 	return append(filled, text[copied:]...)
 }
 
-// readUpstream reports whether the directives of an upstream name a server that is not a backup, and
-// whether they include a file.
+// readUpstream reports whether the directives of an upstream name a server that is not a backup,
+// and whether they include a file.
 func readUpstream(directives []byte) (hasServer, hasInclude bool) {
 	for directive := range bytes.SplitSeq(directives, []byte(";")) {
 		words := strings.Fields(string(directive))
