@@ -128,6 +128,8 @@ func TestServiceWithoutServersIsAnEmptyList(t *testing.T) {
 		"domain":      {`{{range service "api"}}{{.Node}}.example.com{{end}}`, ""},
 		"tag":         {`{{range service "api"}}{{.Tag "zone" ""}}{{end}}`, ""},
 		"upstream":    {"upstream api { " + servers + "}", "upstream api {\n  server 224.0.0.0:1; }"},
+		"includes": {"upstream api { include a; " + servers + "} upstream old { include b; }",
+			"upstream api {\n  server 224.0.0.0:1 down; include a; } upstream old { include b; }"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -163,7 +165,7 @@ func TestOnlyAnInvalidUpstreamGetsTheStandIn(t *testing.T) {
 	} {
 		input := strings.NewReplacer("{*", "{", "{?", "{").Replace(text)
 		want := strings.NewReplacer("{*", "{\n  server 224.0.0.0:1;", "{?", "{\n  server 224.0.0.0:1 down;").Replace(text)
-		testutil.Want(t, input, string(fillUpstreams([]byte(input))), want)
+		testutil.Want(t, input, string(fillUpstreams([]byte(input), "")), want)
 	}
 }
 

@@ -20,8 +20,8 @@ var (
 
 // fillUpstreams adds the stand-in to each upstream of nginx that has no server, or only backups.
 // nginx rejects such a block, and would then miss the changes of all other lists. The stand-in
-// takes no request from a server there.
-func fillUpstreams(text []byte) []byte {
+// takes no request from a server there. text is the result of the template source.
+func fillUpstreams(text []byte, source string) []byte {
 	code := bytes.Clone(text)
 	for _, at := range comment.FindAllSubmatchIndex(text, -1) {
 		copy(code[at[2]:], bytes.Repeat([]byte(" "), at[3]-at[2]))
@@ -31,7 +31,10 @@ func fillUpstreams(text []byte) []byte {
 	for _, at := range upstream.FindAllSubmatchIndex(code, -1) {
 		begin, end := at[2], at[3]
 		hasServer, hasInclude := readUpstream(code[begin:end])
-		if hasServer {
+		// A block without actions does not depend on a list. With hash or ip_hash, even a server
+		// that is down would move clients between its included servers.
+		isFixed := hasInclude && strings.Contains(source, string(text[at[0]:at[1]]))
+		if hasServer || isFixed {
 			continue
 		}
 		server := standIn

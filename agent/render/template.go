@@ -30,6 +30,7 @@ const (
 // layout is a template that has passed its trial. Its executions must not overlap.
 type layout struct {
 	survey
+	source   string // the text of the template
 	template *template.Template
 	timeout  time.Duration // of an execution
 	warnings []string
@@ -64,7 +65,7 @@ func parseLayout(ctx context.Context, path, text string, c checks, timeout time.
 	if err != nil {
 		return nil, explainSyntax(err, text)
 	}
-	l := &layout{template: t, timeout: timeout}
+	l := &layout{source: text, template: t, timeout: timeout}
 	l.survey, err = surveyOf(t, c)
 	if err != nil {
 		return nil, err
@@ -142,7 +143,7 @@ func (l *layout) fill(ctx context.Context, input lists) (*page, error) {
 		return nil, err
 	}
 	if len(p.emptyQueries()) > 0 {
-		p.text = fillUpstreams(p.text)
+		p.text = fillUpstreams(p.text, l.source)
 	}
 	p.mayHaveSecret = l.functions["env"]
 	return p, nil
