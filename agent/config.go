@@ -27,12 +27,16 @@ type Config struct {
 	//	Swim.Name      string            // unique in the cluster
 	//	Swim.Advertise netip.AddrPort    // where others reach this member; default: Bind
 	//
-	// Start sets Encrypted, Keys, ApplicationState and ReportProbes. Swim.PacketBytesMax includes
-	// the overhead of encryption and other wrappers. Swim.StreamTimeout also applies to streams
-	// opened by peers. A join may take three times as long while its reply keeps arriving.
+	// 0.0.0.0 and :: are never announced. In Swim.Advertise, they stand for the address of Bind, or
+	// one that Start chooses among those of the host. Port 0 stands for the bound port.
+	//
+	// Start sets Encrypted, Keys, ApplicationState, ReportProbes and Swim.Meta. Swim.PacketBytesMax
+	// includes the overhead of encryption and other wrappers. Swim.StreamTimeout also applies to
+	// streams opened by peers. A join may take three times as long while its reply keeps arriving.
 	Cluster ClusterConfig
-	// Bind is the address for packets and streams. With port 0 the system selects a port. Bind is
-	// ignored if Transport is set.
+	// Bind is the address for packets and streams. With port 0 the system selects a port. A port
+	// without an IP address, as net.ResolveTCPAddr returns for ":8401", means all interfaces. Bind
+	// is ignored if Transport is set.
 	Bind netip.AddrPort
 	// Envelope configures labels, compression and encryption. Members ignore those with another
 	// Label, which keeps clusters apart: see [Agent.SetLabel]. A ReplayWindow of 0 means
@@ -42,7 +46,7 @@ type Config struct {
 	// encrypted.
 	Keyring *Keyring
 	// StreamsMax is the maximum number of open streams from non-members. Members can open 128 more.
-	// Default: transport.StreamsMax.
+	// Default, also for negative values: transport.StreamsMax.
 	StreamsMax int
 	// Transport replaces the sockets on Bind, for example for TLS or tests. The agent closes it.
 	Transport Transport
@@ -50,7 +54,8 @@ type Config struct {
 	// results that methods return, are logged at level Debug. When Shutdown returns, all records
 	// have been written.
 	Logger *slog.Logger
-	// Log receives the log. If Log and Logger are nil, nothing is logged.
+	// Log receives the log. Create it with journal.New. If Log and Logger are nil, nothing is
+	// logged.
 	Log *Journal
 	// Rand is the source of the member's random choices. The agent must be its only user. Default:
 	// a source with a random seed.
@@ -116,7 +121,8 @@ type Config struct {
 	TagFilter TagFilter
 	// Seeds are join addresses, as for [Agent.Join], that the agent contacts again whenever no
 	// member is known at them, so that a split cluster can merge again. This starts after the first
-	// successful Join. Only addresses in Seeds may read files or run programs.
+	// successful Join: also pass them to [Agent.JoinRetry]. Only addresses in Seeds may read files
+	// or run programs.
 	Seeds []string
 	// ExpectPeers makes the view doubtful until another member is alive: see [Agent.RatedView].
 	// Seeds and the members of a snapshot have the same effect. Set it if the application finds
@@ -164,6 +170,10 @@ func (c Config) Validate() error {
 	if !c.hasDefaults() {
 		return errNoDefaults
 	}
+	if swim := &c.Cluster.Swim; !swim.Advertise.IsValid() {
+		// Start chooses the address, so a missing one is not an error.
+		swim.Advertise = netip.AddrPortFrom(netip.IPv4Unspecified(), DefaultPort)
+	}
 	return errors.Join(c.Envelope.Validate(), c.Cluster.Validate())
 }
 
@@ -199,7 +209,8 @@ func (c Config) CheckFiles() error {
 
 // withDefaults returns c with the defaults that do not depend on the bound address.
 func (c Config) withDefaults() Config {
-	if c.StreamsMax == 0 {
+	c.Bind = bindAddr(c.Bind)
+	if c.StreamsMax <= 0 {
 		c.StreamsMax = transport.StreamsMax
 	}
 	if c.Log == nil && c.Logger != nil {
@@ -217,29 +228,28 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// chosenForm returns addr in the form in which HashiCorp Serf announces it: an IPv4 address that it
-// has chosen itself has 16 bytes. Its members compare the bytes, so that the other form would be a
-// name conflict when the program on a host is replaced.
-func chosenForm(bound, addr netip.AddrPort) netip.AddrPort {
-	if bound.Addr() != netip.IPv4Unspecified() {
-		return addr
+// warnIgnored logs the settings that Start ignores, although a program probably relies on them.
+// They are not errors, because a cluster of such programs works.
+func (c Config) warnIgnored() {
+	hasOtherKeys := c.KeyringFile != "" || len(c.Cluster.Keys) > 0
+	if hasOtherKeys && c.Keyring.Len() == 0 {
+		c.Log.Printf(journal.Warn, "agent", "messages are not encrypted, because Config.Keyring has no key; "+
+			"set it with NewKeyring or ReadKeyringFile")
 	}
-	return netip.AddrPortFrom(netip.AddrFrom16(addr.Addr().As16()), addr.Port())
+	if addr := c.Cluster.Swim.Advertise; !addr.IsValid() && addr.Port() != 0 && addr.Port() != c.Bind.Port() {
+		c.Log.Printf(journal.Warn, "agent", "ignored the advertised port %d, because it has no IP address; "+
+			"set Config.Cluster.Swim.Advertise to 0.0.0.0:%[1]d", addr.Port())
+	}
 }
 
 // withAddress returns c with the values that depend on the bound address and the keys.
 func (c Config) withAddress(bound netip.AddrPort) (Config, error) {
 	swim := &c.Cluster.Swim
-	if !swim.Advertise.IsValid() {
-		addr, err := transport.AdvertiseAddr(bound)
-		if err != nil {
-			return c, err
-		}
-		swim.Advertise = chosenForm(bound, addr)
+	addr, err := advertisedAddr(swim.Advertise, bound)
+	if err != nil {
+		return c, err
 	}
-	if swim.Advertise.Port() == 0 {
-		swim.Advertise = netip.AddrPortFrom(swim.Advertise.Addr(), bound.Port())
-	}
+	swim.Advertise = addr
 	if swim.PortDefault == 0 {
 		swim.PortDefault = bound.Port()
 	}

@@ -44,11 +44,13 @@ type Subscription struct {
 	done   chan struct{} // closed with the subscription
 }
 
-// Subscribe returns a subscription for events that match filter. It buffers up to capacity events;
-// policy selects which events are dropped when the buffer is full. Earlier events are not included.
-// To miss none, subscribe in [Config.OnStart]: after a restart, members may be in contact before
-// [Agent.Join] is called. Read the events with [Subscription.All] or [Subscription.Next], and call
-// [Subscription.Close] when done.
+// Subscribe returns a subscription for events that match filter. It buffers up to capacity events,
+// at least one; policy selects which events are dropped when the buffer is full. Read the events
+// with [Subscription.All] or [Subscription.Next], and call [Subscription.Close] when done.
+//
+// Earlier events are not included. To get them all, subscribe in [Config.OnStart]: after a restart,
+// members may be in contact before [Agent.Join] is called. A join brings one event for each member,
+// which can overflow the buffer. To keep a list of members, use [Agent.Changed] instead.
 func (a *Agent) Subscribe(filter Filter, capacity int, policy Policy) *Subscription {
 	s := &Subscription{
 		events: &a.events,
@@ -61,7 +63,8 @@ func (a *Agent) Subscribe(filter Filter, capacity int, policy Policy) *Subscript
 }
 
 // Next waits for the next event. It returns [ErrClosed] when the subscription or agent is closed
-// and all buffered events have been read. It must not be called concurrently.
+// and all buffered events have been read. It returns a buffered event even if ctx has ended. It
+// must not be called concurrently.
 func (s *Subscription) Next(ctx context.Context) (Event, error) {
 	for {
 		s.mu.Lock()
@@ -84,7 +87,7 @@ func (s *Subscription) Next(ctx context.Context) (Event, error) {
 }
 
 // All returns an iterator over the events. It ends when ctx ends, or when the subscription or agent
-// is closed. The subscription is closed after the loop:
+// is closed, after the events that are buffered then. The subscription is closed after the loop:
 //
 //	for e := range a.Subscribe(agent.Filter{}, 64, agent.DropOldest).All(ctx) {
 //		...
@@ -93,6 +96,10 @@ func (s *Subscription) All(ctx context.Context) iter.Seq[Event] {
 	return func(yield func(Event) bool) {
 		defer s.Close()
 		for {
+			if ctx.Err() != nil {
+				// In a busy cluster, a slow reader never empties the buffer, and would not stop.
+				s.Close()
+			}
 			e, err := s.Next(ctx)
 			if err != nil || !yield(e) {
 				return

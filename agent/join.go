@@ -180,6 +180,10 @@ func RetryAttempts(n int) RetryOption { return func(r *retry) { r.attempts = n }
 // every after each failed attempt, or 30 s if it is 0. Host names are looked up for each attempt.
 // It returns the number of addresses that were joined.
 //
+// JoinRetry does not contact addrs again after it has returned. A program that keeps running also
+// needs them in [Config.Seeds]. Otherwise the cluster splits for good when a seed leaves and
+// restarts, or when a partition outlasts Cluster.ReconnectTimeout.
+//
 // When hosts start together, the first attempts of all of them can fail, because the network or the
 // name server is not ready. Before the second attempt there are therefore early ones, after 1, 3, 7
 // seconds and so on. They are not logged, and [RetryAttempts] does not count them.

@@ -142,7 +142,8 @@ func FilterTypes(types ...EventType) Filter { return eventbus.FilterTypes(types.
 func ParseFilter(text string) (Filter, error) { return eventbus.ParseFilter(text) }
 
 // NewKeyring returns a keyring with primary, which encrypts messages, followed by the other keys.
-// Keys have 16, 24 or 32 bytes.
+// Keys have 16, 24 or 32 bytes: decode those of "serf keygen" from base64 first. Without any key,
+// as from an unset variable, the keyring is empty and messages are not encrypted.
 func NewKeyring(keys [][]byte, primary []byte) (*Keyring, error) {
 	return envelope.NewKeyring(keys, primary)
 }

@@ -16,14 +16,15 @@ func (a *Agent) View() *View { return a.views.Latest() }
 // nil, which returns the current view, and pass each result to the next call:
 //
 //	var view *agent.View
-//	for {
+//	for ctx.Err() == nil {
 //		view, err = a.Changed(ctx, view)
 //		...
 //	}
 //
 // There is a new view within a millisecond of each change. The agent keeps the latest 256, or fewer
 // in clusters of more than 256 members. A reader that falls further behind misses the oldest ones.
-// Changed returns [ErrClosed] after the last view of an agent that has stopped.
+// Changed returns a view that is waiting even if ctx has ended. It returns [ErrClosed] after the
+// last view of an agent that has stopped.
 func (a *Agent) Changed(ctx context.Context, since *View) (*View, error) {
 	if since == nil {
 		return a.View(), nil
@@ -90,7 +91,8 @@ type RatedView struct {
 	Missing []string
 }
 
-// RatedView returns the current view and how far it can be trusted.
+// RatedView returns the current view and how far it can be trusted. The quality can change without
+// a new view, so a program that waits for a doubt to end must poll, and not use [Agent.Changed].
 func (a *Agent) RatedView() RatedView {
 	r := a.rater.Latest()
 	return RatedView{r.View, ViewQuality(r.Quality), r.Missing}
