@@ -8,32 +8,52 @@ import (
 
 // Types of other packages that are part of this API.
 type (
+	// Member is the state of a member at one point in time. See [serf/eventbus.Member].
 	Member = eventbus.Member
+	// Status is the status of a Member. See [serf/eventbus.Status].
 	Status = eventbus.Status
-	// QueryParams describes a query and the members that it is for.
+	// QueryParams describes a query and the members that it is for. See
+	// [serf/eventbus.QueryParams].
 	QueryParams = eventbus.QueryParams
-	// KeyResult contains the responses to a key operation.
+	// KeyResult contains the responses to a key operation. See [serf/eventbus.KeyResult].
 	KeyResult = eventbus.KeyResult
-	// JoinTarget is a join address, with the member's name if that is known.
+	// JoinTarget is a join address, with the member's name if that is known. See
+	// [serf/membership/snapshot.JoinTarget].
 	JoinTarget = snapshot.JoinTarget
 )
 
-// The outputs for the driver. Package serf/membership/internal/effect describes them.
+// The outputs for the driver.
 type (
-	Effect             = effect.Effect
-	EffectKind         = effect.Kind
-	Token              = effect.Token
-	Done               = effect.Done
-	Answer             = effect.Answer
-	KeyChange          = effect.KeyChange
-	JoinFailure        = effect.JoinFailure
+	// Effect is an action for the driver. See [serf/membership/internal/effect.Effect].
+	Effect = effect.Effect
+	// EffectKind says which action an Effect is, such as [EffectSwim]. See
+	// [serf/membership/internal/effect.Kind].
+	EffectKind = effect.Kind
+	// Token identifies a command in its Done. See [serf/membership/internal/effect.Token].
+	Token = effect.Token
+	// Done reports the end of a command. See [serf/membership/internal/effect.Done].
+	Done = effect.Done
+	// Answer is an ack or a response to a query. See [serf/membership/internal/effect.Answer].
+	Answer = effect.Answer
+	// KeyChange is a change of the keyring. See [serf/membership/internal/effect.KeyChange].
+	KeyChange = effect.KeyChange
+	// JoinFailure says why a target was not joined. See
+	// [serf/membership/internal/effect.JoinFailure].
+	JoinFailure = effect.JoinFailure
+	// ApplicationMessage is a message of another member's application. See
+	// [serf/membership/internal/effect.ApplicationMessage].
 	ApplicationMessage = effect.ApplicationMessage
-	ApplicationState   = effect.ApplicationState
-	Notice             = effect.Notice
-	NoticeKind         = effect.NoticeKind
+	// ApplicationState is the state of another member's application. See
+	// [serf/membership/internal/effect.ApplicationState].
+	ApplicationState = effect.ApplicationState
+	// Notice reports something for the log. See [serf/membership/internal/effect.Notice].
+	Notice = effect.Notice
+	// NoticeKind is the type of a Notice, such as [NoticeMember]. See
+	// [serf/membership/internal/effect.NoticeKind].
+	NoticeKind = effect.NoticeKind
 )
 
-// The values of EffectKind.
+// The values of EffectKind. [serf/membership/internal/effect.KindSwim] describes them.
 const (
 	EffectSwim     = effect.KindSwim
 	EffectEvent    = effect.KindEvent
@@ -48,7 +68,7 @@ const (
 	EffectDatagram = effect.KindDatagram
 )
 
-// The values of NoticeKind.
+// The values of NoticeKind. [serf/membership/internal/effect.NoticeSwim] describes them.
 const (
 	NoticeSwim         = effect.NoticeSwim
 	NoticeMember       = effect.NoticeMember

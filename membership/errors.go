@@ -57,5 +57,6 @@ var (
 )
 
 // DecodeError reports why a message could not be decoded. Compare the cause using errors.Is: it is
-// an error of package msgpack, ErrMessageType or ErrMessageEmpty.
+// an error of package msgpack, ErrMessageType or ErrMessageEmpty. See
+// [serf/membership/internal/wire.DecodeError].
 type DecodeError = wire.DecodeError

@@ -8,7 +8,7 @@ import (
 )
 
 // LocalState is the state of the local member: [StateAlive], [StateLeaving], [StateLeft] or
-// [StateShutdown].
+// [StateShutdown]. See [serf/membership/internal/env.State].
 type LocalState = env.State
 
 const (

@@ -18,21 +18,28 @@ import (
 	"serf/swim/msgpack"
 )
 
-// Info is the name, address and metadata that a member announces. Its fields are those of
+// Info is the name, address and metadata that a member announces. See
 // [serf/swim/internal/table.Info].
 type Info = table.Info
 
-// MemberState is the state of one member. Its fields are those of
+// MemberState is the Info, incarnation and Status of one member. See
 // [serf/swim/internal/table.MemberState].
 type MemberState = table.MemberState
 
-// The other types of the member table. [serf/swim/internal/table] describes them.
+// The other types of the member table.
 type (
-	Versions   = table.Versions
-	Status     = table.Status
-	View       = table.View
+	// Versions are the protocol versions that a member supports and uses. See
+	// [serf/swim/internal/table.Versions].
+	Versions = table.Versions
+	// Status is [Alive], [Suspect], [Dead] or [Left]. See [serf/swim/internal/table.Status].
+	Status = table.Status
+	// View is an immutable snapshot of the member table. See [serf/swim/internal/table.View].
+	View = table.View
+	// Population is the set of members with which the nodes of a simulation start. See
+	// [serf/swim/internal/table.Population].
 	Population = table.Population
-	NameIndex  = table.NameIndex
+	// NameIndex orders the names of members. See [serf/swim/internal/table.NameIndex].
+	NameIndex = table.NameIndex
 )
 
 // The values are those of push/pull messages.
@@ -46,17 +53,31 @@ const (
 // SameAddr reports whether a and b are equal, with IPv4 addresses in either form.
 func SameAddr(a, b netip.AddrPort) bool { return table.SameAddr(a, b) }
 
-// The outputs of a node. [serf/swim/internal/effect] describes them.
+// The outputs of a node.
 type (
-	Effect     = effect.Effect
+	// Effect is an action for the driver, or an Event for the application. See
+	// [serf/swim/internal/effect.Effect].
+	Effect = effect.Effect
+	// EffectKind says which action an Effect is, such as [EffectPacket]. See
+	// [serf/swim/internal/effect.Kind].
 	EffectKind = effect.Kind
-	Event      = effect.Event
-	EventKind  = effect.EventKind
-	Exchange   = effect.Exchange
-	Verdict    = effect.Verdict
+	// Event reports a change in the cluster. See [serf/swim/internal/effect.Event].
+	Event = effect.Event
+	// EventKind is the type of an Event, such as [EventJoin]. See
+	// [serf/swim/internal/effect.EventKind].
+	EventKind = effect.EventKind
+	// Exchange identifies a stream with one request and at most one reply. See
+	// [serf/swim/internal/effect.Exchange].
+	Exchange = effect.Exchange
+	// Verdict says on what grounds a node has marked a member dead. See
+	// [serf/swim/internal/effect.Verdict].
+	Verdict = effect.Verdict
 )
 
-// The kinds of effects and events.
+// The kinds of effects and events. These commands describe each of them:
+//
+//	go doc serf/swim/internal/effect.Packet
+//	go doc serf/swim/internal/effect.EventJoin
 const (
 	EffectPacket = effect.Packet
 	EffectDial   = effect.Dial
@@ -92,7 +113,7 @@ const (
 // Accepted returns the exchange number of the i-th accepted stream.
 func Accepted(i uint64) Exchange { return effect.Accepted(i) }
 
-// Timer is the purpose of a deadline.
+// Timer is the purpose of a deadline. See [serf/swim/internal/timer.Kind].
 type Timer = timer.Kind
 
 // The kinds of timers. [serf/swim/internal/timer] describes them.
@@ -109,22 +130,27 @@ const (
 	TimerSuspicion = timer.Suspicion
 )
 
-// ClockBase converts times to nanoseconds since a start time.
+// ClockBase converts times to nanoseconds since a start time. See
+// [serf/swim/internal/env.ClockBase].
 type ClockBase = env.ClockBase
 
 // NewClockBase returns a ClockBase that starts at start.
 func NewClockBase(start time.Time) ClockBase { return env.NewClockBase(start) }
 
-// Digester adds digests of the state to probes; see [serf/swim/internal/ping.Digester].
+// Digester adds digests of the state to probes. See [serf/swim/internal/ping.Digester].
 type Digester = ping.Digester
 
-// Why a dialled stream failed, for HandleFailure. [serf/swim/internal/stream] describes the causes.
+// Why a dialled stream failed.
 type (
-	StreamError   = stream.Error
+	// StreamError tells [Node.HandleFailure] why a dialled stream failed. See
+	// [serf/swim/internal/stream.Error].
+	StreamError = stream.Error
+	// StreamFailure is the cause of a StreamError, such as [FailureRefused]. See
+	// [serf/swim/internal/stream.Failure].
 	StreamFailure = stream.Failure
 )
 
-// The causes of a StreamError.
+// The causes of a StreamError. [serf/swim/internal/stream.FailureLocal] describes them.
 const (
 	FailureLocal   = stream.FailureLocal
 	FailureRefused = stream.FailureRefused
@@ -198,16 +224,32 @@ var (
 
 // The messages of the protocol. [serf/swim/internal/wire] describes them and their encoding.
 type (
-	MessageType    = wire.MessageType
-	State          = wire.State
-	Ping           = wire.Ping
-	IndirectPing   = wire.IndirectPing
-	Ack            = wire.Ack
-	Nack           = wire.Nack
+	// MessageType is the first byte of a message, such as [TypePushPull]. See
+	// [serf/swim/internal/wire.MessageType].
+	MessageType = wire.MessageType
+	// State is the content of a push/pull. See [serf/swim/internal/wire.State].
+	State = wire.State
+	// Ping asks a member for an Ack. See [serf/swim/internal/wire.Ping].
+	Ping = wire.Ping
+	// IndirectPing asks a helper to ping another member. See
+	// [serf/swim/internal/wire.IndirectPing].
+	IndirectPing = wire.IndirectPing
+	// Ack is the reply to a Ping. See [serf/swim/internal/wire.Ack].
+	Ack = wire.Ack
+	// Nack reports that the target of an IndirectPing has not acked. See
+	// [serf/swim/internal/wire.Nack].
+	Nack = wire.Nack
+	// SuspectMessage announces that a member is suspect. See
+	// [serf/swim/internal/wire.SuspectMessage].
 	SuspectMessage = wire.SuspectMessage
-	DeadMessage    = wire.DeadMessage
-	AliveMessage   = wire.AliveMessage
-	DecodeError    = msgpack.DecodeError[MessageType]
+	// DeadMessage announces that a member is dead or has left. See
+	// [serf/swim/internal/wire.DeadMessage].
+	DeadMessage = wire.DeadMessage
+	// AliveMessage announces a member, or refutes a message about it. See
+	// [serf/swim/internal/wire.AliveMessage].
+	AliveMessage = wire.AliveMessage
+	// DecodeError reports why a message could not be decoded. See [serf/swim/msgpack.DecodeError].
+	DecodeError = msgpack.DecodeError[MessageType]
 )
 
 // The types of messages, and the limits of their contents.
@@ -236,8 +278,10 @@ func AppendPing(dst []byte, m *Ping) []byte                 { return wire.Append
 func AppendIndirectPing(dst []byte, m *IndirectPing) []byte { return wire.AppendIndirectPing(dst, m) }
 func AppendAck(dst []byte, m *Ack) []byte                   { return wire.AppendAck(dst, m) }
 func AppendNack(dst []byte, m *Nack) []byte                 { return wire.AppendNack(dst, m) }
-func AppendState(dst []byte, s *State) []byte               { return wire.AppendState(dst, s) }
-func AppendStateHead(dst []byte, s *State) []byte           { return wire.AppendStateHead(dst, s) }
+
+// AppendState appends the push/pull s, which a driver sends for an Effect with a State.
+func AppendState(dst []byte, s *State) []byte     { return wire.AppendState(dst, s) }
+func AppendStateHead(dst []byte, s *State) []byte { return wire.AppendStateHead(dst, s) }
 func AppendStateMembers(dst []byte, members []MemberState) []byte {
 	return wire.AppendStateMembers(dst, members)
 }
@@ -253,7 +297,9 @@ func DecodePing(b []byte) (Ping, error)                 { return wire.DecodePing
 func DecodeIndirectPing(b []byte) (IndirectPing, error) { return wire.DecodeIndirectPing(b) }
 func DecodeAck(b []byte) (Ack, error)                   { return wire.DecodeAck(b) }
 func DecodeNack(b []byte) (Nack, error)                 { return wire.DecodeNack(b) }
-func DecodeState(b []byte) (*State, error)              { return wire.DecodeState(b) }
+
+// DecodeState decodes a message of type TypePushPull, for [Node.HandleState].
+func DecodeState(b []byte) (*State, error) { return wire.DecodeState(b) }
 func DecodeStateSharing(b []byte, known *View) (*State, error) {
 	return wire.DecodeStateSharing(b, known)
 }

@@ -29,6 +29,7 @@ type Config struct {
 	Name string
 	// Advertise is the address at which other members reach this one. An IPv4 address is announced
 	// with 4 or 16 bytes, as it is given, unless other members already know it in the other form.
+	// Other hosts cannot reach 0.0.0.0: pass a bound address through transport.AdvertiseAddr.
 	Advertise netip.AddrPort
 	// Meta is the initial metadata of at most MetaBytesMax bytes. Use SetMeta to change it.
 	Meta []byte

@@ -1,0 +1,204 @@
+package swim_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"serf/swim"
+	"serf/transport"
+	"serf/transport/envelope"
+)
+
+// driver connects a node to sockets and to the clock, without encryption.
+type driver struct {
+	sockets *transport.Net
+	onEvent func(*swim.Event) // must neither block nor call input
+
+	mu      sync.Mutex // for the fields below
+	node    *swim.Node
+	sealer  *envelope.Sealer
+	timer   *time.Timer
+	stopped bool
+}
+
+func startDriver(name string, onEvent func(*swim.Event)) *driver {
+	sockets := must(transport.Listen(transport.Config{Bind: netip.MustParseAddrPort("127.0.0.1:0")}))
+	cfg := swim.DefaultLAN()
+	cfg.Name, cfg.Advertise = name, sockets.LocalAddr()
+	d := &driver{sockets: sockets, onEvent: onEvent, sealer: envelope.NewSealer(envelope.Config{}, nil)}
+	d.node = must(swim.New(cfg, time.Now(), rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))))
+	tick := func() { d.input(func(now time.Time) error { d.node.HandleDeadline(now); return nil }) }
+	d.timer = time.AfterFunc(time.Hour, tick)
+	tick() // takes the first effects, and sets the timer
+	go d.readPackets()
+	go d.acceptStreams()
+	return d
+}
+
+func (d *driver) stop() {
+	d.input(func(time.Time) error { d.stopped = true; return d.sockets.Close() })
+}
+
+// input calls f, carries out the effects and sets the timer. It returns the reply to a request.
+func (d *driver) input(f func(now time.Time) error) (reply []byte) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.stopped {
+		return nil
+	}
+	if err := f(time.Now()); err != nil {
+		log.Print(err)
+	}
+	for e := d.node.NextEffect(); e != nil; e = d.node.NextEffect() {
+		switch e.Kind {
+		case swim.EffectPacket: // the protocol copes with a packet that is not sent
+			data := must(d.sealer.SealPacket(nil, nil, e.Batch.Body, e.Batch.Sizes, e.Checksum))
+			d.sockets.WriteBatch([]transport.Outgoing{{To: e.To, Data: data}})
+		case swim.EffectDial:
+			go d.dial(*e, d.seal(e))
+		case swim.EffectReply:
+			reply = d.seal(e)
+		case swim.EffectClose: // an accepted stream ends now, and a dialled one at its deadline
+		case swim.EffectEvent:
+			d.onEvent(e.Event)
+		}
+	}
+	if at, _ := d.node.NextDeadline(); !at.IsZero() {
+		d.timer.Reset(time.Until(at))
+	}
+	return reply
+}
+
+// seal returns what e writes to a stream. If that is too large, it is nil, and the exchange fails.
+func (d *driver) seal(e *swim.Effect) []byte {
+	message := e.Body
+	if e.State != nil {
+		message = swim.AppendState(nil, e.State)
+	}
+	data, _ := d.sealer.SealStream(nil, nil, message, e.Kind == swim.EffectDial)
+	return data
+}
+
+func (d *driver) readPackets() {
+	opener := envelope.NewOpener(envelope.Config{})
+	for batch := new(transport.Batch); d.sockets.ReadBatch(batch) == nil; {
+		for _, p := range batch.Packets {
+			messages, _ := opener.OpenPacket(nil, p.Data) // an invalid packet has none
+			for m, ok := messages.Next(); ok; m, ok = messages.Next() {
+				d.input(func(now time.Time) error { return d.node.HandlePacket(now, p.From, m) })
+			}
+		}
+	}
+}
+
+func (d *driver) acceptStreams() {
+	for i := uint64(0); ; i++ {
+		conn, err := d.sockets.Accept() // limits the number of streams, and sets a deadline
+		if err != nil {
+			return
+		}
+		go func() { defer conn.Close(); d.receive(conn, swim.Accepted(i)) }()
+	}
+}
+
+// dial runs the exchange of e, and reports its end with one input.
+func (d *driver) dial(e swim.Effect, request []byte) {
+	ctx, cancel := context.WithDeadline(context.Background(), e.Deadline)
+	defer cancel()
+	conn, err := d.sockets.Dial(ctx, e.To)
+	if err == nil {
+		defer conn.Close()
+		_, err = conn.Write(request)
+	}
+	if err == nil && e.WantReply {
+		err = d.receive(conn, e.Exchange)
+	} else if err == nil {
+		d.input(func(now time.Time) error { return d.node.HandleReply(now, e.Exchange, nil) })
+	}
+	if err != nil {
+		cause := &swim.StreamError{Err: err}
+		if transport.Refused(err) {
+			cause.Failure = swim.FailureRefused
+		} else if conn != nil {
+			cause.Failure = swim.FailureNoReply
+		}
+		d.input(func(now time.Time) error { d.node.HandleFailure(now, e.Exchange, cause); return nil })
+	}
+}
+
+// receive passes the message of the stream x to the node, and replies if it is a request.
+func (d *driver) receive(conn net.Conn, x swim.Exchange) (err error) {
+	scanner, buf := envelope.NewScanner(envelope.Config{}, nil, x.IsAccepted()), make([]byte, 4096)
+	for n, done := 0, false; !done; {
+		if n, err = conn.Read(buf); err == nil {
+			done, err = scanner.Feed(buf[:n])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	var state *swim.State
+	message, err := scanner.Message()
+	if err == nil && swim.MessageType(message[0]) == swim.TypePushPull {
+		state, err = swim.DecodeState(message)
+	}
+	if err != nil {
+		return err
+	}
+	reply := d.input(func(now time.Time) error {
+		switch {
+		case state != nil:
+			return d.node.HandleState(now, x, state)
+		case x.IsAccepted():
+			return d.node.HandleStream(now, x, transport.RemoteAddr(conn), message)
+		}
+		return d.node.HandleReply(now, x, message)
+	})
+	if reply != nil {
+		_, err = conn.Write(reply)
+	}
+	return err
+}
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// Three nodes join over UDP and TCP. One stops, and the others report it.
+func Example_driver() {
+	joined, failed := make(chan string, 64), make(chan string, 64)
+	var all []*driver
+	for _, name := range []string{"a", "b", "c"} {
+		d := startDriver(name, func(e *swim.Event) {
+			if e.Kind == swim.EventJoin {
+				joined <- e.Info.Name
+			} else if e.Kind == swim.EventLeave && !e.Left {
+				failed <- name + ": " + e.Info.Name + " has failed"
+			}
+		})
+		defer d.stop()
+		if all = append(all, d); d != all[0] {
+			d.input(func(now time.Time) error { _, err := d.node.Join(now, all[0].sockets.LocalAddr(), ""); return err })
+		}
+	}
+	for range 3 * 3 { // each node reports all three
+		<-joined
+	}
+	fmt.Println("all have joined")
+	all[2].stop()
+	fmt.Println(<-failed)
+	fmt.Println(<-failed)
+	// Unordered output:
+	// all have joined
+	// a: c has failed
+	// b: c has failed
+}
