@@ -2,22 +2,31 @@
 // gossip, notice failures within seconds, and exchange messages and state without a server.
 // Programs that embed a member need no other package of this module.
 //
-//	cfg := agent.Default("") // named like the host, on port 7946
+//	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+//	defer stop()
+//	cfg := agent.Default("")                 // named like the host, on port 7946
+//	cfg.Seeds = []string{"seed.example.com"} // contacted again, so that a split heals
 //	cfg.Logger = slog.Default()
-//	var events *agent.Subscription
-//	cfg.OnStart = func(a *agent.Agent) { // before any contact, to miss nothing
-//		events = a.Subscribe(agent.Filter{}, 64, agent.DropOldest)
-//	}
 //	a, err := agent.Start(cfg)
 //	if err != nil {
-//		return err
+//		log.Fatal(err)
 //	}
-//	defer a.Shutdown()
-//	if _, err := a.JoinRetry(ctx, []string{"seed.example.com"}, 10*time.Second); err != nil {
-//		return err
+//	_, err = a.JoinRetry(ctx, cfg.Seeds, 10*time.Second)
+//	for view := a.View(); err == nil && ctx.Err() == nil; view, err = a.Changed(ctx, view) {
+//		var alive []string
+//		for _, m := range view.Members {
+//			if m.Status == agent.StatusAlive {
+//				alive = append(alive, m.Name)
+//			}
+//		}
+//		fmt.Println(alive) // [seed web1 web2]
 //	}
-//	for e := range events.All(ctx) {
-//		fmt.Println(e.Type, e.Members, e.Name) // such as "member-join [web1]" or "user [] deploy"
+//	if ctx.Err() != nil { // after a signal
+//		err = a.Leave(context.WithoutCancel(ctx))
+//	}
+//	a.Shutdown()
+//	if err := cmp.Or(a.Err(), err); err != nil {
+//		log.Fatal(err) // for example, another member has the name
 //	}
 //
 // # Configuration
@@ -28,10 +37,11 @@
 //	cfg.Cluster.Tags = map[string]string{"role": "web"}
 //	cfg.Keyring, err = agent.NewKeyring(nil, key) // encrypts all messages
 //	cfg.Envelope.Label = "shop"                   // keeps other clusters away
-//	cfg.SnapshotPath = "/var/lib/web/members"     // rejoins the cluster after a restart
+//	cfg.SnapshotPath = "/var/lib/web/members"     // remembers the members for a restart
+//	cfg.RejoinAfterLeave = true                   // and contacts them even after a Leave
 //
-// Call [Agent.Leave] before [Agent.Shutdown] if the member stops for good. Otherwise the others
-// report it as failed, and [Agent.LastFailure] says why.
+// Without [Agent.Leave] before [Agent.Shutdown], the others report the member as failed, and
+// [Agent.LastFailure] says why.
 //
 // # What to use
 //
@@ -43,8 +53,8 @@
 //	join a cluster                           Join, JoinRetry      Join
 //	stop for good                            Leave, Shutdown      Leave, Shutdown
 //	list the members, in any status          Members, View        Members, LocalNode
+//	keep a list of the members current       Changed
 //	get every join, leave and failure        OnStart, Subscribe   EventDelegate
-//	wait until the members change            Changed
 //	know whether the list can be trusted     RatedView
 //	describe this member to the others       SetTags, UpdateTags  NodeMeta, UpdateNode
 //	keep some members out                    Config.Admit         AliveDelegate, MergeDelegate
@@ -72,6 +82,9 @@
 // subscriber, a disk or a peer. All queues are bounded: what exceeds a limit is rejected, or
 // dropped and counted in [Agent.Stats].
 //
+// With a context that has already ended, a method changes and sends nothing, and returns the error
+// of the context. Last messages after a signal need context.WithoutCancel, like Leave.
+//
 // The package changes nothing in its process: it starts no garbage collection, handles no signal,
 // and sets no limit or global variable of another package.
 //
@@ -92,5 +105,5 @@
 //
 // The files example_*_test.go of this package are programs to start from: a cache with consistent
 // hashing, a replicated state and its tests with loss, a partition and restarts, a job scheduler,
-// and streams over TLS.
+// the voters of a consensus system, and streams over TLS.
 package agent

@@ -30,11 +30,12 @@ func NewCache(
 	ctx context.Context, cfg agent.Config, address string, seeds []string, compute func(string) string,
 ) (*Cache, error) {
 	cfg.Cluster.Tags = map[string]string{"http": address}
+	cfg.Seeds = seeds
 	a, err := agent.Start(cfg)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := a.Join(ctx, seeds, false); err != nil {
+	if _, err := a.JoinRetry(ctx, seeds, time.Second); err != nil {
 		a.Shutdown()
 		return nil, err
 	}

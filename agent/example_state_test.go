@@ -49,7 +49,7 @@ func NewSilences(ctx context.Context, cfg agent.Config, seeds []string) (*Silenc
 		}
 		return nil
 	}
-	cfg.State = s
+	cfg.Seeds, cfg.State = seeds, s
 	cfg.OnMessage = func(m agent.Message) { s.Merge(m.From, m.Payload, false) }
 	a, err := agent.Start(cfg)
 	if err != nil {

@@ -11,10 +11,14 @@ import (
 	"serf/agent"
 )
 
-// A first program starts a member, joins a cluster and follows its events.
+// A member starts, joins a cluster and follows its events.
 func Example() {
+	other := startMember("db1", nil)
+	defer other.Shutdown()
+
 	ctx := context.Background()
 	cfg := agent.Default("web1")
+	cfg.Seeds = []string{other.LocalAddr().String()}  // usually host names
 	cfg.Bind = netip.MustParseAddrPort("127.0.0.1:0") // default: port 7946 of all addresses
 	cfg.Cluster.Tags = map[string]string{"role": "web"}
 	a, err := agent.Start(cfg)
@@ -22,11 +26,7 @@ func Example() {
 		panic(err)
 	}
 	defer a.Shutdown()
-
-	other := startMember("db1", nil)
-	defer other.Shutdown()
-	seeds := []string{other.LocalAddr().String()} // usually a host name
-	if _, err := a.JoinRetry(ctx, seeds, time.Second); err != nil {
+	if _, err := a.JoinRetry(ctx, cfg.Seeds, time.Second); err != nil {
 		panic(err)
 	}
 	for _, m := range a.Members() {
