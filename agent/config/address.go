@@ -172,9 +172,12 @@ func (c Config) AdvertiseWarnings() []string {
 		addr = "0.0.0.0" + addr
 	}
 	broadcast := netip.AddrFrom4([4]byte{255, 255, 255, 255})
-	if ip, ok := literalIP(addr); ok && (ip.IsUnspecified() || ip.IsMulticast() || ip == broadcast) {
-		return []string{fmt.Sprintf("members cannot reach this agent at %s; remove 'advertise' (-advertise), "+
-			"or set it to an address of this host", ip)}
+	const remedy = "remove 'advertise' (-advertise), or set it to an address of this host"
+	switch ip, _ := literalIP(addr); {
+	case ip.IsUnspecified():
+		return []string{fmt.Sprintf("members cannot reach this agent at %s, so it chooses another address; %s", ip, remedy)}
+	case ip.IsMulticast() || ip == broadcast:
+		return []string{fmt.Sprintf("members cannot reach this agent at %s; %s", ip, remedy)}
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func (r *run) isRecent(at time.Time, age time.Duration) bool {
 func (r *run) local() local {
 	l := local{
 		name: r.Node, running: r.Agent != nil, unknown: r.Running, quick: r.options.Quick, named: r.options.Member,
-		bind: r.Bind, advertised: r.advertised(), configured: r.Advertise.IsValid(), usable: "ADDRESS", alone: true,
+		bind: r.Bind, advertised: r.advertised(), configured: r.isAddressConfigured(), usable: "ADDRESS", alone: true,
 	}
 	l.links, l.linksErr = hostLinks()
 	l.link = l.links[l.advertised.Addr().Unmap()]

@@ -148,11 +148,20 @@ func (r *run) advertised() netip.AddrPort {
 	switch {
 	case r.Agent != nil:
 		return r.Agent.View().Local.Addr
-	case r.Advertise.IsValid():
+	case r.isAddressConfigured():
 		return r.Advertise
 	}
 	addr, _ := transport.AdvertiseAddr(r.Bind)
+	if addr.IsValid() && r.Advertise.IsValid() {
+		return netip.AddrPortFrom(addr.Addr(), r.Advertise.Port())
+	}
 	return addr
+}
+
+// isAddressConfigured reports whether the operator has chosen the advertised IP address. For
+// 0.0.0.0 and ::, the agent chooses one.
+func (r *run) isAddressConfigured() bool {
+	return r.Advertise.IsValid() && !r.Advertise.Addr().Unmap().IsUnspecified()
 }
 
 // hostLinks returns the network interfaces of this host by their addresses.

@@ -3,7 +3,6 @@ package advertise
 import (
 	"context"
 	"net/netip"
-	"slices"
 	"sync"
 )
 
@@ -63,7 +62,7 @@ func (f *firstChoice) noteUnreached(ctx context.Context, p Path) {
 
 // compareChoice returns the address that a new start would choose. It puts a token into newAddr if
 // that differs from the last result.
-func (f *firstChoice) compareChoice(last netip.AddrPort) netip.AddrPort {
+func (f *firstChoice) compareChoice(last netip.Addr) netip.Addr {
 	if !f.isOpen() {
 		return last
 	}
@@ -86,10 +85,11 @@ func (f *firstChoice) correction() (addr, peer netip.AddrPort, isFound bool) {
 	if len(working) == 0 {
 		return addr, peer, false
 	}
-	addr = f.host.choose()
-	i := slices.IndexFunc(working, func(p Path) bool { return f.host.permanent(p.local) == addr.Addr() && p.advertised != addr })
-	if i < 0 {
-		return addr, peer, false
+	chosen := f.host.choose()
+	for _, p := range working {
+		if f.host.permanent(p.local) == chosen && p.advertised.Addr() != chosen {
+			return netip.AddrPortFrom(chosen, p.advertised.Port()), p.peer, true
+		}
 	}
-	return addr, working[i].peer, true
+	return addr, peer, false
 }

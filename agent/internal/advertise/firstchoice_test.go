@@ -78,8 +78,8 @@ func (b *boot) publish(self netip.AddrPort) {
 
 func (b *boot) lease() { b.set(func() { b.choice = leased }) }
 
-func (b *boot) choose() (choice netip.AddrPort) {
-	b.set(func() { choice = b.choice })
+func (b *boot) choose() (choice netip.Addr) {
+	b.set(func() { choice = b.choice.Addr() })
 	return choice
 }
 

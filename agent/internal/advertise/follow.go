@@ -72,7 +72,7 @@ type follower struct {
 func (f *follower) run(ctx context.Context, changed <-chan struct{}) {
 	ticker := time.NewTicker(addrCheckInterval)
 	defer ticker.Stop()
-	for chosen := f.current.Addr(); ; {
+	for chosen := f.current.Addr().Addr(); ; {
 		select {
 		case <-ticker.C:
 		case done := <-f.first.doubts:

@@ -11,7 +11,7 @@ import (
 // host answers questions about the addresses and routes of this host. It sends nothing.
 type host interface {
 	// choose returns the address that a new start would advertise. It is invalid if there is none.
-	choose() netip.AddrPort
+	choose() netip.Addr
 	// track returns the advertisedAddr for addr.
 	track(addr netip.AddrPort) advertisedAddr
 	// has reports whether ip is an address of this host.
@@ -25,9 +25,9 @@ type host interface {
 // realHost is the host of a transport with real sockets.
 type realHost struct{ bound netip.AddrPort }
 
-func (h realHost) choose() netip.AddrPort {
+func (h realHost) choose() netip.Addr {
 	addr, _ := transport.AdvertiseAddr(h.bound) // invalid after an error
-	return addr
+	return addr.Addr()
 }
 
 func (h realHost) track(addr netip.AddrPort) advertisedAddr {

@@ -15,7 +15,11 @@ func (a *agentProcess) printBanner() {
 	line("Node name", quote(a.config.NodeName))
 	line("Bind addr", quote(a.agent.LocalAddr().String()))
 	if a.config.Advertise != "" {
-		a.out.info(fmt.Sprintf("Advertise addr: %s", quote(a.resolved.Advertise.String())))
+		addr := a.resolved.Advertise
+		if addr.Addr().IsUnspecified() {
+			addr = a.agent.View().Local.Addr // the agent has chosen it
+		}
+		a.out.info(fmt.Sprintf("Advertise addr: %s", quote(addr.String())))
 	}
 	line("RPC addr", quote(rpcAddrText(a.config.RPCAddr, a.rpcAddr)))
 	line("Encrypted", fmt.Sprint(a.agent.Keyring().Len() > 0))
