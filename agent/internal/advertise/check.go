@@ -73,7 +73,7 @@ type Checker struct {
 func NewChecker(cfg Config) *Checker {
 	isChosen := cfg.Enabled && !cfg.Configured && cfg.Bound.Addr().IsUnspecified()
 	return &Checker{cfg: cfg, first: firstChoice{
-		host: realHost{cfg.Bound}, isFinal: !isChosen, doubts: make(chan chan struct{}), newAddr: make(chan struct{}, 1),
+		host: realHost{cfg.Bound}, isFinal: !isChosen, corrections: make(chan correction), newAddr: make(chan struct{}, 1),
 	}}
 }
 
@@ -147,28 +147,49 @@ func gossipAddr(ip netip.Addr, members []swim.MemberState) netip.AddrPort {
 }
 
 // Test logs a warning if the acks of the peer do not arrive at the advertised address, unless
-// Follow corrects that address. acked sends a ping and reports whether its ack has arrived.
+// Follow corrects that address. acked sends a ping and reports whether its ack has arrived. Test
+// can block until ctx ends.
 func (c *Checker) Test(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
+	for {
+		changed := c.first.nextChange()
+		isUnreached := c.testOnce(ctx, p, acked)
+		if !isUnreached || !c.first.isOpen() {
+			return
+		}
+		// A routing daemon may add the default route later. The result is outdated by then, because
+		// further members may have reached the address.
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+		if ctx.Err() != nil || !c.first.isOpen() {
+			return
+		}
+	}
+}
+
+// testOnce reports whether the peer has failed to reach the address of the start.
+func (c *Checker) testOnce(ctx context.Context, p Path, acked func(swim.PathTest) bool) (isUnreached bool) {
 	var wg sync.WaitGroup
 	isDirect := p.local == p.advertised.Addr()
 	if !isDirect && c.first.isOpen() {
-		wg.Go(func() { c.judgeFirstChoice(ctx, p, acked) })
+		wg.Go(func() { isUnreached = c.judgeFirstChoice(ctx, p, acked) })
 	}
 	arrives, controls := c.pingBothWays(ctx, p.peer, acked)
 	wg.Wait()
-	if current := c.current(); current != p.advertised {
+	switch current := c.current(); {
+	case current != p.advertised:
 		p.advertised = current
-		c.testAgain(ctx, p, acked)
-		return
-	}
-	if arrives && isDirect {
+		c.testNewAddr(ctx, p, acked)
+	case arrives && isDirect:
 		c.first.noteReached(p.peer.Addr())
-	}
-	if arrives {
 		c.finish(p)
-		return
+	case arrives:
+		c.finish(p)
+	default:
+		c.warn(ctx, p, controls, acked)
 	}
-	c.warn(ctx, p, controls, acked)
+	return isUnreached
 }
 
 // warn logs the remedy for a path on which no ack has arrived at the advertised address.
@@ -191,9 +212,9 @@ func (c *Checker) warn(ctx context.Context, p Path, controls int32, acked func(s
 	}
 }
 
-// testAgain continues a test during which the advertised address has changed. The new one may be
+// testNewAddr continues a test during which the advertised address has changed. The new one may be
 // unreachable, too, for example behind a NAT device.
-func (c *Checker) testAgain(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
+func (c *Checker) testNewAddr(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
 	// After a power cut, this agent may know its members only at addresses that they have chosen
 	// too early as well. Its gossip then reaches none of them.
 	c.cfg.AnnounceTo(p.peer)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,12 +13,20 @@ import (
 	"serf/swim"
 )
 
-// neighborsMax limits the members that askNeighbors pings.
-const neighborsMax = 8
+// witnessesMax limits the members that askMembers pings.
+const witnessesMax = 8
 
 // judgeFirstChoice finds out whether the peer of p reaches the address that the agent has chosen at
-// its start. The source address of p is another one.
-func (c *Checker) judgeFirstChoice(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
+// its start, and requests a correction if no member does. The source address of p is another one.
+func (c *Checker) judgeFirstChoice(ctx context.Context, p Path, acked func(swim.PathTest) bool) (isUnreached bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	var others sync.WaitGroup
+	defer others.Wait()
+	defer cancel()
+	_, isReplaceable := c.first.replacement(p)
+	if isReplaceable {
+		others.Go(func() { c.askMembers(ctx, p, acked) })
+	}
 	var hasFailed atomic.Bool
 	arrives, controls := c.pingBothWays(ctx, p.peer, func(t swim.PathTest) bool {
 		if t.ReplyToSource {
@@ -25,19 +34,27 @@ func (c *Checker) judgeFirstChoice(ctx context.Context, p Path, acked func(swim.
 		}
 		arrives, err := c.ackedAt(ctx, p.advertised, t)
 		if err != nil {
+			// The process may have no file descriptor left. That says nothing about the address.
 			hasFailed.Store(true)
 		}
 		return arrives
 	})
-	switch {
-	case arrives:
+	if arrives {
 		c.first.noteReached(p.peer.Addr())
-	case hasFailed.Load():
-		// The process may have no file descriptor left. That says nothing about the address.
-	case controls >= reachControlsMin:
-		c.askNeighbors(ctx, p.advertised.Addr(), acked)
-		c.first.noteUnreached(ctx, p)
 	}
+	if arrives || hasFailed.Load() || controls < reachControlsMin {
+		return false
+	}
+	if isReplaceable {
+		others.Wait()
+		request := correction{p, make(chan struct{})}
+		select {
+		case c.first.corrections <- request:
+			<-request.done
+		case <-ctx.Done():
+		}
+	}
+	return true
 }
 
 // ackedAt sends the ping t, and reports whether its ack has arrived at the advertised address.
@@ -78,25 +95,54 @@ func isAck(message []byte, sequence uint32) bool {
 	return err == nil && ack.Sequence == sequence
 }
 
-// askNeighbors finds out whether members in the network of the advertised address reach it. A VPN
-// may bring a seed that does not, together with members on the local network that do.
-func (c *Checker) askNeighbors(ctx context.Context, advertised netip.Addr, acked func(swim.PathTest) bool) {
+// askMembers finds out whether other members reach the advertised address. A VPN may bring a seed
+// that does not, together with members on the local network that do.
+func (c *Checker) askMembers(ctx context.Context, p Path, acked func(swim.PathTest) bool) {
+	select {
+	case <-time.After(reachDelay): // the agent merges the push/pull meanwhile
+	case <-ctx.Done():
+		return
+	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	asked := 0
-	for _, m := range c.cfg.Views.Latest().Members {
-		ip := m.Addr.Addr()
-		if !views.IsPresent(m) || c.first.host.source(ip) != advertised || c.first.host.has(ip) {
-			continue
-		}
+	for _, member := range c.witnesses(p) {
+		isNeighbor := c.first.host.source(member.Addr()) == p.advertised.Addr()
 		wg.Go(func() {
-			if arrives, _ := c.pingBothWays(ctx, m.Addr, acked); arrives {
-				c.first.noteReached(ip)
+			arrives, _ := c.pingBothWays(ctx, member, func(t swim.PathTest) bool {
+				switch {
+				case t.ReplyToSource:
+					return false // only the peer's acks at the source address count
+				case isNeighbor:
+					return acked(t) // the source address is the advertised one
+				}
+				arrives, _ := c.ackedAt(ctx, p.advertised, t) // the host may have no route there
+				return arrives
+			})
+			if arrives {
+				c.first.noteReached(member.Addr())
 			}
 		})
-		asked++
-		if asked == neighborsMax {
-			return
+	}
+}
+
+// witnesses returns the addresses of some members on other hosts, except the peer of p. Those in
+// the network of the advertised address come first.
+func (c *Checker) witnesses(p Path) (chosen []netip.AddrPort) {
+	var neighbors, others []netip.AddrPort
+	for _, m := range c.cfg.Views.Latest().Members {
+		switch ip := m.Addr.Addr(); {
+		case !views.IsPresent(m) || m.Addr == p.peer || ip == p.advertised.Addr():
+			// It cannot respond, is pinged anyway, or has made the same choice on its own host.
+		case c.first.host.source(ip) == p.advertised.Addr():
+			neighbors = append(neighbors, m.Addr)
+		default:
+			others = append(others, m.Addr)
 		}
 	}
+	for _, member := range slices.Concat(neighbors, others) {
+		if len(chosen) < witnessesMax && !c.first.host.has(member.Addr()) {
+			chosen = append(chosen, member)
+		}
+	}
+	return chosen
 }

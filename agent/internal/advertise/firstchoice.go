@@ -1,25 +1,30 @@
 package advertise
 
 import (
-	"context"
 	"net/netip"
 	"sync"
 )
 
-// firstChoice collects the evidence for and against the address that the agent has chosen at its
-// start. It is safe for concurrent use.
+// firstChoice tracks whether the address that the agent has chosen at its start may be corrected.
+// It is safe for concurrent use.
 //
 // During a boot, a bridge for containers can get its address before the DHCP lease arrives. The
 // agent then announces an address that leads to no other host. But a VPN can also change what a
 // start would choose, and then the agent must keep the address that its members use.
 type firstChoice struct {
-	host    host
-	doubts  chan chan struct{} // the follower closes each value after a call of correction
-	newAddr chan struct{}      // see Checker.NewAddr
+	host        host
+	corrections chan correction // to the follower
+	newAddr     chan struct{}   // see Checker.NewAddr
 
 	mu      sync.Mutex
-	isFinal bool   // the address is configured, has been reached, or has been replaced
-	working []Path // on which acks arrive only at the source address; at most reachTestsMax
+	isFinal bool          // the address is configured, has been reached, or has been replaced
+	changed chan struct{} // see nextChange; nil if it has no reader
+}
+
+// correction is a path on which acks have just arrived only at the source address.
+type correction struct {
+	Path
+	done chan struct{} // closed when the follower has announced that address, or declined to
 }
 
 // isOpen reports whether the address may still be corrected.
@@ -33,7 +38,27 @@ func (f *firstChoice) isOpen() bool {
 func (f *firstChoice) close() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.isFinal, f.working = true, nil
+	f.isFinal = true
+	f.wakeReaders()
+}
+
+// nextChange returns a channel that is closed when the choice of a new start changes, or when the
+// address becomes final.
+func (f *firstChoice) nextChange() <-chan struct{} {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.changed == nil {
+		f.changed = make(chan struct{})
+	}
+	return f.changed
+}
+
+// wakeReaders requires f.mu.
+func (f *firstChoice) wakeReaders() {
+	if f.changed != nil {
+		close(f.changed)
+		f.changed = nil
+	}
 }
 
 // noteReached records that a member at the address peer has reached the advertised address.
@@ -44,52 +69,32 @@ func (f *firstChoice) noteReached(peer netip.Addr) {
 	}
 }
 
-// noteUnreached records that acks on p arrive only at the source address. It returns when the
-// follower has announced a correction, or found none.
-func (f *firstChoice) noteUnreached(ctx context.Context, p Path) {
-	f.mu.Lock()
-	if !f.isFinal {
-		f.working = append(f.working, p)
+// replacement returns the source address of p, if a new start would choose it instead of the
+// advertised one, and that may still be corrected.
+func (f *firstChoice) replacement(p Path) (addr netip.AddrPort, isFound bool) {
+	if !f.isOpen() {
+		return addr, false
 	}
-	f.mu.Unlock()
-	done := make(chan struct{})
-	select {
-	case f.doubts <- done:
-		<-done
-	case <-ctx.Done():
-	}
+	source := f.host.permanent(p.local)
+	return netip.AddrPortFrom(source, p.advertised.Port()), source != p.advertised.Addr() && source == f.host.choose()
 }
 
-// compareChoice returns the address that a new start would choose. It puts a token into newAddr if
-// that differs from the last result.
+// compareChoice returns the address that a new start would choose, and reports a difference from
+// the last result to the readers of newAddr and nextChange.
 func (f *firstChoice) compareChoice(last netip.Addr) netip.Addr {
 	if !f.isOpen() {
 		return last
 	}
 	chosen := f.host.choose()
-	if chosen != last {
-		select {
-		case f.newAddr <- struct{}{}:
-		default:
-		}
+	if chosen == last {
+		return last
 	}
-	return chosen
-}
-
-// correction returns the address that a new start would choose, if acks have arrived there but
-// never at the advertised one. peer has sent them.
-func (f *firstChoice) correction() (addr, peer netip.AddrPort, isFound bool) {
+	select {
+	case f.newAddr <- struct{}{}:
+	default:
+	}
 	f.mu.Lock()
-	working := f.working
-	f.mu.Unlock()
-	if len(working) == 0 {
-		return addr, peer, false
-	}
-	chosen := f.host.choose()
-	for _, p := range working {
-		if f.host.permanent(p.local) == chosen && p.advertised.Addr() != chosen {
-			return netip.AddrPortFrom(chosen, p.advertised.Port()), p.peer, true
-		}
-	}
-	return addr, peer, false
+	defer f.mu.Unlock()
+	f.wakeReaders()
+	return chosen
 }

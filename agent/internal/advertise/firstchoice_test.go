@@ -121,7 +121,8 @@ func (b *boot) pushPull(peer netip.AddrPort, listsAgent bool) {
 		p, mustTest = b.NoteState(b.source(peer.Addr()), peer, &swim.State{Join: true}, true)
 	}
 	if mustTest {
-		b.Test(b.t.Context(), p, func(t swim.PathTest) (acked bool) {
+		defer time.Sleep(time.Minute)
+		go b.Test(b.t.Context(), p, func(t swim.PathTest) (acked bool) {
 			b.set(func() {
 				acked = t.ReplyToSource || !listsAgent || len(b.announced) > 0 || slices.Contains(b.reaching, t.To)
 			})
@@ -130,12 +131,15 @@ func (b *boot) pushPull(peer netip.AddrPort, listsAgent bool) {
 	}
 }
 
+// reach lets the packets of peer arrive at the advertised address.
+func reach(b *boot, peer netip.AddrPort) { b.set(func() { b.reaching = append(b.reaching, peer) }) }
+
+func addMember(b *boot, at netip.AddrPort) {
+	b.set(func() { b.members = append(b.members, &membership.Member{Addr: at, Status: eventbus.StatusAlive}) })
+	b.publish(bridge)
+}
+
 func TestFirstChoiceIsCorrectedOnlyWithEvidence(t *testing.T) {
-	reach := func(b *boot, peer netip.AddrPort) { b.set(func() { b.reaching = append(b.reaching, peer) }) }
-	addMember := func(b *boot, at netip.AddrPort) {
-		b.set(func() { b.members = append(b.members, &membership.Member{Addr: at, Status: eventbus.StatusAlive}) })
-		b.publish(bridge)
-	}
 	for name, c := range map[string]struct {
 		config      func(*Config)
 		before      func(*boot) // the lease, and the push/pull with the seed
@@ -157,6 +161,18 @@ func TestFirstChoiceIsCorrectedOnlyWithEvidence(t *testing.T) {
 			reach(b, container)
 			addMember(b, container)
 		}},
+		"neighbor among many members": {before: func(b *boot) {
+			for i := range 100 {
+				addMember(b, addr(10+i))
+			}
+			reach(b, container)
+			addMember(b, container)
+		}},
+		"distant member reaches it": {before: func(b *boot) {
+			reach(b, addr(3))
+			addMember(b, addr(3))
+		}},
+		"distant member does not":   {isCorrected: true, isUnlisted: true, before: func(b *boot) { addMember(b, addr(3)) }},
 		"neighbor does not respond": {isCorrected: true, before: func(b *boot) { addMember(b, container) }},
 		"second agent on this host": {isCorrected: true, before: func(b *boot) {
 			second := netip.AddrPortFrom(bridge.Addr(), 8000)
@@ -177,7 +193,6 @@ func TestFirstChoiceIsCorrectedOnlyWithEvidence(t *testing.T) {
 				}
 				b.lease()
 				b.pushPull(seed, !c.isUnlisted)
-				time.Sleep(time.Minute)
 				b.mu.Lock()
 				defer b.mu.Unlock()
 				if !c.isCorrected {
@@ -202,11 +217,15 @@ func TestCorrectionWaitsUntilAStartWouldChooseTheSource(t *testing.T) {
 			testutil.Want(t, "warnings", len(linesAbout(b.cfg.Log, "is not reachable from")), 1)
 			b.set(func() { testutil.WantList(t, "announced addresses", b.announced) })
 			if want == nil {
-				b.NoteState(bridge.Addr(), container, &swim.State{}, false)
+				reach(b, container) // it has joined through the seed
+				addMember(b, container)
 			}
 			b.lease()
 			time.Sleep(2 * addrCheckInterval)
-			b.set(func() { testutil.WantList(t, name, b.announced, want...) })
+			b.set(func() {
+				testutil.WantList(t, name, b.announced, want...)
+				testutil.Want(t, "peers that got the address directly", len(b.informed), len(want))
+			})
 		})
 	}
 }

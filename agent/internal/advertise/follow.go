@@ -75,9 +75,9 @@ func (f *follower) run(ctx context.Context, changed <-chan struct{}) {
 	for chosen := f.current.Addr().Addr(); ; {
 		select {
 		case <-ticker.C:
-		case done := <-f.first.doubts:
-			f.correct()
-			close(done)
+		case c := <-f.first.corrections:
+			f.correct(c.Path)
+			close(c.done)
 			continue
 		case <-changed:
 			select {
@@ -89,20 +89,19 @@ func (f *follower) run(ctx context.Context, changed <-chan struct{}) {
 			return
 		}
 		chosen = f.first.compareChoice(chosen)
-		f.correct()
 		f.replaceLost()
 	}
 }
 
-// correct replaces the address of the start, if no other host has reached it.
-func (f *follower) correct() {
-	addr, peer, isFound := f.first.correction()
+// correct replaces the address of the start by the source address of p, if that is allowed.
+func (f *follower) correct(p Path) {
+	addr, isFound := f.first.replacement(p)
 	if !isFound {
 		return
 	}
 	f.first.close()
 	f.log.Printf(journal.Warn, "agent", "advertised address changed to %v (was %v, which is not reachable from %v), announcing it to the cluster",
-		addr.Addr(), f.current.Addr().Addr(), peer.Addr())
+		addr.Addr(), f.current.Addr().Addr(), p.peer.Addr())
 	f.current, f.isMissing = f.first.host.track(addr), false
 	f.announce(addr)
 }
