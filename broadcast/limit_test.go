@@ -3,6 +3,7 @@ package broadcast
 import (
 	"math"
 	"math/big"
+	"strconv"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -33,7 +34,7 @@ func TestTransmitLimitAtTheEdges(t *testing.T) {
 		{4, 10, 8},
 		{4, 999, 12},
 		{4, 1000, 16},
-		{1, math.MaxInt, 19},
+		{1, math.MaxInt, len(strconv.Itoa(math.MaxInt))},
 		{0, 1000, 0},
 	}
 	for _, tt := range tests {

@@ -246,7 +246,7 @@ func wholeLines(file []byte) int { return bytes.LastIndexByte(file, '\n') + 1 }
 func millionLines() []byte {
 	var b []byte
 	for i := range 1_000_000 {
-		n := i * 7919 % 10_000
+		n := i % 10_000 * 7919 % 10_000 // without an overflow of 32 bits
 		switch {
 		case i%10 == 9:
 			b = fmt.Appendf(b, "clock: %d\n", i)

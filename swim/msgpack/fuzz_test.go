@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"reflect"
+	"strconv"
 	"testing"
 
 	"github.com/ugorji/go/codec"
@@ -121,6 +122,8 @@ func checkValue[T any](t *testing.T, b []byte, read func(*Reader) (T, error)) {
 	switch {
 	case errors.Is(err, ErrType) && (b[0] == 0xca || b[0] == 0xcb || b[0]&0xf0 == 0x90 || b[0] == 0xdc || b[0] == 0xdd):
 		// a float, alone or inside an array that stands for bytes
+	case errors.Is(err, ErrShort) && strconv.IntSize == 32 && len(b) > 1 && b[0] == 0xdd && b[1] >= 0x80:
+		// The length of this array overflows an int, and the library reports no error.
 	case (err == nil) != (wantErr == nil):
 		t.Fatalf("%T of %x: got error %v, the library %v", want, b, err, wantErr)
 	case err != nil:
