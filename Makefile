@@ -22,7 +22,7 @@ export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
 export GOARM ?= 6
 
 .DEFAULT_GOAL := help
-TARGETS := $(shell awk -F: '/^[a-z-]+:.*\#\# /{print $$1}' $(MAKEFILE_LIST))
+TARGETS := $(shell awk -F: '/^[a-z0-9-]+:.*\#\# /{print $$1}' $(MAKEFILE_LIST))
 .PHONY: $(TARGETS)
 
 FOR_USERS      := build demo install uninstall deb oci dist module conform
@@ -114,6 +114,11 @@ check-release: oci ## test images, archives, the module and the examples (root)
 # Some packages mostly wait, so four run at a time.
 test: vet ## run the fast tests, with invariant checks compiled in
 	$(TEST) -tags $(TAGS),invariants -short -p 4 -timeout 10m ./...
+
+# The deterministic packages, as sim/packages_test.go lists them.
+PURE = $(shell sed -n '/^\tpure: `/,/`,$$/ {s/pure://; s/[`,]//g; p}' sim/packages_test.go)
+test-386: ## run the fast tests of the protocol as 32-bit programs (on amd64)
+	GOARCH=386 $(TEST) -tags $(TAGS) -short $(call timeout,10m) $(PURE:%=./%)
 
 # The parts of test-real. .ci/run knows which of them can run concurrently.
 REAL_PARTS := check-deb check-release check-recipes check-packages check-suites check-theirs

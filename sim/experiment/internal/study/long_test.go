@@ -5,12 +5,20 @@ package study
 import (
 	"math"
 	"testing"
+
+	"serf/sim/testutil"
 )
 
 // The detection of refused connections must not cause additional false failures with any fault,
 // except for restarts that take longer than the grace period.
 func TestDetectionCausesNoFalseFailures(t *testing.T) {
-	const runs = 120
+	testutil.Long(t)
+	compareFalseFailures(t, 15)
+}
+
+func TestDetectionCausesNoFalseFailuresInManyRuns(t *testing.T) { compareFalseFailures(t, 120) }
+
+func compareFalseFailures(t *testing.T, runs int) {
 	for i := range detectionCases {
 		c := &detectionCases[i]
 		t.Run(c.name, func(t *testing.T) {
