@@ -18,7 +18,7 @@ import (
 
 // TestAlone measures the agents of this project without a comparison.
 func TestAlone(t *testing.T) {
-	few := plan{agents: agentsMin, settle: 20 * time.Second, idle: 2 * time.Minute}
+	few := plan{agents: agentsMin, settle: time.Minute, idle: 2 * time.Minute}
 	many := plan{agents: *aloneCount, events: 11, crashes: 3, settle: 30 * time.Second, idle: *idleTime}
 	if testing.Short() {
 		few = plan{agents: agentsMin, idle: time.Second}

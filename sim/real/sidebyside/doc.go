@@ -2,7 +2,7 @@
 // and then one of this project's. It measures both in the same way, and prints the results and
 // their ratios.
 //
-//	go test -tags real -v -timeout 0 ./sim/real/sidebyside -run SideBySide -agents 60 -for 30s
+//	go test -tags real -v -timeout 0 ./sim/real/sidebyside -run SideBySide -agents 60
 //
 // One agent of each also joins 5,000 mock members, and as root, one restarts behind a slow link.
 // -run SideBySide/large and -run SideBySide/slow-link select these.

@@ -27,7 +27,7 @@ const (
 
 var (
 	agentCount = flag.Int("agents", 60, fmt.Sprintf("agents in each cluster, %d to %d", agentsMin, comparedMax))
-	idleTime   = flag.Duration("for", 30*time.Second, "duration of the measurement of idle agents")
+	idleTime   = flag.Duration("for", 2*time.Minute, "duration of the measurement of idle agents")
 	aloneCount = flag.Int("alone", 1000, "agents in TestAlone/thousand")
 )
 
@@ -41,6 +41,9 @@ type plan struct {
 	history, restarts               int // of measureSlowLink
 	// settle is the delay before the first measurement, so that it does not include joins.
 	settle, idle, flood time.Duration
+	// idleDelay is settle for measureIdle. An earlier window would miss periodic push/pulls of
+	// HashiCorp Serf.
+	idleDelay time.Duration
 }
 
 // newPlan returns a plan in which fewer agents leave and crash if the cluster is small.
@@ -49,7 +52,7 @@ func newPlan(agents int, idle time.Duration) plan {
 	leaves := min(5, spare/2)
 	return plan{
 		agents: agents, events: 21, leaves: leaves, crashes: min(7, spare-leaves), mocks: 5000, tagChanges: 500, history: 500, restarts: 5,
-		calls: 301, settle: 20 * time.Second, idle: idle, flood: 5 * time.Second,
+		calls: 301, settle: 20 * time.Second, idle: idle, flood: 5 * time.Second, idleDelay: time.Minute,
 	}
 }
 
@@ -122,6 +125,7 @@ func TestSideBySide(t *testing.T) {
 
 // measure starts a cluster of a binary and returns the rows of all measurements.
 func measure(t *testing.T, p plan, path string) (rows []row) {
+	p.settle = p.idleDelay
 	c := startCluster(t, p, path)
 	defer c.Stop()
 	// Those that stop agents come last.
