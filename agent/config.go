@@ -46,7 +46,7 @@ type Config struct {
 	// encrypted.
 	Keyring *Keyring
 	// StreamsMax is the maximum number of open streams from non-members. Members can open 128 more.
-	// Default, also for negative values: transport.StreamsMax.
+	// A negative value rejects them all. Default: transport.StreamsMax.
 	StreamsMax int
 	// Transport replaces the sockets on Bind, for example for TLS or tests. The agent closes it.
 	Transport Transport
@@ -125,8 +125,8 @@ type Config struct {
 	// or run programs.
 	Seeds []string
 	// ExpectPeers makes the view doubtful until another member is alive: see [Agent.RatedView].
-	// Seeds and the members of a snapshot have the same effect. Set it if the application finds
-	// members in another way.
+	// Seeds and the members of a snapshot have the same effect, except seeds that lead to this
+	// agent. Set it if the agent may be its own only seed, or finds members in another way.
 	ExpectPeers bool
 	// Resolver looks up the host names of Join and Seeds. Default: [SystemResolver].
 	Resolver Resolver
@@ -186,6 +186,9 @@ func (c Config) hasDefaults() bool {
 func (c Config) ValidateFiles() error {
 	files := c.CheckFiles()
 	c = c.withDefaults()
+	if c.Transport == nil && c.hasDefaults() && !c.Bind.IsValid() {
+		return errors.Join(files, errNoBind)
+	}
 	c, err := c.withAddress(c.Bind)
 	if err != nil {
 		return errors.Join(files, err)
@@ -210,7 +213,7 @@ func (c Config) CheckFiles() error {
 // withDefaults returns c with the defaults that do not depend on the bound address.
 func (c Config) withDefaults() Config {
 	c.Bind = bindAddr(c.Bind)
-	if c.StreamsMax <= 0 {
+	if c.StreamsMax == 0 {
 		c.StreamsMax = transport.StreamsMax
 	}
 	if c.Log == nil && c.Logger != nil {
@@ -228,9 +231,18 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// warnIgnored logs the settings that Start ignores, although a program probably relies on them.
-// They are not errors, because a cluster of such programs works.
-func (c Config) warnIgnored() {
+// warnMistakes logs the settings that probably do not have the intended effect. They are not
+// errors, because such a program can work. advertised is the address that the agent announces.
+func (c Config) warnMistakes(bound, advertised netip.AddrPort) {
+	if c.StreamsMax < 0 {
+		c.Log.Printf(journal.Warn, "agent", "new members cannot join through this agent, because Config.StreamsMax is negative; "+
+			"set it to 0 for the default")
+	}
+	isChosen := bound.Addr().IsUnspecified() && !namesHost(c.Cluster.Swim.Advertise)
+	if isChosen && advertised.Addr().IsLoopback() {
+		c.Log.Printf(journal.Warn, "agent", "other hosts cannot reach this agent at %v, but this host has no other address; "+
+			"start the agent when the network is up", advertised)
+	}
 	hasOtherKeys := c.KeyringFile != "" || len(c.Cluster.Keys) > 0
 	if hasOtherKeys && c.Keyring.Len() == 0 {
 		c.Log.Printf(journal.Warn, "agent", "messages are not encrypted, because Config.Keyring has no key; "+

@@ -4,8 +4,8 @@
 //
 //	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 //	defer stop()
-//	cfg := agent.Default("")                 // named like the host, on port 7946
-//	cfg.Seeds = []string{"seed.example.com"} // contacted again, so that a split heals
+//	cfg := agent.Default("") // named like the host, on port 7946
+//	cfg.Seeds = []string{"seed.example.com", "seed2.example.com"}
 //	cfg.Logger = slog.Default()
 //	a, err := agent.Start(cfg)
 //	if err != nil {
@@ -28,6 +28,9 @@
 //	if err := cmp.Or(a.Err(), err); err != nil {
 //		log.Fatal(err) // for example, another member has the name
 //	}
+//
+// Seeds are contacted again, so that a split heals. Name two or more: a seed that restarts and has
+// no other one lists only itself for a while. [Agent.RatedView] says when not to trust the list.
 //
 // # Configuration
 //
@@ -66,8 +69,8 @@
 //	receive all of these                     Config.OnMessage     NotifyMsg
 //	learn that updates were missed           Config.OnMissed
 //	share 8 MiB of state with all members    Config.State         LocalState, MergeRemoteState
-//	ask members, and get 64 KiB from each    Query, Respond
-//	send 480 bytes to scripts and programs   UserEvent
+//	ask members, and get 63 KiB from each    Query, Respond
+//	send 400 bytes to scripts and programs   UserEvent
 //	get round-trip times                     Config.OnProbe       PingDelegate
 //	change the keys of this member           SetKeyring           Keyring
 //	change the keys of all members           InstallKey, UseKey, RemoveKey

@@ -41,6 +41,7 @@ func TestLeaveWithEndedContextNamesTheRemedy(t *testing.T) {
 			testutil.Want(t, "status", status(peer, a.Name()), StatusAlive)
 			testutil.Require(t, a.Leave(context.WithoutCancel(ctx)))
 			testutil.Want(t, "status after the remedy", status(peer, a.Name()), StatusLeft)
+			testutil.Want(t, "error of a further call", a.Leave(ctx), ctx.Err())
 		}
 	})
 }
@@ -192,6 +193,9 @@ func TestZeroBindNamesTheRemedy(t *testing.T) {
 	if _, err := Start(cfg); err == nil || !strings.Contains(err.Error(), "0.0.0.0:0") {
 		t.Errorf("got %v, want an error that names 0.0.0.0:0", err)
 	}
+	if err := cfg.ValidateFiles(); !errors.Is(err, errNoBind) {
+		t.Errorf("ValidateFiles: got %v, want the error of Start", err)
+	}
 }
 
 func TestDefaultsAreValid(t *testing.T) {
@@ -200,11 +204,13 @@ func TestDefaultsAreValid(t *testing.T) {
 	}
 }
 
-func TestNegativeStreamsMaxAdmitsNewMembers(t *testing.T) {
+func TestNegativeStreamsMaxRejectsJoinsWithAWarning(t *testing.T) {
 	withWorld(t, func(t *testing.T, w *world) {
-		w.start(1, func(c *Config) { c.StreamsMax = -1 })
-		_, err := w.start(2).Join(t.Context(), []string{addr(1).String()}, false)
-		testutil.Require(t, err)
+		a := w.start(1, func(c *Config) { c.StreamsMax = -1 })
+		if _, err := w.start(2).Join(t.Context(), []string{addr(1).String()}, false); err == nil {
+			t.Error("a non-member has joined")
+		}
+		w.wantLine(a, "StreamsMax is negative")
 	})
 }
 
@@ -273,4 +279,36 @@ func TestSnapshotReplacesSeedsThatAreDown(t *testing.T) {
 		w.pass(time.Minute)
 		testutil.Require(t, start().RatedView().Doubt(2))
 	})
+}
+
+// The library's page has this rule for a hash ring. A seed that restarts must not claim all keys.
+func TestRestartedSeedDoubtsAListOfOnlyItself(t *testing.T) {
+	for _, seeds := range [][]string{{addr(1).String()}, {addr(1).String(), addr(99).String()}} {
+		withWorld(t, func(t *testing.T, w *world) {
+			start := func(i int) *Agent {
+				a := w.start(i, func(c *Config) { c.Seeds, c.ExpectPeers = seeds, true })
+				_, err := a.JoinRetry(t.Context(), seeds, 0)
+				testutil.Require(t, err)
+				return a
+			}
+			seed := start(1)
+			for i := 2; i <= 5; i++ {
+				start(i)
+			}
+			w.pass(time.Minute)
+			testutil.Require(t, errors.Join(seed.Leave(t.Context()), seed.Shutdown()))
+			w.pass(time.Minute)
+			seed = start(1)
+			v := seed.RatedView()
+			for end := time.Now().Add(15 * time.Minute); v.Doubt(len(v.Members)) != nil; v = seed.RatedView() {
+				if time.Now().After(end) {
+					t.Fatal("the doubt does not end")
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				_, _ = seed.Changed(ctx, v.View)
+				cancel()
+			}
+			testutil.Want(t, "members of the first trusted list", len(v.Members), 5)
+		})
+	}
 }

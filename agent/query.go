@@ -76,8 +76,8 @@ type Query struct {
 }
 
 // Query sends a query to the members selected by p, which receive it as an [Event] and call
-// [Agent.Respond]. Name, payload and filters may have 900 bytes together. Read the replies with
-// [Query.All] or [Query.Next], and call [Query.Close] when done.
+// [Agent.Respond]. Name, payload, filters and the name of this member may have about 900 bytes
+// together. Read the replies with [Query.All] or [Query.Next], and call [Query.Close] when done.
 //
 // Replies are packets, which can be lost. With a packet loss of 5 %, one in twenty replies is
 // missing. With a RelayFactor of 3, almost none is.

@@ -92,7 +92,8 @@ type RatedView struct {
 }
 
 // RatedView returns the current view and how far it can be trusted. The quality can change without
-// a new view, so a program that waits for a doubt to end must poll, and not use [Agent.Changed].
+// a new view. A program that keeps a list therefore passes the field View of the result to
+// [Agent.Changed] with a timeout, such as one second.
 func (a *Agent) RatedView() RatedView {
 	r := a.rater.Latest()
 	return RatedView{r.View, ViewQuality(r.Quality), r.Missing}

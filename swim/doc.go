@@ -20,7 +20,7 @@
 // Then repeat these steps in one goroutine, or under a mutex. They must not wait for a stream:
 //
 //  1. Call [Node.NextEffect] until it returns nil, and carry out each effect.
-//  2. Set one timer to [Node.NextDeadline], or stop it if that time is zero.
+//  2. Set one timer to the first result of [Node.NextDeadline], or stop it if that time is zero.
 //  3. Wait for one input, and pass it to the node with the current time.
 //
 // # Inputs
@@ -39,9 +39,12 @@
 // [MessageType](message[0]) is [TypePushPull]; [DecodeState] then returns its state. An error of a
 // Handle method says why a message was rejected. Log it, and continue.
 //
-// The err of HandleFailure should be a *[StreamError] with the cause in Err. Set its Failure to
-// [FailureRefused] if transport.Refused(cause), so that a crash is detected sooner, and to
-// [FailureNoReply] if the connection was made.
+// The err of HandleFailure should be a *[StreamError] with the cause in Err. Its Failure is
+//
+//   - [FailureNoReply] if the connection was made,
+//   - [FailureRefused] if transport.Refused(cause), which shows a crash sooner,
+//   - [FailureTimeout] if transport.Unreachable(cause), which includes a timeout of the dial,
+//   - [FailureLocal], the zero value, otherwise.
 //
 // # Effects
 //

@@ -123,10 +123,13 @@ func (d *driver) dial(e swim.Effect, request []byte) {
 	}
 	if err != nil {
 		cause := &swim.StreamError{Err: err}
-		if transport.Refused(err) {
-			cause.Failure = swim.FailureRefused
-		} else if conn != nil {
+		switch {
+		case conn != nil:
 			cause.Failure = swim.FailureNoReply
+		case transport.Refused(err):
+			cause.Failure = swim.FailureRefused
+		case transport.Unreachable(err):
+			cause.Failure = swim.FailureTimeout
 		}
 		d.input(func(now time.Time) error { d.node.HandleFailure(now, e.Exchange, cause); return nil })
 	}

@@ -3,6 +3,7 @@
 package examples
 
 import (
+	"log/slog"
 	"net"
 	"net/netip"
 	"strings"
@@ -39,6 +40,8 @@ func TestLibraryAcceptsAddressesOfPackageNet(t *testing.T) {
 	} {
 		cfg := library.Default("web1")
 		cfg.Bind, cfg.Cluster.Swim.Advertise = resolve(c.bind), resolve(c.advertise)
+		var log process.Output
+		cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		var a *library.Agent
 		err := c.host.Do(func() (err error) {
 			if a, err = library.Start(cfg); err != nil {
@@ -51,6 +54,8 @@ func TestLibraryAcceptsAddressesOfPackageNet(t *testing.T) {
 		switch {
 		case err == nil:
 			testutil.Want(t, what, a.View().Local.Addr.String(), c.want)
+			isFallback := c.host == offline && c.advertise != ""
+			testutil.Want(t, what+": warning", strings.Contains(log.String(), "has no other address"), isFallback)
 		case c.remedy == "" || !strings.Contains(err.Error(), c.remedy):
 			t.Errorf("%s: got %v, want %s", what, err, c.want+c.remedy)
 		}

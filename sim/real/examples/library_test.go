@@ -64,19 +64,20 @@ func buildFirstProgram(t *testing.T) string {
 	return dir + "/member"
 }
 
-// site is a network in which the program runs. Its only host name is seed.example.com.
+// site is a network in which the program runs. Its only host names are those of the seeds.
 type site struct {
 	*process.Network
 	t       *testing.T
 	program string
 	seed    *process.Host
+	seed2   *process.Host
 	etc     string // the folder with the files for host names
 }
 
 func newSite(t *testing.T, program string) *site {
 	s := &site{Network: process.NewNetwork(t), t: t, program: program, etc: t.TempDir()}
-	s.seed = s.NewHost()
-	testutil.WriteFile(t, s.etc+"/hosts", s.seed.Addr+" seed.example.com\n")
+	s.seed, s.seed2 = s.NewHost(), s.NewHost()
+	testutil.WriteFile(t, s.etc+"/hosts", s.seed.Addr+" seed.example.com\n"+s.seed2.Addr+" seed2.example.com\n")
 	testutil.WriteFile(t, s.etc+"/nsswitch.conf", "hosts: files\n")
 	return s
 }
@@ -194,6 +195,19 @@ func TestFirstProgramIsFitForProduction(t *testing.T) {
 		web1.awaitLog("EventMemberLeave: seed")
 		s.start(s.seed, "seed").awaitList("seed", "web1")
 		web1.awaitList("seed", "web1")
+	})
+	story("RestartedSeedFindsTheOtherSeed", func(t *testing.T, s *site) {
+		seed := s.start(s.seed, "seed")
+		seed.awaitList("seed")
+		other := s.start(s.seed2, "seed2")
+		seed.awaitList("seed", "seed2")
+		seed.stop()
+		other.awaitList("seed2")
+		seed = s.start(s.seed, "seed")
+		seed.awaitList("seed", "seed2")
+		if lists := seed.lists.String(); strings.Contains(lists, "[seed]") {
+			t.Errorf("the seed has listed only itself:\n%s", lists)
+		}
 	})
 	story("SIGTERMGivesLeft", func(t *testing.T, s *site) {
 		seed, web1 := s.startSeed(), s.start(s.NewHost(), "web1")
