@@ -29,11 +29,23 @@ const (
 // it.
 var kinds = map[kind]string{
 	pure: `broadcast swim/... eventbus/... membership/... transport/envelope agent/internal/release/...
-		agent/internal/serverlist agent/internal/servicetag agent/internal/updates`,
+		agent/internal/serverlist agent/internal/servicetag agent/internal/updates cmd/serf/internal/advice`,
 	timed: `transport agent agent/internal/advertise agent/internal/app agent/internal/health
 		agent/internal/inspect agent/internal/joiner agent/internal/keystore agent/internal/link
 		agent/internal/logtext agent/internal/netaddr agent/internal/nss agent/internal/runlink
 		agent/internal/systimer agent/internal/views`,
+}
+
+// pureNames has the plain values and pure functions of other packages that a pure package may use,
+// by that package and then by the other one.
+var pureNames = map[string]map[string]string{
+	"cmd/serf/internal/advice": {
+		"agent/run": `Result Outcome ReleaseSummary ReleaseOverview ReleaseStatus WantedVersion
+			OK Failed Unhealthy Unknown Busy Unsupported Unreachable Skipped`,
+		"agent/config":              "ServiceName ServiceTags",
+		"agent/journal":             "ShellWord",
+		"cmd/serf/internal/display": "First Printable",
+	},
 }
 
 // A layer is a group of packages. Outside their tests, they may import each other and the packages
@@ -129,8 +141,8 @@ func TestPackagesFollowTheirRules(t *testing.T) {
 	for name, check := range map[string]func(*testing.T, sources) []string{
 		"Listed": unlisted, "Imports": forbiddenImports, "WallClock": usesOfWallClock,
 		"Methods": largeTypes, "Files": largeFolders, "JoinTimeouts": differentJoinTimeouts,
-		"ServiceTags": spelledServiceTags,
-		"Pure":        func(t *testing.T, s sources) []string { return impurities(t, s, s.foldersOf(pure)) },
+		"ServiceTags": spelledServiceTags, "PureNames": impureNames,
+		"Pure": func(t *testing.T, s sources) []string { return impurities(t, s, s.foldersOf(pure)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, finding := range check(t, s) {
@@ -187,10 +199,27 @@ func whyForbidden(from, to string) string {
 			return "no other part of agent/run imports one of its sides"
 		}
 	}
-	if kindOf(from) == pure && kindOf(to) != pure {
+	if kindOf(from) == pure && kindOf(to) != pure && pureNames[from][to] == "" {
 		return "a pure package imports only pure ones"
 	}
 	return ""
+}
+
+// impureNames reports what a pure package uses of the packages in pureNames, but may not.
+func impureNames(_ *testing.T, s sources) (found []string) {
+	for folder, imports := range pureNames {
+		for _, f := range s.files[folder] {
+			for n := range ast.Preorder(f) {
+				use, ok := n.(*ast.SelectorExpr)
+				for other, names := range imports {
+					if ok && types.ExprString(use.X) == filepath.Base(other) && !slices.Contains(strings.Fields(names), use.Sel.Name) {
+						found = append(found, fmt.Sprintf("%s: uses %s: it is not in pureNames", s.fset.Position(use.Pos()), types.ExprString(use)))
+					}
+				}
+			}
+		}
+	}
+	return found
 }
 
 // spelledServiceTags reports the prefixes of a service's tags in the product, outside their
@@ -317,6 +346,7 @@ func TestEachBrokenRuleOfAPackageIsFound(t *testing.T) {
 		"agent/run/internal/runcmd/p.go":        `package p; import "serf/agent/run/internal/runmember"`,
 		"agent/run/internal/releasemember/p.go": `package p; import "serf/agent/run/internal/runcmd"`,
 		"agent/run/internal/wire/p.go":          `package p; import "serf/agent/run/internal/relay"`,
+		"cmd/serf/internal/advice/p.go":         `package p; import "serf/agent/run"; var _, _ = run.OK, run.Serve`,
 		"cmd/serf/p.go":                         `package p; import "serf/sim"`,
 		"swim/p.go": `package p
 import ("os"; "time"; "math/rand/v2"; "maps"; "slices"; "serf/swim/internal/peers"; "serf/swim/internal/env")
@@ -353,7 +383,7 @@ func g(o *peers.Observations, e *env.Env) {
 	}
 	s := readSources(t, root)
 	found := slices.Concat(unlisted(t, s), forbiddenImports(t, s), usesOfWallClock(t, s), impurities(t, s, []string{"swim"}),
-		largeTypes(t, s), largeFolders(t, s), spelledServiceTags(t, s))
+		largeTypes(t, s), largeFolders(t, s), spelledServiceTags(t, s), impureNames(t, s))
 	got := strings.Join(found, "\n")
 	for _, want := range []string{
 		"a/new is not listed", "agent does not exist", "transport must not import swim", "transport/p.go: now.UnixNano: new use",
@@ -362,7 +392,7 @@ func g(o *peers.Observations, e *env.Env) {
 		"p.go:2:9: imports os", "p.go:5:6: uses time.Now", "p.go:6:6: uses math/rand/v2.IntN", "p.go:7:2: starts a goroutine",
 		"p.go:8:2: selects", "p.go:3:25: uses a channel type", "p.go:9:2: ranges over a map",
 		"uses maps.Keys", "uses math/rand/v2.NormFloat64", "writes o.Absence", "writes e.Stats:",
-		"a/new.Large has 81 unexported methods", "swim has 26 source files", `spells out "down_"`,
+		"a/new.Large has 81 unexported methods", "swim has 26 source files", `spells out "down_"`, "uses run.Serve",
 	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("finding missing: want %q in\n%s", want, got)
@@ -370,7 +400,7 @@ func g(o *peers.Observations, e *env.Env) {
 	}
 	// Ranges over a map that are marked or sorted, a counter, a type and a folder that are
 	// exactly at their limits, and an import of a lower layer.
-	for _, allowed := range []string{"p.go:10", "p.go:13", "Stats.Probes", "Full has", "membership has", "new must not import swim"} {
+	for _, allowed := range []string{"p.go:10", "p.go:13", "Stats.Probes", "Full has", "membership has", "new must not import swim", "run.OK"} {
 		if strings.Contains(got, allowed) {
 			t.Errorf("%q was reported:\n%s", allowed, got)
 		}

@@ -71,7 +71,7 @@ func TestHintsOfAReleaseAreSafe(t *testing.T) {
 		if tt.member == "down" {
 			result.Detail = "a reason"
 		}
-		p.hintAfterRelease(c, &releaseCall{request: r, summary: tt.summary}, before, []run.Result{result}, nil)
+		p.say(p.hint, releaseFacts(c, &releaseCall{request: r, summary: tt.summary}, before, []run.Result{result}).Hints()...)
 		if !slices.EqualFunc(p.hints, tt.want, strings.HasSuffix) {
 			t.Errorf("%s: got %q, want %q", name, p.hints, tt.want)
 		}
@@ -96,4 +96,15 @@ a    v9  serving, behind         full
 b    v2  serving
 c\n  -   left
 d    v3  serving, not committed`)
+}
+
+func TestListSaysToRepeatARollbackOnceItsCommandHasGone(t *testing.T) {
+	for want, running := range map[string]*run.RunningRelease{
+		"The rollback to v1 is not committed, and nothing continues it. Release v1 again to finish it, or the wanted version to abandon it.\n": nil,
+		"In progress: rollback to v1, begun by ci at 1970-01-01T00:00:00Z\n":                                                                   {Version: "v1", Signer: "ci", IsRollback: true},
+	} {
+		var list releaseList
+		list.addReleases(run.ReleaseOverview{Rollback: "v1", Running: running})
+		testutil.Want(t, "the text", list.releasesText(), want)
+	}
 }

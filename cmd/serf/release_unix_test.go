@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 
+	"serf/agent/run"
+	"serf/cmd/serf/internal/advice"
 	"serf/sim/testutil"
 )
 
@@ -113,7 +115,7 @@ func TestMetricsShowAServerThatIsBehind(t *testing.T) {
 }
 
 func TestGuessedSubcommandIsRejectedOnlyIfTyped(t *testing.T) {
-	for _, word := range guesses {
+	for _, word := range advice.Guesses {
 		// Nothing listens at the address, so a command that is not rejected fails to connect.
 		args := []string{"release", "-service=http", "-identity=a secret", word}
 		out, hints, status := runOn("127.0.0.1:1", true, args...)
@@ -133,7 +135,9 @@ func TestCommandToRollBackToAGuessedNameWorksIfTyped(t *testing.T) {
 	testutil.Require(t, err)
 	r, err := releaseOptions(c)
 	testutil.Require(t, err)
-	line := newReleaseAdvice(c, &releaseCall{request: r}, nil, nil).releaseCommand("previous")
+	facts := releaseFacts(c, &releaseCall{request: r, summary: run.ReleaseSummary{Committed: true}}, nil, nil)
+	facts.Overview.History = []run.WantedVersion{{Version: "v2"}, {Version: "previous"}}
+	line := facts.Ending()[1].Commands()[0].String()
 	out, _, _ := runOn("127.0.0.1:1", true, strings.Fields(line)[1:]...)
 	testutil.Want(t, line+" tries to connect", strings.HasPrefix(out, "Error connecting"), true)
 }

@@ -19,6 +19,7 @@ import (
 	"serf/agent/journal"
 	"serf/agent/rpc"
 	"serf/agent/run"
+	"serf/cmd/serf/internal/advice"
 	"serf/cmd/serf/internal/sshkey"
 )
 
@@ -118,7 +119,7 @@ func (p *program) runHandler(c *cli.Context, identity string) error {
 	}
 	left.addLate(c.Context, client, selection, command.Members)
 	out.finish(left.lines())
-	p.hintAfterRun(c, identity, command.Name, out.results, signer.Tried)
+	p.hintAfterRun(c, command.Name, out.results, signer.Tried)
 	return p.runExit(out, err)
 }
 
@@ -314,7 +315,7 @@ func (p *program) describeRunError(err error) (text string, cause error) {
 	if e, ok := errors.AsType[*sshkey.SignError](err); ok {
 		switch {
 		case e.Text == sshkey.NotAFile || e.Text == sshkey.NotAPath:
-			p.hint(`pass the file of a key, or omit -i, unset SERF_IDENTITY and load the key into ssh-agent: printf '%s\n' "$KEY" | ssh-add -`)
+			p.say(p.hint, advice.KeyIsNotAFile())
 		case strings.Contains(e.Text, "No user exists for uid"):
 			p.hint("ssh-keygen needs an account for this user ID; add it to /etc/passwd, or run the container as a user that it has")
 		case strings.Contains(e.Text, "passphrase"):

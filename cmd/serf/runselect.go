@@ -250,8 +250,7 @@ func (p *program) listToSelectFrom(c *cli.Context, client *rpc.Client, s *select
 		text, _ := p.describeRunError(err)
 		return nil, failure("%s", text)
 	case remote != nil && doubtHint(c, client) != "":
-		p.hint("this agent may not know all members; use another one, or run serf doctor to see why; " +
-			"until then, -node can select only those in serf members")
+		p.say(p.hint, callOf(c).DoubtOfRun())
 	}
 	return nil, failure("Error retrieving members: %v", err)
 }

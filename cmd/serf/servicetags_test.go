@@ -26,10 +26,14 @@ func TestNamedServiceIsSelectedWithAnyValue(t *testing.T) {
 
 func TestServerWithAMistypedPortWasNotUpBeforeARelease(t *testing.T) {
 	for port, want := range map[string]bool{"80": false, "80,443": true} {
-		a := releaseAdvice{releaseCall: new(releaseCall)}
-		a.request.Service = "http"
-		a.before = serverList{"a": {Status: "alive", Tags: map[string]string{"port_http": port}}}
-		if got := a.wereAllDown(); got != want {
+		c, err := parse(t.Context(), new(program).releaseCommand(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		call := new(releaseCall)
+		call.request.Service = "http"
+		before := serverList{"a": {Status: "alive", Tags: map[string]string{"port_http": port}}}
+		if got := !releaseFacts(c, call, before, nil).WasUp["a"]; got != want {
 			t.Errorf("port %q: got %v", port, got)
 		}
 	}

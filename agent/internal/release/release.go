@@ -140,6 +140,9 @@ const (
 	DetailRelapse    = "was ok, but then: "
 	DetailHadPassed  = ", after it had passed"
 	DetailUnwritable = "cannot write release_file"
+	// These two are followed by "VERSION: " and another detail.
+	DetailRevertFailed = "; failed to revert to "
+	DetailUndoFailed   = "the undo has not succeeded: "
 )
 
 const (

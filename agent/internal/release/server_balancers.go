@@ -22,8 +22,12 @@ const (
 	notableWait = 5 * time.Second
 )
 
-// DetailBalancer begins the detail of an install that a load balancer has prevented.
-const DetailBalancer = "the load balancer "
+// The detail of an install that a load balancer has prevented is DetailBalancer, its name,
+// DetailUnconfirmed and the cause. They are on the wire.
+const (
+	DetailBalancer    = "the load balancer "
+	DetailUnconfirmed = " does not confirm the drain: "
+)
 
 // DrainQuestion is a question of a server to a load balancer. The names of its fields are on the
 // wire.
@@ -43,7 +47,7 @@ func (p Plan) DrainQuestion(isDrained bool) *DrainQuestion {
 
 // DescribeBalancer returns the detail for a load balancer that does not confirm.
 func DescribeBalancer(name, cause string) string {
-	return DetailBalancer + name + " does not confirm the drain: " + cause
+	return DetailBalancer + name + DetailUnconfirmed + cause
 }
 
 // confirmation is the wait of a job for the load balancers.

@@ -91,7 +91,7 @@ func (i *installer) askBalancer(name string, q *release.DrainQuestion) release.R
 	request.Drain = &wire.DrainQuestion{DrainQuestion: *q, Server: i.releases.server.agent.Name()}
 	r := i.caller.Call(context.Background(), request, wire.QuestionTimeout, i.caller.Others)
 	silent := func(why string) string {
-		return "its agent does not reply (" + why + "); start it, or prune the member if it is gone for good"
+		return wire.DetailSilentBalancer + " (" + why + "); start it, or prune the member if it is gone for good"
 	}
 	var cause string
 	switch {

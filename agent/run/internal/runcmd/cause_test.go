@@ -23,6 +23,15 @@ func TestDetailsOfReleasedAgentsHaveTheirCauses(t *testing.T) {
 		"another run has started after the command had stopped asking": {Overtaken: true},
 		"the run ended before it was back: http is down":               {Unconfirmed: true},
 		"installed v2, but cannot write release_file: timeout":         {Unwritable: true},
+
+		"exit status 1; reverted to v1":                                  {},
+		"exit status 1; failed to revert to app:1.2: check http: closed": {FailedRevert: "app:1.2"},
+		"the undo has not succeeded: v1: exit status 1":                  {FailedUndo: "v1"},
+
+		"the load balancer lb1 does not confirm the drain: the serf render of web.conf has exited or is frozen": {Balancer: true},
+		"the load balancer lb1 does not confirm the drain: web.conf has no other working server outside this batch": {
+			Balancer: true, LastServer: true,
+		},
 	} {
 		testutil.WantEqual(t, detail, runcmd.CauseOf(detail), want)
 	}

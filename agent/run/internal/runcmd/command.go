@@ -8,7 +8,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
-	"strings"
 	"time"
 
 	"serf/agent/internal/release"
@@ -136,55 +135,6 @@ func NewManifest(c *Command) (wire.Manifest, ed25519.PrivateKey, error) {
 		err = fmt.Errorf("the tag filters are too long (%d bytes)", len(wire.Encode(m.Tags)))
 	}
 	return m, private, err
-}
-
-// Cause says why a Result or a ReleaseSummary is as it is, so that callers need not search its
-// text. Several fields can be set.
-type Cause struct {
-	MemberFailed, MemberLeft bool // MemberLeft includes a member that is leaving
-	AgentRestarted           bool
-	CheckPaused              bool
-	// BrokeLate reports a problem after the checks had passed.
-	BrokeLate bool
-	// Overtaken reports that another run or a reload has kept the checks from judging the script.
-	Overtaken bool
-	// Unconfirmed reports that the run ended while it waited for the services after a script.
-	Unconfirmed bool
-
-	// The following occur only in a release.
-	Reverted    bool // the server works again, with the wanted version
-	MayGoOn     bool // the command has stopped waiting for the install
-	Unwritable  bool // the server cannot write its release_file
-	Unanswered  bool // the server has no turn, and gets no reply from other servers
-	Balancer    bool // a load balancer has not confirmed the drain
-	Superseded  bool // a later release has begun
-	Interrupted bool // the command has got a signal or an error
-}
-
-// Parts of details from which CauseOf derives a cause. Agents of all versions send them, so they
-// must not be reworded.
-const (
-	detailLeaving     = "member is leaving"
-	detailPaused      = ": paused until"
-	detailEndedBefore = "the run ended before "
-)
-
-// CauseOf classifies a detail. Members and the relaying agent report their reasons only as text.
-func CauseOf(detail string) Cause {
-	has := func(part string) bool { return strings.Contains(detail, part) }
-	begins := func(part string) bool { return strings.HasPrefix(detail, part) }
-	ends := func(part string) bool { return strings.HasSuffix(detail, part) }
-	return Cause{
-		MemberFailed:   ends(release.DetailFailed),
-		MemberLeft:     begins(release.DetailLeft) || ends(release.DetailLeft) || ends(detailLeaving),
-		AgentRestarted: ends(wire.DetailRestarted),
-		CheckPaused:    has(detailPaused),
-		BrokeLate:      begins(release.DetailRelapse) || ends(release.DetailHadPassed),
-		Overtaken:      begins(wire.DetailPassedAfter) || begins(wire.DetailReplaced),
-		Unconfirmed:    has(detailEndedBefore),
-		Unwritable:     has(release.DetailUnwritable),
-		Balancer:       begins(release.DetailBalancer),
-	}
 }
 
 // Result describes the outcome of a run on one member. Other hosts have chosen its texts.

@@ -59,6 +59,8 @@ const (
 	DetailNoSigners = DetailKeyNotAllowed + ": its allowed_signers_file is unusable; see its log"
 	// DetailNoReply describes a member that closes each stream.
 	DetailNoReply = "no reply: HashiCorp Serf or an older version"
+	// DetailSilentBalancer begins the cause for a load balancer that a server cannot reach.
+	DetailSilentBalancer = "its agent does not reply"
 )
 
 // GoneDetail describes a member that has failed or left. It returns "" for other statuses.

@@ -1,4 +1,4 @@
-package main
+package advice
 
 import (
 	"cmp"
@@ -10,14 +10,24 @@ import (
 	"serf/sim/testutil"
 )
 
+func texts(lines []Line) (all []string) {
+	for _, line := range lines {
+		all = append(all, line.String())
+	}
+	return all
+}
+
+// adviceOf returns the ending without its first line.
+func adviceOf(r Release) []string { return texts(r.Ending()[1:]) }
+
 func TestEndingGroupsTheServers(t *testing.T) {
 	testutil.Want(t, "several", describeServing([]run.ReleaseStatus{
 		{Member: "a", Version: "v2", State: "serving"}, {Member: "b\n", Version: "v1", State: "serving"}, {Member: "c", Version: "v2", State: "serving"},
 		{Member: "d", Version: "v2", State: "down"}, {Member: "e", State: "unreachable"}, {Member: "f", State: "left"},
-	}), `Serving now: v1 on b\n; v2 on a, c; down: d; no reply from e`)
-	testutil.Want(t, "silent", describeServing([]run.ReleaseStatus{{Member: "a", State: "unreachable"}}),
+	}).String(), `Serving now: v1 on b\n; v2 on a, c; down: d; no reply from e`)
+	testutil.Want(t, "silent", describeServing([]run.ReleaseStatus{{Member: "a", State: "unreachable"}}).String(),
 		"Serving now: no server reports that it serves; no reply from a")
-	testutil.Want(t, "no agent", describeServing(nil), "Serving now: not known, because the agent does not reply")
+	testutil.Want(t, "no agent", describeServing(nil).String(), "Serving now: not known, because the agent does not reply")
 }
 
 func TestEndingNeverLeadsToADeadVersion(t *testing.T) {
@@ -35,48 +45,35 @@ func TestEndingNeverLeadsToADeadVersion(t *testing.T) {
 		"committed":          {"v2", summary{Committed: true}, "serving", "", []string{"To roll back: " + command + "v1"}},
 		"committed rollback": {"v2", summary{Committed: true, IsRollback: true}, "serving", "", []string{"replaced v1. To return to that: " + command + "v1"}},
 		"undone":             {"v3", summary{ExitStatus: 2, IsLeased: true}, "serving", "", []string{"The wanted version is still v2."}},
-		"cancelled":          {"v3", leased, "serving", "", []string{"wanted version v2, unless all have it.\nTo keep v3, unless it is broken, repeat: " + command + "v3", "To roll back now: " + command + "v2"}},
+		"cancelled":          {"v3", leased, "serving", "", []string{"wanted version v2, unless all have it.", "To keep v3, unless it is broken, repeat: " + command + "v3", "To roll back now: " + command + "v2"}},
 		"without a lease":    {"v3", summary{ExitStatus: 2, Installed: changed}, "serving", "", []string{"To roll back now: " + command + "v2"}},
 		"canary":             {"-node=a v3", summary{Installed: changed}, "serving", "", []string{command + "-node=a v2"}},
 		"end of a canary":    {"-node=a v2", summary{Installed: changed}, "serving", "", []string{"The wanted version is still v2."}},
-		"cancelled fix":      {"v3", leased, "down", "", []string{"repeat: " + command + "v3", "before v2: " + command + "v1"}},
+		"cancelled fix":      {"v3", leased, "down", "", []string{"keep v3.", "repeat: " + command + "v3", "before v2: " + command + "v1"}},
 		"cancelled rollback": {"v1", summary{ExitStatus: 2, IsRollback: true, Cause: interrupted}, "serving", "v1", []string{"To finish it, repeat: " + command + "v1"}},
 		"failed rollback":    {"v1", summary{ExitStatus: 2, IsRollback: true, Installed: changed}, "down", "v1", []string{"Unless v1 is the cause, repeat: " + command + "v1"}},
 		"after a rollback":   {"v3", summary{ExitStatus: 2, Installed: changed}, "serving", "v1", []string{"To finish it: " + command + "v1"}},
 		"overtaken":          {"v3", summary{ExitStatus: 2, Installed: changed, IsLeased: true, Cause: run.Cause{Superseded: true}}, "serving", "", nil},
 	} {
-		context, err := parse(t.Context(), new(program).releaseCommand(), strings.Fields("-service=http -min-up=2 -healthy-for=1h "+c.args))
-		testutil.Require(t, err)
-		r, err := releaseOptions(context)
-		testutil.Require(t, err)
-		a := newReleaseAdvice(context, &releaseCall{request: r, summary: c.summary}, nil, nil)
-		o := run.ReleaseOverview{
+		version, isCanary := strings.CutPrefix(c.args, "-node=a ")
+		r := Release{Service: "http", Version: version, Flags: []Flag{{"min-up", "2"}}, Summary: c.summary}
+		if isCanary {
+			r.Canaries = changed
+		}
+		r.Overview = run.ReleaseOverview{
 			Servers: []run.ReleaseStatus{{Member: "b", Version: "v2", State: c.state}},
 			History: []run.WantedVersion{{Version: "v2"}, {Version: "v1"}}, Rollback: c.rollback,
 		}
-		got := slices.DeleteFunc([]string{a.fate(o), a.wayBack(o)}, func(line string) bool { return line == "" })
-		if !slices.EqualFunc(got, c.want, strings.HasSuffix) {
+		if got := adviceOf(r); !slices.EqualFunc(got, c.want, strings.HasSuffix) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
 
-func TestListSaysToRepeatARollbackOnceItsCommandHasGone(t *testing.T) {
-	for want, running := range map[string]*run.RunningRelease{
-		"The rollback to v1 is not committed, and nothing continues it. Release v1 again to finish it, or the wanted version to abandon it.\n": nil,
-		"In progress: rollback to v1, begun by ci at 1970-01-01T00:00:00Z\n":                                                                   {Version: "v1", Signer: "ci", IsRollback: true},
-	} {
-		var list releaseList
-		list.addReleases(run.ReleaseOverview{Rollback: "v1", Running: running})
-		testutil.Want(t, "the text", list.releasesText(), want)
-	}
-}
-
 func TestEndingOfAFixWarnsOfTheVersionBefore(t *testing.T) {
-	a := releaseAdvice{releaseCall: &releaseCall{summary: run.ReleaseSummary{Committed: true}}, before: serverList{"a": {Status: "alive"}, "b": {Status: "failed", Tags: map[string]string{"port_http": "80"}}}}
-	a.request.Service = "http"
-	got := a.wayBack(run.ReleaseOverview{History: []run.WantedVersion{{Version: "v2"}, {Version: "v1"}}})
-	if !strings.HasPrefix(got, "All servers were down before this release. To return to v1 all the same: ") {
+	r := Release{Service: "http", Summary: run.ReleaseSummary{Committed: true}, WasUp: map[string]bool{"a": false, "b": false}}
+	r.Overview.History = []run.WantedVersion{{Version: "v2"}, {Version: "v1"}}
+	if got := r.wayBack().String(); !strings.HasPrefix(got, "All servers were down before this release. To return to v1 all the same: ") {
 		t.Error(got)
 	}
 }
@@ -115,25 +112,22 @@ func TestEndingNamesTheWayOut(t *testing.T) {
 			"outlook", "To keep v3, repeat: serf release -service=http v3", "v2 has failed to install on b. To go back, release a version that works.",
 		}, ""},
 	} {
-		call := &releaseCall{summary: c.summary}
-		call.request.Service, call.request.Payload, c.b.Member = "http", []byte(c.version), "b"
-		a, o := releaseAdvice{releaseCall: call}, run.ReleaseOverview{
+		c.b.Member = "b"
+		r := Release{Service: "http", Version: c.version, Summary: c.summary}
+		r.Overview = run.ReleaseOverview{
 			Servers: []server{{Member: "a", State: cmp.Or(c.a, "serving")}, c.b}, History: []run.WantedVersion{{Version: "v2"}, {Version: "v1"}}, Outlook: map[string]string{"v3": "outlook"},
 		}
-		testutil.Want(t, name, strings.TrimSpace(a.fate(o)+"\n"+a.wayBack(o)), strings.Join(c.want, "\n"))
+		testutil.WantList(t, name, adviceOf(r), c.want...)
 	}
 }
 
 func TestNothingAdvisesAVersionThatHasFailedBeforeItsRevert(t *testing.T) {
-	call := &releaseCall{summary: run.ReleaseSummary{ExitStatus: 2, Installed: []string{"a", "b"}}}
-	call.request.Payload = []byte("v3")
-	a := releaseAdvice{releaseCall: call, results: []run.Result{{Member: "b", Outcome: run.Failed, Detail: "exit status 1; failed to revert to v2: status 503"}}}
-	o := run.ReleaseOverview{
+	r := Release{Version: "v3", Summary: run.ReleaseSummary{ExitStatus: 2, Installed: []string{"a", "b"}}}
+	r.Results = []run.Result{{Member: "b", Outcome: run.Failed, Cause: run.Cause{FailedRevert: "v2"}}}
+	r.Overview = run.ReleaseOverview{
 		Servers: []run.ReleaseStatus{{Member: "b", Version: "unfinished", State: "down"}},
 		History: []run.WantedVersion{{Version: "v2"}}, Outlook: map[string]string{"v3": "outlook"},
 	}
-	testutil.Want(t, "the ending", a.fate(o)+"\n"+a.wayBack(o), "outlook\nv2 has failed to install on b. To go back, release a version that works.")
-	list := newReleaseList("http", o.Servers)
-	list.addReleases(o)
-	testutil.Want(t, "the list", list.releasesText(), "outlook\n")
+	testutil.WantList(t, "the ending", adviceOf(r), "outlook", "v2 has failed to install on b. To go back, release a version that works.")
+	testutil.WantList(t, "the list", texts(Uncommitted(r.Overview)), "outlook")
 }

@@ -1,0 +1,175 @@
+package advice
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"serf/agent/run"
+)
+
+// Ending returns the last lines of a release that has started scripts: what the servers serve, what
+// they will do by themselves, and how to go back.
+func (r Release) Ending() []Line {
+	return slices.Concat(lines(describeServing(r.Overview.Servers)), r.fate(), lines(r.wayBack()))
+}
+
+// describeServing groups the servers by their versions and states.
+func describeServing(servers []run.ReleaseStatus) Line {
+	if len(servers) == 0 {
+		return linef("Serving now: not known, because the agent does not reply")
+	}
+	serving, others := make(map[string][]string), make(map[string][]string)
+	for _, s := range servers {
+		switch s.State {
+		case "left":
+			// It gets no requests, and has its own entry.
+		case "serving":
+			version := cmp.Or(s.Version, "an unknown version")
+			if version == unfinished {
+				version = "an unfinished install"
+			}
+			serving[version+" on "] = append(serving[version+" on "], s.Member)
+		case "unreachable", "unsupported":
+			others["no reply from "] = append(others["no reply from "], s.Member)
+		default:
+			others[s.State+": "] = append(others[s.State+": "], s.Member)
+		}
+	}
+	var parts []string
+	if len(serving) == 0 {
+		parts = append(parts, "no server reports that it serves")
+	}
+	for _, groups := range []map[string][]string{serving, others} {
+		for _, label := range slices.Sorted(maps.Keys(groups)) {
+			parts = append(parts, label+listNames(groups[label]))
+		}
+	}
+	return linef("Serving now: %s", strings.Join(parts, "; "))
+}
+
+// fate says what the servers will do by themselves after a release that has not finished.
+func (r Release) fate() []Line {
+	s := r.Summary
+	switch {
+	case s.ExitStatus != exitFailed || s.Cause.Superseded:
+		return nil
+	case s.IsRollback && r.isWanted():
+		return r.fateOfCommit()
+	case r.isWanted():
+		return nil
+	case s.IsRollback:
+		return r.fateOfRollback()
+	case len(s.Installed) == 0:
+		return nil
+	}
+	outlook := lines(r.outlook())
+	switch {
+	case len(outlook) == 0 || len(r.failedOn(r.Version)) > 0:
+		return outlook
+	case s.Cause.Interrupted:
+		return append(outlook, linef("To keep %s, repeat: %s", r.Version, r.repeat(KeepVersion)))
+	}
+	return append(outlook, linef("To keep %s, unless it is broken, repeat: %s", r.Version, r.repeat(KeepVersion)))
+}
+
+// fateOfRollback is fate for a rollback that is not committed.
+func (r Release) fateOfRollback() []Line {
+	const isOver = "The rollback is not committed, and nothing continues it. "
+	switch failed := r.failedOn(r.Version); {
+	case r.Summary.Cause.Interrupted:
+		return lines(linef(isOver+"To finish it, repeat: %s", r.repeat(ResumeRollback)))
+	case len(failed) > 0:
+		return lines(linef("The rollback is not committed: %s has failed on %s. "+
+			"If the cause is not a shared one, such as a database, release a version that works.", r.Version, listNames(failed)))
+	case len(r.Summary.Installed) > 0:
+		return lines(linef(isOver+"Unless %s is the cause, repeat: %s", r.Version, r.repeat(RetryRollback)))
+	}
+	return nil
+}
+
+// fateOfCommit is fate for a rollback that is committed.
+func (r Release) fateOfCommit() []Line {
+	const isWanted = "%s is the wanted version now. "
+	if len(r.servers(isServing)) == 0 {
+		return lines(
+			linef(isWanted+"No server is known to serve, so look for a shared cause, such as a database.", r.Version),
+			linef("When that is over, and unless %s is the cause, repeat: %s", r.Version, r.repeat(FinishAfterOutage)),
+		)
+	}
+	if down := listNames(r.servers(isDownAfterInstall)); down != "" {
+		// A drain frees the turn. If the version is the cause, it then takes the next server down.
+		return lines(
+			linef(isWanted+"%s is down after its install, and the other servers may wait for that.", r.Version, down),
+			linef("Only if the fault is on %s and not in %s, repair or drain %[1]s, and repeat: %[3]s", down, r.Version, r.repeat(FinishAfterRepair)),
+		)
+	}
+	return lines(
+		linef(isWanted+"Servers that lack it install it one at a time, but wait two minutes after it has been down.", r.Version),
+		linef("To finish now, unless %s is the cause, repeat: %s", r.Version, r.repeat(FinishCatchUps)),
+	)
+}
+
+// outlook says what becomes of the version if it is not committed. It may say nothing.
+func (r Release) outlook() Line {
+	o, wanted := r.Overview, r.wanted()
+	switch {
+	case o.Outlook[r.Version] != "":
+		return linef("%s", o.Outlook[r.Version])
+	case wanted == "" && r.Summary.IsLeased:
+		return linef("After a minute, servers with %s begin to return to the wanted version, unless all have it.", r.Version)
+	case wanted == "":
+		return Line{}
+	}
+	// The servers are older, silent or still installing.
+	switch {
+	case r.hasWantedDied():
+		return linef("The wanted version %s has been down, so servers that work keep %s.", wanted, r.Version)
+	case r.Summary.IsLeased && o.Rollback == "" && len(r.failedOn(wanted)) == 0:
+		return linef("After a minute, servers with %s begin to return to the wanted version %s, unless all have it.", r.Version, wanted)
+	}
+	return Line{}
+}
+
+// wayBack names the command that goes back. The version comes from replies that are not signed, so
+// the operator has to run it.
+func (r Release) wayBack() Line {
+	s, wanted, earlier := r.Summary, r.wanted(), r.earlier()
+	isCommitted := s.Committed || (s.IsRollback && r.isWanted())
+	needsRepeat := s.IsRollback && !isCommitted && (s.Cause.Interrupted || len(s.Installed) > 0)
+	switch {
+	case s.Cause.Superseded || needsRepeat || wanted == "":
+		return Line{}
+	case r.Overview.Rollback != "":
+		return r.offer("An earlier rollback is not committed. To finish it", FinishEarlierRollback, r.Overview.Rollback)
+	case isCommitted:
+		return r.wayBackFromCommit()
+	case r.hasWantedDied() && earlier != "" && earlier != r.Version:
+		return r.offer("To roll back to the version before "+wanted, RollBackPastWanted, earlier)
+	case len(s.Installed) > 0 && r.Version != wanted && !r.hasWantedDied():
+		return r.offer("To roll back now", ReturnToWanted, wanted, r.Canaries...)
+	}
+	return linef("The wanted version is still %s.", wanted)
+}
+
+func (r Release) wayBackFromCommit() Line {
+	switch earlier := r.earlier(); {
+	case earlier == "":
+		return linef("The servers remember no earlier version to roll back to.")
+	case r.wereAllDown():
+		return r.offer("All servers were down before this release. To return to "+earlier+" all the same", ReturnAfterOutage, earlier)
+	case r.Summary.IsRollback:
+		return r.offer("This rollback has replaced "+earlier+". To return to that", UndoRollback, earlier)
+	default:
+		return r.offer("To roll back", RollBack, earlier)
+	}
+}
+
+// offer returns text with the command that releases version, unless that version has just failed.
+func (r Release) offer(text string, purpose Purpose, version string, canaries ...string) Line {
+	if names := r.failedOn(version); len(names) > 0 {
+		return linef("%s has failed to install on %s. To go back, release a version that works.", version, listNames(names))
+	}
+	return linef("%s: %s", text, r.release(purpose, version, canaries...))
+}

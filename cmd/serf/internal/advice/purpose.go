@@ -1,0 +1,49 @@
+package advice
+
+// Purpose is a kind of printed command: its situation, and what it achieves there.
+type Purpose int
+
+// The purposes of commands. Purposes is their number.
+const (
+	// These release a version after a commit.
+
+	RollBack          Purpose = iota // to the version before a release
+	UndoRollback                     // return to the version that a rollback has replaced
+	ReturnAfterOutage                // return to the version with which all servers were down
+	FinishCatchUps                   // of a committed rollback, without their pauses
+	FinishAfterOutage                // a committed rollback after which no server serves
+	FinishAfterRepair                // a committed rollback that has left a server down
+
+	// These release a version after a command without a commit.
+
+	KeepVersion           // finish a release
+	ReturnToWanted        // end a release or a canary
+	RollBackPastWanted    // the wanted version has died
+	ResumeRollback        // that was interrupted
+	RetryRollback         // that has failed
+	FinishEarlierRollback // of another command
+
+	// These free a release, or show its state.
+
+	PruneServer    // that is gone
+	UntagBalancer  // that cannot confirm drains
+	DrainServer    // that fails each install
+	StopInstall    // whose script hangs
+	ListVersions   // of the servers
+	DiagnoseServer // that gets no replies
+	DiagnoseView   // of an agent that may not know all members
+	ShowHelp       // after a guessed subcommand
+
+	// These follow a run.
+
+	StopScripts       // that hang, or still run
+	RemoveMember      // that has failed
+	ResumeCheck       // that is paused
+	ListMembers       // to see whether a service is down
+	SelectForRollback // the members that need the previous release
+	SelectAbsent      // the members that need it when they are back
+	SelectOthers      // the members that have yet to run the script
+	LoadKey           // into ssh-agent
+
+	Purposes
+)

@@ -1,0 +1,113 @@
+package advice
+
+import (
+	"slices"
+
+	"serf/agent/run"
+	"serf/cmd/serf/internal/display"
+)
+
+// The values of run.ReleaseSummary.ExitStatus besides 0.
+const (
+	exitNotStarted = 1
+	exitFailed     = 2
+	exitIncomplete = 3
+)
+
+// Call has what the command line of a run or a release passes on to the next command.
+type Call struct {
+	// Connection has the flags that lead to the same agent, without secrets.
+	Connection []Flag
+	// Identity is the value of -identity. It may be empty.
+	Identity string
+}
+
+// command returns the start of a command line for the same agent.
+func (c Call) command(purpose Purpose, subcommand string) Command {
+	return serf(purpose, subcommand).flags(c.Connection...)
+}
+
+func (c Call) identityFlags() []Flag {
+	if c.Identity == "" {
+		return nil
+	}
+	return []Flag{{"identity", c.Identity}}
+}
+
+// Release has the facts about one call of "serf release".
+type Release struct {
+	Call
+	Service, Version string
+	Canaries         []string
+	Batch, MinUp     int
+	DryRun           bool
+	// Flags are the flags of the call that another release of the service needs too.
+	Flags []Flag
+
+	// WasUp has each server at the start of the command, and whether its service was up.
+	WasUp   map[string]bool
+	Summary run.ReleaseSummary
+	Results []run.Result // the last one of each server
+	// Overview is what the servers report after the command. Only endings need it.
+	Overview run.ReleaseOverview
+}
+
+// resultNamesMax limits the servers that a result names.
+const resultNamesMax = 100
+
+// Result says what has become of the release.
+func (r Release) Result() []Line {
+	s := r.Summary
+	installed := display.First(s.Installed, resultNamesMax, ", ")
+	failure := linef("Failed to release %s: %s", r.Version, s.Problem)
+	switch {
+	case s.Committed && s.ExitStatus == exitFailed:
+		return lines(linef("The rollback to %s is committed, but has not finished: %s", r.Version, s.Problem))
+	case s.Committed && s.Servers == 1:
+		return lines(linef("Released %s on %d of 1 server", r.Version, len(s.Installed)))
+	case s.Committed:
+		return lines(linef("Released %s on %d of %d servers", r.Version, len(s.Installed), s.Servers))
+	case s.ExitStatus == exitNotStarted:
+		return lines(linef("Nothing was started: %s", s.Problem))
+	case s.ExitStatus != 0 && len(s.Installed) > 0:
+		return lines(failure, linef("%s may remain on %s", r.Version, installed))
+	case s.ExitStatus != 0:
+		return lines(failure)
+	case r.DryRun:
+		return lines(linef("Ready to install %s; nothing was started", r.Version))
+	}
+	return lines(linef("Installed %s on %s; the wanted version has not changed", r.Version, installed))
+}
+
+// release returns the command that releases a version in the same way.
+func (r Release) release(purpose Purpose, version string, canaries ...string) Command {
+	c := r.command(purpose, "release").flags(r.Flags...).flags(r.serviceFlag()).flags(nodeFlags(canaries)...)
+	if slices.Contains(Guesses, version) {
+		c = c.option("--")
+	}
+	return c.argument(version)
+}
+
+// repeat returns the command that repeats the release.
+func (r Release) repeat(purpose Purpose) Command { return r.release(purpose, r.Version, r.Canaries...) }
+
+func (r Release) list() Command {
+	return r.command(ListVersions, "release").option("-list").flags(r.serviceFlag())
+}
+
+func (r Release) serviceFlag() Flag { return Flag{"service", r.Service} }
+
+// members returns the sorted members whose results satisfy is.
+func members(results []run.Result, is func(run.Result) bool) (names []string) {
+	for _, r := range results {
+		if is(r) {
+			names = append(names, r.Member)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func hasOutcome(o run.Outcome) func(run.Result) bool {
+	return func(r run.Result) bool { return r.Outcome == o }
+}

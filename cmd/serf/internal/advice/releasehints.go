@@ -1,0 +1,137 @@
+package advice
+
+import (
+	"slices"
+
+	"serf/agent/config"
+	"serf/agent/run"
+)
+
+// Hints returns the hints about the results of a release.
+func (r Release) Hints() []Line {
+	return slices.Concat(
+		lines(r.unsupported(), r.tooFew()), r.prune(), lines(r.unwritable(), r.unanswered()), r.balancers(),
+		lines(r.maintenance(), r.hung(), r.nextStep()),
+	)
+}
+
+// unsupported does not suggest maintenance, because such a server would not catch up after it.
+func (r Release) unsupported() Line {
+	names := members(r.Results, hasOutcome(run.Unsupported))
+	if len(names) == 0 {
+		return Line{}
+	}
+	return linef("on %s, start this version of serf with release_file and a handler release:%s; see the manual: reference/release.md#the-handler",
+		listNames(names), r.Service)
+}
+
+func (r Release) tooFew() Line {
+	isAvailable := func(r run.Result) bool { return r.Outcome == run.Skipped && r.Detail == "" }
+	switch {
+	case !r.Summary.TooFew:
+		return Line{}
+	case !slices.ContainsFunc(r.Results, isAvailable): // no value of -min-up helps
+		return linef("bring a server back, or end its maintenance")
+	case r.MinUp > 1:
+		return linef("add or bring back servers, or lower -min-up if fewer can carry the load")
+	}
+	return linef("add or bring back a server; only if %s may be down during the install, use -min-up=0", r.Service)
+}
+
+// prune omits a server that has failed after its script, because the release may be the cause.
+func (r Release) prune() []Line {
+	names := members(r.Results, func(r run.Result) bool {
+		return r.Outcome == run.Unreachable && (hasFailed(r) || hasLeft(r))
+	})
+	switch {
+	case len(names) == 0:
+		return nil
+	case len(names) > 1:
+		return lines(linef("for each of %s that is gone for good, run %s", listNames(names), r.pruneCommand(PruneServer, "NAME")))
+	}
+	return lines(linef("if %s is gone for good, run %s", names[0], r.pruneCommand(PruneServer, names[0])))
+}
+
+func (c Call) pruneCommand(purpose Purpose, member string) Command {
+	return c.command(purpose, "force-leave").option("-prune").argument(member)
+}
+
+// unwritable does not suggest maintenance, because a host with a full disk cannot store that tag.
+func (r Release) unwritable() Line {
+	names := members(r.Results, func(r run.Result) bool { return r.Cause.Unwritable })
+	if len(names) == 0 {
+		return Line{}
+	}
+	return linef("on %s, free some space or let the agent write release_file; it tries again every few seconds", listNames(names))
+}
+
+func (r Release) unanswered() Line {
+	names := members(r.Results, func(r run.Result) bool { return r.Cause.Unanswered })
+	if len(names) == 0 {
+		return Line{}
+	}
+	return linef("run %s on %s; a firewall may block the TCP port of serf between the servers", serf(DiagnoseServer, "doctor"), listNames(names))
+}
+
+func (r Release) balancers() []Line {
+	needsRepair := func(r run.Result) bool { return r.Cause.Balancer && !r.Cause.LastServer }
+	switch {
+	case slices.ContainsFunc(r.Results, needsRepair):
+		untag := serf(UntagBalancer, "tags").option("-delete").argument(config.ServiceName(r.Service).ListsKey())
+		return lines(linef("repair that load balancer, and repeat; to release without it, run %s there; "+
+			"see the manual: troubleshooting.md#a-load-balancer-does-not-confirm-a-drain", untag))
+	case !slices.ContainsFunc(r.Results, func(r run.Result) bool { return r.Cause.LastServer }):
+		return nil
+	case r.Batch > 1:
+		return lines(linef("lower -batch, so that each list keeps a server; the -tag of serf render may select only some of the servers"))
+	}
+	return lines(linef("add a server to that list, or check the -tag of its serf render; only if its requests may fail during the install, use -min-up=0"))
+}
+
+// maintenance is for a server that would stop each release, because it was down before. After other
+// failures, the hint would take out one good server for each broken version.
+func (r Release) maintenance() Line {
+	names := members(r.Results, func(result run.Result) bool {
+		hasFailedAgain := (result.Outcome == run.Failed || result.Outcome == run.Unhealthy) && !r.WasUp[result.Member]
+		return hasFailedAgain && !result.Cause.Reverted
+	})
+	if len(names) == 0 || r.Summary.Committed || !r.wasAnyUp() {
+		return Line{}
+	}
+	drain := serf(DrainServer, "tags").option("-set").argument(config.ServiceName(r.Service).DrainKey() + "=repair")
+	return linef("if the fault is on %s and not in the version, repair it, or run this there and release again: %s", listNames(names), drain)
+}
+
+func (r Release) hung() Line {
+	names := members(r.Results, func(r run.Result) bool {
+		return r.Outcome == run.Unknown && r.Cause.MayGoOn && !r.Cause.Reverted
+	})
+	if len(names) == 0 || r.Summary.Cause.Superseded {
+		// The stop might hit the later release, which may be an urgent rollback.
+		return Line{}
+	}
+	return linef("only if a script hangs, end it: %s", r.stop(StopInstall, names...))
+}
+
+// stop returns the command that stops the given servers, or without any the release.
+func (r Release) stop(purpose Purpose, servers ...string) Command {
+	return r.command(purpose, "release").option("-stop").flags(r.serviceFlag()).flags(nodeFlags(servers)...).flags(r.identityFlags()...)
+}
+
+func (r Release) nextStep() Line {
+	switch s := r.Summary; {
+	case s.Cause.Superseded:
+		return linef("wait for the later release, and see its result with %s", r.list())
+	case s.ExitStatus == exitIncomplete:
+		return linef("see which servers have caught up with %s", r.list())
+	case s.ExitStatus == exitFailed && len(s.Installed) > 0 && (s.IsLeased || s.IsRollback):
+		return linef("see what the servers have with %s", r.list())
+	case s.ExitStatus == exitFailed && len(s.Installed) > 0:
+		return linef("release a version that works, because the servers may differ until then; see what they have with %s", r.list())
+	case slices.ContainsFunc(r.Results, func(r run.Result) bool { return r.Outcome == run.Busy && !r.Cause.Unanswered }):
+		return linef("see which servers are installing or down with %s", r.list())
+	case s.ExitStatus == 0 && !s.Committed && !r.DryRun:
+		return linef("to release it on all servers, repeat the command without -node; to end a canary, repeat it with the wanted version")
+	}
+	return Line{}
+}

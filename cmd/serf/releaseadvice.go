@@ -1,0 +1,72 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/config"
+	"serf/agent/run"
+	"serf/cmd/serf/internal/advice"
+)
+
+// This file collects the facts of a release for package advice.
+
+// releaseFacts returns the facts of a release, except its overview. before has the servers at its
+// start.
+func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results []run.Result) advice.Release {
+	r := call.request
+	facts := advice.Release{
+		Call: callOf(c), Service: r.Service, Version: string(r.Payload), Canaries: r.Canaries, Batch: r.Batch, MinUp: r.MinUp, DryRun: r.DryRun,
+		WasUp: make(map[string]bool), Summary: call.summary, Results: results,
+	}
+	for name, m := range before {
+		facts.WasUp[name] = m.Status == "alive" && config.ServiceTags(m.Tags).Service(r.Service).IsUp()
+	}
+	// A value that is not a file may be the key itself.
+	if _, err := os.Stat(facts.Identity); err == nil || strings.HasPrefix(facts.Identity, "~/") {
+		facts.Flags = []advice.Flag{{Name: "identity", Value: facts.Identity}}
+	}
+	// A long -healthy-for is for a version that has yet to prove itself, and would delay a
+	// rollback.
+	for _, name := range []string{"batch", "min-up", "drain", "wait-healthy", "timeout"} {
+		if c.IsSet(name) {
+			facts.Flags = append(facts.Flags, advice.Flag{Name: name, Value: fmt.Sprint(c.Value(name))})
+		}
+	}
+	return facts
+}
+
+// endingTimeout is how long a silent server delays the end of the command. A CI system kills a
+// cancelled job a few seconds after its signal.
+const endingTimeout = 2 * time.Second
+
+// lastOverview returns what the servers report in time, also if ctx has ended.
+func lastOverview(ctx context.Context, r run.Release) run.ReleaseOverview {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endingTimeout)
+	defer cancel()
+	overview, _ := r.Overview(ctx) // after an error, it has the servers that have replied
+	return overview
+}
+
+// rejectGuessedCommand returns an error if a user has typed one of advice.Guesses as the version,
+// and no "--". A script may release any version, such as the moving tag "previous" of an image.
+func (p *program) rejectGuessedCommand(c *cli.Context, r run.Release) error {
+	word := string(r.Payload)
+	if !slices.Contains(advice.Guesses, word) || !p.isTyped() || slices.Contains(p.args, "--") {
+		return nil
+	}
+	p.say(p.hint, releaseFacts(c, &releaseCall{request: r}, nil, nil).GuessHints()...)
+	return failure("Nothing was started: %q is not a subcommand.", word)
+}
+
+// isTyped reports whether both standard input and standard error are a terminal.
+func (p *program) isTyped() bool {
+	in, isFile := p.stdin.(*os.File)
+	return p.terminal || (isFile && isTerminal(in) && !isNull(in) && p.isWatched())
+}

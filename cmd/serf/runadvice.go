@@ -1,0 +1,62 @@
+package main
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"serf/agent/run"
+	"serf/cmd/serf/internal/advice"
+	"serf/cmd/serf/internal/sshkey"
+)
+
+// This file passes the facts of a run to package advice, and prints its lines.
+
+// testHookAdvice is called with each line that a program is about to print.
+var testHookAdvice = func(*program, advice.Line) {}
+
+// say turns lines into text, and passes each to print.
+func (p *program) say(print func(text string), lines ...advice.Line) {
+	for _, line := range lines {
+		testHookAdvice(p, line)
+		print(line.String())
+	}
+}
+
+// callOf omits the token, which is a secret.
+func callOf(c *cli.Context) advice.Call {
+	call := advice.Call{Identity: c.String("identity")}
+	for _, f := range clientFlags() {
+		if name := f.Names()[0]; c.IsSet(name) && name != "rpc-auth" {
+			call.Connection = append(call.Connection, advice.Flag{Name: name, Value: c.String(name)})
+		}
+	}
+	return call
+}
+
+// hintAfterRun adds the hints about the results of a run, and the SSH keys that it has tried.
+func (p *program) hintAfterRun(c *cli.Context, handler string, results []run.Result, tried []sshkey.Key) {
+	p.hintAboutKeys(handler, results, tried)
+	facts := advice.Run{
+		Call: callOf(c), Handler: handler, Tags: texts(c, "tag"), Results: results,
+		HasNodes: c.IsSet("node"), HasService: c.IsSet("service"), HasExpect: c.IsSet("expect"), IsStop: c.Bool("stop"),
+	}
+	for _, name := range []string{"name", "status"} {
+		if c.IsSet(name) {
+			facts.Filters = append(facts.Filters, advice.Flag{Name: name, Value: c.String(name)})
+		}
+	}
+	p.say(p.hint, facts.Hints()...)
+}
+
+func (p *program) hintAboutKeys(handler string, results []run.Result, tried []sshkey.Key) {
+	if !slices.ContainsFunc(results, func(r run.Result) bool { return r.KeyRejected }) {
+		return
+	}
+	var keys []advice.Key
+	for _, key := range tried {
+		keys = append(keys, advice.Key{Name: key.Name, Fingerprint: key.Fingerprint, Public: key.Public})
+	}
+	p.say(p.hint, advice.KeysRejected(handler, cmp.Or(p.getenv("USER"), p.getenv("USERNAME"), "me"), keys)...)
+}
