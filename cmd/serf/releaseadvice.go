@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"serf/agent/config"
+	"serf/agent/rpc"
 	"serf/agent/run"
 	"serf/cmd/serf/internal/advice"
 )
@@ -32,6 +34,9 @@ func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results 
 	if _, err := os.Stat(facts.Identity); err == nil || strings.HasPrefix(facts.Identity, "~/") {
 		facts.Flags = []advice.Flag{{Name: "identity", Value: facts.Identity}}
 	}
+	if r.StopScripts {
+		return facts // its -timeout is not one for installs
+	}
 	// A long -healthy-for is for a version that has yet to prove itself, and would delay a
 	// rollback.
 	for _, name := range []string{"batch", "min-up", "drain", "wait-healthy", "timeout"} {
@@ -42,13 +47,23 @@ func releaseFacts(c *cli.Context, call *releaseCall, before serverList, results 
 	return facts
 }
 
+// absentBalancers returns the value for advice.Release.AbsentBalancers.
+func absentBalancers(members []rpc.Member, service string) (names []string) {
+	for _, m := range members {
+		if (m.Status == "failed" || m.Status == "left") && config.ServiceTags(m.Tags).ListFile(service) != "" {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
 // endingTimeout is how long a silent server delays the end of the command. A CI system kills a
 // cancelled job a few seconds after its signal.
 const endingTimeout = 2 * time.Second
 
 // lastOverview returns what the servers report in time, also if ctx has ended.
-func lastOverview(ctx context.Context, r run.Release) run.ReleaseOverview {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), endingTimeout)
+func (p *program) lastOverview(ctx context.Context, r run.Release) run.ReleaseOverview {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(p.rpcTimeout, endingTimeout))
 	defer cancel()
 	overview, _ := r.Overview(ctx) // after an error, it has the servers that have replied
 	return overview

@@ -52,7 +52,8 @@ func TestEveryOutcome(t *testing.T) {
 		`unsupported  unsupported  no reply: HashiCorp Serf or an older version`,
 		`unreachable  unreachable  member is failed`,
 		`1 failed, 1 unhealthy, 1 unknown, 1 denied, 1 no-handler, 1 busy, 1 unsupported, 1 unreachable, 1 ok in \d+\.\d s`,
-		`hint: add -status=alive, or remove it with serf force-leave`,
+		`hint: add -status=alive, or remove \S+ with serf force-leave -rpc-addr=\S+ \S+`,
+		`hint: check what runs on unsupported: a program that embeds a member .*`,
 		`hint: to repeat the others, select them with -node=busy -node=denied -node=failed .* -node=unsupported`)
 	s.wantStarts("failed ok unhealthy unknown")
 

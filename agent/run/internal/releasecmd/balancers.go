@@ -59,6 +59,20 @@ func (b *siteBalancers) departed() []string {
 	return slices.Sorted(maps.Keys(found))[:min(len(found), wire.BalancersMax)]
 }
 
+// all returns the sorted load balancers, whatever their status.
+func (b *siteBalancers) all() []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(b.departed(), maps.Keys(b.listed)))))
+}
+
+// statuses returns the last status of each server.
+func (b *siteBalancers) statuses() map[string]*release.Status {
+	statuses := make(map[string]*release.Status, len(b.replies))
+	for name, r := range b.replies {
+		statuses[name] = r.Status
+	}
+	return statuses
+}
+
 // warning returns a line about the servers that would install without a confirmation, or "".
 func (b *siteBalancers) warning(servers, canaries []string) string {
 	older := slices.DeleteFunc(slices.Clone(servers), func(name string) bool {

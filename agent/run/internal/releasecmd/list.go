@@ -10,6 +10,7 @@ import (
 
 	"serf/agent/internal/release"
 	"serf/agent/run/internal/caller"
+	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/wire"
 )
 
@@ -26,6 +27,8 @@ type Overview struct {
 	// Outlook has a sentence for each version that servers have without a commit, by that version.
 	// It says what the servers will do, and when. It is empty while a command is still installing.
 	Outlook map[string]string
+	// Causes has the cause of the Error of each server without a reply, by its name.
+	Causes map[string]runcmd.Cause
 }
 
 // WantedVersion is a version that is or was committed.
@@ -127,12 +130,15 @@ func (r Release) describeServer(ctx context.Context, c *caller.Caller, name stri
 }
 
 func (s siteStatus) overview(now time.Time) Overview {
-	o := Overview{Servers: s.servers}
-	var history []release.Wanted
-	wanted := s.wanted()
+	o := Overview{Servers: s.servers, Causes: make(map[string]runcmd.Cause)}
+	for _, server := range s.servers {
+		if s.statuses[server.Member] == nil {
+			o.Causes[server.Member] = runcmd.CauseOf(server.Error)
+		}
+	}
+	history, wanted := historyOf(s.statuses), s.wanted()
 	for _, name := range slices.Sorted(maps.Keys(s.statuses)) {
 		status := s.statuses[name]
-		history = release.MergeHistories(history, status.History)
 		if status.Wanted == wanted && release.CheckVersion(status.Rollback) == nil {
 			o.Rollback = status.Rollback
 		}
@@ -157,6 +163,14 @@ func (s siteStatus) overview(now time.Time) Overview {
 		o.Outlook = release.Outlook(s.statuses, release.Release{Version: history[0].Version, Stamp: wanted}, !slices.ContainsFunc(s.servers, isUnknown))
 	}
 	return o
+}
+
+// historyOf returns the wanted versions that any of the servers remembers, latest first.
+func historyOf(statuses map[string]*release.Status) (history []release.Wanted) {
+	for _, name := range slices.Sorted(maps.Keys(statuses)) {
+		history = release.MergeHistories(history, statuses[name].History)
+	}
+	return history
 }
 
 // wanted returns the stamp of the highest record.

@@ -112,12 +112,7 @@ func (o *releaseOutput) report(report release.Report) {
 	cause := runcmd.CauseOf(r.Detail)
 	cause.Reverted, cause.MayGoOn, cause.Unanswered = report.Reverted, r.Cause.MayGoOn, r.Cause.Unanswered
 	r.Cause = cause
-	reason := r.Detail
-	if strings.HasPrefix(reason, wire.DetailRecordOf) {
-		// A server in maintenance rejects the key only at the commit, and names the record first.
-		_, reason, _ = strings.Cut(reason, ": ")
-	}
-	r.KeyRejected = (&wire.Reply{State: r.Outcome, Detail: reason}).RejectsKey()
+	r.KeyRejected = (&wire.Reply{State: r.Outcome, Detail: r.Detail}).RejectsKey()
 	o.Finished(r)
 }
 

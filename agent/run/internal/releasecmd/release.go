@@ -23,8 +23,9 @@ type Release struct {
 	MinUp int
 	// Canaries are the only servers that install, if there are any. Nothing is committed then.
 	Canaries []string
-	// Note gets a line about each long wait, each warning, and the result of a stop. Other hosts
-	// have chosen parts of it. It is not called concurrently with Observer, and may be nil.
+	// Note gets the two lines of the plan before any script, and a line about each long wait, each
+	// warning, and the result of a stop. Other hosts have chosen parts of it. It is not called
+	// concurrently with Observer, and may be nil.
 	Note func(line string)
 }
 
@@ -40,7 +41,8 @@ type Summary struct {
 	// Servers is the number of servers, without those that have left or are in maintenance.
 	Servers int
 	// Installed are the servers that have confirmed the version after a commit. Without a commit,
-	// they are the servers that may have it.
+	// they are the servers that may have it. After a stop that has come too late, they have the
+	// committed release.
 	Installed []string
 	// Lacking are the servers that cause the exit status 3.
 	Lacking []string
@@ -49,6 +51,15 @@ type Summary struct {
 	// IsLeased reports that servers give up the version by themselves unless it is committed.
 	// IsRollback reports that they do not, because it was first wanted before the wanted version.
 	IsLeased, IsRollback bool
+
+	// The following describe a stop. Stopped is the version whose release it has stopped, or empty.
+	// IsLeased is about that release, and HasReacted reports that its command has noticed the stop.
+	Stopped    string
+	HasReacted bool
+	// Keeping has the servers that do not give up a version without a commit, by that version.
+	Keeping map[string][]string
+	// CatchingUp are the servers that still install the wanted version by themselves.
+	CatchingUp []string
 }
 
 func newSummary(s *release.Summary) Summary {

@@ -33,6 +33,8 @@ type releaser struct {
 	signer  string // the name that the servers have for the key
 
 	balancers siteBalancers
+	intent    intent // zero until the survey has ended
+	bypass    *bypass
 
 	inputs  chan func(now time.Time)
 	ended   chan struct{} // closed when no more inputs are taken
@@ -56,6 +58,7 @@ func (r *releaser) run(ctx context.Context) (Summary, error) {
 	r.notices = newNotifier(r.caller, r.service, func(status *release.Status) {
 		r.tasks.Go(func() { r.post(func(time.Time) { r.machine.Noticed(status) }) })
 	})
+	r.bypass = &bypass{caller: r.caller, service: r.service, question: *r.options.DrainQuestion(false), note: r.output.note}
 	if _, err := r.caller.AgentName(ctx); err != nil {
 		return Summary{ExitStatus: release.ExitNotStarted}, err
 	}
@@ -66,6 +69,7 @@ func (r *releaser) run(ctx context.Context) (Summary, error) {
 	if notice := r.machine.Notice(); notice != nil && (!done.Committed || notice.GoesOn) {
 		r.notices.sendLast(ctx)
 	}
+	r.bypass.wait()
 	return newSummary(done), err
 }
 
@@ -145,6 +149,10 @@ func (r *releaser) apply(ctx context.Context, e release.CommandEffects) {
 	}
 	if e.Sign != nil {
 		r.session.SetStamp(e.Sign.Millis, time.Now().UnixMilli())
+		r.intent = newIntent(r.service, r.options, e.Sign, r.balancers.statuses())
+		for _, line := range r.intent.notes(r.balancers.all()) {
+			r.output.note(line)
+		}
 		if warning := r.balancers.warning(e.Sign.Servers, r.options.Canaries); warning != "" && !e.Sign.IsRollback {
 			r.output.note(warning)
 		}
@@ -221,11 +229,15 @@ func (r *releaser) reportPreflight(server string, answer *wire.Reply, isRollback
 
 // start runs an install or undo in the background.
 func (r *releaser) start(ctx context.Context, s release.Start) {
+	checkBypass := r.bypassCheck(ctx, s)
 	// The start limits only the script. The context also limits the checks and a revert, but
 	// leaves time for -healthy-for after both scripts.
 	ctx, end := context.WithTimeout(ctx, cmp.Or(s.Timeout, wire.DurationMax)+2*r.options.HealthyFor)
 	run, cancel := r.session.Start(ctx, s, r.balancers.departed(), func(answer *wire.Reply) {
 		r.waits.noteReply(s.Server, answer)
+		if answer.State == wire.StateRunning || answer.State == wire.StateChecking {
+			checkBypass()
+		}
 		switch {
 		case answer.Reverts:
 			r.post(func(time.Time) { r.machine.Reverting(s.Server) })
@@ -238,11 +250,24 @@ func (r *releaser) start(ctx context.Context, s release.Start) {
 	r.tasks.Go(func() {
 		defer end()
 		result := r.follow(ctx, s, run)
+		if result.Outcome.Started() {
+			checkBypass() // a quick script may have ended between two replies
+		}
 		r.post(func(now time.Time) {
 			delete(r.cancels, s.Server)
 			r.machine.Finished(now, s.Server, result)
 		})
 	})
+}
+
+// bypassCheck returns the function to call when the script of s has started. Only its first call
+// has an effect.
+func (r *releaser) bypassCheck(ctx context.Context, s release.Start) func() {
+	if s.IsUndo || !r.intent.goesBack(s.Server) || r.intent.isDown(s.Server) {
+		return func() {}
+	}
+	balancers := r.balancers.all()
+	return sync.OnceFunc(func() { r.bypass.check(ctx, s.Server, balancers) })
 }
 
 // follow takes the start for s to its result. ctx is that of the start.

@@ -38,8 +38,13 @@ func (r Release) stopInstalls(ctx context.Context, session runcmd.Session, outpu
 	summary.Servers = len(servers)
 	if output.count(wire.Outcome.Started) > 0 {
 		summary.ExitStatus = release.ExitNotCommitted
-		if stopsRollout && err == nil {
-			summary.Problem = r.confirmStop(ctx, before, output)
+		switch {
+		case err != nil || r.DryRun:
+			// The agent is lost, or nothing has changed.
+		case stopsRollout:
+			r.confirmStop(ctx, before, output, &summary).addLeftovers(&summary)
+		default:
+			r.askBriefly(ctx).addLeftovers(&summary)
 		}
 	}
 	switch {
@@ -91,9 +96,9 @@ func (s siteStatus) highestMillis(now time.Time) (millis int64) {
 	return millis
 }
 
-// confirmStop reports what has become of the release that was in progress. It returns a problem if
-// the stop has come too late, and otherwise "".
-func (r Release) confirmStop(ctx context.Context, before siteStatus, output *releaseOutput) (problem string) {
+// confirmStop reports what has become of the release that was in progress, in notes and in summary.
+// It returns the last replies of the servers.
+func (r Release) confirmStop(ctx context.Context, before siteStatus, output *releaseOutput, summary *Summary) (after siteStatus) {
 	older := slices.DeleteFunc(slices.Sorted(maps.Keys(before.statuses)), func(name string) bool { return before.statuses[name].HasLeases })
 	if len(older) > 0 {
 		output.note(fmt.Sprintf("warning: the older agents on %s stop only scripts, and no rollout", release.ListNames(older)))
@@ -102,35 +107,75 @@ func (r Release) confirmStop(ctx context.Context, before siteStatus, output *rel
 	if stopped == nil {
 		output.note("No server has reported a release in progress")
 		// Servers may still have the version of a command that has just ended.
-		outlook := r.askBriefly(ctx).overview(time.Now()).Outlook
+		after = r.askBriefly(ctx)
+		outlook := after.overview(time.Now()).Outlook
 		for _, version := range slices.Sorted(maps.Keys(outlook)) {
 			output.note(outlook[version])
 		}
-		return ""
+		return after
 	}
 	what := fmt.Sprintf("the release of %s by %s", stopped.Version, stopped.Signer)
 	for deadline := time.Now().Add(reactionTimeout); ; {
-		after := r.askBriefly(ctx)
+		after = r.askBriefly(ctx)
 		current := after.running(time.Now())
 		hasReacted := len(after.statuses) > 0 && (current == nil || current.Stamp != stopped.Stamp || current.HasFailed)
 		switch {
 		case after.wanted() == stopped.Stamp:
-			problem = "the stop has come too late: " + what + " is committed"
+			summary.Problem = "the stop has come too late: " + what + " is committed"
 			if stopped.GoesOn {
-				problem += ", and the servers finish it by themselves"
+				summary.Problem += ", and the servers finish it by themselves"
 			}
-			output.note("warning: " + problem)
-			return problem
+			summary.Installed = after.names(func(s *release.Status) bool { return s.Installed == stopped.Stamp })
+			output.note("warning: " + summary.Problem)
+			return after
 		case hasReacted:
 			output.note("Stopped " + what)
-			return ""
 		case !time.Now().Before(deadline) || ctx.Err() != nil:
 			output.note(fmt.Sprintf("Stopped %s on the servers; its command has not reacted, and may have been killed", what))
 			if stopped.Purpose == release.ForLease {
 				output.note("Without the command, the servers begin to undo it within a minute")
 			}
-			return ""
+		default:
+			wire.Pause(ctx, caller.BackoffMax, nil)
+			continue
 		}
-		wire.Pause(ctx, caller.BackoffMax, nil)
+		summary.Stopped, summary.HasReacted, summary.IsLeased = stopped.Version, hasReacted, stopped.Purpose == release.ForLease
+		return after
 	}
+}
+
+// names returns the sorted servers whose statuses satisfy is.
+func (s siteStatus) names(is func(*release.Status) bool) (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(s.statuses)) {
+		if is(s.statuses[name]) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// addLeftovers adds what no stop ends to summary.
+func (s siteStatus) addLeftovers(summary *Summary) {
+	wanted := release.Release{Stamp: s.wanted()}
+	if history := historyOf(s.statuses); len(history) > 0 {
+		wanted.Version = history[0].Version
+	}
+	keeps := func(status *release.Status) bool {
+		isAhead := status.Installed.After(wanted.Stamp) && status.Version != wanted.Version
+		// An older server does not report its lease.
+		return isAhead && status.CommitsEarly && !status.Leased && release.CheckVersion(status.Version) == nil
+	}
+	for _, name := range s.names(keeps) {
+		if summary.Keeping == nil {
+			summary.Keeping = make(map[string][]string)
+		}
+		version := s.statuses[name].Version
+		summary.Keeping[version] = append(summary.Keeping[version], name)
+	}
+	summary.CatchingUp = s.names(func(status *release.Status) bool {
+		lacks := wanted.Stamp.After(status.Installed) && status.Version != wanted.Version
+		// The stop has ended its install of a later release, which is what the operator wants.
+		isReverting := status.Version == release.Unfinished && status.Highest.After(wanted.Stamp)
+		return lacks && !isReverting && status.Health != release.Maintenance
+	})
 }

@@ -1,10 +1,12 @@
 package releasecmd_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
 	"serf/agent/internal/runlink"
+	"serf/agent/run/internal/releasecmd"
 	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/runtest"
 	"serf/agent/run/internal/wire"
@@ -101,4 +103,58 @@ func TestTimeoutEndsNoScriptButStopDoes(t *testing.T) {
 		testutil.WantEqual(s.T, "the version", s.Servers[0].Status().Version, "v1")
 		testutil.WantEqual(s.T, "the error", s.Servers[0].Status().Error, "v2: stopped by alice")
 	})
+}
+
+func TestStopReportsWhatItDoesNotEnd(t *testing.T) {
+	type summary = releasecmd.Summary
+	stopAfter := func(s *runtest.ReleaseSite, c *runtest.ReleaseTrial, delay time.Duration) (got summary) {
+		stop := s.Release("")
+		stop.StopScripts, c.Drain = true, 5*time.Second
+		wait := runtest.After(delay, func() { got = stop.Perform(s.T.Context()) })
+		c.Perform(s.T.Context())
+		wait()
+		return got
+	}
+	cancelRollback := func(s *runtest.ReleaseSite, delay time.Duration) summary {
+		ctx, cancel := context.WithCancel(s.T.Context())
+		defer cancel()
+		c, stop := s.Release("v1"), s.Release("")
+		c.OnResult = func(runcmd.Result) { time.AfterFunc(500*time.Millisecond, cancel) }
+		c.Drain, stop.StopScripts = 5*time.Second, true
+		c.Perform(ctx)
+		s.Pass(delay)
+		return stop.Perform(s.T.Context())
+	}
+	for name, c := range map[string]struct {
+		play func(*runtest.ReleaseSite) summary
+		want summary
+	}{
+		"release is undone": {
+			func(s *runtest.ReleaseSite) summary { return stopAfter(s, s.Release("v3"), 10*time.Second) },
+			summary{Stopped: "v3", HasReacted: true, IsLeased: true},
+		},
+		"script is ended, and its server reverts": {func(s *runtest.ReleaseSite) summary {
+			s.Change(func() { s.Hosts[0].Duration = 20 * time.Second })
+			return stopAfter(s, s.Release("v3"), 10*time.Second)
+		}, summary{Stopped: "v3", HasReacted: true, IsLeased: true}},
+		"server was down before": {func(s *runtest.ReleaseSite) summary {
+			s.Change(func() { s.Servers[1].Broken = "v2" })
+			s.Pass(time.Minute)
+			return stopAfter(s, s.Release("v3"), 10*time.Second)
+		}, summary{Stopped: "v3", HasReacted: true, IsLeased: true, Keeping: map[string][]string{"v3": {"n1"}}}},
+		"rollback still spreads": {
+			func(s *runtest.ReleaseSite) summary { return cancelRollback(s, 0) }, summary{CatchingUp: []string{"n1", "n2"}},
+		},
+		"rollback has spread": {func(s *runtest.ReleaseSite) summary { return cancelRollback(s, 5*time.Minute) }, summary{}},
+		"stop is too late": {
+			func(s *runtest.ReleaseSite) summary { return stopAfter(s, s.Release("v1"), 10*time.Second) },
+			summary{ExitStatus: 2, Installed: []string{"n0"}, CatchingUp: []string{"n1", "n2"}},
+		},
+	} {
+		inRollbackSite(t, func(s *runtest.ReleaseSite) {
+			got := c.play(s)
+			got.Servers, got.Problem = 0, ""
+			testutil.WantEqual(s.T, name, got, c.want)
+		})
+	}
 }

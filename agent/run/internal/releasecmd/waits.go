@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"serf/agent/internal/release"
+	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/wire"
 )
 
@@ -72,7 +72,7 @@ func (w *waits) noteReply(server string, r *wire.Reply) {
 	switch {
 	case r.Reverts:
 		w.set(server, waitRevert, r.Detail)
-	case r.State == wire.StateDraining && strings.HasPrefix(r.Detail, release.DetailBalancer):
+	case r.State == wire.StateDraining && runcmd.CauseOf(r.Detail).Balancer:
 		w.set(server, waitDrain, r.Detail)
 	case r.State == wire.StateDraining && r.Detail != "":
 		w.set(server, waitTurn, release.WaitsForTurn)

@@ -3,7 +3,6 @@ package releasemember
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,14 +15,8 @@ import (
 
 // This file carries the questions of a server to the load balancers with the tag lists_NAME.
 
-const (
-	// readinessInterval is the time between two questions of a dry run, in which all servers ask.
-	readinessInterval = time.Second
-	// causeBytesMax limits the reply of a load balancer, which ends in a result.
-	causeBytesMax = 512
-
-	olderBalancer = "it has an older agent; upgrade it, or delete its tag"
-)
+// readinessInterval is the time between two questions of a dry run, in which all servers ask.
+const readinessInterval = time.Second
 
 // knownBalancers holds the members that confirm the drains of a service. A member that has left or
 // failed counts: its program still runs.
@@ -87,31 +80,10 @@ func (i *installer) departedBalancers() []string {
 
 // askBalancer sends a question about the drain of this server.
 func (i *installer) askBalancer(name string, q *release.DrainQuestion) release.Reply {
-	request := wire.NewQuestion(i.service, release.Question{Server: name})
-	request.Drain = &wire.DrainQuestion{DrainQuestion: *q, Server: i.releases.server.agent.Name()}
-	r := i.caller.Call(context.Background(), request, wire.QuestionTimeout, i.caller.Others)
-	silent := func(why string) string {
-		return wire.DetailSilentBalancer + " (" + why + "); start it, or prune the member if it is gone for good"
-	}
-	var cause string
-	switch {
-	case r.Reply == nil && r.Last.Closed && !r.Last.Gone:
-		// HashiCorp Serf closes the stream, and so does an agent that has too many.
-		cause = "it closes the connection, as an older agent does; upgrade it, or delete its tag"
-	case r.Reply == nil && r.Last.Error == wire.DetailNotKnown:
-		cause = silent("member has left or failed")
-	case r.Reply == nil:
-		cause = silent(r.Last.Error)
-	case r.State == wire.Unreachable:
-		cause = silent(r.Detail)
-	case r.Drain == nil:
-		cause = olderBalancer
-	case r.Drain.Cause == "":
+	cause := i.caller.AskBalancer(context.Background(), name, i.service, wire.DrainQuestion{DrainQuestion: *q, Server: i.releases.server.agent.Name()})
+	if cause == "" {
 		return release.Reply{}
-	default:
-		cause = r.Drain.Cause
 	}
-	cause = strings.ToValidUTF8(cause[:min(len(cause), causeBytesMax)], "")
 	return release.Reply{Refusal: release.Result{Outcome: release.Skipped, Detail: cause}}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"serf/agent/internal/runlink"
 	"serf/agent/internal/sshsig/sshsigtest"
+	"serf/agent/run/internal/caller"
 	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/wire"
 )
@@ -24,6 +25,6 @@ func NewRecord(signer sshsigtest.Key) (*wire.SignedRecord, ed25519.PrivateKey) {
 
 const (
 	DetailNoReleaseFile = detailNoReleaseFile
-	OlderBalancer       = olderBalancer
+	OlderBalancer       = caller.OlderBalancer
 	VerifyInterval      = verifyInterval
 )

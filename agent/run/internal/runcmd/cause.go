@@ -19,6 +19,8 @@ type Cause struct {
 	Overtaken bool
 	// Unconfirmed reports that the run ended while it waited for the services after a script.
 	Unconfirmed bool
+	// NoReply reports that the member closes each stream, because it has no Server.
+	NoReply bool
 
 	// The following occur only in a release.
 	Reverted    bool // the server works again, with the wanted version
@@ -31,6 +33,8 @@ type Cause struct {
 
 	// LastServer reports that the load balancer works, but its list has no other working server.
 	LastServer bool
+	// SilentBalancer is the name of the load balancer if its agent does not reply, or else empty.
+	SilentBalancer string
 	// FailedRevert is the version to which the server has failed to return after a failed install.
 	// FailedUndo is the one that has failed in the command's undo. Both are empty otherwise.
 	FailedRevert, FailedUndo string
@@ -55,6 +59,11 @@ func CauseOf(detail string) Cause {
 		version, _, _ := strings.Cut(rest, ": ") // a version has no spaces
 		return version
 	}
+	var silentBalancer string
+	rest, isAboutBalancer := strings.CutPrefix(detail, release.DetailBalancer)
+	if name, cause, _ := strings.Cut(rest, release.DetailUnconfirmed); isAboutBalancer && strings.HasPrefix(cause, wire.DetailSilentBalancer) {
+		silentBalancer = name
+	}
 	return Cause{
 		MemberFailed:   ends(release.DetailFailed),
 		MemberLeft:     begins(release.DetailLeft) || ends(release.DetailLeft) || ends(detailLeaving),
@@ -64,8 +73,10 @@ func CauseOf(detail string) Cause {
 		Overtaken:      begins(wire.DetailPassedAfter) || begins(wire.DetailReplaced),
 		Unconfirmed:    has(detailEndedBefore),
 		Unwritable:     has(release.DetailUnwritable),
-		Balancer:       begins(release.DetailBalancer),
-		LastServer:     begins(release.DetailBalancer) && has(detailLastServer),
+		NoReply:        ends(wire.DetailNoReply),
+		Balancer:       isAboutBalancer,
+		SilentBalancer: silentBalancer,
+		LastServer:     isAboutBalancer && has(detailLastServer),
 		FailedRevert:   versionAfter(release.DetailRevertFailed),
 		FailedUndo:     versionAfter(release.DetailUndoFailed),
 	}

@@ -3,7 +3,9 @@ package runcmd_test
 import (
 	"testing"
 
+	"serf/agent/internal/release"
 	"serf/agent/run/internal/runcmd"
+	"serf/agent/run/internal/wire"
 	"serf/sim/testutil"
 )
 
@@ -32,7 +34,21 @@ func TestDetailsOfReleasedAgentsHaveTheirCauses(t *testing.T) {
 		"the load balancer lb1 does not confirm the drain: web.conf has no other working server outside this batch": {
 			Balancer: true, LastServer: true,
 		},
+		"the load balancer lb 2 does not confirm the drain: its agent does not reply (member is failed); start it, or prune the member if it is gone for good": {
+			Balancer: true, SilentBalancer: "lb 2",
+		},
+		"no reply: HashiCorp Serf or an older version": {NoReply: true},
 	} {
 		testutil.WantEqual(t, detail, runcmd.CauseOf(detail), want)
 	}
+}
+
+// These decide the next step of the protocol, and so are read before there is a Result.
+func TestDetailsThatSteerTheProtocolKeepTheirText(t *testing.T) {
+	for _, detail := range []string{"needs a signature", "key is not allowed", "record of v1: key is not allowed"} {
+		testutil.Want(t, detail, (&wire.Reply{State: wire.Denied, Detail: detail}).RejectsKey(), true)
+	}
+	testutil.Want(t, "an older member", (&wire.Reply{State: wire.Unsupported, Detail: "the member supports only version 1 of serf run"}).RejectsVersion(), true)
+	testutil.WantList(t, "the other details", []string{wire.DetailTagsDiffer, wire.DetailNotKnown, wire.DetailNoSigners, release.WaitsForLasting},
+		"its tags do not match", "member is not known", "key is not allowed: its allowed_signers_file is unusable; see its log", "its check to keep passing")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -142,12 +143,18 @@ func (r *ReleaseHost) NoteCatchUp(_, failure string) {
 type ReleaseTrial struct {
 	*Trial
 	Canaries []string
-	Notes    []string
+	Notes    []string            // without the plan
 	OnResult func(runcmd.Result) // may be nil
 }
 
 func (c *ReleaseTrial) Request() releasecmd.Release {
-	return releasecmd.Release{Command: c.Command, MinUp: 1, Canaries: c.Canaries, Note: func(line string) { c.Notes = append(c.Notes, line) }}
+	return releasecmd.Release{Command: c.Command, MinUp: 1, Canaries: c.Canaries, Note: c.note}
+}
+
+func (c *ReleaseTrial) note(line string) {
+	if !strings.HasPrefix(line, releasecmd.PlanPrefix) {
+		c.Notes = append(c.Notes, line)
+	}
 }
 
 func (c *ReleaseTrial) Finished(r runcmd.Result) {

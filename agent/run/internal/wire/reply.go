@@ -76,8 +76,13 @@ func GoneDetail(status string) string {
 
 // RejectsKey reports whether the member has denied the run because it allows none of the keys.
 func (r *Reply) RejectsKey() bool {
-	isAboutKey := strings.HasPrefix(r.Detail, DetailKeyNotAllowed) || r.Detail == DetailNeedsSignature
-	return r.State == Denied && isAboutKey && r.Detail != DetailNoSigners
+	reason := r.Detail
+	if strings.HasPrefix(reason, DetailRecordOf) {
+		// A server in maintenance rejects the key only at the commit, and names the record first.
+		_, reason, _ = strings.Cut(reason, ": ")
+	}
+	isAboutKey := strings.HasPrefix(reason, DetailKeyNotAllowed) || reason == DetailNeedsSignature
+	return r.State == Denied && isAboutKey && reason != DetailNoSigners
 }
 
 // RejectsVersion reports whether the member does not know the version of the request.

@@ -77,16 +77,32 @@ func (r Release) fate() []Line {
 // fateOfRollback is fate for a rollback that is not committed.
 func (r Release) fateOfRollback() []Line {
 	const isOver = "The rollback is not committed, and nothing continues it. "
+	restart := lines(r.restart())
 	switch failed := r.failedOn(r.Version); {
 	case r.Summary.Cause.Interrupted:
-		return lines(linef(isOver+"To finish it, repeat: %s", r.repeat(ResumeRollback)))
+		return append(lines(linef(isOver+"To finish it, repeat: %s", r.repeat(ResumeRollback))), restart...)
 	case len(failed) > 0:
-		return lines(linef("The rollback is not committed: %s has failed on %s. "+
-			"If the cause is not a shared one, such as a database, release a version that works.", r.Version, listNames(failed)))
+		failure := linef("The rollback is not committed: %s has failed on %s. "+
+			"If the cause is not a shared one, such as a database, release a version that works.", r.Version, listNames(failed))
+		if len(restart) == 0 {
+			return lines(failure)
+		}
+		return lines(failure, restart[0], linef("If %s itself is bad, repeat the rollback then instead: %s", r.wanted(), r.repeat(RetryRollback)))
 	case len(r.Summary.Installed) > 0:
-		return lines(linef(isOver+"Unless %s is the cause, repeat: %s", r.Version, r.repeat(RetryRollback)))
+		return append(lines(linef(isOver+"Unless %s is the cause, repeat: %s", r.Version, r.repeat(RetryRollback))), restart...)
 	}
 	return nil
+}
+
+// restart is for a needless rollback while the database is away. An application that cannot start
+// without it stays down until the next catch-up, whose pause grows to minutes.
+func (r Release) restart() Line {
+	down := r.servers(isDownAfterInstall)
+	if len(down) == 0 || r.wanted() == "" {
+		return Line{}
+	}
+	return linef("After a shared cause, such as a database, %s may stay down for minutes. When it is over, start the wanted version again: %s",
+		listNames(down), r.withoutHurry().release(RestartWanted, r.wanted()))
 }
 
 // fateOfCommit is fate for a rollback that is committed.
@@ -154,13 +170,20 @@ func (r Release) wayBack() Line {
 }
 
 func (r Release) wayBackFromCommit() Line {
+	later := r.withoutHurry()
+	if r.Summary.ExitStatus == exitFailed {
+		later = r // the version of the rollback may be the next emergency
+	}
 	switch earlier := r.earlier(); {
 	case earlier == "":
 		return linef("The servers remember no earlier version to roll back to.")
 	case r.wereAllDown():
-		return r.offer("All servers were down before this release. To return to "+earlier+" all the same", ReturnAfterOutage, earlier)
+		return later.offer("All servers were down before this release. To return to "+earlier+" all the same", ReturnAfterOutage, earlier)
 	case r.Summary.IsRollback:
-		return r.offer("This rollback has replaced "+earlier+". To return to that", UndoRollback, earlier)
+		return later.offer("This rollback has replaced "+earlier+". To return to that", UndoRollback, earlier)
+	case WasRolledBack(r.Overview.History, 1):
+		// The command has repeated a rollback that was finished.
+		return later.offer(earlier+" was rolled back. To return to it all the same", UndoRollback, earlier)
 	default:
 		return r.offer("To roll back", RollBack, earlier)
 	}

@@ -131,3 +131,49 @@ func TestNothingAdvisesAVersionThatHasFailedBeforeItsRevert(t *testing.T) {
 	testutil.WantList(t, "the ending", adviceOf(r), "outlook", "v2 has failed to install on b. To go back, release a version that works.")
 	testutil.WantList(t, "the list", texts(Uncommitted(r.Overview)), "outlook")
 }
+
+func TestHurryOfARollbackDoesNotOutlastIt(t *testing.T) {
+	type summary = run.ReleaseSummary
+	for name, c := range map[string]struct {
+		summary summary
+		batch   int // of 10 servers
+		keeps   bool
+	}{
+		"all servers":          {summary{IsRollback: true}, 10, false},
+		"half of them":         {summary{IsRollback: true}, 5, false},
+		"a server lacks it":    {summary{IsRollback: true, ExitStatus: 3}, 10, false},
+		"repeat of a rollback": {summary{}, 10, false},
+		"usual batch":          {summary{IsRollback: true}, 2, true},
+		"rollback has failed":  {summary{IsRollback: true, ExitStatus: 2}, 10, true},
+	} {
+		r := Release{Service: "http", Version: "v1", Batch: c.batch, Flags: []Flag{{"batch", "N"}, {"drain", "30s"}}, Summary: c.summary}
+		r.Summary.Committed, r.Summary.Servers, r.Overview.History = true, 10, historyOf("v1", "v2", "v1")
+		want := "serf release -drain=30s -service=http v2"
+		if c.keeps {
+			want = "serf release -batch=N -drain=30s -service=http v2"
+		}
+		testutil.Want(t, name, r.wayBack().Commands()[0].String(), want)
+		testutil.Want(t, name+": calls v2 a rollback", strings.HasPrefix(r.wayBack().String(), "To roll back"), false)
+	}
+}
+
+// The check fails, the script fails with or without its revert, or the job is cancelled.
+func TestRollbackThatStopsServersSaysHowToStartThem(t *testing.T) {
+	for name, c := range map[string]struct {
+		result  run.Result
+		summary run.Cause
+	}{
+		"check":  {result: run.Result{Outcome: run.Unhealthy}},
+		"script": {result: run.Result{Outcome: run.Failed}},
+		"revert": {result: run.Result{Outcome: run.Failed, Cause: run.Cause{FailedRevert: "v2"}}},
+		"cancel": {summary: run.Cause{Interrupted: true}},
+	} {
+		r := Release{Service: "http", Version: "v1", Batch: 2, Flags: []Flag{{"batch", "100%"}}, Results: []run.Result{c.result}}
+		r.Summary = run.ReleaseSummary{ExitStatus: 2, IsRollback: true, Servers: 2, Installed: []string{"a"}, Cause: c.summary}
+		r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{{Member: "a", Version: "unfinished", State: "down"}}, History: historyOf("v2", "v1")}
+		got := strings.Join(adviceOf(r), "\n") + "\n"
+		if !strings.Contains(got, "start the wanted version again: serf release -service=http v2\n") || !strings.Contains(got, "-service=http v1\n") {
+			t.Errorf("%s: got %s", name, got)
+		}
+	}
+}

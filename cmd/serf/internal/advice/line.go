@@ -60,6 +60,17 @@ const namesMax = 10
 
 func listNames(names []string) string { return display.First(names, namesMax, ", ") }
 
+// forEach returns a hint for each of the first members, because its command takes only one name.
+func forEach(names []string, hint func(name string) Line) (all []Line) {
+	for _, name := range names[:min(len(names), namesMax)] {
+		all = append(all, hint(name))
+	}
+	if len(names) > namesMax {
+		all = append(all, linef("do the same for %s", listNames(names[namesMax:])))
+	}
+	return all
+}
+
 // Flag is a flag of a command line. Its name has no dash.
 type Flag struct{ Name, Value string }
 

@@ -38,3 +38,28 @@ func Uncommitted(o run.ReleaseOverview) (all []Line) {
 	}
 	return all
 }
+
+// WasRolledBack reports whether a rollback has replaced entry i of a history, which begins with the
+// wanted version. As in the rules of releases, that is a release of a version that was first wanted
+// earlier, unless it is the second try of a version that was itself rolled back.
+func WasRolledBack(history []run.WantedVersion, i int) bool {
+	if i < 1 || i >= len(history) {
+		return false
+	}
+	// first returns where the version of entry n was first wanted. A higher index is earlier.
+	first := func(n int) int {
+		for earliest := len(history) - 1; ; earliest-- {
+			if history[earliest].Version == history[n].Version {
+				return earliest
+			}
+		}
+	}
+	wasReplacedByOlder := func(n int) bool { return first(n-1) > first(n) }
+	lastTry := i + slices.IndexFunc(history[i:], func(w run.WantedVersion) bool { return w.Version == history[i-1].Version })
+	return wasReplacedByOlder(i) && !wasReplacedByOlder(lastTry)
+}
+
+// ListHints returns the hints of "serf release -list".
+func ListHints(o run.ReleaseOverview) []Line {
+	return lines(noReply(slices.DeleteFunc(slices.Sorted(maps.Keys(o.Causes)), func(name string) bool { return !o.Causes[name].NoReply })))
+}

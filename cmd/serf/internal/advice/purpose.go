@@ -22,10 +22,18 @@ const (
 	ResumeRollback        // that was interrupted
 	RetryRollback         // that has failed
 	FinishEarlierRollback // of another command
+	RestartWanted         // when the outage is over in which a rollback has stopped the servers
+
+	// These follow -stop.
+
+	ReturnAfterStop // end a version that stays without a commit
+	ReplaceWanted   // end a committed version that still spreads
+	StopRelease     // that goes on after a stop with -node
 
 	// These free a release, or show its state.
 
 	PruneServer    // that is gone
+	PruneBalancer  // that is gone
 	UntagBalancer  // that cannot confirm drains
 	DrainServer    // that fails each install
 	StopInstall    // whose script hangs

@@ -45,7 +45,10 @@ type Release struct {
 	Flags []Flag
 
 	// WasUp has each server at the start of the command, and whether its service was up.
-	WasUp   map[string]bool
+	WasUp map[string]bool
+	// AbsentBalancers are the members with the tag lists_NAME that had failed or left by then.
+	AbsentBalancers []string
+
 	Summary run.ReleaseSummary
 	Results []run.Result // the last one of each server
 	// Overview is what the servers report after the command. Only endings need it.
@@ -86,6 +89,15 @@ func (r Release) release(purpose Purpose, version string, canaries ...string) Co
 		c = c.option("--")
 	}
 	return c.argument(version)
+}
+
+// withoutHurry returns r without a -batch that takes out half of the servers or more. It is for
+// a command that is run after the emergency, when the remaining servers may not carry the load.
+func (r Release) withoutHurry() Release {
+	if r.Batch >= r.Summary.Servers/2 {
+		r.Flags = slices.DeleteFunc(slices.Clone(r.Flags), func(f Flag) bool { return f.Name == "batch" })
+	}
+	return r
 }
 
 // repeat returns the command that repeats the release.

@@ -10,7 +10,8 @@ import (
 // Hints returns the hints about the results of a release.
 func (r Release) Hints() []Line {
 	return slices.Concat(
-		lines(r.unsupported(), r.tooFew()), r.prune(), lines(r.unwritable(), r.unanswered()), r.balancers(),
+		NoReplyHints(r.Results), lines(r.unsupported(), r.tooFew()), r.prune(), lines(r.unwritable(), r.unanswered()),
+		r.silentBalancers(), r.balancers(),
 		lines(r.maintenance(), r.hung(), r.nextStep()),
 	)
 }
@@ -43,13 +44,9 @@ func (r Release) prune() []Line {
 	names := members(r.Results, func(r run.Result) bool {
 		return r.Outcome == run.Unreachable && (hasFailed(r) || hasLeft(r))
 	})
-	switch {
-	case len(names) == 0:
-		return nil
-	case len(names) > 1:
-		return lines(linef("for each of %s that is gone for good, run %s", listNames(names), r.pruneCommand(PruneServer, "NAME")))
-	}
-	return lines(linef("if %s is gone for good, run %s", names[0], r.pruneCommand(PruneServer, names[0])))
+	return forEach(names, func(name string) Line {
+		return linef("if %s is gone for good, run %s", name, r.pruneCommand(PruneServer, name))
+	})
 }
 
 func (c Call) pruneCommand(purpose Purpose, member string) Command {
@@ -73,8 +70,35 @@ func (r Release) unanswered() Line {
 	return linef("run %s on %s; a firewall may block the TCP port of serf between the servers", serf(DiagnoseServer, "doctor"), listNames(names))
 }
 
+// silentBalancers also names the absent ones that a server has yet to reject, because a result has
+// only the first.
+func (r Release) silentBalancers() []Line {
+	var names []string
+	for _, result := range r.Results {
+		if result.Cause.SilentBalancer != "" {
+			names = append(names, result.Cause.SilentBalancer)
+		}
+	}
+	step := "start the agent on %s, and repeat"
+	switch {
+	case slices.ContainsFunc(r.Results, func(r run.Result) bool { return r.Cause.Balancer }):
+		// A load balancer has stopped the release.
+	case r.Summary.IsRollback:
+		step = "start the agent on %s before the next release"
+	default:
+		return nil
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(append(names, r.AbsentBalancers...))))
+	return forEach(names, func(name string) Line {
+		return linef(step+"; if that host is gone for good, run %s", name, r.pruneCommand(PruneBalancer, name))
+	})
+}
+
+// balancers is about the load balancers that reply.
 func (r Release) balancers() []Line {
-	needsRepair := func(r run.Result) bool { return r.Cause.Balancer && !r.Cause.LastServer }
+	needsRepair := func(r run.Result) bool {
+		return r.Cause.Balancer && !r.Cause.LastServer && r.Cause.SilentBalancer == ""
+	}
 	switch {
 	case slices.ContainsFunc(r.Results, needsRepair):
 		untag := serf(UntagBalancer, "tags").option("-delete").argument(config.ServiceName(r.Service).ListsKey())

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"serf/agent/run"
+	"serf/sim/testutil"
 )
 
 func TestHintRepairsOnlyABrokenBalancer(t *testing.T) {
@@ -26,4 +27,14 @@ func TestHintRepairsOnlyABrokenBalancer(t *testing.T) {
 			t.Errorf("the hint for %+v with -batch=%d is %q, want %q", c.causes, c.batch, got, c.want)
 		}
 	}
+}
+
+func TestDeadBalancerGetsItsPrune(t *testing.T) {
+	const prune = "; if that host is gone for good, run serf force-leave -prune "
+	silent := run.Result{Cause: run.Cause{Balancer: true, SilentBalancer: "lb2"}}
+	// This agent may have started after lb2 had failed.
+	r := Release{Summary: run.ReleaseSummary{ExitStatus: 1}, Results: []run.Result{silent, silent}}
+	testutil.WantList(t, "after a refusal", texts(r.Hints()), "start the agent on lb2, and repeat"+prune+"lb2")
+	r = Release{Summary: run.ReleaseSummary{Committed: true, IsRollback: true}, AbsentBalancers: []string{"lb1"}}
+	testutil.WantList(t, "after a rollback", texts(r.Hints()), "start the agent on lb1 before the next release"+prune+"lb1")
 }

@@ -24,7 +24,22 @@ type Run struct {
 }
 
 // Hints returns the hints about the results of a run.
-func (r Run) Hints() []Line { return slices.Concat(r.obstacles(), r.rollbackOrRepeat()) }
+func (r Run) Hints() []Line {
+	return slices.Concat(NoReplyHints(r.Results), r.obstacles(), r.rollbackOrRepeat())
+}
+
+// NoReplyHints returns the hint about members whose detail says that they run HashiCorp Serf or an
+// older version. Any run or release can have such results.
+func NoReplyHints(results []run.Result) []Line {
+	return lines(noReply(members(results, func(r run.Result) bool { return r.Cause.NoReply })))
+}
+
+func noReply(names []string) Line {
+	if len(names) == 0 {
+		return Line{}
+	}
+	return linef("check what runs on %s: a program that embeds a member also gives no reply, even with this version of serf", listNames(names))
+}
 
 func (r Run) has(is func(run.Result) bool) bool { return slices.ContainsFunc(r.Results, is) }
 
@@ -63,7 +78,9 @@ func (r Run) failedMembers() []Line {
 	if r.HasExpect {
 		expect = "; in both cases, lower -expect"
 	}
-	return lines(linef("add -status=alive, or remove it with %s%s", serf(RemoveMember, "force-leave"), expect))
+	return forEach(failed, func(name string) Line {
+		return linef("add -status=alive, or remove %s with %s%s", name, r.command(RemoveMember, "force-leave").argument(name), expect)
+	})
 }
 
 // rollbackOrRepeat returns the hints to go back and to go on. No member is in both.
@@ -77,7 +94,7 @@ func (r Run) rollbackOrRepeat() (hints []Line) {
 	}
 	if r.has(isUnconfirmed) {
 		hints = append(hints, linef("a script has succeeded, but its service may be down; look at %s before you go on or roll back",
-			serf(ListMembers, "members")))
+			r.command(ListMembers, "members")))
 	}
 	// After a late break, ok says nothing about the other members with this release.
 	text, isSuspect := "to roll the unhealthy members back", hasOutcome(run.Unhealthy)

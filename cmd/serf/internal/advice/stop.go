@@ -1,0 +1,93 @@
+package advice
+
+import (
+	"maps"
+	"slices"
+
+	"serf/agent/run"
+)
+
+// EndingOfStop says what stays or still spreads after "serf release -stop", with the command that
+// ends it. It says nothing if the servers return to the wanted version without help.
+func (r Release) EndingOfStop() []Line {
+	return slices.Concat(lines(r.releaseGoesOn()), r.stays(), r.spreads())
+}
+
+// releaseGoesOn is for a stop with -node, which ends only scripts.
+func (r Release) releaseGoesOn() Line {
+	running := r.Overview.Running
+	if len(r.Canaries) == 0 || running == nil || running.HasFailed || running.IsSilent {
+		return Line{}
+	}
+	if running.IsRollback && running.Version == r.wanted() {
+		return Line{} // it is committed, so no stop ends it
+	}
+	return linef("With -node, the release of %s goes on, unless an install fails. To stop it: %s", running.Version, r.stop(StopRelease))
+}
+
+// stays describes the versions without a commit.
+func (r Release) stays() (all []Line) {
+	s, o := r.Summary, r.Overview
+	// The servers of a killed command return by themselves, but only after a minute.
+	isLeftOver := s.Stopped != "" && !s.HasReacted && len(r.servers(func(server run.ReleaseStatus) bool { return server.Version == s.Stopped })) > 0
+	versions := slices.Concat(slices.Sorted(maps.Keys(s.Keeping)), slices.Sorted(maps.Keys(o.Outlook)))
+	for _, version := range slices.Compact(slices.Sorted(slices.Values(versions))) {
+		isInProgress := o.Running != nil && o.Running.Version == version && version != s.Stopped
+		switch servers := listNames(s.Keeping[version]); {
+		case o.Outlook[version] != "" && s.Stopped == "" && len(r.Canaries) == 0:
+			// The outlook has followed the note that no release is in progress.
+		case o.Outlook[version] != "":
+			all = append(all, linef("%s", o.Outlook[version]))
+		case isInProgress:
+			continue
+		case version == s.Stopped && !s.IsLeased:
+			all = append(all, linef("%s may stay on %s: only its command undoes it, and not where the service was down before.", version, servers))
+		default:
+			all = append(all, linef("%s is not committed: it stays on %s until the next release.", version, servers))
+		}
+		isLeftOver = true
+	}
+	isHalfInstalled := func(server run.ReleaseStatus) bool {
+		isIdle := server.State != "installing" && server.State != "maintenance"
+		return server.Version == unfinished && isIdle && !slices.Contains(s.CatchingUp, server.Member)
+	}
+	if names := r.servers(isHalfInstalled); len(names) > 0 {
+		all, isLeftOver = append(all, linef("An unfinished install stays on %s for now.", listNames(names))), true
+	}
+	if !isLeftOver {
+		return nil
+	}
+	return append(all, r.wayBackFromStop())
+}
+
+func (r Release) wayBackFromStop() Line {
+	switch wanted, earlier := r.wanted(), r.earlier(); {
+	case wanted == "":
+		return linef("No version is committed, so release the one that the servers should have.")
+	case !r.hasWantedDied():
+		return r.offer("To return to the wanted version", ReturnAfterStop, wanted)
+	case earlier == "" || earlier == r.Summary.Stopped:
+		return linef("The wanted version %s has been down. To go back, release a version that works.", wanted)
+	default:
+		return r.offer("The wanted version "+wanted+" has been down. To roll back to the version before it", RollBackPastWanted, earlier)
+	}
+}
+
+// spreads describes a committed version that the operator may have meant to stop.
+func (r Release) spreads() (all []Line) {
+	s, wanted, earlier := r.Summary, r.wanted(), r.earlier()
+	switch {
+	case wanted == "":
+		return nil
+	case len(s.CatchingUp) > 0:
+		all = lines(linef("%s is the wanted version, and still spreads to %s. Only another release ends that.", wanted, listNames(s.CatchingUp)))
+	case len(s.Installed) > 0:
+		all = lines(linef("%s is the wanted version, and stays until the next release.", wanted))
+	default:
+		return nil
+	}
+	if earlier == "" {
+		return all
+	}
+	return append(all, r.offer("To return to "+earlier, ReplaceWanted, earlier))
+}
