@@ -1,0 +1,299 @@
+//go:build unix
+
+package main
+
+import (
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"serf/agent"
+	"serf/cmd/serf/internal/advice"
+	"serf/sim/testutil"
+)
+
+// A story brings about a situation, runs the command that is printed there, and checks that the
+// command has served its purpose.
+type story struct {
+	purpose advice.Purpose
+	name    string
+	play    func(*stage)
+}
+
+func TestPrintedCommandsWork(t *testing.T) {
+	t.Parallel()
+	stories := slices.Concat(storiesOfCommits, storiesWithoutCommit, storiesOfStops, storiesOfHints, storiesOfRuns)
+	for purpose := range advice.Purposes {
+		if !slices.ContainsFunc(stories, func(s story) bool { return s.purpose == purpose }) {
+			t.Fatalf("no story runs a command with the advice.Purpose %d", purpose)
+		}
+	}
+	// The stories mostly wait. With t.Parallel, they would take the places of other tests.
+	var wg sync.WaitGroup
+	for _, story := range stories {
+		wg.Go(func() {
+			t.Run(story.name, func(t *testing.T) {
+				s := newStage(t, story.purpose)
+				story.play(s)
+				testutil.Want(t, "the story has followed a command", s.hasFollowed, true)
+			})
+		})
+	}
+	wg.Wait()
+}
+
+var storiesOfCommits = []story{
+	{advice.RollBack, "RollBack", func(s *stage) {
+		s.serve(2, "previous") // at a terminal, this name needs --
+		s.followTo(s.end(s.release("v2"), 0, `\APlan: replace previous with v2 on 2 servers\.$`), "previous")
+		s.awaitList(`\n  v2 .*Z  rolled back\n  previous .*Z\n\z`)
+	}},
+	{advice.UndoRollback, "UndoRollback", func(s *stage) {
+		s.serve(3, "v1", "v2")
+		s.followTo(s.end(s.release("-batch=100% v1"), 0, `\APlan: roll back from v2 to v1 `), "v2")
+		s.wantOneAtATime()
+	}},
+	{advice.ReturnAfterOutage, "ReturnAfterOutage", func(s *stage) {
+		s.serve(2, "v1", "v2")
+		s.set("v2.broken")
+		s.awaitUp()
+		c := s.end(s.release("-batch=100% -min-up=0 v1"), 0)
+		s.clear("v2.broken")
+		s.followTo(c, "v2")
+		s.wantOneAtATime()
+	}},
+	{advice.FinishCatchUps, "FinishCatchUps", func(s *stage) {
+		c, resume := s.commitRollback("")
+		s.cancel(c, 2)
+		resume()
+		s.followTo(c, "v1")
+	}},
+	{advice.FinishAfterOutage, "FinishAfterOutage", func(s *stage) {
+		c, resume := s.commitRollback(shortWait)
+		s.set("database.away")
+		s.awaitUp()
+		resume()
+		s.end(c, 2)
+		s.clear("database.away")
+		s.followTo(c, "v1")
+	}},
+	{advice.FinishAfterRepair, "FinishAfterRepair", func(s *stage) {
+		c, resume := s.commitRollback(shortWait)
+		s.set("web2.broken")
+		resume()
+		s.end(c, 2, "repair or drain web2")
+		s.clear("web2.broken")
+		s.followTo(c, "v1")
+	}},
+}
+
+// shortWait is for a check that must fail. The printed command has it too.
+const shortWait = "-wait-healthy=10s "
+
+// commitRollback returns when a rollback to v1 is committed, and its script waits on web2.
+func (s *stage) commitRollback(flags string) (c *runningCommand, resume func()) {
+	s.serve(2, "v1", "v2")
+	c, resume = s.holdRelease("web2", flags+"v1")
+	s.awaitList(`\AWanted: v1,`)
+	return c, resume
+}
+
+// wantOneAtATime checks that each server has lasted in the last release before the next installed.
+func (s *stage) wantOneAtATime() {
+	s.Helper()
+	var installs []time.Time
+	for _, name := range s.servers {
+		info, err := os.Stat(s.path(name + ".version"))
+		testutil.Require(s, err)
+		installs = append(installs, info.ModTime())
+	}
+	slices.SortFunc(installs, time.Time.Compare)
+	for i := range installs[1:] {
+		if gap := installs[i+1].Sub(installs[i]); gap < defaultHealthyFor/2 {
+			s.Errorf("two servers have installed within %v", gap)
+		}
+	}
+}
+
+var storiesWithoutCommit = []story{
+	{advice.KeepVersion, "KeepVersion", func(s *stage) { s.followTo(s.cancelRelease(), "v2") }},
+	{advice.ReturnToWanted, "ReturnToWanted/release", func(s *stage) { s.followTo(s.cancelRelease(), "v1") }},
+	{advice.ReturnToWanted, "ReturnToWanted/canary", func(s *stage) {
+		s.serve(2, "v1")
+		s.followTo(s.end(s.release("-node=web1 v2"), 0), "v1")
+	}},
+	{advice.RollBackPastWanted, "RollBackPastWanted", func(s *stage) {
+		s.serve(2, "v1", "v2")
+		s.set("v2.broken")
+		s.awaitUp()
+		s.set("fail.web1")
+		c := s.end(s.release("v3"), 2)
+		s.clear("fail.web1")
+		s.followTo(c, "v1")
+	}},
+	{advice.ResumeRollback, "ResumeRollback", func(s *stage) { s.followTo(s.cancelRollback(), "v1") }},
+	{advice.FinishEarlierRollback, "FinishEarlierRollback", func(s *stage) {
+		s.cancelRollback()
+		s.awaitList(`web1 +v1 +serving(?s:.*)The rollback to v1 is not committed`)
+		s.followTo(s.end(s.release("-node=web2 v3"), 0), "v1")
+	}},
+	{advice.RestartWanted, "RestartWanted", func(s *stage) { s.followTo(s.rollBackWithoutDatabase(), "v2") }},
+	{advice.RetryRollback, "RetryRollback", func(s *stage) { s.followTo(s.rollBackWithoutDatabase(), "v1") }},
+}
+
+// cancelRelease cancels a release of v2 at the second server.
+func (s *stage) cancelRelease() *runningCommand {
+	s.serve(2, "v1")
+	c, resume := s.holdRelease("web2", "v2")
+	defer resume()
+	return s.cancel(c, 2)
+}
+
+// cancelRollback cancels a rollback to v1 at the first server.
+func (s *stage) cancelRollback() *runningCommand {
+	s.serve(2, "v1", "v2")
+	c, resume := s.holdRelease("web1", "v1")
+	defer resume()
+	return s.cancel(c, 2)
+}
+
+// rollBackWithoutDatabase returns when the database is back, and no application runs.
+func (s *stage) rollBackWithoutDatabase() *runningCommand {
+	s.serve(2, "v1", "v2")
+	s.set("database.away")
+	defer s.clear("database.away")
+	s.awaitUp()
+	return s.end(s.release(shortWait+"-batch=100% -min-up=0 v1"), 2, "no server reports that it serves")
+}
+
+var storiesOfStops = []story{
+	{advice.ReturnAfterStop, "ReturnAfterStop", func(s *stage) {
+		s.serve(2, "v1")
+		s.write("web2.version", "") // its application has crashed, so it installs first
+		s.awaitUp("web1")
+		c, _ := s.holdRelease("web1", "harmful")
+		stop := s.end(s.stopRelease(""), 0, `^harmful is not committed: it stays on web2 until the next release\.$`)
+		s.end(c, 2)
+		testutil.Want(s, "the version of web2", s.read("web2.version"), "harmful")
+		s.followTo(stop, "v1")
+	}},
+	{advice.ReplaceWanted, "ReplaceWanted", func(s *stage) {
+		c, _ := s.commitRollback("")
+		s.cancel(c, 2)
+		// On a slow host, the servers have missed the last notice, and the stop is too late.
+		s.followTo(s.end(s.stopRelease(""), -1, `^v1 is the wanted version, and still spreads to web2\.`), "v2")
+	}},
+	{advice.StopRelease, "StopRelease", func(s *stage) {
+		s.serve(2, "v1")
+		c, _ := s.holdRelease("web1", "v2")
+		s.awaitList("In progress: release of v2")
+		s.follow(s.end(s.stopRelease("-node=web2"), 0), "^Stopped the release of v2")
+		s.end(c, 2)
+		s.wantServing("v1")
+	}},
+}
+
+func (s *stage) stopRelease(flags string) *runningCommand {
+	return s.command("release", "-service=http -stop "+flags)
+}
+
+var storiesOfHints = []story{
+	{advice.PruneServer, "PruneServer", func(s *stage) {
+		s.serve(4)
+		s.kill("web3")
+		s.kill("web4")
+		s.awaitMembers("ci", "-status=failed", "web3", "web4")
+		s.follow(s.end(s.release("v1"), 3))
+		for _, agent := range []string{"ci", "web1", "web2"} {
+			s.awaitMembers(agent, "", "ci", "web1", "web2")
+		}
+		s.end(s.release("v1"), 0, "All of them have v1 already")
+	}},
+	{advice.PruneBalancer, "PruneBalancer", func(s *stage) {
+		s.serve(2)
+		s.addBalancers("-lb 1", "lb2")
+		s.kill("-lb 1")
+		s.end(s.paste("lb2", "serf leave"), 0)
+		s.awaitMembers("ci", "-status=alive", "ci", "web1", "web2")
+		s.follow(s.end(s.release("v1"), 1))
+		s.end(s.release("v1"), 0)
+		s.wantServing("v1")
+	}},
+	{advice.UntagBalancer, "UntagBalancer", func(s *stage) {
+		s.serve(2, "v1", "v2")
+		s.addBalancers("lb1") // without serf render
+		s.end(s.release("v1"), 0, "^warning: .* has passed the load balancer lb1, which could not confirm drains: no serf render")
+		s.followOn("lb1", s.end(s.release("v3"), 1, `^Plan: each drain must be confirmed by lb1\.$`))
+		s.end(s.release("v3"), 0)
+		s.wantServing("v3")
+	}},
+	{advice.DrainServer, "DrainServer", func(s *stage) {
+		s.serve(3, "v1")
+		s.set("web3.broken")
+		s.set("fail.web3")
+		s.awaitUp("web1", "web2")
+		s.followOn("web3", s.end(s.release("v2"), 2))
+		s.end(s.release("v2"), 0, "^skipped +web3 +in maintenance", "Released v2 on 2 of 2")
+	}},
+	{advice.StopInstall, "StopInstall", func(s *stage) {
+		s.serve(2, "v1")
+		c, _ := s.holdRelease("web1", "-timeout=15s v2")
+		s.follow(s.end(c, 2), "stopped 1 script")
+		s.wantServing("v1")
+	}},
+	{advice.ListVersions, "ListVersions", func(s *stage) {
+		s.follow(s.cancelRelease(), `^Wanted: v1,`, `^web1 +v2 `)
+	}},
+	{advice.DiagnoseServer, "DiagnoseServer", func(s *stage) {
+		s.serve(2)
+		addr, connect := s.blockTCP("web3")
+		s.addServer("web3", "-advertise="+addr)
+		connect()
+		s.set("web2.broken")
+		s.awaitMembers("web1", "-tag=down_http=.+", "web2", "web3")
+		c := s.release("-follow -node=web1 v1")
+		s.awaitText(c, "no reply from web3")
+		s.end(s.paste("web1", s.printed(s.cancel(c, 1))[0]), -1, `(?i)^(warn|fail).*(web3.*TCP|TCP.*web3)`)
+	}},
+	{advice.DiagnoseView, "DiagnoseView", func(s *stage) {
+		silent, _ := s.blockTCP("")
+		s.kill("ci")
+		s.addAgent("ci", "-retry-join="+silent)
+		for _, c := range []*runningCommand{s.release("v1"), s.command("run", "-all deploy")} {
+			s.end(s.paste("", s.printed(s.end(c, 1))[0]), -1, `(?i)^(warn|fail).*join`)
+		}
+	}},
+	{advice.ShowHelp, "ShowHelp", func(s *stage) {
+		s.follow(s.end(s.paste("", "serf release -service=http help"), 1), "^Usage: serf release")
+	}},
+}
+
+func TestEachNoReplyHasItsHint(t *testing.T) {
+	t.Parallel()
+	s := newStage(t, advice.Purposes)
+	config := agent.Default("app")
+	config.Bind, config.Cluster.Tags = netip.MustParseAddrPort("127.0.0.1:0"), map[string]string{"port_http": "80"}
+	app, err := agent.Start(config)
+	testutil.Require(t, err)
+	defer app.Shutdown()
+	s.end(s.paste("ci", "serf join "+app.LocalAddr().String()), 0)
+	s.awaitUp("app")
+	for _, line := range []string{"run -node=app deploy", "release -service=http v1", "release -service=http -stop", "release -service=http -list"} {
+		s.end(s.paste("ci", "serf "+line), -1, "no reply: HashiCorp Serf or an older version$", "^hint: check what runs on app: a program that embeds a member ")
+	}
+}
+
+// addBalancers starts agents with the tag of a load balancer. The names must be sorted.
+func (s *stage) addBalancers(names ...string) {
+	s.Helper()
+	for _, name := range names {
+		s.addAgent(name, "-tag=lists_http=upstream.conf")
+	}
+	for _, agent := range append([]string{"ci"}, s.servers...) {
+		s.awaitMembers(agent, "-tag=lists_http=.+", strings.Fields(strings.Join(names, " "))...)
+	}
+}
