@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"testing"
 
@@ -33,4 +34,30 @@ func TestReportOfRenderNamesItsSender(t *testing.T) {
 	testutil.Want(t, "a reader is an operator", senderWith(roleToken).IsOperator, false)
 	testutil.Want(t, "a reader that connects again", senderWith(roleToken), senderWith(roleToken))
 	testutil.Want(t, "two readers are equal", senderWith(roleToken) == senderWith(""), false)
+}
+
+// The token of CI has the role event, and so has every local user of the packaged service.
+func TestOnlyTheRoleOperatorReportsAsOperator(t *testing.T) {
+	for role := auth.Metrics; role <= auth.Operator; role++ {
+		for token, cfg := range map[string]ServerConfig{
+			"":        {AuthKey: "other", AuthOptional: true, Anonymous: role},
+			roleToken: {Tokens: tokenWithRole(t, role)},
+		} {
+			senders := make(chan RenderClient, 1)
+			cfg.TakeRenderReport = func(_ context.Context, from RenderClient, _ RenderReport) error {
+				senders <- from
+				return nil
+			}
+			_, addr := startServer(t, &fakeBackend{}, cfg)
+			c, err := Dial(t.Context(), Options{Addr: addr, AuthKey: token})
+			testutil.Require(t, err)
+			err = c.ReportRender(t.Context(), "/web", "")
+			c.Close()
+			client := fmt.Sprintf("the role %v with the token %q", role, token)
+			testutil.Want(t, client+" may report", err == nil, role >= auth.Read)
+			if err == nil {
+				testutil.Want(t, client+" is an operator", (<-senders).IsOperator, role == auth.Operator)
+			}
+		}
+	}
 }
