@@ -13,6 +13,7 @@ import (
 
 	"serf/agent"
 	"serf/agent/internal/diag"
+	"serf/agent/internal/servicetag"
 	"serf/agent/journal"
 	"serf/swim"
 	"serf/transport/sockerr"
@@ -96,7 +97,7 @@ func (c *conclusion) lostMembers() {
 		Remedy: "check that the host is up and connected, and start the agent there; " +
 			"if it runs, one side may have missed a rotation: run serf doctor there, and " + comparePrimary + "; "}
 	if len(lost) == 1 {
-		check.Remedy += "if the member is gone for good: " + forceLeave(lost[0].name)
+		check.Remedy += "if the member is gone for good: " + forceLeave(lost[0].name, nil)
 	} else {
 		check.Remedy += "serf info lists them as lost_names; only for those that are gone for good: serf force-leave NAME"
 	}
@@ -214,21 +215,26 @@ func (c *conclusion) absence(p *peer) finding {
 		f.text += "; other members get no ack either"
 	}
 	if f.result == Warn && !p.isAlive() {
-		f.remedy += "; if the member is gone for good: " + forceLeave(p.name)
+		f.remedy += "; if the member is gone for good: " + forceLeave(p.name, p.tags)
 	}
 	f.peer, f.id = p, cmp.Or(f.id, "peer")
 	return f
 }
 
-// forceLeave returns the command that removes a member.
-func forceLeave(name string) string {
-	switch {
-	case name == "-v" || name == "--version": // the program takes them for flags, even after --
+// forceLeave returns the command that removes a member with these tags.
+func forceLeave(name string, tags servicetag.Tags) string {
+	if name == "-v" || name == "--version" { // the program takes them for flags, even after --
 		return seeNames
-	case strings.HasPrefix(name, "-"):
-		return "serf force-leave -- " + journal.ShellWord(name)
 	}
-	return "serf force-leave " + journal.ShellWord(name)
+	argument := journal.ShellWord(name)
+	if strings.HasPrefix(name, "-") {
+		argument = "-- " + argument
+	}
+	if len(tags.Lists()) > 0 {
+		// Releases also wait for a load balancer that has left.
+		return "serf force-leave -prune " + argument
+	}
+	return "serf force-leave " + argument
 }
 
 // unreachable describes the streams to a member or join address where no agent is known to run.

@@ -17,8 +17,11 @@ import (
 
 // agentChecks need a running agent, and come first. hostChecks follow, in the order of the output.
 var (
-	agentChecks = []func(*run){(*run).checkView, (*run).checkStart, (*run).checkServices, (*run).checkIncidents, (*run).checkBuffer, (*run).checkCPU}
-	hostChecks  = []func(*run){
+	agentChecks = []func(*run){
+		(*run).checkView, (*run).checkStart, (*run).checkServices, (*run).checkBalancers, (*run).checkIncidents, (*run).checkBuffer,
+		(*run).checkCPU,
+	}
+	hostChecks = []func(*run){
 		(*run).checkConfig, (*run).checkFiles, (*run).checkPorts, (*run).checkName, (*run).checkDescriptors, (*run).checkMTU,
 		(*run).checkTables, (*run).checkClock,
 	}

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"serf/agent/config"
-	"serf/agent/doctor"
 	"serf/agent/journal"
 )
 
@@ -22,6 +20,8 @@ const drainReportAgeMax = 3 * time.Second
 // NoOtherServer is part of the cause if a drain would empty a list. The load balancer then needs no
 // repair, so "serf release" gives another hint.
 const NoOtherServer = "has no other working server"
+
+const mayOnlyRead = "may only read; run it as root on the agent's host, or give it the role operator"
 
 // isNamedBy reports whether the value of a tag is the path of the file, or the end of that path.
 func (r *renderReport) isNamedBy(value string) bool {
@@ -49,11 +49,24 @@ func (f *renderedFiles) confirmDrain(file, service, member string, isDrained, ma
 		return fmt.Errorf("no serf render keeps %s; start it, or correct the tag", journal.QuoteUnprintable(file))
 	}
 	for _, r := range reports {
+		if f.isRestartedAsReader(r) {
+			// Another start with the same rights would not help.
+			return fmt.Errorf("the serf render of %s has exited, and its successor %s", journal.QuoteUnprintable(r.File), mayOnlyRead)
+		}
 		if err := r.confirmDrain(service, member, isDrained, mayKeep); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// isRestartedAsReader reports whether the command of old has gone, and a client that cannot confirm
+// drains now reports on its file. The caller holds f.mu.
+func (f *renderedFiles) isRestartedAsReader(old *renderReport) bool {
+	now := time.Now()
+	return old.isGone(now) && slices.ContainsFunc(f.reports, func(r *renderReport) bool {
+		return r.File == old.File && r.trust() == anyReader && !r.isGone(now)
+	})
 }
 
 func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep bool) error {
@@ -62,7 +75,7 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 	isKept := slices.Contains(l.Kept, member)
 	switch {
 	case r.trust() == anyReader:
-		return fmt.Errorf("the serf render of %s may only read; run it as root on the agent's host, or give it the role operator", file)
+		return fmt.Errorf("the serf render of %s %s", file, mayOnlyRead)
 	case r.isGone(now) || now.Sub(r.at) > drainReportAgeMax:
 		return fmt.Errorf("the serf render of %s has exited or is frozen; start that command again, or reload the agent if that file is retired", file)
 	case !r.HasLists:
@@ -81,19 +94,4 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 		return nil
 	}
 	return fmt.Errorf("the drain has not reached the program that reads %s; see the log of its serf render", file)
-}
-
-// tagChecks returns a finding of serf doctor for each tag lists_NAME.
-func (f *renderedFiles) tagChecks(tags config.ServiceTags) (checks []doctor.Check) {
-	for _, service := range tags.Lists() {
-		key, file := config.ServiceName(service).ListsKey(), tags.ListFile(service)
-		tag := journal.QuoteUnprintable(key + "=" + file)
-		c := doctor.Check{ID: "render", Result: doctor.OK, Text: "this load balancer can confirm the drains of releases (" + tag + ")"}
-		if err := f.confirmDrain(file, service, "", false, false); err != nil {
-			c.Result, c.Text = doctor.Warn, fmt.Sprintf("releases fail, because this load balancer cannot confirm drains (%s): %v", tag, err)
-			c.Remedy = "see the manual: troubleshooting.md#a-load-balancer-does-not-confirm-a-drain"
-		}
-		checks = append(checks, c)
-	}
-	return checks
 }

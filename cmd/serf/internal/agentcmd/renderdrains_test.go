@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"serf/agent/config"
 	"serf/agent/doctor"
 	"serf/agent/rpc"
 	"serf/sim/testutil"
@@ -75,17 +74,30 @@ func TestOnlyRunningCommandsConfirmADrain(t *testing.T) {
 		testutil.Require(t, f.take(second, asOperator, reportOf("/b/web.conf", "")))
 		wantConfirmation(t, confirm(), "")
 		disconnect()
-		testutil.Require(t, f.take(t.Context(), asRoot, reportOf("/b/web.conf", "")))
 		wantConfirmation(t, confirm(), "/b/web.conf has exited or is frozen; start that command again, or reload the agent if that file is retired")
 	})
 }
 
-func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
-	var f renderedFiles
-	testutil.Require(t, f.take(t.Context(), asOperator, reportOf("/web.conf", "")))
-	checks := f.tagChecks(config.ServiceTags{"lists_api": "api.conf", "lists_http": "web.conf", "lists_none": "", "role": "lb"})
-	if len(checks) != 2 || checks[0].Result != doctor.Warn || checks[1].Result != doctor.OK ||
-		!strings.Contains(checks[0].Text, "(lists_api=api.conf): no serf render keeps api.conf") {
-		t.Errorf("got %+v", checks)
+func TestRestartWithOtherRightsConfirmsUnlessItMayOnlyRead(t *testing.T) {
+	senders := map[string]rpc.RenderClient{"operator": asOperator, "root": asRoot, "reader": asReader}
+	for before, first := range senders {
+		for after, second := range senders {
+			t.Run(before+" to "+after, func(t *testing.T) {
+				var f renderedFiles
+				connection, disconnect := context.WithCancel(t.Context())
+				testutil.Require(t, f.take(connection, first, reportOf("/web.conf", "")))
+				// The agent may notice the end of the old command only after the first new report.
+				testutil.Require(t, f.take(t.Context(), second, reportOf("/web.conf", "")))
+				disconnect()
+				testutil.Require(t, f.take(t.Context(), second, reportOf("/web.conf", "")))
+				err := f.confirmDrain("web.conf", "http", "web1", true, false)
+				if second == asReader {
+					wantConfirmation(t, err, "may only read; run it as root")
+					return
+				}
+				wantConfirmation(t, err, "")
+				wantFinding(t, &f, doctor.OK, "keeps /web.conf current")
+			})
+		}
 	}
 }

@@ -64,9 +64,11 @@ func (r *renderReport) trust() trust {
 	return anyReader
 }
 
-// maySucceed reports whether r can stand for the restart of the command that has sent old.
+// maySucceed reports whether r can stand for the restart of the command that has sent old. Any
+// sender that may confirm drains can: root may restart a command with a weaker token, and the last
+// report with the stronger one would otherwise block all releases.
 func (r *renderReport) maySucceed(old *renderReport) bool {
-	return r.from == old.from || r.trust() > old.trust() || r.trust() == operator
+	return r.from == old.from || r.trust() > anyReader
 }
 
 // isGone reports whether the command has exited or is frozen.

@@ -89,6 +89,9 @@ func TestReaderCannotOverruleABetterSender(t *testing.T) {
 		testutil.Require(t, f.take(t.Context(), c.other, rpc.RenderReport{File: "/web", Problem: "false alarm"}))
 		wantFinding(t, &f, doctor.OK, "keeps /web current")
 		disconnect()
+		if c.other == asRoot {
+			continue // root may have restarted the command with a weaker token
+		}
 		testutil.Require(t, f.take(t.Context(), c.other, rpc.RenderReport{File: "/web"}))
 		wantFinding(t, &f, doctor.Warn, "no longer kept current")
 

@@ -1,0 +1,43 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+
+	"serf/agent"
+	"serf/agent/internal/servicetag"
+)
+
+// checkBalancers reports the load balancers that stop releases, because their agents have left or
+// failed. No other finding names a member that has left.
+func (r *run) checkBalancers() {
+	view := r.Agent.RatedView()
+	if view.Quality != agent.ViewJoined {
+		return // the servers may still reach a member that this agent lists as failed
+	}
+	for _, m := range view.Members {
+		if m.Status != agent.StatusFailed && m.Status != agent.StatusLeft {
+			continue
+		}
+		var blocked []string
+		for _, service := range servicetag.Tags(m.Tags).Lists() {
+			if hasAliveServer(view.Members, service) {
+				blocked = append(blocked, quote(service))
+			}
+		}
+		if len(blocked) == 0 {
+			continue
+		}
+		r.report(Check{ID: "render", Result: Warn, Member: m.Name, Address: m.Addr.String(),
+			Text: fmt.Sprintf("releases of %s fail, because the load balancer %s has %v, and cannot confirm drains",
+				shorten(blocked), quote(m.Name), m.Status),
+			Remedy: "check that the host is up and connected, and start the agent there; if the member is gone for good: " +
+				forceLeave(m.Name, m.Tags)})
+	}
+}
+
+func hasAliveServer(members []*agent.Member, service string) bool {
+	return slices.ContainsFunc(members, func(m *agent.Member) bool {
+		return m.Status == agent.StatusAlive && servicetag.Tags(m.Tags).IsServer(service)
+	})
+}

@@ -1,0 +1,78 @@
+package agentcmd
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"serf/agent"
+	"serf/agent/config"
+	"serf/agent/rpc"
+	"serf/sim/testutil"
+)
+
+func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
+	members := []*agent.Member{
+		{Status: agent.StatusAlive, Tags: map[string]string{"down_http": "80", "release_http": "v1", "port_api": "81"}},
+		{Status: agent.StatusAlive, Tags: map[string]string{"port_munin": "4949", "release_notes": "none"}},
+		{Status: agent.StatusLeft, Tags: map[string]string{"port_old": "82", "release_old": "v1"}},
+	}
+	const (
+		confirms = `ok: this load balancer can confirm .*\n`
+		missing  = `warn: releases of http do not wait until /etc/web.conf .* => if [^;]*: serf tags -set lists_http=web.conf; .*\n`
+	)
+	for _, c := range []struct {
+		tags config.ServiceTags
+		want string
+	}{
+		{config.ServiceTags{"lists_http": "web.conf", "lists_none": "", "role": "lb"}, confirms},
+		{config.ServiceTags{"lists_http": "web.conf", "lists_notes": "web.conf"}, confirms + confirms},
+		{config.ServiceTags{"lists_http": "other.conf"}, `warn: releases of http fail, .*\(lists_http=other.conf\): no serf render keeps other.conf.*\n`},
+		{config.ServiceTags{"lists_http": "web.conf", "lists_api": "web.conf"}, `warn: releases of api fail, .*has no list.*\n` + confirms},
+		{nil, missing},
+		{config.ServiceTags{"lists_http": ""}, missing},
+		{config.ServiceTags{"list_http": "web.conf"}, missing},
+		{config.ServiceTags{"lists_web": "web.conf"}, `warn: the tag lists_web=web.conf protects no release: .* serf tags -delete lists_web; .*\n` + missing},
+		{config.ServiceTags{"lists_HTTP": "web.conf"}, `warn: the tag lists_HTTP=web.conf protects no release: .*\n` + missing},
+		{config.ServiceTags{"lists_http": "web.conf", "lists_old": "x"}, confirms + `warn: the tag lists_old=x protects no release: .*\n`},
+	} {
+		var f renderedFiles
+		lists := map[string]rpc.RenderedList{"http": {}, "munin": {}, "notes": {}, "old": {}}
+		testutil.Require(t, f.take(t.Context(), asRoot, rpc.RenderReport{File: "/etc/web.conf", Lists: lists, HasLists: true}))
+		wantTagChecks(t, &f, c.tags, members, c.want)
+	}
+}
+
+func TestCommandForAMissingTagNamesOneFile(t *testing.T) {
+	members := []*agent.Member{{Status: agent.StatusAlive, Tags: map[string]string{"port_http": "80", "release_http": "v1"}}}
+	for _, c := range []struct {
+		from         rpc.RenderClient
+		files        []string // with a list of http
+		other, value string
+	}{
+		{asRoot, []string{"/b.conf", "/a.conf"}, "/c.conf", "=> if .* lists_http=a.conf;"},
+		{asRoot, []string{"/a/web.conf"}, "/b/web.conf", "=> if .* lists_http=/a/web.conf;"},
+		{asRoot, []string{"/a b"}, "/c.conf", "=> if .* 'lists_http=a b';"},
+		{asReader, []string{"/a.conf"}, "/c.conf", "would fail now: .*may only read.* => first correct .* lists_http=a.conf;"},
+	} {
+		var f renderedFiles
+		for _, file := range c.files {
+			testutil.Require(t, f.take(t.Context(), c.from, reportOf(file, "")))
+		}
+		testutil.Require(t, f.take(t.Context(), asRoot, rpc.RenderReport{File: c.other, HasLists: true}))
+		wantTagChecks(t, &f, nil, members, "warn: .*"+c.value+".*\n")
+	}
+}
+
+// wantTagChecks compares the findings, one in each line, with a regular expression.
+func wantTagChecks(t *testing.T, f *renderedFiles, tags config.ServiceTags, members []*agent.Member, want string) {
+	t.Helper()
+	var got strings.Builder
+	for _, c := range f.tagChecks(tags, members) {
+		fmt.Fprintf(&got, "%s: %s => %s\n", c.Result, c.Text, c.Remedy)
+	}
+	if !regexp.MustCompile("^" + want + "$").MatchString(got.String()) {
+		t.Errorf("with the tags %v, got\n%swant\n%s", tags, &got, want)
+	}
+}
