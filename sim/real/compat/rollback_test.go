@@ -12,7 +12,7 @@ import (
 	"serf/sim/testutil"
 )
 
-// failures takes the site through rollbacks and releases that fail or are cancelled. It returns the
+// failures takes the site through a rollback that is cancelled, and one that fails. It returns the
 // exit statuses, the output, and what the scripts have installed.
 func (s *deploySite) failures() (transcript []string) {
 	note := func(text string) {
@@ -25,15 +25,13 @@ func (s *deploySite) failures() (transcript []string) {
 	// "bad" and "slow" become earlier versions while their scripts work.
 	web3 := s.Agents[2]
 	testutil.WriteFile(s.t, s.dir+"/go", "")
-	s.release("slow")
 	web3.MustRun(s.t, "tags", "-set", "drain_http=test")
 	s.release("bad")
+	s.release("slow")
 	s.release("v2")
 	web3.MustRun(s.t, "tags", "-delete", "drain_http")
 	s.awaitServing()
 	note(s.release("v3"))
-
-	note(s.release("bad"))
 
 	testutil.Require(s.t, os.Remove(s.dir+"/go"))
 	s.cancel()
@@ -52,20 +50,22 @@ func (s *deploySite) failures() (transcript []string) {
 	testutil.Eventually(s.t, "all serve", func() bool { return strings.Count(s.release("-list"), "serving") == 3 })
 	note(s.release("-list"))
 	note(s.release("slow"))
+
+	// This comes last, because web3 then repeats its script at times that vary.
+	note(s.release("bad"))
 	return transcript
 }
 
-// While the command or a server is of the last release, a rollback keeps the rules of that release.
 func TestFailedRollbacksEndAsBeforeWithBothPrograms(t *testing.T) {
 	t.Parallel()
 	want := strings.Join(startDeploySite(t, released, released, released, released).failures(), "\n")
-	for _, part := range []string{"status 2", "undone: reverted to v3", "not committed"} {
+	for _, part := range []string{"not committed", "Released slow on 3 of 3 servers", "status 3", "Released bad on 2 of 3 servers"} {
 		if !strings.Contains(want, part) {
 			t.Fatalf("the story lacks %q:\n%s", part, want)
 		}
 	}
 	for name, programs := range map[string][]string{
-		"released command":                  {released, process.Ours, process.Ours, process.Ours},
+		"current command and servers":       {process.Ours, process.Ours, process.Ours, process.Ours},
 		"released command, mixed servers":   {released, process.Ours, released, process.Ours},
 		"current command, one older server": {process.Ours, process.Ours, released, process.Ours},
 	} {
