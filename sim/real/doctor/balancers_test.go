@@ -96,7 +96,7 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			w.paste(s.web, command)
 			s.awaitMembers(0, "-name=n3")
 			s.release("v1", 0, released)
-			w.cured(s.web)
+			w.cured(s.web, "-quick")
 		},
 		"retired": func(w *world) {
 			s := newReleaseSite(w, "-node=-lb", "-tag=lists_http=web.conf")
@@ -104,19 +104,19 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			w.must(err)
 			s.awaitMembers(1, "-status=left")
 			s.release("v1", 1, unconfirmed)
-			w.paste(s.web, w.part(w.diagnose(s.web, "^warn render: releases of http fail, .* -lb has left"), "serf force-leave .*"))
+			w.paste(s.web, w.part(w.diagnoseQuickly(s.web, "^warn render: releases of http fail, .* -lb has left"), "serf force-leave .*"))
 			s.awaitMembers(0, "-name=-lb")
 			s.release("v1", 0, released)
-			w.cured(s.web)
+			w.cured(s.web, "-quick")
 		},
 		"wrong-tag": func(w *world) {
 			s := newReleaseSite(w, "-tag=lists_web=web.conf")
 			stop := s.render()
 			s.release("v1", 0, released)
 			const isIdle = "^warn render: the tag lists_web=web.conf protects no release"
-			w.paste(s.lb, w.part(w.diagnose(s.lb, isIdle, lacksTag), `serf tags -delete \w+`))
-			w.paste(s.lb, w.part(w.diagnose(s.lb, lacksTag), setTag))
-			w.cured(s.lb)
+			w.paste(s.lb, w.part(w.diagnoseQuickly(s.lb, isIdle, lacksTag), `serf tags -delete \w+`))
+			w.paste(s.lb, w.part(w.diagnoseQuickly(s.lb, lacksTag), setTag))
+			w.cured(s.lb, "-quick")
 			s.awaitMembers(1, "-tag=lists_http="+listFile)
 			s.release("v2", 0, released)
 			stop()
@@ -133,7 +133,7 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			w.follow("first correct why they would fail")
 			s.render()
 			w.paste(s.lb, w.part(remedy, setTag))
-			w.cured(s.lb)
+			w.cured(s.lb, "-quick")
 			s.awaitMembers(1, "-tag=lists_http="+listFile)
 			s.release("v2", 0, released)
 		},
