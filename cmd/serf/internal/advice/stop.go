@@ -61,10 +61,13 @@ func (r Release) stays() (all []Line) {
 }
 
 func (r Release) wayBackFromStop() Line {
+	// A stop comes while servers are drained or revert, which says nothing about a version.
+	r.WasUp = nil
+	isUnsettled := len(r.servers(func(s run.ReleaseStatus) bool { return s.State == "installing" })) > 0
 	switch wanted, earlier := r.wanted(), r.earlier(); {
 	case wanted == "":
 		return linef("No version is committed, so release the one that the servers should have.")
-	case !r.hasWantedDied():
+	case isUnsettled || !r.hasWantedDied():
 		return r.offer("To return to the wanted version", ReturnAfterStop, wanted)
 	case earlier == "" || earlier == r.Summary.Stopped:
 		return linef("The wanted version %s has been down. To go back, release a version that works.", wanted)
@@ -77,7 +80,8 @@ func (r Release) wayBackFromStop() Line {
 func (r Release) spreads() (all []Line) {
 	s, wanted, earlier := r.Summary, r.wanted(), r.earlier()
 	switch {
-	case wanted == "":
+	case wanted == "" || s.Stopped != "":
+		// After the stop of a release, a catch-up leads to the version that the operator wants.
 		return nil
 	case len(s.CatchingUp) > 0:
 		all = lines(linef("%s is the wanted version, and still spreads to %s. Only another release ends that.", wanted, listNames(s.CatchingUp)))

@@ -48,6 +48,11 @@ func TestEndingOfAStopNamesWhatStays(t *testing.T) {
 		"wanted one has died": {summary{Keeping: keeping}, hasV3, func(r *Release) { r.Overview.Servers[0].State = "down" }, []string{
 			stays, "The wanted version v2 has been down. To roll back to the version before it" + command + "v1",
 		}},
+		"all servers were drained": {summary{Keeping: keeping}, hasV3, func(r *Release) {
+			r.WasUp, r.Overview.Servers = map[string]bool{"b": false}, r.Overview.Servers[1:]
+		}, []string{stays, back}},
+		"one is down, and one reverts": {summary{Keeping: keeping}, server{State: "installing"}, func(r *Release) { r.Overview.Servers[0].State = "down" }, []string{stays, back}},
+		"catch-up besides a release":   {summary{Stopped: "v3", HasReacted: true, CatchingUp: []string{"b"}}, server{}, nil, nil},
 		"first release": {summary{Keeping: keeping}, hasV3, func(r *Release) { r.Overview.History = nil }, []string{
 			stays, "No version is committed, so release the one that the servers should have.",
 		}},
