@@ -17,9 +17,9 @@ import (
 // server back since its last one.
 const drainReportAgeMax = 3 * time.Second
 
-// NoOtherServer is part of the cause if a drain would empty a list. The load balancer then needs no
-// repair, so "serf release" gives another hint.
-const NoOtherServer = "has no other working server"
+// noOtherServer is part of the cause if a drain would empty a list. runcmd.CauseOf reads it, also
+// in older commands, so it must not be reworded.
+const noOtherServer = "has no other working server"
 
 const mayOnlyRead = "may only read; run it as root on the agent's host, or give it the role operator"
 
@@ -89,7 +89,7 @@ func (r *renderReport) confirmDrain(service, member string, isDrained, mayKeep b
 		headline, _, _ := strings.Cut(r.Problem, ": ")
 		return fmt.Errorf("%s is stale (%s); fix what serf doctor shows for that file", file, journal.QuoteUnprintable(headline))
 	case isKept:
-		return fmt.Errorf("%s %s outside this batch; lower -batch, add a server, or pass -min-up=0", file, NoOtherServer)
+		return fmt.Errorf("%s %s outside this batch; lower -batch, add a server, or pass -min-up=0", file, noOtherServer)
 	case !isDrained:
 		return nil
 	}

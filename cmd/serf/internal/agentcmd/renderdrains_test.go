@@ -43,7 +43,7 @@ func TestDrainIsConfirmedOrItsCauseNamed(t *testing.T) {
 		{"web.conf", "http", "web1", false, ""},
 		{"web.conf", "http", "", false, ""},
 		{"web.conf", "http", "web2", true, ""},
-		{"web.conf", "http", "web2", false, "no other working server"},
+		{"web.conf", "http", "web2", false, "has no other working server"},
 		{"web.conf", "http", "web3", true, "has not reached the program"},
 		{"web.conf", "api", "web1", false, `no list of the service "api"`},
 		{"eb.conf", "http", "web1", false, "no serf render keeps eb.conf"},
