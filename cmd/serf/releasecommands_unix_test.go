@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && real
 
 package main
 
@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -32,18 +31,16 @@ func TestPrintedCommandsWork(t *testing.T) {
 			t.Fatalf("no story runs a command with the advice.Purpose %d", purpose)
 		}
 	}
-	// The stories mostly wait. With t.Parallel, they would take the places of other tests.
-	var wg sync.WaitGroup
+	// The stories mostly wait, but all of them together would starve their agents on a busy host.
+	// TestMain limits how many run in parallel.
 	for _, story := range stories {
-		wg.Go(func() {
-			t.Run(story.name, func(t *testing.T) {
-				s := newStage(t, story.purpose)
-				story.play(s)
-				testutil.Want(t, "the story has followed a command", s.hasFollowed, true)
-			})
+		t.Run(story.name, func(t *testing.T) {
+			t.Parallel()
+			s := newStage(t, story.purpose)
+			story.play(s)
+			testutil.Want(t, "the story has followed a command", s.hasFollowed, true)
 		})
 	}
-	wg.Wait()
 }
 
 var storiesOfCommits = []story{

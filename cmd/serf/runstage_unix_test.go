@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && real
 
 package main
 
@@ -157,14 +157,9 @@ func (s *stage) addServer(name string, flags ...string) {
 		"-event-handler=release:http="+script, "-event-handler=run:deploy="+script)...)
 }
 
-// settingUp limits the stages in serve, which takes most of the processor time of a story.
-var settingUp = make(chan struct{}, 8)
-
 // serve starts the servers web1 to webN with the version v0, and releases the versions.
 func (s *stage) serve(n int, versions ...string) {
 	s.Helper()
-	settingUp <- struct{}{}
-	defer func() { <-settingUp }()
 	for i := range n {
 		name := fmt.Sprint("web", i+1)
 		s.servers = append(s.servers, name)
