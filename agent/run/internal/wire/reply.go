@@ -59,6 +59,8 @@ const (
 	DetailNoSigners = DetailKeyNotAllowed + ": its allowed_signers_file is unusable; see its log"
 	// DetailNoReply describes a member that closes each stream.
 	DetailNoReply = "no reply: HashiCorp Serf or an older version"
+	// DetailSilentBalancer begins the cause for a load balancer that a server cannot reach.
+	DetailSilentBalancer = "its agent does not reply"
 )
 
 // GoneDetail describes a member that has failed or left. It returns "" for other statuses.
@@ -74,8 +76,13 @@ func GoneDetail(status string) string {
 
 // RejectsKey reports whether the member has denied the run because it allows none of the keys.
 func (r *Reply) RejectsKey() bool {
-	isAboutKey := strings.HasPrefix(r.Detail, DetailKeyNotAllowed) || r.Detail == DetailNeedsSignature
-	return r.State == Denied && isAboutKey && r.Detail != DetailNoSigners
+	reason := r.Detail
+	if strings.HasPrefix(reason, DetailRecordOf) {
+		// A server in maintenance rejects the key only at the commit, and names the record first.
+		_, reason, _ = strings.Cut(reason, ": ")
+	}
+	isAboutKey := strings.HasPrefix(reason, DetailKeyNotAllowed) || reason == DetailNeedsSignature
+	return r.State == Denied && isAboutKey && reason != DetailNoSigners
 }
 
 // RejectsVersion reports whether the member does not know the version of the request.
