@@ -378,7 +378,7 @@ func tupleWithoutNames(vars *types.Tuple) *types.Tuple {
 }
 
 // go doc does not follow an alias, so the comment of a type that is declared in an internal package
-// must name its fields and methods.
+// must link to that declaration, or name its fields and methods.
 func TestAliasesOfInternalTypesAreDocumented(t *testing.T) {
 	paths := publicPackages(t, "..")
 	load := compiled(t, "..", paths)
@@ -391,6 +391,9 @@ func TestAliasesOfInternalTypesAreDocumented(t *testing.T) {
 		for name, comment := range aliasComments(t, qualifier(p)) {
 			target := types.Unalias(p.Scope().Lookup(name).Type())
 			if !isInternal(target) {
+				continue
+			}
+			if declared := target.(*types.Named).Obj(); strings.Contains(comment, "["+declared.Pkg().Path()+"."+declared.Name()+"]") {
 				continue
 			}
 			for _, part := range declaredParts(target.(*types.Named)) {
