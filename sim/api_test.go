@@ -390,7 +390,7 @@ func TestAliasesOfInternalTypesAreDocumented(t *testing.T) {
 		}
 		for name, comment := range aliasComments(t, qualifier(p)) {
 			target := types.Unalias(p.Scope().Lookup(name).Type())
-			if !isInternal(target) {
+			if !isInternal(target) || strings.Contains(comment, "Deprecated:") {
 				continue
 			}
 			if declared := target.(*types.Named).Obj(); strings.Contains(comment, "["+declared.Pkg().Path()+"."+declared.Name()+"]") {

@@ -54,6 +54,11 @@ var storiesOfCommits = []story{
 		s.followTo(s.end(s.release("-batch=100% v1"), 0, `\APlan: roll back from v2 to v1 `), "v2")
 		s.wantOneAtATime()
 	}},
+	{advice.ReturnAfterRepeat, "ReturnAfterRepeat", func(s *stage) {
+		s.serve(2, "v1", "v2", "v1")
+		s.followTo(s.end(s.release("-batch=100% -min-up=0 v1"), 0, "^v2 was rolled back"), "v2")
+		s.wantOneAtATime()
+	}},
 	{advice.ReturnAfterOutage, "ReturnAfterOutage", func(s *stage) {
 		s.serve(2, "v1", "v2")
 		s.set("v2.broken")
@@ -139,6 +144,17 @@ var storiesWithoutCommit = []story{
 		s.followTo(s.end(s.release("-node=web2 v3"), 0), "v1")
 	}},
 	{advice.RestartWanted, "RestartWanted", func(s *stage) { s.followTo(s.rollBackWithoutDatabase(), "v2") }},
+	{advice.RepeatRollback, "RepeatRollback", func(s *stage) {
+		s.serve(2, "v1", "v2")
+		s.set("v2.broken")
+		s.awaitUp()
+		s.set("fail.web1")
+		s.set("fail.web2")
+		c := s.end(s.release("v1"), 2)
+		s.clear("fail.web1")
+		s.clear("fail.web2")
+		s.followTo(c, "v1")
+	}},
 	{advice.RetryRollback, "RetryRollback", func(s *stage) { s.followTo(s.rollBackWithoutDatabase(), "v1") }},
 }
 
@@ -178,11 +194,18 @@ var storiesOfStops = []story{
 		testutil.Want(s, "the version of web2", s.read("web2.version"), "harmful")
 		s.followTo(stop, "v1")
 	}},
+	{advice.RollBackAfterStop, "RollBackAfterStop", func(s *stage) {
+		s.serve(2, "v1", "v2", "bad", "v2")
+		s.end(s.release("-node=web1 v3"), 0)
+		s.set("v2.broken")
+		s.awaitList(`web1 +v3 +serving.*\nweb2 +v2 +down.*\nv3 is not committed`)
+		s.followTo(s.end(s.stopRelease(""), 0), "v1")
+	}},
 	{advice.ReplaceWanted, "ReplaceWanted", func(s *stage) {
 		c, _ := s.commitRollback("")
 		s.cancel(c, 2)
-		// On a slow host, the servers have missed the last notice, and the stop is too late.
-		s.followTo(s.end(s.stopRelease(""), -1, `^v1 is the wanted version, and still spreads to web2\.`), "v2")
+		s.awaitList(`web2 .*\nWanted before`) // nothing is in progress
+		s.followTo(s.end(s.stopRelease(""), 0, `^v1 is the wanted version, and still spreads to web2\.`), "v2")
 	}},
 	{advice.StopRelease, "StopRelease", func(s *stage) {
 		s.serve(2, "v1")
@@ -280,7 +303,7 @@ func TestEachNoReplyHasItsHint(t *testing.T) {
 	s.end(s.paste("ci", "serf join "+app.LocalAddr().String()), 0)
 	s.awaitUp("app")
 	for _, line := range []string{"run -node=app deploy", "release -service=http v1", "release -service=http -stop", "release -service=http -list"} {
-		s.end(s.paste("ci", "serf "+line), -1, "no reply: HashiCorp Serf or an older version$", "^hint: check what runs on app: a program that embeds a member ")
+		s.end(s.paste("ci", "serf "+line), -1, "no reply: HashiCorp Serf or an older version$", "^hint: check what runs on app.*: a program that embeds a member ")
 	}
 }
 

@@ -5,6 +5,7 @@ package main
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 
 	"serf/agent/journal"
@@ -21,6 +22,25 @@ var storiesOfRuns = []story{
 		s.serve(1)
 		c, _ := s.holdRun("web1", "-node=web1", "v1")
 		s.follow(s.cancel(c, 2), "stopped 1 script")
+		s.end(s.command("run", "-node=web1 deploy v2"), 0)
+	}},
+	{advice.StopScripts, "StopScripts/many", func(s *stage) {
+		s.serve(11)
+		for _, name := range s.servers {
+			s.set("hold." + name + ".v1")
+		}
+		c := s.command("run", "-name=web.* deploy v1")
+		s.await("all scripts wait", func() bool {
+			return !slices.ContainsFunc(s.servers, func(name string) bool { return !s.isSet("held." + name) })
+		})
+		s.awaitText(s.cancel(c, 2), "-stop -all ")
+		s.follow(c, "^11 ok ")
+		s.end(s.command("run", "-name=web.* deploy v2"), 0)
+	}},
+	{advice.StopBusy, "StopBusy", func(s *stage) {
+		s.serve(1)
+		s.holdRun("web1", "-node=web1", "v1")
+		s.follow(s.end(s.command("run", "-node=web1 deploy v2"), 1), "stopped 1 script")
 		s.end(s.command("run", "-node=web1 deploy v2"), 0)
 	}},
 	{advice.RemoveMember, "RemoveMember", func(s *stage) {
@@ -59,7 +79,7 @@ var storiesOfRuns = []story{
 		s.deployTo(s.end(s.command("run", "-service=http -batch=1 -wait-healthy=1s deploy v1"), 2), "v0")
 		s.wantServing("v0")
 	}},
-	{advice.SelectAbsent, "SelectAbsent", func(s *stage) {
+	{advice.SelectFailed, "SelectFailed", func(s *stage) {
 		s.serve(2)
 		c, _ := s.holdRun("web2", rolling, "v1")
 		s.kill("web1")
@@ -69,6 +89,19 @@ var storiesOfRuns = []story{
 		s.awaitUp("web1", "web2")
 		s.deployTo(c, "v0")
 		s.wantServing("v0")
+	}},
+	{advice.SelectLeft, "SelectLeft", func(s *stage) {
+		s.serve(3)
+		c, _ := s.holdRun("web3", rolling, "v1")
+		s.end(s.paste("web1", "serf leave"), 0)
+		s.set("web2.broken")
+		s.awaitText(c, "^unhealthy +web1 .*was ok, but then: member has left")
+		s.awaitText(c, "^unhealthy +web2 ")
+		s.cancel(c, 2)
+		s.addServer("web1")
+		s.awaitUp("web1", "web3")
+		s.deployTo(c, "v0")
+		testutil.Want(s, "the version of web1", s.read("web1.version"), "v0")
 	}},
 	{advice.SelectOthers, "SelectOthers", func(s *stage) {
 		s.serve(3)

@@ -166,6 +166,7 @@ func (s *stage) serve(n int, versions ...string) {
 		s.write(name+".version", "v0")
 		s.addServer(name)
 	}
+	slices.Sort(s.servers)
 	for _, name := range append([]string{"ci"}, s.servers...) {
 		s.awaitMembers(name, "-status=alive -tag=port_http=.+", s.servers...)
 	}

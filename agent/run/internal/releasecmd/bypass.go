@@ -24,7 +24,11 @@ type bypass struct {
 
 // check asks the load balancers in the background. Call it once the script of server has started,
 // because a reload that fails shows only after the drain.
-func (b *bypass) check(ctx context.Context, server string, balancers []string) {
+func (b *bypass) check(ctx context.Context, server string, balancers []string, isRollback bool) {
+	subject := "this release" // of the wanted version, as at the end of a canary
+	if isRollback {
+		subject = "the rollback"
+	}
 	for _, name := range balancers {
 		_, isTaken := b.taken.LoadOrStore(name, true)
 		if isTaken {
@@ -36,7 +40,7 @@ func (b *bypass) check(ctx context.Context, server string, balancers []string) {
 				b.taken.Delete(name)
 				return
 			}
-			b.note("warning: requests may have failed, because the rollback has passed the load balancer " + name +
+			b.note("warning: requests may have failed, because " + subject + " has passed the load balancer " + name +
 				", which could not confirm drains: " + cause)
 		})
 	}

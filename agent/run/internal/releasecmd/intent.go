@@ -50,7 +50,7 @@ func (i intent) describeChange() string {
 		return fmt.Sprintf("roll back from %s to %s on %s. Because a server has an older agent, this rollback is committed last, and undone if anything fails.",
 			i.wanted, i.version, servers)
 	case i.isRollback:
-		return fmt.Sprintf("roll back from %s to %s on %s. A rollback is committed at its first good server, and nothing undoes it.",
+		return fmt.Sprintf("roll back from %s to %s on %s. A rollback is committed at its first good server; after that, nothing undoes it.",
 			i.wanted, i.version, servers)
 	case i.wanted == "" || i.wanted == i.version:
 		return fmt.Sprintf("install %s on %s.", i.version, servers)

@@ -12,7 +12,7 @@ import (
 	"serf/sim/testutil"
 )
 
-const nothingUndoes = " A rollback is committed at its first good server, and nothing undoes it."
+const nothingUndoes = " A rollback is committed at its first good server; after that, nothing undoes it."
 
 // wantPlan checks the plan of a dry run, and then of the release itself.
 func wantPlan(s *runtest.ReleaseSite, c *runtest.ReleaseTrial, want ...string) {
@@ -127,7 +127,7 @@ func TestRollbackWarnsOfEachBalancerThatItPasses(t *testing.T) {
 		"wanted version ends a cancelled release": {"v2", func(s *runtest.ReleaseSite) {
 			s.CancelAfterFirst("v3")
 			tagBalancer(s, 2, s.Servers[0].IsDrained)
-		}, []string{cannotReload}},
+		}, []string{strings.Replace(cannotReload, "the rollback", "this release", 1)}},
 		"no server had requests": {"v1", func(s *runtest.ReleaseSite) {
 			tagBalancer(s, 2, func() bool { return true })
 			s.Change(func() { s.Servers[0].Broken, s.Servers[1].Broken = "v2", "v2" })
@@ -148,4 +148,20 @@ func TestRollbackWarnsOfEachBalancerThatItPasses(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDryRunPassesABalancerIfTheReleaseWould(t *testing.T) {
+	runtest.InReleaseSite(t, 3, func(s *runtest.ReleaseSite) {
+		tagBalancer(s, 2, never)
+		s.Release("v1").Want(0, "n0 ok", "n1 ok")
+		onN0 := func(version string, isDryRun bool) int {
+			c := s.Release(version)
+			c.Canaries, c.DryRun = []string{"n0"}, isDryRun
+			return c.Perform(s.T.Context()).ExitStatus
+		}
+		testutil.Want(s.T, "the status of the canary", onN0("v2", false), 0)
+		tagBalancer(s, 2, func() bool { return true })
+		testutil.WantList(s.T, "the statuses of another canary", []int{onN0("v3", true), onN0("v3", false)}, 1, 1)
+		testutil.WantList(s.T, "the statuses of its end", []int{onN0("v1", true), onN0("v1", false)}, 0, 0)
+	})
 }

@@ -10,7 +10,6 @@ import (
 
 	"serf/agent/internal/release"
 	"serf/agent/run/internal/caller"
-	"serf/agent/run/internal/runcmd"
 	"serf/agent/run/internal/wire"
 )
 
@@ -27,8 +26,6 @@ type Overview struct {
 	// Outlook has a sentence for each version that servers have without a commit, by that version.
 	// It says what the servers will do, and when. It is empty while a command is still installing.
 	Outlook map[string]string
-	// Causes has the cause of the Error of each server without a reply, by its name.
-	Causes map[string]runcmd.Cause
 }
 
 // WantedVersion is a version that is or was committed.
@@ -130,12 +127,7 @@ func (r Release) describeServer(ctx context.Context, c *caller.Caller, name stri
 }
 
 func (s siteStatus) overview(now time.Time) Overview {
-	o := Overview{Servers: s.servers, Causes: make(map[string]runcmd.Cause)}
-	for _, server := range s.servers {
-		if s.statuses[server.Member] == nil {
-			o.Causes[server.Member] = runcmd.CauseOf(server.Error)
-		}
-	}
+	o := Overview{Servers: s.servers}
 	history, wanted := historyOf(s.statuses), s.wanted()
 	for _, name := range slices.Sorted(maps.Keys(s.statuses)) {
 		status := s.statuses[name]

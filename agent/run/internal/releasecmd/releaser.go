@@ -157,7 +157,7 @@ func (r *releaser) apply(ctx context.Context, e release.CommandEffects) {
 			r.output.note(warning)
 		}
 		balancers := r.balancers.departed()
-		r.tasks.Go(func() { r.sign(e.Sign.Servers, balancers, e.Sign.IsRollback) })
+		r.tasks.Go(func() { r.sign(e.Sign.Servers, balancers) })
 	}
 	for _, start := range e.Start {
 		r.start(ctx, start)
@@ -182,7 +182,7 @@ func (r *releaser) ask(ctx context.Context, q release.Question) {
 }
 
 // sign signs the manifest, and tells the machine which servers reject it.
-func (r *releaser) sign(servers, balancers []string, isRollback bool) {
+func (r *releaser) sign(servers, balancers []string) {
 	answers := r.session.Sign(servers, balancers, func(server string) func() {
 		r.waits.noteRequest(server, "")
 		return func() { r.waits.end(server) }
@@ -194,7 +194,7 @@ func (r *releaser) sign(servers, balancers []string, isRollback bool) {
 		r.output.noteDetails(name, runcmd.Result{Signer: answer.Signer})
 		if answer.IsRefusal() {
 			refusals[name] = toInstallResult(answer)
-		} else if obstacle := r.reportPreflight(name, answer, isRollback); obstacle != "" {
+		} else if obstacle := r.reportPreflight(name, answer); obstacle != "" {
 			refusals[name] = release.Result{Outcome: release.Skipped, Detail: obstacle, Unanswered: answer.Preflight.HasNoTurn}
 		}
 	}
@@ -206,7 +206,7 @@ func (r *releaser) sign(servers, balancers []string, isRollback bool) {
 
 // reportPreflight reports the warnings of a dry run in the reply of a server that accepts the
 // signature. It returns why the install would certainly fail, or "".
-func (r *releaser) reportPreflight(server string, answer *wire.Reply, isRollback bool) (obstacle string) {
+func (r *releaser) reportPreflight(server string, answer *wire.Reply) (obstacle string) {
 	isSelected := len(r.options.Canaries) == 0 || slices.Contains(r.options.Canaries, server)
 	if !r.options.DryRun || !isSelected || answer.Signer == "" {
 		return ""
@@ -216,7 +216,7 @@ func (r *releaser) reportPreflight(server string, answer *wire.Reply, isRollback
 		p.Warnings = []string{"its tests have not ended, as with a hung disk"}
 	}
 	obstacle = p.Obstacle
-	if !isRollback {
+	if !r.intent.goesBack(server) {
 		obstacle = cmp.Or(obstacle, p.Balancer)
 	}
 	for _, warning := range p.Warnings {
@@ -267,7 +267,7 @@ func (r *releaser) bypassCheck(ctx context.Context, s release.Start) func() {
 		return func() {}
 	}
 	balancers := r.balancers.all()
-	return sync.OnceFunc(func() { r.bypass.check(ctx, s.Server, balancers) })
+	return sync.OnceFunc(func() { r.bypass.check(ctx, s.Server, balancers, r.intent.isRollback) })
 }
 
 // follow takes the start for s to its result. ctx is that of the start.

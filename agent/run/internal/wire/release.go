@@ -91,8 +91,8 @@ type Preflight struct {
 	Obstacle  string // why the install would certainly fail; may be empty
 	HasNoTurn bool   // that is the Obstacle
 	Warnings  []string
-	// Balancer is that of the Warnings which is an obstacle unless the release is a rollback. Only
-	// the command knows that.
+	// Balancer is that of the Warnings which is an obstacle unless the server goes back, as in a
+	// rollback. Only the command knows that.
 	Balancer string
 }
 

@@ -64,14 +64,14 @@ func (r Release) fate() []Line {
 	case len(s.Installed) == 0:
 		return nil
 	}
-	outlook := lines(r.outlook())
+	outlook, keep := lines(r.outlook()), r.repeat(KeepVersion)
 	switch {
 	case len(outlook) == 0 || len(r.failedOn(r.Version)) > 0:
 		return outlook
 	case s.Cause.Interrupted:
-		return append(outlook, linef("To keep %s, repeat: %s", r.Version, r.repeat(KeepVersion)))
+		return append(outlook, linef("To keep %s, repeat: %s", r.Version, keep))
 	}
-	return append(outlook, linef("To keep %s, unless it is broken, repeat: %s", r.Version, r.repeat(KeepVersion)))
+	return append(outlook, linef("To keep %s, unless it is broken, repeat: %s", r.Version, keep))
 }
 
 // fateOfRollback is fate for a rollback that is not committed.
@@ -89,7 +89,7 @@ func (r Release) fateOfRollback() []Line {
 		}
 		return lines(failure, restart[0], linef("If %s itself is bad, repeat the rollback then instead: %s", r.wanted(), r.repeat(RetryRollback)))
 	case len(r.Summary.Installed) > 0:
-		return append(lines(linef(isOver+"Unless %s is the cause, repeat: %s", r.Version, r.repeat(RetryRollback))), restart...)
+		return append(lines(linef(isOver+"Unless %s is the cause, repeat: %s", r.Version, r.repeat(RepeatRollback))), restart...)
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (r Release) outlook() Line {
 // wayBack names the command that goes back. The version comes from replies that are not signed, so
 // the operator has to run it.
 func (r Release) wayBack() Line {
-	s, wanted, earlier := r.Summary, r.wanted(), r.earlier()
+	s, wanted, fallback := r.Summary, r.wanted(), r.fallback()
 	isCommitted := s.Committed || (s.IsRollback && r.isWanted())
 	needsRepeat := s.IsRollback && !isCommitted && (s.Cause.Interrupted || len(s.Installed) > 0)
 	switch {
@@ -161,8 +161,8 @@ func (r Release) wayBack() Line {
 		return r.offer("An earlier rollback is not committed. To finish it", FinishEarlierRollback, r.Overview.Rollback)
 	case isCommitted:
 		return r.wayBackFromCommit()
-	case r.hasWantedDied() && earlier != "" && earlier != r.Version:
-		return r.offer("To roll back to the version before "+wanted, RollBackPastWanted, earlier)
+	case r.hasWantedDied() && fallback != "" && fallback != r.Version:
+		return r.offer("To roll back to the version before "+wanted, RollBackPastWanted, fallback)
 	case len(s.Installed) > 0 && r.Version != wanted && !r.hasWantedDied():
 		return r.offer("To roll back now", ReturnToWanted, wanted, r.Canaries...)
 	}
@@ -170,7 +170,7 @@ func (r Release) wayBack() Line {
 }
 
 func (r Release) wayBackFromCommit() Line {
-	later := r.withoutHurry()
+	later := r.afterEmergency()
 	if r.Summary.ExitStatus == exitFailed {
 		later = r // the version of the rollback may be the next emergency
 	}
@@ -183,7 +183,7 @@ func (r Release) wayBackFromCommit() Line {
 		return later.offer("This rollback has replaced "+earlier+". To return to that", UndoRollback, earlier)
 	case WasRolledBack(r.Overview.History, 1):
 		// The command has repeated a rollback that was finished.
-		return later.offer(earlier+" was rolled back. To return to it all the same", UndoRollback, earlier)
+		return later.offer(earlier+" was rolled back. To return to it all the same", ReturnAfterRepeat, earlier)
 	default:
 		return r.offer("To roll back", RollBack, earlier)
 	}

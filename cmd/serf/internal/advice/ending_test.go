@@ -177,3 +177,17 @@ func TestRollbackThatStopsServersSaysHowToStartThem(t *testing.T) {
 		}
 	}
 }
+
+func TestWayForwardKeepsTheLastServerInService(t *testing.T) {
+	for servers, want := range map[int]string{1: "serf release -min-up=0 -service=http v2", 3: "serf release -service=http v2"} {
+		r := Release{Service: "http", Version: "v1", Flags: []Flag{{"min-up", "0"}}}
+		r.Summary, r.Overview.History = run.ReleaseSummary{Committed: true, IsRollback: true, Servers: servers}, historyOf("v1", "v2", "v1")
+		testutil.Want(t, "the command", r.wayBack().Commands()[0].String(), want)
+	}
+}
+
+func TestFailedFixSkipsTheVersionThatWasRolledBack(t *testing.T) {
+	r := Release{Service: "http", Version: "v3", Summary: run.ReleaseSummary{ExitStatus: 2}}
+	r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{{Version: "v1", State: "down"}}, History: historyOf("v1", "v2", "v1", "v0")}
+	testutil.Want(t, "the way back", r.wayBack().String(), "To roll back to the version before v1: serf release -service=http v0")
+}

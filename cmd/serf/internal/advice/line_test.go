@@ -54,3 +54,24 @@ func TestManyMembersGetFewHints(t *testing.T) {
 	testutil.Want(t, "the number of hints", len(hints), namesMax+1)
 	testutil.Want(t, "the last one counts the others", strings.HasSuffix(hints[namesMax].String(), "n0019 and 4980 more"), true)
 }
+
+// With a purpose that has a story already, a new command would need none.
+func TestEachPurposeIsUsedInOnePlace(t *testing.T) {
+	paths, _ := filepath.Glob("*.go") // the pattern is valid
+	var purposes []string
+	uses := make(map[string]int)
+	for _, path := range slices.DeleteFunc(paths, func(path string) bool { return strings.HasSuffix(path, "_test.go") }) {
+		f, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		testutil.Require(t, err)
+		for n := range ast.Preorder(f) {
+			if spec, ok := n.(*ast.ValueSpec); ok && path == "purpose.go" {
+				purposes = append(purposes, spec.Names[0].Name)
+			} else if name, ok := n.(*ast.Ident); ok && path != "purpose.go" {
+				uses[name.Name]++
+			}
+		}
+	}
+	for _, name := range purposes[:Purposes] {
+		testutil.Want(t, "the uses of "+name, uses[name], 1)
+	}
+}

@@ -39,11 +39,20 @@ func Uncommitted(o run.ReleaseOverview) (all []Line) {
 	return all
 }
 
-// WasRolledBack reports whether a rollback has replaced entry i of a history, which begins with the
-// wanted version. As in the rules of releases, that is a release of a version that was first wanted
-// earlier, unless it is the second try of a version that was itself rolled back.
+// WasRolledBack reports whether a rollback has replaced entry i of a history, or the latest entry of
+// its version. A history begins with the wanted version.
 func WasRolledBack(history []run.WantedVersion, i int) bool {
-	if i < 1 || i >= len(history) {
+	if i >= len(history) {
+		return false
+	}
+	latest := slices.IndexFunc(history, func(w run.WantedVersion) bool { return w.Version == history[i].Version })
+	return isFollowedByRollback(history, i) || isFollowedByRollback(history, latest)
+}
+
+// isFollowedByRollback follows the rules of releases: a rollback has a version that was first wanted
+// earlier, and is not the second try of a version that was itself rolled back.
+func isFollowedByRollback(history []run.WantedVersion, i int) bool {
+	if i == 0 {
 		return false
 	}
 	// first returns where the version of entry n was first wanted. A higher index is earlier.
@@ -59,7 +68,12 @@ func WasRolledBack(history []run.WantedVersion, i int) bool {
 	return wasReplacedByOlder(i) && !wasReplacedByOlder(lastTry)
 }
 
-// ListHints returns the hints of "serf release -list".
+// ListHints returns the hints of "serf release -list". A status does not say why a server is
+// unsupported.
 func ListHints(o run.ReleaseOverview) []Line {
-	return lines(noReply(slices.DeleteFunc(slices.Sorted(maps.Keys(o.Causes)), func(name string) bool { return !o.Causes[name].NoReply })))
+	names := Release{Overview: o}.servers(func(s run.ReleaseStatus) bool { return s.State == "unsupported" })
+	if len(names) == 0 {
+		return nil
+	}
+	return lines(linef("check what runs on %s if the error is \"no reply\": "+embeddedMember, listNames(names)))
 }

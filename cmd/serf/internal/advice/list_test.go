@@ -11,7 +11,7 @@ import (
 func TestOnlyARollbackMarksAVersion(t *testing.T) {
 	// The releases are in the order of time, and * marks those that a rollback has replaced.
 	for _, releases := range []string{
-		"v1", "v1 v2 v3", "v1 v2 v3* v2", "v1 v2 v3* v1", "v1 v2 v3* v2* v1", "v1 v2* v1 v2 v3", "v1 v2* v1 v2* v1",
+		"v1", "v1 v2 v3", "v1 v2 v3* v2", "v1 v2 v3* v1", "v1 v2* v3* v2* v1", "v1 v2* v1 v2 v3", "v1 v2* v1 v2* v1",
 		"v1 v2* v1 v3 v2", // the second try of v2 is an ordinary release
 	} {
 		want := strings.Fields(releases)

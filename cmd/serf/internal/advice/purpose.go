@@ -3,12 +3,13 @@ package advice
 // Purpose is a kind of printed command: its situation, and what it achieves there.
 type Purpose int
 
-// The purposes of commands. Purposes is their number.
+// The purposes of commands. Each is used in one place. Purposes is their number.
 const (
 	// These release a version after a commit.
 
 	RollBack          Purpose = iota // to the version before a release
 	UndoRollback                     // return to the version that a rollback has replaced
+	ReturnAfterRepeat                // the same, after the repeat of a finished rollback
 	ReturnAfterOutage                // return to the version with which all servers were down
 	FinishCatchUps                   // of a committed rollback, without their pauses
 	FinishAfterOutage                // a committed rollback after which no server serves
@@ -20,15 +21,17 @@ const (
 	ReturnToWanted        // end a release or a canary
 	RollBackPastWanted    // the wanted version has died
 	ResumeRollback        // that was interrupted
-	RetryRollback         // that has failed
+	RetryRollback         // whose check has failed
+	RepeatRollback        // whose script has failed
 	FinishEarlierRollback // of another command
 	RestartWanted         // when the outage is over in which a rollback has stopped the servers
 
 	// These follow -stop.
 
-	ReturnAfterStop // end a version that stays without a commit
-	ReplaceWanted   // end a committed version that still spreads
-	StopRelease     // that goes on after a stop with -node
+	ReturnAfterStop   // end a version that stays without a commit
+	RollBackAfterStop // the wanted version has died
+	ReplaceWanted     // end a committed version that still spreads
+	StopRelease       // that goes on after a stop with -node
 
 	// These free a release, or show its state.
 
@@ -44,12 +47,14 @@ const (
 
 	// These follow a run.
 
-	StopScripts       // that hang, or still run
+	StopScripts       // that still run
+	StopBusy          // the scripts of another run
 	RemoveMember      // that has failed
 	ResumeCheck       // that is paused
 	ListMembers       // to see whether a service is down
 	SelectForRollback // the members that need the previous release
-	SelectAbsent      // the members that need it when they are back
+	SelectFailed      // the failed members, which need it when they are back
+	SelectLeft        // the members that have left, which need it too
 	SelectOthers      // the members that have yet to run the script
 	LoadKey           // into ssh-agent
 

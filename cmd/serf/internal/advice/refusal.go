@@ -35,14 +35,16 @@ func (r Release) GuessHints() []Line {
 
 // DoubtOfRelease returns the hint for a release whose agent has a doubtful view.
 func (c Call) DoubtOfRelease() Line {
-	return linef("this agent may not know all servers; use another one, or run %s to see why", c.command(DiagnoseView, "doctor"))
+	return linef("this agent may not know all servers; use another one, or run %s to see why", c.doctor())
 }
 
 // DoubtOfRun returns the hint for a run whose agent has a doubtful view.
 func (c Call) DoubtOfRun() Line {
 	return linef("this agent may not know all members; use another one, or run %s to see why; "+
-		"until then, -node can select only those in serf members", c.command(DiagnoseView, "doctor"))
+		"until then, -node can select only those in serf members", c.doctor())
 }
+
+func (c Call) doctor() Command { return c.command(DiagnoseView, "doctor") }
 
 // KeyIsNotAFile returns the hint for an identity that is a pipe, or the key itself.
 func KeyIsNotAFile() Line {

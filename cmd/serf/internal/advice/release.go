@@ -100,6 +100,15 @@ func (r Release) withoutHurry() Release {
 	return r
 }
 
+// afterEmergency is like withoutHurry, but also keeps the last server from going out.
+func (r Release) afterEmergency() Release {
+	r = r.withoutHurry()
+	if r.MinUp == 0 && r.Summary.Servers > 1 {
+		r.Flags = slices.DeleteFunc(slices.Clone(r.Flags), func(f Flag) bool { return f.Name == "min-up" })
+	}
+	return r
+}
+
 // repeat returns the command that repeats the release.
 func (r Release) repeat(purpose Purpose) Command { return r.release(purpose, r.Version, r.Canaries...) }
 

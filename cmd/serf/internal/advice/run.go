@@ -31,15 +31,14 @@ func (r Run) Hints() []Line {
 // NoReplyHints returns the hint about members whose detail says that they run HashiCorp Serf or an
 // older version. Any run or release can have such results.
 func NoReplyHints(results []run.Result) []Line {
-	return lines(noReply(members(results, func(r run.Result) bool { return r.Cause.NoReply })))
+	names := members(results, func(r run.Result) bool { return r.Cause.NoReply })
+	if len(names) == 0 {
+		return nil
+	}
+	return lines(linef("check what runs on %s: "+embeddedMember, listNames(names)))
 }
 
-func noReply(names []string) Line {
-	if len(names) == 0 {
-		return Line{}
-	}
-	return linef("check what runs on %s: a program that embeds a member also gives no reply, even with this version of serf", listNames(names))
-}
+const embeddedMember = "a program that embeds a member also gives no reply, even with this version of serf"
 
 func (r Run) has(is func(run.Result) bool) bool { return slices.ContainsFunc(r.Results, is) }
 
@@ -55,11 +54,11 @@ func (r Run) obstacles() []Line {
 	if busy := members(r.Results, hasOutcome(run.Busy)); len(busy) > 0 && !r.IsStop {
 		hints = append(hints,
 			linef("wait until the handler has ended on the busy members, and try again; another deploy may be in progress"),
-			linef("only if it hangs, abort it: %s", r.stop(busy)))
+			linef("only if it hangs, abort it: %s", r.stop(StopBusy, busy)))
 	}
 	mayRun := func(r run.Result) bool { return isUnsettled(r) && !hasLeft(r) }
 	if running := members(r.Results, mayRun); len(running) > 0 && !r.IsStop {
-		hints = append(hints, linef("to end the scripts that still run: %s", r.stop(running)))
+		hints = append(hints, linef("to end the scripts that still run: %s", r.stop(StopScripts, running)))
 	}
 	if r.has(isPaused) {
 		// Only the operator knows the port.
@@ -87,7 +86,7 @@ func (r Run) failedMembers() []Line {
 func (r Run) rollbackOrRepeat() (hints []Line) {
 	if failed := members(r.Results, func(r run.Result) bool { return r.Outcome.Started() && hasFailed(r) }); len(failed) > 0 {
 		hints = append(hints, linef("a member has failed after its script; find out on that host whether the release is the cause; "+
-			"when it is back, a rollback also needs %s", selection(SelectAbsent, failed)))
+			"when it is back, a rollback also needs %s", selection(SelectFailed, failed)))
 	}
 	if r.has(isOvertaken) {
 		hints = append(hints, linef("the checks could not judge this release on the unknown members; find out which release they have"))
@@ -106,7 +105,7 @@ func (r Run) rollbackOrRepeat() (hints []Line) {
 	}
 	// A host that has left may only be rebooting, and then returns with the broken release.
 	if left := members(r.Results, func(r run.Result) bool { return isSuspect(r) && hasLeft(r) }); len(left) > 0 && r.has(brokeLate) {
-		hints = append(hints, linef("a member has left after its start; if it comes back, a rollback also needs %s", selection(SelectAbsent, left)))
+		hints = append(hints, linef("a member has left after its start; if it comes back, a rollback also needs %s", selection(SelectLeft, left)))
 	}
 	return append(hints, r.repeatOthers()...)
 }
@@ -148,8 +147,8 @@ func (r Run) omissions() string {
 }
 
 // stop returns the command that ends the scripts on the members.
-func (r Run) stop(names []string) Command {
-	c := serf(StopScripts, "run").option("-stop")
+func (r Run) stop(purpose Purpose, names []string) Command {
+	c := serf(purpose, "run").option("-stop")
 	if len(names) > namesMax && !r.HasNodes && !r.HasService && !slices.ContainsFunc(r.Tags, isServiceFilter) {
 		c = c.option("-all")
 		for _, tag := range r.Tags {

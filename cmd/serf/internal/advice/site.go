@@ -33,6 +33,17 @@ func (r Release) servers(is func(run.ReleaseStatus) bool) (names []string) {
 func (r Release) wanted() string  { return versionAt(r.Overview.History, 0) }
 func (r Release) earlier() string { return versionAt(r.Overview.History, 1) }
 
+// fallback returns the latest version to try if the wanted one has died, or "". The operator has
+// rejected those that were rolled back.
+func (r Release) fallback() string {
+	for i, w := range r.Overview.History {
+		if w.Version != r.wanted() && !WasRolledBack(r.Overview.History, i) {
+			return w.Version
+		}
+	}
+	return ""
+}
+
 func versionAt(history []run.WantedVersion, i int) string {
 	if i >= len(history) {
 		return ""

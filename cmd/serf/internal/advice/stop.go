@@ -64,16 +64,32 @@ func (r Release) wayBackFromStop() Line {
 	// A stop comes while servers are drained or revert, which says nothing about a version.
 	r.WasUp = nil
 	isUnsettled := len(r.servers(func(s run.ReleaseStatus) bool { return s.State == "installing" })) > 0
-	switch wanted, earlier := r.wanted(), r.earlier(); {
+	switch wanted, fallback := r.wanted(), r.fallback(); {
 	case wanted == "":
 		return linef("No version is committed, so release the one that the servers should have.")
 	case isUnsettled || !r.hasWantedDied():
-		return r.offer("To return to the wanted version", ReturnAfterStop, wanted)
-	case earlier == "" || earlier == r.Summary.Stopped:
+		return r.offer("To return to the wanted version"+usualFlags, ReturnAfterStop, wanted, r.lackingWanted()...)
+	case fallback == "" || fallback == r.Summary.Stopped:
 		return linef("The wanted version %s has been down. To go back, release a version that works.", wanted)
 	default:
-		return r.offer("The wanted version "+wanted+" has been down. To roll back to the version before it", RollBackPastWanted, earlier)
+		return r.offer("The wanted version "+wanted+" has been down. To roll back to the version before it"+usualFlags, RollBackAfterStop, fallback)
 	}
+}
+
+// usualFlags is part of each release that a stop offers, because a stop has no such flags.
+const usualFlags = " (add your usual flags, such as -drain)"
+
+// lackingWanted returns the servers that a release of the wanted version must restart. It returns
+// nil, which stands for all, if they are too many to name.
+func (r Release) lackingWanted() []string {
+	names := r.servers(func(s run.ReleaseStatus) bool {
+		// A server without a reply has no version. Like one in maintenance, it cannot be a canary.
+		return s.Version != "" && s.Version != r.wanted() && s.State != "maintenance"
+	})
+	if len(names) > namesMax {
+		return nil
+	}
+	return names
 }
 
 // spreads describes a committed version that the operator may have meant to stop.
@@ -93,5 +109,10 @@ func (r Release) spreads() (all []Line) {
 	if earlier == "" {
 		return all
 	}
-	return append(all, r.offer("To return to "+earlier, ReplaceWanted, earlier))
+	text := "To return to " + earlier
+	if WasRolledBack(r.Overview.History, 1) {
+		// The rollback may be days old, and only a new host may lack it.
+		text = earlier + " was rolled back. Only if that was a mistake, return to it"
+	}
+	return append(all, r.offer(text+usualFlags, ReplaceWanted, earlier))
 }

@@ -18,8 +18,8 @@ func historyOf(versions ...string) (history []run.WantedVersion) {
 func TestEndingOfAStopNamesWhatStays(t *testing.T) {
 	type summary = run.ReleaseSummary
 	type server = run.ReleaseStatus
-	const command = ": serf release -service=http "
-	const back, stays = "To return to the wanted version" + command + "v2", "v3 is not committed: it stays on b until the next release."
+	const command = usualFlags + ": serf release -service=http "
+	const back, stays = "To return to the wanted version" + command + "-node=b v2", "v3 is not committed: it stays on b until the next release."
 	keeping, hasV3 := map[string][]string{"v3": {"b"}}, server{Version: "v3", State: "serving"}
 	withOutlook := func(r *Release) { r.Overview.Outlook = map[string]string{"v3": "outlook"} }
 	withNode := func(running run.RunningRelease) func(*Release) {
@@ -51,8 +51,15 @@ func TestEndingOfAStopNamesWhatStays(t *testing.T) {
 		"all servers were drained": {summary{Keeping: keeping}, hasV3, func(r *Release) {
 			r.WasUp, r.Overview.Servers = map[string]bool{"b": false}, r.Overview.Servers[1:]
 		}, []string{stays, back}},
-		"one is down, and one reverts": {summary{Keeping: keeping}, server{State: "installing"}, func(r *Release) { r.Overview.Servers[0].State = "down" }, []string{stays, back}},
+		"one is down, and one reverts": {summary{Keeping: keeping}, server{Version: "unfinished", State: "installing"}, func(r *Release) { r.Overview.Servers[0].State = "down" }, []string{stays, back}},
 		"catch-up besides a release":   {summary{Stopped: "v3", HasReacted: true, CatchingUp: []string{"b"}}, server{}, nil, nil},
+		"only a rejected version is left": {summary{Keeping: keeping}, hasV3, func(r *Release) {
+			r.Overview.Servers[0].State, r.Overview.History = "down", historyOf("v2", "bad", "v2")
+		}, []string{stays, "The wanted version v2 has been down. To go back, release a version that works."}},
+		"catch-up after a rollback": {summary{CatchingUp: []string{"b"}}, server{}, func(r *Release) { r.Overview.History = historyOf("v2", "bad", "v2") }, []string{
+			"v2 is the wanted version, and still spreads to b. Only another release ends that.",
+			"bad was rolled back. Only if that was a mistake, return to it" + command + "bad",
+		}},
 		"first release": {summary{Keeping: keeping}, hasV3, func(r *Release) { r.Overview.History = nil }, []string{
 			stays, "No version is committed, so release the one that the servers should have.",
 		}},
