@@ -120,6 +120,6 @@ func TestJoinCommandThatNamesAFileIsPrintedWhole(t *testing.T) {
 	}
 	testutil.Require(t, json.Unmarshal(content, &printed))
 	testutil.WantList(t, "start_join", printed.Start, command)
-	testutil.WantList(t, "retry_join", printed.Retry, command, command+" --password ...")
+	testutil.WantList(t, "retry_join", printed.Retry, command, "exec:list --token-file ...")
 	testutil.WantList(t, "omitted", omitted, "retry_join")
 }

@@ -3,20 +3,13 @@ package addrlist
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-
-	"serf/agent/file"
 )
 
 // secretWords are the parts of names by which settings and flags announce a secret.
 var secretWords = []string{"secret", "token", "passw", "credential", "apikey", "api_key", "api-key", "access_key", "access-key"}
-
-// pathWords are the endings of names by which settings and flags announce a path.
-var pathWords = []string{"file", "path", "dir", "directory"}
 
 // These characters separate and enclose the words of a command.
 const (
@@ -48,38 +41,6 @@ func Redact(addr string) string {
 	return addr
 }
 
-// RedactExceptPaths is Redact for a configuration that may be loaded again. It keeps the arguments
-// of a program that only name the file of a secret, as in "--token-file /etc/token".
-func RedactExceptPaths(addr string) string {
-	if source, ok := ParseSource(addr); ok && source.IsProgram() {
-		return hideSecretsExcept(addr, namesFile)
-	}
-	return Redact(addr)
-}
-
-// namesFile reports whether the value of a setting or flag is evidently a path. The name alone is
-// not enough, because a CI job may pass the secret where the path is expected.
-func namesFile(name, value string) bool {
-	if value == "" || file.RedactToken(value) != value {
-		return false
-	}
-	if slices.ContainsFunc(pathWords, func(word string) bool { return strings.HasSuffix(name, word) }) {
-		return true
-	}
-	// GOOGLE_APPLICATION_CREDENTIALS takes a path, but a password can also begin with a slash.
-	return filepath.IsAbs(value) && isBelowExistingDir(value)
-}
-
-// isBelowExistingDir reports whether a directory of path exists, other than the root.
-func isBelowExistingDir(path string) bool {
-	for dir := filepath.Dir(path); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
-		if _, err := os.Stat(dir); err == nil {
-			return true
-		}
-	}
-	return false
-}
-
 // redactStartError replaces an error that quotes the name of the program, if that name has a
 // secret. In "exec:TOKEN=X /bin/list", which is written for a shell, the name is "TOKEN=X".
 func (s Source) redactStartError(err error) error {
@@ -93,32 +54,30 @@ func (s Source) redactStartError(err error) error {
 // hideSecrets truncates text after the first setting or flag that is named as a secret. The rest is
 // omitted too, because quotes can extend the value.
 func hideSecrets(text string) string {
-	return hideSecretsExcept(text, func(_, _ string) bool { return false })
+	if _, value := findSecret(text); value >= 0 {
+		return text[:value] + "..."
+	}
+	return text
 }
 
-// hideSecretsExcept is hideSecrets, but skips the settings and flags that isHarmless accepts. That
-// function gets the name in lower case, and the first word of the value.
-func hideSecretsExcept(text string, isHarmless func(name, value string) bool) string {
+// findSecret returns where the name and the value of the first setting or flag begin that is named
+// as a secret. Both are -1 if there is none.
+func findSecret(text string) (name, value int) {
 	start := 0
 	for end, c := range text {
 		if !strings.ContainsRune("="+spaces, c) {
 			continue
 		}
-		name := strings.ToLower(strings.Trim(text[start:end], quotes))
-		takesValue := c == '=' || strings.HasPrefix(name, "-")
-		soundsSecret := slices.ContainsFunc(secretWords, func(word string) bool { return strings.Contains(name, word) })
-		if takesValue && soundsSecret && !isHarmless(name, firstWord(text[end+1:])) {
-			return text[:end+1] + "..."
+		word := strings.ToLower(strings.Trim(text[start:end], quotes))
+		takesValue := c == '=' || strings.HasPrefix(word, "-")
+		if takesValue && containsAny(word, secretWords) {
+			return start, end + 1
 		}
 		start = end + 1
 	}
-	return text
+	return -1, -1
 }
 
-// firstWord returns the first word of text without its quotes.
-func firstWord(text string) string {
-	for word := range strings.FieldsSeq(text) {
-		return strings.Trim(word, quotes)
-	}
-	return ""
+func containsAny(text string, words []string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })
 }

@@ -1,0 +1,57 @@
+package addrlist
+
+import (
+	"strings"
+	"testing"
+
+	"serf/sim/testutil"
+)
+
+func TestPathsOfSecretsAreKeptOnRequest(t *testing.T) {
+	for _, addr := range []string{
+		"web1:7946",
+		"exec:list --token-file /etc/serf/cloud.token --region eu",
+		"exec:list --token-file $CREDENTIALS_DIRECTORY/token --zone eu-west-1a --port 7946",
+		"exec:list --token-file token.pem",
+		"exec:list --token-file cloud-token --key-file secrets/prod2024.key",
+		"exec:list --credentials-file=/no/such/file --password-path  ~/.password",
+		`exec:list --token-file C:\serf\token`,
+		"exec:env AWS_SHARED_CREDENTIALS_FILE=/etc/serf/aws discover -q addrs provider=aws tag_key=role tag_value=web",
+		"exec:env AWS_SHARED_CREDENTIALS_FILE=/etc/serf/aws aws ec2 describe-instances --query Reservations[].Instances[].PrivateIpAddress",
+		"exec:env GOOGLE_APPLICATION_CREDENTIALS=/etc/serf/Key.json /opt/secret/list",
+		`exec:list --tokenFile "/etc/my cloud/token" '--secrets-dir' /run/secrets`,
+		`exec:sh -c "list --token-file cloud.token https://10.0.0.1:8500/hosts?role=web"`,
+	} {
+		testutil.Want(t, addr, RedactExceptPaths(addr), addr)
+	}
+}
+
+func TestCommandWithASecretIsRedactedAsInTheLog(t *testing.T) {
+	addrs := []string{
+		"provider=aws token_file=/etc/token",
+		"exec:list --token swordfish --token-file /etc/token",
+		"exec:curl https://example.com/?token_file=/etc/token&secret=swordfish",
+		"exec:env TOKEN_FILE=/etc/t PGPASS=swordfish list",
+		"exec:list --token-file hunter2",
+		"exec:list --token-file --password swordfish",
+		"exec:list --token-file https://u:swordfish@example.com/token",
+		"exec:list --credentials-file=/JalrXUtnFEMI/K7MDENG/bPxRfiCY",
+		`exec:list --credentials-file '{"key": "swordfish"}'`,
+		"exec:list --password /tmp/Xy9hunter2",
+		"exec:list --password swordfish.key",
+		"exec:list --password secret.go",
+	}
+	for _, rest := range []string{
+		"--password swordfish", "'--password' swordfish", "--password\tswordfish", "--key swordfish", "--pwd=swordfish",
+		`-H "Authorization: Bearer swordfish"`, "-u bob:swordfish", "--user bob:swordfish", "-p swordfish", "-pswordfish",
+		"postgres://u:swordfish@db/x", "hunter2", "-x hunter2", "s3cr3t!", "12345678", "wJalrXUtnFEMI/K7MDENG",
+		"https://example.com/hook/0b7e4c1a-93d2-4f6e-8a15-c2d94e7b3f60", "https://example.com/?sig=d41d8cd98f00b204",
+	} {
+		addrs = append(addrs, "exec:list --token-file /etc/token "+rest)
+	}
+	for _, addr := range addrs {
+		got := RedactExceptPaths(addr)
+		testutil.Want(t, addr, got, Redact(addr))
+		testutil.Want(t, addr+" is truncated", strings.HasSuffix(got, "..."), true)
+	}
+}
