@@ -5,28 +5,36 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"serf/agent"
 	"serf/agent/config"
 	"serf/agent/doctor"
 	"serf/agent/journal"
+	"serf/cmd/serf/internal/display"
 )
 
 // This file has the findings of serf doctor about the tags lists_NAME of this agent.
+
+// shownFilesMax limits the files that one finding names.
+const shownFilesMax = 5
 
 const seeConfirmations = "see the manual: troubleshooting.md#a-load-balancer-does-not-confirm-a-drain"
 
 // tagChecks returns a finding for each tag lists_NAME, and for each one that is missing.
 func (f *renderedFiles) tagChecks(tags config.ServiceTags, members []*agent.Member) (checks []doctor.Check) {
-	for _, service := range tags.Lists() {
-		checks = append(checks, f.checkTag(service, tags.ListFile(service), serversOf(service, members)))
-	}
 	files := f.filesByService()
+	for _, service := range tags.Lists() {
+		checks = append(checks, f.checkTag(service, tags.ListFile(service), files[service], serversOf(service, members)))
+	}
 	for _, service := range slices.Sorted(maps.Keys(files)) {
 		// A list for Munin or memcached needs no tag.
 		hasVersion := func(t config.ServiceTags) bool { return t.Service(service).Version != "" }
 		if tags.ListFile(service) == "" && slices.ContainsFunc(serversOf(service, members), hasVersion) {
-			checks = append(checks, f.missingTag(service, files[service]))
+			// The agent cannot know which of several files a load balancer reads.
+			for _, r := range files[service] {
+				checks = append(checks, f.missingTag(service, r.File, len(files[service])))
+			}
 		}
 	}
 	return checks
@@ -42,14 +50,24 @@ func serversOf(service string, members []*agent.Member) (servers []config.Servic
 	return servers
 }
 
-// checkTag returns the finding about a tag that is set.
-func (f *renderedFiles) checkTag(service, file string, servers []config.ServiceTags) doctor.Check {
+// checkTag returns the finding about a tag that is set. lists has a report for each file with a
+// list of the service.
+func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, servers []config.ServiceTags) doctor.Check {
 	key := config.ServiceName(service).ListsKey()
 	tag := journal.QuoteUnprintable(key + "=" + file)
 	c := doctor.Check{ID: "render", Result: doctor.Warn}
 	switch err := f.confirmDrain(file, service, "", false, false); {
 	case err == nil:
 		c.Result, c.Text = doctor.OK, "this load balancer can confirm the drains of releases ("+tag+")"
+		var others []string
+		for _, r := range lists {
+			if !r.isNamedBy(file) {
+				others = append(others, journal.QuoteUnprintable(r.File))
+			}
+		}
+		if len(others) > 0 {
+			c.Text += "; they do not wait for the list in " + display.First(others, shownFilesMax, ", ")
+		}
 	case len(servers) == 0:
 		// With lists_web for the service http, releases go ahead without this load balancer.
 		c.Text = fmt.Sprintf("the tag %s protects no release: this agent knows no server of the service %q, and cannot confirm drains: %v",
@@ -64,11 +82,15 @@ func (f *renderedFiles) checkTag(service, file string, servers []config.ServiceT
 }
 
 // missingTag returns the finding about a service that has releases and a list in file, but no tag.
-func (f *renderedFiles) missingTag(service, file string) doctor.Check {
+// files is the number of files with such a list.
+func (f *renderedFiles) missingTag(service, file string, files int) doctor.Check {
 	key, value := config.ServiceName(service).ListsKey(), f.shortName(file)
 	c := doctor.Check{ID: "render", Result: doctor.Warn,
 		Text: fmt.Sprintf("releases of %s do not wait until %s has dropped a server, because this agent lacks the tag %s",
 			journal.QuoteUnprintable(service), journal.QuoteUnprintable(file), journal.QuoteUnprintable(key))}
+	if files > 1 {
+		c.Text += fmt.Sprintf("; %d files have such a list, and the tag can name only one", files)
+	}
 	c.Remedy = "if a load balancer reads that file: serf tags -set " + journal.ShellWord(key+"="+value) +
 		"; see the manual: load-balancers.md#prepare-a-load-balancer"
 	if err := f.confirmDrain(value, service, "", false, false); err != nil {
@@ -78,16 +100,17 @@ func (f *renderedFiles) missingTag(service, file string) doctor.Check {
 	return c
 }
 
-// filesByService returns the file with the list of each service. Of several files, it takes the
-// first in alphabetical order, because a tag names only one.
-func (f *renderedFiles) filesByService() map[string]string {
+// filesByService returns for each service one report on each file with its list, sorted by file.
+func (f *renderedFiles) filesByService() map[string][]*renderReport {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	files := make(map[string]string)
-	for _, r := range f.credible() {
+	reports := f.credible()
+	slices.SortFunc(reports, func(a, b *renderReport) int { return strings.Compare(a.File, b.File) })
+	files := make(map[string][]*renderReport)
+	for _, r := range reports {
 		for service := range r.Lists {
-			if other, isKnown := files[service]; !isKnown || r.File < other {
-				files[service] = r.File
+			if known := files[service]; len(known) == 0 || known[len(known)-1].File != r.File {
+				files[service] = append(known, r)
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package agentcmd
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"strings"
@@ -44,14 +45,13 @@ func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
 	}
 }
 
-func TestCommandForAMissingTagNamesOneFile(t *testing.T) {
+func TestCommandForAMissingTagNamesItsFile(t *testing.T) {
 	members := []*agent.Member{{Status: agent.StatusAlive, Tags: map[string]string{"port_http": "80", "release_http": "v1"}}}
 	for _, c := range []struct {
 		from         rpc.RenderClient
 		files        []string // with a list of http
 		other, value string
 	}{
-		{asRoot, []string{"/b.conf", "/a.conf"}, "/c.conf", "=> if .* lists_http=a.conf;"},
 		{asRoot, []string{"/a/web.conf"}, "/b/web.conf", "=> if .* lists_http=/a/web.conf;"},
 		{asRoot, []string{"/a b"}, "/c.conf", "=> if .* 'lists_http=a b';"},
 		{asReader, []string{"/a.conf"}, "/c.conf", "would fail now: .*may only read.* => first correct .* lists_http=a.conf;"},
@@ -63,6 +63,25 @@ func TestCommandForAMissingTagNamesOneFile(t *testing.T) {
 		testutil.Require(t, f.take(t.Context(), asRoot, rpc.RenderReport{File: c.other, HasLists: true}))
 		wantTagChecks(t, &f, nil, members, "warn: .*"+c.value+".*\n")
 	}
+}
+
+func TestDoctorNamesEachFileWithAListOfTheService(t *testing.T) {
+	members := []*agent.Member{{Status: agent.StatusAlive, Tags: map[string]string{"port_http": "80", "release_http": "v1"}}}
+	var f renderedFiles
+	exited, disconnect := context.WithCancel(t.Context())
+	testutil.Require(t, f.take(t.Context(), asRoot, reportOf("/nginx/upstream.conf", "")))
+	testutil.Require(t, f.take(t.Context(), asRoot, reportOf("/munin/hosts.conf", "")))
+	testutil.Require(t, f.take(exited, asRoot, reportOf("/exited.conf", "")))
+	testutil.Require(t, f.take(t.Context(), asReader, reportOf("/a-reader.conf", "")))
+	disconnect()
+	const one = "warn: .*4 files have such a list, and the tag can name only one"
+	wantTagChecks(t, &f, nil, members,
+		one+".*may only read.* => first correct .*lists_http=a-reader.conf;.*\n"+
+			one+".*has exited.* => first correct .*lists_http=exited.conf;.*\n"+
+			one+" => if .*lists_http=hosts.conf;.*\n"+
+			one+" => if .*lists_http=upstream.conf;.*\n")
+	wantTagChecks(t, &f, config.ServiceTags{"lists_http": "hosts.conf"}, members,
+		"ok: .*; they do not wait for the list in /a-reader.conf, /exited.conf, /nginx/upstream.conf => \n")
 }
 
 // wantTagChecks compares the findings, one in each line, with a regular expression.
