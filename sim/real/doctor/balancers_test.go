@@ -123,6 +123,13 @@ func TestLoadBalancersOfReleases(t *testing.T) {
 			w.diagnoseQuickly(s.lb, "^warn render: releases of http fail", "no longer kept current")
 			s.release("v3", 1, unconfirmed)
 		},
+		"wrong-file": func(w *world) {
+			s := newReleaseSite(w, "-tag=lists_http=upstrem.conf")
+			s.render()
+			w.paste(s.lb, w.part(w.diagnoseQuickly(s.lb, "^warn render: releases of http fail.* instead: "), setTag))
+			w.cured(s.lb, "-quick")
+			s.release("v1", 0, released)
+		},
 		"no-tag-and-stopped": func(w *world) {
 			s := newReleaseSite(w)
 			stop := s.render()

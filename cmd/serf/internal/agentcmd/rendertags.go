@@ -76,9 +76,24 @@ func (f *renderedFiles) checkTag(service, file string, lists []*renderReport, se
 	default:
 		c.Text = fmt.Sprintf("releases of %s fail, because this load balancer cannot confirm drains (%s): %v",
 			journal.QuoteUnprintable(service), tag, err)
-		c.Remedy = seeConfirmations
+		c.Remedy = f.otherFiles(service, file, lists) + seeConfirmations
 	}
 	return c
+}
+
+// otherFiles returns the steps that correct a tag whose file has no list of the service, each
+// followed by "; ". They name only files whose drains can be confirmed.
+func (f *renderedFiles) otherFiles(service, file string, lists []*renderReport) (remedy string) {
+	if slices.ContainsFunc(lists, func(r *renderReport) bool { return r.isNamedBy(file) }) {
+		return ""
+	}
+	for _, r := range lists {
+		if value := f.shortName(r.File); f.confirmDrain(value, service, "", false, false) == nil {
+			remedy += fmt.Sprintf("if the load balancer reads %s instead: serf tags -set %s; ",
+				journal.ShellWord(r.File), journal.ShellWord(config.ServiceName(service).ListsKey()+"="+value))
+		}
+	}
+	return remedy
 }
 
 // missingTag returns the finding about a service that has releases and a list in file, but no tag.

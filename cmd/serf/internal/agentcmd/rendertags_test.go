@@ -29,7 +29,8 @@ func TestDoctorChecksTheTagsOfALoadBalancer(t *testing.T) {
 	}{
 		{config.ServiceTags{"lists_http": "web.conf", "lists_none": "", "role": "lb"}, confirms},
 		{config.ServiceTags{"lists_http": "web.conf", "lists_notes": "web.conf"}, confirms + confirms},
-		{config.ServiceTags{"lists_http": "other.conf"}, `warn: releases of http fail, .*\(lists_http=other.conf\): no serf render keeps other.conf.*\n`},
+		{config.ServiceTags{"lists_http": "other.conf"}, `warn: releases of http fail, .*\(lists_http=other.conf\): no serf render keeps other.conf.*` +
+			`=> if the load balancer reads /etc/web.conf instead: serf tags -set lists_http=web.conf; see .*\n`},
 		{config.ServiceTags{"lists_http": "web.conf", "lists_api": "web.conf"}, `warn: releases of api fail, .*has no list.*\n` + confirms},
 		{nil, missing},
 		{config.ServiceTags{"lists_http": ""}, missing},
@@ -82,6 +83,9 @@ func TestDoctorNamesEachFileWithAListOfTheService(t *testing.T) {
 			one+" => if .*lists_http=upstream.conf;.*\n")
 	wantTagChecks(t, &f, config.ServiceTags{"lists_http": "hosts.conf"}, members,
 		"ok: .*; they do not wait for the list in /a-reader.conf, /exited.conf, /nginx/upstream.conf => \n")
+	wantTagChecks(t, &f, config.ServiceTags{"lists_http": "upstrem.conf"}, members,
+		"warn: .* => if [^;]*lists_http=hosts.conf; if [^;]*lists_http=upstream.conf; see .*\n")
+	wantTagChecks(t, &f, config.ServiceTags{"lists_http": "exited.conf"}, members, "warn: .*has exited.* => see .*\n")
 }
 
 // wantTagChecks compares the findings, one in each line, with a regular expression.
