@@ -138,12 +138,14 @@ var storiesWithoutCommit = []story{
 		s.followTo(c, "v1")
 	}},
 	{advice.ResumeRollback, "ResumeRollback", func(s *stage) { s.followTo(s.cancelRollback(), "v1") }},
+	{advice.AbandonRollback, "AbandonRollback", func(s *stage) { s.followTo(s.cancelRollback(), "v2") }},
 	{advice.FinishEarlierRollback, "FinishEarlierRollback", func(s *stage) {
 		s.cancelRollback()
 		s.awaitList(`web1 +v1 +serving(?s:.*)The rollback to v1 is not committed`)
 		s.followTo(s.end(s.release("-node=web2 v3"), 0), "v1")
 	}},
-	{advice.RestartWanted, "RestartWanted", func(s *stage) { s.followTo(s.rollBackWithoutDatabase(), "v2") }},
+	{advice.RestartWanted, "RestartWanted/rollback", func(s *stage) { s.followTo(s.releaseWithoutDatabase("v1"), "v2") }},
+	{advice.RestartWanted, "RestartWanted/fix", func(s *stage) { s.followTo(s.releaseWithoutDatabase("v3"), "v2") }},
 	{advice.RepeatRollback, "RepeatRollback", func(s *stage) {
 		s.serve(2, "v1", "v2")
 		s.set("v2.broken")
@@ -155,7 +157,7 @@ var storiesWithoutCommit = []story{
 		s.clear("fail.web2")
 		s.followTo(c, "v1")
 	}},
-	{advice.RetryRollback, "RetryRollback", func(s *stage) { s.followTo(s.rollBackWithoutDatabase(), "v1") }},
+	{advice.RetryRollback, "RetryRollback", func(s *stage) { s.followTo(s.releaseWithoutDatabase("v1"), "v1") }},
 }
 
 // cancelRelease cancels a release of v2 at the second server.
@@ -174,13 +176,13 @@ func (s *stage) cancelRollback() *runningCommand {
 	return s.cancel(c, 2)
 }
 
-// rollBackWithoutDatabase returns when the database is back, and no application runs.
-func (s *stage) rollBackWithoutDatabase() *runningCommand {
+// releaseWithoutDatabase returns when the database is back, and no application runs.
+func (s *stage) releaseWithoutDatabase(version string) *runningCommand {
 	s.serve(2, "v1", "v2")
 	s.set("database.away")
 	defer s.clear("database.away")
 	s.awaitUp()
-	return s.end(s.release(shortWait+"-batch=100% -min-up=0 v1"), 2, "no server reports that it serves")
+	return s.end(s.release(shortWait+"-batch=100% -min-up=0 "+version), 2, "no server reports that it serves")
 }
 
 var storiesOfStops = []story{

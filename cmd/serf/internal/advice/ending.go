@@ -64,11 +64,19 @@ func (r Release) fate() []Line {
 	case len(s.Installed) == 0:
 		return nil
 	}
+	if r.wereAllDown() && len(r.servers(isServing)) == 0 {
+		return append(r.fateOfRelease(), lines(r.restart())...)
+	}
+	return r.fateOfRelease()
+}
+
+// fateOfRelease is fate for a release that has changed servers, and is not a rollback.
+func (r Release) fateOfRelease() []Line {
 	outlook, keep := lines(r.outlook()), r.repeat(KeepVersion)
 	switch {
 	case len(outlook) == 0 || len(r.failedOn(r.Version)) > 0:
 		return outlook
-	case s.Cause.Interrupted:
+	case r.Summary.Cause.Interrupted:
 		return append(outlook, linef("To keep %s, repeat: %s", r.Version, keep))
 	}
 	return append(outlook, linef("To keep %s, unless it is broken, repeat: %s", r.Version, keep))
@@ -80,7 +88,7 @@ func (r Release) fateOfRollback() []Line {
 	restart := lines(r.restart())
 	switch failed := r.failedOn(r.Version); {
 	case r.Summary.Cause.Interrupted:
-		return append(lines(linef(isOver+"To finish it, repeat: %s", r.repeat(ResumeRollback))), restart...)
+		return slices.Concat(lines(linef(isOver+"To finish it, repeat: %s", r.repeat(ResumeRollback)), r.abandon()), restart)
 	case len(failed) > 0:
 		failure := linef("The rollback is not committed: %s has failed on %s. "+
 			"If the cause is not a shared one, such as a database, release a version that works.", r.Version, listNames(failed))
@@ -94,7 +102,15 @@ func (r Release) fateOfRollback() []Line {
 	return nil
 }
 
-// restart is for a needless rollback while the database is away. An application that cannot start
+// abandon is for a rollback that was cancelled because it was a mistake.
+func (r Release) abandon() Line {
+	if r.wanted() == "" || r.hasWantedDied() || len(r.servers(isDownAfterInstall)) > 0 {
+		return Line{}
+	}
+	return r.withoutHurry().offer("To abandon it", AbandonRollback, r.wanted())
+}
+
+// restart is for a needless rollback or fix while the database is away. An application that cannot start
 // without it stays down until the next catch-up, whose pause grows to minutes.
 func (r Release) restart() Line {
 	down := r.servers(isDownAfterInstall)
@@ -174,19 +190,30 @@ func (r Release) wayBackFromCommit() Line {
 	if r.Summary.ExitStatus == exitFailed {
 		later = r // the version of the rollback may be the next emergency
 	}
-	switch earlier := r.earlier(); {
+	switch earlier, mark := r.earlier(), Mark(r.Overview.History, 1); {
 	case earlier == "":
 		return linef("The servers remember no earlier version to roll back to.")
 	case r.wereAllDown():
 		return later.offer("All servers were down before this release. To return to "+earlier+" all the same", ReturnAfterOutage, earlier)
 	case r.Summary.IsRollback:
 		return later.offer("This rollback has replaced "+earlier+". To return to that", UndoRollback, earlier)
-	case WasRolledBack(r.Overview.History, 1):
+	case mark != "":
 		// The command has repeated a rollback that was finished.
-		return later.offer(earlier+" was rolled back. To return to it all the same", ReturnAfterRepeat, earlier)
+		return later.offer(earlier+" was "+mark+". To return to it all the same", ReturnAfterRepeat, earlier)
 	default:
-		return r.offer("To roll back", RollBack, earlier)
+		return r.offer(r.describeRollBack(), RollBack, earlier)
 	}
+}
+
+// describeRollBack returns the text before the command that releases the earlier version. After
+// "v2 v5 v1 v5", only the operator knows whether v1 was a rollback on purpose, or an old job that
+// ran by mistake.
+func (r Release) describeRollBack() string {
+	earlier, beforeFirstTry := r.earlier(), versionAt(r.Overview.History, 3)
+	if versionAt(r.Overview.History, 2) != r.Version || beforeFirstTry == earlier || beforeFirstTry == "" {
+		return "To roll back"
+	}
+	return r.Version + " has now replaced " + earlier + ", and the time before it replaced " + beforeFirstTry + ". To return to " + earlier
 }
 
 // offer returns text with the command that releases version, unless that version has just failed.

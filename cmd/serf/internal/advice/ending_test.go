@@ -50,7 +50,7 @@ func TestEndingNeverLeadsToADeadVersion(t *testing.T) {
 		"canary":             {"-node=a v3", summary{Installed: changed}, "serving", "", []string{command + "-node=a v2"}},
 		"end of a canary":    {"-node=a v2", summary{Installed: changed}, "serving", "", []string{"The wanted version is still v2."}},
 		"cancelled fix":      {"v3", leased, "down", "", []string{"keep v3.", "repeat: " + command + "v3", "before v2: " + command + "v1"}},
-		"cancelled rollback": {"v1", summary{ExitStatus: 2, IsRollback: true, Cause: interrupted}, "serving", "v1", []string{"To finish it, repeat: " + command + "v1"}},
+		"cancelled rollback": {"v1", summary{ExitStatus: 2, IsRollback: true, Cause: interrupted}, "serving", "v1", []string{"To finish it, repeat: " + command + "v1", "To abandon it: " + command + "v2"}},
 		"failed rollback":    {"v1", summary{ExitStatus: 2, IsRollback: true, Installed: changed}, "down", "v1", []string{"Unless v1 is the cause, repeat: " + command + "v1"}},
 		"after a rollback":   {"v3", summary{ExitStatus: 2, Installed: changed}, "serving", "v1", []string{"To finish it: " + command + "v1"}},
 		"overtaken":          {"v3", summary{ExitStatus: 2, Installed: changed, IsLeased: true, Cause: run.Cause{Superseded: true}}, "serving", "", nil},
@@ -190,4 +190,22 @@ func TestFailedFixSkipsTheVersionThatWasRolledBack(t *testing.T) {
 	r := Release{Service: "http", Version: "v3", Summary: run.ReleaseSummary{ExitStatus: 2}}
 	r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{{Version: "v1", State: "down"}}, History: historyOf("v1", "v2", "v1", "v0")}
 	testutil.Want(t, "the way back", r.wayBack().String(), "To roll back to the version before v1: serf release -service=http v0")
+}
+
+func TestSecondTryNamesBothVersionsBeforeIt(t *testing.T) {
+	for before, want := range map[string]string{
+		"v1": "To roll back: ", "v2": "v5 has now replaced v1, and the time before it replaced v2. To return to v1: ",
+	} {
+		r := Release{Service: "http", Version: "v5", Summary: run.ReleaseSummary{Committed: true}}
+		r.Overview.History = historyOf("v5", "v1", "v5", before, "v1")
+		testutil.Want(t, "the way back", r.wayBack().String(), want+"serf release -service=http v1")
+	}
+}
+
+func TestFailedFixInAnOutageSaysHowToStartAgain(t *testing.T) {
+	r := Release{Service: "http", Version: "v5", WasUp: map[string]bool{"a": false}, Summary: run.ReleaseSummary{ExitStatus: 2, Installed: []string{"a"}}}
+	r.Overview = run.ReleaseOverview{Servers: []run.ReleaseStatus{{Member: "a", Version: "unfinished", State: "down"}}, History: historyOf("v2")}
+	if got := strings.Join(adviceOf(r), "\n"); !strings.Contains(got, "start the wanted version again: serf release -service=http v2\n") {
+		t.Error(got)
+	}
 }

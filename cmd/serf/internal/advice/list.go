@@ -39,14 +39,35 @@ func Uncommitted(o run.ReleaseOverview) (all []Line) {
 	return all
 }
 
-// WasRolledBack reports whether a rollback has replaced entry i of a history, or the latest entry of
-// its version. A history begins with the wanted version.
-func WasRolledBack(history []run.WantedVersion, i int) bool {
+// The marks of a version that a rollback has replaced. A full history may have lost the entry that
+// tells a rollback from a second try.
+const (
+	RolledBack         = "rolled back"
+	ProbablyRolledBack = "probably rolled back"
+)
+
+const (
+	// historyMax is the number of wanted versions that servers remember.
+	historyMax = 10
+	// edgeEntries is the number of the oldest entries of a full history that are no evidence. If the
+	// first v1 of "v1 v2 v1 v2" is lost, the second try of v2 looks like a rollback.
+	edgeEntries = 2
+)
+
+// Mark returns a mark if a rollback has replaced entry i of a history, or the latest entry of its
+// version, and otherwise "". A history begins with the wanted version.
+func Mark(history []run.WantedVersion, i int) string {
 	if i >= len(history) {
-		return false
+		return ""
 	}
 	latest := slices.IndexFunc(history, func(w run.WantedVersion) bool { return w.Version == history[i].Version })
-	return isFollowedByRollback(history, i) || isFollowedByRollback(history, latest)
+	switch {
+	case !isFollowedByRollback(history, i) && !isFollowedByRollback(history, latest):
+		return ""
+	case len(history) >= historyMax:
+		return ProbablyRolledBack
+	}
+	return RolledBack
 }
 
 // isFollowedByRollback follows the rules of releases: a rollback has a version that was first wanted
@@ -62,6 +83,9 @@ func isFollowedByRollback(history []run.WantedVersion, i int) bool {
 				return earliest
 			}
 		}
+	}
+	if len(history) >= historyMax && first(i-1) >= len(history)-edgeEntries {
+		return false
 	}
 	wasReplacedByOlder := func(n int) bool { return first(n-1) > first(n) }
 	lastTry := i + slices.IndexFunc(history[i:], func(w run.WantedVersion) bool { return w.Version == history[i-1].Version })

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -18,7 +19,26 @@ func TestOnlyARollbackMarksAVersion(t *testing.T) {
 		slices.Reverse(want)
 		history := historyOf(strings.Fields(strings.ReplaceAll(strings.Join(want, " "), "*", ""))...)
 		for i, entry := range want {
-			testutil.Want(t, entry+" in "+releases, WasRolledBack(history, i), strings.HasSuffix(entry, "*"))
+			testutil.Want(t, entry+" in "+releases, Mark(history, i) == RolledBack, strings.HasSuffix(entry, "*"))
 		}
+	}
+}
+
+// Further releases push a rollback and a second try out of the history.
+func TestMarkNeverMovesToAnotherVersion(t *testing.T) {
+	for _, start := range []string{"a b good bad good bad", "a b good other bad good bad"} {
+		releases := strings.Fields(start)
+		slices.Reverse(releases)
+		var marks []string
+		for n := range historyMax {
+			history := historyOf(releases[:min(len(releases), historyMax)]...)
+			for i, w := range history {
+				if mark := Mark(history, i); mark != "" {
+					marks = append(marks, w.Version+" "+mark)
+				}
+			}
+			releases = slices.Insert(releases, 0, "v"+strconv.Itoa(n))
+		}
+		testutil.WantList(t, start, slices.Compact(marks), "bad rolled back", "bad probably rolled back")
 	}
 }

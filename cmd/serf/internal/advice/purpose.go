@@ -21,6 +21,7 @@ const (
 	ReturnToWanted        // end a release or a canary
 	RollBackPastWanted    // the wanted version has died
 	ResumeRollback        // that was interrupted
+	AbandonRollback       // that was interrupted, because it was a mistake
 	RetryRollback         // whose check has failed
 	RepeatRollback        // whose script has failed
 	FinishEarlierRollback // of another command

@@ -37,7 +37,7 @@ func (r Release) earlier() string { return versionAt(r.Overview.History, 1) }
 // rejected those that were rolled back.
 func (r Release) fallback() string {
 	for i, w := range r.Overview.History {
-		if w.Version != r.wanted() && !WasRolledBack(r.Overview.History, i) {
+		if w.Version != r.wanted() && Mark(r.Overview.History, i) == "" {
 			return w.Version
 		}
 	}

@@ -110,9 +110,9 @@ func (r Release) spreads() (all []Line) {
 		return all
 	}
 	text := "To return to " + earlier
-	if WasRolledBack(r.Overview.History, 1) {
+	if mark := Mark(r.Overview.History, 1); mark != "" {
 		// The rollback may be days old, and only a new host may lack it.
-		text = earlier + " was rolled back. Only if that was a mistake, return to it"
+		text = earlier + " was " + mark + ". Only if that was a mistake, return to it"
 	}
 	return append(all, r.offer(text+usualFlags, ReplaceWanted, earlier))
 }
