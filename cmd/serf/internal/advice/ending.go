@@ -110,8 +110,8 @@ func (r Release) abandon() Line {
 	return r.withoutHurry().offer("To abandon it", AbandonRollback, r.wanted())
 }
 
-// restart is for a needless rollback or fix while the database is away. An application that cannot start
-// without it stays down until the next catch-up, whose pause grows to minutes.
+// restart is for a needless rollback or fix while the database is away. An application that cannot
+// start without it stays down until the next catch-up, whose pause grows to minutes.
 func (r Release) restart() Line {
 	down := r.servers(isDownAfterInstall)
 	if len(down) == 0 || r.wanted() == "" {

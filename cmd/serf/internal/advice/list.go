@@ -49,8 +49,8 @@ const (
 const (
 	// historyMax is the number of wanted versions that servers remember.
 	historyMax = 10
-	// edgeEntries is the number of the oldest entries of a full history that are no evidence. If the
-	// first v1 of "v1 v2 v1 v2" is lost, the second try of v2 looks like a rollback.
+	// edgeEntries is the number of the oldest entries of a full history that are no evidence. If
+	// the first v1 of "v1 v2 v1 v2" is lost, the second try of v2 looks like a rollback.
 	edgeEntries = 2
 )
 
@@ -70,8 +70,8 @@ func Mark(history []run.WantedVersion, i int) string {
 	return RolledBack
 }
 
-// isFollowedByRollback follows the rules of releases: a rollback has a version that was first wanted
-// earlier, and is not the second try of a version that was itself rolled back.
+// isFollowedByRollback follows the rules of releases: a rollback has a version that was first
+// wanted earlier, and is not the second try of a version that was itself rolled back.
 func isFollowedByRollback(history []run.WantedVersion, i int) bool {
 	if i == 0 {
 		return false
